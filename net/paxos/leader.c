@@ -55,6 +55,7 @@ static void count(struct paxos_stepping *s, uint64_t slot, uint32_t vote)
 	flight->accepted |= vote;
 	if (!paxos_is_majority(p, flight->accepted) || paxos_log_find(p, slot)->chosen)
 		return;
+	ASSERT(paxos_log_find(p, slot)->ballot == p->ballot); /* the votes were for this value */
 	paxos_log_choose(p, slot);
 	tell_choice(s, slot);
 }
@@ -130,6 +131,7 @@ void paxos_take_office(struct paxos_stepping *s)
 	uint64_t last = last_found(p);
 
 	ASSERT(p->role == PAXOS_PREPARING);
+	ASSERT(paxos_is_majority(p, p->votes));
 	ASSERT(p->memory->promised == p->ballot);
 	p->role = PAXOS_LEADING;
 	p->leader = p->config.self;

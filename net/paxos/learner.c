@@ -78,7 +78,7 @@ void paxos_on_fetch(struct paxos_stepping *s, uint16_t from, const struct paxos_
 		return;
 	}
 	for (unsigned n = 0; slot <= p->memory->chosen && n < PAXOS_FETCH_MAX; n++, slot++) {
-		bytes += paxos_log_find(p, slot)->len;
+		bytes += paxos_chosen_entry(p, slot).len;
 		if (n && bytes > FETCH_BYTES)
 			break;
 		learn = paxos_say(s, from, PAXOS_LEARN);

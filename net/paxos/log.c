@@ -115,6 +115,7 @@ void paxos_log_store(struct paxos *p, const struct paxos_entry *e)
 		return;
 	}
 	make_room(p, e->slot);
+	ASSERT(at->index == e->slot || at->index <= p->memory->base); /* no other slot of the log is overwritten */
 	if (e->len && bytes != e->bytes) {
 		undo_save(p->undo, bytes, e->len);
 		memcpy(bytes, e->bytes, e->len);

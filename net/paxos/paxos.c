@@ -37,6 +37,7 @@ void paxos_init(struct paxos *p, const struct paxos_config *config, struct paxos
 	assert_sane(config);
 	ASSERT(memory->log_slots == config->log_slots);
 	ASSERT(memory->value_max == config->value_max);
+	ASSERT(memory->base <= memory->chosen);
 	*p = (struct paxos){ .config = *config,
 			     .memory = memory,
 			     .undo = undo,
@@ -279,6 +280,26 @@ static void on_event(struct paxos_stepping *s, const struct paxos_event *event)
 	}
 }
 
+/* What holds between two steps: README.md. */
+static void assert_invariants(const struct paxos *p)
+{
+	const struct paxos_memory *memory = p->memory;
+
+	ASSERT(memory->base <= memory->chosen);
+	ASSERT(p->leader_ballot <= memory->promised);
+	ASSERT(p->role == PAXOS_FOLLOWER || p->config.votes);
+	if (p->role < PAXOS_PREPARING)
+		return;
+	ASSERT(paxos_ballot_host(p->ballot) == p->config.self);
+	ASSERT(memory->promised == p->ballot);
+	if (p->role != PAXOS_LEADING)
+		return;
+	ASSERT(p->next_slot > memory->chosen); /* it calls no slot chosen that it has not proposed */
+	ASSERT(p->next_slot - memory->chosen <= p->config.window + 1);
+	ASSERT(memory->lease_life == p->config.life);
+	ASSERT(p->config.n_voters == 1 || memory->lease_until_ns >= p->lease_until_ns);
+}
+
 void paxos_step(struct paxos *p, const struct paxos_event *event, struct paxos_update *ret)
 {
 	struct paxos_stepping s = { .p = p, .now_ns = event->now_ns, .out = ret };
@@ -299,7 +320,5 @@ void paxos_step(struct paxos *p, const struct paxos_event *event, struct paxos_u
 	ret->wake_at_ns = p->role == PAXOS_LEADING ? p->heartbeat_at_ns : p->election_at_ns;
 	ASSERT(p->memory->promised >= promised);
 	ASSERT(p->memory->chosen >= chosen);
-	ASSERT(p->role < PAXOS_PREPARING || p->memory->promised == p->ballot);
-	ASSERT(p->role != PAXOS_LEADING || p->memory->lease_life == p->config.life);
-	ASSERT(p->role != PAXOS_LEADING || p->config.n_voters == 1 || p->memory->lease_until_ns >= p->lease_until_ns);
+	assert_invariants(p);
 }

@@ -161,6 +161,7 @@ bool commands_flush(struct agent *a)
 			send_commands(a);
 		return false;
 	}
+	ASSERT(a->paxos.role == PAXOS_LEADING);
 	accept_stored(a);
 	return proposals_due(a) && paxos_can_propose(&a->paxos) && pace_allows_proposal(a);
 }
@@ -208,6 +209,8 @@ void commands_tick(struct agent *a)
 {
 	struct agent_state_header *p = a->state.header;
 
+	ASSERT(p->first_number <= p->next_number);
+	ASSERT(p->next_number - p->first_number <= COMMANDS_MAX);
 	if (p->installing || p->invalidate_at)
 		return;
 	if (p->incarnation == 0) {

@@ -186,6 +186,8 @@ struct consensus_outcome consensus_installed(struct agent *a)
 				 .slot = a->tables->agreed.applied };
 
 	paxos_step(&a->paxos, &e, &a->consensus.update);
+	ASSERT(a->tables->agreed.applied <= a->state.paxos->chosen);
+	ASSERT(a->tables->agreed.applied >= a->state.paxos->base); /* the log has all that is still to be applied */
 	CHANGE(a->state.header->installing, 0);
 	return carry_out(a);
 }

@@ -88,8 +88,10 @@ static void urge(struct agent *a, uint16_t host, uint64_t slot)
 	struct fed_host *h = &a->feed.hosts[host];
 
 	h->urged_to = MAX(h->urged_to, slot);
-	if (!h->is_urged)
-		a->feed.urged[a->feed.n_urged++] = host;
+	if (h->is_urged)
+		return;
+	ASSERT(a->feed.n_urged < HOSTS_MAX); /* each host is in the list once */
+	a->feed.urged[a->feed.n_urged++] = host;
 	h->is_urged = true;
 }
 

@@ -224,6 +224,7 @@ static void declare_down(struct agent *a, uint16_t host)
 {
 	struct host_lease *l = &a->leases.hosts[host];
 
+	ASSERT(paxos_has_lease(&a->paxos, a->now_ns)); /* so no other leader has renewed it since */
 	if (l->condemned != l->incarnation)
 		agent_log(a, LOG_WARNING, "event=host-down host=%u incarnation=%llu silent_ms=%llu", host,
 			  (unsigned long long)l->incarnation,

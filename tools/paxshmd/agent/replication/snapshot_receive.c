@@ -109,6 +109,8 @@ void receive_snapshot_chunk(struct agent *a, uint16_t from, struct reader *r)
 		return;
 	}
 	if (offset == a->receiving.have) {
+		ASSERT(!snapshot_installing(a)); /* the next agent would install these bytes */
+		ASSERT(!a->sending.to);
 		memcpy(a->state.inbox + offset, bytes, n);
 		a->receiving.have += n;
 		a->receiving.heard_ns = a->now_ns;
@@ -133,6 +135,7 @@ void snapshot_receive_link_down(struct agent *a, uint16_t host)
 
 void snapshot_receive_install(struct agent *a)
 {
+	ASSERT(snapshot_installing(a));
 	snapshot_send_stop(a);
 	snapshot_install_begin(&a->receiving.install, a->tables, a->state.inbox, a->state.header->installing);
 	a->receiving.stage = RECEIVE_INSTALL;
@@ -165,6 +168,7 @@ void snapshot_receive_era(struct agent *a, uint32_t era)
 {
 	if (a->receiving.stage > RECEIVE_STREAM)
 		return;
+	ASSERT(!snapshot_installing(a));
 	drop(a);
 	snapshot_send_stop(a);
 	CHANGE(a->state.header->installing,

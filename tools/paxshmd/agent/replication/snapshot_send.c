@@ -71,6 +71,7 @@ static void begin(struct agent *a, uint16_t to)
 {
 	bool again = a->sending.ended_ns && to == a->sending.last && a->now_ns - a->sending.ended_ns < IN_A_ROW_NS;
 
+	ASSERT(!snapshot_installing(a)); /* the tables are consistent, and the inbox is free */
 	a->sending.repeats = again ? MIN(a->sending.repeats + 1, REPEATS_MAX) : 0;
 	a->sending.to = a->sending.last = to;
 	a->sending.asked_ns[to] = 0;

@@ -312,6 +312,8 @@ static void go_on(struct agent *a, const struct voter_list *desired)
 	uint16_t add = voter_to_add(a, desired), remove = voter_to_remove(a, desired),
 		 change = add && next.n < VOTERS_MAX ? add : remove;
 
+	ASSERT(voters_agreed_in_era(a) || !in_force(a)->version);
+	ASSERT(voters_known_to_majority(a)); /* so at most two lists are in use */
 	a->voters.waits_for = add && !is_ready(a, add) ? add : 0;
 	if (!change || a->voters.waits_for)
 		return;
