@@ -274,8 +274,8 @@ struct agent_votes {
 };
 struct agent_votes agent_votes(const struct agent *a);
 
-/* An agent that has never heard a leader waits a host lease before it tells programs that there is no quorum. The caller
- * knows that already: from the next step on they are told at once, until a leader is heard. */
+/* An agent that has never heard a leader waits a host lease before it tells programs that there is no quorum. The
+ * caller knows that already: from the next step on they are told at once, until a leader is heard. */
 void agent_expect_no_quorum(struct agent *a);
 
 /* The list of voters that the cluster has agreed on, as far as this host knows. */

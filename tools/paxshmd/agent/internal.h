@@ -75,18 +75,14 @@ struct message_receiver { /* the session that has a message */
 	uint64_t opened;
 };
 
-struct message_hosts { /* a bit for each */
-	uint64_t hosts[HOSTS_MAX / 64];
-};
-
 struct messaging {
-	struct mailbox **boxes;          /* [session]; NULL: none */
-	uint32_t *storage;               /* [session]: bytes for messages that have memory … */
-	uint64_t *replies;               /* … and a bit for each place whose reply has */
-	struct message_hosts *callers;   /* [session]: who is told when it ends */
-	struct message_hosts *forwarded; /* [host]: whose messages were passed on to it, since its link stands */
-	uint16_t *back;                  /* [host]: the link by which its calls have come; 0: none has */
-	bool encrypted[HOSTS_MAX];       /* the link to that host is */
+	struct mailbox **boxes;     /* [session]; NULL: none */
+	uint32_t *storage;          /* [session]: bytes for messages that have memory … */
+	uint64_t *replies;          /* … and a bit for each place whose reply has */
+	struct host_set *callers;   /* [session]: who is told when it ends */
+	struct host_set *forwarded; /* [host]: whose messages were passed on to it, since its link stands */
+	uint16_t *back;             /* [host]: the link by which its calls have come; 0: none has */
+	bool encrypted[HOSTS_MAX];  /* the link to that host is */
 	union {
 		struct message_request at;
 		unsigned char bytes[REQUEST_BYTES_MAX];

@@ -110,8 +110,8 @@ static bool receives(const struct agent *a, uint32_t slot)
 }
 
 /* Several sessions may stand for one process, as that of `paxctl lock` and its command's own. Only one that has asked
- * for messages gets any: nobody may ever read the others'. `slot` 0: none is preferred. `start` 0: any process with this
- * pid. */
+ * for messages gets any: nobody may ever read the others'. `slot` 0: none is preferred. `start` 0: any process with
+ * this pid. */
 static uint32_t session_of_process(const struct agent *a, uint32_t slot, uint32_t pid, uint64_t start)
 {
 	if (receives(a, slot))
@@ -253,7 +253,7 @@ struct message_delivery message_deliver(struct agent *a, const struct message_ta
 	d.by.session = slot;
 	d.by.opened = a->state.sessions[slot].opened;
 	if (stored->call)
-		a->messaging.callers[slot].hosts[stored->host / 64] |= 1ull << stored->host % 64;
+		host_set_add(&a->messaging.callers[slot], stored->host);
 	tell_receiver(a, slot, t->is_batch ? d.delivered : 1);
 	return d;
 }
@@ -391,7 +391,7 @@ static void ring_all(struct agent *a, uint32_t slot)
 {
 	struct mailbox *box = a->messaging.boxes[slot];
 
-	a->messaging.callers[slot].hosts[a->config.self / 64] |= 1ull << a->config.self % 64;
+	host_set_add(&a->messaging.callers[slot], a->config.self);
 	for (uint32_t place = 0; place < MESSAGE_CALLS; place++)
 		ring(a, slot, place, &box->places[place].bell);
 	ring(a, slot, MESSAGE_CALLS, &box->bell);

@@ -123,11 +123,11 @@ static void send_way_broken(struct agent *a, uint16_t link, uint16_t to, uint16_
 
 void message_link_down(struct agent *a, uint16_t host)
 {
-	struct message_hosts *senders = &a->messaging.forwarded[host];
+	struct host_set *senders = &a->messaging.forwarded[host];
 
 	message_link_broken(a, host);
 	for (uint16_t to = 1; to < HOSTS_MAX; to++)
-		if (senders->hosts[to / 64] >> to % 64 & 1)
+		if (host_set_has(senders, to))
 			send_way_broken(a, to, to, host);
 	memset(senders, 0, sizeof(*senders));
 }
@@ -209,21 +209,14 @@ void message_session_ends(struct agent *a, uint32_t slot)
 	struct message_receiver gone = { .host = a->config.self,
 					 .session = slot,
 					 .opened = a->state.sessions[slot].opened };
+	struct host_set *callers = &a->messaging.callers[slot];
 
 	a->messaging.boxes[slot] = NULL;
-	for (uint32_t word = 0; word < HOSTS_MAX / 64; word++) {
-		uint64_t hosts = a->messaging.callers[slot].hosts[word];
-
-		a->messaging.callers[slot].hosts[word] = 0;
-		for (; hosts; hosts &= hosts - 1) {
-			uint16_t host = (uint16_t)(word * 64 + (uint32_t)__builtin_ctzll(hosts));
-
-			if (host == a->config.self)
-				message_receiver_gone(a, &gone);
-			else
-				send_message_gone(a, host, &gone);
-		}
-	}
+	for (uint16_t host = host_set_take(callers); host; host = host_set_take(callers))
+		if (host == a->config.self)
+			message_receiver_gone(a, &gone);
+		else
+			send_message_gone(a, host, &gone);
 }
 
 /* ---- receiving ---- */
@@ -311,7 +304,7 @@ static void forward(struct agent *a, enum agent_frame_kind kind, const struct ro
 	if (kind != MSG_MESSAGE && kind != MSG_MESSAGE_BATCH)
 		return;
 	if (has_gone_on)
-		a->messaging.forwarded[route->to].hosts[from / 64] |= 1ull << from % 64;
+		host_set_add(&a->messaging.forwarded[route->to], from);
 	else
 		send_message_delivered(a, from, from, get_u64(r), &(struct message_delivery){ .result = -ENETUNREACH });
 }

@@ -282,7 +282,8 @@ void agent_driver_run(struct reactor *r)
 
 bool agent_driver_may_sleep(struct reactor *r)
 {
-	return r->driver.asleep = agent_may_sleep(r->agent);
+	r->driver.asleep = agent_may_sleep(r->agent);
+	return r->driver.asleep;
 }
 
 void agent_driver_wake_up(struct reactor *r)

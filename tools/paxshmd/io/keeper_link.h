@@ -15,7 +15,8 @@ struct keeper_link {
 void keeper_link_exit(struct keeper_link *k, int status);
 /* An agent without a keeper ends. */
 void keeper_link_send(struct keeper_link *k, const struct ipc_message *m, const int *fds, unsigned n);
-/* Obeys orders to end. Returns true with another message, whose descriptors the caller owns; false: no more is there. */
+/* Obeys orders to end. Returns true with another message, whose descriptors the caller owns; false: no more is
+ * there. */
 bool keeper_link_receive(struct keeper_link *k, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n);
 
 #endif

@@ -101,6 +101,14 @@ void agent_log(struct agent *a, uint8_t level, const char *format, ...)
 	va_end(args);
 }
 
+bool agent_may_log(const struct agent *a, uint64_t *logged_ns, uint64_t pause_ns)
+{
+	if (*logged_ns && a->now_ns < *logged_ns + pause_ns)
+		return false;
+	*logged_ns = a->now_ns;
+	return true;
+}
+
 void agent_fatal(struct agent *a, const char *format, ...)
 {
 	struct agent_action *action = agent_act(a, ACTION_FATAL);
@@ -115,9 +123,9 @@ void agent_fatal(struct agent *a, const char *format, ...)
 
 static void send_bytes(struct agent *a, uint16_t to, int len, bool is_held)
 {
-	struct agent_action *action;
+	struct agent_action *action = len < 0 ? NULL : agent_act(a, ACTION_SEND);
 
-	if (len < 0 || !(action = agent_act(a, ACTION_SEND)))
+	if (!action)
 		return;
 	action->to = to;
 	action->is_held = is_held;

@@ -9,6 +9,34 @@
 
 struct agent;
 
+struct host_set {
+	uint64_t words[HOSTS_MAX / 64];
+};
+
+static inline void host_set_add(struct host_set *set, uint32_t host)
+{
+	set->words[host / 64] |= 1ull << host % 64;
+}
+
+static inline bool host_set_has(const struct host_set *set, uint32_t host)
+{
+	return set->words[host / 64] >> host % 64 & 1;
+}
+
+/* Removes the lowest host and returns it; 0: the set is empty. */
+static inline uint16_t host_set_take(struct host_set *set)
+{
+	for (uint32_t i = 0; i < ARRAY_LEN(set->words); i++) {
+		if (!set->words[i])
+			continue;
+		unsigned bit = (unsigned)__builtin_ctzll(set->words[i]);
+
+		set->words[i] &= ~(1ull << bit);
+		return (uint16_t)(i * 64 + bit);
+	}
+	return 0;
+}
+
 /* ---- actions.c: what a step asks of its caller ---- */
 
 #define CHUNK_BYTES (64u * 1024) /* of a snapshot in one frame */
@@ -34,6 +62,8 @@ struct agent_action *agent_act(struct agent *a, enum agent_action_kind kind);
 void agent_bad_peer(struct agent *a, uint16_t host, const char *text); /* text: a literal */
 void agent_log(struct agent *a, uint8_t level, const char *format, ...) __attribute__((format(printf, 3, 4)));
 void agent_fatal(struct agent *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Whether a line that was last logged at *logged_ns (0: never) may be repeated. If so, that becomes the present. */
+bool agent_may_log(const struct agent *a, uint64_t *logged_ns, uint64_t pause_ns);
 
 /* Begins a WIRE_AGENT frame, which is filled through the writer and then sent. */
 struct writer agent_frame_begin(struct agent *a, enum agent_frame_kind kind);

@@ -48,7 +48,7 @@ static void table_full(struct agent *a, uint32_t i)
 /* Not before other hosts have had some time: a program that polls with a short timeout expects no error. */
 bool cluster_stays_full(const struct host_lock *l)
 {
-	return l->full_tries >= FULL_TRIES / 6 && !l->queued && l->state < HOST_LOCK_DELEGATED;
+	return l->full_tries >= FULL_TRIES / 6 && !l->queued && !host_lock_is_granted(l);
 }
 
 void cluster_acquire_applied(struct agent *a, const struct command *c, enum lock_outcome outcome)

@@ -58,7 +58,7 @@ static void share(struct agent *a, uint32_t i, uint32_t request)
 	struct host_lock *l = host_lock_of(a, i);
 	struct request *r = request_of(a, request);
 	struct ring_completion completion = {
-		.claim = (uint64_t)r->gen << 32 | request,
+		.claim = request_claim(a, request),
 		.token = token_after(l->base, token_gate_index(gate_terms_of(a, i), l->granting_count)),
 	};
 

@@ -54,9 +54,9 @@ struct edge_query {
 };
 
 struct reported_wait {
-	uint32_t slot; /* 0: the record is free */
-	uint8_t due;   /* the searches that are to start: bit 0 for certain holds, bit 1 for the others */
-	uint64_t id;   /* its session's `opened` 32 | place 16 | number 16 */
+	uint32_t slot;                  /* 0: the record is free */
+	bool certain_due, possible_due; /* a search is to start: for its certain holds; for the others */
+	uint64_t id;                    /* its session's `opened` 32 | place 16 | number 16 */
 	struct wait_report report;
 	struct wanted_lock wanted;
 };

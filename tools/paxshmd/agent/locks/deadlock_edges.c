@@ -2,8 +2,8 @@
 /*
  * deadlock_edges: the waits that this host's threads have reported (shm/session/wait_report.h).
  *
- * A report is checked when it is used: the thread must still wait, and the acquisition that it names must still hold the
- * lock under a valid lease. So no other file has to tell this one of a change.
+ * A report is checked when it is used: the thread must still wait, and the acquisition that it names must still hold
+ * the lock under a valid lease. So no other file has to tell this one of a change.
  */
 #include "lib/convention/enclosing.h"
 #include "tools/paxshmd/agent/internal.h"
@@ -87,8 +87,10 @@ const char *edges_report(struct agent *a, uint32_t slot, const struct ring_reque
 				     .wanted = { .access = { r->mode, (uint16_t)r->limit }, .key_len = r->key_len } };
 	memcpy(&w->report, &bytes.report, wait_report_len(&bytes.report));
 	memcpy(w->wanted.key, r->key, r->key_len);
-	for (unsigned i = 0; i < w->report.n_holds; i++)
-		w->due |= w->report.holds[i].kind == HOLD_CERTAIN ? 1 : 2;
+	for (unsigned i = 0; i < w->report.n_holds; i++) {
+		w->certain_due |= w->report.holds[i].kind == HOLD_CERTAIN;
+		w->possible_due |= w->report.holds[i].kind != HOLD_CERTAIN;
+	}
 	a->deadlocks.any_due = true;
 	return NULL;
 }

@@ -5,8 +5,8 @@
  *
  *   EXPLORES --an edge leads back--> CONFIRMS --each edge of the cycle is still there--> FOUND
  *
- * Edges that were seen at different times need not form a cycle. But a wait and an acquisition never come back once they
- * have ended. So edges that are the same in both passes all existed between the passes (Ho and Ramamoorthy, 1982).
+ * Edges that were seen at different times need not form a cycle. But a wait and an acquisition never come back once
+ * they have ended. So edges that are the same in both passes all existed between the passes (Ho and Ramamoorthy, 1982).
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -207,7 +207,7 @@ static void ask_holders(struct agent *a, struct search *s, uint8_t node)
 	const struct edge_query q = { .lock = s->nodes[node].edge.wanted, .rank = s->rank };
 	uint32_t row = table_find(a->tables, q.lock.key, q.lock.key_len);
 	struct lock_value v = row ? table_value(a->tables, row) : (struct lock_value){ 0 };
-	uint64_t asked[HOSTS_MAX / 64] = { 0 };
+	struct host_set asked = { 0 };
 
 	if (v.delegation && !v.holders)
 		ask_host(a, s, v.host, node, &q);
@@ -216,9 +216,9 @@ static void ask_holders(struct agent *a, struct search *s, uint8_t node)
 	for (uint32_t w = v.holder; w && s->stage == SEARCH_EXPLORES; w = tables_wait(a->tables, w)->next) {
 		uint16_t host = tables_wait(a->tables, w)->host;
 
-		if (!(asked[host / 64] >> host % 64 & 1))
+		if (!host_set_has(&asked, host))
 			ask_host(a, s, host, node, &q);
-		asked[host / 64] |= 1ull << host % 64;
+		host_set_add(&asked, host);
 	}
 }
 
@@ -299,6 +299,17 @@ static struct search *free_soonest(struct search *searches, unsigned n)
 	return best;
 }
 
+/* Begins one of the searches that are due for this wait; that for its certain holds comes first. */
+static void begin_for_wait(struct agent *a, struct search *s, struct reported_wait *w)
+{
+	bool possible = !w->certain_due;
+
+	if (possible)
+		w->possible_due = false;
+	w->certain_due = false;
+	begin(a, s, &w->wanted, edges_rank(a, w, possible));
+}
+
 /* Waits take turns, so that each is served when there are more than searches. */
 void deadlock_tick(struct agent *a)
 {
@@ -306,16 +317,14 @@ void deadlock_tick(struct agent *a)
 
 	for (uint32_t passed = 0; d->any_due && passed < d->waits_high;) {
 		struct reported_wait *w = &d->waits[d->next_due % d->waits_high];
-		struct search *s = w->due ? free_soonest(d->searches, SEARCHES_OF_WAITS) : NULL;
+		struct search *s =
+			w->certain_due || w->possible_due ? free_soonest(d->searches, SEARCHES_OF_WAITS) : NULL;
 
 		if (!s) {
 			d->next_due++;
 			passed++;
 		} else if (free_at(s) <= a->now_ns) {
-			bool possible = !(w->due & 1);
-
-			w->due &= w->due - 1;
-			begin(a, s, &w->wanted, edges_rank(a, w, possible));
+			begin_for_wait(a, s, w);
 		} else {
 			return;
 		}

@@ -57,8 +57,9 @@ void delegation_granted(struct agent *a, uint32_t i, uint32_t row)
 {
 	const struct host_lock *l = host_lock_of(a, i);
 	struct lock_hold hold;
+	bool is_held_here = lock_table_hold(a->tables, row, a->config.self, &hold);
 
-	ASSERT(lock_table_hold(a->tables, row, a->config.self, &hold));
+	ASSERT(is_held_here);
 	if (hold.mode == LOCK_MODE_EX) {
 		struct lock_value v = table_value(a->tables, row);
 

@@ -28,8 +28,8 @@ static void propose(struct agent *a, const struct tables *t, struct command *c)
 
 /* ---- deaths ---- */
 
-/* Deaths are worth more than idle locks, and keep half of the rows and half of the cells. They give those cells up only to
- * a value that still waits when the hosts have had time to release idle locks. */
+/* Deaths are worth more than idle locks, and keep half of the rows and half of the cells. They give those cells up only
+ * to a value that still waits when the hosts have had time to release idle locks. */
 static uint32_t deaths_in_the_way_of_cells(struct agent *a, const struct tables *t)
 {
 	bool for_value = t == a->tables && room_value_waited_ns(a) >= ROOM_PATIENCE_NS / 4;

@@ -112,8 +112,9 @@ void gate_invalidate(struct agent *a, uint32_t i)
 	gate_end_delegation(a, i);
 }
 
-/* `remote_since_ns` is written before the gate is closed; while it is closing it may only become earlier. A closing gate
- * is left to its owner, who may surrender it at any moment: to close it then would raise the count behind tally_gate(). */
+/* `remote_since_ns` is written before the gate is closed; while it is closing it may only become earlier. A closing
+ * gate is left to its owner, who may surrender it at any moment: to close it then would raise the count behind
+ * tally_gate(). */
 enum gate_next gate_take_back(struct agent *a, uint32_t i, uint64_t since_ns)
 {
 	struct gate_terms *t = gate_terms_of(a, i);

@@ -58,6 +58,11 @@ uint32_t host_lock_remote_waiters(const struct agent *a, const struct host_lock 
 	return n - (n && l->state == HOST_LOCK_DELEGATED && l->queued);
 }
 
+bool host_lock_is_granted(const struct host_lock *l)
+{
+	return l->state == HOST_LOCK_DELEGATED || l->state == HOST_LOCK_PERMITTED;
+}
+
 bool host_lock_is_here(const struct host_lock *l)
 {
 	return l->state == HOST_LOCK_DELEGATED || l->sharers;

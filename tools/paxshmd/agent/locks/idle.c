@@ -3,8 +3,8 @@
  * idle: releases locks that are delegated to this host and that no process uses.
  *
  * An idle lock stays here, so that its next use needs no message, until another host wants it, until it was not used
- * for keep_ns, or until host locks or the cluster's tables run short (room.c): then a clock sweep evicts those that were not
- * used since it last came by. A request that finds no host lock waits in its ring while one can be freed.
+ * for keep_ns, or until host locks or the cluster's tables run short (room.c): then a clock sweep evicts those that
+ * were not used since it last came by. A request that finds no host lock waits in its ring while one can be freed.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -47,9 +47,12 @@ static void evict_if_idle(struct agent *a, uint32_t i)
 	agent_commit(a);
 }
 
+/* Releases an idle lock. False: a process has just come for it, or the command has no room. */
 static bool release_now(struct agent *a, uint32_t i)
 {
-	if (readers_remain(a, i) || gate_take_back(a, i, NEVER) != GATE_DONE || gate_top(gate_word_of(a, i)))
+	if (readers_remain(a, i))
+		return false;
+	if (gate_take_back(a, i, NEVER) != GATE_DONE || gate_top(gate_word_of(a, i)))
 		return false;
 	a->tables->evictions++;
 	if (!settle_release(a, i))
@@ -117,8 +120,9 @@ static uint32_t evict_one(struct agent *a)
 	for (; !evicted && passed < reach; passed++) {
 		uint32_t i = idle->evict_lock = idle->evict_lock % high + 1;
 		uint32_t len = a->state.locks[i].key_len;
+		bool is_unused = reuse_unused_since(a, i);
 
-		if ((reuse_unused_since(a, i) || idle->in_vain >= high) && is_idle(a, i) && release_now(a, i))
+		if ((is_unused || idle->in_vain >= high) && is_idle(a, i) && release_now(a, i))
 			evicted = len;
 		idle->in_vain = evicted ? 0 : idle->in_vain + 1;
 	}

@@ -22,6 +22,7 @@ uint32_t host_lock_find(const struct agent *a, bool name, const void *key, uint3
 uint32_t host_lock_row(const struct agent *a, const struct host_lock *l);                 /* in its table; 0: none */
 struct lock_value host_lock_value(const struct agent *a, const struct host_lock *l);      /* of that row; zeros: none */
 uint32_t host_lock_remote_waiters(const struct agent *a, const struct host_lock *l);      /* other hosts */
+bool host_lock_is_granted(const struct host_lock *l);                                     /* DELEGATED or PERMITTED */
 bool host_lock_is_here(const struct host_lock *l); /* it is delegated to this host, or a process here has a permit */
 bool host_lock_has_room(const struct agent *a);
 uint32_t host_lock_new(struct agent *a, bool name, const void *key, uint32_t len); /* 0: no room */
@@ -60,6 +61,8 @@ struct requests {
 };
 
 struct request *request_of(struct agent *a, uint32_t request);
+/* What a program names in REQUEST_RELEASE: the generation of the record, above its index. */
+uint64_t request_claim(struct agent *a, uint32_t request);
 bool request_lacks_host_lock(const struct agent *a, const struct ring_request *r); /* and nothing else */
 
 /* What a request that is WAITING or QUERYING asks for. */
@@ -196,8 +199,8 @@ struct settle_level {
 	uint64_t logged_ns; /* when a refusal was last logged */
 };
 
-/* Before a command of this level is issued. 0: all hosts can read it. -EAGAIN: that is not known yet, and all host locks
- * are settled when it is. -EOPNOTSUPP: a host is too old, and the log says which; the request gets this answer. */
+/* Before a command of this level is issued. 0: all hosts can read it. -EAGAIN: that is not known yet, and all host
+ * locks are settled when it is. -EOPNOTSUPP: a host is too old, and the log says which; the request gets that. */
 int settle_level_check(struct agent *a, uint32_t level);
 void settle_level_tick(struct agent *a);
 
@@ -326,8 +329,8 @@ void name_reports_void(struct agent *a, uint32_t lock); /* this host's incarnati
 
 /* ---- name_watch.c: programs that wait for a name to change ---- */
 
-/* Answers who waits for a change that has come, and refuses who waits for a name that was stopped. False: the rest
- * needs another transaction. */
+/* Answers the requests that wait for a change that has come, and refuses the waiters of a name that was stopped.
+ * False: the rest needs another transaction. */
 bool name_tell(struct agent *a, uint32_t lock);
 
 /* ---- name_events.c: what commands about names change here ---- */

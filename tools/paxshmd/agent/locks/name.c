@@ -52,8 +52,9 @@ void name_granted(struct agent *a, uint32_t i, uint32_t row)
 {
 	struct host_lock *l = host_lock_of(a, i);
 	struct lock_hold hold;
+	bool is_held_here = lock_table_hold(&a->names->table, row, a->config.self, &hold);
 
-	ASSERT(lock_table_hold(&a->names->table, row, a->config.self, &hold));
+	ASSERT(is_held_here);
 	if (l->state == HOST_LOCK_DELEGATED && l->delegation == hold.delegation)
 		return; /* it is known */
 	undo_save(&a->undo, l, HOST_LOCK_HEAD);
@@ -88,7 +89,7 @@ static void grant_oldest(struct agent *a, uint32_t i)
 	CHANGE(l->shared_tokens, 1);
 	CHANGE(r->token, name_token(l));
 	struct ring_completion completion = {
-		.claim = (uint64_t)r->gen << 32 | first,
+		.claim = request_claim(a, first),
 		.token = r->token,
 		.flags = l->died ? COMPLETION_DIED : 0,
 	};
@@ -143,9 +144,8 @@ void name_log_full(struct agent *a)
 {
 	const struct tables *t = &a->names->table;
 
-	if (a->name_log.full_said_ns && a->now_ns < a->name_log.full_said_ns + SAID_NS)
+	if (!agent_may_log(a, &a->name_log.full_said_ns, SAID_NS))
 		return;
-	a->name_log.full_said_ns = a->now_ns;
 	agent_log(a, LOG_WARNING,
 		  "event=names.full names=%u/%u waits=%u/%u long_keys=%u/%u text=\"the cluster's name table is full, "
 		  "and new names are refused. To raise locks, %s\"",

@@ -35,17 +35,14 @@ static bool answer_watches(struct agent *a, uint32_t i)
 	return true;
 }
 
-static bool refuse_stopped(struct agent *a, uint32_t i)
-{
-	if (!requests_refuse(a, i, 0, -ESHUTDOWN, NULL))
-		return false;
-	CHANGE(host_lock_of(a, i)->stopped, 0);
-	return true;
-}
-
 bool name_tell(struct agent *a, uint32_t i)
 {
-	const struct host_lock *l = host_lock_of(a, i);
+	struct host_lock *l = host_lock_of(a, i);
 
-	return (!l->stopped || refuse_stopped(a, i)) && (!l->watches || answer_watches(a, i));
+	if (l->stopped) {
+		if (!requests_refuse(a, i, 0, -ESHUTDOWN, NULL))
+			return false;
+		CHANGE(l->stopped, 0);
+	}
+	return !l->watches || answer_watches(a, i);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * permits: the host lock of a semaphore.
+ * permits: the host lock of a semaphore: which process gets a permit that the cluster has granted to this host. The
+ * cluster grants permits, and chooses their numbers, in grant_shared() of shm/state/lock_queue.c.
  *
  * Each permit is a delegation of its own. It serves one request, and is never kept idle or handed to another process:
  * so hosts take turns, and each holder has a new token. The holder is a request in REQUEST_SHARING with the delegation
@@ -9,7 +10,7 @@
  * The state of the host lock is about the next permit only. The host asks for one at a time, and only while its oldest
  * waiter fits with the permits that it has:
  *
- *	NONE --- ACQUIRE ---> ACQUIRING --- granted ---> PERMITTED --- given to the oldest request, or released ---> NONE
+ *	NONE --- ACQUIRE ---> ACQUIRING --- granted ---> PERMITTED --- to the oldest request, or released ---> NONE
  *
  * A permit's RELEASE leaves the state and the `number` of the host lock alone, because an ACQUIRE may be under way.
  */
@@ -99,7 +100,7 @@ static void grant_oldest(struct agent *a, uint32_t i)
 	uint32_t first = l->head;
 	struct request *r = request_of(a, first);
 	struct ring_completion completion = {
-		.claim = (uint64_t)r->gen << 32 | first,
+		.claim = request_claim(a, first),
 		.token = l->base,
 		.flags = COMPLETION_PERMIT | (l->died ? COMPLETION_DIED : 0),
 	};

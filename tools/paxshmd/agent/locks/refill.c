@@ -6,17 +6,17 @@
  * cluster. Tokens that it does not use are lost to the era. So the ranges begin small and double, and only a delegation
  * that has used many tokens can lose many.
  *
- * The host lock has the present range. The table has the first token of the newest one, and the next range is there when
- * the two differ. Its size is known because the host asks for one range at a time. There is no other state, so a restart
- * or a snapshot needs no repair.
+ * The host lock has the present range. The table has the first token of the newest one, and the next range is there
+ * when the two differ. Its size is known because the host asks for one range at a time. There is no other state, so a
+ * restart or a snapshot needs no repair.
  */
 #include "tools/paxshmd/agent/locks/refill.h"
 #include "tools/paxshmd/agent/internal.h"
 
 #include <errno.h>
 
-/* Half of the largest range lasts for about a second of the fastest readers. A restarted agent computes the size of a range
- * that its predecessor asked for, so later releases must keep these sizes. */
+/* Half of the largest range lasts for about a second of the fastest readers. A restarted agent computes the size of a
+ * range that its predecessor asked for, so later releases must keep these sizes. */
 #define DOUBLINGS_MAX 10u
 
 _Static_assert(LOCK_SHARED_RANGE << DOUBLINGS_MAX <= LOCK_RANGE, "a REFILL may ask for the largest range");

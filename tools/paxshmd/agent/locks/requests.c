@@ -13,6 +13,11 @@ struct request *request_of(struct agent *a, uint32_t request)
 	return &a->state.requests[request];
 }
 
+uint64_t request_claim(struct agent *a, uint32_t request)
+{
+	return (uint64_t)request_of(a, request)->gen << 32 | request;
+}
+
 static bool requests_full(const struct agent *a)
 {
 	return !a->state.header->requests_free && a->state.header->requests_high == a->state.header->n_requests;
@@ -41,7 +46,11 @@ uint32_t request_new(struct agent *a, uint32_t slot, const struct ring_request *
 	uint32_t i = p->requests_free;
 	struct request *request;
 
-	if (requests_full(a) || (!lock && !(lock = host_lock_new(a, name, r->key, r->key_len))))
+	if (requests_full(a))
+		return 0;
+	if (!lock)
+		lock = host_lock_new(a, name, r->key, r->key_len);
+	if (!lock)
 		return 0;
 	if (i) {
 		CHANGE(p->requests_free, a->state.requests[i].next);

@@ -67,9 +67,8 @@ void room_log_full(struct agent *a)
 	const struct tables *t = a->tables;
 	const struct agreed *g = &t->agreed;
 
-	if (a->room.full_said_ns && a->now_ns < a->room.full_said_ns + FULL_SAID_NS)
+	if (!agent_may_log(a, &a->room.full_said_ns, FULL_SAID_NS))
 		return;
-	a->room.full_said_ns = a->now_ns;
 	if (g->rows_used < t->n_rows && g->waits_used < t->n_waits && g->cells_used + KEY_CELLS <= t->n_cells)
 		agent_log(a, LOG_WARNING,
 			  "event=claims.full claims=%u text=\"this host's table of locks and waiters is full, and "

@@ -4,8 +4,8 @@
  * some in each turn; then waiters that the dead session chose and may not have woken. A successor may repeat any of it.
  *
  * A record of a waiter that gave up stays in its gate's queue until the holder releases the lock, which may take days.
- * The slot does not wait for that. Its next session finds the record GONE, and gate_arrive() refuses such a record while
- * a queue leads to it.
+ * The slot does not wait for that. Its next session finds the record GONE, and gate_arrive() refuses such a record
+ * while a queue leads to it.
  */
 #include "tools/paxshmd/agent/internal.h"
 

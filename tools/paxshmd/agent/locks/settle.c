@@ -22,7 +22,7 @@
 
 /* ---- commands ---- */
 
-/* Nobody waits for a name at a gate: who stands there has come for a lock that had this gate before. */
+/* No process waits for a name at a gate: a waiter there has come for a lock that had this gate before. */
 static bool is_wanted_at_gate(struct agent *a, uint32_t i)
 {
 	return !host_lock_of(a, i)->name && gate_has_waiters(a, i);
@@ -97,8 +97,8 @@ static enum settled acquire(struct agent *a, uint32_t i)
 	return tokens_exhausted(a, i) ? refuse_without_tokens(a, i) : SETTLE_WITH_ROOM;
 }
 
-/* The request for which the host has asked is gone, and the next one has another limit. If the host stayed in the queue,
- * it could keep all hosts from a semaphore's free permits until the last holder has left. */
+/* The request for which the host has asked is gone, and the next one has another limit. If the host stayed in the
+ * queue, it could keep all hosts from a semaphore's free permits until the last holder has left. */
 static bool asks_for_other_limit(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
@@ -187,14 +187,16 @@ static enum settled settle_delegated(struct agent *a, uint32_t i)
 	return next == SETTLE_RELEASE ? release_and_learn(a, i) : next;
 }
 
-static enum settled settle_state(struct agent *a, uint32_t i)
+/* Does what the host lock needs now, and returns what it needs next. */
+static enum settled advance(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
-	uint8_t state = l->state;
+	bool all_told = l->name ? name_tell(a, i) : values_settle(a, i);
 
 	/* Before the cluster is asked, and even while the lock is delegated here. */
-	if (a->quorum.none && (state == HOST_LOCK_NONE || state >= HOST_LOCK_DELEGATED) &&
-	    !requests_refuse(a, i, REQUEST_RETURN, -ENETUNREACH, NULL))
+	if (all_told && a->quorum.none && (l->state == HOST_LOCK_NONE || host_lock_is_granted(l)))
+		all_told = requests_refuse(a, i, REQUEST_RETURN, -ENETUNREACH, NULL);
+	if (!all_told)
 		return SETTLE_NEXT_TURN;
 	enum settled next = permits_remain(l) ? permits_settle(a, i) : SETTLE_ACQUIRE;
 
@@ -216,18 +218,10 @@ static bool is_unused(struct agent *a, uint32_t i)
 	       !l->watches && !is_wanted_at_gate(a, i);
 }
 
-static enum settled settle(struct agent *a, uint32_t i)
+/* Advances the host lock, then queues it for its next step, or frees it if nothing uses it. */
+static void settle(struct agent *a, uint32_t i)
 {
-	const struct host_lock *l = host_lock_of(a, i);
-
-	if (l->name ? !name_tell(a, i) : l->watches && !values_settle(a, i))
-		return SETTLE_NEXT_TURN;
-	return settle_state(a, i);
-}
-
-static void settle_one(struct agent *a, uint32_t i)
-{
-	switch (settle(a, i)) {
+	switch (advance(a, i)) {
 	case SETTLE_NEXT_TURN: settle_next_turn(a, i); break;
 	case SETTLE_WITH_ROOM: settle_with_room(a, i); break;
 	case SETTLE_AFTER_PAUSE: recheck_later(a, i); break;
@@ -246,15 +240,15 @@ bool settle_query_tries(struct agent *a, uint32_t lock)
 
 void settle_lock(struct agent *a, uint32_t i)
 {
-	if (host_lock_of(a, i)->state >= HOST_LOCK_DELEGATED)
+	if (host_lock_is_granted(host_lock_of(a, i)))
 		settle_next_turn(a, i);
 	else
-		settle_one(a, i);
+		settle(a, i);
 }
 
 void settle_lock_now(struct agent *a, uint32_t i)
 {
-	settle_one(a, i);
+	settle(a, i);
 	agent_commit(a);
 }
 

@@ -16,11 +16,8 @@
 
 static void log_too_old(struct agent *a)
 {
-	struct settle_level *s = &a->settle_level;
-
-	if (s->logged_ns && a->now_ns < s->logged_ns + LOG_AGAIN_NS)
+	if (!agent_may_log(a, &a->settle_level.logged_ns, LOG_AGAIN_NS))
 		return;
-	s->logged_ns = a->now_ns;
 	agent_log(a, LOG_WARNING,
 		  "event=level.missing host=%u text=\"semaphores, values, counters and conversion are refused, because "
 		  "the paxshmd of that host is too old: install this version there\"",

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The agent owns the gate of a shared lock. A holder is a request in persistent state (REQUEST_SHARING), or a reader that
- * has left a note in shared memory (readers.c). Such readers are admitted while nobody waits for the lock.
+ * The agent owns the gate of a shared lock. A holder is a request in persistent state (REQUEST_SHARING), or a reader
+ * that has left a note in shared memory (readers.c). Such readers are admitted while nobody waits for the lock.
  *
  * Nobody overtakes a waiter that wants the lock exclusively. Requests are granted in their order up to the first that
- * does not fit, or that is younger than a waiter at the gate, or than another host that waits (which does not fit, or it
- * would share the lock). When the last holder has released, the lock goes back to the cluster and is requested anew in the
- * mode that the next waiter wants.
+ * does not fit, or that is younger than a waiter at the gate, or than another host that waits (which does not fit, or
+ * it would share the lock). When the last holder has released, the lock goes back to the cluster and is requested anew
+ * in the mode that the next waiter wants.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "tools/paxshmd/agent/locks/refill.h"
@@ -69,7 +69,7 @@ static void grant_oldest(struct agent *a, uint32_t i)
 	request_unlink(a, first);
 	request_share(a, first);
 	CHANGE(r->token, token);
-	completion.claim = (uint64_t)r->gen << 32 | first;
+	completion.claim = request_claim(a, first);
 	completion.token = r->token;
 	completion.flags = gate_flags(gate_word_of(a, i)) & GATE_DIED ? COMPLETION_DIED : 0;
 	a->tables->grants++;
@@ -107,8 +107,8 @@ static enum settled settle_held(struct agent *a, uint32_t i)
 		if (!all_told)
 			return SETTLE_NEXT_TURN;
 	}
-	/* A reader may be stopped or killed between its release and the report. A waiter at the gate may leave or die without
-	 * a message: then those behind it may share the lock. */
+	/* A reader may be stopped or killed between its release and the report. A waiter at the gate may leave or die
+	 * without a message: then those behind it may share the lock. */
 	return !l->sharers || (l->head && gate_has_waiters(a, i)) ? SETTLE_AFTER_PAUSE : SETTLED;
 }
 

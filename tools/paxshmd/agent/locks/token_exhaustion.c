@@ -22,29 +22,19 @@ static uint64_t tokens_left(const struct agent *a, const struct host_lock *l)
 	return end - MIN(next, end);
 }
 
-static bool may_log(const struct agent *a, uint64_t *said_ns)
-{
-	if (*said_ns && a->now_ns < *said_ns + SAID_NS)
-		return false;
-	*said_ns = a->now_ns;
-	return true;
-}
-
 bool tokens_exhausted(struct agent *a, uint32_t lock)
 {
 	uint64_t left = agent_registered(a) ? tokens_left(a, host_lock_of(a, lock)) : LOW;
 
-	if (!left && may_log(a, &a->token_log.exhausted_ns))
+	if (!left && agent_may_log(a, &a->token_log.exhausted_ns, SAID_NS))
 		agent_log(a, LOG_ERR,
 			  "event=tokens.exhausted era=%u text=\"the fencing tokens of this era are used up, and "
-			  "acquires are refused: begin "
-			  "the next era, see paxshmd(8)\"",
+			  "acquires are refused: begin the next era, see paxshmd(8)\"",
 			  a->tables->agreed.era);
-	else if (left && left < LOW && may_log(a, &a->token_log.low_ns))
+	else if (left && left < LOW && agent_may_log(a, &a->token_log.low_ns, SAID_NS))
 		agent_log(a, LOG_WARNING,
 			  "event=tokens.low era=%u shared_delegations=%llu text=\"less than a quarter of the fencing "
-			  "tokens of this era "
-			  "is left: plan to begin the next era, see paxshmd(8)\"",
+			  "tokens of this era is left: plan to begin the next era, see paxshmd(8)\"",
 			  a->tables->agreed.era, (unsigned long long)(left / LOCK_SHARED_RANGE));
 	return !left;
 }

@@ -113,7 +113,7 @@ static unsigned side_size(const struct split_brain *s, const struct cluster_sett
 	return several ? MIN(t->agreed, claims) : t->agreed;
 }
 
-/* 0: no majority. */
+/* The order of split_brain.h as one number, with the first criterion in the highest bit. 0: no majority. */
 static uint64_t rank(const struct cluster_settings *t, unsigned agreed)
 {
 	uint64_t hash = 0;

@@ -24,7 +24,7 @@ static inline bool ledger_is_complete(const struct space_ledger *s)
 	return s->list && s->complete_for == s->list;
 }
 
-/* As in MSG_SPACES_TOLD. */
+/* As in MSG_SPACES_TOLD; never 0. */
 static inline uint64_t ledger_hash_of(const struct voter_list *voters)
 {
 	return hash_bytes(0, voters->voters, voters->n * sizeof(voters->voters[0])) | 1;
