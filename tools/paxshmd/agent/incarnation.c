@@ -83,6 +83,7 @@ void incarnation_tick(struct agent *a)
 	for (unsigned n = 0; p->invalidate_at && n < INVALIDATED_A_TURN && !snapshot_installing(a); n++) {
 		uint32_t lock = (uint32_t)p->invalidate_at;
 
+		ASSERT(!p->incarnation); /* else a lock of the new incarnation could be invalidated */
 		if (lock > p->locks_high) {
 			CHANGE(p->invalidate_at, 0);
 			commands_begin_incarnation(a);

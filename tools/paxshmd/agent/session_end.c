@@ -13,6 +13,7 @@ void session_end(struct agent *a, uint32_t slot, uint32_t closing_call)
 {
 	struct session_record *s = &a->state.sessions[slot];
 
+	ASSERT(s->state == SESSION_OPEN || s->state == SESSION_BANNED);
 	message_session_ends(a, slot);
 	CHANGE(s->state, SESSION_ENDING);
 	CHANGE(s->closing_call, closing_call);
@@ -34,8 +35,11 @@ static void drop_request(struct agent *a, uint32_t i, bool died)
 	agent_commit(a);
 }
 
+/* The next session of the slot must inherit no request and no gate. */
 static void free_slot(struct agent *a, uint32_t slot)
 {
+	ASSERT(!a->state.sessions[slot].requests);
+	ASSERT(a->state.sessions[slot].sweep_at == SWEEP_DONE);
 	cleanup_assign_records(a, slot, NULL);
 	CHANGE(a->state.header->sessions_used, a->state.header->sessions_used - 1);
 	CHANGE(a->state.sessions[slot].state, SESSION_FREE);

@@ -201,6 +201,7 @@ static void take_requests(struct agent *a, uint32_t slot, bool lives)
 	struct session_rings *rings = a->completions.rings[slot];
 	unsigned n = 0;
 
+	ASSERT(!snapshot_installing(a)); /* requests read the rows of the tables */
 	while (s->state == SESSION_OPEN && n < REQUESTS_A_TURN) {
 		struct ring_request r;
 		int rc = ring_peek(rings, s->head, &r);

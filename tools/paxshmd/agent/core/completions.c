@@ -69,6 +69,7 @@ void session_report(struct agent *a, uint32_t slot, uint32_t what)
 
 void session_publish(struct agent *a)
 {
+	ASSERT(a->undo.log->used == 0); /* all is committed: a successor cannot take back what a program has seen */
 	for (unsigned i = 0; i < a->completions.count; i++) {
 		uint32_t slot = a->completions.list[i].slot;
 

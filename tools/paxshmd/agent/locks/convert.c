@@ -75,6 +75,9 @@ void convert_finish(struct agent *a, uint32_t i)
 	struct host_lock *l = host_lock_of(a, i);
 	uint32_t request = l->granting;
 	struct request *r = request_of(a, request);
+
+	ASSERT(r->state == REQUEST_GRANTING);
+	ASSERT(l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX); /* so no writer came in between */
 	bool taken = take_gate(a, i, r->session, l->granting_count);
 
 	CHANGE(l->granting, 0);

@@ -120,6 +120,7 @@ static void enter_stage(struct agent *a, struct search *s, enum search_stage sta
 
 static void add_node(struct search *s, uint8_t parent, const struct edge *e)
 {
+	ASSERT(s->n_nodes < ARRAY_LEN(s->nodes));
 	s->nodes[s->n_nodes++] = (struct search_node){ .parent = parent, .edge = *e };
 }
 

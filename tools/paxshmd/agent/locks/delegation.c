@@ -14,6 +14,9 @@ void delegation_begin(struct agent *a, uint32_t i, const struct lock_hold *hold)
 	struct host_lock *l = host_lock_of(a, i);
 	struct gate_terms *t = gate_terms_of(a, i);
 	uint32_t count = 0;
+
+	ASSERT(hold->incarnation == a->state.header->incarnation);
+	ASSERT(!l->name);
 	bool started = gate_start(a, i, hold->died, &count);
 
 	if (hold->mode == LOCK_MODE_PR)

@@ -47,6 +47,7 @@ static bool finish_grant(struct agent *a, uint32_t i)
 	bool died = false;
 	enum gate_next next = GATE_AGAIN;
 
+	ASSERT(r->state == REQUEST_GRANTING);
 	tally_give(a, i);
 	for (unsigned n = 0; n < GATE_TRIES_SURE && next == GATE_AGAIN; n++)
 		next = gate_give(&a->gates, i, l->granting_count, r->session, &died);
@@ -83,6 +84,8 @@ static bool grant_oldest(struct agent *a, uint32_t i)
 	struct host_lock *l = host_lock_of(a, i);
 	uint32_t request = l->head;
 
+	ASSERT(leases_allow_grants(a));
+	ASSERT(!l->granting);
 	if (gate_take_back(a, i, NEVER) != GATE_DONE)
 		return false;
 	request_unlink(a, request);

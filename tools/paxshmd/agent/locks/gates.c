@@ -212,8 +212,11 @@ bool gate_has_waiters(struct agent *a, uint32_t i)
 
 bool gate_open_to_next(struct agent *a, uint32_t i)
 {
+	const struct host_lock *l = host_lock_of(a, i);
 	struct gate_pass p = gate_agent_pass(&a->gates, i);
 
+	ASSERT(l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX);
+	ASSERT(leases_allow_grants(a));
 	tally_give(a, i);
 	for (uint32_t n = steps_through_queue(a); n; n--)
 		switch (gate_open(&a->gates, &p)) {

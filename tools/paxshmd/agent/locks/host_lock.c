@@ -118,6 +118,7 @@ uint32_t host_lock_new(struct agent *a, bool name, const void *key, uint32_t len
 		CHANGE(p->locks_high, i);
 	}
 	l = &a->state.locks[i];
+	ASSERT(!l->key_len); /* it is free */
 	bool had = had_key(a, i, name, key, len);
 	undo_save(&a->undo, l, HOST_LOCK_HEAD + len);
 	memset(l, 0, HOST_LOCK_HEAD);

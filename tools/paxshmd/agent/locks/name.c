@@ -83,6 +83,8 @@ static void grant_oldest(struct agent *a, uint32_t i)
 	uint32_t first = l->head;
 	struct request *r = request_of(a, first);
 
+	ASSERT(leases_allow_grants(a));
+	ASSERT(!l->sharers); /* one process has a name */
 	request_unlink(a, first);
 	request_share(a, first);
 	name_show_holder(a, i);

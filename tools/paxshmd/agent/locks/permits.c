@@ -84,6 +84,7 @@ void permit_granted(struct agent *a, uint32_t i, const struct lock_hold *hold)
 {
 	struct host_lock *l = host_lock_of(a, i);
 
+	ASSERT(hold->delegation > l->delegation); /* release_owed() relies on this order */
 	undo_save(&a->undo, l, HOST_LOCK_HEAD);
 	l->state = HOST_LOCK_PERMITTED;
 	l->limit = hold->limit;
@@ -105,6 +106,7 @@ static void grant_oldest(struct agent *a, uint32_t i)
 		.flags = COMPLETION_PERMIT | (l->died ? COMPLETION_DIED : 0),
 	};
 
+	ASSERT(leases_allow_grants(a));
 	request_unlink(a, first);
 	CHANGE(r->token, l->base);
 	CHANGE(r->number, l->delegation);

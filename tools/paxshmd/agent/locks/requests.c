@@ -59,6 +59,7 @@ uint32_t request_new(struct agent *a, uint32_t slot, const struct ring_request *
 		CHANGE(p->requests_high, i);
 	}
 	request = &a->state.requests[i];
+	ASSERT(request->state == REQUEST_FREE);
 	undo_save(&a->undo, request, sizeof(*request));
 	*request = (struct request){
 		.gen = request->gen,
@@ -196,7 +197,10 @@ void request_watch(struct agent *a, uint32_t i, enum request_state state, uint64
 
 void request_share(struct agent *a, uint32_t i)
 {
-	push(a, i, &host_lock_of(a, request_of(a, i)->lock)->sharers, REQUEST_SHARING)->since_ns = a->now_ns;
+	struct host_lock *l = host_lock_of(a, request_of(a, i)->lock);
+
+	ASSERT(l->state == HOST_LOCK_PERMITTED || (l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_PR));
+	push(a, i, &l->sharers, REQUEST_SHARING)->since_ns = a->now_ns;
 	publish(a, i);
 }
 
@@ -224,6 +228,7 @@ void request_unlink(struct agent *a, uint32_t i)
 	else
 		l->sharers = r->next;
 	if (r->state == REQUEST_WAITING) {
+		ASSERT(l->n_waiting > 0);
 		l->n_waiting--;
 		l->n_blocking -= !(r->flags & REQUEST_TRY);
 	} else if (r->state == REQUEST_QUERYING) {

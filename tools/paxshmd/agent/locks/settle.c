@@ -37,6 +37,7 @@ bool settle_acquire(struct agent *a, uint32_t i, struct command *c)
 {
 	struct host_lock *l = host_lock_of(a, i);
 
+	ASSERT(l->state == HOST_LOCK_NONE);
 	if (tokens_exhausted(a, i))
 		return false;
 	struct lock_access wanted = host_lock_wanted(a, i);
@@ -130,7 +131,11 @@ bool settle_release(struct agent *a, uint32_t i)
 		.release = { .delegation = l->delegation },
 	};
 
-	ASSERT(!l->queued);
+	ASSERT(l->state == HOST_LOCK_DELEGATED);
+	ASSERT(!l->queued); /* RELEASE names the grant of the log */
+	ASSERT(!l->sharers);
+	ASSERT(!l->granting);
+	ASSERT(!l->conversion);
 	if (l->name) {
 		c.flags = l->died ? COMMAND_DIED : 0;
 		c.release.used = l->shared_tokens;

@@ -64,6 +64,7 @@ static void grant_oldest(struct agent *a, uint32_t i)
 	struct request *r = request_of(a, first);
 	uint64_t token = readers_draw(a, i);
 
+	ASSERT(leases_allow_grants(a));
 	if (!token) /* readers have just drawn the last one */
 		return;
 	request_unlink(a, first);
