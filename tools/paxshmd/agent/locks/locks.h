@@ -253,7 +253,8 @@ enum settled permits_settle(struct agent *a, uint32_t lock);  /* while permits_r
 /* ---- settle.c: what happens to a host lock next ---- */
 
 /* After each change to a host lock or its requests, within the current transaction. A delegated lock waits for the next
- * turn, because each step at its gate needs a transaction of its own. */
+ * turn, because each step at its gate needs a transaction of its own. So does any lock while a snapshot is being
+ * installed. */
 void settle_lock(struct agent *a, uint32_t lock);
 
 /* Between two transactions only: without waiting for the next turn. */

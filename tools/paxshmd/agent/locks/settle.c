@@ -226,6 +226,7 @@ static bool is_unused(struct agent *a, uint32_t i)
 /* Advances the host lock, then queues it for its next step, or frees it if nothing uses it. */
 static void settle(struct agent *a, uint32_t i)
 {
+	ASSERT(!snapshot_installing(a)); /* advance() reads the rows of the tables */
 	switch (advance(a, i)) {
 	case SETTLE_NEXT_TURN: settle_next_turn(a, i); break;
 	case SETTLE_WITH_ROOM: settle_with_room(a, i); break;
@@ -245,7 +246,7 @@ bool settle_query_tries(struct agent *a, uint32_t lock)
 
 void settle_lock(struct agent *a, uint32_t i)
 {
-	if (host_lock_is_granted(host_lock_of(a, i)))
+	if (host_lock_is_granted(host_lock_of(a, i)) || snapshot_installing(a))
 		settle_next_turn(a, i);
 	else
 		settle(a, i);
