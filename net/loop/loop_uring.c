@@ -425,6 +425,12 @@ int loop_uring_open(struct loop **ret, enum loop_flavour flavour, const char **r
 		*ret_why = "this kernel's io_uring lacks multishot receive or cancelling: both need Linux 6.0";
 		return -ENOSYS;
 	}
+	/* A child with the ring's mapping would keep the ring and its sockets open after this process has ended. */
+	rc = io_uring_ring_dontfork(&u->ring);
+	if (rc < 0) {
+		loop_close(&u->base);
+		return rc;
+	}
 	(void)io_uring_register_ring_fd(&u->ring); /* saves looking the ring up in each call; not vital */
 	*ret = &u->base;
 	return 0;

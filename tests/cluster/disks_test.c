@@ -83,6 +83,27 @@ Test(disks, so_does_one_whose_disk_hangs)
 	cut_power_with_one(BAD_DISK_HANGS, "era file not written yet");
 }
 
+/* The writer is a child of the agent, and outlives it. Host 3 is dialled by the others, which must notice
+ * that its links have ended. */
+Test(disks, a_writer_that_hangs_keeps_no_link_of_a_dead_agent_open)
+{
+	unsigned calls;
+
+	bad_disk_begin();
+	start(bad_disk_attach);
+	power_off();
+	calls = bad_disk_calls(3);
+	bad_disk_set(3, BAD_DISK_HANGS);
+	power_on();
+	rig_settle(0);
+	RIG_WAIT(bad_disk_calls(3) > calls, "the writer hangs");
+	rig_kill_agent(3);
+	rig_back(3);
+	expect_higher_token(2);
+	expect_higher_token(3);
+	rig_end();
+}
+
 Test(disks, while_most_of_them_fail_nothing_begins_anew)
 {
 	struct puppet *p;
