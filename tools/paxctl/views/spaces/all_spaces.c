@@ -85,7 +85,7 @@ static unsigned count(const struct space_survey *all, bool (*matches)(const stru
 	return n;
 }
 
-static int exit_status(const struct space_survey *all)
+static int survey_exit_status(const struct space_survey *all)
 {
 	const struct space_state *first;
 
@@ -120,7 +120,7 @@ int all_spaces_report(const struct space_survey *all, const char *command)
 		print_error("paxctl: %s: this host is an observer, and sees only the spaces that run on it; a voter "
 			    "sees all\n",
 			    command);
-	return exit_status(all);
+	return survey_exit_status(all);
 }
 
 json_t *all_spaces_add_json(const struct space_survey *all, json_t *out)
