@@ -49,7 +49,7 @@ static void in_network_of(unsigned n, const char *command)
 	snprintf(pid, sizeof(pid), "%d", (int)rig->host[n].keeper.pid);
 	int status = rig_run(said, sizeof(said), (const char *const[]){ "nsenter", "-t", pid, "-n", "sh", "-c", command, NULL });
 
-	cr_assert(exited(status, 0), "%s: %s", command, said);
+	cr_assert(rig_exited(status, 0), "%s: %s", command, said);
 }
 
 Test(addresses, an_address_that_is_not_up_yet_is_waited_for)
@@ -62,7 +62,7 @@ Test(addresses, an_address_that_is_not_up_yet_is_waited_for)
 	rig_start_host(1, true);
 	rig_log_wait(1, "event=address.waits");
 	rig_log_wait(1, "no address of this host is up");
-	cr_assert(exited(rig_paxctl(said, 1, "status"), 75), "programs find their agent, and no quorum yet: %s", said);
+	cr_assert(rig_exited(rig_paxctl(said, 1, "status"), 75), "programs find their agent, and no quorum yet: %s", said);
 	rig_kill_agent(1);
 	rig_back(1);
 

@@ -141,6 +141,6 @@ Test(async, a_command_is_ended_when_only_its_second_lock_is_lost)
 	cr_assert_eq(gate_decline(&view, gate, gate_owner(word), gate_count(word)), GATE_TELL);
 	int status = rig_wait(paxctl);
 
-	cr_expect(WIFEXITED(status) && WEXITSTATUS(status) == 70, "%x", (unsigned)status);
+	cr_expect(rig_exited(status, 70), "%x", (unsigned)status);
 	rig_end();
 }

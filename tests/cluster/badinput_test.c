@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -114,14 +113,14 @@ Test(badinput, memory_that_is_used_up)
 	cr_assert(strstr(paxshm_open_reason(), "cannot open another session: Cannot allocate memory"), "%s",
 		  paxshm_open_reason());
 	cr_assert_gt(rig_log_count(1, "event=session.refused"), 0);
-	cr_assert(exited(rig_paxctl(said, 1, "lock", "k", "--", "true"), 69));
+	cr_assert(rig_exited(rig_paxctl(said, 1, "lock", "k", "--", "true"), 69));
 	cr_assert(strstr(said, "cannot open another session"), "%s", said);
 
 	/* Who is in is served as before, here and elsewhere. */
 	cr_assert_eq(paxshm_lock(s, "k"), 0);
-	cr_assert(exited(rig_paxctl(said, 2, "lock", "-n", "k", "--", "true"), 1));
+	cr_assert(rig_exited(rig_paxctl(said, 2, "lock", "-n", "k", "--", "true"), 1));
 	cr_assert_eq(paxshm_unlock(s, "k"), 0);
-	cr_assert(exited(rig_paxctl(said, 3, "lock", "k", "--", "true"), 0), "%s", said);
+	cr_assert(rig_exited(rig_paxctl(said, 3, "lock", "k", "--", "true"), 0), "%s", said);
 	expect_untouched();
 	cr_assert_eq(rig_agent(1).pid, agent, "it is the same agent still");
 
@@ -158,9 +157,9 @@ Test(badinput, a_full_lock_table)
 	cr_assert_eq(rc, -ENOSPC);
 	/* It is full for everybody alike, and the locks that are there still change owners. */
 	cr_assert_eq(paxshm_lock(t, "another"), -ENOSPC);
-	cr_assert(exited(rig_paxctl(said, 2, "lock", "another", "--", "true"), 71));
+	cr_assert(rig_exited(rig_paxctl(said, 2, "lock", "another", "--", "true"), 71));
 	cr_assert(strstr(said, "raise \"locks\""), "%s", said);
-	cr_assert(exited(rig_paxctl(said, 2, "lock", "-n", "fill 3", "--", "true"), 1));
+	cr_assert(rig_exited(rig_paxctl(said, 2, "lock", "-n", "fill 3", "--", "true"), 1));
 	rig_same_tables();
 	expect_untouched();
 	cr_assert_eq(paxshm_unlock(s, "fill 7"), 0);
@@ -232,8 +231,8 @@ Test(badinput, keys_that_are_none)
 	cr_assert_eq(paxshm_lock(s, key), -ENAMETOOLONG);
 	cr_assert_eq(paxshm_holder(s, key, sizeof(key) - 1, 0, &who), -ENAMETOOLONG);
 	cr_assert_eq(paxshm_holder(s, key, 0, 0, &who), -EINVAL);
-	cr_assert(exited(rig_paxctl(said, 1, "lock", key, "--", "true"), 64));
-	cr_assert(exited(rig_paxctl(said, 1, "lock", "", "--", "true"), 64));
+	cr_assert(rig_exited(rig_paxctl(said, 1, "lock", key, "--", "true"), 64));
+	cr_assert(rig_exited(rig_paxctl(said, 1, "lock", "", "--", "true"), 64));
 	key[PAXSHM_KEY_MAX] = '\0';
 	cr_assert_eq(paxshm_lock(s, key), 0);
 	cr_assert_eq(paxshm_close(s), 0);
@@ -344,14 +343,10 @@ Test(badinput, strangers_at_the_door)
 /* Children that misbehave in their session, one after the other; none of them asserts. */
 static void misbehave(void (*how)(const char *socket, uint64_t seed), const char *socket, uint64_t seed)
 {
-	pid_t pid, parent = getpid();
+	pid_t pid = rig_fork();
 
-	fflush(NULL);
-	pid = fork();
 	if (pid == 0) {
-		prctl(PR_SET_PDEATHSIG, SIGKILL);
-		if (getppid() == parent)
-			how(socket, seed);
+		how(socket, seed);
 		_exit(0);
 	}
 	rig_wait(pid);
@@ -494,7 +489,7 @@ Test(badinput, nonsense_in_a_ring_ends_that_session_alone)
 		if (pid == 0)
 			write_nonsense(rig->host[1].socket, i);
 		int status = rig_wait(pid);
-		cr_assert(exited(status, 0), "%s: %d", nonsense[i].what, WEXITSTATUS(status));
+		cr_assert(rig_exited(status, 0), "%s: %d", nonsense[i].what, WEXITSTATUS(status));
 		expect_untouched();
 		RIG_WAIT(rig_holder(1, "banned").host_id == 0, "%s", nonsense[i].what);
 	}

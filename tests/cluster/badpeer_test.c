@@ -230,7 +230,7 @@ Test(badpeer, a_host_of_another_configuration)
 				       : "the peer has locks = 2048, this host has 1024: give both hosts the same");
 	expect_untouched();
 	cr_assert_eq(kill(pid, SIGTERM), 0);
-	cr_assert(exited(rig_wait(pid), 0));
+	cr_assert(rig_exited(rig_wait(pid), 0));
 
 	/* With the right one it comes in, to learn, and gets its vote back. */
 	rig_start_host(3, true);

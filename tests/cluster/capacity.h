@@ -5,7 +5,6 @@
 
 #include <signal.h>
 #include <stdio.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -30,17 +29,16 @@ static inline pid_t program_start(unsigned host, bool (*work)(paxshm_session *s)
 	int ends[2];
 
 	cr_assert_eq(pipe(ends), 0);
-	pid_t pid = fork();
+	pid_t pid = rig_fork();
 
 	if (pid == 0) {
-		prctl(PR_SET_PDEATHSIG, SIGKILL);
 		done = paxshm_open(&s, &options) == 0 && work(s);
 		while (write(ends[1], &done, sizeof(done)) > 0)
 			pause();
 		_exit(1);
 	}
 	close(ends[1]);
-	cr_assert(pid > 0 && read(ends[0], &done, sizeof(done)) > 0 && done, "the program has failed");
+	cr_assert(read(ends[0], &done, sizeof(done)) > 0 && done, "the program has failed");
 	close(ends[0]);
 	return pid;
 }

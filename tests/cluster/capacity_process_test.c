@@ -309,14 +309,11 @@ static bool use_all(paxshm_session *s)
 
 static pid_t fork_sleeper(void)
 {
-	pid_t pid = fork();
+	pid_t pid = rig_fork();
 
-	if (pid == 0) {
-		prctl(PR_SET_PDEATHSIG, SIGKILL);
+	if (pid == 0)
 		for (;;)
 			pause();
-	}
-	cr_assert(pid > 0);
 	return pid;
 }
 

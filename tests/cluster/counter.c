@@ -10,7 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -19,7 +18,7 @@
 #include "tests/path_key.h"
 
 /* The file. One write of it is not torn by a kill: it is copied into one page. */
-struct era_entry {
+struct record {
 	uint64_t count, token, by[COUNTER_WORKERS];
 	uint32_t inside, worker; /* pid; 0: nobody */
 };
@@ -33,7 +32,7 @@ struct worker {
 struct counter { /* shared by test and workers */
 	char path[128], key[PAXSHM_KEY_MAX + 1];
 	struct worker workers[COUNTER_WORKERS];
-	struct era_entry seen; /* as of the last turn, for the test */
+	struct record seen; /* as of the last turn, for the test */
 	uint64_t deaths_told;
 	unsigned stop, broken;
 	char words[256]; /* what is broken */
@@ -61,7 +60,7 @@ static bool broken(const struct counter *c)
 
 static void take_turn(struct counter *c, unsigned w, int file, const struct paxshm_grant *grant)
 {
-	struct era_entry r = { 0 }, again;
+	struct record r = { 0 }, again;
 	bool died = grant->flags & PAXSHM_OWNER_DIED;
 
 	if (pread(file, &r, sizeof(r), 0) < 0)
@@ -141,20 +140,14 @@ struct counter *counter_new(const char *name)
 
 void counter_work(struct counter *c, unsigned w, unsigned host)
 {
-	pid_t parent = getpid(), pid;
-
 	cr_assert_lt(w, COUNTER_WORKERS);
 	cr_assert_eq(c->workers[w].pid, 0);
-	fflush(NULL);
-	pid = fork();
+	pid_t pid = rig_fork();
+
 	if (pid == 0) {
-		prctl(PR_SET_PDEATHSIG, SIGKILL);
-		if (getppid() != parent)
-			_exit(1);
 		compat_close_from(3);
 		work(c, w, rig->host[host].socket);
 	}
-	cr_assert(pid > 0);
 	c->workers[w].pid = pid;
 	c->workers[w].host = host;
 }
@@ -207,7 +200,7 @@ void counter_wait(struct counter *c, uint64_t n, int each)
 void counter_check(struct counter *c)
 {
 	int file = open(c->path, O_RDONLY | O_CLOEXEC);
-	struct era_entry r = { 0 };
+	struct record r = { 0 };
 	uint64_t sum = 0;
 
 	__atomic_store_n(&c->stop, 1, __ATOMIC_RELEASE);

@@ -67,7 +67,7 @@ static void check_next(pid_t next)
 	off_t size;
 
 	int status = rig_wait(next);
-	cr_assert(WIFEXITED(status) && WEXITSTATUS(status) == 0);
+	cr_assert(rig_exited(status, 0));
 	size = written();
 	cr_assert_eq(pread(diary, text, 9, size - 9), 9);
 	cr_assert_str_eq(text, "next\nend\n", "somebody wrote beside the next owner");
@@ -92,12 +92,6 @@ static void signal_all(const struct process *p, unsigned n, int sig)
 		process_signal(&p[i], sig);
 }
 
-static void signal_host(unsigned n, int sig)
-{
-	rig_signal_agent(n, sig);
-	process_signal(&rig->host[n].keeper, sig);
-}
-
 enum { KILL_PAXCTL = 1,
        STOP_PAXCTL = 2,
        STOP_JOB = 4, /* paxctl and all below it, as a batch system does that suspends a job */
@@ -119,7 +113,7 @@ static void strike(pid_t ctl, unsigned n, unsigned what)
 	if (what & STOP_AGENT)
 		rig_signal_agent(n, SIGSTOP);
 	if (what & STOP_HOST)
-		signal_host(n, SIGSTOP);
+		rig_signal_host(n, SIGSTOP);
 	if (what & KILL_HOST)
 		rig_kill_host(n);
 }
@@ -137,12 +131,12 @@ static void ends_in_time(unsigned what)
 	strike(ctl, n, what);
 	check_next(next);
 	if (what & STOP_HOST)
-		signal_host(n, SIGCONT);
+		rig_signal_host(n, SIGCONT);
 	if (what & STOP_AGENT)
 		rig_signal_agent(n, SIGCONT);
 	kill(ctl, SIGCONT);
 	int status = rig_wait(ctl);
-	cr_assert(what & KILL_PAXCTL ? WIFSIGNALED(status) : WIFEXITED(status) && WEXITSTATUS(status) == 70, "%x", (unsigned)status);
+	cr_assert(what & KILL_PAXCTL ? WIFSIGNALED(status) : rig_exited(status, 70), "%x", (unsigned)status);
 	rig_end();
 }
 
@@ -181,9 +175,9 @@ Test(guard, a_command_whose_guard_hangs_ends_with_the_lease)
 		cr_skip_test("this host lets nobody trace a process");
 	cr_assert_eq(ptrace(PTRACE_INTERRUPT, guard.pid, NULL, NULL), 0);
 	rig_unwatch(n);
-	signal_host(n, SIGSTOP);
+	rig_signal_host(n, SIGSTOP);
 	check_next(command(other, NEXT));
-	signal_host(n, SIGCONT);
+	rig_signal_host(n, SIGCONT);
 	RIG_WAIT(waitpid(guard.pid, NULL, WNOHANG) < 0);
 	cr_assert_eq(rig_wait(ctl), W_EXITCODE(70, 0));
 	cr_assert(has("paxctl: k: the command was killed because its guard hung"));

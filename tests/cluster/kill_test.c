@@ -411,7 +411,7 @@ Test(kill, programs_come_and_go_while_their_agent_dies)
 	}
 	close(stop[1]);
 	int status = rig_wait(pid);
-	cr_assert(WIFEXITED(status) && WEXITSTATUS(status) == 0, "every open, lock, unlock and close succeeded");
+	cr_assert(rig_exited(status, 0), "every open, lock, unlock and close succeeded");
 	RIG_WAIT(rig_status(1).sessions == 1, "no session is left behind but ours");
 	rig_end();
 }

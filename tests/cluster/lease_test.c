@@ -16,11 +16,6 @@
 
 RIG_SUITE(lease);
 
-static bool exited(int status, int with)
-{
-	return WIFEXITED(status) && WEXITSTATUS(status) == with;
-}
-
 /* Commands leave one word after the other, each when it happened; the owner that comes behind them, its own. */
 struct diary {
 	int file;
@@ -68,11 +63,11 @@ static void agent_stops_under(const char *script)
 	pid_t next = command(other, "k", "echo next", &d);
 	RIG_WAIT(rig_waiting(other, "k") == 1);
 	rig_signal_agent(n, SIGSTOP); /* it can warn nobody */
-	cr_assert(exited(rig_wait(next), 0));
+	cr_assert(rig_exited(rig_wait(next), 0));
 	cr_assert_str_eq(diary_read(&d), "runs\ntold\npaxctl: k: the command was terminated because this host was cut "
 					 "off from the cluster and about to lose the lock\nnext\n");
 	rig_signal_agent(n, SIGCONT);
-	cr_assert(exited(rig_wait(ctl), 70), "the lock was lost");
+	cr_assert(rig_exited(rig_wait(ctl), 70), "the lock was lost");
 	rig_end();
 }
 
@@ -105,7 +100,7 @@ Test(lease, a_command_rides_out_every_change_of_leader)
 		rig_signal_agent(old, SIGCONT);
 		rig_settle(0);
 		snprintf(said, sizeof(said), "h%u", rig_follower(0));
-		cr_assert(exited(rig_paxctl(said, 1, "leader", "move", said), 0), "%s", said);
+		cr_assert(rig_exited(rig_paxctl(said, 1, "leader", "move", said), 0), "%s", said);
 	}
 	cr_assert_str_eq(diary_read(&d), "runs\n");
 	kill(ctl, SIGTERM); /* passed on: it is the command's end, not the lock's */
@@ -129,21 +124,21 @@ Test(lease, the_leader_moves_and_nobody_notices)
 
 		counter_wait(c, 2, 1);
 		snprintf(name, sizeof(name), "h%u", to);
-		cr_assert(exited(rig_paxctl(said, asked, "leader", "move", name), 0), "%s", said);
+		cr_assert(rig_exited(rig_paxctl(said, asked, "leader", "move", name), 0), "%s", said);
 		RIG_WAIT(rig_leader() == to);
 		snprintf(expected, sizeof(expected), "h%u\n", to);
-		cr_assert(exited(rig_paxctl(said, to, "leader"), 0));
+		cr_assert(rig_exited(rig_paxctl(said, to, "leader"), 0));
 		cr_assert_str_eq(said, expected);
 		cr_assert_eq(puppet_check(owner, "mine"), 0);
 	}
-	cr_assert(exited(rig_paxctl(said, 1, "leader", "move", "h4"), 64), "an observer");
+	cr_assert(rig_exited(rig_paxctl(said, 1, "leader", "move", "h4"), 64), "an observer");
 	cr_assert(strstr(said, "not a voter"), "%s", said);
-	cr_assert(exited(rig_paxctl(said, 1, "leader", "move", "nobody"), 64));
+	cr_assert(rig_exited(rig_paxctl(said, 1, "leader", "move", "nobody"), 64));
 	cr_assert(strstr(said, "no such host"), "%s", said);
 	unsigned down = rig_follower(0);
 	rig_signal_agent(down, SIGSTOP);
 	RIG_WAIT(rig_log_count(rig_leader(), "event=link.down") ||
-		 exited(rig_paxctl(said, rig_leader(), "leader", "move", rig->host[down].name), 75));
+		 rig_exited(rig_paxctl(said, rig_leader(), "leader", "move", rig->host[down].name), 75));
 	rig_signal_agent(down, SIGCONT);
 	counter_check(c);
 	puppet_free(owner);

@@ -31,7 +31,7 @@ Test(leave, a_lock_whose_command_has_just_ended_is_free_when_its_host_is_stopped
 	kill(pid, SIGKILL);
 	cr_assert_eq(rig_stop_host(2), 0);
 	int rc = rig_paxctl(said, 1, "lock", "-w", "30", "k", "--", "true");
-	cr_assert(WIFEXITED(rc) && WEXITSTATUS(rc) == 0, "%s", said);
+	cr_assert(rig_exited(rc, 0), "%s", said);
 	rig_wait(paxctl);
 	rig_end();
 }

@@ -45,7 +45,7 @@ Test(members, a_host_that_is_missing_in_the_file_stays_until_it_stops)
 		files_reload(n);
 	keeps(owner, "k");
 	cr_assert_eq(rig_log_count(4, "event=suspended") + rig_log_count(4, "event=declared-down"), 0);
-	cr_assert(exited(rig_paxctl(said, 1, "status"), 0), "%s", said);
+	cr_assert(rig_exited(rig_paxctl(said, 1, "status"), 0), "%s", said);
 	cr_assert(strstr(said, "not in the file"), "%s", said);
 
 	/* A voter that begins with that file, and knows nothing else. */

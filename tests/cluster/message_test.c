@@ -107,7 +107,7 @@ Test(message, full_mailbox_refuses_and_the_rest_comes_in_order)
 	cr_expect_eq(rc, -EAGAIN);
 	cr_expect_eq(sent, 256);
 	rc = rig_paxctl(said, 1, "send", address, "x");
-	cr_expect(WIFEXITED(rc) && WEXITSTATUS(rc) == 1, "status %x", (unsigned)rc);
+	cr_expect(rig_exited(rc, 1), "status %x", (unsigned)rc);
 	cr_expect(strstr(said, "mailbox is full"), "%s", said);
 	for (; paxshm_recv(on[2], &m, 1) == 0; got++)
 		cr_assert_eq(memcmp(m.bytes, &got, sizeof(got)), 0, "message %u is another one", got);

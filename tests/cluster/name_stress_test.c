@@ -12,7 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -34,15 +33,13 @@ static unsigned how_many(unsigned quick, unsigned in_a_long_run)
 /* A process that has a session with host n, and ends with what `work` returns. */
 static pid_t start(unsigned n, int (*work)(paxshm_session *s, void *with), void *with)
 {
-	pid_t pid = fork();
+	pid_t pid = rig_fork();
 
-	cr_assert_geq(pid, 0);
 	if (pid)
 		return pid;
 	struct paxshm_options options = PAXSHM_INIT(options);
 	paxshm_session *s;
 
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	options.socket = rig->host[n].socket;
 	_exit(paxshm_open(&s, &options) ? 100 : work(s, with));
 }
@@ -285,7 +282,7 @@ Test(name_stress, trap_9_the_program_prints_on_while_agents_are_killed)
 	cr_assert_eq(program_after(n, 0).pid, pid);
 	kill(front, SIGUSR1);
 	int status = rig_wait(front);
-	cr_assert(WIFEXITED(status) && WEXITSTATUS(status) == 5, "%x", (unsigned)status);
+	cr_assert(rig_exited(status, 5), "%x", (unsigned)status);
 	cr_assert_eq(rig_run(said, sizeof(said),
 			     (const char *const[]){ "awk", "/last/ { exit $2 != n } $1 != ++n { exit 2 }",
 						    rig_path("diary"), NULL }),

@@ -14,19 +14,12 @@
 
 TestSuite(netns, .fini = rig_fini, .timeout = 100);
 
-static bool runs(const char *const argv[])
-{
-	char said[512];
-
-	return rig_run(said, sizeof(said), argv) == 0;
-}
-
 static void begin(void)
 {
-	if (geteuid() != 0)
-		cr_skip_test("network namespaces need root");
-	if (!runs((const char *const[]){ "ip", "netns", "list", NULL }) || !runs((const char *const[]){ "nft", "--version", NULL }))
-		cr_skip_test("network namespaces need ip(8) of iproute2 and nft(8) of nftables");
+	const char *why_not = rig_why_no_netns();
+
+	if (why_not)
+		cr_skip_test("network namespaces: %s", why_not);
 	rig_start(&(struct rig_plan){ .voters = 3, .netns = true });
 }
 

@@ -21,7 +21,7 @@ static char said[4096];
 #define EXPECT_PAXCTL(status, n, ...) \
 	do { \
 		int got_ = rig_paxctl(said, n, __VA_ARGS__); \
-		cr_assert(WIFEXITED(got_) && WEXITSTATUS(got_) == (status), "status %x: %s", got_, said); \
+		cr_assert(rig_exited(got_, status), "status %x: %s", got_, said); \
 	} while (0)
 
 /* The second gets it when the first gives it back, on its own host and on another. */
@@ -131,6 +131,6 @@ Test(old_kernel, a_kernel_without_pidfd_open_is_named)
 	int status = pclose(out);
 
 	said[len] = '\0';
-	cr_assert(WIFEXITED(status) && WEXITSTATUS(status) == 1, "status %x: %s", status, said);
+	cr_assert(rig_exited(status, 1), "status %x: %s", status, said);
 	cr_assert(strstr(said, "pidfd_open") && strstr(said, "Linux 5.3"), "%s", said);
 }

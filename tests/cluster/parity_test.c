@@ -17,11 +17,6 @@
 
 RIG_SUITE(parity);
 
-static bool exited(int status, int code)
-{
-	return WIFEXITED(status) && WEXITSTATUS(status) == code;
-}
-
 static bool died_of(int status, int signal)
 {
 	return WIFSIGNALED(status) && WTERMSIG(status) == signal;
@@ -166,7 +161,7 @@ Test(parity, row_1_from_the_command_line)
 	RIG_WAIT(rig_waiting(1, "k") == 1);
 	cr_assert(silent(out), "the command ran without the lock");
 	cr_assert_eq(puppet_unlock(p, "k"), 0);
-	cr_assert(exited(rig_wait(ctl), 0));
+	cr_assert(rig_exited(rig_wait(ctl), 0));
 	cr_assert_gt(read(out, said, sizeof(said) - 1), 0);
 	cr_assert_eq(sscanf(said, "ran %31s %llu", key, &token), 2);
 	cr_assert_str_eq(key, "k");
@@ -174,10 +169,10 @@ Test(parity, row_1_from_the_command_line)
 	close(out);
 
 	/* It ends as the command does, and the lock with it. */
-	cr_assert(exited(rig_paxctl(said, 3, "lock", "k", "--", "sh", "-c", "exit 7"), 7));
+	cr_assert(rig_exited(rig_paxctl(said, 3, "lock", "k", "--", "sh", "-c", "exit 7"), 7));
 	status = rig_paxctl(said, 3, "lock", "k", "--", "sh", "-c", "kill -TERM $$");
 	cr_assert(died_of(status, SIGTERM));
-	cr_assert(exited(rig_paxctl(said, 3, "lock", "k", "--", "/nowhere"), 127));
+	cr_assert(rig_exited(rig_paxctl(said, 3, "lock", "k", "--", "/nowhere"), 127));
 	cr_assert_eq(puppet_try(p, "k").rc, 0);
 	puppet_free(p);
 	rig_end();
@@ -236,14 +231,14 @@ Test(parity, row_2_from_the_command_line)
 	cr_assert_eq(puppet_lock(p, "k").rc, 0);
 	snprintf(who, sizeof(who), "pid %d on h1", (int)p->process.pid);
 	for (unsigned n = 1; n <= 2; n++) {
-		cr_assert(exited(rig_paxctl(said, n, "lock", "-n", "k", "--", "echo", "ran"), 1));
+		cr_assert(rig_exited(rig_paxctl(said, n, "lock", "-n", "k", "--", "echo", "ran"), 1));
 		cr_assert(strstr(said, who), "%s", said);
 		cr_assert_not(strstr(said, "ran"));
 	}
-	cr_assert(exited(rig_paxctl(said, 2, "lock", "-n", "-E", "9", "k", "--", "true"), 9));
-	cr_assert(exited(rig_paxctl(said, 2, "lock", "-w", "0.05", "-E", "9", "k", "--", "true"), 9));
+	cr_assert(rig_exited(rig_paxctl(said, 2, "lock", "-n", "-E", "9", "k", "--", "true"), 9));
+	cr_assert(rig_exited(rig_paxctl(said, 2, "lock", "-w", "0.05", "-E", "9", "k", "--", "true"), 9));
 	puppet_free(p);
-	cr_assert(exited(rig_paxctl(said, 2, "lock", "k", "--", "true"), 0));
+	cr_assert(rig_exited(rig_paxctl(said, 2, "lock", "k", "--", "true"), 0));
 	rig_end();
 }
 
@@ -268,7 +263,7 @@ Test(parity, row_3_retry_waits_for_a_majority)
 	}
 	let_all_go_on();
 	cr_assert_eq(puppet_answer(p).rc, 0);
-	cr_assert(exited(rig_wait(ctl), 0));
+	cr_assert(rig_exited(rig_wait(ctl), 0));
 	cr_assert_not(silent(out));
 	close(out);
 	puppet_free(p);
@@ -361,9 +356,9 @@ Test(parity, row_5_return_answers_that_there_is_no_quorum)
 	cr_assert_eq(puppet_do(p, &o).rc, -ENETUNREACH);
 	o.flags = PAXSHM_NOWAIT;
 	cr_assert_eq(puppet_do(p, &o).rc, PAXSHM_NO_QUORUM);
-	cr_assert(exited(rig_paxctl(said, 1, "lock", "--no-quorum", "return", "k", "--", "echo", "ran"), 75));
+	cr_assert(rig_exited(rig_paxctl(said, 1, "lock", "--no-quorum", "return", "k", "--", "echo", "ran"), 75));
 	cr_assert_not(strstr(said, "ran"));
-	cr_assert(exited(rig_paxctl(said, 1, "status"), 75));
+	cr_assert(rig_exited(rig_paxctl(said, 1, "status"), 75));
 	let_all_go_on();
 	cr_assert_eq(puppet_do(p, &o).rc, 0);
 	puppet_free(p);
@@ -436,12 +431,12 @@ Test(parity, row_6_another_process_is_another_owner)
 
 	cr_assert_eq(puppet_lock(p, "k").rc, 0);
 	cr_assert_eq(puppet_lock(p, "k").rc, 0);
-	cr_assert(exited(rig_paxctl(said, 1, "lock", "-n", "k", "--", "true"), 1));
+	cr_assert(rig_exited(rig_paxctl(said, 1, "lock", "-n", "k", "--", "true"), 1));
 	puppet_free(p);
 
 	/* As with flock(1), a command that locks what it was started under is a program of its own. */
 	snprintf(inner, sizeof(inner), "%s lock -n -E 9 --socket %s k -- true", rig_program("paxctl"), rig->host[1].socket);
-	cr_assert(exited(rig_paxctl(said, 1, "lock", "k", "--", "sh", "-c", inner), 9));
+	cr_assert(rig_exited(rig_paxctl(said, 1, "lock", "k", "--", "sh", "-c", inner), 9));
 	rig_end();
 }
 
@@ -513,7 +508,7 @@ Test(parity, row_7_from_the_command_line)
 	cr_assert_not(puppet_answered(p));
 	close(in[1]);
 	cr_assert_eq(puppet_answer(p).rc, 0);
-	cr_assert(exited(rig_wait(ctl), 0));
+	cr_assert(rig_exited(rig_wait(ctl), 0));
 	puppet_free(p);
 	rig_end();
 }
@@ -540,9 +535,9 @@ Test(parity, row_8_every_host_knows_the_process_that_owns_a_lock)
 		cr_assert_eq(paxshm_resolve(rig_watch(n), "lock:k", &seen), 0);
 		expect_holder(&seen, p);
 		snprintf(who, sizeof(who), "%d", (int)p->process.pid);
-		cr_assert(exited(rig_paxctl(said, n, "holder", "k"), 0));
+		cr_assert(rig_exited(rig_paxctl(said, n, "holder", "k"), 0));
 		cr_assert(strstr(said, "h2") && strstr(said, who), "%s", said);
-		cr_assert(exited(rig_paxctl(said, n, "holder", "--json", "--linearizable", "k"), 0));
+		cr_assert(rig_exited(rig_paxctl(said, n, "holder", "--json", "--linearizable", "k"), 0));
 		cr_assert(strstr(said, "\"host\"") && strstr(said, who), "%s", said);
 	}
 	cr_assert_eq(puppet_unlock(p, "k"), 0);
@@ -551,7 +546,7 @@ Test(parity, row_8_every_host_knows_the_process_that_owns_a_lock)
 
 		cr_assert_eq(paxshm_holder(rig_watch(n), "k", 1, PAXSHM_LINEARIZABLE, &untouched), -ESRCH);
 		cr_assert_eq(untouched.pid, 0);
-		cr_assert(exited(rig_paxctl(said, n, "holder", "--linearizable", "k"), 1));
+		cr_assert(rig_exited(rig_paxctl(said, n, "holder", "--linearizable", "k"), 1));
 	}
 	puppet_free(p);
 	rig_end();

@@ -53,11 +53,6 @@ static inline void end(void)
 	rig_end();
 }
 
-static inline bool exited(int status, int code)
-{
-	return WIFEXITED(status) && WEXITSTATUS(status) == code;
-}
-
 static inline void write_file(const char *path, const char *text)
 {
 	FILE *file = fopen(path, "we");
@@ -76,7 +71,7 @@ static inline void expect_no_start(const char *config, const char *host, const c
 			     (const char *const[]){ "paxshmd", "--config", config, "--host", host, "--socket", socket,
 						    "--state", rig_path("nowhere"), NULL });
 
-	cr_assert(exited(status, code), "status %d: %s", status, said);
+	cr_assert(rig_exited(status, code), "status %d: %s", status, said);
 	cr_assert(strstr(said, words), "\"%s\" is not in: %s", words, said);
 	cr_assert(strstr(said, more), "\"%s\" is not in: %s", more, said);
 }

@@ -10,7 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -190,17 +189,13 @@ static _Noreturn void be_puppet(const char *socket)
 struct puppet *puppet_new_err(unsigned host, int err_fd)
 {
 	struct puppet *p = calloc(1, sizeof(*p));
-	pid_t parent = getpid(), pid;
 	int pair[2];
 
 	cr_assert(p);
 	cr_assert_eq(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair), 0);
-	fflush(NULL);
-	pid = fork();
+	pid_t pid = rig_fork();
+
 	if (pid == 0) {
-		prctl(PR_SET_PDEATHSIG, SIGKILL);
-		if (getppid() != parent)
-			_exit(1);
 		if (err_fd >= 0)
 			dup2(err_fd, 2);
 		self.orders = dup2(pair[1], 3);
@@ -208,7 +203,6 @@ struct puppet *puppet_new_err(unsigned host, int err_fd)
 		signal(SIGABRT, SIG_DFL);
 		be_puppet(rig->host[host].socket);
 	}
-	cr_assert(pid > 0);
 	close(pair[1]);
 	p->host = host;
 	p->process = process_of(pid);

@@ -15,7 +15,7 @@ static bool says(unsigned n, int status, const char *text, const char *json)
 	char said[4096], as_json[8192];
 	int rc = rig_paxctl(said, n, "status"), json_rc = rig_paxctl(as_json, n, "status", "--json");
 
-	return WIFEXITED(rc) && WEXITSTATUS(rc) == status && WEXITSTATUS(json_rc) == status && strstr(said, text) && strstr(as_json, json);
+	return rig_exited(rc, status) && WEXITSTATUS(json_rc) == status && strstr(said, text) && strstr(as_json, json);
 }
 
 /* A host lease that the test does not wait for. */

@@ -5,7 +5,6 @@
 #include <pthread.h>
 #include <signal.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -178,7 +177,7 @@ static void read_for_ever(unsigned host, struct store *store, unsigned me)
 	paxshm_session *s;
 	uint64_t last = 0;
 
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL) || paxshm_open(&s, &options) || paxshm_lock_ref(s, key.text, key.len, &l))
+	if (paxshm_open(&s, &options) || paxshm_lock_ref(s, key.text, key.len, &l))
 		_exit(1);
 	for (uint64_t n = 0; paxshm_lock_acquire(l, &shared, &grant) == 0; n++) {
 		uint64_t written = atom_load_seq_cst(&store->written);
@@ -198,9 +197,8 @@ static void read_for_ever(unsigned host, struct store *store, unsigned me)
 static pid_t start_reader(struct store *store, unsigned me)
 {
 	atom_store_relaxed(&store->reads[me], 0);
-	pid_t pid = fork();
+	pid_t pid = rig_fork();
 
-	cr_assert_geq(pid, 0);
 	if (pid == 0)
 		read_for_ever(1 + me % 2, store, me);
 	RIG_WAIT(atom_load_relaxed(&store->reads[me]));

@@ -479,6 +479,12 @@ void rig_signal_agent(unsigned n, int sig)
 	rig->host[n].stopped = sig == SIGSTOP;
 }
 
+void rig_signal_host(unsigned n, int sig)
+{
+	rig_signal_agent(n, sig);
+	process_signal(&rig->host[n].keeper, sig);
+}
+
 static void forget(unsigned n)
 {
 	rig_unwatch(n);

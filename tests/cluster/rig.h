@@ -69,6 +69,7 @@ struct rig {
 
 extern struct rig *rig;
 
+const char *rig_why_no_netns(void); /* NULL: a plan may have `netns`. Needs no rig */
 void rig_start(const struct rig_plan *plan);
 void rig_end(void);
 void rig_fini(void);
@@ -97,6 +98,7 @@ bool rig_serves(unsigned n);
 /* Waits until it has. */
 void rig_back(unsigned n);
 void rig_signal_agent(unsigned n, int signal); /* SIGSTOP, SIGCONT */
+void rig_signal_host(unsigned n, int signal);  /* the same for the agent and its keeper */
 /* kill -9 of the keeper, and with it goes the agent. */
 void rig_kill_host(unsigned n);
 /* Asks a host to end; its exit status, or -1: it had to be killed. */
@@ -146,6 +148,11 @@ void rig_log_wait(unsigned n, const char *text);
 
 /* A new session with host n for the test itself; the test's to close. */
 paxshm_session *rig_open(unsigned n);
+/* As paxshm_open(). It fills in the size, the socket of host n, and RIG_TIMEOUT_MS as the agent's timeout. */
+int rig_try_open(unsigned n, struct paxshm_options options, paxshm_session **ret);
+
+/* As fork(2), but it cannot fail, and the child is killed when the test ends. Needs no rig. */
+pid_t rig_fork(void);
 
 /* Where the built one lies, for our own programs; other names as they are. Static. */
 const char *rig_program(const char *name);
@@ -154,7 +161,8 @@ const char *rig_program(const char *name);
 int rig_run(char *out, size_t cap, const char *const argv[]);
 /* Only starts it, with descriptors as given (-1: /dev/null); it is killed when the test ends. */
 pid_t rig_spawn(int in_fd, int out_fd, const char *const argv[]);
-int rig_wait(pid_t pid); /* its status as of waitpid() */
+int rig_wait(pid_t pid);               /* its status as of waitpid() */
+bool rig_exited(int status, int code); /* whether such a status is that exit code */
 /* paxctl VERB --socket host's ARGS...; as rig_run(). */
 #define rig_paxctl(out, n, verb, ...) \
 	rig_run(out, sizeof(out), \

@@ -96,12 +96,6 @@ static void strike(const struct strike *s, pid_t front)
 		process_signal(&guard, s->sig);
 }
 
-static void signal_host(unsigned n, int sig)
-{
-	rig_signal_agent(n, sig);
-	process_signal(&rig->host[n].keeper, sig);
-}
-
 /* Whoever wrote beside the next program did so between its two lines. */
 static void check_diary(const char *diary)
 {
@@ -132,14 +126,14 @@ Test(run, traps_1_and_2_the_old_program_has_ended_before_the_next_one_starts)
 	for (unsigned i = 0; i < ARRAY_LEN(strikes); i++)
 		RIG_WAIT(waits(other, strikes[i].name));
 	rig_unwatch(n);
-	signal_host(n, SIGSTOP);
+	rig_signal_host(n, SIGSTOP);
 	for (unsigned i = 0; i < ARRAY_LEN(strikes); i++)
 		strike(&strikes[i], old[i]);
 	for (unsigned i = 0; i < ARRAY_LEN(strikes); i++) {
 		cr_assert_eq(rig_wait(next[i]), 0);
 		check_diary(strikes[i].name);
 	}
-	signal_host(n, SIGCONT);
+	rig_signal_host(n, SIGCONT);
 	for (unsigned i = 0; i < ARRAY_LEN(strikes); i++) {
 		kill(old[i], SIGCONT);
 		rig_wait(old[i]);

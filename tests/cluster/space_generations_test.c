@@ -77,21 +77,12 @@ static void start(unsigned observers)
 
 /* ---- programs ---- */
 
-static int try_open(unsigned n, const char *space, paxshm_session **ret)
-{
-	struct paxshm_options options = PAXSHM_INIT(options);
-
-	options.socket = rig->host[n].socket;
-	options.space = space;
-	options.agent_timeout_ms = RIG_TIMEOUT_MS;
-	return paxshm_open(ret, &options);
-}
-
 static paxshm_session *hold(unsigned n, const char *space, uint64_t *ret_token)
 {
 	paxshm_session *s;
 
-	RIG_WAIT(try_open(n, space, &s) == 0, "%s on host %u: %s", space, n, paxshm_open_reason());
+	RIG_WAIT(rig_try_open(n, (struct paxshm_options){ .space = space }, &s) == 0, "%s on host %u: %s", space, n,
+		 paxshm_open_reason());
 	cr_assert_eq(paxshm_lock(s, KEY), 0);
 	cr_assert_eq(paxshm_token(s, KEY, ret_token), 0);
 	return s;

@@ -27,14 +27,9 @@ RIG_SUITE(spaces_look);
 
 static int try_open(unsigned n, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret)
 {
-	struct paxshm_options options = PAXSHM_INIT(options);
+	struct paxshm_options options = { .space = "user", .flags = flags, .deadline_ns = deadline_ns };
 
-	options.socket = rig->host[n].socket;
-	options.space = "user";
-	options.flags = flags;
-	options.deadline_ns = deadline_ns;
-	options.agent_timeout_ms = RIG_TIMEOUT_MS;
-	return paxshm_open(ret, &options);
+	return rig_try_open(n, options, ret);
 }
 
 static paxshm_session *enter(unsigned n, uint32_t flags)

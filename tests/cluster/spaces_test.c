@@ -40,13 +40,7 @@ static void start(const char *settings)
 
 static int try_open(unsigned n, const char *space, uint32_t flags, paxshm_session **ret)
 {
-	struct paxshm_options options = PAXSHM_INIT(options);
-
-	options.socket = rig->host[n].socket;
-	options.space = space;
-	options.flags = flags;
-	options.agent_timeout_ms = RIG_TIMEOUT_MS;
-	return paxshm_open(ret, &options);
+	return rig_try_open(n, (struct paxshm_options){ .space = space, .flags = flags }, ret);
 }
 
 static paxshm_session *enter(unsigned n, const char *space)

@@ -9,12 +9,12 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
 #include "shm/atom.h"
+#include "tests/cluster/rig.h"
 
 #define PAIRS 8u
 #define PIECE 4096u
@@ -255,17 +255,11 @@ void tap_turn(struct tap *r, int wait_ms)
 
 void tap_work(struct tap *r)
 {
-	pid_t parent = getpid(), pid;
+	pid_t pid = rig_fork();
 
-	fflush(NULL);
-	pid = fork();
-	if (pid == 0) {
-		prctl(PR_SET_PDEATHSIG, SIGKILL);
-		while (getppid() == parent)
+	if (pid == 0)
+		for (;;)
 			tap_turn(r, 100);
-		_exit(0);
-	}
-	cr_assert(pid > 0);
 	r->pid = pid;
 	close(r->listener);
 }

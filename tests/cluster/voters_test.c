@@ -67,7 +67,7 @@ Test(voters, a_file_without_its_last_brace_is_not_in_order)
 	int status = rig_run(
 		said, sizeof(said),
 		(const char *const[]){ "paxshmd", "--config", rig_path("cut.conf"), "--host", "a", "--check", NULL });
-	cr_assert(exited(status, 1), "%s", said);
+	cr_assert(rig_exited(status, 1), "%s", said);
 	cr_assert(strstr(said, "/cut.conf:2: the section that begins here is not closed"), "%s", said);
 	rig_end();
 }
@@ -92,7 +92,7 @@ Test(voters, a_lone_founder_beside_a_living_cluster_gives_no_lock)
 	rig_log_wait(2, "the peer's voters have the ids 1, this host's voters 1, 2, 3");
 	rig_log_wait(3, "the peer's voters have the ids 1, this host's voters 1, 2, 3");
 	cr_assert_eq(rig_status(1).quorum, 0);
-	cr_assert(exited(rig_paxctl(said, 1, "status"), 75), "%s", said);
+	cr_assert(rig_exited(rig_paxctl(said, 1, "status"), 75), "%s", said);
 	cr_assert(strstr(said,
 			 "refused   this host grants no locks, because its list of voters differs from that of host "),
 		  "%s", said);

@@ -53,24 +53,6 @@ uint64_t course_seed(const char *variable)
 	return course_setting(variable, random);
 }
 
-static bool runs(const char *const argv[])
-{
-	char said[512];
-
-	return rig_run(said, sizeof(said), argv) == 0;
-}
-
-static const char *why_no_netns(void)
-{
-	if (geteuid() != 0)
-		return "not root";
-	if (!runs((const char *const[]){ "ip", "netns", "list", NULL }))
-		return "no ip(8) that knows namespaces";
-	if (!runs((const char *const[]){ "nft", "--version", NULL }))
-		return "no nft(8)";
-	return NULL;
-}
-
 /* ---- the course of a storm ---- */
 
 static void expect_whole(void)
@@ -375,7 +357,7 @@ static bool relay_has_served(void)
 static void start_hosts(const struct course *c, uint64_t seed)
 {
 	static char settings[512];
-	const char *no_netns = why_no_netns(), *rdma = getenv("STORM_RDMA");
+	const char *no_netns = rig_why_no_netns(), *rdma = getenv("STORM_RDMA");
 	char said[512] = "";
 
 	/* With one processor, a real-time agent that starts would keep the kernel's RDMA device from working, for all

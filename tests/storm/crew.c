@@ -295,7 +295,7 @@ void crew_end(void)
 			continue;
 		crew_resume(w);
 		int status = rig_wait(worker->process.pid);
-		cr_assert(WIFEXITED(status) && WEXITSTATUS(status) == 0, "worker %u ended with status %d", w, status);
+		cr_assert(rig_exited(status, 0), "worker %u ended with status %d", w, status);
 		worker->process = (struct process){ 0 };
 	}
 }
