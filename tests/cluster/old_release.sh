@@ -4,8 +4,9 @@
 # of this repository, into "$old/build". The default is the release before, 0.2.0.
 # shellcheck shell=sh disable=SC2034
 
+. tests/common.sh
 : "${old_commit:=5f304161}" "${old_programs:=build/paxshmd build/paxctl}"
-old=$(realpath "${BUILD:-build}")/$old_commit
+old=$BUILD/$old_commit
 
 build_old() {
 	[ ! -x "$old/${old_programs##* }" ] || return 0
@@ -18,10 +19,8 @@ build_old() {
 }
 
 if [ "${1:-}" != inside ]; then
-	if ! git cat-file -e "$old_commit:Makefile" 2>/dev/null; then
-		echo "not tried: hosts of an earlier version (commit $old_commit is not in this copy of the repository)"
-		exit 0
-	fi
+	git cat-file -e "$old_commit:Makefile" 2>/dev/null ||
+		skip "hosts of an earlier version (commit $old_commit is not in this copy of the repository)"
 	exec 9>"$old.lock" && flock 9 && build_old || exit 1 # two tests may want it at once
 	exec 9>&-
 fi

@@ -6,12 +6,10 @@
 set -u
 
 . tests/cluster/old_release.sh
-BUILD=$(realpath "${BUILD:-build}")
 if [ "${1:-}" != inside ]; then
-	bin=$(mktemp -d) || exit 1
-	trap 'rm -rf "$bin"' EXIT
-	cp "$old/build/paxshmd" "$bin"
-	PAXSHMD=$bin/paxshmd "$BUILD/paxcluster" run -n 1 --config keep_ms=600000 -- "$0" inside </dev/null
+	make_work
+	cp "$old/build/paxshmd" "$work"
+	PAXSHMD=$work/paxshmd "$BUILD/paxcluster" run -n 1 --config keep_ms=600000 -- "$0" inside </dev/null
 	exit
 fi
 

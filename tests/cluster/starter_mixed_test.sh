@@ -6,11 +6,8 @@
 set -u
 
 . tests/cluster/old_release.sh
-BUILD=$(realpath "${BUILD:-build}")
 export PAXSHM_NO_STARTER=1
-[ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run -- "$0" inside </dev/null
-
-. tests/cluster/expect.sh
+in_cluster </dev/null
 
 key=$work/results/of/a/command/that/a/starter/of/another/release/runs
 umask 027

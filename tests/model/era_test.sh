@@ -5,10 +5,8 @@
 set -eu
 
 command -v spin >/dev/null || { echo 'spin is missing: scripts/deps test'; exit 1; }
-top=$PWD
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
+. tests/common.sh
+make_work
 cd "$work"
 
 search() {

@@ -7,12 +7,10 @@
 set -eu
 
 command -v spin >/dev/null || { echo 'spin is missing: scripts/deps test'; exit 1; }
-top=$PWD
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
+. tests/common.sh
+make_work
 cd "$work"
-bad=0 long_mb=${MODEL_LONG_MB:-8000}
+long_mb=${MODEL_LONG_MB:-8000}
 
 # search CFLAGS LIMITS SETTINGS…: what was said is in `said`.
 search() {
