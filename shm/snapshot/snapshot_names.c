@@ -212,7 +212,9 @@ static const char *check_address(struct published_check *c, const struct publish
 
 static const char *check_row(struct published_check *c, const struct snapshot_parts *parts)
 {
-	const struct lock_value value = snapshot_row(&parts->names, c->at).value;
+	const struct row_record name = snapshot_row(&parts->names, c->at);
+	/* The check of the table has not looked at the value of a free row. */
+	const struct lock_value value = name.key_len ? name.value : (struct lock_value){ 0 };
 	struct name_row row = published_row(&parts->published, c->at);
 	bool asked_to_stop = row.state >= NAME_STOPPING;
 

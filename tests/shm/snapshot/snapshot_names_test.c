@@ -260,6 +260,41 @@ Test(snapshot_names, names_count_no_slots_of_their_own)
 	cr_assert_str_eq(snapshot_verify(to.tables, bytes, len), "names that count slots of their own");
 }
 
+Test(snapshot_names, a_free_row_publishes_nothing)
+{
+	struct snapshot_parts p = parts();
+	uint32_t i = p.names.agreed.rows_free;
+	unsigned char *names = bytes + p.locks.extent.len, *published = names + p.names.extent.len;
+	struct writer row = writer_on(names + p.names.extent.rows_at + (i - 1) * ROW_BYTES, ROW_BYTES);
+	struct writer hash = writer_on(names + p.names.extent.hash_at, HASH_BYTES);
+	struct writer name =
+		writer_on(published + p.published.extent.rows_at + (i - 1) * PUBLISHED_BYTES, PUBLISHED_BYTES);
+	struct row_record record = snapshot_row(&p.names, i);
+	uint64_t hashed = 0;
+
+	record.value = (struct lock_value){ .delegation = 1, .base = 1, .mode = LOCK_MODE_EX };
+	record_put_row(&row, &record);
+	put_u64(&hash,
+		snapshot_hash_on(SNAPSHOT_MAGIC, names, &hashed, p.names.extent.hash_at, p.names.extent.hash_at));
+	record_put_published(&name, &(struct name_row){ .delegation = 1, .token = 1, .state = NAME_READY });
+	rehash();
+	cr_assert_not_null(snapshot_verify(to.tables, bytes, len));
+}
+
+Test(snapshot_names, no_host_waits_to_share_a_name)
+{
+	const struct tables *names = &tables_names(from.tables)->table;
+	uint32_t wait = 1;
+
+	while (!names->agreed.waits_used)
+		change(1);
+	while (!tables_wait(names, wait)->host)
+		wait++;
+	tables_wait(names, wait)->mode = LOCK_MODE_PR;
+	take();
+	cr_assert_not_null(snapshot_verify(to.tables, bytes, len));
+}
+
 #define ROW_TOKEN 8
 #define ROW_ADDRESS (4 * 8 + 5 * 4)
 #define ROW_LEN (ROW_ADDRESS + 4)
