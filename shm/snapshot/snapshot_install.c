@@ -204,6 +204,7 @@ static bool table_install_more(struct snapshot_install *i, uint32_t *records)
 
 bool snapshot_install_more(struct snapshot_install *i, uint32_t records)
 {
+	ASSERT(!i->locks->ready); /* readers stay away */
 	if (i->t != i->locks) {
 		if (!table_install_more(i, &records))
 			return false;

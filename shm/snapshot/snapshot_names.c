@@ -106,6 +106,7 @@ static void keep_address(struct published_copy *c, uint32_t i, const struct addr
 	struct writer w =
 		writer_on(c->bytes + c->extent.addresses_at + (uint64_t)(i - 1) * ADDRESS_BYTES, ADDRESS_BYTES);
 
+	ASSERT(i <= c->extent.addresses); /* a row is written before it gets a newer address */
 	if (!not_yet_written(c, (uint64_t)c->extent.rows + i - 1))
 		return;
 	put_u32(&w, a->owner);

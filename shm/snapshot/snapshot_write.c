@@ -109,6 +109,7 @@ static void keep_cell(struct table_copy *c, uint32_t i, const struct cell_record
 {
 	struct writer w = record_at(c, c->extent.cells_at, i, CELL_BYTES);
 
+	ASSERT(i <= c->extent.cells); /* a row is written before it gets a newer cell */
 	if (not_yet_written(c, cell_mark(c, i)))
 		snapshot_put_cell(&w, cell);
 }
@@ -141,6 +142,7 @@ static void keep_wait(struct table_copy *c, uint32_t i)
 	};
 	struct writer w = record_at(c, c->extent.waits_at, i, WAIT_BYTES);
 
+	ASSERT(i <= c->extent.waits); /* the lists are followed as they were */
 	if (not_yet_written(c, wait_mark(c, i)))
 		snapshot_put_wait(&w, &wait);
 }

@@ -119,6 +119,13 @@ static bool is_semaphore(const struct tables *t, uint32_t row)
 	return lock_value_limit(&v) != 0;
 }
 
+static void note_grant(struct effects *ret, uint32_t row)
+{
+	ASSERT(row != 0);
+	ASSERT(ret->n_grants < ARRAY_LEN(ret->grants));
+	ret->grants[ret->n_grants++] = row;
+}
+
 /* `names`: those whose table t is; NULL: t is the lock table. */
 static void apply_sweep(struct tables *t, struct names *names, struct undo *u, const struct command *c,
 			struct effects *ret)
@@ -139,7 +146,7 @@ static void apply_sweep(struct tables *t, struct names *names, struct undo *u, c
 		if (outcome != LOCK_IGNORED)
 			frees++;
 		if (outcome == LOCK_PASSED && (!ret->n_grants || ret->grants[ret->n_grants - 1] != row))
-			ret->grants[ret->n_grants++] = row;
+			note_grant(ret, row);
 		if (outcome == LOCK_IGNORED || !may_have_more)
 			row++;
 	}
@@ -164,7 +171,7 @@ static void apply_to(struct tables *t, struct names *names, struct undo *u, cons
 	else
 		apply_lock(t, u, c, ret);
 	if (t->agreed.delegations != ret->delegations)
-		ret->grants[ret->n_grants++] = ret->row;
+		note_grant(ret, ret->row);
 }
 
 /* Whoever looks at several rows of the names compares `changing`; of the lock table the caller changes it, once a
@@ -175,6 +182,7 @@ static void apply_to_names(struct tables *t, struct undo *u, const struct comman
 	struct command keeps_row;
 
 	ASSERT(n);
+	ASSERT(host_table_alive(&n->table, c->host) == host_table_alive(t, c->host));
 	atom_change_begin(&n->table.changing);
 	if (c->kind == COMMAND_RELEASE && tables_level(t) >= LEVEL_EXPIRY &&
 	    name_table_note_release(n, u, t, c->host, c->key, c->key_len)) {

@@ -21,6 +21,8 @@ void lock_queue_remove(struct tables *t, struct undo *u, uint32_t row, uint32_t 
 	struct table_row *r = tables_row(t, row);
 	uint32_t next = tables_wait(t, wait)->next;
 
+	ASSERT(wait == (before ? tables_wait(t, before)->next : r->queue_head));
+	ASSERT(!next == (wait == r->queue_tail));
 	if (before)
 		SET_RELEASE(u, tables_wait(t, before)->next, next);
 	else
@@ -100,6 +102,7 @@ void lock_queue_remove_holder(struct tables *t, struct undo *u, struct lock_valu
 	struct table_wait w = { 0 };
 
 	ASSERT(v->holders != 0);
+	ASSERT(holder == (before ? tables_wait(t, before)->next : v->holder));
 	if (before) {
 		w = *tables_wait(t, before);
 		w.next = tables_wait(t, holder)->next;
@@ -128,6 +131,7 @@ struct lock_value lock_queue_vacant(uint64_t base, bool died, uint32_t waiting)
 void lock_queue_grant(struct tables *t, struct undo *u, struct lock_value *v, uint16_t host, uint64_t incarnation)
 {
 	ASSERT(v->base != 0); /* token 0 means none */
+	ASSERT(v->delegation == 0);
 	ASSERT(v->holders == 0);
 	v->delegation = next_delegation(t, u);
 	v->incarnation = incarnation;
@@ -150,10 +154,12 @@ static void grant_shared(struct tables *t, struct undo *u, struct lock_value *v,
 	struct table_wait w = *tables_wait(t, wait);
 
 	ASSERT(v->base != 0);
-	ASSERT(v->mode != LOCK_MODE_EX);
+	ASSERT(w.delegation == 0); /* it waits */
+	ASSERT(lock_value_fits(v, lock_wait_access(&w)));
 	w.delegation = v->delegation = next_delegation(t, u);
 	v->limit = w.limit;
 	w.base = v->limit ? token_of_permit(v->base, free_permit_number(t, v)) : v->base;
+	ASSERT(!v->limit || permit_number(w.base) < v->limit);
 	w.next = v->holder;
 	table_wait_set(t, u, wait, &w);
 	v->mode = LOCK_MODE_PR;

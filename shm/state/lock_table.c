@@ -13,6 +13,21 @@ static void raise_floor(struct tables *t, struct undo *u, uint64_t base)
 		SET(u, t->agreed.token_floor, token_last(base, 0));
 }
 
+/* Shows the value with which a command leaves the entry. */
+static void publish(struct tables *t, struct undo *u, uint32_t row, const struct lock_value *v)
+{
+	ASSERT(v->base >= table_value(t, row).base); /* tokens rise */
+	ASSERT(v->delegation <= t->agreed.delegations);
+	ASSERT(!v->delegation == !v->mode);
+	ASSERT((v->mode == LOCK_MODE_EX) == (v->host != 0));
+	ASSERT((v->mode == LOCK_MODE_PR) == (v->holders != 0));
+	ASSERT(!v->holders == !v->holder);
+	ASSERT(!v->waiting == !tables_row(t, row)->queue_head);
+	ASSERT(v->waiting < HOSTS_MAX); /* each host waits once */
+	ASSERT(v->delegation || v->flags & LOCK_DIED || table_value_cell(t, row));
+	table_set(t, u, row, v);
+}
+
 /* ---- the died list: doubly linked, oldest first ---- */
 
 static void died_append(struct tables *t, struct undo *u, uint32_t row)
@@ -36,6 +51,8 @@ static void died_take(struct tables *t, struct undo *u, uint32_t row)
 	uint32_t older = r->died_older, younger = r->died_younger;
 
 	ASSERT(t->agreed.died_count != 0);
+	ASSERT(row == (older ? tables_row(t, older)->died_younger : t->agreed.died_head));
+	ASSERT(row == (younger ? tables_row(t, younger)->died_older : t->agreed.died_tail));
 	if (older)
 		SET(u, tables_row(t, older)->died_younger, younger);
 	else
@@ -55,6 +72,7 @@ static void died_drop(struct tables *t, struct undo *u, uint32_t row)
 	struct lock_value v = table_value(t, row);
 
 	ASSERT(v.delegation == 0);
+	ASSERT(v.flags & LOCK_DIED);
 	raise_floor(t, u, v.base);
 	died_take(t, u, row);
 	table_remove(t, u, row);
@@ -121,7 +139,7 @@ static struct lock_access wanted_by(const struct lock_request *q)
 	return (struct lock_access){ q->mode, q->limit };
 }
 
-/* Puts the request at the end of the queue and serves that: who can have it at once has it then. */
+/* Appends the request to the queue, then serves the queue. Returns LOCK_GRANTED, LOCK_QUEUED or LOCK_FULL. */
 static enum lock_outcome enqueue(struct tables *t, struct undo *u, uint32_t row, struct lock_value *v,
 				 const struct lock_request *q)
 {
@@ -132,7 +150,7 @@ static enum lock_outcome enqueue(struct tables *t, struct undo *u, uint32_t row,
 		return LOCK_FULL;
 	v->waiting++;
 	lock_queue_serve(t, u, row, v);
-	table_set(t, u, row, v);
+	publish(t, u, row, v);
 	return lock_table_hold(t, row, q->host, &hold) && hold.delegation > before ? LOCK_GRANTED : LOCK_QUEUED;
 }
 
@@ -141,14 +159,16 @@ static bool waits_left(const struct tables *t)
 	return t->agreed.waits_used < t->n_waits;
 }
 
-/* To whom nothing stands in the way. Only who shares takes an entry: enqueue() finds one, the callers saw to it. */
+/* Grants a lock that has neither holders nor waiters. A shared holder needs a free entry of the pool. */
 static enum lock_outcome acquire_vacant(struct tables *t, struct undo *u, uint32_t row, struct lock_value v,
 					const struct lock_request *q)
 {
-	if (q->mode == LOCK_MODE_PR)
+	if (q->mode == LOCK_MODE_PR) {
+		ASSERT(waits_left(t));
 		return enqueue(t, u, row, &v, q);
+	}
 	lock_queue_grant(t, u, &v, q->host, q->incarnation);
-	table_set(t, u, row, &v);
+	publish(t, u, row, &v);
 	return LOCK_GRANTED;
 }
 
@@ -192,12 +212,12 @@ static enum lock_outcome acquire_queue(struct tables *t, struct undo *u, uint32_
 		v.waiting--;
 	} else if (!lock_value_limit(&v) && (holder = lock_queue_holder(t, &v, q->host, &before))) {
 		lock_queue_remove_holder(t, u, &v, holder, before);
-		table_set(t, u, row, &v);
+		table_set(t, u, row, &v); /* readers leave the holder before it is freed */
 		table_wait_free(t, u, holder);
 		if (!v.holders)
 			v = lock_queue_vacant(v.base, v.flags & LOCK_DIED, v.waiting);
 	}
-	/* If there is no room, nothing was removed above: that would have left a free entry. */
+	ASSERT(waits_left(t) || (!wait && !holder)); /* so LOCK_FULL means that nothing has changed */
 	return enqueue(t, u, row, &v, q);
 }
 
@@ -229,11 +249,11 @@ static uint32_t vacate(struct tables *t, struct undo *u, uint32_t row, const str
 {
 	ASSERT(v->waiting == 0);
 	if (table_value_cell(t, row)) {
-		table_set(t, u, row, v);
+		publish(t, u, row, v);
 		return row;
 	}
 	if (v->flags & LOCK_DIED) {
-		table_set(t, u, row, v);
+		publish(t, u, row, v);
 		died_append(t, u, row);
 		return row;
 	}
@@ -250,7 +270,7 @@ static enum lock_outcome grant_next(struct tables *t, struct undo *u, uint32_t r
 
 	*ret_row = row;
 	if (v->delegation)
-		table_set(t, u, row, v);
+		publish(t, u, row, v);
 	else
 		*ret_row = vacate(t, u, row, v);
 	return granted ? LOCK_PASSED : LOCK_FREED;
@@ -330,7 +350,7 @@ enum lock_outcome lock_table_convert(struct tables *t, struct undo *u, uint16_t 
 	v = lock_queue_vacant(token_after(v.base, release->used), false, v.waiting);
 	lock_queue_grant_shared(t, u, &v, host, incarnation);
 	lock_queue_serve(t, u, row, &v);
-	table_set(t, u, row, &v);
+	publish(t, u, row, &v);
 	return LOCK_GRANTED;
 }
 
@@ -348,7 +368,7 @@ enum lock_outcome lock_table_refill(struct tables *t, struct undo *u, uint16_t h
 
 	w.base = v.base;
 	v.base = token_after(v.base, count);
-	table_set(t, u, row, &v);
+	publish(t, u, row, &v);
 	table_wait_set(t, u, holder, &w);
 	return LOCK_GRANTED;
 }
@@ -371,7 +391,7 @@ enum lock_outcome lock_table_cancel(struct tables *t, struct undo *u, uint16_t h
 	lock_queue_remove(t, u, row, wait, before);
 	v.waiting--;
 	lock_queue_serve(t, u, row, &v); /* it may have kept others from sharing */
-	table_set(t, u, row, &v);
+	publish(t, u, row, &v);
 	return LOCK_FREED;
 }
 

@@ -24,6 +24,7 @@ static void free_address(struct names *n, struct undo *u, struct name_row *row)
 		return;
 	while (names_address(n, last)->next)
 		last = (uint32_t)names_address(n, last)->next;
+	ASSERT(n->addresses_used >= cells_for(row->address_len));
 	SET_RELEASE(u, names_address(n, last)->next, (uint64_t)n->addresses_free);
 	SET_RELEASE(u, n->addresses_free, row->address);
 	SET_RELEASE(u, n->addresses_used, n->addresses_used - cells_for(row->address_len));
@@ -69,20 +70,32 @@ static uint32_t write_address(struct names *n, struct undo *u, const unsigned ch
 
 /* ---- rows ---- */
 
+/* Between these two, readers do not trust the row or its address. */
+static void begin_change(struct undo *u, struct name_row *row)
+{
+	ASSERT(row->seq % 2 == 0);
+	undo_save(u, row, sizeof(*row));
+	atom_store_release(&row->seq, row->seq + 1);
+}
+
+static void end_change(struct name_row *row)
+{
+	atom_store_release(&row->seq, row->seq + 1);
+}
+
 /* Shows `to` and the address, in place of what was there. */
 static void show(struct names *n, struct undo *u, uint32_t i, const struct name_row *to, const void *address)
 {
 	struct name_row *row = names_published(n, i);
 	uint64_t words[sizeof(*row) / 8];
 
-	undo_save(u, row, sizeof(*row));
-	atom_store_release(&row->seq, row->seq + 1);
+	begin_change(u, row);
 	free_address(n, u, row);
 	atom_store_release(&row->address, write_address(n, u, address, to->address_len));
 	memcpy(words, to, sizeof(words));
 	for (unsigned w = 1; w < ARRAY_LEN(words); w++) /* seq and address are the first */
 		atom_store_release((undo_word *)row + w, words[w]);
-	atom_store_release(&row->seq, row->seq + 1);
+	end_change(row);
 }
 
 /* What the next holder may know of the one before. */
@@ -110,6 +123,7 @@ enum lock_outcome name_table_acquire(struct names *n, struct undo *u, const stru
 	enum lock_outcome outcome = lock_table_acquire(&n->table, u, q, key, len, ret_row);
 	const struct name_row *row = names_published(n, *ret_row);
 
+	ASSERT(known || !row->delegation);                        /* a publication ends with its delegation */
 	if (!known && *ret_row && (row->reason || row->failures)) /* those of another name, that had this row */
 		show(n, u, *ret_row, &(const struct name_row){ 0 }, "");
 	return outcome;
@@ -167,6 +181,7 @@ enum lock_outcome name_table_publish(struct names *n, struct undo *u, uint16_t h
 	if (!v.delegation || v.delegation != report->delegation || v.host != host ||
 	    !token_fits(&v, row, report->token))
 		return LOCK_IGNORED;
+	ASSERT(!row->delegation || row->delegation == v.delegation);
 	if (stopping(row))
 		return LOCK_BUSY;
 	if (cells > n->n_addresses - n->addresses_used + cells_for(row->address_len))
@@ -200,13 +215,13 @@ enum lock_outcome name_table_stop(struct names *n, struct undo *u, const void *k
 	v = table_value(&n->table, i);
 	if (!v.delegation || (delegation && delegation != v.delegation))
 		return LOCK_IGNORED;
+	ASSERT(!row->delegation || row->delegation == v.delegation);
 	if (row->state == NAME_STOPPING) /* all are meant already */
 		return LOCK_PUBLISHED;
-	undo_save(u, row, sizeof(*row));
-	atom_store_release(&row->seq, row->seq + 1);
+	begin_change(u, row);
 	atom_store_release(&row->delegation, v.delegation);
 	atom_store_release(&row->state, next ? NAME_STOPPING_NEXT : NAME_STOPPING);
-	atom_store_release(&row->seq, row->seq + 1);
+	end_change(row);
 	return LOCK_PUBLISHED;
 }
 
@@ -218,17 +233,17 @@ static void note_stop(struct names *n, struct undo *u, const struct tables *lock
 /* Nothing is published after a stop, so the next holder inherits this. */
 static void remember_stop(struct name_row *row, struct undo *u)
 {
-	undo_save(u, row, sizeof(*row));
-	atom_store_release(&row->seq, row->seq + 1);
+	begin_change(u, row);
 	atom_store_release(&row->reason, -ESHUTDOWN);
 	atom_store_release(&row->failures, 0);
-	atom_store_release(&row->seq, row->seq + 1);
+	end_change(row);
 }
 
 void name_table_dismiss(struct names *n, struct undo *u, const struct tables *locks, uint32_t row)
 {
 	struct lock_value v = table_value(&n->table, row);
 
+	ASSERT(names_published(n, row)->state == NAME_STOPPING);
 	remember_stop(names_published(n, row), u);
 	for (; v.waiting; v.waiting--) {
 		uint32_t first = tables_row(&n->table, row)->queue_head;
@@ -237,6 +252,7 @@ void name_table_dismiss(struct names *n, struct undo *u, const struct tables *lo
 			note_stop(n, u, locks, tables_wait(&n->table, first)->host);
 		lock_queue_remove(&n->table, u, row, first, 0);
 	}
+	ASSERT(!tables_row(&n->table, row)->queue_head);
 	table_set(&n->table, u, row, &v);
 }
 

@@ -30,6 +30,7 @@ static int number_parse(const struct value_cell *cell, int64_t *ret)
 	bool negative = cell->bytes[0] == '-', overflows = false;
 	int64_t sum = 0;
 
+	ASSERT(cell->len >= 1 && cell->len <= VALUE_MAX);
 	if (cell->len == negative)
 		return -EILSEQ;
 	for (uint32_t i = negative; i < cell->len; i++) {

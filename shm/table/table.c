@@ -487,6 +487,7 @@ void table_remove(struct tables *t, struct undo *u, uint32_t i)
 	ASSERT(i >= 1 && i <= t->agreed.rows_high);
 	ASSERT(row->key_len != 0);
 	ASSERT(!table_value_cell(t, i));
+	ASSERT(!row->queue_head && !row->queue_tail); /* nor links of the died list */
 	slot_free(t, u, i);
 	/* Before the key changes: who reads it looks at seq afterwards. */
 	SET_RELEASE(u, row->key_len, 0);
