@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxshm. `make help` lists the verbs.
+# paxshm. `make help` lists the targets.
 #
 # Sources are found by folder: a new file needs no line here. Objects lie under $(BUILD), which
 # each kind of build has for itself. The library needs only a compiler, and the tools need OpenSSL. docs/install.md
@@ -45,9 +45,9 @@ INSTALL    ?= install
 JOBS       ?= $(shell nproc 2>/dev/null || echo 2)
 
 # All cores are used, unless -j says otherwise. Of several goals, as in `make clean all`, each waits for the one before it.
-# One job of `make check` mostly waits.
+# One job of `make check` and of `make check-long` mostly waits.
 ifeq ($(MAKELEVEL)$(word 2,$(MAKECMDGOALS)),0)
-MAKEFLAGS += -j$(if $(filter check,$(MAKECMDGOALS)),$(shell expr $(JOBS) + 1),$(JOBS))
+MAKEFLAGS += -j$(if $(filter check check-long,$(MAKECMDGOALS)),$(shell expr $(JOBS) + 1),$(JOBS))
 endif
 
 # Sanitizers need only line numbers, which take a quarter less time to compile.
@@ -155,8 +155,8 @@ PAXCTL_LIBS    := $(call packages,--libs,$(call found,jansson))
 
 .PHONY: all lib tools install install-files uninstall clean help
 
-all: lib tools ## the library and the tools, into build/
-lib: $(LIBRARIES) ## the library alone, which needs nothing but a compiler
+all: lib tools ## first: builds the library and the tools, in build/
+lib: $(LIBRARIES) ## build: the library alone, which needs nothing but a compiler
 tools: $(PROGRAMS)
 	@$(foreach name,$(MISSING),echo 'Built without $(call wanted,$(name)): $(lacks.$(name)).' >&2;)
 
@@ -243,7 +243,7 @@ PC_PREFIX = $(if $(filter /usr,$(PREFIX)),/usr,$${pcfiledir}/$(shell realpath -m
 PC_RPATH = $(if $(filter /usr,$(PREFIX)),, -Wl$(comma)-rpath$(comma)$${libdir})
 below_prefix = $(patsubst $(PREFIX)/%,$${prefix}/%,$(1))
 
-install: all ## PREFIX=/usr/local DESTDIR=: libraries, headers, tools, manual pages, examples, unit
+install: all ## first: installs everything: PREFIX=/usr/local DESTDIR=
 	@$(MAKE) -s install-files
 	@if [ -z '$(DESTDIR)' ] && [ "$$(id -u)" = 0 ]; then PATH="$$PATH:/usr/sbin:/sbin" ldconfig || true; fi
 ifeq ($(DESTDIR),)
@@ -278,7 +278,7 @@ endif
 	for page in $(MAN_PAGES); do \
 		$(INSTALL) -D -m 644 $$page $(DESTDIR)$(MANDIR)/man$${page##*.}/$${page##*/} || exit 1; done
 
-uninstall: ## takes away what install put there
+uninstall: ## build: removes what make install has installed
 	rm -f $(DESTDIR)$(LIBDIR)/libpaxshm.so* $(DESTDIR)$(LIBDIR)/libpaxshm.a $(DESTDIR)$(LIBDIR)/pkgconfig/paxshm.pc \
 		$(HEADERS:lib/%=$(DESTDIR)$(INCLUDEDIR)/%) $(patsubst $(BUILD)/%,$(DESTDIR)$(BINDIR)/%,$(PROGRAMS)) \
 		$(DESTDIR)$(SBINDIR)/paxshmd $(DESTDIR)$(UNITDIR)/paxshmd.service \
@@ -291,13 +291,13 @@ uninstall: ## takes away what install put there
 include tools/monitoring/monitoring.mk
 include lib/cxx/cxx.mk lib/fortran/fortran.mk
 include tests/tests.mk
-include bench/peers/peers.mk
+include bench/bench.mk bench/peers/peers.mk
 include tools/packaging/packaging.mk
 include lib/python/python.mk
 
-clean: ## takes away every build folder
-	rm -rf build build-asan build-tsan build-fuzz build-mutant build-rdma build-toolchain build-aarch64
+clean: ## build: removes every build folder
+	rm -rf build build-check build-asan build-tsan build-fuzz build-mutant build-rdma build-toolchain build-aarch64
 
-help: ## this list
-	@awk -F '[:#]+ *' '/^[a-z0-9-]+:.*## / { sub(/:.*## /, "#"); split($$0, f, "#"); printf "  make %-12s %s\n", f[1], f[2] }' $(filter Makefile %.mk,$(MAKEFILE_LIST))
-	@echo 'Settings: SAN=address,undefined | SAN=thread, WERROR=1, BUILD=folder, PREFIX=, DESTDIR=, OPENSSL_PREFIX=, WITH=, WITHOUT=, SEED='
+# A target's line ends with "## GROUP: what it does".
+help:
+	@awk -f scripts/help.awk $(filter Makefile %.mk,$(MAKEFILE_LIST))

@@ -16,7 +16,7 @@ PYTHON_FILES   := $(patsubst lib/python/paxshm/%,$(PYTHON_PACKAGE)/%, \
 
 .PHONY: python python-headers wheel python-test python-install-test python-long python-bench
 
-python: $(PYTHON_PACKAGE)/_paxshm.abi3.so $(PYTHON_FILES) ## the Python package, for PYTHONPATH=build/python
+python: $(PYTHON_PACKAGE)/_paxshm.abi3.so $(PYTHON_FILES) ## build: the Python package, for PYTHONPATH=build/python
 
 python-headers:
 	@echo '#include <Python.h>' | $(CC) $(PYTHON_CFLAGS) -E - >/dev/null 2>&1 || \
@@ -68,7 +68,7 @@ uninstall-python:
 WHEEL_BUILD   := $(BUILD)/wheel
 WHEEL_WITHOUT ?= libconfuse jansson libsystemd liburing
 
-wheel: python-headers ## a Python wheel with paxctl and paxshmd, into build/dist
+wheel: python-headers ## package: a Python wheel with paxctl and paxshmd
 	@$(MAKE) -s BUILD=$(WHEEL_BUILD) WITH= WITHOUT='$(WHEEL_WITHOUT)' CFLAGS='$(filter-out -g,$(CFLAGS))' \
 		$(addprefix $(WHEEL_BUILD)/,paxctl paxshmd) python
 	@'$(PYTHON)' -B lib/python/wheel_builder.py $(VERSION) $(WHEEL_BUILD) $(BUILD)/dist
@@ -77,19 +77,17 @@ wheel: python-headers ## a Python wheel with paxctl and paxshmd, into build/dist
 
 $(filter $(BUILD)/lib/python/%,$(LINTED)): LINT_CFLAGS += $(PYTHON_CFLAGS)
 
-cluster-agents: python
-
 PYTHON_TEST_PROGRAMS := $(addprefix $(BUILD)/,paxctl paxshmd paxcluster)
 
-python-test: python $(PYTHON_TEST_PROGRAMS) ## the Python package with real agents; flake8 and mypy
+python-test: python $(PYTHON_TEST_PROGRAMS) ## part: the Python package with real agents; flake8 and mypy
 	@PYTHON='$(PYTHON)' TEST_TIMEOUT=300 $(RUN) tests/python/lint_test.sh tests/python/python_test.sh
 
-python-install-test: $(PYTHON_TEST_PROGRAMS) ## pip installs from git, an sdist and the wheel; compiles everything four times
+python-install-test: $(PYTHON_TEST_PROGRAMS) ## special: pip installs from git, an sdist and the wheel
 	@PYTHON='$(PYTHON)' TEST_TIMEOUT=1800 $(RUN) tests/python/install.sh
 
-python-long: $(PYTHON_TEST_PROGRAMS) ## the wheels of the oldest and the newest Python, in all others; PYTHONS= lists them
+python-long: $(PYTHON_TEST_PROGRAMS) ## special: the wheels of the oldest and the newest Python, in all others: PYTHONS=
 	@TEST_TIMEOUT=3600 $(RUN) tests/python/versions.sh
 
-python-bench: python $(PYTHON_TEST_PROGRAMS) ## a warm with block of paxshm.Lock beside that of threading.Lock
+python-bench: python $(PYTHON_TEST_PROGRAMS) ## measure: a warm paxshm.Lock beside threading.Lock
 	@PYTHONPATH=$(BUILD)/python $(BUILD)/paxcluster run -- \
 		sh -c 'PAXSHM_SOCKET=$$PAXSHM_SOCKET_1 exec "$$0" -B bench/python_lock.py' '$(PYTHON)'

@@ -5,14 +5,14 @@
 JOBS_UNDER_SLURM := $(addprefix jobs-under-slurm-,20.11 22.05 24.11)
 
 .PHONY: jobs-long jobs-schedulers $(JOBS_UNDER_SLURM) jobs-under-gridengine jobs-bench
-jobs-long: all ## paxctl job under Slurm with control groups, to the time limit; needs root
+jobs-long: all ## special: paxctl job under Slurm with control groups; needs root
 	@BUILD=$(BUILD) tests/jobs/long.sh
 	@BUILD=$(BUILD) tests/jobs/paths_long.sh
 	@BUILD=$(BUILD) tests/jobs/paths_long.sh -c
 	@BUILD=$(BUILD) FROM_SOURCE=1 tests/jobs/manual_test.sh
 
 # Each scheduler has nodes of its own, so they can run side by side: make -j4 -k -O jobs-schedulers.
-jobs-schedulers: $(JOBS_UNDER_SLURM) jobs-under-gridengine ## the job tests under Slurm 20.11, 22.05 and 24.11, and Grid Engine; needs root
+jobs-schedulers: $(JOBS_UNDER_SLURM) jobs-under-gridengine ## special: the job tests under three versions of Slurm, and Grid Engine; needs root and a Debian mirror
 
 $(JOBS_UNDER_SLURM): jobs-under-%: all
 	@echo '== $*'
@@ -24,6 +24,6 @@ jobs-under-gridengine: all
 	@echo '== gridengine'
 	@BUILD=$(BUILD) tests/jobs/with-scheduler gridengine tests/jobs/grid_engine.sh
 
-jobs-bench: all ## start time, memory and noise of paxctl job, on 3 and on 64 nodes; needs root
+jobs-bench: all ## measure: start time, memory and noise of paxctl job; needs root
 	@BUILD=$(BUILD) bench/job 3
 	@BUILD=$(BUILD) bench/job 64 3

@@ -29,11 +29,13 @@ MAKE_MUTANTS  = $(MAKE) -s BUILD=$(MUTANT_BUILD) MUTANTS=1
 FINDERS = $(sort $(shell awk -F '|' -v only=' $(ONLY) ' '/^[A-Z]/ && (only == "  " || index(only, " " $$1 " ")) { print $$3 }' \
 	tests/mutants/list))
 
-.PHONY: mutants storm-mutants
-mutants: ## checks that a test finds each planted mistake: make mutants ONLY="APPLY_TWICE NO_REPROPOSAL"
+.PHONY: mutants-built mutants storm-mutants
+mutants-built:
 	+@$(MAKE_MUTANTS) $(addprefix $(MUTANT_BUILD)/,$(or $(FINDERS),$(error tests/mutants/list has no $(ONLY))))
+
+mutants: mutants-built ## long: a test must find each planted mistake: ONLY="APPLY_TWICE NO_REPROPOSAL"
 	@BUILD=$(MUTANT_BUILD) TEST_JOBS=$(JOBS) tests/mutants/run $(ONLY)
 
-storm-mutants: ## checks that the storm's judges of permits and counters find mistakes in real agents
+storm-mutants: ## long: the storm's judges must find mistakes in real agents
 	+@$(MAKE_MUTANTS) $(MUTANT_BUILD)/tests/storm/storm_test
 	@BUILD=$(MUTANT_BUILD) tests/storm/mutants $(ONLY)

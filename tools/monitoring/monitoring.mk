@@ -28,5 +28,5 @@ $(PROMETHEUS):
 	cd $@.new && for package in *.deb; do dpkg -x $$package . && rm $$package || exit 1; done
 	mv $@.new $@
 
-monitoring: $(addprefix $(BUILD)/,paxshmd paxctl) $(if $(shell command -v promtool),,$(PROMETHEUS)) ## alert rules and board, against a real Prometheus
+monitoring: $(addprefix $(BUILD)/,paxshmd paxctl) $(if $(shell command -v promtool),,$(PROMETHEUS)) ## special: the alert rules and the board, against a real Prometheus
 	@PATH="$$PATH:$(abspath $(PROMETHEUS))/usr/bin" BUILD=$(BUILD) TEST_TIMEOUT=600 tests/run $(wildcard tests/monitoring/*_test.sh)

@@ -59,7 +59,7 @@ fill_recipe = sed -e 's|@VERSION@|$(VERSION)|' -e "s|@SHA256@|$$(cut -c 1-64 $(T
 	-e "s|@DATE@|$$(date -uR -d @$(dist_time))|" -e "s|@DAY@|$$(LC_ALL=C date -u -d @$(dist_time) '+%a %b %d %Y')|" \
 	-e '/^@ADVISE@$$/{r tools/packaging/service/advise.sh' -e 'd}' $(1) >$(2)
 
-dist: ## the tarball, and recipes for RPM, Spack and EasyBuild, into build/dist
+dist: ## package: the tarball, and recipes for RPM, Spack and EasyBuild
 	@mkdir -p $(DIST)/spack/paxshm
 	@$(dist_files) >$(DIST)/files && LC_ALL=C sort -z -o $(DIST)/files $(DIST)/files
 	@tar -c -f $(TARBALL:.gz=) --null -T $(DIST)/files --format=gnu --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX,a-s \
@@ -76,7 +76,7 @@ PACKAGE_ENV := env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL -u BUILD -u CFLAGS -u WER
 DEB_BUILD   := $(BUILD)/deb
 RPM_BUILD   := $(abspath $(BUILD))/rpm
 
-deb: dist ## packages for Debian and Ubuntu, into build/dist
+deb: dist ## package: for Debian and Ubuntu
 	@scripts/deps deb
 	rm -rf $(DEB_BUILD) && mkdir -p $(DEB_BUILD) && tar -x -f $(TARBALL) -C $(DEB_BUILD)
 	cp -r $(DEB_BUILD)/$(RELEASE)/tools/packaging/debian $(DEB_BUILD)/$(RELEASE)
@@ -86,7 +86,7 @@ deb: dist ## packages for Debian and Ubuntu, into build/dist
 	cp $(DEB_BUILD)/*.deb $(DIST)
 
 # Where rpm does not manage the system, it knows none of the installed packages.
-rpm: dist ## packages for RHEL 8 and 9, into build/dist
+rpm: dist ## package: for RHEL 8 and 9
 	@scripts/deps rpm
 	rm -rf $(RPM_BUILD)
 	$(PACKAGE_ENV) rpmbuild -ba $(if $(wildcard /etc/debian_version),--nodeps --define '_dbpath $(RPM_BUILD)/db') \
@@ -94,7 +94,7 @@ rpm: dist ## packages for RHEL 8 and 9, into build/dist
 	cp $(RPM_BUILD)/RPMS/*/*.rpm $(RPM_BUILD)/SRPMS/*.rpm $(DIST)
 
 PACKAGE_TESTS := $(or $(ONLY:%=tests/packages/%_test.sh),$(sort $(wildcard tests/packages/*_test.sh)))
-test-packages: all dist ## installs each form in a machine of namespaces, and runs the first example there; takes ONLY=
+test-packages: all dist ## special: installs each package in a machine of namespaces; needs root; takes ONLY=
 	@scripts/deps packages
 	@$(if $(filter %/deb_test.sh %/service_test.sh,$(PACKAGE_TESTS)),$(MAKE) -s deb >$(DIST)/deb.log 2>&1 || { tail -n 40 $(DIST)/deb.log; exit 1; })
 	@$(if $(filter %/rpm_test.sh,$(PACKAGE_TESTS)),$(MAKE) -s rpm >$(DIST)/rpm.log 2>&1 || { tail -n 40 $(DIST)/rpm.log; exit 1; })

@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Measurements: README.md.
+
+BENCH_FLAGS ?= --cluster 3 --pin
+
+.PHONY: bench
+bench: all ## measure: every path beside its physical limit; writes docs/measured
+	$(BUILD)/paxbench all $(BENCH_FLAGS) --save docs/measured
+
+# paxbench creates a space for each account, so it gets a hundred accounts in a mount namespace.
+.PHONY: spaces-bench
+spaces-bench: all ## measure: what a space costs; needs up to 6 GB
+	@{ echo 'root:x:0:0::/:'; seq 2001 2099 | sed 's|.*|user&:x:&:&::/:|'; } >$(BUILD)/spaces-passwd
+	@unshare $$([ "$$(id -u)" = 0 ] || echo -r) -m sh -c \
+		'mount --bind $(BUILD)/spaces-passwd /etc/passwd && exec $(BUILD)/paxbench spaces $(BENCH_FLAGS)'

@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# make help: lists the targets whose line in a makefile ends with "## GROUP: what it does", by group.
+
+function group(name, heading) {
+	printf "%s\n%s\n", heading, lines[name]
+	delete lines[name]
+}
+
+/^[a-z][a-z0-9_.-]*:.* ## [a-z]+: / {
+	target = substr($0, 1, index($0, ":") - 1)
+	text = substr($0, index($0, " ## ") + 4)
+	name = substr(text, 1, index(text, ":") - 1)
+	line = sprintf("  %-21s  %s\n", target, substr(text, length(name) + 3))
+	lines[name] = target == "check-long" ? line lines[name] : lines[name] line
+}
+
+END {
+	group("first", "To begin with, make ...")
+	group("build", "More ways to build")
+	group("part", "Parts of make check, in full")
+	group("long", "Before a release")
+	group("special", "Tests that need more than scripts/deps installs, or a machine of their own")
+	group("endless", "Tests that run until they are stopped")
+	group("measure", "Measurements")
+	group("package", "Packages, into build/dist")
+	print "Settings: BUILD=folder WERROR=1 SAN=address,undefined SAN=thread OPENSSL_PREFIX=folder WITH=... WITHOUT=..."
+	for (name in lines) {
+		printf "make help has no group \"%s\":\n%s", name, lines[name] >"/dev/stderr"
+		exit 1
+	}
+}

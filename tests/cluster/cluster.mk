@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# The tests with real agents, and the long forms of some.
+
+AGENT_SUITES := $(call tests_of,$(filter tests/cluster/%,$(TEST_SRC)))
+
+# These tests mostly wait, so several run side by side, the longest first.
+AGENT_TESTS := $(foreach folder,bench jobs python cxx fortran recipes,$(wildcard tests/$(folder)/*_test.sh)) $(AGENT_SUITES) \
+	$(wildcard tests/cluster/*_test.sh) tests/examples/key_test.sh tests/examples/readme_test.sh
+LEFT_OUT    ?=
+AGENT_JOBS  ?= 3
+CLUSTER_TESTS = $(filter-out $(LEFT_OUT) $(addprefix $(BUILD)/,$(LEFT_OUT)),$(AGENT_TESTS))
+
+.PHONY: cluster cluster-built names-long spaces-long serve-long deadlocks-long test-apptainer
+
+cluster-built: test-programs $(filter $(BUILD)/%,$(CLUSTER_TESTS))
+
+cluster: cluster-built ## part: every test with real agents
+	@TEST_JOBS=$(AGENT_JOBS) TEST_TIMEOUT=300 $(RUN) $(CLUSTER_TESTS)
+
+names-long: all $(BUILD)/tests/cluster/name_stress_test ## long: names under 10,000 kills, 1,000 callers and ten minutes of failed starts
+	@NAMES_LONG=1 $(BUILD)/tests/cluster/name_stress_test --jobs 4
+
+spaces-long: all $(BUILD)/tests/cluster/space_generations_test ## long: spaces while voters lose their disks or are replaced
+	@SPACES_LONG=1 $(BUILD)/tests/cluster/space_generations_test --jobs 4
+	@$(RUN) tests/cluster/spaces_leaders_mixed.sh
+
+$(BUILD)/reserve_ids: $(call objects,tests/cluster/reserve_ids.c) $(BUILD)/all.a
+	$(call link,$^ $(PAXSHMD_LIBS))
+
+serve-long: all python $(BUILD)/reserve_ids ## long: paxctl serve with more jobs than host ids
+	@BUILD=$(BUILD) tests/cluster/serve_long.sh
+	@BUILD=$(BUILD) LONG=1 tests/python/python_test.sh join_test
+
+DEADLOCKS_SECONDS ?= 300
+
+deadlocks-long: all $(BUILD)/tests/cluster/deadlock_test ## long: the time to report a deadlock; five minutes without a false report
+	@DEADLOCKS_SECONDS=$(DEADLOCKS_SECONDS) $(BUILD)/tests/cluster/deadlock_test --jobs 1
+
+test-apptainer: all ## special: locks, names and messages between Apptainer and its host
+	@BUILD=$(BUILD) tests/cluster/containers_apptainer.sh

@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Format and lint.
+
+.PHONY: format format-check lint
+
+ALL_C := $(sort $(shell find lib shm net tools bench tests -name '*.[ch]'))
+
+FORMATTED := $(wildcard lib/cxx/*.hpp) tests/cxx/mutex.cpp $(wildcard docs/examples/*.c)
+CHECKED_C := $(filter-out $(shell sed '/^\#/d' tests/house/unlinted),$(ALL_C))
+
+format: ## first: formats the sources
+	clang-format -i $(CHECKED_C) $(FORMATTED)
+
+format-check:
+	clang-format --dry-run -Werror $(CHECKED_C) $(FORMATTED)
+
+# Each file is checked again when it, or a header that it includes, has changed. LINT_NODES: how far the analyser follows
+# the paths through a function. Tests are long and simple: make check leaves the analyser out for them. The tests in
+# tests/house/unlinted are older than this check. cppcheck reads each file once for each processor that a header knows, unless
+# LINT_DEFINES selects one, as make check does.
+LINT_NODES ?= 225000
+LINTED := $(patsubst %.c,$(BUILD)/%.lint-$(LINT_NODES),$(filter %.c,$(CHECKED_C)))
+
+lint: ## part: clang-tidy and cppcheck, for what has changed
+	@scripts/deps lint
+	@$(MAKE) -sk $(if $(findstring -j,$(MAKEFLAGS)),,-j$(JOBS)) lint-files
+
+.PHONY: lint-files
+MPI_LINTED := $(filter %/mpi_ranks.lint-$(LINT_NODES),$(LINTED))
+lint-files: $(filter-out $(MPI_LINTED),$(LINTED))
+ifneq ($(filter lint-files,$(MAKECMDGOALS)),)
+LINT_CFLAGS := -std=gnu11 -iquote . $(TEST_CFLAGS)
+ifneq ($(call exists,ompi-c),)
+lint-files: $(MPI_LINTED)
+else
+$(info not tried: lint of the MPI programs (pkg-config finds no Open MPI: scripts/deps recipes))
+endif
+$(MPI_LINTED): LINT_CFLAGS += -Ilib $(call packages,--cflags,ompi-c)
+-include $(shell find $(BUILD) -name '*.lint-*-d' 2>/dev/null)
+endif
+$(filter $(BUILD)/tests/%,$(LINTED)): LINT_NODES := 5000
+$(filter $(BUILD)/tests/%,$(LINTED)): LINT_CHECKS = $(LINT_TESTS)
+$(LINTED): $(BUILD)/%.lint-$(LINT_NODES): %.c .clang-tidy
+	@mkdir -p $(@D)
+	@$(CC) -MM -MP -MT $@ -MF $@-d $(LINT_CFLAGS) $<
+	@clang-tidy --quiet --warnings-as-errors='*' $(LINT_CHECKS) $< -- $(LINT_CFLAGS) -Xclang -analyzer-config -Xclang max-nodes=$(LINT_NODES) 2>/dev/null
+	@cppcheck --quiet --std=c11 -I . --enable=warning,portability --inline-suppr --suppress=missingIncludeSystem --suppress=uninitvar \
+		--suppress=legacyUninitvar --suppress=ctuuninitvar $(LINT_DEFINES) --library=tests/house/criterion.cfg --error-exitcode=1 $<
+	@touch $@

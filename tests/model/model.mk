@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# The models of the gate, of eras and of changes of voters.
+
+GATE_STEP    := $(BUILD)/tests/model/gate_step_test
+MODEL_SUITES := $(filter-out $(GATE_STEP),$(call tests_of,$(filter tests/model/%,$(TEST_SRC))))
+
+.PHONY: gate-step gate-models cluster-models model-long
+
+# This suite leads a process through the gate instruction by instruction. Beside real-time agents the process would wait
+# in more instructions than the test knows, so the suite runs alone.
+gate-step: $(GATE_STEP)
+	@TEST_TIMEOUT=300 $(RUN) $^
+
+gate-models: $(MODEL_SUITES)
+	@TEST_JOBS=2 TEST_TIMEOUT=600 $(RUN) $^
+
+# The Promela models run no code of the product, so only a change of a model can make them fail.
+cluster-models: gate-models ## long: the models, also those under spin
+	@TEST_JOBS=2 TEST_TIMEOUT=900 $(RUN) $(wildcard tests/model/*_test.sh)
+
+model-long: $(BUILD)/tests/model/gate_model_test $(BUILD)/tests/model/share_model_test ## long: the gate's large models: minutes and gigabytes
+	@MODEL_LONG=1 $< --verbose
+	@MODEL_LONG=1 $(word 2,$^) --verbose
+	@MODEL_LONG=1 tests/model/spin_test.sh
