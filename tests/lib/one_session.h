@@ -1,28 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* one_session: the fixture of suites that need one session with the fake agent. */
+/* one_session: the fixture of suites that need one session with the testbed. */
 #ifndef PAXSHM_TESTS_LIB_ONE_SESSION_H
 #define PAXSHM_TESTS_LIB_ONE_SESSION_H
 
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/testbed.h"
 
-static struct fake fake;
 static paxshm_session *session;
 
 static inline void start_session(void)
 {
-	fake_start(&fake);
-	session = fake_open(&fake, 10000);
+	testbed_start();
+	session = testbed_open(10000);
 }
 
 /* For suites whose tests close the session themselves. */
 static inline void stop_agent(void)
 {
-	fake_stop(&fake);
+	testbed_stop();
 }
 
 static inline void stop_session(void)
 {
-	paxshm_close(session);
+	testbed_close(session);
 	stop_agent();
 }
 

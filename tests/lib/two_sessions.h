@@ -1,28 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* two_sessions: two sessions of one host with the fake agent, and the lock "k" that both want. */
+/* two_sessions: two sessions of one host with the testbed, and the lock "k" that both want. */
 #ifndef PAXSHM_TESTS_LIB_TWO_SESSIONS_H
 #define PAXSHM_TESTS_LIB_TWO_SESSIONS_H
 
 #include <criterion/criterion.h>
 
 #include "lib/core/session.h"
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/testbed.h"
 
-static struct fake fake;
 static paxshm_session *ours, *theirs; /* slots 1 and 2 */
 
 static void start(void)
 {
-	fake_start(&fake);
-	ours = fake_open(&fake, 10000);
-	theirs = fake_open(&fake, 10000);
+	testbed_start();
+	ours = testbed_open(10000);
+	theirs = testbed_open(10000);
 }
 
 static void stop(void)
 {
-	paxshm_close(theirs);
-	paxshm_close(ours);
-	fake_stop(&fake);
+	testbed_close(theirs);
+	testbed_close(ours);
+	testbed_stop();
 }
 
 static inline paxshm_lock_handle *handle(paxshm_session *s)
@@ -45,7 +44,22 @@ static inline paxshm_lock_handle *warm(paxshm_session *s)
 
 static inline struct gate *gate(void)
 {
-	return &fake.view.gates[fake_gate(&fake, "k")];
+	uint32_t number = testbed_gate("k");
+
+	cr_assert_neq(number, 0);
+	return &testbed.view.gates[number];
+}
+
+/* The host has given "k" away, and its gate serves the idle lock "j" now. Returns that gate. */
+static inline struct gate *move_gate(void)
+{
+	uint32_t number = testbed_gate("k");
+
+	testbed_hold("k");
+	testbed_free("k");
+	cr_assert(paxshm_lock(theirs, "j") == 0 && paxshm_unlock(theirs, "j") == 0);
+	cr_assert_eq(testbed_gate("j"), number);
+	return &testbed.view.gates[number];
 }
 
 #endif

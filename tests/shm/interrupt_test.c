@@ -8,11 +8,10 @@
 #include <signal.h>
 #include <sys/time.h>
 
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/testbed.h"
 
 #define RING_US 20000 /* again and again: one that comes before the sleep ends nothing */
 
-static struct fake fake;
 static paxshm_session *session;
 
 static void on_alarm(int number)
@@ -37,7 +36,7 @@ static void start(void)
 	sigaddset(&alarm, SIGALRM);
 	cr_assert_eq(sigaction(SIGALRM, &act, NULL), 0);
 	pthread_sigmask(SIG_BLOCK, &alarm, NULL);
-	fake_start(&fake);
+	testbed_start();
 	pthread_sigmask(SIG_UNBLOCK, &alarm, NULL);
 }
 
@@ -46,7 +45,7 @@ static void stop(void)
 	ring_every(0);
 	if (session)
 		paxshm_close(session);
-	fake_stop(&fake);
+	testbed_stop();
 }
 
 TestSuite(interrupt, .init = start, .fini = stop, .timeout = 30);
@@ -55,7 +54,7 @@ static int open_as(uint32_t flags)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
 
-	options.socket = fake.path;
+	options.socket = testbed.path;
 	options.flags = flags;
 	return paxshm_open(&session, &options);
 }
@@ -73,13 +72,13 @@ static int lock_until(const char *key, uint64_t deadline_ns)
 Test(interrupt, ends_a_wait_for_the_agent_which_is_told)
 {
 	cr_assert_eq(open_as(PAXSHM_INTERRUPTIBLE), 0);
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	ring_every(RING_US);
 	cr_expect_eq(paxshm_lock(session, "k"), -EINTR);
-	cr_expect_eq(FAKE_SAW(cancels), 1);
-	cr_expect_eq(FAKE_SAW(last_cancel).reason, -ECANCELED);
-	fake_free(&fake, "k");
-	cr_expect_eq(fake_owner(&fake, "k"), 0, "who has left is given nothing");
+	cr_expect_eq(TESTBED_SAW(cancels), 1);
+	cr_expect_eq(TESTBED_SAW(last_cancel).reason, -ECANCELED);
+	testbed_free("k");
+	cr_expect_eq(testbed_owner("k"), 0, "who has left is given nothing");
 	ring_every(0);
 	cr_expect_eq(paxshm_lock(session, "k"), 0);
 }
@@ -90,14 +89,12 @@ Test(interrupt, ends_a_wait_in_line)
 	cr_assert_eq(lock_until("k", 0), 0);
 	ring_every(RING_US);
 	cr_expect_eq(lock_until("k", 0), -EINTR, "another handle is another owner");
-	cr_expect_eq(FAKE_SAW(cancels), 0, "the agent knows nothing of it");
+	cr_expect_eq(TESTBED_SAW(cancels), 0, "the agent knows nothing of it");
 }
 
 Test(interrupt, ends_a_wait_for_a_free_session)
 {
-	fake_lock(&fake);
-	fake.full = UINT_MAX;
-	fake_unlock(&fake);
+	TESTBED_SET(full, UINT_MAX);
 	ring_every(RING_US);
 	cr_expect_eq(open_as(PAXSHM_WAIT | PAXSHM_INTERRUPTIBLE), -EINTR);
 	cr_expect(strstr(paxshm_open_reason(), "signal"));
@@ -106,7 +103,7 @@ Test(interrupt, ends_a_wait_for_a_free_session)
 Test(interrupt, ends_nothing_unasked)
 {
 	cr_assert_eq(open_as(0), 0);
-	fake_hold(&fake, "elsewhere");
+	testbed_hold("elsewhere");
 	cr_assert_eq(lock_until("here", 0), 0);
 	ring_every(RING_US);
 	cr_expect_eq(lock_until("elsewhere", paxshm_deadline_ms(100)), -ETIMEDOUT);

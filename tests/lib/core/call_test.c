@@ -71,13 +71,6 @@ static int acquirer_end(struct acquirer *a)
 
 #define FOREVER UINT64_MAX
 
-static void paused(bool paused)
-{
-	fake_lock(&fake);
-	fake.paused = paused;
-	fake_unlock(&fake);
-}
-
 /* No call is under way, and none that was given up has left anything. */
 static void assert_settled(paxshm_session *s)
 {
@@ -97,15 +90,15 @@ Test(call, waiter_sleeps_until_the_grant)
 {
 	struct acquirer a;
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	acquirer_start(&a, session, "k", FOREVER);
-	fake_until_waiting(&fake, "k", 1);
+	testbed_until_waiting("k", 1);
 	/* It gives up spinning and says so in the bell. */
-	while (!(atom_load_acquire(&fake.sessions[1].rings->bell[0]) & 1))
+	while (!(atom_load_acquire(&testbed.sessions[1].rings->bell[0]) & 1))
 		usleep(500);
-	fake_free(&fake, "k");
+	testbed_free("k");
 	cr_assert_eq(acquirer_end(&a), 0);
-	cr_assert_eq(atom_load_acquire(&fake.sessions[1].rings->bell[0]) & 1, 0);
+	cr_assert_eq(atom_load_acquire(&testbed.sessions[1].rings->bell[0]) & 1, 0);
 }
 
 enum { THREADS = 8, ROUNDS = 100 };
@@ -130,7 +123,7 @@ Test(call, threads_exclude_each_other_and_none_is_forgotten)
 	pthread_t threads[THREADS];
 
 	for (int i = 0; i < THREADS; i++)
-		pthread_create(&threads[i], NULL, count, &fake);
+		pthread_create(&threads[i], NULL, count, &testbed);
 	for (int i = 0; i < THREADS; i++) {
 		void *wrong;
 
@@ -144,11 +137,11 @@ Test(call, restarted_agent_is_waited_for_without_a_word)
 {
 	struct acquirer a;
 
-	paused(true);
+	testbed_pause(true);
 	acquirer_start(&a, session, "k", FOREVER);
-	while (atom_load_acquire(&fake.sessions[1].rings->request_tail) == 0)
+	while (atom_load_acquire(&testbed.sessions[1].rings->request_tail) == 0)
 		usleep(500);
-	paused(false);
+	testbed_pause(false);
 	cr_assert_eq(acquirer_end(&a), 0);
 }
 
@@ -157,12 +150,12 @@ Test(call, full_ring_is_waited_for)
 	enum { CALLERS = RING_REQUESTS + 16 };
 	struct acquirer a[CALLERS];
 
-	paused(true);
+	testbed_pause(true);
 	for (int i = 0; i < CALLERS; i++)
 		acquirer_begin(&a[i], session, "k", FOREVER, true);
-	while (atom_load_acquire(&fake.sessions[1].rings->request_tail) < RING_REQUESTS - CLOSE_PLACES)
+	while (atom_load_acquire(&testbed.sessions[1].rings->request_tail) < RING_REQUESTS - CLOSE_PLACES)
 		usleep(500);
-	paused(false);
+	testbed_pause(false);
 	for (int i = 0; i < CALLERS; i++)
 		cr_expect_eq(acquirer_end(&a[i]), 0);
 }
@@ -171,10 +164,10 @@ Test(call, one_call_too_many_is_no_space)
 {
 	struct acquirer a[PAXSHM_CALLS_MAX];
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	for (int i = 0; i < PAXSHM_CALLS_MAX; i++)
 		acquirer_start(&a[i], session, "k", FOREVER);
-	fake_until_waiting(&fake, "k", PAXSHM_CALLS_MAX);
+	testbed_until_waiting("k", PAXSHM_CALLS_MAX);
 	cr_expect_eq(acquire_within(handle(session, "other"), FOREVER), -ENOSPC);
 	cr_expect_eq(paxshm_cancel(session), 0);
 	for (int i = 0; i < PAXSHM_CALLS_MAX; i++)
@@ -186,34 +179,34 @@ Test(call, one_call_too_many_is_no_space)
 
 Test(call, deadline_withdraws_the_request_and_says_why)
 {
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	cr_assert_eq(acquire_within(handle(session, "k"), 10), -ETIMEDOUT);
-	fake_lock(&fake);
-	cr_expect_eq(FAKE_SAW(cancels), 1);
-	cr_expect_eq(FAKE_SAW(last_cancel.reason), -ETIMEDOUT);
-	cr_expect_eq(fake_key(&fake, "k")->waiting, 0);
-	fake_unlock(&fake);
+	cr_expect_eq(TESTBED_SAW(cancels), 1);
+	cr_expect_eq(TESTBED_SAW(last_cancel.reason), -ETIMEDOUT);
+	cr_expect_eq(testbed_waiting("k"), 0);
 }
 
 Test(call, deadline_does_not_come_early)
 {
 	uint64_t from = sys_now_ns();
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	cr_assert_eq(acquire_within(handle(session, "k"), 30), -ETIMEDOUT);
 	cr_assert_geq(sys_now_ns() - from, 30 * 1000000ull);
 }
 
 Test(call, grant_that_came_before_the_deadlines_cancel_counts)
 {
-	paxshm_lock_handle *l = handle(session, "k");
+	struct acquirer a;
 
-	fake_lock(&fake);
-	fake.deaf = fake.grant_before_cancel = true;
-	fake_unlock(&fake);
-	cr_assert_eq(acquire_within(l, 10), 0);
-	cr_assert_eq(paxshm_lock_check(l), 0);
-	cr_assert_eq(paxshm_lock_release(l), 0);
+	testbed_pause(true);
+	acquirer_start(&a, session, "k", 10);
+	while (atom_load_acquire(&session->rings->request_tail) < 2)
+		usleep(500);
+	testbed_pause(false);
+	cr_assert_eq(acquirer_end(&a), 0);
+	cr_assert_eq(paxshm_lock_check(a.lock), 0);
+	cr_assert_eq(paxshm_lock_release(a.lock), 0);
 }
 
 /* ---- an agent that is silent ---- */
@@ -221,12 +214,12 @@ Test(call, grant_that_came_before_the_deadlines_cancel_counts)
 /* Leaves the session with one acquire of "k" given up, its request and its cancel in the ring. */
 static paxshm_session *given_up(paxshm_lock_handle **ret_owned)
 {
-	paxshm_session *s = fake_open(&fake, 20);
+	paxshm_session *s = testbed_open(20);
 	paxshm_lock_handle *l = handle(s, "k");
 
 	*ret_owned = handle(s, "mine");
 	cr_assert_eq(acquire_within(*ret_owned, FOREVER), 0);
-	paused(true);
+	testbed_pause(true);
 	cr_assert_eq(acquire_within(l, 10), -ENOTCONN);
 	return s;
 }
@@ -236,14 +229,14 @@ Test(call, silent_agent_ends_a_withdrawn_acquire_as_not_connected)
 	paxshm_lock_handle *owned;
 	paxshm_session *s = given_up(&owned);
 
-	paused(false);
+	testbed_pause(false);
 	paxshm_close(s);
 }
 
 /* As the agent does with each step. */
 static void step_at(uint64_t ns)
 {
-	atom_store_relaxed(&fake.tables->clock_ns, ns);
+	atom_store_relaxed(&testbed.tables->clock_ns, ns);
 }
 
 static int acquire_as(paxshm_lock_handle *l, uint32_t flags, uint32_t no_quorum)
@@ -257,23 +250,23 @@ static int acquire_as(paxshm_lock_handle *l, uint32_t flags, uint32_t no_quorum)
 
 Test(call, who_wants_no_waiting_or_word_of_no_quorum_hears_of_an_agent_that_stands_still)
 {
-	paxshm_session *s[] = { fake_open(&fake, 20), fake_open(&fake, 20) };
-	uint32_t gate = fake_gate(&fake, "k");
+	paxshm_session *s[] = { testbed_open(20), testbed_open(20) };
+	const struct ring_request filler = { .op = REQUEST_GATE, .call = CALL_NONE, .gate = 1 };
 
-	paused(true);
+	testbed_pause(true);
 	step_at(1);
-	while (ring_push(s[0]->rings, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .gate = gate }))
+	while (ring_push(s[0]->rings, &filler))
 		;
 	cr_expect_eq(acquire_as(handle(s[0], "k"), PAXSHM_NOWAIT, PAXSHM_RETRY), -ENOTCONN,
 		     "not even room for the request");
-	paused(false);
-	while (!ring_push(s[0]->rings, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .gate = gate }))
+	testbed_pause(false);
+	while (!ring_push(s[0]->rings, &filler))
 		usleep(1000);
-	paused(true);
+	testbed_pause(true);
 	cr_expect_eq(acquire_as(handle(s[0], "k"), PAXSHM_NOWAIT, PAXSHM_RETRY), -ENOTCONN);
 	cr_expect_eq(acquire_as(handle(s[1], "k"), 0, PAXSHM_RETURN), -ENOTCONN);
-	paused(false);
-	fake_until(&fake, &fake.cancels, 2);
+	testbed_pause(false);
+	testbed_until(&testbed.cancels, 2);
 	for (int i = 0; i < 2; i++) {
 		cr_expect_eq(acquire_as(handle(s[i], "next"), PAXSHM_NOWAIT, PAXSHM_RETRY), 0, "session %d", i);
 		paxshm_close(s[i]);
@@ -282,11 +275,11 @@ Test(call, who_wants_no_waiting_or_word_of_no_quorum_hears_of_an_agent_that_stan
 
 Test(call, an_agent_that_was_suspended_with_its_program_does_not_hang)
 {
-	paxshm_session *s = fake_open(&fake, 10000);
+	paxshm_session *s = testbed_open(10000);
 	struct agent_seen seen = { 0 };
 	unsigned looks = 0;
 
-	paused(true);
+	testbed_pause(true);
 	step_at(1);
 	cr_expect_not(call_agent_hangs(s, &seen));
 	seen.look_ns -= 30 * NS_PER_S;
@@ -294,7 +287,7 @@ Test(call, an_agent_that_was_suspended_with_its_program_does_not_hang)
 	for (; !call_agent_hangs(s, &seen); looks++)
 		seen.look_ns -= NS_PER_S;
 	cr_expect_leq(looks, 10);
-	paused(false);
+	testbed_pause(false);
 	paxshm_close(s);
 }
 
@@ -309,12 +302,12 @@ static void *steps(void *over)
 
 Test(call, who_wants_word_of_no_quorum_waits_as_long_as_the_agent_takes_steps)
 {
-	paxshm_session *s = fake_open(&fake, 20);
+	paxshm_session *s = testbed_open(20);
 	struct paxshm_acquire how = PAXSHM_INIT(how);
 	uint32_t over = 0;
 	pthread_t thread;
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	pthread_create(&thread, NULL, steps, &over);
 	how.no_quorum = PAXSHM_RETURN;
 	how.deadline_ns = paxshm_deadline_ms(2500);
@@ -332,7 +325,7 @@ Test(call, while_the_agent_is_silent_acquires_fail_and_owned_locks_stay)
 	cr_expect_eq(acquire_within(handle(s, "next"), FOREVER), -ENOTCONN);
 	cr_expect_eq(paxshm_lock_check(owned), 0);
 	cr_expect_eq(paxshm_lock_release(owned), 0);
-	paused(false);
+	testbed_pause(false);
 	paxshm_close(s);
 }
 
@@ -341,8 +334,8 @@ Test(call, session_is_usable_again_when_the_agent_has_answered)
 	paxshm_lock_handle *owned;
 	paxshm_session *s = given_up(&owned);
 
-	paused(false);
-	fake_until(&fake, &fake.cancels, 1);
+	testbed_pause(false);
+	testbed_until(&testbed.cancels, 1);
 	cr_expect_eq(acquire_within(handle(s, "next"), FOREVER), 0);
 	paxshm_close(s);
 }
@@ -352,14 +345,14 @@ Test(call, late_grant_of_a_given_up_acquire_is_released)
 	paxshm_lock_handle *owned;
 	paxshm_session *s = given_up(&owned);
 
-	paused(false); /* "k" is free: granted before its cancel is read */
-	fake_until(&fake, &fake.cancels, 1);
-	cr_expect_eq(fake_owner(&fake, "k"), 2);
+	testbed_pause(false); /* "k" is free: granted before its cancel is read */
+	testbed_until(&testbed.cancels, 1);
+	cr_expect_eq(testbed_owner("k"), 2);
 	cr_expect_eq(paxshm_lock_release(owned), 0, "by itself it neither hands in nor waits");
-	cr_expect_eq(fake_owner(&fake, "k"), 2);
+	cr_expect_eq(testbed_owner("k"), 2);
 	cr_expect_eq(acquire_within(handle(s, "next"), FOREVER), 0);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
-	cr_expect_eq(FAKE_SAW(releases), 0);
+	cr_expect_eq(testbed_owner("k"), 0);
+	cr_expect_eq(TESTBED_SAW(releases), 0);
 	cr_expect_eq(acquire_within(handle(s, "k"), FOREVER), 0);
 	assert_settled(s);
 	paxshm_close(s);
@@ -370,10 +363,10 @@ Test(call, close_frees_a_late_grant)
 	paxshm_lock_handle *owned;
 	paxshm_session *s = given_up(&owned);
 
-	paused(false);
+	testbed_pause(false);
 	paxshm_close(s);
-	fake_until(&fake, &fake.closes, 1);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
+	testbed_until(&testbed.closes, 1);
+	cr_expect_eq(testbed_owner("k"), 0);
 }
 
 Test(call, deadline_passes_while_the_ring_is_full)
@@ -381,16 +374,16 @@ Test(call, deadline_passes_while_the_ring_is_full)
 	enum { CALLERS = RING_REQUESTS - CLOSE_PLACES };
 	struct acquirer a[CALLERS];
 
-	fake_hold(&fake, "k");
-	paused(true);
+	testbed_hold("k");
+	testbed_pause(true);
 	for (int i = 0; i < CALLERS; i++)
 		acquirer_start(&a[i], session, "k", FOREVER);
-	while (atom_load_acquire(&fake.sessions[1].rings->request_tail) < CALLERS)
+	while (atom_load_acquire(&testbed.sessions[1].rings->request_tail) < CALLERS)
 		usleep(500);
 	cr_expect_eq(acquire_within(handle(session, "k"), 10), -ETIMEDOUT);
-	paused(false);
-	fake_until_waiting(&fake, "k", CALLERS);
-	cr_expect_eq(FAKE_SAW(acquires), CALLERS, "what timed out was never asked");
+	testbed_pause(false);
+	testbed_until_waiting("k", CALLERS);
+	cr_expect_eq(TESTBED_SAW(acquires), CALLERS, "what timed out was never asked");
 	paxshm_cancel(session);
 	for (int i = 0; i < CALLERS; i++)
 		cr_expect_eq(acquirer_end(&a[i]), -ECANCELED);
@@ -403,14 +396,14 @@ static struct acquirer crowd[CROWD];
 
 static paxshm_session *given_up_unsent(void)
 {
-	paxshm_session *s = fake_open(&fake, 20);
+	paxshm_session *s = testbed_open(20);
 
-	fake_hold(&fake, "k");
-	fake_hold(&fake, "j");
-	paused(true);
+	testbed_hold("k");
+	testbed_hold("j");
+	testbed_pause(true);
 	for (int i = 0; i < CROWD; i++)
 		acquirer_start(&crowd[i], s, "k", FOREVER);
-	while (atom_load_acquire(&fake.sessions[2].rings->request_tail) < CROWD)
+	while (atom_load_acquire(&testbed.sessions[2].rings->request_tail) < CROWD)
 		usleep(500);
 	cr_assert_eq(acquire_within(handle(s, "j"), 10), -ENOTCONN);
 	s->agent_timeout_ns = 10 * NS_PER_S;
@@ -428,12 +421,12 @@ Test(call, cancel_that_found_no_room_is_sent_later)
 {
 	paxshm_session *s = given_up_unsent();
 
-	paused(false);
-	fake_until_waiting(&fake, "k", CROWD);
+	testbed_pause(false);
+	testbed_until_waiting("k", CROWD);
 	(void)acquire_within(handle(s, "any"), FOREVER); /* any call pays what is owed, and may be answered in time */
-	fake_until(&fake, &fake.cancels, 1);
-	cr_expect_eq(FAKE_SAW(last_cancel.cancelled_call), CROWD);
-	cr_expect_eq(FAKE_SAW(last_cancel.reason), -ETIMEDOUT);
+	testbed_until(&testbed.cancels, 1);
+	cr_expect_eq(TESTBED_SAW(last_cancel.cancelled_call), CROWD);
+	cr_expect_eq(TESTBED_SAW(last_cancel.reason), -ETIMEDOUT);
 	cr_expect_eq(acquire_within(handle(s, "next"), FOREVER), 0);
 	crowd_end(s);
 	assert_settled(s);
@@ -444,13 +437,11 @@ Test(call, late_grant_makes_an_unsent_cancel_needless)
 {
 	paxshm_session *s = given_up_unsent();
 
-	fake_lock(&fake);
-	fake_key(&fake, "j")->elsewhere = false; /* its owner went: granted as soon as it is asked for */
-	fake_unlock(&fake);
-	paused(false);
-	fake_until_waiting(&fake, "k", CROWD);
+	testbed_free("j"); /* it is granted as soon as it is asked for */
+	testbed_pause(false);
+	testbed_until_waiting("k", CROWD);
 	crowd_end(s); /* hands in and waits: takes the grant, gives it back */
-	cr_expect_eq(fake_owner(&fake, "j"), 0);
+	cr_expect_eq(testbed_owner("j"), 0);
 	assert_settled(s);
 	paxshm_close(s);
 }
@@ -459,30 +450,30 @@ Test(call, late_grant_makes_an_unsent_cancel_needless)
 
 Test(call, answers_that_nobody_asked_for_are_passed_over)
 {
-	fake_lock(&fake);
-	struct fake_session *s = &fake.sessions[1];
+	testbed_lock();
+	struct testbed_session *s = &testbed.sessions[1];
 	ring_put(s->rings, s->tail++, &(struct ring_completion){ .call = 200 });
 	ring_put(s->rings, s->tail++, &(struct ring_completion){ .call = 0, .claim = 77 });
 	ring_put(s->rings, s->tail++, &(struct ring_completion){ .call = RING_CALLS });
 	ring_put(s->rings, s->tail++, &(struct ring_completion){ .call = UINT32_MAX });
 	ring_publish_tail(s->rings, s->tail);
-	fake_unlock(&fake);
+	testbed_unlock();
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
 	cr_assert_eq(paxshm_unlock(session, "k"), 0);
-	cr_assert_eq(FAKE_SAW(releases), 0);
+	cr_assert_eq(TESTBED_SAW(releases), 0);
 }
 
 Test(call, bell_without_an_answer_is_slept_over)
 {
 	struct acquirer a;
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	acquirer_start(&a, session, "k", FOREVER);
-	fake_until_waiting(&fake, "k", 1);
+	testbed_until_waiting("k", 1);
 	for (int i = 0; i < 100; i++)
-		if (ring_bell(fake.sessions[1].rings, 0))
-			sys_futex_wake(&fake.sessions[1].rings->bell[0], 1);
-	fake_free(&fake, "k");
+		if (ring_bell(testbed.sessions[1].rings, 0))
+			sys_futex_wake(&testbed.sessions[1].rings->bell[0], 1);
+	testbed_free("k");
 	cr_assert_eq(acquirer_end(&a), 0);
 }
 
@@ -491,7 +482,7 @@ Test(call, bell_without_an_answer_is_slept_over)
 /* Abandons questions to a paused agent until the call slots or the ring are used up. */
 static void abandon_calls(paxshm_session *s, unsigned n)
 {
-	struct ring_request request = { .op = REQUEST_LEAD, .host = FAKE_OTHER };
+	struct ring_request request = { .op = REQUEST_LEAD, .host = BETA };
 	struct ring_completion answer;
 
 	while (n--)
@@ -500,36 +491,36 @@ static void abandon_calls(paxshm_session *s, unsigned n)
 
 Test(call, close_releases_locks_while_all_slots_are_in_use)
 {
-	paxshm_session *s = fake_open(&fake, 0);
+	paxshm_session *s = testbed_open(0);
 	struct session_rings *rings = s->rings;
 
 	cr_assert_eq(paxshm_lock(s, "k"), 0);
-	paused(true);
+	testbed_pause(true);
 	for (unsigned i = 0; i < RING_CALLS; i++) {
 		abandon_calls(s, 1);
-		fake_lock(&fake); /* the agent takes the request, and does not answer */
-		ring_publish_head(rings, ++fake.sessions[s->slot].head);
-		fake_unlock(&fake);
+		testbed_lock(); /* the agent takes the request, and does not answer */
+		ring_publish_head(rings, ++testbed.sessions[s->slot].head);
+		testbed_unlock();
 	}
-	paused(false);
-	cr_assert_eq(paxshm_move_leader(s, FAKE_OTHER), -ENOSPC);
+	testbed_pause(false);
+	cr_assert_eq(paxshm_move_leader(s, BETA), -ENOSPC);
 	cr_assert_eq(paxshm_close(s), 0);
-	fake_until(&fake, &fake.closes, 1);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
-	cr_expect_eq(FAKE_SAW(last_cancel.cancelled_call), 0,
+	testbed_until(&testbed.closes, 1);
+	cr_expect_eq(testbed_owner("k"), 0);
+	cr_expect_eq(TESTBED_SAW(last_cancel.cancelled_call), 0,
 		     "the agent bans a session that asks with the slot of a waiting call");
-	cr_expect_eq(FAKE_SAW(cancels), 1);
+	cr_expect_eq(TESTBED_SAW(cancels), 1);
 }
 
 Test(call, close_releases_locks_while_the_ring_is_full)
 {
-	paxshm_session *s = fake_open(&fake, 0);
+	paxshm_session *s = testbed_open(0);
 
 	cr_assert_eq(paxshm_lock(s, "k"), 0);
-	paused(true);
+	testbed_pause(true);
 	abandon_calls(s, 2 * RING_REQUESTS);
 	cr_assert_eq(paxshm_close(s), 0);
-	paused(false);
-	fake_until(&fake, &fake.closes, 1);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
+	testbed_pause(false);
+	testbed_until(&testbed.closes, 1);
+	cr_expect_eq(testbed_owner("k"), 0);
 }

@@ -16,7 +16,7 @@ static paxshm_session *open_with_all_descriptors(void)
 	struct paxshm_options options = PAXSHM_INIT(options);
 	paxshm_session *s;
 
-	options.socket = fake.path;
+	options.socket = testbed.path;
 	options.flags = PAXSHM_KEEP_LIFE;
 	cr_assert_eq(paxshm_open(&s, &options), 0);
 	cr_assert_geq(paxshm_fd(s), 0);
@@ -25,7 +25,7 @@ static paxshm_session *open_with_all_descriptors(void)
 
 static void start(void)
 {
-	fake_start(&fake);
+	testbed_start();
 	session = open_with_all_descriptors();
 }
 
@@ -69,21 +69,21 @@ Test(descriptor, a_socket_of_the_program_is_not_written_read_or_closed)
 Test(descriptor, locks_are_reported_lost_and_are_released_by_close)
 {
 	struct paxshm_event event;
-	/* the fake agent ends a session whose socket is closed; the real one does not */
+	/* the testbed reads the rings only after a doorbell, which needs the socket */
 	int kept = dup(session->socket);
 
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
 	close(session->socket);
 	cr_expect_eq(paxshm_lock(session, "other"), -ENOTCONN);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 	cr_expect_eq(next_event(&event), 1);
 	cr_expect_eq(event.kind, PAXSHM_EVENT_LOST);
 	cr_expect_eq(paxshm_unlock(session, "k"), -ESTALE);
-	cr_expect_neq(fake_owner(&fake, "k"), 0);
+	cr_expect_neq(testbed_owner("k"), 0);
 	cr_expect_eq(paxshm_close(session), 0);
 	cr_assert_eq(write(kept, &(char){ SOCKET_RING }, 1), 1); /* the real agent wakes by itself */
-	fake_until(&fake, &fake.closes, 1);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
+	testbed_until(&testbed.closes, 1);
+	cr_expect_eq(testbed_owner("k"), 0);
 }
 
 Test(descriptor, a_timer_of_the_program_is_not_set_or_closed)

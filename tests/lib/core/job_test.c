@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The fake agent does not take requests about jobs. tests/cluster/job_label_test.sh has agents that do. */
+/* The testbed does not announce requests about jobs. tests/cluster/job_label_test.sh has agents that do. */
 #include <criterion/criterion.h>
 
 #include "lib/core/job.h"
@@ -7,16 +7,16 @@
 
 TestSuite(job, .init = start_session, .fini = stop_session, .timeout = 60);
 
-static const struct paxshm_who process = { .size = sizeof(process), .host_id = FAKE_OTHER, .pid = 5 };
+static const struct paxshm_who process = { .size = sizeof(process), .host_id = BETA, .pid = 5 };
 
 Test(job, an_older_agent_gets_no_request)
 {
 	struct paxshm_job job = PAXSHM_INIT(job);
 
-	fake_lock(&fake);
-	fake.tables->agent_starts = 2;
+	testbed_lock();
+	testbed.tables->agent_starts = 2;
 	session->rings->takes_jobs = 1; /* a newer agent ran before it */
-	fake_unlock(&fake);
+	testbed_unlock();
 	job_tell(session, 3);
 	cr_assert_eq(paxshm_job(session, &process, NULL, 0, 0, &job), -ENOSYS);
 	cr_assert_eq(session->rings->request_tail, 0);
@@ -24,7 +24,7 @@ Test(job, an_older_agent_gets_no_request)
 
 Test(job, mistakes_of_the_caller_are_refused)
 {
-	const struct paxshm_who host = { .size = sizeof(host), .host_id = FAKE_OTHER };
+	const struct paxshm_who host = { .size = sizeof(host), .host_id = BETA };
 	struct paxshm_job job = PAXSHM_INIT(job);
 
 	cr_assert_eq(paxshm_job(NULL, &process, NULL, 0, 0, &job), -EINVAL);

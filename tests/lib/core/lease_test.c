@@ -10,7 +10,7 @@
 #include "tests/shm/step.h"
 #include "tests/lib/one_session.h"
 
-#define LIFE ((uint64_t)FAKE_INCARNATION)
+#define LIFE testbed.incarnation
 
 TestSuite(lease, .init = start_session, .fini = stop_session, .timeout = 60);
 
@@ -28,13 +28,13 @@ Test(lease, nobody_else_can_own_it_until_the_deadline)
 	paxshm_lock_handle *l = acquired("k");
 
 	cr_expect_eq(paxshm_lock_check(l), 0, "without end");
-	fake_lease(&fake, 3600 * NS_PER_S);
+	testbed_lease(3600 * NS_PER_S);
 	cr_expect_eq(paxshm_lock_check(l), 0);
-	fake_lease(&fake, NS_PER_MS);
+	testbed_lease(NS_PER_MS);
 	while (paxshm_lock_check(l) == 0)
 		usleep(100);
 	cr_expect_eq(paxshm_lock_check(l), -ENETUNREACH);
-	fake_lease(&fake, 3600 * NS_PER_S);
+	testbed_lease(3600 * NS_PER_S);
 	cr_expect_eq(paxshm_lock_check(l), 0, "renewed: it was ours all the time");
 }
 
@@ -43,8 +43,8 @@ Test(lease, trap_12_the_clock_goes_on_while_the_machine_is_suspended)
 {
 	paxshm_lock_handle *l = acquired("k");
 
-	fake_lease(&fake, 3600 * NS_PER_S);
-	fake_slept(&fake, 3600);
+	testbed_lease(3600 * NS_PER_S);
+	testbed_slept(3600);
 	cr_expect_eq(paxshm_lock_check(l), -ENETUNREACH, "for CLOCK_MONOTONIC it has an hour left");
 	cr_expect_eq(paxshm_lock_release(l), -ENETUNREACH);
 	cr_expect_eq(paxshm_lock_acquire(l,
@@ -52,7 +52,7 @@ Test(lease, trap_12_the_clock_goes_on_while_the_machine_is_suspended)
 								   .no_quorum = PAXSHM_RETURN },
 					 NULL),
 		     -ENETUNREACH);
-	fake_lease(&fake, 3600 * NS_PER_S);
+	testbed_lease(3600 * NS_PER_S);
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
 	cr_expect_eq(paxshm_lock_check(l), 0);
 }
@@ -62,25 +62,25 @@ Test(lease, the_margin_is_a_quarter_of_the_lease_and_within_it_the_exact_clock_i
 {
 	paxshm_lock_handle *l = acquired("k");
 
-	fake_lease(&fake, 600 * NS_PER_S); /* of an hour */
+	testbed_lease(600 * NS_PER_S); /* of an hour */
 	cr_expect_eq(paxshm_lock_check(l), 0);
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
-	atom_store_release(&fake.tables->deadline_boot_ns, sys_boot_ns() - 1);
+	atom_store_release(&testbed.tables->deadline_boot_ns, sys_boot_ns() - 1);
 	cr_expect_eq(paxshm_lock_check(l), -ENETUNREACH);
-	atom_store_release(&fake.tables->host_lease_ns, 1200 * NS_PER_S);
+	atom_store_release(&testbed.tables->host_lease_ns, 1200 * NS_PER_S);
 	cr_expect_eq(paxshm_lock_check(l), 0, "no more within it");
 }
 
 /* Each word as the agent stores it, one by one, from a life to the next and into its own suspension. */
 Test(lease, trap_30_a_lease_of_the_next_life_revives_nothing)
 {
-	uint64_t *deadline_ns = &fake.tables->deadline_ns, *incarnation = &fake.tables->incarnation;
+	uint64_t *deadline_ns = &testbed.tables->deadline_ns, *incarnation = &testbed.tables->incarnation;
 	paxshm_lock_handle *l = acquired("k");
 
-	fake_lease(&fake, 3600 * NS_PER_S);
+	testbed_lease(3600 * NS_PER_S);
 	cr_expect_eq(paxshm_lock_check(l), 0);
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	cr_expect_eq(paxshm_lock_check(l), -ENETUNREACH);
 	atom_store_release(deadline_ns, 0ull);
 	cr_expect_eq(paxshm_lock_check(l), -ENETUNREACH);
@@ -88,14 +88,14 @@ Test(lease, trap_30_a_lease_of_the_next_life_revives_nothing)
 	cr_expect_eq(paxshm_lock_check(l), -ESTALE);
 	atom_store_release(incarnation, LIFE + 1);
 	cr_expect_eq(paxshm_lock_check(l), -ESTALE);
-	fake_lease(&fake, 3600 * NS_PER_S);
+	testbed_lease(3600 * NS_PER_S);
 	cr_expect_eq(paxshm_lock_check(l), -ESTALE);
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), -ESTALE);
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	cr_expect_eq(paxshm_lock_check(l), -ESTALE);
-	fake_lease(&fake, NEVER);
+	testbed_lease(NEVER);
 	cr_expect_eq(paxshm_lock_release(l), -ESTALE);
-	cr_expect_eq(fake_owner(&fake, "k"), 1, "nor may it be released over a later owner");
+	cr_expect_eq(testbed_owner("k"), 1, "nor may it be released over a later owner");
 }
 
 #if STEP_WORKS
@@ -113,12 +113,12 @@ static void begin_next_life(unsigned long n)
 	if (n != switch_at)
 		return;
 	step_end();
-	atom_store_release(&fake.tables->deadline_boot_ns, 0ull);
-	atom_store_release(&fake.tables->deadline_ns, 0ull);
-	atom_store_release(&fake.tables->incarnation, 0ull);
-	atom_store_release(&fake.tables->incarnation, LIFE + 1);
-	atom_store_release(&fake.tables->deadline_boot_ns, NEVER);
-	atom_store_release(&fake.tables->deadline_ns, NEVER);
+	atom_store_release(&testbed.tables->deadline_boot_ns, 0ull);
+	atom_store_release(&testbed.tables->deadline_ns, 0ull);
+	atom_store_release(&testbed.tables->incarnation, 0ull);
+	atom_store_release(&testbed.tables->incarnation, LIFE + 1);
+	atom_store_release(&testbed.tables->deadline_boot_ns, NEVER);
+	atom_store_release(&testbed.tables->deadline_ns, NEVER);
 }
 
 /* A life that was suspended before the look began has no lease at any time of it. */
@@ -128,10 +128,10 @@ Test(lease, trap_30_wherever_the_next_life_begins_within_a_look)
 
 	look_at_life();
 	for (switch_at = 0; within; switch_at++) {
-		atom_store_release(&fake.tables->incarnation, LIFE);
-		fake_lease(&fake, 0);
+		atom_store_release(&testbed.tables->incarnation, LIFE);
+		testbed_lease(0);
 		step_through(look_at_life, begin_next_life);
-		within = atom_load_acquire(&fake.tables->incarnation) != LIFE;
+		within = atom_load_acquire(&testbed.tables->incarnation) != LIFE;
 		cr_assert_neq(looked, 0, "at instruction %lu", switch_at);
 		unreachable |= looked == -ENETUNREACH;
 		stale |= looked == -ESTALE;
@@ -145,7 +145,7 @@ Test(lease, a_session_that_is_over_has_lost_all)
 {
 	paxshm_lock_handle *l = acquired("k");
 
-	fake_hang_up(&fake);
+	testbed_hang_up();
 	cr_assert(session_poll_ended(session));
 	cr_expect_eq(paxshm_lock_check(l), -ESTALE);
 }

@@ -28,14 +28,14 @@ Test(obstacle, each_state_of_the_host_has_its_words)
 	};
 
 	cr_expect_null(paxshm_obstacle(session));
-	fake.tables->leader = FAKE_OTHER;
+	testbed.tables->leader = BETA;
 	for (uint32_t i = OBSTACLE_ID_IN_USE; i < ARRAY_LEN(words); i++) {
-		tables_names(fake.tables)->obstacle = i;
+		tables_names(testbed.tables)->obstacle = i;
 		expect_words(words[i]);
 	}
-	fake_heard(&fake, 0, false);
+	testbed_heard(0, false);
 	expect_words("cannot reach a majority");
-	fake.tables->refused_by = FAKE_OTHER;
+	testbed.tables->refused_by = BETA;
 	expect_words("list of voters");
 }
 

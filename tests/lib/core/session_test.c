@@ -59,38 +59,32 @@ Test(session, close_releases_all_it_owns)
 	cr_assert_eq(paxshm_lock(session, "a"), 0);
 	cr_assert_eq(acquire(handle("b")), 0);
 	cr_assert_eq(paxshm_close(session), 0);
-	fake_lock(&fake);
-	cr_expect_eq(FAKE_SAW(closes), 1);
-	cr_expect_eq(fake_owner(&fake, "a"), 0);
-	cr_expect_eq(fake_owner(&fake, "b"), 0);
-	fake_unlock(&fake);
+	cr_expect_eq(TESTBED_SAW(closes), 1);
+	cr_expect_eq(testbed_owner("a"), 0);
+	cr_expect_eq(testbed_owner("b"), 0);
 }
 
 Test(session, close_does_not_wait_long_for_a_silent_agent)
 {
-	fake_lock(&fake);
-	fake.paused = true;
-	fake_unlock(&fake);
+	testbed_pause(true);
 	cr_assert_eq(paxshm_close(session), 0);
-	fake_lock(&fake);
-	fake.paused = false;
-	fake_unlock(&fake);
-	fake_until(&fake, &fake.closes, 1); /* what was asked for is carried out later */
+	testbed_pause(false);
+	testbed_until(&testbed.closes, 1); /* what was asked for is carried out later */
 }
 
 Test(session, close_gives_descriptors_back)
 {
-	fake_lock(&fake);
-	unsigned before = fake_count_fds();
-	fake_unlock(&fake);
-	paxshm_session *s = fake_open(&fake, 0);
+	testbed_lock();
+	unsigned before = testbed_count_fds();
+	testbed_unlock();
+	paxshm_session *s = testbed_open(0);
 	paxshm_close(s);
-	fake_until(&fake, &fake.closes, 1);
+	testbed_until(&testbed.closes, 1);
 	unsigned after = 0;
 	for (int tries = 0; tries < 2000 && after != before; tries++) {
-		fake_lock(&fake);
-		after = fake_count_fds() - 1; /* the fake's segment */
-		fake_unlock(&fake);
+		testbed_lock();
+		after = testbed_count_fds();
+		testbed_unlock();
 		usleep(500);
 	}
 	cr_assert_eq(after, before);
@@ -166,7 +160,7 @@ Test(session, forked_child_may_open_its_own)
 		struct paxshm_options options = PAXSHM_INIT(options);
 		paxshm_session *s;
 
-		options.socket = fake.path;
+		options.socket = testbed.path;
 		_exit(paxshm_open(&s, &options) || paxshm_lock(s, "k") || paxshm_unlock(s, "k") || paxshm_close(s));
 	}
 	waitpid(child, &status, 0);
@@ -180,14 +174,14 @@ Test(session, cancel_ends_all_waits)
 {
 	struct waiter w[3];
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	for (int i = 0; i < 3; i++)
 		waiter_start(&w[i], "k");
-	fake_until_waiting(&fake, "k", 3);
+	testbed_until_waiting("k", 3);
 	cr_assert_eq(paxshm_cancel(session), 0);
 	for (int i = 0; i < 3; i++)
 		cr_expect_eq(waiter_end(&w[i]), -ECANCELED);
-	cr_expect_eq(FAKE_SAW(last_cancel.reason), -ECANCELED);
+	cr_expect_eq(TESTBED_SAW(last_cancel.reason), -ECANCELED);
 	paxshm_close(session);
 }
 
@@ -196,7 +190,7 @@ Test(session, cancel_wakes_sleepers)
 {
 	struct waiter w;
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	for (int i = 0; i < 100; i++) {
 		waiter_start(&w, "k");
 		while (!(atom_load_acquire(&session->rings->bell[0]) & 1))
@@ -219,12 +213,10 @@ Test(session, cancel_wakes_who_waits_for_another_thread)
 {
 	struct waiter a, b;
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	waiter_start(&a, "k");
-	fake_until_waiting(&fake, "k", 1);
-	fake_lock(&fake);
-	fake.paused = true; /* a waits for its cancel to be answered; nothing but the cancel wakes b */
-	fake_unlock(&fake);
+	testbed_until_waiting("k", 1);
+	testbed_pause(true); /* a waits for its cancel to be answered; nothing but the cancel wakes b */
 	for (int i = 0; i < 100; i++) {
 		b.lock = a.lock;
 		pthread_create(&b.thread, NULL, waiter_main, &b);
@@ -233,9 +225,7 @@ Test(session, cancel_wakes_who_waits_for_another_thread)
 		paxshm_cancel(session);
 		cr_assert_eq(waiter_end(&b), -ECANCELED);
 	}
-	fake_lock(&fake);
-	fake.paused = false;
-	fake_unlock(&fake);
+	testbed_pause(false);
 	cr_assert_eq(waiter_end(&a), -ECANCELED);
 	paxshm_close(session);
 }
@@ -245,14 +235,14 @@ Test(session, thread_that_waits_for_another_is_woken_by_it)
 	struct waiter a, b;
 
 	for (int i = 0; i < 100; i++) {
-		fake_hold(&fake, "k");
+		testbed_hold("k");
 		waiter_start(&a, "k");
-		fake_until_waiting(&fake, "k", 1);
+		testbed_until_waiting("k", 1);
 		b.lock = a.lock;
 		pthread_create(&b.thread, NULL, waiter_main, &b);
 		while (!turn_waiters())
 			usleep(200);
-		fake_free(&fake, "k");
+		testbed_free("k");
 		cr_assert_eq(waiter_end(&a), 0);
 		cr_assert_eq(waiter_end(&b), 0);
 		cr_assert_eq(paxshm_lock_release(a.lock), 0);
@@ -266,10 +256,10 @@ Test(session, cancel_does_not_touch_calls_begun_later)
 	struct waiter w;
 
 	cr_assert_eq(paxshm_cancel(session), 0);
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	waiter_start(&w, "k");
-	fake_until_waiting(&fake, "k", 1);
-	fake_free(&fake, "k");
+	testbed_until_waiting("k", 1);
+	testbed_free("k");
 	cr_assert_eq(waiter_end(&w), 0);
 	paxshm_close(session);
 }
@@ -278,9 +268,9 @@ Test(session, cancel_ends_the_wait_for_another_thread_of_one_handle)
 {
 	struct waiter a, b;
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	waiter_start(&a, "k");
-	fake_until_waiting(&fake, "k", 1);
+	testbed_until_waiting("k", 1);
 	b.lock = a.lock;
 	pthread_create(&b.thread, NULL, waiter_main, &b);
 	usleep(2000); /* let it get there; either way it ends */
@@ -312,9 +302,9 @@ Test(session, cancel_works_in_a_signal_handler_and_keeps_errno)
 	struct waiter w;
 
 	sigaction(SIGUSR1, &act, NULL);
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	waiter_start(&w, "k");
-	fake_until_waiting(&fake, "k", 1);
+	testbed_until_waiting("k", 1);
 	errno = 4711;
 	pthread_kill(pthread_self(), SIGUSR1);
 	cr_expect_eq(errno, 4711);
@@ -328,14 +318,14 @@ Test(session, signal_alone_does_not_end_a_wait)
 	struct waiter w;
 
 	sigaction(SIGUSR1, &act, NULL);
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	waiter_start(&w, "k");
-	fake_until_waiting(&fake, "k", 1);
+	testbed_until_waiting("k", 1);
 	for (int i = 0; i < 20; i++) {
 		pthread_kill(w.thread, SIGUSR1);
 		usleep(500);
 	}
-	fake_free(&fake, "k");
+	testbed_free("k");
 	cr_assert_eq(waiter_end(&w), 0);
 	paxshm_close(session);
 }
@@ -350,10 +340,10 @@ Test(session, hang_up_ends_waits_and_owned_locks)
 
 	cr_assert_eq(acquire(owned), 0);
 	cr_assert_eq(paxshm_lock(session, "named"), 0);
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	waiter_start(&w, "k");
-	fake_until_waiting(&fake, "k", 1);
-	fake_hang_up(&fake);
+	testbed_until_waiting("k", 1);
+	testbed_hang_up();
 	cr_expect_eq(waiter_end(&w), -ENOTCONN);
 	cr_expect_eq(paxshm_lock_check(owned), -ESTALE);
 	cr_expect_eq(paxshm_lock_release(owned), -ESTALE);
@@ -368,10 +358,10 @@ Test(session, closed_word_ends_waits)
 {
 	struct waiter w;
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	waiter_start(&w, "k");
-	fake_until_waiting(&fake, "k", 1);
-	atom_store_release(&fake.sessions[1].rings->closed, (uint32_t)EPROTO);
+	testbed_until_waiting("k", 1);
+	atom_store_release(&testbed.sessions[1].rings->closed, (uint32_t)EPROTO);
 	cr_expect_eq(waiter_end(&w), -ENOTCONN);
 	cr_expect_eq(paxshm_close(session), 0);
 }
@@ -379,15 +369,15 @@ Test(session, closed_word_ends_waits)
 /* An answer and the hang-up, both at once as far as the sleeping caller can see: no bell rings. */
 static void answer_and_hang_up(struct ring_completion answer)
 {
-	struct fake_session *s = &fake.sessions[1];
+	struct testbed_session *s = &testbed.sessions[1];
 
 	while (!(atom_load_acquire(&s->rings->bell[0]) & 1))
 		usleep(500);
-	fake_lock(&fake);
+	testbed_lock();
 	ring_put(s->rings, s->tail++, &answer);
 	ring_publish_tail(s->rings, s->tail);
-	fake_unlock(&fake);
-	fake_hang_up(&fake);
+	testbed_unlock();
+	testbed_hang_up();
 }
 
 static void *ask_holder(void *context)
@@ -403,12 +393,10 @@ Test(session, answer_before_the_hang_up_counts)
 	pthread_t thread;
 	void *answered;
 
-	fake_hold(&fake, "k");
-	fake_lock(&fake);
-	fake.paused = true;
-	fake_unlock(&fake);
+	testbed_hold("k");
+	testbed_pause(true);
 	pthread_create(&thread, NULL, ask_holder, &who);
-	answer_and_hang_up((struct ring_completion){ .call = 0, .holder_host = FAKE_OTHER, .holder_pid = 55 });
+	answer_and_hang_up((struct ring_completion){ .call = 0, .holder_host = BETA, .holder_pid = 55 });
 	pthread_join(thread, &answered);
 	cr_expect_eq(answered, &who);
 	cr_expect_eq(who.pid, 55);
@@ -419,10 +407,11 @@ Test(session, grant_that_comes_with_the_hang_up_is_lost_with_the_session)
 {
 	struct waiter w;
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	waiter_start(&w, "k");
-	fake_until_waiting(&fake, "k", 1);
-	answer_and_hang_up((struct ring_completion){ .call = 0, .gate = 1, .count = 9, .token = 3, .incarnation = FAKE_INCARNATION });
+	testbed_until_waiting("k", 1);
+	answer_and_hang_up(
+		(struct ring_completion){ .call = 0, .gate = 1, .count = 9, .token = 3, .incarnation = testbed.incarnation });
 	cr_expect_eq(waiter_end(&w), -ENOTCONN);
 	cr_expect_eq(paxshm_close(session), 0);
 }
@@ -434,10 +423,8 @@ Test(session, adopt_passes_the_pidfd_and_the_answer)
 	int pidfd = (int)syscall(SYS_pidfd_open, getpid(), 0);
 
 	cr_assert_eq(paxshm_adopt(session, pidfd), 0);
-	cr_assert_eq(FAKE_SAW(adopts), 1);
-	fake_lock(&fake);
-	fake.adopt_errno = ESRCH;
-	fake_unlock(&fake);
+	cr_assert_eq(TESTBED_SAW(adopts), 1);
+	TESTBED_SET(adopt_errno, ESRCH);
 	cr_assert_eq(paxshm_adopt(session, pidfd), -ESRCH);
 	cr_assert_eq(paxshm_adopt(session, -1), -EINVAL);
 	close(pidfd);
@@ -447,15 +434,11 @@ Test(session, adopt_passes_the_pidfd_and_the_answer)
 Test(session, late_answer_is_not_taken_for_the_next_adopts)
 {
 	int pidfd = (int)syscall(SYS_pidfd_open, getpid(), 0);
-	paxshm_session *s = fake_open(&fake, 20);
+	paxshm_session *s = testbed_open(20);
 
-	fake_lock(&fake);
-	fake.adopt_late = true;
-	fake_unlock(&fake);
+	TESTBED_SET(adopt_late, true);
 	cr_expect_eq(paxshm_adopt(s, pidfd), -ENOTCONN);
-	fake_lock(&fake);
-	fake.adopt_late = false;
-	fake_unlock(&fake);
+	TESTBED_SET(adopt_late, false);
 	s->agent_timeout_ns = 10 * NS_PER_S;
 	cr_expect_eq(paxshm_adopt(s, pidfd), 0);
 	close(pidfd);

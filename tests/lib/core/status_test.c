@@ -15,21 +15,21 @@ Test(status, status_shows_the_tables)
 {
 	struct paxshm_status st = PAXSHM_INIT(st);
 
-	fake.tables->ballot = 11;
-	fake.tables->agreed.applied = 12;
-	fake.tables->chosen = 13;
-	fake.tables->agent_pid = 14;
-	fake.tables->deaths = 15;
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
+	testbed.tables->ballot = 11;
+	testbed.tables->agreed.applied = 12;
+	testbed.tables->chosen = 13;
+	testbed.tables->agent_pid = 14;
+	testbed.tables->deaths = 15;
 	cr_assert_eq(paxshm_status(session, 0, &st), 0);
-	cr_expect_eq(st.host_id, FAKE_HOST);
+	cr_expect_eq(st.host_id, ALPHA);
 	cr_expect_str_eq(st.host, "alpha");
 	cr_expect_str_eq(st.leader, "beta");
-	cr_expect_str_eq(st.cluster, "fake");
+	cr_expect_str_eq(st.cluster, "test");
 	cr_expect_str_eq(st.space, "default");
 	cr_expect_eq(st.role, HOST_VOTER);
 	cr_expect_eq(st.quorum, 1);
-	cr_expect_eq(st.incarnation, FAKE_INCARNATION);
+	cr_expect_eq(st.incarnation, testbed.incarnation);
 	cr_expect_eq(st.ballot, 11);
 	cr_expect_eq(st.applied, 12);
 	cr_expect_eq(st.chosen, 13);
@@ -42,10 +42,10 @@ Test(status, status_shows_the_tables)
 
 Test(status, era_shows_what_the_agent_published)
 {
-	struct names *names = (struct names *)(uintptr_t)tables_names(fake.tables);
+	struct names *names = (struct names *)(uintptr_t)tables_names(testbed.tables);
 	struct paxshm_era era = PAXSHM_INIT(era);
 
-	fake.tables->agreed.era = 3;
+	testbed.tables->agreed.era = 3;
 	names->era = (struct era_view){ .since_ns = 4, .opens_ns = 5, .era = 3, .record = -ENOSPC };
 	cr_assert_eq(paxshm_era(session, &era), 0);
 	cr_expect_eq(era.era, 3);
@@ -54,7 +54,7 @@ Test(status, era_shows_what_the_agent_published)
 	cr_expect_eq(era.record, -ENOSPC);
 	names->era.since_ns = 0;
 	cr_expect_eq(paxshm_era(session, &era), -ENOSYS);
-	fake.tables->segment.names_at = 0; /* an agent of an earlier build */
+	testbed.tables->segment.names_at = 0; /* an agent of an earlier build */
 	cr_expect_eq(paxshm_era(session, &era), -ENOSYS);
 }
 
@@ -65,18 +65,18 @@ Test(status, status_shows_the_lease)
 	cr_assert_eq(paxshm_status(session, 0, &st), 0);
 	cr_expect_eq(st.lease_until_ns, UINT64_MAX);
 	cr_expect_eq(st.host_lease_ns, 3600 * NS_PER_S);
-	cr_expect_eq(st.fresh_as_of_ns, fake.tables->fresh_as_of_ns);
-	fake_lease(&fake, 60 * NS_PER_S);
+	cr_expect_eq(st.fresh_as_of_ns, testbed.tables->fresh_as_of_ns);
+	testbed_lease(60 * NS_PER_S);
 	cr_assert_eq(paxshm_status(session, 0, &st), 0);
 	cr_expect_leq(st.lease_until_ns, sys_now_ns() + 60 * NS_PER_S);
 	cr_expect_geq(st.lease_until_ns, sys_now_ns() + 50 * NS_PER_S);
 	cr_expect_eq(st.quorum, 1);
 	/* the machine was suspended for a minute, deadline_ns stands */
-	atom_store_release(&fake.tables->deadline_boot_ns, sys_boot_ns() - NS_PER_MS);
+	atom_store_release(&testbed.tables->deadline_boot_ns, sys_boot_ns() - NS_PER_MS);
 	cr_assert_eq(paxshm_status(session, 0, &st), 0);
 	cr_expect_leq(st.lease_until_ns, sys_now_ns());
 	cr_expect_gt(st.lease_until_ns, 0);
-	fake_down(&fake);
+	testbed_down();
 	cr_assert_eq(paxshm_status(session, 0, &st), 0);
 	cr_expect_eq(st.lease_until_ns, 0);
 	cr_expect_eq(st.quorum, 0);
@@ -87,14 +87,14 @@ Test(status, status_of_old_tables_says_that_there_is_no_quorum)
 	struct paxshm_status st = PAXSHM_INIT(st);
 	uint64_t now_ns = sys_now_ns();
 
-	atom_store_release(&fake.tables->host_lease_ns, now_ns / 2);
-	fake_heard(&fake, now_ns / 2 - NS_PER_S, true);
+	atom_store_release(&testbed.tables->host_lease_ns, now_ns / 2);
+	testbed_heard(now_ns / 2 - NS_PER_S, true);
 	cr_assert_eq(paxshm_status(session, 0, &st), 0);
 	cr_expect_eq(st.quorum, 0);
-	fake_heard(&fake, now_ns, true);
+	testbed_heard(now_ns, true);
 	cr_assert_eq(paxshm_status(session, 0, &st), 0);
 	cr_expect_eq(st.quorum, 1);
-	fake_heard(&fake, sys_now_ns(), false);
+	testbed_heard(sys_now_ns(), false);
 	cr_assert_eq(paxshm_status(session, 0, &st), 0);
 	cr_expect_eq(st.quorum, 0);
 }
@@ -105,9 +105,9 @@ Test(status, status_hashes_when_asked)
 
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
 	cr_assert_eq(paxshm_status(session, PAXSHM_STATUS_HASH, &st), 0);
-	fake_lock(&fake);
-	cr_assert_eq(st.state_hash, tables_hash(fake.tables));
-	fake_unlock(&fake);
+	testbed_lock();
+	cr_assert_eq(st.state_hash, tables_hash(testbed.tables));
+	testbed_unlock();
 	cr_assert_neq(st.state_hash, 0);
 }
 
@@ -115,10 +115,10 @@ Test(status, hash_is_refused_while_the_tables_move)
 {
 	struct paxshm_status st = PAXSHM_INIT(st);
 
-	fake.tables->changing = 1;
+	testbed.tables->changing = 1;
 	cr_assert_eq(paxshm_status(session, PAXSHM_STATUS_HASH, &st), -EAGAIN);
-	fake.tables->changing = 2;
-	atom_store_release(&fake.tables->ready, 0u);
+	testbed.tables->changing = 2;
+	atom_store_release(&testbed.tables->ready, 0u);
 	cr_assert_eq(paxshm_status(session, PAXSHM_STATUS_HASH, &st), -ENETUNREACH);
 	cr_assert_eq(st.host_id, 0);
 }
@@ -128,13 +128,14 @@ Test(status, hosts_come_one_by_one)
 	struct paxshm_host host = PAXSHM_INIT(host);
 	uint32_t cursor = 0;
 
+	tables_host(testbed.tables, BETA)->linked = 0;
 	cr_assert_eq(paxshm_next_host(session, &cursor, &host), 1);
-	cr_expect_eq(host.id, FAKE_HOST);
+	cr_expect_eq(host.id, ALPHA);
 	cr_expect_str_eq(host.name, "alpha");
 	cr_expect_eq(host.linked, 1);
-	cr_expect_eq(host.incarnation, FAKE_INCARNATION);
+	cr_expect_eq(host.incarnation, testbed.incarnation);
 	cr_assert_eq(paxshm_next_host(session, &cursor, &host), 1);
-	cr_expect_eq(host.id, FAKE_OTHER);
+	cr_expect_eq(host.id, BETA);
 	cr_expect_eq(host.linked, 0);
 	cr_assert_eq(paxshm_next_host(session, &cursor, &host), 0);
 	cursor = UINT32_MAX;
@@ -143,31 +144,32 @@ Test(status, hosts_come_one_by_one)
 
 Test(status, a_host_that_is_not_configured_any_more_is_shown_until_it_has_stopped)
 {
-	struct host_row *row = tables_host(fake.tables, FAKE_OTHER);
+	struct host_row *row = tables_host(testbed.tables, BETA);
 	struct paxshm_host host = PAXSHM_INIT(host);
-	uint32_t cursor = FAKE_OTHER - 1;
+	uint32_t cursor = BETA - 1;
 
 	row->role = 0;
 	row->incarnation = 7;
 	cr_assert_eq(paxshm_next_host(session, &cursor, &host), 1);
-	cr_expect_eq(host.id, FAKE_OTHER);
+	cr_expect_eq(host.id, BETA);
 	cr_expect_eq(host.role, 0);
 	row->down = 1;
-	cursor = FAKE_OTHER - 1;
+	cursor = BETA - 1;
 	cr_assert_eq(paxshm_next_host(session, &cursor, &host), 0);
 }
 
 Test(status, tells_how_hosts_are_linked)
 {
-	cr_expect_eq(paxshm_link(session, FAKE_OTHER), 0);
-	atom_store_relaxed(&tables_host(fake.tables, FAKE_OTHER)->linked, LINKED_UP | LINKED_ENCRYPTED);
-	cr_expect_eq(paxshm_link(session, FAKE_OTHER), PAXSHM_LINK_UP | PAXSHM_LINK_SEALED);
-	atom_store_relaxed(&tables_host(fake.tables, FAKE_OTHER)->linked, LINKED_UP);
-	cr_expect_eq(paxshm_link(session, FAKE_OTHER), PAXSHM_LINK_UP);
-	cr_expect_eq(paxshm_link(session, FAKE_HOST), 0);
+	atom_store_relaxed(&tables_host(testbed.tables, BETA)->linked, 0);
+	cr_expect_eq(paxshm_link(session, BETA), 0);
+	atom_store_relaxed(&tables_host(testbed.tables, BETA)->linked, LINKED_UP | LINKED_ENCRYPTED);
+	cr_expect_eq(paxshm_link(session, BETA), PAXSHM_LINK_UP | PAXSHM_LINK_SEALED);
+	atom_store_relaxed(&tables_host(testbed.tables, BETA)->linked, LINKED_UP);
+	cr_expect_eq(paxshm_link(session, BETA), PAXSHM_LINK_UP);
+	cr_expect_eq(paxshm_link(session, ALPHA), 0);
 	cr_expect_eq(paxshm_link(session, 0), -EINVAL);
 	cr_expect_eq(paxshm_link(session, UINT32_MAX), -EINVAL);
-	cr_expect_eq(paxshm_link(NULL, FAKE_OTHER), -EINVAL);
+	cr_expect_eq(paxshm_link(NULL, BETA), -EINVAL);
 }
 
 Test(status, locks_come_one_by_one_with_the_owner_that_is_known_here)
@@ -177,7 +179,7 @@ Test(status, locks_come_one_by_one_with_the_owner_that_is_known_here)
 	int mine = 0, others = 0, rc;
 
 	cr_assert_eq(paxshm_lock(session, "mine"), 0);
-	fake_hold(&fake, "theirs");
+	testbed_hold("theirs");
 	while ((rc = paxshm_next_lock(session, &cursor, &info)) == 1) {
 		if (strcmp((char *)info.key, "mine") == 0) {
 			mine++;
@@ -201,10 +203,9 @@ Test(status, locks_come_one_by_one_with_the_owner_that_is_known_here)
 Test(status, remembered_lock_is_nobodys_and_says_died)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
-	struct lock_value value = { .flags = LOCK_DIED };
 	uint32_t cursor = 0;
 
-	table_set(fake.tables, NULL, table_insert(fake.tables, NULL, "k", 1), &value);
+	testbed_die_holding("k");
 	cr_assert_eq(paxshm_next_lock(session, &cursor, &info), 1);
 	cr_expect_eq(info.flags, PAXSHM_OWNER_DIED);
 	cr_expect_eq(info.owner.host_id, 0);
@@ -215,7 +216,7 @@ Test(status, gone_agent_is_said)
 {
 	struct paxshm_status st = PAXSHM_INIT(st);
 
-	fake_hang_up(&fake);
+	testbed_hang_up();
 	cr_assert_eq(paxshm_status(session, 0, &st), -ENOTCONN);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Threads are the ranks, and a shell script plays `paxshmd --job`: its socket leads to the fake agent.
+ * Threads are the ranks, and a shell script plays `paxshmd --job`: its socket leads to the testbed.
  * tests/jobs/mpi_test.sh has real agents and a real MPI.
  */
 #define _GNU_SOURCE
@@ -17,7 +17,7 @@
 #include "lib/group/settings.h"
 #include "lib/job/job_channel.h"
 #include "lib/job/job_names.h"
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/testbed.h"
 
 /* The words of a script, in their order. Each agent appends to the file "seen". */
 #define SETTINGS "while read -r word value && [ $word != start ]; do eval \"$word=\\$value\"; done\n"
@@ -25,7 +25,6 @@
 #define READY "mkdir -p $folder; ln -s $SOCKET $folder/agent.sock; echo paxshm ready n$$\n"
 #define END "read -r word; rm -rf $folder; echo $word >>ends\n"
 
-static struct fake fake;
 static char dir[] = "/tmp/paxshm-group-XXXXXX";
 
 /* ---- MPI ---- */
@@ -171,11 +170,10 @@ static void start(void)
 {
 	clearenv();
 	setenv("PATH", "/usr/bin:/bin", 1);
-	fake_start(&fake);
-	fake.tables->agreed.history = 1;
+	testbed_start();
 	cr_assert(mkdtemp(dir) && chdir(dir) == 0);
 	setenv("PAXSHM_JOB_TMPDIR", dir, 1);
-	setenv("SOCKET", fake.path, 1);
+	setenv("SOCKET", testbed.path, 1);
 	write_script("agent", SETTINGS ROUND ROUND READY END);
 
 	static const char *const usual[] = { "/run/paxshm", "/run/user/%u/paxshm", "/tmp/paxshm-%u" };
@@ -194,7 +192,7 @@ static void stop(void)
 {
 	char command[64];
 
-	fake_stop(&fake);
+	testbed_stop();
 	snprintf(command, sizeof(command), "rm -rf %s", dir);
 	shell(command);
 }
@@ -222,7 +220,7 @@ Test(group, a_machine_that_mpi_takes_for_several_nodes_gets_one_agent)
 	cr_assert(shell("[ $(wc -l <seen) = 4 ] && [ $(sort -u seen | wc -l) = 1 ] && [ $(wc -l <ends) = 2 ]"));
 }
 
-/* The fake agent has few sessions, so these agents get ready without a socket. */
+/* The testbed has few sessions, so these agents get ready without a socket. */
 Test(group, only_first_ranks_exchange_the_lines)
 {
 	const int nodes = 30;
@@ -373,31 +371,27 @@ Test(group, too_nodes)
 
 Test(group, agents_of_one_cluster_are_used)
 {
-	setenv("PAXSHM_SOCKET", fake.path, 1);
+	setenv("PAXSHM_SOCKET", testbed.path, 1);
 	make_group(2, 2);
 	expect(0, "");
-	cr_assert_str_eq(ranks[3].socket, fake.path);
+	cr_assert_str_eq(ranks[3].socket, testbed.path);
 	cr_assert_eq(communicators[PAXSHM_AMONG_NODES].completed, 0);
 }
 
 Test(group, agents_of_two_clusters_with_one_name_are_refused)
 {
-	static struct fake other;
-
-	fake_start(&other);
-	other.tables->agreed.history = 2;
+	TESTBED_SET(welcome, WELCOME_TWO_HISTORIES);
 	make_group(2, 2);
 	for (int i = 0; i < n_ranks; i++)
-		ranks[i].options.socket = i % 2 ? other.path : fake.path;
+		ranks[i].options.socket = testbed.path;
 	expect(-EXDEV, "shares no locks with that of rank 0");
-	cr_assert_eq(FAKE_SAW(closes), 2);
-	fake_stop(&other);
+	cr_assert_eq(TESTBED_SAW(closes), 4);
 }
 
 Test(group, an_agent_on_some_nodes_is_refused)
 {
 	make_group(2, 1);
-	ranks[1].options.socket = fake.path;
+	ranks[1].options.socket = testbed.path;
 	expect(-EXDEV, "there is no agent, but rank 1 found one");
 }
 
@@ -410,9 +404,9 @@ Test(group, a_named_socket_is_not_replaced)
 
 Test(group, an_agent_outside_its_cluster_is_refused)
 {
-	fake.tables->agreed.history = 0;
+	testbed.tables->agreed.history = 0;
 	make_group(1, 1);
-	ranks[0].options.socket = fake.path;
+	ranks[0].options.socket = testbed.path;
 	ranks[0].options.agent_timeout_ms = 2000;
 	expect(-ENETUNREACH, "has not joined its cluster");
 }

@@ -9,14 +9,13 @@
 #include "tests/lib/one_session.h"
 
 #define HOW(...) ((struct paxshm_acquire){ __VA_ARGS__ })
-#define SET_FAKE(field, value) (fake_lock(&fake), fake.field = (value), fake_unlock(&fake))
 
 TestSuite(async, .init = start_session, .fini = stop_session, .timeout = 60);
 
 static void reopen(uint32_t agent_timeout_ms)
 {
 	paxshm_close(session);
-	session = fake_open(&fake, agent_timeout_ms);
+	session = testbed_open(agent_timeout_ms);
 }
 
 /* The agent has granted it, and the program has not looked. */
@@ -24,15 +23,8 @@ static paxshm_lock_handle *granted_unseen(const char *key)
 {
 	paxshm_lock_handle *l = begin(session, key);
 
-	fake_until_owner(&fake, key, session->slot);
+	testbed_until_owner(key, session->slot);
 	return l;
-}
-
-static void mark_died(const char *key)
-{
-	fake_lock(&fake);
-	fake_key(&fake, key)->died = true;
-	fake_unlock(&fake);
 }
 
 Test(async, a_grant_is_an_event_and_a_warm_lock_needs_none)
@@ -40,12 +32,12 @@ Test(async, a_grant_is_an_event_and_a_warm_lock_needs_none)
 	struct paxshm_acquire how = { .size = sizeof(how), .flags = PAXSHM_ASYNC };
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
 
-	mark_died("k");
+	testbed_die_holding("k");
 	paxshm_lock_handle *l = granted_unseen("k");
 
 	cr_expect_eq(paxshm_lock_check(l), -ESTALE, "not before its event");
 	grant = expect_outcome(session, l, 0);
-	cr_expect_eq(grant.token, fake_token(&fake, "k"));
+	cr_expect_eq(grant.token, testbed_token("k"));
 	cr_expect_eq(grant.flags, PAXSHM_OWNER_DIED);
 	cr_expect_eq(paxshm_lock_check(l), 0);
 	cr_expect_eq(paxshm_lock_acquire(l, &how, &grant), 0);
@@ -53,24 +45,24 @@ Test(async, a_grant_is_an_event_and_a_warm_lock_needs_none)
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	cr_expect_eq(acquire_async(handle_of(session, "k"), HOW(0)), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 	expect_no_event(session);
 }
 
 Test(async, the_agent_wakes_the_program_without_the_timer)
 {
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	paxshm_lock_handle *l = begin(session, "k");
 
 	for (unsigned round = 0; round < 2; round++) {
-		fake_until_waiting(&fake, "k", 1);
+		testbed_until_waiting("k", 1);
 		cr_assert_geq(paxshm_fd(session), 0);
 		expect_no_event(session);
-		fake_free(&fake, "k");
+		testbed_free("k");
 		cr_assert_eq(poll(&(struct pollfd){ .fd = session->socket, .events = POLLIN }, 1, 0), 1);
 		expect_outcome(session, l, 0);
 		cr_assert_eq(paxshm_lock_release(l), 0);
-		fake_hold(&fake, "k");
+		testbed_hold("k");
 		cr_assert_eq(acquire_async(l, HOW(0)), -EINPROGRESS);
 	}
 }
@@ -83,7 +75,7 @@ Test(async, the_handle_is_busy_until_its_event_even_if_the_gate_is_free)
 	cr_assert_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
 	cr_assert_eq(paxshm_lock_release(l), 0);
 	cr_assert_eq(paxshm_lock_acquire(other, NULL, NULL), 0);
-	SET_FAKE(paused, true);
+	testbed_pause(true);
 	cr_assert_eq(acquire_async(l, HOW(0)), -EINPROGRESS, "it does not wait at the gate");
 	cr_assert_eq(paxshm_lock_release(other), 0);
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), -EALREADY);
@@ -92,17 +84,17 @@ Test(async, the_handle_is_busy_until_its_event_even_if_the_gate_is_free)
 	cr_expect_eq(paxshm_lock_unref(l), -EBUSY);
 	cr_expect_eq(paxshm_lock_with(session, "k", &how, NULL), -EINVAL);
 	cr_expect_eq(paxshm_cancel(session), 0, "which is for calls that wait");
-	SET_FAKE(paused, false);
+	testbed_pause(false);
 	expect_outcome(session, l, 0);
 }
 
 Test(async, nowait_names_the_holder_and_a_deadline_ends_the_wait)
 {
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	paxshm_lock_handle *l = begin_with(session, "k", HOW(.flags = PAXSHM_NOWAIT));
 	uint64_t deadline_ns = paxshm_deadline_ms(30);
 
-	cr_expect_eq(expect_outcome(session, l, -EBUSY).holder.pid, 1234);
+	cr_expect_eq(expect_outcome(session, l, -EBUSY).holder.pid, BETA_PID);
 	cr_assert_eq(acquire_async(l, HOW(.deadline_ns = deadline_ns)), -EINPROGRESS);
 	cr_expect_leq(session->async.timer_ns, deadline_ns);
 	expect_outcome(session, l, -ETIMEDOUT);
@@ -112,7 +104,7 @@ Test(async, nowait_names_the_holder_and_a_deadline_ends_the_wait)
 
 Test(async, a_cancel_gives_back_a_grant_that_came_first)
 {
-	fake_hold(&fake, "held");
+	testbed_hold("held");
 	paxshm_lock_handle *l = begin(session, "held");
 
 	cr_expect_eq(paxshm_lock_cancel(l), 0);
@@ -120,19 +112,19 @@ Test(async, a_cancel_gives_back_a_grant_that_came_first)
 	expect_outcome(session, l, -ECANCELED);
 	cr_expect_eq(paxshm_lock_cancel(l), -ESRCH);
 	cr_expect_eq(paxshm_lock_cancel(NULL), -EINVAL);
-	cr_expect_eq(FAKE_SAW(cancels), 1);
+	cr_expect_eq(TESTBED_SAW(cancels), 1);
 
 	l = granted_unseen("k");
 	cr_expect_eq(paxshm_lock_cancel(l), 0);
 	expect_outcome(session, l, -ECANCELED);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
+	cr_expect_eq(testbed_owner("k"), 0);
 
 	l = begin_with(session, "shared", HOW(.mode = PAXSHM_PR));
-	fake_until(&fake, &fake.acquires, 3);
+	testbed_until(&testbed.acquires, 3);
 	cr_expect_eq(paxshm_lock_cancel(l), 0);
 	expect_outcome(session, l, -ECANCELED);
-	fake_until(&fake, &fake.releases, 1);
-	cr_expect_eq(FAKE_SAW(stale_releases), 0);
+	testbed_until(&testbed.releases, 1);
+	cr_expect_eq(paxshm_lock(session, "shared"), 0);
 	expect_no_event(session);
 }
 
@@ -140,46 +132,46 @@ Test(async, more_requests_than_the_ring_holds_wait_in_the_library_in_order)
 {
 	paxshm_lock_handle *all[PAXSHM_CALLS_MAX];
 
-	SET_FAKE(paused, true);
+	testbed_pause(true);
 	for (unsigned i = 0; i < PAXSHM_CALLS_MAX; i++)
 		all[i] = begin_with(session, "k", HOW(.mode = PAXSHM_PR));
 	cr_expect_eq(acquire_async(handle_of(session, "k"), HOW(0)), -ENOSPC);
 	cr_expect_eq(paxshm_lock_cancel(all[100]), 0);
 	expect_outcome(session, all[100], -ECANCELED); /* it was never sent, and needs no agent */
 	cr_expect(atom_load_relaxed(&session->rings->watch) & RING_WATCH_ROOM);
-	SET_FAKE(paused, false);
+	testbed_pause(false);
 	for (unsigned i = 0; i < PAXSHM_CALLS_MAX; i++)
 		if (i != 100)
 			expect_outcome(session, all[i], 0);
 	expect_no_event(session);
-	cr_expect_eq(FAKE_SAW(acquires), PAXSHM_CALLS_MAX - 1);
+	cr_expect_eq(TESTBED_SAW(acquires), PAXSHM_CALLS_MAX - 1);
 }
 
 Test(async, closing_needs_no_free_slot_and_no_agent)
 {
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	for (unsigned i = 0; i < PAXSHM_CALLS_MAX; i++)
 		begin(session, "k");
-	while (FAKE_SAW(acquires) < PAXSHM_CALLS_MAX)
+	while (TESTBED_SAW(acquires) < PAXSHM_CALLS_MAX)
 		expect_no_event(session);
-	SET_FAKE(paused, true);
+	testbed_pause(true);
 	cr_expect_eq(paxshm_close(session), 0);
 	session = NULL;
-	SET_FAKE(paused, false);
-	fake_until(&fake, &fake.closes, 1);
+	testbed_pause(false);
+	testbed_until(&testbed.closes, 1);
 }
 
 Test(async, a_grant_waits_for_the_lease_unless_the_caller_said_otherwise)
 {
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	paxshm_lock_handle *l = granted_unseen("k");
 
 	cr_expect_eq(next_event(session).kind, PAXSHM_EVENT_SUSPENDED);
 	expect_no_event(session);
 	expect_outcome(session, begin_with(session, "a", HOW(.no_quorum = PAXSHM_RETURN)), -ENETUNREACH);
 	expect_outcome(session, begin_with(session, "b", HOW(.deadline_ns = paxshm_deadline_ms(20))), -ETIMEDOUT);
-	cr_expect_eq(fake_owner(&fake, "a") + fake_owner(&fake, "b"), 0);
-	fake_lease(&fake, NEVER);
+	cr_expect_eq(testbed_owner("a") + testbed_owner("b"), 0);
+	testbed_lease(NEVER);
 	cr_expect_eq(next_event(session).kind, PAXSHM_EVENT_RESUMED);
 	expect_outcome(session, l, 0);
 }
@@ -187,14 +179,14 @@ Test(async, a_grant_waits_for_the_lease_unless_the_caller_said_otherwise)
 Test(async, a_grant_of_an_ended_incarnation_is_requested_again)
 {
 	paxshm_lock_handle *l = granted_unseen("k");
-	uint64_t void_token = fake_token(&fake, "k");
+	uint64_t void_token = testbed_token("k");
 
-	fake_down(&fake);
-	fake_up(&fake, FAKE_INCARNATION + 1);
-	fake_lease(&fake, NEVER);
+	testbed_down();
+	testbed_up();
+	testbed_lease(NEVER);
 	cr_expect_gt(expect_outcome(session, l, 0).token, void_token);
 	cr_expect_eq(paxshm_lock_check(l), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 2);
+	cr_expect_eq(TESTBED_SAW(acquires), 2);
 }
 
 static void count_fatal(paxshm_session *s, int rc, const char *message, void *context)
@@ -210,7 +202,7 @@ Test(async, without_a_quorum_the_fatal_handler_runs_when_the_event_is_taken)
 
 	session->fatal = count_fatal;
 	session->fatal_context = &calls;
-	SET_FAKE(no_quorum, true);
+	testbed_lose_quorum();
 	expect_outcome(session, begin_with(session, "k", HOW(.no_quorum = PAXSHM_FAIL)), -ENETUNREACH);
 	cr_expect_eq(calls, 1);
 }
@@ -218,36 +210,37 @@ Test(async, without_a_quorum_the_fatal_handler_runs_when_the_event_is_taken)
 Test(async, a_silent_agent_ends_the_wait_and_its_late_grant_goes_back)
 {
 	reopen(20);
-	SET_FAKE(paused, true);
+	testbed_pause(true);
 	paxshm_lock_handle *l = begin_with(session, "k", HOW(.deadline_ns = 1));
 
 	expect_outcome(session, l, -ENOTCONN);
 	cr_expect_eq(acquire_async(l, HOW(0)), -ENOTCONN, "until the agent has answered");
-	SET_FAKE(paused, false);
-	fake_until(&fake, &fake.cancels, 1);
+	testbed_pause(false);
+	testbed_until(&testbed.cancels, 1);
 	cr_assert(is_readable(session, 30000));
 	expect_no_event(session);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
+	cr_expect_eq(testbed_owner("k"), 0);
 }
 
 Test(async, an_acquire_that_must_not_block_ends_when_the_agent_hangs)
 {
 	reopen(20);
-	SET_FAKE(paused, true);
+	testbed_pause(true);
+	atom_store_relaxed(&testbed.tables->clock_ns, 1); /* its last step was long ago */
 	begin(session, "patient");
 	expect_outcome(session, begin_with(session, "k", HOW(.flags = PAXSHM_NOWAIT)), -ENOTCONN);
 	expect_no_event(session);
-	SET_FAKE(paused, false);
+	testbed_pause(false);
 }
 
 Test(async, the_end_of_the_session_refuses_each_acquire_once)
 {
 	struct paxshm_event event = PAXSHM_INIT(event);
 
-	fake_hold(&fake, "held");
+	testbed_hold("held");
 	paxshm_lock_handle *waits = begin(session, "held"), *granted = granted_unseen("k");
 
-	fake_hang_up(&fake);
+	testbed_hang_up();
 	cr_assert(session_poll_ended(session));
 	expect_outcome(session, granted, -ENOTCONN);
 	expect_outcome(session, waits, -ENOTCONN);
@@ -261,13 +254,15 @@ Test(async, a_stream_of_grants_does_not_hide_a_lost_lock)
 	struct paxshm_event event = { 0 };
 
 	cr_assert_eq(paxshm_lock_acquire(lost, NULL, NULL), 0);
-	fake_down(&fake);
-	fake_up(&fake, FAKE_INCARNATION + 1);
-	fake_lease(&fake, NEVER);
+	testbed_down();
+	testbed_up();
+	testbed_lease(NEVER);
 	for (unsigned i = 1; event.kind != PAXSHM_EVENT_LOST; i++) {
 		cr_assert_leq(i, PAXSHM_CALLS_MAX + 1);
-		cr_assert_eq(acquire_async(l, HOW(.mode = PAXSHM_PR)), -EINPROGRESS);
-		fake_until(&fake, &fake.acquires, i + 1);
+		testbed_hold("k");
+		cr_assert_eq(acquire_async(l, HOW(0)), -EINPROGRESS);
+		testbed_until_waiting("k", 1);
+		testbed_free("k");
 		event = next_event(session);
 		cr_assert(event.lock == lost || paxshm_lock_release(l) == 0);
 	}

@@ -20,14 +20,14 @@ static paxshm_lock_handle *shared;
 
 static void start(void)
 {
-	fake_start(&fake);
+	testbed_start();
 }
 
 static void stop(void)
 {
 	if (session)
 		paxshm_close(session);
-	fake_stop(&fake);
+	testbed_stop();
 }
 
 TestSuite(bias, .init = start, .fini = stop, .timeout = 60);
@@ -42,7 +42,7 @@ static paxshm_lock_handle *handle(const char *key)
 
 static void open_session(void)
 {
-	session = fake_open(&fake, 10000);
+	session = testbed_open(10000);
 	shared = handle("k");
 }
 
@@ -107,11 +107,11 @@ static void run_quietly(uint64_t lease_ns)
 	open_session();
 	if (!session->biased)
 		cr_skip_test("no membarrier here: every handle goes by the mutex");
-	fake_lease(&fake, lease_ns);
-	cr_assert_eq(pthread_create(&thread, NULL, quietly, &fake), 0);
+	testbed_lease(lease_ns);
+	cr_assert_eq(pthread_create(&thread, NULL, quietly, &testbed), 0);
 	pthread_join(thread, NULL);
 	cr_expect_eq(failures, 0);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 }
 
 Test(bias, a_warm_pair_makes_no_system_call)
@@ -145,13 +145,13 @@ static void all_come_and_go(void)
 	void *wrong;
 
 	for (int i = 0; i < THREADS; i++)
-		cr_assert_eq(pthread_create(&thread[i], NULL, come_and_go, &fake), 0);
+		cr_assert_eq(pthread_create(&thread[i], NULL, come_and_go, &testbed), 0);
 	for (int i = 0; i < THREADS; i++) {
 		pthread_join(thread[i], &wrong);
 		cr_expect_null(wrong);
 	}
 	cr_expect_eq(shared->depth, 0);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
+	cr_expect_eq(testbed_owner("k"), 0);
 	cr_expect_eq(paxshm_lock_release(shared), -ESTALE);
 }
 
@@ -193,7 +193,7 @@ Test(bias, a_second_thread_that_comes_at_any_moment_loses_nothing)
 		pthread_join(first, &wrong);
 		cr_assert_null(wrong);
 		cr_assert_eq(shared->depth, 0);
-		cr_assert_eq(fake_owner(&fake, "k"), 0);
+		cr_assert_eq(testbed_owner("k"), 0);
 	}
 }
 
@@ -214,7 +214,7 @@ Test(bias, who_comes_second_waits_until_the_first_is_out)
 	cr_assert_eq(paxshm_lock_acquire(shared, NULL, NULL), 0);
 	inside = &shared->bias.inside;
 	cr_assert(bias_enter(&shared->bias));
-	cr_assert_eq(pthread_create(&thread, NULL, bias_here, &fake), 0);
+	cr_assert_eq(pthread_create(&thread, NULL, bias_here, &testbed), 0);
 	while (!atom_load_acquire(&shared->bias.shared))
 		sched_yield();
 	usleep(5000);
@@ -261,7 +261,7 @@ Test(bias, without_a_barrier_every_handle_is_shared_from_the_start)
 	cr_expect_eq(paxshm_lock_acquire(shared, NULL, NULL), 0);
 	cr_expect_eq(paxshm_lock_release(shared), 0);
 	cr_expect_eq(paxshm_lock_release(shared), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 1, "the gate is used all the same");
+	cr_expect_eq(TESTBED_SAW(acquires), 1, "the gate is used all the same");
 }
 
 Test(bias, a_barrier_that_is_forbidden_later_is_made_up_for)

@@ -139,7 +139,7 @@ Test(file, a_path_that_cannot_be_resolved_has_no_key)
 Test(file, work_is_done_until_it_has_succeeded)
 {
 	cr_assert_eq(paxshm_once_begin(session, "done/run/1", NULL, NULL, &once), 1);
-	cr_expect_eq(fake_owner(&fake, in_folder("done/run/1")), 1);
+	cr_expect_eq(testbed_owner(in_folder("done/run/1")), 1);
 	cr_expect_eq(paxshm_once_end(once, 0), 0);
 	cr_expect(!exists("done"));
 
@@ -147,9 +147,9 @@ Test(file, work_is_done_until_it_has_succeeded)
 	cr_assert_eq(chdir("/"), 0);
 	cr_expect_eq(paxshm_once_end(once, 1), 0);
 	cr_expect(exists(in_folder("done/run/1")));
-	cr_expect_eq(fake_owner(&fake, in_folder("done/run/1")), 0);
+	cr_expect_eq(testbed_owner(in_folder("done/run/1")), 0);
 
-	fake_hold(&fake, in_folder("done/run/1")); /* work that is done needs no lock */
+	testbed_hold(in_folder("done/run/1")); /* work that is done needs no lock */
 	cr_expect_eq(paxshm_once_begin(session, in_folder("done/run/1"), NULL, NULL, &once), 0);
 }
 
@@ -165,22 +165,22 @@ Test(file, a_waiter_looks_again_when_it_has_the_lock)
 	pthread_t thread;
 	int result = -1;
 
-	fake_hold(&fake, in_folder("marker"));
+	testbed_hold(in_folder("marker"));
 	cr_expect_eq(paxshm_once_begin(session, "marker", &how, NULL, &once), -EBUSY);
 	cr_assert_eq(pthread_create(&thread, NULL, begin, &result), 0);
-	fake_until_waiting(&fake, in_folder("marker"), 1);
+	testbed_until_waiting(in_folder("marker"), 1);
 	touch("marker");
-	fake_free(&fake, in_folder("marker"));
+	testbed_free(in_folder("marker"));
 	pthread_join(thread, NULL);
 	cr_expect_eq(result, 0);
 	cr_expect_null(once);
-	fake_until_owner(&fake, in_folder("marker"), 0);
+	testbed_until_owner(in_folder("marker"), 0);
 }
 
 Test(file, a_lost_lock_leaves_no_marker)
 {
 	cr_assert_eq(paxshm_once_begin(session, "marker", NULL, NULL, &once), 1);
-	fake_down(&fake);
+	testbed_down();
 	cr_expect_eq(paxshm_once_end(once, 1), -ESTALE);
 	cr_expect(!exists("marker"));
 }
@@ -190,7 +190,7 @@ Test(file, a_marker_that_cannot_be_created_is_an_error)
 	cr_assert_eq(paxshm_once_begin(session, "done/1", NULL, NULL, &once), 1);
 	touch("done");
 	cr_expect_eq(paxshm_once_end(once, 1), -ENOTDIR);
-	cr_expect_eq(fake_owner(&fake, in_folder("done/1")), 0);
+	cr_expect_eq(testbed_owner(in_folder("done/1")), 0);
 	cr_expect_eq(paxshm_once_begin(session, "done/1", NULL, NULL, &once), -ENOTDIR);
 
 	cr_assert_eq(mkdir("closed", 0555), 0);

@@ -14,11 +14,9 @@ TestSuite(handle, .init = start, .fini = stop, .timeout = 60);
 
 static struct gate_place joins(uint32_t record)
 {
-	struct gate_place p = { .gate = fake_gate(&fake, "k"),
-				.slot = 2,
-				.record = fake.tables->records_each + record };
+	struct gate_place p = { .gate = testbed_gate("k"), .slot = 2, .record = testbed.tables->records_each + record };
 
-	cr_assert_eq(gate_arrive(&fake.view, &p, 1), GATE_WAITS);
+	cr_assert_eq(gate_arrive(&testbed.view, &p, 1), GATE_WAITS);
 	return p;
 }
 
@@ -31,10 +29,10 @@ static paxshm_lock_handle *released_to_a_queue(void)
 	struct gate_place waiters[] = { joins(1), joins(2) };
 	cr_assert_eq(paxshm_lock_release(l), 0);
 	for (unsigned i = 0; i < 2; i++) {
-		while (gate_look(&fake.view, &waiters[i], false) != GATE_MINE)
+		while (gate_look(&testbed.view, &waiters[i], false) != GATE_MINE)
 			;
 		struct gate_pass pass = { .gate = waiters[i].gate, .slot = 2, .count = waiters[i].count };
-		while (gate_release(&fake.view, &pass, 1) != GATE_DONE)
+		while (gate_release(&testbed.view, &pass, 1) != GATE_DONE)
 			;
 	}
 	return l;
@@ -45,21 +43,21 @@ Test(handle, after_a_release_to_a_queue_the_next_acquire_joins_it)
 {
 	paxshm_lock_handle *l = released_to_a_queue();
 
-	fake_close_gate(&fake, "k");
+	testbed_close_gate("k");
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
-	cr_expect_eq(FAKE_SAW(gates), 1, "the agent opened the gate to its queue");
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
+	cr_expect_eq(TESTBED_SAW(gates), 1, "the agent opened the gate to its queue");
 }
 
 Test(handle, a_queue_at_an_earlier_gate_of_the_key_is_forgotten)
 {
 	paxshm_lock_handle *l = released_to_a_queue();
 
-	fake_move_gate(&fake, "k");
+	move_gate();
 	warm(theirs);
-	fake_close_gate(&fake, "k");
+	testbed_close_gate("k");
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 3);
+	cr_expect_eq(TESTBED_SAW(acquires), 4);
 }
 
 Test(handle, a_queue_before_the_last_release_is_forgotten)
@@ -68,9 +66,9 @@ Test(handle, a_queue_before_the_last_release_is_forgotten)
 
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
 	cr_expect_eq(paxshm_lock_release(l), 0);
-	fake_close_gate(&fake, "k");
+	testbed_close_gate("k");
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 2);
+	cr_expect_eq(TESTBED_SAW(acquires), 2);
 }
 
 /* ---- beside a program linked with an older libpaxshm ---- */
@@ -78,13 +76,13 @@ Test(handle, a_queue_before_the_last_release_is_forgotten)
 /* The older program has the lock, and offers it to its own second record. */
 static struct gate_place is_offered(bool accepts)
 {
-	struct gate_place p = { .gate = fake_gate(&fake, "k"), .slot = 2, .record = fake.tables->records_each + 1 };
+	struct gate_place p = { .gate = testbed_gate("k"), .slot = 2, .record = testbed.tables->records_each + 1 };
 
 	cr_assert(gate_take(gate(), 2, &p.count, &p.died));
-	cr_assert(old_offer(&fake.view, gate(), 2, p.count, 0, p.record));
+	cr_assert(old_offer(&testbed.view, gate(), 2, p.count, 0, p.record));
 	if (accepts) {
-		cr_assert(old_expect(&fake.view, &p, p.count));
-		cr_assert_eq(old_expect_look(&fake.view, &p), GATE_MINE);
+		cr_assert(old_expect(&testbed.view, &p, p.count));
+		cr_assert_eq(old_expect_look(&testbed.view, &p), GATE_MINE);
 	}
 	return p;
 }
@@ -103,7 +101,7 @@ Test(handle, an_offer_that_nobody_accepted_is_a_free_lock)
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	is_offered(false);
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 }
 
 Test(handle, an_accepted_offer_is_an_owned_lock)

@@ -24,32 +24,28 @@ static int ask(uint32_t flags)
 	return paxshm_holder(session, "k", 1, flags, &who);
 }
 
-static void other_host_says(uint32_t host, uint32_t pid, int result)
+static void agent_says(int result)
 {
-	fake_lock(&fake);
-	fake.holder_host = host;
-	fake.holder_pid = pid;
-	fake.holder_result = result;
-	fake_unlock(&fake);
+	testbed_forge(REQUEST_HOLDER, 1, (struct ring_completion){ .result = result });
 }
 
 Test(holder, owner_of_this_host_is_read_from_memory)
 {
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
 	cr_assert_eq(ask(0), 0);
-	cr_expect_eq(who.host_id, FAKE_HOST);
+	cr_expect_eq(who.host_id, ALPHA);
 	cr_expect_str_eq(who.host, "alpha");
 	cr_expect_eq(who.pid, (uint32_t)getpid());
 	cr_expect_eq(who.session, 1);
-	cr_expect_eq(who.start_time, fake_began());
-	cr_expect_eq(who.token, FAKE_SAW(last_token));
-	cr_expect_eq(FAKE_SAW(holders), 0);
+	cr_expect_eq(who.start_time, testbed_start_time());
+	cr_expect_eq(who.token, TESTBED_SAW(last_token));
+	cr_expect_eq(TESTBED_SAW(holders), 0);
 }
 
 Test(holder, owner_of_this_host_is_not_known_without_quorum)
 {
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
-	fake_heard(&fake, sys_now_ns(), false);
+	testbed_heard(sys_now_ns(), false);
 	cr_assert_eq(ask(0), -ENETUNREACH, "it may have been declared down meanwhile");
 	cr_assert_eq(who.host_id, 0);
 }
@@ -60,13 +56,13 @@ Test(holder, tables_older_than_a_host_lease_are_not_told_from)
 	uint64_t now_ns = sys_now_ns();
 
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
-	atom_store_release(&fake.tables->host_lease_ns, now_ns / 2);
-	fake_heard(&fake, now_ns / 2 - NS_PER_S, true);
+	atom_store_release(&testbed.tables->host_lease_ns, now_ns / 2);
+	testbed_heard(now_ns / 2 - NS_PER_S, true);
 	cr_expect_eq(ask(0), -ENETUNREACH);
 	cr_expect_eq(ask(PAXSHM_LINEARIZABLE), -ENETUNREACH);
 	cr_expect_eq(paxshm_holder(session, "free", 4, 0, &who), -ENETUNREACH);
-	cr_expect_eq(FAKE_SAW(holders), 0);
-	fake_heard(&fake, now_ns, true);
+	cr_expect_eq(TESTBED_SAW(holders), 0);
+	testbed_heard(now_ns, true);
 	cr_expect_eq(ask(0), 0);
 }
 
@@ -74,21 +70,21 @@ Test(holder, tables_older_than_a_host_lease_are_not_told_from)
 Test(holder, second_look_in_a_second_hears_of_what_has_ended)
 {
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
-	atom_store_release(&fake.tables->host_lease_ns, 3600 * NS_PER_S);
-	fake_heard(&fake, sys_now_ns(), true);
-	fake_lease(&fake, 3600 * NS_PER_S);
+	atom_store_release(&testbed.tables->host_lease_ns, 3600 * NS_PER_S);
+	testbed_heard(sys_now_ns(), true);
+	testbed_lease(3600 * NS_PER_S);
 	cr_expect_eq(ask(0), 0);
 	cr_expect_neq(session->agreed, 0, "the clocks agreed in this second");
 	cr_expect_eq(ask(0), 0);
-	fake_heard(&fake, sys_now_ns() - 3601 * NS_PER_S, true);
+	testbed_heard(sys_now_ns() - 3601 * NS_PER_S, true);
 	cr_expect_eq(ask(0), -ENETUNREACH, "old tables");
-	fake_heard(&fake, sys_now_ns(), true);
+	testbed_heard(sys_now_ns(), true);
 	cr_expect_eq(ask(0), 0);
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	cr_expect_eq(ask(0), -ENETUNREACH, "no lease");
-	fake_lease(&fake, 3600 * NS_PER_S);
+	testbed_lease(3600 * NS_PER_S);
 	cr_expect_eq(ask(0), 0);
-	fake_heard(&fake, sys_now_ns(), false);
+	testbed_heard(sys_now_ns(), false);
 	cr_expect_eq(ask(0), -ENETUNREACH, "no quorum");
 }
 
@@ -96,93 +92,83 @@ Test(holder, second_look_in_a_second_hears_of_what_has_ended)
 Test(holder, trap_12_tables_are_old_when_the_lease_has_ended_in_a_suspended_machine)
 {
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
-	fake_lease(&fake, NS_PER_S * 3600);
+	testbed_lease(NS_PER_S * 3600);
 	cr_expect_eq(ask(0), 0);
-	fake_slept(&fake, 3600);
+	testbed_slept(3600);
 	cr_expect_eq(ask(0), -ENETUNREACH);
 }
 
 /* While it was asked, the agent died and the tables grew old. */
 Test(holder, silence_is_no_quorum_when_the_tables_are_old)
 {
-	fake_hold(&fake, "k");
-	fake_lock(&fake);
-	fake.paused = true;
-	fake_unlock(&fake);
+	testbed_hold("k");
+	testbed_pause(true);
 	session->agent_timeout_ns = 50 * NS_PER_MS;
-	fake_lease(&fake, 10 * NS_PER_MS);
+	testbed_lease(10 * NS_PER_MS);
 	cr_assert_eq(ask(0), -ENETUNREACH);
-	fake_lock(&fake);
-	fake.paused = false;
-	fake_unlock(&fake);
+	testbed_pause(false);
 }
 
 Test(holder, free_lock_is_nobodys)
 {
 	cr_assert_eq(ask(0), -ESRCH);
 	cr_assert_eq(who.host_id, 0);
-	cr_assert_eq(FAKE_SAW(holders), 0);
+	cr_assert_eq(TESTBED_SAW(holders), 0);
 }
 
 Test(holder, free_lock_is_not_known_to_be_free_without_quorum)
 {
-	fake_heard(&fake, sys_now_ns(), false);
+	testbed_heard(sys_now_ns(), false);
 	cr_assert_eq(ask(0), -ENETUNREACH);
 	cr_assert_eq(ask(PAXSHM_LINEARIZABLE), -ENETUNREACH);
 }
 
 Test(holder, another_hosts_owner_is_asked_for)
 {
-	fake_hold(&fake, "k");
-	other_host_says(FAKE_OTHER, 55, 0);
+	testbed_hold("k");
 	cr_assert_eq(ask(0), 0);
-	cr_expect_eq(who.pid, 55);
+	cr_expect_eq(who.pid, BETA_PID);
 	cr_expect_str_eq(who.host, "beta");
-	cr_expect_eq(who.start_time, 88);
-	cr_expect_eq(FAKE_SAW(holders), 1);
-	cr_expect_eq(FAKE_SAW(last_holder.flags), 0);
-	cr_expect_eq(FAKE_SAW(last_holder.key_len), 1);
+	cr_expect_eq(who.start_time, 10 * BETA_PID);
+	cr_expect_eq(TESTBED_SAW(holders), 1);
+	cr_expect_eq(TESTBED_SAW(last_holder.flags), 0);
+	cr_expect_eq(TESTBED_SAW(last_holder.key_len), 1);
 }
 
 Test(holder, linearizable_always_asks)
 {
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
-	other_host_says(FAKE_HOST, 56, 0);
 	cr_assert_eq(ask(PAXSHM_LINEARIZABLE), 0);
-	cr_expect_eq(who.pid, 56);
-	cr_expect_eq(FAKE_SAW(last_holder.flags), REQUEST_LINEARIZABLE);
+	cr_expect_eq(who.pid, (uint32_t)getpid());
+	cr_expect_eq(TESTBED_SAW(holders), 1);
+	cr_expect_eq(TESTBED_SAW(last_holder.flags), REQUEST_LINEARIZABLE);
 }
 
 Test(holder, answers_of_the_agent_are_passed_on)
 {
-	fake_hold(&fake, "k");
-	other_host_says(0, 0, 0);
+	testbed_hold("k");
+	agent_says(0);
 	cr_expect_eq(ask(0), -ESRCH);
-	other_host_says(0, 0, -ENETUNREACH);
+	agent_says(-ENETUNREACH);
 	cr_expect_eq(ask(0), -ENETUNREACH);
-	other_host_says(0, 0, 5);
+	agent_says(5);
 	cr_expect_eq(ask(0), -EPROTO);
 	cr_expect_eq(who.host_id, 0);
 }
 
 Test(holder, silent_agent_is_not_waited_for_for_ever)
 {
-	fake_hold(&fake, "k");
-	fake_lock(&fake);
-	fake.paused = true;
-	fake_unlock(&fake);
+	testbed_hold("k");
+	testbed_pause(true);
 	session->agent_timeout_ns = 20 * NS_PER_MS;
 	cr_assert_eq(ask(0), -ENOTCONN);
 	session->agent_timeout_ns = 10 * NS_PER_S;
 	/* The answer that comes in the end disturbs nobody, and the call's place is free again. */
-	fake_lock(&fake);
-	fake.paused = false;
-	fake_unlock(&fake);
-	fake_until(&fake, &fake.cancels, 1);
-	other_host_says(FAKE_OTHER, 57, 0);
+	testbed_pause(false);
+	testbed_until(&testbed.cancels, 1);
 	cr_assert_eq(ask(0), 0);
-	cr_assert_eq(who.pid, 57);
-	cr_assert_eq(FAKE_SAW(last_holder.call), 0);
+	cr_assert_eq(who.pid, BETA_PID);
+	cr_assert_eq(TESTBED_SAW(last_holder.call), 0);
 }
 
 Test(holder, bad_arguments)

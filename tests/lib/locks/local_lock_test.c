@@ -52,7 +52,7 @@ static void waiter_start(struct waiter *w, paxshm_lock_handle *l)
 	w->lock = l;
 	w->grant = (struct paxshm_grant)PAXSHM_INIT(w->grant);
 	cr_assert_eq(pthread_create(&w->thread, NULL, waiter_main, w), 0);
-	fake_until_waiting(&fake, "k", 1);
+	testbed_until_waiting("k", 1);
 }
 
 static int waiter_end(struct waiter *w)
@@ -63,23 +63,16 @@ static int waiter_end(struct waiter *w)
 
 static struct gate_terms *terms(void)
 {
-	return tables_terms(fake.tables, fake_gate(&fake, "k"));
+	return tables_terms(testbed.tables, testbed_gate("k"));
 }
 
 /* The record that sleeps at the gate; 0: none. */
 static uint32_t sleeper(void)
 {
-	for (uint32_t i = 1; i <= fake.view.n_records; i++)
-		if (gate_record_state(atom_load_acquire(&fake.view.records[i].state)) == GATE_RECORD_SLEEP)
+	for (uint32_t i = 1; i <= testbed.view.n_records; i++)
+		if (gate_record_state(atom_load_acquire(&testbed.view.records[i].state)) == GATE_RECORD_SLEEP)
 			return i;
 	return 0;
-}
-
-static void paused(bool paused)
-{
-	fake_lock(&fake);
-	fake.paused = paused;
-	fake_unlock(&fake);
 }
 
 /* ---- without the agent ---- */
@@ -88,9 +81,9 @@ Test(local_lock, what_the_host_has_is_acquired_without_the_agent_and_tokens_rise
 {
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
 	paxshm_lock_handle *l = warm(ours);
-	uint64_t token = FAKE_SAW(last_token);
+	uint64_t token = TESTBED_SAW(last_token);
 
-	paused(true);
+	testbed_pause(true);
 	for (int i = 0; i < 100; i++) {
 		cr_assert_eq(paxshm_lock_acquire(l, NULL, &grant), 0);
 		cr_assert_eq(grant.token, ++token);
@@ -100,31 +93,31 @@ Test(local_lock, what_the_host_has_is_acquired_without_the_agent_and_tokens_rise
 	}
 	cr_expect_leq(atom_load_relaxed(&gate()->since_ns), sys_now_ns());
 	cr_expect_neq(atom_load_relaxed(&gate()->since_ns), 0);
-	paused(false);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
-	cr_expect_eq(FAKE_SAW(requests_seen), 1, "and nothing else was asked");
+	testbed_pause(false);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
+	cr_expect_eq(TESTBED_SAW(requests), 1, "and nothing else was asked");
 }
 
 Test(local_lock, another_session_finds_the_gate_in_the_tables)
 {
 	warm(ours);
-	paused(true);
+	testbed_pause(true);
 	cr_expect_eq(acquire(handle(theirs)), 0);
-	cr_expect_eq(fake_owner(&fake, "k"), 2);
-	paused(false);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	cr_expect_eq(testbed_owner("k"), 2);
+	testbed_pause(false);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 }
 
-Test(local_lock, by_name_it_needs_no_agent_either)
+Test(local_lock, by_key_it_needs_no_agent_either)
 {
 	warm(ours);
-	paused(true);
+	testbed_pause(true);
 	for (int i = 0; i < 10; i++) {
 		cr_assert_eq(paxshm_lock(ours, "k"), 0);
 		cr_assert_eq(paxshm_unlock(ours, "k"), 0);
 	}
-	paused(false);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	testbed_pause(false);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 }
 
 Test(local_lock, who_waits_in_the_line_is_handed_the_lock_while_the_agent_is_away)
@@ -133,20 +126,20 @@ Test(local_lock, who_waits_in_the_line_is_handed_the_lock_while_the_agent_is_awa
 	struct waiter w = { 0 };
 
 	cr_assert_eq(acquire(l), 0);
-	uint64_t token = fake_token(&fake, "k");
-	paused(true);
+	uint64_t token = testbed_token("k");
+	testbed_pause(true);
 	waiter_start(&w, handle(theirs));
 	cr_assert_neq(sleeper(), 0);
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	cr_expect_eq(waiter_end(&w), 0);
 	cr_expect_eq(w.grant.token, token + 1);
 	cr_expect_eq(w.grant.flags, 0);
-	cr_expect_eq(fake_owner(&fake, "k"), 2);
+	cr_expect_eq(testbed_owner("k"), 2);
 	cr_expect_eq(atom_load_relaxed(&gate()->handed), 1);
 	cr_expect_eq(paxshm_lock_release(w.lock), 0);
 	cr_expect_eq(acquire(l), 0);
-	paused(false);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	testbed_pause(false);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 }
 
 /* ---- not waiting, not for ever ---- */
@@ -158,13 +151,13 @@ Test(local_lock, nowait_names_the_owner_from_memory)
 
 	cr_assert_eq(acquire(l), 0);
 	cr_expect_eq(acquire_as(handle(theirs), PAXSHM_NOWAIT, 0, 0, 0, &grant), -EBUSY);
-	cr_expect_eq(grant.holder.host_id, FAKE_HOST);
+	cr_expect_eq(grant.holder.host_id, ALPHA);
 	cr_expect_str_eq(grant.holder.host, "alpha");
 	cr_expect_eq(grant.holder.pid, (uint32_t)getpid());
-	cr_expect_eq(grant.holder.start_time, fake_began());
+	cr_expect_eq(grant.holder.start_time, testbed_start_time());
 	cr_expect_eq(grant.holder.session, 1);
-	cr_expect_eq(grant.holder.token, fake_token(&fake, "k"));
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	cr_expect_eq(grant.holder.token, testbed_token("k"));
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 }
 
 /* They have left the line at that time: the record that they left. */
@@ -190,7 +183,7 @@ Test(local_lock, a_deadline_ends_the_wait_and_who_comes_back_at_once_stands_wher
 	cr_expect_eq(sleeper(), left);
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	cr_expect_eq(waiter_end(&w), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 }
 
 Test(local_lock, who_comes_back_much_later_stands_behind_those_who_came_meanwhile)
@@ -204,7 +197,7 @@ Test(local_lock, who_comes_back_much_later_stands_behind_those_who_came_meanwhil
 	cr_expect_neq(sleeper(), left);
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	cr_expect_eq(waiter_end(&w), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 }
 
 Test(local_lock, hand_overs_are_counted_for_the_lock_and_for_the_host)
@@ -232,7 +225,7 @@ Test(local_lock, a_place_that_is_left_does_not_get_the_lock)
 	cr_assert_eq(acquire(l), 0);
 	cr_expect_eq(acquire_as(handle(theirs), 0, 0, 0, 10, NULL), -ETIMEDOUT);
 	cr_expect_eq(paxshm_lock_release(l), 0);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
+	cr_expect_eq(testbed_owner("k"), 0);
 	cr_expect_eq(acquire_as(l, PAXSHM_NOWAIT, 0, 0, 0, NULL), 0);
 }
 
@@ -253,16 +246,15 @@ Test(local_lock, cancel_wakes_who_sleeps_in_a_line)
 Test(local_lock, without_a_place_to_wait_the_agent_is_asked)
 {
 	struct waiter w = { 0 };
-
-	fake_lock(&fake);
-	fake.spare_records = GATE_RECORDS_EACH;
-	fake_unlock(&fake);
-	paxshm_session *s = fake_open(&fake, 1000);
+	paxshm_session *s = testbed_open(1000);
 	paxshm_lock_handle *l = warm(ours);
+
+	for (uint32_t i = 1; i <= GATE_RECORDS_EACH; i++)
+		tables_slots(testbed.tables)[(s->slot - 1) * GATE_RECORDS_EACH + i] = 0;
 	cr_assert_eq(acquire(l), 0);
 	waiter_start(&w, handle(s));
 	cr_expect_eq(sleeper(), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 2);
+	cr_expect_eq(TESTBED_SAW(acquires), 2);
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	cr_expect_eq(waiter_end(&w), 0);
 	paxshm_close(s);
@@ -277,9 +269,9 @@ Test(local_lock, more_threads_than_places_all_get_their_turn)
 	cr_assert_eq(acquire(l), 0);
 	for (unsigned i = 0; i < MANY; i++) {
 		waiter_start(&w[i], handle(theirs));
-		fake_until_waiting(&fake, "k", i + 1);
+		testbed_until_waiting("k", i + 1);
 	}
-	cr_expect_eq(FAKE_SAW(acquires), 1 + MANY - GATE_RECORDS_EACH);
+	cr_expect_eq(TESTBED_SAW(acquires), 1 + MANY - GATE_RECORDS_EACH);
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	for (unsigned got = 0; got < MANY; usleep(200))
 		for (unsigned i = 0; i < MANY; i++)
@@ -297,26 +289,18 @@ Test(local_lock, stamps_of_a_lock_that_must_be_waited_for_are_the_agents)
 	paxshm_lock_handle *l = warm(ours);
 
 	cr_expect_eq(acquire_as(l, PAXSHM_STAMPS, 0, 0, 0, NULL), 0, "free: nothing to tell");
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 	cr_expect_eq(acquire_as(handle(theirs), PAXSHM_STAMPS, 0, 0, 20, NULL), -ETIMEDOUT);
-	cr_expect_eq(FAKE_SAW(acquires), 2);
-	cr_expect_eq(FAKE_SAW(last_acquire.flags), REQUEST_STAMPS);
+	cr_expect_eq(TESTBED_SAW(acquires), 2);
+	cr_expect_eq(TESTBED_SAW(last_acquire.flags), REQUEST_STAMPS);
 }
 
 /* ---- no quorum ---- */
 
-static void cut_off(void)
-{
-	fake_lease(&fake, 0);
-	fake_lock(&fake);
-	fake.no_quorum = true;
-	fake_unlock(&fake);
-}
-
 Test(local_lock, without_a_lease_return_does_not_join_a_line)
 {
 	cr_assert_eq(acquire(warm(ours)), 0);
-	cut_off();
+	testbed_lose_quorum();
 	cr_expect_eq(acquire_as(handle(theirs), 0, 0, PAXSHM_RETURN, 0, NULL), -ENETUNREACH);
 }
 
@@ -327,7 +311,7 @@ Test(local_lock, who_is_not_to_wait_without_quorum_leaves_the_line_when_the_leas
 	cr_assert_eq(acquire(warm(ours)), 0);
 	waiter_start(&w, handle(theirs));
 	cr_assert_neq(sleeper(), 0);
-	cut_off();
+	testbed_lose_quorum();
 	cr_expect_eq(waiter_end(&w), -ENETUNREACH);
 }
 
@@ -339,16 +323,16 @@ Test(local_lock, who_is_not_to_wait_without_quorum_keeps_its_place_as_long_as_th
 
 	cr_assert_eq(acquire(l), 0);
 	waiter_start(&w, handle(theirs));
-	unsigned asked = FAKE_SAW(acquires);
-	paused(true);
-	fake_close_gate(&fake, "k");
+	unsigned asked = TESTBED_SAW(acquires);
+	testbed_pause(true);
+	testbed_close_gate("k");
 	cr_assert_eq(paxshm_lock_release(l), 0);
 	cr_assert_eq(gate_owner(atom_load_acquire(&gate()->word)), GATE_AGENT);
 	usleep(1200 * 1000); /* it looks round each second */
 	cr_expect_neq(sleeper(), 0);
-	paused(false);
+	testbed_pause(false);
 	cr_expect_eq(waiter_end(&w), 0);
-	cr_expect_eq(FAKE_SAW(acquires), asked);
+	cr_expect_eq(TESTBED_SAW(acquires), asked);
 }
 
 /* ---- a grant for which nobody waits any more ---- */
@@ -356,13 +340,13 @@ Test(local_lock, who_is_not_to_wait_without_quorum_keeps_its_place_as_long_as_th
 /* The agent was silent for too long; now it has granted it to a call that was given up. */
 static paxshm_session *granted_late(paxshm_lock_handle **ret)
 {
-	paxshm_session *s = fake_open(&fake, 50);
+	paxshm_session *s = testbed_open(50);
 
 	*ret = handle(s);
-	paused(true);
+	testbed_pause(true);
 	cr_assert_eq(acquire_as(*ret, 0, 0, 0, 20, NULL), -ENOTCONN);
-	paused(false);
-	fake_until_owner(&fake, "k", 3);
+	testbed_pause(false);
+	testbed_until_owner("k", 3);
 	return s;
 }
 
@@ -391,10 +375,10 @@ Test(local_lock, nor_does_he_when_the_answer_is_seen_later_than_the_gate, .timeo
 	paxshm_session *s = granted_late(&w.lock);
 	uint32_t *tail = &s->rings->completion_tail;
 
-	fake_lock(&fake);
+	testbed_lock();
 	cr_assert_eq(atom_load_acquire(tail), 1u);
 	atom_store_release(tail, 0u);
-	fake_unlock(&fake);
+	testbed_unlock();
 	waiter_start(&w, w.lock);
 	atom_store_release(tail, 1u);
 	cr_expect_eq(waiter_end(&w), 0);
@@ -407,17 +391,17 @@ Test(local_lock, an_acquisition_without_a_lease_goes_back_to_the_agent)
 {
 	paxshm_lock_handle *l = warm(ours);
 
-	cut_off();
+	testbed_lose_quorum();
 	cr_expect_eq(acquire_as(l, 0, 0, PAXSHM_RETURN, 0, NULL), -ENETUNREACH);
-	fake_until(&fake, &fake.gates, 1);
+	testbed_until(&testbed.gates, 1);
 	cr_expect_eq(gate_owner(atom_load_acquire(&gate()->word)), GATE_AGENT);
-	cr_expect_eq(FAKE_SAW(acquires), 2);
+	cr_expect_eq(TESTBED_SAW(acquires), 2);
 }
 
 /* What a session has to tell finds no room, and nobody reads. */
 static void crowd(paxshm_session *s)
 {
-	struct ring_request request = { .op = REQUEST_GATE, .call = CALL_NONE, .gate = fake_gate(&fake, "k") };
+	struct ring_request request = { .op = REQUEST_GATE, .call = CALL_NONE, .gate = testbed_gate("k") };
 
 	while (ring_push(s->rings, &request))
 		;
@@ -425,21 +409,21 @@ static void crowd(paxshm_session *s)
 
 Test(local_lock, what_does_not_count_is_given_back_within_the_deadline_when_there_is_no_room_to_tell_it, .timeout = 60)
 {
-	paxshm_session *s = fake_open(&fake, 50);
+	paxshm_session *s = testbed_open(50);
 	paxshm_lock_handle *l = warm(s);
 
-	paused(true);
+	testbed_pause(true);
 	crowd(s);
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	cr_expect_eq(acquire_as(l, 0, 0, 0, 20, NULL), -ETIMEDOUT);
 	cr_expect_eq(gate_owner(atom_load_acquire(&gate()->word)), GATE_AGENT);
-	fake_lease(&fake, NEVER);
-	paused(false);
-	fake_until(&fake, &fake.gates, RING_REQUESTS);
+	testbed_lease(NEVER);
+	testbed_pause(false);
+	testbed_until(&testbed.gates, RING_REQUESTS);
 	paxshm_lock_handle *other;
 	cr_assert_eq(paxshm_lock_ref(s, "j", 1, &other), 0);
 	cr_expect_eq(acquire(other), 0);
-	fake_until(&fake, &fake.gates, RING_REQUESTS + 1); /* the next call told it */
+	testbed_until(&testbed.gates, RING_REQUESTS + 1); /* the next call told it */
 	cr_expect_eq(acquire(l), 0);
 	cr_expect_eq(paxshm_close(s), 0);
 }
@@ -447,15 +431,15 @@ Test(local_lock, what_does_not_count_is_given_back_within_the_deadline_when_ther
 Test(local_lock, a_gate_of_another_key_is_left_alone_and_the_agent_asked)
 {
 	paxshm_lock_handle *l = warm(ours);
+	const struct gate *moved = move_gate();
+	uint64_t word = atom_load_acquire(&moved->word);
 
-	fake_move_gate(&fake, "k");
-	uint32_t count = gate_count(atom_load_acquire(&gate()->word));
 	cr_expect_eq(acquire(l), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 2);
-	cr_expect_eq(gate_count(atom_load_acquire(&gate()->word)), count + 1, "given once");
+	cr_expect_eq(TESTBED_SAW(acquires), 3);
+	cr_expect_eq(atom_load_acquire(&moved->word), word);
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	cr_expect_eq(acquire(l), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 2, "and remembered anew");
+	cr_expect_eq(TESTBED_SAW(acquires), 3, "and remembered anew");
 }
 
 Test(local_lock, who_waits_in_a_line_that_was_for_another_key_leaves_it)
@@ -466,8 +450,8 @@ Test(local_lock, who_waits_in_a_line_that_was_for_another_key_leaves_it)
 	cr_assert_eq(acquire(l), 0);
 	waiter_start(&w, handle(theirs));
 	atom_store_seq_cst(&terms()->serial, terms()->serial + 1);
-	gate_ring(&fake.view, sleeper());
-	fake_until(&fake, &fake.acquires, 2);
+	gate_ring(&testbed.view, sleeper());
+	testbed_until(&testbed.acquires, 2);
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	cr_expect_eq(waiter_end(&w), 0);
 }
@@ -476,23 +460,23 @@ Test(local_lock, beyond_the_range_of_tokens_the_agent_is_asked)
 {
 	paxshm_lock_handle *l = warm(ours);
 
-	atom_store_relaxed(&terms()->range, 2u);
+	atom_store_relaxed(&terms()->range, testbed_token("k") - terms()->base + 2);
 	cr_expect_eq(acquire(l), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	cr_expect_eq(acquire(l), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 2);
-	cr_expect_eq(FAKE_SAW(gates), 1);
+	cr_expect_eq(TESTBED_SAW(acquires), 2);
+	cr_expect_eq(TESTBED_SAW(gates), 1);
 }
 
 Test(local_lock, a_gate_that_another_life_opened_does_not_count)
 {
 	paxshm_lock_handle *l = warm(ours);
 
-	atom_store_relaxed(&terms()->incarnation, FAKE_INCARNATION - 1ull);
+	atom_store_relaxed(&terms()->incarnation, testbed.incarnation - 1ull);
 	cr_expect_eq(acquire(l), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 2);
-	cr_expect_eq(FAKE_SAW(gates), 1);
+	cr_expect_eq(TESTBED_SAW(acquires), 2);
+	cr_expect_eq(TESTBED_SAW(gates), 1);
 }
 
 /* ---- death and loss ---- */
@@ -503,7 +487,7 @@ Test(local_lock, who_waits_for_a_dead_owner_is_told)
 
 	cr_assert_eq(acquire(warm(theirs)), 0);
 	waiter_start(&w, handle(ours));
-	fake_bury(&fake, 2);
+	testbed_session_dies(2);
 	cr_expect_eq(waiter_end(&w), 0);
 	cr_expect_eq(w.grant.flags, PAXSHM_OWNER_DIED);
 	cr_expect_eq(paxshm_lock_release(w.lock), 0);
@@ -518,12 +502,12 @@ Test(local_lock, a_death_is_not_forgotten_by_who_gives_the_lock_back_unused)
 	paxshm_lock_handle *l = warm(ours);
 
 	cr_assert_eq(acquire(handle(theirs)), 0);
-	fake_bury(&fake, 2);
-	cr_assert_eq(fake_owner(&fake, "k"), 0);
-	fake_lease(&fake, 0);
+	testbed_session_dies(2);
+	cr_assert_eq(testbed_owner("k"), 0);
+	testbed_lease(0);
 	cr_expect_eq(acquire_as(l, 0, 0, PAXSHM_RETURN, 0, &grant), -ENETUNREACH);
-	fake_until(&fake, &fake.gates, 2);
-	fake_lease(&fake, NEVER);
+	testbed_until(&testbed.gates, 2);
+	testbed_lease(NEVER);
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, &grant), 0);
 	cr_expect_eq(grant.flags, PAXSHM_OWNER_DIED);
 }
@@ -535,7 +519,7 @@ Test(local_lock, what_the_gate_says_is_not_ours_is_lost)
 
 	cr_assert_eq(acquire(l), 0);
 	now = *terms();
-	fake_bury(&fake, 1); /* as if this session had ended */
+	testbed_session_dies(1); /* as if this session had ended */
 	cr_assert_eq(now.serial, terms()->serial);
 	cr_expect_eq(paxshm_lock_check(l), -ESTALE);
 	cr_expect_eq(acquire(l), -ESTALE);
@@ -550,11 +534,10 @@ Test(local_lock, a_life_that_ends_takes_lock_and_line_along)
 
 	cr_assert_eq(acquire(l), 0);
 	waiter_start(&w, handle(theirs));
-	fake_down(&fake);
+	testbed_down();
 	cr_expect_eq(paxshm_lock_check(l), -ESTALE);
-	fake_up(&fake, FAKE_INCARNATION + 1);
-	fake_lease(&fake, NEVER);
-	fake_open_gate(&fake, "k");
+	testbed_up();
+	testbed_lease(NEVER);
 	cr_expect_eq(waiter_end(&w), 0);
 	cr_expect_eq(paxshm_lock_release(l), -ESTALE);
 	cr_expect_eq(paxshm_lock_check(w.lock), 0);
@@ -566,11 +549,11 @@ Test(local_lock, a_session_that_was_ended_waits_no_more)
 
 	cr_assert_eq(acquire(warm(ours)), 0);
 	waiter_start(&w, handle(theirs));
-	fake_lock(&fake);
-	atom_store_release(&fake.sessions[2].rings->closed, (uint32_t)EPROTO);
-	fake_bury(&fake, 2);
-	gate_ring(&fake.view, GATE_RECORDS_EACH + 1);
-	fake_unlock(&fake);
+	testbed_lock();
+	atom_store_release(&testbed.sessions[2].rings->closed, (uint32_t)EPROTO);
+	testbed_session_dies(2);
+	gate_ring(&testbed.view, GATE_RECORDS_EACH + 1);
+	testbed_unlock();
 	cr_expect_eq(waiter_end(&w), -ENOTCONN);
 	cr_expect_eq(acquire(handle(theirs)), -ENOTCONN);
 }
@@ -584,10 +567,10 @@ Test(local_lock, a_release_to_the_agent_tells_it)
 
 	cr_assert_eq(acquire(l), 0);
 	waiter_start(&w, handle(theirs));
-	fake_close_gate(&fake, "k");
-	cr_expect_eq(FAKE_SAW(gates), 0);
+	testbed_close_gate("k");
+	cr_expect_eq(TESTBED_SAW(gates), 0);
 	cr_expect_eq(paxshm_lock_release(l), 0);
-	fake_until(&fake, &fake.gates, 1);
+	testbed_until(&testbed.gates, 1);
 	cr_expect_eq(waiter_end(&w), 0, "opened again, to its line");
 }
 
@@ -596,38 +579,37 @@ Test(local_lock, a_lock_that_went_to_another_host_comes_back_through_the_agent)
 	paxshm_lock_handle *l = warm(ours);
 	struct waiter w = { 0 };
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	waiter_start(&w, l);
 	cr_expect_eq(sleeper(), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 2);
-	fake_free(&fake, "k");
+	cr_expect_eq(TESTBED_SAW(acquires), 2);
+	testbed_free("k");
 	cr_expect_eq(waiter_end(&w), 0);
-	cr_expect_eq(w.grant.token, FAKE_SAW(last_token));
+	cr_expect_eq(w.grant.token, TESTBED_SAW(last_token));
 }
 
 /* ---- shared ---- */
 
-Test(local_lock, shared_locks_are_the_agents)
+Test(local_lock, the_first_reader_asks_the_agent_and_a_writer_waits_for_all)
 {
 	paxshm_lock_handle *a = handle(ours), *b = handle(theirs);
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
 	struct waiter w = { 0 };
 
 	warm(ours);
-	fake_close_gate(&fake, "k");
+	testbed_close_gate("k");
 	cr_assert_eq(acquire_as(a, 0, PAXSHM_PR, 0, 0, &grant), 0);
-	cr_expect_eq(FAKE_SAW(last_acquire.mode), PAXSHM_PR);
+	cr_expect_eq(TESTBED_SAW(last_acquire.mode), PAXSHM_PR);
 	cr_assert_eq(acquire_as(b, 0, PAXSHM_PR, 0, 0, NULL), 0, "both");
 	cr_expect_eq(acquire_as(handle(ours), PAXSHM_NOWAIT, 0, 0, 0, NULL), -EBUSY);
 	waiter_start(&w, handle(theirs));
 	cr_expect_eq(paxshm_lock_check(a), 0);
 	cr_expect_eq(paxshm_lock_release(a), 0);
 	cr_expect_eq(paxshm_lock_check(a), -ESTALE);
-	fake_until(&fake, &fake.releases, 1);
+	testbed_until(&testbed.releases, 1);
 	cr_expect_eq(paxshm_lock_release(b), 0);
 	cr_expect_eq(waiter_end(&w), 0);
-	cr_expect_eq(FAKE_SAW(stale_releases), 0);
-	cr_expect_eq(FAKE_SAW(releases), 2);
+	cr_expect_eq(TESTBED_SAW(releases), 1, "the second reader needed no agent");
 }
 
 Test(local_lock, a_shared_owner_enters_again_shared_and_not_exclusively)
@@ -640,22 +622,23 @@ Test(local_lock, a_shared_owner_enters_again_shared_and_not_exclusively)
 	cr_expect_eq(grant.flags, PAXSHM_REENTERED);
 	cr_expect_eq(acquire(l), -EDEADLK);
 	cr_expect_eq(paxshm_lock_release(l), 0);
-	cr_expect_eq(FAKE_SAW(releases), 0);
+	cr_expect_eq(TESTBED_SAW(releases), 0);
 	cr_expect_eq(paxshm_lock_release(l), 0);
-	fake_until(&fake, &fake.releases, 1);
+	testbed_until(&testbed.releases, 1);
 	cr_assert_eq(acquire(l), 0, "now it may");
 	cr_expect_eq(acquire_as(l, 0, PAXSHM_PR, 0, 0, &grant), 0, "exclusive is more");
 	cr_expect_eq(grant.flags, PAXSHM_REENTERED);
 	cr_expect_eq(paxshm_lock_release(l), 0);
-	cr_expect_eq(fake_owner(&fake, "k"), 1);
+	cr_expect_eq(testbed_owner("k"), 1);
 }
 
 Test(local_lock, a_shared_grant_without_a_lease_goes_back_by_its_claim)
 {
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	cr_expect_eq(acquire_as(handle(ours), 0, PAXSHM_PR, PAXSHM_RETURN, 0, NULL), -ENETUNREACH);
-	fake_until(&fake, &fake.releases, 1);
-	cr_expect_eq(FAKE_SAW(stale_releases), 0);
+	testbed_until(&testbed.releases, 1);
+	testbed_lease(NEVER);
+	cr_expect_eq(acquire_as(handle(theirs), PAXSHM_NOWAIT, 0, 0, 0, NULL), 0);
 }
 
 /* ---- looking ---- */
@@ -666,7 +649,7 @@ Test(local_lock, a_lock_that_the_host_keeps_is_nobodys)
 
 	warm(ours);
 	cr_expect_eq(paxshm_holder(ours, "k", 1, 0, &who), -ESRCH);
-	cr_expect_eq(FAKE_SAW(holders), 0);
+	cr_expect_eq(TESTBED_SAW(holders), 0);
 	cr_assert_eq(acquire(handle(theirs)), 0);
 	cr_expect_eq(paxshm_holder(ours, "k", 1, 0, &who), 0);
 	cr_expect_eq(who.session, 2);
@@ -677,9 +660,9 @@ Test(local_lock, who_tries_on_a_host_that_is_cut_off_is_told_of_that_if_he_asked
 	paxshm_lock_handle *owner = handle(ours), *l = handle(theirs);
 
 	cr_assert_eq(acquire(owner), 0);
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	cr_expect_eq(acquire_as(l, PAXSHM_NOWAIT, 0, PAXSHM_RETURN, 0, NULL), -ENETUNREACH);
 	cr_expect_eq(acquire_as(l, PAXSHM_NOWAIT, 0, PAXSHM_RETRY, 0, NULL), -EBUSY);
-	fake_lease(&fake, NEVER);
+	testbed_lease(NEVER);
 	cr_expect_eq(acquire_as(l, PAXSHM_NOWAIT, 0, PAXSHM_RETURN, 0, NULL), -EBUSY);
 }

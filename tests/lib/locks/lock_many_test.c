@@ -35,38 +35,38 @@ static pthread_t waiting_for(const char *key)
 {
 	pthread_t thread;
 
-	fake_hold(&fake, key);
+	testbed_hold(key);
 	cr_assert_eq(pthread_create(&thread, NULL, lock_all, NULL), 0);
-	fake_until_waiting(&fake, key, 1);
+	testbed_until_waiting(key, 1);
 	return thread;
 }
 
 static unsigned held(void)
 {
-	return !!fake_owner(&fake, "a") + !!fake_owner(&fake, "ab") + !!fake_owner(&fake, "b");
+	return !!testbed_owner("a") + !!testbed_owner("ab") + !!testbed_owner("b");
 }
 
 Test(lock_many, it_waits_for_one_key_at_a_time_in_sorted_order)
 {
 	pthread_t thread = waiting_for("ab");
 
-	cr_expect_neq(fake_owner(&fake, "a"), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 2, "b is not requested yet");
-	fake_free(&fake, "ab");
+	cr_expect_neq(testbed_owner("a"), 0);
+	cr_expect_eq(TESTBED_SAW(acquires), 2, "b is not requested yet");
+	testbed_free("ab");
 	pthread_join(thread, NULL);
 	cr_assert_eq(result, 0);
-	cr_expect_eq(grants[B].token, fake_token(&fake, "b"));
-	cr_expect_eq(grants[A].token, fake_token(&fake, "a"));
+	cr_expect_eq(grants[B].token, testbed_token("b"));
+	cr_expect_eq(grants[A].token, testbed_token("a"));
 	for (unsigned i = 0; i < N; i++)
 		cr_expect_eq(paxshm_lock_release(locks[i]), 0);
 }
 
 Test(lock_many, a_failure_holds_nothing_and_names_the_lock)
 {
-	fake_hold(&fake, "b");
+	testbed_hold("b");
 	how.flags = PAXSHM_NOWAIT;
 	cr_expect_eq(paxshm_lock_many(locks, N, &how, grants), -EBUSY);
-	cr_expect(grants[B].flags == EBUSY && grants[B].holder.pid == 1234 && grants[A].flags == 0);
+	cr_expect(grants[B].flags == EBUSY && grants[B].holder.pid == BETA_PID && grants[A].flags == 0);
 	how = (struct paxshm_acquire){ .size = sizeof(how), .deadline_ns = paxshm_deadline_ms(20) };
 	cr_expect_eq(paxshm_lock_many(locks, N, &how, NULL), -ETIMEDOUT);
 	cr_expect_eq(held(), 0);
@@ -89,10 +89,10 @@ Test(lock_many, it_begins_again_if_a_lock_was_lost_meanwhile)
 {
 	pthread_t thread = waiting_for("b");
 
-	fake_down(&fake);
-	fake_up(&fake, FAKE_INCARNATION + 1);
-	fake_lease(&fake, NEVER);
-	fake_free(&fake, "b");
+	testbed_down();
+	testbed_up();
+	testbed_lease(NEVER);
+	testbed_free("b");
 	pthread_join(thread, NULL);
 	cr_assert_eq(result, 0);
 	for (unsigned i = 0; i < N; i++)
@@ -110,9 +110,7 @@ static void expect_nothing_held(paxshm_session *s, int rc, const char *message, 
 Test(lock_many, the_fatal_handler_finds_nothing_held)
 {
 	cr_assert(paxshm_lock_acquire(locks[A], NULL, NULL) == 0 && paxshm_lock_release(locks[A]) == 0);
-	fake_lock(&fake);
-	fake.no_quorum = true;
-	fake_unlock(&fake);
+	testbed_forge(REQUEST_ACQUIRE, 1, (struct ring_completion){ .result = -ENETUNREACH });
 	session->fatal = expect_nothing_held;
 	how.no_quorum = PAXSHM_FAIL;
 	cr_expect_eq(paxshm_lock_many(locks, N, &how, NULL), -ENETUNREACH);
@@ -136,9 +134,7 @@ Test(lock_many, the_fatal_handler_may_displace_the_handle_of_the_call_that_faile
 	struct path_key key = path_key(0);
 
 	cr_assert_eq(paxshm_lock_keys(session, (const char *const[]){ key.text, key.text }, 2, NULL, NULL), -EINVAL);
-	fake_lock(&fake);
-	fake.no_quorum = true;
-	fake_unlock(&fake);
+	testbed_lose_quorum();
 	session->fatal = displace_cached_handles;
 	how.no_quorum = PAXSHM_FAIL;
 	cr_expect_eq(paxshm_lock_with(session, key.text, &how, NULL), -ENETUNREACH);
@@ -153,13 +149,13 @@ Test(lock_many, grants_may_be_longer_than_this_library_knows)
 	} longer[2] = { { .grant.size = sizeof(longer[0]) }, { .grant.size = sizeof(longer[0]) } };
 
 	cr_assert_eq(paxshm_lock_many(locks, 2, NULL, &longer[0].grant), 0);
-	cr_expect_eq(longer[AB].grant.token, fake_token(&fake, "ab"));
+	cr_expect_eq(longer[AB].grant.token, testbed_token("ab"));
 	cr_expect_eq(longer[0].later, 0);
 }
 
 Test(lock_many, bad_arguments_acquire_nothing)
 {
-	paxshm_session *other = fake_open(&fake, 10000);
+	paxshm_session *other = testbed_open(10000);
 	paxshm_lock_handle *seconds[] = { locks[A], handle_of(session, "a"), handle_of(other, "b"), NULL };
 
 	for (unsigned i = 0; i < ARRAY_LEN(seconds); i++)
@@ -171,7 +167,7 @@ Test(lock_many, bad_arguments_acquire_nothing)
 	cr_expect_eq(paxshm_lock_many(locks, N, &how, NULL), -EINVAL);
 	grants[N - 1].size = 0;
 	cr_expect_eq(paxshm_lock_many(locks, N, NULL, grants), -EINVAL);
-	cr_expect_eq(FAKE_SAW(acquires), 0);
+	cr_expect_eq(TESTBED_SAW(acquires), 0);
 	paxshm_close(other);
 }
 
@@ -183,7 +179,7 @@ Test(lock_many, keys_are_locked_for_the_calling_thread)
 	cr_expect_eq(paxshm_lock_keys(session, (const char *[]){ "a", "" }, 2, NULL, NULL), -EINVAL);
 	cr_assert_eq(paxshm_lock_keys(session, keys, N, NULL, grants), 0);
 	for (unsigned i = 0; i < N; i++) {
-		cr_expect_eq(grants[i].token, fake_token(&fake, keys[i]));
+		cr_expect_eq(grants[i].token, testbed_token(keys[i]));
 		cr_expect_eq(paxshm_unlock(session, keys[i]), 0);
 	}
 	cr_expect_eq(held(), 0);

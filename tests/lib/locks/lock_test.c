@@ -69,21 +69,21 @@ Test(lock, grant_carries_the_token_and_release_goes_to_the_gate)
 	paxshm_lock_handle *l = handle("k");
 
 	cr_assert_eq(paxshm_lock_acquire(l, NULL, &grant), 0);
-	cr_expect_eq(grant.token, FAKE_SAW(last_token));
+	cr_expect_eq(grant.token, TESTBED_SAW(last_token));
 	cr_expect_eq(grant.flags, 0);
 	cr_expect_eq(paxshm_lock_check(l), 0);
 	cr_assert_eq(paxshm_lock_release(l), 0);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
-	cr_expect_eq(FAKE_SAW(releases), 0);
+	cr_expect_eq(testbed_owner("k"), 0);
+	cr_expect_eq(TESTBED_SAW(releases), 0);
 	cr_expect_eq(paxshm_lock_check(l), -ESTALE);
 }
 
 Test(lock, stamps_are_asked_for_only_when_wanted)
 {
 	cr_assert_eq(acquire(handle("plain")), 0);
-	cr_expect_eq(FAKE_SAW(last_acquire.flags), 0);
+	cr_expect_eq(TESTBED_SAW(last_acquire.flags), 0);
 	cr_assert_eq(acquire_flags(handle("k"), PAXSHM_STAMPS), 0);
-	cr_expect_eq(FAKE_SAW(last_acquire.flags), REQUEST_STAMPS);
+	cr_expect_eq(TESTBED_SAW(last_acquire.flags), REQUEST_STAMPS);
 }
 
 Test(lock, key_may_hold_any_bytes)
@@ -94,11 +94,11 @@ Test(lock, key_may_hold_any_bytes)
 	memset(key, 0xfe, sizeof(key));
 	cr_assert_eq(paxshm_lock_ref(session, key, sizeof(key), &l), 0);
 	cr_assert_eq(acquire(l), 0);
-	cr_assert_eq(FAKE_SAW(last_acquire.key_len), PAXSHM_KEY_MAX);
-	fake_lock(&fake);
-	cr_assert_eq(memcmp(fake.last_acquire.key, key, sizeof(key)), 0);
-	fake_unlock(&fake);
-	cr_assert_eq(FAKE_SAW(last_acquire.mode), PAXSHM_EX);
+	cr_assert_eq(TESTBED_SAW(last_acquire.key_len), PAXSHM_KEY_MAX);
+	testbed_lock();
+	cr_assert_eq(memcmp(testbed.last_acquire.key, key, sizeof(key)), 0);
+	testbed_unlock();
+	cr_assert_eq(TESTBED_SAW(last_acquire.mode), PAXSHM_EX);
 }
 
 Test(lock, two_handles_exclude_each_other_in_one_thread)
@@ -115,13 +115,13 @@ Test(lock, reentrance_is_counted_and_asks_nobody)
 	cr_assert_eq(acquire(l), 0);
 	cr_assert_eq(paxshm_lock_acquire(l, NULL, &grant), 0);
 	cr_expect_eq(grant.flags, PAXSHM_REENTERED);
-	cr_expect_eq(grant.token, FAKE_SAW(last_token));
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	cr_expect_eq(grant.token, TESTBED_SAW(last_token));
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	cr_expect_eq(paxshm_lock_check(l), 0);
-	cr_expect_eq(fake_owner(&fake, "k"), 1);
+	cr_expect_eq(testbed_owner("k"), 1);
 	cr_expect_eq(paxshm_lock_release(l), 0);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
+	cr_expect_eq(testbed_owner("k"), 0);
 	cr_expect_eq(paxshm_lock_release(l), -ESTALE);
 }
 
@@ -135,7 +135,7 @@ Test(lock, reentrance_has_an_end)
 	cr_expect_eq(paxshm_lock_check(l), 0);
 	l->depth = 1;
 	cr_expect_eq(paxshm_lock_release(l), 0);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
+	cr_expect_eq(testbed_owner("k"), 0);
 }
 
 Test(lock, release_does_not_wait_for_the_agent)
@@ -143,11 +143,11 @@ Test(lock, release_does_not_wait_for_the_agent)
 	paxshm_lock_handle *l = handle("k");
 
 	cr_assert_eq(acquire(l), 0);
-	fake_lock(&fake); /* it cannot do anything now */
+	testbed_lock(); /* it cannot do anything now */
 	cr_expect_eq(paxshm_lock_release(l), 0);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
+	cr_expect_eq(testbed_owner("k"), 0);
 	cr_expect_eq(acquire(l), 0, "nor the next acquire");
-	fake_unlock(&fake);
+	testbed_unlock();
 }
 
 Test(lock, threads_of_one_handle_are_one_owner)
@@ -166,15 +166,15 @@ Test(lock, thread_that_comes_while_another_waits_gets_what_comes_of_it)
 	paxshm_lock_handle *l = handle("k");
 	struct other a, b;
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	other_start(&a, l);
-	fake_until_waiting(&fake, "k", 1);
+	testbed_until_waiting("k", 1);
 	other_start(&b, l);
-	fake_free(&fake, "k");
+	testbed_free("k");
 	cr_expect_eq(other_end(&a), 0);
 	cr_expect_eq(other_end(&b), 0);
 	cr_expect_eq(b.grant.flags, PAXSHM_REENTERED);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 }
 
 Test(lock, nowait_does_not_wait_for_another_thread_of_the_handle)
@@ -184,9 +184,9 @@ Test(lock, nowait_does_not_wait_for_another_thread_of_the_handle)
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
 	struct other a;
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	other_start(&a, l);
-	fake_until_waiting(&fake, "k", 1);
+	testbed_until_waiting("k", 1);
 	how.flags = PAXSHM_NOWAIT;
 	cr_expect_eq(paxshm_lock_acquire(l, &how, &grant), -EBUSY);
 	cr_expect_eq(grant.holder.host_id, 0);
@@ -195,7 +195,7 @@ Test(lock, nowait_does_not_wait_for_another_thread_of_the_handle)
 	cr_expect_eq(paxshm_lock_acquire(l, &how, &grant), -ETIMEDOUT);
 	cr_expect_eq(paxshm_lock_unref(l), -EBUSY);
 	cr_expect_eq(paxshm_lock_release(l), -ESTALE);
-	fake_free(&fake, "k");
+	testbed_free("k");
 	cr_expect_eq(other_end(&a), 0);
 }
 
@@ -204,26 +204,25 @@ Test(lock, busy_names_the_holder_and_leaves_the_token)
 	struct paxshm_acquire how = PAXSHM_INIT(how);
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
 
-	fake_hold(&fake, "k");
+	uint64_t token = testbed_hold("k");
+
 	how.flags = PAXSHM_NOWAIT;
 	grant.token = 77;
 	cr_assert_eq(paxshm_lock_acquire(handle("k"), &how, &grant), -EBUSY);
 	cr_expect_eq(grant.token, 77);
-	cr_expect_eq(grant.holder.host_id, FAKE_OTHER);
+	cr_expect_eq(grant.holder.host_id, BETA);
 	cr_expect_str_eq(grant.holder.host, "beta");
-	cr_expect_eq(grant.holder.pid, 1234);
-	cr_expect_eq(grant.holder.start_time, 99);
-	cr_expect_eq(grant.holder.session, 3);
-	cr_expect_eq(grant.holder.token, 5);
+	cr_expect_eq(grant.holder.pid, BETA_PID);
+	cr_expect_eq(grant.holder.start_time, 10 * BETA_PID);
+	cr_expect_eq(grant.holder.session, 1);
+	cr_expect_eq(grant.holder.token, token);
 }
 
 Test(lock, death_of_the_last_owner_is_told)
 {
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
 
-	fake_lock(&fake);
-	fake_key(&fake, "k")->died = true;
-	fake_unlock(&fake);
+	testbed_die_holding("k");
 	cr_assert_eq(paxshm_lock_acquire(handle("k"), NULL, &grant), 0);
 	cr_assert_eq(grant.flags, PAXSHM_OWNER_DIED);
 }
@@ -256,7 +255,7 @@ Test(lock, wrong_arguments_are_refused_before_anybody_is_asked)
 	how.mode = PAXSHM_EX;
 	how.no_quorum = PAXSHM_RETURN + 1;
 	cr_expect_eq(paxshm_lock_acquire(l, &how, &grant), -EINVAL);
-	cr_expect_eq(FAKE_SAW(acquires), 0);
+	cr_expect_eq(TESTBED_SAW(acquires), 0);
 	how.no_quorum = PAXSHM_RETRY;
 	cr_expect_eq(paxshm_lock_acquire(l, &how, &grant), 0);
 }
@@ -304,14 +303,14 @@ Test(lock, another_incarnation_of_the_host_is_stale_for_good)
 
 	cr_assert_eq(acquire(l), 0);
 	cr_assert_eq(acquire(l), 0);
-	atom_store_release(&fake.tables->incarnation, FAKE_INCARNATION + 1ull);
+	atom_store_release(&testbed.tables->incarnation, testbed.incarnation + 1ull);
 	cr_expect_eq(paxshm_lock_check(l), -ESTALE);
 	cr_expect_eq(acquire(l), -ESTALE);
 	cr_expect_eq(paxshm_lock_release(l), -ESTALE);
 	cr_expect_eq(paxshm_lock_unref(l), -EBUSY);
 	cr_expect_eq(paxshm_lock_release(l), -ESTALE);
 	cr_expect_eq(paxshm_lock_unref(l), 0);
-	cr_expect_eq(fake_owner(&fake, "k"), 1, "what is void must not be released over a later owner");
+	cr_expect_eq(testbed_owner("k"), 1, "what is void must not be released over a later owner");
 }
 
 Test(lock, suspended_owner_enters_no_deeper_and_comes_out)
@@ -321,13 +320,13 @@ Test(lock, suspended_owner_enters_no_deeper_and_comes_out)
 
 	cr_assert_eq(acquire(l), 0);
 	cr_assert_eq(acquire(l), 0);
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, &grant), -ENETUNREACH);
 	cr_expect_eq(grant.token, 0);
 	cr_expect_eq(paxshm_lock_release(l), -ENETUNREACH);
-	cr_expect_eq(fake_owner(&fake, "k"), 1);
+	cr_expect_eq(testbed_owner("k"), 1);
 	cr_expect_eq(paxshm_lock_release(l), -ENETUNREACH, "counted back all the same");
-	cr_expect_eq(fake_owner(&fake, "k"), 0, "it may still be this host's to give back");
+	cr_expect_eq(testbed_owner("k"), 0, "it may still be this host's to give back");
 	cr_expect_eq(paxshm_lock_release(l), -ESTALE);
 	cr_expect_eq(paxshm_lock_unref(l), 0);
 }
@@ -337,14 +336,14 @@ Test(lock, suspended_owners_go_on_when_the_lease_does)
 	paxshm_lock_handle *l = handle("k");
 
 	cr_assert_eq(acquire(l), 0);
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	cr_expect_eq(acquire(l), -ENETUNREACH);
-	fake_lease(&fake, NEVER);
+	testbed_lease(NEVER);
 	cr_expect_eq(acquire(l), 0);
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	cr_expect_eq(paxshm_lock_release(l), 0);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
+	cr_expect_eq(testbed_owner("k"), 0);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
 }
 
 Test(lock, suspended_by_key_it_is_the_same)
@@ -352,12 +351,12 @@ Test(lock, suspended_by_key_it_is_the_same)
 	uint64_t token = 0;
 
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	cr_expect_eq(paxshm_lock(session, "k"), -ENETUNREACH);
 	cr_expect_eq(paxshm_token(session, "k", &token), -ENETUNREACH);
 	cr_expect_eq(token, 0);
 	cr_expect_eq(paxshm_unlock(session, "k"), -ENETUNREACH);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
+	cr_expect_eq(testbed_owner("k"), 0);
 	cr_expect_eq(paxshm_unlock(session, "k"), -ESTALE);
 }
 
@@ -375,10 +374,10 @@ static int acquire_how(paxshm_lock_handle *l, uint32_t no_quorum, uint64_t deadl
 /* What the caller did not get is nobody's now. */
 static void given_back(void)
 {
-	fake_until(&fake, &fake.gates, 1);
-	cr_expect_eq(fake_owner(&fake, "k"), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
-	fake_lease(&fake, NEVER);
+	testbed_until(&testbed.gates, 1);
+	cr_expect_eq(testbed_owner("k"), 0);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
+	testbed_lease(NEVER);
 	cr_expect_eq(acquire_flags(handle("k"), PAXSHM_NOWAIT), 0);
 }
 
@@ -386,15 +385,15 @@ Test(lock, granted_without_a_lease_it_waits_for_one)
 {
 	struct other o;
 
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	other_start(&o, handle("k"));
-	fake_until(&fake, &fake.acquires, 1);
-	fake_lease(&fake, NEVER);
+	testbed_until(&testbed.acquires, 1);
+	testbed_lease(NEVER);
 	cr_expect_eq(other_end(&o), 0);
-	cr_expect_eq(o.grant.token, FAKE_SAW(last_token));
+	cr_expect_eq(o.grant.token, TESTBED_SAW(last_token));
 	cr_expect_eq(paxshm_lock_check(o.lock), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 1);
-	cr_expect_eq(FAKE_SAW(releases), 0);
+	cr_expect_eq(TESTBED_SAW(acquires), 1);
+	cr_expect_eq(TESTBED_SAW(releases), 0);
 }
 
 Test(lock, granted_without_a_lease_return_answers)
@@ -402,7 +401,7 @@ Test(lock, granted_without_a_lease_return_answers)
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
 	paxshm_lock_handle *l = handle("k");
 
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	cr_expect_eq(acquire_how(l, PAXSHM_RETURN, 0, &grant), -ENETUNREACH);
 	cr_expect_eq(grant.token, 0);
 	cr_expect_eq(paxshm_lock_release(l), -ESTALE);
@@ -411,14 +410,14 @@ Test(lock, granted_without_a_lease_return_answers)
 
 Test(lock, granted_without_a_lease_it_waits_until_the_deadline)
 {
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	cr_expect_eq(acquire_how(handle("k"), PAXSHM_RETRY, paxshm_deadline_ms(20), NULL), -ETIMEDOUT);
 	given_back();
 }
 
 static void *cancel_when_granted(void *context)
 {
-	fake_until(&fake, &fake.acquires, 1);
+	testbed_until(&testbed.acquires, 1);
 	paxshm_cancel(session);
 	return context;
 }
@@ -427,18 +426,18 @@ Test(lock, granted_without_a_lease_the_wait_can_be_cancelled)
 {
 	pthread_t thread;
 
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	pthread_create(&thread, NULL, cancel_when_granted, NULL);
 	cr_expect_eq(acquire(handle("k")), -ECANCELED);
 	pthread_join(thread, NULL);
-	fake_lease(&fake, NEVER);
+	testbed_lease(NEVER);
 	cr_expect_eq(acquire(handle("k")), 0);
 }
 
 static void *hang_up_when_granted(void *context)
 {
-	fake_until(&fake, &fake.acquires, 1);
-	fake_hang_up(&fake);
+	testbed_until(&testbed.acquires, 1);
+	testbed_hang_up();
 	return context;
 }
 
@@ -446,7 +445,7 @@ Test(lock, granted_without_a_lease_the_end_of_the_session_ends_the_wait)
 {
 	pthread_t thread;
 
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	pthread_create(&thread, NULL, hang_up_when_granted, NULL);
 	cr_expect_eq(acquire(handle("k")), -ENOTCONN);
 	pthread_join(thread, NULL);
@@ -457,13 +456,12 @@ Test(lock, granted_by_a_life_that_is_over_it_is_asked_for_again)
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
 	paxshm_lock_handle *l = handle("k");
 
-	fake_lock(&fake);
-	fake.void_grants = 2;
-	fake_unlock(&fake);
+	testbed_forge(REQUEST_ACQUIRE, 2,
+		      (struct ring_completion){ .gate = 1, .incarnation = testbed.incarnation - 1 });
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, &grant), 0);
-	cr_expect_eq(FAKE_SAW(acquires), 3);
-	cr_expect_eq(FAKE_SAW(releases), 0, "a void claim must not be released");
-	cr_expect_eq(grant.token, FAKE_SAW(last_token));
+	cr_expect_eq(TESTBED_SAW(acquires), 3);
+	cr_expect_eq(TESTBED_SAW(releases), 0, "a void claim must not be released");
+	cr_expect_eq(grant.token, TESTBED_SAW(last_token));
 	cr_expect_eq(paxshm_lock_check(l), 0);
 }
 
@@ -472,26 +470,19 @@ Test(lock, a_life_that_ends_while_its_grant_waits_is_asked_again)
 {
 	struct other o;
 
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	other_start(&o, handle("k"));
-	fake_until(&fake, &fake.acquires, 1);
-	fake_down(&fake);
-	fake_up(&fake, FAKE_INCARNATION + 1);
-	fake_until(&fake, &fake.acquires, 2);
-	fake_lease(&fake, NEVER);
+	testbed_until(&testbed.acquires, 1);
+	testbed_down();
+	testbed_up();
+	testbed_until(&testbed.acquires, 2);
+	testbed_lease(NEVER);
 	cr_expect_eq(other_end(&o), 0);
-	cr_expect_eq(FAKE_SAW(releases), 0);
+	cr_expect_eq(TESTBED_SAW(releases), 0);
 	cr_expect_eq(paxshm_lock_check(o.lock), 0);
 }
 
 /* ---- no quorum ---- */
-
-static void no_quorum(void)
-{
-	fake_lock(&fake);
-	fake.no_quorum = true;
-	fake_unlock(&fake);
-}
 
 static struct {
 	paxshm_session *session;
@@ -513,7 +504,7 @@ Test(lock, without_quorum_return_answers)
 {
 	struct paxshm_acquire how = PAXSHM_INIT(how);
 
-	no_quorum();
+	testbed_lose_quorum();
 	how.no_quorum = PAXSHM_RETURN;
 	cr_assert_eq(paxshm_lock_acquire(handle("k"), &how, NULL), -ENETUNREACH);
 	cr_assert_eq(PAXSHM_NO_QUORUM, -ENETUNREACH);
@@ -523,7 +514,7 @@ Test(lock, without_quorum_retry_waits)
 {
 	struct paxshm_acquire how = PAXSHM_INIT(how);
 
-	no_quorum();
+	testbed_lose_quorum();
 	how.deadline_ns = paxshm_deadline_ms(10);
 	cr_assert_eq(paxshm_lock_acquire(handle("k"), &how, NULL), -ETIMEDOUT);
 }
@@ -535,18 +526,18 @@ Test(lock, without_quorum_fail_calls_the_handler_and_returns_when_it_does)
 	paxshm_lock_handle *l;
 	paxshm_session *s;
 
-	options.socket = fake.path;
+	options.socket = testbed.path;
 	options.fatal = on_fatal;
-	options.fatal_context = &fake;
+	options.fatal_context = &testbed;
 	cr_assert_eq(paxshm_open(&s, &options), 0);
-	no_quorum();
+	testbed_lose_quorum();
 	how.no_quorum = PAXSHM_FAIL;
 	cr_assert_eq(paxshm_lock_ref(s, "d\x1b\n", 3, &l), 0);
 	cr_assert_eq(paxshm_lock_acquire(l, &how, NULL), -ENETUNREACH);
 	cr_expect_eq(fatal.calls, 1);
 	cr_expect_eq(fatal.session, s);
 	cr_expect_eq(fatal.rc, -ENETUNREACH);
-	cr_expect_eq(fatal.context, &fake);
+	cr_expect_eq(fatal.context, &testbed);
 	cr_expect(fatal.named);
 	paxshm_close(s);
 }
@@ -555,7 +546,7 @@ Test(lock, without_quorum_fail_aborts_by_default, .signal = SIGABRT)
 {
 	struct paxshm_acquire how = PAXSHM_INIT(how);
 
-	no_quorum();
+	testbed_lose_quorum();
 	how.no_quorum = PAXSHM_FAIL;
 	(void)!paxshm_lock_acquire(handle("k"), &how, NULL);
 }
@@ -581,11 +572,11 @@ Test(lock, two_lines_lock_and_unlock)
 
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
 	cr_expect_eq(paxshm_token(session, "k", &token), 0);
-	cr_expect_eq(token, FAKE_SAW(last_token));
+	cr_expect_eq(token, TESTBED_SAW(last_token));
 	cr_expect_eq(paxshm_unlock(session, "k"), 0);
 	cr_expect_eq(paxshm_unlock(session, "k"), -ESTALE);
 	cr_expect_eq(paxshm_token(session, "k", &token), -ESTALE);
-	cr_expect_eq(token, FAKE_SAW(last_token));
+	cr_expect_eq(token, TESTBED_SAW(last_token));
 }
 
 Test(lock, by_key_is_counted_too)
@@ -593,9 +584,9 @@ Test(lock, by_key_is_counted_too)
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
 	cr_assert_eq(paxshm_unlock(session, "k"), 0);
-	cr_assert_eq(fake_owner(&fake, "k"), 1);
+	cr_assert_eq(testbed_owner("k"), 1);
 	cr_assert_eq(paxshm_unlock(session, "k"), 0);
-	cr_assert_eq(fake_owner(&fake, "k"), 0);
+	cr_assert_eq(testbed_owner("k"), 0);
 }
 
 Test(lock, keys_do_not_mix)
@@ -623,11 +614,11 @@ Test(lock, threads_exclude_each_other_by_key)
 	void *got;
 
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
-	pthread_create(&thread, NULL, try_by_key, &fake);
-	fake_until_waiting(&fake, "k", 1);
+	pthread_create(&thread, NULL, try_by_key, &testbed);
+	testbed_until_waiting("k", 1);
 	cr_assert_eq(paxshm_unlock(session, "k"), 0);
 	pthread_join(thread, &got);
-	cr_assert_eq(got, &fake);
+	cr_assert_eq(got, &testbed);
 }
 
 static void *unlock_not_owned(void *wanted)
@@ -641,21 +632,21 @@ Test(lock, ended_thread_leaves_its_lock_to_the_session_and_to_no_thread)
 	pthread_t thread;
 	void *got;
 
-	pthread_create(&thread, NULL, try_by_key, &fake);
+	pthread_create(&thread, NULL, try_by_key, &testbed);
 	pthread_join(thread, &got);
-	cr_assert_eq(got, &fake);
+	cr_assert_eq(got, &testbed);
 	/* The next one may well get the same thread id. */
 	how.flags = PAXSHM_NOWAIT;
 	cr_expect_eq(paxshm_lock_acquire(handle("k"), &how, NULL), -EBUSY);
-	pthread_create(&thread, NULL, unlock_not_owned, &fake);
+	pthread_create(&thread, NULL, unlock_not_owned, &testbed);
 	pthread_join(thread, &got);
-	cr_expect_eq(got, &fake);
+	cr_expect_eq(got, &testbed);
 }
 
 Test(lock, keys_that_are_used_again_are_remembered_once_each)
 {
 	for (unsigned round = 0; round < 2; round++)
-		for (unsigned i = 0; i < FAKE_LOCKS; i++) {
+		for (unsigned i = 0; i < 8; i++) {
 			struct path_key key = path_key(25 * i);
 
 			cr_assert_eq(paxshm_lock(session, key.text), 0);
@@ -663,5 +654,5 @@ Test(lock, keys_that_are_used_again_are_remembered_once_each)
 			cr_assert_eq(paxshm_unlock(session, key.text), -ESTALE);
 		}
 	cr_expect_gt(session->by_key.n, 0);
-	cr_expect_leq(session->by_key.n, FAKE_LOCKS);
+	cr_expect_leq(session->by_key.n, 8);
 }

@@ -75,7 +75,7 @@ Test(timing, a_wait_for_a_program_of_this_host_counts_with_its_time)
 
 Test(timing, a_wait_for_another_host_counts_when_it_times_out)
 {
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	cr_assert_eq(acquire(handle(ours), PAXSHM_EX, 0, 20), -ETIMEDOUT);
 	expect_counts(0, 1);
 }
@@ -84,18 +84,20 @@ Test(timing, a_refused_try_is_not_counted_and_leaves_no_clock_running)
 {
 	paxshm_lock_handle *l = handle(ours);
 
-	fake_hold(&fake, "k");
+	testbed_hold("k");
 	cr_assert_eq(acquire(l, PAXSHM_EX, PAXSHM_NOWAIT, 0), -EBUSY);
 	expect_counts(0, 0);
-	fake_free(&fake, "k");
+	testbed_free("k");
 	cr_assert_eq(acquire(l, PAXSHM_EX, 0, 0), 0);
 	expect_counts(1, 0);
 }
 
 Test(timing, readers_do_not_wait_for_each_other_and_a_writer_waits_for_them)
 {
+	warm(ours);
 	cr_assert_eq(acquire(handle(ours), PAXSHM_PR, 0, 0), 0);
-	cr_assert_eq(acquire(handle(theirs), PAXSHM_PR, 0, 0), 0);
+	expect_counts(2, 0);
+	cr_assert_eq(acquire(handle(theirs), PAXSHM_PR, 0, 0), 0); /* without the agent */
 	expect_counts(2, 0);
 	cr_assert_eq(acquire(handle(theirs), PAXSHM_EX, 0, 20), -ETIMEDOUT);
 	expect_counts(2, 1);
@@ -116,7 +118,7 @@ Test(timing, names_are_not_counted)
 
 Test(timing, buckets_are_cumulative_and_their_bounds_rise)
 {
-	struct histograms *words = arena_histograms(fake.arena, fake.arena_segment.size, fake.tables);
+	struct histograms *words = arena_histograms(testbed.arena, testbed.arena_segment.size, testbed.tables);
 
 	for (unsigned i = 0; i < HISTOGRAM_BUCKETS; i++)
 		words->cold.buckets[i] = 2;

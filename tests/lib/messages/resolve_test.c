@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "tests/lib/fake_names.h"
 #include "tests/lib/two_sessions.h"
 
 TestSuite(resolve, .init = start, .fini = stop, .timeout = 30);
@@ -25,13 +24,13 @@ Test(resolve, locks_names_and_processes)
 
 	cr_assert_eq(paxshm_lock(theirs, "k"), 0);
 	cr_expect_eq(resolve("lock:k", 0).session, 2);
-	fake_name_elsewhere(&fake, "n", 77, "");
+	testbed_name_hold("n", 77, "");
 	cr_expect_eq(resolve("name:n", 0).pid, 77);
 	cr_expect_str_eq(resolve("pid:beta/77", 0).host, "beta", "a process of another host, by its name");
 	snprintf(address, sizeof(address), "pid:alpha/%d", getpid());
 	struct paxshm_who who = resolve(address, 0);
 	cr_expect_eq(who.pid, (uint32_t)getpid());
-	cr_expect_eq(who.host_id, FAKE_HOST);
+	cr_expect_eq(who.host_id, ALPHA);
 	cr_expect_str_eq(who.program, "test");
 }
 

@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "tests/lib/fake_names.h"
 #include "tests/lib/two_sessions.h"
 
 static char folder[] = "/tmp/paxshm-ensure-XXXXXX", text[4096];
@@ -94,7 +93,7 @@ static void *serve(void *context)
 	(void)context;
 	while (!is_there("called"))
 		usleep(1000);
-	fake_name_elsewhere(&fake, "n", 77, "");
+	testbed_name_hold("n", 77, "");
 	say(0);
 	return NULL;
 }
@@ -106,7 +105,7 @@ Test(name_ensure, starts_what_does_not_run_and_answers_who_it_is)
 	struct paxshm_child child = { .size = sizeof(child), .argv = argv, .envp = envp, .cwd = "/tmp" };
 	struct paxshm_name n = name_of("n", &child);
 	struct paxshm_who who = PAXSHM_INIT(who);
-	unsigned fds = fake_count_fds();
+	unsigned fds = testbed_count_fds();
 	char expected[512];
 	pthread_t thread;
 
@@ -118,10 +117,10 @@ Test(name_ensure, starts_what_does_not_run_and_answers_who_it_is)
 	snprintf(expected, sizeof(expected),
 		 "ensure\n--tell\n3\n--socket\n%s\n--space\ndefault\n--hex\n--cwd\n/tmp\n6e\n--\n/bin/"
 		 "server\n--port\n7 0\n",
-		 fake.path);
+		 testbed.path);
 	cr_expect_str_eq(get("called"), expected);
 	cr_expect_str_eq(get("colour"), "red\n");
-	cr_expect_eq(fake_count_fds(), fds);
+	cr_expect_eq(testbed_count_fds(), fds);
 	cr_assert_eq(unlink(strcat(strcpy(text, folder), "/called")), 0);
 	memset(&who, 0, sizeof(who));
 	who.size = sizeof(who);
@@ -192,16 +191,16 @@ Test(name_ensure, permanent_name_has_a_minder_on_each_host_that_asked)
 	struct paxshm_name n = name_of("n", &child);
 	struct paxshm_who who = PAXSHM_INIT(who);
 
-	fake_name_elsewhere(&fake, "n", 77, "");
+	testbed_name_hold("n", 77, "");
 	say(0);
 	cr_expect_eq(paxshm_ensure(ours, &n, 0, &who), 0);
 	cr_expect_eq(who.pid, 77);
 	cr_expect(strstr(get("called"), "--restart\n"));
 	cr_assert_eq(unlink(strcat(strcpy(text, folder), "/called")), 0);
-	table_show_claim(fake.tables, 1, 1, 2, CLAIM_SHOWN_WAITS, LOCK_MODE_EX, name_claim_hash("n", 1), 1);
+	table_show_claim(testbed.tables, 1, 1, 2, CLAIM_SHOWN_WAITS, LOCK_MODE_EX, name_claim_hash("n", 1), 1);
 	cr_expect_eq(paxshm_ensure(ours, &n, 0, &who), 0);
 	cr_expect(!is_there("called"), "one for each host, name and user");
-	tables_session(fake.tables, 2)->uid = ours->self.uid = geteuid() + 1; /* as in a user namespace */
+	tables_session(testbed.tables, 2)->uid = ours->self.uid = geteuid() + 1; /* as in a user namespace */
 	cr_expect_eq(paxshm_ensure(ours, &n, 0, &who), 0);
 	cr_expect(!is_there("called"), "the user is the one that the agent sees");
 }
@@ -213,7 +212,7 @@ Test(name_ensure, many_are_started_at_once)
 	struct paxshm_name names[] = { name_of("n", &child), name_of("m", NULL), name_of("r", NULL) };
 	pthread_t thread;
 
-	fake_name_elsewhere(&fake, "r", 78, "");
+	testbed_name_hold("r", 78, "");
 	cr_assert_eq(pthread_create(&thread, NULL, serve, NULL), 0);
 	cr_expect_eq(paxshm_start_children(ours, names, 3, 0), 2);
 	pthread_join(thread, NULL);
@@ -227,7 +226,7 @@ Test(name_ensure, a_session_that_only_looks_starts_nothing)
 	struct paxshm_name names[] = { name_of("r", &child), name_of("m", &child) };
 	struct paxshm_who who = PAXSHM_INIT(who);
 
-	fake_name_elsewhere(&fake, "r", 78, "");
+	testbed_name_hold("r", 78, "");
 	ours->look_only = true;
 	cr_expect_eq(paxshm_start_children(ours, names, 1, 0), 1, "it runs already");
 	cr_expect_eq(paxshm_start_children(ours, names, 2, 0), -EACCES);

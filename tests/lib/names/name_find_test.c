@@ -8,7 +8,6 @@
 
 #include "lib/names/name.h"
 #include "shm/sys.h"
-#include "tests/lib/fake_names.h"
 #include "tests/lib/two_sessions.h"
 
 TestSuite(name_find, .init = start, .fini = stop, .timeout = 30);
@@ -59,28 +58,28 @@ Test(name_find, lookup_tells_who_without_asking_the_agent)
 
 	cr_expect_eq(who.pid, 0, "untouched");
 	cr_expect_eq(paxshm_alive(ours, "n", 1), 0);
-	fake_name_elsewhere(&fake, "n", 77, "beta:1");
+	testbed_name_hold("n", 77, "beta:1");
 	who = lookup("n", 0);
-	cr_expect_eq(who.host_id, FAKE_OTHER);
+	cr_expect_eq(who.host_id, BETA);
 	cr_expect_str_eq(who.host, "beta");
 	cr_expect_eq(who.pid, 77);
 	cr_expect_eq(who.start_time, 55);
 	cr_expect_gt(who.token, 0);
 	cr_expect_eq(paxshm_alive(ours, "n", 1), 1);
-	cr_expect_eq(FAKE_SAW(requests_seen), 0);
-	fake_name_free(&fake, "n");
+	cr_expect_eq(TESTBED_SAW(requests), 0);
+	testbed_name_free("n");
 	lookup("n", -ESRCH);
 }
 
 Test(name_find, host_that_is_down_runs_nothing)
 {
-	fake_name_elsewhere(&fake, "n", 77, "");
-	tables_host(fake.tables, FAKE_OTHER)->down = 1;
+	testbed_name_hold("n", 77, "");
+	tables_host(testbed.tables, BETA)->down = 1;
 	lookup("n", -ESRCH);
 	cr_expect_eq(paxshm_alive(ours, "n", 1), 0);
-	tables_host(fake.tables, FAKE_OTHER)->down = 0;
+	tables_host(testbed.tables, BETA)->down = 0;
 	lookup("n", 0);
-	tables_host(fake.tables, FAKE_OTHER)->incarnation++;
+	tables_host(testbed.tables, BETA)->incarnation++;
 	lookup("n", -ESRCH);
 }
 
@@ -89,8 +88,8 @@ Test(name_find, old_tables_tell_nothing)
 	struct paxshm_name_info info = PAXSHM_INIT(info);
 	struct paxshm_find how = { .size = sizeof(how), .flags = PAXSHM_FIND_NOWAIT | PAXSHM_FIND_ANY };
 
-	fake_name_elsewhere(&fake, "n", 77, "");
-	fake_heard(&fake, sys_now_ns(), false);
+	testbed_name_hold("n", 77, "");
+	testbed_heard(sys_now_ns(), false);
 	lookup("n", -ENETUNREACH);
 	cr_expect_eq(paxshm_alive(ours, "n", 1), -ENETUNREACH);
 	cr_expect_eq(paxshm_find(ours, "n", 1, NULL, &info), -ENETUNREACH);
@@ -102,10 +101,10 @@ Test(name_find, linearizable_lookup_catches_up_first)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
 
-	fake_name_elsewhere(&fake, "n", 77, "");
+	testbed_name_hold("n", 77, "");
 	cr_expect_eq(paxshm_lookup(ours, "n", 1, PAXSHM_LINEARIZABLE, &who), 0);
-	cr_expect_eq(FAKE_SAW(requests_seen), 1);
-	fake.holder_result = -ENETUNREACH;
+	cr_expect_eq(TESTBED_SAW(requests), 1);
+	testbed_forge(REQUEST_HOLDER, 1, (struct ring_completion){ .result = -ENETUNREACH });
 	cr_expect_eq(paxshm_lookup(ours, "n", 1, PAXSHM_LINEARIZABLE, &who), -ENETUNREACH);
 	cr_expect_eq(paxshm_lookup(ours, "n", 1, 2, &who), -EINVAL);
 }
@@ -122,11 +121,11 @@ Test(name_find, program_of_this_host_that_has_ended_does_not_live)
 	}
 	cr_assert_eq(paxshm_name_ref(ours, "n", 1, &l), 0);
 	cr_assert_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
-	fake_name_publish(&fake, "n", PAXSHM_NAME_READY, (uint32_t)child, name_process_start((uint32_t)child), "");
+	testbed_name_publish(ours, "n", PAXSHM_NAME_READY, (uint32_t)child, name_process_start((uint32_t)child), "");
 	cr_expect_eq(paxshm_alive(ours, "n", 1), 1);
-	fake_name_publish(&fake, "n", PAXSHM_NAME_READY, (uint32_t)child, 1, "");
+	testbed_name_publish(ours, "n", PAXSHM_NAME_READY, (uint32_t)child, 1, "");
 	cr_expect_eq(paxshm_alive(ours, "n", 1), 0, "an earlier process had this pid");
-	fake_name_publish(&fake, "n", PAXSHM_NAME_READY, (uint32_t)child, name_process_start((uint32_t)child), "");
+	testbed_name_publish(ours, "n", PAXSHM_NAME_READY, (uint32_t)child, name_process_start((uint32_t)child), "");
 	kill(child, SIGKILL);
 	waitid(P_PID, (id_t)child, NULL, WEXITED | WNOWAIT);
 	cr_expect_eq(paxshm_alive(ours, "n", 1), 0);
@@ -141,16 +140,17 @@ Test(name_find, waits_until_there_and_ready_and_newer)
 	struct paxshm_who who;
 
 	finder_start(&any, 0, 0, 0);
-	fake_until_watching(&fake, "n", 1);
-	fake_name_elsewhere(&fake, "n", 77, "");
+	testbed_until_waiting("n", 1);
+	testbed_name_hold("n", 77, "");
 	cr_expect_eq(finder_end(&any), 0);
 	cr_expect_eq(any.info.who.pid, 77);
-	fake_name_publish(&fake, "n", PAXSHM_NAME_STARTING, 77, 55, "");
+	testbed_name_publish(NULL, "n", PAXSHM_NAME_STARTING, 77, 55, "");
 	who = lookup("n", 0);
 	finder_start(&ready, PAXSHM_FIND_READY, 0, 0);
 	finder_start(&newer, 0, who.token, 0);
-	fake_until_watching(&fake, "n", 2);
-	fake_name_publish(&fake, "n", PAXSHM_NAME_READY, 78, 56, "tcp://beta:80");
+	testbed_until_waiting("n", 2);
+	testbed_name_publish(NULL, "n", PAXSHM_NAME_STARTING, 78, 56, "");
+	testbed_name_publish(NULL, "n", PAXSHM_NAME_READY, 78, 56, "tcp://beta:80");
 	cr_expect_eq(finder_end(&ready), 0);
 	cr_expect_str_eq(ready.info.address, "tcp://beta:80");
 	cr_expect_eq(ready.info.address_len, 13);
@@ -164,15 +164,15 @@ Test(name_find, wait_ends_by_deadline_and_cancel)
 
 	finder_start(&f, 0, 0, paxshm_deadline_ms(20));
 	cr_expect_eq(finder_end(&f), -ETIMEDOUT);
-	fake_until(&fake, &fake.cancels, 1); /* it watches no more */
+	testbed_until(&testbed.cancels, 1); /* it watches no more */
 	finder_start(&f, 0, 0, 0);
-	fake_until_watching(&fake, "n", 1);
+	testbed_until_waiting("n", 1);
 	paxshm_cancel(ours);
 	cr_expect_eq(finder_end(&f), -ECANCELED);
-	fake_until(&fake, &fake.cancels, 2);
+	testbed_until(&testbed.cancels, 2);
 	finder_start(&f, 0, 0, 0);
-	fake_until_watching(&fake, "n", 1);
-	fake_name_elsewhere(&fake, "n", 77, "");
+	testbed_until_waiting("n", 1);
+	testbed_name_hold("n", 77, "");
 	cr_expect_eq(finder_end(&f), 0, "slots of calls that were given up are free again");
 }
 
@@ -181,13 +181,13 @@ Test(name_find, waits_for_a_quorum_too)
 {
 	struct finder f;
 
-	fake_name_elsewhere(&fake, "n", 77, "");
-	fake_heard(&fake, sys_now_ns(), false);
+	testbed_name_hold("n", 77, "");
+	testbed_heard(sys_now_ns(), false);
 	finder_start(&f, 0, 0, paxshm_deadline_ms(50));
 	cr_expect_eq(finder_end(&f), -ENETUNREACH, "what kept it waiting");
 	finder_start(&f, 0, 0, 0);
 	usleep(30000);
-	fake_heard(&fake, sys_now_ns(), true);
+	testbed_heard(sys_now_ns(), true);
 	cr_expect_eq(finder_end(&f), 0);
 }
 
@@ -215,7 +215,7 @@ Test(name_find, shows_a_name_whose_program_does_not_run)
 	how = (struct paxshm_find){ .size = sizeof(how), .flags = PAXSHM_FIND_NOWAIT | PAXSHM_FIND_ANY };
 	cr_assert_eq(paxshm_find(ours, "n", 1, &how, &info), 0);
 	cr_expect_eq(info.who.pid, 0);
-	cr_expect_eq(info.who.host_id, FAKE_HOST);
+	cr_expect_eq(info.who.host_id, ALPHA);
 	cr_expect_eq(info.state, PAXSHM_NAME_WAITING);
 	cr_expect_eq(info.reason, -ENOENT);
 	cr_expect_eq(info.retry_ms, 2000);
@@ -232,7 +232,7 @@ Test(name_find, walks_over_all_names_and_the_children_of_this_host)
 	uint32_t cursor = 0;
 	unsigned found = 0;
 
-	fake_name_elsewhere(&fake, "away", 77, "a");
+	testbed_name_hold("away", 77, "a");
 	cr_assert_eq(paxshm_register(ours, "here", 4), 0);
 	cr_assert_eq(paxshm_lock(ours, "a lock"), 0);
 	while (paxshm_next_name(ours, &cursor, &info) == 1) {

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "lib/names/name_read.h"
-#include "tests/lib/fake_names.h"
 #include "tests/lib/two_sessions.h"
 
 TestSuite(name_read, .init = start, .fini = stop, .timeout = 30);
@@ -25,14 +24,15 @@ static struct paxshm_who who_is(const char *key)
 Test(name_read, program_is_known_by_its_session_on_this_host_alone)
 {
 	cr_assert_eq(paxshm_register(theirs, "here", 4), 0);
+	cr_assert_eq(paxshm_ready(theirs), 0);
 	struct paxshm_who who = who_is("here");
 	cr_expect_eq(who.session, 2);
 	cr_expect_str_eq(who.host, "alpha");
 	cr_expect_str_eq(who.program, "test");
 	cr_expect_eq(who.since_ns, 0);
-	fake_name_publish(&fake, "here", NAME_READY, 1, 1, "");
+	testbed_name_publish(theirs, "here", NAME_READY, 1, 1, "");
 	cr_expect_str_eq(who_is("here").program, "", "the session is another process's");
-	fake_name_elsewhere(&fake, "away", (uint32_t)getpid(), "");
+	testbed_name_hold("away", (uint32_t)getpid(), "");
 	cr_expect_str_eq(who_is("away").program, "");
 	cr_expect_str_eq(who_is("away").host, "beta");
 }
@@ -42,7 +42,7 @@ Test(name_read, tables_that_are_being_installed_tell_nothing)
 	struct name_seen seen;
 
 	cr_expect_eq(name_read(ours, "n", 1, &seen, false), 0);
-	atom_store_release(&tables_names(fake.tables)->table.ready, 0u);
-	atom_store_release(&fake.tables->ready, 0u);
+	atom_store_release(&tables_names(testbed.tables)->table.ready, 0u);
+	atom_store_release(&testbed.tables->ready, 0u);
 	cr_expect_eq(name_read(ours, "n", 1, &seen, false), -ENETUNREACH);
 }

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "lib/names/name_read.h"
-#include "tests/lib/fake_names.h"
 #include "tests/lib/two_sessions.h"
 
 TestSuite(name_register, .init = start, .fini = stop, .timeout = 30);
@@ -25,7 +24,6 @@ Test(name_register, one_process_has_the_name_until_it_gives_it_back)
 	cr_expect_eq(paxshm_register(ours, "n", 1), 0);
 	struct paxshm_name_info info = find("n", 0);
 	cr_expect_eq(info.who.pid, (uint32_t)getpid());
-	cr_expect_eq(info.who.session, 1);
 	cr_expect_eq(info.state, PAXSHM_NAME_STARTING, "it has not said that it is ready");
 	cr_expect_eq(paxshm_register(theirs, "n", 1), -EEXIST);
 	cr_expect_eq(paxshm_register(ours, "n", 1), -EEXIST);
@@ -38,10 +36,10 @@ Test(name_register, one_process_has_the_name_until_it_gives_it_back)
 
 static unsigned requests_of_register(const char *key, const char *address)
 {
-	unsigned before = FAKE_SAW(requests_seen);
+	unsigned before = TESTBED_SAW(requests);
 
 	cr_assert_eq(paxshm_register_wait(ours, key, strlen(key), address, 0), 0);
-	return FAKE_SAW(requests_seen) - before;
+	return TESTBED_SAW(requests) - before;
 }
 
 Test(name_register, takes_one_request_where_the_name_is_free)
@@ -52,29 +50,30 @@ Test(name_register, takes_one_request_where_the_name_is_free)
 	struct paxshm_name_info info = find("m", 0);
 	cr_expect_eq(info.state, PAXSHM_NAME_READY);
 	cr_expect_eq(info.who.pid, (uint32_t)getpid());
+	cr_expect_eq(info.who.session, 1);
 	cr_expect_str_eq(info.address, "beta:7000");
 }
 
 /* As the session's row said when it was opened. */
 Test(name_register, says_when_this_process_began)
 {
-	struct session_row *row = tables_session(fake.tables, 1);
+	struct session_row *row = tables_session(testbed.tables, 1);
 	struct name_seen seen;
 
 	cr_assert_eq(paxshm_register(ours, "n", 1), 0);
 	cr_assert_eq(name_read(theirs, "n", 1, &seen, false), 1);
-	cr_expect_eq(seen.row.start, fake_began());
+	cr_expect_eq(seen.row.start, testbed_start_time());
 	row->pid++; /* the session has adopted another process */
 	row->start++;
 	cr_expect_eq(paxshm_publish(ours, NULL), 0);
 	cr_assert_eq(name_read(theirs, "n", 1, &seen, false), 1);
 	cr_expect_eq(seen.row.pid, (uint32_t)getpid());
-	cr_expect_eq(seen.row.start, fake_began());
+	cr_expect_eq(seen.row.start, testbed_start_time());
 }
 
 Test(name_register, ends_with_the_session)
 {
-	paxshm_session *s = fake_open(&fake, 10000);
+	paxshm_session *s = testbed_open(10000);
 
 	cr_assert_eq(paxshm_register(s, "n", 1), 0);
 	paxshm_close(s);
@@ -95,7 +94,7 @@ Test(name_register, waits_in_line_and_is_found_with_its_address_at_once)
 	cr_assert_eq(paxshm_register(ours, "n", 1), 0);
 	cr_expect_eq(paxshm_register_wait(theirs, "n", 1, NULL, paxshm_deadline_ms(20)), -ETIMEDOUT);
 	cr_assert_eq(pthread_create(&thread, NULL, wait_in_line, address), 0);
-	fake_until_watching(&fake, "n", 1);
+	testbed_until_waiting("n", 1);
 	cr_expect_eq(paxshm_unregister(ours, "n", 1), 0);
 	pthread_join(thread, &rc);
 	cr_expect_eq((intptr_t)rc, 0);
@@ -107,7 +106,7 @@ Test(name_register, waits_in_line_and_is_found_with_its_address_at_once)
 Test(name_register, wrong_address_takes_no_name)
 {
 	cr_expect_eq(paxshm_register_wait(ours, "n", 1, "a\nb", 0), -EINVAL);
-	cr_expect_eq(FAKE_SAW(requests_seen), 0);
+	cr_expect_eq(TESTBED_SAW(requests), 0);
 	cr_expect_eq(paxshm_publish(ours, "a\nb"), -EINVAL);
 }
 

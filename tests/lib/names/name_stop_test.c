@@ -5,7 +5,6 @@
 #include <poll.h>
 
 #include "lib/base/compat.h"
-#include "tests/lib/fake_names.h"
 #include "tests/lib/two_sessions.h"
 
 TestSuite(name_stop, .init = start, .fini = stop, .timeout = 30);
@@ -68,7 +67,7 @@ Test(name_stop, all_who_wait_in_line_are_meant_or_the_next_takes_over)
 	void *rc;
 
 	cr_assert_eq(pthread_create(&thread, NULL, wait_in_line, NULL), 0);
-	fake_until_watching(&fake, "n", 1);
+	testbed_until_waiting("n", 1);
 	cr_expect_eq(paxshm_stop(ours, "n", 1, PAXSHM_STOP_NEXT, paxshm_deadline_ms(30)), -ETIMEDOUT,
 		     "the program does not end");
 	cr_expect_eq(paxshm_lock_release(l), 0);
@@ -78,7 +77,7 @@ Test(name_stop, all_who_wait_in_line_are_meant_or_the_next_takes_over)
 
 	run();
 	cr_assert_eq(pthread_create(&thread, NULL, wait_in_line, NULL), 0);
-	fake_until_watching(&fake, "n", 1);
+	testbed_until_waiting("n", 1);
 	cr_expect_eq(paxshm_stop(ours, "n", 1, 0, paxshm_deadline_ms(30)), -ETIMEDOUT);
 	pthread_join(thread, &rc);
 	cr_expect_eq((intptr_t)rc, -ESHUTDOWN);

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "lib/names/name.h"
-#include "tests/lib/fake_names.h"
 #include "tests/lib/two_sessions.h"
 
 TestSuite(name, .init = start, .fini = stop, .timeout = 30);
@@ -34,7 +33,7 @@ Test(name, agent_without_names_is_not_asked)
 	struct paxshm_who who = PAXSHM_INIT(who);
 	uint32_t cursor = 0;
 
-	fake.tables->segment.names_at = 0;
+	testbed.tables->segment.names_at = 0;
 	cr_expect_eq(paxshm_name_ref(ours, "n", 1, &l), -ENOSYS);
 	cr_expect_null(l);
 	cr_expect_eq(paxshm_lookup(ours, "n", 1, 0, &who), -ENOSYS);
@@ -44,7 +43,7 @@ Test(name, agent_without_names_is_not_asked)
 	cr_expect_eq(paxshm_ready(ours), -ENOSYS);
 	cr_expect_eq(paxshm_stop(ours, "n", 1, 0, 0), -ENOSYS);
 	cr_expect_eq(paxshm_children(ours, &cursor, &who), -ENOSYS);
-	cr_expect_eq(FAKE_SAW(requests_seen), 0);
+	cr_expect_eq(TESTBED_SAW(requests), 0);
 }
 
 Test(name, has_one_holder_and_is_no_lock)
@@ -71,9 +70,9 @@ Test(name, is_lost_with_the_hosts_incarnation)
 	paxshm_lock_handle *a = name(ours, "n");
 
 	cr_assert_eq(paxshm_lock_acquire(a, NULL, NULL), 0);
-	fake_down(&fake);
-	fake_up(&fake, FAKE_INCARNATION + 1);
-	fake_lease(&fake, NEVER);
+	testbed_down();
+	testbed_up();
+	testbed_lease(NEVER);
 	cr_expect_eq(paxshm_lock_check(a), -ESTALE);
 	cr_expect_eq(paxshm_next_event(ours, &event), 1);
 	cr_expect_eq(event.kind, PAXSHM_EVENT_LOST);

@@ -9,8 +9,6 @@
 
 #include "tests/lib/one_session.h"
 
-#define LIFE ((uint64_t)FAKE_INCARNATION)
-
 static struct paxshm_event event;
 
 static void start(void)
@@ -71,7 +69,7 @@ Test(events, without_events_nothing_is_readable)
 	cr_expect_eq(next(), 0);
 	cr_expect_eq(event.kind, 0);
 	cr_expect_not(readable(fd, 0));
-	fake_lease(&fake, 3600 * NS_PER_S);
+	testbed_lease(3600 * NS_PER_S);
 	cr_expect_eq(next(), 0);
 	cr_expect_not(readable(fd, 0));
 	cr_expect_eq(paxshm_fd(session), fd, "the session has one");
@@ -80,33 +78,33 @@ Test(events, without_events_nothing_is_readable)
 /* The agent stands still all the time: the end of a lease needs nobody to tell of it. */
 Test(events, the_end_of_a_lease_and_its_renewal_are_events)
 {
-	fake_lease(&fake, 30 * NS_PER_MS);
+	testbed_lease(30 * NS_PER_MS);
 	int fd = fd_of();
 
-	fake_lock(&fake);
+	testbed_lock();
 	cr_expect_eq(await_event(fd), PAXSHM_EVENT_SUSPENDED);
 	cr_expect_null(event.lock);
 	cr_expect_eq(next(), 0, "once");
 	cr_expect_not(readable(fd, 0));
-	fake_lease(&fake, 3600 * NS_PER_S);
+	testbed_lease(3600 * NS_PER_S);
 	cr_expect_eq(await_event(fd), PAXSHM_EVENT_RESUMED);
 	cr_expect_eq(next(), 0, "once");
 	cr_expect_not(readable(fd, 0));
-	fake_unlock(&fake);
+	testbed_unlock();
 }
 
 /* The timer was set for a deadline that has moved since. */
 Test(events, a_renewal_puts_the_event_off)
 {
-	fake_lease(&fake, 20 * NS_PER_MS);
+	testbed_lease(20 * NS_PER_MS);
 	int fd = fd_of();
 
-	fake_lease(&fake, 3600 * NS_PER_S);
+	testbed_lease(3600 * NS_PER_S);
 	cr_expect(readable(fd, -1), "at the old deadline");
 	cr_expect_eq(next(), 0, "for nothing");
 	cr_expect_not(readable(fd, 0));
-	fake_lease(&fake, 20 * NS_PER_MS);
-	fake_lease(&fake, NEVER);
+	testbed_lease(20 * NS_PER_MS);
+	testbed_lease(NEVER);
 	cr_expect_eq(next(), 0);
 	cr_expect_not(readable(fd, 0));
 }
@@ -118,10 +116,10 @@ Test(events, each_owned_handle_is_told_lost_once)
 
 	cr_assert_eq(paxshm_lock_acquire(b, NULL, NULL), 0);
 	cr_assert_eq(paxshm_lock_release(released), 0);
-	fake_lease(&fake, NS_PER_MS);
+	testbed_lease(NS_PER_MS);
 	fd = fd_of();
 	cr_expect_eq(await_event(fd), PAXSHM_EVENT_SUSPENDED);
-	fake_down(&fake);
+	testbed_down();
 	for (unsigned i = 0; i < 2; i++) {
 		cr_expect_eq(await_event(fd), PAXSHM_EVENT_LOST);
 		lost[i] = event.lock;
@@ -129,16 +127,16 @@ Test(events, each_owned_handle_is_told_lost_once)
 	}
 	cr_expect((lost[0] == a && lost[1] == b) || (lost[0] == b && lost[1] == a));
 	cr_expect_eq(next(), 0, "not back yet");
-	fake_up(&fake, LIFE + 1);
+	testbed_up();
 	cr_expect_eq(next(), 0, "nor now");
-	fake_lease(&fake, NEVER);
+	testbed_lease(NEVER);
 	cr_expect_eq(await_event(fd), PAXSHM_EVENT_RESUMED);
 	cr_expect_eq(next(), 0);
 
 	/* What is acquired anew can be lost anew. */
 	cr_expect_eq(paxshm_lock_release(a), -ESTALE);
 	cr_expect_eq(paxshm_lock_acquire(a, NULL, NULL), 0);
-	fake_down(&fake);
+	testbed_down();
 	cr_expect_eq(next(), 1);
 	cr_expect_eq(event.kind, PAXSHM_EVENT_LOST);
 	cr_expect_eq(event.lock, a);
@@ -150,12 +148,12 @@ Test(events, each_owned_handle_is_told_lost_once)
 Test(events, what_was_lost_is_told_before_the_host_is_back)
 {
 	acquired("a");
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	cr_expect_eq(next(), 1);
 	cr_expect_eq(event.kind, PAXSHM_EVENT_SUSPENDED);
-	fake_down(&fake);
-	fake_up(&fake, LIFE + 1);
-	fake_lease(&fake, NEVER);
+	testbed_down();
+	testbed_up();
+	testbed_lease(NEVER);
 	cr_expect_eq(next(), 1);
 	cr_expect_eq(event.kind, PAXSHM_EVENT_LOST);
 	cr_expect_eq(next(), 1);
@@ -169,9 +167,9 @@ Test(events, it_is_readable_while_there_is_another)
 	acquired("a");
 	acquired("b");
 	acquired("c");
-	fake_down(&fake);
-	fake_up(&fake, LIFE + 1);
-	fake_lease(&fake, NEVER);
+	testbed_down();
+	testbed_up();
+	testbed_lease(NEVER);
 	for (unsigned i = 0; i < 3; i++) {
 		cr_expect_eq(next(), 1);
 		cr_expect_eq(event.kind, PAXSHM_EVENT_LOST);
@@ -188,7 +186,7 @@ Test(events, the_end_of_the_session_is_the_last_that_is_told)
 
 	acquired("b");
 	cr_expect_eq(paxshm_lock_release(a), 0);
-	fake_hang_up(&fake);
+	testbed_hang_up();
 	cr_expect(readable(fd, -1));
 	cr_expect_eq(next(), 1);
 	cr_expect_eq(event.kind, PAXSHM_EVENT_LOST);
@@ -201,12 +199,12 @@ Test(events, the_end_of_the_session_is_the_last_that_is_told)
 
 Test(events, events_need_no_descriptor)
 {
-	unsigned fds = fake_count_fds();
+	unsigned fds = testbed_count_fds();
 
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	cr_expect_eq(next(), 1);
 	cr_expect_eq(event.kind, PAXSHM_EVENT_SUSPENDED);
-	cr_expect_eq(fake_count_fds(), fds);
+	cr_expect_eq(testbed_count_fds(), fds);
 }
 
 Test(events, the_descriptors_end_with_the_session)
@@ -214,12 +212,12 @@ Test(events, the_descriptors_end_with_the_session)
 	unsigned fds;
 	paxshm_session *s;
 
-	fds = fake_count_fds();
-	s = fake_open(&fake, 1000);
+	fds = testbed_count_fds();
+	s = testbed_open(1000);
 	cr_assert_geq(paxshm_fd(s), 0);
 	paxshm_close(s);
-	fake_until(&fake, &fake.closes, 1);
-	while (fake_count_fds() > fds + 1) /* the fake's own copies of the session's segment and socket */
+	testbed_until(&testbed.closes, 1);
+	while (testbed_count_fds() > fds) /* the testbed closes its end of the socket later */
 		usleep(500);
 }
 
@@ -231,7 +229,7 @@ Test(events, wrong_arguments_and_other_processes_are_refused)
 	cr_expect_eq(paxshm_next_event(NULL, &event), -EINVAL);
 	cr_expect_eq(paxshm_next_event(session, NULL), -EINVAL);
 	event.size = 0;
-	fake_lease(&fake, 0);
+	testbed_lease(0);
 	cr_expect_eq(next(), -EINVAL);
 	event.size = sizeof(event);
 	cr_expect_eq(next(), 1, "it was not taken");

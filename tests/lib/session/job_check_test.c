@@ -7,24 +7,23 @@
 
 #include "lib/core/session.h"
 #include "lib/session/open.h"
-#include "tests/lib/fake_agent.h"
+#include "tests/lib/testbed.h"
 
 #define OF_JOB_7 "job-7-0123456789abcdef"
 
-static struct fake fake;
 static int errors; /* standard error */
 
 static void start(void)
 {
 	clearenv();
-	fake_start(&fake);
+	testbed_start();
 	errors = memfd_create("errors", 0);
 	dup2(errors, STDERR_FILENO);
 }
 
 static void stop(void)
 {
-	fake_stop(&fake);
+	testbed_stop();
 }
 
 TestSuite(job_check, .init = start, .fini = stop, .timeout = 60);
@@ -40,8 +39,8 @@ static const char *warnings(void)
 
 static void set_hosts(uint32_t n)
 {
-	for (uint32_t id = 1; id < fake.tables->n_hosts; id++)
-		tables_host(fake.tables, id)->role = id <= n ? HOST_VOTER : 0;
+	for (uint32_t id = 1; id < testbed.tables->n_hosts; id++)
+		tables_host(testbed.tables, id)->role = id <= n ? HOST_VOTER : 0;
 }
 
 static int open_and_close(const char *socket, uint32_t flags)
@@ -58,7 +57,7 @@ static int open_and_close(const char *socket, uint32_t flags)
 static void expect_warning(bool expected, uint32_t hosts, uint32_t flags)
 {
 	set_hosts(hosts);
-	cr_assert_eq(open_and_close(fake.path, flags), 0);
+	cr_assert_eq(open_and_close(testbed.path, flags), 0);
 	cr_assert_eq(strstr(warnings(), "this job has several nodes") != NULL, expected, "%s", warnings());
 }
 
@@ -133,7 +132,7 @@ Test(job_check, nodes_of_pbs)
 
 static int check_cluster(const char *cluster, struct open_how how)
 {
-	paxshm_session *s = fake_open(&fake, 10000);
+	paxshm_session *s = testbed_open(10000);
 
 	snprintf(s->cluster, sizeof(s->cluster), "%s", cluster);
 	int rc = job_check_cluster(&how, s);
@@ -180,7 +179,7 @@ Test(job_check, an_inherited_socket_is_refused)
 {
 	char socket[160];
 
-	snprintf(socket, sizeof(socket), "%s/paxshm-job-1-a/agent.sock", fake.dir);
+	snprintf(socket, sizeof(socket), "%s/paxshm-job-1-a/agent.sock", testbed.dir);
 	setenv("PAXSHM_SOCKET", socket, 1);
 	setenv("PAXSHM_JOB", "7", 1);
 	setenv("SLURM_JOB_ID", "7", 1);
@@ -191,8 +190,8 @@ Test(job_check, an_inherited_socket_is_refused)
 	setenv("PAXSHM_JOB", "none", 1);
 	cr_assert_eq(open_and_close(NULL, 0), -EINVAL);
 	cr_assert(strstr(paxshm_open_reason(), "outside any job"));
-	cr_assert_eq(open_and_close(fake.path, 0), 0, "the program names another agent");
-	setenv("PAXSHM_SOCKET", fake.path, 1);
+	cr_assert_eq(open_and_close(testbed.path, 0), 0, "the program names another agent");
+	setenv("PAXSHM_SOCKET", testbed.path, 1);
 	cr_assert_eq(open_and_close(NULL, 0), 0, "the job script names another agent");
 }
 
@@ -211,7 +210,7 @@ Test(job_check, the_cluster_tells_whose_socket_was_inherited)
 	cr_assert_eq(open_how_from(NULL, &how), 0);
 	cr_assert(!how.socket && !*how.cluster);
 	cr_assert_str_eq(how.other_job, "7");
-	setenv("PAXSHM_SOCKET", fake.path, 1);
+	setenv("PAXSHM_SOCKET", testbed.path, 1);
 	cr_assert_eq(open_and_close(NULL, 0), 0, "the job script names another agent, and leaves the cluster");
 }
 
@@ -221,7 +220,7 @@ Test(job_check, without_an_agent_a_job_is_told_of_paxctl_job)
 {
 	char socket[160];
 
-	snprintf(socket, sizeof(socket), "%s/none", fake.dir);
+	snprintf(socket, sizeof(socket), "%s/none", testbed.dir);
 	cr_assert_eq(open_and_close(socket, 0), -ECONNREFUSED);
 	cr_assert_not(strstr(paxshm_open_reason(), "paxctl job"));
 	cr_assert(strstr(paxshm_strerror(-ECONNREFUSED), "start paxshmd"));

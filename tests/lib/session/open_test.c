@@ -13,9 +13,7 @@
 
 #include "lib/core/session.h"
 #include "shm/sys.h"
-#include "tests/lib/fake_agent.h"
-
-static struct fake fake;
+#include "tests/lib/testbed.h"
 
 static void start(void)
 {
@@ -23,19 +21,19 @@ static void start(void)
 	unsetenv("PAXSHM_CLUSTER");
 	unsetenv("PAXSHM_SPACE");
 	unsetenv("XDG_RUNTIME_DIR");
-	fake_start(&fake);
+	testbed_start();
 }
 
 static void stop(void)
 {
-	fake_stop(&fake);
+	testbed_stop();
 }
 
 TestSuite(open, .init = start, .fini = stop, .timeout = 30);
 
-#define UNTOUCHED ((paxshm_session *)&fake)
+#define UNTOUCHED ((paxshm_session *)&testbed)
 
-/* Opens with the fake's socket; what came, and that a failure touched nothing. */
+/* Opens with the testbed's socket; what came, and that a failure touched nothing. */
 static int open_with(struct paxshm_options *options)
 {
 	paxshm_session *s = UNTOUCHED;
@@ -55,16 +53,14 @@ static struct paxshm_options options_here(void)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
 
-	options.socket = fake.path;
+	options.socket = testbed.path;
 	options.agent_timeout_ms = 10000;
 	return options;
 }
 
-static void welcome_as(enum fake_welcome how)
+static void welcome_as(enum testbed_welcome how)
 {
-	fake_lock(&fake);
-	fake.welcome = how;
-	fake_unlock(&fake);
+	TESTBED_SET(welcome, how);
 }
 
 static void assert_reason(const char *part)
@@ -84,16 +80,16 @@ Test(open, greeting_says_version_namespaces_cluster_and_space)
 {
 	struct paxshm_options options = options_here();
 
-	options.cluster = "fake";
+	options.cluster = "test";
 	cr_assert_eq(open_with(&options), 0);
-	fake_lock(&fake);
-	cr_assert_eq(fake.greeting.magic, GREETING_MAGIC);
-	cr_assert_eq(fake.greeting.version, LAYOUT_VERSION);
-	cr_assert_eq(fake.greeting.pid_ns, sys_namespace(0, "pid"));
-	cr_assert_eq(fake.greeting.time_ns, sys_namespace(0, "time"));
-	cr_assert_str_eq(fake.greeting.cluster, "fake");
-	cr_assert_str_eq(fake.greeting.space, "default");
-	fake_unlock(&fake);
+	testbed_lock();
+	cr_assert_eq(testbed.greeting.magic, GREETING_MAGIC);
+	cr_assert_eq(testbed.greeting.version, LAYOUT_VERSION);
+	cr_assert_eq(testbed.greeting.pid_ns, sys_namespace(0, "pid"));
+	cr_assert_eq(testbed.greeting.time_ns, sys_namespace(0, "time"));
+	cr_assert_str_eq(testbed.greeting.cluster, "test");
+	cr_assert_str_eq(testbed.greeting.space, "default");
+	testbed_unlock();
 }
 
 Test(open, no_agent_is_connection_refused_and_names_the_path)
@@ -122,12 +118,12 @@ Test(open, socket_that_does_not_let_this_user_in_is_an_error_of_access)
 {
 	struct paxshm_options options = options_here();
 
-	cr_assert_eq(chmod(fake.path, 0), 0);
+	cr_assert_eq(chmod(testbed.path, 0), 0);
 	cr_assert(getuid() != 0 || seteuid(65534) == 0);
 	int rc = open_with(&options);
 	cr_assert(getuid() != 0 || seteuid(0) == 0);
 	cr_assert_eq(rc, -EACCES);
-	assert_reason(fake.path);
+	assert_reason(testbed.path);
 }
 
 Test(open, environment_names_the_space)
@@ -136,15 +132,15 @@ Test(open, environment_names_the_space)
 
 	setenv("PAXSHM_SPACE", "attic", 1);
 	cr_assert_eq(open_with(&options), 0);
-	cr_assert_str_eq(FAKE_SAW(greeting).space, "attic");
+	cr_assert_str_eq(TESTBED_SAW(greeting).space, "attic");
 	options.space = "cellar";
 	cr_assert_eq(open_with(&options), 0);
-	cr_assert_str_eq(FAKE_SAW(greeting).space, "cellar");
+	cr_assert_str_eq(TESTBED_SAW(greeting).space, "cellar");
 }
 
 Test(open, environment_names_the_socket)
 {
-	setenv("PAXSHM_SOCKET", fake.path, 1);
+	setenv("PAXSHM_SOCKET", testbed.path, 1);
 	cr_assert_eq(open_with(NULL), 0);
 }
 
@@ -158,7 +154,7 @@ Test(open, option_comes_before_the_environment)
 
 Test(open, named_socket_has_no_second_choice)
 {
-	setenv("XDG_RUNTIME_DIR", fake.dir, 1);
+	setenv("XDG_RUNTIME_DIR", testbed.dir, 1);
 	setenv("PAXSHM_SOCKET", "/tmp/paxshm-nobody-is-here", 1);
 	cr_assert_eq(open_with(NULL), -ECONNREFUSED);
 }
@@ -169,21 +165,21 @@ Test(open, runtime_directory_is_the_last_place)
 
 	if (access("/run/paxshm/agent.sock", F_OK) == 0)
 		cr_skip_test("an agent of this machine comes first");
-	snprintf(dir, sizeof(dir), "%s/paxshm", fake.dir);
+	snprintf(dir, sizeof(dir), "%s/paxshm", testbed.dir);
 	snprintf(path, sizeof(path), "%s/agent.sock", dir);
 	cr_assert_eq(mkdir(dir, 0700), 0);
-	cr_assert_eq(symlink(fake.path, path), 0);
-	setenv("XDG_RUNTIME_DIR", fake.dir, 1);
+	cr_assert_eq(symlink(testbed.path, path), 0);
+	setenv("XDG_RUNTIME_DIR", testbed.dir, 1);
 	int rc = open_with(NULL);
 	unlink(path);
 	rmdir(dir);
 	cr_assert_eq(rc, 0);
 }
 
-/* A user of his own, whose folder in /tmp leads to the fake. */
+/* A user of his own, whose folder in /tmp leads to the testbed. */
 static char folder[64], place[96];
 
-/* This thread alone: the fake's stays as it is. */
+/* This thread alone: the testbed's stays as it is. */
 static void act_as(uid_t uid)
 {
 	cr_assert_eq(syscall(SYS_setresuid, -1, uid, -1), 0);
@@ -200,10 +196,10 @@ static void become_a_user(void)
 	snprintf(folder, sizeof(folder), "/tmp/paxshm-%u", (unsigned)uid);
 	snprintf(place, sizeof(place), "%s/agent.sock", folder);
 	cr_assert_eq(mkdir(folder, 0700), 0);
-	cr_assert_eq(symlink(fake.path, place), 0);
+	cr_assert_eq(symlink(testbed.path, place), 0);
 	cr_assert_eq(chown(folder, uid, uid), 0);
-	cr_assert_eq(chmod(fake.dir, 0755), 0);
-	cr_assert_eq(chmod(fake.path, 0666), 0);
+	cr_assert_eq(chmod(testbed.dir, 0755), 0);
+	cr_assert_eq(chmod(testbed.path, 0666), 0);
 	act_as(uid);
 }
 
@@ -254,7 +250,7 @@ Test(open, another_clusters_agent_is_refused_naming_both)
 
 	options.cluster = "other";
 	cr_assert_eq(open_with(&options), -EINVAL);
-	assert_reason("\"fake\"");
+	assert_reason("\"test\"");
 	assert_reason("\"other\"");
 	options.cluster = NULL;
 	setenv("PAXSHM_CLUSTER", "third", 1);
@@ -263,7 +259,7 @@ Test(open, another_clusters_agent_is_refused_naming_both)
 }
 
 struct bad_welcome {
-	enum fake_welcome how;
+	enum testbed_welcome how;
 	int rc;
 	char reason[32];
 };
@@ -271,19 +267,19 @@ struct bad_welcome {
 ParameterizedTestParameters(open, bad_welcome_is_refused_and_leaks_nothing)
 {
 	static struct bad_welcome all[] = {
-		{ FAKE_REFUSE, -EPERM, "not on a Sunday" },
-		{ FAKE_OTHER_LAYOUT, -EPROTO, "shared memory has layout" },
-		{ FAKE_NO_MAGIC, -EPROTO, "not belong to a paxshm agent" },
-		{ FAKE_SHORT, -EPROTO, "not belong to a paxshm agent" },
-		{ FAKE_POSITIVE, -EPROTO, "reply is invalid" },
-		{ FAKE_TWO_FDS, -EPROTO, "reply is invalid" },
-		{ FAKE_NO_SEALS, -EPROTO, "session segment" },
-		{ FAKE_BAD_TABLES, -EPROTO, "does not fit" },
-		{ FAKE_BAD_ARENA, -EPROTO, "does not fit" },
-		{ FAKE_BAD_RINGS, -EPROTO, "does not fit" },
-		{ FAKE_OTHER_SLOT, -EPROTO, "does not match" },
-		{ FAKE_HANG_UP, -ENOTCONN, "did not answer within" },
-		{ FAKE_SILENT, -ENOTCONN, "did not answer within" },
+		{ WELCOME_REFUSE, -EPERM, "not on a Sunday" },
+		{ WELCOME_OTHER_LAYOUT, -EPROTO, "shared memory has layout" },
+		{ WELCOME_NO_MAGIC, -EPROTO, "not belong to a paxshm agent" },
+		{ WELCOME_SHORT, -EPROTO, "not belong to a paxshm agent" },
+		{ WELCOME_POSITIVE, -EPROTO, "reply is invalid" },
+		{ WELCOME_TWO_FDS, -EPROTO, "reply is invalid" },
+		{ WELCOME_NO_SEALS, -EPROTO, "session segment" },
+		{ WELCOME_BAD_TABLES, -EPROTO, "does not fit" },
+		{ WELCOME_BAD_ARENA, -EPROTO, "does not fit" },
+		{ WELCOME_BAD_RINGS, -EPROTO, "does not fit" },
+		{ WELCOME_OTHER_SLOT, -EPROTO, "does not match" },
+		{ WELCOME_HANG_UP, -ENOTCONN, "did not answer within" },
+		{ WELCOME_SILENT, -ENOTCONN, "did not answer within" },
 	};
 
 	return cr_make_param_array(struct bad_welcome, all, sizeof(all) / sizeof(all[0]));
@@ -295,18 +291,18 @@ ParameterizedTest(struct bad_welcome *bad, open, bad_welcome_is_refused_and_leak
 	unsigned before, after;
 
 	welcome_as(bad->how);
-	fake_lock(&fake); /* the fake's own descriptors come and go */
-	before = fake_count_fds();
-	fake_unlock(&fake);
+	testbed_lock(); /* the testbed's own descriptors come and go */
+	before = testbed_count_fds();
+	testbed_unlock();
 	if (bad->rc == -ENOTCONN)
 		options.agent_timeout_ms = 50;
 	int rc = open_with(&options);
 	cr_expect_eq(rc, bad->rc, "%d", rc);
 	assert_reason(bad->reason);
 	for (int tries = 0; tries < 2000; tries++) { /* the agent closes its end when it gets to it */
-		fake_lock(&fake);
-		after = fake_count_fds() - (bad->how == FAKE_SILENT ? 1 : 0); /* a segment: never dropped */
-		fake_unlock(&fake);
+		testbed_lock();
+		after = testbed_count_fds();
+		testbed_unlock();
 		if (after == before)
 			break;
 		usleep(1000);
@@ -318,9 +314,7 @@ Test(open, agent_that_is_being_restarted_is_waited_for)
 {
 	struct paxshm_options options = options_here();
 
-	fake_lock(&fake);
-	fake.hang_ups = 3;
-	fake_unlock(&fake);
+	TESTBED_SET(hang_ups, 3);
 	cr_assert_eq(open_with(&options), 0);
 }
 
@@ -338,20 +332,16 @@ Test(open, a_session_is_waited_for_without_the_agents_help)
 {
 	struct paxshm_options options = options_here();
 
-	fake_lock(&fake);
-	fake.full = 3;
-	fake_unlock(&fake);
+	TESTBED_SET(full, 3);
 	cr_assert_eq(open_with(&options), -ENOSPC);
 	options.flags = PAXSHM_WAIT;
 	cr_assert_eq(open_with(&options), 0);
-	fake_lock(&fake);
-	fake.full = UINT_MAX;
-	fake_unlock(&fake);
+	TESTBED_SET(full, UINT_MAX);
 	options.deadline_ns = paxshm_deadline_ms(300);
 	cr_assert_eq(open_with(&options), -ETIMEDOUT);
 	cr_assert_geq(sys_now_ns(), options.deadline_ns);
 	assert_reason("\"sessions\"");
-	cr_assert_leq(FAKE_SAW(welcomes), 10, "it asks seldom");
+	cr_assert_leq(TESTBED_SAW(welcomes), 10, "it asks seldom");
 }
 
 Test(open, bad_arguments)
@@ -383,7 +373,7 @@ Test(open, bad_arguments)
 static bool lives(void)
 {
 	struct flock lock = { .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = 1, .l_len = 1 };
-	int fd = open(fake.life_path, O_RDWR | O_CLOEXEC);
+	int fd = open(testbed.life_path, O_RDWR | O_CLOEXEC);
 
 	cr_assert_eq(fcntl(fd, F_OFD_GETLK, &lock), 0);
 	close(fd);
@@ -410,7 +400,7 @@ Test(open, what_a_session_does_not_use_takes_no_memory)
 
 Test(open, process_counts_as_living_until_it_closes)
 {
-	paxshm_session *s = fake_open(&fake, 0);
+	paxshm_session *s = testbed_open(0);
 
 	cr_assert(lives());
 	cr_assert_eq(paxshm_life_fd(s), -EINVAL);
@@ -420,7 +410,7 @@ Test(open, process_counts_as_living_until_it_closes)
 
 Test(open, forked_child_does_not_keep_its_parent_alive)
 {
-	paxshm_session *s = fake_open(&fake, 0);
+	paxshm_session *s = testbed_open(0);
 	int ready[2];
 	char byte;
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * agent_rig: one or three agents over plain memory, wired to each other without loss, with sessions
- * whose rings are plain memory too; time passes when the test says so. For the suites of the agent's
- * rooms; everything is static. The random cluster is tests/sim.
+ * whose rings are plain memory too; time passes when the test says so. For the suites of the agent, and
+ * through tests/lib/testbed.h for those of the library; everything is static. The random cluster is tests/sim.
  */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_AGENT_RIG_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_AGENT_RIG_H
@@ -78,6 +78,10 @@ static bool holds_frames __attribute__((unused));             /* else a link sen
 static bool observers_link_on_demand __attribute__((unused)); /* else all hosts are linked from the start */
 static unsigned firewall __attribute__((unused));             /* bits by host: no link to it is made on demand */
 static bool (*is_lost)(const struct frame *f) __attribute__((unused)); /* NULL: nothing is */
+static uint64_t suspended_ns __attribute__((unused));                  /* how far CLOCK_MONOTONIC is behind now_ns */
+/* May change a new host's configuration, and give it tables and an arena. */
+static void (*prepare_host)(struct host *h) __attribute__((unused));
+static void (*on_action)(struct host *h, const struct agent_action *x) __attribute__((unused));
 
 static inline bool is_voter(uint16_t host)
 {
@@ -123,6 +127,8 @@ static inline void carry_out(struct host *h, struct agent_actions actions)
 	for (unsigned i = 0; i < actions.n; i++) {
 		const struct agent_action *x = &actions.at[i];
 
+		if (on_action)
+			on_action(h, x);
 		switch (x->kind) {
 		case ACTION_SEND:
 		case ACTION_PUSH:
@@ -163,6 +169,7 @@ static inline void carry_out(struct host *h, struct agent_actions actions)
 static inline struct agent_actions step(struct host *h, struct agent_event e)
 {
 	e.now_ns = now_ns;
+	e.suspended_ns += suspended_ns;
 	e.clock_gap_ns = clock_gap_ns;
 	e.renews_until_ns = h->renews_until_ns;
 	struct agent_actions actions = agent_step(h->agent, &e);
@@ -263,9 +270,13 @@ static inline void make_cluster(unsigned n, uint32_t rows)
 		h->config.relay_group = n_relay_group;
 		h->config.seed = 7 + i;
 		h->config.nonce = 100 + i;
+		if (prepare_host)
+			prepare_host(h);
 		h->memory.private = calloc(1, agent_private_size(l));
-		h->memory.tables = calloc(1, agent_tables_size(l));
-		h->memory.arena = calloc(1, agent_arena_size(l));
+		if (!h->memory.tables) {
+			h->memory.tables = calloc(1, agent_tables_size(l));
+			h->memory.arena = calloc(1, agent_arena_size(l));
+		}
 		start_agent(h);
 	}
 	for (uint16_t i = 1; i <= n; i++)
@@ -362,7 +373,7 @@ static inline void pass(uint64_t ms)
 	}
 }
 
-static inline uint32_t open_session(struct host *h, uint32_t pid)
+static inline uint32_t open_session_of(struct host *h, struct session_identity identity)
 {
 	uint32_t slot = agent_free_slot(h->agent);
 
@@ -374,8 +385,13 @@ static inline uint32_t open_session(struct host *h, uint32_t pid)
 				      .slot = slot,
 				      .rings = h->rings[slot],
 				      .mailbox = mailbox_behind(h->rings[slot], MESSAGE_SEGMENT),
-				      .identity = { .pid = pid, .start = pid * 10ull } });
+				      .identity = identity });
 	return slot;
+}
+
+static inline uint32_t open_session(struct host *h, uint32_t pid)
+{
+	return open_session_of(h, (struct session_identity){ .pid = pid, .start = pid * 10ull });
 }
 
 static inline void request(struct host *h, uint32_t slot, struct ring_request r)
