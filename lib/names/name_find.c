@@ -169,8 +169,9 @@ static int look(struct paxshm_session *s, const struct paxshm_find *how, struct 
 	return 0;
 }
 
-int name_find(struct paxshm_session *s, const struct paxshm_find *how, struct wait_limit wait_limit,
-	      struct paxshm_name_info *ret)
+/* As paxshm_find(), for the key in *ret. */
+static int name_find(struct paxshm_session *s, const struct paxshm_find *how, struct wait_limit wait_limit,
+		     struct paxshm_name_info *ret)
 {
 	uint64_t version = 0;
 	int rc;

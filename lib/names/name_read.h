@@ -80,10 +80,6 @@ void name_describe(const struct paxshm_session *s, const struct name_seen *seen,
 
 /* ---- name_find.c ---- */
 
-/* As paxshm_find(), for the key in *ret. */
-int name_find(struct paxshm_session *s, const struct paxshm_find *how, struct wait_limit wait_limit,
-	      struct paxshm_name_info *ret);
-
 /* Waits until this host's tables are no older than the call. 0, -ENETUNREACH, or as call_run(). */
 int name_catch_up(struct paxshm_session *s, const void *key, size_t len);
 
