@@ -37,7 +37,8 @@ for test in $(find tests -name '*_test.c' | sort); do
 	case $test in tests/cluster/* | tests/storm/* | tests/sim/* | tests/scale/* | tests/fuzz/* | tests/model/*) continue ;; esac
 	module=${test#tests/}
 	module=${module%_test.c}
-	[ -f "$module.c" ] || [ -f "$module.h" ] || say "$test: tests $module, which is not there"
+	# A helper of the tests has its suite beside it.
+	[ -f "$module.c" ] || [ -f "$module.h" ] || [ -f "tests/$module.c" ] || say "$test: tests $module, which is not there"
 	grep -q "Test(${module##*/}[,)]" "$test" || say "$test: has no suite ${module##*/}"
 done
 
