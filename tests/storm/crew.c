@@ -113,7 +113,7 @@ bool crew_inside(unsigned w)
 	return crew_state(w).phase == CREW_HOLDING;
 }
 
-/* A worker is our child, so its pid is its own until crew_bury(). process_signal() would take too long to aim with. */
+/* A worker is our child, so its pid is its own until crew_reap(). process_signal() would take too long to aim with. */
 void crew_doom(unsigned w)
 {
 	struct crew_worker *worker = &crew->workers[w];
@@ -133,7 +133,7 @@ static void note_death(struct history_turn *t, uint64_t killed_ns)
 		crew->resource[t->key].deaths++;
 }
 
-void crew_bury(unsigned w)
+void crew_reap(unsigned w)
 {
 	struct crew_worker *worker = &crew->workers[w];
 	int status = rig_wait(worker->process.pid);
@@ -151,7 +151,7 @@ void crew_bury(unsigned w)
 void crew_kill(unsigned w)
 {
 	crew_doom(w);
-	crew_bury(w);
+	crew_reap(w);
 }
 
 bool crew_pause(unsigned w)

@@ -72,7 +72,7 @@ enum crew_job crew_job(unsigned w);
 struct process crew_process(unsigned w); /* pid 0: it was killed, and not started again */
 
 void crew_doom(unsigned w);  /* kill -9 */
-void crew_bury(unsigned w);  /* waits for the end of a doomed worker, and records it in its turns */
+void crew_reap(unsigned w);  /* waits for the end of a doomed worker, and records it in its turns */
 void crew_kill(unsigned w);  /* both */
 void crew_start(unsigned w); /* again */
 bool crew_pause(unsigned w); /* SIGSTOP; false: it is stopped already */
@@ -111,7 +111,7 @@ bool crew_is_probe(uint64_t key);
  * again. */
 uint64_t crew_suspensions(unsigned host);
 uint64_t crew_resumptions(void);
-/* Of a key below CREW_KEYS: the holders that were told PAXSHM_OWNER_DIED, and the killed workers that may have held it. */
+/* Of a key below CREW_KEYS: holders that were told PAXSHM_OWNER_DIED, and killed workers that may have held it. */
 uint64_t crew_deaths_told(unsigned key);
 uint64_t crew_deaths(unsigned key);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Racers (CREW_RACE) are killed and stopped at whatever instruction they are. All workers of the crew must be racers. */
+/* Racers (CREW_RACE) are killed and stopped at whatever instruction they are. All workers must be racers. */
 #include <sched.h>
 
 #include "lib/base/base.h"
@@ -94,9 +94,9 @@ static unsigned aim(struct storm *s)
 
 /* ---- kills ---- */
 
-static void bury(struct storm *s, unsigned w)
+static void reap(struct storm *s, unsigned w)
 {
-	crew_bury(w);
+	crew_reap(w);
 	struct crew_state state = crew_state(w);
 
 	s->killed.all++;
@@ -121,7 +121,7 @@ bool fault_kill_racers(struct storm *s, struct blow *b)
 		cling_everywhere(false);
 	}
 	for (unsigned i = 0; i < b->n_workers; i++)
-		bury(s, b->workers[i]);
+		reap(s, b->workers[i]);
 	return b->n_workers > 0;
 }
 
@@ -181,6 +181,6 @@ void fault_others_race_on(struct storm *s, struct blow *b)
 		return;
 	}
 	crew_doom(w);
-	bury(s, w);
+	reap(s, w);
 	crew_start(w);
 }
