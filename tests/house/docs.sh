@@ -12,7 +12,7 @@ trap 'rm -f "$known"' EXIT
 	find lib shm net tools bench tests -type f | sed 's|^|/|'
 	grep -rhoE --include='*.[chp]*' '[a-z_0-9]+\(|(struct|enum) [a-z_]+ \{' lib shm net tools bench tests | sed 's/ {$//; s/($/()/' | sort -u
 	grep -rhoE --exclude='*.md' '\b[A-Z]+_[A-Z_]+\b' lib shm net tools bench tests Makefile | sort -u
-	make -pnq help 2>/dev/null | sed -n 's/^\([a-z][a-z0-9-]*\):.*/make \1/p'
+	make -pnq help 2>/dev/null | sed -n 's/^\([a-z][a-z0-9_.-]*\):.*/make \1/p'
 } >"$known"
 bad=0
 say() {
@@ -39,7 +39,7 @@ links() {
 
 # A file may be named by the end of its path.
 names() {
-	grep -oE '(`|^    )make [a-z][a-z0-9-]*|`([a-z_/0-9]+\.(c|h|sh|pml|map)|[a-z_0-9]+\(\)|(struct|enum) [a-z_]+|[A-Z]+_[A-Z_]+)`' "$1" |
+	grep -oE '(`|^    )make [a-z]([a-z0-9_.-]*[a-z0-9])?|`([a-z_/0-9]+\.(c|h|sh|pml|map)|[a-z_0-9]+\(\)|(struct|enum) [a-z_]+|[A-Z]+_[A-Z_]+)`' "$1" |
 		sed 's/`//g; s/^ *//' | sort -u |
 		awk -v page="$1" '
 			NR != FNR { if (!($0 in known)) print page ": " $0 " is not in the source"; next }
