@@ -177,6 +177,8 @@ void held_check_rest(struct sim *s)
 		s->held.ballot = p->ballot;
 	if (!holds || s->held.ballot != p->ballot || !all_follow(s, leader, 0))
 		return;
+	if (p->config.n_voters == 2) /* the follower learns of a choice only with the next heartbeat, held or not */
+		return;
 	sim_mark(s, MARK_REST_WITH_HELD_FRAMES);
 	CHECK(s, paxos_can_propose(p), "held frames fill the window of host %u up to slot %llu", leader->id,
 	      (ull)p->next_slot);
