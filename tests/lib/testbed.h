@@ -7,7 +7,9 @@
  * one: the cluster has finished with each before it sees the next. So it can count them, and play an agent that is
  * silent, old or wrong. No lease or timeout of the agents ends during a test, unless the test ends it.
  *
- * All functions take the mutex themselves. One testbed runs in a process at a time.
+ * Only requests and answers are forwarded, so messages and the search for deadlocks do not work here.
+ *
+ * All functions take the mutex themselves. A process starts one testbed.
  */
 #ifndef PAXSHM_TESTS_LIB_TESTBED_H
 #define PAXSHM_TESTS_LIB_TESTBED_H
@@ -64,7 +66,7 @@ extern struct testbed {
 	enum testbed_welcome welcome;
 	unsigned full;     /* so many programs are told that all sessions are in use */
 	unsigned hang_ups; /* so many connections are closed without a word */
-	bool old;          /* sessions that open from now on are not told of answers by SOCKET_LOOK */
+	bool old;          /* no feature is announced to new sessions, and no answer by SOCKET_LOOK */
 	int adopt_errno;
 	bool adopt_late; /* answers to SOCKET_ADOPT are kept back until the next one */
 	/* Sees each request first, and may change it. True: the agent does not get it. */

@@ -110,7 +110,6 @@ static void drop_session(struct testbed_session *s)
 	*s = (struct testbed_session){ .socket = -1, .segment = SEGMENT_NONE };
 }
 
-/* The library's rings announce no feature but `reads_watch`. */
 static void open_session(int socket)
 {
 	uint32_t slot = testbed_agents_open();
@@ -121,7 +120,9 @@ static void open_session(int socket)
 	cr_assert_eq(segment_create(&s->segment, "session", sizeof(*s->rings)), 0);
 	s->rings = s->segment.at;
 	rings_format(s->rings, slot, testbed.tables->incarnation);
-	s->rings->reads_watch = testbed.old ? 0 : (uint32_t)testbed.tables->agent_starts;
+	if (!testbed.old)
+		s->rings->reads_watch = s->rings->takes_jobs = s->rings->takes_lock_extensions =
+			(uint32_t)testbed.tables->agent_starts;
 	welcome(slot);
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The testbed does not announce requests about jobs. tests/cluster/job_label_test.sh has agents that do. */
+/* The refusals of paxshm_job(). tests/cluster/job_label_test.sh tests its answers. */
 #include <criterion/criterion.h>
 
 #include "lib/core/job.h"

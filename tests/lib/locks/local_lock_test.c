@@ -398,6 +398,21 @@ Test(local_lock, an_acquisition_without_a_lease_goes_back_to_the_agent)
 	cr_expect_eq(TESTBED_SAW(acquires), 2);
 }
 
+Test(local_lock, a_hand_over_without_a_lease_goes_back_to_the_agent)
+{
+	paxshm_lock_handle *l = warm(ours);
+	struct waiter w = { 0 };
+
+	cr_assert_eq(acquire(l), 0);
+	waiter_start(&w, handle(theirs));
+	testbed_lease(0);
+	cr_expect_eq(paxshm_lock_release(l), -ENETUNREACH);
+	testbed_until(&testbed.acquires, 2);
+	cr_expect_eq(TESTBED_SAW(gates), 1);
+	testbed_lease(NEVER);
+	cr_expect_eq(waiter_end(&w), 0);
+}
+
 /* What a session has to tell finds no room, and nobody reads. */
 static void crowd(paxshm_session *s)
 {
