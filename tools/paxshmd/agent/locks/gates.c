@@ -212,7 +212,7 @@ bool gate_has_waiters(struct agent *a, uint32_t i)
 
 bool gate_open_to_next(struct agent *a, uint32_t i)
 {
-	const struct host_lock *l = host_lock_of(a, i);
+	const struct host_lock *l = &a->state.locks[i];
 	struct gate_pass p = gate_agent_pass(&a->gates, i);
 
 	ASSERT(l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX);
