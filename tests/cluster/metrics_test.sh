@@ -115,7 +115,13 @@ alone() {
 	PAXSHM_SOCKET=$work/$3/socket
 	"$work/$3/paxshmd" --config "$3/conf" --host h --state "$3" --bootstrap 2>"$3/log" &
 	started="$started $!"
-	until_true "$3: the agent serves" is serving 1
+	until_true "$3: the agent serves" grep -q event=agent.serves "$3/log"
+}
+
+# upgrade FOLDER: this build takes over the shared memory.
+upgrade() {
+	rm "$1/paxshmd" && cp "$BUILD/paxshmd" "$1/paxshmd" && kill -HUP "${started##* }"
+	until_true "$1: the new agent takes over" is agent_starts_total 2
 }
 
 alone "$BUILD/paxshmd" 1077 larger
@@ -126,14 +132,14 @@ status 'a site without spaces' 0 paxctl metrics -o plain.prom
 expect 'an arena with one page more' cold_acquire_seconds_count 1 grants_total 2 lease_remaining_seconds +Inf
 
 alone "$old/build/paxshmd" 1024 room
+upgrade room
 paxctl lock -w 60 a -- true
 expect 'an old arena with room' cold_acquire_seconds_count 1
 
 alone "$old/build/paxshmd" 1077 full
 hold paxctl
+upgrade full
 expect 'an old arena without room' up 1 grants_total 1 cold_acquire_seconds_count ''
-rm full/paxshmd && cp "$BUILD/paxshmd" full/paxshmd && kill -HUP "${started##* }"
-until_true 'the new agent takes over' is agent_starts_total 2
 status 'the lock is still held' 1 paxctl lock -n k -- true
 : >free
 wait $holder || fail 'the holder lost its lock in the upgrade'
