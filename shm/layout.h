@@ -442,7 +442,7 @@ enum request_op {
 	/* host, question; then a struct job_process, or one of zeros and the key of a lock for its holder there.
 	 * Answered with the label, or with -EAGAIN: repeat the question */
 	REQUEST_ASK_JOB,
-	/* The rest only if session_rings.takes_permits says so. */
+	/* Permits, conversion, values and deadlocks: only if session_rings.takes_lock_extensions says so. */
 	REQUEST_PERMIT, /* as ACQUIRE, and limit */
 
 	/* key, mode = PR, gate, gate_count. Answered at once: as a shared grant, or with -EAGAIN: repeat it */
