@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* paxos: what the step tells its caller, and what it refuses to hear from peers. */
+/* paxos: what the step tells its caller, and what it refuses to hear from peers; then how soon several cores elect a
+ * leader, and whether it stays. */
 #include <criterion/criterion.h>
 
 #include "tests/net/paxos/core.h"
@@ -179,4 +180,243 @@ Test(paxos, who_has_left_answers_nobody_and_never_stands)
 	core_hear(c, 2, BEAT(BALLOT(90, 2), c->memory->chosen));
 	cr_assert_eq(core_times_said(c, PAXOS_BEATEN), 0);
 	cr_assert_eq(c->p.leader, 2, "it follows like an observer");
+}
+
+/* ---- several cores ---- */
+
+/* Their links are cut in a fixed pattern, and nothing else goes wrong. tests/sim checks safety under all faults. */
+
+#define VOTERS_MAX 7u
+#define SEEDS 100u
+#define LATENCY_NS (CORE_LEASE / 200)
+#define CHANGES_MAX 2u /* of the leader, when the leader itself has bad links */
+
+static struct core cores[VOTERS_MAX + 1]; /* by host id */
+static uint16_t n_voters;
+static bool is_cut[VOTERS_MAX + 1][VOTERS_MAX + 1]; /* from, to */
+static uint64_t now_ns, dice;
+static uint64_t last_ballot; /* in which a host has led */
+static unsigned changes;     /* how often that ballot has risen */
+
+static struct packet {
+	uint16_t from, to;
+	struct paxos_message message;
+	struct paxos_entry entries[4];
+	unsigned char values[4][32];
+} packets[4096];
+static unsigned first_packet, end_packet;
+
+static void post(uint16_t from, uint16_t to, const struct paxos_message *m)
+{
+	struct packet *p = &packets[end_packet++ % ARRAY_LEN(packets)];
+
+	cr_assert_leq(end_packet - first_packet, ARRAY_LEN(packets));
+	*p = (struct packet){ .from = from, .to = to, .message = *m };
+	p->message.entries = p->entries;
+	for (uint32_t i = 0; i < m->n_entries; i++) {
+		p->entries[i] = m->entries[i];
+		p->entries[i].bytes = memcpy(p->values[i], m->entries[i].bytes, m->entries[i].len);
+	}
+}
+
+/* Sends what the last step of this host has said. */
+static void stepped(uint16_t from)
+{
+	const struct core *c = &cores[from];
+
+	for (const struct paxos_send *s = c->out.sends; s < c->out.sends + c->out.n_sends; s++)
+		for (uint16_t to = 1; to <= n_voters; to++)
+			if (to != from && !is_cut[from][to] &&
+			    (s->to == to || s->to == PAXOS_TO_VOTERS || s->to == PAXOS_TO_ALL))
+				post(from, to, &s->message);
+	if (c->p.role == PAXOS_LEADING && c->p.ballot > last_ballot) {
+		last_ballot = c->p.ballot;
+		changes++;
+	}
+}
+
+/* One message delay passes. */
+static void tick(void)
+{
+	now_ns += LATENCY_NS;
+	for (uint16_t host = 1; host <= n_voters; host++)
+		cores[host].now = now_ns;
+	for (unsigned end = end_packet; first_packet < end; first_packet++) {
+		const struct packet *p = &packets[first_packet % ARRAY_LEN(packets)];
+
+		core_hear(&cores[p->to], p->from, p->message);
+		stepped(p->to);
+	}
+	for (uint16_t host = 1; host <= n_voters; host++) {
+		if (now_ns < cores[host].out.wake_at_ns)
+			continue;
+		core_wait(&cores[host], 0);
+		stepped(host);
+	}
+}
+
+/* The host that can propose under its lease; 0: none. */
+static uint16_t leader(void)
+{
+	for (uint16_t host = 1; host <= n_voters; host++)
+		if (paxos_can_propose(&cores[host].p) && paxos_has_lease(&cores[host].p, now_ns))
+			return host;
+	return 0;
+}
+
+static void pass(uint64_t ns)
+{
+	for (uint64_t end_ns = now_ns + ns; now_ns < end_ns;)
+		tick();
+}
+
+static unsigned below(unsigned n)
+{
+	ASSERT(n > 0);
+	return (unsigned)(random_next(&dice) % n);
+}
+
+/* Returns the leader of a new cluster, at any moment between two heartbeats. */
+static uint16_t start(uint16_t voters, uint64_t seed)
+{
+	n_voters = voters;
+	now_ns = NS_PER_S;
+	dice = hash_mix(seed);
+	last_ballot = first_packet = end_packet = 0;
+	memset(is_cut, 0, sizeof(is_cut));
+	for (uint16_t host = 1; host <= voters; host++) {
+		struct paxos_config config = core_config(host, voters);
+
+		config.log_slots = 128; /* no host needs a snapshot */
+		config.seed = random_next(&dice);
+		core_release(&cores[host]);
+		core_start(&cores[host], &config, now_ns);
+	}
+	pass(4 * CORE_LEASE + below(CORE_LEASE));
+	cr_assert(leader(), "seed %lu: no leader among %u voters", seed, voters);
+	changes = 0;
+	return leader();
+}
+
+/* Thirty leases pass, with proposals. Returns the leader at their end. */
+static uint16_t watch(void)
+{
+	for (unsigned i = 0; i < 90; i++) {
+		uint16_t host = leader();
+
+		if (host) {
+			core_propose(&cores[host], "value");
+			stepped(host);
+		}
+		pass(CORE_LEASE / 3);
+	}
+	return leader();
+}
+
+static void cut(uint16_t host, bool inward, bool outward)
+{
+	for (uint16_t other = 1; other <= n_voters; other++) {
+		is_cut[other][host] |= inward;
+		is_cut[host][other] |= outward;
+	}
+}
+
+static uint16_t other_than(uint16_t host)
+{
+	return (uint16_t)((host + below(n_voters - 1u)) % n_voters + 1);
+}
+
+/* ---- a leader is elected soon ---- */
+
+/* The leader hears nothing any more. The bounds are in tenths of a lease: for 99 of 100 elections, and for all. */
+static void expect_failover(uint16_t voters, bool is_heard, uint64_t usual, uint64_t most)
+{
+	unsigned slow = 0;
+
+	for (uint64_t seed = 1; seed <= 5 * SEEDS; seed++) {
+		uint16_t old = start(voters, seed);
+		uint64_t since_ns = is_heard ? now_ns : cores[old].p.beaten_ns;
+
+		cut(old, true, !is_heard);
+		while (!leader() || leader() == old) {
+			tick();
+			cr_assert_leq(now_ns - since_ns, most * CORE_LEASE / 10, "seed %lu, %u voters", seed, voters);
+		}
+		slow += now_ns - since_ns > usual * CORE_LEASE / 10;
+	}
+	cr_expect_leq(slow, 5 * SEEDS / 100, "%u voters: %u slow elections", voters, slow);
+}
+
+Test(paxos, a_dead_leader_is_followed_within_two_leases_of_its_last_heartbeat)
+{
+	expect_failover(3, false, 16, 20);
+	expect_failover(5, false, 16, 20);
+}
+
+Test(paxos, a_leader_that_hears_nobody_is_followed_a_quarter_of_a_lease_later)
+{
+	expect_failover(3, true, 20, 21);
+	expect_failover(5, true, 20, 21);
+}
+
+Test(paxos, a_leader_that_hands_over_is_followed_by_the_voter_of_its_choice)
+{
+	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+		uint16_t old = start((uint16_t)(3 + seed % 3 * 2), seed), next = other_than(old);
+
+		core_hand_over(&cores[old], next);
+		stepped(old);
+		pass(CORE_HEARTBEAT);
+		cr_assert_eq(leader(), next, "seed %lu", seed);
+		cr_assert_eq(changes, 1, "seed %lu", seed);
+	}
+}
+
+/* ---- and stays ---- */
+
+Test(paxos, the_only_voter_that_reaches_the_others_is_elected_once)
+{
+	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+		uint16_t bridge = other_than(start(5, seed));
+
+		for (uint16_t from = 1; from <= n_voters; from++)
+			for (uint16_t to = 1; to <= n_voters; to++)
+				is_cut[from][to] = from != bridge && to != bridge;
+		cr_assert_eq(watch(), bridge, "seed %lu", seed);
+		cr_assert_eq(changes, 1, "seed %lu", seed);
+	}
+}
+
+Test(paxos, a_voter_that_only_hears_or_is_only_heard_neither_leads_nor_deposes)
+{
+	for (uint64_t seed = 1; seed <= 2 * SEEDS; seed++) {
+		uint16_t first = start(seed % 2 ? 3 : 5, seed), odd = below(2) ? first : other_than(first);
+		bool is_deaf = below(2);
+
+		cut(odd, is_deaf, !is_deaf);
+		uint16_t last = watch();
+
+		cr_assert(last && last != odd, "seed %lu: host %u leads", seed, last);
+		cr_assert_leq(changes, odd == first ? CHANGES_MAX : 0, "seed %lu", seed);
+	}
+}
+
+Test(paxos, bad_links_of_a_minority_depose_no_leader_outside_it)
+{
+	for (uint64_t seed = 1; seed <= 3 * SEEDS; seed++) {
+		uint16_t first = start((uint16_t)(3 + seed % 3 * 2), seed);
+		bool has_bad_links = false;
+
+		for (unsigned i = 0; i < n_voters / 2u; i++) {
+			uint16_t ill = (uint16_t)(1 + below(n_voters));
+
+			has_bad_links |= ill == first;
+			for (uint16_t other = 1; other <= n_voters; other++) {
+				is_cut[ill][other] = below(2);
+				is_cut[other][ill] = below(2);
+			}
+		}
+		cr_assert(watch(), "seed %lu: no leader", seed);
+		cr_assert_leq(changes, has_bad_links ? CHANGES_MAX : 0, "seed %lu", seed);
+	}
 }
