@@ -16,42 +16,31 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/clock.h"
 #include "lib/process/process_stat.h"
 #include "shm/atom.h"
 
-static uint64_t read_clock(clockid_t clock)
-{
-	struct timespec now;
-
-	clock_gettime(clock, &now);
-	return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
-}
-
 uint64_t sys_now_ns(void)
 {
-	return read_clock(CLOCK_MONOTONIC);
+	return clock_ns(CLOCK_MONOTONIC);
 }
 uint64_t sys_boot_ns(void)
 {
-	return read_clock(CLOCK_BOOTTIME);
+	return clock_ns(CLOCK_BOOTTIME);
 }
 uint64_t sys_coarse_ns(void)
 {
-	return read_clock(CLOCK_MONOTONIC_COARSE);
+	return clock_ns(CLOCK_MONOTONIC_COARSE);
 }
 
 /* ---- futexes: never PRIVATE, because the other side is another process ---- */
 
 int sys_futex_wait(const uint32_t *word, uint32_t value, uint64_t deadline_ns)
 {
-	struct timespec deadline = {
-		.tv_sec = (time_t)(deadline_ns / NS_PER_S),
-		.tv_nsec = (long)(deadline_ns % NS_PER_S),
-	};
+	struct timespec deadline = timespec_of(deadline_ns);
 
 	/* WAIT_BITSET and not WAIT: its timeout is a point in time. */
 	if (syscall(SYS_futex, word, FUTEX_WAIT_BITSET, value, deadline_ns == NEVER ? NULL : &deadline, NULL,

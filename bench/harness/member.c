@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "bench/harness/sync.h"
+#include "lib/base/clock.h"
 
 #define REST_LOOK_NS (500 * NS_PER_US)
 #define REST_LOOKS 4u /* as many looks without a change are a rest */
@@ -256,13 +257,10 @@ bool member_release(struct worker *w, paxshm_lock_handle *lock)
 
 void member_fresh_key(struct worker *w, const char *bench, char ret_key[KEY_BYTES])
 {
-	struct timespec now;
 	char name[49];
 
-	if (!w->state[1]) { /* pids come again; the pid and this instant do not */
-		clock_gettime(CLOCK_REALTIME, &now);
-		w->state[1] = (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
-	}
+	if (!w->state[1]) /* pids come again; the pid and this instant do not */
+		w->state[1] = clock_ns(CLOCK_REALTIME);
 	snprintf(name, sizeof(name), "%.10s/%llx.%x/%llu", bench, (unsigned long long)w->state[1], (unsigned)getpid(),
 		 (unsigned long long)w->state[0]);
 	key_path(ret_key, w->state[0]++, name);

@@ -6,11 +6,11 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
 #include "bench/harness/report.h"
+#include "lib/base/clock.h"
 #include "lib/process/find_program.h"
 
 const char *process_tool(const char *name)
@@ -68,10 +68,7 @@ int process_each_file(pid_t pid, void (*visit)(void *context, const struct stat 
 
 uint64_t process_cpu_ns(pid_t pid)
 {
-	struct timespec t;
 	clockid_t clock;
 
-	if (clock_getcpuclockid(pid, &clock) || clock_gettime(clock, &t))
-		return 0;
-	return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+	return clock_getcpuclockid(pid, &clock) ? 0 : clock_ns(clock);
 }

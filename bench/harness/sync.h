@@ -12,10 +12,9 @@
 #include <linux/futex.h>
 #include <stdint.h>
 #include <sys/syscall.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "lib/base/base.h"
+#include "lib/base/clock.h"
 
 #define PS_PER_NS 1000ull
 #define NS_PER_US 1000ull
@@ -30,22 +29,19 @@
 
 static inline uint64_t now_ns(void)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+	return clock_ns(CLOCK_MONOTONIC);
 }
 
 static inline void sleep_ns(uint64_t ns)
 {
-	struct timespec t = { .tv_sec = (time_t)(ns / NS_PER_S), .tv_nsec = (long)(ns % NS_PER_S) };
+	struct timespec t = timespec_of(ns);
 
 	nanosleep(&t, NULL);
 }
 
 static inline void sleep_until_ns(uint64_t at)
 {
-	struct timespec t = { .tv_sec = (time_t)(at / NS_PER_S), .tv_nsec = (long)(at % NS_PER_S) };
+	struct timespec t = timespec_of(at);
 
 	while (clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &t, NULL) == EINTR)
 		;
@@ -54,7 +50,7 @@ static inline void sleep_until_ns(uint64_t at)
 /* Sleeps while *word holds `value`, `ns` at most; between processes. */
 static inline void futex_wait_ns(uint32_t *word, uint32_t value, uint64_t ns)
 {
-	struct timespec most = { .tv_sec = (time_t)(ns / NS_PER_S), .tv_nsec = (long)(ns % NS_PER_S) };
+	struct timespec most = timespec_of(ns);
 
 	syscall(SYS_futex, word, FUTEX_WAIT, value, &most, NULL, 0);
 }

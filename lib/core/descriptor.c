@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/clock.h"
 
 #define TAGGED_INTERVAL_S 1234567891 /* 39 years */
 
@@ -51,8 +52,7 @@ void descriptor_set_timer(int fd, uint64_t tag, int flags, uint64_t at_ns)
 	struct itimerspec at = { .it_interval = interval_of(tag), .it_value = interval_of(tag) };
 
 	if (at_ns != NEVER)
-		at.it_value =
-			(struct timespec){ .tv_sec = (time_t)(at_ns / NS_PER_S), .tv_nsec = (long)(at_ns % NS_PER_S) };
+		at.it_value = timespec_of(at_ns);
 	timerfd_settime(fd, flags, &at, NULL);
 }
 

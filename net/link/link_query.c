@@ -3,10 +3,9 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "lib/base/base.h"
+#include "lib/base/clock.h"
 #include "net/stream.h"
 
 /* A firewall may drop a connection silently, so the next address is tried meanwhile (RFC 8305, 5). */
@@ -37,10 +36,7 @@ struct run {
 
 static int64_t now_ms(void)
 {
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+	return (int64_t)(clock_ns(CLOCK_MONOTONIC) / NS_PER_MS);
 }
 
 /* ---- the end of an attempt ---- */

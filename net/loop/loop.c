@@ -6,10 +6,10 @@
 
 #include <errno.h>
 #include <sys/timerfd.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/clock.h"
 #include "net/loop/loop_engine.h"
 
 #define NEAR_NS (2 * NS_PER_MS) /* of a deadline */
@@ -40,10 +40,7 @@ struct loop_counts loop_counts(const struct loop *l)
 
 uint64_t loop_now_ns(void)
 {
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
+	return clock_ns(CLOCK_MONOTONIC);
 }
 
 /* ---- watches ---- */

@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "lib/base/base.h"
+#include "lib/base/clock.h"
 #include "tools/common/name_service.h"
 
 #define USER_PREFIX "user-"
@@ -37,14 +37,9 @@ static void *look_up(void *argument)
 static bool look_up_in_time(struct account *a)
 {
 	uint64_t began_ns = paxshm_deadline_ms(0);
-	struct timespec until;
+	struct timespec until = timespec_of(clock_ns(CLOCK_REALTIME) + LIMIT_NS - spent_ns);
 	pthread_t thread;
 
-	clock_gettime(CLOCK_REALTIME, &until);
-	uint64_t ns = (uint64_t)until.tv_nsec + LIMIT_NS - spent_ns;
-
-	until.tv_sec += (time_t)(ns / NS_PER_S);
-	until.tv_nsec = (long)(ns % NS_PER_S);
 	if (pthread_create(&thread, NULL, look_up, a))
 		return true; /* without a name */
 	ran_late = pthread_timedjoin_np(thread, NULL, &until) != 0;

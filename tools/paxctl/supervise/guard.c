@@ -14,10 +14,10 @@
 #include <sys/signalfd.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/clock.h"
 #include "lib/base/print.h"
 #include "tools/paxctl/supervise/pause.h"
 #include "tools/paxctl/supervise/process_tree.h"
@@ -51,10 +51,7 @@ struct watch {
 
 uint64_t guard_now_ms(void)
 {
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+	return clock_ns(CLOCK_MONOTONIC) / NS_PER_MS;
 }
 
 /* ---- a timer, which also acts on a stopped process; system calls, as old C libraries have them in librt ---- */

@@ -10,10 +10,10 @@
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/clock.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
 
@@ -58,15 +58,14 @@ struct share { /* of the agent's thread, since its start */
 
 static struct share share_of_agent(void)
 {
-	struct timespec core = { 0 };
+	uint64_t core_ns = clock_ns(state.core_clock);
 	unsigned long long wait_ns = 0;
 	char text[96] = "";
 
-	clock_gettime(state.core_clock, &core);
 	/* "RUN_NS WAIT_NS SLICES". Without it only an agent that gets no core at all is noticed. */
 	if (pread(state.waits_fd, text, sizeof(text) - 1, 0) <= 0 || sscanf(text, "%*u %llu", &wait_ns) != 1)
 		wait_ns = 0;
-	return (struct share){ (uint64_t)core.tv_sec * NS_PER_S + (uint64_t)core.tv_nsec, wait_ns };
+	return (struct share){ core_ns, wait_ns };
 }
 
 /* Since `before`. Also true for a thread that slept all the time or still waits: the kernel has counted neither. */

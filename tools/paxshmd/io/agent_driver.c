@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 
 #include "lib/base/base.h"
+#include "lib/base/clock.h"
 #include "shm/gate/arena.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
@@ -177,10 +177,9 @@ static void carry_out(struct reactor *r, const struct agent_action *a)
 /* By the cheap clocks, as programs measure it. */
 static uint64_t clock_gap_ns(void)
 {
-	struct timespec real;
+	uint64_t real_ns = clock_ns(CLOCK_REALTIME_COARSE);
 
-	clock_gettime(CLOCK_REALTIME_COARSE, &real);
-	return (uint64_t)real.tv_sec * NS_PER_S + (uint64_t)real.tv_nsec - sys_coarse_ns();
+	return real_ns - sys_coarse_ns();
 }
 
 /*

@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 #include <termios.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "lib/base/clock.h"
 #include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
 
@@ -132,8 +132,7 @@ enum screen_event screen_wait(uint64_t until_ns)
 {
 	for (;;) {
 		uint64_t now_ns = paxshm_deadline_ms(0), left_ns = until_ns > now_ns ? until_ns - now_ns : 0;
-		const struct timespec timeout = { .tv_sec = (time_t)(left_ns / 1000000000),
-						  .tv_nsec = (long)(left_ns % 1000000000) };
+		const struct timespec timeout = timespec_of(left_ns);
 		struct pollfd in = { .fd = keys ? STDIN_FILENO : -1, .events = POLLIN };
 		int n = ppoll(&in, 1, &timeout, &waiting_mask), got = arrived;
 

@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/clock.h"
 #include "lib/base/print.h"
 #include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/output.h"
@@ -46,11 +46,7 @@ static void find_output(struct why_name *n)
  * name. */
 static uint64_t started_ns(const struct paxshm_who *who, uint64_t now_ns)
 {
-	struct timespec boot;
-
-	clock_gettime(CLOCK_BOOTTIME, &boot);
-	uint64_t boot_ns = (uint64_t)boot.tv_sec * NS_PER_S + (uint64_t)boot.tv_nsec;
-	uint64_t age_ns = boot_ns - who->start_time * (NS_PER_S / (uint64_t)sysconf(_SC_CLK_TCK));
+	uint64_t age_ns = clock_ns(CLOCK_BOOTTIME) - who->start_time * (NS_PER_S / (uint64_t)sysconf(_SC_CLK_TCK));
 
 	return now_ns > age_ns ? now_ns - age_ns : 1;
 }
