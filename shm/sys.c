@@ -20,6 +20,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/clock.h"
+#include "lib/base/small_file.h"
 #include "lib/process/process_stat.h"
 #include "shm/atom.h"
 
@@ -198,31 +199,12 @@ const char *sys_strerror(int error)
 #endif
 }
 
-/* The beginning of a small file of /proc, ended with a NUL: its length. */
-static ssize_t read_proc(const char *path, char *ret_text, size_t cap)
-{
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t n;
-
-	if (fd < 0)
-		return -errno;
-	do
-		n = read(fd, ret_text, cap - 1);
-	while (n < 0 && errno == EINTR);
-	if (n < 0)
-		n = -errno;
-	else
-		ret_text[n] = '\0';
-	close(fd);
-	return n;
-}
-
 uint64_t sys_memory_available(void)
 {
 	char text[1024];
 	const char *at;
 
-	if (read_proc("/proc/meminfo", text, sizeof(text)) <= 0)
+	if (small_file_read("/proc/meminfo", text, sizeof(text)) <= 0)
 		return UINT64_MAX;
 	at = strstr(text, "MemAvailable:");
 	return at ? strtoull(at + strlen("MemAvailable:"), NULL, 10) * 1024 : UINT64_MAX;
@@ -259,7 +241,7 @@ void sys_program(pid_t pid, char *ret, size_t cap)
 	ssize_t n;
 
 	snprintf(path, sizeof(path), "/proc/%d/comm", (int)pid);
-	n = read_proc(path, text, sizeof(text));
+	n = small_file_read(path, text, sizeof(text));
 	memset(ret, 0, cap);
 	if (n > 0)
 		memcpy(ret, text, MIN(strcspn(text, "\n"), cap - 1));

@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "bench/harness/report.h"
 #include "lib/base/clock.h"
+#include "lib/base/small_file.h"
 #include "lib/process/find_program.h"
 
 const char *process_tool(const char *name)
@@ -25,7 +25,7 @@ double process_bytes(pid_t pid, const char *file, const char *key)
 	char path[48], kb[32] = "0";
 
 	snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, file);
-	proc_value(path, key, kb, sizeof(kb));
+	small_file_value(path, key, kb, sizeof(kb));
 	return strtod(kb, NULL) * 1024;
 }
 
@@ -34,16 +34,16 @@ double process_free_bytes(void)
 	char kb[32] = "0", group[256] = "", path[sizeof(group) + 32];
 	double bytes;
 
-	proc_value("/proc/meminfo", "MemAvailable", kb, sizeof(kb));
+	small_file_value("/proc/meminfo", "MemAvailable", kb, sizeof(kb));
 	bytes = strtod(kb, NULL) * 1024;
-	proc_value("/proc/self/cgroup", "0:", group, sizeof(group)); /* the line is "0::/PATH" */
+	small_file_value("/proc/self/cgroup", "0::", group, sizeof(group));
 	strncat(group, "/", sizeof(group) - strlen(group) - 1);
 	for (char *slash; (slash = strrchr(group, '/'));) {
 		char limit[32] = "max";
 
 		*slash = '\0';
 		snprintf(path, sizeof(path), "/sys/fs/cgroup%s/memory.max", group + strspn(group, ":"));
-		proc_value(path, NULL, limit, sizeof(limit));
+		small_file_value(path, "", limit, sizeof(limit));
 		if (strcmp(limit, "max") != 0)
 			bytes = MIN(bytes, strtod(limit, NULL));
 	}

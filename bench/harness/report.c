@@ -14,28 +14,9 @@
 #include "bench/harness/progress.h"
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/base/small_file.h"
 
 /* ---- the machine ---- */
-
-void proc_value(const char *path, const char *key, char *ret, size_t size)
-{
-	FILE *file = fopen(path, "re");
-	char line[256];
-
-	while (file && fgets(line, sizeof(line), file)) {
-		const char *value = line;
-		if (key) {
-			value = strncmp(line, key, strlen(key)) == 0 ? strchr(line, ':') : NULL;
-			if (!value)
-				continue;
-			value += 1 + strspn(value + 1, " \t");
-		}
-		snprintf(ret, size, "%.*s", (int)strcspn(value, "\n"), value);
-		break;
-	}
-	if (file)
-		fclose(file);
-}
 
 void report_header_machine(struct report_header *h)
 {
@@ -43,14 +24,14 @@ void report_header_machine(struct report_header *h)
 	struct utsname u;
 
 	uname(&u);
-	proc_value("/proc/cpuinfo", "model name", model, sizeof(model));
+	small_file_value("/proc/cpuinfo", "model name", model, sizeof(model));
 	long cores = sysconf(_SC_NPROCESSORS_ONLN);
 	snprintf(h->machine, sizeof(h->machine), "%s%s%s, %ld core%s", u.machine, model[0] ? ", " : "", model, cores,
 		 cores == 1 ? "" : "s");
 	snprintf(h->kernel, sizeof(h->kernel), "%.30s %.60s", u.sysname, u.release);
 	strcpy(h->clock, "unknown");
-	proc_value("/sys/devices/system/clocksource/clocksource0/current_clocksource", NULL, h->clock,
-		   sizeof(h->clock));
+	small_file_value("/sys/devices/system/clocksource/clocksource0/current_clocksource", "", h->clock,
+			 sizeof(h->clock));
 }
 
 /* ---- making rows ---- */

@@ -61,10 +61,6 @@ struct report {
 /* Fills in what the machine says of itself; agents, pinning and loop are the caller's. */
 void report_header_machine(struct report_header *h);
 
-/* The value behind "KEY:" in a file of /proc, or its first line when key is NULL. `ret` is unchanged when it is not
- * there. */
-void proc_value(const char *path, const char *key, char *ret, size_t size);
-
 /* Picoseconds in one of these units; 1 where it is no time. */
 double ps_in(const char *unit);
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/group/nodes.h"
 
-#include <fcntl.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/small_file.h"
 #include "lib/group/collective.h"
 
 #define BATCH 512 /* nodes in one operation */
@@ -15,12 +15,8 @@ static uint64_t machine_hash(void)
 {
 	struct utsname name;
 	char boot[40] = "";
-	int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
 
-	if (fd >= 0) {
-		(void)!read(fd, boot, sizeof(boot));
-		close(fd);
-	}
+	small_file_read("/proc/sys/kernel/random/boot_id", boot, sizeof(boot));
 	uname(&name);
 	return hash_bytes(hash_bytes(0, boot, sizeof(boot)), name.nodename, strlen(name.nodename));
 }

@@ -2,11 +2,11 @@
 #define _GNU_SOURCE
 #include "lib/names/name_read.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "lib/base/small_file.h"
 #include "lib/core/owner.h"
 
 #define TRIES 100u
@@ -69,11 +69,7 @@ static void add_program(struct paxshm_who *who)
 	char path[64];
 
 	snprintf(path, sizeof(path), "/proc/%u/comm", who->pid);
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return;
-	ssize_t n = read(fd, who->program, sizeof(who->program) - 1);
-	close(fd);
+	ssize_t n = small_file_read(path, who->program, sizeof(who->program));
 	if (n > 0)
 		who->program[n - 1] = '\0'; /* a newline */
 }

@@ -11,6 +11,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "lib/base/small_file.h"
+
 #define PID_LEVELS 33u /* the kernel nests 32 namespaces in the first */
 
 /* The pid of this process in /proc. 0: /proc is not mounted, or does not show this process. */
@@ -24,18 +26,13 @@ static inline pid_t proc_self(void)
 /* The pids of /proc/PID, one for each namespace from that of /proc to its own. Returns how many; 0: not known. */
 static inline unsigned proc_pids(pid_t pid, pid_t ret[PID_LEVELS])
 {
-	char path[64], line[512];
+	char path[64], list[512] = "";
 	unsigned n = 0;
 
 	snprintf(path, sizeof(path), "/proc/%d/status", (int)pid);
-	FILE *file = fopen(path, "re");
-	if (!file)
-		return 0;
-	while (!n && fgets(line, sizeof(line), file))
-		if (strncmp(line, "NSpid:", strlen("NSpid:")) == 0)
-			for (char *at = line + strlen("NSpid:"); n < PID_LEVELS && *at == '\t'; n++)
-				ret[n] = (pid_t)strtol(at, &at, 10);
-	fclose(file);
+	small_file_value(path, "NSpid:", list, sizeof(list));
+	for (char *at = list; n < PID_LEVELS && *at; n++)
+		ret[n] = (pid_t)strtol(at, &at, 10);
 	return n;
 }
 

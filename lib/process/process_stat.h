@@ -4,12 +4,12 @@
 #define PAXSHM_LIB_PROCESS_PROCESS_STAT_H
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/types.h>
-#include <unistd.h>
+
+#include "lib/base/small_file.h"
 
 struct process_stat {
 	char name[16];
@@ -24,21 +24,11 @@ struct process_stat {
 static inline int process_stat_read(const char *path, struct process_stat *ret)
 {
 	char text[1024];
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t n;
+	ssize_t n = small_file_read(path, text, sizeof(text));
 
 	*ret = (struct process_stat){ 0 };
-	if (fd < 0)
-		return errno == ENOENT ? -ESRCH : -errno;
-	do
-		n = read(fd, text, sizeof(text) - 1);
-	while (n < 0 && errno == EINTR);
-	int rc = n < 0 ? -errno : 0;
-
-	close(fd);
-	if (rc)
-		return rc;
-	text[n] = '\0';
+	if (n < 0)
+		return n == -ENOENT ? -ESRCH : (int)n;
 	/* The program's name stands in parentheses and may hold anything, parentheses too. */
 	const char *name = strchr(text, '('), *name_end = strrchr(text, ')');
 	if (!name || !name_end ||

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "lib/base/print.h"
+#include "lib/base/small_file.h"
 #include "lib/convention/starter_name.h"
 #include "lib/process/process_role.h"
 #include "tools/paxcluster/cluster.h"
@@ -170,12 +171,9 @@ static void show_log(const struct cluster *c, unsigned n)
 static bool say_refused(const struct cluster *c, unsigned n)
 {
 	char line[1024];
-	FILE *log = fopen(cluster_path(c, n, "log"), "re");
-	bool has_line = log && fgets(line, sizeof(line), log);
 
-	if (log)
-		fclose(log);
-	if (!has_line || strncmp(line, "paxshmd: ", strlen("paxshmd: ")))
+	if (small_file_read(cluster_path(c, n, "log"), line, sizeof(line)) < 0 ||
+	    strncmp(line, "paxshmd: ", strlen("paxshmd: ")))
 		return false;
 	print_error("paxcluster: cannot start host%u: %.*s\n", n, (int)strcspn(line, "\n"), line);
 	return true;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/small_file.h"
 
 /* File names of each hierarchy, and the lines of memory.stat that count page cache, which the kernel can drop at
  * once. */
@@ -84,21 +85,15 @@ static bool find_mount(const char *proc, const struct hierarchy *h, char ret_roo
 /* The number in a file of one line, or behind `word` at the start of a line. */
 static bool read_number(const char *dir, const char *name, const char *word, uint64_t *ret)
 {
-	char path[PATH_MAX], line[256];
-	size_t len = strlen(word);
-	bool found = false;
+	char path[PATH_MAX], value[32];
 
-	if (snprintf(path, sizeof(path), "%s/%s", dir, name) >= PATH_MAX)
+	if (snprintf(path, sizeof(path), "%s/%s", dir, name) >= PATH_MAX ||
+	    !small_file_value(path, word, value, sizeof(value)))
 		return false;
-	FILE *file = fopen(path, "re");
-	while (file && !found && fgets(line, sizeof(line), file)) {
-		found = !strncmp(line, word, len) && line[len] >= '0' && line[len] <= '9'; /* "max": no limit */
-		if (found)
-			*ret = strtoull(line + len, NULL, 10);
-	}
-	if (file)
-		fclose(file);
-	return found;
+	if (value[0] < '0' || value[0] > '9') /* "max": no limit */
+		return false;
+	*ret = strtoull(value, NULL, 10);
+	return true;
 }
 
 static void apply_limit(const struct hierarchy *h, const char *dir, struct cgroup_memory *m)

@@ -8,6 +8,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "lib/base/small_file.h"
+
 #define FILTER "/proc/self/coredump_filter"
 
 static struct {
@@ -18,13 +20,8 @@ static struct {
 
 static void save(void)
 {
-	int fd = open(FILTER, O_RDONLY | O_CLOEXEC);
-
 	before.is_saved = getrlimit(RLIMIT_CORE, &before.limit) == 0;
-	if (fd < 0)
-		return;
-	(void)!read(fd, before.filter + strlen("0x"), sizeof(before.filter) - sizeof("0x"));
-	close(fd);
+	small_file_read(FILTER, before.filter + strlen("0x"), sizeof(before.filter) - strlen("0x"));
 }
 
 static bool set_filter(const char *mask)

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
+#include "lib/base/small_file.h"
 #include "tools/paxshmd/config/config.h"
 
 int files_sync_directory(const char *path)
@@ -102,10 +103,8 @@ bool files_are_in_memory(const char *path)
 
 uint64_t files_hash(const char *path)
 {
-	char text[64] = "";
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t n = fd < 0 ? 0 : read(fd, text, sizeof(text));
+	char text[64 + 1] = "";
+	ssize_t n = small_file_read(path, text, sizeof(text));
 
-	fd_close(&fd);
 	return n > 0 ? hash_bytes(1, text, (size_t)n) : 0;
 }

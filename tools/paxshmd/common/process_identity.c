@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "lib/base/compat.h"
+#include "lib/base/small_file.h"
 #include "lib/process/proc_pids.h"
 #include "shm/sys.h"
 
@@ -76,23 +77,12 @@ int process_identity_of_peer(int socket, struct client_process *ret)
 	return 0;
 }
 
-/* The number that follows "name:" in a file of /proc; NO_FIELD: there is none. */
+/* The number that follows `name` in a file of /proc; NO_FIELD: there is none. */
 static long read_field(const char *path, const char *name)
 {
-	char line[256];
-	size_t len = strlen(name);
-	long value = NO_FIELD;
-	FILE *file = fopen(path, "re");
+	char value[32];
 
-	if (!file)
-		return NO_FIELD;
-	while (fgets(line, sizeof(line), file))
-		if (!strncmp(line, name, len) && line[len] == ':') {
-			value = strtol(line + len + 1, NULL, 10);
-			break;
-		}
-	fclose(file);
-	return value;
+	return small_file_value(path, name, value, sizeof(value)) ? strtol(value, NULL, 10) : NO_FIELD;
 }
 
 /* The kernel says -1 when the process has ended. */
@@ -101,7 +91,7 @@ long process_identity_pid(int pidfd)
 	char path[64];
 
 	snprintf(path, sizeof(path), "/proc/self/fdinfo/%d", pidfd);
-	return read_field(path, "Pid");
+	return read_field(path, "Pid:");
 }
 
 int process_identity_of_pidfd(int pidfd, struct session_identity *ret)
@@ -123,7 +113,7 @@ int process_identity_check(int fd, uint32_t uid)
 	if (pid <= 0)
 		return pid == NO_FIELD ? -EBADF : -ESRCH;
 	snprintf(path, sizeof(path), "/proc/%ld/status", pid);
-	owner = read_field(path, "Uid"); /* the real one */
+	owner = read_field(path, "Uid:"); /* the real one */
 	if (owner < 0 || has_ended(fd))
 		return -ESRCH;
 	return uid == 0 || (uint32_t)owner == uid ? 0 : -EPERM;
@@ -144,12 +134,7 @@ static bool read_time_offsets(pid_t pid, char *ret, size_t cap)
 	char path[64];
 
 	snprintf(path, sizeof(path), "/proc/%d/timens_offsets", (int)pid);
-	FILE *file = fopen(path, "re");
-	if (!file)
-		return false;
-	ret[fread(ret, 1, cap - 1, file)] = '\0';
-	fclose(file);
-	return true;
+	return small_file_read(path, ret, cap) >= 0;
 }
 
 bool process_identity_has_our_clocks(pid_t pid)

@@ -12,7 +12,9 @@
 
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
+#include "lib/base/small_file.h"
 #include "shm/sys.h"
+#include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/process_identity.h"
 
 struct entry {
@@ -40,12 +42,9 @@ static uint64_t complete_word(void)
 {
 	uint64_t pids = sys_namespace(0, "pid"), word = hash_mix(pids ^ sys_namespace(0, "time") << 32);
 	char boot[40] = "";
-	FILE *file = fopen("/proc/sys/kernel/random/boot_id", "re");
-	bool known = file && fgets(boot, sizeof(boot), file);
+	ssize_t len = small_file_read(FILES_BOOT_ID, boot, sizeof(boot));
 
-	if (file)
-		fclose(file);
-	return pids && known ? hash_bytes(word, boot, strlen(boot)) | 1 : 0;
+	return pids && len > 0 ? hash_bytes(word, boot, (size_t)len) | 1 : 0;
 }
 
 /* ---- in the agent ---- */

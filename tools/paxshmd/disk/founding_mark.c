@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/small_file.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/disk/era_file.h"
@@ -59,17 +60,13 @@ static bool names_host(const char *text, const struct config *c)
 static int read_mark(const struct config *c, const char *path, char *why)
 {
 	char text[512];
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
-	int rc = n < 0 ? -errno : 0;
+	int rc = (int)small_file_read(path, text, sizeof(text));
 
-	fd_close(&fd);
 	if (rc == -ENOENT || rc == -ENOTDIR)
 		return 0;
-	if (rc)
+	if (rc < 0)
 		return because(why, rc, "%s: cannot read this file: %s; give a --state that this user may read", path,
 			       strerror(-rc));
-	text[n] = 0;
 	return names_host(text, c);
 }
 

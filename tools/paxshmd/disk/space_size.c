@@ -2,12 +2,12 @@
 #include "tools/paxshmd/disk/space_size.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "lib/base/small_file.h"
 #include "shm/table/table.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/disk/era_file.h"
@@ -25,13 +25,11 @@ static int path_of(const struct config *c, char ret[PATH_MAX])
 
 uint32_t space_size_read(const struct config *c)
 {
-	char path[PATH_MAX], text[64] = "", *end;
-	int fd = path_of(c, path) ? -1 : open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
+	char path[PATH_MAX], text[64], *end;
 	unsigned long locks;
 
-	fd_close(&fd);
-	if (n < 0 || strncmp(text, START, strlen(START)) != 0)
+	if (path_of(c, path) || small_file_read(path, text, sizeof(text)) < 0 ||
+	    strncmp(text, START, strlen(START)) != 0)
 		return 0;
 	locks = strtoul(text + strlen(START), &end, 10);
 	return *end == '\n' && locks <= TABLE_ROWS_MAX ? (uint32_t)locks : 0;
