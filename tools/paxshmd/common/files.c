@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <linux/magic.h>
 #include <stdio.h>
@@ -24,16 +25,12 @@ int files_sync_directory(const char *path)
 	return rc;
 }
 
-static void sync_parent(const char *path)
+int files_sync_parent(const char *path)
 {
-	char parent[PATH_MAX];
+	char copy[PATH_MAX];
 
-	snprintf(parent, sizeof(parent), "%s", path);
-	char *slash = strrchr(parent, '/');
-
-	if (slash)
-		slash[slash == parent] = '\0';
-	files_sync_directory(slash ? parent : ".");
+	snprintf(copy, sizeof(copy), "%s", path);
+	return files_sync_directory(dirname(copy));
 }
 
 int files_make_directory(const char *path, mode_t mode, char *why)
@@ -51,7 +48,7 @@ int files_make_directory(const char *path, mode_t mode, char *why)
 		int rc = mkdir(part, mode) ? -errno : 0;
 
 		if (!rc)
-			sync_parent(part);
+			files_sync_parent(part);
 		else if (rc != -EEXIST && access(part, F_OK)) /* an existing parent may be read-only: that is fine */
 			return because(why, rc, "%s: cannot create this directory: %s", part, strerror(-rc));
 		*at = end;
@@ -60,15 +57,17 @@ int files_make_directory(const char *path, mode_t mode, char *why)
 	}
 }
 
-static int write_whole(int fd, const char *bytes, size_t len)
+int files_write(int fd, const void *bytes, size_t len)
 {
-	for (ssize_t n; len; bytes += n, len -= (size_t)n)
-		if ((n = write(fd, bytes, len)) < 0)
+	const char *at = bytes;
+
+	for (ssize_t n; len; at += n, len -= (size_t)n)
+		if ((n = write(fd, at, len)) < 0)
 			return -errno;
 	return fsync(fd) ? -errno : 0;
 }
 
-int files_replace(const char *directory, const char *path, const void *bytes, size_t len)
+int files_replace(const char *path, const void *bytes, size_t len)
 {
 	char unfinished[PATH_MAX];
 	int fd, rc;
@@ -78,11 +77,11 @@ int files_replace(const char *directory, const char *path, const void *bytes, si
 	fd = open(unfinished, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
 	if (fd < 0)
 		return -errno;
-	rc = write_whole(fd, bytes, len);
+	rc = files_write(fd, bytes, len);
 	close(fd);
 	if (!rc && rename(unfinished, path))
 		rc = -errno;
-	return rc ? rc : files_sync_directory(directory);
+	return rc ? rc : files_sync_parent(path);
 }
 
 bool files_are_in_memory(const char *path)

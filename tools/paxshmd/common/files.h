@@ -13,10 +13,14 @@ int files_make_directory(const char *path, mode_t mode, char *why);
 
 /* Writes a directory's entries to disk. 0 or -errno. */
 int files_sync_directory(const char *path);
+/* The same for the directory that contains `path`. */
+int files_sync_parent(const char *path);
 
-/* Gives the file `path` in `directory` these bytes, on disk before it returns. 0; or -errno, and it has the old bytes or
- * the new ones. */
-int files_replace(const char *directory, const char *path, const void *bytes, size_t len);
+/* Writes all the bytes, on disk before it returns. 0 or -errno. */
+int files_write(int fd, const void *bytes, size_t len);
+
+/* Gives a file these bytes, on disk before it returns. 0; or -errno, and it has the old bytes or the new ones. */
+int files_replace(const char *path, const void *bytes, size_t len);
 
 /* Whether this directory, which may not be there yet, is gone with each reboot. */
 bool files_are_in_memory(const char *path);

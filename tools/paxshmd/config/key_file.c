@@ -13,6 +13,7 @@
 
 #include "net/tls/tls_check.h"
 #include "tools/common/name_service.h"
+#include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/config/config.h"
 
 #define DIGITS (2 * TLS_KEY_BYTES)
@@ -31,21 +32,6 @@ int key_file_check_tls(char *why)
 }
 
 /* ---- creating ---- */
-
-static int sync_parent(const char *path)
-{
-	char parent[PATH_MAX];
-	const char *slash = strrchr(path, '/');
-	int fd, rc;
-
-	snprintf(parent, sizeof(parent), "%.*s", slash ? (int)(slash - path) + 1 : 1, slash ? path : ".");
-	fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	/* Some file systems have nothing to write for a directory. */
-	rc = fd < 0 || (fsync(fd) && errno != EINVAL && errno != ENOTSUP) ? -errno : 0;
-	if (fd >= 0)
-		close(fd);
-	return rc;
-}
 
 static int write_key(int fd)
 {
@@ -66,13 +52,8 @@ static int write_key(int fd)
 	/* Not as the umask and the folder's own rights would have it. */
 	if (!rc && fchmod(fd, 0400))
 		rc = -errno;
-	if (!rc) {
-		ssize_t n = write(fd, text, (size_t)len);
-
-		rc = n < 0 ? -errno : n < len ? -ENOSPC : 0;
-	}
-	if (!rc && fsync(fd))
-		rc = -errno;
+	if (!rc)
+		rc = files_write(fd, text, (size_t)len);
 	explicit_bzero(text, sizeof(text));
 	explicit_bzero(key, sizeof(key));
 	return rc;
@@ -106,7 +87,7 @@ int key_file_create(const char *path, char *why)
 	if (close(fd) && !rc) /* NFS may report a full disk only now */
 		rc = -errno;
 	if (!rc)
-		rc = sync_parent(path);
+		rc = files_sync_parent(path);
 	if (!rc)
 		return 0;
 	unlink(path);
@@ -251,8 +232,7 @@ int key_file_read(const char *path, struct tls_keys *ret, char *why)
 			rc = take_text(ret, path, text, why);
 		explicit_bzero(text, sizeof(text));
 	}
-	if (fd >= 0)
-		close(fd);
+	fd_close(&fd);
 	if (rc)
 		explicit_bzero(ret, sizeof(*ret));
 	return rc;

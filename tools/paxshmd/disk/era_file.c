@@ -12,12 +12,6 @@
 #include "lib/base/base.h"
 #include "tools/paxshmd/common/files.h"
 
-static void close_file(int fd)
-{
-	if (fd >= 0)
-		close(fd);
-}
-
 /* With the host's id: after a change of its name it is still the voter that made promises. */
 void era_file_name(const struct config *c, const char *name, char ret[NAME_MAX])
 {
@@ -86,24 +80,11 @@ int era_file_read(const char *path, const struct era_entry *self, struct era_ent
 		 : !ret->voters.n && ret->voters_hash != self->voters_hash ? -EXDEV
 									   : 1;
 
-	close_file(fd);
+	fd_close(&fd);
 	return rc == -ENOENT || rc == -ENOTDIR ? 0 : rc;
 }
 
 /* ---- writing ---- */
-
-static int sync_directory_of(const char *path)
-{
-	char directory[PATH_MAX];
-	int fd, rc;
-
-	snprintf(directory, sizeof(directory), "%.*s", (int)(strrchr(path, '/') - path), path);
-	fd = open(directory[0] ? directory : "/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	/* Some file systems have nothing to write for a directory. */
-	rc = fd < 0 || (fsync(fd) && errno != EINVAL && errno != ENOTSUP) ? -errno : 0;
-	close_file(fd);
-	return rc;
-}
 
 static int write_at(int fd, const void *bytes, size_t len, int place)
 {
@@ -128,12 +109,12 @@ static int create(const char *path, const struct era_entry *r)
 	era_file_encode(r, file);
 	fd = open(unfinished, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
 	rc = fd < 0 ? -errno : write_at(fd, file, sizeof(file), 0);
-	close_file(fd);
+	fd_close(&fd);
 	/* link() does not overwrite what another process has just made; not every file system has it. */
 	if (!rc && link(unfinished, path))
 		rc = errno == EEXIST ? -EBUSY : rename(unfinished, path) ? -errno : 0;
 	unlink(unfinished);
-	return rc ? rc : sync_directory_of(path);
+	return rc ? rc : files_sync_parent(path);
 }
 
 static void keep_later(struct era_entry *new, const struct era_entry *old)
@@ -175,7 +156,7 @@ static int write_entry(const char *path, const struct era_entry *r, bool locks)
 	rc = locks ? lock_file(fd) : 0;
 	if (!rc)
 		rc = replace(fd, r);
-	close_file(fd);
+	fd_close(&fd);
 	return rc;
 }
 

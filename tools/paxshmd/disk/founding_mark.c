@@ -96,11 +96,8 @@ static int write_whole(const struct config *c, const char *path)
 	int len = snprintf(text, sizeof(text), "cluster=%s\nhost=%s\nid=%u\ntime=%lld\n", c->cluster, self->name,
 			   self->id, (long long)time(NULL));
 	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
-	ssize_t n = fd < 0 ? -1 : write(fd, text, (size_t)len);
-	int rc = n < 0 ? -errno : n < len ? -ENOSPC : 0;
+	int rc = fd < 0 ? -errno : files_write(fd, text, (size_t)len);
 
-	if (!rc && fsync(fd))
-		rc = -errno;
 	if (fd >= 0 && close(fd) && !rc) /* NFS may report a full disk only now */
 		rc = -errno;
 	return rc;

@@ -139,7 +139,7 @@ int ledger_file_write(const struct config *site, const struct space_batch *all, 
 	if (!bytes)
 		return -ENOMEM;
 	encode(site, all, bytes);
-	rc = files_replace(folder, path, bytes, size_for(all->n));
+	rc = files_replace(path, bytes, size_for(all->n));
 	free(bytes);
 	return rc;
 }

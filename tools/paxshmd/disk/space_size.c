@@ -40,7 +40,7 @@ static int replace(const struct config *c, char path[PATH_MAX])
 	char text[64];
 	int len = snprintf(text, sizeof(text), START "%u\n", c->locks), rc = path_of(c, path);
 
-	return rc ? rc : files_replace(c->state, path, text, (size_t)len);
+	return rc ? rc : files_replace(path, text, (size_t)len);
 }
 
 int space_size_write(const struct config *c, char *why)

@@ -165,11 +165,10 @@ static int write_text(int fd, const struct roster *r)
 {
 	char text[ROSTER_TEXT_MAX];
 	size_t len = roster_format(r, text);
-	ssize_t n = write(fd, text, len);
-	int rc = n < 0 ? -errno : !len ? -ENOMEM : (size_t)n < len ? -ENOSPC : 0;
+	int rc = len ? files_write(fd, text, len) : -ENOMEM;
 
 	explicit_bzero(text, sizeof(text));
-	return rc || !fsync(fd) ? rc : -errno;
+	return rc;
 }
 
 /* NFS may report a failure for a link that it has made, if it had to repeat the request: see O_EXCL in open(2). */
