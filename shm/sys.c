@@ -278,8 +278,7 @@ int sys_send_fds(int socket, const void *bytes, size_t len, const int *fds, unsi
 	return sent < 0 ? -errno : 0;
 }
 
-/* Collects what came; more than there is room for cannot be, but is counted all the same. */
-static unsigned collect_fds(struct msghdr *message, int *ret_fds, unsigned max)
+unsigned sys_collect_fds(struct msghdr *message, int *ret_fds, unsigned max)
 {
 	unsigned n = 0;
 
@@ -321,7 +320,7 @@ ssize_t sys_recv_fds(int socket, void *bytes, size_t cap, int *ret_fds, unsigned
 	if (got < 0)
 		return -errno;
 
-	n = collect_fds(&message, fds, max);
+	n = sys_collect_fds(&message, fds, max);
 	/* An empty message reads like the end; nobody would own what came with it. */
 	if (got == 0 || (message.msg_flags & (MSG_TRUNC | MSG_CTRUNC))) {
 		while (n)

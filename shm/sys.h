@@ -61,4 +61,8 @@ void sys_program(pid_t pid, char *ret, size_t cap);
 int sys_send_fds(int socket, const void *bytes, size_t len, const int *fds, unsigned n, int flags);
 ssize_t sys_recv_fds(int socket, void *bytes, size_t cap, int *ret_fds, unsigned max, unsigned *ret_n, int flags);
 
+/* Stores up to `max` descriptors of a received message, and closes the others. Returns how many it has stored. */
+struct msghdr;
+unsigned sys_collect_fds(struct msghdr *message, int *ret_fds, unsigned max);
+
 #endif

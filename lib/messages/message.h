@@ -35,6 +35,8 @@ bool message_waiting(struct paxshm_session *s);
 /* Where a message goes. request->key has the key of a lock or name. 0, or the error of paxshm_send(). */
 int message_address(struct paxshm_session *s, const char *address, struct ring_request *request,
 		    struct message_request *ret);
+/* For "HOST/PID"; the name of a host may contain slashes. 0, -EINVAL, or -ESRCH if there is no such host. */
+int message_process_address(const struct paxshm_session *s, const char *process, struct message_request *ret);
 int message_name_address(struct paxshm_session *s, const void *key, size_t len, struct ring_request *request,
 			 struct message_request *ret);
 

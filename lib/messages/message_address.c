@@ -19,7 +19,7 @@ static int lock_address(const char *key, struct ring_request *request, struct me
 	return 0;
 }
 
-static int process_address(const struct paxshm_session *s, const char *process, struct message_request *ret)
+int message_process_address(const struct paxshm_session *s, const char *process, struct message_request *ret)
 {
 	const char *slash = strrchr(process, '/');
 	char *end;
@@ -66,7 +66,7 @@ int message_address(struct paxshm_session *s, const char *address, struct ring_r
 	if (strncmp(address, "lock:", 5) == 0)
 		return lock_address(address + 5, request, ret);
 	if (strncmp(address, "pid:", 4) == 0)
-		return process_address(s, address + 4, ret);
+		return message_process_address(s, address + 4, ret);
 	if (strncmp(address, "name:", 5) == 0)
 		return message_name_address(s, address + 5, strlen(address + 5), request, ret);
 	return -EINVAL;

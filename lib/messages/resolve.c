@@ -4,11 +4,11 @@
  * one that is named by host and pid.
  */
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "lib/core/absent.h"
 #include "lib/core/owner.h"
+#include "lib/messages/message.h"
 
 /* A session of this host. */
 static int find_session(const struct paxshm_session *s, uint32_t pid, struct paxshm_who *ret)
@@ -40,22 +40,14 @@ static int find_named(struct paxshm_session *s, uint32_t host, uint32_t pid, str
 	return rc == 0 ? -ESRCH : rc;
 }
 
-/* HOST/PID. Host names may contain slashes. */
 static int resolve_pid(struct paxshm_session *s, const char *at, struct paxshm_who *ret)
 {
-	const char *slash = strrchr(at, '/');
-	char *end;
+	struct message_request to;
+	int rc = message_process_address(s, at, &to);
 
-	if (!slash || slash == at || slash[1] < '1' || slash[1] > '9')
-		return -EINVAL;
-	errno = 0;
-	unsigned long pid = strtoul(slash + 1, &end, 10);
-	if (*end || errno || pid > INT32_MAX)
-		return -EINVAL;
-	uint32_t host = host_by_name(s, at, (size_t)(slash - at));
-	if (!host)
-		return -ESRCH;
-	return host == s->host ? find_session(s, (uint32_t)pid, ret) : find_named(s, host, (uint32_t)pid, ret);
+	if (rc)
+		return rc;
+	return to.host == s->host ? find_session(s, to.pid, ret) : find_named(s, to.host, to.pid, ret);
 }
 
 int paxshm_resolve(paxshm_session *s, const char *address, struct paxshm_who *ret_who)

@@ -28,6 +28,7 @@
 #include "tools/paxctl/supervise/guard.h"
 #include "tools/paxctl/supervise/lease.h"
 #include "tools/paxctl/supervise/pause.h"
+#include "tools/paxctl/supervise/start_paths.h"
 
 #define START_SECONDS 30 /* default of --wait */
 #define CALL_MS 1000     /* then the caller looks whether the proxy is still there, and repeats the call */
@@ -429,23 +430,6 @@ static int start_proxy(struct exec *e)
 
 /* ---- the command line ---- */
 
-/* Not resolved here: the directory need only exist on the other host. NULL: errno says why. */
-static const char *absolute_directory(const char *given)
-{
-	char *path = NULL;
-
-	if (given && *given == '/')
-		return given;
-	char *here = get_current_dir_name();
-
-	if (!here || !given)
-		return here;
-	int len = asprintf(&path, "%s/%s", here, given);
-
-	free(here);
-	return len < 0 ? NULL : path;
-}
-
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct exec *e = state->input;
@@ -495,7 +479,7 @@ int command_exec(int argc, char **argv, struct common *common)
 	command_parse(&argp, argc, argv, &e);
 	if (e.is_proxy)
 		return exec_proxy(&e.common, e.command);
-	e.directory = absolute_directory(e.directory);
+	e.directory = start_paths_absolute(e.directory); /* not resolved: it need only exist on the other host */
 	if (!e.directory) {
 		print_error("paxctl: exec: the current directory: %s; give one with --cwd\n", strerror(errno));
 		return EXIT_OS;

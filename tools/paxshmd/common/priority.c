@@ -16,6 +16,7 @@
 #include "lib/base/clock.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
+#include "tools/paxshmd/common/thread.h"
 
 #define STARVED_TIMES 4u           /* an agent starves if it waits so many times as long as it runs, */
 #define STARVED_NS (300 * 1000ull) /* and at least for so long */
@@ -123,23 +124,16 @@ static void *rescue(void *unused)
 
 static int start_rescuer(void)
 {
-	pthread_t thread;
-	sigset_t all, before;
 	int rc = pthread_getcpuclockid(pthread_self(), &state.core_clock);
 
 	if (rc)
 		return -rc;
 	state.waits_fd = open("/proc/thread-self/schedstat", O_RDONLY | O_CLOEXEC);
 	state.agent = (pid_t)syscall(SYS_gettid);
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before); /* the agent's thread handles signals */
-	rc = pthread_create(&thread, NULL, rescue, NULL);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	rc = thread_start(rescue, NULL);
 	if (rc)
 		state.agent = 0;
-	else
-		pthread_detach(thread);
-	return -rc;
+	return rc;
 }
 
 uint64_t priority_step_aside(void)

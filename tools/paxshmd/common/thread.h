@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* thread: for calls that may hang, such as those of a name service. */
+/* thread: threads beside the agent's own, as for calls of a name service, which may hang. */
 #ifndef PAXSHM_TOOLS_PAXSHMD_COMMON_THREAD_H
 #define PAXSHM_TOOLS_PAXSHMD_COMMON_THREAD_H
 

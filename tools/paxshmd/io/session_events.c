@@ -3,12 +3,12 @@
 #include "tools/paxshmd/io/session_events.h"
 
 #include <errno.h>
-#include <string.h>
 #include <sys/socket.h>
 
 #include "lib/base/base.h"
 #include "shm/atom.h"
 #include "shm/gate/arena.h"
+#include "shm/sys.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/shown_process.h"
@@ -22,31 +22,10 @@ struct control { /* room for more descriptors than a message may bring, to notic
 	_Alignas(struct cmsghdr) char bytes[CMSG_SPACE(4 * sizeof(int))];
 };
 
-/* Answers how many there are in ret; closes those for which it has no room. */
-static unsigned take_fds(struct msghdr *m, int *ret, unsigned max)
-{
-	unsigned n = 0;
-
-	for (struct cmsghdr *c = CMSG_FIRSTHDR(m); c; c = CMSG_NXTHDR(m, c)) {
-		if (c->cmsg_level != SOL_SOCKET || c->cmsg_type != SCM_RIGHTS)
-			continue;
-		for (size_t i = 0; i < (c->cmsg_len - CMSG_LEN(0)) / sizeof(int); i++) {
-			int fd;
-
-			memcpy(&fd, CMSG_DATA(c) + i * sizeof(int), sizeof(fd));
-			if (n < max)
-				ret[n++] = fd;
-			else
-				close(fd);
-		}
-	}
-	return n;
-}
-
 static unsigned handle_message(struct msghdr *m, size_t len, char first, session_events_serve *serve, void *context)
 {
 	int fds[4];
-	unsigned n = take_fds(m, fds, ARRAY_LEN(fds));
+	unsigned n = sys_collect_fds(m, fds, ARRAY_LEN(fds));
 
 	if (len == 1 && first == SOCKET_RING && !n)
 		return MESSAGE_RING;
@@ -84,7 +63,7 @@ unsigned session_events_receive(int socket, session_events_serve *serve, void *c
 			return errno == EAGAIN || errno == EINTR ? kinds : kinds | MESSAGE_HANGUP;
 		for (int i = 0; i < n; i++)
 			if (kinds & (MESSAGE_HANGUP | MESSAGE_INVALID))
-				take_fds(&message[i].msg_hdr, NULL, 0); /* ignores it, and closes its descriptors */
+				sys_collect_fds(&message[i].msg_hdr, NULL, 0); /* only closes its descriptors */
 			else
 				kinds |= handle_message(&message[i].msg_hdr, message[i].msg_len, bytes[i][0], serve,
 							context);
