@@ -7,7 +7,7 @@
 # Headers that stop the compiler stand for the missing ones. Only paxctl and the stand-ins are compiled, the rest is from $BUILD;
 # tests/packages/tarball_test.sh builds all from nothing.
 set -eu
-BUILD=${BUILD:-build}
+. tests/common.sh
 [ -e "$BUILD/paxshmd" ] || exit 0
 
 work=$(mktemp -d)
@@ -16,8 +16,7 @@ trap '[ -z "$agent" ] || { kill "$agent" && wait; }; rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 out=$work/out bin=$work/home/bin
 
-fail() {
-	echo "$1"
+after_failure() {
 	cat "$work/said"
 	exit 1
 }
