@@ -35,7 +35,7 @@ static void say_accept(struct paxos_stepping *s, uint16_t to, uint64_t slot)
 static void tell_choice(struct paxos_stepping *s, uint64_t slot)
 {
 	paxos_attach(s, paxos_say(s, PAXOS_TO_OBSERVERS, PAXOS_LEARN), slot);
-	if (s->p->config.n_voters > 3) { /* nobody learns early: say it before the next heartbeat */
+	if (s->p->config.n_voters > 1 && s->p->config.n_voters != 3) { /* only three voters learn early */
 		struct paxos_message *m = paxos_say(s, PAXOS_TO_VOTERS, PAXOS_BEAT);
 
 		m->ballot = s->p->ballot;

@@ -106,13 +106,11 @@ static void check_unconcerned(struct sim *s, const struct host *h, const struct 
 	      "a held frame keeps host %u from learning that its lock is wanted", h->id);
 }
 
-/* What the leader has applied, it feeds to observers at its own pace. The other one of two voters, as during a change
- * of the list, learns it with the next heartbeat: tell_choice() sends no frame that could be held. */
+/* What the leader has applied, it feeds to observers at its own pace. */
 static void check_host(struct sim *s, const struct host *h, const struct host *leader)
 {
+	const struct host *informed = !h->votes && applied(leader) > applied(h) ? leader : h;
 	const struct paxos *p = agent_paxos(leader->agent);
-	bool learns_later = !h->votes || p->config.n_voters == 2;
-	const struct host *informed = learns_later && applied(leader) > applied(h) ? leader : h;
 
 	CHECK(s, applied(informed) >= s->held.read_index[h->id], "a read on host %u waits for a held frame", h->id);
 	for (uint64_t slot = MAX(applied(informed), p->memory->base) + 1; slot < p->next_slot; slot++) {

@@ -72,17 +72,28 @@ Test(leader, observers_are_taught_each_choice)
 	cr_assert_null(core_said(c, PAXOS_LEARN, 0), "once");
 }
 
-Test(leader, more_than_three_voters_hear_of_a_choice_at_once)
+static void expect_news_of_a_choice(uint16_t voters)
 {
-	struct core *c = leader_of(5);
+	struct core *c = leader_of(voters);
 
 	core_propose(c, "a");
-	core_hear(c, 2, ACCEPTED(c->p.ballot, 2));
-	core_hear(c, 3, ACCEPTED(c->p.ballot, 2));
+	for (uint16_t host = 2; host <= voters / 2 + 1; host++)
+		core_hear(c, host, ACCEPTED(c->p.ballot, 2));
 	const struct paxos_send *news = core_said(c, PAXOS_BEAT, 0);
+	cr_assert_not_null(news);
 	cr_assert_eq(news->to, PAXOS_TO_VOTERS);
 	cr_assert_eq(news->message.chosen, 2);
 	cr_assert(news->message.flag, "and need not answer");
+}
+
+Test(leader, more_than_three_voters_hear_of_a_choice_at_once)
+{
+	expect_news_of_a_choice(5);
+}
+
+Test(leader, so_does_the_follower_among_two)
+{
+	expect_news_of_a_choice(2);
 }
 
 Test(leader, proposes_no_further_than_the_window)

@@ -444,7 +444,7 @@ static bool misses_the_last_change(const struct frame *f)
 {
 	if (agent_voters_in_force(hosts[stays].agent).n != 2)
 		return false;
-	return (f->to == stays && (is_paxos(f, PAXOS_ACCEPTED) || is_message(f, MSG_ERA))) ||
+	return (f->to == stays && (is_paxos(f, PAXOS_ACCEPTED) || is_paxos(f, PAXOS_BEAT) || is_message(f, MSG_ERA))) ||
 	       (f->from == stays && (is_paxos(f, PAXOS_PREVOTE) || is_paxos(f, PAXOS_FETCH)));
 }
 
