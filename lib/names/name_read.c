@@ -2,12 +2,11 @@
 #define _GNU_SOURCE
 #include "lib/names/name_read.h"
 
-#include <stdio.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "lib/base/small_file.h"
 #include "lib/core/owner.h"
+#include "shm/sys.h"
 
 #define TRIES 100u
 #define POLL_NS 500000l
@@ -63,17 +62,6 @@ void name_who(const struct paxshm_session *s, const struct name_seen *seen, stru
 	name_process_who(s, &is, ret);
 }
 
-/* What /proc tells of a program of this host. */
-static void add_program(struct paxshm_who *who)
-{
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%u/comm", who->pid);
-	ssize_t n = small_file_read(path, who->program, sizeof(who->program));
-	if (n > 0)
-		who->program[n - 1] = '\0'; /* a newline */
-}
-
 /* What the session of this host that has the name tells: since when, and perhaps which program runs. */
 static void add_holder(const struct paxshm_session *s, struct paxshm_name_info *info)
 {
@@ -101,7 +89,7 @@ void name_describe(const struct paxshm_session *s, const struct name_seen *seen,
 	if (here)
 		add_holder(s, ret);
 	if (lives && here && !s->self.foreign_pids)
-		add_program(&ret->who);
+		sys_program((pid_t)ret->who.pid, ret->who.program, sizeof(ret->who.program));
 	ret->uid = seen->row.uid;
 	ret->state = seen->row.state == NAME_STOPPING_NEXT ? PAXSHM_NAME_STOPPING : seen->row.state;
 	ret->reason = seen->row.reason;

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #include "lib/names/name_read.h"
@@ -35,6 +36,18 @@ Test(name_read, program_is_known_by_its_session_on_this_host_alone)
 	testbed_name_hold("away", (uint32_t)getpid(), "");
 	cr_expect_str_eq(who_is("away").program, "");
 	cr_expect_str_eq(who_is("away").host, "beta");
+}
+
+Test(name_read, longest_name_of_a_program_is_whole)
+{
+	struct paxshm_name_info info = PAXSHM_INIT(info);
+
+	cr_assert_eq(paxshm_register(theirs, "here", 4), 0);
+	cr_assert_eq(paxshm_ready(theirs), 0);
+	FILE *comm = fopen("/proc/self/comm", "we");
+	cr_assert(comm && fputs("fifteen-letters", comm) >= 0 && fclose(comm) == 0);
+	cr_assert_eq(paxshm_find(ours, "here", 4, NULL, &info), 0);
+	cr_expect_str_eq(info.who.program, "fifteen-letters");
 }
 
 Test(name_read, tables_that_are_being_installed_tell_nothing)
