@@ -79,7 +79,7 @@ static void *come_and_go(void *with)
 Test(top, lock_that_hosts_fight_over_is_in_nearly_every_sample)
 {
 	pthread_t user, fight;
-	unsigned n = 0;
+	unsigned n = 0, samples = 0;
 
 	cr_assert_eq(pthread_create(&user, NULL, use, NULL), 0);
 	cr_assert_eq(pthread_create(&fight, NULL, come_and_go, NULL), 0);
@@ -88,9 +88,15 @@ Test(top, lock_that_hosts_fight_over_is_in_nearly_every_sample)
 	atom_store_release(&stop_using, true);
 	pthread_join(user, NULL);
 	pthread_join(fight, NULL);
-	for (const char *at = said->out; (at = strstr(at, " k\n")); at++)
+	/* top may start after the fight, and then needs some samples to find the lock. */
+	const char *found = strstr(said->out, " k\n");
+
+	cr_assert(found, "%s", said->out);
+	for (const char *at = found + 1; (at = strstr(at, " k\n")); at++)
 		n++;
-	cr_expect_geq(n, 16, "%u of 20: %s", n, said->out);
+	for (const char *at = found; (at = strstr(at, "TAKEN/S")); at++)
+		samples++;
+	cr_expect(samples > 0 && 5 * n >= 4 * samples, "%u of %u: %s", n, samples, said->out);
 }
 
 Test(top, owner_waiters_and_hand_overs)
