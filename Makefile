@@ -45,9 +45,9 @@ INSTALL    ?= install
 JOBS       ?= $(shell nproc 2>/dev/null || echo 2)
 
 # All cores are used, unless -j says otherwise. Of several goals, as in `make clean all`, each waits for the one before it.
-# One job of `make check` and of `make check-long` mostly waits.
+# One job of `make check` mostly waits, and two of `make check-long`.
 ifeq ($(MAKELEVEL)$(word 2,$(MAKECMDGOALS)),0)
-MAKEFLAGS += -j$(if $(filter check check-long,$(MAKECMDGOALS)),$(shell expr $(JOBS) + 1),$(JOBS))
+MAKEFLAGS += -j$(shell expr $(JOBS) + $(if $(filter check,$(MAKECMDGOALS)),1,$(if $(filter check-long,$(MAKECMDGOALS)),2,0)))
 endif
 
 # Sanitizers need only line numbers, which take a quarter less time to compile.

@@ -8,7 +8,7 @@ PLAIN = $(MAKE) -s BUILD=$(CHECK_BUILD) WERROR=1
 ASAN  = $(MAKE) -s BUILD=build-asan WERROR= SAN=address,undefined
 TSAN  = $(MAKE) -s BUILD=build-tsan WERROR= SAN=thread
 
-.PHONY: check check-built check-waiting check-computing check-long long-waiting long-computing
+.PHONY: check check-built check-waiting check-computing check-long long-waiting long-sleeping long-computing
 
 # ---- make check ----
 
@@ -24,7 +24,7 @@ check: ## first: runs what a change must pass, in about ten minutes
 	@scripts/deps check
 	+@$(PLAIN) LEFT_OUT='$(LONG_ONLY)' check-built
 	+@$(MAKE) -s check-waiting check-computing
-	+@$(ASAN) JOBS=$$(($(JOBS) + 1)) suites
+	+@$(ASAN) suites
 	+@$(PLAIN) test ONLY='$(UNSANITIZED)'
 	+@$(PLAIN) gate-step
 	+@$(PLAIN) kills
@@ -43,7 +43,7 @@ check-computing:
 	+@nice -n 19 $(PLAIN) house
 	+@nice -n 19 $(PLAIN) lint-files LINT_NODES=5000 LINT_TESTS=--checks=-clang-analyzer-* \
 		LINT_DEFINES="-D__GNUC__ -D__$$(uname -m)__"
-	+@nice -n 19 $(PLAIN) gate-models campaign SIM_SEEDS=200 SIM_SECONDS=300 SIM_LEAST=200
+	+@nice -n 19 $(PLAIN) gate-models campaign SIM_SEEDS=300 SIM_SECONDS=300 SIM_LEAST=200
 	+@nice -n 19 $(ASAN) suites-built
 	+@nice -n 19 $(TSAN) threads-built
 	+@nice -n 19 $(MAKE) -s fuzz-built
@@ -53,9 +53,9 @@ check-computing:
 # With make -i, the steps after a failed one still run.
 check-long: ## long: every check in full, with the targets below, in about an hour
 	@scripts/deps check
-	+@$(PLAIN) check-built suites-built
+	+@$(PLAIN) check-built suites-built $(CHECK_BUILD)/reserve_ids
 	+@$(PLAIN) test
-	+@$(MAKE) -s long-waiting long-computing
+	+@$(MAKE) -s long-waiting long-sleeping long-computing
 	+@$(ASAN) suites
 	+@$(PLAIN) gate-step
 	+@$(PLAIN) storm-long
@@ -70,7 +70,10 @@ long-waiting:
 	+@$(PLAIN) AGENT_JOBS=2 cluster
 	+@$(PLAIN) spaces-long
 	+@$(PLAIN) examples
-	+@$(PLAIN) names-long deadlocks-long serve-long
+
+long-sleeping:
+	+@$(PLAIN) serve-long
+	+@$(PLAIN) names-long deadlocks-long
 
 long-computing:
 	+@nice -n 19 $(PLAIN) lint-files
