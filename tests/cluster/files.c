@@ -18,7 +18,7 @@ static void read_whole(void)
 	fclose(file);
 }
 
-void files_write(const char *roles)
+void files_store(const char *roles)
 {
 	char text[sizeof(whole) + 512] = "";
 	size_t len = 0;

@@ -4,7 +4,7 @@
 #define PAXSHM_TESTS_CLUSTER_FILES_H
 
 /* What the file says from now on of each host, from h1: v(oter), o(bserver), or - for: it is not there. */
-void files_write(const char *roles);
+void files_store(const char *roles);
 
 /* Host n reads it. Waits until that is done. */
 void files_reload(unsigned n);

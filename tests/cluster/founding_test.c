@@ -163,7 +163,7 @@ static void start_beside_an_observer(unsigned founders)
 	char said[512];
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 4, .idle = true });
-	files_write("vvvo---");
+	files_store("vvvo---");
 	for (unsigned n = 1; n <= 4; n++)
 		rig_start_host(n, n <= 3);
 	for (unsigned n = 1; n <= 4; n++)
@@ -171,7 +171,7 @@ static void start_beside_an_observer(unsigned founders)
 	owner = puppet_new(4);
 	cr_assert_eq(puppet_lock(owner, "k").rc, 0);
 
-	files_write("---ovvv");
+	files_store("---ovvv");
 	for (unsigned n = 5; n <= 7; n++)
 		rig_start_host(n, n < 5 + founders);
 	for (unsigned n = 5; n <= 7; n++)

@@ -40,7 +40,7 @@ Test(members, a_host_that_is_missing_in_the_file_stays_until_it_stops)
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1 });
 	owner = puppet_new(4);
 	cr_assert_eq(puppet_lock(owner, "k").rc, 0);
-	files_write("vvv-");
+	files_store("vvv-");
 	for (unsigned n = 1; n <= 3; n++)
 		files_reload(n);
 	keeps(owner, "k");
@@ -61,7 +61,7 @@ Test(members, a_host_that_is_missing_in_the_file_stays_until_it_stops)
 	RIG_WAIT(!shows(1, 4) && !shows(2, 4), "it is gone");
 
 	/* It does not come back with its old file. */
-	files_write("vvvo");
+	files_store("vvvo");
 	rig_start_host(4, false);
 	rig_log_wait(1, "the peer's host id is not in this host's configuration");
 	cr_assert_eq(rig_stop_host(4), 0);
@@ -83,7 +83,7 @@ static void wait_for_voters(const char *roles, const char *list)
 
 static void reload_all(const char *roles)
 {
-	files_write(roles);
+	files_store(roles);
 	for (unsigned n = 1; n <= strlen(roles); n++)
 		if (roles[n - 1] != '-' && rig_runs(n))
 			files_reload(n);
@@ -102,7 +102,7 @@ static void take(struct puppet *p, uint64_t *token)
 
 static void change(const char *roles, const char *order, struct puppet *const takers[2], uint64_t *token)
 {
-	files_write(roles);
+	files_store(roles);
 	for (; *order; order++) {
 		files_reload((unsigned)(*order - '0'));
 		take(takers[0], token);
@@ -148,7 +148,7 @@ Test(members, one_file_that_was_not_copied_stops_the_change_and_not_the_cluster)
 	char said[8192];
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 2 });
-	files_write("vvvvv");
+	files_store("vvvvv");
 	for (unsigned n = 1; n <= 5; n++)
 		if (n != 2)
 			files_reload(n);
@@ -178,14 +178,14 @@ Test(members, another_machine_replaces_a_voter_that_is_gone)
 	struct puppet *owner;
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1, .idle = true });
-	files_write("vvv-");
+	files_store("vvv-");
 	for (unsigned n = 1; n <= 3; n++)
 		rig_start_host(n, true);
 	rig_settle(0);
 	owner = puppet_new(1);
 	cr_assert_eq(puppet_lock(owner, "k").rc, 0);
 	rig_kill_host(3);
-	files_write("vv-v");
+	files_store("vv-v");
 	rig_start_host(4, false);
 	files_reload(1);
 	files_reload(2);
@@ -205,7 +205,7 @@ Test(members, a_host_that_comes_back_with_an_old_file_follows_the_others)
 	wait_for_voters("vvvvv", "1,2,3,4,5");
 	rig_unwatch(3);
 	cr_assert_eq(rig_stop_host(3), 0);
-	files_write("vvvoo");
+	files_store("vvvoo");
 	rig_start_host(3, false);
 	rig_settle(3);
 	p = puppet_new(3);
@@ -213,7 +213,7 @@ Test(members, a_host_that_comes_back_with_an_old_file_follows_the_others)
 	RIG_WAIT(rig_paxctl(said, 3, "status") == 0 && strstr(said, "next      voters h1 h2 h3; waits for h"), "%s",
 		 said);
 	puppet_free(p);
-	files_write("vvvvv");
+	files_store("vvvvv");
 	files_reload(3);
 	RIG_WAIT(rig_status(3).role == 1, "it votes");
 	rig_end();
@@ -292,7 +292,7 @@ static void reload_first(const char *roles, unsigned reloaded, const char *leade
 {
 	begin(&(struct rig_plan){ .voters = 3, .observers = 2 }, reloaded);
 	let_lead(leader);
-	files_write(roles);
+	files_store(roles);
 	files_reload(reloaded);
 	files_reload(reloaded); /* by now the file of before does not name the missing host either */
 	keeps(precious.owner, "precious");
@@ -339,7 +339,7 @@ Test(members, a_voter_that_was_declared_down_and_is_missing_in_the_file_still_ma
 	take(p, &(uint64_t){ 0 }); /* by then that is agreed on */
 	rig_unwatch(2);
 	rig_kill_host(2);
-	files_write("vv-v");
+	files_store("vv-v");
 	files_reload(1);
 	rig_signal_agent(3, SIGCONT);
 	cr_assert_eq(puppet_lock(p, "cold").rc, 0);
@@ -357,12 +357,12 @@ Test(members, a_former_voter_with_an_old_file_connects_again_at_once)
 	wait_for_voters("vvov", "1,2,4");
 	rig_unwatch(3);
 	cr_assert_eq(rig_stop_host(3), 0);
-	files_write("vvvo");
+	files_store("vvvo");
 	rig_start_host(3, false);
 	rig_settle(3);
 	owner = puppet_new(3);
 	cr_assert_eq(puppet_lock(owner, "k").rc, 0);
-	files_write("vvov");
+	files_store("vvov");
 	for (unsigned n = 1; n <= 4; n += 3) {
 		let_lead(rig->host[n].name);
 		files_reload(n);
@@ -378,7 +378,7 @@ Test(members, a_former_voter_with_an_old_file_connects_again_at_once)
 static void begin_without_h5(void)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 2, .idle = true });
-	files_write("vvvo-");
+	files_store("vvvo-");
 	for (unsigned n = 1; n <= 4; n++)
 		rig_start_host(n, n <= 3);
 	rig_settle(0);
@@ -386,7 +386,7 @@ static void begin_without_h5(void)
 
 static void let_h5_lead(const char *roles)
 {
-	files_write(roles);
+	files_store(roles);
 	rig_start_host(5, false);
 	files_reload(1);
 	files_reload(2);
@@ -419,7 +419,7 @@ Test(members, so_does_an_observer_that_comes_back_with_an_old_file)
 	rig_unwatch(4);
 	cr_assert_eq(rig_stop_host(4), 0);
 	let_h5_lead("vv-ov");
-	files_write("vvvo-");
+	files_store("vvvo-");
 	rig_start_host(4, false);
 	RIG_WAIT(rig_paxctl(said, 4, "lock", "-w", "1", "k", "--", "true") == 0, "%s", said);
 	rig_end();
@@ -439,7 +439,7 @@ static void time_change(struct stopwatch *w, const char *roles, const char *list
 	cr_assert_geq(stopwatch_lap_us(w), 0);
 	usleep(REST_US);
 	rest = stopwatch_lap_us(w);
-	files_write(roles);
+	files_store(roles);
 	for (unsigned n = 1; n <= 4; n++) {
 		files_reload(n);
 		rig_back(n);

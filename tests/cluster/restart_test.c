@@ -89,7 +89,7 @@ Test(restart, a_leader_that_is_missing_in_the_new_file_is_still_connected_to)
 	RIG_WAIT(rig_paxctl(said, 1, "leader", "move", "h3") == 0, "%s", said);
 	owner = puppet_new(5);
 	cr_assert_eq(puppet_lock(owner, "k").rc, 0);
-	files_write("vv-vo");
+	files_store("vv-vo");
 	service_manager_restart(5);
 	rig_log_wait(5, "event=host.unlisted peer=h3");
 	cr_assert_eq(puppet_check(owner, "k"), 0);

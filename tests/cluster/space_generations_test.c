@@ -263,7 +263,7 @@ static void replace_voters(const char *roles)
 {
 	uint64_t before = complete_for(1);
 
-	files_write(roles);
+	files_store(roles);
 	for (unsigned n = 1; n <= rig->n; n++)
 		files_reload(n);
 	for (unsigned n = 1; n <= rig->n; n++)
