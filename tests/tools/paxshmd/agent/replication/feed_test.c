@@ -98,6 +98,26 @@ Test(feed, the_next_holder_and_the_first_waiter_hear_of_a_grant_at_once)
 	cr_assert(lags(7));
 }
 
+/* No direct hand-off tells them. */
+Test(feed, readers_hear_of_their_grant_at_once)
+{
+	ready_under_load();
+	struct ring_completion c = acquire(&hosts[4], sessions[4], "k");
+	struct ring_request read = wish(REQUEST_ACQUIRE, 0, "k", 0);
+
+	read.mode = LOCK_MODE_PR;
+	for (uint16_t host = 5; host <= 6; host++) {
+		request(&hosts[host], sessions[host], read);
+		finish_round();
+	}
+	release(&hosts[4], sessions[4], &c);
+	for (uint16_t host = 5; host <= 6; host++) {
+		cr_assert_not(lags(host));
+		cr_assert_eq(result_at(host, &c), 0);
+	}
+	cr_assert(lags(7));
+}
+
 Test(feed, a_name_reaches_all_hosts_at_once)
 {
 	ready_under_load();
