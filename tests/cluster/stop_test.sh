@@ -13,6 +13,7 @@ unset SLURM_JOB_ID PBS_JOBID LSB_JOBID FLUX_JOB_ID
 P=/scratch/projects/climate/run-2041/services/results-database
 record='echo >>"${PAXSHM_NAME##*/}.starts"; exec sleep 1000'
 
+after_timeout() { exit 1; }
 has_starts() { [ "$(wc -l <"$1.starts")" = "$2" ]; }
 is_free() { ! paxctl ls | grep -q "/$1\$"; }
 has_waiter() { paxctl lookup --json "$P/$1" | grep -q '"waiting_hosts": 1'; }

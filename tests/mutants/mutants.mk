@@ -31,7 +31,8 @@ FINDERS = $(sort $(shell awk -F '|' -v only=' $(ONLY) ' '/^[A-Z]/ && (only == " 
 
 .PHONY: mutants-built mutants storm-mutants
 mutants-built:
-	+@$(MAKE_MUTANTS) $(addprefix $(MUTANT_BUILD)/,$(or $(FINDERS),$(error tests/mutants/list has no $(ONLY))))
+	$(if $(FINDERS),,$(error tests/mutants/list has no $(ONLY)))
+	+@$(MAKE_MUTANTS) $(addprefix $(MUTANT_BUILD)/,$(filter-out %.sh,$(FINDERS))) $(if $(filter %.sh,$(FINDERS)),tools)
 
 mutants: mutants-built ## long: a test must find each planted mistake: ONLY="APPLY_TWICE NO_REPROPOSAL"
 	@BUILD=$(MUTANT_BUILD) TEST_JOBS=$(JOBS) tests/mutants/run $(ONLY)
