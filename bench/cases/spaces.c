@@ -7,6 +7,7 @@
 #include <math.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "bench/cases/local.h"
@@ -169,6 +170,7 @@ static void measure_idle(struct bench *b, const struct space_names *names)
 	unsigned n = names->n, n_voters = b->cluster.voters;
 	struct voter voters[n_voters];
 
+	memset(voters, 0, sizeof(voters));
 	progress("spaces", "idle");
 	for (unsigned i = 0; i < n_voters; i++)
 		if (!find_processes(&voters[i], b->cluster.socket[i], names)) {

@@ -135,6 +135,7 @@ int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_s
 	name_copy(out.space, t->space);
 	host_name(s, t->self, out.host);
 	host_name(s, out.leader_id, out.leader);
+	/* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): check_call() has refused NULL */
 	memcpy(ret_status, &out, known);
 	return 0;
 }

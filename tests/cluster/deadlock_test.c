@@ -39,12 +39,12 @@ static unsigned lines(const char *text)
 
 struct member {
 	paxshm_session *s;
-	bool shares, by_handle;
-	char held[PAXSHM_KEY_MAX + 1];
 	const char *wanted;
 	pthread_barrier_t *all_hold;
 	pthread_t thread;
 	int result; /* atomic */
+	bool shares, by_handle;
+	char held[PAXSHM_KEY_MAX + 1];
 };
 
 static void *hold_and_wait(void *arg)

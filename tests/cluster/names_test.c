@@ -131,9 +131,9 @@ Test(names, rows_8_13_addresses_stand_for_processes)
 
 struct finder {
 	pthread_t thread;
-	unsigned host;
 	uint64_t newer;
 	struct paxshm_name_info info;
+	unsigned host;
 	int rc;
 };
 
