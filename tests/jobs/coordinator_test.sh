@@ -163,6 +163,19 @@ END
 	refused 'two agents on a' "${job[@]}" --hosts a,b --launcher 'printf "paxshm x a\npaxshm x a\n"; :' -- true
 }
 
+# paxctl finds the log and the failure in one turn.
+prints_the_end_of_a_long_log() {
+	program launcher <<'END'
+kill -STOP $PPID
+seq -f 'line %g of a long banner' 300 >&2
+echo 'paxshm failed a do this instead'
+kill -CONT $PPID
+exec sed -n '/^end$/q'
+END
+	refused '^paxctl: a: do this instead$' "${job[@]}" --launcher 'exec ./launcher {host}' --hosts a -- true
+	says '^a: line 300 of'
+}
+
 # The launcher writes a megabyte to each stream before it reads, and again while paxctl is sending.
 forwards_the_roll_calls_of_1023_nodes() {
 	program launcher <<'END'
@@ -248,4 +261,4 @@ run_cases runs_the_command leaves_the_command_as_it_would_be refuses_wrong_optio
 	serves_the_programs_after_sigterm serves_the_programs_when_paxctl_is_killed is_interrupted_during_the_start \
 	names_the_nodes_that_fail forwards_the_roll_calls_of_1023_nodes raises_the_limit_of_descriptors \
 	hides_the_node_from_a_launcher_that_copies_variables loses_no_line_of_flux refuses_the_parallel_universe \
-	lets_a_suspended_job_lose_its_locks
+	prints_the_end_of_a_long_log lets_a_suspended_job_lose_its_locks

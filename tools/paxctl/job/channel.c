@@ -13,7 +13,7 @@
 #include "tools/paxctl/job/process.h"
 
 #define SPARE_DESCRIPTORS 16u
-#define LAST_READS 1024u /* after a launcher has ended; a process that it left behind may write for ever */
+#define READS_MAX 1024u /* in a row: a launcher, or a process that it left behind, may write for ever */
 
 /* ---- starting ---- */
 
@@ -174,10 +174,15 @@ static bool receive(struct channel *c, struct launch *l, struct line_reader *r)
 	return n > 0;
 }
 
+static void receive_all(struct channel *c, struct launch *l, struct line_reader *r)
+{
+	for (unsigned i = 0; i < READS_MAX && receive(c, l, r); i++)
+		;
+}
+
 static void receive_rest(struct channel *c, struct launch *l, struct line_reader *r)
 {
-	for (unsigned i = 0; i < LAST_READS && receive(c, l, r); i++)
-		;
+	receive_all(c, l, r);
 	end_reader(c, l, r);
 }
 
@@ -253,8 +258,8 @@ void channel_wait(struct channel *c, int wake_fd, uint64_t deadline_ns)
 	for (unsigned i = 0; i < c->count; i++) {
 		struct launch *l = &c->launches[i];
 
-		if (c->polled[2 * i + 1].revents)
-			receive(c, l, &l->errors);
+		if (c->polled[2 * i + 1].revents) /* first, because the log may explain a line of the output */
+			receive_all(c, l, &l->errors);
 		if (c->polled[2 * i].revents & ~POLLOUT)
 			receive(c, l, &l->output);
 	}
