@@ -120,6 +120,15 @@ says 'no answer in time' 'the receiver may have got the message'
 status 'no answer in time from another host' 70 on "$two" paxctl call -w 0.2 lock:deaf x
 kill $deaf
 
+# The file for the command's input takes only a part of the message.
+paxctl lock limited -- sh -c 'ulimit -f 1 && exec paxctl recv -- cat' 2>limited.log &
+limited=$!
+until_true 'the limited program receives' paxctl call lock:limited x
+status 'a message above the file size limit' 70 paxctl call -w 20 lock:limited "$(printf %02000d 0)"
+grep -q 'cannot be started: File too large' limited.log || fail "the limited program says: $(cat limited.log)"
+status 'the limited program goes on' 0 paxctl call -w 20 lock:limited x
+kill $limited
+
 # The command ends its server in the middle of the call.
 for caller in "$one" "$two"; do
 	# shellcheck disable=SC2016

@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/process/fork.h"
 #include "tools/common/usage.h"
@@ -149,16 +150,22 @@ int fail_for_message(const paxshm_session *s, const char *address, int rc)
 
 /* ---- a command for a message ---- */
 
-/* Files, not pipes: a command that does not read its input, or writes more than a reply has, waits for nobody. */
+/* Files, not pipes: a command that does not read its input, or writes more than a reply has, waits for nobody.
+ * Returns a descriptor or -errno. */
 static int file_with(const void *bytes, size_t len)
 {
 	int fd = memfd_create("message", MFD_CLOEXEC);
 
-	if (fd >= 0 && len && pwrite(fd, bytes, len, 0) != (ssize_t)len) {
-		close(fd);
-		return -1;
-	}
-	return fd;
+	if (fd < 0)
+		return -errno;
+	ssize_t n = len ? pwrite(fd, bytes, len, 0) : 0;
+
+	if (n == (ssize_t)len)
+		return fd;
+	int rc = n < 0 ? -errno : -EFBIG;
+
+	close(fd);
+	return rc;
 }
 
 static _Noreturn void become_command(char **command, uint32_t uid, int in, int out)
@@ -203,7 +210,7 @@ static int read_reply(const char *command, int status, bool wanted, int out, cha
 int run_with_message(char **command, const struct paxshm_message *message, char *reply, int *ret_exit)
 {
 	int in = file_with(message->bytes, message->len), out = file_with("", 0), status = 0, rc = -EREMOTEIO;
-	pid_t pid = in >= 0 && out >= 0 ? fork_child(FORK_SURVIVES) : -errno;
+	pid_t pid = in >= 0 && out >= 0 ? fork_child(FORK_SURVIVES) : MIN(in, out);
 
 	if (pid == 0)
 		become_command(command, message->uid, in, out);
