@@ -426,10 +426,10 @@ int loop_uring_open(struct loop **ret, enum loop_flavour flavour, const char **r
 		return -ENOSYS;
 	}
 	/* A child with the ring's mapping would keep the ring and its sockets open after this process has ended. */
-	rc = io_uring_ring_dontfork(&u->ring);
-	if (rc < 0) {
+	if (io_uring_ring_dontfork(&u->ring) < 0) {
 		loop_close(&u->base);
-		return rc;
+		*ret_why = "madvise() fails for the mappings of io_uring, so child processes would inherit them";
+		return -ENOSYS;
 	}
 	(void)io_uring_register_ring_fd(&u->ring); /* saves looking the ring up in each call; not vital */
 	*ret = &u->base;

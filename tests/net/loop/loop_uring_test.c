@@ -13,11 +13,11 @@
 
 /* ---- opening ---- */
 
-static void forbid_io_uring(int with_errno)
+static void forbid(unsigned system_call, int with_errno)
 {
 	struct sock_filter filter[] = {
 		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_io_uring_setup, 0, 1),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, system_call, 0, 1),
 		BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | (unsigned)with_errno),
 		BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
 	};
@@ -39,7 +39,7 @@ ParameterizedTest(int *error, loop_uring, forbidden_io_uring_is_told_and_epoll_t
 	struct loop *untouched = (struct loop *)1, *l = untouched;
 	const char *why = NULL;
 
-	forbid_io_uring(*error);
+	forbid(SYS_io_uring_setup, *error);
 	cr_assert_eq(loop_open(&l, LOOP_URING, &why), -ENOSYS);
 	cr_expect_eq(l, untouched);
 	cr_expect_not_null(why);
@@ -47,6 +47,19 @@ ParameterizedTest(int *error, loop_uring, forbidden_io_uring_is_told_and_epoll_t
 	cr_assert_eq(loop_open(&l, LOOP_AUTO, &why), 0);
 	cr_expect_str_eq(loop_engine_name(l), "epoll");
 	cr_expect_not_null(why);
+	loop_close(l);
+}
+
+Test(loop_uring, epoll_is_taken_if_children_would_inherit_the_ring)
+{
+	const char *why = NULL;
+	struct loop *l;
+
+	loop_close(open_engine(LOOP_PLAIN));
+	forbid(SYS_madvise, EPERM);
+	cr_assert_eq(loop_open(&l, LOOP_AUTO, &why), 0);
+	cr_expect_str_eq(loop_engine_name(l), "epoll");
+	cr_expect(why && strstr(why, "madvise"));
 	loop_close(l);
 }
 
