@@ -67,7 +67,7 @@ static int find_own_file(struct dl_phdr_info *info, size_t size, void *ret)
 
 static bool is_program(const char *folder, const char *from_there, const char *name, char ret[PATH_MAX])
 {
-	return snprintf(ret, PATH_MAX, "%s/%s%s", folder, from_there, name) < PATH_MAX && access(ret, X_OK) == 0;
+	return snprintf(ret, PATH_MAX, "%s/%s%s", folder, from_there, name) < PATH_MAX && check_file(ret, NULL) == 0;
 }
 
 static bool find_installed(const char *name, char ret[PATH_MAX])

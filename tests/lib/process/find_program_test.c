@@ -54,4 +54,5 @@ Test(find_program, an_installed_program_comes_before_path)
 	cr_assert(realpath("/proc/self/exe", own));
 	cr_assert_str_eq(find_own_program(strrchr(own, '/') + 1, "", room), own);
 	cr_assert_str_eq(find_own_program("not-installed", NULL, room), "not-installed");
+	cr_assert_str_eq(find_own_program("../process", NULL, room), "../process", "a directory is no program");
 }
