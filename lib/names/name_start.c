@@ -103,6 +103,11 @@ static pid_t spawn_paxctl(struct name_start *start, const char **argv, char *con
 		return -errno;
 	for (unsigned i = 0; i < 2; i++)
 		ends[i] = descriptor_above_stdio(ends[i]);
+	if (MIN(ends[0], ends[1]) <= STDERR_FILENO) {
+		close(ends[0]);
+		close(ends[1]);
+		return -EMFILE;
+	}
 	pid_t pid = spawn(&(struct spawn){
 		.file = find_own_program("paxctl", NULL, installed),
 		.argv = argv,

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -53,6 +54,28 @@ Test(name_start, paxctl_is_found_in_path)
 	unsetenv("PAXSHM_PAXCTL");
 	setenv("PATH", path, 1);
 	cr_expect_eq(run(), 0);
+}
+
+/* The pipe for paxctl's report would be its standard input and output. */
+Test(name_start, only_standard_descriptors_are_free)
+{
+	struct rlimit before;
+
+	write_paxctl("true");
+	setenv("PAXSHM_PAXCTL", file, 1);
+	close(STDIN_FILENO);
+	close(STDOUT_FILENO);
+	cr_assert_eq(getrlimit(RLIMIT_NOFILE, &before), 0);
+	int lowest_free = fcntl(STDERR_FILENO, F_DUPFD, 4);
+
+	close(lowest_free);
+	cr_assert_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ lowest_free, before.rlim_max }), 0);
+	while (fcntl(STDERR_FILENO, F_DUPFD, 3) >= 0)
+		;
+	int rc = run();
+
+	cr_assert_eq(setrlimit(RLIMIT_NOFILE, &before), 0);
+	cr_expect_eq(rc, -EMFILE);
 }
 
 /* A signal that the caller ignores or blocks would not end the program either. A shell blocks them itself while it
