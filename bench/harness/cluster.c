@@ -173,8 +173,7 @@ void bench_cluster_stop(struct bench_cluster *c)
 	if (c->pid > 0) {
 		/* Not reaped yet: the pid is still its own. It ends its agents first. */
 		kill(c->pid, SIGTERM);
-		while (waitpid(c->pid, NULL, 0) < 0 && errno == EINTR)
-			;
+		wait_for_child(c->pid);
 	}
 	c->pid = 0;
 	c->n = 0;

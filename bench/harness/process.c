@@ -42,7 +42,7 @@ double process_free_bytes(void)
 		char limit[32] = "max";
 
 		*slash = '\0';
-		snprintf(path, sizeof(path), "/sys/fs/cgroup%s/memory.max", group + strspn(group, ":"));
+		snprintf(path, sizeof(path), "/sys/fs/cgroup%s/memory.max", group);
 		small_file_value(path, "", limit, sizeof(limit));
 		if (strcmp(limit, "max") != 0)
 			bytes = MIN(bytes, strtod(limit, NULL));

@@ -9,7 +9,7 @@
  *
  * Nothing here waits for the agent, except async_close(). The descriptor of paxshm_fd() wakes the program: the agent
  * sends SOCKET_LOOK once for each time that the library sets session_rings.watch, and the timer covers deadlines and
- * agents that do not read that word.
+ * an agent that hangs or dies.
  *
  * Used by: lock.c, events.c and open.c.
  */

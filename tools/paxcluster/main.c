@@ -2,7 +2,6 @@
 /* paxcluster: agents on this machine, for demos, tests and benchmarks. paxcluster(1). */
 #define _GNU_SOURCE
 #include <argp.h>
-#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,12 +7,11 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/process/fork.h"
 #include "tools/paxctl/job/environment.h"
 
 #define NAMES_SHOWN 16u
 #define NAMES_BYTES (NAMES_SHOWN * (PAXSHM_NAME_BYTES + 2) + 32)
-#define SHELL_CANNOT_RUN 126
-#define SHELL_NOT_FOUND 127
 
 /* Prints the log of `l`, if given, which may explain the trouble, and then one line. Trouble ends a start. */
 static __attribute__((format(printf, 3, 4))) void trouble(struct coordinator *c, struct launch *l, const char *format,
@@ -227,7 +226,7 @@ static void say_start_ended(struct coordinator *c, struct launch *l, const char 
 		snprintf(names, sizeof(names), "%s", l->host);
 	else
 		name_silent(c, names);
-	if ((code == SHELL_CANNOT_RUN || code == SHELL_NOT_FOUND) && kind != LAUNCHER_COMMAND)
+	if ((code == EXIT_NOT_RUN || code == EXIT_NOT_FOUND) && kind != LAUNCHER_COMMAND)
 		trouble(c, l, "%s: cannot run %s; " LAUNCHER_INSTALL, names, c->launcher->agent);
 	else if (kind == LAUNCHER_SSH || kind == LAUNCHER_PBS)
 		trouble(c, l, "no answer from %s: ssh %s; check that \"ssh %s\" logs in without a question", names, how,

@@ -192,7 +192,7 @@ static _Noreturn void end_without_guard(const struct foreground *f, bool has_oth
 
 static _Noreturn void foreground_main(const struct foreground *f, int fd, bool has_others)
 {
-	int signals = -1, word, status = 0;
+	int signals = -1, word;
 
 	for (;;) {
 		struct pollfd fds[2] = { { .fd = fd, .events = POLLIN }, { .fd = signals, .events = POLLIN } };
@@ -211,8 +211,8 @@ static _Noreturn void foreground_main(const struct foreground *f, int fd, bool h
 			break;
 		heed(f, word, &signals, fd);
 	}
-	while (waitpid(f->guard, &status, 0) < 0 && errno == EINTR)
-		;
+	int status = wait_for_child(f->guard);
+
 	if ((f->apart || *f->due_ms) && !has_others) /* nobody is left unless the guard was killed */
 		process_tree_kill();
 	exit_like(status);

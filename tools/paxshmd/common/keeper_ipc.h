@@ -56,7 +56,7 @@ enum ipc_kind {
 	IPC_PIDFD,          /* slot, place; fd: the session has this process, too; no fd: that process has ended */
 	IPC_SOCKET_CLOSED,  /* slot */
 	IPC_SESSION_ENDED,  /* slot: close all of its descriptors */
-	IPC_LINK,           /* no longer sent; the later kinds keep their numbers */
+	IPC_LINK,           /* only agents of 0.1.0 sent it. Compatibility: ends with 0.4.0; its number stays */
 	IPC_SPACE_WANTED,   /* space, locks, generation, founding; fds: both ends of a new channel: start this space */
 	IPC_IDLE,           /* stop this space */
 	/* space: end it here, with its sessions, and record nothing. No answer comes, and SPACE_WANTED may follow at

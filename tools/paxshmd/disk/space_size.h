@@ -2,6 +2,7 @@
 /*
  * space_size: a file in a space's state directory with the `locks` of that space. Release 0.2.0 keeps the size only
  * there. Since then the ledger has it, and this file counts only for a space without a record.
+ * Compatibility: stays, for stored files.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_DISK_SPACE_SIZE_H
 #define PAXSHM_TOOLS_PAXSHMD_DISK_SPACE_SIZE_H

@@ -8,9 +8,9 @@
  * It consists of arrays of fixed size and of indices into them (0: none), and changes only under undo.
  *
  * request    what one call of a session waits for: a lock, or the name of its holder
- * host lock  one key that this host holds, keeps idle or waits for; it has the gate (shm/gate/gate.h) with the same
- * index command    a numbered command of this host that is not known to be applied yet inbox      a snapshot: received,
- * or being installed; else room to make one for another host
+ * host lock  one key that this host holds, keeps idle or waits for; its gate (shm/gate/gate.h) has the same index
+ * command    a numbered command of this host that is not known to be applied yet
+ * inbox      a snapshot: received, or being installed; else room to make one for another host
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_CORE_AGENT_STATE_H
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_CORE_AGENT_STATE_H

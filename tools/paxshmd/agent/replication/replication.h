@@ -110,7 +110,7 @@ void feed_pass_on(struct agent *a, uint16_t host, uint64_t after, uint64_t last)
 void feed_flush(struct agent *a); /* sends what must not wait; after apply_chosen() */
 void feed_turn(struct agent *a);
 uint64_t feed_wake_at(const struct agent *a);
-void send_feed_wanted(struct agent *a); /* then: asks for them */
+void send_feed_wanted(struct agent *a); /* asks the leader for the slots that it holds back */
 void receive_feed_wanted(struct agent *a, uint16_t from, struct reader *r);
 
 /* ---- feed_pace.c: the leader waits for observers that fall behind ---- */
