@@ -112,10 +112,10 @@ lose_one_of_three() {
 	rises late
 }
 
-# run_cases FUNCTION…: all at once, or only $ONLY.
+# run_cases FUNCTION…: all at once, or only $CASE.
 run_cases() {
 	cases=
-	for name in ${ONLY:-"$@"}; do
+	for name in ${CASE:-"$@"}; do
 		(
 			$name
 			exit $bad

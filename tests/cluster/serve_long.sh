@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The slow tests of paxctl serve, such as more jobs than host ids: `make serve-long`. ONLY=CASE runs one case; JOINS and
+# The slow tests of paxctl serve, such as more jobs than host ids: `make serve-long`. CASE=NAME runs one case; JOINS and
 # AT_ONCE set the number of jobs, SERVERS that of servers.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/hosts.sh
@@ -225,7 +225,7 @@ for i in 1 2 3; do add_host h$i 10.9.0.$i; done
 add_host lost 10.9.0.4
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12
-for name in ${ONLY:-ids_are_used_again ids_of_jobs_that_vanish_are_used_again places_of_servers_are_used_again \
+for name in ${CASE:-ids_are_used_again ids_of_jobs_that_vanish_are_used_again places_of_servers_are_used_again \
 	a_full_cluster_is_reported a_restart_needs_no_flock \
 	a_suspended_job_joins_again_if_its_id_was_given_away a_lost_server_is_replaced guests_are_fed_through_relays}; do
 	echo "$name"

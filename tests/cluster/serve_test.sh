@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # paxctl serve and paxctl job --join, on hosts that share a home directory. Each case has a cluster of its own, and
-# mostly waits for leases, so all cases run at once. ONLY=CASE runs one.
+# mostly waits for leases, so all cases run at once. CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/hosts.sh
 . tests/cluster/serve.sh

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # An agent whose socket, lock file or directory is removed, and a user who starts `paxshmd --single` twice. Each case has
-# namespaces of its own, with an empty /tmp and /run, and all run at once. ONLY=CASE runs one.
+# namespaces of its own, with an empty /tmp and /run, and all run at once. CASE=NAME runs one.
 # shellcheck disable=SC2015,SC2016,SC2086,SC2317
 set -u
 
@@ -16,7 +16,7 @@ alone='unshare --map-user=4321 --map-group=4321 --keep-caps -mp --fork --kill-ch
 if [ "${1:-}" != inside ]; then
 	$alone mount -t tmpfs run /run 2>/dev/null || skip "sockets that are removed ($alone is not allowed here)"
 	pids=
-	for name in ${ONLY:-$CASES}; do
+	for name in ${CASE:-$CASES}; do
 		$alone "$0" inside "$name" &
 		pids="$pids $!"
 	done

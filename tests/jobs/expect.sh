@@ -42,11 +42,11 @@ program() { # program NAME <SCRIPT
 	{ echo '#!/bin/sh' && cat; } >"$1" && chmod +x "$1"
 }
 
-# run_cases CASE...: calls each function in an empty folder, then after_case. ONLY="CASE..." selects some.
+# run_cases CASE...: calls each function in an empty folder, then after_case. CASE="NAME..." selects some.
 run_cases() {
 	local top=$PWD began
-	for test_case in ${ONLY:-$*}; do
-		[[ " $* " = *" $test_case "* ]] || continue
+	for test_case in ${CASE:-$*}; do
+		[[ " $* " = *" $test_case "* ]] || { fail "this test has no such case" && continue; }
 		began=$SECONDS
 		mkdir -m 777 "$top/$test_case" && cd "$top/$test_case" || exit 1
 		"$test_case"
