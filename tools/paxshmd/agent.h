@@ -207,7 +207,7 @@ enum agent_action_kind {
 	ACTION_BANNED,
 	ACTION_BAD_PEER, /* to = host, text: it sent an invalid frame: drop the link */
 	ACTION_HELLO,    /* agent_hello() has changed */
-	ACTION_RELINK,   /* to = host: connect anew, to send it the hello */
+	ACTION_RELINK,   /* to = host: connect anew, to exchange hellos */
 	/* to = host: try once to connect to this observer, unless a link stands or is being made. AGENT_LINK_UP follows
 	 * on both hosts, or nothing does. The link stays until it breaks, and is not made again unasked */
 	ACTION_LINK,

@@ -79,7 +79,14 @@ static void publish(struct agent *a, uint16_t host)
 void levels_link_up(struct agent *a, uint16_t host)
 {
 	a->levels.look = true;
+	a->levels.peer[host].linked_ns = a->now_ns;
 	send_level(a, host, false);
+}
+
+/* An agent that was stopped right after its hello keeps its link, and the lowest level would stay unknown. */
+static bool is_silent(const struct agent *a, const struct peer_level *p)
+{
+	return a->commands.leading && !p->known && a->now_ns - p->linked_ns > a->config.host_lease_ns;
 }
 
 /* Also to a peer of which this host hears nothing: it may hear us. */
@@ -92,7 +99,9 @@ static void repeat(struct agent *a)
 		const struct peer_level *p = &a->levels.peer[host];
 		bool asks = host == a->paxos.leader && !a->levels.all_known;
 
-		if (a->linked[host] && (!p->heard || asks))
+		if (a->linked[host] && is_silent(a, p))
+			agent_act(a, ACTION_RELINK)->to = host;
+		else if (a->linked[host] && (!p->heard || asks))
 			send_level(a, host, p->known && !asks);
 	}
 }

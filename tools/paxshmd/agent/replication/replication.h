@@ -383,6 +383,7 @@ struct peer_level {
 	bool waits;      /* our last announcement said that the lowest level is not known yet */
 	bool ahead;      /* its cluster uses a level that this build does not have: its frames are ignored */
 	bool is_too_old; /* its hello is one of release 0.1.0, and the log has said so */
+	uint64_t linked_ns;
 };
 
 struct levels {

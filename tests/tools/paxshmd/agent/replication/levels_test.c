@@ -62,6 +62,25 @@ Test(levels, a_name_that_was_refused_is_granted_as_soon_as_the_leader_knows_ever
 	cr_assert(answered(&hosts[asker], s, &c));
 }
 
+Test(levels, the_leader_drops_a_host_that_announces_no_level_within_a_lease)
+{
+	ready(3, 64);
+	struct host *leads = &hosts[leader()];
+	unsigned lease_ms = (unsigned)(leads->config.host_lease_ns / NS_PER_MS);
+
+	pass(2 * lease_ms);
+	silent_host = leader() == 3 ? 1 : 3;
+	is_lost = is_unknown;
+	link_to(&hosts[silent_host], leader());
+	const struct peer_level *peer = &leads->agent->levels.peer[silent_host];
+	uint64_t linked_ns = peer->linked_ns;
+
+	pass(lease_ms - 100);
+	cr_assert_eq(peer->linked_ns, linked_ns);
+	pass(1100);
+	cr_assert_gt(peer->linked_ns, linked_ns, "the rig connects the two again");
+}
+
 /* ---- earlier releases ---- */
 
 static void says_hello(uint8_t level)
