@@ -164,6 +164,15 @@ static bool all_follow(const struct sim *s, const struct host *leader, uint64_t 
 	return true;
 }
 
+static bool majority_votes(const struct sim *s, const struct host *leader)
+{
+	unsigned votes = 0;
+
+	for (unsigned id = 1; id <= s->n_hosts; id++)
+		votes += s->host[id].agent && agent_paxos(s->host[id].agent)->config.votes;
+	return 2 * votes > agent_paxos(leader->agent)->config.n_voters;
+}
+
 void held_check_rest(struct sim *s)
 {
 	bool holds = false;
@@ -177,7 +186,7 @@ void held_check_rest(struct sim *s)
 		s->held.ballot = p->ballot;
 	if (!holds || s->held.ballot != p->ballot || !all_follow(s, leader, 0))
 		return;
-	if (p->config.n_voters == 2) /* the follower learns of a choice only with the next heartbeat, held or not */
+	if (!majority_votes(s, leader)) /* nothing can be chosen, held or not */
 		return;
 	sim_mark(s, MARK_REST_WITH_HELD_FRAMES);
 	CHECK(s, paxos_can_propose(p), "held frames fill the window of host %u up to slot %llu", leader->id,

@@ -94,7 +94,7 @@ void host_act(struct sim *s, struct host *h, const struct agent_action *a)
 	case ACTION_BAD_PEER:
 		/* The cluster may know the host's next memory already, or may have gone on without an old host. */
 		if (h->late_hello[a->to] || (a->to == s->plan.old_host && strstr(a->text, "too old"))) {
-			network_reset(s, h->id, a->to);
+			network_close(s, h, a->to);
 			break;
 		}
 		sim_fail(s, "host %u cannot read what host %u sent: %s", h->id, a->to, a->text);
@@ -102,11 +102,11 @@ void host_act(struct sim *s, struct host *h, const struct agent_action *a)
 	case ACTION_HELLO:
 	case ACTION_LOOK: /* programs here look all the time */
 	case ACTION_STOP: break;
-	case ACTION_RELINK: network_reset(s, h->id, a->to); break;
+	case ACTION_RELINK: network_close(s, h, a->to); break;
 	case ACTION_LINK: network_ask_for_link(s, h->id, a->to); break;
 	case ACTION_UNLINK:
 		sim_mark(s, MARK_HANDOFF_LINK_CLOSED);
-		network_reset(s, h->id, a->to);
+		network_close(s, h, a->to);
 		break;
 	case ACTION_WRITE_ERA_FILE: disk_write(s, h, a); break;
 	case ACTION_LOG:

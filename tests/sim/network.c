@@ -288,6 +288,14 @@ void network_reset(struct sim *s, uint16_t a, uint16_t b)
 	try_later(s, a, b);
 }
 
+/* The host sees the end of a link that it has closed, even if nothing arrives from the peer. */
+void network_close(struct sim *s, struct host *h, uint16_t other)
+{
+	network_reset(s, h->id, other);
+	if (h->up[other] && s->pipe[other][h->id].blocked)
+		host_receive(s, h, parcel_new(PARCEL_END, other, h->up[other], NULL, 0));
+}
+
 /* As hello_exchange.c does it when a link is up. */
 void network_reset_if_vote_changed(struct sim *s, const struct host *h, uint16_t other)
 {

@@ -48,6 +48,7 @@ void network_ask_for_link(struct sim *s, uint16_t from, uint16_t to);
 void network_connect(struct sim *s, uint16_t a, uint16_t b);
 void network_reset_if_vote_changed(struct sim *s, const struct host *h, uint16_t other);
 void network_reset(struct sim *s, uint16_t a, uint16_t b);
+void network_close(struct sim *s, struct host *h, uint16_t other);
 void network_host_died(struct sim *s, struct host *h);
 void network_block(struct sim *s, uint16_t from, uint16_t to, int more);
 void network_drop(struct sim *s);

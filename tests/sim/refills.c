@@ -70,6 +70,12 @@ void refills_check_token(struct sim *s, const struct share *share, uint64_t toke
 		sim_mark(s, MARK_SHARE_FROM_REFILL);
 }
 
+void refills_note_sleep(struct sim *s, const struct host *h)
+{
+	if (tables_level(h->memory.tables) < LEVEL_EXPIRY)
+		s->host[h->id].lacked_refills_at = host_clock(s, h);
+}
+
 /* The range is used up, and a command is under way or waits for room, or the agent will look at the level again. */
 bool refills_excuse_wait(const struct sim *s, const struct host *h, const struct host_lock *l)
 {
@@ -79,5 +85,5 @@ bool refills_excuse_wait(const struct sim *s, const struct host *h, const struct
 	if (l->mode != LOCK_MODE_PR || !l->head || l->shared_tokens < usable(s, l->refills))
 		return false;
 	return l->number >= p->first_number || p->next_number - p->first_number == COMMANDS_MAX ||
-	       (is_held && tables_level(h->memory.tables) < LEVEL_EXPIRY && h->wake_ns <= host_clock(s, h) + SECOND);
+	       (is_held && h->wake_ns <= h->lacked_refills_at + SECOND);
 }

@@ -246,6 +246,7 @@ struct host {
 	uint64_t copies_unused, copied_bites, copied_at_ns;
 	uint64_t checked_installs; /* copies.installed when its host locks were last compared with its tables */
 	uint64_t promised, chosen, applied;
+	uint64_t lacked_refills_at; /* by its clock: when it last slept while the level of REFILL was not in use */
 	uint64_t fresh;         /* its tables said to be as of */
 	uint64_t ballot_before; /* highest that an earlier life of this memory led or prepared with */
 	uint64_t ballot_now;
