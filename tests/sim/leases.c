@@ -32,11 +32,18 @@ static bool is_linked_to_voters(const struct sim *s, const struct host *h)
 	return true;
 }
 
+/* A voter that gets its vote back connects again. */
+static bool is_rejoining(const struct host *h)
+{
+	return h->voter && !h->votes;
+}
+
 /* Elections succeed at the first attempt, and no host needs long for a renewal. */
 static bool is_calm(const struct sim *s)
 {
 	for (unsigned id = 1; id <= s->n_hosts; id++)
-		if (!s->host[id].agent || !leases_may_grant(s, &s->host[id]) || !is_linked_to_voters(s, &s->host[id]))
+		if (!s->host[id].agent || !leases_may_grant(s, &s->host[id]) ||
+		    !is_linked_to_voters(s, &s->host[id]) || is_rejoining(&s->host[id]))
 			return false;
 	return s->plan.latency_ns < MS && sim_trusted(s) && sim_leader(s);
 }

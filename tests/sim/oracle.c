@@ -432,7 +432,7 @@ static void acquire_answered(struct sim *s, struct host *h, struct client *c, st
 		CHECK(s, t->flags & REQUEST_RETURN, "a call that wants to wait is answered with no quorum");
 		CHECK(s, c->gone || !h->memory.tables->quorum || h->deadline_before <= host_clock(s, h) || tables_names(h->memory.tables)->obstacle == OBSTACLE_BEHIND,
 		      "a call is answered with no quorum, and host %u has one", h->id);
-		CHECK(s, !liveness_settled(s, h) || tables_names(h->memory.tables)->obstacle == OBSTACLE_PREDECESSOR,
+		CHECK(s, !liveness_settled(s, h) || h->follows_predecessor || tables_names(h->memory.tables)->obstacle == OBSTACLE_PREDECESSOR,
 		      "a call is answered with no quorum, and host %u is of a healthy majority", h->id);
 		leases_check_refusal(s, h);
 		sim_mark(s, MARK_NO_QUORUM);

@@ -81,6 +81,10 @@ void reads_after_step(struct sim *s, struct host *h)
 	h->fresh = t->fresh_as_of_ns;
 	check_deadline(s, h);
 	check_quorum(s, h);
+	if (tables_names(t)->obstacle == OBSTACLE_PREDECESSOR)
+		h->follows_predecessor = true;
+	else if (tables_names(t)->obstacle == OBSTACLE_NONE)
+		h->follows_predecessor = false;
 }
 
 /* A transaction that its agent left unfinished is not looked at: its successor takes it back, and makes it again. */

@@ -251,6 +251,7 @@ struct host {
 	uint64_t ballot_before; /* highest that an earlier life of this memory led or prepared with */
 	uint64_t ballot_now;
 	bool leading;
+	bool follows_predecessor; /* it has waited for its earlier incarnation to end, and has not served since */
 	uint64_t ballot_led;
 	struct seen_slot slot[SIM_LOG_SLOTS];
 };
