@@ -210,8 +210,10 @@ Test(name_stress, trap_6_many_callers_are_told_one_reason_for_one_failed_start)
 
 	close(t.go[1]);
 	for (unsigned i = 0; i < n_callers; i++) {
-		int status = rig_wait(callers[i]);
+		int status;
 
+		/* Not rig_wait(): a thousand callers may take longer on a busy machine, and each has a deadline. */
+		cr_assert_eq(waitpid(callers[i], &status, 0), callers[i]);
 		cr_expect_eq(status, W_EXITCODE(ENOENT, 0), "%x", (unsigned)status);
 	}
 	uint64_t slots = rig_status(1).applied - before;
