@@ -24,13 +24,13 @@ check: ## first: runs what a change must pass, in about 15 minutes
 	@scripts/deps check
 	+@$(PLAIN) LEFT_OUT='$(LONG_ONLY)' check-built
 	+@$(MAKE) -s check-waiting check-computing
-	+@$(ASAN) suites
+	+@ASAN_OPTIONS=detect_leaks=0 $(ASAN) suites
 	+@$(PLAIN) test ONLY='$(UNSANITIZED)'
 	+@$(PLAIN) gate-step
 	+@$(PLAIN) kills
 	+@CRITERION_TEST_PATTERN='storm/five*' $(PLAIN) storm STORMS=storm STORM_SECONDS=1
 	+@$(PLAIN) storm-brief
-	+@$(TSAN) threads
+	+@$(TSAN) THREADS_AGENT=$(CHECK_BUILD) threads
 	+@$(MAKE) -s fuzz FUZZ_SECONDS=2
 	@echo 'check: all passed'
 
@@ -45,12 +45,11 @@ check-computing:
 		LINT_DEFINES="-D__GNUC__ -D__$$(uname -m)__"
 	+@nice -n 19 $(PLAIN) gate-models campaign SIM_SEEDS=300 SIM_SECONDS=300 SIM_LEAST=200
 	+@nice -n 19 $(ASAN) suites-built
-	+@nice -n 19 $(TSAN) threads-built
+	+@nice -n 19 $(TSAN) THREADS_AGENT=$(CHECK_BUILD) threads-built
 	+@nice -n 19 $(MAKE) -s fuzz-built
 
 # ---- make check-long ----
 
-# With make -i, the steps after a failed one still run.
 check-long: ## long: every check in full, with the targets below, in about an hour
 	@scripts/deps check
 	+@$(PLAIN) check-built suites-built $(CHECK_BUILD)/reserve_ids

@@ -44,11 +44,13 @@ $(BUILD)/threads: $(call objects,$(THREADS_SRC)) $(BUILD)/libpaxshm.a
 $(BUILD)/gate_stress: $(BUILD)/tests/model/gate_stress.o $(call objects,shm/gate/gate.c shm/gate/gate_offer.c shm/gate/gate_repair.c shm/gate/gate_wait.c shm/sys.c)
 	$(call link,$^)
 
-threads-built: all $(BUILD)/threads $(BUILD)/gate_stress
+# The agent may be that of another build, which is then not built here.
+THREADS_AGENT ?= $(BUILD)
+threads-built: $(if $(filter $(BUILD),$(THREADS_AGENT)),all) $(BUILD)/threads $(BUILD)/gate_stress
 
 threads: threads-built ## part: many threads in one session; with SAN=thread, watched for races
 	@$(BUILD)/gate_stress
-	@$(BUILD)/paxcluster run -n 1 -- sh -c 'PAXSHM_SOCKET=$$PAXSHM_SOCKET_1 $(BUILD)/threads'
+	@$(THREADS_AGENT)/paxcluster run -n 1 -- sh -c 'PAXSHM_SOCKET=$$PAXSHM_SOCKET_1 $(BUILD)/threads'
 
 demo: ## first: runs three agents and eight programs, kills some, and tells what happened
 	@scripts/deps demo
