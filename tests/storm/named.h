@@ -11,7 +11,8 @@
  *   rising       who begins has a greater token than all who began before.
  *   lookups      what is found has no smaller token than stood there before the call. When nobody is found, whoever had begun before the
  *                call is over.
- *   messages     a sender numbers what it sends to a name; the numbers that arrive there rise, whoever runs.
+ *   messages     a sender numbers what it sends to a name; the numbers that arrive there rise, whoever runs. Only a
+ *                message whose delivery was reported as uncertain may come late, and no message comes twice.
  *
  * The kill of a program, or of who minds it, is a kind of fault: fault_named.
  *
@@ -39,6 +40,8 @@ struct named_message {
 	uint64_t number;
 };
 
+#define NAMED_UNCERTAIN 1024 /* more messages than a caller sends to one name during a fault */
+
 struct named_record {
 	uint64_t since;
 	uint64_t begun;                   /* the token of the last program that began */
@@ -50,6 +53,8 @@ struct named_record {
 	uint64_t request;    /* of the last program that began */
 	uint32_t first_host; /* where the first program of that request began */
 	uint64_t stopped;    /* no program of this request or an earlier one may run */
+	/* Of each sender, the numbers that have not arrived, and of which it does not know the fate. */
+	uint64_t uncertain[RIG_HOSTS + 1][NAMED_UNCERTAIN];
 } __attribute__((aligned(64)));
 
 /* A file, which the programs map too. */
@@ -80,6 +85,8 @@ void named_writes(struct named_memory *m, unsigned name, uint64_t token);
 void named_runs_for(struct named_memory *m, unsigned name, uint64_t request);
 void named_stopped(struct named_memory *m, unsigned name, uint64_t request);
 void named_hears(struct named_memory *m, unsigned name, uint64_t token, const struct paxshm_message *message);
+void named_sends(struct named_memory *m, const struct named_message *message);
+void named_sent(struct named_memory *m, const struct named_message *message, int result);
 struct named_before named_look(const struct named_memory *m, unsigned name);
 void named_found(struct named_memory *m, unsigned name, struct named_before before, uint64_t token, const char *what);
 void named_found_nobody(struct named_memory *m, unsigned name, struct named_before before);

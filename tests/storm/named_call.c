@@ -90,7 +90,10 @@ static int send_message(struct caller *c, unsigned name, const char *key)
 	char address[sizeof("name:") + PAXSHM_KEY_MAX];
 
 	snprintf(address, sizeof(address), "name:%s", key);
+	named_sends(c->m, &message);
 	int rc = paxshm_send(c->s, address, &message, sizeof(message));
+
+	named_sent(c->m, &message, rc);
 	if (rc == 0)
 		count(&c->m->sent);
 	return rc;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The judge of names: what programs and callers tell it, and what must hold of that (named.h). */
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -55,6 +56,20 @@ void named_runs_for(struct named_memory *m, unsigned name, uint64_t request)
 			    (unsigned long long)request, m->name[name].host);
 }
 
+static uint64_t *uncertain(struct named_memory *m, const struct named_message *message)
+{
+	return &m->name[message->name].uncertain[message->sender][message->number % NAMED_UNCERTAIN];
+}
+
+/* Returns whether the fate of the message was uncertain. */
+static bool make_certain(struct named_memory *m, const struct named_message *message)
+{
+	uint64_t number = message->number;
+
+	return __atomic_compare_exchange_n(uncertain(m, message), &number, 0, false, __ATOMIC_SEQ_CST,
+					   __ATOMIC_SEQ_CST);
+}
+
 void named_hears(struct named_memory *m, unsigned name, uint64_t token, const struct paxshm_message *message)
 {
 	struct named_record *r = &m->name[name];
@@ -65,10 +80,13 @@ void named_hears(struct named_memory *m, unsigned name, uint64_t token, const st
 		return;
 	}
 	memcpy(&said, message->bytes, sizeof(said));
-	uint64_t before = said.sender <= RIG_HOSTS
-				  ? __atomic_exchange_n(&r->heard[said.sender], said.number, __ATOMIC_SEQ_CST)
-				  : UINT64_MAX;
-	if (said.name != name || before >= said.number)
+	bool is_valid = said.name == name && said.sender <= RIG_HOSTS;
+	bool may_be_late = is_valid && make_certain(m, &said);
+	uint64_t before = is_valid ? __atomic_load_n(&r->heard[said.sender], __ATOMIC_SEQ_CST) : UINT64_MAX;
+
+	if (before < said.number)
+		__atomic_store_n(&r->heard[said.sender], said.number, __ATOMIC_SEQ_CST);
+	else if (!may_be_late)
 		named_break(m, "name %u, token %llu: message %llu to name %u from host %u, after %llu", name,
 			    (unsigned long long)token, (unsigned long long)said.number, said.name, said.sender,
 			    (unsigned long long)before);
@@ -76,6 +94,17 @@ void named_hears(struct named_memory *m, unsigned name, uint64_t token, const st
 }
 
 /* ---- callers ---- */
+
+void named_sends(struct named_memory *m, const struct named_message *message)
+{
+	__atomic_store_n(uncertain(m, message), message->number, __ATOMIC_SEQ_CST);
+}
+
+void named_sent(struct named_memory *m, const struct named_message *message, int result)
+{
+	if (result != -EPIPE && result != -ETIMEDOUT && result != -ENOTCONN)
+		make_certain(m, message);
+}
 
 void named_stopped(struct named_memory *m, unsigned name, uint64_t request)
 {

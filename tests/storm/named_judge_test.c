@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The judge of names: says nothing of programs that follow each other, and finds each planted fault. */
 #include <criterion/criterion.h>
+#include <errno.h>
 #include <string.h>
 
 #include "tests/storm/named.h"
@@ -106,6 +107,29 @@ Test(named_judge, an_answer_older_than_the_question_is_found)
 	cr_assert_not(m.broken, "it was asked before");
 	named_found(&m, 0, named_look(&m, 0), 1, "a lookup");
 	cr_assert(is_broken("a lookup of name 0 finds token 1"));
+}
+
+static void send_and_overtake(struct named_message late, int result)
+{
+	named_sends(&m, &late);
+	named_sent(&m, &late, result);
+	hear(0, (struct named_message){ 0, 1, late.number + 1 }, sizeof(late));
+	hear(0, late, sizeof(late));
+}
+
+Test(named_judge, only_an_uncertain_message_may_come_late_and_only_once)
+{
+	struct named_message late = { 0, 1, 43 };
+
+	send_and_overtake(late, -ETIMEDOUT);
+	cr_assert_not(m.broken, "%s", m.words);
+	hear(0, late, sizeof(late));
+	cr_expect(is_broken("message 43 to name 0 from host 1, after 44"));
+	for (unsigned fails = 0; fails < 2; fails++) {
+		begin();
+		send_and_overtake(late, fails ? -ENETUNREACH : 0);
+		cr_expect(is_broken("message 43"));
+	}
 }
 
 Test(named_judge, messages_that_are_doubled_late_or_anothers_are_found)
