@@ -4,6 +4,7 @@
  *
  * Each rank adds 1 to the file "sum" five times, under a lock. Then the last rank holds the lock until the file "go"
  * exists, or dies, or aborts the program. If the opening fails, each rank prints the error, and exits with 0.
+ * After MPI_Init() each rank adds a line to the file "initialized", if that exists.
  */
 #include <fcntl.h>
 #include <paxshm_mpi.h>
@@ -48,12 +49,23 @@ static void act(paxshm_session *s, const char *how)
 		usleep(20000);
 }
 
+static void note_initialized(void)
+{
+	int fd = open("initialized", O_WRONLY | O_APPEND);
+
+	if (fd < 0)
+		return;
+	dprintf(fd, "\n");
+	close(fd);
+}
+
 int main(int argc, char **argv)
 {
 	paxshm_session *s;
 	int rank, ranks;
 
 	MPI_Init(&argc, &argv);
+	note_initialized();
 	MPI_Comm_rank(MPI_COMM_WORLD, &rank);
 	MPI_Comm_size(MPI_COMM_WORLD, &ranks);
 	int rc = paxshm_mpi_open(MPI_COMM_WORLD, &s);

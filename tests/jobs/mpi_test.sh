@@ -44,8 +44,17 @@ counts_and_shows_the_holder() {
 }
 
 # The library finds paxshmd beside itself.
+#
+# With Slurm 22.05, PMIx 4.2.2 and Open MPI 4.1.4, about one start in twenty of any MPI program fails on a busy machine:
+# a rank that is still in the first fence of MPI_Init() gets a message, and crashes. Only such a start is repeated.
 counts_under_srun_without_path() {
-	status 0 mpi_batch "$srun env PATH=/nowhere /run/nodes/bin/ranks count"
+	for _ in 1 2 3 4 5; do
+		: >initialized && chmod 666 initialized
+		mpi_batch "timeout -k 1 20 $srun env PATH=/nowhere /run/nodes/bin/ranks count" >out 2>&1
+		rc=$?
+		[ "$(wc -l <initialized)" = 6 ] && break
+	done
+	[ $rc = 0 ] || fail "exit $rc: $(cat out)"
 	says_only ''
 	expect_sum 30
 }
