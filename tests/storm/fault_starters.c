@@ -142,6 +142,7 @@ bool fault_delay_requests(struct storm *s, struct blow *b)
 		permanent_stop(name, fault_one_of(s, fault_all()), RIG_TIMEOUT_MS);
 	}
 	b->lasts_ms = 0;
+	b->is_alone = true; /* a starter that is killed on top could not continue */
 	return true;
 }
 
