@@ -13,7 +13,12 @@ unset SLURM_JOB_ID PBS_JOBID LSB_JOBID FLUX_JOB_ID
 P=/scratch/projects/climate/run-2041/services/results-database
 record='echo >>"${PAXSHM_NAME##*/}.starts"; exec sleep 1000'
 
+# After a failure, guards would wait for the next agent for ever.
+export STARTED_BY=$$
+end_guards() { unset STARTED_BY && grep -lsxz "STARTED_BY=$$" /proc/[0-9]*/environ | cut -d / -f 3 | xargs -r kill -KILL 2>/dev/null; }
+trap end_guards EXIT
 after_timeout() { exit 1; }
+
 has_starts() { [ "$(wc -l <"$1.starts")" = "$2" ]; }
 is_free() { ! paxctl ls | grep -q "/$1\$"; }
 has_waiter() { paxctl lookup --json "$P/$1" | grep -q '"waiting_hosts": 1'; }
