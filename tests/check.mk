@@ -20,7 +20,7 @@ LONG_ONLY := $(addprefix tests/,bench/paxbench_test.sh bench/peers_test.sh jobs/
 UNSANITIZED = $(shell grep -lE '__SANITIZE_ADDRESS__|tests/shm/step.h' $(QUICK_SRC))
 
 # Tests that wait run beside work that only computes, at low priority. Tests with time limits then run alone.
-check: ## first: runs what a change must pass, in about 15 minutes
+check: ## first: runs what a change must pass, in 15 to 20 minutes
 	@scripts/deps check
 	+@$(PLAIN) LEFT_OUT='$(LONG_ONLY)' check-built
 	+@$(MAKE) -s check-waiting check-computing
