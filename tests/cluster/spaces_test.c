@@ -339,7 +339,7 @@ Test(spaces, an_observer_stops_one_that_no_program_uses)
 	struct process kept[2], stopped;
 	uint64_t token;
 
-	start(SETTINGS "space_idle_ms = 400\n");
+	start(SETTINGS "space_idle_ms = 500\n");
 	used = enter(4, TWO);
 	voters = enter(1, TWO);
 	kept[0] = keeper_of(used);
@@ -354,6 +354,20 @@ Test(spaces, an_observer_stops_one_that_no_program_uses)
 	cr_assert(process_alive(&kept[0]) && process_alive(&kept[1]));
 	cr_assert_eq(rig_log_count(4, "event=space.failed"), 0);
 	paxshm_close(used);
+	rig_end();
+}
+
+/* A program that waits for the start pauses for up to 250 ms between its attempts. */
+Test(spaces, one_outlasts_the_pause_of_a_waiting_program_at_any_idle_time)
+{
+	start(SETTINGS "space_idle_ms = 100\n");
+	paxshm_session *s = enter(4, ONE);
+	struct process keeper = keeper_of(s);
+	uint64_t pause_ends_ns = paxshm_deadline_ms(250);
+
+	paxshm_close(s);
+	cr_assert(process_wait_gone(&keeper, RIG_TIMEOUT_MS));
+	cr_assert_gt(paxshm_deadline_ms(0), pause_ends_ns);
 	rig_end();
 }
 

@@ -15,6 +15,9 @@
 #define JOIN_NS (3 * NS_PER_S)
 #define ERA_NS (5 * NS_PER_S) /* more than voters take to begin an era that waits for no leases */
 #define CHECKS 4u             /* in space_idle_ms */
+/* A program that was put off asks again within 250 ms. If the space had stopped by then, the program would start it and
+ * be put off again. */
+#define IDLE_MIN_MS 500u
 
 static bool has_joined(const struct reactor *r)
 {
@@ -122,7 +125,7 @@ static bool has_programs(const struct reactor *r)
 uint64_t space_service_tick(struct reactor *r)
 {
 	struct space_service *s = &r->space_service;
-	uint64_t now_ns = r->driver.now_ns, idle_ns = r->config->space_idle_ms * NS_PER_MS;
+	uint64_t now_ns = r->driver.now_ns, idle_ns = MAX(r->config->space_idle_ms, IDLE_MIN_MS) * NS_PER_MS;
 
 	if (!r->config->space || s->ends)
 		return NEVER;
