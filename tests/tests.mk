@@ -87,8 +87,9 @@ RUN := BUILD=$(BUILD) tests/run
 
 HOUSE := $(sort $(wildcard tests/house/*.sh))
 
+# optional.sh compiles the tools, and make check runs it at the lowest priority.
 house: all ## first: checks the sources' structure, the manuals and the links
-	@TEST_JOBS=$(JOBS) $(RUN) $(HOUSE)
+	@TEST_JOBS=$(JOBS) TEST_TIMEOUT=600 $(RUN) $(HOUSE)
 
 suites-built: $(call tests_of,$(QUICK_SRC))
 
