@@ -34,8 +34,8 @@ reload() {
 }
 more_reloads() { [ "$(grep -c event=config.reloaded "$work/$1/log")" -gt "$2" ]; }
 
-on apple paxctl lock held -- sleep infinity &
-until_true 'apple holds a lock' on apple paxctl holder held
+on apple paxctl lock held -- sh -c ": >$work/runs; exec sleep infinity" &
+until_true 'apple holds a lock' test -e "$work/runs"
 held=$(on apple paxctl holder --json held | grep -E '"(pid|token)"')
 
 on apple paxshmd --create-key >/dev/null || fail 'no key'

@@ -66,8 +66,8 @@ on apple chmod 400 /etc/paxshm/key
 # ---- another key ----
 
 for name in apple damson; do
-	on $name paxctl lock "of-$name" -- sleep infinity &
-	until_true "$name holds its lock" on $name paxctl holder "of-$name"
+	on $name paxctl lock "of-$name" -- sh -c ": >$work/$name/runs; exec sleep infinity" &
+	until_true "$name holds its lock" test -e "$work/$name/runs"
 done
 held() {
 	for name in apple damson; do

@@ -99,8 +99,9 @@ Test(lease, a_command_rides_out_every_change_of_leader)
 		RIG_WAIT(rig_status(next).leader_id && rig_status(next).leader_id != old);
 		rig_signal_agent(old, SIGCONT);
 		rig_settle(0);
-		snprintf(said, sizeof(said), "h%u", rig_follower(0));
-		cr_assert(rig_exited(rig_paxctl(said, 1, "leader", "move", said), 0), "%s", said);
+		const char *follower = rig->host[rig_follower(0)].name;
+
+		RIG_WAIT(rig_paxctl(said, 1, "leader", "move", follower) == 0, "%s", said);
 	}
 	cr_assert_str_eq(diary_read(&d), "runs\n");
 	kill(ctl, SIGTERM); /* passed on: it is the command's end, not the lock's */

@@ -12,6 +12,7 @@
 
 #include "lib/base/base.h"
 #include "tools/paxshmd/disk/era_file_format.h"
+#include "tests/cluster/power.h"
 #include "tests/cluster/puppet.h"
 #include "tests/cluster/rig.h"
 
@@ -34,13 +35,6 @@ static const char *in_state(unsigned n, const char *begins)
 	return path;
 }
 
-/* As the power goes: programs here may live on. */
-static void cut_power(unsigned n)
-{
-	rig_unwatch(n);
-	rig_kill_host(n);
-}
-
 static void expect_vote_back(unsigned n)
 {
 	rig_settle(n);
@@ -52,15 +46,15 @@ static void expect_vote_back(unsigned n)
 Test(lost_state, a_voter_with_bootstrap_in_its_unit_gets_its_vote_from_the_others_only)
 {
 	rig_start(&(struct rig_plan){ .voters = 3 });
-	for (unsigned n = 1; n <= 3; n++)
-		cut_power(n);
+	expect_all_vote();
+	power_off();
 	for (unsigned n = 1; n <= 3; n++)
 		rig_start_host(n, true);
 	rig_settle(0);
 	for (unsigned n = 1; n <= 3; n++)
 		RIG_WAIT(rig_log_count(n, "event=voter.votes era=1"), "the second life of the cluster");
 
-	cut_power(1);
+	power_off_host(1);
 	cr_assert_eq(unlink(in_state(1, "founded")), 0);
 	rig_start_host(1, true);
 	expect_vote_back(1);
@@ -94,8 +88,8 @@ static void next_era(struct era_entry *r)
 Test(lost_state, a_voter_whose_record_is_an_era_ahead_gets_its_vote_back)
 {
 	rig_start(&(struct rig_plan){ .voters = 3 });
-	RIG_WAIT(in_state(1, "era.")[0], "a record");
-	cut_power(1);
+	expect_all_vote();
+	power_off_host(1);
 	change_record(1, next_era);
 	rig_start_host(1, false);
 	expect_vote_back(1);
@@ -108,19 +102,18 @@ Test(lost_state, a_voter_with_an_old_copy_of_its_disk_does_not_vote_twice)
 	char said[512], copy[128];
 
 	rig_start(&(struct rig_plan){ .voters = 3 });
-	RIG_WAIT(in_state(1, "era.")[0], "a record");
+	expect_all_vote();
 	snprintf(copy, sizeof(copy), "%s.old", rig->host[1].state);
 	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "cp", "-r", rig->host[1].state, copy, NULL }),
 		     0, "%s", said);
-	for (unsigned n = 1; n <= 3; n++)
-		cut_power(n);
+	power_off();
 	for (unsigned n = 1; n <= 3; n++)
 		rig_start_host(n, false);
 	rig_settle(0);
 	for (unsigned n = 1; n <= 3; n++)
 		RIG_WAIT(rig_log_count(n, "event=voter.votes era=1"), "the second life of the cluster");
 
-	cut_power(1);
+	power_off_host(1);
 	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "rm", "-r", rig->host[1].state, NULL }), 0,
 		     "%s", said);
 	cr_assert_eq(rename(copy, rig->host[1].state), 0);
@@ -151,11 +144,10 @@ static void restart_one_by_one(bool has_record)
 	if (geteuid())
 		cr_skip_test("to mount needs root");
 	rig_start(&(struct rig_plan){ .voters = 3, .in_keeper = mount_read_only });
-	for (unsigned n = 1; n <= 3; n++)
-		RIG_WAIT(in_state(n, "era.")[0], "a record");
+	expect_all_vote();
 	is_read_only = true;
 	for (unsigned n = 1; n <= 3; n++) {
-		cut_power(n);
+		power_off_host(n);
 		if (!has_record)
 			cr_assert_eq(unlink(in_state(n, "era.")), 0);
 		rig_start_host(n, false);
@@ -185,7 +177,7 @@ static void outlive(bool killed, bool bootstrap)
 
 	cr_assert_eq(had.rc, 0);
 	if (killed)
-		cut_power(1);
+		power_off_host(1);
 	else
 		cr_assert_eq(rig_stop_host(1), 0);
 	rig_start_host(1, bootstrap);
@@ -216,10 +208,9 @@ Test(lost_state, a_cluster_that_is_founded_again_has_another_history)
 
 	rig_start(&(struct rig_plan){ .voters = 3 });
 	history = rig_status(1).history;
-	for (unsigned n = 1; n <= 3; n++)
-		RIG_WAIT(in_state(n, "era.")[0], "a record");
+	expect_all_vote();
 	for (unsigned n = 1; n <= 3; n++) {
-		cut_power(n);
+		power_off_host(n);
 		cr_assert_eq(unlink(in_state(n, "founded")), 0);
 	}
 	for (unsigned n = 1; n <= 3; n++)
@@ -239,9 +230,8 @@ static void host_3_votes_no_more(struct era_entry *r)
 Test(lost_state, the_power_is_cut_while_the_list_of_voters_changes)
 {
 	rig_start(&(struct rig_plan){ .voters = 3 });
-	RIG_WAIT(in_state(1, "era.")[0] && in_state(2, "era.")[0], "records");
-	for (unsigned n = 1; n <= 3; n++)
-		cut_power(n);
+	expect_all_vote();
+	power_off();
 	change_record(1, host_3_votes_no_more);
 	rig_start_host(1, false);
 	rig_start_host(2, false);

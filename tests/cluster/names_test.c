@@ -122,7 +122,7 @@ Test(names, rows_8_13_addresses_stand_for_processes)
 	snprintf(address, sizeof(address), "pid:h2/%d", program);
 	for (unsigned n = 1; n <= 3; n++) {
 		who.pid = 0;
-		cr_expect_eq(paxshm_resolve(on[n], address, &who), 0);
+		RIG_WAIT(paxshm_resolve(on[n], address, &who) == 0, "host %u", n);
 		cr_expect_eq(who.pid, (uint32_t)program);
 	}
 	end_program(program);

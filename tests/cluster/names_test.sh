@@ -56,7 +56,7 @@ kill "$scheduler"
 until_true 'row 7: the name ends with its program' is_gone scheduler
 program
 scheduler=$program
-status 'and is free for another' 0 on "$two" paxctl register --pid "$scheduler" scheduler there
+status 'and is free for another' 0 on "$two" paxctl register -w 20 --pid "$scheduler" scheduler there
 wait $newer || fail 'lookup --newer -w'
 [ "$(cat newer)" = there ] || fail "lookup --newer -w found: $(cat newer)"
 PAXSHM_SOCKET=$one
@@ -145,6 +145,7 @@ status 'the other one stays' 0 paxctl alive alias1
 status 'register --json of a taken name' 1 paxctl register --json alias1
 says 'register --json of a taken name' '"registered": false'
 
+until_true 'host 2 knows the name' at 2 paxctl alive "$odd"
 status 'unregister on another host' 1 on "$two" paxctl unregister "$odd"
 says 'unregister on another host' 'runs on host1: unregister it there'
 PAXSHM_SOCKET=$one
@@ -321,6 +322,9 @@ if command -v bash >/dev/null; then
 	paxctl lock server.lock -- sleep 1000 &
 	programs="$programs $!"
 	until_true 'the lock is held' paxctl holder server.lock
+	for n in 1 2; do
+		until_true "host $n knows that the server is registered again" at $n paxctl alive server
+	done
 	offers 'paxctl regi' register
 	offers 'paxctl lookup --ne' --newer=
 	offers 'paxctl lookup ser' server

@@ -76,6 +76,7 @@ status '--also is exclusive' 0 paxctl lock -j 4 -x gpu --also file -c 'echo "<$P
 says '--also is exclusive' '^<3>$'
 status '--also with -s' 0 paxctl lock -j 4 -s gpu --also file -- paxctl lock -ns file true
 
+until_true 'the fourth permit is free again' shows '^gpu: 3 of 4 permits' why gpu
 status 'another limit, -n' 1 paxctl lock -n -j 8 gpu -- touch wrong
 says 'another limit, -n' '^paxctl: gpu: 3 of 4 permits are held; others have given the limit 4, not 8'
 paxctl lock -j 8 gpu -- touch wrong 2>eight.err &
@@ -83,6 +84,7 @@ eight=$!
 until_true 'why tells of a waiter of this host' shows 'look at  the limits 4 and 8 differ' why gpu
 kill $eight
 wait $eight
+status 'host 3 knows the permits' 0 at 3 paxctl holder -l gpu
 paxctl --socket "$PAXSHM_SOCKET_3" lock -j 8 gpu -- touch wrong 2>eight.err &
 eight=$!
 until_true 'host 3 waits' shows '^  waits    host host3, with the limit 8' why gpu

@@ -274,6 +274,7 @@ awk 'length($0) > 80 { exit 1 }' out || fail 'status does not fit 80 columns'
 share for_all here "$one"
 share for_all there "$two"
 PAXSHM_SOCKET=$one
+until_true 'host 1 knows both' sh -c "paxctl ls | grep '^(2 hosts).* for_all$'"
 status 'ls names who shares' 0 paxctl ls
 says 'ls names who shares' '^\(2 hosts\) +[0-9]+ +0  for_all$'
 says 'ls names who shares' '^  shares: host1 +[0-9]+  [0-9.]+ s +sh$'
@@ -342,6 +343,7 @@ says 'why: who waits here' "waits +pid $here \(paxctl\) for [0-9.]+ s\$"
 says 'why: which host waits' 'waits +host host2$'
 says 'why: the lease' 'lease +of this host: [0-9.]+ s of 2.0 s left'
 says 'why: where to look' "look at +pid $owner (sleeps|runs|waits in the kernel)"
+until_true 'host 2 knows that it waits' at 2 sh -c "paxctl why wanted | grep 'host2, this one'"
 status 'why, from another host' 0 on "$two" paxctl why wanted
 says 'why, from another host' "^wanted: held by pid $owner \(sh\) on host1 for [0-9.]+ s\$"
 says 'why, from another host: this host waits' 'waits +host host2, this one$'

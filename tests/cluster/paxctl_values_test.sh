@@ -83,6 +83,7 @@ for socket in "$one" "$two" "$PAXSHM_SOCKET_3"; do
 done
 wait
 [ "$(sort -n pieces)" = "$(seq 970 999)" ] || fail "not each piece once: $(xargs <pieces)"
+until_true 'the last count has released its lock' sh -c "paxctl ls | grep '^(value) .* next$'"
 status 'a value without a holder' 0 paxctl ls
 says 'a value without a holder' '^\(value\) +- +0  next$'
 status 'a value without a holder' 0 paxctl ls --json

@@ -145,8 +145,12 @@ Test(readers, a_session_shares_ten_times_as_many_locks_as_it_has_notes)
 		handles[i] = warm_handle(s, path_key(i).text);
 		cr_assert_eq(paxshm_lock_acquire(handles[i], &shared, NULL), 0);
 	}
+	/* A try asks host 1 for the holder, and asks again if the answer is late. Host 1 gives up an idle lock that it
+	 * is asked about. So the release waits for a query about another lock, which follows on the same link. */
+	cr_assert_eq(paxshm_lock(s, "other"), 0);
 	for (unsigned i = 0; i < ARRAY_LEN(handles); i++) {
 		cr_assert_eq(paxshm_lock_with(writer, path_key(i).text, &try_exclusive, NULL), -EBUSY);
+		RIG_WAIT(rig_holder(2, "other").pid != 0);
 		cr_assert_eq(paxshm_lock_release(handles[i]), 0);
 	}
 	warm_handle(s, key.text);

@@ -130,6 +130,8 @@ void rig_same_tables(void);
 /* From now on the test's sessions and commands use this space, and "the agent" of a host is this space's. The keeper
  * of a host stays the site's. Waits until the space has settled on all hosts. */
 void rig_enter_space(const char *space);
+/* A majority of the voters founds a space. This waits until the others have registered in it, too. */
+void rig_space_wait(const char *space);
 
 /* As process_children() for those of the main thread, but without reading all of /proc. */
 unsigned rig_children(pid_t parent, struct process *ret, unsigned max);

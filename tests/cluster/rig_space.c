@@ -43,6 +43,15 @@ struct process rig_agent_now(unsigned n)
 	return rig_child(rig->space[0] ? rig_child(keeper, rig->space) : keeper, RIG_AGENT);
 }
 
+void rig_space_wait(const char *space)
+{
+	char line[PAXSHM_NAME_BYTES + 32];
+
+	snprintf(line, sizeof(line), "space=%s event=registered", space);
+	for (unsigned n = 1; n <= rig->plan.voters; n++)
+		rig_log_wait(n, line);
+}
+
 void rig_enter_space(const char *space)
 {
 	for (unsigned n = 1; n <= rig->n; n++)

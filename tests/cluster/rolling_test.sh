@@ -39,10 +39,10 @@ install() {
 
 # The observer is upgraded last. Until then its program has a lock, and another one takes turns with one on each voter.
 # shellcheck disable=SC2016
-on damson paxctl lock held -- sh -c 'until [ -e "$work/free" ]; do sleep 0.1; done' &
+on damson paxctl lock held -- sh -c ': >"$work/runs"; until [ -e "$work/free" ]; do sleep 0.1; done' &
 holder=$!
-until_true 'damson holds a lock' on damson paxctl holder held
-held=$(on apple paxctl holder --json held | grep -E '"(pid|token)"')
+until_true 'damson holds a lock' test -e "$work/runs"
+held=$(on apple paxctl holder -l --json held | grep -E '"(pid|token)"')
 echo 0 >"$work/count"
 # shellcheck disable=SC2016
 {

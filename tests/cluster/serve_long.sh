@@ -38,7 +38,7 @@ ids_are_used_again() {
 	kill -0 "$agent" || fail "the leader's agent was replaced"
 	until_true "the leader closes its connections" has_descriptors "$agent" $((before + 2))
 	[ "$(memory_kb "$agent")" -lt $((memory + 2048)) ] || fail "the leader leaks memory"
-	[ "$(inside watcher paxctl status | grep -c ' observer  ')" = 1 ] || fail "jobs that have ended are still listed"
+	until_true "jobs that have ended are forgotten" is_only_job watcher
 	echo "three servers logged $(($(logged) - lines)) lines for them"
 	[ $(($(logged) - lines)) -lt $((JOINS / 2)) ] || fail "the log is flooded"
 	end_job watcher

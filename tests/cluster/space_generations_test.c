@@ -176,6 +176,7 @@ Test(space_generations, a_damaged_ledger_is_reported_and_its_voter_does_not_coun
 
 	start(0);
 	token = next_token(1, ONE);
+	rig_space_wait(ONE);
 	rig_kill_host(2);
 	rig_kill_host(3);
 	fd = open(file_of(2, "register"), O_WRONLY | O_CLOEXEC);
@@ -245,7 +246,7 @@ Test(space_generations, a_voter_that_missed_the_removal_does_not_revive_it)
 
 	start(1);
 	holder = hold(4, ONE, &token);
-	rig_log_wait(3, "space=" ONE " event=registered");
+	rig_space_wait(ONE);
 	rig_kill_host(3);
 	administer(1, "remove", ONE);
 	cr_assert_not(runs(1, ONE) || runs(2, ONE));
@@ -382,8 +383,7 @@ Test(space_generations, one_that_release_0_2_0_has_stored_goes_on_until_it_is_re
 		cr_skip_test("spaces_mixed_test.sh");
 	start_as_service(getenv("OLD_PAXSHMD"));
 	holder = hold(4, ONE, &token);
-	for (unsigned n = 1; n <= 3; n++)
-		rig_log_wait(n, "space=" ONE " event=registered");
+	rig_space_wait(ONE);
 	rig->plan.program = NULL;
 	for (unsigned n = 1; n <= 4; n++) {
 		service_manager_restart(n);

@@ -78,7 +78,7 @@ reader=$!
 until_true 'the reader has his name' paxctl --space lab lookup reader
 paxctl --space lab lock $key -- true 2>/dev/null &
 waiter=$!
-until_true 'the waiter waits' sh -c "paxctl --space lab ls -w | grep 'waits: *host1'"
+until_true 'the waiter waits' sh -c "paxctl --socket $two --space lab ls -w | grep 'waits: *host1'"
 status 'remove, on an observer' 1 paxctl --socket "$observer" spaces remove lab
 says 'the holder' '^  host2 +[0-9]+ +1 +0 +0 '
 says 'the shared lock' '^  host3 +[0-9]+ +1 +0 +0 '
@@ -103,6 +103,7 @@ status 'the counter is lost' 66 paxctl --space lab value $key.runs
 
 # ---- locks that are idle on another host, one of them shared, are no programs ----
 
+until_true 'host 2 has a quorum in the new era' paxctl --socket "$two" --space lab status
 status 'remove' 0 paxctl --socket "$two" spaces remove lab
 until_true 'the space has stopped' lists '^  lab .* no$'
 status 'once more' 66 paxctl spaces remove lab

@@ -226,6 +226,7 @@ Test(spaces, a_connection_from_outside_starts_none_and_floods_no_log)
 
 	start(SETTINGS);
 	next_token(1, ONE);
+	rig_space_wait(ONE);
 	lines = rig_log_count(1, "peer=stranger");
 	for (uint32_t uid = 2; uid < 100; uid++)
 		send_first_record(1, space_of_user(uid));
@@ -272,7 +273,7 @@ Test(spaces, voters_with_new_disks_do_not_found_one_again)
 
 	start(SETTINGS);
 	next_token(1, ONE);
-	rig_log_wait(3, "space=" ONE " event=registered");
+	rig_space_wait(ONE);
 	for (unsigned n = 1; n <= 3; n++)
 		rig_stop_host(n);
 	for (unsigned n = 1; n <= 2; n++) {
@@ -434,6 +435,7 @@ Test(spaces, one_that_exists_keeps_its_size_when_the_configuration_changes)
 
 	start("spaces = 3\nspace \"user\" { locks = 64 }\n");
 	token = next_token(1, ONE);
+	rig_space_wait(ONE);
 	edit("locks = 64", "locks = 128  sessions = 20");
 	reload_all();
 	for (unsigned n = 1; n <= 3; n++)

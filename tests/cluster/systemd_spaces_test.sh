@@ -34,6 +34,7 @@ ben() { as 1002 paxctl --socket /run/paxshm/banana "$@"; }
 logged() { inside journalctl -o cat | grep -c -- "$1"; }
 has_logged() { [ "$(logged "$1")" -ge "$2" ]; }
 holders() { { ann holder --json k && ben holder --json k; } | grep -E '"(pid|token)"'; }
+sleeps_under_k() { "$1" why k | grep -F '(sleep)'; } # until its command runs, paxctl is the holder
 holders_are_as_before() { [ "$(holders)" = "$before" ]; }
 token() { ann lock -w 30 k -- sh -c 'echo "$PAXSHM_TOKEN"'; }
 
@@ -46,8 +47,8 @@ ann lock --grace 0 k -- sleep 600 2>/dev/null &
 of_ann=$!
 ben lock --grace 0 k -- sleep 600 2>/dev/null &
 of_ben=$!
-until_true 'a user holds k on the voter' ann holder k
-until_true 'another user holds k on the observer' ben holder k
+until_true 'a user holds k on the voter' sleeps_under_k ann
+until_true 'another user holds k on the observer' sleeps_under_k ben
 before=$(holders)
 
 for pid in $(inside pgrep -f '^paxshmd --'); do

@@ -53,9 +53,10 @@ holder=$!
 banana paxctl lock --grace 0 theirs -- sh -c "$hold" &
 inside paxctl run --grace 0 job -- sh -c "$hold" &
 job=$!
-until_true 'apple holds a lock' inside paxctl holder mine
+until_true 'apple holds a lock' inside sh -c 'paxctl why mine | grep -F "(sh)"' # until then, paxctl is the holder
 until_true 'banana holds a lock' inside paxctl holder theirs
 until_true 'a program has a name' inside paxctl lookup job
+until_true 'banana knows both' banana sh -c 'paxctl holder mine && paxctl lookup job'
 inside paxctl lock theirs -- true &
 waiter=$!
 until_true 'a program waits' inside sh -c 'paxctl ls --json | grep "\"waiting_hosts\": 1"'

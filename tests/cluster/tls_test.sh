@@ -64,8 +64,9 @@ both_log() {
 links() {
 	pair "$@"
 	both_log 'event=link.up .*sealed=yes'
-	# Apple may have dialled, too, and closes that connection when banana's comes up.
-	grep event=link.refused "$work"/*/log | grep -v 'banana/log:.*peer=stranger.*closed the connection' && fail "a refusal was logged: $pair"
+	# Apple may have dialled, too, and closes that connection when banana's comes up. With unread data, that is a reset.
+	grep event=link.refused "$work"/*/log | grep -vE 'banana/log:.*peer=stranger.*(closed the connection|reset by peer)' &&
+		fail "a refusal was logged: $pair"
 }
 
 stays_down() {

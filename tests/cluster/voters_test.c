@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "tests/cluster/precious.h"
+#include "tests/cluster/power.h"
 #include "tests/cluster/puppet.h"
 #include "tests/cluster/rig.h"
 
@@ -157,7 +158,7 @@ static void restart_with_cut_file(bool has_record, const char *event)
 	begin_idle(NULL);
 	for (unsigned n = 1; n <= 3; n++)
 		rig_start_host(n, true);
-	rig_settle(0);
+	expect_all_vote();
 	rig_unwatch(1);
 	cr_assert_eq(rig_stop_host(1), 0);
 	if (!has_record)

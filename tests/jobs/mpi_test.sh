@@ -35,6 +35,7 @@ all_ranks_say() { # all_ranks_say PATTERN
 counts_and_shows_the_holder() {
 	mpi_submit "$mpirun ranks hold"
 	await test -L socket
+	await on-node 1 as-user paxctl --socket "$(readlink socket)" holder last
 	status 0 on-node 1 as-user paxctl --socket "$(readlink socket)" why last
 	says "^last: held by pid [0-9]+ \(ranks\) on node3 .*; job $id, rank 5$"
 	touch go

@@ -77,6 +77,7 @@ paxcluster_moves_a_permanent_name() {
 	status 0 paxctl ensure --restart --host host3 --output output service -- service
 	[ "$(starter_on host3)" = "$first" ] || fail 'the starter has ended with an agent'
 	await waiting_for service 2
+	await has_lines served 1
 	paxcluster kill --keeper "$PAXCLUSTER_DIR" 3
 	await has_lines served 2
 	grep -qxE "$PAXSHM_SOCKET_1|$PAXSHM_SOCKET_2" served || fail "the program has run on: $(cat served)"
@@ -161,6 +162,7 @@ stand_bys_do_not_keep_a_job_alive() {
 	begin_job a a1,a2 --join pool
 	begin_job b b1 --join pool
 	coordinator=$!
+	await inside a sh -c 'paxctl starter --list | grep ^b1'
 	status 0 inside a paxctl starter --list
 	[ "$(cut -d ' ' -f 1 out | sort | xargs)" = 'a1 a2 b1' ] || fail "the starters are: $(cat out)"
 

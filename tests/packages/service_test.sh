@@ -53,10 +53,11 @@ until_true 'apple has its era file' ls "$work/var/lib/paxshm/era.physics.1"
 hold='until [ -e /run/free ]; do sleep 0.1; done'
 as alice "exec paxctl lock --grace 0 results -- sh -c '$hold'" &
 holder=$!
-until_true 'alice holds a lock' inside paxctl holder results
+until_true 'alice holds a lock' inside sh -c 'paxctl why results | grep -F "(sh)"' # until then, paxctl is the holder
 as bob "exec paxctl run --grace 0 server -- sh -c '$hold'" &
 server=$!
 until_true 'bob has a name' inside paxctl lookup server
+until_true 'banana knows both' banana sh -c 'paxctl holder results && paxctl lookup server'
 as bob 'exec paxctl lock results -- true' &
 waiter=$!
 until_true 'bob waits' inside sh -c 'paxctl ls --json | grep "\"waiting_here\": 1"'
