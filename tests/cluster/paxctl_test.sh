@@ -11,7 +11,8 @@ if [ "${1:-}" != inside ]; then
 	# begins another group.
 	read -r _ _ _ _ group session terminal _ </proc/$$/stat
 	[ "$terminal" != 0 ] && [ "$group" != "$session" ] && begin= || begin='timeout 0'
-	exec "$BUILD/paxcluster" run --config host_lease_ms=2000 -- $begin "$0" inside
+	# handover_max: by default a local waiter may pass another host that asked up to a clock tick before it.
+	exec "$BUILD/paxcluster" run --config host_lease_ms=2000 --config handover_max=0 -- $begin "$0" inside
 fi
 
 . tests/cluster/expect.sh
