@@ -50,7 +50,7 @@ check-computing:
 
 # ---- make check-long ----
 
-check-long: ## long: every check in full, with the targets below, in about an hour
+check-long: ## long: every check in full, with the targets below, in about 90 minutes
 	@scripts/deps check
 	+@$(PLAIN) check-built suites-built $(CHECK_BUILD)/reserve_ids
 	+@$(PLAIN) test
