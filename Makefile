@@ -193,7 +193,8 @@ $(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(PAXBENCH_SRC)): BASE_CFLAGS += $(PAXS
 $(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(PAXBENCH_SRC)): | $(BUILD)/packages
 $(call objects,$(PAXCTL_SRC)): BASE_CFLAGS += $(PAXCTL_CFLAGS)
 
--include $(shell find $(BUILD) -type f -name '*.d' 2>/dev/null)
+# Only those of this tree's sources: tests build earlier releases below $(BUILD), whose files name the same targets.
+-include $(shell find $(addprefix $(BUILD)/,lib shm net tools bench tests) -type f -name '*.d' 2>/dev/null)
 
 # ---- libpaxshm: needs libc alone, shows the names in its map and no others ----
 
