@@ -35,6 +35,12 @@ not_tried() { echo "not tried: $*"; }
 # skip 'WHAT (WHY)': the same, and the test ends.
 skip() {
 	not_tried "$@"
+	skip_rest
+}
+
+# tests/run counts a test that ends with this line as skipped.
+skip_rest() {
+	echo 'the rest is skipped'
 	exit $bad
 }
 
@@ -50,7 +56,7 @@ has_programs() {
 }
 
 # needs WHAT PROGRAM...: the test ends unless all are in PATH.
-needs() { has_programs "$@" || exit $bad; }
+needs() { has_programs "$@" || skip_rest; }
 
 # ---- waiting ----
 
@@ -116,7 +122,7 @@ in_namespaces() {
 		trap 'exit 130' INT TERM # the first process of a PID namespace gets only the signals that it handles
 		return
 	fi
-	may_unshare "$@" || exit $bad
+	may_unshare "$@" || skip_rest
 	shift
 	make_work
 	export work

@@ -2,25 +2,44 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # tests/run tells a test that failed from one that passed: by its exit status and by its time. It does not hide leaks that were
-# found when Criterion had judged the test already.
+# found when Criterion had judged the test already. It starts the longest test first, and counts the results of all steps.
 set -u
 
 work=$(mktemp -d) || exit 1
 trap 'rm -rf "$work"' EXIT
 bad=0
+export BUILD="$work/build"
 
-# expect STATUS WORDS SCRIPT: what tests/run says of a test that does that.
+# expect STATUS WORDS SCRIPT [SECONDS]: what tests/run says of a test that does that.
 expect() {
 	printf '#!/bin/sh\n%s\n' "$3" >"$work/test"
 	chmod +x "$work/test"
-	said=$(TEST_TIMEOUT=1 tests/run "$work/test" 2>&1)
+	said=$(TEST_TIMEOUT=${4:-60} tests/run "$work/test" 2>&1)
 	[ $? = "$1" ] && echo "$said" | grep -q "$2" && return
 	printf '"%s": not %s with "%s", but:\n%s\n' "$3" "$1" "$2" "$said"
 	bad=1
 }
 
-expect 0 'passed: 1' 'exit 0'
+expect 0 '^1 passed, 0 failed, 0 skipped$' 'exit 0'
+expect 0 '^0 passed, 0 failed, 1 skipped$' '. tests/common.sh; skip "all (no reason)"'
+expect 0 '^1 passed, 0 failed, 0 skipped$' '. tests/common.sh; not_tried "a part (no reason)"'
+expect 0 '^0 passed, 0 failed, 1 skipped$' 'echo "[====] Synthesis: Tested: 0 | Passing: 0"'
+expect 0 'not tried: disk::is_full (needs root)' 'echo "[SKIP] disk::is_full: needs root"'
 expect 1 'exit 3' 'exit 3'
-expect 1 'did not end in time' 'exec sleep 5'
+expect 1 'did not end in time' 'exec sleep 60' 1
 expect 0 'leaks memory: 1 of' 'echo "==7==ERROR: LeakSanitizer: detected memory leaks"'
+
+# The stored durations are replaced, so that the order does not depend on the load of this machine.
+tests/run 'echo short' 'echo long' >/dev/null
+[ -s "$BUILD/durations/echo_short" ] || { echo 'no duration is stored' && bad=1; }
+echo 5 >"$BUILD/durations/echo_short"
+echo 40 >"$BUILD/durations/echo_long"
+order=$(TEST_JOBS=1 tests/run 'echo short' 'echo long' 'echo new' | awk '$2 == "ok" { printf "%s ", $4 }')
+[ "$order" = 'new long short ' ] || { echo "the tests ran in this order: $order" && bad=1; }
+
+export TEST_RESULTS="$work/results"
+tests/step first tests/run true 'echo second' >/dev/null
+tests/step build false >/dev/null
+said=$(tests/run --total "$TEST_RESULTS") && { echo 'a failed build is no failure' && bad=1; }
+[ "$said" = "$(printf 'failed: build\n2 passed, 1 failed, 0 skipped')" ] || { echo "the totals: $said" && bad=1; }
 exit $bad
