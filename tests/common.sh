@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Read by shell tests and their fixtures, which run in the root of the repository: failures, what is not tried, waits,
-# a folder to work in, namespaces and clusters. A test that calls fail ends with `exit $bad`.
+# held locks, named cases, a folder to work in, namespaces and clusters. A test that calls fail ends with `exit $bad`
+# or with run_cases.
 #
 # A test that needs other surroundings runs itself again there, and names that stage in its first argument.
 # shellcheck shell=sh disable=SC2034,SC2086,SC2120
@@ -12,7 +13,7 @@ first_argument=${1:-}
 BUILD=$(realpath -m "${BUILD:-build}")
 export BUILD
 top=$PWD bad=0
-patience=30 # seconds of a wait
+patience=60 # seconds of a wait. The limit only guards against a hang, so it is long.
 
 # ---- failures ----
 
@@ -79,6 +80,65 @@ until_true() {
 	after_timeout
 	return 1
 }
+
+# ---- held locks ----
+
+# hold LABEL PAXCTL ARGUMENT...: starts `PAXCTL ARGUMENT... -- COMMAND` in the background, and returns when the command
+# runs. Sets $holder to the pid of paxctl, and $owner to that of the command, which paxctl shows as the holder. The
+# command runs until let_go, or until $work is removed. It exits with 0 on SIGTERM, SIGHUP and SIGUSR1.
+hold() {
+	hold_files=$work/hold.$1
+	shift
+	rm -f "$hold_files.owner" "$hold_files.status"
+	# shellcheck disable=SC2016
+	"$@" -- sh -c 'trap "exit 0" TERM HUP USR1; echo $$
+		until [ -s "$0.status" ]; do [ -e "$0.owner" ] || exit 1; sleep 0.05; done
+		exit "$(cat "$0.status")"' "$hold_files" >"$hold_files.owner" &
+	holder=$!
+	echo $holder >"$hold_files.holder"
+	until_true "the command of $* runs" test -s "$hold_files.owner"
+	owner=$(cat "$hold_files.owner")
+	[ -n "$owner" ]
+}
+
+# let_go LABEL [STATUS]: the command of that hold exits with STATUS, or 0. Waits for paxctl and returns its exit status.
+let_go() {
+	echo "${2:-0}" >"$work/hold.$1.status"
+	wait "$(cat "$work/hold.$1.holder")" 2>/dev/null
+}
+
+# ---- named cases ----
+
+# check_cases NAME...: the test fails and ends if CASE has another name.
+check_cases() {
+	for selected_case in ${CASE:-}; do
+		case " $* " in *" $selected_case "*) continue ;; esac
+		fail "this test has no case $selected_case. Its cases are: $*"
+		exit 1
+	done
+}
+
+# run_cases FUNCTION...: calls each function in an empty folder, and ends the test. CASE="NAME..." selects some.
+run_cases() {
+	check_cases "$@"
+	cases_folder=$PWD
+	for test_case in ${CASE:-$*}; do
+		case_began=$(date +%s)
+		mkdir -m 777 "$cases_folder/$test_case" && cd "$cases_folder/$test_case" || exit 1
+		before_case
+		"$test_case"
+		after_case
+		echo "$test_case: $(($(date +%s) - case_began)) s"
+	done
+	test_case=
+	after_last_case
+	exit $bad
+}
+
+# A test redefines these to prepare the folder of a case, and to check or remove what its cases leave.
+before_case() { :; }
+after_case() { :; }
+after_last_case() { :; }
 
 # ---- folders ----
 

@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Read by tests that paxcluster runs with their agents: a folder to work in, sockets of two hosts, and what is expected of a
-# command. The test ends with `exit $bad`.
+# command. The test ends with `exit $bad` or with run_cases.
 # shellcheck shell=sh disable=SC2034
 
 . tests/common.sh
 PATH=$BUILD:$PATH
-patience=20
 work=$PAXCLUSTER_DIR/test
 mkdir "$work" && cd "$work" || exit 1
 one=$PAXSHM_SOCKET_1 two=${PAXSHM_SOCKET_2-}
 export PAXSHM_SOCKET="$one"
+after_case() { PAXSHM_SOCKET=$one; } # each case begins on host 1
 
 # status WHAT EXPECTED COMMAND…: the exit status of a command; what it said lies in out and err.
 status() {

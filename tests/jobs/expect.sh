@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read by the tests of paxctl job: what is expected of a command, and how cases are run.
+# Read by the tests of paxctl job: what is expected of a command.
 # shellcheck shell=bash
 
 . tests/common.sh
-patience=60
 unset PAXSHM_NO_STARTER # of tests/run
 
 # The test may itself run in a job, which paxctl must not see.
@@ -44,18 +43,4 @@ program() { # program NAME <SCRIPT
 
 build_joiner() { # build_joiner FOLDER
 	${CC:-cc} -I"$top" -o "$1/joiner" "$top/tests/jobs/joiner.c" "$BUILD/libpaxshm.a" -pthread
-}
-
-# run_cases CASE...: calls each function in an empty folder, then after_case. CASE="NAME..." selects some.
-run_cases() {
-	local cases=$PWD began
-	for test_case in ${CASE:-$*}; do
-		[[ " $* " = *" $test_case "* ]] || { fail "this test has no such case" && continue; }
-		began=$SECONDS
-		mkdir -m 777 "$cases/$test_case" && cd "$cases/$test_case" || exit 1
-		"$test_case"
-		after_case
-		echo "$test_case: $((SECONDS - began)) s"
-	done
-	exit $bad
 }
