@@ -13,12 +13,12 @@ set -u
 holders=
 trap 'kill $holders 2>/dev/null; wait' EXIT
 
-hold() { # hold SOCKET 'VARIABLE=VALUE...' PAXCTL-ARGUMENT...
-	socket=$1 variables=$2
+hold_in_job() { # hold_in_job SOCKET 'VARIABLE=VALUE...' PAXCTL-ARGUMENT...
+	socket=$1 variables=$2 count=$((${count:-0} + 1))
 	shift 2
 	# shellcheck disable=SC2086
-	env PAXSHM_SOCKET="$socket" $variables paxctl "$@" -- sleep 300 &
-	holders="$holders $!"
+	hold $count env PAXSHM_SOCKET="$socket" $variables paxctl "$@"
+	holders="$holders $holder"
 }
 
 shows() { # shows PATTERN PAXCTL-ARGUMENT...: the output, joined into one line
@@ -32,17 +32,17 @@ comes_to_show() { until_true "paxctl $2 shows \"$1\"" shows "$@" || cat out; }
 
 set -f
 step='SLURM_JOB_ID=4711 SLURM_STEP_ID=0'
-hold "$one" "$step SLURM_PROCID=0" lock here
-hold "$two" "$step SLURM_PROCID=5 OMPI_COMM_WORLD_RANK=17" lock there
-hold "$two" 'SLURM_JOB_ID=4714 SLURM_ARRAY_JOB_ID=4712 SLURM_ARRAY_TASK_ID=3 SLURM_PROCID=0' lock slurm-array
-hold "$two" 'PBS_JOBID=88[2].server.example.org' lock pbs-array
-hold "$two" 'LSB_JOBID=99 LSB_JOBINDEX=4' lock lsf-array
-hold "$two" 'PMI_RANK=2' lock no-job
-hold "$two" '' lock plain
-hold "$two" "SLURM_JOB_ID=$(printf '\033')$(printf '%060d' 0)" lock odd
-hold "$two" "$step SLURM_PROCID=6" lock --shared shared
-hold "$two" "$step SLURM_PROCID=7" run service
-hold "$PAXSHM_SOCKET_5" "$step SLURM_PROCID=8" lock far
+hold_in_job "$one" "$step SLURM_PROCID=0" lock here
+hold_in_job "$two" "$step SLURM_PROCID=5 OMPI_COMM_WORLD_RANK=17" lock there
+hold_in_job "$two" 'SLURM_JOB_ID=4714 SLURM_ARRAY_JOB_ID=4712 SLURM_ARRAY_TASK_ID=3 SLURM_PROCID=0' lock slurm-array
+hold_in_job "$two" 'PBS_JOBID=88[2].server.example.org' lock pbs-array
+hold_in_job "$two" 'LSB_JOBID=99 LSB_JOBINDEX=4' lock lsf-array
+hold_in_job "$two" 'PMI_RANK=2' lock no-job
+hold_in_job "$two" '' lock plain
+hold_in_job "$two" "SLURM_JOB_ID=$(printf '\033')$(printf '%060d' 0)" lock odd
+hold_in_job "$two" "$step SLURM_PROCID=6" lock --shared shared
+hold_in_job "$two" "$step SLURM_PROCID=7" run service
+hold_in_job "$PAXSHM_SOCKET_5" "$step SLURM_PROCID=8" lock far
 
 comes_to_show 'here: held by pid [^;]*; job 4711, rank 0 holder' why here
 comes_to_show 'there: held by pid [^;]*; job 4711, rank 17 holder' why there
@@ -65,7 +65,8 @@ comes_to_show ' service holds: pid [0-9]+; job 4711, rank 7' ls
 comes_to_show '"key": "there", [^}]*"job": "4711", "rank": 17' ls --json
 shows ' plain holds' ls && fail 'ls shows a job for a process that has none'
 
-hold "$one" "$step SLURM_PROCID=1" lock there
+SLURM_JOB_ID=4711 SLURM_STEP_ID=0 SLURM_PROCID=1 paxctl lock there -- true &
+holders="$! $holders"
 comes_to_show 'waits pid [^;]*; job 4711, rank 1 ' why there
 comes_to_show 'JOB RANK KEY .* 4711 17 there' top -d 0.01
 comes_to_show '"key": "here", [^}]*"job": "4711", "rank": 0' top --json -d 0.01

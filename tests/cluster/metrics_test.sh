@@ -32,21 +32,13 @@ expect() {
 	done
 }
 
-# hold PAXCTL: a program holds the lock k until the file `free` exists.
-hold() {
-	rm -f held free
-	"$1" lock -w 60 k -- sh -c ': >held; until [ -e free ]; do sleep 0.02; done' &
-	holder=$!
-	until_true 'a program holds the lock' [ -e held ]
-}
-
 # ---- values ----
 
 until_true 'all voters vote' paxctl status --settled
 until_true 'the observer is connected' is 'links{transport="sealed"}' 3
 expect 'a voter' up 1 serving 1 quorum 1 suspended 0 vote_lost 0 voters 3 voters_voting 3 voters_connected 3 hosts 4 \
 	lease_seconds 10 'links{transport="plain"}' 0 'table_capacity{table="locks"}' 4096 cold_acquire_seconds_count 0
-hold paxctl
+hold k paxctl lock -w 60 k
 expect 'a free lock' cold_acquire_seconds_count 1 wait_seconds_count 0 grants_total 1 'table_entries{table="locks"}' 1
 status 'a wait on this host' 1 paxctl lock -w 0.4 k -- true
 expect 'a wait on this host' cold_acquire_seconds_count 1 wait_seconds_count 1 'wait_seconds_bucket{le="+Inf"}' 1
@@ -59,8 +51,7 @@ paxcluster kill "$PAXCLUSTER_DIR" 4 >/dev/null
 until_true 'the next agent serves' is agent_starts_total 2
 expect 'after the death of the agent' wait_seconds_count 1
 PAXSHM_SOCKET=$one
-: >free
-wait $holder
+let_go k
 
 # ---- those who name the metrics ----
 
@@ -137,10 +128,9 @@ paxctl lock -w 60 a -- true
 expect 'an old arena with room' cold_acquire_seconds_count 1
 
 alone "$old/build/paxshmd" 1077 full
-hold paxctl
+hold k paxctl lock -w 60 k
 upgrade full
 expect 'an old arena without room' up 1 grants_total 1 cold_acquire_seconds_count ''
 status 'the lock is still held' 1 paxctl lock -n k -- true
-: >free
-wait $holder || fail 'the holder lost its lock in the upgrade'
+let_go k || fail 'the holder lost its lock in the upgrade'
 exit $bad

@@ -14,6 +14,7 @@ CASES='a_logout_leaves_one_agent_that_every_session_reaches another_session_star
 alone='unshare --map-user=4321 --map-group=4321 --keep-caps -mp --fork --kill-child --mount-proc'
 
 if [ "${1:-}" != inside ]; then
+	check_cases $CASES
 	$alone mount -t tmpfs run /run 2>/dev/null || skip "sockets that are removed ($alone is not allowed here)"
 	pids=
 	for name in ${CASE:-$CASES}; do
@@ -27,7 +28,7 @@ fi
 test_case=$2
 mount -t tmpfs work /mnt && mkdir /mnt/build && mount --bind "$BUILD" /mnt/build && cd /mnt &&
 	mount -t tmpfs tmp /tmp && mount -t tmpfs run /run && mkdir -p /run/user/4321 || exit 1
-PATH=/mnt/build:$PATH
+PATH=/mnt/build:$PATH work=/mnt
 unset PAXSHM_SOCKET PAXSHM_SPACE XDG_RUNTIME_DIR SLURM_JOB_ID SLURM_JOB_NODELIST
 KEY=/scratch/projects/climate/ensemble-0042/member-017/restart/atmosphere.nc
 RUN=/run/user/4321 SPARE=/tmp/paxshm-4321
@@ -52,13 +53,6 @@ refused() {
 	[ $? = 1 ] && grep -q "another paxshmd (pid $keeper)" refused.log || fail "a second agent was not refused"
 }
 
-hold() {
-	rm -f held
-	paxctl lock "$KEY" -- sh -c 'touch held; exec sleep 100' &
-	holder=$!
-	until_true "the lock is held" [ -e held ]
-}
-
 is_held() { paxctl lock -n -E 9 "$KEY" -- true 2>/dev/null; [ $? = 9 ]; }
 
 log_in() { mkdir -p $RUN && mount -t tmpfs -o mode=700 runtime $RUN; }
@@ -66,7 +60,7 @@ log_out() { rm -r ${RUN:?}/* && umount -l $RUN && rm -rf $RUN; }
 session() { mkdir -p "$1" && export XDG_RUNTIME_DIR="/mnt/$1"; }
 
 a_logout_leaves_one_agent_that_every_session_reaches() {
-	log_in && serve first && hold
+	log_in && serve first && hold key paxctl lock "$KEY"
 	log_out
 	says first 'level=err.* event=socket.missing'
 	until_true "cron reaches the agent" is_held
@@ -82,7 +76,7 @@ a_logout_leaves_one_agent_that_every_session_reaches() {
 }
 
 another_session_starts_no_second_agent() {
-	session ssh && serve first && hold
+	session ssh && serve first && hold key paxctl lock "$KEY"
 	session other && refused
 	unset XDG_RUNTIME_DIR
 	refused
@@ -136,7 +130,7 @@ a_taken_folder_in_tmp_stops_no_agent() {
 
 a_given_socket_is_put_back() {
 	export PAXSHM_SOCKET=/mnt/private/sock
-	mkdir -m 700 private && serve first && hold
+	mkdir -m 700 private && serve first && hold key paxctl lock "$KEY"
 	for removed in private/sock private/sock.lock private; do
 		rm -r $removed
 		[ ! -d private ] || refused
@@ -155,7 +149,7 @@ a_given_socket_is_put_back() {
 # A keeper in another mount namespace does not see the first one.
 a_socket_is_not_taken_from_another_keeper() {
 	export PAXSHM_SOCKET=/mnt/sock
-	serve first && hold
+	serve first && hold key paxctl lock "$KEY"
 	kill -STOP $keeper && rm sock sock.lock
 	unshare -m paxshmd --single 2>second.log &
 	second=$!

@@ -22,11 +22,8 @@ as() {
 	shift 2
 	on "$host" setpriv --reuid "$uid" --regid "$uid" --clear-groups "$work/bin/paxctl" "$@"
 }
-# hold UID HOST KEY: until the user's file UID.free exists.
-hold() {
-	as "$1" "$2" lock -w 60 "$3" -- sh -c "until [ -e $work/$1.free ]; do sleep 0.5; done" 2>/dev/null &
-	until_true "user $1 holds $3" as "$1" "$2" holder "$3"
-}
+# holds UID HOST KEY: until `let_go UID.HOST`.
+holds() { hold "$1.$2" as "$1" "$2" lock -w 60 "$3" 2>/dev/null; }
 busy() { ! as "$@" -- true 2>/dev/null || fail "a lock was free: $*"; }
 has() { until_true "Prometheus has $1" ask "$1"; }
 # The file of each host has been replaced and scraped since now.
@@ -55,7 +52,7 @@ has 'sum(paxshm_serving) == 6'
 until_true 'all voters vote' on vote1 paxctl status --settled
 until_true 'vote2 leads' on vote1 paxctl leader move vote2
 
-hold 0 vote1 $key
+holds 0 vote1 $key
 scraped
 begin=$(date +%s)
 scraped
@@ -63,11 +60,11 @@ scraped
 # ---- users at work ----
 
 # 5 cold acquires. They keep the spaces running on these nodes.
-hold 1 node0001 $key
-hold 1 node0002 $key.other
-hold 2 node0002 $key
-hold 2 node0001 $key.other
-hold 3 node0001 $key
+holds 1 node0001 $key
+holds 1 node0002 $key.other
+holds 2 node0002 $key
+holds 2 node0001 $key.other
+holds 3 node0001 $key
 scraped # the rate of a single space begins with its first sample
 
 as 1 node0001 lock -w 60 $key.idle -- true # 1 more
@@ -93,7 +90,7 @@ wait $waiting
 
 # ---- what makes a plain sum fall ----
 
-: >"$work/3.free"
+let_go 3.node0001
 has 'absent(paxshm_space_up{instance="node0001", space="user-3"})'
 
 # Its keeper is stopped, too, or it would replace the agent.
