@@ -9,7 +9,7 @@ set -u
 in_cluster
 export SHELL=/bin/sh
 mkdir a-folder-with-a-name-as-long-as-those-of-users && cd ./*-users || exit 1
-here=$(pwd -P)
+before_case() { here=$(pwd -P); }
 
 absent() { [ ! -e "$2" ] || fail "$1: $2 exists"; }
 silent() { [ -z "$(cat out err)" ] || fail "$1: says $(cat out err)"; }
@@ -18,255 +18,273 @@ ended() { # ended WHAT STATUS PID
 	rc=$?
 	[ $rc = "$2" ] || fail "$1: exit $rc, not $2"
 }
-hold() { # hold ARGUMENT...: paxctl runs a command that lasts until `finish STATUS`, and answers signals with success
-	rm -f command go
-	paxctl "$@" -c 'trap "exit 0" TERM HUP USR1; echo $$ >command; until [ -s go ]; do sleep 0.01; done; exit "$(cat go)"' 2>holder.err &
-	holder=$!
-	until_true "$*" test -s command
+finish() { # finish WHAT STATUS: the command of `hold it` exits with that status, and so must paxctl
+	let_go it "$2"
+	rc=$?
+	[ $rc = "$2" ] || fail "$1: exit $rc, not $2"
 }
-finish() { echo "$1" >go; }
 has_waiter() { paxctl why --file "$1" | grep -q 'wait.* pid'; }
 
-# This takes 10 s, so the other tests run meanwhile.
-paxctl once daemon.done -c 'sleep 600 & echo $! >daemon' 2>daemon.err &
-starts_daemon=$!
+# This takes 10 s, so the other cases run meanwhile.
+case " ${CASE:-once_leaves_a_daemon} " in *" once_leaves_a_daemon "*)
+	paxctl once daemon.done -c 'sleep 600 & echo $! >daemon' 2>daemon.err &
+	starts_daemon=$!
+	;;
+esac
 
 # ---- --file ----
 
-ln -s run/a.h5 link
-hold lock --file run/a.h5
-for path in ./run/a.h5 link "$here/run/../link"; do
-	status "the lock of $path" 1 paxctl --socket "$two" lock -n "$path" --file -- true
-	says "the lock of $path" "^paxctl: $here/run/a.h5: held"
-done
-status '--also' 1 paxctl lock -n --also link --file other -- true
-status 'a key is not a path' 0 paxctl lock -n run/a.h5 -- true
-status holder 0 paxctl holder --file link
-status why 0 paxctl why link --file
-says why "$here/run/a.h5"
-for command in why holder; do
-	status "$command without --file" 1 paxctl --socket "$two" $command link
-	grep -q "file $here/run/a.h5 is held: add --file" err || fail "$command without --file: $(cat out err)"
-done
-finish 0
-ended 'lock --file' 0 $holder
-status 'why of an idle file' 1 paxctl why link
-[ ! -s err ] || fail "why of an idle file: $(cat err)"
-absent 'lock --file' run
+locks_files() {
+	ln -s run/a.h5 link
+	hold it paxctl lock --file run/a.h5 2>holder.err
+	for path in ./run/a.h5 link "$here/run/../link"; do
+		status "the lock of $path" 1 paxctl --socket "$two" lock -n "$path" --file -- true
+		says "the lock of $path" "^paxctl: $here/run/a.h5: held"
+	done
+	status '--also' 1 paxctl lock -n --also link --file other -- true
+	status 'a key is not a path' 0 paxctl lock -n run/a.h5 -- true
+	status holder 0 paxctl holder --file link
+	status why 0 paxctl why link --file
+	says why "$here/run/a.h5"
+	for command in why holder; do
+		status "$command without --file" 1 paxctl --socket "$two" $command link
+		grep -q "file $here/run/a.h5 is held: add --file" err || fail "$command without --file: $(cat out err)"
+	done
+	finish 'lock --file' 0
+	status 'why of an idle file' 1 paxctl why link
+	[ ! -s err ] || fail "why of an idle file: $(cat err)"
+	absent 'lock --file' run
 
-long=$(printf %0200d/%0200d/results.h5 0 0)
-status 'a long path' 0 paxctl lock --file "$long" -- paxctl ls
-says 'a long path' '  \.\.\.0+/results\.h5#[0-9a-f]{16}$'
-status 'its value' 0 paxctl value "$long" 41 --file
-status 'its counter' 0 paxctl count --file "./$long"
-says 'its counter' '^41$'
+	long=$(printf %0200d/%0200d/results.h5 0 0)
+	status 'a long path' 0 paxctl lock --file "$long" -- paxctl ls
+	says 'a long path' '  \.\.\.0+/results\.h5#[0-9a-f]{16}$'
+	status 'its value' 0 paxctl value "$long" 41 --file
+	status 'its counter' 0 paxctl count --file "./$long"
+	says 'its counter' '^41$'
 
-status 'one file twice' 64 paxctl lock --file link --also run/a.h5 -- true
-says 'one file twice' 'given twice'
-status 'an empty path' 64 paxctl lock --file '' -- true
-status 'no folder' 71 paxctl why --file go/a
-says 'no folder' 'go/a: cannot resolve the path: Not a directory'
+	status 'one file twice' 64 paxctl lock --file link --also run/a.h5 -- true
+	says 'one file twice' 'given twice'
+	status 'an empty path' 64 paxctl lock --file '' -- true
+	: >go
+	status 'no folder' 71 paxctl why --file go/a
+	says 'no folder' 'go/a: cannot resolve the path: Not a directory'
+}
 
 # ---- once ----
 
-pids=
-for socket in "$one" "$two" "$one" "$two" "$one" "$two"; do
-	(paxctl --socket "$socket" once cache/of/all/filled -c 'sleep 0.1; echo $$ >>runs' && test -s runs) &
-	pids="$pids $!"
-done
-for pid in $pids; do ended 'six callers' 0 "$pid"; done
-[ "$(wc -l <runs)" = 1 ] || fail "six callers: $(wc -l <runs) runs"
-status 'work that is done needs no agent' 0 paxctl --socket none once cache/of/all/filled -- false
-silent 'work that is done'
+once_runs_once() {
+	pids=
+	for socket in "$one" "$two" "$one" "$two" "$one" "$two"; do
+		(paxctl --socket "$socket" once cache/of/all/filled -c 'sleep 0.1; echo $$ >>runs' && test -s runs) &
+		pids="$pids $!"
+	done
+	for pid in $pids; do ended 'six callers' 0 "$pid"; done
+	[ "$(wc -l <runs)" = 1 ] || fail "six callers: $(wc -l <runs) runs"
+	status 'work that is done needs no agent' 0 paxctl --socket none once cache/of/all/filled -- false
+	silent 'work that is done'
 
-hold once marker
-status -n 1 paxctl once -n ./marker -- touch ran
-silent -n
-status '-n -E --verbose' 7 paxctl once -n -E 7 --verbose marker -- touch ran
-says '-n --verbose' 'held by pid'
-status -w 1 paxctl once -w 0.05 marker -- touch ran
-status 'the lock of the marker' 1 paxctl lock -n --file marker -- touch ran
-paxctl once marker -- touch ran &
-waiter=$!
-until_true 'a waiter' has_waiter marker
-finish 0
-ended 'the first caller' 0 $holder
-ended 'a waiter' 0 $waiter
-absent 'a waiter' ran
-
-rm marker
-hold once marker
-paxctl once marker -- touch ran &
-waiter=$!
-until_true 'a waiter' has_waiter marker
-finish 3
-ended 'a command that fails' 3 $holder
-ended 'the waiter behind a failure' 0 $waiter
-rm ran marker || fail 'the waiter behind a failure has not done the work'
-
-hold once marker
-kill -KILL "$(cat command)"
-ended 'a killed command' 137 $holder 2>/dev/null
-absent 'a killed command' marker
-
-# leave LINE STATUS: the command exits at once, and leaves a process that runs the line when the file "go" exists.
-leave() {
-	rm -f command go
-	paxctl once marker -c "(until [ -e go ]; do sleep 0.01; done; $1) & echo \$\$ >command; exit $2" 2>holder.err &
-	holder=$!
-	until_true 'the command ends' sh -c 'test -s command && ! test -e "/proc/$(cat command)"'
-}
-
-for code in 0 3; do
-	leave 'echo complete >result' $code
-	paxctl once marker -- grep -q complete result &
+	hold it paxctl once marker 2>holder.err
+	status -n 1 paxctl once -n ./marker -- touch ran
+	silent -n
+	status '-n -E --verbose' 7 paxctl once -n -E 7 --verbose marker -- touch ran
+	says '-n --verbose' 'held by pid'
+	status -w 1 paxctl once -w 0.05 marker -- touch ran
+	status 'the lock of the marker' 1 paxctl lock -n --file marker -- touch ran
+	paxctl once marker -- touch ran &
 	waiter=$!
-	until_true 'a waiter behind a descendant' has_waiter marker
-	absent 'a descendant still writes' marker
-	: >go
-	ended 'a command with a descendant' $code $holder
-	ended 'the waiter behind a descendant' 0 $waiter
-	[ ! -s holder.err ] || fail "a descendant that ends in time: $(cat holder.err)"
-	rm result marker || fail 'a command with a descendant: no result, or no marker'
-done
+	until_true 'a waiter' has_waiter marker
+	finish 'the first caller' 0
+	ended 'a waiter' 0 $waiter
+	absent 'a waiter' ran
 
-leave 'touch ran' 0
-kill -TERM $holder
-ended 'SIGTERM while a descendant writes' 143 $holder 2>/dev/null
-absent 'SIGTERM while a descendant writes' marker
+	rm marker
+	hold it paxctl once marker 2>holder.err
+	paxctl once marker -- touch ran &
+	waiter=$!
+	until_true 'a waiter' has_waiter marker
+	finish 'a command that fails' 3
+	ended 'the waiter behind a failure' 0 $waiter
+	rm ran marker || fail 'the waiter behind a failure has not done the work'
 
-for signal in TERM HUP; do
-	hold once marker
-	kill -$signal $holder
-	ended "success after SIG$signal" 71 $holder
-	absent "success after SIG$signal" marker
-done
-hold lock --then-shared 'touch ran' --file marker
-kill -HUP $holder
-ended '--then-shared after SIGHUP' 71 $holder
-absent '--then-shared after SIGHUP' ran
+	hold it paxctl once marker 2>holder.err
+	kill -KILL "$owner"
+	ended 'a killed command' 137 $holder 2>/dev/null
+	absent 'a killed command' marker
 
-hold once marker
-kill -USR1 $holder
-ended 'success after a warning' 0 $holder
-rm marker || fail 'success after a warning: no marker'
+	# leave LINE STATUS: the command exits at once, and leaves a process that runs the line when the file "go"
+	# exists.
+	leave() {
+		rm -f command go
+		paxctl once marker -c \
+			"(until [ -e go ]; do sleep 0.01; done; $1) & echo \$\$ >command; exit $2" 2>holder.err &
+		holder=$!
+		until_true 'the command ends' sh -c 'test -s command && ! test -e "/proc/$(cat command)"'
+	}
 
-trap '' HUP
-hold once marker
-trap - HUP
-kill -HUP $holder
-finish 0
-ended 'SIGHUP under nohup' 0 $holder
-rm marker || fail 'SIGHUP under nohup: no marker'
+	for code in 0 3; do
+		leave 'echo complete >result' $code
+		paxctl once marker -- grep -q complete result &
+		waiter=$!
+		until_true 'a waiter behind a descendant' has_waiter marker
+		absent 'a descendant still writes' marker
+		: >go
+		ended 'a command with a descendant' $code $holder
+		ended 'the waiter behind a descendant' 0 $waiter
+		[ ! -s holder.err ] || fail "a descendant that ends in time: $(cat holder.err)"
+		rm result marker || fail 'a command with a descendant: no result, or no marker'
+	done
 
-for folder in done/ cache; do
-	status "the marker $folder" 64 paxctl once $folder -- touch ran
-	says "the marker $folder" 'must be a file, not a directory'
-done
-absent 'a folder as the marker' ran
-absent 'a folder as the marker' 'done'
+	leave 'touch ran' 0
+	kill -TERM $holder
+	ended 'SIGTERM while a descendant writes' 143 $holder 2>/dev/null
+	absent 'SIGTERM while a descendant writes' marker
 
-status 'no such command' 127 paxctl once marker -- ./none
-absent 'no such command' marker
-status 'no command' 64 paxctl once marker
-status 'no file' 64 paxctl once
-says 'no file' 'no file given'
-status 'an option of lock' 64 paxctl once -s marker -- true
+	for signal in TERM HUP; do
+		hold it paxctl once marker 2>holder.err
+		kill -$signal $holder
+		ended "success after SIG$signal" 71 $holder
+		absent "success after SIG$signal" marker
+	done
+	hold it paxctl lock --then-shared 'touch ran' --file marker 2>holder.err
+	kill -HUP $holder
+	ended '--then-shared after SIGHUP' 71 $holder
+	absent '--then-shared after SIGHUP' ran
 
-for code in 0 3; do
-	status 'a command that writes the marker' $code paxctl once written$code -c "echo data >written$code; exit $code"
-	says 'a command that writes the marker' 'warning: this file appeared.*the command writes it.*--join'
-	[ -s written$code ] || fail 'the file of a command was emptied'
-done
+	hold it paxctl once marker 2>holder.err
+	kill -USR1 $holder
+	ended 'success after a warning' 0 $holder
+	rm marker || fail 'success after a warning: no marker'
 
-# Root may write to any folder, unless it gives up its capabilities.
-mkdir -m 555 closed
-plain() { if [ "$(id -u)" = 0 ]; then setpriv --bounding-set -dac_override "$@"; else "$@"; fi; }
-status 'a closed folder' 71 plain paxctl once closed/new/marker -- touch ran
-says 'a closed folder' 'closed/new/marker: the marker cannot be created.*Permission denied'
-absent 'a closed folder' ran
-status 'a marker that fails late' 71 paxctl once late/marker -- touch late
-says 'a marker that fails late' 'has succeeded, but the marker cannot be created: Not a directory'
+	trap '' HUP
+	hold it paxctl once marker 2>holder.err
+	trap - HUP
+	kill -HUP $holder
+	finish 'SIGHUP under nohup' 0
+	rm marker || fail 'SIGHUP under nohup: no marker'
 
-# An NFS client forgets its lookups in a folder after these calls. Some containers forbid the first.
-if strace -o /dev/null true 2>/dev/null; then
-	status statx 0 strace -s 999 -e trace=statx paxctl once cache/of/all/filled -- false
-	says statx 'statx\(AT_FDCWD, ".*/cache/of/all", AT_STATX_FORCE_SYNC'
-	status 'statx after a lock' 0 strace -f -s 999 -e trace=statx paxctl lock --file cache/of/none -- true
-	says 'statx after a lock' 'statx\(AT_FDCWD, ".*/cache/of", AT_STATX_FORCE_SYNC'
-	status open 0 strace -s 999 -e trace=statx,openat -e inject=statx:error=ENOSYS paxctl once cache/of/all/filled -- false
-	says open 'openat\(AT_FDCWD, ".*/cache/of/all", O_RDONLY'
-else
-	not_tried 'the calls for NFS (strace is missing, or may not trace)'
-fi
+	for folder in done/ cache; do
+		status "the marker $folder" 64 paxctl once $folder -- touch ran
+		says "the marker $folder" 'must be a file, not a directory'
+	done
+	absent 'a folder as the marker' ran
+	absent 'a folder as the marker' 'done'
+
+	status 'no such command' 127 paxctl once marker -- ./none
+	absent 'no such command' marker
+	status 'no command' 64 paxctl once marker
+	status 'no file' 64 paxctl once
+	says 'no file' 'no file given'
+	status 'an option of lock' 64 paxctl once -s marker -- true
+
+	for code in 0 3; do
+		status 'a command that writes the marker' $code \
+			paxctl once written$code -c "echo data >written$code; exit $code"
+		says 'a command that writes the marker' 'warning: this file appeared.*the command writes it.*--join'
+		[ -s written$code ] || fail 'the file of a command was emptied'
+	done
+
+	# Root may write to any folder, unless it gives up its capabilities.
+	mkdir -m 555 closed
+	plain() { if [ "$(id -u)" = 0 ]; then setpriv --bounding-set -dac_override "$@"; else "$@"; fi; }
+	status 'a closed folder' 71 plain paxctl once closed/new/marker -- touch ran
+	says 'a closed folder' 'closed/new/marker: the marker cannot be created.*Permission denied'
+	absent 'a closed folder' ran
+	status 'a marker that fails late' 71 paxctl once late/marker -- touch late
+	says 'a marker that fails late' 'has succeeded, but the marker cannot be created: Not a directory'
+
+	# An NFS client forgets its lookups in a folder after these calls. Some containers forbid the first.
+	if strace -o /dev/null true 2>/dev/null; then
+		status statx 0 strace -s 999 -e trace=statx paxctl once cache/of/all/filled -- false
+		says statx 'statx\(AT_FDCWD, ".*/cache/of/all", AT_STATX_FORCE_SYNC'
+		status 'statx after a lock' 0 strace -f -s 999 -e trace=statx paxctl lock --file cache/of/none -- true
+		says 'statx after a lock' 'statx\(AT_FDCWD, ".*/cache/of", AT_STATX_FORCE_SYNC'
+		status open 0 strace -s 999 -e trace=statx,openat -e inject=statx:error=ENOSYS \
+			paxctl once cache/of/all/filled -- false
+		says open 'openat\(AT_FDCWD, ".*/cache/of/all", O_RDONLY'
+	else
+		not_tried 'the calls for NFS (strace is missing, or may not trace)'
+	fi
+}
 
 # ---- tasks of an array ----
 
-task() { env SLURM_JOB_ID=12 SLURM_JOB_NUM_NODES=1 SLURM_ARRAY_JOB_ID=10 SLURM_ARRAY_TASK_ID=2 "$@"; }
+warns_a_task_of_an_array() {
+	task() { env SLURM_JOB_ID=12 SLURM_JOB_NUM_NODES=1 SLURM_ARRAY_JOB_ID=10 SLURM_ARRAY_TASK_ID=2 "$@"; }
 
-status 'a task at a site' 0 task paxctl once site -- true
-silent 'a task at a site'
-status 'a task alone' 0 task env -u PAXSHM_SOCKET paxctl job -- sh -c '
-	paxctl once alone -- true 2>once.err && paxctl lock --file alone -- true 2>lock.err &&
-	paxctl lock alone -- true 2>quiet.err && PAXSHM_QUIET=1 paxctl lock --file alone -- true 2>>quiet.err'
-for file in once.err lock.err; do
-	[ "$(grep -c 'task of an array.*--join' $file)" = 1 ] || fail "a task alone: $file has: $(cat $file)"
-done
-[ ! -s quiet.err ] || fail "a task alone: $(cat quiet.err)"
+	status 'a task at a site' 0 task paxctl once site -- true
+	silent 'a task at a site'
+	status 'a task alone' 0 task env -u PAXSHM_SOCKET paxctl job -- sh -c '
+		paxctl once alone -- true 2>once.err && paxctl lock --file alone -- true 2>lock.err &&
+		paxctl lock alone -- true 2>quiet.err && PAXSHM_QUIET=1 paxctl lock --file alone -- true 2>>quiet.err'
+	for file in once.err lock.err; do
+		[ "$(grep -c 'task of an array.*--join' $file)" = 1 ] || fail "a task alone: $file has: $(cat $file)"
+	done
+	[ ! -s quiet.err ] || fail "a task alone: $(cat quiet.err)"
+}
 
 # ---- a command that dies of a signal ----
 
-told() { # told WHAT VALUE: of PAXSHM_OWNER_DIED for the next holder
-	status "$1" 0 paxctl --socket "$two" lock -w 30 --file data -c 'echo "died=$PAXSHM_OWNER_DIED"'
-	says "$1" "^died=$2\$"
+reports_a_crash() {
+	told() { # told WHAT VALUE: of PAXSHM_OWNER_DIED for the next holder
+		status "$1" 0 paxctl --socket "$two" lock -w 30 --file data -c 'echo "died=$PAXSHM_OWNER_DIED"'
+		says "$1" "^died=$2\$"
+	}
+	dies() { # dies SIGNAL ARGUMENT...
+		signal=$1
+		shift
+		(ulimit -c 0 && paxctl "$@" -c "kill -$signal \$\$"; [ $? -gt 128 ]) 2>/dev/null ||
+			fail "SIG$signal: paxctl does not end as its command"
+	}
+
+	for signal in SEGV ABRT KILL TERM; do
+		dies $signal lock --file data
+		told "SIG$signal" 1
+	done
+	told 'the holder after the next' ''
+	dies SEGV lock --file data
+	status 'a command that cannot start' 127 paxctl lock --file data -- ./none
+	told 'a command that cannot start' 1
+	status 'the same without a death' 127 paxctl lock --file data -- ./none
+	told 'the same without a death' ''
+	dies SEGV lock --file other --also data
+	told '--also' 1
+	dies SEGV once data
+	told once 1
+	paxctl lock --file data -- yes | head -n 1 >/dev/null
+	told SIGPIPE ''
+	dies SEGV lock -s --file data
+	told 'a shared holder' ''
+	status 'the status of a crash' 139 paxctl lock --file data -c 'exit 139'
+	told 'the status of a crash' ''
+	for target in paxctl 'its group'; do
+		rm -f command
+		setsid paxctl lock --file data -c 'echo $$ >command; exec sleep 600' &
+		holder=$!
+		until_true "SIGTERM to $target" test -s command
+		if [ "$target" = paxctl ]; then kill -TERM $holder; else kill -TERM -$holder; fi
+		ended "SIGTERM to $target" 143 $holder 2>/dev/null
+		told "SIGTERM to $target" ''
+	done
 }
-dies() { # dies SIGNAL ARGUMENT...
-	signal=$1
-	shift
-	(ulimit -c 0 && paxctl "$@" -c "kill -$signal \$\$"; [ $? -gt 128 ]) 2>/dev/null ||
-		fail "SIG$signal: paxctl does not end as its command"
+
+# ---- a command that starts a daemon ----
+
+once_leaves_a_daemon() {
+	cd .. || exit 1
+	ended 'a command that starts a daemon' 0 $starts_daemon
+	[ -e daemon.done ] || fail 'a command that starts a daemon: no marker'
+	grep -q 'warning: processes .* still run 10 s' daemon.err ||
+		fail "a command that starts a daemon: $(cat daemon.err)"
+	kill "$(cat daemon)" || fail 'the daemon was terminated'
 }
 
-for signal in SEGV ABRT KILL TERM; do
-	dies $signal lock --file data
-	told "SIG$signal" 1
-done
-told 'the holder after the next' ''
-dies SEGV lock --file data
-status 'a command that cannot start' 127 paxctl lock --file data -- ./none
-told 'a command that cannot start' 1
-status 'the same without a death' 127 paxctl lock --file data -- ./none
-told 'the same without a death' ''
-dies SEGV lock --file other --also data
-told '--also' 1
-dies SEGV once data
-told once 1
-paxctl lock --file data -- yes | head -n 1 >/dev/null
-told SIGPIPE ''
-dies SEGV lock -s --file data
-told 'a shared holder' ''
-status 'the status of a crash' 139 paxctl lock --file data -c 'exit 139'
-told 'the status of a crash' ''
-for target in paxctl 'its group'; do
-	rm -f command
-	setsid paxctl lock --file data -c 'echo $$ >command; exec sleep 600' &
-	holder=$!
-	until_true "SIGTERM to $target" test -s command
-	if [ "$target" = paxctl ]; then kill -TERM $holder; else kill -TERM -$holder; fi
-	ended "SIGTERM to $target" 143 $holder 2>/dev/null
-	told "SIGTERM to $target" ''
-done
+# ---- a lost lock. The last case, because host 3 ends. ----
 
-ended 'a command that starts a daemon' 0 $starts_daemon
-[ -e daemon.done ] || fail 'a command that starts a daemon: no marker'
-grep -q 'warning: processes .* still run 10 s' daemon.err || fail "a command that starts a daemon: $(cat daemon.err)"
-kill "$(cat daemon)" || fail 'the daemon was terminated'
+once_loses_its_lock() {
+	hold it paxctl --socket "$PAXSHM_SOCKET_3" once marker 2>holder.err
+	kill "$PAXCLUSTER_PID_3"
+	ended 'a lost lock' 70 $holder
+	absent 'a lost lock' marker
+}
 
-# ---- a lost lock. The last test, because host 3 ends. ----
-
-hold --socket "$PAXSHM_SOCKET_3" once marker
-kill "$PAXCLUSTER_PID_3"
-ended 'a lost lock' 70 $holder
-absent 'a lost lock' marker
-
-exit $bad
+run_cases locks_files once_runs_once warns_a_task_of_an_array reports_a_crash once_leaves_a_daemon once_loses_its_lock
