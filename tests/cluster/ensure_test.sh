@@ -3,6 +3,7 @@
 #
 # paxctl run and paxctl ensure against real agents: what paxctl(1) says of them, and the traps of programs that are started
 # when they are needed. "row N" is a property that paxshm has in common with its model.
+# shellcheck disable=SC2317
 set -u
 
 . tests/common.sh
@@ -16,236 +17,274 @@ lines() { wc -l 2>/dev/null <"$1" || echo 0; }
 
 # ---- run: a program's end is paxctl's ----
 
-status 'exit status is exact' 42 paxctl run job -- sh -c 'exit 42'
-(paxctl run job -- sh -c 'kill -TERM $$') 2>/dev/null
-[ $? = 143 ] || fail 'it dies of the same signal'
-status 'not there' 127 paxctl run job -- ./nothing
-says 'not there' '^paxctl: ./nothing: No such file or directory$'
-status 'cannot be run' 126 paxctl run job -- /etc/passwd
-says 'cannot be run' '^paxctl: /etc/passwd: Permission denied$'
-status 'environment' 0 paxctl run 'my job' -- sh -c 'echo "$PAXSHM_NAME/$PAXSHM_NAME_TOKEN/${PAXSHM_KEY-}"'
-says 'environment' '^my job/[1-9][0-9]*/$'
-own=$(sh -c 'ls /proc/self/fd | wc -l')
-status 'it inherits no descriptor of ours' 0 paxctl run job -- sh -c 'ls /proc/self/fd | wc -l'
-says 'it inherits no descriptor of ours' "^ *$own\$"
-status 'no name' 64 paxctl run
-status 'no command' 64 paxctl run job
-status 'no shared names' 64 paxctl run -s job -- true
-for command in 'lock KEY' 'run NAME' 'ensure NAME'; do
-	status 'a forgotten name' 127 paxctl ${command% *} sleep 1
-	says 'a forgotten name' "To run sleep, put a (key|name) before it: paxctl $command -- sleep 1\$"
-done
-status 'a name that is a program, too' 127 paxctl run sleep -- ./nothing
-! grep -q 'put a name' err || fail "a name that is a program, too: $(cat err)"
+run_ends_as_its_program() {
+	status 'exit status is exact' 42 paxctl run job -- sh -c 'exit 42'
+	(paxctl run job -- sh -c 'kill -TERM $$') 2>/dev/null
+	[ $? = 143 ] || fail 'it dies of the same signal'
+	status 'not there' 127 paxctl run job -- ./nothing
+	says 'not there' '^paxctl: ./nothing: No such file or directory$'
+	status 'cannot be run' 126 paxctl run job -- /etc/passwd
+	says 'cannot be run' '^paxctl: /etc/passwd: Permission denied$'
+	status 'environment' 0 paxctl run 'my job' -- sh -c 'echo "$PAXSHM_NAME/$PAXSHM_NAME_TOKEN/${PAXSHM_KEY-}"'
+	says 'environment' '^my job/[1-9][0-9]*/$'
+	own=$(sh -c 'ls /proc/self/fd | wc -l')
+	status 'it inherits no descriptor of ours' 0 paxctl run job -- sh -c 'ls /proc/self/fd | wc -l'
+	says 'it inherits no descriptor of ours' "^ *$own\$"
+	status 'no name' 64 paxctl run
+	status 'no command' 64 paxctl run job
+	status 'no shared names' 64 paxctl run -s job -- true
+	for command in 'lock KEY' 'run NAME' 'ensure NAME'; do
+		status 'a forgotten name' 127 paxctl ${command% *} sleep 1
+		says 'a forgotten name' "To run sleep, put a (key|name) before it: paxctl $command -- sleep 1\$"
+	done
+	status 'a name that is a program, too' 127 paxctl run sleep -- ./nothing
+	! grep -q 'put a name' err || fail "a name that is a program, too: $(cat err)"
+}
 
 # ---- one in the cluster; others stand by ----
 
-paxctl run server -- sh -c 'until [ -e go ]; do sleep 0.01; done' &
-first=$!
-until_true 'it runs' runs server
-pid=$(paxctl lookup --json server | sed -n 's/.*"pid": \([0-9]*\),/\1/p')
-status 'row 16: -n' 1 on "$two" paxctl run -n -E 1 server -- touch wrong
-says 'row 16: -n' "held by pid $pid on host1"
-status 'row 10: -w' 9 on "$two" paxctl run -w 0.1 -E 9 server -- touch wrong
-PAXSHM_SOCKET=$two paxctl run server -- sh -c 'touch took_over; exit 3' &
-second=$!
-PAXSHM_SOCKET=$one
-until_true 'another host stands by' waits_for server
-touch go
-wait $first || fail 'the first one ended well'
-wait $second
-[ $? = 3 ] && [ -e took_over ] && [ ! -e wrong ] || fail 'row 11: the next in line takes over'
+others_stand_by() {
+	paxctl run server -- sh -c 'until [ -e go ]; do sleep 0.01; done' &
+	first=$!
+	until_true 'it runs' runs server
+	pid=$(paxctl lookup --json server | sed -n 's/.*"pid": \([0-9]*\),/\1/p')
+	status 'row 16: -n' 1 on "$two" paxctl run -n -E 1 server -- touch wrong
+	says 'row 16: -n' "held by pid $pid on host1"
+	status 'row 10: -w' 9 on "$two" paxctl run -w 0.1 -E 9 server -- touch wrong
+	PAXSHM_SOCKET=$two paxctl run server -- sh -c 'touch took_over; exit 3' &
+	second=$!
+	PAXSHM_SOCKET=$one
+	until_true 'another host stands by' waits_for server
+	touch go
+	wait $first || fail 'the first one ended well'
+	wait $second
+	[ $? = 3 ] && [ -e took_over ] && [ ! -e wrong ] || fail 'row 11: the next in line takes over'
+}
 
 # ---- trap 3: whom it leaves behind ----
 
-paxctl run family -- sh -c 'setsid sh -c "echo \$\$ >daemon; touch left; until [ -e home ]; do sleep 0.01; done" & exit 0' &
-front=$!
-until_true 'it leaves a daemon' test -e left
-daemon=$(cat daemon)
-until_true 'trap 8: why names who keeps the name' sh -c "paxctl why family | grep -q 'pid $daemon '"
-status 'trap 3: the name is taken until its daemon is dead' 1 on "$two" paxctl run -w 0.5 family -- touch wrong
-PAXSHM_SOCKET=$one
-touch home
-wait $front
-[ $? = 0 ] && [ ! -e wrong ] || fail 'trap 3: and then it ends as the program did'
-status 'trap 3: the name is free' 0 on "$two" paxctl run -w 10 family -- true
-PAXSHM_SOCKET=$one
+a_daemon_keeps_the_name() {
+	paxctl run family -- \
+		sh -c 'setsid sh -c "echo \$\$ >daemon; touch left; until [ -e home ]; do sleep 0.01; done" & exit 0' &
+	front=$!
+	until_true 'it leaves a daemon' test -e left
+	daemon=$(cat daemon)
+	until_true 'trap 8: why names who keeps the name' sh -c "paxctl why family | grep -q 'pid $daemon '"
+	status 'trap 3: the name is taken until its daemon is dead' 1 on "$two" paxctl run -w 0.5 family -- touch wrong
+	PAXSHM_SOCKET=$one
+	touch home
+	wait $front
+	[ $? = 0 ] && [ ! -e wrong ] || fail 'trap 3: and then it ends as the program did'
+	status 'trap 3: the name is free' 0 on "$two" paxctl run -w 10 family -- true
+	PAXSHM_SOCKET=$one
 
-status 'one that puts itself in the background' 0 paxctl ensure -a daemon -- sh -c 'setsid sleep 1000 & paxctl publish tcp://daemon:1'
-says 'one that puts itself in the background' '^tcp://daemon:1$'
-is_sleep() { paxctl lookup --json daemon | grep -q '"program": "sleep"'; }
-until_true 'its daemon is found' is_sleep
-[ "$(paxctl ensure -a daemon -- touch wrong)" = tcp://daemon:1 ] && [ ! -e wrong ] || fail 'and so is its address'
-status 'and stopped' 0 paxctl stop daemon
-status 'and stopped' 1 paxctl alive daemon
+	status 'one that puts itself in the background' 0 paxctl ensure -a daemon -- \
+		sh -c 'setsid sleep 1000 & paxctl publish tcp://daemon:1'
+	says 'one that puts itself in the background' '^tcp://daemon:1$'
+	is_sleep() { paxctl lookup --json daemon | grep -q '"program": "sleep"'; }
+	until_true 'its daemon is found' is_sleep
+	[ "$(paxctl ensure -a daemon -- touch wrong)" = tcp://daemon:1 ] && [ ! -e wrong ] ||
+		fail 'and so is its address'
+	status 'and stopped' 0 paxctl stop daemon
+	status 'and stopped' 1 paxctl alive daemon
+}
 
 # ---- paxctl alone is killed ----
 
-paxctl run --restart orphan -- sh -c 'echo start >>orphan.starts; until [ -e enough ]; do sleep 0.01; done' 2>/dev/null &
-front=$!
-paxctl run -F dependent -- sleep 1000 2>/dev/null &
-second=$!
-until_true 'both run' sh -c 'paxctl alive orphan && paxctl alive dependent && [ -e orphan.starts ]'
-kill -9 $front $second
-wait $front $second 2>/dev/null
-until_true '-F: the program ends with paxctl' is_free dependent
-status 'else it keeps the name' 0 paxctl alive orphan
-touch enough
-until_true 'until it ends' is_free orphan
-[ "$(lines orphan.starts)" = 1 ] || fail 'what lost its paxctl was started again'
+paxctl_is_killed() {
+	paxctl run --restart orphan -- \
+		sh -c 'echo start >>orphan.starts; until [ -e enough ]; do sleep 0.01; done' 2>/dev/null &
+	front=$!
+	paxctl run -F dependent -- sleep 1000 2>/dev/null &
+	second=$!
+	until_true 'both run' sh -c 'paxctl alive orphan && paxctl alive dependent && [ -e orphan.starts ]'
+	kill -9 $front $second
+	wait $front $second 2>/dev/null
+	until_true '-F: the program ends with paxctl' is_free dependent
+	status 'else it keeps the name' 0 paxctl alive orphan
+	touch enough
+	until_true 'until it ends' is_free orphan
+	[ "$(lines orphan.starts)" = 1 ] || fail 'what lost its paxctl was started again'
+}
 
 # ---- stop ----
 
-paxctl run --restart --grace 0.2 stopped -- sh -c 'trap "" TERM; touch stands; while :; do sleep 0.01; done' 2>stop.err &
-front=$!
-until_true 'it stands' test -e stands
-PAXSHM_SOCKET=$two paxctl run stopped -- touch wrong 2>/dev/null &
-second=$!
-until_true 'another host stands by' waits_for stopped
-status 'stop' 0 on "$three" paxctl stop stopped
-PAXSHM_SOCKET=$one
-wait $front
-[ $? = 79 ] || fail 'a stopped program has an exit status of its own'
-grep -q 'stopped by paxctl stop' stop.err || fail "a stopped program says: $(cat stop.err)"
-wait $second
-[ $? = 79 ] && [ ! -e wrong ] || fail 'and so have those that stood by'
+stop_ends_all() {
+	paxctl run --restart --grace 0.2 stopped -- \
+		sh -c 'trap "" TERM; touch stands; while :; do sleep 0.01; done' 2>stop.err &
+	front=$!
+	until_true 'it stands' test -e stands
+	PAXSHM_SOCKET=$two paxctl run stopped -- touch wrong 2>/dev/null &
+	second=$!
+	until_true 'another host stands by' waits_for stopped
+	status 'stop' 0 on "$three" paxctl stop stopped
+	PAXSHM_SOCKET=$one
+	wait $front
+	[ $? = 79 ] || fail 'a stopped program has an exit status of its own'
+	grep -q 'stopped by paxctl stop' stop.err || fail "a stopped program says: $(cat stop.err)"
+	wait $second
+	[ $? = 79 ] && [ ! -e wrong ] || fail 'and so have those that stood by'
+}
 
 # ---- trap 7: one that dies at once, on all hosts ----
 
-for socket in "$one" "$two" "$three"; do
-	PAXSHM_SOCKET=$socket paxctl run --restart sick -- sh -c 'echo start >>starts; [ -e cure ] && exec sleep 1000; exit 4' 2>>sick.err &
-	sick="${sick:-} $!"
-done
-PAXSHM_SOCKET=$one
-until_true 'it fails' grep -q 'exit status 4; started again in 1 s' sick.err
+programs_fail_at_once() {
+	for socket in "$one" "$two" "$three"; do
+		PAXSHM_SOCKET=$socket paxctl run --restart sick -- \
+			sh -c 'echo start >>starts; [ -e cure ] && exec sleep 1000; exit 4' 2>>sick.err &
+		sick="${sick:-} $!"
+	done
+	PAXSHM_SOCKET=$one
+	until_true 'it fails' grep -q 'exit status 4; started again in 1 s' sick.err
 
-# ---- trap 6, meanwhile: many ask for one that cannot start ----
+	# ---- trap 6, meanwhile: many ask for one that cannot start ----
 
-n=0
-while [ $n -lt 60 ]; do
-	(paxctl ensure -a broken -- sh -c 'echo start >>broken.starts; sleep 0.5; exit 3' 2>"said.$n"; echo $? >"exit.$n") &
-	asked="${asked:-} $!"
-	n=$((n + 1))
-done
-wait $asked
-[ "$(cat exit.* | sort -u)" = 1 ] || fail "trap 6: exit statuses: $(cat exit.* | sort | uniq -c)"
-[ "$(cat said.* | grep -c 'sh: exit status 3')" = 60 ] || fail "trap 6: all learn the reason: $(cat said.* | sort | uniq -c)"
-[ "$(lines broken.starts)" -le 4 ] || fail "trap 6: $(lines broken.starts) starts"
+	n=0
+	while [ $n -lt 60 ]; do
+		(paxctl ensure -a broken -- \
+			sh -c 'echo start >>broken.starts; sleep 0.5; exit 3' 2>"said.$n"; echo $? >"exit.$n") &
+		asked="${asked:-} $!"
+		n=$((n + 1))
+	done
+	wait $asked
+	[ "$(cat exit.* | sort -u)" = 1 ] || fail "trap 6: exit statuses: $(cat exit.* | sort | uniq -c)"
+	[ "$(cat said.* | grep -c 'sh: exit status 3')" = 60 ] ||
+		fail "trap 6: all learn the reason: $(cat said.* | sort | uniq -c)"
+	[ "$(lines broken.starts)" -le 4 ] || fail "trap 6: $(lines broken.starts) starts"
 
-[ "$(lines starts)" -le 5 ] || fail "trap 7: $(lines starts) starts in a few seconds"
-until_true 'trap 7: people are told why' sh -c 'paxctl lookup sick 2>&1 | grep -q "exit status 4"' # between two starts
-touch cure
-status 'trap 7: it recovers by itself' 0 paxctl lookup -w 30 sick
-status 'stop' 0 paxctl stop sick
-wait $sick
+	[ "$(lines starts)" -le 5 ] || fail "trap 7: $(lines starts) starts in a few seconds"
+	# between two starts
+	until_true 'trap 7: people are told why' sh -c 'paxctl lookup sick 2>&1 | grep -q "exit status 4"'
+	touch cure
+	status 'trap 7: it recovers by itself' 0 paxctl lookup -w 30 sick
+	status 'stop' 0 paxctl stop sick
+	wait $sick
+}
 
 # ---- ensure ----
 
-status 'row 17: an error says what failed' 127 paxctl ensure none -- ./nothing
-says 'row 17: an error says what failed' '^paxctl: none: ./nothing: it cannot be started: No such file or directory$'
-status 'row 17: not executable' 126 paxctl ensure none -- /etc/passwd
-says 'row 17: not executable' 'Permission denied'
-status 'JSON of a program that does not run' 127 paxctl ensure --json none -- ./nothing
-says 'JSON of a program that does not run' '"reason": "it cannot be started: No such file'
-# It may be seen before it has ended.
-until_true 'row 17: so does one that ends at once' sh -c 'paxctl ensure "quick$$" -- false 2>&1 | grep -q "false: exit status 1; its output: "'
-until_true 'and nobody is promised another start' sh -c 'paxctl ensure quick -- false; paxctl lookup quick 2>&1 | grep -q "does not run: exit status 1\$"'
-status 'a folder that is not there' 71 paxctl ensure --output ./nowhere/log none -- true
-says 'a folder that is not there' 'cannot write to ./nowhere/log: No such file'
-serve='echo "I serve"; sleep 0.2; paxctl publish "tcp://here:1"; exec sleep 1000'
-status 'row 9: a name starts nothing by itself' 1 paxctl lookup collector
-address=$(paxctl ensure -a collector -- sh -c "$serve") # which returns: nothing of ours is open there
-[ "$address" = tcp://here:1 ] || fail "row 13: ensure -a: $address"
-[ "$(on "$two" paxctl ensure -a collector -- touch wrong)" = tcp://here:1 ] && [ ! -e wrong ] || fail 'row 13: it runs already'
-[ "$(on "$two" paxctl lookup -a collector)" = tcp://here:1 ] && paxctl alive collector || fail 'row 18: it is found as any name is'
-status 'row 24: the same answer' 0 paxctl ensure --json collector -- touch wrong
-says 'row 24: the same answer' '"address": "tcp://here:1"'
-pid=$(sed -n 's/.*"pid": \([0-9]*\),/\1/p' out)
-[ "$(readlink "/proc/$pid/fd/0")" = /dev/null ] || fail 'it reads /dev/null'
-[ "$(ls "/proc/$pid/fd" | wc -l)" = 3 ] || fail "descriptors of the caller are open: $(ls -l "/proc/$pid/fd")"
-output=$(readlink "/proc/$pid/fd/1")
-[ "$(cat "$output")" = 'I serve' ] || fail "its output: $output: $(cat "$output")"
-paxctl why collector | grep -qF "$output" || fail 'why tells where its output is'
-status 'stop' 0 paxctl stop collector
-rm -f "$output"
-# The file is cut to 16 MiB whenever it is found above 32, perhaps while the program still writes: the rest is added to that.
-status 'talkative' 0 paxctl ensure talkative -- sh -c 'head -c 40000000 /dev/zero; echo last; exec sleep 1000'
-output=$(paxctl why talkative | sed -n 's/^  output   //p')
-is_short() { [ "$(du -k "$output" | cut -f 1)" -le 32768 ] && [ "$(tail -c 5 "$output")" = last ]; }
-until_true 'the output of a talkative program does not fill the disk' is_short
-status 'stop' 0 paxctl stop talkative
-rm -f "$output"
-status 'silent' 0 paxctl ensure --output log silent -- sh -c 'echo logged; exec sleep 1000'
-until_true '--output' grep -q '^logged$' log
-status 'stop' 0 paxctl stop silent
-until_true 'an empty file is removed' sh -c "! ls /tmp/paxshm-$(id -u)/*.silent.out"
+ensure_starts_a_program() {
+	status 'row 17: an error says what failed' 127 paxctl ensure none -- ./nothing
+	says 'row 17: an error says what failed' \
+		'^paxctl: none: ./nothing: it cannot be started: No such file or directory$'
+	status 'row 17: not executable' 126 paxctl ensure none -- /etc/passwd
+	says 'row 17: not executable' 'Permission denied'
+	status 'JSON of a program that does not run' 127 paxctl ensure --json none -- ./nothing
+	says 'JSON of a program that does not run' '"reason": "it cannot be started: No such file'
+	# It may be seen before it has ended.
+	until_true 'row 17: so does one that ends at once' \
+		sh -c 'paxctl ensure "quick$$" -- false 2>&1 | grep -q "false: exit status 1; its output: "'
+	until_true 'and nobody is promised another start' \
+		sh -c 'paxctl ensure quick -- false; paxctl lookup quick 2>&1 | grep -q "does not run: exit status 1\$"'
+	status 'a folder that is not there' 71 paxctl ensure --output ./nowhere/log none -- true
+	says 'a folder that is not there' 'cannot write to ./nowhere/log: No such file'
+	serve='echo "I serve"; sleep 0.2; paxctl publish "tcp://here:1"; exec sleep 1000'
+	status 'row 9: a name starts nothing by itself' 1 paxctl lookup collector
+	address=$(paxctl ensure -a collector -- sh -c "$serve") # which returns: nothing of ours is open there
+	[ "$address" = tcp://here:1 ] || fail "row 13: ensure -a: $address"
+	[ "$(on "$two" paxctl ensure -a collector -- touch wrong)" = tcp://here:1 ] && [ ! -e wrong ] ||
+		fail 'row 13: it runs already'
+	[ "$(on "$two" paxctl lookup -a collector)" = tcp://here:1 ] && paxctl alive collector ||
+		fail 'row 18: it is found as any name is'
+	status 'row 24: the same answer' 0 paxctl ensure --json collector -- touch wrong
+	says 'row 24: the same answer' '"address": "tcp://here:1"'
+	pid=$(sed -n 's/.*"pid": \([0-9]*\),/\1/p' out)
+	[ "$(readlink "/proc/$pid/fd/0")" = /dev/null ] || fail 'it reads /dev/null'
+	[ "$(ls "/proc/$pid/fd" | wc -l)" = 3 ] || fail "descriptors of the caller are open: $(ls -l "/proc/$pid/fd")"
+	output=$(readlink "/proc/$pid/fd/1")
+	[ "$(cat "$output")" = 'I serve' ] || fail "its output: $output: $(cat "$output")"
+	paxctl why collector | grep -qF "$output" || fail 'why tells where its output is'
+	status 'stop' 0 paxctl stop collector
+	rm -f "$output"
+	# The file is cut to 16 MiB whenever it is found above 32, perhaps while the program still writes: the rest is
+	# added to that.
+	status 'talkative' 0 paxctl ensure talkative -- sh -c 'head -c 40000000 /dev/zero; echo last; exec sleep 1000'
+	output=$(paxctl why talkative | sed -n 's/^  output   //p')
+	is_short() { [ "$(du -k "$output" | cut -f 1)" -le 32768 ] && [ "$(tail -c 5 "$output")" = last ]; }
+	until_true 'the output of a talkative program does not fill the disk' is_short
+	status 'stop' 0 paxctl stop talkative
+	rm -f "$output"
+	status 'silent' 0 paxctl ensure --output log silent -- sh -c 'echo logged; exec sleep 1000'
+	until_true '--output' grep -q '^logged$' log
+	status 'stop' 0 paxctl stop silent
+	until_true 'an empty file is removed' sh -c "! ls /tmp/paxshm-$(id -u)/*.silent.out"
 
-asked=
-for n in 1 2 3 4; do
-	paxctl ensure "many$n" -- sleep 1000 >"many.$n" 2>&1 &
-	asked="$asked $!"
-done
-wait $asked
-[ "$(paxctl children | grep -c ' many[1-4]$')" = 4 ] || fail "row 23: many at once: $(cat many.*)"
-for n in 1 2 3 4; do
-	status 'stop' 0 paxctl stop "many$n"
-done
+	asked=
+	for n in 1 2 3 4; do
+		paxctl ensure "many$n" -- sleep 1000 >"many.$n" 2>&1 &
+		asked="$asked $!"
+	done
+	wait $asked
+	[ "$(paxctl children | grep -c ' many[1-4]$')" = 4 ] || fail "row 23: many at once: $(cat many.*)"
+	for n in 1 2 3 4; do
+		status 'stop' 0 paxctl stop "many$n"
+	done
+}
 
 # ---- permanent: each host where somebody asked for it stands by, once ----
 
-for socket in "$one" "$two" "$two"; do
-	status 'row 11: ensure --restart' 0 on "$socket" paxctl ensure --restart permanent -- sleep 1000
-	says 'row 11: ensure --restart' '^host1 '
-done
-status 'row 12: --restart is that of the first' 0 paxctl ensure permanent -- touch wrong
-until_true 'row 11: another host stands by' waits_for permanent
-[ "$(paxctl ls --waiters | grep -c 'waits: host2 .* paxctl')" = 1 ] || fail "row 11: once: $(paxctl ls --waiters)"
-pid_of() { paxctl lookup "$1" | awk 'NR == 2 { print $2 }'; }
-killed=$(pid_of permanent)
-kill -9 "$killed"
-runs_anew() { pid=$(pid_of "$1") && [ "$pid" -gt 0 ] && [ "$pid" != "$killed" ]; }
-until_true 'row 11: it is started again' runs_anew permanent
-status 'why' 0 paxctl why permanent
-says 'why: how the one before ended' 'failed   1 in a row, the last: killed by signal 9'
-status 'row 11: the next one takes over' 0 paxctl stop --next permanent
-until_true 'row 11: on the other host' is_on permanent host2
-until_true 'row 11: and the first one stands by' waits_for permanent
-status 'stop' 0 paxctl stop permanent
-status 'stop: nobody takes over' 1 paxctl lookup -w 0.3 permanent
-status 'one without others in line' 0 paxctl ensure --restart alone -- sleep 1000
-killed=$(pid_of alone)
-status 'stop --next' 0 paxctl stop --next alone
-until_true 'stop --next: it is its own next' runs_anew alone
-status 'stop' 0 paxctl stop alone
+a_permanent_name_moves() {
+	for socket in "$one" "$two" "$two"; do
+		status 'row 11: ensure --restart' 0 on "$socket" paxctl ensure --restart permanent -- sleep 1000
+		says 'row 11: ensure --restart' '^host1 '
+	done
+	status 'row 12: --restart is that of the first' 0 paxctl ensure permanent -- touch wrong
+	until_true 'row 11: another host stands by' waits_for permanent
+	[ "$(paxctl ls --waiters | grep -c 'waits: host2 .* paxctl')" = 1 ] ||
+		fail "row 11: once: $(paxctl ls --waiters)"
+	pid_of() { paxctl lookup "$1" | awk 'NR == 2 { print $2 }'; }
+	killed=$(pid_of permanent)
+	kill -9 "$killed"
+	runs_anew() { pid=$(pid_of "$1") && [ "$pid" -gt 0 ] && [ "$pid" != "$killed" ]; }
+	until_true 'row 11: it is started again' runs_anew permanent
+	status 'why' 0 paxctl why permanent
+	says 'why: how the one before ended' 'failed   1 in a row, the last: killed by signal 9'
+	status 'row 11: the next one takes over' 0 paxctl stop --next permanent
+	until_true 'row 11: on the other host' is_on permanent host2
+	until_true 'row 11: and the first one stands by' waits_for permanent
+	status 'stop' 0 paxctl stop permanent
+	status 'stop: nobody takes over' 1 paxctl lookup -w 0.3 permanent
+	status 'one without others in line' 0 paxctl ensure --restart alone -- sleep 1000
+	killed=$(pid_of alone)
+	status 'stop --next' 0 paxctl stop --next alone
+	until_true 'stop --next: it is its own next' runs_anew alone
+	status 'stop' 0 paxctl stop alone
+}
 
 # ---- paxshmd is started anew, without its memory ----
 
-PAXSHM_SOCKET=$three
-paxctl run once -- sleep 1000 2>/dev/null &
-once=$!
-paxctl run --restart again -- sh -c 'echo $PAXSHM_NAME_TOKEN >>tokens; exec sleep 1000' 2>/dev/null &
-again=$!
-until_true 'both run' sh -c 'paxctl alive once && paxctl alive again'
-PAXSHM_SOCKET=$one paxctl run elsewhere -- sleep 1000 2>/dev/null &
-elsewhere=$!
-until_true 'another host has the third' runs elsewhere
-paxctl run --restart elsewhere -- sleep 1000 2>waiter.err &
-waiter=$!
-until_true 'this one stands by' waits_for elsewhere
-kill -9 "$PAXCLUSTER_PID_3"
-wait $once
-[ $? = 70 ] || fail 'the program ends with the name'
-until_true 'who waits in line says that there is no agent' grep -q 'no agent is there' waiter.err
-paxcluster restart "$PAXCLUSTER_DIR" 3 >/dev/null || fail 'restart'
-until_true '--restart: it waits in line again' runs again
-until_true '--restart: the program runs again' awk 'END { exit NR < 2 }' tokens
-sort -n -c -u tokens && [ "$(lines tokens)" = 2 ] || fail "tokens rise: $(cat tokens)"
-kill $elsewhere
-takes_over() { paxctl lookup elsewhere | grep -q '^host3 '; }
-until_true '--restart: so does who stood by, and takes over' takes_over
-kill $again $waiter
-wait $again $waiter
+the_agent_loses_its_state() {
+	PAXSHM_SOCKET=$three
+	paxctl run once -- sleep 1000 2>/dev/null &
+	once=$!
+	paxctl run --restart again -- sh -c 'echo $PAXSHM_NAME_TOKEN >>tokens; exec sleep 1000' 2>/dev/null &
+	again=$!
+	until_true 'both run' sh -c 'paxctl alive once && paxctl alive again'
+	PAXSHM_SOCKET=$one paxctl run elsewhere -- sleep 1000 2>/dev/null &
+	elsewhere=$!
+	until_true 'another host has the third' runs elsewhere
+	paxctl run --restart elsewhere -- sleep 1000 2>waiter.err &
+	waiter=$!
+	until_true 'this one stands by' waits_for elsewhere
+	kill -9 "$PAXCLUSTER_PID_3"
+	wait $once
+	[ $? = 70 ] || fail 'the program ends with the name'
+	until_true 'who waits in line says that there is no agent' grep -q 'no agent is there' waiter.err
+	paxcluster restart "$PAXCLUSTER_DIR" 3 >/dev/null || fail 'restart'
+	until_true '--restart: it waits in line again' runs again
+	until_true '--restart: the program runs again' awk 'END { exit NR < 2 }' tokens
+	sort -n -c -u tokens && [ "$(lines tokens)" = 2 ] || fail "tokens rise: $(cat tokens)"
+	kill $elsewhere
+	takes_over() { paxctl lookup elsewhere | grep -q '^host3 '; }
+	until_true '--restart: so does who stood by, and takes over' takes_over
+	kill $again $waiter
+	wait $again $waiter
+}
 
-cluster=$(paxctl status --json | sed -n 's/.*"cluster": "\(.*\)",/\1/p')
-[ -z "$cluster" ] || rm -f "/tmp/paxshm-$(id -u)/$cluster".*
-exit $bad
+after_last_case() {
+	cluster=$(paxctl status --json | sed -n 's/.*"cluster": "\(.*\)",/\1/p')
+	[ -z "$cluster" ] || rm -f "/tmp/paxshm-$(id -u)/$cluster".*
+}
+
+run_cases run_ends_as_its_program others_stand_by a_daemon_keeps_the_name paxctl_is_killed stop_ends_all \
+	programs_fail_at_once ensure_starts_a_program a_permanent_name_moves the_agent_loses_its_state
