@@ -297,7 +297,7 @@ add_host split 10.8.0.1 && on split ip address add 10.9.0.7/24 dev eth0
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12 && on n2 ip route add 10.8.0.0/24 via 10.9.0.99
 
-run_cases a_job_that_comes_before_the_server_asks_the_file_server_again \
+set -- a_job_that_comes_before_the_server_asks_the_file_server_again \
 	jobs_share_locks_and_know_each_other_by_name a_restart_keeps_tokens_rising_and_jobs_running \
 	two_starts_at_once_make_one_cluster a_server_behind_a_partition_is_not_replaced \
 	a_stopped_voter_hands_over_to_its_spare without_a_hand_over_a_new_era_begins \
@@ -305,4 +305,6 @@ run_cases a_job_that_comes_before_the_server_asks_the_file_server_again \
 	a_server_that_does_not_read_the_roster_renews_no_lease a_server_stops_when_its_folder_is_restored \
 	an_interrupted_force_still_waits three_servers_survive_the_loss_of_one \
 	a_job_uses_the_address_that_it_reaches a_server_needs_no_standard_error faulty_files_are_refused
+check_cases "$@"
+run_cases "$@"
 exit $bad
