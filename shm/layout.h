@@ -324,7 +324,7 @@ struct names {
 	/* Of the host, not of names: earlier builds leave this room at 0. */
 	struct voters_view voters;
 	struct era_view era;
-	uint32_t obstacle, spare; /* enum obstacle; published by the agent; atomic */
+	uint32_t obstacle, commands_in_flight; /* enum obstacle; its unapplied commands; from the agent; atomic */
 };
 
 #define NAMES_HEAD 704u /* from the structure's begin to its first array: the same in all builds of this version */

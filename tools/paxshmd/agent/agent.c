@@ -272,6 +272,7 @@ struct agent_actions agent_step(struct agent *a, const struct agent_event *e)
 			held_push_all(a);
 		held_step_ends(a);
 		stamps_step_ends(a);
+		commands_step_ends(a);
 	}
 	agent_commit(a);
 	uint64_t wake_at_ns = wake_at(a);

@@ -224,6 +224,15 @@ void commands_tick(struct agent *a)
 	}
 }
 
+void commands_step_ends(struct agent *a)
+{
+	uint32_t in_flight = (uint32_t)(a->state.header->next_number - a->state.header->first_number);
+
+	/* release: a reader that acquires a 0 also sees the slots that held these commands as applied */
+	if (atom_load_relaxed(&a->names->commands_in_flight) != in_flight)
+		atom_store_release(&a->names->commands_in_flight, in_flight);
+}
+
 uint64_t commands_wake_at(const struct agent *a)
 {
 	const struct agent_state_header *p = a->state.header;

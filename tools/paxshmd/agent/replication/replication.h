@@ -258,6 +258,7 @@ bool commands_flush(struct agent *a);
 void commands_begin_incarnation(struct agent *a); /* registers it with the next tick */
 void commands_end_incarnation(struct agent *a);   /* its commands are void */
 void commands_tick(struct agent *a);
+void commands_step_ends(struct agent *a); /* publishes how many are in flight */
 void commands_leads_applied(struct agent *a, uint64_t slot, uint64_t ballot_before);
 void commands_stop_leading(struct agent *a);
 uint64_t commands_wake_at(const struct agent *a);
