@@ -8,6 +8,7 @@
 #include <malloc.h>
 #include <signal.h>
 #include <sys/mman.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -15,7 +16,7 @@
 #include "tests/sim/sim.h"
 
 #define WORKERS_MAX 16u
-#define SEED_SECONDS 120u  /* a seed that takes longer goes in circles */
+#define SEED_SECONDS 120u  /* of processor time: a seed that takes more goes in circles */
 #define FULL_CAMPAIGN 500u /* seeds after which every required mark must have been met */
 #define FAILURES_MAX 10u
 #define TWICE_EVERY 32u
@@ -191,14 +192,14 @@ static void work(struct board *b, unsigned which)
 {
 	struct options options = settings.options;
 
-	signal(SIGALRM, SIG_DFL);
+	signal(SIGPROF, SIG_DFL);
 	signal(SIGINT, SIG_IGN);
 	while (!__atomic_load_n(&b->stop, __ATOMIC_RELAXED)) {
 		options.seed = __atomic_fetch_add(&b->next, 1, __ATOMIC_RELAXED);
 		if (options.seed >= b->last)
 			break;
 		b->worker[which].seed = options.seed;
-		alarm(SEED_SECONDS);
+		setitimer(ITIMER_PROF, &(struct itimerval){ .it_value.tv_sec = SEED_SECONDS }, NULL);
 		play(&options, &b->worker[which].tally);
 		b->worker[which].seed = 0;
 	}
@@ -219,8 +220,8 @@ static bool start_worker(struct board *b, unsigned which)
 
 static void say_why(uint64_t seed, int status)
 {
-	if (WIFSIGNALED(status) && WTERMSIG(status) == SIGALRM)
-		fprintf(stderr, "seed %" PRIu64 ": did not end within %u s\n", seed, SEED_SECONDS);
+	if (WIFSIGNALED(status) && WTERMSIG(status) == SIGPROF)
+		fprintf(stderr, "seed %" PRIu64 ": did not end within %u s of processor time\n", seed, SEED_SECONDS);
 	else if (WIFSIGNALED(status))
 		fprintf(stderr, "seed %" PRIu64 ": ended by signal %d, %s\n", seed, WTERMSIG(status), strsignal(WTERMSIG(status)));
 	say_replay(seed);
