@@ -150,10 +150,11 @@ make_work() {
 }
 
 # share_with_users FILE...: other users may have no access to the repository. So a new $work, which is open to all, gets
-# copies of this file and the FILEs at their paths. $BUILD becomes $work/bin, with copies of the programs.
+# copies of this file, barrier.sh and the FILEs at their paths. $BUILD becomes $work/bin, with copies of the programs.
 share_with_users() {
 	make_work
-	cp --parents tests/common.sh "$@" "$work" &&
+	cp --parents tests/common.sh tests/cluster/barrier.sh "$@" "$work" &&
+		{ [ ! -e "$BUILD/barrier" ] || install -D -t "$work/bin" "$BUILD/barrier"; } &&
 		install -D -t "$work/bin" "$BUILD/paxctl" "$BUILD/paxshmd" "$BUILD/paxcluster" &&
 		chmod -R a+rX "$work" && chmod 1777 "$work" || exit 1
 	BUILD=$work/bin

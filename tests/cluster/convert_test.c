@@ -66,8 +66,9 @@ Test(convert, readers_join_and_no_writer_comes_in_between)
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), -EDEADLK);
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
 
-	RIG_WAIT(rig_waiting(2, "k") == 1, "the writer's host no longer shows the first shared phase");
-	RIG_WAIT(paxshm_look(writer, "k", 1, &info) == 0 && info.mode == PAXSHM_PR);
+	rig_barrier();
+	cr_assert_eq(paxshm_look(writer, "k", 1, &info), 0);
+	cr_expect_eq(info.mode, PAXSHM_PR);
 	cr_expect_eq(rig_waiting(2, "k"), 1);
 	cr_expect_eq(paxshm_lock_check(l), 0);
 	cr_expect_eq(info.value_len, 1);

@@ -120,7 +120,7 @@ Test(deadlock, every_host_shows_a_cycle_across_voters_and_observers_and_all_keep
 
 	RIG_WAIT(lines(EVENT "certain=yes members=3"), "the log has it");
 	print_time("3 hosts: logged", since_ns);
-	rig_same_tables();
+	rig_barrier();
 	for (unsigned host = 1; host <= 5; host++) {
 		cr_assert_eq(paxshm_deadlock(rig_watch(host), "k0", 2, 0, found, 4), 3);
 		for (unsigned i = 0; i < 3; i++)

@@ -54,3 +54,5 @@ pause() { # pause SIGNAL: agents first, so that no keeper sees a death
 		done
 	done
 }
+
+. "$top/tests/cluster/barrier.sh"

@@ -117,12 +117,13 @@ Test(names, rows_8_13_addresses_stand_for_processes)
 
 	three_hosts();
 	pid_t program = named_program(2, "n", "x");
-	RIG_WAIT(paxshm_resolve(on[1], "name:n", &who) == 0);
+	rig_barrier();
+	cr_assert_eq(paxshm_resolve(on[1], "name:n", &who), 0);
 	cr_expect_eq(who.pid, (uint32_t)program);
 	snprintf(address, sizeof(address), "pid:h2/%d", program);
 	for (unsigned n = 1; n <= 3; n++) {
 		who.pid = 0;
-		RIG_WAIT(paxshm_resolve(on[n], address, &who) == 0, "host %u", n);
+		cr_assert_eq(paxshm_resolve(on[n], address, &who), 0, "host %u", n);
 		cr_expect_eq(who.pid, (uint32_t)program);
 	}
 	end_program(program);
@@ -238,7 +239,8 @@ Test(names, without_a_quorum_nothing_is_told)
 
 	three_hosts();
 	cr_assert_eq(paxshm_register(on[1], "n", 1), 0);
-	RIG_WAIT(paxshm_lookup(on[3], "n", 1, 0, &who) == 0);
+	rig_barrier();
+	cr_assert_eq(paxshm_lookup(on[3], "n", 1, 0, &who), 0);
 	rig_signal_agent(1, SIGSTOP);
 	rig_signal_agent(2, SIGSTOP);
 	RIG_WAIT(paxshm_lookup(on[3], "n", 1, 0, &who) == -ENETUNREACH);

@@ -523,12 +523,12 @@ Test(parity, row_8_every_host_knows_the_process_that_owns_a_lock)
 	struct answer a = puppet_lock(p, "k");
 
 	cr_assert_eq(a.rc, 0);
+	rig_barrier(); /* without the flag, each host's own tables answer */
 	for (unsigned n = 1; n <= 3; n++) {
 		struct paxshm_who seen = PAXSHM_INIT(seen);
 
 		for (uint32_t flags = 0; flags <= PAXSHM_LINEARIZABLE; flags++) {
-			/* Without the flag this host's tables answer, which may be a moment behind. */
-			RIG_WAIT(paxshm_holder(rig_watch(n), "k", 1, flags, &seen) == 0);
+			cr_assert_eq(paxshm_holder(rig_watch(n), "k", 1, flags, &seen), 0);
 			expect_holder(&seen, p);
 			cr_assert_eq(seen.token, a.grant.token);
 		}

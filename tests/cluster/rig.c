@@ -616,7 +616,7 @@ unsigned rig_follower(unsigned not_this)
 	return n;
 }
 
-uint32_t rig_waiting(unsigned n, const char *key)
+uint32_t rig_waiting_stale(unsigned n, const char *key)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
 	uint32_t cursor = 0;

@@ -117,11 +117,16 @@ struct paxshm_status rig_status(unsigned n);
  * request to have arrived. */
 uint64_t rig_requests(unsigned n);
 uint32_t rig_waiters(unsigned n, const char *key); /* of that host, at the gate */
-/* Hosts that wait for a key, as host n sees it. */
+/* Hosts that wait for a key, after host n has caught up. That needs a quorum, and counts in rig_requests(). */
 uint32_t rig_waiting(unsigned n, const char *key);
+/* The same from host n's tables as they are. */
+uint32_t rig_waiting_stale(unsigned n, const char *key);
 /* The owner as host n tells; host_id 0: nobody. */
 struct paxshm_who rig_holder(unsigned n, const char *key);
 
+/* Waits until no host has a command in flight and all have applied the same slot (barrier.h). Hosts that have ended or
+ * are stopped are left out. The others need a quorum, and the barrier counts in their rig_requests(). */
+void rig_barrier(void);
 /* Waits until the tables of all that run are equal at one index, and asserts that they are. */
 void rig_same_tables(void);
 

@@ -131,7 +131,8 @@ Test(semaphore, its_handle_works_like_any_other)
 	cr_expect_eq(rig_holder(2, "file").token, grants[1].token);
 	paxshm_close(two);
 	paxshm_close(three);
-	RIG_WAIT(look(rig_watch(1)).holders == 0);
+	rig_barrier();
+	cr_assert_eq(look(rig_watch(1)).holders, 0);
 	rig_end();
 }
 
