@@ -45,9 +45,9 @@ INSTALL    ?= install
 JOBS       ?= $(shell nproc 2>/dev/null || echo 2)
 
 # All cores are used, unless -j says otherwise. Of several goals, as in `make clean all`, each waits for the one before it.
-# One job of `make check` mostly waits, and two of `make check-long`.
+# One job of `make check` and `make check-ci` mostly waits, and two of `make check-long`.
 ifeq ($(MAKELEVEL)$(word 2,$(MAKECMDGOALS)),0)
-MAKEFLAGS += -j$(shell expr $(JOBS) + $(if $(filter check,$(MAKECMDGOALS)),1,$(if $(filter check-long,$(MAKECMDGOALS)),2,0)))
+MAKEFLAGS += -j$(shell expr $(JOBS) + $(if $(filter check check-ci,$(MAKECMDGOALS)),1,$(if $(filter check-long,$(MAKECMDGOALS)),2,0)))
 endif
 
 # Sanitizers need only line numbers, which take a quarter less time to compile.
@@ -304,7 +304,7 @@ include lib/python/python.mk
 
 clean: ## build: removes every build folder
 	rm -rf build build-check build-asan build-tsan build-fuzz build-mutant build-rdma build-nfs build-kernel \
-		build-toolchain build-rhel8 build-aarch64
+		build-toolchain build-rhel8 build-aarch64 build-held
 
 # A target's line ends with "## GROUP: what it does".
 help:

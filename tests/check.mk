@@ -1,88 +1,134 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# make check and make check-long. Both run every kind of check, one in its short form and the other in full.
-# They build in a folder of their own, with warnings as errors, so that they never make `make` compile again.
+# The three tiers of tests: make check for a user or packager, make check-ci for a change, make check-long for a release.
+# The first tests the build of `make`. The others build in directories of their own, with warnings as errors.
 
 CHECK_BUILD ?= build-check
 PLAIN = $(MAKE) -s BUILD=$(CHECK_BUILD) WERROR=1
 ASAN  = $(MAKE) -s BUILD=build-asan WERROR= SAN=address,undefined
 TSAN  = $(MAKE) -s BUILD=build-tsan WERROR= SAN=thread
+STEP := tests/step
 
-.PHONY: check check-built check-waiting check-computing check-long long-waiting long-sleeping long-computing
+# $(call in_steps,TARGET,FILE): makes the target, whose tests append their results to the file, and prints the totals.
+in_steps = mkdir -p $(dir $(2)) && touch $(2) && TEST_RESULTS=$(abspath $(2)) $(MAKE) -s $(1); status=$$?; \
+	tests/run --total $(2) && exit $$status
+
+.PHONY: check check-steps check-built check-waiting check-computing
+.PHONY: check-ci ci-steps ci-built ci-waiting ci-computing
+.PHONY: check-long long-steps long-waiting long-sleeping long-computing
 
 # ---- make check ----
 
-# The tests with real agents that take longest. Each has others of its kind in make check.
+# The tests with real agents that show each language, each feature and each kind of fault once. None needs the history
+# of the repository or Slurm. A fresh clone has no stored durations, so the longest come first.
+FIRST_TIER := $(addprefix tests/,python/python_test.sh cxx/cxx_test.sh fortran/fortran_test.sh jobs/coordinator_test.sh \
+	examples/readme_test.sh examples/key_test.sh jobs/filelock_test.sh) \
+	$(addprefix tests/cluster/,era_test guard_test kill_test lease_test paxctl_test.sh names_test.sh exec_test.sh \
+	ensure_test.sh pause_test.sh stop_test.sh lost_state_test space_generations_test voters_test netns_test disks_test \
+	paxctl_files_test.sh restart_test tap_test badinput_test paxctl_values_test.sh deadlock_test values_test names_test \
+	message_test paxshmd_test.sh paxctl_permits_test.sh quorum_test badstart_test semaphore_test readers_test \
+	observers_test old_kernel_test async_test barrier_test convert_test upgrade_test)
+FIRST_TESTS := $(foreach test,$(FIRST_TIER),$(if $(filter %.sh,$(test)),,$(BUILD)/)$(test))
+FIRST_SEEDS := 60
+
+check: ## first: tests paxshm on this system, in about 5 minutes
+	@scripts/deps check
+	@rm -f $(BUILD)/results
+	+@$(call in_steps,check-steps,$(BUILD)/results)
+
+# Tests with real agents mostly wait, so the work that only computes runs beside them.
+check-steps:
+	+@$(STEP) build $(MAKE) -s check-built
+	+@$(MAKE) -sk check-waiting check-computing; status=$$?; $(STEP) 'quick suites' $(MAKE) -s suites && exit $$status
+
+check-built: test-programs $(filter $(BUILD)/%,$(FIRST_TESTS))
+
+check-waiting:
+	@TEST_JOBS=4 TEST_TIMEOUT=900 $(STEP) 'tests with real agents' env $(RUN) $(FIRST_TESTS)
+
+check-computing:
+	+@$(STEP) 'build of the quick suites' nice -n 5 $(MAKE) -s suites-built $(SIM)
+	@TEST_TIMEOUT=900 $(STEP) simulators nice -n 5 env $(RUN) '$(BUILD)/sim --seeds $(FIRST_SEEDS)' \
+		'$(BUILD)/sim-spaces --seeds $(SIM_SPACES_SEEDS)'
+
+# ---- make check-ci ----
+
+# The tests with real agents that take longest. Each has others of its kind in the lower tiers.
 LONG_ONLY := $(addprefix tests/,bench/paxbench_test.sh bench/peers_test.sh jobs/agent_test.sh jobs/manual_test.sh \
 	cluster/members_test cluster/spaces_test cluster/capacity_calls_test cluster/demo_test.sh)
+SECOND_TIER = $(PLAIN) LEFT_OUT='$(FIRST_TIER) $(LONG_ONLY)'
 
 # All files passed the lint then. make check-long checks all again.
 LAST_RELEASE := 90e24a91
 
-# make check runs the quick suites under the sanitizers. These suites leave tests out there, so they also run without.
-UNSANITIZED = $(shell grep -lE '__SANITIZE_ADDRESS__|tests/shm/step.h' $(QUICK_SRC))
+check-ci: ## first: make check, and all else that a change must pass, in about 18 minutes
+	@scripts/deps ci
+	+@$(PLAIN) check
+	+@$(call in_steps,ci-steps,$(CHECK_BUILD)/results)
 
-# Tests that wait run beside work that only computes, at low priority. Tests with time limits then run alone.
-check: ## first: runs what a change must pass, in 15 to 20 minutes
-	@scripts/deps check
-	+@$(PLAIN) LEFT_OUT='$(LONG_ONLY)' check-built
-	+@$(MAKE) -s check-waiting check-computing
-	+@ASAN_OPTIONS=detect_leaks=0 $(ASAN) suites
-	+@$(PLAIN) test ONLY='$(UNSANITIZED)'
-	+@$(PLAIN) test-rhel8
-	+@$(PLAIN) gate-step
-	+@$(PLAIN) kills
-	+@CRITERION_TEST_PATTERN='storm/five*' $(PLAIN) storm STORMS=storm STORM_SECONDS=1
-	+@$(PLAIN) storm-brief
-	+@$(TSAN) THREADS_AGENT=$(CHECK_BUILD) threads
-	+@$(MAKE) -s fuzz FUZZ_SECONDS=2
-	@echo 'check: all passed'
+# Tests that count instructions or keep all cores busy run last, alone.
+ci-steps:
+	+@$(STEP) 'build of the remaining tests' $(SECOND_TIER) ci-built
+	+@$(MAKE) -s ci-waiting ci-computing
+	+@ASAN_OPTIONS=detect_leaks=0 $(STEP) 'quick suites with sanitizers' $(ASAN) suites
+	+@$(STEP) 'RHEL 8' $(PLAIN) test-rhel8
+	+@$(STEP) 'kills at each instruction' $(PLAIN) gate-step
+	+@$(STEP) 'storm of kills' $(PLAIN) kills
+	+@CRITERION_TEST_PATTERN='storm/five*' $(STEP) storm $(PLAIN) storm STORMS=storm STORM_SECONDS=1
+	+@$(STEP) 'storms with starters and spaces' $(PLAIN) storm-brief
+	+@$(STEP) ThreadSanitizer $(TSAN) THREADS_AGENT=$(CHECK_BUILD) threads
+	+@$(STEP) fuzzers $(MAKE) -s fuzz FUZZ_SECONDS=2
 
-check-built: cluster-built $(SIM) $(STORM) $(KILLS_TEST) $(GATE_STEP) $(MODEL_SUITES)
+ci-built: cluster-built $(SIM) $(STORM) $(KILLS_TEST) $(GATE_STEP) $(MODEL_SUITES)
 
-check-waiting:
-	+@$(PLAIN) LEFT_OUT='$(LONG_ONLY)' cluster
+ci-waiting:
+	+@$(STEP) 'remaining tests with real agents' $(SECOND_TIER) cluster
 
-check-computing:
-	+@nice -n 19 $(PLAIN) house
-	+@nice -n 19 $(PLAIN) lint-files LINT_SINCE=$(LAST_RELEASE) LINT_NODES=5000 LINT_TESTS=--checks=-clang-analyzer-* \
-		LINT_DEFINES="-D__GNUC__ -D__$$(uname -m)__"
-	+@nice -n 19 $(PLAIN) gate-models campaign SIM_SEEDS=300 SIM_SECONDS=300 SIM_LEAST=200
-	+@nice -n 19 $(ASAN) suites-built
-	+@nice -n 19 $(TSAN) THREADS_AGENT=$(CHECK_BUILD) threads-built
-	+@nice -n 19 $(MAKE) -s fuzz-built rhel8-built
+ci-computing:
+	+@$(STEP) 'source checks' nice -n 19 $(PLAIN) house
+	+@$(STEP) lint nice -n 19 $(PLAIN) lint-files LINT_SINCE=$(LAST_RELEASE) LINT_NODES=5000 \
+		LINT_TESTS=--checks=-clang-analyzer-* LINT_DEFINES="-D__GNUC__ -D__$$(uname -m)__"
+	+@$(STEP) models nice -n 19 $(PLAIN) gate-models
+	@$(STEP) 'more seeds of the simulator' nice -n 19 $(CHECK_BUILD)/sim --from $$(($(FIRST_SEEDS) + 1)) --seeds 240 \
+		--seconds 300 --least 140
+	+@$(STEP) 'build with sanitizers' nice -n 19 $(ASAN) suites-built
+	+@$(STEP) 'build with ThreadSanitizer' nice -n 19 $(TSAN) THREADS_AGENT=$(CHECK_BUILD) threads-built
+	+@$(STEP) 'builds for the fuzzers and RHEL 8' nice -n 19 $(MAKE) -s fuzz-built rhel8-built
 
 # ---- make check-long ----
 
 check-long: ## long: every check in full, with the targets below, in about 90 minutes
-	@scripts/deps check
-	+@$(PLAIN) check-built suites-built $(CHECK_BUILD)/reserve_ids
-	+@$(PLAIN) test
+	@scripts/deps ci
+	@rm -f $(CHECK_BUILD)/results
+	+@$(call in_steps,long-steps,$(CHECK_BUILD)/results)
+
+long-steps:
+	+@$(STEP) build $(PLAIN) ci-built suites-built $(CHECK_BUILD)/reserve_ids
+	+@$(STEP) 'source checks and quick suites' $(PLAIN) test
 	+@$(MAKE) -s long-waiting long-sleeping long-computing
-	+@$(ASAN) suites
-	+@$(PLAIN) test-rhel8
-	+@$(PLAIN) gate-step
-	+@$(PLAIN) storm-long
-	+@$(PLAIN) storm
-	+@$(TSAN) threads
-	+@$(MAKE) -s fuzz FUZZ_SECONDS=30
-	+@$(MAKE) -s mutants
-	+@$(MAKE) -s storm-mutants
-	@echo 'check-long: all passed'
+	+@$(STEP) 'quick suites with sanitizers' $(ASAN) suites
+	+@$(STEP) 'RHEL 8' $(PLAIN) test-rhel8
+	+@$(STEP) 'kills at each instruction' $(PLAIN) gate-step
+	+@$(STEP) 'storm of kills' $(PLAIN) storm-long
+	+@$(STEP) storms $(PLAIN) storm
+	+@$(STEP) ThreadSanitizer $(TSAN) threads
+	+@$(STEP) fuzzers $(MAKE) -s fuzz FUZZ_SECONDS=30
+	+@$(STEP) mutants $(MAKE) -s mutants
+	+@$(STEP) 'mutants under storms' $(MAKE) -s storm-mutants
 
 long-waiting:
-	+@$(PLAIN) AGENT_JOBS=2 cluster
-	+@$(PLAIN) spaces-long
-	+@$(PLAIN) examples
+	+@$(STEP) 'tests with real agents' $(PLAIN) AGENT_JOBS=2 cluster
+	+@$(STEP) spaces $(PLAIN) spaces-long
+	+@$(STEP) examples $(PLAIN) examples
 
 long-sleeping:
-	+@$(PLAIN) serve-long
-	+@$(PLAIN) names-long deadlocks-long
+	+@$(STEP) pools $(PLAIN) serve-long
+	+@$(STEP) 'names and deadlocks' $(PLAIN) names-long deadlocks-long
 
 long-computing:
-	+@nice -n 19 $(PLAIN) lint-files
-	+@nice -n 19 $(PLAIN) cluster-models campaign SIM_SEEDS=2000 SIM_SPACES_SEEDS=10000
-	+@nice -n 19 $(PLAIN) model-long
-	+@nice -n 19 $(ASAN) suites-built
-	+@nice -n 19 $(TSAN) threads-built
-	+@nice -n 19 $(MAKE) -s fuzz-built mutants-built rhel8-built
+	+@$(STEP) lint nice -n 19 $(PLAIN) lint-files
+	+@$(STEP) 'models and simulators' nice -n 19 $(PLAIN) cluster-models campaign SIM_SEEDS=2000 SIM_SPACES_SEEDS=10000
+	+@$(STEP) 'large models' nice -n 19 $(PLAIN) model-long
+	+@$(STEP) 'build with sanitizers' nice -n 19 $(ASAN) suites-built
+	+@$(STEP) 'build with ThreadSanitizer' nice -n 19 $(TSAN) threads-built
+	+@$(STEP) 'builds for the fuzzers, mutants and RHEL 8' nice -n 19 $(MAKE) -s fuzz-built mutants-built rhel8-built

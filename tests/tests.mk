@@ -19,7 +19,7 @@ HOOKED_SRC := $(wildcard tests/model/gate_hooked.c)
 NO_CERTIFICATES := $(BUILD)/tests/no_certificates.o
 HELPER_SRC := $(filter-out $(HOOKED_SRC) tests/no_certificates.c,$(call without_main,$(HELPER_SRC)))
 
-# Suites that start real agents, or try every interleaving, take their time: `make check` runs them, `make test` does not.
+# Suites that start real agents, or try every interleaving, take their time: `make test` leaves them out.
 # The storms have targets of their own.
 STORM_SRC  := $(wildcard $(addprefix tests/storm/,storm_test.c starters_test.c spaces_test.c))
 KILLS_SRC  := $(wildcard tests/storm/kills_test.c)
@@ -87,7 +87,7 @@ RUN := BUILD=$(BUILD) tests/run
 
 HOUSE := $(sort $(wildcard tests/house/*.sh))
 
-# optional.sh compiles the tools, and make check runs it at the lowest priority.
+# optional.sh compiles the tools, and make check-ci runs it at the lowest priority.
 house: all ## first: checks the sources' structure, the manuals and the links
 	@TEST_JOBS=$(JOBS) TEST_TIMEOUT=600 $(RUN) $(HOUSE)
 
@@ -143,8 +143,8 @@ suites-and-cluster: all
 	@$(MAKE) -s suites
 	@$(BUILD)/paxcluster run -- sh -c 'PAXSHM_SOCKET=$$PAXSHM_SOCKET_2 $(BUILD)/paxctl lock -w 60 k -- echo "  ok    a cluster of three grants a lock"'
 
-deps: ## build: installs the packages that make check needs
-	scripts/deps check
+deps: ## build: installs the packages that make check-ci needs
+	scripts/deps ci
 
 # For editors and clangd. The flags are those of the tests, which include those of every program.
 compile_commands.json: force ## build: the compiler's commands, for editors
@@ -159,4 +159,4 @@ include tests/house/lint.mk tests/check.mk
 
 # What the tests with real agents start.
 .PHONY: test-programs
-test-programs: all python $(BUILD)/demo $(STORM_PROGRAMS)
+test-programs: all python-if-possible $(BUILD)/demo $(STORM_PROGRAMS)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Runs .ci/run, which installs what it needs and then runs make check.
+# Runs .ci/run, which installs what it needs and then runs make check-ci.
 name: check
 
 on:

@@ -4,7 +4,7 @@
 
 AGENT_SUITES := $(call tests_of,$(filter tests/cluster/%,$(TEST_SRC)))
 
-# These tests mostly wait, so several run side by side, the longest first.
+# These tests mostly wait, so several run side by side.
 AGENT_TESTS := $(foreach folder,bench jobs python cxx fortran recipes,$(wildcard tests/$(folder)/*_test.sh)) $(AGENT_SUITES) \
 	$(wildcard tests/cluster/*_test.sh) tests/examples/key_test.sh tests/examples/readme_test.sh
 LEFT_OUT    ?=
@@ -13,10 +13,31 @@ CLUSTER_TESTS = $(filter-out $(LEFT_OUT) $(addprefix $(BUILD)/,$(LEFT_OUT)),$(AG
 
 .PHONY: cluster cluster-built names-long spaces-long serve-long deadlocks-long test-apptainer
 
+test-programs: $(BUILD)/barrier
+
+$(BUILD)/barrier: $(call objects,tests/cluster/barrier_main.c tests/cluster/barrier.c) $(BUILD)/all.a
+	$(call link,$^ $(PAXSHMD_LIBS))
+
 cluster-built: test-programs $(filter $(BUILD)/%,$(CLUSTER_TESTS))
 
 cluster: cluster-built ## part: every test with real agents
-	@TEST_JOBS=$(AGENT_JOBS) TEST_TIMEOUT=300 $(RUN) $(CLUSTER_TESTS)
+	@TEST_JOBS=$(AGENT_JOBS) TEST_TIMEOUT=600 $(RUN) $(CLUSTER_TESTS)
+
+# Agents hold a frame that nobody waits for until the next frame on its link, or for 1 ms. With 500 ms, a host lags until
+# the next heartbeat. A test that reads a host's tables without catching up then fails most times, instead of seldom.
+.PHONY: cluster-held
+cluster-held: ## long: the tests with real agents that hold frames for 500 ms
+	+@$(MAKE) -s BUILD=build-held HOLD_MS=500 cluster
+
+ifneq ($(HOLD_MS),)
+HOLD_HEADER := tools/paxshmd/agent/replication/replication.h
+BASE_CFLAGS := -iquote $(BUILD)/held $(BASE_CFLAGS)
+$(BUILD)/flags: | $(BUILD)/held/$(HOLD_HEADER)
+$(BUILD)/held/$(HOLD_HEADER): $(HOLD_HEADER)
+	@mkdir -p $(@D)
+	sed 's/^#define HOLD_NS .*/#define HOLD_NS ($(HOLD_MS) * NS_PER_MS)/' $< >$@.new
+	! cmp -s $< $@.new && mv $@.new $@
+endif
 
 names-long: all $(BUILD)/tests/cluster/name_stress_test ## long: names under 10,000 kills, 1,000 callers and ten minutes of failed starts
 	@NAMES_LONG=1 $(BUILD)/tests/cluster/name_stress_test --jobs 4

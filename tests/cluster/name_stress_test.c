@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Names when one thing happens very often: their program is killed, cannot start, or is asked for by many at once;
- * their agent is killed. `make check` takes small numbers; `make names-long` (NAMES_LONG=1) the large ones, in ten
+ * their agent is killed. `make cluster` has small numbers; `make names-long` (NAMES_LONG=1) the large ones, in ten
  * minutes.
  */
 #define _GNU_SOURCE

@@ -11,7 +11,6 @@ export TMPDIR="$work/tmp"
 mkdir "$TMPDIR"
 ulimit -c 0
 said=$work/said
-patience=20
 
 after_failure() { sed 's/^/    /' "$said"; }
 

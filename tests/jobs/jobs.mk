@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Tests of paxctl job that take too long for `make check`, and its benchmark.
+# Tests of paxctl job that take too long for `make check-ci`, and its benchmark.
 
 JOBS_UNDER_SLURM := $(addprefix jobs-under-slurm-,20.11 22.05 24.11)
 # Cases of slurm_test.sh that depend on how Slurm finds the processes of a job.

@@ -8,6 +8,7 @@ set -u
 . tests/common.sh
 export PATH="$BUILD:$PATH" PYTHONDONTWRITEBYTECODE=1
 [ "${PYTHONPATH-unset}" = '' ] || export PYTHONPATH="$BUILD/python"
+[ "${PYTHONPATH-}" = '' ] || [ -d "$PYTHONPATH" ] || skip 'Python (the package was not built: it needs Python.h)'
 
 if readelf -d "$BUILD/paxctl" | grep -q 'NEEDED.*lib[at]san'; then
 	skip 'Python (it cannot load an extension that is built with a sanitizer)'

@@ -21,7 +21,7 @@ sim: $(SIM) ## first: traces one simulated cluster: SEED=42
 
 campaign: $(SIM) ## part: many simulated clusters: SIM_SEEDS=5000
 	$(BUILD)/sim-spaces --seeds $(SIM_SPACES_SEEDS)
-	$(BUILD)/sim --seeds $(SIM_SEEDS) $(if $(SIM_SECONDS),--seconds $(SIM_SECONDS)) $(if $(SIM_LEAST),--least $(SIM_LEAST))
+	$(BUILD)/sim --seeds $(SIM_SEEDS)
 
 sim-long: $(SIM) ## endless: simulated clusters with new seeds
 	$(BUILD)/sim --from 0 --seconds 0
