@@ -182,9 +182,10 @@ Test(badstart, memory_that_is_not_to_be_had)
 						    .waits = TABLE_ROWS_MAX };
 	char text[512];
 
-	begin(&(struct rig_plan){ .voters = 1 }, 1);
-	snprintf(text, sizeof(text), "cluster = \"c\"\nlocks = %u\nhost \"h1\" { id = 1 address = \"127.0.0.1:7\" }\n",
-		 TABLE_ROWS_MAX);
+	begin(&(struct rig_plan){ .voters = 1, .observers = 1 }, 1);
+	cr_assert_eq(rig_stop_host(2), 0); /* for its reserved port */
+	snprintf(text, sizeof(text), "cluster = \"c\"\nlocks = %u\nhost \"h1\" { id = 1 address = \"127.0.0.1:%u\" }\n",
+		 TABLE_ROWS_MAX, rig->host[2].port);
 	write_file(rig_path("huge.conf"), text);
 	if (sys_memory_available() < tables_size(&most)) /* or this machine would be filled */
 		expect_no_start(rig_path("huge.conf"), "h1", rig_path("huge.sock"), 1, "bytes of memory",
