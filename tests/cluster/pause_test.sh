@@ -134,8 +134,9 @@ start ended paxctl lock "$key.ended" -- ./writer ended
 each 'runs' has_counted 1
 suspend_all job
 suspend_all agents
-kill -KILL "$(cat ended.pid)" # it ends before its host knows of the loss
 status 'the next holder' 0 paxctl --socket "$PAXSHM_SOCKET_3" lock -w 30 "$key" -- true
+# It ends before its host knows of the loss, but after the lease: a stopped guard continues itself before that ends.
+kill -KILL "$(cat ended.pid)"
 resume_all job
 kinds='lock several nested run ensure register remote ended'
 stands_still() { is_held "$1" || is_gone "$1"; }
