@@ -50,7 +50,7 @@ paxctl run echo -- paxctl recv -- cat 2>/dev/null &
 paxctl run shell -- paxctl recv -- sh 2>shell.log &
 until_true 'the echo server receives' answers echo x x
 until_true 'the shell server receives' answers shell 'echo x' x
-until_true 'host 1 knows the shell server' at 1 paxctl alive shell
+barrier
 printf 'a\0\377\\xff' >bytes
 paxctl call -w 5 echo - <bytes | cmp -s - bytes || fail 'a reply is changed'
 status 'bytes in JSON' 0 paxctl call --json -w 5 echo - <bytes

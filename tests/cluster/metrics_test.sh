@@ -43,7 +43,8 @@ expect 'a free lock' cold_acquire_seconds_count 1 wait_seconds_count 0 grants_to
 status 'a wait on this host' 1 paxctl lock -w 0.4 k -- true
 expect 'a wait on this host' cold_acquire_seconds_count 1 wait_seconds_count 1 'wait_seconds_bucket{le="+Inf"}' 1
 PAXSHM_SOCKET=$PAXSHM_SOCKET_4
-until_true 'the observer knows the lock' is 'table_entries{table="locks"}' 1
+barrier
+expect 'the observer knows the lock' 'table_entries{table="locks"}' 1
 status 'a wait on another host' 1 paxctl lock -w 0.4 k -- true
 expect 'a wait on another host' cold_acquire_seconds_count 0 wait_seconds_count 1 era_file_on_disk ''
 [ "$(value wait_seconds_sum)" != 0 ] || fail 'a wait took no time'

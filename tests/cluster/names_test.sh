@@ -41,7 +41,7 @@ registers_a_program() {
 	scheduler=$program
 	status 'row 19: register' 0 paxctl register --pid "$scheduler" scheduler 'tcp://one:7000/a b'
 	[ ! -s out ] || fail "register says: $(cat out)"
-	until_true 'the other host knows' on "$two" paxctl alive scheduler
+	barrier
 	for socket in "$one" "$two"; do
 		status 'row 14: lookup' 0 on "$socket" paxctl lookup scheduler
 		says 'row 14: lookup' "^host1 +$scheduler ready +[1-9][0-9]* +tcp://one:7000/a b\$"
@@ -119,7 +119,7 @@ shows_and_ends_names() {
 	odd=$(printf 'odd\\\033[31m')
 	program
 	paxctl register --pid "$program" "$odd" || fail 'register without an address'
-	until_true 'both are known here' paxctl alive scheduler
+	barrier
 	status 'ls' 0 paxctl ls
 	says 'ls: heading' '^HOST +PID WAITS  STATE     NAME$'
 	says 'ls: names' "^host2 +$scheduler +0  ready     scheduler\$"
@@ -141,7 +141,7 @@ shows_and_ends_names() {
 	says 'why: who, where, since when, and in which state' \
 		"^scheduler: pid $scheduler \(sleep\) on host2 for [0-9.]+ s, ready\$"
 	says 'why: address' '^  address  there$'
-	says 'why: user and token' "^  program  of user $(id -un) \($(id -u)\), token [1-9][0-9]*\$"
+	says 'why: user and token' "^  program  of user $(id -un >/dev/null 2>&1 && id -un || echo unknown) \($(id -u)\), token [1-9][0-9]*\$"
 	says 'why: output' "^  output   $PWD/output$"
 	says 'why: what to do' "^  look at  pid $scheduler sleeps: ps "
 	status 'why, from another host' 0 on "$one" paxctl why scheduler
@@ -172,7 +172,7 @@ shows_and_ends_names() {
 	status 'register --json of a taken name' 1 paxctl register --json alias1
 	says 'register --json of a taken name' '"registered": false'
 
-	until_true 'host 2 knows the name' at 2 paxctl alive "$odd"
+	barrier
 	status 'unregister on another host' 1 on "$two" paxctl unregister "$odd"
 	says 'unregister on another host' 'runs on host1: unregister it there'
 	PAXSHM_SOCKET=$one
@@ -238,7 +238,7 @@ survives_faults() {
 	status 'the name stays though its watcher was killed' 0 paxctl alive orphan
 	status 'unregister without a watcher' 1 paxctl unregister orphan
 	says 'unregister without a watcher' 'its watcher was killed'
-	until_true 'the other host knows' on "$two" paxctl alive orphan
+	barrier
 	status 'stop without a watcher' 0 on "$two" paxctl stop -w 20 orphan
 	PAXSHM_SOCKET=$one
 	wait "$program"
@@ -362,9 +362,7 @@ completes_in_bash() {
 		paxctl lock server.lock -- sleep 1000 &
 		programs="$programs $!"
 		until_true 'the lock is held' paxctl holder server.lock
-		for n in 1 2; do
-			until_true "host $n knows that the server is registered again" at $n paxctl alive server
-		done
+		barrier
 		offers 'paxctl regi' register
 		offers 'paxctl lookup --ne' --newer=
 		offers 'paxctl lookup ser' server

@@ -48,8 +48,9 @@ for name in a b c; do
 done
 a=$(cut -d ' ' -f 1 a) b=$(cut -d ' ' -f 1 b)
 [ "$(cut -d ' ' -f 2 a b c | xargs)" = '0 1 2' ] || fail "permits: $(cat a b c)"
-until_true 'host 1 knows of all' shows '^\(3 of 4\) .* gpu$' ls
+barrier
 status ls 0 paxctl ls
+says ls '^\(3 of 4\) .* gpu$'
 says ls "^  permit 1: host1 +$b "
 says ls '^  permit 2: host2 '
 status why 0 paxctl why gpu
@@ -84,7 +85,7 @@ eight=$!
 until_true 'why tells of a waiter of this host' shows 'look at  the limits 4 and 8 differ' why gpu
 kill $eight
 wait $eight
-status 'host 3 knows the permits' 0 at 3 paxctl holder -l gpu
+barrier
 paxctl --socket "$PAXSHM_SOCKET_3" lock -j 8 gpu -- touch wrong 2>eight.err &
 eight=$!
 until_true 'host 3 waits' shows '^  waits    host host3, with the limit 8' why gpu

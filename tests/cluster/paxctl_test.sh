@@ -279,7 +279,7 @@ shows_locks() {
 	hold here paxctl --socket "$one" lock -s for_all
 	hold there paxctl --socket "$two" lock -s for_all
 	PAXSHM_SOCKET=$one
-	until_true 'host 1 knows both' sh -c "paxctl ls | grep '^(2 hosts).* for_all$'"
+	barrier
 	status 'ls names who shares' 0 paxctl ls
 	says 'ls names who shares' '^\(2 hosts\) +[0-9]+ +0  for_all$'
 	says 'ls names who shares' '^  shares: host1 +[0-9]+  [0-9.]+ s +sh$'
@@ -356,7 +356,7 @@ shows_waiters() {
 	says 'why: which host waits' 'waits +host host2$'
 	says 'why: the lease' 'lease +of this host: [0-9.]+ s of 2.0 s left'
 	says 'why: where to look' "look at +pid $owner (sleeps|runs|waits in the kernel)"
-	until_true 'host 2 knows that it waits' at 2 sh -c "paxctl why wanted | grep 'host2, this one'"
+	barrier
 	status 'why, from another host' 0 on "$two" paxctl why wanted
 	says 'why, from another host' "^wanted: held by pid $owner \(sh\) on host1 for [0-9.]+ s\$"
 	says 'why, from another host: this host waits' 'waits +host host2, this one$'

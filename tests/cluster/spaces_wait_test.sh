@@ -11,6 +11,7 @@
 set -u
 
 . tests/common.sh
+id -un >/dev/null 2>&1 || skip "the space of a user (uid $(id -u) has no account here)"
 if [ -z "${SPACES_WAIT_INSIDE:-}" ]; then
 	export SPACES_WAIT_INSIDE=1
 	exec "$BUILD/paxcluster" run -n 1 --observers 1 --spaces 4 --config host_lease_ms=1500 --config sessions=64 \
