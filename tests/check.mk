@@ -124,6 +124,7 @@ long-waiting:
 long-sleeping:
 	+@$(STEP) pools $(PLAIN) serve-long
 	+@$(STEP) 'names and deadlocks' $(PLAIN) names-long deadlocks-long
+	+@$(STEP) 'tests with real agents and held frames' $(MAKE) -s cluster-held
 
 long-computing:
 	+@$(STEP) lint nice -n 19 $(PLAIN) lint-files
