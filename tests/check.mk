@@ -4,8 +4,10 @@
 # The first tests the build of `make`. The others build in directories of their own, with warnings as errors.
 
 CHECK_BUILD ?= build-check
-PLAIN = $(MAKE) -s BUILD=$(CHECK_BUILD) WERROR=1
-ASAN  = $(MAKE) -s BUILD=build-asan WERROR= SAN=address,undefined
+# gold links a suite in less than half the time. make check does not use it, because it rejects some packagers' LDFLAGS.
+GOLD  = $(shell command -v ld.gold >/dev/null && echo SUITE_LDFLAGS=-fuse-ld=gold)
+PLAIN = $(MAKE) -s BUILD=$(CHECK_BUILD) WERROR=1 $(GOLD)
+ASAN  = $(MAKE) -s BUILD=build-asan WERROR= SAN=address,undefined $(GOLD)
 TSAN  = $(MAKE) -s BUILD=build-tsan WERROR= SAN=thread
 STEP := tests/step
 

@@ -80,8 +80,8 @@ $(BUILD)/helpers.a: $(call objects,$(HELPER_SRC))
 .SECONDARY: $(call objects,$(TEST_SRC))
 $(BUILD)/tests/model/gate_model_test: $(call objects,$(HOOKED_SRC))
 $(call tests_of,$(TEST_SRC)): %: %.o $(NO_CERTIFICATES) $(TEST_ARCHIVES)
-	$(call link,$(SAN_STATIC) $(filter %.o,$^) -Wl$(comma)--start-group $(TEST_ARCHIVES) -Wl$(comma)--end-group \
-		$(PAXSHMD_LIBS) $(PAXCTL_LIBS) $(call packages,--libs,criterion) -lm)
+	$(call link,$(SUITE_LDFLAGS) $(SAN_STATIC) $(filter %.o,$^) -Wl$(comma)--start-group $(TEST_ARCHIVES) \
+		-Wl$(comma)--end-group $(PAXSHMD_LIBS) $(PAXCTL_LIBS) $(call packages,--libs,criterion) -lm)
 
 RUN := BUILD=$(BUILD) tests/run
 
