@@ -154,7 +154,7 @@ typedef void paxshm_fatal_handler(paxshm_session *s, int rc, const char *message
 struct paxshm_options {
 	uint32_t size;
 	uint32_t flags;            /* PAXSHM_KEEP_LIFE and the other flags above */
-	const char *socket;        /* NULL: PAXSHM_SOCKET, else the default paths listed in paxshm_open(3) */
+	const char *socket;        /* NULL: PAXSHM_SOCKET, PAXSHM_POOL, or the default paths: paxshm_open(3) */
 	const char *cluster;       /* refuse the agent of any other cluster; NULL: PAXSHM_CLUSTER, else accept any */
 	const char *space;         /* NULL: PAXSHM_SPACE, else "default"; see paxshm_spaces() */
 	uint32_t agent_timeout_ms; /* how long to wait for an agent that should answer at once; 0: 10,000 */
@@ -224,7 +224,7 @@ int paxshm_life_fd(paxshm_session *s);
  * session. Returns NULL if `s` is NULL. */
 const char *paxshm_socket(const paxshm_session *s);
 
-/* Makes this process a member of the pool of `paxctl serve POOL`, as if `paxctl job --join POOL` had started it. The call
+/* Makes this process a member of a pool that exists, as if `paxctl job --join POOL` had started it. The call
  * finds or starts an agent that stays until the process ends, and sets PAXSHM_SOCKET. So later sessions and child
  * processes use the pool; sessions that are open already keep their agent. Like setenv(3), it is not safe while another
  * thread uses the environment. A second call does nothing, unless the agent has ended. paxshm_open_reason() explains

@@ -43,9 +43,9 @@ static const char *text_in_job(int error, bool in_pool)
 			return NOT_CONNECTED "join the pool again" OR_CLOSED;
 		return ADVICE_WITH_LOG(CLUSTER_OF_JOB, NOT_CONNECTED, OR_CLOSED);
 	case ENETUNREACH:
-		return in_pool ? "no quorum: this host cannot reach a majority of the cluster's voters (is paxctl "
-				 "serve "
-				 "running? see paxctl status)"
+		return in_pool ? "no quorum: this host cannot reach the pool's voter (does the pool's directory hang, "
+				 "or is "
+				 "it full? see paxctl status)"
 			       : NULL;
 	case ENOSPC: return in_pool ? NO_ROOM ADVICE_LOCKS_OF_POOL : NO_ROOM ADVICE_LOCKS_OF_JOB;
 	case EOPNOTSUPP:

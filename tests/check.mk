@@ -124,7 +124,7 @@ long-waiting:
 	+@$(STEP) examples $(PLAIN) examples
 
 long-sleeping:
-	+@$(STEP) pools $(PLAIN) serve-long
+	+@$(STEP) pools $(PLAIN) pool-long
 	+@$(STEP) 'names and deadlocks' $(PLAIN) names-long deadlocks-long
 	+@$(STEP) 'tests with real agents and held frames' $(MAKE) -s cluster-held
 

@@ -177,7 +177,7 @@ inline void throw_on_deadlock()
 	detail::default_flags = PAXSHM_DEADLOCKS;
 }
 
-// paxshm_join(): the default session and child processes use the pool of `paxctl serve`. Call it before the first use.
+// paxshm_join(): the default session and child processes use this pool. Call it before the first use.
 inline void join(const std::string &pool)
 {
 	paxshm_session *const s = detail::default_session;

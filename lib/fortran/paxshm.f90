@@ -109,7 +109,7 @@ contains
     call finish_open(c_open(s%handle, options), ierr, errmsg)
   end subroutine
 
-  ! Later sessions and child processes use the pool of `paxctl serve`. No other thread may be using the environment.
+  ! Later sessions and child processes use this pool. No other thread may be using the environment.
   recursive subroutine paxshm_join(pool, ierr, errmsg)
     character(*), intent(in) :: pool
     integer, intent(out), optional :: ierr

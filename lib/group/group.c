@@ -7,6 +7,7 @@
 
 #include "lib/core/job.h"
 #include "lib/group/collective.h"
+#include "lib/group/pool.h"
 #include "lib/group/roll_calls.h"
 
 #define HISTORY_NAP_MS 10u
@@ -151,6 +152,10 @@ int paxshm_group_open(paxshm_session **ret_session, const struct paxshm_group *g
 		return open_refuse(-EINVAL, "struct paxshm_group: its size, a function, its rank or its node is wrong");
 	int rc = collective_agree(group, open_how_from(options, &how));
 
+	if (rc == 0) {
+		rc = pool_join_by_variable(&how);
+		rc = collective_agree(group, MIN(rc, 0));
+	}
 	if (rc == 0)
 		rc = open_existing(group, &how, &s);
 	if (rc == 0 && !s)

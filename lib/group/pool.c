@@ -9,16 +9,21 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "lib/group/settings.h"
 #include "lib/job/batch_job.h"
 #include "lib/job/job_names.h"
 #include "lib/job/job_sharing.h"
+#include "shm/atom.h"
 #include "shm/sys.h"
 
+#define EXIT_CLOSES 5u        /* each may time out while the voter moves */
 #define EXIT_WAIT_NS NS_PER_S /* for an agent that does not answer */
 
 /* The pool that this process has entered. A forked child inherits the connection, and so keeps the agent, too. */
 static struct pool entered = { .agent.channel = -1 };
+/* The same for PAXSHM_POOL, which any thread may join. An entry never changes, and is never freed. */
+static struct pool *named;
 
 /* ---- a pool that the process is in already ---- */
 
@@ -60,6 +65,8 @@ static bool find_inherited(uint32_t flags, struct pool *ret)
 
 struct search {
 	struct open_how how; /* only its flags */
+	enum join_mode mode;
+	bool has_failed;
 	struct settings settings;
 	uint64_t deadline_ns;
 	uint64_t salt; /* of the name; not 0 once another user was found to have it */
@@ -68,9 +75,9 @@ struct search {
 
 /* Processes share an agent if they are of one job and one session of setsid(2): whatever ends or suspends the agent
  * then does the same to all of them. They must also see the same processes and files as the agent. */
-static void name_for_sharing(const char *folder, uint64_t salt, char ret[JOB_SHARING_NAME_BYTES])
+static void name_for_sharing(const char *folder, pid_t session, uint64_t salt, char ret[JOB_SHARING_NAME_BYTES])
 {
-	const uint64_t place[] = { (uint64_t)getsid(0), sys_namespace(0, "pid"), sys_namespace(0, "mnt") };
+	const uint64_t place[] = { (uint64_t)session, sys_namespace(0, "pid"), sys_namespace(0, "mnt") };
 	const char *job = batch_job_id();
 	uint64_t hash = hash_bytes(hash_bytes(salt, place, sizeof(place)), folder, strlen(folder));
 
@@ -92,6 +99,11 @@ static int read_line(const struct search *s, const struct agent_child *agent, st
 	for (;;) {
 		int rc = agent_child_read(agent, output, 0, ret);
 
+		if (rc > 0 && job_line_is(ret, JOB_NOTICE)) {
+			if (!batch_warnings_silenced())
+				print_error("paxshm: %s\n", ret->words);
+			continue;
+		}
 		if (rc)
 			return MIN(rc, 0);
 		if (sys_now_ns() >= s->deadline_ns)
@@ -156,8 +168,8 @@ static int connect_shared(const struct search *s, struct pool *ret)
 
 static int prepare(struct search *s, const char *folder)
 {
-	name_for_sharing(folder, s->salt, s->name);
-	return settings_make_for_pool(&s->settings, folder, s->name);
+	name_for_sharing(folder, getsid(0), s->salt, s->name);
+	return settings_make_for_pool(&s->settings, folder, s->name, s->mode);
 }
 
 /* Returns 0, negative errno, or 1: an agent was started, so try again. `started` is the agent of the attempt before, if
@@ -166,6 +178,11 @@ static int attempt(struct search *s, struct agent_child *started, struct pool *r
 {
 	int rc = connect_shared(s, ret);
 
+	/* An agent that a reader has started fails where there is no pool. */
+	if (rc == -EHOSTDOWN && s->mode != JOIN_LOOKS && !s->has_failed) {
+		s->has_failed = true;
+		return 1;
+	}
 	if (rc != -ECONNREFUSED && rc != -EADDRINUSE)
 		return rc;
 	if (sys_now_ns() >= s->deadline_ns)
@@ -181,15 +198,31 @@ static int attempt(struct search *s, struct agent_child *started, struct pool *r
 	return rc ? rc : 1;
 }
 
-static int find_shared(uint32_t flags, struct pool *ret)
+/* A command of `paxctl run` has a session of its own, but needs the agent that has its name. */
+static bool connect_enclosing(struct search *s, struct pool *ret)
 {
-	struct search s = { .how.flags = flags };
+	const char *session = secure_getenv(POOL_SESSION_VARIABLE);
+
+	if (!session)
+		return false;
+	name_for_sharing(ret->folder, (pid_t)strtol(session, NULL, 10), 0, s->name);
+	if (connect_shared(s, ret) == 0)
+		return true;
+	name_for_sharing(ret->folder, getsid(0), 0, s->name);
+	return false;
+}
+
+static int find_shared(uint32_t flags, enum join_mode mode, struct pool *ret)
+{
+	struct search s = { .how.flags = flags, .mode = mode };
 	struct agent_child started = { 0 };
 	int rc = prepare(&s, ret->folder);
 
 	if (rc)
 		return rc;
 	s.deadline_ns = sys_now_ns() + s.settings.ranks.timeout_s * NS_PER_S;
+	if (connect_enclosing(&s, ret))
+		return 0;
 	do
 		rc = attempt(&s, &started, ret);
 	while (rc == 1);
@@ -200,9 +233,9 @@ static int find_shared(uint32_t flags, struct pool *ret)
 /* The end of this process may end its step, and the batch system then kills the agent at once. The agent answers the
  * close of any session only when it has released its idle locks. The program's own sessions stay open, because other
  * threads may still use them. */
-static __attribute__((destructor)) void release_idle_locks(void)
+static void release_idle_locks(const struct pool *p)
 {
-	const struct open_how how = { .socket = entered.socket,
+	const struct open_how how = { .socket = p->socket,
 				      .cluster = "",
 				      .space = SPACE_DEFAULT,
 				      .timeout_ns = EXIT_WAIT_NS,
@@ -210,8 +243,88 @@ static __attribute__((destructor)) void release_idle_locks(void)
 				      .start_ns = NEVER };
 	paxshm_session *s;
 
-	if (entered.agent.channel >= 0 && is_connected(&entered.agent) && open_plain(&s, &how) == 0)
+	for (unsigned n = 0; n < EXIT_CLOSES && p->agent.channel >= 0 && is_connected(&p->agent); n++) {
+		uint64_t begun_ns = sys_now_ns();
+
+		if (open_plain(&s, &how))
+			return;
 		paxshm_close(s);
+		if (sys_now_ns() - begun_ns < CLOSE_WAIT_NS)
+			return;
+	}
+}
+
+static __attribute__((destructor)) void leave_pools(void)
+{
+	const struct pool *p = atom_load_acquire(&named);
+
+	release_idle_locks(&entered);
+	if (p)
+		release_idle_locks(p);
+}
+
+/* ---- PAXSHM_POOL ---- */
+
+/* The agent of a parent that has called paxshm_join() may be in another job or step, and end with that. */
+static bool is_named_by_variable(const struct open_how *how, const char *folder)
+{
+	const char *joined = batch_variable("PAXSHM_JOIN");
+
+	if (how->names_agent)
+		return false;
+	return !how->socket || (joined && !batch_variable("PAXSHM_JOB") && is_same_folder(joined, folder));
+}
+
+/* Threads that race all find the same agent, and one of them keeps its connection. */
+static int join_named(uint32_t flags, const char *folder, const struct pool **ret)
+{
+	struct pool *before = atom_load_acquire(&named), *p;
+	bool was_member = before && strcmp(before->folder, folder) == 0;
+	enum join_mode mode = was_member ? JOIN_CONTINUES : JOIN_CREATES; /* a pool that was removed stays so */
+	int rc;
+
+	*ret = before;
+	if (was_member && is_connected(&before->agent))
+		return 0;
+	p = calloc(1, sizeof(*p));
+	if (!p)
+		return open_refuse(-ENOMEM, "no memory for the pool");
+	strcpy(p->folder, folder);
+	rc = find_shared(flags & PAXSHM_INTERRUPTIBLE, flags & PAXSHM_LOOK ? JOIN_LOOKS : mode, p);
+	if (rc == 0 && atom_try_pointer_release(&named, &before, p)) {
+		if (before && descriptor_is_file(before->agent.channel, &before->agent.channel_id))
+			close(before->agent.channel);
+	} else {
+		if (rc == 0)
+			close(p->agent.channel);
+		free(p);
+	}
+	*ret = atom_load_acquire(&named);
+	return rc;
+}
+
+int pool_join_by_variable(struct open_how *how)
+{
+	const char *name = secure_getenv(POOL_VARIABLE), *wrong;
+	char folder[POOL_FOLDER_BYTES] = "";
+	const struct pool *p;
+	int rc;
+
+	if (!name || !*name)
+		return 0;
+	wrong = pool_folder(name, folder);
+	if (!is_named_by_variable(how, folder))
+		return 0;
+	if (wrong)
+		return open_refuse(-EINVAL, POOL_VARIABLE "=%.60s: %s", name, wrong);
+	rc = join_named(how->flags, folder, &p);
+	if (rc)
+		return rc;
+	how->socket = p->socket;
+	how->socket_inherited = false;
+	how->cluster = "";
+	how->space = SPACE_DEFAULT;
+	return 1;
 }
 
 /* ---- the calls ---- */
@@ -226,7 +339,7 @@ int pool_find_agent(const char *name, uint32_t flags, struct pool *ret)
 		return open_refuse(-EINVAL, "cannot join \"%.60s\": %s", name ? name : "", wrong);
 	ret->was_member = has_entered || find_inherited(flags, &present);
 	if (!ret->was_member)
-		return find_shared(flags, ret);
+		return find_shared(flags, JOIN_CONTINUES, ret);
 	if (!is_same_folder(present.folder, ret->folder))
 		return open_refuse(
 			-EBUSY, "this process is in the pool %s already; join %s in a new process, without PAXSHM_JOIN",
@@ -234,7 +347,7 @@ int pool_find_agent(const char *name, uint32_t flags, struct pool *ret)
 	strcpy(ret->folder, present.folder);
 	/* The agent of a parent that has joined may be in another job, and end with that. */
 	if (!has_entered && !batch_variable("PAXSHM_JOB"))
-		return find_shared(flags, ret);
+		return find_shared(flags, JOIN_CONTINUES, ret);
 	strcpy(ret->socket, present.socket);
 	ret->agent = present.agent;
 	return 0;

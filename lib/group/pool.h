@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * pool: paxshm_join(), in two steps, because Python must decide between them what becomes of its session. One thread at
- * a time may use them.
+ * pool: finds or starts this process's agent in a pool, for PAXSHM_POOL and for paxshm_join(). The latter has two steps,
+ * because Python must decide between them what becomes of its session. One thread at a time may use those.
  *
  * Each agent is a host of the pool, which has room for 1,023. So the workers that one command has started on a node
  * share an agent: the first of them starts it, and it stays while any of them keeps its connection open.
@@ -19,6 +19,10 @@ struct pool {
 	bool was_member;          /* the environment named this pool already, perhaps with another agent */
 	struct agent_child agent; /* only its channel, which is -1 if `paxctl job` keeps the agent */
 };
+
+/* If PAXSHM_POOL applies to `how`, joins that pool for as long as the process lives, and makes `how` name its agent.
+ * Returns 1 then; 0: it does not apply; or negative errno, explained to open_refuse(). */
+int pool_join_by_variable(struct open_how *how);
 
 /* Finds or starts an agent of the pool. `flags`: 0 or PAXSHM_INTERRUPTIBLE. Failures are explained to open_refuse(). */
 int pool_find_agent(const char *name, uint32_t flags, struct pool *ret);

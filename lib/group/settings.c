@@ -9,7 +9,6 @@
 #include "lib/job/job_settings.h"
 #include "shm/sys.h"
 
-#define TIMEOUT_S 60u
 #define NODES_A_SECOND 4u /* by which the default timeout grows */
 #define TIMEOUT_MAX_S 86400u
 
@@ -67,10 +66,11 @@ static int complete(struct settings *ret, struct job_settings *job)
 {
 	int rc = choose_names(&job->names);
 
-	*ret = (struct settings){ .ranks.timeout_s = TIMEOUT_S + job->nodes / NODES_A_SECOND };
+	*ret = (struct settings){ .ranks.timeout_s = JOB_TIMEOUT_S + job->nodes / NODES_A_SECOND };
 	if (rc == 0)
 		rc = read_options(job, &ret->ranks.timeout_s);
 	if (rc == 0) {
+		job->timeout_s = ret->ranks.timeout_s;
 		job_names_socket(&job->names, ret->ranks.socket);
 		job_settings_format(job, ret->lines, sizeof(ret->lines));
 	}
@@ -88,9 +88,9 @@ int settings_make(struct settings *ret, int32_t nodes)
 	return complete(ret, &(struct job_settings){ .nodes = (uint32_t)nodes });
 }
 
-int settings_make_for_pool(struct settings *ret, const char *pool_folder, const char *shared_name)
+int settings_make_for_pool(struct settings *ret, const char *pool_folder, const char *shared_name, enum join_mode mode)
 {
-	struct job_settings job = { .nodes = 1 };
+	struct job_settings job = { .nodes = 1, .join_mode = mode };
 
 	snprintf(job.join, sizeof(job.join), "%s", pool_folder);
 	snprintf(job.shared, sizeof(job.shared), "%s", shared_name);

@@ -5,6 +5,7 @@
 
 #include <stdint.h>
 
+#include "lib/job/job_settings.h"
 #include "lib/session/open.h"
 
 struct settings {
@@ -12,12 +13,12 @@ struct settings {
 		uint32_t timeout_s; /* of the start */
 		char socket[SOCKET_PATH_BYTES];
 	} ranks;
-	char lines[640]; /* those of job_channel.h up to "start". They hold the key, so only first ranks get them */
+	char lines[704]; /* those of job_channel.h up to "start". They hold the key, so only first ranks get them */
 };
 
 /* Failures are explained to open_refuse(). */
 int settings_make(struct settings *ret, int32_t nodes);
-int settings_make_for_pool(struct settings *ret, const char *pool_folder, const char *shared_name);
+int settings_make_for_pool(struct settings *ret, const char *pool_folder, const char *shared_name, enum join_mode mode);
 
 /* Whether `text` begins with the name of an option of `paxctl job` that has a variable. */
 bool settings_have_option(const char *text);

@@ -19,6 +19,7 @@
 	"and " \
 	"restarts the fencing tokens)"
 
+#define ADVICE_FORCE "paxctl serve --force replaces the pool, without its values and with new fencing tokens"
 #define ADVICE_ROSTER_UNREAD "that host has not read the new voters in the folder of the pool yet"
 
 /* How to get room for more locks, names, values or waiters. */

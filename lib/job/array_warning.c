@@ -28,8 +28,7 @@ static void print_warning(void)
 {
 	if (!batch_warnings_silenced() && !another_has_warned())
 		print_error("paxshm: warning: this job is a task of an array, and its locks do not exclude the other "
-			    "tasks: start \"paxctl serve pool\" once, and use \"paxctl job --join pool -- COMMAND\" "
-			    "(PAXSHM_QUIET=1 silences this)\n");
+			    "tasks: set PAXSHM_POOL=mine before you submit it (PAXSHM_QUIET=1 silences this)\n");
 }
 
 void array_warn_if_private(const char *cluster)

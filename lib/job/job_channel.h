@@ -12,7 +12,9 @@
  *     paxshm-job 1        the version of this channel
  *     cluster NAME        "job-ID-RANDOM", or "job-RANDOM" outside a batch job; not with `join`
  *     key HEX             64 digits; not with `join`
- *     join PATH           the folder of a `paxctl serve`, whose cluster the agents join as observers
+ *     join PATH           the folder of a pool, which the agents join as observers
+ *     timeout SECONDS     with `join`: the coordinator waits so long, and takes notices
+ *     create, or look     with `join`: enum join_mode
  *     shared NAME         from paxshm_join(): other processes may use this agent, see below
  *     folder PATH         of job_names.h: each agent creates it, and its socket in it
  *     nodes N
@@ -29,6 +31,7 @@
  *     paxshm ready NODE [not-alone]             the last roll call: programs can take locks on this node. The word says
  *                                               that the job has another agent here, which shares no locks with this
  *     paxshm failed NODE TEXT                   at any time; TEXT says what to do. The agent then ends
+ *     paxshm notice NODE TEXT                   at any time: a line for the user
  *     paxshm acquires NODE COUNT WAIT_NS        after `end`, with `report`: the node's sums,
  *     paxshm key NODE COUNT HEX                 and its busiest keys
  *     paxshm ended NODE                         the folder is removed
@@ -51,6 +54,7 @@
 
 #define JOB_CHANNEL_PREFIX "paxshm " /* of an agent's lines */
 #define JOB_CHANNEL_END "end"
+#define JOB_NOTICE "notice"
 #define JOB_NOT_ALONE "not-alone"
 #define JOB_LINE_MAX 1024u /* bytes, with the newline */
 #define JOB_NODE_BYTES 64u /* of a node's name, with the NUL */

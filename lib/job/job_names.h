@@ -12,7 +12,8 @@
 #define JOB_KEY_BYTES 32u
 #define JOB_FOLDER_PREFIX "paxshm-job-"
 #define JOB_SOCKET "agent.sock"
-#define JOB_SOCKET_BYTES 108u /* the size of sun_path */
+#define JOB_VOTER_SOCKET "voter.sock" /* of a pool's voter, which no program uses */
+#define JOB_SOCKET_BYTES 108u         /* the size of sun_path */
 
 struct job_names {
 	char cluster[64];

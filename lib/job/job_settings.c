@@ -26,11 +26,17 @@ static __attribute__((format(printf, 3, 4))) void append(char *text, size_t size
 
 void job_settings_format(const struct job_settings *s, char *ret, size_t size)
 {
+	static const char *const modes[] = {
+		[JOIN_CONTINUES] = "", [JOIN_CREATES] = "create\n", [JOIN_LOOKS] = "look\n"
+	};
+
 	snprintf(ret, size, GREETING "\n");
 	if (s->join[0])
 		append(ret, size, "join %s\n", s->join);
 	else
 		append(ret, size, "cluster %s\nkey %s\n", s->names.cluster, s->names.key);
+	if (s->join[0] && s->timeout_s)
+		append(ret, size, "timeout %u\n%s", s->timeout_s, modes[s->join_mode]);
 	if (s->shared[0])
 		append(ret, size, "shared %s\n", s->shared);
 	append(ret, size, "folder %s\nnodes %u\n", s->names.folder, s->nodes);
@@ -124,14 +130,21 @@ int job_settings_take(struct job_settings *s, const char *line, char *why)
 		return take_number("nodes", value, &s->nodes, JOB_NODES_MAX, why);
 	if ((value = value_of(line, "locks")))
 		return take_number("locks", value, &s->locks, UINT32_MAX, why); /* the keeper knows the limit */
+	if ((value = value_of(line, "timeout")))
+		return take_number("seconds", value, &s->timeout_s, UINT32_MAX, why);
 	if ((value = value_of(line, "interface")))
 		return take_text("the interface", value, s->interface, sizeof(s->interface) - 1, why);
 	if ((value = value_of(line, "ports")))
 		return take_ports(value, s, why);
 	if (!strcmp(line, "start"))
 		return check_complete(s, why);
-	if (strcmp(line, "report") != 0)
+	if (!strcmp(line, "create"))
+		s->join_mode = JOIN_CREATES;
+	else if (!strcmp(line, "look"))
+		s->join_mode = JOIN_LOOKS;
+	else if (!strcmp(line, "report"))
+		s->report = true;
+	else
 		return refuse(why, "the setting \"%.*s\" is not known; " SAME_VERSION, (int)strcspn(line, " "), line);
-	s->report = true;
 	return 0;
 }

@@ -15,6 +15,14 @@
 
 #define JOB_SETTINGS_BYTES (2 * JOB_LINE_MAX) /* room for any settings */
 #define JOB_SETTINGS_WHY 1024u
+#define JOB_TIMEOUT_S 60u /* of the start, by default, without the time for each node */
+
+/* What an agent may do to the pool that it joins. */
+enum join_mode {
+	JOIN_CONTINUES, /* convert one of release 0.3.0 */
+	JOIN_CREATES,   /* that, and create one if there is none */
+	JOIN_LOOKS,     /* neither */
+};
 
 /* A setting that is not given is "" or 0. */
 struct job_settings {
@@ -23,6 +31,8 @@ struct job_settings {
 	char shared[JOB_SHARING_NAME_BYTES];         /* "": only the coordinator keeps the agent */
 	char interface[IF_NAMESIZE];
 	uint32_t nodes, locks;
+	uint32_t timeout_s; /* with `join` */
+	enum join_mode join_mode;
 	uint16_t first_port, last_port;
 	bool report;
 	bool is_greeted; /* job_settings_take() has had the first line */

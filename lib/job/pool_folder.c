@@ -3,7 +3,6 @@
 #include "lib/job/pool_folder.h"
 
 #include <dirent.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,48 +43,24 @@ const char *pool_name(const char *folder)
 	return folder + len + strlen(JOB_HOME_FOLDER);
 }
 
-/* ---- a pool that runs: docs/protocol.md describes the roster ---- */
-
-static FILE *open_latest_roster(const char *folder)
+/* Each new voter writes a roster there. 0: it is no pool. */
+static time_t last_used(const char *folder)
 {
 	DIR *dir = opendir(folder);
-	unsigned long long latest = 0;
-	char path[PATH_MAX];
-
-	if (!dir)
-		return NULL;
-	for (const struct dirent *entry; (entry = readdir(dir));) {
-		if (strncmp(entry->d_name, ROSTER_PREFIX, strlen(ROSTER_PREFIX)) != 0)
-			continue;
-		unsigned long long generation = strtoull(entry->d_name + strlen(ROSTER_PREFIX), NULL, 10);
-
-		latest = generation > latest ? generation : latest;
-	}
-	closedir(dir);
-	snprintf(path, sizeof(path), "%s/" ROSTER_PREFIX "%llu", folder, latest);
-	return fopen(path, "re");
-}
-
-/* When the roster was written; 0: all its servers have been stopped, or there is none. */
-static time_t running_since(const char *folder)
-{
-	FILE *roster = open_latest_roster(folder);
-	char buffer[BUFSIZ], line[256], state[16];
+	const struct dirent *entry = NULL;
 	struct stat st = { 0 };
 
-	if (!roster)
+	if (!dir)
 		return 0;
-	setvbuf(roster, buffer, _IOFBF, sizeof(buffer));
-	while (fgets(line, sizeof(line), roster))
-		if (sscanf(line, "server %*s %*s %*s %15s", state) == 1 && strcmp(state, "started") == 0)
-			fstat(fileno(roster), &st);
-	fclose(roster);
-	explicit_bzero(buffer, sizeof(buffer)); /* it had the pool's key */
-	explicit_bzero(line, sizeof(line));
+	while ((entry = readdir(dir)) && strncmp(entry->d_name, ROSTER_PREFIX, strlen(ROSTER_PREFIX)) != 0)
+		;
+	if (entry)
+		fstat(dirfd(dir), &st);
+	closedir(dir);
 	return st.st_mtime;
 }
 
-bool pool_find_running(char ret_name[POOL_FOLDER_BYTES])
+bool pool_find_latest(char ret_name[POOL_FOLDER_BYTES])
 {
 	const char *home = secure_getenv("HOME");
 	char folder[POOL_FOLDER_BYTES];
@@ -96,7 +71,7 @@ bool pool_find_running(char ret_name[POOL_FOLDER_BYTES])
 	    !(pools = opendir(folder)))
 		return false;
 	for (const struct dirent *entry; (entry = readdir(pools));) {
-		time_t since = pool_folder(entry->d_name, folder) ? 0 : running_since(folder);
+		time_t since = pool_folder(entry->d_name, folder) ? 0 : last_used(folder);
 
 		if (since > latest) {
 			latest = since;

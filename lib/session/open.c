@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * open: paxshm_open() and paxshm_close(). Opening connects to the agent (connect.c), agrees with it on a session
+ * open: opens and closes a session. Opening connects to the agent (connect.c), agrees with it on a session
  * (handshake.c) and maps the memory that it sends.
  */
 #define _GNU_SOURCE
@@ -17,12 +17,10 @@
 #include "shm/session/ring.h"
 #include "shm/sys.h"
 #include "shm/table/table.h"
-#include "lib/core/job.h"
 #include "lib/core/session.h"
 
 #define AGENT_TIMEOUT_MS 10000u
 #define PAUSE_PATIENCE_NS (20 * NS_PER_S)
-#define CLOSE_WAIT_NS NS_PER_S
 #define ROOM_MS 100u      /* first pause between questions for a free session; it doubles … */
 #define ROOM_MAX_MS 1600u /* … up to this */
 #define START_MIN_MS 2u   /* pauses between questions for a space that starts: an eighth of the time so far */
@@ -67,6 +65,8 @@ int open_how_from(const struct paxshm_options *options, struct open_how *ret)
 		.fatal = o.fatal,
 		.fatal_context = o.fatal_context,
 	};
+	ret->names_agent = (o.socket && *o.socket) || (o.cluster && *o.cluster) ||
+			   (o.space && *o.space && strcmp(o.space, SPACE_DEFAULT) != 0);
 	ret->socket_inherited = ret->socket && ret->socket != o.socket;
 	job_ignore_submitter(ret, &o);
 	if (strlen(ret->cluster) >= NAME_BYTES || strlen(ret->space) >= NAME_BYTES)
@@ -354,25 +354,6 @@ int open_checked(paxshm_session **ret, const struct open_how *how)
 	}
 	job_warn_of_other_job(how, s);
 	*ret = s;
-	return 0;
-}
-
-int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *options)
-{
-	struct open_how how = { .space = SPACE_DEFAULT };
-
-	open_clear_reason();
-	if (!ret_session)
-		return open_refuse(-EINVAL, "the argument ret_session is NULL");
-	int rc = open_how_from(options, &how);
-
-	how.searches_job = true;
-	if (rc == 0)
-		rc = open_checked(ret_session, &how);
-	if (rc)
-		return rc;
-	job_warn_of_one_host(&how, *ret_session);
-	job_tell(*ret_session, -1);
 	return 0;
 }
 

@@ -3,7 +3,7 @@
  * open: what the files behind paxshm_open() share. open.c asks connect.c for a socket and handshake.c for the agent's
  * shared memory; job_check.c compares the agent with the batch job; each explains a failure to open_reason.c.
  *
- * Included by: those files, and lib/group.
+ * Included by: those files, choose_agent.c, and lib/group.
  */
 #ifndef PAXSHM_LIB_SESSION_OPEN_H
 #define PAXSHM_LIB_SESSION_OPEN_H
@@ -16,6 +16,7 @@
 
 struct open_how {                             /* the caller's options, checked, with those from the environment */
 	const char *socket, *cluster, *space; /* socket NULL: the usual places; cluster "": any */
+	bool names_agent;                     /* the options name a socket, a cluster, or a space that no pool has */
 	bool socket_inherited;                /* it is PAXSHM_SOCKET */
 	char other_job[BATCH_ID_MAX + 1];     /* the job whose PAXSHM_SOCKET was ignored; "": none */
 	bool searches_job;                    /* after the usual places, look for agents of this process's job */
@@ -29,6 +30,8 @@ struct open_how {                             /* the caller's options, checked, 
 };
 
 /* ---- open.c ---- */
+
+#define CLOSE_WAIT_NS NS_PER_S /* for the agent to confirm */
 
 int open_how_from(const struct paxshm_options *options, struct open_how *ret);
 

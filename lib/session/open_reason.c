@@ -63,7 +63,7 @@ int open_refuse_signal(void)
 
 /* ---- no agent ---- */
 
-#define IN_A_JOB "; in a batch job, start the program with \"paxctl job -- COMMAND\""
+#define IN_A_JOB "; in a batch job, set PAXSHM_POOL=mine, or start the program with \"paxctl job -- COMMAND\""
 
 #define SITE_CONFIGURATION "/etc/paxshm/paxshmd.conf"
 
@@ -73,7 +73,7 @@ static const char *advice_for_no_agent(void)
 		return IN_A_JOB;
 	if (access(SITE_CONFIGURATION, F_OK) == 0 || errno == EACCES)
 		return " (is paxshmd running? set PAXSHM_SOCKET if its socket is elsewhere)";
-	return "; start the program with \"paxctl job -- COMMAND\", or start paxshmd "
+	return "; set PAXSHM_POOL=mine, start the program with \"paxctl job -- COMMAND\", or start paxshmd "
 	       "(set PAXSHM_SOCKET if its socket is elsewhere)";
 }
 
@@ -81,12 +81,10 @@ int open_refuse_no_agent(const char *usual_places)
 {
 	char pool[POOL_FOLDER_BYTES];
 
-	if (pool_find_running(pool))
-		return open_refuse(
-			-ECONNREFUSED,
-			"no agent on this host; to share the locks of \"paxctl serve %s\", start the program "
-			"with \"paxctl job --join %s -- COMMAND\", or call paxshm.join(\"%s\") in Python",
-			pool, pool, pool);
+	if (pool_find_latest(pool))
+		return open_refuse(-ECONNREFUSED,
+				   "no agent on this host; to share the locks of the pool %s, set PAXSHM_POOL=%s", pool,
+				   pool);
 	return open_refuse(-ECONNREFUSED, "no agent at %s%s", usual_places, advice_for_no_agent());
 }
 

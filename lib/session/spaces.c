@@ -7,7 +7,7 @@
 
 #include "lib/base/base.h"
 #include "lib/core/session.h"
-#include "lib/session/open.h"
+#include "lib/group/pool.h"
 #include "shm/sys.h"
 
 #define SPACE_INFO_0_2 offsetof(struct paxshm_space_info, generation) /* size in programs built before this field */
@@ -61,7 +61,8 @@ static int fetch(const struct paxshm_options *options, struct space_list **ret_l
 	struct open_how how = { 0 };
 	int rc = open_how_from(options, &how);
 
-	if (rc)
+	how.flags = (how.flags & PAXSHM_INTERRUPTIBLE) | PAXSHM_LOOK; /* it creates no pool */
+	if (rc || (rc = pool_join_by_variable(&how)) < 0)
 		return rc;
 	*ret_list = calloc(1, sizeof(**ret_list));
 	if (!*ret_list)

@@ -11,7 +11,7 @@ LEFT_OUT    ?=
 AGENT_JOBS  ?= 3
 CLUSTER_TESTS = $(filter-out $(LEFT_OUT) $(addprefix $(BUILD)/,$(LEFT_OUT)),$(AGENT_TESTS))
 
-.PHONY: cluster cluster-built names-long spaces-long serve-long deadlocks-long test-apptainer
+.PHONY: cluster cluster-built names-long spaces-long pool-long deadlocks-long test-apptainer
 
 test-programs: $(BUILD)/barrier
 
@@ -49,8 +49,8 @@ spaces-long: all $(BUILD)/tests/cluster/space_generations_test ## long: spaces w
 $(BUILD)/reserve_ids: $(call objects,tests/cluster/reserve_ids.c) $(BUILD)/all.a
 	$(call link,$^ $(PAXSHMD_LIBS))
 
-serve-long: all python $(BUILD)/reserve_ids ## long: paxctl serve with more jobs than host ids
-	@BUILD=$(BUILD) tests/cluster/serve_long.sh
+pool-long: all python $(BUILD)/reserve_ids ## long: pools with more jobs than host ids
+	@BUILD=$(BUILD) tests/cluster/pool_long.sh
 	@BUILD=$(BUILD) LONG=1 tests/python/python_test.sh join_test
 
 DEADLOCKS_SECONDS ?= 300

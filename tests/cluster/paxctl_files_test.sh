@@ -179,7 +179,7 @@ once_runs_once() {
 	for code in 0 3; do
 		status 'a command that writes the marker' $code \
 			paxctl once written$code -c "echo data >written$code; exit $code"
-		says 'a command that writes the marker' 'warning: this file appeared.*the command writes it.*--join'
+		says 'a command that writes the marker' 'warning: this file appeared.*the command writes it.*PAXSHM_POOL'
 		[ -s written$code ] || fail 'the file of a command was emptied'
 	done
 
@@ -217,7 +217,7 @@ warns_a_task_of_an_array() {
 		paxctl once alone -- true 2>once.err && paxctl lock --file alone -- true 2>lock.err &&
 		paxctl lock alone -- true 2>quiet.err && PAXSHM_QUIET=1 paxctl lock --file alone -- true 2>>quiet.err'
 	for file in once.err lock.err; do
-		[ "$(grep -c 'task of an array.*--join' $file)" = 1 ] || fail "a task alone: $file has: $(cat $file)"
+		[ "$(grep -c 'task of an array.*PAXSHM_POOL' $file)" = 1 ] || fail "a task alone: $file has: $(cat $file)"
 	done
 	[ ! -s quiet.err ] || fail "a task alone: $(cat quiet.err)"
 }

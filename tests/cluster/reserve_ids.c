@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * reserve_ids FOLDER [ID]: asks the cluster of `paxctl serve` for every free host id but ID, as a thousand jobs would,
- * and starts no agent. Used by: serve_long.sh.
+ * reserve_ids FOLDER ID [ID]: asks a pool for every free host id but the IDs, as a thousand jobs would,
+ * and starts no agent. Used by: pool_long.sh.
  */
-#include <errno.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "shm/sys.h"
 #include "tools/paxshmd/pool/join.h"
+#include "tools/paxshmd/pool/roster_file.h"
 
+#define ANSWER_MS 60000u
 #define WORKERS 32u /* the last id must be reserved long before the first reservation ends */
 
 /* The leader begins its search at an id that follows from the ticket: host_ids.c. */
@@ -23,20 +23,22 @@ static uint64_t ticket_for(unsigned id)
 	return ticket;
 }
 
-static int reserve(const char *folder, unsigned first, unsigned long spared)
+static bool is_spared(unsigned id, char **spared)
+{
+	while (*spared && strtoul(*spared, NULL, 10) != id)
+		spared++;
+	return *spared;
+}
+
+static int reserve(const char *folder, unsigned first, char **spared)
 {
 	struct join j = { .folder = folder };
 	char why[CONFIG_WHY];
-	int rc = 0;
+	int rc = roster_file_read(folder, &j.roster, why);
 
 	for (unsigned id = first; id < HOSTS_MAX && !rc; id += WORKERS) {
-		if (id == spared)
-			continue;
-		j.begun_ns = sys_now_ns();
-		do {
-			j.ticket = ticket_for(id);
-			rc = join_ask(&j, "reserved", why);
-		} while (rc == -EAGAIN);
+		j.ticket = ticket_for(id);
+		rc = is_spared(id, spared) ? 0 : join_ask(&j, "reserved", ANSWER_MS, why);
 	}
 	if (rc)
 		fprintf(stderr, "reserve_ids: %s\n", why);
@@ -50,8 +52,8 @@ int main(int argc, char **argv)
 	for (unsigned i = 0; i < WORKERS && !failed; i++) {
 		pid_t pid = fork();
 
-		if (!pid) /* the first server has id 1 */
-			_exit(reserve(argv[1], 2 + i, argc > 2 ? strtoul(argv[2], NULL, 10) : 0) != 0);
+		if (!pid) /* the voter has id 1 */
+			_exit(reserve(argv[1], 2 + i, argv + 2) != 0);
 		failed = pid < 0;
 	}
 	while (wait(&status) > 0)

@@ -6,14 +6,22 @@
 page=README.md
 unset PAXSHM_SOCKET PAXSHM_CLUSTER
 
-for sample in install count.py 'job script' tour.sh try first.c 'build and run'; do recipe "$sample"; done
-cat install count.py 'job script' tour.sh try first.c 'build and run' >extracted
+for sample in install array count.py 'job script' tour.sh try first.c 'build and run'; do recipe "$sample"; done
+cat install array count.py 'job script' tour.sh try first.c 'build and run' >extracted
 others=$(sed -n '/^    make /d; s/^    //p' "$top/$page" | grep -vxFf extracted)
 [ -z "$others" ] || fail "no test runs these lines: $others"
 grep -qxF "    $(cat install)" "$top/docs/python.md" || fail "docs/python.md does not have: $(cat install)"
 
+mkdir bin
+printf '#!/bin/sh\nfor _ in 1 2 3; do setsid -w sh -c "$3" & done\nwait\n' >bin/sbatch # three tasks
+printf '#!/bin/sh\nmkdir -p "$1" && echo unpacked >>"$1/log"\n' >unpack
+printf '#!/bin/sh\ncat "$1/log"\n' >analyse
+chmod +x bin/sbatch unpack analyse
+status 'the array' 0 env HOME="$PWD" PATH="$PWD/bin:$PATH" PAXSHM_JOB_INTERFACE=lo PAXSHM_QUIET=1 sh -e array
+[ "$(xargs <out)" = 'unpacked unpacked unpacked' ] || fail "three tasks say: $(cat out)"
+until_true 'their agents leave the pool' sh -c 'ls .paxshm/mine/data.*/owner/0.*'
+
 if has_python count.py; then
-	mkdir bin
 	printf '#!/bin/sh\nshift\nfor _ in 1 2 3; do "$PYTHON" "$@" & done\nwait\n' >bin/srun # three ranks
 	chmod +x bin/srun
 	status 'the job script' 0 env PATH="$PWD/bin:$PATH" sh -e 'job script'

@@ -11,16 +11,16 @@ set -eu
 paxshmd_may() {
 	case $2 in agent.h | frames.h | probe.h | shm/*) return 0 ;; esac
 	case $1 in
-	main.c) case $2 in job/* | serve/* | keeper/* | io/* | disk/* | config/* | common/*) return 0 ;; esac ;;
+	main.c) case $2 in job/* | pool/serve.h | keeper/* | io/* | disk/* | config/* | common/*) return 0 ;; esac ;;
 	job/*) case $2 in job/* | pool/* | parent/* | keeper/starter_guard.h | config/* | common/* | net/address.h) return 0 ;; esac ;;
-	serve/*) case $2 in serve/* | pool/* | parent/* | keeper/starter_guard.h | disk/* | config/* | common/* | net/*) return 0 ;; esac ;;
-	pool/*) case $2 in pool/* | parent/* | io/peers/guest_frame.h | config/* | common/* | net/*) return 0 ;; esac ;;
+	pool/*) case $2 in pool/* | parent/* | keeper/starter_guard.h | io/peers/guest_frame.h | disk/* | config/* | common/* | net/*) return 0 ;; esac ;;
 	parent/*) case $2 in parent/* | keeper/* | config/* | common/* | net/address.h | lib/paxshm.h) return 0 ;; esac ;;
 	keeper/* | io/*) case $2 in "${1%%/*}"/* | disk/* | config/* | common/* | net/*) return 0 ;; esac ;;
 	disk/*) case $2 in disk/* | config/* | common/* | net/*) return 0 ;; esac ;;
 	config/* | common/*) case $2 in config/* | common/* | net/*) return 0 ;; esac ;;
 	agent.h | frames.h | agent/*) case $2 in net/paxos/* | net/wire*.h) return 0 ;; esac ;;
 	esac
+	case $1/$2 in pool/joined_job.c/lib/core/session.h | agent/replication/journal.c/disk/journal_format.h) return 0 ;; esac
 	case $1 in
 	agent/core/*) case $2 in agent/internal.h | agent/core/*) return 0 ;; esac ;;
 	agent/replication/*) case $2 in agent/internal.h | agent/core/* | agent/replication/*) return 0 ;; esac ;;

@@ -48,7 +48,7 @@ refuses_wrong_options() {
 	local options
 	for options in '--locks 0' '--locks x' '--ports 9-8' '--ports 1-65536' '--ports x' '--tmpdir here' \
 		'--timeout 0' '--hosts n[1-' '--hosts ./missing' '--hosts n[1-1024]' '--join a/b' \
-		'--join ..' '--join a --locks 9' '--launcher=' '--interface='; do
+		'--join ..' '--join a --locks 9' '--join a --private' '--launcher=' '--interface='; do
 		status 64 "${job[@]}" $options -- true
 	done
 	status 64 "${job[@]}"
@@ -226,7 +226,7 @@ END
 }
 
 refuses_the_parallel_universe() {
-	refused 'parallel universe.*--join pool' env _CONDOR_NPROCS=4 _CONDOR_PROCNO=1 "${job[@]}" -- true
+	refused 'parallel universe.*PAXSHM_POOL' env _CONDOR_NPROCS=4 _CONDOR_PROCNO=1 "${job[@]}" -- true
 	status 0 env _CONDOR_NPROCS=1 _CONDOR_PROCNO=0 "${job[@]}" -- true
 }
 

@@ -86,7 +86,8 @@ elif [ "$1" = 100 ] && [ ! -e again ]; then
 fi
 echo "$1 $SLURM_ARRAY_JOB_ID" >>pieces
 END
-status 0 typed '. ./run; . ./start || true; touch again; . ./start; kill $!; wait $!'
+status 0 typed 'PAXSHM_POOL=mine paxctl job -- true' # a batch job creates no pool in this home, which is in memory
+status 0 typed '. ./run; . ./start || true; touch again; . ./start'
 [ "$(cut -d ' ' -f 1 pieces | sort -n)" = "$(seq 100)" ] || fail "not each piece once: $(cat pieces slurm-*.out)"
 [ "$(cut -d ' ' -f 2 pieces | uniq -c | awk '{ print $1 }' | xargs)" = '99 1' ] || fail "not resumed: $(cat pieces)"
 ! grep -h warning slurm-*.out || fail 'a task that has joined a pool was warned'
@@ -94,7 +95,6 @@ status 0 typed '. ./run; . ./start || true; touch again; . ./start; kill $!; wai
 
 # A piece that fails in silence is named. Its task needs no pool here.
 rm ./done/3 && program piece <<<'exit 1'
-sed 's/--join pool//' pieces.sh >alone.sh
-status 1 typed 'sh alone.sh'
+status 1 typed 'paxctl job -- sh pieces.sh'
 says_only 'piece 3 failed'
 exit $bad

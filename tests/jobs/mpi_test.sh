@@ -73,6 +73,17 @@ uses_the_agents_of_paxctl_job() {
 	expect_sum 30
 }
 
+joins_the_pool_of_the_variable() {
+	as-user env PAXSHM_POOL="$PWD/pool" paxctl job -- true 2>/dev/null # a job creates none in this home, which is in memory
+	local before
+	before=$(echo pool/data.*/journal.*)
+	status 0 mpi_batch "PAXSHM_POOL=$PWD/pool $mpirun ranks count"
+	says_only ''
+	expect_sum 30
+	[ "$(echo pool/data.*/journal.*)" != "$before" ] || fail "the pool has had no new voter: $(ls -R pool)"
+	remove_folders_of_killed_agents
+}
+
 has_no_agents() { ! alive=$spared leftovers | grep -q paxshm; }
 
 # The job goes on, so Slurm does not clean up. But with control groups it kills the step of mpirun's daemons, and the
@@ -120,7 +131,7 @@ END
 
 refuses_the_agents_of_another_job() {
 	status 69 batch <<<'paxctl lock k -- true'
-	says '^paxctl: no agent at .*in a batch job, start the program with "paxctl job -- COMMAND"$'
+	says '^paxctl: no agent at .*in a batch job, set PAXSHM_POOL=mine, or start the program with "paxctl job -- COMMAND"$'
 	program second <<<'paxctl lock k -- true; echo $? >second.status'
 	status 0 batch <<<'paxctl job -- sh -c "sbatch -Q -o second.out second; until [ -s second.status ]; do sleep 0.05; done"'
 	cp second.out out
@@ -129,5 +140,6 @@ refuses_the_agents_of_another_job() {
 }
 
 run_cases counts_and_shows_the_holder counts_under_srun_without_path starts_one_agent_where_mpi_sees_several_nodes \
-	uses_the_agents_of_paxctl_job leaves_nothing_after_a_crash_or_an_abort names_a_node_with_a_full_tmp \
+	uses_the_agents_of_paxctl_job joins_the_pool_of_the_variable \
+	leaves_nothing_after_a_crash_or_an_abort names_a_node_with_a_full_tmp \
 	tells_of_single_agents refuses_the_agents_of_another_job

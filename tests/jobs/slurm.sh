@@ -74,6 +74,9 @@ leftovers() {
 # The output of a program that has run outlasts the job.
 remove_output() { for n in ${alive:-1 2 3}; do on-node "$n" rm -rf "/tmp/paxshm-$(id -u nobody)"; done; }
 
+# Slurm kills the agents that programs have started when their step ends. The next job on a node removes their folders.
+remove_folders_of_killed_agents() { status 0 batch <<<'paxctl job --private -- true'; }
+
 is_tidy() { [ -z "$(leftovers)" ]; }
 
 after_case() { patience=20 await is_tidy || leftovers; }

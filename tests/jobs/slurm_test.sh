@@ -74,8 +74,10 @@ counts_across_jobs() {
 	status 0 as-user paxctl job --join pool -- paxctl ls
 	scancel $server
 	await has_ended $server
-	status 125 as-user paxctl job --join pool -- true
-	says 'paxctl serve pool has ended on node'
+	status 0 batch --ntasks=4 <<<'PAXSHM_POOL=pool srun count 2'
+	says_only ''
+	expect_sum 8
+	remove_folders_of_killed_agents
 }
 
 # Slurm kills the agent with the step. The lease is longer than this test waits.

@@ -132,14 +132,14 @@ service_sh() {
 
 array_sh() {
 	shown docs/jobs.md array.sh run
-	status 0 typed '. ./run; kill $!; wait $!'
+	status 0 typed '. ./run'
 	[ "$(cut -d : -f 1 tasks.txt | xargs)" = '1 2 3 4 5 6' ] || fail "$(cat tasks.txt slurm-*.out)"
 }
 
 pieces_sh() {
 	shown docs/jobs.md pieces.sh start
 	program piece <<<'echo "piece $1"'
-	status 0 typed 'paxctl serve pool & . ./start; kill $!; wait $!'
+	status 0 typed 'export PAXSHM_POOL=mine PAXSHM_QUIET=1; . ./start'
 	[ "$(sort -V slurm-*.out)" = "$(seq -f 'piece %g' 100)" ] || fail "not each piece once: $(sort -V slurm-*.out)"
 }
 

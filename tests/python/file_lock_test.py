@@ -300,7 +300,7 @@ class WithoutAgent(WithFile):
 
     def test_a_task_of_an_array_is_warned_once(self):
         task = dict(self.without_agent(), SLURM_JOB_ID="7", SLURM_ARRAY_JOB_ID="7", SLURM_ARRAY_TASK_ID="1")
-        warned = r"\Apaxshm: warning: .* --join.*\nheld\nheld\n\Z"
+        warned = r"\Apaxshm: warning: .* PAXSHM_POOL.*\nheld\nheld\n\Z"
         self.assertRegex(self.run_python(self.TWICE, task), warned)
         code = f"import paxshm; path = {self.path!r}\n{self.TWICE}"
         private = subprocess.check_output(["paxctl", "job", "--launcher", "local", "--", sys.executable, "-c", code],

@@ -51,12 +51,18 @@ with paxshm.Lock("key", timeout=60):
     paxshm.stop("name", timeout=60)'
 	path=$(env -i PATH="$work/nothing" "$bin/paxctl" job --filelock -- /usr/bin/printenv PYTHONPATH)
 	ls "$path/sitecustomize.py"
+	# The job script's own PYTHONPATH has a package that only looks like filelock, which gets a warning.
+	mkdir -p "$work/own" && : >"$work/own/filelock.py"
+	for wrapper in 'env PAXSHM_FILELOCK=1' "$bin/paxctl job --filelock --"; do
+		$wrapper env PYTHONPATH="$work/own" "$bin/python" -c 'import filelock' 2>&1 | grep 'paxshm leaves'
+	done
+	[ -z "$(PAXSHM_FILELOCK=0 PYTHONPATH=$work/own "$bin/python" -c 'import filelock' 2>&1)" ]
 }
 
 as_printed git 'pip install "git+'
 check git
 "$work/git/bin/pip" uninstall -qy paxshm
-[ -z "$(find "$work/git" -name 'pax*')" ]
+[ -z "$(find "$work/git" -name '*pax*')" ]
 
 # shellcheck disable=SC2016
 run_line subdirectory 'pip install "git+file://$PWD#subdirectory=lib/python"'

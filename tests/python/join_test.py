@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""paxshm.join() with a real `paxctl serve`, as notebooks and workers use it."""
+"""PAXSHM_POOL and paxshm.join() with real pools, as notebooks and workers use them."""
 
 import errno
 import glob
@@ -36,7 +36,7 @@ def listening_names():
             if b" 00010000 " in line and b"@paxshm-join-" in line}
 
 
-long = unittest.skipUnless(os.environ.get("LONG"), "make serve-long runs it")
+long = unittest.skipUnless(os.environ.get("LONG"), "make pool-long runs it")
 
 
 class Join(TestCase):
@@ -75,6 +75,19 @@ class Join(TestCase):
     def socket_of(self, peer):
         return peer.run("os.environ['PAXSHM_SOCKET']")
 
+    def test_threads_join_the_pool_of_the_variable_and_leave_the_environment_alone(self):
+        task = self.process(PAXSHM_POOL="pool", PAXSHM_QUIET="1")
+        task.run("from concurrent.futures import ThreadPoolExecutor; before = subprocess.check_output('env')")
+        task.run("def host(n):\n    with paxshm.Lock(str(n)): return paxshm.status().host")
+        self.assertEqual(task.run("len(set(ThreadPoolExecutor(4).map(host, range(4))))"), 1)
+        task.run("_ = lock.acquire()")
+        self.assertTrue(task.run("before == subprocess.check_output('env')"))
+        self.assertEqual(self.job("paxctl", "lock", "-n", self.key, "--", "true").returncode, 1)
+
+    def test_a_file_lock_does_not_fall_back_to_flock_if_the_pool_cannot_be_joined(self):
+        task = self.process(PAXSHM_POOL="/dev/null/pool")
+        self.assertRaisesRegex(paxshm.Error, "/dev/null/pool", task.run, f"paxshm.FileLock('{self.home}/f').acquire()")
+
     def test_a_notebook_switches_filelock_on_for_itself_and_its_children_but_not_for_its_jobs(self):
         if not filelock_pythons():
             self.not_tried("paxctl job --filelock (no Python has the package filelock: scripts/deps recipes)")
@@ -100,7 +113,7 @@ class Join(TestCase):
     def test_a_notebook_shares_locks_with_jobs_and_its_children_until_it_is_killed(self):
         self.serve()
         notebook = self.notebook(PAXSHM_CLUSTER="site", PAXSHM_SPACE="group")
-        self.assertRaisesRegex(paxshm.NoAgent, r'"paxctl job --join pool -- COMMAND"', notebook.run, "lock.acquire()")
+        self.assertRaisesRegex(paxshm.NoAgent, "set PAXSHM_POOL=pool", notebook.run, "lock.acquire()")
         notebook.run("paxshm.join('pool'); _ = lock.acquire()")
         first, descriptors = self.socket_of(notebook), notebook.run("os.listdir('/proc/self/fd')")
 
@@ -138,7 +151,7 @@ class Join(TestCase):
         of_another_job.run("paxshm.join('pool')")
         other_socket = self.socket_of(of_another_job)
         step = self.process(SLURM_JOB_ID="7")
-        self.assertRaisesRegex(paxshm.NoAgent, "--join pool", step.run, "paxshm.status()")
+        self.assertRaisesRegex(paxshm.NoAgent, "PAXSHM_POOL=pool", step.run, "paxshm.status()")
         self.assertNotEqual(other_socket, self.socket_of(workers[0]))
 
         for worker in workers[:-1]:
@@ -225,7 +238,7 @@ class Join(TestCase):
         notebook.run("paxshm.join('pool'); _ = lock.acquire()")
 
     @long
-    def test_without_a_server_all_workers_learn_why_and_ctrl_c_ends_the_wait(self):
+    def test_without_a_pool_all_workers_learn_why_and_ctrl_c_ends_the_wait(self):
         self.assertRaisesRegex(paxshm.Error, "a word such as pool", self.process().run, "paxshm.join('a/b')")
         notebook, workers = self.notebook(), [self.process() for _ in range(2)]
         notebook.start("import threading; threading.Timer(0.3, signal.pthread_kill, [threading.get_ident(), 2]).start()"
@@ -235,4 +248,4 @@ class Join(TestCase):
         notebook.result()
         self.assertTrue(notebook.run("interrupted and 'PAXSHM_SOCKET' not in os.environ"))
         for worker in workers:
-            self.assertRaisesRegex(paxshm.Error, "start it first.*paxctl serve pool &", worker.result)
+            self.assertRaisesRegex(paxshm.Error, "there is no pool in .*PAXSHM_POOL=pool", worker.result)

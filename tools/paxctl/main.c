@@ -145,7 +145,7 @@ int main(int argc, char **argv)
 		.doc = "Locks and names of a paxshm cluster from the command line.\v"
 		       "Batch jobs:\n"
 		       "  job -- CMD...        run CMD with agents on the nodes of this job\n"
-		       "  serve NAME           keep locks that several jobs share\n"
+		       "  serve NAME           keep a pool's voter in one place\n"
 		       "\n"
 		       "Locks:\n"
 		       "  lock KEY -- CMD...   run CMD under the lock KEY; -j N: at most N at a time\n"

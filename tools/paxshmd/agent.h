@@ -80,6 +80,7 @@ struct agent_config {
 	uint32_t handover_max; /* while another host waits, local waiters get a lock at most so many times … */
 	uint64_t handover_ns;  /* … and for at most so long */
 	uint64_t keep_ns;      /* an idle lock is released after this time; 0: at once */
+	bool has_journal;      /* the caller uses agent_journal_write() */
 	bool may_be_killed;    /* as soon as any session ends: see locks/idle.c */
 	uint32_t range;        /* tokens of a delegation that are used before a new one is asked for; 0: LOCK_RANGE */
 	uint64_t ask_ns;       /* how long another host may take to say which process holds a lock */
@@ -109,6 +110,7 @@ struct agent_config {
 #define SNAPSHOT_PART (32u * 1024)
 #define SNAPSHOT_PACE_NS (500 * 1000ull)
 
+#define LEASE_RENEWALS 8u     /* that a host asks for in each host lease */
 #define RELAY_GROUP_MAX 32u   /* so the leader of HOSTS_MAX hosts has as many relays as each of them has hosts */
 #define HANDOFF_LINKS_MAX 16u /* links of an observer that serve only for hand-offs, whichever end has asked for them */
 
@@ -172,8 +174,6 @@ struct agent_event {
 	uint64_t now_ns;
 	uint64_t suspended_ns; /* how far CLOCK_MONOTONIC is behind it, at least */
 	uint64_t clock_gap_ns; /* CLOCK_REALTIME_COARSE - CLOCK_MONOTONIC_COARSE */
-	/* as the leader, this host renews no lease from then on; 0: it never has such a limit */
-	uint64_t renews_until_ns;
 	uint16_t from;
 	const void *bytes;
 	size_t len;
@@ -293,5 +293,17 @@ struct cluster_settings agent_cluster_settings(const struct agent *a);
 uint64_t agent_history(const struct agent *a);
 
 const struct paxos *agent_paxos(const struct agent *a);
+
+/* ---- the journal of a pool's only voter: disk/journal_format.h ---- */
+
+struct journal_batch;
+struct journal_reader;
+
+/* Before the first step of new agent state. 0; -EBADMSG; or -EPROTONOSUPPORT: the journal is of a higher level. */
+int agent_journal_read(struct agent *a, struct journal_reader *r);
+/* Fills `b` with what must be on disk before the actions of the last step: at offset 0 with the whole state, and else
+ * with what has changed since the last call. False: that does not fit, so a new journal must begin. */
+bool agent_journal_write(struct agent *a, struct journal_batch *b);
+uint64_t agent_journal_room(const struct agent *a); /* bytes in which the whole state always fits */
 
 #endif

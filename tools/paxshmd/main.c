@@ -27,7 +27,7 @@
 #include "tools/paxshmd/keeper/keeper.h"
 #include "tools/paxshmd/keeper/spaces/space_main.h"
 #include "tools/paxshmd/keeper/systemd.h"
-#include "tools/paxshmd/serve/serve.h"
+#include "tools/paxshmd/pool/serve.h"
 
 enum {
 	OPTION_CONFIG = 256,

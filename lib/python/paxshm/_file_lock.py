@@ -79,7 +79,7 @@ def _lock_in_cluster(hold: Hold, key: str, timeout: float) -> bool:
     try:
         _turns.lock(hold, key, timeout)
     except NoAgent as error:
-        named = any(map(os.environ.get, ("PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE")))
+        named = any(map(os.environ.get, ("PAXSHM_SOCKET", "PAXSHM_POOL", "PAXSHM_CLUSTER", "PAXSHM_SPACE")))
         if named or needs_agent or error.errno != errno.ECONNREFUSED or not is_from_library(error):
             raise
         _paxshm.warn_of_flock_alone()

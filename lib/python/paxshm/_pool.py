@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Joins the pool of `paxctl serve`."""
+"""Joins a pool."""
 
 import importlib
 import os
@@ -13,10 +13,10 @@ _joining: Dict[int, Any] = {}
 
 
 def join(pool: Union[str, "os.PathLike[str]"], *, filelock: bool = False) -> None:
-    """Share locks with all programs that join the pool of `paxctl serve POOL`. Child processes do so, too.
+    """Share locks with all programs in a pool that exists. Child processes do so, too.
 
-    This is `paxctl job --join POOL` for a process whose command line you do not write, such as a notebook or a dask
-    worker. A second call does nothing, unless the agent has ended. With filelock, it also does what --filelock does.
+    Setting PAXSHM_POOL does the same, and creates the pool. A second call does nothing, unless the agent has ended.
+    With filelock, it also does what PAXSHM_FILELOCK=1 does.
     """
     name = os.fsencode(pool)
     if b"\0" in name:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What `paxctl job --filelock` and join(filelock=True) change in the package filelock.
+"""What PAXSHM_FILELOCK, `paxctl job --filelock` and join(filelock=True) change in the package filelock.
 
 filelock.FileLock becomes a subclass of ours. The original class gets the cluster's lock, too: AsyncFileLock inherits
 from it, and a program may have imported it before join().
@@ -195,9 +195,12 @@ def _replace_class(filelock: Any) -> None:
 
 
 def take_over(filelock: Any) -> None:
-    """_site/sitecustomize.py calls this after the import. A submitted job inherits that file, but not the agents."""
+    """_site/sitecustomize.py calls this after the import. A submitted job inherits that file, but not the agents.
+
+    With PAXSHM_POOL it gets agents of its own.
+    """
     job = os.environ.get("PAXSHM_JOB") or os.environ.get(_JOB)
-    if not (job and _paxshm.job_is_other(os.fsencode(job))):
+    if os.environ.get("PAXSHM_POOL") or not (job and _paxshm.job_is_other(os.fsencode(job))):
         _replace_class(filelock)
 
 
@@ -205,5 +208,5 @@ def take_over_with_children(filelock: Any) -> None:
     hook, path = os.path.join(os.path.dirname(os.path.abspath(__file__)), "_site"), os.environ.get("PYTHONPATH")
     if hook not in (path or "").split(os.pathsep):
         os.environ["PYTHONPATH"] = hook + os.pathsep + path if path else hook
-    os.environ[_JOB] = _paxshm.job_id()
+    os.environ.update({_JOB: _paxshm.job_id(), "PAXSHM_FILELOCK": "1"})
     _replace_class(filelock)

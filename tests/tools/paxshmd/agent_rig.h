@@ -51,7 +51,6 @@ struct host {
 	bool writes;                          /* it has been given something to write: `written` */
 	struct agent_event written;
 	struct voter_list written_voters;
-	uint64_t renews_until_ns;
 	struct frame *held[HOSTS + 1]; /* [to], the oldest first */
 };
 
@@ -81,6 +80,7 @@ static bool (*is_lost)(const struct frame *f) __attribute__((unused)); /* NULL: 
 static uint64_t suspended_ns __attribute__((unused));                  /* how far CLOCK_MONOTONIC is behind now_ns */
 /* May change a new host's configuration, and give it tables and an arena. */
 static void (*prepare_host)(struct host *h) __attribute__((unused));
+static void (*before_actions)(struct host *h) __attribute__((unused));
 static void (*on_action)(struct host *h, const struct agent_action *x) __attribute__((unused));
 
 static inline bool is_voter(uint16_t host)
@@ -171,10 +171,11 @@ static inline struct agent_actions step(struct host *h, struct agent_event e)
 	e.now_ns = now_ns;
 	e.suspended_ns += suspended_ns;
 	e.clock_gap_ns = clock_gap_ns;
-	e.renews_until_ns = h->renews_until_ns;
 	struct agent_actions actions = agent_step(h->agent, &e);
 
 	h->tidy_turns += e.kind == AGENT_TURN && actions.tidies;
+	if (before_actions)
+		before_actions(h);
 	carry_out(h, actions);
 	return actions;
 }

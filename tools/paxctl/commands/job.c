@@ -13,6 +13,7 @@
 #include "lib/job/batch_job.h"
 #include "lib/job/job_names.h"
 #include "lib/job/job_options.h"
+#include "lib/job/pool_folder.h"
 #include "lib/process/find_program.h"
 #include "lib/process/fork.h"
 #include "tools/common/usage.h"
@@ -22,13 +23,13 @@
 #include "tools/paxctl/job/filelock.h"
 #include "tools/paxctl/supervise/foreground.h"
 
-#define TIMEOUT_S 60.0
 #define TIMEOUT_PER_NODE_S 0.25
 
 enum {
 	OPTION_LAUNCHER = 256,
 	OPTION_HOSTS,
 	OPTION_JOIN,
+	OPTION_PRIVATE,
 	OPTION_FILELOCK,
 	OPTION_REPORT,
 	OPTION_LOCKS,
@@ -39,8 +40,8 @@ enum {
 };
 
 static const struct argp_option option_list[] = {
-	{ "join", OPTION_JOIN, "NAME", 0, "share locks with all jobs that join the cluster of \"paxctl serve NAME\"",
-	  0 },
+	{ "join", OPTION_JOIN, "NAME", 0, "share locks with all jobs in the pool NAME (default: $PAXSHM_POOL)", 0 },
+	{ "private", OPTION_PRIVATE, NULL, 0, "share locks with no other job, although PAXSHM_POOL is set", 0 },
 	{ "filelock", OPTION_FILELOCK, NULL, 0, "make Python's filelock.FileLock exclude all nodes", 0 },
 	{ "report", OPTION_REPORT, NULL, 0, "print acquires, time waited and the busiest keys at the end", 0 },
 	{ "locks", OPTION_LOCKS, "N", 0, "room for N locks at once (default: 16384)", 0 },
@@ -61,7 +62,7 @@ static const struct argp_option option_list[] = {
 struct job_options {
 	struct job_plan plan;
 	const char *launcher, *join, *tmpdir;
-	bool filelock;
+	bool filelock, is_private;
 };
 
 /* ---- options ---- */
@@ -75,23 +76,42 @@ static const char *home_folder(void)
 	return user ? user->pw_dir : home;
 }
 
-static void parse_join(const struct argp_state *state, const char *name, struct job_options *o)
+static void parse_join(const struct argp_state *state, const char *source, const char *name, struct job_options *o)
 {
 	const char *home = home_folder();
 	char *folder = o->plan.settings.join;
 	size_t size = sizeof(o->plan.settings.join), len;
 
 	if (!job_is_serve_name(name))
-		usage_error(state, "--join takes the name that paxctl serve was given, or an absolute path");
+		usage_error(state, "%s takes the name of a pool, such as mine, or an absolute path", source);
 	if (*name != '/' && !home)
-		usage_error(state, "HOME is not set; give --join the absolute path of ~/.paxshm/%s", name);
+		usage_error(state, "HOME is not set; give %s the absolute path of ~/.paxshm/%s", source, name);
 	if (*name == '/')
 		len = (size_t)snprintf(folder, size, "%s", name);
 	else
 		len = (size_t)snprintf(folder, size, "%s" JOB_HOME_FOLDER "%s", home, name);
 	if (len >= size || strchr(folder, '\n'))
-		usage_error(state, "the path for --join is too long, or has a newline");
+		usage_error(state, "the path for %s is too long, or has a newline", source);
 	o->join = name;
+}
+
+/* The agents of an enclosing paxctl job come before the variable. */
+static void choose_pool(const struct argp_state *state, struct job_options *o)
+{
+	const char *named = batch_variable(POOL_VARIABLE);
+	bool is_enclosed = environment_is_enclosed(NULL);
+
+	if (o->join && o->is_private)
+		usage_error(state, "--join and --private exclude each other");
+	if (named && is_enclosed)
+		named = batch_variable("PAXSHM_JOIN");
+	if (named && !o->join && !o->is_private) {
+		parse_join(state, POOL_VARIABLE, named, o);
+		o->plan.settings.join_mode = is_enclosed ? JOIN_CONTINUES : JOIN_CREATES;
+	}
+	if (o->join && o->plan.settings.locks)
+		usage_error(state, "a pool has its own number of locks, which paxctl serve sets; leave out --locks%s",
+			    o->plan.settings.join_mode == JOIN_CREATES ? ", or add --private" : "");
 }
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -100,7 +120,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct job_plan *plan = &o->plan;
 
 	switch (key) {
-	case OPTION_JOIN: parse_join(state, arg, o); return 0;
+	case OPTION_JOIN: parse_join(state, "--join", arg, o); return 0;
+	case OPTION_PRIVATE: o->is_private = true; return 0;
 	case OPTION_FILELOCK: o->filelock = true; return 0;
 	case OPTION_REPORT: plan->settings.report = true; return 0;
 	case OPTION_LOCKS:
@@ -143,8 +164,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_END:
 		if (!plan->argv)
 			usage_error(state, "no command given; write paxctl job -- srun ./program");
-		else if (o->join && plan->settings.locks)
-			usage_error(state, "with --join, paxctl serve sets the number of locks; leave out --locks");
+		choose_pool(state, o);
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
@@ -156,7 +176,8 @@ static bool enclosing_agent_answers(const struct job_options *o)
 {
 	paxshm_session *s;
 
-	if (!environment_is_enclosed(o->join ? o->plan.settings.join : NULL))
+	if (!environment_is_enclosed(o->join ? o->plan.settings.join : NULL) ||
+	    (o->is_private && batch_variable("PAXSHM_JOIN")))
 		return false;
 	if (try_session(&(struct common){ .space = "default" }, PAXSHM_LOOK, 0, &s) < 0) {
 		print_error("paxctl: the enclosing paxctl job has no agent here (%s); starting new agents%s\n",
@@ -176,13 +197,11 @@ static bool would_split_locks(const char *program)
 	if (task.count <= 1)
 		return false;
 	if (copied_job && strcmp(task.variable, batch_scheduler()->count_variable) == 0)
-		print_error(
-			"paxctl: in %s each node would get locks of its own; run \"paxctl serve pool\" on a host that "
-			"shares your home directory, and use paxctl job --join pool\n",
-			copied_job);
+		print_error("paxctl: in %s each node would get locks of its own; set PAXSHM_POOL=mine to share them\n",
+			    copied_job);
 	else
 		print_error("paxctl: paxctl job was started as one of %" PRId32
-			    " tasks (%s); use --join, or start it once, "
+			    " tasks (%s); set PAXSHM_POOL, or start it once, "
 			    "before the launcher: paxctl job -- srun %s, or paxctl job -- mpirun %s\n",
 			    task.count, task.variable, program, program);
 	return true;
@@ -209,9 +228,8 @@ int command_job(int argc, char **argv, struct common *common)
 		.parser = parse,
 		.args_doc = "-- CMD [ARGUMENT...]",
 		.doc = "Starts an agent on each node of this batch job, or else on this machine, runs CMD, and ends "
-		       "the "
-		       "agents. The programs that CMD starts share locks and names with each other, and with no other "
-		       "job.\v"
+		       "the agents. The programs that CMD starts share locks and names with each other and, in a pool, "
+		       "with other jobs.\v"
 		       "Example, in a job script: paxctl job -- srun ./simulation\n"
 		       "Exit status: that of CMD; 125 if the agents could not be started. More: paxctl-job(1).",
 	};
@@ -241,6 +259,7 @@ int command_job(int argc, char **argv, struct common *common)
 		return EXIT_NO_CLUSTER;
 	plan->settings.nodes = plan->launcher.hosts.count;
 	if (plan->timeout_s == 0)
-		plan->timeout_s = TIMEOUT_S + TIMEOUT_PER_NODE_S * plan->launcher.hosts.count;
+		plan->timeout_s = JOB_TIMEOUT_S + TIMEOUT_PER_NODE_S * plan->launcher.hosts.count;
+	plan->settings.timeout_s = (uint32_t)MIN(plan->timeout_s + 0.999, UINT32_MAX);
 	exit_like(job_run(plan));
 }

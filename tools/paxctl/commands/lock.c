@@ -238,6 +238,8 @@ static int run_locked(struct locked_command *held, const struct lock_steps *step
 int lock_and_run(struct lock_options *options, const struct lock_steps *steps)
 {
 	struct foreground foreground = { .key = options->key, .apart = false };
+
+	join_pool_first(options->common);
 	int status = 0, rc = foreground_leave(&foreground);
 
 	if (rc < 0)

@@ -36,7 +36,7 @@ static void warn_of_early_marker(void)
 {
 	print_error("paxctl: %s: warning: this file appeared while the command ran, so other callers take the work as "
 		    "done: either the command writes it (name another marker), or a caller that does not share these "
-		    "locks did the work too (separate jobs need paxctl job --join)\n",
+		    "locks did the work too (separate jobs need PAXSHM_POOL)\n",
 		    marker);
 }
 

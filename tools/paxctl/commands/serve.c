@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* paxctl serve: becomes `paxshmd --serve`, which also reads the options: tools/paxshmd/serve. */
+/* paxctl serve: becomes `paxshmd --serve`, which also reads the options: tools/paxshmd/pool/serve.c. */
 #include <string.h>
 
 #include "lib/base/print.h"

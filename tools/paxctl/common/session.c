@@ -3,8 +3,10 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "lib/base/print.h"
+#include "lib/job/pool_folder.h"
 #include "tools/paxctl/common/paxctl.h"
 
 #define OBSTACLE_MS 500u /* an error message waits no longer for the agent */
@@ -36,6 +38,27 @@ int try_session(const struct common *common, uint32_t flags, uint64_t deadline_n
 	last_options = session_options(common, flags);
 	last_options.deadline_ns = deadline_ns;
 	return paxshm_open(ret, &last_options);
+}
+
+/* The process stays in the pool when its session is closed. Errors of another agent are left to the next session. */
+void join_pool_first(const struct common *common)
+{
+	const char *pool = getenv(POOL_VARIABLE);
+	char session[16];
+	paxshm_session *s;
+
+	if (!pool || !*pool || common->socket || common->cluster)
+		return;
+	int rc = try_session(common, PAXSHM_OPEN_RETURN, 0, &s);
+
+	if (rc == -EHOSTDOWN || rc == -ETIMEDOUT) {
+		print_error("paxctl: %s\n", open_error_text(rc));
+		exit(EXIT_NO_AGENT);
+	}
+	if (rc == 0)
+		paxshm_close(s);
+	snprintf(session, sizeof(session), "%d", (int)getsid(0));
+	setenv(POOL_SESSION_VARIABLE, session, 0);
 }
 
 /* By a session of its own: commands may have closed theirs. */

@@ -14,7 +14,8 @@
 
 static const char *const exported[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE",
 					"PAXSHM_JOB",    "PAXSHM_JOIN",    BATCH_NO_ARRAY };
-static const char *passed_on; /* one more variable for the lists of srun and mpirun, or NULL */
+static const char *const of_filelock[] = { "PYTHONPATH", "PAXSHM_FILELOCK" };
+static size_t passed_on; /* so many of those are added to the lists of srun and mpirun */
 
 /* The id that only a command of the scheduler can tell. NULL: the environment has it, or there is none. */
 static const char *queried_id(void)
@@ -98,7 +99,10 @@ static bool is_exported(const char *name, size_t len)
 	for (size_t i = 0; i < ARRAY_LEN(exported); i++)
 		if (strlen(exported[i]) == len && memcmp(exported[i], name, len) == 0)
 			return true;
-	return passed_on && strlen(passed_on) == len && memcmp(passed_on, name, len) == 0;
+	for (size_t i = 0; i < passed_on; i++)
+		if (strlen(of_filelock[i]) == len && memcmp(of_filelock[i], name, len) == 0)
+			return true;
+	return false;
 }
 
 /* Sets `variable` to the list `others`, which may be NULL, and the names of those exported variables that are set. */
@@ -118,8 +122,8 @@ static void set_list(const char *variable, const char *others, char separator)
 	for (size_t i = 0; i < ARRAY_LEN(exported); i++)
 		if (getenv(exported[i]))
 			fprintf(out, "%s%c", exported[i], separator);
-	if (passed_on)
-		fprintf(out, "%s%c", passed_on, separator);
+	for (size_t i = 0; i < passed_on; i++)
+		fprintf(out, "%s%c", of_filelock[i], separator);
 	if (fclose(out) == 0 && size) {
 		list[size - 1] = '\0';
 		setenv(variable, list, 1);
@@ -150,9 +154,9 @@ static void tell_open_mpi(bool may_create)
 		set_list(internal, getenv(internal), ';');
 }
 
-void environment_pass_on(const char *name)
+void environment_pass_on_filelock(void)
 {
-	passed_on = name;
+	passed_on = ARRAY_LEN(of_filelock);
 }
 
 void environment_update_lists(void)

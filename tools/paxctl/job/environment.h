@@ -21,8 +21,8 @@ void environment_clear(void);
 /* Does that, and adds what only the batch system can tell of this job. */
 void environment_prepare_agents(void);
 
-/* From now on, srun and mpirun are told to pass on this variable, too. There is room for one. */
-void environment_pass_on(const char *name);
+/* From now on, srun and mpirun are told to pass on the variables of --filelock, too. */
+void environment_pass_on_filelock(void);
 
 /* Adds the variables to those lists of srun and mpirun that are set. That is all that a nested paxctl job needs. */
 void environment_update_lists(void);

@@ -70,9 +70,9 @@ bool filelock_set_path(void)
 	}
 	if (asprintf(&path, "%s%s%s", folder, others ? ":" : "", others ? others : "") < 0)
 		path = NULL;
-	bool is_set = path && setenv("PYTHONPATH", path, 1) == 0;
+	bool is_set = path && setenv("PYTHONPATH", path, 1) == 0 && setenv("PAXSHM_FILELOCK", "1", 1) == 0;
 
-	environment_pass_on("PYTHONPATH");
+	environment_pass_on_filelock();
 	if (!is_set)
 		print_error("paxctl: no memory for PYTHONPATH\n");
 	free(path);

@@ -39,7 +39,7 @@ struct watch {
 	uint64_t kill_at;    /* when the process tree gets SIGKILL */
 	uint64_t kill_again_ms;
 	struct pause pause;
-	bool holds;
+	bool holds, owes_sigcont;
 	struct pid_list held; /* what this process has stopped */
 	uint64_t lingered_at; /* when linger_ms was last counted down; 0: the command has not ended */
 	bool rest_ends;       /* the command has ended, and the processes that it left were sent SIGTERM */
@@ -186,6 +186,20 @@ static void kill_by(struct watch *w, uint64_t at)
 	w->kill_at = MIN(w->kill_at, at);
 }
 
+/* Under --pause the hold has no end, so the user must be able to end it. Only SIGCONT has to wait. */
+static void take_signals_while_held(struct watch *w)
+{
+	for (int sig; (sig = foreground_signal(w->f));)
+		if (sig == SIGCONT)
+			w->owes_sigcont = true;
+		else
+			pass_on(w, sig);
+	if (foreground_asked_to_end(w->f) || (w->f->fd < 0 && w->g->ends_with_foreground)) {
+		w->final_end = guard_now_ms();
+		kill_by(w, w->final_end);
+	}
+}
+
 /* Those for the command wait while it is held or may have to be, because SIGCONT is among them. */
 static void take_signals(struct watch *w)
 {
@@ -194,8 +208,13 @@ static void take_signals(struct watch *w)
 
 	while (read(w->signals, &info, sizeof(info)) == sizeof(info))
 		; /* they only had to end poll() */
+	if (w->holds && w->g->always_holds)
+		take_signals_while_held(w);
 	if (w->holds || pause_has_occurred(&w->pause, guard_now_ms()))
 		return;
+	if (w->owes_sigcont)
+		pass_on(w, SIGCONT);
+	w->owes_sigcont = false;
 	while ((sig = foreground_signal(w->f)))
 		pass_on(w, sig);
 	if (w->f->fd < 0 && w->g->ends_with_foreground)
@@ -246,9 +265,10 @@ static bool waits_for_lease(const struct watch *w)
 
 static bool must_hold(const struct watch *w, uint64_t now)
 {
-	if (!is_near(w, now) || w->g->is_final || w->final_end != GUARD_NO_END || pause_patience_is_over(&w->pause))
+	if (!is_near(w, now) || w->g->is_final || w->final_end != GUARD_NO_END)
 		return false;
-	return w->holds || pause_excuses(&w->pause) || job_is_stopped(w);
+	return w->g->always_holds ||
+	       (!pause_patience_is_over(&w->pause) && (w->holds || pause_excuses(&w->pause) || job_is_stopped(w)));
 }
 
 static void hold_or_continue(struct watch *w, uint64_t now)

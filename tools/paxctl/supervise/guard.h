@@ -51,6 +51,7 @@ struct guard {
 	uint64_t linger_ms;        /* guard_wait() counts it down, except while the job is stopped */
 	bool has_lingered;         /* set by guard_wait(): it has waited for such processes */
 	bool left_processes;       /* set by guard_wait(): some run on without the lock */
+	bool always_holds;         /* whatever has brought the deadline near, and for however long */
 	bool ends_with_foreground; /* when the foreground process is killed the program is killed too */
 	bool told; /* set by guard_wait(): the command was sent SIGTERM because of the deadline, or stopping */
 	bool killed_in_pause; /* the same: it was killed without SIGTERM, because the deadline had passed in a pause */

@@ -18,6 +18,7 @@ enum {
 	OPTION_VERBOSE,
 	OPTION_FCNTL,
 	OPTION_RESTART,
+	OPTION_PAUSE,
 	OPTION_ALSO,
 	OPTION_THEN_SHARED
 };
@@ -201,6 +202,14 @@ static const struct argp_option all_options[] = {
 	{ 0 },
 };
 
+#define PAUSE_OPTION \
+	{ \
+		"pause", OPTION_PAUSE, NULL, 0, \
+			"while this host has no lease, stop CMD instead of terminating it, and continue it if the " \
+			"lock was kept", \
+			0 \
+	}
+
 static const struct argp_option lock_argp_options[] = {
 	{ "shared", 's', NULL, 0, "shared lock: any number of shared holders, and no exclusive one", 0 },
 	{ "jobs", 'j', "N", 0, "semaphore: at most N holders, each with a number from 0 to N-1 in PAXSHM_PERMIT", 0 },
@@ -208,6 +217,12 @@ static const struct argp_option lock_argp_options[] = {
 	  "if CMD succeeds, convert the lock to shared, with no writer in between, and run LINE", 0 },
 	{ "also", OPTION_ALSO, "KEY", 0, "hold this lock, too: all or none, and without deadlock; may be repeated", 0 },
 	FILE_OPTION,
+	PAUSE_OPTION,
+	{ 0 },
+};
+
+static const struct argp_option once_argp_options[] = {
+	PAUSE_OPTION,
 	{ 0 },
 };
 
@@ -271,6 +286,7 @@ static error_t parse_own(int key, char *arg, struct argp_state *state)
 	case OPTION_ALSO: add_key(options, state, arg); return 0;
 	case 's': options->how.mode = PAXSHM_PR; return 0;
 	case OPTION_FILE: options->common->is_file = true; return 0;
+	case OPTION_PAUSE: options->pauses = true; return 0;
 	case OPTION_RESTART: options->restart = true; return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
@@ -295,6 +311,7 @@ static const struct argp lock_argp = {
 };
 
 static const struct argp once_argp = {
+	.options = once_argp_options,
 	.parser = parse_own,
 	.args_doc = "FILE -- CMD [ARGUMENT...]\nFILE -c LINE",
 	.doc = "Runs CMD under the lock of FILE unless FILE exists, and creates FILE when CMD has succeeded. Other "

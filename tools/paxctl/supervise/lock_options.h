@@ -31,6 +31,7 @@ struct lock_options {
 	uint64_t grace_ms; /* between TERM and KILL, when the lock is about to be lost */
 	bool grace_given;
 	bool ends_with_us; /* the command is killed when paxctl is (-F) */
+	bool pauses;       /* the command is stopped while the host has no lease (--pause) */
 	bool verbose;
 	int conflict; /* exit status when it is held or timed out */
 };

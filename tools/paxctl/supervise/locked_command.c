@@ -141,6 +141,7 @@ void locked_command_init(struct locked_command *h, struct lock_options *options)
 		.guard = { .must_end = must_end,
 			   .event_fd = -1,
 			   .grace_ms = options->grace_ms,
+			   .always_holds = options->pauses,
 			   .ends_with_foreground = options->ends_with_us },
 		.options = options,
 		.n_locks = 1 + options->n_also,

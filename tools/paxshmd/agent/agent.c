@@ -180,8 +180,6 @@ static void handle(struct agent *a, const struct agent_event *e)
 /* What is due after any event. */
 static void tick(struct agent *a)
 {
-	if (renewal_limit_gives_way(a))
-		leader_transfer_to_any(a);
 	if (leader_transfer_tick(a))
 		apply_chosen(a);
 	if (step_tick(a))
@@ -251,7 +249,6 @@ struct agent_actions agent_step(struct agent *a, const struct agent_event *e)
 	a->now_ns = e->now_ns;
 	a->suspended_ns = e->suspended_ns;
 	a->clock_gap_ns = e->clock_gap_ns;
-	a->renews_until_ns = e->renews_until_ns;
 	atom_store_relaxed(&a->tables->clock_ns, agent_monotonic_ns(a, a->now_ns));
 	actions_begin(a);
 	if (a->started)

@@ -233,7 +233,7 @@ struct agent {
 	struct commands commands;
 	struct proposals proposals;
 	struct leases leases;
-	struct renewal_limit renewal_limit;
+	struct journal journal;
 	struct quorum quorum;
 	struct obstacles obstacles;
 	enum grants_paused grants_paused;
@@ -266,10 +266,9 @@ struct agent {
 
 	/* agent */
 	uint64_t now_ns;
-	uint64_t suspended_ns;    /* how far CLOCK_MONOTONIC is behind it */
-	uint64_t clock_gap_ns;    /* between CLOCK_REALTIME and CLOCK_MONOTONIC */
-	uint64_t renews_until_ns; /* of the event, too */
-	uint64_t due_ns;          /* the last step asked for the next one by then: agent.c */
+	uint64_t suspended_ns; /* how far CLOCK_MONOTONIC is behind it */
+	uint64_t clock_gap_ns; /* between CLOCK_REALTIME and CLOCK_MONOTONIC */
+	uint64_t due_ns;       /* the last step asked for the next one by then: agent.c */
 	struct sessions sessions;
 	struct session_ends session_ends;
 	struct messaging messaging;

@@ -63,6 +63,7 @@ void agent_leave(struct agent *a, bool returns)
 /* The next agent of this host usually leads again at once. It need not wait a whole lease for a lost host either. */
 void agent_end(struct agent *a)
 {
+	leases_note_silent(a, 0);
 	commands_stop_leading(a);
 	snapshot_send_stop(a); /* it writes into the inbox */
 	leases_bequeath(a);

@@ -2,6 +2,7 @@
 #include "lib/base/base.h"
 #include "tools/paxshmd/common/files.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -57,6 +58,18 @@ int files_make_directory(const char *path, mode_t mode, char *why)
 	}
 }
 
+void files_remove_directory(const char *path)
+{
+	DIR *dir = opendir(path);
+
+	if (!dir)
+		return;
+	for (const struct dirent *entry; (entry = readdir(dir));)
+		unlinkat(dirfd(dir), entry->d_name, 0);
+	closedir(dir);
+	rmdir(path);
+}
+
 int files_write(int fd, const void *bytes, size_t len)
 {
 	const char *at = bytes;
@@ -84,7 +97,7 @@ int files_replace(const char *path, const void *bytes, size_t len)
 	return rc ? rc : files_sync_parent(path);
 }
 
-bool files_are_in_memory(const char *path)
+uint32_t files_system_type(const char *path)
 {
 	char part[PATH_MAX];
 	struct statfs fs;
@@ -94,10 +107,17 @@ bool files_are_in_memory(const char *path)
 	while (statfs(part, &fs)) {
 		slash = strrchr(part, '/');
 		if (!slash || slash == part)
-			return false;
+			return 0;
 		*slash = '\0';
 	}
-	return fs.f_type == TMPFS_MAGIC || fs.f_type == RAMFS_MAGIC;
+	return (uint32_t)fs.f_type;
+}
+
+bool files_are_in_memory(const char *path)
+{
+	uint32_t type = files_system_type(path);
+
+	return type == TMPFS_MAGIC || type == RAMFS_MAGIC;
 }
 
 uint64_t files_hash(const char *path)

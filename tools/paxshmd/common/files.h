@@ -11,6 +11,9 @@
 /* Creates a directory and its parents, on disk before it returns. 0; or -errno, explained in why[CONFIG_WHY]. */
 int files_make_directory(const char *path, mode_t mode, char *why);
 
+/* Removes a directory with its files, as far as it can. */
+void files_remove_directory(const char *path);
+
 /* Writes a directory's entries to disk. 0 or -errno. */
 int files_sync_directory(const char *path);
 /* The same for the directory that contains `path`. */
@@ -22,6 +25,8 @@ int files_write(int fd, const void *bytes, size_t len);
 /* Gives a file these bytes, on disk before it returns. 0; or -errno, and it has the old bytes or the new ones. */
 int files_replace(const char *path, const void *bytes, size_t len);
 
+/* The f_type of statfs(2) for a directory that may not be there yet; 0: not known. */
+uint32_t files_system_type(const char *path);
 /* Whether this directory, which may not be there yet, is gone with each reboot. */
 bool files_are_in_memory(const char *path);
 

@@ -3,7 +3,7 @@
  * keeper_ipc: the messages between keeper and agent over their socket pair. The keeper sends an agent all it needs,
  * then GO. The agent sends the keeper each descriptor that must outlive it, before its first use.
  *
- *   keeper -> agent   CONFIG SEGMENTS LISTEN SESSION* SPACE* LEDGER? RENEWAL_LIMIT? GO
+ *   keeper -> agent   CONFIG SEGMENTS LISTEN SESSION* SPACE* LEDGER? JOURNAL? GO
  *                     (SPACE | SPACE_ENDED | RECORDED)*, and then END, LEAVE or PAUSE
  *   agent -> keeper   SERVES (SESSION_BEGINS ... SESSION_ENDED | SPACE_WANTED | SPACE_UNWANTED | RECORD)* IDLE
  *
@@ -45,10 +45,10 @@ enum ipc_kind {
 	/* space, locks, generation; fd: the site's end of its channel. To its keeper: founding, gone_ns; fds: the
 	 * other end, its store */
 	IPC_SPACE,
-	IPC_SPACE_ENDED,   /* space */
-	IPC_RENEWAL_LIMIT, /* fd: a segment that begins with agent_event.renews_until_ns; only under a server */
-	IPC_LEDGER,        /* fd: see space_batch.h */
-	IPC_RECORDED,      /* fd: the same */
+	IPC_SPACE_ENDED, /* space */
+	IPC_JOURNAL,     /* fd: the socket of common/journal_link.h; only for a pool's voter */
+	IPC_LEDGER,      /* fd: see space_batch.h */
+	IPC_RECORDED,    /* fd: the same */
 
 	IPC_SERVES = 100,
 	IPC_SESSION_BEGINS, /* slot, pid, uid; fds: rings, pidfd, socket */

@@ -235,11 +235,11 @@ void agent_driver_step(struct reactor *r, struct agent_event *e)
 	e->now_ns = d->boot_ns;
 	e->suspended_ns = d->suspended_ns;
 	e->clock_gap_ns = d->clock_gap_ns;
-	if (r->renewal_limit.at) /* relaxed: the time stands alone, and an earlier one is safe */
-		e->renews_until_ns = atom_load_relaxed((const uint64_t *)r->renewal_limit.at);
 	actions = agent_step(r->agent, e);
 	/* First: an action may follow from zeros in place of a lock, as the release of one that somebody holds. */
 	check_lost_pages(r);
+	if (r->journal.link_fd && !is_ending(r) && !journal_writer_commit(&r->journal, r->agent))
+		keeper_link_exit(&r->keeper, AGENT_EXIT_FATAL);
 	for (unsigned i = 0; i < actions.n && !is_ending(r); i++)
 		carry_out(r, &actions.at[i]);
 	d->wake_at_ns =

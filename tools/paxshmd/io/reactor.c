@@ -216,6 +216,8 @@ static void serve(struct reactor *r)
 	if (r->keeper.exit_status == 0) {
 		agent_driver_read_clocks(r);
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_END });
+		if (r->journal.link_fd)
+			journal_writer_end(&r->journal, r->agent);
 	}
 	if (r->config->report) {
 		agent_count_acquires(r->agent);

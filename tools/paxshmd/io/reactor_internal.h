@@ -17,6 +17,7 @@
  *   message_wakes.c                        whom messages wake
  *   client_session.c, listeners.c       descriptors
  *   space_channels.c                    at a site: the spaces that run
+ *   journal_writer.c                    in a pool's voter: the journal
  *   keeper_link.c                       messages to the keeper
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_REACTOR_INTERNAL_H
@@ -30,6 +31,7 @@
 #include "tools/paxshmd/io/agent_driver.h"
 #include "tools/paxshmd/io/busiest_keys.h"
 #include "tools/paxshmd/io/client_session.h"
+#include "tools/paxshmd/io/journal_writer.h"
 #include "tools/paxshmd/io/keeper_link.h"
 #include "tools/paxshmd/io/peers/listeners.h"
 #include "tools/paxshmd/io/peers/peers.h"
@@ -47,12 +49,11 @@ struct reactor {
 	struct agent *agent;
 	struct loop *loop;
 	struct segment private_state, public_tables, arena;
-	struct segment renewal_limit; /* not mapped: there is no limit */
-	struct tables *tables;        /* in public_tables */
-	int tables_fd;                /* the same, read-only: for programs */
-	int client_fd;                /* listening UNIX socket; in a space, its channel */
-	int peer_fd;                  /* TCP socket, perhaps not bound yet; -1: a cluster of one host, or a space */
-	int life_fd;                  /* lock file: see handshake_open_life() */
+	struct tables *tables; /* in public_tables */
+	int tables_fd;         /* the same, read-only: for programs */
+	int client_fd;         /* listening UNIX socket; in a space, its channel */
+	int peer_fd;           /* TCP socket, perhaps not bound yet; -1: a cluster of one host, or a space */
+	int life_fd;           /* lock file: see handshake_open_life() */
 	bool founding;
 
 	struct keeper_link keeper;
@@ -66,6 +67,7 @@ struct reactor {
 	struct space_requests space_requests;
 	struct space_service space_service;
 	struct era_file_writer era_file_writer;
+	struct journal_writer journal;
 	struct spin spin;
 	struct busiest_keys busiest_keys;
 };

@@ -61,6 +61,12 @@ static int take_sockets(struct reactor *r, const int *fds, unsigned n)
 	return 0;
 }
 
+static int take_journal(struct reactor *r, int fd)
+{
+	r->journal.link_fd = fd;
+	return 0;
+}
+
 /* Everything up to GO. *ret_segments: the message that brought the segments. */
 static int receive_all(struct reactor *r, struct ipc_message *ret_segments)
 {
@@ -87,8 +93,8 @@ static int receive_all(struct reactor *r, struct ipc_message *ret_segments)
 			rc = take_sockets(r, fds, n);
 		else if (m.kind == IPC_SEGMENTS && n == 3)
 			rc = take_segments(r, &m, fds);
-		else if (m.kind == IPC_RENEWAL_LIMIT && n == 1)
-			rc = segment_map(&r->renewal_limit, fds[0], false, false);
+		else if (m.kind == IPC_JOURNAL && n == 1)
+			rc = take_journal(r, fds[0]);
 		if (rc)
 			return rc;
 		if (m.kind == IPC_SEGMENTS)
@@ -127,6 +133,7 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 		.handover_max = c->handover_max,
 		.handover_ns = c->handover_ms * NS_PER_MS,
 		.keep_ns = c->keep_ms * NS_PER_MS,
+		.has_journal = r->journal.link_fd != 0,
 		.may_be_killed = c->may_be_killed,
 		.relay_group = c->relay_group,
 		.ask_ns = ASK_NS,
@@ -164,8 +171,11 @@ static void publish_hosts(struct reactor *r)
 {
 	struct tables *t = r->tables;
 
-	for (unsigned i = 1; i < t->n_hosts; i++)
+	for (unsigned i = 1; i < t->n_hosts; i++) {
 		tables_host(t, i)->linked = tables_host(t, i)->role = 0;
+		if (r->config->is_open && !tables_host(t, i)->name[0]) /* a dead guest tells no new voter its name */
+			snprintf(tables_host(t, i)->name, NAME_BYTES, "host-%u", i);
+	}
 	for (unsigned i = 0; i < r->config->n_hosts; i++) {
 		const struct config_host *h = &r->config->hosts[i];
 		struct host_row *row = tables_host(t, h->id);
@@ -272,6 +282,9 @@ static int restore_agent(struct reactor *r)
 		log_line(LOG_ERR, "event=agent.memory error=%s text=%s", log_quote(strerror(-rc)), log_quote(why));
 		return rc == -EPROTO ? AGENT_EXIT_STATE : 1;
 	}
+	/* A voter's agent is never replaced: the next voter reads the journal. */
+	if (r->journal.link_fd && (r->tables->agent_starts > 1 || !journal_writer_begin(&r->journal, r->agent)))
+		return AGENT_EXIT_FATAL;
 	publish_hosts(r);
 	session_accept_start(r);
 	return -1;

@@ -16,7 +16,7 @@
 #include "lib/job/job_settings.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/job/channel.h"
-#include "tools/paxshmd/job/joined_job.h"
+#include "tools/paxshmd/pool/joined_job.h"
 #include "tools/paxshmd/job/joiners.h"
 #include "tools/paxshmd/job/rendezvous.h"
 #include "tools/paxshmd/job/report.h"
@@ -31,6 +31,8 @@
 /* A lock that has been idle for twice as long is free even if the agent is killed without warning. A lock that is used
  * more rarely costs a round trip each time, which is usually below a hundredth of this. */
 #define JOINED_KEEP_MS 100u
+#define EXPLAIN_NS (5 * NS_PER_S) /* an agent gives up joining before its coordinator does, which would not know why */
+#define LINGER_NS (2 * NS_PER_S)  /* a shared agent waits for the script's next command */
 #define STARTER_WAIT_NS (5 * NS_PER_S)
 
 _Static_assert(JOB_NODES_MAX == CONFIG_HOSTS && JOB_NODE_BYTES == NAME_BYTES, "each node is a host");
@@ -76,7 +78,7 @@ static int wait_ms(struct job *j, int ms, char *why)
 	while (read(j->signal_fd, &info, sizeof(info)) == sizeof(info))
 		j->terminated |= info.ssi_signo == SIGTERM;
 	if (p[3].revents)
-		joiners_attend(&j->joiners, &j->channel, j->config.socket);
+		joiners_attend(&j->joiners, &j->channel, j->config.socket, j->joined ? j->joined->trouble : "");
 	if (j->joined)
 		return p[2].revents ? joined_job_keeper_ended(j->joined, why) : joined_job_tick(j->joined, why);
 	return p[2].revents ? keeper_child_failed(&j->keeper, why) : 0;
@@ -120,15 +122,31 @@ static struct interface_choice where_to_listen(const struct job_settings *s)
 	return choice;
 }
 
+/* A library of 0.3.0 sends no timeout, and knows no notices. */
+static void tell(void *context, const char *text)
+{
+	struct job *j = context;
+
+	if (j->settings.timeout_s)
+		channel_write(&j->channel, JOB_NOTICE, "%s", text);
+}
+
 /* The keeper is started from wait_ms(), when the cluster has answered. */
 static int begin_joining(struct job *j, char *why)
 {
 	static struct joined_job joined;
+	uint64_t timeout_ns = (j->settings.timeout_s ? j->settings.timeout_s : JOB_TIMEOUT_S) * NS_PER_S;
 
 	joined = (struct joined_job){
-		.member = { .join.folder = j->settings.join, .config = &j->config, .keeper = &j->keeper },
+		.join.folder = j->settings.join,
+		.config = &j->config,
+		.keeper = &j->keeper,
 		.node = j->channel.node,
 		.listen = where_to_listen(&j->settings),
+		.timeout_ns = timeout_ns - MIN(timeout_ns / 4, EXPLAIN_NS),
+		.mode = j->settings.join_mode,
+		.tell = tell,
+		.context = j,
 	};
 	j->joined = &joined;
 	j->config.may_be_killed = 1;
@@ -195,7 +213,7 @@ static void start_starter(struct job *j)
 	if (j->joined)
 		setenv("PAXSHM_JOIN", j->settings.join, 1);
 	keeper_child_close_session(&j->keeper);
-	starter_guard_start(&j->starter, &j->config, -1);
+	starter_guard_start(&j->starter, &j->config);
 }
 
 static bool lacks_starter(struct job *j)
@@ -242,6 +260,11 @@ static int outlast_programs(struct job *j, char *why)
 	return rc;
 }
 
+static bool lingers(const struct job *j)
+{
+	return j->joiners.listen_fd >= 0 && !j->terminated && sys_now_ns() < j->joiners.left_ns + LINGER_NS;
+}
+
 static int serve(struct job *j, char *why)
 {
 	int rc = 0;
@@ -251,7 +274,7 @@ static int serve(struct job *j, char *why)
 	keeper_child_close_session(&j->keeper);
 	channel_write(&j->channel, "ready", !j->joined && job_folder_has_rival(&j->settings) ? JOB_NOT_ALONE : NULL);
 	j->is_ready = true;
-	for (skip_input(j); !rc && !is_cancelled(j); skip_input(j))
+	for (skip_input(j); !rc && (!is_cancelled(j) || lingers(j)); skip_input(j))
 		rc = wait_ms(j, -1, why);
 	joiners_close(&j->joiners, &j->channel, NULL);
 	return rc ? rc : outlast_programs(j, why);
@@ -272,9 +295,13 @@ static int run_in_folder(struct job *j, char *why)
 	if (!rc)
 		rc = serve(j, why);
 	starter_guard_stop(&j->starter); /* first: a host on which a name is held cannot leave */
+	if (!rc && j->joined)
+		joined_job_await_voter(j->joined);
 	if (!rc && j->settings.report)
 		report_stop_and_send(&j->keeper, &j->channel);
 	keeper_child_stop(&j->keeper);
+	if (j->joined)
+		joined_job_end(j->joined);
 	job_folder_remove(j->settings.names.folder, folder_fd);
 	return rc;
 }

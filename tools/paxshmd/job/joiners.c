@@ -10,6 +10,7 @@
 
 #include "lib/job/job_sharing.h"
 #include "lib/process/fork.h"
+#include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/config/config.h"
 
@@ -61,7 +62,7 @@ static int accept_own(const struct joiners *j)
 	return fd;
 }
 
-static void admit(struct joiners *j, const struct channel *c, const char *socket)
+static void admit(struct joiners *j, const struct channel *c, const char *socket, const char *trouble)
 {
 	int fd;
 
@@ -71,25 +72,26 @@ static void admit(struct joiners *j, const struct channel *c, const char *socket
 			continue;
 		}
 		j->count++;
-		channel_write_to(c, fd, "ready", socket);
+		channel_write_to(c, fd, *trouble ? "failed" : "ready", *trouble ? trouble : socket);
 	}
 	if (j->count == JOINERS_MAX || errno != EAGAIN) /* the latter: no descriptor is left */
 		joiners_close(j, c, NULL);
 }
 
-void joiners_attend(struct joiners *j, const struct channel *c, const char *socket)
+void joiners_attend(struct joiners *j, const struct channel *c, const char *socket, const char *trouble)
 {
 	struct epoll_event event;
 
 	while (epoll_wait(j->poll_fd, &event, 1, 0) == 1) {
 		if (event.data.fd == j->listen_fd) {
-			admit(j, c, socket);
+			admit(j, c, socket, trouble);
 			continue;
 		}
 		/* A joiner writes nothing. A keeper that is being forked may have the descriptor, too. */
 		epoll_ctl(j->poll_fd, EPOLL_CTL_DEL, event.data.fd, NULL);
 		close(event.data.fd);
 		j->count--;
+		j->left_ns = sys_now_ns();
 	}
 }
 

@@ -54,22 +54,25 @@ static bool is_program(pid_t pid, const char *setting, unsigned *minder_sessions
 	return !is_minder(&st);
 }
 
-static bool has_programs(const struct wind_down *w)
+static bool has_programs(struct wind_down *w)
 {
 	char setting[sizeof("PAXSHM_SOCKET=") + CONFIG_SOCKET];
 	struct paxshm_status st = PAXSHM_INIT(st);
 	unsigned other_sessions = 1; /* this process has one */
 	const struct dirent *process;
-	DIR *processes = opendir("/proc");
-	bool found = false;
+	DIR *processes;
 
 	snprintf(setting, sizeof(setting), "PAXSHM_SOCKET=%s", w->keeper->socket);
-	while (processes && !found && (process = readdir(processes)))
-		found = isdigit((unsigned char)process->d_name[0]) &&
-			is_program(atoi(process->d_name), setting, &other_sessions);
+	if (w->program && is_program(w->program, setting, &(unsigned){ 0 }))
+		return true;
+	w->program = 0;
+	for (processes = opendir("/proc"); processes && !w->program && (process = readdir(processes));)
+		if (isdigit((unsigned char)process->d_name[0]) &&
+		    is_program(atoi(process->d_name), setting, &other_sessions))
+			w->program = atoi(process->d_name);
 	if (processes)
 		closedir(processes);
-	return found ||
+	return w->program ||
 	       (w->keeper->session && !paxshm_status(w->keeper->session, 0, &st) && st.sessions > other_sessions);
 }
 

@@ -22,6 +22,7 @@ struct wind_down {
 	bool own_cluster; /* all its hosts are nodes of the job */
 	char name[CONFIG_SOCKET + NAME_BYTES];
 	size_t prefix_len;  /* of the name: what all nodes of the job share */
+	pid_t program;      /* that the last search through /proc has found; 0: none */
 	uint64_t needed_ns; /* when the agent was last known to be needed */
 };
 

@@ -80,9 +80,9 @@ static int hand_over(struct keeper *k)
 		rc = space_keepers_send(&k->spaces, k->agent.control);
 	if (rc >= 0)
 		rc = space_recorder_send(&k->recorder, k->agent.control);
-	if (rc >= 0 && k->options.renewal_limit_fd)
-		rc = keeper_ipc_send(k->agent.control, &(struct ipc_message){ .kind = IPC_RENEWAL_LIMIT },
-				     &k->options.renewal_limit_fd, 1);
+	if (rc >= 0 && k->options.journal_fd)
+		rc = keeper_ipc_send(k->agent.control, &(struct ipc_message){ .kind = IPC_JOURNAL },
+				     &k->options.journal_fd, 1);
 	if (rc < 0)
 		return rc;
 	k->mark[0] = '\0'; /* not revoked any more: the agent may vote from here on */
@@ -415,7 +415,7 @@ static void finish(struct keeper *k)
 static void take_descriptors(struct keeper *k)
 {
 	const struct keeper_space *space = k->options.space;
-	int last = MAX(MAX(k->options.parent_fd, k->options.peer_fd), k->options.renewal_limit_fd);
+	int last = MAX(MAX(k->options.parent_fd, k->options.peer_fd), k->options.journal_fd);
 
 	if (space)
 		last = MAX(MAX(last, space->channel), MAX(space->store.in, space->store.out));

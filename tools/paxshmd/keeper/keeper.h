@@ -36,7 +36,7 @@ struct keeper_options {
 	/* A socket whose orders the keeper obeys instead of signals, which a batch system sends to all processes of a
 	 * job: input means reload, and its end means stop. -1: none. */
 	int parent_fd;
-	int renewal_limit_fd;             /* a segment for IPC_RENEWAL_LIMIT, which the parent writes; 0: none */
+	int journal_fd;                   /* for IPC_JOURNAL; 0: none */
 	const struct keeper_space *space; /* NULL: the keeper is no space's */
 	bool has_usual_path;              /* a user's `paxshmd --single` that was given no socket: socket_path.h */
 	bool may_run_starter;             /* starter_guard_follow() decides */

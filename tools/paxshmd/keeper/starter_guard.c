@@ -27,7 +27,6 @@
 
 /* In the guard, which closes all higher descriptors. */
 #define PARENT_FD 3
-#define KEPT_FD 4
 
 #define PAUSE_FIRST_NS (100 * NS_PER_MS) /* before the next starter; it doubles while starters end early */
 #define PAUSE_MAX_NS (10 * NS_PER_S)
@@ -223,11 +222,10 @@ static void end_descendants(struct guard *g)
 	}
 }
 
-static _Noreturn void become_guard(const struct config *config, int parent_fd, int kept_fd)
+static _Noreturn void become_guard(const struct config *config, int parent_fd)
 {
 	/* Standard input and output may be a job's channel. Standard error stays the log. */
-	int fds[] = { FD_NULL, FD_NULL,
-		      STDERR_FILENO, [PARENT_FD] = parent_fd, [KEPT_FD] = kept_fd < 0 ? FD_NULL : kept_fd };
+	int fds[] = { FD_NULL, FD_NULL, STDERR_FILENO, [PARENT_FD] = parent_fd };
 	struct guard g = { .config = config };
 	sigset_t signals;
 
@@ -251,7 +249,7 @@ static _Noreturn void become_guard(const struct config *config, int parent_fd, i
 
 /* ---- in the parent ---- */
 
-void starter_guard_start(struct starter_guard *g, const struct config *config, int kept_fd)
+void starter_guard_start(struct starter_guard *g, const struct config *config)
 {
 	const char *unwanted = getenv("PAXSHM_NO_STARTER");
 
@@ -260,7 +258,7 @@ void starter_guard_start(struct starter_guard *g, const struct config *config, i
 	pid_t pid = fork_with_socket(FORK_SURVIVES, SOCK_STREAM, &g->fd);
 
 	if (pid == 0)
-		become_guard(config, g->fd, kept_fd);
+		become_guard(config, g->fd);
 	g->pid = MAX(pid, 0);
 	if (pid < 0)
 		log_line(LOG_WARNING,
@@ -298,7 +296,7 @@ static bool is_private_cluster(const struct config *c)
 void starter_guard_follow(struct starter_guard *g, const struct config *config)
 {
 	if (is_private_cluster(config))
-		starter_guard_start(g, config, -1);
+		starter_guard_start(g, config);
 	else
 		starter_guard_stop(g);
 }

@@ -24,9 +24,9 @@ struct starter_guard {
 	int fd; /* becomes readable when the guard has ended, for example because there is no paxctl */
 };
 
-/* Does nothing if `g` was started before, or if PAXSHM_NO_STARTER is set. A failure is logged. The guard keeps
- * `kept_fd` (-1: none) open until all its descendants have ended. The caller has no session. */
-void starter_guard_start(struct starter_guard *g, const struct config *config, int kept_fd);
+/* Does nothing if `g` was started before, or if PAXSHM_NO_STARTER is set. A failure is logged. The caller has no
+ * session. */
+void starter_guard_start(struct starter_guard *g, const struct config *config);
 
 /* For a keeper, whenever an agent serves. Starts the guard if this process is neither root nor the packaged service,
  * owns the cluster's key file and serves no spaces. Otherwise stops it, since a reload may have removed the key. */

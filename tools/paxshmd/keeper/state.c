@@ -209,7 +209,7 @@ static void log_founding(const struct keeper *k)
 {
 	const struct config *c = k->config;
 
-	if (c->single || c->hosts[c->self].role != HOST_VOTER)
+	if (c->single || c->hosts[c->self].role != HOST_VOTER || k->options.journal_fd)
 		return;
 	if (k->state.founding)
 		log_line(LOG_NOTICE, "event=cluster.founding cluster=%s", log_quote(c->cluster));

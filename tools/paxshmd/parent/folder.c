@@ -51,6 +51,8 @@ void job_folder_remove(const char *path, int fd)
 	unlinkat(fd, JOB_LABEL, 0);
 	unlinkat(fd, JOB_SOCKET, 0);
 	unlinkat(fd, JOB_SOCKET ".lock", 0);
+	unlinkat(fd, JOB_VOTER_SOCKET, 0);
+	unlinkat(fd, JOB_VOTER_SOCKET ".lock", 0);
 	rmdir(path);
 	close(fd);
 }

@@ -15,7 +15,6 @@
 
 #include "lib/base/base.h"
 #include "lib/process/fork.h"
-#include "shm/atom.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/common/files.h"
@@ -27,7 +26,7 @@
 /* In the keeper, which closes all higher descriptors. */
 #define PARENT_FD IPC_FD
 #define PEER_FD 4
-#define RENEWAL_LIMIT_FD 5
+#define JOURNAL_FD 5
 
 #define OPEN_TIMEOUT_MS 1000u
 
@@ -58,25 +57,24 @@ int keeper_child_prepare(void)
 
 /* ---- in the keeper ---- */
 
-static _Noreturn void become_keeper(const struct keeper_child *k, struct config *config, bool bootstrap, int parent_fd,
-				    int peer_fd)
+static _Noreturn void become_keeper(const struct keeper_child *k, struct config *config, bool bootstrap, int peer_fd,
+				    int journal_fd)
 {
 	/* Standard input and output may be the parent's channel, whose end the coordinator must see. Agents inherit the
 	 * new input, so that socket stays open until they have ended, too. */
-	int fds[] = { [STDIN_FILENO] = parent_fd,
+	int fds[] = { [STDIN_FILENO] = k->fd,
 		      [STDOUT_FILENO] = k->report_fd < 0 ? FD_NULL : k->report_fd,
 		      [STDERR_FILENO] = STDERR_FILENO,
-		      [PARENT_FD] = parent_fd,
+		      [PARENT_FD] = k->fd,
 		      [PEER_FD] = peer_fd < 0 ? FD_NULL : peer_fd,
-		      [RENEWAL_LIMIT_FD] = k->renewal_limit.fd < 0 ? FD_NULL : k->renewal_limit.fd };
-	bool is_private = bootstrap && !config->state[0];
+		      [JOURNAL_FD] = journal_fd < 0 ? FD_NULL : journal_fd };
 	struct keeper_options options = { .bootstrap = bootstrap,
-					  .ends_with_cluster = is_private,
-					  .stops_with_job = !is_private,
+					  .ends_with_cluster = bootstrap,
+					  .stops_with_job = !bootstrap || journal_fd >= 0,
 					  .reread = keeper_receive_config,
 					  .parent_fd = PARENT_FD,
 					  .peer_fd = peer_fd < 0 ? -1 : PEER_FD,
-					  .renewal_limit_fd = k->renewal_limit.at ? RENEWAL_LIMIT_FD : 0 };
+					  .journal_fd = journal_fd < 0 ? 0 : JOURNAL_FD };
 	char why[CONFIG_WHY];
 
 	if (!fork_keep_fds(fds, ARRAY_LEN(fds)))
@@ -89,46 +87,36 @@ static _Noreturn void become_keeper(const struct keeper_child *k, struct config 
 
 /* ---- in the parent ---- */
 
-static int fork_keeper(struct keeper_child *k, struct config *config, bool bootstrap, int peer_fd)
-{
-	pid_t pid = fork_with_socket(FORK_SURVIVES, SOCK_SEQPACKET, &k->fd);
-
-	if (pid == 0)
-		become_keeper(k, config, bootstrap, k->fd, peer_fd);
-	k->pid = MAX(pid, 0);
-	return MIN(pid, 0);
-}
-
-void keeper_child_renew_until(struct keeper_child *k, uint64_t boot_ns)
-{
-	if (k->renewal_limit.at)
-		atom_store_relaxed((uint64_t *)k->renewal_limit.at, boot_ns);
-}
-
-static int limit_renewals(struct keeper_child *k, char *why)
-{
-	int rc = segment_create(&k->renewal_limit, "renewal-limit", 4096);
-
-	if (rc)
-		return because(why, rc, "cannot create shared memory: %s", strerror(-rc));
-	keeper_child_renew_until(k, 1); /* long ago */
-	return 0;
-}
-
-int keeper_child_start(struct keeper_child *ret, struct config *config, bool bootstrap, int peer_fd, char *why)
+static int start(struct keeper_child *ret, struct config *config, bool bootstrap, int peer_fd, int journal_fd,
+		 char *why)
 {
 	int rc = agent_process_check_kernel(why);
 
 	*ret = (struct keeper_child){ .fd = -1,
-				      .report_fd = config->report ? memfd_create("report", MFD_CLOEXEC) : -1,
-				      .renewal_limit = SEGMENT_NONE };
+				      .report_fd = config->report ? memfd_create("report", MFD_CLOEXEC) : -1 };
 	memcpy(ret->socket, config->socket, sizeof(ret->socket));
-	if (!rc && config->state[0])
-		rc = limit_renewals(ret, why);
-	if (!rc && (rc = fork_keeper(ret, config, bootstrap, peer_fd)))
-		because(why, rc, "cannot start a process: %s", strerror(-rc));
+	if (!rc) {
+		pid_t pid = fork_with_socket(FORK_SURVIVES, SOCK_SEQPACKET, &ret->fd);
+
+		if (pid == 0)
+			become_keeper(ret, config, bootstrap, peer_fd, journal_fd);
+		ret->pid = MAX(pid, 0);
+		if (pid < 0)
+			rc = because(why, pid, "cannot start a process: %s", strerror(-pid));
+	}
 	fd_close(&peer_fd);
+	fd_close(&journal_fd);
 	return rc;
+}
+
+int keeper_child_start(struct keeper_child *ret, struct config *config, bool bootstrap, int peer_fd, char *why)
+{
+	return start(ret, config, bootstrap, peer_fd, -1, why);
+}
+
+int keeper_child_start_voter(struct keeper_child *ret, struct config *config, int peer_fd, int journal_fd, char *why)
+{
+	return start(ret, config, true, peer_fd, journal_fd, why);
 }
 
 bool keeper_child_is_ready(struct keeper_child *k)
@@ -169,8 +157,6 @@ int keeper_child_reload(const struct keeper_child *k, const struct config *confi
 void keeper_child_stop(struct keeper_child *k)
 {
 	keeper_child_close_session(k);
-	if (k->renewal_limit.at)
-		segment_release(&k->renewal_limit);
 	if (!k->pid)
 		return;
 	shutdown(k->fd, SHUT_WR);

@@ -11,7 +11,6 @@
 #include <sys/types.h>
 
 #include "lib/paxshm.h"
-#include "shm/segment.h"
 #include "tools/paxshmd/config/config.h"
 
 struct keeper_child {
@@ -21,7 +20,6 @@ struct keeper_child {
 	paxshm_session *session; /* with its agent; NULL: none is open */
 	int report_fd;           /* with config.report: a file in memory that is the agents' standard output; else -1 */
 	char socket[CONFIG_SOCKET];
-	struct segment renewal_limit; /* which the agents read; mapped only for a server */
 };
 
 /* Call it first in the parent. From then on SIGTERM, SIGINT and SIGHUP end no process of this program. Returns a
@@ -32,9 +30,8 @@ int keeper_child_prepare(void);
  * why[CONFIG_WHY]. */
 int keeper_child_start(struct keeper_child *ret, struct config *config, bool bootstrap, int peer_fd, char *why);
 
-/* A keeper with a state directory is a server's. Its agents renew leases only until this time of CLOCK_BOOTTIME, and none
- * before the first call. For other keepers the call does nothing. */
-void keeper_child_renew_until(struct keeper_child *k, uint64_t boot_ns);
+/* The same for the voter of a pool. `journal_fd` is closed in any case. */
+int keeper_child_start_voter(struct keeper_child *ret, struct config *config, int peer_fd, int journal_fd, char *why);
 
 /* Whether programs can take locks now: the host is registered and has a lease. Opens `session` if it can. */
 bool keeper_child_is_ready(struct keeper_child *k);

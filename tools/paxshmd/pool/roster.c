@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxshmd/pool/roster.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <sys/utsname.h>
+#include <unistd.h>
 
 #include "lib/base/base.h"
 #include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/pool/ownership.h"
 
 #define MAGIC "paxshm-roster"
 
@@ -26,10 +30,40 @@ unsigned roster_count_voters(const struct roster *r)
 	return n;
 }
 
-const char *roster_server_name(const char *host, char ret[NAME_BYTES])
+bool roster_has_journal(const struct roster *r)
 {
-	snprintf(ret, NAME_BYTES, "%s" ROSTER_SERVER_SUFFIX, host);
+	return r->n_servers && !r->servers[0].place.machine;
+}
+
+void roster_set_voter(struct roster *r, uint64_t state, const union address addresses[ADDRESSES_MAX])
+{
+	struct server *voter = &r->servers[0];
+	char host[ROSTER_HOST_BYTES];
+
+	*voter = (struct server){ .id = ROSTER_VOTER_ID, .state = state, .is_voter = true, .pid = (uint32_t)getpid() };
+	roster_this_host(host);
+	snprintf(voter->host, sizeof(voter->host), "%.*s" ROSTER_VOTER_SUFFIX,
+		 (int)(sizeof(host) - sizeof(ROSTER_VOTER_SUFFIX)), host);
+	memcpy(voter->addresses, addresses, sizeof(voter->addresses));
+	r->n_servers = 1;
+}
+
+const char *roster_node_of(const struct server *s, char ret[ROSTER_HOST_BYTES])
+{
+	snprintf(ret, ROSTER_HOST_BYTES, "%.*s", (int)strcspn(s->host, "+"), s->host);
 	return ret;
+}
+
+void roster_this_host(char ret[ROSTER_HOST_BYTES])
+{
+	struct utsname machine;
+
+	uname(&machine);
+	snprintf(ret, ROSTER_HOST_BYTES, "%.*s", (int)ROSTER_HOST_BYTES - 1,
+		 machine.nodename[0] ? machine.nodename : "localhost");
+	for (char *at = ret; *at; at++)
+		if (!isgraph((unsigned char)*at) || *at == '/')
+			*at = '_';
 }
 
 /* ---- writing ---- */
@@ -177,61 +211,11 @@ int roster_parse(char *text, struct roster *ret)
 	begin_line(&s, "founded");
 	ret->is_founded = either(&s, "yes", "no");
 	begin_line(&s, "wait");
-	ret->wait_s = (uint32_t)number(&s, 10, 0, ROSTER_LEASE_MAX_S + ROSTER_NOTICE_S);
+	ret->wait_s = (uint32_t)number(&s, 10, 0, ROSTER_LEASE_MAX_S + OWNERSHIP_NOTICE_S);
 	while (ret->n_servers < ROSTER_SERVERS && next_line_is(&s, "server"))
 		scan_server(&s, &ret->servers[ret->n_servers++]);
+	if (roster_has_journal(ret)) /* a server of 0.3.0 may have listed itself as a spare. It is an ordinary guest */
+		ret->n_servers = 1;
 	begin_line(&s, "end");
 	return s.ok && !s.line && !s.text[0] && is_consistent(ret) ? 0 : -EBADMSG;
-}
-
-/* ---- which servers vote ---- */
-
-/* The first server that fits; -1: none. */
-static int find_first(const struct roster *r, const enum presence *presence, bool is_voter, enum presence wanted)
-{
-	for (unsigned i = 0; i < r->n_servers; i++)
-		if (r->servers[i].is_voter == is_voter && presence[i] == wanted)
-			return (int)i;
-	return -1;
-}
-
-static bool replace_lost_voter(struct roster *r, const enum presence *presence)
-{
-	int lost = find_first(r, presence, true, SERVER_LOST), spare = find_first(r, presence, false, SERVER_PRESENT);
-
-	if (lost < 0 || spare < 0)
-		return false;
-	r->servers[lost].is_voter = false;
-	r->servers[spare].is_voter = true;
-	return true;
-}
-
-/* An even number of voters survives no more losses than the odd number below it. */
-static bool add_voters(struct roster *r, const enum presence *presence)
-{
-	unsigned present = 0, before = roster_count_voters(r), wanted;
-
-	for (unsigned i = 0; i < r->n_servers; i++)
-		present += presence[i] == SERVER_PRESENT;
-	wanted = present >= 5 ? 5 : present >= 3 ? 3 : 1;
-	for (unsigned n = before; n < wanted; n++)
-		r->servers[find_first(r, presence, false, SERVER_PRESENT)].is_voter = true;
-	return before < wanted;
-}
-
-/* All at once, because the leader waits anew for each server after a change. */
-static bool remove_lost_spares(struct roster *r, const enum presence *presence)
-{
-	unsigned before = r->n_servers;
-
-	r->n_servers = 0;
-	for (unsigned i = 0; i < before; i++)
-		if (r->servers[i].is_voter || presence[i] != SERVER_LOST)
-			r->servers[r->n_servers++] = r->servers[i];
-	return r->n_servers < before;
-}
-
-bool roster_choose_voters(struct roster *r, const enum presence presence[ROSTER_SERVERS])
-{
-	return replace_lost_voter(r, presence) || add_voters(r, presence) || remove_lost_spares(r, presence);
 }

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * roster: what servers and jobs must know about the cluster of one name: its key, its settings and its servers.
+ * roster: what the jobs of a pool must know to join it: its key, its settings, and where its voter listens.
  * docs/protocol.md describes the text.
+ *
+ * A pool of release 0.3.0 has no journal, and lists up to 16 servers in place of the voter. Jobs join it in the same way.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_POOL_ROSTER_H
 #define PAXSHM_TOOLS_PAXSHMD_POOL_ROSTER_H
@@ -13,25 +15,24 @@
 #define ROSTER_VERSION 1u
 #define ROSTER_SERVERS 16u
 #define ROSTER_TEXT_MAX 16384u
-#define ROSTER_SERVER_SUFFIX "+serve" /* of the name of a server, so that a job on its host gets the plain name */
+#define ROSTER_VOTER_ID 1u
+#define ROSTER_VOTER_SUFFIX "+voter"  /* of the host's name, so that a job on that node gets the plain name */
+#define ROSTER_SERVER_SUFFIX "+serve" /* the same for `paxctl serve` */
 #define ROSTER_HOST_BYTES (NAME_BYTES - sizeof(ROSTER_SERVER_SUFFIX) + 1)
 #define ROSTER_LEASE_MAX_S 600u
-#define ROSTER_NOTICE_S 2u /* a server renews leases for so long after it began to read a roster of its cluster */
 
-/* Where a process runs. Each field is 0 if it is not known. */
+/* Where a server of 0.3.0 runs. Each field is 0 if it is not known, and all are for the voter of a journal. */
 struct place {
 	uint64_t machine; /* hash of host name and machine-id(5) */
 	uint64_t boot;    /* hash of the kernel's boot id */
 	uint64_t network; /* inode of the network namespace */
 };
 
-/* One member of the cluster. Its id and state pass from one `paxctl serve` to the next; the other fields describe the
- * last of those processes. */
 struct server {
 	uint16_t id;
-	uint64_t state; /* random, not 0: names its state directory, and tells it from earlier members with this id */
-	bool is_voter;  /* a desired voter; else a spare */
-	bool has_ended; /* the process has reported that its keeper and agent have ended */
+	uint64_t state; /* random, not 0: names the directory of the journal, or that of a server's era file */
+	bool is_voter;  /* else a spare of 0.3.0 */
+	bool has_ended; /* a server of 0.3.0 has reported that its keeper and agent have ended */
 	char host[ROSTER_HOST_BYTES];
 	struct place place;
 	uint32_t pid;
@@ -43,8 +44,8 @@ struct roster {
 	char cluster[NAME_BYTES];
 	uint8_t key[TLS_KEY_BYTES];
 	uint32_t locks, lease_s;
-	bool is_founded; /* the first server has written its era file. Until then no other host joins */
-	uint32_t wait_s; /* before founding: the locks of a cluster that this one replaces can be held for so long */
+	bool is_founded; /* the first voter has published its address. Until then no host joins */
+	uint32_t wait_s; /* before that: the locks of a cluster that this one replaces can be held for so long */
 	unsigned n_servers;
 	struct server servers[ROSTER_SERVERS];
 };
@@ -56,13 +57,11 @@ int roster_parse(char *text, struct roster *ret);
 
 int roster_find(const struct roster *r, uint64_t state); /* the server's index; -1: none has this state */
 unsigned roster_count_voters(const struct roster *r);
-const char *roster_server_name(const char *host, char ret[NAME_BYTES]); /* in the cluster; returns ret */
+bool roster_has_journal(const struct roster *r);
 
-/* What the leader knows of a server. LOST: it has been away for longer than a host lease. */
-enum presence { SERVER_PRESENT, SERVER_AWAY, SERVER_LOST };
-
-/* Makes the change that is due, and returns whether there was one. A spare replaces a lost voter. Three present
- * servers all become voters, and so do five. Lost spares are removed, so none of them may still be a voter in force. */
-bool roster_choose_voters(struct roster *r, const enum presence presence[ROSTER_SERVERS]);
+/* Lists this process as the only voter. */
+void roster_set_voter(struct roster *r, uint64_t state, const union address addresses[ADDRESSES_MAX]);
+const char *roster_node_of(const struct server *s, char ret[ROSTER_HOST_BYTES]); /* without the suffix; returns ret */
+void roster_this_host(char ret[ROSTER_HOST_BYTES]);
 
 #endif

@@ -22,6 +22,11 @@ void roster_file_state_path(const char *folder, uint64_t state, char ret[CONFIG_
 	snprintf(ret, CONFIG_PATH, "%s/" STATE_PREFIX "%016" PRIx64, folder, state);
 }
 
+void roster_file_data_path(const char *folder, uint64_t state, char ret[CONFIG_PATH])
+{
+	snprintf(ret, CONFIG_PATH, "%s/" ROSTER_DATA_PREFIX "%016" PRIx64, folder, state);
+}
+
 static const char *path_of(const char *folder, uint64_t generation, char ret[PATH_MAX])
 {
 	snprintf(ret, PATH_MAX, "%s/" ROSTER_PREFIX "%" PRIu64, folder, generation);
@@ -112,7 +117,7 @@ static int parse(char *text, const char *path, const char *folder, struct roster
 		return because(why, rc, "%s was written by a later version of paxshm; use that version here, too",
 			       path);
 	if (rc)
-		return because(why, rc, "%s is damaged; create a new cluster with paxctl serve %s --force", path,
+		return because(why, rc, "%s is damaged; create a new pool with paxctl serve %s --force", path,
 			       pool_name(folder));
 	return 0;
 }
@@ -138,8 +143,8 @@ int roster_file_read(const char *folder, struct roster *ret, char *why)
 
 	if (!rc && !latest)
 		rc = because(why, -ENOENT,
-			     "there is no cluster in %s; start it first, on a host that shares this folder: paxctl "
-			     "serve %s &",
+			     "there is no pool in %s; check the name, or create it: with PAXSHM_POOL=%s, the first "
+			     "program that takes a lock does",
 			     folder, pool_name(folder));
 	if (!rc)
 		rc = read_generation(folder, latest, ret, why);
@@ -209,24 +214,16 @@ static int create(const char *folder, const struct roster *before, const struct 
 	return rc ? rc : files_sync_directory(folder);
 }
 
-/* The roster lists a server before it has a state directory. So a roster that is read now tells whether that is used. */
+/* The roster lists a server of 0.3.0 before it has a state directory. So a roster that is read now tells whether that is used. */
 static void remove_unused_state(const char *folder, uint64_t state)
 {
 	char path[CONFIG_PATH], why[CONFIG_WHY];
-	const struct dirent *entry;
 	struct roster latest;
-	DIR *dir;
 
 	if (roster_file_read(folder, &latest, why) || roster_find(&latest, state) >= 0)
 		return;
 	roster_file_state_path(folder, state, path);
-	dir = opendir(path);
-	if (!dir)
-		return;
-	while ((entry = readdir(dir)))
-		unlinkat(dirfd(dir), entry->d_name, 0);
-	closedir(dir);
-	rmdir(path);
+	files_remove_directory(path);
 }
 
 /* Also what writers have left that were killed. */

@@ -15,6 +15,7 @@
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/pool/roster.h"
 
+#define ROSTER_DATA_PREFIX "data."
 #define ROSTER_FOLDER_MAX (CONFIG_PATH - sizeof("/state.0123456789abcdef")) /* bytes of the folder's path */
 #define ROSTER_KEPT 32u                                                     /* generations */
 
@@ -37,6 +38,8 @@ bool roster_file_read_earlier(const char *folder, uint64_t generation, struct ro
  * it lacks. 0, and next->generation is set; -EEXIST: `before` is not the latest any more; or another -errno. */
 int roster_file_write(const char *folder, const struct roster *before, struct roster *next, char *why);
 
+/* The directories that a server's `state` names: that of a server of 0.3.0, and that of the journal and the owner file. */
 void roster_file_state_path(const char *folder, uint64_t state, char ret[CONFIG_PATH]);
+void roster_file_data_path(const char *folder, uint64_t state, char ret[CONFIG_PATH]);
 
 #endif

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`paxctl job --filelock` puts this folder first in PYTHONPATH, so that each Python of the job runs this file.
+"""`paxctl job --filelock` puts this folder first in PYTHONPATH, so that each Python of the job runs this file. The
+wheel also has it as the module _paxshm_filelock, which paxshm.pth imports if PAXSHM_FILELOCK is set.
 
 Until a program imports filelock, nothing else of paxshm is loaded. Any version of Python can parse this file.
 """
@@ -13,7 +14,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 
 def refuse(reason):
     """Not an ImportError, after which a program may go on without any lock."""
-    raise RuntimeError("paxctl job --filelock cannot serve %s: %s" % (sys.executable, reason))
+    raise RuntimeError("paxshm cannot serve the filelock of %s: %s" % (sys.executable, reason))
 
 
 def import_paxshm():
@@ -102,4 +103,5 @@ def run_hidden_sitecustomize():
 sys.meta_path.insert(0, Finder())
 if "filelock" in sys.modules:  # a .pth file has imported it
     take_over(sys.modules["filelock"])
-run_hidden_sitecustomize()
+if __name__ == "sitecustomize":
+    run_hidden_sitecustomize()

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* roster: its text of version 1 stays readable, a damaged text is refused, and which servers vote. */
+/* roster: its text of version 1 stays readable, and a damaged text is refused. */
 #include "tools/paxshmd/pool/roster.h"
 
 #include <criterion/criterion.h>
@@ -73,42 +73,11 @@ Test(roster, a_wrong_field_is_refused)
 	cr_expect_eq(parse_with("roster 1", "roster 2"), -EPROTONOSUPPORT);
 }
 
-/* A letter for each server. v: a voter, s: a spare; w, t: they are away; x, u: they are lost. */
-static const char *after_change(const char *servers)
+Test(roster, a_pool_with_a_journal_has_no_spares)
 {
-	enum presence presence[ROSTER_SERVERS];
-	bool changed;
-
-	r.n_servers = (unsigned)strlen(servers);
-	for (unsigned i = 0; i < r.n_servers; i++) {
-		bool is_voter = servers[i] >= 'v';
-
-		presence[i] = (enum presence)(servers[i] - (is_voter ? 'v' : 's'));
-		r.servers[i] = (struct server){ .is_voter = is_voter, .pid = presence[i] };
-	}
-	changed = roster_choose_voters(&r, presence);
-	for (unsigned i = 0; i < r.n_servers; i++)
-		text[i] = (char)((r.servers[i].is_voter ? 'v' : 's') + r.servers[i].pid);
-	text[r.n_servers] = '\0';
-	cr_expect_eq(changed, strcmp(text, servers) != 0);
-	return text;
-}
-
-Test(roster, voters_are_one_three_or_five_of_the_present_servers)
-{
-	cr_expect_str_eq(after_change("vs"), "vs");
-	cr_expect_str_eq(after_change("vts"), "vts");
-	cr_expect_str_eq(after_change("vtss"), "vtvv");
-	cr_expect_str_eq(after_change("vvvs"), "vvvs");
-	cr_expect_str_eq(after_change("vvvsss"), "vvvvvs");
-}
-
-Test(roster, a_lost_voter_stays_until_a_spare_has_replaced_it)
-{
-	cr_expect_str_eq(after_change("vvx"), "vvx");
-	cr_expect_str_eq(after_change("vvws"), "vvws");
-	cr_expect_str_eq(after_change("vvxt"), "vvxt");
-	cr_expect_str_eq(after_change("vxvs"), "vuvv");
-	cr_expect_str_eq(after_change("vuvv"), "vvv");
-	cr_expect_str_eq(after_change("uvuutuuuuuuuuuuu"), "vt");
+	cr_assert_eq(parse_with("", ""), 0);
+	cr_expect_not(roster_has_journal(&r));
+	cr_assert_eq(parse_with("a1 b1 c1", "0 0 0"), 0);
+	cr_expect(roster_has_journal(&r));
+	cr_expect_eq(r.n_servers, 1);
 }

@@ -249,9 +249,10 @@ static bool drain_awaits_commands(const struct agent *a)
 	return p->first_number < a->idle.drain_number && a->idle.drain_number <= p->next_number;
 }
 
+/* Also without a link: the pool's next voter comes within seconds. */
 bool idle_is_draining(const struct agent *a)
 {
-	return (a->idle.drain_scans || drain_awaits_commands(a)) && agent_registered(a) && a->linked[a->paxos.leader];
+	return (a->idle.drain_scans || drain_awaits_commands(a)) && agent_registered(a) && leases_valid(a);
 }
 
 void idle_drain_tick(struct agent *a)

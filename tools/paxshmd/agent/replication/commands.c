@@ -170,13 +170,15 @@ bool commands_flush(struct agent *a)
  * incarnation has no effect. Refused while an earlier incarnation may still run. */
 static void send_host_up(struct agent *a)
 {
+	const struct host_row *before = tables_host(a->tables, a->config.self);
 	unsigned char bytes[COMMAND_BYTES_MAX];
 	struct command c = {
 		.kind = COMMAND_HOST_UP,
 		.host = a->config.self,
 		.host_up = { .nonce = a->state.header->nonce,
-			     .expected = tables_host(a->tables, a->config.self)->incarnation,
-			     .heir_of = a->config.heir_of },
+			     .expected = before->incarnation,
+			     /* The previous voter of a pool had no programs. */
+			     .heir_of = a->config.has_journal ? before->nonce : a->config.heir_of },
 	};
 	struct writer w = writer_on(bytes, sizeof(bytes));
 

@@ -23,9 +23,9 @@
 
 #include <syslog.h>
 
-#define RENEWALS 8u /* per host lease */
-#define EARLY 4u    /* a host that is awake anyway asks up to 1/EARLY of the interval early */
-#define LOOKS 4u    /* for silent hosts, per leader lease */
+#define EARLY 4u /* a host that is awake anyway asks up to 1/EARLY of the interval early */
+#define LOOKS 4u /* for silent hosts, per leader lease */
+#define NOTE_NS (500 * NS_PER_MS)
 
 bool leases_valid(const struct agent *a)
 {
@@ -87,7 +87,7 @@ static void resume(struct agent *a)
 /* True: the host may grant locks again. */
 static bool renewed(struct agent *a, uint64_t stamp_ns, uint64_t slot)
 {
-	uint64_t until = alone(a) && !a->renews_until_ns ? NEVER : stamp_ns + own_lease_ns(a);
+	uint64_t until = alone(a) ? NEVER : stamp_ns + own_lease_ns(a);
 	bool was_valid = leases_valid(a), was_granting = leases_allow_grants(a);
 
 	if (a->leases.renounced)
@@ -134,7 +134,7 @@ static bool may_renew(struct agent *a, uint16_t host, uint64_t incarnation)
 
 static uint64_t renewal_ns(const struct agent *a)
 {
-	return a->config.host_lease_ns / RENEWALS;
+	return a->config.host_lease_ns / LEASE_RENEWALS;
 }
 
 static void send_renew(struct agent *a, uint16_t leader)
@@ -152,7 +152,7 @@ static bool ask(struct agent *a)
 	bool resumed = false;
 
 	if (leader == a->config.self) {
-		if (may_renew(a, leader, a->state.header->incarnation) && !renewal_limit_has_passed(a))
+		if (may_renew(a, leader, a->state.header->incarnation))
 			resumed = renewed(a, a->now_ns, a->paxos.next_slot - 1);
 	} else if (leader && a->linked[leader]) {
 		send_renew(a, leader);
@@ -169,10 +169,11 @@ void leases_renew_now(struct agent *a)
 
 /* ---- leader ---- */
 
-static void forget_hosts(struct agent *a)
+void leases_forget_hosts(struct agent *a)
 {
 	memset(a->leases.hosts, 0, HOSTS_MAX * sizeof(*a->leases.hosts));
 	a->leases.passed_ballot = 0;
+	a->leases.notes_version++;
 }
 
 /* A leader renews only after its LEADS is chosen. So if the LEADS before ours is that of the ballot that passed the
@@ -180,7 +181,7 @@ static void forget_hosts(struct agent *a)
 void leases_begin_leading(struct agent *a, uint64_t ballot_before)
 {
 	if (!a->leases.passed_ballot || a->leases.passed_ballot != ballot_before)
-		forget_hosts(a);
+		leases_forget_hosts(a);
 	for (struct host_lease *l = a->leases.hosts; l < a->leases.hosts + HOSTS_MAX; l++) {
 		if (!l->incarnation)
 			continue;
@@ -302,8 +303,50 @@ void leases_host_changed(struct agent *a)
 	a->leases.sweep_again_ns = 0;
 }
 
+/* ---- notes in a pool's journal ----
+ *
+ * Each new voter would count the lease of a dead host anew, so short jobs would never free its locks. A note says what
+ * was left of a lease. It holds until that lease is renewed, so it is withdrawn in the step that renews.
+ */
+
+static uint64_t silence_of(const struct agent *a, const struct host_lease *l)
+{
+	return a->now_ns + a->config.host_lease_ns - MIN(l->ends_ns, a->now_ns + a->config.host_lease_ns);
+}
+
+void leases_note_silent(struct agent *a, uint64_t least_silent_ns)
+{
+	if (!a->config.has_journal || !a->commands.leading || looks_late(a))
+		return;
+	a->leases.note_at_ns = a->now_ns + NOTE_NS;
+	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
+		struct host_lease *l = &a->leases.hosts[host];
+		uint64_t usual_ns = a->linked[host] ? 2 * renewal_ns(a) : 0, silent_ns = silence_of(a, l);
+		bool is_noted = l->incarnation && l->incarnation == host_table_alive(a->tables, host) &&
+				host != a->config.self && silent_ns >= MAX(usual_ns, least_silent_ns);
+
+		a->leases.notes_version += is_noted || l->is_noted;
+		l->is_noted = is_noted;
+		l->left_ns = a->config.host_lease_ns - MIN(silent_ns, a->config.host_lease_ns);
+	}
+}
+
+/* After a change of voter all hosts return at about the same time. One write withdraws the notes of them all. */
+static void withdraw_note(struct agent *a, struct host_lease *l)
+{
+	if (!l->is_noted)
+		return;
+	leases_note_silent(a, silence_of(a, l) + 2 * NOTE_NS);
+	l->is_noted = false;
+	a->leases.notes_version++;
+}
+
+/* ---- the leader's tick ---- */
+
 static void lead(struct agent *a)
 {
+	if (a->now_ns >= a->leases.note_at_ns)
+		leases_note_silent(a, NOTE_NS);
 	if (a->leases.sweep_host && a->now_ns >= a->leases.sweep_again_ns)
 		sweep(a);
 	if (a->now_ns < a->leases.look_at_ns || !paxos_has_lease(&a->paxos, a->now_ns))
@@ -357,7 +400,7 @@ void receive_leases(struct agent *a, struct reader *r)
 
 	if (a->commands.leading || ballot <= a->leases.passed_ballot)
 		return;
-	forget_hosts(a);
+	leases_forget_hosts(a);
 	while (r->ok && reader_left(r)) {
 		uint16_t host = get_u16(r);
 		uint64_t incarnation = get_u64(r), left_ns = get_u64(r);
@@ -413,10 +456,10 @@ void receive_renew(struct agent *a, uint16_t from, struct reader *r)
 
 	if (!reader_done(r) || !may_renew(a, from, incarnation))
 		return;
+	withdraw_note(a, &a->leases.hosts[from]);
 	a->leases.hosts[from].incarnation = incarnation;
 	count_from_now(a, &a->leases.hosts[from]);
-	if (!renewal_limit_has_passed(a))
-		send_renewed(a, from, incarnation, stamp_ns);
+	send_renewed(a, from, incarnation, stamp_ns);
 }
 
 bool receive_renewed(struct agent *a, struct reader *r)

@@ -271,6 +271,7 @@ struct host_lease {
 	uint64_t ends_ns;   /* by our clock: not declared down before this */
 	uint64_t condemned; /* an incarnation that was proposed to be down: never renewed again */
 	uint64_t left_ns;   /* of the lease, when the leader of `passed_ballot` stopped renewing */
+	bool is_noted;      /* the journal has `left_ns` */
 };
 
 struct leases {
@@ -288,6 +289,8 @@ struct leases {
 	uint64_t look_at_ns;    /* when to look for silent hosts */
 	uint16_t sweep_host;    /* hosts below it have no entries left to clean up; 0: no host has */
 	uint64_t sweep_again_ns;
+	uint64_t note_at_ns;    /* when to note the silent hosts for the journal … */
+	uint64_t notes_version; /* … which rises with each change of the notes */
 };
 
 bool leases_valid(const struct agent *a);        /* no other host can have been granted what is delegated to this one */
@@ -318,6 +321,8 @@ void receive_leases(struct agent *a, struct reader *r);
 void leases_bequeath(struct agent *a);     /* this agent ends, and the next one may lead in its place */
 void leases_host_changed(struct agent *a); /* an incarnation of some host has begun or ended */
 void leases_swept(struct agent *a);
+void leases_forget_hosts(struct agent *a);
+void leases_note_silent(struct agent *a, uint64_t least_silent_ns); /* for a pool's journal */
 
 /* ---- quorum.c: whether this host hears a leader that a majority follows ---- */
 
@@ -354,15 +359,11 @@ bool obstacle_refuses(const struct agent *a, uint32_t flags); /* of a request; a
 bool obstacle_lasts(const struct agent *a); /* this host has not served for longer than an election takes */
 uint64_t obstacle_wake_at(const struct agent *a);
 
-/* ---- renewal_limit.c: until when this host may renew leases ---- */
+/* ---- journal.c: what the journal of a pool has so far ---- */
 
-struct renewal_limit {
-	uint64_t withholds_ns; /* since when this host leads, and renews nothing; 0: it does not */
-	bool is_logged;
+struct journal {
+	uint64_t slot, leases_version;
 };
-
-bool renewal_limit_has_passed(const struct agent *a);
-bool renewal_limit_gives_way(struct agent *a); /* once a step; true: another voter should lead */
 
 /* ---- grants_paused.c: this host grants no locks for a while ---- */
 

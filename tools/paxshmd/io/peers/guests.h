@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * guests: open membership. A guest is an observer that no configuration lists: the agent of a job that has joined the
- * cluster of `paxctl serve`.
+ * guests: open membership. A guest is an observer that no configuration lists: the agent of a job that has joined a
+ * pool.
  *
  * A process that has the key asks the leader for an id and a name (net/link/link_query.h), and starts an agent with
  * them. That agent tells its name to the voters, and the voters tell it to all other hosts. The id is free again when

@@ -326,13 +326,15 @@ int peers_start(struct reactor *r)
 {
 	const struct config *c = r->config;
 	struct peers *p = &r->peers;
+	/* A space relies on its site to find hosts with other voters: most hosts do not run the space. A pool has the
+	 * owner file. */
+	bool may_have_rivals = !c->space && !r->journal.link_fd;
 	int rc;
 
 	p->past.served = r->tables->agreed.history != 0;
-	/* A space relies on its site to find hosts with other voters: most hosts do not run the space. */
-	p->past.founding = r->founding && !p->past.served && !c->space;
+	p->past.founding = r->founding && !p->past.served && may_have_rivals;
 	p->past.stopped = atom_load_relaxed(&r->tables->refused_by) != 0;
-	p->searches = (!p->past.served || p->past.stopped) && !c->space;
+	p->searches = (!p->past.served || p->past.stopped) && may_have_rivals;
 	peer_list_choose(r);
 	listeners_set_addresses(&r->listeners, c->hosts[c->self].addresses);
 	rc = resolver_start(&p->resolver, c);

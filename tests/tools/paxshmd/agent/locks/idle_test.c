@@ -218,7 +218,7 @@ Test(idle, a_close_is_answered_when_the_releases_are_applied_and_held_locks_stay
 	cr_assert_eq(rows_after_kill(), 1);
 }
 
-Test(idle, a_close_does_not_wait_without_a_link_to_the_leader)
+Test(idle, a_close_waits_for_the_next_leader_until_the_lease_ends)
 {
 	begin_job(1);
 	is_lost = is_command;
@@ -226,6 +226,8 @@ Test(idle, a_close_does_not_wait_without_a_link_to_the_leader)
 	settle();
 	step(host, (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = leader() });
 	settle();
+	cr_assert_not(answered(host, slot, &(struct ring_completion){ 0 }));
+	pass(host_lease_ns / NS_PER_MS);
 	cr_assert_eq(result_of(1), 0);
 }
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read by tests of `paxctl serve`, after hosts.sh: hosts that share a home directory, with servers and jobs on them.
+# Read by tests of pools, after hosts.sh: hosts that share a home directory, with servers and jobs on them.
 # shellcheck shell=sh disable=SC2154
 
 HOME=$work/home
@@ -34,23 +34,37 @@ signal() { kill -s "$2" "$(cat "$work/$1/pid")"; }
 
 stop() { signal "$1" TERM && ends "$1" 0; }
 
-# job HOST NAME LABEL: a job that stays until end_job LABEL. `inside LABEL COMMAND…` runs a command in it.
+# job HOST NAME LABEL: a job that stays until end_job LABEL. It creates the pool, if there is none. `inside LABEL
+# COMMAND…` runs a command in it.
 job() {
-	until_true "the cluster $2 is created" lists "$2" '^founded yes'
 	mkdir "$work/$3" && mkfifo "$work/$3/end"
 	(
 		# shellcheck disable=SC2016
-		on "$1" paxctl job --join "$2" -- sh -c 'echo "$PAXSHM_SOCKET" >"$0/socket" && cat "$0/end"' \
-			"$work/$3" >"$work/$3/log" 2>&1
+		on "$1" env JOB="$3" PAXSHM_POOL="$2" paxctl job ${join:+--join "$2"} -- \
+			sh -c 'echo "$PAXSHM_SOCKET" >"$0/socket" && cat "$0/end"' "$work/$3" >"$work/$3/log" 2>&1
 		echo $? >"$work/$3/status"
-	) &
+	) 2>/dev/null &
 	until_true "the job $3 starts" [ -s "$work/$3/socket" ]
 }
 
+# signal_job LABEL SIGNAL: to all its processes, as a scheduler sends it.
+signal_job() { grep -lsxz "JOB=$1" /proc/[0-9]*/environ | cut -d/ -f3 | xargs kill -s "$2"; }
+
+# task HOST NAME COMMAND…: a job that has nothing but the variable.
+task() {
+	host=$1 pool=$2
+	shift 2
+	on "$host" env PAXSHM_POOL="$pool" setsid -w "$@"
+}
+
 inside() {
-	socket=$(cat "$work/$1/socket")
+	PAXSHM_SOCKET=$(cat "$work/$1/socket")
+	export PAXSHM_SOCKET
 	shift
-	PAXSHM_SOCKET=$socket "$@"
+	"$@"
+	set -- $?
+	unset PAXSHM_SOCKET
+	return "$1"
 }
 
 end_job() { : >"$work/$1/end" && ends "$1" 0; }
@@ -68,7 +82,7 @@ refuses() {
 # token LABEL: the fencing token with which that job gets the lock "k".
 token() {
 	# shellcheck disable=SC2016
-	inside "$1" paxctl lock -w 25 --grace 0 k -- sh -c 'echo "$PAXSHM_TOKEN"'
+	inside "$1" paxctl lock -w 60 --grace 0 k -- sh -c 'echo "$PAXSHM_TOKEN"'
 }
 
 # roster NAME: the latest one.
@@ -77,11 +91,10 @@ roster() { cat "$(find "$HOME/.paxshm/$1" -name 'roster.*' | sort -V | tail -n 1
 # lists NAME PATTERN
 lists() { roster "$1" | grep -q -- "$2"; }
 
-# has_voters LABEL HOSTS: that job is linked to exactly these voters, "a b c", and all of them vote.
-has_voters() {
-	inside "$1" paxctl status >"$work/$1/shown" && grep -q '^health *OK' "$work/$1/shown" &&
-		[ "$(sed -n 's/^\([a-z0-9]*\)+serve  *[0-9]*  voter .*/\1/p' "$work/$1/shown" | sort | xargs)" = "$2" ]
-}
+owner_pid() { roster "$1" | awk '$1 == "server" { print $10; exit }'; }
+has_voter_on() { lists "$1" "^server 1 .* $2+voter "; }
+has_no_owner() { ls "$HOME/.paxshm/$1"/data.*/owner/0.*; }
+journal() { ls "$HOME/.paxshm/$1"/data.*/journal.*; }
 
 is_in_era() { inside "$1" paxctl status | grep -q "^era *$2,"; }
 
@@ -94,23 +107,6 @@ rises() {
 }
 
 is_held() { inside "$1" paxctl holder "$2"; }
-
-# The cluster "three" loses its first server, on the host "lost", while process $holder of the job "holder" holds the
-# lock "held". The job "late" joins afterwards.
-lose_one_of_three() {
-	serve lost three --lease 4 # the holder must outlast an election
-	job n1 three holder
-	inside holder paxctl lock --grace 0 held -- cat "$work/holder/end" &
-	holder=$!
-	serve h1 three
-	serve h2 three
-	until_true "three voters" has_voters holder "h1 h2 lost"
-	rises holder
-	ip link set lost down
-	rises holder
-	job n2 three late
-	rises late
-}
 
 # run_cases FUNCTION…: all at once, or only $CASE.
 run_cases() {

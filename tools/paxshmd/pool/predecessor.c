@@ -1,18 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/serve/predecessor.h"
+#include "tools/paxshmd/pool/predecessor.h"
 
 #include <errno.h>
 #include <ifaddrs.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
 #include "tools/paxshmd/common/files.h"
 
-struct place predecessor_place_here(const char *host)
+struct place predecessor_place_here(void)
 {
+	struct utsname machine;
+	const char *host = machine.nodename;
 	struct stat st;
 
+	uname(&machine);
 	return (struct place){ .machine = hash_bytes(files_hash("/etc/machine-id"), host, strlen(host)),
 			       .boot = files_hash(FILES_BOOT_ID),
 			       .network = stat("/proc/self/ns/net", &st) ? 0 : st.st_ino };
@@ -59,15 +63,11 @@ static bool is_this_machine(const struct server *s, const struct place *here)
 	return s->place.machine == here->machine;
 }
 
-enum predecessor predecessor_check(const struct server *s, const struct place *here)
+bool predecessor_has_ended(const struct server *s, const struct place *here)
 {
-	if (s->has_ended)
-		return PREDECESSOR_ENDED;
-	if (!s->place.boot || !here->boot)
-		return PREDECESSOR_UNKNOWN;
+	if (s->has_ended || !s->place.boot || !here->boot)
+		return s->has_ended;
 	if (s->place.boot != here->boot)
-		return is_this_machine(s, here) ? PREDECESSOR_ENDED : PREDECESSOR_UNKNOWN;
-	if (!here->network || s->place.network != here->network)
-		return PREDECESSOR_UNKNOWN;
-	return is_port_free(&s->addresses[0]) ? PREDECESSOR_ENDED : PREDECESSOR_PORT_IN_USE;
+		return is_this_machine(s, here);
+	return here->network && s->place.network == here->network && is_port_free(&s->addresses[0]);
 }

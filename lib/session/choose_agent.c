@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * choose_agent: paxshm_open(). The agent is the first of: that of the options; PAXSHM_SOCKET, unless another job has left
+ * that; one in the pool PAXSHM_POOL; one at the usual places (connect.c); that of the batch job.
+ */
+#include <errno.h>
+
+#include "lib/core/job.h"
+#include "lib/group/pool.h"
+
+int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *options)
+{
+	struct open_how how = { .space = SPACE_DEFAULT };
+
+	open_clear_reason();
+	if (!ret_session)
+		return open_refuse(-EINVAL, "the argument ret_session is NULL");
+	int rc = open_how_from(options, &how);
+
+	how.searches_job = true;
+	if (rc == 0)
+		rc = pool_join_by_variable(&how);
+	if (rc >= 0)
+		rc = open_checked(ret_session, &how);
+	if (rc)
+		return rc;
+	job_warn_of_one_host(&how, *ret_session);
+	job_tell(*ret_session, -1);
+	return 0;
+}

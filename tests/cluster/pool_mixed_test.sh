@@ -1,0 +1,113 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# Pools with the jobs and servers of release 0.3.0. All cases run at once; CASE=NAME runs one.
+# shellcheck disable=SC2016,SC2154,SC2317
+old_commit=90e24a91
+. tests/cluster/old_release.sh
+. tests/cluster/hosts.sh
+. tests/cluster/pool.sh
+
+# of_old COMMAND…: a command or a function, with the programs of 0.3.0.
+of_old() {
+	new_path=$PATH PATH=$old/build:$PATH join=yes
+	"$@"
+	set -- $?
+	PATH=$new_path join=
+	return "$1"
+}
+
+old_jobs_join_a_new_pool_and_follow_its_voter() {
+	job n1 new first
+	of_old job n2 new older
+	inside first paxctl value next 5
+	[ "$(of_old inside older paxctl count next)" = 5 ] || fail 'an old job does not see the counter'
+	job h1 new second
+	end_job first
+	[ "$(of_old inside older paxctl count -w 60 next)" = 6 ] || fail 'an old job does not find the next voter'
+	end_job older
+	end_job second
+}
+
+# Neither where the pool has a voter, nor where it has none.
+an_old_server_starts_no_second_cluster() {
+	job n1 spare present
+	rises present
+	of_old serve h1 spare
+	says h1.spare serving
+	end_job present
+	stop h1.spare
+	of_old serve h1 spare
+	job n2 spare later
+	rises later
+	says h1.spare serving
+	[ "$(cat "$HOME"/.paxshm/spare/roster.* | grep '^cluster' | sort -u | wc -l)" = 1 ] || fail 'there are two clusters'
+	has_voter_on spare n2 || fail "the roster: $(roster spare)"
+	stop h1.spare
+	end_job later
+}
+
+an_old_server_with_force_stops_the_new_voter_in_time() {
+	serve h2 forced --lease 4
+	says h2.forced serving
+	job n1 forced victim
+	inside victim paxctl lock --grace 0 k -- sh -c 'while touch "$0"; do sleep 0.05; done' "$work/holds" 2>/dev/null &
+	until_true 'the lock is held' [ -e "$work/holds" ]
+	of_old serve h1 forced --force
+	says h1.forced serving
+	on n2 paxctl job --join forced -- paxctl lock k -- sh -c 'rm "$0"; sleep 0.3; [ ! -e "$0" ]' "$work/holds" ||
+		fail 'after --force both clusters grant one lock'
+	ends h2.forced 1
+	: >"$work/victim/end"
+	stop h1.forced
+}
+
+running_jobs_outlast_the_conversion() {
+	of_old serve h1 kept --lease 4
+	says h1.kept serving
+	of_old job n1 kept of_old
+	rises of_old
+	stop h1.kept
+	of_old serve h1 kept
+	rises of_old 1
+	job n2 kept of_new
+	rises of_new 1
+	stop h1.kept
+	rises of_new 2
+	rises of_old 2
+	has_voter_on kept n2 && lists kept '^lease 4$' || fail "the roster: $(roster kept)"
+	end_job of_old
+	end_job of_new
+}
+
+a_job_converts_a_pool_whose_server_was_killed_on_its_node() {
+	of_old serve h2 killed --lease 1
+	says h2.killed serving
+	last=$(of_old on n1 paxctl job --join killed -- paxctl lock k -- printenv PAXSHM_TOKEN)
+	signal h2.killed KILL
+	ends h2.killed 137
+	refuses 125 'on h2 does not answer' n1 paxctl job --join killed -- true
+	refuses 69 'on h2 does not answer' h2 env PAXSHM_POOL=killed paxctl ls
+	mv "$HOME"/.paxshm/killed/state.* "$work/"
+	refuses 125 'keeps the fencing tokens rising' h2 paxctl job --join killed -- true
+	mv "$work"/state.* "$HOME/.paxshm/killed/"
+	job h2 killed converts
+	rises converts 1
+	lists killed '^lease 30$' || fail "the roster: $(roster killed)"
+	end_job converts
+	serve h2 killed --lease 1
+	says h2.killed 'lease of 30 s, so --lease is ignored'
+	stop h2.killed
+}
+
+add_host h1 10.9.0.1
+add_host h2 10.9.0.2
+add_host n1 10.9.0.11
+add_host n2 10.9.0.12
+
+set -- old_jobs_join_a_new_pool_and_follow_its_voter an_old_server_starts_no_second_cluster \
+	an_old_server_with_force_stops_the_new_voter_in_time running_jobs_outlast_the_conversion \
+	a_job_converts_a_pool_whose_server_was_killed_on_its_node
+check_cases "$@"
+run_cases "$@"
+exit $bad

@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A pool's owner file, journals and limit (tools/paxshmd/pool/README.md). Each job has an owner and a voter, which take
+ * steps in any order and with any delay: that covers frozen and killed processes, and late writes.
+ *
+ * `age` is the time since a rename was called, `watched` that since a name was seen. Both stop at
+ * NOTICE. The voters count; no number may be announced twice, and a voter may speak
+ * only while its job is the owner.
+ *
+ * MUTANT 1: the voter ignores its limit. 2: it checks the limit before the sync. 3: it speaks before the owner file
+ * names its journal. 4: the limit counts from the return of the rename. 5: the owner frees the pool before its voter has
+ * exited.
+ */
+#define JOBS 2
+#define NOTICE 2
+#define COUNTS 6 /* renames */
+#define SLOTS 3
+#define FREE JOBS
+
+byte owner = FREE, count = 1, named = 1; /* the owner file */
+byte journal[COUNTS + 1];                /* the last slot of each */
+byte announced;
+
+byte age[JOBS], limit_age[JOBS] = NOTICE, watched[JOBS];
+byte granted_count[JOBS], granted_journal[JOBS], reported[JOBS];
+bool stopped[JOBS];
+
+#define tick(x) x = (x < NOTICE -> x + 1 : x)
+
+active proctype clock()
+{
+	byte j;
+end:	do
+	:: d_step {
+		for (j : 0 .. JOBS - 1) { tick(age[j]); tick(limit_age[j]); tick(watched[j]) }
+		j = 0
+	   }
+	od
+}
+
+active [JOBS] proctype job_owner()
+{
+	byte self = _pid - 1, seen, base;
+
+	atomic { /* an outdated listing has a lower count, and its rename fails */
+		seen = count;
+		watched[self] = (owner == FREE -> NOTICE : 0)
+	}
+	watched[self] == NOTICE;
+end:	do
+	:: atomic { seen < COUNTS -> age[self] = 0 } /* the call */
+	   atomic { /* it takes effect */
+		if
+		:: count == seen ->
+			count++; seen++; owner = self;
+			named = (reported[self] -> reported[self] : named);
+			base = named
+		:: else -> goto lost
+		fi
+	   }
+	   atomic { /* the grant */
+		limit_age[self] = (MUTANT == 4 -> 0 : age[self]);
+		granted_count[self] = seen;
+		granted_journal[self] = base
+	   }
+	:: atomic { seen < COUNTS && granted_count[self] -> stopped[self] = (MUTANT != 5) }
+	   atomic {
+		if
+		:: count == seen -> count++; owner = FREE
+		:: else
+		fi;
+		goto lost
+	   }
+	od;
+lost:	skip
+}
+
+#define may_speak ((MUTANT == 3 || granted_journal[self] == own) && (MUTANT == 1 || limit_age[self] < NOTICE))
+
+active [JOBS] proctype job_voter()
+{
+	byte self = _pid - 1 - JOBS, own, slot;
+
+	atomic { granted_count[self] -> own = granted_journal[self] }
+	atomic { slot = journal[own]; own = granted_count[self] }
+end:	do
+	:: atomic { slot < SLOTS && !stopped[self] && (MUTANT != 2 || may_speak || !reported[self]) -> slot++ }
+	   atomic { !stopped[self] -> journal[own] = slot; reported[self] = own }
+	   atomic {
+		!stopped[self] && (may_speak || (MUTANT == 2 && granted_journal[self] == own)) ->
+		assert(slot > announced && owner == self);
+		announced = slot
+	   }
+	   if
+	   :: granted_count[self] > own -> own = granted_count[self] /* a new journal begins */
+	   :: skip
+	   fi
+	od
+}

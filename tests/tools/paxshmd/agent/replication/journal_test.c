@@ -1,0 +1,217 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* journal: a new voter that reads it goes on as the previous one would have. Host 1 is the voter; the others are guests. */
+#include "tests/tools/paxshmd/agent_rig.h"
+#include "shm/state/host_table.h"
+#include "tools/paxshmd/disk/journal_format.h"
+
+#define KEY "/scratch/projects/climate/ensemble-0042/member-017/restart/atmosphere.nc"
+#define LEASE_MS 4000u
+
+static struct host *const voter = &hosts[1];
+static uint64_t file[1 << 18];
+static struct journal_batch batch; /* its offset is the size of the file */
+static unsigned snapshots;
+static bool is_writing = true;
+
+static const struct tables *tables(uint16_t host)
+{
+	return hosts[host].memory.tables;
+}
+
+static void write_step(struct host *h)
+{
+	if (h != voter || !is_writing)
+		return;
+	for (;; batch.offset = 0) {
+		batch.w = writer_on((char *)file + batch.offset, sizeof(file) - batch.offset);
+		if (agent_journal_write(h->agent, &batch))
+			break;
+	}
+	snapshots += !batch.offset;
+	batch.offset += journal_batch_is_empty(&batch) ? 0 : batch.w.len;
+}
+
+static void keep_journal(struct host *h)
+{
+	h->config.has_journal = h->config.stands_first = h == voter;
+}
+
+static void start_pool(void)
+{
+	n_voters = 1;
+	host_lease_ns = LEASE_MS * NS_PER_MS;
+	prepare_host = keep_journal;
+	before_actions = write_step;
+	ready(3, 64);
+}
+
+TestSuite(journal, .init = start_pool, .fini = free_cluster);
+
+static void cut_off(uint16_t host)
+{
+	for (unsigned other = 1; other <= n_hosts; other++)
+		unlink_from(&hosts[host], (uint16_t)other);
+	hosts[host].up = false;
+}
+
+/* The voter vanishes, and one with new state reads the file. */
+static int read_in_new_voter(void)
+{
+	const struct agent_limits *l = &voter->config.limits;
+	struct journal_reader reader;
+
+	is_writing = false;
+	cut_off(1);
+	agent_free(voter->agent);
+	memset(voter->memory.private, 0, agent_private_size(l));
+	memset(voter->memory.tables, 0, agent_tables_size(l));
+	memset(voter->memory.arena, 0, agent_arena_size(l));
+	voter->config.nonce++;
+	start_agent(voter);
+	cr_assert_eq(journal_reader_begin(&reader, 0, file, batch.offset), 0);
+	batch.offset = 0;
+	is_writing = true;
+	return agent_journal_read(voter->agent, &reader);
+}
+
+static void change_voter(void)
+{
+	cr_assert_eq(read_in_new_voter(), 0);
+	link_all(voter);
+	pass(5);
+}
+
+Test(journal, the_next_voter_has_the_same_tables_and_all_hosts_keep_their_locks)
+{
+	uint32_t holder = open_session(&hosts[2], 1), waiter = open_session(&hosts[3], 2);
+	struct ring_completion held = acquire(&hosts[2], holder, KEY), next;
+	uint64_t incarnation = tables(2)->incarnation, hash;
+
+	request(&hosts[3], waiter, wish(REQUEST_ACQUIRE, 0, KEY, 0));
+	for (unsigned i = 0; i < 3; i++) { /* the first reads slots, and the others a snapshot */
+		pass(LEASE_MS);
+		hash = tables_hash(tables(1));
+		cr_assert_eq(read_in_new_voter(), 0);
+		cr_assert_eq(tables_hash(tables(1)), hash);
+		link_all(voter);
+	}
+	pass(2 * LEASE_MS);
+	equal_tables();
+	cr_assert_eq(tables(2)->incarnation, incarnation);
+	cr_assert_not(answered(&hosts[3], waiter, &next));
+	release(&hosts[2], holder, &held);
+	pass(100);
+	cr_assert(answered(&hosts[3], waiter, &next));
+	cr_assert_gt(next.token, held.token);
+}
+
+Test(journal, an_idle_pool_writes_nothing)
+{
+	uint64_t size = batch.offset;
+
+	pass(3 * LEASE_MS);
+	cr_assert_eq(batch.offset, size);
+}
+
+Test(journal, slots_that_have_left_the_log_are_written_as_a_snapshot)
+{
+	uint32_t slot = open_session(&hosts[2], 1);
+	uint64_t applied = tables(1)->agreed.applied, hash;
+	char key[16];
+
+	is_writing = false;
+	for (unsigned i = 0; tables(1)->agreed.applied < applied + 2 * n_log_slots; i++) {
+		snprintf(key, sizeof(key), "key %u", i);
+		acquire_and_release(&hosts[2], slot, key);
+	}
+	is_writing = true;
+	pass(5);
+	cr_assert_eq(snapshots, 2);
+	hash = tables_hash(tables(1));
+	cr_assert_eq(read_in_new_voter(), 0);
+	cr_assert_eq(tables_hash(tables(1)), hash);
+}
+
+Test(journal, short_voters_together_free_the_locks_of_a_dead_host_but_not_before_its_lease_ends)
+{
+	uint64_t deadline_ns = tables(2)->deadline_boot_ns;
+
+	cut_off(2);
+	for (unsigned voters = 0; host_table_alive(tables(1), 2); voters++) {
+		cr_assert_lt(voters, 12);
+		change_voter();
+		for (unsigned ms = 0; ms < LEASE_MS / 5 && host_table_alive(tables(1), 2); ms += 5)
+			pass(5);
+	}
+	cr_assert_geq(now_ns, deadline_ns);
+	cr_assert(host_table_alive(tables(1), 3));
+}
+
+Test(journal, so_do_voters_that_end_before_their_first_note)
+{
+	cut_off(2);
+	for (unsigned voters = 0; host_table_alive(tables(1), 2); voters++) {
+		cr_assert_lt(voters, 2 * LEASE_MS / 300);
+		step(voter, (struct agent_event){ .kind = AGENT_END });
+		change_voter();
+		pass(300);
+	}
+}
+
+Test(journal, a_host_that_has_returned_gets_a_whole_lease_from_the_next_voter)
+{
+	cut_off(2);
+	pass(LEASE_MS * 3 / 4);
+	hosts[2].up = true;
+	link_all(&hosts[2]);
+	while (tables(2)->deadline_boot_ns < now_ns + host_lease_ns / 2)
+		pass(5);
+	cut_off(2);
+	change_voter();
+	while (host_table_alive(tables(1), 2))
+		pass(5);
+	cr_assert_geq(now_ns, tables(2)->deadline_boot_ns);
+}
+
+Test(journal, a_voter_that_ends_after_a_stall_does_not_blame_the_hosts)
+{
+	uint64_t incarnation = tables(2)->incarnation;
+
+	now_ns += 2 * host_lease_ns;
+	step(voter, (struct agent_event){ .kind = AGENT_END });
+	cr_assert_eq(read_in_new_voter(), 0);
+	pass(LEASE_MS / 2);
+	cr_assert_eq(host_table_alive(tables(1), 2), incarnation);
+}
+
+static void write_first(struct journal_record record, uint32_t level)
+{
+	batch = (struct journal_batch){ .w = writer_on(file, sizeof(file)) };
+	journal_batch_begin(&batch);
+	journal_batch_add(&batch, &record);
+	journal_batch_end(&batch, level);
+	batch.offset = batch.w.len;
+}
+
+Test(journal, a_converted_pool_keeps_its_history_and_its_tokens_rise)
+{
+	uint64_t history = tables(1)->agreed.history;
+
+	write_first((struct journal_record){ .kind = JOURNAL_ERA, .slot = 3, .ballot = history }, 0);
+	change_voter();
+	pass(LEASE_MS);
+	change_voter();
+	pass(LEASE_MS);
+	cr_assert_eq(tables(1)->agreed.history, history);
+	cr_assert_gt(acquire(&hosts[2], open_session(&hosts[2], 1), KEY).token, era_begin(3));
+}
+
+Test(journal, a_higher_level_and_records_out_of_order_are_refused)
+{
+	write_first((struct journal_record){ .kind = JOURNAL_ERA }, 200);
+	cr_assert_eq(read_in_new_voter(), -EPROTONOSUPPORT);
+	write_first((struct journal_record){ .kind = JOURNAL_SLOT, .slot = 1 }, 0);
+	cr_assert_eq(read_in_new_voter(), -EBADMSG);
+	write_first((struct journal_record){ .kind = JOURNAL_SNAPSHOT, .len = 8, .bytes = "no table" }, 0);
+	cr_assert_eq(read_in_new_voter(), -EBADMSG);
+}

@@ -1,0 +1,299 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * ownership: a simulation of jobs that take a pool over from each other. POOL_SEEDS=N runs more seeds.
+ *
+ * Each job has an owner, which is the real step function, and a voter, which follows io/journal_writer.c and counts in
+ * a journal of the real format. Both are frozen and killed at random, and their clocks drift as far as they may. The disk
+ * carries a call out at any time before it returns, also after its caller was killed. It tears the last write of a
+ * killed voter, shows outdated listings, and reports failures for renames that it has made.
+ */
+#include "tools/paxshmd/pool/ownership.h"
+
+#include <criterion/criterion.h>
+#include <errno.h>
+
+#include "tools/paxshmd/common/journal_link.h"
+#include "tools/paxshmd/disk/journal_format.h"
+
+#define JOBS 3u
+#define TICK_NS (10 * NS_PER_MS)
+#define FAULTS_NS (60 * NS_PER_S)
+#define CALM_NS (20 * NS_PER_S)
+#define DRIFT_PPM 200000u
+#define COUNTS 1024u
+#define JOURNAL_BYTES 1024u /* then a new one begins */
+
+struct call { /* to the disk */
+	enum { CALL_IDLE, CALL_SENT, CALL_DONE } state;
+	uint64_t due_ns;
+};
+
+struct voter {
+	enum { VOTER_NONE, VOTER_READS, VOTER_WRITES, VOTER_CHECKS } state;
+	struct call call;
+	struct journal_grant grant, next_grant;
+	struct owner_name report;
+	uint64_t journal, slot, offset, frozen_ns;
+};
+
+struct job {
+	bool runs, is_killed;
+	uint64_t self, rate_ppm, frozen_ns;
+	struct ownership o;
+	struct ownership_result result;
+	struct call call;
+	struct voter voter;
+};
+
+static struct world {
+	uint64_t seed, random, now_ns;
+	struct job jobs[JOBS];
+	struct owner_name names[COUNTS]; /* by count */
+	uint64_t count;
+	struct {
+		uint64_t words[2 * JOURNAL_BYTES / 8];
+		size_t len;
+	} journals[COUNTS];
+	uint64_t announced, announced_ns;
+	uint64_t replaced_ns; /* by --force */
+} w;
+
+static unsigned takeovers;
+
+/* Criterion's own assertions are slow. */
+#define MUST(fact) ((fact) ? (void)0 : fail(#fact))
+
+static void fail(const char *fact)
+{
+	cr_assert_fail("seed %llu, at %.2f s: %s", (unsigned long long)w.seed, (double)w.now_ns / 1e9, fact);
+}
+
+static uint64_t below(uint64_t n)
+{
+	return random_next(&w.random) % n;
+}
+
+static bool fault(unsigned one_in)
+{
+	return w.now_ns < FAULTS_NS && below(one_in) == 0;
+}
+
+static uint64_t clock_of(const struct job *j)
+{
+	return j->self % NS_PER_S + 1 + w.now_ns / 1000 * j->rate_ppm / 1000;
+}
+
+/* True when the disk is to carry the call out. It returns later. */
+static bool is_carried_out(struct call *c)
+{
+	if (c->state == CALL_DONE || (c->state == CALL_SENT && w.now_ns < c->due_ns))
+		return false;
+	c->due_ns = w.now_ns + (fault(25) ? below(3 * NS_PER_S) : 0);
+	return ++c->state == CALL_DONE;
+}
+
+static bool has_returned(struct call *c)
+{
+	bool has = c->state == CALL_DONE && w.now_ns >= c->due_ns;
+
+	c->state = has ? CALL_IDLE : c->state;
+	return has;
+}
+
+/* ---- the voter ---- */
+
+static void read_journal(struct job *j)
+{
+	struct voter *v = &j->voter;
+	struct journal_reader reader;
+	struct journal_record record;
+	const uint64_t n = v->grant.journal;
+
+	MUST(journal_reader_begin(&reader, n, w.journals[n].words, w.journals[n].len) == 0);
+	while (journal_reader_next(&reader, &record) > 0)
+		v->slot = record.slot;
+	MUST(v->slot >= v->grant.slot);
+}
+
+static void write_batch(uint64_t journal, uint64_t offset, uint64_t slot, bool is_torn)
+{
+	unsigned char *place = (unsigned char *)w.journals[journal].words + offset;
+	struct journal_batch b = { writer_on(place, JOURNAL_BYTES), journal, offset };
+
+	MUST(w.journals[journal].len == offset); /* no other voter has this number */
+	journal_batch_begin(&b);
+	journal_batch_add(&b, &(struct journal_record){ .kind = JOURNAL_SLOT, .slot = slot });
+	journal_batch_end(&b, 0);
+	w.journals[journal].len += is_torn && below(2) ? below(b.w.len) : b.w.len;
+	place[b.w.len - 1 - below(32)] ^= is_torn;
+}
+
+static void announce(const struct job *j)
+{
+	MUST(j->voter.slot > w.announced);
+	MUST(w.names[w.count].owner ==
+	     j->self); /* it also renews leases, which a successor counts from its own start */
+	MUST(!w.replaced_ns || w.now_ns <= w.replaced_ns + OWNERSHIP_NOTICE_NS);
+	w.announced = j->voter.slot;
+	w.announced_ns = w.now_ns;
+}
+
+static void check_grant(struct job *j)
+{
+	struct voter *v = &j->voter;
+
+	if (!journal_grant_allows(&v->grant, v->journal, clock_of(j))) {
+		v->report = (struct owner_name){ .journal = v->journal, .slot = v->slot };
+		v->grant = v->next_grant;
+		return;
+	}
+	announce(j);
+	v->state = VOTER_WRITES;
+}
+
+static void write_slot(struct job *j)
+{
+	struct voter *v = &j->voter;
+
+	if (!v->journal || (v->offset >= JOURNAL_BYTES && v->grant.count > v->journal)) {
+		v->journal = v->grant.count;
+		v->offset = 0;
+	}
+	write_batch(v->journal, v->offset, ++v->slot, j->is_killed);
+	v->offset = w.journals[v->journal].len;
+}
+
+static void run_voter(struct job *j)
+{
+	struct voter *v = &j->voter;
+	bool runs = !j->is_killed && w.now_ns >= v->frozen_ns;
+
+	if (v->state == VOTER_CHECKS && runs && below(8) == 0)
+		check_grant(j);
+	if (v->state == VOTER_NONE || v->state == VOTER_CHECKS || (!runs && v->call.state == CALL_IDLE))
+		return;
+	if (is_carried_out(&v->call))
+		(v->state == VOTER_READS ? read_journal : write_slot)(j);
+	if (runs && has_returned(&v->call))
+		v->state++;
+}
+
+/* ---- the owner ---- */
+
+static int rename_owner_file(const struct ownership *o)
+{
+	bool is_there = !memcmp(&o->name, &w.names[w.count], sizeof(o->name));
+
+	if (!is_there || fault(30))
+		return is_there ? -EIO : -ENOENT;
+	MUST(o->next.count == w.count + 1 && o->next.count < COUNTS);
+	takeovers += o->name.owner && o->next.owner && o->name.owner != o->next.owner;
+	w.names[++w.count] = o->next;
+	return fault(10) ? -ENOENT : 0;
+}
+
+static void use_disk(struct job *j)
+{
+	j->result = (struct ownership_result){ 0 };
+	switch (j->o.task) {
+	case OWNERSHIP_LIST:
+		j->result.name = w.names[fault(3) ? w.count - below(MIN(w.count, 4)) : w.count];
+		j->result.error = fault(20) ? -EAGAIN : 0;
+		break;
+	case OWNERSHIP_RENAME: j->result.error = rename_owner_file(&j->o); break;
+	case OWNERSHIP_ROSTER: j->result.error = w.replaced_ns ? -ECANCELED : fault(20) ? -EIO : 0; break;
+	default: j->result.error = fault(20) ? -EIO : 0; break;
+	}
+}
+
+/* True: the task has its result. */
+static bool work_without_disk(struct job *j)
+{
+	const struct ownership *o = &j->o;
+	struct voter *v = &j->voter;
+
+	j->result = (struct ownership_result){ 0 };
+	if (o->task == OWNERSHIP_GRANT) {
+		v->next_grant = (struct journal_grant){ o->limit_ns, o->name.count, o->name.journal, o->name.slot, "" };
+		if (v->state == VOTER_NONE)
+			*v = (struct voter){ VOTER_READS, .grant = v->next_grant, .next_grant = v->next_grant };
+		return true;
+	}
+	if (o->task == OWNERSHIP_STOP && v->call.state == CALL_SENT)
+		return false;
+	if (o->task == OWNERSHIP_STOP)
+		v->state = VOTER_NONE;
+	j->result.name = v->report;
+	j->result.error = o->task == OWNERSHIP_WAIT && fault(1500) ? -ECANCELED : 0; /* the job ends */
+	v->report.journal = 0;
+	return o->task == OWNERSHIP_STOP || j->result.error || j->result.name.journal || clock_of(j) >= o->wake_ns;
+}
+
+static void run_owner(struct job *j)
+{
+	bool runs = !j->is_killed && w.now_ns >= j->frozen_ns, uses_disk = j->o.task <= OWNERSHIP_ROSTER;
+
+	if (uses_disk && (runs || j->call.state == CALL_SENT) && is_carried_out(&j->call))
+		use_disk(j);
+	if (!runs || !(uses_disk ? has_returned(&j->call) : work_without_disk(j)))
+		return;
+	j->result.now_ns = clock_of(j);
+	ownership_step(&j->o, &j->result);
+	j->is_killed = j->o.task == OWNERSHIP_END;
+}
+
+/* ---- the run ---- */
+
+static void run_job(struct job *j)
+{
+	if (!j->runs || (j->is_killed && j->call.state != CALL_SENT && j->voter.call.state != CALL_SENT)) {
+		*j = (struct job){ .runs = below(20) == 0,
+				   .self = random_next(&w.random) | 1,
+				   .rate_ppm = below(2) ? 1000000 - DRIFT_PPM : 1000000 + DRIFT_PPM };
+		ownership_init(&j->o, j->self, DRIFT_PPM, below(2) ? w.announced : 0);
+		return;
+	}
+	j->is_killed |= fault(2000);
+	if (fault(500))
+		j->frozen_ns = w.now_ns + below(6 * NS_PER_S);
+	if (fault(1000))
+		j->voter.frozen_ns = w.now_ns + below(6 * NS_PER_S);
+	run_owner(j);
+	run_voter(j);
+}
+
+static void run(uint64_t seed)
+{
+	uint64_t replaces_ns = seed % 10 ? NEVER : FAULTS_NS / 2;
+
+	w = (struct world){ .seed = seed, .random = seed, .count = 1, .names[1] = { .count = 1, .journal = 1 } };
+	write_batch(1, 0, 0, false);
+	for (; w.now_ns < FAULTS_NS + CALM_NS; w.now_ns += TICK_NS) {
+		w.replaced_ns = w.now_ns >= replaces_ns ? replaces_ns : 0;
+		for (unsigned i = 0; i < JOBS; i++)
+			run_job(&w.jobs[i]);
+	}
+	MUST(w.replaced_ns || w.now_ns - w.announced_ns < 2 * NS_PER_S); /* the pool works again */
+}
+
+Test(ownership, no_slot_is_announced_twice_or_lost_and_only_the_owners_voter_speaks)
+{
+	const char *given = getenv("POOL_SEEDS");
+	uint64_t seeds = given ? strtoull(given, NULL, 10) : 500;
+
+	for (uint64_t seed = 1; seed <= seeds; seed++)
+		run(seed);
+	cr_assert_gt(takeovers, seeds);
+}
+
+Test(ownership, a_directory_without_an_owner_file_is_an_error)
+{
+	struct ownership o;
+	uint64_t now_ns = 1;
+
+	for (ownership_init(&o, 1, 0, 0); o.task != OWNERSHIP_END; now_ns = MAX(now_ns, o.wake_ns)) {
+		cr_assert(o.task == OWNERSHIP_LIST || o.task == OWNERSHIP_WAIT);
+		ownership_step(&o, &(struct ownership_result){ now_ns, o.task == OWNERSHIP_LIST ? -EAGAIN : 0, { 0 } });
+	}
+	cr_assert_eq(o.error, -ENOENT);
+}

@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * journal: what the only voter of a pool writes to its journal after each step, and how the next voter begins from that
+ * (pool/README.md). The next voter has new agent state, and is an ordinary new leader for the other hosts.
+ */
+#include "net/paxos/roles.h"
+#include "tools/paxshmd/agent/internal.h"
+#include "tools/paxshmd/disk/journal_format.h"
+
+#include <errno.h>
+
+#define RECORDS_AT_ONCE 65536u /* of a snapshot */
+
+struct noted_lease {
+	uint64_t host, incarnation, left_ns;
+};
+
+uint64_t agent_journal_room(const struct agent *a)
+{
+	return JOURNAL_OVERHEAD + a->state.header->inbox_size + HOSTS_MAX * sizeof(struct noted_lease);
+}
+
+/* ---- writing ---- */
+
+static void add_snapshot(struct agent *a, struct journal_batch *b)
+{
+	struct journal_record record = { .kind = JOURNAL_SNAPSHOT,
+					 .ballot = a->state.paxos->promised,
+					 .len = snapshot_extent_now(a->tables).len };
+	void *place = journal_batch_add(b, &record);
+	struct snapshot_copy copy;
+
+	ASSERT(place);
+	snapshot_copy_begin(&copy, a->tables, place, a->state.header->inbox_size);
+	while (snapshot_copy_more(&copy, record.len) < record.len)
+		;
+}
+
+static void add_slot(const struct agent *a, struct journal_batch *b, uint64_t slot)
+{
+	struct paxos_entry e = paxos_chosen_entry(&a->paxos, slot);
+
+	journal_batch_add(b, &(struct journal_record){ JOURNAL_SLOT, e.kind, e.slot, e.ballot, e.len, e.bytes });
+}
+
+static void add_leases(const struct agent *a, struct journal_batch *b)
+{
+	struct noted_lease noted[HOSTS_MAX];
+	size_t n = 0;
+
+	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
+		const struct host_lease *l = &a->leases.hosts[host];
+
+		if (l->is_noted)
+			noted[n++] = (struct noted_lease){ host, l->incarnation, l->left_ns };
+	}
+	journal_batch_add(
+		b, &(struct journal_record){ .kind = JOURNAL_LEASES, .len = n * sizeof(noted[0]), .bytes = noted });
+}
+
+bool agent_journal_write(struct agent *a, struct journal_batch *b)
+{
+	const uint64_t applied = a->tables->agreed.applied;
+
+	ASSERT(applied == a->state.paxos->chosen);
+	if (b->offset && a->journal.slot < a->state.paxos->base)
+		return false;
+	journal_batch_begin(b);
+	if (!b->offset)
+		add_snapshot(a, b);
+	for (uint64_t slot = a->journal.slot + 1; b->offset && slot <= applied; slot++)
+		add_slot(a, b, slot);
+	if (!b->offset || a->journal.leases_version != a->leases.notes_version)
+		add_leases(a, b);
+	if (!b->w.ok)
+		return false;
+	journal_batch_end(b, tables_level(a->tables));
+	a->journal = (struct journal){ .slot = applied, .leases_version = a->leases.notes_version };
+	return true;
+}
+
+/* ---- reading ---- */
+
+static bool restore_snapshot(struct agent *a, const void *bytes, uint64_t len, uint64_t promised)
+{
+	struct snapshot_install install;
+	struct snapshot_check check;
+
+	snapshot_check_begin(&check, a->tables, bytes, len);
+	while (!snapshot_check_more(&check, RECORDS_AT_ONCE))
+		;
+	if (check.wrong)
+		return false;
+	snapshot_install_begin(&install, a->tables, bytes, len);
+	while (!snapshot_install_more(&install, RECORDS_AT_ONCE))
+		;
+	atom_store_release(&a->tables->ready, 1);
+	if (a->tables->agreed.applied)
+		paxos_log_restart(&a->paxos, a->tables->agreed.applied);
+	paxos_log_promise(&a->paxos, promised);
+	return true;
+}
+
+static bool restore_era(struct agent *a, uint64_t era, uint64_t history)
+{
+	if (!era || era > ERA_MAX)
+		return !era;
+	CHANGE(a->state.header->history, history);
+	return restore_snapshot(
+		a, a->state.inbox,
+		snapshot_write_era(a->tables, (uint32_t)era, a->state.inbox, a->state.header->inbox_size),
+		era << ERA_BALLOT_SHIFT);
+}
+
+/* As apply.c does, but this host has no programs to tell. */
+static bool restore_slot(struct agent *a, const struct journal_record *record)
+{
+	struct paxos_entry entry = { .slot = record->slot,
+				     .ballot = record->ballot,
+				     .kind = (uint8_t)record->value_kind,
+				     .len = (uint32_t)record->len,
+				     .bytes = record->bytes };
+	struct reader r = reader_on(record->bytes, record->len);
+	struct effects effects;
+
+	if (entry.slot != a->tables->agreed.applied + 1 || record->len > a->config.limits.value_max)
+		return false;
+	paxos_log_promise(&a->paxos, entry.ballot);
+	paxos_log_store(&a->paxos, &entry);
+	paxos_log_choose(&a->paxos, entry.slot);
+	if (entry.kind == PAXOS_LEADS)
+		apply_leads(a->tables, &a->undo, get_u64(&r));
+	for (struct command c; entry.kind == PAXOS_COMMANDS && reader_left(&r) && command_decode(&r, &c);) {
+		undo_commit(&a->undo);
+		apply_command(a->tables, &a->undo, &c, entry.slot, &effects);
+	}
+	CHANGE(a->tables->agreed.applied, entry.slot);
+	return true;
+}
+
+static bool restore_leases(struct agent *a, const struct journal_record *record)
+{
+	const struct noted_lease *noted = record->bytes;
+
+	leases_forget_hosts(a);
+	for (size_t i = 0; i < record->len / sizeof(*noted); i++) {
+		if (noted[i].host >= HOSTS_MAX)
+			return false;
+		a->leases.hosts[noted[i].host] =
+			(struct host_lease){ .incarnation = noted[i].incarnation,
+					     .left_ns = MIN(noted[i].left_ns, a->config.host_lease_ns),
+					     .is_noted = true };
+	}
+	return record->len % sizeof(*noted) == 0;
+}
+
+static bool restore_record(struct agent *a, const struct journal_record *record, bool is_first)
+{
+	switch (record->kind) {
+	case JOURNAL_ERA: return is_first && restore_era(a, record->slot, record->ballot);
+	case JOURNAL_SNAPSHOT: return is_first && restore_snapshot(a, record->bytes, record->len, record->ballot);
+	case JOURNAL_SLOT: return !is_first && restore_slot(a, record);
+	case JOURNAL_LEASES: return !is_first && restore_leases(a, record);
+	default: return false;
+	}
+}
+
+int agent_journal_read(struct agent *a, struct journal_reader *r)
+{
+	struct journal_record record;
+	bool is_first = true;
+	int rc;
+
+	ASSERT(!a->started && !a->tables->agreed.applied);
+	if (r->level > level_own(a))
+		return -EPROTONOSUPPORT;
+	for (; (rc = journal_reader_next(r, &record)) > 0; is_first = false) {
+		if (!restore_record(a, &record, is_first))
+			return -EBADMSG;
+		undo_commit(&a->undo);
+	}
+	a->paxos.seen_ballot = a->state.paxos->promised;
+	a->leases.passed_ballot = a->tables->agreed.leads;
+	return is_first ? -EBADMSG : rc;
+}

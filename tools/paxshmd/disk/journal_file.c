@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/disk/journal_file.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+
+#include "lib/file/path.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/files.h"
+
+#define PREFIX "journal."
+#define RESERVE_BYTES ((size_t)2 << 20)
+
+const char *journal_file_path(const char *directory, uint64_t journal, char ret[PATH_MAX])
+{
+	snprintf(ret, PATH_MAX, "%s/" PREFIX "%" PRIu64, directory, journal);
+	return ret;
+}
+
+int journal_file_append(int fd, const struct journal_batch *b)
+{
+	return files_write(fd, b->w.bytes, b->w.len);
+}
+
+int journal_file_create(const char *directory, const struct journal_batch *first)
+{
+	char path[PATH_MAX];
+	int fd =
+		open(journal_file_path(directory, first->journal, path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	int rc = fd < 0 ? -errno : journal_file_append(fd, first);
+
+	if (!rc)
+		rc = files_sync_directory(directory);
+	if (rc && fd >= 0) {
+		close(fd);
+		unlink(path);
+	}
+	return rc ? rc : fd;
+}
+
+static int read_uncached(int fd, void **ret_bytes, size_t *ret_len)
+{
+	struct stat st;
+	size_t len = 0;
+	ssize_t n = 1;
+	char *bytes;
+	int rc;
+
+	if (fstat(fd, &st))
+		return -errno;
+	(void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+	bytes = malloc((size_t)st.st_size + 1);
+	if (!bytes)
+		return -ENOMEM;
+	while (len < (size_t)st.st_size && (n = read(fd, bytes + len, (size_t)st.st_size - len)) > 0)
+		len += (size_t)n;
+	if (n < 0) {
+		rc = -errno;
+		free(bytes);
+		return rc;
+	}
+	*ret_bytes = bytes;
+	*ret_len = len;
+	return 0;
+}
+
+/* A size or a page from this host's cache would cut the journal short, and nothing would show it. */
+int journal_file_read(const char *directory, uint64_t journal, void **ret_bytes, size_t *ret_len)
+{
+	char path[PATH_MAX];
+
+	journal_file_path(directory, journal, path);
+	path_refresh(path);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	int rc = fd < 0 ? -errno : read_uncached(fd, ret_bytes, ret_len);
+
+	fd_close(&fd);
+	return rc;
+}
+
+/* Returns the highest number. */
+static uint64_t remove_below(const char *directory, uint64_t journal)
+{
+	DIR *dir = opendir(directory);
+	uint64_t latest = 0;
+
+	if (!dir)
+		return 0;
+	for (const struct dirent *entry; (entry = readdir(dir));) {
+		if (strncmp(entry->d_name, PREFIX, strlen(PREFIX)) != 0)
+			continue;
+		uint64_t number = strtoull(entry->d_name + strlen(PREFIX), NULL, 10);
+
+		latest = MAX(latest, number);
+		if (number < journal)
+			unlinkat(dirfd(dir), entry->d_name, 0);
+	}
+	closedir(dir);
+	return latest;
+}
+
+uint64_t journal_file_latest(const char *directory)
+{
+	return remove_below(directory, 0);
+}
+
+void journal_file_remove_earlier(const char *directory, uint64_t journal)
+{
+	(void)remove_below(directory, journal);
+}
+
+/* ---- space ---- */
+
+static const char *reserve_path(const char *directory, char ret[PATH_MAX])
+{
+	snprintf(ret, PATH_MAX, "%s/reserve", directory);
+	return ret;
+}
+
+/* Random bytes, because a file system may compress. A reserve that was freed returns only if twice its size fits. */
+void journal_file_reserve_space(const char *directory)
+{
+	char path[PATH_MAX];
+	struct stat st;
+
+	if (!stat(reserve_path(directory, path), &st) && st.st_size == RESERVE_BYTES)
+		return;
+	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	void *bytes = fd < 0 ? NULL : malloc(2 * RESERVE_BYTES);
+
+	if (fd < 0)
+		return;
+	bool is_made = bytes && !sys_random(bytes, 2 * RESERVE_BYTES) && !files_write(fd, bytes, 2 * RESERVE_BYTES) &&
+		       !ftruncate(fd, RESERVE_BYTES);
+
+	free(bytes);
+	close(fd);
+	if (!is_made)
+		unlink(path);
+}
+
+bool journal_file_free_space(const char *directory, int error)
+{
+	char path[PATH_MAX];
+
+	return (error == -ENOSPC || error == -EDQUOT) && !unlink(reserve_path(directory, path));
+}

@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/io/journal_writer.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <sys/socket.h>
+
+#include "lib/job/advice.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/disk/journal_file.h"
+
+#define APPENDED_BYTES (512u << 10) /* or as many as the snapshot has: then a new journal begins */
+
+static void send_report(const struct journal_writer *w, struct journal_report *report)
+{
+	send(w->link_fd, report, sizeof(*report), MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+static void report_slot(const struct journal_writer *w)
+{
+	send_report(w, &(struct journal_report){ .journal = w->batch.journal, .slot = w->slot });
+}
+
+static bool report_failure(const struct journal_writer *w, struct journal_report *report)
+{
+	log_line(LOG_ERR, "event=journal.failed text=%s", log_quote(report->why));
+	send_report(w, report);
+	return false;
+}
+
+static bool receive_grant(struct journal_writer *w)
+{
+	ssize_t n;
+
+	do
+		n = recv(w->link_fd, &w->grant, sizeof(w->grant), 0);
+	while (n < 0 && errno == EINTR);
+	return n == sizeof(w->grant);
+}
+
+/* ---- the previous voter's journal ---- */
+
+static int restore(struct journal_writer *w, struct agent *a, char *why)
+{
+	const struct journal_grant *g = &w->grant;
+	struct journal_reader reader;
+	char path[PATH_MAX];
+	void *bytes;
+	size_t len;
+	int rc = journal_file_read(g->directory, g->journal, &bytes, &len);
+
+	journal_file_path(g->directory, g->journal, path);
+	if (rc)
+		return because(why, rc, "cannot read the pool's journal %s: %s%s", path, strerror(-rc),
+			       rc == -ENOENT ? "; " ADVICE_FORCE : "");
+	rc = journal_reader_begin(&reader, g->journal, bytes, len);
+	if (!rc)
+		rc = agent_journal_read(a, &reader);
+	free(bytes);
+	w->slot = agent_paxos(a)->memory->chosen;
+	if (rc == -EPROTONOSUPPORT)
+		return because(why, rc, "the pool's journal %s needs a later release; install paxshm %s here, too",
+			       path, reader.release);
+	if (rc)
+		return because(why, rc, "the pool's journal %s is damaged; " ADVICE_FORCE, path);
+	if (w->slot < g->slot)
+		return because(why, -EBADMSG,
+			       "the pool's journal %s ends at slot %" PRIu64 " but had slot %" PRIu64
+			       ": it was cut short or restored from a backup; " ADVICE_FORCE,
+			       path, w->slot, g->slot);
+	log_line(LOG_NOTICE, "event=journal.restored slot=%" PRIu64 " bytes=%zu", w->slot, len);
+	return 0;
+}
+
+bool journal_writer_begin(struct journal_writer *w, struct agent *a)
+{
+	struct journal_report report = { 0 };
+
+	w->fd = -1;
+	w->batch.w = writer_on(malloc(agent_journal_room(a)), agent_journal_room(a));
+	if (!w->batch.w.bytes || !receive_grant(w))
+		return false;
+	report.error = restore(w, a, report.why);
+	if (report.error)
+		return report_failure(w, &report);
+	journal_file_reserve_space(w->grant.directory);
+	return true;
+}
+
+/* ---- this voter's ---- */
+
+static int begin_journal(struct journal_writer *w, struct agent *a)
+{
+	fd_close(&w->fd);
+	w->batch.journal = w->grant.count;
+	w->batch.offset = 0;
+	ASSERT(agent_journal_write(a, &w->batch));
+	w->fd = journal_file_create(w->grant.directory, &w->batch);
+	w->full_offset = w->batch.w.len + MAX(w->batch.w.len, APPENDED_BYTES);
+	return MIN(w->fd, 0);
+}
+
+static int write_step(struct journal_writer *w, struct agent *a)
+{
+	int rc;
+
+	if (w->batch.offset >= w->full_offset || !agent_journal_write(a, &w->batch))
+		rc = begin_journal(w, a);
+	else if (journal_batch_is_empty(&w->batch))
+		return 0;
+	else
+		rc = journal_file_append(w->fd, &w->batch);
+	if (journal_file_free_space(w->grant.directory, rc)) {
+		log_line(LOG_WARNING, "event=journal.full error=%s text=\"the pool uses its reserve: free some space\"",
+			 log_quote(strerror(-rc)));
+		rc = begin_journal(w, a);
+	}
+	if (rc)
+		return rc;
+	w->batch.offset += w->batch.w.len;
+	w->slot = agent_paxos(a)->memory->chosen;
+	return 0;
+}
+
+bool journal_writer_commit(struct journal_writer *w, struct agent *a)
+{
+	int rc = write_step(w, a);
+	bool is_named = w->grant.journal == w->batch.journal;
+
+	if (rc) {
+		struct journal_report report = { .error = rc };
+
+		because(report.why, rc, "cannot write the pool's journal in %s: %s%s", w->grant.directory,
+			strerror(-rc),
+			rc == -ENOSPC || rc == -EDQUOT ? "; free a few megabytes there, and the pool continues" : "");
+		return report_failure(w, &report);
+	}
+	if (journal_grant_allows(&w->grant, w->batch.journal, sys_boot_ns()))
+		return true;
+	report_slot(w);
+	for (bool is_removed = is_named; receive_grant(w);) {
+		if (!is_removed && w->grant.journal == w->batch.journal) {
+			journal_file_remove_earlier(w->grant.directory, w->batch.journal);
+			is_removed = true;
+		}
+		if (journal_grant_allows(&w->grant, w->batch.journal, sys_boot_ns()))
+			return true;
+	}
+	return false;
+}
+
+/* Nothing of the last step is announced, so it needs no limit. It may add notes of leases. */
+void journal_writer_end(struct journal_writer *w, struct agent *a)
+{
+	if (w->grant.journal == w->batch.journal && !write_step(w, a))
+		report_slot(w);
+}

@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/pool/create.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <linux/magic.h>
+
+#include "lib/job/advice.h"
+#include "lib/job/job_names.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/disk/era_file.h"
+#include "tools/paxshmd/disk/journal_file.h"
+#include "tools/paxshmd/pool/owner_file.h"
+#include "tools/paxshmd/pool/predecessor.h"
+#include "tools/paxshmd/pool/roster_file.h"
+
+#define XFS_TYPE 0x58465342u /* statfs(2); old headers lack it, and ZFS is not in the kernel */
+#define ZFS_TYPE 0x2fc12fc1u
+#define PLACEHOLDER "127.0.0.1:9" /* a roster needs an address. No host uses it before `founded` */
+
+bool pool_would_be_local(const char *folder)
+{
+	static const uint32_t local[] = { EXT4_SUPER_MAGIC, XFS_TYPE,    BTRFS_SUPER_MAGIC, ZFS_TYPE,
+					  F2FS_SUPER_MAGIC, TMPFS_MAGIC, RAMFS_MAGIC,       OVERLAYFS_SUPER_MAGIC };
+	uint32_t type = files_system_type(folder);
+
+	for (size_t i = 0; i < ARRAY_LEN(local); i++)
+		if (type == local[i])
+			return true;
+	return false;
+}
+
+/* ---- the directory and the roster ---- */
+
+static int prepare_data(const char *data, const struct era_entry *first, char *why)
+{
+	const struct owner_name name = { .count = 1, .journal = 1 };
+	uint64_t bytes[JOURNAL_OVERHEAD / sizeof(uint64_t)];
+	struct journal_batch batch = { .w = writer_on(bytes, sizeof(bytes)), .journal = name.journal };
+	int rc = files_make_directory(data, 0700, why);
+
+	if (rc)
+		return rc;
+	journal_batch_begin(&batch);
+	journal_batch_add(
+		&batch, &(struct journal_record){ .kind = JOURNAL_ERA, .slot = first->era, .ballot = first->history });
+	journal_batch_end(&batch, 0);
+	rc = owner_file_create(data, &name);
+	if (!rc)
+		rc = journal_file_create(data, &batch);
+	if (rc < 0)
+		return because(why, rc, "cannot create the pool's files in %s: %s", data, strerror(-rc));
+	close(rc);
+	return 0;
+}
+
+static void remove_data(const char *folder, uint64_t state)
+{
+	char data[CONFIG_PATH];
+
+	roster_file_data_path(folder, state, data);
+	owner_file_remove(data);
+	files_remove_directory(data);
+}
+
+static void name_cluster(const char *folder, uint64_t state, char ret[NAME_BYTES])
+{
+	char name[JOB_ID_MAX + 1];
+
+	job_id_in_cluster(strrchr(folder, '/') + 1, name);
+	snprintf(ret, NAME_BYTES, SERVE_CLUSTER_PREFIX "%s-%08" PRIx64, name, state >> 32);
+}
+
+/* `next` has the settings. Without a cluster's name it gets a new one, and a new key. */
+static int commit(const char *folder, struct roster *r, struct roster next, const struct era_entry *first, char *why)
+{
+	union address addresses[ADDRESSES_MAX] = { 0 };
+	char data[CONFIG_PATH], ignored[CONFIG_WHY];
+	struct roster latest;
+	uint64_t state;
+	int rc = sys_random(&state, sizeof(state));
+
+	if (!rc && !next.cluster[0]) {
+		name_cluster(folder, state, next.cluster);
+		rc = sys_random(next.key, sizeof(next.key));
+	}
+	if (rc)
+		return because(why, rc, "cannot get a random number: %s", strerror(-rc));
+	state |= 1;
+	(void)config_resolve(PLACEHOLDER, true, addresses);
+	roster_set_voter(&next, state, addresses);
+	next.is_founded = false;
+	roster_file_data_path(folder, state, data);
+	rc = prepare_data(data, first, why);
+	if (rc) {
+		remove_data(folder, state);
+		return rc;
+	}
+	rc = roster_file_write(folder, r, &next, why);
+	/* The roster may be there although the call has failed, and many later ones may name this directory. */
+	if (rc && !roster_file_read(folder, &latest, ignored) && latest.servers[0].state != state)
+		remove_data(folder, state);
+	if (rc)
+		return rc;
+	if (roster_has_journal(r))
+		remove_data(folder, r->servers[0].state);
+	*r = next;
+	return 0;
+}
+
+/* Nothing tells the new cluster when the old one's locks are free. So it waits until the old voter renews no leases any
+ * more, and those that it gave have ended. A cluster that was never founded has granted no lock, but may not have
+ * finished that wait. */
+static uint32_t wait_for(const struct roster *replaced)
+{
+	return replaced->is_founded ? replaced->lease_s + OWNERSHIP_NOTICE_S : replaced->wait_s;
+}
+
+/* A creator that has lost the race, or was killed, has only the first journal. */
+static bool has_used_journal(const char *folder)
+{
+	char path[PATH_MAX];
+	DIR *dir = opendir(folder);
+	bool has = false;
+
+	for (const struct dirent *entry; dir && !has && (entry = readdir(dir));) {
+		snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
+		has = !strncmp(entry->d_name, ROSTER_DATA_PREFIX, strlen(ROSTER_DATA_PREFIX)) &&
+		      journal_file_latest(path) > 1;
+	}
+	if (dir)
+		closedir(dir);
+	return has;
+}
+
+int pool_create(const char *folder, struct roster *r, const struct pool_settings *settings, char *why)
+{
+	struct roster earlier, next = { .locks = settings->locks ? settings->locks : POOL_LOCKS,
+					.lease_s = settings->lease_s ? settings->lease_s : POOL_LEASE_S };
+
+	if (!settings->is_forced && has_used_journal(folder))
+		return roster_file_read(folder, &earlier, why) != -ENOENT
+			       ? -EEXIST
+			       : because(why, -ENOENT,
+					 "%s has a journal, but its files roster.* are gone; " ADVICE_FORCE, folder);
+	/* If the roster is damaged, an earlier one tells the lease; if all are gone, the user does. */
+	if (r->lease_s)
+		next.wait_s = wait_for(r);
+	else if (roster_file_read_earlier(folder, r->generation, &earlier))
+		next.wait_s = MAX(earlier.lease_s + OWNERSHIP_NOTICE_S, wait_for(&earlier));
+	else if (settings->is_forced)
+		next.wait_s = next.lease_s + OWNERSHIP_NOTICE_S;
+	return commit(folder, r, next, &(struct era_entry){ 0 }, why);
+}
+
+/* ---- a pool of release 0.3.0 ---- */
+
+bool pool_may_convert(const struct roster *r)
+{
+	if (roster_has_journal(r))
+		return false;
+	struct place here = predecessor_place_here();
+
+	for (unsigned i = 0; i < r->n_servers; i++)
+		if (!predecessor_has_ended(&r->servers[i], &here))
+			return false;
+	return true;
+}
+
+static int read_era_file(const char *folder, const struct roster *r, const struct server *s, struct era_entry *ret,
+			 char path[PATH_MAX])
+{
+	static struct config config; /* large */
+	struct era_entry own;
+	int rc;
+
+	memcpy(config.cluster, r->cluster, sizeof(config.cluster));
+	config.n_hosts = 0;
+	config_add_host(&config, s->id, s->host, HOST_VOTER, NULL, 0);
+	roster_file_state_path(folder, s->state, config.state);
+	rc = era_file_begin(&config, &own, path);
+	return rc ? rc : era_file_read(path, &own, ret);
+}
+
+/* An era that has granted a lock is in the files of a majority of its voters, and the roster lists all of those. */
+static int find_next_era(const char *folder, const struct roster *r, struct era_entry *ret, char *why)
+{
+	unsigned voters_found = 0;
+	char path[PATH_MAX];
+
+	*ret = (struct era_entry){ 0 };
+	for (unsigned i = 0; i < r->n_servers; i++) {
+		struct era_entry found = { 0 };
+		int rc = read_era_file(folder, r, &r->servers[i], &found, path);
+
+		if (rc < 0 || (!rc && r->servers[i].is_voter))
+			because(why, 0,
+				"cannot read %s, which keeps the fencing tokens rising: %s; paxctl serve %s --force "
+				"creates a new pool",
+				path, strerror(rc ? -rc : ENOENT), pool_name(folder));
+		if (rc < 0)
+			return rc;
+		if (rc && found.era >= ret->era)
+			ret->era = found.era + 1;
+		if (rc && found.history)
+			ret->history = found.history;
+		voters_found += rc && r->servers[i].is_voter;
+	}
+	return 2 * voters_found > roster_count_voters(r) ? 0 : -EBADMSG;
+}
+
+int pool_convert(const char *folder, struct roster *r, uint32_t least_lease_s, char *why)
+{
+	struct roster next = *r;
+	struct era_entry first = { 0 };
+	int rc = r->is_founded ? find_next_era(folder, r, &first, why) : 0;
+
+	next.wait_s = wait_for(r);
+	if (next.lease_s < least_lease_s) {
+		next.lease_s = least_lease_s;
+		next.cluster[0] = '\0'; /* no running agent can change its lease */
+	}
+	return rc ? rc : commit(folder, r, next, &first, why);
+}

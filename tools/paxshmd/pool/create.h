@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * create: makes a pool, replaces one, or converts one of release 0.3.0. Each prepares a directory with the first journal
+ * and an owner file without an owner, and then writes a roster that names it. Of several processes one succeeds.
+ *
+ * `r` is the latest roster, as roster_file_read() has left it. Functions return 0, and *r is the new roster; -EEXIST:
+ * another writer was first; or another -errno, explained in why[CONFIG_WHY].
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_POOL_CREATE_H
+#define PAXSHM_TOOLS_PAXSHMD_POOL_CREATE_H
+
+#include "tools/paxshmd/pool/roster.h"
+
+#define POOL_LOCKS 16384u
+#define POOL_LEASE_S 30u /* a command under a lock must outlast the loss of the voter's node */
+
+struct pool_settings {
+	uint32_t locks, lease_s; /* 0: the default */
+	bool is_forced;          /* an earlier pool may have left no roster */
+};
+
+int pool_create(const char *folder, struct roster *r, const struct pool_settings *settings, char *why);
+
+/* Whether `r` is of 0.3.0, and all its servers have ended for certain. */
+bool pool_may_convert(const struct roster *r);
+/* Tokens go on rising. A lease below `least_lease_s` is raised, which ends the agents of the jobs that still run. */
+int pool_convert(const char *folder, struct roster *r, uint32_t least_lease_s, char *why);
+
+/* Whether the folder, which may not exist yet, is on a disk or in the memory of this host. */
+bool pool_would_be_local(const char *folder);
+
+#endif

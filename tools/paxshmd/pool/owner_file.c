@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/pool/owner_file.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <sys/stat.h>
+
+#include "tools/paxshmd/common/files.h"
+
+static const char *directory_of(const char *data, char ret[PATH_MAX])
+{
+	snprintf(ret, PATH_MAX, "%s/owner", data);
+	return ret;
+}
+
+static const char *path_of(const char *data, const struct owner_name *n, char ret[PATH_MAX])
+{
+	snprintf(ret, PATH_MAX, "%s/owner/%" PRIu64 ".%" PRIu64 ".%" PRIu64 ".%" PRIu64, data, n->owner, n->count,
+		 n->journal, n->slot);
+	return ret;
+}
+
+static bool parse(const char *text, struct owner_name *ret)
+{
+	uint64_t *const fields[] = { &ret->owner, &ret->count, &ret->journal, &ret->slot };
+
+	for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
+		size_t len = strspn(text, "0123456789");
+
+		if (!len || text[len] != (i + 1 < ARRAY_LEN(fields) ? '.' : '\0'))
+			return false;
+		*fields[i] = strtoull(text, NULL, 10);
+		text += len + 1;
+	}
+	return true;
+}
+
+int owner_file_create(const char *data, const struct owner_name *name)
+{
+	char path[PATH_MAX];
+	int fd = mkdir(directory_of(data, path), 0700) ? -1 : creat(path_of(data, name, path), 0600);
+
+	return fd < 0 || close(fd) ? -errno : owner_file_sync(data);
+}
+
+void owner_file_remove(const char *data)
+{
+	char path[PATH_MAX];
+
+	files_remove_directory(directory_of(data, path));
+}
+
+/* A listing during a rename may show both names, or neither. */
+int owner_file_list(const char *data, struct owner_name *ret)
+{
+	char path[PATH_MAX];
+	DIR *dir = opendir(directory_of(data, path));
+	struct owner_name name;
+
+	if (!dir)
+		return errno == ESTALE ? -ENOENT : -errno;
+	ret->count = 0;
+	for (const struct dirent *entry; (entry = readdir(dir));)
+		if (parse(entry->d_name, &name) && name.count > ret->count)
+			*ret = name;
+	closedir(dir);
+	return ret->count ? 0 : -EAGAIN;
+}
+
+int owner_file_rename(const char *data, const struct owner_name *from, const struct owner_name *to)
+{
+	char from_path[PATH_MAX], to_path[PATH_MAX];
+
+	return rename(path_of(data, from, from_path), path_of(data, to, to_path)) ? -errno : 0;
+}
+
+int owner_file_sync(const char *data)
+{
+	char path[PATH_MAX];
+
+	return files_sync_directory(directory_of(data, path));
+}

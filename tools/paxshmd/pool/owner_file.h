@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * owner_file: the only file in `DATA/owner`, whose name is a struct owner_name. It changes only by rename(2).
+ *
+ * Functions return 0 or -errno, as ownership.h expects them.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_POOL_OWNER_FILE_H
+#define PAXSHM_TOOLS_PAXSHMD_POOL_OWNER_FILE_H
+
+#include "tools/paxshmd/pool/ownership.h"
+
+int owner_file_create(const char *data, const struct owner_name *name); /* with its directory, on disk */
+void owner_file_remove(const char *data);
+
+int owner_file_list(const char *data, struct owner_name *ret);
+int owner_file_rename(const char *data, const struct owner_name *from, const struct owner_name *to);
+int owner_file_sync(const char *data);
+
+#endif

@@ -1,0 +1,324 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/pool/serve.h"
+
+#include <argp.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/signalfd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/print.h"
+#include "lib/job/job_names.h"
+#include "lib/job/job_options.h"
+#include "lib/job/job_sharing.h"
+#include "tools/common/usage.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/keeper/starter_guard.h"
+#include "tools/paxshmd/parent/folder.h"
+#include "tools/paxshmd/pool/create.h"
+#include "tools/paxshmd/pool/joined_job.h"
+#include "tools/paxshmd/pool/pool_log.h"
+#include "tools/paxshmd/pool/roster_file.h"
+
+_Static_assert(POOL_FOLDER_BYTES == CONFIG_PATH, "pool_folder() fills a path of the configuration");
+
+struct serve_options {
+	char folder[CONFIG_PATH];
+	const char *tmpdir;
+	bool starter;
+	struct pool_settings settings;
+	struct interface_choice listen;
+};
+
+struct serve {
+	struct serve_options options;
+	const char *name; /* of the pool, for the user */
+	char host[ROSTER_HOST_BYTES];
+	int signal_fd;
+	int name_fd; /* see refuse_second(); -1: none */
+	FILE *user;  /* the former standard error */
+	struct pool_log log;
+	char why[CONFIG_WHY];
+
+	struct joined_job joined;
+	struct config config;
+	struct keeper_child keeper;
+	struct starter_guard starter;
+};
+
+/* ---- the command line ---- */
+
+enum { OPTION_FORCE = 256, OPTION_INTERFACE, OPTION_PORTS, OPTION_LOCKS, OPTION_LEASE, OPTION_TMPDIR, OPTION_STARTER };
+
+static const struct argp_option options[] = {
+	{ "force", OPTION_FORCE, NULL, 0, "replace the pool by a new one. Warning: fencing tokens start again", 0 },
+	{ "locks", OPTION_LOCKS, "N", 0, "of a new pool: room for N locks at once (default: 16384)", 0 },
+	{ "lease", OPTION_LEASE, "SEC", 0, "of a new pool: how long a silent node keeps its locks (default: 30)", 0 },
+	{ "starter", OPTION_STARTER, NULL, 0, "let your jobs start programs on this host: paxctl-starter(1)", 0 },
+	{ "interface", OPTION_INTERFACE, "NAME", 0, "listen only on this network interface (default: on all)", 1 },
+	{ "ports", OPTION_PORTS, "FIRST-LAST", 0, "TCP ports that the server may use (default: any)", 1 },
+	{ "tmpdir", OPTION_TMPDIR, "DIR", 0, "local folder for the agent's socket (default: /tmp)", 1 },
+	{ 0 },
+};
+
+static void parse_number(const struct argp_state *state, const char *option, const char *text, uint32_t most,
+			 uint32_t *ret)
+{
+	if (!job_parse_number(text, most, ret))
+		usage_error(state, "%s takes a whole number from 1 to %u", option, most);
+}
+
+static void parse_name(const struct argp_state *state, const char *name, char ret_folder[CONFIG_PATH])
+{
+	const char *wrong;
+
+	if (*ret_folder)
+		usage_error(state, "unexpected argument: %s", name);
+	else if ((wrong = pool_folder(name, ret_folder)))
+		usage_error(state, "%s", wrong);
+	else if (strlen(ret_folder) > ROSTER_FOLDER_MAX)
+		usage_error(state, "the path of the pool's directory can have %zu bytes at most", ROSTER_FOLDER_MAX);
+}
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+	struct serve_options *o = state->input;
+
+	switch (key) {
+	case OPTION_FORCE: o->settings.is_forced = true; return 0;
+	case OPTION_STARTER: o->starter = true; return 0;
+	case OPTION_LOCKS:
+		parse_number(state, "--locks", arg, config_locks_max((struct config_size){ .is_lean = true }),
+			     &o->settings.locks);
+		return 0;
+	case OPTION_LEASE: parse_number(state, "--lease", arg, ROSTER_LEASE_MAX_S, &o->settings.lease_s); return 0;
+	case OPTION_PORTS:
+		if (!job_parse_ports(arg, &o->listen.first_port, &o->listen.last_port))
+			usage_error(state, "--ports takes a range within 1 to 65535, such as 60000-60100");
+		return 0;
+	case OPTION_INTERFACE:
+		if (!job_is_interface(arg))
+			usage_error(state, "--interface takes the name of a network interface, such as ib0");
+		snprintf(o->listen.name, IF_NAMESIZE, "%s", arg);
+		return 0;
+	case OPTION_TMPDIR:
+		if (*arg != '/')
+			usage_error(state, "--tmpdir takes an absolute path");
+		o->tmpdir = arg;
+		return 0;
+	case ARGP_KEY_ARG: parse_name(state, arg, o->folder); return 0;
+	case ARGP_KEY_NO_ARGS: usage_error(state, "give the pool a NAME, such as mine"); return 0;
+	default: return ARGP_ERR_UNKNOWN;
+	}
+}
+
+static const struct argp argp = {
+	.options = options,
+	.parser = parse,
+	.args_doc = "NAME",
+	.doc = "Stays in the pool NAME and runs its voter, so that short jobs need not pass that on.\vIt stays in the "
+	       "foreground, outlasts a logout, and ends on SIGTERM. Jobs find the pool through ~/.paxshm/NAME. More: "
+	       "paxctl-serve(1).",
+};
+
+/* ---- the process ---- */
+
+static void tell(void *context, const char *text)
+{
+	print_to(((struct serve *)context)->user, "paxctl: %s\n", text);
+}
+
+/* A crontab may run the same command again and again. So the server listens at a name, where the next one learns its
+ * pid. */
+static int refuse_second(struct serve *s)
+{
+	char name[JOB_SHARING_NAME_BYTES];
+	struct sockaddr_un address;
+	struct ucred first;
+	socklen_t len = sizeof(first);
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+	snprintf(name, sizeof(name), "paxshm-serve-%u-%016" PRIx64, (unsigned)geteuid(),
+		 hash_bytes(0, s->options.folder, strlen(s->options.folder)));
+	socklen_t address_len = job_sharing_address(name, &address);
+
+	if (!bind(fd, (struct sockaddr *)&address, address_len) && !listen(fd, SOMAXCONN)) {
+		s->name_fd = fd;
+		return 0;
+	}
+	bool runs = !connect(fd, (struct sockaddr *)&address, address_len) && job_sharing_is_own(fd) &&
+		    !getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &first, &len);
+
+	fd_close(&fd);
+	if (!runs || s->options.settings.is_forced)
+		return 0;
+	return because(s->why, -EBUSY, "paxctl serve %s is already running on %s, as process %d", s->name, s->host,
+		       (int)first.pid);
+}
+
+static int check_settings(struct serve *s, const struct roster *r)
+{
+	const struct pool_settings *given = &s->options.settings;
+	bool was_raised = given->lease_s < r->lease_s && r->lease_s == POOL_LEASE_S; /* perhaps by a conversion */
+
+	if ((!given->locks || given->locks == r->locks) &&
+	    (!given->lease_s || given->lease_s == r->lease_s || was_raised))
+		return 0;
+	return because(
+		s->why, -EINVAL,
+		"the pool %s was created with --locks %u --lease %u; leave these options out, or replace the pool "
+		"with --force",
+		s->name, r->locks, r->lease_s);
+}
+
+static int create_or_check(struct serve *s)
+{
+	const struct pool_settings *given = &s->options.settings;
+	struct roster r;
+	int rc;
+
+	do {
+		rc = roster_file_read(s->options.folder, &r, s->why);
+		if (rc == -ENOENT || (given->is_forced && r.generation))
+			rc = pool_create(s->options.folder, &r, given, s->why);
+	} while (rc == -EEXIST);
+	if (rc || (rc = check_settings(s, &r)))
+		return rc;
+	if (given->is_forced)
+		tell(s,
+		     "warning: --force has replaced the pool: its values are gone, its fencing tokens start again, and "
+		     "its jobs lose their locks");
+	return 0;
+}
+
+/* The first line says that jobs can join: scripts wait for it. */
+static void tell_ready(const struct serve *s)
+{
+	uint32_t given_s = s->options.settings.lease_s, lease_s = s->joined.join.roster.lease_s;
+
+	print_to(s->user,
+		 "paxctl: serving %s on %s; jobs join with PAXSHM_POOL=%s, or: paxctl job --join %s -- COMMAND\n",
+		 s->name, s->host, s->name, s->name);
+	if (given_s && given_s < lease_s)
+		print_to(s->user, "paxctl: warning: the pool has a lease of %u s, so --lease is ignored\n", lease_s);
+	else if (given_s && given_s < POOL_LEASE_S)
+		print_to(s->user,
+			 "paxctl: warning: with a lease below %u s, jobs may lose their locks when the voter's node "
+			 "fails\n",
+			 POOL_LEASE_S);
+}
+
+/* 0; -EINTR: a signal to stop; or -errno. */
+static int attend(struct serve *s)
+{
+	struct pollfd p[] = { { .fd = s->signal_fd, .events = POLLIN },
+			      { .fd = s->keeper.fd, .events = POLLIN },
+			      { .fd = s->name_fd, .events = POLLIN } };
+	struct signalfd_siginfo info;
+
+	poll(p, ARRAY_LEN(p), joined_job_wait_ms(&s->joined));
+	if (!s->joined.outage_ns) /* a file system that hangs must not delay the next voter */
+		pool_log_flush(&s->log);
+	while (read(s->signal_fd, &info, sizeof(info)) == sizeof(info))
+		if (info.ssi_signo != SIGHUP)
+			return -EINTR;
+	if (p[2].revents)
+		close(accept4(s->name_fd, NULL, NULL, SOCK_CLOEXEC));
+	return p[1].revents ? joined_job_keeper_ended(&s->joined, s->why) : joined_job_tick(&s->joined, s->why);
+}
+
+static int stay_in_pool(struct serve *s)
+{
+	char node[NAME_BYTES];
+	int rc = 0;
+
+	snprintf(node, sizeof(node), "%s" ROSTER_SERVER_SUFFIX, s->host);
+	s->joined = (struct joined_job){ .join.folder = s->options.folder,
+					 .config = &s->config,
+					 .keeper = &s->keeper,
+					 .node = node,
+					 .listen = s->options.listen,
+					 .timeout_ns = NEVER,
+					 .is_server = true,
+					 .needs_name = s->options.starter,
+					 .tell = tell,
+					 .context = s };
+	while (!rc && !keeper_child_is_ready(&s->keeper))
+		rc = attend(s);
+	if (!rc && s->options.starter) {
+		keeper_child_close_session(&s->keeper);
+		starter_guard_start(&s->starter, &s->config);
+	}
+	if (!rc)
+		tell_ready(s);
+	while (!rc)
+		rc = attend(s);
+	starter_guard_stop(&s->starter);
+	if (rc == -EINTR)
+		joined_job_await_voter(&s->joined);
+	keeper_child_stop(&s->keeper);
+	joined_job_end(&s->joined);
+	pool_log_flush(&s->log);
+	return rc;
+}
+
+/* Only this process and its starter know the socket. Other programs join as jobs, so that they outlast the server. */
+static int run_in_folder(struct serve *s)
+{
+	struct job_names names;
+	int fd, rc = job_names_make(&names, s->options.tmpdir);
+
+	if (rc == -ENAMETOOLONG)
+		return because(s->why, rc, "--tmpdir is too long for the path of a socket; choose another");
+	if (rc)
+		return because(s->why, rc, "cannot get a random number: %s", strerror(-rc));
+	fd = job_folder_create(names.folder, s->why);
+	if (fd < 0)
+		return fd;
+	config_job(&s->config);
+	job_names_socket(&names, s->config.socket);
+	rc = create_or_check(s);
+	if (!rc)
+		rc = stay_in_pool(s);
+	job_folder_remove(names.folder, fd);
+	return rc;
+}
+
+int serve_main(int argc, char **argv)
+{
+	static struct serve serve; /* large */
+	struct serve *s = &serve;
+	int rc;
+
+	s->options.tmpdir = "/tmp";
+	argv[0] = (char *)"paxctl serve";
+	usage_parse(&argp, argc, argv, 0, &s->options);
+
+	s->name = pool_name(s->options.folder);
+	s->name_fd = s->keeper.fd = -1;
+	roster_this_host(s->host);
+	s->user = fdopen(fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0), "w");
+	if (!s->user) /* after 2>&- it is open for reading: lib/process/program_start.h */
+		s->user = fopen("/dev/null", "we");
+	rc = s->signal_fd = s->user ? keeper_child_prepare() : -errno;
+	if (rc >= 0)
+		rc = pool_log_open(&s->log, s->options.folder, s->host);
+	if (rc) {
+		print_error("paxctl: cannot start the server: %s\n", strerror(-rc));
+		return EXIT_FAILURE;
+	}
+	setlinebuf(s->user);
+	rc = key_file_check_tls(s->why);
+	if (!rc)
+		rc = refuse_second(s);
+	if (!rc)
+		rc = run_in_folder(s);
+	if (rc == -EINTR)
+		return EXIT_SUCCESS;
+	tell(s, s->why);
+	return EXIT_FAILURE;
+}
