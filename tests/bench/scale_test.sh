@@ -22,7 +22,7 @@ at_least 'memory of an agent' 16 # its log alone
 for observers in 8 9; do
 	at_least "$observers: acquire" 1
 	at_least "$observers: leader's time" 1
-	at_least "$observers: messages" 2              # to another voter, and to the program's host
+	at_least "$observers: messages" 1                # to the voter that tells the program's host; the others are held
 	at_least "$observers: bytes" $((observers * 24)) # each host learns the key
 done
 [ "$(grep -c '"metric":"9: .*"limit_name":"8 observers","limit":[0-9].*"ratio":[0-9]' out)" = 4 ] || fail 'ratios'
