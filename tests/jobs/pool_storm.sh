@@ -36,7 +36,7 @@ fi
 program piece <<END
 note() { echo "\$1 \$PAXSHM_TOKEN \$2" >>$events; }
 [ ! -e done/\$1 ] || note \$1 marked
-note \$1 begins
+note \$1 "begins \$SLURM_JOB_ID"
 number=\$(paxctl count next) || exit
 note \$1 "number \$number"
 sleep 0.3
@@ -67,7 +67,9 @@ choose_victim() {
 	running | awk -v n=$RANDOM '{ id[NR] = $1 } END { if (NR) print id[n % NR + 1] }'
 }
 
+# Every other fault waits until the job begins a piece: on a slow machine, it spends little of its time in them.
 strike() { # strike JOB
+	((struck % 2)) || grep -q " begins $1\$" < <(timeout 10 tail -n 0 -f "$events")
 	echo "task $1 is struck" >>"$events"
 	# shellcheck disable=SC2046
 	case $((RANDOM % 3)) in
