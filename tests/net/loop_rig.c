@@ -68,15 +68,22 @@ void make_pair(int pair[2])
 	cr_assert_eq(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair), 0);
 }
 
-int listen_somewhere(struct sockaddr_in *ret)
+int bind_somewhere(struct sockaddr_in *ret)
 {
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	socklen_t len = sizeof(*ret);
 
 	*ret = (struct sockaddr_in){ .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
 	cr_assert_eq(bind(fd, (struct sockaddr *)ret, len), 0);
-	cr_assert_eq(listen(fd, 4096), 0);
 	cr_assert_eq(getsockname(fd, (struct sockaddr *)ret, &len), 0);
+	return fd;
+}
+
+int listen_somewhere(struct sockaddr_in *ret)
+{
+	int fd = bind_somewhere(ret);
+
+	cr_assert_eq(listen(fd, 4096), 0);
 	return fd;
 }
 

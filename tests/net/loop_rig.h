@@ -52,6 +52,8 @@ void settle_loop(struct loop *l);
 /* ---- sockets ---- */
 
 void make_pair(int pair[2]);
+/* A port that refuses connections. That of a closed socket would not do: another test may get it. */
+int bind_somewhere(struct sockaddr_in *ret);
 int listen_somewhere(struct sockaddr_in *ret);
 int connect_to(const struct sockaddr_in *address); /* blocking */
 

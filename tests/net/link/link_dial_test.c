@@ -109,7 +109,7 @@ EACH_ENGINE(who_waits_in_vain_connects_itself)
 	struct sockaddr_in closed;
 
 	prepare_knocking(0);
-	close(listen_somewhere(&closed));
+	bind_somewhere(&closed);
 	set_address(&node_b.peers[0], &closed); /* it cannot reach us */
 	begin_both(*engine);
 	TURN_NODES_UNTIL(both_up());
@@ -224,7 +224,7 @@ Test(link_dial, and_the_other_one_waits_for_that)
 EACH_ENGINE(knocks_in_vain_are_no_news_and_go_on)
 {
 	prepare_knocking(0);
-	close(node_b.config.listen_fd);
+	bind_somewhere(&node_a.peers[0].addresses[0].v4);
 	begin_node(&node_a, *engine);
 	for (unsigned i = 1; i <= 3; i++) {
 		TURN_NODES_UNTIL(count_told(&node_a, LINK_REFUSED) == i);
@@ -272,7 +272,7 @@ EACH_ENGINE(all_addresses_of_a_host_are_tried)
 	struct sockaddr_in closed;
 
 	prepare_both();
-	close(listen_somewhere(&closed));
+	bind_somewhere(&closed);
 	set_address(&node_b.peers[0], &closed);
 	node_b.peers[0].addresses[1].v6 = (struct sockaddr_in6){ .sin6_family = AF_INET6, .sin6_port = closed.sin_port, .sin6_addr = IN6ADDR_LOOPBACK_INIT };
 	node_b.peers[0].addresses[2].v4 = node_a.address;

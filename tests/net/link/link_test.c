@@ -393,7 +393,7 @@ EACH_ENGINE(pauses_between_dials_grow_to_a_second)
 	struct sockaddr_in closed;
 
 	prepare_both();
-	close(listen_somewhere(&closed));
+	bind_somewhere(&closed);
 	set_address(&node_b.peers[0], &closed);
 	begin_node(&node_b, *engine);
 	for (unsigned i = 0; i < ARRAY_LEN(pause_ms); i++) {

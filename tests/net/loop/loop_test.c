@@ -234,7 +234,7 @@ EACH_ENGINE(a_refused_connection_is_told)
 	struct sockaddr_in address;
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
-	close(listen_somewhere(&address));
+	bind_somewhere(&address);
 	cr_assert_eq(loop_connect(l, fd, (struct sockaddr *)&address, sizeof(address), 2), 0);
 	TURN_LOOP_UNTIL(l, count_events(LOOP_CONNECTED, 2));
 	cr_expect_eq(last_event(LOOP_CONNECTED, 2)->result, -ECONNREFUSED);
