@@ -67,14 +67,18 @@ static void pass_sessions_through(enum ending ending)
 	before = count_descriptors(k.pid);
 	for (unsigned i = 1; i <= 10 * config.sessions; i++) {
 		struct paxshm_options options = { .size = sizeof(options), .socket = config.socket };
-		paxshm_session *session;
-		int leash;
-		pid_t pid;
+		paxshm_session *session = NULL;
+		int leash = -1;
+		pid_t pid = 0;
 
-		if (ending == CLOSES) {
+		if (ending == CLOSES)
 			cr_assert_eq(paxshm_open(&session, &options), 0);
+		else
+			pid = client_process(&leash);
+		await_descriptors(k.pid, before + 3); /* the keeper may learn of a session after its program */
+		if (ending == CLOSES) {
 			paxshm_close(session);
-		} else if ((pid = client_process(&leash)) && ending == EXITS) {
+		} else if (ending == EXITS) {
 			let_go(pid, leash);
 		} else {
 			bool with_agent =
