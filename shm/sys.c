@@ -316,7 +316,7 @@ ssize_t sys_recv_fds(int socket, void *bytes, size_t cap, int *ret_fds, unsigned
 	ASSERT(max <= SYS_FDS_MAX);
 	do
 		got = recvmsg(socket, &message, flags | MSG_CMSG_CLOEXEC);
-	while (got < 0 && errno == EINTR);
+	while (got < 0 && (errno == EINTR || errno == ECONNRESET));
 	if (got < 0)
 		return -errno;
 

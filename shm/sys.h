@@ -55,7 +55,8 @@ void sys_program(pid_t pid, char *ret, size_t cap);
 
 /* One message with up to n descriptors on a SOCK_SEQPACKET socket. send: 0. recv: bytes (0: the other end is gone);
  * *ret_n descriptors, close-on-exec, the caller's. A message cut short, or with descriptors cut off: -EBADMSG (and
- * none leak). n and max are at most SYS_FDS_MAX. */
+ * none leak). n and max are at most SYS_FDS_MAX. If the other end was closed with unread messages, Linux reports
+ * ECONNRESET once, ahead of the messages that it had sent. recv skips that error. */
 #define SYS_FDS_MAX 16u
 
 int sys_send_fds(int socket, const void *bytes, size_t len, const int *fds, unsigned n, int flags);

@@ -94,6 +94,8 @@ lists() { roster "$1" | grep -q -- "$2"; }
 owner_pid() { roster "$1" | awk '$1 == "server" { print $10; exit }'; }
 has_voter_on() { lists "$1" "^server 1 .* $2+voter "; }
 has_no_owner() { ls "$HOME/.paxshm/$1"/data.*/owner/0.*; }
+owner_name() { ls "$HOME/.paxshm/$1"/data.*/owner; }
+has_renamed_since() { [ "$(owner_name "$1")" != "$2" ]; }
 journal() { ls "$HOME/.paxshm/$1"/data.*/journal.*; }
 
 is_in_era() { inside "$1" paxctl status | grep -q "^era *$2,"; }

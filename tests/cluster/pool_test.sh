@@ -129,8 +129,13 @@ a_command_can_wait_for_the_lease() {
 }
 
 a_faulty_journal_is_never_a_new_start() {
-	task n1 damaged paxctl job -- sh -c 'paxctl value next 0 && for i in 1 2 3; do paxctl count next; done' >/dev/null 2>&1
+	job n1 damaged counts
 	file=$(journal damaged)
+	inside counts paxctl value next 0
+	before_counts=$(wc -c <"$file")
+	inside counts sh -c 'for i in 1 2 3; do paxctl count next; done' >/dev/null
+	until_true 'the voter has a grant to read' has_renamed_since damaged "$(owner_name damaged)"
+	end_job counts
 	cp "$file" "$work/journal"
 	refused() {
 		refuses 125 "$1" n1 paxctl job --join damaged -- true
@@ -138,7 +143,7 @@ a_faulty_journal_is_never_a_new_start() {
 		cp "$work/journal" "$file"
 	}
 	printf 'wrong' | dd of="$file" bs=1 seek=200 conv=notrunc status=none && refused 'is damaged; paxctl serve --force'
-	truncate -s -8 "$file" && refused 'it was cut short'
+	truncate -s "$before_counts" "$file" && refused 'it was cut short'
 	printf '\2' | dd of="$file" bs=1 seek=16 conv=notrunc status=none && refused 'install paxshm [0-9.]* here, too'
 	rm "$file" && refused 'cannot read .*journal.*: No such file'
 	printf 'half a batch' >>"$file"

@@ -379,6 +379,20 @@ Test(sys, the_end_of_the_other_side_is_0_and_sending_to_it_an_error_without_a_si
 	cr_assert_eq(sys_send_fds(ends[1], "x", 1, NULL, 0, 0), -EPIPE);
 }
 
+Test(sys, the_last_message_arrives_although_its_sender_left_one_unread)
+{
+	int ends[2];
+	char byte = 0;
+
+	socket_pair(ends);
+	cr_assert_eq(sys_send_fds(ends[1], "u", 1, NULL, 0, 0), 0);
+	cr_assert_eq(sys_send_fds(ends[0], "l", 1, NULL, 0, 0), 0);
+	close(ends[0]);
+	cr_assert_eq(sys_recv_fds(ends[1], &byte, 1, NULL, 0, NULL, MSG_DONTWAIT), 1);
+	cr_assert_eq(byte, 'l');
+	cr_assert_eq(sys_recv_fds(ends[1], &byte, 1, NULL, 0, NULL, MSG_DONTWAIT), 0);
+}
+
 Test(sys, nothing_there_and_no_room_are_eagain_when_asked_not_to_wait)
 {
 	int ends[2], rc;

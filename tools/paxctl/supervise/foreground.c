@@ -53,7 +53,7 @@ static bool hear(int fd, int *ret_word, int flags)
 	errno = 0;
 	do
 		n = recv(fd, ret_word, sizeof(*ret_word), flags);
-	while (n < 0 && errno == EINTR);
+	while (n < 0 && (errno == EINTR || errno == ECONNRESET)); /* its last words follow the reset */
 	return n == sizeof(*ret_word);
 }
 

@@ -40,13 +40,8 @@ void keeper_ipc_hang_up(int socket)
 
 static int receive(int socket, int flags, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n)
 {
-	ssize_t n;
+	ssize_t n = sys_recv_fds(socket, ret, sizeof(*ret), fds, IPC_FDS_MAX, ret_n, flags);
 
-	do
-		n = sys_recv_fds(socket, ret, sizeof(*ret), fds, IPC_FDS_MAX, ret_n, flags);
-	while (n == -EINTR);
-	if (n == -ECONNRESET)
-		return 0;
 	if (n <= 0)
 		return (int)n;
 	if (n == sizeof(*ret) && ret->version == IPC_VERSION)

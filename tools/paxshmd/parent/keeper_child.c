@@ -169,7 +169,7 @@ void keeper_child_stop(struct keeper_child *k)
 
 int keeper_child_failed(struct keeper_child *k, char *why)
 {
-	ssize_t n = recv(k->fd, why, CONFIG_WHY - 1, MSG_DONTWAIT);
+	ssize_t n = sys_recv_fds(k->fd, why, CONFIG_WHY - 1, NULL, 0, NULL, MSG_DONTWAIT);
 
 	keeper_child_stop(k);
 	if (n > 0)

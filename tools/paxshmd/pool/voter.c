@@ -144,7 +144,7 @@ static void take_reports(struct voter *v, struct owner_name *ret)
 {
 	struct journal_report report;
 
-	while (recv(v->link_fd, &report, sizeof(report), MSG_DONTWAIT) == sizeof(report)) {
+	while (sys_recv_fds(v->link_fd, &report, sizeof(report), NULL, 0, NULL, MSG_DONTWAIT) == sizeof(report)) {
 		if (report.error)
 			v->outcome = report;
 		else
