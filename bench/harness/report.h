@@ -17,11 +17,11 @@
 
 #include "bench/harness/series.h"
 
-#define ROWS_MAX 512u
+#define ROWS_MAX 1024u
 #define BESIDE_PARTS 3u
 
 struct row {
-	char bench[32], metric[40], unit[12];
+	char bench[40], metric[40], unit[12];
 	double p50, p90, p99, p999, max;
 	uint64_t n;
 	char limit_name[48]; /* "": there is none */
@@ -52,7 +52,7 @@ struct report {
 	bool lost; /* what was told did not all get out */
 	struct report_header header;
 	bool told_header;
-	char last_bench[32];
+	char last_bench[40];
 	struct row rows[ROWS_MAX];
 	unsigned n;
 	uint64_t errors;

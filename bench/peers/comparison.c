@@ -23,6 +23,10 @@ const struct peer *const peers[PEERS] = {
 	[RWLOCK] = &peer_rwlock,
 };
 
+static const struct {
+	const char *name, *title;
+} details[DETAILS] = { { "pairs", "pairs/s" }, { "wait", "longest wait" }, { "frames", "frames" } };
+
 /* ---- figures ---- */
 
 struct text comparison_bench(enum placement placement, const char *table)
@@ -35,11 +39,11 @@ struct text comparison_bench(enum placement placement, const char *table)
 	return t;
 }
 
-struct text comparison_frames_bench(enum placement placement, unsigned work)
+struct text comparison_detail(enum placement placement, unsigned work, enum detail detail)
 {
 	struct text t = comparison_bench(placement, works[work].pattern.name);
 
-	snprintf(t.is + strlen(t.is), sizeof(t.is) - strlen(t.is), "-frames");
+	snprintf(t.is + strlen(t.is), sizeof(t.is) - strlen(t.is), "-%s", details[detail].name);
 	return t;
 }
 
@@ -81,15 +85,29 @@ static struct text number(double value)
 	return isfinite(value) ? scaled(value, units, ARRAY_LEN(units)) : (struct text){ "-" };
 }
 
+static struct text duration(double seconds)
+{
+	static const char *const units[] = { " ns", " us", " ms", " s" };
+
+	return scaled(seconds * (double)NS_PER_S, units, ARRAY_LEN(units));
+}
+
+/* A value of the row, which may be NULL. */
+static struct text row_text(const struct row *row, bool is_p99)
+{
+	double value = !row ? NAN : is_p99 ? row->p99 : row->p50;
+	bool is_time = isfinite(value) && strlen(row->unit) == 2 && row->unit[1] == 's'; /* ns, us or ms */
+
+	return is_time ? duration(value * ps_in(row->unit) / ps_in("s")) : number(value);
+}
+
 struct text comparison_text(unsigned work, double figure)
 {
-	static const char *const times[] = { " ns", " us", " ms", " s" };
-
 	if (isnan(figure))
 		return (struct text){ "ERRORS" };
 	if (figure == 0)
 		return (struct text){ "-" };
-	return works[work].unit ? scaled(figure * (double)NS_PER_S, times, ARRAY_LEN(times)) : number(figure);
+	return works[work].unit ? duration(figure) : number(figure);
 }
 
 /* What a figure of this work is: "time", "pairs/s" or "turns/s". */
@@ -209,25 +227,29 @@ static void put_cell(unsigned peer, const char *text, FILE *out)
 	print_to(out, " %*s", MAX(FIGURE_COLUMNS, (int)strlen(peers[peer]->id)), text);
 }
 
+static void put_further(const struct comparison *c, const char *bench, const char *name, bool is_p99, const char *mark,
+			FILE *out)
+{
+	if (!has_line(c, bench))
+		return;
+	print_to(out, "%s%-9s %-7s", mark, "", name);
+	for (unsigned i = 0; i < PEERS; i++)
+		if (is_ready(c, i))
+			put_cell(i, row_text(find_row(c, bench, i), is_p99).is, out);
+	print_to(out, "\n");
+}
+
 static void put_work(const struct comparison *c, enum placement placement, unsigned work, const char *mark, FILE *out)
 {
-	struct text frames = comparison_frames_bench(placement, work);
-
 	print_to(out, "%s%-9s %-7s", mark, works[work].pattern.name, comparison_unit(work));
 	for (unsigned i = 0; i < PEERS; i++)
 		if (is_ready(c, i))
 			put_cell(i, comparison_text(work, comparison_figure(c, placement, work, i)).is, out);
 	print_to(out, "\n");
-	if (!has_line(c, frames.is))
-		return;
-	print_to(out, "%s%-9s %-7s", mark, "", "frames");
-	for (unsigned i = 0; i < PEERS; i++) {
-		const struct row *row = find_row(c, frames.is, i);
-
-		if (is_ready(c, i))
-			put_cell(i, number(row ? row->p50 : NAN).is, out);
-	}
-	print_to(out, "\n");
+	if (placement == PLACEMENT_BUSY && works[work].unit)
+		put_further(c, comparison_bench(placement, works[work].pattern.name).is, "p99", true, mark, out);
+	for (enum detail detail = 0; detail < DETAILS; detail++)
+		put_further(c, comparison_detail(placement, work, detail).is, details[detail].name, false, mark, out);
 }
 
 static void put_placement(const struct comparison *c, enum placement placement, const char *mark, FILE *out)
@@ -325,20 +347,39 @@ void comparison_print(const struct comparison *c, struct report *r)
 
 /* ---- Markdown ---- */
 
-static void put_markdown_work(const struct comparison *c, unsigned work, FILE *out)
+static void put_markdown_further(const struct comparison *c, const char *bench, const char *title, bool is_p99,
+				 FILE *out)
 {
-	bool rate = !works[work].unit;
-
-	print_to(out, "| %s%s%s |", works[work].title, rate ? ", " : "", rate ? comparison_unit(work) : "");
+	if (!has_line(c, bench))
+		return;
+	print_to(out, "| ... %s |", title);
 	for (unsigned i = 0; i < PEERS; i++)
 		if (comparison_shows(c, i))
-			print_to(out, " %s |", comparison_text(work, comparison_figure(c, PLACEMENT_FREE, work, i)).is);
+			print_to(out, " %s |", row_text(find_row(c, bench, i), is_p99).is);
 	print_to(out, "\n");
 }
 
-static void put_markdown_table(const struct comparison *c, FILE *out)
+static void put_markdown_work(const struct comparison *c, enum placement placement, unsigned work, FILE *out)
 {
-	print_to(out, "| |");
+	bool rate = !works[work].unit, is_portable = placement == PLACEMENT_WIRE && works[work].waits_for_wire;
+
+	print_to(out, "| %s%s%s%s |", works[work].title, rate ? ", " : "", rate ? comparison_unit(work) : "",
+		 is_portable ? "" : " (P)");
+	for (unsigned i = 0; i < PEERS; i++)
+		if (comparison_shows(c, i))
+			print_to(out, " %s |", comparison_text(work, comparison_figure(c, placement, work, i)).is);
+	print_to(out, "\n");
+	if (placement == PLACEMENT_BUSY && !rate)
+		put_markdown_further(c, comparison_bench(placement, works[work].pattern.name).is, "99th percentile",
+				     true, out);
+	for (enum detail detail = 0; detail < DETAIL_FRAMES; detail++)
+		put_markdown_further(c, comparison_detail(placement, work, detail).is, details[detail].title, false,
+				     out);
+}
+
+static void put_markdown_table(const struct comparison *c, enum placement placement, FILE *out)
+{
+	print_to(out, "| %s |", placement_title(c, placement).is);
 	for (unsigned i = 0; i < PEERS; i++)
 		if (comparison_shows(c, i))
 			print_to(out, " %s |", peers[i]->name);
@@ -347,14 +388,12 @@ static void put_markdown_table(const struct comparison *c, FILE *out)
 		if (comparison_shows(c, i))
 			print_to(out, "--:|");
 	print_to(out, "\n");
+	for (unsigned work = 0; work < WORKS; work++) /* those that do not depend on the processor come first */
+		if (has_work(c, placement, work) && works[work].waits_for_wire)
+			put_markdown_work(c, placement, work, out);
 	for (unsigned work = 0; work < WORKS; work++)
-		if (has_work(c, PLACEMENT_FREE, work))
-			put_markdown_work(c, work, out);
-	print_to(out, "| replicates; encrypts |");
-	for (unsigned i = 0; i < PEERS; i++)
-		if (comparison_shows(c, i))
-			print_to(out, " %s; %s |", yes_no(peers[i]->replicates), yes_no(peers[i]->encrypts));
-	print_to(out, "\n");
+		if (has_work(c, placement, work) && !works[work].waits_for_wire)
+			put_markdown_work(c, placement, work, out);
 }
 
 static void put_versions(const struct comparison *c, FILE *out)
@@ -377,8 +416,16 @@ static void put_markdown(const struct comparison *c, FILE *out)
 {
 	const struct report_header *h = &c->report->header;
 
-	put_markdown_table(c, out);
-	print_to(out, "\nA turn is a change of holder. A dash: the peer cannot do that work.\n"
+	put_markdown_table(c, has_placement(c, PLACEMENT_WIRE) ? PLACEMENT_WIRE : PLACEMENT_FREE, out);
+	print_to(out, "| replicates; encrypts |");
+	for (unsigned i = 0; i < PEERS; i++)
+		if (comparison_shows(c, i))
+			print_to(out, " %s; %s |", yes_no(peers[i]->replicates), yes_no(peers[i]->encrypts));
+	print_to(out, "\n\n");
+	if (has_placement(c, PLACEMENT_BUSY))
+		put_markdown_table(c, PLACEMENT_BUSY, out);
+	print_to(out, "\n(P): the figure depends on the processor, which all nodes share here.\n"
+		      "A turn is a change of holder. A dash: the peer cannot do that work.\n"
 		      "After a death, Redis and etcd wait for the end of a lease, here of 1 s and 2 s.\n");
 	print_to(out, "Measured by `paxbench peers` on %s, %s; pinning: %s.\nKeys: absolute paths of %zu bytes.\n",
 		 h->machine, h->kernel, h->pinning, PEER_KEY);

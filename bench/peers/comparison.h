@@ -27,9 +27,12 @@ struct text {
 	char is[WORKER_WHY + 96];
 };
 
+/* Rows that accompany the figure of a work. */
+enum detail { DETAIL_PAIRS, DETAIL_WAIT, DETAIL_FRAMES, DETAILS };
+
 /* The `bench` of rows: "peers-cold", "peers-ratios-wire"; "peers-cold-frames". */
 struct text comparison_bench(enum placement placement, const char *table);
-struct text comparison_frames_bench(enum placement placement, unsigned work);
+struct text comparison_detail(enum placement placement, unsigned work, enum detail detail);
 
 /* Whether the peer is in the Markdown table and the picture. */
 bool comparison_shows(const struct comparison *c, unsigned peer);

@@ -193,12 +193,30 @@ static void report_figures(struct column *col, struct report *r)
 
 static void report_frames(const struct column *col, struct report *r)
 {
-	struct text bench = comparison_frames_bench(col->placement, col->work);
+	struct text bench = comparison_detail(col->placement, col->work, DETAIL_FRAMES);
 
 	for (const struct cell *c = col->cell; c < col->cell + PEERS; c++)
 		if (c->frames && c->operations && !c->series->errors)
 			report_value(r, bench.is, c->peer->name, "frames", (double)c->frames / (double)c->operations,
 				     c->operations, NULL, NAN);
+}
+
+/* Changes of holder alone would hide both how much an unfair lock does, and how long it starves a program. */
+static void report_pairs_and_waits(const struct column *col, struct report *r)
+{
+	for (const struct cell *c = col->cell; c < col->cell + PEERS; c++) {
+		double rate[ROUNDS];
+
+		if (!c->series || c->series->errors || c->pattern->figure != FIGURE_TURNS)
+			continue;
+		for (unsigned i = 0; i < ROUNDS; i++)
+			rate[i] =
+				(double)c->series->round[i].seen.n * (double)NS_PER_S / (double)c->series->round[i].ns;
+		report_value(r, comparison_detail(col->placement, col->work, DETAIL_PAIRS).is, c->peer->name, "1/s",
+			     median(rate, ROUNDS), ROUNDS, NULL, NAN);
+		report_value(r, comparison_detail(col->placement, col->work, DETAIL_WAIT).is, c->peer->name, "ms",
+			     series_median(c->series, 1) / ps_in("ms"), ROUNDS, NULL, NAN);
+	}
 }
 
 static void keep_ratios(const struct column *col, struct ratio_rows *rows)
@@ -263,6 +281,7 @@ static void measure_placement(struct bench *b, const struct comparison *c, enum 
 		column_measure(&col, b->seconds);
 		report_figures(&col, &b->report);
 		report_frames(&col, &b->report);
+		report_pairs_and_waits(&col, &b->report);
 		keep_ratios(&col, &rows);
 		column_end(&col);
 	}

@@ -13,12 +13,25 @@
 #define HOSTS_CORE 0
 #define WIRE_CORE 1
 
-const char *const placement_names[PLACEMENTS] = { "free", "one-core", "wire" };
+const char *const placement_names[PLACEMENTS] = { "free", "busy", "one-core", "wire" };
 
 static enum placement current;
 static struct crew spinners;
 
-/* ---- keeping cores awake ---- */
+static bool is_on_one_core(void)
+{
+	return current == PLACEMENT_ONE_CORE || current == PLACEMENT_WIRE;
+}
+
+/* ---- keeping cores awake, or busy ---- */
+
+static void *compute(void *core)
+{
+	worker_pin(0, (int)(intptr_t)core);
+	for (;;)
+		__asm__ volatile("");
+	return NULL;
+}
 
 /* It yields because SCHED_IDLE makes way at once only within its own group of the scheduler. */
 static void *spin(void *core)
@@ -45,12 +58,15 @@ static void take_least_weight(void)
 
 static void start_spinning(struct worker *w, const void *with)
 {
+	bool is_busy = current == PLACEMENT_BUSY;
 	pthread_t thread;
 
 	(void)w, (void)with;
-	take_least_weight();
-	for (intptr_t core = 0; core < (intptr_t)placement_cores(); core++)
-		pthread_create(&thread, NULL, spin, (void *)core); /* NOLINT(performance-no-int-to-ptr) */
+	if (!is_busy)
+		take_least_weight();
+	for (intptr_t core = 0; core < (is_busy ? worker_cores() : (int)placement_cores()); core++)
+		/* NOLINTNEXTLINE(performance-no-int-to-ptr) */
+		pthread_create(&thread, NULL, is_busy ? compute : spin, (void *)core);
 }
 
 /* ---- placements ---- */
@@ -59,7 +75,7 @@ unsigned placement_cores(void)
 {
 	unsigned cores = (unsigned)worker_cores();
 
-	if (current != PLACEMENT_FREE)
+	if (is_on_one_core())
 		return 1;
 	return crew_pins ? MIN(cores, PEER_HOSTS) : cores;
 }
@@ -92,14 +108,13 @@ void placement_put(pid_t pid, int core)
 	char path[32];
 
 	snprintf(path, sizeof(path), "/proc/%d/task", (int)pid);
-	DIR *threads = crew_pins || current != PLACEMENT_FREE ? opendir(path) : NULL;
+	DIR *threads = crew_pins || is_on_one_core() ? opendir(path) : NULL;
 
 	if (!threads)
 		return;
 	for (const struct dirent *thread; (thread = readdir(threads));)
 		if (isdigit((unsigned char)thread->d_name[0]))
-			worker_pin((pid_t)strtol(thread->d_name, NULL, 10),
-				   current == PLACEMENT_FREE ? core : HOSTS_CORE);
+			worker_pin((pid_t)strtol(thread->d_name, NULL, 10), is_on_one_core() ? HOSTS_CORE : core);
 	closedir(threads);
 }
 

@@ -3,6 +3,7 @@
  * placement: where the servers and programs of all peers run.
  *
  *	free       where the scheduler puts them, or as --pin says
+ *	busy       the same, while a thread computes on each core, as the ranks of a job do
  *	one core   all on the first core, which shows the total work
  *	wire       the same, and the second core delays all packets (wire.h), which shows the critical path
  *
@@ -15,11 +16,11 @@
 
 #include "bench/peers/peer.h"
 
-enum placement { PLACEMENT_FREE, PLACEMENT_ONE_CORE, PLACEMENT_WIRE, PLACEMENTS };
+enum placement { PLACEMENT_FREE, PLACEMENT_BUSY, PLACEMENT_ONE_CORE, PLACEMENT_WIRE, PLACEMENTS };
 
 extern const char *const placement_names[PLACEMENTS];
 
-/* A process that was put on one core stays there, so PLACEMENT_FREE must come first. PLACEMENT_WIRE needs wire_open().
+/* A process that was put on one core stays there, so placements must come in this order. PLACEMENT_WIRE needs wire_open().
  * 0, or -errno and a line on standard error. */
 int placement_begin(enum placement placement, uint64_t delay_ns);
 void placement_end(void);

@@ -104,10 +104,12 @@ static enum step contended_pair(struct program *p, struct worker *w, const struc
 {
 	struct exclusion *section = &p->sections[lock->number];
 	enum figure figure = p->pattern->figure;
-	uint64_t asked_ns = figure == FIGURE_HANDOFF ? now_ns() : 0;
+	uint64_t asked_ns = figure == FIGURE_PAIRS ? 0 : now_ns();
 
 	if (!p->calls->acquire(w, lock))
 		return STEP_FAILED;
+	if (figure == FIGURE_TURNS)
+		histogram_add(&w->seen, (now_ns() - asked_ns) * PS_PER_NS);
 	enum visit visit = figure == FIGURE_HANDOFF
 				   ? time_handoff(p, w, section, asked_ns)
 				   : exclusion_visit(section, w->index, lock->shared, p->pattern->hold_ns);

@@ -27,7 +27,7 @@ enum figure {
 	FIGURE_DEATH,   /* the same from a holder's death (death.h) */
 	FIGURE_PAIRS,   /* pairs a second */
 	FIGURE_BATCHES, /* pairs a second, of which many are in flight (cell.c) */
-	FIGURE_TURNS    /* changes of holder a second. A lock gains nothing there from starving the other programs. */
+	FIGURE_TURNS /* changes of holder a second, which starving others does not raise; and the wait of each acquire */
 };
 
 /* It has no pointers, because the ranks of MPI read it from a file. */

@@ -31,6 +31,7 @@ struct work {
 	const char *unit;    /* of its rows; NULL: a rate */
 	unsigned programs;   /* 0: as --processes says */
 	unsigned placements; /* bit i: it is measured in placement i, unless the command line says otherwise */
+	bool waits_for_wire; /* on the wire, its figure is mostly that delay; the others depend on the processor */
 	bool frames;         /* they are counted */
 };
 

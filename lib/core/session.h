@@ -38,11 +38,12 @@ struct paxshm_session {
 	struct arena *arena;
 	struct session_rings *rings;
 	struct gate_view view;
-	uint32_t slot, host; /* slot 0: the session has no rings and cannot ask the agent */
-	uint64_t agreed;     /* atomic: the last second in which the clocks were found to agree: lease_check.h */
-	uint32_t ended;      /* atomic: 0 → enum session_end, once. Stale 0: one more look is made */
-	bool biased;         /* handles may belong to one thread: bias.h */
-	bool look_only;      /* PAXSHM_LOOK: acquires nothing */
+	uint32_t slot, host;      /* slot 0: the session has no rings and cannot ask the agent */
+	uint64_t agreed;          /* atomic: the last second in which the clocks were found to agree: lease_check.h */
+	uint32_t ended;           /* atomic: 0 → enum session_end, once. Stale 0: one more look is made */
+	bool biased;              /* handles may belong to one thread: bias.h. Under the mutex */
+	uint32_t unbiased_enters; /* under the mutex */
+	bool look_only;           /* PAXSHM_LOOK: acquires nothing */
 	bool interruptible;
 
 	/* Written when the session is opened. */

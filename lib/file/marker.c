@@ -20,12 +20,21 @@ int marker_resolve(const char *path, char ret[PATH_MAX])
 	return path_resolve_now(path, ret);
 }
 
-int marker_exists(const char *path)
+static int look(const char *path)
 {
 	struct stat attributes;
-	int rc = path_exists_now(path);
 
-	return rc > 0 && stat(path, &attributes) == 0 && S_ISDIR(attributes.st_mode) ? -EISDIR : rc;
+	if (stat(path, &attributes) < 0)
+		return errno == ENOENT ? 0 : -errno;
+	return S_ISDIR(attributes.st_mode) ? -EISDIR : 1;
+}
+
+int marker_exists(const char *path)
+{
+	char resolved[PATH_MAX];
+	int rc = path_resolve_now(path, resolved);
+
+	return rc < 0 ? rc : look(resolved);
 }
 
 /* Asks about the nearest folder that exists. access() and not AT_EACCESS, which glibc before 2.33 may answer from the
@@ -45,9 +54,9 @@ static int check_folder(const char *path)
 	return -ENOENT;
 }
 
-int marker_needed(const char *path)
+int marker_needed(const char *path, bool again)
 {
-	int rc = marker_exists(path);
+	int rc = again ? marker_exists(path) : look(path);
 
 	if (rc == 0 && (rc = check_folder(path)) == 0)
 		return 1;

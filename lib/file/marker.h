@@ -17,6 +17,7 @@
 #define PAXSHM_LIB_FILE_MARKER_H
 
 #include <linux/limits.h>
+#include <stdbool.h>
 
 /* As path_resolve_now(). -EISDIR: only a folder can have this path, such as "done/" or "done/.". */
 int marker_resolve(const char *path, char ret[PATH_MAX]);
@@ -25,8 +26,8 @@ int marker_resolve(const char *path, char ret[PATH_MAX]);
 int marker_exists(const char *path);
 
 /* 0: the marker exists. 1: it does not, and no reason is known why it could not be created. Otherwise an error of
- * marker_exists(), or that reason: -EACCES, -EROFS. */
-int marker_needed(const char *path);
+ * marker_exists(), or that reason: -EACCES, -EROFS. Unless `again`, it trusts what marker_resolve() has just seen. */
+int marker_needed(const char *path, bool again);
 
 #define MARKER_EXISTED 1
 

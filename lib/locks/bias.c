@@ -8,15 +8,31 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "lib/process/process_stat.h"
+
 #define TURNS_BEFORE_NAP 100u
+
+static bool membarrier(int command)
+{
+	return syscall(SYS_membarrier, command, 0, 0) == 0;
+}
 
 bool bias_register(void)
 {
 #ifdef __SANITIZE_THREAD__
 	return false;
 #else
-	return syscall(SYS_membarrier, MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED, 0, 0) == 0;
+	return membarrier(MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED);
 #endif
+}
+
+/* The barrier fails unless the process is registered already. */
+bool bias_registers_at_once(void)
+{
+	struct process_stat self;
+
+	return membarrier(MEMBARRIER_CMD_PRIVATE_EXPEDITED) || process_stat_read("/proc/self/stat", &self) < 0 ||
+	       self.threads == 1;
 }
 
 static void nap(void)
@@ -28,15 +44,19 @@ static void nap(void)
  * for less than a microsecond: a pause a thousand times as long takes its place. */
 static void barrier_everywhere(void)
 {
-	if (syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0) != 0)
+	if (!membarrier(MEMBARRIER_CMD_PRIVATE_EXPEDITED))
 		nap();
 }
 
 void bias_share(struct bias *b)
 {
-	if (b->shared)
+	uint32_t was = b->shared;
+
+	if (was == BIAS_SHARED)
 		return;
-	atom_store_seq_cst(&b->shared, 1u);
+	atom_store_seq_cst(&b->shared, BIAS_SHARED);
+	if (was == BIAS_DEFERRED)
+		return;
 	barrier_everywhere();
 	/* Acquire: pairs with the release in bias_leave(). The thread inside may have been preempted. */
 	for (unsigned turn = 0; atom_load_acquire(&b->inside); turn++)

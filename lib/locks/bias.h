@@ -5,14 +5,14 @@
  *
  *   thread   the thread that may enter alone, or BIAS_NOBODY. Written once, under the mutex
  *   inside   1 while that thread is in the handle: a few instructions that neither take a lock nor wait
- *   shared   0 → 1, once, under the mutex: from now on all threads take the mutex
+ *   shared   unless it is 0, all threads take the mutex. BIAS_DEFERRED → 0 → BIAS_SHARED, under the mutex
  *
  * The thread stores `inside`, then loads `shared`; another one stores `shared`, then loads `inside`. Between its two
  * steps the other one calls membarrier(2), which makes every thread of the process execute a full barrier. So either
  * the thread sees `shared`, or the other one sees `inside` and waits until it is 0.
  *
- * Without that system call, and under ThreadSanitizer, which does not know this barrier, every handle is shared from
- * the start.
+ * A handle is BIAS_DEFERRED until the process has registered for that system call. It stays so under ThreadSanitizer,
+ * which does not know this barrier.
  */
 #ifndef PAXSHM_LIB_LOCKS_BIAS_H
 #define PAXSHM_LIB_LOCKS_BIAS_H
@@ -23,6 +23,8 @@
 #include "lib/base/base.h"
 
 #define BIAS_NOBODY UINT64_MAX
+
+enum { BIAS_SHARED = 1, BIAS_DEFERRED };
 
 struct bias {
 	uint64_t thread;
@@ -46,8 +48,11 @@ static inline uint64_t bias_this_thread(void)
 #endif
 }
 
-/* Registers the process for membarrier(2). false: it has no such barrier; handles begin shared. */
+/* Registers the process for membarrier(2). false: it has no such barrier. */
 bool bias_register(void);
+
+/* If not, bias_register() waits about 10 ms for a grace period of RCU, because the process has threads. */
+bool bias_registers_at_once(void);
 
 /* true: this thread is alone in the handle until bias_leave(). */
 static inline bool bias_enter(struct bias *b)
@@ -76,7 +81,7 @@ void bias_share(struct bias *b);
 /* Gives a handle that no thread has used to this thread; shares one that is another thread's. */
 static inline void bias_claim(struct bias *b)
 {
-	if (b->shared || b->thread == bias_this_thread())
+	if (b->shared == BIAS_SHARED || b->thread == bias_this_thread())
 		return;
 	if (b->thread != BIAS_NOBODY)
 		bias_share(b);

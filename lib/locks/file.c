@@ -33,7 +33,7 @@ static int acquire_if_needed(struct paxshm_once *once, const struct paxshm_acqui
 {
 	int rc = paxshm_lock_acquire(once->lock, how, grant);
 
-	if (rc == 0 && (rc = marker_needed(once->marker)) <= 0)
+	if (rc == 0 && (rc = marker_needed(once->marker, true)) <= 0)
 		(void)lock_release_now(once->lock);
 	return rc;
 }
@@ -42,7 +42,7 @@ static int begin(paxshm_session *s, struct paxshm_once *once, const struct paxsh
 		 struct paxshm_grant *grant)
 {
 	char key[PAXSHM_FILE_KEY_BYTES];
-	int rc = marker_needed(once->marker);
+	int rc = marker_needed(once->marker, false);
 
 	if (rc <= 0)
 		return rc;

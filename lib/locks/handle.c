@@ -30,7 +30,7 @@ struct paxshm_lock_handle *handle_new(struct paxshm_session *s, const void *key,
 	memset(l, 0, sizeof(*l));
 	l->session = s;
 	l->mine = s->mine;
-	l->bias = (struct bias){ .thread = BIAS_NOBODY, .shared = !s->biased };
+	l->bias.thread = BIAS_NOBODY;
 	l->thread = thread;
 	l->key_len = (uint32_t)len;
 	memcpy(l->key, key, len);
@@ -41,6 +41,7 @@ void handle_link(struct paxshm_lock_handle *l)
 {
 	struct paxshm_session *s = l->session;
 
+	l->bias.shared = s->biased ? 0 : BIAS_DEFERRED;
 	l->next = s->handles;
 	l->link = &s->handles;
 	if (l->next)
@@ -155,6 +156,25 @@ static int turn_wait(struct paxshm_session *s, struct wait_limit wait_limit)
 	return rc;
 }
 
+/* A process with threads registers when the mutex has cost about as much as the registration will, and only while it
+ * keeps nobody waiting for a lock. This releases the mutex meanwhile. */
+static void bias_if_worthwhile(struct paxshm_session *s)
+{
+	if (s->biased || ++s->unbiased_enters % HANDLE_BIAS_AFTER)
+		return;
+	for (const struct paxshm_lock_handle *l = s->handles; l; l = l->next)
+		if (!l->is_name && (l->depth || l->async_slot))
+			return;
+	pthread_mutex_unlock(&s->mutex);
+	bool registered = bias_register();
+
+	pthread_mutex_lock(&s->mutex);
+	s->biased |= registered;
+	for (struct paxshm_lock_handle *l = s->handles; registered && l; l = l->next)
+		if (l->bias.shared == BIAS_DEFERRED)
+			atom_store_relaxed(&l->bias.shared, 0u);
+}
+
 int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, uint32_t flags, struct wait_limit wait_limit,
 		 uint64_t *ret_token)
 {
@@ -171,6 +191,8 @@ int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, uint32_t flags, st
 			return HANDLE_ENTERED;
 	}
 	pthread_mutex_lock(&s->mutex);
+	if (!(flags & PAXSHM_ASYNC))
+		bias_if_worthwhile(s);
 	bias_claim(&l->bias);
 	while (l->busy && rc == 0) {
 		if (l->async_slot || flags & PAXSHM_ASYNC)

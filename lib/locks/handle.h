@@ -84,6 +84,10 @@ static inline int handle_check(const struct paxshm_lock_handle *l)
 /* Names the calling thread. It is never used again: a new thread does not inherit the locks of an ended one. */
 uint64_t handle_thread_number(void);
 
+/* Acquires under the mutex between two attempts to register (bias.h). A prime, so the attempts reach each acquire of a
+ * loop in turn. */
+#define HANDLE_BIAS_AFTER 131071u
+
 /* The caller's, until handle_link(). NULL: no memory. thread: of paxshm_lock(), else 0. */
 struct paxshm_lock_handle *handle_new(struct paxshm_session *s, const void *key, size_t len, uint64_t thread);
 

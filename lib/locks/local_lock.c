@@ -120,14 +120,19 @@ void local_lock_give_back(struct paxshm_lock_handle *l)
 	call_give_back(l->session, &grant, session_agent_wait_limit(l->session));
 }
 
+void local_lock_note_queue(struct paxshm_lock_handle *l)
+{
+	if (l->gate_at && gate_top(atom_load_relaxed(&l->gate_at->word)))
+		l->queued = l->gate_count;
+}
+
 bool local_lock_hand_over(struct paxshm_lock_handle *l)
 {
 	if (gate_hand(&l->session->view, l->gate_at, l->session->slot, l->gate_count)) {
 		l->handed++;
 		return true;
 	}
-	if (gate_top(atom_load_relaxed(&l->gate_at->word)))
-		l->queued = l->gate_count;
+	local_lock_note_queue(l);
 	if (l->handed)
 		local_lock_show(l, l->shown);
 	return false;

@@ -54,6 +54,9 @@ enum local_lock local_lock_first(struct paxshm_lock_handle *l, struct paxshm_gra
 /* Leaves the handle and gives back what it acquired. */
 void local_lock_give_back(struct paxshm_lock_handle *l);
 
+/* Before a release. If others wait, the next acquire joins their queue. */
+void local_lock_note_queue(struct paxshm_lock_handle *l);
+
 /* Hands the lock to the only waiter, if it watches the gate's word. false: that is not so; notes whether there is a
  * queue. */
 bool local_lock_hand_over(struct paxshm_lock_handle *l);

@@ -172,6 +172,25 @@ int lock_acquire_within(struct paxshm_lock_handle *l, const struct paxshm_acquir
 	return got == LOCAL_LOCK_OWNED ? 0 : acquire_contended(l, how, mode, got == LOCAL_LOCK_VOID, wait_limit, grant);
 }
 
+bool lock_acquire_if_free(struct paxshm_lock_handle *l, uint32_t mode)
+{
+	static const struct paxshm_acquire never_queues = { .flags = PAXSHM_ASYNC };
+	uint64_t token;
+
+	if (handle_check(l))
+		return false;
+	struct wait_limit wait_limit = session_agent_wait_limit(l->session);
+	int rc = handle_enter(l, mode, PAXSHM_NOWAIT, wait_limit, &token);
+
+	if (rc != HANDLE_ENTERED)
+		return rc == HANDLE_REENTERED;
+	rc = acquire_locally(l, &never_queues, mode, wait_limit, NULL);
+	if (rc == 0)
+		file_refresh_if_due(l);
+	handle_leave(l, rc == 0);
+	return rc == 0;
+}
+
 static const struct paxshm_acquire defaults = PAXSHM_INIT(defaults);
 
 /* Not inlined: its stack frame would slow down calls without options. */
@@ -256,6 +275,7 @@ int lock_release_now(struct paxshm_lock_handle *l)
 		if (l->depth == 1 && rc != -ESTALE) {
 			gate = l->gate;
 			count = l->gate_count;
+			local_lock_note_queue(l);
 		}
 		atom_store_release(&l->depth, l->depth - 1);
 	}

@@ -31,6 +31,10 @@ int lock_options_check(const struct paxshm_acquire *how);
 int lock_acquire_within(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
 			struct paxshm_grant *grant);
 
+/* Acquires a lock that this host has and that is free. Unlike lock_acquire_at_once(), it also serves a new or a shared
+ * handle. It waits for no holder, and sends no request. */
+bool lock_acquire_if_free(struct paxshm_lock_handle *l, uint32_t mode);
+
 /* paxshm_lock_release() for a checked handle, without its wait for the lease after a pause. */
 int lock_release_now(struct paxshm_lock_handle *l);
 

@@ -22,7 +22,7 @@
  * ends and it is removed with all its cells, the last one outside its bucket; a waiter that is dropped costs more
  * than one that is granted the lock. So all waiters that want to share fit into the one command that makes room. Of a
  * name, what is published ends, too. */
-#define APPLY_UNDO_WORDS ((44 + 16) * SWEEP_FREES + 9 * (SWEEP_WAITS + HOSTS_MAX) + 10)
+#define APPLY_UNDO_WORDS ((33 + 16) * SWEEP_FREES + 8 * (SWEEP_WAITS + HOSTS_MAX) + 10)
 
 enum applied {
 	APPLIED_DONE,     /* took effect: see outcome and grants */

@@ -120,12 +120,12 @@ bool lock_table_hold(const struct tables *t, uint32_t row, uint16_t host, struct
 
 /* A new row, for which the memory of an older death gives way when there is no room. At most
  * KEY_CELLS of them: each brings a row and, when cells are what is short, at least one of these. */
-static uint32_t make_row(struct tables *t, struct undo *u, const void *key, uint32_t len)
+static uint32_t make_row(struct tables *t, struct undo *u, struct hashed_key key)
 {
 	uint32_t row;
 
-	while (!(row = table_insert(t, u, key, len))) {
-		uint32_t victim = died_oldest(t, key_cells(len) > t->n_cells - t->agreed.cells_used);
+	while (!(row = table_insert(t, u, key))) {
+		uint32_t victim = died_oldest(t, key_cells(key.len) > t->n_cells - t->agreed.cells_used);
 
 		if (!victim)
 			return 0;
@@ -172,13 +172,13 @@ static enum lock_outcome acquire_vacant(struct tables *t, struct undo *u, uint32
 	return LOCK_GRANTED;
 }
 
-static enum lock_outcome acquire_free(struct tables *t, struct undo *u, const struct lock_request *q, const void *key,
-				      uint32_t len, uint32_t *ret_row)
+static enum lock_outcome acquire_free(struct tables *t, struct undo *u, const struct lock_request *q,
+				      struct hashed_key key, uint32_t *ret_row)
 {
 	*ret_row = 0;
 	if (q->mode == LOCK_MODE_PR && !waits_left(t))
 		return LOCK_FULL;
-	*ret_row = make_row(t, u, key, len);
+	*ret_row = make_row(t, u, key);
 	if (!*ret_row)
 		return LOCK_FULL;
 	return acquire_vacant(t, u, *ret_row, lock_queue_vacant(token_above_floor(&t->agreed), false, 0), q);
@@ -224,13 +224,14 @@ static enum lock_outcome acquire_queue(struct tables *t, struct undo *u, uint32_
 enum lock_outcome lock_table_acquire(struct tables *t, struct undo *u, const struct lock_request *q, const void *key,
 				     uint32_t len, uint32_t *ret_row)
 {
-	uint32_t row = table_find(t, key, len);
+	struct hashed_key hashed = hashed_key(key, len);
+	uint32_t row = table_find_hashed(t, hashed);
 	struct lock_value v;
 	struct lock_hold hold;
 
 	ASSERT(lock_access_valid(q->mode, q->limit));
 	if (!row)
-		return acquire_free(t, u, q, key, len, ret_row);
+		return acquire_free(t, u, q, hashed, ret_row);
 	*ret_row = row;
 	v = table_value(t, row);
 	if (!v.delegation)

@@ -288,51 +288,65 @@ static uint32_t pool_next(const struct pool *p)
 	return *p->free ? *p->free : *p->high + 1;
 }
 
-/* Takes the index that pool_next named. `link` is its free link. */
-static void pool_take(struct pool *p, struct undo *u, uint32_t link)
+/* The three counters are neighbours. */
+static void pool_save(const struct pool *p, struct undo *u)
 {
+	undo_save(u, p->high, 3 * sizeof(*p->high));
+}
+
+/* Takes the index that pool_next named. `link` is its free link. */
+static inline void pool_take(struct pool *p, struct undo *u, uint32_t link)
+{
+	pool_save(p, u);
 	if (*p->free)
-		SET_RELEASE(u, *p->free, link);
+		atom_store_release(p->free, link);
 	else
-		SET_RELEASE(u, *p->high, *p->high + 1);
+		atom_store_release(p->high, *p->high + 1);
 	ASSERT(*p->high <= p->capacity);
-	SET_RELEASE(u, *p->used, *p->used + 1);
+	atom_store_release(p->used, *p->used + 1);
 }
 
 /* Gives an index back whose free link the caller has set to *p->free. */
-static void pool_give(struct pool *p, struct undo *u, uint32_t i)
+static inline void pool_give(struct pool *p, struct undo *u, uint32_t i)
 {
 	ASSERT(i >= 1 && i <= *p->high && *p->used > 0);
-	SET_RELEASE(u, *p->free, i);
-	SET_RELEASE(u, *p->used, *p->used - 1);
+	pool_save(p, u);
+	atom_store_release(p->free, i);
+	atom_store_release(p->used, *p->used - 1);
 }
 
 struct finding {
-	const struct key_words *key;
+	struct hashed_key key;
 	uint32_t row;
 };
 
+/* As row_has_key(), without the care of a reader. */
 static inline enum look find_at(const struct tables *t, uint64_t slot, void *with)
 {
 	struct finding *f = with;
+	const struct table_row *row = tables_row(t, f->row = slot_row(slot));
+	const char *key = f->key.bytes;
+	uint32_t len = f->key.len;
 
-	f->row = slot_row(slot);
-	row_prefetch(tables_row(t, f->row));
-	return row_has_key(t, tables_row(t, f->row), f->key) ? LOOK_FOUND : LOOK_NOTHING;
+	row_prefetch(row);
+	if (row->key_len != len || memcmp(row->key, key, MIN(len, KEY_INLINE)) != 0)
+		return LOOK_NOTHING;
+	for (uint32_t c = 0, at = KEY_INLINE; at < len; c++, at += KEY_CELL)
+		if (memcmp(tables_cell(t, row->cell[c]), key + at, MIN(len - at, KEY_CELL)) != 0)
+			return LOOK_NOTHING;
+	return LOOK_FOUND;
 }
 
-static uint32_t find_row(const struct tables *t, const struct key_words *key)
+uint32_t table_find_hashed(const struct tables *t, struct hashed_key key)
 {
 	struct finding f = { .key = key };
 
-	return slots_look(t, key->hash, find_at, &f) == LOOK_FOUND ? f.row : 0;
+	return slots_look(t, key.hash, find_at, &f) == LOOK_FOUND ? f.row : 0;
 }
 
 uint32_t table_find(const struct tables *t, const void *key, uint32_t len)
 {
-	struct key_words k;
-
-	return key_words_init(&k, key, len) ? find_row(t, &k) : 0;
+	return len && len <= KEY_MAX ? table_find_hashed(t, hashed_key(key, len)) : 0;
 }
 
 /* Fills the hidden copy and shows it. Each word with release: a reader who meets one of them in a
@@ -355,35 +369,33 @@ static void store_words(struct undo *u, uint64_t *to, const uint64_t *words, uin
 		atom_store_release(&to[i], words[i]);
 }
 
-/* Takes cells for what does not fit into the row, and writes the key. */
-static void row_write_key(struct tables *t, struct undo *u, struct table_row *row, const struct key_words *k)
+/* Takes cells for what does not fit into the row, and writes the key. The row is saved. */
+static void row_write_key(struct tables *t, struct undo *u, struct table_row *row, struct hashed_key key)
 {
 	struct pool cells = pool_of_cells(t);
-	const uint64_t *rest = k->words + KEY_INLINE_WORDS;
+	uint64_t words[KEY_WORDS] = { 0 };
 
-	store_words(u, row->key, k->words, KEY_INLINE_WORDS);
-	for (uint32_t c = 0; c < KEY_CELLS; c++, rest += KEY_CELL_WORDS) {
+	memcpy(words, key.bytes, key.len);
+	store_words(NULL, row->key, words, KEY_INLINE_WORDS);
+	for (uint32_t c = 0; c < KEY_CELLS; c++) {
 		uint32_t i = 0;
 
-		if (c < key_cells(k->len)) {
+		if (c < key_cells(key.len)) {
 			i = pool_next(&cells);
 			pool_take(&cells, u, (uint32_t)*tables_cell(t, i));
-			store_words(u, tables_cell(t, i), rest, KEY_CELL_WORDS);
+			store_words(u, tables_cell(t, i), &words[KEY_INLINE_WORDS + c * KEY_CELL_WORDS],
+				    KEY_CELL_WORDS);
 		}
-		if (row->cell[c] != i)
-			SET_RELEASE(u, row->cell[c], i);
+		atom_store_release(&row->cell[c], i);
 	}
 }
 
-static void row_free_cells(struct tables *t, struct undo *u, struct table_row *row, uint32_t n)
+static void cell_free(struct tables *t, struct undo *u, uint32_t i)
 {
 	struct pool cells = pool_of_cells(t);
 
-	for (uint32_t c = n; c-- > 0;) { /* last first: they are taken again in the same order */
-		SET_RELEASE(u, *tables_cell(t, row->cell[c]), (uint64_t)*cells.free);
-		pool_give(&cells, u, row->cell[c]);
-		SET_RELEASE(u, row->cell[c], 0);
-	}
+	SET_RELEASE(u, *tables_cell(t, i), (uint64_t)*cells.free);
+	pool_give(&cells, u, i);
 }
 
 /* A slot: the n-th of a bucket, `distance` behind the one where its key belongs. */
@@ -452,29 +464,26 @@ static void slot_free(struct tables *t, struct undo *u, uint32_t i)
 		set_reach(u, p.home, reach);
 }
 
-uint32_t table_insert(struct tables *t, struct undo *u, const void *key, uint32_t len)
+uint32_t table_insert(struct tables *t, struct undo *u, struct hashed_key key)
 {
 	struct pool rows = pool_of_rows(t), cells = pool_of_cells(t);
-	struct key_words k;
-	bool fits = key_words_init(&k, key, len);
 
-	ASSERT(fits);
-	ASSERT(find_row(t, &k) == 0);
-	if (pool_left(&rows) == 0 || pool_left(&cells) < key_cells(len))
+	ASSERT(key.len >= 1 && key.len <= KEY_MAX);
+	ASSERT(table_find_hashed(t, key) == 0);
+	if (pool_left(&rows) == 0 || pool_left(&cells) < key_cells(key.len))
 		return 0;
 
 	uint32_t i = pool_next(&rows);
 	struct table_row *row = tables_row(t, i);
 
-	key_words_pad(&k);
-	pool_take(&rows, u, row->next);
 	ASSERT(row->key_len == 0);
-	SET(u, row->queue_head, 0);
-	SET(u, row->queue_tail, 0);
-	row_write_key(t, u, row, &k);
-	row_show(u, row, &(struct lock_value){ 0 });
-	SET_RELEASE(u, row->key_len, len); /* from here on a reader of rows sees it */
-	slot_take(t, u, k.hash, i);        /* from here on a lookup finds it */
+	undo_save(u, row, sizeof(*row));
+	pool_take(&rows, u, row->next);
+	row->queue_head = row->queue_tail = 0;
+	row_write_key(t, u, row, key);
+	row_show(NULL, row, &(struct lock_value){ 0 });
+	atom_store_release(&row->key_len, key.len); /* from here on a reader of rows sees it */
+	slot_take(t, u, key.hash, i);               /* from here on a lookup finds it */
 	return i;
 }
 
@@ -489,11 +498,17 @@ void table_remove(struct tables *t, struct undo *u, uint32_t i)
 	ASSERT(!table_value_cell(t, i));
 	ASSERT(!row->queue_head && !row->queue_tail); /* nor links of the died list */
 	slot_free(t, u, i);
+	undo_save(u, row, offsetof(struct table_row, value));
+	if (n_cells)
+		undo_save(u, row->cell, sizeof(row->cell));
 	/* Before the key changes: who reads it looks at seq afterwards. */
-	SET_RELEASE(u, row->key_len, 0);
-	SET_RELEASE(u, row->seq, row->seq + 1);
-	row_free_cells(t, u, row, n_cells);
-	SET_RELEASE(u, row->next, *rows.free);
+	atom_store_release(&row->key_len, 0u);
+	atom_store_release(&row->seq, row->seq + 1);
+	for (uint32_t c = n_cells; c-- > 0;) { /* last first: they are taken again in the same order */
+		cell_free(t, u, row->cell[c]);
+		atom_store_release(&row->cell[c], 0u);
+	}
+	atom_store_release(&row->next, *rows.free);
 	pool_give(&rows, u, i);
 }
 
@@ -537,8 +552,7 @@ void table_set_value_cell(struct tables *t, struct undo *u, uint32_t i, const vo
 		SET_RELEASE(u, row->cell[VALUE_CELL], 0);
 	SET_RELEASE(u, row->seq, row->seq + 2); /* shows the same copy */
 	if (!len && cell) {
-		SET_RELEASE(u, *tables_cell(t, cell), (uint64_t)*cells.free);
-		pool_give(&cells, u, cell);
+		cell_free(t, u, cell);
 	} else if (len) {
 		if (!cell) {
 			cell = pool_next(&cells);

@@ -183,12 +183,24 @@ static inline uint64_t claim_word(uint64_t hash, uint32_t gen, uint32_t slot, un
 
 /* ---- the writer ---- */
 
+struct hashed_key {
+	const void *bytes;
+	uint32_t len;
+	uint64_t hash; /* key_hash() */
+};
+
+static inline struct hashed_key hashed_key(const void *key, uint32_t len)
+{
+	return (struct hashed_key){ key, len, key_hash(key, len) };
+}
+
 /* The row of a key, or 0. */
 uint32_t table_find(const struct tables *t, const void *key, uint32_t len);
+uint32_t table_find_hashed(const struct tables *t, struct hashed_key key);
 
 /* A new row, its value all zeros, not yet in `died` list or anything else. 0: no row or no cell is
  * left. The key must not be there. */
-uint32_t table_insert(struct tables *t, struct undo *u, const void *key, uint32_t len);
+uint32_t table_insert(struct tables *t, struct undo *u, struct hashed_key key);
 
 /* Takes the row out of its slot and frees it and its cells. It must have no queue and no value, and
  * must not be in the died list any more. */

@@ -13,6 +13,7 @@
 #define KEY_WORDS (KEY_INLINE_WORDS + KEY_CELLS * KEY_CELL_WORDS)
 
 _Static_assert(KEY_WORDS * 8 >= KEY_MAX, "the longest key has room");
+_Static_assert(KEY_INLINE == KEY_CELL, "row_hash() takes the row for the first cell");
 
 /* ---- a key as words: padded with zeros, so that equal keys are equal words ---- */
 
@@ -51,14 +52,6 @@ static inline bool key_words_init(struct key_words *k, const void *key, uint32_t
 	}
 	k->hash = h;
 	return true;
-}
-
-/* Clears what comes behind the key: for writing it whole. */
-static inline void key_words_pad(struct key_words *k)
-{
-	uint32_t used = (k->len + 7) / 8;
-
-	memset(k->words + used, 0, (KEY_WORDS - used) * sizeof(k->words[0]));
 }
 
 /* ---- rows, for both sides ---- */
@@ -144,14 +137,20 @@ static inline void row_copy_key(const struct tables *t, const struct table_row *
  * filled anew. */
 static inline uint64_t row_hash(const struct tables *t, const struct table_row *row)
 {
-	unsigned char key[KEY_MAX];
+	const uint64_t *word = row->key;
+	uint32_t left = row->key_len;
 
-	if (row->key_len <= KEY_SHORT)
-		return key_short_hash(row->key[0], row->key[1], row->key_len);
-	if (row->key_len <= KEY_INLINE)
-		return key_hash(row->key, row->key_len);
-	row_copy_key(t, row, row->key_len, key);
-	return key_hash(key, row->key_len);
+	if (left <= KEY_SHORT)
+		return key_short_hash(word[0], word[1], left);
+	uint64_t h = hash_begin(0, left);
+
+	for (uint32_t c = 0;; word = tables_cell(t, row->cell[c++])) {
+		for (const uint64_t *end = word + MIN(left, KEY_CELL) / 8; word < end; word++)
+			h = hash_mix(h ^ *word);
+		if (left <= KEY_CELL)
+			return left % 8 ? hash_tail(h, *word, left % 8) : h;
+		left -= KEY_CELL;
+	}
 }
 
 #endif

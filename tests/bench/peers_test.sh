@@ -58,14 +58,14 @@ unable() {
 # shellcheck disable=SC2086
 "$BUILD/paxbench" peers $quick --json --save saved --plot saved >out 2>err || fail "exit $?"
 left_nothing 'a whole run'
-wire=cold-wire
+wire='cold-wire ranks-wire-wait'
 if grep 'skipped "wire"' err; then
 	not_tried 'paxbench peers on the wire'
 	says saved/peers.md '^Not measured: the wire: '
 	wire=
 fi
 # shellcheck disable=SC2086
-all() { measured "$1" again ranks keys cold cold-one-core programs hot $wire; }
+all() { measured "$1" again ranks ranks-pairs ranks-wait keys cold cold-busy handoff-busy cold-one-core programs hot $wire; }
 for hosts in voters observers; do
 	all "paxshm, $hosts"
 	measured "paxshm, $hosts" shared catalogue death flight cold-frames cold-one-core-frames
@@ -75,6 +75,7 @@ measured 'flock, one host' shared catalogue death
 unable 'flock, one host' flight cold-frames
 ratio 'shared, observer' 'pthread rwlock'
 says out '"peers-cold","metric":"paxshm, voters",.*"limit_name":"polling tcp","limit":[0-9]'
+says saved/peers.md '^| \.\.\. 99th percentile | [0-9.]* [mun]*s |'
 says saved/peers.md '^| replicates; encrypts | yes; yes | .* no; no |$'
 
 if command -v redis-server >/dev/null && pkg-config --exists hiredis; then

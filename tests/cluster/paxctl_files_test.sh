@@ -196,6 +196,7 @@ once_runs_once() {
 	if strace -o /dev/null true 2>/dev/null; then
 		status statx 0 strace -s 999 -e trace=statx paxctl once cache/of/all/filled -- false
 		says statx 'statx\(AT_FDCWD, ".*/cache/of/all", AT_STATX_FORCE_SYNC'
+		[ "$(grep -c FORCE_SYNC err)" = 4 ] || fail "not one refresh for each directory that the path names: $(cat err)"
 		status 'statx after a lock' 0 strace -f -s 999 -e trace=statx paxctl lock --file cache/of/none -- true
 		says 'statx after a lock' 'statx\(AT_FDCWD, ".*/cache/of", AT_STATX_FORCE_SYNC'
 		status open 0 strace -s 999 -e trace=statx,openat -e inject=statx:error=ENOSYS \

@@ -71,6 +71,19 @@ class BothLocks(WithFile):
         self.assert_free()
         self.assertTrue(self.flock_is_free())
 
+    def test_a_lock_that_the_host_has_costs_only_the_system_calls_for_its_file(self):
+        if subprocess.call("strace -o /dev/null true 2>/dev/null", shell=True):
+            self.not_tried("the system calls of a lock (strace is missing, or may not trace)")
+        code = ("import os, sys, threading, paxshm\n"
+                "threading.Thread(target=threading.Event().wait, daemon=True).start()\n"
+                "for lock in [paxshm.FileLock(sys.argv[1])] * 9 + [paxshm.Lock(sys.argv[1])] * 9:\n"
+                "    with lock: os.getppid()\n"
+                "    os.getpgrp()")
+        log = self.folder() + "/calls"
+        subprocess.check_call(["strace", "-o", log, sys.executable, "-c", code, self.path], env=on_host(2))
+        blocks = [text.count("\n") - 2 for text in Path(log).read_text().split("getpgrp(")[1:-1]]
+        self.assertEqual((min(blocks[:8]), min(blocks[9:])), (self.path.count("/") + 5, 0))
+
     def test_it_waits_in_the_queue_of_the_cluster(self):
         peer, lock = self.holding_peer(), paxshm.FileLock(self.path)
         with self.assertRaisesRegex(paxshm.Timeout, "held by") as caught:

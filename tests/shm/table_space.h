@@ -99,7 +99,7 @@ static inline uint64_t *slot_to(const struct tables *t, uint32_t row)
 
 static inline uint32_t insert(struct space *s, const struct key *k)
 {
-	return table_insert(s->t, &s->undo, k->bytes, k->len);
+	return table_insert(s->t, &s->undo, hashed_key(k->bytes, k->len));
 }
 
 static inline uint32_t find(struct space *s, const struct key *k)

@@ -18,6 +18,7 @@
 #include "lib/core/session.h"
 #include "lib/job/array_warning.h"
 #include "lib/job/batch_job.h"
+#include "lib/locks/lock.h"
 #include "lib/python/extension/file_holder.h"
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/type.h"
@@ -52,12 +53,12 @@ static struct hold *hold_in_this_process(PyObject *self)
 {
 	struct hold *hold = (struct hold *)self;
 
-	if (hold->pid != getpid()) {
+	if (hold->pid != module_pid()) {
 		if (hold->pid && hold->locks.fd >= 0)
 			close(hold->locks.fd);
 		free(hold->locks.created);
 		file_holder_remove(&hold->holder);
-		*hold = (struct hold){ .base = hold->base, .locks.fd = -1, .pid = getpid() };
+		*hold = (struct hold){ .base = hold->base, .locks.fd = -1, .pid = module_pid() };
 	}
 	return hold;
 }
@@ -169,8 +170,11 @@ static PyObject *hold_lock(PyObject *self, PyObject *arguments)
 		return NULL;
 	warn_of_array(session);
 	int rc = paxshm_lock_ref(session->s, key.bytes, key.len, &handle);
+	bool taken = false;
 
-	if (rc == 0)
+	if (rc == 0 && !hold->count && !hold->unwanted)
+		WITHOUT_GIL(taken, lock_acquire_if_free(handle, PAXSHM_EX));
+	if (rc == 0 && !taken)
 		WATCHING_SIGNALS(rc, rc = acquire_once(hold, handle, &how, &grant));
 	if (rc == 0) {
 		hold_granted(hold, session, handle, &key);
@@ -217,7 +221,9 @@ static PyObject *hold_open(PyObject *self, PyObject *arguments)
 		return NULL;
 	const char *text = PyBytes_AsString(bytes);
 
-	RESTARTED(fd, hold->count ? hold->locks.fd : open_file(text, flags, (mode_t)mode));
+	do
+		WITHOUT_GIL(fd, hold->count ? hold->locks.fd : open_file(text, flags, (mode_t)mode));
+	while (fd == -EINTR && PyErr_CheckSignals() == 0);
 	if (fd >= 0 && flags & O_EXCL && !hold->count)
 		hold->locks.created = realpath(text, NULL);
 	Py_DECREF(bytes);

@@ -122,8 +122,26 @@ static int acquire_once(struct lock *lock, const struct paxshm_acquire *how, uin
 	return rc;
 }
 
-static __attribute__((noinline)) bool acquire_waiting(struct lock *lock, double timeout)
+/* It saves the five system calls of the signal watch. */
+static bool acquire_if_free(struct lock *lock, struct claim *claim)
 {
+	struct session *session = claim->holder->session;
+	bool taken;
+
+	if (claim->holder->generation != session_generation)
+		return false;
+	session->refs++;
+	WITHOUT_GIL(taken, lock_acquire_if_free(claim->holder->handle, lock->mode));
+	if (taken)
+		claim_acquired(claim);
+	session_unref(session);
+	return taken;
+}
+
+static __attribute__((noinline)) bool acquire_waiting(struct lock *lock, struct claim *claim, double timeout)
+{
+	if (acquire_if_free(lock, claim))
+		return true;
 	uint64_t deadline_ns = deadline_after(timeout);
 	struct paxshm_acquire how = lock_options(lock->mode, timeout, deadline_ns);
 	int rc;
@@ -147,7 +165,7 @@ static inline size_t acquire(struct lock *lock, double timeout, bool in_block)
 		return 0;
 	if (holder->generation != session_generation || handle_check(holder->handle) ||
 	    lock_acquire_at_once(holder->handle, lock->mode, NULL) != LOCAL_LOCK_OWNED)
-		return acquire_waiting(lock, timeout) ? claim->count : 0;
+		return acquire_waiting(lock, claim, timeout) ? claim->count : 0;
 	claim_acquired(claim);
 	return claim->count;
 }

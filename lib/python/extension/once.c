@@ -140,7 +140,7 @@ static int end(struct once *once, bool done)
 
 	once->work = NULL; /* before other threads run */
 	file_holder_remove(&once->holder);
-	if (work && once->holder.pid == getpid()) {
+	if (work && once->holder.pid == module_pid()) {
 		WITHOUT_GIL(rc, end_in_spite_of_signals(once->session->s, work, done));
 		if (rc)
 			session_drop_if_ended(once->session);

@@ -91,8 +91,10 @@ def _lock_in_cluster(hold: Hold, key: str, timeout: float) -> bool:
 def _open_or_create(hold: Hold, path: str, mode: int) -> None:
     """In a folder such as /tmp, the kernel may refuse O_CREAT for another user's file: fs.protected_regular."""
     flags = os.O_RDWR | os.O_NOFOLLOW
-    with contextlib.suppress(FileNotFoundError):
+    try:
         return hold.open(path, flags, 0)
+    except FileNotFoundError:
+        pass
     os.makedirs(os.path.dirname(path) or os.curdir, exist_ok=True)
     with contextlib.suppress(FileExistsError):  # without flock, the release removes a file that O_EXCL has created
         return hold.open(path, flags | os.O_CREAT | os.O_EXCL, mode)
@@ -132,8 +134,8 @@ class Wait:
         timeout = float(lock.timeout if timeout is None else timeout)
         if math.isnan(timeout):
             raise ValueError("timeout must be a number of seconds, not NaN")
-        intervals = poll_intervall, poll_interval, getattr(lock, "poll_interval", 0.05)
-        self.poll_interval: float = [given for given in intervals if given is not None][0]
+        interval = poll_interval if poll_intervall is None else poll_intervall
+        self.poll_interval: float = getattr(lock, "poll_interval", 0.05) if interval is None else interval
         self.lock, self.cancel_check, self.blocks = lock, cancel_check, timeout != 0
         self.deadline = math.inf if timeout < 0 else time.monotonic() + timeout
         self.refusal: Optional[Error] = None  # of the latest attempt, by the cluster

@@ -101,7 +101,7 @@ def may_block() -> bool:
 
 def lock(hold: Hold, key: str, timeout: float) -> None:
     """As hold.lock(), but first take a lock that the thread has been granted."""
-    line = _lines.get((os.getpid(), key))
+    line = _lines and _lines.get((os.getpid(), key))
     if line and hold.take_from(line.hold):
         line.taken.set()
     else:

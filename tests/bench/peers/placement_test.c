@@ -40,6 +40,11 @@ Test(placement, a_free_process_keeps_all_cores)
 	expect_cores(PLACEMENT_FREE, worker_cores());
 }
 
+Test(placement, so_does_a_process_on_a_busy_node)
+{
+	expect_cores(PLACEMENT_BUSY, worker_cores());
+}
+
 Test(placement, one_core_holds_all_threads_of_a_process)
 {
 	expect_cores(PLACEMENT_ONE_CORE, 1);

@@ -178,7 +178,7 @@ Test(owner, remembered_lock_is_nobodys)
 {
 	struct lock_value value = { .flags = LOCK_DIED };
 
-	table_set(host->tables, NULL, table_insert(host->tables, NULL, "k", 1), &value);
+	table_set(host->tables, NULL, table_insert(host->tables, NULL, hashed_key("k", 1)), &value);
 	look();
 	cr_expect_eq(info.flags, PAXSHM_OWNER_DIED);
 	cr_expect_eq(info.owner.host_id, 0);

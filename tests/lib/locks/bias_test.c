@@ -5,11 +5,13 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <linux/filter.h>
+#include <linux/membarrier.h>
 #include <linux/seccomp.h>
 #include <pthread.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/core/session.h"
@@ -40,8 +42,10 @@ static paxshm_lock_handle *handle(const char *key)
 	return l;
 }
 
+/* The testbed has a thread. So this registers first, as the first open of a process without threads does. */
 static void open_session(void)
 {
+	(void)bias_register();
 	session = testbed_open(10000);
 	shared = handle("k");
 }
@@ -232,6 +236,52 @@ Test(bias, a_thread_without_a_number_enters_no_handle_that_is_nobodys)
 	open_session();
 	cr_assert_eq(shared->bias.thread, BIAS_NOBODY);
 	cr_expect_not(bias_enter(&shared->bias));
+}
+
+/* ---- a process with threads ---- */
+
+static void pairs(paxshm_lock_handle *l, unsigned n)
+{
+	while (n--)
+		if (paxshm_lock_acquire(l, NULL, NULL) != 0 || paxshm_lock_release(l) != 0)
+			cr_assert_fail("a pair has failed");
+}
+
+static bool is_registered(void)
+{
+	return syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0) == 0;
+}
+
+Test(bias, a_process_with_threads_registers_after_many_acquires_and_only_while_it_holds_no_lock)
+{
+	session = testbed_open(10000);
+	testbed_lease(NEVER);
+	shared = handle("k");
+	paxshm_lock_handle *outer = handle("outer"), *own = handle("own");
+
+	all_come_and_go();
+	cr_assert_eq(paxshm_lock_acquire(outer, NULL, NULL), 0);
+	pairs(own, HANDLE_BIAS_AFTER);
+	cr_assert_not(is_registered());
+	cr_assert_eq(paxshm_lock_release(outer), 0);
+	pairs(own, HANDLE_BIAS_AFTER);
+	bool is_biased = bias_enter(&own->bias);
+
+	bias_leave(&own->bias);
+	cr_expect_eq(is_biased, bias_register());
+	cr_expect_not(bias_enter(&shared->bias), "several threads have used it");
+}
+
+Test(bias, a_process_without_threads_registers_at_once)
+{
+	int status;
+	pid_t child = fork();
+
+	if (child == 0)
+		_exit(!bias_registers_at_once());
+	cr_assert_eq(waitpid(child, &status, 0), child);
+	cr_expect_eq(status, 0);
+	cr_expect_not(bias_registers_at_once());
 }
 
 /* ---- where the kernel has no barrier to give ---- */

@@ -111,7 +111,7 @@ Test(holders, nobody_and_bad_arguments)
 	struct lock_value died = { .flags = LOCK_DIED };
 
 	cr_expect_eq(ask(8), 0);
-	table_set(host->tables, NULL, table_insert(host->tables, NULL, "k", 1), &died);
+	table_set(host->tables, NULL, table_insert(host->tables, NULL, hashed_key("k", 1)), &died);
 	cr_expect_eq(ask(8), 0);
 	cr_expect_eq(paxshm_holders(NULL, "k", 1, holders, 8), -EINVAL);
 	cr_expect_eq(paxshm_holders(s, "", 0, holders, 8), -EINVAL);

@@ -148,7 +148,7 @@ static void row_goes_to_another_key(void)
 
 	stage.gates[GATE].word = gate_word(2, 0, GATE_AGENT, 0);
 	table_remove(stage.s.t, NULL, stage.row);
-	table_set_gate(stage.s.t, NULL, table_insert(stage.s.t, NULL, third.bytes, third.len), GATE);
+	table_set_gate(stage.s.t, NULL, table_insert(stage.s.t, NULL, hashed_key(third.bytes, third.len)), GATE);
 	stage.gates[GATE].word = gate_word(3, 0, THEIRS, 0);
 }
 

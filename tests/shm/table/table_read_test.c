@@ -16,7 +16,7 @@
 Test(table_read, readers_are_refused_while_a_copy_is_installed)
 {
 	struct space s = space_new();
-	uint32_t len, row = table_insert(s.t, &s.undo, "a", 1);
+	uint32_t len, row = table_insert(s.t, &s.undo, hashed_key("a", 1));
 	struct lock_value v;
 	char key[KEY_MAX];
 
@@ -28,7 +28,7 @@ Test(table_read, readers_are_refused_while_a_copy_is_installed)
 Test(table_read, a_reader_gives_up_while_things_are_put_right_and_leaves_its_outputs_alone)
 {
 	struct space s = space_new();
-	uint32_t len = 12345, row = table_insert(s.t, &s.undo, "a", 1);
+	uint32_t len = 12345, row = table_insert(s.t, &s.undo, hashed_key("a", 1));
 	struct lock_value v = value_of(3);
 	char key[KEY_MAX] = "untouched";
 
@@ -205,7 +205,7 @@ static bool found_whole(void)
 static void move_the_other(void)
 {
 	table_remove(stage.s.t, NULL, find(&stage.s, &stage.other));
-	table_insert(stage.s.t, NULL, stage.moved.bytes, stage.moved.len);
+	table_insert(stage.s.t, NULL, hashed_key(stage.moved.bytes, stage.moved.len));
 }
 
 /* The wanted row stands in its bucket, or, `away`, that was full when it came. */
@@ -233,9 +233,8 @@ Test(table_read, a_reader_beside_whose_row_others_come_and_go_still_finds_its_ke
 	}
 }
 
-/* The writer, too, is stopped anywhere: images of the memory at each of its saves, and at the end. */
-#define IMAGES 100u
-#define IMAGE_BYTES 8192u
+/* The writer, too, is stopped anywhere: images of the memory as it changes. */
+enum { IMAGES = 100, IMAGE_BYTES = 8192 };
 
 static struct {
 	unsigned n, from;
@@ -249,6 +248,12 @@ static void take_image(void *context)
 	memcpy(images.bytes[images.n++], stage.s.t, stage.s.used_bytes);
 }
 
+static void take_image_at(unsigned long step)
+{
+	if (memcmp(images.bytes[images.n - 1], stage.s.t, stage.s.used_bytes) != 0)
+		take_image(&step);
+}
+
 static void show_image(unsigned i)
 {
 	memcpy(stage.s.t, images.bytes[i], stage.s.used_bytes);
@@ -259,14 +264,20 @@ static void go_on_to_the_end(void)
 	show_image(images.n - 1);
 }
 
-static void play_with_writer_at_every_save(void)
+static void replace_the_other(void)
 {
+	table_remove(stage.s.t, &stage.s.undo, find(&stage.s, &stage.other));
+	table_insert(stage.s.t, &stage.s.undo, hashed_key(stage.moved.bytes, stage.moved.len));
+}
+
+static void play_with_writer_at_every_store(void)
+{
+	if (!STEP_WORKS)
+		cr_skip_test("single steps need x86-64 and no ThreadSanitizer");
 	cr_assert_leq(stage.s.used_bytes, IMAGE_BYTES);
 	images.n = 0;
-	stage.s.undo.probe = take_image;
-	table_remove(stage.s.t, &stage.s.undo, find(&stage.s, &stage.other));
-	table_insert(stage.s.t, &stage.s.undo, stage.moved.bytes, stage.moved.len);
 	take_image(NULL);
+	step_through(replace_the_other, take_image_at);
 	cr_assert_gt(images.n, 12); /* a key of two words is the least that there is to write */
 	stage.stride = 5;
 	for (unsigned i = 0; i + 1 < images.n; i++) {
@@ -278,13 +289,13 @@ static void play_with_writer_at_every_save(void)
 Test(table_read, reader_and_writer_stopped_anywhere_while_others_come_and_go, .timeout = 120)
 {
 	stage_a_bucket(false);
-	play_with_writer_at_every_save();
+	play_with_writer_at_every_store();
 }
 
 Test(table_read, reader_and_writer_stopped_anywhere_when_the_row_stands_in_another_bucket, .timeout = 120)
 {
 	stage_a_bucket(true);
-	play_with_writer_at_every_save();
+	play_with_writer_at_every_store();
 }
 
 static void set_twice(void)
@@ -343,7 +354,7 @@ Test(table_read, a_reader_is_not_fooled_by_a_seq_that_was_taken_back_and_given_a
 static void replace_long_key(void)
 {
 	table_remove(stage.s.t, NULL, find(&stage.s, &stage.key));
-	table_insert(stage.s.t, NULL, stage.moved.bytes, stage.moved.len);
+	table_insert(stage.s.t, NULL, hashed_key(stage.moved.bytes, stage.moved.len));
 }
 
 static bool found_or_gone(void)
@@ -406,7 +417,7 @@ static void use_row_again(void)
 	struct lock_value v = value_of(8);
 
 	table_remove(stage.s.t, NULL, find(&stage.s, &stage.key));
-	row = table_insert(stage.s.t, NULL, stage.moved.bytes, stage.moved.len);
+	row = table_insert(stage.s.t, NULL, hashed_key(stage.moved.bytes, stage.moved.len));
 	table_set(stage.s.t, NULL, row, &v);
 }
 

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "lib/process/fork.h"
 #include "tests/shm/snapshot/at_once.h"
 #include "tests/shm/step.h"
 #include "tests/shm/table/table_check.h"
@@ -145,7 +146,7 @@ Test(table, what_was_inserted_is_found_with_zeros_and_what_was_removed_is_not)
 {
 	struct space s = space_new();
 	struct lock_value v = value_of(9), zeros = { 0 };
-	uint32_t row = table_insert(s.t, &s.undo, "apple", 5);
+	uint32_t row = table_insert(s.t, &s.undo, hashed_key("apple", 5));
 
 	cr_assert_neq(row, 0);
 	cr_assert_eq(table_find(s.t, "apple", 5), row);
@@ -174,12 +175,12 @@ Test(table, a_row_used_again_begins_with_zeros)
 {
 	struct space s = space_new();
 	struct lock_value zeros = { 0 }, v;
-	uint32_t row = table_insert(s.t, &s.undo, "a", 1);
+	uint32_t row = table_insert(s.t, &s.undo, hashed_key("a", 1));
 
 	set(&s, row, 5);
 	set(&s, row, 6);
 	table_remove(s.t, &s.undo, row);
-	cr_assert_eq(table_insert(s.t, &s.undo, "b", 1), row);
+	cr_assert_eq(table_insert(s.t, &s.undo, hashed_key("b", 1)), row);
 	v = table_value(s.t, row);
 	cr_assert_eq(memcmp(&v, &zeros, sizeof(v)), 0);
 }
@@ -187,13 +188,13 @@ Test(table, a_row_used_again_begins_with_zeros)
 Test(table, seq_rises_and_is_never_reset)
 {
 	struct space s = space_new();
-	uint32_t row = table_insert(s.t, &s.undo, "a", 1), seq = tables_row(s.t, row)->seq;
+	uint32_t row = table_insert(s.t, &s.undo, hashed_key("a", 1)), seq = tables_row(s.t, row)->seq;
 
 	set(&s, row, 1);
 	cr_assert_gt(tables_row(s.t, row)->seq, seq);
 	seq = tables_row(s.t, row)->seq;
 	table_remove(s.t, &s.undo, row);
-	table_insert(s.t, &s.undo, "b", 1);
+	table_insert(s.t, &s.undo, hashed_key("b", 1));
 	cr_assert_gt(tables_row(s.t, row)->seq, seq + 1);
 }
 
@@ -207,7 +208,7 @@ Test(table, keys_of_every_length_and_any_bytes_are_kept)
 
 		for (uint32_t i = 0; i < len; i++)
 			key[i] = (unsigned char)(i * 37 + len); /* zeros among them */
-		uint32_t row = table_insert(s.t, &s.undo, key, len);
+		uint32_t row = table_insert(s.t, &s.undo, hashed_key(key, len));
 
 		cr_assert_neq(row, 0);
 		cr_assert_eq(table_key(s.t, row, got), len);
@@ -232,7 +233,7 @@ Test(table, keys_that_differ_only_in_zeros_at_their_end_are_different_keys)
 
 	for (uint32_t len = 1; len <= sizeof(zeros); len++) {
 		cr_assert_eq(table_read(s.t, zeros, len, &v), 0, "%u", len);
-		uint32_t row = table_insert(s.t, &s.undo, zeros, len);
+		uint32_t row = table_insert(s.t, &s.undo, hashed_key(zeros, len));
 		cr_assert_eq(table_read(s.t, zeros, len, &v), 1, "%u", len);
 		table_remove(s.t, &s.undo, row);
 		undo_commit(&s.undo);
@@ -300,8 +301,8 @@ Test(table, a_key_is_inserted_once, .signal = SIGABRT)
 {
 	struct space s = space_new();
 
-	table_insert(s.t, &s.undo, "a", 1);
-	table_insert(s.t, &s.undo, "a", 1);
+	table_insert(s.t, &s.undo, hashed_key("a", 1));
+	table_insert(s.t, &s.undo, hashed_key("a", 1));
 }
 
 Test(table, no_row_left_says_0_and_changes_nothing)
@@ -313,7 +314,7 @@ Test(table, no_row_left_says_0_and_changes_nothing)
 		cr_assert_neq(insert(&s, &k), 0);
 	}
 	undo_commit(&s.undo);
-	cr_assert_eq(table_insert(s.t, &s.undo, "one more", 8), 0);
+	cr_assert_eq(table_insert(s.t, &s.undo, hashed_key("one more", 8)), 0);
 	cr_assert_eq(s.log->used, 0);
 	assert_sound(s.t);
 }
@@ -491,7 +492,7 @@ static void change_everything(void)
 	struct lock_value v = value_of(77);
 
 	table_remove(t, u, find(&death.s, &death.leaving));
-	table_insert(t, u, death.coming.bytes, death.coming.len);
+	table_insert(t, u, hashed_key(death.coming.bytes, death.coming.len));
 	table_set(t, u, find(&death.s, &death.always[0]), &v);
 	table_remove(t, u, find(&death.s, &death.coming));
 	table_wait_free(t, u, table_wait_new(t, u));
@@ -560,7 +561,7 @@ static void read_for_ever(const struct tables *t, struct crowd *c)
 
 static pid_t start_reader(const struct tables *t, struct crowd *c)
 {
-	pid_t pid = fork();
+	pid_t pid = fork_child(SIGKILL); /* a test that fails does not stop it */
 
 	if (pid == 0)
 		read_for_ever(t, c);
@@ -596,7 +597,7 @@ static void churn(unsigned long n)
 
 	for (unsigned long i = 1; i <= n; i++) {
 		table_remove(t, u, find(&death.s, &death.leaving));
-		table_remove(t, u, table_insert(t, u, elsewhere.bytes, elsewhere.len));
+		table_remove(t, u, table_insert(t, u, hashed_key(elsewhere.bytes, elsewhere.len)));
 		set(&death.s, find(&death.s, &death.always[i % 3]), i);
 		uint32_t row = insert(&death.s, &death.leaving);
 		set(&death.s, row, i);
@@ -666,7 +667,7 @@ Test(table, readers_in_another_process_go_on_when_the_writer_is_killed_at_every_
 		death.before.t->recoveries = death.s.t->recoveries;
 		cr_assert_eq(memcmp(death.s.t, death.before.t, death.s.used_bytes), 0);
 	}
-	cr_assert_gt(save, 40);
+	cr_assert_gt(save, 30);
 	end_reader(reader, c);
 }
 

@@ -18,9 +18,9 @@ static int refuse_folder(const char *path)
 	return EXIT_USAGE;
 }
 
-static int skip_if_done(void)
+static int skip_unless_needed(bool again)
 {
-	int rc = marker_needed(marker);
+	int rc = marker_needed(marker, again);
 
 	if (rc == -EISDIR)
 		return refuse_folder(marker);
@@ -30,6 +30,11 @@ static int skip_if_done(void)
 		return EXIT_OS;
 	}
 	return rc ? LOCK_GOES_ON : 0;
+}
+
+static int skip_if_done(void)
+{
+	return skip_unless_needed(true);
 }
 
 static void warn_of_early_marker(void)
@@ -76,7 +81,7 @@ int command_once(int argc, char **argv, struct common *common)
 
 	if (rc < 0)
 		return rc == -EISDIR ? refuse_folder(options.key) : fail_for_path(options.key, rc);
-	int status = skip_if_done();
+	int status = skip_unless_needed(false);
 
 	if (status != LOCK_GOES_ON)
 		return status;

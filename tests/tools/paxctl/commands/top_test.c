@@ -69,7 +69,7 @@ static void *come_and_go(void *with)
 
 		table_remove(host->tables, NULL, host->row);
 		nanosleep(&away, NULL);
-		host->row = table_insert(host->tables, NULL, "k", 1);
+		host->row = table_insert(host->tables, NULL, hashed_key("k", 1));
 		table_set(host->tables, NULL, host->row, &value);
 		table_set_gate(host->tables, NULL, host->row, PLAIN_GATE);
 	}

@@ -166,7 +166,7 @@ Test(why, free_and_remembered_locks)
 
 	cr_expect_eq(why(NULL)->status, EXIT_CONFLICT);
 	served_says(why(NULL), "given    to no host\n");
-	table_set(host->tables, NULL, table_insert(host->tables, NULL, "k", 1), &value);
+	table_set(host->tables, NULL, table_insert(host->tables, NULL, hashed_key("k", 1)), &value);
 	cr_expect_eq(why(NULL)->status, EXIT_CONFLICT);
 	served_says(why(NULL), "its last holder died");
 	served_says(why("--json"), "\"owner_died\": true");

@@ -6,15 +6,17 @@
 #include "shm/state/apply.h"
 #include "shm/snapshot/snapshot.h"
 
+/* Part of the shape: with another number, agents of other releases would refuse the state. */
+#define UNDO_WORDS 46858u
+
+/* The largest transaction is either a step of Paxos (the whole window of a new leader), or a command that frees
+ * SWEEP_FREES locks, each granted to a waiter here (256 words for the host lock, its requests and its row), and the
+ * requests that it refuses (128 words each). */
+_Static_assert(UNDO_WORDS >= APPLY_UNDO_WORDS + SWEEP_FREES * 256 + TRANSACTION_REQUESTS * 128, "each command fits");
+
 static uint64_t undo_words_for(const struct agent_limits *l)
 {
-	/* The largest transaction is either a step of Paxos (the whole window of a new leader), or a command
-	 * that frees SWEEP_FREES locks, each granted to a waiter here (256 words for the host lock, its requests and
-	 * its row), and the requests that it refuses (128 words each). */
-	uint64_t paxos = paxos_undo_size(l->window, l->value_max) / 8 + 64;
-	uint64_t apply = APPLY_UNDO_WORDS + SWEEP_FREES * 256ull + TRANSACTION_REQUESTS * 128ull;
-
-	return MAX(paxos, apply);
+	return MAX(paxos_undo_size(l->window, l->value_max) / 8 + 64, UNDO_WORDS);
 }
 
 static uint64_t shape_of(const struct agent_config *c)

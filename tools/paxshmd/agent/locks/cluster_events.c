@@ -126,9 +126,10 @@ void cluster_command_refused(struct agent *a, const struct command *c)
 
 void cluster_wanted_elsewhere(struct agent *a, const struct command *c)
 {
-	uint32_t i = host_lock_find(a, false, c->key, c->key_len);
+	uint64_t hash = claim_hash(c->key, c->key_len);
+	uint32_t i = host_lock_find_hashed(a, false, c->key, c->key_len, hash);
 
-	reuse_wanted_elsewhere(a, claim_hash(c->key, c->key_len));
+	reuse_wanted_elsewhere(a, hash);
 	if (i && host_lock_of(a, i)->state == HOST_LOCK_DELEGATED)
 		settle_lock(a, i);
 }

@@ -23,9 +23,8 @@ struct tables *host_lock_table(const struct agent *a, bool name)
 	return name ? &a->names->table : a->tables;
 }
 
-uint32_t host_lock_find(const struct agent *a, bool name, const void *key, uint32_t len)
+uint32_t host_lock_find_hashed(const struct agent *a, bool name, const void *key, uint32_t len, uint64_t hash)
 {
-	uint64_t hash = hash_of(name, key, len);
 	uint32_t i = *bucket_of(a, hash);
 
 	while (i) {
@@ -38,9 +37,22 @@ uint32_t host_lock_find(const struct agent *a, bool name, const void *key, uint3
 	return i;
 }
 
+uint32_t host_lock_find(const struct agent *a, bool name, const void *key, uint32_t len)
+{
+	return host_lock_find_hashed(a, name, key, len, hash_of(name, key, len));
+}
+
+/* For a long key, claim_hash() equals key_hash(). */
+static uint32_t row_of(const struct agent *a, const struct host_lock *l, uint32_t len)
+{
+	if (l->name || len <= KEY_SHORT)
+		return table_find(host_lock_table(a, l->name), l->key, len);
+	return table_find_hashed(a->tables, (struct hashed_key){ l->key, len, l->hash });
+}
+
 uint32_t host_lock_row(const struct agent *a, const struct host_lock *l)
 {
-	return table_find(host_lock_table(a, l->name), l->key, l->key_len);
+	return row_of(a, l, l->key_len);
 }
 
 struct lock_value host_lock_value(const struct agent *a, const struct host_lock *l)
@@ -97,8 +109,10 @@ static bool had_key(struct agent *a, uint32_t i, bool name, const void *key, uin
 
 	if (l->former_key_len == len && l->name == name && memcmp(l->key, key, len) == 0)
 		return true;
-	if (l->former_key_len && !l->name && table_read_own_gate(a->tables, l->key, l->former_key_len) == (int)i)
-		table_set_gate(a->tables, &a->undo, table_find(a->tables, l->key, l->former_key_len), 0);
+	uint32_t row = l->former_key_len && !l->name ? row_of(a, l, l->former_key_len) : 0;
+
+	if (row && table_read_own_gate(a->tables, l->key, l->former_key_len) == (int)i)
+		table_set_gate(a->tables, &a->undo, row, 0);
 	return false;
 }
 

@@ -19,10 +19,11 @@ struct agent;
 struct host_lock *host_lock_of(struct agent *a, uint32_t lock);
 struct tables *host_lock_table(const struct agent *a, bool name); /* which the cluster has agreed on */
 uint32_t host_lock_find(const struct agent *a, bool name, const void *key, uint32_t len); /* 0: none */
-uint32_t host_lock_row(const struct agent *a, const struct host_lock *l);                 /* in its table; 0: none */
-struct lock_value host_lock_value(const struct agent *a, const struct host_lock *l);      /* of that row; zeros: none */
-uint32_t host_lock_remote_waiters(const struct agent *a, const struct host_lock *l);      /* other hosts */
-bool host_lock_is_granted(const struct host_lock *l);                                     /* DELEGATED or PERMITTED */
+uint32_t host_lock_find_hashed(const struct agent *a, bool name, const void *key, uint32_t len, uint64_t hash);
+uint32_t host_lock_row(const struct agent *a, const struct host_lock *l);            /* in its table; 0: none */
+struct lock_value host_lock_value(const struct agent *a, const struct host_lock *l); /* of that row; zeros: none */
+uint32_t host_lock_remote_waiters(const struct agent *a, const struct host_lock *l); /* other hosts */
+bool host_lock_is_granted(const struct host_lock *l);                                /* DELEGATED or PERMITTED */
 bool host_lock_is_here(const struct host_lock *l); /* it is delegated to this host, or a process here has a permit */
 bool host_lock_has_room(const struct agent *a);
 uint32_t host_lock_new(struct agent *a, bool name, const void *key, uint32_t len); /* 0: no room */

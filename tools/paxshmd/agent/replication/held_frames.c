@@ -15,7 +15,7 @@
  */
 #include "tools/paxshmd/agent/internal.h"
 
-#define SMALL_VALUE 4096u         /* bytes; a larger one costs more than its frames do */
+#define SMALL_VALUE 1024u         /* bytes; a larger one costs more than its frames do */
 #define SHUN_NS (100 * NS_PER_MS) /* at most */
 #define EVERYBODY UINT32_MAX
 
