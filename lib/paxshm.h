@@ -437,7 +437,7 @@ int paxshm_lock_unref(paxshm_lock_handle *l);
  *   -ESTALE        the handle lost its lock: release it as often as it was acquired, then acquire again
  *   -ENOSPC        PAXSHM_CALLS_MAX calls are waiting for the agent; the lock table of the cluster or this host's
  *                  share of it is full; or the handle was acquired 2^32-1 times
- *   -ERANGE        the fencing tokens of this era are used up: see event=tokens.exhausted in paxshmd(8)
+ *   -ERANGE        no further fencing tokens could be reserved: see event=tokens.exhausted in paxshmd(8)
  *   -EDEADLK       this handle holds the lock shared and asks for it exclusively: release it first. Or, with
  *                  PAXSHM_DEADLOCKS, this wait is part of a deadlock: release this thread's locks, and begin again
  *   -ENOSYS        PAXSHM_CR, PAXSHM_CW or PAXSHM_PW. Warning: PAXSHM_NL gives an exclusive lock
@@ -683,6 +683,10 @@ struct paxshm_status {
 	uint32_t session, pid, uid;
 	/* 1: the pids that this library shows are not those of the caller's kill(2) and /proc */
 	uint32_t foreign_pids;
+	/* Why a new lock is refused in spite of a quorum. 0: it is not. 1: the fencing tokens are used up. 2: the lock
+	 * table is full. 3: this host has all its claims. 4: the site has no room for this space. */
+	uint32_t lacks;
+	uint32_t spare;
 };
 
 #define PAXSHM_STATUS_HASH 1u /* compute state_hash, which reads all tables */
@@ -745,7 +749,8 @@ struct paxshm_next {
 	uint32_t size;
 	uint32_t waits_for; /* id of the host that the change waits for; 0: none */
 	/* Why the change waits for that host. 1: the host lacks the tables or its era file. 2: it is not connected.
-	 * 3: it has not reported its voter list. 4: its configuration lists other voters. */
+	 * 3: it has not reported its voter list. 4: its configuration lists other voters. 5: its configuration lists `voters`,
+	 * and that of no other voter does. */
 	uint32_t reason;
 	uint32_t voters[7]; /* ids of the desired voters; unused entries are 0 */
 };

@@ -25,6 +25,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "shm/obstacles.h"
+
 #define LAYOUT_VERSION 10u
 /* Beside the version of the private segment: programs may share locks without the agent (gate/gate_share.h). An agent
  * of 0.2.0 would release such a lock under its readers. It takes this for another version, and refuses the state.
@@ -284,14 +286,6 @@ struct voters_view {
 };
 #define VOTERS_WAIT_SHIFT 10u
 
-enum voters_wait {
-	VOTERS_AGREED,
-	VOTERS_BEHIND, /* it lacks a part of the log, or its record */
-	VOTERS_AWAY,   /* it is not connected */
-	VOTERS_SILENT, /* it has not said what its configuration asks for */
-	VOTERS_DIFFER  /* its configuration asks for others */
-};
-
 /* What people want to know of the era, beside its number in struct agreed. Published by the agent, each word on its
  * own; atomic. */
 struct era_view {
@@ -304,16 +298,6 @@ struct era_view {
 	 * none; -EAGAIN: not written yet; or -errno */
 	int32_t record;
 };
-
-/* Why this host cannot serve its programs, whether or not the cluster has a quorum. */
-enum obstacle {
-	OBSTACLE_NONE,
-	OBSTACLE_ID_IN_USE,   /* other hosts are linked to another machine with its id */
-	OBSTACLE_PREDECESSOR, /* an earlier incarnation is still registered */
-	OBSTACLE_WITHHELD,    /* it cannot listen, or other hosts may have another list of voters */
-	OBSTACLE_NO_LEASE,
-	OBSTACLE_BEHIND
-}; /* its commands are not applied */
 
 struct names {
 	struct tables table; /* without gates, sessions and claims; offsets from here */

@@ -25,6 +25,7 @@
 
 #define LOCK_RANGE (1u << 30)
 #define LOCK_SHARED_RANGE (1u << 16)
+#define LOCK_SHARED_SMALL (1u << 12) /* the first range, from LEVEL_RESERVE on */
 
 /* The tables begin anew, empty, when a majority of the voters has lost its state: that is the next era. All slots,
  * tokens and delegations of an era are above those of earlier ones. */
@@ -32,6 +33,11 @@
 static inline uint64_t era_begin(uint32_t era)
 {
 	return (uint64_t)era << 48;
+}
+
+static inline uint32_t token_era(uint64_t token)
+{
+	return (uint32_t)(token / era_begin(1));
 }
 
 /* The first token of a key that has no entry. */

@@ -13,6 +13,7 @@
 
 #define TRIES 100u
 #define STATUS_0_1 offsetof(struct paxshm_status, session) /* size in programs built before this field */
+#define STATUS_0_3 offsetof(struct paxshm_status, lacks)
 #define LOCK_INFO_0_1 offsetof(struct paxshm_lock_info, limit)
 
 /* The lease's end on CLOCK_MONOTONIC, the clock of programs. Good for now only: a suspended machine stops that clock
@@ -72,10 +73,18 @@ static bool has_quorum(struct paxshm_session *s)
 	return tables_fresh(s) && atom_load_acquire(&s->tables->quorum) != QUORUM_LEADERLESS;
 }
 
+static uint32_t lacks(const struct tables *t)
+{
+	uint32_t obstacle = tables_names(t) ? atom_load_relaxed(&tables_names(t)->obstacle) : OBSTACLE_NONE;
+
+	return obstacle >= OBSTACLE_TOKENS ? obstacle - OBSTACLE_TOKENS + 1 : 0;
+}
+
 int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_status)
 {
 	s = absent_follow(s);
-	uint32_t size = ret_status ? ret_status->size : 0, known = size == STATUS_0_1 ? size : sizeof(*ret_status);
+	uint32_t size = ret_status ? ret_status->size : 0,
+		 known = size == STATUS_0_1 || size == STATUS_0_3 ? size : sizeof(*ret_status);
 	int rc = check_call(s, ret_status, known);
 	uint64_t hash = 0, applied = 0;
 
@@ -130,6 +139,7 @@ int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_s
 		.pid = s->self.pid,
 		.uid = s->self.uid,
 		.foreign_pids = s->self.foreign_pids,
+		.lacks = lacks(t),
 	};
 	name_copy(out.cluster, t->cluster);
 	name_copy(out.space, t->space);

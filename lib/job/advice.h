@@ -20,6 +20,10 @@
 	"restarts the fencing tokens)"
 
 #define ADVICE_FORCE "paxctl serve --force replaces the pool, without its values and with new fencing tokens"
+#define ADVICE_UNLIKE_VOTERS \
+	"its file lists other voters than those in force: copy another host's file there, and reload paxshmd; or, to " \
+	"change " \
+	"the voters, copy its file to all hosts"
 #define ADVICE_ROSTER_UNREAD "that host has not read the new voters in the folder of the pool yet"
 
 /* How to get room for more locks, names, values or waiters. */

@@ -39,9 +39,9 @@ $(PYTHON_FILES): $(PYTHON_PACKAGE)/%: lib/python/paxshm/%
 
 PYTHON_INSTALLED := $(DESTDIR)$(abspath $(BINDIR)/../lib/paxshm)
 
-.PHONY: python-if-possible install-python uninstall-python
+.PHONY: python-if-possible install-python install-python-site uninstall-python
 all: $(if $(and $(PYTHON),$(filter install,$(MAKECMDGOALS))),python-if-possible)
-install-files: install-python
+install-files: $(if $(PYTHON_SITE),install-python-site,install-python)
 uninstall: uninstall-python
 
 python-if-possible: lib
@@ -58,6 +58,13 @@ install-python: $(PYTHON_FILES)
 	'$(PYTHON)' -m compileall -q -d $(PYTHON_INSTALLED:$(DESTDIR)%=%) $(PYTHON_INSTALLED) 2>/dev/null || true
 endif
 
+# For packages: instead of that copy, one that the system's Python imports, in its directory PYTHON_SITE.
+install-python-site: python
+	$(INSTALL) -D -m 644 -t $(DESTDIR)$(PYTHON_SITE)/paxshm $(addprefix $(PYTHON_PACKAGE)/*.,py pyi so typed)
+	$(INSTALL) -D -m 644 -t $(DESTDIR)$(PYTHON_SITE)/paxshm/_site $(PYTHON_PACKAGE)/_site/*.py
+	$(INSTALL) -m 644 $(PYTHON_PACKAGE)/_site/sitecustomize.py $(DESTDIR)$(PYTHON_SITE)/_paxshm_filelock.py
+	$(INSTALL) -m 644 lib/python/paxshm.pth $(DESTDIR)$(PYTHON_SITE)
+
 uninstall-python:
 	rm -rf $(PYTHON_INSTALLED)/python
 	[ ! -d $(PYTHON_INSTALLED) ] || rmdir --ignore-fail-on-non-empty $(PYTHON_INSTALLED)
@@ -68,10 +75,14 @@ uninstall-python:
 WHEEL_BUILD   := $(BUILD)/wheel
 WHEEL_WITHOUT ?= libconfuse jansson libsystemd liburing
 
-wheel: python-headers ## package: a Python wheel with paxctl and paxshmd
+wheel: python-headers ## package: a Python wheel with paxctl and paxshmd; with MANYLINUX=1 for any Linux
+ifneq ($(MANYLINUX),)
+	+@tools/packaging/manylinux.sh $(BUILD)
+else
 	@$(MAKE) -s BUILD=$(WHEEL_BUILD) WITH= WITHOUT='$(WHEEL_WITHOUT)' CFLAGS='$(filter-out -g,$(CFLAGS))' \
 		$(addprefix $(WHEEL_BUILD)/,paxctl paxshmd) python
 	@'$(PYTHON)' -B lib/python/wheel_builder.py $(VERSION) $(WHEEL_BUILD) $(BUILD)/dist
+endif
 
 # ---- tests ----
 

@@ -25,11 +25,8 @@ from typing import Dict, Optional
 TOP = Path(__file__).resolve().parents[2]
 PROGRAMS = ["paxctl", "paxshmd"]
 OTHER_PROGRAMS = ["paxbench", "paxcluster"]
-# Not "manylinux": the wheel needs the C library and the OpenSSL of the system that built it.
+# The wheel needs the C library and the OpenSSL of the system that built it, unless auditwheel finds otherwise.
 TAG = "cp36-abi3-" + re.sub(r"[-.]", "_", sysconfig.get_platform())
-
-# Python runs this line at each start, whatever PYTHONPATH is.
-PTH = 'import os; os.environ.get("PAXSHM_FILELOCK", "") in ("", "0") or __import__("_paxshm_filelock")\n'
 
 METADATA = """\
 Metadata-Version: 2.1
@@ -61,7 +58,8 @@ def contents(version: str, build: Path) -> Dict[str, bytes]:
     data, info = f"paxshm-{version}.data", f"paxshm-{version}.dist-info"
     package = sorted(path for path in build.glob("python/paxshm/**/*") if path.is_file() and path.suffix != ".pyc")
     files = {str(path.relative_to(build / "python")): path.read_bytes() for path in package}
-    files.update({"_paxshm_filelock.py": files["paxshm/_site/sitecustomize.py"], "paxshm.pth": PTH.encode()})
+    files["_paxshm_filelock.py"] = files["paxshm/_site/sitecustomize.py"]
+    files["paxshm.pth"] = (TOP / "lib/python/paxshm.pth").read_bytes()
     files.update({f"{data}/scripts/{name}": (build / name).read_bytes() for name in PROGRAMS})
     # man finds share/man beside each folder of PATH.
     files.update({f"{data}/data/share/man/man{page.suffix[1:]}/{page.name}": page.read_bytes()

@@ -155,7 +155,7 @@ static const char *check_holders(const struct tables *t, const struct snapshot_v
 			return wrong;
 		if (w.mode != LOCK_MODE_PR || !w.delegation || w.delegation > r->value.delegation)
 			return "a holder of an unknown delegation or mode";
-		if (!w.base || w.base > r->value.base || r->value.base - w.base < LOCK_SHARED_RANGE)
+		if (!w.base || w.base > r->value.base || r->value.base - w.base < LOCK_SHARED_SMALL)
 			return "a holder's tokens out of range";
 		at = w.next;
 	}

@@ -216,6 +216,7 @@ void apply_command(struct tables *t, struct undo *u, const struct command *c, ui
 	case COMMAND_FOUND: apply_found(t, u, c, ret); break;
 	case COMMAND_HOST_UP: apply_host_up(t, u, c, slot, ret); break;
 	case COMMAND_HOST_DOWN: apply_host_down(t, u, c, ret); break;
+	case COMMAND_RAISE_FLOOR: SET(u, t->agreed.token_floor, MAX(t->agreed.token_floor, era_begin(c->era))); break;
 	case COMMAND_VALUE: ret->result = value_table_write(t, u, c); break;
 	case COMMAND_ADD: ret->result = value_table_add(t, u, c, &ret->before); break;
 	default:

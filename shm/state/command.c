@@ -43,7 +43,7 @@ bool command_numbered(uint8_t kind)
 bool command_is_leaders(uint8_t kind)
 {
 	return kind == COMMAND_FOUND || kind == COMMAND_HOST_DOWN || kind == COMMAND_SWEEP || kind == COMMAND_VOTERS ||
-	       command_expires(kind);
+	       kind == COMMAND_RAISE_FLOOR || command_expires(kind);
 }
 
 static bool has_report(const struct command *c)
@@ -105,6 +105,8 @@ static bool command_valid(const struct command *c)
 		return c->refill.count >= LOCK_SHARED_RANGE && c->refill.count <= LOCK_RANGE;
 	if (command_is_about_value(c->kind))
 		return c->key_len <= VALUE_KEY_MAX && c->value.len <= VALUE_MAX;
+	if (c->kind == COMMAND_RAISE_FLOOR)
+		return c->era <= ERA_MAX;
 	if (c->kind == COMMAND_FOUND)
 		return c->found.history != 0;
 	if (c->kind == COMMAND_VOTERS)
@@ -198,6 +200,7 @@ void command_encode(struct writer *w, const struct command *c)
 	case COMMAND_SWEEP:
 	case COMMAND_EXPIRE_WAITERS: put_u32(w, c->row); break;
 	case COMMAND_EXPIRE_DEATHS: put_u32(w, c->keep); break;
+	case COMMAND_RAISE_FLOOR: put_u32(w, c->era); break;
 	case COMMAND_RELEASE:
 		put_u64(w, c->release.delegation);
 		put_u32(w, c->release.used);
@@ -269,6 +272,7 @@ bool command_decode(struct reader *r, struct command *ret)
 	case COMMAND_SWEEP:
 	case COMMAND_EXPIRE_WAITERS: c.row = get_u32(r); break;
 	case COMMAND_EXPIRE_DEATHS: c.keep = get_u32(r); break;
+	case COMMAND_RAISE_FLOOR: c.era = get_u32(r); break;
 	case COMMAND_RELEASE:
 		c.release.delegation = get_u64(r);
 		c.release.used = get_u32(r);

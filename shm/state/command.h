@@ -38,6 +38,8 @@ enum command_kind {
 	COMMAND_EXPIRE_DEATHS,  /* keep: forgets some of the oldest deaths, but not the newest `keep` */
 	COMMAND_EXPIRE_WAITERS, /* row: removes ended incarnations from the queue of this row */
 	COMMAND_REFILL,         /* delegation, count, key: the host shares the lock, and gets more tokens */
+	/* LEVEL_RESERVE. era: the token floor rises to its beginning; unnumbered, and `host` is the leader */
+	COMMAND_RAISE_FLOOR,
 	COMMAND_END
 };
 
@@ -70,6 +72,7 @@ struct command {
 		uint16_t limit;  /* ACQUIRE with LIMIT: 1 .. PERMITS_MAX */
 		uint32_t row;    /* SWEEP, EXPIRE_WAITERS */
 		uint32_t keep;   /* EXPIRE_DEATHS */
+		uint32_t era;    /* RAISE_FLOOR */
 		struct {
 			uint64_t delegation;
 			uint32_t used;       /* tokens given, 0 .. LOCK_RANGE */

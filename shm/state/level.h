@@ -21,6 +21,7 @@ enum level {
 	LEVEL_FEED,    /* observers get the log in batches and through relays; no new command */
 	LEVEL_PERMITS, /* semaphores, values and conversion */
 	LEVEL_EXPIRY,  /* all that 0.3.0 adds: docs/protocol.md */
+	LEVEL_RESERVE, /* RAISE_FLOOR, and smaller first ranges of shared tokens */
 	LEVEL_END
 };
 
@@ -30,6 +31,8 @@ enum level {
 
 static inline uint32_t command_level(const struct command *c)
 {
+	if (c->kind == COMMAND_RAISE_FLOOR)
+		return LEVEL_RESERVE;
 	if (c->flags & COMMAND_DISMISS)
 		return LEVEL_EXPIRY;
 	if (c->kind >= COMMAND_EXPIRE_DEATHS)
@@ -46,6 +49,12 @@ static inline uint32_t tables_level(const struct tables *t)
 	if (t->agreed.level)
 		return t->agreed.level;
 	return tables_names(t)->table.agreed.rows_high ? LEVEL_NAMES : LEVEL_LOCKS;
+}
+
+/* The first range of a shared delegation. One that was granted before the level rose has more than this says. */
+static inline uint32_t tables_shared_range(const struct tables *t)
+{
+	return t->agreed.level >= LEVEL_RESERVE ? LOCK_SHARED_SMALL : LOCK_SHARED_RANGE;
 }
 
 /* Something of this level is applied. Names themselves show that they were used. */

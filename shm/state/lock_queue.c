@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/state/lock_queue.h"
 #include "shm/state/host_table.h"
+#include "shm/state/level.h"
 
 /* ---- the wait queue: singly linked, oldest first ---- */
 
@@ -163,7 +164,7 @@ static void grant_shared(struct tables *t, struct undo *u, struct lock_value *v,
 	w.next = v->holder;
 	table_wait_set(t, u, wait, &w);
 	v->mode = LOCK_MODE_PR;
-	v->base = token_after(w.base, v->limit ? 1 : LOCK_SHARED_RANGE);
+	v->base = token_after(w.base, v->limit ? 1 : tables_shared_range(t));
 	v->holder = wait;
 	v->holders++;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/state/lock_table.h"
 #include "shm/state/host_table.h"
+#include "shm/state/level.h"
 #include "shm/state/lock_queue.h"
 
 /* How many of the oldest entries of the died list are searched for one with a long key. */
@@ -110,7 +111,7 @@ bool lock_table_hold(const struct tables *t, uint32_t row, uint16_t host, struct
 		hold.incarnation = tables_wait(t, holder)->incarnation;
 		hold.base = tables_wait(t, holder)->base;
 		hold.limit = lock_value_limit(&v);
-		hold.range = hold.limit ? 1 : LOCK_SHARED_RANGE;
+		hold.range = hold.limit ? 1 : tables_shared_range(t);
 	}
 	*ret = hold;
 	return true;

@@ -18,7 +18,11 @@ test-programs: $(BUILD)/barrier
 $(BUILD)/barrier: $(call objects,tests/cluster/barrier_main.c tests/cluster/barrier.c) $(BUILD)/all.a
 	$(call link,$^ $(PAXSHMD_LIBS))
 
-cluster-built: test-programs $(filter $(BUILD)/%,$(CLUSTER_TESTS))
+# Each shared lock uses up the tokens of an era.
+$(BUILD)/paxshmd-short-eras: tools/paxshmd/agent/replication/token_limit.c $(BUILD)/tools/paxshmd/main.o $(BUILD)/all.a
+	$(call link,$(BASE_CFLAGS) $(CFLAGS) -DERA_TOKENS=LOCK_SHARED_SMALL $^ $(PAXSHMD_LIBS))
+
+cluster-built: test-programs $(BUILD)/paxshmd-short-eras $(filter $(BUILD)/%,$(CLUSTER_TESTS))
 
 cluster: cluster-built ## part: every test with real agents
 	@TEST_JOBS=$(AGENT_JOBS) TEST_TIMEOUT=600 $(RUN) $(CLUSTER_TESTS)

@@ -73,8 +73,8 @@ done
 
 # The unit can be reloaded, and an address that comes up late is waited for. systemd passes over what it does not know with a word.
 unit="$work/usr/lib/systemd/system/paxshmd.service"
-for line in 'ExecReload=/bin/kill -HUP $MAINPID' 'StartLimitIntervalSec=0'; do
-	grep -qxF "$line" "$unit" || {
+for line in 'ExecReload=.*/paxshmd .* --reload $MAINPID' 'StartLimitIntervalSec=0'; do
+	grep -qx "$line" "$unit" || {
 		echo "the unit lacks $line"
 		exit 1
 	}

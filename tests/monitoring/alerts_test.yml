@@ -112,6 +112,19 @@ tests:
             exp_annotations:
               summary: "The voter a has no era file on a disk, which recovery from a power cut needs."
 
+  - name: a configuration that is not in force is reported after an hour
+    interval: 1m
+    input_series:
+      - { series: 'paxshm_config_in_force{paxshm_cluster="c",instance="a"}', values: 1x4 0x90 }
+    alert_rule_test:
+      - { eval_time: 64m, alertname: PaxshmConfigNotInForce }
+      - eval_time: 65m
+        alertname: PaxshmConfigNotInForce
+        exp_alerts:
+          - exp_labels: { paxshm_cluster: c, instance: a, severity: warning }
+            exp_annotations:
+              summary: "The configuration or the key on a is not in force."
+
   - name: a new era, unlike a host that catches up, is reported for an hour
     interval: 1m
     input_series:

@@ -64,6 +64,13 @@ example_runs() {
 	says "^$2\$"
 }
 
+python_runs() {
+	step 'import paxshm, and --filelock' as alice 'paxctl job --filelock -- /usr/bin/python3 -c "
+import sys, paxshm
+with paxshm.Lock(\"key\"): print(paxshm.__file__, \"_paxshm_filelock\" in sys.modules)"'
+	says '^/usr/lib.*/paxshm/__init__.py True$'
+}
+
 # has_all_files LIBDIR: whatever make install puts down is installed. The packages compress manuals, and move documents.
 has_all_files() {
 	step 'make install' make -s -o all install BUILD="$BUILD" PREFIX=/usr LIBDIR="$1" PYTHON= DESTDIR="$work/var/stage"

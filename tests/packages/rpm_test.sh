@@ -14,6 +14,7 @@ echo "$libdir" >"$work/etc/ld.so.conf.d/rpm.conf"
 step 'the packages are installed' inside sh -c "$install"
 has_all_files "$libdir"
 example_runs /usr 4 "export PKG_CONFIG_PATH=$libdir/pkgconfig paxshm_DIR=$libdir/cmake/paxshm"
+python_runs
 
 printf 'cluster = physics\nhost apple { id = 1 address = 127.0.0.1:7411 }\n' >"$work/etc/paxshm/paxshmd.conf"
 echo PAXSHMD_OPTIONS=--bootstrap >"$work/etc/default/paxshmd"
@@ -30,6 +31,6 @@ step 'an upgrade' inside sh -c "$install && rpm -q --qf '%{POSTUN}' paxshmd | sh
 inside touch /run/free
 wait $holder || fail 'the holder has lost its lock'
 
-step 'the packages are removed' inside rpm -e --nodeps paxshm-tools paxshmd libpaxshm-devel libpaxshm
+step 'the packages are removed' inside rpm -e --nodeps python3-paxshm paxshm-tools paxshmd libpaxshm-devel libpaxshm
 ! inside systemctl -q is-active paxshmd || fail 'the service outlasts its package'
 exit $bad

@@ -40,6 +40,7 @@ void host_init(struct sim *s, uint16_t id)
 		.keep_ns = s->plan.keep_ns,
 		.may_be_killed = (s->options.seed + id) % 5 == 0,
 		.range = s->plan.range,
+		.era_tokens = s->options.seed % 4 == 1 ? LOCK_RANGE : 0, /* the death of a holder's host uses them up */
 		.relay_group = s->plan.relay_group,
 		.snapshot_part = s->plan.snapshot_part,
 		.snapshot_pace_ns = s->plan.snapshot_pace_ns,

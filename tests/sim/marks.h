@@ -189,6 +189,7 @@
 	M(SHARE_TOO_LATE, 0, "grants to share told when the host's life was over") \
 	M(SHARE_NAMED, 1, "programs named that shared a lock") \
 	M(REFILLED, 1, "further ranges of tokens for a host that shared a lock") \
+	M(FLOOR_RAISED, 1, "token floors that rose into the range of a reserved era") \
 	M(REFILLED_BEFORE_WRITER, 1, "of them, while another host waited") \
 	M(REFILLED_LARGEST, 1, "of them, when the ranges had stopped growing") \
 	M(SHARE_FROM_REFILL, 1, "locks granted to share with a token of such a range") \

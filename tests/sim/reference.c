@@ -133,7 +133,7 @@ static void share(struct sim *s, struct key *k, struct wish to)
 	k->lock.mode = LOCK_MODE_PR;
 	k->lock.delegation = ++s->reference.delegations;
 	k->lock.share[k->lock.n_shares++] = (struct share){ .of = to, .delegation = k->lock.delegation, .base = k->lock.base };
-	k->lock.base += to.limit ? 1 : LOCK_SHARED_RANGE;
+	k->lock.base += to.limit ? 1 : s->reference.has_raised_floor ? LOCK_SHARED_SMALL : LOCK_SHARED_RANGE;
 	s->reference.waits++;
 	if (k->lock.n_shares == 1)
 		oracle_grant_moved(s, k);
@@ -538,11 +538,14 @@ static void apply(struct sim *s, const struct command *c, uint64_t slot)
 	case COMMAND_CONVERT:
 		convert(s, k, c);
 		break;
-	case COMMAND_CANCEL:
-		cancel(s, k, c->host);
-		break;
+	case COMMAND_CANCEL: cancel(s, k, c->host); break;
 	case COMMAND_VALUE:
 	case COMMAND_ADD: values_apply(s, k, c); break;
+	case COMMAND_RAISE_FLOOR:
+		raise_floor(s, era_begin(c->era));
+		s->reference.has_raised_floor = true;
+		sim_mark(s, MARK_FLOOR_RAISED);
+		break;
 	case COMMAND_REFILL: refills_apply(s, k, c); break;
 	case COMMAND_EXPIRE_DEATHS: expire_deaths(s, c->keep); break;
 	case COMMAND_EXPIRE_WAITERS: expire_waiters(s, in_row(s, c->row)); break;

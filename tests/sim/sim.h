@@ -350,6 +350,7 @@ struct reference_host {
 
 struct reference {
 	uint64_t applied, history, token_floor, delegations, leads;
+	bool has_raised_floor;
 	uint32_t rows, cells, waits;                    /* in use */
 	uint32_t rows_high, n_free, free[SIM_MAX_ROWS]; /* rows given back, the last one first to go again */
 	uint64_t died_count, died_order;

@@ -6,6 +6,7 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define ENTRY_BYTES_FIRST (16u << 10)
 #define ENTRY_BYTES_MAX (64u << 20) /* the entry of a group lists all its members */
@@ -56,16 +57,21 @@ static int look_up(struct question *q, int (*ask)(struct question *q, char *room
 	return rc;
 }
 
+static const char *without_prefix(const char *name)
+{
+	return strncmp(name, NAME_SERVICE_NAME, strlen(NAME_SERVICE_NAME)) ? name : name + strlen(NAME_SERVICE_NAME);
+}
+
 uint32_t name_service_uid(const char *user)
 {
-	struct question q = { .name = user };
+	struct question q = { .name = without_prefix(user) };
 
 	return look_up(&q, ask_for_user) ? NAME_SERVICE_NO_ID : q.id;
 }
 
 uint32_t name_service_gid(const char *group)
 {
-	struct question q = { .name = group };
+	struct question q = { .name = without_prefix(group) };
 
 	return look_up(&q, ask_for_group) ? NAME_SERVICE_NO_ID : q.id;
 }

@@ -13,6 +13,8 @@
 #define NAME_SERVICE_NO_ID UINT32_MAX
 #define NAME_SERVICE_BYTES 64u
 
+#define NAME_SERVICE_NAME "name:" /* may stand before a name, which can then consist of digits */
+
 /* NAME_SERVICE_NO_ID: the name is not known, or the service has failed. */
 uint32_t name_service_uid(const char *user);
 uint32_t name_service_gid(const char *group);

@@ -42,6 +42,13 @@ groups:
         annotations:
           summary: "The voter {{ $labels.instance }} has no era file on a disk, which recovery from a power cut needs."
 
+      - alert: PaxshmConfigNotInForce
+        expr: paxshm_config_in_force == 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "The configuration or the key on {{ $labels.instance }} is not in force."
+
       - record: cluster:paxshm_era:max
         expr: max by (paxshm_cluster) (paxshm_era)
 

@@ -81,6 +81,7 @@ struct agent_config {
 	uint64_t handover_ns;  /* … and for at most so long */
 	uint64_t keep_ns;      /* an idle lock is released after this time; 0: at once */
 	bool has_journal;      /* the caller uses agent_journal_write() */
+	bool has_one_era;      /* no voter will ever begin another one */
 	bool may_be_killed;    /* as soon as any session ends: see locks/idle.c */
 	uint32_t range;        /* tokens of a delegation that are used before a new one is asked for; 0: LOCK_RANGE */
 	uint64_t ask_ns;       /* how long another host may take to say which process holds a lock */
@@ -91,6 +92,7 @@ struct agent_config {
 	/* leading: so many host ids share a relay, if there are more observers than that; 1: no relays; 0: the most */
 	uint32_t relay_group;
 	uint8_t handoffs_to_link;   /* tests: so many in a period make a link between observers; 0: as usual */
+	uint64_t era_tokens;        /* tests: after so many the next era is reserved; 0: as usual */
 	uint32_t levels_planted;    /* tests: a later build, which has so many levels more (shm/state/level.h) */
 	uint64_t seed;              /* random: for timeouts */
 	uint64_t nonce;             /* random, not 0: identifies agent state that begins now */
@@ -284,6 +286,12 @@ struct voter_list agent_voters_in_force(const struct agent *a);
 /* For a host whose disk must hold more than the list before the voters change again: the ledger of spaces. From now
  * on the agent confirms only these voters to the leader; an empty list: none. */
 void agent_confirm_only(struct agent *a, const struct voter_list *voters);
+
+/* The highest level that all hosts can read (shm/state/level.h); 0: that is not known now. */
+uint32_t agent_common_level(const struct agent *a);
+/* While this host leads, no higher level comes into use: for hosts that may join later. */
+void agent_limit_level(struct agent *a, uint32_t level);
+bool agent_peer_is_0_2(const struct agent *a, uint16_t host); /* Compatibility: ends with 0.4.0. */
 
 /* What this host sends first on each link (`to` is 0). */
 struct wire_hello agent_hello(const struct agent *a);

@@ -50,6 +50,9 @@ enum frame_flag {
 	KIND(MSG_STALE_ERA_FILE,     23, 0)                            /* your host had another state in this era */ \
 	KIND(MSG_HANDOFF_ROUTED,     24, FRAME_ROUTED | FRAME_TABLES)  /* MSG_HANDOFF where there is no link */ \
 	KIND(MSG_LEASES,             25, 0)                            /* I lead no more; so much is left of each */ \
+	KIND(MSG_TOKENS_LOW,         26, FRAME_TABLES)                 /* to the leader: reserve the next era */ \
+	KIND(MSG_RESERVE,            27, FRAME_TABLES)                 /* to a voter: write it into your era file */ \
+	KIND(MSG_RESERVED,           28, 0)                            /* back: done */ \
 	KIND(MSG_MESSAGE,            32, FRAME_ROUTED | FRAME_MESSAGE) /* put this into a mailbox */ \
 	KIND(MSG_MESSAGE_DELIVERED,  33, FRAME_ROUTED | FRAME_MESSAGE) /* back: done, or why not */ \
 	KIND(MSG_MESSAGE_REPLY,      34, FRAME_ROUTED | FRAME_MESSAGE) /* the reply to a call */ \

@@ -2,6 +2,7 @@
 /* main: the command line of paxshmd(8). */
 #include <argp.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,16 +16,14 @@
 #include "tools/common/usage.h"
 #include "tools/paxshmd/common/cgroup.h"
 #include "tools/paxshmd/common/core_dump.h"
-#include "tools/paxshmd/common/files.h"
-#include "tools/paxshmd/common/priority.h"
-#include "tools/paxshmd/config/config_names.h"
 #include "tools/paxshmd/config/default_paths.h"
 #include "tools/paxshmd/config/space.h"
-#include "tools/paxshmd/disk/era_file.h"
 #include "tools/paxshmd/io/reactor.h"
 #include "tools/paxshmd/job/job.h"
 #include "tools/paxshmd/keeper/agent_process.h"
+#include "tools/paxshmd/keeper/check.h"
 #include "tools/paxshmd/keeper/keeper.h"
+#include "tools/paxshmd/keeper/reload.h"
 #include "tools/paxshmd/keeper/spaces/space_main.h"
 #include "tools/paxshmd/keeper/systemd.h"
 #include "tools/paxshmd/pool/serve.h"
@@ -38,6 +37,7 @@ enum {
 	OPTION_LOOP,
 	OPTION_NO_STARTER,
 	OPTION_CHECK,
+	OPTION_RELOAD,
 	OPTION_CREATE_KEY,
 	OPTION_SINGLE,
 	OPTION_JOB
@@ -64,6 +64,7 @@ static const struct argp_option options[] = {
 	{ "no-starter", OPTION_NO_STARTER, NULL, 0,
 	  "Do not run paxctl starter (default: run it for an ordinary user who owns the key file)", 1 },
 	{ "check", OPTION_CHECK, NULL, 0, "Check the configuration, print its settings, and exit", 1 },
+	{ "reload", OPTION_RELOAD, "PID", 0, "Make the paxshmd with that pid reload, and fail if it refuses", 1 },
 	{ "create-key", OPTION_CREATE_KEY, "FILE", OPTION_ARG_OPTIONAL,
 	  "Create a key for the links of a cluster in FILE (default: " KEY_FILE_DEFAULT "), and exit", 2 },
 	{ 0 },
@@ -72,6 +73,7 @@ static const struct argp_option options[] = {
 struct options {
 	const char *config, *host, *socket, *state, *loop, *key_file;
 	bool single, job, bootstrap, no_starter, check, create_key;
+	pid_t reload;
 	char found_socket[CONFIG_SOCKET]; /* the default found at the start; "": none yet, or the path was given */
 };
 
@@ -90,6 +92,12 @@ static error_t parse(int key, char *value, struct argp_state *state)
 	case OPTION_BOOTSTRAP: o->bootstrap = true; return 0;
 	case OPTION_NO_STARTER: o->no_starter = true; return 0;
 	case OPTION_CHECK: o->check = true; return 0;
+	case OPTION_RELOAD:
+		o->check = true;
+		o->reload = value[strspn(value, "0123456789")] ? 0 : (pid_t)MIN(strtol(value, NULL, 10), INT_MAX);
+		if (!o->reload)
+			usage_error(state, "--reload needs the pid of paxshmd, not \"%s\"", value);
+		return 0;
 	case OPTION_CREATE_KEY:
 		o->create_key = true;
 		o->key_file = value;
@@ -197,117 +205,6 @@ static int read_config(struct config *ret, void *context, char *why)
 	return apply_options(ret, o, why);
 }
 
-/* Shows to what a name was resolved: that may not be what was meant. */
-static void print_host(const struct config_host *h)
-{
-	const char *role = h->role == HOST_VOTER ? "voter" : "observer";
-	char address[CONFIG_ADDRESS];
-
-	if (!strcmp(config_address(h, address), h->address_text))
-		print("host %s: id %u, %s, %s\n", h->name, h->id, address, role);
-	else
-		print("host %s: id %u, %s is %s, %s\n", h->name, h->id, h->address_text, address, role);
-}
-
-/* What becomes of the voters that this host's record knows. Without one it is no voter yet. */
-static void print_change(const struct config *c)
-{
-	struct era_entry own, found = { 0 };
-	char path[PATH_MAX];
-
-	if (c->single || era_file_begin(c, &own, path) || era_file_read(path, &own, &found) <= 0 || !found.voters.n)
-		return;
-	for (unsigned i = 0; i < c->n_hosts; i++) {
-		const struct config_host *h = &c->hosts[i];
-		int place = voter_list_place(&found.voters, h->id);
-
-		if (h->role == HOST_VOTER && place < 0)
-			print("change: %s becomes a voter when all hosts have this list of voters\n", h->name);
-		if (h->role == HOST_VOTER && place >= 0)
-			voter_list_toggle(&found.voters, h->id);
-	}
-	for (unsigned i = 0; i < found.voters.n; i++)
-		print("change: the host with id %u stops voting when all hosts have this list of voters\n",
-		      found.voters.voters[i]);
-}
-
-/* The names of its keys show whether two hosts have the same. */
-static void print_key(const struct config *c)
-{
-	char name[TLS_KEY_NAME];
-
-	if (!c->keys.n) {
-		print("key none%s%s\n", c->key_file[0] ? ": this user may not read " : "", c->key_file);
-		return;
-	}
-	print("key %s:", c->key_file);
-	for (unsigned i = 0; i < c->keys.n; i++)
-		print("%s %s", i ? ", then" : "", tls_key_name(c->keys.key[i], name));
-	print("\n");
-}
-
-/* Shows to what a name was resolved: hosts may differ in that. */
-static void print_space(const struct config_space *entry)
-{
-	print("space %s: ", entry->name);
-	if (entry->uid != SPACE_NO_ID)
-		print("user %u, ", entry->uid);
-	if (entry->gid != SPACE_NO_ID && entry->group[0])
-		print("group %s (%u), ", entry->group, entry->gid);
-	else if (entry->gid != SPACE_NO_ID)
-		print("group %u, ", entry->gid);
-	print("locks %u, sessions %u%s\n", entry->locks, entry->sessions, entry->is_closed ? ", closed" : "");
-}
-
-static void print_spaces(const struct config *c)
-{
-	char why[CONFIG_WHY];
-
-	print("spaces at most %u, default_space %s\n", c->spaces, c->default_is_user ? "user" : "shared");
-	for (uint32_t i = 0; i < c->n_entries; i++)
-		print_space(&c->entries[i]);
-	if (c->n_entries)
-		print("note: a space that exists keeps its locks until paxctl spaces resize changes them\n");
-	for (uint32_t i = 0; i < c->n_entries; i++) {
-		const struct config_space *entry = &c->entries[i];
-
-		if (config_names_explain(c, entry, why))
-			print("warning: %s\n", why);
-		if (!entry->is_closed && config_check_size(space_entry_size(entry), why))
-			print("warning: %s:%u: no space can be founded with this entry: %s\n", c->file, entry->line,
-			      why);
-	}
-}
-
-static int print_config(const struct config *c)
-{
-	static const char *const engines[] = { "auto", "io_uring", "epoll" };
-	struct agent_limits limits = config_limits(c);
-
-	print("%s: in order\n", c->single ? "--single" : c->file);
-	print("cluster %s, this host is %s\n", c->cluster, c->hosts[c->self].name);
-	for (unsigned i = 0; i < c->n_hosts && !c->single; i++)
-		print_host(&c->hosts[i]);
-	print_change(c);
-	print("socket %s\n", c->socket);
-	if (c->state[0])
-		print("state %s\n", c->state);
-	if (!c->single && c->hosts[c->self].role == HOST_VOTER && files_are_in_memory(c->state))
-		print("warning: " ERA_FILE_IN_MEMORY "\n");
-	print("locks %u, claims %u, sessions %u\n", c->locks, limits.requests, limits.sessions);
-	print("heartbeat %u ms, leader lease %u ms, host lease %u ms, drift %u ppm\n", c->heartbeat_ms,
-	      c->leader_lease_ms, c->host_lease_ms, c->drift_ppm);
-	print("handovers %u within %u ms, idle locks kept %u ms\n", c->handover_max, c->handover_ms, c->keep_ms);
-	print("loop %s\n", engines[c->engine]);
-	if (c->priority_origin == PRIORITY_LOWERED)
-		print("priority nice: " PRIORITY_LOWERED_TEXT "\n");
-	if (!c->single)
-		print_key(c);
-	if (c->spaces)
-		print_spaces(c);
-	return EXIT_SUCCESS;
-}
-
 static int create_key(const char *path, char *why)
 {
 	bool is_default = !path || !strcmp(path, KEY_FILE_DEFAULT);
@@ -347,6 +244,19 @@ static void defer_reload(void)
 	sigprocmask(SIG_BLOCK, &hangup, NULL);
 }
 
+static int check(struct config *c, struct options *o, char *why)
+{
+	int rc = read_config(c, o, why);
+
+	if (o->reload)
+		rc = reload_keeper(o->reload, rc ? NULL : c, why);
+	if (rc || config_complete(c, why))
+		return refuse(why);
+	if (!o->reload)
+		check_print(c);
+	return EXIT_SUCCESS;
+}
+
 int main(int argc, char **argv)
 {
 	static struct config config; /* large */
@@ -376,13 +286,10 @@ int main(int argc, char **argv)
 		return create_key(given.key_file, why);
 	if (given.job)
 		return job_run(given.host);
-	if (!given.check)
-		defer_reload();
-	if (read_config(&config, &given, why))
-		return refuse(why);
 	if (given.check)
-		return config_complete(&config, why) ? refuse(why) : print_config(&config);
-	if (agent_process_check_kernel(why))
+		return check(&config, &given, why);
+	defer_reload();
+	if (read_config(&config, &given, why) || agent_process_check_kernel(why))
 		return refuse(why);
 	return keeper_run(&config,
 			  &(struct keeper_options){ .bootstrap = given.bootstrap,

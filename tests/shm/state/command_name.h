@@ -24,6 +24,7 @@ static inline const char *command_name(uint8_t kind)
 		[COMMAND_EXPIRE_DEATHS] = "expire-deaths",
 		[COMMAND_EXPIRE_WAITERS] = "expire-waiters",
 		[COMMAND_REFILL] = "refill",
+		[COMMAND_RAISE_FLOOR] = "raise-floor",
 	};
 
 	_Static_assert(ARRAY_LEN(names) == COMMAND_END, "each kind has a name");

@@ -31,6 +31,10 @@ static struct command a_command(uint8_t kind)
 		c.number = 0;
 		c.keep = 0xfedcba98;
 		break;
+	case COMMAND_RAISE_FLOOR:
+		c.number = 0;
+		c.era = ERA_MAX;
+		break;
 	case COMMAND_SWEEP:
 	case COMMAND_EXPIRE_WAITERS:
 		c.number = 0;

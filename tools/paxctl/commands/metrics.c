@@ -16,7 +16,9 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "tools/common/config_state.h"
 #include "tools/common/usage.h"
+#include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/voters.h"
 #include "tools/paxctl/views/metrics/metrics_spaces.h"
@@ -41,6 +43,7 @@ struct sample {
 	struct paxshm_timings timings;
 	struct host_counts hosts;
 	uint64_t now_ns;
+	struct config_state config; /* `keeper` 0: it is not known */
 	bool obstacle, voters_change;
 };
 
@@ -92,7 +95,8 @@ static int read_sample(paxshm_session *s, const struct paxshm_space_info *info, 
 		m.era.size = 0;
 	if (paxshm_timings(s, &m.timings) < 0)
 		m.timings.size = 0;
-	m.obstacle = paxshm_obstacle(s) != NULL;
+	m.obstacle = paxshm_obstacle(s) || lack_text(&m.state.status, (char[ROOM_TEXT]){ 0 });
+	(void)config_state_read(paxshm_socket(s), &m.config);
 	m.voters_change = paxshm_next_voters(s, &next) > 0;
 	rc = count_hosts(s, m.state.status.host_id, &m.hosts); /* last: it fails if the session has ended */
 	if (rc == 0)
@@ -203,6 +207,20 @@ static void print_votes(struct prometheus *p, const struct sample *m)
 				 "1 if this voter has written its era file to a disk.");
 }
 
+static void print_configuration(struct prometheus *p, struct config_state state)
+{
+	if (!state.keeper)
+		return;
+	prometheus_gauge(p, "config_in_force", !state.refused[0] && !config_state_modified(&state),
+			 "0 if the configuration or the key file was modified, and not reloaded with success.");
+	prometheus_family(p, "key_position", "gauge",
+			  "1 for the key that this host connects with, 2 for one that it also accepts.");
+	unsigned position = 0;
+
+	for (char *rest = state.keys; rest && *rest;)
+		prometheus_series(p, (const char *[]){ "key", strsep(&rest, " "), NULL }, ++position);
+}
+
 static void print_links(struct prometheus *p, const struct host_counts *n)
 {
 	prometheus_gauge(p, "hosts", n->configured, "Hosts in this host's configuration.");
@@ -242,6 +260,7 @@ static void print_site(struct prometheus *p, const struct sample *m)
 {
 	print_host(p, m);
 	print_votes(p, m);
+	print_configuration(p, m->config);
 	print_links(p, &m->hosts);
 	print_table_metrics(p, &m->state);
 	if (m->state.info.spaces_max)

@@ -75,7 +75,8 @@ static void warn_of_older_observers(const struct common *common)
 		if (is_older(host->link) && !is_voter(&host->info))
 			names[n++] = host->info.name;
 	if (n)
-		print_error("paxctl: warning: an earlier paxshmd runs on %s. If the space runs there, it may grant no "
+		print_error("paxctl: warning: an earlier paxshmd runs on %s. If that is of release 0.2.0, the space "
+			    "may grant no "
 			    "lock there until it has been idle, or until that paxshmd is upgraded\n",
 			    host_ranges_text(names, n, NAMES_COLUMNS, text));
 }
@@ -106,8 +107,9 @@ static void print_resize(const struct space_order_entry *entry, uint32_t locks)
 	      entry->name, locks);
 	if (entry->locks != locks)
 		print("It keeps this size. The configuration's %u locks apply only if it is removed and founded "
-		      "again.\n",
-		      entry->locks);
+		      "again,\nor if all voters lose their disks. To keep it then too, write locks = %u in the entry "
+		      "space \"%s\".\n",
+		      entry->locks, locks, entry->name);
 }
 
 static int print_json(const struct change *c, bool changed)

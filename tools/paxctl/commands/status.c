@@ -5,11 +5,13 @@
 #include <string.h>
 
 #include "lib/base/print.h"
+#include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_process.h"
 #include "tools/paxctl/common/voters.h"
 #include "tools/paxctl/views/spaces/status_spaces.h"
+#include "tools/paxctl/views/status/status_config.h"
 #include "tools/paxctl/views/status/status_era.h"
 #include "tools/paxctl/views/status/status_health.h"
 #include "tools/paxctl/views/status/status_hosts.h"
@@ -73,6 +75,7 @@ static int print_json(paxshm_session *s, const struct report *report, bool hash)
 		{ "deaths", st->deaths },       { "revocations", st->revocations },
 		{ "evictions", st->evictions }, { "repairs", st->repairs },
 		{ "nonsense", st->nonsense },   { "refused_by", st->refused_by },
+		{ "lacks", st->lacks },
 	};
 
 	json_object_set_new(out, "leader", st->leader_id ? json_text(st->leader, strlen(st->leader)) : json_null());
@@ -83,6 +86,7 @@ static int print_json(paxshm_session *s, const struct report *report, bool hash)
 	add_room_for_names(s, out);
 	add_era(s, out);
 	add_next(s, out);
+	add_config(s, out);
 	add_other_spaces(&report->others, out);
 	if (hash) {
 		snprintf(text, sizeof(text), "%016" PRIx64, st->state_hash);
@@ -124,8 +128,10 @@ static void print_text(paxshm_session *s, const struct report *report, const str
 	struct paxshm_name_room room = PAXSHM_INIT(room);
 	struct paxshm_next next = PAXSHM_INIT(next);
 	const char *obstacle = paxshm_obstacle(s);
-	char lease[LEASE_TEXT];
+	char lease[LEASE_TEXT], lack[ROOM_TEXT];
 
+	if (!obstacle)
+		obstacle = lack_text(st, lack);
 	print_health(s, st, obstacle, count_unsettled(&report->others) > 0);
 	if (space_is_absent(st))
 		print_absence(st, hosts);
@@ -139,6 +145,7 @@ static void print_text(paxshm_session *s, const struct report *report, const str
 	print("\n");
 	print_older(hosts);
 	print_next(s);
+	print_config(s);
 	if (st->refused_by)
 		print("refused   this host grants no locks, because its list of voters differs from that of host %u: "
 		      "see event=voters.refused in the log\n",

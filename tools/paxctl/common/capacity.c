@@ -70,6 +70,27 @@ char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 	return out;
 }
 
+const char *lack_text(const struct paxshm_status *st, char out[ROOM_TEXT])
+{
+	enum { TOKENS = 1, SPACES = 4 };
+
+	if (st->lacks == TOKENS)
+		return "the fencing tokens are used up, and no more could be reserved: see event=tokens.exhausted in "
+		       "the log";
+	if (st->lacks == SPACES)
+		return "this site has no room for another space: ask its administrator to raise \"spaces\"";
+	if (st->lacks)
+		return room_text(st, out);
+	return st->agent_starts && !st->session
+		       ? "this host can open no further session: end some programs, or raise \"sessions\""
+		       : NULL;
+}
+
+bool is_partly_full(const struct paxshm_status *st)
+{
+	return st->waits >= st->waits_max || (st->cells && st->cells + KEY_CELLS_MAX > st->cells_max);
+}
+
 static int say_full(paxshm_session *s, const char *what, const char *text)
 {
 	const char *space = paxshm_space(s);

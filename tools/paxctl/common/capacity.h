@@ -8,6 +8,7 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_CAPACITY_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_CAPACITY_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "lib/paxshm.h"
@@ -16,6 +17,12 @@
 
 /* Fills `out` and answers it. */
 char *room_text(const struct paxshm_status *status, char out[ROOM_TEXT]);
+
+/* Why this host can grant no new lock although it has a quorum; NULL: it can. `status` is of a PAXSHM_LOOK session. */
+const char *lack_text(const struct paxshm_status *status, char out[ROOM_TEXT]);
+
+/* Whether long keys, shared locks or waiters find no room. */
+bool is_partly_full(const struct paxshm_status *status);
 
 /* As fail() with exit_status_or_too_old(), and for -ENOSPC with that text. */
 int fail_for_room(paxshm_session *s, const char *what, int rc);

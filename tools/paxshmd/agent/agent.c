@@ -41,6 +41,9 @@ static void dispatch(struct agent *a, enum agent_frame_kind kind, uint16_t from,
 	case MSG_VOTERS_ASK: receive_voters_ask(a, from, r); break;
 	case MSG_VOTERS_KNOWN: receive_voters_known(a, from, r); break;
 	case MSG_STALE_ERA_FILE: receive_stale_era_file(a, from, r); break;
+	case MSG_TOKENS_LOW: receive_tokens_low(a, r); break;
+	case MSG_RESERVE: receive_reserve(a, from, r); break;
+	case MSG_RESERVED: receive_reserved(a, from, r); break;
 	case MSG_FEED_WANTED: receive_feed_wanted(a, from, r); break;
 	case MSG_PASS_ON: receive_pass_on(a, from, r); break;
 	case MSG_PASSED: receive_passed(a, from, r); break;
@@ -197,6 +200,7 @@ static void tick(struct agent *a)
 	if (snapshot_installing(a))
 		return;
 	expiry_tick(a);
+	token_limit_tick(a);
 	query_tick(a);
 	deadlock_tick(a);
 	desired_voters_tick(a);

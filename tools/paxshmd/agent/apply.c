@@ -104,6 +104,8 @@ static void react(struct agent *a, const struct command *c, const struct effects
 		idle_table_full(a, c);
 	if (c->kind == COMMAND_FOUND)
 		agent_act(a, ACTION_HELLO);
+	if (c->kind == COMMAND_RAISE_FLOOR && ours)
+		agent_log(a, LOG_INFO, "event=tokens.reserved era=%u", c->era);
 	if (c->kind == COMMAND_VOTERS)
 		voters_applied(a, c, slot);
 }

@@ -240,6 +240,7 @@ struct agent {
 	struct vote vote;
 	struct rejoin rejoin;
 	struct eras eras;
+	struct token_limit token_limit;
 	struct founding founding;
 	struct levels levels;
 	struct voters_change voters;
@@ -261,7 +262,6 @@ struct agent {
 	struct queries queries;
 	struct deadlocks deadlocks;
 	struct name_log name_log;
-	struct token_log token_log;
 	struct handoff early_handoff;
 
 	/* agent */

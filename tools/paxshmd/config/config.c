@@ -274,6 +274,8 @@ static int check_space_gid(cfg_t *cfg, cfg_opt_t *opt)
 
 	if (once(&reading->space.gid_line, cfg, opt))
 		return -1;
+	if (strlen(value) >= sizeof(entry->group))
+		return config_wrong(line, "this group's name is too long; write the number that getent group prints");
 	if (!value[0] || value[strspn(value, "-0123456789")])
 		return config_take_name(line, "gid", value, entry->group, sizeof(entry->group));
 	if (take_number(cfg, opt, value, &gid))

@@ -110,6 +110,9 @@ struct config {
  * undefined and why[CONFIG_WHY] = "FILE:LINE: what is wrong; what to do". */
 int config_read(struct config *ret, const char *path, const char *host, char *why);
 
+/* With entries of its own. False: there is no memory for them. */
+bool config_copy(struct config *ret, const struct config *c);
+
 /* Frees the entries of what config_read() or config_from_segment() has returned. */
 void config_release(struct config *c);
 

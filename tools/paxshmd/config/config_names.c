@@ -216,13 +216,8 @@ void config_names_watch(struct config_names *names, const struct config *c, uint
 
 static bool copy_with_ids(const struct config_names *names, const struct config *c, struct config *ret)
 {
-	struct config_space *entries = calloc(c->n_entries, sizeof(*entries));
-
-	if (!entries)
+	if (!config_copy(ret, c))
 		return false;
-	*ret = *c;
-	ret->entries = entries;
-	memcpy(entries, c->entries, c->n_entries * sizeof(*entries));
 	if (take_ids(names, ret))
 		return true;
 	config_release(ret);

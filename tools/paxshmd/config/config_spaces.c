@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "tools/common/name_service.h"
 #include "tools/paxshmd/config/config_internal.h"
 #include "tools/paxshmd/config/space.h"
 
@@ -48,6 +49,19 @@ static int append(struct config *c, const struct config_space *entry)
 	return 0;
 }
 
+bool config_copy(struct config *ret, const struct config *c)
+{
+	struct config_space *entries = calloc(c->n_entries + 1, sizeof(*entries));
+
+	if (!entries)
+		return false;
+	*ret = *c;
+	ret->entries = entries;
+	if (c->n_entries)
+		memcpy(entries, c->entries, c->n_entries * sizeof(*entries));
+	return true;
+}
+
 void config_release(struct config *c)
 {
 	free(c->entries);
@@ -61,19 +75,26 @@ int config_add_space(struct config *c, const char *name, struct config_space ent
 {
 	bool is_for_group = space_is_of_group(space_id(name)), has_gid = entry.gid != SPACE_NO_ID || entry.group[0];
 
+	if (space_user_name(name) && strlen(name) >= sizeof(entry.name))
+		return config_wrong(line, "this user's name is too long for an entry; write \"" SPACE_USER_PREFIX
+					  "UID\" with the uid that id -u prints");
 	if (config_take_name(line, "space", name, entry.name, sizeof(entry.name)))
 		return -1;
 	if (!space_id(name) && !space_user_name(name) && strcmp(name, SPACE_USER) != 0)
-		return config_wrong(line,
-				    "space \"%s\": this name is not allowed; write \"" SPACE_USER
-				    "\", \"" SPACE_USER_PREFIX "NAME\", \"" SPACE_USER_PREFIX
-				    "UID\", or for a group another name of letters, digits, - and _",
-				    name);
+		return config_wrong(
+			line,
+			"space \"%s\": this name is not allowed; write \"" SPACE_USER "\", \"" SPACE_USER_PREFIX
+			"NAME\", \"" SPACE_USER_PREFIX "UID\", \"" SPACE_USER_PREFIX NAME_SERVICE_NAME
+			"DIGITS\" for a name of digits, or for a group another name of letters, digits, - and _",
+			name);
 	if (!is_for_group && has_gid)
 		return config_wrong(line, "space \"%s\" is a user's own; remove gid, or give the space another name",
 				    name);
 	if (is_for_group && !has_gid && !entry.is_closed)
-		return config_wrong(line, "space \"%s\" admits no group; add gid = GROUP, by name or number", name);
+		return config_wrong(line,
+				    "space \"%s\" admits no group; add gid = GROUP, by name or number. The space of a "
+				    "user is \"" SPACE_USER_PREFIX "NAME\"",
+				    name);
 	entry.line = line;
 	return append(c, &entry);
 }

@@ -165,6 +165,10 @@ static int copy_text(struct scan *s, char quote, size_t len)
 			break;
 		if (quote == '"' && check_variable(s))
 			return -1;
+		/* In names such as CAMPUS\tom, the parser would read an escape. */
+		if (*s->at == '\\' && s->at + 1 < s->end && !strchr("\\\"'$", s->at[1]) &&
+		    (s->place != VALUE || s->section))
+			*s->out++ = '\\';
 		copy(s, *s->at == '\\' ? 2 : len);
 	}
 	s->at += len;
@@ -320,7 +324,7 @@ char *config_text(const char *path)
 	char *bytes = read_all(path, &len), *text = NULL;
 	int rc = bytes ? check_encoding(bytes, len) : -1;
 
-	if (!rc && !(text = malloc(len + 1)))
+	if (!rc && !(text = malloc(2 * len + 1)))
 		rc = config_wrong(0, "cannot be read: %s", strerror(ENOMEM));
 	if (text) {
 		s.at = bytes;

@@ -8,6 +8,7 @@
 
 #include "lib/base/base.h"
 #include "shm/atom.h"
+#include "shm/state/level.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/common/log.h"
@@ -134,6 +135,7 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 		.handover_ns = c->handover_ms * NS_PER_MS,
 		.keep_ns = c->keep_ms * NS_PER_MS,
 		.has_journal = r->journal.link_fd != 0,
+		.has_one_era = c->single || !c->state[0] || r->journal.link_fd != 0,
 		.may_be_killed = c->may_be_killed,
 		.relay_group = c->relay_group,
 		.ask_ns = ASK_NS,
@@ -163,7 +165,10 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 	config.is_known_new = c->space && m->founding;
 	config.rank = rank_of(&voters, config.self, (uint32_t)c->space);
 	config.stands_first = (!c->state[0] || c->space) && m->founding && !state->magic && !config.rank;
-	return agent_new(&r->agent, &config, &segments, sys_boot_ns(), ret_why);
+	rc = agent_new(&r->agent, &config, &segments, sys_boot_ns(), ret_why);
+	if (!rc && c->space) /* until the site's agent tells its level */
+		agent_limit_level(r->agent, LEVEL_OLDEST);
+	return rc;
 }
 
 /* What programs see of the configured hosts. */

@@ -9,6 +9,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_INTERNAL_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_INTERNAL_H
 
+#include "tools/common/config_state.h"
 #include "tools/paxshmd/config/config_names.h"
 #include "tools/paxshmd/keeper/agent_process.h"
 #include "tools/paxshmd/keeper/fdstore.h"
@@ -26,6 +27,7 @@ struct keeper {
 	struct config *config;
 	struct keeper_options options;
 	struct config_names names;
+	struct config_state shown; /* `keeper` 0: it is not shown */
 	struct program program;
 	int lock_fd;   /* the lock file, locked by this keeper alone */
 	int signal_fd; /* signalfd(2) */

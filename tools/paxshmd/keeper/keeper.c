@@ -233,15 +233,14 @@ static int after_agent(struct keeper *k, char *why)
 static struct config next_config; /* large */
 
 /* Puts next_config in force, with a new agent. If that fails, the running agent stays. */
-static void change_config(struct keeper *k)
+static int change_config(struct keeper *k, char *why)
 {
 	char wrong[CONFIG_WHY] = "";
-	int fd = -1;
+	int fd = -1, rc = segments_create_config(&next_config, &fd, why);
 
-	if (segments_create_config(&next_config, &fd, wrong)) {
-		log_line(LOG_ERR, "event=config.refused text=%s", log_quote(wrong));
+	if (rc) {
 		config_release(&next_config);
-		return;
+		return rc;
 	}
 	stop_agent(k, IPC_END);
 	config_release(k->config);
@@ -255,33 +254,89 @@ static void change_config(struct keeper *k)
 	state_write_size(k); /* this host may have become a voter */
 	start_next_agent(k);
 	log_line(LOG_NOTICE, "event=config.reloaded sessions=%u", session_fds_count(k->state.sessions));
+	return 0;
+}
+
+/* A setting that waits for a restart must not keep an old key valid. */
+static int change_only_keys(struct keeper *k, const char *fixed, char *why)
+{
+	struct tls_keys keys = next_config.keys;
+	bool has_others = keys.n && memcmp(&keys, &k->config->keys, sizeof(keys)) != 0;
+	int rc = 0;
+
+	config_release(&next_config);
+	if (has_others && !config_copy(&next_config, k->config))
+		rc = because(why, -ENOMEM, "no memory for the new keys");
+	next_config.keys = keys;
+	explicit_bzero(&keys, sizeof(keys));
+	if (has_others && !rc)
+		rc = change_config(k, why);
+	return rc ? rc
+		  : because(why, -EINVAL, "%s; %s", fixed,
+			    has_others ? "the new keys are in force, and nothing else was changed"
+				       : "nothing was changed");
+}
+
+static int reload_config(struct keeper *k, char *why)
+{
+	struct config *next = &next_config;
+	int rc = k->options.reread(next, k->options.context, why);
+
+	if (rc) {
+		config_release(next);
+		return rc;
+	}
+	space_keep_capacities(next, k->config);
+	const char *fixed = config_fixed(k->config, next);
+
+	if (fixed)
+		return change_only_keys(k, fixed, why);
+	if (space_explain_kept(next, k->config, why))
+		log_line(LOG_NOTICE, "event=config.kept text=%s", log_quote(why));
+	config_remember(next, k->config);
+	config_names_remember(next, k->config);
+	return change_config(k, why);
+}
+
+/* Only a site's keeper reads its configuration from files. */
+static void note_sources(struct keeper *k)
+{
+	if (!k->config->file[0] || k->options.parent_fd >= 0)
+		return;
+	k->shown.keeper = getpid();
+	config_source_set(&k->shown.file, k->config->file);
+	config_source_set(&k->shown.key_file, k->config->key_file);
+}
+
+static void show_config(struct keeper *k)
+{
+	char name[TLS_KEY_NAME], *keys = k->shown.keys;
+	int rc;
+
+	keys[0] = '\0';
+	for (unsigned i = 0; i < k->config->keys.n; i++)
+		snprintf(keys + strlen(keys), sizeof(k->shown.keys) - strlen(keys), "%s%s", i ? " " : "",
+			 tls_key_name(k->config->keys.key[i], name));
+	if (k->shown.keeper && (rc = config_state_write(k->config->socket, &k->shown)))
+		log_line(LOG_WARNING, "event=config.not_shown error=%s", log_quote(strerror(-rc)));
 }
 
 static void reload(struct keeper *k)
 {
-	struct config *next = &next_config;
-	char text[CONFIG_WHY] = "";
-	const char *fixed;
+	char why[CONFIG_WHY] = "", key_file[CONFIG_PATH];
 
 	k->hangup = false;
-	if (k->options.reread(next, k->options.context, text)) {
-		log_line(LOG_ERR, "event=config.refused text=%s", log_quote(text));
-		config_release(next);
-		return;
-	}
-	space_keep_capacities(next, k->config);
-	fixed = config_fixed(k->config, next);
-	if (fixed) {
-		log_line(LOG_ERR, "event=config.refused text=\"%s; nothing was changed. See SIGNALS in paxshmd(8)\"",
-			 fixed);
-		config_release(next);
-		return;
-	}
-	if (space_explain_kept(next, k->config, text))
-		log_line(LOG_NOTICE, "event=config.kept text=%s", log_quote(text));
-	config_remember(next, k->config);
-	config_names_remember(next, k->config);
-	change_config(k);
+	note_sources(k);
+	memcpy(key_file, k->config->key_file, sizeof(key_file));
+	int rc = reload_config(k, why);
+
+	if (strcmp(key_file, k->config->key_file) != 0)
+		config_source_set(&k->shown.key_file, k->config->key_file);
+	if (rc)
+		log_line(LOG_ERR, "event=config.refused text=%s", log_quote(why));
+	snprintf(k->shown.refused, sizeof(k->shown.refused), "%.*s", (int)CONFIG_STATE_TEXT - 1, rc ? why : "");
+	k->shown.reloads++;
+	show_config(k);
 }
 
 /* An agent takes its listening socket only when it starts. */
@@ -296,6 +351,7 @@ static void restore_socket(struct keeper *k)
 	k->state.client_fd = fd;
 	state_store(k);
 	start_next_agent(k);
+	show_config(k);
 }
 
 static void kill_hanging_agent(struct keeper *k)
@@ -326,9 +382,12 @@ static int tend_spaces(struct keeper *k)
 
 static int serve(struct keeper *k, char *why)
 {
+	char wrong[CONFIG_WHY];
 	int status = -1;
 
 	config_names_watch(&k->names, k->config, sys_now_ns());
+	note_sources(k);
+	show_config(k);
 	while (status < 0 && !k->stop) {
 		int wait_ms = tend_spaces(k);
 		struct pollfd p[] = { { .fd = k->signal_fd, .events = POLLIN },
@@ -351,11 +410,14 @@ static int serve(struct keeper *k, char *why)
 			status = after_agent(k, why);
 		if (k->hangup && !k->stop && status < 0)
 			reload(k);
-		if (!k->stop && status < 0 && config_names_tick(&k->names, k->config, sys_now_ns(), &next_config))
-			change_config(k);
+		if (!k->stop && status < 0 && config_names_tick(&k->names, k->config, sys_now_ns(), &next_config) &&
+		    change_config(k, wrong))
+			log_line(LOG_ERR, "event=config.refused text=%s", log_quote(wrong));
 		if (!k->stop && status < 0)
 			restore_socket(k);
 	}
+	if (k->shown.keeper)
+		config_state_remove(k->config->socket);
 	config_names_release(&k->names);
 	return status < 0 ? 0 : status;
 }

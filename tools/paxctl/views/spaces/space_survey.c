@@ -111,8 +111,8 @@ static int read_state(paxshm_session *s, struct space_state *space)
 		return rc;
 	(void)paxshm_name_room(s, &space->names); /* an agent without names has room for none */
 	space->era = paxshm_era(s, &era) == 0 ? era.era : 0;
-	space->serving =
-		space->status.quorum && space->status.lease_until_ns > paxshm_deadline_ms(0) && !paxshm_obstacle(s);
+	space->serving = space->status.quorum && space->status.lease_until_ns > paxshm_deadline_ms(0) &&
+			 !paxshm_obstacle(s) && !space->status.lacks;
 	space->changes_voters = next_text(s, space->trouble);
 	read_voters(s, space);
 	if (!*space->trouble && !space->status.quorum)

@@ -2,7 +2,10 @@
 #include "tools/paxctl/views/status/status_health.h"
 
 #include "lib/base/print.h"
+#include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/voters.h"
+#include "tools/paxctl/views/status/status_config.h"
+#include "tools/paxctl/views/status/status_next.h"
 
 const char *health_text(const struct health *h)
 {
@@ -14,12 +17,18 @@ const char *health_text(const struct health *h)
 		return "FAILED: this host cannot get locks; the cause is shown below";
 	if (h->no_lease)
 		return "FAILED: this host has no lease";
+	if (h->partly_full)
+		return "WARNING: locks work, but a part of the tables is full; see \"room\" below";
 	if (h->voter_down)
 		return "WARNING: locks work, but a voter is not connected to this host";
 	if (h->voter_without_vote)
 		return "WARNING: locks work, but a voter has no vote";
 	if (h->no_era_file)
 		return "WARNING: locks work, but this voter has not written its era file";
+	if (h->config_not_in_force)
+		return "WARNING: locks work, but the configuration on disk is not in force";
+	if (h->unlike_voters)
+		return "WARNING: locks work, but a host's file lists other voters than those in force";
 	if (h->voters_change)
 		return "WARNING: locks work, but a change of the voters is pending";
 	if (h->space_unsettled)
@@ -41,6 +50,7 @@ void print_health(paxshm_session *s, const struct paxshm_status *st, const char 
 	struct paxshm_host host = PAXSHM_INIT(host);
 	struct paxshm_next next = PAXSHM_INIT(next);
 	struct paxshm_era era = PAXSHM_INIT(era);
+	struct paxshm_name_room room = PAXSHM_INIT(room);
 	struct health h = {
 		.refused = st->refused_by != 0,
 		.no_quorum = !st->quorum,
@@ -48,10 +58,13 @@ void print_health(paxshm_session *s, const struct paxshm_status *st, const char 
 		.no_lease = st->lease_until_ns <= paxshm_deadline_ms(0),
 		.no_era_file = paxshm_era(s, &era) == 0 && (era.record < 0),
 		.voters_change = paxshm_next_voters(s, &next) > 0,
+		.partly_full = is_partly_full(st) || (paxshm_name_room(s, &room) == 0 && room.names >= room.names_max),
+		.config_not_in_force = config_obstacle(s, (char[CONFIG_TEXT]){ 0 }) != NULL,
 		.space_unsettled = space_unsettled,
 		.space_absent = space_is_absent(st),
 	};
 
+	h.unlike_voters = h.voters_change && next.reason == NEXT_UNLIKE;
 	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) > 0;) {
 		h.voter_down |= is_voter(&host) && !host.linked;
 		h.voter_without_vote |= host.role == ROLE_VOTELESS;

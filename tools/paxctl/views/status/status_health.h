@@ -10,6 +10,7 @@
 /* What can be wrong. All fields are false on a healthy host. */
 struct health {
 	bool refused, no_quorum, obstacle, no_lease;
+	bool partly_full, config_not_in_force, unlike_voters;
 	bool voter_down, voter_without_vote, no_era_file, voters_change, space_unsettled, older_host;
 	bool space_absent; /* no fault, but nothing shows that locks work */
 };
@@ -20,7 +21,7 @@ const char *health_text(const struct health *h);
 /* The session reads the empty tables that stand in for a space, on which no agent has ever started. */
 bool space_is_absent(const struct paxshm_status *st);
 
-/* `obstacle`: what paxshm_obstacle() returned. */
+/* `obstacle`: why this host can get no lock, or NULL. */
 void print_health(paxshm_session *s, const struct paxshm_status *st, const char *obstacle, bool space_unsettled);
 
 #endif

@@ -41,6 +41,7 @@ static const char *reason_text(paxshm_session *s, uint32_t reason, const struct 
 		"it is not connected",
 		"it has not reported which voters its file lists",
 		"its file lists other voters: copy the file there, and reload paxshmd",
+		[NEXT_UNLIKE] = ADVICE_UNLIKE_VOTERS,
 	};
 	struct paxshm_status st = PAXSHM_INIT(st);
 

@@ -62,6 +62,17 @@ struct lock_value host_lock_value(const struct agent *a, const struct host_lock 
 	return row ? table_value(host_lock_table(a, l->name), row) : (struct lock_value){ 0 };
 }
 
+bool tokens_exhausted(struct agent *a, uint32_t lock)
+{
+	const struct host_lock *l = host_lock_of(a, lock);
+
+	if (!agent_registered(a))
+		return false;
+	uint64_t base = host_lock_value(a, l).base;
+
+	return tokens_exhausted_at(a, base ? base : token_above_floor(&host_lock_table(a, l->name)->agreed));
+}
+
 uint32_t host_lock_remote_waiters(const struct agent *a, const struct host_lock *l)
 {
 	uint32_t n = host_lock_value(a, l).waiting;

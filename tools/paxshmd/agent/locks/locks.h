@@ -19,6 +19,7 @@ struct agent;
 struct host_lock *host_lock_of(struct agent *a, uint32_t lock);
 struct tables *host_lock_table(const struct agent *a, bool name); /* which the cluster has agreed on */
 uint32_t host_lock_find(const struct agent *a, bool name, const void *key, uint32_t len); /* 0: none */
+bool tokens_exhausted(struct agent *a, uint32_t lock); /* this host must not ask for it: token_limit.c */
 uint32_t host_lock_find_hashed(const struct agent *a, bool name, const void *key, uint32_t len, uint64_t hash);
 uint32_t host_lock_row(const struct agent *a, const struct host_lock *l);            /* in its table; 0: none */
 struct lock_value host_lock_value(const struct agent *a, const struct host_lock *l); /* of that row; zeros: none */
@@ -138,15 +139,6 @@ void delegation_granted(struct agent *a, uint32_t lock, uint32_t row);
 void delegation_begin(struct agent *a, uint32_t lock, const struct lock_hold *hold);
 void delegation_note_remote_waiters(struct agent *a, uint32_t lock); /* from then on local hand-overs are bounded */
 void delegation_restore_terms(struct agent *a, uint32_t lock);       /* after a restart */
-
-/* ---- token_exhaustion.c: keeps the tokens of an era below those of the next one ---- */
-
-struct token_log {
-	uint64_t low_ns, exhausted_ns; /* when each was last logged */
-};
-
-/* this host must not ask for the lock; logs that, and warns before */
-bool tokens_exhausted(struct agent *a, uint32_t lock);
 
 /* ---- settle_queue.c: host locks to settle again ---- */
 

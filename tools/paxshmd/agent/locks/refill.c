@@ -28,7 +28,9 @@ static uint8_t next_refills(const struct host_lock *l)
 
 uint32_t refill_range(const struct agent *a, const struct host_lock *l)
 {
-	return MIN(LOCK_SHARED_RANGE << l->refills, a->config.range ? a->config.range : LOCK_RANGE);
+	uint32_t range = l->refills ? LOCK_SHARED_RANGE << l->refills : tables_shared_range(a->tables);
+
+	return MIN(range, a->config.range ? a->config.range : LOCK_RANGE);
 }
 
 bool refill_no_token_used(const struct host_lock *l)

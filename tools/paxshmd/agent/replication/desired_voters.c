@@ -56,10 +56,11 @@ static void send_desired_voters(struct agent *a, uint16_t to, bool asks)
 {
 	struct writer w = agent_frame_begin(a, MSG_DESIRED_VOTERS);
 	struct desired_voters_list own = own_desired_voters(a);
+	bool tells = a->commands.leading && a->desired_voters.why != VOTERS_UNLIKE;
 
 	put_u8(&w, asks);
-	put_u8(&w, (uint8_t)(a->commands.leading ? a->desired_voters.why : 0));
-	put_u16(&w, a->commands.leading ? a->desired_voters.waits_for : 0);
+	put_u8(&w, (uint8_t)(tells ? a->desired_voters.why : 0));
+	put_u16(&w, tells ? a->desired_voters.waits_for : 0);
 	put_u8(&w, (uint8_t)own.n);
 	for (unsigned i = 0; i < own.n; i++)
 		put_u16(&w, own.voters[i]);
@@ -212,13 +213,14 @@ static void log_obstacle(struct agent *a)
 		[VOTERS_SILENT] = "that host has not reported which voters its configuration lists",
 		[VOTERS_DIFFER] =
 			"that host's configuration lists other voters: copy the file there, and reload paxshmd",
+		[VOTERS_UNLIKE] = ADVICE_UNLIKE_VOTERS,
 	};
 	const char *text = texts[a->desired_voters.why];
 
 	a->desired_voters.log_ns = NEVER;
 	if (a->desired_voters.why == VOTERS_DIFFER && cluster_kind(a->config.cluster) == CLUSTER_OF_POOL)
 		text = ADVICE_ROSTER_UNREAD;
-	else if (a->desired_voters.why == VOTERS_DIFFER && lists_nobody_else(a))
+	else if (a->desired_voters.why >= VOTERS_DIFFER && lists_nobody_else(a))
 		text = "the configuration here names no other host: was it cut short? To go down to one voter, make "
 		       "the others observers first";
 	else if (a->desired_voters.waits_for == a->paxos.leader && leader_is_unlisted(a))
@@ -253,6 +255,24 @@ static void ask_silent(struct agent *a)
 			send_desired_voters(a, host, true);
 }
 
+/* All other voters that have told their list have the one in force. Then this host most likely has an outdated file. */
+static bool is_alone(const struct agent *a, uint16_t host)
+{
+	const struct voter_list *now = &a->state.header->voters;
+	bool has_witness = false;
+
+	for (unsigned i = 0; i < now->n; i++) {
+		uint16_t other = now->voters[i];
+		struct desired_voters_list list =
+			other == a->config.self ? own_desired_voters(a) : a->desired_voters.of[other];
+
+		if (other != host && is_change(a, &list))
+			return false;
+		has_witness |= other != host && list.n;
+	}
+	return has_witness && cluster_kind(a->config.cluster) == CLUSTER_OF_SITE;
+}
+
 static bool show_own(struct agent *a)
 {
 	struct desired_voters_list own = own_desired_voters(a);
@@ -262,7 +282,10 @@ static bool show_own(struct agent *a)
 	if (!is_change(a, &own))
 		return false;
 	why = find_obstacle(a, &own, &host);
-	if (!why && leader_is_unlisted(a)) {
+	if (why == VOTERS_DIFFER && is_alone(a, a->config.self)) {
+		host = a->config.self;
+		why = VOTERS_UNLIKE;
+	} else if (!why && leader_is_unlisted(a)) {
 		host = a->paxos.leader;
 		why = VOTERS_DIFFER;
 	} else if (!why) {
@@ -273,28 +296,33 @@ static bool show_own(struct agent *a)
 	return true;
 }
 
-/* The leader's desired voters; on the leader, those of a host that desires a change. A host that was removed keeps its
- * old list. */
-static struct desired_voters_list find_change(const struct agent *a)
+/* The leader, if it desires a change; on the leader, a host that does. A host that was removed keeps its old list. */
+static uint16_t find_change(const struct agent *a)
 {
 	uint16_t leader = a->paxos.leader;
 
 	for (uint16_t host = leader == a->config.self ? 1 : leader; host && host < HOSTS_MAX; host++) {
 		if (a->linked[host] && (host == leader || is_listed(a, host)) &&
 		    is_change(a, &a->desired_voters.of[host]))
-			return a->desired_voters.of[host];
+			return host;
 		if (leader != a->config.self)
 			break;
 	}
-	return (struct desired_voters_list){ 0 };
+	return 0;
 }
 
-/* Our configuration is that of before: a change waits for us. */
+/* Our configuration has the list in force. */
 static void show_others(struct agent *a)
 {
-	struct desired_voters_list next = find_change(a);
+	uint16_t host = find_change(a);
+	const struct desired_voters_list *next = &a->desired_voters.of[host];
 
-	show(a, &next, next.n ? a->config.self : 0, next.n ? VOTERS_DIFFER : VOTERS_AGREED);
+	if (!host)
+		show(a, &(struct desired_voters_list){ 0 }, 0, VOTERS_AGREED);
+	else if (is_alone(a, host))
+		show(a, next, host, VOTERS_UNLIKE);
+	else
+		show(a, next, a->config.self, VOTERS_DIFFER);
 }
 
 void desired_voters_tick(struct agent *a)

@@ -60,9 +60,10 @@ static uint64_t majority(const struct agent *a)
 
 /* ---- the era file ---- */
 
-/* Whether the disk says that this state may vote in this era. If not, it is written. */
+/* Whether the disk says that this state may vote in this era, and covers its tokens. If not, it is written. */
 static bool is_recorded(struct agent *a, uint32_t era)
 {
+	era = MAX(era, token_era(a->tables->agreed.token_floor));
 	if (a->state.header->era_recorded > era)
 		return true;
 	a->eras.wanted = MAX(a->eras.wanted, era);
@@ -76,6 +77,20 @@ bool era_list_is_recorded(struct agent *a, uint32_t era)
 
 	a->eras.write |= !has_list && !a->eras.writing;
 	return is_recorded(a, era) && has_list;
+}
+
+static void count_as_voted(struct agent *a, uint32_t era)
+{
+	if (knows_last_era(a) && !has_voted_in(a, era))
+		CHANGE(a->state.header->era_voted, era);
+}
+
+bool era_reserve(struct agent *a, uint32_t era)
+{
+	if (!a->paxos.config.votes || !a->config.record.kept || !knows_last_era(a))
+		return false;
+	count_as_voted(a, era);
+	return is_recorded(a, era);
 }
 
 bool era_may_vote(struct agent *a, uint64_t ballot)
@@ -134,6 +149,8 @@ static void update_era_file(struct agent *a)
 	/* Until then it may have been started beside a living cluster, where a former state of it had a vote. */
 	if (a->paxos.config.votes && !knows_last_era(a) && a->tables->agreed.history)
 		CHANGE(p->era_voted, present_era(a));
+	if (token_era(a->tables->agreed.token_floor) > a->tables->agreed.era)
+		count_as_voted(a, token_era(a->tables->agreed.token_floor));
 	if ((p->history != p->history_recorded || p->voters_recorded != p->voters.version + 1) && p->era_recorded &&
 	    !a->eras.writing)
 		a->eras.write = true;

@@ -180,7 +180,7 @@ static void look(struct agent *a)
 
 	a->levels.look = false;
 	a->levels.all_known = true;
-	a->levels.lowest = (uint8_t)level_own(a);
+	a->levels.lowest = (uint8_t)MIN(level_own(a), a->levels.limit ? a->levels.limit : LEVEL_MAX);
 	a->levels.lacks = 0;
 	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
 		const struct peer_level *p = &a->levels.peer[host];
@@ -227,6 +227,27 @@ enum known level_of_peer(const struct agent *a, uint16_t host, uint32_t level)
 	if (!p->known)
 		return KNOWN_NOT_YET;
 	return p->level >= level ? KNOWN_YES : KNOWN_NO;
+}
+
+uint32_t agent_common_level(const struct agent *a)
+{
+	uint32_t level = level_own(a);
+
+	while (level_known(a, level) == KNOWN_NO)
+		level--;
+	return level_known(a, level) == KNOWN_YES ? level : 0;
+}
+
+void agent_limit_level(struct agent *a, uint32_t level)
+{
+	a->levels.look |= a->levels.limit != level;
+	a->levels.limit = level;
+}
+
+/* Compatibility: ends with 0.4.0. */
+bool agent_peer_is_0_2(const struct agent *a, uint16_t host)
+{
+	return a->linked[host] && level_of_peer(a, host, LEVEL_EXPIRY) == KNOWN_NO;
 }
 
 uint16_t level_oldest_host(const struct agent *a)

@@ -45,7 +45,7 @@ void link_down(struct agent *a, uint16_t host)
 	feed_link(a, host, false);
 	founding_link(a, host, false);
 	desired_voters_link_changed(a, host);
-	a->voters.peers[host].version = a->voters.peers[host].known = 0;
+	a->voters.peers[host].version = a->voters.peers[host].known = a->voters.peers[host].reserved = 0;
 	rejoin_link(a, host, NULL);
 	era_link(a, host, false, false);
 	snapshot_send_link_down(a, host);

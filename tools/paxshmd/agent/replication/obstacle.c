@@ -42,10 +42,22 @@ static void note_progress(struct agent *a)
 	o->first_number = p->first_number;
 }
 
+/* A remembered death gives way to a new lock. */
+static enum obstacle find_lack(const struct agent *a)
+{
+	const struct agent_state_header *p = a->state.header;
+
+	if (tokens_are_refused(a))
+		return OBSTACLE_TOKENS;
+	if (a->tables->agreed.rows_used - a->tables->agreed.died_count >= a->tables->n_rows)
+		return OBSTACLE_ROWS;
+	return MAX(p->requests_used, p->locks_used) >= p->n_requests ? OBSTACLE_CLAIMS : OBSTACLE_NONE;
+}
+
 static enum obstacle find(const struct agent *a)
 {
 	if (leases_valid(a))
-		return stalled_ns(a) >= a->config.host_lease_ns / 2 ? OBSTACLE_BEHIND : OBSTACLE_NONE;
+		return stalled_ns(a) >= a->config.host_lease_ns / 2 ? OBSTACLE_BEHIND : find_lack(a);
 	if (a->now_ns < a->obstacles.id_in_use_until_ns)
 		return OBSTACLE_ID_IN_USE;
 	if (a->grants_paused != GRANTS_ALLOWED)

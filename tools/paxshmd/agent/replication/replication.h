@@ -7,6 +7,7 @@
 #include "shm/state/command.h"
 #include "shm/snapshot/snapshot.h"
 #include "tools/paxshmd/agent.h"
+#include "tools/paxshmd/agent/replication/token_limit.h"
 #include "tools/paxshmd/frames.h"
 
 struct agent;
@@ -389,6 +390,7 @@ struct peer_level {
 };
 
 struct levels {
+	uint32_t limit;          /* agent_limit_level(); 0: none */
 	struct peer_level *peer; /* [host] */
 	uint64_t again_ns;       /* when to announce again what was not heard */
 	bool all_known;          /* as the leader says: all hosts have said their level … */
@@ -535,8 +537,9 @@ void era_recorded(struct agent *a, uint32_t era, uint64_t history, int error);
 bool era_allows(struct agent *a, uint16_t from, const struct paxos_message *m); /* false: ignore this message */
 bool era_list_is_recorded(struct agent *a, uint32_t era); /* with the list in force; else it is written */
 void era_voters_changed(struct agent *a);                 /* before Paxos has the new list */
-bool era_may_vote(struct agent *a, uint64_t ballot);      /* false: not before that is recorded */
-bool era_tick(struct agent *a);                           /* true: Paxos was stepped */
+bool era_reserve(struct agent *a, uint32_t era); /* this voter begins no era up to that one; false: not on disk yet */
+bool era_may_vote(struct agent *a, uint64_t ballot); /* false: not before that is recorded */
+bool era_tick(struct agent *a);                      /* true: Paxos was stepped */
 uint64_t era_wake_at(const struct agent *a);
 uint64_t era_leases_end(const struct agent *a); /* of all eras in which this host voted; since it has no vote */
 
@@ -575,11 +578,12 @@ struct voters_change {
 	bool changed;         /* the list in agent_state_header is another than that of Paxos */
 	bool heard_of_change; /* a host has told of a list that is not that of the founding */
 	struct {
-		uint64_t version; /* of the list that it last told */
-		uint64_t known;   /* leading: it has this version on disk, and 1; 0: it has not said so */
-		uint64_t nonce;   /* leading: of its state */
-	} * peers;                /* [host] */
-	uint64_t ballot;          /* leading: in which `known` was said */
+		uint64_t version;  /* of the list that it last told */
+		uint64_t known;    /* leading: it has this version on disk, and 1; 0: it has not said so */
+		uint64_t nonce;    /* leading: of its state */
+		uint32_t reserved; /* the last era that it has reserved, as told on this link: token_limit.c */
+	} * peers;                 /* [host] */
+	uint64_t ballot;           /* leading: in which `known` was said */
 	uint64_t ask_ns, again_ns, changed_ns;
 	bool confirms_only; /* this list: agent_confirm_only() */
 	struct voter_list confirmable;

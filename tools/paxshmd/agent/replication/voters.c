@@ -386,6 +386,6 @@ void voters_tick(struct agent *a)
 		ask(a, &desired);
 	if (is_desired && !voters_known_to_majority(a))
 		a->voters.waits_for = voter_behind(a);
-	else if (is_desired && has_lease_of_this_list(a))
+	else if (is_desired && has_lease_of_this_list(a) && token_limit_is_durable(a))
 		go_on(a, &desired);
 }

@@ -246,6 +246,8 @@ static struct space_verdict decide(struct space_ledger *s, uint16_t from, const 
 		return found(s, from, q->space);
 	if (q->kind == SPACE_ASK_CHANGE && e)
 		return change(s, e, q);
+	if (q->kind == SPACE_ASK_LOOK && s->table.n_live >= s->config.spaces)
+		return verdict(SPACE_FULL, s->config.self);
 	return verdict(is_live ? SPACE_EXISTS : SPACE_NONE, 0);
 }
 
@@ -257,7 +259,7 @@ struct space_verdict leader_decide(struct space_ledger *s, uint16_t from, const 
 	v.question = *question;
 	if (e && v.answer != SPACE_TOO_LARGE)
 		v.record = e->record;
-	if (v.answer == SPACE_FULL || v.answer == SPACE_LEDGER_FULL)
+	if ((v.answer == SPACE_FULL && question->kind != SPACE_ASK_LOOK) || v.answer == SPACE_LEDGER_FULL)
 		ledger_act(s, &(struct ledger_action){ .kind = LEDGER_NO_ROOM, .verdict = &v });
 	return v;
 }

@@ -17,7 +17,8 @@ struct handed_connection {
 	enum handed_kind {
 		HANDED_PROGRAM = 1,
 		HANDED_HOST,
-		HANDED_PROGRAM_CUT_OFF /* a program, while the site has no quorum */
+		HANDED_PROGRAM_CUT_OFF, /* a program, while the site has no quorum */
+		HANDED_LEVEL            /* no connection, but one byte: the level that all hosts of the site can read */
 	} kind;
 	unsigned char bytes[TLS_HELLO_MAX]; /* the greeting, or the first TLS record; the message ends with them */
 };
@@ -27,6 +28,7 @@ struct space_channels {
 		uint64_t space;
 		uint32_t generation, locks; /* with which it runs */
 		int fd;
+		uint32_t level; /* that it was told last */
 	} at[SPACES_MAX];
 	unsigned n;
 };
@@ -48,5 +50,8 @@ int space_channels_take(struct space_channels *s, const struct ipc_message *m, c
  * and the other side tries again. */
 bool space_channels_hand_over(const struct space_channels *s, uint64_t space, enum handed_kind kind, int fd,
 			      const void *bytes, size_t len);
+
+/* Sends HANDED_LEVEL to the spaces that were told another level; with `again` to all. Never waits. */
+void space_channels_tell_level(struct space_channels *s, uint32_t level, bool again);
 
 #endif

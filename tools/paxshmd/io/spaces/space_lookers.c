@@ -9,6 +9,7 @@
 
 #include "lib/base/base.h"
 #include "shm/gate/lease_check.h"
+#include "shm/table/table.h"
 #include "tools/paxshmd/common/unwanted_fds.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/session_queue.h"
@@ -48,7 +49,7 @@ static struct {
  * Compatibility: the case of 0.2.0 ends with 0.4.0. */
 static struct space_question question_about(const struct reactor *r, uint64_t space)
 {
-	bool is_older = tables_host(r->tables, r->tables->leader)->linked & LINKED_OLDER;
+	bool is_older = agent_peer_is_0_2(r->agent, (uint16_t)r->tables->leader);
 
 	return (struct space_question){ .kind = is_older ? SPACE_ASK_FOUND : SPACE_ASK_LOOK, .space = space };
 }
@@ -61,6 +62,8 @@ static void take_answer(const struct reactor *r, struct watched_space *w)
 	if (w->absent_ns == w->asked_ns || (answer != SPACE_NONE && answer != SPACE_FULL && answer != SPACE_UNDECLARED))
 		return;
 	w->absent_ns = w->asked_ns;
+	atom_store_relaxed(&tables_names(w->empty.tables.at)->obstacle,
+			   answer == SPACE_FULL ? OBSTACLE_SPACES : OBSTACLE_NONE);
 	empty_space_update(&w->empty, r->tables, w->absent_ns);
 }
 

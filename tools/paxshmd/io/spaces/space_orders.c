@@ -95,7 +95,7 @@ static int check_size(struct answering *a, uint64_t space)
 
 static bool is_older(const struct reactor *r, uint32_t host)
 {
-	return host && atom_load_relaxed(&tables_host(r->tables, host)->linked) & LINKED_OLDER;
+	return agent_peer_is_0_2(r->agent, (uint16_t)host);
 }
 
 static int explain_absence(struct answering *a)

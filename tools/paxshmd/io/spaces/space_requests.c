@@ -115,7 +115,7 @@ static int explain_delay(const struct reactor *r, const struct space_verdict *ve
 {
 	uint32_t id = verdict->answer == SPACE_UNANSWERED ? r->tables->leader : verdict->host;
 	const struct host_row *host = tables_host(r->tables, id);
-	bool is_older = id && atom_load_relaxed(&host->linked) & LINKED_OLDER;
+	bool is_older = agent_peer_is_0_2(r->agent, (uint16_t)id);
 
 	if (verdict->answer == SPACE_VOTER_WITHOUT || (verdict->answer == SPACE_UNANSWERED && is_older))
 		return because(why, -EOPNOTSUPP,

@@ -24,6 +24,7 @@ struct space_start {
 	struct space_batch *loaded;  /* IPC_LEDGER, until space_start_begin() */
 	struct ledger_site site;     /* of the last LEDGER_TICK */
 	uint64_t tick_ns;
+	uint64_t level_ns, level_again_ns; /* when the spaces are next told the level: if it has changed; in any case */
 };
 
 /* Takes a message of the keeper about spaces, with its descriptors. 0; -EPROTO: it is another; -ENOMEM. */

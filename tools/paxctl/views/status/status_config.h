@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* status_config: whether a site's configuration is in force on this host, and which keys it uses. */
+#ifndef PAXSHM_TOOLS_PAXCTL_VIEWS_STATUS_STATUS_CONFIG_H
+#define PAXSHM_TOOLS_PAXCTL_VIEWS_STATUS_STATUS_CONFIG_H
+
+#include <jansson.h>
+
+#include "lib/paxshm.h"
+#include "tools/common/config_state.h"
+
+#define CONFIG_TEXT (CONFIG_STATE_TEXT + 64)
+
+/* Why the files on disk are not in force; NULL: they are, or that is not known. */
+const char *config_obstacle(paxshm_session *s, char out[CONFIG_TEXT]);
+
+void print_config(paxshm_session *s);
+void add_config(paxshm_session *s, json_t *out);
+
+#endif

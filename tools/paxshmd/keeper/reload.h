@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* reload: paxshmd --reload. SIGHUP has no result, so this waits until the keeper has written one (config_state.h). */
+#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_RELOAD_H
+#define PAXSHM_TOOLS_PAXSHMD_KEEPER_RELOAD_H
+
+#include <sys/types.h>
+
+#include "tools/paxshmd/config/config.h"
+
+/* 0: `c` is in force; or -errno, explained in why[CONFIG_WHY]. `c` is NULL if `why` has a mistake of the file already.
+ * The keeper gets the signal even then, so that its log and the status show the mistake. */
+int reload_keeper(pid_t keeper, const struct config *c, char *why);
+
+#endif
