@@ -3,7 +3,7 @@
 
 #include <pthread.h>
 
-#include "lib/python/extension/module.h"
+#include "lib/python/extension/own_pid.h"
 
 LIST_HEAD(file_holder_list, file_holder);
 
@@ -15,7 +15,7 @@ void file_holder_add(struct file_holder *holder, PyObject *owner, void (*abandon
 	holder->owner = owner;
 	holder->abandon = abandon;
 	holder->thread = pthread_self();
-	holder->pid = module_pid();
+	holder->pid = own_pid();
 	LIST_INSERT_HEAD(&holders, holder, link);
 }
 
@@ -31,7 +31,7 @@ bool file_holder_exists(const struct key *key)
 	for (const struct file_holder *holder = LIST_FIRST(&holders); holder; holder = LIST_NEXT(holder, link))
 		if (!holder->any_thread_releases && pthread_equal(holder->thread, pthread_self()) &&
 		    holder->key.len == key->len && memcmp(holder->key.bytes, key->bytes, key->len) == 0 &&
-		    holder->pid == module_pid())
+		    holder->pid == own_pid())
 			return true;
 	return false;
 }
@@ -56,5 +56,5 @@ void file_holder_abandon_all(PyObject *running)
 void file_holder_abandon_inherited(void)
 {
 	for (const struct file_holder *holder = LIST_FIRST(&holders); holder;)
-		holder = holder->pid == module_pid() ? LIST_NEXT(holder, link) : abandon(holder);
+		holder = holder->pid == own_pid() ? LIST_NEXT(holder, link) : abandon(holder);
 }

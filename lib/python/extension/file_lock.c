@@ -21,6 +21,7 @@
 #include "lib/locks/lock.h"
 #include "lib/python/extension/file_holder.h"
 #include "lib/python/extension/lock.h"
+#include "lib/python/extension/own_pid.h"
 #include "lib/python/extension/type.h"
 #include "lib/session/open.h"
 
@@ -53,12 +54,12 @@ static struct hold *hold_in_this_process(PyObject *self)
 {
 	struct hold *hold = (struct hold *)self;
 
-	if (hold->pid != module_pid()) {
+	if (hold->pid != own_pid()) {
 		if (hold->pid && hold->locks.fd >= 0)
 			close(hold->locks.fd);
 		free(hold->locks.created);
 		file_holder_remove(&hold->holder);
-		*hold = (struct hold){ .base = hold->base, .locks.fd = -1, .pid = module_pid() };
+		*hold = (struct hold){ .base = hold->base, .locks.fd = -1, .pid = own_pid() };
 	}
 	return hold;
 }

@@ -5,18 +5,12 @@
 
 #include "lib/core/signal_hook.h"
 #include "lib/python/extension/claim.h"
-
-static pid_t pid;
-
-pid_t module_pid(void)
-{
-	return pid;
-}
+#include "lib/python/extension/own_pid.h"
 
 /* A thread that does not hold the GIL may have forked, so this follows no pointer. */
 static void after_fork(void)
 {
-	pid = getpid();
+	own_pid_update();
 	session_after_fork();
 	claim_after_fork();
 }
@@ -39,7 +33,7 @@ static int fill(PyObject *module)
 		PyErr_NoMemory();
 		return -1;
 	}
-	pid = getpid();
+	own_pid_update();
 	signal_hook = wait_must_end;
 	if (convert_init() < 0 || signal_watch_init() < 0 || block_add_types(module) < 0 ||
 	    multi_lock_add_type(module) < 0)

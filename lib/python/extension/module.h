@@ -13,9 +13,6 @@ int multi_lock_add_type(PyObject *module);
 int once_add_type(PyObject *module);
 int semaphore_add_types(PyObject *module);
 
-/* getpid() without a system call. */
-pid_t module_pid(void);
-
 /* Whether the calling thread waits for a Hold that nobody wants any more. It needs no GIL. */
 bool file_lock_wait_is_unwanted(void);
 

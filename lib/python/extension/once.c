@@ -7,6 +7,7 @@
 #include "lib/locks/file_key.h"
 #include "lib/python/extension/file_holder.h"
 #include "lib/python/extension/lock.h"
+#include "lib/python/extension/own_pid.h"
 #include "lib/python/extension/type.h"
 
 struct once {
@@ -140,7 +141,7 @@ static int end(struct once *once, bool done)
 
 	once->work = NULL; /* before other threads run */
 	file_holder_remove(&once->holder);
-	if (work && once->holder.pid == module_pid()) {
+	if (work && once->holder.pid == own_pid()) {
 		WITHOUT_GIL(rc, end_in_spite_of_signals(once->session->s, work, done));
 		if (rc)
 			session_drop_if_ended(once->session);

@@ -5,7 +5,7 @@
 #include <poll.h>
 
 #include "lib/core/descriptor.h"
-#include "lib/python/extension/module.h"
+#include "lib/python/extension/own_pid.h"
 
 #define REFUSED (-2)
 
@@ -44,7 +44,7 @@ static bool open_pipe(void)
 {
 	int ends[2];
 
-	if (wakeups.pid == module_pid() && descriptor_is_file(wakeups.read_end, &wakeups.id) &&
+	if (wakeups.pid == own_pid() && descriptor_is_file(wakeups.read_end, &wakeups.id) &&
 	    descriptor_is_file(wakeups.write_end, &wakeups.id))
 		return true;
 	if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) < 0)
@@ -52,7 +52,7 @@ static bool open_pipe(void)
 	wakeups.read_end = descriptor_above_stdio(ends[0]);
 	wakeups.write_end = descriptor_above_stdio(ends[1]);
 	wakeups.id = descriptor_identify(wakeups.read_end, 0);
-	wakeups.pid = module_pid();
+	wakeups.pid = own_pid();
 	return true;
 }
 
@@ -62,7 +62,7 @@ bool signal_watch_begin(void)
 	signal_watch_end();
 	bool goes_on = PyErr_CheckSignals() == 0;
 
-	if (refused_in == module_pid() || !open_pipe())
+	if (refused_in == own_pid() || !open_pipe())
 		return goes_on;
 	int previous = swap_wakeup_fd(wakeups.write_end);
 
@@ -70,7 +70,7 @@ bool signal_watch_begin(void)
 	if (is_on)
 		program_fd = previous;
 	else
-		refused_in = module_pid();
+		refused_in = own_pid();
 	return goes_on && PyErr_CheckSignals() == 0;
 }
 
