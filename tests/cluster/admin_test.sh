@@ -113,6 +113,12 @@ until_true 'the lock of the node is free' on vote2 paxctl lock -n site-check -- 
 connect_node
 logs event=declared-down
 
+cp "$work/vote2$config" "$work/applied"
+sed -i 's/^sessions = 12/sessions = 13/' "$work/vote2$config"
+on vote2 systemctl reload paxshmd
+until_true 'the refused reload is shown' shows vote2 '^config .*refused'
+cp "$work/applied" "$work/vote2$config" && on vote2 systemctl reload paxshmd
+
 # Each program runs inside the one before: more programs than sessions, then more keys than locks.
 # shellcheck disable=SC2046
 see vote2 $(yes 'paxctl lock -w 30 -s shared --' | head -n 12) paxctl lock -w 0.2 -s shared -- true
