@@ -290,15 +290,29 @@ static int job_end(const struct job *j)
 	return end_of(j->shell);
 }
 
+/* The guard repeats a SIGCONT, which would discard the next Ctrl-Z. It is looked at last, because the others wake it. */
+static bool all_sleep(const struct job *j)
+{
+	struct process_stat st = { .parent = j->command };
+
+	if (!is_in_state(j->foreground, 'S'))
+		return false;
+	while (st.parent != j->foreground)
+		if (!process_stat(st.parent, &st) || st.state != 'S')
+			return false;
+	return true;
+}
+
 static void ctrl_z_fg_ctrl_c(const char *script)
 {
 	struct job j = job_start(script);
 
+	AWAIT(all_sleep(&j));
 	for (unsigned i = 0; i < 2; i++) {
 		press_ctrl(&j, 'Z');
 		AWAIT(is_in_state(j.foreground, 'T') && is_in_state(j.command, 'T'));
 		kill(-j.foreground, SIGCONT);
-		AWAIT(is_in_state(j.foreground, 'S') && is_in_state(j.command, 'S'));
+		AWAIT(all_sleep(&j));
 	}
 	press_ctrl(&j, 'C');
 	cr_assert_neq(job_end(&j), 0);
@@ -351,7 +365,7 @@ Test(foreground, it_continues_and_ends_with_a_command_that_is_signalled_alone)
 	kill(j.command, SIGTSTP);
 	AWAIT(is_in_state(j.foreground, 'T'));
 	kill(j.command, SIGCONT);
-	AWAIT(is_in_state(j.foreground, 'S'));
+	AWAIT(all_sleep(&j));
 	kill(j.command, SIGTSTP);
 	AWAIT(is_in_state(j.foreground, 'T'));
 	kill(j.command, SIGKILL);
