@@ -11,6 +11,7 @@
  *	paxshm_mpi_close(MPI_COMM_WORLD, s);
  *
  * The program compiles these functions with its own MPI (version 3 or newer), so libpaxshm depends on none.
+ * paxshm_mpi_open(3) has the full contract.
  */
 #ifndef PAXSHM_MPI_H
 #define PAXSHM_MPI_H
@@ -76,7 +77,7 @@ PAXSHM_MUST_CHECK static inline int paxshm_mpi_open(MPI_Comm comm, paxshm_sessio
 	return rc;
 }
 
-/* Closes the session, and ends the agents that paxshm_mpi_open() started. The call is collective over the same
+/* Closes the session, and stops the agents that paxshm_mpi_open() started. The call is collective over the same
  * communicator, and comes before MPI_Finalize(). Returns what paxshm_group_close() returns. */
 static inline int paxshm_mpi_close(MPI_Comm comm, paxshm_session *s)
 {

@@ -117,7 +117,7 @@ const char *paxshm_strerror(int rc)
 		       "waiting, or the cluster has no room for another value, name or key of more than 64 bytes";
 	case ERANGE:
 		return "the fencing tokens of the cluster's era are used up (see event=tokens.exhausted in "
-		       "paxshmd(8)), or the buffer is too small for the value";
+		       "paxshmd-events(7)), or the buffer is too small for the value";
 	case ENOMEM: return "out of memory";
 	case EOVERFLOW:
 		return "too large: the counter would overflow 64 bits, and is unchanged; or the receiver got the "

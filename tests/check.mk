@@ -90,6 +90,7 @@ ci-computing:
 	+@$(STEP) 'source checks' nice -n 19 $(PLAIN) house
 	+@$(STEP) lint nice -n 19 $(PLAIN) lint-files LINT_SINCE=$(LAST_RELEASE) LINT_NODES=5000 \
 		LINT_TESTS=--checks=-clang-analyzer-* LINT_DEFINES="-D__GNUC__ -D__$$(uname -m)__"
+	+@$(STEP) 'manual as HTML' nice -n 19 $(PLAIN) html
 	+@$(STEP) models nice -n 19 $(PLAIN) gate-models
 	@$(STEP) 'more seeds of the simulator' nice -n 19 $(CHECK_BUILD)/sim --from $$(($(FIRST_SEEDS) + 1)) --seeds 240 \
 		--seconds 300 --least 140
@@ -130,6 +131,7 @@ long-sleeping:
 
 long-computing:
 	+@$(STEP) lint nice -n 19 $(PLAIN) lint-files
+	+@$(STEP) 'manual as HTML' nice -n 19 $(PLAIN) html
 	+@$(STEP) 'models and simulators' nice -n 19 $(PLAIN) cluster-models campaign SIM_SEEDS=2000 SIM_SPACES_SEEDS=10000
 	+@$(STEP) 'large models' nice -n 19 $(PLAIN) model-long
 	+@$(STEP) 'build with sanitizers' nice -n 19 $(ASAN) suites-built

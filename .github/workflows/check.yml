@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Runs .ci/run, which installs what it needs and then runs make check-ci.
+# Runs .ci/run, which installs what it needs and then runs make check-ci. Then it publishes the manual.
 name: check
 
 on:
@@ -29,3 +29,25 @@ jobs:
       - run: .ci/run
         env:
           RHEL8: optional # this image has no micromamba, so the log says that RHEL 8's toolchain was not tried
+
+  # The repository's settings must name GitHub Actions as the source of Pages.
+  manual:
+    needs: check
+    if: github.event_name == 'push'
+    runs-on: ubuntu-latest
+    permissions:
+      contents: read
+      pages: write
+      id-token: write
+    concurrency: pages
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - uses: actions/checkout@v4
+      - run: sudo apt-get update && sudo scripts/deps html && make html
+      - uses: actions/upload-pages-artifact@v3
+        with:
+          path: build/html/site
+      - id: deploy
+        uses: actions/deploy-pages@v4

@@ -188,8 +188,8 @@ shows_and_ends_names() {
 	PAXSHM_SOCKET=$one
 	status 'nothing to stop' 1 paxctl stop scheduler
 	for field in $(sed -n 's/^ *"\([a-z_]*\)":.*/\1/p' ./*.json | sort -u); do
-		sed 's/\\//g' "$top/docs/paxctl.1" | grep -qw -- "$field" ||
-			fail "paxctl(1) does not tell of the field $field"
+		sed 's/\\f.//g' "$top/docs/paxctl-json.7" | grep -qw -- "$field" ||
+			fail "paxctl-json(7) does not tell of the field $field"
 	done
 
 	# A shell script that registers itself; the caller reads its output to the end though a watcher runs on.

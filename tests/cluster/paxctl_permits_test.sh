@@ -70,8 +70,8 @@ for command in ls 'why gpu' 'holder gpu' 'top -d 0.01'; do
 	says "$command --json" '"permit": 2'
 	sed -n 's/^ *"\([a-z_]*\)":.*/\1/p' out >>fields
 done
-sed 's/\\//g' "$top/docs/paxctl.1" | tr -cs a-z_ '\n' >words
-! sort -u fields | grep -vxFf words || fail 'paxctl(1) does not tell of these fields'
+sed 's/\\f.//g' "$top/docs/paxctl-json.7" | tr -cs a-z_ '\n' >words
+! sort -u fields | grep -vxFf words || fail 'paxctl-json(7) does not tell of these fields'
 [ "$(bash -c '. "$0/tools/paxctl/completion.bash"; _paxctl_keys KEY' "$top" | grep -cx gpu)" = 1 ] || fail completion
 
 status '--also is exclusive' 0 paxctl lock -j 4 -x gpu --also file -c 'echo "<$PAXSHM_PERMIT>"; ! paxctl lock -ns file true'

@@ -312,8 +312,8 @@ shows_locks() {
 	paxctl why --json plain >why.json
 	paxctl top --json -d 0.1 >top.json
 	for field in $(sed -n 's/^ *"\([a-z_]*\)":.*/\1/p' ./*.json | sort -u); do
-		sed 's/\\//g' "$top/docs/paxctl.1" | grep -qw -- "$field" ||
-			fail "paxctl(1) does not tell of the field $field"
+		sed 's/\\f.//g' "$top/docs/paxctl-json.7" | grep -qw -- "$field" ||
+			fail "paxctl-json(7) does not tell of the field $field"
 	done
 	mkfifo left
 	for command in ls 'ls --json' 'why plain' 'holder plain' status leader version 'top -d 0.1' \

@@ -29,7 +29,9 @@ links() {
 	for link in $(grep -oE '\]\([^) ]+\)' "$1" | sed 's/^](//; s/)$//' | grep -v '^[a-z]*:' | sort -u); do
 		target=$(dirname "$1")/${link%%#*}
 		[ "${link%%#*}" ] || target=$1
-		if [ ! -e "$target" ]; then
+		if [ "${target%.[1-8]}" != "$target" ]; then
+			say "$1: $link leads to roff; write the page's name, as in paxctl(1)"
+		elif [ ! -e "$target" ]; then
 			say "$1: $link is not there"
 		elif [ "$link" != "${link#*#}" ] && ! anchors "$target" | grep -qx -- "${link#*#}"; then
 			say "$1: $link: no such heading"

@@ -45,6 +45,10 @@ if [ "$members" != 1 ]; then
 	exit 1
 fi
 
+for function in $(sed -n 's/^[[:space:]]*\(paxshm_[a-z_]*\);.*/\1/p' lib/libpaxshm.map); do
+	grep -qw "$function" "$work/usr/share/man/man3/$function.3" || exit 1
+done
+
 # What was installed works where it is moved to.
 mv "$work/usr" "$work/moved"
 if command -v cmake >/dev/null 2>&1; then

@@ -48,13 +48,14 @@ program paxbench docs/paxbench.1
 
 if [ -f tools/paxshmd/config/config.c ]; then
 	for key in $(grep -oE 'CFG_(INT|STR|BOOL|SEC|FLOAT)[A-Z_]*\("[a-z_]+"' tools/paxshmd/config/config.c | sed 's/.*"\(.*\)"/\1/' | sort -u); do
-		grep -qs "\\b$key\\b" docs/paxshmd.conf.5 || say "docs/paxshmd.conf.5 does not tell of $key"
+		sed 's/\\f.//g' docs/paxshmd.conf.5 | grep -q "\\b$key\\b" || say "docs/paxshmd.conf.5 does not tell of $key"
 	done
 fi
 
-words=$(tr -d '\\' <docs/paxshmd.8 | tr -cs 'a-z_.-' '\n' | sed 's/\.*$//')
+# An event must head an entry, because some names, such as "voters", are also words of the text.
+words=$(sed -n '/^\.TP/{n;s/\\f.//g;s/\\//g;p;}' docs/paxshmd-events.7 | tr -cs 'a-z_.-' '\n')
 for event in $(grep -rhoE 'event=[a-z_.-]+' tools/paxshmd --include='*.c' | sed 's/event=//' | sort -u | grep -vxF -- "$words"); do
-	say "docs/paxshmd.8 does not tell of event=$event"
+	say "docs/paxshmd-events.7 does not tell of event=$event"
 done
 
 version=$(sed -n 's/^#define PAXSHM_VERSION_[A-Z]* //p' lib/paxshm.h | paste -sd .)

@@ -188,8 +188,8 @@ printf '.TH PAXCTL 1\n.B \\-\\-socket\n.B \\-\\-planted\n' >docs/paxctl.1
 planted manuals 'tells of --planted'
 echo 'CFG_INT("planted_ms", 1, CFGF_NONE)' >tools/paxshmd/config/config.c
 planted manuals 'does not tell of planted_ms'
-echo 'log_line(LOG_INFO, "event=planted.event");' >tools/paxshmd/common/log.c
-planted manuals 'does not tell of event=planted.event'
+echo 'log_line(LOG_INFO, "event=planted.event event=lease");' >tools/paxshmd/common/log.c
+planted manuals 'paxshmd-events.7 does not tell of event=planted.event' 'does not tell of event=lease'
 
 printf '#!/bin/sh\necho "it is wrong"\nexit 1\n' >out/paxshmd
 chmod +x out/paxshmd

@@ -38,7 +38,7 @@ static const struct argp_option common_options[] = {
 };
 
 static const struct argp_option common_json_options[] = {
-	{ "json", OPTION_JSON, NULL, 0, "print JSON; paxctl(1) describes the fields", 10 },
+	{ "json", OPTION_JSON, NULL, 0, "print JSON; see paxctl-json(7)", 10 },
 	COMMON_OPTIONS,
 	{ 0 },
 };
