@@ -66,7 +66,7 @@ static const struct argp_option options[] = {
 	{ "breakdown", OPTION_BREAKDOWN, NULL, 0, "In quorum, also show the mean time of each step", 1 },
 	{ "to", OPTION_TO, "HOST:PORT", 0, "In link, measure to another host, on which paxbench --listen runs", 1 },
 	{ "listen", OPTION_LISTEN, "PORT", 0, "Only answer link on another host, until stopped", 1 },
-	{ "work", OPTION_WORK, "NAME,...", 0, "In peers, measure only these works, such as cold or ranks", 1 },
+	{ "work", OPTION_WORK, "NAME,...", 0, "In peers, measure only these workloads, such as cold or ranks", 1 },
 	{ "placement", OPTION_PLACEMENT, "NAME,...", 0,
 	  "In peers, use only these placements: free, busy, one-core, wire", 1 },
 	{ "peer", OPTION_PEER, "NAME,...", 0, "In peers, measure only these, such as observers or redis", 1 },

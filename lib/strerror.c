@@ -19,8 +19,7 @@ _Static_assert(PAXSHM_NO_QUORUM == -ENETUNREACH, "the header names no errno of i
 #define OR_CLOSED "), or this program has closed a descriptor of the session"
 #define NO_ROOM \
 	"no room: the cluster's table of locks, names and values is full, this host's share of it or its sessions " \
-	"are " \
-	"used up, or too many calls of this session are waiting; "
+	"are exhausted, or too many calls of this session are waiting; "
 
 static uint32_t last_kind = CLUSTER_OF_SITE;
 
@@ -87,7 +86,7 @@ const char *paxshm_strerror(int rc)
 	case ESTALE: return "not held: the lock or name was lost, or never acquired here";
 	case ESRCH: return "no such process: the lock has no holder, the name is free, or this program has no name";
 	case EEXIST: return "the name is taken (paxctl lookup shows its program)";
-	case ESHUTDOWN: return "the name is being stopped: end the program, or try again later";
+	case ESHUTDOWN: return "the name is being stopped: terminate the program, or try again later";
 	case ECHILD:
 		return "the program ended as soon as it was started (paxctl why shows its exit status and where its "
 		       "output is)";
@@ -111,12 +110,12 @@ const char *paxshm_strerror(int rc)
 	case EAGAIN: return "temporarily busy, or the mailbox is full: try again";
 	case EPROTO: return "library and agent have different versions (install the same version of both)";
 	case ENOSPC:
-		return "no room: the lock table of the cluster, this host's share of it or its sessions are used up "
+		return "no room: the lock table of the cluster, this host's share of it or its sessions are exhausted "
 		       "(see locks, claims and sessions in paxshmd.conf(5); for a space, paxctl spaces resize), or too "
-		       "many calls of this session are "
-		       "waiting, or the cluster has no room for another value, name or key of more than 64 bytes";
+		       "many calls of this session are waiting, or the cluster has no room for another value, name or "
+		       "key of more than 64 bytes";
 	case ERANGE:
-		return "the fencing tokens of the cluster's era are used up (see event=tokens.exhausted in "
+		return "the fencing tokens of the cluster's era are exhausted (see event=tokens.exhausted in "
 		       "paxshmd-events(7)), or the buffer is too small for the value";
 	case ENOMEM: return "out of memory";
 	case EOVERFLOW:
@@ -142,10 +141,10 @@ const char *paxshm_strerror(int rc)
 		return "bad argument: a null pointer, an empty key, an address with control characters, an unset size "
 		       "(PAXSHM_INIT), an unknown flag or a key that is given twice";
 	case EACCES:
-		return "not allowed: no permission for the socket of the agent, the program to start or a "
-		       "folder of the file; or the session is read-only (PAXSHM_LOOK)";
+		return "not allowed: no permission for the socket of the agent, the program to start or a directory in "
+		       "the file's path; or the session is read-only (PAXSHM_LOOK)";
 	case EISDIR: return "the path is a directory, or ends with a slash: name a file";
-	case EINTR: return "a signal ended the call";
+	case EINTR: return "a signal interrupted the call";
 	case EPERM:
 		return "not allowed: the name is another user's, or this session belongs to another process (after "
 		       "fork, open a new one)";

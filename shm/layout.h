@@ -28,9 +28,8 @@
 #include "shm/obstacles.h"
 
 #define LAYOUT_VERSION 10u
-/* Beside the version of the private segment: programs may share locks without the agent (gate/gate_share.h). An agent
- * of 0.2.0 would release such a lock under its readers. It takes this for another version, and refuses the state.
- * Compatibility: ends with 0.4.0. */
+/* Beside the version of the private segment, where it kept earlier agents from taking over.
+ * Compatibility: sent until 0.3.0; stays accepted, because agent state outlasts upgrades. */
 #define STATE_HAS_READERS (1u << 16)
 
 #define KEY_MAX 255u       /* bytes of a key; at least 1 */
@@ -360,7 +359,7 @@ struct gate {          /* in the arena: sessions and agent write it */
 	/* direct hand-offs to a waiter; each session adds its own once a second. In gate 0: of all gates */
 	uint64_t handed;
 	uint64_t since; /* which serial of its terms these counts are one key's */
-	/* For readers: gate_share.h. Agents of 0.2.0 leave both at 0, which admits none. */
+	/* For readers: gate_share.h. Both 0 admits none. */
 	uint64_t share; /* opening 31 | SHARE_OPEN 1 | tokens drawn 32 */
 	uint64_t noted; /* where notes of this delegation may be: places 32 | session slots modulo 32 */
 	uint64_t spare;

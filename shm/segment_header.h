@@ -24,13 +24,13 @@ static inline const char *header_verify(const struct segment_header *h, enum seg
 	if (size < need)
 		return "the segment is too small";
 	if (atom_load_acquire(&h->magic) != SEGMENT_MAGIC)
-		return "the segment is not one of paxshm, or was never finished";
+		return "the segment is not a paxshm segment, or is not initialized";
 	if (h->version != LAYOUT_VERSION)
-		return "the segment is of another layout version";
+		return "the segment has another layout version";
 	if (h->kind != (uint32_t)kind)
 		return "the segment is of another kind";
 	if (h->size != need)
-		return "the segment names a wrong size";
+		return "the segment states a wrong size";
 	return NULL;
 }
 

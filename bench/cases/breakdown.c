@@ -59,7 +59,7 @@ void breakdown(struct bench *b, enum part part, const char *name)
 	if (!sums)
 		report_failure(&b->report, "breakdown", name, "us", s->why);
 	else if (!sums->n)
-		report_failure(&b->report, "breakdown", name, "us", "no acquire passed every place");
+		report_failure(&b->report, "breakdown", name, "us", "no acquire passed every probe");
 	else
 		tell(b, name, sums);
 	series_free(s);

@@ -50,7 +50,7 @@ static void turn_beside(struct crew *crowd, struct series *s, unsigned round, ui
 	crew_go(crowd);
 	series_turn(s, round, ns);
 	if (crew_halt(crowd, &took) < 0)
-		series_fail(s, "a process of the crowd died or hung");
+		series_fail(s, "a background process died or hung");
 	else if (crew_errors(crowd, why))
 		series_fail(s, why);
 }
@@ -95,7 +95,7 @@ static int run(struct bench *b)
 	struct crew_plan asks = quorum_plan("acquire", &scene.with);
 	struct crew crowd = { .shared = NULL };
 
-	progress("crowd", "its programs begin");
+	progress("crowd", "starting its programs");
 	scene.quiet = series_new(&asks);
 	scene.full = series_new(&asks);
 	if (crew_start(&crowd, &many) < 0)

@@ -42,8 +42,9 @@ static void kill_and_watch(pid_t victim, has_ended *ended, const void *connectio
 	if (seen)
 		series_saw(s, round, now_ns() - start);
 	else
-		bench_left_out("death", "one kill",
-			       "no end was seen within a second: perhaps paxbench had no core until the link was back");
+		bench_left_out(
+			"death", "one kill",
+			"no disconnect was seen within a second: perhaps paxbench had no core until the link was back");
 	if (above)
 		rank_above_agents(false);
 }

@@ -69,7 +69,7 @@ static void kill_leader(const struct bench_cluster *c, struct series *s, bool ke
 	int leader = settled(c, &agent);
 
 	if (leader < 0) {
-		series_fail(s, "the agents did not settle on a leader");
+		series_fail(s, "the agents did not elect a leader");
 		return;
 	}
 	options.socket = c->socket[(leader + 1) % (int)c->voters];

@@ -89,7 +89,7 @@ static void look_turn(struct worker *w, const void *with)
 		if (rc == 0)
 			baseline_saw_batch(w, end - start, BASELINE_BATCH);
 		else
-			worker_fail(w, "a look: %s", paxshm_strerror(rc));
+			worker_fail(w, "lookup: %s", paxshm_strerror(rc));
 	}
 	member_look(w);
 }
@@ -244,7 +244,7 @@ static void register_turn(struct worker *w, const void *with)
 			n += ok;
 		}
 		if (ok && member_applied(w, m->home) < before + (timed == PUBLISH ? 2 * n : n))
-			worker_fail(w, "there was not a round for each");
+			worker_fail(w, "not every operation took a round of consensus");
 		while (n-- > 0)
 			if (give_back(m->home, timed, keys[n]))
 				worker_fail(w, "a name or lock was lost");

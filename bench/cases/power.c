@@ -124,7 +124,7 @@ static int run(struct bench *b)
 
 const struct bench_case case_power = { .name = "power",
 				       .what = "all hosts lose their power and come back: time until the first lock",
-				       .limit = "what is left of the leases of before, and 2 s",
+				       .limit = "the remainder of the previous leases, and 2 s",
 				       .kills = true,
 				       .needs = true,
 				       .run = run };

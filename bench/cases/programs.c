@@ -126,7 +126,7 @@ static void start_all(struct programs *p)
 
 static void end_all(struct programs *p)
 {
-	progress("names", "ending programs");
+	progress("names", "terminating programs");
 	for (unsigned i = 0; i < p->n; i++)
 		kill(p->all[i].foreground, SIGTERM); /* not reaped yet: the pid is still its own */
 	for (unsigned i = 0; i < p->n; i++)

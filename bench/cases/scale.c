@@ -100,7 +100,7 @@ static bool take_sample(struct side *s, const pid_t *voters, struct sample *ret)
 	ret->cpu_ns = process_cpu_ns(ret->leader);
 	int rc = tcp_sent_by(&ret->leader, 1, &ret->sent);
 	if (rc < 0) {
-		snprintf(why, sizeof(why), "the kernel does not tell what the leader sends: %s", strerror(-rc));
+		snprintf(why, sizeof(why), "the kernel does not report what the leader sends: %s", strerror(-rc));
 		series_fail(s->acquires, why);
 	}
 	return rc == 0;

@@ -60,6 +60,6 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_sealed = { .name = "sealed",
-					.what = "what sealed links cost: acquire as in quorum, and throughput",
+					.what = "what encrypted links cost: acquire as in quorum, and throughput",
 					.limit = "the same in a cluster with plain links",
 					.run = run };

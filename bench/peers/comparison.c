@@ -96,7 +96,7 @@ static struct text duration(double seconds)
 static struct text row_text(const struct row *row, bool is_p99)
 {
 	double value = !row ? NAN : is_p99 ? row->p99 : row->p50;
-	bool is_time = isfinite(value) && strlen(row->unit) == 2 && row->unit[1] == 's'; /* ns, us or ms */
+	bool is_time = row && isfinite(value) && strlen(row->unit) == 2 && row->unit[1] == 's'; /* ns, us or ms */
 
 	return is_time ? duration(value * ps_in(row->unit) / ps_in("s")) : number(value);
 }

@@ -69,7 +69,7 @@ static int run(struct bench *b)
 }
 
 const struct bench_case case_counter = { .name = "counter",
-					 .what = "many processes draw numbers from one counter; not part of \"all\"",
+					 .what = "many processes increment one counter; not part of \"all\"",
 					 .limit = "Redis with INCR and one acknowledged replica",
 					 .needs = true,
 					 .apart = true,

@@ -138,7 +138,7 @@ static void begin(struct cell *c)
 	unsigned ranks = c->programs + 1;
 
 	if (!map_board(ranks)) {
-		series_fail(c->series, "cannot make the file " MPI_BOARD);
+		series_fail(c->series, "cannot create the file " MPI_BOARD);
 		return;
 	}
 	board->pattern = *c->pattern;

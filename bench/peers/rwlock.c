@@ -17,7 +17,7 @@ static void start(const struct bench *b, struct peer_status *status)
 	pthread_rwlockattr_init(&attributes);
 	pthread_rwlockattr_setpshared(&attributes, PTHREAD_PROCESS_SHARED);
 	if (rwlock == MAP_FAILED || pthread_rwlock_init(rwlock, &attributes))
-		peer_unavailable(status, PEER_FAILED, "cannot make a process-shared rwlock");
+		peer_unavailable(status, PEER_FAILED, "cannot create a process-shared rwlock");
 	pthread_rwlockattr_destroy(&attributes);
 }
 

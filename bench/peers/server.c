@@ -78,7 +78,8 @@ int servers_begin(void)
 
 	if (rc < 0) {
 		rmdir(pattern);
-		print_error("paxbench: peers: cannot make a folder in %s: %s; set TMPDIR\n", parent, strerror(-rc));
+		print_error("paxbench: peers: cannot create a directory in %s: %s; set TMPDIR\n", parent,
+			    strerror(-rc));
 	}
 	sigprocmask(SIG_SETMASK, &before, NULL);
 	return rc;

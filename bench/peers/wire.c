@@ -158,12 +158,12 @@ static bool make_devices(void)
 static const char *set_up(void)
 {
 	if (!enter_namespace())
-		return "make a network namespace";
+		return "create a network namespace";
 	tun = open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC);
 	if (tun < 0)
 		return "open /dev/net/tun";
 	if (!make_devices())
-		return "make a TUN device";
+		return "create a TUN device";
 	return order_tables() && change_route(RTM_NEWROUTE) && change_route(RTM_DELROUTE) ? NULL : "change routes";
 }
 

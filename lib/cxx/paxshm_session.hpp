@@ -207,7 +207,7 @@ public:
 	session(paxshm_session *s) : given_(s)
 	{
 		if (!s)
-			throw error(-EINVAL, "the session is a null pointer: open it before the mutex is made");
+			throw error(-EINVAL, "the session is a null pointer: open it before the mutex is constructed");
 	}
 
 	// For the calls of paxshm.h. Do not close the default session.

@@ -7,7 +7,7 @@ module paxshm_c
   implicit none
 
   integer, parameter :: PAXSHM_VERSION_MAJOR = 0
-  integer, parameter :: PAXSHM_VERSION_MINOR = 3
+  integer, parameter :: PAXSHM_VERSION_MINOR = 4
   integer, parameter :: PAXSHM_VERSION_PATCH = 0
   integer, parameter :: PAXSHM_KEY_MAX = 255
   integer, parameter :: PAXSHM_ADDRESS_MAX = 1023
@@ -562,8 +562,8 @@ contains
     if (.not. c_associated(text)) text = c_strerror(rc)
     call copy_string(text, reason)
     if (rc == PAXSHM_EINVAL) reason = 'bad argument: a blank key or one given twice, a NUL or control &
-      &character, a timeout that is negative or no number, a limit outside 1 to 1023, a count that is no integer, &
-      &or a reply that nobody expects'
+      &character, a timeout that is negative or not a number, a limit outside 1 to 1023, a count that is not an &
+      &integer, or a reply that nobody expects'
     if (rc == PAXSHM_EINVAL .and. .not. c_associated(s%handle)) reason = 'the session is not open (call paxshm_open)'
     if (rc == PAXSHM_EBUSY .and. verb == 'downgrade') reason = 'this thread has locked it more than once'
     if (rc == PAXSHM_EDEADLK .and. verb == 'count') reason = 'this thread holds its lock'

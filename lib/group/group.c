@@ -74,7 +74,7 @@ static int check_one_cluster(const struct paxshm_group *g, const paxshm_session 
 	else if (ours.history != theirs.history || strcmp(ours.cluster, theirs.cluster) != 0)
 		rc = open_refuse(-EXDEV,
 				 "the agent at %s (cluster \"%s\") shares no locks with that of rank %d on %s (cluster "
-				 "\"%s\"): end these agents, or use \"paxctl job -- COMMAND\"",
+				 "\"%s\"): stop these agents, or use \"paxctl job -- COMMAND\"",
 				 s->socket_path, ours.cluster, first, theirs.host, theirs.cluster);
 	return collective_agree(g, rc);
 }

@@ -15,16 +15,14 @@
 
 #define ADVICE_LOCKS_OF_JOB "give paxctl job a higher --locks (with paxshm_mpi_open(): PAXSHM_JOB_LOCKS)"
 #define ADVICE_LOCKS_OF_POOL \
-	"create the pool anew with paxctl serve --force and a higher --locks (warning: that ends its jobs' locks, " \
-	"and " \
-	"restarts the fencing tokens)"
+	"re-create the pool with paxctl serve --force and a higher --locks (warning: its jobs lose their locks, " \
+	"and the fencing tokens restart)"
 
 #define ADVICE_FORCE "paxctl serve --force replaces the pool, without its values and with new fencing tokens"
 #define ADVICE_UNLIKE_VOTERS \
-	"its file lists other voters than those in force: copy another host's file there, and reload paxshmd; or, to " \
-	"change " \
-	"the voters, copy its file to all hosts"
-#define ADVICE_ROSTER_UNREAD "that host has not read the new voters in the folder of the pool yet"
+	("its file lists other voters than the current ones: copy another host's file there, and reload paxshmd; or, " \
+	 "to change the voters, copy its file to all hosts")
+#define ADVICE_ROSTER_UNREAD "that host has not read the new voters in the pool's directory yet"
 
 /* How to get room for more locks, names, values or waiters. */
 static inline const char *advice_for_room(const char *cluster, const char *of_site)

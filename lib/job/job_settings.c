@@ -121,11 +121,11 @@ int job_settings_take(struct job_settings *s, const char *line, char *why)
 	if ((value = value_of(line, "key")))
 		return take_key(value, &s->names, why);
 	if ((value = value_of(line, "join")))
-		return take_text("the folder", value, s->join, POOL_FOLDER_BYTES - 1, why);
+		return take_text("the directory", value, s->join, POOL_FOLDER_BYTES - 1, why);
 	if ((value = value_of(line, "shared")))
 		return take_text("the shared name", value, s->shared, sizeof(s->shared) - 1, why);
 	if ((value = value_of(line, "folder")))
-		return take_text("the socket's folder", value, s->names.folder, sizeof(s->names.folder) - 1, why);
+		return take_text("the socket's directory", value, s->names.folder, sizeof(s->names.folder) - 1, why);
 	if ((value = value_of(line, "nodes")))
 		return take_number("nodes", value, &s->nodes, JOB_NODES_MAX, why);
 	if ((value = value_of(line, "locks")))

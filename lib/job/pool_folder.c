@@ -24,9 +24,9 @@ const char *pool_folder(const char *name, char ret[POOL_FOLDER_BYTES])
 	else if (home && *home == '/' && !strchr(home, '\n'))
 		len = snprintf(ret, POOL_FOLDER_BYTES, "%s" JOB_HOME_FOLDER "%s", home, name);
 	else
-		return "HOME is not set; give the absolute path of the pool's folder in ~/.paxshm";
+		return "HOME is not set; give the absolute path of the pool's directory in ~/.paxshm";
 	if (len >= (int)POOL_FOLDER_BYTES)
-		return "the path of the pool's folder is too long; choose a shorter one";
+		return "the path of the pool's directory is too long; choose a shorter one";
 	while (len > 1 && ret[len - 1] == '/') /* as the shell's completion adds it */
 		ret[--len] = '\0';
 	return NULL;

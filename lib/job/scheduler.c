@@ -341,8 +341,6 @@ static bool condor_in_array(const char *id)
 	"exec bash --norc -c 'exec \"$@\" < <(exec cat)' bash stdbuf -oL flux exec --rank=" LAUNCHER_RANKS \
 	" env -u _STDBUF_O -u LD_PRELOAD ${LD_PRELOAD+\"LD_PRELOAD=$LD_PRELOAD\"}"
 
-/* Release 0.2.0 knew no ids of Grid Engine and HTCondor, and no common id of the components of a job of Slurm.
- * Compatibility: those cases of may_lack_id and second_id_variable end with 0.4.0. */
 const struct scheduler schedulers[] = {
 	{
 		.is_present = flux_is_present,
@@ -370,7 +368,6 @@ const struct scheduler schedulers[] = {
 		.is_present = slurm_is_present,
 		.has_several_nodes = slurm_has_several_nodes,
 		.id = slurm_id,
-		.second_id_variable = "SLURM_JOB_ID",
 		.in_array = slurm_in_array,
 		.write_name = slurm_write_name,
 		.rank_variable = "SLURM_PROCID",
@@ -416,7 +413,6 @@ const struct scheduler schedulers[] = {
 		.bond = BATCH_BY_GROUP,
 		.has_several_nodes = grid_engine_has_several_nodes,
 		.id = grid_engine_id,
-		.may_lack_id = true,
 		.in_array = grid_engine_in_array,
 		.daemons = { "sge_shepherd" },
 		.launcher = { .name = "sge",
@@ -432,7 +428,6 @@ const struct scheduler schedulers[] = {
 		.is_present = condor_is_present,
 		.has_several_nodes = condor_has_several_nodes,
 		.id = condor_id,
-		.may_lack_id = true,
 		.in_array = condor_in_array,
 		.rank_variable = "_CONDOR_PROCNO",
 		.count_variable = "_CONDOR_NPROCS",

@@ -146,7 +146,7 @@ static int refuse_receive(ssize_t len)
 	return open_refuse((int)len, "the agent's answer cannot be received: %s", sys_strerror((int)-len));
 }
 
-/* The agent reads the ring when the socket is closed. Agents before 0.3.0 read it within a second. */
+/* The agent reads the ring when the socket is closed. */
 void handshake_hand_back(int rings_fd)
 {
 	const struct ring_request request = { .op = REQUEST_CLOSE };

@@ -25,12 +25,16 @@ static bool may_visit(const struct open_how *how)
 
 static int refuse_other_job(const char *id)
 {
-	bool none = strcmp(id, BATCH_NO_JOB) == 0;
-
-	return open_refuse(-EINVAL,
-			   "this program runs in job %.40s, but its agent belongs to %s%s: start it with \"paxctl job "
-			   "-- COMMAND\" inside its own job, and with --join to share locks between jobs",
-			   batch_job_id(), none ? "a \"paxctl job\" outside any job" : "job ", none ? "" : id);
+	if (strcmp(id, BATCH_NO_JOB) == 0)
+		return open_refuse(-EINVAL,
+				   "this program runs in job %.40s, but its agent belongs to a \"paxctl job\" outside "
+				   "any job: run \"paxctl job -- COMMAND\" in a job script, or under salloc",
+				   batch_job_id());
+	return open_refuse(
+		-EINVAL,
+		"this program runs in job %.40s, but its agent belongs to job %s: start it with \"paxctl job "
+		"-- COMMAND\" inside its own job, and with --join to share locks between jobs",
+		batch_job_id(), id);
 }
 
 /* The job for which the agent of PAXSHM_SOCKET was started. False: that is unknown, or it is no job's agent. */

@@ -50,7 +50,7 @@ int open_refuse_late(const struct open_how *how)
 int open_refuse_full(void)
 {
 	return open_refuse(
-		-ETIMEDOUT, "all sessions of this host were in use until the deadline: end some%s",
+		-ETIMEDOUT, "all sessions of this host were in use until the deadline: close some%s",
 		strerror_cluster_kind() == CLUSTER_OF_SITE
 			? ", or raise \"sessions\" in the agent's configuration (for a space: in its entry there)"
 			: "");

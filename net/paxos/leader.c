@@ -15,7 +15,6 @@ static void beat(struct paxos_stepping *s, uint16_t to)
 	m->ballot = p->ballot;
 	m->life = p->config.life;
 	m->stamp = s->now_ns;
-	m->slot = PAXOS_BEAT_SHORT;
 	paxos_log_lease(p, s->now_ns + p->config.leader_lease_ns, p->config.life);
 }
 

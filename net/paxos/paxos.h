@@ -200,16 +200,12 @@ enum paxos_message_kind {
 	PAXOS_ACCEPTED, /* ballot, slot, chosen */
 	PAXOS_REFUSED,  /* ballot (refused), promised, chosen */
 	PAXOS_LEARN,    /* chosen; entries[0] is a chosen value; flag: the last of an answer to FETCH */
-	/* ballot, life, stamp, chosen; flag: only news of `chosen`, wants no answer; slot: PAXOS_BEAT_SHORT */
+	/* ballot, life, stamp, chosen; flag: only news of `chosen`, wants no answer */
 	PAXOS_BEAT,
 	PAXOS_BEATEN, /* ballot, stamp (of that BEAT), chosen: a voter's answer, and its lease promise */
 	PAXOS_FETCH,  /* slot: send me chosen values from here on */
 	PAXOS_MOVE,   /* ballot, chosen, slot: a leader ends its office; this host is to be the next */
 };
-
-/* The leader ends its lease before a voter's promise can, whatever their clocks do.
- * Compatibility: ends with 0.4.0. An agent of 0.2.0 drops a leader whose heartbeat does not say so. */
-#define PAXOS_BEAT_SHORT 1u
 
 struct paxos_entry {
 	uint64_t slot, ballot;

@@ -204,7 +204,7 @@ static const char *check_address(struct published_check *c, const struct publish
 		if (a.owner != c->at)
 			return "an address of another name";
 		if (!zeros(a.bytes + len, ADDRESS_CELL_BYTES - len))
-			return "bytes behind the end of an address";
+			return "bytes after the end of an address";
 		c->used++;
 		at = a.next;
 	}
@@ -227,7 +227,7 @@ static const char *check_row(struct published_check *c, const struct snapshot_pa
 		return zeros(&row, sizeof(row)) ? NULL : "a name without a holder has an address";
 	}
 	if (row.delegation != value.delegation)
-		return "published by who has not the name";
+		return "published by a process that does not hold the name";
 	if (!row.state || row.state > NAME_STOPPING_NEXT)
 		return "a name in no state";
 	if (!(asked_to_stop && !row.token) && !token_in_range(value.base, row.token))

@@ -88,7 +88,7 @@ static const char *check_agreed(const struct tables *t, const struct agreed *a)
 	if (wrong)
 		return wrong;
 	if (a->died_head > a->rows_high || a->died_tail > a->rows_high || a->died_count > a->rows_used)
-		return "died list out of range";
+		return "owner-died list out of range";
 	return NULL;
 }
 

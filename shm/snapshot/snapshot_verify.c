@@ -14,7 +14,7 @@
 static const char *check_numbers(const struct agreed *a)
 {
 	if (a->applied_part)
-		return "it was made in the midst of a slot";
+		return "it was taken in the middle of a slot";
 	return a->applied > COUNT_MAX || a->token_floor > COUNT_MAX || a->delegations > COUNT_MAX
 		       ? "numbers out of range"
 		       : NULL;
@@ -67,7 +67,7 @@ static const char *check_key(const struct snapshot_view *v, const struct row_rec
 	snapshot_key(v, r, key);
 	for (uint32_t i = r->key_len; i < KEY_PADDED; i++)
 		if (key[i])
-			return "bytes behind the end of a key";
+			return "bytes after the end of a key";
 	return NULL;
 }
 
@@ -83,7 +83,7 @@ static const char *check_value_cell(const struct snapshot_view *v, const struct 
 		return "a value of a wrong length";
 	for (uint64_t i = value.len; i < sizeof(value.bytes); i++)
 		if (value.bytes[i])
-			return "bytes behind the end of a value";
+			return "bytes after the end of a value";
 	return NULL;
 }
 
@@ -196,7 +196,7 @@ static const char *check_died(const struct row_record *r)
 	const struct lock_value *v = &r->value;
 
 	return v->host || v->incarnation || v->mode || v->waiting || v->holders || v->holder || v->flags != LOCK_DIED
-		       ? "a died row with an owner"
+		       ? "an owner-died row with a holder"
 		       : NULL;
 }
 
@@ -362,13 +362,13 @@ static const char *died_more(struct table_check *c)
 		bool ends = !c->at && v->agreed.died_tail == c->before;
 
 		enter(c, FREE_ROWS);
-		return ends ? NULL : "died list does not end where it should";
+		return ends ? NULL : "owner-died list does not end where it should";
 	}
 	if (!c->at || c->at > v->extent.rows)
-		return "died list out of range";
+		return "owner-died list out of range";
 	r = snapshot_row(v, c->at);
 	if (!r.key_len || r.value.delegation || record_has_value(&r) || r.queue_head != c->before)
-		return "died list with a row that is not in it";
+		return "owner-died list with a row that is not in it";
 	c->before = c->at;
 	c->at = r.queue_tail;
 	return NULL;

@@ -25,7 +25,7 @@ enum level {
 	LEVEL_END
 };
 
-#define LEVEL_OLDEST LEVEL_PERMITS /* of the builds that this one links with: release 0.2.0 */
+#define LEVEL_OLDEST LEVEL_EXPIRY /* of the builds that this one links with: the previous release */
 #define LEVEL (LEVEL_END - 1u)
 #define LEVEL_MAX 7u /* what fits into a hello; docs/protocol.md says what follows */
 

@@ -179,9 +179,9 @@ static bool name_ends(const char name[NAME_BYTES])
 static const char *verify_header(const struct tables *t)
 {
 	if (atom_load_acquire(&t->segment.magic) != SEGMENT_MAGIC)
-		return "the segment is not one of paxshm, or was never finished";
+		return "the segment is not a paxshm segment, or is not initialized";
 	if (t->segment.version != LAYOUT_VERSION)
-		return "the segment is of another layout version";
+		return "the segment has another layout version";
 	return t->segment.kind == SEGMENT_TABLES ? NULL : "the segment is of another kind";
 }
 
@@ -248,11 +248,11 @@ const char *tables_verify(const struct tables *t, uint64_t size)
 	if (wrong)
 		return wrong;
 	if (!name_ends(t->cluster) || !name_ends(t->space))
-		return "a name does not end";
+		return "a name is not terminated";
 	if (!t->segment.names_at)
 		return NULL; /* memory of an agent without names */
 	return t->segment.names_at == s.end ? verify_names(tables_names(t), t->n_rows, size - s.end)
-					    : "the names are not behind the locks";
+					    : "the names do not follow the locks";
 }
 
 /* ---- the writer ---- */

@@ -201,6 +201,6 @@ fi
 
 TMPDIR=$work/none "$BUILD/paxbench" peers >out 2>err
 [ $? = 73 ] || fail 'no folder: not exit 73'
-says err "cannot make a folder in $work/none"
+says err "cannot create a directory in $work/none"
 
 exit $bad

@@ -169,7 +169,7 @@ ends_the_command() {
 	paxctl stop "$(paxctl children --host host2 | grep -o "paxshm.exec/host1/$!\\..*")" >/dev/null ||
 		fail 'paxctl stop'
 	ends_with 'paxctl stop' 70 $!
-	says 'paxctl stop' 'ended by paxctl stop'
+	says 'paxctl stop' 'terminated by paxctl stop'
 	tree_ends stopped
 
 	paxctl exec --host host2 ./tree proxy >out 2>err &
@@ -182,7 +182,7 @@ ends_the_command() {
 	tree_runs orphan
 	kill -KILL "$starter2"
 	ends_with 'the starter is killed' 70 $!
-	says 'the starter is killed' '^paxctl: ./tree on host2: the command was ended because the starter has ended$'
+	says 'the starter is killed' '^paxctl: ./tree on host2: the command was terminated because the starter has ended$'
 	says 'the last output' cleaning
 	tree_ends orphan
 	until_true 'nothing is left in the tables' none_is_left

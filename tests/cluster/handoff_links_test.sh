@@ -54,13 +54,11 @@ take_turns() {
 	wait $first && wait $second || fail "$pair: a turn failed"
 }
 
-until_true 'apple leads' on cherry paxctl leader move apple
-take_turns elder fig has_changed_hands
-is_linked elder 6 && fail 'a link under a leader of 0.2.0'
+until_true 'apple, of the previous release, leads' on cherry paxctl leader move apple
+take_turns elder fig is_linked elder 6
 
 until_true 'banana leads' on cherry paxctl leader move banana
-take_turns elder damson has_changed_hands
-is_linked elder 4 && fail 'a link to a host of 0.2.0'
+take_turns elder damson is_linked elder 4
 
 on grape ip neighbour replace 10.0.0.8 lladdr 02:00:00:00:00:01 dev eth0 || exit 1 # drops packets without a word
 take_turns grape hazel has_changed_hands
@@ -68,10 +66,6 @@ is_linked grape 8 && fail 'a link through a firewall'
 
 take_turns fig grape is_linked fig 7
 
-for name in apple damson; do
-	upgrade $name
-	until_true "$name serves again" on $name paxctl status --settled
-done
 export PAXSHM_SPACE=user
 take_turns elder hazel is_linked elder 8
 

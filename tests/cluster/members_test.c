@@ -277,7 +277,7 @@ Test(members, a_leader_whose_file_ends_behind_itself_removes_nobody)
 	begin(&(struct rig_plan){ .voters = 3, .settings = UNLISTED }, 1);
 	reload_all("v--");
 	let_lead("h1");
-	rig_log_wait(1, "names no other host: was it cut short?");
+	rig_log_wait(1, "names no other host: was it truncated?");
 	RIG_WAIT(rig_paxctl(said, 1, "status") == 0 && strstr(said, ": the file here names no other host"), "%s", said);
 	cr_assert_eq(rig_log_count(1, "event=voters hosts="), 0);
 	reload_all("voo");

@@ -117,7 +117,7 @@ paxctl lock deaf -- paxctl recv -- sh -c 'while [ -d "$PAXCLUSTER_DIR" ]; do sle
 deaf=$!
 until_true 'the program receives' paxctl send lock:deaf x
 status 'no answer in time' 70 paxctl call -w 0.2 lock:deaf x
-says 'no answer in time' 'the receiver may have got the message'
+says 'no answer in time' 'the receiver may have received the message'
 status 'no answer in time from another host' 70 on "$two" paxctl call -w 0.2 lock:deaf x
 kill $deaf
 

@@ -9,8 +9,6 @@ set -u
 old_commit=d711be0 old_programs='build/paxshmd build/paxctl'
 . tests/cluster/old_release.sh
 old_paxctl=$old/build/paxctl
-old_commit=5bef4d2
-. tests/cluster/old_release.sh
 in_cluster --observers 1 --spaces 1 --config 'space "team" { gid = 1 }'
 
 started=
@@ -110,28 +108,10 @@ alone() {
 	until_true "$3: the agent serves" grep -q event=agent.serves "$3/log"
 }
 
-# upgrade FOLDER: this build takes over the shared memory.
-upgrade() {
-	rm "$1/paxshmd" && cp "$BUILD/paxshmd" "$1/paxshmd" && kill -HUP "${started##* }"
-	until_true "$1: the new agent takes over" is agent_starts_total 2
-}
-
 alone "$BUILD/paxshmd" 1077 larger
 status 'an old library in an arena with one page more' 0 "$old_paxctl" lock -w 60 a -- true
 paxctl lock -w 60 b -- true
 status 'a site without spaces' 0 paxctl metrics -o plain.prom
 ! grep -q 'space\|counted' plain.prom || fail 'a site without spaces has metrics of spaces'
 expect 'an arena with one page more' cold_acquire_seconds_count 1 grants_total 2 lease_remaining_seconds +Inf
-
-alone "$old/build/paxshmd" 1024 room
-upgrade room
-paxctl lock -w 60 a -- true
-expect 'an old arena with room' cold_acquire_seconds_count 1
-
-alone "$old/build/paxshmd" 1077 full
-hold k paxctl lock -w 60 k
-upgrade full
-expect 'an old arena without room' up 1 grants_total 1 cold_acquire_seconds_count ''
-status 'the lock is still held' 1 paxctl lock -n k -- true
-let_go k || fail 'the holder lost its lock in the upgrade'
 exit $bad

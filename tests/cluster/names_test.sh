@@ -249,11 +249,11 @@ survives_faults() {
 	until_true 'a program that ignores SIGTERM' test -e deaf
 	paxctl register --pid "$program" deaf
 	status 'stop in vain' 1 paxctl stop -w 0.3 deaf
-	says 'stop in vain' 'timed out: the program was told to end, but still runs'
+	says 'stop in vain' 'timed out: the program was asked to terminate, but still runs'
 	status 'stop --json in vain' 1 paxctl stop --json -w 0.1 deaf
 	says 'stop --json in vain' '"stopped": false'
 	status 'why tells that it was to end' 0 paxctl why deaf
-	says 'why tells that it was to end' 'told to end by paxctl stop$'
+	says 'why tells that it was to end' 'asked to terminate by paxctl stop$'
 	kill -9 "$program"
 
 	program

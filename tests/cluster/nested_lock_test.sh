@@ -39,7 +39,7 @@ start "$one" first -- sh -c 'until [ -e a ]; do sleep 0.05; done
 	PAXSHM_ENCLOSING="2:x 1: 1:g:1  $PAXSHM_ENCLOSING " exec paxctl lock a -- true'
 
 member='pid [0-9]+ \(paxctl\) on [^ ]+ runs under paxctl lock'
-comes_to_show "possible deadlock of 2 waits $member a and waits for b $member b and waits for a .* if it lasts, end" a
+comes_to_show "possible deadlock of 2 waits $member a and waits for b $member b and waits for a .* if it lasts, terminate" a
 comes_to_show "possible deadlock of 1 wait $member outer and waits for outer lease" outer
 comes_to_show "possible deadlock of 1 wait $member single " single
 comes_to_show 'possible deadlock of 2 waits' first

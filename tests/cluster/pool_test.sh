@@ -143,13 +143,13 @@ a_faulty_journal_is_never_a_new_start() {
 		cp "$work/journal" "$file"
 	}
 	printf 'wrong' | dd of="$file" bs=1 seek=200 conv=notrunc status=none && refused 'is damaged; paxctl serve --force'
-	truncate -s "$before_counts" "$file" && refused 'it was cut short'
+	truncate -s "$before_counts" "$file" && refused 'it was truncated'
 	printf '\2' | dd of="$file" bs=1 seek=16 conv=notrunc status=none && refused 'install paxshm [0-9.]* here, too'
 	rm "$file" && refused 'cannot read .*journal.*: No such file'
 	printf 'half a batch' >>"$file"
 	[ "$(on n1 paxctl job --join damaged -- paxctl count next)" = 3 ] || fail 'a torn last batch loses the counter'
 	rm "$HOME"/.paxshm/damaged/data.*/owner/*
-	refuses 125 "cannot take the pool's file" n1 paxctl job --join damaged -- true
+	refuses 125 "cannot acquire the pool's file" n1 paxctl job --join damaged -- true
 	rm "$HOME"/.paxshm/damaged/roster.*
 	refuses 69 'roster.* are gone' n1 env PAXSHM_POOL=damaged setsid -w paxctl lock k -- true
 }
@@ -273,7 +273,7 @@ a_server_stops_when_its_folder_is_restored() {
 	says h1.restored serving
 	rm "$HOME/.paxshm/restored/roster.3"
 	ends h1.restored 1
-	says h1.restored 'has gone back to an earlier state'
+	says h1.restored 'has reverted to an earlier state'
 }
 
 # The host "apart" shares the home directory, and no network with the others.

@@ -1,10 +1,14 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Readers in shared memory beside release 0.2.0: its library, its agent, and a takeover in each direction.
+# Readers in shared memory beside the library of 0.2.0, which asks the agent, and through a takeover from the agent of
+# the previous release and back.
 # shellcheck disable=SC2016,SC2153,SC2317
 set -u
 
+old_commit=5f304161
+. tests/cluster/old_release.sh
+early=$old/build/paxctl old_commit=
 . tests/cluster/old_release.sh
 if [ "${1:-}" != inside ]; then
 	make_work
@@ -43,7 +47,7 @@ let_go() {
 }
 
 excludes_writers() {
-	for paxctl in paxctl "$old/build/paxctl"; do
+	for paxctl in paxctl "$old/build/paxctl" "$early"; do
 		status "$1: a reader with $paxctl" 0 "$paxctl" lock -s -w 10 "$key" -- true
 		"$paxctl" lock -n "$key" -- true 2>/dev/null && fail "$1: a writer with $paxctl has got the lock"
 	done
@@ -57,14 +61,12 @@ let_go
 
 holds paxctl
 excludes_writers 'a reader in shared memory'
-status 'the old ls' 0 "$old/build/paxctl" ls
+status 'the old ls' 0 "$early" ls
 grep -q shares: out && fail "the reader has asked the agent: $(cat out)"
 status 'the new ls' 0 paxctl ls
 says 'the new ls' 'shares: .* sh$'
 
-# The keeper's own program is the old one, too. So the state is given up, and the reader is told.
-cp "$old/build/paxshmd" "$PAXSHMD.new" && mv "$PAXSHMD.new" "$PAXSHMD"
-paxcluster kill "$PAXCLUSTER_DIR" 1 >/dev/null
-until_true 'the old agent refuses' logged 'created by another version' 1
-wait "$holder" && fail 'the reader was not told that its lock is lost'
+take_over "$old/build/paxshmd"
+excludes_writers 'after the downgrade'
+let_go
 exit $bad

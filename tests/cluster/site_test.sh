@@ -33,7 +33,7 @@ a_refused_reload_fails_and_is_shown() {
 	status 'a fixed setting' 1 reload 1
 	says 'a fixed setting' 'sessions cannot change while paxshmd runs.*nothing was changed'
 	status status 0 paxctl status
-	says status '^health +WARNING: .*not in force'
+	says status '^health +WARNING: .*not in effect'
 	says status '^config +the last reload was refused: sessions cannot change'
 	status metrics 0 paxctl metrics
 	says metrics '^paxshm_config_in_force\{.*\} 0$'
@@ -69,7 +69,7 @@ a_key_is_rotated_while_a_restart_is_pending() {
 		# shellcheck disable=SC2086
 		cat $files >"$key_file"
 		reload_all 1
-		says "$files" 'the new keys are in force, and nothing else was changed'
+		says "$files" 'the new keys are in effect, and nothing else was changed'
 		[ "$(keys_of 4 | wc -w)" = "$(echo "$files" | wc -w)" ] || fail "$files: the status shows $(keys_of 4)"
 	done
 	[ "$(keys_of 1)" != "$before" ] || fail 'the old key is still in force'
@@ -90,7 +90,7 @@ the_host_with_other_voters_is_named() {
 		restore
 	done
 }
-names() { shows "$1" "^next .*waits for host$2: its file lists other voters than those in force"; }
+names() { shows "$1" "^next .*waits for host$2: its file lists other voters than the current ones"; }
 leader_names() { names "$(paxcluster leader "$PAXCLUSTER_DIR")" "$1"; }
 
 fails_for() { # fails_for CAUSE LABEL...

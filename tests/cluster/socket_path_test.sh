@@ -118,7 +118,6 @@ the_next_agent_waits_for_the_programs_of_a_killed_one() {
 	log_in && outlasts log_out_and_in
 }
 
-# Without its spare path a keeper is found as one of release 0.2.0 is.
 a_taken_folder_in_tmp_stops_no_agent() {
 	mkdir -m 777 $SPARE
 	log_in && serve first

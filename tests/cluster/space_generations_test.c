@@ -374,7 +374,7 @@ Test(space_generations, a_resize_ends_the_stored_generation_and_a_restart_keeps_
 }
 
 /* spaces_mixed_test.sh builds that release. */
-Test(space_generations, one_that_release_0_2_0_has_stored_goes_on_until_it_is_removed)
+Test(space_generations, one_that_the_previous_release_has_stored_goes_on_until_it_is_removed)
 {
 	uint64_t token;
 	paxshm_session *holder;

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Voters and observers of this version and of release 0.2.0 found spaces under a leader of each. All voters are needed
-# until the last one is upgraded; then a majority founds, resizes and removes spaces beside the old observer.
+# Voters and observers of this version and of release 0.3.0 create, resize and remove spaces under a leader of each. A
+# majority with one voter of each version is enough.
 # shellcheck disable=SC2016,SC2317
 set -u
 
@@ -28,7 +28,7 @@ rises() {
 settings='spaces = 16
 host_lease_ms = 1000
 space_idle_ms = 1000'
-for space in apple-apple apple-banana apple-fig banana-apple banana-elder banana-fig late; do
+for space in apple-apple apple-banana apple-fig banana-apple banana-elder banana-fig late-apple late-banana; do
 	settings="$settings
 space \"$space\" { gid = 0 locks = 100 }"
 done
@@ -42,20 +42,14 @@ for space in apple-apple apple-banana apple-fig banana-apple banana-elder banana
 done
 
 until_true 'the spaces settle' on banana paxctl status --settled
-cut_power apple
-token fig late 0.3 2>/dev/null && fail 'a space was founded without the old voter'
-start apple paxshmd --config $config
-until_true 'the upgraded voter settles' on apple paxctl status --settled
-until_true 'all voters have ledgers' on banana paxctl spaces remove apple-fig
-
 cut_power cherry
-last=0
-rises late elder fig
-on fig paxctl spaces resize late 200 >/dev/null || fail 'the resize'
-rises late fig
-until_true 'the old observer joins the resized space' token elder late 0.2
-rises late elder
-said=$(on banana paxctl spaces remove late 2>&1) || fail 'the removal'
-echo "$said" | grep -q 'an earlier paxshmd runs on elder\.' || fail "no warning of the old observer: $said"
-rises late fig
+for leader in apple banana; do
+	until_true "$leader leads" leads $leader
+	last=0
+	rises late-$leader elder fig
+	on fig paxctl spaces resize late-$leader 200 --force >/dev/null || fail "the resize under $leader"
+	rises late-$leader fig elder
+	on elder paxctl spaces remove late-$leader --force >/dev/null || fail "the removal under $leader"
+	rises late-$leader elder fig
+done
 exit $bad

@@ -10,7 +10,7 @@
 #include "lib/base/base.h"
 #include "tests/cluster/rig.h"
 #include "tests/path_key.h"
-#include "tools/paxshmd/io/spaces/space_lookers.h"
+#include "tools/paxshmd/spaces/agent/space_lookers.h"
 
 #define VOTER 1u
 #define OBSERVER 2u

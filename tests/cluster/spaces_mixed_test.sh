@@ -1,71 +1,56 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Release 0.2.0 founds spaces, and its hosts are upgraded one by one: first their agents, by a reload, then their keepers.
-# The spaces keep their history and size, a new one starts at each stage, and 0.2.0 can still read the directories.
-# shellcheck disable=SC2016,SC2317
+# Release 0.3.0 creates a space. Its hosts are upgraded one by one, by reloads and restarts, and then downgraded. The
+# space keeps its history and size. Leaders of each version create, resize and remove spaces for hosts of the other.
+# shellcheck disable=SC2317
 set -u
 
 . tests/cluster/old_release.sh
+. tests/cluster/spaces_upgrade.sh
 
 if [ "${1:-}" != inside ]; then
 	make_work
-	OLD_PAXSHMD=$old/build/paxshmd "$BUILD/tests/cluster/space_generations_test" --filter '*/*0_2_0*' || exit 1
-	cp "$BUILD/paxcluster" "$old/build/paxshmd" "$work" || exit 1
-	BIN=$work "$work/paxcluster" run --spaces 8 --config host_lease_ms=800 \
-		--config 'space "user" { locks = 100 }' -- "$0" inside
+	OLD_PAXSHMD=$old/build/paxshmd "$BUILD/tests/cluster/space_generations_test" --filter '*/*previous_release*' &&
+		run_from "$old/build" both_ways
 	exit
 fi
 
 . tests/cluster/expect.sh
 
-key=/scratch/projects/climate/run-2041/output/ocean/temperature-monthly.nc
-token() { at "$1" paxctl --space "$2" lock -w 20 $key -- sh -c 'echo "$PAXSHM_TOKEN"'; }
-identity() { at "$1" paxctl --space "$2" status --json | grep -E '"(history|locks_max)"'; }
-install() { cp "$1/paxshmd" "$BIN/next" && mv "$BIN/next" "$BIN/paxshmd"; }
-reloaded() { grep -q 'part=keeper event=config.reloaded' "$PAXCLUSTER_DIR/$1/log"; }
-restart() { "$BIN/paxcluster" restart "$PAXCLUSTER_DIR" "$1" >/dev/null && until_true "host $1 settles" at "$1" paxctl status --settled; }
-is_complete() { od -An -j24 -N8 -tu8 "$PAXCLUSTER_DIR/$1"/state/spaces/register.*."$1" | grep -v '^ *0$'; }
-
-# goes_on WHEN HOST SPACE
-goes_on() {
-	next=$(token "$2" "$3")
-	[ "${next:-0}" -gt "$last" ] || fail "$1: the token $next follows $last"
-	last=${next:-0}
-	[ "$(identity "$2" "$3")" = "$first" ] || fail "$1: $first, now $(identity "$2" "$3")"
+# change HOW HOST: `restart` or `reload`. The first question about a new space races with the hellos of the new links.
+change() {
+	"$1" "$2"
+	token "$2" user-2 >/dev/null || fail "a new space after the $1 of host $2"
+	settle "$2"
+	goes_on "after the $1 of host $2" "$2"
+	status "a removal after the $1 of host $2" 0 at "$2" paxctl spaces remove user-2
 }
 
-last=$(token 1 user-1) || fail 'the first lock'
-first=$(identity 1 user-1)
-until_true 'the space settles' at 1 paxctl status --settled
-sed -i 's/locks = 100/locks = 200/' "$PAXCLUSTER_DIR/cluster.conf"
+# under LEADER HOST LOCKS
+under() {
+	until_true "host $1 leads" leads "$1"
+	token "$2" user-3 >/dev/null || fail "a new space under host $1"
+	resize "under host $1" "$2" "$3"
+	status "a removal under host $1" 0 at "$2" paxctl spaces remove user-3
+}
+
+create_first
 install "$BUILD"
-
-kill -HUP "$PAXCLUSTER_PID_1"
-until_true 'host 1 has a new agent' reloaded 1
-goes_on 'under an old keeper' 1 user-1
-token 1 user-2 >/dev/null || fail 'a new space under an old keeper'
-until_true 'the spaces settle' at 1 paxctl status --settled
-
-restart 2
-goes_on 'under a new keeper' 2 user-1
-token 2 user-3 >/dev/null || fail 'a new space beside an old voter'
-until_true 'the spaces settle' at 2 paxctl status --settled
-status 'a removal beside an old voter' 69 at 2 paxctl spaces remove user-1
-
-restart 3
-restart 1
-for n in 1 2 3; do
-	until_true "the ledger of host $n is complete" is_complete $n
-done
-goes_on 'after the upgrade' 3 user-1
-
-status 'a resize' 0 at 1 paxctl spaces resize user-1 300
-first=$(echo "$first" | sed 's/"locks_max": 100/"locks_max": 300/')
-goes_on 'after the resize' 1 user-1
-until_true 'the spaces settle' at 1 paxctl status --settled
+change reload 1
+under 1 2 300
+change restart 2
+under 3 2 400
+change restart 3
+change restart 1
 
 install "$old/build"
-restart 3
-goes_on 'back under 0.2.0' 3 user-1
+change reload 3
+under 3 1 500
+change restart 2
+under 1 2 600
+change restart 1
+for n in 1 2 3; do
+	! logs $n 'event=\(keeper.old\|agent.foreign\|agent.died\)' || fail "host $n: $(cat "$PAXCLUSTER_DIR/$n/log")"
+done
 exit $bad

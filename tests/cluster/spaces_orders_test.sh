@@ -48,7 +48,7 @@ for words in 'delete lab' remove 'remove lab 5' 'resize lab' 'resize lab 0' 'res
 	status "spaces $words" 64 paxctl spaces $words
 done
 status 'a space that was never used' 66 paxctl spaces resize lab 100
-says 'a space that was never used' 'first use founds it with 64 locks'
+says 'a space that was never used' 'first use creates it with 64 locks'
 status 'an undeclared space' 66 paxctl spaces remove cellar
 status 'the bare name of a user' 66 paxctl spaces remove "$(id -un)"
 says 'the bare name of a user' "write user-$(id -un)\$"
@@ -58,7 +58,7 @@ for locks in 110000000 134217727 4000000000; do
 	says "$locks locks" 'choose at most 55[0-9]{6}$'
 done
 status 'an entry that is too large' 0 paxshmd --config "$PAXCLUSTER_DIR/cluster.conf" --host host1 --check
-says 'an entry that is too large' '^warning: .*no space can be founded with this entry'
+says 'an entry that is too large' '^warning: .*no space can be created with this entry'
 status 'its first lock' 69 paxctl --space vast lock -w 20 $key -- true
 says 'its first lock' 'lower "locks" in its entry'
 if [ "$(id -u)" = 0 ] && cp "$BUILD/paxctl" . && chmod a+rx . paxctl; then
@@ -108,7 +108,7 @@ status 'remove' 0 paxctl --socket "$two" spaces remove lab
 until_true 'the space has stopped' lists '^  lab .* no$'
 status 'once more' 66 paxctl spaces remove lab
 status 'remove by name' 0 paxctl --socket "$observer" spaces remove "user-$(id -un)"
-says 'what the user gets' 'next lock of its user founds it again.*4096 locks'
+says 'what the user gets' 'next lock of its user creates it again.*4096 locks'
 says 'how to close it' "space \"user-$(id -u)\" \\{ closed = yes \\}"
 
 # ---- closed entries ----

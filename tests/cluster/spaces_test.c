@@ -22,7 +22,7 @@
 #include "tests/cluster/service_manager.h"
 #include "tests/cluster/stranger.h"
 #include "tests/tools/paxshmd/lingering_socket.h"
-#include "tools/paxshmd/config/space.h"
+#include "tools/paxshmd/spaces/config/space.h"
 #include "tools/paxshmd/io/session_accept.h"
 #include "tools/paxshmd/io/unread_sockets.h"
 
@@ -572,7 +572,7 @@ static void expect_unread_answers_to_stop(const char *space)
 		left[i] = leave_unread(1, space);
 	RIG_WAIT(status_of(s).sessions <= sessions, "their sessions end");
 	hold(s, "k"); /* by now the agent has closed them */
-	expect_refusal(1, space, -EMFILE, "end those processes");
+	expect_refusal(1, space, -EMFILE, "terminate those processes");
 	next_token(1, TWO);
 	paxshm_close(s);
 	for (unsigned i = 0; i < ARRAY_LEN(left); i++)

@@ -1,10 +1,13 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Starters and callers of release 0.2.0 work with those of this version.
+# Starters and callers of the previous release work with those of this version, and so do callers of 0.2.0.
 # shellcheck disable=SC2016,SC2153,SC2317
 set -u
 
+old_commit=5f304161
+. tests/cluster/old_release.sh
+early=$old/build/paxctl old_commit=
 . tests/cluster/old_release.sh
 export PAXSHM_NO_STARTER=1
 in_cluster </dev/null
@@ -18,11 +21,12 @@ starters="$starters $!"
 trap 'kill $starters; wait' EXIT
 umask 077
 
-for pair in "paxctl host2" "$old/build/paxctl host3"; do
-	caller=${pair% *} host=${pair##* }
+for pair in "paxctl host2" "$old/build/paxctl host3" "$early host3"; do
+	caller=${pair% *} host=${pair##* } mask=0077
+	[ "$caller" != "$early" ] || mask=0027 # the starter's: that caller sends none
 	until_true "the starter on $host" paxctl alive "paxshm.starter/$(id -u)/$host"
 	status "exec on $host" 7 "$caller" lock "$key" -- "$caller" exec --host "$host" sh -c 'umask; exit 7'
-	[ "$(cat out err)" = 0027 ] || fail "exec on $host: not the starter's umask alone: $(cat out err)"
+	[ "$(cat out err)" = $mask ] || fail "$caller exec on $host: not the umask $mask alone: $(cat out err)"
 	status "ensure on $host" 0 "$caller" ensure --host "$host" "$key" -- sleep 600
 	status "stop on $host" 0 "$caller" stop "$key"
 done

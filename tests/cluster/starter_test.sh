@@ -211,7 +211,7 @@ refuses_other_users() {
 		for socket in "$one" "$two"; do
 			status "root's starter" 0 nobody \
 				paxctl --socket "$socket" call "name:$starters/host2" - <request
-			says "root's starter" 'obeys only its own user'
+			says "root's starter" 'serves only its own user'
 		done
 		status "root's starter is not asked" 69 nobody paxctl ensure --host host2 theirs -- touch wrong
 		says "root's starter is not asked" 'no starter of user 65534 runs on host2'

@@ -140,7 +140,7 @@ contains
     call paxshm_lock(here, 'timed', ierr, why, timeout=-1)
     call failed(PAXSHM_EINVAL, 'negative', 'a negative timeout')
     call paxshm_lock(here, 'timed', ierr, why, timeout='1')
-    call failed(PAXSHM_EINVAL, 'no number', 'a timeout that is text')
+    call failed(PAXSHM_EINVAL, 'not a number', 'a timeout that is text')
     call paxshm_unlock(there, 'timed')
     call paxshm_lock(here, 'timed', timeout=huge(1_int64))
   end subroutine
@@ -256,7 +256,7 @@ contains
     call paxshm_count(here, 'counter', number, ierr, why)
     call failed(PAXSHM_ENODATA, 'cannot count "counter"', 'a counter that was never set')
     call paxshm_set_counter(here, 'counter', 1.5, ierr, why)
-    call failed(PAXSHM_EINVAL, 'no integer', 'a real start')
+    call failed(PAXSHM_EINVAL, 'not an integer', 'a real start')
     call paxshm_set_counter(here, 'counter ', -1)
     call paxshm_count(there, 'counter  ', number)
     call check(number == -1, 'the first number')

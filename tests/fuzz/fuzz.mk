@@ -10,7 +10,8 @@ FUZZ_CFLAGS := -std=gnu11 -iquote . -Wall -Wextra -Wno-unknown-warning-option -f
 	-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined
 FUZZ_OBJ := $(patsubst %.c,$(FUZZ_BUILD)/%.o,lib/base/print.c tests/shm/table/table_check.c $(SHM_SRC) $(NET_SRC) $(COMMON_SRC) \
 	$(call sources,$(addprefix tools/paxshmd/,common config disk agent/core)) \
-	$(wildcard $(addprefix tools/paxshmd/io/,peers/*_frame.c peers/voter_address.c spaces/space_frame.c spaces/*ledger*.c)))
+	$(call sources,$(addprefix tools/paxshmd/spaces/,config disk ledger)) \
+	$(wildcard $(addprefix tools/paxshmd/,io/peers/*_frame.c io/peers/voter_address.c spaces/*.c)))
 
 $(FUZZ_BUILD)/%.o: %.c
 	@mkdir -p $(@D)

@@ -9,7 +9,7 @@
 #include "lib/base/base.h"
 #include "tools/paxshmd/io/peers/guest_frame.h"
 #include "tools/paxshmd/io/peers/voter_address.h"
-#include "tools/paxshmd/io/spaces/space_ledger.h"
+#include "tools/paxshmd/spaces/ledger/space_ledger.h"
 
 #define PEERS 4u /* hosts 2 and 3 are voters, 4 and 5 observers */
 
@@ -102,7 +102,6 @@ static void begin_ledger(uint8_t choice)
 	space_ledger_init(&ledger, &(struct ledger_config){ .self = 1,
 							    .voters = site.voters,
 							    .spaces = 3,
-							    .has_ledger = !(choice & 4),
 							    .configured_locks = configured_locks,
 							    .fits = fits,
 							    .running = running,

@@ -7,10 +7,24 @@
 # public header, which includes none of ours; link_end of the benchmark plays one end of a link and includes net.
 set -eu
 
+# place FILE: sets $place. Each directory of spaces has the rules of the layer that it extends.
+place() {
+	case $1 in
+	spaces/agent/* | spaces/ledger/*) place=io/$1 ;;
+	spaces/keeper/* | spaces/disk/* | spaces/config/*) place=${1#spaces/} ;;
+	spaces/*/*) place=$1 ;;
+	spaces/*) place=common/$1 ;;
+	*) place=$1 ;;
+	esac
+}
+
 # paxshmd_may FILE INCLUDED: the same inside tools/paxshmd, whose name is left out. agent.h is all that others see of the agent.
 paxshmd_may() {
 	case $2 in agent.h | frames.h | probe.h | shm/*) return 0 ;; esac
+	place "$1" && set -- "$place" "$2"
+	place "$2" && set -- "$1" "$place"
 	case $1 in
+	io/spaces/ledger/*) case $2 in io/spaces/ledger/* | common/spaces/*) return 0 ;; esac ;;
 	main.c) case $2 in job/* | pool/serve.h | keeper/* | io/* | disk/* | config/* | common/*) return 0 ;; esac ;;
 	job/*) case $2 in job/* | pool/* | parent/* | keeper/starter_guard.h | config/* | common/* | net/address.h) return 0 ;; esac ;;
 	pool/*) case $2 in pool/* | parent/* | keeper/starter_guard.h | io/peers/guest_frame.h | disk/* | config/* | common/* | net/*) return 0 ;; esac ;;

@@ -9,7 +9,8 @@ formats='bench/harness/plot.c bench/harness/report.c bench/peers/comparison.c be
 tools/paxcluster/cluster.c tools/paxcluster/launch.c tools/paxcluster/process.c
 tools/paxctl/job/coordinator.c tools/paxctl/job/environment.c tools/paxctl/job/launcher.c tools/paxctl/job/slurm.c
 tools/paxctl/views/metrics/prometheus.c
-tools/common/config_state.c tools/paxshmd/disk/space_size.c tools/paxshmd/io/busiest_keys.c tools/paxshmd/pool/roster.c'
+tools/common/config_state.c tools/paxshmd/spaces/disk/space_size.c tools/paxshmd/io/busiest_keys.c
+tools/paxshmd/pool/roster.c'
 # The two modules themselves; ASSERT and mpi_ranks.c, which print no text of users and link nothing of ours; the log, which
 # writes what print_into() gave it; the lines of a job's agent, which paxctl reads and prints.
 exempt='lib/base/print.c tools/common/usage.c lib/base/base.h bench/peers/mpi_ranks.c tools/paxshmd/common/log.c tools/paxshmd/job/channel.c'

@@ -10,7 +10,7 @@ pure='net/paxos/*.c net/wire*.c shm/table/*.c shm/session/*.c shm/snapshot/*.c s
 tools/paxshmd/agent/*.c tools/paxshmd/agent/core/*.c tools/paxshmd/agent/replication/*.c tools/paxshmd/agent/locks/*.c
 tools/paxshmd/io/peers/new_names.c tools/paxshmd/io/spin.c tools/paxshmd/io/peers/split_brain.c
 tools/paxshmd/disk/journal_format.c tools/paxshmd/pool/ownership.c
-tools/paxshmd/io/spaces/space_frame.c tools/paxshmd/io/spaces/space_ledger.c tools/paxshmd/io/spaces/ledger_*.c'
+tools/paxshmd/spaces/ledger/*.c'
 
 # Constants, types, and bytes in memory that was passed in (syslog.h: the names of log levels). base.h brings stdio and stdlib for ASSERT alone.
 allowed_headers='stdint.h stdbool.h stddef.h string.h limits.h inttypes.h errno.h syslog.h'

@@ -112,7 +112,7 @@ tests:
             exp_annotations:
               summary: "The voter a has no era file on a disk, which recovery from a power cut needs."
 
-  - name: a configuration that is not in force is reported after an hour
+  - name: a configuration that is not in effect is reported after an hour
     interval: 1m
     input_series:
       - { series: 'paxshm_config_in_force{paxshm_cluster="c",instance="a"}', values: 1x4 0x90 }
@@ -123,7 +123,7 @@ tests:
         exp_alerts:
           - exp_labels: { paxshm_cluster: c, instance: a, severity: warning }
             exp_annotations:
-              summary: "The configuration or the key on a is not in force."
+              summary: "The configuration or the key on a is not in effect."
 
   - name: a new era, unlike a host that catches up, is reported for an hour
     interval: 1m

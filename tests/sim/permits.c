@@ -46,10 +46,10 @@ void permits_tick(struct sim *s)
 void permits_check_level(struct sim *s, const struct command *c, uint64_t slot)
 {
 	uint64_t registered = reference_alive(s, s->plan.old_host);
-	bool is_newest = c->flags & COMMAND_DISMISS || c->kind >= COMMAND_EXPIRE_DEATHS; /* not command_level() */
+	bool is_newest = c->kind == COMMAND_RAISE_FLOOR; /* not command_level() */
 
 	CHECK(s,
-	      !is_newest || !registered || s->level_before_old_host >= LEVEL_EXPIRY ||
+	      !is_newest || !registered || s->level_before_old_host >= LEVEL_RESERVE ||
 		      !s->host[s->plan.old_host].config.levels_planted || slot <= registered + s->plan.limits.window,
 	      "slot %llu has a command that host %u cannot read", (ull)slot, s->plan.old_host);
 }

@@ -181,8 +181,6 @@ void readers_check_holder(struct sim *s, const struct host *h, const struct left
 	CHECK(s, found && l->key_len && l->hash == s->key[t->key].hash && l->state == HOST_LOCK_DELEGATED,
 	      "program %u of host %u shares %s by a note that does not count", c->id, h->id,
 	      trace_key(&s->key[t->key]));
-	CHECK(s, left->header->segment.version != LAYOUT_VERSION,
-	      "an agent of 0.2.0 would take over host %u, where program %u shares a lock by a note", h->id, c->id);
 }
 
 void readers_check_left(struct sim *s, const struct host *h, const struct left *left)

@@ -4,9 +4,7 @@
  * and sends one order in place of a greeting; the agent replies at once, and hangs up. It remembers no order: paxctl
  * repeats one until the reply is final.
  *
- * An agent of release 0.2.0 answers with a refused welcome, which has another magic number.
- *
- * Used by: tools/paxctl/common/space_orders.c and tools/paxshmd/io/spaces/space_orders.c.
+ * Used by: tools/paxctl/spaces/space_orders.c and tools/paxshmd/spaces/agent/space_orders.c.
  */
 #ifndef PAXSHM_TOOLS_COMMON_SPACE_ORDER_H
 #define PAXSHM_TOOLS_COMMON_SPACE_ORDER_H
@@ -45,7 +43,7 @@ struct space_order_entry {
 	char name[SPACE_ORDER_NAME]; /* "user-UID", unless this host does not know the user */
 	uint32_t uid, gid;           /* UINT32_MAX: none */
 	uint32_t is_closed;
-	uint32_t locks; /* that it would be founded with */
+	uint32_t locks; /* that it would be created with */
 };
 
 struct space_order_reply { /* cut off behind its last entry */

@@ -47,7 +47,7 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "The configuration or the key on {{ $labels.instance }} is not in force."
+          summary: "The configuration or the key on {{ $labels.instance }} is not in effect."
 
       - record: cluster:paxshm_era:max
         expr: max by (paxshm_cluster) (paxshm_era)
@@ -59,7 +59,7 @@ groups:
         annotations:
           summary: "{{ $labels.paxshm_cluster }} lost all its locks within the last hour."
 
-      # Idle locks alone fill the lock table to seven eighths. Hosts give them back above that.
+      # Idle locks alone fill the lock table to seven eighths. Hosts evict them above that.
       - alert: PaxshmTableNearlyFull
         expr: max by (paxshm_cluster, table) (paxshm_table_entries / paxshm_table_capacity) > 0.9
         for: 5m

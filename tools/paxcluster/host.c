@@ -75,7 +75,7 @@ static void end_keeper(const struct process *keeper, unsigned n)
 	process_signal(keeper, SIGTERM);
 	process_signal(keeper, SIGCONT);
 	if (!process_wait_gone(keeper, ASK_MS)) {
-		print_error("paxcluster: host%u did not end within %d s and was killed\n", n, ASK_MS / 1000);
+		print_error("paxcluster: host%u did not exit within %d s and was killed\n", n, ASK_MS / 1000);
 		process_signal(keeper, SIGKILL);
 		process_wait_gone(keeper, INSIST_MS);
 	}

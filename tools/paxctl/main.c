@@ -96,7 +96,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		else if (call->common.json && !call->command->json)
 			usage_error(state, "paxctl %s has no --json", arg);
 		else if (call->visit.id && !takes_job(call->command))
-			usage_error(state, "--job only looks at a job: use it with why, holder, ls, top or status");
+			usage_error(state, "--job only inspects a job: use it with why, holder, ls, top or status");
 		else if (takes_job(call->command) && has_job_option(state->argv + state->next))
 			usage_error(state, "--job goes before the command: paxctl --job ID %s", arg);
 		call->at = state->next - 1;
@@ -162,7 +162,7 @@ int main(int argc, char **argv)
 		       "  register NAME        give NAME to a program that is already running\n"
 		       "  unregister NAME      undo register\n"
 		       "  alive NAME           exit 0 if a program runs under NAME\n"
-		       "  stop NAME            end the program under NAME, and all waiters for NAME\n"
+		       "  stop NAME            terminate the program under NAME, and all its waiters\n"
 		       "  children             list the programs that run under names on this host\n"
 		       "  exec -- CMD...       run CMD on the host given by --host, with output here\n"
 		       "  starter              start programs here for your processes on other hosts\n"

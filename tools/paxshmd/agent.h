@@ -291,7 +291,6 @@ void agent_confirm_only(struct agent *a, const struct voter_list *voters);
 uint32_t agent_common_level(const struct agent *a);
 /* While this host leads, no higher level comes into use: for hosts that may join later. */
 void agent_limit_level(struct agent *a, uint32_t level);
-bool agent_peer_is_0_2(const struct agent *a, uint16_t host); /* Compatibility: ends with 0.4.0. */
 
 /* What this host sends first on each link (`to` is 0). */
 struct wire_hello agent_hello(const struct agent *a);

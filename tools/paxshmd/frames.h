@@ -19,10 +19,12 @@ enum frame_flag {
 	/* The agent never gets these. */
 	FRAME_FOR_PEER_LIST = 1 << 4, /* io/peers/voter_address.h */
 	FRAME_FOR_GUESTS = 1 << 5,    /* io/peers/guest_frame.h */
-	FRAME_FOR_LEDGER = 1 << 6,    /* io/spaces/space_frame.h */
+	FRAME_FOR_LEDGER = 1 << 6,    /* spaces/ledger/space_frame.h */
 };
 
-/* Kinds 136 to 138 are for agents of 0.2.0. Compatibility: ends with 0.4.0. */
+/* Kinds 136 to 138 are retired, and ignored like all unknown kinds. An agent of 0.3.0 sends them until it has received
+ * MSG_SPACES_HELLO, and then repeats everything in the later kinds.
+ * Compatibility: sent until 0.3.0, accepted until 0.4.0. */
 /* clang-format off */
 #define FRAME_KINDS(KIND) \
 	KIND(MSG_COMMANDS,            1, 0)                            /* to the leader: put these into the log */ \
@@ -74,10 +76,7 @@ enum frame_flag {
 	KIND(MSG_ID,                131, FRAME_FOR_GUESTS)             /* back */ \
 	KIND(MSG_HOST_NAME,         132, FRAME_FOR_GUESTS)             /* the name of a guest */ \
 	KIND(MSG_ID_RETURNED,       133, FRAME_FOR_GUESTS)             /* I stop, and will not use my id again */ \
-	KIND(MSG_SPACE_WANTED,      136, FRAME_FOR_LEDGER)             /* a program here asks for this space */ \
-	KIND(MSG_SPACE,             137, FRAME_FOR_LEDGER)             /* back; or unasked, between voters */ \
-	KIND(MSG_SPACES_TOLD,       138, FRAME_FOR_LEDGER)             /* I have told you all my spaces */ \
-	KIND(MSG_SPACES_HELLO,      139, FRAME_FOR_LEDGER)             /* first on each link: I know the next three */ \
+	KIND(MSG_SPACES_HELLO,      139, FRAME_FOR_LEDGER)             /* first on each link: I have spaces */ \
 	KIND(MSG_SPACE_QUESTION,    140, FRAME_FOR_LEDGER)             /* to the voters: start or change a space */ \
 	KIND(MSG_SPACE_VERDICT,     141, FRAME_FOR_LEDGER)             /* back */ \
 	KIND(MSG_SPACE_RECORDS,     142, FRAME_FOR_LEDGER)             /* records of spaces */
@@ -114,9 +113,5 @@ static inline size_t frame_wrap(unsigned char *frame, size_t cap, const struct w
 }
 
 #define NOT_WANTED UINT64_MAX /* in MSG_SNAPSHOT_HAVE: send no more */
-/* A flag in the stamp of a RENEW, which the leader returns unchanged: this host's lease ends before the leader's
- * count of it, whatever their clocks do. No clock reaches this bit.
- * Compatibility: ends with 0.4.0. An agent of 0.2.0 drops a peer that does not set it. */
-#define RENEW_SHORT (1ull << 63)
 
 #endif

@@ -17,14 +17,14 @@
 #include "tools/paxshmd/common/cgroup.h"
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/config/default_paths.h"
-#include "tools/paxshmd/config/space.h"
+#include "tools/paxshmd/spaces/config/space.h"
 #include "tools/paxshmd/io/reactor.h"
 #include "tools/paxshmd/job/job.h"
 #include "tools/paxshmd/keeper/agent_process.h"
 #include "tools/paxshmd/keeper/check.h"
 #include "tools/paxshmd/keeper/keeper.h"
 #include "tools/paxshmd/keeper/reload.h"
-#include "tools/paxshmd/keeper/spaces/space_main.h"
+#include "tools/paxshmd/spaces/keeper/space_main.h"
 #include "tools/paxshmd/keeper/systemd.h"
 #include "tools/paxshmd/pool/serve.h"
 
@@ -46,7 +46,7 @@ enum {
 static const struct argp_option options[] = {
 	{ "config", OPTION_CONFIG, "FILE", 0, "Join the cluster that FILE describes: paxshmd.conf(5)", 0 },
 	{ "single", OPTION_SINGLE, NULL, 0, "Run a cluster of one host, without a configuration", 0 },
-	{ "job", OPTION_JOB, NULL, 0, "Be the agent of a batch job on this node; paxctl job starts it so", 0 },
+	{ "job", OPTION_JOB, NULL, 0, "Run as the agent of a batch job on this node (used by paxctl job)", 0 },
 	{ "host", OPTION_HOST, "NAME", 0, "This host's entry in FILE (default: the machine's host name)", 1 },
 	{ "socket", OPTION_SOCKET, "PATH", 0,
 	  "The socket for programs (default: from FILE, else $PAXSHM_SOCKET, else /run/paxshm/agent.sock, or "
@@ -134,7 +134,7 @@ static const struct argp argp = {
 	.parser = parse,
 	.args_doc = "--config FILE\n--single\n--create-key [FILE]",
 	.doc = "The agent of one host: locks for the processes of a cluster.\vpaxshmd stays in the foreground, logs to "
-	       "standard error, and ends on SIGTERM.",
+	       "standard error, and exits on SIGTERM.",
 };
 
 static int refuse(const char *why)

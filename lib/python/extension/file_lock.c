@@ -459,7 +459,7 @@ int file_lock_add_types(PyObject *module)
 		{ "record", hold_record, METH_VARARGS,
 		  "Record that it has the key, and whether only this thread releases it." },
 		{ "release", hold_release, METH_NOARGS, "Release whatever it holds." },
-		{ "count", hold_count, METH_NOARGS, "Return how many releases are owed." },
+		{ "count", hold_count, METH_NOARGS, "Return the number of acquires that are not yet released." },
 		{ 0 },
 	};
 	static PyMemberDef hold_members[] = {

@@ -492,7 +492,8 @@ static PyMethodDef lock_methods[] = {
 
 static PyGetSetDef lock_attributes[] = {
 	{ "is_locked", get_is_locked, NULL, "Whether this thread has acquired the lock and has not lost it.", NULL },
-	{ "lock_counter", get_lock_counter, NULL, "How many releases this thread owes.", NULL },
+	{ "lock_counter", get_lock_counter, NULL, "The number of this thread's acquires that are not yet released.",
+	  NULL },
 	{ "token", get_token, NULL, "The fencing token of this thread's acquisition.", NULL },
 	{ "owner_died", get_owner_died, NULL, "Whether the last exclusive holder died with the lock.", NULL },
 	{ "key", get_key, NULL, "The key, as bytes.", NULL },

@@ -12,7 +12,7 @@ long type_python_minor(void)
 
 PyObject *type_refuse_new(PyTypeObject *type, PyObject *Py_UNUSED(arguments), PyObject *Py_UNUSED(keywords))
 {
-	return PyErr_Format(PyExc_TypeError, "only paxshm makes objects of %R", (PyObject *)type);
+	return PyErr_Format(PyExc_TypeError, "only paxshm creates objects of %R", (PyObject *)type);
 }
 
 void type_free_object(PyObject *self)

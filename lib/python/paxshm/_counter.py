@@ -12,7 +12,7 @@ from ._records import Key
 class Counter:
     """A number of 64 bits that all processes of the cluster know by its key.
 
-    One process calls set(). Then next(counter), or a for loop, draws numbers in any process, and none twice.
+    One process calls set(). Then next(counter), or a for loop, yields numbers in any process, and none twice.
     """
 
     def __init__(self, key: Key, timeout: Optional[float] = -1) -> None:
@@ -33,7 +33,7 @@ class Counter:
             self._lock.set_value(b"%d" % number, if_absent=if_absent)
 
     def delete(self) -> None:
-        """Erase the counter if it exists."""
+        """Delete the counter if it exists."""
         with self._lock:
             self._lock.set_value(None)
 

@@ -14,14 +14,14 @@ class Error(OSError):
 
 
 class Timeout(Error, TimeoutError):
-    """The time is up, or an acquire that must not block found another holder."""
+    """The timeout expired, or an acquire that must not block found another holder."""
 
     holder: Optional[Process] = None
     lock_file: Optional[str] = None  # the key, by its name in the package filelock
 
 
 class LockLost(Error):
-    """Another process may have had the lock or name while this one believed that it held it."""
+    """Another process may have held the lock or name while this one believed that it held it."""
 
 
 class Deadlock(Error):

@@ -287,13 +287,13 @@ class FileLock(_paxshm.FileLockBase, contextlib.ContextDecorator, metaclass=_Sin
 
     @property
     def lock_counter(self) -> int:
-        """How many releases are owed."""
+        """The number of acquires that are not yet released."""
         hold: Optional[Hold] = getattr(self._paxshm_state, "hold", None)
         return hold.count() if hold else 0
 
     @property
     def is_locked(self) -> bool:
-        """Whether a release is owed."""
+        """Whether an acquire is not yet released."""
         return self.lock_counter > 0
 
     def _paxshm_wait(self, *args: Any, **kwargs: Any) -> Attempts:

@@ -88,7 +88,7 @@ class MPISession:
         _open_sessions.append(self)
 
     def close(self) -> None:
-        """Wait for all ranks, and end the agents that mpi_open() started. All ranks must call this."""
+        """Wait for all ranks, and stop the agents that mpi_open() started. All ranks must call this."""
         if self._group is None:
             return
         _turns.join_idle_threads()

@@ -55,5 +55,5 @@ def ensure(name: Key, command: Sequence[Key], timeout: Optional[float] = -1, *, 
 
 
 def stop(name: Key, timeout: Optional[float] = -1) -> None:
-    """End the program that has the name, and wait until it has ended. Raise NotFound if there is none."""
+    """Terminate the program that has the name, and wait until it has exited. Raise NotFound if there is none."""
     _paxshm.stop(name, timeout)

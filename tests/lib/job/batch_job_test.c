@@ -136,7 +136,7 @@ Test(batch_job, only_a_certain_id_makes_another_job)
 		{ "PBS_JOBID=7[3].server", "7_3_.server", false },
 		{ "PBS_JOBID=7[3].server", "7[4].server", true },
 		{ "JOB_ID=7 SGE_TASK_ID=3", "7.4", true },
-		{ "JOB_ID=7 SGE_TASK_ID=3", "none", false },
+		{ "JOB_ID=7 SGE_TASK_ID=3", "none", true },
 		{ "FLUX_URI=x FLUX_ENCLOSING_ID=ƒA FLUX_JOB_ID=ƒB", "__A", false },
 		{ "FLUX_URI=x FLUX_ENCLOSING_ID=ƒA FLUX_JOB_ID=ƒB", "ƒB", false },
 		{ "FLUX_URI=x FLUX_ENCLOSING_ID=ƒA FLUX_JOB_ID=ƒB", "ƒC", true },

@@ -190,6 +190,7 @@ Test(job_check, an_inherited_socket_is_refused)
 	setenv("PAXSHM_JOB", "none", 1);
 	cr_assert_eq(open_and_close(NULL, 0), -EINVAL);
 	cr_assert(strstr(paxshm_open_reason(), "outside any job"));
+	cr_assert(strstr(paxshm_open_reason(), "salloc"));
 	cr_assert_eq(open_and_close(testbed.path, 0), 0, "the program names another agent");
 	setenv("PAXSHM_SOCKET", testbed.path, 1);
 	cr_assert_eq(open_and_close(NULL, 0), 0, "the job script names another agent");

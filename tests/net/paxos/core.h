@@ -109,8 +109,7 @@ const char *core_text(const struct core *c, uint64_t slot);
 #define BEAT(b, known) \
 	(struct paxos_message) \
 	{ \
-		.kind = PAXOS_BEAT, .ballot = (b), .life = paxos_ballot_host(b), .chosen = (known), \
-		.slot = PAXOS_BEAT_SHORT \
+		.kind = PAXOS_BEAT, .ballot = (b), .life = paxos_ballot_host(b), .chosen = (known) \
 	}
 #define BEATEN(b, sent) \
 	(struct paxos_message) \

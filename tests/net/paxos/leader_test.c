@@ -379,7 +379,6 @@ Test(leader, its_lease_is_the_voters_less_drift)
 
 	core_wait(c, CORE_HEARTBEAT);
 	cr_assert_lt(CORE_OWN_LEASE, CORE_LEASE);
-	cr_assert_eq(core_said(c, PAXOS_BEAT, 0)->message.slot, PAXOS_BEAT_SHORT, "and it says so");
 	cr_assert(paxos_has_lease(&c->p, sent + CORE_OWN_LEASE - 1));
 	cr_assert_not(paxos_has_lease(&c->p, sent + CORE_OWN_LEASE));
 }

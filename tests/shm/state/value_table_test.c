@@ -269,7 +269,7 @@ Test(value_table, checks_refuse_a_damaged_value)
 	cr_expect_not_null(table_check(s.tables));
 	cr_expect_str_eq(wrong_with_snapshot(), "a value of a wrong length");
 	*len = 1;
-	cr_expect_str_eq(wrong_with_snapshot(), "bytes behind the end of a value");
+	cr_expect_str_eq(wrong_with_snapshot(), "bytes after the end of a value");
 	*len = 2;
 	s.tables->agreed.level = LEVEL_FEED;
 	cr_expect_str_eq(wrong_with_snapshot(), "a value below its level");

@@ -34,7 +34,7 @@ static void act(void *context, const struct ledger_action *a)
 	switch (a->kind) {
 	case LEDGER_SEND: network_send(h, a->host, a->frame, a->len); break;
 	case LEDGER_WRITE: keeper_take(h, a); break;
-	case LEDGER_START: keeper_start(h, &a->record, a->founds); break;
+	case LEDGER_START: keeper_start(h, &a->record); break;
 	case LEDGER_STOP:
 		marks[MARK_OBSERVER_STOPS]++;
 		instance_stop(h, a->record.space);
@@ -52,17 +52,14 @@ static void act(void *context, const struct ledger_action *a)
 static void step(struct host *h, struct ledger_event event)
 {
 	event.now_ns = site.now_ns;
-	if (h->ledger)
-		h->tick_ns = space_ledger_step(h->ledger, &event);
-	else
-		old_agent_step(h, &event);
+	h->tick_ns = space_ledger_step(h->ledger, &event);
 }
 
 /* Only a question makes a leader make a record. */
 static void step_with_question(struct host *h, struct ledger_event event, uint64_t space)
 {
-	struct space_record before = h->ledger ? space_ledger_record(h->ledger, space) : (struct space_record){ 0 };
-	bool leads = h->ledger && h->leader == h->id;
+	struct space_record before = space_ledger_record(h->ledger, space);
+	bool leads = h->leader == h->id;
 
 	step(h, event);
 	if (!leads || space_ledger_record(h->ledger, space).generation == before.generation)
@@ -95,7 +92,7 @@ void host_step(struct host *h)
 
 	if (answer)
 		step(h, (struct ledger_event){ .kind = LEDGER_RECORDED, .batch = answer });
-	if (h->ledger && site.now_ns >= h->tick_ns)
+	if (site.now_ns >= h->tick_ns)
 		tick(h);
 }
 
@@ -103,22 +100,18 @@ void host_step(struct host *h)
 
 static void start_agent(struct host *h)
 {
-	if (h->build == BUILD_OLD)
-		return;
 	h->ledger = calloc(1, sizeof(*h->ledger));
 	ASSERT(h->ledger);
 	space_ledger_init(h->ledger, &(struct ledger_config){ .self = h->id,
 							      .voters = voters_of(h->configured),
 							      .spaces = SPACES,
-							      .has_ledger = h->build == BUILD_NEW,
 							      .context = h,
 							      .configured_locks = configured_locks,
 							      .fits = fits,
 							      .running = running,
 							      .act = act });
 	tick(h);
-	if (h->build == BUILD_NEW)
-		step(h, (struct ledger_event){ .kind = LEDGER_RECORDED, .batch = keeper_ledger(h) });
+	step(h, (struct ledger_event){ .kind = LEDGER_RECORDED, .batch = keeper_ledger(h) });
 	EACH_SPACE(space)
 		if (h->instances[space].generation)
 			step(h, (struct ledger_event){ .kind = LEDGER_RUNNING, .record = running(h, space) });
@@ -141,7 +134,7 @@ static void end_agent(struct host *h)
 
 void host_boot(struct host *h)
 {
-	trace("host %u boots: build %u, voters %x, in force %x", h->id, h->build, h->configured, h->in_force);
+	trace("host %u boots: voters %x, in force %x", h->id, h->configured, h->in_force);
 	h->is_up = true;
 	keeper_boot(h);
 	start_agent(h);
@@ -160,7 +153,7 @@ void host_power_off(struct host *h)
 
 void host_restart_agent(struct host *h)
 {
-	trace("host %u restarts its agent: build %u, voters %x", h->id, h->build, h->configured);
+	trace("host %u restarts its agent: voters %x", h->id, h->configured);
 	end_agent(h);
 	start_agent(h);
 }
@@ -207,10 +200,9 @@ void host_receive(struct host *h, const struct host *from, bool is_faulty)
 		q->first = (q->first + 1) % QUEUE;
 		q->n--;
 	}
-	is_question = m.kind == MSG_SPACE_WANTED || m.kind == MSG_SPACE_QUESTION;
+	is_question = m.kind == MSG_SPACE_QUESTION;
 	if (is_faulty && (is_question || m.kind == MSG_SPACE_VERDICT) && !pick(16))
 		return;
-	marks[MARK_FOUNDED_BESIDE_OLD] += m.kind == MSG_SPACE && m.verdict.answer == SPACE_NEW;
 	if (is_question)
 		step_with_question(h, event, m.verdict.question.space);
 	else
@@ -229,9 +221,9 @@ void host_follow(struct host *h)
 	h->knows_history = true;
 	tick(h);
 	EACH_OF(peer, site.connected[h->id])
-		if (h->ledger && !h->from[peer->id].n && !h->from[peer->id].is_stalled)
+		if (!h->from[peer->id].n && !h->from[peer->id].is_stalled)
 			space_ledger_note_frame(h->ledger, peer->id);
-	if (!h->ledger || space_ledger_has_inherited(h->ledger, site.now_ns))
+	if (space_ledger_has_inherited(h->ledger, site.now_ns))
 		site.known |= set_of(h);
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* keeper: what common/space_batch.h promises, one write to the disk in each step. */
+/* keeper: what spaces/space_batch.h promises, one write to the disk in each step. */
 #include <inttypes.h>
 
 #include "tests/sim/spaces/site.h"
@@ -30,7 +30,7 @@ static bool is_pending(const struct host *h, uint64_t space)
 	return h->wanted.at[space].record.generation || h->writing.at[space].record.generation;
 }
 
-void keeper_start(struct host *h, const struct space_record *record, bool founds)
+void keeper_start(struct host *h, const struct space_record *record)
 {
 	const struct space_record *on_disk = &h->disk.ledger.at[record->space].record;
 	struct space_files *files = &h->disk.files[record->space];
@@ -39,7 +39,7 @@ void keeper_start(struct host *h, const struct space_record *record, bool founds
 		return;
 	if (on_disk->generation && !on_disk->locks && !has(h->configured, h)) /* a former voter deletes its era file */
 		*files = (struct space_files){ .has_mark = files->has_mark };
-	instance_start(h, record, founds);
+	instance_start(h, record, false);
 }
 
 void keeper_boot(struct host *h)
@@ -48,21 +48,21 @@ void keeper_boot(struct host *h)
 	EACH_SPACE(space) {
 		struct space_record *record = &h->disk.ledger.at[space].record;
 		const struct space_files *files = &h->disk.files[space];
-		struct space_record of_files = { .space = space, .generation = 1, .locks = files->locks };
 
-		if (h->build == BUILD_NEW && !record->generation && has_files(h, space)) {
-			*record = of_files;
-			record->era = files->era;
+		if (!record->generation && has_files(h, space)) {
+			*record = (struct space_record){
+				.space = space, .generation = 1, .locks = files->locks, .era = files->era
+			};
+			marks[MARK_UNRECORDED]++;
 		}
-		if (h->build == BUILD_NEW || has_files(h, space))
-			keeper_start(h, h->build == BUILD_NEW ? record : &of_files, false);
+		keeper_start(h, record);
 	}
 }
 
 void keeper_reload(struct host *h)
 {
 	EACH_SPACE(space)
-		keeper_start(h, &h->disk.ledger.at[space].record, false);
+		keeper_start(h, &h->disk.ledger.at[space].record);
 }
 
 /* ---- from the agent ---- */

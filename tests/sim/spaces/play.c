@@ -86,7 +86,7 @@ static void repeat_order(struct host *h)
 static void new_order(struct host *h)
 {
 	uint64_t space = pick_space();
-	uint32_t generation = h->ledger ? space_ledger_record(h->ledger, space).generation : 0;
+	uint32_t generation = space_ledger_record(h->ledger, space).generation;
 
 	if (generation && generation < 100)
 		now.orders[pick(2)] = (struct space_question){ .kind = SPACE_ASK_CHANGE,
@@ -112,16 +112,30 @@ static void reload(struct host *h)
 	host_restart_agent(h);
 }
 
+/* A space whose stored sizes differ cannot follow a change of voters until it is resized. */
+static bool has_one_size(uint64_t space)
+{
+	uint32_t sizes = 0;
+
+	EACH_OF(h, site.in_force)
+		if (keeper_record(h, space).generation && !keeper_record(h, space).ballot)
+			sizes |= 1u << keeper_record(h, space).locks;
+	return __builtin_popcount(sizes) <= 1;
+}
+
 /* What paxshmd(8) has an administrator wait for before the next voter is replaced: all voters are complete, and each
  * space that has granted a lock has all of them, or is removed for good. */
 static bool is_settled(void)
 {
 	if (site.in_force != site.desired)
 		return false;
+	EACH_SPACE(space)
+		if (!has_one_size(space))
+			return false;
 	EACH_OF(h, site.in_force) {
 		if (h->configured != site.desired || h->in_force != site.in_force || !h->is_up)
 			return false;
-		if (h->build != BUILD_NEW || !h->ledger->list || h->disk.ledger.complete_for != h->ledger->list)
+		if (!h->ledger->list || h->disk.ledger.complete_for != h->ledger->list)
 			return false;
 		EACH_SPACE(space) {
 			const struct space_files *files = &h->disk.files[space];
@@ -153,7 +167,7 @@ static void replace_voter(struct host *out)
 
 	for (unsigned tries = 0; tries < HOSTS && !has(now.first_list & ~site.in_force, in); tries++)
 		in = pick_host(); /* mostly back to the first list */
-	if (!has(site.in_force, out) || has(site.in_force, in) || in->build != BUILD_NEW || !may_lose_a_voter())
+	if (!has(site.in_force, out) || has(site.in_force, in) || !may_lose_a_voter())
 		return;
 	now.has_lost_voter = true;
 	now.replaces_all = site.in_force == set_of(out);
@@ -168,25 +182,11 @@ static void replace_voters(struct host *h)
 
 	for (int n = pick(2) ? 1 : 3; __builtin_popcount(list) < n;)
 		list |= set_of(pick_host());
-	EACH_OF(in, list)
-		if (in->build != BUILD_NEW)
-			return;
 	if (!may_lose_a_voter())
 		return;
 	now.has_lost_voter = now.replaces_all = true;
 	site.desired = list;
 	trace("the administrator wants the voters %x", site.desired);
-}
-
-static void upgrade(struct host *h)
-{
-	if (h->build == BUILD_OLD && pick(2)) {
-		h->build = BUILD_OLD_KEEPER;
-		host_restart_agent(h);
-	} else if (h->build != BUILD_NEW) {
-		host_power_off(h);
-		h->build = BUILD_NEW;
-	}
 }
 
 /* ---- faults ---- */
@@ -338,7 +338,6 @@ static const struct move {
 	{ end_idle_space, 5, true },
 	{ replace_voter, 3, true },
 	{ replace_voters, 3, true },
-	{ upgrade, 4, true },
 	{ host_stand, 10, true },
 	{ cut_link, 40, true },
 	{ stall_link, 30, true },
@@ -353,22 +352,45 @@ static const struct move {
 	{ examine_leader, 100, false },
 };
 
+/* As release 0.2.0 has left it: some voters have its files, perhaps with different sizes, and none has a record. */
+static void store_unrecorded(uint64_t space)
+{
+	EACH_OF(h, site.in_force) {
+		const struct space_record record = { .space = space, .generation = 1, .locks = h->configured_locks };
+
+		site.connected[h->id] = site.in_force & ~set_of(h);
+		if (pick(4)) {
+			instance_start(h, &record, true);
+			instance_step(h, space);
+		}
+	}
+	for (unsigned steps = pick(2 * HOSTS); steps; steps--)
+		instance_step(pick_host(), space);
+	EACH_HOST(h) {
+		instance_stop(h, space);
+		site.connected[h->id] = 0;
+	}
+}
+
 static void begin(uint64_t seed, bool traces)
 {
 	static const unsigned sizes[] = { 1, 3, 3, 3, 3, 3, 5, 5 };
-	bool has_old, sizes_differ;
+	bool has_unrecorded, sizes_differ;
 
 	site = (struct site){ .seed = seed, .random = seed, .traces = traces };
 	site.in_force = site.desired = (2u << sizes[pick(ARRAY_LEN(sizes))]) - 2;
 	now = (struct play){ .first_list = site.in_force };
-	has_old = !pick(4);
+	has_unrecorded = !pick(4);
 	sizes_differ = !pick(3);
+	now.has_lost_voter = has_unrecorded && sizes_differ; /* no loss until the site has settled */
 	EACH_HOST(h) {
 		h->id = (uint16_t)(h - site.hosts);
-		h->build = has_old && pick(3) ? BUILD_OLD : BUILD_NEW;
 		h->configured = h->in_force = site.in_force;
 		h->configured_locks = sizes_differ ? 1 + pick(2) : 1;
 	}
+	EACH_SPACE(space)
+		if (has_unrecorded && space < SPACES && pick(2))
+			store_unrecorded(space);
 	EACH_HOST(h)
 		host_boot(h);
 }
@@ -468,9 +490,6 @@ static void lose_minority(void)
 
 static void repair_all(void)
 {
-	EACH_HOST(h)
-		while (h->build != BUILD_NEW)
-			upgrade(h);
 	calm_down();
 	site.now_ns += 10 * NS_PER_S; /* observers report */
 	settle();

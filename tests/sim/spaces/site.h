@@ -4,7 +4,7 @@
 #define PAXSHM_TESTS_SIM_SPACES_SITE_H
 
 #include "lib/base/base.h"
-#include "tools/paxshmd/io/spaces/space_ledger.h"
+#include "tools/paxshmd/spaces/ledger/space_ledger.h"
 
 #define HOSTS 7u  /* ids from 1 */
 #define SPACES 8u /* ids from 1 */
@@ -59,19 +59,17 @@ struct queue {
 struct host {
 	uint16_t id;
 	bool is_up;
-	enum build { BUILD_NEW, BUILD_OLD_KEEPER, BUILD_OLD } build; /* old: of release 0.2.0 */
 	host_set configured;
 	uint32_t configured_locks;
 	unsigned side; /* of a partition */
 
 	/* The site's agent. */
-	struct space_ledger *ledger; /* NULL: of release 0.2.0 */
+	struct space_ledger *ledger; /* NULL: the host is off */
 	uint64_t tick_ns;
 	host_set in_force, links;
 	bool knows_history;
 	uint64_t ballot;
 	uint16_t leader;
-	uint64_t old_told[HOSTS + 1];
 	struct queue from[HOSTS + 1];
 
 	/* The keeper. */
@@ -101,7 +99,7 @@ struct past {
 #define MARKS(X) \
 	X(GRANT, "grants") \
 	X(FOUNDED_BY_MAJORITY, "spaces founded while a voter was off") \
-	X(FOUNDED_BESIDE_OLD, "orders to found by the frames of release 0.2.0") \
+	X(UNRECORDED, "spaces that a keeper found without a record") \
 	X(REMOVED, "removals") \
 	X(RESIZED, "resizes") \
 	X(FOUNDED_AGAIN, "foundings after a removal") \
@@ -191,7 +189,7 @@ struct space_record keeper_record(const struct host *h, uint64_t space); /* on d
 void keeper_boot(struct host *h);
 void keeper_reload(struct host *h);
 void keeper_take(struct host *h, const struct ledger_action *write);
-void keeper_start(struct host *h, const struct space_record *record, bool founds);
+void keeper_start(struct host *h, const struct space_record *record);
 void keeper_step(struct host *h);
 /* IPC_LEDGER, or IPC_RECORDED; valid until the next call. NULL: there is no answer. */
 const struct space_batch *keeper_ledger(struct host *h);
@@ -202,10 +200,6 @@ const struct space_batch *keeper_answer(struct host *h);
 struct voter_list voters_of(host_set set);
 void network_send(const struct host *from, uint16_t to, const void *bytes, size_t len);
 void network_cut(const struct host *a, const struct host *b); /* each notices later */
-
-/* ---- old_agent.c: release 0.2.0 ---- */
-
-void old_agent_step(struct host *h, const struct ledger_event *event);
 
 /* ---- host.c ---- */
 

@@ -52,7 +52,7 @@ int command_call(int argc, char **argv, struct common *common)
 		.args_doc = "ADDRESS TEXT [-- CMD...]",
 		.doc = "Sends TEXT to the program at ADDRESS, as paxctl send does, and prints its reply. If no program "
 		       "runs under the name, CMD is started first, as by paxctl ensure. Exits 70 if the program may "
-		       "have got the message and did not answer, or if its reply is too long or incomplete.",
+		       "have received the message and did not answer, or if its reply is too long or incomplete.",
 		.children = common_json_children,
 	};
 	struct call_options options = { .message.common = *common };

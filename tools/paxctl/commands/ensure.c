@@ -356,7 +356,7 @@ int command_ensure(int argc, char **argv, struct common *common)
 		  "restart the program whenever it ends, and on another host if its host is lost", 0 },
 		{ "host", OPTION_HOST, "HOST", 0, "start the program on HOST, where paxctl starter must run", 0 },
 		{ "grace", OPTION_GRACE, "SEC", 0,
-		  "time between SIGTERM and SIGKILL when the program must end (default 2)", 0 },
+		  "time between SIGTERM and SIGKILL when the program is terminated (default 2)", 0 },
 		{ "tell", OPTION_TELL, "FD", OPTION_HIDDEN, NULL, 0 },
 		{ "cwd", OPTION_CWD, "FOLDER", OPTION_HIDDEN, NULL, 0 },
 		{ "hex", OPTION_HEX, NULL, OPTION_HIDDEN, NULL, 0 },

@@ -53,8 +53,8 @@ static const struct argp_option option_list[] = {
 	  1 },
 	{ "interface", OPTION_INTERFACE, "NAME", 0, "network interface for the agents (default: the fastest)", 1 },
 	{ "ports", OPTION_PORTS, "FIRST-LAST", 0, "TCP ports that the agents may use (default: any)", 1 },
-	{ "tmpdir", OPTION_TMPDIR, "DIR", 0, "local folder on each node for the agent's socket (default: /tmp)", 1 },
-	{ "timeout", OPTION_TIMEOUT, "SEC", 0, "limit for the start (default: 60, and 0.25 for each node)", 1 },
+	{ "tmpdir", OPTION_TMPDIR, "DIR", 0, "local directory on each node for the agent's socket (default: /tmp)", 1 },
+	{ "timeout", OPTION_TIMEOUT, "SEC", 0, "time limit for the start (default: 60, and 0.25 for each node)", 1 },
 	{ "verbose", 'v', NULL, 0, "show the launcher's command and the agents' log", 1 },
 	{ 0 },
 };
@@ -227,7 +227,7 @@ int command_job(int argc, char **argv, struct common *common)
 		.options = option_list,
 		.parser = parse,
 		.args_doc = "-- CMD [ARGUMENT...]",
-		.doc = "Starts an agent on each node of this batch job, or else on this machine, runs CMD, and ends "
+		.doc = "Starts an agent on each node of this batch job, or else on this machine, runs CMD, and stops "
 		       "the agents. The programs that CMD starts share locks and names with each other and, in a pool, "
 		       "with other jobs.\v"
 		       "Example, in a job script: paxctl job -- srun ./simulation\n"

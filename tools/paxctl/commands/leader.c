@@ -9,7 +9,7 @@
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_process.h"
-#include "tools/paxctl/views/spaces/space_survey.h"
+#include "tools/paxctl/spaces/space_survey.h"
 
 struct leader_options {
 	struct common *common;

@@ -11,7 +11,7 @@
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
-#include "tools/paxctl/views/spaces/all_spaces.h"
+#include "tools/paxctl/spaces/all_spaces.h"
 
 static json_t *lock_json(const struct paxshm_lock_info *lock, const struct paxshm_job *job)
 {

@@ -21,7 +21,7 @@
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/voters.h"
-#include "tools/paxctl/views/metrics/metrics_spaces.h"
+#include "tools/paxctl/spaces/metrics_spaces.h"
 #include "tools/paxctl/views/metrics/metrics_tables.h"
 #include "tools/paxctl/views/metrics/metrics_totals.h"
 
@@ -184,7 +184,7 @@ static void print_host(struct prometheus *p, const struct sample *m)
 	prometheus_gauge(p, "quorum", st->quorum, "1 if this host knows a leader that a majority follows.");
 	prometheus_gauge(p, "leader_id", st->leader_id, "Host id of the leader, or 0 if none is known.");
 	prometheus_gauge(p, "suspended", st->incarnation && !has_lease,
-			 "1 if this host is registered without a lease.");
+			 "1 if this host is registered and its lease has expired.");
 	prometheus_gauge(p, "lease_seconds", (double)st->host_lease_ns / NS_PER_S, "Length of a host lease.");
 	prometheus_gauge(p, "lease_remaining_seconds", lease_remaining_s(m), "Time until this host is suspended.");
 	prometheus_gauge(p, "sessions", st->sessions, "Open sessions on this host.");
@@ -212,7 +212,7 @@ static void print_configuration(struct prometheus *p, struct config_state state)
 	if (!state.keeper)
 		return;
 	prometheus_gauge(p, "config_in_force", !state.refused[0] && !config_state_modified(&state),
-			 "0 if the configuration or the key file was modified, and not reloaded with success.");
+			 "0 if the configuration or the key file was modified, and not successfully reloaded.");
 	prometheus_family(p, "key_position", "gauge",
 			  "1 for the key that this host connects with, 2 for one that it also accepts.");
 	unsigned position = 0;
@@ -224,7 +224,7 @@ static void print_configuration(struct prometheus *p, struct config_state state)
 static void print_links(struct prometheus *p, const struct host_counts *n)
 {
 	prometheus_gauge(p, "hosts", n->configured, "Hosts in this host's configuration.");
-	prometheus_gauge(p, "hosts_older", n->older, "Connected hosts that run an earlier paxshmd.");
+	prometheus_gauge(p, "hosts_older", n->older, "Connected hosts that run an older paxshmd.");
 	prometheus_family(p, "links", "gauge", "Links to other hosts.");
 	prometheus_series(p, (const char *[]){ "transport", "plain", NULL }, n->plain);
 	prometheus_series(p, (const char *[]){ "transport", "sealed", NULL }, n->sealed);
@@ -233,16 +233,17 @@ static void print_links(struct prometheus *p, const struct host_counts *n)
 
 static void print_counters(struct prometheus *p, const struct paxshm_status *st)
 {
-	prometheus_counter(p, "agent_starts_total", st->agent_starts, "Agents that have used this agent state.");
+	prometheus_counter(p, "agent_starts_total", st->agent_starts, "Starts of an agent with this agent state.");
 	prometheus_counter(p, "requests_total", st->requests, "Requests of programs to the agent.");
 	prometheus_counter(p, "grants_total", st->grants, "Locks and names that the agent granted to programs.");
 	prometheus_counter(p, "handovers_total", st->handovers, "Locks that a program handed directly to a waiter.");
 	prometheus_counter(p, "refusals_total", st->refusals,
 			   "Tries that the agent refused because the lock was busy.");
 	prometheus_counter(p, "deaths_total", st->deaths, "Exclusive locks whose holder died.");
-	prometheus_counter(p, "releases_total", st->releases, "Locks that this host gave back to the cluster.");
-	prometheus_counter(p, "revocations_total", st->revocations, "Locks given back because another host waited.");
-	prometheus_counter(p, "evictions_total", st->evictions, "Idle locks given back because few entries were free.");
+	prometheus_counter(p, "releases_total", st->releases, "Locks that this host returned to the cluster.");
+	prometheus_counter(p, "revocations_total", st->revocations,
+			   "Locks returned because another host requested them.");
+	prometheus_counter(p, "evictions_total", st->evictions, "Idle locks evicted because a table was nearly full.");
 	prometheus_counter(p, "repairs_total", st->repairs, "Gates that the agent repaired after a process died.");
 	prometheus_counter(p, "overwritten_total", st->nonsense, "Gates that a program had overwritten.");
 }
@@ -386,7 +387,7 @@ int command_metrics(int argc, char **argv, struct common *common)
 		print_metrics(stdout, &readings);
 	space_survey_release(&readings.survey);
 	if (rc)
-		print_error("paxctl: cannot write %s: %s (its directory must exist, be writable and have room)\n",
+		print_error("paxctl: cannot write %s: %s (its directory must exist, be writable and have free space)\n",
 			    options.output, strerror(-rc));
 	return rc ? EXIT_OS : 0;
 }

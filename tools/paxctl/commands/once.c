@@ -50,7 +50,8 @@ static int mark_as_done(const struct foreground *f)
 	/* A program may answer SIGTERM with a checkpoint and the status 0. This cannot catch every such case: Slurm's
 	 * proctrack/linuxproc signals children before their parents, and at the time limit no SIGCONT comes first. */
 	if (foreground_cut_short(f)) {
-		print_error("paxctl: %s: the marker was not created, because the command was asked to end\n", marker);
+		print_error("paxctl: %s: the marker was not created, because the command was asked to terminate\n",
+			    marker);
 		return EXIT_OS;
 	}
 	int rc = marker_create(marker);

@@ -156,7 +156,7 @@ int command_register(int argc, char **argv, struct common *common)
 		{ "pid", OPTION_PID, "PID", 0,
 		  "the process to register (default: the caller of paxctl, for instance a shell script)", 0 },
 		{ "kill", OPTION_KILL, NULL, 0,
-		  "if this host is cut off, end the program before another one can get the name", 0 },
+		  "if this host is cut off, terminate the program before another one can get the name", 0 },
 		{ "wait", 'w', "SEC", 0,
 		  "if the name is taken, wait in the queue for at most SEC seconds; fractions are allowed (default: do "
 		  "not wait)",

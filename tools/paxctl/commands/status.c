@@ -10,7 +10,7 @@
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_process.h"
 #include "tools/paxctl/common/voters.h"
-#include "tools/paxctl/views/spaces/status_spaces.h"
+#include "tools/paxctl/spaces/status_spaces.h"
 #include "tools/paxctl/views/status/status_config.h"
 #include "tools/paxctl/views/status/status_era.h"
 #include "tools/paxctl/views/status/status_health.h"

@@ -32,7 +32,8 @@ static int fail_to_stop(paxshm_session *s, const char *text, int rc)
 		return fail_for_no_program(s, text);
 	if (rc != -ETIMEDOUT)
 		return fail_for_name_room(s, text, rc);
-	print_error("paxctl: %s: timed out: the program was told to end, but still runs: paxctl why shows its state\n",
+	print_error("paxctl: %s: timed out: the program was asked to terminate, but still runs: paxctl why shows its "
+		    "state\n",
 		    text);
 	return EXIT_CONFLICT;
 }
@@ -40,7 +41,7 @@ static int fail_to_stop(paxshm_session *s, const char *text, int rc)
 int command_stop(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
-		{ "next", 'n', NULL, 0, "end only the running program: the next waiter takes over", 0 },
+		{ "next", 'n', NULL, 0, "terminate only the running program: the next waiter takes over", 0 },
 		{ "wait", 'w', "SEC", 0,
 		  "wait at most SEC seconds for the program to end; fractions are allowed (default: no limit)", 0 },
 		{ 0 },
@@ -49,10 +50,10 @@ int command_stop(int argc, char **argv, struct common *common)
 		.options = argp_options,
 		.parser = parse,
 		.args_doc = "NAME",
-		.doc = "Ends the program that runs under NAME, and all waiters for the name on every host. Returns "
-		       "when the program has ended, or its host has lost its lease. Exits 1 if no program runs; then "
-		       "nothing is stopped, and a host that is cut off may start the program when it returns: see "
-		       "paxctl(1).",
+		.doc = "Terminates the program that runs under NAME, and all waiters for the name on every host. "
+		       "Returns when the program has ended, or its host has lost its lease. Exits 1 if no program "
+		       "runs; then nothing is stopped, and a host that is cut off may start the program when it "
+		       "returns: see paxctl(1).",
 		.children = common_json_children,
 	};
 	struct stop_options options = { .common = *common };

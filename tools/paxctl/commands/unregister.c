@@ -67,8 +67,9 @@ static int unregister(paxshm_session *s, const char *key, const char *text)
 	if (rc == 0)
 		rc = await_free(s, key, name.who.token);
 	if (rc == -ETIMEDOUT && st.session && st.uid != name.uid) {
-		print_error("paxctl: %s: still registered: in a user namespace its watcher obeys only uid %u\n", text,
-			    name.uid);
+		print_error("paxctl: %s: still registered: in a user namespace its watcher accepts requests only from "
+			    "uid %u\n",
+			    text, name.uid);
 		return EXIT_CONFLICT;
 	}
 	return rc < 0 ? fail_for_name(text, rc) : 0;

@@ -8,7 +8,7 @@
 #include "lib/base/print.h"
 #include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/paxctl.h"
-#include "tools/paxctl/views/spaces/all_spaces.h"
+#include "tools/paxctl/spaces/all_spaces.h"
 #include "tools/paxctl/views/why/explain.h"
 #include "tools/paxctl/views/why/why_deadlock.h"
 #include "tools/paxctl/views/why/why_name.h"

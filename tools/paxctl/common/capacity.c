@@ -75,14 +75,14 @@ const char *lack_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 	enum { TOKENS = 1, SPACES = 4 };
 
 	if (st->lacks == TOKENS)
-		return "the fencing tokens are used up, and no more could be reserved: see event=tokens.exhausted in "
+		return "the fencing tokens are exhausted, and no more could be reserved: see event=tokens.exhausted in "
 		       "the log";
 	if (st->lacks == SPACES)
 		return "this site has no room for another space: ask its administrator to raise \"spaces\"";
 	if (st->lacks)
 		return room_text(st, out);
 	return st->agent_starts && !st->session
-		       ? "this host can open no further session: end some programs, or raise \"sessions\""
+		       ? "this host can open no further session: terminate some programs, or raise \"sessions\""
 		       : NULL;
 }
 

@@ -111,14 +111,14 @@ static const char *words_for(const char *address, int rc)
 	case -EMSGSIZE: return "a message has up to 4096 bytes: send the address of a file or socket instead";
 	case -ENETUNREACH: return "the receiver's host cannot be reached, or there is no quorum: nothing was delivered";
 	case -EPIPE:
-		return "the receiver ended before it answered, or the connection to its host broke: it may have got "
-		       "the message";
+		return "the receiver ended before it answered, or the connection to its host broke: it may have "
+		       "received the message";
 	case -EOVERFLOW:
 		return "the receiver got the message, but its reply has more than 4096 bytes: reply with the address "
 		       "of a file or socket";
 	case -EREMOTEIO:
 		return "the receiver got the message, but failed before its reply was complete: see its standard error";
-	case -ETIMEDOUT: return "no answer in time: the receiver may have got the message";
+	case -ETIMEDOUT: return "no answer in time: the receiver may have received the message";
 	case -EOPNOTSUPP: return "the receiver's host runs a paxshmd without messages: upgrade that host";
 	case -ENOSYS:
 		return "the agent of this host has no messages: install the paxshmd that belongs to this paxctl, and "

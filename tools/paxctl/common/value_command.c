@@ -120,7 +120,7 @@ int value_command_fail(const struct value_command *c, int rc)
 	case -EOVERFLOW: return say(c, EXIT_BAD_VALUE, "the sum does not fit into 64 bits; the counter is unchanged");
 	case -ECONNRESET:
 		return say(c, EXIT_LOST,
-			   "this host lost touch with the cluster, and a number may have been skipped: try again");
+			   "this host was cut off from the cluster, and a number may have been skipped: try again");
 	case -ETIMEDOUT:
 		return conflict_report(&(struct wanted){ .s = c->s, .key = c->common->key }, rc,
 				       &(struct paxshm_who){ 0 });

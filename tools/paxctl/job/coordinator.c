@@ -203,7 +203,7 @@ static bool on_line(void *context, struct launch *from, const char *text)
 	} else if (job_line_is(&line, "ended")) {
 		n->gone = true;
 		if (c->state == COORDINATOR_STARTING)
-			trouble(c, from, "%s: the agent was ended during the start", n->name);
+			trouble(c, from, "%s: the agent was terminated during the start", n->name);
 	} else if (job_line_is(&line, JOB_NOTICE)) {
 		print_error("paxctl: %s: %s\n", n->name, line.words);
 	} else if (job_line_is(&line, "acquires")) {
@@ -231,7 +231,7 @@ static void say_start_ended(struct coordinator *c, struct launch *l, const char 
 	if ((code == EXIT_NOT_RUN || code == EXIT_NOT_FOUND) && kind != LAUNCHER_COMMAND)
 		trouble(c, l, "%s: cannot run %s; " LAUNCHER_INSTALL, names, c->launcher->agent);
 	else if (kind == LAUNCHER_SSH)
-		trouble(c, l, "no answer from %s: ssh %s; check that \"ssh %s\" logs in without a question", names, how,
+		trouble(c, l, "no answer from %s: ssh %s; check that \"ssh %s\" logs in without a prompt", names, how,
 			names);
 	else
 		trouble(c, l, "no answer from %s: %s %s; correct what it reports, or choose another --launcher", names,

@@ -67,9 +67,8 @@ static bool read_job_hosts(struct hosts *h, const struct scheduler *s)
 	bool ok;
 
 	if (!s) {
-		print_error(
-			"paxctl: this is no parallel job of a batch system that paxctl-job(1) lists; name the nodes "
-			"with --hosts\n");
+		print_error("paxctl: this is not a parallel job of a batch system that paxctl-job(1) lists; name the "
+			    "nodes with --hosts\n");
 		return false;
 	}
 	const struct scheduler_launcher *from = &s->launcher;
@@ -151,7 +150,7 @@ static bool is_in_path(const char *program)
 {
 	if (find_command(program, NULL) == 0)
 		return true;
-	print_error("paxctl: %s is not in PATH; add its folder to PATH, or choose another --launcher\n", program);
+	print_error("paxctl: %s is not in PATH; add its directory to PATH, or choose another --launcher\n", program);
 	return false;
 }
 

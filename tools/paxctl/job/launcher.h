@@ -16,7 +16,7 @@
 #include "tools/paxctl/job/slurm.h"
 
 #define LAUNCHER_ARRIVED "arrived" /* the kind of a line that a node may write before its agent runs */
-#define LAUNCHER_INSTALL "install paxshm in a folder that all nodes share"
+#define LAUNCHER_INSTALL "install paxshm in a directory that all nodes share"
 
 struct launcher {
 	enum launcher_kind kind;

@@ -88,14 +88,15 @@ static _Noreturn void end_as(const struct exec *e, const struct reply *reply)
 	case EXEC_KILLED:
 		begin_exit(e);
 		exit_like(reply->answer == EXEC_KILLED ? W_EXITCODE(0, number) : W_EXITCODE(number, 0));
-	case EXEC_STARTER_ENDED: give_up(e, EXIT_LOST, "the command was ended because the starter has ended");
+	case EXEC_STARTER_ENDED: give_up(e, EXIT_LOST, "the command was terminated because the starter has ended");
 	case EXEC_TERMINATED:
 		give_up(e, EXIT_LOST,
-			"the command was ended by paxctl stop, by SIGTERM to paxctl there, or because that host's "
+			"the command was terminated by paxctl stop, by SIGTERM to paxctl there, or because that host's "
 			"lease was ending");
 	case EXEC_NOT_RENEWED:
 		give_up(e, EXIT_LOST,
-			"the command was ended because its lock or name was about to be lost: this host was cut off or "
+			"the command was terminated because its lock or name was about to be lost: this host was cut "
+			"off or "
 			"suspended");
 	default: give_up(e, EXIT_LOST, "the reply is not understood; use the same version of paxctl on both hosts");
 	}
@@ -111,15 +112,15 @@ static void check_both_hosts(const struct exec *e, unsigned suspended_ms)
 
 	if (paxshm_lock_check(e->name) == -ESTALE || suspended_ms >= PAUSE_PATIENCE_MS)
 		give_up(e, EXIT_LOST,
-			"this host was cut off or its agent has ended; the command is ended and its exit status is not "
+			"this host was cut off or its agent has ended; the command is terminated and its exit status "
+			"is not "
 			"known");
 	if (rc == -ESRCH || (rc == 0 && proxy.token != e->token))
 		give_up(e, EXIT_LOST,
 			"that host was lost, or paxctl was killed there; the command's exit status is not known");
 }
 
-/* Repeats the call until it is answered. False: the deadline (0: none) has passed, or the proxy does not know
- * EXEC_RENEW. */
+/* Repeats the call until it is answered. False: the deadline (0: none) has passed. */
 static bool ask(struct exec *e, enum exec_operation operation, const void *data, size_t len, uint64_t deadline_ns,
 		struct reply *ret)
 {
@@ -134,8 +135,6 @@ static bool ask(struct exec *e, enum exec_operation operation, const void *data,
 	put_u64(&w, ++e->numbers[operation]);
 	put_bytes(&w, data, len);
 	while ((rc = paxshm_call(e->s, e->proxy, call, w.len, paxshm_deadline_ms(CALL_MS), &message)) != 0) {
-		if (rc == -EREMOTEIO && operation == EXEC_RENEW) /* proxy of 0.2.0. Compatibility: ends with 0.4.0. */
-			return false;
 		if (rc == -EREMOTEIO)
 			give_up(e, EXIT_LOST,
 				"that host refuses the calls; check that its paxctl is of this version and that its "
@@ -178,7 +177,8 @@ static void write_output(struct exec *e, int fd, const unsigned char *bytes, siz
 			bytes += n;
 			len -= (size_t)n;
 		} else if (!is_worth_repeating(fd, POLLOUT)) {
-			snprintf(why, sizeof(why), "cannot write its output here, so it is ended: %s", strerror(errno));
+			snprintf(why, sizeof(why), "cannot write its output here, so it is terminated: %s",
+				 strerror(errno));
 			give_up(e, EXIT_OS, why);
 		}
 	}
@@ -209,7 +209,8 @@ static size_t read_input(const struct exec *e, unsigned char bytes[EXEC_DATA_MAX
 		if (error == EBADF) /* nohup(1) leaves it so */
 			return 0;
 		if (error != EIO || !isatty(STDIN_FILENO)) {
-			snprintf(why, sizeof(why), "cannot read its input here, so it is ended: %s", strerror(error));
+			snprintf(why, sizeof(why), "cannot read its input here, so it is terminated: %s",
+				 strerror(error));
 			give_up(e, EXIT_OS, why);
 		}
 		usleep(RETRY_US);
@@ -260,7 +261,7 @@ static void *pass_signals(void *context)
 }
 
 /* The lease is read before the name is checked: a new lease of the host does not cover the locks of before. */
-static bool renew(struct exec *e)
+static void renew(struct exec *e)
 {
 	unsigned char data[2 * sizeof(uint64_t)];
 	struct writer w = writer_on(data, sizeof(data));
@@ -272,13 +273,13 @@ static bool renew(struct exec *e)
 
 	put_u64(&w, end_ms == UINT64_MAX ? end_ms : end_ms - MIN(end_ms, guard_now_ms()));
 	put_u64(&w, e->lease.length_ms);
-	return ask(e, EXEC_RENEW, data, w.len, 0, &reply);
+	ask(e, EXEC_RENEW, data, w.len, 0, &reply);
 }
 
 static void *pass_lease(void *context)
 {
-	while (renew(context))
-		;
+	for (;;)
+		renew(context);
 	return NULL;
 }
 
@@ -331,7 +332,7 @@ static void start_thread(struct exec *e, void *(*pass)(void *))
 	pthread_t thread;
 
 	if (pthread_create(&thread, NULL, pass, e))
-		give_up(e, EXIT_OS, "cannot start a thread here, so the command is ended");
+		give_up(e, EXIT_OS, "cannot start a thread here, so the command is terminated");
 }
 
 static _Noreturn void run_command(struct exec *e)
@@ -342,8 +343,10 @@ static _Noreturn void run_command(struct exec *e)
 	struct reply reply;
 
 	block_signals(e);
-	if (is_guarded && renew(e))
+	if (is_guarded) {
+		renew(e);
 		start_thread(e, pass_lease);
+	}
 	put_u8(&w, outputs_are_one_file());
 	put_variables(&w);
 	if (!ask(e, EXEC_START, data, w.len, 0, &reply) || reply.answer != EXEC_DONE)
@@ -468,7 +471,7 @@ int command_exec(int argc, char **argv, struct common *common)
 		.parser = parse,
 		.args_doc = "--host=HOST -- CMD...",
 		.doc = "Runs CMD under your starter on HOST, with its input, output and exit status here. CMD and its "
-		       "descendants are ended when this process is gone.\vMore: paxctl-exec(1).",
+		       "descendants are terminated when this process is gone.\vMore: paxctl-exec(1).",
 		.children = common_children,
 	};
 	static struct exec e;

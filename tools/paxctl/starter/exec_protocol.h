@@ -42,7 +42,7 @@ enum exec_operation {
 	EXEC_WRITE,  /* data: input; none: its end. Answered when the command's pipe has taken all of it */
 	EXEC_SIGNAL, /* data: one byte, the signal; 0 only asks whether the command has been killed */
 	/* data: ms until the command must have ended 8 (all ones: never) | length of a lease in ms 8. Answered when the
-	 * next one is due. A proxy of release 0.2.0 refuses it */
+	 * next one is due */
 	EXEC_RENEW,
 	EXEC_OPERATIONS
 };

@@ -379,8 +379,8 @@ static int give_up(struct run *r)
 	}
 	if (!h->lost && !h->guard.told)
 		return r->status;
-	print_error("paxctl: %s: the program was ended because %s\n", h->key,
-		    h->guard.killed_in_pause ? "this host's lease ended while the program was suspended"
+	print_error("paxctl: %s: the program was terminated because %s\n", h->key,
+		    h->guard.killed_in_pause ? "this host's lease expired while the program was suspended"
 					     : "the name was about to be lost: this host was cut off, or paxshmd was "
 					       "restarted and lost its state");
 	return stands_by ? QUEUE_AGAIN : EXITED(EXIT_LOST);

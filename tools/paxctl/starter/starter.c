@@ -92,7 +92,7 @@ static void take_request(struct starter *st, const struct paxshm_message *messag
 		       "cannot tell who sent the request; the agents need a key, and all must be of version 0.2.0 or "
 		       "later");
 	else if (message->uid != st->uid)
-		refuse(st, message, -EPERM, "obeys only its own user");
+		refuse(st, message, -EPERM, "serves only its own user");
 	else if ((rc = begin_task(st, message)) < 0)
 		refuse(st, message, rc, "cannot start a process: a limit of processes or descriptors is reached");
 }
@@ -238,7 +238,7 @@ int command_starter(int argc, char **argv, struct common *common)
 		.parser = parse_no_argument,
 		.doc = "Starts programs on this host when your processes on other hosts ask for them: paxctl ensure "
 		       "--host, paxctl exec --host, and the stand-bys of paxctl ensure --restart. Runs until it is "
-		       "killed, and obeys no other user.\vMore: paxctl-starter(1).",
+		       "killed, and serves no other user.\vMore: paxctl-starter(1).",
 		.children = common_children,
 	};
 	struct starter st = { .common = *common };

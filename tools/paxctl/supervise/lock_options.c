@@ -196,7 +196,7 @@ static const struct argp_option all_options[] = {
 	{ "verbose", OPTION_VERBOSE, NULL, 0, "print how long the wait was", 0 },
 	{ "unlock", 'u', NULL, OPTION_HIDDEN, NULL, 0 },
 	{ "fcntl", OPTION_FCNTL, NULL, OPTION_HIDDEN, NULL, 0 },
-	{ "grace", OPTION_GRACE, "SEC", 0, "time between SIGTERM and SIGKILL when CMD must end (default 2)", 0 },
+	{ "grace", OPTION_GRACE, "SEC", 0, "time between SIGTERM and SIGKILL when CMD is terminated (default 2)", 0 },
 	{ "no-quorum", OPTION_NO_QUORUM, "WHAT", 0,
 	  "without a majority of the voters: retry (wait, the default), return (exit 75) or fail (abort)", 0 },
 	{ 0 },
@@ -319,10 +319,9 @@ static const struct argp once_argp = {
 	       "wait meanwhile. FILE is a marker: CMD must not write it. If CMD fails or is killed, the next caller "
 	       "runs it."
 	       "\v"
-	       "Exit status: 0 FILE exists now; that of CMD if it failed; 1 or -E: another caller is at work, or the "
-	       "wait timed out; "
-	       "64 usage; 69 no agent; 70 the lock was lost while CMD ran; 71 FILE was not created, or another error; "
-	       "75 no quorum; 126 CMD cannot be run; 127 CMD not found.",
+	       "Exit status: 0 FILE exists now; that of CMD if it failed; 1 or -E: another caller is running CMD, or "
+	       "the wait timed out; 64 usage; 69 no agent; 70 the lock was lost while CMD ran; 71 FILE was not "
+	       "created, or another error; 75 no quorum; 126 CMD cannot be run; 127 CMD not found.",
 	.children = all_children,
 };
 

@@ -75,11 +75,10 @@ static void react(struct agent *a, const struct command *c, const struct effects
 	bool ours = c->host == a->config.self;
 
 	if (e->applied == APPLIED_UNFIT) {
-		agent_fatal(
-			a,
-			"event=unfit reason=\"the cluster was founded for %u locks, this host is configured for %u: "
-			"set the same `locks` on every host\"",
-			c->found.rows, a->tables->n_rows);
+		agent_fatal(a,
+			    "event=unfit reason=\"the cluster was bootstrapped with %u locks, this host is configured "
+			    "for %u: set the same `locks` on every host\"",
+			    c->found.rows, a->tables->n_rows);
 		return;
 	}
 	if (e->applied == APPLIED_REPEATED && c->kind == COMMAND_HOST_UP && ours)

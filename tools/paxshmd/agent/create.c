@@ -102,9 +102,6 @@ static const char *attach(struct agent *a, const struct agent_segments *segments
 	const char *wrong;
 	bool fresh;
 
-	/* Compatibility: ends with 0.4.0. */
-	if (!agent_limits_fit(&a->config.limits)) /* a keeper of 0.2.0 does not check that */
-		return "no agent can have so many locks or claims";
 	wrong = agent_state_attach(&a->state, p, &a->config, &fresh);
 	if (wrong)
 		return wrong;

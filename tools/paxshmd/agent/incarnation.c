@@ -71,7 +71,7 @@ void incarnation_refused(struct agent *a)
 	a->waits_for = h->incarnation;
 	agent_log(a, LOG_NOTICE,
 		  "event=registration.waits incarnation=%llu text=\"an earlier incarnation of this host is still "
-		  "registered: acquires wait until its lease has ended; if that never happens, another machine has "
+		  "registered: acquires wait until its lease has expired; if that never happens, another machine has "
 		  "this host's id\"",
 		  (unsigned long long)h->incarnation);
 }

@@ -67,7 +67,6 @@ void agent_end(struct agent *a)
 	commands_stop_leading(a);
 	snapshot_send_stop(a); /* it writes into the inbox */
 	leases_bequeath(a);
-	readers_end(a);
 }
 
 static bool is_alone(const struct agent *a)

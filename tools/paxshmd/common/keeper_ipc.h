@@ -56,12 +56,11 @@ enum ipc_kind {
 	IPC_PIDFD,          /* slot, place; fd: the session has this process, too; no fd: that process has ended */
 	IPC_SOCKET_CLOSED,  /* slot */
 	IPC_SESSION_ENDED,  /* slot: close all of its descriptors */
-	IPC_LINK,           /* only agents of 0.1.0 sent it. Compatibility: ends with 0.4.0; its number stays */
-	IPC_SPACE_WANTED,   /* space, locks, generation, founding; fds: both ends of a new channel: start this space */
-	IPC_IDLE,           /* stop this space */
+	/* space, locks, generation; fds: both ends of a new channel: start this space. 106 is retired */
+	IPC_SPACE_WANTED = 107,
+	IPC_IDLE, /* stop this space */
 	/* space: end it here, with its sessions, and record nothing. No answer comes, and SPACE_WANTED may follow at
-	 * once. A keeper of release 0.2.0 cannot do that.
-	 * Compatibility: the case of 0.2.0 ends with 0.4.0. */
+	 * once. */
 	IPC_SPACE_UNWANTED,
 	IPC_RECORD, /* fd: see space_batch.h */
 
@@ -80,7 +79,7 @@ struct ipc_message {
 	};
 	union {
 		uint32_t place;
-		uint32_t generation; /* of a space: see keeper_ipc_generation() */
+		uint32_t generation; /* of a space */
 	};
 	uint32_t pidfds; /* bit i: one at place i */
 	union {
@@ -97,7 +96,7 @@ struct ipc_message {
 	uint32_t starts; /* of keepers in a row whose agents did not come to serve */
 	union {
 		uint64_t nonce;
-		uint64_t space; /* its id: config/space.h */
+		uint64_t space; /* its id: spaces/config/space.h */
 	};
 	uint64_t heir_of;
 };
@@ -105,15 +104,8 @@ struct ipc_message {
 /* Whether it matters beyond the life of this agent. */
 static inline bool keeper_ipc_is_lasting(const struct ipc_message *m)
 {
-	return m->kind != IPC_SERVES && m->kind != IPC_LINK && m->kind != IPC_SPACE_WANTED && m->kind != IPC_IDLE &&
+	return m->kind != IPC_SERVES && m->kind != IPC_SPACE_WANTED && m->kind != IPC_IDLE &&
 	       m->kind != IPC_SPACE_UNWANTED && m->kind != IPC_RECORD;
-}
-
-/* Release 0.2.0 sends 0.
- * Compatibility: the case of 0.2.0 ends with 0.4.0. */
-static inline uint32_t keeper_ipc_generation(const struct ipc_message *m)
-{
-	return m->generation ? m->generation : 1;
 }
 
 /* The descriptors stay the caller's. 0 or -errno; -EPIPE: the other end has closed. */

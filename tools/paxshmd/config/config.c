@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "tools/paxshmd/config/config_names.h"
-#include "tools/paxshmd/config/space.h"
+#include "tools/paxshmd/spaces/config/config_names.h"
+#include "tools/paxshmd/spaces/config/space.h"
 
 /* ---- settings that are whole numbers ---- */
 

@@ -43,7 +43,7 @@ struct config_host {
 	char name[NAME_BYTES];
 	char address_text[96]; /* as written */
 	union {
-		struct sockaddr_storage address; /* the first; a keeper of an earlier version knows only this one */
+		struct sockaddr_storage address; /* the first */
 		union address addresses[ADDRESSES_MAX];
 	};
 	uint32_t address_len; /* of the first; 0: not resolved: an observer, or the name server does not answer */
@@ -64,12 +64,6 @@ struct config_space {
 	bool is_remembered; /* its name was resolved before the last reload, and not since */
 };
 
-/* Compatibility: ends with 0.4.0. */
-struct config_space_0_2 { /* as a keeper of 0.2.0 hands it over */
-	char name[NAME_BYTES];
-	uint32_t gid, locks, claims, sessions, is_closed;
-};
-
 struct config {
 	uint32_t size; /* of this structure: keeper and agent must come from one build */
 	uint8_t single, insecure, engine /* enum loop_engine */, priority /* enum priority */;
@@ -82,7 +76,6 @@ struct config {
 	uint32_t self; /* index in hosts */
 	uint32_t n_hosts;
 	struct config_host hosts[CONFIG_HOSTS]; /* behind those of the file: config_remember() */
-	/* A keeper of an earlier version knows nothing from here on: CONFIG_SIZE_LEAST. */
 	struct tls_keys keys;
 	char key_file[CONFIG_PATH]; /* "": none is used. With no keys: the default file, which this user may not read */
 	uint8_t rdma;               /* enum config_rdma */
@@ -96,15 +89,17 @@ struct config {
 	uint32_t spaces;          /* at most so many; 0: this site has none */
 	uint32_t default_is_user; /* default_space = user */
 	uint32_t space_idle_ms;   /* an observer stops a space that has had no program for so long */
-	uint32_t n_entries_0_2;
-	uint64_t space; /* which space this process serves; 0: the site itself */
-	struct config_space_0_2 entries_0_2[64];
+	/* 0.3.0 needs a 0 here. Compatibility: sent until 0.4.0, accepted until 0.5.0. */
+	uint32_t zero;
+	uint64_t space;        /* which space this process serves; 0: the site itself */
+	uint32_t unused[1344]; /* keeps the offsets below. Keepers of earlier releases fill it with zeros */
 	uint32_t cells; /* for long keys and values; 0: as table_capacity_for() says, which all releases agree on */
 	uint32_t entry_size; /* in a segment */
 	uint32_t n_entries;
 	struct config_space *entries; /* sorted by id and name. A space's processes get only the entry that applies */
 };
-#define CONFIG_SIZE_LEAST offsetof(struct config, keys)
+/* What a keeper of the previous release hands over. */
+#define CONFIG_SIZE_LEAST (offsetof(struct config, entries) + sizeof(struct config_space *))
 
 /* Reads and checks a file. `host`: this host's name in it; NULL: the machine's name. 0; or -errno with *ret
  * undefined and why[CONFIG_WHY] = "FILE:LINE: what is wrong; what to do". */
@@ -121,7 +116,7 @@ void config_release(struct config *c);
 int config_complete(const struct config *c, char *why);
 
 /* Reads a configuration that a keeper, perhaps of an earlier version, put into a segment. What that did not know is 0.
- * Closes `fd`. 0; -EPROTO: it is not readable here; or another -errno. */
+ * Closes `fd`. 0; -EPROTO: it is not readable here, which is logged if the keeper is too old; or another -errno. */
 int config_from_segment(struct config *ret, int fd);
 /* How large that segment must be, and its contents. */
 size_t config_bytes(const struct config *c);

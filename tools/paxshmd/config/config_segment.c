@@ -7,8 +7,8 @@
 
 #include "lib/base/base.h"
 #include "shm/segment.h"
-#include "tools/paxshmd/config/config_internal.h"
-#include "tools/paxshmd/config/space.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/config/config.h"
 
 size_t config_bytes(const struct config *c)
 {
@@ -27,40 +27,17 @@ void config_write(const struct config *c, void *to)
 		memcpy(copy + 1, c->entries, c->n_entries * sizeof(c->entries[0]));
 }
 
-/* A keeper of 0.2.0 may start this build.
- * Compatibility: ends with 0.4.0. */
-static struct config_space entry_from_0_2(const struct config_space_0_2 *old)
-{
-	struct config_space entry = SPACE_DEFAULTS;
-
-	memcpy(entry.name, old->name, sizeof(entry.name) - 1);
-	entry.gid = old->gid;
-	entry.locks = old->locks;
-	entry.claims = old->claims;
-	entry.sessions = old->sessions;
-	entry.is_closed = old->is_closed;
-	return entry;
-}
-
 static int read_entries(struct config *c, const char *bytes, size_t len)
 {
-	uint32_t n = c->n_entries + c->n_entries_0_2;
-
-	if (c->n_entries_0_2 > ARRAY_LEN(c->entries_0_2) || c->entry_size > sizeof(c->entries[0]) ||
-	    (uint64_t)c->n_entries * MAX(c->entry_size, 1) > len)
+	if (c->entry_size > sizeof(c->entries[0]) || (uint64_t)c->n_entries * MAX(c->entry_size, 1) > len)
 		return -EPROTO;
-	if (!n)
+	if (!c->n_entries)
 		return 0;
-	c->entries = calloc(n, sizeof(c->entries[0]));
+	c->entries = calloc(c->n_entries, sizeof(c->entries[0]));
 	if (!c->entries)
 		return -ENOMEM;
 	for (uint32_t i = 0; i < c->n_entries; i++)
 		memcpy(&c->entries[i], bytes + (size_t)i * c->entry_size, c->entry_size);
-	if (!c->n_entries_0_2)
-		return 0;
-	while (c->n_entries_0_2)
-		c->entries[c->n_entries++] = entry_from_0_2(&c->entries_0_2[--c->n_entries_0_2]);
-	config_sort_spaces(c);
 	return 0;
 }
 
@@ -75,6 +52,10 @@ int config_from_segment(struct config *ret, int fd)
 		return rc;
 	}
 	size = s.size < CONFIG_SIZE_LEAST ? 0 : ((struct config *)s.at)->size;
+	if (size < CONFIG_SIZE_LEAST)
+		log_line(LOG_ERR,
+			 "event=keeper.old text=\"this version cannot take over from a keeper of release 0.2.0 or "
+			 "earlier: restart this paxshmd with 0.3.0 first\"");
 	if (size < CONFIG_SIZE_LEAST || size > sizeof(*ret) || size > s.size) {
 		rc = -EPROTO;
 	} else {

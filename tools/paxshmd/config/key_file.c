@@ -150,7 +150,7 @@ static int take_key(struct tls_keys *keys, const char *path, unsigned line, cons
 			       "%s:%u: this line is not a key, which has %u hexadecimal digits; " COPY_AGAIN, path,
 			       line, DIGITS);
 	if (len < DIGITS)
-		return because(why, -EINVAL, "%s:%u: this key is cut off: it has %zu of %u digits; " COPY_AGAIN, path,
+		return because(why, -EINVAL, "%s:%u: this key is truncated: it has %zu of %u digits; " COPY_AGAIN, path,
 			       line, len, DIGITS);
 	if (len > DIGITS)
 		return because(why, -EINVAL,
@@ -200,7 +200,7 @@ static int read_text(int fd, const char *path, char text[TEXT_MAX], char *why)
 			return because(why, -errno, "%s: cannot read this key: %s", path, strerror(errno));
 	if (len == TEXT_MAX)
 		return because(why, -EFBIG,
-			       "%s: this file is too large for a key; name the file that paxshmd --create-key made",
+			       "%s: this file is too large for a key; name the file that paxshmd --create-key wrote",
 			       path);
 	text[len] = '\0';
 	if (strlen(text) < len)

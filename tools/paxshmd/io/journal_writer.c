@@ -68,7 +68,7 @@ static int restore(struct journal_writer *w, struct agent *a, char *why)
 	if (w->slot < g->slot)
 		return because(why, -EBADMSG,
 			       "the pool's journal %s ends at slot %" PRIu64 " but had slot %" PRIu64
-			       ": it was cut short or restored from a backup; " ADVICE_FORCE,
+			       ": it was truncated or restored from a backup; " ADVICE_FORCE,
 			       path, w->slot, g->slot);
 	log_line(LOG_NOTICE, "event=journal.restored slot=%" PRIu64 " bytes=%zu", w->slot, len);
 	return 0;

@@ -37,10 +37,10 @@
 #include "tools/paxshmd/io/peers/peers.h"
 #include "tools/paxshmd/disk/era_file_writer.h"
 #include "tools/paxshmd/io/session_accept.h"
-#include "tools/paxshmd/io/spaces/space_channels.h"
-#include "tools/paxshmd/io/spaces/space_requests.h"
-#include "tools/paxshmd/io/spaces/space_service.h"
-#include "tools/paxshmd/io/spaces/space_start.h"
+#include "tools/paxshmd/spaces/agent/space_channels.h"
+#include "tools/paxshmd/spaces/agent/space_requests.h"
+#include "tools/paxshmd/spaces/agent/space_service.h"
+#include "tools/paxshmd/spaces/agent/space_start.h"
 #include "tools/paxshmd/io/spin.h"
 
 struct reactor {

@@ -21,9 +21,9 @@
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/session_queue.h"
 #include "tools/paxshmd/io/shown_process.h"
-#include "tools/paxshmd/io/spaces/space_lookers.h"
-#include "tools/paxshmd/io/spaces/space_orders.h"
-#include "tools/paxshmd/io/spaces/space_route.h"
+#include "tools/paxshmd/spaces/agent/space_lookers.h"
+#include "tools/paxshmd/spaces/agent/space_orders.h"
+#include "tools/paxshmd/spaces/agent/space_route.h"
 #include "tools/paxshmd/io/unread_sockets.h"
 
 #define GREETING_TIMEOUT_NS (2 * NS_PER_S)
@@ -164,7 +164,7 @@ static int explain(const struct reactor *r, int rc, char *why)
 	if (rc == -EMFILE || rc == -ENFILE)
 		return because(why, rc, NO_DESCRIPTOR);
 	if (rc == -ENOSPC)
-		return because(why, rc, "all %u sessions of this host are in use: end some%s",
+		return because(why, rc, "all %u sessions of this host are in use: close some%s",
 			       config_limits(r->config).sessions,
 			       r->config->space
 				       ? ", or ask the administrator to " ADVICE_SESSIONS_OF_SPACE
@@ -243,10 +243,10 @@ void session_accept_take(struct reactor *r, int socket, const void *bytes, size_
 	if (!rc)
 		rc = space_route_program(r, socket, &greeting, why);
 	if (rc == ROUTE_HERE && unread_sockets_are_too_many())
-		rc = because(
-			why, -EMFILE,
-			"processes in this space keep the connections of %u ended sessions open: end those processes",
-			UNREAD_SOCKETS_MAX);
+		rc = because(why, -EMFILE,
+			     "processes in this space keep the connections of %u ended sessions open: terminate those "
+			     "processes",
+			     UNREAD_SOCKETS_MAX);
 	if (rc == ROUTE_HERE)
 		handle_client(r, socket, &greeting);
 	else if (rc == ROUTE_HANDED_OVER)

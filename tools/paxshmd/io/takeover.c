@@ -13,7 +13,7 @@
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/common/priority.h"
-#include "tools/paxshmd/config/space.h"
+#include "tools/paxshmd/spaces/config/space.h"
 #include "tools/paxshmd/io/program_guards.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/shown_process.h"
@@ -77,8 +77,6 @@ static int receive_all(struct reactor *r, struct ipc_message *ret_segments)
 
 	r->client_fd = -1;
 	while ((rc = keeper_ipc_receive(IPC_FD, true, &m, fds, &n)) > 0) {
-		if (m.kind == IPC_GO && n == 1) /* from a keeper of 0.1.0. Compatibility: ends with 0.4.0. */
-			close(fds[0]);
 		if (m.kind == IPC_GO)
 			return r->config && r->tables && r->client_fd >= 0 ? 0 : -EPROTO;
 		if (m.kind == IPC_END || m.kind == IPC_LEAVE || m.kind == IPC_PAUSE)

@@ -122,7 +122,7 @@ static struct interface_choice where_to_listen(const struct job_settings *s)
 	return choice;
 }
 
-/* A library of 0.3.0 sends no timeout, and knows no notices. */
+/* A library of 0.3.0 sends no timeout, and knows no notices. Compatibility: stays, for old programs. */
 static void tell(void *context, const char *text)
 {
 	struct job *j = context;

@@ -15,8 +15,8 @@
 #include "tools/common/name_service.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/priority.h"
-#include "tools/paxshmd/config/config_names.h"
-#include "tools/paxshmd/config/space.h"
+#include "tools/paxshmd/spaces/config/config_names.h"
+#include "tools/paxshmd/spaces/config/space.h"
 #include "tools/paxshmd/disk/era_file.h"
 
 #define LOOKUPS_NS (2 * NS_PER_S)
@@ -123,8 +123,8 @@ static void warn_of_meaning(const struct config *c, const struct config_space *e
 static void warn_of_meanings(const struct config *c)
 {
 	static struct config trial; /* large */
+	static struct config_space other;
 	uint64_t until_ns = sys_now_ns() + LOOKUPS_NS;
-	struct config_space other;
 
 	trial.entries = &other;
 	trial.n_entries = 1;
@@ -156,7 +156,7 @@ static void print_spaces(const struct config *c)
 		if (config_names_explain(c, entry, why))
 			print("warning: %s\n", why);
 		if (!entry->is_closed && config_check_size(space_entry_size(entry), why))
-			print("warning: %s:%u: no space can be founded with this entry: %s\n", c->file, entry->line,
+			print("warning: %s:%u: no space can be created with this entry: %s\n", c->file, entry->line,
 			      why);
 	}
 	warn_of_meanings(c);
@@ -195,7 +195,7 @@ void check_print(const struct config *c)
 	static const char *const engines[] = { "auto", "io_uring", "epoll" };
 	struct agent_limits limits = config_limits(c);
 
-	print("%s: in order\n", c->single ? "--single" : c->file);
+	print("%s: OK\n", c->single ? "--single" : c->file);
 	print("cluster %s, this host is %s\n", c->cluster, c->hosts[c->self].name);
 	for (unsigned i = 0; i < c->n_hosts && !c->single; i++)
 		print_host(&c->hosts[i]);

@@ -10,13 +10,13 @@
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_INTERNAL_H
 
 #include "tools/common/config_state.h"
-#include "tools/paxshmd/config/config_names.h"
+#include "tools/paxshmd/spaces/config/config_names.h"
 #include "tools/paxshmd/keeper/agent_process.h"
 #include "tools/paxshmd/keeper/fdstore.h"
 #include "tools/paxshmd/keeper/keeper.h"
 #include "tools/paxshmd/keeper/program.h"
 #include "tools/paxshmd/keeper/socket/socket_path.h"
-#include "tools/paxshmd/keeper/spaces/space_recorder.h"
+#include "tools/paxshmd/spaces/keeper/space_recorder.h"
 #include "tools/paxshmd/keeper/starter_guard.h"
 #include "tools/paxshmd/keeper/state_fds.h"
 #include "tools/paxshmd/keeper/watchdog.h"
@@ -67,6 +67,6 @@ void state_store(struct keeper *k);     /* all of it, or defers that: see fdstor
 void state_store_now(struct keeper *k); /* without deferring */
 void state_store_lock_file(struct keeper *k);
 void state_store_agent(struct keeper *k);
-void state_write_size(const struct keeper *k); /* only for a space on a voter: disk/space_size.h */
+void state_write_size(const struct keeper *k); /* only for a space on a voter: spaces/disk/space_size.h */
 
 #endif

@@ -11,7 +11,7 @@
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/common/priority.h"
-#include "tools/paxshmd/config/space.h"
+#include "tools/paxshmd/spaces/config/space.h"
 #include "tools/paxshmd/disk/founding_mark.h"
 #include "tools/paxshmd/keeper/capabilities.h"
 #include "tools/paxshmd/keeper/internal.h"
@@ -273,7 +273,7 @@ static int change_only_keys(struct keeper *k, const char *fixed, char *why)
 		rc = change_config(k, why);
 	return rc ? rc
 		  : because(why, -EINVAL, "%s; %s", fixed,
-			    has_others ? "the new keys are in force, and nothing else was changed"
+			    has_others ? "the new keys are in effect, and nothing else was changed"
 				       : "nothing was changed");
 }
 
@@ -433,7 +433,7 @@ static int begin(struct keeper *k, char *why)
 	if (!rc && fdstore_is_open(&k->store) && !k->config->space)
 		space_keepers_make_stores(&k->spaces);
 	if (!rc && (rc = capabilities_drop()))
-		because(why, rc, "cannot give up its capabilities: %s", strerror(-rc));
+		because(why, rc, "cannot drop its capabilities: %s", strerror(-rc));
 	if (!rc && !k->config->space)
 		rc = space_recorder_configure(&k->recorder, why);
 	if (!rc)

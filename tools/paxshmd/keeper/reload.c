@@ -40,7 +40,8 @@ int reload_keeper(pid_t keeper, const struct config *c, char *why)
 		return -EINVAL;
 	if (!reports && access(c->socket, F_OK))
 		return because(why, -ENOENT, "no paxshmd listens at %s; a new socket needs a restart", c->socket);
-	if (!reports) { /* Compatibility: a keeper of 0.3.0 writes no result. Ends with 0.5.0. */
+	/* A keeper without a state file. Compatibility: sent until 0.3.0, accepted until 0.4.0. */
+	if (!reports) {
 		print_error("paxshmd: warning: this keeper is too old to report whether it has reloaded: see "
 			    "event=config.refused in its log, and restart it\n");
 		return 0;

@@ -14,8 +14,8 @@
 #include "lib/base/compat.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
-#include "tools/paxshmd/config/config_names.h"
-#include "tools/paxshmd/config/space.h"
+#include "tools/paxshmd/spaces/config/config_names.h"
+#include "tools/paxshmd/spaces/config/space.h"
 #include "tools/paxshmd/keeper/socket/lock_file.h"
 
 #define END_MS 5000 /* for an agent that was killed */

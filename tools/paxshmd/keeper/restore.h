@@ -5,7 +5,7 @@
 
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/keeper/fdstore.h"
-#include "tools/paxshmd/keeper/spaces/space_keepers.h"
+#include "tools/paxshmd/spaces/keeper/space_keepers.h"
 #include "tools/paxshmd/keeper/state_fds.h"
 
 #define RESTORE_STARTS 5u /* keepers in a row that may fail with one state */

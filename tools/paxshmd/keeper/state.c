@@ -9,7 +9,7 @@
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/disk/founding_mark.h"
-#include "tools/paxshmd/disk/space_size.h"
+#include "tools/paxshmd/spaces/disk/space_size.h"
 #include "tools/paxshmd/keeper/internal.h"
 #include "tools/paxshmd/keeper/restore.h"
 #include "tools/paxshmd/keeper/socket/lock_file.h"
@@ -104,7 +104,7 @@ static int begin_state(struct keeper *k, bool founding, char *why)
 	if (k->stop)
 		return -ECANCELED;
 	if (rc == -EAGAIN)
-		log_previous_processes(k, "this host grants locks again when their lease has ended");
+		log_previous_processes(k, "this host grants locks again when their lease has expired");
 	else if (rc)
 		return because(why, rc, "%s.lock: cannot lock this file: %s", k->config->socket, strerror(-rc));
 	k->state.heir_of = rc ? 0 : k->state.nonce;
@@ -170,7 +170,7 @@ void state_store(struct keeper *k)
 		store_defer(&k->store);
 		log_peer("store", sys_now_ns(), LOG_INFO,
 			 "event=store.deferred sessions=%u text=\"this host has too many sessions to keep them if the "
-			 "keeper is killed; an orderly restart still keeps them\"",
+			 "keeper is killed; a clean restart still keeps them\"",
 			 session_fds_count(k->state.sessions));
 	}
 }

@@ -93,10 +93,10 @@ int job_folder_create(const char *path, char *why)
 	if (fd == -EWOULDBLOCK)
 		return because(why, fd,
 			       "another agent of this job has %s: list each machine once, and if the nodes share that "
-			       "folder, choose a local one with --tmpdir",
+			       "directory, choose a local one with --tmpdir",
 			       path);
 	if (fd < 0)
-		return because(why, fd, "cannot create %s: %s; choose another local folder with --tmpdir", path,
+		return because(why, fd, "cannot create %s: %s; choose another local directory with --tmpdir", path,
 			       strerror(-fd));
 	return fd;
 }

@@ -175,7 +175,7 @@ int keeper_child_failed(struct keeper_child *k, char *why)
 	if (n > 0)
 		why[n] = '\0';
 	else if (WIFSIGNALED(k->status))
-		because(why, 0, "paxshmd was ended by a signal (%s), perhaps for lack of memory",
+		because(why, 0, "paxshmd was terminated by a signal (%s), perhaps for lack of memory",
 			strsignal(WTERMSIG(k->status)));
 	else
 		because(why, 0, "paxshmd ended with status %d; its log says why", WEXITSTATUS(k->status));

@@ -155,7 +155,7 @@ int pool_create(const char *folder, struct roster *r, const struct pool_settings
 	return commit(folder, r, next, &(struct era_entry){ 0 }, why);
 }
 
-/* ---- a pool of release 0.3.0 ---- */
+/* ---- a pool of release 0.3.0. Compatibility: stays, for stored files. ---- */
 
 bool pool_may_convert(const struct roster *r)
 {

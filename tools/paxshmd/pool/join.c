@@ -41,7 +41,7 @@ static int explain_unreachable(const struct join *j, const struct link_query_hos
 		if (j->roster.servers[i].is_voter && !address_size(&hosts[i].reached))
 			reason = hosts[i].reason;
 	if (!*reason)
-		reason = "it is no leader yet";
+		reason = "it is not the leader yet";
 	int shown = advice_reason_length(j->roster.cluster, reason);
 
 	return because(why, -EHOSTUNREACH, "the voter of the pool %s on %s does not answer (%.*s); %s", name,
@@ -55,13 +55,14 @@ static int explain_unfounded(const struct join *j, char *why)
 {
 	if (j->roster.wait_s)
 		return because(why, -EINPROGRESS,
-			       "the pool %s admits no host for %u s, until the locks that it had before have ended; if "
-			       "no job waits so long, run paxctl serve",
+			       "the pool %s admits no host for %u s, until its previous locks have expired; if no job "
+			       "waits so long, run paxctl serve",
 			       pool_name(j->folder), j->roster.wait_s);
-	return because(why, -EINPROGRESS, "the pool %s has not got its first voter", pool_name(j->folder));
+	return because(why, -EINPROGRESS, "the pool %s has no first voter yet", pool_name(j->folder));
 }
 
-/* Spares of 0.3.0 are asked, too: one of them may lead until a change of voters has taken effect. */
+/* Spares of 0.3.0 are asked, too: one of them may lead until a change of voters has taken effect.
+ * Compatibility: sent until 0.3.0, accepted until 0.4.0. */
 static int ask_servers(struct join *j, const char *name, unsigned wait_ms, char *why)
 {
 	const struct roster *r = &j->roster;

@@ -98,7 +98,7 @@ int member_read_roster(const char *folder, const struct roster *known, struct ro
 			roster_node_of(&ret->servers[0], host), pool_name(folder));
 	if (ret->generation < known->generation)
 		return because(why, -ESTALE,
-			       "%s has gone back to an earlier state, as if from a backup, so fencing tokens could "
+			       "%s has reverted to an earlier state, as if from a backup, so fencing tokens could "
 			       "repeat; create a new pool with paxctl serve %s --force",
 			       folder, pool_name(folder));
 	return 0;

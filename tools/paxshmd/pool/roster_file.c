@@ -43,7 +43,7 @@ static int check_private(int fd, const char *path, const char *folder, char *why
 	if (fstat(fd, &st))
 		return because(why, -errno, "cannot read %s: %s", path, strerror(errno));
 	if (st.st_uid != geteuid())
-		return because(why, -EPERM, "%s belongs to another user (uid %u); use a folder of your own", path,
+		return because(why, -EPERM, "%s belongs to another user (uid %u); use a directory of your own", path,
 			       (unsigned)st.st_uid);
 	if (st.st_mode & 077)
 		return because(why, -EPERM,
@@ -254,7 +254,7 @@ int roster_file_write(const char *folder, const struct roster *before, struct ro
 	int rc = create(folder, before, next, path_of(folder, generation, path));
 
 	if (rc && rc != -EEXIST)
-		return because(why, rc, "cannot create %s: %s; this folder needs free space and hard links", path,
+		return because(why, rc, "cannot create %s: %s; this directory needs free space and hard links", path,
 			       strerror(-rc));
 	if (!rc)
 		rc = find_latest(folder, &latest, why);

@@ -61,7 +61,7 @@ static const struct argp_option options[] = {
 	{ "starter", OPTION_STARTER, NULL, 0, "let your jobs start programs on this host: paxctl-starter(1)", 0 },
 	{ "interface", OPTION_INTERFACE, "NAME", 0, "listen only on this network interface (default: on all)", 1 },
 	{ "ports", OPTION_PORTS, "FIRST-LAST", 0, "TCP ports that the server may use (default: any)", 1 },
-	{ "tmpdir", OPTION_TMPDIR, "DIR", 0, "local folder for the agent's socket (default: /tmp)", 1 },
+	{ "tmpdir", OPTION_TMPDIR, "DIR", 0, "local directory for the agent's socket (default: /tmp)", 1 },
 	{ 0 },
 };
 
@@ -120,8 +120,8 @@ static const struct argp argp = {
 	.options = options,
 	.parser = parse,
 	.args_doc = "NAME",
-	.doc = "Stays in the pool NAME and runs its voter, so that short jobs need not pass that on.\vIt stays in the "
-	       "foreground, outlasts a logout, and ends on SIGTERM. Jobs find the pool through ~/.paxshm/NAME. More: "
+	.doc = "Stays in the pool NAME and runs its voter, so that short jobs need not hand it over.\vIt stays in the "
+	       "foreground, outlasts a logout, and exits on SIGTERM. Jobs find the pool through ~/.paxshm/NAME. More: "
 	       "paxctl-serve(1).",
 };
 

@@ -221,7 +221,7 @@ static void run(struct voter *v)
 	if (o->state == OWNERSHIP_LOST) /* the successor may have removed the files that this voter misses */
 		v->outcome.error = 0;
 	if (o->error && !read_roster(v)) /* else the pool was replaced, which the parent finds out by itself */
-		v->outcome.error = because(v->outcome.why, o->error, "cannot take the pool's file in %s/owner: %s%s",
+		v->outcome.error = because(v->outcome.why, o->error, "cannot acquire the pool's file in %s/owner: %s%s",
 					   v->data, strerror(-o->error), o->error == -ENOENT ? "; " ADVICE_FORCE : "");
 }
 

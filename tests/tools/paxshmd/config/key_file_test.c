@@ -131,7 +131,7 @@ Test(key_file, refuses_a_damaged_copy_with_the_cause)
 	expect_refused("", "is empty");
 	expect_refused(" \r\n\n", "is empty");
 	expect_refused("# all that is left\n", "no key");
-	expect_refused("# one\n0001020304", "key:2: this key is cut off: it has 10 of 64 digits");
+	expect_refused("# one\n0001020304", "key:2: this key is truncated: it has 10 of 64 digits");
 	expect_refused(ONE ONE "\n", "each key in a line of its own");
 	expect_refused("g" ONE "\n", "is not a key");
 	expect_refused("cluster = \"physics\"\n", "is not a key");

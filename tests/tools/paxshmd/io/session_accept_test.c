@@ -115,9 +115,8 @@ Test(session_accept, the_last_session_is_told_of_the_limit)
 	cr_assert_eq(greet(&c), 0);
 	cr_assert_eq(greet(&c), 0);
 	cr_assert_eq(greet(&c), -ENOSPC);
-	cr_assert_str_eq(
-		c.welcome.reason,
-		"all 2 sessions of this host are in use: end some, or raise \"sessions\" in the agent's configuration");
+	cr_assert_str_eq(c.welcome.reason, "all 2 sessions of this host are in use: close some, or raise \"sessions\" "
+					   "in the agent's configuration");
 	cr_assert_eq(stop_keeper(&k), 0);
 }
 

@@ -563,7 +563,7 @@ Test(keeper, in_a_cluster_a_new_life_leaves_the_clients_of_the_old_one_to_their_
 	bootstrap = false;
 	next = start_keeper(NULL);
 	wait_log(&next, "event=life.waiting processes=1 ");
-	wait_log(&next, "this host grants locks again when their lease has ended");
+	wait_log(&next, "this host grants locks again when their lease has expired");
 	wait_agent(&next);
 	cr_assert(agent_answers());
 	cr_assert_eq(stop_keeper(&next), 0);

@@ -8,7 +8,7 @@
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_METRICS_METRICS_TABLES_H
 
 #include "tools/paxctl/views/metrics/prometheus.h"
-#include "tools/paxctl/views/spaces/space_survey.h"
+#include "tools/paxctl/spaces/space_survey.h"
 
 /* Sets space->value_cells. Returns 0, or an error of paxshm_next_lock(). */
 int tables_count_value_cells(paxshm_session *s, struct space_state *space);

@@ -236,9 +236,9 @@ void print_total_metrics(struct prometheus *p, const struct totals *t, const str
 	prometheus_series(p, (const char *[]){ "space", ALL_SPACES, NULL }, sessions);
 	print_counter(p, "spaces_refusals_total", at[REFUSALS], "Tries in all spaces that found the lock busy.");
 	print_counter(p, "spaces_revocations_total", at[REVOCATIONS],
-		      "Locks of all spaces given back because another host waited.");
+		      "Locks of all spaces returned because another host requested them.");
 	print_counter(p, "spaces_evictions_total", at[EVICTIONS],
-		      "Idle locks of all spaces given back because few entries were free.");
+		      "Idle locks of all spaces evicted because a table was nearly full.");
 	print_counter(p, "spaces_deaths_total", at[DEATHS], "Exclusive locks of all spaces whose holder died.");
 	if (!bounds_us)
 		return;

@@ -16,7 +16,7 @@
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_METRICS_METRICS_TOTALS_H
 
 #include "tools/paxctl/views/metrics/prometheus.h"
-#include "tools/paxctl/views/spaces/space_survey.h"
+#include "tools/paxctl/spaces/space_survey.h"
 
 #define TOTALS_COUNTS (4 + 2 * (PAXSHM_BUCKETS + 1)) /* four counters, and the buckets and sums of two histograms */
 

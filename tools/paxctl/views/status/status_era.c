@@ -31,7 +31,8 @@ char *era_text(const struct paxshm_era *era, uint64_t now_ns, char out[ERA_TEXT]
 	if (era->since_ns)
 		snprintf(since, sizeof(since), ", for %s", ago_text(era->since_ns, now_ns, ago));
 	if (era->opens_ns > now_ns)
-		snprintf(opens, sizeof(opens), "; the next era opens in %.1f s, when all leases of this era have ended",
+		snprintf(opens, sizeof(opens),
+			 "; the next era opens in %.1f s, when all leases of this era have expired",
 			 (double)(era->opens_ns - now_ns) / 1e9);
 	snprintf(out, ERA_TEXT, "%u%s; %s%s", era->era, since, record_text(era->record, record), opens);
 	return out;

@@ -26,15 +26,15 @@ const char *health_text(const struct health *h)
 	if (h->no_era_file)
 		return "WARNING: locks work, but this voter has not written its era file";
 	if (h->config_not_in_force)
-		return "WARNING: locks work, but the configuration on disk is not in force";
+		return "WARNING: locks work, but the configuration on disk is not in effect";
 	if (h->unlike_voters)
-		return "WARNING: locks work, but a host's file lists other voters than those in force";
+		return "WARNING: locks work, but a host's file lists other voters than the current ones";
 	if (h->voters_change)
 		return "WARNING: locks work, but a change of the voters is pending";
 	if (h->space_unsettled)
 		return "WARNING: locks work, but another space is not settled";
 	if (h->older_host)
-		return "WARNING: locks work, but a host runs an earlier paxshmd";
+		return "WARNING: locks work, but a host runs an older paxshmd";
 	if (h->space_absent)
 		return "OK: every voter is connected and has a vote; this space does not exist yet";
 	return "OK: locks work, and every voter is connected and has a vote";

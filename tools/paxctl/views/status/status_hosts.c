@@ -184,10 +184,10 @@ static void print_selected(const struct host_list *hosts, bool (*matches)(const 
 void print_older(const struct host_list *hosts)
 {
 	char names[HOST_RANGES_TEXT];
-	size_t n = select_names(hosts, runs_older, COLUMNS - strlen(" run an earlier paxshmd: upgrade them"), names);
+	size_t n = select_names(hosts, runs_older, COLUMNS - strlen(" run an older paxshmd: upgrade them"), names);
 
 	if (n)
-		print("versions  %s %s an earlier paxshmd: upgrade %s\n", names, n == 1 ? "runs" : "run",
+		print("versions  %s %s an older paxshmd: upgrade %s\n", names, n == 1 ? "runs" : "run",
 		      n == 1 ? "it" : "them");
 }
 

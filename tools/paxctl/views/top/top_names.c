@@ -10,7 +10,7 @@
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/print_process.h"
-#include "tools/paxctl/views/spaces/all_spaces.h"
+#include "tools/paxctl/spaces/all_spaces.h"
 
 #define HEADING_LINES 2u
 #define NAME_AT 41 /* the column in which names begin */

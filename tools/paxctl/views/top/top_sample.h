@@ -8,7 +8,7 @@
 #define PAXSHM_TOOLS_PAXCTL_VIEWS_TOP_TOP_SAMPLE_H
 
 #include "tools/paxctl/common/print_process.h"
-#include "tools/paxctl/views/spaces/all_spaces.h"
+#include "tools/paxctl/spaces/all_spaces.h"
 #include "tools/paxctl/views/top/rates.h"
 #include "tools/paxctl/views/top/top_names.h"
 

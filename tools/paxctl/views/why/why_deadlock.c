@@ -47,7 +47,8 @@ void why_deadlock_print(const struct why_deadlock *d)
 
 void why_deadlock_advise(const struct why_deadlock *d, char out[ADVICE_TEXT])
 {
-	snprintf(out, ADVICE_TEXT, "%send one program of the cycle; paxshm_deadlock(3) says how to avoid deadlocks",
+	snprintf(out, ADVICE_TEXT,
+		 "%sterminate one program of the cycle; paxshm_deadlock(3) says how to avoid deadlocks",
 		 d->possible ? "if it lasts, " : "");
 }
 

@@ -151,7 +151,7 @@ static void print_program(const struct why_name *n)
 	static const char *const states[] = {
 		[PAXSHM_NAME_STARTING] = "the program has not reported that it is ready",
 		[PAXSHM_NAME_READY] = "ready",
-		[PAXSHM_NAME_STOPPING] = "told to end by paxctl stop",
+		[PAXSHM_NAME_STOPPING] = "asked to terminate by paxctl stop",
 	};
 	const struct paxshm_name_info *name = &n->name;
 	char job[JOB_TEXT];

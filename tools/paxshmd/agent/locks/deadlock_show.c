@@ -61,8 +61,8 @@ static size_t print_member(const struct agent *a, const struct search *s, unsign
 static const char *outcome(const struct search *s)
 {
 	if (s->rank.standing == RANK_POSSIBLE)
-		return "if it lasts, end one of these programs";
-	return s->rank.standing == RANK_ASKS ? "the first of these gets EDEADLK" : "end one of these programs";
+		return "if it lasts, terminate one of these programs";
+	return s->rank.standing == RANK_ASKS ? "the first of these gets EDEADLK" : "terminate one of these programs";
 }
 
 /* The cycle ends with the wait that found it; the line begins with that one. */

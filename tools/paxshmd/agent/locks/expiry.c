@@ -4,7 +4,7 @@
  * the places of ended incarnations in the queue of a lock that is held for long.
  *
  * Both expire when they are in the way, not with age. A remembered death tells the next holder to check its data, and
- * that holder may come months later. Besides, the first such command keeps hosts of 0.2.0 out of the cluster.
+ * that holder may come months later.
  *
  * The commands are harmless when repeated or late, so a new leader needs to know nothing of its predecessor.
  */

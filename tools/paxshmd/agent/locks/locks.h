@@ -214,9 +214,6 @@ void readers_open(struct agent *a, uint32_t lock);  /* commits */
 void readers_close(struct agent *a, uint32_t lock); /* also before the host lock's range changes */
 /* Closes. False: no reader holds the lock, and none can come. True: one of them will report its release. */
 bool readers_remain(struct agent *a, uint32_t lock);
-/* The agent ends in order. If no reader is left, an agent of 0.2.0 may take over.
- * Compatibility: ends with 0.4.0. */
-void readers_end(struct agent *a);
 
 struct holder readers_holder(const struct agent *a, uint32_t lock);                  /* one of them, if any */
 uint32_t readers_session_with(const struct agent *a, uint32_t lock, uint64_t token); /* its slot; 0: none */

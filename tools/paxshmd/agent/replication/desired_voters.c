@@ -221,8 +221,8 @@ static void log_obstacle(struct agent *a)
 	if (a->desired_voters.why == VOTERS_DIFFER && cluster_kind(a->config.cluster) == CLUSTER_OF_POOL)
 		text = ADVICE_ROSTER_UNREAD;
 	else if (a->desired_voters.why >= VOTERS_DIFFER && lists_nobody_else(a))
-		text = "the configuration here names no other host: was it cut short? To go down to one voter, make "
-		       "the others observers first";
+		text = "the configuration here names no other host: was it truncated? To reduce the cluster to one "
+		       "voter, make the others observers first";
 	else if (a->desired_voters.waits_for == a->paxos.leader && leader_is_unlisted(a))
 		text = "it leads, and is not in the configuration here: let another voter lead (paxctl leader move)";
 	if (a->desired_voters.waits_for)

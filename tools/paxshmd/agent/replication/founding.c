@@ -11,7 +11,7 @@
  * hosts have lost what an earlier version kept in memory alone. Then they all begin the next era together (era.c).
  *
  * The voters of a space know from the site that it is new, and that they have never taken part. So each votes at once,
- * however late it comes, and a majority waits for nobody. Their seeds (disk/space_folder.h) name the history.
+ * however late it comes, and a majority waits for nobody. Their seeds (spaces/disk/space_folder.h) name the history.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -115,7 +115,7 @@ static const char *why_not(const struct agent *a)
 	if (voters_here(a) < a->state.header->voters.n &&
 	    a->now_ns < a->founding.leads_ns + a->config.leader_lease_ns + a->config.host_lease_ns)
 		return "not all voters are connected: the bootstrap waits until the leases of an earlier cluster would "
-		       "have ended";
+		       "have expired";
 	return NULL;
 }
 

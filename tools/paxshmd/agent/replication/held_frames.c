@@ -133,26 +133,12 @@ static uint32_t with_majority(const struct agent *a, uint32_t voters)
 	return voters;
 }
 
-/* A voter of 0.2.0 trusts its tables when it looks for the holder of a lock.
- * Compatibility: ends with 0.4.0. */
-static uint32_t older_voters(const struct agent *a)
-{
-	const struct voter_list *list = &a->state.header->voters;
-	uint32_t voters = 0;
-
-	for (unsigned place = 0; place < list->n; place++)
-		if (a->linked[list->voters[place]] && level_of_peer(a, list->voters[place], LEVEL_EXPIRY) != KNOWN_YES)
-			voters |= 1u << place;
-	return voters;
-}
-
 static bool holds_accept(struct agent *a, const struct paxos_entry *entry)
 {
 	uint32_t voters = concerned_by_slot(a, entry);
 
 	if (voters == EVERYBODY)
 		return false;
-	voters |= older_voters(a);
 	voters = voters ? with_majority(a, voters) : 0;
 	for (unsigned place = 0; place < a->state.header->voters.n; place++) {
 		struct held_follower *f = &a->held.followers[place];
@@ -216,7 +202,7 @@ bool held_paxos(struct agent *a, const struct paxos_send *s)
 		return false;
 	if (m->kind == PAXOS_ACCEPT)
 		return holds_accept(a, &m->entries[0]);
-	return m->kind == PAXOS_BEAT && m->flag && !older_voters(a);
+	return m->kind == PAXOS_BEAT && m->flag;
 }
 
 /* It concerns no other host than its own. */

@@ -142,7 +142,7 @@ static void send_renew(struct agent *a, uint16_t leader)
 	struct writer w = agent_frame_begin(a, MSG_RENEW);
 
 	put_u64(&w, a->state.header->incarnation);
-	put_u64(&w, a->now_ns | RENEW_SHORT);
+	put_u64(&w, a->now_ns);
 	agent_frame_send(a, leader, &w);
 }
 
@@ -414,9 +414,8 @@ void receive_leases(struct agent *a, struct reader *r)
 		a->leases.passed_ballot = ballot;
 }
 
-/* The agent state has no place of its own for them, so they lie in the inbox. An agent of 0.2.0 may run in between and
- * put a snapshot there: hence the hash.
- * Compatibility: the need for the hash ends with 0.4.0. */
+/* The agent state has no place of its own for them, so they lie in the inbox. A later snapshot may overwrite them:
+ * hence the hash. */
 void leases_bequeath(struct agent *a)
 {
 	struct writer w = writer_on(a->state.inbox, a->state.header->inbox_size);
@@ -464,7 +463,7 @@ void receive_renew(struct agent *a, uint16_t from, struct reader *r)
 
 bool receive_renewed(struct agent *a, struct reader *r)
 {
-	uint64_t incarnation = get_u64(r), stamp_ns = get_u64(r) & ~RENEW_SHORT, slot = get_u64(r);
+	uint64_t incarnation = get_u64(r), stamp_ns = get_u64(r), slot = get_u64(r);
 
 	return reader_done(r) && agent_registered(a) && incarnation == a->state.header->incarnation && stamp_ns &&
 	       stamp_ns <= a->now_ns && renewed(a, stamp_ns, slot);

@@ -15,9 +15,9 @@
  * a cluster would take messages in the square of its size. It refuses a command that comes in that moment, and the host
  * of the command then asks for the level.
  *
- * A hello never carries less than LEVEL_OLDEST, which keeps agents of 0.1.0 out: such an agent closes the link, or
- * ignores all that arrives on it. A peer's hello says what its cluster uses and not what its build can read, so no
- * peer is refused for a low level there. Only its announcement counts.
+ * A hello never carries less than LEVEL_OLDEST, which keeps the agents of unsupported releases out. A peer's hello says
+ * what its cluster uses and not what its build can read, so no peer is refused for a low level there. Only its
+ * announcement counts.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -141,15 +141,8 @@ void receive_level(struct agent *a, uint16_t from, struct reader *r)
 bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello)
 {
 	struct peer_level *p = &a->levels.peer[host];
-	/* Compatibility: ends with 0.4.0. */
-	bool is_too_old = hello->level < LEVEL_VOTERS; /* the least that a hello of 0.2.0 carries */
 
-	if (is_too_old && !p->is_too_old) /* it may close the link before it announces anything */
-		agent_log(a, LOG_ERR,
-			  "event=peer.too_old host=%u text=\"that host runs paxshmd 0.1.0, which cannot join a cluster "
-			  "of this version: install this version there, and restart paxshmd\"",
-			  host);
-	*p = (struct peer_level){ .ahead = hello->level > level_own(a), .is_too_old = is_too_old };
+	*p = (struct peer_level){ .ahead = hello->level > level_own(a) };
 	if (!p->ahead)
 		return true;
 	agent_log(a, LOG_ERR,
@@ -242,12 +235,6 @@ void agent_limit_level(struct agent *a, uint32_t level)
 {
 	a->levels.look |= a->levels.limit != level;
 	a->levels.limit = level;
-}
-
-/* Compatibility: ends with 0.4.0. */
-bool agent_peer_is_0_2(const struct agent *a, uint16_t host)
-{
-	return a->linked[host] && level_of_peer(a, host, LEVEL_EXPIRY) == KNOWN_NO;
 }
 
 uint16_t level_oldest_host(const struct agent *a)

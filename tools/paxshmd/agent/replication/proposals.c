@@ -78,8 +78,7 @@ static size_t encode_void(unsigned char bytes[COMMAND_BYTES_MAX], const struct c
 }
 
 /* A stop that empties the queue reaches the waiters of a host that never applies it (locks/name_events.c). The leader
- * adds the flag, because the stop must not be refused where a host cannot read it.
- * Compatibility: ends with 0.4.0; then the sender sets the flag. */
+ * adds the flag, because the stop must not be refused while a host's level is unknown. */
 static bool may_dismiss(struct agent *a, const struct command *c)
 {
 	return c->kind == COMMAND_STOP && !c->flags && level_use(a, LEVEL_EXPIRY);

@@ -123,7 +123,7 @@ static void look_at_group(struct agent *a, struct host_range hosts, bool wants_r
 
 	if (g->n_hosts && wants_relay && is_silent(a, g->relay))
 		agent_log(a, LOG_NOTICE,
-			  "event=relay.silent host=%u text=\"this host does not pass the log on in time; another one "
+			  "event=relay.silent host=%u text=\"this host does not forward the log in time; another one "
 			  "takes over\"",
 			  g->relay);
 	if (g->relay && (!wants_relay || !may_relay(a, g->relay)))

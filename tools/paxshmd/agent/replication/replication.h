@@ -380,12 +380,11 @@ enum known {
 };
 
 struct peer_level {
-	bool known;      /* its level */
-	uint8_t level;   /* of its build */
-	bool heard;      /* it has acknowledged our announcement */
-	bool waits;      /* our last announcement said that the lowest level is not known yet */
-	bool ahead;      /* its cluster uses a level that this build does not have: its frames are ignored */
-	bool is_too_old; /* its hello is one of release 0.1.0, and the log has said so */
+	bool known;    /* its level */
+	uint8_t level; /* of its build */
+	bool heard;    /* it has acknowledged our announcement */
+	bool waits;    /* our last announcement said that the lowest level is not known yet */
+	bool ahead;    /* its cluster uses a level that this build does not have: its frames are ignored */
 	uint64_t linked_ns;
 };
 

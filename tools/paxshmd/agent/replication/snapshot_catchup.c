@@ -95,7 +95,7 @@ static void ask(struct agent *a)
 /* The oldest one, as a message without a sender: it is no sign of life of any host. */
 static void replay_one(struct agent *a)
 {
-	unsigned char head[RECORD_HEAD];
+	unsigned char head[RECORD_HEAD] = { 0 };
 	struct reader r = reader_on(head, sizeof(head));
 	struct paxos_entry entry = { .bytes = a->actions.body };
 	struct paxos_message learn = { .kind = PAXOS_LEARN, .n_entries = 1, .entries = &entry };

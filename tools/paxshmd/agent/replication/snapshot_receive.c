@@ -147,7 +147,7 @@ static void verified(struct agent *a)
 	const char *wrong = a->receiving.check.wrong;
 
 	if (!wrong && a->receiving.check.parts.locks.agreed.applied != a->receiving.slot)
-		wrong = "it is not of the slot that it was sent for";
+		wrong = "it does not match the slot that it was sent for";
 	if (wrong) {
 		a->receiving.counts.refused++;
 		agent_log(a, LOG_ERR, "event=snapshot-refused from=%u reason=\"%s\"", a->receiving.from, wrong);

@@ -14,7 +14,7 @@
 #include "tools/paxshmd/io/peers/peer_list.h"
 #include "tools/paxshmd/io/peers/resolver.h"
 #include "tools/paxshmd/io/reactor_internal.h"
-#include "tools/paxshmd/io/spaces/space_route.h"
+#include "tools/paxshmd/spaces/agent/space_route.h"
 
 _Static_assert(HOSTS_MAX == LINK_HOSTS_MAX, "each host may link");
 
@@ -63,8 +63,8 @@ static const char *quote_reason(const struct reactor *r, const char *reason)
 
 	if (r->config->space && advice && strstr(reason, "has locks = ")) /* no configuration changes that */
 		snprintf(shown, sizeof(shown),
-			 "%.*s: this passes after a resize; if it lasts, give the space a new size with paxctl spaces "
-			 "resize",
+			 "%.*s: this is temporary after a resize; if it lasts, give the space a new size with paxctl "
+			 "spaces resize",
 			 (int)(advice - reason), reason);
 	else
 		snprintf(shown, sizeof(shown), "%.*s", advice_reason_length(r->config->cluster, reason), reason);
@@ -238,7 +238,7 @@ static void log_verdict(const struct split_brain *s, enum grants_paused verdict,
 	else if (verdict == GRANTS_PAUSED && s->wait_until_ns)
 		log_line(LOG_WARNING,
 			 "event=voters.wait wait_ms=%llu text=\"hosts with another list of voters have granted locks: "
-			 "this host waits until their leases have ended\"",
+			 "this host waits until their leases have expired\"",
 			 (unsigned long long)(s->wait_ns / NS_PER_MS));
 	else if (verdict == GRANTS_ALLOWED && (before == GRANTS_REFUSED || s->wait_until_ns))
 		log_line(LOG_NOTICE, "event=voters.agreed text=\"this host grants locks again\"");

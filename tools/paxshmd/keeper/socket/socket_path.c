@@ -95,8 +95,7 @@ static void find_others_at(const struct socket_path *p, const char *socket_path,
 		ret->processes += MAX(lock_file_previous_processes(p->spare.lock_fd, ret->pids, sizeof(ret->pids)), 1u);
 }
 
-/* A keeper of release 0.2.0 has no spare path.
- * Compatibility: the case of 0.2.0 ends with 0.4.0. */
+/* All usual paths count, because the spare path of a keeper may have been taken. */
 void socket_path_find_others(const struct socket_path *p, struct other_lock_files *ret)
 {
 	char path[CONFIG_SOCKET], target[CONFIG_SOCKET];

@@ -39,5 +39,5 @@ Test(status_era, longest_text_has_room)
 {
 	struct paxshm_era era = { .era = UINT32_MAX, .since_ns = 1, .record = -EUCLEAN, .opens_ns = UINT64_MAX };
 
-	cr_expect(strstr(text(era), "have ended"), "%s", text(era));
+	cr_expect(strstr(text(era), "have expired"), "%s", text(era));
 }

@@ -20,7 +20,7 @@ Test(status_health, names_the_most_serious_problem)
 
 	expect(&h, "OK: ", "locks work");
 	h.older_host = true;
-	expect(&h, "WARNING: ", "earlier paxshmd");
+	expect(&h, "WARNING: ", "older paxshmd");
 	h.voters_change = true;
 	expect(&h, "WARNING: ", "change of the voters");
 	h.no_era_file = true;

@@ -33,7 +33,6 @@ Test(expiry, a_death_stays_while_there_is_room)
 	die_holding(0, ROWS * 3 / 4, 60);
 	pass(5000);
 	cr_expect_eq(agreed()->died_count, ROWS * 3 / 4);
-	cr_expect_lt(agreed()->level, LEVEL_EXPIRY, "a host can still go back to 0.2.0");
 }
 
 Test(expiry, the_oldest_deaths_go_when_the_rows_are_short)
@@ -79,17 +78,18 @@ Test(expiry, deaths_leave_all_the_cells_to_values_that_these_may_have)
 	cr_expect(is_told_of_death(100, 60), "it has no cell");
 }
 
-Test(expiry, nothing_expires_while_a_host_is_of_the_release_before)
+Test(expiry, nothing_expires_while_a_refused_voter_cannot_read_that)
 {
 	make_room_cluster(ROWS);
-	hosts[6].config.levels_planted = (uint32_t)LEVEL_PERMITS - LEVEL;
-	restart(&hosts[6]);
+	struct host *old = &hosts[leader() == 3 ? 2 : 3];
+
+	old->config.levels_planted = (uint32_t)LEVEL_PERMITS - LEVEL;
+	restart(old);
 	pass(1500);
 	die_holding(0, ROWS, 60);
 	cr_expect_eq(agreed()->died_count, ROWS);
-	equal_tables();
-	hosts[6].config.levels_planted = 0;
-	restart(&hosts[6]);
+	old->config.levels_planted = 0;
+	restart(old);
 	pass(1000);
 	cr_expect_leq(agreed()->rows_used, ROWS - ROWS / 8);
 }

@@ -284,21 +284,3 @@ STORY(a_stop_that_comes_too_late_says_so_and_refuses_nobody)
 	cr_assert_eq(result_of(&stopper), -ESRCH);
 	cr_assert_eq(result_of(&waiter), NO_ANSWER);
 }
-
-/* ---- beside agents of 0.2.0 ---- */
-
-Test(name_events, a_stop_works_as_before_while_a_host_cannot_read_the_new_one)
-{
-	ready(3, 64);
-	hosts[3].config.levels_planted = (uint32_t)LEVEL_PERMITS - LEVEL;
-	restart(&hosts[3]);
-	pass(1000);
-	struct program holder = runs(1), waiter = waits(3);
-
-	stop(0);
-	cr_assert_eq(result_of(&waiter), -ESHUTDOWN);
-	ends(&holder);
-	cr_assert_lt(tables_level(hosts[1].memory.tables), LEVEL_EXPIRY);
-	cr_assert_eq(tables_host(&names_of(1)->table, 1)->last_number, 0, "0.2.0 refuses a snapshot with that");
-	equal_tables();
-}

@@ -93,11 +93,6 @@ static void restart(void)
 	pass(100);
 }
 
-static bool older_agents_refuse(void)
-{
-	return ((const struct segment_header *)host->memory.private)->version != LAYOUT_VERSION;
-}
-
 Test(readers, a_writer_of_any_host_waits_for_all_and_none_passes_it)
 {
 	uint32_t a = begin(), b = open_session(host, 101);
@@ -247,19 +242,15 @@ Test(readers, their_acquires_are_counted_for_the_report)
 	cr_assert_eq(counted, 3);
 }
 
-Test(readers, an_agent_of_0_2_0_may_take_over_only_without_them)
+Test(readers, the_state_that_an_agent_of_0_3_0_has_flagged_is_taken_over)
 {
 	uint32_t a = begin();
 	struct reading r = join(a);
 
-	cr_assert(older_agents_refuse());
-	step(host, (struct agent_event){ .kind = AGENT_END });
-	cr_assert(older_agents_refuse());
+	((struct segment_header *)host->memory.private)->version |= STATE_HAS_READERS;
 	restart();
 	leave(a, r);
-	step(host, (struct agent_event){ .kind = AGENT_END });
-	cr_assert_not(older_agents_refuse());
-	cr_assert_eq(join(a).token, 0);
+	cr_assert_gt(share_by_agent(a), r.token);
 }
 
 /* The agent's own tokens keep rising, and the lock reaches the next host when the faulty session has ended. */

@@ -126,7 +126,6 @@ Test(refill, the_next_range_is_there_before_a_reader_needs_it)
 	start();
 	visit(RANGE / 2 - 2);
 	cr_assert_eq(commands_issued(), 1);
-	cr_assert_lt(tables_level(leads->memory.tables), LEVEL_EXPIRY, "a host can still go back to 0.2.0");
 	visit(1);
 	cr_assert_eq(commands_issued(), 2);
 	is_lost = commands_of_here;
@@ -300,12 +299,14 @@ Test(refill, at_the_end_of_the_era_readers_are_refused_at_once)
 	cr_assert_eq(c.result, -ERANGE);
 }
 
-/* ---- beside an agent of 0.2.0 ---- */
+/* ---- beside a voter that is refused, because it cannot read a REFILL ---- */
 
 static void start_beside_old_host(void)
 {
-	hosts[3].config.levels_planted = (uint32_t)LEVEL_PERMITS - LEVEL;
 	start();
+	hosts[3].config.levels_planted = (uint32_t)LEVEL_PERMITS - LEVEL;
+	restart(&hosts[3]);
+	pass(100);
 	listen_for = "event=level";
 	starve(NULL, 0);
 	pass(3000);

@@ -366,22 +366,3 @@ Test(held_frames, a_lost_follower_delays_nothing)
 		hops_until_answered(leader(), &c);
 	}
 }
-
-Test(held_frames, a_voter_of_the_release_before_gets_each_slot_at_once)
-{
-	struct ring_completion c;
-
-	for (unsigned voters = 3; voters <= 5; voters += 2) {
-		begin(voters);
-		uint16_t old = follower(voters - 1);
-
-		agent_free(hosts[old].agent);
-		hosts[old].config.levels_planted = (uint32_t)LEVEL_PERMITS - LEVEL;
-		start_agent(&hosts[old]);
-		link_all(&hosts[old]);
-		pass(100);
-		hops_to_acquire(follower(1), KEY, &c);
-		come_to_rest();
-		cr_assert_neq(table_find(hosts[old].memory.tables, KEY, strlen(KEY)), 0);
-	}
-}

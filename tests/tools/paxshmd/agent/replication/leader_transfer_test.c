@@ -142,7 +142,6 @@ static void deliver_held_back(size_t cut)
 				     .kind = AGENT_FRAME, .from = held_back->from, .bytes = frame, .len = (size_t)n });
 }
 
-/* So does a leader of 0.2.0, which sends none. */
 Test(leader_transfer, without_the_remaining_leases_the_next_leader_waits_a_whole_one)
 {
 	uint32_t waiter = lose_the_holder();

@@ -257,26 +257,6 @@ Test(leases, it_ends_before_the_leader_gives_it_up_though_one_clock_be_slewed_up
 	cr_assert_leq(now_ns - asked, host_lease_ns + 200 * NS_PER_MS, "that costs the host, and not those who wait for its locks");
 }
 
-/* An agent of 0.2.0 drops a peer that does not say so. */
-static bool expect_short_renewal(const struct frame *f)
-{
-	const unsigned char *body;
-	size_t len;
-
-	if (wire_get_agent(f->bytes, f->len, &body, &len) || body[0] != MSG_RENEW)
-		return false;
-	struct reader r = reader_on(body + 9, len - 9);
-
-	cr_assert(get_u64(&r) & RENEW_SHORT);
-	return false;
-}
-
-Test(leases, a_host_says_that_it_counts_a_short_lease)
-{
-	is_lost = expect_short_renewal;
-	ready(3, 64);
-}
-
 Test(leases, only_the_registered_life_is_renewed)
 {
 	ready(3, 64);
@@ -294,10 +274,10 @@ Test(leases, only_the_registered_life_is_renewed)
 	cr_assert_eq(tables(host)->deadline_boot_ns, now_ns + trusted());
 
 	before = queue_end;
-	say(lead, host, RENEW, life - 1, now_ns | RENEW_SHORT, 0);
-	say(lead, host, RENEW, 0, now_ns | RENEW_SHORT, 0);
+	say(lead, host, RENEW, life - 1, now_ns, 0);
+	say(lead, host, RENEW, 0, now_ns, 0);
 	cr_assert_eq(queue_end, before, "it renewed another life");
-	say(lead, host, RENEW, life, now_ns | RENEW_SHORT, 0);
+	say(lead, host, RENEW, life, now_ns, 0);
 	cr_assert_gt(queue_end, before);
 }
 
@@ -337,7 +317,7 @@ Test(leases, a_leader_without_its_own_lease_renews_nothing)
 	unsigned before = queue_end;
 
 	now_ns += 300 * NS_PER_MS; /* it stood still so long */
-	say(lead, host, RENEW, life, now_ns | RENEW_SHORT, 0);
+	say(lead, host, RENEW, life, now_ns, 0);
 	for (unsigned i = before; i < queue_end; i++)
 		cr_assert(wire_type_of(queue[i]->bytes) != WIRE_AGENT || queue[i]->to != host, "it renewed");
 }

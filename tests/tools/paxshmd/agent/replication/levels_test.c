@@ -94,39 +94,29 @@ static void says_hello(uint8_t level)
 
 Test(levels, a_low_level_in_a_hello_is_no_reason_to_refuse_a_host)
 {
-	listen_for = "event=peer.too_old";
 	ready(3, 64);
-	says_hello(LEVEL_VOTERS); /* as release 0.2.0 does */
+	says_hello(LEVEL_PERMITS); /* as release 0.3.0 does */
 	pass(1000);
 	cr_assert(hosts[1].agent->linked[2]);
-	cr_assert_eq(hosts[1].refused + hosts[1].heard, 0);
+	cr_assert_eq(hosts[1].refused, 0);
 }
 
-Test(levels, a_host_with_a_hello_of_the_first_release_is_named_once)
-{
-	listen_for = "event=peer.too_old host=2";
-	ready(3, 64);
-	for (unsigned i = 0; i < 5; i++)
-		says_hello(LEVEL_LOCKS);
-	cr_assert_eq(hosts[1].heard, 1);
-}
-
-/* Returns a voter that now runs the last build of 0.1.0. */
-static struct host *ready_with_too_old_voter(void)
+/* Returns a voter that now runs a build of that level. */
+static struct host *ready_with_too_old_voter(uint32_t level)
 {
 	ready(3, 64);
 	struct host *old = &hosts[leader() == 3 ? 2 : 3];
 
-	old->config.levels_planted = (uint32_t)LEVEL_VOTERS - LEVEL;
+	old->config.levels_planted = level - LEVEL;
 	restart(old);
 	pass(100);
 	return old;
 }
 
-Test(levels, an_agent_of_the_first_release_is_refused_and_gets_no_lease)
+Test(levels, an_agent_of_an_unsupported_release_is_refused_and_gets_no_lease)
 {
 	listen_for = "event=level.refused";
-	struct host *old = ready_with_too_old_voter();
+	struct host *old = ready_with_too_old_voter(LEVEL_OLDEST - 1);
 	uint64_t deadline_ns = old->memory.tables->deadline_boot_ns;
 
 	pass(3000);
@@ -135,10 +125,10 @@ Test(levels, an_agent_of_the_first_release_is_refused_and_gets_no_lease)
 	cr_assert_leq(old->memory.tables->deadline_boot_ns, deadline_ns);
 }
 
-/* It may still be linked to hosts of 0.2.0. */
+/* It may still be linked to hosts of earlier releases. */
 Test(levels, what_a_refused_voter_cannot_read_is_refused_and_the_log_names_that_voter)
 {
-	struct host *old = ready_with_too_old_voter(), *h = &hosts[leader()];
+	struct host *old = ready_with_too_old_voter(LEVEL_VOTERS), *h = &hosts[leader()];
 	uint32_t s = open_session(h, 1);
 	struct ring_completion held = acquire(h, s, "held"), c;
 	struct ring_request requests[] = { wish(REQUEST_PERMIT, 0, "k", 0), wish(REQUEST_COUNT, 0, "k", 0),

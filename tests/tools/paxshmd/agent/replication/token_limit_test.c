@@ -54,7 +54,7 @@ static void power_off(uint16_t id)
 {
 	struct host *h = &hosts[id];
 
-	for (uint16_t other = 1; other <= n_hosts; other++)
+	for (uint16_t other = 1; other <= (uint16_t)n_hosts; other++)
 		unlink_from(h, other);
 	agent_free(h->agent);
 	h->up = false;
@@ -176,8 +176,8 @@ Test(token_limit, the_voters_change_only_while_a_majority_confirms_the_reservati
 	pass(500);
 	cr_assert_eq(floor_era(), 1);
 	is_lost = is_reserved_frame;
-	for (uint16_t id = 1; id <= n_hosts; id++) {
-		for (uint16_t other = 1; other <= n_hosts; other++)
+	for (uint16_t id = 1; id <= (uint16_t)n_hosts; id++) {
+		for (uint16_t other = 1; other <= (uint16_t)n_hosts; other++)
 			unlink_from(&hosts[id], other);
 		agent_free(hosts[id].agent);
 		hosts[id].config.voters[2] = 4;

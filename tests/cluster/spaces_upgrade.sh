@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Read by tests of spaces in which paxcluster's hosts change their version: first after old_release.sh, then inside.
+# shellcheck shell=sh disable=SC2016,SC2154
+
+# run_from BUILD CASE: runs "$0 inside CASE" with three voters of that build, whose spaces have 100 locks.
+run_from() {
+	cp "$BUILD/paxcluster" "$1/paxshmd" "$work" &&
+		BIN=$work "$work/paxcluster" run --spaces 16 --config host_lease_ms=800 \
+			--config 'space "user" { locks = 100 }' -- "$0" inside "$2"
+}
+
+key=/scratch/projects/climate/run-2041/output/ocean/temperature-monthly.nc
+token() { at "$1" paxctl --space "$2" lock -w "${3:-20}" $key -- sh -c 'echo "$PAXSHM_TOKEN"'; }
+identity() { at "$1" paxctl --space "$2" status --json | grep -E '"(history|locks_max)"'; }
+install() { cp "$1/paxshmd" "$BIN/next" && mv "$BIN/next" "$BIN/paxshmd"; }
+logs() { [ "$(grep -c -- "$2" "$PAXCLUSTER_DIR/$1/log")" -gt "${3:-0}" ]; } # logs HOST PATTERN [MORE_THAN]
+settle() { until_true "host $1 settles" at "$1" paxctl status --settled; }
+leads() { at "$1" paxctl leader move "host$1" && at "$1" paxctl leader | grep -q "host$1"; }
+restart() { "$BIN/paxcluster" restart "$PAXCLUSTER_DIR" "$1" >/dev/null && settle "$1"; }
+is_complete() { od -An -j24 -N8 -tu8 "$PAXCLUSTER_DIR/$1"/state/spaces/register.*."$1" | grep -v '^ *0$'; }
+
+reload() {
+	reloads=$(grep -c 'part=keeper event=config.reloaded' "$PAXCLUSTER_DIR/$1/log")
+	kill -HUP "$("$BIN/paxcluster" status "$PAXCLUSTER_DIR" | awk -v host="host$1" '$1 == host { print $2 }')"
+	until_true "host $1 reloads" logs "$1" 'part=keeper event=config.reloaded' "$reloads"
+}
+
+# Creates user-1. Then the configuration gets another size, which that space must not take.
+create_first() {
+	last=$(token 1 user-1) || fail 'the first lock'
+	first=$(identity 1 user-1)
+	settle 1
+	sed -i 's/locks = 100/locks = 200/' "$PAXCLUSTER_DIR/cluster.conf"
+}
+
+# goes_on WHEN HOST: user-1 has its history and size, and its tokens rise.
+goes_on() {
+	next=$(token "$2" user-1)
+	[ "${next:-0}" -gt "$last" ] || fail "$1: the token $next follows $last"
+	last=${next:-0}
+	[ "$(identity "$2" user-1)" = "$first" ] || fail "$1: $first, now $(identity "$2" user-1)"
+}
+
+# resize WHEN HOST LOCKS
+resize() {
+	status "a resize $1" 0 at "$2" paxctl spaces resize user-1 "$3"
+	first=$(echo "$first" | sed "s/\"locks_max\": [0-9]*/\"locks_max\": $3/")
+	goes_on "after a resize $1" "$2"
+	settle "$2"
+}

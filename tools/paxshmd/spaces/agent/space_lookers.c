@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/spaces/agent/space_lookers.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "lib/base/base.h"
+#include "shm/gate/lease_check.h"
+#include "shm/table/table.h"
+#include "tools/paxshmd/common/unwanted_fds.h"
+#include "tools/paxshmd/io/reactor_internal.h"
+#include "tools/paxshmd/io/session_queue.h"
+#include "tools/paxshmd/io/unread_sockets.h"
+#include "tools/paxshmd/spaces/agent/empty_space.h"
+
+#define ASK_EVERY_NS (100 * NS_PER_MS)
+#define PATIENCE_NS NS_PER_S /* for the voters' answer; longer than a change of leader takes */
+
+struct watched_space {
+	uint64_t space;
+	unsigned lookers;   /* 0: unused */
+	bool is_due;        /* a looker has come since the last question */
+	uint64_t asked_ns;  /* of the last question */
+	uint64_t absent_ns; /* of the last question that was answered; 0: nothing is known */
+	struct empty_space empty;
+};
+
+struct looker {
+	int socket;
+	uint32_t uid;
+	uint64_t since_ns;             /* since when it waits for its welcome; 0: it does not */
+	struct watched_space *watched; /* NULL: the agent has hung up */
+};
+
+static struct {
+	struct watched_space spaces[SPACE_LOOKERS_MAX];
+	struct looker at[SPACE_LOOKERS_MAX];
+	unsigned n;
+	bool some_wait;    /* each turn may bring their answer */
+	uint64_t check_ns; /* when the connections are checked next */
+} lookers;
+
+/* ---- the voters ---- */
+
+static void take_answer(const struct reactor *r, struct watched_space *w)
+{
+	struct space_question question = { .kind = SPACE_ASK_LOOK, .space = w->space };
+	enum space_answer answer = space_start_verdict(r, &question, w->asked_ns).answer;
+
+	if (w->absent_ns == w->asked_ns || (answer != SPACE_NONE && answer != SPACE_FULL && answer != SPACE_UNDECLARED))
+		return;
+	w->absent_ns = w->asked_ns;
+	atom_store_relaxed(&tables_names(w->empty.tables.at)->obstacle,
+			   answer == SPACE_FULL ? OBSTACLE_SPACES : OBSTACLE_NONE);
+	empty_space_update(&w->empty, r->tables, w->absent_ns);
+}
+
+/* One question at a time, so that a stream of lookers cannot outrun the answers. */
+static void watch(struct reactor *r, struct watched_space *w)
+{
+	struct space_question question = { .kind = SPACE_ASK_LOOK, .space = w->space };
+
+	take_answer(r, w);
+	if (r->driver.now_ns < w->asked_ns + ASK_EVERY_NS && !(w->is_due && w->absent_ns == w->asked_ns))
+		return;
+	if (w->absent_ns != w->asked_ns)
+		empty_space_update(&w->empty, r->tables, w->absent_ns); /* the site may have lost its quorum */
+	w->is_due = false;
+	w->asked_ns = r->driver.now_ns;
+	space_start_ask(r, &question);
+	take_answer(r, w); /* this host may lead */
+}
+
+/* ---- connections ---- */
+
+static void hang_up(struct looker *l)
+{
+	if (--l->watched->lookers == 0)
+		empty_space_release(&l->watched->empty);
+	l->watched = NULL;
+	l->since_ns = 0;
+	unwanted_fds_drain(l->socket);
+	shutdown(l->socket, SHUT_RDWR);
+}
+
+/* Only the answer to a question that was asked after the program came tells that the space does not exist. */
+static void welcome_if_due(struct reactor *r, struct looker *l)
+{
+	struct watched_space *w = l->watched;
+	bool has_no_quorum = r->tables->incarnation && r->tables->quorum == QUORUM_NONE;
+
+	if (w->absent_ns < l->since_ns) {
+		if (!has_no_quorum && r->driver.now_ns < l->since_ns + PATIENCE_NS)
+			return;
+		w->absent_ns = 0;
+		empty_space_update(&w->empty, r->tables, 0);
+	}
+	l->since_ns = 0;
+	if (handshake_welcome_absent(l->socket, &r->accept.agent, w->empty.fds))
+		hang_up(l);
+}
+
+/* False: it is closed. An unread welcome keeps its place: see unread_sockets.h. */
+static bool serve(struct reactor *r, struct looker *l, bool checks)
+{
+	if (l->watched && (space_channels_has(&r->space_channels, l->watched->space) ||
+			   (checks && !session_queue_is_open(l->socket))))
+		hang_up(l);
+	if (l->watched && l->since_ns)
+		welcome_if_due(r, l);
+	if (l->watched || unread_sockets_has_unread(l->socket))
+		return true;
+	close(l->socket);
+	return false;
+}
+
+static void serve_all(struct reactor *r, bool checks)
+{
+	unsigned kept = 0;
+
+	lookers.some_wait = false;
+	for (unsigned i = 0; i < lookers.n; i++) {
+		if (!serve(r, &lookers.at[i], checks))
+			continue;
+		lookers.some_wait |= lookers.at[i].since_ns != 0;
+		lookers.at[kept++] = lookers.at[i];
+	}
+	lookers.n = kept;
+}
+
+uint64_t space_lookers_tick(struct reactor *r)
+{
+	bool checks = r->driver.now_ns >= lookers.check_ns;
+
+	if (lookers.n && (checks || lookers.some_wait)) {
+		for (unsigned i = 0; i < ARRAY_LEN(lookers.spaces); i++)
+			if (lookers.spaces[i].lookers)
+				watch(r, &lookers.spaces[i]);
+		serve_all(r, checks);
+		if (checks)
+			lookers.check_ns = r->driver.now_ns + ASK_EVERY_NS;
+	}
+	return lookers.n ? lookers.check_ns : NEVER;
+}
+
+/* ---- a new one ---- */
+
+static bool has_room(uint32_t uid)
+{
+	unsigned own = 0;
+
+	for (unsigned i = 0; i < lookers.n; i++)
+		own += lookers.at[i].uid == uid;
+	return lookers.n < SPACE_LOOKERS_MAX && own < SPACE_LOOKERS_OF_USER;
+}
+
+/* 0 or -errno. There is room for the looker, so there is for its space. */
+static int begin_watching(const struct reactor *r, uint64_t space, struct watched_space **ret)
+{
+	struct watched_space *w = NULL;
+	int rc = 0;
+
+	for (unsigned i = 0; i < ARRAY_LEN(lookers.spaces); i++)
+		if (lookers.spaces[i].lookers ? lookers.spaces[i].space == space : !w)
+			w = &lookers.spaces[i];
+	ASSERT(w);
+	if (!w->lookers) {
+		*w = (struct watched_space){ .space = space };
+		rc = empty_space_init(&w->empty, r->config, space);
+	}
+	if (rc) {
+		empty_space_release(&w->empty);
+		return rc;
+	}
+	w->lookers++;
+	w->is_due = true;
+	*ret = w;
+	return 0;
+}
+
+int space_lookers_add(struct reactor *r, uint64_t space, int socket, const struct greeting *greeting, char *why)
+{
+	struct ucred peer = { .uid = (uid_t)-1 };
+	socklen_t len = sizeof(peer);
+	struct looker l = { .since_ns = r->driver.now_ns };
+
+	getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &len);
+	int rc = handshake_check(&r->accept.agent, peer.pid, greeting, why);
+
+	if (rc)
+		return rc;
+	if (!has_room(peer.uid))
+		serve_all(r, true);
+	if (!has_room(peer.uid))
+		return because(why, -EAGAIN,
+			       "too many programs of this host read spaces that do not exist: terminate some");
+	l.uid = peer.uid;
+	l.socket = fcntl(socket, F_DUPFD_CLOEXEC, 0);
+	rc = l.socket < 0 ? -errno : begin_watching(r, space, &l.watched);
+	if (rc) {
+		if (l.socket >= 0)
+			close(l.socket);
+		return because(why, rc, "the agent cannot show a space that does not exist yet: %s", strerror(-rc));
+	}
+	lookers.at[lookers.n++] = l;
+	lookers.some_wait = true;
+	return 0;
+}

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * space_orders: the agent's end of tools/common/space_order.h. It checks who asks, passes the question on to the voters
+ * (space_start.h), and explains their answer.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_ORDERS_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_ORDERS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+struct reactor;
+
+/* Replies to the first message of a connection. False: it is no order. `socket` stays the caller's. */
+bool space_orders_take(struct reactor *r, int socket, const void *bytes, size_t len);
+
+#endif

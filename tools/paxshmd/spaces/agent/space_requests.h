@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * space_requests: programs that wait for a space to start on this host. The site's agent checks their accounts, asks
+ * the voters (space_start.h), and explains the delay or the refusal. It keeps no connection: the programs ask again.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_REQUESTS_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_REQUESTS_H
+
+#include "shm/space.h"
+#include "tools/paxshmd/spaces/ledger/space_question.h"
+
+struct reactor;
+
+struct space_requests {
+	/* What programs here have asked for lately. Forgetting one only delays its error. */
+	struct space_request {
+		uint64_t space;
+		uint64_t asked_ns, seen_ns; /* when the voters were last asked for it, and when it was last wanted */
+		uint64_t since_ns;          /* of the present obstacle: the account, or else `answer` */
+		enum space_answer answer;
+		bool has_account;
+	} at[SPACES_MAX];
+};
+
+/* A program asks for an open space that does not run here. Returns 0: the program only looks, and space_lookers.h has
+ * a copy of `socket`; or -errno, explained in why[CONFIG_WHY]. -EAGAIN: the program should ask again. */
+int space_requests_wanted(struct reactor *r, uint64_t space, int socket, const struct greeting *greeting,
+			  bool is_administrator, char *why);
+
+/* Whether the site's agent knows that this host has no quorum. One that has only just started does not. */
+bool space_requests_is_cut_off(const struct reactor *r);
+
+#endif

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * user_names: turns the space "user-NAME" into "user-UID". The agent does that, not the library: a static program
+ * cannot ask a directory service, a container has other accounts, and older libraries get the feature too.
+ *
+ * A directory service may hang, so each name has a thread, and a caller can keep only a few of them busy.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_USER_NAMES_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_USER_NAMES_H
+
+#include "shm/layout.h"
+
+/* Never waits. 0: `space` has no user's name in it, or no longer; or -errno, explained in why[CONFIG_WHY].
+ * -EAGAIN: the caller should ask again; -ETIMEDOUT: the same, but the name service is seconds late. */
+int user_names_replace(char space[NAME_BYTES], uint32_t caller_uid, uint64_t now_ns, char *why);
+
+#endif

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * ledger_file: a voter's records of all spaces, in one file that is replaced as a whole: `spaces/register.CLUSTER.ID`
+ * in the state directory. So it never says that it is complete while it lacks a record.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_DISK_LEDGER_FILE_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_DISK_LEDGER_FILE_H
+
+#include <limits.h>
+
+#include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/spaces/space_batch.h"
+
+/* The records, in rising order of their ids, and `complete_for`; the caller frees *ret. 0; -EBADMSG: these bytes are
+ * no ledger of this cluster and host; or -ENOMEM. */
+int ledger_file_decode(const struct config *site, const unsigned char *bytes, size_t len, struct space_batch **ret);
+
+/* The same from the disk. -ENOENT: there is no file; or another -errno. Both functions name the file in `path`. */
+int ledger_file_read(const struct config *site, struct space_batch **ret, char path[PATH_MAX]);
+/* On disk before it returns: 0. Or -errno, and the file is the old one or the new one. */
+int ledger_file_write(const struct config *site, const struct space_batch *all, char path[PATH_MAX]);
+
+#endif

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * space_batch: records of spaces on their way between the site's agent and its keeper, which has the ledger's file.
+ *
+ * IPC_LEDGER, before GO, gives a new agent all that is on disk, in rising order of ids. Spaces that only have a
+ * voter's files are among them, with generation 1 and ballot 0. A host without spaces gets none.
+ *
+ * With IPC_RECORD a voter's agent sends any records, in any order. It need not wait for the last answer. The keeper
+ * merges them with those on disk, so the newer record and the later era stay. For each of them it then
+ *
+ *   1. stops the space if it runs in another generation (IPC_SPACE_ENDED), and merges the era of its era file,
+ *   2. writes the space's files, and then the ledger; it repeats that until the disk has taken it,
+ *   3. starts the space if it is open and not removed (IPC_SPACE),
+ *   4. answers with IPC_RECORDED: these records and `complete_for`, as they are on disk now.
+ *
+ * The keeper also sends IPC_RECORDED unasked: for an earlier agent's batch, and with the era of a space that a reload
+ * has closed.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_SPACE_BATCH_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_SPACE_BATCH_H
+
+#include "shm/voter_list.h"
+#include "tools/paxshmd/spaces/space_record.h"
+
+/* How this voter begins the generation of a record that is news to its disk. */
+enum space_beginning {
+	SPACE_AS_IT_IS, /* with the files that it has; without any, the other voters must give it its vote */
+	/* The voter is complete, and the record came under the current list. If it has no files of the space, it has
+	 * never taken part, and gets an era file. After a removal, the current list replaces that of its era file. */
+	SPACE_SEEDED,
+	SPACE_FOUNDED, /* the same, in generation 1: if it had no files, it also votes at once */
+};
+
+struct space_batch {
+	uint64_t complete_for;    /* the agent's name for the voters for which the ledger is complete; 0: none */
+	uint64_t history;         /* for seeds: of the site … */
+	struct voter_list voters; /* … and its current voters */
+	/* From the keeper: it has not yet answered all that it was sent, by this agent or an earlier one. Meanwhile the
+	 * agent must not tell another voter that it has named all its spaces. */
+	bool is_writing;
+	uint64_t n;
+	struct space_batch_entry {
+		struct space_record record;
+		enum space_beginning beginning; /* in IPC_RECORD only */
+		/* From the keeper. Without one, this voter may have lost a disk that knew of later eras than the
+		 * record: a removal needs a majority that has one. */
+		bool has_era_file;
+	} at[];
+};
+
+/* Zeroed, with n 0 and room for `room` records; free() releases it. NULL: there is no memory. */
+struct space_batch *space_batch_new(uint64_t room);
+size_t space_batch_size(uint64_t n); /* in bytes */
+
+/* `sorted` has each space once, in rising order of ids; NULL counts as empty. */
+struct space_batch_entry *space_batch_find(struct space_batch *sorted, uint64_t space); /* NULL: it is not there */
+/* Replaces *sorted by a batch that also has the records of `b`, as far as SPACE_RECORDS_MAX allows, and its
+ * `complete_for`. 0; or -ENOMEM, and nothing has changed. */
+int space_batch_merge(struct space_batch **sorted, const struct space_batch *b);
+
+/* A descriptor for a message, which the caller closes; or -errno. */
+int space_batch_to_fd(const struct space_batch *b);
+/* Closes `fd`. NULL: there is no memory, or that is no batch. */
+struct space_batch *space_batch_from_fd(int fd);
+
+#endif
