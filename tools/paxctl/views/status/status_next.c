@@ -47,7 +47,7 @@ static const char *reason_text(paxshm_session *s, uint32_t reason, const struct 
 
 	if (reason == DESIRES_OTHERS && paxshm_status(s, 0, &st) == 0 && cluster_kind(st.cluster) == CLUSTER_OF_POOL)
 		return ADVICE_ROSTER_UNREAD;
-	if (reason == DESIRES_OTHERS && hosts_in_file(s) == 1)
+	if ((reason == DESIRES_OTHERS || reason == NEXT_UNLIKE) && hosts_in_file(s) == 1)
 		return "the file here names no other host: if the file is complete, make the other voters observers "
 		       "first";
 	if (reason == DESIRES_OTHERS && !host->role) /* the file of any other such host does not count */
