@@ -93,7 +93,9 @@ kill -STOP "$keeper" "$agent"
 provoked SpaceAgentDown
 kill -CONT "$agent" "$keeper"
 
-sed -i 's/gid = 1 /&closed = yes /' "$work/h5$config" && on h5 systemctl reload paxshmd
+sed -i 's/gid = 1 /&closed = yes /' "$work/h5$config"
+provoked ConfigNotInForce
+on h5 systemctl reload paxshmd
 provoked SpaceNotSettled
 sed -i 's/closed = yes //' "$work/h5$config" && on h5 systemctl reload paxshmd
 

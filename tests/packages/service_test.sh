@@ -69,7 +69,7 @@ before=$(holders) files=$(cat "$work/etc/paxshm/key" "$work/var/lib/paxshm/found
 packages='/var/dist/libpaxshm0_*.deb /var/dist/paxshmd_*.deb /var/dist/paxshm-tools_*.deb'
 step 'the packages are installed' inside sh -c "dpkg -i $packages"
 says 'hides this package. Run "make uninstall"'
-advice=$(sed -n 's/.*in its source folder, then: //p' "$work/said")
+advice=$(sed -n 's/.*in its source directory, then: //p' "$work/said")
 step 'the advice' inside sh -ec "make -s -C /var/old uninstall; $advice"
 nothing_is_lost 'the change to the packages'
 
