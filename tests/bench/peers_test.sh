@@ -37,7 +37,7 @@ measured() {
 	shift
 	for row in "$@"; do says out "^{\"bench\":\"peers-$row\",\"metric\":\"$peer\",\"unit\":\"[^\"]*\",\"p50\":[0-9.]*[1-9]"; done
 	says out "^{\"peer\":\"$peer\",\"state\":\"measured\""
-	says saved/peers.md "^| |.* $peer |"
+	says saved/peers.md "^| .*| $peer |"
 }
 
 # ratio METRIC PEER [-PLACEMENT]
