@@ -178,7 +178,7 @@ $(BUILD)/flags: force
 # One line instead of the compiler's errors for each file.
 $(BUILD)/packages: $(BUILD)/flags
 	@echo 'int main(void) { return !TLS_method(); }' | $(CC) $(CPPFLAGS) $(OPENSSL_CFLAGS) -include openssl/ssl.h -x c - \
-		$(LDFLAGS) $(OPENSSL_LIBS) -pthread -ldl -o $@ 2>$@.log || { echo 'The tools need OpenSSL with its headers ($@.log):' \
+		-x none $(LDFLAGS) $(OPENSSL_LIBS) -pthread -ldl -o $@ 2>$@.log || { echo 'The tools need OpenSSL with its headers ($@.log):' \
 		'run scripts/deps build, or set OPENSSL_PREFIX=folder. make lib needs neither.' >&2; exit 1; }
 
 define compile
