@@ -78,7 +78,7 @@ void link_free_connection(struct links *ls, struct connection *c)
 	if (c->phase == UP)
 		(void)shutdown(c->transport.fd, SHUT_RDWR); /* a forked child may have a copy */
 	close(c->transport.fd);
-	tls_free(c->tls);
+	tls_destroy(c->tls);
 	stream_release(&c->in.part);
 	stream_release(&c->frames);
 	stream_release(&c->transport.queued);

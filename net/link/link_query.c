@@ -45,7 +45,7 @@ static void release(struct attempt *a)
 {
 	if (a->state == CONNECTING || a->state == ASKING)
 		close(a->fd);
-	tls_free(a->tls);
+	tls_destroy(a->tls);
 	stream_release(&a->in.part);
 	*a = (struct attempt){ .state = OVER, .host = a->host, .address = a->address };
 }

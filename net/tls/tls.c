@@ -128,7 +128,7 @@ static struct tls_connection *new_connection(struct tls_context *context)
 	if (!s->ssl || !bytes) {
 		ERR_clear_error();
 		BIO_free(bytes);
-		tls_free(s);
+		tls_destroy(s);
 		return NULL;
 	}
 	SSL_set_bio(s->ssl, bytes, bytes);
@@ -162,7 +162,7 @@ struct tls_connection *tls_accept(struct tls_context *context)
 	return s;
 }
 
-void tls_free(struct tls_connection *s)
+void tls_destroy(struct tls_connection *s)
 {
 	if (!s)
 		return;

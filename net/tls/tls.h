@@ -68,7 +68,7 @@ struct tls_connection;
  * connection has ended with -EAGAIN; it is ignored if the policy permits no suite with it. */
 struct tls_connection *tls_dial(struct tls_context *sr, uint16_t host, enum tls_hash hash);
 struct tls_connection *tls_accept(struct tls_context *sr);
-void tls_free(struct tls_connection *s); /* NULL is fine */
+void tls_destroy(struct tls_connection *s); /* NULL is fine */
 
 /* Takes what was received: the bytes stay the caller's, and must stay as they are until tls_read() has answered 0 or
  * less. */

@@ -43,8 +43,8 @@ int tls_check(char why[TLS_REASON_MAX])
 	sides[1] = tls_accept(tls_context);
 	snprintf(why, TLS_REASON_MAX, "out of memory");
 	rc = sides[0] && sides[1] ? handshake(sides, why) : -ENOMEM;
-	tls_free(sides[0]);
-	tls_free(sides[1]);
+	tls_destroy(sides[0]);
+	tls_destroy(sides[1]);
 	tls_context_close(tls_context);
 	return rc;
 }

@@ -303,7 +303,7 @@ Test(strangers, a_crowd_takes_no_more_memory_than_it_may)
 	for (unsigned i = 0; i < LINK_PENDING_MAX; i++)
 		close(fds[i]);
 	stream_release(&first);
-	tls_free(seal);
+	tls_destroy(seal);
 	tls_context_close(tls_context);
 	close_end(&leader);
 	close(listener);

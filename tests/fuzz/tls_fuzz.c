@@ -68,7 +68,7 @@ static void shake_hands(const uint8_t *bytes, size_t len, bool dials)
 	ASSERT(tls_read(s, got, sizeof(got), &out) <= 0);
 	ASSERT(!tls_is_up(s) && !tls_peer(s));
 	ASSERT(out.len <= ANSWER_MAX);
-	tls_free(s);
+	tls_destroy(s);
 	stream_release(&out);
 }
 

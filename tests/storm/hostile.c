@@ -72,7 +72,7 @@ static void forge_hello(struct hostile_host *h, unsigned n)
 	memcpy(h->hello, out.bytes, out.len);
 	h->hello_len = out.len;
 	free(out.bytes);
-	tls_free(link);
+	tls_destroy(link);
 	tls_context_close(context);
 }
 

@@ -108,7 +108,7 @@ Test(link_accept, who_begins_a_handshake_and_stops_makes_room)
 	cr_assert_eq(tls_read(seal, a_frame, sizeof(a_frame), &first), 0);
 	expect_room((const char *)first.bytes, first.len, 1500);
 	stream_release(&first);
-	tls_free(seal);
+	tls_destroy(seal);
 	tls_context_close(tls_context);
 	end_nodes();
 }
@@ -175,7 +175,7 @@ static void caller_finish(struct caller *c)
 	cr_assert_eq(tls_write(c->tls, bytes, (size_t)wire_put_hello(bytes, sizeof(bytes), &hello), &c->out), 0);
 	write_all(c->fd, c->out.bytes, c->out.len);
 	stream_release(&c->out);
-	tls_free(c->tls);
+	tls_destroy(c->tls);
 	tls_context_close(c->context);
 }
 

@@ -56,7 +56,7 @@ static void begin_with(const char *dials, const char *answers)
 
 static void end_side(struct side *side)
 {
-	tls_free(side->seal);
+	tls_destroy(side->seal);
 	tls_context_close(side->tls_context);
 	stream_release(&side->out);
 	*side = (struct side){ 0 };
@@ -211,7 +211,7 @@ Test(tls, there_must_be_a_key)
 	cr_expect_eq(tls_context_open(&sr, &none, CLUSTER, 1, (char[TLS_REASON_MAX]){ 0 }), -EINVAL);
 	cr_expect_eq(sr, untouched);
 	tls_context_close(NULL);
-	tls_free(NULL);
+	tls_destroy(NULL);
 }
 
 /* ---- who has not ---- */
@@ -295,7 +295,7 @@ Test(tls, what_is_played_back_does_not_come_up)
 	pass(&dialling, &answering, SIZE_MAX);
 	cr_assert_eq(answering.n_got, 4);
 
-	tls_free(answering.seal);
+	tls_destroy(answering.seal);
 	answering.seal = tls_accept(answering.tls_context);
 	give(&answering, first.bytes, first.len, SIZE_MAX);
 	cr_expect_eq(answering.error, 0);
