@@ -59,7 +59,7 @@ static void expect_whole(void)
 {
 	if (named_broken())
 		permanent_explain();
-	cr_assert_null(crew_broken(), "%s", crew_broken());
+	crew_expect_whole();
 	cr_assert_null(named_broken(), "%s", named_broken());
 }
 

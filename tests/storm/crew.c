@@ -9,11 +9,31 @@
 
 #include "tests/storm/crew_inside.h"
 
+#define TURNS_LISTED 6u
+
 struct crew_memory *crew;
 
 const char *crew_broken(void)
 {
 	return __atomic_load_n(&crew->broken, __ATOMIC_ACQUIRE) ? crew->words : NULL;
+}
+
+void crew_expect_whole(void)
+{
+	char turns[TURNS_LISTED * 320] = "";
+	size_t len = 0, listed = 0;
+
+	for (size_t at = crew->broken_turn; at && listed < TURNS_LISTED; at--) {
+		const struct history_turn *last = &crew->turns[crew->broken_turn - 1], *t = &crew->turns[at - 1];
+
+		if (t->key != last->key || !t->called_ns)
+			continue;
+		turns[len++] = '\n';
+		history_describe_turn(t, last->called_ns, turns + len, sizeof(turns) / TURNS_LISTED - 1);
+		len += strlen(turns + len);
+		listed++;
+	}
+	cr_assert_null(crew_broken(), "%s%s", crew_broken(), turns);
 }
 
 static void *share(size_t bytes)

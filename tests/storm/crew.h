@@ -95,6 +95,8 @@ bool crew_others_did(unsigned host, uint64_t more); /* those of all other hosts 
 bool crew_probes_did(uint64_t more); /* every probe, so every host: there is a majority and all are part of it */
 bool crew_full(void);
 const char *crew_broken(void); /* in words, or NULL */
+/* Asserts that no rule is broken. The failure lists the last turns on the key. */
+void crew_expect_whole(void);
 /* Prints how far everybody is, and what he does. */
 void crew_explain(void);
 /* Lets all finish what they do, and end; asserts that they do so cleanly. */

@@ -43,6 +43,7 @@ struct crew_memory {
 	bool leases, stop;
 	unsigned n, broken, slowness;
 	char words[256];
+	uint64_t broken_turn; /* in which the rule was broken, plus 1; 0: in none */
 	struct crew_worker workers[CREW_WORKERS];
 	uint64_t lives[RIG_HOSTS + 1]; /* lives of each host that were ended */
 	struct crew_resource resource[CREW_KEYS];

@@ -13,12 +13,15 @@
 #define AGENT_TIMEOUT_MS 3000
 #define STUCK_NS (15 * NS_PER_S) /* each waiter ahead needs milliseconds, so such a wait was forgotten */
 
+static const struct crew_worker *this_worker;
+
 void crew_breaks(const char *format, ...)
 {
 	va_list args;
 
 	if (__atomic_fetch_add(&crew->broken, 1, __ATOMIC_ACQ_REL))
 		return;
+	crew->broken_turn = this_worker->turn;
 	va_start(args, format);
 	vsnprintf(crew->words, sizeof(crew->words), format, args);
 	va_end(args);
@@ -385,6 +388,7 @@ _Noreturn void crew_work(unsigned w, uint64_t seed)
 {
 	struct self me = { .w = w, .host = crew->workers[w].host, .job = crew->workers[w].job, .random = seed };
 
+	this_worker = &crew->workers[w];
 	me.process = process_of(getpid());
 	while (open_session(&me)) {
 		work(&me);

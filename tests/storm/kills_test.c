@@ -37,7 +37,7 @@ static void expect_whole(void)
 {
 	if (crew_broken())
 		crew_explain();
-	cr_assert_null(crew_broken(), "%s", crew_broken());
+	crew_expect_whole();
 	alarm(WATCHDOG_S);
 }
 
