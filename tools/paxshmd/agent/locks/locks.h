@@ -381,8 +381,9 @@ uint32_t handoff_retry(struct agent *a); /* in each turn: the one that came befo
 #define ROOM_PAUSE_NS (20 * NS_PER_MS)
 
 struct room {
-	uint64_t value_since_ns, value_until_ns; /* in between, a refused value of any host waits for a cell */
-	uint64_t full_said_ns;                   /* when it was last logged that there is no room */
+	uint64_t value_until_ns; /* hosts make room for a refused value of any host until then */
+	uint64_t value_since_ns; /* since when no cell has been free for that value; 0: one was free */
+	uint64_t full_said_ns;   /* when it was last logged that there is no room */
 };
 
 unsigned room_short(const struct agent *a, const struct tables *t);        /* ROOM_ bits, of locks or of names */
@@ -390,6 +391,7 @@ uint32_t room_excess_cells(const struct agent *a, const struct tables *t); /* to
 bool room_host_locks_short(const struct agent *a);
 unsigned room_taken_by(const struct host_lock *l); /* ROOM_ bits of a delegated lock */
 void room_value_refused(struct agent *a);
+void room_check_value(struct agent *a);               /* ends the value's wait if a cell is free for it */
 uint64_t room_value_waited_ns(const struct agent *a); /* 0: no value waits */
 void room_log_full(struct agent *a);                  /* a request is refused: logged once a minute */
 

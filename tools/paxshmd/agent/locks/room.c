@@ -21,14 +21,14 @@ static uint32_t excess(uint32_t used, uint32_t of, uint32_t least)
 	return used - MIN(used, allowed);
 }
 
-static bool value_waits(const struct agent *a)
+static bool value_was_refused(const struct agent *a)
 {
 	return a->now_ns < a->room.value_until_ns;
 }
 
 uint32_t room_excess_cells(const struct agent *a, const struct tables *t)
 {
-	uint32_t of = t == a->tables && value_waits(a) ? value_table_cells_max(t) : t->n_cells;
+	uint32_t of = t == a->tables && value_was_refused(a) ? value_table_cells_max(t) : t->n_cells;
 
 	return excess(t->agreed.cells_used, of, KEY_CELLS);
 }
@@ -52,14 +52,20 @@ unsigned room_taken_by(const struct host_lock *l)
 
 void room_value_refused(struct agent *a)
 {
-	if (!value_waits(a))
+	if (!room_value_waited_ns(a))
 		a->room.value_since_ns = a->now_ns;
 	a->room.value_until_ns = a->now_ns + ROOM_PATIENCE_NS;
 }
 
+void room_check_value(struct agent *a)
+{
+	if (!value_was_refused(a) || a->tables->agreed.cells_used < value_table_cells_max(a->tables))
+		a->room.value_since_ns = 0;
+}
+
 uint64_t room_value_waited_ns(const struct agent *a)
 {
-	return value_waits(a) ? a->now_ns - a->room.value_since_ns : 0;
+	return a->room.value_since_ns && value_was_refused(a) ? a->now_ns - a->room.value_since_ns : 0;
 }
 
 void room_log_full(struct agent *a)

@@ -78,6 +78,25 @@ Test(expiry, deaths_leave_all_the_cells_to_values_that_these_may_have)
 	cr_expect(is_told_of_death(100, 60), "it has no cell");
 }
 
+Test(expiry, a_value_that_has_its_cell_costs_no_death_afterwards)
+{
+	start_room_cluster(ROWS);
+	uint32_t slot = open_session(&hosts[5], 3);
+
+	for (unsigned i = 0; i < CELLS / 2; i++) {
+		struct ring_completion c = await_lock(&hosts[5], slot, path_of(1000 + i, 100));
+
+		release(&hosts[5], slot, &c);
+	}
+	cr_assert_eq(write_value(&hosts[6], path_of(2000, 60), "1"), 0);
+	cr_assert_gt(hosts[5].memory.tables->evictions, 0, "the value was refused at first");
+	die_holding(0, 1, 100);
+	for (unsigned i = 0; i < CELLS / 2; i++)
+		await_lock(&hosts[5], slot, path_of(3000 + i, 100));
+	pass(1000);
+	cr_expect(is_told_of_death(0, 100));
+}
+
 Test(expiry, nothing_expires_while_a_refused_voter_cannot_read_that)
 {
 	make_room_cluster(ROWS);
