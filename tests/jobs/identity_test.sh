@@ -67,6 +67,9 @@ says_why_a_job_has_no_agents() {
 	status 64 paxctl ls --job 1
 	says 'goes before the command: paxctl --job ID ls'
 	cannot_look 'knows no job 4711' 4711
+	echo 'NoSuchSetting=1' >broken.conf
+	status 69 as-user env SLURM_CONF="$PWD/broken.conf" paxctl --job 4711 ls
+	says '^paxctl: squeue cannot tell where job 4711 runs: squeue: [^\\]*$'
 	submit --hold <<<'hold'
 	cannot_look 'has not started yet' "$id"
 	scancel "$id"

@@ -126,6 +126,10 @@ static void advise(const struct findings *f, char out[ADVICE_TEXT])
 		return;
 	else if (f->deadlock.n)
 		why_deadlock_advise(&f->deadlock, out);
+	else if (!f->owner.pid && !is_here(f))
+		snprintf(out, ADVICE_TEXT,
+			 "%s does not answer: if it or its job has ended, the lock is free after a lease of %g s",
+			 f->owner.host, (double)f->status.host_lease_ns / 1e9);
 	else
 		advise_on(&f->owner, "lock", is_here(f), f->state, out);
 }

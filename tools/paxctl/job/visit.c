@@ -71,6 +71,13 @@ static void clear_slurm_variables(void)
 	*to = NULL;
 }
 
+static const char *last_line(const char *text)
+{
+	const char *newline = strrchr(text, '\n');
+
+	return newline ? newline + 1 : text;
+}
+
 /* False: squeue lists no such job. */
 static bool ask_for_job(const char *id, struct slurm_job *ret)
 {
@@ -81,11 +88,10 @@ static bool ask_for_job(const char *id, struct slurm_job *ret)
 
 	if (rc == -ENOENT)
 		refuse("job %s has no agent on this node, and only Slurm's squeue and srun could reach another; run "
-		       "this "
-		       "command on a node of the job",
+		       "this command on a node of the job",
 		       id);
 	if (rc && !strstr(answer, "Invalid job id"))
-		refuse("squeue cannot tell where job %s runs: %s", id, *answer ? answer : strerror(-rc));
+		refuse("squeue cannot tell where job %s runs: %s", id, *answer ? last_line(answer) : strerror(-rc));
 	const char *row = strstr(answer, ROW);
 
 	return row && sscanf(row, ROW "%23s %63s %31s %u %63s %63s", ret->id, ret->name, ret->state, &ret->uid,

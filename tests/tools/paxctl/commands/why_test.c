@@ -124,6 +124,7 @@ Test(why, silence_of_the_other_host_is_said)
 	cr_expect_eq(said->status, EXIT_NO_QUORUM);
 	served_says(said, "held by a process on host2 that is not known here");
 	served_says(said, "host2 was asked: ");
+	served_says(said, "look at  host2 does not answer: if it or its job has ended, the lock is free after");
 }
 
 Test(why, kept_lock_is_nobodys)
