@@ -68,7 +68,7 @@ counts_across_jobs() {
 	status 0 batch --open-mode=append <<<'paxctl job --join pool -- srun count 5'
 	await has_ended $array
 	expect_sum 45
-	status 0 batch --ntasks=4 <<<'srun paxctl job --join pool -- count 2'
+	status 0 batch --nodes=2 --exclude=node1 --ntasks=4 <<<'srun paxctl job --join pool -- count 2'
 	says_only ''
 	expect_sum 8
 	status 0 as-user paxctl job --join pool -- paxctl ls
