@@ -191,6 +191,16 @@ static unsigned sessions(void)
 	return n_sessions;
 }
 
+/* The pauses after failed starts double from 1 s. */
+static unsigned starts_allowed_in(uint64_t ns)
+{
+	unsigned n = 1;
+
+	for (uint64_t pause_ns = NS_PER_S; ns >= pause_ns; ns -= pause_ns, pause_ns *= 2)
+		n++;
+	return n;
+}
+
 Test(name_stress, trap_6_many_callers_are_told_one_reason_for_one_failed_start)
 {
 	struct paxshm_child child = { .size = sizeof(child), .argv = (char *[]){ "/nowhere/server", NULL } };
@@ -206,7 +216,7 @@ Test(name_stress, trap_6_many_callers_are_told_one_reason_for_one_failed_start)
 	for (unsigned i = 0; i < n_callers; i++)
 		callers[i] = start(i % HOSTS + 1, ensure_together, &t);
 	RIG_WAIT(sessions() >= n_callers + HOSTS);
-	uint64_t before = rig_status(1).applied;
+	uint64_t before = rig_status(1).applied, begin_ns = paxshm_deadline_ms(0);
 
 	close(t.go[1]);
 	for (unsigned i = 0; i < n_callers; i++) {
@@ -218,7 +228,8 @@ Test(name_stress, trap_6_many_callers_are_told_one_reason_for_one_failed_start)
 	}
 	uint64_t slots = rig_status(1).applied - before;
 
-	cr_expect_lt(slots, 60, "%llu slots of the log: it was started again and again", (unsigned long long)slots);
+	cr_expect_lt(slots, 60 * starts_allowed_in(paxshm_deadline_ms(0) - begin_ns),
+		     "%llu slots of the log: it was started again and again", (unsigned long long)slots);
 	rig_end();
 }
 
