@@ -56,8 +56,8 @@ check-computing:
 # ---- make check-ci ----
 
 # The tests with real agents that take longest. Each has others of its kind in the lower tiers.
-LONG_ONLY := $(addprefix tests/,bench/paxbench_test.sh bench/peers_test.sh jobs/agent_test.sh jobs/manual_test.sh \
-	cluster/members_test cluster/spaces_test cluster/capacity_calls_test cluster/demo_test.sh)
+LONG_ONLY := $(BENCH_TESTS) $(addprefix tests/,jobs/agent_test.sh jobs/manual_test.sh cluster/members_test \
+	cluster/spaces_test cluster/capacity_calls_test cluster/demo_test.sh)
 SECOND_TIER = $(PLAIN) LEFT_OUT='$(FIRST_TIER) $(LONG_ONLY)'
 
 # All files passed the lint then. make check-long checks all again.
@@ -109,6 +109,7 @@ long-steps:
 	+@$(STEP) build $(PLAIN) ci-built suites-built $(CHECK_BUILD)/reserve_ids
 	+@$(STEP) 'source checks and quick suites' $(PLAIN) test
 	+@$(MAKE) -s long-waiting long-sleeping long-computing
+	+@$(STEP) benchmarks $(PLAIN) AGENT_JOBS=1 AGENT_TESTS='$(BENCH_TESTS)' cluster
 	+@$(STEP) 'quick suites with sanitizers' $(ASAN) suites
 	+@$(STEP) 'RHEL 8' $(PLAIN) test-rhel8
 	+@$(STEP) 'kills at each instruction' $(PLAIN) gate-step
@@ -120,7 +121,7 @@ long-steps:
 	+@$(STEP) 'mutants under storms' $(MAKE) -s storm-mutants
 
 long-waiting:
-	+@$(STEP) 'tests with real agents' $(PLAIN) AGENT_JOBS=2 cluster
+	+@$(STEP) 'tests with real agents' $(PLAIN) AGENT_JOBS=2 LEFT_OUT='$(BENCH_TESTS)' cluster
 	+@$(STEP) spaces $(PLAIN) spaces-long
 	+@$(STEP) examples $(PLAIN) examples
 

@@ -7,6 +7,8 @@ AGENT_SUITES := $(call tests_of,$(filter tests/cluster/%,$(TEST_SRC)))
 # These tests mostly wait, so several run side by side.
 AGENT_TESTS := $(foreach folder,bench jobs python cxx fortran recipes,$(wildcard tests/$(folder)/*_test.sh)) $(AGENT_SUITES) \
 	$(wildcard tests/cluster/*_test.sh) tests/examples/key_test.sh tests/examples/readme_test.sh
+# These poll on all cores. Beside other work, MPI's ranks need minutes to start.
+BENCH_TESTS := tests/bench/paxbench_test.sh tests/bench/peers_test.sh
 LEFT_OUT    ?=
 AGENT_JOBS  ?= 3
 CLUSTER_TESTS = $(filter-out $(LEFT_OUT) $(addprefix $(BUILD)/,$(LEFT_OUT)),$(AGENT_TESTS))
@@ -31,7 +33,7 @@ cluster: cluster-built ## part: every test with real agents
 # the next heartbeat. A test that reads a host's tables without catching up then fails most times, instead of seldom.
 .PHONY: cluster-held
 cluster-held: ## long: the tests with real agents that hold frames for 500 ms
-	+@$(MAKE) -s BUILD=build-held HOLD_MS=500 cluster
+	+@$(MAKE) -s BUILD=build-held HOLD_MS=500 LEFT_OUT='$(BENCH_TESTS)' cluster
 
 ifneq ($(HOLD_MS),)
 HOLD_HEADER := tools/paxshmd/agent/replication/replication.h
