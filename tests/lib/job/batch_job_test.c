@@ -6,6 +6,7 @@
 #include <spawn.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -114,10 +115,14 @@ Test(batch_job, a_job_of_flux_is_a_batch_job_only_in_the_instance_of_a_site)
 {
 	set_variables("FLUX_JOB_ID=fB FLUX_JOB_CC=1");
 	int broker = name_file("FLUX_URI", "local://");
+	struct stat root;
 
 	cr_assert_str_eq(job(), "- -");
-	if (fchown(broker, 1, 1) < 0)
+	if (fchown(broker, 1, 1) < 0) {
+		if (stat("/", &root) == 0 && root.st_uid == geteuid())
+			cr_skip_test("no file of another user in this user namespace");
 		setenv("FLUX_URI", "local:///", 1);
+	}
 	cr_assert_str_eq(job(), "fB fB array");
 }
 
