@@ -63,7 +63,7 @@ SECOND_TIER = $(PLAIN) LEFT_OUT='$(FIRST_TIER) $(LONG_ONLY)'
 # All files passed the lint then. make check-long checks all again.
 LAST_RELEASE := 90e24a91
 
-check-ci: ## first: make check, and all else that a change must pass, in about 18 minutes
+check-ci: ## first: make check, and all else that a change must pass, in about 20 minutes
 	@scripts/deps ci
 	+@$(PLAIN) check
 	+@$(call in_steps,ci-steps,$(CHECK_BUILD)/results)
@@ -100,7 +100,7 @@ ci-computing:
 
 # ---- make check-long ----
 
-check-long: ## long: every check in full, with the targets below, in about 90 minutes
+check-long: ## long: every check in full, with the targets below, in two to three hours
 	@scripts/deps ci
 	@rm -f $(CHECK_BUILD)/results
 	+@$(call in_steps,long-steps,$(CHECK_BUILD)/results)
