@@ -31,16 +31,20 @@ static void say_accept(struct paxos_stepping *s, uint16_t to, uint64_t slot)
 	paxos_attach(s, m, slot);
 }
 
+static void notify_commit(struct paxos_stepping *s, uint16_t to)
+{
+	struct paxos_message *m = paxos_say(s, to, PAXOS_BEAT);
+
+	m->ballot = s->p->ballot;
+	m->life = s->p->config.life;
+	m->flag = true;
+}
+
 static void tell_choice(struct paxos_stepping *s, uint64_t slot)
 {
 	paxos_attach(s, paxos_say(s, PAXOS_TO_OBSERVERS, PAXOS_LEARN), slot);
-	if (s->p->config.n_voters > 1 && s->p->config.n_voters != 3) { /* only three voters learn early */
-		struct paxos_message *m = paxos_say(s, PAXOS_TO_VOTERS, PAXOS_BEAT);
-
-		m->ballot = s->p->ballot;
-		m->life = s->p->config.life;
-		m->flag = true;
-	}
+	if (s->p->config.n_voters > 1 && s->p->config.n_voters != 3) /* only three voters learn early */
+		notify_commit(s, PAXOS_TO_VOTERS);
 }
 
 /* "A value is chosen when a majority of acceptors have accepted it" - in one ballot: this one. */
@@ -187,11 +191,17 @@ static void take_lease(struct paxos *p, uint64_t since_ns)
 	p->lease_until_ns = since_ns + paxos_less_drift(p->config.leader_lease_ns, p->config.drift_ppm);
 }
 
-/* What was accepted in another ballot than the present one is counted nowhere. */
+/* What was accepted in another ballot than the present one is counted nowhere. One of three voters does not learn early
+ * if it lacked the previous slot or had another list of voters. It would then lag until the next heartbeat. */
 void paxos_on_accepted(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
-	if (s->p->role == PAXOS_LEADING && m->ballot == s->p->ballot)
-		count(s, m->slot, 1u << paxos_voter(s->p, from));
+	struct paxos *p = s->p;
+
+	if (p->role != PAXOS_LEADING || m->ballot != p->ballot)
+		return;
+	count(s, m->slot, 1u << paxos_voter(p, from));
+	if (p->config.n_voters == 3 && m->chosen < m->slot)
+		notify_commit(s, from);
 }
 
 void paxos_on_beaten(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)

@@ -60,9 +60,11 @@ Test(leader, chosen_moves_without_gaps)
 Test(leader, observers_are_taught_each_choice)
 {
 	struct core *c = leader_of(3);
+	struct paxos_message learnt_early = ACCEPTED(c->p.ballot, 2);
 
+	learnt_early.chosen = 2;
 	core_propose(c, "a");
-	core_hear(c, 2, ACCEPTED(c->p.ballot, 2));
+	core_hear(c, 2, learnt_early);
 	const struct paxos_send *taught = core_said(c, PAXOS_LEARN, 0);
 	cr_assert_eq(taught->to, PAXOS_TO_OBSERVERS);
 	cr_assert_eq(taught->message.chosen, 2);
@@ -70,6 +72,22 @@ Test(leader, observers_are_taught_each_choice)
 	cr_assert_null(core_said(c, PAXOS_BEAT, 0), "voters in a list of three know already");
 	core_hear(c, 3, ACCEPTED(c->p.ballot, 2));
 	cr_assert_null(core_said(c, PAXOS_LEARN, 0), "once");
+}
+
+Test(leader, one_of_three_voters_that_did_not_learn_early_is_notified)
+{
+	struct core *c = leader_of(3);
+
+	core_propose(c, "a");
+	for (uint16_t host = 2; host <= 3; host++) { /* the answer of host 3 is not needed for the choice */
+		core_hear(c, host, ACCEPTED(c->p.ballot, 2));
+		const struct paxos_send *news = core_said(c, PAXOS_BEAT, 0);
+
+		cr_assert_not_null(news);
+		cr_assert_eq(news->to, host);
+		cr_assert_eq(news->message.chosen, 2);
+		cr_assert(news->message.flag, "it need not answer");
+	}
 }
 
 static void expect_news_of_a_choice(uint16_t voters)
