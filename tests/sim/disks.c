@@ -164,6 +164,8 @@ void disk_write(struct sim *s, struct host *h, const struct agent_action *a)
 		finish_write(s, d);
 	trace(s, "host %u: writes its record: era %u, list %llx", h->id, a->era,
 	      (unsigned long long)a->voters->version);
+	if (state_of(h)->votes && a->era > era_of(agent_paxos(h->agent)->memory->promised))
+		s->disks.reserved_era = MAX(s->disks.reserved_era, a->era);
 	d->written = (struct agent_era_file){ .era = a->era, .history = a->history, .voters = *a->voters };
 	d->writes = true;
 	d->writer = h->lives;
@@ -375,18 +377,19 @@ static bool voters_remember(const struct sim *s, const struct host *h, uint32_t 
 	return true;
 }
 
-/* It could help to begin the latest era once more, or with an earlier list. */
+/* It could help to begin the latest era once more, or one whose tokens were reserved, or one with an earlier list. */
 static bool is_behind(const struct sim *s, const struct host *h)
 {
 	const struct agent_era_file *r = &h->disk.record;
 	const struct agent_state_header *p = state_of(h);
+	uint32_t era = MAX(latest_era(s), s->disks.reserved_era);
 
 	/* it is about to write a record of the first era */
 	if (h->id == s->plan.founder && !r->exists && !r->is_hidden)
 		return true;
-	if (p && p->era_voted != NEVER && (p->era_voted < latest_era(s) || p->voters.version < s->disks.version))
+	if (p && p->era_voted != NEVER && (p->era_voted < era || p->voters.version < s->disks.version))
 		return true;
-	return r->exists && (r->era < latest_era(s) || r->voters.version < s->disks.version);
+	return r->exists && (r->era < era || r->voters.version < s->disks.version);
 }
 
 static bool is_minority_behind(const struct sim *s, const struct host *h, const struct voter_list *l)

@@ -44,6 +44,8 @@ struct disks {
 	bool some_lost;       /* a disk was, or its record */
 	bool founder_is_lost; /* it began to vote, and lost its state before it had a record */
 
+	uint32_t reserved_era; /* the latest one whose tokens a voter has begun to reserve */
+
 	uint64_t history;           /* with which the last era began */
 	bool history_is_kept;       /* a majority of the voters has had it on disk */
 	bool founding_is_forgotten; /* before that, an era began with another one */
