@@ -45,8 +45,10 @@ $(BUILD)/held/$(HOLD_HEADER): $(HOLD_HEADER)
 	! cmp -s $< $@.new && mv $@.new $@
 endif
 
+# The thousand callers run alone: beside them, an agent of another test has stood still for most of its lease.
 names-long: all $(BUILD)/tests/cluster/name_stress_test ## long: names under 10,000 kills, 1,000 callers and ten minutes of failed starts
-	@NAMES_LONG=1 $(BUILD)/tests/cluster/name_stress_test --jobs 4
+	@NAMES_LONG=1 $(BUILD)/tests/cluster/name_stress_test --filter '*many_callers*'
+	@NAMES_LONG=1 $(BUILD)/tests/cluster/name_stress_test --filter '!(*many_callers*)' --jobs 3
 
 spaces-long: all $(BUILD)/tests/cluster/space_generations_test ## long: spaces while voters lose their disks or are replaced
 	@SPACES_LONG=1 $(BUILD)/tests/cluster/space_generations_test --jobs 4
