@@ -100,7 +100,7 @@ ci-computing:
 
 # ---- make check-long ----
 
-check-long: ## long: every check in full, with the targets below, in two to three hours
+check-long: ## long: every check in full, with the targets below, in about three hours
 	@scripts/deps ci
 	@rm -f $(CHECK_BUILD)/results
 	+@$(call in_steps,long-steps,$(CHECK_BUILD)/results)
