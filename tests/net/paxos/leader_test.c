@@ -74,6 +74,16 @@ Test(leader, observers_are_taught_each_choice)
 	cr_assert_null(core_said(c, PAXOS_LEARN, 0), "once");
 }
 
+static void expect_commit_notification(struct core *c, uint16_t to)
+{
+	const struct paxos_send *news = core_said(c, PAXOS_BEAT, 0);
+
+	cr_assert_not_null(news);
+	cr_assert_eq(news->to, to);
+	cr_assert_eq(news->message.chosen, 2);
+	cr_assert(news->message.flag, "it wants no answer");
+}
+
 Test(leader, one_of_three_voters_that_did_not_learn_early_is_notified)
 {
 	struct core *c = leader_of(3);
@@ -81,12 +91,7 @@ Test(leader, one_of_three_voters_that_did_not_learn_early_is_notified)
 	core_propose(c, "a");
 	for (uint16_t host = 2; host <= 3; host++) { /* the answer of host 3 is not needed for the choice */
 		core_hear(c, host, ACCEPTED(c->p.ballot, 2));
-		const struct paxos_send *news = core_said(c, PAXOS_BEAT, 0);
-
-		cr_assert_not_null(news);
-		cr_assert_eq(news->to, host);
-		cr_assert_eq(news->message.chosen, 2);
-		cr_assert(news->message.flag, "it need not answer");
+		expect_commit_notification(c, host);
 	}
 }
 
@@ -97,11 +102,7 @@ static void expect_news_of_a_choice(uint16_t voters)
 	core_propose(c, "a");
 	for (uint16_t host = 2; host <= voters / 2 + 1; host++)
 		core_hear(c, host, ACCEPTED(c->p.ballot, 2));
-	const struct paxos_send *news = core_said(c, PAXOS_BEAT, 0);
-	cr_assert_not_null(news);
-	cr_assert_eq(news->to, PAXOS_TO_VOTERS);
-	cr_assert_eq(news->message.chosen, 2);
-	cr_assert(news->message.flag, "and need not answer");
+	expect_commit_notification(c, PAXOS_TO_VOTERS);
 }
 
 Test(leader, more_than_three_voters_hear_of_a_choice_at_once)
