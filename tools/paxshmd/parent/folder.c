@@ -14,6 +14,7 @@
 #include "lib/job/array_warning.h"
 #include "lib/job/job_agents.h"
 #include "lib/job/job_names.h"
+#include "lib/job/voter_failure.h"
 #include "tools/paxshmd/config/config.h"
 
 #define TRIES 10
@@ -48,6 +49,7 @@ void job_folder_remove(const char *path, int fd)
 			return;
 	}
 	unlinkat(fd, ARRAY_WARNING_FILE, 0);
+	unlinkat(fd, VOTER_FAILURE_FILE, 0);
 	unlinkat(fd, JOB_LABEL, 0);
 	unlinkat(fd, JOB_SOCKET, 0);
 	unlinkat(fd, JOB_SOCKET ".lock", 0);

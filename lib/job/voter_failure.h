@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * voter_failure: why a job cannot run its pool's voter. The job's `paxshmd --job` notes the reason in a file beside the
+ * agent's socket while the pool has no voter, and the job's programs read it there.
+ *
+ * A directory that is only slow, or does not answer, is no such reason: a wait can still end well.
+ */
+#ifndef PAXSHM_LIB_JOB_VOTER_FAILURE_H
+#define PAXSHM_LIB_JOB_VOTER_FAILURE_H
+
+#include <stdbool.h>
+
+#define VOTER_FAILURE_FILE "voter-failure"
+#define VOTER_FAILURE_BYTES 1024u /* with the NUL */
+
+/* "" withdraws the reason. The first call allocates the file, so later ones work on a full file system. */
+void voter_failure_write(const char *socket, const char *reason);
+
+/* False: the job has noted no reason, or `socket` is not that of a pool's agent. */
+bool voter_failure_read(const char *socket, char ret[VOTER_FAILURE_BYTES]);
+
+#endif
