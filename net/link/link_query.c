@@ -191,6 +191,7 @@ static void plan(struct run *r, struct link_query_host *host, int64_t begin_ms)
 {
 	host->reached = (union address){ 0 };
 	host->reason[0] = '\0';
+	host->is_silent = false;
 	for (unsigned i = 0; i < addresses_count(host->addresses); i++)
 		r->attempts[r->n++] = (struct attempt){ .host = host,
 							.address = &host->addresses[i],
@@ -211,9 +212,11 @@ int link_query_run(const struct link_query *q)
 		return rc;
 	while (r.result < 0 && now_ms() < until_ms && turn(&r, until_ms))
 		;
-	for (unsigned i = 0; i < r.n; i++)
-		if (r.attempts[i].state != OVER)
-			fail(&r, &r.attempts[i], "no answer");
+	for (struct attempt *a = r.attempts; a < r.attempts + r.n; a++) {
+		a->host->is_silent |= a->state == ASKING;
+		if (a->state != OVER)
+			fail(&r, a, "no answer");
+	}
 	tls_context_close(r.tls_context);
 	return r.result;
 }

@@ -20,6 +20,7 @@ struct link_query_host {
 	/* Results. */
 	union address reached;       /* where the host has answered; none: it has not */
 	char reason[TLS_REASON_MAX]; /* why not */
+	bool is_silent;              /* its machine has taken a connection, which was still open at the end */
 };
 
 /* Returns true if this frame is the answer that the caller waits for. */

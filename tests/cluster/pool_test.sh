@@ -149,7 +149,7 @@ a_faulty_journal_is_never_a_new_start() {
 	printf 'half a batch' >>"$file"
 	[ "$(on n1 paxctl job --join damaged -- paxctl count next)" = 3 ] || fail 'a torn last batch loses the counter'
 	rm "$HOME"/.paxshm/damaged/data.*/owner/*
-	refuses 125 "cannot acquire the pool's file" n1 paxctl job --join damaged -- true
+	refuses 125 "the pool's file in .* is missing" n1 paxctl job --join damaged -- true
 	rm "$HOME"/.paxshm/damaged/roster.*
 	refuses 69 'roster.* are gone' n1 env PAXSHM_POOL=damaged setsid -w paxctl lock k -- true
 }
@@ -352,8 +352,8 @@ faulty_files_are_refused() {
 	stop h1.faulty
 	for path in "$folder" "$folder/roster.2"; do
 		chmod g+r "$path"
-		refuses 125 "other users have access to $path," n1 paxctl job --join faulty -- true
-		refuses 1 "chmod go= $path," h1 paxctl serve faulty
+		refuses 125 "other users can read $path," n1 paxctl job --join faulty -- true
+		refuses 1 "chmod -R go= $folder," h1 paxctl serve faulty
 		chmod go= "$path"
 	done
 	sed -i '$d' "$folder/roster.2"

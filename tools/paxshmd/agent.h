@@ -311,6 +311,9 @@ int agent_journal_read(struct agent *a, struct journal_reader *r);
 /* Fills `b` with what must be on disk before the actions of the last step: at offset 0 with the whole state, and else
  * with what has changed since the last call. False: that does not fit, so a new journal must begin. */
 bool agent_journal_write(struct agent *a, struct journal_batch *b);
-uint64_t agent_journal_room(const struct agent *a); /* bytes in which the whole state always fits */
+uint64_t agent_journal_room(const struct agent *a);            /* bytes in which the whole state always fits */
+void agent_journal_written(struct agent *a, uint64_t took_ns); /* a batch that was not empty is on disk */
+/* For so long the voter was not allowed to answer, so no host could renew its lease. */
+void agent_journal_waited(struct agent *a, uint64_t ns);
 
 #endif

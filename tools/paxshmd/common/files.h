@@ -3,6 +3,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_COMMON_FILES_H
 #define PAXSHM_TOOLS_PAXSHMD_COMMON_FILES_H
 
+#include <errno.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -34,6 +35,12 @@ bool files_are_in_memory(const char *path);
 
 /* A hash of the first 64 bytes of a file; 0: it cannot be read. */
 uint64_t files_hash(const char *path);
+
+/* The file system or the quota has no room for another block, or for another file. */
+static inline bool files_lack_space(int error)
+{
+	return error == -ENOSPC || error == -EDQUOT;
+}
 
 static inline void fd_close(int *fd)
 {

@@ -8,7 +8,7 @@
 
 #include "tools/paxshmd/config/config.h"
 
-/* From the owner, after each rename of the owner file. The first one starts the agent. */
+/* From the owner, for each new limit. The first one starts the agent. */
 struct journal_grant {
 	uint64_t limit_ns; /* CLOCK_BOOTTIME: no successor reads the journal before */
 	uint64_t count;    /* of the owner file; no other voter gets it, so it can number a new journal */
@@ -17,7 +17,7 @@ struct journal_grant {
 	char directory[CONFIG_PATH];
 };
 
-/* From the agent: it has synced this journal up to this slot; or it has failed, and ends. */
+/* From the agent: it has synced this journal up to this slot; or it has failed, and ends; or, with zeros, it runs. */
 struct journal_report {
 	uint64_t journal, slot;
 	int error;

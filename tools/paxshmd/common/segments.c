@@ -10,6 +10,7 @@
 #include "lib/base/base.h"
 #include "lib/job/advice.h"
 #include "shm/segment.h"
+#include "shm/snapshot/snapshot.h"
 #include "tools/paxshmd/common/log.h"
 
 #define MB (1000u * 1000u)
@@ -93,6 +94,16 @@ static uint64_t sum(const struct wanted all[AGENT_SEGMENTS])
 	return bytes;
 }
 
+/* A pool's voter has no programs, so it fills only the tables and the log. */
+static uint64_t memory_needed(const struct config *c, const struct wanted all[AGENT_SEGMENTS])
+{
+	struct agent_limits limits = config_limits(c);
+
+	if (!c->is_open || c->hosts[c->self].role != HOST_VOTER)
+		return sum(all);
+	return snapshot_room_max(&limits.capacity) + (uint64_t)limits.log_slots * limits.value_max;
+}
+
 static int measure_and_check(const struct config *c, struct wanted all[AGENT_SEGMENTS], char *why)
 {
 	struct cgroup_memory group;
@@ -104,7 +115,7 @@ static int measure_and_check(const struct config *c, struct wanted all[AGENT_SEG
 	cgroup_memory("/proc/self", &group);
 	rc = check_address_space(sum(all), why);
 	if (!rc)
-		rc = segments_fits(&group, sum(all), why);
+		rc = segments_fits(&group, memory_needed(c, all), why);
 	for (unsigned i = 0; i < AGENT_SEGMENTS && !rc; i++)
 		rc = check_file_size(all[order[i]].name, all[order[i]].size, all[order[i]].settings, why);
 	return rc;

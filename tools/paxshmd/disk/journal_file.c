@@ -82,8 +82,8 @@ int journal_file_read(const char *directory, uint64_t journal, void **ret_bytes,
 	return rc;
 }
 
-/* Returns the highest number. */
-static uint64_t remove_below(const char *directory, uint64_t journal)
+/* Returns the highest number below `journal`. */
+static uint64_t visit_below(const char *directory, uint64_t journal, bool removes)
 {
 	DIR *dir = opendir(directory);
 	uint64_t latest = 0;
@@ -95,22 +95,23 @@ static uint64_t remove_below(const char *directory, uint64_t journal)
 			continue;
 		uint64_t number = strtoull(entry->d_name + strlen(PREFIX), NULL, 10);
 
-		latest = MAX(latest, number);
 		if (number < journal)
+			latest = MAX(latest, number);
+		if (number < journal && removes)
 			unlinkat(dirfd(dir), entry->d_name, 0);
 	}
 	closedir(dir);
 	return latest;
 }
 
-uint64_t journal_file_latest(const char *directory)
+uint64_t journal_file_latest(const char *directory, uint64_t below)
 {
-	return remove_below(directory, 0);
+	return visit_below(directory, below, false);
 }
 
 void journal_file_remove_earlier(const char *directory, uint64_t journal)
 {
-	(void)remove_below(directory, journal);
+	(void)visit_below(directory, journal, true);
 }
 
 /* ---- space ---- */
@@ -147,5 +148,13 @@ bool journal_file_free_space(const char *directory, int error)
 {
 	char path[PATH_MAX];
 
-	return (error == -ENOSPC || error == -EDQUOT) && !unlink(reserve_path(directory, path));
+	return files_lack_space(error) && !unlink(reserve_path(directory, path));
+}
+
+void journal_file_refresh(const char *directory, uint64_t journal)
+{
+	char path[PATH_MAX];
+
+	utimensat(AT_FDCWD, journal_file_path(directory, journal, path), NULL, 0);
+	utimensat(AT_FDCWD, reserve_path(directory, path), NULL, 0);
 }

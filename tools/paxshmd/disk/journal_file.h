@@ -23,12 +23,16 @@ int journal_file_append(int fd, const struct journal_batch *b);
 /* Reads all that any host has synced. The caller frees *ret_bytes. */
 int journal_file_read(const char *directory, uint64_t journal, void **ret_bytes, size_t *ret_len);
 
-uint64_t journal_file_latest(const char *directory); /* the highest number; 0: there is none */
+uint64_t journal_file_latest(const char *directory,
+			     uint64_t below); /* the highest number below that; 0: there is none */
 void journal_file_remove_earlier(const char *directory, uint64_t journal);
 
 /* The file `reserve` keeps some space free, so that a full quota does not stop a pool at once. */
 void journal_file_reserve_space(const char *directory);
 /* If `error` is a lack of space, removes that file. True: try again. */
 bool journal_file_free_space(const char *directory, int error);
+
+/* Marks the journal and the reserve as used now, because sites purge old files. An idle pool writes neither. */
+void journal_file_refresh(const char *directory, uint64_t journal);
 
 #endif

@@ -94,6 +94,7 @@ bool journal_writer_begin(struct journal_writer *w, struct agent *a)
 static int begin_journal(struct journal_writer *w, struct agent *a)
 {
 	fd_close(&w->fd);
+	send_report(w, &(struct journal_report){ 0 }); /* a sign of life: two syncs follow */
 	w->batch.journal = w->grant.count;
 	w->batch.offset = 0;
 	ASSERT(agent_journal_write(a, &w->batch));
@@ -102,7 +103,7 @@ static int begin_journal(struct journal_writer *w, struct agent *a)
 	return MIN(w->fd, 0);
 }
 
-static int write_step(struct journal_writer *w, struct agent *a)
+static int write_step(struct journal_writer *w, struct agent *a, uint64_t begun_ns)
 {
 	int rc;
 
@@ -119,28 +120,18 @@ static int write_step(struct journal_writer *w, struct agent *a)
 	}
 	if (rc)
 		return rc;
+	agent_journal_written(a, sys_boot_ns() - begun_ns);
 	w->batch.offset += w->batch.w.len;
 	w->slot = agent_paxos(a)->memory->chosen;
 	return 0;
 }
 
-bool journal_writer_commit(struct journal_writer *w, struct agent *a)
+static bool await_grant(struct journal_writer *w)
 {
-	int rc = write_step(w, a);
-	bool is_named = w->grant.journal == w->batch.journal;
+	bool is_removed = w->grant.journal == w->batch.journal;
 
-	if (rc) {
-		struct journal_report report = { .error = rc };
-
-		because(report.why, rc, "cannot write the pool's journal in %s: %s%s", w->grant.directory,
-			strerror(-rc),
-			rc == -ENOSPC || rc == -EDQUOT ? "; free a few megabytes there, and the pool continues" : "");
-		return report_failure(w, &report);
-	}
-	if (journal_grant_allows(&w->grant, w->batch.journal, sys_boot_ns()))
-		return true;
 	report_slot(w);
-	for (bool is_removed = is_named; receive_grant(w);) {
+	while (receive_grant(w)) {
 		if (!is_removed && w->grant.journal == w->batch.journal) {
 			journal_file_remove_earlier(w->grant.directory, w->batch.journal);
 			is_removed = true;
@@ -151,9 +142,33 @@ bool journal_writer_commit(struct journal_writer *w, struct agent *a)
 	return false;
 }
 
+bool journal_writer_commit(struct journal_writer *w, struct agent *a)
+{
+	bool is_first = !w->batch.journal;
+	uint64_t begun_ns = sys_boot_ns(), written_ns;
+	int rc = write_step(w, a, begun_ns);
+
+	if (rc) {
+		struct journal_report report = { .error = rc };
+
+		because(report.why, rc, "cannot write the pool's journal in %s: %s%s", w->grant.directory,
+			strerror(-rc),
+			files_lack_space(rc) ? "; free a few files and megabytes there, and the pool continues" : "");
+		return report_failure(w, &report);
+	}
+	written_ns = sys_boot_ns();
+	if (journal_grant_allows(&w->grant, w->batch.journal, written_ns))
+		return true;
+	if (!await_grant(w))
+		return false;
+	/* Later writes count against silent hosts, or a busy voter would never declare a host down. */
+	agent_journal_waited(a, sys_boot_ns() - (is_first ? begun_ns : written_ns));
+	return true;
+}
+
 /* Nothing of the last step is announced, so it needs no limit. It may add notes of leases. */
 void journal_writer_end(struct journal_writer *w, struct agent *a)
 {
-	if (w->grant.journal == w->batch.journal && !write_step(w, a))
+	if (w->grant.journal == w->batch.journal && !write_step(w, a, sys_boot_ns()))
 		report_slot(w);
 }

@@ -131,6 +131,14 @@ static void tell(void *context, const char *text)
 		channel_write(&j->channel, JOB_NOTICE, "%s", text);
 }
 
+/* A launcher such as ssh passes no job's id on, so a job is also known by its several nodes. */
+static enum pool_priority priority_in_pool(const struct job_settings *s)
+{
+	if (batch_job_id() || s->nodes > 1)
+		return POOL_JOB;
+	return s->join_mode == JOIN_LOOKS ? POOL_READER : POOL_PROGRAM;
+}
+
 /* The keeper is started from wait_ms(), when the cluster has answered. */
 static int begin_joining(struct job *j, char *why)
 {
@@ -145,10 +153,12 @@ static int begin_joining(struct job *j, char *why)
 		.listen = where_to_listen(&j->settings),
 		.timeout_ns = timeout_ns - MIN(timeout_ns / 4, EXPLAIN_NS),
 		.mode = j->settings.join_mode,
+		.priority = priority_in_pool(&j->settings),
 		.tell = tell,
 		.context = j,
 	};
 	j->joined = &joined;
+	joined_job_begin(&joined);
 	j->config.may_be_killed = 1;
 	j->config.keep_ms = JOINED_KEEP_MS;
 	return key_file_check_tls(why);
@@ -269,8 +279,6 @@ static int serve(struct job *j, char *why)
 {
 	int rc = 0;
 
-	if (j->joined)
-		j->joined->was_registered = true;
 	keeper_child_close_session(&j->keeper);
 	channel_write(&j->channel, "ready", !j->joined && job_folder_has_rival(&j->settings) ? JOB_NOT_ALONE : NULL);
 	j->is_ready = true;

@@ -155,6 +155,35 @@ static int add(struct interfaces *s, struct interface i, const struct interface_
 	return 0;
 }
 
+/* As ib0 and ib1, or ibp12s0 and ibp18s0. */
+static bool is_same_kind(const struct interface *a, const struct interface *b)
+{
+	size_t len = strcspn(a->name, "0123456789");
+
+	return a->rank == b->rank && a->address.any.sa_family == b->address.any.sa_family &&
+	       len == strcspn(b->name, "0123456789") && !strncmp(a->name, b->name, len);
+}
+
+/* Drops the last interface of the most frequent kind, because another node may have only a network of another kind. */
+static void drop_one(struct interfaces *s)
+{
+	unsigned worst = 0, most = 0;
+
+	for (unsigned i = 0; i < s->n; i++) {
+		unsigned earlier = 0;
+
+		for (unsigned k = 0; k < i; k++)
+			earlier += is_same_kind(&s->at[k], &s->at[i]);
+		worst = earlier >= most ? i : worst;
+		most = MAX(most, earlier);
+	}
+	close(s->fd[worst]);
+	for (s->n--; worst < s->n; worst++) {
+		s->at[worst] = s->at[worst + 1];
+		s->fd[worst] = s->fd[worst + 1];
+	}
+}
+
 static int explain(int rc, const struct interface_choice *choice, char *why)
 {
 	if (rc && choice->first_port)
@@ -184,10 +213,14 @@ int interfaces_listen(struct interfaces *ret, const struct interface_choice *cho
 	if (choice->name[0] || address_size(&choice->only) || gethostname(host, sizeof(host) - 1) ||
 	    getaddrinfo(host, NULL, &(struct addrinfo){ .ai_socktype = SOCK_STREAM }, &of_host_name))
 		of_host_name = NULL;
-	for (unsigned rank = 0; rank <= INTERFACE_OTHER; rank++)
-		for (const struct ifaddrs *a = all; a && ret->n < INTERFACES_MAX; a = a->ifa_next)
+	for (unsigned rank = 0; rank <= INTERFACE_OTHER; rank++) {
+		for (const struct ifaddrs *a = all; a; a = a->ifa_next) {
 			if (is_usable(a, choice) && rank_of(a, of_host_name) == rank)
 				rc = add(ret, describe(a, of_host_name), choice);
+			if (ret->n > (choice->most ? choice->most : INTERFACES_MAX))
+				drop_one(ret);
+		}
+	}
 	if (of_host_name)
 		freeaddrinfo(of_host_name);
 	freeifaddrs(all);

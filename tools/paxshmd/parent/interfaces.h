@@ -27,15 +27,17 @@ struct interface_choice {
 	char name[IF_NAMESIZE];         /* "": all but loopback */
 	union address only;             /* if it is one: this address, whatever the name is */
 	uint16_t first_port, last_port; /* 0: the kernel chooses */
+	unsigned most;                  /* addresses; 0: INTERFACES_MAX */
 };
 
 struct interfaces {
 	unsigned n;
-	struct interface at[INTERFACES_MAX];
-	int fd[INTERFACES_MAX];
+	struct interface at[INTERFACES_MAX + 1]; /* the last is only used while they are chosen */
+	int fd[INTERFACES_MAX + 1];
 };
 
-/* 0, with at least one interface; or -errno with none, explained in why[CONFIG_WHY]. */
+/* Of too many addresses, it keeps some of each kind of network.
+ * 0, with at least one interface; or -errno with none, explained in why[CONFIG_WHY]. */
 int interfaces_listen(struct interfaces *ret, const struct interface_choice *choice, char *why);
 
 /* The address from which this node connects to `peer`; none, if there is no route. Sends nothing. */

@@ -18,6 +18,7 @@
 
 #define XFS_TYPE 0x58465342u /* statfs(2); old headers lack it, and ZFS is not in the kernel */
 #define ZFS_TYPE 0x2fc12fc1u
+#define JOURNAL_WORDS (JOURNAL_OVERHEAD / sizeof(uint64_t))
 #define PLACEHOLDER "127.0.0.1:9" /* a roster needs an address. No host uses it before `founded` */
 
 bool pool_would_be_local(const char *folder)
@@ -34,22 +35,27 @@ bool pool_would_be_local(const char *folder)
 
 /* ---- the directory and the roster ---- */
 
-static int prepare_data(const char *data, const struct era_entry *first, char *why)
+/* The first journal of a pool whose tables are empty. */
+static struct journal_batch empty_journal(uint64_t bytes[JOURNAL_WORDS], const struct era_entry *first)
 {
-	const struct owner_name name = { .count = 1, .journal = 1 };
-	uint64_t bytes[JOURNAL_OVERHEAD / sizeof(uint64_t)];
-	struct journal_batch batch = { .w = writer_on(bytes, sizeof(bytes)), .journal = name.journal };
-	int rc = files_make_directory(data, 0700, why);
+	struct journal_batch batch = { .w = writer_on(bytes, JOURNAL_OVERHEAD), .journal = 1 };
 
-	if (rc)
-		return rc;
 	journal_batch_begin(&batch);
 	journal_batch_add(
 		&batch, &(struct journal_record){ .kind = JOURNAL_ERA, .slot = first->era, .ballot = first->history });
 	journal_batch_end(&batch, 0);
-	rc = owner_file_create(data, &name);
+	return batch;
+}
+
+static int prepare_data(const char *data, const struct journal_batch *first, char *why)
+{
+	int rc = files_make_directory(data, 0700, why);
+
+	if (rc)
+		return rc;
+	rc = owner_file_create(data, &(struct owner_name){ .count = first->journal, .journal = first->journal });
 	if (!rc)
-		rc = journal_file_create(data, &batch);
+		rc = journal_file_create(data, first);
 	if (rc < 0)
 		return because(why, rc, "cannot create the pool's files in %s: %s", data, strerror(-rc));
 	close(rc);
@@ -74,7 +80,7 @@ static void name_cluster(const char *folder, uint64_t state, char ret[NAME_BYTES
 }
 
 /* `next` has the settings. Without a cluster's name it gets a new one, and a new key. */
-static int commit(const char *folder, struct roster *r, struct roster next, const struct era_entry *first, char *why)
+static int commit(const char *folder, struct roster *r, struct roster next, struct journal_batch first, char *why)
 {
 	union address addresses[ADDRESSES_MAX] = { 0 };
 	char data[CONFIG_PATH], ignored[CONFIG_WHY];
@@ -93,7 +99,7 @@ static int commit(const char *folder, struct roster *r, struct roster next, cons
 	roster_set_voter(&next, state, addresses);
 	next.is_founded = false;
 	roster_file_data_path(folder, state, data);
-	rc = prepare_data(data, first, why);
+	rc = prepare_data(data, &first, why);
 	if (rc) {
 		remove_data(folder, state);
 		return rc;
@@ -128,7 +134,7 @@ static bool has_used_journal(const char *folder)
 	for (const struct dirent *entry; dir && !has && (entry = readdir(dir));) {
 		snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
 		has = !strncmp(entry->d_name, ROSTER_DATA_PREFIX, strlen(ROSTER_DATA_PREFIX)) &&
-		      journal_file_latest(path) > 1;
+		      journal_file_latest(path, UINT64_MAX) > 1;
 	}
 	if (dir)
 		closedir(dir);
@@ -152,7 +158,56 @@ int pool_create(const char *folder, struct roster *r, const struct pool_settings
 		next.wait_s = MAX(earlier.lease_s + OWNERSHIP_NOTICE_S, wait_for(&earlier));
 	else if (settings->is_forced)
 		next.wait_s = next.lease_s + OWNERSHIP_NOTICE_S;
-	return commit(folder, r, next, &(struct era_entry){ 0 }, why);
+	return commit(folder, r, next, empty_journal((uint64_t[JOURNAL_WORDS]){ 0 }, &(struct era_entry){ 0 }), why);
+}
+
+/* ---- a pool without an owner file ---- */
+
+/* A voter that was killed while it began a journal has left that one incomplete, and has announced nothing from it. */
+static int read_newest_journal(const char *data, struct journal_batch *ret, char *why)
+{
+	struct journal_reader reader;
+	void *bytes;
+	size_t len;
+
+	for (uint64_t journal = UINT64_MAX; (journal = journal_file_latest(data, journal)); free(bytes)) {
+		int rc = journal_file_read(data, journal, &bytes, &len);
+
+		if (rc)
+			return because(why, rc, "cannot read the pool's journal in %s: %s", data, strerror(-rc));
+		if (journal_reader_begin(&reader, journal, bytes, len) == -EBADMSG)
+			continue;
+		*ret = (struct journal_batch){ .w = writer_on(bytes, len), .journal = journal };
+		ret->w.len = len;
+		return 0;
+	}
+	return because(why, -ENOENT, "%s has no complete journal; without --keep-values, " ADVICE_FORCE, data);
+}
+
+/* The old voter writes until its limit has passed. A listing during a rename may show no name, so there are two. */
+int pool_restore(const char *folder, struct roster *r, char *why)
+{
+	struct roster next = { .locks = r->locks, .lease_s = r->lease_s, .wait_s = wait_for(r) };
+	struct journal_batch journal = { 0 };
+	char data[CONFIG_PATH];
+	int rc;
+
+	roster_file_data_path(folder, r->servers[0].state, data);
+	for (unsigned n = 0; n < 2; n++) {
+		sleep(n * OWNERSHIP_NOTICE_S);
+		rc = owner_file_list(data, &(struct owner_name){ 0 });
+		if (!rc)
+			return because(why, -EINVAL,
+				       "the pool %s has its owner file, so leave --force --keep-values out",
+				       pool_name(folder));
+		if (rc != -EAGAIN && rc != -ENOENT)
+			return because(why, rc, "cannot read %s/owner: %s", data, strerror(-rc));
+	}
+	rc = read_newest_journal(data, &journal, why);
+	if (!rc)
+		rc = commit(folder, r, next, journal, why);
+	free(journal.w.bytes);
+	return rc;
 }
 
 /* ---- a pool of release 0.3.0. Compatibility: stays, for stored files. ---- */
@@ -222,5 +277,5 @@ int pool_convert(const char *folder, struct roster *r, uint32_t least_lease_s, c
 		next.lease_s = least_lease_s;
 		next.cluster[0] = '\0'; /* no running agent can change its lease */
 	}
-	return rc ? rc : commit(folder, r, next, &first, why);
+	return rc ? rc : commit(folder, r, next, empty_journal((uint64_t[JOURNAL_WORDS]){ 0 }, &first), why);
 }

@@ -37,6 +37,12 @@ static int explain_unreachable(const struct join *j, const struct link_query_hos
 	const char *name = pool_name(j->folder), *reason = "";
 	char voters[JOIN_HOSTS_TEXT];
 
+	if (roster_has_journal(&j->roster) && (hosts[0].is_silent || address_size(&hosts[0].reached)))
+		return because(
+			why, -ETIMEDOUT,
+			"the voter of the pool %s on %s does not answer in time; its node or the pool's directory "
+			"may be overloaded: try again, or raise PAXSHM_JOB_TIMEOUT or --timeout",
+			name, join_voter_hosts(&j->roster, voters));
 	for (unsigned i = j->roster.n_servers; i--;)
 		if (j->roster.servers[i].is_voter && !address_size(&hosts[i].reached))
 			reason = hosts[i].reason;

@@ -23,7 +23,8 @@ struct join {
 
 /* Asks once, for a name like `name`. Returns 0 or -errno, explained in why[CONFIG_WHY]. These may pass:
  *
- *   -EHOSTUNREACH   no leader has answered within `wait_ms`
+ *   -EHOSTUNREACH   no leader can be reached
+ *   -ETIMEDOUT      the voter can, but has not answered within `wait_ms`
  *   -EINPROGRESS    the pool has had no voter yet
  *   -EUSERS         it is full
  */

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxshmd/pool/joined_job.h"
 
-#include <errno.h>
 #include <poll.h>
 #include <sys/wait.h>
 
 #include "lib/core/session.h"
 #include "lib/job/batch_job.h"
+#include "lib/job/voter_failure.h"
+#include "lib/process/fork.h"
 #include "shm/state/host_table.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/agent.h"
@@ -14,47 +15,26 @@
 #include "tools/paxshmd/pool/create.h"
 #include "tools/paxshmd/pool/member.h"
 #include "tools/paxshmd/pool/roster_file.h"
+#include "tools/paxshmd/pool/voter.h"
 
-#define TICK_NS (100 * NS_PER_MS) /* a tick reads only shared memory */
-#define QUICK_TICK_NS (10 * NS_PER_MS)
-#define PAUSE_MAX_NS (2 * NS_PER_S)
-#define READ_RARELY_NS (30 * NS_PER_S)
-#define ABSENT_NS (5 * NS_PER_S)      /* for a pool that is just being created */
-#define UNANSWERED_NS (15 * NS_PER_S) /* far longer than a change of voter */
-#define QUERY_MIN_MS 300u
-#define QUERY_MAX_MS 3000u
-#define LATE_NS NS_PER_S           /* a renewal */
-#define STUCK_NS (500 * NS_PER_MS) /* a command */
-#define RANK_NS (400 * NS_PER_MS)  /* then twice as many hosts watch the owner file */
-#define VOTER_AGAIN_NS (3 * NS_PER_S)
 #define LEAVE_NS (5 * NS_PER_S)
 
-static void tell_once(struct joined_job *j, int rc, const char *before, const char *text)
+_Static_assert(VOTER_FAILURE_BYTES == CONFIG_WHY, "the job's programs get the whole text");
+
+static void tell(const struct joined_job *j, const char *before, const char *text)
 {
 	char line[2 * CONFIG_WHY];
 
 	snprintf(line, sizeof(line), "%s%s", before, text);
-	if (rc != j->told)
-		j->tell(j->context, line);
-	j->told = rc;
+	j->tell(j->context, line);
 }
 
-static void try_voter(struct joined_job *j, uint64_t slot)
+static enum membership_answer answer_of(int rc)
 {
-	if (roster_has_journal(&j->join.roster) && sys_now_ns() >= j->voter_again_ns)
-		voter_child_start(&j->voter, &(struct voter_plan){ j->join.folder, &j->join.roster, j->config->socket,
-								   j->listen, slot });
+	return !rc ? MEMBERSHIP_DONE : pool_error_may_pass(rc) ? MEMBERSHIP_AGAIN : MEMBERSHIP_FAILED;
 }
 
-/* The pause grows, because a thousand jobs may be waiting. */
-static uint64_t pause_ns(uint64_t since_ns, uint64_t least_ns)
-{
-	uint64_t ns = (sys_now_ns() - since_ns) / 16;
-
-	return MIN(MAX(ns, least_ns), PAUSE_MAX_NS);
-}
-
-/* ---- joining ---- */
+/* ---- the keeper ---- */
 
 /* Other observers connect to this one in the network in which it reaches the leader. The job does not need their links,
  * so loopback will do if it cannot listen there. The last port of a range is left to the voter. */
@@ -87,13 +67,55 @@ static int start_keeper(struct joined_job *j, char *why)
 	memcpy(self.name, j->join.name, sizeof(self.name));
 	self.addresses[0] = own.at[0].address;
 	member_configure(j->config, &j->join.roster, &self, &j->join.reached);
+	voter_failure_write(j->config->socket, "");
 	return keeper_child_start(j->keeper, j->config, false, interfaces_keep(&own, 0), why);
 }
+
+static int reload_keeper(struct joined_job *j, const struct roster *next, char *why)
+{
+	struct config_host self = j->config->hosts[j->config->self];
+
+	member_configure(j->config, next, &self, &j->join.reached);
+	return keeper_child_reload(j->keeper, j->config, why);
+}
+
+static void count_guests(const struct tables *t, struct membership_view *ret)
+{
+	for (uint16_t host = ROSTER_VOTER_ID + 1; host < t->n_hosts; host++) {
+		if (!host_table_alive(t, host))
+			continue;
+		ret->hosts++;
+		ret->rank += host < t->self;
+		ret->has_server |= strstr(tables_host(t, host)->name, ROSTER_SERVER_SUFFIX) != NULL;
+	}
+}
+
+static struct membership_view view_agent(const struct joined_job *j)
+{
+	struct membership_view v = { .has_lease = keeper_child_is_ready(j->keeper) };
+	struct paxshm_status st = PAXSHM_INIT(st);
+	struct paxshm_next next = PAXSHM_INIT(next);
+	paxshm_session *s = j->keeper->session;
+
+	if (!s || paxshm_status(s, 0, &st))
+		return v;
+	v.is_registered = st.incarnation != 0;
+	v.is_linked = st.leader_id && paxshm_link(s, st.leader_id) > 0 && !paxshm_next_voters(s, &next);
+	v.has_commands = atom_load_relaxed(&tables_names(s->tables)->commands_in_flight) != 0;
+	/* The status converts this time between two clocks, so there it differs at each call. */
+	v.lease_ends_ns = atom_load_relaxed(&s->tables->deadline_boot_ns);
+	v.renewal_ns = st.host_lease_ns / LEASE_RENEWALS;
+	v.applied = st.applied;
+	if (j->membership.state != MEMBERSHIP_FOLLOWING)
+		count_guests(s->tables, &v);
+	return v;
+}
+
+/* ---- the roster ---- */
 
 static int create(struct joined_job *j, struct roster *r, char *why)
 {
 	const char *folder = j->join.folder;
-	char text[CONFIG_WHY];
 	int rc;
 
 	if (batch_job_id() && pool_would_be_local(folder))
@@ -103,247 +125,212 @@ static int create(struct joined_job *j, struct roster *r, char *why)
 			"set PAXSHM_POOL to a path on a shared one. If all jobs run on this node, create the pool "
 			"outside a job: paxctl lock key -- true",
 			folder);
+	*r = (struct roster){ 0 };
 	rc = pool_create(folder, r, &(struct pool_settings){ 0 }, why);
-	because(text, 0, "created the pool %s", folder);
 	if (!rc)
-		j->tell(j->context, text);
+		tell(j, "created the pool ", folder);
 	return rc;
 }
 
-static int find_pool(struct joined_job *j, char *why)
+static int read_roster(struct joined_job *j, struct roster *ret, char *why)
 {
-	struct roster r;
-	int rc = roster_file_read(j->join.folder, &r, why);
+	const char *folder = j->join.folder;
+	bool is_guest = j->keeper->pid, keeps_lease = is_guest || j->priority == POOL_SERVER;
+	int rc = is_guest ? member_read_roster(folder, &j->join.roster, ret, why) : roster_file_read(folder, ret, why);
 
-	if (rc == -ENOENT && j->mode == JOIN_CREATES && !j->join.roster.generation)
-		rc = create(j, &r, why);
-	else if (!rc && j->mode != JOIN_LOOKS && pool_may_convert(&r))
-		rc = pool_convert(j->join.folder, &r, j->is_server ? 0 : POOL_LEASE_S, why);
-	if (rc)
+	if (rc || ret->is_exposed || j->mode == JOIN_LOOKS || j->membership.state == MEMBERSHIP_FOLLOWING)
 		return rc;
-	if (r.generation != j->join.roster.generation)
-		j->unanswered_ns = 0;
-	j->join.roster = r;
-	return 0;
+	return pool_may_convert(ret) ? pool_convert(folder, ret, keeps_lease ? 0 : POOL_LEASE_S, why) : 0;
 }
 
-static int ask(struct joined_job *j, char *why)
+static enum membership_answer follow_roster(struct joined_job *j, struct membership_result *ret, char *why)
 {
-	uint64_t asked_ns = sys_now_ns(), waited_ms = (asked_ns - j->begun_ns) / NS_PER_MS;
-	int rc = join_ask(&j->join, j->node, (unsigned)MIN(MAX(waited_ms / 2, QUERY_MIN_MS), QUERY_MAX_MS), why);
+	struct roster *known = &j->join.roster, next;
+	int rc = j->membership.task == MEMBERSHIP_CREATE ? create(j, &next, why) : read_roster(j, &next, why);
 
+	if (!rc && next.is_exposed && !j->keeper->pid)
+		return MEMBERSHIP_EXPOSED;
+	if (!rc && next.is_founded && j->keeper->pid && !member_has_same_hosts(known, &next))
+		rc = reload_keeper(j, &next, why);
+	if (rc == -ENOENT || rc == -ECANCELED)
+		return rc == -ENOENT ? MEMBERSHIP_NO_POOL : MEMBERSHIP_REPLACED;
+	if (rc && answer_of(rc) == MEMBERSHIP_FAILED)
+		strcpy(j->cause, why);
+	if (rc)
+		return rc == -ERANGE || rc == -EPROTONOSUPPORT ? MEMBERSHIP_UNUSABLE : answer_of(rc);
+	ret->has_moved = next.generation != known->generation;
+	/* Servers of 0.3.0 need a host lease and a leader lease. */
+	ret->restart_ns = roster_has_journal(&next) ? 0 : (2ull * next.lease_s + 5) * NS_PER_S;
+	*known = next;
+	return MEMBERSHIP_DONE;
+}
+
+/* ---- the voter ---- */
+
+static enum membership_answer ask(struct joined_job *j, char *why)
+{
+	struct join join = j->join;
+	int rc = join_ask(&join, j->node, (unsigned)(j->membership.ask_ns / NS_PER_MS), why);
+
+	if (j->keeper->pid) /* a guest only wants to know whether it can reach the voter */
+		return rc == -EHOSTUNREACH ? MEMBERSHIP_UNREACHABLE : MEMBERSHIP_DONE;
+	j->join = join;
 	if (!rc && j->needs_name && strcmp(j->join.name, j->node) != 0)
 		rc = because(why, -EADDRINUSE, "the pool still has a host %s", j->node);
-	if (!rc)
-		j->join.ticket = 0; /* a host that asks again has found this id in use */
-	if (rc != -EHOSTUNREACH)
-		j->unanswered_ns = 0;
-	else if (!j->unanswered_ns)
-		j->unanswered_ns = asked_ns;
-	if (rc == -EHOSTUNREACH || rc == -EINPROGRESS)
-		try_voter(j, 0);
-	if (rc == -EUSERS || rc == -EADDRINUSE || (rc == -EINPROGRESS && j->join.roster.wait_s))
-		tell_once(j, rc, "waiting: ", why);
-	return rc;
-}
-
-/* Until when joining goes on after this error. Servers of 0.3.0 need a host lease and a leader lease to restart. */
-static uint64_t join_deadline_ns(const struct joined_job *j, int rc)
-{
-	const struct roster *r = &j->join.roster;
-	uint64_t unanswered_ns = roster_has_journal(r) ? UNANSWERED_NS : (2ull * r->lease_s + 5) * NS_PER_S;
-	uint64_t end_ns = j->timeout_ns == NEVER ? NEVER : j->begun_ns + j->timeout_ns;
-
+	if (rc != j->told && (rc == -EUSERS || rc == -EADDRINUSE || (rc == -EINPROGRESS && j->join.roster.wait_s))) {
+		tell(j, "waiting: ", why);
+		j->told = rc;
+	}
 	switch (rc) {
-	case -ENOENT: return j->mode == JOIN_LOOKS ? 0 : MIN(end_ns, j->begun_ns + ABSENT_NS);
-	case -EHOSTUNREACH: return MIN(end_ns, j->unanswered_ns + unanswered_ns);
-	case -EEXIST:
-	case -EINPROGRESS:
-	case -EADDRINUSE:
-	case -EUSERS: return end_ns;
-	default: return 0;
+	case 0: j->join.ticket = 0; return MEMBERSHIP_DONE; /* a host that asks again has found this id in use */
+	case -EHOSTUNREACH: return MEMBERSHIP_UNREACHABLE;
+	case -ETIMEDOUT: return MEMBERSHIP_SILENT;
+	case -EINPROGRESS: return MEMBERSHIP_AGAIN;
+	case -EUSERS:
+	case -EADDRINUSE: return MEMBERSHIP_FULL;
+	default: return MEMBERSHIP_FAILED;
 	}
 }
 
-static int join(struct joined_job *j, char *why)
+/* A voter that listens only on loopback would serve no other node. */
+static int request(const struct joined_job *j)
 {
-	int rc = voter_child_poll(&j->voter, why);
+	char why[CONFIG_WHY];
+	struct interfaces own;
 
-	if (rc)
-		return rc;
-	rc = find_pool(j, why);
-	if (!rc)
-		rc = ask(j, why);
-	j->read_ns = sys_now_ns();
-	j->tick_ns = j->read_ns + (rc ? pause_ns(j->begun_ns, QUICK_TICK_NS) : TICK_NS);
-	j->progress = (struct joined_progress){ .renewed_ns = j->read_ns, .applied_ns = j->read_ns };
-	if (rc)
-		return j->read_ns < join_deadline_ns(j, rc) ? 0 : rc;
-	return start_keeper(j, why);
+	if (!strcmp(j->listen.name, "lo") || interfaces_listen(&own, &j->listen, why))
+		return -ENODEV;
+	interfaces_close(&own);
+	return roster_file_request(j->join.folder, &j->join.roster, j->priority);
 }
 
-/* ---- as a guest ---- */
-
-struct census {
-	unsigned hosts, rank; /* registered guests; those with a lower id than this one */
-};
-
-static struct census count_guests(const struct joined_job *j)
+/* If no process can be started, the next tick finds that. */
+static void start_owner(struct joined_job *j)
 {
-	const struct tables *t = j->keeper->session ? j->keeper->session->tables : NULL;
-	struct census c = { 0 };
+	const struct membership *m = &j->membership;
+	struct voter_plan plan = { .folder = j->join.folder,
+				   .roster = &j->join.roster,
+				   .guest_socket = j->config->socket,
+				   .listen = j->listen,
+				   .slot = j->keeper->pid ? m->view.applied : 0,
+				   .priority = j->priority,
+				   .watch_until_ns = m->watch_until_ns };
 
-	for (uint16_t host = ROSTER_VOTER_ID + 1; t && host < t->n_hosts; host++) {
-		c.hosts += host_table_alive(t, host) != 0;
-		c.rank = host < t->self ? c.hosts : c.rank;
+	(void)background_start(&j->owner, FORK_SURVIVES, FD_NULL, voter_own, &plan, j->cause);
+}
+
+static enum ownership_outcome poll_owner(struct joined_job *j)
+{
+	struct background_report report;
+
+	if (j->membership.has_owner && !j->owner.pid)
+		return OWNERSHIP_UNABLE;
+	while (background_poll(&j->owner, &report)) {
+		if (report.result == OWNERSHIP_UNABLE || report.result == OWNERSHIP_DAMAGED)
+			strcpy(j->cause, report.why);
+		if (report.result)
+			return report.result < 0 ? OWNERSHIP_GIVEN_UP : report.result;
+		tell(j, "warning: ", report.why);
 	}
-	return c;
+	return OWNERSHIP_RUNS;
 }
 
-/* A voter that is frozen, or whose node is lost, keeps its link. It shows by a late renewal or a stuck command. */
-static bool voter_answers(struct joined_job *j, const struct paxshm_status *st, uint64_t now_ns)
+/* The programs of the job need not wait for a voter that it cannot run. */
+static void show_trouble(struct joined_job *j)
 {
-	struct paxshm_next next = PAXSHM_INIT(next);
-	struct joined_progress *p = &j->progress;
-	paxshm_session *s = j->keeper->session;
+	const char *text = j->membership.is_unable && j->keeper->pid ? j->cause : "";
 
-	ASSERT(s); /* the keeper is ready */
-	if (st->lease_until_ns != p->lease_until_ns)
-		p->renewed_ns = now_ns;
-	if (st->applied != p->applied || !atom_load_relaxed(&tables_names(s->tables)->commands_in_flight))
-		p->applied_ns = now_ns;
-	p->lease_until_ns = st->lease_until_ns;
-	p->applied = st->applied;
-	return st->leader_id && paxshm_link(s, (uint16_t)st->leader_id) > 0 && !paxshm_next_voters(s, &next) &&
-	       now_ns - p->renewed_ns < st->host_lease_ns / LEASE_RENEWALS + LATE_NS &&
-	       now_ns - p->applied_ns < STUCK_NS;
+	if (!strcmp(j->trouble, text))
+		return;
+	if (!*j->trouble)
+		tell(j, "warning: this job cannot run the pool's voter: ", text);
+	strcpy(j->trouble, text);
+	voter_failure_write(j->config->socket, text);
 }
 
-static int follow_roster(struct joined_job *j, char *why)
-{
-	struct config_host self = j->config->hosts[j->config->self];
-	struct roster *known = &j->join.roster, next;
-	int rc = member_read_roster(j->join.folder, known, &next, why);
+/* ---- the steps ---- */
 
-	if (!rc && j->outage_ns && j->mode != JOIN_LOOKS && pool_may_convert(&next))
-		rc = pool_convert(j->join.folder, &next, 0, why);
-	if (!rc && next.is_founded && !member_has_same_hosts(known, &next)) {
-		member_configure(j->config, &next, &self, &j->join.reached);
-		rc = keeper_child_reload(j->keeper, j->config, why);
-		j->outage_ns = j->outage_ns ? sys_now_ns() : 0;
+static enum membership_answer carry_out(struct joined_job *j, struct membership_result *ret, char *why)
+{
+	switch (j->membership.task) {
+	case MEMBERSHIP_READ:
+	case MEMBERSHIP_CREATE: return follow_roster(j, ret, why);
+	case MEMBERSHIP_ASK: return ask(j, why);
+	case MEMBERSHIP_START: return answer_of(start_keeper(j, why));
+	case MEMBERSHIP_REQUEST: return answer_of(request(j));
+	case MEMBERSHIP_OWN: start_owner(j); break;
+	case MEMBERSHIP_WAIT:
+	case MEMBERSHIP_END: break;
 	}
-	if (!rc)
-		*known = next;
-	return rc;
+	return MEMBERSHIP_DONE;
 }
 
-/* The lowest ids go first, so that a thousand guests do not all watch the owner file. They may be dead. */
-static uint64_t voter_delay_ns(const struct joined_job *j, unsigned rank)
+/* Ends a wait with `answer`, and carries out all tasks up to the next wait. */
+static int run(struct joined_job *j, enum membership_answer answer, char *why)
 {
-	uint64_t ns = 0;
-
-	for (; rank > 1 && !j->is_server; rank /= 2)
-		ns += RANK_NS;
-	return ns;
-}
-
-/* All guests share one file server, so together they read at most a thousand times a second. */
-static int handle_outage(struct joined_job *j, uint64_t applied, uint64_t now_ns, char *why)
-{
-	struct census c = count_guests(j);
-	uint64_t interval_ns = pause_ns(j->outage_ns, QUICK_TICK_NS + c.hosts * NS_PER_MS);
-	int rc;
-
-	j->tick_ns = now_ns + MIN(interval_ns, TICK_NS);
-	if (now_ns - j->read_ns < interval_ns)
-		return 0;
-	j->read_ns = now_ns;
-	rc = follow_roster(j, why);
-	if (!rc && sys_now_ns() >= j->outage_ns + voter_delay_ns(j, c.rank))
-		try_voter(j, applied);
-	return rc;
-}
-
-static int follow(struct joined_job *j, char *why)
-{
-	struct paxshm_status st = PAXSHM_INIT(st);
+	struct membership *m = &j->membership;
+	struct membership_result result = { .answer = answer, .view = view_agent(j), .owner = poll_owner(j) };
 	char voters[JOIN_HOSTS_TEXT];
-	bool is_ready = keeper_child_is_ready(j->keeper);
-	uint64_t now_ns = sys_now_ns();
-	int rc = voter_child_poll(&j->voter, j->trouble);
 
-	if (rc) {
-		tell_once(j, rc, "warning: ", j->trouble);
-		j->voter_again_ns = now_ns + VOTER_AGAIN_NS; /* another job may do better */
+	if (result.owner >= OWNERSHIP_UNABLE && !answer)
+		strcpy(why, j->cause);
+	for (;;) {
+		result.now_ns = sys_boot_ns();
+		membership_step(m, &result);
+		if (m->task == MEMBERSHIP_WAIT || m->task == MEMBERSHIP_END)
+			break;
+		result = (struct membership_result){ 0 };
+		result.answer = carry_out(j, &result, why);
 	}
-	j->tick_ns = now_ns + TICK_NS;
-	if (j->keeper->session)
-		paxshm_status(j->keeper->session, 0, &st);
-	j->was_registered |= st.incarnation != 0;
-	if (!j->was_registered && now_ns - j->begun_ns >= j->timeout_ns)
-		return because(why, -ETIMEDOUT, "the pool's voter on %s has not registered this host in time%s%s",
-			       join_voter_hosts(&j->join.roster, voters), *j->trouble ? ": " : "", j->trouble);
-	if (is_ready && voter_answers(j, &st, now_ns)) {
-		j->outage_ns = 0;
-		j->told = 0;
-		*j->trouble = '\0';
-		if (now_ns - j->read_ns < READ_RARELY_NS)
-			return 0;
-		j->read_ns = now_ns;
-		rc = follow_roster(j, why);
-	} else {
-		j->outage_ns = j->outage_ns ? j->outage_ns : now_ns;
-		rc = handle_outage(j, st.applied, now_ns, why);
-	}
-	/* A job goes on without its home directory, as long as it has a lease. */
-	if (rc == -ECANCELED || (rc == -ENOENT && (j->is_server || !is_ready)))
-		return -ESTALE;
-	return j->is_server && (rc == -ESTALE || rc == -EPROTONOSUPPORT) ? rc : 0;
+	show_trouble(j);
+	if (m->is_late)
+		because(why, 0, "the pool's voter on %s has not registered this host in time%s%s",
+			join_voter_hosts(&j->join.roster, voters), *j->trouble ? ": " : "", j->trouble);
+	return m->task == MEMBERSHIP_END ? -EHOSTDOWN : 0;
 }
 
-/* ---- the calls ---- */
+void joined_job_begin(struct joined_job *j)
+{
+	membership_init(&j->membership,
+			&(struct membership_config){ .priority = j->priority,
+						     .timeout_ns = j->timeout_ns,
+						     .may_create = j->mode == JOIN_CREATES,
+						     .only_looks = j->mode == JOIN_LOOKS },
+			sys_boot_ns());
+}
 
 int joined_job_tick(struct joined_job *j, char *why)
 {
-	if (sys_now_ns() < j->tick_ns)
-		return 0;
-	if (!j->begun_ns)
-		j->begun_ns = sys_now_ns();
-	return j->keeper->pid ? follow(j, why) : join(j, why);
+	return joined_job_wait_ms(j) ? 0 : run(j, MEMBERSHIP_DONE, why);
 }
 
 int joined_job_wait_ms(const struct joined_job *j)
 {
-	uint64_t now_ns = sys_now_ns();
+	uint64_t now_ns = sys_boot_ns(), wake_ns = j->membership.wake_ns;
 
-	return j->tick_ns > now_ns ? (int)((j->tick_ns - now_ns) / NS_PER_MS) + 1 : 0;
+	return wake_ns > now_ns ? (int)((wake_ns - now_ns) / NS_PER_MS) + 1 : 0;
 }
 
 int joined_job_keeper_ended(struct joined_job *j, char *why)
 {
-	int rc = keeper_child_failed(j->keeper, why), status = j->keeper->status;
-	bool has_lost_id = WIFEXITED(status) && WEXITSTATUS(status) == AGENT_EXIT_FATAL;
+	(void)keeper_child_failed(j->keeper, why);
+	bool has_lost_id = WIFEXITED(j->keeper->status) && WEXITSTATUS(j->keeper->status) == AGENT_EXIT_FATAL;
 
-	if (j->was_registered)
-		j->begun_ns = sys_now_ns();
-	if (!has_lost_id || sys_now_ns() - j->begun_ns >= j->timeout_ns)
-		return rc;
-	j->was_registered = false;
-	j->tick_ns = sys_now_ns() + pause_ns(j->begun_ns, TICK_NS);
-	return 0;
+	return run(j, has_lost_id ? MEMBERSHIP_ID_LOST : MEMBERSHIP_FAILED, why);
 }
 
 void joined_job_await_voter(struct joined_job *j)
 {
+	const struct membership *m = &j->membership;
 	uint64_t until_ns = sys_now_ns() + LEAVE_NS;
 	char why[CONFIG_WHY];
 
-	while (j->keeper->pid && j->was_registered && !follow(j, why) && j->outage_ns && !*j->trouble &&
+	while (j->keeper->pid && !run(j, MEMBERSHIP_DONE, why) && m->state == MEMBERSHIP_OUTAGE && !m->is_unable &&
 	       sys_now_ns() < until_ns && !poll(&(struct pollfd){ j->keeper->fd, POLLIN, 0 }, 1, joined_job_wait_ms(j)))
 		;
 }
 
 void joined_job_end(struct joined_job *j)
 {
-	voter_child_stop(&j->voter);
+	background_stop(&j->owner);
 }

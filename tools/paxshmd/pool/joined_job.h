@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * joined_job: one node of a job in a pool, or `paxctl serve`. It joins as a guest, follows the voter when that moves,
- * runs the voter when the pool has none, and joins again under another id if its own was given away while the job was
- * suspended.
+ * joined_job: one node of a job in a pool, or `paxctl serve`. It carries out the tasks of membership.h: it joins as a
+ * guest, follows the voter when that moves, runs the voter when the pool has none, and joins again under another id if
+ * its own was given away while the job was suspended.
  *
  * The caller has the event loop. Errors are explained in why[CONFIG_WHY], and end the agent.
  */
@@ -10,9 +10,11 @@
 #define PAXSHM_TOOLS_PAXSHMD_POOL_JOINED_JOB_H
 
 #include "lib/job/job_settings.h"
+#include "tools/paxshmd/parent/interfaces.h"
 #include "tools/paxshmd/parent/keeper_child.h"
+#include "tools/paxshmd/pool/background.h"
 #include "tools/paxshmd/pool/join.h"
-#include "tools/paxshmd/pool/voter.h"
+#include "tools/paxshmd/pool/membership.h"
 
 struct joined_job {
 	/* Set by the caller, as is join.folder. */
@@ -21,30 +23,21 @@ struct joined_job {
 	const char *node;
 	struct interface_choice listen;
 	uint64_t timeout_ns; /* of joining */
-	enum join_mode mode; /* it creates no pool once it has found one */
-	bool is_server;      /* it never ends, so it is the first to take the voter, and ends with the pool */
-	bool needs_name;     /* it waits until `node` is free */
+	enum join_mode mode;
+	enum pool_priority priority;
+	bool needs_name;                               /* it waits until `node` is free */
 	void (*tell)(void *context, const char *text); /* the user */
 	void *context;
 
+	struct membership membership;
 	struct join join;
-	uint64_t begun_ns;      /* of joining */
-	uint64_t unanswered_ns; /* since then the voter of this roster does not answer; 0: it has, or was not asked */
-	int told;               /* the last error that the user was told of */
-	bool was_registered;    /* under its present id; the caller sets it, too, when it finds the keeper ready */
-	uint64_t tick_ns;       /* when to call joined_job_tick() */
-	uint64_t read_ns;       /* when the roster was last read */
-
-	struct joined_progress { /* what the agent showed at the last tick, and since when */
-		uint64_t lease_until_ns, renewed_ns;
-		uint64_t applied, applied_ns;
-	} progress;
-	uint64_t outage_ns; /* since when the voter seems to be gone; 0: it does not */
-
-	struct voter_child voter;
-	uint64_t voter_again_ns;  /* after a failure of this host's voter: no new attempt before */
-	char trouble[CONFIG_WHY]; /* that failure, while the outage lasts */
+	struct background owner;
+	int told;                 /* the last reason for a wait that the user was told of */
+	char cause[CONFIG_WHY];   /* the last lasting error of the owner or of the roster */
+	char trouble[CONFIG_WHY]; /* the same, while it keeps the pool without a voter; else "" */
 };
+
+void joined_job_begin(struct joined_job *j);
 
 /* Starts the keeper once it has an id. 0 or -errno. */
 int joined_job_tick(struct joined_job *j, char *why);

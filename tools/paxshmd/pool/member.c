@@ -97,7 +97,7 @@ int member_read_roster(const char *folder, const struct roster *known, struct ro
 			"a process on %s has replaced the pool %s by a new one; the old one grants no more locks",
 			roster_node_of(&ret->servers[0], host), pool_name(folder));
 	if (ret->generation < known->generation)
-		return because(why, -ESTALE,
+		return because(why, -ERANGE,
 			       "%s has reverted to an earlier state, as if from a backup, so fencing tokens could "
 			       "repeat; create a new pool with paxctl serve %s --force",
 			       folder, pool_name(folder));

@@ -15,7 +15,7 @@
 void member_configure(struct config *c, const struct roster *r, const struct config_host *guest,
 		      const union address *reached);
 
-/* Reads the roster that follows `known`. 0; -ECANCELED: the pool was replaced; -ESTALE: the generation has fallen; or an
+/* Reads the roster that follows `known`. 0; -ECANCELED: the pool was replaced; -ERANGE: the generation has fallen; or an
  * error of roster_file_read(). */
 int member_read_roster(const char *folder, const struct roster *known, struct roster *ret, char *why);
 

@@ -61,13 +61,15 @@ int owner_file_list(const char *data, struct owner_name *ret)
 	struct owner_name name;
 
 	if (!dir)
-		return errno == ESTALE ? -ENOENT : -errno;
+		return -errno;
 	ret->count = 0;
-	for (const struct dirent *entry; (entry = readdir(dir));)
+	for (const struct dirent *entry; errno = 0, (entry = readdir(dir));)
 		if (parse(entry->d_name, &name) && name.count > ret->count)
 			*ret = name;
+	int rc = errno ? -errno : -EAGAIN;
+
 	closedir(dir);
-	return ret->count ? 0 : -EAGAIN;
+	return ret->count ? 0 : rc;
 }
 
 int owner_file_rename(const char *data, const struct owner_name *from, const struct owner_name *to)
@@ -75,6 +77,13 @@ int owner_file_rename(const char *data, const struct owner_name *from, const str
 	char from_path[PATH_MAX], to_path[PATH_MAX];
 
 	return rename(path_of(data, from, from_path), path_of(data, to, to_path)) ? -errno : 0;
+}
+
+void owner_file_refresh(const char *data, const struct owner_name *name)
+{
+	char path[PATH_MAX];
+
+	utimensat(AT_FDCWD, path_of(data, name, path), NULL, 0);
 }
 
 int owner_file_sync(const char *data)

@@ -15,5 +15,7 @@ void owner_file_remove(const char *data);
 int owner_file_list(const char *data, struct owner_name *ret);
 int owner_file_rename(const char *data, const struct owner_name *from, const struct owner_name *to);
 int owner_file_sync(const char *data);
+/* Marks the file as used now, because sites purge old files and a rename does not count. It never creates the file. */
+void owner_file_refresh(const char *data, const struct owner_name *name);
 
 #endif

@@ -2,19 +2,33 @@
 /*
  * ownership: which process may run a pool's voter, and until when. README.md has the rules, and why they are safe.
  *
- * A pure step function. The caller carries out one task at a time, and passes its result to the next step.
+ * A pure step function. The caller carries out one task at a time, and passes its result to the next step. PUBLISH and
+ * SYNC wait for the disk, so they only start a *write* in the background, and the renames go on. One write runs at a
+ * time.
  *
- *   WATCHING --the same name for the notice time, or no owner--> TAKING --renamed--> OWNING --told to end--> FREEING
+ *   WATCHING --the same name for the notice time, or no owner--> TAKING --renamed--> OWNING --voter stopped--> FREEING
  *       `--the owner is alive--> end <--another was first----------'                  `--the file is gone--> LOST
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_POOL_OWNERSHIP_H
 #define PAXSHM_TOOLS_PAXSHMD_POOL_OWNERSHIP_H
+
+#include <errno.h>
 
 #include "lib/base/base.h"
 
 #define OWNERSHIP_RENAME_NS (500 * NS_PER_MS)
 #define OWNERSHIP_NOTICE_S 2u /* a successor waits so long for the owner file to change */
 #define OWNERSHIP_NOTICE_NS (OWNERSHIP_NOTICE_S * NS_PER_S)
+
+/* A higher member is more likely to run where the jobs can reach it. The numbers stand in names of files. */
+enum pool_priority { POOL_READER, POOL_PROGRAM, POOL_JOB, POOL_SERVER };
+
+/* The error of a file server that fails over or has evicted this client, or of a race with another process. */
+static inline bool pool_error_may_pass(int error)
+{
+	return error == -ESTALE || error == -EIO || error == -ETIMEDOUT || error == -EINTR || error == -ENOTCONN ||
+	       error == -ESHUTDOWN || error == -EBUSY || error == -EEXIST;
+}
 
 /* The name of the owner file. */
 struct owner_name {
@@ -27,38 +41,74 @@ struct owner_name {
 enum ownership_task {
 	OWNERSHIP_LIST,   /* gives the name. -ENOENT: the directory is gone; -EAGAIN: it shows no name */
 	OWNERSHIP_RENAME, /* `name` to `next`. After an error the rename may have happened, or may still happen */
-	OWNERSHIP_SYNC,   /* the owner file's directory */
-	OWNERSHIP_ROSTER, /* read it. -ECANCELED: it is not of this cluster any more */
-	OWNERSHIP_GRANT,  /* tell the voter `name` and `limit_ns`; start it first, if it does not run */
-	OWNERSHIP_WAIT,   /* until `wake_ns`, or a report of the voter. -ECANCELED: this process is to end */
-	OWNERSHIP_STOP,   /* the voter, and wait until it has exited */
-	OWNERSHIP_END,    /* with `error` */
+	OWNERSHIP_ROSTER, /* read it. -ECANCELED: this cluster must not go on */
+	OWNERSHIP_GRANT, /* tell the voter `name`, `synced_journal` and `limit_ns`; start it first, unless `has_voter` */
+	OWNERSHIP_PUBLISH, /* start a write: a roster with the voter's address. It also marks the pool's files as used */
+	OWNERSHIP_SYNC,    /* start a write: the owner file's directory */
+	/* Until `wake_ns`, a report of the voter or the end of the write. -ECANCELED: this process is to end; another
+	 * error: the voter has ended with it. */
+	OWNERSHIP_WAIT,
+	OWNERSHIP_STOP, /* the voter, and wait until it has exited */
+	OWNERSHIP_END,  /* see ownership_outcome() */
 };
 
 struct ownership_result {
 	uint64_t now_ns; /* CLOCK_BOOTTIME, read after the task */
 	int error;
 	struct owner_name name; /* LIST: as listed. WAIT and STOP: journal and slot, if the voter has reported them */
+
+	bool has_report, has_written; /* WAIT: the voter has sent any report; the write has ended */
+	int write_error;
+
+	bool names_voter;             /* ROSTER: it has the address of this process's voter */
+	uint64_t wait_ns;             /* ROSTER: the locks of a replaced cluster can be held for so long */
+	enum pool_priority requested; /* ROSTER: the highest member that cannot reach the voter that it names */
+};
+
+struct ownership_config {
+	uint64_t self;      /* random, not 0 */
+	uint32_t drift_ppm; /* the bound of net/paxos/drift.h */
+	uint64_t idle_ns;   /* the longest sleep of the voter */
+	uint64_t slot;      /* one that the pool is known to have announced */
+	enum pool_priority priority;
+	uint64_t watch_until_ns; /* an owner that is alive was asked to end, so it is watched until then */
+};
+
+enum ownership_outcome {
+	OWNERSHIP_RUNS,       /* the process has not ended, or none was started */
+	OWNERSHIP_OF_ANOTHER, /* another owner is alive, or was first */
+	OWNERSHIP_GIVEN_UP,   /* another process may do better, and so may this one later */
+	OWNERSHIP_UNABLE,     /* this job cannot run a voter until the user changes something */
+	OWNERSHIP_DAMAGED,    /* no job can */
 };
 
 struct ownership {
 	enum ownership_task task;
 	struct owner_name name, next;
+	uint64_t synced_journal; /* the owner file on disk names this journal, or a later one */
 	uint64_t limit_ns, wake_ns;
-	int error; /* why the pool could not be taken; 0: it has another owner, or this process had it */
+	bool has_voter;
+	int error; /* why this process could not take the pool, or has stopped its voter */
 
 	enum { OWNERSHIP_WATCHING, OWNERSHIP_TAKING, OWNERSHIP_OWNING, OWNERSHIP_FREEING, OWNERSHIP_LOST } state;
-	uint64_t self;
-	uint32_t drift_ppm;
-	uint64_t seen_ns;           /* WATCHING: when `name` was first seen */
-	uint64_t begun_ns;          /* of the first call of the last rename */
-	uint64_t journal, slot;     /* the voter's last report */
-	bool is_journal_name_dirty; /* the owner file names a journal that its directory on disk may not */
+	struct ownership_config config;
+	uint64_t stepped_ns;    /* when the present task began */
+	uint64_t seen_ns;       /* WATCHING: when `name` was first seen */
+	uint64_t begun_ns;      /* of the first call of the last rename */
+	int rename_error;       /* of its last call */
+	uint64_t journal, slot; /* the voter's last report */
+	uint64_t opens_ns;      /* no voter starts before; 0: the roster was not read yet */
+	uint64_t silent_ns;     /* since the voter or a write has made progress */
+
+	enum ownership_task write; /* PUBLISH or SYNC, which runs; WAIT: none does */
+	uint64_t syncing_journal;
+	bool is_published;
+	uint64_t publish_ns; /* when the next roster is due */
 };
 
-/* `self`: random, not 0. `drift_ppm`: the bound of net/paxos/drift.h. `slot`: one that the pool is known to have announced. Sets
- * the first task. */
-void ownership_init(struct ownership *o, uint64_t self, uint32_t drift_ppm, uint64_t slot);
+/* Sets the first task. */
+void ownership_init(struct ownership *o, const struct ownership_config *config, uint64_t now_ns);
 void ownership_step(struct ownership *o, const struct ownership_result *result);
+enum ownership_outcome ownership_outcome(const struct ownership *o);
 
 #endif

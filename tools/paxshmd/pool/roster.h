@@ -40,7 +40,11 @@ struct server {
 };
 
 struct roster {
-	uint64_t generation; /* from the file's name; 0: there is no roster yet */
+	/* From the directory. */
+	uint64_t generation; /* 0: there is no roster yet */
+	unsigned requested;  /* the highest enum pool_priority that has asked the voter of this generation to end */
+	bool is_exposed;     /* other users can read the directory or this file */
+
 	char cluster[NAME_BYTES];
 	uint8_t key[TLS_KEY_BYTES];
 	uint32_t locks, lease_s;

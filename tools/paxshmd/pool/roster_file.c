@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <sys/stat.h>
@@ -16,6 +17,14 @@
 #define ROSTER_PREFIX "roster."
 #define UNFINISHED_PREFIX "new."
 #define STATE_PREFIX "state."
+#define REQUEST_PREFIX "request."
+
+struct listing {
+	uint64_t latest;
+	uint64_t request; /* the latest and highest one: its generation * REQUESTS, plus its priority */
+	bool is_exposed;
+};
+#define REQUESTS 10u
 
 void roster_file_state_path(const char *folder, uint64_t state, char ret[CONFIG_PATH])
 {
@@ -35,8 +44,8 @@ static const char *path_of(const char *folder, uint64_t generation, char ret[PAT
 
 /* ---- reading ---- */
 
-/* Whoever can read the key can take any lock, and whoever can write here can lead jobs into another cluster. */
-static int check_private(int fd, const char *path, const char *folder, char *why)
+/* A user who can write here can lead jobs into another cluster, and one who can read the key can take any lock. */
+static int check_private(int fd, const char *path, const char *folder, struct listing *ret, char *why)
 {
 	struct stat st;
 
@@ -45,12 +54,15 @@ static int check_private(int fd, const char *path, const char *folder, char *why
 	if (st.st_uid != geteuid())
 		return because(why, -EPERM, "%s belongs to another user (uid %u); use a directory of your own", path,
 			       (unsigned)st.st_uid);
-	if (st.st_mode & 077)
-		return because(why, -EPERM,
-			       "other users have access to %s, where the cluster's key is; run chmod go= %s, and "
-			       "paxctl serve %s --force if they may have read the key",
-			       path, path, pool_name(folder));
-	return 0;
+	if (st.st_mode & 077) {
+		ret->is_exposed = true;
+		because(why, 0,
+			"other users can %s %s, where the pool's key is; run chmod -R go= %s, and paxctl serve %s "
+			"--force "
+			"if you do not trust them",
+			st.st_mode & 022 ? "write" : "read", path, folder, pool_name(folder));
+	}
+	return st.st_mode & 022 ? -EPERM : 0;
 }
 
 /* The number between `prefix` and the character `end` in a file's name; 0: the name has another form. */
@@ -68,13 +80,13 @@ static uint64_t number_in(const char *name, const char *prefix, int base, char e
 
 /* Opening a directory makes an NFS client check its cache. It would remember a failed lookup of the next name for up to
  * a minute: nfs(5). */
-static int find_latest(const char *folder, uint64_t *ret, char *why)
+static int list(const char *folder, struct listing *ret, char *why)
 {
 	DIR *dir = opendir(folder);
 	const struct dirent *entry;
 	int rc;
 
-	*ret = 0;
+	*ret = (struct listing){ 0 };
 	if (!dir &&
 	    errno == ENOENT) { /* the same holds for the folder, which a new server may have created meanwhile */
 		(void)path_exists_now(folder);
@@ -82,24 +94,26 @@ static int find_latest(const char *folder, uint64_t *ret, char *why)
 	}
 	if (!dir)
 		return errno == ENOENT ? 0 : because(why, -errno, "cannot open %s: %s", folder, strerror(errno));
-	rc = check_private(dirfd(dir), folder, folder, why);
-	while (!rc && (errno = 0, entry = readdir(dir)))
-		*ret = MAX(*ret, number_in(entry->d_name, ROSTER_PREFIX, 10, '\0'));
+	rc = check_private(dirfd(dir), folder, folder, ret, why);
+	while (!rc && (errno = 0, entry = readdir(dir))) {
+		ret->latest = MAX(ret->latest, number_in(entry->d_name, ROSTER_PREFIX, 10, '\0'));
+		ret->request = MAX(ret->request, number_in(entry->d_name, REQUEST_PREFIX, 10, '\0'));
+	}
 	if (!rc && errno)
 		rc = because(why, -errno, "cannot read %s: %s", folder, strerror(errno));
 	closedir(dir);
 	return rc;
 }
 
-static int read_text(const char *path, const char *folder, char ret[ROSTER_TEXT_MAX], char *why)
+static int read_text(const char *path, const char *folder, struct listing *l, char ret[ROSTER_TEXT_MAX], char *why)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), rc;
 	size_t len = 0;
 	ssize_t n = 0;
 
-	if (fd < 0)
-		return because(why, -errno, "cannot open %s: %s", path, strerror(errno));
-	rc = check_private(fd, path, folder, why);
+	if (fd < 0) /* a file that was listed a moment ago may have been removed as outdated */
+		return because(why, errno == ENOENT ? -ESTALE : -errno, "cannot open %s: %s", path, strerror(errno));
+	rc = check_private(fd, path, folder, l, why);
 	while (!rc && (n = read(fd, ret + len, ROSTER_TEXT_MAX - 1 - len)) > 0)
 		len += (size_t)n;
 	if (n < 0)
@@ -122,10 +136,10 @@ static int parse(char *text, const char *path, const char *folder, struct roster
 	return 0;
 }
 
-static int read_generation(const char *folder, uint64_t generation, struct roster *ret, char *why)
+static int read_latest(const char *folder, struct listing *l, struct roster *ret, char *why)
 {
 	char path[PATH_MAX], text[ROSTER_TEXT_MAX];
-	int rc = read_text(path_of(folder, generation, path), folder, text, why);
+	int rc = read_text(path_of(folder, l->latest, path), folder, l, text, why);
 
 	if (!rc)
 		rc = parse(text, path, folder, ret, why);
@@ -135,22 +149,26 @@ static int read_generation(const char *folder, uint64_t generation, struct roste
 
 int roster_file_read(const char *folder, struct roster *ret, char *why)
 {
-	uint64_t latest = 0;
+	struct listing l = { 0 };
 	int rc = strlen(folder) <= ROSTER_FOLDER_MAX
-			 ? find_latest(folder, &latest, why)
+			 ? list(folder, &l, why)
 			 : because(why, -ENAMETOOLONG, "the path %s has more than %zu bytes; choose a shorter one",
 				   folder, ROSTER_FOLDER_MAX);
 
-	if (!rc && !latest)
+	if (!rc && !l.latest && l.is_exposed) /* a pool must not be created there */
+		rc = -EPERM;
+	if (!rc && !l.latest)
 		rc = because(why, -ENOENT,
 			     "there is no pool in %s; check the name, or create it: with PAXSHM_POOL=%s, the first "
 			     "program that takes a lock does",
 			     folder, pool_name(folder));
 	if (!rc)
-		rc = read_generation(folder, latest, ret, why);
+		rc = read_latest(folder, &l, ret, why);
 	if (rc)
 		memset(ret, 0, sizeof(*ret));
-	ret->generation = latest;
+	ret->generation = l.latest;
+	ret->requested = l.request / REQUESTS == l.latest ? (unsigned)(l.request % REQUESTS) : 0;
+	ret->is_exposed = l.is_exposed;
 	return rc;
 }
 
@@ -159,7 +177,7 @@ bool roster_file_read_earlier(const char *folder, uint64_t generation, struct ro
 	char why[CONFIG_WHY];
 
 	for (uint64_t back = 1; back < MIN(generation, ROSTER_KEPT); back++)
-		if (!read_generation(folder, generation - back, ret, why))
+		if (!read_latest(folder, &(struct listing){ .latest = generation - back }, ret, why))
 			return true;
 	return false;
 }
@@ -226,8 +244,8 @@ static void remove_unused_state(const char *folder, uint64_t state)
 	files_remove_directory(path);
 }
 
-/* Also what writers have left that were killed. */
-static void remove_outdated(const char *folder, const struct roster *written)
+/* Keeps `kept` generations up to `latest`. Also removes what writers have left that were killed. */
+static void remove_outdated(const char *folder, const struct roster *latest, unsigned kept)
 {
 	DIR *dir = opendir(folder);
 	const struct dirent *entry;
@@ -237,35 +255,78 @@ static void remove_outdated(const char *folder, const struct roster *written)
 	while ((entry = readdir(dir))) {
 		uint64_t generation = number_in(entry->d_name, ROSTER_PREFIX, 10, '\0') |
 				      number_in(entry->d_name, UNFINISHED_PREFIX, 10, '.');
+		uint64_t request = number_in(entry->d_name, REQUEST_PREFIX, 10, '\0');
 		uint64_t state = number_in(entry->d_name, STATE_PREFIX, 16, '\0');
 
-		if (generation && generation + ROSTER_KEPT <= written->generation)
+		if ((generation && generation + kept <= latest->generation) ||
+		    (request && request / REQUESTS < latest->generation))
 			unlinkat(dirfd(dir), entry->d_name, 0);
-		if (state && roster_find(written, state) < 0)
+		if (state && roster_find(latest, state) < 0)
 			remove_unused_state(folder, state);
 	}
 	closedir(dir);
 }
 
+/* A writer that was stopped for long may have found its generation's name free again. Its roster counts only if the
+ * latest one follows from it, which then names the same journal. */
+static int check_followed(const char *folder, const struct roster *written, uint64_t generation, char *why)
+{
+	struct listing l;
+	struct roster latest;
+	int rc = list(folder, &l, why);
+
+	if (rc || l.latest <= generation || (rc = read_latest(folder, &l, &latest, why)))
+		return rc;
+	return l.latest < generation + ROSTER_KEPT && latest.servers[0].state == written->servers[0].state ? 0
+													   : -EEXIST;
+}
+
 int roster_file_write(const char *folder, const struct roster *before, struct roster *next, char *why)
 {
-	uint64_t generation = before->generation + 1, latest;
+	uint64_t generation = before->generation + 1;
 	char path[PATH_MAX];
 	int rc = create(folder, before, next, path_of(folder, generation, path));
 
+	if (files_lack_space(rc)) {
+		remove_outdated(folder, before, 1);
+		rc = create(folder, before, next, path);
+	}
 	if (rc && rc != -EEXIST)
 		return because(why, rc, "cannot create %s: %s; this directory needs free space and hard links", path,
 			       strerror(-rc));
-	if (!rc)
-		rc = find_latest(folder, &latest, why);
-	/* A writer that was stopped for long may find the name free again. */
-	if (!rc && latest >= generation + ROSTER_KEPT) {
+	if (!rc && (rc = check_followed(folder, next, generation, why)) == -EEXIST)
 		unlink(path);
-		rc = -EEXIST;
-	}
 	if (rc)
 		return rc == -EEXIST ? because(why, rc, "%s has changed meanwhile; try again", folder) : rc;
 	next->generation = generation;
-	remove_outdated(folder, next);
+	remove_outdated(folder, next, ROSTER_KEPT);
 	return 0;
+}
+
+int roster_file_request(const char *folder, const struct roster *r, unsigned priority)
+{
+	char path[PATH_MAX];
+
+	ASSERT(priority < REQUESTS);
+	snprintf(path, sizeof(path), "%s/" REQUEST_PREFIX "%" PRIu64, folder, r->generation * REQUESTS + priority);
+	int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+
+	return fd < 0 || close(fd) ? -errno : 0;
+}
+
+static int make_private(const char *path, const struct stat *st, int kind, struct FTW *place)
+{
+	(void)place;
+	if ((kind == FTW_F || kind == FTW_D) && st->st_mode & 077)
+		chmod(path, st->st_mode & 07700);
+	return 0;
+}
+
+/* The dot follows a symbolic link to the directory. */
+void roster_file_make_private(const char *folder)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/.", folder);
+	nftw(path, make_private, 4, FTW_PHYS);
 }

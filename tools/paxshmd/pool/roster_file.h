@@ -20,10 +20,10 @@
 #define ROSTER_KEPT 32u                                                     /* generations */
 
 /*
- * Reads the latest generation. Returns 0, or:
+ * Reads the latest generation. If ret->is_exposed, `why` says what to do about that. Returns 0, or:
  *
  *   -ENOENT                 there is no roster
- *   -EPERM                  other users have access
+ *   -EPERM                  other users can write there
  *   -EBADMSG                the file is damaged; -EPROTONOSUPPORT: it is of a later version
  *   another -errno          the file system failed
  *
@@ -35,8 +35,14 @@ int roster_file_read(const char *folder, struct roster *ret, char *why);
 bool roster_file_read_earlier(const char *folder, uint64_t generation, struct roster *ret);
 
 /* Stores `next` as the generation after `before`, and removes old generations and the state directories of servers that
- * it lacks. 0, and next->generation is set; -EEXIST: `before` is not the latest any more; or another -errno. */
+ * it lacks. If space is short, it removes all generations below `before`. 0, and next->generation is set; -EEXIST: `before` is not the latest any more; or another -errno. */
 int roster_file_write(const char *folder, const struct roster *before, struct roster *next, char *why);
+
+/* Asks the owner of the voter that `r` names to end, if its priority is lower. 0 or -errno. */
+int roster_file_request(const char *folder, const struct roster *r, unsigned priority);
+
+/* Takes all access to the directory and its files from other users. */
+void roster_file_make_private(const char *folder);
 
 /* The directories that a server's `state` names: that of a server of 0.3.0, and that of the journal and the owner file. */
 void roster_file_state_path(const char *folder, uint64_t state, char ret[CONFIG_PATH]);

@@ -24,12 +24,15 @@
 #include "tools/paxshmd/pool/pool_log.h"
 #include "tools/paxshmd/pool/roster_file.h"
 
+#define CREATE_TRIES 100u
+#define CREATE_PAUSE_US 100000u
+
 _Static_assert(POOL_FOLDER_BYTES == CONFIG_PATH, "pool_folder() fills a path of the configuration");
 
 struct serve_options {
 	char folder[CONFIG_PATH];
 	const char *tmpdir;
-	bool starter;
+	bool starter, keeps_values;
 	struct pool_settings settings;
 	struct interface_choice listen;
 };
@@ -52,10 +55,20 @@ struct serve {
 
 /* ---- the command line ---- */
 
-enum { OPTION_FORCE = 256, OPTION_INTERFACE, OPTION_PORTS, OPTION_LOCKS, OPTION_LEASE, OPTION_TMPDIR, OPTION_STARTER };
+enum {
+	OPTION_FORCE = 256,
+	OPTION_KEEP,
+	OPTION_INTERFACE,
+	OPTION_PORTS,
+	OPTION_LOCKS,
+	OPTION_LEASE,
+	OPTION_TMPDIR,
+	OPTION_STARTER
+};
 
 static const struct argp_option options[] = {
 	{ "force", OPTION_FORCE, NULL, 0, "replace the pool by a new one. Warning: fencing tokens start again", 0 },
+	{ "keep-values", OPTION_KEEP, NULL, 0, "with --force, if the owner file is gone: keep values and tokens", 0 },
 	{ "locks", OPTION_LOCKS, "N", 0, "of a new pool: room for N locks at once (default: 16384)", 0 },
 	{ "lease", OPTION_LEASE, "SEC", 0, "of a new pool: how long a silent node keeps its locks (default: 30)", 0 },
 	{ "starter", OPTION_STARTER, NULL, 0, "let your jobs start programs on this host: paxctl-starter(1)", 0 },
@@ -90,6 +103,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 	switch (key) {
 	case OPTION_FORCE: o->settings.is_forced = true; return 0;
+	case OPTION_KEEP: o->keeps_values = true; return 0;
 	case OPTION_STARTER: o->starter = true; return 0;
 	case OPTION_LOCKS:
 		parse_number(state, "--locks", arg, config_locks_max((struct config_size){ .is_lean = true }),
@@ -112,6 +126,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case ARGP_KEY_ARG: parse_name(state, arg, o->folder); return 0;
 	case ARGP_KEY_NO_ARGS: usage_error(state, "give the pool a NAME, such as mine"); return 0;
+	case ARGP_KEY_END:
+		if (o->keeps_values && (!o->settings.is_forced || o->settings.locks || o->settings.lease_s))
+			usage_error(state, "--keep-values needs --force, and keeps the pool's --locks and --lease");
+		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
 }
@@ -175,20 +193,34 @@ static int check_settings(struct serve *s, const struct roster *r)
 		s->name, r->locks, r->lease_s);
 }
 
+static int read_or_create(struct serve *s, struct roster *ret)
+{
+	const struct serve_options *o = &s->options;
+	int rc = roster_file_read(o->folder, ret, s->why);
+
+	if (!rc && ret->is_exposed && o->settings.is_forced)
+		return -EPERM;
+	if (o->keeps_values)
+		return rc ? rc : pool_restore(o->folder, ret, s->why);
+	if (rc == -ENOENT || (o->settings.is_forced && ret->generation && !pool_error_may_pass(rc)))
+		return pool_create(o->folder, ret, &o->settings, s->why);
+	return rc;
+}
+
 static int create_or_check(struct serve *s)
 {
-	const struct pool_settings *given = &s->options.settings;
 	struct roster r;
 	int rc;
 
-	do {
-		rc = roster_file_read(s->options.folder, &r, s->why);
-		if (rc == -ENOENT || (given->is_forced && r.generation))
-			rc = pool_create(s->options.folder, &r, given, s->why);
-	} while (rc == -EEXIST);
+	for (unsigned n = 1; pool_error_may_pass(rc = read_or_create(s, &r)) && n < CREATE_TRIES; n++)
+		usleep(CREATE_PAUSE_US);
 	if (rc || (rc = check_settings(s, &r)))
-		return rc;
-	if (given->is_forced)
+		return rc == -EINTR ? -EIO : rc;
+	if (s->options.keeps_values)
+		tell(s,
+		     "warning: --force has replaced the pool, with its values and fencing tokens; its jobs lose their "
+		     "locks");
+	else if (s->options.settings.is_forced)
 		tell(s,
 		     "warning: --force has replaced the pool: its values are gone, its fencing tokens start again, and "
 		     "its jobs lose their locks");
@@ -221,7 +253,8 @@ static int attend(struct serve *s)
 	struct signalfd_siginfo info;
 
 	poll(p, ARRAY_LEN(p), joined_job_wait_ms(&s->joined));
-	if (!s->joined.outage_ns) /* a file system that hangs must not delay the next voter */
+	if (s->joined.membership.state ==
+	    MEMBERSHIP_FOLLOWING) /* a file system that hangs must not delay the next voter */
 		pool_log_flush(&s->log);
 	while (read(s->signal_fd, &info, sizeof(info)) == sizeof(info))
 		if (info.ssi_signo != SIGHUP)
@@ -243,10 +276,11 @@ static int stay_in_pool(struct serve *s)
 					 .node = node,
 					 .listen = s->options.listen,
 					 .timeout_ns = NEVER,
-					 .is_server = true,
+					 .priority = POOL_SERVER,
 					 .needs_name = s->options.starter,
 					 .tell = tell,
 					 .context = s };
+	joined_job_begin(&s->joined);
 	while (!rc && !keeper_child_is_ready(&s->keeper))
 		rc = attend(s);
 	if (!rc && s->options.starter) {

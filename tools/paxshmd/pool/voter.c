@@ -2,178 +2,235 @@
 #define _GNU_SOURCE
 #include "tools/paxshmd/pool/voter.h"
 
-#include <errno.h>
 #include <poll.h>
+#include <signal.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 
-#include "lib/job/advice.h"
 #include "lib/job/job_names.h"
 #include "lib/process/fork.h"
 #include "lib/process/process_role.h"
 #include "net/paxos/drift.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"
-#include "tools/paxshmd/disk/journal_file.h"
 #include "tools/paxshmd/common/journal_link.h"
+#include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/disk/journal_file.h"
 #include "tools/paxshmd/parent/keeper_child.h"
 #include "tools/paxshmd/pool/member.h"
 #include "tools/paxshmd/pool/owner_file.h"
 #include "tools/paxshmd/pool/pool_log.h"
 #include "tools/paxshmd/pool/roster_file.h"
 
-#define PARENT_FD 3
-#define SILENT_GRANTS 20u
+#define LAST_LINES_MS 1000
 
 struct voter {
 	struct voter_plan plan;
 	struct ownership ownership;
 	char data[CONFIG_PATH];
-	struct roster roster;
-	uint64_t opens_ns; /* the locks of a replaced cluster may be held until then; 0: not known yet */
-	union address addresses[ADDRESSES_MAX];
+	struct roster roster; /* as last read */
+	struct roster own;    /* as this process publishes it; without servers: the keeper has not been started */
 	struct config config;
 	struct keeper_child keeper;
-	int link_fd; /* of common/journal_link.h; -1: the keeper has not been started */
-	bool has_reported;
-	unsigned unanswered; /* grants since the last report */
+	int link_fd;       /* of common/journal_link.h */
+	int journal_error; /* that the agent has reported */
+	struct background writer, logger;
 	struct pool_log log;
-	struct journal_report outcome; /* for the parent: only the error and why */
+	char *why; /* the last error of the keeper, the agent or a write */
 };
 
 /* ---- the roster ---- */
 
-static int read_roster(struct voter *v)
+static void warn_of_exposure(const struct voter *v)
+{
+	char text[CONFIG_WHY];
+
+	because(text, 0,
+		"other users could read %s; its modes are private again, but they may have read the pool's key; paxctl "
+		"serve %s --force creates a new pool",
+		v->plan.folder, pool_name(v->plan.folder));
+	log_line(LOG_WARNING, "event=pool.exposed text=%s", log_quote(text));
+	background_tell(text);
+}
+
+static int read_roster(struct voter *v, struct ownership_result *ret)
 {
 	char why[CONFIG_WHY];
 	struct roster next;
 	int rc = member_read_roster(v->plan.folder, &v->roster, &next, why);
 
-	if (rc)
-		return rc == -ENOENT || rc == -ESTALE || rc == -EPROTONOSUPPORT ? -ECANCELED : rc;
-	if (next.servers[0].state != v->roster.servers[0].state)
+	if (pool_error_may_pass(rc))
+		return rc;
+	if (rc || next.servers[0].state != v->roster.servers[0].state)
 		return -ECANCELED;
+	if (next.is_exposed && !v->roster.is_exposed)
+		warn_of_exposure(v);
 	v->roster = next;
-	if (!v->opens_ns)
-		v->opens_ns = sys_boot_ns() + (next.is_founded ? 0 : next.wait_s * NS_PER_S);
+	ret->names_voter = next.is_founded && member_has_same_hosts(&v->own, &next);
+	ret->wait_ns = next.is_founded ? 0 : next.wait_s * NS_PER_S;
+	ret->requested = next.requested;
 	return 0;
 }
 
-/* Also later, because an earlier owner that was frozen may still write its own address. */
-static int publish(struct voter *v, char *why)
-{
-	struct roster next = v->roster;
-	int rc;
+/* ---- in the background ---- */
 
-	roster_set_voter(&next, next.servers[0].state, v->addresses);
-	next.is_founded = true;
-	if (v->roster.is_founded && member_has_same_hosts(&v->roster, &next))
-		return 0;
-	rc = roster_file_write(v->plan.folder, &v->roster, &next, why);
+static int publish(void *context, char *why)
+{
+	struct voter *v = context;
+	int rc = roster_file_write(v->plan.folder, &v->roster, &v->own, why);
+
 	if (journal_file_free_space(v->data, rc))
-		rc = roster_file_write(v->plan.folder, &v->roster, &next, why);
-	v->roster.servers[0] = next.servers[0];
-	if (!rc)
-		v->roster = next;
-	return rc == -EEXIST ? 0 : rc; /* the next round tries again */
+		rc = roster_file_write(v->plan.folder, &v->roster, &v->own, why);
+	journal_file_refresh(v->data, v->ownership.name.journal);
+	return rc;
+}
+
+static int sync_owner_file(void *context, char *why)
+{
+	const struct voter *v = context;
+	int rc = owner_file_sync(v->data);
+
+	return rc ? because(why, rc, "cannot sync %s/owner: %s", v->data, strerror(-rc)) : 0;
+}
+
+static int write_log(void *context, char *why)
+{
+	struct voter *v = context;
+
+	*why = '\0';
+	if (v->roster.is_exposed)
+		roster_file_make_private(v->plan.folder);
+	v->log.fd = STDIN_FILENO;
+	pool_log_flush(&v->log);
+	return 0;
+}
+
+static void start_logger(struct voter *v)
+{
+	struct background_report ignored;
+
+	background_poll(&v->logger, &ignored);
+	if (!v->logger.pid && (v->roster.is_exposed || poll(&(struct pollfd){ v->log.fd, POLLIN, 0 }, 1, 0) == 1))
+		background_start(&v->logger, FORK_SURVIVES, v->log.fd, write_log, v, ignored.why);
+}
+
+/* The last lines follow those that are being written. A file server that hangs keeps only the logger. */
+static void finish_log(struct voter *v)
+{
+	for (unsigned i = 0; i < 2; i++) {
+		start_logger(v);
+		if (v->logger.pid && !poll(&(struct pollfd){ v->logger.fd, POLLIN, 0 }, 1, LAST_LINES_MS))
+			return;
+	}
+	start_logger(v);
 }
 
 /* ---- the keeper ---- */
 
 /* Returns the socket of the first address. The agent itself listens at the others. */
-static int open_port(struct voter *v, char *why)
+static int open_port(struct voter *v, union address ret_addresses[ADDRESSES_MAX])
 {
+	struct interface_choice *choice = &v->plan.listen;
 	struct interfaces own;
-	int rc = interfaces_listen(&own, &v->plan.listen, why);
 
-	if (rc == -ENODEV && !v->plan.listen.name[0]) { /* a laptop without a network */
-		strcpy(v->plan.listen.name, "lo");
-		rc = interfaces_listen(&own, &v->plan.listen, why);
+	choice->most = ADDRESSES_MAX;
+	int rc = interfaces_listen(&own, choice, v->why);
+
+	if (rc == -ENODEV && !choice->name[0]) { /* a laptop without a network */
+		strcpy(choice->name, "lo");
+		rc = interfaces_listen(&own, choice, v->why);
 	}
 	if (rc)
 		return rc;
-	for (unsigned i = 0; i < MIN(own.n, ADDRESSES_MAX); i++)
-		v->addresses[i] = own.at[i].address;
+	for (unsigned i = 0; i < own.n; i++)
+		ret_addresses[i] = own.at[i].address;
 	return interfaces_keep(&own, 0);
 }
 
-static int start_keeper(struct voter *v, char *why)
+static int start_keeper(struct voter *v)
 {
+	union address addresses[ADDRESSES_MAX] = { 0 };
 	const char *beside = v->plan.guest_socket;
-	struct roster own = v->roster;
-	int ends[2], peer_fd = open_port(v, why);
+	int ends[2], peer_fd = open_port(v, addresses);
 
 	if (peer_fd < 0)
 		return peer_fd;
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends))
-		return because(why, -errno, "cannot start the pool's voter: %s", strerror(errno));
+		return because(v->why, -errno, "cannot start the pool's voter: %s", strerror(errno));
 	v->link_fd = ends[0];
-	roster_set_voter(&own, own.servers[0].state, v->addresses);
-	member_configure(&v->config, &own, NULL, NULL);
+	v->own = v->roster;
+	v->own.is_founded = true;
+	roster_set_voter(&v->own, v->own.servers[0].state, addresses);
+	member_configure(&v->config, &v->own, NULL, NULL);
 	snprintf(v->config.socket, sizeof(v->config.socket), "%.*s/" JOB_VOTER_SOCKET,
 		 (int)(strrchr(beside, '/') - beside), beside);
-	return keeper_child_start_voter(&v->keeper, &v->config, peer_fd, ends[1], why);
+	return keeper_child_start_voter(&v->keeper, &v->config, peer_fd, ends[1], v->why);
 }
 
 static int grant(struct voter *v)
 {
 	const struct ownership *o = &v->ownership;
-	struct journal_grant g = { o->limit_ns, o->name.count, o->name.journal, o->name.slot, "" };
-	bool starts = v->link_fd < 0;
-	char why[CONFIG_WHY];
+	struct journal_grant g = { o->limit_ns, o->name.count, o->synced_journal, o->name.slot, "" };
+	int rc = o->has_voter ? 0 : start_keeper(v);
 
-	if (sys_boot_ns() < v->opens_ns)
-		return 0;
-	if (starts && (v->outcome.error = start_keeper(v, v->outcome.why)))
-		return v->outcome.error;
-	/* The agent reports whenever its limit has passed. One that hangs must not keep other jobs from the pool. */
-	if (++v->unanswered > SILENT_GRANTS + v->config.heartbeat_ms / (OWNERSHIP_RENAME_NS / NS_PER_MS))
-		return -ETIMEDOUT;
 	memcpy(g.directory, v->data, sizeof(g.directory));
-	send(v->link_fd, &g, sizeof(g),
-	     MSG_NOSIGNAL | MSG_DONTWAIT); /* a full socket has enough for the agent to read */
-	if (starts)
-		return v->outcome.error = publish(v, v->outcome.why);
-	(void)publish(v, why);
-	pool_log_flush(&v->log);
-	return 0;
+	if (!rc) /* a full socket has enough for the agent to read */
+		send(v->link_fd, &g, sizeof(g), MSG_NOSIGNAL | MSG_DONTWAIT);
+	return rc;
 }
 
-static void take_reports(struct voter *v, struct owner_name *ret)
+static void take_reports(struct voter *v, struct ownership_result *ret)
 {
 	struct journal_report report;
 
 	while (sys_recv_fds(v->link_fd, &report, sizeof(report), NULL, 0, NULL, MSG_DONTWAIT) == sizeof(report)) {
 		if (report.error)
-			v->outcome = report;
-		else
-			*ret = (struct owner_name){ .journal = report.journal, .slot = report.slot };
-		v->has_reported = true;
-		v->unanswered = 0;
+			v->journal_error = because(v->why, report.error, "%s", report.why);
+		else if (report.journal)
+			ret->name = (struct owner_name){ .journal = report.journal, .slot = report.slot };
+		ret->has_report = true;
 	}
 }
 
-static int await(struct voter *v, struct owner_name *ret)
+static int keeper_ended(struct voter *v)
 {
-	struct pollfd p[] = { { .fd = PARENT_FD, .events = POLLIN },
-			      { .fd = v->keeper.fd, .events = POLLIN },
-			      { .fd = v->link_fd, .events = POLLIN } };
-	uint64_t now_ns = sys_boot_ns(), left_ns = v->ownership.wake_ns - MIN(v->ownership.wake_ns, now_ns);
 	char why[CONFIG_WHY];
+	int rc = keeper_child_failed(&v->keeper, why);
 
-	poll(p, ARRAY_LEN(p), (int)((left_ns + NS_PER_MS - 1) / NS_PER_MS));
+	return v->journal_error ? v->journal_error
+				: because(v->why, rc, "the pool's voter has failed: %s (see %s)", why, v->log.path);
+}
+
+static int await(struct voter *v, struct ownership_result *ret)
+{
+	struct pollfd p[] = { { .fd = BACKGROUND_FD, .events = POLLIN },
+			      { .fd = v->keeper.fd, .events = POLLIN },
+			      { .fd = v->link_fd, .events = POLLIN },
+			      { .fd = v->writer.pid ? v->writer.fd : -1, .events = POLLIN } };
+	uint64_t now_ns = sys_boot_ns(), left_ns = v->ownership.wake_ns - MIN(v->ownership.wake_ns, now_ns);
+	struct background_report written;
+
+	if (!poll(p, ARRAY_LEN(p), (int)((left_ns + NS_PER_MS - 1) / NS_PER_MS)))
+		start_logger(v);
 	take_reports(v, ret);
-	if (p[1].revents && !v->has_reported) { /* after that, the next voter may do better */
-		v->outcome.error = keeper_child_failed(&v->keeper, why);
-		because(v->outcome.why, 0, "the pool's voter cannot start: %s (see %s)", why, v->log.path);
-	}
-	return p[0].revents || p[1].revents ? -ECANCELED : 0;
+	if (p[0].revents || p[1].revents)
+		return p[0].revents ? -ECANCELED : keeper_ended(v);
+	ret->has_written = background_poll(&v->writer, &written);
+	if (ret->has_written && written.result)
+		ret->write_error = because(v->why, written.result, "%s", written.why);
+	return 0;
 }
 
 /* An agent that waits for a grant finds the end of its socket. */
-static int stop_keeper(struct voter *v, struct owner_name *ret)
+static int stop_keeper(struct voter *v, struct ownership_result *ret)
 {
+	if (v->ownership.error == -ETIMEDOUT)
+		log_line(LOG_ERR, "event=pool.stalled text=\"the voter makes no progress, probably because the pool's "
+				  "directory is slow or hangs on this node; another job may take over\"");
+	else if (v->roster.requested > v->plan.priority)
+		log_line(LOG_NOTICE,
+			 "event=pool.yielded text=\"a member of higher priority cannot reach this voter, and "
+			 "takes over; check the firewall of this node\"");
 	shutdown(v->link_fd, SHUT_WR);
 	keeper_child_stop(&v->keeper);
 	take_reports(v, ret);
@@ -182,16 +239,19 @@ static int stop_keeper(struct voter *v, struct owner_name *ret)
 
 /* ---- the process ---- */
 
-static int carry_out(struct voter *v, struct owner_name *ret)
+static int carry_out(struct voter *v, struct ownership_result *ret)
 {
 	const struct ownership *o = &v->ownership;
 
 	switch (o->task) {
-	case OWNERSHIP_LIST: return owner_file_list(v->data, ret);
+	case OWNERSHIP_LIST: return owner_file_list(v->data, &ret->name);
 	case OWNERSHIP_RENAME: return owner_file_rename(v->data, &o->name, &o->next);
-	case OWNERSHIP_SYNC: return owner_file_sync(v->data);
-	case OWNERSHIP_ROSTER: return read_roster(v);
+	case OWNERSHIP_ROSTER: return read_roster(v, ret);
 	case OWNERSHIP_GRANT: return grant(v);
+	case OWNERSHIP_PUBLISH:
+		owner_file_refresh(v->data, &o->name); /* here, because its name keeps changing */
+		return background_start(&v->writer, SIGKILL, FD_NULL, publish, v, v->why);
+	case OWNERSHIP_SYNC: return background_start(&v->writer, SIGKILL, FD_NULL, sync_owner_file, v, v->why);
 	case OWNERSHIP_WAIT: return await(v, ret);
 	case OWNERSHIP_STOP: return stop_keeper(v, ret);
 	case OWNERSHIP_END: break;
@@ -199,78 +259,60 @@ static int carry_out(struct voter *v, struct owner_name *ret)
 	return 0;
 }
 
-static void run(struct voter *v)
+static enum ownership_outcome conclude(struct voter *v)
 {
+	const struct ownership *o = &v->ownership;
+	enum ownership_outcome outcome = ownership_outcome(o);
+
+	if (outcome != OWNERSHIP_UNABLE && outcome != OWNERSHIP_DAMAGED)
+		return outcome;
+	if (read_roster(v, &(struct ownership_result){ 0 })) /* the pool was replaced, which the parent finds out */
+		return OWNERSHIP_GIVEN_UP;
+	if (o->state <= OWNERSHIP_TAKING && o->error == -ENOENT)
+		because(v->why, 0,
+			"the pool's file in %s/owner is missing, perhaps after a purge of old files; paxctl serve %s "
+			"--force --keep-values restores the pool",
+			v->data, pool_name(v->plan.folder));
+	else if (o->state <= OWNERSHIP_TAKING)
+		because(v->why, 0, "cannot acquire the pool's file in %s/owner: %s", v->data, strerror(-o->error));
+	return outcome;
+}
+
+int voter_own(void *context, char *why)
+{
+	static struct voter voter; /* large */
+	struct voter *v = &voter;
 	struct ownership *o = &v->ownership;
 	uint64_t self;
 	int rc = sys_random(&self, sizeof(self));
 
-	if (rc || (rc = pool_log_open(&v->log, v->plan.folder, "voter"))) {
-		v->outcome.error = because(v->outcome.why, rc, "cannot start the pool's voter: %s", strerror(-rc));
-		return;
-	}
+	prctl(PR_SET_NAME, ROLE_POOL_OWNER);
+	log_begin("owner");
+	v->plan = *(const struct voter_plan *)context;
+	v->roster = *v->plan.roster;
+	v->roster.is_exposed = false; /* this process has not warned yet */
+	v->link_fd = v->keeper.fd = -1;
+	v->why = why;
+	roster_file_data_path(v->plan.folder, v->roster.servers[0].state, v->data);
+	if (rc || (rc = pool_log_open(&v->log, v->plan.folder, "voter")))
+		return because(why, OWNERSHIP_UNABLE, "cannot start the pool's voter: %s", strerror(-rc));
 	config_job(&v->config);
-	for (ownership_init(o, self | 1, drift_bound(v->config.drift_ppm), v->plan.slot); o->task != OWNERSHIP_END;) {
+	member_configure(&v->config, &v->roster, NULL, NULL);
+	ownership_init(o,
+		       &(struct ownership_config){ .self = self | 1,
+						   .drift_ppm = drift_bound(v->config.drift_ppm),
+						   .idle_ns = 2 * NS_PER_MS * v->config.heartbeat_ms,
+						   .slot = v->plan.slot,
+						   .priority = v->plan.priority,
+						   .watch_until_ns = v->plan.watch_until_ns },
+		       sys_boot_ns());
+	while (o->task != OWNERSHIP_END) {
 		struct ownership_result result = { 0 };
 
-		result.error = carry_out(v, &result.name);
+		result.error = carry_out(v, &result);
 		result.now_ns = sys_boot_ns();
 		ownership_step(o, &result);
 	}
-	pool_log_flush(&v->log);
-	if (o->state == OWNERSHIP_LOST) /* the successor may have removed the files that this voter misses */
-		v->outcome.error = 0;
-	if (o->error && !read_roster(v)) /* else the pool was replaced, which the parent finds out by itself */
-		v->outcome.error = because(v->outcome.why, o->error, "cannot acquire the pool's file in %s/owner: %s%s",
-					   v->data, strerror(-o->error), o->error == -ENOENT ? "; " ADVICE_FORCE : "");
-}
-
-static _Noreturn void become_voter(const struct voter_plan *plan, int parent_fd)
-{
-	static struct voter v; /* large */
-	int fds[] = { FD_NULL, FD_NULL, FD_NULL, [PARENT_FD] = parent_fd };
-
-	if (!fork_keep_fds(fds, ARRAY_LEN(fds)))
-		_exit(EXIT_FAILURE);
-	prctl(PR_SET_NAME, ROLE_POOL_OWNER);
-	v.plan = *plan;
-	v.roster = *plan->roster;
-	v.link_fd = v.keeper.fd = -1;
-	roster_file_data_path(plan->folder, v.roster.servers[0].state, v.data);
-	run(&v);
-	send(PARENT_FD, &v.outcome, sizeof(v.outcome), MSG_NOSIGNAL | MSG_DONTWAIT);
-	_exit(EXIT_SUCCESS);
-}
-
-/* ---- in the parent ---- */
-
-void voter_child_start(struct voter_child *v, const struct voter_plan *plan)
-{
-	if (v->pid)
-		return;
-	pid_t pid = fork_with_socket(FORK_SURVIVES, SOCK_SEQPACKET, &v->fd);
-
-	if (pid == 0)
-		become_voter(plan, v->fd);
-	v->pid = MAX(pid, 0);
-}
-
-int voter_child_poll(struct voter_child *v, char *why)
-{
-	struct journal_report outcome = { 0 };
-
-	if (!v->pid || (recv(v->fd, &outcome, sizeof(outcome), MSG_DONTWAIT) < 0 && errno == EAGAIN))
-		return 0;
-	voter_child_stop(v);
-	return outcome.error ? because(why, outcome.error, "%s", outcome.why) : 0;
-}
-
-void voter_child_stop(struct voter_child *v)
-{
-	if (!v->pid)
-		return;
-	shutdown(v->fd, SHUT_WR);
-	waitpid(v->pid, NULL, 0);
-	close(v->fd);
-	v->pid = 0;
+	finish_log(v);
+	return conclude(v);
 }

@@ -8,15 +8,10 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_POOL_VOTER_H
 #define PAXSHM_TOOLS_PAXSHMD_POOL_VOTER_H
 
-#include <sys/types.h>
-
 #include "tools/paxshmd/parent/interfaces.h"
+#include "tools/paxshmd/pool/background.h"
+#include "tools/paxshmd/pool/ownership.h"
 #include "tools/paxshmd/pool/roster.h"
-
-struct voter_child { /* zeroed: none runs */
-	pid_t pid;
-	int fd;
-};
 
 struct voter_plan {
 	const char *folder;
@@ -24,15 +19,12 @@ struct voter_plan {
 	const char *guest_socket;    /* the voter's lies beside it */
 	struct interface_choice listen;
 	uint64_t slot; /* that the guest has applied, so the journal must have it */
+	enum pool_priority priority;
+	uint64_t watch_until_ns; /* of struct ownership_config */
 };
 
-/* Does nothing if one runs. The child ends by itself if another owner is alive. */
-void voter_child_start(struct voter_child *v, const struct voter_plan *plan);
-
-/* Reaps a child that has ended. 0; or -errno, explained in why[CONFIG_WHY]: it could not run the voter. */
-int voter_child_poll(struct voter_child *v, char *why);
-
-/* Returns when the pool has no owner here. */
-void voter_child_stop(struct voter_child *v);
+/* Work for background_start(), with a struct voter_plan. Returns an enum ownership_outcome, and explains
+ * OWNERSHIP_UNABLE and OWNERSHIP_DAMAGED. Earlier reports are warnings for the user. */
+background_work voter_own;
 
 #endif

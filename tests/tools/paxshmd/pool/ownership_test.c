@@ -10,7 +10,6 @@
 #include "tools/paxshmd/pool/ownership.h"
 
 #include <criterion/criterion.h>
-#include <errno.h>
 
 #include "tools/paxshmd/common/journal_link.h"
 #include "tools/paxshmd/disk/journal_format.h"
@@ -41,7 +40,9 @@ struct job {
 	uint64_t self, rate_ppm, frozen_ns;
 	struct ownership o;
 	struct ownership_result result;
-	struct call call;
+	struct call call, write;
+	uint64_t write_count; /* of the owner file, when the write began */
+	int write_error;
 	struct voter voter;
 };
 
@@ -49,7 +50,8 @@ static struct world {
 	uint64_t seed, random, now_ns;
 	struct job jobs[JOBS];
 	struct owner_name names[COUNTS]; /* by count */
-	uint64_t count;
+	uint64_t count, synced_count;
+	uint64_t published; /* the owner that the roster names */
 	struct {
 		uint64_t words[2 * JOURNAL_BYTES / 8];
 		size_t len;
@@ -134,6 +136,7 @@ static void announce(const struct job *j)
 	MUST(w.names[w.count].owner ==
 	     j->self); /* it also renews leases, which a successor counts from its own start */
 	MUST(!w.replaced_ns || w.now_ns <= w.replaced_ns + OWNERSHIP_NOTICE_NS);
+	MUST(w.names[w.synced_count].journal >= j->voter.journal); /* or a crash of the disk would lose the slot */
 	w.announced = j->voter.slot;
 	w.announced_ns = w.now_ns;
 }
@@ -201,9 +204,21 @@ static void use_disk(struct job *j)
 		j->result.error = fault(20) ? -EAGAIN : 0;
 		break;
 	case OWNERSHIP_RENAME: j->result.error = rename_owner_file(&j->o); break;
-	case OWNERSHIP_ROSTER: j->result.error = w.replaced_ns ? -ECANCELED : fault(20) ? -EIO : 0; break;
-	default: j->result.error = fault(20) ? -EIO : 0; break;
+	default:
+		j->result.error = w.replaced_ns ? -ECANCELED : fault(20) ? -EIO : 0;
+		j->result.names_voter = w.published == j->self;
 	}
+}
+
+static void write_in_background(struct job *j)
+{
+	if (j->write.state == CALL_IDLE || !is_carried_out(&j->write))
+		return;
+	j->write_error = fault(20) ? -EIO : 0;
+	if (!j->write_error && j->o.write == OWNERSHIP_PUBLISH)
+		w.published = j->self;
+	else if (!j->write_error)
+		w.synced_count = MAX(w.synced_count, j->write_count);
 }
 
 /* True: the task has its result. */
@@ -213,8 +228,15 @@ static bool work_without_disk(struct job *j)
 	struct voter *v = &j->voter;
 
 	j->result = (struct ownership_result){ 0 };
+	if (o->task == OWNERSHIP_PUBLISH || o->task == OWNERSHIP_SYNC) {
+		MUST(j->write.state == CALL_IDLE);
+		j->write_count = w.count;
+		is_carried_out(&j->write);
+		return true;
+	}
 	if (o->task == OWNERSHIP_GRANT) {
-		v->next_grant = (struct journal_grant){ o->limit_ns, o->name.count, o->name.journal, o->name.slot, "" };
+		v->next_grant =
+			(struct journal_grant){ o->limit_ns, o->name.count, o->synced_journal, o->name.slot, "" };
 		if (v->state == VOTER_NONE)
 			*v = (struct voter){ VOTER_READS, .grant = v->next_grant, .next_grant = v->next_grant };
 		return true;
@@ -225,8 +247,12 @@ static bool work_without_disk(struct job *j)
 		v->state = VOTER_NONE;
 	j->result.name = v->report;
 	j->result.error = o->task == OWNERSHIP_WAIT && fault(1500) ? -ECANCELED : 0; /* the job ends */
+	j->result.has_report = v->report.journal != 0;
+	j->result.has_written = has_returned(&j->write);
+	j->result.write_error = j->write_error;
 	v->report.journal = 0;
-	return o->task == OWNERSHIP_STOP || j->result.error || j->result.name.journal || clock_of(j) >= o->wake_ns;
+	return o->task == OWNERSHIP_STOP || j->result.error || j->result.has_report || j->result.has_written ||
+	       clock_of(j) >= o->wake_ns;
 }
 
 static void run_owner(struct job *j)
@@ -250,7 +276,10 @@ static void run_job(struct job *j)
 		*j = (struct job){ .runs = below(20) == 0,
 				   .self = random_next(&w.random) | 1,
 				   .rate_ppm = below(2) ? 1000000 - DRIFT_PPM : 1000000 + DRIFT_PPM };
-		ownership_init(&j->o, j->self, DRIFT_PPM, below(2) ? w.announced : 0);
+		ownership_init(&j->o,
+			       &(struct ownership_config){
+				       .self = j->self, .drift_ppm = DRIFT_PPM, .slot = below(2) ? w.announced : 0 },
+			       clock_of(j));
 		return;
 	}
 	j->is_killed |= fault(2000);
@@ -258,6 +287,7 @@ static void run_job(struct job *j)
 		j->frozen_ns = w.now_ns + below(6 * NS_PER_S);
 	if (fault(1000))
 		j->voter.frozen_ns = w.now_ns + below(6 * NS_PER_S);
+	write_in_background(j);
 	run_owner(j);
 	run_voter(j);
 }
@@ -286,14 +316,85 @@ Test(ownership, no_slot_is_announced_twice_or_lost_and_only_the_owners_voter_spe
 	cr_assert_gt(takeovers, seeds);
 }
 
-Test(ownership, a_directory_without_an_owner_file_is_an_error)
-{
-	struct ownership o;
-	uint64_t now_ns = 1;
+/* ---- single rules, on a directory that answers at once ---- */
 
-	for (ownership_init(&o, 1, 0, 0); o.task != OWNERSHIP_END; now_ns = MAX(now_ns, o.wake_ns)) {
-		cr_assert(o.task == OWNERSHIP_LIST || o.task == OWNERSHIP_WAIT);
-		ownership_step(&o, &(struct ownership_result){ now_ns, o.task == OWNERSHIP_LIST ? -EAGAIN : 0, { 0 } });
+static struct ownership alone;
+static uint64_t alone_ns = 1;
+
+static void step_alone(struct ownership_result result)
+{
+	result.now_ns = alone_ns;
+	ownership_step(&alone, &result);
+}
+
+/* Runs an owner of a free pool until it has this task. Its voter reports, and its writes end, at each wait. */
+static void run_until(enum ownership_task task, enum pool_priority requested)
+{
+	for (unsigned n = 0; alone.task != task; n++) {
+		bool is_writing = alone.write != OWNERSHIP_WAIT;
+
+		cr_assert(n < 2000000 && alone.task != OWNERSHIP_END);
+		if (alone.task == OWNERSHIP_WAIT && !is_writing)
+			alone_ns = alone.wake_ns;
+		step_alone((struct ownership_result){ .name = { .count = 1, .journal = 1 },
+						      .has_report = true,
+						      .has_written = is_writing,
+						      .names_voter = alone.is_published,
+						      .requested = requested });
 	}
-	cr_assert_eq(o.error, -ENOENT);
+}
+
+static void begin_alone(void)
+{
+	ownership_init(&alone, &(struct ownership_config){ .self = 1, .priority = POOL_PROGRAM }, alone_ns);
+}
+
+Test(ownership, a_directory_without_an_owner_file_is_an_error, .init = begin_alone)
+{
+	for (; alone.task != OWNERSHIP_END; alone_ns = MAX(alone_ns, alone.wake_ns)) {
+		cr_assert(alone.task == OWNERSHIP_LIST || alone.task == OWNERSHIP_WAIT);
+		step_alone((struct ownership_result){ .error = alone.task == OWNERSHIP_LIST ? -EAGAIN : 0 });
+	}
+	cr_assert_eq(ownership_outcome(&alone), OWNERSHIP_DAMAGED);
+}
+
+Test(ownership, a_stale_handle_is_no_damage, .init = begin_alone)
+{
+	step_alone((struct ownership_result){ .error = -ESTALE });
+	cr_assert_eq(ownership_outcome(&alone), OWNERSHIP_GIVEN_UP);
+}
+
+Test(ownership, the_files_are_refreshed_at_the_takeover_and_daily, .init = begin_alone)
+{
+	run_until(OWNERSHIP_PUBLISH, POOL_READER);
+	cr_assert_lt(alone_ns, NS_PER_S);
+	run_until(OWNERSHIP_RENAME, POOL_READER);
+	run_until(OWNERSHIP_PUBLISH, POOL_READER);
+	cr_assert_eq(alone_ns / NS_PER_S / 3600, 24);
+}
+
+Test(ownership, only_a_higher_priority_ends_the_voter, .init = begin_alone)
+{
+	for (unsigned n = 0; n < 10; n++) {
+		run_until(OWNERSHIP_GRANT, POOL_PROGRAM);
+		run_until(OWNERSHIP_RENAME, POOL_PROGRAM);
+	}
+	run_until(OWNERSHIP_STOP, POOL_JOB);
+	run_until(OWNERSHIP_END, POOL_JOB);
+	cr_assert_eq(alone.next.owner, 0);
+	cr_assert_eq(ownership_outcome(&alone), OWNERSHIP_GIVEN_UP);
+}
+
+Test(ownership, renames_go_on_during_a_write_but_an_unpublished_voter_gets_no_limit, .init = begin_alone)
+{
+	unsigned renames = 0;
+
+	run_until(OWNERSHIP_PUBLISH, POOL_READER);
+	for (; alone.task != OWNERSHIP_STOP; step_alone((struct ownership_result){ 0 })) {
+		cr_assert_neq(alone.task, OWNERSHIP_GRANT);
+		renames += alone.task == OWNERSHIP_RENAME;
+		alone_ns = alone.task == OWNERSHIP_WAIT ? alone.wake_ns : alone_ns;
+	}
+	cr_assert_geq(renames, 14);
+	cr_assert_eq(alone.error, -ETIMEDOUT);
 }

@@ -124,6 +124,34 @@ static unsigned count_files(const char *prefix)
 	return n;
 }
 
+Test(roster_file, the_highest_request_counts_until_the_next_generation)
+{
+	struct roster r, next = first;
+
+	cr_assert(!roster_file_request(folder, &first, 3) && !roster_file_request(folder, &first, 2));
+	cr_assert_eq(roster_file_read(folder, &r, why), 0);
+	cr_expect_eq(r.requested, 3);
+	cr_assert_eq(roster_file_write(folder, &first, &next, why), 0);
+	cr_expect_eq(count_files("request."), 0);
+	cr_assert_eq(roster_file_request(folder, &first, 3), 0);
+	cr_assert_eq(roster_file_read(folder, &r, why), 0);
+	cr_expect_eq(r.requested, 0);
+}
+
+Test(roster_file, a_directory_that_others_can_read_is_made_private_and_one_that_they_can_write_is_refused)
+{
+	struct roster r;
+
+	cr_assert_eq(chmod(folder, 0750), 0);
+	cr_assert_eq(roster_file_read(folder, &r, why), 0);
+	cr_expect(r.is_exposed && strstr(why, "chmod -R go="));
+	roster_file_make_private(folder);
+	cr_assert_eq(roster_file_read(folder, &r, why), 0);
+	cr_expect_not(r.is_exposed);
+	cr_assert_eq(chmod(folder, 0770), 0);
+	cr_expect_eq(roster_file_read(folder, &r, why), -EPERM);
+}
+
 static void die(int number)
 {
 	(void)number;

@@ -75,8 +75,19 @@ bool agent_journal_write(struct agent *a, struct journal_batch *b)
 	if (!b->w.ok)
 		return false;
 	journal_batch_end(b, tables_level(a->tables));
-	a->journal = (struct journal){ .slot = applied, .leases_version = a->leases.notes_version };
+	a->journal.slot = applied;
+	a->journal.leases_version = a->leases.notes_version;
 	return true;
+}
+
+void agent_journal_written(struct agent *a, uint64_t took_ns)
+{
+	a->journal.write_ns = took_ns;
+}
+
+void agent_journal_waited(struct agent *a, uint64_t ns)
+{
+	leases_discount(a, ns);
 }
 
 /* ---- reading ---- */

@@ -26,6 +26,7 @@
 #define EARLY 4u /* a host that is awake anyway asks up to 1/EARLY of the interval early */
 #define LOOKS 4u /* for silent hosts, per leader lease */
 #define NOTE_NS (500 * NS_PER_MS)
+#define NOTE_WRITES 10u /* a voter spends at most one part in so many of its time on writing notes */
 
 bool leases_valid(const struct agent *a)
 {
@@ -318,7 +319,7 @@ void leases_note_silent(struct agent *a, uint64_t least_silent_ns)
 {
 	if (!a->config.has_journal || !a->commands.leading || looks_late(a))
 		return;
-	a->leases.note_at_ns = a->now_ns + NOTE_NS;
+	a->leases.noted_ns = a->now_ns;
 	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
 		struct host_lease *l = &a->leases.hosts[host];
 		uint64_t usual_ns = a->linked[host] ? 2 * renewal_ns(a) : 0, silent_ns = silence_of(a, l);
@@ -341,11 +342,18 @@ static void withdraw_note(struct agent *a, struct host_lease *l)
 	a->leases.notes_version++;
 }
 
+void leases_discount(struct agent *a, uint64_t ns)
+{
+	a->leases.noted_ns += ns;
+	for (struct host_lease *l = a->leases.hosts; l < a->leases.hosts + HOSTS_MAX; l++)
+		l->ends_ns += l->incarnation ? ns : 0;
+}
+
 /* ---- the leader's tick ---- */
 
 static void lead(struct agent *a)
 {
-	if (a->now_ns >= a->leases.note_at_ns)
+	if (a->now_ns >= a->leases.noted_ns + MAX(NOTE_NS, NOTE_WRITES * a->journal.write_ns))
 		leases_note_silent(a, NOTE_NS);
 	if (a->leases.sweep_host && a->now_ns >= a->leases.sweep_again_ns)
 		sweep(a);

@@ -112,6 +112,10 @@ void proposals_accept(struct agent *a, const struct command *c, const void *byte
 	const struct host_row *h = tables_host(a->tables, c->host);
 	unsigned char instead[COMMAND_BYTES_MAX];
 
+	/* A host repeats its registration while a pool's voter waits for the disk, and each slot would cost a write. */
+	if (c->kind == COMMAND_HOST_UP && a->config.has_journal && host_table_alive(a->tables, c->host) &&
+	    h->nonce == c->host_up.nonce)
+		return;
 	if (c->number == 0) {
 		pending_append(a, bytes, len);
 		return;

@@ -290,8 +290,8 @@ struct leases {
 	uint64_t look_at_ns;    /* when to look for silent hosts */
 	uint16_t sweep_host;    /* hosts below it have no entries left to clean up; 0: no host has */
 	uint64_t sweep_again_ns;
-	uint64_t note_at_ns;    /* when to note the silent hosts for the journal … */
-	uint64_t notes_version; /* … which rises with each change of the notes */
+	uint64_t noted_ns;      /* when the silent hosts were last noted for the journal */
+	uint64_t notes_version; /* rises with each change of those notes */
 };
 
 bool leases_valid(const struct agent *a);        /* no other host can have been granted what is delegated to this one */
@@ -324,6 +324,7 @@ void leases_host_changed(struct agent *a); /* an incarnation of some host has be
 void leases_swept(struct agent *a);
 void leases_forget_hosts(struct agent *a);
 void leases_note_silent(struct agent *a, uint64_t least_silent_ns); /* for a pool's journal */
+void leases_discount(struct agent *a, uint64_t ns); /* this time does not count as the silence of any host */
 
 /* ---- quorum.c: whether this host hears a leader that a majority follows ---- */
 
@@ -364,6 +365,7 @@ uint64_t obstacle_wake_at(const struct agent *a);
 
 struct journal {
 	uint64_t slot, leases_version;
+	uint64_t write_ns; /* that the last batch took */
 };
 
 /* ---- grants_paused.c: this host grants no locks for a while ---- */

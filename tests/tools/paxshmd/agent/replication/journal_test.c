@@ -3,6 +3,7 @@
 #include "tests/tools/paxshmd/agent_rig.h"
 #include "shm/state/host_table.h"
 #include "tools/paxshmd/disk/journal_format.h"
+#include "tools/paxshmd/frames.h"
 
 #define KEY "/scratch/projects/climate/ensemble-0042/member-017/restart/atmosphere.nc"
 #define LEASE_MS 4000u
@@ -182,6 +183,60 @@ Test(journal, a_voter_that_ends_after_a_stall_does_not_blame_the_hosts)
 	cr_assert_eq(read_in_new_voter(), 0);
 	pass(LEASE_MS / 2);
 	cr_assert_eq(host_table_alive(tables(1), 2), incarnation);
+}
+
+Test(journal, a_slow_disk_gets_fewer_notes)
+{
+	unsigned batches = 0;
+
+	cut_off(2);
+	agent_journal_written(voter->agent, LEASE_MS / 20 * NS_PER_MS);
+	for (unsigned ms = 0; ms < LEASE_MS * 3 / 4; ms += 5) {
+		uint64_t size = batch.offset;
+
+		pass(5);
+		batches += batch.offset != size;
+	}
+	cr_assert(batches >= 1 && batches <= 2, "%u", batches);
+}
+
+Test(journal, time_in_which_the_voter_may_not_answer_is_no_silence_of_a_host)
+{
+	cut_off(2);
+	for (unsigned ms = 0; ms < 2 * LEASE_MS; ms += 105) {
+		now_ns += 100 * NS_PER_MS;
+		agent_journal_waited(voter->agent, 100 * NS_PER_MS);
+		pass(5);
+	}
+	cr_assert(host_table_alive(tables(1), 2));
+}
+
+static struct frame *registration;
+
+static bool keep_registration(const struct frame *f)
+{
+	struct reader r;
+
+	if (f->from == 2 && frame_open(f->bytes, f->len, &r) == MSG_COMMANDS && !registration)
+		registration = memcpy(malloc(sizeof(*f) + f->len), f, sizeof(*f) + f->len);
+	return false;
+}
+
+Test(journal, a_repeated_registration_costs_no_write)
+{
+	uint64_t size;
+
+	cut_off(2);
+	pass(2 * LEASE_MS);
+	is_lost = keep_registration;
+	hosts[2].up = true;
+	link_all(&hosts[2]);
+	pass(LEASE_MS);
+	cr_assert(registration && host_table_alive(tables(1), 2));
+	size = batch.offset;
+	queue[queue_end++] = registration;
+	pass(5);
+	cr_assert_eq(batch.offset, size);
 }
 
 static void write_first(struct journal_record record, uint32_t level)

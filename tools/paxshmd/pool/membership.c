@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/pool/membership.h"
+
+#define TICK_NS (100 * NS_PER_MS) /* a tick reads only shared memory */
+#define QUICK_TICK_NS (10 * NS_PER_MS)
+#define PAUSE_MAX_NS (2 * NS_PER_S)
+#define READ_RARELY_NS (30 * NS_PER_S)
+
+#define ABSENT_NS (5 * NS_PER_S)  /* for a pool that is just being created */
+#define EXPOSED_NS (2 * NS_PER_S) /* for a voter to restore the modes */
+#define SHUT_OUT_NS (15 * NS_PER_S)
+#define ASK_MIN_NS (300 * NS_PER_MS)
+#define ASK_MAX_NS (3 * NS_PER_S)
+#define ASK_SLOW_NS (12 * NS_PER_S) /* a voter may sync between any two packets of the query */
+#define PROBE_NS (2 * NS_PER_S)
+
+#define LATE_NS NS_PER_S           /* a renewal */
+#define STUCK_NS (500 * NS_PER_MS) /* a command */
+#define TURN_NS (400 * NS_PER_MS)  /* longer than a tick, and than the pause of an owner that watches */
+#define FIRST_RANKS 4u
+#define YIELD_NS (6 * NS_PER_S) /* for an owner to act on a request */
+#define BACKOFF_MIN_NS (3 * NS_PER_S)
+#define BACKOFF_MAX_NS (12 * NS_PER_S)
+#define BACKOFF_FORGOTTEN_NS (60 * NS_PER_S)
+
+void membership_init(struct membership *m, const struct membership_config *config, uint64_t now_ns)
+{
+	*m = (struct membership){ .task = MEMBERSHIP_WAIT, .config = *config, .begun_ns = now_ns };
+}
+
+/* The pause grows, because a thousand jobs may be waiting. */
+static uint64_t pause_ns(uint64_t waited_ns, uint64_t least_ns)
+{
+	return MIN(MAX(waited_ns / 16, least_ns), PAUSE_MAX_NS);
+}
+
+static uint64_t join_ends_ns(const struct membership *m)
+{
+	return m->config.timeout_ns == NEVER ? NEVER : m->begun_ns + m->config.timeout_ns;
+}
+
+/* Nothing is known yet about the voter that the roster names. */
+static void forget_voter(struct membership *m, uint64_t now_ns)
+{
+	m->outage_ns = now_ns;
+	m->shut_out_ns = 0;
+	m->is_owned = m->has_asked = m->is_slow = false;
+}
+
+/* ---- the owner ---- */
+
+static bool may_own(const struct membership *m, uint64_t now_ns)
+{
+	return !m->has_owner && !m->restart_ns && now_ns >= m->failed_ns + m->backoff_ns;
+}
+
+static enum membership_task take_over(struct membership *m, uint64_t now_ns)
+{
+	if (!may_own(m, now_ns))
+		return MEMBERSHIP_WAIT;
+	m->has_owner = true;
+	return MEMBERSHIP_OWN;
+}
+
+/* The other members get a turn before this one tries again. */
+static void owner_ended(struct membership *m, enum ownership_outcome outcome, uint64_t now_ns)
+{
+	m->has_owner = false;
+	m->is_owned = outcome == OWNERSHIP_OF_ANOTHER;
+	m->is_unable = outcome == OWNERSHIP_UNABLE || outcome == OWNERSHIP_DAMAGED;
+	if (m->is_owned)
+		return;
+	m->was_unable = m->is_unable;
+	m->shut_out_ns = 0;
+	m->backoff_ns = now_ns - m->failed_ns < BACKOFF_FORGOTTEN_NS ? MIN(2 * m->backoff_ns, BACKOFF_MAX_NS) : 0;
+	m->backoff_ns = MAX(m->backoff_ns, BACKOFF_MIN_NS);
+	m->failed_ns = now_ns;
+}
+
+/* A member that cannot run a voter would only take turns with the owner. */
+static bool may_request(const struct membership *m, uint64_t now_ns)
+{
+	return m->is_owned && !m->has_asked && !m->was_unable && m->config.priority > POOL_READER && may_own(m, now_ns);
+}
+
+/* ---- joining ---- */
+
+/* Until when joining goes on after this answer. */
+static uint64_t patience_ends_ns(const struct membership *m, enum membership_answer answer)
+{
+	switch (answer) {
+	case MEMBERSHIP_NO_POOL: return m->config.only_looks ? 0 : m->begun_ns + ABSENT_NS;
+	case MEMBERSHIP_EXPOSED: return m->begun_ns + EXPOSED_NS;
+	case MEMBERSHIP_UNREACHABLE:
+		return m->shut_out_ns ? m->shut_out_ns + (m->restart_ns ? m->restart_ns : SHUT_OUT_NS) : NEVER;
+	case MEMBERSHIP_SILENT:
+	case MEMBERSHIP_FULL:
+	case MEMBERSHIP_AGAIN: return NEVER;
+	default: return 0;
+	}
+}
+
+static bool joins_again(struct membership *m, const struct membership_result *r)
+{
+	m->wake_ns = r->now_ns + pause_ns(r->now_ns - m->begun_ns, QUICK_TICK_NS);
+	return r->now_ns < MIN(join_ends_ns(m), patience_ends_ns(m, r->answer));
+}
+
+static enum membership_task read_while_joining(struct membership *m, const struct membership_result *r)
+{
+	if (r->answer == MEMBERSHIP_NO_POOL && m->config.may_create && m->task == MEMBERSHIP_READ)
+		return MEMBERSHIP_CREATE;
+	if (r->answer)
+		return joins_again(m, r) ? MEMBERSHIP_WAIT : MEMBERSHIP_END;
+	m->config.may_create = false;                             /* a pool that was removed stays so */
+	if (r->now_ns - m->stepped_ns >= OWNERSHIP_NOTICE_NS / 2) /* so slowly no new voter can publish its address */
+		m->shut_out_ns = 0;
+	m->ask_ns = MIN(MAX((r->now_ns - m->begun_ns) / 2, ASK_MIN_NS), m->is_slow ? ASK_SLOW_NS : ASK_MAX_NS);
+	return MEMBERSHIP_ASK;
+}
+
+static enum membership_task asked_while_joining(struct membership *m, const struct membership_result *r)
+{
+	bool is_unreachable = r->answer == MEMBERSHIP_UNREACHABLE;
+
+	if (!r->answer)
+		return MEMBERSHIP_START;
+	m->is_slow = r->answer == MEMBERSHIP_SILENT;
+	if (!is_unreachable)
+		m->shut_out_ns = 0;
+	else if (!m->shut_out_ns && (m->is_owned || m->restart_ns))
+		m->shut_out_ns = m->stepped_ns;
+	if (!joins_again(m, r))
+		return MEMBERSHIP_END;
+	if (r->answer == MEMBERSHIP_FULL)
+		return MEMBERSHIP_WAIT;
+	return is_unreachable && may_request(m, r->now_ns) ? MEMBERSHIP_REQUEST : take_over(m, r->now_ns);
+}
+
+static enum membership_task started(struct membership *m, const struct membership_result *r)
+{
+	m->state = MEMBERSHIP_REGISTERING;
+	m->is_unable = false;
+	m->wake_ns = r->now_ns + TICK_NS;
+	m->renewed_ns = m->applied_ns = r->now_ns;
+	forget_voter(m, r->now_ns);
+	return r->answer ? MEMBERSHIP_END : MEMBERSHIP_WAIT;
+}
+
+/* ---- as a guest ---- */
+
+/* A voter that is frozen, or whose node is lost, keeps its link. It shows by a late renewal or a stuck command. */
+static bool voter_answers(struct membership *m, const struct membership_view *v, uint64_t now_ns)
+{
+	if (v->lease_ends_ns != m->view.lease_ends_ns)
+		m->renewed_ns = now_ns;
+	if (v->applied != m->view.applied || !v->has_commands)
+		m->applied_ns = now_ns;
+	m->view = *v;
+	return v->has_lease && v->is_linked && now_ns - m->renewed_ns < v->renewal_ns + LATE_NS &&
+	       now_ns - m->applied_ns < STUCK_NS;
+}
+
+/*
+ * Higher priorities go first, and then the lowest ids, so that a thousand guests do not all watch the owner file. Those
+ * hosts may be dead. A voter that has kept its links is missed by each guest at its own next renewal.
+ */
+static uint64_t takeover_delay_ns(const struct membership *m)
+{
+	const struct membership_view *v = &m->view;
+	unsigned turns;
+	uint64_t ns;
+
+	if (m->config.priority == POOL_SERVER || v->hosts < 2)
+		return 0;
+	turns = POOL_JOB - m->config.priority + v->has_server;
+	ns = turns && v->is_linked ? v->renewal_ns : 0;
+	for (unsigned rank = v->rank; rank >= FIRST_RANKS; rank /= 2)
+		turns++;
+	return ns + turns * TURN_NS;
+}
+
+static enum membership_task watch_voter(struct membership *m, const struct membership_result *r)
+{
+	bool answers = voter_answers(m, &r->view, r->now_ns);
+	uint64_t interval_ns = READ_RARELY_NS;
+
+	if (m->state == MEMBERSHIP_REGISTERING && r->view.is_registered)
+		m->state = MEMBERSHIP_OUTAGE;
+	m->is_late = m->state == MEMBERSHIP_REGISTERING && r->now_ns >= join_ends_ns(m);
+	if (m->is_late)
+		return MEMBERSHIP_END;
+	if (answers) {
+		m->state = MEMBERSHIP_FOLLOWING;
+		m->is_unable = false;
+	} else if (m->state == MEMBERSHIP_FOLLOWING) {
+		m->state = MEMBERSHIP_OUTAGE;
+		forget_voter(m, r->now_ns);
+	}
+	if (!answers) /* all guests share one file server, so together they read at most a thousand times a second */
+		interval_ns = pause_ns(r->now_ns - m->outage_ns, QUICK_TICK_NS + r->view.hosts * NS_PER_MS);
+	m->wake_ns = r->now_ns + MIN(interval_ns, TICK_NS);
+	return r->now_ns - m->read_ns < interval_ns ? MEMBERSHIP_WAIT : MEMBERSHIP_READ;
+}
+
+/* A job goes on without its directory, as long as it has a lease. */
+static enum membership_task read_as_guest(struct membership *m, const struct membership_result *r)
+{
+	bool is_server = m->config.priority == POOL_SERVER;
+
+	if (r->answer == MEMBERSHIP_REPLACED || (r->answer == MEMBERSHIP_UNUSABLE && is_server) ||
+	    (r->answer == MEMBERSHIP_NO_POOL && (is_server || !m->view.has_lease)))
+		return MEMBERSHIP_END;
+	if (m->state == MEMBERSHIP_FOLLOWING)
+		return MEMBERSHIP_WAIT;
+	m->is_unable |= r->answer == MEMBERSHIP_FAILED || r->answer == MEMBERSHIP_UNUSABLE;
+	if (r->answer || r->has_moved || r->now_ns < m->outage_ns + takeover_delay_ns(m))
+		return MEMBERSHIP_WAIT;
+	if (m->view.is_linked || r->now_ns < m->outage_ns + PROBE_NS || !may_request(m, r->now_ns))
+		return take_over(m, r->now_ns);
+	m->ask_ns = PROBE_NS;
+	m->has_asked = true;
+	return MEMBERSHIP_ASK;
+}
+
+static enum membership_task keeper_ended(struct membership *m, const struct membership_result *r)
+{
+	if (m->state != MEMBERSHIP_REGISTERING)
+		m->begun_ns = r->now_ns;
+	if (r->answer != MEMBERSHIP_ID_LOST || r->now_ns >= join_ends_ns(m))
+		return MEMBERSHIP_END;
+	m->state = MEMBERSHIP_JOINING;
+	m->wake_ns = r->now_ns + pause_ns(r->now_ns - m->begun_ns, TICK_NS);
+	forget_voter(m, r->now_ns);
+	return MEMBERSHIP_WAIT;
+}
+
+/* ---- the step ---- */
+
+/* A member that joins gives up at the second failure of its voter: another job may have taken over meanwhile. */
+static enum membership_task waited(struct membership *m, const struct membership_result *r)
+{
+	bool fails_again = r->owner == OWNERSHIP_UNABLE && m->was_unable;
+
+	if (r->owner)
+		owner_ended(m, r->owner, r->now_ns);
+	if (r->answer)
+		return keeper_ended(m, r);
+	if (m->state != MEMBERSHIP_JOINING)
+		return watch_voter(m, r);
+	return fails_again || r->owner == OWNERSHIP_DAMAGED ? MEMBERSHIP_END : MEMBERSHIP_READ;
+}
+
+static enum membership_task next_task(struct membership *m, const struct membership_result *r)
+{
+	bool is_joining = m->state == MEMBERSHIP_JOINING;
+
+	switch (m->task) {
+	case MEMBERSHIP_WAIT: return waited(m, r);
+	case MEMBERSHIP_READ:
+	case MEMBERSHIP_CREATE:
+		m->read_ns = r->now_ns;
+		if (!r->answer)
+			m->restart_ns = r->restart_ns;
+		if (r->has_moved)
+			forget_voter(m, r->now_ns);
+		return is_joining ? read_while_joining(m, r) : read_as_guest(m, r);
+	case MEMBERSHIP_ASK:
+		if (is_joining)
+			return asked_while_joining(m, r);
+		return r->answer == MEMBERSHIP_UNREACHABLE ? MEMBERSHIP_REQUEST : take_over(m, r->now_ns);
+	case MEMBERSHIP_START: return started(m, r);
+	case MEMBERSHIP_REQUEST:
+		m->has_asked = r->answer != MEMBERSHIP_AGAIN;
+		m->watch_until_ns = r->answer ? 0 : r->now_ns + YIELD_NS;
+		return take_over(m, r->now_ns);
+	case MEMBERSHIP_OWN: return MEMBERSHIP_WAIT;
+	case MEMBERSHIP_END: break;
+	}
+	return MEMBERSHIP_END;
+}
+
+void membership_step(struct membership *m, const struct membership_result *result)
+{
+	m->task = next_task(m, result);
+	m->stepped_ns = result->now_ns;
+	ASSERT(m->task != MEMBERSHIP_START || m->state == MEMBERSHIP_JOINING);
+	ASSERT(m->task != MEMBERSHIP_OWN || !m->restart_ns);
+}

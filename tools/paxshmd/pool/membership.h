@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * membership: when a member of a pool joins, retries, gives up, and starts an owner (ownership.h) to take the voter over.
+ * A member is one node of a job, or `paxctl serve`.
+ *
+ * A pure step function. The caller carries out one task at a time, and passes its result to the next step.
+ *
+ *   JOINING --it has an id--> REGISTERING --registered--> FOLLOWING <--the voter answers, or not--> OUTAGE
+ *      ^----------------------------`---------its id was given away------`------------------------------'
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_POOL_MEMBERSHIP_H
+#define PAXSHM_TOOLS_PAXSHMD_POOL_MEMBERSHIP_H
+
+#include "tools/paxshmd/pool/ownership.h"
+
+enum membership_task {
+	MEMBERSHIP_WAIT,    /* until `wake_ns`, or the end of the keeper */
+	MEMBERSHIP_READ,    /* the roster. A keeper that runs gets the voter's new address */
+	MEMBERSHIP_CREATE,  /* the pool; answers as READ */
+	MEMBERSHIP_ASK,     /* the voter for an id, for at most `ask_ns`. A member that has an id keeps it */
+	MEMBERSHIP_START,   /* the keeper, with that id */
+	MEMBERSHIP_REQUEST, /* that an owner of a lower priority end, if this node has a network */
+	MEMBERSHIP_OWN,     /* start an owner, with `watch_until_ns` */
+	MEMBERSHIP_END,     /* for the reason of the last result, unless `is_late` */
+};
+
+enum membership_answer {
+	MEMBERSHIP_DONE,
+	MEMBERSHIP_AGAIN,       /* an error that may pass; or the pool has had no voter yet */
+	MEMBERSHIP_FAILED,      /* an error that lasts until the user acts. WAIT: the keeper has ended */
+	MEMBERSHIP_NO_POOL,     /* READ */
+	MEMBERSHIP_EXPOSED,     /* READ: other users can read the pool's files. Only a member that joins gets this */
+	MEMBERSHIP_UNUSABLE,    /* READ: the roster is of a later release, or has reverted to an earlier generation */
+	MEMBERSHIP_REPLACED,    /* READ: it is of another cluster than the keeper's */
+	MEMBERSHIP_UNREACHABLE, /* ASK: no address of the voter takes a connection */
+	MEMBERSHIP_SILENT,      /* ASK: one does, but the voter has not answered in time */
+	MEMBERSHIP_FULL,        /* ASK: the voter has no free id, or the member's name is taken */
+	MEMBERSHIP_ID_LOST,     /* WAIT: the keeper has ended, because another host has its id */
+};
+
+/* What the member's agent shows. */
+struct membership_view {
+	bool is_registered, has_lease;
+	bool is_linked;         /* to a leader */
+	bool has_commands;      /* that are not applied yet */
+	uint64_t lease_ends_ns; /* changes with each renewal, and only then */
+	uint64_t renewal_ns;    /* from one renewal to the next */
+	uint64_t applied;
+	unsigned hosts, rank; /* registered guests; those with a lower id than this one */
+	bool has_server;      /* among the other guests */
+};
+
+struct membership_result {
+	uint64_t now_ns; /* read after the task */
+	enum membership_answer answer;
+
+	struct membership_view view;  /* WAIT */
+	enum ownership_outcome owner; /* WAIT: how that process has ended, or why it could not start */
+
+	bool has_moved;      /* READ: the roster has another voter than the last one that was read */
+	uint64_t restart_ns; /* READ: the servers of a pool of 0.3.0 need so long to restart; 0: it has a journal */
+};
+
+struct membership_config {
+	enum pool_priority priority; /* a server ends with its pool */
+	uint64_t timeout_ns;         /* of joining */
+	bool may_create, only_looks;
+};
+
+struct membership {
+	enum membership_task task;
+	uint64_t wake_ns, ask_ns, watch_until_ns;
+	bool is_unable; /* the pool has no voter, and the last lasting error keeps this member from running one */
+	bool is_late;   /* END: the voter has not registered this host in time */
+
+	enum { MEMBERSHIP_JOINING, MEMBERSHIP_REGISTERING, MEMBERSHIP_FOLLOWING, MEMBERSHIP_OUTAGE } state;
+	struct membership_config config;
+	uint64_t stepped_ns;  /* when the present task began */
+	uint64_t begun_ns;    /* of joining */
+	uint64_t read_ns;     /* when the roster was last read */
+	uint64_t restart_ns;  /* of that roster */
+	uint64_t outage_ns;   /* since when its voter seems to be gone */
+	uint64_t shut_out_ns; /* since when its voter runs, but cannot be reached; 0: that is not known */
+	bool is_owned;        /* its voter's owner was found alive */
+	bool has_asked;       /* whether its voter can be reached is settled */
+	bool is_slow;         /* its voter was SILENT */
+
+	struct membership_view view;     /* of the last WAIT */
+	uint64_t renewed_ns, applied_ns; /* when that view last showed progress */
+
+	bool has_owner;
+	bool was_unable;                /* at its last attempt to take the pool */
+	uint64_t failed_ns, backoff_ns; /* when its last owner failed, and for how long none is started then */
+};
+
+/* Sets the first task. */
+void membership_init(struct membership *m, const struct membership_config *config, uint64_t now_ns);
+void membership_step(struct membership *m, const struct membership_result *result);
+
+#endif
