@@ -104,6 +104,7 @@ static void start(struct agent *a)
 {
 	a->started = true;
 	message_take_over(a);
+	idle_drain(a); /* the previous agent may have begun a drain, which is not agent state */
 	if (snapshot_installing(a))
 		snapshot_receive_install(a);
 	else

@@ -231,6 +231,24 @@ Test(idle, a_close_waits_for_the_next_leader_until_the_lease_ends)
 	cr_assert_eq(result_of(1), 0);
 }
 
+/* Each change of a pool's voter restarts the agents of its guests. */
+Test(idle, a_close_also_waits_for_the_releases_after_a_restart_of_the_agent)
+{
+	begin_job(1);
+	is_lost = is_command;
+	request(host, slot, (struct ring_request){ .op = REQUEST_CLOSE, .call = 1 });
+	settle();
+	agent_free(host->agent);
+	start_agent(host);
+	link_all(host);
+	pass(20);
+	cr_assert_eq(result_of(1), -EINPROGRESS);
+	is_lost = NULL;
+	pass(200);
+	cr_assert_eq(result_of(1), 0);
+	cr_assert_eq(rows_after_kill(), 0);
+}
+
 /* The starter of a job always has a name. */
 Test(idle, a_name_alone_does_not_wake_the_agent)
 {
