@@ -27,10 +27,23 @@ void paxos_catch_up(struct paxos_stepping *s, uint16_t host, uint64_t chosen)
 {
 	struct paxos *p = s->p;
 
+	p->heard_chosen = MAX(p->heard_chosen, chosen);
 	if (chosen <= p->memory->chosen || s->now_ns < p->fetch_at_ns)
 		return;
 	p->fetch_at_ns = s->now_ns + p->config.heartbeat_ns;
-	paxos_say(s, host, PAXOS_FETCH)->slot = p->memory->chosen + 1;
+	p->fetch_slot = p->memory->chosen + 1;
+	paxos_say(s, host, PAXOS_FETCH)->slot = p->fetch_slot;
+}
+
+/* Each heartbeat makes a voter fetch again. An observer hears too few of them, so it needs a timer. */
+uint64_t paxos_learner_tick(struct paxos_stepping *s)
+{
+	struct paxos *p = s->p;
+
+	if (p->config.votes || !p->leader || p->heard_chosen <= p->memory->chosen)
+		return NEVER;
+	paxos_catch_up(s, p->leader, p->heard_chosen);
+	return p->fetch_at_ns;
 }
 
 /* Keeps a chosen value. Its ballot counts as promised from now on: a leader of an older one may be asking
@@ -50,7 +63,6 @@ static void keep(struct paxos_stepping *s, const struct paxos_entry *e)
 void paxos_on_learn(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
 	struct paxos *p = s->p;
-	uint64_t before = p->memory->chosen;
 
 	if (paxos_log_has_place(p, m->entries[0].slot))
 		keep(s, &m->entries[0]);
@@ -58,7 +70,7 @@ void paxos_on_learn(struct paxos_stepping *s, uint16_t from, const struct paxos_
 		p->leader_heard_ns = s->now_ns;
 		paxos_wait_for_leader(p, s->now_ns);
 	}
-	if (m->flag && p->memory->chosen > before)
+	if (m->flag && p->memory->chosen >= p->fetch_slot)
 		p->fetch_at_ns = 0; /* the answer is complete and has helped: ask on at once */
 	if (m->flag && p->memory->chosen >= m->chosen)
 		paxos_election_caught_up(s);

@@ -312,12 +312,14 @@ void paxos_step(struct paxos *p, const struct paxos_event *event, struct paxos_u
 	paxos_leader_tick(&s);
 	paxos_answer_call(&s);
 	paxos_election_tick(&s);
+	uint64_t fetch_at_ns = paxos_learner_tick(&s);
+
 	for (unsigned i = 0; i < ret->n_sends; i++) /* the newest we know, now that all is done */
 		ret->sends[i].message.chosen = p->memory->chosen;
 	ret->leader_changed = p->leader_ballot != followed;
 	if (p->role == PAXOS_LEADING)
 		paxos_leader_expire(&s); /* a lone voter's lease begins with its office */
-	ret->wake_at_ns = p->role == PAXOS_LEADING ? p->heartbeat_at_ns : p->election_at_ns;
+	ret->wake_at_ns = p->role == PAXOS_LEADING ? p->heartbeat_at_ns : MIN(p->election_at_ns, fetch_at_ns);
 	ASSERT(p->memory->promised >= promised);
 	ASSERT(p->memory->chosen >= chosen);
 	assert_invariants(p);

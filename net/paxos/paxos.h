@@ -154,6 +154,8 @@ struct paxos {
 	uint64_t next_slot;      /* leading: the next to propose */
 	uint64_t leads_slot;     /* leading: where our LEADS stands */
 	uint64_t election_at_ns, heartbeat_at_ns, fetch_at_ns;
+	uint64_t fetch_slot;   /* the first slot that the last FETCH asked for */
+	uint64_t heard_chosen; /* the highest slot that any host has called chosen */
 	uint32_t beats;
 	bool has_caught_up; /* as a candidate, since it last heard a leader */
 	uint64_t random;

@@ -99,5 +99,6 @@ void paxos_on_fetch(struct paxos_stepping *s, uint16_t from, const struct paxos_
 void paxos_learn_up_to(struct paxos *p, uint64_t ballot, uint64_t chosen);
 /* This host knows choices up to `chosen`: ask for those we lack, if any. */
 void paxos_catch_up(struct paxos_stepping *s, uint16_t host, uint64_t chosen);
+uint64_t paxos_learner_tick(struct paxos_stepping *s); /* returns when it is due again */
 
 #endif

@@ -228,6 +228,37 @@ Test(learner, fetches_on_at_once_when_an_answer_has_helped)
 	cr_assert_null(core_said(c, PAXOS_FETCH, 0), "this one did not help");
 }
 
+/* The feed had brought the last slot of the answer before. */
+Test(learner, fetches_on_at_once_when_an_earlier_part_of_the_answer_has_helped)
+{
+	struct core *c = host(4, 3);
+	struct paxos_message last = LEARN(BALLOT(5, 2), 2, "b", 9);
+
+	core_hear(c, 2, last);
+	core_hear(c, 2, LEARN(BALLOT(5, 2), 1, "a", 9));
+	last.flag = true;
+	core_hear(c, 2, last);
+	cr_assert_not_null(core_said(c, PAXOS_FETCH, 0));
+	cr_assert_eq(core_said(c, PAXOS_FETCH, 0)->message.slot, 3);
+}
+
+/* Host 5 is a relay that never answers. */
+Test(learner, an_observer_asks_the_leader_again_until_it_has_all_slots_that_it_has_heard_of)
+{
+	struct core *c = host(4, 3);
+
+	core_hear(c, 2, BEAT(BALLOT(5, 2), 0));
+	core_hear(c, 5, LEARN(BALLOT(5, 2), 2, "b", 2));
+	for (unsigned i = 0; i < 3; i++) {
+		cr_assert_eq(c->out.wake_at_ns, c->now + CORE_HEARTBEAT);
+		core_wait(c, CORE_HEARTBEAT);
+		cr_assert_eq(core_times_said(c, PAXOS_FETCH), 1);
+		cr_assert_eq(core_said(c, PAXOS_FETCH, 0)->to, 2);
+	}
+	core_hear(c, 2, LEARN(BALLOT(5, 2), 1, "a", 2));
+	cr_assert_gt(c->out.wake_at_ns, c->now + CORE_LEASE);
+}
+
 Test(learner, anybody_teaches_what_it_knows)
 {
 	struct core *c = host(4, 3);
@@ -315,6 +346,5 @@ Test(learner, after_a_snapshot_it_fetches_on)
 
 	core_hear(c, 2, BEAT(BALLOT(5, 2), 30));
 	core_installed(c, 20);
-	core_hear(c, 2, BEAT(BALLOT(5, 2), 30));
 	cr_assert_eq(core_said(c, PAXOS_FETCH, 0)->message.slot, 21);
 }
