@@ -65,6 +65,22 @@ static inline void remove_dir(void)
 	cr_assert_eq(system(command), 0);
 }
 
+/* A cluster of one voter, on a port that was free a moment ago. */
+static inline void be_a_cluster(void)
+{
+	struct sockaddr_in *in = (struct sockaddr_in *)&config.hosts[0].address;
+	socklen_t len = sizeof(*in);
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	*in = (struct sockaddr_in){ .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+	cr_assert_eq(bind(fd, (struct sockaddr *)in, len), 0);
+	cr_assert_eq(getsockname(fd, (struct sockaddr *)in, &len), 0);
+	close(fd);
+	config.single = false;
+	config.hosts[0].address_len = len;
+	snprintf(config.state, sizeof(config.state), "%s/state", dir);
+}
+
 /* ---- a keeper in a process of its own, and what it logs ---- */
 
 struct keeper_process {

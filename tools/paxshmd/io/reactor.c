@@ -90,6 +90,8 @@ static uint64_t work(struct reactor *r)
 		return 0;
 	until = MIN(peers_ns, clients_ns);
 	until = MIN(until, MIN(space_ns, links_ns));
+	/* The keeper's watchdog also expects steps of an agent that has no lease to renew. */
+	until = MIN(until, r->driver.now_ns + r->config->host_lease_ms * NS_PER_MS / LEASE_RENEWALS);
 	if (r->keeper.leave_until_ns)
 		return MIN(until, r->driver.now_ns + LEAVE_PAUSE_NS);
 	return agent_driver_may_sleep(r) ? MIN(until, r->driver.wake_at_ns) : 0;

@@ -36,6 +36,9 @@ static void handle_serves(struct keeper *k)
 	}
 	systemd_notify(k->told_ready ? "STATUS=serving" : "READY=1\nSTATUS=serving");
 	k->told_ready = true;
+	/* A pool's voter waits for a file system in its steps, so its owner supervises it instead. */
+	if (k->options.journal_fd)
+		return;
 	watchdog_begin(&k->watchdog, k->state.segment[AGENT_SEGMENT_TABLES], k->agent.pid, k->config->host_lease_ms,
 		       sys_now_ns());
 }

@@ -3,7 +3,7 @@
  * watchdog: whether the agent makes progress. A pidfd tells of a dead agent, but not of one in an endless loop or a
  * call that never returns.
  *
- * The agent writes the time into its tables with each step, at least twelve times in a host lease. If that time has not
+ * The agent writes the time into its tables with each step, at least eight times in a host lease. If that time has not
  * changed in WATCHDOG_CHECKS checks in a row, the agent hangs. Checks are counted instead of time, so a machine that
  * was suspended as a whole does no harm. An agent that is stopped (SIGSTOP, a debugger) does not hang; nor does one
  * that is ready to run and gets no core on a busy host: another agent would only add to the load.
@@ -19,9 +19,11 @@
 #include "shm/layout.h"
 
 #define WATCHDOG_CHECKS 4u /* in a row without progress */
-/* Time between checks: a hanging agent is replaced before its host's lease ends, unless that lease is short. */
-#define WATCHDOG_LEASE_PART 8u
-#define WATCHDOG_LEAST_MS 1000u
+/* The time between checks. An agent may hang 1/8 of a lease after a renewal, and is killed at most 1/4 of a lease
+ * later. A guard terminates its command 9/20 of a lease after that renewal at the earliest (paxctl/supervise/lease.c). */
+#define WATCHDOG_LEASE_PART 20u
+/* With less, agents that hang again and again would die so often that the keeper discards the agent state. */
+#define WATCHDOG_LEAST_MS 500u
 
 struct watchdog { /* zeroed: no agent is watched */
 	const struct tables *tables;

@@ -495,22 +495,6 @@ Test(keeper, of_a_cluster_of_one_nothing_is_left)
 	cr_assert_eq(mkdir(dir, 0700), 0);
 }
 
-/* A cluster of one voter, on a port that was free a moment ago. */
-static void be_a_cluster(void)
-{
-	struct sockaddr_in *in = (struct sockaddr_in *)&config.hosts[0].address;
-	socklen_t len = sizeof(*in);
-	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-
-	*in = (struct sockaddr_in){ .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
-	cr_assert_eq(bind(fd, (struct sockaddr *)in, len), 0);
-	cr_assert_eq(getsockname(fd, (struct sockaddr *)in, &len), 0);
-	close(fd);
-	config.single = false;
-	config.hosts[0].address_len = len;
-	snprintf(config.state, sizeof(config.state), "%s/state", dir);
-}
-
 /* The limit of descriptors at which all is ready but the agent's socket pair. */
 static void start_without_an_agent(void)
 {

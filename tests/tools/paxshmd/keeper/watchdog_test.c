@@ -3,6 +3,8 @@
 #define _GNU_SOURCE
 #include "tests/tools/paxshmd/keeper_rig.h"
 
+#include "tools/paxctl/supervise/lease.h"
+#include "tools/paxshmd/agent.h"
 #include "tools/paxshmd/keeper/watchdog.h"
 
 TestSuite(watchdog, .init = make_dir, .fini = remove_dir, .timeout = 60);
@@ -37,6 +39,17 @@ Test(watchdog, who_is_stopped_does_not_hang_and_has_all_looks_left_afterwards)
 	for (unsigned n = 1; n < WATCHDOG_CHECKS; n++)
 		cr_assert_not(watchdog_check(&p, 7, false));
 	cr_assert(watchdog_check(&p, 7, false));
+}
+
+/* The agent hangs just before it would renew the lease, and just after a check. */
+Test(watchdog, the_next_agent_has_half_a_second_before_any_guard_acts)
+{
+	for (uint64_t lease_ms = 10000; lease_ms <= 600000; lease_ms += 10000) {
+		uint64_t check_ms = MAX(lease_ms / WATCHDOG_LEASE_PART, WATCHDOG_LEAST_MS);
+		uint64_t killed_ms = lease_ms / LEASE_RENEWALS + (WATCHDOG_CHECKS + 1) * check_ms;
+
+		cr_assert_leq(killed_ms + 500, lease_ms - lease_ms / 20 - lease_grace_ms(lease_ms, UINT64_MAX));
+	}
 }
 
 static bool held_up(struct watchdog *p, char state, unsigned user, unsigned system)
@@ -92,14 +105,26 @@ Test(watchdog, an_agent_that_hangs_is_replaced_and_sessions_stay)
 Test(watchdog, an_agent_that_has_nothing_to_do_or_is_stopped_is_left_alone)
 {
 	config.host_lease_ms = WATCHDOG_LEASE_PART * WATCHDOG_LEAST_MS * 5 / 4;
+	be_a_cluster(); /* nobody has bootstrapped it, so the observer has no lease to renew */
+	config.hosts[1] = config.hosts[0];
+	config.hosts[1].id++;
+	config.hosts[1].name[0]++;
+	config.n_hosts = 2;
+	be_a_cluster();
+	config.hosts[0].role = HOST_OBSERVER;
+	config.heartbeat_ms = config.host_lease_ms / 4;
+	config.leader_lease_ms = 3 * config.heartbeat_ms;
 	struct keeper_process idle = start_keeper(NULL), stopped;
 	pid_t idles = wait_agent(&idle);
 
 	strcat(config.socket, "2");
+	strcat(config.state, "2");
+	config.self = 1;
 	stopped = start_keeper(NULL);
 	pid_t stops = wait_agent(&stopped);
+	wait_log(&idle, "event=link.up");
 	kill(stops, SIGSTOP);
-	usleep((WATCHDOG_CHECKS + 2) * WATCHDOG_LEAST_MS * 5 / 4 * 1000);
+	usleep(3 * WATCHDOG_CHECKS * WATCHDOG_LEAST_MS * 5 / 4 * 1000);
 	kill(stops, SIGCONT);
 	cr_assert(agent_answers());
 	cr_assert_eq(stop_keeper(&stopped), 0);
