@@ -43,13 +43,18 @@ static bool has_ended(int pidfd)
 }
 
 /* As long as the process behind the pidfd lives, no other one has its pid. */
+int process_identity_refresh(int pidfd, struct session_identity *is)
+{
+	sys_program((pid_t)is->pid, is->program, sizeof(is->program));
+	return has_ended(pidfd) ? -ESRCH : 0;
+}
+
 static int read_identity(int pidfd, pid_t pid, struct session_identity *is)
 {
 	int rc = sys_start_time(pid, &is->start);
 
 	is->pid = (uint32_t)pid;
-	sys_program(pid, is->program, sizeof(is->program));
-	return !rc && has_ended(pidfd) ? -ESRCH : rc;
+	return rc ? rc : process_identity_refresh(pidfd, is);
 }
 
 int process_identity_of_peer(int socket, struct client_process *ret)

@@ -21,6 +21,10 @@ long process_identity_pid(int pidfd);
 /* Pid, start time and program, but not the user. 0; -ESRCH: it has ended, or cannot be seen. */
 int process_identity_of_pidfd(int pidfd, struct session_identity *ret);
 
+/* Reads the program of a known process again. That does not use /proc/PID/stat, whose reader waits while the process is
+ * in execve(2), perhaps for a file server. 0; -ESRCH: it has ended, and the program is void. */
+int process_identity_refresh(int pidfd, struct session_identity *is);
+
 /* Whether `fd` is the pidfd of a living process that runs under `uid`; 0 stands for any. 0; -EBADF: it is no pidfd;
  * -ESRCH: the process has ended, or cannot be seen; -EPERM: another user's. */
 int process_identity_check(int fd, uint32_t uid);

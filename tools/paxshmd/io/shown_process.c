@@ -41,9 +41,12 @@ static void read_identity(struct reactor *r, uint32_t slot, uint64_t now_ns)
 {
 	const struct client_session *s = &r->sessions[slot];
 	unsigned place = s->used ? last_place(s) : 0;
-	struct session_identity identity;
+	struct session_identity identity = shown[slot].identity;
+	bool is_known = place && identity.pid; /* without a place, it may be of an earlier session */
+	int pidfd = s->pidfd[place];
 
-	if (s->used && !process_identity_of_pidfd(s->pidfd[place], &identity))
+	if (s->used &&
+	    !(is_known ? process_identity_refresh(pidfd, &identity) : process_identity_of_pidfd(pidfd, &identity)))
 		show(r, slot, &identity);
 	shown[slot].read_at_ns = place ? now_ns + MIN(MAX(now_ns - shown[slot].since_ns, READ_MIN_NS), READ_MAX_NS) : 0;
 	if (place)

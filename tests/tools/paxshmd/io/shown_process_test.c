@@ -108,6 +108,41 @@ Test(shown_process, an_adopted_process_is_shown_with_the_program_that_it_execute
 	end();
 }
 
+static volatile sig_atomic_t stat_fails;
+
+static void let_stat_fail(int signal_number)
+{
+	stat_fails = signal_number;
+}
+
+/* In the agent, before it begins: the rig's constructor has no priority, and comes later. */
+__attribute__((constructor(101))) static void stat_may_fail(int argc, char **argv)
+{
+	if (argc == 2 && !strcmp(argv[1], "--agent"))
+		signal(SIGUSR1, let_stat_fail);
+}
+
+/* This replaces open(2) in the agent and the keeper, which are this program. */
+int failing_open(const char *path, int flags, mode_t mode) __asm__("open");
+int failing_open(const char *path, int flags, mode_t mode)
+{
+	return openat(AT_FDCWD, stat_fails && strstr(path, "/stat") ? "" : path, flags, mode);
+}
+
+/* A reader of that file waits while the process is in execve(2). */
+Test(shown_process, the_program_is_read_again_without_the_stat_file)
+{
+	begin();
+	struct child c = child_new();
+
+	cr_assert_eq(adopt(&c), 0);
+	kill((pid_t)tables->agent_pid, SIGUSR1);
+	cr_assert_eq(write(c.leash, "x", 1), 1);
+	WAIT(!strcmp(row().program, "cat"), "it is %s", row().program);
+	child_end(&c);
+	end();
+}
+
 Test(shown_process, the_one_that_was_adopted_last_is_shown)
 {
 	begin();
