@@ -150,6 +150,14 @@ void paxos_log_choose(struct paxos *p, uint64_t slot)
 	advance(p);
 }
 
+void paxos_log_forget_beyond_gap(struct paxos *p)
+{
+	ASSERT(!p->config.votes);
+	for (uint64_t slot = p->memory->chosen + 1; paxos_log_has_place(p, slot); slot++)
+		if (paxos_log_find(p, slot))
+			SET(p->undo, place(p, slot)->index, 0);
+}
+
 void paxos_log_restart(struct paxos *p, uint64_t slot)
 {
 	ASSERT(slot > p->memory->chosen);

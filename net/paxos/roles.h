@@ -46,6 +46,7 @@ void paxos_log_end_lease(struct paxos *p);                                /* nob
 void paxos_log_store(struct paxos *p, const struct paxos_entry *e);
 void paxos_log_choose(struct paxos *p, uint64_t slot);  /* what stands in this slot is chosen */
 void paxos_log_restart(struct paxos *p, uint64_t slot); /* behind a snapshot */
+void paxos_log_forget_beyond_gap(struct paxos *p);      /* only on a host that does not vote */
 
 /* ---- acceptor.c ---- */
 

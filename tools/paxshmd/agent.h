@@ -81,6 +81,7 @@ struct agent_config {
 	uint64_t handover_ns;  /* … and for at most so long */
 	uint64_t keep_ns;      /* an idle lock is released after this time; 0: at once */
 	bool has_journal;      /* the caller uses agent_journal_write() */
+	bool is_guest;         /* of a pool */
 	bool has_one_era;      /* no voter will ever begin another one */
 	bool may_be_killed;    /* as soon as any session ends: see locks/idle.c */
 	uint32_t range;        /* tokens of a delegation that are used before a new one is asked for; 0: LOCK_RANGE */

@@ -55,6 +55,8 @@ enum frame_flag {
 	KIND(MSG_TOKENS_LOW,         26, FRAME_TABLES)                 /* to the leader: reserve the next era */ \
 	KIND(MSG_RESERVE,            27, FRAME_TABLES)                 /* to a voter: write it into your era file */ \
 	KIND(MSG_RESERVED,           28, 0)                            /* back: done */ \
+	KIND(MSG_HISTORY,            29, 0)                            /* to a pool's voter: my last slot */ \
+	KIND(MSG_HISTORY_LOST,       30, 0)                            /* back: the journal has lost it */ \
 	KIND(MSG_MESSAGE,            32, FRAME_ROUTED | FRAME_MESSAGE) /* put this into a mailbox */ \
 	KIND(MSG_MESSAGE_DELIVERED,  33, FRAME_ROUTED | FRAME_MESSAGE) /* back: done, or why not */ \
 	KIND(MSG_MESSAGE_REPLY,      34, FRAME_ROUTED | FRAME_MESSAGE) /* the reply to a call */ \

@@ -234,6 +234,7 @@ struct agent {
 	struct proposals proposals;
 	struct leases leases;
 	struct journal journal;
+	struct history history;
 	struct quorum quorum;
 	struct obstacles obstacles;
 	enum grants_paused grants_paused;

@@ -133,6 +133,7 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 		.handover_ns = c->handover_ms * NS_PER_MS,
 		.keep_ns = c->keep_ms * NS_PER_MS,
 		.has_journal = r->journal.link_fd != 0,
+		.is_guest = c->is_open && c->hosts[c->self].role != HOST_VOTER,
 		.has_one_era = c->single || !c->state[0] || r->journal.link_fd != 0,
 		.may_be_killed = c->may_be_killed,
 		.relay_group = c->relay_group,

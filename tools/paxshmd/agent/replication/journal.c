@@ -11,13 +11,18 @@
 
 #define RECORDS_AT_ONCE 65536u /* of a snapshot */
 
+/* The `value_kind` of a record of leases that has the authors of history.c instead. Release 0.4.0 refuses unknown kinds
+ * of records. It takes this one for notes about host 0, which the next record replaces. Compatibility: stays. */
+#define HAS_AUTHORS 1u
+
 struct noted_lease {
 	uint64_t host, incarnation, left_ns;
 };
 
 uint64_t agent_journal_room(const struct agent *a)
 {
-	return JOURNAL_OVERHEAD + a->state.header->inbox_size + HOSTS_MAX * sizeof(struct noted_lease);
+	return JOURNAL_OVERHEAD + a->state.header->inbox_size + HOSTS_MAX * sizeof(struct noted_lease) +
+	       sizeof(a->history.authors);
 }
 
 /* ---- writing ---- */
@@ -34,6 +39,10 @@ static void add_snapshot(struct agent *a, struct journal_batch *b)
 	snapshot_copy_begin(&copy, a->tables, place, a->state.header->inbox_size);
 	while (snapshot_copy_more(&copy, record.len) < record.len)
 		;
+	journal_batch_add(b, &(struct journal_record){ .kind = JOURNAL_LEASES,
+						       .value_kind = HAS_AUTHORS,
+						       .len = a->history.n * sizeof(struct author),
+						       .bytes = a->history.authors });
 }
 
 static void add_slot(const struct agent *a, struct journal_batch *b, uint64_t slot)
@@ -165,13 +174,24 @@ static bool restore_leases(struct agent *a, const struct journal_record *record)
 	return record->len % sizeof(*noted) == 0;
 }
 
+static bool restore_authors(struct agent *a, const struct journal_record *record)
+{
+	if (record->len > sizeof(a->history.authors))
+		return false;
+	memcpy(a->history.authors, record->bytes, record->len);
+	a->history.n = (unsigned)(record->len / sizeof(struct author));
+	return true;
+}
+
 static bool restore_record(struct agent *a, const struct journal_record *record, bool is_first)
 {
 	switch (record->kind) {
 	case JOURNAL_ERA: return is_first && restore_era(a, record->slot, record->ballot);
 	case JOURNAL_SNAPSHOT: return is_first && restore_snapshot(a, record->bytes, record->len, record->ballot);
 	case JOURNAL_SLOT: return !is_first && restore_slot(a, record);
-	case JOURNAL_LEASES: return !is_first && restore_leases(a, record);
+	case JOURNAL_LEASES:
+		return !is_first &&
+		       (record->value_kind == HAS_AUTHORS ? restore_authors(a, record) : restore_leases(a, record));
 	default: return false;
 	}
 }
@@ -189,6 +209,7 @@ int agent_journal_read(struct agent *a, struct journal_reader *r)
 		if (!restore_record(a, &record, is_first))
 			return -EBADMSG;
 		undo_commit(&a->undo);
+		history_note_author(a);
 	}
 	a->paxos.seen_ballot = a->state.paxos->promised;
 	a->leases.passed_ballot = a->tables->agreed.leads;

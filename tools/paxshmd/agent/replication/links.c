@@ -24,6 +24,7 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 		return;
 	}
 	a->linked[host] = true;
+	history_link_up(a, host);
 	founding_link(a, host, hello->history);
 	founding_link_up(a);
 	levels_link_up(a, host);
@@ -72,6 +73,11 @@ void receive_paxos(struct agent *a, const struct agent_event *e)
 
 	if (wire_get_paxos(e->bytes, e->len, &message, entries, a->config.limits.value_max) < 0) {
 		agent_bad_peer(a, e->from, "it sent a Paxos message that does not decode");
+		return;
+	}
+	if (a->config.has_journal && message.kind == PAXOS_LEARN) { /* no guest can teach the only voter anything */
+		if (message.n_entries)
+			history_compare(a, e->from, message.entries);
 		return;
 	}
 	if (!era_allows(a, e->from, &message))

@@ -65,7 +65,7 @@ static void resign(struct agent *a)
 /* Not while slots behind the last snapshot are still handed to Paxos: that snapshot may be enough. */
 bool snapshot_receive_may_begin(const struct agent *a, uint16_t from)
 {
-	if (snapshot_installing(a))
+	if (snapshot_installing(a) || a->config.has_journal)
 		return false;
 	if (a->receiving.stage == RECEIVE_STREAM)
 		return from == a->receiving.from;

@@ -1,86 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* journal: a new voter that reads it goes on as the previous one would have. Host 1 is the voter; the others are guests. */
-#include "tests/tools/paxshmd/agent_rig.h"
-#include "shm/state/host_table.h"
-#include "tools/paxshmd/disk/journal_format.h"
+/* journal: a new voter that reads it goes on as the previous one would have. */
+#include "tests/tools/paxshmd/agent/replication/pool_rig.h"
 #include "tools/paxshmd/frames.h"
 
-#define KEY "/scratch/projects/climate/ensemble-0042/member-017/restart/atmosphere.nc"
-#define LEASE_MS 4000u
-
-static struct host *const voter = &hosts[1];
-static uint64_t file[1 << 18];
-static struct journal_batch batch; /* its offset is the size of the file */
-static unsigned snapshots;
-static bool is_writing = true;
-
-static const struct tables *tables(uint16_t host)
-{
-	return hosts[host].memory.tables;
-}
-
-static void write_step(struct host *h)
-{
-	if (h != voter || !is_writing)
-		return;
-	for (;; batch.offset = 0) {
-		batch.w = writer_on((char *)file + batch.offset, sizeof(file) - batch.offset);
-		if (agent_journal_write(h->agent, &batch))
-			break;
-	}
-	snapshots += !batch.offset;
-	batch.offset += journal_batch_is_empty(&batch) ? 0 : batch.w.len;
-}
-
-static void keep_journal(struct host *h)
-{
-	h->config.has_journal = h->config.stands_first = h == voter;
-}
-
-static void start_pool(void)
-{
-	n_voters = 1;
-	host_lease_ns = LEASE_MS * NS_PER_MS;
-	prepare_host = keep_journal;
-	before_actions = write_step;
-	ready(3, 64);
-}
-
 TestSuite(journal, .init = start_pool, .fini = free_cluster);
-
-static void cut_off(uint16_t host)
-{
-	for (unsigned other = 1; other <= n_hosts; other++)
-		unlink_from(&hosts[host], (uint16_t)other);
-	hosts[host].up = false;
-}
-
-/* The voter vanishes, and one with new state reads the file. */
-static int read_in_new_voter(void)
-{
-	const struct agent_limits *l = &voter->config.limits;
-	struct journal_reader reader;
-
-	is_writing = false;
-	cut_off(1);
-	agent_free(voter->agent);
-	memset(voter->memory.private, 0, agent_private_size(l));
-	memset(voter->memory.tables, 0, agent_tables_size(l));
-	memset(voter->memory.arena, 0, agent_arena_size(l));
-	voter->config.nonce++;
-	start_agent(voter);
-	cr_assert_eq(journal_reader_begin(&reader, 0, file, batch.offset), 0);
-	batch.offset = 0;
-	is_writing = true;
-	return agent_journal_read(voter->agent, &reader);
-}
-
-static void change_voter(void)
-{
-	cr_assert_eq(read_in_new_voter(), 0);
-	link_all(voter);
-	pass(5);
-}
 
 Test(journal, the_next_voter_has_the_same_tables_and_all_hosts_keep_their_locks)
 {
@@ -268,5 +191,19 @@ Test(journal, a_higher_level_and_records_out_of_order_are_refused)
 	write_first((struct journal_record){ .kind = JOURNAL_SLOT, .slot = 1 }, 0);
 	cr_assert_eq(read_in_new_voter(), -EBADMSG);
 	write_first((struct journal_record){ .kind = JOURNAL_SNAPSHOT, .len = 8, .bytes = "no table" }, 0);
+	cr_assert_eq(read_in_new_voter(), -EBADMSG);
+}
+
+Test(journal, more_authors_than_a_voter_keeps_are_refused)
+{
+	struct journal_record authors = { .kind = JOURNAL_LEASES,
+					  .value_kind = 1,
+					  .len = (AUTHORS_MAX + 1) * sizeof(struct author) };
+
+	batch.w = writer_on((char *)file + batch.offset, sizeof(file) - batch.offset);
+	journal_batch_begin(&batch);
+	journal_batch_add(&batch, &authors);
+	journal_batch_end(&batch, 0);
+	batch.offset += batch.w.len;
 	cr_assert_eq(read_in_new_voter(), -EBADMSG);
 }

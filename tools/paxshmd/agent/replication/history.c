@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "net/paxos/roles.h"
+#include "tools/paxshmd/agent/internal.h"
+
+#include <syslog.h>
+
+#define HISTORY_LOST "has applied slots that the pool's journal has lost, so its locks may have second holders"
+
+static uint16_t only_voter(const struct agent *a)
+{
+	return a->state.header->voters.voters[0];
+}
+
+/* A pool of 0.3.0 may have several voters, and has no journal. */
+static bool is_guest(const struct agent *a)
+{
+	return a->config.is_guest && a->state.header->voters.n == 1 && !a->state.header->voters.version;
+}
+
+static uint64_t author(const struct agent *a)
+{
+	return hash_mix(a->tables->agreed.leads) ^ tables_host(a->tables, only_voter(a))->nonce;
+}
+
+/* ---- the guest ---- */
+
+void history_lost(struct agent *a)
+{
+	if (!is_guest(a))
+		return;
+	leases_renounce(a);
+	agent_fatal(a,
+		    "event=history.lost reason=\"this host " HISTORY_LOST ": its sessions end, and it joins again\"");
+}
+
+void send_history(struct agent *a)
+{
+	if (!is_guest(a) || !a->linked[only_voter(a)] || snapshot_installing(a))
+		return;
+	struct writer w = agent_frame_begin(a, MSG_HISTORY);
+
+	put_u64(&w, a->tables->agreed.applied);
+	put_u64(&w, author(a));
+	agent_frame_send(a, only_voter(a), &w);
+}
+
+/* ---- the voter ---- */
+
+/* The guest is declared down only when its lease has ended, because its holders may run until then. */
+static void refuse(struct agent *a, uint16_t host, uint64_t slot)
+{
+	struct writer w = agent_frame_begin(a, MSG_HISTORY_LOST);
+
+	agent_frame_send(a, host, &w);
+	a->history.is_refused[host] = true;
+	feed_link(a, host, false);
+	agent_log(a, LOG_ERR,
+		  "event=guest.diverged host=%u slot=%llu text=\"the guest " HISTORY_LOST
+		  ", and tokens and counters may repeat: check whether the file server has lost synced data\"",
+		  host, (unsigned long long)slot);
+}
+
+/* A guest whose slot precedes all known authors is behind the log, too. So a snapshot replaces its tables. */
+void receive_history(struct agent *a, uint16_t from, struct reader *r)
+{
+	uint64_t slot = get_u64(r), its_author = get_u64(r);
+	unsigned n = a->history.n;
+
+	while (n && a->history.authors[n - 1].first_slot > slot)
+		n--;
+	if (reader_done(r) && n && (slot > a->tables->agreed.applied || a->history.authors[n - 1].id != its_author))
+		refuse(a, from, slot);
+}
+
+/* A guest of 0.4.0 sends no HISTORY, so the voter fetches the slots that it has from the voter's own LEADS on.
+ * Compatibility: sent until 0.4.0, accepted until 0.5.0. */
+void history_compare(struct agent *a, uint16_t from, const struct paxos_entry *theirs)
+{
+	struct paxos_entry ours = { 0 };
+
+	if (theirs->slot <= a->state.paxos->base)
+		return;
+	if (theirs->slot <= a->state.paxos->chosen)
+		ours = paxos_chosen_entry(&a->paxos, theirs->slot);
+	if (ours.ballot != theirs->ballot || ours.len != theirs->len ||
+	    (ours.len && memcmp(ours.bytes, theirs->bytes, ours.len) != 0))
+		refuse(a, from, theirs->slot);
+}
+
+/* ---- both ---- */
+
+void history_link_up(struct agent *a, uint16_t host)
+{
+	a->history.is_refused[host] = false;
+	if (a->config.has_journal && a->paxos.leads_slot > a->state.paxos->base)
+		agent_send_paxos(a, host, &(struct paxos_message){ .kind = PAXOS_FETCH, .slot = a->paxos.leads_slot });
+	if (is_guest(a) && host == only_voter(a)) {
+		paxos_log_forget_beyond_gap(&a->paxos); /* the journal may have lost those slots, too */
+		send_history(a);
+	}
+}
+
+void history_note_author(struct agent *a)
+{
+	struct history *h = &a->history;
+
+	if (!a->config.has_journal || (h->n && h->authors[h->n - 1].id == author(a)))
+		return;
+	if (h->n == AUTHORS_MAX)
+		memmove(h->authors, h->authors + 1, --h->n * sizeof(h->authors[0]));
+	h->authors[h->n++] = (struct author){ .first_slot = a->tables->agreed.applied, .id = author(a) };
+}
+
+/* An only voter proposes no slot again, so each slot has the ballot of the last LEADS. A guest notices the contrary by
+ * itself, and thus also under a voter of 0.4.0. */
+void history_slot_applied(struct agent *a, const struct paxos_entry *entry)
+{
+	if (entry->ballot != a->tables->agreed.leads)
+		history_lost(a);
+	history_note_author(a);
+}
