@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* obstacle: paxshm_obstacle(): what keeps a session from getting locks, in words. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "lib/core/absent.h"
 #include "lib/core/lease.h"
 #include "lib/job/advice.h"
+#include "lib/job/voter_failure.h"
 #include "shm/space.h"
 #include "shm/table/table_names.h"
+
+#define VOTER_OBSTACLE "no quorum: this job cannot run the pool's voter: "
 
 /* Of a space that this host has not joined yet. */
 static bool lacks_votes(const struct tables *t)
@@ -73,6 +77,28 @@ static const char *host_obstacle(const struct tables *t)
 	return NULL;
 }
 
+/* Returns the reason that the job has noted, or else `usual`. The result of paxshm_obstacle() must stay valid for ever,
+ * so each different text is kept in a list that only grows. */
+static const char *voter_obstacle(const struct paxshm_session *s, const char *usual)
+{
+	static struct text {
+		struct text *next;
+		char bytes[sizeof(VOTER_OBSTACLE) + VOTER_FAILURE_BYTES];
+	} * texts;
+	struct text now = { atom_load_acquire(&texts), VOTER_OBSTACLE }, *kept;
+
+	if (!voter_failure_read(s->socket_path, now.bytes + strlen(VOTER_OBSTACLE)))
+		return usual;
+	for (kept = now.next; kept; kept = kept->next)
+		if (strcmp(kept->bytes, now.bytes) == 0)
+			return kept->bytes;
+	if (!(kept = malloc(sizeof(*kept))))
+		return usual;
+	for (*kept = now; !atom_try_pointer_release(&texts, &kept->next, kept);)
+		; /* release: pairs with the load above */
+	return kept->bytes;
+}
+
 const char *paxshm_obstacle(paxshm_session *s)
 {
 	s = absent_follow(s);
@@ -89,9 +115,7 @@ const char *paxshm_obstacle(paxshm_session *s)
 	if (s->absent.reopen && !tables_fresh(s))
 		return "no quorum: nothing is known about this space, because the voters of the site do not answer";
 	obstacle = host_obstacle(s->tables);
-	if (obstacle)
-		return obstacle;
-	return tables_fresh(s) && atom_load_acquire(&s->tables->quorum) != QUORUM_LEADERLESS
-		       ? NULL
-		       : paxshm_strerror(-ENETUNREACH);
+	if (!obstacle && tables_fresh(s) && atom_load_acquire(&s->tables->quorum) != QUORUM_LEADERLESS)
+		return NULL;
+	return voter_obstacle(s, obstacle ? obstacle : paxshm_strerror(-ENETUNREACH));
 }
