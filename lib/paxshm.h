@@ -318,7 +318,8 @@ int paxshm_lock_cancel(paxshm_lock_handle *l);
 int paxshm_lock_many(paxshm_lock_handle *const *locks, size_t n, const struct paxshm_acquire *how,
 		     struct paxshm_grant *grants);
 
-/* Undoes one acquire, even if it returns -ESTALE (the lock was lost) or -ENETUNREACH (it may have been lost). */
+/* Undoes one acquire, even if it returns -ESTALE (the lock was lost) or -ENETUNREACH (it may have been lost). In a
+ * pool it waits up to five minutes for a lease that has ended; paxshm_cancel() ends that wait. */
 int paxshm_lock_release(paxshm_lock_handle *l) PAXSHM_MUST_CHECK;
 
 /* Returns 0 if the lock is still held, -ESTALE if it is not, and -ENETUNREACH while this host is suspended: pause until

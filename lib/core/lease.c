@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/core/lease.h"
 
+#include "lib/job/voter_failure.h"
 #include "shm/interrupt.h"
 
 #define NAP_NS NS_PER_MS
@@ -59,6 +60,23 @@ int lease_await_after_pause(struct paxshm_session *s, uint64_t incarnation, stru
 			return rc == -ENOTCONN ? -ESTALE : rc;
 		now_ns = sys_boot_ns();
 		waited_ns += MIN(now_ns - before_ns, LATE_NS); /* another pause does not use up the time */
+	}
+	return rc;
+}
+
+int lease_await_in_pool(struct paxshm_session *s, uint64_t incarnation, struct wait_limit wait_limit)
+{
+	char reason[VOTER_FAILURE_BYTES];
+	int rc;
+
+	while ((rc = lease_state(s, incarnation)) == -ENETUNREACH && s->stall_patience_ns) {
+		uint64_t ended_ns = atom_load_acquire(&s->tables->deadline_boot_ns);
+
+		if (sys_boot_ns() >= ended_ns + s->stall_patience_ns ||
+		    atom_load_relaxed(&s->stall_given_up) == ended_ns + 1 || voter_failure_read(s->socket_path, reason))
+			break;
+		if ((rc = nap(s, wait_limit)))
+			return rc == -ENOTCONN ? -ESTALE : rc;
 	}
 	return rc;
 }

@@ -25,6 +25,10 @@ int lease_await(struct paxshm_session *s, uint64_t incarnation, struct wait_limi
  * Also as wait_limit_over(). The caller does not hold the mutex. */
 int lease_await_after_pause(struct paxshm_session *s, uint64_t incarnation, struct wait_limit wait_limit);
 
+/* As lease_await_after_pause(), but it waits only in a pool, whose directory may be blocked: until `stall_patience_ns`
+ * after the end of the lease, and not if this job has failed to run the voter. */
+int lease_await_in_pool(struct paxshm_session *s, uint64_t incarnation, struct wait_limit wait_limit);
+
 /* Whether the tables are recent enough to answer from. In most cases the agent's published second decides; all
  * clocks are read once in each second, as in lease_valid_at_once(), and when there is no agent. */
 bool tables_fresh_by_clocks(struct paxshm_session *s);

@@ -50,6 +50,7 @@ struct paxshm_session {
 	uint64_t serial; /* among the sessions of this process; from 1, never used again */
 	uint64_t agent_timeout_ns;
 	uint64_t pause_patience_ns; /* lease_await_after_pause() */
+	uint64_t stall_patience_ns; /* lease_await_in_pool(); 0: the cluster is no pool */
 	struct identity self;
 	paxshm_fatal_handler *fatal;
 	void *fatal_context;
@@ -68,6 +69,7 @@ struct paxshm_session {
 	uint32_t turn_waiters; /* how many */
 	/* atomic: 1 + deadline_boot_ns of the lease for whose renewal a call has waited in vain; 0: none */
 	uint64_t lease_given_up;
+	uint64_t stall_given_up; /* atomic: the same for lease_await_in_pool(); only the Python package sets it */
 	pthread_mutex_t mutex;
 	struct calls calls;
 	struct async_acquires async;

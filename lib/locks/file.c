@@ -4,7 +4,7 @@
  */
 #include <errno.h>
 
-#include "lib/core/session.h"
+#include "lib/core/lease.h"
 #include "lib/file/marker.h"
 #include "lib/file/path.h"
 #include "lib/job/array_warning.h"
@@ -77,9 +77,13 @@ int paxshm_once_begin(paxshm_session *s, const char *path, const struct paxshm_a
 int paxshm_once_end(paxshm_once *once, int done)
 {
 	int rc = once ? lock_check_after_pause(once->lock) : -EINVAL;
+	bool interrupted = false;
 
 	if (rc == -EINVAL || rc == -EPERM)
 		return rc;
+	if (rc == -ENETUNREACH && done)
+		rc = lease_await_in_pool(once->lock->session, once->lock->incarnation,
+					 session_wait_limit(once->lock->session, NEVER, &interrupted));
 	if (wait_limit_ended(rc))
 		rc = -ENETUNREACH;
 	if (rc == 0 && done)

@@ -296,11 +296,14 @@ static __attribute__((noinline)) int release_slow(struct paxshm_lock_handle *l)
 {
 	struct paxshm_session *s = l->session;
 	uint64_t incarnation = atom_load_relaxed(&l->incarnation);
-	bool interrupted = false;
+	bool interrupted = false, is_name = l->is_name;
+	struct wait_limit wait_limit = session_wait_limit(s, NEVER, &interrupted);
 	int rc = lock_release_now(l);
 
 	if (rc == -ENETUNREACH)
-		rc = lease_await_after_pause(s, incarnation, session_wait_limit(s, NEVER, &interrupted));
+		rc = lease_await_after_pause(s, incarnation, wait_limit);
+	if (rc == -ENETUNREACH && !is_name)
+		rc = lease_await_in_pool(s, incarnation, wait_limit);
 	return wait_limit_ended(rc) ? -ENETUNREACH : rc;
 }
 

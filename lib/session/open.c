@@ -18,6 +18,7 @@
 #include "shm/sys.h"
 #include "shm/table/table.h"
 #include "lib/core/session.h"
+#include "lib/job/cluster_kind.h"
 
 #define AGENT_TIMEOUT_MS 10000u
 #define PAUSE_PATIENCE_NS (20 * NS_PER_S)
@@ -208,6 +209,7 @@ static struct paxshm_session *session_alloc(const struct open_how *how, const st
 	memcpy(s->host_name, in->welcome.host_name, NAME_BYTES);
 	s->agent_timeout_ns = how->timeout_ns;
 	s->pause_patience_ns = PAUSE_PATIENCE_NS;
+	s->stall_patience_ns = cluster_kind(s->cluster) == CLUSTER_OF_POOL ? POOL_STALL_MS * NS_PER_MS : 0;
 	s->interruptible = how->flags & PAXSHM_INTERRUPTIBLE;
 	s->look_only = how->flags & PAXSHM_LOOK;
 	s->fatal = how->fatal;
@@ -240,7 +242,7 @@ static int session_new(struct paxshm_session **ret, const struct open_how *how, 
 	struct paxshm_session *s = session_alloc(how, in);
 	int rc = s ? session_fill(s, how, in) : open_refuse(-ENOMEM, "no memory for a session");
 
-	if (rc) {
+	if (!s || rc) {
 		if (rc == -ENOMEM && in->fds[2] >= 0)
 			handshake_hand_back(in->fds[2]);
 		session_free(s);

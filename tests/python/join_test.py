@@ -15,6 +15,15 @@ from support import PATIENCE, TestCase, filelock_pythons, wait_until
 
 JOINERS_MAX = 256  # of one agent
 
+# Leaves `block`. A signal handler creates KEY.seen when it has run three times during that.
+END = """alarms = []
+signal.signal(signal.SIGALRM, lambda *_: alarms.append(1) or len(alarms) != 3 or os.mkdir(key + ".seen"))
+signal.setitimer(signal.ITIMER_REAL, 0.02, 0.02)
+try:
+    block.__exit__(None, None, None)
+finally:
+    signal.setitimer(signal.ITIMER_REAL, 0)"""
+
 
 def read(path):
     try:
@@ -24,10 +33,17 @@ def read(path):
         return b""
 
 
-def agents_below(home):
+def agents_below(home, name=b"paxshmd"):
     """Return the processes of paxshmd whose HOME begins so."""
-    return [int(folder[6:]) for folder in glob.glob("/proc/[0-9]*") if read(folder + "/comm") == b"paxshmd\n"
+    return [int(folder[6:]) for folder in glob.glob("/proc/[0-9]*") if read(folder + "/comm") == name + b"\n"
             and f"\0HOME={home}".encode() in b"\0" + read(folder + "/environ")]
+
+
+def is_suspended(peer):
+    try:
+        peer.run("lock.check()")
+    except paxshm.NoQuorum:
+        return True
 
 
 def listening_names():
@@ -83,6 +99,40 @@ class Join(TestCase):
         task.run("_ = lock.acquire()")
         self.assertTrue(task.run("before == subprocess.check_output('env')"))
         self.assertEqual(self.job("paxctl", "lock", "-n", self.key, "--", "true").returncode, 1)
+
+    def test_a_release_waits_for_the_end_of_a_stall_and_one_ctrl_c_ends_that(self):
+        server = self.serve("--lease", "3")
+        server.terminate()
+        server.wait()
+        blocks = {"lock": "paxshm.Lock(key)", "file": "paxshm.FileLock(key)", "permit": "paxshm.Semaphore(key, 2)",
+                  "once": "paxshm.once(key)", "multi": "paxshm.MultiLock([key, key + '.2'])"}
+        witness, ending, peers = self.process(PAXSHM_POOL="pool"), self.process(PAXSHM_POOL="pool"), {}
+        for name in [*blocks, "once.cancelled", "multi.cancelled"]:
+            peers[name] = self.process(PAXSHM_POOL="pool")
+            peers[name].run(f"key = '{self.home}/{name}'; block = {blocks[name.split('.')[0]]}; block.__enter__()")
+        ending.run("block = paxshm.Lock('ending'); block.__enter__()")
+        witness.run("_ = lock.acquire()")
+        owners = agents_below(self.home, b"pool-owner")
+        stalled = {*owners, *(int(read(f"/proc/{owner}/stat").split()[3]) for owner in owners)}
+        for pid in stalled:
+            os.kill(pid, signal.SIGSTOP)
+        try:
+            wait_until(lambda: is_suspended(witness))
+            for peer in peers.values():
+                peer.start(END)
+            wait_until(lambda: all(os.path.exists(f"{self.home}/{name}.seen") for name in peers))
+            for name in "once.cancelled", "multi.cancelled":
+                os.kill(peers[name].pid, signal.SIGINT)
+                self.assertRaises(KeyboardInterrupt, peers.pop(name).result)
+            self.assertRaises(paxshm.NoQuorum, witness.run, "paxshm.Lock('new').acquire(blocking=False)")
+            self.assertRaises(paxshm.LockLost, ending.run, "try: raise KeyboardInterrupt\nfinally: block.release()")
+        finally:
+            for pid in stalled:
+                os.kill(pid, signal.SIGCONT)
+        for peer in peers.values():
+            peer.result()
+        self.assertTrue(os.path.exists(self.home + "/once"))
+        self.assertFalse(os.path.exists(self.home + "/once.cancelled"))
 
     def test_a_file_lock_does_not_fall_back_to_flock_if_the_pool_cannot_be_joined(self):
         task = self.process(PAXSHM_POOL="/dev/null/pool")

@@ -125,12 +125,17 @@ static PyObject *once_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 
 /* ---- the end of a block ---- */
 
-/* The library's own wait for the lease would end with any signal, and finished work would be repeated. */
+/* The library's own wait for the lease would end with any signal, and finished work would be repeated. Only the long
+ * wait in a pool runs signal handlers, and ends with their exception. */
 static int end_in_spite_of_signals(paxshm_session *s, paxshm_once *work, bool done)
 {
-	lease_await_after_pause(s, atom_load_acquire(&s->tables->incarnation),
-				(struct wait_limit){ .deadline_ns = NEVER });
-	return paxshm_once_end(work, done);
+	uint64_t incarnation = atom_load_acquire(&s->tables->incarnation);
+	int rc;
+
+	if (!done || session_await_pool(s, incarnation) == -ENETUNREACH)
+		WITHOUT_GIL(rc, lease_await_after_pause(s, incarnation, (struct wait_limit){ .deadline_ns = NEVER }));
+	WITHOUT_GIL(rc, paxshm_once_end(work, done));
+	return done && PyErr_Occurred() ? -EINTR : rc;
 }
 
 /* Returns what paxshm_once_end() returns. In a forked child it has no effect: the work is the parent's. */
@@ -142,7 +147,7 @@ static int end(struct once *once, bool done)
 	once->work = NULL; /* before other threads run */
 	file_holder_remove(&once->holder);
 	if (work && once->holder.pid == own_pid()) {
-		WITHOUT_GIL(rc, end_in_spite_of_signals(once->session->s, work, done));
+		rc = end_in_spite_of_signals(once->session->s, work, done);
 		if (rc)
 			session_drop_if_ended(once->session);
 		session_unref(once->session);
@@ -158,7 +163,7 @@ static void abandon(PyObject *self)
 
 static PyObject *report(const struct once *once, int rc)
 {
-	if (rc == -ESTALE || rc == -ENETUNREACH || rc == -ENOTCONN)
+	if (rc == -ESTALE || rc == -ENETUNREACH || rc == -ENOTCONN || PyErr_Occurred())
 		return lock_raise_lost(rc, &once->holder.key);
 	return rc ? convert_path_error(rc, once->path) : convert_none();
 }

@@ -214,6 +214,43 @@ static int await_lease(paxshm_session *s, uint64_t incarnation, uint64_t *deadli
 	return lease_await_after_pause(s, incarnation, session_wait_limit(s, NEVER, &interrupted));
 }
 
+/* Whether the thread is handling KeyboardInterrupt or SystemExit. */
+static bool is_asked_to_end(void)
+{
+	PyObject *type, *value, *traceback;
+
+	PyErr_GetExcInfo(&type, &value, &traceback);
+	bool is_asked = type == PyExc_KeyboardInterrupt || type == PyExc_SystemExit;
+
+	Py_XDECREF(type);
+	Py_XDECREF(value);
+	Py_XDECREF(traceback);
+	return is_asked;
+}
+
+static int await_pool(paxshm_session *s, uint64_t incarnation)
+{
+	bool interrupted = false;
+
+	return session_check(s) ? 0 : lease_await_in_pool(s, incarnation, session_wait_limit(s, NEVER, &interrupted));
+}
+
+/* One Ctrl-C must end the program, however many locks it has yet to release. A handler may have forked. */
+int session_await_pool(paxshm_session *s, uint64_t incarnation)
+{
+	int rc = lease_state(s, incarnation);
+
+	if (rc != -ENETUNREACH || !s->stall_patience_ns)
+		return rc;
+	if (!is_asked_to_end())
+		RESTARTED(rc, await_pool(s, incarnation));
+	if (rc && !session_check(s))
+		atom_store_relaxed(&s->stall_given_up, atom_load_acquire(&s->tables->deadline_boot_ns) + 1);
+	if (rc == -EINTR)
+		atom_store_relaxed(&s->lease_given_up, atom_load_relaxed(&s->stall_given_up));
+	return rc;
+}
+
 /* The library's own wait would end with any signal, and report a lock as lost that was kept. */
 int session_release(paxshm_lock_handle *handle)
 {
@@ -225,7 +262,8 @@ int session_release(paxshm_lock_handle *handle)
 	if (rc != -ENETUNREACH)
 		return rc;
 	lease_waiters++;
-	RESTARTED(rc, await_lease(s, incarnation, &deadline_ns));
+	if ((rc = session_await_pool(s, incarnation)) == -ENETUNREACH)
+		RESTARTED(rc, await_lease(s, incarnation, &deadline_ns));
 	lease_waiters -= lease_waiters > 0;
 	return rc == -ETIMEDOUT ? -ENETUNREACH : rc == -ENOTCONN ? -ESTALE : rc;
 }

@@ -61,6 +61,8 @@ int session_release_unconfirmed(paxshm_lock_handle *handle);
  * exception gives -EINTR. No task session may be closed while session_awaits_lease(). */
 int session_release(paxshm_lock_handle *handle);
 bool session_awaits_lease(void);
+/* As lease_await_in_pool(), with signals as in session_release(). */
+int session_await_pool(paxshm_session *s, uint64_t incarnation);
 
 /* Stores the result of `call` in `rc`, and lets other threads run meanwhile. */
 #define WITHOUT_GIL(rc, call) \

@@ -10,6 +10,7 @@
 #include "shm/atom.h"
 #include "shm/sys.h"
 #include "tests/shm/step.h"
+#include "tests/lib/job/job_folder.h"
 #include "tests/lib/one_session.h"
 
 #define LIFE testbed.incarnation
@@ -333,4 +334,81 @@ Test(lease, after_a_wait_in_vain_no_call_waits_for_the_same_lease)
 	call_in_thread(release);
 	testbed_lease(NEVER);
 	cr_expect_eq(result_of_call(), 0);
+}
+
+/* ---- in a pool, which has stalled ---- */
+
+#define LONG_NS (1000000000 * NS_PER_S) /* the testbed's lease has ended when the machine booted */
+
+static void call_in_stall(int (*call)(void), uint64_t patience_ns)
+{
+	session->stall_patience_ns = patience_ns;
+	testbed_cut_off();
+	call_in_thread(call);
+}
+
+static int result_after_stall(int (*call)(void))
+{
+	call_in_stall(call, LONG_NS);
+	testbed_lease(NEVER);
+	return result_of_call();
+}
+
+Test(lease, only_a_session_in_a_pool_has_five_minutes_of_patience)
+{
+	cr_expect_eq(session->stall_patience_ns, 0);
+	strcpy(testbed.tables->cluster, "serve-mine-0123abcd");
+	paxshm_session *in_pool = testbed_open(10000);
+
+	cr_expect_eq(in_pool->stall_patience_ns, 300 * NS_PER_S);
+	testbed_close(in_pool);
+}
+
+Test(lease, a_release_in_a_pool_waits_for_the_end_of_a_stall)
+{
+	held = acquired("k");
+	cr_expect_eq(result_after_stall(release), 0);
+}
+
+Test(lease, work_that_ends_in_a_stall_gets_its_marker)
+{
+	char marker[sizeof(testbed.dir) + 8];
+
+	snprintf(marker, sizeof(marker), "%s/done", testbed.dir);
+	cr_assert_eq(paxshm_once_begin(session, marker, NULL, NULL, &once), 1);
+	cr_expect_eq(result_after_stall(end_once), 0);
+	cr_expect_eq(unlink(marker), 0);
+}
+
+Test(lease, the_wait_in_a_stall_ends_with_the_patience)
+{
+	held = acquired("k");
+	call_in_stall(release, sys_boot_ns() + 20 * NS_PER_MS);
+	cr_expect_eq(result_of_call(), -ENETUNREACH);
+	cr_expect_geq(sys_boot_ns(), session->stall_patience_ns);
+}
+
+Test(lease, a_cancel_ends_the_wait_in_a_stall)
+{
+	held = acquired("k");
+	call_in_stall(release, LONG_NS);
+	paxshm_cancel(session);
+	cr_expect_eq(result_of_call(), -ENETUNREACH);
+}
+
+Test(lease, a_failure_of_the_voter_ends_the_wait_in_a_stall)
+{
+	job_folder_make(session->socket_path);
+	held = acquired("k");
+	call_in_stall(release, LONG_NS);
+	voter_failure_write(session->socket_path, "the disk is full");
+	cr_expect_eq(result_of_call(), -ENETUNREACH);
+	job_folder_remove();
+}
+
+Test(lease, the_release_of_a_name_does_not_wait_in_a_stall)
+{
+	cr_assert_eq(paxshm_register(session, "n", 1), 0);
+	call_in_stall(unregister, LONG_NS);
+	cr_expect_eq(result_of_call(), -ENETUNREACH);
 }
