@@ -115,10 +115,10 @@ a_command_can_wait_for_the_lease() {
 	paused=$owner
 	inside patient hold cancelled paxctl lock --pause "$KEY.cancelled" 2>/dev/null
 	cancelled=$holder
-	inside patient hold ended paxctl lock "$KEY.other" 2>/dev/null
+	inside patient hold ended paxctl lock --no-pause "$KEY.other" 2>/dev/null
 	kill -STOP "$(owner_pid stalls)"
 	wait "$holder"
-	[ $? = 70 ] || fail 'a command without --pause has outlasted the lease'
+	[ $? = 70 ] || fail 'a command with --no-pause has outlasted the lease'
 	until_true 'the command is stopped' grep -q '^State:.T' "/proc/$paused/status"
 	kill "$cancelled"
 	wait "$cancelled" && fail 'a command that was cancelled during its pause has succeeded'

@@ -95,7 +95,7 @@ static int run(struct locked_command *held, struct child *child, struct foregrou
 		word.tokens[i] = held->grants[i].token;
 		word.owner_died |= held->grants[i].flags & PAXSHM_OWNER_DIED;
 	}
-	if (!locked_command_begin(held)) /* lost before the command has run */
+	if (!locked_command_begin(held, f)) /* lost before the command has run */
 		return 0;
 	if (held->options->grace_given && guard->grace_ms < held->options->grace_ms) {
 		print_error("paxctl: %s: --grace is limited to %.3g s, half of a host lease\n", held->key,
@@ -105,7 +105,7 @@ static int run(struct locked_command *held, struct child *child, struct foregrou
 	(void)!child_go(child, &word); /* fails if the child was killed: guard_wait() returns how */
 	int status = guard_wait(guard, child, f);
 
-	locked_command_end(held);
+	locked_command_end(held, f);
 	while (foreground_signal(f))
 		;
 	return guard->has_lingered ? status_after_lingering(status, f) : status;
@@ -149,7 +149,8 @@ static int finish_steps(struct locked_command *held, const struct lock_steps *st
 	foreground_flush(f);
 	int status = steps->after_success(f);
 
-	(void)locked_command_release(held);
+	if (locked_command_check(held) != PAXSHM_NO_QUORUM) /* see end_lock() */
+		(void)locked_command_release(held);
 	return status;
 }
 
@@ -217,6 +218,16 @@ static int run_locked(struct locked_command *held, const struct lock_steps *step
 
 	if (failed)
 		return failed;
+	if (held->guard.stall.signal) { /* paxctl ends by it, or a shell would go on with its loop */
+		*ret_status = W_EXITCODE(0, held->guard.stall.signal);
+		return AS_THE_COMMAND;
+	}
+	if (*held->guard.stall.cause) {
+		print_error("paxctl: %s: %s because this host's lease was not renewed: %s\n", held->key,
+			    held->guard.told ? "the command was terminated" : "the lock was given up",
+			    held->guard.stall.cause);
+		return EXIT_LOST;
+	}
 	if (held->guard.killed_in_pause) {
 		print_error("paxctl: %s: the lock was lost while the command was suspended, so it was killed\n",
 			    held->key);

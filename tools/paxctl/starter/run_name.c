@@ -114,7 +114,7 @@ static int start(struct run *r)
 		rc = locked_command_adopt(&r->held, r->child.pidfd);
 	if (rc == 0)
 		rc = report(r, &starting, &word.tokens[0]);
-	if (rc == 0 && locked_command_begin(&r->held))
+	if (rc == 0 && locked_command_begin(&r->held, &r->foreground))
 		(void)!child_go(&r->child, &word); /* fails if it was killed: guard_wait() returns how */
 	return rc;
 }
@@ -228,7 +228,7 @@ static bool wait_ms(struct run *r, uint64_t ms)
 
 		guard->must_end(guard); /* reads the session's events */
 		while (sig = foreground_signal(&r->foreground), sig) {
-			if (sig == SIGHUP || sig == SIGTERM || sig == SIGINT || sig == SIGQUIT)
+			if (sig == SIGHUP || is_request_to_end(sig))
 				r->status = W_EXITCODE(0, sig); /* paxctl ends by it, since no program runs */
 		}
 		if (is_given_up(r) || is_told_to_end(r))
@@ -379,10 +379,13 @@ static int give_up(struct run *r)
 	}
 	if (!h->lost && !h->guard.told)
 		return r->status;
+	const char *usual = h->guard.killed_in_pause
+				    ? "this host's lease expired while the program was suspended"
+				    : "the name was about to be lost: this host was cut off, or paxshmd was "
+				      "restarted and lost its state";
+
 	print_error("paxctl: %s: the program was terminated because %s\n", h->key,
-		    h->guard.killed_in_pause ? "this host's lease expired while the program was suspended"
-					     : "the name was about to be lost: this host was cut off, or paxshmd was "
-					       "restarted and lost its state");
+		    *h->guard.stall.cause ? h->guard.stall.cause : usual);
 	return stands_by ? QUEUE_AGAIN : EXITED(EXIT_LOST);
 }
 

@@ -66,6 +66,11 @@ bool is_job_stop(int sig)
 	return sig == SIGTSTP || sig == SIGTTIN || sig == SIGTTOU;
 }
 
+bool is_request_to_end(int sig)
+{
+	return sig == SIGTERM || sig == SIGINT || sig == SIGQUIT;
+}
+
 /* All signals but those about this process itself. Those that stop are included: the guard stops this process when the
  * command has stopped, and it must not stop twice. A command that is apart does not stop with the terminal's job. */
 static void passed_on(const struct foreground *f, sigset_t *set)
@@ -227,7 +232,7 @@ _Noreturn void exit_like(int status)
 	struct rlimit no_core = { 0, 0 };
 	sigset_t set;
 
-	fflush(NULL);
+	fflush(stdout);                   /* stderr has no buffer, and a thread may be blocked in it */
 	setrlimit(RLIMIT_CORE, &no_core); /* only the command's core is of use */
 	signal(sig, SIG_DFL);
 	sigemptyset(&set);

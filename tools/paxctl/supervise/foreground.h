@@ -88,6 +88,8 @@ void foreground_continue(struct foreground *f);
 
 /* SIGTSTP, SIGTTIN or SIGTTOU. */
 bool is_job_stop(int sig);
+/* SIGTERM, SIGINT or SIGQUIT. */
+bool is_request_to_end(int sig);
 
 /* Ends this process as `status` of waitpid() says: with the same exit status, or by the same signal. */
 _Noreturn void exit_like(int status);

@@ -186,15 +186,21 @@ static void kill_by(struct watch *w, uint64_t at)
 	w->kill_at = MIN(w->kill_at, at);
 }
 
-/* Under --pause the hold has no end, so the user must be able to end it. Only SIGCONT has to wait. */
+/* Under --pause and in a stall the hold is long, so the user must be able to end it. Only SIGCONT has to wait, which
+ * pass_on() also sends to the processes that the command left. */
 static void take_signals_while_held(struct watch *w)
 {
+	struct guard *g = w->g;
+
 	for (int sig; (sig = foreground_signal(w->f));)
 		if (sig == SIGCONT)
 			w->owes_sigcont = true;
-		else
+		else if (g->stall.pauses && is_request_to_end(sig))
+			g->stall.signal = sig;
+		else if (w->c->pid > 0)
 			pass_on(w, sig);
-	if (foreground_asked_to_end(w->f) || (w->f->fd < 0 && w->g->ends_with_foreground)) {
+	if (g->stall.signal || (g->always_holds && foreground_asked_to_end(w->f)) ||
+	    (w->f->fd < 0 && g->ends_with_foreground)) {
 		w->final_end = guard_now_ms();
 		kill_by(w, w->final_end);
 	}
@@ -208,7 +214,7 @@ static void take_signals(struct watch *w)
 
 	while (read(w->signals, &info, sizeof(info)) == sizeof(info))
 		; /* they only had to end poll() */
-	if (w->holds && w->g->always_holds)
+	if (w->holds && (w->g->always_holds || w->g->stall.pauses))
 		take_signals_while_held(w);
 	if (w->holds || pause_has_occurred(&w->pause, guard_now_ms()))
 		return;
@@ -263,20 +269,33 @@ static bool waits_for_lease(const struct watch *w)
 	return w->holds && (w->f->fd >= 0 ? !foreground_is_stopped(w->f) : w->held.len > 0);
 }
 
-static bool must_hold(const struct watch *w, uint64_t now)
+/* A command that was sent SIGTERM before a stall gets its grace time instead of a pause. */
+static bool must_hold(struct watch *w, uint64_t now)
 {
-	if (!is_near(w, now) || w->g->is_final || w->final_end != GUARD_NO_END)
+	struct stall *stall = &w->g->stall;
+
+	if (!is_near(w, now) || w->final_end != GUARD_NO_END)
 		return false;
-	return w->g->always_holds ||
-	       (!pause_patience_is_over(&w->pause) && (w->holds || pause_excuses(&w->pause) || job_is_stopped(w)));
+	if (w->g->always_holds)
+		return !w->g->is_final;
+	if (stall_is_hopeless(stall, w->pause.total_ms) || w->g->is_final)
+		return false;
+	if (!stall->pauses && !pause_patience_is_over(&w->pause) &&
+	    (w->holds || pause_excuses(&w->pause) || job_is_stopped(w)))
+		return true;
+	return stall->pauses = !foreground_got(w->f, SIGTERM) && stall_can_pause(stall, &w->held);
 }
 
 static void hold_or_continue(struct watch *w, uint64_t now)
 {
 	w->holds = must_hold(w, now);
-	if (w->holds)
+	if (w->holds) {
 		process_tree_hold(&w->held);
-	else if (now < MIN(w->end, w->kill_at))
+		return;
+	}
+	w->g->stall.pauses = false;
+	w->pause.total_ms = 0;
+	if (now < MIN(w->end, w->kill_at))
 		process_tree_continue(&w->held);
 }
 
@@ -350,10 +369,11 @@ static enum process_tree_fate fate(const struct watch *w)
 	});
 }
 
+/* Processes that are held must not run to handle SIGTERM. */
 static void end_rest(struct watch *w)
 {
 	w->rest_ends = true;
-	process_tree_signal(SIGTERM);
+	process_tree_signal(w->holds ? SIGKILL : SIGTERM);
 	if (!w->g->told)
 		kill_by(w, guard_now_ms() + w->g->stop_grace_ms);
 }

@@ -10,6 +10,7 @@
  *
  * If the deadline is near because the job was suspended (pause.h), or the job is stopped at that time, the guard holds
  * the process tree still instead. It continues the tree when the deadline has moved, and kills it when the lock is lost.
+ * In a pool it may do the same without a suspension (stall.h).
  *
  *   running --near--> told --deadline--> killed
  *     ^  `--near, after a pause--> held --lost, or no renewal--^
@@ -28,6 +29,7 @@
 
 #include "tools/paxctl/supervise/child.h"
 #include "tools/paxctl/supervise/foreground.h"
+#include "tools/paxctl/supervise/stall.h"
 
 #define GUARD_NO_END UINT64_MAX
 
@@ -55,6 +57,7 @@ struct guard {
 	bool ends_with_foreground; /* when the foreground process is killed the program is killed too */
 	bool told; /* set by guard_wait(): the command was sent SIGTERM because of the deadline, or stopping */
 	bool killed_in_pause; /* the same: it was killed without SIGTERM, because the deadline had passed in a pause */
+	struct stall stall;
 };
 
 uint64_t guard_now_ms(void); /* CLOCK_MONOTONIC */

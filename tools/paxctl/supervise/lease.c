@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "lib/base/base.h"
+#include "lib/job/cluster_kind.h"
 
 #define MARGIN_MS 500u /* at most 1/20 of the lease */
 
@@ -18,6 +19,7 @@ int lease_read(paxshm_session *s, struct lease *lease)
 		return -ESTALE;
 	uint64_t until_ms = st.lease_until_ns / NS_PER_MS;
 
+	lease->is_of_pool = cluster_kind(st.cluster) == CLUSTER_OF_POOL;
 	lease->length_ms = st.host_lease_ns / NS_PER_MS;
 	lease->margin_ms = MIN(lease->length_ms / 20, MARGIN_MS);
 	lease->end_ms = st.lease_until_ns == NEVER ? UINT64_MAX : until_ms - MIN(until_ms, lease->margin_ms);

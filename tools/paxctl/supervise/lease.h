@@ -7,12 +7,15 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_LEASE_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_LEASE_H
 
+#include <stdbool.h>
+
 #include "lib/paxshm.h"
 
 struct lease {
 	uint64_t end_ms;    /* CLOCK_MONOTONIC: when the program is killed; UINT64_MAX: the lease has no end */
 	uint64_t margin_ms; /* from then to the end of the lease */
 	uint64_t length_ms;
+	bool is_of_pool;
 };
 
 /* Returns 0, -ESTALE if the host has given its lease up, or the error of paxshm_status(). After an error *lease stays

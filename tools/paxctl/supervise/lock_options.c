@@ -19,6 +19,7 @@ enum {
 	OPTION_FCNTL,
 	OPTION_RESTART,
 	OPTION_PAUSE,
+	OPTION_NO_PAUSE,
 	OPTION_ALSO,
 	OPTION_THEN_SHARED
 };
@@ -202,13 +203,10 @@ static const struct argp_option all_options[] = {
 	{ 0 },
 };
 
-#define PAUSE_OPTION \
-	{ \
-		"pause", OPTION_PAUSE, NULL, 0, \
-			"while this host has no lease, stop CMD instead of terminating it, and continue it if the " \
-			"lock was kept", \
-			0 \
-	}
+#define PAUSE_HELP \
+	"while this host has no lease, stop CMD instead of terminating it, and continue it if the lock was kept " \
+	"(in a pool the default, for up to 5 minutes)"
+#define NO_PAUSE_HELP "terminate CMD when the lease is about to end, also in a pool"
 
 static const struct argp_option lock_argp_options[] = {
 	{ "shared", 's', NULL, 0, "shared lock: any number of shared holders, and no exclusive one", 0 },
@@ -217,12 +215,14 @@ static const struct argp_option lock_argp_options[] = {
 	  "if CMD succeeds, convert the lock to shared, with no writer in between, and run LINE", 0 },
 	{ "also", OPTION_ALSO, "KEY", 0, "hold this lock, too: all or none, and without deadlock; may be repeated", 0 },
 	FILE_OPTION,
-	PAUSE_OPTION,
+	{ "pause", OPTION_PAUSE, NULL, 0, PAUSE_HELP, 0 },
+	{ "no-pause", OPTION_NO_PAUSE, NULL, 0, NO_PAUSE_HELP, 0 },
 	{ 0 },
 };
 
 static const struct argp_option once_argp_options[] = {
-	PAUSE_OPTION,
+	{ "pause", OPTION_PAUSE, NULL, 0, PAUSE_HELP, 0 },
+	{ "no-pause", OPTION_NO_PAUSE, NULL, 0, NO_PAUSE_HELP, 0 },
 	{ 0 },
 };
 
@@ -286,7 +286,8 @@ static error_t parse_own(int key, char *arg, struct argp_state *state)
 	case OPTION_ALSO: add_key(options, state, arg); return 0;
 	case 's': options->how.mode = PAXSHM_PR; return 0;
 	case OPTION_FILE: options->common->is_file = true; return 0;
-	case OPTION_PAUSE: options->pauses = true; return 0;
+	case OPTION_PAUSE: options->pauses = PAUSES_ALWAYS; return 0;
+	case OPTION_NO_PAUSE: options->pauses = PAUSES_NEVER; return 0;
 	case OPTION_RESTART: options->restart = true; return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}

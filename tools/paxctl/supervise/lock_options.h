@@ -31,7 +31,8 @@ struct lock_options {
 	uint64_t grace_ms; /* between TERM and KILL, when the lock is about to be lost */
 	bool grace_given;
 	bool ends_with_us; /* the command is killed when paxctl is (-F) */
-	bool pauses;       /* the command is stopped while the host has no lease (--pause) */
+	/* Whether the command is stopped while the host has no lease: by default, with --pause, and with --no-pause. */
+	enum { PAUSES_IN_POOL, PAUSES_ALWAYS, PAUSES_NEVER } pauses;
 	bool verbose;
 	int conflict; /* exit status when it is held or timed out */
 };

@@ -125,12 +125,24 @@ static int check_lease(struct locked_command *h)
 	return rc == 0 && was_read && h->lease.end_ms > guard_now_ms() + needed_ms ? 0 : -EAGAIN;
 }
 
+/* A lock in a pool waits for minutes, so the user must be able to end that. No command runs that needs the signals. */
+static bool keeps_waiting(struct locked_command *h, struct foreground *f, unsigned waited_ms)
+{
+	struct stall *stall = &h->guard.stall;
+	bool is_long = stall->socket && !h->options->is_name;
+
+	for (int sig; is_long && (sig = foreground_signal(f));)
+		if (is_request_to_end(sig))
+			stall->signal = sig;
+	return !stall->signal && !stall_is_hopeless(stall, waited_ms) && (is_long || waited_ms < PAUSE_PATIENCE_MS);
+}
+
 /* Counts naps and reads no clock, so that another pause does not use up the time. */
-static bool outwait_pause(struct locked_command *h)
+static bool outwait_pause(struct locked_command *h, struct foreground *f)
 {
 	int rc;
 
-	for (unsigned ms = 0; (rc = check_lease(h)) == -EAGAIN && ms < PAUSE_PATIENCE_MS; ms += NAP_MS)
+	for (unsigned ms = 0; (rc = check_lease(h)) == -EAGAIN && keeps_waiting(h, f, ms); ms += NAP_MS)
 		usleep(NAP_MS * 1000);
 	return rc == 0;
 }
@@ -141,7 +153,7 @@ void locked_command_init(struct locked_command *h, struct lock_options *options)
 		.guard = { .must_end = must_end,
 			   .event_fd = -1,
 			   .grace_ms = options->grace_ms,
-			   .always_holds = options->pauses,
+			   .always_holds = options->pauses == PAUSES_ALWAYS,
 			   .ends_with_foreground = options->ends_with_us },
 		.options = options,
 		.n_locks = 1 + options->n_also,
@@ -151,6 +163,7 @@ void locked_command_init(struct locked_command *h, struct lock_options *options)
 	for (unsigned i = 0; i < h->n_locks; i++)
 		escape_key(lock_options_key(options, i), strlen(lock_options_key(options, i)), h->keys[i]);
 	set_subject(h, 0);
+	h->guard.stall.key = options->pauses == PAUSES_IN_POOL && !options->is_name ? h->key : NULL;
 }
 
 void locked_command_open(struct locked_command *h)
@@ -162,17 +175,18 @@ void locked_command_open(struct locked_command *h)
 		array_warn_if_private(status.cluster);
 }
 
-bool locked_command_begin(struct locked_command *h)
+bool locked_command_begin(struct locked_command *h, struct foreground *f)
 {
 	h->guard.event_fd = paxshm_fd(h->s);
-	h->lost = h->lost || !outwait_pause(h);
+	h->guard.stall.socket = h->lease.is_of_pool ? paxshm_socket(h->s) : NULL;
+	h->lost = h->lost || !outwait_pause(h, f);
 	return !h->lost;
 }
 
-void locked_command_end(struct locked_command *h)
+void locked_command_end(struct locked_command *h, struct foreground *f)
 {
 	if (!h->lost && !h->guard.told && locked_command_check(h) == -ENETUNREACH)
-		h->lost = !outwait_pause(h);
+		h->lost = !outwait_pause(h, f);
 }
 
 int locked_command_report_until(struct locked_command *h, const struct paxshm_name_report *report, uint64_t until_ms)

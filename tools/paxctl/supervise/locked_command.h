@@ -59,9 +59,9 @@ int locked_command_report_until(struct locked_command *h, const struct paxshm_na
 
 /* Before a command may run; waits if the lease is short. False: the lock is lost already, or the lease is not renewed.
  * From here on guard_wait() may be called. */
-bool locked_command_begin(struct locked_command *h);
+bool locked_command_begin(struct locked_command *h, struct foreground *f);
 /* After a command has ended by itself. If that was right after a pause, waits until it is known whether the lock was
  * held to the end. */
-void locked_command_end(struct locked_command *h);
+void locked_command_end(struct locked_command *h, struct foreground *f);
 
 #endif

@@ -15,6 +15,7 @@ void pause_look(struct pause *p, uint64_t now_ms, uint64_t end_ms, bool waits)
 	if (paused)
 		p->excused_ms = MAX(p->excused_ms, p->end_ms) + (now_ms - p->due_ms);
 	p->waited_ms = waits && !paused ? p->waited_ms + (now_ms - p->look_ms) : 0;
+	p->total_ms += waits ? MIN(now_ms - p->look_ms, PAUSE_LOOK_MS + PAUSE_LATE_MS) : 0;
 	p->look_ms = now_ms;
 	p->end_ms = end_ms;
 	p->due_ms = 0;

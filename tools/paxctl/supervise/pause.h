@@ -24,6 +24,7 @@ struct pause {
 	uint64_t due_ms;          /* the next look; 0: none is planned */
 	uint64_t excused_ms;      /* earlier deadlines are short because of a pause */
 	uint64_t waited_ms;       /* for the lease, without pauses */
+	uint64_t total_ms;        /* the same, but a pause does not restart it: the caller does */
 };
 
 /* Notes a look at `now_ms` that found the deadline `end_ms` (UINT64_MAX: none). `waits`: the time since the last look

@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/process/children.h"
 #include "lib/process/proc_pids.h"
 #include "lib/process/process_role.h"
 
@@ -80,7 +79,7 @@ static void add_member(pid_t pid, void *context)
 
 /* The tree is listed before the first visit, because the children of a dead process have another parent. Parents are
  * visited first, because a script whose step has died would begin its next step. */
-static void visit_tree(children_visit_fn *visit, void *context)
+void process_tree_visit(children_visit_fn *visit, void *context)
 {
 	struct walk w = { .visit = visit, .context = context };
 
@@ -113,7 +112,7 @@ static void signal_member(pid_t pid, void *context)
 
 void process_tree_signal(int sig)
 {
-	visit_tree(signal_member, &sig);
+	process_tree_visit(signal_member, &sig);
 }
 
 /* ---- holding still ---- */
@@ -165,7 +164,7 @@ static void hold_member(pid_t pid, void *context)
 
 void process_tree_hold(struct pid_list *held)
 {
-	visit_tree(hold_member, held);
+	process_tree_visit(hold_member, held);
 }
 
 /* Children first, so that a shell does not find its job stopped. */

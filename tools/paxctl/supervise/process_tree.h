@@ -16,6 +16,8 @@
 #include <stddef.h>
 #include <sys/types.h>
 
+#include "lib/process/children.h"
+
 /* How the command ended. */
 struct command_end {
 	int status;        /* as of waitpid() */
@@ -35,6 +37,8 @@ enum process_tree_fate process_tree_fate(const struct command_end *end);
 
 /* Makes this process the root: orphaned descendants become its children from now on. */
 void process_tree_init(void);
+/* Calls `visit` for each process of the tree, parents first, with its pid in /proc. */
+void process_tree_visit(children_visit_fn *visit, void *context);
 /* Sends a signal to all processes of the tree, parents first, and continues those that are stopped. */
 void process_tree_signal(int sig);
 /* True if no process is left. A child that has ended counts until the caller has waited for it. */

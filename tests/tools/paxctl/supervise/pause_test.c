@@ -59,6 +59,18 @@ Test(pause, the_wait_for_a_lease_is_limited_and_begins_anew_after_each)
 	}
 }
 
+Test(pause, the_total_wait_leaves_a_pause_out_and_goes_on_after_it)
+{
+	look(0, 0, false);
+	for (unsigned i = 0; i < 100; i++)
+		look(0, 0, true);
+	cr_assert_eq(p.total_ms, 100 * PAUSE_LOOK_MS);
+	look(3600000, 0, true);
+	cr_assert_eq(p.total_ms, 101 * PAUSE_LOOK_MS + PAUSE_LATE_MS);
+	look(0, 0, false);
+	cr_assert_eq(p.total_ms, 101 * PAUSE_LOOK_MS + PAUSE_LATE_MS, "a stopped job does not wait");
+}
+
 Test(pause, without_a_deadline_no_look_is_added)
 {
 	pause_look(&p, now_ms, UINT64_MAX, false);

@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/supervise/stall.h"
+
+#include <criterion/criterion.h>
+#include <criterion/redirect.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+
+#include "lib/base/base.h"
+#include "tests/lib/job/job_folder.h"
+#include "tests/tools/paxctl/script.h"
+#include "tools/paxctl/supervise/guard.h"
+
+#define STAY "echo ready; sleep 60; :"
+
+static char socket_path[JOB_SOCKET_BYTES];
+static struct stall stall = { .socket = socket_path, .key = "k" };
+static struct child command;
+
+static void setup(void)
+{
+	cr_redirect_stderr();
+	script_setup();
+	process_tree_init();
+	job_folder_make(socket_path);
+	cr_assert_eq(chdir(job_folder.folder), 0);
+}
+
+TestSuite(stall, .init = setup, .fini = job_folder_remove, .timeout = 60);
+
+static void start(const char *script)
+{
+	cr_assert_eq(script_start(&command, script), 0);
+	cr_assert_eq(script_go(&command), 0);
+	script_await();
+}
+
+static void finish(void)
+{
+	process_tree_kill();
+	command.pid = 0;
+	child_drop(&command);
+}
+
+/* The script runs in a new directory, where it makes the file $x. `words` NULL: the command can be paused. */
+static void expect_cause(const char *name, const char *script, const char *words)
+{
+	char line[400];
+
+	snprintf(line, sizeof(line), "mkdir d && cd d && x=$PWD/%s stay='" STAY "'; %s; :", name, script);
+	start(line);
+	cr_expect_not(stall_is_hopeless(&stall, 0));
+	cr_expect_eq(stall_can_pause(&stall, &(struct pid_list){ 0 }), !words, "%s: %s", name, script);
+	cr_expect(!words || strstr(stall.cause, words), "%s: %s", name, stall.cause);
+	finish();
+	cr_assert_eq(system("rm -r d"), 0);
+}
+
+#define AS_PROGRAM "cp /bin/sh $x; $x -c \"$stay\""
+
+Test(stall, each_launcher_prevents_a_pause)
+{
+	static const char *const names[] = { "srun",          "mpirun",  "mpirun.openmpi", "mpiexec",
+					     "mpiexec.hydra", "orterun", "prterun",        "ssh",
+					     "blaunch",       "qrsh",    "flux",           "flux-job",
+					     "docker",        "podman" };
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++)
+		expect_cause(names[i], AS_PROGRAM, names[i]);
+}
+
+Test(stall, a_launcher_is_found_behind_wrappers_and_links_and_as_a_script)
+{
+	expect_cause("srun", "cp /bin/sh $x; timeout 60 env $x -c \"$stay\"", "srun");
+	expect_cause("srun", "cp /bin/sh $x; ln -s $x start; ./start -c \"$stay\"", "srun");
+	expect_cause("srun", "ln -s /bin/sh $x; $x -c \"$stay\"", "srun");
+	expect_cause("mpirun", "printf '#!/usr/bin/env sh\\n%s\\n' \"$stay\" >$x; chmod +x $x; $x", "mpirun");
+	expect_cause("mpirun", "echo \"$stay\" >$x; sh -e $x", "mpirun");
+}
+
+Test(stall, of_the_commands_of_paxctl_only_exec_is_a_launcher)
+{
+	expect_cause("paxctl", "cp /bin/sh $x; echo \"$stay\" >exec; $x exec", "paxctl exec");
+	expect_cause("paxctl", "cp /bin/sh $x; echo \"$stay\" >lock; $x lock exec", NULL);
+}
+
+Test(stall, similar_names_and_mere_arguments_do_not_prevent_a_pause)
+{
+	expect_cause("ssh-agent", AS_PROGRAM, NULL);
+	expect_cause("flux.x", AS_PROGRAM, NULL);
+	expect_cause("work", "echo \"$stay\" >$x; sh $x docker", NULL);
+	expect_cause("work", "sh -ec \"mpirun_was=here; $stay\"", NULL);
+	expect_cause("ssh", "ln -s /bin/sh $x; mkfifo f; sh -c \"$x -c : >f & exec sh -c 'cat f; $stay'\"", NULL);
+}
+
+Test(stall, a_process_of_another_user_prevents_a_pause)
+{
+	if (getuid() != 0)
+		cr_skip_test("only root can change its user");
+	start(STAY);
+	if (setresuid(65534, 65534, 0) == 0) {
+		cr_expect_not(stall_can_pause(&stall, &(struct pid_list){ 0 }));
+		cr_expect(strstr(stall.cause, "no permission"));
+		cr_assert_eq(setresuid(0, 0, 0), 0);
+	}
+	finish();
+}
+
+Test(stall, a_launcher_that_starts_just_before_the_pause_ends_it)
+{
+	stall.pauses = stall_can_pause(&stall, &(struct pid_list){ 0 });
+	cr_assert(stall.pauses);
+	start("ln -s /bin/sh srun; exec ./srun -c 'rm srun; " STAY "'");
+	cr_expect_not(stall_can_pause(&stall, &(struct pid_list){ .len = 1 }));
+	finish();
+}
+
+Test(stall, the_wait_ends_after_five_minutes_or_with_a_failure_of_the_voter)
+{
+	cr_expect_not(stall_is_hopeless(&stall, 299999));
+	cr_expect(stall_is_hopeless(&stall, 300000));
+	cr_expect(strstr(stall.cause, "5 minutes"));
+	voter_failure_write(socket_path, "the disk is full");
+	cr_expect(stall_is_hopeless(&stall, 0));
+	cr_expect(strstr(stall.cause, "the disk is full"));
+	voter_failure_write(socket_path, "");
+	cr_expect_not(stall_is_hopeless(&stall, 0));
+	cr_expect_str_empty(stall.cause);
+}
+
+static uint64_t kill_the_paused_command(struct guard *g)
+{
+	if (g->stall.pauses && command.pid)
+		kill(command.pid, SIGKILL);
+	return guard_now_ms() + g->grace_ms / 2;
+}
+
+Test(stall, the_rest_of_a_command_that_is_killed_in_the_pause_does_not_run_again)
+{
+	struct guard g = { .must_end = kill_the_paused_command,
+			   .event_fd = -1,
+			   .grace_ms = 60000,
+			   .stop_grace_ms = 60000,
+			   .stall = stall };
+
+	start("sh -c 'trap \"echo ran; exit\" TERM; echo ready; while :; do sleep 0.01; done' & wait");
+	cr_expect(WIFSIGNALED(guard_wait(&g, &command, &(struct foreground){ .fd = -1 })));
+	cr_expect_str_empty(script_written());
+}

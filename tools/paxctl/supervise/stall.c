@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/supervise/stall.h"
+
+#include <fnmatch.h>
+#include <limits.h>
+#include <pthread.h>
+#include <signal.h>
+
+#include "lib/base/base.h"
+#include "lib/base/print.h"
+#include "lib/job/cluster_kind.h"
+#include "lib/process/process_stat.h"
+
+/* What these programs have started runs on while they are stopped. Open MPI's mpirun becomes orterun or prterun. */
+#define LAUNCHERS "@(srun?(.*)|mpirun*|mpiexec*|[op]rterun|ssh|blaunch|qrsh|flux?(-job)|docker|podman?(-*))"
+#define INTERPRETERS "@(?(a|ba|da|k|z|c|tc)sh|python*|perl*)"
+
+/* Returns the last component of `path` if that matches, or NULL. */
+static const char *named(const char *path, const char *pattern)
+{
+	return fnmatch(pattern, basename(path), FNM_EXTMATCH) == 0 ? basename(path) : NULL;
+}
+
+/* Matches the first argument that is no option, unless it is the line of -c. An argument that follows a long option may
+ * be its value, so the search then goes on. */
+static const char *operand_named(const char *line, const char *end, const char *pattern)
+{
+	for (const char *before = line, *word; (word = strchr(before, '\0') + 1) < end; before = word)
+		if (*word != '-' && (named(word, pattern) || strncmp(before, "--", 2) != 0))
+			return fnmatch("-*([a-z])c", before, FNM_EXTMATCH) ? named(word, pattern) : NULL;
+	return NULL;
+}
+
+/* A launcher that was started through a link has its name only in `exe`, and a script may have it only in `cmdline`. */
+static void note_obstacle(pid_t pid, void *context)
+{
+	struct stall *s = context;
+	char path[32], exe[PATH_MAX] = "", line[4096] = "";
+	struct process_stat st;
+	const char *name;
+
+	if (process_stat(pid, &st) && st.state == 'Z' && st.threads == 1)
+		return;
+	snprintf(path, sizeof(path), "/proc/%d/exe", (int)pid);
+	(void)!readlink(path, exe, sizeof(exe) - 1);
+	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
+	ssize_t len = small_file_read(path, line, sizeof(line));
+	const char *end = line + MAX(len, 0);
+
+	if ((name = named(st.name, LAUNCHERS)) || (name = named(exe, LAUNCHERS)) ||
+	    (named(line, INTERPRETERS) && (name = operand_named(line, end, LAUNCHERS))) ||
+	    (named(line, "paxctl") && operand_named(line, end, "exec") && (name = "paxctl exec")))
+		snprintf(s->cause, sizeof(s->cause), "a pause would not stop what %.64s has launched", name);
+	else if (descendant_pid(pid) && kill(descendant_pid(pid), 0) < 0 && errno == EPERM)
+		snprintf(s->cause, sizeof(s->cause), "paxctl has no permission to pause process %d", (int)pid);
+}
+
+bool stall_is_hopeless(struct stall *s, uint64_t waited_ms)
+{
+	char reason[VOTER_FAILURE_BYTES];
+
+	*s->cause = '\0';
+	if (s->socket && voter_failure_read(s->socket, reason))
+		snprintf(s->cause, sizeof(s->cause), "this job cannot run the pool's voter: %s", reason);
+	else if (s->socket && waited_ms >= POOL_STALL_MS)
+		snprintf(s->cause, sizeof(s->cause), "the pool has not answered for %u minutes", POOL_STALL_MINUTES);
+	return *s->cause;
+}
+
+static void *announce(void *key)
+{
+	print_error("paxctl: %s: the pool does not answer, so the command is paused for up to %u minutes\n",
+		    (const char *)key, POOL_STALL_MINUTES);
+	return NULL;
+}
+
+/* The search is repeated when more processes were stopped, because one may have started a launcher just before. A
+ * thread prints the line, because standard error may be a file on the blocked file system. */
+bool stall_can_pause(struct stall *s, const struct pid_list *held)
+{
+	pthread_t thread;
+
+	if (!s->socket || !s->key)
+		return false;
+	if (!s->pauses || held->len != s->checked)
+		process_tree_visit(note_obstacle, s);
+	s->checked = held->len;
+	if (!s->pauses && !*s->cause && pthread_create(&thread, NULL, announce, (void *)s->key) == 0)
+		pthread_detach(thread);
+	return !*s->cause;
+}
