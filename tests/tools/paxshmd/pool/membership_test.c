@@ -91,7 +91,7 @@ static void check(struct job *j, const struct program *p)
 	MUST(!j->m.is_unable || j->is_read_only);
 	if (j->m.task != MEMBERSHIP_END)
 		return;
-	MUST(!p->session && (disturbed_ns >= p->begun_ns || j->is_read_only)); /* only a job that joins may give up */
+	MUST(!p->session && now_ns >= p->begun_ns + j->m.config.timeout_ns); /* no job gives up before its time */
 	end_job(j, false);
 }
 
@@ -272,8 +272,9 @@ Test(membership, a_job_joins_a_busy_pool_on_the_slowest_directory_and_a_dead_hos
 		end_job(&w.jobs[1], true);
 		pass_time(10 * NS_PER_S);
 		submit(JOBS - 1, POOL_JOB, false);
-		pass_time(60 * NS_PER_S);
+		pass_time(25 * NS_PER_S);
 		cr_assert_eq(programs[JOBS - 1].grants, 1);
+		pass_time(25 * NS_PER_S);
 		cr_assert_eq(w.voters, 0);
 		cr_assert_not(host_table_alive(tables_of(1), w.jobs[1].id));
 	}
@@ -299,12 +300,9 @@ Test(membership, a_voter_that_keeps_failing_is_tried_less_often)
 	struct job *only = begin_with(1, 1, NULL);
 
 	only->is_read_only = true;
-	for (unsigned attempts = 0, n = 0; n < 60 * NS_PER_S / TICK_NS; n++) {
-		bool ran = only->owner.runs;
-
-		pass_tick();
-		cr_assert_leq(attempts += only->owner.runs && !ran, 6);
-	}
+	w.owners = 0;
+	pass_time(60 * NS_PER_S);
+	cr_assert_leq(w.owners, 6);
 	cr_assert(only->m.is_unable);
 }
 

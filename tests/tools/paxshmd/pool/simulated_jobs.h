@@ -247,7 +247,7 @@ static inline void start_job(struct job *j, enum pool_priority priority)
 	MUST(!j->runs && !j->owner.runs);
 	*j = (struct job){ .runs = true, .id = (uint16_t)(j - w.jobs + 2), .priority = priority };
 	TRACE("job %u begins", j->id);
-	membership_init(&j->m, &(struct membership_config){ .priority = priority, .timeout_ns = 55 * NS_PER_S },
+	membership_init(&j->m, &(struct membership_config){ .priority = priority, .timeout_ns = 295 * NS_PER_S },
 			now_ns);
 }
 
@@ -282,6 +282,7 @@ static inline void tick(void)
 static inline void configure_host(struct host *h)
 {
 	h->config.has_journal = h->config.stands_first = h->config.founding = h == &hosts[1];
+	h->config.is_guest = !h->config.has_journal;
 	h->config.has_one_era = true;
 	h->config.heartbeat_ns = HEARTBEAT_NS;
 	h->config.leader_lease_ns = LEASE_NS / 5;

@@ -10,6 +10,8 @@
 #include <errno.h>
 
 #define RECORDS_AT_ONCE 65536u /* of a snapshot */
+#define SLOW_WRITE_NS (100 * NS_PER_MS)
+#define PAUSE_PART 16u /* of a slow write: for so long the voter then only answers hosts */
 
 /* The `value_kind` of a record of leases that has the authors of history.c instead. Release 0.4.0 refuses unknown kinds
  * of records. It takes this one for notes about host 0, which the next record replaces. Compatibility: stays. */
@@ -89,14 +91,17 @@ bool agent_journal_write(struct agent *a, struct journal_batch *b)
 	return true;
 }
 
+/* A host that joins needs a dozen round trips. Between slow writes in a row, each of them would wait for one write. */
 void agent_journal_written(struct agent *a, uint64_t took_ns)
 {
 	a->journal.write_ns = took_ns;
+	a->journal.next_slot_ns = took_ns < SLOW_WRITE_NS ? 0 : a->now_ns + took_ns + took_ns / PAUSE_PART;
 }
 
 void agent_journal_waited(struct agent *a, uint64_t ns)
 {
 	leases_discount(a, ns);
+	a->journal.next_slot_ns += a->journal.next_slot_ns ? ns : 0;
 }
 
 /* ---- reading ---- */

@@ -188,7 +188,7 @@ bool proposals_due(struct agent *a)
 {
 	struct proposals *p = &a->proposals;
 
-	if (a->now_ns < p->deferred_until_ns && queues_behind_waiter(a))
+	if (a->now_ns < a->journal.next_slot_ns || (a->now_ns < p->deferred_until_ns && queues_behind_waiter(a)))
 		return false;
 	p->deferred_until_ns = 0;
 	return proposals_pending(a);
@@ -196,6 +196,8 @@ bool proposals_due(struct agent *a)
 
 uint64_t proposals_wake_at(const struct agent *a)
 {
+	if (a->now_ns < a->journal.next_slot_ns)
+		return a->journal.next_slot_ns;
 	return a->proposals.deferred_until_ns ? a->proposals.deferred_until_ns : NEVER;
 }
 

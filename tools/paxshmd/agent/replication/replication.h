@@ -366,7 +366,8 @@ uint64_t obstacle_wake_at(const struct agent *a);
 
 struct journal {
 	uint64_t slot, leases_version;
-	uint64_t write_ns; /* that the last batch took */
+	uint64_t write_ns;     /* that the last batch took */
+	uint64_t next_slot_ns; /* no slot is proposed before */
 };
 
 /* ---- grants_paused.c: this host grants no locks for a while ---- */
