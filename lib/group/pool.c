@@ -87,9 +87,11 @@ static void name_for_sharing(const char *folder, pid_t session, uint64_t salt, c
 
 static int refuse_late(const struct search *s)
 {
-	return open_refuse(-ETIMEDOUT,
-			   "the agent was not ready within %u s; on a slow system, raise PAXSHM_JOB_TIMEOUT",
-			   s->settings.ranks.timeout_s);
+	return open_refuse(
+		-ETIMEDOUT,
+		"the agent was not ready within %u s; check that the pool's directory answers, and on a slow "
+		"system raise PAXSHM_JOB_TIMEOUT",
+		s->settings.ranks.timeout_s);
 }
 
 /* Waits for the agent's next line. Returns 0 or negative errno. */

@@ -66,7 +66,7 @@ static int complete(struct settings *ret, struct job_settings *job)
 {
 	int rc = choose_names(&job->names);
 
-	*ret = (struct settings){ .ranks.timeout_s = JOB_TIMEOUT_S + job->nodes / NODES_A_SECOND };
+	*ret = (struct settings){ .ranks.timeout_s = job_settings_timeout_s(job) + job->nodes / NODES_A_SECOND };
 	if (rc == 0)
 		rc = read_options(job, &ret->ranks.timeout_s);
 	if (rc == 0) {

@@ -9,8 +9,8 @@
 #define JOB_CLUSTER_PREFIX "job-"     /* "job-ID-RANDOM", or "job-RANDOM" outside a batch job */
 #define SERVE_CLUSTER_PREFIX "serve-" /* "serve-NAME-RANDOM" */
 #define JOB_RANDOM_DIGITS 16u
-#define POOL_STALL_MINUTES \
-	5u /* how long a holder in a pool waits for its lease: file systems recover within that time */
+/* How long the jobs of a pool wait for a blocked directory. File systems recover within that time. */
+#define POOL_STALL_MINUTES 5u
 #define POOL_STALL_MS (POOL_STALL_MINUTES * 60000ull)
 
 enum cluster_kind { CLUSTER_OF_SITE, CLUSTER_OF_JOB, CLUSTER_OF_POOL };

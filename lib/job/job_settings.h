@@ -15,7 +15,7 @@
 
 #define JOB_SETTINGS_BYTES (2 * JOB_LINE_MAX) /* room for any settings */
 #define JOB_SETTINGS_WHY 1024u
-#define JOB_TIMEOUT_S 60u /* of the start, by default, without the time for each node */
+#define JOB_TIMEOUT_S 60u
 
 /* What an agent may do to the pool that it joins. */
 enum join_mode {
@@ -37,6 +37,13 @@ struct job_settings {
 	bool report;
 	bool is_greeted; /* job_settings_take() has had the first line */
 };
+
+/* The default limit of the start, without the time for each node. A job that arrives while the pool's directory is
+ * blocked waits as long as the jobs that hold locks. */
+static inline uint32_t job_settings_timeout_s(const struct job_settings *s)
+{
+	return s->join[0] ? POOL_STALL_MINUTES * 60 : JOB_TIMEOUT_S;
+}
 
 /* Writes all lines, from the greeting to "start", as a string. They must fit. */
 void job_settings_format(const struct job_settings *s, char *ret, size_t size);

@@ -68,3 +68,9 @@ Test(job_settings, never_repeat_a_key_in_an_error)
 	cr_expect_eq(take("keys " HALF_KEY), -EINVAL);
 	cr_expect_null(strstr(why, HALF_KEY));
 }
+
+Test(job_settings, a_job_waits_for_a_pool_as_long_as_a_directory_may_be_blocked)
+{
+	cr_assert_eq(job_settings_timeout_s(&(struct job_settings){ .join = "/pool" }), 300);
+	cr_assert_eq(job_settings_timeout_s(&(struct job_settings){ .nodes = 1 }), 60);
+}

@@ -54,7 +54,8 @@ static const struct argp_option option_list[] = {
 	{ "interface", OPTION_INTERFACE, "NAME", 0, "network interface for the agents (default: the fastest)", 1 },
 	{ "ports", OPTION_PORTS, "FIRST-LAST", 0, "TCP ports that the agents may use (default: any)", 1 },
 	{ "tmpdir", OPTION_TMPDIR, "DIR", 0, "local directory on each node for the agent's socket (default: /tmp)", 1 },
-	{ "timeout", OPTION_TIMEOUT, "SEC", 0, "time limit for the start (default: 60, and 0.25 for each node)", 1 },
+	{ "timeout", OPTION_TIMEOUT, "SEC", 0,
+	  "time limit for the start (default: 60, in a pool 300; plus 0.25 for each node)", 1 },
 	{ "verbose", 'v', NULL, 0, "show the launcher's command and the agents' log", 1 },
 	{ 0 },
 };
@@ -259,7 +260,8 @@ int command_job(int argc, char **argv, struct common *common)
 		return EXIT_NO_CLUSTER;
 	plan->settings.nodes = plan->launcher.hosts.count;
 	if (plan->timeout_s == 0)
-		plan->timeout_s = JOB_TIMEOUT_S + TIMEOUT_PER_NODE_S * plan->launcher.hosts.count;
+		plan->timeout_s =
+			job_settings_timeout_s(&plan->settings) + TIMEOUT_PER_NODE_S * plan->launcher.hosts.count;
 	plan->settings.timeout_s = (uint32_t)MIN(plan->timeout_s + 0.999, UINT32_MAX);
 	exit_like(job_run(plan));
 }

@@ -104,7 +104,12 @@ void coordinator_give_up(struct coordinator *c, double seconds)
 	char names[NAMES_BYTES];
 	struct launch *l = name_silent(c, names);
 
-	if (c->roll_call == 0)
+	if (c->joins_pool)
+		trouble(c, l,
+			"no answer from %s within %g s; check that the pool's directory answers and that %s can start "
+			"programs there, or raise --timeout",
+			names, seconds, c->launcher->name);
+	else if (c->roll_call == 0)
 		trouble(c, l,
 			"no answer from %s within %g s; check that %s can start programs there, or raise --timeout",
 			names, seconds, c->launcher->name);
@@ -269,6 +274,7 @@ void coordinator_begin(struct coordinator *c, const struct launcher *l, const st
 
 	job_settings_format(settings, lines, sizeof(lines));
 	c->launcher = l;
+	c->joins_pool = settings->join[0];
 	c->channel = (struct channel){ .line = on_line, .ended = on_launcher_ended, .context = c, .verbose = verbose };
 	for (unsigned i = 0; l->per_host && i < l->hosts.count; i++)
 		node_named(c, l->hosts.names[i], i);

@@ -30,6 +30,7 @@ struct coordinator {
 	const struct launcher *launcher;
 	struct channel channel;
 	struct report report;
+	bool joins_pool;
 	bool job_is_ending; /* set by the caller after SIGTERM: launchers that end now are no news */
 	unsigned roll_call, answers;
 	/* With a launcher for each host, the nodes are in the order of the hosts, else in that of their first lines. */
