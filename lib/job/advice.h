@@ -19,6 +19,7 @@
 	"and the fencing tokens restart)"
 
 #define ADVICE_FORCE "paxctl serve --force replaces the pool, without its values and with new fencing tokens"
+#define ADVICE_RESTORE "paxctl serve %s --force --keep-values restores the pool"
 #define ADVICE_UNLIKE_VOTERS \
 	("its file lists other voters than the current ones: copy another host's file there, and reload paxshmd; or, " \
 	 "to change the voters, copy its file to all hosts")

@@ -131,10 +131,14 @@ static void tell(void *context, const char *text)
 		channel_write(&j->channel, JOB_NOTICE, "%s", text);
 }
 
-/* A launcher such as ssh passes no job's id on, so a job is also known by its several nodes. */
+/* A launcher such as ssh passes no job's id on, so a job is also known by its several nodes. The shell of salloc has an
+ * id, but the agents that its programs start are on the login node. */
 static enum pool_priority priority_in_pool(const struct job_settings *s)
 {
-	if (batch_job_id() || s->nodes > 1)
+	bool is_below_salloc =
+		s->shared[0] && slurm_variable("SLURM_JOB_NODELIST") && !slurm_variable("SLURMD_NODENAME");
+
+	if ((batch_job_id() && !is_below_salloc) || s->nodes > 1)
 		return POOL_JOB;
 	return s->join_mode == JOIN_LOOKS ? POOL_READER : POOL_PROGRAM;
 }

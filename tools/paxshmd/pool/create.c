@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <linux/magic.h>
+#include <sys/stat.h>
 
 #include "lib/job/advice.h"
 #include "lib/job/job_names.h"
@@ -124,33 +125,47 @@ static uint32_t wait_for(const struct roster *replaced)
 	return replaced->is_founded ? replaced->lease_s + OWNERSHIP_NOTICE_S : replaced->wait_s;
 }
 
-/* A creator that has lost the race, or was killed, has only the first journal. */
-static bool has_used_journal(const char *folder)
+/* Returns the state of the journal's directory that has changed last; 0: there is none. A creator that has lost the race,
+ * or was killed, has only the first journal, which does not count. */
+static uint64_t find_used_journal(const char *folder)
 {
-	char path[PATH_MAX];
+	const size_t prefix = strlen(ROSTER_DATA_PREFIX);
 	DIR *dir = opendir(folder);
-	bool has = false;
+	uint64_t state = 0;
+	time_t changed = 0;
 
-	for (const struct dirent *entry; dir && !has && (entry = readdir(dir));) {
+	for (const struct dirent *entry; dir && (entry = readdir(dir));) {
+		char path[PATH_MAX];
+		struct stat st;
+
 		snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
-		has = !strncmp(entry->d_name, ROSTER_DATA_PREFIX, strlen(ROSTER_DATA_PREFIX)) &&
-		      journal_file_latest(path, UINT64_MAX) > 1;
+		if (strncmp(entry->d_name, ROSTER_DATA_PREFIX, prefix) != 0 ||
+		    journal_file_latest(path, UINT64_MAX) < 2 || stat(path, &st) || st.st_mtime < changed)
+			continue;
+		state = strtoull(entry->d_name + prefix, NULL, 16);
+		changed = st.st_mtime;
 	}
 	if (dir)
 		closedir(dir);
-	return has;
+	return state;
+}
+
+static struct roster new_roster(const struct pool_settings *settings)
+{
+	return (struct roster){ .locks = settings->locks ? settings->locks : POOL_LOCKS,
+				.lease_s = settings->lease_s ? settings->lease_s : POOL_LEASE_S };
 }
 
 int pool_create(const char *folder, struct roster *r, const struct pool_settings *settings, char *why)
 {
-	struct roster earlier, next = { .locks = settings->locks ? settings->locks : POOL_LOCKS,
-					.lease_s = settings->lease_s ? settings->lease_s : POOL_LEASE_S };
+	struct roster earlier, next = new_roster(settings);
 
-	if (!settings->is_forced && has_used_journal(folder))
+	if (!settings->is_forced && find_used_journal(folder))
 		return roster_file_read(folder, &earlier, why) != -ENOENT
 			       ? -EEXIST
 			       : because(why, -ENOENT,
-					 "%s has a journal, but its files roster.* are gone; " ADVICE_FORCE, folder);
+					 "%s has a journal, but its files roster.* are gone; " ADVICE_RESTORE, folder,
+					 pool_name(folder));
 	/* If the roster is damaged, an earlier one tells the lease; if all are gone, the user does. */
 	if (r->lease_s)
 		next.wait_s = wait_for(r);
@@ -161,7 +176,7 @@ int pool_create(const char *folder, struct roster *r, const struct pool_settings
 	return commit(folder, r, next, empty_journal((uint64_t[JOURNAL_WORDS]){ 0 }, &(struct era_entry){ 0 }), why);
 }
 
-/* ---- a pool without an owner file ---- */
+/* ---- a pool without its owner file or its roster ---- */
 
 /* A voter that was killed while it began a journal has left that one incomplete, and has announced nothing from it. */
 static int read_newest_journal(const char *data, struct journal_batch *ret, char *why)
@@ -181,25 +196,32 @@ static int read_newest_journal(const char *data, struct journal_batch *ret, char
 		ret->w.len = len;
 		return 0;
 	}
-	return because(why, -ENOENT, "%s has no complete journal; without --keep-values, " ADVICE_FORCE, data);
+	return because(why, -ENOENT, "the pool has no complete journal; without --keep-values, " ADVICE_FORCE);
 }
 
 /* The old voter writes until its limit has passed. A listing during a rename may show no name, so there are two. */
-int pool_restore(const char *folder, struct roster *r, char *why)
+int pool_restore(const char *folder, struct roster *r, const struct pool_settings *settings, char *why)
 {
-	struct roster next = { .locks = r->locks, .lease_s = r->lease_s, .wait_s = wait_for(r) };
+	struct roster next =
+		r->generation ? (struct roster){ .locks = r->locks, .lease_s = r->lease_s } : new_roster(settings);
 	struct journal_batch journal = { 0 };
 	char data[CONFIG_PATH];
 	int rc;
 
+	next.wait_s = r->generation ? wait_for(r) : next.lease_s + OWNERSHIP_NOTICE_S;
+	if (!r->generation) { /* commit() then removes the old journal */
+		r->n_servers = 1;
+		r->servers[0].state = find_used_journal(folder);
+	}
 	roster_file_data_path(folder, r->servers[0].state, data);
 	for (unsigned n = 0; n < 2; n++) {
 		sleep(n * OWNERSHIP_NOTICE_S);
-		rc = owner_file_list(data, &(struct owner_name){ 0 });
+		rc = r->generation ? owner_file_list(data, &(struct owner_name){ 0 }) : -ENOENT;
 		if (!rc)
-			return because(why, -EINVAL,
-				       "the pool %s has its owner file, so leave --force --keep-values out",
-				       pool_name(folder));
+			return because(
+				why, -EINVAL,
+				"the pool %s has its roster and its owner file, so leave --force --keep-values out",
+				pool_name(folder));
 		if (rc != -EAGAIN && rc != -ENOENT)
 			return because(why, rc, "cannot read %s/owner: %s", data, strerror(-rc));
 	}

@@ -21,8 +21,9 @@ struct pool_settings {
 
 int pool_create(const char *folder, struct roster *r, const struct pool_settings *settings, char *why);
 
-/* Replaces a pool whose owner file is gone by one that begins with its newest complete journal. */
-int pool_restore(const char *folder, struct roster *r, char *why);
+/* Replaces a pool whose owner file or roster is gone by one that begins with its newest complete journal. The settings count
+ * only without a roster. */
+int pool_restore(const char *folder, struct roster *r, const struct pool_settings *settings, char *why);
 
 /* Whether `r` is of 0.3.0, and all its servers have ended for certain. */
 bool pool_may_convert(const struct roster *r);

@@ -317,12 +317,12 @@ int roster_file_request(const char *folder, const struct roster *r, unsigned pri
 static int make_private(const char *path, const struct stat *st, int kind, struct FTW *place)
 {
 	(void)place;
-	if ((kind == FTW_F || kind == FTW_D) && st->st_mode & 077)
+	if ((kind == FTW_F || kind == FTW_D) && st->st_mode & 077 && !(st->st_mode & 022))
 		chmod(path, st->st_mode & 07700);
 	return 0;
 }
 
-/* The dot follows a symbolic link to the directory. */
+/* What others could write stays so, because it must not be trusted. The dot follows a symbolic link to the directory. */
 void roster_file_make_private(const char *folder)
 {
 	char path[PATH_MAX];

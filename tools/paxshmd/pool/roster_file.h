@@ -41,7 +41,7 @@ int roster_file_write(const char *folder, const struct roster *before, struct ro
 /* Asks the owner of the voter that `r` names to end, if its priority is lower. 0 or -errno. */
 int roster_file_request(const char *folder, const struct roster *r, unsigned priority);
 
-/* Takes all access to the directory and its files from other users. */
+/* Takes from other users the access to read the directory and its files. */
 void roster_file_make_private(const char *folder);
 
 /* The directories that a server's `state` names: that of a server of 0.3.0, and that of the journal and the owner file. */

@@ -68,7 +68,7 @@ enum {
 
 static const struct argp_option options[] = {
 	{ "force", OPTION_FORCE, NULL, 0, "replace the pool by a new one. Warning: fencing tokens start again", 0 },
-	{ "keep-values", OPTION_KEEP, NULL, 0, "with --force, if the owner file is gone: keep values and tokens", 0 },
+	{ "keep-values", OPTION_KEEP, NULL, 0, "with --force, after a purge: keep the pool's values and tokens", 0 },
 	{ "locks", OPTION_LOCKS, "N", 0, "of a new pool: room for N locks at once (default: 16384)", 0 },
 	{ "lease", OPTION_LEASE, "SEC", 0, "of a new pool: how long a silent node keeps its locks (default: 30)", 0 },
 	{ "starter", OPTION_STARTER, NULL, 0, "let your jobs start programs on this host: paxctl-starter(1)", 0 },
@@ -127,8 +127,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_ARG: parse_name(state, arg, o->folder); return 0;
 	case ARGP_KEY_NO_ARGS: usage_error(state, "give the pool a NAME, such as mine"); return 0;
 	case ARGP_KEY_END:
-		if (o->keeps_values && (!o->settings.is_forced || o->settings.locks || o->settings.lease_s))
-			usage_error(state, "--keep-values needs --force, and keeps the pool's --locks and --lease");
+		if (o->keeps_values && !o->settings.is_forced)
+			usage_error(state, "--keep-values needs --force");
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
@@ -200,8 +200,10 @@ static int read_or_create(struct serve *s, struct roster *ret)
 
 	if (!rc && ret->is_exposed && o->settings.is_forced)
 		return -EPERM;
+	if (o->keeps_values && !rc && (rc = check_settings(s, ret)))
+		return rc;
 	if (o->keeps_values)
-		return rc ? rc : pool_restore(o->folder, ret, s->why);
+		return rc && rc != -ENOENT ? rc : pool_restore(o->folder, ret, &o->settings, s->why);
 	if (rc == -ENOENT || (o->settings.is_forced && ret->generation && !pool_error_may_pass(rc)))
 		return pool_create(o->folder, ret, &o->settings, s->why);
 	return rc;

@@ -7,6 +7,7 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 
+#include "lib/job/advice.h"
 #include "lib/job/job_names.h"
 #include "lib/process/fork.h"
 #include "lib/process/process_role.h"
@@ -198,7 +199,8 @@ static int keeper_ended(struct voter *v)
 	int rc = keeper_child_failed(&v->keeper, why);
 
 	return v->journal_error ? v->journal_error
-				: because(v->why, rc, "the pool's voter has failed: %s (see %s)", why, v->log.path);
+				: because(v->why, rc, "the voter at %s has failed: %s (see %s)", v->config.socket, why,
+					  v->log.path);
 }
 
 static int await(struct voter *v, struct ownership_result *ret)
@@ -270,8 +272,7 @@ static enum ownership_outcome conclude(struct voter *v)
 		return OWNERSHIP_GIVEN_UP;
 	if (o->state <= OWNERSHIP_TAKING && o->error == -ENOENT)
 		because(v->why, 0,
-			"the pool's file in %s/owner is missing, perhaps after a purge of old files; paxctl serve %s "
-			"--force --keep-values restores the pool",
+			"the pool's file in %s/owner is missing, perhaps after a purge of old files; " ADVICE_RESTORE,
 			v->data, pool_name(v->plan.folder));
 	else if (o->state <= OWNERSHIP_TAKING)
 		because(v->why, 0, "cannot acquire the pool's file in %s/owner: %s", v->data, strerror(-o->error));

@@ -149,6 +149,7 @@ Test(roster_file, a_directory_that_others_can_read_is_made_private_and_one_that_
 	cr_assert_eq(roster_file_read(folder, &r, why), 0);
 	cr_expect_not(r.is_exposed);
 	cr_assert_eq(chmod(folder, 0770), 0);
+	roster_file_make_private(folder);
 	cr_expect_eq(roster_file_read(folder, &r, why), -EPERM);
 }
 
