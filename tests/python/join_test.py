@@ -134,6 +134,16 @@ class Join(TestCase):
         self.assertTrue(os.path.exists(self.home + "/once"))
         self.assertFalse(os.path.exists(self.home + "/once.cancelled"))
 
+    def test_a_release_says_why_the_job_cannot_run_the_voter(self):
+        server = self.serve("--lease", "3")
+        holder = self.process(PAXSHM_POOL="pool")
+        holder.run("_ = lock.acquire()")
+        os.chmod(self.home + "/.paxshm/pool", 0o770)
+        server.terminate()
+        server.wait()
+        wait_until(lambda: is_suspended(holder))
+        self.assertRaisesRegex(paxshm.LockLost, "other users can write", holder.run, "lock.release()")
+
     def test_a_file_lock_does_not_fall_back_to_flock_if_the_pool_cannot_be_joined(self):
         task = self.process(PAXSHM_POOL="/dev/null/pool")
         self.assertRaisesRegex(paxshm.Error, "/dev/null/pool", task.run, f"paxshm.FileLock('{self.home}/f').acquire()")

@@ -219,9 +219,15 @@ static PyObject *raise_not_held(void)
 
 PyObject *lock_raise_lost(int rc, const struct key *key)
 {
+	char reason[VOTER_FAILURE_BYTES],
+		text[2 * VOTER_FAILURE_BYTES] =
+			"the lock may have been lost: this host has no quorum (see paxctl status)";
+
+	if (rc == -ENETUNREACH && session_read_voter_failure(reason))
+		snprintf(text, sizeof(text), "the lock may have been lost: this job cannot run the pool's voter: %s",
+			 reason);
 	if (rc == -ENETUNREACH)
-		return convert_error(
-			-ESTALE, "the lock may have been lost: this host has no quorum (see paxctl status)", key, NULL);
+		return convert_error(-ESTALE, text, key, NULL);
 	return convert_error(rc,
 			     rc == -ESTALE
 				     ? "the lock was lost: this host was cut off for longer than its lease, or its "

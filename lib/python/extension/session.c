@@ -145,6 +145,11 @@ void session_after_fork(void)
 	lease_waiters = 0;
 }
 
+bool session_read_voter_failure(char ret[VOTER_FAILURE_BYTES])
+{
+	return current && voter_failure_read(paxshm_socket(current->s), ret);
+}
+
 bool session_is_current(const struct session *session)
 {
 	return session == current;

@@ -6,6 +6,7 @@
 #ifndef PAXSHM_LIB_PYTHON_EXTENSION_SESSION_H
 #define PAXSHM_LIB_PYTHON_EXTENSION_SESSION_H
 
+#include "lib/job/voter_failure.h"
 #include "lib/python/extension/signal_watch.h"
 
 /* A session is closed only when no thread is in a call on it and none holds one of its locks. So each call and each
@@ -39,6 +40,8 @@ void session_unref(struct session *session);
 void session_adopt(struct session *session);
 
 bool session_is_current(const struct session *session);
+/* As voter_failure_read(), for the agent of the current session. */
+bool session_read_voter_failure(char ret[VOTER_FAILURE_BYTES]);
 
 /* If this is the current session, the next call opens another one. The caller has a reference. */
 void session_drop(struct session *session);
