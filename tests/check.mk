@@ -26,7 +26,7 @@ in_steps = mkdir -p $(dir $(2)) && touch $(2) && TEST_RESULTS=$(abspath $(2)) $(
 FIRST_TIER := $(addprefix tests/,python/python_test.sh cxx/cxx_test.sh fortran/fortran_test.sh jobs/coordinator_test.sh \
 	examples/readme_test.sh examples/key_test.sh jobs/filelock_test.sh) \
 	$(addprefix tests/cluster/,era_test guard_test kill_test lease_test paxctl_test.sh names_test.sh exec_test.sh \
-	ensure_test.sh pause_test.sh stop_test.sh lost_state_test space_generations_test voters_test netns_test disks_test \
+	ensure_test.sh pause_test.sh stop_test.sh pool_handover_test.sh lost_state_test space_generations_test voters_test netns_test disks_test \
 	paxctl_files_test.sh restart_test tap_test badinput_test paxctl_values_test.sh deadlock_test values_test names_test \
 	message_test paxshmd_test.sh paxctl_permits_test.sh quorum_test badstart_test semaphore_test readers_test \
 	observers_test old_kernel_test async_test barrier_test convert_test upgrade_test)

@@ -57,7 +57,10 @@ spaces-long: all $(BUILD)/tests/cluster/space_generations_test ## long: spaces w
 $(BUILD)/reserve_ids: $(call objects,tests/cluster/reserve_ids.c) $(BUILD)/all.a
 	$(call link,$^ $(PAXSHMD_LIBS))
 
-pool-long: all python $(BUILD)/reserve_ids ## long: pools with more jobs than host ids
+POOL_SIM := $(BUILD)/tests/tools/paxshmd/pool/membership_test
+
+pool-long: all python $(BUILD)/reserve_ids $(POOL_SIM) ## long: pools with more jobs than host ids; 2,000 simulated pools
+	@POOL_SEEDS=2000 $(POOL_SIM)
 	@BUILD=$(BUILD) tests/cluster/pool_long.sh
 	@BUILD=$(BUILD) LONG=1 tests/python/python_test.sh join_test
 

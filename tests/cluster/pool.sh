@@ -39,8 +39,8 @@ stop() { signal "$1" TERM && ends "$1" 0; }
 job() {
 	mkdir "$work/$3" && mkfifo "$work/$3/end"
 	(
-		# shellcheck disable=SC2016
-		on "$1" env JOB="$3" PAXSHM_POOL="$2" paxctl job ${join:+--join "$2"} -- \
+		# shellcheck disable=SC2016,SC2086
+		on "$1" env JOB="$3" PAXSHM_POOL="$2" paxctl job ${join:+--join "$2"} ${job_options:-} -- \
 			sh -c 'echo "$PAXSHM_SOCKET" >"$0/socket" && cat "$0/end"' "$work/$3" >"$work/$3/log" 2>&1
 		echo $? >"$work/$3/status"
 	) 2>/dev/null &

@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # An array of TASKS jobs under Slurm, with nothing but PAXSHM_POOL, does PIECES pieces of work and draws a number for each.
-# A fifth of the tasks are cancelled, killed or suspended, preferably the one that has the voter.
+# A fifth of the tasks are cancelled, killed or suspended, preferably the one that has the voter. Then only idle
+# holders run, and the one that has the voter is struck in each of these ways. No other job may fail.
 #
 # MOUNTS=bindfs: each node sees the pool through a mount of its own that caches names, attributes and data. The mounts
 # stall, and the disk below them is full for a while. `make nfs INSIDE=tests/jobs/pool_storm.sh` uses real NFS.
@@ -54,16 +55,21 @@ program rest <<END
 for i in \$(seq 0 $((PIECES - 1))); do paxctl once done/\$i -- ./piece \$i || exit; done
 END
 
+program holder <<END
+paxctl lock --no-pause idle.\$SLURM_JOB_ID -- sh -c 'echo task \$SLURM_JOB_ID holds >>$events
+	until [ -e $events.end ]; do sleep 1; done' || echo "task \$SLURM_JOB_ID has failed" >>$events
+END
+
 submit() { as-user env PAXSHM_POOL="$pool" PATH="$PATH" sbatch --parsable --open-mode=append --output=output "$@"; }
 running() { squeue -h -t R -o "%A %N"; }
 queue_is_empty() { [ -z "$(squeue -h)" ]; }
 processes_of() { grep -lsxz "SLURM_JOB_ID=$1" /proc/[0-9]*/environ | cut -d/ -f3; }
+job_of() { tr '\0' '\n' <"/proc/$1/environ" | sed -n 's/^SLURM_JOB_ID=//p'; }
 
 # The job that has the voter, or any.
 choose_victim() {
 	local owner
-	owner=$(pgrep -o -x pool-owner) && ((RANDOM % 4)) &&
-		tr '\0' '\n' <"/proc/$owner/environ" | sed -n 's/^SLURM_JOB_ID=//p' && return
+	owner=$(pgrep -o -x pool-owner) && ((RANDOM % 4)) && job_of "$owner" && return
 	running | awk -v n=$RANDOM '{ id[NR] = $1 } END { if (NR) print id[n % NR + 1] }'
 }
 
@@ -105,9 +111,23 @@ done
 wait
 submit --wait rest >/dev/null || fail "the last job: $(tail output)"
 
+running_voter() { for pid in $(pgrep -x pool-owner); do job_of "$pid"; done 2>/dev/null | grep -m 1 -Fx -f <(squeue -h -t R -o %A); }
+all_hold() { [ "$(grep -c ' holds$' "$events")" = 6 ]; }
+submit --array=1-6 --mem=100 holder >/dev/null
+await all_hold
+for way in 'scontrol suspend' scancel 'scancel --full --signal=KILL'; do
+	victim=$(running_voter)
+	echo "task $victim is struck" >>"$events"
+	$way "$victim" || fail "no holder has the voter before $way"
+	sleep 35 # longer than a lease
+done
+touch "$events.end"
+squeue -h -t S -o %A | xargs -r scancel
+await queue_is_empty
+
 awk -v pieces="$PIECES" '
 	function wrong(text) { print "FAILED: " text; bad = 1 }
-	$1 == "task" { if ($4 == "struck") struck[$2]; else failed[$2]; next }
+	$1 == "task" { if ($4 == "struck") struck[$2]; else if ($4 == "failed") failed[$2]; next }
 	$2 < token[$1] { wrong("two attempts at piece " $1 " have run at the same time") }
 	{ token[$1] = $2 }
 	$3 == "marked" { wrong("piece " $1 " has begun after its marker") }

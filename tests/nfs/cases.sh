@@ -71,6 +71,39 @@ count_py() {
 	[ "$(cat count.txt)" = 4 ] || fail "four ranks counted to $(cat count.txt slurm-*.out)"
 }
 
+# One task is unpacking and others wait, when the NFS server stops and the job that runs the voter is suspended. The
+# server returns after longer than a lease: for version 4, with the usual grace period of 90 s.
+array_outlasts_its_voter_and_the_server() {
+	local flags=/run/nodes/array.$version tasks=${TASKS:-20} voter
+	mkdir -m 777 "$flags" "$flags/analysed"
+	shown README.md array
+	sed -i "s/1-500/1-$tasks/; s/sbatch/sbatch --wait/; s/=mine/=array$version/" array
+	program unpack <<-END
+		echo "\$SLURM_JOB_ID" >>$flags/unpacks
+		until [ -e $flags/go ]; do sleep 1; done
+		mkdir -p "\$1" && echo content >"\$1/file"
+	END
+	program analyse <<<"cp \"\$1/file\" $flags/analysed/\$SLURM_ARRAY_TASK_ID"
+	touch out
+	voter=$(typed "PAXSHM_POOL=array$version sbatch --parsable --wrap \"paxctl lock k -- sh -c 'touch $flags/up; sleep 9999'\"")
+	await test -e "$flags/up"
+	as-user bash -ec '. ~/settings; . ./array' >out 2>&1 &
+	await test -e "$flags/unpacks"
+	sleep 20
+	echo "$SECONDS s: the server stops"
+	(cd / && rpc.nfsd 0 && scontrol suspend "$voter" && sleep 40 && rpc.nfsd --grace-time 90) || fail 'the restart'
+	echo "$SECONDS s: the server runs again"
+	await has_second_voter
+	echo "$SECONDS s: another job runs the voter"
+	touch "$flags/go"
+	wait $! || fail "the array has failed: $(cat out slurm-*.out)"
+	scancel "$voter"
+	[ "$(wc -l <"$flags/unpacks")" = 1 ] || fail "not one task has unpacked: $(cat "$flags/unpacks" slurm-*.out)"
+	[ "$(cat "$flags"/analysed/* | grep -cx content)" = "$tasks" ] || fail "not all have analysed: $(cat slurm-*.out)"
+	echo "$tasks tasks; they said: $(cat slurm-*.out | sort | uniq -c)"
+}
+has_second_voter() { sleep 2 && [ -e "/run/export/.paxshm/array$version/roster.3" ]; }
+
 tour_sh() {
 	shown README.md tour.sh try
 	status 0 typed '. ./try'
@@ -152,5 +185,5 @@ update_sh() {
 after_case() { :; }
 mkdir "$version" && cd "$version" || exit 1
 run_cases clients_have_caches_of_their_own unlocked_reader_misses_every_change paxctl_sees_changes \
-	compiled_programs_see_changes python_sees_changes count_py tour_sh first_c probe_sh append_c count_sh prepare_sh \
-	throttle_sh service_sh array_sh pieces_sh update_sh
+	compiled_programs_see_changes python_sees_changes count_py array_outlasts_its_voter_and_the_server tour_sh first_c \
+	probe_sh append_c count_sh prepare_sh throttle_sh service_sh array_sh pieces_sh update_sh

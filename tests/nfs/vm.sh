@@ -23,7 +23,7 @@ install "$top/tests/nfs/locked.py" usr/bin/locked-python
 cp "$(ls -t "$BUILD"/dist/*.whl | head -n 1)" usr
 
 {
-	printf 'export %s=%q\n' BUILD "$BUILD" NFS "${NFS:-3 4.2}" CASE "${CASE:-}" INSIDE "${INSIDE:-}"
+	printf 'export %s=%q\n' BUILD "$BUILD" NFS "${NFS:-3 4.2}" CASE "${CASE:-}" TASKS "${TASKS:-}" INSIDE "${INSIDE:-}"
 	printf 'cd %q && tests/jobs/nodes -k %q -l -- tests/nfs/cluster.sh\n' "$top" "$work"
 } >root/start
 

@@ -1,0 +1,51 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# A pool on this machine's loopback. The job that runs its voter goes in one way after another, while a command of
+# another job holds a lock and asks for nothing. This needs no namespaces, so `make check` can run it anywhere.
+# shellcheck disable=SC2016
+. tests/common.sh
+make_work
+export PATH="$BUILD:$PATH" PAXSHM_QUIET=1
+unset PAXSHM_SOCKET PAXSHM_SPACE PAXSHM_CLUSTER PAXSHM_JOB PAXSHM_JOIN SLURM_JOB_ID
+
+# job LABEL COMMAND...
+job() {
+	label=$1
+	shift
+	POOL_TEST_JOB=$work/$label paxctl job --interface lo --tmpdir "$work" -- "$@"
+}
+
+# signal_job LABEL SIGNAL: to all its processes, as a scheduler sends it.
+signal_job() {
+	grep -lsxzF "POOL_TEST_JOB=$work/$1" /proc/[0-9]*/environ | cut -d/ -f3 | xargs kill -s "$2" 2>/dev/null
+}
+
+voters() { find "$PAXSHM_POOL" -name 'roster.*' | wc -l; }
+has_more_voters_than() { [ "$(voters)" -gt "$1" ]; }
+
+hand_over() {
+	test_case=$1
+	export PAXSHM_POOL="$work/$1.pool"
+	hold "$1.voter" job "$1" 2>/dev/null sh -c 'paxctl value next 7 && shift && exec "$@"' sh
+	hold "$1.idle" job "$1.idle" paxctl lock --no-pause key
+	before=$(voters)
+	case $1 in
+	ends) let_go "$1.voter" ;;
+	is_killed) signal_job "$1" KILL ;;
+	is_suspended) signal_job "$1" STOP ;;
+	esac
+	until_true 'the idle job takes over' has_more_voters_than "$before"
+	[ "$(job "$1.next" paxctl count next)" = 7 ] || fail 'the counter is lost'
+	job "$1.next" paxctl lock -n key -- true 2>/dev/null && fail 'two jobs hold one lock'
+	let_go "$1.idle" || fail 'the idle job has lost its lock'
+	signal_job "$1" KILL
+	return $bad
+}
+
+for way in ends is_killed is_suspended; do
+	hand_over $way &
+	all="${all:-} $!"
+done
+for one in $all; do wait "$one" || bad=1; done
+exit $bad
