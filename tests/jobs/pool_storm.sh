@@ -79,7 +79,7 @@ strike() { # strike JOB
 	echo "task $1 is struck" >>"$events"
 	# shellcheck disable=SC2046
 	case $((RANDOM % 3)) in
-	0) scancel "$1" ;;
+	0) scancel "$(squeue -h -o '%A %i' | sed -n "s/^$1 //p")" ;; # it does not know a task by its own id
 	1) kill -KILL $(processes_of "$1") ;;
 	2) scontrol suspend "$1" && { sleep $((RANDOM % 8 ? 6 : 40)) && scontrol resume "$1"; } & ;;
 	esac
@@ -113,10 +113,11 @@ submit --wait rest >/dev/null || fail "the last job: $(tail output)"
 
 running_voter() { for pid in $(pgrep -x pool-owner); do job_of "$pid"; done 2>/dev/null | grep -m 1 -Fx -f <(squeue -h -t R -o %A); }
 all_hold() { [ "$(grep -c ' holds$' "$events")" = 6 ]; }
-submit --array=1-6 --mem=100 holder >/dev/null
+for _ in 1 2 3 4 5 6; do submit --mem=100 holder >/dev/null; done
 await all_hold
 for way in 'scontrol suspend' scancel 'scancel --full --signal=KILL'; do
 	victim=$(running_voter)
+	! grep -q "^task $victim is struck" "$events" || fail "the job $victim still has the voter"
 	echo "task $victim is struck" >>"$events"
 	$way "$victim" || fail "no holder has the voter before $way"
 	sleep 35 # longer than a lease
