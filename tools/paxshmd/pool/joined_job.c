@@ -216,16 +216,16 @@ static void start_owner(struct joined_job *j)
 				   .priority = j->priority,
 				   .watch_until_ns = m->watch_until_ns };
 
-	(void)background_start(&j->owner, FORK_SURVIVES, FD_NULL, voter_own, &plan, j->cause);
+	(void)subprocess_start(&j->owner, FORK_SURVIVES, FD_NULL, voter_own, &plan, j->cause);
 }
 
 static enum ownership_outcome poll_owner(struct joined_job *j)
 {
-	struct background_report report;
+	struct subprocess_report report;
 
 	if (j->membership.has_owner && !j->owner.pid)
 		return OWNERSHIP_UNABLE;
-	while (background_poll(&j->owner, &report)) {
+	while (subprocess_poll(&j->owner, &report)) {
 		if (report.result == OWNERSHIP_UNABLE || report.result == OWNERSHIP_DAMAGED)
 			strcpy(j->cause, report.why);
 		if (report.result)
@@ -332,5 +332,5 @@ void joined_job_await_voter(struct joined_job *j)
 
 void joined_job_end(struct joined_job *j)
 {
-	background_stop(&j->owner);
+	subprocess_stop(&j->owner);
 }

@@ -12,9 +12,9 @@
 #include "lib/job/job_settings.h"
 #include "tools/paxshmd/parent/interfaces.h"
 #include "tools/paxshmd/parent/keeper_child.h"
-#include "tools/paxshmd/pool/background.h"
 #include "tools/paxshmd/pool/join.h"
 #include "tools/paxshmd/pool/membership.h"
+#include "tools/paxshmd/pool/subprocess.h"
 
 struct joined_job {
 	/* Set by the caller, as is join.folder. */
@@ -31,7 +31,7 @@ struct joined_job {
 
 	struct membership membership;
 	struct join join;
-	struct background owner;
+	struct subprocess owner;
 	int told;                 /* the last reason for a wait that the user was told of */
 	char cause[CONFIG_WHY];   /* the last lasting error of the owner or of the roster */
 	char trouble[CONFIG_WHY]; /* the same, while it keeps the pool without a voter; else "" */

@@ -35,7 +35,7 @@ struct voter {
 	struct keeper_child keeper;
 	int link_fd;       /* of common/journal_link.h */
 	int journal_error; /* that the agent has reported */
-	struct background writer, logger;
+	struct subprocess writer, logger;
 	struct pool_log log;
 	char *why; /* the last error of the keeper, the agent or a write */
 };
@@ -51,7 +51,7 @@ static void warn_of_exposure(const struct voter *v)
 		"serve %s --force creates a new pool",
 		v->plan.folder, pool_name(v->plan.folder));
 	log_line(LOG_WARNING, "event=pool.exposed text=%s", log_quote(text));
-	background_tell(text);
+	subprocess_tell(text);
 }
 
 static int read_roster(struct voter *v, struct ownership_result *ret)
@@ -108,11 +108,11 @@ static int write_log(void *context, char *why)
 
 static void start_logger(struct voter *v)
 {
-	struct background_report ignored;
+	struct subprocess_report ignored;
 
-	background_poll(&v->logger, &ignored);
+	subprocess_poll(&v->logger, &ignored);
 	if (!v->logger.pid && (v->roster.is_exposed || poll(&(struct pollfd){ v->log.fd, POLLIN, 0 }, 1, 0) == 1))
-		background_start(&v->logger, FORK_SURVIVES, v->log.fd, write_log, v, ignored.why);
+		subprocess_start(&v->logger, FORK_SURVIVES, v->log.fd, write_log, v, ignored.why);
 }
 
 /* The last lines follow those that are being written. A file server that hangs keeps only the logger. */
@@ -205,19 +205,19 @@ static int keeper_ended(struct voter *v)
 
 static int await(struct voter *v, struct ownership_result *ret)
 {
-	struct pollfd p[] = { { .fd = BACKGROUND_FD, .events = POLLIN },
+	struct pollfd p[] = { { .fd = SUBPROCESS_FD, .events = POLLIN },
 			      { .fd = v->keeper.fd, .events = POLLIN },
 			      { .fd = v->link_fd, .events = POLLIN },
 			      { .fd = v->writer.pid ? v->writer.fd : -1, .events = POLLIN } };
 	uint64_t now_ns = sys_boot_ns(), left_ns = v->ownership.wake_ns - MIN(v->ownership.wake_ns, now_ns);
-	struct background_report written;
+	struct subprocess_report written;
 
 	if (!poll(p, ARRAY_LEN(p), (int)((left_ns + NS_PER_MS - 1) / NS_PER_MS)))
 		start_logger(v);
 	take_reports(v, ret);
 	if (p[0].revents || p[1].revents)
 		return p[0].revents ? -ECANCELED : keeper_ended(v);
-	ret->has_written = background_poll(&v->writer, &written);
+	ret->has_written = subprocess_poll(&v->writer, &written);
 	if (ret->has_written && written.result)
 		ret->write_error = because(v->why, written.result, "%s", written.why);
 	return 0;
@@ -252,8 +252,8 @@ static int carry_out(struct voter *v, struct ownership_result *ret)
 	case OWNERSHIP_GRANT: return grant(v);
 	case OWNERSHIP_PUBLISH:
 		owner_file_refresh(v->data, &o->name); /* here, because its name keeps changing */
-		return background_start(&v->writer, SIGKILL, FD_NULL, publish, v, v->why);
-	case OWNERSHIP_SYNC: return background_start(&v->writer, SIGKILL, FD_NULL, sync_owner_file, v, v->why);
+		return subprocess_start(&v->writer, SIGKILL, FD_NULL, publish, v, v->why);
+	case OWNERSHIP_SYNC: return subprocess_start(&v->writer, SIGKILL, FD_NULL, sync_owner_file, v, v->why);
 	case OWNERSHIP_WAIT: return await(v, ret);
 	case OWNERSHIP_STOP: return stop_keeper(v, ret);
 	case OWNERSHIP_END: break;

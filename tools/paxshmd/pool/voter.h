@@ -9,9 +9,9 @@
 #define PAXSHM_TOOLS_PAXSHMD_POOL_VOTER_H
 
 #include "tools/paxshmd/parent/interfaces.h"
-#include "tools/paxshmd/pool/background.h"
 #include "tools/paxshmd/pool/ownership.h"
 #include "tools/paxshmd/pool/roster.h"
+#include "tools/paxshmd/pool/subprocess.h"
 
 struct voter_plan {
 	const char *folder;
@@ -23,8 +23,8 @@ struct voter_plan {
 	uint64_t watch_until_ns; /* of struct ownership_config */
 };
 
-/* Work for background_start(), with a struct voter_plan. Returns an enum ownership_outcome, and explains
+/* Work for subprocess_start(), with a struct voter_plan. Returns an enum ownership_outcome, and explains
  * OWNERSHIP_UNABLE and OWNERSHIP_DAMAGED. Earlier reports are warnings for the user. */
-background_work voter_own;
+subprocess_work voter_own;
 
 #endif

@@ -1,43 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * background: a child process for work that may wait long for the pool's directory. The child reports how the work has
+ * subprocess: a child process for work that may wait long for the pool's directory. The child reports how the work has
  * ended.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_POOL_BACKGROUND_H
-#define PAXSHM_TOOLS_PAXSHMD_POOL_BACKGROUND_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_POOL_SUBPROCESS_H
+#define PAXSHM_TOOLS_PAXSHMD_POOL_SUBPROCESS_H
 
 #include <sys/types.h>
 
 #include "tools/paxshmd/config/config.h"
 
-#define BACKGROUND_FD 3 /* in the child: readable when the parent has stopped it, or has ended */
+#define SUBPROCESS_FD 3 /* in the child: readable when the parent has stopped it, or has ended */
 
-struct background { /* zeroed: no child runs */
+struct subprocess { /* zeroed: no child runs */
 	pid_t pid;
 	int fd; /* readable when the child has reported */
 };
 
-struct background_report {
+struct subprocess_report {
 	int result;
 	char why[CONFIG_WHY];
 };
 
 /* Runs in the child, and returns the result. It begins with `why` empty. */
-typedef int background_work(void *context, char *why);
+typedef int subprocess_work(void *context, char *why);
 
 /* The child keeps only `input_fd`, as its standard input; that may be FD_NULL. 0; or -errno, explained in
  * why[CONFIG_WHY]. `death_signal` is as for fork_child(). */
-int background_start(struct background *b, int death_signal, int input_fd, background_work *work, void *context,
+int subprocess_start(struct subprocess *s, int death_signal, int input_fd, subprocess_work *work, void *context,
 		     char *why);
 
 /* In the child: sends a report with the result 0, while the work goes on. */
-void background_tell(const char *text);
+void subprocess_tell(const char *text);
 
 /* Takes the next report; false: there is none. After the last one the child is reaped, so `pid` is 0. A child that was
  * killed reports -EINTR. */
-bool background_poll(struct background *b, struct background_report *ret);
+bool subprocess_poll(struct subprocess *s, struct subprocess_report *ret);
 
 /* Returns when the child has ended. */
-void background_stop(struct background *b);
+void subprocess_stop(struct subprocess *s);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/pool/background.h"
+#include "tools/paxshmd/pool/subprocess.h"
 
 #include <errno.h>
 #include <sys/socket.h>
@@ -10,25 +10,25 @@
 #include "lib/process/fork.h"
 
 struct message {
-	struct background_report report;
+	struct subprocess_report report;
 	bool is_last;
 };
 
 static void send_message(const struct message *m)
 {
-	send(BACKGROUND_FD, m, sizeof(*m), MSG_NOSIGNAL | MSG_DONTWAIT);
+	send(SUBPROCESS_FD, m, sizeof(*m), MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-int background_start(struct background *b, int death_signal, int input_fd, background_work *work, void *context,
+int subprocess_start(struct subprocess *s, int death_signal, int input_fd, subprocess_work *work, void *context,
 		     char *why)
 {
-	ASSERT(!b->pid);
-	pid_t pid = fork_with_socket(death_signal, SOCK_SEQPACKET, &b->fd);
-	int fds[] = { input_fd, FD_NULL, FD_NULL, [BACKGROUND_FD] = b->fd };
+	ASSERT(!s->pid);
+	pid_t pid = fork_with_socket(death_signal, SOCK_SEQPACKET, &s->fd);
+	int fds[] = { input_fd, FD_NULL, FD_NULL, [SUBPROCESS_FD] = s->fd };
 
 	if (pid < 0)
 		return because(why, pid, "cannot start a process for the pool's voter: %s", strerror(-pid));
-	b->pid = pid;
+	s->pid = pid;
 	if (pid)
 		return 0;
 	struct message last = { .is_last = true };
@@ -40,7 +40,7 @@ int background_start(struct background *b, int death_signal, int input_fd, backg
 	_exit(EXIT_SUCCESS);
 }
 
-void background_tell(const char *text)
+void subprocess_tell(const char *text)
 {
 	struct message m = { 0 };
 
@@ -48,24 +48,24 @@ void background_tell(const char *text)
 	send_message(&m);
 }
 
-bool background_poll(struct background *b, struct background_report *ret)
+bool subprocess_poll(struct subprocess *s, struct subprocess_report *ret)
 {
 	struct message m = { .report.result = -EINTR, .is_last = true };
 
-	if (!b->pid || (recv(b->fd, &m, sizeof(m), MSG_DONTWAIT) < 0 && errno == EAGAIN))
+	if (!s->pid || (recv(s->fd, &m, sizeof(m), MSG_DONTWAIT) < 0 && errno == EAGAIN))
 		return false;
 	if (m.is_last)
-		background_stop(b);
+		subprocess_stop(s);
 	*ret = m.report;
 	return true;
 }
 
-void background_stop(struct background *b)
+void subprocess_stop(struct subprocess *s)
 {
-	if (!b->pid)
+	if (!s->pid)
 		return;
-	shutdown(b->fd, SHUT_WR);
-	waitpid(b->pid, NULL, 0);
-	close(b->fd);
-	b->pid = 0;
+	shutdown(s->fd, SHUT_WR);
+	waitpid(s->pid, NULL, 0);
+	close(s->fd);
+	s->pid = 0;
 }
