@@ -119,7 +119,7 @@ a_command_can_wait_for_the_lease() {
 	kill -STOP "$(owner_pid stalls)"
 	wait "$holder"
 	[ $? = 70 ] || fail 'a command with --no-pause has outlasted the lease'
-	until_true 'the command is stopped' grep -q '^State:.T' "/proc/$paused/status"
+	until_true 'the command is stopped' grep -qE '^(State:.T|ShdPnd:.*[4-7c-f]....$)' "/proc/$paused/status" # or in vfork(2)
 	kill "$cancelled"
 	wait "$cancelled" && fail 'a command that was cancelled during its pause has succeeded'
 	sleep $LEASE
