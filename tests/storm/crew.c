@@ -223,6 +223,11 @@ void crew_life_ends(unsigned host)
 	__atomic_fetch_add(&crew->lives[host], 1, __ATOMIC_RELEASE);
 }
 
+void crew_life_has_ended(unsigned host)
+{
+	cr_assert(__atomic_fetch_add(&crew->lives[host], 1, __ATOMIC_RELEASE) % 2);
+}
+
 static uint64_t granted(unsigned w)
 {
 	return __atomic_load_n(&crew->workers[w].granted, __ATOMIC_RELAXED);

@@ -87,6 +87,8 @@ void crew_cling(unsigned host, bool on);
 unsigned crew_clinging(unsigned host); /* how many own something now */
 /* To be said before the memory of a host is given up: sessions of it will be over. */
 void crew_life_ends(unsigned host);
+/* Must follow when its agent accepts no more sessions. Those that were opened in between will be over, too. */
+void crew_life_has_ended(unsigned host);
 
 void crew_mark(void);
 bool crew_did(unsigned w, uint64_t more); /* it is paused, or had so many grants since crew_mark() */

@@ -45,7 +45,7 @@ struct crew_memory {
 	char words[256];
 	uint64_t broken_turn; /* in which the rule was broken, plus 1; 0: in none */
 	struct crew_worker workers[CREW_WORKERS];
-	uint64_t lives[RIG_HOSTS + 1]; /* lives of each host that were ended */
+	uint64_t lives[RIG_HOSTS + 1]; /* twice the lives of each host that were ended; odd while one ends */
 	struct crew_resource resource[CREW_KEYS];
 	bool clinging[RIG_HOSTS + 1];
 	uint64_t suspensions[RIG_HOSTS + 1], resumptions, seed;

@@ -34,7 +34,7 @@ static bool stopping(void)
 
 static bool life_goes_on(const struct self *me)
 {
-	return __atomic_load_n(&crew->lives[me->host], __ATOMIC_ACQUIRE) == me->life;
+	return me->life % 2 == 0 && __atomic_load_n(&crew->lives[me->host], __ATOMIC_ACQUIRE) == me->life;
 }
 
 /* With leases that is for its host's lease to say, once its deadline has passed. */

@@ -27,6 +27,7 @@ static void end_life(struct storm *s, struct blow *b)
 	fault_to_stop(b, rig_agent(b->victim));
 	crew_life_ends(b->victim);
 	rig_kill_host(b->victim);
+	crew_life_has_ended(b->victim);
 	s->voting &= ~(1u << b->victim);
 }
 
@@ -168,6 +169,7 @@ bool fault_stop_host(struct storm *s, struct blow *b)
 	fault_now_begins(s, b);
 	crew_life_ends(n);
 	cr_assert_eq(rig_stop_host(n), 0, "host %u does not end as told", n);
+	crew_life_has_ended(n);
 	s->voting &= ~(1u << n);
 	return true;
 }

@@ -52,6 +52,7 @@ static void stand_still(unsigned hosts)
 		if (hosts >> n & 1) {
 			RIG_WAIT(process_state(&agents[n]) == 'T');
 			crew_life_ends(n);
+			crew_life_has_ended(n);
 		}
 }
 

@@ -137,6 +137,8 @@ bool fault_kill_space_keeper(struct storm *s, struct blow *b)
 	rig_unwatch(n);
 	crew_life_ends(n);
 	cr_assert(process_signal(&b->stopped[0], SIGKILL));
+	RIG_WAIT(fault_gone(b), "the agent of the space ends with its keeper");
+	crew_life_has_ended(n);
 	fault_forget_kills(s, n);
 	return true;
 }
