@@ -103,13 +103,16 @@ bool fault_stop_all_agents(struct storm *s, struct blow *b)
 		return false;
 	b->sick = fault_all();
 	b->spares_all = true;
-	for (unsigned n = 1; n <= rig->n; n++) {
-		fault_to_stop(b, rig_agent(n));
-		b->incarnation[n] = rig_status(n).incarnation;
-	}
-	fault_stop_now(s, b);
 	for (unsigned n = 1; n <= rig->n; n++)
+		fault_to_stop(b, rig_agent(n));
+	fault_stop_now(s, b);
+	for (unsigned n = 1; n <= rig->n; n++) {
+		struct paxshm_status st = rig_status(n);
+
+		/* TCP resumes up to a second after a cut, so a lease may have ended while the programs took their locks. */
+		b->incarnation[n] = st.lease_until_ns > fault_now_ns() ? st.incarnation : 0;
 		rig->host[n].stopped = true;
+	}
 	past_lease(s, b);
 	return true;
 }
@@ -129,7 +132,7 @@ void fault_all_agents_go_on(struct storm *s, struct blow *b)
 	for (unsigned n = 1; n <= rig->n; n++)
 		RIG_WAIT(rig_status(n).lease_until_ns > fault_now_ns(), "host %u has a lease again", n);
 	for (unsigned n = 1; n <= rig->n; n++)
-		cr_assert_eq(rig_status(n).incarnation, b->incarnation[n], "host %u was declared down, and nobody could", n);
+		cr_assert(!b->incarnation[n] || rig_status(n).incarnation == b->incarnation[n], "host %u was declared down, and nobody could", n);
 	RIG_WAIT(crew_broken() || crew_resumptions() > resumed || !owners, "owners are told that they go on");
 	fault_let_go(b);
 }
