@@ -9,6 +9,7 @@
 #define ABSENT_NS (5 * NS_PER_S)  /* for a pool that is just being created */
 #define EXPOSED_NS (2 * NS_PER_S) /* for a voter to restore the modes */
 #define SHUT_OUT_NS (15 * NS_PER_S)
+#define STALLED_NS NS_PER_S
 #define ASK_MIN_NS (300 * NS_PER_MS)
 #define ASK_MAX_NS (3 * NS_PER_S)
 #define ASK_SLOW_NS (12 * NS_PER_S) /* a voter may sync between any two packets of the query */
@@ -112,9 +113,7 @@ static enum membership_task read_while_joining(struct membership *m, const struc
 		return MEMBERSHIP_CREATE;
 	if (r->answer)
 		return joins_again(m, r) ? MEMBERSHIP_WAIT : MEMBERSHIP_END;
-	m->config.may_create = false;                             /* a pool that was removed stays so */
-	if (r->now_ns - m->stepped_ns >= OWNERSHIP_NOTICE_NS / 2) /* so slowly no new voter can publish its address */
-		m->shut_out_ns = 0;
+	m->config.may_create = false; /* a pool that was removed stays so */
 	m->ask_ns = MIN(MAX((r->now_ns - m->begun_ns) / 2, ASK_MIN_NS), m->is_slow ? ASK_SLOW_NS : ASK_MAX_NS);
 	return MEMBERSHIP_ASK;
 }
@@ -280,8 +279,11 @@ static enum membership_task next_task(struct membership *m, const struct members
 	return MEMBERSHIP_END;
 }
 
+/* While the directory or this job stands still, no new voter can publish its address. That is no sign of a firewall. */
 void membership_step(struct membership *m, const struct membership_result *result)
 {
+	if (m->task != MEMBERSHIP_ASK && result->now_ns >= MAX(m->stepped_ns, m->wake_ns) + STALLED_NS)
+		m->shut_out_ns = 0;
 	m->task = next_task(m, result);
 	m->stepped_ns = result->now_ns;
 	ASSERT(m->task != MEMBERSHIP_START || m->state == MEMBERSHIP_JOINING);

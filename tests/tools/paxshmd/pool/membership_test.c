@@ -349,6 +349,18 @@ Test(membership, a_voter_behind_a_firewall_ends_for_a_job_and_does_not_take_turn
 	cr_assert_eq(w.voters, 1);
 }
 
+Test(membership, time_in_which_a_job_stood_still_is_no_sign_of_a_firewall)
+{
+	struct job *first = begin_with(1, 1, NULL), *second = submit(1, POOL_JOB, false);
+
+	first->has_firewall = programs[1].may_lose = true;
+	while (!second->m.shut_out_ns || second->m.task != MEMBERSHIP_WAIT)
+		pass_tick();
+	suspend(second, 20 * NS_PER_S);
+	pass_time(30 * NS_PER_S);
+	cr_assert_neq(second->m.task, MEMBERSHIP_END);
+}
+
 Test(membership, a_job_that_cannot_reach_an_equal_one_gives_up)
 {
 	struct job *first = begin_with(1, 1, NULL), *second = submit(1, POOL_JOB, false);
