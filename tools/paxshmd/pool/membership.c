@@ -92,8 +92,10 @@ static uint64_t patience_ends_ns(const struct membership *m, enum membership_ans
 	switch (answer) {
 	case MEMBERSHIP_NO_POOL: return m->config.only_looks ? 0 : m->begun_ns + ABSENT_NS;
 	case MEMBERSHIP_EXPOSED: return m->begun_ns + EXPOSED_NS;
-	case MEMBERSHIP_UNREACHABLE:
-		return m->shut_out_ns ? m->shut_out_ns + (m->restart_ns ? m->restart_ns : SHUT_OUT_NS) : NEVER;
+	case MEMBERSHIP_UNREACHABLE: /* an owner of this member may be starting the next voter */
+		if (!m->shut_out_ns || m->has_owner)
+			return NEVER;
+		return m->shut_out_ns + (m->restart_ns ? m->restart_ns : SHUT_OUT_NS);
 	case MEMBERSHIP_SILENT:
 	case MEMBERSHIP_FULL:
 	case MEMBERSHIP_AGAIN: return NEVER;

@@ -212,6 +212,13 @@ Test(membership, no_running_job_loses_its_lock_and_locks_are_granted)
 	cr_assert(one || (voters > 3 * last && grants > 10 * last));
 }
 
+/* In these runs a job that was joining took a stalled directory, or its own stalled voter, for a firewall. */
+Test(membership, seeds_that_have_failed)
+{
+	run(403);
+	run(1522);
+}
+
 /* ---- single events ---- */
 
 #define EACH_SEED for (uint64_t seed = 1; seed <= 3; seed++)
