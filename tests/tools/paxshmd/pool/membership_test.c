@@ -76,8 +76,11 @@ static void run_program(struct job *j, struct program *p)
 	j->wake_ns = 0;
 }
 
-static void check(struct job *j, const struct program *p)
+static void check(struct job *j, struct program *p)
 {
+	/* Each job has a fixed id here, so it must wait if the voter that had freed this id was lost before its write. */
+	if (!has_agent(j) && host_table_alive(tables_of(1), j->id))
+		p->asked_ns = now_ns;
 	uint64_t since_ns = MAX(p->asked_ns, disturbed_ns);
 
 	if (p->may_lose)
