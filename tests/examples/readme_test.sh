@@ -15,10 +15,11 @@ grep -qxF "    $(cat install)" "$top/docs/python.md" || fail "docs/python.md doe
 mkdir bin
 printf '#!/bin/sh\nfor _ in 1 2 3; do setsid -w sh -c "$3" & done\nwait\n' >bin/sbatch # three tasks
 printf '#!/bin/sh\nmkdir -p "$1" && echo unpacked >>"$1/log"\n' >unpack
-printf '#!/bin/sh\ncat "$1/log"\n' >analyse
+# The tasks share their output. cat would use copy_file_range(2), whose concurrent calls overwrite each other.
+printf '#!/bin/sh\necho "$(cat "$1/log")"\n' >analyse
 chmod +x bin/sbatch unpack analyse
 status 'the array' 0 env HOME="$PWD" PATH="$PWD/bin:$PATH" PAXSHM_JOB_INTERFACE=lo PAXSHM_QUIET=1 sh -e array
-[ "$(xargs <out)" = 'unpacked unpacked unpacked' ] || fail "three tasks say: $(cat out)"
+[ "$(xargs <out)" = 'unpacked unpacked unpacked' ] || fail "three tasks say: $(cat out err)"
 until_true 'their agents leave the pool' sh -c 'ls .paxshm/mine/data.*/owner/0.*'
 
 if has_python count.py; then
