@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/group/settings.h"
+#include "lib/job/job_options.h"
 #include "lib/job/batch_job.h"
 #include "lib/process/find_program.h"
 #include "lib/process/spawn.h"
@@ -127,7 +127,7 @@ int agent_child_send(const struct agent_child *child, const char *text, size_t l
 static void put_advice(struct writer *w, const char *text)
 {
 	for (bool in_option = false; *text; text++) {
-		if (strncmp(text, "--", 2) == 0 && settings_have_option(text + 2)) {
+		if (strncmp(text, "--", 2) == 0 && job_option_is_named(text + 2)) {
 			put_bytes(w, "PAXSHM_JOB_", strlen("PAXSHM_JOB_"));
 			text += 2;
 			in_option = true;

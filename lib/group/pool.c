@@ -319,6 +319,9 @@ int pool_join_by_variable(struct open_how *how)
 		return 0;
 	if (wrong)
 		return open_refuse(-EINVAL, POOL_VARIABLE "=%.60s: %s", name, wrong);
+	wrong = pool_contradicting_variable(NULL, how->cluster, how->space);
+	if (wrong)
+		return open_refuse(-EINVAL, POOL_CONTRADICTION, wrong, wrong);
 	rc = join_named(how->flags, folder, &p);
 	if (rc)
 		return rc;

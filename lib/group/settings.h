@@ -20,7 +20,4 @@ struct settings {
 int settings_make(struct settings *ret, int32_t nodes);
 int settings_make_for_pool(struct settings *ret, const char *pool_folder, const char *shared_name, enum join_mode mode);
 
-/* Whether `text` begins with the name of an option of `paxctl job` that has a variable. */
-bool settings_have_option(const char *text);
-
 #endif

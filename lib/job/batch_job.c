@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include "lib/job/batch_job.h"
 
+#include <strings.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -9,7 +10,13 @@
 
 bool batch_warnings_silenced(void)
 {
-	return batch_variable("PAXSHM_QUIET") && strcmp(batch_variable("PAXSHM_QUIET"), "0") != 0;
+	static const char *const off[] = { "0", "n", "no", "false", "off" }; /* as in lib/python/paxshm.pth */
+	const char *value = batch_variable("PAXSHM_QUIET");
+
+	for (size_t i = 0; value && i < ARRAY_LEN(off); i++)
+		if (strcspn(value, " \r") == strlen(off[i]) && strncasecmp(value, off[i], strlen(off[i])) == 0)
+			return false;
+	return value != NULL;
 }
 
 /* ---- the scheduler ---- */
@@ -61,6 +68,23 @@ void batch_detach(void)
 const char *batch_job_id(void)
 {
 	return id_by(scheduler_of_id());
+}
+
+bool batch_job_surrounds(void)
+{
+	if (batch_job_id())
+		return true;
+	struct proc_strings groups = proc_strings_read(getpid(), "cgroup");
+	bool is_in_job = false;
+	pid_t first;
+
+	for (const struct scheduler *s = schedulers; s->is_present && !is_in_job; s++) {
+		is_in_job = batch_ancestor(getpid(), s->daemons, &first);
+		for (const char *const *part = s->control_groups; groups.bytes && *part; part++)
+			is_in_job |= strstr(groups.bytes, *part) != NULL;
+	}
+	free(groups.bytes);
+	return is_in_job;
 }
 
 bool batch_job_id_is_borrowed(void)
@@ -132,7 +156,8 @@ static pid_t first_process(void)
 	const struct scheduler *s = batch_scheduler();
 	pid_t first = MAX(batch_number(s->first_pid_variable), 0);
 
-	batch_ancestor(getpid(), s->daemons, &first);
+	if (!first)
+		batch_ancestor(getpid(), s->daemons, &first);
 	return first;
 }
 

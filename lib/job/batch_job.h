@@ -33,6 +33,9 @@ const struct scheduler *batch_scheduler(void);
  * id. The text is valid until the thread's next call into this module. */
 const char *batch_job_id(void);
 
+/* Whether this process is in a job, also if a tool has cleared its environment. */
+bool batch_job_surrounds(void);
+
 /* Whether the innermost scheduler has no id, and runs in whatever job surrounds it. Only its descendants may be able to
  * tell that job's id. */
 bool batch_job_id_is_borrowed(void);

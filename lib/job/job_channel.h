@@ -15,6 +15,7 @@
  *     join PATH           the folder of a pool, which the agents join as observers
  *     timeout SECONDS     with `join`: the coordinator waits so long, and takes notices
  *     create, or look     with `join`: enum join_mode
+ *     bare, batch         with `join`: has_bare_name and is_in_job of struct job_settings
  *     shared NAME         from paxshm_join(): other processes may use this agent, see below
  *     folder PATH         of job_names.h: each agent creates it, and its socket in it
  *     nodes N

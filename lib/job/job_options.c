@@ -1,9 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/job/job_options.h"
 
-#include <net/if.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define TIMEOUT_MAX_S 86400u
+
+static const struct {
+	const char *name, *variable, *expected;
+} options[JOB_OPTIONS] = {
+	[JOB_LOCKS] = { "locks", "PAXSHM_JOB_LOCKS", "the number of locks that are in use at once, such as 100000" },
+	[JOB_INTERFACE] = { "interface", "PAXSHM_JOB_INTERFACE", "the name of a network interface, such as ib0" },
+	[JOB_PORTS] = { "ports", "PAXSHM_JOB_PORTS", "a range within 1 to 65535, such as 60000-60100" },
+	[JOB_TMPDIR] = { "tmpdir", "PAXSHM_JOB_TMPDIR", "an absolute path of at most 50 bytes, which all nodes have" },
+	[JOB_TIMEOUT] = { "timeout", "PAXSHM_JOB_TIMEOUT", "whole seconds, from 1 to 86400" },
+};
 
 /* Reads a decimal number from 1 to `most`, and returns what follows it. NULL: there is none. */
 static const char *take_number(const char *text, uint32_t most, uint32_t *ret)
@@ -38,12 +50,62 @@ bool job_parse_ports(const char *text, uint16_t *ret_first, uint16_t *ret_last)
 	return true;
 }
 
-bool job_is_interface(const char *name)
+static bool take_interface(const char *name, char ret[IF_NAMESIZE])
 {
-	return *name && strlen(name) < IF_NAMESIZE && !strpbrk(name, " \t\r\n");
+	return *name && !strpbrk(name, " \t\r\n") && snprintf(ret, IF_NAMESIZE, "%s", name) < IF_NAMESIZE;
 }
 
-bool job_is_serve_name(const char *name)
+static bool take_tmpdir(const char *path, const char **ret)
 {
-	return !strchr(name, '\n') && (*name == '/' || (*name && *name != '.' && !strchr(name, '/')));
+	*ret = path;
+	return *path == '/' && !strpbrk(path, "\r\n") &&
+	       job_names_make(&(struct job_names){ 0 }, path) != -ENAMETOOLONG;
+}
+
+static bool take(struct job_settings *s, enum job_option option, const char *value)
+{
+	switch (option) {
+	case JOB_LOCKS: return job_parse_number(value, UINT32_MAX, &s->locks);
+	case JOB_INTERFACE: return take_interface(value, s->interface);
+	case JOB_PORTS: return job_parse_ports(value, &s->first_port, &s->last_port);
+	case JOB_TMPDIR: return take_tmpdir(value, &s->tmpdir);
+	default: return job_parse_number(value, TIMEOUT_MAX_S, &s->timeout_s);
+	}
+}
+
+const char *job_option_take(struct job_settings *s, enum job_option option, const char *value)
+{
+	return take(s, option, value) ? NULL : options[option].expected;
+}
+
+/* A pool has its own number of locks. */
+bool job_options_complete(struct job_settings *s, char *why)
+{
+	const bool is_given[JOB_OPTIONS] = { [JOB_LOCKS] = s->locks || s->join[0],
+					     [JOB_INTERFACE] = s->interface[0],
+					     [JOB_PORTS] = s->first_port,
+					     [JOB_TMPDIR] = s->tmpdir,
+					     [JOB_TIMEOUT] = s->timeout_s };
+
+	for (enum job_option o = 0; o < JOB_OPTIONS; o++) {
+		const char *value = is_given[o] ? NULL : batch_variable(options[o].variable);
+
+		if (!value || take(s, o, value))
+			continue;
+		snprintf(why, JOB_SETTINGS_WHY, "%s=%.*s%s: expected %s", options[o].variable,
+			 (int)strcspn(value, "\r"), value, strchr(value, '\r') ? " has a carriage return" : "",
+			 options[o].expected);
+		return false;
+	}
+	if (!s->tmpdir)
+		s->tmpdir = "/tmp";
+	return true;
+}
+
+bool job_option_is_named(const char *text)
+{
+	for (enum job_option o = 0; o < JOB_OPTIONS; o++)
+		if (strncmp(text, options[o].name, strlen(options[o].name)) == 0)
+			return true;
+	return false;
 }

@@ -37,6 +37,8 @@ void job_settings_format(const struct job_settings *s, char *ret, size_t size)
 		append(ret, size, "cluster %s\nkey %s\n", s->names.cluster, s->names.key);
 	if (s->join[0] && s->timeout_s)
 		append(ret, size, "timeout %u\n%s", s->timeout_s, modes[s->join_mode]);
+	if (s->join[0])
+		append(ret, size, "%s%s", s->has_bare_name ? "bare\n" : "", s->is_in_job ? "batch\n" : "");
 	if (s->shared[0])
 		append(ret, size, "shared %s\n", s->shared);
 	append(ret, size, "folder %s\nnodes %u\n", s->names.folder, s->nodes);
@@ -140,6 +142,10 @@ int job_settings_take(struct job_settings *s, const char *line, char *why)
 		return check_complete(s, why);
 	if (!strcmp(line, "create"))
 		s->join_mode = JOIN_CREATES;
+	else if (!strcmp(line, "bare"))
+		s->has_bare_name = true;
+	else if (!strcmp(line, "batch"))
+		s->is_in_job = true;
 	else if (!strcmp(line, "look"))
 		s->join_mode = JOIN_LOOKS;
 	else if (!strcmp(line, "report"))

@@ -30,9 +30,12 @@ struct job_settings {
 	char join[JOB_LINE_MAX - sizeof("join \n")]; /* "": the job has a cluster of its own */
 	char shared[JOB_SHARING_NAME_BYTES];         /* "": only the coordinator keeps the agent */
 	char interface[IF_NAMESIZE];
+	const char *tmpdir; /* is sent as a part of the names */
 	uint32_t nodes, locks;
 	uint32_t timeout_s; /* with `join` */
 	enum join_mode join_mode;
+	bool has_bare_name; /* the user gave a word, so `join` depends on HOME */
+	bool is_in_job;     /* batch_job_surrounds() the coordinator. The agent may have lost those ancestors */
 	uint16_t first_port, last_port;
 	bool report;
 	bool is_greeted; /* job_settings_take() has had the first line */

@@ -3,28 +3,42 @@
 #include "lib/job/pool_folder.h"
 
 #include <dirent.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include <pwd.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
-#include "lib/job/job_options.h"
+#include "lib/job/job_names.h"
 
 #define ROSTER_PREFIX "roster."
+#define ACCOUNT_BYTES 16384u
+
+bool pool_account_home(char ret[POOL_FOLDER_BYTES])
+{
+	struct passwd account, *found = NULL;
+	char strings[ACCOUNT_BYTES];
+
+	getpwuid_r(geteuid(), &account, strings, sizeof(strings), &found);
+	return found && snprintf(ret, POOL_FOLDER_BYTES, "%s", found->pw_dir) < (int)POOL_FOLDER_BYTES;
+}
 
 const char *pool_folder(const char *name, char ret[POOL_FOLDER_BYTES])
 {
-	const char *home = secure_getenv("HOME");
+	const char *home = batch_variable("HOME");
+	char of_account[POOL_FOLDER_BYTES];
 	int len;
 
-	if (!job_is_serve_name(name))
-		return "the name of a pool must be a word such as pool, or an absolute path";
+	if (strchr(name, '\n') || (*name != '/' && (!*name || *name == '.' || strchr(name, '/'))))
+		return "the name of a pool must be a word such as mine, or an absolute path, without quotes";
+	/* A task of a job that was submitted without its environment has no HOME. */
+	if (*name != '/' && !home && pool_account_home(of_account))
+		home = of_account;
 	if (*name == '/')
 		len = snprintf(ret, POOL_FOLDER_BYTES, "%s", name);
 	else if (home && *home == '/' && !strchr(home, '\n'))
-		len = snprintf(ret, POOL_FOLDER_BYTES, "%s" JOB_HOME_FOLDER "%s", home, name);
+		len = snprintf(ret, POOL_FOLDER_BYTES, "%s" POOL_HOME_DIRECTORY "%s", home, name);
 	else
-		return "HOME is not set; give the absolute path of the pool's directory in ~/.paxshm";
+		return "HOME is not set to an absolute path; give the absolute path of the pool's directory in "
+		       "~/.paxshm";
 	if (len >= (int)POOL_FOLDER_BYTES)
 		return "the path of the pool's directory is too long; choose a shorter one";
 	while (len > 1 && ret[len - 1] == '/') /* as the shell's completion adds it */
@@ -38,13 +52,30 @@ const char *pool_name(const char *folder)
 	size_t len = home ? strlen(home) : 0;
 
 	if (!len || strncmp(folder, home, len) != 0 ||
-	    strncmp(folder + len, JOB_HOME_FOLDER, strlen(JOB_HOME_FOLDER)) != 0)
+	    strncmp(folder + len, POOL_HOME_DIRECTORY, strlen(POOL_HOME_DIRECTORY)) != 0)
 		return folder;
-	return folder + len + strlen(JOB_HOME_FOLDER);
+	return folder + len + strlen(POOL_HOME_DIRECTORY);
 }
 
-/* Each new voter writes a roster there. 0: it is no pool. */
-static time_t last_used(const char *folder)
+bool pool_variable_is_bare(void)
+{
+	const char *name = batch_variable(POOL_VARIABLE);
+
+	return name && *name != '/';
+}
+
+/* paxctl gives its commands the socket and the cluster of a job, and the space "default", which every pool has. */
+const char *pool_contradicting_variable(const char *socket, const char *cluster, const char *space)
+{
+	if (socket && !job_socket_random(socket))
+		return "PAXSHM_SOCKET";
+	if (space && strcmp(space, "default") != 0)
+		return "PAXSHM_SPACE";
+	return cluster && *cluster && cluster_kind(cluster) == CLUSTER_OF_SITE ? "PAXSHM_CLUSTER" : NULL;
+}
+
+/* Each new voter writes a roster there. */
+time_t pool_last_used(const char *folder)
 {
 	DIR *dir = opendir(folder);
 	const struct dirent *entry = NULL;
@@ -67,11 +98,11 @@ bool pool_find_latest(char ret_name[POOL_FOLDER_BYTES])
 	time_t latest = 0;
 	DIR *pools;
 
-	if (!home || snprintf(folder, sizeof(folder), "%s" JOB_HOME_FOLDER, home) >= (int)sizeof(folder) ||
+	if (!home || snprintf(folder, sizeof(folder), "%s" POOL_HOME_DIRECTORY, home) >= (int)sizeof(folder) ||
 	    !(pools = opendir(folder)))
 		return false;
 	for (const struct dirent *entry; (entry = readdir(pools));) {
-		time_t since = pool_folder(entry->d_name, folder) ? 0 : last_used(folder);
+		time_t since = pool_folder(entry->d_name, folder) ? 0 : pool_last_used(folder);
 
 		if (since > latest) {
 			latest = since;

@@ -4,16 +4,32 @@
 #define PAXSHM_LIB_JOB_POOL_FOLDER_H
 
 #include <stdbool.h>
+#include <time.h>
 
 #define POOL_VARIABLE "PAXSHM_POOL"
 #define POOL_SESSION_VARIABLE "PAXSHM_POOL_SESSION" /* for paxctl's commands: the setsid(2) session of its agent */
+#define POOL_HOME_DIRECTORY "/.paxshm/"
 #define POOL_FOLDER_BYTES 256u
+
+/* A format, for two times the result of pool_contradicting_variable(). */
+#define POOL_CONTRADICTION \
+	"PAXSHM_POOL and %s contradict each other; unset PAXSHM_POOL to use the site's agents, or %s to use the pool"
 
 /* `name`: a word, which stands for ~/.paxshm/NAME, or an absolute path. Returns NULL, or says what is wrong. */
 const char *pool_folder(const char *name, char ret[POOL_FOLDER_BYTES]);
 
 /* What the user calls the pool: NAME for ~/.paxshm/NAME, else the whole path. Points into `folder`. */
 const char *pool_name(const char *folder);
+
+/* The home directory that the user database has for this process, whatever HOME says. */
+bool pool_account_home(char ret[POOL_FOLDER_BYTES]);
+
+bool pool_variable_is_bare(void); /* PAXSHM_POOL is a word */
+
+/* Returns the name of a variable whose value, which may be NULL, asks for a site's agent; NULL: none does. */
+const char *pool_contradicting_variable(const char *socket, const char *cluster, const char *space);
+
+time_t pool_last_used(const char *folder); /* 0: it is no pool */
 
 /* Finds the pool in ~/.paxshm that was used last. */
 bool pool_find_latest(char ret_name[POOL_FOLDER_BYTES]);

@@ -367,6 +367,7 @@ const struct scheduler schedulers[] = {
 	{
 		.is_present = slurm_is_present,
 		.has_several_nodes = slurm_has_several_nodes,
+		.control_groups = { "/slurm", "_slurmstepd.scope/" },
 		.id = slurm_id,
 		.in_array = slurm_in_array,
 		.write_name = slurm_write_name,
@@ -375,6 +376,7 @@ const struct scheduler schedulers[] = {
 		.is_task = slurm_is_task,
 		.node_variable = "SLURMD_NODENAME",
 		.first_pid_variable = "SLURM_TASK_PID",
+		.daemons = { "slurmstepd" },
 		.launcher = { .name = "slurm",
 			      .kind = LAUNCHER_SRUN,
 			      .programs = { "srun" },
@@ -384,6 +386,7 @@ const struct scheduler schedulers[] = {
 		.is_present = pbs_is_present,
 		.bond = BATCH_BY_SESSION,
 		.has_several_nodes = pbs_has_several_nodes,
+		.control_groups = { "/pbs_jobs.service/" },
 		.id_variable = "PBS_JOBID",
 		.in_array = pbs_in_array,
 		.write_name = pbs_write_name,
@@ -398,6 +401,7 @@ const struct scheduler schedulers[] = {
 	{
 		.is_present = lsf_is_present,
 		.has_several_nodes = lsf_has_several_nodes,
+		.control_groups = { "/lsf/" },
 		.id_variable = "LSB_JOBID",
 		.in_array = lsf_in_array,
 		.write_name = lsf_write_name,
@@ -427,6 +431,7 @@ const struct scheduler schedulers[] = {
 	{
 		.is_present = condor_is_present,
 		.has_several_nodes = condor_has_several_nodes,
+		.control_groups = { "/htcondor/" },
 		.id = condor_id,
 		.in_array = condor_in_array,
 		.rank_variable = "_CONDOR_PROCNO",

@@ -58,6 +58,7 @@ struct scheduler {
 	bool nests; /* it may run inside a job, whose id it shares if it has none. Its own ids begin with no digit */
 	enum batch_bond bond;
 	bool (*has_several_nodes)(void);
+	const char *control_groups[3]; /* a job's path in /proc/PID/cgroup contains one of these */
 
 	/* Its id. A text is valid until the thread's next call into this module. */
 	const char *id_variable;

@@ -6,7 +6,7 @@
 HOME=$work/home
 export HOME
 mkdir "$HOME"
-unset SLURM_JOB_ID SLURM_JOB_NODELIST PAXSHM_CLUSTER
+unset SLURM_JOB_ID SLURM_JOB_NODELIST PAXSHM_CLUSTER PAXSHM_SPACE
 
 # serve HOST NAME [OPTION…]: starts a server. $work/HOST.NAME/ gets its pid, its log and, in the end, its exit status.
 serve() {

@@ -34,7 +34,6 @@ the_variable_is_the_whole_setup() {
 	[ "$(on h1 paxctl job --join mine -- paxctl lock "$KEY" -- printenv PAXSHM_TOKEN)" -gt "$before" ] || fail 'tokens fall'
 	task n1 mine paxctl job --private -- paxctl job -- paxctl status | grep -q '^cluster *job-' || fail '--private joins'
 	task n1 other paxctl job --join mine -- paxctl job -- paxctl value next >/dev/null || fail 'a nested job leaves its pool'
-	task n1 mine env PAXSHM_SPACE=user PAXSHM_CLUSTER=site paxctl value next >/dev/null || fail "a site's variables count"
 	refuses 69 'nowhere: no agent' n1 env PAXSHM_POOL=mine PAXSHM_SOCKET=/nowhere paxctl lock k -- true
 	refuses 69 'PAXSHM_POOL=a/b: the name of a pool must be' n1 env PAXSHM_POOL=a/b paxctl lock k -- true
 	refuses 125 'there is no pool in' n1 env PAXSHM_POOL=mine paxctl job --join mien -- true
@@ -177,13 +176,6 @@ a_pool_outlasts_a_full_disk() {
 	refuses 125 'No space left on device' n1 paxctl job --join "$disk/pool" -- true
 	on n1 rm "$disk/results"
 	[ "$(on n1 paxctl job --join "$disk/pool" -- paxctl count next)" = 40 ] || fail 'the counter is lost'
-}
-
-a_batch_job_creates_no_pool_that_only_its_node_sees() {
-	refuses 69 'only this node has' n1 env SLURM_JOB_ID=7 PAXSHM_POOL=/run/pool paxctl lock k -- true
-	on n1 [ ! -e /run/pool ] || fail 'the pool was created'
-	task n1 /run/pool paxctl job -- true 2>/dev/null
-	task n1 /run/pool env SLURM_JOB_ID=7 paxctl lock k -- true || fail 'a batch job does not continue such a pool'
 }
 
 # ---- paxctl serve ----
@@ -383,7 +375,7 @@ set -- the_variable_is_the_whole_setup the_commands_of_one_task_share_one_agent 
 	locks_outlast_the_job_that_has_the_voter a_voter_whose_owner_is_stopped_gives_no_number \
 	the_jobs_of_a_pool_that_was_removed_are_told \
 	a_command_can_wait_for_the_lease a_faulty_journal_is_never_a_new_start a_pool_outlasts_a_full_disk \
-	a_batch_job_creates_no_pool_that_only_its_node_sees a_job_that_comes_before_the_server_asks_the_file_server_again \
+	a_job_that_comes_before_the_server_asks_the_file_server_again \
 	jobs_share_locks_and_know_each_other_by_name servers_follow_each_other a_voter_behind_a_partition_is_not_replaced \
 	a_voter_that_does_not_read_the_roster_renews_no_lease a_server_stops_when_its_folder_is_restored \
 	an_interrupted_force_still_waits a_job_uses_the_address_that_it_reaches a_server_needs_no_standard_error \

@@ -56,7 +56,9 @@ with paxshm.Lock("key", timeout=60):
 	for wrapper in 'env PAXSHM_FILELOCK=1' "$bin/paxctl job --filelock --"; do
 		$wrapper env PYTHONPATH="$work/own" "$bin/python" -c 'import filelock' 2>&1 | grep 'paxshm leaves'
 	done
-	[ -z "$(PAXSHM_FILELOCK=0 PYTHONPATH=$work/own "$bin/python" -c 'import filelock' 2>&1)" ]
+	for off in 0 no False "$(printf '0\r')"; do
+		[ -z "$(PAXSHM_FILELOCK=$off PYTHONPATH=$work/own "$bin/python" -c 'import filelock' 2>&1)" ]
+	done
 }
 
 as_printed git 'pip install "git+'

@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <pwd.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
@@ -62,38 +61,43 @@ static const struct argp_option option_list[] = {
 
 struct job_options {
 	struct job_plan plan;
-	const char *launcher, *join, *tmpdir;
+	const char *launcher, *join;
 	bool filelock, is_private;
 };
 
 /* ---- options ---- */
 
-/* A task of a job that was submitted without its environment has no HOME. */
-static const char *home_folder(void)
-{
-	const char *home = batch_variable("HOME");
-	const struct passwd *user = home ? NULL : getpwuid(geteuid());
-
-	return user ? user->pw_dir : home;
-}
-
 static void parse_join(const struct argp_state *state, const char *source, const char *name, struct job_options *o)
 {
-	const char *home = home_folder();
-	char *folder = o->plan.settings.join;
-	size_t size = sizeof(o->plan.settings.join), len;
+	const char *wrong = pool_folder(name, o->plan.settings.join);
 
-	if (!job_is_serve_name(name))
-		usage_error(state, "%s takes the name of a pool, such as mine, or an absolute path", source);
-	if (*name != '/' && !home)
-		usage_error(state, "HOME is not set; give %s the absolute path of ~/.paxshm/%s", source, name);
-	if (*name == '/')
-		len = (size_t)snprintf(folder, size, "%s", name);
-	else
-		len = (size_t)snprintf(folder, size, "%s" JOB_HOME_FOLDER "%s", home, name);
-	if (len >= size || strchr(folder, '\n'))
-		usage_error(state, "the path for %s is too long, or has a newline", source);
+	if (wrong)
+		usage_error(state, "%s: %s", source, wrong);
 	o->join = name;
+	o->plan.settings.is_in_job = batch_job_surrounds();
+}
+
+static void parse_option(const struct argp_state *state, const char *name, enum job_option option, const char *value)
+{
+	struct job_options *o = state->input;
+	const char *expected = job_option_take(&o->plan.settings, option, value);
+
+	if (expected)
+		usage_error(state, "%s takes %s", name, expected);
+}
+
+/* Other commands would use a site's socket in spite of the pool. A command of `paxctl lock` or `run` may have got that
+ * socket from paxctl. */
+static void refuse_contradiction(const struct argp_state *state)
+{
+	const char *socket = batch_variable("PAXSHM_SOCKET");
+	const char *other =
+		pool_contradicting_variable(socket, batch_variable("PAXSHM_CLUSTER"), batch_variable("PAXSHM_SPACE"));
+
+	if (other && !(socket && (batch_variable("PAXSHM_TOKEN") || batch_variable("PAXSHM_NAME_TOKEN"))))
+		usage_error(state,
+			    "%s and " POOL_VARIABLE " contradict each other; unset %s, or add --join or --private",
+			    other, other);
 }
 
 /* The agents of an enclosing paxctl job come before the variable. */
@@ -107,7 +111,10 @@ static void choose_pool(const struct argp_state *state, struct job_options *o)
 	if (named && is_enclosed)
 		named = batch_variable("PAXSHM_JOIN");
 	if (named && !o->join && !o->is_private) {
+		if (!is_enclosed)
+			refuse_contradiction(state);
 		parse_join(state, POOL_VARIABLE, named, o);
+		o->plan.settings.has_bare_name = pool_variable_is_bare();
 		o->plan.settings.join_mode = is_enclosed ? JOIN_CONTINUES : JOIN_CREATES;
 	}
 	if (o->join && o->plan.settings.locks)
@@ -119,20 +126,17 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct job_options *o = state->input;
 	struct job_plan *plan = &o->plan;
+	char why[JOB_SETTINGS_WHY];
 
 	switch (key) {
 	case OPTION_JOIN: parse_join(state, "--join", arg, o); return 0;
 	case OPTION_PRIVATE: o->is_private = true; return 0;
 	case OPTION_FILELOCK: o->filelock = true; return 0;
 	case OPTION_REPORT: plan->settings.report = true; return 0;
-	case OPTION_LOCKS:
-		if (!job_parse_number(arg, UINT32_MAX, &plan->settings.locks))
-			usage_error(state, "--locks takes the number of locks that are in use at once, such as 100000");
-		return 0;
-	case OPTION_PORTS:
-		if (!job_parse_ports(arg, &plan->settings.first_port, &plan->settings.last_port))
-			usage_error(state, "--ports takes a range within 1 to 65535, such as 60000-60100");
-		return 0;
+	case OPTION_LOCKS: parse_option(state, "--locks", JOB_LOCKS, arg); return 0;
+	case OPTION_PORTS: parse_option(state, "--ports", JOB_PORTS, arg); return 0;
+	case OPTION_INTERFACE: parse_option(state, "--interface", JOB_INTERFACE, arg); return 0;
+	case OPTION_TMPDIR: parse_option(state, "--tmpdir", JOB_TMPDIR, arg); return 0;
 	case 'v': plan->verbose = true; return 0;
 	case OPTION_LAUNCHER:
 		if (!arg[strspn(arg, " \t\n")])
@@ -142,16 +146,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPTION_HOSTS:
 		if (!hosts_from_argument(&plan->launcher.hosts, arg))
 			usage_error(state, "--hosts: %s", plan->launcher.hosts.error);
-		return 0;
-	case OPTION_INTERFACE:
-		if (!job_is_interface(arg))
-			usage_error(state, "--interface takes the name of a network interface, such as ib0");
-		snprintf(plan->settings.interface, sizeof(plan->settings.interface), "%s", arg);
-		return 0;
-	case OPTION_TMPDIR:
-		if (*arg != '/' || strchr(arg, '\n'))
-			usage_error(state, "--tmpdir takes an absolute path, which all nodes have");
-		o->tmpdir = arg;
 		return 0;
 	case OPTION_TIMEOUT:
 		plan->timeout_s = parse_seconds(state, arg);
@@ -166,6 +160,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		if (!plan->argv)
 			usage_error(state, "no command given; write paxctl job -- srun ./program");
 		choose_pool(state, o);
+		if (!job_options_complete(&plan->settings, why))
+			usage_error(state, "%s", why);
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
@@ -213,11 +209,9 @@ static bool would_split_locks(const char *program)
 /* They are new for each start, so a requeued job never meets an agent of its earlier run. */
 static bool choose_names(struct job_options *o)
 {
-	int rc = job_names_make(&o->plan.settings.names, o->tmpdir);
+	int rc = job_names_make(&o->plan.settings.names, o->plan.settings.tmpdir);
 
-	if (rc == -ENAMETOOLONG)
-		print_error("paxctl: %s is too long for the path of a socket; choose a shorter --tmpdir\n", o->tmpdir);
-	else if (rc)
+	if (rc)
 		print_error("paxctl: cannot get random bytes for the key: %s\n", strerror(-rc));
 	return rc == 0;
 }
@@ -234,7 +228,7 @@ int command_job(int argc, char **argv, struct common *common)
 		       "Example, in a job script: paxctl job -- srun ./simulation\n"
 		       "Exit status: that of CMD; 125 if the agents could not be started. More: paxctl-job(1).",
 	};
-	struct job_options o = { .tmpdir = "/tmp" };
+	struct job_options o = { 0 };
 	struct job_plan *plan = &o.plan;
 
 	command_parse(&argp, argc, argv, &o);
@@ -259,6 +253,8 @@ int command_job(int argc, char **argv, struct common *common)
 	    !launcher_init(&plan->launcher, o.launcher))
 		return EXIT_NO_CLUSTER;
 	plan->settings.nodes = plan->launcher.hosts.count;
+	if (plan->timeout_s == 0)
+		plan->timeout_s = plan->settings.timeout_s;
 	if (plan->timeout_s == 0)
 		plan->timeout_s =
 			job_settings_timeout_s(&plan->settings) + TIMEOUT_PER_NODE_S * plan->launcher.hosts.count;

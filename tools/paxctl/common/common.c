@@ -8,7 +8,8 @@
 
 #include "lib/base/print.h"
 #include "lib/job/advice.h"
-#include "lib/job/batch_job.h"
+#include "lib/job/job_names.h"
+#include "lib/job/pool_folder.h"
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/paxctl.h"
 
@@ -214,6 +215,8 @@ void pass_space_on(const struct common *common, const paxshm_session *s)
 {
 	if (common->socket || common->space)
 		setenv("PAXSHM_SPACE", paxshm_space(s), 1);
+	if (common->space && batch_variable(POOL_VARIABLE) && !job_socket_random(paxshm_socket(s)))
+		setenv("PAXSHM_SOCKET", paxshm_socket(s), 1); /* the space alone would contradict the pool */
 }
 
 int exit_status(int rc)

@@ -210,7 +210,8 @@ static bool on_line(void *context, struct launch *from, const char *text)
 		if (c->state == COORDINATOR_STARTING)
 			trouble(c, from, "%s: the agent was terminated during the start", n->name);
 	} else if (job_line_is(&line, JOB_NOTICE)) {
-		print_error("paxctl: %s: %s\n", n->name, line.words);
+		if (!batch_warnings_silenced())
+			print_error("paxctl: %s: %s\n", n->name, line.words);
 	} else if (job_line_is(&line, "acquires")) {
 		return report_add_node(&c->report, line.words);
 	} else if (job_line_is(&line, "key")) {

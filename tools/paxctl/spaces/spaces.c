@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "lib/base/print.h"
+#include "lib/job/cluster_kind.h"
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/escape.h"
@@ -175,7 +176,8 @@ static int list(const struct common *common)
 		print_error("paxctl: %s\n", open_error_text(rc));
 		return EXIT_NO_AGENT;
 	}
-	add_entries(&survey, common);
+	if (cluster_kind(survey.cluster) == CLUSTER_OF_SITE)
+		add_entries(&survey, common);
 	if (!survey.n) {
 		print_error("paxctl: no such space admits you or runs here; paxctl spaces lists all that do\n");
 		status = EXIT_CONFLICT;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "lib/base/print.h"
+#include "lib/job/cluster_kind.h"
 #include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/which_space.h"
@@ -131,10 +132,17 @@ int spaces_change(const struct common *common, const char *space, uint32_t locks
 {
 	struct paxshm_options options = session_options(common, 0);
 	struct change c = { .common = common, .order.locks = locks };
-	int status = paxshm_spaces(&options, NULL, 0);
+	struct paxshm_space_info first = PAXSHM_INIT(first);
+	int status = paxshm_spaces(&options, &first, 1);
 
 	if (status < 0) {
 		print_error("paxctl: %s\n", open_error_text(status));
+		return EXIT_NO_AGENT;
+	}
+	if (cluster_kind(first.cluster) != CLUSTER_OF_SITE) {
+		print_error("paxctl: %s is a job or a pool, which has no spaces; to change a site's, unset PAXSHM_POOL "
+			    "and PAXSHM_SOCKET\n",
+			    first.cluster);
 		return EXIT_NO_AGENT;
 	}
 	snprintf(c.order.space, sizeof(c.order.space), "%s", space);

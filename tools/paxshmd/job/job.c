@@ -114,14 +114,6 @@ static int read_settings(struct job *j, char *why)
 	return MIN(rc, 0);
 }
 
-static struct interface_choice where_to_listen(const struct job_settings *s)
-{
-	struct interface_choice choice = { .first_port = s->first_port, .last_port = s->last_port };
-
-	strcpy(choice.name, s->interface);
-	return choice;
-}
-
 /* A library of 0.3.0 sends no timeout, and knows no notices. Compatibility: stays, for old programs. */
 static void tell(void *context, const char *text)
 {
@@ -154,9 +146,11 @@ static int begin_joining(struct job *j, char *why)
 		.config = &j->config,
 		.keeper = &j->keeper,
 		.node = j->channel.node,
-		.listen = where_to_listen(&j->settings),
+		.listen = joined_job_interfaces(&j->settings),
 		.timeout_ns = timeout_ns - MIN(timeout_ns / 4, EXPLAIN_NS),
 		.mode = j->settings.join_mode,
+		.has_bare_name = j->settings.has_bare_name,
+		.is_in_job = j->settings.is_in_job || j->settings.nodes > 1 || batch_job_id(),
 		.priority = priority_in_pool(&j->settings),
 		.tell = tell,
 		.context = j,
@@ -189,7 +183,7 @@ static int start_keeper(struct job *j, char *why)
 		c->single = 1;
 		config_add_host(c, 1, j->channel.node, HOST_VOTER, NULL, 0);
 	} else {
-		const struct interface_choice listen = where_to_listen(s);
+		const struct interface_choice listen = joined_job_interfaces(s);
 
 		c->keys.n = 1;
 		key_file_decode(s->names.key, strlen(s->names.key), c->keys.key[0]); /* its digits were checked */

@@ -4,7 +4,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <linux/magic.h>
 #include <sys/stat.h>
 
 #include "lib/job/advice.h"
@@ -17,22 +16,8 @@
 #include "tools/paxshmd/pool/predecessor.h"
 #include "tools/paxshmd/pool/roster_file.h"
 
-#define XFS_TYPE 0x58465342u /* statfs(2); old headers lack it, and ZFS is not in the kernel */
-#define ZFS_TYPE 0x2fc12fc1u
 #define JOURNAL_WORDS (JOURNAL_OVERHEAD / sizeof(uint64_t))
 #define PLACEHOLDER "127.0.0.1:9" /* a roster needs an address. No host uses it before `founded` */
-
-bool pool_would_be_local(const char *folder)
-{
-	static const uint32_t local[] = { EXT4_SUPER_MAGIC, XFS_TYPE,    BTRFS_SUPER_MAGIC, ZFS_TYPE,
-					  F2FS_SUPER_MAGIC, TMPFS_MAGIC, RAMFS_MAGIC,       OVERLAYFS_SUPER_MAGIC };
-	uint32_t type = files_system_type(folder);
-
-	for (size_t i = 0; i < ARRAY_LEN(local); i++)
-		if (type == local[i])
-			return true;
-	return false;
-}
 
 /* ---- the directory and the roster ---- */
 

@@ -30,7 +30,4 @@ bool pool_may_convert(const struct roster *r);
 /* Tokens go on rising. A lease below `least_lease_s` is raised, which ends the agents of the jobs that still run. */
 int pool_convert(const char *folder, struct roster *r, uint32_t least_lease_s, char *why);
 
-/* Whether the folder, which may not exist yet, is on a disk or in the memory of this host. */
-bool pool_would_be_local(const char *folder);
-
 #endif

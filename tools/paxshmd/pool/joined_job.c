@@ -5,7 +5,6 @@
 #include <sys/wait.h>
 
 #include "lib/core/session.h"
-#include "lib/job/batch_job.h"
 #include "lib/job/voter_failure.h"
 #include "lib/process/fork.h"
 #include "shm/state/host_table.h"
@@ -13,6 +12,7 @@
 #include "tools/paxshmd/agent.h"
 #include "tools/paxshmd/common/keeper_ipc.h"
 #include "tools/paxshmd/pool/create.h"
+#include "tools/paxshmd/pool/location.h"
 #include "tools/paxshmd/pool/member.h"
 #include "tools/paxshmd/pool/roster_file.h"
 #include "tools/paxshmd/pool/voter.h"
@@ -32,6 +32,14 @@ static void tell(const struct joined_job *j, const char *before, const char *tex
 static enum membership_answer answer_of(int rc)
 {
 	return !rc ? MEMBERSHIP_DONE : pool_error_may_pass(rc) ? MEMBERSHIP_AGAIN : MEMBERSHIP_FAILED;
+}
+
+struct interface_choice joined_job_interfaces(const struct job_settings *s)
+{
+	struct interface_choice choice = { .first_port = s->first_port, .last_port = s->last_port };
+
+	strcpy(choice.name, s->interface);
+	return choice;
 }
 
 /* ---- the keeper ---- */
@@ -116,15 +124,10 @@ static struct membership_view view_agent(const struct joined_job *j)
 static int create(struct joined_job *j, struct roster *r, char *why)
 {
 	const char *folder = j->join.folder;
-	int rc;
+	int rc = location_check_new(folder, j->has_bare_name, j->is_in_job, why);
 
-	if (batch_job_id() && pool_would_be_local(folder))
-		return because(
-			why, -EXDEV,
-			"%s is on a file system that only this node has, so each node would get a pool of its own; "
-			"set PAXSHM_POOL to a path on a shared one. If all jobs run on this node, create the pool "
-			"outside a job: paxctl lock key -- true",
-			folder);
+	if (rc)
+		return rc;
 	*r = (struct roster){ 0 };
 	rc = pool_create(folder, r, &(struct pool_settings){ 0 }, why);
 	if (!rc)
@@ -138,6 +141,10 @@ static int read_roster(struct joined_job *j, struct roster *ret, char *why)
 	bool is_guest = j->keeper->pid, keeps_lease = is_guest || j->priority == POOL_SERVER;
 	int rc = is_guest ? member_read_roster(folder, &j->join.roster, ret, why) : roster_file_read(folder, ret, why);
 
+	if (!is_guest && rc == -ENOENT && location_check_name(folder, why))
+		return -EINVAL;
+	if (!is_guest && !rc && j->priority != POOL_SERVER)
+		rc = location_check_existing(folder, ret, j->is_in_job, why);
 	if (rc || ret->is_exposed || j->mode == JOIN_LOOKS || j->membership.state == MEMBERSHIP_FOLLOWING)
 		return rc;
 	return pool_may_convert(ret) ? pool_convert(folder, ret, keeps_lease ? 0 : POOL_LEASE_S, why) : 0;

@@ -25,6 +25,7 @@ struct joined_job {
 	uint64_t timeout_ns; /* of joining */
 	enum join_mode mode;
 	enum pool_priority priority;
+	bool has_bare_name, is_in_job;
 	bool needs_name;                               /* it waits until `node` is free */
 	void (*tell)(void *context, const char *text); /* the user */
 	void *context;
@@ -36,6 +37,8 @@ struct joined_job {
 	char cause[CONFIG_WHY];   /* the last lasting error of the owner or of the roster */
 	char trouble[CONFIG_WHY]; /* the same, while it keeps the pool without a voter; else "" */
 };
+
+struct interface_choice joined_job_interfaces(const struct job_settings *s);
 
 void joined_job_begin(struct joined_job *j);
 

@@ -21,6 +21,7 @@
 #include "tools/paxshmd/parent/folder.h"
 #include "tools/paxshmd/pool/create.h"
 #include "tools/paxshmd/pool/joined_job.h"
+#include "tools/paxshmd/pool/location.h"
 #include "tools/paxshmd/pool/pool_log.h"
 #include "tools/paxshmd/pool/roster_file.h"
 
@@ -31,10 +32,9 @@ _Static_assert(POOL_FOLDER_BYTES == CONFIG_PATH, "pool_folder() fills a path of 
 
 struct serve_options {
 	char folder[CONFIG_PATH];
-	const char *tmpdir;
 	bool starter, keeps_values;
 	struct pool_settings settings;
-	struct interface_choice listen;
+	struct job_settings job; /* only its options */
 };
 
 struct serve {
@@ -85,6 +85,15 @@ static void parse_number(const struct argp_state *state, const char *option, con
 		usage_error(state, "%s takes a whole number from 1 to %u", option, most);
 }
 
+static void parse_option(const struct argp_state *state, const char *name, enum job_option option, const char *value)
+{
+	struct serve_options *o = state->input;
+	const char *expected = job_option_take(&o->job, option, value);
+
+	if (expected)
+		usage_error(state, "%s takes %s", name, expected);
+}
+
 static void parse_name(const struct argp_state *state, const char *name, char ret_folder[CONFIG_PATH])
 {
 	const char *wrong;
@@ -100,6 +109,7 @@ static void parse_name(const struct argp_state *state, const char *name, char re
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct serve_options *o = state->input;
+	char why[JOB_SETTINGS_WHY];
 
 	switch (key) {
 	case OPTION_FORCE: o->settings.is_forced = true; return 0;
@@ -110,25 +120,16 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			     &o->settings.locks);
 		return 0;
 	case OPTION_LEASE: parse_number(state, "--lease", arg, ROSTER_LEASE_MAX_S, &o->settings.lease_s); return 0;
-	case OPTION_PORTS:
-		if (!job_parse_ports(arg, &o->listen.first_port, &o->listen.last_port))
-			usage_error(state, "--ports takes a range within 1 to 65535, such as 60000-60100");
-		return 0;
-	case OPTION_INTERFACE:
-		if (!job_is_interface(arg))
-			usage_error(state, "--interface takes the name of a network interface, such as ib0");
-		snprintf(o->listen.name, IF_NAMESIZE, "%s", arg);
-		return 0;
-	case OPTION_TMPDIR:
-		if (*arg != '/')
-			usage_error(state, "--tmpdir takes an absolute path");
-		o->tmpdir = arg;
-		return 0;
+	case OPTION_PORTS: parse_option(state, "--ports", JOB_PORTS, arg); return 0;
+	case OPTION_INTERFACE: parse_option(state, "--interface", JOB_INTERFACE, arg); return 0;
+	case OPTION_TMPDIR: parse_option(state, "--tmpdir", JOB_TMPDIR, arg); return 0;
 	case ARGP_KEY_ARG: parse_name(state, arg, o->folder); return 0;
 	case ARGP_KEY_NO_ARGS: usage_error(state, "give the pool a NAME, such as mine"); return 0;
 	case ARGP_KEY_END:
 		if (o->keeps_values && !o->settings.is_forced)
 			usage_error(state, "--keep-values needs --force");
+		if (!job_options_complete(&o->job, why))
+			usage_error(state, "%s", why);
 		return 0;
 	default: return ARGP_ERR_UNKNOWN;
 	}
@@ -148,6 +149,12 @@ static const struct argp argp = {
 static void tell(void *context, const char *text)
 {
 	print_to(((struct serve *)context)->user, "paxctl: %s\n", text);
+}
+
+static void notify(void *context, const char *text)
+{
+	if (!batch_warnings_silenced())
+		tell(context, text);
 }
 
 /* A crontab may run the same command again and again. So the server listens at a name, where the next one learns its
@@ -204,6 +211,8 @@ static int read_or_create(struct serve *s, struct roster *ret)
 		return rc;
 	if (o->keeps_values)
 		return rc && rc != -ENOENT ? rc : pool_restore(o->folder, ret, &o->settings, s->why);
+	if (rc == -ENOENT && location_check_name(o->folder, s->why))
+		return -EINVAL;
 	if (rc == -ENOENT || (o->settings.is_forced && ret->generation && !pool_error_may_pass(rc)))
 		return pool_create(o->folder, ret, &o->settings, s->why);
 	return rc;
@@ -276,11 +285,11 @@ static int stay_in_pool(struct serve *s)
 					 .config = &s->config,
 					 .keeper = &s->keeper,
 					 .node = node,
-					 .listen = s->options.listen,
+					 .listen = joined_job_interfaces(&s->options.job),
 					 .timeout_ns = NEVER,
 					 .priority = POOL_SERVER,
 					 .needs_name = s->options.starter,
-					 .tell = tell,
+					 .tell = notify,
 					 .context = s };
 	joined_job_begin(&s->joined);
 	while (!rc && !keeper_child_is_ready(&s->keeper))
@@ -306,10 +315,8 @@ static int stay_in_pool(struct serve *s)
 static int run_in_folder(struct serve *s)
 {
 	struct job_names names;
-	int fd, rc = job_names_make(&names, s->options.tmpdir);
+	int fd, rc = job_names_make(&names, s->options.job.tmpdir);
 
-	if (rc == -ENAMETOOLONG)
-		return because(s->why, rc, "--tmpdir is too long for the path of a socket; choose another");
 	if (rc)
 		return because(s->why, rc, "cannot get a random number: %s", strerror(-rc));
 	fd = job_folder_create(names.folder, s->why);
@@ -330,7 +337,6 @@ int serve_main(int argc, char **argv)
 	struct serve *s = &serve;
 	int rc;
 
-	s->options.tmpdir = "/tmp";
 	argv[0] = (char *)"paxctl serve";
 	usage_parse(&argp, argc, argv, 0, &s->options);
 

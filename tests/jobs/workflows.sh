@@ -1,0 +1,89 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+#
+# A pool from Apptainer, Snakemake and cwltool, in jobs of Slurm: each either shares the pool or is refused with the
+# remedy. The lines of docs/jobs.md run as they are printed. Apptainer may be one of conda-forge, first in PATH.
+# shellcheck disable=SC2016,SC2034,SC2317
+set -u
+
+. tests/jobs/expect.sh
+if [ -z "${NODES_HOME:-}" ]; then
+	why=$(tests/jobs/nodes -q) || skip "workflow tools ($why)"
+	needs 'workflow tools' apptainer snakemake cwltool bindfs
+	APPTAINER=$(dirname "$(command -v apptainer)")
+	export APPTAINER
+	exec tests/jobs/nodes -k "${APPTAINER%/bin}" -l -- "$0"
+fi
+. tests/recipes/shown.sh
+page=docs/jobs.md
+
+cd "$NODES_HOME" || exit 1
+install -D -t .local/bin /run/nodes/bin/{paxctl,paxshmd}
+rm /run/nodes/bin/{paxctl,paxshmd}
+mkdir project && cd project || exit 1
+# The image is a directory: to mount a file, the user would need access to /dev/fuse.
+echo 'Bootstrap: scratch' >../definition
+PATH=$APPTAINER:$PATH apptainer --silent build --sandbox image.sif ../definition || exit 1
+mkdir -p image.sif/usr && cp /etc/{passwd,group,ld.so.cache} image.sif/etc
+for directory in bin sbin lib lib64; do ln -s "usr/$directory" "image.sif/$directory"; done
+recipe contained.sh
+recipe options
+cat >Snakefile <<'END'
+rule probe:
+    output: "probed"
+    container: "image.sif"
+    shell: "paxctl lock -n held -- true || echo $? >{output}"
+END
+cat >tool.cwl <<'END'
+cwlVersion: v1.0
+class: CommandLineTool
+baseCommand: [sh, -c, 'paxctl lock -n held -- true; echo $?']
+inputs: []
+outputs: {status: stdout}
+stdout: status
+END
+chown -R nobody "$NODES_HOME"
+# The home is in memory, where a job creates no pool. Through FUSE it passes for a shared file system.
+for n in 1 2 3; do
+	on-node $n bindfs -o attr_timeout=0,entry_timeout=0,negative_timeout=0 "$NODES_HOME" "$NODES_HOME" || exit 1
+done
+
+# The image takes its programs from the host.
+typed() {
+	as-user env PATH="$NODES_HOME/.local/bin:$APPTAINER:/usr/bin" APPTAINER_BIND=/usr:/usr:ro timeout 300 bash -ec "$1"
+}
+in_job() {
+	echo "$1" >script
+	typed 'srun -Q bash script'
+}
+has_one_pool() { [ "$(find "$NODES_HOME" -name 'log.voter' | wc -l)" = 1 ] || fail "pools: $(find "$NODES_HOME" -name log.voter)"; }
+
+typed 'echo 0 >count'
+status 0 typed 'sbatch --wait contained.sh || { cat slurm-*.out; false; }'
+[ "$(cat count)" = 3 ] || fail "count: $(cat count slurm-*.out)"
+
+typed 'PAXSHM_POOL=mine srun -Q paxctl lock held -- sh -c "touch holds; until [ -e go ]; do sleep 0.1; done"' &
+await test -e holds
+
+paxctl=$NODES_HOME/.local/bin/paxctl
+status 1 in_job "PAXSHM_POOL=mine apptainer exec image.sif $paxctl lock -n held -- true"
+for options in --containall --no-home '--cleanenv --home $PWD'; do
+	for pool in mine '$HOME/.paxshm/mine'; do
+		status 69 in_job "apptainer exec $options --bind \$HOME/.local --env PAXSHM_POOL=$pool image.sif \
+			env -u SLURM_JOB_ID $paxctl lock -n held -- true"
+		says 'absolute path on a shared file system, and bind it'
+	done
+done
+
+status 0 in_job "$(sed 's|PAXSHM_POOL=[^ ]*|PAXSHM_POOL=mine|; s|\$PAXSHM_POOL,||' options)"
+[ "$(cat probed status | xargs)" = '69 69' ] || fail "a word is not refused: $(cat probed status out)"
+says "only this container's; set PAXSHM_POOL to an absolute path"
+rm -f probed status
+status 0 in_job "$(cat options)"
+[ "$(cat probed status | xargs)" = '1 1' ] || fail "the tools do not find the lock held: $(cat probed status out)"
+
+touch go
+wait $! || fail 'the holder has failed'
+has_one_pool
+echo "tried: $("$APPTAINER/apptainer" --version), Snakemake $(snakemake --version), $(cwltool --version)"
+exit $bad

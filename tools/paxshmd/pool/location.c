@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/pool/location.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <errno.h>
+#include <linux/magic.h>
+#include <strings.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+
+#include "lib/base/base.h"
+#include "lib/job/batch_job.h"
+#include "lib/job/pool_folder.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/config/config.h"
+
+#define XFS_TYPE 0x58465342u /* statfs(2); old headers lack it and FUSE's, and ZFS is not in the kernel */
+#define FUSE_TYPE 0x65735546u
+#define ZFS_TYPE 0x2fc12fc1u
+
+#define ADVICE_SHARED "set PAXSHM_POOL to an absolute path on a shared file system, and bind it into each container"
+
+/* ---- the name ---- */
+
+/* Some readers of files with variables keep these, and word processors add their own. */
+static bool has_outer_blank_or_quote(const char *name)
+{
+	static const char *const marks[] = { " ", "\"", "'", "\u00a0", "\u2018", "\u2019", "\u201c", "\u201d" };
+
+	for (size_t i = 0; i < ARRAY_LEN(marks); i++) {
+		size_t len = strlen(marks[i]);
+
+		if (strlen(name) >= len &&
+		    (!strncmp(name, marks[i], len) || !strcmp(name + strlen(name) - len, marks[i])))
+			return true;
+	}
+	return false;
+}
+
+static bool find_in_other_case(const char *directory, const char *name, char ret[PATH_MAX])
+{
+	int parent_len = snprintf(ret, PATH_MAX, "%.*s", (int)(name - directory), directory);
+	DIR *parent = opendir(ret);
+	bool is_found = false;
+
+	for (const struct dirent *entry; parent && !is_found && (entry = readdir(parent));) {
+		snprintf(ret + parent_len, PATH_MAX - (size_t)parent_len, "%s", entry->d_name);
+		is_found = !strcasecmp(entry->d_name, name) && strcmp(entry->d_name, name) != 0 && pool_last_used(ret);
+	}
+	if (parent)
+		closedir(parent);
+	return is_found;
+}
+
+int location_check_name(const char *directory, char *why)
+{
+	const char *name = strrchr(directory, '/') + 1;
+	char other[PATH_MAX];
+
+	for (const char *at = directory; *at; at++)
+		if (iscntrl((unsigned char)*at))
+			return because(why, -EINVAL, "the pool's name has %s",
+				       *at == '\r' ? "a carriage return; convert the file that sets it with dos2unix"
+						   : "a tab or another control character; remove it");
+	if (has_outer_blank_or_quote(name))
+		return because(why, -EINVAL, "the pool's name [%s] begins or ends with a blank or a quote; remove that",
+			       name);
+	if (find_in_other_case(directory, name, other))
+		return because(
+			why, -EINVAL,
+			"there is no pool %s, but there is %s; use that spelling, or a name that differs in more "
+			"than case",
+			pool_name(directory), pool_name(other));
+	return 0;
+}
+
+/* ---- the file system ---- */
+
+/* The status of `path`, or of its nearest ancestor that exists. */
+static struct stat stat_nearest(const char *path)
+{
+	char part[PATH_MAX], *slash;
+	struct stat st = { 0 };
+
+	snprintf(part, sizeof(part), "/%s", path);
+	while (stat(part, &st) && (slash = strrchr(part, '/')))
+		*slash = '\0';
+	return st;
+}
+
+/* All FUSE mounts have one type in statfs(2). mountinfo has their subtypes: proc(5). */
+static bool is_fuse_image(dev_t device)
+{
+	FILE *mounts = fopen("/proc/self/mountinfo", "re");
+	char *line = NULL, type[64];
+	unsigned high, low;
+	bool is_image = false;
+
+	for (size_t size; mounts && !is_image && getline(&line, &size, mounts) > 0;)
+		if (sscanf(line, "%*u %*u %u:%u", &high, &low) == 2 && makedev(high, low) == device &&
+		    strstr(line, " - ") && sscanf(strstr(line, " - "), " - %63s", type) == 1)
+			is_image = strstr(type, "overlay") || strstr(type, "squash") || strstr(type, "fuse2fs");
+	free(line);
+	if (mounts)
+		fclose(mounts);
+	return is_image;
+}
+
+static bool is_in_image(const char *directory)
+{
+	uint32_t type = files_system_type(directory);
+
+	return type == OVERLAYFS_SUPER_MAGIC || type == SQUASHFS_MAGIC ||
+	       (type == FUSE_TYPE && is_fuse_image(stat_nearest(directory).st_dev));
+}
+
+static bool is_local(const char *directory)
+{
+	static const uint32_t disks[] = { EXT4_SUPER_MAGIC, XFS_TYPE, BTRFS_SUPER_MAGIC, ZFS_TYPE, F2FS_SUPER_MAGIC };
+	uint32_t type = files_system_type(directory);
+
+	for (size_t i = 0; i < ARRAY_LEN(disks); i++)
+		if (type == disks[i])
+			return true;
+	return files_are_in_memory(directory) || is_in_image(directory);
+}
+
+/* ---- the surroundings ---- */
+
+/* Apptainer keeps the marks of Singularity. The directory outlasts `env -i`. */
+static bool is_in_apptainer(void)
+{
+	return batch_variable("SINGULARITY_CONTAINER") || !access("/.singularity.d", F_OK);
+}
+
+static bool is_own_tmpfs(const char *home)
+{
+	char parent[PATH_MAX];
+	struct stat st;
+
+	snprintf(parent, sizeof(parent), "%s/..", home);
+	return files_are_in_memory(home) && !stat(parent, &st) && st.st_dev != stat_nearest(home).st_dev;
+}
+
+static bool is_same_directory(const char *a, const char *b)
+{
+	struct stat x, y;
+
+	return !stat(a, &x) && !stat(b, &y) && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
+/* Other programs find a bare name in the account's home. Apptainer writes any HOME into the user database, and
+ * Snakemake makes it the working directory, so there nothing tells whether HOME is that home. */
+static int check_home(const char *directory, bool is_in_job, char *why)
+{
+	const char *name = strrchr(directory, '/') + 1;
+	char home[POOL_FOLDER_BYTES], of_account[POOL_FOLDER_BYTES], other[PATH_MAX];
+
+	snprintf(home, sizeof(home), "%.*s/", (int)((size_t)(name - directory) - strlen(POOL_HOME_DIRECTORY)),
+		 directory);
+	if (is_own_tmpfs(home) || is_in_apptainer())
+		return because(why, -EXDEV,
+			       "there is no pool %s in %s, and that home may be only this container's; " ADVICE_SHARED,
+			       name, home);
+	if (!pool_account_home(of_account) || is_same_directory(home, of_account))
+		return 0;
+	snprintf(other, sizeof(other), "%s" POOL_HOME_DIRECTORY "%s", of_account, name);
+	if (!is_in_job && !pool_last_used(other))
+		return 0;
+	return because(why, -EXDEV,
+		       "HOME is %s and not the account's home, so the name %s would mean two pools; set PAXSHM_POOL to "
+		       "an absolute path, such as %s, or create a pool in this HOME with paxctl serve %s",
+		       home, name, other, name);
+}
+
+int location_check_new(const char *directory, bool has_bare_name, bool is_in_job, char *why)
+{
+	is_in_job |= is_in_apptainer();
+	if (is_in_job && is_local(directory))
+		return because(why, -EXDEV,
+			       "%s is on a file system that only this %s has, so each would get a pool of its "
+			       "own; " ADVICE_SHARED ". If all jobs run on this node, create the pool outside a job "
+						     "and a container: paxctl lock key -- true",
+			       directory, is_in_image(directory) || is_in_apptainer() ? "container or node" : "node");
+	return has_bare_name ? check_home(directory, is_in_job, why) : 0;
+}
+
+int location_check_existing(const char *directory, const struct roster *r, bool is_in_job, char *why)
+{
+	char last[ROSTER_HOST_BYTES], here[ROSTER_HOST_BYTES];
+
+	roster_this_host(here);
+	if (!strcmp(roster_node_of(&r->servers[0], last), here) || !is_in_image(directory) ||
+	    !(is_in_job || is_in_apptainer()))
+		return 0;
+	return because(
+		why, -EXDEV,
+		"the pool in %s was last run on %s, and is a part of an image, so each container would run a copy "
+		"of its own; " ADVICE_SHARED,
+		directory, last);
+}
