@@ -21,6 +21,9 @@ static int complete(struct settings *ret, struct job_settings *job)
 		return open_refuse(-EINVAL, "%s", why);
 	int rc = job_names_make(&job->names, job->tmpdir);
 
+	if (rc == -ENAMETOOLONG)
+		return open_refuse(-EINVAL, "PAXSHM_JOB_TMPDIR=%.40s: expected a path of at most 50 bytes",
+				   job->tmpdir);
 	if (rc)
 		return open_refuse(rc, "no random bytes for the cluster's key: %s", sys_strerror(-rc));
 	if (!job->timeout_s)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/job/job_options.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,7 +12,7 @@ static const struct {
 	[JOB_LOCKS] = { "locks", "PAXSHM_JOB_LOCKS", "the number of locks that are in use at once, such as 100000" },
 	[JOB_INTERFACE] = { "interface", "PAXSHM_JOB_INTERFACE", "the name of a network interface, such as ib0" },
 	[JOB_PORTS] = { "ports", "PAXSHM_JOB_PORTS", "a range within 1 to 65535, such as 60000-60100" },
-	[JOB_TMPDIR] = { "tmpdir", "PAXSHM_JOB_TMPDIR", "an absolute path of at most 50 bytes, which all nodes have" },
+	[JOB_TMPDIR] = { "tmpdir", "PAXSHM_JOB_TMPDIR", "an absolute path, which all nodes have" },
 	[JOB_TIMEOUT] = { "timeout", "PAXSHM_JOB_TIMEOUT", "whole seconds, from 1 to 86400" },
 };
 
@@ -55,20 +54,13 @@ static bool take_interface(const char *name, char ret[IF_NAMESIZE])
 	return *name && !strpbrk(name, " \t\r\n") && snprintf(ret, IF_NAMESIZE, "%s", name) < IF_NAMESIZE;
 }
 
-static bool take_tmpdir(const char *path, const char **ret)
-{
-	*ret = path;
-	return *path == '/' && !strpbrk(path, "\r\n") &&
-	       job_names_make(&(struct job_names){ 0 }, path) != -ENAMETOOLONG;
-}
-
 static bool take(struct job_settings *s, enum job_option option, const char *value)
 {
 	switch (option) {
 	case JOB_LOCKS: return job_parse_number(value, UINT32_MAX, &s->locks);
 	case JOB_INTERFACE: return take_interface(value, s->interface);
 	case JOB_PORTS: return job_parse_ports(value, &s->first_port, &s->last_port);
-	case JOB_TMPDIR: return take_tmpdir(value, &s->tmpdir);
+	case JOB_TMPDIR: s->tmpdir = value; return *value == '/' && !strpbrk(value, "\r\n");
 	default: return job_parse_number(value, TIMEOUT_MAX_S, &s->timeout_s);
 	}
 }

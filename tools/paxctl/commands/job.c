@@ -209,9 +209,12 @@ static bool would_split_locks(const char *program)
 /* They are new for each start, so a requeued job never meets an agent of its earlier run. */
 static bool choose_names(struct job_options *o)
 {
-	int rc = job_names_make(&o->plan.settings.names, o->plan.settings.tmpdir);
+	const char *tmpdir = o->plan.settings.tmpdir;
+	int rc = job_names_make(&o->plan.settings.names, tmpdir);
 
-	if (rc)
+	if (rc == -ENAMETOOLONG)
+		print_error("paxctl: %s is too long for the path of a socket; choose a shorter --tmpdir\n", tmpdir);
+	else if (rc)
 		print_error("paxctl: cannot get random bytes for the key: %s\n", strerror(-rc));
 	return rc == 0;
 }

@@ -181,7 +181,7 @@ int location_check_new(const char *directory, bool has_bare_name, bool is_in_job
 		return because(why, -EXDEV,
 			       "%s is on a file system that only this %s has, so each would get a pool of its "
 			       "own; " ADVICE_SHARED ". If all jobs run on this node, create the pool outside a job "
-						     "and a container: paxctl lock key -- true",
+			       "and a container: paxctl lock key -- true",
 			       directory, is_in_image(directory) || is_in_apptainer() ? "container or node" : "node");
 	return has_bare_name ? check_home(directory, is_in_job, why) : 0;
 }

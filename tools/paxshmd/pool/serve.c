@@ -317,6 +317,8 @@ static int run_in_folder(struct serve *s)
 	struct job_names names;
 	int fd, rc = job_names_make(&names, s->options.job.tmpdir);
 
+	if (rc == -ENAMETOOLONG)
+		return because(s->why, rc, "--tmpdir is too long for the path of a socket; choose another");
 	if (rc)
 		return because(s->why, rc, "cannot get a random number: %s", strerror(-rc));
 	fd = job_folder_create(names.folder, s->why);
