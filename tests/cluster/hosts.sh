@@ -32,6 +32,7 @@ add_host() {
 	for file in passwd group nsswitch.conf ld.so.cache ssl; do
 		cp -rL "/etc/$file" "$work/$1/etc" 2>/dev/null
 	done
+	sed -i "s|^\(root:.*:\)[^:]*:|\1$HOME:|" "$work/$1/etc/passwd" # pools compare HOME with the account's home
 	# shellcheck disable=SC2016
 	unshare -mnu sh -c '
 		hostname "$1" && mount --bind "$work/$1/etc" /etc && mount -t tmpfs run /run && mount -t tmpfs -o size=1m lib /var/lib || exit 1

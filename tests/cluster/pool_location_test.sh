@@ -9,7 +9,6 @@
 lock='paxctl lock k -- true'
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12
-for host in n1 n2; do echo "root:x:0:0::$HOME:/bin/sh" >"$work/$host/etc/passwd"; done
 
 # With the variables in $shared, every file system calls itself NFS.
 cat >"$work/nfs.c" <<'END'
