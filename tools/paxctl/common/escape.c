@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -79,7 +80,7 @@ char *escape_key_within(const void *key, size_t len, int columns, char out[ESCAP
 /* Bytes of the character of UTF-8 at `at`, no control character; 0: there is none. */
 static size_t utf8(const char *at, size_t len)
 {
-	if ((unsigned char)*at < ' ')
+	if ((uint8_t)*at < ' ' || *at == 0x7f || (len > 1 && (uint8_t)*at == 0xc2 && (uint8_t)at[1] < 0xa0))
 		return 0;
 	for (size_t n = 1; n <= len && n <= 4; n++) {
 		json_t *character = json_stringn(at, n);

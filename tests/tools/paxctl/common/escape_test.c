@@ -91,6 +91,14 @@ Test(escape, json_has_the_exact_bytes_whatever_they_are)
 	json_decref(odd);
 }
 
+Test(escape, json_escapes_all_control_characters_of_a_key_that_is_not_utf8)
+{
+	json_t *text = json_text("\xff\x1f\x7f\xc2\x80\xc2\x9f\xc2\xa0", 9);
+
+	cr_expect_str_eq(json_string_value(text), "\\xff\\x1f\\x7f\\xc2\\x80\\xc2\\x9f\xc2\xa0");
+	json_decref(text);
+}
+
 /* One in ISO 8859-1, which few machines have ready. */
 static bool set_latin_locale(void)
 {
