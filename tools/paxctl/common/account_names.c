@@ -9,6 +9,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/clock.h"
+#include "lib/base/print.h"
 #include "tools/common/name_service.h"
 
 #define USER_PREFIX "user-"
@@ -116,4 +117,14 @@ const char *space_by_number(const char *space, char out[PAXSHM_NAME_BYTES])
 		return space;
 	snprintf(out, PAXSHM_NAME_BYTES, USER_PREFIX "%u", uid);
 	return out;
+}
+
+void space_warn_if_name(const char *space)
+{
+	const char *name = after_user_prefix(space);
+	bool is_unknown = *name && has_only_digits(name) && !*user_name((uint32_t)strtoul(name, NULL, 10));
+	uint32_t uid = is_unknown && spent_ns < LIMIT_NS ? name_service_uid(name) : NAME_SERVICE_NO_ID;
+
+	if (uid != NAME_SERVICE_NO_ID)
+		print_error("paxctl: warning: %s means a uid; the user %s has user-%u\n", space, name, uid);
 }

@@ -28,4 +28,7 @@ const char *space_with_user(const char *space, char out[SPACE_TEXT]);
 /* "user-UID" in `out` for the "user-NAME" of a known user; else `space` itself. This has no time limit. */
 const char *space_by_number(const char *space, char out[PAXSHM_NAME_BYTES]);
 
+/* "user-DIGITS" means a uid. Prints a warning if no account has that uid, but one has that name. */
+void space_warn_if_name(const char *space);
+
 #endif

@@ -11,6 +11,7 @@
 #include "lib/job/job_names.h"
 #include "lib/job/pool_folder.h"
 #include "tools/common/usage.h"
+#include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/paxctl.h"
 
 enum { OPTION_SOCKET = 256, OPTION_CLUSTER, OPTION_SPACE, OPTION_JSON };
@@ -55,6 +56,7 @@ static error_t common_option(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_END:
 		if (common->all_spaces && common->space)
 			usage_error(state, "give either --space or --all-spaces");
+		space_warn_if_name(common->space);
 		return 0;
 	case OPTION_JSON:
 		if (!JANSSON_VERSION_HEX) {

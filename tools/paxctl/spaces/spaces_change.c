@@ -59,6 +59,7 @@ static void suggest_space_of_user(const char *word)
 	if ((size_t)snprintf(space, sizeof(space), "user-%s", word) < sizeof(space) &&
 	    (is_uid || space_by_number(space, by_number) != space))
 		print_error("paxctl: for the space of the user %s, write %s\n", word, space);
+	space_warn_if_name(is_uid ? space : word);
 }
 
 static void print_removal(const struct space_order_entry *entry)
