@@ -107,7 +107,7 @@ const char *paxshm_strerror(int rc)
 		return "the paxshmd of another host is too old for this call (paxctl status and the log of paxshmd "
 		       "say which host: install a newer one there)";
 	case EPIPE: return "the other process ended before it replied";
-	case EAGAIN: return "temporarily busy, or the mailbox is full: try again";
+	case EAGAIN: return "temporarily busy, the mailbox is full, or no process can start (ulimit -u): try again";
 	case EPROTO: return "library and agent have different versions (install the same version of both)";
 	case ENOSPC:
 		return "no room: the lock table of the cluster, this host's share of it or its sessions are exhausted "

@@ -14,8 +14,9 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/job/job_options.h"
+#include "lib/job/advice.h"
 #include "lib/job/batch_job.h"
+#include "lib/job/job_options.h"
 #include "lib/process/find_program.h"
 #include "lib/process/spawn.h"
 #include "lib/session/open.h"
@@ -75,7 +76,7 @@ int agent_child_start(struct agent_child *ret, const char *program, struct agent
 	output->input.len = 0;
 	output->log = descriptor_above_stdio(memfd_create("paxshmd-log", MFD_CLOEXEC));
 	if (output->log < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
-		return open_refuse(-errno, "no descriptor for the agent: %s", sys_strerror(errno));
+		return open_refuse(-errno, "no descriptor for the agent: %s", advice_strerror(errno));
 	for (unsigned i = 0; i < 2; i++)
 		ends[i] = descriptor_above_stdio(ends[i]);
 	program = find_own_program("paxshmd", program, installed);
@@ -84,6 +85,8 @@ int agent_child_start(struct agent_child *ret, const char *program, struct agent
 	close(ends[1]);
 	if (pid < 0) {
 		close(ends[0]);
+		if (pid == -EAGAIN || pid == -ENOMEM || pid == -EMFILE)
+			return open_refuse(pid, "cannot start %s: %s", program, advice_strerror(-pid));
 		return open_refuse(
 			pid,
 			"cannot start %s: %s; install paxshm where all nodes find it, or set PAXSHM_PAXSHMD to "
@@ -123,11 +126,12 @@ int agent_child_send(const struct agent_child *child, const char *text, size_t l
 }
 
 /* An agent's advice names the options of `paxctl job`. A program has variables instead: "--ports" becomes
- * "PAXSHM_JOB_PORTS". */
+ * "PAXSHM_JOB_PORTS", except in a clause that names paxctl. */
 static void put_advice(struct writer *w, const char *text)
 {
-	for (bool in_option = false; *text; text++) {
-		if (strncmp(text, "--", 2) == 0 && job_option_is_named(text + 2)) {
+	for (bool in_option = false, of_paxctl = false; *text; text++) {
+		of_paxctl = strncmp(text, "paxctl ", strlen("paxctl ")) == 0 || (of_paxctl && *text != ';');
+		if (!of_paxctl && strncmp(text, "--", 2) == 0 && job_option_is_named(text + 2)) {
 			put_bytes(w, "PAXSHM_JOB_", strlen("PAXSHM_JOB_"));
 			text += 2;
 			in_option = true;
@@ -157,7 +161,7 @@ static int refuse_ended(const struct agent_output *output)
 		len--;
 	if (len <= 0)
 		return open_refuse(-EHOSTDOWN,
-				   "paxshmd --job ended without a message: was it killed for lack of memory?");
+				   "paxshmd --job ended without a message: did it lack memory (ulimit -d, ulimit -v)?");
 	tail[len] = '\0';
 	const char *newline = strrchr(tail, '\n');
 

@@ -11,6 +11,7 @@
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/group/settings.h"
+#include "lib/job/advice.h"
 #include "lib/job/batch_job.h"
 #include "lib/job/job_names.h"
 #include "lib/job/job_sharing.h"
@@ -152,7 +153,7 @@ static int connect_shared(const struct search *s, struct pool *ret)
 	socklen_t len = job_sharing_address(s->name, &address);
 
 	if (fd < 0)
-		return open_refuse(-errno, "no descriptor for the agent: %s", sys_strerror(errno));
+		return open_refuse(-errno, "no descriptor for the agent: %s", advice_strerror(errno));
 	if (connect(fd, (struct sockaddr *)&address, len))
 		rc = -ECONNREFUSED;
 	else if (!job_sharing_is_own(fd))

@@ -8,6 +8,7 @@
 #ifndef PAXSHM_LIB_JOB_ADVICE_H
 #define PAXSHM_LIB_JOB_ADVICE_H
 
+#include <errno.h>
 #include <stdbool.h>
 #include <string.h>
 
@@ -15,11 +16,12 @@
 
 #define ADVICE_LOCKS_OF_JOB "give paxctl job a higher --locks (with paxshm_mpi_open(): PAXSHM_JOB_LOCKS)"
 #define ADVICE_LOCKS_OF_POOL \
-	"re-create the pool with paxctl serve --force and a higher --locks (warning: its jobs lose their locks, " \
+	"re-create the pool with paxctl serve NAME --force and a higher --locks (warning: its jobs lose their locks, " \
 	"and the fencing tokens restart)"
 
-#define ADVICE_FORCE "paxctl serve --force replaces the pool, without its values and with new fencing tokens"
+#define ADVICE_FORCE "paxctl serve %s --force replaces the pool, without its values and with new fencing tokens"
 #define ADVICE_RESTORE "paxctl serve %s --force --keep-values restores the pool"
+#define ADVICE_TMPDIR "choose another local directory with PAXSHM_JOB_TMPDIR or the paxctl option --tmpdir"
 #define ADVICE_UNLIKE_VOTERS \
 	("its file lists other voters than the current ones: copy another host's file there, and reload paxshmd; or, " \
 	 "to change the voters, copy its file to all hosts")
@@ -41,8 +43,15 @@ static inline bool advice_is_for_space(const char *space)
 	return space[0] && strcmp(space, "default") != 0;
 }
 
-#define ADVICE_LESS_MEMORY \
-	"lower locks, claims or sessions (in a job: --locks; the locks of a space that exists: paxctl spaces resize)"
+static inline const char *advice_for_less_memory(const char *cluster)
+{
+	switch (cluster_kind(cluster)) {
+	case CLUSTER_OF_JOB: return "lower --locks";
+	case CLUSTER_OF_POOL: return "replace the pool with paxctl serve NAME --force and a lower --locks";
+	default: return "lower locks, claims or sessions (the locks of a space that exists: paxctl spaces resize)";
+	}
+}
+
 #define ADVICE_NEXT_START "(it applies when the space next starts on this host)"
 #define ADVICE_CLAIMS_OF_SPACE "raise claims in the entry of the space in paxshmd.conf(5) " ADVICE_NEXT_START
 #define ADVICE_SESSIONS_OF_SPACE "raise sessions in the entry of the space in paxshmd.conf(5) " ADVICE_NEXT_START
@@ -60,16 +69,19 @@ static inline const char *advice_of_site(const char *cluster, const char *text)
 	return cluster_kind(cluster) == CLUSTER_OF_SITE ? text : "";
 }
 
-/* The bytes of a link's reason, "FACT: ADVICE", that are to be shown. net/ advises as if every host had a service and a
- * configuration. */
-static inline int advice_reason_length(const char *cluster, const char *reason)
+/* strerror(3), and the remedy if the error means a limit. Not for calls whose EAGAIN only means that they would block. */
+static inline const char *advice_strerror(int error)
 {
-	const char *last = strrchr(reason, ':');
-
-	if (cluster_kind(cluster) != CLUSTER_OF_SITE && last &&
-	    (strstr(last, "configuration") || strstr(last, "paxshmd running")))
-		return (int)(last - reason);
-	return (int)strlen(reason);
+	switch (error) {
+	case EAGAIN: return "Resource temporarily unavailable; raise the limit of processes (ulimit -u, pids.max)";
+	case ENOMEM: return "Cannot allocate memory; raise its limits (ulimit -v, ulimit -d), or ask for more memory";
+	case EMFILE: return "Too many open files; raise that limit (ulimit -n)";
+	case EFBIG: return "File too large; raise that limit (ulimit -f)";
+	case ENOSPC: return "No space left on device; free a few files and megabytes there";
+	case EDQUOT: return "Disk quota exceeded; free a few files and megabytes there";
+	case EROFS: return "Read-only file system; mount it writable, or choose another directory";
+	default: return strerror(error);
+	}
 }
 
 /* A constant text that says where the agent's log is. */

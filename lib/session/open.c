@@ -5,6 +5,7 @@
  */
 #define _GNU_SOURCE
 #include "lib/convention/enclosing.h"
+#include "lib/job/advice.h"
 #include "lib/session/open.h"
 
 #include <errno.h>
@@ -127,7 +128,7 @@ static int refuse_memory(int rc, const char *what)
 {
 	if (rc == -EAGAIN)
 		return open_refuse(-ENOMEM, "%s: more memory would be locked than is allowed (ulimit -l)", what);
-	return open_refuse(rc, "%s: %s", what, sys_strerror(-rc));
+	return open_refuse(rc, "%s: %s", what, advice_strerror(-rc));
 }
 
 /* Maps one segment and closes its descriptor. */

@@ -8,25 +8,25 @@
 #include <stdio.h>
 
 #include "lib/base/base.h"
+#include "net/site_advice.h"
 
 const char LINK_SETTINGS_DIFFER[] =
-	"the peer has a different list of voters, capacity or lease setting: give both hosts the same configuration";
+	"the peer has a different list of voters, capacity or lease setting" SITE_ADVICE_SAME;
 
-const char LINK_ID_IN_USE[] = "the peer is linked to another machine that has this host's id: give each machine its "
-			      "own entry in the configuration";
+const char LINK_ID_IN_USE[] = "the peer is linked to another machine that has this host's id" SITE_ADVICE_ENTRY;
 
 /* What explains most comes first: in another cluster nothing else can fit either. */
 const char *link_misfit(const struct wire_hello *ours, const struct wire_hello *theirs, const struct link_peer *peer,
 			uint16_t dialled)
 {
 	if (theirs->cluster_id != ours->cluster_id)
-		return "the peer belongs to another cluster: compare cluster and default_space in both configurations";
+		return "the peer belongs to another cluster" SITE_ADVICE_CLUSTER;
 	if (theirs->voters_id != ours->voters_id)
 		return LINK_SETTINGS_DIFFER;
 	if (!peer)
-		return "the peer's host id is not in this host's configuration: give both hosts the same configuration";
+		return "the peer's host id is not in this host's configuration" SITE_ADVICE_SAME;
 	if (dialled && theirs->from != dialled)
-		return "another host answers at this address: compare the addresses in the configuration";
+		return "another host answers at this address" SITE_ADVICE_ADDRESSES;
 	if (theirs->history && ours->history && theirs->history != ours->history)
 		return "the peer belongs to another instance of this cluster, which was bootstrapped twice: stop the "
 		       "hosts of the wrong instance, empty their state directories, and start them without --bootstrap";
@@ -34,7 +34,7 @@ const char *link_misfit(const struct wire_hello *ours, const struct wire_hello *
 		return theirs->nonce == WIRE_NONCE_ID_IN_USE ? LINK_ID_IN_USE
 							     : "the peer refused this host: see the peer's log";
 	if (theirs->to != ours->from)
-		return "the peer expected another host at this address: compare the addresses in the configuration";
+		return "the peer expected another host at this address" SITE_ADVICE_ADDRESSES;
 	return NULL;
 }
 
@@ -112,6 +112,6 @@ const char *link_settings_differ(const struct cluster_settings *ours, const stru
 			    (unsigned long long)numbers[i].theirs, (unsigned long long)numbers[i].ours);
 	if (!t.len)
 		return LINK_SETTINGS_DIFFER;
-	add(&t, ": give both hosts the same configuration");
+	add(&t, SITE_ADVICE_SAME);
 	return ret;
 }

@@ -3,6 +3,7 @@
  * hello_exchange: the first frames of a connection: who is it, and does it fit? See link.c for their order.
  */
 #include "net/link/internal.h"
+#include "net/site_advice.h"
 
 #define EXPLAIN_MS 500    /* an agent that can say what differs does so at once */
 #define DIAL_TAKES_MS 100 /* to a host that can be reached, as a rule */
@@ -241,9 +242,7 @@ void link_refuse_duplicate(struct links *ls, struct connection *c, const struct 
 	hello.nonce = WIRE_NONCE_ID_IN_USE;
 	say_now(ls, c, frame, wire_put_hello(frame, sizeof(frame), &hello));
 	c->host = c->hello.from;
-	end(ls, c, now_ns,
-	    "%s: two machines have host id %u, and the one at %s keeps its link: give each machine its own entry in "
-	    "the configuration",
+	end(ls, c, now_ns, "%s: two machines have host id %u, and the one at %s keeps its link" SITE_ADVICE_ENTRY,
 	    c->address, c->host, link->address);
 }
 

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "net/link/internal.h"
+#include "net/site_advice.h"
 
 static struct connection *find_up(const struct links *ls, uint16_t host)
 {
@@ -115,7 +116,7 @@ static void on_received(struct links *ls, struct connection *c, const struct loo
 static void on_connected(struct links *ls, struct connection *c, int result, uint64_t now_ns)
 {
 	if (result == -ECONNREFUSED) {
-		end(ls, c, now_ns, "nothing listens at %s: is paxshmd running there?", c->address);
+		end(ls, c, now_ns, "nothing listens at %s" SITE_ADVICE_SERVICE, c->address);
 		return;
 	}
 	if (result < 0) {

@@ -9,6 +9,7 @@
 #include <stdarg.h>
 
 #include "lib/base/base.h"
+#include "net/site_advice.h"
 #include "net/tls/internal.h"
 
 const unsigned char tls_required_alert[TLS_ALERT_BYTES] = ALERT(TLS_REQUIRED);
@@ -56,15 +57,10 @@ static int refused_by_other(struct tls_connection *s, int alert)
 {
 	switch (alert) {
 	case WRONG_KEY:
-		return refuse(s, 0,
-			      "this host's key %08x is not in the peer's key file: give both hosts the same key file",
+		return refuse(s, 0, "this host's key %08x is not in the peer's key file" SITE_ADVICE_KEY,
 			      s->tls_context->key_numbers[0]);
-	case WRONG_CLUSTER:
-		return refuse(s, 0,
-			      "the peer belongs to another cluster: compare cluster and default_space in both "
-			      "configurations");
-	case WRONG_HOST:
-		return refuse(s, 0, "another host answers at this address: compare the addresses in the configuration");
+	case WRONG_CLUSTER: return refuse(s, 0, "the peer belongs to another cluster" SITE_ADVICE_CLUSTER);
+	case WRONG_HOST: return refuse(s, 0, "another host answers at this address" SITE_ADVICE_ADDRESSES);
 	case SSL_AD_HANDSHAKE_FAILURE: return no_common_algorithm(s);
 	case WRONG_HASH:
 		no_common_algorithm(s);
@@ -185,15 +181,11 @@ static int look_key_up(SSL *ssl, const unsigned char *identity, size_t len, SSL_
 	if (tls_identity_get(identity, len, i) < 0)
 		refuse(s, 0, "the peer uses TLS, but is not a paxshm agent");
 	else if (i->cluster_id != context->cluster_id)
-		refuse(s, WRONG_CLUSTER,
-		       "the peer belongs to another cluster: compare cluster and default_space in both configurations");
+		refuse(s, WRONG_CLUSTER, "the peer belongs to another cluster" SITE_ADVICE_CLUSTER);
 	else if (i->dialled != context->self)
-		refuse(s, WRONG_HOST,
-		       "the peer expected another host at this address: compare the addresses in the configuration");
+		refuse(s, WRONG_HOST, "the peer expected another host at this address" SITE_ADVICE_ADDRESSES);
 	else if (!(key = find_key(context, i->key)))
-		refuse(s, WRONG_KEY,
-		       "host %u has the key %08x, which is not in this host's key file: give both hosts the same key "
-		       "file",
+		refuse(s, WRONG_KEY, "host %u has the key %08x, which is not in this host's key file" SITE_ADVICE_KEY,
 		       i->dials, i->key);
 	else if (!hash_fits(s))
 		refuse(s, WRONG_HASH, "host %u must reconnect with a key for another hash function", i->dials);

@@ -141,7 +141,7 @@ a_faulty_journal_is_never_a_new_start() {
 		refuses 69 "$1" n2 env PAXSHM_POOL=damaged setsid -w paxctl lock k -- true
 		cp "$work/journal" "$file"
 	}
-	printf 'wrong' | dd of="$file" bs=1 seek=200 conv=notrunc status=none && refused 'is damaged; paxctl serve --force'
+	printf 'wrong' | dd of="$file" bs=1 seek=200 conv=notrunc status=none && refused 'is damaged; paxctl serve damaged --force'
 	truncate -s "$before_counts" "$file" && refused 'it was truncated'
 	printf '\2' | dd of="$file" bs=1 seek=16 conv=notrunc status=none && refused 'install paxshm [0-9.]* here, too'
 	rm "$file" && refused 'cannot read .*journal.*: No such file'

@@ -74,7 +74,7 @@ static bool is_for_a_site(const char *words)
 Test(strerror, advice_is_for_the_cluster_that_the_process_met_last)
 {
 	static const char *const clusters[][2] = { { "job-12-0123456789abcdef", "paxctl job a higher --locks" },
-						   { "serve-pool-0a1b2c3d", "paxctl serve --force" } };
+						   { "serve-pool-0a1b2c3d", "paxctl serve NAME --force" } };
 
 	setenv("SLURM_JOB_ID", "12", 1);
 	for (size_t i = 0; i < 2; i++) {

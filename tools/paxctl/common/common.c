@@ -257,6 +257,6 @@ const char *error_text(int rc)
 
 int fail(const char *what, int rc)
 {
-	print_error("paxctl: %s: %s\n", what, error_text(rc));
+	print_error("paxctl: %s: %s\n", what, rc == -EAGAIN || rc == -EMFILE ? advice_strerror(-rc) : error_text(rc));
 	return exit_status(rc);
 }

@@ -10,6 +10,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/job/advice.h"
 #include "tools/paxctl/job/process.h"
 
 #define SPARE_DESCRIPTORS 16u
@@ -85,8 +86,7 @@ bool channel_open(struct channel *c, const struct launcher *l)
 	for (unsigned i = 0; rc == 0 && i < count; i++)
 		rc = add_launch(c, l);
 	if (rc < 0)
-		print_error("paxctl: cannot start %s: %s; check the limits of this job (ulimit -a)\n", l->name,
-			    strerror(-rc));
+		print_error("paxctl: cannot start %s: %s\n", l->name, advice_strerror(-rc));
 	return rc == 0;
 }
 

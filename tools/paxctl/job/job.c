@@ -6,6 +6,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/job/advice.h"
 #include "lib/process/fork.h"
 #include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/job/process.h"
@@ -79,7 +80,8 @@ static void run_command(struct job *job, const struct job_plan *plan)
 	environment_export(socket, s->names.cluster, s->join[0] ? s->join : NULL, by_ssh);
 	pid_t pid = process_start_command(plan->argv);
 	if (pid < 0) {
-		job->status = W_EXITCODE(exec_refuse("paxctl", plan->argv[0], pid), 0);
+		print_error("paxctl: %s: %s\n", plan->argv[0], advice_strerror(-pid));
+		job->status = W_EXITCODE(pid == -ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN, 0);
 		return;
 	}
 	for (job->command = pid; job->command;)

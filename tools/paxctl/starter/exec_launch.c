@@ -14,6 +14,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/job/advice.h"
 #include "lib/process/fork.h"
 #include "tools/paxctl/common/signals.h"
 
@@ -87,7 +88,7 @@ int exec_launch(struct worker *w)
 		become_run(&w->request, log);
 	int rc = run > 0 ? await_proxy(w, run, log)
 			 : starter_reply_fail(&w->reply, run, "cannot start a process on %s: %s", w->host,
-					      strerror(-run));
+					      advice_strerror(-run));
 
 	if (log >= 0)
 		close(log);

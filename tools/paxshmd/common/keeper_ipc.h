@@ -32,6 +32,7 @@
 /* Exit statuses of an agent. */
 #define AGENT_EXIT_FATAL 3 /* this host cannot be part of the cluster: do not start again */
 #define AGENT_EXIT_STATE 4 /* the agent state does not fit: start with new state */
+#define AGENT_EXIT_ERROR(rc) ((rc) == -ENOMEM ? 5 : 1)
 
 enum ipc_kind {
 	IPC_CONFIG = 1, /* fd: struct config in a memfd */

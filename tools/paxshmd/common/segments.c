@@ -22,17 +22,18 @@ static unsigned long long in_mb(uint64_t bytes)
 	return (bytes + MB - 1) / MB;
 }
 
-static int check_address_space(uint64_t bytes, char *why)
+static int check_address_space(const char *cluster, uint64_t bytes, char *why)
 {
 	struct rlimit most;
 
 	if (getrlimit(RLIMIT_AS, &most) || most.rlim_cur == RLIM_INFINITY || bytes + REST_ADDRESSES <= most.rlim_cur)
 		return 0;
-	return because(
-		why, -ENOMEM,
-		"not enough address space for %llu MB of shared memory: the limit is %llu MB, the agent needs %llu MB: "
-		"raise that limit (ulimit -v; LimitAS= of the service), or " ADVICE_LESS_MEMORY,
-		in_mb(bytes), (unsigned long long)most.rlim_cur / MB, in_mb(bytes + REST_ADDRESSES));
+	return because(why, -ENOMEM,
+		       "not enough address space for %llu MB of shared memory: the limit is %llu MB, the agent needs "
+		       "over %llu MB: "
+		       "raise that limit (ulimit -v; LimitAS= of the service), or %s",
+		       in_mb(bytes), (unsigned long long)most.rlim_cur / MB, in_mb(bytes + REST_ADDRESSES),
+		       advice_for_less_memory(cluster));
 }
 
 /* To the kernel a segment is a file. process_reset() has raised this limit as far as allowed. */
@@ -48,22 +49,23 @@ static int check_file_size(const char *name, uint64_t size, const char *settings
 		       name, in_mb(size), (unsigned long long)most.rlim_cur / MB, settings);
 }
 
-int segments_fits(const struct cgroup_memory *m, uint64_t bytes, char *why)
+int segments_fits(const char *cluster, const struct cgroup_memory *m, uint64_t bytes, char *why)
 {
 	if (bytes > m->left)
 		return because(why, -ENOMEM,
 			       "shared memory needs %llu MB, but only %llu MB are left of the %llu MB that %s allows: "
 			       "raise that limit (MemoryMax= of the service, the memory that a batch job or container "
-			       "asks for), or " ADVICE_LESS_MEMORY,
+			       "asks for), or %s",
 			       in_mb(bytes), (unsigned long long)m->left / MB, (unsigned long long)m->limit / MB,
-			       m->file);
+			       m->file, advice_for_less_memory(cluster));
 	if (m->left - bytes < REST_BYTES)
 		log_line(LOG_WARNING,
 			 "event=memory.short mb=%llu left_mb=%llu limit=%s text=\"little memory is left beside the "
 			 "shared memory. When it is used up, the kernel kills the agent or programs: raise that limit "
 			 "(MemoryMax= of the service, the memory that a batch job or container asks for), "
-			 "or " ADVICE_LESS_MEMORY "\"",
-			 in_mb(bytes), (unsigned long long)(m->left - bytes) / MB, log_quote(m->file));
+			 "or %s\"",
+			 in_mb(bytes), (unsigned long long)(m->left - bytes) / MB, log_quote(m->file),
+			 advice_for_less_memory(cluster));
 	return 0;
 }
 
@@ -113,9 +115,9 @@ static int measure_and_check(const struct config *c, struct wanted all[AGENT_SEG
 		return rc;
 	measure(c, all);
 	cgroup_memory("/proc/self", &group);
-	rc = check_address_space(sum(all), why);
+	rc = check_address_space(c->cluster, sum(all), why);
 	if (!rc)
-		rc = segments_fits(&group, memory_needed(c, all), why);
+		rc = segments_fits(c->cluster, &group, memory_needed(c, all), why);
 	for (unsigned i = 0; i < AGENT_SEGMENTS && !rc; i++)
 		rc = check_file_size(all[order[i]].name, all[order[i]].size, all[order[i]].settings, why);
 	return rc;
@@ -129,8 +131,8 @@ int segments_check(const struct config *c, char *why)
 
 	if (rc || sum(all) <= machine)
 		return rc;
-	return because(why, -ENOMEM, "shared memory needs up to %llu MB, but this machine has %llu MB: lower locks",
-		       in_mb(sum(all)), (unsigned long long)machine / MB);
+	return because(why, -ENOMEM, "shared memory needs up to %llu MB, but this machine has %llu MB: %s",
+		       in_mb(sum(all)), (unsigned long long)machine / MB, advice_for_less_memory(c->cluster));
 }
 
 static int make_segment(int *ret, const struct config *c, const struct wanted *w, char *why)
@@ -168,7 +170,7 @@ int segments_create_config(const struct config *c, int *ret, char *why)
 		return rc;
 	rc = segment_create(&s, "configuration", size);
 	if (rc)
-		return because(why, rc, "no memory for the configuration: %s", strerror(-rc));
+		return because(why, rc, "no memory for the configuration: %s", advice_strerror(-rc));
 	for (uint64_t at = 0; segment_touch(&s, &at);) /* instead of a fault for each page */
 		;
 	config_write(c, s.at);

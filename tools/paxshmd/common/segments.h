@@ -24,6 +24,6 @@ int segments_create(const struct config *c, int ret[AGENT_SEGMENTS], char *why);
 int segments_create_config(const struct config *c, int *ret, char *why);
 
 /* Whether `bytes` fit into what the control groups leave: 0; or -ENOMEM, explained in why. */
-int segments_fits(const struct cgroup_memory *m, uint64_t bytes, char *why);
+int segments_fits(const char *cluster, const struct cgroup_memory *m, uint64_t bytes, char *why);
 
 #endif

@@ -3,9 +3,11 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <sys/socket.h>
 
 #include "lib/job/advice.h"
+#include "lib/job/pool_folder.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
@@ -46,15 +48,18 @@ static int restore(struct journal_writer *w, struct agent *a, char *why)
 {
 	const struct journal_grant *g = &w->grant;
 	struct journal_reader reader;
-	char path[PATH_MAX];
+	char path[PATH_MAX], data[sizeof(g->directory)];
+	const char *pool = pool_name(dirname(memcpy(data, g->directory, sizeof(data))));
 	void *bytes;
 	size_t len;
 	int rc = journal_file_read(g->directory, g->journal, &bytes, &len);
 
 	journal_file_path(g->directory, g->journal, path);
+	if (rc == -ENOENT)
+		return because(why, rc, "cannot read the pool's journal %s: %s; " ADVICE_FORCE, path, strerror(-rc),
+			       pool);
 	if (rc)
-		return because(why, rc, "cannot read the pool's journal %s: %s%s", path, strerror(-rc),
-			       rc == -ENOENT ? "; " ADVICE_FORCE : "");
+		return because(why, rc, "cannot read the pool's journal %s: %s", path, advice_strerror(-rc));
 	rc = journal_reader_begin(&reader, g->journal, bytes, len);
 	if (!rc)
 		rc = agent_journal_read(a, &reader);
@@ -64,12 +69,12 @@ static int restore(struct journal_writer *w, struct agent *a, char *why)
 		return because(why, rc, "the pool's journal %s needs a later release; install paxshm %s here, too",
 			       path, reader.release);
 	if (rc)
-		return because(why, rc, "the pool's journal %s is damaged; " ADVICE_FORCE, path);
+		return because(why, rc, "the pool's journal %s is damaged; " ADVICE_FORCE, path, pool);
 	if (w->slot < g->slot)
 		return because(why, -EBADMSG,
 			       "the pool's journal %s ends at slot %" PRIu64 " but had slot %" PRIu64
 			       ": it was truncated or restored from a backup; " ADVICE_FORCE,
-			       path, w->slot, g->slot);
+			       path, w->slot, g->slot, pool);
 	log_line(LOG_NOTICE, "event=journal.restored slot=%" PRIu64 " bytes=%zu", w->slot, len);
 	return 0;
 }
@@ -80,9 +85,10 @@ bool journal_writer_begin(struct journal_writer *w, struct agent *a)
 
 	w->fd = -1;
 	w->batch.w = writer_on(malloc(agent_journal_room(a)), agent_journal_room(a));
-	if (!w->batch.w.bytes || !receive_grant(w))
+	if (!receive_grant(w))
 		return false;
-	report.error = restore(w, a, report.why);
+	report.error = w->batch.w.bytes ? restore(w, a, report.why)
+					: because(report.why, -ENOMEM, "%s", advice_strerror(ENOMEM));
 	if (report.error)
 		return report_failure(w, &report);
 	journal_file_reserve_space(w->grant.directory);
@@ -152,8 +158,7 @@ bool journal_writer_commit(struct journal_writer *w, struct agent *a)
 		struct journal_report report = { .error = rc };
 
 		because(report.why, rc, "cannot write the pool's journal in %s: %s%s", w->grant.directory,
-			strerror(-rc),
-			files_lack_space(rc) ? "; free a few files and megabytes there, and the pool continues" : "");
+			advice_strerror(-rc), files_lack_space(rc) ? ", and the pool continues" : "");
 		return report_failure(w, &report);
 	}
 	written_ns = sys_boot_ns();

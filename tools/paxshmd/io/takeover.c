@@ -279,12 +279,12 @@ static int restore_agent(struct reactor *r)
 		return 0;
 	if (rc) {
 		log_line(LOG_ERR, "event=agent.handover error=%s", log_quote(strerror(-rc)));
-		return rc == -EPROTO ? AGENT_EXIT_FATAL : 1;
+		return rc == -EPROTO ? AGENT_EXIT_FATAL : AGENT_EXIT_ERROR(rc);
 	}
 	rc = start_agent(r, &segments, &why);
 	if (rc) {
 		log_line(LOG_ERR, "event=agent.memory error=%s text=%s", log_quote(strerror(-rc)), log_quote(why));
-		return rc == -EPROTO ? AGENT_EXIT_STATE : 1;
+		return rc == -EPROTO ? AGENT_EXIT_STATE : AGENT_EXIT_ERROR(rc);
 	}
 	/* A voter's agent is never replaced: the next voter reads the journal. */
 	if (r->journal.link_fd && (r->tables->agent_starts > 1 || !journal_writer_begin(&r->journal, r->agent)))
@@ -304,7 +304,7 @@ static int start_loop(struct reactor *r)
 	rc = loop_open(&r->loop, (enum loop_engine)r->config->engine, &why);
 	if (rc) {
 		log_line(LOG_CRIT, "event=loop.unavailable error=%s text=%s", log_quote(strerror(-rc)), log_quote(why));
-		return rc == -ENOSYS ? AGENT_EXIT_FATAL : 1;
+		return rc == -ENOSYS ? AGENT_EXIT_FATAL : AGENT_EXIT_ERROR(rc);
 	}
 	if (why)
 		log_line(LOG_NOTICE, "event=loop.fallback loop=%s text=%s", log_quote(loop_engine_name(r->loop)),
@@ -321,7 +321,7 @@ static int start_loop(struct reactor *r)
 				      : loop_accept(r->loop, r->client_fd, watch_tag(WATCH_CONNECT, 0, 0));
 	if (rc) {
 		log_line(LOG_ERR, "event=loop.failed error=%s", log_quote(strerror(-rc)));
-		return 1;
+		return AGENT_EXIT_ERROR(rc);
 	}
 	return -1;
 }

@@ -12,6 +12,7 @@
 
 #include "lib/base/base.h"
 #include "lib/convention/starter_name.h"
+#include "lib/job/advice.h"
 #include "lib/job/batch_job.h"
 #include "lib/job/job_settings.h"
 #include "shm/sys.h"
@@ -324,7 +325,7 @@ int job_run(const char *node)
 	j->joiners = JOINERS_NONE;
 	rc = j->signal_fd = keeper_child_prepare();
 	if (rc < 0)
-		because(why, rc, "signalfd(2): %s", strerror(-rc));
+		because(why, rc, "%s", advice_strerror(-rc));
 	else if (isatty(STDIN_FILENO))
 		rc = because(why, -EINVAL, "paxshmd --job must be started by paxctl job, and not on a terminal");
 	else

@@ -8,6 +8,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "lib/job/advice.h"
 #include "lib/job/job_sharing.h"
 #include "lib/process/fork.h"
 #include "shm/sys.h"
@@ -49,7 +50,7 @@ int joiners_listen(struct joiners *j, const char *name, char *why)
 		return -ECANCELED;
 	if (!rc)
 		rc = detach();
-	return rc ? because(why, rc, "cannot listen for other processes: %s", strerror(-rc)) : 0;
+	return rc ? because(why, rc, "cannot listen for other processes: %s", advice_strerror(-rc)) : 0;
 }
 
 /* Returns the next connection of this user, or -1. */

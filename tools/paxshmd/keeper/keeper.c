@@ -196,9 +196,10 @@ static void log_oom_kills(struct keeper *k)
 		log_line(LOG_ERR,
 			 "event=memory.killed processes=%llu limit=%s text=\"the kernel has killed processes of this "
 			 "service or job for lack of memory: raise its limit (MemoryMax= of the service, the memory "
-			 "that a batch job or container asks for), or " ADVICE_LESS_MEMORY "\"",
+			 "that a batch job or container asks for), or %s\"",
 			 (unsigned long long)(m.killed - k->oom_killed),
-			 log_quote(m.file[0] ? m.file : "this machine's memory"));
+			 log_quote(m.file[0] ? m.file : "this machine's memory"),
+			 advice_for_less_memory(k->config->cluster));
 	k->oom_killed = m.killed;
 }
 
@@ -214,6 +215,9 @@ static int after_agent(struct keeper *k, char *why)
 
 	if (exited && end.si_status == AGENT_EXIT_FATAL && !was_new)
 		return AGENT_EXIT_FATAL;
+	if (exited && end.si_status == AGENT_EXIT_ERROR(-ENOMEM) && k->options.parent_fd >= 0 && !k->config->space &&
+	    !k->told_ready)
+		return because(why, 1, "%s", advice_strerror(ENOMEM)); /* a job has no session to save yet */
 	if (exited)
 		log_line(LOG_ERR, "event=agent.died pid=%d status=%d sessions=%u", (int)k->agent.pid, end.si_status,
 			 session_fds_count(k->state.sessions));
@@ -516,11 +520,13 @@ int keeper_run(struct config *config, const struct keeper_options *options, char
 			start_next_agent(k);
 		rc = k->starts ? 0 : start_agent(k);
 		if (rc)
-			because(why, rc, "cannot start the agent: %s", strerror(-rc));
+			because(why, rc, "cannot start the agent: %s", advice_strerror(-rc));
 		else
 			status = serve(k, why);
 	} else if (rc == -ECANCELED && k->stop) {
 		status = 0;
+	} else if (options->parent_fd >= 0 && !config->space && (files_lack_space(rc) || rc == -EROFS)) {
+		because(why, rc, "cannot create %s: %s; " ADVICE_TMPDIR, config->socket, strerror(-rc));
 	}
 	if (why[0])
 		log_line(LOG_ERR, "event=keeper.failed text=%s", log_quote(why));

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "lib/job/advice.h"
 #include "lib/job/array_warning.h"
 #include "lib/job/job_agents.h"
 #include "lib/job/job_names.h"
@@ -98,8 +99,7 @@ int job_folder_create(const char *path, char *why)
 			       "directory, choose a local one with --tmpdir",
 			       path);
 	if (fd < 0)
-		return because(why, fd, "cannot create %s: %s; choose another local directory with --tmpdir", path,
-			       strerror(-fd));
+		return because(why, fd, "cannot create %s: %s; " ADVICE_TMPDIR, path, strerror(-fd));
 	return fd;
 }
 

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/job/advice.h"
 #include "lib/process/fork.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/core_dump.h"
@@ -29,6 +30,7 @@
 #define JOURNAL_FD 5
 
 #define OPEN_TIMEOUT_MS 1000u
+#define FILES_MIN 24 /* with fewer, some child fails where it cannot tell why */
 
 int keeper_child_prepare(void)
 {
@@ -51,6 +53,9 @@ int keeper_child_prepare(void)
 		signal(signals[i], SIG_IGN);
 	signal(SIGQUIT, SIG_IGN);
 	signal(SIGPIPE, SIG_IGN);
+	signal(SIGXFSZ, SIG_IGN);
+	if (sysconf(_SC_OPEN_MAX) < FILES_MIN)
+		return -EMFILE;
 	fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 	return fd < 0 ? -errno : fd;
 }
@@ -102,7 +107,7 @@ static int start(struct keeper_child *ret, struct config *config, bool bootstrap
 			become_keeper(ret, config, bootstrap, peer_fd, journal_fd);
 		ret->pid = MAX(pid, 0);
 		if (pid < 0)
-			rc = because(why, pid, "cannot start a process: %s", strerror(-pid));
+			rc = because(why, pid, "cannot start a process: %s", advice_strerror(-pid));
 	}
 	fd_close(&peer_fd);
 	fd_close(&journal_fd);

@@ -164,7 +164,7 @@ int pool_create(const char *folder, struct roster *r, const struct pool_settings
 /* ---- a pool without its owner file or its roster ---- */
 
 /* A voter that was killed while it began a journal has left that one incomplete, and has announced nothing from it. */
-static int read_newest_journal(const char *data, struct journal_batch *ret, char *why)
+static int read_newest_journal(const char *folder, const char *data, struct journal_batch *ret, char *why)
 {
 	struct journal_reader reader;
 	void *bytes;
@@ -181,7 +181,8 @@ static int read_newest_journal(const char *data, struct journal_batch *ret, char
 		ret->w.len = len;
 		return 0;
 	}
-	return because(why, -ENOENT, "the pool has no complete journal; without --keep-values, " ADVICE_FORCE);
+	return because(why, -ENOENT, "the pool has no complete journal; without --keep-values, " ADVICE_FORCE,
+		       pool_name(folder));
 }
 
 /* The old voter writes until its limit has passed. A listing during a rename may show no name, so there are two. */
@@ -210,7 +211,7 @@ int pool_restore(const char *folder, struct roster *r, const struct pool_setting
 		if (rc != -EAGAIN && rc != -ENOENT)
 			return because(why, rc, "cannot read %s/owner: %s", data, strerror(-rc));
 	}
-	rc = read_newest_journal(data, &journal, why);
+	rc = read_newest_journal(folder, data, &journal, why);
 	if (!rc)
 		rc = commit(folder, r, next, journal, why);
 	free(journal.w.bytes);

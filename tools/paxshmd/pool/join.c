@@ -4,8 +4,8 @@
 #include <errno.h>
 
 #include "lib/base/base.h"
-#include "lib/job/advice.h"
 #include "net/link/link_query.h"
+#include "net/site_advice.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/io/peers/guest_frame.h"
 #include "tools/paxshmd/pool/roster_file.h"
@@ -41,29 +41,27 @@ static int explain_unreachable(const struct join *j, const struct link_query_hos
 		return because(
 			why, -ETIMEDOUT,
 			"the voter of the pool %s on %s does not answer in time; its node or the pool's directory "
-			"may be overloaded: try again, or raise PAXSHM_JOB_TIMEOUT or --timeout",
+			"may be overloaded: try again, or raise PAXSHM_JOB_TIMEOUT or the paxctl option --timeout",
 			name, join_voter_hosts(&j->roster, voters));
 	for (unsigned i = j->roster.n_servers; i--;)
 		if (j->roster.servers[i].is_voter && !address_size(&hosts[i].reached))
 			reason = hosts[i].reason;
 	if (!*reason)
 		reason = "it is not the leader yet";
-	int shown = advice_reason_length(j->roster.cluster, reason);
-
 	return because(why, -EHOSTUNREACH, "the voter of the pool %s on %s does not answer (%.*s); %s", name,
-		       join_voter_hosts(&j->roster, voters), shown, reason,
+		       join_voter_hosts(&j->roster, voters), site_advice_offset(reason), reason,
 		       roster_has_journal(&j->roster)
 			       ? "check that no firewall blocks that port: see --ports and --interface"
 			       : "check that no firewall blocks that port, or run paxctl serve there");
 }
 
-static int explain_unfounded(const struct join *j, char *why)
+static int explain_unfounded(const struct join *j, const char *name, char *why)
 {
 	if (j->roster.wait_s)
 		return because(why, -EINPROGRESS,
-			       "the pool %s admits no host for %u s, until its previous locks have expired; if no job "
-			       "waits so long, run paxctl serve",
-			       pool_name(j->folder), j->roster.wait_s);
+			       "the pool %s admits no host for %u s, until its previous locks have expired%s",
+			       pool_name(j->folder), j->roster.wait_s,
+			       strstr(name, ROSTER_SERVER_SUFFIX) ? "" : "; if no job waits so long, run paxctl serve");
 	return because(why, -EINPROGRESS, "the pool %s has no first voter yet", pool_name(j->folder));
 }
 
@@ -114,5 +112,5 @@ int join_ask(struct join *j, const char *name, unsigned wait_ms, char *why)
 
 	if (rc)
 		return because(why, rc, "cannot get a random number: %s", strerror(-rc));
-	return j->roster.is_founded ? ask_servers(j, name, wait_ms, why) : explain_unfounded(j, why);
+	return j->roster.is_founded ? ask_servers(j, name, wait_ms, why) : explain_unfounded(j, name, why);
 }

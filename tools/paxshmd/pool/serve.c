@@ -12,6 +12,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/job/advice.h"
 #include "lib/job/job_names.h"
 #include "lib/job/job_options.h"
 #include "lib/job/job_sharing.h"
@@ -352,7 +353,7 @@ int serve_main(int argc, char **argv)
 	if (rc >= 0)
 		rc = pool_log_open(&s->log, s->options.folder, s->host);
 	if (rc) {
-		print_error("paxctl: cannot start the server: %s\n", strerror(-rc));
+		print_error("paxctl: cannot start the server: %s\n", advice_strerror(-rc));
 		return EXIT_FAILURE;
 	}
 	setlinebuf(s->user);

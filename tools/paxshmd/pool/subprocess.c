@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/job/advice.h"
 #include "lib/process/fork.h"
 
 struct message {
@@ -27,7 +28,7 @@ int subprocess_start(struct subprocess *s, int death_signal, int input_fd, subpr
 	int fds[] = { input_fd, FD_NULL, FD_NULL, [SUBPROCESS_FD] = s->fd };
 
 	if (pid < 0)
-		return because(why, pid, "cannot start a process for the pool's voter: %s", strerror(-pid));
+		return because(why, pid, "cannot start a process for the pool's voter: %s", advice_strerror(-pid));
 	s->pid = pid;
 	if (pid)
 		return 0;

@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 
 #include "lib/job/advice.h"
 #include "lib/job/job_names.h"
@@ -157,7 +158,7 @@ static int start_keeper(struct voter *v)
 	if (peer_fd < 0)
 		return peer_fd;
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends))
-		return because(v->why, -errno, "cannot start the pool's voter: %s", strerror(errno));
+		return because(v->why, -errno, "cannot start the pool's voter: %s", advice_strerror(errno));
 	v->link_fd = ends[0];
 	v->own = v->roster;
 	v->own.is_founded = true;
@@ -197,10 +198,11 @@ static int keeper_ended(struct voter *v)
 {
 	char why[CONFIG_WHY];
 	int rc = keeper_child_failed(&v->keeper, why);
+	bool is_silent = !WIFEXITED(v->keeper.status) || WEXITSTATUS(v->keeper.status) != EXIT_FAILURE;
 
 	return v->journal_error ? v->journal_error
-				: because(v->why, rc, "the voter at %s has failed: %s (see %s)", v->config.socket, why,
-					  v->log.path);
+				: because(v->why, rc, "the pool's voter has failed: %s%s%s", why, is_silent ? ": " : "",
+					  is_silent ? v->log.path : "");
 }
 
 static int await(struct voter *v, struct ownership_result *ret)
@@ -275,7 +277,8 @@ static enum ownership_outcome conclude(struct voter *v)
 			"the pool's file in %s/owner is missing, perhaps after a purge of old files; " ADVICE_RESTORE,
 			v->data, pool_name(v->plan.folder));
 	else if (o->state <= OWNERSHIP_TAKING)
-		because(v->why, 0, "cannot acquire the pool's file in %s/owner: %s", v->data, strerror(-o->error));
+		because(v->why, 0, "cannot acquire the pool's file in %s/owner: %s", v->data,
+			advice_strerror(-o->error));
 	return outcome;
 }
 
@@ -296,7 +299,7 @@ int voter_own(void *context, char *why)
 	v->why = why;
 	roster_file_data_path(v->plan.folder, v->roster.servers[0].state, v->data);
 	if (rc || (rc = pool_log_open(&v->log, v->plan.folder, "voter")))
-		return because(why, OWNERSHIP_UNABLE, "cannot start the pool's voter: %s", strerror(-rc));
+		return because(why, OWNERSHIP_UNABLE, "cannot start the pool's voter: %s", advice_strerror(-rc));
 	config_job(&v->config);
 	member_configure(&v->config, &v->roster, NULL, NULL);
 	ownership_init(o,

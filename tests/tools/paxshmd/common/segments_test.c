@@ -17,20 +17,20 @@ Test(segments, what_does_not_fit_into_the_group_names_its_limit)
 					 .limit = 512 * 1000 * 1000,
 					 .file = "/sys/fs/cgroup/job/memory.max" };
 
-	cr_assert_eq(segments_fits(&m, m.left + 1, why), -ENOMEM);
+	cr_assert_eq(segments_fits("site", &m, m.left + 1, why), -ENOMEM);
 	cr_assert(strstr(why, "shared memory needs 301 MB, but only 300 MB are left of the 512 MB that "
 			      "/sys/fs/cgroup/job/memory.max allows: raise "
 			      "that limit"),
 		  "%s", why);
 	cr_assert(strstr(why, "or lower locks, claims or sessions"), "%s", why);
-	cr_assert_eq(segments_fits(&m, m.left, why), 0);
+	cr_assert_eq(segments_fits("site", &m, m.left, why), 0);
 }
 
 Test(segments, without_a_limit_everything_fits)
 {
 	const struct cgroup_memory m = { .left = UINT64_MAX };
 
-	cr_assert_eq(segments_fits(&m, UINT64_MAX / 2, why), 0);
+	cr_assert_eq(segments_fits("site", &m, UINT64_MAX / 2, why), 0);
 }
 
 Test(segments, makes_the_segments_of_a_host)

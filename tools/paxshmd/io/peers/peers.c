@@ -5,8 +5,9 @@
 #include <string.h>
 
 #include "lib/base/base.h"
-#include "lib/job/advice.h"
+#include "lib/job/cluster_kind.h"
 #include "net/link/hello_check.h"
+#include "net/site_advice.h"
 #include "shm/atom.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/frames.h"
@@ -67,7 +68,9 @@ static const char *quote_reason(const struct reactor *r, const char *reason)
 			 "spaces resize",
 			 (int)(advice - reason), reason);
 	else
-		snprintf(shown, sizeof(shown), "%.*s", advice_reason_length(r->config->cluster, reason), reason);
+		snprintf(shown, sizeof(shown), "%.*s",
+			 cluster_kind(r->config->cluster) == CLUSTER_OF_SITE ? INT_MAX : site_advice_offset(reason),
+			 reason);
 	return log_quote(shown);
 }
 

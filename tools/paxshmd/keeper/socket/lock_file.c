@@ -13,6 +13,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "lib/job/advice.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/process_list.h"
 #include "tools/paxshmd/config/config.h"
@@ -55,7 +56,7 @@ int lock_file_note_state(int lock_fd, uint64_t nonce, char *why)
 
 	if (pwrite(lock_fd, text, (size_t)len, 0) == len)
 		return 0;
-	return because(why, -errno, "cannot write the lock file: %s", strerror(errno));
+	return because(why, -errno, "cannot write the lock file: %s", advice_strerror(errno));
 }
 
 static bool lock_path(const char *socket_path, char ret[CONFIG_SOCKET + 8])
@@ -312,7 +313,7 @@ int lock_file_begin_state(int lock_fd, bool ended, char *why)
 	int fd, rc = process_list_renew(lock_fd, ended);
 
 	if (rc)
-		return because(why, rc, "cannot write the lock file: %s", strerror(-rc));
+		return because(why, rc, "cannot write the lock file: %s", advice_strerror(-rc));
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", lock_fd);
 	fd = open(path, O_RDWR | O_CLOEXEC); /* writable: the agent writes the process list */
 	if (fd < 0)
