@@ -138,7 +138,7 @@ a_pool_with_nothing_but_its_journal_is_restored() {
 	stop h1.bare
 }
 
-is_private() { [ -z "$(find "$1" -perm /077)" ]; }
+is_private() { [ -z "$(find "$1" "$1"/roster.* -prune -perm /077)" ]; }
 
 the_voter_restores_private_modes_but_stops_if_others_can_write() {
 	pool=$HOME/.paxshm/opened

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/base/base.h"
+#include "lib/job/advice.h"
 #include "tools/paxshmd/common/files.h"
 
 #include <dirent.h>
@@ -51,7 +52,7 @@ int files_make_directory(const char *path, mode_t mode, char *why)
 		if (!rc)
 			files_sync_parent(part);
 		else if (rc != -EEXIST && access(part, F_OK)) /* an existing parent may be read-only: that is fine */
-			return because(why, rc, "%s: cannot create this directory: %s", part, strerror(-rc));
+			return because(why, rc, "%s: cannot create this directory: %s", part, advice_strerror(-rc));
 		*at = end;
 		if (!end)
 			return 0;
@@ -95,6 +96,36 @@ int files_replace(const char *path, const void *bytes, size_t len)
 	if (!rc && rename(unfinished, path))
 		rc = -errno;
 	return rc ? rc : files_sync_parent(path);
+}
+
+/* NFS may report a failure for a link that it has made, if it had to repeat the request: see O_EXCL in open(2). A
+ * symbolic link claims the name as exclusively as a hard link, but would dangle without `from`. */
+int files_link(const char *from, const char *to)
+{
+	int rc = link(from, to) || (readlink(to, &(char){ 0 }, 1) > 0 && rename(from, to)) ? -errno : 0;
+	struct stat st;
+
+	return rc && !stat(from, &st) && st.st_nlink == 2 ? 0 : rc;
+}
+
+int files_make_private(const char *path)
+{
+	struct stat st;
+
+	if (stat(path, &st) || (st.st_mode & 077 && (chmod(path, st.st_mode & 07700) || stat(path, &st))))
+		return -errno;
+	return st.st_mode & 077 ? -EPERM : 0;
+}
+
+bool files_is_ours(const char *path, const char *mark)
+{
+	char start[512] = "";
+	struct stat st;
+
+	if (lstat(path, &st))
+		return errno == ENOENT;
+	return S_ISREG(st.st_mode) && small_file_read(path, start, sizeof(start)) >= 0 &&
+	       (st.st_size ? strstr(start, mark) != NULL : !(st.st_mode & 077));
 }
 
 uint32_t files_system_type(const char *path)

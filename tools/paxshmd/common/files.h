@@ -26,6 +26,13 @@ int files_write(int fd, const void *bytes, size_t len);
 /* Gives a file these bytes, on disk before it returns. 0; or -errno, and it has the old bytes or the new ones. */
 int files_replace(const char *path, const void *bytes, size_t len);
 
+/* link(2), also on a file system that makes a symbolic link instead. The caller then removes `from`. 0 or -errno. */
+int files_link(const char *from, const char *to);
+/* Closes a file to other users, which an inherited ACL may have admitted. 0; -EPERM: it stays open; or another -errno. */
+int files_make_private(const char *path);
+/* Whether a file is missing or was made by paxshmd: it has `mark` near its start, or is empty and private. */
+bool files_is_ours(const char *path, const char *mark);
+
 /* The f_type of statfs(2) for a directory that may not be there yet; 0: not known. */
 uint32_t files_system_type(const char *path);
 /* Whether this directory, which may not be there yet, is gone with each reboot. */

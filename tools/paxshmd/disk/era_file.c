@@ -111,8 +111,8 @@ static int create(const char *path, const struct era_entry *r)
 	rc = fd < 0 ? -errno : write_at(fd, file, sizeof(file), 0);
 	fd_close(&fd);
 	/* link() does not overwrite what another process has just made; not every file system has it. */
-	if (!rc && link(unfinished, path))
-		rc = errno == EEXIST ? -EBUSY : rename(unfinished, path) ? -errno : 0;
+	if (!rc && (rc = files_link(unfinished, path)))
+		rc = rc == -EEXIST ? -EBUSY : rename(unfinished, path) ? -errno : 0;
 	unlink(unfinished);
 	return rc ? rc : files_sync_parent(path);
 }

@@ -118,11 +118,11 @@ static int reserve_first_name(const char *first)
 static int publish(const struct config *c, const char *finished, const char *first, const char *own, char *why)
 {
 	char path[PATH_MAX];
-	int rc;
+	int rc = files_link(finished, first);
 
-	if (!link(finished, first))
+	if (!rc)
 		return 1;
-	rc = errno == EEXIST ? 0 : reserve_first_name(first);
+	rc = rc == -EEXIST ? 0 : reserve_first_name(first);
 	if (!rc)
 		rc = founding_mark_find(c, path, why);
 	if (rc > 0)

@@ -91,7 +91,8 @@ static uint64_t visit_below(const char *directory, uint64_t journal, bool remove
 	if (!dir)
 		return 0;
 	for (const struct dirent *entry; (entry = readdir(dir));) {
-		if (strncmp(entry->d_name, PREFIX, strlen(PREFIX)) != 0)
+		if (strncmp(entry->d_name, PREFIX, strlen(PREFIX)) != 0 ||
+		    entry->d_name[strlen(PREFIX) + strspn(entry->d_name + strlen(PREFIX), "0123456789")])
 			continue;
 		uint64_t number = strtoull(entry->d_name + strlen(PREFIX), NULL, 10);
 

@@ -33,17 +33,20 @@ static struct journal_batch empty_journal(uint64_t bytes[JOURNAL_WORDS], const s
 	return batch;
 }
 
-static int prepare_data(const char *data, const struct journal_batch *first, char *why)
+/* mkdir(1) or an inherited ACL may have left `folder` open to others. roster_file_read() has found it empty then. */
+static int prepare_data(const char *folder, const char *data, const struct journal_batch *first, char *why)
 {
-	int rc = files_make_directory(data, 0700, why);
+	int rc = files_make_directory(folder, 0700, why);
 
-	if (rc)
+	if (!rc && (rc = files_make_private(folder)))
+		return because(why, rc, "chmod go= %s: %s; choose a file system with modes", folder, strerror(-rc));
+	if (rc || (rc = files_make_directory(data, 0700, why)))
 		return rc;
 	rc = owner_file_create(data, &(struct owner_name){ .count = first->journal, .journal = first->journal });
 	if (!rc)
 		rc = journal_file_create(data, first);
 	if (rc < 0)
-		return because(why, rc, "cannot create the pool's files in %s: %s", data, strerror(-rc));
+		return because(why, rc, "cannot create the pool's files in %s: %s", data, advice_strerror(-rc));
 	close(rc);
 	return 0;
 }
@@ -54,7 +57,9 @@ static void remove_data(const char *folder, uint64_t state)
 
 	roster_file_data_path(folder, state, data);
 	owner_file_remove(data);
-	files_remove_directory(data);
+	journal_file_remove_earlier(data, UINT64_MAX);
+	journal_file_free_space(data, -ENOSPC);
+	rmdir(data); /* fails if the user has put a file there */
 }
 
 static void name_cluster(const char *folder, uint64_t state, char ret[NAME_BYTES])
@@ -85,7 +90,7 @@ static int commit(const char *folder, struct roster *r, struct roster next, stru
 	roster_set_voter(&next, state, addresses);
 	next.is_founded = false;
 	roster_file_data_path(folder, state, data);
-	rc = prepare_data(data, &first, why);
+	rc = prepare_data(folder, data, &first, why);
 	if (rc) {
 		remove_data(folder, state);
 		return rc;
@@ -125,7 +130,8 @@ static uint64_t find_used_journal(const char *folder)
 
 		snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
 		if (strncmp(entry->d_name, ROSTER_DATA_PREFIX, prefix) != 0 ||
-		    journal_file_latest(path, UINT64_MAX) < 2 || stat(path, &st) || st.st_mtime < changed)
+		    strlen(entry->d_name) != prefix + 2 * sizeof(state) || journal_file_latest(path, UINT64_MAX) < 2 ||
+		    stat(path, &st) || st.st_mtime < changed)
 			continue;
 		state = strtoull(entry->d_name + prefix, NULL, 16);
 		changed = st.st_mtime;

@@ -5,7 +5,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <unistd.h>
+
+#include "tools/paxshmd/common/files.h"
+
+#define MARK " part=" /* each line of common/log.h has it */
 
 int pool_log_open(struct pool_log *ret, const char *folder, const char *name)
 {
@@ -21,14 +24,15 @@ int pool_log_open(struct pool_log *ret, const char *folder, const char *name)
 
 static void append(const char *path, const char *lines, size_t len)
 {
-	int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+	int fd = files_is_ours(path, MARK) ? open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600) : -1;
 	char old[PATH_MAX + sizeof(".old")];
 
 	if (fd < 0)
 		return;
+	(void)files_make_private(path);
 	snprintf(old, sizeof(old), "%s.old", path);
 	if (write(fd, lines, len) > 0 && lseek(fd, 0, SEEK_CUR) >= POOL_LOG_BYTES)
-		rename(path, old);
+		(void)(files_is_ours(old, MARK) ? rename(path, old) : unlink(path));
 	close(fd);
 }
 

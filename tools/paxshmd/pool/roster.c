@@ -11,8 +11,6 @@
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/pool/ownership.h"
 
-#define MAGIC "paxshm-roster"
-
 int roster_find(const struct roster *r, uint64_t state)
 {
 	for (unsigned i = 0; i < r->n_servers; i++)
@@ -86,7 +84,7 @@ size_t roster_format(const struct roster *r, char ret[ROSTER_TEXT_MAX])
 
 	if (!out)
 		return 0;
-	fprintf(out, MAGIC " %u\ncluster %s\nkey ", ROSTER_VERSION, r->cluster);
+	fprintf(out, ROSTER_MAGIC " %u\ncluster %s\nkey ", ROSTER_VERSION, r->cluster);
 	for (unsigned i = 0; i < TLS_KEY_BYTES; i++)
 		fprintf(out, "%02x", r->key[i]);
 	fprintf(out, "\nlocks %u\nlease %u\nfounded %s\n", r->locks, r->lease_s, r->is_founded ? "yes" : "no");
@@ -197,7 +195,7 @@ int roster_parse(char *text, struct roster *ret)
 
 	s.text = text;
 	memset(ret, 0, sizeof(*ret));
-	begin_line(&s, MAGIC);
+	begin_line(&s, ROSTER_MAGIC);
 	if (number(&s, 10, 1, UINT32_MAX) > ROSTER_VERSION && s.ok)
 		return -EPROTONOSUPPORT;
 	begin_line(&s, "cluster");

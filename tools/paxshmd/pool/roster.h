@@ -12,6 +12,7 @@
 #include "net/tls/tls.h"
 #include "shm/layout.h"
 
+#define ROSTER_MAGIC "paxshm-roster"
 #define ROSTER_VERSION 1u
 #define ROSTER_SERVERS 16u
 #define ROSTER_TEXT_MAX 16384u

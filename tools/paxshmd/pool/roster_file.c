@@ -12,10 +12,12 @@
 
 #include "lib/base/base.h"
 #include "lib/file/path.h"
+#include "lib/job/advice.h"
 #include "tools/paxshmd/common/files.h"
 
 #define ROSTER_PREFIX "roster."
 #define UNFINISHED_PREFIX "new."
+#define UNFINISHED_SUFFIX ".XXXXXX"
 #define STATE_PREFIX "state."
 #define REQUEST_PREFIX "request."
 
@@ -23,6 +25,7 @@ struct listing {
 	uint64_t latest;
 	uint64_t request; /* the latest and highest one: its generation * REQUESTS, plus its priority */
 	bool is_exposed;
+	bool has_files; /* other than unfinished ones */
 };
 #define REQUESTS 10u
 
@@ -44,29 +47,53 @@ static const char *path_of(const char *folder, uint64_t generation, char ret[PAT
 
 /* ---- reading ---- */
 
-/* A user who can write here can lead jobs into another cluster, and one who can read the key can take any lock. */
-static int check_private(int fd, const char *path, const char *folder, struct listing *ret, char *why)
+static int create_unfinished(const char *folder, uint64_t generation, char ret[PATH_MAX])
+{
+	snprintf(ret, PATH_MAX, "%s/" UNFINISHED_PREFIX "%" PRIu64 UNFINISHED_SUFFIX, folder, generation);
+	return mkostemp(ret, O_CLOEXEC);
+}
+
+/* A file server may show this user's files under another uid. A new file tells which. */
+static bool is_this_user(uid_t owner, const char *folder)
+{
+	static struct stat probe = { .st_uid = (uid_t)-1 };
+	char path[PATH_MAX];
+	int fd;
+
+	if (owner != geteuid() && owner != probe.st_uid && (fd = create_unfinished(folder, 1, path)) >= 0) {
+		fstat(fd, &probe);
+		close(fd);
+		unlink(path);
+	}
+	return owner == geteuid() || owner == probe.st_uid;
+}
+
+/* A user who can write here can lead jobs into another cluster, and one who can read the key can take any lock. An empty
+ * directory has nothing to protect yet, unless it is meant for all users, as /tmp is. */
+static int check_private(int fd, const char *path, const char *folder, struct listing *l, char *why)
 {
 	struct stat st;
 
 	if (fstat(fd, &st))
 		return because(why, -errno, "cannot read %s: %s", path, strerror(errno));
-	if (st.st_uid != geteuid())
-		return because(why, -EPERM, "%s belongs to another user (uid %u); use a directory of your own", path,
-			       (unsigned)st.st_uid);
-	if (st.st_mode & 077) {
-		ret->is_exposed = true;
-		because(why, 0,
-			"other users can %s %s, where the pool's key is; run chmod -R go= %s, and paxctl serve %s "
-			"--force "
-			"if you do not trust them",
-			st.st_mode & 022 ? "write" : "read", path, folder, pool_name(folder));
-	}
-	return st.st_mode & 022 ? -EPERM : 0;
+	if (!is_this_user(st.st_uid, folder))
+		return because(why, -EPERM, "%s belongs to another user (uid %u); use a writable directory of your own",
+			       path, (unsigned)st.st_uid);
+	if (!(st.st_mode & 077) || !(l->latest || l->has_files || st.st_mode & S_ISVTX))
+		return 0;
+	if (!l->latest)
+		return because(why, -EPERM, "%s is in use and not private; use a new directory, as in %s/pool", path,
+			       path);
+	l->is_exposed = true;
+	return because(
+		why, st.st_mode & 022 ? -EPERM : 0,
+		"other users can %s %s, where the pool's key is; run chmod -R go= %s, and paxctl serve %s --force "
+		"if you do not trust them",
+		st.st_mode & 022 ? "write" : "read", path, folder, pool_name(folder));
 }
 
-/* The number between `prefix` and the character `end` in a file's name; 0: the name has another form. */
-static uint64_t number_in(const char *name, const char *prefix, int base, char end)
+/* The number between `prefix` and a suffix of the form of `suffix` in a file's name; 0: the name has another form. */
+static uint64_t number_in(const char *name, const char *prefix, int base, const char *suffix)
 {
 	const char *digits;
 	size_t len;
@@ -75,7 +102,9 @@ static uint64_t number_in(const char *name, const char *prefix, int base, char e
 		return 0;
 	digits = name + strlen(prefix);
 	len = strspn(digits, base == 16 ? "0123456789abcdef" : "0123456789");
-	return len <= 18 && digits[len] == end ? strtoull(digits, NULL, base) : 0;
+	return len <= 18 && digits[len] == *suffix && strlen(digits + len) == strlen(suffix)
+		       ? strtoull(digits, NULL, base)
+		       : 0;
 }
 
 /* Opening a directory makes an NFS client check its cache. It would remember a failed lookup of the next name for up to
@@ -94,13 +123,16 @@ static int list(const char *folder, struct listing *ret, char *why)
 	}
 	if (!dir)
 		return errno == ENOENT ? 0 : because(why, -errno, "cannot open %s: %s", folder, strerror(errno));
-	rc = check_private(dirfd(dir), folder, folder, ret, why);
-	while (!rc && (errno = 0, entry = readdir(dir))) {
-		ret->latest = MAX(ret->latest, number_in(entry->d_name, ROSTER_PREFIX, 10, '\0'));
-		ret->request = MAX(ret->request, number_in(entry->d_name, REQUEST_PREFIX, 10, '\0'));
+	while (errno = 0, (entry = readdir(dir))) {
+		ret->has_files |= entry->d_name[strspn(entry->d_name, ".")] &&
+				  !number_in(entry->d_name, UNFINISHED_PREFIX, 10, UNFINISHED_SUFFIX);
+		ret->latest = MAX(ret->latest, number_in(entry->d_name, ROSTER_PREFIX, 10, ""));
+		ret->request = MAX(ret->request, number_in(entry->d_name, REQUEST_PREFIX, 10, ""));
 	}
-	if (!rc && errno)
-		rc = because(why, -errno, "cannot read %s: %s", folder, strerror(errno));
+	rc = errno ? because(why, -errno, "cannot read %s: %s", folder, strerror(errno))
+		   : check_private(dirfd(dir), folder, folder, ret, why);
+	if (rc) /* --force must not take the directory for a pool with a faulty roster */
+		ret->latest = 0;
 	closedir(dir);
 	return rc;
 }
@@ -155,8 +187,8 @@ int roster_file_read(const char *folder, struct roster *ret, char *why)
 			 : because(why, -ENAMETOOLONG, "the path %s has more than %zu bytes; choose a shorter one",
 				   folder, ROSTER_FOLDER_MAX);
 
-	if (!rc && !l.latest && l.is_exposed) /* a pool must not be created there */
-		rc = -EPERM;
+	if (rc == -EPERM) /* NFS may have shown a creator's first file together with the mode from before */
+		rc = list(folder, &l, why);
 	if (!rc && !l.latest)
 		rc = because(why, -ENOENT,
 			     "there is no pool in %s; check the name, or create it: with PAXSHM_POOL=%s, the first "
@@ -194,15 +226,6 @@ static int write_text(int fd, const struct roster *r)
 	return rc;
 }
 
-/* NFS may report a failure for a link that it has made, if it had to repeat the request: see O_EXCL in open(2). */
-static int link_once(const char *from, const char *to)
-{
-	int rc = link(from, to) ? -errno : 0;
-	struct stat st;
-
-	return rc && !stat(from, &st) && st.st_nlink == 2 ? 0 : rc;
-}
-
 /* The folder may have been removed, and created anew for another cluster, while the writer was suspended. If that
  * happens after this check, the writer's unfinished file goes with it. */
 static bool is_latest(const char *folder, const struct roster *r)
@@ -217,17 +240,16 @@ static bool is_latest(const char *folder, const struct roster *r)
 static int create(const char *folder, const struct roster *before, const struct roster *next, const char *path)
 {
 	char unfinished[PATH_MAX];
-	int fd, rc;
+	int rc, fd = create_unfinished(folder, before->generation + 1, unfinished);
 
-	snprintf(unfinished, sizeof(unfinished), "%s/" UNFINISHED_PREFIX "%" PRIu64 ".XXXXXX", folder,
-		 before->generation + 1);
-	fd = mkostemp(unfinished, O_CLOEXEC);
 	if (fd < 0)
 		return -errno;
-	rc = write_text(fd, next);
+	rc = files_make_private(unfinished);
+	if (!rc)
+		rc = write_text(fd, next);
 	close(fd);
 	if (!rc)
-		rc = is_latest(folder, before) ? link_once(unfinished, path) : -EEXIST;
+		rc = is_latest(folder, before) ? files_link(unfinished, path) : -EEXIST;
 	unlink(unfinished);
 	return rc ? rc : files_sync_directory(folder);
 }
@@ -244,7 +266,7 @@ static void remove_unused_state(const char *folder, uint64_t state)
 	files_remove_directory(path);
 }
 
-/* Keeps `kept` generations up to `latest`. Also removes what writers have left that were killed. */
+/* Keeps `kept` generations up to `latest`. Also removes what killed writers have left, but no file of the user. */
 static void remove_outdated(const char *folder, const struct roster *latest, unsigned kept)
 {
 	DIR *dir = opendir(folder);
@@ -253,14 +275,17 @@ static void remove_outdated(const char *folder, const struct roster *latest, uns
 	if (!dir)
 		return;
 	while ((entry = readdir(dir))) {
-		uint64_t generation = number_in(entry->d_name, ROSTER_PREFIX, 10, '\0') |
-				      number_in(entry->d_name, UNFINISHED_PREFIX, 10, '.');
-		uint64_t request = number_in(entry->d_name, REQUEST_PREFIX, 10, '\0');
-		uint64_t state = number_in(entry->d_name, STATE_PREFIX, 16, '\0');
+		uint64_t generation = number_in(entry->d_name, ROSTER_PREFIX, 10, "") |
+				      number_in(entry->d_name, UNFINISHED_PREFIX, 10, UNFINISHED_SUFFIX);
+		uint64_t request = number_in(entry->d_name, REQUEST_PREFIX, 10, "");
+		uint64_t state = number_in(entry->d_name, STATE_PREFIX, 16, "");
+		char path[PATH_MAX];
 
-		if ((generation && generation + kept <= latest->generation) ||
-		    (request && request / REQUESTS < latest->generation))
-			unlinkat(dirfd(dir), entry->d_name, 0);
+		snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
+		if (((generation && generation + kept <= latest->generation) ||
+		     (request && request / REQUESTS < latest->generation)) &&
+		    files_is_ours(path, ROSTER_MAGIC))
+			unlink(path);
 		if (state && roster_find(latest, state) < 0)
 			remove_unused_state(folder, state);
 	}
@@ -292,8 +317,8 @@ int roster_file_write(const char *folder, const struct roster *before, struct ro
 		rc = create(folder, before, next, path);
 	}
 	if (rc && rc != -EEXIST)
-		return because(why, rc, "cannot create %s: %s; this directory needs free space and hard links", path,
-			       strerror(-rc));
+		return because(why, rc, "cannot create %s: %s%s", path, advice_strerror(-rc),
+			       rc == -EPERM || rc == -EOPNOTSUPP ? "; choose a file system with hard links" : "");
 	if (!rc && (rc = check_followed(folder, next, generation, why)) == -EEXIST)
 		unlink(path);
 	if (rc)
@@ -314,12 +339,14 @@ int roster_file_request(const char *folder, const struct roster *r, unsigned pri
 	return fd < 0 || close(fd) ? -errno : 0;
 }
 
+/* The private directory hides all files but those that a reader checks. */
 static int make_private(const char *path, const struct stat *st, int kind, struct FTW *place)
 {
-	(void)place;
-	if ((kind == FTW_F || kind == FTW_D) && st->st_mode & 077 && !(st->st_mode & 022))
-		chmod(path, st->st_mode & 07700);
-	return 0;
+	bool is_roster = kind == FTW_F && number_in(path + place->base, ROSTER_PREFIX, 10, "");
+
+	if (!(st->st_mode & 022) && (!place->level || (is_roster && files_is_ours(path, ROSTER_MAGIC))))
+		(void)files_make_private(path);
+	return place->level ? FTW_SKIP_SUBTREE : FTW_CONTINUE;
 }
 
 /* What others could write stays so, because it must not be trusted. The dot follows a symbolic link to the directory. */
@@ -328,5 +355,5 @@ void roster_file_make_private(const char *folder)
 	char path[PATH_MAX];
 
 	snprintf(path, sizeof(path), "%s/.", folder);
-	nftw(path, make_private, 4, FTW_PHYS);
+	nftw(path, make_private, 4, FTW_PHYS | FTW_ACTIONRETVAL);
 }

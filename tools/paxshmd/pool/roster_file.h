@@ -23,7 +23,7 @@
  * Reads the latest generation. If ret->is_exposed, `why` says what to do about that. Returns 0, or:
  *
  *   -ENOENT                 there is no roster
- *   -EPERM                  other users can write there
+ *   -EPERM                  other users own it, can write there, or can read a directory with files but no roster
  *   -EBADMSG                the file is damaged; -EPROTONOSUPPORT: it is of a later version
  *   another -errno          the file system failed
  *
@@ -41,7 +41,7 @@ int roster_file_write(const char *folder, const struct roster *before, struct ro
 /* Asks the owner of the voter that `r` names to end, if its priority is lower. 0 or -errno. */
 int roster_file_request(const char *folder, const struct roster *r, unsigned priority);
 
-/* Takes from other users the access to read the directory and its files. */
+/* Takes from other users the access to read the directory and the rosters. */
 void roster_file_make_private(const char *folder);
 
 /* The directories that a server's `state` names: that of a server of 0.3.0, and that of the journal and the owner file. */

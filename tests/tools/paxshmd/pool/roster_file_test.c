@@ -153,6 +153,29 @@ Test(roster_file, a_directory_that_others_can_read_is_made_private_and_one_that_
 	cr_expect_eq(roster_file_read(folder, &r, why), -EPERM);
 }
 
+Test(roster_file, files_of_the_user_are_neither_removed_nor_made_private)
+{
+	static const struct {
+		const char *name, *text;
+		mode_t mode;
+	} files[] = { { "new.1.csv", "", 0600 },     { "new.2.backup", "data", 0600 }, { "request.1", "", 0644 },
+		      { "request.2", "data", 0600 }, { "roster.01", "names", 0644 },   { "results", "data", 0644 } };
+	char paths[ARRAY_LEN(files)][CONFIG_PATH];
+	struct stat st;
+
+	cr_assert(add_to_locks(1));
+	for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+		snprintf(paths[i], CONFIG_PATH, "%s/%s", folder, files[i].name);
+		FILE *file = fopen(paths[i], "w");
+
+		cr_assert(file && fputs(files[i].text, file) >= 0 && !fclose(file) && !chmod(paths[i], files[i].mode));
+	}
+	cr_assert(add_to_locks(ROSTER_KEPT + 1));
+	roster_file_make_private(folder);
+	for (size_t i = 0; i < ARRAY_LEN(files); i++)
+		cr_expect(!stat(paths[i], &st) && (st.st_mode & 0777) == files[i].mode, "%s", files[i].name);
+}
+
 static void die(int number)
 {
 	(void)number;
