@@ -98,7 +98,7 @@ the_keeper_lets_the_voter_wait() {
 	serve n1 slow --lease 4
 	says n1.slow serving
 	owner=$(owner_pid slow)
-	agent=$(pgrep -P "$(pgrep -P "$owner")")
+	agent=$(pgrep -P "$(pgrep -d , -P "$owner")") # a child that writes the log may run beside the keeper
 	kill -s STOP "$owner"
 	sleep 6
 	kill -0 "$agent" || fail 'the keeper has killed the voter'
