@@ -57,6 +57,15 @@ static bool is_of_job(const char *label, const char *id)
 	return job_id_is_same(whole, id) || (strncmp(label, id, len) == 0 && label[len] == '.');
 }
 
+void job_id_in_label(const char *id, char ret[JOB_ID_MAX + 1])
+{
+	int32_t index = job_id_is_same(id, batch_job_id()) ? batch_number(batch_scheduler()->index_variable) : 0;
+
+	job_id_in_cluster(id, ret);
+	if (index > 0)
+		snprintf(ret + strlen(ret), JOB_ID_MAX + 1 - strlen(ret), ".%d", (int)index);
+}
+
 struct job_agents job_agents_find(const char *id)
 {
 	char wanted[JOB_ID_MAX + 1], first[LABEL_BYTES] = "", label[LABEL_BYTES], *line = NULL;
@@ -66,7 +75,7 @@ struct job_agents job_agents_find(const char *id)
 
 	if (!sockets)
 		return found;
-	job_id_in_cluster(id, wanted);
+	job_id_in_label(id, wanted);
 	while (found.sets < 2 && getline(&line, &cap, sockets) > 0) {
 		const char *socket = listening_agent(line);
 

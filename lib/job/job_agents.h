@@ -4,7 +4,7 @@
  *
  * The kernel lists the sockets that listen, so --tmpdir does not matter and a dead agent is never found. Beside its
  * socket, each agent keeps a label: a symbolic link, which appears whole or not at all, to the text "ID LOCKS". ID is
- * the job's, as in a cluster name. LOCKS is the name of the job's cluster, or the folder of the pool that it joins.
+ * the job's. LOCKS is the name of the job's cluster, or the folder of the pool that it joins.
  *
  * Used by: paxshm_open(), paxctl --job, and an agent that looks for others of its job.
  */
@@ -20,6 +20,9 @@ struct job_agents {
 	unsigned sets;
 	char sockets[2][JOB_SOCKET_BYTES];
 };
+
+/* The ID of a label. If the tasks of this process's array have one id, it ends with a dot and the task's index. */
+void job_id_in_label(const char *id, char ret[JOB_ID_MAX + 1]);
 
 /* Only agents of this user are found. "12" also finds those of PBS's job "12.server". */
 struct job_agents job_agents_find(const char *id);

@@ -404,6 +404,7 @@ const struct scheduler schedulers[] = {
 		.control_groups = { "/lsf/" },
 		.id_variable = "LSB_JOBID",
 		.in_array = lsf_in_array,
+		.index_variable = "LSB_JOBINDEX",
 		.write_name = lsf_write_name,
 		.daemons = { "sbatchd" },
 		.launcher = { .name = "lsf",

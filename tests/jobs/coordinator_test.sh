@@ -225,6 +225,16 @@ END
 	says_only ''
 }
 
+tells_the_elements_of_an_array_of_lsf_apart() {
+	local element=(env LSB_JOBID=$$ LSB_MCPU_HOSTS="$(uname -n) 1")
+	status 0 "${element[@]}" LSB_JOBINDEX=1 "${job[@]}" -- env -i PATH="$PATH" \
+		"${element[@]}" LSB_JOBINDEX=2 "${job[@]}" -- true
+	says_only ''
+	status 0 "${element[@]}" LSB_JOBINDEX=1 "${job[@]}" -- env -i PATH="$PATH" \
+		"${element[@]}" LSB_JOBINDEX=1 "${job[@]}" -- true
+	says 'this job has other agents'
+}
+
 refuses_the_parallel_universe() {
 	refused 'parallel universe.*PAXSHM_POOL' env _CONDOR_NPROCS=4 _CONDOR_PROCNO=1 "${job[@]}" -- true
 	status 0 env _CONDOR_NPROCS=1 _CONDOR_PROCNO=0 "${job[@]}" -- true
@@ -278,4 +288,5 @@ run_cases runs_the_command leaves_the_command_as_it_would_be refuses_wrong_optio
 	serves_the_programs_after_sigterm serves_the_programs_when_paxctl_is_killed is_interrupted_during_the_start \
 	names_the_nodes_that_fail forwards_the_roll_calls_of_1023_nodes raises_the_limit_of_descriptors \
 	hides_the_node_from_a_launcher_that_copies_variables loses_no_line_of_flux refuses_the_parallel_universe \
+	tells_the_elements_of_an_array_of_lsf_apart \
 	prints_the_end_of_a_long_log lets_a_suspended_job_lose_its_locks returns_the_locks_before_a_joined_program_ends

@@ -113,11 +113,12 @@ static bool job_id(const struct job_settings *s, char ret[JOB_ID_MAX + 1])
 
 void job_folder_label(int fd, const struct job_settings *s)
 {
-	char id[JOB_ID_MAX + 1], label[sizeof(id) + sizeof(s->join)];
+	char id[JOB_ID_MAX + 1], whole[sizeof(id)], label[sizeof(id) + sizeof(s->join)];
 
 	if (s->shared[0] || !job_id(s, id)) /* the agent of paxshm_join() ends with its callers, and is not the job's */
 		return;
-	snprintf(label, sizeof(label), "%s %s", id, s->join[0] ? s->join : s->names.cluster);
+	job_id_in_label(id, whole);
+	snprintf(label, sizeof(label), "%s %s", whole, s->join[0] ? s->join : s->names.cluster);
 	(void)!symlinkat(label, fd, JOB_LABEL); /* the job's own programs do not need it */
 }
 
