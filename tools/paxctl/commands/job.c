@@ -38,7 +38,7 @@ enum {
 	OPTION_TIMEOUT,
 };
 
-static const struct argp_option option_list[] = {
+const struct argp_option job_option_list[] = {
 	{ "join", OPTION_JOIN, "NAME", 0, "share locks with all jobs in the pool NAME (default: $PAXSHM_POOL)", 0 },
 	{ "private", OPTION_PRIVATE, NULL, 0, "share locks with no other job, although PAXSHM_POOL is set", 0 },
 	{ "filelock", OPTION_FILELOCK, NULL, 0, "make Python's filelock.FileLock exclude all nodes", 0 },
@@ -222,7 +222,7 @@ static bool choose_names(struct job_options *o)
 int command_job(int argc, char **argv, struct common *common)
 {
 	static const struct argp argp = {
-		.options = option_list,
+		.options = job_option_list,
 		.parser = parse,
 		.args_doc = "-- CMD [ARGUMENT...]",
 		.doc = "Starts an agent on each node of this batch job, or else on this machine, runs CMD, and stops "
@@ -262,5 +262,8 @@ int command_job(int argc, char **argv, struct common *common)
 		plan->timeout_s =
 			job_settings_timeout_s(&plan->settings) + TIMEOUT_PER_NODE_S * plan->launcher.hosts.count;
 	plan->settings.timeout_s = (uint32_t)MIN(plan->timeout_s + 0.999, UINT32_MAX);
-	exit_like(job_run(plan));
+	rc = job_run(plan);
+	if (WIFSIGNALED(rc))
+		exit_like(rc);
+	return WEXITSTATUS(rc);
 }

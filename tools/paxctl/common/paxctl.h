@@ -46,6 +46,9 @@ struct common {
 /* The options of every command; those that print take --json as well. */
 extern const struct argp_child common_children[], common_json_children[];
 
+/* The options of paxctl job. From the first one of group 1 on, they say how the agents are started. */
+extern const struct argp_option job_option_list[];
+
 /* Parses one command's options: argp_parse() with the exit status and the manners that all share. */
 void command_parse(const struct argp *argp, int argc, char **argv, void *input);
 
