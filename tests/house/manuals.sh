@@ -37,6 +37,7 @@ program() {
 
 program paxctl docs/paxctl.1 lock once run ensure holder lookup publish register unregister alive stop children starter ls why top status spaces leader version send call recv
 program paxctl docs/paxctl-job.1 job
+program paxctl docs/paxctl-check.1 check
 program paxctl docs/paxctl-serve.1 serve
 program paxctl docs/paxctl-value.1 value count
 program paxctl docs/paxctl-exec.1 exec

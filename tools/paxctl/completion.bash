@@ -35,6 +35,7 @@ _paxctl_arguments() { # COMMAND OPTION…
 		[[ $1 != why ]] || _paxctl_keys NAME "${@:2}"
 		;;
 	*' FILE'*) compgen -f -- "$current" ;;
+	*' DIR'*) compgen -d -- "$current" ;;
 	*'[remove SPACE'*)
 		case $previous in
 		remove | resize) _paxctl_spaces "${@:2}" | grep -vxE 'default|user' ;;

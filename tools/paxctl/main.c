@@ -24,6 +24,7 @@ static const struct command {
 	bool is_name; /* its argument is a NAME, not a KEY */
 } commands[] = {
 	{ "job", command_job, false, false },
+	{ "check", command_check, true, false },
 	{ "serve", command_serve, false, false },
 	{ "lock", command_lock, false, false },
 	{ "once", command_once, false, false },
@@ -145,6 +146,7 @@ int main(int argc, char **argv)
 		.doc = "Locks and names of a paxshm cluster from the command line.\v"
 		       "Batch jobs:\n"
 		       "  job -- CMD...        run CMD with agents on the nodes of this job\n"
+		       "  check DIR            test flock, pools and locked files in DIR on the nodes\n"
 		       "  serve NAME           keep a pool's voter in one place\n"
 		       "\n"
 		       "Locks:\n"

@@ -122,6 +122,7 @@ int fail(const char *what, int rc);
 
 /* Each: argv[0] is "paxctl COMMAND"; answers the exit status. */
 int command_job(int argc, char **argv, struct common *common);
+int command_check(int argc, char **argv, struct common *common);
 int command_serve(int argc, char **argv, struct common *common);
 int command_lock(int argc, char **argv, struct common *common);
 int command_once(int argc, char **argv, struct common *common);

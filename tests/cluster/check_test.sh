@@ -1,0 +1,177 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+#
+# paxctl check on two nodes that are agents on this machine's loopback interface. A preloaded library gives the second
+# node one fault at a time. tests/jobs/check_long.sh has real file systems.
+# shellcheck disable=SC2016,SC2317
+set -u
+. tests/jobs/expect.sh
+
+make_work
+cd "$work" || exit 1
+leave_job
+export work PATH=$work:$BUILD:$PATH ASAN_OPTIONS=${ASAN_OPTIONS:+$ASAN_OPTIONS:}verify_asan_link_order=0
+
+cat >faults.c <<'END'
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/types.h>
+#include <unistd.h>
+
+#define REAL(call) ((int (*)())dlsym(RTLD_NEXT, #call))
+
+static int has(const char *fault)
+{
+	return !strcmp(program_invocation_short_name, "paxctl") && !strcmp(getenv("FAULT"), fault);
+}
+
+int chdir(const char *path)
+{
+	return REAL(chdir)(has("shared") && strstr(path, "paxctl-check.") ? "" : path);
+}
+
+int open(const char *path, int flags, mode_t mode)
+{
+	int is_stale = (has("sync") && !strcmp(path, "./probe.0")) ||
+		       (has("counter") && !strcmp(path, "probe.counter") && !(flags & 3));
+
+	return REAL(open)(is_stale ? "/dev/null" : path, flags, has("tolerated") ? 0666 : mode);
+}
+
+int chmod(const char *path, mode_t mode)
+{
+	return REAL(chmod)(path, has("modes") ? mode | 040 : mode);
+}
+
+int link(const char *from, const char *to)
+{
+	return has("links") ? unlink(to), REAL(link)(from, to) : has("tolerated") ? symlink(from, to) : REAL(link)(from, to);
+}
+
+/* The pause also keeps the race from taking a whole processor. */
+int rename(const char *from, const char *to)
+{
+	usleep(has("speed") ? 450000 : 2000);
+	return REAL(rename)(from, to) && !(has("rename") && errno == ENOENT) ? -1 : 0;
+}
+
+int flock(int fd, int how)
+{
+	if (has("hang"))
+		close(REAL(creat)("precious", 0600)), pause();
+	if (has("lost"))
+		_exit(1);
+	return has("flock") ? 0 : has("no_flock") ? errno = ENOSYS, -1 : REAL(flock)(fd, how);
+}
+END
+${CC:-cc} -w -std=gnu11 -U_FORTIFY_SOURCE -shared -fPIC -o faults.so faults.c -ldl || exit 1
+
+# The second node has a directory in place of a /tmp of its own. A local flock is a fault of both nodes.
+program launcher <<'END'
+node=$1 && shift
+export LD_PRELOAD=$work/faults.so
+[ $node = n2 ] || [ $FAULT = flock ] || FAULT=none
+[ $FAULT != network ] || exit 1
+mkfifo $node.in
+exec 3<&0
+sed -u "s|^folder $PWD/n1|folder $PWD/$node|" <&3 >$node.in &
+exec "$@" <$node.in 3<&-
+END
+
+# start FAULT [OPTION]: a check of FAULT/data in the background. Its pid: ${pid[FAULT]}.
+declare -A pid
+start() {
+	mkdir -p "$1"/{n1,n2,data} && echo mine >"$1/data/probe.0"
+	(cd "$1" && FAULT=$1 PAXSHM_POOL=$PWD/pool PAXSHM_NO_STARTER=1 exec env --default-signal paxctl check --interface lo \
+		--hosts n1,n2 --launcher 'launcher {host}' --tmpdir "$PWD/n1" data "${@:2}" >out 2>errors) &
+	pid[$1]=$!
+}
+
+# ends FAULT STATUS [FINDING...]: these are the findings that are not ok. The check has left nothing.
+ends() {
+	test_case=$1
+	wait "${pid[$1]}" 2>/dev/null
+	local rc=$?
+	cat "$1"/{out,errors} >out
+	[ $rc = "$2" ] || fail "exit $rc, not $2: $(cat out)"
+	[ "$(awk '/^[a-z]/ && $2 != "ok" { print $1 ":" $2 }' "$1/out" | xargs)" = "${*:3}" ] || fail "not only ${*:3}: $(cat out)"
+	[ "$(ls -A "$1/data") $(cat "$1/data/probe.0")" = 'probe.0 mine' ] || fail "the directory has $(ls -AR "$1/data")"
+	[ ! -e "$1/pool" ] || fail 'the check has created the pool'
+}
+skipped() { printf '%s:skipped\n' "$@" | xargs; }
+
+for fault in hang none tolerated network shared speed sync; do start $fault; done
+ends none 0
+says '^network +ok +2 nodes are connected by TCP$'
+says '^counter +ok +0 of [1-9][0-9]* updates'
+[ "$(wc -l <out)" = 9 ] || fail "not nine lines: $(cat out)"
+ends tolerated 0
+ends network 1 network:failed "$(skipped shared speed sync modes links rename counter flock)"
+says 'no answer from n2'
+ends shared 1 shared:failed "$(skipped speed sync modes links rename counter flock)"
+says 'n2: cannot enter .*name a directory that all nodes share'
+ends speed 1 speed:failed
+ends sync 1 sync:failed
+
+# This check hangs beside a file that it has not made. Its clean-up takes seconds to give up.
+await compgen -G 'hang/data/*/precious'
+kill "${pid[hang]}"
+
+for fault in modes links rename counter flock no_flock; do start $fault; done
+for fault in modes links rename counter; do ends $fault 1 $fault:failed; done
+ends flock 0 flock:warning
+says '2 of 2 nodes got the same flock at once; use paxshm'
+ends no_flock 0 flock:warning
+says 'n2: cannot flock'
+
+for fault in lost INT TERM; do start $fault; done
+for signal in INT TERM; do
+	await compgen -G "$signal/data/*/probe.race.*.*"
+	kill -$signal "${pid[$signal]}"
+done
+ends INT 130
+ends TERM 143
+ends lost 1 network:failed flock:skipped
+says 'lost contact with n2'
+
+test_case='a file of somebody else'
+wait "${pid[hang]}" 2>/dev/null
+[ "$(ls hang/data/paxctl-check.*)" = precious ] || fail "the directory has $(ls -AR hang/data)"
+grep -q 'cannot remove .*/paxctl-check' hang/errors || fail "it is not named: $(cat hang/errors)"
+
+test_case='one node'
+mkdir -- -alone
+if paxctl version --json >/dev/null 2>&1; then
+	status 2 paxctl check --json -- -alone
+	[ "$(python3 -c 'import json; print(*(f["name"] for f in json.load(open("out"))["findings"] if f["verdict"] == "ok"))')" = \
+		'speed modes links' ] || fail "$(cat out)"
+else
+	not_tried 'paxctl check --json (no jansson)'
+	status 2 paxctl check -- -alone
+fi
+says 'needs a job with two or more nodes'
+
+test_case='bad input'
+for directory in missing faults.c; do
+	status 64 paxctl check $directory
+	says "^paxctl: $directory: .*; name an existing directory"
+done
+for words in '' 'a b'; do
+	# shellcheck disable=SC2086
+	status 64 paxctl check $words
+	says 'give one directory'
+done
+status 64 paxctl check --ports 0 .
+says '^paxctl check: --ports takes'
+status 64 env SLURM_JOB_ID=1 SLURM_STEP_ID=0 SLURM_PROCID=0 SLURM_STEP_NUM_TASKS=2 SLURM_NTASKS=2 paxctl check .
+says 'start it once'
+
+test_case=completion
+. "$top/tools/paxctl/completion.bash"
+COMP_LINE='paxctl check f' COMP_POINT=14 COMP_WORDS=(paxctl check f) COMP_CWORD=2
+_paxctl paxctl f
+[ "${COMPREPLY[*]}" = flock ] || fail "it offers ${COMPREPLY[*]}"
+exit $bad

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* findings: starts a probe on each node with paxctl exec, has all run one check at a time, and judges their answers. */
+#include <signal.h>
+#include <sys/socket.h>
+
+#include "tools/paxctl/check/check.h"
+
+#define NODES_MAX 8u /* that run a probe; more would only add time and files */
+#define COUNTER_ROUNDS 30u
+#define COUNTER_MS 4000u
+#define RECORD(check, ok, ...) \
+	(f->verdicts[check] = (ok) ? VERDICT_OK : VERDICT_FAILED, \
+	 print_into(f->texts[check], sizeof(*f->texts), __VA_ARGS__))
+
+static struct paxshm_host hosts[NODES_MAX];
+static int probes[NODES_MAX];
+static uint8_t nodes;
+static unsigned all_nodes, rdma_links;
+
+/* If this fails, ask() finds that the node does not answer. */
+static void start_probe(struct findings *f, const struct paxshm_host *host)
+{
+	const char *argv[] = { "paxctl",  "exec",  "--cwd=/", "--host",   host->name,
+			       f->paxctl, "check", "--probe", f->scratch, NULL };
+
+	probes[nodes] = -1;
+	if (fork_with_socket(SIGKILL, SOCK_STREAM, &probes[nodes]) == 0 &&
+	    fork_set_stdio(probes[nodes], probes[nodes], 2))
+		_exit(exec_refuse("paxctl", f->paxctl, exec_program(f->paxctl, argv)));
+	hosts[nodes++] = *host;
+}
+
+/* Has all nodes run the check at once, and adds their answers to *sum. Returns false if one reports an error. */
+static bool ask(struct findings *f, enum check check, struct probe_answer *sum)
+{
+	struct probe_answer a;
+
+	for (uint8_t i = 0; i < nodes; i++)
+		send(probes[i], (uint8_t[]){ (uint8_t)check, i, nodes }, 3, MSG_NOSIGNAL);
+	for (uint8_t i = 0; i < nodes; i++) {
+		RECORD(check, false, "%s did not finish this check in time", hosts[i].name);
+		if (recv(probes[i], &a, sizeof(a), MSG_WAITALL) != sizeof(a)) {
+			f->verdicts[check] = VERDICT_SKIPPED, *f->texts[check] = '\0';
+			RECORD(NETWORK, false, "lost contact with %s", hosts[i].name);
+			_exit(0);
+		}
+		if (*a.error && !*sum->error)
+			print_into(sum->error, sizeof(sum->error), "%s: %.159s", hosts[i].name, a.error);
+		sum->wins += a.wins;
+		sum->highest = MAX(sum->highest, a.highest);
+	}
+	RECORD(check, false, "%s", sum->error);
+	return !*sum->error;
+}
+
+static void judge(struct findings *f, enum check c, unsigned wins, unsigned highest)
+{
+	const char *transport = !rdma_links ? "TCP" : rdma_links == all_nodes - 1 ? "RDMA" : "RDMA and TCP";
+	unsigned extra = wins - MIN(highest, wins);
+
+	switch (c) {
+	case NETWORK: RECORD(c, true, "%u nodes are connected by %s", all_nodes, transport); break;
+	case SHARED: RECORD(c, true, "%d nodes see the directory and can write there", nodes); break;
+	case SPEED: RECORD(c, true, "fsync takes %u ms, and rename is fast enough", highest); break;
+	case SYNC: RECORD(c, true, "other nodes can read synced data"); break;
+	case MODES: RECORD(c, true, "chmod makes files and directories private"); break;
+	case LINKS: RECORD(c, true, "link makes a new name, and replaces no file"); break;
+	case RENAME:
+		RECORD(c, wins && !extra, "%u contested renames succeeded, %u of them twice", highest, extra);
+		break;
+	case COUNTER: RECORD(c, !extra, "%u of %u updates under lock --file were lost", extra, wins); break;
+	default: RECORD(c, wins == 1, "%u of %d nodes got the same flock at once", wins, nodes);
+	}
+	if (nodes == 1 && f->verdicts[c] == VERDICT_OK && c != SPEED && c != MODES && c != LINKS)
+		f->verdicts[c] = VERDICT_SKIPPED, strcpy(f->texts[c], "this check needs a job with two or more nodes");
+}
+
+int findings_collect(struct findings *f)
+{
+	struct paxshm_host host = PAXSHM_INIT(host);
+	char path[PATH_MAX];
+	paxshm_session *s;
+
+	if (try_session(&(struct common){ 0 }, PAXSHM_LOOK, 0, &s) < 0) {
+		print_error("paxctl: this machine is not one of the nodes; run paxctl check in a batch script\n");
+		return EXIT_USAGE;
+	}
+	RECORD(SHARED, false, "the directory did not answer in time");
+	if (!realpath(f->directory, path) ||
+	    !print_into(f->scratch, sizeof(f->scratch), "%s/paxctl-check.XXXXXX", path) || !mkdtemp(f->scratch) ||
+	    chdir(f->scratch) < 0) {
+		print_error("paxctl: %s: %m; name an existing directory in which you can write\n", f->directory);
+		return EXIT_USAGE;
+	}
+	for (const char **name = (const char *[]){ "probe.flock", "probe.counter", "probe.race.0", NULL }; *name;
+	     name++)
+		close(creat(*name, 0600));
+	f->verdicts[SHARED] = VERDICT_SKIPPED, *f->texts[SHARED] = '\0';
+	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) == 1; all_nodes++) {
+		rdma_links += !!(MAX(paxshm_link(s, host.id), 0) & PAXSHM_LINK_RDMA);
+		if (nodes < NODES_MAX)
+			start_probe(f, &host);
+	}
+	for (enum check check = NETWORK; check < CHECKS && f->verdicts[SHARED] != VERDICT_FAILED; check++) {
+		uint64_t until_ns = paxshm_deadline_ms(COUNTER_MS);
+		struct probe_answer sum = { 0 };
+
+		while (ask(f, check, &sum) && check == COUNTER && sum.wins < COUNTER_ROUNDS * nodes &&
+		       paxshm_deadline_ms(0) < until_ns)
+			;
+		if (!*sum.error)
+			judge(f, check, sum.wins, sum.highest);
+	}
+	return 0;
+}

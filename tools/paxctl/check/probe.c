@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* probe: the file operations of paxctl check on one node. */
+#include <glob.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+#include "tools/paxctl/check/check.h"
+
+#define PROBE_MS 2000u /* for each loop; a pool's next voter also waits so long before it reads the journal */
+#define FAIL(...) print_into(answer.error, sizeof(answer.error), __VA_ARGS__)
+
+static struct probe_answer answer;
+static char own[32], alias[32]; /* this node's file, and a second name for it */
+static int own_fd;              /* stays open, as a journal does, so that close() cannot do the work of fsync() */
+static uint64_t began_ns;
+
+static unsigned elapsed_ms(void)
+{
+	return (unsigned)((paxshm_deadline_ms(0) - began_ns) / NS_PER_MS);
+}
+
+static bool works(const char *call, long result)
+{
+	if (result < 0)
+		FAIL("cannot %s: %s", call, strerror(errno));
+	return result >= 0;
+}
+
+static unsigned read_number(const char *path)
+{
+	char text[16];
+
+	return small_file_read(path, text, sizeof(text)) > 0 ? (unsigned)strtoul(text, NULL, 10) : 0;
+}
+
+static void probe_shared(char *scratch)
+{
+	for (; access(scratch, F_OK) < 0 && elapsed_ms() < 2 * PROBE_MS; usleep(50000))
+		path_refresh(scratch);
+	if (works("enter a new subdirectory", chdir(scratch)))
+		works("create a file", own_fd = open(own, O_WRONLY | O_CREAT | O_EXCL, 0600));
+}
+
+/* The limits are those of paxshm-pool(7). */
+static void probe_speed(void)
+{
+	if (!works("write", write(own_fd, "1", 1)) || !works("fsync", fsync(own_fd)))
+		return;
+	answer.highest = elapsed_ms();
+	if (!works("rename", rename(own, alias)) || !works("rename", rename(alias, own)))
+		return;
+	unsigned rename_ms = (elapsed_ms() - answer.highest) / 2;
+
+	if (answer.highest > 3000 || rename_ms > 400)
+		FAIL("fsync takes %u ms and rename %u ms, but a pool allows 3000 and 400", answer.highest, rename_ms);
+}
+
+static void probe_sync(unsigned writer)
+{
+	char path[32];
+
+	snprintf(path, sizeof(path), "./probe.%u", writer);
+	for (; !read_number(path) && elapsed_ms() < PROBE_MS; usleep(50000))
+		path_refresh(path);
+	if (!read_number(path))
+		FAIL("cannot read what another node has synced");
+}
+
+static void probe_mode(const char *path, mode_t mode)
+{
+	struct stat st;
+
+	if (works("chmod", chmod(path, mode)) && works("stat", stat(path, &st)) && (st.st_mode & 077))
+		FAIL("chmod %o gives the mode %o", mode, st.st_mode & 0777);
+}
+
+static void probe_links(void)
+{
+	if (works("link", link(own, alias)) && (!read_number(alias) || link(own, "probe.flock") == 0))
+		FAIL("%s", read_number(alias) ? "link replaces an existing file" : "cannot read a new link");
+	unlink(alias); /* the nodes do this in parallel, which shortens the clean-up */
+}
+
+/* Each rename adds one to the number in the name. So more wins than the highest number mean that two nodes won. */
+static void probe_rename(unsigned node)
+{
+	for (glob_t found; elapsed_ms() < PROBE_MS; globfree(&found)) {
+		const char *last = glob("probe.race.*", 0, NULL, &found) ? NULL : found.gl_pathv[found.gl_pathc - 1];
+		unsigned next = last ? (unsigned)strtoul(last + strlen("probe.race."), NULL, 10) + 1 : 0;
+		char name[64];
+
+		snprintf(name, sizeof(name), "probe.race.%09u.%u", next, node);
+		if (last && rename(last, name) == 0)
+			answer = (struct probe_answer){ .wins = answer.wins + 1, .highest = next };
+	}
+}
+
+/* As a shell under paxctl lock --file does, this relies on close() and calls no fsync(). */
+static void probe_counter(paxshm_session *s)
+{
+	char key[PAXSHM_FILE_KEY_BYTES], text[16];
+	int rc = paxshm_lock(s, file_key("probe.counter", key));
+
+	if (rc < 0)
+		exit(fail("probe.counter", rc));
+	answer.highest = read_number("probe.counter") + 1;
+	size_t len = print_into(text, sizeof(text), "%u\n", answer.highest);
+	int fd = open("probe.counter", O_WRONLY | O_TRUNC);
+
+	answer.wins = works("open", fd) && works("write", write(fd, text, len)) && works("close", close(fd));
+	(void)!paxshm_unlock(s, key);
+}
+
+/* A winner keeps the lock until its process ends. */
+static void probe_flock(void)
+{
+	int fd = open("probe.flock", O_RDWR);
+
+	answer.wins = works("open", fd) && flock(fd, LOCK_EX | LOCK_NB) == 0;
+	if (fd >= 0 && !answer.wins && errno != EWOULDBLOCK)
+		works("flock", -1);
+}
+
+int probe_serve(char *scratch)
+{
+	paxshm_session *s = open_session(&(struct common){ .socket = getenv("PAXSHM_SOCKET") }, 0);
+
+	for (uint8_t request[3]; fread(request, sizeof(request), 1, stdin) == 1 && request[2]; fflush(stdout)) {
+		answer = (struct probe_answer){ 0 };
+		began_ns = paxshm_deadline_ms(0);
+		snprintf(own, sizeof(own), "probe.%d", request[1]);
+		snprintf(alias, sizeof(alias), "probe.%d.alias", request[1]);
+		switch (request[0]) {
+		case SHARED: probe_shared(scratch); break;
+		case SPEED: probe_speed(); break;
+		case SYNC: probe_sync((request[1] + 1u) % request[2]); break;
+		case MODES: probe_mode(".", 0700), probe_mode(own, 0600); break;
+		case LINKS: probe_links(); break;
+		case RENAME: probe_rename(request[1]); break;
+		case COUNTER: probe_counter(s); break;
+		case FLOCK: probe_flock(); break;
+		}
+		print_verbatim(stdout, &answer, sizeof(answer));
+	}
+	return 0;
+}
