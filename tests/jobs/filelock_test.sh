@@ -21,7 +21,7 @@ cd "$NODES_HOME" || exit 1
 status 0 env MAKEFLAGS= make -s -C "$top" BUILD="$BUILD" install-python PREFIX=/run/nodes
 mkdir locks
 for n in 1 2 3; do on-node $n mount -t tmpfs tmpfs "$PWD/locks"; done
-for block in probe.sh update.py update.sh; do recipe $block; done
+for block in update.py update.sh; do recipe $block; done
 
 # Each rank tries once, and none releases before all have tried.
 cat >overlap.py <<'END'
@@ -59,7 +59,6 @@ cat >steps.sh <<'END'
 PATH=/run/nodes/bin:/usr/bin:/bin
 SLURM_EXPORT_ENV=ALL sh update.sh
 export SLURM_NTASKS_PER_NODE=1 SLURM_NTASKS=3 SLURM_NPROCS=3
-for folder in . locks; do (cd $folder && SLURM_EXPORT_ENV=ALL sh ~/probe.sh | grep NOT | sort | xargs); done
 sh overlap paxctl job --
 sh overlap paxctl job -- paxctl job --filelock --
 # Each node has its own /tmp. The submitted job runs after this one, and gets none of its agents.
@@ -72,7 +71,7 @@ END
 as-user sbatch --quiet --export=NONE --output=output steps.sh
 await sh -c '[ -e output ] && [ -z "$(squeue -h)" ]'
 status 0 cat output
-says_only $'60\n\nnode2: NOT excluded node3: NOT excluded\n+++ 1\n+ 1\n+++ 1\n+ 1'
+says_only $'60\n+++ 1\n+ 1\n+++ 1\n+ 1'
 status 0 cat submitted
 says_only True
 exit $bad

@@ -122,9 +122,14 @@ first_c() {
 
 batch() { shown docs/jobs.md "$1" && submit "$1"; }
 
-probe_sh() {
-	batch probe.sh
-	[ "$(sort out | xargs)" = "$(echo node{1,2,3}:\ excluded)" ] || fail "flock does not reach all nodes: $(cat out)"
+# Version 3 can miss an update that follows another within one tick of the server's clock: paxshm_file_key(3).
+check_sh() {
+	shown docs/jobs.md check.sh
+	touch out && typed 'sbatch --quiet --wait check.sh'
+	cat slurm-*.out | tee out
+	[ "$(grep -v ^counter out | grep -cE '^[a-z]+ +ok ')" = 8 ] || fail 'not all findings are ok'
+	if [ "$version" = 3 ]; then says '^counter .* updates under'; else says '^counter +ok '; fi
+	[ -z "$(find "/run/export/$version" -name 'paxctl-check.*')" ] || fail 'the check has left its directory'
 }
 
 append_c() {
@@ -186,4 +191,4 @@ after_case() { :; }
 mkdir "$version" && cd "$version" || exit 1
 run_cases clients_have_caches_of_their_own unlocked_reader_misses_every_change paxctl_sees_changes \
 	compiled_programs_see_changes python_sees_changes count_py array_outlasts_its_voter_and_the_server tour_sh first_c \
-	probe_sh append_c count_sh prepare_sh throttle_sh service_sh array_sh pieces_sh update_sh
+	check_sh append_c count_sh prepare_sh throttle_sh service_sh array_sh pieces_sh update_sh
