@@ -69,7 +69,7 @@ struct scheduler {
 	const char *respell_query[5];   /* a command that prints its argument, an id, as the variable would spell it */
 	bool (*is_same_id)(const char *a, const char *b); /* for ids that differ; both as in a cluster name */
 	bool (*in_array)(const char *id);
-	const char *index_variable; /* if all tasks of an array have one id */
+	const char *index_variable;                                 /* if all tasks of an array have one id */
 	void (*write_name)(const char *id, char *ret, size_t size); /* if its commands do not show the id itself */
 
 	/* The task. */

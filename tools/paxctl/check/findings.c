@@ -9,13 +9,21 @@
 #define COUNTER_ROUNDS 30u
 #define COUNTER_MS 4000u
 #define RECORD(check, ok, ...) \
-	(f->verdicts[check] = (ok) ? VERDICT_OK : VERDICT_FAILED, \
-	 print_into(f->texts[check], sizeof(*f->texts), __VA_ARGS__))
+	do { \
+		f->verdicts[check] = (ok) ? VERDICT_OK : VERDICT_FAILED; \
+		print_into(f->texts[check], sizeof(*f->texts), __VA_ARGS__); \
+	} while (0)
 
 static struct paxshm_host hosts[NODES_MAX];
 static int probes[NODES_MAX];
 static uint8_t nodes;
 static unsigned all_nodes, rdma_links;
+
+static void skip(struct findings *f, enum check check, const char *reason)
+{
+	f->verdicts[check] = VERDICT_SKIPPED;
+	strcpy(f->texts[check], reason);
+}
 
 /* If this fails, ask() finds that the node does not answer. */
 static void start_probe(struct findings *f, const struct paxshm_host *host)
@@ -40,7 +48,7 @@ static bool ask(struct findings *f, enum check check, struct probe_answer *sum)
 	for (uint8_t i = 0; i < nodes; i++) {
 		RECORD(check, false, "%s did not finish this check in time", hosts[i].name);
 		if (recv(probes[i], &a, sizeof(a), MSG_WAITALL) != sizeof(a)) {
-			f->verdicts[check] = VERDICT_SKIPPED, *f->texts[check] = '\0';
+			skip(f, check, "");
 			RECORD(NETWORK, false, "lost contact with %s", hosts[i].name);
 			_exit(0);
 		}
@@ -72,7 +80,7 @@ static void judge(struct findings *f, enum check c, unsigned wins, unsigned high
 	default: RECORD(c, wins == 1, "%u of %d nodes got the same flock at once", wins, nodes);
 	}
 	if (nodes == 1 && f->verdicts[c] == VERDICT_OK && c != SPEED && c != MODES && c != LINKS)
-		f->verdicts[c] = VERDICT_SKIPPED, strcpy(f->texts[c], "this check needs a job with two or more nodes");
+		skip(f, c, "this check needs a job with two or more nodes");
 }
 
 int findings_collect(struct findings *f)
@@ -92,10 +100,10 @@ int findings_collect(struct findings *f)
 		print_error("paxctl: %s: %m; name an existing directory in which you can write\n", f->directory);
 		return EXIT_USAGE;
 	}
-	for (const char **name = (const char *[]){ "probe.flock", "probe.counter", "probe.race.0", NULL }; *name;
-	     name++)
-		close(creat(*name, 0600));
-	f->verdicts[SHARED] = VERDICT_SKIPPED, *f->texts[SHARED] = '\0';
+	close(creat("probe.flock", 0600));
+	close(creat("probe.counter", 0600));
+	close(creat("probe.race.0", 0600));
+	skip(f, SHARED, "");
 	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) == 1; all_nodes++) {
 		rdma_links += !!(MAX(paxshm_link(s, host.id), 0) & PAXSHM_LINK_RDMA);
 		if (nodes < NODES_MAX)

@@ -36,8 +36,10 @@ static int report(const struct findings *f, bool json)
 	static const char *const names[] = { "network", "shared", "speed",   "sync", "modes",
 					     "links",   "rename", "counter", "flock" };
 	static const char *const remedies[CHECKS] = {
-		"standard error has the reason",
-		"name a directory that all nodes share", [COUNTER] = "see paxctl-check(1)", "use paxshm here, not flock"
+		[NETWORK] = "standard error has the reason",
+		[SHARED] = "name a directory that all nodes share",
+		[COUNTER] = "see paxctl-check(1)",
+		[FLOCK] = "use paxshm here, not flock",
 	};
 	json_t *list = json_array();
 	int status = 0;

@@ -152,9 +152,10 @@ static void tell(void *context, const char *text)
 	print_to(((struct serve *)context)->user, "paxctl: %s\n", text);
 }
 
+/* The consequences of --force are always shown. */
 static void notify(void *context, const char *text)
 {
-	if (!batch_warnings_silenced())
+	if (!batch_warnings_silenced() || ((struct serve *)context)->options.settings.is_forced)
 		tell(context, text);
 }
 
