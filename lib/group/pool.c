@@ -278,6 +278,21 @@ static bool is_named_by_variable(const struct open_how *how, const char *folder)
 	return !how->socket || (joined && !batch_variable("PAXSHM_JOB") && is_same_folder(joined, folder));
 }
 
+/* The agents of `paxctl job` come first, although a script below it has set the variable. */
+static void warn_if_set_too_late(const struct open_how *how, const char *name, const char *folder)
+{
+	const char *at_start = secure_getenv(POOL_OF_JOB_VARIABLE), *joined = batch_variable("PAXSHM_JOIN");
+	static uint32_t warned;
+
+	if (how->names_agent || !at_start || strcmp(at_start, name) == 0 || !batch_variable("PAXSHM_JOB") ||
+	    (joined && is_same_folder(joined, folder)) || batch_warnings_silenced() ||
+	    atom_exchange_seq_cst(&warned, 1u))
+		return;
+	print_error("paxshm: warning: this program is not in the pool %s, because it uses the agents of its paxctl "
+		    "job; set " POOL_VARIABLE " before that command (PAXSHM_QUIET=1 silences this)\n",
+		    name);
+}
+
 /* Threads that race all find the same agent, and one of them keeps its connection. */
 static int join_named(uint32_t flags, const char *folder, const struct pool **ret)
 {
@@ -316,8 +331,10 @@ int pool_join_by_variable(struct open_how *how)
 	if (!name || !*name)
 		return 0;
 	wrong = pool_folder(name, folder);
-	if (!is_named_by_variable(how, folder))
+	if (!is_named_by_variable(how, folder)) {
+		warn_if_set_too_late(how, name, folder);
 		return 0;
+	}
 	if (wrong)
 		return open_refuse(-EINVAL, POOL_VARIABLE "=%.60s: %s", name, wrong);
 	wrong = pool_contradicting_variable(NULL, how->cluster, how->space);

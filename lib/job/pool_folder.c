@@ -28,7 +28,7 @@ const char *pool_folder(const char *name, char ret[POOL_FOLDER_BYTES])
 	int len;
 
 	if (strchr(name, '\n') || (*name != '/' && (!*name || *name == '.' || strchr(name, '/'))))
-		return "the name of a pool must be a word such as mine, or an absolute path, without quotes";
+		return "the name of a pool must be a word such as mine, or an absolute path, without quotes, ~ or $";
 	/* A task of a job that was submitted without its environment has no HOME. */
 	if (*name != '/' && !home && pool_account_home(of_account))
 		home = of_account;

@@ -8,6 +8,7 @@
 
 #define POOL_VARIABLE "PAXSHM_POOL"
 #define POOL_SESSION_VARIABLE "PAXSHM_POOL_SESSION" /* for paxctl's commands: the setsid(2) session of its agent */
+#define POOL_OF_JOB_VARIABLE "PAXSHM_POOL_OF_JOB"   /* what POOL_VARIABLE was when paxctl job obeyed it */
 #define POOL_HOME_DIRECTORY "/.paxshm/"
 #define POOL_FOLDER_BYTES 256u
 

@@ -104,5 +104,7 @@ int open_refuse_ended_job(const char *socket)
 				   "paxshm.join(\"%s\"), or paxshm_join()",
 				   socket, pool_name(folder));
 	return open_refuse(-ECONNREFUSED,
-			   "%s: no agent is there: its \"paxctl job\" has ended, or started none on this node", socket);
+			   "%s: no agent is there: its \"paxctl job\" has ended, or started none on this node; in a "
+			   "container, bind that directory",
+			   socket);
 }

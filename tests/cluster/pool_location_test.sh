@@ -31,7 +31,7 @@ works() { on n1 setsid -w env "$@" >"$work/$name.said" 2>&1 || fail "$*: $(cat "
 
 a_batch_job_creates_no_pool_that_only_its_node_sees() {
 	declines 'only this node has' SLURM_JOB_ID=7 PAXSHM_POOL=/run/pool $lock
-	declines 'only this container or node has' SINGULARITY_CONTAINER=image.sif PAXSHM_POOL=/run/pool $lock
+	declines 'only this node has' SINGULARITY_CONTAINER=image.sif PAXSHM_POOL="$(on n1 mktemp -d -p /run)" $lock
 	on n1 env PAXSHM_POOL=/run/pool paxctl job --hosts n1,n2 --launcher 'nsenter -t $(cat $work/{host}/pid) -m -n -u' \
 		-- true 2>&1 | grep -q 'only this node has' || fail 'each node of a job has created a pool'
 	on n1 [ ! -e /run/pool ] || fail 'the pool was created'
@@ -57,8 +57,11 @@ a_word_means_the_pool_in_the_home_of_the_account() {
 	[ "$(task n2 word paxctl value next)" = 5 ] || fail 'a program without HOME was in another pool'
 	declines "such as $HOME/.paxshm/word" HOME="$work/task" PAXSHM_POOL=word $lock
 	declines "not the account's home" HOME="$work/task" $shared SLURM_JOB_ID=7 PAXSHM_POOL=new $lock
-	declines "only this container's" $shared SINGULARITY_CONTAINER=image.sif PAXSHM_POOL=new $lock
-	declines "only this container's" HOME="$work/memory" PAXSHM_POOL=new \
+	for pool in new "$work/unbound"; do
+		declines 'this container has no' $shared SINGULARITY_CONTAINER=image.sif PAXSHM_POOL="$pool" $lock
+	done
+	works $shared SINGULARITY_CONTAINER=image.sif PAXSHM_POOL="$(mktemp -d -p "$work")" $lock
+	declines 'that home is a tmpfs' HOME="$work/memory" PAXSHM_POOL=new \
 		unshare -m sh -c 'mount -t tmpfs home "$HOME" && exec "$@"' sh $lock
 	refuses 125 "not the account's home" n1 env HOME="$work/task" PAXSHM_POOL=word paxctl job -- true
 	[ -z "$(ls -A "$work/task")" ] || fail 'a refusal has left files'
@@ -77,7 +80,7 @@ check_image() {
 		'$1' -o lowerdir=$0/../image,upperdir=/mnt/upper,workdir=/mnt/work "$0" 2>/dev/null && "$@"; set $?; umount -l "$0"; exit $1'
 	on n1 unshare -m sh -c "$contained" "$root" true 2>/dev/null || { not_tried "a pool in an image ($1 fails)" && return; }
 	set -- unshare -m sh -c "$contained" "$root"
-	declines 'only this container or node has' SLURM_JOB_ID=7 PAXSHM_POOL="$root/new" "$@" $lock
+	declines 'only this container has' SLURM_JOB_ID=7 PAXSHM_POOL="$root/new" "$@" $lock
 	declines 'was last run on n2' SLURM_JOB_ID=7 PAXSHM_POOL="$root/built" "$@" $lock
 	works PAXSHM_POOL="$root/new" "$@" paxctl job -- $lock # as in plain Docker
 }
@@ -122,6 +125,13 @@ variables_that_contradict_each_other_are_an_error() {
 	[ "$(task n2 beside paxctl --space lab run name -- paxctl value owner)" = site ] || fail 'the space is not passed on'
 	[ "$(task n2 beside paxctl job --private -- env SLURM_JOB_ID=8 paxctl job -- paxctl value owner)" = pool ] ||
 		fail "the variables of the submitter's paxctl job count"
+	for outer in '' another; do
+		task n2 "$outer" paxctl job -- env PAXSHM_POOL=beside $lock 2>&1 | grep -q 'warning: .* not in the pool beside' ||
+			fail "the variable is ignored in silence below a job with PAXSHM_POOL=$outer"
+	done
+	for same in '--private --' '--join another --' '--' "-- env PAXSHM_POOL=$HOME/.paxshm/beside"; do
+		[ -z "$(task n2 beside paxctl job $same $lock 2>&1)" ] || fail "a warning below paxctl job $same"
+	done
 	! task n2 beside paxctl spaces | grep lab || fail "paxctl spaces lists the site's spaces in a pool"
 	refuses 69 'which has no spaces' n2 env PAXSHM_POOL=beside paxctl spaces remove --force lab
 	[ "$(on n2 paxctl --space lab value owner)" = site ] || fail "the site's space was removed"

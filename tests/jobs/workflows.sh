@@ -67,17 +67,17 @@ await test -e holds
 
 paxctl=$NODES_HOME/.local/bin/paxctl
 status 1 in_job "PAXSHM_POOL=mine apptainer exec image.sif $paxctl lock -n held -- true"
-for options in --containall --no-home '--cleanenv --home $PWD'; do
+for options in --containall --no-home '--cleanenv --home $PWD' '--containall --workdir $PWD'; do
 	for pool in mine '$HOME/.paxshm/mine'; do
 		status 69 in_job "apptainer exec $options --bind \$HOME/.local --env PAXSHM_POOL=$pool image.sif \
 			env -u SLURM_JOB_ID $paxctl lock -n held -- true"
-		says 'absolute path on a shared file system, and bind it'
+		says 'absolute path on a shared file system, create that directory, and bind it'
 	done
 done
 
 status 0 in_job "$(sed 's|PAXSHM_POOL=[^ ]*|PAXSHM_POOL=mine|; s|\$PAXSHM_POOL,||' options)"
 [ "$(cat probed status | xargs)" = '69 69' ] || fail "a word is not refused: $(cat probed status out)"
-says "only this container's; set PAXSHM_POOL to an absolute path"
+says 'this container has no .*; set PAXSHM_POOL to an absolute path'
 rm -f probed status
 status 0 in_job "$(cat options)"
 [ "$(cat probed status | xargs)" = '1 1' ] || fail "the tools do not find the lock held: $(cat probed status out)"

@@ -96,7 +96,8 @@ static void refuse_contradiction(const struct argp_state *state)
 
 	if (other && !(socket && (batch_variable("PAXSHM_TOKEN") || batch_variable("PAXSHM_NAME_TOKEN"))))
 		usage_error(state,
-			    "%s and " POOL_VARIABLE " contradict each other; unset %s, or add --join or --private",
+			    "%s and " POOL_VARIABLE " contradict each other; unset %s, or add --join NAME, or "
+						    "--private for locks of this job alone",
 			    other, other);
 }
 
@@ -108,6 +109,10 @@ static void choose_pool(const struct argp_state *state, struct job_options *o)
 
 	if (o->join && o->is_private)
 		usage_error(state, "--join and --private exclude each other");
+	if (o->join || o->is_private)
+		unsetenv(POOL_OF_JOB_VARIABLE);
+	else if (!is_enclosed)
+		setenv(POOL_OF_JOB_VARIABLE, named ? named : "", 1);
 	if (named && is_enclosed)
 		named = batch_variable("PAXSHM_JOIN");
 	if (named && !o->join && !o->is_private) {

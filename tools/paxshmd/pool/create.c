@@ -39,7 +39,9 @@ static int prepare_data(const char *folder, const char *data, const struct journ
 	int rc = files_make_directory(folder, 0700, why);
 
 	if (!rc && (rc = files_make_private(folder)))
-		return because(why, rc, "chmod go= %s: %s; choose a file system with modes", folder, strerror(-rc));
+		return because(why, rc, "chmod go= %s: %s; %s", folder, strerror(-rc),
+			       rc == -ENOENT ? "create the target of that symbolic link"
+					     : "choose a file system with modes");
 	if (rc || (rc = files_make_directory(data, 0700, why)))
 		return rc;
 	rc = owner_file_create(data, &(struct owner_name){ .count = first->journal, .journal = first->journal });

@@ -19,7 +19,9 @@
 #define FUSE_TYPE 0x65735546u
 #define ZFS_TYPE 0x2fc12fc1u
 
-#define ADVICE_SHARED "set PAXSHM_POOL to an absolute path on a shared file system, and bind it into each container"
+#define ADVICE_SHARED \
+	"set PAXSHM_POOL to an absolute path on a shared file system, create that directory, and bind it into " \
+	"containers"
 
 /* ---- the name ---- */
 
@@ -60,7 +62,7 @@ int location_check_name(const char *directory, char *why)
 
 	for (const char *at = directory; *at; at++)
 		if (iscntrl((unsigned char)*at))
-			return because(why, -EINVAL, "the pool's name has %s",
+			return because(why, -EINVAL, "the pool's path has %s",
 				       *at == '\r' ? "a carriage return; convert the file that sets it with dos2unix"
 						   : "a tab or another control character; remove it");
 	if (has_outer_blank_or_quote(name))
@@ -150,18 +152,17 @@ static bool is_same_directory(const char *a, const char *b)
 	return !stat(a, &x) && !stat(b, &y) && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
-/* Other programs find a bare name in the account's home. Apptainer writes any HOME into the user database, and
- * Snakemake makes it the working directory, so there nothing tells whether HOME is that home. */
+/* Other programs find a bare name in the account's home. */
 static int check_home(const char *directory, bool is_in_job, char *why)
 {
 	const char *name = strrchr(directory, '/') + 1;
 	char home[POOL_FOLDER_BYTES], of_account[POOL_FOLDER_BYTES], other[PATH_MAX];
+	int home_len = (int)(name - directory) - (int)strlen(POOL_HOME_DIRECTORY);
 
-	snprintf(home, sizeof(home), "%.*s/", (int)((size_t)(name - directory) - strlen(POOL_HOME_DIRECTORY)),
-		 directory);
-	if (is_own_tmpfs(home) || is_in_apptainer())
+	snprintf(home, sizeof(home), "%.*s", MAX(home_len, 1), directory);
+	if (is_own_tmpfs(home))
 		return because(why, -EXDEV,
-			       "there is no pool %s in %s, and that home may be only this container's; " ADVICE_SHARED,
+			       "there is no pool %s in %s, and that home is a tmpfs, as in a container; " ADVICE_SHARED,
 			       name, home);
 	if (!pool_account_home(of_account) || is_same_directory(home, of_account))
 		return 0;
@@ -170,20 +171,28 @@ static int check_home(const char *directory, bool is_in_job, char *why)
 		return 0;
 	return because(why, -EXDEV,
 		       "HOME is %s and not the account's home, so the name %s would mean two pools; set PAXSHM_POOL to "
-		       "an absolute path, such as %s, or create a pool in this HOME with paxctl serve %s",
+		       "an absolute path, such as %s, or get separate locks in this HOME with paxctl serve %s",
 		       home, name, other, name);
 }
 
+/* Apptainer can put any directory at any path, and writes any HOME into the user database. So only a directory that
+ * exists already is taken for one that was bound. */
 int location_check_new(const char *directory, bool has_bare_name, bool is_in_job, char *why)
 {
-	is_in_job |= is_in_apptainer();
-	if (is_in_job && is_local(directory))
+	if (is_in_apptainer() && access(directory, F_OK))
 		return because(why, -EXDEV,
-			       "%s is on a file system that only this %s has, so each would get a pool of its "
-			       "own; " ADVICE_SHARED ". If all jobs run on this node, create the pool outside a job "
-			       "and a container: paxctl lock key -- true",
-			       directory, is_in_image(directory) || is_in_apptainer() ? "container or node" : "node");
-	return has_bare_name ? check_home(directory, is_in_job, why) : 0;
+			       "this container has no %s, and other programs might not see a new one; " ADVICE_SHARED,
+			       directory);
+	if (has_bare_name && check_home(directory, is_in_job, why))
+		return -EXDEV;
+	if (!(is_in_job || is_in_apptainer()) || !is_local(directory))
+		return 0;
+	return because(
+		why, -EXDEV,
+		"%s is on a file system that only this %s has, so each would get a pool of its own; " ADVICE_SHARED
+		". If all jobs run on this node, create the pool outside a job and a container: paxctl lock key -- "
+		"true",
+		directory, is_in_image(directory) ? "container" : "node");
 }
 
 int location_check_existing(const char *directory, const struct roster *r, bool is_in_job, char *why)
