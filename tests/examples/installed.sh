@@ -49,7 +49,7 @@ joins_a_pool() {
 	says "$1" "$pool_key"
 	kill $server && wait $server
 	status "$1 with a wrong name" 1 "$1" a/b "$pool_key"
-	says "$1 with a wrong name" '^paxshm: .*a word such as pool'
+	says "$1 with a wrong name" '^paxshm: .*a word such as mine'
 }
 
 # shares_out_pieces PROGRAM: workers on two hosts print 0 to 9, each once. A later one finds nothing to do.

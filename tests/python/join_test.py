@@ -299,7 +299,7 @@ class Join(TestCase):
 
     @long
     def test_without_a_pool_all_workers_learn_why_and_ctrl_c_ends_the_wait(self):
-        self.assertRaisesRegex(paxshm.Error, "a word such as pool", self.process().run, "paxshm.join('a/b')")
+        self.assertRaisesRegex(paxshm.Error, "a word such as mine", self.process().run, "paxshm.join('a/b')")
         notebook, workers = self.notebook(), [self.process() for _ in range(2)]
         notebook.start("import threading; threading.Timer(0.3, signal.pthread_kill, [threading.get_ident(), 2]).start()"
                        "\ntry: paxshm.join('pool')\nexcept KeyboardInterrupt: interrupted = True")
