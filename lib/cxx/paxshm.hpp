@@ -32,20 +32,6 @@ namespace paxshm
 namespace detail
 {
 
-inline paxshm_acquire options(paxshm_mode mode, seconds timeout)
-{
-	paxshm_acquire how = PAXSHM_INIT(how);
-
-	how.mode = mode;
-	if (timeout > seconds::zero()) {
-		how.deadline_ns = deadline_after(timeout);
-	} else {
-		how.flags = PAXSHM_NOWAIT;
-		how.no_quorum = PAXSHM_RETURN;
-	}
-	return how;
-}
-
 // No quorum is no error for try_lock(): std::scoped_lock then calls lock(), which waits for a quorum.
 inline bool is_not_free(int rc, const paxshm_acquire &how)
 {
@@ -230,7 +216,7 @@ private:
 
 	bool acquire(paxshm_mode mode, seconds timeout)
 	{
-		const paxshm_acquire how = options(mode, timeout);
+		const paxshm_acquire how = session_.options(mode, timeout);
 		paxshm_grant grant = PAXSHM_INIT(grant);
 		const int rc = session_.run(
 			how, [&](paxshm_session *s) { return paxshm_lock_with(s, key_.c_str(), &how, &grant); });
@@ -319,7 +305,7 @@ private:
 
 	bool acquire(paxshm_mode mode, seconds timeout)
 	{
-		const paxshm_acquire how = detail::options(mode, timeout);
+		const paxshm_acquire how = session_.options(mode, timeout);
 		std::vector<paxshm_grant> grants(keys_.size(), paxshm_fresh<paxshm_grant>::make());
 		const int rc = session_.run(how, [&](paxshm_session *s) {
 			return paxshm_lock_keys(s, keys_.data(), keys_.size(), &how, grants.data());
@@ -375,7 +361,7 @@ public:
 	{
 		const std::string &key = mutex_.key();
 		std::int64_t before = 0;
-		const std::uint64_t deadline = detail::deadline_after(timeout);
+		const std::uint64_t deadline = session_.deadline_after(timeout);
 		const int rc = paxshm_count(session_.tested(detail::waiting_until(deadline)), key.data(), key.size(),
 					    by, deadline, &before);
 
@@ -446,7 +432,7 @@ public:
 	// 1: the work is needed. 0: it is done. Negative: another caller is still at work.
 	int begin(seconds timeout)
 	{
-		const paxshm_acquire how = options(PAXSHM_EX, timeout);
+		const paxshm_acquire how = session_.options(PAXSHM_EX, timeout);
 		const int rc = session_.run(how, [&](paxshm_session *s) {
 			return paxshm_once_begin(s, marker_.c_str(), &how, nullptr, &once_);
 		});

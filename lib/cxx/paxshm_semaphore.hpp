@@ -87,7 +87,7 @@ public:
 
 	[[nodiscard]] permit try_acquire_for(seconds timeout) const
 	{
-		const paxshm_acquire how = detail::options(PAXSHM_PR, timeout);
+		const paxshm_acquire how = session_.options(PAXSHM_PR, timeout);
 		paxshm_grant grant = PAXSHM_INIT(grant);
 		permit result;
 		const int rc = session_.run(how, [&](paxshm_session *s) {

@@ -220,7 +220,7 @@ public:
 	[[nodiscard]] bool register_name(std::string_view name, const std::string &address = "",
 					 seconds timeout = forever) const
 	{
-		const std::uint64_t deadline = detail::deadline_after(timeout);
+		const std::uint64_t deadline = deadline_after(timeout);
 
 		if (address.find('\0') != address.npos)
 			fail(-EINVAL, "register", name);
@@ -242,7 +242,7 @@ public:
 		paxshm_name_info info = PAXSHM_INIT(info);
 
 		how.flags = PAXSHM_FIND_READY;
-		how.deadline_ns = detail::deadline_after(timeout);
+		how.deadline_ns = deadline_after(timeout);
 		if (!in_time("find", name, how.deadline_ns,
 			     [&](paxshm_session *s) { return paxshm_find(s, name.data(), name.size(), &how, &info); }))
 			return std::nullopt;
@@ -271,7 +271,7 @@ public:
 	// Takes the next message for this session. Returns nothing at the timeout.
 	std::optional<message> receive(seconds timeout = forever) const
 	{
-		const std::uint64_t deadline = detail::deadline_after(timeout);
+		const std::uint64_t deadline = deadline_after(timeout);
 		paxshm_message m = PAXSHM_INIT(m);
 
 		m.uid = PAXSHM_UID_UNKNOWN; // an older library does not write it
@@ -320,6 +320,35 @@ private:
 		return given_ ? given_ : detail::default_session.load(std::memory_order_acquire);
 	}
 
+	// Joining a pool does not count against a timeout. Throws if the pool is known to admit no host in time.
+	std::uint64_t deadline_after(seconds timeout) const
+	{
+		const std::uint64_t deadline = detail::deadline_after(timeout);
+		const char *const pool = current() || !deadline ? nullptr : std::getenv("PAXSHM_POOL");
+
+		if (!pool || !*pool || timeout <= seconds::zero())
+			return deadline;
+		const int rc = detail::renew_default_session(detail::waiting_until(deadline));
+
+		if (rc < 0 && !std::getenv("PAXSHM_SOCKET"))
+			throw error(rc, paxshm_open_reason());
+		return rc < 0 ? deadline : detail::deadline_after(timeout);
+	}
+
+	paxshm_acquire options(paxshm_mode mode, seconds timeout) const
+	{
+		paxshm_acquire how = PAXSHM_INIT(how);
+
+		how.mode = mode;
+		if (timeout > seconds::zero()) {
+			how.deadline_ns = deadline_after(timeout);
+		} else {
+			how.flags = PAXSHM_NOWAIT;
+			how.no_quorum = PAXSHM_RETURN;
+		}
+		return how;
+	}
+
 	// Makes a call that may be repeated in a new default session. Only a failure pays for testing the session.
 	template <class Call> int run(const paxshm_acquire &how, const Call &c_call) const
 	{
@@ -354,7 +383,7 @@ private:
 	template <class Call>
 	void to_name(const char *verb, std::string_view name, seconds timeout, const Call &c_call) const
 	{
-		const std::uint64_t deadline = detail::deadline_after(timeout);
+		const std::uint64_t deadline = deadline_after(timeout);
 		paxshm_session *s = tested(detail::waiting_until(deadline));
 		paxshm_name n;
 		int rc = paxshm_name_init(&n, name.data(), name.size(), nullptr);

@@ -14,12 +14,13 @@
 #include "lib/job/advice.h"
 #include "lib/job/batch_job.h"
 #include "lib/job/job_names.h"
-#include "lib/job/job_sharing.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
 
 #define EXIT_CLOSES 5u        /* each may time out while the voter moves */
 #define EXIT_WAIT_NS NS_PER_S /* for an agent that does not answer */
+#define DEPARTURE_NS (6 * NS_PER_S)
+#define ANSWER_NS (200 * NS_PER_MS)
 
 /* The pool that this process has entered. A forked child inherits the connection, and so keeps the agent, too. */
 static struct pool entered = { .agent.channel = -1 };
@@ -65,11 +66,11 @@ static bool find_inherited(uint32_t flags, struct pool *ret)
 /* ---- an agent that processes share ---- */
 
 struct search {
-	struct open_how how; /* only its flags */
+	struct open_how how; /* only its flags and `start_ns` */
 	enum join_mode mode;
-	bool has_failed;
+	bool has_failed, has_told;
 	struct settings settings;
-	uint64_t deadline_ns;
+	uint64_t begun_ns, deadline_ns;
 	uint64_t salt; /* of the name; not 0 once another user was found to have it */
 	char name[JOB_SHARING_NAME_BYTES];
 };
@@ -95,8 +96,55 @@ static int refuse_late(const struct search *s)
 		s->settings.ranks.timeout_s);
 }
 
+/* Returns a connection to a socket of the agent; -ECONNREFUSED: there is none; -EADDRINUSE: another user has the name;
+ * or an error of socket(2). */
+static int connect_named(const char *name, const char *suffix)
+{
+	int fd = descriptor_above_stdio(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)), rc;
+	struct sockaddr_un address;
+	socklen_t len = job_sharing_address(name, suffix, &address);
+
+	if (fd < 0)
+		return -errno;
+	rc = connect(fd, (struct sockaddr *)&address, len) ? -ECONNREFUSED : job_sharing_is_own(fd) ? fd : -EADDRINUSE;
+	if (rc < 0)
+		close(fd);
+	return rc;
+}
+
+/* Waits for the answer at the agent's second socket. Returns false if there is none. */
+static bool request(const char *name, uint64_t wait_ns, struct agent_output *output, struct job_line *ret)
+{
+	struct agent_child agent = { .channel = connect_named(name, JOB_SHARING_REQUESTS) };
+
+	if (agent.channel < 0)
+		return false;
+	int rc = agent_child_read(&agent, output, sys_now_ns() + wait_ns, ret);
+
+	close(agent.channel);
+	return rc > 0;
+}
+
+/* The caller's deadline ends only a wait that is known to be long. Returns 0 or -ENETUNREACH. */
+static int explain_wait(struct search *s)
+{
+	uint64_t now_ns = sys_now_ns(), waited_ns = now_ns - s->begun_ns;
+	bool is_late = now_ns >= s->how.start_ns && waited_ns >= NS_PER_S;
+	bool is_due = !s->has_told && waited_ns >= POOL_SILENCE_NS;
+	struct agent_output output = { .log = -1 };
+	struct job_line line;
+	bool knows = (is_late || is_due) && request(s->name, ANSWER_NS, &output, &line);
+
+	if (is_late && knows && job_line_is(&line, JOB_CLOSED))
+		return open_refuse(-ENETUNREACH, "%s", line.words);
+	if (is_due && !batch_warnings_silenced())
+		print_error("paxshm: " JOB_WAITING "%s\n", knows ? line.words : POOL_NO_ANSWER);
+	s->has_told |= is_due;
+	return 0;
+}
+
 /* Waits for the agent's next line. Returns 0 or negative errno. */
-static int read_line(const struct search *s, const struct agent_child *agent, struct agent_output *output,
+static int read_line(struct search *s, const struct agent_child *agent, struct agent_output *output,
 		     struct job_line *ret)
 {
 	for (;;) {
@@ -105,19 +153,22 @@ static int read_line(const struct search *s, const struct agent_child *agent, st
 		if (rc > 0 && job_line_is(ret, JOB_NOTICE)) {
 			if (!batch_warnings_silenced())
 				print_error("paxshm: %s\n", ret->words);
+			s->has_told |= job_line_is_wait(ret);
 			continue;
 		}
 		if (rc)
 			return MIN(rc, 0);
 		if (sys_now_ns() >= s->deadline_ns)
 			return refuse_late(s);
+		if ((rc = explain_wait(s)))
+			return rc;
 		if (open_poll(&s->how, agent->channel, OPEN_POLL_MS))
 			return -EINTR;
 	}
 }
 
 /* Returns 0 when an agent has the name: this one, or one that another process has started meanwhile. */
-static int start_agent(const struct search *s, struct agent_child *ret)
+static int start_agent(struct search *s, struct agent_child *ret)
 {
 	struct agent_output output = { .log = -1 };
 	struct job_line line;
@@ -143,29 +194,24 @@ static int take_socket(const struct job_line *line, char ret[SOCKET_PATH_BYTES])
 
 /* Returns 0; -ECONNREFUSED: no agent has the name, or it ended first; -EADDRINUSE: another user has it; or an error
  * that was explained. */
-static int connect_shared(const struct search *s, struct pool *ret)
+static int connect_shared(struct search *s, struct pool *ret)
 {
-	int fd = descriptor_above_stdio(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)), rc;
-	struct agent_child agent = { .channel = fd };
+	struct agent_child agent = { .channel = connect_named(s->name, "") };
 	struct agent_output output = { .log = -1 };
 	struct job_line line;
-	struct sockaddr_un address;
-	socklen_t len = job_sharing_address(s->name, &address);
+	int rc = agent.channel;
 
-	if (fd < 0)
-		return open_refuse(-errno, "no descriptor for the agent: %s", advice_strerror(errno));
-	if (connect(fd, (struct sockaddr *)&address, len))
-		rc = -ECONNREFUSED;
-	else if (!job_sharing_is_own(fd))
-		rc = -EADDRINUSE;
-	else if ((rc = read_line(s, &agent, &output, &line)) == 0)
-		rc = take_socket(&line, ret->socket);
-	if (rc) {
-		close(fd);
+	if (rc == -ECONNREFUSED || rc == -EADDRINUSE)
+		return rc;
+	if (rc < 0)
+		return open_refuse(rc, "no descriptor for the agent: %s", advice_strerror(-rc));
+	if ((rc = read_line(s, &agent, &output, &line)) || (rc = take_socket(&line, ret->socket))) {
+		close(agent.channel);
 		return rc;
 	}
-	agent.channel_id = descriptor_identify(fd, 0);
+	agent.channel_id = descriptor_identify(agent.channel, 0);
 	ret->agent = agent;
+	strcpy(ret->shared, s->settings.is_in_job ? s->name : "");
 	return 0;
 }
 
@@ -215,15 +261,15 @@ static bool connect_enclosing(struct search *s, struct pool *ret)
 	return false;
 }
 
-static int find_shared(uint32_t flags, enum join_mode mode, struct pool *ret)
+static int find_shared(uint32_t flags, uint64_t limit_ns, enum join_mode mode, struct pool *ret)
 {
-	struct search s = { .how.flags = flags, .mode = mode };
+	struct search s = { .how = { .flags = flags, .start_ns = limit_ns }, .mode = mode, .begun_ns = sys_now_ns() };
 	struct agent_child started = { 0 };
 	int rc = prepare(&s, ret->folder);
 
 	if (rc)
 		return rc;
-	s.deadline_ns = sys_now_ns() + s.settings.ranks.timeout_s * NS_PER_S;
+	s.deadline_ns = s.begun_ns + s.settings.ranks.timeout_s * NS_PER_S;
 	if (connect_enclosing(&s, ret))
 		return 0;
 	do
@@ -257,13 +303,24 @@ static void release_idle_locks(const struct pool *p)
 	}
 }
 
-static __attribute__((destructor)) void leave_pools(void)
+/* If no other process needs the agent, it leaves the pool before the batch system can kill it. */
+static void leave_pool(const struct pool *p)
+{
+	release_idle_locks(p);
+	if (!*p->shared || !is_connected(&p->agent))
+		return;
+	close(p->agent.channel);
+	(void)request(p->shared, DEPARTURE_NS, &(struct agent_output){ .log = -1 }, &(struct job_line){ 0 });
+}
+
+/* It runs after the program's own destructors, which may take locks. */
+static __attribute__((destructor(101))) void leave_pools(void)
 {
 	const struct pool *p = atom_load_acquire(&named);
 
-	release_idle_locks(&entered);
+	leave_pool(&entered);
 	if (p)
-		release_idle_locks(p);
+		leave_pool(p);
 }
 
 /* ---- PAXSHM_POOL ---- */
@@ -294,7 +351,7 @@ static void warn_if_set_too_late(const struct open_how *how, const char *name, c
 }
 
 /* Threads that race all find the same agent, and one of them keeps its connection. */
-static int join_named(uint32_t flags, const char *folder, const struct pool **ret)
+static int join_named(const struct open_how *how, const char *folder, const struct pool **ret)
 {
 	struct pool *before = atom_load_acquire(&named), *p;
 	bool was_member = before && strcmp(before->folder, folder) == 0;
@@ -308,7 +365,8 @@ static int join_named(uint32_t flags, const char *folder, const struct pool **re
 	if (!p)
 		return open_refuse(-ENOMEM, "no memory for the pool");
 	strcpy(p->folder, folder);
-	rc = find_shared(flags & PAXSHM_INTERRUPTIBLE, flags & PAXSHM_LOOK ? JOIN_LOOKS : mode, p);
+	rc = find_shared(how->flags & PAXSHM_INTERRUPTIBLE, how->start_ns, how->flags & PAXSHM_LOOK ? JOIN_LOOKS : mode,
+			 p);
 	if (rc == 0 && atom_try_pointer_release(&named, &before, p)) {
 		if (before && descriptor_is_file(before->agent.channel, &before->agent.channel_id))
 			close(before->agent.channel);
@@ -340,9 +398,14 @@ int pool_join_by_variable(struct open_how *how)
 	wrong = pool_contradicting_variable(NULL, how->cluster, how->space);
 	if (wrong)
 		return open_refuse(-EINVAL, POOL_CONTRADICTION, wrong, wrong);
-	rc = join_named(how->flags, folder, &p);
+	uint64_t begun_ns = sys_now_ns();
+
+	rc = join_named(how, folder, &p);
 	if (rc)
 		return rc;
+	if (how->start_ns != NEVER)
+		how->deadline_ns = how->start_ns =
+			sys_now_ns() + MIN(how->start_ns - MIN(how->start_ns, begun_ns), NEVER / 2);
 	how->socket = p->socket;
 	how->socket_inherited = false;
 	how->cluster = "";
@@ -362,7 +425,7 @@ int pool_find_agent(const char *name, uint32_t flags, struct pool *ret)
 		return open_refuse(-EINVAL, "cannot join \"%.60s\": %s", name ? name : "", wrong);
 	ret->was_member = has_entered || find_inherited(flags, &present);
 	if (!ret->was_member)
-		return find_shared(flags, JOIN_CONTINUES, ret);
+		return find_shared(flags, NEVER, JOIN_CONTINUES, ret);
 	if (!is_same_folder(present.folder, ret->folder))
 		return open_refuse(
 			-EBUSY, "this process is in the pool %s already; join %s in a new process, without PAXSHM_JOIN",
@@ -370,8 +433,9 @@ int pool_find_agent(const char *name, uint32_t flags, struct pool *ret)
 	strcpy(ret->folder, present.folder);
 	/* The agent of a parent that has joined may be in another job, and end with that. */
 	if (!has_entered && !batch_variable("PAXSHM_JOB"))
-		return find_shared(flags, JOIN_CONTINUES, ret);
+		return find_shared(flags, NEVER, JOIN_CONTINUES, ret);
 	strcpy(ret->socket, present.socket);
+	strcpy(ret->shared, present.shared);
 	ret->agent = present.agent;
 	return 0;
 }

@@ -10,18 +10,20 @@
 #define PAXSHM_LIB_GROUP_POOL_H
 
 #include "lib/group/agent_child.h"
+#include "lib/job/job_sharing.h"
 #include "lib/job/pool_folder.h"
 #include "lib/session/open.h"
 
 struct pool {
 	char folder[POOL_FOLDER_BYTES];
 	char socket[SOCKET_PATH_BYTES];
-	bool was_member;          /* the environment named this pool already, perhaps with another agent */
-	struct agent_child agent; /* only its channel, which is -1 if `paxctl job` keeps the agent */
+	char shared[JOB_SHARING_NAME_BYTES]; /* the name of its agent, if a batch system may kill that; else "" */
+	bool was_member;                     /* the environment named this pool already, perhaps with another agent */
+	struct agent_child agent;            /* only its channel, which is -1 if `paxctl job` keeps the agent */
 };
 
 /* If PAXSHM_POOL applies to `how`, joins that pool for as long as the process lives, and makes `how` name its agent.
- * Returns 1 then; 0: it does not apply; or negative errno, explained to open_refuse(). */
+ * Its deadlines move by the time that this took. Returns 1 then; 0: it does not apply; or negative errno, explained to open_refuse(). */
 int pool_join_by_variable(struct open_how *how);
 
 /* Finds or starts an agent of the pool. `flags`: 0 or PAXSHM_INTERRUPTIBLE. Failures are explained to open_refuse(). */

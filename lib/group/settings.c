@@ -28,7 +28,7 @@ static int complete(struct settings *ret, struct job_settings *job)
 		return open_refuse(rc, "no random bytes for the cluster's key: %s", sys_strerror(-rc));
 	if (!job->timeout_s)
 		job->timeout_s = job_settings_timeout_s(job) + job->nodes / NODES_A_SECOND;
-	*ret = (struct settings){ .ranks.timeout_s = job->timeout_s };
+	*ret = (struct settings){ .ranks.timeout_s = job->timeout_s, .is_in_job = job->is_in_job };
 	job_names_socket(&job->names, ret->ranks.socket);
 	job_settings_format(job, ret->lines, sizeof(ret->lines));
 	explicit_bzero(job->names.key, sizeof(job->names.key));

@@ -13,6 +13,7 @@ struct settings {
 		uint32_t timeout_s; /* of the start */
 		char socket[SOCKET_PATH_BYTES];
 	} ranks;
+	bool is_in_job;  /* as in struct job_settings */
 	char lines[704]; /* those of job_channel.h up to "start". They hold the key, so only first ranks get them */
 };
 

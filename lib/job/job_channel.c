@@ -38,6 +38,11 @@ bool job_line_is(const struct job_line *line, const char *kind)
 	return strcmp(line->kind, kind) == 0;
 }
 
+bool job_line_is_wait(const struct job_line *line)
+{
+	return job_line_is(line, JOB_NOTICE) && strncmp(line->words, JOB_WAITING, strlen(JOB_WAITING)) == 0;
+}
+
 size_t job_line_format(char ret[JOB_LINE_MAX], const char *kind, const char *node, const char *words)
 {
 	snprintf(ret, JOB_LINE_MAX, JOB_CHANNEL_PREFIX "%s %s%s%s", kind, node, words ? " " : "", words ? words : "");

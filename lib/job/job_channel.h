@@ -46,6 +46,11 @@
  * With `shared`, the agent listens at that name (job_sharing.h), or ends at once if another agent does. Each process that
  * connects reads one line, "paxshm ready NODE SOCKET" or "paxshm failed NODE TEXT". The agent serves at least until all of
  * them have hung up.
+ *
+ * It also listens at that name with JOB_SHARING_REQUESTS. Until it is ready, it answers a connection there with the
+ * reason of its wait, if it knows one: "paxshm closed NODE TEXT" if the pool admits no host for a known time, and else a
+ * notice. Later, a connection there means that a process is exiting. The agent closes it at once, or when it has left
+ * the pool.
  */
 #ifndef PAXSHM_LIB_JOB_JOB_CHANNEL_H
 #define PAXSHM_LIB_JOB_JOB_CHANNEL_H
@@ -56,6 +61,8 @@
 #define JOB_CHANNEL_PREFIX "paxshm " /* of an agent's lines */
 #define JOB_CHANNEL_END "end"
 #define JOB_NOTICE "notice"
+#define JOB_WAITING "waiting: "
+#define JOB_CLOSED "closed"
 #define JOB_NOT_ALONE "not-alone"
 #define JOB_LINE_MAX 1024u /* bytes, with the newline */
 #define JOB_NODE_BYTES 64u /* of a node's name, with the NUL */
@@ -84,6 +91,7 @@ struct job_line {
 /* False: `text` is no line of an agent. *ret points into `text`. */
 bool job_line_parse(const char *text, struct job_line *ret);
 bool job_line_is(const struct job_line *line, const char *kind);
+bool job_line_is_wait(const struct job_line *line); /* a notice that begins with JOB_WAITING */
 
 /* `words` may be NULL, and is cut to fit. Returns the length of the line, which ends with a newline and no NUL. */
 size_t job_line_format(char ret[JOB_LINE_MAX], const char *kind, const char *node, const char *words);

@@ -3,16 +3,16 @@
 #include "lib/job/job_sharing.h"
 
 #include <stddef.h>
-#include <string.h>
+#include <stdio.h>
 #include <unistd.h>
 
-socklen_t job_sharing_address(const char *name, struct sockaddr_un *ret)
+socklen_t job_sharing_address(const char *name, const char *suffix, struct sockaddr_un *ret)
 {
-	size_t len = strnlen(name, JOB_SHARING_NAME_BYTES);
-
 	*ret = (struct sockaddr_un){ .sun_family = AF_UNIX };
-	memcpy(ret->sun_path + 1, name, len);
-	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + len);
+	int len = snprintf(ret->sun_path + 1, sizeof(ret->sun_path) - 1, "%.*s%s", (int)JOB_SHARING_NAME_BYTES, name,
+			   suffix);
+
+	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)len);
 }
 
 bool job_sharing_is_own(int connection)

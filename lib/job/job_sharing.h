@@ -9,8 +9,10 @@
 
 #define JOB_SHARING_NAME_BYTES 64u
 
+#define JOB_SHARING_REQUESTS "?" /* the suffix of the agent's second socket */
+
 /* In the abstract namespace of unix(7). Returns the length of the address. */
-socklen_t job_sharing_address(const char *name, struct sockaddr_un *ret);
+socklen_t job_sharing_address(const char *name, const char *suffix, struct sockaddr_un *ret);
 
 /* An abstract name has no permissions, so each end checks that the other one is of its own user. */
 bool job_sharing_is_own(int connection);

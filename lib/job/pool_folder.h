@@ -12,6 +12,9 @@
 #define POOL_HOME_DIRECTORY "/.paxshm/"
 #define POOL_FOLDER_BYTES 256u
 
+#define POOL_SILENCE_NS 5000000000ull /* after which a wait for the pool is explained */
+#define POOL_NO_ANSWER "the pool has no voter that answers, or its directory is blocked"
+
 /* A format, for two times the result of pool_contradicting_variable(). */
 #define POOL_CONTRADICTION \
 	"PAXSHM_POOL and %s contradict each other; unset PAXSHM_POOL to use the site's agents, or %s to use the pool"

@@ -96,16 +96,6 @@ uint64_t deadline_after(double seconds)
 	return seconds < 0 || seconds > SECONDS_MAX ? 0 : sys_now_ns() + (uint64_t)(seconds * NS_PER_S);
 }
 
-int convert_deadline(PyObject *object, void *ret_deadline)
-{
-	double seconds;
-
-	if (!convert_timeout(object, &seconds))
-		return 0;
-	*(uint64_t *)ret_deadline = deadline_after(seconds);
-	return 1;
-}
-
 bool convert_has_thread(PyObject *threads, pthread_t thread)
 {
 	PyObject *ident = PyLong_FromUnsignedLong((unsigned long)thread);

@@ -27,9 +27,8 @@ struct key {
 };
 
 /* For "O&" of PyArg_ParseTuple(): they return 1, or 0 with an exception. */
-int convert_key(PyObject *object, void *ret_key);           /* struct key */
-int convert_timeout(PyObject *object, void *ret_seconds);   /* double; below 0: no limit */
-int convert_deadline(PyObject *object, void *ret_deadline); /* uint64_t, as the library takes it */
+int convert_key(PyObject *object, void *ret_key);         /* struct key */
+int convert_timeout(PyObject *object, void *ret_seconds); /* double; below 0: no limit */
 
 /* For the arguments of acquire(timeout=None, blocking=None), which are the first two here. `blocking` and *seconds are
  * the object's settings. Sets *seconds to the time that this call may wait. Returns false with an exception. */

@@ -14,7 +14,7 @@ static PyObject *counter_count(PyObject *Py_UNUSED(module), PyObject *arguments)
 	long long by;
 	int rc;
 
-	if (!PyArg_ParseTuple(arguments, "O&LO&", convert_key, &key, &by, convert_deadline, &deadline_ns))
+	if (!PyArg_ParseTuple(arguments, "O&LO&", convert_key, &key, &by, session_convert_deadline, &deadline_ns))
 		return NULL;
 	if (claim_exists(&key)) /* the library knows only of the locks that paxshm_lock() has acquired */
 		return convert_error(-EDEADLK, "this thread holds the counter's Lock: release it first", &key, NULL);

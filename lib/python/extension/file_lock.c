@@ -163,7 +163,10 @@ static PyObject *hold_lock(PyObject *self, PyObject *arguments)
 
 	if (!PyArg_ParseTuple(arguments, "O&O&", convert_key, &key, convert_timeout, &timeout))
 		return NULL;
-	uint64_t deadline_ns = deadline_after(timeout);
+	uint64_t deadline_ns;
+
+	if (!session_deadline(timeout, 0, &deadline_ns))
+		return NULL;
 	struct paxshm_acquire how = lock_options(PAXSHM_EX, timeout, deadline_ns);
 	struct session *session = session_ref(deadline_ns);
 

@@ -142,7 +142,10 @@ static __attribute__((noinline)) bool acquire_waiting(struct lock *lock, struct 
 {
 	if (acquire_if_free(lock, claim))
 		return true;
-	uint64_t deadline_ns = deadline_after(timeout);
+	uint64_t deadline_ns;
+
+	if (!session_deadline(timeout, 0, &deadline_ns))
+		return false;
 	struct paxshm_acquire how = lock_options(lock->mode, timeout, deadline_ns);
 	int rc;
 

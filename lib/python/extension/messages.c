@@ -47,7 +47,7 @@ static bool send_message(PyObject *arguments, struct paxshm_message *reply)
 	struct key subject;
 	int rc;
 
-	if (!PyArg_ParseTuple(arguments, "yO&O&", &out.address, convert_bytes, &out, convert_deadline,
+	if (!PyArg_ParseTuple(arguments, "yO&O&", &out.address, convert_bytes, &out, session_convert_deadline,
 			      &out.deadline_ns) ||
 	    !(session = session_ref(out.deadline_ns)))
 		return false;
@@ -76,7 +76,7 @@ static PyObject *messages_receive(PyObject *Py_UNUSED(module), PyObject *timeout
 	uint64_t deadline_ns;
 	int rc;
 
-	if (!convert_deadline(timeout, &deadline_ns) || !(session = session_ref(deadline_ns)))
+	if (!session_convert_deadline(timeout, &deadline_ns) || !(session = session_ref(deadline_ns)))
 		return NULL;
 	RESTARTED(rc, paxshm_recv(session->s, &message, deadline_ns));
 	return session_finish(session, rc, NULL) ? convert_message(&message) : NULL;

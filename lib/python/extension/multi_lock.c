@@ -74,7 +74,10 @@ static int many_acquire_once(struct many *m, const struct paxshm_acquire *how, u
 /* Returns the count of the first Lock's claim, or 0 with an exception. */
 static size_t many_acquire(struct many *m, double timeout)
 {
-	uint64_t deadline_ns = deadline_after(timeout);
+	uint64_t deadline_ns;
+
+	if (!session_deadline(timeout, 0, &deadline_ns))
+		return 0;
 	struct paxshm_acquire how = lock_options(many_lock(m, 0)->mode, timeout, deadline_ns);
 	int rc = -ENOMEM;
 

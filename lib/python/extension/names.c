@@ -24,9 +24,9 @@ static PyObject *names_register(PyObject *Py_UNUSED(module), PyObject *arguments
 
 	if (!PyArg_ParseTuple(arguments, "O&zO&:register", convert_key, &key, &address, convert_timeout, &timeout))
 		return NULL;
-	uint64_t deadline_ns = deadline_after(timeout);
+	uint64_t deadline_ns;
 
-	if (!(session = session_ref(deadline_ns)))
+	if (!session_deadline(timeout, 0, &deadline_ns) || !(session = session_ref(deadline_ns)))
 		return NULL;
 	RESTARTED(rc, timeout == 0 ? register_now(session->s, &key, address)
 				   : paxshm_register_wait(session->s, key.bytes, key.len, address, deadline_ns));
@@ -65,10 +65,11 @@ static PyObject *names_find(PyObject *Py_UNUSED(module), PyObject *arguments)
 	struct session *session;
 	unsigned long long newer;
 	struct key key;
+	double timeout;
 	int ready, rc;
 
-	if (!PyArg_ParseTuple(arguments, "O&O&pK:find", convert_key, &key, convert_deadline, &how.deadline_ns, &ready,
-			      &newer) ||
+	if (!PyArg_ParseTuple(arguments, "O&O&pK:find", convert_key, &key, convert_timeout, &timeout, &ready, &newer) ||
+	    !session_deadline(timeout, PAXSHM_LOOK, &how.deadline_ns) ||
 	    !(session = session_ref_to_look(0, how.deadline_ns)))
 		return NULL;
 	how.flags = ready ? PAXSHM_FIND_READY : 0;
@@ -144,8 +145,8 @@ static PyObject *names_ensure(PyObject *Py_UNUSED(module), PyObject *arguments)
 	int restart;
 
 	if (PyArg_ParseTuple(arguments, "O&O&O&ypzO&:ensure", convert_key, &key, convert_strings, &argv,
-			     convert_environment, &envp, &child.cwd, &restart, &child.placement, convert_deadline,
-			     &deadline_ns)) {
+			     convert_environment, &envp, &child.cwd, &restart, &child.placement,
+			     session_convert_deadline, &deadline_ns)) {
 		child.argv = argv;
 		child.envp = envp;
 		child.restart = restart ? PAXSHM_PERMANENT : PAXSHM_TEMPORARY;
@@ -164,7 +165,7 @@ static PyObject *names_stop(PyObject *Py_UNUSED(module), PyObject *arguments)
 	struct key key;
 	int rc;
 
-	if (!PyArg_ParseTuple(arguments, "O&O&:stop", convert_key, &key, convert_deadline, &deadline_ns) ||
+	if (!PyArg_ParseTuple(arguments, "O&O&:stop", convert_key, &key, session_convert_deadline, &deadline_ns) ||
 	    !(session = session_ref(deadline_ns)))
 		return NULL;
 	RESTARTED(rc, (calls++, paxshm_stop(session->s, key.bytes, key.len, 0, deadline_ns)));

@@ -80,7 +80,10 @@ static bool is_about_path(int rc)
 static bool begin(struct once *once, const char *path)
 {
 	const struct key *key = &once->holder.key;
-	uint64_t deadline_ns = deadline_after(once->timeout);
+	uint64_t deadline_ns;
+
+	if (!session_deadline(once->timeout, 0, &deadline_ns))
+		return false;
 	/* A wait could then never end, but the file may exist. */
 	bool holds_key = !deadline_ns && (file_holder_exists(key) || claim_exists(key));
 	struct paxshm_acquire how = lock_options(PAXSHM_EX, holds_key ? 0 : once->timeout, deadline_ns);

@@ -269,11 +269,12 @@ static paxshm_lock_handle *acquire_handle(struct session *session, const struct 
 /* Takes over the reference to `object`. Returns it with a permit, or NULL with an exception. */
 static PyObject *acquire(struct semaphore *semaphore, PyObject *object, double timeout)
 {
-	uint64_t deadline_ns = deadline_after(timeout);
+	uint64_t deadline_ns;
+	bool has_joined = session_deadline(timeout, 0, &deadline_ns);
 	struct paxshm_acquire how = lock_options(PAXSHM_PR, timeout, deadline_ns);
 	struct permit *permit = permit_of(object);
 
-	permit->session = lock_may_wait(&permit->key, deadline_ns) ? session_ref(deadline_ns) : NULL;
+	permit->session = has_joined && lock_may_wait(&permit->key, deadline_ns) ? session_ref(deadline_ns) : NULL;
 	if (permit->session) {
 		paxshm_lock_handle *handle = acquire_handle(permit->session, &permit->key, semaphore->limit, &how);
 

@@ -3,6 +3,7 @@
 
 #include "lib/core/lease.h"
 #include "lib/core/session.h"
+#include "lib/group/pool.h"
 #include "lib/job/array_warning.h"
 #include "lib/locks/lock.h"
 
@@ -75,6 +76,29 @@ int session_try_open(uint32_t flags, uint64_t deadline_ns)
 		session_unref(session);
 	}
 	return 0;
+}
+
+bool session_deadline(double timeout, uint32_t flags, uint64_t *ret)
+{
+	struct paxshm_options options = PAXSHM_INIT(options);
+	struct open_how how;
+	int rc = 0;
+
+	options.flags = PAXSHM_INTERRUPTIBLE | flags;
+	options.deadline_ns = deadline_after(timeout);
+	if (!current && timeout > 0 && open_how_from(&options, &how) == 0)
+		RESTARTED(rc, pool_join_by_variable(&how));
+	if (rc < 0)
+		convert_error(rc == -ENETUNREACH ? -ETIMEDOUT : rc, paxshm_open_reason(), NULL, NULL);
+	*ret = rc ? deadline_after(timeout) : options.deadline_ns;
+	return rc >= 0;
+}
+
+int session_convert_deadline(PyObject *object, void *ret_deadline)
+{
+	double timeout;
+
+	return convert_timeout(object, &timeout) && session_deadline(timeout, 0, ret_deadline);
 }
 
 /* A wait for a quorum times out like any other. A call whose deadline had passed before has not waited. */

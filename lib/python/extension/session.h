@@ -19,6 +19,11 @@ struct session {
 /* Changes whenever a session stops being the current one. Never 0. */
 extern uint64_t session_generation;
 
+/* The deadline of a call. If there is no session, it first joins the pool of PAXSHM_POOL, which does not count against
+ * `timeout`. `flags`: 0 or PAXSHM_LOOK. Returns false with an exception. */
+bool session_deadline(double timeout, uint32_t flags, uint64_t *ret);
+int session_convert_deadline(PyObject *object, void *ret_deadline); /* the same for "O&" of PyArg_ParseTuple() */
+
 /* Opens a session unless there is a current one; signal handlers may run meanwhile. It waits until the deadline for a
  * free session of this host, and for the space to start. Returns false with an exception. */
 bool session_open(uint64_t deadline_ns);

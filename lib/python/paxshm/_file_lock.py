@@ -180,6 +180,9 @@ class Attempts(Wait):
     def take_locks(self, hold: Hold) -> bool:
         timeout = self.left() if _turns.may_block() and not self.cancel_check else 0
         try:
+            begun = time.monotonic()
+            _paxshm.join_pool_first(self.left())
+            self.deadline += time.monotonic() - begun
             in_cluster = _lock_in_cluster(hold, self.key, timeout)
         except (Timeout, NoQuorum) as error:
             if not is_from_library(error) or (isinstance(error, NoQuorum) and not self.blocks):

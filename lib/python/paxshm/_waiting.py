@@ -189,6 +189,7 @@ def _close_sessions_of_closed_loops() -> None:
 
 async def acquire(wanted: Acquire, timeout: float) -> None:
     loop = asyncio.get_event_loop()
+    _paxshm.join_pool_first(timeout)
     start = loop.time()
     while not _paxshm.task_space_runs(timeout != 0, 0 < timeout <= loop.time() - start):
         await asyncio.sleep(_START_SECONDS)

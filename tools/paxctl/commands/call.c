@@ -59,7 +59,9 @@ int command_call(int argc, char **argv, struct common *common)
 	struct paxshm_message reply = PAXSHM_INIT(reply);
 
 	command_parse(&argp, argc, argv, &options);
-	const struct message_options *m = &options.message;
+	struct message_options *m = &options.message;
+
+	join_pool_first(&m->common, options.command ? 0 : PAXSHM_LOOK, &m->deadline_ns);
 	paxshm_session *absent = options.command ? NULL : open_if_absent(&m->common, true, m->deadline_ns);
 	paxshm_session *s = absent ? absent : open_session_until(&m->common, 0, m->deadline_ns);
 	int rc = absent ? -ESRCH : call(s, &options, &reply);

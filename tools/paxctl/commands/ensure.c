@@ -386,7 +386,7 @@ int command_ensure(int argc, char **argv, struct common *common)
 	if (e.tell)
 		return tell_caller(&e);
 	escape_key(e.key, strlen(e.key), e.text);
-	join_pool_first(&e.common);
+	join_pool_first(&e.common, 0, &e.deadline_ns);
 	e.s = open_session_until(&e.common, 0, e.deadline_ns);
 	int rc = ensure(&e, &name);
 	if (rc == 0 && e.address_only)

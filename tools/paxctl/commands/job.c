@@ -97,7 +97,7 @@ static void refuse_contradiction(const struct argp_state *state)
 	if (other && !(socket && (batch_variable("PAXSHM_TOKEN") || batch_variable("PAXSHM_NAME_TOKEN"))))
 		usage_error(state,
 			    "%s and " POOL_VARIABLE " contradict each other; unset %s, or add --join NAME, or "
-						    "--private for locks of this job alone",
+			    "--private for locks of this job alone",
 			    other, other);
 }
 

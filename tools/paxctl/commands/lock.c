@@ -250,7 +250,7 @@ int lock_and_run(struct lock_options *options, const struct lock_steps *steps)
 {
 	struct foreground foreground = { .key = options->key, .apart = false };
 
-	join_pool_first(options->common);
+	join_pool_first(options->common, 0, &options->how.deadline_ns);
 	int status = 0, rc = foreground_leave(&foreground);
 
 	if (rc < 0)

@@ -118,6 +118,7 @@ int command_lookup(int argc, char **argv, struct common *common)
 	const char *key = options.common.key;
 
 	escape_key(key, strlen(key), text);
+	join_pool_first(&options.common, PAXSHM_LOOK, &options.how.deadline_ns);
 	uint32_t flags = PAXSHM_LOOK | (options.how.flags & PAXSHM_FIND_NOWAIT ? PAXSHM_OPEN_RETURN : 0);
 	paxshm_session *s = open_session_until(&options.common, flags, options.how.deadline_ns);
 	catch_up_tables(s);

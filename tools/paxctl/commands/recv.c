@@ -74,6 +74,8 @@ int command_recv(int argc, char **argv, struct common *common)
 
 	command_parse(&argp, argc, argv, &options);
 	uint64_t deadline_ns = deadline(&options);
+
+	join_pool_first(&options.common, 0, &deadline_ns);
 	paxshm_session *s = open_session_until(&options.common, 0, deadline_ns);
 
 	for (; (rc = paxshm_recv(s, &message, deadline_ns)) == 0; deadline_ns = deadline(&options)) {

@@ -185,7 +185,7 @@ int command_register(int argc, char **argv, struct common *common)
 		}
 		hint_at_pid(&options);
 	}
-	join_pool_first(&options.common);
+	join_pool_first(&options.common, 0, &options.deadline_ns);
 	struct watcher_plan plan = { &options.common,           options.address, options.pid,
 				     open_process(options.pid), options.kill,    options.deadline_ns };
 	int status = plan.pidfd < 0 ? exit_status(plan.pidfd) : start_watcher(&plan, &token);

@@ -10,7 +10,7 @@ int command_run(int argc, char **argv, struct common *common)
 
 	run_options_parse(&options, argc, argv, common);
 	pass_socket_on(common);
-	join_pool_first(common);
+	join_pool_first(common, 0, &options.how.deadline_ns);
 	(void)!start_paths_init(&caller.paths, NULL, NULL);
 	exit_like(run_name(&options, &caller, argv[argc - 1]));
 }

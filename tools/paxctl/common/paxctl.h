@@ -98,9 +98,10 @@ paxshm_session *open_to_acquire(const struct common *common, uint32_t flags, con
  * space exists; else a session of PAXSHM_LOOK. Without a quorum neither is known: it then says so and ends the program,
  * or with `waits` does so at the deadline (0: none). */
 paxshm_session *open_if_absent(const struct common *common, bool waits, uint64_t deadline_ns);
-/* If PAXSHM_POOL applies, joins that pool now, or ends the process. For commands that fork before they open a session:
- * an agent that a child started would belong to the process tree that paxctl supervises. */
-void join_pool_first(const struct common *common);
+/* If PAXSHM_POOL applies, joins that pool now, or ends the process, and moves *deadline_ns by the time that this
+ * took. `flags`: 0 or PAXSHM_LOOK. Commands that fork before they open a session need this, too: an agent that a child
+ * started would belong to the process tree that paxctl supervises. */
+void join_pool_first(const struct common *common, uint32_t flags, uint64_t *deadline_ns);
 /* As paxshm_open(), without a word. */
 int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret);
 /* Lets a program that is started under a name find the agent that was given with --socket, in whatever folder it

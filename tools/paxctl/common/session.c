@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "lib/base/print.h"
+#include "lib/job/job_names.h"
 #include "lib/job/pool_folder.h"
 #include "tools/paxctl/common/paxctl.h"
 
@@ -41,20 +42,24 @@ int try_session(const struct common *common, uint32_t flags, uint64_t deadline_n
 }
 
 /* The process stays in the pool when its session is closed. Errors of another agent are left to the next session. */
-void join_pool_first(const struct common *common)
+void join_pool_first(const struct common *common, uint32_t flags, uint64_t *deadline_ns)
 {
 	const char *pool = getenv(POOL_VARIABLE);
+	uint64_t begun_ns = paxshm_deadline_ms(0);
 	char session[16];
 	paxshm_session *s;
 
 	if (!pool || !*pool || common->socket || common->cluster)
 		return;
-	int rc = try_session(common, PAXSHM_OPEN_RETURN, 0, &s);
+	int rc = try_session(common, flags | PAXSHM_OPEN_RETURN, *deadline_ns, &s);
+	bool is_late = rc == PAXSHM_NO_QUORUM && *deadline_ns > begun_ns && paxshm_deadline_ms(0) >= *deadline_ns;
 
-	if (rc == -EHOSTDOWN || rc == -ETIMEDOUT) {
-		print_error("paxctl: %s\n", open_error_text(rc));
-		exit(EXIT_NO_AGENT);
+	if (rc == -EHOSTDOWN || rc == -ETIMEDOUT || is_late) {
+		print_error("paxctl: %s%s\n", is_late ? "timed out: " : "", open_error_text(rc));
+		exit(is_late ? EXIT_NO_QUORUM : EXIT_NO_AGENT);
 	}
+	if (rc == 0 && *deadline_ns > begun_ns && job_socket_random(paxshm_socket(s)))
+		*deadline_ns += paxshm_deadline_ms(0) - begun_ns;
 	if (rc == 0)
 		paxshm_close(s);
 	snprintf(session, sizeof(session), "%d", (int)getsid(0));

@@ -81,6 +81,7 @@ static bool is_enclosed(const struct value_command *c)
 
 int value_command_open(struct value_command *c, bool creates)
 {
+	join_pool_first(c->common, creates ? 0 : PAXSHM_LOOK, &c->deadline_ns);
 	if (!creates && (c->s = open_if_absent(c->common, true, c->deadline_ns)))
 		return -ENODATA;
 	c->s = open_session_until(c->common, PAXSHM_WAIT, c->deadline_ns);

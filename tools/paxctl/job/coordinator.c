@@ -212,6 +212,7 @@ static bool on_line(void *context, struct launch *from, const char *text)
 	} else if (job_line_is(&line, JOB_NOTICE)) {
 		if (!batch_warnings_silenced())
 			print_error("paxctl: %s: %s\n", n->name, line.words);
+		c->has_told |= job_line_is_wait(&line);
 	} else if (job_line_is(&line, "acquires")) {
 		return report_add_node(&c->report, line.words);
 	} else if (job_line_is(&line, "key")) {

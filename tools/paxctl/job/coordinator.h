@@ -31,6 +31,7 @@ struct coordinator {
 	struct channel channel;
 	struct report report;
 	bool joins_pool;
+	bool has_told;      /* an agent has said what it waits for */
 	bool job_is_ending; /* set by the caller after SIGTERM: launchers that end now are no news */
 	unsigned roll_call, answers;
 	/* With a launcher for each host, the nodes are in the order of the hosts, else in that of their first lines. */

@@ -7,6 +7,7 @@
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/job/advice.h"
+#include "lib/job/pool_folder.h"
 #include "lib/process/fork.h"
 #include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/job/process.h"
@@ -53,12 +54,20 @@ static bool step(struct job *job, uint64_t deadline_ns)
 static bool start_agents(struct job *job, const struct job_plan *plan)
 {
 	uint64_t deadline_ns = paxshm_deadline_ms((uint64_t)(plan->timeout_s * 1000));
+	uint64_t explain_ns = plan->settings.join[0] ? paxshm_deadline_ms(0) + POOL_SILENCE_NS : UINT64_MAX;
 	struct coordinator *c = &job->coordinator;
 
 	environment_prepare_agents();
 	coordinator_begin(c, &plan->launcher, &plan->settings, plan->verbose);
-	while (c->state == COORDINATOR_STARTING && step(job, deadline_ns))
+	while (c->state == COORDINATOR_STARTING && step(job, MIN(deadline_ns, explain_ns)))
 		;
+	if (c->state == COORDINATOR_STARTING && !job->interrupted_by && explain_ns < deadline_ns) {
+		if (!c->has_told && !batch_warnings_silenced())
+			print_error("paxctl: waiting: %s%s\n", plan->settings.nodes > 1 ? "a node is slow, " : "",
+				    POOL_NO_ANSWER);
+		while (c->state == COORDINATOR_STARTING && step(job, deadline_ns))
+			;
+	}
 	if (job->interrupted_by) {
 		print_error("paxctl: interrupted while the agents were starting; %s was not run\n", plan->argv[0]);
 		job->status = W_EXITCODE(0, job->interrupted_by);

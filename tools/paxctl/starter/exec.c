@@ -487,6 +487,7 @@ int command_exec(int argc, char **argv, struct common *common)
 		print_error("paxctl: exec: the current directory: %s; give one with --cwd\n", strerror(errno));
 		return EXIT_OS;
 	}
+	join_pool_first(&e.common, 0, &e.deadline_ns);
 	e.s = open_session_until(&e.common, 0, e.deadline_ns);
 	host.size = sizeof(host);
 	if (!find_host(e.s, starter_host_on_node(e.s, e.host, own_host), &host)) {

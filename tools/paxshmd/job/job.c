@@ -17,6 +17,7 @@
 #include "lib/job/job_settings.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/job/channel.h"
+#include "tools/paxshmd/job/departure.h"
 #include "tools/paxshmd/pool/joined_job.h"
 #include "tools/paxshmd/job/joiners.h"
 #include "tools/paxshmd/job/rendezvous.h"
@@ -34,6 +35,7 @@
 #define JOINED_KEEP_MS 100u
 #define EXPLAIN_NS (5 * NS_PER_S) /* an agent gives up joining before its coordinator does, which would not know why */
 #define LINGER_NS (2 * NS_PER_S)  /* a shared agent waits for the script's next command */
+#define FEW_GUESTS 8u             /* of other jobs; each must connect to the next voter */
 #define STARTER_WAIT_NS (5 * NS_PER_S)
 
 _Static_assert(JOB_NODES_MAX == CONFIG_HOSTS && JOB_NODE_BYTES == NAME_BYTES, "each node is a host");
@@ -49,6 +51,7 @@ struct job {
 	struct keeper_child keeper;
 	struct starter_guard starter;
 	struct joiners joiners;
+	struct departure departure;
 	bool is_ready;
 	struct joined_job *joined; /* NULL: the job has a cluster of its own */
 };
@@ -64,13 +67,29 @@ static void name_node(struct channel *c, const char *given)
 			*at = '_';
 }
 
+static void take_requests(struct job *j)
+{
+	for (int fd; (fd = joiners_accept(j->joiners.request_fd)) >= 0;) {
+		if (j->is_ready) {
+			departure_request(&j->departure, fd);
+			continue;
+		}
+		if (j->joined && *j->joined->waiting)
+			channel_write_to(&j->channel, fd, j->joined->told == -EINPROGRESS ? JOB_CLOSED : JOB_NOTICE,
+					 j->joined->waiting);
+		close(fd);
+		j->joiners.left_ns = sys_now_ns();
+	}
+}
+
 /* Sleeps until there is input, a signal or the keeper's end, for at most `ms`. 0; or -errno: there is no agent. */
 static int wait_ms(struct job *j, int ms, char *why)
 {
 	struct pollfd p[] = { { .fd = channel_fd(&j->channel), .events = POLLIN },
 			      { .fd = j->signal_fd, .events = POLLIN },
 			      { .fd = j->keeper.fd, .events = POLLIN },
-			      { .fd = j->is_ready ? j->joiners.poll_fd : -1, .events = POLLIN } };
+			      { .fd = j->is_ready ? j->joiners.poll_fd : -1, .events = POLLIN },
+			      { .fd = j->joiners.request_fd, .events = POLLIN } };
 	struct signalfd_siginfo info;
 
 	if (j->joined && (ms < 0 || ms > joined_job_wait_ms(j->joined)))
@@ -78,7 +97,9 @@ static int wait_ms(struct job *j, int ms, char *why)
 	poll(p, ARRAY_LEN(p), ms);
 	while (read(j->signal_fd, &info, sizeof(info)) == sizeof(info))
 		j->terminated |= info.ssi_signo == SIGTERM;
-	if (p[3].revents)
+	if (p[4].revents)
+		take_requests(j);
+	if (p[3].revents || (p[4].revents && j->is_ready)) /* a program that exits has closed its other connection */
 		joiners_attend(&j->joiners, &j->channel, j->config.socket, j->joined ? j->joined->trouble : "");
 	if (j->joined)
 		return p[2].revents ? joined_job_keeper_ended(j->joined, why) : joined_job_tick(j->joined, why);
@@ -88,6 +109,11 @@ static int wait_ms(struct job *j, int ms, char *why)
 static bool is_cancelled(const struct job *j)
 {
 	return !j->joiners.count && (channel_is_over(&j->channel) || j->terminated);
+}
+
+static bool lingers(const struct job *j)
+{
+	return j->joiners.listen_fd >= 0 && !j->terminated && sys_now_ns() < j->joiners.left_ns + LINGER_NS;
 }
 
 /* After the roll calls the coordinator sends nothing but "end". */
@@ -203,7 +229,7 @@ static int await_ready(struct job *j, char *why)
 
 	for (int ms = 1; !rc && !keeper_child_is_ready(&j->keeper); ms = MIN(ms + 1, READY_POLL_MAX_MS)) {
 		skip_input(j);
-		rc = is_cancelled(j) ? -ECANCELED : wait_ms(j, ms, why);
+		rc = is_cancelled(j) && !lingers(j) ? -ECANCELED : wait_ms(j, ms, why);
 		if (!rc && sys_now_ns() >= examine_ns) {
 			examine_ns = NEVER;
 			rc = key_file_check_tls(why);
@@ -269,9 +295,17 @@ static int outlast_programs(struct job *j, char *why)
 	return rc;
 }
 
-static bool lingers(const struct job *j)
+/* In a burst of short tasks each new voter would leave at once. So a voter with many guests keeps its program waiting
+ * for as long as it lingers. */
+static bool departs(struct job *j)
 {
-	return j->joiners.listen_fd >= 0 && !j->terminated && sys_now_ns() < j->joiners.left_ns + LINGER_NS;
+	if (j->departure.program_fd < 0)
+		return false;
+	if (is_cancelled(j) && joined_job_other_guests(j->joined) > FEW_GUESTS && lingers(j))
+		return false;
+	if (!is_cancelled(j) || !wind_down_is_needless(&j->keeper, departure_pid(&j->departure), j->starter.pid))
+		departure_decline(&j->departure);
+	return j->departure.program_fd >= 0;
 }
 
 static int serve(struct job *j, char *why)
@@ -281,10 +315,14 @@ static int serve(struct job *j, char *why)
 	keeper_child_close_session(&j->keeper);
 	channel_write(&j->channel, "ready", !j->joined && job_folder_has_rival(&j->settings) ? JOB_NOT_ALONE : NULL);
 	j->is_ready = true;
-	for (skip_input(j); !rc && (!is_cancelled(j) || lingers(j)); skip_input(j))
+	for (skip_input(j); !rc && !departs(j) && (!is_cancelled(j) || lingers(j)); skip_input(j))
 		rc = wait_ms(j, -1, why);
+	bool is_early = !rc && j->departure.program_fd >= 0;
+
+	if (is_early)
+		departure_begin(&j->departure);
 	joiners_close(&j->joiners, &j->channel, NULL);
-	return rc ? rc : outlast_programs(j, why);
+	return rc || is_early ? rc : outlast_programs(j, why);
 }
 
 static int run_in_folder(struct job *j, char *why)
@@ -323,6 +361,7 @@ int job_run(const char *node)
 	name_node(&j->channel, node);
 	j->keeper.fd = -1;
 	j->joiners = JOINERS_NONE;
+	j->departure = DEPARTURE_NONE;
 	rc = j->signal_fd = keeper_child_prepare();
 	if (rc < 0)
 		because(why, rc, "%s", advice_strerror(-rc));
@@ -332,6 +371,8 @@ int job_run(const char *node)
 		rc = read_settings(j, why);
 	if (!rc && j->settings.shared[0])
 		rc = joiners_listen(&j->joiners, j->settings.shared, why);
+	if (!rc && j->settings.shared[0] && j->settings.is_in_job)
+		departure_init(&j->departure, j->settings.shared);
 	if (!rc)
 		rc = run_in_folder(j, why);
 	if (rc && rc != -ECANCELED) {
@@ -340,5 +381,6 @@ int job_run(const char *node)
 		return EXIT_FAILURE;
 	}
 	channel_write(&j->channel, "ended", NULL);
+	departure_end(&j->departure, LINGER_NS / NS_PER_S);
 	return EXIT_SUCCESS;
 }

@@ -20,14 +20,26 @@ static int watch(const struct joiners *j, int fd)
 	return epoll_ctl(j->poll_fd, EPOLL_CTL_ADD, fd, &(struct epoll_event){ .events = EPOLLIN, .data.fd = fd });
 }
 
-static int take_name(struct joiners *j, const char *name)
+static int listen_at(const char *name, const char *suffix, int *ret)
 {
 	struct sockaddr_un address;
-	socklen_t len = job_sharing_address(name, &address);
+	socklen_t len = job_sharing_address(name, suffix, &address);
 
-	j->listen_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (j->listen_fd < 0 || bind(j->listen_fd, (struct sockaddr *)&address, len) || listen(j->listen_fd, SOMAXCONN))
-		return -errno;
+	*ret = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	int rc = *ret < 0 || bind(*ret, (struct sockaddr *)&address, len) || listen(*ret, SOMAXCONN) ? -errno : 0;
+
+	if (rc)
+		fd_close(ret);
+	return rc;
+}
+
+static int take_name(struct joiners *j, const char *name)
+{
+	int rc = listen_at(name, "", &j->listen_fd);
+
+	if (rc)
+		return rc;
+	(void)listen_at(name, JOB_SHARING_REQUESTS, &j->request_fd); /* joiners can do without it */
 	j->poll_fd = epoll_create1(EPOLL_CLOEXEC);
 	return j->poll_fd < 0 || watch(j, j->listen_fd) ? -errno : 0;
 }
@@ -53,12 +65,11 @@ int joiners_listen(struct joiners *j, const char *name, char *why)
 	return rc ? because(why, rc, "cannot listen for other processes: %s", advice_strerror(-rc)) : 0;
 }
 
-/* Returns the next connection of this user, or -1. */
-static int accept_own(const struct joiners *j)
+int joiners_accept(int listen_fd)
 {
 	int fd;
 
-	while ((fd = accept4(j->listen_fd, NULL, NULL, SOCK_CLOEXEC)) >= 0 && !job_sharing_is_own(fd))
+	while ((fd = accept4(listen_fd, NULL, NULL, SOCK_CLOEXEC)) >= 0 && !job_sharing_is_own(fd))
 		close(fd);
 	return fd;
 }
@@ -67,7 +78,7 @@ static void admit(struct joiners *j, const struct channel *c, const char *socket
 {
 	int fd;
 
-	while (j->count < JOINERS_MAX && (fd = accept_own(j)) >= 0) {
+	while (j->count < JOINERS_MAX && (fd = joiners_accept(j->listen_fd)) >= 0) {
 		if (watch(j, fd)) {
 			close(fd);
 			continue;
@@ -102,10 +113,11 @@ void joiners_close(struct joiners *j, const struct channel *c, const char *why)
 
 	if (j->listen_fd < 0)
 		return;
-	while (why && (fd = accept_own(j)) >= 0) {
+	while (why && (fd = joiners_accept(j->listen_fd)) >= 0) {
 		channel_write_to(c, fd, "failed", why);
 		close(fd);
 	}
 	epoll_ctl(j->poll_fd, EPOLL_CTL_DEL, j->listen_fd, NULL);
+	fd_close(&j->request_fd);
 	fd_close(&j->listen_fd);
 }

@@ -15,16 +15,19 @@
 #define JOINERS_MAX 256u /* then the agent gives up the name, and the next process starts another agent */
 
 struct joiners {
-	int listen_fd, poll_fd; /* -1: closed */
+	int listen_fd, request_fd, poll_fd; /* -1: closed */
 	unsigned count;
-	uint64_t left_ns; /* when the last one hung up */
+	uint64_t left_ns; /* when the last one hung up, or asked why it waits */
 };
 
-#define JOINERS_NONE ((struct joiners){ .listen_fd = -1, .poll_fd = -1 })
+#define JOINERS_NONE ((struct joiners){ .listen_fd = -1, .request_fd = -1, .poll_fd = -1 })
 
 /* Takes the name, and continues in a process that is no child of the first joiner. Returns 0; -ECANCELED: another agent
  * has the name; or another -errno, explained in why[CONFIG_WHY]. */
 int joiners_listen(struct joiners *j, const char *name, char *why);
+
+/* Returns the next connection of this user at one of the two sockets, or -1. */
+int joiners_accept(int listen_fd);
 
 /* When the agent is ready and `poll_fd` is readable: admits those that wait, and forgets those that have ended. Unless
  * `trouble` is "", they are told that in place of the socket. */

@@ -7,10 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/core/session.h"
 #include "lib/process/process_role.h"
 #include "shm/sys.h"
+#include "shm/table/table.h"
 
 #define QUIET_NS NS_PER_S /* for all nodes to learn what this one knows, before it takes its vote away */
 #define BUSY "busy"
@@ -54,26 +57,73 @@ static bool is_program(pid_t pid, const char *setting, unsigned *minder_sessions
 	return !is_minder(&st);
 }
 
-static bool has_programs(struct wind_down *w)
+static bool is_bystander(pid_t pid, pid_t exiting, pid_t starter_guard)
+{
+	struct process_stat st;
+
+	return pid == exiting || pid == getpid() || !process_stat(pid, &st) ||
+	       (starter_guard && st.parent == starter_guard);
+}
+
+/* Returns the pid of a program other than `exiting` and the starter; 0: there is none. `first` is tried first. */
+static pid_t find_program(const struct keeper_child *keeper, pid_t first, pid_t exiting, pid_t starter_guard,
+			  unsigned *minder_sessions)
 {
 	char setting[sizeof("PAXSHM_SOCKET=") + CONFIG_SOCKET];
-	struct paxshm_status st = PAXSHM_INIT(st);
-	unsigned other_sessions = 1; /* this process has one */
 	const struct dirent *process;
 	DIR *processes;
+	pid_t found = 0;
 
-	snprintf(setting, sizeof(setting), "PAXSHM_SOCKET=%s", w->keeper->socket);
-	if (w->program && is_program(w->program, setting, &(unsigned){ 0 }))
-		return true;
-	w->program = 0;
-	for (processes = opendir("/proc"); processes && !w->program && (process = readdir(processes));)
-		if (isdigit((unsigned char)process->d_name[0]) &&
-		    is_program(atoi(process->d_name), setting, &other_sessions))
-			w->program = atoi(process->d_name);
+	snprintf(setting, sizeof(setting), "PAXSHM_SOCKET=%s", keeper->socket);
+	if (first && is_program(first, setting, &(unsigned){ 0 }))
+		return first;
+	for (processes = opendir("/proc"); processes && !found && (process = readdir(processes));) {
+		pid_t pid = isdigit((unsigned char)process->d_name[0]) ? atoi(process->d_name) : 0;
+
+		if (pid && is_program(pid, setting, minder_sessions) && !is_bystander(pid, exiting, starter_guard))
+			found = pid;
+	}
 	if (processes)
 		closedir(processes);
+	return found;
+}
+
+static bool has_programs(struct wind_down *w)
+{
+	struct paxshm_status st = PAXSHM_INIT(st);
+	unsigned other_sessions = 1; /* this process has one */
+
+	w->program = find_program(w->keeper, w->program, 0, 0, &other_sessions);
 	return w->program ||
 	       (w->keeper->session && !paxshm_status(w->keeper->session, 0, &st) && st.sessions > other_sessions);
+}
+
+/* The agent releases what a process holds only after its exit. */
+static bool holds_something(paxshm_session *s, pid_t exiting)
+{
+	struct paxshm_lock_info lock = PAXSHM_INIT(lock);
+	struct paxshm_name_info name = PAXSHM_INIT(name);
+
+	for (uint32_t cursor = 0; paxshm_next_lock(s, &cursor, &lock) == 1;)
+		if (lock.owner.host_id == s->host || lock.waiters)
+			return true;
+	for (uint32_t cursor = 0; paxshm_next_name(s, &cursor, &name) == 1;)
+		if (name.who.host_id == s->host && (pid_t)name.who.pid == exiting)
+			return true;
+	return false;
+}
+
+bool wind_down_is_needless(struct keeper_child *keeper, pid_t exiting, pid_t starter_guard)
+{
+	if (!keeper_child_is_ready(keeper) || holds_something(keeper->session, exiting))
+		return false;
+	for (uint32_t slot = 1; slot <= keeper->session->tables->n_sessions; slot++) {
+		pid_t pid = (pid_t)atom_load_relaxed(&tables_session(keeper->session->tables, slot)->pid);
+
+		if (pid && !is_bystander(pid, exiting, starter_guard))
+			return false;
+	}
+	return !find_program(keeper, 0, exiting, starter_guard, &(unsigned){ 0 });
 }
 
 /* What fails is tried again at the next tick. A change takes the name anew, because paxshm_publish() has no deadline,

@@ -26,6 +26,9 @@ struct wind_down {
 	uint64_t needed_ns; /* when the agent was last known to be needed */
 };
 
+/* Whether the agent may end at once: this node has no program but `exiting` and the starter, and holds no lock. */
+bool wind_down_is_needless(struct keeper_child *keeper, pid_t exiting, pid_t starter_guard);
+
 void wind_down_begin(struct wind_down *w, struct keeper_child *keeper, const struct job_settings *settings,
 		     const char *node);
 

@@ -184,8 +184,11 @@ static enum membership_answer ask(struct joined_job *j, char *why)
 	j->join = join;
 	if (!rc && j->needs_name && strcmp(j->join.name, j->node) != 0)
 		rc = because(why, -EADDRINUSE, "the pool still has a host %s", j->node);
-	if (rc != j->told && (rc == -EUSERS || rc == -EADDRINUSE || (rc == -EINPROGRESS && j->join.roster.wait_s))) {
-		tell(j, "waiting: ", why);
+	bool is_known = rc == -EUSERS || rc == -EADDRINUSE || (rc == -EINPROGRESS && j->join.roster.wait_s);
+
+	strcpy(j->waiting, is_known ? why : "");
+	if (is_known && rc != j->told) {
+		tell(j, JOB_WAITING, why);
 		j->told = rc;
 	}
 	switch (rc) {
@@ -324,6 +327,15 @@ int joined_job_keeper_ended(struct joined_job *j, char *why)
 	bool has_lost_id = WIFEXITED(j->keeper->status) && WEXITSTATUS(j->keeper->status) == AGENT_EXIT_FATAL;
 
 	return run(j, has_lost_id ? MEMBERSHIP_ID_LOST : MEMBERSHIP_FAILED, why);
+}
+
+unsigned joined_job_other_guests(const struct joined_job *j)
+{
+	struct membership_view v = { 0 };
+
+	if (j->owner.pid && j->keeper->session)
+		count_guests(j->keeper->session->tables, &v);
+	return v.hosts - (v.hosts > 0);
 }
 
 void joined_job_await_voter(struct joined_job *j)

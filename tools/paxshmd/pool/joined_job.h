@@ -34,6 +34,7 @@ struct joined_job {
 	struct join join;
 	struct subprocess owner;
 	int told;                 /* the last reason for a wait that the user was told of */
+	char waiting[CONFIG_WHY]; /* its text, while it holds; else "" */
 	char cause[CONFIG_WHY];   /* the last lasting error of the owner or of the roster */
 	char trouble[CONFIG_WHY]; /* the same, while it keeps the pool without a voter; else "" */
 };
@@ -48,6 +49,9 @@ int joined_job_wait_ms(const struct joined_job *j); /* until the next tick */
 
 /* In place of keeper_child_failed(). 0: the host joins again; or -errno. */
 int joined_job_keeper_ended(struct joined_job *j, char *why);
+
+/* The other hosts that a voter of this job serves; 0: it runs none. */
+unsigned joined_job_other_guests(const struct joined_job *j);
 
 /* Before the keeper stops: a host that left without a voter would keep its idle locks for a lease. */
 void joined_job_await_voter(struct joined_job *j);

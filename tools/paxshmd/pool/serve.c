@@ -171,7 +171,7 @@ static int refuse_second(struct serve *s)
 
 	snprintf(name, sizeof(name), "paxshm-serve-%u-%016" PRIx64, (unsigned)geteuid(),
 		 hash_bytes(0, s->options.folder, strlen(s->options.folder)));
-	socklen_t address_len = job_sharing_address(name, &address);
+	socklen_t address_len = job_sharing_address(name, "", &address);
 
 	if (!bind(fd, (struct sockaddr *)&address, address_len) && !listen(fd, SOMAXCONN)) {
 		s->name_fd = fd;

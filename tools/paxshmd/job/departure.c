@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/job/departure.h"
+
+#include <unistd.h>
+
+#include "lib/job/job_sharing.h"
+#include "tools/paxshmd/common/files.h"
+
+/* Returns a socket that has the name with this number; -1: another process has it. */
+static int take_number(const char *name, unsigned number)
+{
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	struct sockaddr_un address;
+	socklen_t len = job_sharing_address(name, (char[]){ (char)('0' + number), '\0' }, &address);
+
+	if (bind(fd, (struct sockaddr *)&address, len))
+		fd_close(&fd);
+	return fd;
+}
+
+void departure_init(struct departure *d, const char *name)
+{
+	unsigned before = DEPARTURES_IN_ROW;
+
+	for (int fd; before && (fd = take_number(name, before)) >= 0; before--)
+		close(fd);
+	d->name = name;
+	d->number = before < DEPARTURES_IN_ROW ? before + 1 : 0;
+}
+
+void departure_request(struct departure *d, int fd)
+{
+	departure_decline(d);
+	d->program_fd = fd;
+	if (!d->number)
+		departure_decline(d);
+}
+
+int departure_pid(const struct departure *d)
+{
+	struct ucred program = { 0 };
+
+	getsockopt(d->program_fd, SOL_SOCKET, SO_PEERCRED, &program, &(socklen_t){ sizeof(program) });
+	return program.pid;
+}
+
+void departure_decline(struct departure *d)
+{
+	fd_close(&d->program_fd);
+}
+
+void departure_begin(const struct departure *d)
+{
+	(void)take_number(d->name, d->number); /* until this process ends */
+}
+
+void departure_end(struct departure *d, unsigned linger_s)
+{
+	if (d->program_fd < 0)
+		return;
+	fd_close(&d->program_fd);
+	sleep(linger_s);
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * departure: lets a short task leave its pool in order. A batch system kills the agent as soon as the job's script has
+ * ended, and the loss of a voter stops the pool for seconds. So a program that exits waits until its agent has left.
+ *
+ * The next command of that script then needs a new agent. So only a few agents in a row leave early, and the next one
+ * stays for a loop. Each that has left keeps a numbered abstract name for a while, by which its successor counts them.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_JOB_DEPARTURE_H
+#define PAXSHM_TOOLS_PAXSHMD_JOB_DEPARTURE_H
+
+#include <stdbool.h>
+
+#define DEPARTURES_IN_ROW 3u
+
+struct departure {
+	const char *name; /* at which the agent is shared */
+	unsigned number;  /* of this agent in the row, from 1; 0: it does not leave early */
+	int program_fd;   /* the connection of the program that waits; -1: none does */
+};
+
+#define DEPARTURE_NONE ((struct departure){ .program_fd = -1 })
+
+void departure_init(struct departure *d, const char *name);
+
+/* Takes over the connection of a program that exits. */
+void departure_request(struct departure *d, int fd);
+int departure_pid(const struct departure *d); /* of that program */
+void departure_decline(struct departure *d);
+
+/* Before the agent gives up its name. */
+void departure_begin(const struct departure *d);
+/* When it has left the pool: lets the program exit, and stays for `linger_s`. */
+void departure_end(struct departure *d, unsigned linger_s);
+
+#endif
