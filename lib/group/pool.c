@@ -314,7 +314,7 @@ static void leave_pool(const struct pool *p)
 }
 
 /* It runs after the program's own destructors, which may take locks. */
-static __attribute__((destructor(101))) void leave_pools(void)
+static __attribute__((destructor(200))) void leave_pools(void)
 {
 	const struct pool *p = atom_load_acquire(&named);
 

@@ -94,7 +94,7 @@ status 0 typed '. ./run; . ./start || true; touch again; . ./start'
 [ "$(cut -d : -f 1 tasks.txt | xargs)" = '1 2 3 4 5 6' ] || fail "tasks.txt: $(cat tasks.txt slurm-*.out)"
 
 # A piece that fails in silence is named. Its task needs no pool here.
-rm ./done/3 && program piece <<<'exit 1'
+rm ./done/{3,all} && program piece <<<'exit 1'
 status 1 typed 'paxctl job -- sh pieces.sh'
 says_only 'piece 3 failed'
 exit $bad

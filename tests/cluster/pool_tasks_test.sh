@@ -1,0 +1,104 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# Short tasks in a pool: how they leave it, and what their time limits count. CASE=NAME runs one case.
+# shellcheck disable=SC2016,SC2086,SC2154,SC2317
+. tests/cluster/hosts.sh
+. tests/cluster/pool.sh
+
+add_host n1 10.9.0.11
+add_host n2 10.9.0.12
+
+PYTHONPATH=$BUILD/python PYTHONDONTWRITEBYTECODE=1
+export PYTHONPATH PYTHONDONTWRITEBYTECODE
+python=python3 cxx=$work/limited
+python3 -c 'import paxshm' 2>/dev/null || { not_tried 'short tasks in Python (the package does not load)' && python=; }
+${CXX:-c++} -std=c++17 -Ilib -Ilib/cxx -x c++ -o "$cxx" - -x none "$BUILD/libpaxshm.a" -pthread 2>/dev/null <<'END' ||
+#include <cstdlib>
+#include <paxshm.hpp>
+int main(int, char **argv) { return !paxshm::mutex("cxx").try_lock_for(std::chrono::seconds(std::atoi(argv[1]))); }
+END
+	{ not_tried 'short tasks in C++ (the program does not compile)' && cxx=; }
+
+# create NAME: outside a job, which may not create a pool in this home.
+create() { task n1 "$1" paxctl job -- paxctl value next 0 2>/dev/null; }
+
+# script NAME TEXT: a batch job.
+script() { task n1 "$1" env SLURM_JOB_ID=7 sh -ec "$2" || fail "the script fails: $2"; }
+
+has_left() { has_no_owner "$1" >/dev/null 2>&1; }
+
+a_short_task_has_left_when_it_exits() {
+	create short
+	for command in 'paxctl lock k -- true' 'paxctl count next; paxctl ls; paxctl count next' \
+		${python:+"$python -c 'import paxshm; lock = paxshm.Lock(\"k\"); lock.acquire(); lock.release()'"}; do
+		script short "$command" >/dev/null
+		has_left short || fail "the voter outlasts: $command"
+	done
+	! grep host-down "$HOME/.paxshm/short/log.voter" || fail 'a task did not leave in order'
+}
+
+a_loop_keeps_its_agent() {
+	create loop
+	script loop 'for i in $(seq 30); do paxctl status | grep ^agent; done' >"$work/agents"
+	# Each gap of seconds, which an overloaded machine may cause, costs four more agents.
+	[ "$(sort -u "$work/agents" | wc -l)" -le 12 ] || fail "the agents of a loop: $(uniq -c "$work/agents")"
+}
+
+an_agent_stays_for_what_remains() {
+	create remains
+	script remains 'paxctl lock outer -- sh -ec "paxctl lock inner -- true; paxctl lock inner -- true"
+		paxctl ensure service -- sleep 600 >/dev/null
+		paxctl alive service
+		paxctl stop service' >/dev/null
+	[ -n "$python" ] || return
+	script remains "$python -c 'import paxshm, ctypes; lock = paxshm.Lock(\"k\"); lock.acquire(); ctypes.CDLL(None).exit(0)'"
+	[ "$(task n2 remains paxctl lock -w 20 k -- printenv PAXSHM_OWNER_DIED)" = 1 ] || fail 'the lock waits for a lease'
+}
+
+# slowly COMMAND…: its agent takes longer to start than the command may wait.
+slowly() {
+	said=$(task n1 slow env PAXSHM_PAXSHMD="$work/slow" "$@" 2>&1 >/dev/null) &&
+		[ "${said#pax*: }" = 'waiting: the pool has no voter that answers, or its directory is blocked' ] ||
+		{ echo "FAILED: $*: $said" && exit 1; }
+}
+
+joining_uses_up_no_time_limit_and_is_explained() {
+	printf '#!/bin/sh\nsleep 7\nexec paxshmd "$@"\n' >"$work/slow" && chmod +x "$work/slow"
+	job n2 slow holds
+	inside holds paxctl value next 0
+	inside holds paxctl ensure echo -- paxctl recv -- cat >/dev/null
+	set --
+	for command in 'lock -w 6 k -- true' "once -w 6 $work/marker -- true" 'count -w 6 next' 'value -w 6 next' \
+		'lookup -w 6 echo' 'call -w 6 echo text' 'ensure -w 6 other -- sleep 1' 'job -- true'; do
+		slowly paxctl $command &
+		set -- "$@" $!
+	done
+	for call in ${python:+'Lock("a",6).acquire()' 'FileLock(sys.argv[1],6).acquire()' 'find("echo",timeout=6,ready=False)'}; do
+		slowly $python -W ignore -c "import paxshm, sys; paxshm.$call" "$work/file" &
+		set -- "$@" $!
+	done
+	[ -z "$cxx" ] || (slowly "$cxx" 6) || bad=1
+	for pid; do wait "$pid" || bad=1; done
+	end_job holds
+}
+
+a_time_limit_ends_the_wait_for_a_closed_pool() {
+	serve n2 closed --force --lease 600
+	says n2.closed 'admits no host'
+	export PAXSHM_QUIET=1
+	# The first command has no limit, and has started the agent that the second one waits for.
+	refuses 75 'timed out: the pool closed admits no host for 602 s' n1 env PAXSHM_POOL=closed setsid -w sh -c '
+		paxctl count next & until grep -qs "$0" /proc/net/unix; do sleep 0.05; done
+		paxctl lock -w 1 k -- true; status=$?; kill $!; exit $status' @paxshm-join
+	for program in ${cxx:+"$cxx 1"} ${python:+"$python -c 'import paxshm; paxshm.Lock(\"k\", 1).acquire()'"}; do
+		task n1 closed sh -c "$program" 2>&1 | grep -q 'admits no host' || fail "$program is not told why"
+	done
+	stop n2.closed
+}
+
+set -- a_short_task_has_left_when_it_exits a_loop_keeps_its_agent an_agent_stays_for_what_remains \
+	joining_uses_up_no_time_limit_and_is_explained a_time_limit_ends_the_wait_for_a_closed_pool
+check_cases "$@"
+run_cases "$@"
+exit $bad
