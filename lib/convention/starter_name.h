@@ -13,6 +13,8 @@
 
 #define STARTER_NAME_PREFIX "paxshm.starter/"
 #define STARTER_NAME_BYTES 96 /* with the longest uid and host name, and the NUL */
+/* In a pool, a starter's address begins with its batch job, for people. A blank follows. */
+#define STARTER_BATCH_PREFIX "batch="
 
 static inline char *starter_name(uint32_t uid, const char *host, char ret[STARTER_NAME_BYTES])
 {

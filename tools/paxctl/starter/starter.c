@@ -16,6 +16,7 @@
 #include "lib/base/print.h"
 #include "lib/convention/starter_name.h"
 #include "lib/job/batch_job.h"
+#include "lib/job/cluster_kind.h"
 #include "lib/process/fork.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/common/which_space.h"
@@ -36,7 +37,8 @@ struct starter {
 	paxshm_session *s;
 	uint32_t uid, pid; /* as the agent publishes them */
 	char host[PAXSHM_NAME_BYTES], job[PAXSHM_JOB_BYTES], name[STARTER_NAME_BYTES];
-	int lifeline[2]; /* only this process has the writing end */
+	char batch_job[PAXSHM_JOB_BYTES]; /* only in a pool, where `job` does not tell it */
+	int lifeline[2];                  /* only this process has the writing end */
 	struct task tasks[WORKERS_MAX];
 	unsigned n_tasks;
 };
@@ -109,13 +111,17 @@ static void take_requests(struct starter *st)
 
 static int take_name(struct starter *st)
 {
-	char address[sizeof(STARTER_JOB_PREFIX) + PAXSHM_JOB_BYTES];
+	char address[sizeof(STARTER_BATCH_PREFIX STARTER_JOB_PREFIX) + 2 * PAXSHM_JOB_BYTES];
 	struct paxshm_name_info other = PAXSHM_INIT(other);
 
 	if (paxshm_find(st->s, st->name, strlen(st->name), NULL, &other) == 0 && other.who.pid != st->pid)
 		print_error("paxctl: %s is held by pid %u of user %u; this starter takes over when that process ends\n",
 			    st->name, other.who.pid, other.uid);
-	snprintf(address, sizeof(address), STARTER_JOB_PREFIX "%s", st->job);
+	if (*st->batch_job)
+		print_into(address, sizeof(address), STARTER_BATCH_PREFIX "%s " STARTER_JOB_PREFIX "%s", st->batch_job,
+			   st->job);
+	else
+		snprintf(address, sizeof(address), STARTER_JOB_PREFIX "%s", st->job);
 	int rc = paxshm_register_wait(st->s, st->name, strlen(st->name), address, 0);
 
 	return rc == 0 ? GOES_ON : rc == -ESHUTDOWN ? EXIT_STOPPED : fail_for_name(st->name, rc);
@@ -220,6 +226,8 @@ static int run_starter(struct starter *st)
 	memcpy(st->host, here.host, sizeof(st->host));
 	if (!starter_job_of_agent(st->s, st->job))
 		batch_job_name(st->job, sizeof(st->job));
+	if (cluster_kind(here.cluster) == CLUSTER_OF_POOL)
+		batch_job_name(st->batch_job, sizeof(st->batch_job));
 	starter_name(st->uid, st->host, st->name);
 	int status = serve(st);
 
