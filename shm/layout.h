@@ -35,6 +35,7 @@
 #define KEY_MAX 255u       /* bytes of a key; at least 1 */
 #define NAME_BYTES 64u     /* names of clusters, spaces and hosts, with their final NUL */
 #define HOSTS_MAX 1024u    /* host ids are 1 .. HOSTS_MAX-1 */
+#define LEASE_RENEWALS 8u  /* that a host asks for in each host lease */
 #define SESSIONS_MAX 4094u /* session slots are 1 .. SESSIONS_MAX: 12 bits in a gate, two taken */
 
 #define SEGMENT_MAGIC 0x314d48535841505full /* "_PAXSHM1" read as a little-endian word */
@@ -130,8 +131,12 @@ struct host_row {
 	uint32_t sweep;       /* rows below this index hold nothing of its ended incarnations; HOST_SWEPT: none does */
 	uint32_t down;        /* 1: this incarnation was declared down; it is never taken up again */
 	/* This host's own view. */
-	uint32_t linked; /* LINKED_; 0: no connection stands */
-	uint32_t role;   /* enum host_role; 0: not in the configuration */
+	union {
+		uint32_t linked; /* LINKED_; 0: no connection stands */
+		/* Among the names: when its lease ends, if a pool's voter does not hear it; else 0. CLOCK_MONOTONIC */
+		uint32_t silent_lease_ends_s;
+	};
+	uint32_t role; /* enum host_role; 0: not in the configuration */
 	char name[NAME_BYTES];
 };
 

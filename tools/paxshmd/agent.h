@@ -113,7 +113,6 @@ struct agent_config {
 #define SNAPSHOT_PART (32u * 1024)
 #define SNAPSHOT_PACE_NS (500 * 1000ull)
 
-#define LEASE_RENEWALS 8u     /* that a host asks for in each host lease */
 #define RELAY_GROUP_MAX 32u   /* so the leader of HOSTS_MAX hosts has as many relays as each of them has hosts */
 #define HANDOFF_LINKS_MAX 16u /* links of an observer that serve only for hand-offs, whichever end has asked for them */
 

@@ -21,6 +21,7 @@ static void dispatch(struct agent *a, enum agent_frame_kind kind, uint16_t from,
 		if (receive_renewed(a, r))
 			settle_all_soon(a);
 		break;
+	case MSG_SILENT_HOSTS: receive_silent_hosts(a, r); break;
 	case MSG_LEFT: receive_left(a, from, r); break;
 	case MSG_INDEX: receive_index(a, from, r); break;
 	case MSG_INDEX_ANSWER: receive_index_answer(a, r); break;

@@ -457,6 +457,39 @@ static void send_renewed(struct agent *a, uint16_t to, uint64_t incarnation, uin
 	agent_frame_send(a, to, &w);
 }
 
+/* Programs that wait for a lock of such a host tell their user: lib/core/wait_notice.h. */
+static void send_silent_hosts(struct agent *a, uint16_t to)
+{
+	struct writer w = agent_frame_begin(a, MSG_SILENT_HOSTS);
+
+	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
+		const struct host_lease *l = &a->leases.hosts[host];
+		uint64_t usual_ns = a->linked[host] ? 2 * renewal_ns(a) : renewal_ns(a) / 2;
+
+		if (l->ends_ns > a->now_ns && silence_of(a, l) >= usual_ns &&
+		    l->incarnation == host_table_alive(a->tables, host)) {
+			put_u16(&w, host);
+			put_u32(&w, (uint32_t)((l->ends_ns - a->now_ns) / NS_PER_MS));
+		}
+	}
+	agent_frame_send(a, to, &w);
+}
+
+void receive_silent_hosts(struct agent *a, struct reader *r)
+{
+	uint32_t ends_s[HOSTS_MAX] = { 0 };
+
+	while (r->ok && reader_left(r)) {
+		uint16_t host = get_u16(r);
+		uint64_t ends_ns = agent_monotonic_ns(a, a->now_ns) + get_u32(r) * NS_PER_MS;
+
+		if (host < HOSTS_MAX)
+			ends_s[host] = (uint32_t)(ends_ns / NS_PER_S);
+	}
+	for (uint16_t host = 1; host < HOSTS_MAX && reader_done(r); host++)
+		atom_store_relaxed(&tables_host(&a->names->table, host)->silent_lease_ends_s, ends_s[host]);
+}
+
 void receive_renew(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t incarnation = get_u64(r), stamp_ns = get_u64(r);
@@ -467,6 +500,8 @@ void receive_renew(struct agent *a, uint16_t from, struct reader *r)
 	a->leases.hosts[from].incarnation = incarnation;
 	count_from_now(a, &a->leases.hosts[from]);
 	send_renewed(a, from, incarnation, stamp_ns);
+	if (a->config.has_journal && !looks_late(a))
+		send_silent_hosts(a, from);
 }
 
 bool receive_renewed(struct agent *a, struct reader *r)

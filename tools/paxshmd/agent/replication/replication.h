@@ -316,6 +316,7 @@ void leases_continue(struct agent *a); /* after leases_pause() */
 
 /* leading */
 void receive_renew(struct agent *a, uint16_t from, struct reader *r);
+void receive_silent_hosts(struct agent *a, struct reader *r);
 void receive_left(struct agent *a, uint16_t from, struct reader *r);
 void leases_begin_leading(struct agent *a, uint64_t ballot_before); /* of the LEADS before its own */
 void leases_stop_leading(struct agent *a);                          /* when it has stopped renewing for good */

@@ -207,3 +207,26 @@ Test(journal, more_authors_than_a_voter_keeps_are_refused)
 	batch.offset += batch.w.len;
 	cr_assert_eq(read_in_new_voter(), -EBADMSG);
 }
+
+static uint32_t silent_lease_ends_s(uint16_t viewer, uint16_t host)
+{
+	return tables_host(&tables_names(tables(viewer))->table, host)->silent_lease_ends_s;
+}
+
+Test(journal, guests_learn_which_host_is_silent_until_it_answers_again)
+{
+	pass(LEASE_MS);
+	cr_assert_eq(silent_lease_ends_s(3, 2), 0);
+	uint64_t deadline_s = tables(2)->deadline_ns / NS_PER_S;
+
+	cut_off(2);
+	pass(LEASE_MS / 3);
+	cr_assert_neq(silent_lease_ends_s(3, 2), 0);
+	cr_assert_geq(silent_lease_ends_s(3, 2), deadline_s);
+	cr_assert_leq(silent_lease_ends_s(3, 2), deadline_s + 1);
+	cr_assert_eq(silent_lease_ends_s(3, 1) + silent_lease_ends_s(3, 3), 0);
+	hosts[2].up = true;
+	link_all(voter);
+	pass(LEASE_MS / 3);
+	cr_assert_eq(silent_lease_ends_s(3, 2), 0);
+}
