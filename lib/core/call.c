@@ -475,8 +475,11 @@ static int call_end(struct paxshm_session *s, unsigned slot, int rc, struct ring
 int call_run_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len,
 		  struct wait_limit wait_limit, struct ring_completion *ret)
 {
+	struct wait_notice notice = { .session = s, .key = request->key, .key_len = request->key_len };
 	int slot, rc, why;
 
+	notice.is_name = request->flags & REQUEST_NAME || request->op == REQUEST_WATCH;
+	wait_limit.notice = &notice;
 	request->more = ring_slots(len);
 	slot = s->slot ? call_begin(s, request, (struct load){ bytes, len }, wait_limit) : -EACCES;
 	if (slot < 0)

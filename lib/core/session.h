@@ -44,7 +44,7 @@ struct paxshm_session {
 	bool biased;              /* handles may belong to one thread: bias.h. Under the mutex */
 	uint32_t unbiased_enters; /* under the mutex */
 	bool look_only;           /* PAXSHM_LOOK: acquires nothing */
-	bool interruptible;
+	bool interruptible, explains_waits;
 
 	/* Written when the session is opened. */
 	uint64_t serial; /* among the sessions of this process; from 1, never used again */

@@ -9,6 +9,7 @@
 #include "shm/sys.h"
 #include "lib/base/base.h"
 #include "lib/core/signal_hook.h"
+#include "lib/core/wait_notice.h"
 
 /* What a thread does now and then while it waits long for a lock. */
 struct wait_watch {
@@ -22,7 +23,8 @@ struct wait_limit {
 	uint32_t cancels_seen;   /* when the call began */
 	bool after_signal;       /* a signal may be pending already, so only one that interrupts a sleep counts */
 	bool *interrupted; /* set by the sleeper when a signal handler has run; NULL: signals do not end the wait */
-	struct wait_watch *watch; /* NULL: none */
+	struct wait_watch *watch;   /* NULL: none */
+	struct wait_notice *notice; /* NULL: none */
 };
 
 static inline int wait_limit_over(struct wait_limit p)
@@ -37,6 +39,8 @@ static inline int wait_limit_over(struct wait_limit p)
 /* When a sleep has lasted until look_ns. */
 static inline int wait_limit_look(struct wait_limit p)
 {
+	if (p.notice)
+		wait_notice_look(p.notice);
 	return p.watch ? p.watch->look(p.watch) : 0;
 }
 

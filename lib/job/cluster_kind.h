@@ -12,6 +12,8 @@
 /* How long the jobs of a pool wait for a blocked directory. File systems recover within that time. */
 #define POOL_STALL_MINUTES 5u
 #define POOL_STALL_MS (POOL_STALL_MINUTES * 60000ull)
+/* A flag of paxshm_open() that only paxctl and the Python package know: lib/core/wait_notice.h. */
+#define POOL_EXPLAINS_WAITS (1u << 29)
 
 enum cluster_kind { CLUSTER_OF_SITE, CLUSTER_OF_JOB, CLUSTER_OF_POOL };
 

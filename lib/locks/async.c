@@ -104,6 +104,10 @@ int async_begin(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, 
 		l->async_slot = (uint16_t)(slot + 1);
 		local_lock_set_gate(l, 0, 0); /* the uncontended path does not check that a handle is busy */
 		all->active_ns = sys_now_ns();
+		a->notice = (struct wait_notice){
+			.session = s, .key = l->key, .key_len = l->key_len, .is_name = l->is_name
+		};
+		a->notice.next_look_ns = all->active_ns + PROBE_NS; /* the program looks at once, too */
 		if (!all->count) {
 			all->agent = (struct agent_seen){ 0 };
 			all->agent_hangs = false;
@@ -195,10 +199,11 @@ uint64_t async_tend(struct paxshm_session *s)
 	call_take_answers(s);
 	all->timer_ns = now_ns + PROBE_NS;
 	for (unsigned slot = 0; slot < RING_CALLS; slot++) {
-		const struct async_acquire *a = &all->acquires[slot];
+		struct async_acquire *a = &all->acquires[slot];
 
 		if (!a->handle)
 			continue;
+		wait_notice_look(&a->notice);
 		if (a->stage == ASYNC_PARKED)
 			make_due(s, slot);
 		if (!a->withdrawn && now_ns >= a->due_ns)

@@ -28,6 +28,7 @@ struct async_acquire {
 	int32_t withdrawn;                 /* 0, -ETIMEDOUT or -ECANCELED */
 	uint8_t stage;                     /* enum async_stage */
 	bool in_outbox;
+	struct wait_notice notice;
 };
 
 struct async_acquires {     /* under the session's mutex */

@@ -146,8 +146,10 @@ static int wait_with(struct paxshm_lock_handle *l, struct gate_place *p, const s
 		.slept_ns = &l->timing.since_ns,
 		.look_ns = wait_limit.watch ? &wait_limit.watch->look_ns : NULL,
 	};
+	struct wait_notice notice = { .session = s, .key = l->key, .key_len = l->key_len };
 	int rc;
 
+	wait_limit.notice = &notice;
 	while ((rc = gate_wait(&s->view, p, &until)) > 0) {
 		rc = check_wait(l, how, wait_limit, rc);
 		if (rc)

@@ -50,7 +50,7 @@ int open_how_from(const struct paxshm_options *options, struct open_how *ret)
 			return open_refuse(-EINVAL, "struct paxshm_options: size is not set (PAXSHM_INIT)");
 		memcpy(&o, options, MIN(options->size, sizeof(o)));
 	}
-	if (o.flags & ~FLAGS)
+	if (o.flags & ~(FLAGS | POOL_EXPLAINS_WAITS))
 		return open_refuse(-EINVAL, "struct paxshm_options: unknown flags %#x", o.flags & ~FLAGS);
 	/* A deadline that has passed means "do not wait", as PAXSHM_NOWAIT does: the cluster still gets time to answer. */
 	bool has_time = o.deadline_ns > sys_now_ns(), waits = o.deadline_ns ? has_time : o.flags & PAXSHM_WAIT;
@@ -212,6 +212,7 @@ static struct paxshm_session *session_alloc(const struct open_how *how, const st
 	s->pause_patience_ns = PAUSE_PATIENCE_NS;
 	s->stall_patience_ns = cluster_kind(s->cluster) == CLUSTER_OF_POOL ? POOL_STALL_MS * NS_PER_MS : 0;
 	s->interruptible = how->flags & PAXSHM_INTERRUPTIBLE;
+	s->explains_waits = how->flags & POOL_EXPLAINS_WAITS && cluster_kind(s->cluster) == CLUSTER_OF_POOL;
 	s->look_only = how->flags & PAXSHM_LOOK;
 	s->fatal = how->fatal;
 	s->fatal_context = how->fatal_context;

@@ -6,6 +6,7 @@
 #include "lib/python/extension/module.h"
 
 #include "lib/group/pool.h"
+#include "lib/job/cluster_kind.h"
 #include "lib/python/extension/session.h"
 
 #define CAPSULE "paxshm session"
@@ -73,7 +74,7 @@ static PyObject *group_open(PyObject *Py_UNUSED(module), PyObject *arguments)
 
 	if (!session)
 		return PyErr_NoMemory();
-	options.flags = PAXSHM_INTERRUPTIBLE;
+	options.flags = PAXSHM_INTERRUPTIBLE | POOL_EXPLAINS_WAITS;
 	WITHOUT_GIL(rc, paxshm_group_open(&session->s, &group, &options));
 	if (rc) {
 		free(session);

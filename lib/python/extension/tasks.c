@@ -105,6 +105,7 @@ static PyObject *task_open(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(argu
 
 	if (!process)
 		return NULL;
+	options.flags = POOL_EXPLAINS_WAITS;
 	options.socket = paxshm_socket(process->s);
 	options.space = paxshm_space(process->s);
 	WITHOUT_GIL(rc, paxshm_open(&s, &options));
