@@ -164,7 +164,8 @@ int command_top(int argc, char **argv, struct common *common)
 		.parser = parse,
 		.doc = "Shows the locks that this host has, shares or waits for, busiest first: how often per second "
 		       "each was acquired, handed directly to a waiter, and lost to another host; how many threads and "
-		       "hosts wait; and the holder. The names of this host follow. Press q to quit.",
+		       "hosts wait; and the holder. The names of this host follow. In a pool, the locks of all "
+		       "jobs are shown. Press q to quit.",
 		.children = common_json_children,
 	};
 	struct top_options options = { .common = common, .delay_s = 2 };

@@ -6,9 +6,11 @@
 #include <string.h>
 
 #include "lib/base/print.h"
+#include "lib/convention/starter_name.h"
 #include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/spaces/all_spaces.h"
+#include "tools/paxctl/starter/client.h"
 #include "tools/paxctl/views/why/explain.h"
 #include "tools/paxctl/views/why/why_deadlock.h"
 #include "tools/paxctl/views/why/why_name.h"
@@ -54,6 +56,15 @@ static void find_owner(paxshm_session *s, struct findings *f)
 		f->owner = (struct paxshm_who){ 0 };
 }
 
+/* Each host of a pool is one job, which its starter publishes. So a host need not answer, or name a process. */
+static void add_job_of_host(paxshm_session *s, const char *host, struct paxshm_job *job)
+{
+	struct paxshm_name_info starter;
+
+	if (!job->id[0] && starter_find(s, starter_own_uid(s), host, &starter) == 0)
+		sscanf(starter.address, STARTER_BATCH_PREFIX "%27s", job->id);
+}
+
 static int find_out(paxshm_session *s, const char *key, struct findings *f)
 {
 	size_t len = strlen(key);
@@ -73,6 +84,9 @@ static int find_out(paxshm_session *s, const char *key, struct findings *f)
 	if (rc == 0)
 		find_owner(s, f);
 	f->job = f->asked ? NO_JOB : job_find(s, &f->owner, key, len);
+	add_job_of_host(s, f->owner.host, &f->job);
+	for (size_t i = 0; i < f->waiters.n; i++)
+		add_job_of_host(s, f->waiters.at[i].who.host, &f->waiters.at[i].job);
 	if (is_here(f))
 		f->state = who_state(&f->status, &f->owner);
 	if (f->owner.pid || (f->owner.host_id && f->lock.holders > 1))

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "lib/base/base.h"
+#include "lib/job/cluster_kind.h"
 
 #define LOOKS_AGAIN 20u /* a millisecond apart, in a space */
 
@@ -17,10 +18,13 @@ static bool is_in(const struct hot *hot, const paxshm_session *s)
 	return strcmp(hot->space, paxshm_space(s)) == 0;
 }
 
-/* This host has it, alone or with others, somebody here waits for it, or had it since the sample before. */
-static bool concerns(const struct paxshm_lock_info *lock, const struct rate *rate, uint32_t host)
+/* This host has it, alone or with others, somebody here waits for it, or had it since the sample before. In a
+ * pool, top is usually a host of its own without any lock, so the locks of all jobs count. */
+static bool concerns(const struct paxshm_lock_info *lock, const struct rate *rate, const struct paxshm_status *here)
 {
-	return lock->owner.host_id == host || lock->waiters || rate->acquired > 0;
+	if (lock->owner.host_id && cluster_kind(here->cluster) == CLUSTER_OF_POOL)
+		return true;
+	return lock->owner.host_id == here->host_id || lock->waiters || rate->acquired > 0;
 }
 
 static bool is_shown(const struct hottest *h, const struct hot *hot)
@@ -64,8 +68,8 @@ static int look_again(paxshm_session *s, const struct counts *before, struct cou
 }
 
 /* A look at every lock: *ret_now for the next sample. */
-static int look(paxshm_session *s, uint32_t host, const struct counts *before, struct counts *ret_now,
-		struct sample *sample)
+static int look(paxshm_session *s, const struct paxshm_status *here, const struct counts *before,
+		struct counts *ret_now, struct sample *sample)
 {
 	struct paxshm_lock_info lock = PAXSHM_INIT(lock);
 	struct counts now = { .taken_ns = paxshm_deadline_ms(0) };
@@ -75,7 +79,7 @@ static int look(paxshm_session *s, uint32_t host, const struct counts *before, s
 	while ((rc = paxshm_next_lock(s, &cursor, &lock)) > 0) {
 		struct rate rate = rate_since(before, &lock, now.taken_ns);
 
-		if (concerns(&lock, &rate, host))
+		if (concerns(&lock, &rate, here))
 			hottest_add(&sample->hottest, paxshm_space(s), &lock, rate);
 		rc = counts_add(&now, &lock);
 		if (rc < 0)
@@ -125,7 +129,7 @@ static int add_space(paxshm_session *s, void *context)
 	if (rc == 0)
 		rc = top_names_add(s, status.host_id, &sample->names);
 	if (rc == 0)
-		rc = look(s, status.host_id, &before->counts, &now->counts, sample);
+		rc = look(s, &status, &before->counts, &now->counts, sample);
 	if (rc < 0)
 		return rc;
 	memcpy(now->space, status.space, sizeof(now->space));
