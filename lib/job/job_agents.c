@@ -9,7 +9,7 @@
 #include "lib/base/base.h"
 #include "lib/job/job_channel.h"
 
-#define LABEL_BYTES (JOB_ID_MAX + 1 + JOB_LINE_MAX)
+#define LABEL_BYTES (sizeof(JOB_LABEL_SHARED) + JOB_ID_MAX + JOB_LINE_MAX)
 #define LISTENING 0x10000u /* __SO_ACCEPTCON */
 
 /* The path in a line of /proc/net/unix (proc(5)), if that is a socket of a job's agent. Else NULL. */
@@ -66,7 +66,7 @@ void job_id_in_label(const char *id, char ret[JOB_ID_MAX + 1])
 		snprintf(ret + strlen(ret), JOB_ID_MAX + 1 - strlen(ret), ".%d", (int)index);
 }
 
-struct job_agents job_agents_find(const char *id)
+struct job_agents job_agents_find(const char *prefix, const char *id)
 {
 	char wanted[JOB_ID_MAX + 1], first[LABEL_BYTES] = "", label[LABEL_BYTES], *line = NULL;
 	FILE *sockets = fopen("/proc/self/net/unix", "re");
@@ -79,7 +79,8 @@ struct job_agents job_agents_find(const char *id)
 	while (found.sets < 2 && getline(&line, &cap, sockets) > 0) {
 		const char *socket = listening_agent(line);
 
-		if (!socket || !read_label(socket, label) || !is_of_job(label, wanted) || strcmp(label, first) == 0)
+		if (!socket || !read_label(socket, label) || strncmp(label, prefix, strlen(prefix)) != 0 ||
+		    !is_of_job(label + strlen(prefix), wanted) || strcmp(label, first) == 0)
 			continue;
 		strcpy(found.sockets[found.sets++], socket);
 		strcpy(first, label);

@@ -14,6 +14,9 @@
 #include "lib/job/job_names.h"
 
 #define JOB_LABEL "job"
+/* What stands before ID. An agent that programs have started for a pool ends with them, so only paxctl --job uses it. */
+#define JOB_LABEL_OWN ""
+#define JOB_LABEL_SHARED "shared:"
 
 struct job_agents {
 	/* 0; 1; or 2: at least two that share no locks. Agents that have joined one pool count as one. */
@@ -24,7 +27,7 @@ struct job_agents {
 /* The ID of a label. If the tasks of this process's array have one id, it ends with a dot and the task's index. */
 void job_id_in_label(const char *id, char ret[JOB_ID_MAX + 1]);
 
-/* Only agents of this user are found. "12" also finds those of PBS's job "12.server". */
-struct job_agents job_agents_find(const char *id);
+/* `prefix` is one of the two above. Only agents of this user are found. "12" also finds those of PBS's job "12.server". */
+struct job_agents job_agents_find(const char *prefix, const char *id);
 
 #endif

@@ -75,7 +75,7 @@ int job_find_agent(const struct open_how *how, char *ret_socket)
 {
 	/* Whoever names a cluster wants its locks, and no others. */
 	const char *id = *how->cluster ? NULL : batch_job_id();
-	struct job_agents agents = id ? job_agents_find(id) : (struct job_agents){ 0 };
+	struct job_agents agents = id ? job_agents_find(JOB_LABEL_OWN, id) : (struct job_agents){ 0 };
 
 	if (agents.sets == 0)
 		return *how->other_job ? refuse_other_job(how->other_job) : 0;

@@ -56,24 +56,24 @@ static struct agent listen_as(const char *rest)
 Test(job_agents, finds_the_living_agent_of_this_job)
 {
 	listen_as("1 job-of-a-longer-id");
-	cr_assert_eq(job_agents_find(id).sets, 0);
+	cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, 0);
 	struct agent a = listen_as(".server job-a");
-	struct job_agents found = job_agents_find(id);
+	struct job_agents found = job_agents_find(JOB_LABEL_OWN, id);
 
 	cr_assert_eq(found.sets, 1);
 	cr_assert_str_eq(found.sockets[0], a.address.sun_path);
 	close(a.fd);
-	cr_assert_eq(job_agents_find(id).sets, 0);
+	cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, 0);
 }
 
 Test(job_agents, agents_of_one_pool_are_one_set)
 {
 	for (unsigned i = 0; i < 20; i++)
 		listen_as(" /home/a pool");
-	cr_assert_eq(job_agents_find(id).sets, 1);
+	cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, 1);
 	for (unsigned i = 0; i < 20; i++)
 		listen_as(i % 2 ? " job-a" : " job-b");
-	struct job_agents found = job_agents_find(id);
+	struct job_agents found = job_agents_find(JOB_LABEL_OWN, id);
 
 	cr_assert_eq(found.sets, 2);
 	cr_assert_str_neq(found.sockets[0], found.sockets[1]);
@@ -84,11 +84,11 @@ Test(job_agents, trusts_only_a_closed_folder_of_this_user)
 	struct agent a = listen_as(" job-a");
 
 	cr_assert_eq(chmod(a.folder, 0770), 0);
-	cr_assert_eq(job_agents_find(id).sets, 0);
+	cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, 0);
 	cr_assert(chmod(a.folder, 0700) == 0 && rename(a.folder, "moved") == 0 && symlink("moved", a.folder) == 0);
-	cr_assert_eq(job_agents_find(id).sets, 0);
+	cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, 0);
 	cr_assert(unlink(a.folder) == 0 && rename("moved", a.folder) == 0);
-	cr_assert_eq(job_agents_find(id).sets, 1);
+	cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, 1);
 	if (chown(a.folder, geteuid() + 1, (gid_t)-1) == 0)
-		cr_assert_eq(job_agents_find(id).sets, 0);
+		cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, 0);
 }

@@ -228,9 +228,9 @@ static _Noreturn void run_step(const struct visit *visit, const struct slurm_job
 /* ---- on a node of the job ---- */
 
 /* A scheduler may accept several spellings of an id, and only its own command knows them all. */
-static struct job_agents find_agents(const char *id)
+static struct job_agents find_agents(const char *prefix, const char *id)
 {
-	struct job_agents agents = job_agents_find(id);
+	struct job_agents agents = job_agents_find(prefix, id);
 
 	for (const struct scheduler *s = schedulers; s->is_present && !agents.sets; s++) {
 		const char *argv[ARRAY_LEN(s->respell_query) + 1] = { NULL };
@@ -241,7 +241,7 @@ static struct job_agents find_agents(const char *id)
 			argv[words] = s->respell_query[words];
 		argv[words] = id;
 		if (words && query(argv, RESPELL_MS, spelling) == 0)
-			agents = job_agents_find(spelling);
+			agents = job_agents_find(prefix, spelling);
 	}
 	return agents;
 }
@@ -251,7 +251,9 @@ static bool choose_agent(const struct visit *visit, struct common *common)
 {
 	static struct job_agents agents;
 
-	agents = find_agents(visit->id);
+	agents = find_agents(JOB_LABEL_OWN, visit->id);
+	if (!agents.sets)
+		agents = find_agents(JOB_LABEL_SHARED, visit->id);
 	if (agents.sets > 1 && !common->socket)
 		refuse("job %s has several sets of agents, which share no locks; choose one with --socket before the "
 		       "command: %s or %s",
@@ -272,7 +274,8 @@ void visit_job(const struct visit *visit, char **argv, struct common *common)
 	if (common->folder) { /* this is the step already */
 		gethostname(node, sizeof(node) - 1);
 		batch_job_name(name, sizeof(name));
-		refuse("job %s has no agent of its own on %s: no \"paxctl job\" or paxshm_mpi_open() runs there now",
+		refuse("job %s has no agent of its own on %s: no \"paxctl job\" or paxshm_mpi_open() runs there now; "
+		       "to ask a pool, set PAXSHM_POOL and leave out --job",
 		       name, node);
 	}
 	clear_slurm_variables();

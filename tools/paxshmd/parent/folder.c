@@ -113,12 +113,13 @@ static bool job_id(const struct job_settings *s, char ret[JOB_ID_MAX + 1])
 
 void job_folder_label(int fd, const struct job_settings *s)
 {
-	char id[JOB_ID_MAX + 1], whole[sizeof(id)], label[sizeof(id) + sizeof(s->join)];
+	char id[JOB_ID_MAX + 1], whole[sizeof(id)], label[sizeof(JOB_LABEL_SHARED) + sizeof(id) + sizeof(s->join)];
 
-	if (s->shared[0] || !job_id(s, id)) /* the agent of paxshm_join() ends with its callers, and is not the job's */
+	if (!job_id(s, id))
 		return;
 	job_id_in_label(id, whole);
-	snprintf(label, sizeof(label), "%s %s", whole, s->join[0] ? s->join : s->names.cluster);
+	snprintf(label, sizeof(label), "%s%s %s", s->shared[0] ? JOB_LABEL_SHARED : JOB_LABEL_OWN, whole,
+		 s->join[0] ? s->join : s->names.cluster);
 	(void)!symlinkat(label, fd, JOB_LABEL); /* the job's own programs do not need it */
 }
 
@@ -126,5 +127,5 @@ bool job_folder_has_rival(const struct job_settings *s)
 {
 	char id[JOB_ID_MAX + 1];
 
-	return job_id(s, id) && job_agents_find(id).sets > 1;
+	return job_id(s, id) && job_agents_find(JOB_LABEL_OWN, id).sets > 1;
 }
