@@ -25,7 +25,7 @@ static bool may_tell(struct wait_notice *n, uint64_t cause)
 static void describe_host(const struct paxshm_session *s, uint32_t host, char ret[WHO_BYTES])
 {
 	const struct names *names = tables_names(s->tables);
-	char key[KEY_MAX + 1], job[PAXSHM_JOB_BYTES], node[PAXSHM_NAME_BYTES];
+	char key[KEY_MAX + 1], node[PAXSHM_NAME_BYTES];
 	struct name_seen seen;
 	uint32_t len;
 
@@ -34,12 +34,13 @@ static void describe_host(const struct paxshm_session *s, uint32_t host, char re
 		if (name_table_read_row(names, i, key, &len, &seen) != 1 || seen.value.host != host)
 			continue;
 		key[len] = '\0';
-		if (sscanf(key, STARTER_NAME_PREFIX "%*u/%63[^+]", node) != 1 || strchr(node, '/'))
+		if (sscanf(key, STARTER_NAME_PREFIX "%*u/%63[^+ ]", node) != 1 || strchr(node, '/'))
 			continue;
-		if (sscanf(seen.address, STARTER_BATCH_PREFIX "%27s", job) == 1)
-			print_into(ret, WHO_BYTES, "job %s on %s", job, node);
-		else
-			print_into(ret, WHO_BYTES, "a program on %s", node);
+		if (strstr(key, STARTER_BATCH_SUFFIX) && *seen.address) {
+			print_into(ret, WHO_BYTES, "job %.27s on %s", seen.address, node);
+			return;
+		}
+		print_into(ret, WHO_BYTES, "a program on %s", node);
 	}
 }
 

@@ -55,6 +55,7 @@ submit() {
 
 on_login() { task login "$pool" "$@"; }
 shows() { pattern=$1 && shift && on_login paxctl "$@" | grep -q -- "$pattern"; }
+is_published() { until_true "job $2 is published" on "$1" paxctl --job "$2" why "paxshm.starter/0/$1 job"; }
 is_silent() { [ ! -s "$here/$1" ] || fail "job $1 is not silent: $(cat "$here/$1")"; }
 
 # tells ID PATTERN: that job prints this line and no other.
@@ -72,6 +73,7 @@ a_killed_holder_that_was_the_voter_is_named() {
 		paxctl once "$here/done" -- sh -c 'touch "$0/held" && exec sleep 600' "$here"
 	until_true 'job 88 has its locks' test -e "$here/held"
 	has_voter_on voter n1 || fail 'job 88 does not run the voter'
+	is_published n1 88
 	signal_job voter.88 STOP
 	signal_job voter.88 KILL
 	submit n2 1 env PAXSHM_QUIET=1 paxctl lock k -- true
@@ -93,10 +95,12 @@ a_killed_holder_that_was_the_voter_is_named() {
 # A wait for another holder, which is dead, serves as the clock: it begins later, and prints after as long.
 a_holder_is_named_only_when_it_has_died() {
 	begin later
-	submit n1 88 paxctl lock k -- sleep 600
+	submit n1 86 paxctl lock k -- sleep 600
 	submit n2 87 paxctl lock clock -- sleep 600
-	until_true 'job 88 has its lock' shows 'held by.*job 88' why k
+	until_true 'job 86 has its lock' shows 'held by.*job 86' why k
 	until_true 'job 87 has its lock' shows 'held by.*job 87' why clock
+	is_published n1 86
+	is_published n2 87
 	signal_job later.87 STOP
 	signal_job later.87 KILL
 	submit n2 1 paxctl lock k -- true
@@ -104,10 +108,10 @@ a_holder_is_named_only_when_it_has_died() {
 	submit n2 2 paxctl lock clock -- true
 	tells 2 'job 87 on n2 does not answer; .*'
 	is_silent 1
-	signal_job later.88 STOP
-	signal_job later.88 KILL
-	tells_of_88 1 lock
-	shows 'held by.*; job 88$' why k || fail 'why does not name the job of a dead holder'
+	signal_job later.86 STOP
+	signal_job later.86 KILL
+	tells 1 'job 86 on n1 does not answer; .*'
+	shows 'held by.*; job 86$' why k || fail 'why does not name the job of a dead holder'
 }
 
 is_refused() { ! inside only paxctl lock -w 0.5 "probe.$(date +%N)" -- true; }

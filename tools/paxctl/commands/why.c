@@ -59,10 +59,12 @@ static void find_owner(paxshm_session *s, struct findings *f)
 /* Each host of a pool is one job, which its starter publishes. So a host need not answer, or name a process. */
 static void add_job_of_host(paxshm_session *s, const char *host, struct paxshm_job *job)
 {
-	struct paxshm_name_info starter;
+	struct paxshm_name_info published = PAXSHM_INIT(published);
+	char name[STARTER_NAME_BYTES];
 
-	if (!job->id[0] && starter_find(s, starter_own_uid(s), host, &starter) == 0)
-		sscanf(starter.address, STARTER_BATCH_PREFIX "%27s", job->id);
+	starter_batch_name(starter_own_uid(s), host, name);
+	if (!job->id[0] && paxshm_find(s, name, strlen(name), NULL, &published) == 0)
+		snprintf(job->id, sizeof(job->id), "%.27s", published.address);
 }
 
 static int find_out(paxshm_session *s, const char *key, struct findings *f)

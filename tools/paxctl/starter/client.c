@@ -34,9 +34,9 @@ int starter_find(paxshm_session *s, uint32_t uid, const char *host, struct paxsh
 
 const char *starter_job(const struct paxshm_name_info *starter)
 {
-	const char *field = strstr(starter->address, STARTER_JOB_PREFIX);
+	size_t len = strlen(STARTER_JOB_PREFIX);
 
-	return field ? field + strlen(STARTER_JOB_PREFIX) : "";
+	return strncmp(starter->address, STARTER_JOB_PREFIX, len) == 0 ? starter->address + len : "";
 }
 
 bool starter_job_of_agent(paxshm_session *s, char job[PAXSHM_JOB_BYTES])

@@ -5,7 +5,7 @@
 
 #include "tools/paxctl/starter/request.h"
 
-#define STARTER_JOB_PREFIX "job=" /* in a starter's address; its batch job follows, if it is in one */
+#define STARTER_JOB_PREFIX "job=" /* of a starter's address; its batch job follows, if it is in one */
 
 /* The user of this session, as the agent publishes it. In a user namespace that is not geteuid(). */
 uint32_t starter_own_uid(paxshm_session *s);

@@ -23,6 +23,7 @@
 #include "tools/paxctl/starter/client.h"
 #include "tools/paxctl/starter/worker.h"
 
+#define PUBLISH_MS 500  /* a shorter task does not pay for publishing its batch job */
 #define WORKERS_MAX 32u /* further requests wait in the mailbox */
 #define GOES_ON (-1)    /* no exit status */
 
@@ -38,7 +39,8 @@ struct starter {
 	uint32_t uid, pid; /* as the agent publishes them */
 	char host[PAXSHM_NAME_BYTES], job[PAXSHM_JOB_BYTES], name[STARTER_NAME_BYTES];
 	char batch_job[PAXSHM_JOB_BYTES]; /* only in a pool, where `job` does not tell it */
-	int lifeline[2];                  /* only this process has the writing end */
+	bool has_published;
+	int lifeline[2]; /* only this process has the writing end */
 	struct task tasks[WORKERS_MAX];
 	unsigned n_tasks;
 };
@@ -111,20 +113,26 @@ static void take_requests(struct starter *st)
 
 static int take_name(struct starter *st)
 {
-	char address[sizeof(STARTER_BATCH_PREFIX STARTER_JOB_PREFIX) + 2 * PAXSHM_JOB_BYTES];
+	char address[sizeof(STARTER_JOB_PREFIX) + PAXSHM_JOB_BYTES];
 	struct paxshm_name_info other = PAXSHM_INIT(other);
 
 	if (paxshm_find(st->s, st->name, strlen(st->name), NULL, &other) == 0 && other.who.pid != st->pid)
 		print_error("paxctl: %s is held by pid %u of user %u; this starter takes over when that process ends\n",
 			    st->name, other.who.pid, other.uid);
-	if (*st->batch_job)
-		print_into(address, sizeof(address), STARTER_BATCH_PREFIX "%s " STARTER_JOB_PREFIX "%s", st->batch_job,
-			   st->job);
-	else
-		snprintf(address, sizeof(address), STARTER_JOB_PREFIX "%s", st->job);
+	snprintf(address, sizeof(address), STARTER_JOB_PREFIX "%s", st->job);
 	int rc = paxshm_register_wait(st->s, st->name, strlen(st->name), address, 0);
 
 	return rc == 0 ? GOES_ON : rc == -ESHUTDOWN ? EXIT_STOPPED : fail_for_name(st->name, rc);
+}
+
+static void publish_batch_job(struct starter *st)
+{
+	char name[STARTER_NAME_BYTES];
+
+	starter_batch_name(st->uid, st->host, name);
+	(void)!paxshm_unregister(st->s, name, strlen(name));
+	st->has_published = paxshm_register_wait(st->s, name, strlen(name), st->batch_job,
+						 paxshm_deadline_ms(PUBLISH_MS)) != -ETIMEDOUT;
 }
 
 static int take_events(struct starter *st)
@@ -142,6 +150,7 @@ static int take_events(struct starter *st)
 		return fail("starter", rc);
 	if (!lost)
 		return GOES_ON;
+	st->has_published = false;
 	(void)!paxshm_unregister(st->s, st->name, strlen(st->name));
 	return take_name(st);
 }
@@ -156,7 +165,11 @@ static void await_work(struct starter *st, int event_fd)
 	for (unsigned i = 0; i < n; i++)
 		fds[i] = (struct pollfd){ .fd = st->tasks[i].fd, .events = POLLIN };
 	fds[n] = (struct pollfd){ .fd = event_fd, .events = POLLIN };
-	if (poll(fds, n + 1, -1) < 0)
+	int ready = poll(fds, n + 1, *st->batch_job && !st->has_published ? PUBLISH_MS : -1);
+
+	if (ready == 0)
+		publish_batch_job(st);
+	if (ready <= 0)
 		return;
 	while (n--) /* backwards, because end_task() moves the last task */
 		if (fds[n].revents)
