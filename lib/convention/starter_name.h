@@ -33,6 +33,19 @@ static inline bool starter_name_is_reserved(const char *key)
 	return strncmp(key, STARTER_NAME_PREFIX, strlen(STARTER_NAME_PREFIX)) == 0;
 }
 
+/* PREFIX UID/HOST, without a NUL. Each host of a job registers one, and no other host waits for it. */
+static inline bool starter_name_is_of_host(const uint8_t *key, size_t key_len)
+{
+	size_t len = strlen(STARTER_NAME_PREFIX);
+	unsigned slashes = 0;
+
+	if (key_len < len || memcmp(key, STARTER_NAME_PREFIX, len) != 0)
+		return false;
+	for (size_t i = len; i < key_len; i++)
+		slashes += key[i] == '/';
+	return slashes == 1;
+}
+
 static inline bool starter_name_belongs_to(const char *key, uint32_t uid)
 {
 	char prefix[STARTER_NAME_BYTES];

@@ -201,19 +201,6 @@ static bool has_names(const struct agent *a, uint16_t host)
 	return false;
 }
 
-/* PREFIX UID/HOST. Each host of a job registers one, and no other host waits for it. */
-static bool is_starters_name(const struct command *c)
-{
-	size_t len = strlen(STARTER_NAME_PREFIX);
-	unsigned slashes = 0;
-
-	if (c->key_len < len || memcmp(c->key, STARTER_NAME_PREFIX, len) != 0)
-		return false;
-	for (size_t i = len; i < c->key_len; i++)
-		slashes += c->key[i] == '/';
-	return slashes == 1;
-}
-
 /* Programs of any host may wait for a name, and a name ends with the incarnation of its host. HOST_UP ends one only if
  * it comes from the heir. When the table is full, all hosts release idle locks. */
 static bool concerns_all(const struct agent *a, const struct command *c, const struct effects *e)
@@ -224,7 +211,7 @@ static bool concerns_all(const struct agent *a, const struct command *c, const s
 	case COMMAND_HOST_UP: return c->host_up.heir_of && a->names->table.agreed.rows_used;
 	case COMMAND_HOST_DOWN: return has_names(a, c->host);
 	case COMMAND_SWEEP: return c->names && e->swept;
-	default: return (c->names && !is_starters_name(c)) || effects_lack_room(e);
+	default: return (c->names && !starter_name_is_of_host(c->key, c->key_len)) || effects_lack_room(e);
 	}
 }
 
