@@ -29,6 +29,7 @@ static void dispatch(struct agent *a, enum agent_frame_kind kind, uint16_t from,
 	case MSG_LEAD: receive_lead(a, from, r); break;
 	case MSG_HANDOFF:
 	case MSG_HANDOFF_ROUTED: cluster_handed_off(a, from, r); break;
+	case MSG_NO_HANDOFF: receive_no_handoff(a, from, r); break;
 	case MSG_LINK_WANTED: receive_link_wanted(a, from, r); break;
 	case MSG_LINK_MADE: receive_link_made(a, from, r); break;
 	case MSG_VOTE_WANTED: receive_vote_wanted(a, from, r); break;
@@ -108,6 +109,7 @@ static void start(struct agent *a)
 {
 	a->started = true;
 	message_take_over(a);
+	handoff_take_over(a);
 	idle_drain(a); /* the previous agent may have begun a drain, which is not agent state */
 	if (snapshot_installing(a))
 		snapshot_receive_install(a);
@@ -148,6 +150,7 @@ static void turn(struct agent *a)
 		idle_tick(a);
 		settle_tick(a);
 		idle_drain_tick(a);
+		handoff_renounce(a);
 	}
 	if (snapshot_receive_turn(a))
 		apply_after_install(a);
@@ -165,6 +168,7 @@ static void handle(struct agent *a, const struct agent_event *e)
 	case AGENT_LINK_UP:
 		a->messaging.encrypted[e->from] = e->encrypted;
 		link_up(a, e->from, e->hello);
+		handoff_renounce_again(a);
 		break;
 	case AGENT_LINK_DOWN:
 		link_down(a, e->from);
@@ -244,10 +248,12 @@ static uint64_t wake_at(const struct agent *a)
 	at = earlier(at, commands_wake_at(a));
 	at = earlier(at, recheck_wake_at(a));
 	at = earlier(at, idle_wake_at(a));
+	at = earlier(at, handoff_wake_at(a));
 	at = earlier(at, obstacle_wake_at(a));
 	at = earlier(at, feed_wake_at(a));
 	at = earlier(at, pace_wake_at(a));
 	at = earlier(at, proposals_wake_at(a));
+	at = earlier(at, early_end_wake_at(a));
 	at = earlier(at, query_wake_at(a));
 	at = earlier(at, deadlock_wake_at(a));
 	return earlier(at, quorum_wake_at(a));

@@ -216,7 +216,7 @@ void apply_after_install(struct agent *a)
 
 void flush_commands(struct agent *a)
 {
-	while (commands_flush(a)) {
+	while (early_end_decide(a) || commands_flush(a)) {
 		step_propose(a);
 		apply_chosen(a); /* which may issue more */
 	}

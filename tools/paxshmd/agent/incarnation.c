@@ -22,11 +22,14 @@ static void end_incarnation(struct agent *a)
 	CHANGE(p->incarnation, 0);
 	CHANGE(p->invalidate_at, 1);
 	commands_end_incarnation(a);
+	handoff_renounce_again(a);
 }
 
 static void declared_down(struct agent *a)
 {
-	if (!a->leases.renounced)
+	if (a->config.is_guest && leases_valid(a)) /* replication/early_end.h */
+		agent_log(a, LOG_INFO, "event=guest.requeued text=\"the voter ended this host, which held no lock\"");
+	else if (!a->leases.renounced)
 		agent_log(a, LOG_ERR,
 			  "event=declared-down incarnation=%llu text=\"this host was cut off for longer than its "
 			  "lease: its locks were released, and the host registers again\"",

@@ -235,6 +235,7 @@ struct agent {
 	struct leases leases;
 	struct journal journal;
 	struct history history;
+	struct early_end early_end;
 	struct quorum quorum;
 	struct obstacles obstacles;
 	enum grants_paused grants_paused;
@@ -264,6 +265,7 @@ struct agent {
 	struct deadlocks deadlocks;
 	struct name_log name_log;
 	struct handoff early_handoff;
+	struct no_handoff no_handoff;
 
 	/* agent */
 	uint64_t now_ns;
@@ -313,6 +315,14 @@ static inline bool feed_is_batched(const struct agent *a, uint16_t host)
 static inline uint64_t feed_announced(const struct agent *a)
 {
 	return a->now_ns - a->feed.ended.ns >= a->config.leader_lease_ns ? a->feed.ended.slot : a->feed.announced;
+}
+
+/* On a pool's voter: whether that incarnation takes none of the locks for which it waits by hand-off. */
+static inline bool guest_ignores_handoffs(const struct agent *a, uint16_t host, uint64_t incarnation)
+{
+	const struct guest_link *l = &a->early_end.links[host];
+
+	return incarnation && l->incarnation == incarnation && l->number >= tables_host(a->tables, host)->last_number;
 }
 
 static inline uint64_t gate_word_of(const struct agent *a, uint32_t lock)

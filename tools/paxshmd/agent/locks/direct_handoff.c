@@ -22,8 +22,13 @@
  *
  * Without a link to the first waiter, the frame goes through the leader. The leader only forwards it, so none of the
  * above depends on that host. Two observers that often hand off to each other get a link (observer_links.c).
+ *
+ * The voter of a pool may end a waiter whose lease is valid, but only one that has renounced hand-offs (early_end.h). A
+ * guest does so unless it has released a lock within the last second: hand-offs can double a contended lock's turns.
  */
 #include "tools/paxshmd/agent/internal.h"
+
+#define CONTENDS_NS NS_PER_S
 
 const struct table_wait *handoff_next(const struct agent *a, uint32_t row)
 {
@@ -74,6 +79,8 @@ void send_handoff(struct agent *a, const struct command *release)
 {
 	uint16_t to = release->release.next;
 
+	if (a->config.is_guest)
+		a->no_handoff.due_ns = a->now_ns + CONTENDS_NS;
 	if (!to)
 		return;
 	struct writer w = a->linked[to] ? agent_frame_begin(a, MSG_HANDOFF) : route_begin(a, MSG_HANDOFF_ROUTED, to);
@@ -106,6 +113,8 @@ static uint32_t obey(struct agent *a, const struct handoff *h)
 	uint8_t state = i ? host_lock_of(a, i)->state : HOST_LOCK_NONE;
 
 	if (state != HOST_LOCK_ACQUIRING)
+		return 0;
+	if (host_lock_of(a, i)->number <= a->no_handoff.number)
 		return 0;
 	if (!next || next->host != a->config.self || !is_delegated_to(a, row, h->from, h->delegation)) {
 		keep_if_early(a, h, row);
@@ -150,4 +159,50 @@ uint32_t handoff_retry(struct agent *a)
 
 	a->early_handoff.from = 0;
 	return obey(a, &h);
+}
+
+/* ---- a pool's guest renounces hand-offs ---- */
+
+static void send_no_handoff(struct agent *a)
+{
+	struct writer w = agent_frame_begin(a, MSG_NO_HANDOFF);
+
+	put_u64(&w, a->state.header->incarnation);
+	put_u64(&w, a->no_handoff.number);
+	agent_frame_send(a, a->paxos.leader, &w);
+}
+
+void handoff_renounce(struct agent *a)
+{
+	uint64_t last = a->state.header->next_number - 1;
+	bool waits = false;
+
+	if (!a->config.is_guest || a->no_handoff.looked == last || a->now_ns < a->no_handoff.due_ns ||
+	    !route_by_leader(a))
+		return;
+	for (const struct host_lock *l = a->state.locks + 1; l <= a->state.locks + a->state.header->locks_high; l++) {
+		if (l->key_len && l->state == HOST_LOCK_DELEGATED && l->queued)
+			return; /* it has this lock by hand-off, and the voter takes it for a waiter */
+		waits |= l->key_len && l->state == HOST_LOCK_ACQUIRING;
+	}
+	a->no_handoff.looked = last;
+	if (!waits)
+		return;
+	a->no_handoff.number = last;
+	send_no_handoff(a);
+}
+
+void handoff_renounce_again(struct agent *a)
+{
+	a->no_handoff.looked = 0;
+}
+
+void handoff_take_over(struct agent *a)
+{
+	a->no_handoff.number = a->config.is_guest ? a->state.header->next_number - 1 : 0;
+}
+
+uint64_t handoff_wake_at(const struct agent *a)
+{
+	return a->now_ns < a->no_handoff.due_ns ? a->no_handoff.due_ns : NEVER;
 }

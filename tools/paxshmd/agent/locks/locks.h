@@ -370,6 +370,17 @@ struct handoff {
 uint32_t receive_handoff(struct agent *a, uint16_t from, struct reader *r);
 uint32_t handoff_retry(struct agent *a); /* in each turn: the one that came before the tables were new enough */
 
+struct no_handoff {      /* of a pool's guest */
+	uint64_t number; /* an ACQUIRE up to this number takes no hand-off */
+	uint64_t looked; /* the last command that the voter was told of, or that needs no announcement */
+	uint64_t due_ns; /* a second after this host's last RELEASE */
+};
+
+void handoff_renounce(struct agent *a);       /* in each turn: sends NO_HANDOFF if that is due */
+void handoff_renounce_again(struct agent *a); /* for a new link or incarnation */
+void handoff_take_over(struct agent *a);      /* the previous agent may have sent it */
+uint64_t handoff_wake_at(const struct agent *a);
+
 /* ---- room.c: which parts of the tables are short ---- */
 
 #define ROOM_ROWS 1u

@@ -212,7 +212,7 @@ void leases_continue(struct agent *a)
 	a->leases.renew_at_ns = a->leases.look_at_ns = 0;
 }
 
-static void end_incarnation(struct agent *a, uint16_t host, uint64_t incarnation)
+void leases_end_incarnation(struct agent *a, uint16_t host, uint64_t incarnation)
 {
 	struct command c = {
 		.kind = COMMAND_HOST_DOWN, .host = host, .incarnation = incarnation, .ballot = a->paxos.ballot
@@ -231,7 +231,7 @@ static void declare_down(struct agent *a, uint16_t host)
 		agent_log(a, LOG_WARNING, "event=host-down host=%u incarnation=%llu silent_ms=%llu", host,
 			  (unsigned long long)l->incarnation,
 			  (unsigned long long)((a->now_ns - l->ends_ns + a->config.host_lease_ns) / NS_PER_MS));
-	end_incarnation(a, host, l->incarnation);
+	leases_end_incarnation(a, host, l->incarnation);
 }
 
 /* Never shortens a lease that was granted before. */
@@ -519,7 +519,7 @@ void receive_left(struct agent *a, uint16_t from, struct reader *r)
 	uint64_t incarnation = get_u64(r);
 
 	if (reader_done(r) && a->commands.leading && incarnation && host_table_alive(a->tables, from) == incarnation)
-		end_incarnation(a, from, incarnation);
+		leases_end_incarnation(a, from, incarnation);
 }
 
 /* ---- this host's incarnation ---- */

@@ -14,6 +14,7 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 {
 	struct paxos_event e = { .kind = PAXOS_EVENT_PEER_UP, .now_ns = a->now_ns, .from = host };
 
+	early_end_link_up(a, host);
 	if (!level_fits(a, host, hello))
 		return;
 	if (agent_voter(a, host) >= 0 && era_file_is_stale(a, host, hello))
@@ -42,6 +43,7 @@ void link_down(struct agent *a, uint16_t host)
 {
 	levels_hosts_changed(a);
 	a->linked[host] = false;
+	early_end_link_down(a, host);
 	observer_link_down(a, host);
 	feed_link(a, host, false);
 	founding_link(a, host, false);

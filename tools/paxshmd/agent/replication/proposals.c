@@ -92,6 +92,21 @@ static size_t encode_dismissal(unsigned char bytes[COMMAND_BYTES_MAX], const str
 	return encode(bytes, &c);
 }
 
+/* The waiter ignores this hand-off. If the RELEASE named it, its early end would count as the death of a holder. */
+static bool is_vain_handoff(const struct agent *a, const struct command *c)
+{
+	return c->kind == COMMAND_RELEASE && guest_ignores_handoffs(a, c->release.next, c->release.next_life);
+}
+
+static size_t encode_without_handoff(unsigned char bytes[COMMAND_BYTES_MAX], const struct command *release)
+{
+	struct command c = *release;
+
+	c.release.next = 0;
+	c.release.next_life = 0;
+	return encode(bytes, &c);
+}
+
 static void accept_next(struct agent *a, const struct command *c, const void *bytes, size_t len)
 {
 	struct accepted_command *last = &a->proposals.accepted[c->host];
@@ -132,6 +147,9 @@ void proposals_accept(struct agent *a, const struct command *c, const void *byte
 		bytes = instead;
 	} else if (may_dismiss(a, c)) {
 		len = encode_dismissal(instead, c);
+		bytes = instead;
+	} else if (is_vain_handoff(a, c)) {
+		len = encode_without_handoff(instead, c);
 		bytes = instead;
 	}
 	if (c->number == a->proposals.accepted[c->host].number + 1)

@@ -7,6 +7,7 @@
 #include "shm/state/command.h"
 #include "shm/snapshot/snapshot.h"
 #include "tools/paxshmd/agent.h"
+#include "tools/paxshmd/agent/replication/early_end.h"
 #include "tools/paxshmd/agent/replication/history.h"
 #include "tools/paxshmd/agent/replication/token_limit.h"
 #include "tools/paxshmd/frames.h"
@@ -323,6 +324,7 @@ void leases_stop_leading(struct agent *a);                          /* when it h
 void receive_leases(struct agent *a, struct reader *r);
 void leases_bequeath(struct agent *a);     /* this agent ends, and the next one may lead in its place */
 void leases_host_changed(struct agent *a); /* an incarnation of some host has begun or ended */
+void leases_end_incarnation(struct agent *a, uint16_t host, uint64_t incarnation); /* proposes HOST_DOWN */
 void leases_swept(struct agent *a);
 void leases_forget_hosts(struct agent *a);
 void leases_note_silent(struct agent *a, uint64_t least_silent_ns); /* for a pool's journal */

@@ -56,11 +56,18 @@ Test(journal, slots_that_have_left_the_log_are_written_as_a_snapshot)
 	cr_assert_eq(tables_hash(tables(1)), hash);
 }
 
+/* The voter would end a guest that holds nothing before its lease. */
+static void cut_off_holder(void)
+{
+	acquire(&hosts[2], open_session(&hosts[2], 1), KEY);
+	cut_off(2);
+}
+
 Test(journal, short_voters_together_free_the_locks_of_a_dead_host_but_not_before_its_lease_ends)
 {
 	uint64_t deadline_ns = tables(2)->deadline_boot_ns;
 
-	cut_off(2);
+	cut_off_holder();
 	for (unsigned voters = 0; host_table_alive(tables(1), 2); voters++) {
 		cr_assert_lt(voters, 12);
 		change_voter();
@@ -73,7 +80,7 @@ Test(journal, short_voters_together_free_the_locks_of_a_dead_host_but_not_before
 
 Test(journal, so_do_voters_that_end_before_their_first_note)
 {
-	cut_off(2);
+	cut_off_holder();
 	for (unsigned voters = 0; host_table_alive(tables(1), 2); voters++) {
 		cr_assert_lt(voters, 2 * LEASE_MS / 300);
 		step(voter, (struct agent_event){ .kind = AGENT_END });
@@ -84,7 +91,7 @@ Test(journal, so_do_voters_that_end_before_their_first_note)
 
 Test(journal, a_host_that_has_returned_gets_a_whole_lease_from_the_next_voter)
 {
-	cut_off(2);
+	cut_off_holder();
 	pass(LEASE_MS * 3 / 4);
 	hosts[2].up = true;
 	link_all(&hosts[2]);
@@ -112,7 +119,7 @@ Test(journal, a_slow_disk_gets_fewer_notes)
 {
 	unsigned batches = 0;
 
-	cut_off(2);
+	cut_off_holder();
 	agent_journal_written(voter->agent, LEASE_MS / 20 * NS_PER_MS);
 	for (unsigned ms = 0; ms < LEASE_MS * 3 / 4; ms += 5) {
 		uint64_t size = batch.offset;
@@ -125,7 +132,7 @@ Test(journal, a_slow_disk_gets_fewer_notes)
 
 Test(journal, time_in_which_the_voter_may_not_answer_is_no_silence_of_a_host)
 {
-	cut_off(2);
+	cut_off_holder();
 	for (unsigned ms = 0; ms < 2 * LEASE_MS; ms += 105) {
 		now_ns += 100 * NS_PER_MS;
 		agent_journal_waited(voter->agent, 100 * NS_PER_MS);
@@ -149,7 +156,7 @@ Test(journal, a_repeated_registration_costs_no_write)
 {
 	uint64_t size;
 
-	cut_off(2);
+	cut_off_holder();
 	pass(2 * LEASE_MS);
 	is_lost = keep_registration;
 	hosts[2].up = true;

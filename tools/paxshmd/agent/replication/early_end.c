@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/convention/starter_name.h"
+#include "tools/paxshmd/agent/internal.h"
+
+#include <syslog.h>
+
+#define CLOSED_NS NS_PER_S /* a guest that is alive usually connects again sooner */
+#define LOOK_NS (250 * NS_PER_MS)
+#define ENDS_A_SLOT (COMMAND_BYTES_MAX / 27) /* so many HOST_DOWNs, of 27 bytes each, fit into any slot */
+
+enum stake { STAKE_NONE, STAKE_WAITS, STAKE_HOLDS }; /* the most that a host has in the tables */
+
+void early_end_link_up(struct agent *a, uint16_t host)
+{
+	a->early_end.links[host] = (struct guest_link){ 0 };
+}
+
+/* The tables may not show what a guest holds whose slots the journal has lost. */
+void early_end_link_down(struct agent *a, uint16_t host)
+{
+	if (!a->config.has_journal || a->history.is_refused[host])
+		return;
+	a->early_end.links[host].ends_ns = a->now_ns + CLOSED_NS;
+	a->early_end.look_at_ns = MIN(a->early_end.look_at_ns, a->now_ns + CLOSED_NS);
+	a->early_end.is_urgent |= guest_ignores_handoffs(a, host, host_table_alive(a->tables, host));
+}
+
+void receive_no_handoff(struct agent *a, uint16_t from, struct reader *r)
+{
+	uint64_t incarnation = get_u64(r), number = get_u64(r);
+
+	if (reader_done(r) && a->config.has_journal && a->linked[from])
+		a->early_end.links[from] = (struct guest_link){ .incarnation = incarnation, .number = number };
+}
+
+static void find_stakes(const struct tables *t, bool is_names, uint8_t stakes[HOSTS_MAX])
+{
+	for (uint32_t row = 1; row <= t->agreed.rows_high; row++) {
+		struct lock_value v = table_value(t, row);
+		uint8_t key[KEY_MAX];
+
+		if (!tables_row(t, row)->key_len || !v.host || v.incarnation != host_table_alive(t, v.host))
+			continue;
+		if (!is_names || v.waiting || !starter_name_is_of_host(key, table_key(t, row, key)))
+			stakes[v.host] = STAKE_HOLDS;
+	}
+	for (uint32_t i = 1; i <= t->agreed.waits_high; i++) {
+		const struct table_wait *w = tables_wait(t, i);
+
+		if (w->host && w->incarnation == host_table_alive(t, w->host))
+			stakes[w->host] = MAX(stakes[w->host], w->delegation ? STAKE_HOLDS : STAKE_WAITS);
+	}
+}
+
+static bool may_end(const struct agent *a, uint16_t host, uint64_t incarnation, enum stake stake)
+{
+	bool is_due = a->now_ns >= a->early_end.links[host].ends_ns;
+
+	if (stake == STAKE_WAITS)
+		return (is_due || proposals_pending(a)) && guest_ignores_handoffs(a, host, incarnation);
+	return stake == STAKE_NONE && is_due;
+}
+
+/* The tables must show every slot that was proposed, and the next slot must be free. */
+static bool may_decide(const struct agent *a)
+{
+	return a->config.has_journal && a->commands.leading && a->tables->agreed.applied + 1 == a->paxos.next_slot &&
+	       paxos_can_propose(&a->paxos) && a->now_ns >= a->journal.next_slot_ns;
+}
+
+bool early_end_decide(struct agent *a)
+{
+	struct early_end *e = &a->early_end;
+	bool hurries = e->is_urgent && proposals_pending(a);
+
+	if ((a->now_ns < e->look_at_ns && !hurries) || !may_decide(a))
+		return false;
+	uint8_t stakes[HOSTS_MAX] = { STAKE_NONE };
+	unsigned ended = 0;
+
+	find_stakes(a->tables, false, stakes);
+	find_stakes(&a->names->table, true, stakes);
+	e->is_urgent &= !hurries;
+	e->look_at_ns = NEVER;
+	for (uint16_t host = 1; host < HOSTS_MAX && ended < ENDS_A_SLOT; host++) {
+		uint64_t incarnation = host_table_alive(a->tables, host);
+
+		if (!incarnation || !e->links[host].ends_ns || a->leases.hosts[host].condemned == incarnation)
+			continue;
+		e->look_at_ns = a->now_ns + LOOK_NS;
+		if (!may_end(a, host, incarnation, stakes[host]))
+			continue;
+		agent_log(a, LOG_INFO, "event=guest.ended host=%u incarnation=%llu", host,
+			  (unsigned long long)incarnation);
+		leases_end_incarnation(a, host, incarnation);
+		ended++;
+	}
+	if (ended == ENDS_A_SLOT)
+		e->look_at_ns = a->now_ns;
+	return ended > 0;
+}
+
+uint64_t early_end_wake_at(const struct agent *a)
+{
+	return may_decide(a) ? a->early_end.look_at_ns : NEVER;
+}
