@@ -58,9 +58,11 @@ $(BUILD)/reserve_ids: $(call objects,tests/cluster/reserve_ids.c) $(BUILD)/all.a
 	$(call link,$^ $(PAXSHMD_LIBS))
 
 POOL_SIM := $(BUILD)/tests/tools/paxshmd/pool/membership_test
+END_SIM  := $(BUILD)/tests/sim/pool_guests_test
 
-pool-long: all python $(BUILD)/reserve_ids $(POOL_SIM) ## long: pools with more jobs than host ids; 2,000 simulated pools
+pool-long: all python $(BUILD)/reserve_ids $(POOL_SIM) $(END_SIM) ## long: pools with more jobs than host ids; 2,000 simulated pools
 	@POOL_SEEDS=2000 $(POOL_SIM)
+	@POOL_SEEDS=2000 $(END_SIM)
 	@BUILD=$(BUILD) tests/cluster/pool_long.sh
 	@BUILD=$(BUILD) LONG=1 tests/python/python_test.sh join_test
 

@@ -197,6 +197,15 @@ Test(history, its_other_locks_are_freed_only_when_its_lease_has_ended)
 	cr_assert_geq(now_ns, deadline_ns);
 }
 
+Test(history, a_guest_that_was_found_out_keeps_its_lease_although_the_tables_show_no_lock_of_it)
+{
+	lose_slots(8);
+	assert_found_out();
+	cut_off(2);
+	pass(LEASE_MS / 2);
+	cr_assert(host_table_alive(tables(1), 2));
+}
+
 /* ---- other guests ---- */
 
 Test(history, guests_that_are_up_to_date_or_behind_keep_their_locks_over_many_voters)

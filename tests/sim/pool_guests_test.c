@@ -1,0 +1,397 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * pool_guests: a random pool, whose guests contend for two locks, a semaphore and a name. Links stall and close, also
+ * those of live guests, which may stay linked to each other. Guests are killed, agents restart, the voter changes, and
+ * some guests behave as release 0.4.0 does. POOL_SEEDS=N runs more seeds, and POOL_SEED=N traces one.
+ *
+ * After each step, no program that trusts its grant has an incarnation that the voter has ended, or a rival. After the
+ * faults every program gets further grants.
+ */
+#define HOSTS 6
+#include "tests/tools/paxshmd/agent/replication/pool_rig.h"
+
+#include <malloc.h>
+
+#define TICK_NS (20 * NS_PER_MS)
+#define LEASE_NS (8 * NS_PER_S)
+#define FAULTS_NS (40 * NS_PER_S)
+#define PERMITS 2u
+
+#define EACH_HOST(h) for (uint16_t h = 1; h <= HOSTS; h++)
+#define EACH_GUEST(h) for (uint16_t h = 2; h <= HOSTS; h++)
+#define MUST(fact) ((fact) ? (void)0 : fail(#fact)) /* Criterion's own assertions are slow */
+
+enum object { FIRST_LOCK, SECOND_LOCK, SEMAPHORE, NAME };
+
+struct program {
+	enum { RESTS, WAITS, HOLDS } state;
+	enum object object;
+	bool is_shared;
+	uint32_t session;
+	uint64_t until_ns; /* of its rest or its work */
+	struct ring_completion grant;
+	unsigned grants;
+};
+
+struct wire {
+	struct frame *first;
+	uint64_t stalls_ns, cut_ns; /* until then */
+};
+
+static struct world {
+	uint64_t seed, random;
+	struct program programs[HOSTS + 1];
+	struct wire wires[HOSTS + 1][HOSTS + 1]; /* [from][to] */
+	uint64_t dead_ns[HOSTS + 1];             /* until then no job has this id */
+	bool is_downgraded[HOSTS + 1];           /* and not linked to the voter since */
+} w;
+
+static struct {
+	unsigned killed, live, waiters; /* guests that were ended early */
+} reached;
+
+static bool traces;
+
+static void fail(const char *fact)
+{
+	cr_assert_fail("seed %llu, at %.2f s: %s", (unsigned long long)w.seed, (double)now_ns / 1e9, fact);
+}
+
+static uint64_t below(uint64_t n)
+{
+	return random_next(&w.random) % n;
+}
+
+/* ---- checks ---- */
+
+static bool trusts_grant(uint16_t host)
+{
+	const struct program *p = &w.programs[host];
+
+	return hosts[host].up && p->state == HOLDS && tables(host)->incarnation == p->grant.incarnation &&
+	       now_ns < tables(host)->deadline_boot_ns;
+}
+
+static void check(void)
+{
+	unsigned holders[NAME + 1] = { 0 }, sharers[NAME + 1] = { 0 };
+
+	EACH_GUEST(host)
+	{
+		const struct program *p = &w.programs[host];
+
+		if (!trusts_grant(host))
+			continue;
+		MUST(host_table_alive(tables(1), host) == p->grant.incarnation);
+		holders[p->object]++;
+		sharers[p->object] += p->is_shared;
+	}
+	MUST(holders[FIRST_LOCK] <= 1);
+	MUST(holders[SECOND_LOCK] <= 1 || holders[SECOND_LOCK] == sharers[SECOND_LOCK]);
+	MUST(holders[SEMAPHORE] <= PERMITS);
+	MUST(holders[NAME] <= 1);
+}
+
+static void note_action(struct host *h, const struct agent_action *x)
+{
+	static const char ended[] = "event=guest.ended host=";
+
+	MUST(x->kind != ACTION_FATAL);
+	if (x->kind != ACTION_LOG)
+		return;
+	if (traces)
+		printf("%7.2f agent %u: %s\n", (double)now_ns / 1e9, h->config.self, x->text);
+	if (strncmp(x->text, ended, strlen(ended)) != 0)
+		return;
+	unsigned long host = strtoul(x->text + strlen(ended), NULL, 10);
+
+	reached.killed += !hosts[host].up;
+	reached.live += hosts[host].up;
+	reached.waiters += hosts[host].up && w.programs[host].state == WAITS;
+}
+
+/* ---- links ---- */
+
+static bool sees_link(uint16_t host, uint16_t other)
+{
+	return hosts[host].links >> other & 1;
+}
+
+static void collect_frames(void)
+{
+	for (; queue_first < queue_end; queue_first++) {
+		struct frame *f = queue[queue_first], **end = &w.wires[f->from][f->to].first;
+
+		if (!sees_link(f->from, f->to) || !sees_link(f->to, f->from)) {
+			free(f);
+			continue;
+		}
+		while (*end)
+			end = &(*end)->next;
+		f->next = NULL;
+		*end = f;
+	}
+	queue_first = queue_end = 0;
+}
+
+static void step_host(uint16_t host, struct agent_event e)
+{
+	step(&hosts[host], e);
+	collect_frames();
+	check();
+}
+
+static void empty_wire(struct wire *wire)
+{
+	while (wire->first) {
+		struct frame *f = wire->first;
+
+		wire->first = f->next;
+		free(f);
+	}
+}
+
+/* What this host has sent may still arrive. */
+static void close_end(uint16_t host, uint16_t other)
+{
+	if (!sees_link(host, other))
+		return;
+	hosts[host].links &= ~(1u << other);
+	empty_wire(&w.wires[other][host]);
+	if (hosts[host].up)
+		step_host(host, (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = other });
+}
+
+static void close_all_ends(uint16_t host)
+{
+	hosts[host].up = false;
+	EACH_HOST(other)
+		close_end(host, other);
+}
+
+static bool may_connect(uint16_t low, uint16_t high)
+{
+	return hosts[low].up && hosts[high].up && now_ns >= w.wires[low][high].cut_ns &&
+	       (low == 1 || (!w.is_downgraded[low] && !w.is_downgraded[high]));
+}
+
+/* Each end notices a broken link in its own time. */
+static void tend_link(uint16_t low, uint16_t high)
+{
+	if ((sees_link(low, high) && sees_link(high, low)) || below(4))
+		return;
+	if (sees_link(low, high) || sees_link(high, low)) {
+		close_end(low, high);
+		close_end(high, low);
+	} else if (may_connect(low, high)) {
+		w.is_downgraded[high] &= low != 1;
+		link_to(&hosts[low], high);
+		collect_frames();
+	}
+}
+
+static void deliver(uint16_t from, uint16_t to)
+{
+	struct wire *wire = &w.wires[from][to];
+	bool is_slow = below(4); /* a link that is always slow would never clear its backlog */
+
+	while (wire->first && now_ns >= wire->stalls_ns && (!is_slow || below(8))) {
+		struct frame *f = wire->first;
+
+		wire->first = f->next;
+		step_host(to,
+			  (struct agent_event){ .kind = AGENT_FRAME, .from = from, .bytes = f->bytes, .len = f->len });
+		free(f);
+	}
+}
+
+/* ---- programs ---- */
+
+static void ask(struct host *h, struct program *p)
+{
+	static const char *const keys[] = { "first", "second", "semaphore", "name" };
+
+	p->object = below(3) ? FIRST_LOCK : (enum object)below(NAME + 1);
+	if (w.seed % 4 == 0) /* or guests would rarely wait for the others */
+		p->object = (enum object)(SECOND_LOCK + w.seed / 4 % 3);
+	p->is_shared = p->object == SEMAPHORE || (p->object == SECOND_LOCK && below(2));
+	struct ring_request r = wish(p->object == SEMAPHORE ? REQUEST_PERMIT : REQUEST_ACQUIRE, 0, keys[p->object],
+				     p->object == NAME ? REQUEST_NAME : 0);
+
+	r.mode = p->is_shared ? LOCK_MODE_PR : LOCK_MODE_EX;
+	r.limit = p->object == SEMAPHORE ? PERMITS : 0;
+	request(h, p->session, r);
+	p->state = WAITS;
+}
+
+static void finish(struct host *h, struct program *p)
+{
+	if (p->is_shared || p->object == NAME)
+		request(h, p->session,
+			(struct ring_request){ .op = REQUEST_RELEASE, .call = CALL_NONE, .claim = p->grant.claim });
+	else
+		let_go(h, p->session, &p->grant);
+	p->state = RESTS;
+	p->until_ns = now_ns + (below(3) ? 0 : below(2 * NS_PER_S));
+}
+
+static void run_program(struct host *h, struct program *p)
+{
+	if (!p->session)
+		p->session = open_session(h, h->config.self);
+	if (p->state == RESTS && now_ns >= p->until_ns) {
+		ask(h, p);
+	} else if (p->state == WAITS && answered(h, p->session, &p->grant)) {
+		MUST(p->grant.result == 0);
+		p->state = HOLDS;
+		p->until_ns = now_ns + below(below(4) ? 200 * NS_PER_MS : 2 * NS_PER_S);
+		p->grants++;
+	} else if (p->state == HOLDS && now_ns >= p->until_ns) {
+		finish(h, p);
+	}
+}
+
+/* ---- faults ---- */
+
+static void restart_agent(uint16_t host, bool is_old)
+{
+	struct host *h = &hosts[host];
+
+	close_all_ends(host);
+	agent_free(h->agent);
+	w.is_downgraded[host] |= is_old && h->config.is_guest;
+	h->config.is_guest = !is_old; /* such an agent obeys every HANDOFF, and announces nothing */
+	start_agent(h);
+}
+
+/* The voter offers an id only when its incarnation has ended. */
+static void start_job(uint16_t host)
+{
+	struct host *h = &hosts[host];
+
+	if (now_ns < w.dead_ns[host] || host_table_alive(tables(1), host) || sees_link(1, host))
+		return;
+	memset(h->memory.private, 0, agent_private_size(&h->config.limits));
+	memset(h->memory.tables, 0, agent_tables_size(&h->config.limits));
+	memset(h->memory.arena, 0, agent_arena_size(&h->config.limits));
+	h->config.nonce += HOSTS;
+	w.programs[host] = (struct program){ 0 };
+	restart_agent(host, !below(4));
+}
+
+static void replace_voter(void)
+{
+	close_all_ends(1);
+	cr_assert_eq(read_in_new_voter(), 0);
+	collect_frames();
+}
+
+static void cut(uint16_t host)
+{
+	w.wires[1][host].cut_ns = now_ns + below(4 * NS_PER_S);
+	close_end(1, host);
+}
+
+static void strike(void)
+{
+	uint16_t host = (uint16_t)(2 + below(HOSTS - 1)), from = (uint16_t)(1 + below(HOSTS));
+	uint64_t fault = below(24);
+
+	if (!hosts[host].up)
+		return;
+	if (traces)
+		printf("%7.2f fault %u of guest %u\n", (double)now_ns / 1e9, (unsigned)fault, host);
+	if (fault == 0) {
+		replace_voter();
+	} else if (fault == 1) {
+		w.dead_ns[host] = now_ns + below(2 * NS_PER_S);
+		close_all_ends(host);
+	} else if (fault < 6) {
+		cut(host);
+		restart_agent(host, fault == 2 ? hosts[host].config.is_guest : !hosts[host].config.is_guest);
+	} else if (fault < 14) {
+		cut(host);
+	} else if (fault < 20) {
+		w.wires[host][1].stalls_ns = now_ns + below(3 * NS_PER_S);
+	} else {
+		w.wires[from][host].stalls_ns = now_ns + below(2 * NS_PER_S);
+	}
+}
+
+/* ---- a run ---- */
+
+static void tick(void)
+{
+	now_ns += TICK_NS;
+	EACH_HOST(host) {
+		for (uint16_t other = host + 1; other <= HOSTS; other++)
+			tend_link(host, other);
+		if (!hosts[host].up) {
+			start_job(host);
+			continue;
+		}
+		EACH_HOST(from)
+			deliver(from, host);
+		if (host != 1)
+			run_program(&hosts[host], &w.programs[host]);
+		step_host(host, (struct agent_event){ .kind = AGENT_TURN });
+	}
+}
+
+static void end_world(void)
+{
+	EACH_HOST(from)
+		EACH_HOST(to)
+			empty_wire(&w.wires[from][to]);
+	free_cluster();
+	memset(&w, 0, sizeof(w));
+}
+
+static void begin_world(uint64_t seed)
+{
+	end_world();
+	mallopt(M_MMAP_THRESHOLD, 1 << 17); /* else calloc() clears the megabytes that an agent never touches */
+	w.seed = w.random = seed;
+	now_ns = NS_PER_S;
+	batch.offset = 0;
+	n_voters = 1;
+	n_relay_group = seed % 2 ? 3 : 0;
+	keep_ns = seed % 3 ? 0 : 100 * NS_PER_MS;
+	host_lease_ns = LEASE_NS;
+	prepare_host = keep_journal;
+	before_actions = write_step;
+	on_action = note_action;
+	make_cluster(HOSTS, 64);
+	collect_frames();
+}
+
+static void run(uint64_t seed)
+{
+	begin_world(seed);
+	while (now_ns < FAULTS_NS) {
+		if (now_ns > 2 * NS_PER_S && !below(400 * NS_PER_MS / TICK_NS))
+			strike();
+		tick();
+	}
+	EACH_GUEST(host) w.programs[host].grants = 0;
+	EACH_GUEST(host)
+	{
+		while (!hosts[host].up || w.programs[host].grants < 2) {
+			MUST(now_ns < FAULTS_NS + 5 * LEASE_NS);
+			tick();
+		}
+	}
+}
+
+Test(pool_guests, locks_stay_exclusive_and_are_granted, .fini = end_world)
+{
+	const char *one = getenv("POOL_SEED"), *given = getenv("POOL_SEEDS");
+	uint64_t first = one ? strtoull(one, NULL, 10) : 1, last = one ? first : given ? strtoull(given, NULL, 10) : 60;
+
+	traces = one;
+	for (uint64_t seed = first; seed <= last; seed++)
+		run(seed);
+	cr_log_info("ended early: %u killed guests and %u live ones, of which %u waited", reached.killed, reached.live,
+		    reached.waiters);
+	cr_assert(one || (reached.killed > last / 4 && reached.live > reached.waiters && reached.waiters > last));
+}

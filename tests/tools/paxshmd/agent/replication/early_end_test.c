@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* early_end: which guests the voter of a pool ends before their leases. tests/sim/pool_guests_test.c has the random faults. */
+#define HOSTS 4
+#include "tests/tools/paxshmd/agent/replication/pool_rig.h"
+
+#include <syslog.h>
+
+#include "lib/convention/starter_name.h"
+
+#define SOON_MS 1300u /* after its link has closed, and well within its lease */
+
+static struct host *const holder = &hosts[2], *const guest = &hosts[3], *const third = &hosts[4];
+static uint32_t sessions[HOSTS + 1];
+static uint64_t first_incarnation; /* of `guest` */
+static unsigned warnings;
+static bool is_holder_mute; /* towards the voter */
+
+static bool is_lost_on_the_way(const struct frame *f)
+{
+	return !(hosts[f->from].links >> f->to & 1) || (is_holder_mute && f->from == 2 && f->to == 1);
+}
+
+static void count_warning(struct host *h, const struct agent_action *x)
+{
+	(void)h;
+	warnings += x->kind == ACTION_LOG && x->level <= LOG_WARNING && !strstr(x->text, "quorum");
+}
+
+static void begin(void)
+{
+	n_voters = 1;
+	host_lease_ns = 20 * NS_PER_S;
+	prepare_host = keep_journal;
+	before_actions = write_step;
+	ready(HOSTS, 64);
+	is_lost = is_lost_on_the_way;
+	on_action = count_warning;
+	for (uint16_t host = 2; host <= HOSTS; host++)
+		sessions[host] = open_session(&hosts[host], host);
+	first_incarnation = tables(3)->incarnation;
+}
+
+TestSuite(early_end, .init = begin, .fini = free_cluster);
+
+static void ask(struct host *h, struct ring_request r)
+{
+	request(h, sessions[h->config.self], r);
+	settle();
+}
+
+static void wait_for_lock(struct host *h)
+{
+	ask(h, wish(REQUEST_ACQUIRE, 0, KEY, 0));
+}
+
+static bool is_granted(struct host *h, struct ring_completion *ret)
+{
+	return answered(h, sessions[h->config.self], ret) && ret->result == 0;
+}
+
+static bool is_ended(void)
+{
+	return host_table_alive(tables(1), 3) != first_incarnation;
+}
+
+static bool ends_when_cut_off(void)
+{
+	unlink_from(guest, 1);
+	pass(SOON_MS);
+	return is_ended();
+}
+
+static void restart_guest(bool is_old)
+{
+	cut_off(3);
+	agent_free(guest->agent);
+	guest->config.is_guest = !is_old;
+	start_agent(guest);
+}
+
+/* `guest` has just had the lock, as in a loop, and waits again. Returns the grant of `holder`. */
+static struct ring_completion contend(void)
+{
+	acquire_and_release(guest, sessions[3], KEY);
+	struct ring_completion held = acquire(holder, sessions[2], KEY);
+
+	wait_for_lock(guest);
+	return held;
+}
+
+/* Only the HANDOFF arrives. */
+static bool takes_handoff(const struct ring_completion *held)
+{
+	struct ring_completion grant;
+
+	is_holder_mute = true;
+	release(holder, sessions[2], held);
+	return is_granted(guest, &grant);
+}
+
+/* ---- guests that wait for nothing ---- */
+
+Test(early_end, a_killed_guest_ends_after_a_second_without_a_warning)
+{
+	acquire_and_release(guest, sessions[3], KEY);
+	cut_off(3);
+	pass(995);
+	cr_assert_not(is_ended());
+	cr_assert_leq(step(voter, (struct agent_event){ .kind = AGENT_TURN }).wake_at_ns, now_ns + 5 * NS_PER_MS);
+	pass(SOON_MS - 995);
+	cr_assert(is_ended());
+	cr_assert_eq(warnings, 0);
+}
+
+Test(early_end, a_guest_that_connects_again_stays)
+{
+	unlink_from(guest, 1);
+	pass(900);
+	link_to(guest, 1);
+	pass(SOON_MS);
+	cr_assert_not(is_ended());
+}
+
+Test(early_end, a_new_voter_waits_for_guests_that_have_not_found_it)
+{
+	cr_assert_eq(read_in_new_voter(), 0);
+	pass(3 * SOON_MS);
+	cr_assert_not(is_ended());
+}
+
+Test(early_end, the_leader_of_a_site_waits_for_the_lease)
+{
+	free_cluster();
+	prepare_host = NULL;
+	before_actions = NULL;
+	is_lost = NULL;
+	ready(HOSTS, 64);
+	first_incarnation = tables(3)->incarnation;
+	cut_off(3);
+	pass(3 * SOON_MS);
+	cr_assert_not(is_ended());
+}
+
+Test(early_end, a_holder_keeps_its_lease)
+{
+	acquire(guest, sessions[3], KEY);
+	cr_assert_not(ends_when_cut_off());
+}
+
+Test(early_end, a_name_keeps_the_lease)
+{
+	ask(guest, wish(REQUEST_ACQUIRE, 0, STARTER_NAME_PREFIX "1000/node1/more", REQUEST_NAME));
+	cr_assert_not(ends_when_cut_off());
+}
+
+Test(early_end, the_name_of_an_idle_starter_does_not)
+{
+	struct ring_completion grant;
+
+	ask(guest, wish(REQUEST_ACQUIRE, 0, STARTER_NAME_PREFIX "1000/node1", REQUEST_NAME));
+	cr_assert(is_granted(guest, &grant));
+	cr_assert(ends_when_cut_off());
+}
+
+Test(early_end, the_name_of_a_starter_for_which_another_waits_does)
+{
+	ask(guest, wish(REQUEST_ACQUIRE, 0, STARTER_NAME_PREFIX "1000/node1", REQUEST_NAME));
+	ask(third, wish(REQUEST_ACQUIRE, 0, STARTER_NAME_PREFIX "1000/node1", REQUEST_NAME));
+	cr_assert_not(ends_when_cut_off());
+}
+
+Test(early_end, a_lock_with_the_key_of_a_starter_does)
+{
+	acquire(guest, sessions[3], STARTER_NAME_PREFIX "1000/node1");
+	cr_assert_not(ends_when_cut_off());
+}
+
+/* ---- waiters ---- */
+
+Test(early_end, a_release_right_after_the_kill_of_a_waiter_passes_it_and_reports_no_death)
+{
+	struct ring_completion held = acquire(holder, sessions[2], KEY), grant;
+
+	wait_for_lock(guest);
+	wait_for_lock(third);
+	cut_off(3);
+	release(holder, sessions[2], &held);
+	cr_assert(is_granted(third, &grant));
+	cr_assert_not(grant.flags & COMPLETION_DIED);
+	cr_assert_eq(warnings, 0);
+}
+
+Test(early_end, a_live_waiter_that_was_ended_queues_again_in_its_session)
+{
+	struct ring_completion held = acquire(holder, sessions[2], KEY), grant;
+
+	wait_for_lock(guest);
+	for (unsigned round = 0; round < 2; round++) { /* each incarnation announces it anew */
+		first_incarnation = tables(3)->incarnation;
+		cr_assert(ends_when_cut_off());
+		link_to(guest, 1);
+		pass(300);
+	}
+	release(holder, sessions[2], &held);
+	cr_assert(is_granted(guest, &grant));
+	cr_assert_not(grant.flags & COMPLETION_DIED);
+	cr_assert_eq(warnings, 0);
+}
+
+Test(early_end, a_guest_that_contends_takes_a_handoff_and_then_keeps_its_lease)
+{
+	struct ring_completion held = contend();
+
+	cr_assert(takes_handoff(&held));
+	acquire(third, sessions[4], "other");
+	request(guest, open_session(guest, 9), wish(REQUEST_ACQUIRE, 0, "other", 0));
+	pass(SOON_MS);
+	cr_assert_not(ends_when_cut_off());
+}
+
+Test(early_end, a_guest_that_contends_renounces_handoffs_after_a_second)
+{
+	struct ring_completion held = contend();
+	uint64_t due_ns = now_ns + NS_PER_S;
+
+	pass(995);
+	cr_assert_leq(step(guest, (struct agent_event){ .kind = AGENT_TURN }).wake_at_ns, due_ns);
+	pass(10);
+	cr_assert_not(takes_handoff(&held));
+	cr_assert(ends_when_cut_off());
+}
+
+Test(early_end, an_announcement_covers_no_later_request)
+{
+	struct ring_completion held = acquire(holder, sessions[2], KEY), grant;
+
+	wait_for_lock(guest);
+	release(holder, sessions[2], &held);
+	cr_assert(is_granted(guest, &grant));
+	release(guest, sessions[3], &grant);
+	held = contend();
+	cr_assert(takes_handoff(&held));
+	cr_assert_not(ends_when_cut_off());
+}
+
+Test(early_end, the_next_agent_keeps_the_promise)
+{
+	struct ring_completion held = acquire(holder, sessions[2], KEY);
+
+	wait_for_lock(guest);
+	restart_guest(false);
+	link_to(guest, 2);
+	cr_assert_not(takes_handoff(&held));
+}
+
+Test(early_end, an_announcement_counts_only_on_its_link)
+{
+	acquire(holder, sessions[2], KEY);
+	wait_for_lock(guest);
+	restart_guest(true);
+	link_all(guest);
+	pass(100);
+	cr_assert_not(ends_when_cut_off());
+}
+
+Test(early_end, a_waiter_announces_it_to_each_voter)
+{
+	acquire(holder, sessions[2], KEY);
+	wait_for_lock(guest);
+	change_voter();
+	pass(300);
+	cr_assert(ends_when_cut_off());
+}
