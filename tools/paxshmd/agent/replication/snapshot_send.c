@@ -4,7 +4,8 @@
  *
  * A snapshot is the tables at one slot (shm/snapshot/snapshot.h). It is made in the inbox of the private segment, a
  * part per turn. At most CHUNKS_AHEAD parts are unacknowledged, and one leaves each snapshot_pace_ns: so no program
- * waits longer than one part takes.
+ * waits longer than one part takes. The voter of a pool has no programs, and each of its turns may wait for the disk. So
+ * it sends POOL_CHUNKS_AHEAD parts in one turn.
  *
  * The log does not wait for the receiver. If the snapshot comes too late (snapshot_catchup.c says when), the host asks
  * again, and the next one is sent twice as fast, down to no pause at all. Nothing of this is persistent: the next agent
@@ -18,6 +19,7 @@
 #define GIVE_WAY_BEATS 25u          /* the same, in heartbeats, when another host waits */
 #define IN_A_ROW_NS (10 * NS_PER_S) /* a host that asks again so soon got its snapshot too late */
 #define REPEATS_MAX 5u              /* from then on without a pause */
+#define POOL_CHUNKS_AHEAD 64u       /* half of a link's backlog */
 
 void snapshot_send_stop(struct agent *a)
 {
@@ -88,8 +90,10 @@ static void begin(struct agent *a, uint16_t to)
 
 static bool may_send(const struct agent *a)
 {
+	uint64_t ahead = a->config.has_journal ? POOL_CHUNKS_AHEAD : CHUNKS_AHEAD;
+
 	return a->sending.to && a->sending.sent < a->sending.copy.extent.len &&
-	       a->sending.sent < a->sending.acked + CHUNKS_AHEAD * (uint64_t)a->config.snapshot_part;
+	       a->sending.sent < a->sending.acked + ahead * a->config.snapshot_part;
 }
 
 static void send_snapshot_chunk(struct agent *a)
@@ -147,6 +151,8 @@ void snapshot_send_turn(struct agent *a)
 			begin(a, host);
 	}
 	if (may_send(a) && a->now_ns >= a->sending.next_ns)
+		send_snapshot_chunk(a);
+	while (a->config.has_journal && may_send(a))
 		send_snapshot_chunk(a);
 }
 

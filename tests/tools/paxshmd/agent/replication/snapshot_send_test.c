@@ -2,6 +2,7 @@
 /* Copies of the tables for hosts that fell out of the log. */
 #include "tests/shm/snapshot/at_once.h"
 #include "tests/tools/paxshmd/agent_rig.h"
+#include "tools/paxshmd/agent/internal.h"
 
 #define MSG_SNAPSHOT_CHUNK 4
 #define MSG_SNAPSHOT_HAVE 5
@@ -121,6 +122,39 @@ Test(snapshot_send, a_bite_a_turn_and_no_more_than_a_few_ahead)
 	forget_frames();
 	cr_assert_eq(turn(c, 8), 1, "acknowledged, and it does not go on");
 	cr_assert_eq(c[0].offset, at);
+}
+
+/* Each of its turns may wait for the disk. */
+Test(snapshot_send, the_voter_of_a_pool_sends_many_chunks_in_one_turn)
+{
+	struct chunk c[64];
+
+	a_giver();
+	giver->agent->config.has_journal = true;
+	asks(2);
+	forget_frames();
+	unsigned n = turn(c, ARRAY_LEN(c));
+
+	cr_assert_gt(n, 2 * AHEAD);
+	cr_assert_eq(c[n - 1].offset + c[n - 1].n, c[0].len);
+}
+
+Test(snapshot_send, the_voter_of_a_pool_waits_for_an_acknowledgement_before_the_backlog_is_full)
+{
+	struct chunk c[256];
+
+	a_giver();
+	giver->agent->config.has_journal = true;
+	giver->agent->config.snapshot_part = 32;
+	asks(2);
+	forget_frames();
+	unsigned n = turn(c, ARRAY_LEN(c));
+
+	cr_assert_gt(n, AHEAD);
+	cr_assert_lt(c[n - 1].offset, 64 * 32);
+	cr_assert_lt(c[n - 1].offset + c[n - 1].n, c[0].len);
+	now_ns += NS_PER_MS;
+	cr_assert_eq(turn(c, ARRAY_LEN(c)), 0);
 }
 
 Test(snapshot_send, it_is_paced)
