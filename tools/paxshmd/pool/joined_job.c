@@ -14,6 +14,7 @@
 #include "tools/paxshmd/pool/create.h"
 #include "tools/paxshmd/pool/location.h"
 #include "tools/paxshmd/pool/member.h"
+#include "tools/paxshmd/pool/owner_file.h"
 #include "tools/paxshmd/pool/roster_file.h"
 #include "tools/paxshmd/pool/voter.h"
 
@@ -150,6 +151,15 @@ static int read_roster(struct joined_job *j, struct roster *ret, char *why)
 	return pool_may_convert(ret) ? pool_convert(folder, ret, keeps_lease ? 0 : POOL_LEASE_S, why) : 0;
 }
 
+/* After an error the name stays zero. An owner is then started, which explains the error. */
+static void list_owner_file(const struct joined_job *j, struct owner_name *ret)
+{
+	char data[CONFIG_PATH];
+
+	roster_file_data_path(j->join.folder, j->join.roster.servers[0].state, data);
+	(void)owner_file_list(data, ret);
+}
+
 static enum membership_answer follow_roster(struct joined_job *j, struct membership_result *ret, char *why)
 {
 	struct roster *known = &j->join.roster, next;
@@ -169,6 +179,8 @@ static enum membership_answer follow_roster(struct joined_job *j, struct members
 	/* Servers of 0.3.0 need a host lease and a leader lease. */
 	ret->restart_ns = roster_has_journal(&next) ? 0 : (2ull * next.lease_s + 5) * NS_PER_S;
 	*known = next;
+	if (j->membership.state != MEMBERSHIP_FOLLOWING)
+		list_owner_file(j, &ret->owner_name);
 	return MEMBERSHIP_DONE;
 }
 

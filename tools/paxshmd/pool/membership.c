@@ -18,6 +18,7 @@
 #define LATE_NS NS_PER_S           /* a renewal */
 #define STUCK_NS (500 * NS_PER_MS) /* a command */
 #define TURN_NS (400 * NS_PER_MS)  /* longer than a tick, and than the pause of an owner that watches */
+#define UNRENAMED_NS (2 * OWNERSHIP_RENAME_NS)
 #define FIRST_RANKS 4u
 #define YIELD_NS (6 * NS_PER_S) /* for an owner to act on a request */
 #define BACKOFF_MIN_NS (3 * NS_PER_S)
@@ -63,6 +64,13 @@ static enum membership_task take_over(struct membership *m, uint64_t now_ns)
 	return MEMBERSHIP_OWN;
 }
 
+/* A voter that is only slow, as in a burst of joiners, needs no successor while its owner renames the file. A process for
+ * each member that waits would slow it down further. */
+static bool owner_seems_alive(const struct membership *m)
+{
+	return m->owner_name.owner && m->read_ns < m->renamed_ns + UNRENAMED_NS;
+}
+
 /* The other members get a turn before this one tries again. */
 static void owner_ended(struct membership *m, enum ownership_outcome outcome, uint64_t now_ns)
 {
@@ -105,7 +113,12 @@ static uint64_t patience_ends_ns(const struct membership *m, enum membership_ans
 
 static bool joins_again(struct membership *m, const struct membership_result *r)
 {
-	m->wake_ns = r->now_ns + pause_ns(r->now_ns - m->begun_ns, QUICK_TICK_NS);
+	uint64_t waited_ns = r->now_ns - m->begun_ns;
+
+	if (r->answer == MEMBERSHIP_FULL) /* each query costs the voter a handshake */
+		m->wake_ns = r->now_ns + MIN(MAX(waited_ns / 2, TICK_NS), PAUSE_MAX_NS);
+	else
+		m->wake_ns = r->now_ns + pause_ns(waited_ns, QUICK_TICK_NS);
 	return r->now_ns < MIN(join_ends_ns(m), patience_ends_ns(m, r->answer));
 }
 
@@ -133,7 +146,7 @@ static enum membership_task asked_while_joining(struct membership *m, const stru
 		m->shut_out_ns = m->stepped_ns;
 	if (!joins_again(m, r))
 		return MEMBERSHIP_END;
-	if (r->answer == MEMBERSHIP_FULL)
+	if (r->answer == MEMBERSHIP_FULL || (m->is_slow && owner_seems_alive(m)))
 		return MEMBERSHIP_WAIT;
 	return is_unreachable && may_request(m, r->now_ns) ? MEMBERSHIP_REQUEST : take_over(m, r->now_ns);
 }
@@ -217,6 +230,8 @@ static enum membership_task read_as_guest(struct membership *m, const struct mem
 	m->is_unable |= r->answer == MEMBERSHIP_FAILED || r->answer == MEMBERSHIP_UNUSABLE;
 	if (r->answer || r->has_moved || r->now_ns < m->outage_ns + takeover_delay_ns(m))
 		return MEMBERSHIP_WAIT;
+	if ((m->view.is_linked || m->state == MEMBERSHIP_REGISTERING) && owner_seems_alive(m))
+		return MEMBERSHIP_WAIT;
 	if (m->view.is_linked || r->now_ns < m->outage_ns + PROBE_NS || !may_request(m, r->now_ns))
 		return take_over(m, r->now_ns);
 	m->ask_ns = PROBE_NS;
@@ -261,6 +276,9 @@ static enum membership_task next_task(struct membership *m, const struct members
 	case MEMBERSHIP_READ:
 	case MEMBERSHIP_CREATE:
 		m->read_ns = r->now_ns;
+		if (r->owner_name.count != m->owner_name.count)
+			m->renamed_ns = r->now_ns;
+		m->owner_name = r->owner_name;
 		if (!r->answer)
 			m->restart_ns = r->restart_ns;
 		if (r->has_moved)

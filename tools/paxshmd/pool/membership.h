@@ -15,7 +15,7 @@
 
 enum membership_task {
 	MEMBERSHIP_WAIT,    /* until `wake_ns`, or the end of the keeper */
-	MEMBERSHIP_READ,    /* the roster. A keeper that runs gets the voter's new address */
+	MEMBERSHIP_READ,    /* the roster and, unless FOLLOWING, the owner file. A keeper gets a new address */
 	MEMBERSHIP_CREATE,  /* the pool; answers as READ */
 	MEMBERSHIP_ASK,     /* the voter for an id, for at most `ask_ns`. A member that has an id keeps it */
 	MEMBERSHIP_START,   /* the keeper, with that id */
@@ -59,6 +59,7 @@ struct membership_result {
 
 	bool has_moved;      /* READ: the roster has another voter than the last one that was read */
 	uint64_t restart_ns; /* READ: the servers of a pool of 0.3.0 need so long to restart; 0: it has a journal */
+	struct owner_name owner_name; /* READ: all zero if it was not listed */
 };
 
 struct membership_config {
@@ -75,15 +76,17 @@ struct membership {
 
 	enum { MEMBERSHIP_JOINING, MEMBERSHIP_REGISTERING, MEMBERSHIP_FOLLOWING, MEMBERSHIP_OUTAGE } state;
 	struct membership_config config;
-	uint64_t stepped_ns;  /* when the present task began */
-	uint64_t begun_ns;    /* of joining */
-	uint64_t read_ns;     /* when the roster was last read */
-	uint64_t restart_ns;  /* of that roster */
-	uint64_t outage_ns;   /* since when its voter seems to be gone */
-	uint64_t shut_out_ns; /* since when its voter runs, but cannot be reached; 0: that is not known */
-	bool is_owned;        /* its voter's owner was found alive */
-	bool has_asked;       /* whether its voter can be reached is settled */
-	bool is_slow;         /* its voter was SILENT */
+	uint64_t stepped_ns;          /* when the present task began */
+	uint64_t begun_ns;            /* of joining */
+	uint64_t read_ns;             /* when the roster was last read */
+	uint64_t restart_ns;          /* of that roster */
+	uint64_t outage_ns;           /* since when its voter seems to be gone */
+	uint64_t shut_out_ns;         /* since when its voter runs, but cannot be reached; 0: that is not known */
+	bool is_owned;                /* its voter's owner was found alive */
+	bool has_asked;               /* whether its voter can be reached is settled */
+	bool is_slow;                 /* its voter was SILENT */
+	struct owner_name owner_name; /* as last listed */
+	uint64_t renamed_ns;          /* when that name was first seen */
 
 	struct membership_view view;     /* of the last WAIT */
 	uint64_t renewed_ns, applied_ns; /* when that view last showed progress */

@@ -290,6 +290,58 @@ Test(membership, a_job_joins_a_busy_pool_on_the_slowest_directory_and_a_dead_hos
 	}
 }
 
+Test(membership, jobs_start_no_owner_beside_a_slow_voter)
+{
+	EACH_SEED
+	{
+		begin_with(seed, 2, NULL);
+		slow_down(NS_PER_MS, NS_PER_S);
+		w.owners = 0;
+		for (unsigned i = 2; i < JOBS; i++)
+			submit(i, POOL_JOB, true);
+		pass_time(30 * NS_PER_S);
+		for (unsigned i = 2; i < JOBS; i++)
+			cr_assert_gt(programs[i].grants, 0);
+		cr_assert_eq(w.owners, 0);
+	}
+}
+
+Test(membership, jobs_that_are_joining_replace_a_voter_that_is_killed_or_suspended)
+{
+	for (uint64_t seed = 1; seed <= 4; seed++) {
+		struct job *first = begin_with(seed, 1, NULL);
+		unsigned state = seed <= 2 ? MEMBERSHIP_JOINING : MEMBERSHIP_REGISTERING;
+
+		slow_down(NS_PER_MS, 200 * NS_PER_MS);
+		for (struct job *second = submit(1, POOL_JOB, false); second->m.state != state;)
+			pass_tick();
+		if (seed % 2)
+			end_job(first, true);
+		else
+			suspend(first, 60 * NS_PER_S);
+		pass_time(5 * NS_PER_S);
+		cr_assert_eq(w.voter.job, first + 1, "seed %u", (unsigned)seed);
+	}
+}
+
+Test(membership, a_job_asks_a_full_pool_less_and_less_often_until_its_timeout)
+{
+	struct membership m;
+	struct membership_result r = { .now_ns = NS_PER_S };
+	unsigned queries = 0;
+
+	membership_init(&m, &(struct membership_config){ .priority = POOL_JOB, .timeout_ns = 60 * NS_PER_S }, r.now_ns);
+	while (m.task != MEMBERSHIP_END) {
+		cr_assert_neq(m.task, MEMBERSHIP_OWN);
+		queries += m.task == MEMBERSHIP_ASK;
+		r.answer = m.task == MEMBERSHIP_ASK ? MEMBERSHIP_FULL : MEMBERSHIP_DONE;
+		r.now_ns = MAX(r.now_ns, m.wake_ns);
+		membership_step(&m, &r);
+	}
+	cr_assert(queries >= 30 && queries <= 45, "%u queries", queries);
+	cr_assert(r.now_ns >= 61 * NS_PER_S && r.now_ns <= 63 * NS_PER_S);
+}
+
 Test(membership, a_node_whose_writes_hang_leaves_the_voter_to_another)
 {
 	EACH_SEED

@@ -152,6 +152,8 @@ static inline void read_roster(struct job *j, struct membership_result *ret)
 {
 	if ((ret->answer = passing_error() ? MEMBERSHIP_AGAIN : MEMBERSHIP_DONE))
 		return;
+	if (j->m.state != MEMBERSHIP_FOLLOWING)
+		ret->owner_name = w.directory.name;
 	ret->has_moved = j->generation != w.directory.generation;
 	if (has_agent(j) && j->address != w.directory.address) {
 		close_link(j);
@@ -207,7 +209,7 @@ static inline bool carry_out_for_member(struct job *j, struct membership_result 
 		j->owner.outcome = OWNERSHIP_RUNS;
 		return true;
 	case MEMBERSHIP_READ:
-		if (!has_returned(j, &j->call, 2, 0))
+		if (!has_returned(j, &j->call, j->m.state == MEMBERSHIP_FOLLOWING ? 2 : 3, 0))
 			return false;
 		read_roster(j, ret);
 		return true;
