@@ -163,7 +163,7 @@ static enum pool_priority priority_in_pool(const struct job_settings *s)
 }
 
 /* The keeper is started from wait_ms(), when the cluster has answered. */
-static int begin_joining(struct job *j, char *why)
+static void begin_joining(struct job *j)
 {
 	static struct joined_job joined;
 	uint64_t timeout_ns = (j->settings.timeout_s ? j->settings.timeout_s : JOB_TIMEOUT_S) * NS_PER_S;
@@ -186,7 +186,6 @@ static int begin_joining(struct job *j, char *why)
 	joined_job_begin(&joined);
 	j->config.may_be_killed = 1;
 	j->config.keep_ms = JOINED_KEEP_MS;
-	return key_file_check_tls(why);
 }
 
 static int start_keeper(struct job *j, char *why)
@@ -201,8 +200,10 @@ static int start_keeper(struct job *j, char *why)
 	c->report = s->report;
 	if (s->locks)
 		c->locks = MAX(s->locks, NAMES_PER_NODE * s->nodes);
-	if (s->join[0])
-		return begin_joining(j, why);
+	if (s->join[0]) {
+		begin_joining(j);
+		return 0;
+	}
 	/* All agents of this cluster are of one release, so each lock can have room for any key and a value. Values
 	 * may use only half of the cells; the other half gets no pages. */
 	c->cells = (uint32_t)MIN(2ull * KEY_CELLS * c->locks, TABLE_ROWS_MAX);
@@ -221,10 +222,10 @@ static int start_keeper(struct job *j, char *why)
 	return keeper_child_start(&j->keeper, c, true, peer_fd, why);
 }
 
-/* Setting OpenSSL up in this process, too, would be a fifth of a node's work. So only a slow start is examined. */
+/* A trial of OpenSSL in this process would be up to a fifth of a node's work. So only a slow start is examined. */
 static int await_ready(struct job *j, char *why)
 {
-	uint64_t examine_ns = j->config.keys.n ? sys_now_ns() + SLOW_START_NS : NEVER;
+	uint64_t examine_ns = j->config.keys.n || j->joined ? sys_now_ns() + SLOW_START_NS : NEVER;
 	int rc = 0;
 
 	for (int ms = 1; !rc && !keeper_child_is_ready(&j->keeper); ms = MIN(ms + 1, READY_POLL_MAX_MS)) {

@@ -167,19 +167,24 @@ void wind_down_begin(struct wind_down *w, struct keeper_child *keeper, const str
 
 	*w = (struct wind_down){ .keeper = keeper,
 				 .own_cluster = !settings->join[0],
+				 .is_alone = settings->nodes == 1,
 				 .prefix_len = strlen(job) + 1,
+				 .begun_ns = sys_now_ns(),
 				 .needed_ns = sys_now_ns() };
 	snprintf(w->name, sizeof(w->name), "%s/%s", job, node);
 }
 
 bool wind_down_is_over(struct wind_down *w)
 {
+	/* A search reads three files of each process on the node. With nobody to tell, only its last result counts. */
+	if (w->is_alone && sys_now_ns() - w->begun_ns < QUIET_NS)
+		return false;
 	/* A host without a lease is of no use to others, and would never see their names go. */
-	bool has_lease = keeper_child_is_ready(w->keeper), programs = has_programs(w);
+	bool has_others = keeper_child_is_ready(w->keeper) && !w->is_alone, programs = has_programs(w);
 
-	if (has_lease)
+	if (has_others)
 		tell_others(w, programs);
-	if (programs || (has_lease && others_may_have_programs(w)))
+	if (programs || (has_others && others_may_have_programs(w)))
 		w->needed_ns = sys_now_ns();
 	return sys_now_ns() - w->needed_ns >= QUIET_NS;
 }

@@ -3,7 +3,7 @@
  * wind_down: when an agent may end although its coordinator has not said so. After scancel or at the time limit the
  * coordinator may be dead while ranks still write a checkpoint. They need the voters, which run on other nodes.
  *
- * So each node registers a name, "FOLDER/NODE", whose address says whether the node still has programs of the job. A
+ * So each of several nodes registers a name, "FOLDER/NODE", whose address says whether the node still has programs of the job. A
  * node stays while any name says so, or while it is linked to a node that SIGTERM has not reached yet.
  *
  * A program of the job is a process that has a session, or the job's socket in its environment: a script that handles
@@ -20,9 +20,11 @@
 struct wind_down {
 	struct keeper_child *keeper;
 	bool own_cluster; /* all its hosts are nodes of the job */
+	bool is_alone;    /* the job has one node */
 	char name[CONFIG_SOCKET + NAME_BYTES];
-	size_t prefix_len;  /* of the name: what all nodes of the job share */
-	pid_t program;      /* that the last search through /proc has found; 0: none */
+	size_t prefix_len; /* of the name: what all nodes of the job share */
+	pid_t program;     /* that the last search through /proc has found; 0: none */
+	uint64_t begun_ns;
 	uint64_t needed_ns; /* when the agent was last known to be needed */
 };
 
