@@ -701,6 +701,7 @@ int paxshm_publish(paxshm_session *s, const char *address);
 int paxshm_ready(paxshm_session *s);
 
 #define PAXSHM_STOP_NEXT 1u /* terminate only the running program: the next waiter takes over */
+#define PAXSHM_STOP_JOB 2u  /* only in PAXSHM_EVENT_WANTED: this host leaves its pool, because its job has ended */
 
 /* Terminates the program that has the name and all its waiters, and waits until the program has lost the name. */
 int paxshm_stop(paxshm_session *s, const void *key, size_t len, uint32_t flags, uint64_t deadline_ns);

@@ -313,6 +313,7 @@ struct names {
 	struct voters_view voters;
 	struct era_view era;
 	uint32_t obstacle, commands_in_flight; /* enum obstacle; its unapplied commands; from the agent; atomic */
+	uint32_t stops_own; /* 1: this host's job has ended, and its names count as stopped; from the agent; atomic */
 };
 
 #define NAMES_HEAD 704u /* from the structure's begin to its first array: the same in all builds of this version */

@@ -98,9 +98,14 @@ static struct paxshm_lock_handle *find_lost(struct paxshm_session *s)
 static uint8_t wanted_to(const struct paxshm_session *s, const struct paxshm_lock_handle *l)
 {
 	struct name_seen seen;
-	bool stops = l->is_name && atom_load_acquire(&l->depth) &&
-		     name_read(s, l->key, l->key_len, &seen, false) == 1 && seen.value.host == s->host &&
-		     name_stops(&seen);
+
+	if (!l->is_name || !atom_load_acquire(&l->depth))
+		return 0;
+	/* acquire: pairs with the release in names_stop_own() */
+	if (atom_load_acquire(&tables_names(s->tables)->stops_own))
+		return l->told_wanted == NAME_STOPPING ? 0 : NAME_STOPPING;
+	bool stops =
+		name_read(s, l->key, l->key_len, &seen, false) == 1 && seen.value.host == s->host && name_stops(&seen);
 
 	return stops && seen.row.state != l->told_wanted ? seen.row.state : 0;
 }
@@ -169,6 +174,8 @@ static int next_of_any_kind(struct paxshm_session *s, struct paxshm_event *event
 		wanted->told_wanted = how;
 		event->kind = PAXSHM_EVENT_WANTED;
 		event->grant.flags = how == NAME_STOPPING_NEXT ? PAXSHM_STOP_NEXT : 0;
+		if (how == NAME_STOPPING && atom_load_relaxed(&tables_names(s->tables)->stops_own))
+			event->grant.flags = PAXSHM_STOP_JOB;
 		event->lock = wanted;
 	} else if (!ended && suspended != s->told_suspended) {
 		s->told_suspended = suspended;

@@ -49,6 +49,40 @@ the_commands_of_one_task_share_one_agent() {
 		fail "the agents of one task: $(sort "$work/agents" | uniq -c)"
 }
 
+# Nobody ends these programs but the end of their job. A stand-by of that job must not start, and one of another job must.
+names_end_with_their_job() {
+	job h1 names stays
+	task n1 names paxctl job -- sh -ec 'paxctl ensure plain -- sleep 600
+		paxctl ensure --restart permanent -- sleep 600
+		paxctl run --restart shared -- sleep 600 &
+		paxctl run background -- sleep 600 &
+		sleep 600 & paxctl register --pid $! registered && echo $! >"$0/spared"
+		sleep 600 & paxctl register --kill --pid $! killed
+		paxctl register script
+		until paxctl alive shared && paxctl alive background; do sleep 0.1; done
+		paxctl run background -- touch "$0/started" &
+		env -i PATH="$PATH" PAXSHM_SOCKET="$(cat "$0/socket")" paxctl ensure --restart shared -- sleep 600' \
+		"$work/stays" >"$work/names.out" 2>&1 || fail "the job fails: $(cat "$work/names.out")"
+	for key in plain permanent background registered killed script; do
+		inside stays paxctl run -n $key -- true || fail "the name $key outlasts its job"
+	done
+	kill "$(cat "$work/stays/spared")" || fail 'a program that was registered without --kill is terminated'
+	[ ! -e "$work/stays/started" ] || fail 'a stand-by has started its program after the end of its job'
+	until_true 'the stand-by of another job takes over' runs_on stays shared h1
+
+	# This program needs longer than an agent without names may take to leave. An overloaded machine may need more tries.
+	for try in 1 2 3 failed; do
+		task n1 names paxctl job -- paxctl ensure -a --grace 1.5 "slow.$try" -- \
+			sh -c 'trap "" TERM && paxctl publish here && sleep 600' >/dev/null
+		inside stays paxctl run -n "slow.$try" -- true && break
+	done
+	[ $try != failed ] || fail 'the name of a program that ignores SIGTERM outlasts its job'
+	end_job stays
+}
+
+# runs_on LABEL NAME HOST
+runs_on() { inside "$1" paxctl lookup "$2" | grep -q "$3"; }
+
 # The first job has the voter. A command holds a lock while that job goes in one way after another.
 locks_outlast_the_job_that_has_the_voter() {
 	next=0
@@ -371,7 +405,7 @@ add_host split 10.8.0.1 && on split ip address add 10.9.0.7/24 dev eth0
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12 && on n2 ip route add 10.8.0.0/24 via 10.9.0.99
 
-set -- the_variable_is_the_whole_setup the_commands_of_one_task_share_one_agent \
+set -- the_variable_is_the_whole_setup the_commands_of_one_task_share_one_agent names_end_with_their_job \
 	locks_outlast_the_job_that_has_the_voter a_voter_whose_owner_is_stopped_gives_no_number \
 	the_jobs_of_a_pool_that_was_removed_are_told \
 	a_command_can_wait_for_the_lease a_faulty_journal_is_never_a_new_start a_pool_outlasts_a_full_disk \

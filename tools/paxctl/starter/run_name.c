@@ -374,7 +374,8 @@ static int give_up(struct run *r)
 		return QUEUE_AGAIN;
 	if (h->guard.stopping) {
 		if (!r->caller->own_output) /* a line would keep an empty output file from being removed */
-			print_error("paxctl: %s: stopped by paxctl stop\n", h->key);
+			print_error("paxctl: %s: stopped by paxctl stop%s\n", h->key,
+				    getenv("PAXSHM_JOIN") ? ", or by the end of its job" : "");
 		return EXITED(EXIT_STOPPED);
 	}
 	if (!h->lost && !h->guard.told)

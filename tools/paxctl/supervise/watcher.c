@@ -264,19 +264,22 @@ static uint64_t handle_lease(struct watcher *w)
 	return end_ms == NEVER ? now_ms + MAX(w->lease.length_ms / 4, 1) : end_ms - grace_ms;
 }
 
-/* The name was lost, or somebody wants the program to end. */
-static void take_events(struct watcher *w)
+/* The name was lost, or somebody wants the program to end. False: only the name ends, with its job. */
+static bool take_events(struct watcher *w)
 {
 	struct paxshm_event event = PAXSHM_INIT(event);
 	int rc = 0;
 
 	while (w->s && (rc = paxshm_next_event(w->s, &event)) == 1)
-		if (event.kind == PAXSHM_EVENT_WANTED)
+		if (event.kind == PAXSHM_EVENT_WANTED && event.grant.flags & PAXSHM_STOP_JOB && !w->plan->kill)
+			return false;
+		else if (event.kind == PAXSHM_EVENT_WANTED)
 			end_program(w, w->plan->kill ? guard_now_ms() + GRACE_MS : NEVER);
 		else if (event.kind == PAXSHM_EVENT_LOST)
 			lose(w);
 	if (rc < 0)
 		lose(w);
+	return true;
 }
 
 /* Returns when to look again; NEVER: when something happens. */
@@ -292,7 +295,7 @@ static uint64_t handle_time(struct watcher *w)
 	return w->s ? NEVER : guard_now_ms() + AGAIN_MS;
 }
 
-/* Until the program has ended, or somebody dismisses the watcher. */
+/* Until the program or its job has ended, or somebody dismisses the watcher. */
 static void watch(struct watcher *w)
 {
 	for (;;) {
@@ -304,9 +307,8 @@ static void watch(struct watcher *w)
 		};
 
 		poll(fds, ARRAY_LEN(fds), at_ms == NEVER ? -1 : (int)MIN(left_ms, 60000u));
-		if (fds[0].revents || (fds[1].revents && is_dismissed(w)))
+		if (fds[0].revents || (fds[1].revents && is_dismissed(w)) || !take_events(w))
 			return;
-		take_events(w);
 	}
 }
 

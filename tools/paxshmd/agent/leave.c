@@ -5,7 +5,8 @@
  * It gives back its idle locks and moves leadership to another voter. When no program here holds a lock any more, it
  * asks the leader to end its incarnation: then other hosts wait neither for its lease nor behind its waiters. It gives
  * up its lease before it asks, so that no program can acquire a lock that another host is about to be granted. While
- * programs here hold locks it does not ask: then its lease decides.
+ * programs here hold locks it does not ask: then its lease decides. The host of a job in a pool first stops its names,
+ * because services run until they are told to end.
  *
  * A host that pauses is about to stop, perhaps only for a moment. Nobody is to wait meanwhile for locks that no program
  * here uses, nor for a leader; but its incarnation stays, for the next agent goes on with it.
@@ -52,6 +53,8 @@ static void ask_to_end(struct agent *a)
 void agent_leave(struct agent *a, bool returns)
 {
 	if (a->started && !snapshot_installing(a)) {
+		if (!returns && a->config.may_be_killed)
+			names_stop_own(a);
 		idle_release_all(a);
 		flush_commands(a); /* while this host still leads */
 		if (!returns)

@@ -29,6 +29,9 @@
  * and protocol, and writes the process list. */
 #define IPC_VERSION (4u << 16 | LAYOUT_VERSION << 8 | WIRE_VERSION)
 
+/* An agent that stops its names may take so much longer to leave. It is the default grace time of their programs. */
+#define LEAVE_NAMES_NS (2 * NS_PER_S)
+
 /* Exit statuses of an agent. */
 #define AGENT_EXIT_FATAL 3 /* this host cannot be part of the cluster: do not start again */
 #define AGENT_EXIT_STATE 4 /* the agent state does not fit: start with new state */

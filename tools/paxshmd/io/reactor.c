@@ -62,8 +62,10 @@ static void handle_event(void *context, const struct loop_event *event)
 static bool leave(struct reactor *r)
 {
 	agent_driver_step(r, &(struct agent_event){ .kind = r->keeper.pauses ? AGENT_PAUSE : AGENT_LEAVE });
+	uint64_t until_ns = r->keeper.leave_until_ns + (tables_names(r->tables)->stops_own ? LEAVE_NAMES_NS : 0);
+
 	return (r->keeper.pauses ? agent_may_pause(r->agent) : agent_has_left(r->agent)) ||
-	       r->driver.now_ns >= r->keeper.leave_until_ns;
+	       r->driver.now_ns >= until_ns;
 }
 
 /* Does all that can be done now; answers until when the process may sleep, 0: it may not. */

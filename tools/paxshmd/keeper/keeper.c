@@ -151,7 +151,7 @@ static siginfo_t reap_agent(struct keeper *k)
 static void stop_agent(struct keeper *k, enum ipc_kind how)
 {
 	struct ipc_message m = { .kind = how };
-	uint64_t until = sys_now_ns() + STOP_NS;
+	uint64_t until = sys_now_ns() + STOP_NS + (k->config->may_be_killed ? LEAVE_NAMES_NS : 0);
 
 	if (k->agent.pidfd < 0)
 		return;

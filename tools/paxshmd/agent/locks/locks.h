@@ -327,6 +327,7 @@ bool name_tell(struct agent *a, uint32_t lock);
 /* ---- name_events.c: what commands about names change here ---- */
 
 void names_changed(struct agent *a, const struct command *c, enum lock_outcome outcome); /* it was applied */
+void names_stop_own(struct agent *a); /* terminates their holders and waiters on this host; may be repeated */
 void name_snapshot_installed(struct agent *a, uint32_t lock, uint64_t last_number);
 /* The snapshot has this host's ACQUIRE, but shows the host neither as the holder nor in the queue. */
 void name_not_queued(struct agent *a, uint32_t lock);

@@ -64,6 +64,26 @@ void names_changed(struct agent *a, const struct command *c, enum lock_outcome o
 	settle_lock(a, i);
 }
 
+/* A STOP command would not do: it either dismisses the waiters of other jobs, or lets a waiter of this host take over.
+ * Holders are woken once, because that may send a signal. A later holder is refused when it reports a start. */
+void names_stop_own(struct agent *a)
+{
+	bool is_first = !a->names->stops_own;
+
+	for (uint32_t i = 1; i <= a->state.header->locks_high; i++) {
+		struct host_lock *l = &a->state.locks[i];
+
+		if (!l->key_len || !l->name || (!l->sharers && !l->head))
+			continue;
+		atom_store_release(&a->names->stops_own, 1); /* pairs with the acquire in the library's wanted_to() */
+		if (is_first)
+			wake_holder(a, l);
+		refuse_waiters(a, l);
+		settle_lock(a, i);
+		agent_commit(a);
+	}
+}
+
 /* ---- snapshots ---- */
 
 /* Without a stop, the ACQUIRE has found no room, or the leader has refused it. */

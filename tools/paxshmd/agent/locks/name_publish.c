@@ -76,7 +76,7 @@ static int may_report(const struct agent *a, uint32_t slot, uint32_t i, const st
 	if (report->state == NAME_STARTING && !report->token && l->shared_tokens == LOCK_RANGE)
 		return -ESTALE; /* its tokens are used up: it has to acquire the name anew */
 	p = name_published(a, i);
-	if (p && p->state >= NAME_STOPPING)
+	if ((p && p->state >= NAME_STOPPING) || a->names->stops_own)
 		return -ESHUTDOWN;
 	return changes_process(report) ? may_change_process(a, l, p, report) : 0;
 }
