@@ -220,6 +220,7 @@ Test(membership, seeds_that_have_failed)
 {
 	run(403);
 	run(1522);
+	run(173); /* a voter whose first write was blocked proposed nothing for as long again */
 }
 
 /* ---- single events ---- */

@@ -94,8 +94,10 @@ bool agent_journal_write(struct agent *a, struct journal_batch *b)
 /* A host that joins needs a dozen round trips. Between slow writes in a row, each of them would wait for one write. */
 void agent_journal_written(struct agent *a, uint64_t took_ns)
 {
+	bool is_first = !a->journal.write_ns; /* agent_journal_waited() counts that write again */
+
 	a->journal.write_ns = took_ns;
-	a->journal.next_slot_ns = took_ns < SLOW_WRITE_NS ? 0 : a->now_ns + took_ns + took_ns / PAUSE_PART;
+	a->journal.next_slot_ns = is_first || took_ns < SLOW_WRITE_NS ? 0 : a->now_ns + took_ns + took_ns / PAUSE_PART;
 }
 
 void agent_journal_waited(struct agent *a, uint64_t ns)
