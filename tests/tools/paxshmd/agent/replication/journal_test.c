@@ -226,7 +226,7 @@ Test(journal, guests_learn_which_host_is_silent_until_it_answers_again)
 	cr_assert_eq(silent_lease_ends_s(3, 2), 0);
 	uint64_t deadline_s = tables(2)->deadline_ns / NS_PER_S;
 
-	cut_off(2);
+	cut_off_holder();
 	pass(LEASE_MS / 3);
 	cr_assert_neq(silent_lease_ends_s(3, 2), 0);
 	cr_assert_geq(silent_lease_ends_s(3, 2), deadline_s);
