@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """pool_turns.py KIND END: one contender of bench/pool-slurm.
 
-Until the time END, it takes turns at adding 1 to the number in a file. It then prints the number of its turns. Each lock
-has its default settings.
+Until the time END, it takes turns at adding 1 to the number in a file. It then prints the number of its turns. Each
+lock has its default settings.
 """
 
 import importlib

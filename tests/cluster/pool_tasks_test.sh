@@ -56,6 +56,18 @@ an_agent_stays_for_what_remains() {
 	[ "$(task n2 remains paxctl lock -w 20 k -- printenv PAXSHM_OWNER_DIED)" = 1 ] || fail 'the lock waits for a lease'
 }
 
+ensure_does_not_report_the_program_of_a_killed_job() {
+	serve n2 killed --lease 4
+	says n2.killed serving
+	on n1 env JOB=killed PAXSHM_POOL=killed setsid -w paxctl ensure -a service -- \
+		sh -c 'paxctl publish former && exec sleep 600' >/dev/null
+	signal_job killed STOP
+	signal_job killed KILL
+	address=$(task n2 killed paxctl ensure -a service -- sh -c 'paxctl publish latter && exec sleep 600' 2>/dev/null)
+	[ "$address" = latter ] || fail "the address is $address"
+	stop n2.killed
+}
+
 # slowly COMMAND…: its agent takes longer to start than the command may wait.
 slowly() {
 	said=$(task n1 slow env PAXSHM_PAXSHMD="$work/slow" "$@" 2>&1 >/dev/null) &&
@@ -98,6 +110,7 @@ a_time_limit_ends_the_wait_for_a_closed_pool() {
 }
 
 set -- a_short_task_has_left_when_it_exits a_loop_keeps_its_agent an_agent_stays_for_what_remains \
+	ensure_does_not_report_the_program_of_a_killed_job \
 	joining_uses_up_no_time_limit_and_is_explained a_time_limit_ends_the_wait_for_a_closed_pool
 check_cases "$@"
 run_cases "$@"

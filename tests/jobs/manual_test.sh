@@ -74,13 +74,13 @@ status 0 typed 'sbatch --wait --output=service.out service.sh; cat service.out'
 says '^node3$'
 
 # No piece ends before tasks on two nodes have one. The first task that gets piece 7 is killed. When all other pieces
-# are done, piece 100 ends the whole array, as the time limit would.
+# are done, piece 99 ends the whole array, as the time limit would.
 program piece <<'END'
 hostname >>hosts
 until [ "$(sort -u hosts | wc -l)" -ge 2 ]; do sleep 0.05; done
 if [ "$1" = 7 ] && mkdir killed 2>/dev/null; then
 	scancel "${SLURM_ARRAY_JOB_ID}_$SLURM_ARRAY_TASK_ID" && exec sleep 300
-elif [ "$1" = 100 ] && [ ! -e again ]; then
+elif [ "$1" = 99 ] && [ ! -e again ]; then
 	until [ "$(ls done | wc -l)" = 99 ]; do sleep 0.05; done
 	scancel "$SLURM_ARRAY_JOB_ID" && exec sleep 300
 fi
@@ -88,13 +88,13 @@ echo "$1 $SLURM_ARRAY_JOB_ID" >>pieces
 END
 status 0 typed 'PAXSHM_POOL=mine paxctl job -- true' # a batch job creates no pool in this home, which is in memory
 status 0 typed '. ./run; . ./start || true; touch again; . ./start'
-[ "$(cut -d ' ' -f 1 pieces | sort -n)" = "$(seq 100)" ] || fail "not each piece once: $(cat pieces slurm-*.out)"
+[ "$(cut -d ' ' -f 1 pieces | sort -n)" = "$(seq 0 99)" ] || fail "not each piece once: $(cat pieces slurm-*.out)"
 [ "$(cut -d ' ' -f 2 pieces | uniq -c | awk '{ print $1 }' | xargs)" = '99 1' ] || fail "not resumed: $(cat pieces)"
 ! grep -h warning slurm-*.out || fail 'a task that has joined a pool was warned'
 [ "$(cut -d : -f 1 tasks.txt | xargs)" = '1 2 3 4 5 6' ] || fail "tasks.txt: $(cat tasks.txt slurm-*.out)"
 
 # A piece that fails in silence is named. Its task needs no pool here.
-rm ./done/{3,all} && program piece <<<'exit 1'
+rm ./done/3 && program piece <<<'exit 1'
 status 1 typed 'paxctl job -- sh pieces.sh'
 says_only 'piece 3 failed'
 exit $bad

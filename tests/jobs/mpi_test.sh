@@ -110,7 +110,7 @@ names_a_node_with_a_full_tmp() {
 	for n in 1 3; do on-node $n mount -t tmpfs room "$PWD/local"; done
 	on-node 2 mount -t tmpfs -o nr_inodes=1 full "$PWD/local"
 	status 0 mpi_batch "PAXSHM_JOB_TMPDIR=$PWD/local $mpirun ranks count"
-	all_ranks_say '^error 112: rank 2 on node2: the agent cannot start: .*No space left.*PAXSHM_JOB_TMPDIR$'
+	all_ranks_say '^error 112: rank 2 on node2: the agent cannot start: .*No space left.* with PAXSHM_JOB_TMPDIR or'
 }
 
 # The job that starts the agents stands for any other job that shares the nodes.

@@ -20,6 +20,7 @@
 #include "lib/base/compat.h"
 #include "lib/base/print.h"
 #include "lib/job/batch_job.h"
+#include "lib/job/cluster_kind.h"
 #include "lib/process/fork.h"
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/capacity.h"
@@ -30,6 +31,8 @@
 #include "tools/paxctl/supervise/lock_options.h"
 
 #define SLICE_MS 500u /* how often to look whether a name that somebody else was about to use is free */
+#define ANSWER_MS 1000u
+#define SILENCES_UNTOLD 5u
 #define NAP_US 10000u
 #define TELL_FD 3
 
@@ -53,6 +56,7 @@ struct ensure {
 	int tell; /* the library's descriptor for the result; 0: the result is printed */
 	uint64_t deadline_ns;
 	paxshm_session *s;
+	unsigned silences; /* of the host that has the name */
 	char key[PAXSHM_KEY_MAX + 1], text[ESCAPED_MAX], job[PAXSHM_JOB_BYTES], own_host[PAXSHM_NAME_BYTES];
 	struct starter_reply reply; /* of the starter on `host` */
 };
@@ -198,6 +202,20 @@ static int start(struct ensure *e)
 	return rc;
 }
 
+/* A batch system kills a job's services with its agent, and their names stay for a lease. So in a pool a program of
+ * another host counts only if that host answers. Returns 0 if it does; -EAGAIN: look again; or -ETIMEDOUT. */
+static int check_host(struct ensure *e, const struct paxshm_name_info *name, const struct paxshm_status *here)
+{
+	struct paxshm_job job = PAXSHM_INIT(job);
+
+	if (cluster_kind(here->cluster) != CLUSTER_OF_POOL || name->who.host_id == here->host_id ||
+	    paxshm_job(e->s, &name->who, NULL, 0, paxshm_deadline_ms(ANSWER_MS), &job) != -ETIMEDOUT)
+		return 0;
+	if (++e->silences == SILENCES_UNTOLD && !batch_warnings_silenced())
+		print_error("paxctl: %s: its job does not answer; the name is free within a lease\n", e->text);
+	return is_over(e->deadline_ns) ? -ETIMEDOUT : -EAGAIN;
+}
+
 /* 0: a program runs under the name; above 0: it ended at once, for this reason; below: -errno. */
 static int ensure(struct ensure *e, struct paxshm_name_info *name)
 {
@@ -221,8 +239,13 @@ static int ensure(struct ensure *e, struct paxshm_name_info *name)
 		if (known && is_new_failure(name, &old))
 			return name->reason;
 		if (known && name->who.pid && name->state != PAXSHM_NAME_STOPPING &&
-		    (stands_by || name->who.host_id == here.host_id))
-			return 0;
+		    (stands_by || name->who.host_id == here.host_id)) {
+			int answer = check_host(e, name, &here);
+
+			if (answer != -EAGAIN)
+				return answer;
+			continue;
+		}
 		if (known && name->state == PAXSHM_NAME_STOPPING)
 			usleep(NAP_US);
 		rc = known && has_failed(name) ? -EBUSY : start(e);

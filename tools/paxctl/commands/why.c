@@ -57,13 +57,14 @@ static void find_owner(paxshm_session *s, struct findings *f)
 }
 
 /* Each host of a pool is one job, which its starter publishes. So a host need not answer, or name a process. */
-static void add_job_of_host(paxshm_session *s, const char *host, struct paxshm_job *job)
+static void add_job_of_host(paxshm_session *s, const struct paxshm_who *who, struct paxshm_job *job)
 {
 	struct paxshm_name_info published = PAXSHM_INIT(published);
 	char name[STARTER_NAME_BYTES];
 
-	starter_batch_name(starter_own_uid(s), host, name);
-	if (!job->id[0] && paxshm_find(s, name, strlen(name), NULL, &published) == 0)
+	starter_batch_name(starter_own_uid(s), who->host, name);
+	if (!job->id[0] && paxshm_find(s, name, strlen(name), NULL, &published) == 0 &&
+	    published.who.host_id == who->host_id)
 		snprintf(job->id, sizeof(job->id), "%.27s", published.address);
 }
 
@@ -86,9 +87,9 @@ static int find_out(paxshm_session *s, const char *key, struct findings *f)
 	if (rc == 0)
 		find_owner(s, f);
 	f->job = f->asked ? NO_JOB : job_find(s, &f->owner, key, len);
-	add_job_of_host(s, f->owner.host, &f->job);
+	add_job_of_host(s, &f->owner, &f->job);
 	for (size_t i = 0; i < f->waiters.n; i++)
-		add_job_of_host(s, f->waiters.at[i].who.host, &f->waiters.at[i].job);
+		add_job_of_host(s, &f->waiters.at[i].who, &f->waiters.at[i].job);
 	if (is_here(f))
 		f->state = who_state(&f->status, &f->owner);
 	if (f->owner.pid || (f->owner.host_id && f->lock.holders > 1))

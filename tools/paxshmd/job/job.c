@@ -252,14 +252,20 @@ static void start_starter(struct job *j)
 	starter_guard_start(&j->starter, &j->config);
 }
 
+/* In a pool, a killed job on this node may have that name for a lease, also without a process. */
 static bool lacks_starter(struct job *j)
 {
+	struct paxshm_name_info holder = PAXSHM_INIT(holder);
+	struct paxshm_find how = PAXSHM_INIT(how);
 	char name[STARTER_NAME_BYTES];
 
 	if (!starter_guard_runs(&j->starter))
 		return false;
 	starter_name(geteuid(), j->config.hosts[j->config.self].name, name);
-	return !keeper_child_is_ready(&j->keeper) || paxshm_alive(j->keeper.session, name, strlen(name)) != 1;
+	how.flags = PAXSHM_FIND_ANY | PAXSHM_FIND_NOWAIT;
+	if (!keeper_child_is_ready(&j->keeper) || paxshm_find(j->keeper.session, name, strlen(name), &how, &holder))
+		return true;
+	return !holder.who.pid && (!holder.who.host_id || holder.who.host_id == j->config.hosts[j->config.self].id);
 }
 
 /* The job's first command may need the starters. Locks work without them, so the wait is limited. */

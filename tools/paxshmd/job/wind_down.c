@@ -10,10 +10,9 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/core/session.h"
 #include "lib/process/process_role.h"
 #include "shm/sys.h"
-#include "shm/table/table.h"
+#include "tools/paxshmd/pool/joined_job.h"
 
 #define QUIET_NS NS_PER_S /* for all nodes to learn what this one knows, before it takes its vote away */
 #define BUSY "busy"
@@ -103,26 +102,28 @@ static bool holds_something(paxshm_session *s, pid_t exiting)
 {
 	struct paxshm_lock_info lock = PAXSHM_INIT(lock);
 	struct paxshm_name_info name = PAXSHM_INIT(name);
+	struct paxshm_status here = PAXSHM_INIT(here);
 
+	if (paxshm_status(s, 0, &here))
+		return true;
 	for (uint32_t cursor = 0; paxshm_next_lock(s, &cursor, &lock) == 1;)
-		if (lock.owner.host_id == s->host || lock.waiters)
+		if (lock.owner.host_id == here.host_id || lock.waiters)
 			return true;
 	for (uint32_t cursor = 0; paxshm_next_name(s, &cursor, &name) == 1;)
-		if (name.who.host_id == s->host && (pid_t)name.who.pid == exiting)
+		if (name.who.host_id == here.host_id && (pid_t)name.who.pid == exiting)
 			return true;
 	return false;
 }
 
 bool wind_down_is_needless(struct keeper_child *keeper, pid_t exiting, pid_t starter_guard)
 {
+	pid_t pid;
+
 	if (!keeper_child_is_ready(keeper) || holds_something(keeper->session, exiting))
 		return false;
-	for (uint32_t slot = 1; slot <= keeper->session->tables->n_sessions; slot++) {
-		pid_t pid = (pid_t)atom_load_relaxed(&tables_session(keeper->session->tables, slot)->pid);
-
-		if (pid && !is_bystander(pid, exiting, starter_guard))
+	for (uint32_t cursor = 0; (pid = joined_job_next_process(keeper, &cursor));)
+		if (!is_bystander(pid, exiting, starter_guard))
 			return false;
-	}
 	return !find_program(keeper, 0, exiting, starter_guard, &(unsigned){ 0 });
 }
 

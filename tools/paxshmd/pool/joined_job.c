@@ -350,6 +350,16 @@ unsigned joined_job_other_guests(const struct joined_job *j)
 	return v.hosts - (v.hosts > 0);
 }
 
+pid_t joined_job_next_process(const struct keeper_child *keeper, uint32_t *cursor)
+{
+	const struct tables *t = keeper->session->tables;
+	uint32_t pid = 0;
+
+	while (!pid && ++*cursor <= t->n_sessions)
+		pid = atom_load_relaxed(&tables_session(t, *cursor)->pid);
+	return (pid_t)pid;
+}
+
 void joined_job_await_voter(struct joined_job *j)
 {
 	const struct membership *m = &j->membership;

@@ -53,6 +53,9 @@ int joined_job_keeper_ended(struct joined_job *j, char *why);
 /* The other hosts that a voter of this job serves; 0: it runs none. */
 unsigned joined_job_other_guests(const struct joined_job *j);
 
+/* Iterates over the processes that have a session with that keeper's agent. *cursor begins at 0. Returns 0 at the end. */
+pid_t joined_job_next_process(const struct keeper_child *keeper, uint32_t *cursor);
+
 /* Before the keeper stops: a host that left without a voter would keep its idle locks for a lease. */
 void joined_job_await_voter(struct joined_job *j);
 /* After it has stopped. */
