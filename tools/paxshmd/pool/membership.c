@@ -6,7 +6,7 @@
 #define PAUSE_MAX_NS (2 * NS_PER_S)
 #define READ_RARELY_NS (30 * NS_PER_S)
 
-#define ABSENT_NS (5 * NS_PER_S)  /* for a pool that is just being created */
+#define ABSENT_NS (4 * NS_PER_S)  /* for a pool that is just being created; below POOL_SILENCE_NS */
 #define EXPOSED_NS (2 * NS_PER_S) /* for a voter to restore the modes */
 #define SHUT_OUT_NS (15 * NS_PER_S)
 #define STALLED_NS NS_PER_S
