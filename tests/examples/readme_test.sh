@@ -6,8 +6,8 @@
 page=README.md
 unset PAXSHM_SOCKET PAXSHM_CLUSTER
 
-for sample in install array count.py 'job script' tour.sh try first.c 'build and run'; do recipe "$sample"; done
-cat install array count.py 'job script' tour.sh try first.c 'build and run' >extracted
+for sample in install array count.py 'on a laptop' 'job script' tour.sh try first.c 'build and run'; do recipe "$sample"; done
+cat install array count.py 'on a laptop' 'job script' tour.sh try first.c 'build and run' >extracted
 others=$(sed -n '/^    make /d; s/^    //p' "$top/$page" | grep -vxFf extracted)
 [ -z "$others" ] || fail "no test runs these lines: $others"
 grep -qxF "    $(cat install)" "$top/docs/python.md" || fail "docs/python.md does not have: $(cat install)"
@@ -27,6 +27,12 @@ if has_python count.py; then
 	chmod +x bin/srun
 	status 'the job script' 0 env PATH="$PWD/bin:$PATH" sh -e 'job script'
 	[ "$(cat count.txt)" = 3 ] || fail "three ranks counted to $(cat count.txt)"
+
+	rm count.txt
+	printf '#!/bin/sh\nexec "%s" "$@"\n' "$("$PYTHON" -c 'import sys; print(sys.executable)')" >bin/python3
+	chmod +x bin/python3
+	status 'the laptop' 0 env PATH="$PWD/bin:$PATH" sh -e 'on a laptop'
+	[ "$(cat out)" = 3 ] || fail "three programs counted to $(cat out err)"
 fi
 
 status tour.sh 0 sh -e try
