@@ -297,9 +297,9 @@ uninstall: ## build: removes what make install has installed
 	for page in $(filter %.3,$(MAN_PAGES)); do scripts/man-names $$page; done | xargs -I{} rm -f $(DESTDIR)$(MANDIR)/man3/{}.3
 
 .PHONY: html
-html: ## build: the whole manual as a static site, in build/html/site; needs mandoc and MkDocs
+html: ## build: the whole manual as a static site, in build/html/site; needs mandoc and Material for MkDocs
 	@scripts/deps html
-	python3 scripts/site_source.py $(BUILD)/html
+	python3 scripts/site_source.py $(BUILD)/html $(VERSION)
 	mkdocs build --quiet --strict --config-file $(BUILD)/html/mkdocs.yml
 	python3 tests/house/site_links.py $(BUILD)/html/site
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Write the input of MkDocs for `make html`: python3 scripts/site_source.py DIRECTORY.
+"""Write the input of MkDocs for `make html`: python3 scripts/site_source.py DIRECTORY VERSION.
 
 The Markdown pages keep their paths, so their links work as in the repository. mandoc converts each manual page, and
 every mention such as paxctl(1) becomes a link. The navigation follows docs/README.md.
@@ -11,12 +11,40 @@ import re
 import shutil
 import subprocess
 import sys
+import textwrap
 from pathlib import Path
-from typing import Dict, List, Match
+from typing import Dict, List, Match, Sequence
 
 SOURCE_DIRECTORIES = "docs lib shm net tools bench tests".split()
 MENTION = r"([\w.-]+)\(([1-8])\)"
 LINK = r"\]\(([^)#:]+)(?:#[^)]*)?\)"
+
+# The pages indent their code, so that it reads well in a terminal, and name no language. Pygments guesses badly from a
+# few lines. So the first pattern that matches a line decides, and output, formats and diagrams stay plain.
+LANGUAGES = {
+    "text": r"─|\Aevent=",
+    "console": r"\A\$ ",
+    "bash": r"\A#!/bin/(ba)?sh",
+    "cpp": r"^#include <\w+(\.hpp)?>",
+    "fortran": r"^end program",
+    "python": r"^(import \w|from [\w.]+ import )|\A(\w+ = )?\w+\(.*=[^;]*\Z",
+    "c": r"^#include <|\);( */\*.*)?$|^struct \w+ \{",
+    "ini": r"^\[(Unit|Service)\]",
+    "cmake": r"^find_package\(",
+    "nginx": r'\A(cluster = |spaces = |host "|space ")',  # the closest to libconfuse's syntax
+    "sh": r"\A(\w+=\S|(pax(ctl|shmd|bench|cluster)|apptainer|apt|c\+\+|cc|cd|echo|eval|exec|export|gfortran|git|"
+          r"grep|h5cc|install|journalctl|make|module|mpi\w+|pip|printf|python3|rdma|rm|sbatch|scripts/\w+|srun|"
+          r"systemctl|tar|until|while) )",
+}
+
+
+def fenced(code: str) -> str:
+    language = next((name for name, pattern in LANGUAGES.items() if re.search(pattern, code, re.MULTILINE)), "text")
+    return f"```{language}\n{code}\n```\n"
+
+
+def fence_code(text: str) -> str:
+    return re.sub(r"(?<=\n\n)    .*\n(\n*    .*\n)*", lambda found: fenced(textwrap.dedent(found[0]).rstrip()), text)
 
 
 def names_of_pages() -> Dict[str, Path]:
@@ -49,43 +77,62 @@ def convert_manual_page(page: Path) -> str:
         title = " ".join(html.unescape(re.sub("<[^>]*>", "", found[2])).split())
         return f"\n\n{'#' * (int(found[1]) + 1)} {title}\n\n"
 
+    def code(found: Match[str]) -> str:
+        lines = found[1].replace("\n<br/>", "")  # mandoc adds a break before an indented line, which doubles it
+        if "<i>" in lines and page.suffix != ".3":  # in a command's synopsis, italics mark what the user replaces
+            return f"<pre><code>{lines}</code></pre>"
+        return "\n\n" + fenced(html.unescape(re.sub("<[^>]*>", "", lines)).strip("\n")) + "\n"
+
     text = subprocess.check_output(["mandoc", "-Thtml", "-Ofragment", str(page)], text=True)
     text = text[text.index("<section"):text.rindex("</section>")]
-    text = re.sub(r'</?section[^>]*>|<p class="Pp"></p>|<dt></dt>', "", text)
+    text = re.sub(r'</?section[^>]*>|<p class="Pp"></p>|<dt></dt>|<pre></pre>', "", text)
     text = re.sub(r'<a class="permalink"[^>]*>(.*?)</a>', r"\1", text, flags=re.DOTALL)
     text = re.sub(r"<h([12]) .*?>(.*?)</h\1>", heading, text, flags=re.DOTALL)
+    text = re.sub(r"\n?</pre>\n<pre>", "\n\n", text)  # mandoc ends a block at each empty line
+    text = re.sub(r"<pre>(.*?)</pre>(\s*<br/>)?", code, text, flags=re.DOTALL)
     text = re.sub(r"<b>([\w.-]+)</b>\(([1-8])\)", link, text)
-    text = re.sub(r"<pre>(.*?)</pre>", r"<pre><code>\1</code></pre>", text, flags=re.DOTALL)
+    text = re.sub(r"<dt>(\d+\.)</dt>", r'<dt class="step">\1</dt>', text)
+    text = text.replace('<table class="tbl"', "<table")  # the theme styles only tables without a class
     return f"# {page.stem}({page.suffix[1:]})\n{text}"
 
 
-def navigation(index: str) -> List[object]:
-    sections: List[object] = [{"paxshm": "README.md"}, {"All pages": "docs/README.md"}]
+def navigation(index: str, pages: Sequence[Path]) -> List[object]:
+    sections: List[object] = [{"Overview": "README.md"}]
     for section in index.split("\n## ")[1:]:
         links = re.findall(r"\]\(([^)]*\.md)\)", section)
         sections.append({section.splitlines()[0]: [os.path.normpath(f"docs/{target}") for target in links]})
-    return sections
+    tree = [page for page in pages if page.name == "README.md" and page.parts[0] not in ("README.md", "docs")]
+    tree.sort(key=lambda page: (SOURCE_DIRECTORIES.index(page.parts[0]), page.parent))
+    sections.append({"Source tree": [{f"{page.parent}/": str(page)} for page in tree]})
+    return sections + [{"All pages": "docs/README.md"}]
 
 
-def main(out: Path) -> None:
+def main(out: Path, version: str) -> None:
     source = out / "source"
     shutil.rmtree(source, ignore_errors=True)
     pages = [*Path().glob("*.md"), *(page for name in SOURCE_DIRECTORIES for page in Path(name).rglob("*.md"))]
     for page in pages:
         (source / page).parent.mkdir(parents=True, exist_ok=True)
-        (source / page).write_text(link_mentions(page, page.read_text("utf-8")), "utf-8")
+        (source / page).write_text(fence_code(link_mentions(page, page.read_text("utf-8"))), "utf-8")
     for page in pages:  # pictures, examples and other files to which a page links
         for target in re.findall(LINK, page.read_text("utf-8")):
             if not target.endswith(".md"):
                 shutil.copy(page.parent / target, source / page.parent / target)
     for page in set(PAGES.values()):
         (source / f"{page}.md").write_text(convert_manual_page(page), "utf-8")
+    shutil.copy("scripts/site.css", source)
     (out / "mkdocs.yml").write_text(json.dumps({  # JSON is YAML
-        "site_name": "paxshm", "docs_dir": "source", "site_dir": "site", "use_directory_urls": False,
-        "theme": {"name": "readthedocs", "highlightjs": False},
-        "nav": navigation((source / "docs/README.md").read_text("utf-8")),
+        "site_name": f"paxshm {version}", "docs_dir": "source", "site_dir": "site", "use_directory_urls": False,
+        "copyright": f"paxshm {version} is free software under the Apache License 2.0.",
+        "theme": {
+            "name": "material", "icon": {"logo": "material/lock"},
+            "font": False,  # the theme's fonts would come from another host
+        },
+        "extra_css": ["site.css"],
+        "markdown_extensions": ["pymdownx.highlight", "pymdownx.superfences", {"toc": {"permalink": True}}],
+        "nav": navigation((source / "docs/README.md").read_text("utf-8"), pages),
     }))
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]))
+    main(Path(sys.argv[1]), sys.argv[2])
