@@ -296,12 +296,18 @@ uninstall: ## build: removes what make install has installed
 	for page in $(MAN_PAGES); do rm -f $(DESTDIR)$(MANDIR)/man$${page##*.}/$${page##*/}; done
 	for page in $(filter %.3,$(MAN_PAGES)); do scripts/man-names $$page; done | xargs -I{} rm -f $(DESTDIR)$(MANDIR)/man3/{}.3
 
-.PHONY: html
+.PHONY: html test-html
 html: ## build: the whole manual as a static site, in build/html/site; needs mandoc and Material for MkDocs
 	@scripts/deps html
 	python3 scripts/site_source.py $(BUILD)/html $(VERSION)
 	mkdocs build --quiet --strict --config-file $(BUILD)/html/mkdocs.yml
 	python3 tests/house/site_links.py $(BUILD)/html/site
+
+# A distribution's Selenium belongs to its own Python, which may not be the first on PATH.
+test-html: html ## special: reads the site of make html in headless Chromium, with screenshots in build/html/screenshots
+	@scripts/deps browser
+	python=python3; $$python -c 'import selenium' 2>/dev/null || python=/usr/bin/python3; \
+		$$python tests/house/site_browser.py $(BUILD)/html/site $(VERSION) $(BUILD)/html/screenshots
 
 # ---- the rest ----
 

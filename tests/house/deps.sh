@@ -77,6 +77,9 @@ rm "$work/bin/spin"
 expect 'what lint does not need' 1 'names are: libjansson-dev$' '' scripts/deps lint
 expect 'what testing needs too' 1 'names are: libjansson-dev spin$' '' scripts/deps test
 
+fake pkg-config 'exit 0'
+expect 'a browser' 1 'names are: chromium chromium-driver( python3-selenium)?$' '' scripts/deps browser
+
 machine 0 apt-get
 expect 'root' 0 'installing libjansson-dev$' '^apt-get install -y .* libjansson-dev$' scripts/deps lint
 fake apt-get "echo \"apt-get \$*\" >>$work/called; [ \$1 = update ] || [ \$(grep -c install $work/called) = 2 ]"
