@@ -17,8 +17,8 @@ WORK_SECONDS = 0.005
 
 def lock_of(kind: str) -> Callable[[], ContextManager[Any]]:
     lock = getattr(importlib.import_module("paxshm" if kind == "Lock" else "filelock"), kind)(f"{kind}.lock")
-    write_lock: Callable[[], ContextManager[Any]] = getattr(lock, "write_lock", lambda: lock)
-    return write_lock
+    plain: ContextManager[Any] = lock
+    return getattr(lock, "write_lock", lambda: plain)
 
 
 def main(kind: str, end: float) -> None:
