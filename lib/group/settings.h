@@ -13,8 +13,9 @@ struct settings {
 		uint32_t timeout_s; /* of the start */
 		char socket[SOCKET_PATH_BYTES];
 	} ranks;
-	bool is_in_job;  /* as in struct job_settings */
-	char lines[704]; /* those of job_channel.h up to "start". They hold the key, so only first ranks get them */
+	/* Those of job_channel.h up to "start". They hold the key, so only first ranks get them, as 32-bit words. */
+	_Alignas(int32_t) char lines[704];
+	bool is_in_job; /* as in struct job_settings */
 };
 
 /* Failures are explained to open_refuse(). */
