@@ -217,7 +217,7 @@ int paxshm_next_host(paxshm_session *s, uint32_t *cursor, struct paxshm_host *re
 		if (!out.role && !out.linked && (!out.incarnation || atom_load_relaxed(&row->down)))
 			continue;
 		/* No configuration lists the jobs that join a server. */
-		if (!out.role && !strncmp(s->tables->cluster, SERVE_CLUSTER_PREFIX, strlen(SERVE_CLUSTER_PREFIX)))
+		if (!out.role && !strncmp(s->tables->cluster, POOL_CLUSTER_PREFIX, strlen(POOL_CLUSTER_PREFIX)))
 			out.role = HOST_OBSERVER;
 		host_name(s, id, out.name);
 		*cursor = id;

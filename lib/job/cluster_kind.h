@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <string.h>
 
-#define JOB_CLUSTER_PREFIX "job-"     /* "job-ID-RANDOM", or "job-RANDOM" outside a batch job */
-#define SERVE_CLUSTER_PREFIX "serve-" /* "serve-NAME-RANDOM" */
+#define JOB_CLUSTER_PREFIX "job-"    /* "job-ID-RANDOM", or "job-RANDOM" outside a batch job */
+#define POOL_CLUSTER_PREFIX "serve-" /* "serve-NAME-RANDOM" */
 #define JOB_RANDOM_DIGITS 16u
 /* How long the jobs of a pool wait for a blocked directory. File systems recover within that time. */
 #define POOL_STALL_MINUTES 5u
@@ -34,7 +34,7 @@ static inline enum cluster_kind cluster_kind(const char *cluster)
 {
 	if (cluster_is_named(cluster, JOB_CLUSTER_PREFIX, JOB_RANDOM_DIGITS))
 		return CLUSTER_OF_JOB;
-	return cluster_is_named(cluster, SERVE_CLUSTER_PREFIX, 8) ? CLUSTER_OF_POOL : CLUSTER_OF_SITE;
+	return cluster_is_named(cluster, POOL_CLUSTER_PREFIX, 8) ? CLUSTER_OF_POOL : CLUSTER_OF_SITE;
 }
 
 #endif

@@ -69,7 +69,7 @@ static void name_cluster(const char *folder, uint64_t state, char ret[NAME_BYTES
 	char name[JOB_ID_MAX + 1];
 
 	job_id_in_cluster(strrchr(folder, '/') + 1, name);
-	snprintf(ret, NAME_BYTES, SERVE_CLUSTER_PREFIX "%s-%08" PRIx64, name, state >> 32);
+	snprintf(ret, NAME_BYTES, POOL_CLUSTER_PREFIX "%s-%08" PRIx64, name, state >> 32);
 }
 
 /* `next` has the settings. Without a cluster's name it gets a new one, and a new key. */
