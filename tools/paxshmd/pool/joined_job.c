@@ -13,7 +13,7 @@
 #include "tools/paxshmd/common/keeper_ipc.h"
 #include "tools/paxshmd/pool/create.h"
 #include "tools/paxshmd/pool/location.h"
-#include "tools/paxshmd/pool/member.h"
+#include "tools/paxshmd/pool/pool_config.h"
 #include "tools/paxshmd/pool/owner_file.h"
 #include "tools/paxshmd/pool/roster_file.h"
 #include "tools/paxshmd/pool/voter.h"
@@ -75,7 +75,7 @@ static int start_keeper(struct joined_job *j, char *why)
 		j->join.reached = own.at[0].address;
 	memcpy(self.name, j->join.name, sizeof(self.name));
 	self.addresses[0] = own.at[0].address;
-	member_configure(j->config, &j->join.roster, &self, &j->join.reached);
+	pool_config_fill(j->config, &j->join.roster, &self, &j->join.reached);
 	voter_failure_write(j->config->socket, "");
 	return keeper_child_start(j->keeper, j->config, false, interfaces_keep(&own, 0), why);
 }
@@ -84,7 +84,7 @@ static int reload_keeper(struct joined_job *j, const struct roster *next, char *
 {
 	struct config_host self = j->config->hosts[j->config->self];
 
-	member_configure(j->config, next, &self, &j->join.reached);
+	pool_config_fill(j->config, next, &self, &j->join.reached);
 	return keeper_child_reload(j->keeper, j->config, why);
 }
 
@@ -140,7 +140,8 @@ static int read_roster(struct joined_job *j, struct roster *ret, char *why)
 {
 	const char *folder = j->join.folder;
 	bool is_guest = j->keeper->pid, keeps_lease = is_guest || j->priority == POOL_SERVER;
-	int rc = is_guest ? member_read_roster(folder, &j->join.roster, ret, why) : roster_file_read(folder, ret, why);
+	int rc = is_guest ? pool_config_read_roster(folder, &j->join.roster, ret, why)
+			  : roster_file_read(folder, ret, why);
 
 	if (!is_guest && rc == -ENOENT && location_check_name(folder, why))
 		return -EINVAL;
@@ -167,7 +168,7 @@ static enum membership_answer follow_roster(struct joined_job *j, struct members
 
 	if (!rc && next.is_exposed && !j->keeper->pid)
 		return MEMBERSHIP_EXPOSED;
-	if (!rc && next.is_founded && j->keeper->pid && !member_has_same_hosts(known, &next))
+	if (!rc && next.is_founded && j->keeper->pid && !pool_config_has_same_hosts(known, &next))
 		rc = reload_keeper(j, &next, why);
 	if (rc == -ENOENT || rc == -ECANCELED)
 		return rc == -ENOENT ? MEMBERSHIP_NO_POOL : MEMBERSHIP_REPLACED;

@@ -19,7 +19,7 @@
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/disk/journal_file.h"
 #include "tools/paxshmd/parent/keeper_child.h"
-#include "tools/paxshmd/pool/member.h"
+#include "tools/paxshmd/pool/pool_config.h"
 #include "tools/paxshmd/pool/owner_file.h"
 #include "tools/paxshmd/pool/pool_log.h"
 #include "tools/paxshmd/pool/roster_file.h"
@@ -59,7 +59,7 @@ static int read_roster(struct voter *v, struct ownership_result *ret)
 {
 	char why[CONFIG_WHY];
 	struct roster next;
-	int rc = member_read_roster(v->plan.folder, &v->roster, &next, why);
+	int rc = pool_config_read_roster(v->plan.folder, &v->roster, &next, why);
 
 	if (pool_error_may_pass(rc))
 		return rc;
@@ -68,7 +68,7 @@ static int read_roster(struct voter *v, struct ownership_result *ret)
 	if (next.is_exposed && !v->roster.is_exposed)
 		warn_of_exposure(v);
 	v->roster = next;
-	ret->names_voter = next.is_founded && member_has_same_hosts(&v->own, &next);
+	ret->names_voter = next.is_founded && pool_config_has_same_hosts(&v->own, &next);
 	ret->wait_ns = next.is_founded ? 0 : next.wait_s * NS_PER_S;
 	ret->requested = next.requested;
 	return 0;
@@ -163,7 +163,7 @@ static int start_keeper(struct voter *v)
 	v->own = v->roster;
 	v->own.is_founded = true;
 	roster_set_voter(&v->own, v->own.servers[0].state, addresses);
-	member_configure(&v->config, &v->own, NULL, NULL);
+	pool_config_fill(&v->config, &v->own, NULL, NULL);
 	snprintf(v->config.socket, sizeof(v->config.socket), "%.*s/" JOB_VOTER_SOCKET,
 		 (int)(strrchr(beside, '/') - beside), beside);
 	return keeper_child_start_voter(&v->keeper, &v->config, peer_fd, ends[1], v->why);
@@ -301,7 +301,7 @@ int voter_own(void *context, char *why)
 	if (rc || (rc = pool_log_open(&v->log, v->plan.folder, "voter")))
 		return because(why, OWNERSHIP_UNABLE, "cannot start the pool's voter: %s", advice_strerror(-rc));
 	config_job(&v->config);
-	member_configure(&v->config, &v->roster, NULL, NULL);
+	pool_config_fill(&v->config, &v->roster, NULL, NULL);
 	ownership_init(o,
 		       &(struct ownership_config){ .self = self | 1,
 						   .drift_ppm = drift_bound(v->config.drift_ppm),

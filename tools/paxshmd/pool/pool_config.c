@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/pool/member.h"
+#include "tools/paxshmd/pool/pool_config.h"
 
 #include <errno.h>
 
@@ -49,7 +49,7 @@ static void add_server(struct config *c, const struct roster *r, struct server s
 	config_add_host(c, s.id, name, s.is_voter ? HOST_VOTER : HOST_OBSERVER, s.addresses, ADDRESSES_MAX);
 }
 
-void member_configure(struct config *c, const struct roster *r, const struct config_host *guest,
+void pool_config_fill(struct config *c, const struct roster *r, const struct config_host *guest,
 		      const union address *reached)
 {
 	memcpy(c->cluster, r->cluster, sizeof(c->cluster));
@@ -72,7 +72,7 @@ void member_configure(struct config *c, const struct roster *r, const struct con
 
 /* ---- changes ---- */
 
-bool member_has_same_hosts(const struct roster *a, const struct roster *b)
+bool pool_config_has_same_hosts(const struct roster *a, const struct roster *b)
 {
 	for (unsigned i = 0; i < MIN(a->n_servers, b->n_servers); i++) {
 		const struct server *x = &a->servers[i], *y = &b->servers[i];
@@ -84,7 +84,7 @@ bool member_has_same_hosts(const struct roster *a, const struct roster *b)
 	return a->n_servers == b->n_servers;
 }
 
-int member_read_roster(const char *folder, const struct roster *known, struct roster *ret, char *why)
+int pool_config_read_roster(const char *folder, const struct roster *known, struct roster *ret, char *why)
 {
 	char host[ROSTER_HOST_BYTES];
 	int rc = roster_file_read(folder, ret, why);

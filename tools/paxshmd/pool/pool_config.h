@@ -1,25 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * member: what a pool's guests and its voter have in common: a configuration that follows the roster.
+ * pool_config: what a pool's guests and its voter have in common: a configuration that follows the roster.
  *
  * Errors are explained in why[CONFIG_WHY].
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_POOL_MEMBER_H
-#define PAXSHM_TOOLS_PAXSHMD_POOL_MEMBER_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_POOL_POOL_CONFIG_H
+#define PAXSHM_TOOLS_PAXSHMD_POOL_POOL_CONFIG_H
 
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/pool/roster.h"
 
 /* Sets the pool's settings and hosts. `reached`: an address at which this host has reached the pool. The host of the
  * configuration, c->hosts[0], is the voter if `guest` is NULL. */
-void member_configure(struct config *c, const struct roster *r, const struct config_host *guest,
+void pool_config_fill(struct config *c, const struct roster *r, const struct config_host *guest,
 		      const union address *reached);
 
 /* Reads the roster that follows `known`. 0; -ECANCELED: the pool was replaced; -ERANGE: the generation has fallen; or an
  * error of roster_file_read(). */
-int member_read_roster(const char *folder, const struct roster *known, struct roster *ret, char *why);
+int pool_config_read_roster(const char *folder, const struct roster *known, struct roster *ret, char *why);
 
 /* Whether the two give a guest the same configuration. */
-bool member_has_same_hosts(const struct roster *a, const struct roster *b);
+bool pool_config_has_same_hosts(const struct roster *a, const struct roster *b);
 
 #endif
