@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "tools/paxshmd/pool/join.h"
+#include "tools/paxshmd/pool/id_request.h"
 #include "tools/paxshmd/pool/roster_file.h"
 
 #define ANSWER_MS 60000u
@@ -32,13 +32,13 @@ static bool is_spared(unsigned id, char **spared)
 
 static int reserve(const char *folder, unsigned first, char **spared)
 {
-	struct join j = { .folder = folder };
+	struct id_request j = { .folder = folder };
 	char why[CONFIG_WHY];
 	int rc = roster_file_read(folder, &j.roster, why);
 
 	for (unsigned id = first; id < HOSTS_MAX && !rc; id += WORKERS) {
 		j.ticket = ticket_for(id);
-		rc = is_spared(id, spared) ? 0 : join_ask(&j, "reserved", ANSWER_MS, why);
+		rc = is_spared(id, spared) ? 0 : id_request_send(&j, "reserved", ANSWER_MS, why);
 	}
 	if (rc)
 		fprintf(stderr, "reserve_ids: %s\n", why);

@@ -169,7 +169,7 @@ static void begin_joining(struct job *j)
 	uint64_t timeout_ns = (j->settings.timeout_s ? j->settings.timeout_s : JOB_TIMEOUT_S) * NS_PER_S;
 
 	joined = (struct joined_job){
-		.join.folder = j->settings.join,
+		.request.folder = j->settings.join,
 		.config = &j->config,
 		.keeper = &j->keeper,
 		.node = j->channel.node,

@@ -53,7 +53,7 @@ static int listen_for_observers(const struct joined_job *j, struct interfaces *r
 	bool has_port = !choice.first_port || choice.last_port-- > choice.first_port;
 
 	if (!choice.name[0])
-		choice.only = interfaces_address_towards(&j->join.reached);
+		choice.only = interfaces_address_towards(&j->request.reached);
 	int rc = -EADDRINUSE;
 
 	if (has_port && (choice.name[0] || address_size(&choice.only)))
@@ -65,17 +65,17 @@ static int listen_for_observers(const struct joined_job *j, struct interfaces *r
 
 static int start_keeper(struct joined_job *j, char *why)
 {
-	struct config_host self = { .id = j->join.id };
+	struct config_host self = { .id = j->request.id };
 	struct interfaces own;
 	int rc = listen_for_observers(j, &own, why);
 
 	if (rc)
 		return rc;
 	if (j->listen.name[0])
-		j->join.reached = own.at[0].address;
-	memcpy(self.name, j->join.name, sizeof(self.name));
+		j->request.reached = own.at[0].address;
+	memcpy(self.name, j->request.name, sizeof(self.name));
 	self.addresses[0] = own.at[0].address;
-	pool_config_fill(j->config, &j->join.roster, &self, &j->join.reached);
+	pool_config_fill(j->config, &j->request.roster, &self, &j->request.reached);
 	voter_failure_write(j->config->socket, "");
 	return keeper_child_start(j->keeper, j->config, false, interfaces_keep(&own, 0), why);
 }
@@ -84,7 +84,7 @@ static int reload_keeper(struct joined_job *j, const struct roster *next, char *
 {
 	struct config_host self = j->config->hosts[j->config->self];
 
-	pool_config_fill(j->config, next, &self, &j->join.reached);
+	pool_config_fill(j->config, next, &self, &j->request.reached);
 	return keeper_child_reload(j->keeper, j->config, why);
 }
 
@@ -124,7 +124,7 @@ static struct membership_view view_agent(const struct joined_job *j)
 
 static int create(struct joined_job *j, struct roster *r, char *why)
 {
-	const char *folder = j->join.folder;
+	const char *folder = j->request.folder;
 	int rc = location_check_new(folder, j->has_bare_name, j->is_in_job, why);
 
 	if (rc)
@@ -138,9 +138,9 @@ static int create(struct joined_job *j, struct roster *r, char *why)
 
 static int read_roster(struct joined_job *j, struct roster *ret, char *why)
 {
-	const char *folder = j->join.folder;
+	const char *folder = j->request.folder;
 	bool is_guest = j->keeper->pid, keeps_lease = is_guest || j->priority == POOL_SERVER;
-	int rc = is_guest ? pool_config_read_roster(folder, &j->join.roster, ret, why)
+	int rc = is_guest ? pool_config_read_roster(folder, &j->request.roster, ret, why)
 			  : roster_file_read(folder, ret, why);
 
 	if (!is_guest && rc == -ENOENT && location_check_name(folder, why))
@@ -157,13 +157,13 @@ static void list_owner_file(const struct joined_job *j, struct owner_name *ret)
 {
 	char data[CONFIG_PATH];
 
-	roster_file_data_path(j->join.folder, j->join.roster.servers[0].state, data);
+	roster_file_data_path(j->request.folder, j->request.roster.servers[0].state, data);
 	(void)owner_file_list(data, ret);
 }
 
 static enum membership_answer follow_roster(struct joined_job *j, struct membership_result *ret, char *why)
 {
-	struct roster *known = &j->join.roster, next;
+	struct roster *known = &j->request.roster, next;
 	int rc = j->membership.task == MEMBERSHIP_CREATE ? create(j, &next, why) : read_roster(j, &next, why);
 
 	if (!rc && next.is_exposed && !j->keeper->pid)
@@ -189,15 +189,15 @@ static enum membership_answer follow_roster(struct joined_job *j, struct members
 
 static enum membership_answer ask(struct joined_job *j, char *why)
 {
-	struct join join = j->join;
-	int rc = join_ask(&join, j->node, (unsigned)(j->membership.ask_ns / NS_PER_MS), why);
+	struct id_request request = j->request;
+	int rc = id_request_send(&request, j->node, (unsigned)(j->membership.ask_ns / NS_PER_MS), why);
 
 	if (j->keeper->pid) /* a guest only wants to know whether it can reach the voter */
 		return rc == -EHOSTUNREACH ? MEMBERSHIP_UNREACHABLE : MEMBERSHIP_DONE;
-	j->join = join;
-	if (!rc && j->needs_name && strcmp(j->join.name, j->node) != 0)
+	j->request = request;
+	if (!rc && j->needs_name && strcmp(j->request.name, j->node) != 0)
 		rc = because(why, -EADDRINUSE, "the pool still has a host %s", j->node);
-	bool is_known = rc == -EUSERS || rc == -EADDRINUSE || (rc == -EINPROGRESS && j->join.roster.wait_s);
+	bool is_known = rc == -EUSERS || rc == -EADDRINUSE || (rc == -EINPROGRESS && j->request.roster.wait_s);
 
 	strcpy(j->waiting, is_known ? why : "");
 	if (is_known && rc != j->told) {
@@ -205,7 +205,7 @@ static enum membership_answer ask(struct joined_job *j, char *why)
 		j->told = rc;
 	}
 	switch (rc) {
-	case 0: j->join.ticket = 0; return MEMBERSHIP_DONE; /* a host that asks again has found this id in use */
+	case 0: j->request.ticket = 0; return MEMBERSHIP_DONE; /* a host that asks again has found this id in use */
 	case -EHOSTUNREACH: return MEMBERSHIP_UNREACHABLE;
 	case -ETIMEDOUT: return MEMBERSHIP_SILENT;
 	case -EINPROGRESS: return MEMBERSHIP_AGAIN;
@@ -224,15 +224,15 @@ static int request(const struct joined_job *j)
 	if (!strcmp(j->listen.name, "lo") || interfaces_listen(&own, &j->listen, why))
 		return -ENODEV;
 	interfaces_close(&own);
-	return roster_file_request(j->join.folder, &j->join.roster, j->priority);
+	return roster_file_request(j->request.folder, &j->request.roster, j->priority);
 }
 
 /* If no process can be started, the next tick finds that. */
 static void start_owner(struct joined_job *j)
 {
 	const struct membership *m = &j->membership;
-	struct voter_plan plan = { .folder = j->join.folder,
-				   .roster = &j->join.roster,
+	struct voter_plan plan = { .folder = j->request.folder,
+				   .roster = &j->request.roster,
 				   .guest_socket = j->config->socket,
 				   .listen = j->listen,
 				   .slot = j->keeper->pid ? m->view.applied : 0,
@@ -293,7 +293,7 @@ static int run(struct joined_job *j, enum membership_answer answer, char *why)
 {
 	struct membership *m = &j->membership;
 	struct membership_result result = { .answer = answer, .view = view_agent(j), .owner = poll_owner(j) };
-	char voters[JOIN_HOSTS_TEXT];
+	char voters[VOTER_HOSTS_TEXT];
 
 	if (result.owner >= OWNERSHIP_UNABLE && !answer)
 		strcpy(why, j->cause);
@@ -308,7 +308,7 @@ static int run(struct joined_job *j, enum membership_answer answer, char *why)
 	show_trouble(j);
 	if (m->is_late)
 		because(why, 0, "the pool's voter on %s has not registered this host in time%s%s",
-			join_voter_hosts(&j->join.roster, voters), *j->trouble ? ": " : "", j->trouble);
+			id_request_voter_hosts(&j->request.roster, voters), *j->trouble ? ": " : "", j->trouble);
 	return m->task == MEMBERSHIP_END ? -EHOSTDOWN : 0;
 }
 

@@ -12,12 +12,12 @@
 #include "lib/job/job_settings.h"
 #include "tools/paxshmd/parent/interfaces.h"
 #include "tools/paxshmd/parent/keeper_child.h"
-#include "tools/paxshmd/pool/join.h"
+#include "tools/paxshmd/pool/id_request.h"
 #include "tools/paxshmd/pool/membership.h"
 #include "tools/paxshmd/pool/subprocess.h"
 
 struct joined_job {
-	/* Set by the caller, as is join.folder. */
+	/* Set by the caller, as is request.folder. */
 	struct config *config;
 	struct keeper_child *keeper;
 	const char *node;
@@ -31,7 +31,7 @@ struct joined_job {
 	void *context;
 
 	struct membership membership;
-	struct join join;
+	struct id_request request;
 	struct subprocess owner;
 	int told;                 /* the last reason for a wait that the user was told of */
 	char waiting[CONFIG_WHY]; /* its text, while it holds; else "" */

@@ -243,7 +243,7 @@ static int create_or_check(struct serve *s)
 /* The first line says that jobs can join: scripts wait for it. */
 static void tell_ready(const struct serve *s)
 {
-	uint32_t given_s = s->options.settings.lease_s, lease_s = s->joined.join.roster.lease_s;
+	uint32_t given_s = s->options.settings.lease_s, lease_s = s->joined.request.roster.lease_s;
 
 	print_to(s->user,
 		 "paxctl: serving %s on %s; jobs join with PAXSHM_POOL=%s, or: paxctl job --join %s -- COMMAND\n",
@@ -283,7 +283,7 @@ static int stay_in_pool(struct serve *s)
 	int rc = 0;
 
 	snprintf(node, sizeof(node), "%s" ROSTER_SERVER_SUFFIX, s->host);
-	s->joined = (struct joined_job){ .join.folder = s->options.folder,
+	s->joined = (struct joined_job){ .request.folder = s->options.folder,
 					 .config = &s->config,
 					 .keeper = &s->keeper,
 					 .node = node,

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * join: asks the leader of a pool for a host id and a name.
+ * id_request: asks the leader of a pool for a host id and a name.
  *
  * Used by: joined_job.c.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_POOL_JOIN_H
-#define PAXSHM_TOOLS_PAXSHMD_POOL_JOIN_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_POOL_ID_REQUEST_H
+#define PAXSHM_TOOLS_PAXSHMD_POOL_ID_REQUEST_H
 
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/pool/roster.h"
 
-struct join {
+struct id_request {
 	/* Set by the caller. */
 	const char *folder;
 	struct roster roster;
@@ -28,10 +28,10 @@ struct join {
  *   -EINPROGRESS    the pool has had no voter yet
  *   -EUSERS         it is full
  */
-int join_ask(struct join *j, const char *name, unsigned wait_ms, char *why);
+int id_request_send(struct id_request *q, const char *name, unsigned wait_ms, char *why);
 
 /* "login1, login2": the nodes of the voters. Returns ret. */
-#define JOIN_HOSTS_TEXT 400u
-const char *join_voter_hosts(const struct roster *r, char ret[JOIN_HOSTS_TEXT]);
+#define VOTER_HOSTS_TEXT 400u
+const char *id_request_voter_hosts(const struct roster *r, char ret[VOTER_HOSTS_TEXT]);
 
 #endif
