@@ -18,7 +18,7 @@
 #include "shm/sys.h"
 #include "tools/paxshmd/job/channel.h"
 #include "tools/paxshmd/job/departure.h"
-#include "tools/paxshmd/pool/joined_job.h"
+#include "tools/paxshmd/pool/pool_member.h"
 #include "tools/paxshmd/job/joiners.h"
 #include "tools/paxshmd/job/rendezvous.h"
 #include "tools/paxshmd/job/report.h"
@@ -53,7 +53,7 @@ struct job {
 	struct joiners joiners;
 	struct departure departure;
 	bool is_ready;
-	struct joined_job *joined; /* NULL: the job has a cluster of its own */
+	struct pool_member *member; /* NULL: the job has a cluster of its own */
 };
 
 static void name_node(struct channel *c, const char *given)
@@ -74,9 +74,9 @@ static void take_requests(struct job *j)
 			departure_request(&j->departure, fd);
 			continue;
 		}
-		if (j->joined && *j->joined->waiting)
-			channel_write_to(&j->channel, fd, j->joined->told == -EINPROGRESS ? JOB_CLOSED : JOB_NOTICE,
-					 j->joined->waiting);
+		if (j->member && *j->member->waiting)
+			channel_write_to(&j->channel, fd, j->member->told == -EINPROGRESS ? JOB_CLOSED : JOB_NOTICE,
+					 j->member->waiting);
 		close(fd);
 		j->joiners.left_ns = sys_now_ns();
 	}
@@ -92,17 +92,17 @@ static int wait_ms(struct job *j, int ms, char *why)
 			      { .fd = j->joiners.request_fd, .events = POLLIN } };
 	struct signalfd_siginfo info;
 
-	if (j->joined && (ms < 0 || ms > joined_job_wait_ms(j->joined)))
-		ms = joined_job_wait_ms(j->joined);
+	if (j->member && (ms < 0 || ms > pool_member_wait_ms(j->member)))
+		ms = pool_member_wait_ms(j->member);
 	poll(p, ARRAY_LEN(p), ms);
 	while (read(j->signal_fd, &info, sizeof(info)) == sizeof(info))
 		j->terminated |= info.ssi_signo == SIGTERM;
 	if (p[4].revents)
 		take_requests(j);
 	if (p[3].revents || (p[4].revents && j->is_ready)) /* a program that exits has closed its other connection */
-		joiners_attend(&j->joiners, &j->channel, j->config.socket, j->joined ? j->joined->trouble : "");
-	if (j->joined)
-		return p[2].revents ? joined_job_keeper_ended(j->joined, why) : joined_job_tick(j->joined, why);
+		joiners_attend(&j->joiners, &j->channel, j->config.socket, j->member ? j->member->trouble : "");
+	if (j->member)
+		return p[2].revents ? pool_member_keeper_ended(j->member, why) : pool_member_tick(j->member, why);
 	return p[2].revents ? keeper_child_failed(&j->keeper, why) : 0;
 }
 
@@ -165,15 +165,15 @@ static enum pool_priority priority_in_pool(const struct job_settings *s)
 /* The keeper is started from wait_ms(), when the cluster has answered. */
 static void begin_joining(struct job *j)
 {
-	static struct joined_job joined;
+	static struct pool_member member;
 	uint64_t timeout_ns = (j->settings.timeout_s ? j->settings.timeout_s : JOB_TIMEOUT_S) * NS_PER_S;
 
-	joined = (struct joined_job){
+	member = (struct pool_member){
 		.request.folder = j->settings.join,
 		.config = &j->config,
 		.keeper = &j->keeper,
 		.node = j->channel.node,
-		.listen = joined_job_interfaces(&j->settings),
+		.listen = pool_member_interfaces(&j->settings),
 		.timeout_ns = timeout_ns - MIN(timeout_ns / 4, EXPLAIN_NS),
 		.mode = j->settings.join_mode,
 		.has_bare_name = j->settings.has_bare_name,
@@ -182,8 +182,8 @@ static void begin_joining(struct job *j)
 		.tell = tell,
 		.context = j,
 	};
-	j->joined = &joined;
-	joined_job_begin(&joined);
+	j->member = &member;
+	pool_member_begin(&member);
 	j->config.may_be_killed = 1;
 	j->config.keep_ms = JOINED_KEEP_MS;
 }
@@ -211,7 +211,7 @@ static int start_keeper(struct job *j, char *why)
 		c->single = 1;
 		config_add_host(c, 1, j->channel.node, HOST_VOTER, NULL, 0);
 	} else {
-		const struct interface_choice listen = joined_job_interfaces(s);
+		const struct interface_choice listen = pool_member_interfaces(s);
 
 		c->keys.n = 1;
 		key_file_decode(s->names.key, strlen(s->names.key), c->keys.key[0]); /* its digits were checked */
@@ -225,7 +225,7 @@ static int start_keeper(struct job *j, char *why)
 /* A trial of OpenSSL in this process would be up to a fifth of a node's work. So only a slow start is examined. */
 static int await_ready(struct job *j, char *why)
 {
-	uint64_t examine_ns = j->config.keys.n || j->joined ? sys_now_ns() + SLOW_START_NS : NEVER;
+	uint64_t examine_ns = j->config.keys.n || j->member ? sys_now_ns() + SLOW_START_NS : NEVER;
 	int rc = 0;
 
 	for (int ms = 1; !rc && !keeper_child_is_ready(&j->keeper); ms = MIN(ms + 1, READY_POLL_MAX_MS)) {
@@ -246,7 +246,7 @@ static void start_starter(struct job *j)
 	const char *id = batch_job_id();
 
 	setenv("PAXSHM_JOB", id ? id : "none", 1);
-	if (j->joined)
+	if (j->member)
 		setenv("PAXSHM_JOIN", j->settings.join, 1);
 	keeper_child_close_session(&j->keeper);
 	starter_guard_start(&j->starter, &j->config);
@@ -290,7 +290,7 @@ static int outlast_programs(struct job *j, char *why)
 	int rc = 0;
 
 	/* The batch system may kill this job at any moment now. The end of a session releases the idle locks. */
-	if (j->joined && j->terminated && keeper_child_is_ready(&j->keeper))
+	if (j->member && j->terminated && keeper_child_is_ready(&j->keeper))
 		keeper_child_close_session(&j->keeper);
 	/* New stand-bys would miss the batch system's SIGTERM, and keep a permanent name and the job alive. */
 	starter_guard_dismiss(&j->starter);
@@ -308,7 +308,7 @@ static bool departs(struct job *j)
 {
 	if (j->departure.program_fd < 0)
 		return false;
-	if (is_cancelled(j) && joined_job_other_guests(j->joined) > FEW_GUESTS && lingers(j))
+	if (is_cancelled(j) && pool_member_other_guests(j->member) > FEW_GUESTS && lingers(j))
 		return false;
 	if (!is_cancelled(j) || !wind_down_is_needless(&j->keeper, departure_pid(&j->departure), j->starter.pid))
 		departure_decline(&j->departure);
@@ -320,7 +320,7 @@ static int serve(struct job *j, char *why)
 	int rc = 0;
 
 	keeper_child_close_session(&j->keeper);
-	channel_write(&j->channel, "ready", !j->joined && job_folder_has_rival(&j->settings) ? JOB_NOT_ALONE : NULL);
+	channel_write(&j->channel, "ready", !j->member && job_folder_has_rival(&j->settings) ? JOB_NOT_ALONE : NULL);
 	j->is_ready = true;
 	for (skip_input(j); !rc && !departs(j) && (!is_cancelled(j) || lingers(j)); skip_input(j))
 		rc = wait_ms(j, -1, why);
@@ -347,13 +347,13 @@ static int run_in_folder(struct job *j, char *why)
 	if (!rc)
 		rc = serve(j, why);
 	starter_guard_stop(&j->starter); /* first: a host on which a name is held cannot leave */
-	if (!rc && j->joined)
-		joined_job_await_voter(j->joined);
+	if (!rc && j->member)
+		pool_member_await_voter(j->member);
 	if (!rc && j->settings.report)
 		report_stop_and_send(&j->keeper, &j->channel);
 	keeper_child_stop(&j->keeper);
-	if (j->joined)
-		joined_job_end(j->joined);
+	if (j->member)
+		pool_member_end(j->member);
 	job_folder_remove(j->settings.names.folder, folder_fd);
 	return rc;
 }

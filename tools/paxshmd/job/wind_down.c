@@ -12,7 +12,7 @@
 #include "lib/base/base.h"
 #include "lib/process/process_role.h"
 #include "shm/sys.h"
-#include "tools/paxshmd/pool/joined_job.h"
+#include "tools/paxshmd/pool/pool_member.h"
 
 #define QUIET_NS NS_PER_S /* for all nodes to learn what this one knows, before it takes its vote away */
 #define BUSY "busy"
@@ -121,7 +121,7 @@ bool wind_down_is_needless(struct keeper_child *keeper, pid_t exiting, pid_t sta
 
 	if (!keeper_child_is_ready(keeper) || holds_something(keeper->session, exiting))
 		return false;
-	for (uint32_t cursor = 0; (pid = joined_job_next_process(keeper, &cursor));)
+	for (uint32_t cursor = 0; (pid = pool_member_next_process(keeper, &cursor));)
 		if (!is_bystander(pid, exiting, starter_guard))
 			return false;
 	return !find_program(keeper, 0, exiting, starter_guard, &(unsigned){ 0 });

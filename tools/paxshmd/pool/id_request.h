@@ -2,7 +2,7 @@
 /*
  * id_request: asks the leader of a pool for a host id and a name.
  *
- * Used by: joined_job.c.
+ * Used by: pool_member.c.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_POOL_ID_REQUEST_H
 #define PAXSHM_TOOLS_PAXSHMD_POOL_ID_REQUEST_H

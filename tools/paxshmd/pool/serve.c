@@ -21,7 +21,7 @@
 #include "tools/paxshmd/keeper/starter_guard.h"
 #include "tools/paxshmd/parent/folder.h"
 #include "tools/paxshmd/pool/create.h"
-#include "tools/paxshmd/pool/joined_job.h"
+#include "tools/paxshmd/pool/pool_member.h"
 #include "tools/paxshmd/pool/location.h"
 #include "tools/paxshmd/pool/pool_log.h"
 #include "tools/paxshmd/pool/roster_file.h"
@@ -48,7 +48,7 @@ struct serve {
 	struct pool_log log;
 	char why[CONFIG_WHY];
 
-	struct joined_job joined;
+	struct pool_member member;
 	struct config config;
 	struct keeper_child keeper;
 	struct starter_guard starter;
@@ -243,7 +243,7 @@ static int create_or_check(struct serve *s)
 /* The first line says that jobs can join: scripts wait for it. */
 static void tell_ready(const struct serve *s)
 {
-	uint32_t given_s = s->options.settings.lease_s, lease_s = s->joined.request.roster.lease_s;
+	uint32_t given_s = s->options.settings.lease_s, lease_s = s->member.request.roster.lease_s;
 
 	print_to(s->user,
 		 "paxctl: serving %s on %s; jobs join with PAXSHM_POOL=%s, or: paxctl job --join %s -- COMMAND\n",
@@ -265,8 +265,8 @@ static int attend(struct serve *s)
 			      { .fd = s->name_fd, .events = POLLIN } };
 	struct signalfd_siginfo info;
 
-	poll(p, ARRAY_LEN(p), joined_job_wait_ms(&s->joined));
-	if (s->joined.membership.state ==
+	poll(p, ARRAY_LEN(p), pool_member_wait_ms(&s->member));
+	if (s->member.membership.state ==
 	    MEMBERSHIP_FOLLOWING) /* a file system that hangs must not delay the next voter */
 		pool_log_flush(&s->log);
 	while (read(s->signal_fd, &info, sizeof(info)) == sizeof(info))
@@ -274,7 +274,7 @@ static int attend(struct serve *s)
 			return -EINTR;
 	if (p[2].revents)
 		close(accept4(s->name_fd, NULL, NULL, SOCK_CLOEXEC));
-	return p[1].revents ? joined_job_keeper_ended(&s->joined, s->why) : joined_job_tick(&s->joined, s->why);
+	return p[1].revents ? pool_member_keeper_ended(&s->member, s->why) : pool_member_tick(&s->member, s->why);
 }
 
 static int stay_in_pool(struct serve *s)
@@ -283,17 +283,17 @@ static int stay_in_pool(struct serve *s)
 	int rc = 0;
 
 	snprintf(node, sizeof(node), "%s" ROSTER_SERVER_SUFFIX, s->host);
-	s->joined = (struct joined_job){ .request.folder = s->options.folder,
-					 .config = &s->config,
-					 .keeper = &s->keeper,
-					 .node = node,
-					 .listen = joined_job_interfaces(&s->options.job),
-					 .timeout_ns = NEVER,
-					 .priority = POOL_SERVER,
-					 .needs_name = s->options.starter,
-					 .tell = notify,
-					 .context = s };
-	joined_job_begin(&s->joined);
+	s->member = (struct pool_member){ .request.folder = s->options.folder,
+					  .config = &s->config,
+					  .keeper = &s->keeper,
+					  .node = node,
+					  .listen = pool_member_interfaces(&s->options.job),
+					  .timeout_ns = NEVER,
+					  .priority = POOL_SERVER,
+					  .needs_name = s->options.starter,
+					  .tell = notify,
+					  .context = s };
+	pool_member_begin(&s->member);
 	while (!rc && !keeper_child_is_ready(&s->keeper))
 		rc = attend(s);
 	if (!rc && s->options.starter) {
@@ -306,9 +306,9 @@ static int stay_in_pool(struct serve *s)
 		rc = attend(s);
 	starter_guard_stop(&s->starter);
 	if (rc == -EINTR)
-		joined_job_await_voter(&s->joined);
+		pool_member_await_voter(&s->member);
 	keeper_child_stop(&s->keeper);
-	joined_job_end(&s->joined);
+	pool_member_end(&s->member);
 	pool_log_flush(&s->log);
 	return rc;
 }

@@ -3,7 +3,7 @@
  * simulated_jobs: the jobs of a pool, with the real step functions of their members and owners. For the suite
  * `membership`, which adds the faults and the checks. Everything is static.
  *
- * The tasks are carried out as in joined_job.c and voter.c, and each makes as many calls to the directory as it does there.
+ * The tasks are carried out as in pool_member.c and voter.c, and each makes as many calls to the directory as it does there.
  */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_POOL_SIMULATED_JOBS_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_POOL_SIMULATED_JOBS_H

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * joined_job: one node of a job in a pool, or `paxctl serve`. It carries out the tasks of membership.h: it joins as a
+ * pool_member: one node of a job in a pool, or `paxctl serve`. It carries out the tasks of membership.h: it joins as a
  * guest, follows the voter when that moves, runs the voter when the pool has none, and joins again under another id if
  * its own was given away while the job was suspended.
  *
  * The caller has the event loop. Errors are explained in why[CONFIG_WHY], and end the agent.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_POOL_JOINED_JOB_H
-#define PAXSHM_TOOLS_PAXSHMD_POOL_JOINED_JOB_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_POOL_POOL_MEMBER_H
+#define PAXSHM_TOOLS_PAXSHMD_POOL_POOL_MEMBER_H
 
 #include "lib/job/job_settings.h"
 #include "tools/paxshmd/parent/interfaces.h"
@@ -16,7 +16,7 @@
 #include "tools/paxshmd/pool/membership.h"
 #include "tools/paxshmd/pool/subprocess.h"
 
-struct joined_job {
+struct pool_member {
 	/* Set by the caller, as is request.folder. */
 	struct config *config;
 	struct keeper_child *keeper;
@@ -39,26 +39,26 @@ struct joined_job {
 	char trouble[CONFIG_WHY]; /* the same, while it keeps the pool without a voter; else "" */
 };
 
-struct interface_choice joined_job_interfaces(const struct job_settings *s);
+struct interface_choice pool_member_interfaces(const struct job_settings *s);
 
-void joined_job_begin(struct joined_job *j);
+void pool_member_begin(struct pool_member *p);
 
 /* Starts the keeper once it has an id. 0 or -errno. */
-int joined_job_tick(struct joined_job *j, char *why);
-int joined_job_wait_ms(const struct joined_job *j); /* until the next tick */
+int pool_member_tick(struct pool_member *p, char *why);
+int pool_member_wait_ms(const struct pool_member *p); /* until the next tick */
 
 /* In place of keeper_child_failed(). 0: the host joins again; or -errno. */
-int joined_job_keeper_ended(struct joined_job *j, char *why);
+int pool_member_keeper_ended(struct pool_member *p, char *why);
 
 /* The other hosts that a voter of this job serves; 0: it runs none. */
-unsigned joined_job_other_guests(const struct joined_job *j);
+unsigned pool_member_other_guests(const struct pool_member *p);
 
 /* Iterates over the processes that have a session with that keeper's agent. *cursor begins at 0. Returns 0 at the end. */
-pid_t joined_job_next_process(const struct keeper_child *keeper, uint32_t *cursor);
+pid_t pool_member_next_process(const struct keeper_child *keeper, uint32_t *cursor);
 
 /* Before the keeper stops: a host that left without a voter would keep its idle locks for a lease. */
-void joined_job_await_voter(struct joined_job *j);
+void pool_member_await_voter(struct pool_member *p);
 /* After it has stopped. */
-void joined_job_end(struct joined_job *j);
+void pool_member_end(struct pool_member *p);
 
 #endif

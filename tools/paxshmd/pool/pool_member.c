@@ -1,0 +1,379 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tools/paxshmd/pool/pool_member.h"
+
+#include <poll.h>
+#include <sys/wait.h>
+
+#include "lib/core/session.h"
+#include "lib/job/voter_failure.h"
+#include "lib/process/fork.h"
+#include "shm/state/host_table.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/agent.h"
+#include "tools/paxshmd/common/keeper_ipc.h"
+#include "tools/paxshmd/pool/create.h"
+#include "tools/paxshmd/pool/location.h"
+#include "tools/paxshmd/pool/pool_config.h"
+#include "tools/paxshmd/pool/owner_file.h"
+#include "tools/paxshmd/pool/roster_file.h"
+#include "tools/paxshmd/pool/voter.h"
+
+#define LEAVE_NS (5 * NS_PER_S)
+
+_Static_assert(VOTER_FAILURE_BYTES == CONFIG_WHY, "the job's programs get the whole text");
+
+static void tell(const struct pool_member *p, const char *before, const char *text)
+{
+	char line[2 * CONFIG_WHY];
+
+	snprintf(line, sizeof(line), "%s%s", before, text);
+	p->tell(p->context, line);
+}
+
+static enum membership_answer answer_of(int rc)
+{
+	return !rc ? MEMBERSHIP_DONE : pool_error_may_pass(rc) ? MEMBERSHIP_AGAIN : MEMBERSHIP_FAILED;
+}
+
+struct interface_choice pool_member_interfaces(const struct job_settings *s)
+{
+	struct interface_choice choice = { .first_port = s->first_port, .last_port = s->last_port };
+
+	strcpy(choice.name, s->interface);
+	return choice;
+}
+
+/* ---- the keeper ---- */
+
+/* Other observers connect to this one in the network in which it reaches the leader. The job does not need their links,
+ * so loopback will do if it cannot listen there. The last port of a range is left to the voter. */
+static int listen_for_observers(const struct pool_member *p, struct interfaces *ret, char *why)
+{
+	struct interface_choice choice = p->listen;
+	bool has_port = !choice.first_port || choice.last_port-- > choice.first_port;
+
+	if (!choice.name[0])
+		choice.only = interfaces_address_towards(&p->request.reached);
+	int rc = -EADDRINUSE;
+
+	if (has_port && (choice.name[0] || address_size(&choice.only)))
+		rc = interfaces_listen(ret, &choice, why);
+	if (!rc || (choice.name[0] && rc != -EADDRINUSE))
+		return rc;
+	return interfaces_listen(ret, &(struct interface_choice){ .name = "lo" }, why);
+}
+
+static int start_keeper(struct pool_member *p, char *why)
+{
+	struct config_host self = { .id = p->request.id };
+	struct interfaces own;
+	int rc = listen_for_observers(p, &own, why);
+
+	if (rc)
+		return rc;
+	if (p->listen.name[0])
+		p->request.reached = own.at[0].address;
+	memcpy(self.name, p->request.name, sizeof(self.name));
+	self.addresses[0] = own.at[0].address;
+	pool_config_fill(p->config, &p->request.roster, &self, &p->request.reached);
+	voter_failure_write(p->config->socket, "");
+	return keeper_child_start(p->keeper, p->config, false, interfaces_keep(&own, 0), why);
+}
+
+static int reload_keeper(struct pool_member *p, const struct roster *next, char *why)
+{
+	struct config_host self = p->config->hosts[p->config->self];
+
+	pool_config_fill(p->config, next, &self, &p->request.reached);
+	return keeper_child_reload(p->keeper, p->config, why);
+}
+
+static void count_guests(const struct tables *t, struct membership_view *ret)
+{
+	for (uint16_t host = ROSTER_VOTER_ID + 1; host < t->n_hosts; host++) {
+		if (!host_table_alive(t, host))
+			continue;
+		ret->hosts++;
+		ret->rank += host < t->self;
+		ret->has_server |= strstr(tables_host(t, host)->name, ROSTER_SERVER_SUFFIX) != NULL;
+	}
+}
+
+static struct membership_view view_agent(const struct pool_member *p)
+{
+	struct membership_view v = { .has_lease = keeper_child_is_ready(p->keeper) };
+	struct paxshm_status st = PAXSHM_INIT(st);
+	struct paxshm_next next = PAXSHM_INIT(next);
+	paxshm_session *s = p->keeper->session;
+
+	if (!s || paxshm_status(s, 0, &st))
+		return v;
+	v.is_registered = st.incarnation != 0;
+	v.is_linked = st.leader_id && paxshm_link(s, st.leader_id) > 0 && !paxshm_next_voters(s, &next);
+	v.has_commands = atom_load_relaxed(&tables_names(s->tables)->commands_in_flight) != 0;
+	/* The status converts this time between two clocks, so there it differs at each call. */
+	v.lease_ends_ns = atom_load_relaxed(&s->tables->deadline_boot_ns);
+	v.renewal_ns = st.host_lease_ns / LEASE_RENEWALS;
+	v.applied = st.applied;
+	if (p->membership.state != MEMBERSHIP_FOLLOWING)
+		count_guests(s->tables, &v);
+	return v;
+}
+
+/* ---- the roster ---- */
+
+static int create(struct pool_member *p, struct roster *r, char *why)
+{
+	const char *folder = p->request.folder;
+	int rc = location_check_new(folder, p->has_bare_name, p->is_in_job, why);
+
+	if (rc)
+		return rc;
+	*r = (struct roster){ 0 };
+	rc = pool_create(folder, r, &(struct pool_settings){ 0 }, why);
+	if (!rc)
+		tell(p, "created the pool ", folder);
+	return rc;
+}
+
+static int read_roster(struct pool_member *p, struct roster *ret, char *why)
+{
+	const char *folder = p->request.folder;
+	bool is_guest = p->keeper->pid, keeps_lease = is_guest || p->priority == POOL_SERVER;
+	int rc = is_guest ? pool_config_read_roster(folder, &p->request.roster, ret, why)
+			  : roster_file_read(folder, ret, why);
+
+	if (!is_guest && rc == -ENOENT && location_check_name(folder, why))
+		return -EINVAL;
+	if (!is_guest && !rc && p->priority != POOL_SERVER)
+		rc = location_check_existing(folder, ret, p->is_in_job, why);
+	if (rc || ret->is_exposed || p->mode == JOIN_LOOKS || p->membership.state == MEMBERSHIP_FOLLOWING)
+		return rc;
+	return pool_may_convert(ret) ? pool_convert(folder, ret, keeps_lease ? 0 : POOL_LEASE_S, why) : 0;
+}
+
+/* After an error the name stays zero. An owner is then started, which explains the error. */
+static void list_owner_file(const struct pool_member *p, struct owner_name *ret)
+{
+	char data[CONFIG_PATH];
+
+	roster_file_data_path(p->request.folder, p->request.roster.servers[0].state, data);
+	(void)owner_file_list(data, ret);
+}
+
+static enum membership_answer follow_roster(struct pool_member *p, struct membership_result *ret, char *why)
+{
+	struct roster *known = &p->request.roster, next;
+	int rc = p->membership.task == MEMBERSHIP_CREATE ? create(p, &next, why) : read_roster(p, &next, why);
+
+	if (!rc && next.is_exposed && !p->keeper->pid)
+		return MEMBERSHIP_EXPOSED;
+	if (!rc && next.is_founded && p->keeper->pid && !pool_config_has_same_hosts(known, &next))
+		rc = reload_keeper(p, &next, why);
+	if (rc == -ENOENT || rc == -ECANCELED)
+		return rc == -ENOENT ? MEMBERSHIP_NO_POOL : MEMBERSHIP_REPLACED;
+	if (rc && answer_of(rc) == MEMBERSHIP_FAILED)
+		strcpy(p->cause, why);
+	if (rc)
+		return rc == -ERANGE || rc == -EPROTONOSUPPORT ? MEMBERSHIP_UNUSABLE : answer_of(rc);
+	ret->has_moved = next.generation != known->generation;
+	/* Servers of 0.3.0 need a host lease and a leader lease. */
+	ret->restart_ns = roster_has_journal(&next) ? 0 : (2ull * next.lease_s + 5) * NS_PER_S;
+	*known = next;
+	if (p->membership.state != MEMBERSHIP_FOLLOWING)
+		list_owner_file(p, &ret->owner_name);
+	return MEMBERSHIP_DONE;
+}
+
+/* ---- the voter ---- */
+
+static enum membership_answer ask(struct pool_member *p, char *why)
+{
+	struct id_request request = p->request;
+	int rc = id_request_send(&request, p->node, (unsigned)(p->membership.ask_ns / NS_PER_MS), why);
+
+	if (p->keeper->pid) /* a guest only wants to know whether it can reach the voter */
+		return rc == -EHOSTUNREACH ? MEMBERSHIP_UNREACHABLE : MEMBERSHIP_DONE;
+	p->request = request;
+	if (!rc && p->needs_name && strcmp(p->request.name, p->node) != 0)
+		rc = because(why, -EADDRINUSE, "the pool still has a host %s", p->node);
+	bool is_known = rc == -EUSERS || rc == -EADDRINUSE || (rc == -EINPROGRESS && p->request.roster.wait_s);
+
+	strcpy(p->waiting, is_known ? why : "");
+	if (is_known && rc != p->told) {
+		tell(p, JOB_WAITING, why);
+		p->told = rc;
+	}
+	switch (rc) {
+	case 0: p->request.ticket = 0; return MEMBERSHIP_DONE; /* a host that asks again has found this id in use */
+	case -EHOSTUNREACH: return MEMBERSHIP_UNREACHABLE;
+	case -ETIMEDOUT: return MEMBERSHIP_SILENT;
+	case -EINPROGRESS: return MEMBERSHIP_AGAIN;
+	case -EUSERS:
+	case -EADDRINUSE: return MEMBERSHIP_FULL;
+	default: return MEMBERSHIP_FAILED;
+	}
+}
+
+/* A voter that listens only on loopback would serve no other node. */
+static int request(const struct pool_member *p)
+{
+	char why[CONFIG_WHY];
+	struct interfaces own;
+
+	if (!strcmp(p->listen.name, "lo") || interfaces_listen(&own, &p->listen, why))
+		return -ENODEV;
+	interfaces_close(&own);
+	return roster_file_request(p->request.folder, &p->request.roster, p->priority);
+}
+
+/* If no process can be started, the next tick finds that. */
+static void start_owner(struct pool_member *p)
+{
+	const struct membership *m = &p->membership;
+	struct voter_plan plan = { .folder = p->request.folder,
+				   .roster = &p->request.roster,
+				   .guest_socket = p->config->socket,
+				   .listen = p->listen,
+				   .slot = p->keeper->pid ? m->view.applied : 0,
+				   .priority = p->priority,
+				   .watch_until_ns = m->watch_until_ns };
+
+	(void)subprocess_start(&p->owner, FORK_SURVIVES, FD_NULL, voter_own, &plan, p->cause);
+}
+
+static enum ownership_outcome poll_owner(struct pool_member *p)
+{
+	struct subprocess_report report;
+
+	if (p->membership.has_owner && !p->owner.pid)
+		return OWNERSHIP_UNABLE;
+	while (subprocess_poll(&p->owner, &report)) {
+		if (report.result == OWNERSHIP_UNABLE || report.result == OWNERSHIP_DAMAGED)
+			strcpy(p->cause, report.why);
+		if (report.result)
+			return report.result < 0 ? OWNERSHIP_GIVEN_UP : report.result;
+		tell(p, "warning: ", report.why);
+	}
+	return OWNERSHIP_RUNS;
+}
+
+/* The programs of the job need not wait for a voter that it cannot run. */
+static void show_trouble(struct pool_member *p)
+{
+	const char *text = p->membership.is_unable && p->keeper->pid ? p->cause : "";
+
+	if (!strcmp(p->trouble, text))
+		return;
+	if (!*p->trouble)
+		tell(p, "warning: this job cannot run the pool's voter: ", text);
+	strcpy(p->trouble, text);
+	voter_failure_write(p->config->socket, text);
+}
+
+/* ---- the steps ---- */
+
+static enum membership_answer carry_out(struct pool_member *p, struct membership_result *ret, char *why)
+{
+	switch (p->membership.task) {
+	case MEMBERSHIP_READ:
+	case MEMBERSHIP_CREATE: return follow_roster(p, ret, why);
+	case MEMBERSHIP_ASK: return ask(p, why);
+	case MEMBERSHIP_START: return answer_of(start_keeper(p, why));
+	case MEMBERSHIP_REQUEST: return answer_of(request(p));
+	case MEMBERSHIP_OWN: start_owner(p); break;
+	case MEMBERSHIP_WAIT:
+	case MEMBERSHIP_END: break;
+	}
+	return MEMBERSHIP_DONE;
+}
+
+/* Ends a wait with `answer`, and carries out all tasks up to the next wait. */
+static int run(struct pool_member *p, enum membership_answer answer, char *why)
+{
+	struct membership *m = &p->membership;
+	struct membership_result result = { .answer = answer, .view = view_agent(p), .owner = poll_owner(p) };
+	char voters[VOTER_HOSTS_TEXT];
+
+	if (result.owner >= OWNERSHIP_UNABLE && !answer)
+		strcpy(why, p->cause);
+	for (;;) {
+		result.now_ns = sys_boot_ns();
+		membership_step(m, &result);
+		if (m->task == MEMBERSHIP_WAIT || m->task == MEMBERSHIP_END)
+			break;
+		result = (struct membership_result){ 0 };
+		result.answer = carry_out(p, &result, why);
+	}
+	show_trouble(p);
+	if (m->is_late)
+		because(why, 0, "the pool's voter on %s has not registered this host in time%s%s",
+			id_request_voter_hosts(&p->request.roster, voters), *p->trouble ? ": " : "", p->trouble);
+	return m->task == MEMBERSHIP_END ? -EHOSTDOWN : 0;
+}
+
+void pool_member_begin(struct pool_member *p)
+{
+	membership_init(&p->membership,
+			&(struct membership_config){ .priority = p->priority,
+						     .timeout_ns = p->timeout_ns,
+						     .may_create = p->mode == JOIN_CREATES,
+						     .only_looks = p->mode == JOIN_LOOKS },
+			sys_boot_ns());
+}
+
+int pool_member_tick(struct pool_member *p, char *why)
+{
+	return pool_member_wait_ms(p) ? 0 : run(p, MEMBERSHIP_DONE, why);
+}
+
+int pool_member_wait_ms(const struct pool_member *p)
+{
+	uint64_t now_ns = sys_boot_ns(), wake_ns = p->membership.wake_ns;
+
+	return wake_ns > now_ns ? (int)((wake_ns - now_ns) / NS_PER_MS) + 1 : 0;
+}
+
+int pool_member_keeper_ended(struct pool_member *p, char *why)
+{
+	(void)keeper_child_failed(p->keeper, why);
+	bool has_lost_id = WIFEXITED(p->keeper->status) && WEXITSTATUS(p->keeper->status) == AGENT_EXIT_FATAL;
+
+	return run(p, has_lost_id ? MEMBERSHIP_ID_LOST : MEMBERSHIP_FAILED, why);
+}
+
+unsigned pool_member_other_guests(const struct pool_member *p)
+{
+	struct membership_view v = { 0 };
+
+	if (p->owner.pid && p->keeper->session)
+		count_guests(p->keeper->session->tables, &v);
+	return v.hosts - (v.hosts > 0);
+}
+
+pid_t pool_member_next_process(const struct keeper_child *keeper, uint32_t *cursor)
+{
+	const struct tables *t = keeper->session->tables;
+	uint32_t pid = 0;
+
+	while (!pid && ++*cursor <= t->n_sessions)
+		pid = atom_load_relaxed(&tables_session(t, *cursor)->pid);
+	return (pid_t)pid;
+}
+
+void pool_member_await_voter(struct pool_member *p)
+{
+	const struct membership *m = &p->membership;
+	uint64_t until_ns = sys_now_ns() + LEAVE_NS;
+	char why[CONFIG_WHY];
+
+	while (p->keeper->pid && !run(p, MEMBERSHIP_DONE, why) && m->state == MEMBERSHIP_OUTAGE && !m->is_unable &&
+	       sys_now_ns() < until_ns &&
+	       !poll(&(struct pollfd){ p->keeper->fd, POLLIN, 0 }, 1, pool_member_wait_ms(p)))
+		;
+}
+
+void pool_member_end(struct pool_member *p)
+{
+	subprocess_stop(&p->owner);
+}
