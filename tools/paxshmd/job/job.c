@@ -19,7 +19,7 @@
 #include "tools/paxshmd/job/channel.h"
 #include "tools/paxshmd/job/departure.h"
 #include "tools/paxshmd/pool/pool_member.h"
-#include "tools/paxshmd/job/joiners.h"
+#include "tools/paxshmd/job/clients.h"
 #include "tools/paxshmd/job/rendezvous.h"
 #include "tools/paxshmd/job/report.h"
 #include "tools/paxshmd/job/wind_down.h"
@@ -50,7 +50,7 @@ struct job {
 	struct config config;
 	struct keeper_child keeper;
 	struct starter_guard starter;
-	struct joiners joiners;
+	struct clients clients;
 	struct departure departure;
 	bool is_ready;
 	struct pool_member *member; /* NULL: the job has a cluster of its own */
@@ -69,7 +69,7 @@ static void name_node(struct channel *c, const char *given)
 
 static void take_requests(struct job *j)
 {
-	for (int fd; (fd = joiners_accept(j->joiners.request_fd)) >= 0;) {
+	for (int fd; (fd = clients_accept(j->clients.request_fd)) >= 0;) {
 		if (j->is_ready) {
 			departure_request(&j->departure, fd);
 			continue;
@@ -78,7 +78,7 @@ static void take_requests(struct job *j)
 			channel_write_to(&j->channel, fd, j->member->told == -EINPROGRESS ? JOB_CLOSED : JOB_NOTICE,
 					 j->member->waiting);
 		close(fd);
-		j->joiners.left_ns = sys_now_ns();
+		j->clients.left_ns = sys_now_ns();
 	}
 }
 
@@ -88,8 +88,8 @@ static int wait_ms(struct job *j, int ms, char *why)
 	struct pollfd p[] = { { .fd = channel_fd(&j->channel), .events = POLLIN },
 			      { .fd = j->signal_fd, .events = POLLIN },
 			      { .fd = j->keeper.fd, .events = POLLIN },
-			      { .fd = j->is_ready ? j->joiners.poll_fd : -1, .events = POLLIN },
-			      { .fd = j->joiners.request_fd, .events = POLLIN } };
+			      { .fd = j->is_ready ? j->clients.poll_fd : -1, .events = POLLIN },
+			      { .fd = j->clients.request_fd, .events = POLLIN } };
 	struct signalfd_siginfo info;
 
 	if (j->member && (ms < 0 || ms > pool_member_wait_ms(j->member)))
@@ -100,7 +100,7 @@ static int wait_ms(struct job *j, int ms, char *why)
 	if (p[4].revents)
 		take_requests(j);
 	if (p[3].revents || (p[4].revents && j->is_ready)) /* a program that exits has closed its other connection */
-		joiners_attend(&j->joiners, &j->channel, j->config.socket, j->member ? j->member->trouble : "");
+		clients_attend(&j->clients, &j->channel, j->config.socket, j->member ? j->member->trouble : "");
 	if (j->member)
 		return p[2].revents ? pool_member_keeper_ended(j->member, why) : pool_member_tick(j->member, why);
 	return p[2].revents ? keeper_child_failed(&j->keeper, why) : 0;
@@ -108,12 +108,12 @@ static int wait_ms(struct job *j, int ms, char *why)
 
 static bool is_cancelled(const struct job *j)
 {
-	return !j->joiners.count && (channel_is_over(&j->channel) || j->terminated);
+	return !j->clients.count && (channel_is_over(&j->channel) || j->terminated);
 }
 
 static bool lingers(const struct job *j)
 {
-	return j->joiners.listen_fd >= 0 && !j->terminated && sys_now_ns() < j->joiners.left_ns + LINGER_NS;
+	return j->clients.listen_fd >= 0 && !j->terminated && sys_now_ns() < j->clients.left_ns + LINGER_NS;
 }
 
 /* After the roll calls the coordinator sends nothing but "end". */
@@ -328,7 +328,7 @@ static int serve(struct job *j, char *why)
 
 	if (is_early)
 		departure_begin(&j->departure);
-	joiners_close(&j->joiners, &j->channel, NULL);
+	clients_close(&j->clients, &j->channel, NULL);
 	return rc || is_early ? rc : outlast_programs(j, why);
 }
 
@@ -367,7 +367,7 @@ int job_run(const char *node)
 
 	name_node(&j->channel, node);
 	j->keeper.fd = -1;
-	j->joiners = JOINERS_NONE;
+	j->clients = CLIENTS_NONE;
 	j->departure = DEPARTURE_NONE;
 	rc = j->signal_fd = keeper_child_prepare();
 	if (rc < 0)
@@ -377,13 +377,13 @@ int job_run(const char *node)
 	else
 		rc = read_settings(j, why);
 	if (!rc && j->settings.shared[0])
-		rc = joiners_listen(&j->joiners, j->settings.shared, why);
+		rc = clients_listen(&j->clients, j->settings.shared, why);
 	if (!rc && j->settings.shared[0] && j->settings.is_in_job)
 		departure_init(&j->departure, j->settings.shared);
 	if (!rc)
 		rc = run_in_folder(j, why);
 	if (rc && rc != -ECANCELED) {
-		joiners_close(&j->joiners, &j->channel, why);
+		clients_close(&j->clients, &j->channel, why);
 		channel_write(&j->channel, "failed", "%s", why);
 		return EXIT_FAILURE;
 	}

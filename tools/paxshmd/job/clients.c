@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxshmd/job/clients.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include "lib/job/advice.h"
+#include "lib/job/job_sharing.h"
+#include "lib/process/fork.h"
+#include "shm/sys.h"
+#include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/config/config.h"
+
+static int watch(const struct clients *clients, int fd)
+{
+	return epoll_ctl(clients->poll_fd, EPOLL_CTL_ADD, fd,
+			 &(struct epoll_event){ .events = EPOLLIN, .data.fd = fd });
+}
+
+static int listen_at(const char *name, const char *suffix, int *ret)
+{
+	struct sockaddr_un address;
+	socklen_t len = job_sharing_address(name, suffix, &address);
+
+	*ret = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	int rc = *ret < 0 || bind(*ret, (struct sockaddr *)&address, len) || listen(*ret, SOMAXCONN) ? -errno : 0;
+
+	if (rc)
+		fd_close(ret);
+	return rc;
+}
+
+static int take_name(struct clients *clients, const char *name)
+{
+	int rc = listen_at(name, "", &clients->listen_fd);
+
+	if (rc)
+		return rc;
+	(void)listen_at(name, JOB_SHARING_REQUESTS, &clients->request_fd); /* clients can do without it */
+	clients->poll_fd = epoll_create1(EPOLL_CLOEXEC);
+	return clients->poll_fd < 0 || watch(clients, clients->listen_fd) ? -errno : 0;
+}
+
+/* The first client may wait for all its children, or kill them, while other clients need this agent. */
+static int detach(void)
+{
+	pid_t pid = fork_child(FORK_SURVIVES);
+
+	if (pid > 0)
+		_exit(EXIT_SUCCESS);
+	return pid;
+}
+
+int clients_listen(struct clients *clients, const char *name, char *why)
+{
+	int rc = take_name(clients, name);
+
+	if (rc == -EADDRINUSE)
+		return -ECANCELED;
+	if (!rc)
+		rc = detach();
+	return rc ? because(why, rc, "cannot listen for other processes: %s", advice_strerror(-rc)) : 0;
+}
+
+int clients_accept(int listen_fd)
+{
+	int fd;
+
+	while ((fd = accept4(listen_fd, NULL, NULL, SOCK_CLOEXEC)) >= 0 && !job_sharing_is_own(fd))
+		close(fd);
+	return fd;
+}
+
+static void admit(struct clients *clients, const struct channel *c, const char *socket, const char *trouble)
+{
+	int fd;
+
+	while (clients->count < CLIENTS_MAX && (fd = clients_accept(clients->listen_fd)) >= 0) {
+		if (watch(clients, fd)) {
+			close(fd);
+			continue;
+		}
+		clients->count++;
+		channel_write_to(c, fd, *trouble ? "failed" : "ready", *trouble ? trouble : socket);
+	}
+	if (clients->count == CLIENTS_MAX || errno != EAGAIN) /* the latter: no descriptor is left */
+		clients_close(clients, c, NULL);
+}
+
+void clients_attend(struct clients *clients, const struct channel *c, const char *socket, const char *trouble)
+{
+	struct epoll_event event;
+
+	while (epoll_wait(clients->poll_fd, &event, 1, 0) == 1) {
+		if (event.data.fd == clients->listen_fd) {
+			admit(clients, c, socket, trouble);
+			continue;
+		}
+		/* A client writes nothing. A keeper that is being forked may have the descriptor, too. */
+		epoll_ctl(clients->poll_fd, EPOLL_CTL_DEL, event.data.fd, NULL);
+		close(event.data.fd);
+		clients->count--;
+		clients->left_ns = sys_now_ns();
+	}
+}
+
+void clients_close(struct clients *clients, const struct channel *c, const char *why)
+{
+	int fd;
+
+	if (clients->listen_fd < 0)
+		return;
+	while (why && (fd = clients_accept(clients->listen_fd)) >= 0) {
+		channel_write_to(c, fd, "failed", why);
+		close(fd);
+	}
+	epoll_ctl(clients->poll_fd, EPOLL_CTL_DEL, clients->listen_fd, NULL);
+	fd_close(&clients->request_fd);
+	fd_close(&clients->listen_fd);
+}
