@@ -618,8 +618,8 @@ struct greeting { /* library -> agent */
 };
 
 /* What to do where all sessions are in use; without one of these the answer is -ENOSPC. */
-#define GREETING_WAITS 1u /* WELCOME_QUEUED, and another welcome when one is free */
-#define GREETING_LOOKS 2u /* slot 0 and two descriptors: tables and arena, both read-only */
+#define GREETING_WAITS 1u     /* WELCOME_QUEUED, and another welcome when one is free */
+#define GREETING_READ_ONLY 2u /* slot 0 and two descriptors: tables and arena, both read-only */
 /* The library does not take the agent's pids for its own, so it may be in another PID namespace. */
 #define GREETING_ANY_PID_NS 4u
 /* While the space starts, the answer is -EAGAIN with the reason, and the library asks again. With this flag, that goes

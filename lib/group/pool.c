@@ -228,7 +228,7 @@ static int attempt(struct search *s, struct agent_child *started, struct pool *r
 	int rc = connect_shared(s, ret);
 
 	/* An agent that a reader has started fails where there is no pool. */
-	if (rc == -EHOSTDOWN && s->mode != JOIN_LOOKS && !s->has_failed) {
+	if (rc == -EHOSTDOWN && s->mode != JOIN_READ_ONLY && !s->has_failed) {
 		s->has_failed = true;
 		return 1;
 	}
@@ -365,8 +365,8 @@ static int join_named(const struct open_how *how, const char *folder, const stru
 	if (!p)
 		return open_refuse(-ENOMEM, "no memory for the pool");
 	strcpy(p->folder, folder);
-	rc = find_shared(how->flags & PAXSHM_INTERRUPTIBLE, how->start_ns, how->flags & PAXSHM_LOOK ? JOIN_LOOKS : mode,
-			 p);
+	rc = find_shared(how->flags & PAXSHM_INTERRUPTIBLE, how->start_ns,
+			 how->flags & PAXSHM_LOOK ? JOIN_READ_ONLY : mode, p);
 	if (rc == 0 && atom_try_pointer_release(&named, &before, p)) {
 		if (before && descriptor_is_file(before->agent.channel, &before->agent.channel_id))
 			close(before->agent.channel);

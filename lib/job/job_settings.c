@@ -27,7 +27,7 @@ static __attribute__((format(printf, 3, 4))) void append(char *text, size_t size
 void job_settings_format(const struct job_settings *s, char *ret, size_t size)
 {
 	static const char *const modes[] = {
-		[JOIN_CONTINUES] = "", [JOIN_CREATES] = "create\n", [JOIN_LOOKS] = "look\n"
+		[JOIN_CONTINUES] = "", [JOIN_CREATES] = "create\n", [JOIN_READ_ONLY] = "look\n"
 	};
 
 	snprintf(ret, size, GREETING "\n");
@@ -147,7 +147,7 @@ int job_settings_take(struct job_settings *s, const char *line, char *why)
 	else if (!strcmp(line, "batch"))
 		s->is_in_job = true;
 	else if (!strcmp(line, "look"))
-		s->join_mode = JOIN_LOOKS;
+		s->join_mode = JOIN_READ_ONLY;
 	else if (!strcmp(line, "report"))
 		s->report = true;
 	else

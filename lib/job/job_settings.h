@@ -21,7 +21,7 @@
 enum join_mode {
 	JOIN_CONTINUES, /* convert one of release 0.3.0 */
 	JOIN_CREATES,   /* that, and create one if there is none */
-	JOIN_LOOKS,     /* neither */
+	JOIN_READ_ONLY, /* neither */
 };
 
 /* A setting that is not given is "" or 0. */

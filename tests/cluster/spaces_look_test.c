@@ -10,7 +10,7 @@
 #include "lib/base/base.h"
 #include "tests/cluster/rig.h"
 #include "tests/path_key.h"
-#include "tools/paxshmd/spaces/agent/space_lookers.h"
+#include "tools/paxshmd/spaces/agent/space_read_only.h"
 
 #define VOTER 1u
 #define OBSERVER 2u
@@ -130,7 +130,7 @@ static bool has_empty_tables(unsigned n)
 
 Test(spaces_look, a_user_has_a_share_of_the_places_and_gets_them_back)
 {
-	paxshm_session *all[SPACE_LOOKERS_OF_USER], *s;
+	paxshm_session *all[SPACE_READ_ONLY_OF_USER], *s;
 
 	start();
 	for (unsigned i = 0; i < ARRAY_LEN(all); i++)
@@ -140,7 +140,7 @@ Test(spaces_look, a_user_has_a_share_of_the_places_and_gets_them_back)
 	cr_assert(strstr(paxshm_open_reason(), "too many programs"), "%s", paxshm_open_reason());
 	for (unsigned i = 0; i < ARRAY_LEN(all); i++)
 		paxshm_close(all[i]);
-	for (unsigned i = 0; i < 10 * SPACE_LOOKERS_MAX; i++)
+	for (unsigned i = 0; i < 10 * SPACE_READ_ONLY_MAX; i++)
 		paxshm_close(enter(VOTER, PAXSHM_LOOK));
 	RIG_WAIT(geteuid() || !has_empty_tables(VOTER));
 	rig_end();

@@ -176,7 +176,7 @@ static struct greeting greeting_for(const char *space)
 /* As a program that wants a session, waits for one, or only wants to read. */
 static void intrude(void)
 {
-	for (uint32_t flags = 0; flags <= (GREETING_WAITS | GREETING_LOOKS); flags++) {
+	for (uint32_t flags = 0; flags <= (GREETING_WAITS | GREETING_READ_ONLY); flags++) {
 		struct greeting greeting = greeting_for(m->space);
 		struct welcome welcome;
 		int fd = raw_connect(here->socket);

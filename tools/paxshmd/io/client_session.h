@@ -14,8 +14,8 @@ struct reactor;
 
 struct client_session {
 	bool used;
-	bool welcomed;   /* the client was sent its descriptors */
-	bool only_looks; /* PAXSHM_LOOK; false for a session of an earlier agent */
+	bool welcomed;     /* the client was sent its descriptors */
+	bool is_read_only; /* PAXSHM_LOOK; false for a session of an earlier agent */
 	struct segment rings;
 	int socket;            /* -1: closed */
 	int pidfd[IPC_PIDFDS]; /* the session ends with the last of these processes; -1: none, or it has ended */

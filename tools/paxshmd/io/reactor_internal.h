@@ -8,7 +8,7 @@
  *   space_service.c                     in a space: connections from the site's agent
  *   peers.c, session_accept.c           links to other hosts; programs that connect
  *   space_route.c, space_requests.c     at a site: connections for spaces; programs that wait for one
- *   space_lookers.c                     at a site: programs that look into a space that does not exist
+ *   space_read_only.c                     at a site: read-only programs in a space that does not exist
  *   space_start.c                       at a site: which spaces start
  *   guests.c                            hosts that no configuration lists
  *   peer_list.c                         which hosts those are, and where

@@ -21,7 +21,7 @@
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/session_queue.h"
 #include "tools/paxshmd/io/shown_process.h"
-#include "tools/paxshmd/spaces/agent/space_lookers.h"
+#include "tools/paxshmd/spaces/agent/space_read_only.h"
 #include "tools/paxshmd/spaces/agent/space_orders.h"
 #include "tools/paxshmd/spaces/agent/space_route.h"
 #include "tools/paxshmd/io/unread_sockets.h"
@@ -48,7 +48,7 @@ void session_accept_start(struct reactor *r)
 
 /* Gives the client a session. On success it has taken over `socket` and the client's pidfd. 0 or -errno. */
 static int open_session(struct reactor *r, const struct client_process *client, int socket, uint32_t slot,
-			bool only_looks)
+			bool is_read_only)
 {
 	struct client_session *s = &r->sessions[slot];
 	struct segment rings = SEGMENT_NONE;
@@ -68,8 +68,8 @@ static int open_session(struct reactor *r, const struct client_process *client, 
 	batch_job_name(at->agent_job.id, sizeof(at->agent_job.id));
 	/* The keeper first: from here on this process may be killed at any instruction. */
 	client_session_open(r, slot, client, socket, rings);
-	s->only_looks = only_looks;
-	if (!only_looks)
+	s->is_read_only = is_read_only;
+	if (!is_read_only)
 		r->accept.used_ns = r->driver.now_ns;
 	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_SESSION_OPEN,
 						    .slot = slot,
@@ -139,13 +139,13 @@ static int admit(struct reactor *r, const struct client_process *client, int soc
 	/* A program may have overwritten the header, and then no other could open a session. */
 	arena_write_header(r->arena.at, r->tables);
 	uint32_t slot = session_queue_length() ? 0 : free_slot(r); /* those that wait come first */
-	int rc = slot ? open_session(r, client, socket, slot, flags & GREETING_LOOKS) : -ENOSPC;
+	int rc = slot ? open_session(r, client, socket, slot, flags & GREETING_READ_ONLY) : -ENOSPC;
 
 	/* If the agent lacks memory or descriptors for a session, a reader is admitted without one. */
-	if (!rc || (slot && !(flags & GREETING_LOOKS)))
+	if (!rc || (slot && !(flags & GREETING_READ_ONLY)))
 		return rc;
 	loop_forget(r->loop, socket);
-	if (flags & GREETING_LOOKS)
+	if (flags & GREETING_READ_ONLY)
 		rc = add_reader(r, socket);
 	else if (flags & GREETING_WAITS)
 		rc = add_waiting(r, socket, &client->identity);
@@ -390,9 +390,9 @@ static void admit_waiting(struct reactor *r)
 
 uint64_t session_accept_tick(struct reactor *r)
 {
-	uint64_t silent_ns = close_silent(r), shown_ns = shown_process_tick(r), lookers_ns = space_lookers_tick(r);
+	uint64_t silent_ns = close_silent(r), shown_ns = shown_process_tick(r), read_only_ns = space_read_only_tick(r);
 	uint64_t until_ns = MIN(silent_ns, shown_ns);
 
 	admit_waiting(r);
-	return MIN(until_ns, lookers_ns);
+	return MIN(until_ns, read_only_ns);
 }

@@ -159,7 +159,7 @@ static enum pool_priority priority_in_pool(const struct job_settings *s)
 
 	if ((batch_job_id() && !is_below_salloc) || s->nodes > 1)
 		return POOL_JOB;
-	return s->join_mode == JOIN_LOOKS ? POOL_READER : POOL_PROGRAM;
+	return s->join_mode == JOIN_READ_ONLY ? POOL_READER : POOL_PROGRAM;
 }
 
 /* The keeper is started from wait_ms(), when the cluster has answered. */

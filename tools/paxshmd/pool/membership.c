@@ -98,7 +98,7 @@ static bool may_request(const struct membership *m, uint64_t now_ns)
 static uint64_t patience_ends_ns(const struct membership *m, enum membership_answer answer)
 {
 	switch (answer) {
-	case MEMBERSHIP_NO_POOL: return m->config.only_looks ? 0 : m->begun_ns + ABSENT_NS;
+	case MEMBERSHIP_NO_POOL: return m->config.is_read_only ? 0 : m->begun_ns + ABSENT_NS;
 	case MEMBERSHIP_EXPOSED: return m->begun_ns + EXPOSED_NS;
 	case MEMBERSHIP_UNREACHABLE: /* an owner of this member may be starting the next voter */
 		if (!m->shut_out_ns || m->has_owner)

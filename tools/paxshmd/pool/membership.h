@@ -65,7 +65,7 @@ struct membership_result {
 struct membership_config {
 	enum pool_priority priority; /* a server ends with its pool */
 	uint64_t timeout_ns;         /* of joining */
-	bool may_create, only_looks;
+	bool may_create, is_read_only;
 };
 
 struct membership {

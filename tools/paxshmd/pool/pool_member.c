@@ -147,7 +147,7 @@ static int read_roster(struct pool_member *p, struct roster *ret, char *why)
 		return -EINVAL;
 	if (!is_guest && !rc && p->priority != POOL_SERVER)
 		rc = location_check_existing(folder, ret, p->is_in_job, why);
-	if (rc || ret->is_exposed || p->mode == JOIN_LOOKS || p->membership.state == MEMBERSHIP_FOLLOWING)
+	if (rc || ret->is_exposed || p->mode == JOIN_READ_ONLY || p->membership.state == MEMBERSHIP_FOLLOWING)
 		return rc;
 	return pool_may_convert(ret) ? pool_convert(folder, ret, keeps_lease ? 0 : POOL_LEASE_S, why) : 0;
 }
@@ -318,7 +318,7 @@ void pool_member_begin(struct pool_member *p)
 			&(struct membership_config){ .priority = p->priority,
 						     .timeout_ns = p->timeout_ns,
 						     .may_create = p->mode == JOIN_CREATES,
-						     .only_looks = p->mode == JOIN_LOOKS },
+						     .is_read_only = p->mode == JOIN_READ_ONLY },
 			sys_boot_ns());
 }
 

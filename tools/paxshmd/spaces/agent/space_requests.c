@@ -9,7 +9,7 @@
 #include "shm/gate/lease_check.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/spaces/agent/accounts.h"
-#include "tools/paxshmd/spaces/agent/space_lookers.h"
+#include "tools/paxshmd/spaces/agent/space_read_only.h"
 #include "tools/paxshmd/spaces/config/space.h"
 
 #define ASK_EVERY_NS (100 * NS_PER_MS)
@@ -177,5 +177,5 @@ int space_requests_wanted(struct reactor *r, uint64_t space, int socket, const s
 		return rc;
 	if (!(greeting->flags & GREETING_FOUNDS_NOTHING))
 		return await_voters(r, request, is_patient, why);
-	return space_lookers_add(r, space, socket, greeting, why);
+	return space_read_only_add(r, space, socket, greeting, why);
 }

@@ -118,7 +118,7 @@ static bool is_voter(const struct reactor *r)
 static bool has_programs(const struct reactor *r)
 {
 	for (uint32_t slot = 1; slot <= r->tables->n_sessions; slot++)
-		if (r->sessions[slot].used && !r->sessions[slot].only_looks)
+		if (r->sessions[slot].used && !r->sessions[slot].is_read_only)
 			return true;
 	return false;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxshmd/spaces/agent/space_lookers.h"
+#include "tools/paxshmd/spaces/agent/space_read_only.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,14 +21,14 @@
 
 struct watched_space {
 	uint64_t space;
-	unsigned lookers;   /* 0: unused */
-	bool is_due;        /* a looker has come since the last question */
+	unsigned clients;   /* 0: unused */
+	bool is_due;        /* a client has come since the last question */
 	uint64_t asked_ns;  /* of the last question */
 	uint64_t absent_ns; /* of the last question that was answered; 0: nothing is known */
 	struct empty_space empty;
 };
 
-struct looker {
+struct client {
 	int socket;
 	uint32_t uid;
 	uint64_t since_ns;             /* since when it waits for its welcome; 0: it does not */
@@ -36,12 +36,12 @@ struct looker {
 };
 
 static struct {
-	struct watched_space spaces[SPACE_LOOKERS_MAX];
-	struct looker at[SPACE_LOOKERS_MAX];
+	struct watched_space spaces[SPACE_READ_ONLY_MAX];
+	struct client at[SPACE_READ_ONLY_MAX];
 	unsigned n;
 	bool some_wait;    /* each turn may bring their answer */
 	uint64_t check_ns; /* when the connections are checked next */
-} lookers;
+} clients;
 
 /* ---- the voters ---- */
 
@@ -58,7 +58,7 @@ static void take_answer(const struct reactor *r, struct watched_space *w)
 	empty_space_update(&w->empty, r->tables, w->absent_ns);
 }
 
-/* One question at a time, so that a stream of lookers cannot outrun the answers. */
+/* One question at a time, so that a stream of clients cannot outrun the answers. */
 static void watch(struct reactor *r, struct watched_space *w)
 {
 	struct space_question question = { .kind = SPACE_ASK_LOOK, .space = w->space };
@@ -76,9 +76,9 @@ static void watch(struct reactor *r, struct watched_space *w)
 
 /* ---- connections ---- */
 
-static void hang_up(struct looker *l)
+static void hang_up(struct client *l)
 {
-	if (--l->watched->lookers == 0)
+	if (--l->watched->clients == 0)
 		empty_space_release(&l->watched->empty);
 	l->watched = NULL;
 	l->since_ns = 0;
@@ -87,7 +87,7 @@ static void hang_up(struct looker *l)
 }
 
 /* Only the answer to a question that was asked after the program came tells that the space does not exist. */
-static void welcome_if_due(struct reactor *r, struct looker *l)
+static void welcome_if_due(struct reactor *r, struct client *l)
 {
 	struct watched_space *w = l->watched;
 	bool has_no_quorum = r->tables->incarnation && r->tables->quorum == QUORUM_NONE;
@@ -104,7 +104,7 @@ static void welcome_if_due(struct reactor *r, struct looker *l)
 }
 
 /* False: it is closed. An unread welcome keeps its place: see unread_sockets.h. */
-static bool serve(struct reactor *r, struct looker *l, bool checks)
+static bool serve(struct reactor *r, struct client *l, bool checks)
 {
 	if (l->watched && (space_channels_has(&r->space_channels, l->watched->space) ||
 			   (checks && !session_queue_is_open(l->socket))))
@@ -121,29 +121,29 @@ static void serve_all(struct reactor *r, bool checks)
 {
 	unsigned kept = 0;
 
-	lookers.some_wait = false;
-	for (unsigned i = 0; i < lookers.n; i++) {
-		if (!serve(r, &lookers.at[i], checks))
+	clients.some_wait = false;
+	for (unsigned i = 0; i < clients.n; i++) {
+		if (!serve(r, &clients.at[i], checks))
 			continue;
-		lookers.some_wait |= lookers.at[i].since_ns != 0;
-		lookers.at[kept++] = lookers.at[i];
+		clients.some_wait |= clients.at[i].since_ns != 0;
+		clients.at[kept++] = clients.at[i];
 	}
-	lookers.n = kept;
+	clients.n = kept;
 }
 
-uint64_t space_lookers_tick(struct reactor *r)
+uint64_t space_read_only_tick(struct reactor *r)
 {
-	bool checks = r->driver.now_ns >= lookers.check_ns;
+	bool checks = r->driver.now_ns >= clients.check_ns;
 
-	if (lookers.n && (checks || lookers.some_wait)) {
-		for (unsigned i = 0; i < ARRAY_LEN(lookers.spaces); i++)
-			if (lookers.spaces[i].lookers)
-				watch(r, &lookers.spaces[i]);
+	if (clients.n && (checks || clients.some_wait)) {
+		for (unsigned i = 0; i < ARRAY_LEN(clients.spaces); i++)
+			if (clients.spaces[i].clients)
+				watch(r, &clients.spaces[i]);
 		serve_all(r, checks);
 		if (checks)
-			lookers.check_ns = r->driver.now_ns + ASK_EVERY_NS;
+			clients.check_ns = r->driver.now_ns + ASK_EVERY_NS;
 	}
-	return lookers.n ? lookers.check_ns : NEVER;
+	return clients.n ? clients.check_ns : NEVER;
 }
 
 /* ---- a new one ---- */
@@ -152,22 +152,22 @@ static bool has_room(uint32_t uid)
 {
 	unsigned own = 0;
 
-	for (unsigned i = 0; i < lookers.n; i++)
-		own += lookers.at[i].uid == uid;
-	return lookers.n < SPACE_LOOKERS_MAX && own < SPACE_LOOKERS_OF_USER;
+	for (unsigned i = 0; i < clients.n; i++)
+		own += clients.at[i].uid == uid;
+	return clients.n < SPACE_READ_ONLY_MAX && own < SPACE_READ_ONLY_OF_USER;
 }
 
-/* 0 or -errno. There is room for the looker, so there is for its space. */
+/* 0 or -errno. There is room for the client, so there is for its space. */
 static int begin_watching(const struct reactor *r, uint64_t space, struct watched_space **ret)
 {
 	struct watched_space *w = NULL;
 	int rc = 0;
 
-	for (unsigned i = 0; i < ARRAY_LEN(lookers.spaces); i++)
-		if (lookers.spaces[i].lookers ? lookers.spaces[i].space == space : !w)
-			w = &lookers.spaces[i];
+	for (unsigned i = 0; i < ARRAY_LEN(clients.spaces); i++)
+		if (clients.spaces[i].clients ? clients.spaces[i].space == space : !w)
+			w = &clients.spaces[i];
 	ASSERT(w);
-	if (!w->lookers) {
+	if (!w->clients) {
 		*w = (struct watched_space){ .space = space };
 		rc = empty_space_init(&w->empty, r->config, space);
 	}
@@ -175,17 +175,17 @@ static int begin_watching(const struct reactor *r, uint64_t space, struct watche
 		empty_space_release(&w->empty);
 		return rc;
 	}
-	w->lookers++;
+	w->clients++;
 	w->is_due = true;
 	*ret = w;
 	return 0;
 }
 
-int space_lookers_add(struct reactor *r, uint64_t space, int socket, const struct greeting *greeting, char *why)
+int space_read_only_add(struct reactor *r, uint64_t space, int socket, const struct greeting *greeting, char *why)
 {
 	struct ucred peer = { .uid = (uid_t)-1 };
 	socklen_t len = sizeof(peer);
-	struct looker l = { .since_ns = r->driver.now_ns };
+	struct client l = { .since_ns = r->driver.now_ns };
 
 	getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &len);
 	int rc = handshake_check(&r->accept.agent, peer.pid, greeting, why);
@@ -205,7 +205,7 @@ int space_lookers_add(struct reactor *r, uint64_t space, int socket, const struc
 			close(l.socket);
 		return because(why, rc, "the agent cannot show a space that does not exist yet: %s", strerror(-rc));
 	}
-	lookers.at[lookers.n++] = l;
-	lookers.some_wait = true;
+	clients.at[clients.n++] = l;
+	clients.some_wait = true;
 	return 0;
 }
