@@ -76,7 +76,7 @@ void wishes_make(struct sim *s)
 bool wishes_fulfilled(const struct sim *s, char *why, size_t cap)
 {
 	for (unsigned id = 1; id <= s->n_hosts; id++) {
-		struct voter_list list = agent_voters_in_force(s->host[id].agent);
+		struct voter_list list = agent_current_voters(s->host[id].agent);
 
 		if (list.n != s->wished.now.n || memcmp(list.voters, s->wished.now.voters, sizeof(list.voters)) != 0) {
 			snprintf(why, cap,

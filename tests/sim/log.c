@@ -39,7 +39,8 @@ static struct accepted *accepted_in(struct log_entry *e, uint64_t ballot)
 }
 
 /* In one ballot there is one value for a slot, whoever accepts it. */
-static void note_accepted(struct sim *s, const struct host *h, struct log_entry *e, const struct paxos_slot *slot, uint64_t hash)
+static void note_accepted(struct sim *s, const struct host *h, struct log_entry *e, const struct paxos_slot *slot,
+			  uint64_t hash)
 {
 	struct accepted *a = accepted_in(e, slot->ballot);
 
@@ -70,11 +71,12 @@ static void note_chosen(struct sim *s, const struct host *h, struct log_entry *e
 			const unsigned char *bytes, uint64_t hash)
 {
 	if (e->chosen) {
-		CHECK(s, e->hash == hash, "host %u takes another value for chosen in slot %llu", h->id, (ull)slot->index);
+		CHECK(s, e->hash == hash, "host %u takes another value for chosen in slot %llu", h->id,
+		      (ull)slot->index);
 		return;
 	}
-	CHECK(s, majority_accepted(s, e, hash), "host %u takes slot %llu for chosen, and no majority has accepted its value", h->id,
-	      (ull)slot->index);
+	CHECK(s, majority_accepted(s, e, hash),
+	      "host %u takes slot %llu for chosen, and no majority has accepted its value", h->id, (ull)slot->index);
 	e->chosen = true;
 	s->era = MAX(s->era, (uint32_t)(slot->index / era_begin(1)));
 	e->kind = slot->kind;
@@ -110,9 +112,10 @@ void log_apply(struct sim *s)
 void log_check_voters(struct sim *s, const struct host *h)
 {
 	const struct tables *t = h->memory.tables;
-	uint64_t version = agent_voters_in_force(h->agent).version;
+	uint64_t version = agent_current_voters(h->agent).version;
 
-	CHECK(s, !t->ready || version >= log_at(s, t->agreed.applied)->voters, "host %u has applied slot %llx, and its list of voters is that of slot %llx", h->id,
+	CHECK(s, !t->ready || version >= log_at(s, t->agreed.applied)->voters,
+	      "host %u has applied slot %llx, and its list of voters is that of slot %llx", h->id,
 	      (ull)t->agreed.applied, (ull)version);
 }
 
@@ -153,8 +156,9 @@ static void check_election(struct sim *s, const struct host *h, uint64_t ballot)
 
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		promised += s->host[id].voter && (!s->host[id].votes || s->host[id].promised >= ballot);
-	CHECK(s, 2 * promised > s->plan.voters || s->plan.wish_ns, "host %u leads with ballot %llx, which %u of %u voters have promised", h->id, (ull)ballot,
-	      promised, s->plan.voters);
+	CHECK(s, 2 * promised > s->plan.voters || s->plan.wish_ns,
+	      "host %u leads with ballot %llx, which %u of %u voters have promised", h->id, (ull)ballot, promised,
+	      s->plan.voters);
 }
 
 /* Whether a majority has promised a higher ballot to another host, which could then choose values. */
@@ -180,7 +184,8 @@ static void check_leases(struct sim *s, const struct host *h)
 	for (uint16_t id = 1; id <= s->n_hosts; id++) {
 		const struct host *other = &s->host[id];
 
-		CHECK(s, other == h || !other->agent || !paxos_has_lease(agent_paxos(other->agent), host_clock(s, other)),
+		CHECK(s,
+		      other == h || !other->agent || !paxos_has_lease(agent_paxos(other->agent), host_clock(s, other)),
 		      "hosts %u and %u have a leader lease, both", h->id, id);
 	}
 }
@@ -194,7 +199,8 @@ void log_look_at_leader(struct sim *s, struct host *h)
 	if (p->role == PAXOS_LEADING || p->role == PAXOS_PREPARING) {
 		CHECK(s, h->votes, "host %u %s and has no vote", h->id, leads ? "leads" : "prepares");
 		CHECK(s, paxos_ballot_host(p->ballot) == h->id, "host %u uses ballot %llx", h->id, (ull)p->ballot);
-		CHECK(s, p->ballot > h->ballot_before, "host %u uses ballot %llx again, after an earlier life of it had", h->id, (ull)p->ballot);
+		CHECK(s, p->ballot > h->ballot_before,
+		      "host %u uses ballot %llx again, after an earlier life of it had", h->id, (ull)p->ballot);
 		CHECK(s, p->ballot >= h->ballot_now, "host %u falls back to ballot %llx", h->id, (ull)p->ballot);
 	}
 	if (p->role == PAXOS_PREPARING && p->ballot > h->ballot_now) {
@@ -230,8 +236,10 @@ void log_look(struct sim *s, struct host *h)
 {
 	const struct paxos_memory *m = agent_paxos(h->agent)->memory;
 
-	CHECK(s, m->promised >= h->promised, "host %u promised %llx and now %llx", h->id, (ull)h->promised, (ull)m->promised);
-	CHECK(s, m->chosen >= h->chosen, "host %u knew %llu slots to be chosen and now %llu", h->id, (ull)h->chosen, (ull)m->chosen);
+	CHECK(s, m->promised >= h->promised, "host %u promised %llx and now %llx", h->id, (ull)h->promised,
+	      (ull)m->promised);
+	CHECK(s, m->chosen >= h->chosen, "host %u knew %llu slots to be chosen and now %llu", h->id, (ull)h->chosen,
+	      (ull)m->chosen);
 	look_into_log(s, h);
 	h->promised = m->promised;
 	h->chosen = m->chosen;
@@ -255,8 +263,8 @@ static void check_said_accepted(struct sim *s, const struct host *h, uint64_t sl
 	const struct log_entry *e = log_at(s, slot);
 	uint64_t hash = e->hash;
 
-	CHECK(s, has_accepted(h, e, ballot, &hash) || (e->chosen && hash == e->hash), "host %u says that it accepted slot %llu in ballot %llx",
-	      h->id, (ull)slot, (ull)ballot);
+	CHECK(s, has_accepted(h, e, ballot, &hash) || (e->chosen && hash == e->hash),
+	      "host %u says that it accepted slot %llu in ballot %llx", h->id, (ull)slot, (ull)ballot);
 }
 
 /* Nothing leaves a host that its memory does not bear out. */
@@ -266,21 +274,20 @@ void log_check_said(struct sim *s, const struct host *h, const void *frame, size
 	struct paxos_entry entries[PAXOS_WINDOW_MAX];
 	struct paxos_message m;
 
-	CHECK(s, wire_get_paxos(frame, len, &m, entries, memory->value_max) == 0, "host %u sends a frame that does not decode", h->id);
-	CHECK(s, m.chosen <= memory->chosen, "host %u says that %llu slots are chosen, and knows of %llu", h->id, (ull)m.chosen, (ull)memory->chosen);
+	CHECK(s, wire_get_paxos(frame, len, &m, entries, memory->value_max) == 0,
+	      "host %u sends a frame that does not decode", h->id);
+	CHECK(s, m.chosen <= memory->chosen, "host %u says that %llu slots are chosen, and knows of %llu", h->id,
+	      (ull)m.chosen, (ull)memory->chosen);
 	switch (m.kind) {
 	case PAXOS_PROMISE:
-		CHECK(s, memory->promised >= m.ballot, "host %u says that it promised ballot %llx, and has %llx", h->id, (ull)m.ballot,
-		      (ull)memory->promised);
+		CHECK(s, memory->promised >= m.ballot, "host %u says that it promised ballot %llx, and has %llx", h->id,
+		      (ull)m.ballot, (ull)memory->promised);
 		break;
-	case PAXOS_ACCEPTED:
-		check_said_accepted(s, h, m.slot, m.ballot);
-		break;
-	case PAXOS_ACCEPT:
-		check_said_accepted(s, h, m.entries[0].slot, m.ballot);
-		break;
+	case PAXOS_ACCEPTED: check_said_accepted(s, h, m.slot, m.ballot); break;
+	case PAXOS_ACCEPT: check_said_accepted(s, h, m.entries[0].slot, m.ballot); break;
 	case PAXOS_LEARN:
-		CHECK(s, log_at(s, m.entries[0].slot)->chosen, "host %u says that slot %llu is chosen", h->id, (ull)m.entries[0].slot);
+		CHECK(s, log_at(s, m.entries[0].slot)->chosen, "host %u says that slot %llu is chosen", h->id,
+		      (ull)m.entries[0].slot);
 		break;
 	}
 }

@@ -282,7 +282,7 @@ struct agent_votes agent_votes(const struct agent *a);
 void agent_expect_no_quorum(struct agent *a);
 
 /* The list of voters that the cluster has agreed on, as far as this host knows. */
-struct voter_list agent_voters_in_force(const struct agent *a);
+struct voter_list agent_current_voters(const struct agent *a);
 /* For a host whose disk must hold more than the list before the voters change again: the ledger of spaces. From now
  * on the agent confirms only these voters to the leader; an empty list: none. */
 void agent_confirm_only(struct agent *a, const struct voter_list *voters);

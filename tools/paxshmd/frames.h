@@ -46,7 +46,7 @@ enum frame_flag {
 	KIND(MSG_LEVEL,              17, 0)                            /* what my build can read */ \
 	KIND(MSG_ERA,                18, 0)                            /* between voters: where I vote, or could */ \
 	KIND(MSG_DESIRED_VOTERS,     19, 0)                            /* the voters of my configuration */ \
-	KIND(MSG_VOTERS,             20, 0)                            /* the voters in force, or of a snapshot */ \
+	KIND(MSG_VOTERS,             20, 0)                            /* the current voters, or of a snapshot */ \
 	KIND(MSG_VOTERS_ASK,         21, 0)                            /* from the leader: is this list on disk? */ \
 	KIND(MSG_VOTERS_KNOWN,       22, 0)                            /* back: yes */ \
 	KIND(MSG_STALE_ERA_FILE,     23, 0)                            /* your host had another state in this era */ \

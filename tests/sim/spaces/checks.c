@@ -112,7 +112,7 @@ void check_verdict(const struct space_verdict *v)
 		p->removed_generation = p->done_generation;
 }
 
-/* A voter that is complete for the list in force knows every space in which its vote has counted. */
+/* A voter that is complete for the current list knows every space in which its vote has counted. */
 void check_complete(const struct host *h)
 {
 	if (!h->ledger || !h->ledger->list || h->ledger->complete_for != h->ledger->list ||

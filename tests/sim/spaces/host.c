@@ -252,7 +252,7 @@ void host_change_voters(void)
 	EACH_OF(voter, reach & (next | site.in_force))
 		if (voter->configured != site.desired)
 			return;
-	trace("the voters in force are %x", next);
+	trace("the current voters are %x", next);
 	marks[MARK_NEW_LIST]++;
 	reach &= next | site.in_force;
 	site.in_force = next;

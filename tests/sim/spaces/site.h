@@ -118,7 +118,7 @@ extern struct site {
 	struct host hosts[HOSTS + 1];
 	host_set connected[HOSTS + 1];
 	host_set in_force, desired;
-	host_set known; /* these have confirmed the voters in force to the leader */
+	host_set known; /* these have confirmed the current voters to the leader */
 	uint64_t ballot;
 	uint16_t leader;
 	struct past past[SPACES + 1];

@@ -3,7 +3,7 @@
  * desired_voters: which hosts shall be voters, as the configuration of each host says. The list in force changes only
  * when all configurations agree (voters.c), so one that was not copied stops the change, and never the cluster.
  *
- * A host asks the others as soon as its desired voters differ from the list in force. They change only with a new
+ * A host asks the others as soon as its desired voters differ from the current list. They change only with a new
  * agent, and so with a new link. The leader hears from all hosts, and tells them for which host the change waits.
  */
 #include "lib/job/advice.h"
@@ -311,7 +311,7 @@ static uint16_t find_change(const struct agent *a)
 	return 0;
 }
 
-/* Our configuration has the list in force. */
+/* Our configuration has the current list. */
 static void show_others(struct agent *a)
 {
 	uint16_t host = find_change(a);

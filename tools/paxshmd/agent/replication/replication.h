@@ -541,7 +541,7 @@ bool era_link(struct agent *a, uint16_t host, bool up, bool is_unknown);
 void receive_era(struct agent *a, uint16_t from, struct reader *r);
 void era_recorded(struct agent *a, uint32_t era, uint64_t history, int error);
 bool era_allows(struct agent *a, uint16_t from, const struct paxos_message *m); /* false: ignore this message */
-bool era_list_is_recorded(struct agent *a, uint32_t era); /* with the list in force; else it is written */
+bool era_list_is_recorded(struct agent *a, uint32_t era); /* with the current list; else it is written */
 void era_voters_changed(struct agent *a);                 /* before Paxos has the new list */
 bool era_reserve(struct agent *a, uint32_t era); /* this voter begins no era up to that one; false: not on disk yet */
 bool era_may_vote(struct agent *a, uint64_t ballot); /* false: not before that is recorded */
@@ -578,7 +578,7 @@ bool era_file_is_stale(const struct agent *a, uint16_t host, const struct wire_h
 void send_stale_era_file(struct agent *a, uint16_t host);
 void receive_stale_era_file(struct agent *a, uint16_t from, struct reader *r);
 
-/* ---- voters_in_force.c, voters.c: the list of voters, and how it changes ---- */
+/* ---- current_voters.c, voters.c: the list of voters, and how it changes ---- */
 
 struct voters_change {
 	bool changed;         /* the list in agent_state_header is another than that of Paxos */
@@ -597,7 +597,7 @@ struct voters_change {
 	uint16_t teacher; /* was last asked for a change that this host has missed */
 };
 
-/* voters_in_force.c */
+/* current_voters.c */
 void voters_adopt(struct agent *a, const struct voter_list *list);
 void voters_applied(struct agent *a, const struct command *c, uint64_t slot);
 void voters_installed(struct agent *a); /* a snapshot was */

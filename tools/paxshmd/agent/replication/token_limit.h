@@ -22,7 +22,7 @@ void receive_reserved(struct agent *a, uint16_t from, struct reader *r);
 /* A host must not ask for a range that begins at this token. It asks for more tokens long before. */
 bool tokens_exhausted_at(struct agent *a, uint64_t next);
 bool tokens_are_refused(const struct agent *a);
-bool token_limit_is_durable(struct agent *a); /* leading: on a majority of the voters in force; else they are asked */
+bool token_limit_is_durable(struct agent *a); /* leading: on a majority of the current voters; else they are asked */
 void token_limit_tick(struct agent *a);
 
 #endif

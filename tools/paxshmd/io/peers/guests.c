@@ -49,7 +49,7 @@ static bool may_offer(const struct reactor *r)
 
 static void find_used(const struct reactor *r, bool ret[HOSTS_MAX])
 {
-	struct voter_list voters = agent_voters_in_force(r->agent);
+	struct voter_list voters = agent_current_voters(r->agent);
 
 	ret[0] = true;
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)

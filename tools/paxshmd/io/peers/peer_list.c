@@ -14,7 +14,7 @@
 
 static bool is_in_force(const struct reactor *r, uint16_t host)
 {
-	struct voter_list now = agent_voters_in_force(r->agent);
+	struct voter_list now = agent_current_voters(r->agent);
 
 	return voter_list_place(&now, host) >= 0;
 }
@@ -161,7 +161,7 @@ static void send_address_frame(struct reactor *r, uint16_t to, const struct vote
 /* A message is lost only with its link, so each new link is asked once. */
 void peer_list_ask_for_addresses(struct reactor *r, uint16_t to)
 {
-	struct voter_list now = agent_voters_in_force(r->agent);
+	struct voter_list now = agent_current_voters(r->agent);
 
 	for (unsigned i = 0; i < now.n; i++)
 		if (now.voters[i] != to && is_sought(r, now.voters[i]))

@@ -42,7 +42,7 @@ static void set_vote(struct reactor *r, uint16_t host, const char *name, bool vo
 {
 	struct host_row *row = tables_host(r->tables, host);
 	uint32_t role = atom_load_relaxed(&row->role); /* 0: not in our file */
-	struct voter_list now = agent_voters_in_force(r->agent);
+	struct voter_list now = agent_current_voters(r->agent);
 	struct agent_votes v;
 
 	if (!role || role == HOST_OBSERVER || (role == HOST_VOTER) == votes)
@@ -313,7 +313,7 @@ static int open_links(struct reactor *r)
 static void follow_voters(struct reactor *r)
 {
 	struct peers *p = &r->peers;
-	struct voter_list now = agent_voters_in_force(r->agent);
+	struct voter_list now = agent_current_voters(r->agent);
 	struct cluster_settings settings;
 
 	if (!memcmp(&now, &p->voters, sizeof(now)))

@@ -109,7 +109,7 @@ void space_service_handle_channel(struct reactor *r)
 
 static bool is_voter(const struct reactor *r)
 {
-	struct voter_list now = agent_voters_in_force(r->agent);
+	struct voter_list now = agent_current_voters(r->agent);
 	const struct config_host *self = &r->config->hosts[r->config->self];
 
 	return self->role == HOST_VOTER || voter_list_place(&now, self->id) >= 0;

@@ -157,7 +157,7 @@ static void follow_site(struct reactor *r)
 	struct space_start *s = &r->space_start;
 	const struct paxos *p = agent_paxos(r->agent);
 	bool lacks_lease = p->leader == r->tables->self && !paxos_has_lease(p, r->driver.now_ns);
-	struct ledger_site now = { .voters = agent_voters_in_force(r->agent),
+	struct ledger_site now = { .voters = agent_current_voters(r->agent),
 				   .history = agent_history(r->agent),
 				   .ballot = p->leader_ballot,
 				   .leader = lacks_lease ? 0 : p->leader };

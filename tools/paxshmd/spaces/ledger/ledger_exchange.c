@@ -88,7 +88,7 @@ static void add_peers(struct space_ledger *s, const struct voter_list *voters)
 			reset_peer(s, exchange_slot(s, 0), voters->voters[i]);
 }
 
-static uint64_t list_in_force(const struct space_ledger *s)
+static uint64_t current_list(const struct space_ledger *s)
 {
 	return hash_mix(ledger_hash_of(&s->site.voters) ^ s->site.history) | 1;
 }
@@ -101,7 +101,7 @@ void exchange_set_site(struct space_ledger *s, const struct ledger_site *site)
 	s->site = *site;
 	s->site.ballot = ballot;
 	takes_part = s->config.spaces && ledger_is_voter(s, s->config.self);
-	s->list = takes_part && is_configured && site->history ? list_in_force(s) : 0;
+	s->list = takes_part && is_configured && site->history ? current_list(s) : 0;
 	for (int slot = 0; slot < (int)LEDGER_PEERS; slot++)
 		if (s->peers[slot].host && (!takes_part || !ledger_is_voter(s, s->peers[slot].host)))
 			reset_peer(s, slot, 0);
@@ -317,7 +317,7 @@ static bool all_have_told(const struct space_ledger *s)
 /* It ends with its list for good: if that list returns, other voters may have created spaces in between. */
 static void update_completeness(struct space_ledger *s)
 {
-	if (s->site.history && s->complete_for != list_in_force(s))
+	if (s->site.history && s->complete_for != current_list(s))
 		s->complete_for = 0;
 	if (s->list && all_have_told(s))
 		s->complete_for = s->list;

@@ -185,7 +185,7 @@ Test(token_limit, the_voters_change_only_while_a_majority_confirms_the_reservati
 		settle();
 	}
 	pass(5000);
-	cr_assert_eq(agent_voters_in_force(observer->agent).version, 0);
+	cr_assert_eq(agent_current_voters(observer->agent).version, 0);
 	is_lost = NULL;
 	pass(5000);
 	cr_assert(agent_paxos(observer->agent)->config.votes);

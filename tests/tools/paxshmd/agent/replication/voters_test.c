@@ -84,7 +84,7 @@ static void all_have(unsigned n, const uint16_t *voters)
 
 		if (!hosts[id].up)
 			continue;
-		l = agent_voters_in_force(hosts[id].agent);
+		l = agent_current_voters(hosts[id].agent);
 		cr_assert_eq(l.n, n, "host %u has %u voters", id, l.n);
 		cr_assert_eq(memcmp(l.voters, voters, n * sizeof(*voters)), 0, "host %u", id);
 		cr_assert_eq(agent_paxos(hosts[id].agent)->config.votes, voter_list_place(&l, id) >= 0, "host %u", id);
@@ -170,7 +170,7 @@ Test(voters, a_step_waits_until_a_majority_has_the_last_one_on_disk)
 	disk_error = -ENOSPC;
 	configure_all(LIST(1, 2, 3));
 	pass(5000);
-	cr_assert_eq(agent_voters_in_force(hosts[1].agent).n, 4);
+	cr_assert_eq(agent_current_voters(hosts[1].agent).n, 4);
 	disk_error = 0;
 	pass(70000);
 	all_have(LIST(1, 2, 3));
@@ -238,7 +238,7 @@ static bool after_the_change(const struct frame *f)
 	if (f->to != dying && f->from != dying)
 		return false;
 	for (unsigned id = 1; id <= n_hosts; id++)
-		if (id != dying && agent_voters_in_force(hosts[id].agent).version)
+		if (id != dying && agent_current_voters(hosts[id].agent).version)
 			return true;
 	return false;
 }
@@ -252,7 +252,7 @@ Test(voters, the_leader_dies_before_the_new_voter_knows_of_its_vote)
 	dying = first;
 	is_lost = after_the_change;
 	configure_all(LIST(1, 2, 3, 4, 5));
-	for (int i = 0; i < 400 && !agent_voters_in_force(hosts[other].agent).version; i++)
+	for (int i = 0; i < 400 && !agent_current_voters(hosts[other].agent).version; i++)
 		pass(5);
 	lose_power(first);
 	is_lost = NULL;
@@ -295,7 +295,7 @@ static bool is_message(const struct frame *f, enum agent_frame_kind kind)
 
 static bool renews_lease_after_the_change(const struct frame *f)
 {
-	return is_paxos(f, PAXOS_BEATEN) && agent_voters_in_force(hosts[f->to].agent).version;
+	return is_paxos(f, PAXOS_BEATEN) && agent_current_voters(hosts[f->to].agent).version;
 }
 
 /* Two lists further on, a majority could elect another leader without any of those who promised this lease. */
@@ -310,7 +310,7 @@ Test(voters, a_step_waits_until_the_lease_of_the_leader_rests_on_the_last_one)
 	configure_all(3, wish);
 	pass(2000);
 	for (uint16_t id = 1; id <= 5; id++)
-		cr_assert_eq(agent_voters_in_force(hosts[id].agent).n, 4);
+		cr_assert_eq(agent_current_voters(hosts[id].agent).n, 4);
 	is_lost = NULL;
 	pass(3000);
 	all_have(3, wish);
@@ -326,8 +326,8 @@ Test(voters, of_two_changes_of_one_list_the_first_counts)
 	voters_applied(hosts[5].agent, &c, 100);
 	c.voters.voters[1] = 3;
 	voters_applied(hosts[5].agent, &c, 101);
-	cr_assert_eq(agent_voters_in_force(hosts[5].agent).voters[1], 2);
-	cr_assert_eq(agent_voters_in_force(hosts[5].agent).version, 100);
+	cr_assert_eq(agent_current_voters(hosts[5].agent).voters[1], 2);
+	cr_assert_eq(agent_current_voters(hosts[5].agent).version, 100);
 }
 
 static bool keeps_the_first_one_ignorant(const struct frame *f)
@@ -442,7 +442,7 @@ static uint16_t stays;
 
 static bool misses_the_last_change(const struct frame *f)
 {
-	if (agent_voters_in_force(hosts[stays].agent).n != 2)
+	if (agent_current_voters(hosts[stays].agent).n != 2)
 		return false;
 	return (f->to == stays && (is_paxos(f, PAXOS_ACCEPTED) || is_paxos(f, PAXOS_BEAT) || is_message(f, MSG_ERA))) ||
 	       (f->from == stays && (is_paxos(f, PAXOS_PREVOTE) || is_paxos(f, PAXOS_FETCH)));
@@ -464,13 +464,13 @@ static uint16_t leader_removes_itself(void)
 		restart(id);
 	}
 	pass(500);
-	two = agent_voters_in_force(hosts[stays].agent);
+	two = agent_current_voters(hosts[stays].agent);
 	cr_assert_eq(two.n, 2);
 	removed = two.voters[two.voters[0] == stays];
 	restart(stays);
 	pass(600);
-	cr_assert_eq(agent_voters_in_force(hosts[stays].agent).n, 2);
-	cr_assert_eq(agent_voters_in_force(hosts[removed].agent).n, 1);
+	cr_assert_eq(agent_current_voters(hosts[stays].agent).n, 2);
+	cr_assert_eq(agent_current_voters(hosts[removed].agent).n, 1);
 	return removed;
 }
 
@@ -526,7 +526,7 @@ Test(voters, a_cluster_that_is_founded_anew_inherits_no_version_of_the_list)
 	back(5);
 	pass(4000);
 	for (uint16_t id = 1; id <= 5; id++)
-		cr_assert_eq(agent_voters_in_force(hosts[id].agent).version, 0, "host %u", id);
+		cr_assert_eq(agent_current_voters(hosts[id].agent).version, 0, "host %u", id);
 	configure_all(LIST(1, 2, 3));
 	pass(3000);
 	all_have(LIST(1, 2, 3));
@@ -555,7 +555,7 @@ static void leave_one_behind(void)
 	slot = open_session(&hosts[4], 1);
 	for (unsigned i = 0; i < 50; i++)
 		acquire_and_release(&hosts[4], slot, "key");
-	cr_assert_eq(agent_voters_in_force(hosts[behind].agent).n, 3);
+	cr_assert_eq(agent_current_voters(hosts[behind].agent).n, 3);
 }
 
 static bool loses_one_list(const struct frame *f)
@@ -580,7 +580,7 @@ Test(voters, a_snapshot_without_its_list_is_not_installed)
 /* Before each part of the snapshot, host 5 begins to send one of another slot. */
 static bool adds_a_second_sender(const struct frame *f)
 {
-	struct voter_list list = agent_voters_in_force(hosts[5].agent);
+	struct voter_list list = agent_current_voters(hosts[5].agent);
 	unsigned char body[64], bytes[128];
 	struct writer w = writer_on(body, sizeof(body));
 
@@ -633,7 +633,7 @@ Test(voters, a_snapshot_of_a_later_era_ends_the_vote)
 
 static bool hides_the_change(const struct frame *f)
 {
-	return f->to > n_voters && agent_voters_in_force(hosts[f->from].agent).version &&
+	return f->to > n_voters && agent_current_voters(hosts[f->from].agent).version &&
 	       wire_type_of(f->bytes) == WIRE_PAXOS;
 }
 

@@ -255,7 +255,7 @@ Test(space_ledger, a_removal_needs_the_era_files_of_a_majority_or_all_voters)
 	cr_assert_eq(change(1, 1, 0), SPACE_DONE);
 }
 
-Test(space_ledger, an_incomplete_voter_with_an_era_file_takes_the_voters_in_force_after_a_removal)
+Test(space_ledger, an_incomplete_voter_with_an_era_file_takes_the_current_voters_after_a_removal)
 {
 	start_site();
 	cr_assert_eq(found(1), SPACE_EXISTS);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* voters_in_force: a list counts as known to a host only when its ledger of spaces has followed. */
+/* current_voters: a list counts as known to a host only when its ledger of spaces has followed. */
 #define HOSTS 5
 #include "tests/tools/paxshmd/agent_rig.h"
 
@@ -31,21 +31,21 @@ static void replace_while_ledger_lags(uint16_t lags)
 		reload_with_voter(id, 2);
 	agent_confirm_only(hosts[lags].agent, &first);
 	pass(3000);
-	cr_assert_eq(agent_voters_in_force(hosts[2].agent).n, 2);
+	cr_assert_eq(agent_current_voters(hosts[2].agent).n, 2);
 	cr_assert_eq(tables_names(hosts[1].memory.tables)->voters.waits_for, lags | VOTERS_BEHIND << VOTERS_WAIT_SHIFT);
 
 	agent_confirm_only(hosts[lags].agent, &both);
 	pass(3000);
-	cr_assert_eq(agent_voters_in_force(hosts[2].agent).n, 1);
-	cr_assert_eq(agent_voters_in_force(hosts[2].agent).voters[0], 2);
+	cr_assert_eq(agent_current_voters(hosts[2].agent).n, 1);
+	cr_assert_eq(agent_current_voters(hosts[2].agent).voters[0], 2);
 }
 
-Test(voters_in_force, a_step_waits_for_the_ledger_of_a_follower)
+Test(current_voters, a_step_waits_for_the_ledger_of_a_follower)
 {
 	replace_while_ledger_lags(2);
 }
 
-Test(voters_in_force, a_step_waits_for_the_ledger_of_the_leader)
+Test(current_voters, a_step_waits_for_the_ledger_of_the_leader)
 {
 	replace_while_ledger_lags(1);
 }

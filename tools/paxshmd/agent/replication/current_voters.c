@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * voters_in_force: the list of voters that this host uses now, and which hosts are known to have it.
+ * current_voters: the list of voters that this host uses now, and which hosts are known to have it.
  *
  * The list comes from the log, from a snapshot or from another host. voters.c changes it, and says why that is safe.
  */
 #include "tools/paxshmd/agent/internal.h"
 
-struct voter_list agent_voters_in_force(const struct agent *a)
+struct voter_list agent_current_voters(const struct agent *a)
 {
 	return a->state.header->voters;
 }
