@@ -101,8 +101,8 @@ static void react(struct agent *a, const struct command *c, const struct effects
 		expiry_applied(a);
 	if (effects_lack_room(e) && !c->names)
 		idle_table_full(a, c);
-	else if (a->room.value_since_ns)
-		room_check_value(a);
+	else if (a->capacity.value_since_ns)
+		capacity_check_value(a);
 	if (c->kind == COMMAND_FOUND)
 		agent_act(a, ACTION_HELLO);
 	if (c->kind == COMMAND_RAISE_FLOOR && ours)

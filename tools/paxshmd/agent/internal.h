@@ -258,7 +258,7 @@ struct agent {
 	struct recheck recheck;
 	struct reuse reuse;
 	struct gate_tally *tally; /* by host lock */
-	struct room room;
+	struct capacity capacity;
 	struct idle idle;
 	struct expiry expiry;
 	struct queries queries;

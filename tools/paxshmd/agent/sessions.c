@@ -34,7 +34,7 @@ static void session_acquire(struct agent *a, uint32_t slot, const struct ring_re
 
 	if (!i) {
 		if (known)
-			room_log_full(a);
+			capacity_log_full(a);
 		session_answer(a, slot, r->call, known ? -ENOSPC : -ENOSYS);
 		return;
 	}

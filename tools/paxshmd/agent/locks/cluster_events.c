@@ -3,7 +3,8 @@
 
 #include <errno.h>
 
-#define FULL_TRIES (ROOM_PATIENCE_NS / ROOM_PAUSE_NS) /* how often the cluster is asked while its table is full */
+#define FULL_TRIES \
+	(CAPACITY_PATIENCE_NS / CAPACITY_PAUSE_NS) /* how often the cluster is asked while its table is full */
 
 /* ---- commands of this host ---- */
 
@@ -33,7 +34,7 @@ static void table_full(struct agent *a, uint32_t i)
 		if (l->head && l->name)
 			name_log_full(a);
 		else if (l->head)
-			room_log_full(a);
+			capacity_log_full(a);
 		if (!requests_refuse(a, i, 0, -ENOSPC, NULL))
 			settle_next_turn(a, i);
 		if (l->head || !gate_has_waiters(a, i))
@@ -41,7 +42,7 @@ static void table_full(struct agent *a, uint32_t i)
 		/* waiters at the gate cannot be refused: the cluster is asked for them now and then */
 		CHANGE(l->full_tries, 1);
 	}
-	recheck_pause(a, ROOM_PAUSE_NS);
+	recheck_pause(a, CAPACITY_PAUSE_NS);
 	recheck_later(a, i);
 }
 

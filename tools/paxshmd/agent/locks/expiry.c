@@ -32,20 +32,20 @@ static void propose(struct agent *a, const struct tables *t, struct command *c)
  * to a value that still waits when the hosts have had time to release idle locks. */
 static uint32_t deaths_in_the_way_of_cells(struct agent *a, const struct tables *t)
 {
-	bool for_value = t == a->tables && room_value_waited_ns(a) >= ROOM_PATIENCE_NS / 4;
+	bool for_value = t == a->tables && capacity_value_waited_ns(a) >= CAPACITY_PATIENCE_NS / 4;
 	uint32_t cells = lock_table_cells_of_deaths(t);
 
 	a->expiry.look_at_ns += t->agreed.died_count * DEATH_NS;
-	return lock_table_deaths_with_cells(t,
-					    for_value ? room_excess_cells(a, t) : cells - MIN(cells, t->n_cells / 2));
+	return lock_table_deaths_with_cells(t, for_value ? capacity_excess_cells(a, t)
+							 : cells - MIN(cells, t->n_cells / 2));
 }
 
 static void expire_deaths(struct agent *a, const struct tables *t)
 {
-	unsigned lacking = room_short(a, t);
-	uint32_t deaths = t->agreed.died_count, n = lacking & ROOM_CELLS ? deaths_in_the_way_of_cells(a, t) : 0;
+	unsigned lacking = capacity_short(a, t);
+	uint32_t deaths = t->agreed.died_count, n = lacking & CAPACITY_CELLS ? deaths_in_the_way_of_cells(a, t) : 0;
 
-	if (lacking & ROOM_ROWS)
+	if (lacking & CAPACITY_ROWS)
 		n = MAX(n, deaths - MIN(deaths, t->n_rows / 2));
 	for (uint32_t done = 0; done < MIN(n, LOOK_COMMANDS * SWEEP_FREES); done += SWEEP_FREES)
 		propose(a, t, &(struct command){ .kind = COMMAND_EXPIRE_DEATHS, .keep = deaths - n });

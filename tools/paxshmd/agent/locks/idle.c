@@ -3,7 +3,7 @@
  * idle: releases locks that are delegated to this host and that no process uses.
  *
  * An idle lock stays here, so that its next use needs no message, until another host wants it, until it was not used
- * for keep_ns, or until host locks or the cluster's tables run short (room.c): then a clock sweep evicts those that
+ * for keep_ns, or until host locks or the cluster's tables run short (capacity.c): then a clock sweep evicts those that
  * were not used since it last came by. A request that finds no host lock waits in its ring while one can be freed.
  *
  * A host that is killed takes its idle locks along: other hosts wait for its lease, and are told that a holder died. A
@@ -75,10 +75,10 @@ static uint32_t sweep_next(struct agent *a)
 	return a->idle.sweep_lock;
 }
 
-/* ROOM_ bits. Every lock takes a row, as it takes a host lock. */
+/* CAPACITY_ bits. Every lock takes a row, as it takes a host lock. */
 static unsigned lacking(const struct agent *a)
 {
-	return room_short(a, a->tables) | (room_host_locks_short(a) ? ROOM_ROWS : 0);
+	return capacity_short(a, a->tables) | (capacity_host_locks_short(a) ? CAPACITY_ROWS : 0);
 }
 
 static void sweep(struct agent *a)
@@ -91,7 +91,7 @@ static void sweep(struct agent *a)
 	for (; bits && n && commands_room(a); n--) {
 		uint32_t i = sweep_next(a);
 
-		if (room_taken_by(&a->state.locks[i]) & bits)
+		if (capacity_taken_by(&a->state.locks[i]) & bits)
 			evict_if_idle(a, i);
 	}
 }
@@ -101,7 +101,7 @@ static void sweep(struct agent *a)
 void idle_table_full(struct agent *a, const struct command *c)
 {
 	if (c->kind == COMMAND_VALUE)
-		room_value_refused(a);
+		capacity_value_refused(a);
 	if (a->config.keep_ns)
 		a->idle.hurry_locks = 2 * a->state.header->locks_high;
 }

@@ -382,30 +382,30 @@ void handoff_renounce_again(struct agent *a); /* for a new link or incarnation *
 void handoff_take_over(struct agent *a);      /* the previous agent may have sent it */
 uint64_t handoff_wake_at(const struct agent *a);
 
-/* ---- room.c: which parts of the tables are short ---- */
+/* ---- capacity.c: which parts of the tables are short ---- */
 
-#define ROOM_ROWS 1u
-#define ROOM_CELLS 2u
-#define ROOM_WAITS 4u /* queue entries; each host that shares a lock takes one, too */
+#define CAPACITY_ROWS 1u
+#define CAPACITY_CELLS 2u
+#define CAPACITY_WAITS 4u /* queue entries; each host that shares a lock takes one, too */
 
 /* A request that finds the cluster's table full waits for so long while other hosts make room, and looks so often. */
-#define ROOM_PATIENCE_NS NS_PER_S
-#define ROOM_PAUSE_NS (20 * NS_PER_MS)
+#define CAPACITY_PATIENCE_NS NS_PER_S
+#define CAPACITY_PAUSE_NS (20 * NS_PER_MS)
 
-struct room {
+struct capacity {
 	uint64_t value_until_ns; /* hosts make room for a refused value of any host until then */
 	uint64_t value_since_ns; /* since when no cell has been free for that value; 0: one was free */
 	uint64_t full_said_ns;   /* when it was last logged that there is no room */
 };
 
-unsigned room_short(const struct agent *a, const struct tables *t);        /* ROOM_ bits, of locks or of names */
-uint32_t room_excess_cells(const struct agent *a, const struct tables *t); /* to free until they are not short */
-bool room_host_locks_short(const struct agent *a);
-unsigned room_taken_by(const struct host_lock *l); /* ROOM_ bits of a delegated lock */
-void room_value_refused(struct agent *a);
-void room_check_value(struct agent *a);               /* ends the value's wait if a cell is free for it */
-uint64_t room_value_waited_ns(const struct agent *a); /* 0: no value waits */
-void room_log_full(struct agent *a);                  /* a request is refused: logged once a minute */
+unsigned capacity_short(const struct agent *a, const struct tables *t); /* CAPACITY_ bits, of locks or of names */
+uint32_t capacity_excess_cells(const struct agent *a, const struct tables *t); /* to free until they are not short */
+bool capacity_host_locks_short(const struct agent *a);
+unsigned capacity_taken_by(const struct host_lock *l); /* CAPACITY_ bits of a delegated lock */
+void capacity_value_refused(struct agent *a);
+void capacity_check_value(struct agent *a);               /* ends the value's wait if a cell is free for it */
+uint64_t capacity_value_waited_ns(const struct agent *a); /* 0: no value waits */
+void capacity_log_full(struct agent *a);                  /* a request is refused: logged once a minute */
 
 /* ---- expiry.c: the leader frees entries that no host will release ---- */
 

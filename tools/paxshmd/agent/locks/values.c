@@ -88,7 +88,7 @@ static bool holds_exclusively(struct agent *a, const struct request *r)
 	       gate_holds(&a->gates.gates[r->lock], r->session, (uint32_t)r->token);
 }
 
-/* A new value was refused, and hosts are releasing the idle locks that have its cells: room.c. */
+/* A new value was refused, and hosts are releasing the idle locks that have its cells: capacity.c. */
 static bool lacks_cell(const struct agent *a, const struct request *r)
 {
 	return r->give_up_ns && a->tables->agreed.cells_used >= value_table_cells_max(a->tables);
@@ -97,7 +97,7 @@ static bool lacks_cell(const struct agent *a, const struct request *r)
 static void wait_for_cell(struct agent *a, uint32_t request)
 {
 	CHANGE(request_of(a, request)->state, REQUEST_WATCHING);
-	CHANGE(request_of(a, request)->give_up_ns, a->now_ns + ROOM_PATIENCE_NS);
+	CHANGE(request_of(a, request)->give_up_ns, a->now_ns + CAPACITY_PATIENCE_NS);
 }
 
 /* Arranges that the host lock is settled when the wait may be over. */
@@ -115,7 +115,7 @@ static bool must_wait(struct agent *a, const struct request *r)
 	if (r->op == REQUEST_SET_VALUE && is_unconfirmed(l))
 		return true;
 	if (lacks_cell(a, r) && a->now_ns < r->give_up_ns) {
-		recheck_pause(a, ROOM_PAUSE_NS);
+		recheck_pause(a, CAPACITY_PAUSE_NS);
 		recheck_later(a, r->lock);
 		return true;
 	}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* expiry: deaths and ended waiters are forgotten when they are in the way, and only then. */
-#include "tests/tools/paxshmd/room_rig.h"
+#include "tests/tools/paxshmd/capacity_rig.h"
 
 #define ROWS 256u
 #define CELLS (ROWS / 4)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * room: which parts of the cluster's tables are short. Every host sees that in its own copy, so no message asks for
+ * capacity: which parts of the cluster's tables are short. Every host sees that in its own copy, so no message asks for
  * room: each host releases its idle locks (idle.c), and the leader expires what has no host (expiry.c).
  *
  * A part is short while less than an eighth of it is free. New values may use only half of the cells. So for a while
@@ -23,57 +23,58 @@ static uint32_t excess(uint32_t used, uint32_t of, uint32_t least)
 
 static bool value_was_refused(const struct agent *a)
 {
-	return a->now_ns < a->room.value_until_ns;
+	return a->now_ns < a->capacity.value_until_ns;
 }
 
-uint32_t room_excess_cells(const struct agent *a, const struct tables *t)
+uint32_t capacity_excess_cells(const struct agent *a, const struct tables *t)
 {
 	uint32_t of = t == a->tables && value_was_refused(a) ? value_table_cells_max(t) : t->n_cells;
 
 	return excess(t->agreed.cells_used, of, KEY_CELLS);
 }
 
-unsigned room_short(const struct agent *a, const struct tables *t)
+unsigned capacity_short(const struct agent *a, const struct tables *t)
 {
-	return (excess(t->agreed.rows_used, t->n_rows, 1) ? ROOM_ROWS : 0) |
-	       (room_excess_cells(a, t) ? ROOM_CELLS : 0) |
-	       (excess(t->agreed.waits_used, t->n_waits, 1) ? ROOM_WAITS : 0);
+	return (excess(t->agreed.rows_used, t->n_rows, 1) ? CAPACITY_ROWS : 0) |
+	       (capacity_excess_cells(a, t) ? CAPACITY_CELLS : 0) |
+	       (excess(t->agreed.waits_used, t->n_waits, 1) ? CAPACITY_WAITS : 0);
 }
 
-bool room_host_locks_short(const struct agent *a)
+bool capacity_host_locks_short(const struct agent *a)
 {
 	return excess(a->state.header->locks_used, a->state.header->n_requests, 1) != 0;
 }
 
-unsigned room_taken_by(const struct host_lock *l)
+unsigned capacity_taken_by(const struct host_lock *l)
 {
-	return ROOM_ROWS | (key_cells(l->key_len) ? ROOM_CELLS : 0) | (l->mode == LOCK_MODE_PR ? ROOM_WAITS : 0);
+	return CAPACITY_ROWS | (key_cells(l->key_len) ? CAPACITY_CELLS : 0) |
+	       (l->mode == LOCK_MODE_PR ? CAPACITY_WAITS : 0);
 }
 
-void room_value_refused(struct agent *a)
+void capacity_value_refused(struct agent *a)
 {
-	if (!room_value_waited_ns(a))
-		a->room.value_since_ns = a->now_ns;
-	a->room.value_until_ns = a->now_ns + ROOM_PATIENCE_NS;
+	if (!capacity_value_waited_ns(a))
+		a->capacity.value_since_ns = a->now_ns;
+	a->capacity.value_until_ns = a->now_ns + CAPACITY_PATIENCE_NS;
 }
 
-void room_check_value(struct agent *a)
+void capacity_check_value(struct agent *a)
 {
 	if (!value_was_refused(a) || a->tables->agreed.cells_used < value_table_cells_max(a->tables))
-		a->room.value_since_ns = 0;
+		a->capacity.value_since_ns = 0;
 }
 
-uint64_t room_value_waited_ns(const struct agent *a)
+uint64_t capacity_value_waited_ns(const struct agent *a)
 {
-	return a->room.value_since_ns && value_was_refused(a) ? a->now_ns - a->room.value_since_ns : 0;
+	return a->capacity.value_since_ns && value_was_refused(a) ? a->now_ns - a->capacity.value_since_ns : 0;
 }
 
-void room_log_full(struct agent *a)
+void capacity_log_full(struct agent *a)
 {
 	const struct tables *t = a->tables;
 	const struct agreed *g = &t->agreed;
 
-	if (!agent_may_log(a, &a->room.full_said_ns, FULL_SAID_NS))
+	if (!agent_may_log(a, &a->capacity.full_said_ns, FULL_SAID_NS))
 		return;
 	if (g->rows_used < t->n_rows && g->waits_used < t->n_waits && g->cells_used + KEY_CELLS <= t->n_cells)
 		agent_log(a, LOG_WARNING,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* room_rig: three voters and three observers with small tables, whose programs use absolute paths as keys. */
-#ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_ROOM_RIG_H
-#define PAXSHM_TESTS_TOOLS_PAXSHMD_ROOM_RIG_H
+/* capacity_rig: three voters and three observers with small tables, whose programs use absolute paths as keys. */
+#ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_CAPACITY_RIG_H
+#define PAXSHM_TESTS_TOOLS_PAXSHMD_CAPACITY_RIG_H
 
 #define HOSTS 6
 #include "tests/tools/paxshmd/names_rig.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* room: ten times its capacity passes through each table, by every way of ending, and no request is refused. */
-#include "tests/tools/paxshmd/room_rig.h"
+/* capacity: ten times its capacity passes through each table, by every way of ending, and no request is refused. */
+#include "tests/tools/paxshmd/capacity_rig.h"
 
 #define ROWS 96u
 #define CELLS (ROWS / 4)
@@ -101,7 +101,7 @@ static void expect_nothing_held(void)
 	pass(100);
 	cr_assert_eq(write_value(&hosts[2], path_of(0, 150), "1"), 0);
 	cr_assert_eq(write_value(&hosts[2], path_of(0, 150), ""), 0);
-	cr_expect_eq(room_short(hosts[1].agent, &names->table), 0);
+	cr_expect_eq(capacity_short(hosts[1].agent, &names->table), 0);
 	cr_expect_leq(agreed()->rows_used, ROWS - ROWS / 8);
 	for (unsigned i = 1; i <= HOSTS; i++) {
 		idle_release_all(hosts[i].agent);
@@ -168,42 +168,42 @@ static void pass_through(enum ending ending)
 	}
 }
 
-Test(room, locks_that_are_released)
+Test(capacity, locks_that_are_released)
 {
 	pass_through(RELEASED);
 }
 
-Test(room, holders_that_are_killed)
+Test(capacity, holders_that_are_killed)
 {
 	pass_through(HOLDER_KILLED);
 }
 
-Test(room, holders_whose_host_is_lost)
+Test(capacity, holders_whose_host_is_lost)
 {
 	pass_through(HOLDER_LOST);
 }
 
-Test(room, waiters_that_time_out)
+Test(capacity, waiters_that_time_out)
 {
 	pass_through(TIMED_OUT);
 }
 
-Test(room, waiters_that_are_cancelled)
+Test(capacity, waiters_that_are_cancelled)
 {
 	pass_through(CANCELLED);
 }
 
-Test(room, waiters_that_are_killed)
+Test(capacity, waiters_that_are_killed)
 {
 	pass_through(WAITER_KILLED);
 }
 
-Test(room, waiters_whose_host_is_lost)
+Test(capacity, waiters_whose_host_is_lost)
 {
 	pass_through(WAITER_LOST);
 }
 
-Test(room, values_that_are_erased)
+Test(capacity, values_that_are_erased)
 {
 	start_room_cluster(ROWS);
 	for (unsigned i = 0; i < 10 * CELLS; i++) {
@@ -228,7 +228,7 @@ static void leave_idle_locks(struct host *h, unsigned n, unsigned len)
 	}
 }
 
-Test(room, a_value_gets_the_cells_of_idle_locks_of_another_host)
+Test(capacity, a_value_gets_the_cells_of_idle_locks_of_another_host)
 {
 	start_room_cluster(ROWS);
 	leave_idle_locks(&hosts[4], CELLS * 3 / 4, 100);
@@ -236,7 +236,7 @@ Test(room, a_value_gets_the_cells_of_idle_locks_of_another_host)
 	cr_assert_eq(write_value(&hosts[5], path_of(CELLS, 60), "1"), 0);
 }
 
-Test(room, a_value_is_refused_when_values_have_half_of_the_cells)
+Test(capacity, a_value_is_refused_when_values_have_half_of_the_cells)
 {
 	start_room_cluster(ROWS);
 	for (unsigned i = 0; i < CELLS / 2; i++)
@@ -245,7 +245,7 @@ Test(room, a_value_is_refused_when_values_have_half_of_the_cells)
 	cr_assert_eq(write_value(&hosts[4], path_of(0, 60), "2"), 0);
 }
 
-Test(room, a_request_that_times_out_at_a_full_table_is_told_that_it_is_full)
+Test(capacity, a_request_that_times_out_at_a_full_table_is_told_that_it_is_full)
 {
 	const struct ring_request time_out = { .op = REQUEST_CANCEL, .call = CALL_NONE, .reason = -ETIMEDOUT };
 	struct host *h = &hosts[4];
@@ -263,7 +263,7 @@ Test(room, a_request_that_times_out_at_a_full_table_is_told_that_it_is_full)
 	}
 }
 
-Test(room, only_the_locks_that_have_cells_are_released_for_cells)
+Test(capacity, only_the_locks_that_have_cells_are_released_for_cells)
 {
 	start_room_cluster(ROWS);
 	leave_idle_locks(&hosts[4], ROWS / 4, 60);
@@ -273,7 +273,7 @@ Test(room, only_the_locks_that_have_cells_are_released_for_cells)
 	cr_expect_gt(hosts[5].memory.tables->evictions, 0);
 }
 
-Test(room, a_refusal_wakes_a_host_until_it_has_looked_at_its_idle_locks)
+Test(capacity, a_refusal_wakes_a_host_until_it_has_looked_at_its_idle_locks)
 {
 	const struct command refused = { .kind = COMMAND_VALUE };
 	struct host *h = &hosts[4];
