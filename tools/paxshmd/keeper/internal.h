@@ -4,7 +4,7 @@
  *
  *   keeper.c   starts agents, and handles their messages and deaths
  *   state.c    begins the agent state or continues it, and stores it for the next keeper
- *   orders.c   signals, and the orders of a parent
+ *   control.c  signals, and the orders of a parent
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_INTERNAL_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_INTERNAL_H
@@ -52,10 +52,10 @@ struct keeper {
 	struct space_keepers spaces; /* last: most of it is never written, and takes no memory */
 };
 
-/* ---- orders.c ---- */
+/* ---- control.c ---- */
 
-void orders_take(struct keeper *k);          /* sets `stop` and `hangup` */
-void orders_await(struct keeper *k, int ms); /* sleeps until the time is over or a signal comes */
+void control_take(struct keeper *k);          /* sets `stop` and `hangup` */
+void control_await(struct keeper *k, int ms); /* sleeps until the time is over or a signal comes */
 
 /* ---- state.c ---- */
 

@@ -133,7 +133,7 @@ static void start_next_agent(struct keeper *k)
 				 log_quote(strerror(-rc)));
 			log_at = sys_now_ns() + RETRY_LOG_NS;
 		}
-		orders_await(k, RETRY_MS);
+		control_await(k, RETRY_MS);
 	}
 }
 
@@ -410,7 +410,7 @@ static int serve(struct keeper *k, char *why)
 		     wait_ms); /* even unused ones count against RLIMIT_NOFILE */
 		kill_hanging_agent(k);
 		if (p[0].revents || p[3].revents)
-			orders_take(k);
+			control_take(k);
 		if (p[2].revents)
 			receive_from_agent(k);
 		if (p[1].revents && !k->stop)

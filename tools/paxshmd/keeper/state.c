@@ -67,7 +67,7 @@ static int await_other_lock_files(struct keeper *k, char *why)
 	uint64_t log_at = sys_now_ns() + PREVIOUS_GRACE_NS;
 	struct other_lock_files others;
 
-	for (; !k->stop; orders_await(k, OTHERS_POLL_MS)) {
+	for (; !k->stop; control_await(k, OTHERS_POLL_MS)) {
 		socket_path_find_others(&k->path, &others);
 		if (others.has_keeper)
 			return because(why, -EADDRINUSE, "%s", others.refusal);
@@ -99,7 +99,7 @@ static int begin_state(struct keeper *k, bool founding, char *why)
 			log_previous_processes(k, "this host starts when they have ended");
 			systemd_notify("STATUS=waiting for processes of the previous paxshmd to end");
 		}
-		orders_await(k, PREVIOUS_POLL_MS);
+		control_await(k, PREVIOUS_POLL_MS);
 	}
 	if (k->stop)
 		return -ECANCELED;
@@ -277,7 +277,7 @@ static int listen_for_hosts(struct keeper *k, char *why)
 		return fd;
 	while ((fd = sockets_listen_hosts(k->config, why)) == -EADDRINUSE && sys_now_ns() < until && !k->stop) {
 		why[0] = '\0';
-		orders_await(k, PREVIOUS_POLL_MS);
+		control_await(k, PREVIOUS_POLL_MS);
 	}
 	return fd;
 }
@@ -336,7 +336,7 @@ int state_renew(struct keeper *k, char *why)
 	fdstore_clear(&k->store);
 	state_fds_drop(&k->state);
 	for (unsigned i = 0; i < seconds && !k->stop; i++)
-		orders_await(k, 1000);
+		control_await(k, 1000);
 	k->state.founding = k->config->single;
 	k->state.gone_ns = 0;
 	rc = begin_state(k, k->state.founding, why);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* orders: what tells a keeper to stop or to reload: signals, or the socket to its parent. */
+/* control: what tells a keeper to stop or to reload: signals, or the socket to its parent. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <poll.h>
@@ -23,7 +23,7 @@ static void take_end_of_generation(struct keeper *k)
 	k->stop = k->options.ends_with_cluster = true;
 }
 
-void orders_take(struct keeper *k)
+void control_take(struct keeper *k)
 {
 	struct pollfd parent = { .fd = k->options.parent_fd, .events = POLLIN | POLLRDHUP };
 	bool obeys_signals = parent.fd < 0;
@@ -48,12 +48,12 @@ void orders_take(struct keeper *k)
 	}
 }
 
-void orders_await(struct keeper *k, int ms)
+void control_await(struct keeper *k, int ms)
 {
 	struct pollfd p = { .fd = k->signal_fd, .events = POLLIN };
 
 	poll(&p, 1, ms);
-	orders_take(k);
+	control_take(k);
 }
 
 int keeper_receive_config(struct config *ret, void *context, char *why)
