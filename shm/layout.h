@@ -157,7 +157,7 @@ enum host_role {
 struct agreed {
 	uint64_t applied;      /* the last slot that was applied as a whole */
 	uint64_t applied_part; /* commands of slot applied+1 already applied */
-	uint64_t history;      /* random id of the founding; 0: not founded yet */
+	uint64_t history;      /* random id of the bootstrap; 0: not bootstrapped yet */
 	uint64_t token_floor;  /* every token given for a key whose row is gone is below or at this */
 	uint64_t delegations;  /* ids given so far */
 	uint64_t leads;        /* the highest ballot that has begun to lead here */
@@ -625,7 +625,7 @@ struct greeting { /* library -> agent */
 /* While the space starts, the answer is -EAGAIN with the reason, and the library asks again. With this flag, that goes
  * on for as long as a quorum or the user's account is missing. */
 #define GREETING_AWAITS_QUORUM 8u
-#define GREETING_FOUNDS_NOTHING 16u /* WELCOME_ABSENT if the space does not exist */
+#define GREETING_CREATES_NOTHING 16u /* WELCOME_ABSENT if the space does not exist */
 
 /* Agent -> library. result 0: with four descriptors: tables (read-only), arena, session, life
  * (held open until the process ends, so that a later keeper knows that it has not). */

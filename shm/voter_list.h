@@ -10,7 +10,7 @@
 #define VOTERS_ANEW UINT64_MAX /* as version, where a list is proposed: the first one of its era */
 
 struct voter_list {
-	uint64_t version; /* the slot of the log that has it; 0: it is that of the founding */
+	uint64_t version; /* the slot of the log that has it; 0: it is that of the bootstrap */
 	uint64_t added;   /* nonce of the state that got a vote with it; 0: none did */
 	uint32_t n;
 	uint16_t voters[VOTERS_MAX]; /* in rising order */

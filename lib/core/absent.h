@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * absent: a PAXSHM_LOOK session in a space that does not exist. It reads empty tables, which the site's agent keeps
- * fresh. That agent hangs up when the space is founded; the session then opens a successor, and every call that reads
+ * fresh. That agent hangs up when the space is created; the session then opens a successor, and every call that reads
  * goes there. So a program may look for as long as it likes.
  */
 #ifndef PAXSHM_LIB_CORE_ABSENT_H

@@ -102,7 +102,7 @@ static void greeting_for(const struct open_how *how, struct greeting *ret)
 		.magic = GREETING_MAGIC,
 		.version = LAYOUT_VERSION,
 		.flags = GREETING_ANY_PID_NS | (how->flags & PAXSHM_WAIT ? GREETING_WAITS : 0) |
-			 (how->flags & PAXSHM_LOOK ? GREETING_READ_ONLY | GREETING_FOUNDS_NOTHING : 0) |
+			 (how->flags & PAXSHM_LOOK ? GREETING_READ_ONLY | GREETING_CREATES_NOTHING : 0) |
 			 (how->awaits_quorum ? GREETING_AWAITS_QUORUM : 0),
 		.pid_ns = sys_namespace(0, "pid"),
 		.time_ns = sys_namespace(0, "time"),

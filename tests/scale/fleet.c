@@ -241,7 +241,7 @@ static struct agent_config config_of(uint16_t host)
 		.self = host,
 		.voters = { 1, 2, 3 },
 		.n_voters = FLEET_VOTERS,
-		.founding = host <= FLEET_VOTERS,
+		.bootstrap = host <= FLEET_VOTERS,
 		.stands_first = host == 1,
 		.cluster = "fleet",
 		.limits = small_limits(),

@@ -89,12 +89,12 @@ void disk_read(struct sim *s, struct host *h, bool fresh)
 	struct agent_era_file *r = &h->disk.record;
 
 	if (fresh) {
-		h->config.founding = h->disk.bootstrap && !r->is_marked && is_desired(h);
+		h->config.bootstrap = h->disk.bootstrap && !r->is_marked && is_desired(h);
 		h->disk.bootstrap = h->id == s->plan.founder; /* there it stays in the unit */
-		r->is_marked |= h->config.founding;
-		if (h->config.founding && h->lives)
+		r->is_marked |= h->config.bootstrap;
+		if (h->config.bootstrap && h->lives)
 			sim_mark(s, MARK_FOUNDS_AGAIN);
-		h->config.is_known_new = s->plan.is_space && h->config.founding;
+		h->config.is_known_new = s->plan.is_space && h->config.bootstrap;
 		if (h->config.is_known_new && s->disks.history)
 			sim_mark(s, latest_era(s) ? MARK_FOUNDS_AFTER_ERA : MARK_FOUNDS_LATE);
 	}
@@ -450,7 +450,7 @@ static bool another_has_record(const struct sim *s, const struct host *h)
 	return false;
 }
 
-/* A mark without a record counts as --bootstrap (founding.c). */
+/* A mark without a record counts as --bootstrap (bootstrap.c). */
 static bool somebody_would_found(const struct sim *s)
 {
 	for (unsigned id = 1; id <= s->plan.voters; id++) {

@@ -59,10 +59,10 @@ struct agent_config {
 	/* in rising order: the desired voters. A new cluster begins with them */
 	uint16_t voters[PAXOS_VOTERS_MAX];
 	uint32_t n_voters;
-	bool founding;     /* this is the first start of the cluster: a voter without state votes at once */
+	bool bootstrap;    /* this is the first start of the cluster: a voter without state votes at once */
 	bool stands_first; /* no leader can exist yet, so this voter does not wait for one */
-	/* It founds a space: the site's voters know that no earlier cluster exists. An era file is then a seed, from
-	 * before its first vote. `rank` voters stand before this one, if they are here. */
+	/* It bootstraps a space: the site's voters know that no earlier cluster exists. An era file is then a seed,
+	 * from before its first vote. `rank` voters stand before this one, if they are here. */
 	bool is_known_new;
 	uint8_t rank;
 	struct agent_era_file record; /* for state that begins now */

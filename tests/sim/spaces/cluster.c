@@ -152,7 +152,7 @@ static void lead(struct host *leader, uint64_t space, host_set voting, host_set 
 
 /* ---- without one ---- */
 
-/* founding.c: blank voters join when all are linked, and the space has never granted a lock. */
+/* bootstrap.c: blank voters join when all are linked, and the space has never granted a lock. */
 static void join_founding(struct host *h, uint64_t space, host_set linked)
 {
 	const struct instance *instance = &h->instances[space];

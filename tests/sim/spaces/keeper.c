@@ -116,7 +116,7 @@ static void seed(struct host *h, struct space_batch_entry *e)
 		return;
 	if (e->record.era)
 		e->beginning = SPACE_SEEDED;
-	check_seed(h, &e->record, e->beginning == SPACE_FOUNDED);
+	check_seed(h, &e->record, e->beginning == SPACE_BOOTSTRAPPED);
 	if (was_removed)
 		list.version = ((e->record.era + 1ull) << 32) - UINT16_MAX + e->record.generation;
 	trace("host %u seeds space %" PRIu64 " with era %u, voters %x", h->id, space, e->record.era, list.voters);
@@ -146,7 +146,7 @@ static void write_ledger(struct host *h)
 		h->disk.ledger.at[space].record = h->answer.at[space].record = *record;
 		if (record->locks && !h->instances[space].generation &&
 		    (!space_record_is_newer(next, record) || space_record_same_generation(next, record)))
-			instance_start(h, record, written.at[space].beginning == SPACE_FOUNDED);
+			instance_start(h, record, written.at[space].beginning == SPACE_BOOTSTRAPPED);
 	}
 }
 

@@ -57,8 +57,8 @@ static void elect_if_needed(struct host *h)
 
 static void ask(struct host *h)
 {
-	host_ask(h,
-		 &(struct space_question){ .kind = pick(4) ? SPACE_ASK_FOUND : SPACE_ASK_LOOK, .space = pick_space() });
+	host_ask(h, &(struct space_question){ .kind = pick(4) ? SPACE_ASK_CREATE : SPACE_ASK_LOOK,
+					      .space = pick_space() });
 }
 
 static void examine_leader(struct host *h)
@@ -468,7 +468,7 @@ static void must_grant(uint64_t space)
 	for (unsigned i = 0; site.past[space].grants == before || !h->instances[space].generation; i++) {
 		if (i == ROUNDS_MAX)
 			fail("space %" PRIu64 " grants nothing: answer %u", space, site.verdict.answer);
-		host_ask(h, &(struct space_question){ .kind = SPACE_ASK_FOUND, .space = space });
+		host_ask(h, &(struct space_question){ .kind = SPACE_ASK_CREATE, .space = space });
 		play_round();
 	}
 }

@@ -255,7 +255,7 @@ static inline void make_cluster(unsigned n, uint32_t rows)
 		h->config.n_voters = n_voters ? n_voters : n;
 		for (uint16_t v = 0; v < h->config.n_voters; v++)
 			h->config.voters[v] = v + 1;
-		h->config.founding = (i <= h->config.n_voters || !keeps_records) && founders >> i & 1;
+		h->config.bootstrap = (i <= h->config.n_voters || !keeps_records) && founders >> i & 1;
 		h->config.record.kept = keeps_records;
 		strcpy(h->config.cluster, "test");
 		h->config.heartbeat_ns = 20 * NS_PER_MS;

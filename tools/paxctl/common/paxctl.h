@@ -94,9 +94,9 @@ paxshm_session *open_caught_up(const struct common *common);
 paxshm_session *open_session_until(const struct common *common, uint32_t flags, uint64_t deadline_ns);
 /* The same, as the first part of the wait of this acquire. */
 paxshm_session *open_to_acquire(const struct common *common, uint32_t flags, const struct paxshm_acquire *how);
-/* For a command that has nothing to act on in a space that does not exist, and so must not found it. Returns NULL if the
- * space exists; else a session of PAXSHM_LOOK. Without a quorum neither is known: it then says so and ends the program,
- * or with `waits` does so at the deadline (0: none). */
+/* For a command that has nothing to act on in a space that does not exist, and so must not create it. Returns NULL if
+ * the space exists; else a session of PAXSHM_LOOK. Without a quorum neither is known: it then says so and ends the
+ * program, or with `waits` does so at the deadline (0: none). */
 paxshm_session *open_if_absent(const struct common *common, bool waits, uint64_t deadline_ns);
 /* If PAXSHM_POOL applies, joins that pool now, or ends the process, and moves *deadline_ns by the time that this
  * took. `flags`: 0 or PAXSHM_LOOK. Commands that fork before they open a session need this, too: an agent that a child

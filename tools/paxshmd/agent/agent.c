@@ -204,7 +204,7 @@ static void tick(struct agent *a)
 	observer_links_tick(a);
 	settle_level_tick(a);
 	check_quorum(a);
-	founding_tick(a);
+	bootstrap_tick(a);
 	commands_tick(a);
 	if (snapshot_installing(a))
 		return;

@@ -43,7 +43,7 @@ static bool allocate(struct agent *a, const struct agent_limits *l)
 	a->observer_links.hosts = array_new(a, HOSTS_MAX, sizeof(*a->observer_links.hosts));
 	a->proposals.accepted = array_new(a, HOSTS_MAX, sizeof(*a->proposals.accepted));
 	a->proposals.pending = array_new(a, PENDING_BYTES, 1);
-	a->founding.knows = array_new(a, HOSTS_MAX, sizeof(*a->founding.knows));
+	a->bootstrap.knows = array_new(a, HOSTS_MAX, sizeof(*a->bootstrap.knows));
 	a->levels.peer = array_new(a, HOSTS_MAX, sizeof(*a->levels.peer));
 	a->voters.peers = array_new(a, HOSTS_MAX, sizeof(*a->voters.peers));
 	a->desired_voters.of = array_new(a, HOSTS_MAX, sizeof(*a->desired_voters.of));

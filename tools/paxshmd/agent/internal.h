@@ -243,7 +243,7 @@ struct agent {
 	struct rejoin rejoin;
 	struct eras eras;
 	struct token_limit token_limit;
-	struct founding founding;
+	struct bootstrap bootstrap;
 	struct levels levels;
 	struct voters_change voters;
 	struct desired_voters desired_voters;

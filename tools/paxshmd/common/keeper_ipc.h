@@ -39,14 +39,14 @@
 
 enum ipc_kind {
 	IPC_CONFIG = 1, /* fd: struct config in a memfd */
-	IPC_SEGMENTS,   /* fds: private, tables, arena; nonce, heir_of, founding, gone_ns */
+	IPC_SEGMENTS,   /* fds: private, tables, arena; nonce, heir_of, bootstrap, gone_ns */
 	IPC_LISTEN,     /* fds: UNIX socket or a space's channel, lock file, and perhaps a TCP socket */
 	IPC_SESSION,    /* slot, pid, uid, pidfds, has_socket, welcomed; fds: rings, pidfds by place, socket */
 	IPC_GO,         /* all was handed over */
 	IPC_END,        /* exit: another agent takes over */
 	IPC_LEAVE,      /* exit: this host stops; a leader transfers leadership first */
 	IPC_PAUSE,      /* the same, but the next keeper may go on with this state */
-	/* space, locks, generation; fd: the site's end of its channel. To its keeper: founding, gone_ns; fds: the
+	/* space, locks, generation; fd: the site's end of its channel. To its keeper: bootstrap, gone_ns; fds: the
 	 * other end, its store */
 	IPC_SPACE,
 	IPC_SPACE_ENDED, /* space */
@@ -90,7 +90,7 @@ struct ipc_message {
 		uint32_t has_socket;
 		uint32_t was_removed; /* to a space's keeper: this host's files are of a generation before a removal */
 	};
-	uint32_t welcomed, founding;
+	uint32_t welcomed, bootstrap;
 	union {
 		struct {
 			uint32_t pid, uid; /* of the session's opener */

@@ -16,7 +16,7 @@ static const struct config_host *host_of(const struct config *c, uint16_t id)
 /* Remedies. What all hosts must agree on cannot change by restarting one host after the other: no majority would
  * keep its state. */
 #define BY_RESTART " cannot change while paxshmd runs: restart paxshmd, one voter at a time: see SIGNALS in paxshmd(8)"
-#define BY_FOUNDING \
+#define BY_BOOTSTRAP \
 	" cannot change in a running cluster, because all hosts must agree on it. Warning: a change needs a new " \
 	"cluster, which restarts the fencing tokens (CHANGING CLUSTER-WIDE SETTINGS in paxshmd(8))"
 
@@ -47,12 +47,12 @@ static struct fixed find_fixed(const struct config *now, const struct config *ne
 {
 	const struct config_host *self = &now->hosts[now->self], *then = &next->hosts[next->self];
 	const struct fixed fixed[] = {
-		{ !strcmp(now->cluster, next->cluster) && now->single == next->single, FIXED("cluster", BY_FOUNDING) },
+		{ !strcmp(now->cluster, next->cluster) && now->single == next->single, FIXED("cluster", BY_BOOTSTRAP) },
 		{ now->default_is_user == next->default_is_user, FIXED("default_space", BY_STOPPING) },
-		{ now->locks == next->locks, FIXED("locks", BY_FOUNDING) },
-		{ now->leader_lease_ms == next->leader_lease_ms, FIXED("leader_lease_ms", BY_FOUNDING) },
-		{ now->host_lease_ms == next->host_lease_ms, FIXED("host_lease_ms", BY_FOUNDING) },
-		{ now->drift_ppm == next->drift_ppm, FIXED("drift_ppm", BY_FOUNDING) },
+		{ now->locks == next->locks, FIXED("locks", BY_BOOTSTRAP) },
+		{ now->leader_lease_ms == next->leader_lease_ms, FIXED("leader_lease_ms", BY_BOOTSTRAP) },
+		{ now->host_lease_ms == next->host_lease_ms, FIXED("host_lease_ms", BY_BOOTSTRAP) },
+		{ now->drift_ppm == next->drift_ppm, FIXED("drift_ppm", BY_BOOTSTRAP) },
 		{ !strcmp(now->socket, next->socket), FIXED("socket", BY_RESTART) },
 		{ !strcmp(now->state, next->state), FIXED("state", BY_RESTART) },
 		{ now->claims == next->claims, FIXED("claims", BY_RESTART) },

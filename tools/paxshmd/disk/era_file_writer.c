@@ -92,7 +92,7 @@ static int write_entry(const struct era_file_writer *s, pid_t agent)
 	return era_file_write_unlocked(s->path, &s->record);
 }
 
-/* With a mark --bootstrap founds no second cluster here, also in an earlier version, which knows no era file. */
+/* With a mark --bootstrap creates no second cluster here, also in an earlier version, which knows no era file. */
 static int write_all(const struct era_file_writer *s, pid_t agent)
 {
 	char mark[PATH_MAX], why[CONFIG_WHY];

@@ -178,9 +178,8 @@ int founding_mark_make(const struct config *c, char ret_path[PATH_MAX], char *wh
 	return rc;
 }
 
-/* `founded` is emptied, not removed: without that file an older paxshmd would found, although other hosts have marks
- * of their own.
- * Compatibility: stays, for stored files. */
+/* `founded` is emptied, not removed: without that file an older paxshmd would bootstrap, although other hosts have
+ * marks of their own. Compatibility: stays, for stored files. */
 void founding_mark_revoke(const struct config *c, const char *path)
 {
 	const char *name = strrchr(path, '/') + 1;

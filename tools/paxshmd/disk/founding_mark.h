@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * founding_mark: a file in the state directory that says that this voter took part in the founding of its cluster. A
- * voter that lost its state must not found again: it would vote although it has forgotten what it promised.
+ * founding_mark: a file in the state directory that says that this voter took part in the bootstrap of its cluster. A
+ * voter that lost its state must not bootstrap again: it would vote although it has forgotten what it promised.
  *
  * The first host that marks a directory writes `founded`. If hosts or clusters share the directory, the others write
  * `founded.CLUSTER.ID`. A mark is complete or absent, and is never overwritten. It counts for the cluster and host that
- * it names; an empty or truncated one names none. Versions that know only `founded` found nothing where that file
+ * it names; an empty or truncated one names none. Versions that know only `founded` bootstrap nothing where that file
  * exists, whatever it says, so it always exists.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_DISK_FOUNDING_MARK_H
@@ -19,10 +19,10 @@
 int founding_mark_find(const struct config *c, char ret_path[PATH_MAX], char *why);
 
 /* Writes the mark, on disk before it returns. 0 and its path; or -errno, explained in why, and no mark was left.
- * -EEXIST: another process has just founded as this host. */
+ * -EEXIST: another process has just bootstrapped as this host. */
 int founding_mark_make(const struct config *c, char ret_path[PATH_MAX], char *why);
 
-/* Makes a mark of this process void, when nothing was founded after all. */
+/* Makes a mark of this process void, when nothing was bootstrapped after all. */
 void founding_mark_revoke(const struct config *c, const char *path);
 
 #endif

@@ -54,7 +54,7 @@ struct reactor {
 	int client_fd;         /* listening UNIX socket; in a space, its channel */
 	int peer_fd;           /* TCP socket, perhaps not bound yet; -1: a cluster of one host, or a space */
 	int life_fd;           /* lock file: see handshake_open_life() */
-	bool founding;
+	bool bootstrap;
 
 	struct keeper_link keeper;
 	struct client_session sessions[SESSIONS_MAX + 1]; /* by slot; 0 is none */

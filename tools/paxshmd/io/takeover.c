@@ -41,7 +41,7 @@ static int take_segments(struct reactor *r, const struct ipc_message *m, const i
 {
 	int rc = segment_map(&r->private_state, fds[0], true, false);
 
-	r->founding = m->founding;
+	r->bootstrap = m->bootstrap;
 	if (!rc)
 		rc = segment_map(&r->public_tables, fds[1], true, false);
 	if (!rc)
@@ -122,7 +122,7 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 	struct agent_segments segments = { r->private_state.at, r->tables, r->arena.at };
 	struct agent_config config = {
 		.self = c->hosts[c->self].id,
-		.founding = m->founding,
+		.bootstrap = m->bootstrap,
 		.cluster_id = space_cluster_id(c),
 		.limits = config_limits(c),
 		.heartbeat_ns = c->heartbeat_ms * NS_PER_MS,
@@ -161,9 +161,9 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 	config.n_voters = voters.n;
 	memcpy(config.voters, voters.voters, voters.n * sizeof(voters.voters[0]));
 	/* The voters of a job or of a space found it together. The leaders of spaces are spread over the voters. */
-	config.is_known_new = c->space && m->founding;
+	config.is_known_new = c->space && m->bootstrap;
 	config.rank = rank_of(&voters, config.self, (uint32_t)c->space);
-	config.stands_first = (!c->state[0] || c->space) && m->founding && !state->magic && !config.rank;
+	config.stands_first = (!c->state[0] || c->space) && m->bootstrap && !state->magic && !config.rank;
 	rc = agent_new(&r->agent, &config, &segments, sys_boot_ns(), ret_why);
 	if (!rc && c->space) /* until the site's agent tells its level */
 		agent_limit_level(r->agent, LEVEL_OLDEST);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * clients: the processes that share this agent through paxshm_join() or PAXSHM_POOL. Each keeps a connection open until it ends.
- * lib/job/job_channel.h says what they read.
+ * clients: the processes that share this agent through paxshm_join() or PAXSHM_POOL. Each keeps a connection open until
+ * it ends. lib/job/job_channel.h says what they read.
  *
  * The socket has an abstract name, so the kernel decides which of several new agents gets it, and no file is left.
  */

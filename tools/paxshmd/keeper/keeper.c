@@ -473,7 +473,7 @@ static void finish(struct keeper *k)
 	fdstore_clear(&k->store);
 	socket_path_remove_socket(&k->path);
 	state_fds_release(&k->state);
-	if (k->state.founding && k->mark[0])
+	if (k->state.bootstrap && k->mark[0])
 		founding_mark_revoke(k->config, k->mark);
 	/* In a cluster the next keeper reads the nonce of this state from the lock file. */
 	socket_path_release(&k->path, k->config->single);

@@ -57,7 +57,7 @@ static bool may_have_other_lock_files(const struct keeper *k)
 {
 	if (k->options.parent_fd >= 0)
 		return k->config->space && is_only_voter(k->config);
-	return k->state.founding || is_only_voter(k->config);
+	return k->state.bootstrap || is_only_voter(k->config);
 }
 
 /* Refuses to start beside a keeper that has another lock file for this path, and waits for the programs of one that has
@@ -84,16 +84,16 @@ static int await_other_lock_files(struct keeper *k, char *why)
 
 /* Prepares for new agent state. Returns 0, or -ECANCELED when asked to stop. Processes of the previous state get a
  * moment to end. After that their lease ends what they hold, and the cluster registers this host when it has. A host
- * that founds a cluster, or is its only voter, cannot rely on such a lease, so it waits until all of them have
+ * that bootstraps a cluster, or is its only voter, cannot rely on such a lease, so it waits until all of them have
  * ended. */
-static int begin_state(struct keeper *k, bool founding, char *why)
+static int begin_state(struct keeper *k, bool bootstrap, char *why)
 {
 	uint64_t begin = sys_now_ns(), log_at = begin + PREVIOUS_GRACE_NS;
 	int rc;
 
 	while ((rc = lock_file_previous_ended(k->lock_fd)) == -EAGAIN && !k->stop) {
 		if (sys_now_ns() >= log_at) {
-			if (!founding && !is_only_voter(k->config))
+			if (!bootstrap && !is_only_voter(k->config))
 				break;
 			log_at = sys_now_ns() + PREVIOUS_LOG_NS;
 			log_previous_processes(k, "this host starts when they have ended");
@@ -186,8 +186,8 @@ void state_write_size(const struct keeper *k)
 
 /* ---- the start ---- */
 
-/* Whether this start founds the cluster. 1: --bootstrap and no founding mark; 0: no; or -errno. */
-static int may_found(struct keeper *k, char *why)
+/* Whether this start bootstraps the cluster. 1: --bootstrap and no founding mark; 0: no; or -errno. */
+static int may_bootstrap(struct keeper *k, char *why)
 {
 	const struct config *c = k->config;
 	int marked;
@@ -201,17 +201,17 @@ static int may_found(struct keeper *k, char *why)
 	marked = founding_mark_find(c, k->mark, why);
 	if (k->options.bootstrap)
 		return marked < 0 ? marked : !marked;
-	why[0] = '\0'; /* it founds nothing, whatever the mark says */
+	why[0] = '\0'; /* it bootstraps nothing, whatever the mark says */
 	return 0;
 }
 
-static void log_founding(const struct keeper *k)
+static void log_bootstrap(const struct keeper *k)
 {
 	const struct config *c = k->config;
 
 	if (c->single || c->hosts[c->self].role != HOST_VOTER || k->options.journal_fd)
 		return;
-	if (k->state.founding)
+	if (k->state.bootstrap)
 		log_line(LOG_NOTICE, "event=cluster.founding cluster=%s", log_quote(c->cluster));
 	else if (c->space)
 		log_line(LOG_NOTICE, "event=voter.without_memory text=\"this voter was started without state: it does "
@@ -285,19 +285,19 @@ static int listen_for_hosts(struct keeper *k, char *why)
 static int new_state(struct keeper *k, char *why)
 {
 	const struct config *c = k->config;
-	int founding = may_found(k, why);
-	int rc = founding;
+	int bootstrap = may_bootstrap(k, why);
+	int rc = bootstrap;
 
 	if (rc >= 0)
 		rc = k->lock_fd = socket_path_acquire(&k->path, &k->state.nonce, why);
 	if (rc < 0)
 		return rc;
-	k->state.founding = founding > 0;
+	k->state.bootstrap = bootstrap > 0;
 	k->state.gone_ns = k->options.space ? k->options.space->gone_ns : 0;
 	/* First of all: a process of the previous state may still have the port. */
 	rc = may_have_other_lock_files(k) ? await_other_lock_files(k, why) : 0;
 	if (!rc)
-		rc = begin_state(k, k->state.founding, why);
+		rc = begin_state(k, k->state.bootstrap, why);
 	if (!rc && !c->single && !c->space)
 		rc = k->state.peer_fd = listen_for_hosts(k, why);
 	if (rc >= 0)
@@ -308,7 +308,7 @@ static int new_state(struct keeper *k, char *why)
 		rc = create_state(k, why);
 	/* As the last step, so a failed start can be repeated; and before an agent can vote, or this host could
 	 * found, and vote, a second time. */
-	if (!rc && founding && c->state[0])
+	if (!rc && bootstrap && c->state[0])
 		rc = founding_mark_make(c, k->mark, why);
 	return rc;
 }
@@ -320,7 +320,7 @@ int state_open(struct keeper *k, char *why)
 	state_write_size(k);
 	rc = continue_state(k, why);
 	if (!rc && !(rc = new_state(k, why)))
-		log_founding(k);
+		log_bootstrap(k);
 	return MIN(rc, 0);
 }
 
@@ -337,9 +337,9 @@ int state_renew(struct keeper *k, char *why)
 	state_fds_drop(&k->state);
 	for (unsigned i = 0; i < seconds && !k->stop; i++)
 		control_await(k, 1000);
-	k->state.founding = k->config->single;
+	k->state.bootstrap = k->config->single;
 	k->state.gone_ns = 0;
-	rc = begin_state(k, k->state.founding, why);
+	rc = begin_state(k, k->state.bootstrap, why);
 	if (!rc)
 		rc = create_state(k, why);
 	if (!rc)

@@ -9,7 +9,7 @@ void state_fds_init(struct state_fds *s)
 	for (unsigned i = 0; i < AGENT_SEGMENTS; i++)
 		s->segment[i] = -1;
 	s->nonce = s->heir_of = 0;
-	s->founding = false;
+	s->bootstrap = false;
 	session_fds_init(s->sessions);
 }
 
@@ -38,7 +38,7 @@ int state_fds_send(const struct state_fds *s, int socket)
 	m = (struct ipc_message){ .kind = IPC_SEGMENTS,
 				  .nonce = s->nonce,
 				  .heir_of = s->heir_of,
-				  .founding = s->founding,
+				  .bootstrap = s->bootstrap,
 				  .gone_ns = s->gone_ns };
 	if (!rc)
 		rc = keeper_ipc_send(socket, &m, s->segment, AGENT_SEGMENTS);
@@ -76,7 +76,7 @@ void state_fds_take(struct state_fds *s, const struct ipc_message *m, int *fds, 
 		replace(segments, AGENT_SEGMENTS, fds, n);
 		s->nonce = m->nonce;
 		s->heir_of = m->heir_of;
-		s->founding = m->founding;
+		s->bootstrap = m->bootstrap;
 		break;
 	default: session_fds_handle(s->sessions, m, fds, n);
 	}

@@ -110,7 +110,7 @@ static int commit(const char *folder, struct roster *r, struct roster next, stru
 }
 
 /* Nothing tells the new cluster when the old one's locks are free. So it waits until the old voter renews no leases any
- * more, and those that it gave have ended. A cluster that was never founded has granted no lock, but may not have
+ * more, and those that it gave have ended. A cluster that was never bootstrapped has granted no lock, but may not have
  * finished that wait. */
 static uint32_t wait_for(const struct roster *replaced)
 {

@@ -28,7 +28,7 @@ enum space_beginning {
 	/* The voter is complete, and the record came under the current list. If it has no files of the space, it has
 	 * never taken part, and gets an era file. After a removal, the current list replaces that of its era file. */
 	SPACE_SEEDED,
-	SPACE_FOUNDED, /* the same, in generation 1: if it had no files, it also votes at once */
+	SPACE_BOOTSTRAPPED, /* the same, in generation 1: if it had no files, it also votes at once */
 };
 
 struct space_batch {

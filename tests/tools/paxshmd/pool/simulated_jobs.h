@@ -3,7 +3,7 @@
  * simulated_jobs: the jobs of a pool, with the real step functions of their members and owners. For the suite
  * `membership`, which adds the faults and the checks. Everything is static.
  *
- * The tasks are carried out as in pool_member.c and voter.c, and each makes as many calls to the directory as it does there.
+ * The tasks are carried out as in pool_member.c and voter.c, with as many calls to the directory as there.
  */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_POOL_SIMULATED_JOBS_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_POOL_SIMULATED_JOBS_H
@@ -283,7 +283,7 @@ static inline void tick(void)
 
 static inline void configure_host(struct host *h)
 {
-	h->config.has_journal = h->config.stands_first = h->config.founding = h == &hosts[1];
+	h->config.has_journal = h->config.stands_first = h->config.bootstrap = h == &hosts[1];
 	h->config.is_guest = !h->config.has_journal;
 	h->config.has_one_era = true;
 	h->config.heartbeat_ns = HEARTBEAT_NS;

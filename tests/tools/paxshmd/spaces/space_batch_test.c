@@ -30,8 +30,8 @@ Test(space_batch, the_newer_record_and_the_later_era_stay)
 
 	add((struct space_record){ .space = 9, .generation = 2, .ballot = 5, .era = 1 }, SPACE_AS_IT_IS, 1);
 	add((struct space_record){ .space = 4, .generation = 1, .locks = 8 }, SPACE_AS_IT_IS, 1);
-	r = add((struct space_record){ .space = 9, .generation = 1, .ballot = 7, .locks = 8, .era = 3 }, SPACE_FOUNDED,
-		1)
+	r = add((struct space_record){ .space = 9, .generation = 1, .ballot = 7, .locks = 8, .era = 3 },
+		SPACE_BOOTSTRAPPED, 1)
 		    .record;
 	cr_assert(r.generation == 2 && r.ballot == 5 && !r.locks && r.era == 3);
 	cr_assert(all->n == 2 && all->at[0].record.space == 4 && all->at[1].beginning == SPACE_AS_IT_IS);
@@ -42,10 +42,10 @@ Test(space_batch, a_seed_is_wanted_only_for_its_generation_and_under_its_voters)
 	struct space_record one = { .space = 1, .generation = 1, .locks = 8 },
 			    two = { .space = 2, .generation = 1, .locks = 8 };
 
-	add(one, SPACE_FOUNDED, 1);
-	add(two, SPACE_FOUNDED, 1);
+	add(one, SPACE_BOOTSTRAPPED, 1);
+	add(two, SPACE_BOOTSTRAPPED, 1);
 	one.ballot++;
-	cr_assert_eq(add(one, SPACE_AS_IT_IS, 1).beginning, SPACE_FOUNDED);
+	cr_assert_eq(add(one, SPACE_AS_IT_IS, 1).beginning, SPACE_BOOTSTRAPPED);
 	one.generation++;
 	cr_assert_eq(add(one, SPACE_AS_IT_IS, 1).beginning, SPACE_AS_IT_IS);
 	cr_assert_eq(add(two, SPACE_AS_IT_IS, 2).beginning, SPACE_AS_IT_IS);

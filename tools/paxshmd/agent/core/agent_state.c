@@ -160,11 +160,11 @@ static bool votes_at_first(const struct agent_config *c)
 {
 	for (uint32_t i = 0; i < c->n_voters; i++)
 		if (c->voters[i] == c->self)
-			return c->founding;
+			return c->bootstrap;
 	return false;
 }
 
-/* The era file of a founder is left from another cluster, unless it is a seed. */
+/* The era file of a bootstrapping voter is left from another cluster, unless it is a seed. */
 static bool trusts_era_file(const struct agent_state_header *p, const struct agent_config *c)
 {
 	return c->record.exists && (!p->votes || c->is_known_new);
@@ -195,7 +195,7 @@ const char *agent_state_attach(struct agent_state *ret, struct agent_state_heade
 		p->shape = shape_of(config);
 		p->votes = votes_at_first(config);
 		p->first_number = p->next_number = 1;
-		/* who founds: see era.c */
+		/* who bootstraps: see era.c */
 		p->era_voted = trusts_era_file(p, config) ? config->record.era : NEVER;
 		p->era_recorded = config->record.exists && config->record.is_current ? config->record.era + 1ull : 0;
 		p->history = trusts_era_file(p, config) ? config->record.history : 0;

@@ -122,7 +122,7 @@ bool voters_allow(const struct agent *a, uint16_t from, const struct paxos_messa
 
 /* ---- a voter without a leader has missed a change ---- */
 
-/* A founder asks nobody: the other host may be left over from an earlier cluster. */
+/* A bootstrapping voter asks nobody: the other host may be left over from an earlier cluster. */
 static bool has_later_list(const struct agent *a, uint16_t host)
 {
 	return a->linked[host] && a->voters.peers[host].version > in_force(a)->version && a->tables->agreed.history;

@@ -340,7 +340,7 @@ static bool begin_era(struct agent *a)
 }
 
 /* It votes in an era whose first command it has not applied, so its hello names no history. Hosts with another list of
- * voters take it for the founder of a second cluster, and refuse its links (net/link/hello_check.h). */
+ * voters take it for a voter of a second cluster, and refuse its links (net/link/hello_check.h). */
 static bool may_be_refused(const struct agent *a)
 {
 	return a->paxos.config.votes && present_era(a) && !a->tables->agreed.history;
@@ -385,7 +385,7 @@ static bool search(struct agent *a)
 			vote_forget_returned(a);
 		if (a->eras.next && is_recorded(a, a->eras.next) && begin_era(a))
 			return true;
-	} else if (founding_joins(a) && is_recorded(a, 0)) {
+	} else if (bootstrap_joins(a) && is_recorded(a, 0)) {
 		vote(a, 0);
 		return true;
 	}

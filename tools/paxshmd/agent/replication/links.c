@@ -2,8 +2,8 @@
 /* links: what happens when a link to another host goes up or down, and when a Paxos message arrives on it. */
 #include "tools/paxshmd/agent/internal.h"
 
-/* A voter whose state is not the one that the cluster knows of it: it was founded beside a running cluster, or this
- * is the late hello of an earlier incarnation. It does not know what that host promised, and could promise the
+/* A voter whose state is not the one that the cluster knows of it: it was bootstrapped beside a running cluster, or
+ * this is the late hello of an earlier incarnation. It does not know what that host promised, and could promise the
  * contrary. */
 static bool votes_unknown(const struct agent *a, uint16_t host, const struct wire_hello *hello)
 {
@@ -26,8 +26,8 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 	}
 	a->linked[host] = true;
 	history_link_up(a, host);
-	founding_link(a, host, hello->history);
-	founding_link_up(a);
+	bootstrap_link(a, host, hello->history);
+	bootstrap_link_up(a);
 	levels_link_up(a, host);
 	observer_link_up(a, host);
 	feed_link(a, host, !hello->votes);
@@ -46,7 +46,7 @@ void link_down(struct agent *a, uint16_t host)
 	early_end_link_down(a, host);
 	observer_link_down(a, host);
 	feed_link(a, host, false);
-	founding_link(a, host, false);
+	bootstrap_link(a, host, false);
 	desired_voters_link_changed(a, host);
 	a->voters.peers[host].version = a->voters.peers[host].known = a->voters.peers[host].reserved = 0;
 	rejoin_link(a, host, NULL);

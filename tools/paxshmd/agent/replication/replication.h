@@ -554,23 +554,23 @@ uint64_t era_leases_end(const struct agent *a); /* of all eras in which this hos
 void era_view_tick(struct agent *a);
 void era_view_recorded(struct agent *a, int error); /* 0, or why the era file was not written */
 
-/* ---- founding.c: how voters found their cluster when not all of them were started with --bootstrap ---- */
+/* ---- bootstrap.c: how voters create their cluster when not all of them were started with --bootstrap ---- */
 
-struct founding {
+struct bootstrap {
 	uint64_t all_here_ns; /* since then all voters are linked; 0: they are not */
 	bool *knows;          /* [host]: it is linked, and its tables have a history: there is a cluster */
 	unsigned n_know;
 	uint64_t leads_ns; /* since then this host leads */
-	/* since then only hosts of an earlier cluster keep the voters from founding; 0: they do not; NEVER: logged */
+	/* since then only hosts of an earlier cluster prevent the bootstrap; 0: they do not; NEVER: logged */
 	uint64_t held_ns;
-	bool is_proposed, is_told; /* the founding; why it waits */
+	bool is_proposed, is_told; /* the bootstrap; why it waits */
 };
 
-bool founding_joins(struct agent *a); /* true: this voter, which has no era file, votes like those that bootstrap */
-void founding_leads(struct agent *a);
-void founding_tick(struct agent *a);    /* the leader founds the cluster, or its next era */
-void founding_link_up(struct agent *a); /* before Paxos hears of the link */
-void founding_link(struct agent *a, uint16_t host, bool knows);
+bool bootstrap_joins(struct agent *a); /* true: this voter, which has no era file, votes like those that bootstrap */
+void bootstrap_leads(struct agent *a);
+void bootstrap_tick(struct agent *a);    /* the leader bootstraps the cluster, or its next era */
+void bootstrap_link_up(struct agent *a); /* before Paxos hears of the link */
+void bootstrap_link(struct agent *a, uint16_t host, bool knows);
 
 /* ---- stale_era_file.c: tells a voter that its era file is outdated ---- */
 
@@ -582,7 +582,7 @@ void receive_stale_era_file(struct agent *a, uint16_t from, struct reader *r);
 
 struct voters_change {
 	bool changed;         /* the list in agent_state_header is another than that of Paxos */
-	bool heard_of_change; /* a host has told of a list that is not that of the founding */
+	bool heard_of_change; /* a host has told of a list that is not that of the bootstrap */
 	struct {
 		uint64_t version;  /* of the list that it last told */
 		uint64_t known;    /* leading: it has this version on disk, and 1; 0: it has not said so */

@@ -44,7 +44,7 @@ void vote_take(struct agent *a, uint64_t ballot)
 
 	ASSERT(era_of(ballot) >= era_of(a->state.paxos->promised)); /* else it would vote in another era than it may */
 	CHANGE(a->state.header->votes, 1);
-	if (a->state.header->voters_guessed) { /* it founds the cluster with others that have the same list */
+	if (a->state.header->voters_guessed) { /* it bootstraps the cluster with others that have the same list */
 		CHANGE(a->state.header->voters_guessed, 0);
 		a->voters.changed = true; /* tells them */
 	}

@@ -230,7 +230,7 @@ void receive_voters_ask(struct agent *a, uint16_t from, struct reader *r)
 	send_voters_known(a, from, ballot);
 }
 
-/* While an earlier state of a voter to be is registered, the others would take its vote for that of a second founder
+/* While an earlier state of a voter to be is registered, the others would take its vote for that of a second cluster
  * (stale_era_file.c). */
 void receive_voters_known(struct agent *a, uint16_t from, struct reader *r)
 {

@@ -295,7 +295,7 @@ static int open_links(struct reactor *r)
 		.probe = peer_list_probe,
 		.listen_fd = -1,
 		.rdma = r->config->rdma == RDMA_NO ? LINK_RDMA_NO : LINK_RDMA_AUTO,
-		.first_reverse_ms = p->past.founding || p->past.served ? FIRST_REVERSE_MS : LINK_REVERSE_AFTER_MS,
+		.first_reverse_ms = p->past.bootstrap || p->past.served ? FIRST_REVERSE_MS : LINK_REVERSE_AFTER_MS,
 		.keys = r->config->keys,
 		.insecure = r->config->insecure,
 	};
@@ -335,7 +335,7 @@ int peers_start(struct reactor *r)
 	int rc;
 
 	p->past.served = r->tables->agreed.history != 0;
-	p->past.founding = r->founding && !p->past.served && may_have_rivals;
+	p->past.bootstrap = r->bootstrap && !p->past.served && may_have_rivals;
 	p->past.stopped = atom_load_relaxed(&r->tables->refused_by) != 0;
 	p->searches = (!p->past.served || p->past.stopped) && may_have_rivals;
 	peer_list_choose(r);

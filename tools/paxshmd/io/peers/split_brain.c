@@ -32,7 +32,7 @@ void split_brain_start(struct split_brain *s, const struct cluster_settings *our
 		.ours = *ours,
 		.self = self,
 		.agree = served ? (1ull << ours->n_voters) - 1 : bit_of(ours, self),
-		.founding = past.founding,
+		.bootstrap = past.bootstrap,
 		.served = served,
 		.is_founded = past.served,
 		.stopped = past.stopped,
@@ -155,9 +155,9 @@ static uint64_t search_until(const struct split_brain *s)
 {
 	uint64_t all = (1ull << s->ours.n_voters) - 1;
 
-	if (s->stopped || (s->founding && s->observers_unheard))
+	if (s->stopped || (s->bootstrap && s->observers_unheard))
 		return s->begun_ns + SETTLE_NS;
-	if (!s->founding || (s->agree == all && s->ours.n_voters > 1))
+	if (!s->bootstrap || (s->agree == all && s->ours.n_voters > 1))
 		return 0;
 	if (s->ours.n_voters == 1)
 		return s->begun_ns + ALONE_NS;
@@ -172,8 +172,8 @@ enum grants_paused split_brain_decide(struct split_brain *s, uint64_t now_ns, ui
 	s->ours.serves = s->served && s->is_founded;
 	*ret_again_ns = NEVER;
 	if (highest_rank(s) > rank(&s->ours, s->ours.agreed)) {
-		/* Usually a founder is about to meet others with its list: no reason for an alarm yet. */
-		if (s->founding && now_ns < s->begun_ns + SETTLE_NS && !rank(&s->ours, s->ours.agreed)) {
+		/* Usually a bootstrapping voter is about to meet others with its list: no reason for an alarm yet. */
+		if (s->bootstrap && now_ns < s->begun_ns + SETTLE_NS && !rank(&s->ours, s->ours.agreed)) {
 			*ret_again_ns = s->begun_ns + SETTLE_NS;
 			return GRANTS_PAUSED;
 		}
@@ -192,7 +192,7 @@ enum grants_paused split_brain_decide(struct split_brain *s, uint64_t now_ns, ui
 		*ret_again_ns = until;
 		return GRANTS_PAUSED;
 	}
-	s->founding = s->stopped = false;
+	s->bootstrap = s->stopped = false;
 	s->served = true;
 	s->ours.serves = s->is_founded;
 	return GRANTS_ALLOWED;

@@ -7,11 +7,11 @@
  *   - A side consists of those voters of a list that have this list themselves. Without a majority of it they grant no
  *     locks and stop no other side.
  *   - One host never stops several that grant locks: a truncated configuration is found on one host.
- *   - Otherwise a side that has granted locks takes precedence over one that is being founded, then the larger side,
+ *   - Otherwise a side that has granted locks takes precedence over one that bootstraps, then the larger side,
  *     then the longer list, then the higher hash of the list, so both sides decide alike.
  *
  * A side that takes precedence but has granted no lock yet waits until the other one's leases have ended. A host that
- * founds a cluster first tries to reach all other voters of its file, and gives its observers three seconds to
+ * bootstraps a cluster first tries to reach all other voters of its file, and gives its observers three seconds to
  * answer; if it is the only voter, it waits until hosts with another list have had time to connect.
  *
  * Pure: events and time come in, a verdict goes out.
@@ -29,7 +29,7 @@ struct split_brain {
 	uint16_t self;
 	uint64_t agree, tried; /* bits by place in our list of voters: has the same list; we have tried to reach it */
 	uint64_t begun_ns, wait_until_ns, wait_ns;
-	bool founding, served, stopped;
+	bool bootstrap, served, stopped;
 	bool is_founded;            /* set by the caller: there is a cluster */
 	unsigned observers_unheard; /* set by the caller: those of the file that have not answered yet */
 	unsigned n;
@@ -40,9 +40,9 @@ struct split_brain {
 };
 
 struct split_brain_past {
-	bool founding; /* this host may found the cluster, and no lock has been granted yet */
-	bool served;   /* its cluster has granted locks: this host counts as a majority before any link is up */
-	bool stopped;  /* … but an earlier agent had to stop */
+	bool bootstrap; /* this host may bootstrap the cluster, and no lock has been granted yet */
+	bool served;    /* its cluster has granted locks: this host counts as a majority before any link is up */
+	bool stopped;   /* … but an earlier agent had to stop */
 };
 void split_brain_start(struct split_brain *s, const struct cluster_settings *ours, uint16_t self,
 		       struct split_brain_past past, uint64_t now_ns);

@@ -3,7 +3,7 @@
  * other_lock_files: keepers and programs that the lock file of this keeper cannot tell of, because they have another: one
  * that was removed from its path, or one at another usual path of this user.
  *
- * Only a host that founds its cluster or is its only voter asks. For all others, the cluster knows the earlier
+ * Only a host that bootstraps its cluster or is its only voter asks. For all others, the cluster knows the earlier
  * incarnation, and waits for its lease.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_OTHER_LOCK_FILES_H

@@ -63,7 +63,7 @@ static int check_account(struct space_request *request, bool is_patient, char *w
 
 static struct space_verdict ask_voters(struct reactor *r, struct space_request *request)
 {
-	const struct space_question question = { .kind = SPACE_ASK_FOUND, .space = request->space };
+	const struct space_question question = { .kind = SPACE_ASK_CREATE, .space = request->space };
 	uint64_t now_ns = r->driver.now_ns;
 
 	if (now_ns > request->asked_ns + FORGET_NS) /* the wait for the voters begins */
@@ -170,12 +170,12 @@ int space_requests_wanted(struct reactor *r, uint64_t space, int socket, const s
 	struct space_request *request = note_request(r, space);
 	bool is_patient = greeting->flags & GREETING_AWAITS_QUORUM;
 	/* The administrator must see what is left of a deleted account before he removes it. */
-	bool needs_account = !is_administrator || !(greeting->flags & GREETING_FOUNDS_NOTHING);
+	bool needs_account = !is_administrator || !(greeting->flags & GREETING_CREATES_NOTHING);
 	int rc = request->has_account || !needs_account ? 0 : check_account(request, is_patient, why);
 
 	if (rc)
 		return rc;
-	if (!(greeting->flags & GREETING_FOUNDS_NOTHING))
+	if (!(greeting->flags & GREETING_CREATES_NOTHING))
 		return await_voters(r, request, is_patient, why);
 	return space_read_only_add(r, space, socket, greeting, why);
 }

@@ -22,8 +22,8 @@ struct space_requests {
 	} at[SPACES_MAX];
 };
 
-/* A program asks for an open space that does not run here. Returns 0: the program is read-only, and space_read_only.h has
- * a copy of `socket`; or -errno, explained in why[CONFIG_WHY]. -EAGAIN: the program should ask again. */
+/* A program asks for an open space that does not run here. Returns 0: the program is read-only, and space_read_only.h
+ * has a copy of `socket`; or -errno, explained in why[CONFIG_WHY]. -EAGAIN: the program should ask again. */
 int space_requests_wanted(struct reactor *r, uint64_t space, int socket, const struct greeting *greeting,
 			  bool is_administrator, char *why);
 

@@ -200,7 +200,7 @@ static void send_ended(int agent, uint64_t space)
 		keeper_ipc_hang_up(agent);
 }
 
-void space_keepers_start(struct space_keepers *s, const struct space_record *record, bool founds, int agent)
+void space_keepers_start(struct space_keepers *s, const struct space_record *record, bool bootstraps, int agent)
 {
 	char name[NAME_BYTES];
 	struct space_keeper *k;
@@ -211,7 +211,7 @@ void space_keepers_start(struct space_keepers *s, const struct space_record *rec
 	k = add(s, record->space, record->generation, record->locks);
 	rc = k ? make_channel(k) : -ENOSPC;
 	if (!rc) {
-		k->founds = founds;
+		k->bootstraps = bootstraps;
 		if (send_space(k, agent))
 			keeper_ipc_hang_up(agent);
 		return;
@@ -321,7 +321,7 @@ static int send_start(struct space_keepers *s, struct space_keeper *k)
 {
 	const struct ipc_message m = { .kind = IPC_SPACE,
 				       .space = k->space,
-				       .founding = k->founds,
+				       .bootstrap = k->bootstraps,
 				       .was_removed = k->was_removed,
 				       .gone_ns = take_end(s, k->space) };
 	struct epoll_event end = { .events = EPOLLIN, .data.ptr = k };

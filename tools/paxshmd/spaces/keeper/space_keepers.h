@@ -23,7 +23,7 @@
 struct space_keeper {
 	uint64_t space; /* 0: the entry is free */
 	uint32_t generation, locks;
-	bool founds;
+	bool bootstraps;
 	bool was_removed; /* this host's files are of a generation before a removal */
 	bool is_ending;   /* it has been told to stop, and the site's agent does not know it any more */
 	struct agent_process process;
@@ -65,7 +65,7 @@ bool space_keepers_has(struct space_keepers *s, uint64_t space); /* it runs, or 
 /* `agent`: the socket to the site's agent, which hears of each change; -1: there is none. */
 int space_keepers_send(const struct space_keepers *s, int agent); /* to a new agent; 0 or -errno */
 /* Starts the generation of that record, unless the space runs, or is closed or removed. */
-void space_keepers_start(struct space_keepers *s, const struct space_record *record, bool founds, int agent);
+void space_keepers_start(struct space_keepers *s, const struct space_record *record, bool bootstraps, int agent);
 /* Each takes IPC_SPACE_WANTED, with its two descriptors. */
 void space_keepers_wanted(struct space_keepers *s, const struct ipc_message *m, const int fds[2], bool was_removed,
 			  int agent);

@@ -57,7 +57,7 @@ int space_main(const char *name)
 	if (m.was_removed && config.hosts[config.self].role != HOST_VOTER)
 		remove_era_file(&config);
 	return keeper_run(&config,
-			  &(struct keeper_options){ .bootstrap = m.founding,
+			  &(struct keeper_options){ .bootstrap = m.bootstrap,
 						    .reread = keeper_receive_config,
 						    .peer_fd = -1,
 						    .parent_fd = IPC_FD,

@@ -179,7 +179,7 @@ static void start_written(struct space_recorder *r, int agent)
 					       *next = space_batch_find(r->wanted, e->record.space);
 
 		if (!next || !space_record_ends(&next->record, e->record.generation, e->record.locks))
-			space_keepers_start(r->keepers, &e->record, e->beginning == SPACE_FOUNDED, agent);
+			space_keepers_start(r->keepers, &e->record, e->beginning == SPACE_BOOTSTRAPPED, agent);
 	}
 }
 

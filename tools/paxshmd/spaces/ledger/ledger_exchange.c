@@ -151,7 +151,7 @@ enum space_beginning exchange_beginning(struct space_ledger *s, const struct spa
 
 	if (!record->locks || !is_news || !knows_own_past || list != s->list)
 		return SPACE_AS_IT_IS;
-	return record->generation == 1 ? SPACE_FOUNDED : SPACE_SEEDED;
+	return record->generation == 1 ? SPACE_BOOTSTRAPPED : SPACE_SEEDED;
 }
 
 static struct ledger_entry *entry_for(struct space_ledger *s, uint64_t space)
@@ -215,13 +215,13 @@ static void tell_observers(struct space_ledger *s, const struct ledger_entry *e)
 }
 
 /* It need not wait for its next question. */
-static void tell_founder(struct space_ledger *s, const struct ledger_entry *e)
+static void tell_creator(struct space_ledger *s, const struct ledger_entry *e)
 {
 	space_frame_begin(&s->out, MSG_SPACE_VERDICT)->verdict =
-		(struct space_verdict){ .question = { .kind = SPACE_ASK_FOUND, .space = e->record.space },
+		(struct space_verdict){ .question = { .kind = SPACE_ASK_CREATE, .space = e->record.space },
 					.answer = SPACE_EXISTS,
 					.record = e->record };
-	exchange_send(s, e->founder);
+	exchange_send(s, e->creator);
 }
 
 static void publish(struct space_ledger *s, struct ledger_entry *e)
@@ -232,10 +232,10 @@ static void publish(struct space_ledger *s, struct ledger_entry *e)
 			ledger_set_add(&s->peers[slot].untold, (uint32_t)(e - s->table.at));
 	if (e->is_news_to_observers && ledger_is_voter(s, s->config.self))
 		tell_observers(s, e);
-	if (e->founder && e->record.locks)
-		tell_founder(s, e);
+	if (e->creator && e->record.locks)
+		tell_creator(s, e);
 	e->is_news_to_observers = false;
-	e->founder = 0;
+	e->creator = 0;
 }
 
 void exchange_recorded(struct space_ledger *s, const struct space_batch *batch)

@@ -164,7 +164,7 @@ static struct space_verdict found(struct space_ledger *s, uint16_t from, uint64_
 	record = successor(s, e ? &e->record : &record, s->config.configured_locks(s->config.context, space));
 	v = make(s, &record, exchange_beginning(s, &record, s->list));
 	if (v.answer == SPACE_PENDING)
-		ledger_table_find(&s->table, space)->founder = from;
+		ledger_table_find(&s->table, space)->creator = from;
 	return v;
 }
 
@@ -194,7 +194,7 @@ static struct space_verdict change(struct space_ledger *s, struct ledger_entry *
 static struct space_verdict decide(struct space_ledger *s, uint16_t from, const struct space_question *q)
 {
 	struct ledger_entry *e = ledger_table_find(&s->table, q->space);
-	bool is_live = e && e->record.locks, starts = q->kind == SPACE_ASK_FOUND || q->kind == SPACE_ASK_LOOK;
+	bool is_live = e && e->record.locks, starts = q->kind == SPACE_ASK_CREATE || q->kind == SPACE_ASK_LOOK;
 	struct space_verdict v;
 
 	if (!s->config.spaces)
@@ -206,7 +206,7 @@ static struct space_verdict decide(struct space_ledger *s, uint16_t from, const 
 	v = survey(s);
 	if (v.answer != SPACE_DONE)
 		return v;
-	if (q->kind == SPACE_ASK_FOUND)
+	if (q->kind == SPACE_ASK_CREATE)
 		return found(s, from, q->space);
 	if (q->kind == SPACE_ASK_CHANGE && e)
 		return change(s, e, q);

@@ -19,7 +19,7 @@ struct ledger_entry {
 	bool is_news_to_observers;
 	/* Bit i: peers[i] has told this generation and ballot; and it had an era file then. */
 	uint16_t held_by, held_with_era_file;
-	uint16_t founder;            /* leader: the host that waits for the creation */
+	uint16_t creator;            /* leader: the host that waits for the creation */
 	uint32_t removed_generation; /* leader: of the last removal that it has made final */
 };
 

@@ -45,7 +45,7 @@ static bool is_voter(const struct space_ledger *s)
 
 static bool starts_space(const struct space_question *q)
 {
-	return q->kind == SPACE_ASK_FOUND || q->kind == SPACE_ASK_LOOK;
+	return q->kind == SPACE_ASK_CREATE || q->kind == SPACE_ASK_LOOK;
 }
 
 /* ---- an observer reports the spaces that it runs, and a voter corrects it ---- */

@@ -9,7 +9,7 @@
 #include "tools/paxshmd/spaces/space_record.h"
 
 enum space_question_kind {
-	SPACE_ASK_FOUND,  /* start it on this host; create it if it does not exist */
+	SPACE_ASK_CREATE, /* start it on this host; create it if it does not exist */
 	SPACE_ASK_LOOK,   /* start it on this host if it exists; else SPACE_NONE, or SPACE_FULL */
 	SPACE_ASK_RECORD, /* start nothing: SPACE_EXISTS with the record, or SPACE_NONE */
 	SPACE_ASK_CHANGE, /* remove or resize it: SPACE_PENDING until SPACE_DONE, or a refusal */

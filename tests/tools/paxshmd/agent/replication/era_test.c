@@ -25,7 +25,7 @@ static void lose_memory(uint16_t id)
 	for (unsigned i = 1; i <= n_hosts; i++)
 		if (i != id && hosts[i].up)
 			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = id });
-	h->config.founding = false;
+	h->config.bootstrap = false;
 	h->config.nonce += 1000;
 	h->config.record.exists = h->record.exists;
 	h->config.record.era = h->record.era;

@@ -16,7 +16,7 @@ static void lose_memory(uint16_t id)
 	memset(h->memory.private, 0, agent_private_size(&h->config.limits));
 	memset(h->memory.tables, 0, agent_tables_size(&h->config.limits));
 	memset(h->memory.arena, 0, agent_arena_size(&h->config.limits));
-	h->config.founding = false;
+	h->config.bootstrap = false;
 	h->config.nonce += 1000;
 	h->config.record = h->record;
 	h->config.record.kept = true;

@@ -4,9 +4,7 @@
 #include "tools/paxshmd/frames.h"
 
 /* As in tools/paxshmd/agent/internal.h: the words that these tests say themselves. */
-enum { RENEW = 6,
-       RENEWED = 7,
-       INDEXED = 9 };
+enum { RENEW = 6, RENEWED = 7, INDEXED = 9 };
 
 /* Two numbers that follow a word, as an agent says them; the third may be left out (0). */
 static void say(uint16_t to, uint16_t from, uint8_t word, uint64_t x, uint64_t y, uint64_t z)
@@ -51,7 +49,7 @@ static void begin_anew(uint16_t host, uint64_t heir_of)
 	memset(h->memory.private, 0, agent_private_size(&h->config.limits));
 	memset(h->memory.tables, 0, agent_tables_size(&h->config.limits));
 	memset(h->memory.arena, 0, agent_arena_size(&h->config.limits));
-	h->config.founding = false;
+	h->config.bootstrap = false;
 	h->config.nonce += 1000;
 	h->config.heir_of = heir_of;
 	start_agent(h);
@@ -126,7 +124,8 @@ Test(leases, a_host_that_was_declared_down_lapses_and_registers_anew)
 {
 	ready(3, 64);
 	uint16_t lead = leader(), silent = other_than(lead, 0);
-	uint32_t a = open_session(&hosts[silent], 41), w = open_session(&hosts[silent], 43), b = open_session(&hosts[lead], 42);
+	uint32_t a = open_session(&hosts[silent], 41), w = open_session(&hosts[silent], 43),
+		 b = open_session(&hosts[lead], 42);
 	struct ring_completion owner = acquire(&hosts[silent], a, "k"), again;
 	uint64_t life = tables(silent)->incarnation;
 
@@ -196,7 +195,10 @@ static void end_of_a_life(unsigned commits)
 }
 
 #define END_OF_A_LIFE(n) \
-	Test(leases, an_agent_that_dies_at_commit_##n##_of_the_end_of_its_life_leaves_nothing_of_it) { end_of_a_life(n); }
+	Test(leases, an_agent_that_dies_at_commit_##n##_of_the_end_of_its_life_leaves_nothing_of_it) \
+	{ \
+		end_of_a_life(n); \
+	}
 END_OF_A_LIFE(1)
 END_OF_A_LIFE(2)
 END_OF_A_LIFE(3)
@@ -254,7 +256,8 @@ Test(leases, it_ends_before_the_leader_gives_it_up_though_one_clock_be_slewed_up
 	asked = tables(silent)->deadline_boot_ns - trusted();
 	passes_until_granted(lead, b, 2 * LEASE_MS);
 	cr_assert(outlasts(now_ns - asked, trusted()));
-	cr_assert_leq(now_ns - asked, host_lease_ns + 200 * NS_PER_MS, "that costs the host, and not those who wait for its locks");
+	cr_assert_leq(now_ns - asked, host_lease_ns + 200 * NS_PER_MS,
+		      "that costs the host, and not those who wait for its locks");
 }
 
 Test(leases, only_the_registered_life_is_renewed)

@@ -171,7 +171,7 @@ static void install(struct host *h, uint32_t later)
 	memset(h->memory.private, 0, agent_private_size(l));
 	memset(h->memory.tables, 0, agent_tables_size(l));
 	memset(h->memory.arena, 0, agent_arena_size(l));
-	h->config.founding = false;
+	h->config.bootstrap = false;
 	h->config.nonce += 100;
 	h->config.levels_planted = later;
 	restart(h);

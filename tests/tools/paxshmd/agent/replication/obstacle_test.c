@@ -81,7 +81,7 @@ static void reboot(void)
 	memset(host->memory.private, 0, agent_private_size(&host->config.limits));
 	memset(host->memory.tables, 0, agent_tables_size(&host->config.limits));
 	memset(host->memory.arena, 0, agent_arena_size(&host->config.limits));
-	host->config.founding = false;
+	host->config.bootstrap = false;
 	host->config.nonce += 1000;
 	start_agent(host);
 }

@@ -60,7 +60,7 @@ static void lose_power(uint16_t id)
 	memset(h->memory.private, 0, agent_private_size(&h->config.limits));
 	memset(h->memory.tables, 0, agent_tables_size(&h->config.limits));
 	memset(h->memory.arena, 0, agent_arena_size(&h->config.limits));
-	h->config.founding = false;
+	h->config.bootstrap = false;
 	h->config.nonce += 1000;
 	h->config.record = h->record;
 	h->config.record.kept = true;
@@ -518,7 +518,7 @@ Test(voters, a_cluster_that_is_founded_anew_inherits_no_version_of_the_list)
 		hosts[id].record = (struct agent_era_file){ 0 };
 	for (uint16_t id = 1; id <= 4; id++)
 		lose_power(id);
-	hosts[1].config.founding = true;
+	hosts[1].config.bootstrap = true;
 	for (uint16_t id = 1; id <= 4; id++)
 		back(id);
 	pass(1000);

@@ -25,7 +25,7 @@ static struct cluster_settings said(struct cluster_settings t, unsigned agreed, 
 	return t;
 }
 
-static const struct split_brain_past founding = { .founding = true }, lives = { .served = true }, fresh = { 0 };
+static const struct split_brain_past founding = { .bootstrap = true }, lives = { .served = true }, fresh = { 0 };
 
 static struct split_brain start(struct cluster_settings ours, uint16_t self, struct split_brain_past past)
 {

@@ -189,7 +189,7 @@ static enum space_answer ask(struct space_question question)
 
 static enum space_answer found(uint64_t space)
 {
-	return ask((struct space_question){ .kind = SPACE_ASK_FOUND, .space = space });
+	return ask((struct space_question){ .kind = SPACE_ASK_CREATE, .space = space });
 }
 
 static enum space_answer change(uint64_t space, uint32_t generation, uint32_t locks)
@@ -214,7 +214,7 @@ Test(space_ledger, a_majority_founds_once_all_voters_have_met)
 
 	set_link(2, 3, LEDGER_LINK_UP);
 	settle();
-	cr_assert_eq(voters[3].beginning, SPACE_FOUNDED, "the voter that comes late votes at once");
+	cr_assert_eq(voters[3].beginning, SPACE_BOOTSTRAPPED, "the voter that comes late votes at once");
 }
 
 Test(space_ledger, completeness_does_not_return_with_its_list)

@@ -9,7 +9,7 @@
 #include "tests/cluster/puppet.h"
 #include "tests/cluster/rig.h"
 
-RIG_SUITE(founding);
+RIG_SUITE(bootstrap);
 
 static void expect_all_vote(void)
 {
@@ -38,17 +38,17 @@ static void start_with(unsigned founder)
 	rig_end();
 }
 
-Test(founding, one_voter_is_enough)
+Test(bootstrap, one_voter_is_enough)
 {
 	start_with(1);
 }
 
-Test(founding, and_it_may_be_any)
+Test(bootstrap, and_it_may_be_any)
 {
 	start_with(3);
 }
 
-Test(founding, a_founder_that_was_restarted_before_the_others_came_founds_all_the_same)
+Test(bootstrap, a_founder_that_was_restarted_before_the_others_came_founds_all_the_same)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .idle = true });
 	rig_start_host(2, true);
@@ -61,7 +61,7 @@ Test(founding, a_founder_that_was_restarted_before_the_others_came_founds_all_th
 }
 
 /* The version before records left marks alone. */
-Test(founding, voters_that_have_marks_and_no_records_come_back_after_a_power_cut)
+Test(bootstrap, voters_that_have_marks_and_no_records_come_back_after_a_power_cut)
 {
 	uint64_t token;
 	char said[512];
@@ -83,7 +83,7 @@ Test(founding, voters_that_have_marks_and_no_records_come_back_after_a_power_cut
 }
 
 /* As after the replacement of a machine whose unit has the option. */
-Test(founding, with_a_new_disk_beside_the_living_cluster_it_founds_nothing)
+Test(bootstrap, with_a_new_disk_beside_the_living_cluster_it_founds_nothing)
 {
 	struct puppet *owner;
 	char said[512];
@@ -121,7 +121,7 @@ static void write_new_list(void)
 		     0, "%s", said);
 }
 
-Test(founding, three_new_machines_with_a_new_list_found_no_second_cluster)
+Test(bootstrap, three_new_machines_with_a_new_list_found_no_second_cluster)
 {
 	struct puppet *owner, *other;
 
@@ -190,18 +190,18 @@ static void start_beside_an_observer(unsigned founders)
 	rig_end();
 }
 
-Test(founding, nor_do_they_when_only_an_observer_tells_of_the_cluster)
+Test(bootstrap, nor_do_they_when_only_an_observer_tells_of_the_cluster)
 {
 	start_beside_an_observer(1);
 }
 
-Test(founding, not_even_if_all_of_them_have_the_option)
+Test(bootstrap, not_even_if_all_of_them_have_the_option)
 {
 	start_beside_an_observer(3);
 }
 
 /* It may be the one that knows a cluster, and be restarted just now. A slow machine cannot make this fail. */
-Test(founding, founders_give_an_observer_that_refuses_connections_time_to_answer)
+Test(bootstrap, founders_give_an_observer_that_refuses_connections_time_to_answer)
 {
 	uint64_t not_before = paxshm_deadline_ms(3000);
 

@@ -28,7 +28,7 @@ static bool is_founded(void)
 	return hosts[4].memory.tables->agreed.history;
 }
 
-Test(founding, all_voters_join_one_that_founds)
+Test(bootstrap, all_voters_join_one_that_founds)
 {
 	begin_with(1u << 2);
 	pass(1900);
@@ -40,7 +40,7 @@ Test(founding, all_voters_join_one_that_founds)
 	equal_tables();
 }
 
-Test(founding, needs_somebody_who_asks_for_it)
+Test(bootstrap, needs_somebody_who_asks_for_it)
 {
 	begin_with(0);
 	pass(10000);
@@ -48,7 +48,7 @@ Test(founding, needs_somebody_who_asks_for_it)
 	cr_assert_not(is_founded());
 }
 
-Test(founding, waits_for_every_voter)
+Test(bootstrap, waits_for_every_voter)
 {
 	begin_with(1u << 2);
 	hosts[3].up = false;
@@ -71,7 +71,7 @@ static void link_survivor(uint16_t to)
 	step(&hosts[to], (struct agent_event){ .kind = AGENT_LINK_UP, .from = 4, .hello = &hello });
 }
 
-Test(founding, is_not_for_hosts_that_meet_one_of_a_living_cluster)
+Test(bootstrap, is_not_for_hosts_that_meet_one_of_a_living_cluster)
 {
 	for (unsigned all = 0; all < 2; all++) {
 		begin_with(all ? ~0u : 1u << 2);
@@ -92,7 +92,7 @@ Test(founding, is_not_for_hosts_that_meet_one_of_a_living_cluster)
 }
 
 /* Two of three machines lost their disks, and the option stands in the unit of each. */
-Test(founding, without_a_voter_waits_for_leases_that_it_may_have_given)
+Test(bootstrap, without_a_voter_waits_for_leases_that_it_may_have_given)
 {
 	begin_with(~0u);
 	for (unsigned i = 1; i <= 2; i++)
@@ -131,7 +131,7 @@ static void forget_founder(bool has_record)
 	begin_with(1u << 2);
 	settle();
 	lose_memory(2);
-	hosts[2].config.founding = false;
+	hosts[2].config.bootstrap = false;
 	hosts[2].config.record.is_marked = true;
 	hosts[2].config.record.exists = has_record;
 	start(2);
@@ -140,17 +140,17 @@ static void forget_founder(bool has_record)
 	cr_assert_eq(hosts[4].memory.tables->agreed.era, 1);
 }
 
-Test(founding, begins_in_the_next_era_when_the_founder_has_forgotten_its_vote)
+Test(bootstrap, begins_in_the_next_era_when_the_founder_has_forgotten_its_vote)
 {
 	forget_founder(true);
 }
 
-Test(founding, also_when_it_was_killed_before_it_had_a_record)
+Test(bootstrap, also_when_it_was_killed_before_it_had_a_record)
 {
 	forget_founder(false);
 }
 
-Test(founding, a_founder_gives_way_to_the_cluster_that_knows_another_state_of_it)
+Test(bootstrap, a_founder_gives_way_to_the_cluster_that_knows_another_state_of_it)
 {
 	begin_with(~0u);
 	pass(1000);
@@ -173,14 +173,14 @@ static bool is_paxos(const struct frame *f)
 }
 
 /* Its record would name the first era, and its next state could vote in this one again. */
-Test(founding, a_blank_voter_does_not_join_those_who_vote_in_a_later_era)
+Test(bootstrap, a_blank_voter_does_not_join_those_who_vote_in_a_later_era)
 {
 	is_lost = is_paxos;
 	begin_with(1u << 1 | 1u << 2);
 	settle();
 	for (uint16_t id = 1; id <= 2; id++) {
 		lose_memory(id);
-		hosts[id].config.founding = false;
+		hosts[id].config.bootstrap = false;
 		hosts[id].config.record.exists = true;
 		start(id);
 	}
@@ -201,7 +201,7 @@ static void start_seeded(uint16_t id)
 {
 	struct agent_config *c = &hosts[id].config;
 
-	c->founding = c->is_known_new = true;
+	c->bootstrap = c->is_known_new = true;
 	c->rank = (uint8_t)(id - 1);
 	c->stands_first = !c->rank;
 	c->record = (struct agent_era_file){
@@ -223,12 +223,12 @@ static void found_space(void)
 static void restart(uint16_t id)
 {
 	lose_memory(id);
-	hosts[id].config.founding = hosts[id].config.is_known_new = false;
+	hosts[id].config.bootstrap = hosts[id].config.is_known_new = false;
 	hosts[id].config.record.gone_ns = now_ns;
 	start(id);
 }
 
-Test(founding, a_majority_founds_a_space_before_any_lease_could_have_ended)
+Test(bootstrap, a_majority_founds_a_space_before_any_lease_could_have_ended)
 {
 	found_space();
 	pass(150);
@@ -236,7 +236,7 @@ Test(founding, a_majority_founds_a_space_before_any_lease_could_have_ended)
 	cr_assert_eq(hosts[4].memory.tables->leader, 2);
 }
 
-Test(founding, a_space_keeps_its_history_if_the_power_fails_before_its_first_command)
+Test(bootstrap, a_space_keeps_its_history_if_the_power_fails_before_its_first_command)
 {
 	found_space();
 	restart(2);
@@ -246,7 +246,7 @@ Test(founding, a_space_keeps_its_history_if_the_power_fails_before_its_first_com
 	cr_assert_eq(hosts[4].memory.tables->agreed.history, SEEDED_HISTORY);
 }
 
-Test(founding, a_late_voter_of_a_space_votes_in_any_era_without_the_third)
+Test(bootstrap, a_late_voter_of_a_space_votes_in_any_era_without_the_third)
 {
 	for (uint32_t era = 0; era < 2; era++) {
 		found_space();

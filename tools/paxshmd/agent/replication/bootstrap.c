@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * founding: how voters found their cluster when not all of them were started with --bootstrap, and how one that was
+ * bootstrap: how voters create their cluster when not all of them were started with --bootstrap, and how one that was
  * gives way to a cluster that lives.
  *
  * A voter with --bootstrap votes at once. A blank voter, which has neither an era file nor a founding mark, joins when
@@ -21,7 +21,7 @@
 #define ALL_HERE_NS (2 * NS_PER_S)
 #define RANK_NS (50 * NS_PER_MS) /* for the voter before this one to start, and to stand */
 
-#define FOUNDED_BEFORE \
+#define BOOTSTRAPPED_BEFORE \
 	"a connected host belongs to an existing cluster of this name, so --bootstrap does not create another. To " \
 	"bootstrap again, first stop paxshmd on all hosts"
 
@@ -52,19 +52,19 @@ static bool all_are_here(const struct agent *a, struct seen *ret)
 	return a->state.header->voters.n > 1; /* a file that lost its end names nobody else */
 }
 
-bool founding_joins(struct agent *a)
+bool bootstrap_joins(struct agent *a)
 {
 	bool is_marked = a->config.record.is_marked;
 	struct seen others = { 0 };
 
-	if (!knows_nothing(a) || a->grants_paused != GRANTS_ALLOWED || a->founding.n_know ||
+	if (!knows_nothing(a) || a->grants_paused != GRANTS_ALLOWED || a->bootstrap.n_know ||
 	    !all_are_here(a, &others)) {
-		a->founding.all_here_ns = 0;
+		a->bootstrap.all_here_ns = 0;
 		return false;
 	}
-	if (!a->founding.all_here_ns)
-		a->founding.all_here_ns = a->now_ns;
-	if (a->now_ns - a->founding.all_here_ns < ALL_HERE_NS)
+	if (!a->bootstrap.all_here_ns)
+		a->bootstrap.all_here_ns = a->now_ns;
+	if (a->now_ns - a->bootstrap.all_here_ns < ALL_HERE_NS)
 		return false;
 	if (!others.vote && (others.forgot || is_marked))
 		CHANGE(a->state.header->era_voted, 0);
@@ -89,7 +89,7 @@ static void propose(struct agent *a)
 	};
 
 	proposals_add_own(a, &c);
-	a->founding.is_proposed = true;
+	a->bootstrap.is_proposed = true;
 }
 
 /* With this one. */
@@ -103,26 +103,26 @@ static uint32_t voters_here(const struct agent *a)
 	return n;
 }
 
-/* A majority of voters with new disks may found beside one that remembers: not before that one's leases are over. */
+/* A majority of voters with new disks may bootstrap beside one that remembers, but only after its leases. */
 static const char *why_not(const struct agent *a)
 {
 	if (era_of(a->paxos.ballot))
 		return NULL;
-	if (a->founding.n_know)
-		return FOUNDED_BEFORE;
+	if (a->bootstrap.n_know)
+		return BOOTSTRAPPED_BEFORE;
 	if (a->config.is_known_new)
 		return NULL;
 	if (voters_here(a) < a->state.header->voters.n &&
-	    a->now_ns < a->founding.leads_ns + a->config.leader_lease_ns + a->config.host_lease_ns)
+	    a->now_ns < a->bootstrap.leads_ns + a->config.leader_lease_ns + a->config.host_lease_ns)
 		return "not all voters are connected: the bootstrap waits until the leases of an earlier cluster would "
 		       "have expired";
 	return NULL;
 }
 
-void founding_leads(struct agent *a)
+void bootstrap_leads(struct agent *a)
 {
-	a->founding.is_proposed = a->founding.is_told = false;
-	a->founding.leads_ns = a->now_ns;
+	a->bootstrap.is_proposed = a->bootstrap.is_told = false;
+	a->bootstrap.leads_ns = a->now_ns;
 }
 
 /* All voters have lost their disks, and an observer has kept running. With one --bootstrap nobody leads who could say
@@ -131,35 +131,36 @@ static void log_if_held(struct agent *a)
 {
 	struct seen others = { 0 };
 
-	if (a->paxos.leader || !a->founding.n_know || !knows_nothing(a) || !all_are_here(a, &others) || others.forgot) {
-		a->founding.held_ns = 0;
-	} else if (!a->founding.held_ns) {
-		a->founding.held_ns = a->now_ns;
-	} else if (a->founding.held_ns != NEVER && a->now_ns - a->founding.held_ns >= ALL_HERE_NS) {
-		agent_log(a, LOG_WARNING, "event=founding.waits text=\"" FOUNDED_BEFORE "\"");
-		a->founding.held_ns = NEVER;
+	if (a->paxos.leader || !a->bootstrap.n_know || !knows_nothing(a) || !all_are_here(a, &others) ||
+	    others.forgot) {
+		a->bootstrap.held_ns = 0;
+	} else if (!a->bootstrap.held_ns) {
+		a->bootstrap.held_ns = a->now_ns;
+	} else if (a->bootstrap.held_ns != NEVER && a->now_ns - a->bootstrap.held_ns >= ALL_HERE_NS) {
+		agent_log(a, LOG_WARNING, "event=founding.waits text=\"" BOOTSTRAPPED_BEFORE "\"");
+		a->bootstrap.held_ns = NEVER;
 	}
 }
 
-void founding_tick(struct agent *a)
+void bootstrap_tick(struct agent *a)
 {
 	const char *why;
 
 	log_if_held(a);
-	if (!a->commands.leading || a->tables->agreed.history || a->founding.is_proposed)
+	if (!a->commands.leading || a->tables->agreed.history || a->bootstrap.is_proposed)
 		return;
 	why = why_not(a);
 	if (!why)
 		propose(a);
-	else if (a->config.stands_first && a->now_ns - a->founding.leads_ns < ALL_HERE_NS)
+	else if (a->config.stands_first && a->now_ns - a->bootstrap.leads_ns < ALL_HERE_NS)
 		return; /* the other voters are just starting */
-	else if (!a->founding.is_told)
+	else if (!a->bootstrap.is_told)
 		agent_log(a, LOG_WARNING, "event=founding.waits text=\"%s\"", why);
-	a->founding.is_told = why;
+	a->bootstrap.is_told = why;
 }
 
 /* The voter that stands first may be away. Before a majority is linked, all others would stand at once when it is. */
-void founding_link_up(struct agent *a)
+void bootstrap_link_up(struct agent *a)
 {
 	if (a->config.is_known_new && a->paxos.config.votes && !a->state.paxos->promised &&
 	    2 * voters_here(a) > a->state.header->voters.n)
@@ -168,8 +169,8 @@ void founding_link_up(struct agent *a)
 
 /* ---- beside a living cluster ---- */
 
-void founding_link(struct agent *a, uint16_t host, bool knows)
+void bootstrap_link(struct agent *a, uint16_t host, bool knows)
 {
-	a->founding.n_know += knows - a->founding.knows[host];
-	a->founding.knows[host] = knows;
+	a->bootstrap.n_know += knows - a->bootstrap.knows[host];
+	a->bootstrap.knows[host] = knows;
 }
