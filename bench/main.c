@@ -342,7 +342,7 @@ int main(int argc, char **argv)
 	program_start();
 	argp_program_version = "paxbench " PAXSHM_VERSION;
 	usage_parse(&argp, argc, argv, 0, &w);
-	if ((w.plot && report_folder(w.plot) < 0) || (w.save && report_folder(w.save) < 0))
+	if ((w.plot && report_directory(w.plot) < 0) || (w.save && report_directory(w.save) < 0))
 		return EXIT_NO_OUTPUT;
 	if (w.plot && !report_can_plot())
 		w.plot = NULL;

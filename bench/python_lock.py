@@ -17,13 +17,13 @@ AIM = 1.5
 YARDSTICK = "with threading_lock: pass"
 WARM = "with paxshm_lock: pass"
 STATEMENTS = [YARDSTICK, WARM, "with paxshm.Lock(key): pass"]
-FOLDER = "/scratch/projects/climate/ensemble-0041/member-017/paxbench/"
+DIRECTORY = "/scratch/projects/climate/ensemble-0041/member-017/paxbench/"
 
 
 def measure() -> Dict[str, List[float]]:
     """Return the processor time of one block in each round, in nanoseconds. The statements take turns."""
-    names = {"paxshm": paxshm, "threading_lock": threading.Lock(), "paxshm_lock": paxshm.Lock(FOLDER + "warm.nc"),
-             "key": FOLDER + "ocean.nc"}
+    names = {"paxshm": paxshm, "threading_lock": threading.Lock(), "paxshm_lock": paxshm.Lock(DIRECTORY + "warm.nc"),
+             "key": DIRECTORY + "ocean.nc"}
     timers = {statement: timeit.Timer(statement, timer=time.process_time, globals=names) for statement in STATEMENTS}
     for timer in timers.values():
         timer.timeit(BLOCKS)

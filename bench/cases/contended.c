@@ -84,7 +84,7 @@ static void contended_begin(struct worker *w, const void *with)
 	if (c->kind == KIND_MUTEX && w->index == 0)
 		baseline_mutex_init(w, &shared->mutex);
 	if (c->kind == KIND_OURS)
-		member_open_lock(w, c->cluster, -1, PART_HOME, KEY_FOLDER "contended/one");
+		member_open_lock(w, c->cluster, -1, PART_HOME, KEY_DIRECTORY "contended/one");
 }
 
 static inline bool take(struct worker *w, struct contended *own, struct contended_shared *shared, enum kind kind)

@@ -26,7 +26,7 @@ static void crowd_begin(struct worker *w, const void *with)
 	const struct bench_cluster *c = with;
 	char key[KEY_BYTES];
 
-	snprintf(key, sizeof(key), KEY_FOLDER "crowd/%u", w->index % LOCKS);
+	snprintf(key, sizeof(key), KEY_DIRECTORY "crowd/%u", w->index % LOCKS);
 	member_open_lock(w, c, 0, PART_ANY, key);
 }
 

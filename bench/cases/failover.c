@@ -24,7 +24,7 @@ static int acquire(paxshm_session *s)
 	paxshm_lock_handle *lock;
 	char key[KEY_BYTES];
 
-	snprintf(key, sizeof(key), KEY_FOLDER "failover/%d/%llu", (int)getpid(), n++);
+	snprintf(key, sizeof(key), KEY_DIRECTORY "failover/%d/%llu", (int)getpid(), n++);
 	how.deadline_ns = paxshm_deadline_ms(SETTLE_MS);
 	int rc = paxshm_lock_ref(s, key, strlen(key), &lock);
 	if (rc == 0)

@@ -24,7 +24,7 @@ static void fairness_begin(struct worker *w, const void *with)
 {
 	const struct bench_cluster *c = with;
 
-	member_open_lock(w, c, (int)(w->index % c->n), PART_ANY, KEY_FOLDER "fairness/hot");
+	member_open_lock(w, c, (int)(w->index % c->n), PART_ANY, KEY_DIRECTORY "fairness/hot");
 }
 
 static bool wait_once(struct worker *w, paxshm_lock_handle *lock, struct fairness_shared *shared)

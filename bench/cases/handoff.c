@@ -119,13 +119,13 @@ static int run(struct bench *b)
 		return rc;
 	observers[0] = member_next_host(&b->cluster, PART_OBSERVER, -1);
 	observers[1] = member_next_host(&b->cluster, PART_OBSERVER, observers[0]);
-	struct handoff_with near = { .cluster = &b->cluster, .key = KEY_FOLDER "handoff/near" };
-	struct handoff_with slept = { .cluster = &b->cluster, .key = KEY_FOLDER "handoff/same", .hold_ns = HOLD_NS };
+	struct handoff_with near = { .cluster = &b->cluster, .key = KEY_DIRECTORY "handoff/near" };
+	struct handoff_with slept = { .cluster = &b->cluster, .key = KEY_DIRECTORY "handoff/same", .hold_ns = HOLD_NS };
 	struct handoff_with other = {
-		.cluster = &b->cluster, .key = KEY_FOLDER "handoff/other", .remote = true, .hold_ns = HOLD_REMOTE_NS
+		.cluster = &b->cluster, .key = KEY_DIRECTORY "handoff/other", .remote = true, .hold_ns = HOLD_REMOTE_NS
 	};
 	struct handoff_with observed = { .cluster = &b->cluster,
-					 .key = KEY_FOLDER "handoff/observers",
+					 .key = KEY_DIRECTORY "handoff/observers",
 					 .hosts = observers,
 					 .hold_ns = HOLD_REMOTE_NS };
 	struct crew_plan plans[ALL] = {

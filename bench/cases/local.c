@@ -10,7 +10,7 @@
 #include "bench/harness/member.h"
 #include "bench/harness/sync.h"
 
-#define COUNT_KEY KEY_FOLDER "local/count"
+#define COUNT_KEY KEY_DIRECTORY "local/count"
 
 #define COUNTED 1000u /* pairs whose system calls are counted */
 
@@ -18,7 +18,7 @@ static void local_begin(struct worker *w, const void *with)
 {
 	const struct local_with *how = with;
 
-	member_open_lock(w, how->cluster, -1, PART_HOME, KEY_FOLDER "local/one");
+	member_open_lock(w, how->cluster, -1, PART_HOME, KEY_DIRECTORY "local/one");
 }
 
 static void local_turn(struct worker *w, const void *with)

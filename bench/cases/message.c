@@ -100,8 +100,8 @@ enum { UNIX, NEAR, TCP, MEMORY, OTHER, ALL, ONE_HOST = TCP };
 
 static int run(struct bench *b)
 {
-	struct message_with near = { .cluster = &b->cluster, .key = KEY_FOLDER "message/near" };
-	struct message_with other = { .cluster = &b->cluster, .key = KEY_FOLDER "message/other", .remote = true };
+	struct message_with near = { .cluster = &b->cluster, .key = KEY_DIRECTORY "message/near" };
+	struct message_with other = { .cluster = &b->cluster, .key = KEY_DIRECTORY "message/other", .remote = true };
 	struct crew_plan plans[ALL] = {
 		[UNIX] = baseline_unix(PLACE_AS_SAID),
 		[NEAR] = message_plan(&near, "same host"),

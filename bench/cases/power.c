@@ -75,7 +75,7 @@ static int first_lock(const char *socket)
 	int rc = paxshm_open(&s, &options);
 	if (rc < 0)
 		return rc;
-	rc = paxshm_lock_ref(s, KEY_FOLDER "power", strlen(KEY_FOLDER "power"), &lock);
+	rc = paxshm_lock_ref(s, KEY_DIRECTORY "power", strlen(KEY_DIRECTORY "power"), &lock);
 	if (rc == 0)
 		rc = paxshm_lock_acquire(lock, &how, NULL);
 	paxshm_close(s);

@@ -105,7 +105,7 @@ static bool start_named(struct programs *p)
 	char *const argv[] = { tool, (char *)"run", key, (char *)"--", PROGRAM, NULL };
 
 	snprintf(tool, sizeof(tool), "%s", process_tool("paxctl"));
-	snprintf(key, sizeof(key), KEY_FOLDER "programs/%d/%u", (int)getpid(), p->n);
+	snprintf(key, sizeof(key), KEY_DIRECTORY "programs/%d/%u", (int)getpid(), p->n);
 	program->foreground = start(p, argv, p->named);
 	if (!program->foreground)
 		return false;

@@ -25,7 +25,7 @@
 #define MORE_MS 1000u        /* than the lease, at most */
 #define TIMEOUT_MS 60000u
 #define ROUND 0u /* samples are few: they all go into one */
-#define KEY KEY_FOLDER "takeover"
+#define KEY KEY_DIRECTORY "takeover"
 
 /* If the keeper runs a starter already, this one waits behind it. */
 static pid_t spawn_starter(const char *socket)

@@ -32,7 +32,7 @@ static void crowd_begin(struct worker *w, const void *with)
 
 	member_fresh_key(w, "throughput", key);
 	member_open_lock(w, crowd->cluster, host, PART_ANY,
-			 crowd->keys == KEYS_HOT ? KEY_FOLDER "throughput/hot" : key);
+			 crowd->keys == KEYS_HOT ? KEY_DIRECTORY "throughput/hot" : key);
 }
 
 static bool pair(struct worker *w, paxshm_lock_handle *lock)

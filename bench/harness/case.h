@@ -24,7 +24,7 @@ struct bench {
 	bool breakdown;      /* quorum: also the mean of each leg */
 	char own_voters[64]; /* how the header describes started agents */
 	const char *link_to; /* link: HOST:PORT of the far end; NULL: on this machine */
-	const char *save;    /* the folder of --save, for a case that writes files of its own; NULL: none */
+	const char *save;    /* the directory of --save, for a case that writes files of its own; NULL: none */
 	const char *plot;    /* the same for --plot */
 	uint64_t delay_ns;   /* peers: of the wire, each way */
 	struct {

@@ -7,11 +7,12 @@ size_t key_path(char ret[KEY_BYTES], uint64_t n, const char *name)
 {
 	/* They take 0, 0, 0, 1, 1, 1, 2 and 3 cells: so the first keys never take more than one each. */
 	static const uint8_t lengths[] = { 60, 62, 64, 90, 110, 128, 180, 250 };
-	static const char folders[] = KEY_FOLDER "output" KEY_FOLDER "restart" KEY_FOLDER "ocean" KEY_FOLDER;
+	static const char directories[] =
+		KEY_DIRECTORY "output" KEY_DIRECTORY "restart" KEY_DIRECTORY "ocean" KEY_DIRECTORY;
 	size_t len = lengths[n % ARRAY_LEN(lengths)], name_len = strlen(name);
 
 	ASSERT(name_len <= 48);
-	memcpy(ret, folders, len - name_len - 1);
+	memcpy(ret, directories, len - name_len - 1);
 	ret[len - name_len - 1] = '/';
 	memcpy(ret + len - name_len, name, name_len + 1);
 	return len;

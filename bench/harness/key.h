@@ -13,8 +13,8 @@
 #define KEYS_TEXT "absolute paths of 60 to 250 bytes" /* for the header */
 #define KEY_BYTES 251u                                /* with the NUL */
 
-/* For a single key: KEY_FOLDER "name". */
-#define KEY_FOLDER "/scratch/projects/climate/ensemble-0041/member-017/paxbench/"
+/* For a single key: KEY_DIRECTORY "name". */
+#define KEY_DIRECTORY "/scratch/projects/climate/ensemble-0041/member-017/paxbench/"
 
 /* Consecutive keys take one of the table's cells for long keys each, on average, and it has one for so many locks. */
 #define KEY_LOCKS 4u

@@ -446,9 +446,9 @@ void report_tell_header(const struct report_header *h, enum report_form form, FI
 		fputs("bench,metric,unit,p50,p90,p99,p999,max,n,limit_name,limit,ratio,ratio_p99,errors,error\n", out);
 }
 
-/* ---- a folder ---- */
+/* ---- a directory ---- */
 
-int report_folder(const char *dir)
+int report_directory(const char *dir)
 {
 	struct stat st;
 	int rc = 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * report: the rows of a run, and how they are told: a table of 80 columns, or a JSON object or a line
- * of CSV for each; and, at the end, a folder with all of them, or with pictures.
+ * of CSV for each; and, at the end, a directory with all of them, or with pictures.
  *
  * A row is one figure beside one limit. ratio: the figure's p50 by the limit's; ratio_p99: p99 by
  * p99; each the median over the rounds. What is not there is a NAN, and null in JSON.
@@ -105,7 +105,7 @@ void report_tell_row(const struct row *row, enum report_form form, FILE *out, bo
 /* A few rows in plain words, as Markdown that reads well as it is. */
 void report_tell_summary(const struct report *r, FILE *out);
 
-/* paxbench.md, .json and .csv, and summary.md in a folder. 0, or -errno and a line on standard error. */
+/* paxbench.md, .json and .csv, and summary.md in a directory. 0, or -errno and a line on standard error. */
 int report_save(const struct report *r, const char *dir);
 
 /* Is gnuplot there? false: said on standard error. */
@@ -114,7 +114,7 @@ bool report_can_plot(void);
 /* Curves of each case and ratios.svg by gnuplot. 0, or -errno and a line on standard error: pictures are missing. */
 int report_plot(const struct report *r, const char *dir);
 
-/* Can files be made there? The folder is made when it is not there. 0, or -errno and a line on standard error. */
-int report_folder(const char *dir);
+/* Can files be made there? The directory is made when it is not there. 0, or -errno and a line on standard error. */
+int report_directory(const char *dir);
 
 #endif

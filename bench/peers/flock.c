@@ -26,7 +26,7 @@ static bool checked(struct worker *w, const char *call, int rc)
 	return rc >= 0;
 }
 
-/* In the private folder, which spares flock the walk along the path. */
+/* In the private directory, which spares flock the walk along the path. */
 static const char *file_of(const struct lock *lock)
 {
 	return lock->key + PEER_KEY - PEER_FILE;

@@ -13,7 +13,7 @@
 
 #define PEER_SERVERS (2 * PEER_HOSTS)
 #define PEER_BATCH 128u /* acquires that one program has in flight */
-#define PEER_COUNTER_KEY KEY_FOLDER "the-counter-from-which-all-programs-draw"
+#define PEER_COUNTER_KEY KEY_DIRECTORY "the-counter-from-which-all-programs-draw"
 #define PEER_AGENTS "own, 3 voters, and 3 voters with 3 observers, on this machine" /* for the header */
 #define PEER_TIMEOUT_S 10                                                           /* for an answer of a server */
 #define PEER_LEASE_S 1u /* of a holder that will be killed, where only the end of a lease frees its lock */

@@ -8,7 +8,7 @@
 /* Fills the rest of the key with `number` and its leading zeros. */
 static void name_key(struct lock *lock, const char *name, unsigned number)
 {
-	int length = snprintf(lock->key, sizeof(lock->key), KEY_FOLDER "%s.", name);
+	int length = snprintf(lock->key, sizeof(lock->key), KEY_DIRECTORY "%s.", name);
 
 	snprintf(lock->key + length, sizeof(lock->key) - (size_t)length, "%0*u", (int)PEER_KEY - length, number);
 	lock->number = number;

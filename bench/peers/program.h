@@ -13,8 +13,8 @@
 #include "bench/peers/exclusion.h"
 
 #define PEER_HOSTS 3u /* programs are spread over so many hosts, and replicated services have so many servers */
-#define PEER_FILE 40u /* bytes of a key behind KEY_FOLDER */
-#define PEER_KEY (sizeof(KEY_FOLDER) - 1 + PEER_FILE) /* bytes of a key without its NUL */
+#define PEER_FILE 40u /* bytes of a key behind KEY_DIRECTORY */
+#define PEER_KEY (sizeof(KEY_DIRECTORY) - 1 + PEER_FILE) /* bytes of a key without its NUL */
 
 #define PROGRAM_KEYS 1000u      /* at most */
 #define PROGRAM_OWN_PERCENT 90u /* of its acquires take a key of its host's share */

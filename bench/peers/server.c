@@ -17,31 +17,31 @@
 
 #define START_TIMEOUT_S 120u
 #define PORTS_MAX 16u
-#define FOLDER_BYTES (1ull << 30) /* each member of etcd preallocates 128 MB */
+#define DIRECTORY_BYTES (1ull << 30) /* each member of etcd preallocates 128 MB */
 
-static char folder[PATH_MAX];
+static char directory[PATH_MAX];
 static struct server *running;
 static int ports[PORTS_MAX];
 static unsigned n_ports;
 static pid_t remover;
 static int remover_input;
 
-/* ---- the folder ---- */
+/* ---- the directory ---- */
 
 /* In memory if possible, because paxshm does not wait for a disk either. */
-static const char *parent_folder(void)
+static const char *parent_directory(void)
 {
 	const char *chosen = getenv("TMPDIR");
 	struct statvfs fs;
 
 	if (chosen && *chosen)
 		return chosen;
-	bool fits = statvfs("/dev/shm", &fs) == 0 && (uint64_t)fs.f_bavail * fs.f_frsize >= FOLDER_BYTES;
+	bool fits = statvfs("/dev/shm", &fs) == 0 && (uint64_t)fs.f_bavail * fs.f_frsize >= DIRECTORY_BYTES;
 
 	return fits && !(fs.f_flag & ST_NOEXEC) && access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp";
 }
 
-/* Removes the folder when its input ends. The second attempt is for files that a dying server has just made. */
+/* Removes the directory when its input ends. The second attempt is for files that a dying server has just made. */
 static _Noreturn void become_remover(int input)
 {
 	static const char script[] = "read -r end; command -p rm -rf \"$1\" 2>/dev/null || "
@@ -53,7 +53,7 @@ static _Noreturn void become_remover(int input)
 	signal(SIGHUP, SIG_IGN);
 	fork_unblock_signals();
 	dup2(input, STDIN_FILENO);
-	(void)exec_program("/bin/sh", (const char *[]){ "sh", "-c", script, "sh", folder, NULL });
+	(void)exec_program("/bin/sh", (const char *[]){ "sh", "-c", script, "sh", directory, NULL });
 	_exit(EXIT_NOT_FOUND);
 }
 
@@ -67,14 +67,14 @@ static int start_remover(void)
 
 int servers_begin(void)
 {
-	const char *parent = parent_folder();
+	const char *parent = parent_directory();
 	char pattern[PATH_MAX];
 	sigset_t all, before;
 
 	snprintf(pattern, sizeof(pattern), "%s/paxbench.XXXXXX", parent);
 	sigfillset(&all);
-	sigprocmask(SIG_BLOCK, &all, &before); /* Ctrl-C must wait until the folder has its remover */
-	int rc = mkdtemp(pattern) && realpath(pattern, folder) ? start_remover() : -errno;
+	sigprocmask(SIG_BLOCK, &all, &before); /* Ctrl-C must wait until the directory has its remover */
+	int rc = mkdtemp(pattern) && realpath(pattern, directory) ? start_remover() : -errno;
 
 	if (rc < 0) {
 		rmdir(pattern);
@@ -99,7 +99,7 @@ const char *server_path(const char *name)
 {
 	static char path[PATH_MAX + 64];
 
-	snprintf(path, sizeof(path), "%s/%s", folder, name);
+	snprintf(path, sizeof(path), "%s/%s", directory, name);
 	return path;
 }
 
@@ -136,8 +136,8 @@ static _Noreturn void become_server(const struct server *s, const char *command)
 	int out = open(log_path(s), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 
 	setsid(); /* like an agent: the scheduler may share a core by sessions */
-	setenv("TMPDIR", folder, 1);
-	if (chdir(folder) == 0 && fork_set_stdio(FD_NULL, out, out))
+	setenv("TMPDIR", directory, 1);
+	if (chdir(directory) == 0 && fork_set_stdio(FD_NULL, out, out))
 		(void)exec_program("/bin/sh", (const char *[]){ "sh", "-c", command, NULL });
 	_exit(EXIT_NOT_FOUND);
 }

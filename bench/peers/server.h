@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * server: the processes of other lock services, their private folder and their ports. However paxbench ends, the kernel
- * kills these processes and a shell removes the folder.
+ * server: the processes of other lock services, their private directory and their ports. However paxbench ends, the
+ * kernel kills these processes and a shell removes the directory.
  *
  * Used by: peers, counter, redis, etcd, mpi, flock.
  */
@@ -11,20 +11,20 @@
 #include "bench/peers/peer.h"
 
 struct server {
-	char name[24]; /* its output goes to NAME.log in the folder */
+	char name[24]; /* its output goes to NAME.log in the directory */
 	pid_t pid;     /* 0: it has ended */
 	int status;    /* then as from waitpid() */
 	uint64_t started_ns;
 	struct server *next;
 };
 
-/* Makes the folder. 0, or -errno and a line on standard error. */
+/* Makes the directory. 0, or -errno and a line on standard error. */
 int servers_begin(void);
 
-/* Kills all servers, frees their ports and removes the folder. */
+/* Kills all servers, frees their ports and removes the directory. */
 void servers_end(void);
 
-/* The path of a file in the folder, valid until the next call. */
+/* The path of a file in the directory, valid until the next call. */
 const char *server_path(const char *name);
 
 /* Reserves a free port of 127.0.0.1 for a server that binds with SO_REUSEADDR. 0: there is none. */
@@ -33,7 +33,7 @@ unsigned server_port(void);
 /* Whether `program` is in PATH. If not, *status names the Debian package. */
 bool server_installed(const char *program, const char *package, struct peer_status *status);
 
-/* Runs a command of the shell in the folder, in a session of its own. `s` must live until servers_end(). */
+/* Runs a command of the shell in the directory, in a session of its own. `s` must live until servers_end(). */
 void server_start(struct server *s, const char *name, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 bool server_runs(struct server *s);

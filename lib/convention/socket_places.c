@@ -9,18 +9,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Anybody can create this folder in /tmp: it is trusted only if this user owns it and nobody else can write to it. */
-static bool is_ours(const char *folder)
+/* Anybody can create this directory in /tmp: it is trusted only if this user owns it and alone may write to it. */
+static bool is_ours(const char *directory)
 {
 	struct stat st;
 
-	return lstat(folder, &st) == 0 && S_ISDIR(st.st_mode) && st.st_uid == geteuid() && !(st.st_mode & 022);
+	return lstat(directory, &st) == 0 && S_ISDIR(st.st_mode) && st.st_uid == geteuid() && !(st.st_mode & 022);
 }
 
 unsigned socket_places(char place[SOCKET_PLACES][SOCKET_PLACE_BYTES])
 {
 	const char *run = secure_getenv("XDG_RUNTIME_DIR");
-	char folder[40];
+	char directory[40];
 	unsigned n = 0;
 
 	strcpy(place[n++], "/run/paxshm/agent.sock");
@@ -31,8 +31,8 @@ unsigned socket_places(char place[SOCKET_PLACES][SOCKET_PLACE_BYTES])
 	snprintf(place[n], SOCKET_PLACE_BYTES, "/run/user/%u/paxshm/agent.sock", (unsigned)geteuid());
 	if (strcmp(place[n], place[n - 1]) != 0)
 		n++;
-	snprintf(folder, sizeof(folder), "/tmp/paxshm-%u", (unsigned)geteuid());
-	if (is_ours(folder))
-		snprintf(place[n++], SOCKET_PLACE_BYTES, "%s/agent.sock", folder);
+	snprintf(directory, sizeof(directory), "/tmp/paxshm-%u", (unsigned)geteuid());
+	if (is_ours(directory))
+		snprintf(place[n++], SOCKET_PLACE_BYTES, "%s/agent.sock", directory);
 	return n;
 }

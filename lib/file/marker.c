@@ -37,16 +37,16 @@ int marker_exists(const char *path)
 	return rc < 0 ? rc : look(resolved);
 }
 
-/* Asks about the nearest folder that exists. access() and not AT_EACCESS, which glibc before 2.33 may answer from the
- * mode bits alone. */
-static int check_folder(const char *path)
+/* Asks about the nearest directory that exists. access() and not AT_EACCESS, which glibc before 2.33 may answer from
+ * the mode bits alone. */
+static int check_directory(const char *path)
 {
-	char folder[PATH_MAX];
+	char directory[PATH_MAX];
 
-	snprintf(folder, sizeof(folder), "%s", path);
-	for (char *slash; (slash = strrchr(folder, '/'));) {
+	snprintf(directory, sizeof(directory), "%s", path);
+	for (char *slash; (slash = strrchr(directory, '/'));) {
 		*slash = '\0';
-		if (access(*folder ? folder : "/", W_OK | X_OK) == 0)
+		if (access(*directory ? directory : "/", W_OK | X_OK) == 0)
 			return 0;
 		if (errno != ENOENT)
 			return -errno;
@@ -58,7 +58,7 @@ int marker_needed(const char *path, bool again)
 {
 	int rc = again ? marker_exists(path) : look(path);
 
-	if (rc == 0 && (rc = check_folder(path)) == 0)
+	if (rc == 0 && (rc = check_directory(path)) == 0)
 		return 1;
 	return rc < 0 ? rc : 0;
 }
@@ -73,13 +73,13 @@ static int create_file(const char *path)
 	return 0;
 }
 
-static int create_folders(const char *path)
+static int create_directories(const char *path)
 {
-	char folder[PATH_MAX];
+	char directory[PATH_MAX];
 
 	for (const char *slash = path; (slash = strchr(slash + 1, '/'));) {
-		snprintf(folder, sizeof(folder), "%.*s", (int)(slash - path), path);
-		if (access(folder, F_OK) < 0 && mkdir(folder, 0777) < 0 && errno != EEXIST)
+		snprintf(directory, sizeof(directory), "%.*s", (int)(slash - path), path);
+		if (access(directory, F_OK) < 0 && mkdir(directory, 0777) < 0 && errno != EEXIST)
 			return -errno;
 	}
 	return 0;
@@ -87,11 +87,11 @@ static int create_folders(const char *path)
 
 int marker_create(const char *path)
 {
-	/* Another host may have made a folder while the work ran. */
+	/* Another host may have made a directory while the work ran. */
 	int rc = marker_exists(path);
 
 	if (rc == 0)
-		rc = create_folders(path);
+		rc = create_directories(path);
 	if (rc == 0)
 		rc = create_file(path);
 	return rc > 0 ? MARKER_EXISTED : rc;

@@ -19,10 +19,10 @@
 #include <linux/limits.h>
 #include <stdbool.h>
 
-/* As path_resolve_now(). -EISDIR: only a folder can have this path, such as "done/" or "done/.". */
+/* As path_resolve_now(). -EISDIR: only a directory can have this path, such as "done/" or "done/.". */
 int marker_resolve(const char *path, char ret[PATH_MAX]);
 
-/* As path_exists_now(). -EISDIR: it is a folder, which says nothing of the work. */
+/* As path_exists_now(). -EISDIR: it is a directory, which says nothing of the work. */
 int marker_exists(const char *path);
 
 /* 0: the marker exists. 1: it does not, and no reason is known why it could not be created. Otherwise an error of
@@ -31,8 +31,8 @@ int marker_needed(const char *path, bool again);
 
 #define MARKER_EXISTED 1
 
-/* Creates an empty file, and the folders that it lacks. Returns 0, an error of open(2) or mkdir(2), or MARKER_EXISTED:
- * the file is left as it is. */
+/* Creates an empty file, and the directories that it lacks. Returns 0, an error of open(2) or mkdir(2), or
+ * MARKER_EXISTED: the file is left as it is. */
 int marker_create(const char *path);
 
 #endif

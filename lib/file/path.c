@@ -21,9 +21,9 @@ struct walk {
 	bool refreshes;
 };
 
-/* An NFS client trusts its lookups in a folder until it learns that the folder has changed, and asks about that only
- * every 30 to 60 s (nfs(5), "Directory entry caching"). statx() makes it ask now. So does open(), which serves where a
- * container forbids statx(), but needs the permission to read. */
+/* An NFS client trusts its lookups in a directory until it learns that the directory has changed, and asks about that
+ * only every 30 to 60 s (nfs(5), "Directory entry caching"). statx() makes it ask now. So does open(), which serves
+ * where a container forbids statx(), but needs the permission to read. */
 static void refresh(const char *path)
 {
 	struct statx attributes;

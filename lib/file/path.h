@@ -15,7 +15,7 @@
 int path_resolve(const char *path, char ret[PATH_MAX]);
 
 /* The same, but it believes nothing that an NFS client remembers: that a name was absent, or that it was there. This
- * costs a round trip for each folder of the path. Later calls on the file, such as open(2), see what this one saw. */
+ * costs a round trip for each directory of the path. Later calls, such as open(2), see what this one saw. */
 int path_resolve_now(const char *path, char ret[PATH_MAX]);
 
 /* Makes an NFS client forget what is outdated of a resolved path: its lookups in each directory below the root, and the

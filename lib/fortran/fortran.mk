@@ -23,7 +23,7 @@ $(FORTRAN_BUILD)/flags: force
 	@mkdir -p $(@D)
 	@echo '$(FC) $(FFLAGS)' | cmp -s - $@ || echo '$(FC) $(FFLAGS)' >$@
 
-# Compilers disagree on the option that names a folder for modules, but all write them to the present one.
+# Compilers disagree on the option that names a directory for modules, but all write them to the present one.
 $(FORTRAN_LIB): lib/fortran/paxshm.f90 lib/fortran/paxshm_c.f90 $(FORTRAN_BUILD)/flags
 	@rm -f $@
 	cd $(@D) && $(FC) -fPIC $(FFLAGS) -c $(abspath $<) -o paxshm.o && $(AR) rcs $(@F) paxshm.o || \

@@ -45,8 +45,8 @@ static pid_t spawn_on_all_processors(const struct spawn *s)
 }
 
 /* Detached as by batch_detach(), so that it outlives the signal with which a launcher ends the rank's process group, and
- * can remove its folder. MPI's sockets and devices are seldom close-on-exec; an agent that held them would hide a rank's
- * death from its launcher. Returns a pid or -errno. */
+ * can remove its directory. MPI's sockets and devices are seldom close-on-exec; an agent that held them would hide a
+ * rank's death from its launcher. Returns a pid or -errno. */
 static pid_t spawn_agent(const char *program, int channel, int log)
 {
 	static const enum spawn_detach detach[] = { [BATCH_BY_DESCENT] = SPAWN_OWN_SESSION,

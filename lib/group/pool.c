@@ -36,8 +36,8 @@ static bool is_connected(const struct agent_child *agent)
 	       poll(&(struct pollfd){ .fd = agent->channel, .events = POLLIN }, 1, 0) <= 0;
 }
 
-/* A folder has many paths, such as one with the slash that a shell's completion appends. */
-static bool is_same_folder(const char *a, const char *b)
+/* A directory has many paths, such as one with the slash that a shell's completion appends. */
+static bool is_same_directory(const char *a, const char *b)
 {
 	struct stat x, y;
 
@@ -49,15 +49,15 @@ static bool is_same_folder(const char *a, const char *b)
 static bool find_inherited(uint32_t flags, struct pool *ret)
 {
 	struct paxshm_options options = { .size = sizeof(options), .flags = flags | PAXSHM_LOOK };
-	const char *folder = secure_getenv("PAXSHM_JOIN");
+	const char *directory = secure_getenv("PAXSHM_JOIN");
 	struct open_how how;
 	paxshm_session *s;
 
-	if (!folder || strlen(folder) >= sizeof(ret->folder) || open_how_from(&options, &how) || !how.socket ||
+	if (!directory || strlen(directory) >= sizeof(ret->directory) || open_how_from(&options, &how) || !how.socket ||
 	    !job_socket_random(how.socket) || open_checked(&s, &how))
 		return false;
 	*ret = (struct pool){ .agent.channel = -1 };
-	strcpy(ret->folder, folder);
+	strcpy(ret->directory, directory);
 	strcpy(ret->socket, paxshm_socket(s));
 	paxshm_close(s);
 	return true;
@@ -77,11 +77,11 @@ struct search {
 
 /* Processes share an agent if they are of one job and one session of setsid(2): whatever ends or suspends the agent
  * then does the same to all of them. They must also see the same processes and files as the agent. */
-static void name_for_sharing(const char *folder, pid_t session, uint64_t salt, char ret[JOB_SHARING_NAME_BYTES])
+static void name_for_sharing(const char *directory, pid_t session, uint64_t salt, char ret[JOB_SHARING_NAME_BYTES])
 {
 	const uint64_t place[] = { (uint64_t)session, sys_namespace(0, "pid"), sys_namespace(0, "mnt") };
 	const char *job = batch_job_id();
-	uint64_t hash = hash_bytes(hash_bytes(salt, place, sizeof(place)), folder, strlen(folder));
+	uint64_t hash = hash_bytes(hash_bytes(salt, place, sizeof(place)), directory, strlen(directory));
 
 	snprintf(ret, JOB_SHARING_NAME_BYTES, "paxshm-join-%u-%016" PRIx64, (unsigned)geteuid(),
 		 job ? hash_bytes(hash, job, strlen(job)) : hash);
@@ -215,10 +215,10 @@ static int connect_shared(struct search *s, struct pool *ret)
 	return 0;
 }
 
-static int prepare(struct search *s, const char *folder)
+static int prepare(struct search *s, const char *directory)
 {
-	name_for_sharing(folder, getsid(0), s->salt, s->name);
-	return settings_make_for_pool(&s->settings, folder, s->name, s->mode);
+	name_for_sharing(directory, getsid(0), s->salt, s->name);
+	return settings_make_for_pool(&s->settings, directory, s->name, s->mode);
 }
 
 /* Returns 0, negative errno, or 1: an agent was started, so try again. `started` is the agent of the attempt before, if
@@ -241,7 +241,7 @@ static int attempt(struct search *s, struct agent_child *started, struct pool *r
 	if (started->pid && open_nap(&s->how, OPEN_NAP_MS) == -EINTR)
 		return -EINTR;
 	agent_child_leave(started);
-	rc = prepare(s, ret->folder); /* each agent needs a folder of its own */
+	rc = prepare(s, ret->directory); /* each agent needs a directory of its own */
 	if (rc == 0)
 		rc = start_agent(s, started);
 	return rc ? rc : 1;
@@ -254,10 +254,10 @@ static bool connect_enclosing(struct search *s, struct pool *ret)
 
 	if (!session)
 		return false;
-	name_for_sharing(ret->folder, (pid_t)strtol(session, NULL, 10), 0, s->name);
+	name_for_sharing(ret->directory, (pid_t)strtol(session, NULL, 10), 0, s->name);
 	if (connect_shared(s, ret) == 0)
 		return true;
-	name_for_sharing(ret->folder, getsid(0), 0, s->name);
+	name_for_sharing(ret->directory, getsid(0), 0, s->name);
 	return false;
 }
 
@@ -265,7 +265,7 @@ static int find_shared(uint32_t flags, uint64_t limit_ns, enum join_mode mode, s
 {
 	struct search s = { .how = { .flags = flags, .start_ns = limit_ns }, .mode = mode, .begun_ns = sys_now_ns() };
 	struct agent_child started = { 0 };
-	int rc = prepare(&s, ret->folder);
+	int rc = prepare(&s, ret->directory);
 
 	if (rc)
 		return rc;
@@ -326,23 +326,23 @@ static __attribute__((destructor(200))) void leave_pools(void)
 /* ---- PAXSHM_POOL ---- */
 
 /* The agent of a parent that has called paxshm_join() may be in another job or step, and end with that. */
-static bool is_named_by_variable(const struct open_how *how, const char *folder)
+static bool is_named_by_variable(const struct open_how *how, const char *directory)
 {
 	const char *joined = batch_variable("PAXSHM_JOIN");
 
 	if (how->names_agent)
 		return false;
-	return !how->socket || (joined && !batch_variable("PAXSHM_JOB") && is_same_folder(joined, folder));
+	return !how->socket || (joined && !batch_variable("PAXSHM_JOB") && is_same_directory(joined, directory));
 }
 
 /* The agents of `paxctl job` come first, although a script below it has set the variable. */
-static void warn_if_set_too_late(const struct open_how *how, const char *name, const char *folder)
+static void warn_if_set_too_late(const struct open_how *how, const char *name, const char *directory)
 {
 	const char *at_start = secure_getenv(POOL_OF_JOB_VARIABLE), *joined = batch_variable("PAXSHM_JOIN");
 	static uint32_t warned;
 
 	if (how->names_agent || !at_start || strcmp(at_start, name) == 0 || !batch_variable("PAXSHM_JOB") ||
-	    (joined && is_same_folder(joined, folder)) || batch_warnings_silenced() ||
+	    (joined && is_same_directory(joined, directory)) || batch_warnings_silenced() ||
 	    atom_exchange_seq_cst(&warned, 1u))
 		return;
 	print_error("paxshm: warning: this program is not in the pool %s, because it uses the agents of its paxctl "
@@ -351,10 +351,10 @@ static void warn_if_set_too_late(const struct open_how *how, const char *name, c
 }
 
 /* Threads that race all find the same agent, and one of them keeps its connection. */
-static int join_named(const struct open_how *how, const char *folder, const struct pool **ret)
+static int join_named(const struct open_how *how, const char *directory, const struct pool **ret)
 {
 	struct pool *before = atom_load_acquire(&named), *p;
-	bool was_member = before && strcmp(before->folder, folder) == 0;
+	bool was_member = before && strcmp(before->directory, directory) == 0;
 	enum join_mode mode = was_member ? JOIN_CONTINUES : JOIN_CREATES; /* a pool that was removed stays so */
 	int rc;
 
@@ -364,7 +364,7 @@ static int join_named(const struct open_how *how, const char *folder, const stru
 	p = calloc(1, sizeof(*p));
 	if (!p)
 		return open_refuse(-ENOMEM, "no memory for the pool");
-	strcpy(p->folder, folder);
+	strcpy(p->directory, directory);
 	rc = find_shared(how->flags & PAXSHM_INTERRUPTIBLE, how->start_ns,
 			 how->flags & PAXSHM_LOOK ? JOIN_READ_ONLY : mode, p);
 	if (rc == 0 && atom_try_pointer_release(&named, &before, p)) {
@@ -382,15 +382,15 @@ static int join_named(const struct open_how *how, const char *folder, const stru
 int pool_join_by_variable(struct open_how *how)
 {
 	const char *name = secure_getenv(POOL_VARIABLE), *wrong;
-	char folder[POOL_FOLDER_BYTES] = "";
+	char directory[POOL_DIRECTORY_BYTES] = "";
 	const struct pool *p;
 	int rc;
 
 	if (!name || !*name)
 		return 0;
-	wrong = pool_folder(name, folder);
-	if (!is_named_by_variable(how, folder)) {
-		warn_if_set_too_late(how, name, folder);
+	wrong = pool_directory(name, directory);
+	if (!is_named_by_variable(how, directory)) {
+		warn_if_set_too_late(how, name, directory);
 		return 0;
 	}
 	if (wrong)
@@ -400,7 +400,7 @@ int pool_join_by_variable(struct open_how *how)
 		return open_refuse(-EINVAL, POOL_CONTRADICTION, wrong, wrong);
 	uint64_t begun_ns = sys_now_ns();
 
-	rc = join_named(how, folder, &p);
+	rc = join_named(how, directory, &p);
 	if (rc)
 		return rc;
 	if (how->start_ns != NEVER)
@@ -417,7 +417,7 @@ int pool_join_by_variable(struct open_how *how)
 
 int pool_find_agent(const char *name, uint32_t flags, struct pool *ret)
 {
-	const char *wrong = name ? pool_folder(name, ret->folder) : "the name is NULL";
+	const char *wrong = name ? pool_directory(name, ret->directory) : "the name is NULL";
 	bool has_entered = is_connected(&entered.agent);
 	struct pool present = entered;
 
@@ -426,11 +426,11 @@ int pool_find_agent(const char *name, uint32_t flags, struct pool *ret)
 	ret->was_member = has_entered || find_inherited(flags, &present);
 	if (!ret->was_member)
 		return find_shared(flags, NEVER, JOIN_CONTINUES, ret);
-	if (!is_same_folder(present.folder, ret->folder))
+	if (!is_same_directory(present.directory, ret->directory))
 		return open_refuse(
 			-EBUSY, "this process is in the pool %s already; join %s in a new process, without PAXSHM_JOIN",
-			pool_name(present.folder), name);
-	strcpy(ret->folder, present.folder);
+			pool_name(present.directory), name);
+	strcpy(ret->directory, present.directory);
 	/* The agent of a parent that has joined may be in another job, and end with that. */
 	if (!has_entered && !batch_variable("PAXSHM_JOB"))
 		return find_shared(flags, NEVER, JOIN_CONTINUES, ret);
@@ -457,7 +457,7 @@ int pool_enter(const struct pool *p)
 	entered = *p;
 	unsetenv("PAXSHM_CLUSTER");
 	unsetenv("PAXSHM_JOB"); /* it would tell a `paxctl job` that all nodes have this agent */
-	if ((rc = set_variable("PAXSHM_SPACE", SPACE_DEFAULT)) || (rc = set_variable("PAXSHM_JOIN", p->folder)))
+	if ((rc = set_variable("PAXSHM_SPACE", SPACE_DEFAULT)) || (rc = set_variable("PAXSHM_JOIN", p->directory)))
 		return rc;
 	return set_variable("PAXSHM_SOCKET", p->socket);
 }

@@ -11,11 +11,11 @@
 
 #include "lib/group/agent_child.h"
 #include "lib/job/job_sharing.h"
-#include "lib/job/pool_folder.h"
+#include "lib/job/pool_directory.h"
 #include "lib/session/open.h"
 
 struct pool {
-	char folder[POOL_FOLDER_BYTES];
+	char directory[POOL_DIRECTORY_BYTES];
 	char socket[SOCKET_PATH_BYTES];
 	char shared[JOB_SHARING_NAME_BYTES]; /* the name of its agent, if a batch system may kill that; else "" */
 	bool was_member;                     /* the environment named this pool already, perhaps with another agent */

@@ -7,7 +7,7 @@
 #include "lib/base/base.h"
 #include "lib/job/job_options.h"
 #include "lib/job/job_settings.h"
-#include "lib/job/pool_folder.h"
+#include "lib/job/pool_directory.h"
 #include "shm/sys.h"
 
 #define NODES_A_SECOND 4u /* by which the default timeout grows */
@@ -45,13 +45,14 @@ int settings_make(struct settings *ret, int32_t nodes)
 	return complete(ret, &(struct job_settings){ .nodes = (uint32_t)nodes });
 }
 
-int settings_make_for_pool(struct settings *ret, const char *pool_folder, const char *shared_name, enum join_mode mode)
+int settings_make_for_pool(struct settings *ret, const char *pool_directory, const char *shared_name,
+			   enum join_mode mode)
 {
 	struct job_settings job = { .nodes = 1, .join_mode = mode };
 
 	job.has_bare_name = mode == JOIN_CREATES && pool_variable_is_bare();
 	job.is_in_job = batch_job_surrounds();
-	snprintf(job.join, sizeof(job.join), "%s", pool_folder);
+	snprintf(job.join, sizeof(job.join), "%s", pool_directory);
 	snprintf(job.shared, sizeof(job.shared), "%s", shared_name);
 	return complete(ret, &job);
 }

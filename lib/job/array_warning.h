@@ -8,7 +8,7 @@
 #ifndef PAXSHM_LIB_JOB_ARRAY_WARNING_H
 #define PAXSHM_LIB_JOB_ARRAY_WARNING_H
 
-#define ARRAY_WARNING_FILE "array-warned" /* in the folder of a job's agent */
+#define ARRAY_WARNING_FILE "array-warned" /* in the directory of a job's agent */
 
 /* From now on, of all processes that call this with the socket of one agent, only the first warns. That is for programs
  * that start many workers. */

@@ -26,15 +26,15 @@ static const char *listening_agent(char *line)
 	return *path == '/' && strlen(path) < JOB_SOCKET_BYTES && job_socket_random(path) ? path : NULL;
 }
 
-/* Anybody can create a folder of this name, so it must be this user's, and closed to others. */
+/* Anybody can create a directory of this name, so it must be this user's, and closed to others. */
 static bool read_label(const char *socket, char ret[LABEL_BYTES])
 {
-	char folder[JOB_SOCKET_BYTES];
+	char directory[JOB_SOCKET_BYTES];
 	struct stat st;
 	ssize_t len = 0;
 
-	snprintf(folder, sizeof(folder), "%.*s", (int)(strrchr(socket, '/') - socket), socket);
-	int fd = open(folder, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	snprintf(directory, sizeof(directory), "%.*s", (int)(strrchr(socket, '/') - socket), socket);
+	int fd = open(directory, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
 	if (fd < 0)
 		return false;

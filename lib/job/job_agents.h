@@ -4,7 +4,7 @@
  *
  * The kernel lists the sockets that listen, so --tmpdir does not matter and a dead agent is never found. Beside its
  * socket, each agent keeps a label: a symbolic link, which appears whole or not at all, to the text "ID LOCKS". ID is
- * the job's. LOCKS is the name of the job's cluster, or the folder of the pool that it joins.
+ * the job's. LOCKS is the name of the job's cluster, or the directory of the pool that it joins.
  *
  * Used by: paxshm_open(), paxctl --job, and an agent that looks for others of its job.
  */

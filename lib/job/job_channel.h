@@ -12,12 +12,12 @@
  *     paxshm-job 1        the version of this channel
  *     cluster NAME        "job-ID-RANDOM", or "job-RANDOM" outside a batch job; not with `join`
  *     key HEX             64 digits; not with `join`
- *     join PATH           the folder of a pool, which the agents join as observers
+ *     join PATH           the directory of a pool, which the agents join as observers
  *     timeout SECONDS     with `join`: the coordinator waits so long, and takes notices
  *     create, or look     with `join`: enum join_mode
  *     bare, batch         with `join`: has_bare_name and is_in_job of struct job_settings
  *     shared NAME         from paxshm_join(): other processes may use this agent, see below
- *     folder PATH         of job_names.h: each agent creates it, and its socket in it
+ *     directory PATH         of job_names.h: each agent creates it, and its socket in it
  *     nodes N
  *     locks N             optional, as are the next three
  *     interface NAME
@@ -35,7 +35,7 @@
  *     paxshm notice NODE TEXT                   at any time: a line for the user
  *     paxshm acquires NODE COUNT WAIT_NS        after `end`, with `report`: the node's sums,
  *     paxshm key NODE COUNT HEX                 and its busiest keys
- *     paxshm ended NODE                         the folder is removed
+ *     paxshm ended NODE                         the directory is removed
  *
  * paxctl's own wrapper writes "paxshm arrived NODE" before it starts an agent. Other output comes from the launcher or
  * a login script. An agent logs to standard error.

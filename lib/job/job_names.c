@@ -30,14 +30,14 @@ int job_names_make(struct job_names *ret, const char *tmpdir)
 	snprintf(ret->cluster, sizeof(ret->cluster), JOB_CLUSTER_PREFIX "%s%s%s", id, *id ? "-" : "", random);
 	while (len && tmpdir[len - 1] == '/')
 		len--;
-	len = snprintf(ret->folder, sizeof(ret->folder), "%.*s/" JOB_FOLDER_PREFIX "%u-%s", len, tmpdir,
+	len = snprintf(ret->directory, sizeof(ret->directory), "%.*s/" JOB_DIRECTORY_PREFIX "%u-%s", len, tmpdir,
 		       (unsigned)geteuid(), random);
-	return len < (int)sizeof(ret->folder) ? random_hex(ret->key, sizeof(ret->key)) : -ENAMETOOLONG;
+	return len < (int)sizeof(ret->directory) ? random_hex(ret->key, sizeof(ret->key)) : -ENAMETOOLONG;
 }
 
 void job_names_socket(const struct job_names *names, char ret[JOB_SOCKET_BYTES])
 {
-	snprintf(ret, JOB_SOCKET_BYTES, "%s/" JOB_SOCKET, names->folder);
+	snprintf(ret, JOB_SOCKET_BYTES, "%s/" JOB_SOCKET, names->directory);
 }
 
 const char *job_socket_random(const char *socket)
@@ -45,7 +45,7 @@ const char *job_socket_random(const char *socket)
 	const size_t tail = JOB_RANDOM_DIGITS + strlen("/" JOB_SOCKET);
 	const char *random = socket + strlen(socket) - (strlen(socket) > tail ? tail : 0);
 
-	if (!strstr(socket, "/" JOB_FOLDER_PREFIX) || strspn(random, "0123456789abcdef") != JOB_RANDOM_DIGITS)
+	if (!strstr(socket, "/" JOB_DIRECTORY_PREFIX) || strspn(random, "0123456789abcdef") != JOB_RANDOM_DIGITS)
 		return NULL;
 	return strcmp(random + JOB_RANDOM_DIGITS, "/" JOB_SOCKET) == 0 ? random : NULL;
 }

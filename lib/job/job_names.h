@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* job_names: the cluster name, the folder and the key that a job's coordinator makes up, and what they tell others. */
+/* job_names: the cluster name, directory and key that a job's coordinator makes up, and what they tell others. */
 #ifndef PAXSHM_LIB_JOB_JOB_NAMES_H
 #define PAXSHM_LIB_JOB_JOB_NAMES_H
 
@@ -10,24 +10,24 @@
 
 #define JOB_ID_MAX BATCH_ID_MAX /* bytes of ID in a cluster name */
 #define JOB_KEY_BYTES 32u
-#define JOB_FOLDER_PREFIX "paxshm-job-"
+#define JOB_DIRECTORY_PREFIX "paxshm-job-"
 #define JOB_SOCKET "agent.sock"
 #define JOB_VOTER_SOCKET "voter.sock" /* of a pool's voter, which no program uses */
 #define JOB_SOCKET_BYTES 108u         /* the size of sun_path */
 
 struct job_names {
 	char cluster[64];
-	char key[2 * JOB_KEY_BYTES + 1];                    /* in hexadecimal */
-	char folder[JOB_SOCKET_BYTES - sizeof(JOB_SOCKET)]; /* "TMPDIR/" JOB_FOLDER_PREFIX "UID-RANDOM" */
+	char key[2 * JOB_KEY_BYTES + 1];                       /* in hexadecimal */
+	char directory[JOB_SOCKET_BYTES - sizeof(JOB_SOCKET)]; /* "TMPDIR/" JOB_DIRECTORY_PREFIX "UID-RANDOM" */
 };
 
 /* Returns 0; -ENAMETOOLONG: `tmpdir` is too long for the path of a socket; or an error of getrandom(2). */
 int job_names_make(struct job_names *ret, const char *tmpdir);
 
-/* The path of the agent's socket in the folder. */
+/* The path of the agent's socket in the directory. */
 void job_names_socket(const struct job_names *names, char ret[JOB_SOCKET_BYTES]);
 
-/* If job_names_make() named the folder of this socket, returns the RANDOM in it, which a slash follows; else NULL. */
+/* If job_names_make() named this socket's directory, returns the RANDOM in it, which a slash follows; else NULL. */
 const char *job_socket_random(const char *socket);
 
 /* Whether job_names_make() made this name. If so, *ret_id is the job's id in it; "": it has none. */

@@ -6,7 +6,7 @@
 
 #include "lib/base/base.h"
 #include "lib/job/job_options.h"
-#include "lib/job/pool_folder.h"
+#include "lib/job/pool_directory.h"
 
 #define GREETING "paxshm-job 1"
 #define SAME_VERSION "use paxctl, libpaxshm and paxshmd of one installation"
@@ -41,7 +41,7 @@ void job_settings_format(const struct job_settings *s, char *ret, size_t size)
 		append(ret, size, "%s%s", s->has_bare_name ? "bare\n" : "", s->is_in_job ? "batch\n" : "");
 	if (s->shared[0])
 		append(ret, size, "shared %s\n", s->shared);
-	append(ret, size, "folder %s\nnodes %u\n", s->names.folder, s->nodes);
+	append(ret, size, "folder %s\nnodes %u\n", s->names.directory, s->nodes);
 	if (s->locks)
 		append(ret, size, "locks %u\n", s->locks);
 	if (s->interface[0])
@@ -105,7 +105,7 @@ static int take_key(const char *value, struct job_names *ret, char *why)
 
 static int check_complete(const struct job_settings *s, char *why)
 {
-	if (s->names.folder[0] != '/' || !s->nodes || (!s->join[0] && (!s->names.cluster[0] || !s->names.key[0])))
+	if (s->names.directory[0] != '/' || !s->nodes || (!s->join[0] && (!s->names.cluster[0] || !s->names.key[0])))
 		return refuse(why, "the job's settings are incomplete; " SAME_VERSION);
 	return 1;
 }
@@ -123,11 +123,12 @@ int job_settings_take(struct job_settings *s, const char *line, char *why)
 	if ((value = value_of(line, "key")))
 		return take_key(value, &s->names, why);
 	if ((value = value_of(line, "join")))
-		return take_text("the directory", value, s->join, POOL_FOLDER_BYTES - 1, why);
+		return take_text("the directory", value, s->join, POOL_DIRECTORY_BYTES - 1, why);
 	if ((value = value_of(line, "shared")))
 		return take_text("the shared name", value, s->shared, sizeof(s->shared) - 1, why);
 	if ((value = value_of(line, "folder")))
-		return take_text("the socket's directory", value, s->names.folder, sizeof(s->names.folder) - 1, why);
+		return take_text("the socket's directory", value, s->names.directory, sizeof(s->names.directory) - 1,
+				 why);
 	if ((value = value_of(line, "nodes")))
 		return take_number("nodes", value, &s->nodes, JOB_NODES_MAX, why);
 	if ((value = value_of(line, "locks")))

@@ -26,7 +26,7 @@ enum join_mode {
 
 /* A setting that is not given is "" or 0. */
 struct job_settings {
-	struct job_names names;                      /* with `join`, only the folder is sent */
+	struct job_names names;                      /* with `join`, only the directory is sent */
 	char join[JOB_LINE_MAX - sizeof("join \n")]; /* "": the job has a cluster of its own */
 	char shared[JOB_SHARING_NAME_BYTES];         /* "": only the coordinator keeps the agent */
 	char interface[IF_NAMESIZE];

@@ -49,7 +49,7 @@ int find_command(const char *file, char *ret)
 /* ---- a program of paxshm ---- */
 
 /* For dl_iterate_phdr(3): stores the path of the library or program that contains this code. `ret` is zeroed.
- * readlink() also tells the folder of a program that an upgrade has replaced. */
+ * readlink() also tells the directory of a program that an upgrade has replaced. */
 static int find_own_file(struct dl_phdr_info *info, size_t size, void *ret)
 {
 	uintptr_t here = (uintptr_t)find_own_file;
@@ -65,9 +65,9 @@ static int find_own_file(struct dl_phdr_info *info, size_t size, void *ret)
 	return 0;
 }
 
-static bool is_program(const char *folder, const char *from_there, const char *name, char ret[PATH_MAX])
+static bool is_program(const char *directory, const char *from_there, const char *name, char ret[PATH_MAX])
 {
-	return snprintf(ret, PATH_MAX, "%s/%s%s", folder, from_there, name) < PATH_MAX && check_file(ret, NULL) == 0;
+	return snprintf(ret, PATH_MAX, "%s/%s%s", directory, from_there, name) < PATH_MAX && check_file(ret, NULL) == 0;
 }
 
 static bool find_installed(const char *name, char ret[PATH_MAX])

@@ -3,7 +3,7 @@
 # The Python package. The Makefile includes this file; plain `make` needs no Python.
 
 PYTHON ?= python3
-# The folder of Python.h. Any Python from 3.6 on will do, because the extension uses only the stable ABI.
+# The directory of Python.h. Any Python from 3.6 on will do, because the extension uses only the stable ABI.
 # Python is asked once, and only if a recipe needs the answer.
 python_include = $(shell '$(PYTHON)' -c 'import sysconfig; print(sysconfig.get_path("include"))')
 PYTHON_CFLAGS  = $(eval PYTHON_CFLAGS := -isystem '$(python_include)')$(PYTHON_CFLAGS)
@@ -35,7 +35,7 @@ $(PYTHON_FILES): $(PYTHON_PACKAGE)/%: lib/python/paxshm/%
 	@mkdir -p $(@D)
 	cp $< $@
 
-# ---- part of make install: the copy that `paxctl job --filelock` finds from its own folder. PYTHON= leaves it out. ----
+# ---- part of make install: the copy that `paxctl job --filelock` finds from its own directory. PYTHON= leaves it out. ----
 
 PYTHON_INSTALLED := $(DESTDIR)$(abspath $(BINDIR)/../lib/paxshm)
 

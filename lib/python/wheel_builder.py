@@ -3,7 +3,7 @@
 
 It needs only the standard library, so that pip works on a login node that cannot reach a package index.
 
-    wheel_builder.py VERSION BUILD_FOLDER WHEEL_FOLDER
+    wheel_builder.py VERSION BUILD_DIRECTORY WHEEL_DIRECTORY
 """
 
 import base64
@@ -61,7 +61,7 @@ def contents(version: str, build: Path) -> Dict[str, bytes]:
     files["_paxshm_filelock.py"] = files["paxshm/_site/sitecustomize.py"]
     files["paxshm.pth"] = (TOP / "lib/python/paxshm.pth").read_bytes()
     files.update({f"{data}/scripts/{name}": (build / name).read_bytes() for name in PROGRAMS})
-    # man finds share/man beside each folder of PATH.
+    # man finds share/man beside each directory of PATH.
     files.update({f"{data}/data/share/man/man{page.suffix[1:]}/{page.name}": page.read_bytes()
                   for page in sorted(TOP.glob("docs/*.[1-8]")) if page.stem not in OTHER_PROGRAMS})
     files[f"{info}/LICENSE"] = (TOP / "LICENSE").read_bytes()
@@ -76,10 +76,10 @@ def digest(content: bytes) -> str:
     return base64.urlsafe_b64encode(hashlib.sha256(content).digest()).decode().rstrip("=")
 
 
-def pack(version: str, build: Path, folder: Path) -> Path:
+def pack(version: str, build: Path, directory: Path) -> Path:
     """Write the wheel. It has no dates, so equal files give an equal wheel."""
-    files, path = contents(version, build), folder / f"paxshm-{version}-{TAG}.whl"
-    folder.mkdir(parents=True, exist_ok=True)
+    files, path = contents(version, build), directory / f"paxshm-{version}-{TAG}.whl"
+    directory.mkdir(parents=True, exist_ok=True)
     with zipfile.ZipFile(path, "w") as wheel:
         for name, content in files.items():
             entry = zipfile.ZipInfo(name)
@@ -89,7 +89,7 @@ def pack(version: str, build: Path, folder: Path) -> Path:
 
 
 def make(target: str, build: str) -> Path:
-    """Return the folder of the target's results."""
+    """Return the directory of the target's results."""
     if not (TOP / "lib/python/python.mk").exists():
         sys.exit("pip has copied lib/python without the rest of paxshm: leave out #subdirectory=lib/python")
     if not shutil.which("make"):

@@ -40,7 +40,7 @@ static int explain(const char *path, int rc)
 
 	if (rc == -ECONNREFUSED && stat(path, &st) == 0 && !S_ISSOCK(st.st_mode))
 		return open_refuse(rc, "%s: not a socket, so no agent is there", path);
-	if ((rc == -ENOENT || rc == -ECONNREFUSED) && strstr(path, "/" JOB_FOLDER_PREFIX))
+	if ((rc == -ENOENT || rc == -ECONNREFUSED) && strstr(path, "/" JOB_DIRECTORY_PREFIX))
 		return open_refuse_ended_job(path);
 	if (rc == -ENOENT || rc == -ENOTDIR || rc == -ECONNREFUSED)
 		return open_refuse_no_agent_at(path);

@@ -53,7 +53,7 @@ static bool job_of_inherited_socket(const char *socket, char ret_id[JOB_ID_MAX +
 	}
 	if (job)
 		job_id_in_cluster(job, ret_id);
-	return job && strstr(socket, "/" JOB_FOLDER_PREFIX);
+	return job && strstr(socket, "/" JOB_DIRECTORY_PREFIX);
 }
 
 /* sbatch passes the environment on, so a job that is submitted from inside `paxctl job` inherits its socket. */

@@ -8,7 +8,7 @@
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/job/batch_job.h"
-#include "lib/job/pool_folder.h"
+#include "lib/job/pool_directory.h"
 #include "lib/session/open.h"
 #include "lib/strerror.h"
 
@@ -79,7 +79,7 @@ static const char *advice_for_no_agent(void)
 
 int open_refuse_no_agent(const char *usual_places)
 {
-	char pool[POOL_FOLDER_BYTES];
+	char pool[POOL_DIRECTORY_BYTES];
 
 	if (pool_find_latest(pool))
 		return open_refuse(-ECONNREFUSED,
@@ -96,13 +96,13 @@ int open_refuse_no_agent_at(const char *socket)
 
 int open_refuse_ended_job(const char *socket)
 {
-	const char *folder = batch_variable("PAXSHM_JOIN");
+	const char *directory = batch_variable("PAXSHM_JOIN");
 
-	if (folder && !batch_variable("PAXSHM_JOB"))
+	if (directory && !batch_variable("PAXSHM_JOB"))
 		return open_refuse(-ECONNREFUSED,
 				   "%s: no agent is there: it has ended, or runs on another node; join the pool again: "
 				   "paxshm.join(\"%s\"), or paxshm_join()",
-				   socket, pool_name(folder));
+				   socket, pool_name(directory));
 	return open_refuse(-ECONNREFUSED,
 			   "%s: no agent is there: its \"paxctl job\" has ended, or started none on this node; in a "
 			   "container, bind that directory",

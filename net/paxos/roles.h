@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * roles: what the files of this folder say to each other within one step. The acceptor's memory is in
+ * roles: what the files of this directory say to each other within one step. The acceptor's memory is in
  * log.c, its rules in acceptor.c; election.c wins a ballot, leader.c uses it, leader_transfer.c gives it away,
  * learner.c finds out what was chosen; paxos.c receives the events.
  *

@@ -7,7 +7,7 @@
 #include "lib/base/base.h"
 #include "net/rdma/verbs.h"
 
-/* A kernel without RDMA has no such folder. */
+/* A kernel without RDMA has no such directory. */
 bool verbs_exist(void)
 {
 	return access("/sys/class/infiniband", F_OK) == 0;

@@ -32,7 +32,7 @@ static bool is_spared(unsigned id, char **spared)
 
 static int reserve(const char *folder, unsigned first, char **spared)
 {
-	struct id_request j = { .folder = folder };
+	struct id_request j = { .directory = folder };
 	char why[CONFIG_WHY];
 	int rc = roster_file_read(folder, &j.roster, why);
 

@@ -279,7 +279,7 @@ Test(spaces, voters_with_new_disks_do_not_found_one_again)
 	for (unsigned n = 1; n <= 2; n++) {
 		char folder[128];
 
-		snprintf(folder, sizeof(folder), "%s/" SPACE_FOLDER, rig->host[n].state);
+		snprintf(folder, sizeof(folder), "%s/" SPACE_DIRECTORY, rig->host[n].state);
 		cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "rm", "-r", folder, NULL }), 0);
 		rig_start_host(n, false);
 	}

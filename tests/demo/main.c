@@ -290,9 +290,9 @@ static void print_alone(const char *what, unsigned host, uint64_t *ns)
 	}
 	for (size_t i = 0; i < ALONE; i++) {
 		uint64_t from = now_ns();
-		rc = paxshm_lock(s, KEY_FOLDER "alone.txt");
+		rc = paxshm_lock(s, KEY_DIRECTORY "alone.txt");
 		if (rc == 0)
-			rc = paxshm_unlock(s, KEY_FOLDER "alone.txt");
+			rc = paxshm_unlock(s, KEY_DIRECTORY "alone.txt");
 		ns[i] = now_ns() - from;
 		if (rc < 0)
 			break;

@@ -33,7 +33,8 @@ static int add_one(int fd)
 	return pwrite(fd, text, (size_t)n, 0) == n ? 0 : -1;
 }
 
-static void note_turn(struct record *r, unsigned program, unsigned host, const struct paxshm_grant *grant, uint64_t granted_ns)
+static void note_turn(struct record *r, unsigned program, unsigned host, const struct paxshm_grant *grant,
+		      uint64_t granted_ns)
 {
 	struct turn *turn = &r->turn[r->turns < TURNS_MAX ? r->turns : TURNS_MAX - 1];
 
@@ -61,7 +62,7 @@ int program_main(unsigned program, unsigned host, const char *socket, const char
 	paxshm_lock_handle *lock;
 	/* To show that the demo sees it: a program that takes another lock than the rest. */
 	bool cheats = program == 0 && getenv("PAXSHM_DEMO_CHEAT");
-	const char *key = cheats ? KEY_FOLDER "cheat.txt" : LOCK_KEY;
+	const char *key = cheats ? KEY_DIRECTORY "cheat.txt" : LOCK_KEY;
 	int fd = open(counter, O_RDWR);
 
 	options.socket = socket;

@@ -11,8 +11,8 @@
 
 #define PROGRAMS 8
 #define TURNS_MAX 4000000u
-#define KEY_FOLDER "/scratch/projects/climate/ensemble-0041/member-017/output/" /* a key need not name a file */
-#define LOCK_KEY KEY_FOLDER "counter.txt"
+#define KEY_DIRECTORY "/scratch/projects/climate/ensemble-0041/member-017/output/" /* a key need not name a file */
+#define LOCK_KEY KEY_DIRECTORY "counter.txt"
 
 struct turn {
 	uint64_t granted_ns;

@@ -163,8 +163,8 @@ static bool is_empty(const char *path)
 	return dir && n == 0;
 }
 
-/* A new folder, or one that is empty. */
-static int make_folder(struct cluster *c)
+/* A new directory, or one that is empty. */
+static int make_directory(struct cluster *c)
 {
 	const char *tmp = getenv("TMPDIR");
 
@@ -182,8 +182,8 @@ static int make_folder(struct cluster *c)
 	return -EEXIST;
 }
 
-/* Makes the folder's path absolute, and checks that an agent's socket fits into it. */
-static int name_folder(struct cluster *c)
+/* Makes the directory's path absolute, and checks that an agent's socket fits into it. */
+static int name_directory(struct cluster *c)
 {
 	char path[PATH_MAX];
 	struct sockaddr_un address;
@@ -234,7 +234,7 @@ int cluster_make(struct cluster *c, const char *const *settings, unsigned n_sett
 {
 	uint16_t ports[CLUSTER_HOSTS] = { 0 };
 	uint32_t random;
-	int rc = make_folder(c);
+	int rc = make_directory(c);
 
 	if (rc < 0)
 		return rc;
@@ -242,7 +242,7 @@ int cluster_make(struct cluster *c, const char *const *settings, unsigned n_sett
 		rc = say(-errno, "cannot get a random number");
 	snprintf(c->tag, sizeof(c->tag), "paxcluster-%08x", random);
 	if (rc == 0)
-		rc = name_folder(c);
+		rc = name_directory(c);
 	if (rc == 0)
 		rc = make_hosts(c);
 	if (rc == 0)

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cluster: agents on this machine, all of them in one folder:
+ * cluster: agents on this machine, all of them in one directory:
  *
- *   DIR/paxcluster      what kind of cluster this is; a folder without it is none of ours
+ *   DIR/paxcluster      what kind of cluster this is; a directory without it is none of ours
  *   DIR/cluster.conf    the configuration that all hosts share
  *   DIR/key             the key that seals their links
  *   DIR/N/agent.sock    of host N (1, 2, …), named hostN
  *   DIR/N/state, log    its state directory, what its agent and keeper said
  *   DIR/N/keeper        pid and start time of its keeper
  *
- * Every command finds the cluster by this folder alone.
+ * Every command finds the cluster by this directory alone.
  *
- * Used by: the files of this folder.
+ * Used by: the files of this directory.
  */
 #ifndef PAXSHM_TOOLS_PAXCLUSTER_CLUSTER_H
 #define PAXSHM_TOOLS_PAXCLUSTER_CLUSTER_H
@@ -47,14 +47,14 @@ static inline unsigned cluster_size(const struct cluster *c)
 /* "DIR/N/name" in one of a few buffers in turn; N 0: "DIR/name". */
 const char *cluster_path(const struct cluster *c, unsigned n, const char *name);
 
-/* Makes the folder (dir "": a new one under TMPDIR), its namespaces and its configuration; starts nothing.
+/* Makes the directory (dir "": a new one under TMPDIR), its namespaces and its configuration; starts nothing.
  * `settings`: "key=value", or whole entries with braces. 0, or -errno after saying why; then nothing is left. */
 int cluster_make(struct cluster *c, const char *const *settings, unsigned n_settings);
 /* Reads DIR/paxcluster. 0, or -errno after saying why. */
 int cluster_load(struct cluster *c, const char *dir);
-/* Takes its network namespaces away, and leaves the folder. */
+/* Takes its network namespaces away, and leaves the directory. */
 void cluster_unplug(const struct cluster *c);
-/* Takes folder and namespaces away. Everything that ran there must have ended. */
+/* Takes directory and namespaces away. Everything that ran there must have ended. */
 void cluster_remove(const struct cluster *c);
 
 struct process cluster_keeper(const struct cluster *c, unsigned n);

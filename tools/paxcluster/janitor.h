@@ -14,7 +14,7 @@ struct janitor {
 	int fd;
 };
 
-/* Starts the janitor. `keep`: the folder stays. A failure is ignored: only a killed paxcluster needs the janitor. */
+/* Starts the janitor. `keep`: the directory stays. A failure is ignored: only a killed paxcluster needs the janitor. */
 void janitor_hire(struct janitor *j, const struct cluster *c, bool keep);
 /* Ends the janitor, which then leaves the cluster alone. */
 void janitor_dismiss(struct janitor *j);

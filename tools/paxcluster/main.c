@@ -137,7 +137,7 @@ static void take_down(const struct cluster *c, const struct options *o)
 	print_error("paxcluster: kept the directory %s\n", c->dir);
 }
 
-/* Everything runs and has a quorum, or nothing is left (but a folder that shall be kept). */
+/* Everything runs and has a quorum, or nothing is left (but a directory that shall be kept). */
 static bool bring_up(struct cluster *c, struct janitor *janitor, const struct options *o, bool die_with_us)
 {
 	struct sigaction act = { .sa_handler = interrupt };
@@ -394,7 +394,7 @@ static const struct argp_option kill_options[] = {
 static const struct command {
 	const char *name;
 	int (*run)(struct options *o, struct cluster *c);
-	bool on_cluster; /* the first argument is the folder of one */
+	bool on_cluster; /* the first argument is the directory of one */
 	struct argp argp;
 } commands[] = {
 	{ "start",

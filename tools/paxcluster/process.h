@@ -4,7 +4,7 @@
  * its start time; both are checked before a signal is sent through a pidfd, so a later process with the
  * same pid gets none.
  *
- * Used by: the files of this folder.
+ * Used by: the files of this directory.
  */
 #ifndef PAXSHM_TOOLS_PAXCLUSTER_PROCESS_H
 #define PAXSHM_TOOLS_PAXCLUSTER_PROCESS_H

@@ -87,7 +87,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			usage_error(state, "--job takes the id of one job, such as 4711 or 4711_3");
 		call->visit.id = arg;
 		return 0;
-	case OPTION_ARRIVED: call->common.folder = arg; return 0;
+	case OPTION_ARRIVED: call->common.directory = arg; return 0;
 	case ARGP_KEY_ARG:
 		for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
 			if (strcmp(arg, commands[i].name) == 0)
@@ -136,7 +136,7 @@ int main(int argc, char **argv)
 	static const struct argp_option options[] = {
 		{ "job", OPTION_JOB, "ID", 0,
 		  "before why, holder, ls, top or status: ask the agents of your running job ID", 20 },
-		{ VISIT_ARRIVED, OPTION_ARRIVED, "FOLDER", OPTION_HIDDEN, NULL, 0 },
+		{ VISIT_ARRIVED, OPTION_ARRIVED, "DIRECTORY", OPTION_HIDDEN, NULL, 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {

@@ -173,7 +173,7 @@ static int apply_options(struct config *c, struct options *o, char *why)
 		snprintf(why, CONFIG_WHY, "--loop %s is not known; choose auto, io_uring or epoll", o->loop);
 		return -EINVAL;
 	}
-	/* On SIGHUP the default found at the start stays, even if other folders exist now: programs use it. */
+	/* On SIGHUP the default found at the start stays, even if other directories exist now: programs use it. */
 	is_given = c->socket[0];
 	if (!is_given)
 		strcpy(c->socket, o->found_socket);

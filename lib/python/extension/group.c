@@ -134,7 +134,7 @@ static PyObject *join(PyObject *Py_UNUSED(module), PyObject *name)
 		return convert_error(rc, paxshm_open_reason(), NULL, NULL);
 	if (pool.agent.channel < 0)
 		return convert_none();
-	return Py_BuildValue("NN", PyUnicode_DecodeFSDefault(pool.socket), PyUnicode_DecodeFSDefault(pool.folder));
+	return Py_BuildValue("NN", PyUnicode_DecodeFSDefault(pool.socket), PyUnicode_DecodeFSDefault(pool.directory));
 }
 
 PyMethodDef group_functions[] = {

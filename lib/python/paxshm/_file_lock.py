@@ -89,7 +89,7 @@ def _lock_in_cluster(hold: Hold, key: str, timeout: float) -> bool:
 
 
 def _open_or_create(hold: Hold, path: str, mode: int) -> None:
-    """In a folder such as /tmp, the kernel may refuse O_CREAT for another user's file: fs.protected_regular."""
+    """In a directory such as /tmp, the kernel may refuse O_CREAT for another user's file: fs.protected_regular."""
     flags = os.O_RDWR | os.O_NOFOLLOW
     try:
         return hold.open(path, flags, 0)

@@ -6,7 +6,7 @@ import os
 
 from . import _paxshm
 
-_FOLDERS = tuple(os.path.realpath(folder) + b"/" for folder in (b"/tmp", b"/var/tmp", b"/dev/shm"))
+_DIRECTORIES = tuple(os.path.realpath(directory) + b"/" for directory in (b"/tmp", b"/var/tmp", b"/dev/shm"))
 # The types of statfs(2): tmpfs, ext2 to ext4, XFS, Btrfs, ZFS, F2FS, and overlayfs, which writes to one of these.
 _FILE_SYSTEMS = 0x01021994, 0xEF53, 0x58465342, 0x9123683E, 0x2FC12FC1, 0xF2F52010, 0x794C7630
 # What exportfs has exported; and the kernel's list, which a container sees, too, but which has only exports in use.
@@ -22,9 +22,9 @@ def _node_exports() -> bool:
 
 
 def is_local(lock_file: str) -> bool:
-    """The file and its folders need not exist yet."""
+    """The file and its directories need not exist yet."""
     path = os.path.realpath(os.fsencode(lock_file))
-    if not path.startswith(_FOLDERS):
+    if not path.startswith(_DIRECTORIES):
         return False
     while not os.path.lexists(path):
         path = os.path.dirname(path)

@@ -24,9 +24,20 @@ static FILE *open_text(void)
 
 static struct row example(void)
 {
-	return (struct row){
-		.bench = "quorum", .metric = "voter", .unit = "us", .p50 = 21.5, .p90 = 30, .p99 = 412.123456, .p999 = 7801, .max = 1234567, .n = 11300, .limit_name = "tcp, \"futex\"", .limit = 7.07, .limit_p99 = 8.4, .ratio = 3.04, .ratio_p99 = 49.1
-	};
+	return (struct row){ .bench = "quorum",
+			     .metric = "voter",
+			     .unit = "us",
+			     .p50 = 21.5,
+			     .p90 = 30,
+			     .p99 = 412.123456,
+			     .p999 = 7801,
+			     .max = 1234567,
+			     .n = 11300,
+			     .limit_name = "tcp, \"futex\"",
+			     .limit = 7.07,
+			     .limit_p99 = 8.4,
+			     .ratio = 3.04,
+			     .ratio_p99 = 49.1 };
 }
 
 /* What a row looks like. */
@@ -52,7 +63,8 @@ static void no_line_is_wider_than_80(const char *lines)
 
 Test(report, a_row_of_json_is_an_object_on_one_line_with_exactly_the_named_fields)
 {
-	static const char *const names[] = { "bench", "metric", "unit", "p50", "p90", "p99", "p999", "max", "n", "limit_name", "limit", "ratio", "ratio_p99", "spread" };
+	static const char *const names[] = { "bench", "metric", "unit",       "p50",   "p90",   "p99",       "p999",
+					     "max",   "n",      "limit_name", "limit", "ratio", "ratio_p99", "spread" };
 	struct row row = example();
 	const char *line = told(&row, REPORT_JSON);
 	json_error_t error;
@@ -127,10 +139,12 @@ Test(report, csv_has_as_many_fields_as_its_heading)
 Test(report, the_table_fits_into_80_columns_whatever_the_numbers)
 {
 	struct row row = example();
-	static const double sizes[] = { 0, 0.012345, 9.999, 99.95, 999.96, 9999.4, 12345.6, 99999, 123456.7, 9.9e6, 1.2345e8, 9.99e11 };
+	static const double sizes[] = { 0,       0.012345, 9.999,    99.95, 999.96,   9999.4,
+					12345.6, 99999,    123456.7, 9.9e6, 1.2345e8, 9.99e11 };
 
 	for (unsigned i = 0; i < ARRAY_LEN(sizes); i++) {
-		row.p50 = row.p90 = row.p99 = row.p999 = row.max = row.limit = row.ratio = row.ratio_p99 = row.limit_p99 = sizes[i];
+		row.p50 = row.p90 = row.p99 = row.p999 = row.max = row.limit = row.ratio = row.ratio_p99 =
+			row.limit_p99 = sizes[i];
 		row.n = (uint64_t)sizes[i];
 		strcpy(row.metric, "1000000 keys, random");
 		no_line_is_wider_than_80(told(&row, REPORT_TABLE));
@@ -147,7 +161,8 @@ Test(report, the_header_names_machine_kernel_clock_pinning_loop_and_agents_in_ev
 		FILE *out = open_text();
 		report_tell_header(&h, form, out);
 		fclose(out);
-		cr_assert(strstr(text, h.kernel) && strstr(text, h.clock) && strstr(text, "PINNED") && strstr(text, "OPEN") && strstr(text, "URING"));
+		cr_assert(strstr(text, h.kernel) && strstr(text, h.clock) && strstr(text, "PINNED") &&
+			  strstr(text, "OPEN") && strstr(text, "URING"));
 		cr_assert(strstr(text, "machine"));
 		if (form == REPORT_TABLE)
 			no_line_is_wider_than_80(text);
@@ -235,7 +250,9 @@ Test(report, the_spread_is_the_range_of_the_ratios_of_the_rounds_divided_by_thei
 Test(report, a_limit_of_parts_is_their_weighted_sum)
 {
 	r = quiet();
-	struct beside beside = { .name = "a/2 + b", .part = { series_of(4000000, 10), series_of(1000000, 10) }, .weight = { 0.5, 1 } };
+	struct beside beside = { .name = "a/2 + b",
+				 .part = { series_of(4000000, 10), series_of(1000000, 10) },
+				 .weight = { 0.5, 1 } };
 
 	report_latency(&r, "b", "m", "us", series_of(30000000, 10), &beside);
 	cr_assert_float_eq(r.rows[0].limit, 9, 9 * HISTOGRAM_ERROR);
@@ -313,9 +330,11 @@ Test(report, saves_every_form_into_a_folder_that_it_makes)
 	cr_assert(mkdtemp(dir));
 	snprintf(path, sizeof(path), "%s/new", dir);
 	report_add(&r, &row);
-	cr_assert_eq(report_folder(path), 0);
+	cr_assert_eq(report_directory(path), 0);
 	cr_assert_eq(report_save(&r, path), 0);
-	for (const char *const *file = (const char *const[]){ "paxbench.md", "paxbench.json", "paxbench.csv", "summary.md", NULL }; *file; file++) {
+	for (const char *const *file =
+		     (const char *const[]){ "paxbench.md", "paxbench.json", "paxbench.csv", "summary.md", NULL };
+	     *file; file++) {
 		struct stat st;
 		snprintf(name, sizeof(name), "%s/%s", path, *file);
 		cr_assert_eq(stat(name, &st), 0);
@@ -356,6 +375,6 @@ Test(report, rows_that_get_lost_are_noticed)
 
 Test(report, a_folder_that_cannot_be_written_is_refused)
 {
-	cr_assert_eq(report_folder("/proc/paxbench"), -ENOENT);
-	cr_assert_eq(report_folder("/dev/null"), -ENOTDIR);
+	cr_assert_eq(report_directory("/proc/paxbench"), -ENOENT);
+	cr_assert_eq(report_directory("/dev/null"), -ENOTDIR);
 }

@@ -10,7 +10,7 @@
 #include "shm/atom.h"
 #include "shm/sys.h"
 #include "tests/shm/step.h"
-#include "tests/lib/job/job_folder.h"
+#include "tests/lib/job/job_directory.h"
 #include "tests/lib/one_session.h"
 
 #define LIFE testbed.incarnation
@@ -403,7 +403,7 @@ Test(lease, a_failure_of_the_voter_ends_the_wait_in_a_stall)
 	call_in_stall(release, LONG_NS);
 	voter_failure_write(session->socket_path, "the disk is full");
 	cr_expect_eq(result_of_call(), -ENETUNREACH);
-	job_folder_remove();
+	job_directory_remove();
 }
 
 Test(lease, the_release_of_a_name_does_not_wait_in_a_stall)

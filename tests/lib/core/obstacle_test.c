@@ -5,7 +5,7 @@
 
 #include "lib/core/session.h"
 #include "shm/table/table_names.h"
-#include "tests/lib/job/job_folder.h"
+#include "tests/lib/job/job_directory.h"
 #include "tests/lib/one_session.h"
 
 TestSuite(obstacle, .init = start_session, .fini = stop_agent, .timeout = 60);
@@ -65,5 +65,5 @@ Test(obstacle, a_failure_of_the_voter_explains_a_missing_quorum_in_a_text_that_s
 	expect_words("cannot reach a majority");
 	testbed_close(session);
 	cr_expect_str_eq(first, "no quorum: this job cannot run the pool's voter: the disk is full");
-	job_folder_remove();
+	job_directory_remove();
 }

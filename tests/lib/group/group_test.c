@@ -205,7 +205,7 @@ Test(group, the_first_rank_of_each_node_starts_an_agent)
 {
 	make_group(3, 2);
 	expect(0, "");
-	cr_assert(strstr(ranks[5].socket, "/" JOB_FOLDER_PREFIX));
+	cr_assert(strstr(ranks[5].socket, "/" JOB_DIRECTORY_PREFIX));
 	cr_assert_str_eq(ranks[5].socket, ranks[0].socket);
 	cr_assert(shell("[ $(wc -l <seen) = 6 ] && [ $(sort -u seen | wc -l) = 1 ]"), "all got the same lines");
 	cr_assert(shell("[ $(grep -cx end ends) = 3 ]"));

@@ -28,7 +28,7 @@ Test(job_settings, are_complete_only_with_a_key)
 	cr_expect_eq(take("start"), -EINVAL);
 	cr_assert_eq(take("key " HALF_KEY HALF_KEY), 0);
 	cr_expect_eq(take("start"), 1);
-	cr_expect_str_eq(settings.names.folder, "/a b/c");
+	cr_expect_str_eq(settings.names.directory, "/a b/c");
 	cr_expect_str_eq(settings.names.key, HALF_KEY HALF_KEY);
 	cr_expect_eq(settings.last_port, 9);
 }

@@ -96,7 +96,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPTION_OUTPUT: program->output = arg; return 0;
 	case OPTION_GRACE: program->grace_ms = (uint64_t)(parse_seconds(state, arg) * 1000 + 0.999); return 0;
 	case OPTION_TELL: e->tell = atoi(arg); return 0;
-	case OPTION_CWD: program->folder = arg; return 0;
+	case OPTION_CWD: program->directory = arg; return 0;
 	case OPTION_HEX: e->hex = true; return 0;
 	case OPTION_HOST: e->host = arg; return 0;
 	case OPTION_JOB: program->job = arg; return 0;
@@ -381,7 +381,7 @@ int command_ensure(int argc, char **argv, struct common *common)
 		{ "grace", OPTION_GRACE, "SEC", 0,
 		  "time between SIGTERM and SIGKILL when the program is terminated (default 2)", 0 },
 		{ "tell", OPTION_TELL, "FD", OPTION_HIDDEN, NULL, 0 },
-		{ "cwd", OPTION_CWD, "FOLDER", OPTION_HIDDEN, NULL, 0 },
+		{ "cwd", OPTION_CWD, "DIRECTORY", OPTION_HIDDEN, NULL, 0 },
 		{ "hex", OPTION_HEX, NULL, OPTION_HIDDEN, NULL, 0 },
 		{ "job", OPTION_JOB, "ID", OPTION_HIDDEN, NULL, 0 },
 		{ "starter-env", OPTION_STARTER_ENV, NULL, OPTION_HIDDEN, NULL, 0 },

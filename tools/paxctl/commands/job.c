@@ -12,7 +12,7 @@
 #include "lib/job/batch_job.h"
 #include "lib/job/job_names.h"
 #include "lib/job/job_options.h"
-#include "lib/job/pool_folder.h"
+#include "lib/job/pool_directory.h"
 #include "lib/process/find_program.h"
 #include "lib/process/fork.h"
 #include "tools/common/usage.h"
@@ -69,7 +69,7 @@ struct job_options {
 
 static void parse_join(const struct argp_state *state, const char *source, const char *name, struct job_options *o)
 {
-	const char *wrong = pool_folder(name, o->plan.settings.join);
+	const char *wrong = pool_directory(name, o->plan.settings.join);
 
 	if (wrong)
 		usage_error(state, "%s: %s", source, wrong);

@@ -12,7 +12,7 @@
 
 static char marker[PATH_MAX];
 
-static int refuse_folder(const char *path)
+static int refuse_directory(const char *path)
 {
 	print_error("paxctl: %s: the marker must be a file, not a directory, so the command was not run\n", path);
 	return EXIT_USAGE;
@@ -23,7 +23,7 @@ static int skip_unless_needed(bool again)
 	int rc = marker_needed(marker, again);
 
 	if (rc == -EISDIR)
-		return refuse_folder(marker);
+		return refuse_directory(marker);
 	if (rc < 0) {
 		print_error("paxctl: %s: the marker cannot be created, so the command was not run: %s\n", marker,
 			    strerror(-rc));
@@ -81,7 +81,7 @@ int command_once(int argc, char **argv, struct common *common)
 	int rc = marker_resolve(options.key, marker);
 
 	if (rc < 0)
-		return rc == -EISDIR ? refuse_folder(options.key) : fail_for_path(options.key, rc);
+		return rc == -EISDIR ? refuse_directory(options.key) : fail_for_path(options.key, rc);
 	int status = skip_unless_needed(false);
 
 	if (status != LOCK_GOES_ON)

@@ -9,7 +9,7 @@
 #include "lib/base/print.h"
 #include "lib/job/advice.h"
 #include "lib/job/job_names.h"
-#include "lib/job/pool_folder.h"
+#include "lib/job/pool_directory.h"
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/paxctl.h"
@@ -102,9 +102,9 @@ int key_as_file(const struct common *common, char ret[PAXSHM_FILE_KEY_BYTES])
 {
 	char path[PATH_MAX];
 
-	if (!common->folder || !*common->key || *common->key == '/')
+	if (!common->directory || !*common->key || *common->key == '/')
 		return paxshm_file_key(common->key, ret);
-	if (snprintf(path, sizeof(path), "%s/%s", common->folder, common->key) >= (int)sizeof(path))
+	if (snprintf(path, sizeof(path), "%s/%s", common->directory, common->key) >= (int)sizeof(path))
 		return -ENAMETOOLONG;
 	return paxshm_file_key(path, ret);
 }

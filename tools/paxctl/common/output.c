@@ -31,7 +31,7 @@ static bool is_plain(unsigned char byte)
 	return byte && byte < 128 && (isalnum(byte) || strchr("-_+=@,.", byte));
 }
 
-/* The folder has the uid that the agent sees: containers share /tmp with the host, and many users are root in theirs. */
+/* The directory has the uid that the agent sees: containers share the host's /tmp, and in many the user is root. */
 char *output_path(const struct paxshm_status *st, const void *key, size_t len, char out[OUTPUT_PATH_MAX])
 {
 	unsigned char name[3 * PAXSHM_NAME_BYTES + PAXSHM_KEY_MAX];
@@ -51,16 +51,16 @@ char *output_path(const struct paxshm_status *st, const void *key, size_t len, c
 	return out;
 }
 
-/* /tmp is everybody's: somebody else may have made that folder, or a link in its place. */
-static int open_folder(const char *path)
+/* /tmp is everybody's: somebody else may have made that directory, or a link in its place. */
+static int open_directory(const char *path)
 {
-	char folder[OUTPUT_PATH_MAX];
+	char directory[OUTPUT_PATH_MAX];
 	struct stat st;
 
-	snprintf(folder, sizeof(folder), "%.*s", (int)(strrchr(path, '/') - path), path);
-	if (mkdir(folder, 0700) < 0 && errno != EEXIST)
+	snprintf(directory, sizeof(directory), "%.*s", (int)(strrchr(path, '/') - path), path);
+	if (mkdir(directory, 0700) < 0 && errno != EEXIST)
 		return -errno;
-	int fd = open(folder, O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	int fd = open(directory, O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (fd < 0)
 		return errno == ELOOP || errno == ENOTDIR ? -EPERM : -errno;
 	if (fstat(fd, &st) == 0 && st.st_uid == geteuid() && !(st.st_mode & 022))
@@ -80,12 +80,13 @@ void output_limit(int fd)
 
 int output_open(const char *path)
 {
-	int folder = open_folder(path);
+	int directory = open_directory(path);
 
-	if (folder < 0)
-		return folder;
-	int fd = openat(folder, strrchr(path, '/') + 1, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
+	if (directory < 0)
+		return directory;
+	int fd =
+		openat(directory, strrchr(path, '/') + 1, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
 	int rc = fd < 0 ? -errno : fd;
-	close(folder);
+	close(directory);
 	return rc;
 }

@@ -3,7 +3,7 @@
  * paxctl: the command line of paxshm. One file a command; here is what they share: the options that
  * every command takes, the way to the agent, and the exit statuses.
  *
- * Used by: the files of this folder. They see the public header and nothing behind it.
+ * Used by: the files of this directory. They see the public header and nothing behind it.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_PAXCTL_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_PAXCTL_H
@@ -37,7 +37,7 @@ struct common {
 	const char *noun;                     /* what the command calls it: "key" or "name" */
 	bool is_file;                         /* --file: the keys on the command line are paths */
 	char file_key[PAXSHM_FILE_KEY_BYTES]; /* what `key` then points to */
-	const char *folder;                   /* of the caller, if --job has brought paxctl to another node */
+	const char *directory;                /* of the caller, if --job has brought paxctl to another node */
 	bool more;                            /* the command's own option was given: holder -l, ls -w */
 	bool all_spaces;                      /* ls, why and top */
 	char *last_argument; /* of the command line, for guard_rename(); main() replaces one element of argv */
@@ -67,7 +67,7 @@ void check_key(const struct argp_state *state, const char *noun, const char *key
 	}
 /* Returns `ret`, with the key of that file; or says why it has none, and ends the program. */
 const char *file_key(const char *path, char ret[PAXSHM_FILE_KEY_BYTES]);
-/* As paxshm_file_key(), for common->key as a path from the caller's folder. */
+/* As paxshm_file_key(), for common->key as a path from the caller's directory. */
 int key_as_file(const struct common *common, char ret[PAXSHM_FILE_KEY_BYTES]);
 /* Says why a path cannot be resolved, and returns the exit status. */
 int fail_for_path(const char *path, int rc);
@@ -104,7 +104,7 @@ paxshm_session *open_if_absent(const struct common *common, bool waits, uint64_t
 void join_pool_first(const struct common *common, uint32_t flags, uint64_t *deadline_ns);
 /* As paxshm_open(), without a word. */
 int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret);
-/* Lets a program that is started under a name find the agent that was given with --socket, in whatever folder it
+/* Lets a program that is started under a name find the agent that was given with --socket, in whatever directory it
  * runs. */
 void pass_socket_on(struct common *common);
 /* The same for the space of the session, if an option has chosen the socket or the space. */

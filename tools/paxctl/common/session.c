@@ -7,7 +7,7 @@
 
 #include "lib/base/print.h"
 #include "lib/job/job_names.h"
-#include "lib/job/pool_folder.h"
+#include "lib/job/pool_directory.h"
 #include "tools/paxctl/common/paxctl.h"
 
 #define OBSTACLE_MS 500u /* an error message waits no longer for the agent */

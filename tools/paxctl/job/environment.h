@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 /* Whether this process runs below a paxctl job of the same batch job. `join`: and only if that one has joined the
- * cluster of this folder. */
+ * cluster of this directory. */
 bool environment_is_enclosed(const char *join);
 
 /* Says, once, that the new agents are not the only ones of this job. */

@@ -16,7 +16,7 @@
 
 #define HOOK "/paxshm/_site/sitecustomize.py"
 
-/* As seen from the folder of paxctl. The package serves every Python, whichever one it was installed for. */
+/* As seen from the directory of paxctl. The package serves every Python, whichever one it was installed for. */
 static const char *const places[] = {
 	"python" HOOK,                      /* make python */
 	"../lib/paxshm/python" HOOK,        /* make install */
@@ -62,13 +62,14 @@ bool filelock_set_path(void)
 
 	if (!find_hook(hook))
 		return false;
-	const char *folder = dirname(hook);
+	const char *directory = dirname(hook);
 
-	if (strchr(folder, ':')) {
-		print_error("paxctl: PYTHONPATH cannot name %s, which has a colon; install paxshm elsewhere\n", folder);
+	if (strchr(directory, ':')) {
+		print_error("paxctl: PYTHONPATH cannot name %s, which has a colon; install paxshm elsewhere\n",
+			    directory);
 		return false;
 	}
-	if (asprintf(&path, "%s%s%s", folder, others ? ":" : "", others ? others : "") < 0)
+	if (asprintf(&path, "%s%s%s", directory, others ? ":" : "", others ? others : "") < 0)
 		path = NULL;
 	bool is_set = path && setenv("PYTHONPATH", path, 1) == 0 && setenv("PAXSHM_FILELOCK", "1", 1) == 0;
 

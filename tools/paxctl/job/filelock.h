@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * filelock: paxctl job --filelock. The Python package has a folder with a sitecustomize.py, which replaces
- * filelock.FileLock in every Python of this job that has this folder in its PYTHONPATH.
+ * filelock: paxctl job --filelock. The Python package has a directory with a sitecustomize.py, which replaces
+ * filelock.FileLock in every Python of this job that has this directory in its PYTHONPATH.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_JOB_FILELOCK_H
 #define PAXSHM_TOOLS_PAXCTL_JOB_FILELOCK_H
 
 #include <stdbool.h>
 
-/* Puts the folder first in PYTHONPATH, for all nodes. False: it cannot, and has printed why. */
+/* Puts the directory first in PYTHONPATH, for all nodes. False: it cannot, and has printed why. */
 bool filelock_set_path(void);
 
 #endif

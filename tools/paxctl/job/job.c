@@ -7,7 +7,7 @@
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/job/advice.h"
-#include "lib/job/pool_folder.h"
+#include "lib/job/pool_directory.h"
 #include "lib/process/fork.h"
 #include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/job/process.h"

@@ -146,7 +146,7 @@ static void add_option(const char ***at, const char *option, const char *value)
 }
 
 /* The step needs nothing for itself, and the loss of its node does not end the job. It runs in /, because
- * the node may lack the caller's folder. */
+ * the node may lack the caller's directory. */
 static _Noreturn void become_srun(const struct visit *visit, const struct slurm_job *job, char **command,
 				  const struct common *common)
 {
@@ -155,14 +155,14 @@ static _Noreturn void become_srun(const struct visit *visit, const struct slurm_
 					    "--export=ALL", "--chdir=/",         "--no-kill",   "--network=no_vni",
 					    "--quiet",      "--immediate=30" };
 	bool terminal = visit->fills_screen && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
-	char self[PATH_MAX], folder[PATH_MAX];
+	char self[PATH_MAX], directory[PATH_MAX];
 	size_t words = 0;
 
 	while (command[words])
 		words++;
 	const char **argv = calloc(ARRAY_LEN(srun) + ADDED_WORDS + words + 1, sizeof(*argv)), **at = argv;
 
-	if (!argv || !realpath("/proc/self/exe", self) || !getcwd(folder, sizeof(folder)))
+	if (!argv || !realpath("/proc/self/exe", self) || !getcwd(directory, sizeof(directory)))
 		refuse("cannot start a step in job %s: %m", visit->id);
 	at = mempcpy(at, srun, sizeof(srun));
 	*at++ = terminal ? "--pty" : "--input=none";
@@ -170,7 +170,7 @@ static _Noreturn void become_srun(const struct visit *visit, const struct slurm_
 	add_option(&at, "--het-group", strchr(job->name, '+') ? "0" : NULL);
 	add_option(&at, "--nodelist", job->node);
 	*at++ = self;
-	add_option(&at, "--" VISIT_ARRIVED, folder);
+	add_option(&at, "--" VISIT_ARRIVED, directory);
 	add_option(&at, "--job", job->id);
 	add_option(&at, "--socket", common->socket);
 	add_option(&at, "--cluster", common->cluster);
@@ -271,7 +271,7 @@ void visit_job(const struct visit *visit, char **argv, struct common *common)
 	environment_clear();
 	if (choose_agent(visit, common))
 		return;
-	if (common->folder) { /* this is the step already */
+	if (common->directory) { /* this is the step already */
 		gethostname(node, sizeof(node) - 1);
 		batch_job_name(name, sizeof(name));
 		refuse("job %s has no agent of its own on %s: no \"paxctl job\" or paxshm_mpi_open() runs there now; "

@@ -10,7 +10,8 @@
 
 #include "tools/paxctl/common/paxctl.h"
 
-#define VISIT_ARRIVED "this-node" /* the hidden option of the paxctl in that step; its value is the caller's folder */
+#define VISIT_ARRIVED \
+	"this-node" /* the hidden option of the paxctl in that step; its value is the caller's directory */
 
 struct visit {
 	const char *id;

@@ -96,7 +96,7 @@ static _Noreturn void background_main(const struct background *b, const struct f
 	if (!fork_keep_fds(fds, ARRAY_LEN(fds)))
 		_exit(EXIT_OS);
 	pass_socket_on(&common);
-	int32_t rc = start_paths_init(&caller.paths, b->folder, b->output);
+	int32_t rc = start_paths_init(&caller.paths, b->directory, b->output);
 	if (rc < 0) {
 		(void)!write(TELL_FD, &rc, sizeof(rc));
 		tidy_up(own);
@@ -202,7 +202,8 @@ int background_start_on(const struct background *b, paxshm_session *s, const cha
 			uint64_t deadline_ns, struct starter_reply *reply)
 {
 	struct starter_request request = request_for(b);
-	char *directory = start_paths_absolute(b->folder), *output = b->output ? start_paths_absolute(b->output) : NULL;
+	char *directory = start_paths_absolute(b->directory),
+	     *output = b->output ? start_paths_absolute(b->output) : NULL;
 
 	request.key = key;
 	request.directory = directory;

@@ -16,8 +16,8 @@
 struct background {
 	const struct common *common;
 	char **argv;
-	const char *output; /* a file; NULL: that of output_path() */
-	const char *folder; /* where it runs; NULL: here */
+	const char *output;    /* a file; NULL: that of output_path() */
+	const char *directory; /* where it runs; NULL: here */
 	uint64_t grace_ms;
 	bool restart;           /* if the name is taken, the guard stands by: one for each host, name and user */
 	const char *job;        /* the batch job in which stand-bys are recruited; NULL: none */

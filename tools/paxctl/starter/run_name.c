@@ -468,15 +468,15 @@ static int open_first(struct run *r)
 	return 0;
 }
 
-/* A job's agent removes its folder at the end, and no other agent ever gets that socket. */
+/* A job's agent removes its directory at the end, and no other agent ever gets that socket. */
 static bool job_has_ended(const char *socket)
 {
-	char folder[PATH_MAX];
+	char directory[PATH_MAX];
 
 	if (!job_socket_random(socket))
 		return false;
-	snprintf(folder, sizeof(folder), "%.*s", (int)(strrchr(socket, '/') - socket), socket);
-	return access(folder, F_OK) < 0 && errno == ENOENT;
+	snprintf(directory, sizeof(directory), "%.*s", (int)(strrchr(socket, '/') - socket), socket);
+	return access(directory, F_OK) < 0 && errno == ENOENT;
 }
 
 /* Opens a new session after the name or the place in its queue was lost, as soon as an agent answers. Signals end this

@@ -32,7 +32,7 @@ static int start(struct worker *w, uint64_t recruited_for, uint64_t deadline_ns)
 		.common = &w->common,
 		.argv = request->argv,
 		.output = request->output,
-		.folder = request->directory,
+		.directory = request->directory,
 		.grace_ms = request->grace_ms,
 		.restart = request->restart,
 		.job = request->job,

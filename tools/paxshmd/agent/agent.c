@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The agent's step: hands an event to the folder that it belongs to, then does what is due. agent.h describes events
+/* The agent's step: hands an event to the directory that it belongs to, then does what is due. agent.h describes events
  * and actions. */
 #include "tools/paxshmd/agent/internal.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * internal: the agent as a whole, for the files of this folder only.
+ * internal: the agent as a whole, for the files of this directory only.
  *
- * The header of each folder has a section for each file. A file owns the state that its section declares: only that
+ * The header of each directory has a section for each file. A file owns the state that its section declares: only that
  * file writes it; create.c allocates it. Calls go one way:
  *
  *   agent/              events in, actions out; sessions; applying what the log chose
@@ -10,7 +10,7 @@
  *   agent/replication/  what this host agrees on with others
  *   agent/core/         actions, answers to programs, agent state
  *
- * What a lower folder needs from a higher one, it returns. This structure is lost with the process; the next agent
+ * What a lower directory needs from a higher one, it returns. This structure is lost with the process; the next agent
  * takes over `state` and the tables.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_INTERNAL_H

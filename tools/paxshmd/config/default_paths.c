@@ -23,7 +23,7 @@ static int fill(char *ret, size_t cap, const char *option, const char *dir, cons
 		       cap - 1, option);
 }
 
-static void temporary_folder(char ret[40])
+static void temporary_directory(char ret[40])
 {
 	snprintf(ret, 40, "/tmp/paxshm-%u", (unsigned)geteuid());
 }
@@ -31,14 +31,14 @@ static void temporary_folder(char ret[40])
 const char *default_paths_usual(enum usual_path which, char ret[CONFIG_SOCKET])
 {
 	const char *run = getenv("XDG_RUNTIME_DIR");
-	char folder[40], why[CONFIG_WHY];
+	char directory[40], why[CONFIG_WHY];
 
 	ret[0] = '\0';
 	if (which == USUAL_TEMPORARY)
-		temporary_folder(folder);
+		temporary_directory(directory);
 	else
-		snprintf(folder, sizeof(folder), "/run/user/%u", (unsigned)geteuid());
-	fill(ret, CONFIG_SOCKET, "socket", which == USUAL_RUNTIME ? run : folder,
+		snprintf(directory, sizeof(directory), "/run/user/%u", (unsigned)geteuid());
+	fill(ret, CONFIG_SOCKET, "socket", which == USUAL_RUNTIME ? run : directory,
 	     which == USUAL_TEMPORARY ? "/agent.sock" : BELOW_RUNTIME, why);
 	return ret;
 }
@@ -59,15 +59,15 @@ bool default_paths_looks_usual(const char *socket_path)
 }
 
 /* libpaxshm looks for the socket in the same order. XDG_RUNTIME_DIR is missing under cron, su and in some batch
- * jobs; other jobs inherit the one of the machine that submitted them, where it names a folder that does not exist
+ * jobs; other jobs inherit the one of the machine that submitted them, where it names a directory that does not exist
  * here. */
 static int fill_socket(struct config *c, char *why)
 {
 	const char *named = getenv("PAXSHM_SOCKET"), *run = getenv("XDG_RUNTIME_DIR"), *rest = BELOW_RUNTIME;
-	char folder[40];
-	const char *dir = folder;
+	char directory[40];
+	const char *dir = directory;
 
-	snprintf(folder, sizeof(folder), "/run/user/%u", (unsigned)geteuid());
+	snprintf(directory, sizeof(directory), "/run/user/%u", (unsigned)geteuid());
 	if (named && named[0]) {
 		dir = named;
 		rest = "";
@@ -75,8 +75,8 @@ static int fill_socket(struct config *c, char *why)
 		dir = "/run";
 	} else if (run && run[0] && !access(run, W_OK | X_OK)) {
 		dir = run;
-	} else if (access(folder, W_OK | X_OK)) {
-		temporary_folder(folder);
+	} else if (access(directory, W_OK | X_OK)) {
+		temporary_directory(directory);
 		rest = "/agent.sock";
 	}
 	return fill(c->socket, sizeof(c->socket), "socket", dir, rest, why);

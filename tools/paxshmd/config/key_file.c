@@ -49,7 +49,7 @@ static int write_key(int fd)
 	for (unsigned i = 0; i < TLS_KEY_BYTES; i++)
 		len += snprintf(text + len, sizeof(text) - (size_t)len, "%02x", key[i]);
 	text[len++] = '\n';
-	/* Not as the umask and the folder's own rights would have it. */
+	/* Not as the umask and the directory's own rights would have it. */
 	if (!rc && fchmod(fd, 0400))
 		rc = -errno;
 	if (!rc)

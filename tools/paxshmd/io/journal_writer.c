@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 
 #include "lib/job/advice.h"
-#include "lib/job/pool_folder.h"
+#include "lib/job/pool_directory.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"

@@ -24,7 +24,7 @@
 #include "tools/paxshmd/job/report.h"
 #include "tools/paxshmd/job/wind_down.h"
 #include "tools/paxshmd/keeper/starter_guard.h"
-#include "tools/paxshmd/parent/folder.h"
+#include "tools/paxshmd/parent/directory.h"
 #include "tools/paxshmd/parent/keeper_child.h"
 
 #define READY_POLL_MAX_MS 50
@@ -169,7 +169,7 @@ static void begin_joining(struct job *j)
 	uint64_t timeout_ns = (j->settings.timeout_s ? j->settings.timeout_s : JOB_TIMEOUT_S) * NS_PER_S;
 
 	member = (struct pool_member){
-		.request.folder = j->settings.join,
+		.request.directory = j->settings.join,
 		.config = &j->config,
 		.keeper = &j->keeper,
 		.node = j->channel.node,
@@ -320,7 +320,7 @@ static int serve(struct job *j, char *why)
 	int rc = 0;
 
 	keeper_child_close_session(&j->keeper);
-	channel_write(&j->channel, "ready", !j->member && job_folder_has_rival(&j->settings) ? JOB_NOT_ALONE : NULL);
+	channel_write(&j->channel, "ready", !j->member && job_directory_has_rival(&j->settings) ? JOB_NOT_ALONE : NULL);
 	j->is_ready = true;
 	for (skip_input(j); !rc && !departs(j) && (!is_cancelled(j) || lingers(j)); skip_input(j))
 		rc = wait_ms(j, -1, why);
@@ -332,13 +332,13 @@ static int serve(struct job *j, char *why)
 	return rc || is_early ? rc : outlast_programs(j, why);
 }
 
-static int run_in_folder(struct job *j, char *why)
+static int run_in_directory(struct job *j, char *why)
 {
-	int folder_fd = job_folder_create(j->settings.names.folder, why), rc;
+	int directory_fd = job_directory_create(j->settings.names.directory, why), rc;
 
-	if (folder_fd < 0)
-		return folder_fd;
-	job_folder_label(folder_fd, &j->settings);
+	if (directory_fd < 0)
+		return directory_fd;
+	job_directory_label(directory_fd, &j->settings);
 	rc = start_keeper(j, why);
 	if (!rc)
 		rc = await_ready(j, why);
@@ -354,7 +354,7 @@ static int run_in_folder(struct job *j, char *why)
 	keeper_child_stop(&j->keeper);
 	if (j->member)
 		pool_member_end(j->member);
-	job_folder_remove(j->settings.names.folder, folder_fd);
+	job_directory_remove(j->settings.names.directory, directory_fd);
 	return rc;
 }
 
@@ -381,7 +381,7 @@ int job_run(const char *node)
 	if (!rc && j->settings.shared[0] && j->settings.is_in_job)
 		departure_init(&j->departure, j->settings.shared);
 	if (!rc)
-		rc = run_in_folder(j, why);
+		rc = run_in_directory(j, why);
 	if (rc && rc != -ECANCELED) {
 		clients_close(&j->clients, &j->channel, why);
 		channel_write(&j->channel, "failed", "%s", why);

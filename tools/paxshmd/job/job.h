@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * job: `paxshmd --job`, the agent of a batch job on one node. This process talks to the job's coordinator
- * (lib/job/job_channel.h), owns the socket's folder, and runs an ordinary keeper and a starter
+ * (lib/job/job_channel.h), owns the socket's directory, and runs an ordinary keeper and a starter
  * (keeper/starter_guard.h). The key is the job's alone, so root's job has starters, too: they obey only root.
  *
  * The job's cluster has a new name and key, and is started only once. So its voters keep nothing on disk.

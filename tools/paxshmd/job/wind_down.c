@@ -164,7 +164,7 @@ static bool others_may_have_programs(const struct wind_down *w)
 void wind_down_begin(struct wind_down *w, struct keeper_child *keeper, const struct job_settings *settings,
 		     const char *node)
 {
-	const char *job = strrchr(settings->names.folder, '/') + 1;
+	const char *job = strrchr(settings->names.directory, '/') + 1;
 
 	*w = (struct wind_down){ .keeper = keeper,
 				 .own_cluster = !settings->join[0],

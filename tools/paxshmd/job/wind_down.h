@@ -3,8 +3,8 @@
  * wind_down: when an agent may end although its coordinator has not said so. After scancel or at the time limit the
  * coordinator may be dead while ranks still write a checkpoint. They need the voters, which run on other nodes.
  *
- * So each of several nodes registers a name, "FOLDER/NODE", whose address says whether the node still has programs of
- * the job. A node stays while any name says so, or while it is linked to a node that SIGTERM has not reached yet.
+ * So each of several nodes registers a name, "DIRECTORY/NODE", whose address says whether the node still has programs
+ * of the job. A node stays while any name says so, or while it is linked to a node that SIGTERM has not reached yet.
  *
  * A program of the job is a process that has a session, or the job's socket in its environment: a script that handles
  * SIGTERM has no session yet. A stand-by that only waits for its name is none. The starter has been dismissed.

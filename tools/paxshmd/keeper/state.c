@@ -52,7 +52,7 @@ static bool is_only_voter(const struct config *c)
 	return voters == 1 && c->hosts[c->self].role == HOST_VOTER;
 }
 
-/* The folder of a job or a server is new, and so is a space that is founded. */
+/* The directory of a job or a server is new, and so is a space that is founded. */
 static bool may_have_other_lock_files(const struct keeper *k)
 {
 	if (k->options.parent_fd >= 0)

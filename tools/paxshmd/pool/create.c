@@ -33,13 +33,13 @@ static struct journal_batch empty_journal(uint64_t bytes[JOURNAL_WORDS], const s
 	return batch;
 }
 
-/* mkdir(1) or an inherited ACL may have left `folder` open to others. roster_file_read() has found it empty then. */
-static int prepare_data(const char *folder, const char *data, const struct journal_batch *first, char *why)
+/* mkdir(1) or an inherited ACL may have left `directory` open to others. roster_file_read() has found it empty then. */
+static int prepare_data(const char *directory, const char *data, const struct journal_batch *first, char *why)
 {
-	int rc = files_make_directory(folder, 0700, why);
+	int rc = files_make_directory(directory, 0700, why);
 
-	if (!rc && (rc = files_make_private(folder)))
-		return because(why, rc, "chmod go= %s: %s; %s", folder, strerror(-rc),
+	if (!rc && (rc = files_make_private(directory)))
+		return because(why, rc, "chmod go= %s: %s; %s", directory, strerror(-rc),
 			       rc == -ENOENT ? "create the target of that symbolic link"
 					     : "choose a file system with modes");
 	if (rc || (rc = files_make_directory(data, 0700, why)))
@@ -53,27 +53,27 @@ static int prepare_data(const char *folder, const char *data, const struct journ
 	return 0;
 }
 
-static void remove_data(const char *folder, uint64_t state)
+static void remove_data(const char *directory, uint64_t state)
 {
 	char data[CONFIG_PATH];
 
-	roster_file_data_path(folder, state, data);
+	roster_file_data_path(directory, state, data);
 	owner_file_remove(data);
 	journal_file_remove_earlier(data, UINT64_MAX);
 	journal_file_free_space(data, -ENOSPC);
 	rmdir(data); /* fails if the user has put a file there */
 }
 
-static void name_cluster(const char *folder, uint64_t state, char ret[NAME_BYTES])
+static void name_cluster(const char *directory, uint64_t state, char ret[NAME_BYTES])
 {
 	char name[JOB_ID_MAX + 1];
 
-	job_id_in_cluster(strrchr(folder, '/') + 1, name);
+	job_id_in_cluster(strrchr(directory, '/') + 1, name);
 	snprintf(ret, NAME_BYTES, POOL_CLUSTER_PREFIX "%s-%08" PRIx64, name, state >> 32);
 }
 
 /* `next` has the settings. Without a cluster's name it gets a new one, and a new key. */
-static int commit(const char *folder, struct roster *r, struct roster next, struct journal_batch first, char *why)
+static int commit(const char *directory, struct roster *r, struct roster next, struct journal_batch first, char *why)
 {
 	union address addresses[ADDRESSES_MAX] = { 0 };
 	char data[CONFIG_PATH], ignored[CONFIG_WHY];
@@ -82,7 +82,7 @@ static int commit(const char *folder, struct roster *r, struct roster next, stru
 	int rc = sys_random(&state, sizeof(state));
 
 	if (!rc && !next.cluster[0]) {
-		name_cluster(folder, state, next.cluster);
+		name_cluster(directory, state, next.cluster);
 		rc = sys_random(next.key, sizeof(next.key));
 	}
 	if (rc)
@@ -91,20 +91,20 @@ static int commit(const char *folder, struct roster *r, struct roster next, stru
 	(void)config_resolve(PLACEHOLDER, true, addresses);
 	roster_set_voter(&next, state, addresses);
 	next.is_founded = false;
-	roster_file_data_path(folder, state, data);
-	rc = prepare_data(folder, data, &first, why);
+	roster_file_data_path(directory, state, data);
+	rc = prepare_data(directory, data, &first, why);
 	if (rc) {
-		remove_data(folder, state);
+		remove_data(directory, state);
 		return rc;
 	}
-	rc = roster_file_write(folder, r, &next, why);
+	rc = roster_file_write(directory, r, &next, why);
 	/* The roster may be there although the call has failed, and many later ones may name this directory. */
-	if (rc && !roster_file_read(folder, &latest, ignored) && latest.servers[0].state != state)
-		remove_data(folder, state);
+	if (rc && !roster_file_read(directory, &latest, ignored) && latest.servers[0].state != state)
+		remove_data(directory, state);
 	if (rc)
 		return rc;
 	if (roster_has_journal(r))
-		remove_data(folder, r->servers[0].state);
+		remove_data(directory, r->servers[0].state);
 	*r = next;
 	return 0;
 }
@@ -119,10 +119,10 @@ static uint32_t wait_for(const struct roster *replaced)
 
 /* Returns the state of the journal's directory that has changed last; 0: there is none. A creator that has lost the race,
  * or was killed, has only the first journal, which does not count. */
-static uint64_t find_used_journal(const char *folder)
+static uint64_t find_used_journal(const char *directory)
 {
 	const size_t prefix = strlen(ROSTER_DATA_PREFIX);
-	DIR *dir = opendir(folder);
+	DIR *dir = opendir(directory);
 	uint64_t state = 0;
 	time_t changed = 0;
 
@@ -130,7 +130,7 @@ static uint64_t find_used_journal(const char *folder)
 		char path[PATH_MAX];
 		struct stat st;
 
-		snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
+		snprintf(path, sizeof(path), "%s/%s", directory, entry->d_name);
 		if (strncmp(entry->d_name, ROSTER_DATA_PREFIX, prefix) != 0 ||
 		    strlen(entry->d_name) != prefix + 2 * sizeof(state) || journal_file_latest(path, UINT64_MAX) < 2 ||
 		    stat(path, &st) || st.st_mtime < changed)
@@ -149,30 +149,30 @@ static struct roster new_roster(const struct pool_settings *settings)
 				.lease_s = settings->lease_s ? settings->lease_s : POOL_LEASE_S };
 }
 
-int pool_create(const char *folder, struct roster *r, const struct pool_settings *settings, char *why)
+int pool_create(const char *directory, struct roster *r, const struct pool_settings *settings, char *why)
 {
 	struct roster earlier, next = new_roster(settings);
 
-	if (!settings->is_forced && find_used_journal(folder))
-		return roster_file_read(folder, &earlier, why) != -ENOENT
+	if (!settings->is_forced && find_used_journal(directory))
+		return roster_file_read(directory, &earlier, why) != -ENOENT
 			       ? -EEXIST
 			       : because(why, -ENOENT,
-					 "%s has a journal, but its files roster.* are gone; " ADVICE_RESTORE, folder,
-					 pool_name(folder));
+					 "%s has a journal, but its files roster.* are gone; " ADVICE_RESTORE,
+					 directory, pool_name(directory));
 	/* If the roster is damaged, an earlier one tells the lease; if all are gone, the user does. */
 	if (r->lease_s)
 		next.wait_s = wait_for(r);
-	else if (roster_file_read_earlier(folder, r->generation, &earlier))
+	else if (roster_file_read_earlier(directory, r->generation, &earlier))
 		next.wait_s = MAX(earlier.lease_s + OWNERSHIP_NOTICE_S, wait_for(&earlier));
 	else if (settings->is_forced)
 		next.wait_s = next.lease_s + OWNERSHIP_NOTICE_S;
-	return commit(folder, r, next, empty_journal((uint64_t[JOURNAL_WORDS]){ 0 }, &(struct era_entry){ 0 }), why);
+	return commit(directory, r, next, empty_journal((uint64_t[JOURNAL_WORDS]){ 0 }, &(struct era_entry){ 0 }), why);
 }
 
 /* ---- a pool without its owner file or its roster ---- */
 
 /* A voter that was killed while it began a journal has left that one incomplete, and has announced nothing from it. */
-static int read_newest_journal(const char *folder, const char *data, struct journal_batch *ret, char *why)
+static int read_newest_journal(const char *directory, const char *data, struct journal_batch *ret, char *why)
 {
 	struct journal_reader reader;
 	void *bytes;
@@ -190,11 +190,11 @@ static int read_newest_journal(const char *folder, const char *data, struct jour
 		return 0;
 	}
 	return because(why, -ENOENT, "the pool has no complete journal; without --keep-values, " ADVICE_FORCE,
-		       pool_name(folder));
+		       pool_name(directory));
 }
 
 /* The old voter writes until its limit has passed. A listing during a rename may show no name, so there are two. */
-int pool_restore(const char *folder, struct roster *r, const struct pool_settings *settings, char *why)
+int pool_restore(const char *directory, struct roster *r, const struct pool_settings *settings, char *why)
 {
 	struct roster next =
 		r->generation ? (struct roster){ .locks = r->locks, .lease_s = r->lease_s } : new_roster(settings);
@@ -205,9 +205,9 @@ int pool_restore(const char *folder, struct roster *r, const struct pool_setting
 	next.wait_s = r->generation ? wait_for(r) : next.lease_s + OWNERSHIP_NOTICE_S;
 	if (!r->generation) { /* commit() then removes the old journal */
 		r->n_servers = 1;
-		r->servers[0].state = find_used_journal(folder);
+		r->servers[0].state = find_used_journal(directory);
 	}
-	roster_file_data_path(folder, r->servers[0].state, data);
+	roster_file_data_path(directory, r->servers[0].state, data);
 	for (unsigned n = 0; n < 2; n++) {
 		sleep(n * OWNERSHIP_NOTICE_S);
 		rc = r->generation ? owner_file_list(data, &(struct owner_name){ 0 }) : -ENOENT;
@@ -215,13 +215,13 @@ int pool_restore(const char *folder, struct roster *r, const struct pool_setting
 			return because(
 				why, -EINVAL,
 				"the pool %s has its roster and its owner file, so leave --force --keep-values out",
-				pool_name(folder));
+				pool_name(directory));
 		if (rc != -EAGAIN && rc != -ENOENT)
 			return because(why, rc, "cannot read %s/owner: %s", data, strerror(-rc));
 	}
-	rc = read_newest_journal(folder, data, &journal, why);
+	rc = read_newest_journal(directory, data, &journal, why);
 	if (!rc)
-		rc = commit(folder, r, next, journal, why);
+		rc = commit(directory, r, next, journal, why);
 	free(journal.w.bytes);
 	return rc;
 }
@@ -240,7 +240,7 @@ bool pool_may_convert(const struct roster *r)
 	return true;
 }
 
-static int read_era_file(const char *folder, const struct roster *r, const struct server *s, struct era_entry *ret,
+static int read_era_file(const char *directory, const struct roster *r, const struct server *s, struct era_entry *ret,
 			 char path[PATH_MAX])
 {
 	static struct config config; /* large */
@@ -250,13 +250,13 @@ static int read_era_file(const char *folder, const struct roster *r, const struc
 	memcpy(config.cluster, r->cluster, sizeof(config.cluster));
 	config.n_hosts = 0;
 	config_add_host(&config, s->id, s->host, HOST_VOTER, NULL, 0);
-	roster_file_state_path(folder, s->state, config.state);
+	roster_file_state_path(directory, s->state, config.state);
 	rc = era_file_begin(&config, &own, path);
 	return rc ? rc : era_file_read(path, &own, ret);
 }
 
 /* An era that has granted a lock is in the files of a majority of its voters, and the roster lists all of those. */
-static int find_next_era(const char *folder, const struct roster *r, struct era_entry *ret, char *why)
+static int find_next_era(const char *directory, const struct roster *r, struct era_entry *ret, char *why)
 {
 	unsigned voters_found = 0;
 	char path[PATH_MAX];
@@ -264,13 +264,13 @@ static int find_next_era(const char *folder, const struct roster *r, struct era_
 	*ret = (struct era_entry){ 0 };
 	for (unsigned i = 0; i < r->n_servers; i++) {
 		struct era_entry found = { 0 };
-		int rc = read_era_file(folder, r, &r->servers[i], &found, path);
+		int rc = read_era_file(directory, r, &r->servers[i], &found, path);
 
 		if (rc < 0 || (!rc && r->servers[i].is_voter))
 			because(why, 0,
 				"cannot read %s, which keeps the fencing tokens rising: %s; paxctl serve %s --force "
 				"creates a new pool",
-				path, strerror(rc ? -rc : ENOENT), pool_name(folder));
+				path, strerror(rc ? -rc : ENOENT), pool_name(directory));
 		if (rc < 0)
 			return rc;
 		if (rc && found.era >= ret->era)
@@ -282,16 +282,16 @@ static int find_next_era(const char *folder, const struct roster *r, struct era_
 	return 2 * voters_found > roster_count_voters(r) ? 0 : -EBADMSG;
 }
 
-int pool_convert(const char *folder, struct roster *r, uint32_t least_lease_s, char *why)
+int pool_convert(const char *directory, struct roster *r, uint32_t least_lease_s, char *why)
 {
 	struct roster next = *r;
 	struct era_entry first = { 0 };
-	int rc = r->is_founded ? find_next_era(folder, r, &first, why) : 0;
+	int rc = r->is_founded ? find_next_era(directory, r, &first, why) : 0;
 
 	next.wait_s = wait_for(r);
 	if (next.lease_s < least_lease_s) {
 		next.lease_s = least_lease_s;
 		next.cluster[0] = '\0'; /* no running agent can change its lease */
 	}
-	return rc ? rc : commit(folder, r, next, empty_journal((uint64_t[JOURNAL_WORDS]){ 0 }, &first), why);
+	return rc ? rc : commit(directory, r, next, empty_journal((uint64_t[JOURNAL_WORDS]){ 0 }, &first), why);
 }

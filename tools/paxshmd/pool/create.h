@@ -19,15 +19,15 @@ struct pool_settings {
 	bool is_forced;          /* an earlier pool may have left no roster */
 };
 
-int pool_create(const char *folder, struct roster *r, const struct pool_settings *settings, char *why);
+int pool_create(const char *directory, struct roster *r, const struct pool_settings *settings, char *why);
 
 /* Replaces a pool whose owner file or roster is gone by one that begins with its newest complete journal. The settings count
  * only without a roster. */
-int pool_restore(const char *folder, struct roster *r, const struct pool_settings *settings, char *why);
+int pool_restore(const char *directory, struct roster *r, const struct pool_settings *settings, char *why);
 
 /* Whether `r` is of 0.3.0, and all its servers have ended for certain. */
 bool pool_may_convert(const struct roster *r);
 /* Tokens go on rising. A lease below `least_lease_s` is raised, which ends the agents of the jobs that still run. */
-int pool_convert(const char *folder, struct roster *r, uint32_t least_lease_s, char *why);
+int pool_convert(const char *directory, struct roster *r, uint32_t least_lease_s, char *why);
 
 #endif

@@ -34,7 +34,7 @@ static bool take_answer(void *context, const unsigned char *frame, size_t len)
 
 static int explain_unreachable(const struct id_request *q, const struct link_query_host *hosts, char *why)
 {
-	const char *name = pool_name(q->folder), *reason = "";
+	const char *name = pool_name(q->directory), *reason = "";
 	char voters[VOTER_HOSTS_TEXT];
 
 	if (roster_has_journal(&q->roster) && (hosts[0].is_silent || address_size(&hosts[0].reached)))
@@ -60,9 +60,9 @@ static int explain_unfounded(const struct id_request *q, const char *name, char 
 	if (q->roster.wait_s)
 		return because(why, -EINPROGRESS,
 			       "the pool %s admits no host for %u s, until its previous locks have expired%s",
-			       pool_name(q->folder), q->roster.wait_s,
+			       pool_name(q->directory), q->roster.wait_s,
 			       strstr(name, ROSTER_SERVER_SUFFIX) ? "" : "; if no job waits so long, run paxctl serve");
-	return because(why, -EINPROGRESS, "the pool %s has no first voter yet", pool_name(q->folder));
+	return because(why, -EINPROGRESS, "the pool %s has no first voter yet", pool_name(q->directory));
 }
 
 /* Spares of 0.3.0 are asked, too: one of them may lead until a change of voters has taken effect.
@@ -99,7 +99,7 @@ static int ask_servers(struct id_request *q, const char *name, unsigned wait_ms,
 		return because(why, -EUSERS,
 			       "the pool %s is full: it has room for %u nodes; run fewer jobs at once (with Slurm: "
 			       "sbatch --array=1-5000%%500)",
-			       pool_name(q->folder), HOSTS_MAX - 1 - r->n_servers);
+			       pool_name(q->directory), HOSTS_MAX - 1 - r->n_servers);
 	q->id = answer.host;
 	q->reached = hosts[leader].reached;
 	memcpy(q->name, answer.name, sizeof(q->name));

@@ -12,7 +12,7 @@
 
 struct id_request {
 	/* Set by the caller. */
-	const char *folder;
+	const char *directory;
 	struct roster roster;
 
 	uint64_t ticket;

@@ -11,7 +11,7 @@
 
 #include "lib/base/base.h"
 #include "lib/job/batch_job.h"
-#include "lib/job/pool_folder.h"
+#include "lib/job/pool_directory.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/config/config.h"
 
@@ -156,7 +156,7 @@ static bool is_same_directory(const char *a, const char *b)
 static int check_home(const char *directory, bool is_in_job, char *why)
 {
 	const char *name = strrchr(directory, '/') + 1;
-	char home[POOL_FOLDER_BYTES], of_account[POOL_FOLDER_BYTES], other[PATH_MAX];
+	char home[POOL_DIRECTORY_BYTES], of_account[POOL_DIRECTORY_BYTES], other[PATH_MAX];
 	int home_len = (int)(name - directory) - (int)strlen(POOL_HOME_DIRECTORY);
 
 	snprintf(home, sizeof(home), "%.*s", MAX(home_len, 1), directory);

@@ -84,22 +84,22 @@ bool pool_config_has_same_hosts(const struct roster *a, const struct roster *b)
 	return a->n_servers == b->n_servers;
 }
 
-int pool_config_read_roster(const char *folder, const struct roster *known, struct roster *ret, char *why)
+int pool_config_read_roster(const char *directory, const struct roster *known, struct roster *ret, char *why)
 {
 	char host[ROSTER_HOST_BYTES];
-	int rc = roster_file_read(folder, ret, why);
+	int rc = roster_file_read(directory, ret, why);
 
 	if (rc)
-		return rc == -ENOENT ? because(why, rc, "the pool's directory %s was removed", folder) : rc;
+		return rc == -ENOENT ? because(why, rc, "the pool's directory %s was removed", directory) : rc;
 	if (strcmp(ret->cluster, known->cluster) != 0)
 		return because(
 			why, -ECANCELED,
 			"a process on %s has replaced the pool %s by a new one; the old one grants no more locks",
-			roster_node_of(&ret->servers[0], host), pool_name(folder));
+			roster_node_of(&ret->servers[0], host), pool_name(directory));
 	if (ret->generation < known->generation)
 		return because(why, -ERANGE,
 			       "%s has reverted to an earlier state, as if from a backup, so fencing tokens could "
 			       "repeat; create a new pool with paxctl serve %s --force",
-			       folder, pool_name(folder));
+			       directory, pool_name(directory));
 	return 0;
 }

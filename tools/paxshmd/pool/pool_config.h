@@ -17,7 +17,7 @@ void pool_config_fill(struct config *c, const struct roster *r, const struct con
 
 /* Reads the roster that follows `known`. 0; -ECANCELED: the pool was replaced; -ERANGE: the generation has fallen; or an
  * error of roster_file_read(). */
-int pool_config_read_roster(const char *folder, const struct roster *known, struct roster *ret, char *why);
+int pool_config_read_roster(const char *directory, const struct roster *known, struct roster *ret, char *why);
 
 /* Whether the two give a guest the same configuration. */
 bool pool_config_has_same_hosts(const struct roster *a, const struct roster *b);

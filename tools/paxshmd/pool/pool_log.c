@@ -10,11 +10,11 @@
 
 #define MARK " part=" /* each line of common/log.h has it */
 
-int pool_log_open(struct pool_log *ret, const char *folder, const char *name)
+int pool_log_open(struct pool_log *ret, const char *directory, const char *name)
 {
 	int ends[2];
 
-	snprintf(ret->path, sizeof(ret->path), "%s/log.%s", folder, name);
+	snprintf(ret->path, sizeof(ret->path), "%s/log.%s", directory, name);
 	if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) || dup2(ends[1], STDERR_FILENO) < 0)
 		return -errno;
 	close(ends[1]);

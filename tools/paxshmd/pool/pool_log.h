@@ -19,7 +19,7 @@ struct pool_log {
 };
 
 /* Makes the pipe the standard error of this process and its children. The file is `log.NAME`. 0 or -errno. */
-int pool_log_open(struct pool_log *ret, const char *folder, const char *name);
+int pool_log_open(struct pool_log *ret, const char *directory, const char *name);
 
 /* Moves the waiting lines into the file, or drops them if that cannot be written or is the user's own. */
 void pool_log_flush(const struct pool_log *l);

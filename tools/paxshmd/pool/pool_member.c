@@ -124,32 +124,32 @@ static struct membership_view view_agent(const struct pool_member *p)
 
 static int create(struct pool_member *p, struct roster *r, char *why)
 {
-	const char *folder = p->request.folder;
-	int rc = location_check_new(folder, p->has_bare_name, p->is_in_job, why);
+	const char *directory = p->request.directory;
+	int rc = location_check_new(directory, p->has_bare_name, p->is_in_job, why);
 
 	if (rc)
 		return rc;
 	*r = (struct roster){ 0 };
-	rc = pool_create(folder, r, &(struct pool_settings){ 0 }, why);
+	rc = pool_create(directory, r, &(struct pool_settings){ 0 }, why);
 	if (!rc)
-		tell(p, "created the pool ", folder);
+		tell(p, "created the pool ", directory);
 	return rc;
 }
 
 static int read_roster(struct pool_member *p, struct roster *ret, char *why)
 {
-	const char *folder = p->request.folder;
+	const char *directory = p->request.directory;
 	bool is_guest = p->keeper->pid, keeps_lease = is_guest || p->priority == POOL_SERVER;
-	int rc = is_guest ? pool_config_read_roster(folder, &p->request.roster, ret, why)
-			  : roster_file_read(folder, ret, why);
+	int rc = is_guest ? pool_config_read_roster(directory, &p->request.roster, ret, why)
+			  : roster_file_read(directory, ret, why);
 
-	if (!is_guest && rc == -ENOENT && location_check_name(folder, why))
+	if (!is_guest && rc == -ENOENT && location_check_name(directory, why))
 		return -EINVAL;
 	if (!is_guest && !rc && p->priority != POOL_SERVER)
-		rc = location_check_existing(folder, ret, p->is_in_job, why);
+		rc = location_check_existing(directory, ret, p->is_in_job, why);
 	if (rc || ret->is_exposed || p->mode == JOIN_READ_ONLY || p->membership.state == MEMBERSHIP_FOLLOWING)
 		return rc;
-	return pool_may_convert(ret) ? pool_convert(folder, ret, keeps_lease ? 0 : POOL_LEASE_S, why) : 0;
+	return pool_may_convert(ret) ? pool_convert(directory, ret, keeps_lease ? 0 : POOL_LEASE_S, why) : 0;
 }
 
 /* After an error the name stays zero. An owner is then started, which explains the error. */
@@ -157,7 +157,7 @@ static void list_owner_file(const struct pool_member *p, struct owner_name *ret)
 {
 	char data[CONFIG_PATH];
 
-	roster_file_data_path(p->request.folder, p->request.roster.servers[0].state, data);
+	roster_file_data_path(p->request.directory, p->request.roster.servers[0].state, data);
 	(void)owner_file_list(data, ret);
 }
 
@@ -224,14 +224,14 @@ static int request(const struct pool_member *p)
 	if (!strcmp(p->listen.name, "lo") || interfaces_listen(&own, &p->listen, why))
 		return -ENODEV;
 	interfaces_close(&own);
-	return roster_file_request(p->request.folder, &p->request.roster, p->priority);
+	return roster_file_request(p->request.directory, &p->request.roster, p->priority);
 }
 
 /* If no process can be started, the next tick finds that. */
 static void start_owner(struct pool_member *p)
 {
 	const struct membership *m = &p->membership;
-	struct voter_plan plan = { .folder = p->request.folder,
+	struct voter_plan plan = { .directory = p->request.directory,
 				   .roster = &p->request.roster,
 				   .guest_socket = p->config->socket,
 				   .listen = p->listen,

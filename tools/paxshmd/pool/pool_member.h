@@ -17,7 +17,7 @@
 #include "tools/paxshmd/pool/subprocess.h"
 
 struct pool_member {
-	/* Set by the caller, as is request.folder. */
+	/* Set by the caller, as is request.directory. */
 	struct config *config;
 	struct keeper_child *keeper;
 	const char *node;

@@ -29,38 +29,38 @@ struct listing {
 };
 #define REQUESTS 10u
 
-void roster_file_state_path(const char *folder, uint64_t state, char ret[CONFIG_PATH])
+void roster_file_state_path(const char *directory, uint64_t state, char ret[CONFIG_PATH])
 {
-	snprintf(ret, CONFIG_PATH, "%s/" STATE_PREFIX "%016" PRIx64, folder, state);
+	snprintf(ret, CONFIG_PATH, "%s/" STATE_PREFIX "%016" PRIx64, directory, state);
 }
 
-void roster_file_data_path(const char *folder, uint64_t state, char ret[CONFIG_PATH])
+void roster_file_data_path(const char *directory, uint64_t state, char ret[CONFIG_PATH])
 {
-	snprintf(ret, CONFIG_PATH, "%s/" ROSTER_DATA_PREFIX "%016" PRIx64, folder, state);
+	snprintf(ret, CONFIG_PATH, "%s/" ROSTER_DATA_PREFIX "%016" PRIx64, directory, state);
 }
 
-static const char *path_of(const char *folder, uint64_t generation, char ret[PATH_MAX])
+static const char *path_of(const char *directory, uint64_t generation, char ret[PATH_MAX])
 {
-	snprintf(ret, PATH_MAX, "%s/" ROSTER_PREFIX "%" PRIu64, folder, generation);
+	snprintf(ret, PATH_MAX, "%s/" ROSTER_PREFIX "%" PRIu64, directory, generation);
 	return ret;
 }
 
 /* ---- reading ---- */
 
-static int create_unfinished(const char *folder, uint64_t generation, char ret[PATH_MAX])
+static int create_unfinished(const char *directory, uint64_t generation, char ret[PATH_MAX])
 {
-	snprintf(ret, PATH_MAX, "%s/" UNFINISHED_PREFIX "%" PRIu64 UNFINISHED_SUFFIX, folder, generation);
+	snprintf(ret, PATH_MAX, "%s/" UNFINISHED_PREFIX "%" PRIu64 UNFINISHED_SUFFIX, directory, generation);
 	return mkostemp(ret, O_CLOEXEC);
 }
 
 /* A file server may show this user's files under another uid. A new file tells which. */
-static bool is_this_user(uid_t owner, const char *folder)
+static bool is_this_user(uid_t owner, const char *directory)
 {
 	static struct stat probe = { .st_uid = (uid_t)-1 };
 	char path[PATH_MAX];
 	int fd;
 
-	if (owner != geteuid() && owner != probe.st_uid && (fd = create_unfinished(folder, 1, path)) >= 0) {
+	if (owner != geteuid() && owner != probe.st_uid && (fd = create_unfinished(directory, 1, path)) >= 0) {
 		fstat(fd, &probe);
 		close(fd);
 		unlink(path);
@@ -70,13 +70,13 @@ static bool is_this_user(uid_t owner, const char *folder)
 
 /* A user who can write here can lead jobs into another cluster, and one who can read the key can take any lock. An empty
  * directory has nothing to protect yet, unless it is meant for all users, as /tmp is. */
-static int check_private(int fd, const char *path, const char *folder, struct listing *l, char *why)
+static int check_private(int fd, const char *path, const char *directory, struct listing *l, char *why)
 {
 	struct stat st;
 
 	if (fstat(fd, &st))
 		return because(why, -errno, "cannot read %s: %s", path, strerror(errno));
-	if (!is_this_user(st.st_uid, folder))
+	if (!is_this_user(st.st_uid, directory))
 		return because(why, -EPERM, "%s belongs to another user (uid %u); use a writable directory of your own",
 			       path, (unsigned)st.st_uid);
 	if (!(st.st_mode & 077) || !(l->latest || l->has_files || st.st_mode & S_ISVTX))
@@ -89,7 +89,7 @@ static int check_private(int fd, const char *path, const char *folder, struct li
 		why, st.st_mode & 022 ? -EPERM : 0,
 		"other users can %s %s, where the pool's key is; run chmod -R go= %s, and paxctl serve %s --force "
 		"if you do not trust them",
-		st.st_mode & 022 ? "write" : "read", path, folder, pool_name(folder));
+		st.st_mode & 022 ? "write" : "read", path, directory, pool_name(directory));
 }
 
 /* The number between `prefix` and a suffix of the form of `suffix` in a file's name; 0: the name has another form. */
@@ -109,35 +109,35 @@ static uint64_t number_in(const char *name, const char *prefix, int base, const 
 
 /* Opening a directory makes an NFS client check its cache. It would remember a failed lookup of the next name for up to
  * a minute: nfs(5). */
-static int list(const char *folder, struct listing *ret, char *why)
+static int list(const char *directory, struct listing *ret, char *why)
 {
-	DIR *dir = opendir(folder);
+	DIR *dir = opendir(directory);
 	const struct dirent *entry;
 	int rc;
 
 	*ret = (struct listing){ 0 };
 	if (!dir &&
-	    errno == ENOENT) { /* the same holds for the folder, which a new server may have created meanwhile */
-		(void)path_exists_now(folder);
-		dir = opendir(folder);
+	    errno == ENOENT) { /* the same holds for the directory, which a new server may have created meanwhile */
+		(void)path_exists_now(directory);
+		dir = opendir(directory);
 	}
 	if (!dir)
-		return errno == ENOENT ? 0 : because(why, -errno, "cannot open %s: %s", folder, strerror(errno));
+		return errno == ENOENT ? 0 : because(why, -errno, "cannot open %s: %s", directory, strerror(errno));
 	while (errno = 0, (entry = readdir(dir))) {
 		ret->has_files |= entry->d_name[strspn(entry->d_name, ".")] &&
 				  !number_in(entry->d_name, UNFINISHED_PREFIX, 10, UNFINISHED_SUFFIX);
 		ret->latest = MAX(ret->latest, number_in(entry->d_name, ROSTER_PREFIX, 10, ""));
 		ret->request = MAX(ret->request, number_in(entry->d_name, REQUEST_PREFIX, 10, ""));
 	}
-	rc = errno ? because(why, -errno, "cannot read %s: %s", folder, strerror(errno))
-		   : check_private(dirfd(dir), folder, folder, ret, why);
+	rc = errno ? because(why, -errno, "cannot read %s: %s", directory, strerror(errno))
+		   : check_private(dirfd(dir), directory, directory, ret, why);
 	if (rc) /* --force must not take the directory for a pool with a faulty roster */
 		ret->latest = 0;
 	closedir(dir);
 	return rc;
 }
 
-static int read_text(const char *path, const char *folder, struct listing *l, char ret[ROSTER_TEXT_MAX], char *why)
+static int read_text(const char *path, const char *directory, struct listing *l, char ret[ROSTER_TEXT_MAX], char *why)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), rc;
 	size_t len = 0;
@@ -145,7 +145,7 @@ static int read_text(const char *path, const char *folder, struct listing *l, ch
 
 	if (fd < 0) /* a file that was listed a moment ago may have been removed as outdated */
 		return because(why, errno == ENOENT ? -ESTALE : -errno, "cannot open %s: %s", path, strerror(errno));
-	rc = check_private(fd, path, folder, l, why);
+	rc = check_private(fd, path, directory, l, why);
 	while (!rc && (n = read(fd, ret + len, ROSTER_TEXT_MAX - 1 - len)) > 0)
 		len += (size_t)n;
 	if (n < 0)
@@ -155,7 +155,7 @@ static int read_text(const char *path, const char *folder, struct listing *l, ch
 	return rc;
 }
 
-static int parse(char *text, const char *path, const char *folder, struct roster *ret, char *why)
+static int parse(char *text, const char *path, const char *directory, struct roster *ret, char *why)
 {
 	int rc = roster_parse(text, ret);
 
@@ -164,38 +164,38 @@ static int parse(char *text, const char *path, const char *folder, struct roster
 			       path);
 	if (rc)
 		return because(why, rc, "%s is damaged; create a new pool with paxctl serve %s --force", path,
-			       pool_name(folder));
+			       pool_name(directory));
 	return 0;
 }
 
-static int read_latest(const char *folder, struct listing *l, struct roster *ret, char *why)
+static int read_latest(const char *directory, struct listing *l, struct roster *ret, char *why)
 {
 	char path[PATH_MAX], text[ROSTER_TEXT_MAX];
-	int rc = read_text(path_of(folder, l->latest, path), folder, l, text, why);
+	int rc = read_text(path_of(directory, l->latest, path), directory, l, text, why);
 
 	if (!rc)
-		rc = parse(text, path, folder, ret, why);
+		rc = parse(text, path, directory, ret, why);
 	explicit_bzero(text, sizeof(text));
 	return rc;
 }
 
-int roster_file_read(const char *folder, struct roster *ret, char *why)
+int roster_file_read(const char *directory, struct roster *ret, char *why)
 {
 	struct listing l = { 0 };
-	int rc = strlen(folder) <= ROSTER_FOLDER_MAX
-			 ? list(folder, &l, why)
+	int rc = strlen(directory) <= ROSTER_DIRECTORY_MAX
+			 ? list(directory, &l, why)
 			 : because(why, -ENAMETOOLONG, "the path %s has more than %zu bytes; choose a shorter one",
-				   folder, ROSTER_FOLDER_MAX);
+				   directory, ROSTER_DIRECTORY_MAX);
 
 	if (rc == -EPERM) /* NFS may have shown a creator's first file together with the mode from before */
-		rc = list(folder, &l, why);
+		rc = list(directory, &l, why);
 	if (!rc && !l.latest)
 		rc = because(why, -ENOENT,
 			     "there is no pool in %s; check the name, or create it: with PAXSHM_POOL=%s, the first "
 			     "program that takes a lock does",
-			     folder, pool_name(folder));
+			     directory, pool_name(directory));
 	if (!rc)
-		rc = read_latest(folder, &l, ret, why);
+		rc = read_latest(directory, &l, ret, why);
 	if (rc)
 		memset(ret, 0, sizeof(*ret));
 	ret->generation = l.latest;
@@ -204,12 +204,12 @@ int roster_file_read(const char *folder, struct roster *ret, char *why)
 	return rc;
 }
 
-bool roster_file_read_earlier(const char *folder, uint64_t generation, struct roster *ret)
+bool roster_file_read_earlier(const char *directory, uint64_t generation, struct roster *ret)
 {
 	char why[CONFIG_WHY];
 
 	for (uint64_t back = 1; back < MIN(generation, ROSTER_KEPT); back++)
-		if (!read_latest(folder, &(struct listing){ .latest = generation - back }, ret, why))
+		if (!read_latest(directory, &(struct listing){ .latest = generation - back }, ret, why))
 			return true;
 	return false;
 }
@@ -226,21 +226,21 @@ static int write_text(int fd, const struct roster *r)
 	return rc;
 }
 
-/* The folder may have been removed, and created anew for another cluster, while the writer was suspended. If that
+/* The directory may have been removed, and created anew for another cluster, while the writer was suspended. If that
  * happens after this check, the writer's unfinished file goes with it. */
-static bool is_latest(const char *folder, const struct roster *r)
+static bool is_latest(const char *directory, const struct roster *r)
 {
 	char why[CONFIG_WHY];
 	struct roster latest;
 
-	roster_file_read(folder, &latest, why);
+	roster_file_read(directory, &latest, why);
 	return latest.generation == r->generation && !strcmp(latest.cluster, r->cluster);
 }
 
-static int create(const char *folder, const struct roster *before, const struct roster *next, const char *path)
+static int create(const char *directory, const struct roster *before, const struct roster *next, const char *path)
 {
 	char unfinished[PATH_MAX];
-	int rc, fd = create_unfinished(folder, before->generation + 1, unfinished);
+	int rc, fd = create_unfinished(directory, before->generation + 1, unfinished);
 
 	if (fd < 0)
 		return -errno;
@@ -249,27 +249,27 @@ static int create(const char *folder, const struct roster *before, const struct 
 		rc = write_text(fd, next);
 	close(fd);
 	if (!rc)
-		rc = is_latest(folder, before) ? files_link(unfinished, path) : -EEXIST;
+		rc = is_latest(directory, before) ? files_link(unfinished, path) : -EEXIST;
 	unlink(unfinished);
-	return rc ? rc : files_sync_directory(folder);
+	return rc ? rc : files_sync_directory(directory);
 }
 
 /* The roster lists a server of 0.3.0 before it has a state directory. So a roster that is read now tells whether that is used. */
-static void remove_unused_state(const char *folder, uint64_t state)
+static void remove_unused_state(const char *directory, uint64_t state)
 {
 	char path[CONFIG_PATH], why[CONFIG_WHY];
 	struct roster latest;
 
-	if (roster_file_read(folder, &latest, why) || roster_find(&latest, state) >= 0)
+	if (roster_file_read(directory, &latest, why) || roster_find(&latest, state) >= 0)
 		return;
-	roster_file_state_path(folder, state, path);
+	roster_file_state_path(directory, state, path);
 	files_remove_directory(path);
 }
 
 /* Keeps `kept` generations up to `latest`. Also removes what killed writers have left, but no file of the user. */
-static void remove_outdated(const char *folder, const struct roster *latest, unsigned kept)
+static void remove_outdated(const char *directory, const struct roster *latest, unsigned kept)
 {
-	DIR *dir = opendir(folder);
+	DIR *dir = opendir(directory);
 	const struct dirent *entry;
 
 	if (!dir)
@@ -281,59 +281,59 @@ static void remove_outdated(const char *folder, const struct roster *latest, uns
 		uint64_t state = number_in(entry->d_name, STATE_PREFIX, 16, "");
 		char path[PATH_MAX];
 
-		snprintf(path, sizeof(path), "%s/%s", folder, entry->d_name);
+		snprintf(path, sizeof(path), "%s/%s", directory, entry->d_name);
 		if (((generation && generation + kept <= latest->generation) ||
 		     (request && request / REQUESTS < latest->generation)) &&
 		    files_is_ours(path, ROSTER_MAGIC))
 			unlink(path);
 		if (state && roster_find(latest, state) < 0)
-			remove_unused_state(folder, state);
+			remove_unused_state(directory, state);
 	}
 	closedir(dir);
 }
 
 /* A writer that was stopped for long may have found its generation's name free again. Its roster counts only if the
  * latest one follows from it, which then names the same journal. */
-static int check_followed(const char *folder, const struct roster *written, uint64_t generation, char *why)
+static int check_followed(const char *directory, const struct roster *written, uint64_t generation, char *why)
 {
 	struct listing l;
 	struct roster latest;
-	int rc = list(folder, &l, why);
+	int rc = list(directory, &l, why);
 
-	if (rc || l.latest <= generation || (rc = read_latest(folder, &l, &latest, why)))
+	if (rc || l.latest <= generation || (rc = read_latest(directory, &l, &latest, why)))
 		return rc;
 	return l.latest < generation + ROSTER_KEPT && latest.servers[0].state == written->servers[0].state ? 0
 													   : -EEXIST;
 }
 
-int roster_file_write(const char *folder, const struct roster *before, struct roster *next, char *why)
+int roster_file_write(const char *directory, const struct roster *before, struct roster *next, char *why)
 {
 	uint64_t generation = before->generation + 1;
 	char path[PATH_MAX];
-	int rc = create(folder, before, next, path_of(folder, generation, path));
+	int rc = create(directory, before, next, path_of(directory, generation, path));
 
 	if (files_lack_space(rc)) {
-		remove_outdated(folder, before, 1);
-		rc = create(folder, before, next, path);
+		remove_outdated(directory, before, 1);
+		rc = create(directory, before, next, path);
 	}
 	if (rc && rc != -EEXIST)
 		return because(why, rc, "cannot create %s: %s%s", path, advice_strerror(-rc),
 			       rc == -EPERM || rc == -EOPNOTSUPP ? "; choose a file system with hard links" : "");
-	if (!rc && (rc = check_followed(folder, next, generation, why)) == -EEXIST)
+	if (!rc && (rc = check_followed(directory, next, generation, why)) == -EEXIST)
 		unlink(path);
 	if (rc)
-		return rc == -EEXIST ? because(why, rc, "%s has changed meanwhile; try again", folder) : rc;
+		return rc == -EEXIST ? because(why, rc, "%s has changed meanwhile; try again", directory) : rc;
 	next->generation = generation;
-	remove_outdated(folder, next, ROSTER_KEPT);
+	remove_outdated(directory, next, ROSTER_KEPT);
 	return 0;
 }
 
-int roster_file_request(const char *folder, const struct roster *r, unsigned priority)
+int roster_file_request(const char *directory, const struct roster *r, unsigned priority)
 {
 	char path[PATH_MAX];
 
 	ASSERT(priority < REQUESTS);
-	snprintf(path, sizeof(path), "%s/" REQUEST_PREFIX "%" PRIu64, folder, r->generation * REQUESTS + priority);
+	snprintf(path, sizeof(path), "%s/" REQUEST_PREFIX "%" PRIu64, directory, r->generation * REQUESTS + priority);
 	int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 
 	return fd < 0 || close(fd) ? -errno : 0;
@@ -350,10 +350,10 @@ static int make_private(const char *path, const struct stat *st, int kind, struc
 }
 
 /* What others could write stays so, because it must not be trusted. The dot follows a symbolic link to the directory. */
-void roster_file_make_private(const char *folder)
+void roster_file_make_private(const char *directory)
 {
 	char path[PATH_MAX];
 
-	snprintf(path, sizeof(path), "%s/.", folder);
+	snprintf(path, sizeof(path), "%s/.", directory);
 	nftw(path, make_private, 4, FTW_PHYS | FTW_ACTIONRETVAL);
 }

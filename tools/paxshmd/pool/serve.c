@@ -19,7 +19,7 @@
 #include "tools/common/usage.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/keeper/starter_guard.h"
-#include "tools/paxshmd/parent/folder.h"
+#include "tools/paxshmd/parent/directory.h"
 #include "tools/paxshmd/pool/create.h"
 #include "tools/paxshmd/pool/pool_member.h"
 #include "tools/paxshmd/pool/location.h"
@@ -29,10 +29,10 @@
 #define CREATE_TRIES 100u
 #define CREATE_PAUSE_US 100000u
 
-_Static_assert(POOL_FOLDER_BYTES == CONFIG_PATH, "pool_folder() fills a path of the configuration");
+_Static_assert(POOL_DIRECTORY_BYTES == CONFIG_PATH, "pool_directory() fills a path of the configuration");
 
 struct serve_options {
-	char folder[CONFIG_PATH];
+	char directory[CONFIG_PATH];
 	bool starter, keeps_values;
 	struct pool_settings settings;
 	struct job_settings job; /* only its options */
@@ -95,16 +95,16 @@ static void parse_option(const struct argp_state *state, const char *name, enum 
 		usage_error(state, "%s takes %s", name, expected);
 }
 
-static void parse_name(const struct argp_state *state, const char *name, char ret_folder[CONFIG_PATH])
+static void parse_name(const struct argp_state *state, const char *name, char ret_directory[CONFIG_PATH])
 {
 	const char *wrong;
 
-	if (*ret_folder)
+	if (*ret_directory)
 		usage_error(state, "unexpected argument: %s", name);
-	else if ((wrong = pool_folder(name, ret_folder)))
+	else if ((wrong = pool_directory(name, ret_directory)))
 		usage_error(state, "%s", wrong);
-	else if (strlen(ret_folder) > ROSTER_FOLDER_MAX)
-		usage_error(state, "the path of the pool's directory can have %zu bytes at most", ROSTER_FOLDER_MAX);
+	else if (strlen(ret_directory) > ROSTER_DIRECTORY_MAX)
+		usage_error(state, "the path of the pool's directory can have %zu bytes at most", ROSTER_DIRECTORY_MAX);
 }
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -124,7 +124,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPTION_PORTS: parse_option(state, "--ports", JOB_PORTS, arg); return 0;
 	case OPTION_INTERFACE: parse_option(state, "--interface", JOB_INTERFACE, arg); return 0;
 	case OPTION_TMPDIR: parse_option(state, "--tmpdir", JOB_TMPDIR, arg); return 0;
-	case ARGP_KEY_ARG: parse_name(state, arg, o->folder); return 0;
+	case ARGP_KEY_ARG: parse_name(state, arg, o->directory); return 0;
 	case ARGP_KEY_NO_ARGS: usage_error(state, "give the pool a NAME, such as mine"); return 0;
 	case ARGP_KEY_END:
 		if (o->keeps_values && !o->settings.is_forced)
@@ -170,7 +170,7 @@ static int refuse_second(struct serve *s)
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
 	snprintf(name, sizeof(name), "paxshm-serve-%u-%016" PRIx64, (unsigned)geteuid(),
-		 hash_bytes(0, s->options.folder, strlen(s->options.folder)));
+		 hash_bytes(0, s->options.directory, strlen(s->options.directory)));
 	socklen_t address_len = job_sharing_address(name, "", &address);
 
 	if (!bind(fd, (struct sockaddr *)&address, address_len) && !listen(fd, SOMAXCONN)) {
@@ -205,18 +205,18 @@ static int check_settings(struct serve *s, const struct roster *r)
 static int read_or_create(struct serve *s, struct roster *ret)
 {
 	const struct serve_options *o = &s->options;
-	int rc = roster_file_read(o->folder, ret, s->why);
+	int rc = roster_file_read(o->directory, ret, s->why);
 
 	if (!rc && ret->is_exposed && o->settings.is_forced)
 		return -EPERM;
 	if (o->keeps_values && !rc && (rc = check_settings(s, ret)))
 		return rc;
 	if (o->keeps_values)
-		return rc && rc != -ENOENT ? rc : pool_restore(o->folder, ret, &o->settings, s->why);
-	if (rc == -ENOENT && location_check_name(o->folder, s->why))
+		return rc && rc != -ENOENT ? rc : pool_restore(o->directory, ret, &o->settings, s->why);
+	if (rc == -ENOENT && location_check_name(o->directory, s->why))
 		return -EINVAL;
 	if (rc == -ENOENT || (o->settings.is_forced && ret->generation && !pool_error_may_pass(rc)))
-		return pool_create(o->folder, ret, &o->settings, s->why);
+		return pool_create(o->directory, ret, &o->settings, s->why);
 	return rc;
 }
 
@@ -283,7 +283,7 @@ static int stay_in_pool(struct serve *s)
 	int rc = 0;
 
 	snprintf(node, sizeof(node), "%s" ROSTER_SERVER_SUFFIX, s->host);
-	s->member = (struct pool_member){ .request.folder = s->options.folder,
+	s->member = (struct pool_member){ .request.directory = s->options.directory,
 					  .config = &s->config,
 					  .keeper = &s->keeper,
 					  .node = node,
@@ -314,7 +314,7 @@ static int stay_in_pool(struct serve *s)
 }
 
 /* Only this process and its starter know the socket. Other programs join as jobs, so that they outlast the server. */
-static int run_in_folder(struct serve *s)
+static int run_in_directory(struct serve *s)
 {
 	struct job_names names;
 	int fd, rc = job_names_make(&names, s->options.job.tmpdir);
@@ -323,7 +323,7 @@ static int run_in_folder(struct serve *s)
 		return because(s->why, rc, "--tmpdir is too long for the path of a socket; choose another");
 	if (rc)
 		return because(s->why, rc, "cannot get a random number: %s", strerror(-rc));
-	fd = job_folder_create(names.folder, s->why);
+	fd = job_directory_create(names.directory, s->why);
 	if (fd < 0)
 		return fd;
 	config_job(&s->config);
@@ -331,7 +331,7 @@ static int run_in_folder(struct serve *s)
 	rc = create_or_check(s);
 	if (!rc)
 		rc = stay_in_pool(s);
-	job_folder_remove(names.folder, fd);
+	job_directory_remove(names.directory, fd);
 	return rc;
 }
 
@@ -344,7 +344,7 @@ int serve_main(int argc, char **argv)
 	argv[0] = (char *)"paxctl serve";
 	usage_parse(&argp, argc, argv, 0, &s->options);
 
-	s->name = pool_name(s->options.folder);
+	s->name = pool_name(s->options.directory);
 	s->name_fd = s->keeper.fd = -1;
 	roster_this_host(s->host);
 	s->user = fdopen(fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0), "w");
@@ -352,7 +352,7 @@ int serve_main(int argc, char **argv)
 		s->user = fopen("/dev/null", "we");
 	rc = s->signal_fd = s->user ? keeper_child_prepare() : -errno;
 	if (rc >= 0)
-		rc = pool_log_open(&s->log, s->options.folder, s->host);
+		rc = pool_log_open(&s->log, s->options.directory, s->host);
 	if (rc) {
 		print_error("paxctl: cannot start the server: %s\n", advice_strerror(-rc));
 		return EXIT_FAILURE;
@@ -362,7 +362,7 @@ int serve_main(int argc, char **argv)
 	if (!rc)
 		rc = refuse_second(s);
 	if (!rc)
-		rc = run_in_folder(s);
+		rc = run_in_directory(s);
 	if (rc == -EINTR)
 		return EXIT_SUCCESS;
 	tell(s, s->why);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* serve: `paxctl serve`, which executes `paxshmd --serve` with its own arguments. See README.md in this folder. */
+/* serve: `paxctl serve`, which executes `paxshmd --serve` with its own arguments. See README.md in this directory. */
 #ifndef PAXSHM_TOOLS_PAXSHMD_POOL_SERVE_H
 #define PAXSHM_TOOLS_PAXSHMD_POOL_SERVE_H
 

@@ -50,7 +50,7 @@ static void warn_of_exposure(const struct voter *v)
 	because(text, 0,
 		"other users could read %s; its modes are private again, but they may have read the pool's key; paxctl "
 		"serve %s --force creates a new pool",
-		v->plan.folder, pool_name(v->plan.folder));
+		v->plan.directory, pool_name(v->plan.directory));
 	log_line(LOG_WARNING, "event=pool.exposed text=%s", log_quote(text));
 	subprocess_tell(text);
 }
@@ -59,7 +59,7 @@ static int read_roster(struct voter *v, struct ownership_result *ret)
 {
 	char why[CONFIG_WHY];
 	struct roster next;
-	int rc = pool_config_read_roster(v->plan.folder, &v->roster, &next, why);
+	int rc = pool_config_read_roster(v->plan.directory, &v->roster, &next, why);
 
 	if (pool_error_may_pass(rc))
 		return rc;
@@ -79,10 +79,10 @@ static int read_roster(struct voter *v, struct ownership_result *ret)
 static int publish(void *context, char *why)
 {
 	struct voter *v = context;
-	int rc = roster_file_write(v->plan.folder, &v->roster, &v->own, why);
+	int rc = roster_file_write(v->plan.directory, &v->roster, &v->own, why);
 
 	if (journal_file_free_space(v->data, rc))
-		rc = roster_file_write(v->plan.folder, &v->roster, &v->own, why);
+		rc = roster_file_write(v->plan.directory, &v->roster, &v->own, why);
 	journal_file_refresh(v->data, v->ownership.name.journal);
 	return rc;
 }
@@ -101,7 +101,7 @@ static int write_log(void *context, char *why)
 
 	*why = '\0';
 	if (v->roster.is_exposed)
-		roster_file_make_private(v->plan.folder);
+		roster_file_make_private(v->plan.directory);
 	v->log.fd = STDIN_FILENO;
 	pool_log_flush(&v->log);
 	return 0;
@@ -275,7 +275,7 @@ static enum ownership_outcome conclude(struct voter *v)
 	if (o->state <= OWNERSHIP_TAKING && o->error == -ENOENT)
 		because(v->why, 0,
 			"the pool's file in %s/owner is missing, perhaps after a purge of old files; " ADVICE_RESTORE,
-			v->data, pool_name(v->plan.folder));
+			v->data, pool_name(v->plan.directory));
 	else if (o->state <= OWNERSHIP_TAKING)
 		because(v->why, 0, "cannot acquire the pool's file in %s/owner: %s", v->data,
 			advice_strerror(-o->error));
@@ -297,8 +297,8 @@ int voter_own(void *context, char *why)
 	v->roster.is_exposed = false; /* this process has not warned yet */
 	v->link_fd = v->keeper.fd = -1;
 	v->why = why;
-	roster_file_data_path(v->plan.folder, v->roster.servers[0].state, v->data);
-	if (rc || (rc = pool_log_open(&v->log, v->plan.folder, "voter")))
+	roster_file_data_path(v->plan.directory, v->roster.servers[0].state, v->data);
+	if (rc || (rc = pool_log_open(&v->log, v->plan.directory, "voter")))
 		return because(why, OWNERSHIP_UNABLE, "cannot start the pool's voter: %s", advice_strerror(-rc));
 	config_job(&v->config);
 	pool_config_fill(&v->config, &v->roster, NULL, NULL);

@@ -14,7 +14,7 @@
 #include "tools/paxshmd/pool/subprocess.h"
 
 struct voter_plan {
-	const char *folder;
+	const char *directory;
 	const struct roster *roster; /* the latest one that the caller knows; it has a journal */
 	const char *guest_socket;    /* the voter's lies beside it */
 	struct interface_choice listen;

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`paxctl job --filelock` puts this folder first in PYTHONPATH, so that each Python of the job runs this file. The
+"""`paxctl job --filelock` puts this directory first in PYTHONPATH, so that each Python of the job runs this file. The
 wheel also has it as the module _paxshm_filelock, which paxshm.pth imports if PAXSHM_FILELOCK is set.
 
 Until a program imports filelock, nothing else of paxshm is loaded. Any version of Python can parse this file.
@@ -18,7 +18,7 @@ def refuse(reason):
 
 
 def import_paxshm():
-    """Take the environment's own package if it has FileLock, and else the one around this folder."""
+    """Take the environment's own package if it has FileLock, and else the one around this directory."""
     from importlib import util
 
     if "paxshm" not in sys.modules:
@@ -84,7 +84,7 @@ class Finder(object):
 
 
 def run_hidden_sitecustomize():
-    """This folder returns to sys.path, because some programs make the PYTHONPATH of their children from that."""
+    """This directory returns to sys.path, because some programs make the PYTHONPATH of their children from that."""
     ours = sys.modules.pop(__name__)
     places = [(index, entry) for index, entry in enumerate(sys.path) if os.path.abspath(entry) == HERE]
     for index, _ in reversed(places):

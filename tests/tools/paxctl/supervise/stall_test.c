@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 
 #include "lib/base/base.h"
-#include "tests/lib/job/job_folder.h"
+#include "tests/lib/job/job_directory.h"
 #include "tests/tools/paxctl/script.h"
 #include "tools/paxctl/supervise/guard.h"
 
@@ -24,10 +24,10 @@ static void setup(void)
 	script_setup();
 	process_tree_init();
 	job_folder_make(socket_path);
-	cr_assert_eq(chdir(job_folder.folder), 0);
+	cr_assert_eq(chdir(job_directory.directory), 0);
 }
 
-TestSuite(stall, .init = setup, .fini = job_folder_remove, .timeout = 60);
+TestSuite(stall, .init = setup, .fini = job_directory_remove, .timeout = 60);
 
 static void start(const char *script)
 {

@@ -11,7 +11,7 @@
  * hosts have lost what an earlier version kept in memory alone. Then they all begin the next era together (era.c).
  *
  * The voters of a space know from the site that it is new, and that they have never taken part. So each votes at once,
- * however late it comes, and a majority waits for nobody. Their seeds (spaces/disk/space_folder.h) name the history.
+ * however late it comes, and a majority waits for nobody. Their seeds (spaces/disk/space_directory.h) name the history.
  */
 #include "tools/paxshmd/agent/internal.h"
 

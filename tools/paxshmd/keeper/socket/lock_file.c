@@ -64,7 +64,7 @@ static bool lock_path(const char *socket_path, char ret[CONFIG_SOCKET + 8])
 	return snprintf(ret, CONFIG_SOCKET + 8, "%s" LOCK_FILE_SUFFIX, socket_path) < (int)CONFIG_SOCKET + 8;
 }
 
-/* A user without a runtime directory has the socket in a folder of /tmp, which anybody could have created, and which
+/* A user without a runtime directory has the socket in a directory of /tmp, which anybody could have created, and which
  * cleaners of /tmp would remove. The flock keeps cleaners out for as long as this process runs (tmpfiles.d(5)), so
  * its descriptor stays open. */
 static int guard_temporary(const char *socket_path, char *why)

@@ -56,7 +56,7 @@ static void link_spare(const struct socket_path *p)
 
 /* ---- the start ---- */
 
-/* Another user who has created the folder in /tmp must not keep this one from starting. */
+/* Another user who has created the directory in /tmp must not keep this one from starting. */
 static int acquire_spare(struct socket_path *p, char *why)
 {
 	int fd = lock_file_acquire(p->spare.socket, &(uint64_t){ 0 }, why);
@@ -139,7 +139,7 @@ static bool may_make_again(const struct stat *directory)
 	return S_ISDIR(mode) && directory->st_uid == geteuid() && (mode & S_IRWXG) >> 3 == (mode & S_IRWXO);
 }
 
-/* Never its parents: a runtime directory is the system's. The flock keeps cleaners out, as in parent/folder.h. */
+/* Never its parents: a runtime directory is the system's. The flock keeps cleaners out, as in parent/directory.h. */
 static int restore_directory(struct socket_path *p, char *why)
 {
 	char buffer[CONFIG_SOCKET];

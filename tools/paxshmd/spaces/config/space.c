@@ -220,7 +220,7 @@ int space_check_paths(const struct config *site, char *why)
 		if (space_is_of_group(site->entries[i].space))
 			longest = MAX(longest, strlen(site->entries[i].name));
 	socket_most = sizeof(site->socket) - sizeof(".") - longest;
-	state_most = sizeof(site->state) - sizeof("/" SPACE_FOLDER "/") - longest;
+	state_most = sizeof(site->state) - sizeof("/" SPACE_DIRECTORY "/") - longest;
 	if (site->spaces && strlen(site->socket) > socket_most)
 		return because(
 			why, -ENAMETOOLONG,
@@ -254,7 +254,7 @@ void space_configure(struct config *ret, const struct config *site, uint64_t spa
 	ret->n_entries = applies != NULL;
 	space_name(site, space, name);
 	append(ret->socket, sizeof(ret->socket), ".", name);
-	append(ret->state, sizeof(ret->state), "/" SPACE_FOLDER "/", name);
+	append(ret->state, sizeof(ret->state), "/" SPACE_DIRECTORY "/", name);
 	/* The space's keeper remembers earlier hosts itself. */
 	memset(ret->hosts + ret->n_hosts, 0, (CONFIG_HOSTS - ret->n_hosts) * sizeof(ret->hosts[0]));
 	ret->lean = 1;

@@ -14,7 +14,7 @@
 
 #include "tools/paxshmd/config/config.h"
 
-#define SPACE_FOLDER "spaces"       /* in the state directory */
+#define SPACE_DIRECTORY "spaces"    /* in the state directory */
 #define SPACE_NO_ID UINT32_MAX      /* in place of a uid or gid */
 #define SPACE_UNRESOLVED UINT64_MAX /* in place of an id: this host does not know the user of that name */
 

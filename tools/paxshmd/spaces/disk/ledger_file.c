@@ -91,13 +91,13 @@ int ledger_file_decode(const struct config *site, const unsigned char *bytes, si
 /* ---- the disk ---- */
 
 /* Hosts may share the directory, so each has its own file. No space has a dot in its name. */
-static int locate(const struct config *site, char folder[PATH_MAX], char path[PATH_MAX])
+static int locate(const struct config *site, char directory[PATH_MAX], char path[PATH_MAX])
 {
 	char name[NAME_MAX];
 
 	era_file_name(site, "register", name);
-	snprintf(folder, PATH_MAX, "%s/" SPACE_FOLDER, site->state);
-	return snprintf(path, PATH_MAX, "%s/%s", folder, name) < PATH_MAX ? 0 : -ENAMETOOLONG;
+	snprintf(directory, PATH_MAX, "%s/" SPACE_DIRECTORY, site->state);
+	return snprintf(path, PATH_MAX, "%s/%s", directory, name) < PATH_MAX ? 0 : -ENAMETOOLONG;
 }
 
 static int read_open(const struct config *site, int fd, struct space_batch **ret)
@@ -113,15 +113,15 @@ static int read_open(const struct config *site, int fd, struct space_batch **ret
 
 int ledger_file_read(const struct config *site, struct space_batch **ret, char path[PATH_MAX])
 {
-	char folder[PATH_MAX];
-	int fd, rc = locate(site, folder, path);
+	char directory[PATH_MAX];
+	int fd, rc = locate(site, directory, path);
 
 	if (rc)
 		return rc;
 	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	if (fd < 0)
 		return -errno;
-	files_sync_directory(folder); /* its writer may have been killed before it did that */
+	files_sync_directory(directory); /* its writer may have been killed before it did that */
 	rc = read_open(site, fd, ret);
 	close(fd);
 	return rc;
@@ -129,11 +129,11 @@ int ledger_file_read(const struct config *site, struct space_batch **ret, char p
 
 int ledger_file_write(const struct config *site, const struct space_batch *all, char path[PATH_MAX])
 {
-	char folder[PATH_MAX], why[CONFIG_WHY];
+	char directory[PATH_MAX], why[CONFIG_WHY];
 	unsigned char *bytes;
-	int rc = locate(site, folder, path);
+	int rc = locate(site, directory, path);
 
-	if (rc || (rc = files_make_directory(folder, 0755, why)))
+	if (rc || (rc = files_make_directory(directory, 0755, why)))
 		return rc;
 	bytes = malloc(size_for(all->n));
 	if (!bytes)

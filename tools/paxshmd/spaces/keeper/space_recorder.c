@@ -13,7 +13,7 @@
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/spaces/config/space.h"
 #include "tools/paxshmd/spaces/disk/ledger_file.h"
-#include "tools/paxshmd/spaces/disk/space_folder.h"
+#include "tools/paxshmd/spaces/disk/space_directory.h"
 
 #define PAUSE_MIN_NS (250 * NS_PER_MS) /* after a write that failed; it doubles … */
 #define PAUSE_MAX_NS (30 * NS_PER_S)   /* … up to this */
@@ -57,7 +57,7 @@ static void read_era_file(void *context, const char *name)
 	const struct space_recorder *r = context;
 	struct space_batch_entry *e = space_batch_find(r->writing, space_id(name)), files;
 
-	if (!e || !space_folder_read(r->keepers->site, name, &files))
+	if (!e || !space_directory_read(r->keepers->site, name, &files))
 		return;
 	e->has_era_file = files.has_era_file;
 	if (!space_keepers_has(r->keepers, e->record.space))
@@ -77,10 +77,10 @@ static enum space_beginning seed(const struct space_recorder *r, const struct sp
 	    space_keepers_has(r->keepers, record->space))
 		return SPACE_AS_IT_IS;
 	space_name(site, record->space, name);
-	if (!is_removed(r, record->space) && space_folder_read(site, name, &files))
+	if (!is_removed(r, record->space) && space_directory_read(site, name, &files))
 		return SPACE_AS_IT_IS;
 	voters.version = is_removed(r, record->space) ? version_after_removal(record) : 0;
-	if (!space_folder_seed(site, record, r->writing->history, &voters, why))
+	if (!space_directory_seed(site, record, r->writing->history, &voters, why))
 		return record->generation == 1 && !record->era ? e->beginning : SPACE_SEEDED;
 	log_line(LOG_ERR, "event=space.unseeded space=%s text=%s", name, log_quote(why));
 	return SPACE_AS_IT_IS;
@@ -101,8 +101,8 @@ static bool is_news(const struct space_recorder *r)
 static int write_all(void *context)
 {
 	struct space_recorder *r = context;
-	char path[PATH_MAX] = SPACE_FOLDER;
-	int rc = space_folder_list(r->keepers->site, read_era_file, r);
+	char path[PATH_MAX] = SPACE_DIRECTORY;
+	int rc = space_directory_list(r->keepers->site, read_era_file, r);
 
 	for (uint64_t i = 0; i < r->writing->n && !rc; i++) {
 		struct space_batch_entry *e = &r->writing->at[i];
@@ -304,14 +304,14 @@ struct search {
 	struct space_batch *found;
 };
 
-static void note_folder(void *context, const char *name)
+static void note_directory(void *context, const char *name)
 {
 	const struct space_recorder *r = ((struct search *)context)->recorder;
 	struct space_batch *found = ((struct search *)context)->found;
 	struct space_batch_entry *known = space_batch_find(r->on_disk, space_id(name)), files;
 
 	if (is_pending(r, space_id(name)) || (known && known->record.ballot == SPACE_BALLOT_FINAL) ||
-	    !space_folder_read(r->keepers->site, name, &files))
+	    !space_directory_read(r->keepers->site, name, &files))
 		return;
 	if (known)
 		known->has_era_file = files.has_era_file;
@@ -322,10 +322,10 @@ static void note_folder(void *context, const char *name)
 /* Release 0.2.0 has left directories without a record, and so does a power cut behind a seed. A space that this voter
  * does not tell the others of could be created twice.
  * Compatibility: stays, for stored files. */
-static int read_folders(struct space_recorder *r)
+static int read_directories(struct space_recorder *r)
 {
 	struct search search = { r, space_batch_new(SPACE_RECORDS_MAX) };
-	int rc = search.found ? space_folder_list(r->keepers->site, note_folder, &search) : -ENOMEM;
+	int rc = search.found ? space_directory_list(r->keepers->site, note_directory, &search) : -ENOMEM;
 
 	if (!rc) {
 		search.found->complete_for = r->on_disk->complete_for;
@@ -360,12 +360,13 @@ static int read_disk(struct space_recorder *r, char *why)
 	int rc = r->on_disk ? 0 : read_ledger(r);
 
 	if (!rc)
-		rc = read_folders(r);
+		rc = read_directories(r);
 	if (!rc)
 		rc = want_eras_of_closed(r);
 	if (!rc || site->hosts[site->self].role != HOST_VOTER)
 		return 0;
-	return because(why, rc, "%s/" SPACE_FOLDER ": cannot read this directory: %s; give it to the user of paxshmd",
+	return because(why, rc,
+		       "%s/" SPACE_DIRECTORY ": cannot read this directory: %s; give it to the user of paxshmd",
 		       site->state, strerror(-rc));
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pool_folder: the name of a pool, as in PAXSHM_POOL, `paxctl job --join` and paxshm_join(), and its folder. */
-#ifndef PAXSHM_LIB_JOB_POOL_FOLDER_H
-#define PAXSHM_LIB_JOB_POOL_FOLDER_H
+/* pool_directory: the name of a pool, as in PAXSHM_POOL, `paxctl job --join` and paxshm_join(), and its directory. */
+#ifndef PAXSHM_LIB_JOB_POOL_DIRECTORY_H
+#define PAXSHM_LIB_JOB_POOL_DIRECTORY_H
 
 #include <stdbool.h>
 #include <time.h>
@@ -10,7 +10,7 @@
 #define POOL_SESSION_VARIABLE "PAXSHM_POOL_SESSION" /* for paxctl's commands: the setsid(2) session of its agent */
 #define POOL_OF_JOB_VARIABLE "PAXSHM_POOL_OF_JOB"   /* what POOL_VARIABLE was when paxctl job obeyed it */
 #define POOL_HOME_DIRECTORY "/.paxshm/"
-#define POOL_FOLDER_BYTES 256u
+#define POOL_DIRECTORY_BYTES 256u
 
 #define POOL_SILENCE_NS 5000000000ull /* after which a wait for the pool is explained */
 #define POOL_NO_ANSWER "the pool has no voter that answers, or its directory is blocked"
@@ -20,22 +20,22 @@
 	"PAXSHM_POOL and %s contradict each other; unset PAXSHM_POOL to use the site's agents, or %s to use the pool"
 
 /* `name`: a word, which stands for ~/.paxshm/NAME, or an absolute path. Returns NULL, or says what is wrong. */
-const char *pool_folder(const char *name, char ret[POOL_FOLDER_BYTES]);
+const char *pool_directory(const char *name, char ret[POOL_DIRECTORY_BYTES]);
 
-/* What the user calls the pool: NAME for ~/.paxshm/NAME, else the whole path. Points into `folder`. */
-const char *pool_name(const char *folder);
+/* What the user calls the pool: NAME for ~/.paxshm/NAME, else the whole path. Points into `directory`. */
+const char *pool_name(const char *directory);
 
 /* The home directory that the user database has for this process, whatever HOME says. */
-bool pool_account_home(char ret[POOL_FOLDER_BYTES]);
+bool pool_account_home(char ret[POOL_DIRECTORY_BYTES]);
 
 bool pool_variable_is_bare(void); /* PAXSHM_POOL is a word */
 
 /* Returns the name of a variable whose value, which may be NULL, asks for a site's agent; NULL: none does. */
 const char *pool_contradicting_variable(const char *socket, const char *cluster, const char *space);
 
-time_t pool_last_used(const char *folder); /* 0: it is no pool */
+time_t pool_last_used(const char *directory); /* 0: it is no pool */
 
 /* Finds the pool in ~/.paxshm that was used last. */
-bool pool_find_latest(char ret_name[POOL_FOLDER_BYTES]);
+bool pool_find_latest(char ret_name[POOL_DIRECTORY_BYTES]);
 
 #endif

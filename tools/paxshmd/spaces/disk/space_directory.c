@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/spaces/disk/space_folder.h"
+#include "tools/paxshmd/spaces/disk/space_directory.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -15,21 +15,21 @@
 
 static struct config of_space; /* large */
 
-int space_folder_list(const struct config *site, void (*visit)(void *context, const char *name), void *context)
+int space_directory_list(const struct config *site, void (*visit)(void *context, const char *name), void *context)
 {
 	char path[PATH_MAX];
 	const struct dirent *entry;
-	DIR *folder;
+	DIR *directory;
 	int rc;
 
-	snprintf(path, sizeof(path), "%s/" SPACE_FOLDER, site->state);
-	folder = opendir(path);
-	while (folder && (errno = 0, entry = readdir(folder)))
+	snprintf(path, sizeof(path), "%s/" SPACE_DIRECTORY, site->state);
+	directory = opendir(path);
+	while (directory && (errno = 0, entry = readdir(directory)))
 		if (space_id(entry->d_name))
 			visit(context, entry->d_name);
 	rc = errno == ENOENT ? 0 : -errno;
-	if (folder)
-		closedir(folder);
+	if (directory)
+		closedir(directory);
 	return rc;
 }
 
@@ -39,11 +39,11 @@ static bool enter(const struct config *site, const char *name)
 	int len;
 
 	space_configure(&of_space, site, space_id(name));
-	len = snprintf(of_space.state, sizeof(of_space.state), "%s/" SPACE_FOLDER "/%s", site->state, name);
+	len = snprintf(of_space.state, sizeof(of_space.state), "%s/" SPACE_DIRECTORY "/%s", site->state, name);
 	return (size_t)len < sizeof(of_space.state);
 }
 
-bool space_folder_read(const struct config *site, const char *name, struct space_batch_entry *ret)
+bool space_directory_read(const struct config *site, const char *name, struct space_batch_entry *ret)
 {
 	char path[PATH_MAX], why[CONFIG_WHY];
 	struct era_entry self, found;
@@ -70,8 +70,8 @@ static uint64_t history_of(uint64_t site_history, uint64_t space)
 	return hash_mix(site_history ^ hash_mix(space)) | 1;
 }
 
-int space_folder_seed(const struct config *site, const struct space_record *record, uint64_t site_history,
-		      const struct voter_list *voters, char *why)
+int space_directory_seed(const struct config *site, const struct space_record *record, uint64_t site_history,
+			 const struct voter_list *voters, char *why)
 {
 	char path[PATH_MAX];
 	struct era_entry seed, found;

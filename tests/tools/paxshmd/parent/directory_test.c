@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* folder: the next job removes the folders of killed jobs, and not that of a job that runs. */
-#include "tools/paxshmd/parent/folder.h"
+#include "tools/paxshmd/parent/directory.h"
 
 #include <criterion/criterion.h>
 #include <fcntl.h>
@@ -11,22 +11,22 @@
 
 #include "tests/tools/paxshmd/own_dir.h"
 
-TestSuite(folder, .init = make_dir, .fini = remove_dir);
+TestSuite(directory, .init = make_dir, .fini = remove_dir);
 
 static int start_job(unsigned number, char ret[CONFIG_PATH])
 {
 	char why[CONFIG_WHY];
 	int fd;
 
-	snprintf(ret, CONFIG_PATH, "%s/" JOB_FOLDER_PREFIX "%u-%u", dir, (unsigned)geteuid(), number);
-	fd = job_folder_create(ret, why);
+	snprintf(ret, CONFIG_PATH, "%s/" JOB_DIRECTORY_PREFIX "%u-%u", dir, (unsigned)geteuid(), number);
+	fd = job_directory_create(ret, why);
 	cr_assert_geq(fd, 0, "%s", why);
 	close(openat(fd, JOB_SOCKET, O_CREAT | O_WRONLY, 0600));
 	close(openat(fd, JOB_SOCKET ".lock", O_CREAT | O_WRONLY, 0600));
 	return fd;
 }
 
-Test(folder, nothing_is_left_of_jobs_that_have_ended_or_were_killed)
+Test(directory, nothing_is_left_of_jobs_that_have_ended_or_were_killed)
 {
 	char running[CONFIG_PATH], path[CONFIG_PATH];
 	int running_fd = start_job(0, running);
@@ -37,20 +37,20 @@ Test(folder, nothing_is_left_of_jobs_that_have_ended_or_were_killed)
 		if (number % 10)
 			close(fd); /* as its death does */
 		else
-			job_folder_remove(path, fd);
+			job_directory_remove(path, fd);
 	}
 	cr_expect_eq(faccessat(running_fd, JOB_SOCKET, F_OK, 0), 0);
-	job_folder_remove(running, running_fd);
+	job_directory_remove(running, running_fd);
 	cr_expect_eq(rmdir(dir), 0);
 }
 
-Test(folder, one_that_the_keeper_has_put_back_is_removed_too)
+Test(directory, one_that_the_keeper_has_put_back_is_removed_too)
 {
 	char path[CONFIG_PATH];
 	int first_fd = start_job(1, path);
 
-	job_folder_remove(path, dup(first_fd));
+	job_directory_remove(path, dup(first_fd));
 	close(start_job(1, path));
-	job_folder_remove(path, first_fd);
+	job_directory_remove(path, first_fd);
 	cr_expect_eq(rmdir(dir), 0);
 }

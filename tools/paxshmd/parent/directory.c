@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/parent/folder.h"
+#include "tools/paxshmd/parent/directory.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -20,7 +20,7 @@
 
 #define TRIES 10
 
-/* Anybody may create entries in /tmp, so the folder must be this user's, and no symbolic link. */
+/* Anybody may create entries in /tmp, so the directory must be this user's, and no symbolic link. */
 static int open_locked(const char *path)
 {
 	int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC), rc = 0;
@@ -39,7 +39,7 @@ static int open_locked(const char *path)
 	return rc ? rc : fd;
 }
 
-void job_folder_remove(const char *path, int fd)
+void job_directory_remove(const char *path, int fd)
 {
 	struct stat st;
 
@@ -67,7 +67,7 @@ static void remove_stale(const char *beside)
 	const struct dirent *entry;
 	DIR *parent;
 
-	snprintf(prefix, sizeof(prefix), JOB_FOLDER_PREFIX "%u-", (unsigned)geteuid());
+	snprintf(prefix, sizeof(prefix), JOB_DIRECTORY_PREFIX "%u-", (unsigned)geteuid());
 	snprintf(path, sizeof(path), "%.*s", parent_len, beside);
 	parent = opendir(path);
 	if (!parent)
@@ -78,17 +78,17 @@ static void remove_stale(const char *beside)
 		snprintf(path, sizeof(path), "%.*s%s", parent_len, beside, entry->d_name);
 		fd = open_locked(path);
 		if (fd >= 0)
-			job_folder_remove(path, fd);
+			job_directory_remove(path, fd);
 	}
 	closedir(parent);
 }
 
-int job_folder_create(const char *path, char *why)
+int job_directory_create(const char *path, char *why)
 {
 	int fd = -ENOENT;
 
 	remove_stale(path);
-	/* Until it is locked, another job that starts now takes the new folder for a stale one, and removes it. */
+	/* Until it is locked, another job that starts now takes the new directory for a stale one, and removes it. */
 	for (unsigned i = 0; i < TRIES && (fd == -ENOENT || fd == -EWOULDBLOCK); i++) {
 		usleep(i * 10000);
 		fd = mkdir(path, 0700) && errno != EEXIST ? -errno : open_locked(path);
@@ -111,7 +111,7 @@ static bool job_id(const struct job_settings *s, char ret[JOB_ID_MAX + 1])
 	return *ret;
 }
 
-void job_folder_label(int fd, const struct job_settings *s)
+void job_directory_label(int fd, const struct job_settings *s)
 {
 	char id[JOB_ID_MAX + 1], whole[sizeof(id)], label[sizeof(JOB_LABEL_SHARED) + sizeof(id) + sizeof(s->join)];
 
@@ -123,7 +123,7 @@ void job_folder_label(int fd, const struct job_settings *s)
 	(void)!symlinkat(label, fd, JOB_LABEL); /* the job's own programs do not need it */
 }
 
-bool job_folder_has_rival(const struct job_settings *s)
+bool job_directory_has_rival(const struct job_settings *s)
 {
 	char id[JOB_ID_MAX + 1];
 

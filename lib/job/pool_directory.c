@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "lib/job/pool_folder.h"
+#include "lib/job/pool_directory.h"
 
 #include <dirent.h>
 #include <pwd.h>
@@ -12,19 +12,19 @@
 #define ROSTER_PREFIX "roster."
 #define ACCOUNT_BYTES 16384u
 
-bool pool_account_home(char ret[POOL_FOLDER_BYTES])
+bool pool_account_home(char ret[POOL_DIRECTORY_BYTES])
 {
 	struct passwd account, *found = NULL;
 	char strings[ACCOUNT_BYTES];
 
 	getpwuid_r(geteuid(), &account, strings, sizeof(strings), &found);
-	return found && snprintf(ret, POOL_FOLDER_BYTES, "%s", found->pw_dir) < (int)POOL_FOLDER_BYTES;
+	return found && snprintf(ret, POOL_DIRECTORY_BYTES, "%s", found->pw_dir) < (int)POOL_DIRECTORY_BYTES;
 }
 
-const char *pool_folder(const char *name, char ret[POOL_FOLDER_BYTES])
+const char *pool_directory(const char *name, char ret[POOL_DIRECTORY_BYTES])
 {
 	const char *home = batch_variable("HOME");
-	char of_account[POOL_FOLDER_BYTES];
+	char of_account[POOL_DIRECTORY_BYTES];
 	int len;
 
 	if (strchr(name, '\n') || (*name != '/' && (!*name || *name == '.' || strchr(name, '/'))))
@@ -33,28 +33,28 @@ const char *pool_folder(const char *name, char ret[POOL_FOLDER_BYTES])
 	if (*name != '/' && !home && pool_account_home(of_account))
 		home = of_account;
 	if (*name == '/')
-		len = snprintf(ret, POOL_FOLDER_BYTES, "%s", name);
+		len = snprintf(ret, POOL_DIRECTORY_BYTES, "%s", name);
 	else if (home && *home == '/' && !strchr(home, '\n'))
-		len = snprintf(ret, POOL_FOLDER_BYTES, "%s" POOL_HOME_DIRECTORY "%s", home, name);
+		len = snprintf(ret, POOL_DIRECTORY_BYTES, "%s" POOL_HOME_DIRECTORY "%s", home, name);
 	else
 		return "HOME is not set to an absolute path; give the absolute path of the pool's directory in "
 		       "~/.paxshm";
-	if (len >= (int)POOL_FOLDER_BYTES)
+	if (len >= (int)POOL_DIRECTORY_BYTES)
 		return "the path of the pool's directory is too long; choose a shorter one";
 	while (len > 1 && ret[len - 1] == '/') /* as the shell's completion adds it */
 		ret[--len] = '\0';
 	return NULL;
 }
 
-const char *pool_name(const char *folder)
+const char *pool_name(const char *directory)
 {
 	const char *home = getenv("HOME");
 	size_t len = home ? strlen(home) : 0;
 
-	if (!len || strncmp(folder, home, len) != 0 ||
-	    strncmp(folder + len, POOL_HOME_DIRECTORY, strlen(POOL_HOME_DIRECTORY)) != 0)
-		return folder;
-	return folder + len + strlen(POOL_HOME_DIRECTORY);
+	if (!len || strncmp(directory, home, len) != 0 ||
+	    strncmp(directory + len, POOL_HOME_DIRECTORY, strlen(POOL_HOME_DIRECTORY)) != 0)
+		return directory;
+	return directory + len + strlen(POOL_HOME_DIRECTORY);
 }
 
 bool pool_variable_is_bare(void)
@@ -75,9 +75,9 @@ const char *pool_contradicting_variable(const char *socket, const char *cluster,
 }
 
 /* Each new voter writes a roster there. */
-time_t pool_last_used(const char *folder)
+time_t pool_last_used(const char *directory)
 {
-	DIR *dir = opendir(folder);
+	DIR *dir = opendir(directory);
 	const struct dirent *entry = NULL;
 	struct stat st = { 0 };
 
@@ -91,22 +91,22 @@ time_t pool_last_used(const char *folder)
 	return st.st_mtime;
 }
 
-bool pool_find_latest(char ret_name[POOL_FOLDER_BYTES])
+bool pool_find_latest(char ret_name[POOL_DIRECTORY_BYTES])
 {
 	const char *home = secure_getenv("HOME");
-	char folder[POOL_FOLDER_BYTES];
+	char directory[POOL_DIRECTORY_BYTES];
 	time_t latest = 0;
 	DIR *pools;
 
-	if (!home || snprintf(folder, sizeof(folder), "%s" POOL_HOME_DIRECTORY, home) >= (int)sizeof(folder) ||
-	    !(pools = opendir(folder)))
+	if (!home || snprintf(directory, sizeof(directory), "%s" POOL_HOME_DIRECTORY, home) >= (int)sizeof(directory) ||
+	    !(pools = opendir(directory)))
 		return false;
 	for (const struct dirent *entry; (entry = readdir(pools));) {
-		time_t since = pool_folder(entry->d_name, folder) ? 0 : pool_last_used(folder);
+		time_t since = pool_directory(entry->d_name, directory) ? 0 : pool_last_used(directory);
 
 		if (since > latest) {
 			latest = since;
-			snprintf(ret_name, POOL_FOLDER_BYTES, "%s", entry->d_name);
+			snprintf(ret_name, POOL_DIRECTORY_BYTES, "%s", entry->d_name);
 		}
 	}
 	closedir(pools);
