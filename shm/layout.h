@@ -283,7 +283,7 @@ struct address_cell {
 	uint64_t bytes[ADDRESS_CELL_BYTES / 8];
 };
 
-/* While the configuration asks for other voters than those in force. Published by the agent; atomic. */
+/* While the configuration asks for other voters than the current ones. Published by the agent; atomic. */
 struct voters_view {
 	uint16_t next[7];   /* host ids, in rising order; behind them 0 */
 	uint16_t waits_for; /* host id | enum voters_wait << VOTERS_WAIT_SHIFT; 0: nobody */

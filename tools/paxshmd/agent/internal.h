@@ -298,7 +298,7 @@ static inline bool agent_registered(const struct agent *a)
 	return ours && host_table_alive(a->tables, a->config.self) == ours;
 }
 
-/* The host's place in the list of voters that is in force; -1: it is none. */
+/* The host's place in the current list of voters; -1: it is none. */
 static inline int agent_voter(const struct agent *a, uint16_t host)
 {
 	return voter_list_place(&a->state.header->voters, host);

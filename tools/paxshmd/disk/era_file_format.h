@@ -25,7 +25,7 @@ struct era_entry {
 	uint64_t history;         /* 0: not known */
 	uint64_t boot;            /* hash of the boot in which it was written */
 	uint64_t machine;         /* hash of what names the machine; 0: not known */
-	struct voter_list voters; /* in force; n 0: the entry is of version 1, which has only … */
+	struct voter_list voters; /* the current ones; n 0: the entry is of version 1, which has only … */
 	uint64_t voters_hash;     /* … this of them */
 	uint32_t host;
 	uint32_t era; /* the last one in which this voter may have voted */

@@ -175,7 +175,7 @@ struct agent_state_header {
 	/* since then no state of this host has voted in an era before the next one in which it will */
 	uint64_t gone_ns;
 	/* replication/voters.c */
-	struct voter_list voters;        /* in force */
+	struct voter_list voters;        /* the current ones */
 	struct voter_list voters_coming; /* with the snapshot of slot voters_coming_at */
 	uint64_t voters_coming_at;
 	uint64_t voters_recorded; /* the version that is on disk, and 1; 0: not known */

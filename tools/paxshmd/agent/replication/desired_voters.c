@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * desired_voters: which hosts shall be voters, as the configuration of each host says. The list in force changes only
+ * desired_voters: which hosts shall be voters, as the configuration of each host says. The current list changes only
  * when all configurations agree (voters.c), so one that was not copied stops the change, and never the cluster.
  *
  * A host asks the others as soon as its desired voters differ from the current list. They change only with a new
@@ -164,7 +164,7 @@ bool desired_voters_agreed(const struct agent *a, uint16_t ret[PAXOS_VOTERS_MAX]
 
 /* ---- a leader that was taken out of the configuration ---- */
 
-/* The voters in force that this list keeps, if all of them desire it. */
+/* The current voters that this list keeps, if all of them desire it. */
 static struct voter_list staying_voters(const struct agent *a, const struct desired_voters_list *desired)
 {
 	const struct voter_list *now = &a->state.header->voters;
@@ -255,7 +255,7 @@ static void ask_silent(struct agent *a)
 			send_desired_voters(a, host, true);
 }
 
-/* All other voters that have told their list have the one in force. Then this host most likely has an outdated file. */
+/* All other voters that have told their list have the current one. Then this host most likely has an outdated file. */
 static bool is_alone(const struct agent *a, uint16_t host)
 {
 	const struct voter_list *now = &a->state.header->voters;

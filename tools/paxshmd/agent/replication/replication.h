@@ -533,7 +533,7 @@ struct eras {
 	bool write;                       /* it has to be written … */
 	uint64_t writing;                 /* and is: with this era and 1; 0: it is not */
 	uint64_t write_ns, pause_ns;      /* when to try again, after an error */
-	struct voter_list voters_written; /* in force when it was last written */
+	struct voter_list voters_written; /* the current ones at the last write */
 };
 
 /* False: the link cannot be used, because the host votes with an unknown state. */

@@ -114,7 +114,7 @@ void peer_list_add_guest(struct reactor *r, uint16_t host)
 }
 
 /* A registered host keeps its link when it is missing in a file that was read later: its programs may hold locks. So
- * does a voter in force, registered or not: there may be no majority without it. An observer
+ * does a current voter, registered or not: there may be no majority without it. An observer
  * admits the other observers of its file, too. */
 bool peer_list_admits(void *context, uint16_t host)
 {
@@ -143,7 +143,7 @@ void peer_list_end_search(struct reactor *r)
 
 /* ---- voters that the file here does not name ---- */
 
-/* A voter in force that this host would not connect to by its own file. */
+/* A current voter that this host would not connect to by its own file. */
 static bool is_sought(struct reactor *r, uint16_t host)
 {
 	const struct link_peer *p = find(&r->peers, host);

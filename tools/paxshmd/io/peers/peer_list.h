@@ -18,7 +18,7 @@ void peer_list_probe(void *context, uint16_t host);                          /* 
 void peer_list_add_guest(struct reactor *r, uint16_t host);                  /* it gets the frames that go to all */
 void peer_list_end_search(struct reactor *r);
 
-/* On a new link; and when other voters are in force. */
+/* On a new link; and when the voters have changed. */
 void peer_list_ask_for_addresses(struct reactor *r, uint16_t to);
 void peer_list_follow_voters(struct reactor *r);
 void peer_list_take_frame(struct reactor *r, const struct link_event *event); /* ignores one that is malformed */

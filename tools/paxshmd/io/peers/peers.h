@@ -29,7 +29,7 @@ struct peers {
 	struct split_brain split_brain;
 	bool split_brain_news; /* something was received that may change the verdict */
 	uint64_t split_brain_at_ns;
-	struct voter_list voters; /* in force, as split_brain knows them */
+	struct voter_list voters; /* the current ones, as split_brain knows them */
 	enum grants_paused verdict;
 };
 
