@@ -252,7 +252,7 @@ refuses_wrong_usage() {
 	# Whoever runs a program with another user's rights does not choose its agent. (Only root can try it, where
 	# files may lend rights.)
 	lend() { cp "$1" "$2" && chown 65534 "$2" && chmod 4755 "$2"; }
-	if lend "$(command -v id)" lent_id 2>/dev/null && [ "$(./lent_id -u)" = 65534 ]; then
+	if [ "$(id -u)" = 0 ] && lend "$(command -v id)" lent_id 2>/dev/null && [ "$(./lent_id -u)" = 65534 ]; then
 		lend "$BUILD/paxctl" lent
 		./lent status >out 2>err
 		grep -F "$one" out err && fail 'a set-user-ID program obeyed PAXSHM_SOCKET'
