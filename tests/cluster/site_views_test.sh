@@ -77,7 +77,7 @@ says 'why without a space' 'or name in 1 space$'
 status 'top without a space' 0 A paxctl top -A -d 0.01 --json
 is 'top without a space' 'j["quorum"] and j["host"] == "host1" and j["sees_all_spaces"] and not j["locks"]'
 status 'status without a space' 0 A paxctl status
-says 'status without a space' '^space +does not exist yet: it begins with its first lock'
+says 'status without a space' '^space +does not exist yet: its first lock creates it'
 lacks 'status without a space' 'locks work|history|started|era file'
 status 'metrics without a space' 0 A paxctl metrics
 says 'metrics without a space' '^paxshm_up\{paxshm_cluster="[^"]+"\} 1$'

@@ -95,7 +95,7 @@ faults() {
 	check 'its links go by RDMA again' until_ends 60 18 rdma
 }
 
-locks_known() { PAXSHM_SOCKET=$(socket "$1") paxctl status | awk '$1 == "room" { print $3 }'; }
+locks_known() { PAXSHM_SOCKET=$(socket "$1") paxctl status | awk '$1 == "capacity" { print $3 }'; }
 
 # Host 2 begins anew, and lacks all of them: at least 10 MB, in packets of 1 KiB.
 snapshot() {

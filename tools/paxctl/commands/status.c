@@ -115,8 +115,9 @@ static void print_identity(paxshm_session *s, const struct paxshm_status *st, co
 static void print_absence(const struct paxshm_status *st, const struct host_list *hosts)
 {
 	print("cluster   %s, space %s\n", st->cluster, st->space);
-	print("space     %s\n", st->quorum ? "does not exist yet: it begins with its first lock, if the site has room"
-					   : "does not run on this host, and may not exist yet");
+	print("space     %s\n", st->quorum
+					? "does not exist yet: its first lock creates it, if the site may have another"
+					: "does not run on this host, and may not exist yet");
 	print_host(st, hosts);
 	print("agent     pid %u, the site's\n", st->agent_pid);
 }
@@ -138,7 +139,8 @@ static void print_text(paxshm_session *s, const struct report *report, const str
 	else
 		print_identity(s, st, hosts);
 	print("quorum    %s, leader %s", st->quorum ? "yes" : "NO", st->leader_id ? st->leader : "unknown");
-	if (hosts->votes < hosts->voters && paxshm_next_voters(s, &next) > 0) /* the current ones differ, and those count */
+	if (hosts->votes < hosts->voters &&
+	    paxshm_next_voters(s, &next) > 0) /* the current ones differ, and those count */
 		print("; of the %u voters in the file %u have a vote", hosts->voters, hosts->votes);
 	else if (hosts->votes < hosts->voters)
 		print("; %u of %u voters vote, %u are needed", hosts->votes, hosts->voters, hosts->voters / 2 + 1);
@@ -158,18 +160,17 @@ static void print_text(paxshm_session *s, const struct report *report, const str
 	      st->ballot);
 	if (options->hash)
 		print("state     %016" PRIx64 "\n", st->state_hash);
-	print("room      locks %u of %u, waits %u of %u, long keys %u of %u\n", st->locks, st->locks_max, st->waits,
+	print("capacity  locks %u of %u, waits %u of %u, long keys %u of %u\n", st->locks, st->locks_max, st->waits,
 	      st->waits_max, st->cells, st->cells_max);
 	if (paxshm_name_room(s, &room) == 0)
-		print("          names %u of %u, pieces of addresses %u of %u\n", room.names, room.names_max,
-		      room.addresses, room.addresses_max);
+		print("          names %u of %u, address cells %u of %u\n", room.names, room.names_max, room.addresses,
+		      room.addresses_max);
 	print("sessions  %u; requests %" PRIu64 ", grants %" PRIu64 ", releases %" PRIu64 "\n", st->sessions,
 	      st->requests, st->grants, st->releases);
 	print("          handovers %" PRIu64 ", refusals %" PRIu64 ", deaths %" PRIu64 "\n", st->handovers,
 	      st->refusals, st->deaths);
-	print("given up  to other hosts %" PRIu64 ", for room %" PRIu64 "; gates: repaired %" PRIu64
-	      ", nonsense %" PRIu64 "\n",
-	      st->revocations, st->evictions, st->repairs, st->nonsense);
+	print("returned  revoked %" PRIu64 ", evicted %" PRIu64 "\n", st->revocations, st->evictions);
+	print("gates     repaired %" PRIu64 ", overwritten %" PRIu64 "\n", st->repairs, st->nonsense);
 	print_hosts(hosts, options->all);
 }
 

@@ -139,7 +139,7 @@ char *name_room_text(const struct paxshm_name_room *room, const struct paxshm_st
 			 room->names, room->names_max, more_locks(st, advice));
 	else if (room->addresses + PAXSHM_ADDRESS_MAX / 64 >= room->addresses_max) /* of the longest address */
 		snprintf(out, ROOM_TEXT,
-			 "the cluster has no room for another address: %u of %u pieces of 64 bytes are in use; publish "
+			 "the cluster has no room for another address: %u of %u address cells are in use; publish "
 			 "shorter ones, or %s",
 			 room->addresses, room->addresses_max, more_locks(st, advice));
 	else if (name_len > KEY_FREE_BYTES && (room->names + 1ull) * KEY_CELLS_MAX > cells)

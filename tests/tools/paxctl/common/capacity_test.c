@@ -91,7 +91,7 @@ Test(capacity, setting_that_makes_room_for_names)
 {
 	cr_expect(strstr(names(100, 0), "100 of 100 are in use") &&
 		  strstr(names(100, 0), "raise \"locks\" on every host"));
-	cr_expect(strstr(names(7, 190), "190 of 200 pieces of 64 bytes are in use") &&
+	cr_expect(strstr(names(7, 190), "190 of 200 address cells are in use") &&
 		  strstr(names(7, 190), "raise \"locks\" on every host"));
 	cr_expect(strstr(names(7, 8), "raise \"claims\"") && strstr(names(7, 8), "7 of 100 names are in use"));
 }

@@ -18,7 +18,7 @@ const char *health_text(const struct health *h)
 	if (h->no_lease)
 		return "FAILED: this host has no lease";
 	if (h->partly_full)
-		return "WARNING: locks work, but a part of the tables is full; see \"room\" below";
+		return "WARNING: locks work, but a part of the tables is full; see \"capacity\" below";
 	if (h->voter_down)
 		return "WARNING: locks work, but a voter is not connected to this host";
 	if (h->voter_without_vote)
