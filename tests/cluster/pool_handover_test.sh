@@ -16,19 +16,29 @@ job() {
 	POOL_TEST_JOB=$work/$label paxctl job --interface lo --tmpdir "$work" -- "$@"
 }
 
+processes() { grep -lsxzF "POOL_TEST_JOB=$work/$1" /proc/[0-9]*/environ | cut -d/ -f3; }
+
 # signal_job LABEL SIGNAL: to all its processes, as a scheduler sends it.
-signal_job() {
-	grep -lsxzF "POOL_TEST_JOB=$work/$1" /proc/[0-9]*/environ | cut -d/ -f3 | xargs kill -s "$2" 2>/dev/null
-}
+signal_job() { processes "$1" | xargs kill -s "$2" 2>/dev/null; }
 
 voters() { find "$PAXSHM_POOL" -name 'roster.*' | wc -l; }
 has_more_voters_than() { [ "$(voters)" -gt "$1" ]; }
+
+# shows_roles LABEL: each process of the job that has the voter has the command line that design.md gives it.
+shows_roles() {
+	titles=$(processes "$1" | xargs -I{} ps -o args= -p {} | sed 's/ *$//')
+	for title in ': keeper' ' --agent' ': starter-guard' ': pool-owner' ': voter keeper' ' --agent voter'; do
+		[ "$(echo "$titles" | grep -cx "paxshmd$title")" = 1 ] || return 1
+	done
+	[ "$(echo "$titles" | grep -c 'paxshmd --job')" = 1 ]
+}
 
 hand_over() {
 	test_case=$1
 	export PAXSHM_POOL="$work/$1.pool"
 	hold "$1.voter" job "$1" 2>/dev/null sh -c 'paxctl value next 7 && shift && exec "$@"' sh
 	hold "$1.idle" job "$1.idle" paxctl lock --no-pause key
+	[ "$1" != ends ] || until_true 'ps tells the processes of a job apart' shows_roles "$1"
 	before=$(voters)
 	case $1 in
 	ends) let_go "$1.voter" ;;

@@ -16,6 +16,7 @@
 #include "tools/common/usage.h"
 #include "tools/paxshmd/common/cgroup.h"
 #include "tools/paxshmd/common/core_dump.h"
+#include "tools/paxshmd/common/process_title.h"
 #include "tools/paxshmd/config/default_paths.h"
 #include "tools/paxshmd/spaces/config/space.h"
 #include "tools/paxshmd/io/reactor.h"
@@ -263,10 +264,11 @@ int main(int argc, char **argv)
 	struct options given = { 0 };
 	char why[CONFIG_WHY];
 
+	process_title_init(argc, argv);
 	program_start();
 	program_ignore_warning_signals();
-	/* Only for the keeper, which starts an agent with it. */
-	if (argc == 2 && !strcmp(argv[1], "--agent")) {
+	/* Only for the keeper, which starts an agent with it. A further word is only for ps. */
+	if (argc >= 2 && !strcmp(argv[1], "--agent")) {
 		prctl(PR_SET_NAME, "paxshmd"); /* the keeper may run it as /proc/self/exe */
 		/* "killall -HUP paxshmd" is meant for the keeper. */
 		signal(SIGHUP, SIG_IGN);

@@ -100,7 +100,8 @@ static int start_agent(struct keeper *k)
 	int rc;
 
 	priority_of_keeper(k->config->priority);
-	rc = agent_process_start(&k->agent, program_file(&k->program), "--agent", NULL, k->options.stops_with_job);
+	rc = agent_process_start(&k->agent, program_file(&k->program), "--agent",
+				 k->options.journal_fd ? "voter" : NULL, k->options.stops_with_job);
 	if (rc)
 		return rc;
 	k->serves = false;

@@ -24,6 +24,7 @@
 #include "shm/sys.h"
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/common/process_title.h"
 
 /* In the guard, which closes all higher descriptors. */
 #define PARENT_FD 3
@@ -230,6 +231,7 @@ static _Noreturn void become_guard(const struct config *config, int parent_fd)
 	sigset_t signals;
 
 	prctl(PR_SET_NAME, ROLE_STARTER_GUARD);
+	process_title_set(ROLE_STARTER_GUARD);
 	sigfillset(&signals);
 	sigprocmask(SIG_SETMASK, &signals, NULL);
 	setsid();

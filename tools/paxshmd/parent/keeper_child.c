@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -20,6 +21,7 @@
 #include "tools/paxshmd/common/core_dump.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/keeper_ipc.h"
+#include "tools/paxshmd/common/process_title.h"
 #include "tools/paxshmd/common/segments.h"
 #include "tools/paxshmd/keeper/agent_process.h"
 #include "tools/paxshmd/keeper/keeper.h"
@@ -82,6 +84,8 @@ static _Noreturn void become_keeper(const struct keeper_child *k, struct config 
 					  .journal_fd = journal_fd < 0 ? 0 : JOURNAL_FD };
 	char why[CONFIG_WHY];
 
+	prctl(PR_SET_NAME, "paxshmd");
+	process_title_set(journal_fd < 0 ? "keeper" : "voter keeper");
 	if (!fork_keep_fds(fds, ARRAY_LEN(fds)))
 		_exit(EXIT_FAILURE);
 	int status = keeper_run(config, &options, why);

@@ -17,6 +17,7 @@
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/journal_link.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/common/process_title.h"
 #include "tools/paxshmd/disk/journal_file.h"
 #include "tools/paxshmd/parent/keeper_child.h"
 #include "tools/paxshmd/pool/pool_config.h"
@@ -291,6 +292,7 @@ int voter_own(void *context, char *why)
 	int rc = sys_random(&self, sizeof(self));
 
 	prctl(PR_SET_NAME, ROLE_POOL_OWNER);
+	process_title_set(ROLE_POOL_OWNER);
 	log_begin("owner");
 	v->plan = *(const struct voter_plan *)context;
 	v->roster = *v->plan.roster;
