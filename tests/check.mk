@@ -61,7 +61,7 @@ LONG_ONLY := $(BENCH_TESTS) $(addprefix tests/,jobs/agent_test.sh jobs/manual_te
 SECOND_TIER = $(PLAIN) LEFT_OUT='$(FIRST_TIER) $(LONG_ONLY)'
 
 # All files passed the lint then. make check-long checks all again.
-LAST_RELEASE := 90e24a91
+LAST_RELEASE := 128645f6
 
 check-ci: ## first: make check, and all else that a change must pass, in about 20 minutes
 	@scripts/deps ci

@@ -13,10 +13,9 @@
 
 enum state { WAITING, CONNECTING, ASKING, OVER };
 
-/* The connection to one address of one host. */
+/* The connection to one address. */
 struct attempt {
 	enum state state;
-	struct link_query_host *host;
 	const union address *address;
 	int64_t start_ms;
 	int fd;
@@ -27,9 +26,9 @@ struct attempt {
 };
 
 struct run {
-	const struct link_query *query;
+	struct link_query *query;
 	struct tls_context *tls_context;
-	struct attempt attempts[LINK_QUERY_HOSTS * ADDRESSES_MAX];
+	struct attempt attempts[ADDRESSES_MAX];
 	unsigned n;
 	int result;
 };
@@ -47,30 +46,27 @@ static void release(struct attempt *a)
 		close(a->fd);
 	tls_destroy(a->tls);
 	stream_release(&a->in.part);
-	*a = (struct attempt){ .state = OVER, .host = a->host, .address = a->address };
+	*a = (struct attempt){ .state = OVER, .address = a->address };
 }
 
-/* The reason of the preferred address counts, and the host's next address need not wait any longer. */
+/* The reason of the preferred address counts, and the next address need not wait any longer. */
 static void fail(struct run *r, struct attempt *a, const char *reason)
 {
 	char text[ADDRESS_TEXT];
 
-	if (!a->host->reason[0] || a->address == a->host->addresses)
-		snprintf(a->host->reason, sizeof(a->host->reason), "%s: %s", address_text(a->address, text), reason);
+	if (!r->query->reason[0] || a == r->attempts)
+		snprintf(r->query->reason, sizeof(r->query->reason), "%s: %s", address_text(a->address, text), reason);
 	release(a);
-	if (a + 1 < r->attempts + r->n && a[1].host == a->host)
+	if (a + 1 < r->attempts + r->n)
 		a[1].start_ms = 0;
 }
 
 static void take_answer(struct run *r, struct attempt *a, const unsigned char *frame, size_t len)
 {
-	const struct link_query *q = r->query;
-
-	a->host->reached = *a->address;
-	r->result = q->handler(q->context, frame, len) ? (int)(a->host - q->hosts) : -EAGAIN;
+	r->query->reached = *a->address;
+	r->result = r->query->handler(r->query->context, frame, len) ? 0 : -EAGAIN;
 	for (unsigned i = 0; i < r->n; i++)
-		if (r->attempts[i].host == a->host)
-			release(&r->attempts[i]);
+		release(&r->attempts[i]);
 }
 
 /* ---- its steps ---- */
@@ -132,7 +128,7 @@ static void on_connected(struct run *r, struct attempt *a)
 
 	if (getsockopt(a->fd, SOL_SOCKET, SO_ERROR, &error, &len))
 		error = errno;
-	if (!error && !(a->tls = tls_dial(r->tls_context, a->host->id, a->hash)))
+	if (!error && !(a->tls = tls_dial(r->tls_context, r->query->host, a->hash)))
 		error = ENOMEM;
 	if (error) {
 		fail(r, a, strerror(error));
@@ -178,7 +174,7 @@ static bool turn(struct run *r, int64_t until_ms)
 	if (!goes_on)
 		return false;
 	poll(polled, r->n, (int)MAX(until_ms - now, 0));
-	for (unsigned i = 0; i < r->n && r->result < 0; i++) {
+	for (unsigned i = 0; i < r->n; i++) {
 		if (polled[i].revents && r->attempts[i].state == CONNECTING)
 			on_connected(r, &r->attempts[i]);
 		else if (polled[i].revents && r->attempts[i].state == ASKING)
@@ -187,33 +183,21 @@ static bool turn(struct run *r, int64_t until_ms)
 	return true;
 }
 
-static void plan(struct run *r, struct link_query_host *host, int64_t begin_ms)
+int link_query_run(struct link_query *q)
 {
-	host->reached = (union address){ 0 };
-	host->reason[0] = '\0';
-	host->is_silent = false;
-	for (unsigned i = 0; i < addresses_count(host->addresses); i++)
-		r->attempts[r->n++] = (struct attempt){ .host = host,
-							.address = &host->addresses[i],
-							.start_ms = begin_ms + (int64_t)i * NEXT_ADDRESS_MS };
-}
-
-int link_query_run(const struct link_query *q)
-{
-	struct run r = { .query = q, .result = -EHOSTUNREACH };
+	struct run r = { .query = q, .n = addresses_count(q->addresses), .result = -EHOSTUNREACH };
 	int64_t begin_ms = now_ms(), until_ms = begin_ms + q->wait_ms;
-	int rc;
+	int rc = tls_context_open(&r.tls_context, q->keys, q->cluster_id, LINK_QUERY_FROM, q->reason);
 
-	ASSERT(q->n_hosts && q->n_hosts <= LINK_QUERY_HOSTS);
-	for (unsigned i = 0; i < q->n_hosts; i++)
-		plan(&r, &q->hosts[i], begin_ms);
-	rc = tls_context_open(&r.tls_context, q->keys, q->cluster_id, LINK_QUERY_FROM, q->hosts[0].reason);
 	if (rc)
 		return rc;
-	while (r.result < 0 && now_ms() < until_ms && turn(&r, until_ms))
+	for (unsigned i = 0; i < r.n; i++)
+		r.attempts[i] = (struct attempt){ .address = &q->addresses[i],
+						  .start_ms = begin_ms + (int64_t)i * NEXT_ADDRESS_MS };
+	while (now_ms() < until_ms && turn(&r, until_ms))
 		;
 	for (struct attempt *a = r.attempts; a < r.attempts + r.n; a++) {
-		a->host->is_silent |= a->state == ASKING;
+		q->is_silent |= a->state == ASKING;
 		if (a->state != OVER)
 			fail(&r, a, "no answer");
 	}

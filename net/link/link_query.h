@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * link_query: one question to the agents of a cluster, from a process that has the key and no host id.
+ * link_query: one question to an agent, from a process that has the key and no host id.
  *
  * The question is the only frame of an encrypted connection to an agent's port, and takes the place of the hello. The
  * agent answers with one frame and closes the connection: see link_answer in link.h.
@@ -12,17 +12,6 @@
 
 #include "net/link/link.h"
 
-#define LINK_QUERY_HOSTS 16u
-
-struct link_query_host {
-	uint16_t id;
-	union address addresses[ADDRESSES_MAX]; /* the preferred one first */
-	/* Results. */
-	union address reached;       /* where the host has answered; none: it has not */
-	char reason[TLS_REASON_MAX]; /* why not */
-	bool is_silent;              /* its machine has taken a connection, which was still open at the end */
-};
-
 /* Returns true if this frame is the answer that the caller waits for. */
 typedef bool link_query_handler(void *context, const unsigned char *frame, size_t len);
 
@@ -31,16 +20,19 @@ struct link_query {
 	uint64_t cluster_id;
 	const unsigned char *frame;
 	size_t len;
-	struct link_query_host *hosts;
-	unsigned n_hosts;
+	uint16_t host;
+	const union address *addresses; /* [ADDRESSES_MAX]; the preferred one first */
 	link_query_handler *handler;
 	void *context;
 	int wait_ms;
+
+	/* Results, zero before the run. */
+	union address reached;       /* where the host has answered; none: it has not */
+	char reason[TLS_REASON_MAX]; /* why not */
+	bool is_silent;              /* its machine has taken a connection, which was still open at the end */
 };
 
-/* Asks all hosts at once, so that a lost host delays nothing. Returns the index of the host whose answer the handler
- * took; -EAGAIN: it took none of the answers; -EHOSTUNREACH: no host answered; or an error of tls_context_open(), which
- * the first host's reason explains. */
-int link_query_run(const struct link_query *q);
+/* Returns 0; -EAGAIN: the handler refused the answer; -EHOSTUNREACH: none came; or an error of tls_context_open(). */
+int link_query_run(struct link_query *q);
 
 #endif

@@ -20,12 +20,12 @@ enum level {
 	LEVEL_VOTERS,  /* changes of the list of voters; batches of messages */
 	LEVEL_FEED,    /* observers get the log in batches and through relays; no new command */
 	LEVEL_PERMITS, /* semaphores, values and conversion */
-	LEVEL_EXPIRY,  /* all that 0.3.0 adds: docs/protocol.md */
+	LEVEL_EXPIRY,  /* expiry of deaths and waiters, REFILL and DISMISS */
 	LEVEL_RESERVE, /* RAISE_FLOOR, and smaller first ranges of shared tokens */
 	LEVEL_END
 };
 
-#define LEVEL_OLDEST LEVEL_EXPIRY /* of the builds that this one links with: the previous release */
+#define LEVEL_OLDEST LEVEL_RESERVE /* of the builds that this one links with: the previous release */
 #define LEVEL (LEVEL_END - 1u)
 #define LEVEL_MAX 7u /* what fits into a hello; docs/protocol.md says what follows */
 

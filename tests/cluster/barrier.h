@@ -4,7 +4,7 @@
  * flight, and all have applied the same slot. After that, every host's tables show the result.
  *
  * It does not wait for timers, such as the release of an idle lock, and may never pass while programs keep the log
- * busy. Agents of 0.3.0 and earlier do not publish their commands in flight: for them only the slots are compared.
+ * busy.
  *
  * Tests in C call rig_barrier(); scripts call `barrier` (barrier.sh), which runs barrier_main.c.
  */

@@ -1,10 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Under a real systemd, a voter goes from release 0.3.0 to this version and back, by restarts and by reloads. Programs
+# Under a real systemd, a voter goes from release 0.4.0 to this version and back, by restarts and by reloads. Programs
 # keep their locks in the site's tables and in a space.
 set -u
-old_commit=90e24a91
 . tests/cluster/old_release.sh
 . tests/cluster/systemd.sh
 

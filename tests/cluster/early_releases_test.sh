@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Agents of releases 0.1.0 and 0.2.0 are refused whichever side connects, and the log says what to do. Programs that are
-# linked with the first and the last library of 0.1.0, or with that of 0.2.0, work with this agent.
+# Agents of releases 0.1.0 to 0.3.0 are refused whichever side connects, and the log says what to do. Programs that are
+# linked with the first and the last library of 0.1.0, or with a later one, work with this agent.
 set -u
 
 old_commit=d711be0
@@ -11,12 +11,14 @@ first=$old/build old_commit=5bef4d2
 . tests/cluster/old_release.sh
 last=$old/build old_commit=5f304161
 . tests/cluster/old_release.sh
-second=$old/build
+second=$old/build old_commit=90e24a91
+. tests/cluster/old_release.sh
+third=$old/build
 . tests/cluster/hosts.sh
 
 config=/etc/paxshm/paxshmd.conf
 n=0
-for name in apple banana cherry damson elder; do
+for name in apple banana cherry damson elder fig; do
 	n=$((n + 1))
 	add_host $name 10.0.0.$n
 	cat >"$work/$name/$config" <<-END
@@ -28,6 +30,7 @@ for name in apple banana cherry damson elder; do
 		host cherry { id = 3  address = "10.0.0.3:7400" }
 		host damson { id = 4  address = "10.0.0.4:7400"  role = observer }
 		host elder { id = 5  address = "10.0.0.5:7400"  role = observer }
+		host fig { id = 6  address = "10.0.0.6:7400"  role = observer }
 	END
 done
 for name in apple banana cherry; do
@@ -56,6 +59,7 @@ is_refused() {
 	on apple timeout 20 paxctl run job -- true || fail 'the refused hosts keep the others from using names'
 	stop "$2"
 }
+is_refused "$third" fig
 is_refused "$second" damson
 is_refused "$last" elder
 
@@ -65,7 +69,7 @@ until_true 'cherry joins once it is upgraded' on apple paxctl status --settled
 until_true 'a lock has a value' on apple paxctl value valued 7
 
 # An old paxctl contains the old library.
-for paxctl in "$first/paxctl" "$last/paxctl" "$second/paxctl"; do
+for paxctl in "$first/paxctl" "$last/paxctl" "$second/paxctl" "$third/paxctl"; do
 	on apple "$paxctl" lock -w 20 held -- sh -c '! paxctl lock -n held -- true 2>/dev/null' ||
 		fail "$paxctl does not hold a lock"
 	on banana "$paxctl" lock -w 20 held -- true || fail "$paxctl does not release a lock"

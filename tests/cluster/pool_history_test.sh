@@ -4,7 +4,6 @@
 # Pools whose journal loses its end or whose voter waits, also with jobs of release 0.4.0. All cases run at once;
 # CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
-old_commit=128645f6
 . tests/cluster/old_release.sh
 . tests/cluster/hosts.sh
 . tests/cluster/pool.sh

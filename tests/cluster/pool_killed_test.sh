@@ -4,7 +4,6 @@
 # A pool's voter ends a job that holds nothing without waiting for its lease, also beside jobs of release 0.4.0. The
 # lease is longer than any wait here. All cases run at once; CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
-old_commit=128645f6
 . tests/cluster/old_release.sh
 . tests/cluster/hosts.sh
 . tests/cluster/pool.sh

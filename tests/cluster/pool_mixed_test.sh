@@ -1,7 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Pools with the jobs and servers of release 0.3.0. All cases run at once; CASE=NAME runs one.
+# A pool of release 0.3.0 is converted, and that release gets no lock in a pool of this version.
+# All cases run at once; CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
 old_commit=90e24a91
 . tests/cluster/old_release.sh
@@ -17,33 +18,26 @@ of_old() {
 	return "$1"
 }
 
-old_jobs_join_a_new_pool_and_follow_its_voter() {
+an_old_job_is_refused() {
 	job n1 new first
-	of_old job n2 new older
-	inside first paxctl value next 5
-	[ "$(of_old inside older paxctl count next)" = 5 ] || fail 'an old job does not see the counter'
-	job h1 new second
+	of_old on n2 timeout 100 paxctl job --join new --timeout 5 -- touch "$work/ran" 2>/dev/null
+	[ ! -e "$work/ran" ] || fail 'a job of 0.3.0 has run'
+	until_true 'the voter says why' grep -qr 'event=peer.bad' "$HOME/.paxshm/new"
+	rises first
 	end_job first
-	[ "$(of_old inside older paxctl count -w 60 next)" = 6 ] || fail 'an old job does not find the next voter'
-	end_job older
-	end_job second
 }
 
-# Neither where the pool has a voter, nor where it has none.
 an_old_server_starts_no_second_cluster() {
 	job n1 spare present
 	rises present
-	of_old serve h1 spare
-	says h1.spare serving
 	end_job present
-	stop h1.spare
 	of_old serve h1 spare
 	job n2 spare later
+	until_true 'the voter refuses the old server' grep -qr 'event=peer.bad' "$HOME/.paxshm/spare"
 	rises later
-	says h1.spare serving
 	[ "$(cat "$HOME"/.paxshm/spare/roster.* | grep '^cluster' | sort -u | wc -l)" = 1 ] || fail 'there are two clusters'
 	has_voter_on spare n2 || fail "the roster: $(roster spare)"
-	stop h1.spare
+	signal h1.spare TERM
 	end_job later
 }
 
@@ -55,29 +49,26 @@ an_old_server_with_force_stops_the_new_voter_in_time() {
 	until_true 'the lock is held' [ -e "$work/holds" ]
 	of_old serve h1 forced --force
 	says h1.forced serving
-	on n2 paxctl job --join forced -- paxctl lock k -- sh -c 'rm "$0"; sleep 0.3; [ ! -e "$0" ]' "$work/holds" ||
+	of_old on n2 paxctl job --join forced -- paxctl lock k -- sh -c 'rm "$0"; sleep 0.3; [ ! -e "$0" ]' "$work/holds" ||
 		fail 'after --force both clusters grant one lock'
 	ends h2.forced 1
 	: >"$work/victim/end"
 	stop h1.forced
 }
 
-running_jobs_outlast_the_conversion() {
+a_pool_is_converted_when_its_servers_have_ended() {
 	of_old serve h1 kept --lease 4
 	says h1.kept serving
-	of_old job n1 kept of_old
-	rises of_old
+	last=$(of_old on n1 paxctl job --join kept -- paxctl lock k -- printenv PAXSHM_TOKEN)
+	refuses 125 'of release 0.3.0, and its server on h1 may still run' n2 paxctl job --join kept -- true
 	stop h1.kept
-	of_old serve h1 kept
-	rises of_old 1
+	serve h2 kept
+	says h2.kept serving
 	job n2 kept of_new
 	rises of_new 1
-	stop h1.kept
-	rises of_new 2
-	rises of_old 2
-	has_voter_on kept n2 && lists kept '^lease 4$' || fail "the roster: $(roster kept)"
-	end_job of_old
+	has_voter_on kept h2 && lists kept '^lease 4$' || fail "the roster: $(roster kept)"
 	end_job of_new
+	stop h2.kept
 }
 
 a_job_converts_a_pool_whose_server_was_killed_on_its_node() {
@@ -86,8 +77,8 @@ a_job_converts_a_pool_whose_server_was_killed_on_its_node() {
 	last=$(of_old on n1 paxctl job --join killed -- paxctl lock k -- printenv PAXSHM_TOKEN)
 	signal h2.killed KILL
 	ends h2.killed 137
-	refuses 125 'on h2 does not answer' n1 paxctl job --join killed -- true
-	refuses 69 'on h2 does not answer' h2 env PAXSHM_POOL=killed paxctl ls
+	refuses 125 'on h2 may still run' n1 paxctl job --join killed -- true
+	refuses 69 'paxctl serve killed converts it' h2 env PAXSHM_POOL=killed paxctl ls
 	mv "$HOME"/.paxshm/killed/state.* "$work/"
 	refuses 125 'keeps the fencing tokens rising' h2 paxctl job --join killed -- true
 	mv "$work"/state.* "$HOME/.paxshm/killed/"
@@ -105,8 +96,8 @@ add_host h2 10.9.0.2
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12
 
-set -- old_jobs_join_a_new_pool_and_follow_its_voter an_old_server_starts_no_second_cluster \
-	an_old_server_with_force_stops_the_new_voter_in_time running_jobs_outlast_the_conversion \
+set -- an_old_job_is_refused an_old_server_starts_no_second_cluster \
+	an_old_server_with_force_stops_the_new_voter_in_time a_pool_is_converted_when_its_servers_have_ended \
 	a_job_converts_a_pool_whose_server_was_killed_on_its_node
 check_cases "$@"
 run_cases "$@"

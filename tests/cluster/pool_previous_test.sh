@@ -3,7 +3,6 @@
 #
 # The jobs of release 0.4.0 and of this version share a pool, and each takes the voter over from the other.
 # shellcheck disable=SC2016,SC2154,SC2317
-old_commit=128645f6
 . tests/cluster/old_release.sh
 . tests/cluster/hosts.sh
 . tests/cluster/pool.sh

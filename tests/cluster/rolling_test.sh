@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A cluster of release 0.3.0 with encrypted links is upgraded host by host, and one host goes back and forth. Locks of
+# A cluster of release 0.4.0 with encrypted links is upgraded host by host, and one host goes back and forth. Locks of
 # other hosts stay with their holders, programs take turns all the time, and names work between both versions.
 set -u
 
@@ -83,5 +83,5 @@ on damson paxctl run job -- true || fail 'names cannot be used when all hosts ar
 # A host can still go back.
 install banana "$old/build/paxshmd"
 on banana paxctl run job -- true || fail 'a host that went back cannot use a name'
-grep event=peer.bad "$work"/*/log && fail 'a host of 0.3.0 was refused'
+grep event=peer.bad "$work"/*/log && fail 'a host of 0.4.0 was refused'
 exit $bad

@@ -5,7 +5,6 @@
 # is held and a value stays, and they rise through a power cut, a resize, a removal and a downgrade.
 # shellcheck disable=SC2016,SC2317
 set -u
-old_commit=90e24a91
 . tests/cluster/old_release.sh
 . tests/jobs/expect.sh
 leave_job
@@ -37,8 +36,6 @@ rises() { # rises WHEN
 	((now > $(cat last))) || fail "$1: the token $now follows $(cat last)"
 	echo "$now" >last
 }
-
-is_held_back() { use_some 0 && grep -q 'space=user-1 .*a host is too old' "$PAXCLUSTER_DIR"/?/log; }
 
 start_site() {
 	eval "$(paxcluster start --spaces 2 --config host_lease_ms=2000 "$@")"
@@ -81,18 +78,6 @@ in_a_space() {
 	rises 'a removal'
 }
 
-# The host of 0.3.0 does not run the space while its tokens get low.
-beside_an_older_host() {
-	start_site --observers 1
-	PAXSHMD=$old/build/paxshmd paxcluster restart "$PAXCLUSTER_DIR" 4 >/dev/null
-	await paxctl --socket "$PAXSHM_SOCKET_4" lock key -- true
-	export PAXSHM_SPACE=user-1
-	until_true 'the space finds that it cannot reserve tokens' is_held_back
-	status 0 paxctl --socket "$PAXSHM_SOCKET_4" lock -w 50 key -- true
-	paxcluster restart "$PAXCLUSTER_DIR" 4 >/dev/null
-	until_true 'after the upgrade, the tokens reach the next era' use_some 1
-}
-
 in_a_pool() {
 	PAXSHM_POOL=$PWD/pool status 0 paxctl job --interface lo -- bash -c go_through_eras
 	paxctl job --join "$PWD/pool" --interface lo -- bash -c token >next
@@ -101,4 +86,4 @@ in_a_pool() {
 
 in_a_job() { status 0 paxctl job -- bash -c go_through_eras; }
 
-run_cases in_a_site in_a_space beside_an_older_host in_a_pool in_a_job
+run_cases in_a_site in_a_space in_a_pool in_a_job

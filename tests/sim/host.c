@@ -540,7 +540,9 @@ void host_start(struct sim *s, struct host *h)
 
 	h->config.seed = random_next(&s->random);
 	h->config.nonce = random_next(&s->random) | 1;
-	h->config.levels_planted = permits_host_is_old(s, h->id) ? (uint32_t)LEVEL_OLDEST - LEVEL : 0;
+	/* The previous release has this level, too. An old host of the level below keeps the upgrade tested. */
+	h->config.oldest_planted = LEVEL_OLDEST - LEVEL_EXPIRY;
+	h->config.levels_planted = permits_host_is_old(s, h->id) ? (uint32_t)LEVEL_EXPIRY - LEVEL : 0;
 	h->withheld = GRANTS_ALLOWED;
 	disk_read(s, h, fresh);
 	if (fresh && sim_chance(s, 1, 8))

@@ -35,7 +35,7 @@ const char *config_state_modified(const struct config_state *state);
 int config_state_write(const char *socket, const struct config_state *state); /* 0 or -errno */
 void config_state_remove(const char *socket);
 
-/* False: there is no such file, as in a job or under a keeper of release 0.3.0. */
+/* False: there is no such file, as in a job. */
 bool config_state_read(const char *socket, struct config_state *ret);
 
 #endif

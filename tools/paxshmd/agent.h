@@ -95,6 +95,7 @@ struct agent_config {
 	uint8_t handoffs_to_link;   /* tests: so many in a period make a link between observers; 0: as usual */
 	uint64_t era_tokens;        /* tests: after so many the next era is reserved; 0: as usual */
 	uint32_t levels_planted;    /* tests: a later build, which has so many levels more (shm/state/level.h) */
+	uint32_t oldest_planted;    /* tests: a build that also links with so many levels below LEVEL_OLDEST */
 	uint64_t seed;              /* random: for timeouts */
 	uint64_t nonce;             /* random, not 0: identifies agent state that begins now */
 	uint64_t (*clock_ns)(void); /* for requests that ask for time stamps; NULL: they get the time of the event */

@@ -22,9 +22,7 @@ enum frame_flag {
 	FRAME_FOR_LEDGER = 1 << 6,    /* spaces/ledger/space_frame.h */
 };
 
-/* Kinds 136 to 138 are retired, and ignored like all unknown kinds. An agent of 0.3.0 sends them until it has received
- * MSG_SPACES_HELLO, and then repeats everything in the later kinds.
- * Compatibility: sent until 0.3.0, accepted until 0.4.0. */
+/* Kinds 136 to 138 are retired. */
 /* clang-format off */
 #define FRAME_KINDS(KIND) \
 	KIND(MSG_COMMANDS,            1, 0)                            /* to the leader: put these into the log */ \

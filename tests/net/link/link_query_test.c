@@ -10,7 +10,7 @@
 #include "tests/net/link_node.h"
 
 static unsigned char question[LINK_QUERY_MAX];
-static struct link_query_host hosts[2];
+static union address addresses[ADDRESSES_MAX];
 static struct link_query query;
 static struct tls_keys keys;
 static unsigned answers;
@@ -39,14 +39,13 @@ static void prepare(void)
 	node_a.config.n_peers = 0;
 	node_a.config.answer = echo;
 	keys = node_a.config.keys;
-	hosts[0].id = 1;
-	hosts[0].addresses[0].v4 = node_a.address;
+	addresses[0].v4 = node_a.address;
 	query = (struct link_query){ .keys = &keys,
 				     .cluster_id = node_a.config.hello.cluster_id,
 				     .frame = question,
 				     .len = (size_t)wire_put_agent(question, sizeof(question), "who?", 4),
-				     .hosts = hosts,
-				     .n_hosts = 1,
+				     .host = 1,
+				     .addresses = addresses,
 				     .handler = take,
 				     .wait_ms = 60000 };
 }
@@ -72,14 +71,12 @@ static int ask_node_a(void)
 }
 
 /* Node b listens, and never accepts. */
-Test(link_query, neither_a_silent_host_nor_a_silent_address_keeps_the_answer_away)
+Test(link_query, a_silent_address_does_not_keep_the_answer_away)
 {
-	hosts[1] = hosts[0];
-	hosts[1].addresses[1] = hosts[1].addresses[0];
-	hosts[0].addresses[0].v4 = hosts[1].addresses[0].v4 = node_b.address;
-	query.n_hosts = 2;
-	cr_expect_eq(ask_node_a(), 1);
-	cr_expect(address_same(&hosts[1].reached, &hosts[1].addresses[1]));
+	addresses[1] = addresses[0];
+	addresses[0].v4 = node_b.address;
+	cr_expect_eq(ask_node_a(), 0);
+	cr_expect(address_same(&query.reached, &addresses[1]));
 	cr_expect_eq(node_a.n_told, 0, "a query is neither a link nor a refusal");
 }
 
@@ -94,7 +91,7 @@ Test(link_query, another_key_gets_no_answer)
 	keys.key[0][0]++;
 	cr_expect_eq(ask_node_a(), -EHOSTUNREACH);
 	cr_expect_eq(answers, 0);
-	cr_expect_not_null(strstr(hosts[0].reason, "key"), "%s", hosts[0].reason);
+	cr_expect_not_null(strstr(query.reason, "key"), "%s", query.reason);
 }
 
 Test(link_query, a_cluster_without_open_membership_gives_no_answer)
@@ -107,7 +104,7 @@ Test(link_query, a_silent_host_is_given_up)
 {
 	query.wait_ms = 50;
 	cr_expect_eq(link_query_run(&query), -EHOSTUNREACH);
-	cr_expect_not_null(strstr(hosts[0].reason, "no answer"), "%s", hosts[0].reason);
+	cr_expect_not_null(strstr(query.reason, "no answer"), "%s", query.reason);
 }
 
 Test(link_query, an_unlisted_host_links_with_the_key)

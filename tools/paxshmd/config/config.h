@@ -89,8 +89,7 @@ struct config {
 	uint32_t spaces;          /* at most so many; 0: this site has none */
 	uint32_t default_is_user; /* default_space = user */
 	uint32_t space_idle_ms;   /* an observer stops a space that has had no program for so long */
-	/* 0.3.0 needs a 0 here. Compatibility: sent until 0.4.0, accepted until 0.5.0. */
-	uint32_t zero;
+	uint32_t padding;
 	uint64_t space;        /* which space this process serves; 0: the site itself */
 	uint32_t unused[1344]; /* keeps the offsets below. Keepers of earlier releases fill it with zeros */
 	uint32_t cells; /* for long keys and values; 0: as table_capacity_for() says, which all releases agree on */

@@ -55,7 +55,7 @@ int config_from_segment(struct config *ret, int fd)
 	if (size < CONFIG_SIZE_LEAST)
 		log_line(LOG_ERR,
 			 "event=keeper.old text=\"this version cannot take over from a keeper of release 0.2.0 or "
-			 "earlier: restart this paxshmd with 0.3.0 first\"");
+			 "earlier: restart this paxshmd\"");
 	if (size < CONFIG_SIZE_LEAST || size > sizeof(*ret) || size > s.size) {
 		rc = -EPROTO;
 	} else {

@@ -6,9 +6,8 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
-#include "lib/base/print.h"
+#include "lib/base/base.h"
 #include "lib/process/process_stat.h"
 #include "tools/common/config_state.h"
 
@@ -38,14 +37,11 @@ int reload_keeper(pid_t keeper, const struct config *c, char *why)
 		return because(why, -errno, "cannot signal process %d: %s", (int)keeper, strerror(errno));
 	if (!c)
 		return -EINVAL;
-	if (!reports && access(c->socket, F_OK))
-		return because(why, -ENOENT, "no paxshmd listens at %s; a new socket needs a restart", c->socket);
-	/* A keeper without a state file. Compatibility: sent until 0.3.0, accepted until 0.4.0. */
-	if (!reports) {
-		print_error("paxshmd: warning: this keeper is too old to report whether it has reloaded: see "
-			    "event=config.refused in its log, and restart it\n");
-		return 0;
-	}
+	if (!reports)
+		return because(why, -ENOENT,
+			       "no paxshmd reports its configuration at %s; a new socket needs a restart, "
+			       "and so does a keeper of release 0.3.0",
+			       c->socket);
 	for (unsigned i = 0; i < LOOKS && config_state_read(c->socket, &now) && kill(keeper, 0) == 0; i++) {
 		if (now.reloads != before.reloads)
 			return now.refused[0] ? because(why, -EINVAL, "%s", now.refused) : 0;

@@ -228,16 +228,17 @@ int pool_restore(const char *directory, struct roster *r, const struct pool_sett
 
 /* ---- a pool of release 0.3.0. Compatibility: stays, for stored files. ---- */
 
-bool pool_may_convert(const struct roster *r)
+static int check_servers_have_ended(const char *directory, const struct roster *r, char *why)
 {
-	if (roster_has_journal(r))
-		return false;
 	struct place here = predecessor_place_here();
 
 	for (unsigned i = 0; i < r->n_servers; i++)
 		if (!predecessor_has_ended(&r->servers[i], &here))
-			return false;
-	return true;
+			return because(why, -EPROTONOSUPPORT,
+				       "the pool %s is of release 0.3.0, and its server on %s may still run; stop that "
+				       "server, or if it was killed, run paxctl serve %s on that host",
+				       pool_name(directory), r->servers[i].host, pool_name(directory));
+	return 0;
 }
 
 static int read_era_file(const char *directory, const struct roster *r, const struct server *s, struct era_entry *ret,
@@ -286,8 +287,10 @@ int pool_convert(const char *directory, struct roster *r, uint32_t least_lease_s
 {
 	struct roster next = *r;
 	struct era_entry first = { 0 };
-	int rc = r->is_founded ? find_next_era(directory, r, &first, why) : 0;
+	int rc = check_servers_have_ended(directory, r, why);
 
+	if (!rc && r->is_founded)
+		rc = find_next_era(directory, r, &first, why);
 	next.wait_s = wait_for(r);
 	if (next.lease_s < least_lease_s) {
 		next.lease_s = least_lease_s;

@@ -25,9 +25,7 @@ int pool_create(const char *directory, struct roster *r, const struct pool_setti
  * only without a roster. */
 int pool_restore(const char *directory, struct roster *r, const struct pool_settings *settings, char *why);
 
-/* Whether `r` is of 0.3.0, and all its servers have ended for certain. */
-bool pool_may_convert(const struct roster *r);
-/* Tokens go on rising. A lease below `least_lease_s` is raised, which ends the agents of the jobs that still run. */
+/* `r` is of 0.3.0. Tokens go on rising. A lease below `least_lease_s` is raised. -EPROTONOSUPPORT: a server may run. */
 int pool_convert(const char *directory, struct roster *r, uint32_t least_lease_s, char *why);
 
 #endif

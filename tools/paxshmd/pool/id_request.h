@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * id_request: asks the leader of a pool for a host id and a name.
+ * id_request: asks the voter of a pool for a host id and a name.
  *
  * Used by: pool_member.c.
  */
@@ -18,20 +18,16 @@ struct id_request {
 	uint64_t ticket;
 	uint16_t id;
 	char name[NAME_BYTES];
-	union address reached; /* an address at which the leader has answered this host */
+	union address reached; /* an address at which the voter has answered this host */
 };
 
 /* Asks once, for a name like `name`. Returns 0 or -errno, explained in why[CONFIG_WHY]. These may pass:
  *
- *   -EHOSTUNREACH   no leader can be reached
- *   -ETIMEDOUT      the voter can, but has not answered within `wait_ms`
+ *   -EHOSTUNREACH   the voter cannot be reached
+ *   -ETIMEDOUT      it can, but has not answered within `wait_ms`
  *   -EINPROGRESS    the pool has had no voter yet
  *   -EUSERS         it is full
  */
 int id_request_send(struct id_request *q, const char *name, unsigned wait_ms, char *why);
-
-/* "login1, login2": the nodes of the voters. Returns ret. */
-#define VOTER_HOSTS_TEXT 400u
-const char *id_request_voter_hosts(const struct roster *r, char ret[VOTER_HOSTS_TEXT]);
 
 #endif

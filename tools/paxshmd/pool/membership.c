@@ -53,7 +53,7 @@ static void forget_voter(struct membership *m, uint64_t now_ns)
 
 static bool may_own(const struct membership *m, uint64_t now_ns)
 {
-	return !m->has_owner && !m->restart_ns && now_ns >= m->failed_ns + m->backoff_ns;
+	return !m->has_owner && now_ns >= m->failed_ns + m->backoff_ns;
 }
 
 static enum membership_task take_over(struct membership *m, uint64_t now_ns)
@@ -64,8 +64,8 @@ static enum membership_task take_over(struct membership *m, uint64_t now_ns)
 	return MEMBERSHIP_OWN;
 }
 
-/* A voter that is only slow, as in a burst of joiners, needs no successor while its owner renames the file. A process for
- * each member that waits would slow it down further. */
+/* A voter that is only slow, as in a burst of jobs, needs no successor while its owner renames the file. A process
+ * for each member that waits would slow it down further. */
 static bool owner_seems_alive(const struct membership *m)
 {
 	return m->owner_name.owner && m->read_ns < m->renamed_ns + UNRENAMED_NS;
@@ -101,9 +101,7 @@ static uint64_t patience_ends_ns(const struct membership *m, enum membership_ans
 	case MEMBERSHIP_NO_POOL: return m->config.is_read_only ? 0 : m->begun_ns + ABSENT_NS;
 	case MEMBERSHIP_EXPOSED: return m->begun_ns + EXPOSED_NS;
 	case MEMBERSHIP_UNREACHABLE: /* an owner of this member may be starting the next voter */
-		if (!m->shut_out_ns || m->has_owner)
-			return NEVER;
-		return m->shut_out_ns + (m->restart_ns ? m->restart_ns : SHUT_OUT_NS);
+		return !m->shut_out_ns || m->has_owner ? NEVER : m->shut_out_ns + SHUT_OUT_NS;
 	case MEMBERSHIP_SILENT:
 	case MEMBERSHIP_FULL:
 	case MEMBERSHIP_AGAIN: return NEVER;
@@ -142,7 +140,7 @@ static enum membership_task asked_while_joining(struct membership *m, const stru
 	m->is_slow = r->answer == MEMBERSHIP_SILENT;
 	if (!is_unreachable)
 		m->shut_out_ns = 0;
-	else if (!m->shut_out_ns && (m->is_owned || m->restart_ns))
+	else if (!m->shut_out_ns && m->is_owned)
 		m->shut_out_ns = m->stepped_ns;
 	if (!joins_again(m, r))
 		return MEMBERSHIP_END;
@@ -279,8 +277,6 @@ static enum membership_task next_task(struct membership *m, const struct members
 		if (r->owner_name.count != m->owner_name.count)
 			m->renamed_ns = r->now_ns;
 		m->owner_name = r->owner_name;
-		if (!r->answer)
-			m->restart_ns = r->restart_ns;
 		if (r->has_moved)
 			forget_voter(m, r->now_ns);
 		return is_joining ? read_while_joining(m, r) : read_as_guest(m, r);
@@ -307,5 +303,4 @@ void membership_step(struct membership *m, const struct membership_result *resul
 	m->task = next_task(m, result);
 	m->stepped_ns = result->now_ns;
 	ASSERT(m->task != MEMBERSHIP_START || m->state == MEMBERSHIP_JOINING);
-	ASSERT(m->task != MEMBERSHIP_OWN || !m->restart_ns);
 }

@@ -30,7 +30,7 @@ enum membership_answer {
 	MEMBERSHIP_FAILED,      /* an error that lasts until the user acts. WAIT: the keeper has ended */
 	MEMBERSHIP_NO_POOL,     /* READ */
 	MEMBERSHIP_EXPOSED,     /* READ: other users can read the pool's files. Only a member that joins gets this */
-	MEMBERSHIP_UNUSABLE,    /* READ: the roster is of a later release, or has reverted to an earlier generation */
+	MEMBERSHIP_UNUSABLE,    /* READ: the roster is of another release, or has reverted to an earlier generation */
 	MEMBERSHIP_REPLACED,    /* READ: it is of another cluster than the keeper's */
 	MEMBERSHIP_UNREACHABLE, /* ASK: no address of the voter takes a connection */
 	MEMBERSHIP_SILENT,      /* ASK: one does, but the voter has not answered in time */
@@ -57,8 +57,7 @@ struct membership_result {
 	struct membership_view view;  /* WAIT */
 	enum ownership_outcome owner; /* WAIT: how that process has ended, or why it could not start */
 
-	bool has_moved;      /* READ: the roster has another voter than the last one that was read */
-	uint64_t restart_ns; /* READ: the servers of a pool of 0.3.0 need so long to restart; 0: it has a journal */
+	bool has_moved;               /* READ: the roster has another voter than the last one that was read */
 	struct owner_name owner_name; /* READ: all zero if it was not listed */
 };
 
@@ -79,7 +78,6 @@ struct membership {
 	uint64_t stepped_ns;          /* when the present task began */
 	uint64_t begun_ns;            /* of joining */
 	uint64_t read_ns;             /* when the roster was last read */
-	uint64_t restart_ns;          /* of that roster */
 	uint64_t outage_ns;           /* since when its voter seems to be gone */
 	uint64_t shut_out_ns;         /* since when its voter runs, but cannot be reached; 0: that is not known */
 	bool is_owned;                /* its voter's owner was found alive */

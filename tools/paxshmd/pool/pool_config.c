@@ -39,19 +39,11 @@ static void prefer_nearest(union address addresses[ADDRESSES_MAX], const union a
 	addresses[0] = nearest;
 }
 
-static void add_server(struct config *c, const struct roster *r, struct server s, const union address *reached)
-{
-	char name[NAME_BYTES];
-
-	if (reached)
-		prefer_nearest(s.addresses, reached);
-	snprintf(name, sizeof(name), "%s%s", s.host, roster_has_journal(r) ? "" : ROSTER_SERVER_SUFFIX);
-	config_add_host(c, s.id, name, s.is_voter ? HOST_VOTER : HOST_OBSERVER, s.addresses, ADDRESSES_MAX);
-}
-
 void pool_config_fill(struct config *c, const struct roster *r, const struct config_host *guest,
 		      const union address *reached)
 {
+	struct server voter = r->servers[0];
+
 	memcpy(c->cluster, r->cluster, sizeof(c->cluster));
 	c->keys.n = 1;
 	memcpy(c->keys.key[0], r->key, sizeof(r->key));
@@ -65,23 +57,18 @@ void pool_config_fill(struct config *c, const struct roster *r, const struct con
 	c->n_hosts = c->self = 0;
 	if (guest)
 		config_add_host(c, guest->id, guest->name, HOST_OBSERVER, guest->addresses, ADDRESSES_MAX);
-	for (unsigned i = 0; i < r->n_servers; i++)
-		if (!guest || r->servers[i].id != guest->id)
-			add_server(c, r, r->servers[i], reached);
+	if (reached)
+		prefer_nearest(voter.addresses, reached);
+	config_add_host(c, voter.id, voter.host, HOST_VOTER, voter.addresses, ADDRESSES_MAX);
 }
 
 /* ---- changes ---- */
 
 bool pool_config_has_same_hosts(const struct roster *a, const struct roster *b)
 {
-	for (unsigned i = 0; i < MIN(a->n_servers, b->n_servers); i++) {
-		const struct server *x = &a->servers[i], *y = &b->servers[i];
+	const struct server *x = &a->servers[0], *y = &b->servers[0];
 
-		if (x->id != y->id || x->is_voter != y->is_voter || strcmp(x->host, y->host) != 0 ||
-		    !addresses_same(x->addresses, y->addresses))
-			return false;
-	}
-	return a->n_servers == b->n_servers;
+	return !strcmp(x->host, y->host) && addresses_same(x->addresses, y->addresses);
 }
 
 int pool_config_read_roster(const char *directory, const struct roster *known, struct roster *ret, char *why)

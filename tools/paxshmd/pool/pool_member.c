@@ -13,8 +13,8 @@
 #include "tools/paxshmd/common/keeper_ipc.h"
 #include "tools/paxshmd/pool/create.h"
 #include "tools/paxshmd/pool/location.h"
-#include "tools/paxshmd/pool/pool_config.h"
 #include "tools/paxshmd/pool/owner_file.h"
+#include "tools/paxshmd/pool/pool_config.h"
 #include "tools/paxshmd/pool/roster_file.h"
 #include "tools/paxshmd/pool/voter.h"
 
@@ -139,7 +139,7 @@ static int create(struct pool_member *p, struct roster *r, char *why)
 static int read_roster(struct pool_member *p, struct roster *ret, char *why)
 {
 	const char *directory = p->request.directory;
-	bool is_guest = p->keeper->pid, keeps_lease = is_guest || p->priority == POOL_SERVER;
+	bool is_guest = p->keeper->pid;
 	int rc = is_guest ? pool_config_read_roster(directory, &p->request.roster, ret, why)
 			  : roster_file_read(directory, ret, why);
 
@@ -147,9 +147,12 @@ static int read_roster(struct pool_member *p, struct roster *ret, char *why)
 		return -EINVAL;
 	if (!is_guest && !rc && p->priority != POOL_SERVER)
 		rc = location_check_existing(directory, ret, p->is_in_job, why);
-	if (rc || ret->is_exposed || p->mode == JOIN_READ_ONLY || p->membership.state == MEMBERSHIP_FOLLOWING)
+	if (rc || roster_has_journal(ret) || (ret->is_exposed && !is_guest))
 		return rc;
-	return pool_may_convert(ret) ? pool_convert(directory, ret, keeps_lease ? 0 : POOL_LEASE_S, why) : 0;
+	if (is_guest || p->mode == JOIN_READ_ONLY)
+		return because(why, -EPROTONOSUPPORT, "the pool %s is of release 0.3.0; paxctl serve %s converts it",
+			       pool_name(directory), pool_name(directory));
+	return pool_convert(directory, ret, p->priority == POOL_SERVER ? 0 : POOL_LEASE_S, why);
 }
 
 /* After an error the name stays zero. An owner is then started, which explains the error. */
@@ -177,8 +180,6 @@ static enum membership_answer follow_roster(struct pool_member *p, struct member
 	if (rc)
 		return rc == -ERANGE || rc == -EPROTONOSUPPORT ? MEMBERSHIP_UNUSABLE : answer_of(rc);
 	ret->has_moved = next.generation != known->generation;
-	/* Servers of 0.3.0 need a host lease and a leader lease. */
-	ret->restart_ns = roster_has_journal(&next) ? 0 : (2ull * next.lease_s + 5) * NS_PER_S;
 	*known = next;
 	if (p->membership.state != MEMBERSHIP_FOLLOWING)
 		list_owner_file(p, &ret->owner_name);
@@ -293,7 +294,7 @@ static int run(struct pool_member *p, enum membership_answer answer, char *why)
 {
 	struct membership *m = &p->membership;
 	struct membership_result result = { .answer = answer, .view = view_agent(p), .owner = poll_owner(p) };
-	char voters[VOTER_HOSTS_TEXT];
+	char node[ROSTER_HOST_BYTES];
 
 	if (result.owner >= OWNERSHIP_UNABLE && !answer)
 		strcpy(why, p->cause);
@@ -308,7 +309,7 @@ static int run(struct pool_member *p, enum membership_answer answer, char *why)
 	show_trouble(p);
 	if (m->is_late)
 		because(why, 0, "the pool's voter on %s has not registered this host in time%s%s",
-			id_request_voter_hosts(&p->request.roster, voters), *p->trouble ? ": " : "", p->trouble);
+			roster_node_of(&p->request.roster.servers[0], node), *p->trouble ? ": " : "", p->trouble);
 	return m->task == MEMBERSHIP_END ? -EHOSTDOWN : 0;
 }
 

@@ -28,7 +28,7 @@ static bool must_release_unused(const struct agent *a, const struct request *r, 
 	return v.holders > 1 || r->flags & REQUEST_LINEARIZABLE || tables_wait(a->tables, v.holder)->host != host;
 }
 
-/* The field `try` of a query. Agents of 0.3.0 take QUERY_TRY_SHARED for QUERY_TRY. */
+/* The field `try` of a query. */
 enum query_kind {
 	QUERY_HOLDER,
 	QUERY_TRY,       /* the lock is released if nobody uses it there */

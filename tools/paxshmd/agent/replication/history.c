@@ -11,12 +11,6 @@ static uint16_t only_voter(const struct agent *a)
 	return a->state.header->voters.voters[0];
 }
 
-/* A pool of 0.3.0 may have several voters, and has no journal. */
-static bool is_guest(const struct agent *a)
-{
-	return a->config.is_guest && a->state.header->voters.n == 1 && !a->state.header->voters.version;
-}
-
 static uint64_t author(const struct agent *a)
 {
 	return hash_mix(a->tables->agreed.leads) ^ tables_host(a->tables, only_voter(a))->nonce;
@@ -26,7 +20,7 @@ static uint64_t author(const struct agent *a)
 
 void history_lost(struct agent *a)
 {
-	if (!is_guest(a))
+	if (!a->config.is_guest)
 		return;
 	leases_renounce(a);
 	agent_fatal(a,
@@ -35,7 +29,7 @@ void history_lost(struct agent *a)
 
 void send_history(struct agent *a)
 {
-	if (!is_guest(a) || !a->linked[only_voter(a)] || snapshot_installing(a))
+	if (!a->config.is_guest || !a->linked[only_voter(a)] || snapshot_installing(a))
 		return;
 	struct writer w = agent_frame_begin(a, MSG_HISTORY);
 
@@ -94,7 +88,7 @@ void history_link_up(struct agent *a, uint16_t host)
 	a->history.is_refused[host] = false;
 	if (a->config.has_journal && a->paxos.leads_slot > a->state.paxos->base)
 		agent_send_paxos(a, host, &(struct paxos_message){ .kind = PAXOS_FETCH, .slot = a->paxos.leads_slot });
-	if (is_guest(a) && host == only_voter(a)) {
+	if (a->config.is_guest && host == only_voter(a)) {
 		paxos_log_forget_beyond_gap(&a->paxos); /* the journal may have lost those slots, too */
 		send_history(a);
 	}

@@ -37,7 +37,7 @@ uint32_t level_in_use(const struct agent *a)
 
 uint32_t level_required(const struct agent *a)
 {
-	return MAX(level_in_use(a), (uint32_t)LEVEL_OLDEST);
+	return MAX(level_in_use(a), LEVEL_OLDEST - a->config.oldest_planted);
 }
 
 /* ---- announcements ---- */

@@ -226,16 +226,8 @@ void space_start_take_frame(struct reactor *r, const struct link_event *event)
 {
 	static struct space_frame m; /* large */
 
-	if (!space_frame_get(event->frame, event->len, &m))
-		return;
-	/* Only a voter whose keeper is of 0.2.0 says this. Compatibility: sent until 0.3.0, accepted until 0.4.0. */
-	if (m.status.has_told_all && !m.status.has_ledger)
-		log_peer_once(
-			"old keepers", r->driver.now_ns, LOG_WARNING,
-			"event=keeper.old peer=%s text=\"this voter keeps no ledger of spaces, because its keeper is "
-			"of release 0.2.0: restart its paxshmd with 0.3.0 first\"",
-			log_quote(tables_host(r->tables, event->host)->name));
-	step(r, (struct ledger_event){ .kind = LEDGER_FRAME, .host = event->host, .frame = &m });
+	if (space_frame_get(event->frame, event->len, &m))
+		step(r, (struct ledger_event){ .kind = LEDGER_FRAME, .host = event->host, .frame = &m });
 }
 
 void space_start_note_frame(struct reactor *r, uint16_t host)

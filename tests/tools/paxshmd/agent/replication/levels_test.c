@@ -95,7 +95,7 @@ static void says_hello(uint8_t level)
 Test(levels, a_low_level_in_a_hello_is_no_reason_to_refuse_a_host)
 {
 	ready(3, 64);
-	says_hello(LEVEL_PERMITS); /* as release 0.3.0 does */
+	says_hello(LEVEL_EXPIRY); /* as release 0.4.0 does */
 	pass(1000);
 	cr_assert(hosts[1].agent->linked[2]);
 	cr_assert_eq(hosts[1].refused, 0);

@@ -193,6 +193,7 @@ Test(token_limit, the_voters_change_only_while_a_majority_confirms_the_reservati
 
 static void make_one_old(struct host *h)
 {
+	h->config.oldest_planted = LEVEL_OLDEST - LEVEL_EXPIRY;
 	h->config.levels_planted = h == observer ? (uint32_t)LEVEL_EXPIRY - LEVEL : 0;
 }
 

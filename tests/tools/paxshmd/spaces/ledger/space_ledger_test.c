@@ -18,7 +18,7 @@ static struct voter {
 	struct space_ledger ledger;
 	struct space_batch *written; /* and not yet answered */
 	bool writes, has_no_era_files;
-	bool denies_ledger;             /* as an agent of 0.3.0 under a keeper of 0.2.0 */
+	bool denies_ledger;             /* its frames are those of an observer */
 	enum space_beginning beginning; /* of the last record that it wrote */
 	size_t bytes_received;
 	uint64_t lags; /* it follows a leader that is so many ballots earlier */
@@ -382,7 +382,7 @@ Test(space_ledger, a_voter_does_not_say_that_it_has_sent_all_while_it_writes_a_r
 	cr_assert(m.n == 1 && m.status.has_told_all);
 }
 
-/* 0.3.0 takes a host without that hello, or without that flag, for one of 0.2.0. */
+/* A host without that hello has no spaces, and one without that flag is an observer. */
 Test(space_ledger, a_new_link_begins_with_the_hello_and_then_the_ledger)
 {
 	const size_t flags_at = WIRE_HEADER + 1 + 3 * sizeof(uint64_t);
