@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * agent_grant: the request for a lock, and what its answer means. The handle is busy.
+ * agent_grant: the cold acquire: the request for a lock, and what its answer means. The handle is busy.
  *
  * Used by: lock.c, which waits for the answer, and async.c, which does not.
  */

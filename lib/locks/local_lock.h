@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * local_lock: the uncontended path: acquires and releases a lock that this host holds, without the agent, the mutex or
- * a system call.
+ * local_lock: the warm acquire: acquires and releases a lock that this host holds, without the agent, the mutex or a
+ * system call.
  *
  * Each lock that a host holds has a gate (shm/gate/gate.h): a word in shared memory that names the session which owns
  * the lock, or 0.

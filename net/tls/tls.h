@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tls: what keeps a link between two hosts secret and unchanged: TLS 1.3 with a key that all hosts of a cluster
+ * tls: what keeps a "sealed" link between two hosts secret and unchanged: TLS 1.3 with a key that all hosts of a cluster
  * have. Bytes in, bytes out: it knows no socket, so whatever carries bytes can carry an encrypted link.
  *
  *     frames -> tls_write() -> records -> TCP or verbs -> tls_take(), tls_read() -> frames

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* voters: the roles of hosts, and what a rolling upgrade has to know: whether all voters vote, and who runs an earlier
- * version. */
+/* voters: the roles of hosts, and what a rolling upgrade has to know: whether the cluster is settled, and which hosts
+ * run an earlier version. */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_VOTERS_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_VOTERS_H
 

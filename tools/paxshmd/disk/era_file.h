@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * era_file: the file in the state directory that says in which era this voter may have voted: `era.CLUSTER.ID`.
+ * era_file: the era file, in the state directory, says in which era this voter may have voted: `era.CLUSTER.ID`.
  *
  * era_file_write() makes system calls only, so a child of a process with threads may call it.
  */

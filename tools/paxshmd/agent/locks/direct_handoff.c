@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The log has agreed on the wait queue already. So a host that releases a lock tells the first waiter at once, beside
- * the RELEASE that goes into the log: that takes half a round trip, where a grant by the log takes one or two.
+ * direct hand-off: the log has agreed on the wait queue already. So a host that releases a lock tells the first waiter
+ * at once, beside the RELEASE for the log: that takes half a round trip, where a grant by the log takes one or two.
  *
  * Why this is safe: while the first waiter's incarnation lives, the log can grant the lock to nobody else before it,
  * whatever becomes of the RELEASE, of its sender and of leaders. The first waiter leaves the queue only by its own
