@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* delegation: what the cluster's grant of a lock allows this host: which tokens it may give, and in which mode. */
 #include "tools/paxshmd/agent/internal.h"
 
 /* Tokens that a delegation in EX may give, of those that the cluster reserves for it. */
