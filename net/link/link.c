@@ -329,9 +329,12 @@ static bool is_essential(void *context, uint16_t host)
 	return p->dial || p->reverse;
 }
 
+/* The voter of an open cluster lists no peers, and any number of guests may join it. */
 static unsigned count_peers(void *context)
 {
-	return ((const struct links *)context)->n_peers;
+	const struct links *ls = context;
+
+	return ls->config.answer && !ls->config.n_peers ? LINK_HOSTS_MAX : ls->n_peers;
 }
 
 static const struct rdma_handler rdma_handler = {

@@ -34,7 +34,7 @@ struct rdma_handler {
 	void (*changed)(void *context, uint16_t host, bool by_rdma, const char *reason);
 	/* Whether the cluster depends on this host: some pinned memory is kept for such links. */
 	bool (*is_essential)(void *context, uint16_t host);
-	unsigned (*count_peers)(void *context);
+	unsigned (*count_peers)(void *context); /* also those to come: the queues of an open device cannot grow */
 };
 
 struct rdma_config {

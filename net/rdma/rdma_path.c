@@ -6,7 +6,7 @@
 
 #define PINNED_MAX (64u * 1024 * 1024)
 #define PAIRS_MAX (PINNED_MAX / VERBS_PAIR_BYTES)
-#define MORE_PEERS 24u /* that come while the device is open: 16 for hand-offs, and others */
+#define MORE_PEERS 56u /* that come while the device is open: 32 of a relay, 16 for hand-offs, and others */
 #define CHANGE_MS 200u /* from our last byte by TCP until the other side's */
 #define PAUSE_MIN_MS 3000u
 #define PAUSE_MAX_MS 48000u /* RDMA is back within a minute after a repair */

@@ -6,6 +6,7 @@
 #include "net/link/link.h"
 #include "tests/net/fake_verbs.h"
 #include "tests/net/link_node.h"
+#include "tools/paxshmd/agent.h"
 
 #if __has_include(<infiniband/verbs.h>)
 
@@ -44,19 +45,23 @@ static void turn(struct end *e)
 	cr_assert_eq(loop_turn(e->loop, 0, on_loop, e), 0);
 }
 
-static void open_end(unsigned i, int listen_fd, const struct link_peer *peers, unsigned n_peers)
+static void open_end(unsigned i, struct link_config config)
 {
-	struct link_config config = {
-		.hello = { .cluster_id = 1, .voters_id = 1, .from = (uint16_t)(1 + i), .nonce = 1 + i },
-		.peers = peers,
-		.n_peers = n_peers,
-		.listen_fd = listen_fd,
-		.keys = { .n = 1, .key = { "theirs" } },
-		.rdma = LINK_RDMA_AUTO,
-	};
-
+	config.hello =
+		(struct wire_hello){ .cluster_id = 1, .voters_id = 1, .from = (uint16_t)(1 + i), .nonce = 1 + i };
+	config.keys = (struct tls_keys){ .n = 1, .key = { "theirs" } };
+	config.rdma = LINK_RDMA_AUTO;
 	cr_assert_eq(loop_open(&ends[i].loop, LOOP_EPOLL, NULL), 0);
 	cr_assert_eq(links_open(&ends[i].links, ends[i].loop, &config, on_end, &ends[i]), 0);
+}
+
+static void close_ends(unsigned n)
+{
+	for (unsigned i = 0; i < n; i++) {
+		links_close(ends[i].links);
+		loop_close(ends[i].loop);
+	}
+	cr_expect_eq(fake_verbs.pinned, 0);
 }
 
 /* Until each of these hosts knows by what its link to the leader goes. */
@@ -85,20 +90,66 @@ Test(rdma_negotiate, a_leader_pins_no_more_than_it_may_and_leaves_room_for_voter
 	fake_verbs_use();
 	for (unsigned i = 0; i < HOSTS - 1; i++)
 		peers[i] = (struct link_peer){ .host = (uint16_t)(2 + i), .reverse = i == HOSTS - 2 };
-	open_end(0, fd, peers, HOSTS - 1);
+	open_end(0, (struct link_config){ .listen_fd = fd, .peers = peers, .n_peers = HOSTS - 1 });
 	for (unsigned i = 1; i < HOSTS; i++)
-		open_end(i, -1, &leader, 1);
+		open_end(i, (struct link_config){ .listen_fd = -1, .peers = &leader, .n_peers = 1 });
 	settle(1, HOSTS - 1);
 	settle(HOSTS - 1, HOSTS);
 	cr_expect_eq(ends[HOSTS - 1].rdma, 1, "the other voter");
 	cr_expect_leq(fake_verbs.most, PINNED_MAX);
 	cr_expect_geq(fake_verbs.most, PINNED_MAX - 8 * PAIR, "it uses what it may");
-	for (unsigned i = 0; i < HOSTS; i++) {
-		links_close(ends[i].links);
-		loop_close(ends[i].loop);
-	}
-	cr_expect_eq(fake_verbs.pinned, 0);
+	close_ends(HOSTS);
 	close(fd);
+}
+
+static bool admit_all(void *context, uint16_t host)
+{
+	(void)context, (void)host;
+	return true;
+}
+
+static size_t answer_nothing(void *context, const unsigned char *frame, size_t len, unsigned char ret[LINK_QUERY_MAX])
+{
+	(void)context, (void)frame, (void)len, (void)ret;
+	return 0;
+}
+
+/* Hosts that the first one does not list connect to it, each when the one before has its transport. Returns how many
+ * of them use RDMA. */
+static unsigned link_one_by_one(struct link_config first, unsigned hosts)
+{
+	struct link_peer peer = { .host = 1, .dial = true };
+	unsigned by_rdma = 0;
+
+	fake_verbs_use();
+	first.listen_fd = listen_somewhere(&peer.addresses[0].v4);
+	first.admits = admit_all;
+	open_end(0, first);
+	for (unsigned i = 1; i <= hosts; i++) {
+		open_end(i, (struct link_config){ .listen_fd = -1, .peers = &peer, .n_peers = 1 });
+		settle(i, i + 1);
+		by_rdma += ends[i].rdma;
+	}
+	close_ends(1 + hosts);
+	close(first.listen_fd);
+	return by_rdma;
+}
+
+Test(rdma_negotiate, the_voter_of_a_pool_has_rdma_for_120_guests_that_join_one_by_one)
+{
+	cr_expect_geq(link_one_by_one((struct link_config){ .answer = answer_nothing }, 130), 120);
+	cr_expect_leq(fake_verbs.most, PINNED_MAX);
+}
+
+/* A guest of a pool lists only the voter. Its queues are smaller than the voter's. */
+Test(rdma_negotiate, a_relay_has_rdma_for_its_group_and_its_hand_offs)
+{
+	const struct link_peer voter = { .host = HOSTS };
+	unsigned by_rdma =
+		link_one_by_one((struct link_config){ .answer = answer_nothing, .peers = &voter, .n_peers = 1 }, 70);
+
+	cr_expect_geq(by_rdma, RELAY_GROUP_MAX + HANDOFF_LINKS_MAX);
+	cr_expect_lt(by_rdma, 70);
 }
 
 /* The kernel still hands out what came before a connection was reset, but does not say any more who sent it. */
