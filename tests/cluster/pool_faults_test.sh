@@ -251,12 +251,29 @@ fabric_ports_do_not_hide_the_ethernet() {
 	end_job fabric.first
 }
 
+# The files in /sys are those of the kernel's drivers: an adapter with RDMA, and IP over InfiniBand under any name.
+infiniband_comes_before_an_ethernet_port_with_rdma() {
+	on mixed sh -ec 'n=0
+		for name in mgmt0 fast0 ib0; do
+			n=$((n + 1))
+			ip link add $name up type veth peer name port$n && ip link set port$n up
+			ip address add 10.$n.2.1/24 dev $name
+		done
+		mount -t tmpfs net /sys/class/net && cd /sys/class/net
+		mkdir -p mgmt0/device/infiniband fast0/device/infiniband ib0/device/infiniband && touch fast0/pkey'
+	until_true 'the ports are up' on mixed sh -c '[ "$(ip link show | grep -c "state UP")" = 7 ]'
+	job mixed mixed mixed.first
+	lists mixed ' 10\.2\.2\.1:.* 10\.3\.2\.1:.* 10\.1\.2\.1:.* 10\.9\.0\.9:' || fail "the roster: $(roster mixed)"
+	end_job mixed.first
+}
+
 add_host h1 10.9.0.1
 add_host readonly 10.9.0.2
 add_host fulltmp 10.9.0.3
 add_host login 10.9.0.4
 add_host apart 10.9.0.5 && ip link set apart nomaster
 add_host gpu 10.9.0.8
+add_host mixed 10.9.0.9
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12
 
@@ -266,7 +283,7 @@ set -- slow_syncs_cost_no_lock_and_depose_no_voter a_passing_error_is_retried \
 	a_pool_with_nothing_but_its_journal_is_restored \
 	old_rosters_make_room_under_a_quota_of_files a_program_leaves_the_voter_to_a_job_that_cannot_reach_it \
 	the_shell_of_salloc_counts_as_a_program a_job_asks_for_the_voter_when_it_has_moved_out_of_reach \
-	fabric_ports_do_not_hide_the_ethernet
+	fabric_ports_do_not_hide_the_ethernet infiniband_comes_before_an_ethernet_port_with_rdma
 check_cases "$@"
 run_cases "$@"
 exit $bad

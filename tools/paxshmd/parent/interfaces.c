@@ -83,15 +83,21 @@ static bool is_usable(const struct ifaddrs *a, const struct interface_choice *ch
 	return a->ifa_addr->sa_family == AF_INET;
 }
 
-static enum interface_rank rank_of(const struct ifaddrs *a, const struct addrinfo *of_host_name)
+static bool has_attribute(const struct ifaddrs *a, const char *name)
 {
 	char path[PATH_MAX];
 
-	snprintf(path, sizeof(path), "/sys/class/net/%s/device/infiniband", a->ifa_name);
-	if (!access(path, F_OK))
-		return INTERFACE_RDMA;
-	if (!strncmp(a->ifa_name, "ib", 2) || !strncmp(a->ifa_name, "hsn", 3))
+	snprintf(path, sizeof(path), "/sys/class/net/%s/%s", a->ifa_name, name);
+	return !access(path, F_OK);
+}
+
+/* Only IP over InfiniBand has a partition key, whatever the site calls the interface. */
+static enum interface_rank rank_of(const struct ifaddrs *a, const struct addrinfo *of_host_name)
+{
+	if (has_attribute(a, "pkey") || !strncmp(a->ifa_name, "ib", 2) || !strncmp(a->ifa_name, "hsn", 3))
 		return INTERFACE_FABRIC;
+	if (has_attribute(a, "device/infiniband"))
+		return INTERFACE_RDMA;
 	for (; of_host_name; of_host_name = of_host_name->ai_next)
 		if (begin_alike(a->ifa_addr, of_host_name->ai_addr, 128))
 			return INTERFACE_OF_HOST_NAME;

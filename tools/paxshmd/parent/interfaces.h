@@ -12,9 +12,9 @@
 
 #define INTERFACES_MAX 8u
 
-/* A lower one is preferred. A node's name usually resolves to the slow management network, which still reaches more
- * than a network that nobody has named. */
-enum interface_rank { INTERFACE_RDMA, INTERFACE_FABRIC, INTERFACE_OF_HOST_NAME, INTERFACE_OTHER };
+/* A lower one is preferred. Even a management port may have an RDMA driver. A node's name usually resolves to the slow
+ * management network, which still reaches more than a network that nobody has named. */
+enum interface_rank { INTERFACE_FABRIC, INTERFACE_RDMA, INTERFACE_OF_HOST_NAME, INTERFACE_OTHER };
 
 struct interface {
 	char name[IF_NAMESIZE];
