@@ -19,9 +19,10 @@
  *     shared NAME         from paxshm_join(): other processes may use this agent, see below
  *     directory PATH         of job_names.h: each agent creates it, and its socket in it
  *     nodes N
- *     locks N             optional, as are the next three
+ *     locks N             optional, as are the next four
  *     interface NAME
  *     ports FIRST-LAST
+ *     no-rdma             the agents use only TCP, and so does a voter that they start
  *     report              the agents keep statistics
  *     start
  *

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #define TIMEOUT_MAX_S 86400u
 
@@ -12,6 +13,7 @@ static const struct {
 	[JOB_LOCKS] = { "locks", "PAXSHM_JOB_LOCKS", "the number of locks that are in use at once, such as 100000" },
 	[JOB_INTERFACE] = { "interface", "PAXSHM_JOB_INTERFACE", "the name of a network interface, such as ib0" },
 	[JOB_PORTS] = { "ports", "PAXSHM_JOB_PORTS", "a range within 1 to 65535, such as 60000-60100" },
+	[JOB_RDMA] = { "rdma", "PAXSHM_JOB_RDMA", "auto or no" },
 	[JOB_TMPDIR] = { "tmpdir", "PAXSHM_JOB_TMPDIR", "an absolute path, which all nodes have" },
 	[JOB_TIMEOUT] = { "timeout", "PAXSHM_JOB_TIMEOUT", "whole seconds, from 1 to 86400" },
 };
@@ -60,6 +62,10 @@ static bool take(struct job_settings *s, enum job_option option, const char *val
 	case JOB_LOCKS: return job_parse_number(value, UINT32_MAX, &s->locks);
 	case JOB_INTERFACE: return take_interface(value, s->interface);
 	case JOB_PORTS: return job_parse_ports(value, &s->first_port, &s->last_port);
+	case JOB_RDMA:
+		s->is_rdma_given = true;
+		s->forbids_rdma = !strcasecmp(value, "no");
+		return s->forbids_rdma || !strcasecmp(value, "auto");
 	case JOB_TMPDIR: s->tmpdir = value; return *value == '/' && !strpbrk(value, "\r\n");
 	default: return job_parse_number(value, TIMEOUT_MAX_S, &s->timeout_s);
 	}
@@ -73,11 +79,10 @@ const char *job_option_take(struct job_settings *s, enum job_option option, cons
 /* A pool has its own number of locks. */
 bool job_options_complete(struct job_settings *s, char *why)
 {
-	const bool is_given[JOB_OPTIONS] = { [JOB_LOCKS] = s->locks || s->join[0],
-					     [JOB_INTERFACE] = s->interface[0],
-					     [JOB_PORTS] = s->first_port,
-					     [JOB_TMPDIR] = s->tmpdir,
-					     [JOB_TIMEOUT] = s->timeout_s };
+	const bool is_given[JOB_OPTIONS] = {
+		[JOB_LOCKS] = s->locks || s->join[0], [JOB_INTERFACE] = s->interface[0], [JOB_PORTS] = s->first_port,
+		[JOB_RDMA] = s->is_rdma_given,        [JOB_TMPDIR] = s->tmpdir,          [JOB_TIMEOUT] = s->timeout_s
+	};
 
 	for (enum job_option o = 0; o < JOB_OPTIONS; o++) {
 		const char *value = is_given[o] ? NULL : batch_variable(options[o].variable);

@@ -48,7 +48,7 @@ void job_settings_format(const struct job_settings *s, char *ret, size_t size)
 		append(ret, size, "interface %s\n", s->interface);
 	if (s->first_port)
 		append(ret, size, "ports %u-%u\n", s->first_port, s->last_port);
-	append(ret, size, "%sstart\n", s->report ? "report\n" : "");
+	append(ret, size, "%s%sstart\n", s->forbids_rdma ? "no-rdma\n" : "", s->report ? "report\n" : "");
 }
 
 /* ---- the agent's end ---- */
@@ -149,6 +149,8 @@ int job_settings_take(struct job_settings *s, const char *line, char *why)
 		s->is_in_job = true;
 	else if (!strcmp(line, "look"))
 		s->join_mode = JOIN_READ_ONLY;
+	else if (!strcmp(line, "no-rdma"))
+		s->forbids_rdma = true;
 	else if (!strcmp(line, "report"))
 		s->report = true;
 	else

@@ -37,6 +37,7 @@ struct job_settings {
 	bool has_bare_name; /* the user gave a word, so `join` depends on HOME */
 	bool is_in_job;     /* batch_job_surrounds() the coordinator. The agent may have lost those ancestors */
 	uint16_t first_port, last_port;
+	bool is_rdma_given, forbids_rdma; /* "auto" is not sent, because paxshmd 0.4.0 would refuse it */
 	bool report;
 	bool is_greeted; /* job_settings_take() has had the first line */
 };

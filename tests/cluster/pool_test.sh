@@ -390,7 +390,7 @@ faulty_files_are_refused() {
 	on n1 paxctl job --join faulty -- true || fail "--force does not replace a damaged roster"
 	stop h1.faulty
 	refuses 1 'the interface eth9 does not exist' h1 paxctl serve faulty --interface eth9
-	for wrong in '' 'a/b' 'a b' 'a --lease 0' 'a --ports 9-1' 'a --locks 1x'; do
+	for wrong in '' 'a/b' 'a b' 'a --lease 0' 'a --ports 9-1' 'a --rdma yes' 'a --locks 1x'; do
 		# shellcheck disable=SC2086
 		on h1 paxctl serve $wrong 2>/dev/null
 		[ $? = 64 ] || fail "paxctl serve $wrong is not a usage error"

@@ -46,7 +46,7 @@ leaves_the_command_as_it_would_be() {
 
 refuses_wrong_options() {
 	local options
-	for options in '--locks 0' '--locks x' '--ports 9-8' '--ports 1-65536' '--ports x' '--tmpdir here' \
+	for options in '--locks 0' '--locks x' '--ports 9-8' '--ports 1-65536' '--ports x' '--rdma yes' '--tmpdir here' \
 		'--timeout 0' '--hosts n[1-' '--hosts ./missing' '--hosts n[1-1024]' '--join a/b' \
 		'--join ..' '--join a --locks 9' '--join a --private' '--launcher=' '--interface='; do
 		status 64 "${job[@]}" $options -- true
@@ -189,11 +189,11 @@ cat >input
 roll_call ended
 { roll_call first; roll_call second; echo end; } >expected
 END
-	status 0 "${job[@]}" --launcher ./launcher --hosts 'n[1-1023]' --interface ib0 --ports 7-9 -- true
+	status 0 "${job[@]}" --launcher ./launcher --hosts 'n[1-1023]' --interface ib0 --ports 7-9 --rdma no -- true
 	says_only ''
 	sed '1,/^start$/d' input | cmp - expected || fail 'the roll calls were not forwarded'
 	sed '/^start$/q' input | xargs >out
-	says '^paxshm-job 1 cluster job-[0-9a-f]+ key [0-9a-f]{64} folder .* nodes 1023 interface ib0 ports 7-9 start$'
+	says '^paxshm-job 1 cluster job-[0-9a-f]+ key [0-9a-f]{64} folder .* nodes 1023 interface ib0 ports 7-9 no-rdma start$'
 }
 
 raises_the_limit_of_descriptors() {

@@ -298,7 +298,7 @@ Test(group, a_wrong_variable_is_named)
 	static const char *const wrong[][2] = {
 		{ "PAXSHM_JOB_PORTS", "9-8" },  { "PAXSHM_JOB_PORTS", "1-65536" },      { "PAXSHM_JOB_PORTS", "80-" },
 		{ "PAXSHM_JOB_LOCKS", "-1" },   { "PAXSHM_JOB_INTERFACE", "a\nstart" }, { "PAXSHM_JOB_TIMEOUT", "0" },
-		{ "PAXSHM_JOB_TMPDIR", "tmp" },
+		{ "PAXSHM_JOB_TMPDIR", "tmp" }, { "PAXSHM_JOB_RDMA", "yes" },
 	};
 
 	make_group(2, 1);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* job_settings: what a coordinator writes, and what its agent accepts. */
 #include "lib/job/job_settings.h"
+#include "lib/job/job_options.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -45,6 +46,34 @@ Test(job_settings, in_the_order_of_an_earlier_library_are_taken_and_written_agai
 	job_settings_format(&settings, text, sizeof(text));
 	cr_expect_str_eq(text, GREETING "\njoin /a b\nshared s\nfolder /t/f\nnodes 1\nlocks 5\ninterface ib0\n"
 					"ports 7-9\nreport\nstart\n");
+}
+
+/* Whether an agent is told to use no RDMA. Nothing else is sent about RDMA, so the other cases suit paxshmd 0.4.0. */
+static bool agent_forbids_rdma(const char *option, const char *variable)
+{
+	struct job_settings sent = { .join = "/pool", .names.directory = "/t/f", .nodes = 1 };
+	char text[JOB_SETTINGS_BYTES];
+
+	setenv("PAXSHM_JOB_RDMA", variable, 1);
+	cr_assert(!option || !job_option_take(&sent, JOB_RDMA, option));
+	cr_assert(job_options_complete(&sent, why), "%s", why);
+	job_settings_format(&sent, text, sizeof(text));
+	bool is_mentioned = strstr(text, "rdma");
+
+	settings = (struct job_settings){ 0 };
+	for (const char *line = strtok(text, "\n"); line; line = strtok(NULL, "\n"))
+		cr_assert_geq(take(line), 0, "%s", why);
+	cr_expect_eq(is_mentioned, settings.forbids_rdma);
+	return settings.forbids_rdma;
+}
+
+Test(job_settings, forbid_rdma_by_the_option_or_else_by_the_variable)
+{
+	cr_expect(!agent_forbids_rdma(NULL, ""));
+	cr_expect(!agent_forbids_rdma(NULL, "auto"));
+	cr_expect(agent_forbids_rdma(NULL, "No"));
+	cr_expect(agent_forbids_rdma("no", "auto"));
+	cr_expect(!agent_forbids_rdma("auto", "no"));
 }
 
 Test(job_settings, of_another_version_or_out_of_range_are_refused)

@@ -34,6 +34,7 @@ enum {
 	OPTION_LOCKS,
 	OPTION_INTERFACE,
 	OPTION_PORTS,
+	OPTION_RDMA,
 	OPTION_TMPDIR,
 	OPTION_TIMEOUT,
 };
@@ -52,6 +53,7 @@ const struct argp_option job_option_list[] = {
 	  1 },
 	{ "interface", OPTION_INTERFACE, "NAME", 0, "network interface for the agents (default: the fastest)", 1 },
 	{ "ports", OPTION_PORTS, "FIRST-LAST", 0, "TCP ports that the agents may use (default: any)", 1 },
+	{ "rdma", OPTION_RDMA, "auto|no", 0, "whether the agents may use RDMA (default: auto)", 1 },
 	{ "tmpdir", OPTION_TMPDIR, "DIR", 0, "local directory on each node for the agent's socket (default: /tmp)", 1 },
 	{ "timeout", OPTION_TIMEOUT, "SEC", 0,
 	  "time limit for the start (default: 60, in a pool 300; plus 0.25 for each node)", 1 },
@@ -140,6 +142,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPTION_REPORT: plan->settings.report = true; return 0;
 	case OPTION_LOCKS: parse_option(state, "--locks", JOB_LOCKS, arg); return 0;
 	case OPTION_PORTS: parse_option(state, "--ports", JOB_PORTS, arg); return 0;
+	case OPTION_RDMA: parse_option(state, "--rdma", JOB_RDMA, arg); return 0;
 	case OPTION_INTERFACE: parse_option(state, "--interface", JOB_INTERFACE, arg); return 0;
 	case OPTION_TMPDIR: parse_option(state, "--tmpdir", JOB_TMPDIR, arg); return 0;
 	case 'v': plan->verbose = true; return 0;

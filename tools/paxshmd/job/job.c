@@ -198,6 +198,7 @@ static int start_keeper(struct job *j, char *why)
 	strcpy(c->cluster, s->names.cluster);
 	job_names_socket(&s->names, c->socket);
 	c->report = s->report;
+	c->rdma = s->forbids_rdma ? RDMA_NO : RDMA_AUTO;
 	if (s->locks)
 		c->locks = MAX(s->locks, NAMES_PER_NODE * s->nodes);
 	if (s->join[0]) {

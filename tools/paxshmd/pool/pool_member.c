@@ -236,6 +236,7 @@ static void start_owner(struct pool_member *p)
 				   .roster = &p->request.roster,
 				   .guest_socket = p->config->socket,
 				   .listen = p->listen,
+				   .rdma = p->config->rdma,
 				   .slot = p->keeper->pid ? m->view.applied : 0,
 				   .priority = p->priority,
 				   .watch_until_ns = m->watch_until_ns };

@@ -61,6 +61,7 @@ enum {
 	OPTION_KEEP,
 	OPTION_INTERFACE,
 	OPTION_PORTS,
+	OPTION_RDMA,
 	OPTION_LOCKS,
 	OPTION_LEASE,
 	OPTION_TMPDIR,
@@ -75,6 +76,7 @@ static const struct argp_option options[] = {
 	{ "starter", OPTION_STARTER, NULL, 0, "let your jobs start programs on this host: paxctl-starter(1)", 0 },
 	{ "interface", OPTION_INTERFACE, "NAME", 0, "listen only on this network interface (default: on all)", 1 },
 	{ "ports", OPTION_PORTS, "FIRST-LAST", 0, "TCP ports that the server may use (default: any)", 1 },
+	{ "rdma", OPTION_RDMA, "auto|no", 0, "whether the server may use RDMA (default: auto)", 1 },
 	{ "tmpdir", OPTION_TMPDIR, "DIR", 0, "local directory for the agent's socket (default: /tmp)", 1 },
 	{ 0 },
 };
@@ -122,6 +124,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case OPTION_LEASE: parse_number(state, "--lease", arg, ROSTER_LEASE_MAX_S, &o->settings.lease_s); return 0;
 	case OPTION_PORTS: parse_option(state, "--ports", JOB_PORTS, arg); return 0;
+	case OPTION_RDMA: parse_option(state, "--rdma", JOB_RDMA, arg); return 0;
 	case OPTION_INTERFACE: parse_option(state, "--interface", JOB_INTERFACE, arg); return 0;
 	case OPTION_TMPDIR: parse_option(state, "--tmpdir", JOB_TMPDIR, arg); return 0;
 	case ARGP_KEY_ARG: parse_name(state, arg, o->directory); return 0;
@@ -327,6 +330,7 @@ static int run_in_directory(struct serve *s)
 	if (fd < 0)
 		return fd;
 	config_job(&s->config);
+	s->config.rdma = s->options.job.forbids_rdma ? RDMA_NO : RDMA_AUTO;
 	job_names_socket(&names, s->config.socket);
 	rc = create_or_check(s);
 	if (!rc)

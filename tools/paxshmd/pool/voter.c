@@ -303,6 +303,7 @@ int voter_own(void *context, char *why)
 	if (rc || (rc = pool_log_open(&v->log, v->plan.directory, "voter")))
 		return because(why, OWNERSHIP_UNABLE, "cannot start the pool's voter: %s", advice_strerror(-rc));
 	config_job(&v->config);
+	v->config.rdma = v->plan.rdma;
 	pool_config_fill(&v->config, &v->roster, NULL, NULL);
 	ownership_init(o,
 		       &(struct ownership_config){ .self = self | 1,

@@ -8,6 +8,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_POOL_VOTER_H
 #define PAXSHM_TOOLS_PAXSHMD_POOL_VOTER_H
 
+#include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/parent/interfaces.h"
 #include "tools/paxshmd/pool/ownership.h"
 #include "tools/paxshmd/pool/roster.h"
@@ -18,6 +19,7 @@ struct voter_plan {
 	const struct roster *roster; /* the latest one that the caller knows; it has a journal */
 	const char *guest_socket;    /* the voter's lies beside it */
 	struct interface_choice listen;
+	enum config_rdma rdma;
 	uint64_t slot; /* that the guest has applied, so the journal must have it */
 	enum pool_priority priority;
 	uint64_t watch_until_ns; /* of struct ownership_config */
