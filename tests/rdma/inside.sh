@@ -5,21 +5,8 @@
 # another network. Says a line for each thing that holds, and fails if one does not.
 # shellcheck disable=SC2317 # check() calls the functions
 set -u
-wrong=0
-
-now_ms() { read -r up _ </proc/uptime; echo "${up%.*}${up#*.}0"; }
-began_ms=$(now_ms)
-
-check() { # TEXT COMMAND...: whether it succeeds
-	text=$1
-	shift
-	if "$@"; then
-		printf '  ok    %-66s %4s s\n' "$text" $((($(now_ms) - began_ms) / 1000))
-	else
-		echo "  WRONG $text"
-		wrong=$((wrong + 1))
-	fi
-}
+# shellcheck source=tests/rdma/check.sh
+. /bin/check.sh
 
 socket() { eval "echo \$PAXSHM_SOCKET_$1"; }
 
@@ -38,8 +25,6 @@ until_ends() {
 		sleep 2
 	done
 }
-
-sent() { cat /sys/class/infiniband/rxe"$1"/ports/1/hw_counters/sent_pkts; }
 
 grows() {
 	before=$(sent 1)

@@ -56,17 +56,34 @@ cp "$here/devices.sh" root/bin
 # shellcheck disable=SC2086
 ${CC:-cc} -O2 -shared -fPIC -o root/lib/slow_card.so "$here/slow_card.c" -ldl
 
+# Open MPI for TCP, without the components that would load large libraries.
+open_mpi() {
+	needs mpicc.openmpi:libopenmpi-dev orterun:openmpi-bin
+	local used='allocator|bml|btl_(self|tcp)|coll_(basic|libnbc|self)|errmgr|ess|filem|grpcomm|iof|odls_default|oob|plm_rsh'
+	used+='|pmix_ext|pml_ob1|reachable_weighted|regx|rmaps_round|rml|routed|schizo_o|shmem_mmap|state'
+	mpicc.openmpi -O2 -I"$here/../../lib" -o mpi_ranks "$here/../jobs/mpi_ranks.c" -L"$BUILD" -lpaxshm
+	with_libraries mpi_ranks bin
+	for program in orterun orted; do installed $program; done
+	components=$(ompi_info --path pkglibdir --parsable | cut -d : -f 3)
+	mkdir -p "root$components"
+	for file in "$components"/*.so; do
+		[[ ! $file =~ /mca_($used) ]] || with_libraries "$file" "$components"
+	done
+	cp --parents -rL "$(ompi_info --path pkgdatadir --parsable | cut -d : -f 3)" root # its error messages
+}
+
 # ---- what runs there: each sets the number of hosts, the command, and which of its lines are shown ----
 
 faults() {
-	hosts=5 command=inside.sh shown='^  (ok|WRONG|     )'
+	hosts=5 command='inside.sh && jobs.sh' shown='^  (ok|WRONG|     )'
 	# shellcheck disable=SC2086
 	${CC:-cc} -O2 -iquote "$here/../.." -o longest_wait "$here/longest_wait.c" -L"$BUILD" -lpaxshm
 	# shellcheck disable=SC2086
 	${CC:-cc} -O2 -iquote "$here/../.." -o many_locks "$here/many_locks.c" "$here/../cluster/raw_session.c" "$BUILD"/shm/{session/ring,gate/arena,sys}.o
 	for program in longest_wait many_locks; do with_libraries $program bin; done
 	for program in setpriv prlimit; do installed $program; done
-	cp "$here/inside.sh" root/bin
+	cp "$here"/{check,inside,jobs}.sh root/bin
+	open_mpi
 	# The commands that the manual shows.
 	awk '/^\.SH/ { here = $2 == "RDMA" } /^\.fi/ { shown = 0 } here && shown { gsub(/\\-/, "-"); print } /^\.nf/ { shown = 1 }' \
 		"$here/../../docs/paxshmd.8" >root/bin/manual.sh
