@@ -17,7 +17,7 @@
  *     create, or look     with `join`: enum join_mode
  *     bare, batch         with `join`: has_bare_name and is_in_job of struct job_settings
  *     shared NAME         from paxshm_join(): other processes may use this agent, see below
- *     directory PATH         of job_names.h: each agent creates it, and its socket in it
+ *     folder PATH         of job_names.h: each agent creates it, and its socket in it
  *     nodes N
  *     locks N             optional, as are the next four
  *     interface NAME
