@@ -30,8 +30,7 @@ stored() {
 old_keeper() {
 	install "$BUILD"
 	reload 3
-	until_true 'host 3 says what to do' logs 3 'event=keeper.old .*restart this paxshmd'
-	until_true 'host 3 goes on with its own agent' logs 3 'part=keeper event=agent.foreign'
+	until_true 'host 3 goes on with its own agent, and says what to do' logs 3 'part=keeper event=agent.foreign.*stop and start'
 	goes_on 'after the refusal' 3
 }
 

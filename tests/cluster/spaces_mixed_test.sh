@@ -51,6 +51,6 @@ change restart 2
 under 1 2 600
 change restart 1
 for n in 1 2 3; do
-	! logs $n 'event=\(keeper.old\|agent.foreign\|agent.died\)' || fail "host $n: $(cat "$PAXCLUSTER_DIR/$n/log")"
+	! logs $n 'event=\(agent.foreign\|agent.died\)' || fail "host $n: $(cat "$PAXCLUSTER_DIR/$n/log")"
 done
 exit $bad

@@ -115,7 +115,7 @@ void config_release(struct config *c);
 int config_complete(const struct config *c, char *why);
 
 /* Reads a configuration that a keeper, perhaps of an earlier version, put into a segment. What that did not know is 0.
- * Closes `fd`. 0; -EPROTO: it is not readable here, which is logged if the keeper is too old; or another -errno. */
+ * Closes `fd`. 0; -EPROTO: it is not readable here; or another -errno. */
 int config_from_segment(struct config *ret, int fd);
 /* How large that segment must be, and its contents. */
 size_t config_bytes(const struct config *c);

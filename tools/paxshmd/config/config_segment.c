@@ -7,7 +7,6 @@
 
 #include "lib/base/base.h"
 #include "shm/segment.h"
-#include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/config/config.h"
 
 size_t config_bytes(const struct config *c)
@@ -52,10 +51,6 @@ int config_from_segment(struct config *ret, int fd)
 		return rc;
 	}
 	size = s.size < CONFIG_SIZE_LEAST ? 0 : ((struct config *)s.at)->size;
-	if (size < CONFIG_SIZE_LEAST)
-		log_line(LOG_ERR,
-			 "event=keeper.old text=\"this version cannot take over from a keeper of release 0.2.0 or "
-			 "earlier: restart this paxshmd\"");
 	if (size < CONFIG_SIZE_LEAST || size > sizeof(*ret) || size > s.size) {
 		rc = -EPROTO;
 	} else {
