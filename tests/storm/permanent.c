@@ -6,6 +6,8 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
+#include <unistd.h>
 
 #include "lib/base/base.h"
 #include "lib/convention/starter_name.h"
@@ -14,6 +16,7 @@
 #define TREES 32    /* of one host: its starter, and earlier commands whose minders still run */
 #define STAND_BYS 2 /* that a minder recruits */
 #define WAITERS 16
+#define LEAVE_S 3 /* for a stand-by that has lost its place; it checks that once a second */
 
 struct name {
 	char key[PAXSHM_KEY_MAX + 1];
@@ -29,6 +32,10 @@ static uint64_t random_state;
 static struct name names[NAMES];
 static struct tree trees[RIG_HOSTS + 1][TREES];
 static struct tree *starters[RIG_HOSTS + 1];
+static struct {
+	uint64_t incarnation;
+	uint64_t seen_ticks; /* when the test first saw it, by the clock of `struct process` */
+} registered[RIG_HOSTS + 1];
 static struct {
 	unsigned requests, placed, stops, kept, forgiven, moves;
 	uint64_t least_ns, most_ns; /* of those moves */
@@ -276,13 +283,48 @@ static void replace_if_lost(unsigned name)
 	ask_again(name);
 }
 
+static uint64_t ticks_per_s(void)
+{
+	return (uint64_t)sysconf(_SC_CLK_TCK);
+}
+
+static uint64_t now_ticks(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_BOOTTIME, &now);
+	return (uint64_t)now.tv_sec * ticks_per_s() + (uint64_t)now.tv_nsec * ticks_per_s() / NS_PER_S;
+}
+
+static void note_incarnation(unsigned host)
+{
+	uint64_t incarnation = rig_status(host).incarnation;
+
+	if (incarnation != registered[host].incarnation)
+		registered[host].seen_ticks = now_ticks();
+	registered[host].incarnation = incarnation;
+}
+
+/* A host that was declared down queues its waiters again when it registers. Its stand-bys may have missed a stop, so
+ * most of them leave at their next check, and refuse the name until then (tools/paxctl/starter/stand_by.h). A stand-by
+ * that is older than its host's incarnation therefore protects a name only if it has stayed. */
+static bool has_lasting_stand_by(unsigned name, unsigned host)
+{
+	struct process stand_by = stand_by_on(name, host);
+
+	note_incarnation(host);
+	uint64_t seen_ticks = registered[host].seen_ticks;
+
+	return stand_by.pid && (stand_by.start > seen_ticks || now_ticks() > seen_ticks + LEAVE_S * ticks_per_s());
+}
+
 /* Returns the hosts that have a minder, once there are enough of them. */
 static unsigned minders(unsigned name)
 {
 	unsigned host = permanent_host(name), stand_bys = host ? permanent_stand_bys(name, host) : 0;
 
 	for (unsigned n = 1; n <= rig->n; n++)
-		if (stand_bys >> n & 1 && !stand_by_on(name, n).pid)
+		if (stand_bys >> n & 1 && !has_lasting_stand_by(name, n))
 			stand_bys &= ~(1u << n);
 	return __builtin_popcount(stand_bys) >= STAND_BYS ? stand_bys | 1u << host : 0;
 }
@@ -301,6 +343,8 @@ void permanent_calm(void)
 {
 	if (!m)
 		return;
+	for (unsigned n = 1; n <= rig->n; n++)
+		note_incarnation(n); /* first, so that the stand-bys of this calm count at once */
 	RIG_WAIT(starters_serve(), "every starter has its name");
 	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++) {
 		count.kept += names[i].spared != 0;
