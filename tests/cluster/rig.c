@@ -364,6 +364,8 @@ static void show_host(unsigned n)
 	for (size_t i = 0; i < ARRAY_LEN(looks) && rig_runs(n); i++) {
 		rig_run(said, sizeof(said), (const char *const[]){ "timeout", "5", rig_program("paxctl"), looks[i][0], looks[i][1], "--socket", rig->host[n].socket, NULL });
 		fprintf(stderr, "---- paxctl %s on %s\n%s", looks[i][0], rig->host[n].name, said);
+		if (strlen(said) == sizeof(said) - 1) /* scripts find the failed assertion at the start of a line */
+			fputs(" [cut]\n", stderr);
 	}
 }
 

@@ -52,4 +52,11 @@ tests/step first tests/run true 'echo second' >/dev/null
 tests/step build false >/dev/null
 said=$(tests/run --total "$TEST_RESULTS") && { echo 'a failed build is no failure' && bad=1; }
 [ "$said" = "$(printf 'failed: build\n2 passed, 1 failed, 0 skipped')" ] || { echo "the totals: $said" && bad=1; }
+
+# The agents' logs follow a storm's reason, and tests/mutants/run repeats it and the seed after them.
+printf '#!/bin/sh\necho "storm: 3 voters, seed 42; x"; echo "[----]   why"; seq 100; exit 1\n' >"$work/storm.sh"
+chmod +x "$work/storm.sh"
+said=$(tests/mutants/run --without "$work/storm.sh" | tail -n 2)
+[ "$said" = "$(printf 'storm: 3 voters, seed 42; x\n[----]   why')" ] ||
+	{ echo "a failed storm ends with: $said" && bad=1; }
 exit $bad
