@@ -139,8 +139,7 @@ static void print_text(paxshm_session *s, const struct report *report, const str
 	else
 		print_identity(s, st, hosts);
 	print("quorum    %s, leader %s", st->quorum ? "yes" : "NO", st->leader_id ? st->leader : "unknown");
-	if (hosts->votes < hosts->voters &&
-	    paxshm_next_voters(s, &next) > 0) /* only the current voters count */
+	if (hosts->votes < hosts->voters && paxshm_next_voters(s, &next) > 0) /* only the current voters count */
 		print("; of the %u voters in the file %u have a vote", hosts->voters, hosts->votes);
 	else if (hosts->votes < hosts->voters)
 		print("; %u of %u voters vote, %u are needed", hosts->votes, hosts->voters, hosts->voters / 2 + 1);
