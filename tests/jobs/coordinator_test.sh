@@ -38,6 +38,17 @@ runs_the_command() {
 	says 'of 20000'
 }
 
+is_gone() { [ ! -e "$1" ]; }
+
+ends_a_service_without_an_alarm() {
+	local output
+	status 0 "${job[@]}" -- sh -c 'paxctl call where hello -- paxctl recv -- true &&
+		ls /tmp/paxshm-$(id -u)/$PAXSHM_CLUSTER.*.where.out >output'
+	output=$(cat output)
+	[ -n "$output" ] || fail 'the service has no output file'
+	until_true 'the empty output file is removed' is_gone "$output"
+}
+
 leaves_the_command_as_it_would_be() {
 	local look='grep -E "^Sig(Blk|Ign)" /proc/self/status; ulimit -n; ls /proc/self/fd'
 	status 0 prlimit --nofile=100: nohup "${job[@]}" -- sh -c "$look" </dev/null
@@ -283,7 +294,7 @@ returns_the_locks_before_a_joined_program_ends() {
 	wait $server
 }
 
-run_cases runs_the_command leaves_the_command_as_it_would_be refuses_wrong_options \
+run_cases runs_the_command ends_a_service_without_an_alarm leaves_the_command_as_it_would_be refuses_wrong_options \
 	reuses_only_the_agents_of_its_own_job passes_signals_on_once does_not_repeat_ctrl_c \
 	serves_the_programs_after_sigterm serves_the_programs_when_paxctl_is_killed is_interrupted_during_the_start \
 	names_the_nodes_that_fail forwards_the_roll_calls_of_1023_nodes raises_the_limit_of_descriptors \

@@ -380,13 +380,15 @@ static int give_up(struct run *r)
 	}
 	if (!h->lost && !h->guard.told)
 		return r->status;
-	const char *usual = h->guard.killed_in_pause
-				    ? "this host's lease expired while the program was suspended"
-				    : "the name was about to be lost: this host was cut off, or paxshmd was "
-				      "restarted and lost its state";
+	bool has_job_ended = h->lost && !h->guard.killed_in_pause && getenv("PAXSHM_JOB") && !getenv("PAXSHM_JOIN");
+	const char *usual = h->guard.killed_in_pause ? "this host's lease expired while the program was suspended"
+			    : has_job_ended          ? "its job has ended, or has declared this host down"
+					    : "the name was about to be lost: this host was cut off, or paxshmd "
+					      "was restarted and lost its state";
 
-	print_error("paxctl: %s: the program was terminated because %s\n", h->key,
-		    *h->guard.stall.cause ? h->guard.stall.cause : usual);
+	if (!has_job_ended || !r->caller->own_output)
+		print_error("paxctl: %s: the program was terminated because %s\n", h->key,
+			    *h->guard.stall.cause ? h->guard.stall.cause : usual);
 	return stands_by ? QUEUE_AGAIN : EXITED(EXIT_LOST);
 }
 
