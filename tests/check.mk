@@ -33,7 +33,7 @@ FIRST_TIER := $(addprefix tests/,python/python_test.sh cxx/cxx_test.sh fortran/f
 FIRST_TESTS := $(foreach test,$(FIRST_TIER),$(if $(filter %.sh,$(test)),,$(BUILD)/)$(test))
 FIRST_SEEDS := 60
 
-check: ## first: tests paxshm on this system, in about 5 minutes
+check: ## first: tests paxshm on this system, in 5 to 10 minutes
 	@scripts/deps check
 	@rm -f $(BUILD)/results
 	+@$(call in_steps,check-steps,$(BUILD)/results)
@@ -63,7 +63,7 @@ SECOND_TIER = $(PLAIN) LEFT_OUT='$(FIRST_TIER) $(LONG_ONLY)'
 # All files passed the lint then. make check-long checks all again.
 LAST_RELEASE := 128645f6
 
-check-ci: ## first: make check, and all else that a change must pass, in about 20 minutes
+check-ci: ## first: make check, and all else that a change must pass, in about 30 minutes
 	@scripts/deps ci
 	+@$(PLAIN) check
 	+@$(call in_steps,ci-steps,$(CHECK_BUILD)/results)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * owner: which process or host has a lock or waits for it, read from shared memory. The agent is not asked and nothing
- * is written.
+ * owner: a lock's holder, which is the process or host that has it, and its waiters, read from shared memory. The agent
+ * is not asked and nothing is written.
  *
  * Memory that sessions can write is checked: a process gone mad can make an answer wrong, and no more.
  */

@@ -8,7 +8,7 @@
 int loop_uring_open(struct loop **ret, enum loop_flavour flavour, const char **ret_why)
 {
 	(void)ret, (void)flavour;
-	*ret_why = "this paxshmd was built without io_uring: rebuild it on a machine where liburing 2.3 or newer is "
+	*ret_why = "this paxshmd was built without io_uring: build it with make where liburing 2.3 or newer is "
 		   "installed";
 	return -ENOSYS;
 }

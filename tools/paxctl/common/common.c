@@ -60,8 +60,8 @@ static error_t common_option(int key, char *arg, struct argp_state *state)
 		return 0;
 	case OPTION_JSON:
 		if (!JANSSON_VERSION_HEX) {
-			print_error("%s: --json is missing because this paxctl was built without jansson; rebuild it "
-				    "with that library\n",
+			print_error("%s: --json is missing because this paxctl was built without jansson; build it "
+				    "with make where that library is installed\n",
 				    state->name);
 			exit(EXIT_USAGE);
 		}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * config: the cluster's configuration, read and checked. The file is the same on every host; each host finds its own
+ * config: the configuration of a site, read and checked. The file is the same on every host; each host finds its own
  * entry by name.
  *
  * The keeper hands the result to each agent as bytes in a memfd. An error names the file, the line and the remedy, and

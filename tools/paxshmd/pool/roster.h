@@ -3,8 +3,7 @@
  * roster: what the jobs of a pool must know to join it: its key, its settings, and where its voter listens.
  * docs/protocol.md describes the text.
  *
- * A pool of release 0.3.0 has no journal, and lists up to 16 servers in place of the voter. It is converted
- * before a job joins it.
+ * A pool of release 0.3.0 has no journal, and lists up to 16 servers. It is converted before a job joins it.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_POOL_ROSTER_H
 #define PAXSHM_TOOLS_PAXSHMD_POOL_ROSTER_H
