@@ -9,10 +9,11 @@
 
 JOINS=${JOINS:-1200} AT_ONCE=${AT_ONCE:-100} VANISH_AT_ONCE=30
 
-voter_agent() { pgrep -P "$(pgrep -P "$(owner_pid "$1")")"; }
+voter_agent() { pgrep -P "$(pgrep -x -P "$(owner_pid "$1")" paxshmd)"; }
 descriptors() { find "/proc/$1/fd" -mindepth 1 | wc -l; }
 has_descriptors() { [ "$(descriptors "$1")" -le "$2" ]; }
-memory_kb() { awk '$1 == "RssAnon:" { print $2 }' "/proc/$1/status"; }
+# What is allocated. What is resident rises for thousands of jobs, while the agent touches more of its fixed tables.
+memory_kb() { awk '$1 == "VmData:" { print $2 }' "/proc/$1/status"; }
 logged() { cat "$HOME"/.paxshm/many/log.* | wc -l; }
 id_of() { inside "$1" paxctl status | sed -n 's/^host .*(id \([0-9]*\)).*/\1/p'; }
 id_of_server() { sed -n 's/.*guest.linked host=\([0-9]*\) name=h1+serve.*/\1/p' "$HOME/.paxshm/$1/log.voter" | tail -n 1; }
@@ -33,10 +34,11 @@ ids_are_used_again() {
 	before=$(descriptors "$agent")
 	echo 0 >"$work/sum"
 	count "$AT_ONCE" "$AT_ONCE"
+	count "$JOINS" 8 # the voter allocates a few KiB for each id when that is first used
 	memory=$(memory_kb "$agent") begin=$(date +%s) lines=$(logged)
 	count "$JOINS" 8
 	echo "$JOINS jobs took $(($(date +%s) - begin)) s; the leader's heap grew from $memory to $(memory_kb "$agent") KiB"
-	[ "$(cat "$work/sum")" = $((AT_ONCE + JOINS)) ] || fail "the sum is $(cat "$work/sum")"
+	[ "$(cat "$work/sum")" = $((AT_ONCE + 2 * JOINS)) ] || fail "the sum is $(cat "$work/sum")"
 	kill -0 "$agent" || fail "the leader's agent was replaced"
 	until_true "the leader closes its connections" has_descriptors "$agent" $((before + 2))
 	[ "$(memory_kb "$agent")" -lt $((memory + 2048)) ] || fail "the leader leaks memory"

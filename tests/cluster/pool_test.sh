@@ -96,7 +96,7 @@ locks_outlast_the_job_that_has_the_voter() {
 		ends) end_job ends ;;
 		is_killed) signal_job is_killed KILL ;;
 		is_frozen) signal_job is_frozen STOP ;;
-		hangs) kill -STOP "$(pgrep -P "$(pgrep -P "$(owner_pid moves)")")" ;; # only the agent: its owner goes on
+		hangs) kill -STOP "$(pgrep -P "$(pgrep -x -P "$(owner_pid moves)" paxshmd)")" ;; # only the agent: its owner goes on
 		loses_its_node) ip link set lost down && signal_job loses_its_node KILL ;;
 		esac
 		[ "$(inside "holds.$way" paxctl count -w 60 next)" = $next ] || fail "$way: the counter is not at $next"
