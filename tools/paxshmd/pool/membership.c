@@ -68,7 +68,7 @@ static enum membership_task take_over(struct membership *m, uint64_t now_ns)
  * for each member that waits would slow it down further. */
 static bool owner_seems_alive(const struct membership *m)
 {
-	return m->owner_name.owner && m->read_ns < m->renamed_ns + UNRENAMED_NS;
+	return m->owner_stamp && m->read_ns < m->renamed_ns + UNRENAMED_NS;
 }
 
 /* The other members get a turn before this one tries again. */
@@ -274,9 +274,9 @@ static enum membership_task next_task(struct membership *m, const struct members
 	case MEMBERSHIP_READ:
 	case MEMBERSHIP_CREATE:
 		m->read_ns = r->now_ns;
-		if (r->owner_name.count != m->owner_name.count)
+		if (r->owner_stamp != m->owner_stamp)
 			m->renamed_ns = r->now_ns;
-		m->owner_name = r->owner_name;
+		m->owner_stamp = r->owner_stamp;
 		if (r->has_moved)
 			forget_voter(m, r->now_ns);
 		return is_joining ? read_while_joining(m, r) : read_as_guest(m, r);

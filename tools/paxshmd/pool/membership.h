@@ -57,8 +57,8 @@ struct membership_result {
 	struct membership_view view;  /* WAIT */
 	enum ownership_outcome owner; /* WAIT: how that process has ended, or why it could not start */
 
-	bool has_moved;               /* READ: the roster has another voter than the last one that was read */
-	struct owner_name owner_name; /* READ: all zero if it was not listed */
+	bool has_moved;       /* READ: the roster has another voter than the last one that was read */
+	uint64_t owner_stamp; /* READ: changes with each rename of the owner file; 0: unknown */
 };
 
 struct membership_config {
@@ -75,16 +75,16 @@ struct membership {
 
 	enum { MEMBERSHIP_JOINING, MEMBERSHIP_REGISTERING, MEMBERSHIP_FOLLOWING, MEMBERSHIP_OUTAGE } state;
 	struct membership_config config;
-	uint64_t stepped_ns;          /* when the present task began */
-	uint64_t begun_ns;            /* of joining */
-	uint64_t read_ns;             /* when the roster was last read */
-	uint64_t outage_ns;           /* since when its voter seems to be gone */
-	uint64_t shut_out_ns;         /* since when its voter runs, but cannot be reached; 0: that is not known */
-	bool is_owned;                /* its voter's owner was found alive */
-	bool has_asked;               /* whether its voter can be reached is settled */
-	bool is_slow;                 /* its voter was SILENT */
-	struct owner_name owner_name; /* as last listed */
-	uint64_t renamed_ns;          /* when that name was first seen */
+	uint64_t stepped_ns;  /* when the present task began */
+	uint64_t begun_ns;    /* of joining */
+	uint64_t read_ns;     /* when the roster was last read */
+	uint64_t outage_ns;   /* since when its voter seems to be gone */
+	uint64_t shut_out_ns; /* since when its voter runs, but cannot be reached; 0: that is not known */
+	bool is_owned;        /* its voter's owner was found alive */
+	bool has_asked;       /* whether its voter can be reached is settled */
+	bool is_slow;         /* its voter was SILENT */
+	uint64_t owner_stamp; /* as last read */
+	uint64_t renamed_ns;  /* when that stamp was first seen */
 
 	struct membership_view view;     /* of the last WAIT */
 	uint64_t renewed_ns, applied_ns; /* when that view last showed progress */

@@ -72,6 +72,17 @@ int owner_file_list(const char *data, struct owner_name *ret)
 	return ret->count ? 0 : rc;
 }
 
+uint64_t owner_file_stamp(const char *data)
+{
+	char path[PATH_MAX];
+	int fd = open(directory_of(data, path), O_RDONLY | O_DIRECTORY | O_CLOEXEC); /* stat(2) on NFS is cached */
+	struct stat st;
+	bool is_known = fd >= 0 && !fstat(fd, &st);
+
+	fd_close(&fd);
+	return is_known ? (uint64_t)st.st_mtim.tv_sec * NS_PER_S + (uint64_t)st.st_mtim.tv_nsec : 0;
+}
+
 int owner_file_rename(const char *data, const struct owner_name *from, const struct owner_name *to)
 {
 	char from_path[PATH_MAX], to_path[PATH_MAX];

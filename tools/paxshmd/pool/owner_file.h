@@ -13,6 +13,8 @@ int owner_file_create(const char *data, const struct owner_name *name); /* with 
 void owner_file_remove(const char *data);
 
 int owner_file_list(const char *data, struct owner_name *ret);
+/* Changes with each rename; 0: unknown. Unlike a listing, it never waits for an owner that is frozen within rename(2). */
+uint64_t owner_file_stamp(const char *data);
 int owner_file_rename(const char *data, const struct owner_name *from, const struct owner_name *to);
 int owner_file_sync(const char *data);
 /* Marks the file as used now, because sites purge old files and a rename does not count. It never creates the file. */

@@ -9,8 +9,6 @@
 #define LEADER_LEASES 5u /* in a host lease */
 #define HEARTBEATS 10u   /* in a leader lease */
 
-/* ---- the configuration ---- */
-
 static unsigned common_bits(const union address *a, const union address *b)
 {
 	bool is_v4 = a->any.sa_family == AF_INET;
@@ -61,8 +59,6 @@ void pool_config_fill(struct config *c, const struct roster *r, const struct con
 		prefer_nearest(voter.addresses, reached);
 	config_add_host(c, voter.id, voter.host, HOST_VOTER, voter.addresses, ADDRESSES_MAX);
 }
-
-/* ---- changes ---- */
 
 bool pool_config_has_same_hosts(const struct roster *a, const struct roster *b)
 {

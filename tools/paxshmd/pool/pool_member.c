@@ -155,17 +155,9 @@ static int read_roster(struct pool_member *p, struct roster *ret, char *why)
 	return pool_convert(directory, ret, p->priority == POOL_SERVER ? 0 : POOL_LEASE_S, why);
 }
 
-/* After an error the name stays zero. An owner is then started, which explains the error. */
-static void list_owner_file(const struct pool_member *p, struct owner_name *ret)
-{
-	char data[CONFIG_PATH];
-
-	roster_file_data_path(p->request.directory, p->request.roster.servers[0].state, data);
-	(void)owner_file_list(data, ret);
-}
-
 static enum membership_answer follow_roster(struct pool_member *p, struct membership_result *ret, char *why)
 {
+	char data[CONFIG_PATH];
 	struct roster *known = &p->request.roster, next;
 	int rc = p->membership.task == MEMBERSHIP_CREATE ? create(p, &next, why) : read_roster(p, &next, why);
 
@@ -181,8 +173,8 @@ static enum membership_answer follow_roster(struct pool_member *p, struct member
 		return rc == -ERANGE || rc == -EPROTONOSUPPORT ? MEMBERSHIP_UNUSABLE : answer_of(rc);
 	ret->has_moved = next.generation != known->generation;
 	*known = next;
-	if (p->membership.state != MEMBERSHIP_FOLLOWING)
-		list_owner_file(p, &ret->owner_name);
+	roster_file_data_path(p->request.directory, known->servers[0].state, data);
+	ret->owner_stamp = p->membership.state == MEMBERSHIP_FOLLOWING ? 0 : owner_file_stamp(data);
 	return MEMBERSHIP_DONE;
 }
 

@@ -153,7 +153,7 @@ static inline void read_roster(struct job *j, struct membership_result *ret)
 	if ((ret->answer = passing_error() ? MEMBERSHIP_AGAIN : MEMBERSHIP_DONE))
 		return;
 	if (j->m.state != MEMBERSHIP_FOLLOWING)
-		ret->owner_name = w.directory.name;
+		ret->owner_stamp = w.directory.name.count;
 	ret->has_moved = j->generation != w.directory.generation;
 	if (has_agent(j) && j->address != w.directory.address) {
 		close_link(j);
