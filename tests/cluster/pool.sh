@@ -8,8 +8,16 @@ export HOME
 mkdir "$HOME"
 unset SLURM_JOB_ID SLURM_JOB_NODELIST PAXSHM_CLUSTER PAXSHM_SPACE
 
+# claim NAME: cases run at once, so the jobs of one would take the host names and locks that another expects.
+claim() {
+	mkdir -p "$work/claims" && claim=$work/claims/$(printf %s "$1" | cksum)
+	[ -z "${pool_case:-}" ] || ln -s "$pool_case" "$claim" 2>/dev/null || [ "$(readlink "$claim")" = "$pool_case" ] ||
+		fail "the case $(readlink "$claim") also uses the pool $1"
+}
+
 # serve HOST NAME [OPTION…]: starts a server. $work/HOST.NAME/ gets its pid, its log and, in the end, its exit status.
 serve() {
+	claim "$2"
 	server=$work/$1.$2 host=$1
 	shift
 	rm -rf "$server" && mkdir "$server"
@@ -37,6 +45,7 @@ stop() { signal "$1" TERM && ends "$1" 0; }
 # job HOST NAME LABEL: a job that stays until end_job LABEL. It creates the pool, if there is none. `inside LABEL
 # COMMAND…` runs a command in it.
 job() {
+	claim "$2"
 	mkdir "$work/$3" && mkfifo "$work/$3/end"
 	(
 		# shellcheck disable=SC2016,SC2086
@@ -52,6 +61,7 @@ signal_job() { grep -lsxz "JOB=$1" /proc/[0-9]*/environ | cut -d/ -f3 | xargs ki
 
 # task HOST NAME COMMAND…: a job that has nothing but the variable.
 task() {
+	claim "$2"
 	host=$1 pool=$2
 	shift 2
 	on "$host" env PAXSHM_POOL="$pool" setsid -w "$@"
@@ -115,6 +125,7 @@ run_cases() {
 	cases=
 	for name in ${CASE:-"$@"}; do
 		(
+			pool_case=$name
 			$name
 			exit $bad
 		) >"$work/$name.out" 2>&1 &

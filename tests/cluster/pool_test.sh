@@ -51,8 +51,8 @@ the_commands_of_one_task_share_one_agent() {
 
 # Nobody ends these programs but the end of their job. A stand-by of that job must not start, and one of another job must.
 names_end_with_their_job() {
-	job h1 names stays
-	task n1 names paxctl job -- sh -ec 'paxctl ensure plain -- sleep 600
+	job h1 ending stays
+	task n1 ending paxctl job -- sh -ec 'paxctl ensure plain -- sleep 600
 		paxctl ensure --restart permanent -- sleep 600
 		paxctl run --restart shared -- sleep 600 &
 		paxctl run background -- sleep 600 &
@@ -72,7 +72,7 @@ names_end_with_their_job() {
 
 	# This program needs longer than an agent without names may take to leave. An overloaded machine may need more tries.
 	for try in 1 2 3 failed; do
-		task n1 names paxctl job -- paxctl ensure -a --grace 1.5 "slow.$try" -- \
+		task n1 ending paxctl job -- paxctl ensure -a --grace 1.5 "slow.$try" -- \
 			sh -c 'trap "" TERM && paxctl publish here && sleep 600' >/dev/null
 		inside stays paxctl run -n "slow.$try" -- true && break
 	done
