@@ -101,6 +101,7 @@ array_outlasts_its_voter_and_the_server() {
 	[ "$(wc -l <"$flags/unpacks")" = 1 ] || fail "not one task has unpacked: $(cat "$flags/unpacks" slurm-*.out)"
 	[ "$(cat "$flags"/analysed/* | grep -cx content)" = "$tasks" ] || fail "not all have analysed: $(cat slurm-*.out)"
 	echo "$tasks tasks; they said: $(cat slurm-*.out | sort | uniq -c)"
+	typed 'flock out true' # waits for the end of the grace period, in which paxctl check would get no flock
 }
 has_second_voter() { sleep 2 && [ -e "/run/export/.paxshm/array$version/roster.3" ]; }
 
