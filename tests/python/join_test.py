@@ -4,6 +4,7 @@
 import errno
 import glob
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -47,9 +48,9 @@ def is_suspended(peer):
 
 
 def listening_names():
-    """Return the addresses at which agents wait for further processes."""
+    """Return the addresses at which agents wait for further processes, without those for requests."""
     return {b"\0" + line.split()[-1][1:] for line in read("/proc/net/unix").splitlines()
-            if b" 00010000 " in line and b"@paxshm-join-" in line}
+            if b" 00010000 " in line and re.search(rb"@paxshm-join-\d+-[0-9a-f]{16}$", line)}
 
 
 long = unittest.skipUnless(os.environ.get("LONG"), "make pool-long runs it")
