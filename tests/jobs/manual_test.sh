@@ -97,4 +97,11 @@ status 0 typed '. ./run; . ./start || true; touch again; . ./start'
 rm ./done/3 && program piece <<<'exit 1'
 status 1 typed 'paxctl job -- sh pieces.sh'
 says_only 'piece 3 failed'
+
+# The task also redoes that piece if the number 100, which assigns that duty, is lost.
+cat >lossy <<'END'
+paxctl() { answer=$(command paxctl "$@") && if [ "$1 $answer" = 'count 100' ]; then return 70; else echo "$answer"; fi; }
+END
+status 1 typed 'paxctl job -- sh -c ". ./lossy && . ./pieces.sh"'
+says '^piece 3 failed$'
 exit $bad
