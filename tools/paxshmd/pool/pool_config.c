@@ -9,6 +9,8 @@
 #define LEADER_LEASES 5u /* in a host lease */
 #define HEARTBEATS 10u   /* in a leader lease */
 
+/* ---- the configuration ---- */
+
 static unsigned common_bits(const union address *a, const union address *b)
 {
 	bool is_v4 = a->any.sa_family == AF_INET;
@@ -59,6 +61,8 @@ void pool_config_fill(struct config *c, const struct roster *r, const struct con
 		prefer_nearest(voter.addresses, reached);
 	config_add_host(c, voter.id, voter.host, HOST_VOTER, voter.addresses, ADDRESSES_MAX);
 }
+
+/* ---- changes ---- */
 
 bool pool_config_has_same_hosts(const struct roster *a, const struct roster *b)
 {
