@@ -91,7 +91,16 @@ Test(stall, similar_names_and_mere_arguments_do_not_prevent_a_pause)
 	expect_cause("flux.x", AS_PROGRAM, NULL);
 	expect_cause("work", "echo \"$stay\" >$x; sh $x docker", NULL);
 	expect_cause("work", "sh -ec \"mpirun_was=here; $stay\"", NULL);
-	expect_cause("ssh", "ln -s /bin/sh $x; mkfifo f; sh -c \"$x -c : >f & exec sh -c 'cat f; $stay'\"", NULL);
+}
+
+Test(stall, a_launcher_that_has_ended_does_not_prevent_a_pause)
+{
+	siginfo_t info;
+
+	start("ln -s /bin/sh ssh; exec ./ssh -c 'rm ssh; echo ready'");
+	cr_assert_eq(waitid(P_PID, (id_t)command.pid, &info, WEXITED | WNOWAIT), 0);
+	cr_expect(stall_can_pause(&stall, &(struct pid_list){ 0 }), "%s", stall.cause);
+	finish();
 }
 
 Test(stall, a_process_of_another_user_prevents_a_pause)
