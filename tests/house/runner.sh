@@ -53,6 +53,18 @@ tests/step build false >/dev/null
 said=$(tests/run --total "$TEST_RESULTS") && { echo 'a failed build is no failure' && bad=1; }
 [ "$said" = "$(printf 'failed: build\n2 passed, 1 failed, 0 skipped')" ] || { echo "the totals: $said" && bad=1; }
 
+# expect_reason SCRIPT REASON: the totals repeat why a test that does that has failed.
+expect_reason() {
+	rm "$TEST_RESULTS"
+	expect 1 'exit 1' "$1; exit 1"
+	said=$(tests/run --total "$TEST_RESULTS" | sed '1d; $d; s/^ *//')
+	[ "$said" = "$2" ] || { echo "\"$1\": the totals give this reason: $said" && bad=1; }
+}
+
+expect_reason '. tests/common.sh; seq 9; fail why; seq 100' 'FAILED: why'
+expect_reason 'echo "[----]   why"; echo "[----]   "; seq 100' '[----]   why'
+expect_reason 'seq 100' "$(seq 95 100)"
+
 # The agents' logs follow a storm's reason, and tests/mutants/run repeats it and the seed after them.
 printf '#!/bin/sh\necho "storm: 3 voters, seed 42; x"; echo "[----]   why"; seq 100; exit 1\n' >"$work/storm.sh"
 chmod +x "$work/storm.sh"
