@@ -108,6 +108,11 @@ owner_name() { ls "$HOME/.paxshm/$1"/data.*/owner; }
 has_renamed_since() { [ "$(owner_name "$1")" != "$2" ]; }
 journal() { ls "$HOME/.paxshm/$1"/data.*/journal.*; }
 
+# await_owner_round NAME: between two renames of its file, the owner reads the roster and sends the voter a grant.
+await_owner_round() {
+	for _ in 1 2; do until_true "the owner of $1 renames its file" has_renamed_since "$1" "$(owner_name "$1")"; done
+}
+
 is_in_era() { inside "$1" paxctl status | grep -q "^era *$2,"; }
 
 # rises LABEL [ERA]: that job gets a token above $last, in that era.

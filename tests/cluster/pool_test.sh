@@ -167,7 +167,7 @@ a_faulty_journal_is_never_a_new_start() {
 	inside counts paxctl value next 0
 	before_counts=$(wc -c <"$file")
 	inside counts sh -c 'for i in 1 2 3; do paxctl count next; done' >/dev/null
-	until_true 'the voter has a grant to read' has_renamed_since damaged "$(owner_name damaged)"
+	await_owner_round damaged # the voter has a grant to read
 	end_job counts
 	cp "$file" "$work/journal"
 	refused() {
@@ -297,6 +297,7 @@ a_server_stops_when_its_folder_is_restored() {
 	stop h1.restored
 	serve h1 restored
 	says h1.restored serving
+	await_owner_round restored # an owner that has not read its own roster yet would only write it again
 	rm "$HOME/.paxshm/restored/roster.3"
 	ends h1.restored 1
 	says h1.restored 'has reverted to an earlier state'
