@@ -398,7 +398,7 @@ Test(lease, a_cancel_ends_the_wait_in_a_stall)
 
 Test(lease, a_failure_of_the_voter_ends_the_wait_in_a_stall)
 {
-	job_folder_make(session->socket_path);
+	job_directory_make(session->socket_path);
 	held = acquired("k");
 	call_in_stall(release, LONG_NS);
 	voter_failure_write(session->socket_path, "the disk is full");

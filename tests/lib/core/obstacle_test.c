@@ -50,7 +50,7 @@ Test(obstacle, a_failure_of_the_voter_explains_a_missing_quorum_in_a_text_that_s
 {
 	char socket[JOB_SOCKET_BYTES];
 
-	job_folder_make(socket);
+	job_directory_make(socket);
 	strcpy(session->socket_path, socket);
 	voter_failure_write(socket, "the disk is full");
 	cr_expect_null(paxshm_obstacle(session));

@@ -5,17 +5,21 @@
 
 #include <criterion/criterion.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "lib/job/job_names.h"
 #include "lib/job/voter_failure.h"
 
+/* In /tmp itself, any job of this user would remove the directory as a stale one. */
+static char job_tmpdir[] = "/tmp/paxshm-test-XXXXXX";
 static struct job_names job_directory;
 
-static inline void job_folder_make(char ret_socket[JOB_SOCKET_BYTES])
+static inline void job_directory_make(char ret_socket[JOB_SOCKET_BYTES])
 {
-	cr_assert_eq(job_names_make(&job_directory, "/tmp"), 0);
+	cr_assert(mkdtemp(job_tmpdir));
+	cr_assert_eq(job_names_make(&job_directory, job_tmpdir), 0);
 	cr_assert_eq(mkdir(job_directory.directory, 0700), 0);
 	job_names_socket(&job_directory, ret_socket);
 }
@@ -27,6 +31,7 @@ static inline void job_directory_remove(void)
 	unlinkat(fd, VOTER_FAILURE_FILE, 0);
 	close(fd);
 	cr_expect_eq(rmdir(job_directory.directory), 0);
+	cr_expect_eq(rmdir(job_tmpdir), 0);
 }
 
 #endif

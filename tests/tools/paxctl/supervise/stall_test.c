@@ -23,7 +23,7 @@ static void setup(void)
 	cr_redirect_stderr();
 	script_setup();
 	process_tree_init();
-	job_folder_make(socket_path);
+	job_directory_make(socket_path);
 	cr_assert_eq(chdir(job_directory.directory), 0);
 }
 
