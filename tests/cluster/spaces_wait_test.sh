@@ -88,10 +88,10 @@ if [ $# = 0 ]; then
 	says "a user's first look" 'no quorum'
 fi
 
-limit=60
+limit=$((4 * patience)) # these wait until all the others have ended
 for program in $programs; do
 	begin 0 $(echo "$program" | tr : ' ') $key -1
-	begin 0 $(echo "$program" | tr : ' ') $key 50
+	begin 0 $(echo "$program" | tr : ' ') $key $limit
 done
 if [ $# = 0 ]; then
 	begin 0 paxctl run $key.run -- true
@@ -103,7 +103,7 @@ if [ $# = 0 ]; then
 fi
 patient=$jobs jobs=''
 
-limit=20
+limit=$patience
 for program in $programs; do
 	for seconds in 0.3 0; do
 		begin 75 $(echo "$program" | tr : ' ') $key $seconds
@@ -122,7 +122,7 @@ if [ $# = 0 ]; then
 			children top; do
 			begin 75 paxctl --space $space $command
 		done
-		begin 134 paxctl --space $space lock --no-quorum fail -w 50 $key -- true
+		begin 134 paxctl --space $space lock --no-quorum fail -w $((2 * limit)) $key -- true
 		begin 130 timeout --preserve-status -s INT 0.5 paxctl --space $space lock $key -- true
 	done
 	begin 75 paxctl call -w 0.3 $key text
