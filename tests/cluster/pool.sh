@@ -79,12 +79,15 @@ inside() {
 
 end_job() { : >"$work/$1/end" && ends "$1" 0; }
 
-# refuses STATUS PATTERN HOST COMMAND…: with one line, apart from that which explains a long wait.
+# messages [FILE]: all lines but the one that explains a slow start, which a loaded machine may cause in any job.
+messages() { grep -v ': waiting: .*no voter that answers' "$@"; }
+
+# refuses STATUS PATTERN HOST COMMAND…: with one message.
 refuses() {
 	status=$1 pattern=$2
 	shift 2
 	said=$(on "$@" 2>&1)
-	if [ $? != "$status" ] || [ "$(echo "$said" | grep -cv ': waiting: .*no voter that answers')" != 1 ] || ! echo "$said" | grep -q -- "$pattern"; then
+	if [ $? != "$status" ] || [ "$(echo "$said" | messages | wc -l)" != 1 ] || ! echo "$said" | grep -q -- "$pattern"; then
 		fail "$*: expected status $status and \"$pattern\", but got: $said"
 	fi
 }

@@ -91,7 +91,7 @@ a_passing_error_is_retried() {
 		[ $((call % 13)) != 0 ] || wait
 	done
 	for call in $(seq 26); do
-		[ "$(cat "$work/said.$call")" = 5 ] || fail "call $call: $(cat "$work/said.$call")"
+		[ "$(messages "$work/said.$call")" = 5 ] || fail "call $call: $(cat "$work/said.$call")"
 		[ "$(wc -c <"$work/calls.$call")" -ge "$call" ] || fail "call $call was not made"
 	done
 }

@@ -130,7 +130,7 @@ variables_that_contradict_each_other_are_an_error() {
 			fail "the variable is ignored in silence below a job with PAXSHM_POOL=$outer"
 	done
 	for same in '--private --' '--join another --' '--' "-- env PAXSHM_POOL=$HOME/.paxshm/beside"; do
-		[ -z "$(task n2 beside paxctl job $same $lock 2>&1)" ] || fail "a warning below paxctl job $same"
+		[ -z "$(task n2 beside paxctl job $same $lock 2>&1 | messages)" ] || fail "a warning below paxctl job $same"
 	done
 	! task n2 beside paxctl spaces | grep lab || fail "paxctl spaces lists the site's spaces in a pool"
 	refuses 69 'which has no spaces' n2 env PAXSHM_POOL=beside paxctl spaces remove --force lab

@@ -25,7 +25,7 @@ the_variable_is_the_whole_setup() {
 
 	for host in n1 n2 h1 h2; do task $host mine paxctl lock "$KEY" -- true 2>>"$work/creators" & done
 	wait
-	[ "$(cat "$work/creators")" = "paxshm: created the pool $HOME/.paxshm/mine" ] ||
+	[ "$(messages "$work/creators")" = "paxshm: created the pool $HOME/.paxshm/mine" ] ||
 		fail "four jobs at once say: $(cat "$work/creators")"
 	task n1 mine paxctl value next 5
 	before=$(task n1 mine paxctl lock "$KEY" -- printenv PAXSHM_TOKEN)

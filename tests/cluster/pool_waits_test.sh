@@ -56,12 +56,13 @@ submit() {
 on_login() { task login "$pool" "$@"; }
 shows() { pattern=$1 && shift && on_login paxctl "$@" | grep -q -- "$pattern"; }
 is_published() { until_true "job $2 is published" on "$1" paxctl --job "$2" why "paxshm.starter/0/$1 job"; }
-is_silent() { [ ! -s "$here/$1" ] || fail "job $1 is not silent: $(cat "$here/$1")"; }
+is_silent() { [ -z "$(messages "$here/$1")" ] || fail "job $1 is not silent: $(cat "$here/$1")"; }
 
 # tells ID PATTERN: that job prints this line and no other.
 tells() {
-	until_true "job $1 says why it waits" test -s "$here/$1"
-	[ "$(wc -l <"$here/$1")" = 1 ] && grep -qx -- "paxshm: $2" "$here/$1" || fail "job $1 says: $(cat "$here/$1")"
+	until_true "job $1 says why it waits" messages "$here/$1"
+	[ "$(messages "$here/$1" | wc -l)" = 1 ] && grep -qx -- "paxshm: $2" "$here/$1" ||
+		fail "job $1 says: $(cat "$here/$1")"
 }
 tells_of_88() { tells "$1" "job 88 on n1 does not answer; its $2 is free in [12]\?[0-9] s"; }
 
