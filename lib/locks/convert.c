@@ -134,6 +134,7 @@ int paxshm_lock_convert(paxshm_lock_handle *l, uint32_t mode, const struct paxsh
 	if (rc == 0)
 		rc = begin(l, options.mode);
 	if (rc == CONVERT_BEGUN) {
+		file_cache_write_back(l);
 		rc = convert(l, &options, &answer);
 		end(l, rc, &answer);
 	}

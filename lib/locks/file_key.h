@@ -2,7 +2,7 @@
 /*
  * file_key: the key of a file, and the way back from such a key to its path.
  *
- * Used by: file.c, file_refresh.c and the Python package.
+ * Used by: file.c, file_cache.c and the Python package.
  */
 #ifndef PAXSHM_LIB_LOCKS_FILE_KEY_H
 #define PAXSHM_LIB_LOCKS_FILE_KEY_H

@@ -34,9 +34,10 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	uint32_t handed;         /* direct hand-offs to a waiter that are not yet counted in the gate */
 	uint32_t queued;         /* `gate_count` of the last acquisition during which others waited; 0: none */
 	bool died;               /* the last exclusive holder before it died */
+	bool is_on_nfs;          /* atomic: the key is that of a file on NFS, so a release writes back (file_cache.h) */
 	struct share_note *note; /* PR: it shares the lock without the agent (local_share.h); NULL: it does not */
 	uint32_t place;          /* of the note that it had last */
-	uint64_t refreshed_base; /* of the delegation of its last acquisition: file_refresh.h */
+	uint64_t refreshed_base; /* of the delegation of its last acquisition: file_cache.h */
 	/* Rarely used. */
 	uint64_t claim;                          /* PR without a note: the agent's number of this request */
 	struct paxshm_lock_handle *next, **link; /* all handles of the session */

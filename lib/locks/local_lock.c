@@ -105,7 +105,7 @@ enum local_lock local_lock_first(struct paxshm_lock_handle *l, struct paxshm_gra
 {
 	l->busy = true;
 	bias_leave(&l->bias);
-	file_refresh_if_due(l);
+	file_cache_refresh_if_due(l);
 	if (grant)
 		local_lock_describe(l, grant);
 	handle_leave(l, true);

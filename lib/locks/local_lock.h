@@ -24,7 +24,7 @@
 
 #include "shm/gate/lease_check.h"
 #include "lib/core/session.h"
-#include "lib/locks/file_refresh.h"
+#include "lib/locks/file_cache.h"
 #include "shm/token.h"
 
 #define UNCONTENDED static inline __attribute__((always_inline))
@@ -153,7 +153,7 @@ UNCONTENDED enum local_lock local_lock_acquire(struct paxshm_lock_handle *l, str
 		return got;
 	}
 	if (got == LOCAL_LOCK_OWNED) {
-		if (file_refresh_is_due(l))
+		if (file_cache_refresh_is_due(l))
 			return local_lock_first(l, grant);
 		atom_store_release(&l->depth, 1u); /* pairs with the acquire in paxshm_lock_check() */
 		if (grant)

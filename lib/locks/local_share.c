@@ -67,7 +67,7 @@ enum local_lock local_share_acquire(struct paxshm_lock_handle *l, struct paxshm_
 		return local_lock_reenter(l, PAXSHM_PR, grant) ? LOCAL_LOCK_OWNED : LOCAL_LOCK_NOT;
 	bool owned = take(l, &gate);
 
-	if (owned && file_refresh_is_due(l)) {
+	if (owned && file_cache_refresh_is_due(l)) {
 		local_lock_first(l, grant);
 	} else {
 		if (owned)

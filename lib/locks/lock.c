@@ -137,7 +137,7 @@ static int acquire_contended(struct paxshm_lock_handle *l, const struct paxshm_a
 		if (l->timing.since_ns)
 			timing_end(l, rc);
 		if (rc == 0)
-			file_refresh_if_due(l);
+			file_cache_refresh_if_due(l);
 		if (grant && rc == 0) {
 			local_lock_describe(l, grant);
 			memcpy(grant->stamp_ns, answer.stamp_ns, sizeof(grant->stamp_ns));
@@ -186,7 +186,7 @@ bool lock_acquire_if_free(struct paxshm_lock_handle *l, uint32_t mode)
 		return rc == HANDLE_REENTERED;
 	rc = acquire_locally(l, &never_queues, mode, wait_limit, NULL);
 	if (rc == 0)
-		file_refresh_if_due(l);
+		file_cache_refresh_if_due(l);
 	handle_leave(l, rc == 0);
 	return rc == 0;
 }
@@ -259,6 +259,7 @@ int lock_release_now(struct paxshm_lock_handle *l)
 	uint32_t gate = 0, count = 0, wanted = 0;
 	int rc, gone = 0;
 
+	file_cache_write_back(l); /* first, so that the result says whether the lock outlasted the writes */
 	pthread_mutex_lock(&s->mutex);
 	bias_claim(&l->bias);
 	if (l->depth && l->busy) { /* another thread converts it */

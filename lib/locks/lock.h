@@ -15,7 +15,7 @@ UNCONTENDED enum local_lock lock_acquire_at_once(struct paxshm_lock_handle *l, u
 /* false: nothing has changed: take another path. */
 UNCONTENDED bool lock_release_at_once(struct paxshm_lock_handle *l)
 {
-	if (!bias_enter(&l->bias))
+	if (RARELY(atom_load_relaxed(&l->is_on_nfs)) || !bias_enter(&l->bias))
 		return false;
 	/* Two loads: one of both words would wait for the stores that wrote them a moment ago. */
 	if (RARELY(atom_load_relaxed(&l->depth) != 1))

@@ -13,7 +13,7 @@
 
 #include "lib/core/lease.h"
 #include "lib/locks/agent_grant.h"
-#include "lib/locks/file_refresh.h"
+#include "lib/locks/file_cache.h"
 #include "lib/names/name_read.h"
 
 #define SUSPENDED_POLL_NS (100 * NS_PER_MS)
@@ -209,7 +209,7 @@ int paxshm_next_event(paxshm_session *s, struct paxshm_event *ret_event)
 	if (outcome == ASYNC_FATAL)
 		agent_grant_fail(event.lock);
 	if (event.kind == PAXSHM_EVENT_GRANTED)
-		file_refresh(event.lock);
+		file_cache_refresh(event.lock);
 	if (rc == 1)
 		*ret_event = event;
 	return rc;

@@ -20,6 +20,7 @@
 #include "shm/table/table.h"
 #include "lib/core/session.h"
 #include "lib/job/cluster_kind.h"
+#include "lib/locks/file_cache.h"
 
 #define AGENT_TIMEOUT_MS 10000u
 #define PAUSE_PATIENCE_NS (20 * NS_PER_S)
@@ -375,6 +376,9 @@ const char *paxshm_space(const paxshm_session *s)
  * the end of this process makes it needless. */
 static void session_close(struct paxshm_session *s)
 {
+	for (const struct paxshm_lock_handle *l = s->handles; l; l = l->next)
+		if (l->depth)
+			file_cache_write_back(l);
 	if (s->slot && (!session_poll_ended(s) || atom_load_acquire(&s->ended) == ENDED_BY_PROGRAM)) {
 		uint64_t deadline_ns = sys_now_ns() + CLOSE_WAIT_NS;
 

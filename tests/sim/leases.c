@@ -42,8 +42,8 @@ static bool is_rejoining(const struct host *h)
 static bool is_calm(const struct sim *s)
 {
 	for (unsigned id = 1; id <= s->n_hosts; id++)
-		if (!s->host[id].agent || !leases_may_grant(s, &s->host[id]) ||
-		    !is_linked_to_voters(s, &s->host[id]) || is_rejoining(&s->host[id]))
+		if (!s->host[id].agent || !leases_may_grant(s, &s->host[id]) || !is_linked_to_voters(s, &s->host[id]) ||
+		    is_rejoining(&s->host[id]))
 			return false;
 	return s->plan.latency_ns < MS && sim_trusted(s) && sim_leader(s);
 }

@@ -207,6 +207,19 @@ static PyObject *hold_take_from(PyObject *self, PyObject *arguments)
 	return PyBool_FromLong(1);
 }
 
+static PyObject *hold_await_tick(PyObject *self, PyObject *Py_UNUSED(arguments))
+{
+	const paxshm_lock_handle *handle = hold_in_this_process(self)->locks.handle;
+
+	if (handle && handle->is_on_nfs) {
+		PyThreadState *saved_state = PyEval_SaveThread();
+
+		file_cache_await_tick(handle);
+		PyEval_RestoreThread(saved_state);
+	}
+	return convert_none();
+}
+
 static int open_file(const char *path, int flags, mode_t mode)
 {
 	int fd = open(path, flags | O_CLOEXEC, mode);
@@ -457,6 +470,8 @@ int file_lock_add_types(PyObject *module)
 	static PyMethodDef hold_methods[] = {
 		{ "lock", hold_lock, METH_VARARGS, "Acquire the cluster's lock. The Hold is empty." },
 		{ "take_from", hold_take_from, METH_VARARGS, "Take the cluster's lock from that Hold, if it has it." },
+		{ "await_tick", hold_await_tick, METH_NOARGS,
+		  "Wait for an NFS server's clock if the lock is new here." },
 		{ "has_created", hold_has_created, METH_NOARGS, "Return whether open() has used O_EXCL." },
 		{ "open", hold_open, METH_VARARGS, "Set fd as os.open() would." },
 		{ "record", hold_record, METH_VARARGS,

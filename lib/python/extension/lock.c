@@ -3,7 +3,8 @@
  * lock: the class paxshm.Lock. Acquire and release are in C, because of Ctrl-C (block.h).
  *
  * The library's uncontended path (local_lock.h) waits for no holder and no answer, so it keeps the GIL. A thread that
- * gave up the GIL would wait 5 ms for it whenever another thread computes.
+ * gave up the GIL would wait 5 ms for it whenever another thread computes. The lock of a file on NFS does not
+ * take that path, because its refresh waits for the server.
  */
 #include "lib/python/extension/module.h"
 
@@ -166,7 +167,7 @@ static inline size_t acquire(struct lock *lock, double timeout, bool in_block)
 
 	if (!runner_enter(holder, in_block))
 		return 0;
-	if (holder->generation != session_generation || handle_check(holder->handle) ||
+	if (holder->generation != session_generation || handle_check(holder->handle) || holder->handle->is_on_nfs ||
 	    lock_acquire_at_once(holder->handle, lock->mode, NULL) != LOCAL_LOCK_OWNED)
 		return acquire_waiting(lock, claim, timeout) ? claim->count : 0;
 	claim_acquired(claim);

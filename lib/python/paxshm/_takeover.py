@@ -3,6 +3,9 @@
 
 filelock.FileLock becomes a subclass of ours. The original class gets the cluster's lock, too: AsyncFileLock inherits
 from it, and a program may have imported it before join().
+
+A lock file protects other files, whose changes an NFS client may detect only by their time stamps. filelock polls, so
+its turns on different nodes are rarely within one tick of the server's clock. Ours are, so a holder awaits that tick.
 """
 
 import abc
@@ -39,6 +42,10 @@ class _Attempts(_file_lock.Attempts):
                     raise
             hold.release()
         return super().take_locks(hold)
+
+    def take_flock(self, hold: Hold) -> bool:
+        hold.await_tick()
+        return super().take_flock(hold)
 
     def do_without_flock(self, hold: Hold, error: OSError) -> bool:
         """Programs outside the job then use SoftFileLock, whose holder is whoever has created the file."""
@@ -152,6 +159,7 @@ def _add_cluster_lock(original: Any) -> None:
             return
         try:
             _turns.lock(hold, key, 0)
+            hold.await_tick()
             try_file(self)
             if type(self) is not cls:  # without flock, the object turns into a SoftFileLock
                 self.__class__ = _subclass_with_cluster_lock(self.__class__)

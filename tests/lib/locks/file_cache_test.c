@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* file_refresh: which acquires make an NFS client ask its server again. tests/nfs shows the effect. */
+/* file_cache: what acquires and releases do to the cache of an NFS client. tests/nfs shows the effect. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -8,7 +8,10 @@
 #include <poll.h>
 #include <sys/stat.h>
 
+#include "shm/gate/gate.h"
 #include "lib/core/session.h"
+#include "lib/file/nfs.h"
+#include "lib/locks/file_cache.h"
 #include "tests/lib/testbed.h"
 
 #define FILE_PATH "/no-such-directory/run/results.h5"
@@ -32,6 +35,42 @@ int statx(int directory, const char *path, int flags, unsigned mask, struct stat
 	return -1;
 }
 
+/* These replace lib/file/nfs.c. */
+static enum nfs_version version;
+static char done[64];              /* "drop ", "tick " and "write " */
+static paxshm_lock_handle *writer; /* unless NULL, it must still hold the lock exclusively at a write-back */
+
+static void note(const char *step)
+{
+	size_t len = strlen(done);
+
+	snprintf(done + len, sizeof(done) - len, "%s ", step);
+}
+
+enum nfs_version nfs_version_of(const char *path)
+{
+	(void)path;
+	return version;
+}
+
+void nfs_drop_pages(const char *path)
+{
+	cr_expect_str_eq(path, FILE_PATH);
+	note("drop");
+}
+
+void nfs_write_back(const char *path)
+{
+	cr_expect_str_eq(path, FILE_PATH);
+	cr_expect(!writer || gate_holds(writer->gate_at, writer->session->slot, writer->gate_count));
+	note("write");
+}
+
+void nfs_await_tick(void)
+{
+	note("tick");
+}
+
 static void start(void)
 {
 	testbed_start();
@@ -47,7 +86,7 @@ static void stop(void)
 	testbed_stop();
 }
 
-TestSuite(file_refresh, .init = start, .fini = stop, .timeout = 60);
+TestSuite(file_cache, .init = start, .fini = stop, .timeout = 60);
 
 static paxshm_lock_handle *handle(paxshm_session *s)
 {
@@ -72,7 +111,7 @@ static void use_on_other_host(void)
 	testbed_free(key);
 }
 
-Test(file_refresh, the_path_is_refreshed_each_time_that_the_lock_comes_to_this_host)
+Test(file_cache, the_path_is_refreshed_each_time_that_the_lock_comes_to_this_host)
 {
 	paxshm_lock_handle *l = handle(ours);
 
@@ -85,7 +124,7 @@ Test(file_refresh, the_path_is_refreshed_each_time_that_the_lock_comes_to_this_h
 
 /* The other program may not know that the key is a file's, or may be killed before it has refreshed. Each change of the
  * mode brings a new delegation, at the gate that the handle knows. */
-Test(file_refresh, also_on_the_uncontended_path_if_another_program_has_fetched_the_lock)
+Test(file_cache, also_on_the_uncontended_path_if_another_program_has_fetched_the_lock)
 {
 	const struct paxshm_acquire *modes[] = { &shared, NULL };
 	paxshm_lock_handle *l = handle(ours), *other = handle(theirs);
@@ -102,7 +141,7 @@ Test(file_refresh, also_on_the_uncontended_path_if_another_program_has_fetched_t
 	}
 }
 
-Test(file_refresh, before_an_asynchronous_grant_is_reported)
+Test(file_cache, before_an_asynchronous_grant_is_reported)
 {
 	struct paxshm_acquire how = { .size = sizeof(how), .flags = PAXSHM_ASYNC };
 	struct pollfd events = { .fd = paxshm_fd(ours), .events = POLLIN };
@@ -115,7 +154,7 @@ Test(file_refresh, before_an_asynchronous_grant_is_reported)
 	cr_expect_str_eq(asked, ALL_PARTS);
 }
 
-Test(file_refresh, for_readers_permits_and_several_keys)
+Test(file_cache, for_readers_permits_and_several_keys)
 {
 	const char *keys[] = { key, "plain" };
 	paxshm_lock_handle *semaphore = NULL;
@@ -128,7 +167,7 @@ Test(file_refresh, for_readers_permits_and_several_keys)
 	cr_expect_str_eq(asked, ALL_PARTS);
 }
 
-Test(file_refresh, a_shortened_key_leads_back_to_its_path)
+Test(file_cache, a_shortened_key_leads_back_to_its_path)
 {
 	for (int len = 150; len <= 255; len++) {
 		char path[PATH_MAX], expected[3 * PATH_MAX];
@@ -143,7 +182,7 @@ Test(file_refresh, a_shortened_key_leads_back_to_its_path)
 	}
 }
 
-Test(file_refresh, other_keys_cause_no_system_call)
+Test(file_cache, other_keys_cause_no_system_call)
 {
 	static const char *const keys[] = { "results.h5", "/no-such/results.h5", "...", "...a#0123456789abcdef" };
 
@@ -151,4 +190,79 @@ Test(file_refresh, other_keys_cause_no_system_call)
 		cr_assert_eq(paxshm_lock(ours, keys[i]), 0);
 	cr_assert_eq(paxshm_register(ours, key, strlen(key)), 0);
 	cr_expect_str_eq(asked, "");
+}
+
+static const char *done_in_turn(paxshm_lock_handle *l, const struct paxshm_acquire *how)
+{
+	*done = '\0';
+	refreshed_by(l, how);
+	return done;
+}
+
+Test(file_cache, another_file_system_needs_no_more_than_the_path)
+{
+	cr_expect_str_eq(done_in_turn(handle(ours), NULL), "");
+}
+
+Test(file_cache, pages_are_dropped_when_the_lock_arrives_and_written_before_each_release)
+{
+	version = NFS_4;
+	writer = handle(ours);
+	cr_expect_str_eq(done_in_turn(writer, NULL), "drop write ");
+	cr_expect_str_eq(done_in_turn(writer, NULL), "write ");
+	writer = handle(ours);
+	cr_expect_str_eq(done_in_turn(writer, NULL), "write ", "a new handle");
+	use_on_other_host();
+	cr_expect_str_eq(done_in_turn(writer, NULL), "drop write ");
+}
+
+Test(file_cache, on_version_3_whoever_may_write_awaits_a_tick)
+{
+	paxshm_lock_handle *l = handle(ours), *semaphore = NULL;
+
+	version = NFS_3;
+	cr_expect_str_eq(done_in_turn(l, &shared), "drop write ");
+	cr_expect_str_eq(done_in_turn(l, NULL), "drop tick write ");
+	cr_expect_str_eq(done_in_turn(l, NULL), "write ");
+	cr_assert_eq(paxshm_semaphore_ref(ours, key, strlen(key), 2, &semaphore), 0);
+	cr_expect_str_eq(done_in_turn(semaphore, NULL), "drop tick write ");
+}
+
+Test(file_cache, a_holder_that_asks_for_a_tick_awaits_one_in_each_delegation)
+{
+	static const char *const expected[] = { [NFS_NONE] = "", [NFS_3] = "drop tick ", [NFS_4] = "drop tick " };
+	paxshm_lock_handle *l = handle(ours);
+
+	for (version = NFS_NONE; version <= NFS_4; version++) {
+		*done = '\0';
+		cr_assert_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
+		file_cache_await_tick(l);
+		file_cache_await_tick(l);
+		cr_expect_str_eq(done, expected[version]);
+		cr_assert_eq(paxshm_lock_release(l), 0);
+		use_on_other_host();
+	}
+}
+
+Test(file_cache, a_downgrade_writes_back_before_others_can_read)
+{
+	version = NFS_4;
+	writer = handle(ours);
+	cr_assert_eq(paxshm_lock_acquire(writer, NULL, NULL), 0);
+	cr_assert_eq(paxshm_lock_convert(writer, PAXSHM_PR, NULL, NULL), 0);
+	cr_expect_str_eq(done, "drop write ");
+	writer = NULL;
+}
+
+Test(file_cache, closing_the_session_writes_back_what_it_holds)
+{
+	paxshm_session *s = testbed_open(10000);
+
+	version = NFS_4;
+	cr_expect_str_eq(done_in_turn(handle(s), NULL), "drop write ");
+	writer = handle(s);
+	cr_assert_eq(paxshm_lock_acquire(writer, NULL, NULL), 0);
+	*done = '\0';
+	testbed_close(s);
+	cr_expect_str_eq(done, "write ");
 }

@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/file/nfs.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/limits.h>
+#include <linux/magic.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
+#include <sys/vfs.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+
+#define TICK_NS (10 * NS_PER_MS) /* of a kernel with HZ=100, the lowest setting */
+
+/* statfs(2) has one type for all versions. mountinfo has "nfs" and "nfs4": proc(5). */
+static bool is_mounted_as_nfs4(dev_t device)
+{
+	FILE *mounts = fopen("/proc/self/mountinfo", "re");
+	char *line = NULL, field[32];
+	size_t room = 0;
+	bool found = false;
+
+	snprintf(field, sizeof(field), " %u:%u /", major(device), minor(device));
+	while (mounts && !found && getline(&line, &room, mounts) > 0)
+		found = strstr(line, field) && strstr(line, " - nfs4 ");
+	free(line);
+	if (mounts)
+		fclose(mounts);
+	return found;
+}
+
+/* The answer costs a request, so the process remembers the last one. It does so only for the present second, because
+ * the automounter gives a device number to one mount after another. */
+static enum nfs_version version_of_device(dev_t device, const char *path)
+{
+	static _Atomic uint64_t last; /* the question, plus the answer in its two lowest bits */
+	uint64_t question = (uint64_t)time(NULL) << 32 | minor(device) << 2, known = last;
+	struct statfs about;
+
+	if (known >> 2 != question >> 2) {
+		bool is_nfs = statfs(path, &about) == 0 && about.f_type == NFS_SUPER_MAGIC;
+
+		last = known = question | (!is_nfs ? NFS_NONE : is_mounted_as_nfs4(device) ? NFS_4 : NFS_3);
+	}
+	return known & 3;
+}
+
+/* NFS has devices with the major number 0. That test spares Lustre a statfs(2), which asks all of its servers. */
+enum nfs_version nfs_version_of(const char *path)
+{
+	char existing[PATH_MAX];
+	struct stat attributes;
+
+	snprintf(existing, sizeof(existing), "%s", path);
+	while (stat(*existing ? existing : "/", &attributes) < 0) {
+		if (!*existing)
+			return NFS_NONE;
+		*strrchr(existing, '/') = '\0';
+	}
+	return major(attributes.st_dev) ? NFS_NONE : version_of_device(attributes.st_dev, *existing ? existing : "/");
+}
+
+/* Returns the descriptor, or -1. It bypasses the C library's open() and read(), because a tracer that replaces them
+ * must not run in the child. */
+static int open_and_drop(const char *path)
+{
+	int flags = O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC;
+	int fd = (int)syscall(SYS_openat, AT_FDCWD, path, O_RDONLY | flags);
+	char byte;
+
+	if (fd < 0 && errno == EACCES)
+		fd = (int)syscall(SYS_openat, AT_FDCWD, path, O_WRONLY | flags);
+	/* Pages that are mapped, or whose COMMIT is still under way, would stay. A direct read first unmaps and commits
+	 * them. fsync(2) would commit them too, but would hide a write error from the writer's close(2). */
+	if (fcntl(fd, F_SETFL, O_DIRECT) == 0)
+		(void)syscall(SYS_read, fd, &byte, 1);
+	(void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+	return fd;
+}
+
+static int drop_in_child(void *path)
+{
+	return open_and_drop(path) < 0;
+}
+
+/* A process loses its POSIX locks on a file when it closes any descriptor of that file: fcntl(2). So a child with a
+ * descriptor table of its own opens it. That child has no exit signal, and only __WCLONE waits for it. */
+static bool dropped_by_child(const char *path)
+{
+	_Alignas(16) char stack[8192];
+	sigset_t all, before;
+
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &before); /* the program's handlers must not run on that stack */
+	pid_t pid = clone(drop_in_child, stack + sizeof(stack), CLONE_VM | CLONE_VFORK, (void *)path);
+
+	if (pid > 0)
+		waitpid(pid, NULL, __WCLONE);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	return pid > 0;
+}
+
+void nfs_drop_pages(const char *path)
+{
+	struct flock any = { .l_type = F_WRLCK };
+	struct stat attributes;
+
+	if (stat(path, &attributes) < 0 || !S_ISREG(attributes.st_mode) || dropped_by_child(path))
+		return;
+	/* The process is at its limit of children. It leaves the descriptor open if a lock on the file may be its own. */
+	int fd = open_and_drop(path);
+
+	if (fd >= 0 && (fcntl(fd, F_OFD_GETLK, &any) < 0 || any.l_type == F_UNLCK))
+		close(fd);
+}
+
+/* The client must write a file before it can tell its times: nfs_getattr() in Linux. */
+void nfs_write_back(const char *path)
+{
+	struct stat attributes;
+
+	(void)!stat(path, &attributes);
+}
+
+void nfs_await_tick(void)
+{
+	for (struct timespec left = { .tv_nsec = TICK_NS }; nanosleep(&left, &left) < 0 && errno == EINTR;)
+		;
+}

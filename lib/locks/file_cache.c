@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/locks/file_cache.h"
+
+#include "lib/core/session.h"
+#include "lib/file/nfs.h"
+#include "lib/file/path.h"
+#include "lib/locks/file_key.h"
+
+#define REMEMBERED 16384u
+
+enum { ON_NFS = 1, HAS_TICKED = 2, FLAGS = ON_NFS | HAS_TICKED };
+
+/* By gate, the delegation that was last refreshed, and its flags; atomic. Handles come and go, as those of
+ * paxshm_lock() do, and a new one must not make a warm lock wait for the server. */
+static uint64_t refreshed[REMEMBERED];
+
+/* 0: the agent has granted a shared lock or a permit, and has named no gate. */
+static uint64_t base_of(const struct paxshm_lock_handle *l)
+{
+	return l->mode == PAXSHM_EX || l->note ? atom_load_relaxed(&l->terms->base) : 0;
+}
+
+/* Returns a hash of the session, the key and the delegation, or 0 if the delegation is unknown. */
+static uint64_t delegation_of(const struct paxshm_lock_handle *l)
+{
+	uint64_t base = base_of(l);
+
+	return base ? hash_bytes(hash_mix(l->session->serial) ^ base, l->key, l->key_len) & ~(uint64_t)FLAGS : 0;
+}
+
+static uint64_t refresh(char *path, bool may_write)
+{
+	path_refresh(path);
+	enum nfs_version version = nfs_version_of(path);
+
+	if (version == NFS_NONE)
+		return 0;
+	nfs_drop_pages(path);
+	if (version != NFS_3 || !may_write)
+		return ON_NFS;
+	nfs_await_tick();
+	return ON_NFS | HAS_TICKED;
+}
+
+void file_cache_refresh(struct paxshm_lock_handle *l)
+{
+	char path[PATH_MAX];
+
+	if (l->is_name || !file_key_path((const char *)l->key, l->key_len, path))
+		return;
+	uint64_t *entry = &refreshed[l->gate % REMEMBERED], last = atom_load_acquire(entry);
+	uint64_t delegation = delegation_of(l);
+
+	if (!delegation || (last & ~(uint64_t)FLAGS) != delegation) {
+		last = delegation | refresh(path, l->mode == PAXSHM_EX || l->limit);
+		if (delegation)
+			atom_store_release(entry, last);
+	}
+	atom_store_relaxed(&l->is_on_nfs, (bool)(last & ON_NFS));
+}
+
+void file_cache_refresh_if_due(struct paxshm_lock_handle *l)
+{
+	uint64_t base = base_of(l);
+
+	if (!base || base != l->refreshed_base)
+		file_cache_refresh(l);
+	l->refreshed_base = base;
+}
+
+void file_cache_await_tick(const struct paxshm_lock_handle *l)
+{
+	uint64_t *entry = &refreshed[l->gate % REMEMBERED], ticked = delegation_of(l) | ON_NFS | HAS_TICKED;
+
+	if (!atom_load_relaxed(&l->is_on_nfs) || atom_load_acquire(entry) == ticked)
+		return;
+	nfs_await_tick();
+	atom_store_release(entry, ticked);
+}
+
+void file_cache_write_back(const struct paxshm_lock_handle *l)
+{
+	char path[PATH_MAX];
+
+	if (atom_load_relaxed(&l->is_on_nfs) && file_key_path((const char *)l->key, l->key_len, path))
+		nfs_write_back(path);
+}

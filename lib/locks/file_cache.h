@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * file_cache: keeps an NFS client's cache of a file consistent with the file's lock, as flock(2) does. A holder sees
+ * what holders on other hosts did to the file, and its own writes reach the server before it releases the lock.
+ *
+ * No other host can have held the lock within one delegation, so a process refreshes once in each. The first token of a
+ * delegation identifies it. Each release writes back, because the agent may give an idle lock away at any time. A
+ * holder that dies needs nothing: the kernel writes back when it closes the descriptors, before the agent learns of
+ * the death.
+ *
+ * These calls may wait for the file server, so the caller holds no mutex and is not inside the handle's bias. They do
+ * nothing unless the key is a file's.
+ */
+#ifndef PAXSHM_LIB_LOCKS_FILE_CACHE_H
+#define PAXSHM_LIB_LOCKS_FILE_CACHE_H
+
+#include "shm/atom.h"
+#include "lib/locks/handle.h"
+
+/* For a handle that has just acquired its lock at a gate: whether that is its first acquisition in this delegation. */
+static inline bool file_cache_refresh_is_due(const struct paxshm_lock_handle *l)
+{
+	return RARELY(atom_load_relaxed(&l->terms->base) != l->refreshed_base);
+}
+
+/* Call it after a grant, and before the program learns of it. */
+void file_cache_refresh(struct paxshm_lock_handle *l);
+
+/* The same for a handle that is busy, and only for its first acquisition in a delegation. */
+void file_cache_refresh_if_due(struct paxshm_lock_handle *l);
+
+/* Ensures that whatever the holder changes gets a newer time stamp than the changes of other hosts. That protects other
+ * files than the locked one, if the client has only time stamps to go by. A refresh does this on NFS 3. */
+void file_cache_await_tick(const struct paxshm_lock_handle *l);
+
+/* Call it before the handle releases its lock or lets others share it. */
+void file_cache_write_back(const struct paxshm_lock_handle *l);
+
+#endif
