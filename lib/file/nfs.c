@@ -6,19 +6,17 @@
 #include <fcntl.h>
 #include <linux/limits.h>
 #include <linux/magic.h>
-#include <sched.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/process/spawn.h"
 
 #define TICK_NS (10 * NS_PER_MS) /* of a kernel with HZ=100, the lowest setting */
 
@@ -93,29 +91,14 @@ static int drop_in_child(void *path)
 	return open_and_drop(path) < 0;
 }
 
-/* A process loses its POSIX locks on a file when it closes any descriptor of that file: fcntl(2). So a child with a
- * descriptor table of its own opens it. That child has no exit signal, and only __WCLONE waits for it. */
-static bool dropped_by_child(const char *path)
-{
-	_Alignas(16) char stack[8192];
-	sigset_t all, before;
-
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before); /* the program's handlers must not run on that stack */
-	pid_t pid = clone(drop_in_child, stack + sizeof(stack), CLONE_VM | CLONE_VFORK, (void *)path);
-
-	if (pid > 0)
-		waitpid(pid, NULL, __WCLONE);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return pid > 0;
-}
-
+/* A process loses its POSIX locks on a file when it closes any descriptor of that file: fcntl(2). So a child opens it. */
 void nfs_drop_pages(const char *path)
 {
 	struct flock any = { .l_type = F_WRLCK };
 	struct stat attributes;
 
-	if (stat(path, &attributes) < 0 || !S_ISREG(attributes.st_mode) || dropped_by_child(path))
+	if (stat(path, &attributes) < 0 || !S_ISREG(attributes.st_mode) ||
+	    call_in_child(drop_in_child, (void *)path) == 0)
 		return;
 	/* The process is at its limit of children. It leaves the descriptor open if a lock on the file may be its own. */
 	int fd = open_and_drop(path);

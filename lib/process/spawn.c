@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdlib.h>
@@ -100,4 +101,20 @@ int wait_for_child(pid_t pid)
 		if (errno != EINTR)
 			return -errno;
 	return status;
+}
+
+int call_in_child(int (*function)(void *argument), void *argument)
+{
+	_Alignas(16) char stack[8192];
+	sigset_t all, before;
+
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &before); /* the program's handlers must not run on that stack */
+	pid_t pid = clone(function, stack + sizeof(stack), CLONE_VM | CLONE_VFORK, argument);
+	int rc = pid < 0 ? -errno : 0;
+
+	if (pid > 0)
+		waitpid(pid, NULL, __WCLONE);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	return rc;
 }

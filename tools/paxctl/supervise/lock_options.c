@@ -302,6 +302,7 @@ static const struct argp lock_argp = {
 	.args_doc = "KEY -- CMD [ARGUMENT...]\nKEY -c LINE",
 	.doc = "Runs CMD while holding the lock KEY, and exits with its status. CMD finds PAXSHM_KEY and PAXSHM_TOKEN "
 	       "in its environment; with --also, the tokens of all keys are in PAXSHM_TOKENS."
+	       " Write the FILE of flock(1) as --file FILE, because a plain key refreshes no cached data."
 	       "\v"
 	       "Exit status: that of CMD (if a signal killed CMD, paxctl dies of the same signal); 1 or -E: the lock "
 	       "is held, or the wait timed out; "
