@@ -23,6 +23,8 @@ cat >faults.c <<'END'
 
 #define REAL(call) ((int (*)())dlsym(RTLD_NEXT, #call))
 
+static int writes_since_open;
+
 static int has(const char *fault)
 {
 	return !strcmp(program_invocation_short_name, "paxctl") && !strcmp(getenv("FAULT"), fault);
@@ -38,7 +40,25 @@ int open(const char *path, int flags, mode_t mode)
 	int is_stale = (has("sync") && !strcmp(path, "./probe.0")) ||
 		       (has("counter") && !strcmp(path, "probe.counter") && !(flags & 3));
 
+	writes_since_open = 0;
 	return REAL(open)(is_stale ? "/dev/null" : path, flags, has("tolerated") ? 0666 : mode);
+}
+
+/* The node caches that a name is absent. */
+int access(const char *path, int mode)
+{
+	static int was_absent;
+
+	if (!has("absent") || strcmp(path, "probe.absent"))
+		return REAL(access)(path, mode);
+	was_absent = was_absent || REAL(access)(path, mode);
+	return was_absent ? errno = ENOENT, -1 : 0;
+}
+
+/* Only the first write after an open() reaches the other node. */
+ssize_t pwrite(int fd, const void *data, size_t len, off_t at)
+{
+	return has("open") && writes_since_open++ ? len : REAL(pwrite)(fd, data, len, at);
 }
 
 int chmod(const char *path, mode_t mode)
@@ -69,11 +89,11 @@ int flock(int fd, int how)
 END
 ${CC:-cc} -w -std=gnu11 -U_FORTIFY_SOURCE -shared -fPIC -o faults.so faults.c -ldl || exit 1
 
-# The second node has a directory in place of a /tmp of its own. A local flock is a fault of both nodes.
+# The second node has a directory in place of a /tmp of its own. Both nodes have the faults "flock" and "absent".
 program launcher <<'END'
 node=$1 && shift
 export LD_PRELOAD=$work/faults.so
-[ $node = n2 ] || [ $FAULT = flock ] || FAULT=none
+[ $node = n2 ] || [ $FAULT = flock ] || [ $FAULT = absent ] || FAULT=none
 [ $FAULT != network ] || exit 1
 mkfifo $node.in
 exec 3<&0
@@ -107,21 +127,33 @@ for fault in hang none tolerated network shared speed sync; do start $fault; don
 ends none 0
 says '^network +ok +2 nodes are connected by TCP$'
 says '^counter +ok +0 of [1-9][0-9]* updates'
-[ "$(wc -l <out)" = 9 ] || fail "not nine lines: $(cat out)"
+says '^open +ok +0 of [1-9][0-9]* updates'
+[ "$(wc -l <out)" = 11 ] || fail "not eleven lines: $(cat out)"
 ends tolerated 0
-ends network 1 network:failed "$(skipped shared speed sync modes links rename counter flock)"
+ends network 1 network:failed "$(skipped shared speed sync modes links rename counter absent open flock)"
 says 'no answer from n2'
-ends shared 1 shared:failed "$(skipped speed sync modes links rename counter flock)"
+ends shared 1 shared:failed "$(skipped speed sync modes links rename counter absent open flock)"
 says 'n2: cannot enter .*name a directory that all nodes share'
-ends speed 1 speed:failed
-ends sync 1 sync:failed
+for fault in speed sync; do
+	ends $fault 1 $fault:failed
+	says 'this affects only pools'
+done
 
 # This check hangs beside a file that it has not made. Its clean-up takes seconds to give up.
 await compgen -G 'hang/data/*/precious'
 kill "${pid[hang]}"
 
-for fault in modes links rename counter flock no_flock; do start $fault; done
-for fault in modes links rename counter; do ends $fault 1 $fault:failed; done
+for fault in modes links rename counter absent open flock no_flock; do start $fault; done
+for fault in modes links rename; do
+	ends $fault 1 $fault:failed
+	says 'this affects only pools'
+done
+for fault in counter absent; do
+	ends $fault 1 $fault:failed
+	! grep pools out || fail 'the finding names pools'
+done
+ends open 0 open:warning
+says 'stays open were lost; open and close'
 ends flock 0 flock:warning
 says '2 of 2 nodes got the same flock at once; use paxshm'
 ends no_flock 0 flock:warning
@@ -153,6 +185,16 @@ else
 	status 2 paxctl check -- -alone
 fi
 says 'needs a job with two or more nodes'
+
+test_case='a path that is not UTF-8'
+mkdir $'m\xfcller'
+status 2 paxctl check $'m\xfcller'
+
+test_case='the options of agents'
+status 0 paxctl check --help
+says --json
+! grep -E -- '--(socket|cluster|space)' out || fail 'the help lists an option that is refused'
+status 64 paxctl check --socket s .
 
 test_case='bad input'
 for directory in missing faults.c; do

@@ -31,7 +31,7 @@ mount_bindfs() { # mount_bindfs OPTION...
 
 one_kernel() {
 	check 0
-	[ "$(grep -cE '^[a-z]+ +ok ' out)" = 9 ] || fail 'not all findings are ok'
+	[ "$(grep -cE '^[a-z]+ +ok ' out)" = 11 ] || fail 'not all findings are ok'
 	is_clean data
 }
 
@@ -45,13 +45,15 @@ local_disks() {
 fuse_with_local_flock() {
 	mount_bindfs -o attr_timeout=0,entry_timeout=0 || return
 	check 0
+	says '^open +warning +[1-9]'
 	says '^flock +warning +3 of 3 nodes got'
 	is_clean disk
 }
 
 fuse_that_caches() {
 	mount_bindfs -o attr_timeout=3,entry_timeout=3,negative_timeout=3 || return
-	check 0
+	check 1
+	says '^absent +failed +3 of 3 nodes'
 	says '^flock +warning'
 	is_clean disk
 }
@@ -74,7 +76,7 @@ fuse_that_hangs() {
 	on-node 2 kill -CONT "$daemon"
 	await queue_is_empty
 	tee out <output
-	says ' failed +node2 did not finish'
+	says ' failed +node2 did not finish.*; the directory may hang'
 	is_clean disk
 }
 

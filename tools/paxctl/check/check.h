@@ -10,7 +10,7 @@
 #include "tools/paxctl/common/paxctl.h"
 
 /* The checks run in this order. flock comes last, because it hangs if its server is unreachable. */
-enum check { NETWORK, SHARED, SPEED, SYNC, MODES, LINKS, RENAME, COUNTER, FLOCK, CHECKS };
+enum check { NETWORK, SHARED, SPEED, SYNC, MODES, LINKS, RENAME, COUNTER, ABSENT, OPEN, FLOCK, CHECKS };
 enum verdict { VERDICT_SKIPPED, VERDICT_OK, VERDICT_FAILED, VERDICT_WARNING };
 
 struct probe_answer {
@@ -23,6 +23,7 @@ struct findings {
 	char scratch[PATH_MAX + 32]; /* the check's own subdirectory; the names of its files begin with "probe." */
 	enum verdict verdicts[CHECKS];
 	char texts[CHECKS][256];
+	enum check running; /* CHECKS once all have finished */
 };
 
 /* Both may block for ever, and return an exit status. *f stays valid if the process is killed at any moment. */

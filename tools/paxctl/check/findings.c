@@ -77,10 +77,28 @@ static void judge(struct findings *f, enum check c, unsigned wins, unsigned high
 		RECORD(c, wins && !extra, "%u contested renames succeeded, %u of them twice", highest, extra);
 		break;
 	case COUNTER: RECORD(c, !extra, "%u of %u updates under lock --file were lost", extra, wins); break;
+	case ABSENT:
+		RECORD(c, wins == 1, "%u of %d nodes found a name absent under its lock, and created it", wins, nodes);
+		break;
+	case OPEN: RECORD(c, !extra, "%u of %u updates of a file that stays open were lost", extra, wins); break;
 	default: RECORD(c, wins == 1, "%u of %d nodes got the same flock at once", wins, nodes);
 	}
 	if (nodes == 1 && f->verdicts[c] == VERDICT_OK && c != SPEED && c != MODES && c != LINKS)
 		skip(f, c, "this check needs a job with two or more nodes");
+}
+
+static void run_check(struct findings *f, enum check check)
+{
+	uint64_t until_ns = paxshm_deadline_ms(COUNTER_MS);
+	struct probe_answer sum = { 0 };
+
+	if (check == ABSENT) /* All nodes look for the name before any of them creates it. */
+		ask(f, check, &sum);
+	while (ask(f, check, &sum) && (check == COUNTER || check == OPEN) && sum.wins < COUNTER_ROUNDS * nodes &&
+	       paxshm_deadline_ms(0) < until_ns)
+		;
+	if (!*sum.error)
+		judge(f, check, sum.wins, sum.highest);
 }
 
 int findings_collect(struct findings *f)
@@ -94,14 +112,14 @@ int findings_collect(struct findings *f)
 		return EXIT_USAGE;
 	}
 	RECORD(SHARED, false, "the directory did not answer in time");
-	if (!realpath(f->directory, path) ||
-	    !print_into(f->scratch, sizeof(f->scratch), "%s/paxctl-check.XXXXXX", path) || !mkdtemp(f->scratch) ||
-	    chdir(f->scratch) < 0) {
+	if (!realpath(f->directory, path) || sprintf(f->scratch, "%s/paxctl-check.XXXXXX", path) < 0 ||
+	    !mkdtemp(f->scratch) || chdir(f->scratch) < 0) {
 		print_error("paxctl: %s: %m; name an existing directory in which you can write\n", f->directory);
 		return EXIT_USAGE;
 	}
 	close(creat("probe.flock", 0600));
 	close(creat("probe.counter", 0600));
+	close(creat("probe.open", 0600));
 	close(creat("probe.race.0", 0600));
 	skip(f, SHARED, "");
 	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) == 1; all_nodes++) {
@@ -109,15 +127,7 @@ int findings_collect(struct findings *f)
 		if (nodes < NODES_MAX)
 			start_probe(f, &host);
 	}
-	for (enum check check = NETWORK; check < CHECKS && f->verdicts[SHARED] != VERDICT_FAILED; check++) {
-		uint64_t until_ns = paxshm_deadline_ms(COUNTER_MS);
-		struct probe_answer sum = { 0 };
-
-		while (ask(f, check, &sum) && check == COUNTER && sum.wins < COUNTER_ROUNDS * nodes &&
-		       paxshm_deadline_ms(0) < until_ns)
-			;
-		if (!*sum.error)
-			judge(f, check, sum.wins, sum.highest);
-	}
+	for (f->running = NETWORK; f->running < CHECKS && f->verdicts[SHARED] != VERDICT_FAILED; f->running++)
+		run_check(f, f->running);
 	return 0;
 }

@@ -95,20 +95,64 @@ static void probe_rename(unsigned node)
 	}
 }
 
-/* As a shell under paxctl lock --file does, this relies on close() and calls no fsync(). */
-static void probe_counter(paxshm_session *s)
+static void under_lock(paxshm_session *s, const char *path, void (*probe)(const char *path))
 {
-	char key[PAXSHM_FILE_KEY_BYTES], text[16];
-	int rc = paxshm_lock(s, file_key("probe.counter", key));
+	char key[PAXSHM_FILE_KEY_BYTES];
+	int rc = paxshm_lock(s, file_key(path, key));
 
 	if (rc < 0)
-		exit(fail("probe.counter", rc));
-	answer.highest = read_number("probe.counter") + 1;
-	size_t len = print_into(text, sizeof(text), "%u\n", answer.highest);
-	int fd = open("probe.counter", O_WRONLY | O_TRUNC);
-
-	answer.wins = works("open", fd) && works("write", write(fd, text, len)) && works("close", close(fd));
+		exit(fail(path, rc));
+	probe(path);
 	(void)!paxshm_unlock(s, key);
+}
+
+static bool write_number(int fd, unsigned number)
+{
+	char text[16];
+
+	return works("write", pwrite(fd, text, print_into(text, sizeof(text), "%u\n", number), 0));
+}
+
+/* As a shell under paxctl lock --file does, this relies on close() and calls no fsync(). */
+static void update_and_close(const char *path)
+{
+	answer.highest = read_number(path) + 1;
+	int fd = open(path, O_WRONLY | O_TRUNC);
+
+	answer.wins = works("open", fd) && write_number(fd, answer.highest) && works("close", close(fd));
+}
+
+/* The file is opened once and never synced, so only its lock can refresh the data and send it. */
+static void update_open_file(const char *path)
+{
+	static int fd = -1;
+	char text[16] = "";
+
+	if ((fd < 0 && !works("open", fd = open(path, O_RDWR))) || !works("read", pread(fd, text, sizeof(text) - 1, 0)))
+		return;
+	answer.highest = (unsigned)strtoul(text, NULL, 10) + 1;
+	answer.wins = write_number(fd, answer.highest);
+}
+
+static void create_if_absent(const char *path)
+{
+	if (access(path, F_OK) == 0)
+		return;
+	int fd = creat(path, 0600);
+
+	answer.wins = works("create a file", fd) && works("close", close(fd));
+}
+
+/* The first request only looks for the name, so that this node may cache its absence, as a waiter of once does. */
+static void probe_absent(paxshm_session *s)
+{
+	static bool has_looked;
+
+	if (has_looked)
+		under_lock(s, "probe.absent", create_if_absent);
+	else
+		(void)!access("probe.absent", F_OK);
+	has_looked = true;
 }
 
 /* A winner keeps the lock until its process ends. */
@@ -137,7 +181,9 @@ int probe_serve(char *scratch)
 		case MODES: probe_mode(".", 0700), probe_mode(own, 0600); break;
 		case LINKS: probe_links(); break;
 		case RENAME: probe_rename(request[1]); break;
-		case COUNTER: probe_counter(s); break;
+		case COUNTER: under_lock(s, "probe.counter", update_and_close); break;
+		case ABSENT: probe_absent(s); break;
+		case OPEN: under_lock(s, "probe.open", update_open_file); break;
 		case FLOCK: probe_flock(); break;
 		}
 		print_verbatim(stdout, &answer, sizeof(answer));

@@ -33,24 +33,29 @@ static int job_argc = 3, role, interrupted_by;
 static int report(const struct findings *f, bool json)
 {
 	static const char *const verdicts[] = { "skipped", "ok", "failed", "warning" };
-	static const char *const names[] = { "network", "shared", "speed",   "sync", "modes",
-					     "links",   "rename", "counter", "flock" };
+	static const char *const names[] = { "network", "shared",  "speed",  "sync", "modes", "links",
+					     "rename",  "counter", "absent", "open", "flock" };
 	static const char *const remedies[CHECKS] = {
 		[NETWORK] = "standard error has the reason",
 		[SHARED] = "name a directory that all nodes share",
 		[COUNTER] = "see paxctl-check(1)",
+		[ABSENT] = "once may repeat its work here; see paxctl-check(1)",
+		[OPEN] = "open and close a file while you hold its lock",
 		[FLOCK] = "use paxshm here, not flock",
 	};
 	json_t *list = json_array();
 	int status = 0;
 
 	for (enum check c = NETWORK; c < CHECKS; c++) {
-		enum verdict v = c == FLOCK && f->verdicts[c] == VERDICT_FAILED ? VERDICT_WARNING : f->verdicts[c];
+		bool has_hung = c == f->running && c > SHARED && c < FLOCK;
+		bool is_warning = (c == OPEN || c == FLOCK) && !has_hung && f->verdicts[c] == VERDICT_FAILED;
+		enum verdict v = is_warning ? VERDICT_WARNING : f->verdicts[c];
 		const char *found = *f->texts[c] ? f->texts[c] : "another check has failed";
+		const char *remedy = remedies[c] ? remedies[c] : "this affects only pools: keep them elsewhere";
 		char text[512];
 
 		print_into(text, sizeof(text), v < VERDICT_FAILED ? "%s" : "%s; %s", found,
-			   remedies[c] ? remedies[c] : "keep pools elsewhere");
+			   has_hung ? "the directory may hang" : remedy);
 		json_array_append_new(list, json_pack("{s:s, s:s, s:o}", "name", names[c], "verdict", verdicts[v],
 						      "text", json_text(text, strlen(text))));
 		if (!json)
@@ -129,7 +134,7 @@ int command_check(int argc, char **argv, struct common *common)
 		.options = options,
 		.parser = parse,
 		.args_doc = "DIR",
-		.children = common_json_children,
+		.children = json_only_children,
 		.doc = "Tests flock, pools and locked files in DIR on the nodes of this batch job.\v"
 		       "Exit status: 0 if paxshm works there, 1 if not, 2 on one node. More: paxctl-check(1)."
 	};

@@ -16,6 +16,10 @@
 
 enum { OPTION_SOCKET = 256, OPTION_CLUSTER, OPTION_SPACE, OPTION_JSON };
 
+#define JSON_OPTION \
+	{ \
+		"json", OPTION_JSON, NULL, 0, "print JSON; see paxctl-json(7)", 10 \
+	}
 #define COMMON_OPTIONS \
 	{ "socket", \
 	  OPTION_SOCKET, \
@@ -40,10 +44,12 @@ static const struct argp_option common_options[] = {
 };
 
 static const struct argp_option common_json_options[] = {
-	{ "json", OPTION_JSON, NULL, 0, "print JSON; see paxctl-json(7)", 10 },
+	JSON_OPTION,
 	COMMON_OPTIONS,
 	{ 0 },
 };
+
+static const struct argp_option json_only_options[] = { JSON_OPTION, { 0 } };
 
 static error_t common_option(int key, char *arg, struct argp_state *state)
 {
@@ -76,6 +82,9 @@ const struct argp_child common_children[] = {
 };
 const struct argp_child common_json_children[] = {
 	{ &(const struct argp){ .options = common_json_options, .parser = common_option }, 0, NULL, 0 }, { 0 }
+};
+const struct argp_child json_only_children[] = {
+	{ &(const struct argp){ .options = json_only_options, .parser = common_option }, 0, NULL, 0 }, { 0 }
 };
 
 void command_parse(const struct argp *argp, int argc, char **argv, void *input)

@@ -43,8 +43,8 @@ struct common {
 	char *last_argument; /* of the command line, for guard_rename(); main() replaces one element of argv */
 };
 
-/* The options of every command; those that print take --json as well. */
-extern const struct argp_child common_children[], common_json_children[];
+/* The options of every command; those that print take --json as well. paxctl check takes only --json. */
+extern const struct argp_child common_children[], common_json_children[], json_only_children[];
 
 /* The options of paxctl job. From the first one of group 1 on, they say how the agents are started. */
 extern const struct argp_option job_option_list[];
