@@ -400,13 +400,13 @@ int paxshm_file_key(const char *path, char ret_key[PAXSHM_FILE_KEY_BYTES]) PAXSH
 
 typedef struct paxshm_once paxshm_once; /* work in progress: a marker, and its lock */
 
-/* Returns 0 if the marker file `path` exists. Otherwise returns 1 with the marker's lock: do the work, which must not
- * write the marker, then call paxshm_once_end(). */
+/* Returns 0 if the work is done: `path` exists, and no unfinished attempt has left it. Otherwise returns 1 with the
+ * lock of `path`: do the work, which may create `path`, then call paxshm_once_end(). */
 int paxshm_once_begin(paxshm_session *s, const char *path, const struct paxshm_acquire *how, struct paxshm_grant *grant,
 		      paxshm_once **ret_once) PAXSHM_MUST_CHECK;
 
-/* Creates the marker unless `done` is 0. Releases the lock and frees `once`, even after an error. Call it before
- * paxshm_close(). */
+/* Unless `done` is 0, marks the work as done, and creates `path` if it is absent. Releases the lock and frees `once`,
+ * even after an error. Call it before paxshm_close(). */
 int paxshm_once_end(paxshm_once *once, int done) PAXSHM_MUST_CHECK;
 
 /* ---- status: paxshm_status(3) ----

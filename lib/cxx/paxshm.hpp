@@ -437,7 +437,7 @@ public:
 			return paxshm_once_begin(s, marker_.c_str(), &how, nullptr, &once_);
 		});
 
-		if (rc == -EACCES || rc == -EROFS)
+		if (rc == -EACCES || rc == -EROFS || rc == -EDQUOT)
 			fail_for_file(rc, "create the marker", marker_);
 		if (rc < 0 && !is_not_free(rc, how))
 			session_.fail(rc, "lock", key_);
@@ -462,8 +462,8 @@ private:
 
 } // namespace detail
 
-// Like std::call_once(), with a file as the flag: calls work() unless `marker` exists, and creates `marker` when work()
-// has returned. Other callers wait meanwhile. Returns false if one of them is still at work at the timeout.
+// Like std::call_once(), with a file as the flag: calls work() unless it is done. work() may create `marker`; otherwise
+// an empty file is created. Other callers wait meanwhile. Returns false if one of them is still at work at the timeout.
 template <class Work>
 bool call_once(const std::string &marker, Work &&work, seconds timeout = forever, session in = session())
 {

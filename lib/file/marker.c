@@ -2,76 +2,196 @@
 #define _GNU_SOURCE
 #include "lib/file/marker.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
+#include "lib/base/base.h"
 #include "lib/file/path.h"
 
-int marker_resolve(const char *path, char ret[PATH_MAX])
+static int exists(const char *path, struct stat *ret)
 {
-	const char *name = basename(path);
-
-	if (*path && (!*name || strcmp(name, ".") == 0 || strcmp(name, "..") == 0))
-		return -EISDIR;
-	return path_resolve_now(path, ret);
-}
-
-static int look(const char *path)
-{
-	struct stat attributes;
-
-	if (stat(path, &attributes) < 0)
-		return errno == ENOENT ? 0 : -errno;
-	return S_ISDIR(attributes.st_mode) ? -EISDIR : 1;
-}
-
-int marker_exists(const char *path)
-{
-	char resolved[PATH_MAX];
-	int rc = path_resolve_now(path, resolved);
-
-	return rc < 0 ? rc : look(resolved);
-}
-
-/* Asks about the nearest directory that exists. access() and not AT_EACCESS, which glibc before 2.33 may answer from
- * the mode bits alone. */
-static int check_directory(const char *path)
-{
-	char directory[PATH_MAX];
-
-	snprintf(directory, sizeof(directory), "%s", path);
-	for (char *slash; (slash = strrchr(directory, '/'));) {
-		*slash = '\0';
-		if (access(*directory ? directory : "/", W_OK | X_OK) == 0)
-			return 0;
-		if (errno != ENOENT)
-			return -errno;
-	}
-	return -ENOENT;
-}
-
-int marker_needed(const char *path, bool again)
-{
-	int rc = again ? marker_exists(path) : look(path);
-
-	if (rc == 0 && (rc = check_directory(path)) == 0)
+	if (stat(path, ret) == 0)
 		return 1;
-	return rc < 0 ? rc : 0;
+	return errno == ENOENT ? 0 : -errno;
 }
 
+/* A file that exists is left as it is. */
 static int create_file(const char *path)
 {
 	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
 
 	if (fd < 0)
-		return errno == EEXIST ? MARKER_EXISTED : -errno;
+		return errno == EEXIST ? 0 : -errno;
 	close(fd);
 	return 0;
 }
+
+static const char *hidden_marker(const struct marker *m, char ret[MARKER_PATH_BYTES])
+{
+	snprintf(ret, MARKER_PATH_BYTES, "%s/" MARKER_IN_DIRECTORY, m->path);
+	return ret;
+}
+
+/* ---- the record ---- */
+
+struct ancestor {
+	char path[PATH_MAX]; /* with a final slash; empty before the first step */
+	dev_t device;        /* of the nearest ancestor that exists */
+};
+
+/* Steps to the next ancestor of FILE, and sets m->record to the record's path there. The walk ends with FILE's file
+ * system, because other hosts may not share the one above it, and a lookup there may start an automounter. */
+static bool go_up(struct marker *m, struct ancestor *a)
+{
+	const char *slash = memrchr(m->path, '/', strlen(*a->path ? a->path : m->path) - 1);
+	struct stat attributes;
+
+	if (!slash)
+		return false;
+	snprintf(a->path, sizeof(a->path), "%.*s/", (int)(slash - m->path), m->path);
+	snprintf(m->record, sizeof(m->record), "%s.paxshm-unfinished-%016" PRIx64, a->path,
+		 hash_bytes(0, slash + 1, strlen(slash + 1)));
+	if (stat(a->path, &attributes) < 0)
+		return true;
+	if (!a->device)
+		a->device = attributes.st_dev;
+	return a->device == attributes.st_dev;
+}
+
+/* Returns 1 with m->record, 0, or an error. Any ancestor may have the record, because the work creates directories. */
+static int find_record(struct marker *m)
+{
+	struct stat attributes;
+
+	for (struct ancestor a = { 0 }; go_up(m, &a);) {
+		int rc = exists(m->record, &attributes);
+
+		if (rc && rc != -ENAMETOOLONG)
+			return rc;
+	}
+	return 0;
+}
+
+static bool is_empty_or_absent(const char *path)
+{
+	DIR *directory = opendir(path);
+	const struct dirent *entry;
+
+	if (!directory)
+		return errno == ENOENT;
+	while ((entry = readdir(directory)) && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0))
+		;
+	closedir(directory);
+	return !entry;
+}
+
+static int create_record(struct marker *m, bool skips_empty)
+{
+	int rc = -ENOENT;
+
+	for (struct ancestor a = { 0 }; (rc == -ENOENT || rc == -ENAMETOOLONG) && go_up(m, &a);)
+		if (!skips_empty || !is_empty_or_absent(a.path))
+			rc = create_file(m->record);
+	return rc;
+}
+
+/* An empty directory gets the record only as a last resort, because work such as `git clone` needs it empty. */
+static int ensure_record(struct marker *m)
+{
+	int rc = find_record(m);
+
+	if (rc == 0 && create_record(m, true) < 0)
+		rc = create_record(m, false);
+	return MIN(rc, 0);
+}
+
+/* ---- before the work ---- */
+
+int marker_resolve(struct marker *m, const char *path)
+{
+	const char *name = basename(path);
+
+	if (*path && (!*name || strcmp(name, ".") == 0 || strcmp(name, "..") == 0))
+		return -EISDIR;
+	if (stat(path, &m->seen) < 0)
+		m->seen = (struct stat){ 0 };
+	if (*path != '/' && getcwd(m->path, sizeof(m->path))) /* the record may be above the working directory */
+		path_refresh(m->path);
+	return path_resolve_now(path, m->path);
+}
+
+/* Returns 1 if FILE exists both before and after no record is found, 0, or an error. Without the lock, work may begin
+ * and create FILE after the look at the record, or fail and remove both before it. */
+static int exists_without_record(struct marker *m, struct stat *ret)
+{
+	struct statx fresh;
+	int rc = exists(m->path, ret);
+
+	if (rc <= 0 || (rc = find_record(m)) != 0)
+		return MIN(rc, 0);
+	(void)statx(AT_FDCWD, m->path, AT_STATX_FORCE_SYNC, STATX_CTIME, &fresh); /* makes an NFS client ask again */
+	return exists(m->path, ret);
+}
+
+static bool is_unchanged(const struct stat *a, const struct stat *b)
+{
+	return a->st_ino == b->st_ino && a->st_ctim.tv_sec == b->st_ctim.tv_sec &&
+	       a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
+}
+
+/* An NFS client knows that no record exists only as of its last refresh. So the answer counts only for a FILE that is
+ * older than that refresh, and a new or changed one needs a second refresh. */
+static int is_done(struct marker *m)
+{
+	char hidden[MARKER_PATH_BYTES];
+	struct stat now;
+	int rc = exists_without_record(m, &now);
+
+	if (rc > 0 && !is_unchanged(&m->seen, &now)) {
+		path_refresh(m->path);
+		rc = exists_without_record(m, &now);
+	}
+	if (rc > 0 && S_ISDIR(now.st_mode) && (rc = exists(hidden_marker(m, hidden), &now)) == 0)
+		return -EISDIR;
+	return rc;
+}
+
+/* Asks about the nearest directory that exists. access() and not AT_EACCESS, which glibc before 2.33 may answer from
+ * the mode bits alone. */
+static int check_directory(struct marker *m)
+{
+	int rc = -ENOENT;
+
+	for (struct ancestor a = { 0 }; rc == -ENOENT && go_up(m, &a);)
+		rc = access(a.path, W_OK | X_OK) < 0 ? -errno : 0;
+	return rc;
+}
+
+int marker_needed(struct marker *m)
+{
+	int rc = is_done(m);
+
+	if (rc == 0 && (rc = check_directory(m)) == 0)
+		return 1;
+	return MIN(rc, 0);
+}
+
+int marker_begin(struct marker *m)
+{
+	char path[PATH_MAX];
+	int rc = marker_resolve(m, memcpy(path, m->path, sizeof(path)));
+
+	if (rc == 0 && (rc = marker_needed(m)) > 0 && (rc = ensure_record(m)) == 0)
+		return 1;
+	return rc;
+}
+
+/* ---- after the work ---- */
 
 static int create_directories(const char *path)
 {
@@ -85,14 +205,33 @@ static int create_directories(const char *path)
 	return 0;
 }
 
-int marker_create(const char *path)
+int marker_finish(struct marker *m)
 {
-	/* Another host may have made a directory while the work ran. */
-	int rc = marker_exists(path);
+	char hidden[MARKER_PATH_BYTES];
+	struct stat attributes;
 
-	if (rc == 0)
-		rc = create_directories(path);
-	if (rc == 0)
-		rc = create_file(path);
-	return rc > 0 ? MARKER_EXISTED : rc;
+	path_refresh(m->path); /* the work may have run on other hosts, too */
+	/* For stat(), an NFS client first sends what was written to FILE, so the data precedes the record's removal. */
+	int existed = exists(m->path, &attributes), rc = MIN(existed, 0);
+
+	if (!existed && (rc = create_directories(m->path)) == 0)
+		rc = create_file(m->path);
+	if (existed > 0 && S_ISDIR(attributes.st_mode))
+		rc = create_file(hidden_marker(m, hidden));
+	if (rc < 0 || unlink(m->record) == 0)
+		return rc;
+	if (errno != ENOENT)
+		return -errno;
+	return existed ? MARKER_UNRECORDED : 0;
+}
+
+void marker_abandon(struct marker *m)
+{
+	struct stat attributes;
+
+	path_refresh(m->path);
+	if (exists(m->path, &attributes) == 0)
+		(void)unlink(m->record);
+	else
+		(void)ensure_record(m); /* the work may have removed it with its directory */
 }

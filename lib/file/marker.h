@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * marker: the file that says that some work is done. Every form of `once` takes these steps:
+ * marker: the files that say whether some work is done (docs/protocol.md). The work may create FILE itself, so a record
+ * exists while it is unfinished. The work is done if FILE exists and no record does. Every form of `once` takes these
+ * steps:
  *
+ *	marker_resolve()
  *	marker_needed()    without the lock, so that work which is done needs none
  *	acquire the lock of the file
- *	marker_needed()    again: the holder before may have done the work
+ *	marker_begin()
  *	do the work
- *	marker_create()    if the work has succeeded, and the lock is still held
+ *	marker_finish() or marker_abandon(), but only if the lock is still held: the record may be another holder's
  *	release the lock
- *
- * `path` is a result of marker_resolve(), so that it means the same file after a chdir().
  *
  * Used by: paxshm_once_begin() and paxctl once.
  */
@@ -17,22 +18,36 @@
 #define PAXSHM_LIB_FILE_MARKER_H
 
 #include <linux/limits.h>
-#include <stdbool.h>
+#include <sys/stat.h>
 
-/* As path_resolve_now(). -EISDIR: only a directory can have this path, such as "done/" or "done/.". */
-int marker_resolve(const char *path, char ret[PATH_MAX]);
+#define MARKER_IN_DIRECTORY ".paxshm-done"
+#define MARKER_PATH_BYTES (PATH_MAX + 40) /* of a path with the name of a record or a hidden marker appended */
 
-/* As path_exists_now(). -EISDIR: it is a directory, which says nothing of the work. */
-int marker_exists(const char *path);
+struct marker {
+	char path[PATH_MAX];            /* FILE, resolved, so that it means the same file after a chdir() */
+	char record[MARKER_PATH_BYTES]; /* valid after marker_begin() has returned 1 */
+	struct stat seen;               /* FILE before its directories were refreshed; zeros if it was absent */
+};
 
-/* 0: the marker exists. 1: it does not, and no reason is known why it could not be created. Otherwise an error of
- * marker_exists(), or that reason: -EACCES, -EROFS. Unless `again`, it trusts what marker_resolve() has just seen. */
-int marker_needed(const char *path, bool again);
+/* Returns as path_resolve_now(). -EISDIR: only a directory can have this path, such as "done/" or "done/.". */
+int marker_resolve(struct marker *m, const char *path);
 
-#define MARKER_EXISTED 1
+/* 0: the work is done. 1: it is not, and no reason is known why FILE could not be created. Otherwise that reason
+ * (-EACCES, -EROFS), an error of stat(2), or -EISDIR: FILE is a directory that has neither a marker nor a record. */
+int marker_needed(struct marker *m);
 
-/* Creates an empty file, and the directories that it lacks. Returns 0, an error of open(2) or mkdir(2), or
- * MARKER_EXISTED: the file is left as it is. */
-int marker_create(const char *path);
+/* Looks again, because the previous holder may have done the work, and returns as the two calls above. After 1 the
+ * record exists. Also returns the errors of open(2). */
+int marker_begin(struct marker *m);
+
+#define MARKER_UNRECORDED 1
+
+/* Creates FILE and its directories unless it exists, or the hidden marker if it is a directory. Then removes the
+ * record. Returns 0, an error of open(2), mkdir(2) or unlink(2), or MARKER_UNRECORDED: the work is done, but FILE
+ * existed and the record was gone, so other callers may have used FILE too early. */
+int marker_finish(struct marker *m);
+
+/* Ensures that a record exists if FILE does, and otherwise removes it. */
+void marker_abandon(struct marker *m);
 
 #endif

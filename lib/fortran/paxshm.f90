@@ -42,7 +42,7 @@ module paxshm
   public :: PAXSHM_EDEADLK, PAXSHM_ENAMETOOLONG, PAXSHM_EMSGSIZE, PAXSHM_ENETUNREACH, PAXSHM_ENOTCONN
   public :: PAXSHM_ETIMEDOUT, PAXSHM_ECONNREFUSED, PAXSHM_ESTALE, PAXSHM_EBADF, PAXSHM_EBUSY, PAXSHM_ENOSYS
   public :: PAXSHM_ENODATA, PAXSHM_EOVERFLOW, PAXSHM_EILSEQ, PAXSHM_ECONNRESET, PAXSHM_EOPNOTSUPP
-  public :: PAXSHM_EACCES, PAXSHM_EROFS
+  public :: PAXSHM_EACCES, PAXSHM_EROFS, PAXSHM_EDQUOT
 
   ! Do not release a copy: both would refer to one handle.
   type :: paxshm_permit
@@ -370,7 +370,7 @@ contains
     call finish_file(rc, 'make a key of', path, ierr, errmsg)
   end subroutine
 
-  ! Sets once%needed unless the file `marker` exists. Waits while another caller does the work.
+  ! Sets once%needed unless the work is done. Waits while another caller does it. The work may create `marker`.
   recursive subroutine paxshm_once_begin(s, marker, once, ierr, errmsg, timeout)
     type(paxshm_session), intent(in) :: s
     character(*), intent(in) :: marker
@@ -388,14 +388,14 @@ contains
     rc = acquire_options(timeout, .false., how)
     if (rc == 0) rc = c_once_begin(s%handle, trim(marker)//c_null_char, how, c_null_ptr, once%handle)
     once%needed = rc > 0
-    if (rc == PAXSHM_EACCES .or. rc == PAXSHM_EROFS) then
+    if (any(rc == [PAXSHM_EACCES, PAXSHM_EROFS, PAXSHM_EDQUOT])) then
       call finish_file(rc, 'create the marker', key, ierr, errmsg)
     else
       call finish(s, acquire_result(rc, how), 'lock', key, ierr, errmsg)
     end if
   end subroutine
 
-  ! Creates the marker and releases its lock. With `failed` it leaves the work to the next caller.
+  ! Marks the work as done and releases its lock. With `failed` it leaves the work to the next caller.
   recursive subroutine paxshm_once_end(s, once, ierr, errmsg, failed)
     type(paxshm_session), intent(in) :: s
     type(paxshm_once), intent(inout) :: once

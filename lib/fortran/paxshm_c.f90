@@ -38,6 +38,7 @@ module paxshm_c
   integer, parameter :: PAXSHM_EINVAL = -22
   integer, parameter :: PAXSHM_ENOSPC = -28
   integer, parameter :: PAXSHM_EROFS = -30
+  integer, parameter :: PAXSHM_EDQUOT = -122
   integer, parameter :: PAXSHM_EPIPE = -32
   integer, parameter :: PAXSHM_EDEADLK = -35
   integer, parameter :: PAXSHM_ENAMETOOLONG = -36

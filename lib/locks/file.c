@@ -25,7 +25,7 @@ int paxshm_file_key(const char *path, char ret_key[PAXSHM_FILE_KEY_BYTES])
 
 struct paxshm_once {
 	paxshm_lock_handle *lock;
-	char marker[PATH_MAX];
+	struct marker marker;
 };
 
 /* As paxshm_once_begin(). The lock is held only after 1. */
@@ -33,21 +33,24 @@ static int acquire_if_needed(struct paxshm_once *once, const struct paxshm_acqui
 {
 	int rc = paxshm_lock_acquire(once->lock, how, grant);
 
-	if (rc == 0 && (rc = marker_needed(once->marker, true)) <= 0)
+	if (rc != 0)
+		return rc;
+	rc = marker_begin(&once->marker);
+	if (rc <= 0)
 		(void)lock_release_now(once->lock);
-	return rc;
+	return rc == -ENOSPC ? -EDQUOT : rc; /* callers take -ENOSPC for a full lock table */
 }
 
 static int begin(paxshm_session *s, struct paxshm_once *once, const struct paxshm_acquire *how,
 		 struct paxshm_grant *grant)
 {
 	char key[PAXSHM_FILE_KEY_BYTES];
-	int rc = marker_needed(once->marker, false);
+	int rc = marker_needed(&once->marker);
 
-	if (rc <= 0)
+	if (rc <= 0 || (rc = file_key_remember(once->marker.path)) < 0)
 		return rc;
 	array_warn_if_private(s->cluster);
-	rc = paxshm_lock_ref(s, key, (size_t)file_key_make(once->marker, key), &once->lock);
+	rc = paxshm_lock_ref(s, key, (size_t)file_key_make(once->marker.path, key), &once->lock);
 	if (rc == 0 && (rc = acquire_if_needed(once, how, grant)) <= 0)
 		paxshm_lock_unref(once->lock);
 	return rc;
@@ -64,7 +67,7 @@ int paxshm_once_begin(paxshm_session *s, const char *path, const struct paxshm_a
 		return -EINVAL;
 	struct paxshm_once *once = malloc(sizeof(*once));
 
-	rc = once ? marker_resolve(path, once->marker) : -ENOMEM;
+	rc = once ? marker_resolve(&once->marker, path) : -ENOMEM;
 	if (rc == 0)
 		rc = begin(s, once, how, grant);
 	if (rc == 1)
@@ -87,7 +90,9 @@ int paxshm_once_end(paxshm_once *once, int done)
 	if (wait_limit_ended(rc))
 		rc = -ENETUNREACH;
 	if (rc == 0 && done)
-		rc = marker_create(once->marker);
+		rc = marker_finish(&once->marker);
+	else if (rc == 0)
+		marker_abandon(&once->marker);
 	/* A loss after the check does not matter: the work had ended. */
 	(void)lock_release_now(once->lock);
 	paxshm_lock_unref(once->lock);

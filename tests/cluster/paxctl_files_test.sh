@@ -162,10 +162,10 @@ once_runs_once() {
 	finish 'SIGHUP under nohup' 0
 	rm marker || fail 'SIGHUP under nohup: no marker'
 
-	for folder in done/ cache; do
-		status "the marker $folder" 64 paxctl once $folder -- touch ran
-		says "the marker $folder" 'must be a file, not a directory'
-	done
+	status 'a final slash' 64 paxctl once done/ -- touch ran
+	says 'a final slash' 'must end with a name'
+	status 'a folder as the marker' 64 paxctl once cache -- touch ran
+	says 'a folder as the marker' 'not made under paxctl once.*create .paxshm-done in it'
 	absent 'a folder as the marker' ran
 	absent 'a folder as the marker' 'done'
 
@@ -176,13 +176,6 @@ once_runs_once() {
 	says 'no file' 'no file given'
 	status 'an option of lock' 64 paxctl once -s marker -- true
 
-	for code in 0 3; do
-		status 'a command that writes the marker' $code \
-			paxctl once written$code -c "echo data >written$code; exit $code"
-		says 'a command that writes the marker' 'warning: this file appeared.*the command writes it.*PAXSHM_POOL'
-		[ -s written$code ] || fail 'the file of a command was emptied'
-	done
-
 	# Root may write to any folder, unless it gives up its capabilities.
 	mkdir -m 555 closed
 	plain() { if [ "$(id -u)" = 0 ]; then setpriv --bounding-set -dac_override "$@"; else "$@"; fi; }
@@ -190,13 +183,16 @@ once_runs_once() {
 	says 'a closed folder' 'closed/new/marker: the marker cannot be created.*Permission denied'
 	absent 'a closed folder' ran
 	status 'a marker that fails late' 71 paxctl once late/marker -- touch late
-	says 'a marker that fails late' 'has succeeded, but the marker cannot be created: Not a directory'
+	says 'a marker that fails late' 'has succeeded, but the work cannot be marked as done: Not a directory'
 
 	# An NFS client forgets its lookups in a folder after these calls. Some containers forbid the first.
 	if strace -o /dev/null true 2>/dev/null; then
-		status statx 0 strace -s 999 -e trace=statx paxctl once cache/of/all/filled -- false
+		status statx 0 strace -s 999 -e trace=statx paxctl once "$here/cache/of/all/filled" -- false
 		says statx 'statx\(AT_FDCWD, ".*/cache/of/all", AT_STATX_FORCE_SYNC'
-		[ "$(grep -c FORCE_SYNC err)" = 4 ] || fail "not one refresh for each directory that the path names: $(cat err)"
+		[ "$(grep -c FORCE_SYNC err)" = $(($(echo "$here" | tr -cd / | wc -c) + 5)) ] ||
+			fail "not one refresh for the file and each of its directories: $(cat err)"
+		status 'a relative path' 0 strace -s 999 -e trace=statx paxctl once cache/of/all/filled -- false
+		says 'a relative path' "statx\(AT_FDCWD, \"${here%/*}\", AT_STATX_FORCE_SYNC"
 		status 'statx after a lock' 0 strace -f -s 999 -e trace=statx paxctl lock --file cache/of/none -- true
 		says 'statx after a lock' 'statx\(AT_FDCWD, ".*/cache/of", AT_STATX_FORCE_SYNC'
 		status open 0 strace -s 999 -e trace=statx,openat -e inject=statx:error=ENOSYS \
@@ -204,6 +200,54 @@ once_runs_once() {
 		says open 'openat\(AT_FDCWD, ".*/cache/of/all", O_RDONLY'
 	else
 		not_tried 'the calls for NFS (strace is missing, or may not trace)'
+	fi
+}
+
+once_names_its_output() {
+	no_record() { [ -z "$(find . -name '.paxshm-unfinished-*')" ] || fail "$1: a record is left"; }
+
+	status 'a failure without output' 3 paxctl once index -c 'exit 3'
+	no_record 'a failure without output'
+	hold it paxctl once index 2>holder.err
+	kill -TERM $holder
+	ended 'SIGTERM without output' 71 $holder
+	no_record 'SIGTERM without output'
+
+	hold it paxctl once index 2>holder.err
+	echo half >index
+	status 'half an output' 1 paxctl --socket "$two" once -n index -- true
+	kill -KILL "$owner"
+	ended 'a killed build' 137 $holder 2>/dev/null
+	status 'a failed build' 3 paxctl once index -c 'echo more >>index; exit 3'
+	says 'a failed build' 'an earlier attempt did not finish'
+	status 'the last build' 0 paxctl once index -c 'echo rest >>index'
+	[ "$(xargs <index)" = 'half more rest' ] || fail "three builds have left: $(cat index)"
+	no_record 'the last build'
+
+	status 'a directory' 0 paxctl once venv -- mkdir venv
+	silent 'a directory'
+	for output in index venv; do
+		status "$output needs no agent" 0 paxctl --socket none once $output -- false
+	done
+
+	mkdir empty
+	status 'work that needs an empty directory' 0 paxctl once empty/.done -c 'rmdir empty && mkdir empty'
+	silent 'work that needs an empty directory'
+	status 'work that removes the record' 0 paxctl once empty/new -c 'rm -r empty && mkdir empty && : >empty/new'
+	says 'work that removes the record' 'warning: the record .* vanished.*PAXSHM_POOL'
+	status 'the same with a marker' 0 paxctl once empty/marker -c 'rm -r empty'
+	silent 'the same with a marker'
+
+	# Other nodes need not share the directory above a mount point. The second file system has no free inode.
+	mkdir mounted full
+	if unshare -m mount -t tmpfs none mounted 2>/dev/null; then
+		status 'an empty file system' 0 unshare -m sh -c 'mount -t tmpfs none mounted &&
+			paxctl once mounted/index -c "ls mounted/.paxshm-unfinished-*"'
+		status 'a full file system' 71 unshare -m sh -c 'mount -t tmpfs -o nr_inodes=1 none full &&
+			paxctl once full/index -- touch ran'
+		says 'a full file system' 'was not run: No space left'
+	else
+		not_tried 'the record on a file system of its own (mounting is not permitted)'
 	fi
 }
 
@@ -288,4 +332,5 @@ once_loses_its_lock() {
 	absent 'a lost lock' marker
 }
 
-run_cases locks_files once_runs_once warns_a_task_of_an_array reports_a_crash once_leaves_a_daemon once_loses_its_lock
+run_cases locks_files once_runs_once once_names_its_output warns_a_task_of_an_array reports_a_crash \
+	once_leaves_a_daemon once_loses_its_lock

@@ -368,6 +368,12 @@ void work_is_done_once(paxshm_session *remote)
 	CHECK(paxshm::call_once(marker, std::abort, 0s, remote) && access(marker.c_str(), F_OK) == 0);
 	THROWS(ENOTDIR, "create the marker",
 	       paxshm::call_once("late/marker", [] { CHECK(link("mutex", "late") == 0); }));
+
+	THROWS(EIO, "failed", paxshm::call_once("output", [] {
+		       CHECK(link("mutex", "output") == 0);
+		       throw paxshm::error(-EIO, "failed");
+	       }));
+	CHECK(paxshm::call_once("output", [&] { runs++; }) && runs == 2 && paxshm::call_once("output", std::abort));
 }
 
 void a_condition_variable_releases_the_lock()

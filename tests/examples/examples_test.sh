@@ -42,7 +42,7 @@ fi
 cat >bin/sort <<'END'
 #!/bin/sh
 echo >>sorts
-until [ "$(wc -l <sorts)" -gt 1 ] || paxctl why --file words.done | grep '^  waits' | grep -qv nobody; do sleep 0.1; done
+until [ "$(wc -l <sorts)" -gt 1 ] || paxctl why --file words.sorted | grep '^  waits' | grep -qv nobody; do sleep 0.1; done
 command -p sort "$@"
 END
 chmod 755 bin/sort

@@ -74,6 +74,14 @@ if not child:
         self.assert_free()
         self.assertRaises(NotADirectoryError, self.is_needed)
 
+    def test_the_block_may_create_the_path(self):
+        with self.assertRaises(KeyError), paxshm.once(self.path):
+            os.makedirs(self.path)
+            self.assertRaises(paxshm.Timeout, in_thread(lambda: self.is_needed(blocking=False)).result, PATIENCE)
+            raise KeyError
+        self.assertIs(self.is_needed(), True)
+        self.assertIs(self.is_needed(), False)
+
     def test_a_directory_is_no_marker(self):
         for path in self.path + "/", self.folder():
             with self.assertRaises(IsADirectoryError) as caught, paxshm.once(path):

@@ -151,7 +151,7 @@ int main(int argc, char **argv)
 		       "\n"
 		       "Locks:\n"
 		       "  lock KEY -- CMD...   run CMD under the lock KEY; -j N: at most N at a time\n"
-		       "  once FILE -- CMD...  run CMD unless FILE exists, then create FILE\n"
+		       "  once FILE -- CMD...  make FILE with CMD, unless that is done\n"
 		       "  holder KEY           show which process holds KEY\n"
 		       "  value KEY [VALUE]    print or set the value beside the lock KEY\n"
 		       "  count KEY            print the next number of the counter KEY\n"

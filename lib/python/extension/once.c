@@ -73,7 +73,8 @@ static void abandon(PyObject *self);
 
 static bool is_about_path(int rc)
 {
-	return rc == -EACCES || rc == -EROFS || rc == -ENOENT || rc == -ENOTDIR || rc == -EISDIR || rc == -EIO;
+	return rc == -EACCES || rc == -EROFS || rc == -ENOENT || rc == -ENOTDIR || rc == -EISDIR || rc == -EIO ||
+	       rc == -EDQUOT;
 }
 
 /* Returns false with an exception. */
@@ -230,10 +231,10 @@ static void once_dealloc(PyObject *self)
 }
 
 static const char once_doc[] = "once(path, timeout=-1, *, blocking=True)\n--\n\n"
-			       "In `with once(path) as needed:`, needed is false if the file exists.\n\n"
+			       "In `with once(path) as needed:`, needed is false if the work is done.\n\n"
 			       "Otherwise the block holds the file's lock, and other callers wait.\n"
-			       "The file is created when the block ends without an exception.\n"
-			       "It is only a marker: the block must not write it.";
+			       "The work is done when the block ends without an exception.\n"
+			       "The block may create the path; otherwise an empty file is created.";
 
 int once_add_type(PyObject *module)
 {

@@ -5,11 +5,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <glob.h>
 #include <limits.h>
+#include <sched.h>
+#include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/locks/file_key.h"
 #include "tests/lib/one_session.h"
 
 static char folder[PATH_MAX]; /* the working directory, without links */
@@ -21,6 +25,7 @@ static void start(void)
 
 	start_session();
 	cr_assert(mkdtemp(name) && realpath(name, folder) && chdir(folder) == 0);
+	cr_assert_eq(mkdir("other", 0700), 0); /* an empty folder would leave its records to /tmp */
 }
 
 static int remove_one(const char *path, const struct stat *attributes, int kind, struct FTW *where)
@@ -198,17 +203,155 @@ Test(file, a_marker_that_cannot_be_created_is_an_error)
 	cr_expect_eq(paxshm_once_begin(session, "closed/run/1", NULL, NULL, &once), -EACCES);
 }
 
-Test(file, a_folder_is_no_marker)
+Test(file, a_folder_that_no_work_has_made_is_refused)
 {
 	static const char *const paths[] = { "done/", "done/.", "done/run/..", "results", "link", "/" };
 
 	cr_assert(mkdir("results", 0700) == 0 && symlink("results", "link") == 0);
 	for (size_t i = 0; i < ARRAY_LEN(paths); i++)
 		cr_expect_eq(paxshm_once_begin(session, paths[i], NULL, NULL, &once), -EISDIR, "%s", paths[i]);
+}
 
-	cr_assert_eq(paxshm_once_begin(session, "done", NULL, NULL, &once), 1);
-	cr_assert_eq(mkdir("done", 0700), 0);
-	cr_expect_eq(paxshm_once_end(once, 1), -EISDIR);
+/* ---- work that creates the file itself ---- */
+
+static int try_begin(const char *path)
+{
+	struct paxshm_acquire how = { .size = sizeof(how), .flags = PAXSHM_NOWAIT };
+
+	return paxshm_once_begin(session, path, &how, NULL, &once);
+}
+
+static size_t records_in(const char *directory)
+{
+	char pattern[PATH_MAX];
+	glob_t found = { 0 };
+
+	snprintf(pattern, sizeof(pattern), "%s/.paxshm-unfinished-*", directory);
+	size_t n = glob(pattern, 0, NULL, &found) == 0 ? found.gl_pathc : 0;
+
+	globfree(&found);
+	return n;
+}
+
+/* Never change these names: programs of other releases look for them. */
+#define RECORD_OF_OUT ".paxshm-unfinished-815424042b4bf53c"
+#define RECORD_OF_RUN_OUT ".paxshm-unfinished-7f662961a05f977b"
+
+Test(file, an_output_is_unfinished_until_its_work_has_succeeded)
+{
+	cr_assert_eq(try_begin("out"), 1);
+	cr_expect(exists(RECORD_OF_OUT));
+	cr_expect_eq(paxshm_once_end(once, 0), 0);
+	cr_expect_eq(records_in("."), 0);
+
+	cr_assert_eq(try_begin("out"), 1);
+	touch("out");
+	cr_expect_eq(try_begin("out"), -EBUSY);
+	cr_expect_eq(paxshm_once_end(once, 0), 0);
+	cr_expect(exists("out"));
+
+	cr_assert_eq(try_begin("out"), 1);
+	cr_expect_eq(paxshm_once_end(once, 1), 0);
+	cr_expect_eq(records_in("."), 0);
+	cr_expect_eq(try_begin("out"), 0);
+}
+
+Test(file, a_record_is_found_above_new_directories_and_belongs_to_one_file)
+{
+	cr_assert_eq(mkdir("other/run", 0700), 0);
+	cr_assert_eq(try_begin("other/run/out"), 1);
+	cr_expect(exists("other/" RECORD_OF_RUN_OUT));
+	cr_expect_eq(records_in("other/run"), 0); /* it stays empty */
+	touch("other/run/out");
+	cr_expect_eq(paxshm_once_end(once, 0), 0);
+
+	cr_assert_eq(rename("other", "moved"), 0);
+	touch("moved/out");
+	cr_expect_eq(try_begin("moved/out"), 0);
+	cr_assert_eq(chdir("moved/run"), 0);
+	cr_assert_eq(try_begin("out"), 1);
+	cr_expect_eq(records_in("."), 0);
+	cr_expect_eq(paxshm_once_end(once, 1), 0);
+	cr_expect_eq(records_in(".") + records_in(".."), 0);
+}
+
+Test(file, the_longest_name_and_the_longest_path_have_a_record)
+{
+	char path[PATH_MAX];
+
+	cr_assert_eq(try_begin(repeated(path, "", NAME_MAX, "n", "")), 1);
+	cr_expect_eq(paxshm_once_end(once, 1), 0);
+	repeated(path, in_folder(""), PATH_MAX - 2 - (unsigned)strlen(folder), "a", "");
+	for (size_t at = PATH_MAX - 3; at > strlen(folder) + 1; at -= MIN(at, 200))
+		path[at] = '/';
+	for (unsigned i = 0; i < 2; i++) { /* the second file finds a directory in which no record's path fits */
+		cr_assert_eq(try_begin(path), 1);
+		cr_expect_eq(paxshm_once_end(once, 1), 0);
+		cr_expect_eq(try_begin(path), 0);
+		path[strlen(path) - 1]++;
+	}
+}
+
+Test(file, an_empty_directory_gets_the_record_if_its_parent_is_closed)
+{
+	cr_assert(chmod("other", 0777) == 0 && chmod(".", 0555) == 0);
+	cr_assert(getuid() != 0 || seteuid(65534) == 0); /* root may write everywhere */
+	cr_assert_eq(try_begin("other/run/out"), 1);
+	cr_expect(exists("other/" RECORD_OF_RUN_OUT));
+	cr_expect_eq(paxshm_once_end(once, 1), 0);
+	cr_assert_eq(chmod("other/run", 0555), 0);
+	cr_expect_eq(try_begin("other/run/out"), 0);
+	cr_assert(chmod("other/run", 0700) == 0 && seteuid(getuid()) == 0 && chmod(".", 0700) == 0);
+}
+
+Test(file, a_full_file_system_is_not_taken_for_a_full_lock_table)
+{
+	if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
+	    mount("none", "other", "tmpfs", 0, "nr_inodes=1") < 0)
+		cr_skip_test("mounting is not permitted");
+	cr_expect_eq(try_begin("other/out"), -EDQUOT);
+	cr_expect_eq(testbed_owner(in_folder("other/out")), 0);
+	cr_assert_eq(umount("other"), 0);
+}
+
+Test(file, a_failure_restores_a_record_that_the_work_has_removed)
+{
+	cr_assert_eq(try_begin("out"), 1);
+	cr_assert_eq(rename(RECORD_OF_OUT, "out"), 0);
+	cr_expect_eq(paxshm_once_end(once, 0), 0);
+	cr_expect(exists(RECORD_OF_OUT));
+}
+
+Test(file, a_lost_lock_leaves_the_record_to_the_next_holder)
+{
+	cr_assert_eq(try_begin("out"), 1);
+	testbed_down();
+	cr_expect_eq(paxshm_once_end(once, 0), -ESTALE);
+	cr_expect(exists(RECORD_OF_OUT));
+}
+
+Test(file, the_output_may_be_a_directory)
+{
+	cr_assert_eq(try_begin("out"), 1);
+	cr_assert_eq(mkdir("out", 0700), 0);
+	cr_expect_eq(try_begin("out"), -EBUSY);
+	cr_expect_eq(paxshm_once_end(once, 0), 0);
+	cr_expect(!exists("out/.paxshm-done"));
+	cr_assert_eq(try_begin("out"), 1);
+	cr_expect_eq(paxshm_once_end(once, 1), 0);
+	cr_expect(exists("out/.paxshm-done"));
+	cr_expect_eq(try_begin("out"), 0);
+	cr_expect_eq(try_begin("out/"), -EISDIR);
+}
+
+Test(file, the_lock_of_once_is_known_as_a_files)
+{
+	char path[PATH_MAX];
+	const char *key = in_folder("out");
+
+	cr_assert_eq(try_begin("out"), 1);
+	cr_expect(file_key_path(key, strlen(key), path));
+	cr_expect_eq(paxshm_once_end(once, 1), 0);
 }
 
 Test(file, once_is_exclusive_and_waits)

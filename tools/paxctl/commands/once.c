@@ -10,39 +10,38 @@
 /* The output of `fill > >(gzip >out)` is complete when gzip has ended. But the command may also have started a daemon. */
 #define LINGER_S 10u
 
-static char marker[PATH_MAX];
+static struct marker marker;
 
-static int refuse_directory(const char *path)
+/* `rc` is a result of marker_needed() or marker_begin(). */
+static int skip_unless_needed(int rc)
 {
-	print_error("paxctl: %s: the marker must be a file, not a directory, so the command was not run\n", path);
-	return EXIT_USAGE;
-}
-
-static int skip_unless_needed(bool again)
-{
-	int rc = marker_needed(marker, again);
-
-	if (rc == -EISDIR)
-		return refuse_directory(marker);
+	if (rc == -EISDIR) {
+		print_error("paxctl: %s: this directory was not made under paxctl once, so the command was not run: "
+			    "remove it, name a file in it, or create " MARKER_IN_DIRECTORY " in it if it is complete\n",
+			    marker.path);
+		return EXIT_USAGE;
+	}
 	if (rc < 0) {
-		print_error("paxctl: %s: the marker cannot be created, so the command was not run: %s\n", marker,
+		print_error("paxctl: %s: the marker cannot be created, so the command was not run: %s\n", marker.path,
 			    strerror(-rc));
 		return EXIT_OS;
 	}
 	return rc ? LOCK_GOES_ON : 0;
 }
 
-static int skip_if_done(void)
+static int begin(void)
 {
-	return skip_unless_needed(true);
+	int rc = marker_begin(&marker);
+
+	if (rc > 0 && marker.seen.st_nlink)
+		print_error("paxctl: %s: an earlier attempt did not finish, so the command runs although this exists\n",
+			    marker.path);
+	return skip_unless_needed(rc);
 }
 
-static void warn_of_early_marker(void)
+static void abandon(void)
 {
-	print_error("paxctl: %s: warning: this file appeared while the command ran, so other callers take the work as "
-		    "done: either the command writes it (name another marker), or a caller that does not share these "
-		    "locks did the work too (separate jobs need PAXSHM_POOL)\n",
-		    marker);
+	marker_abandon(&marker);
 }
 
 static int mark_as_done(const struct foreground *f)
@@ -50,42 +49,45 @@ static int mark_as_done(const struct foreground *f)
 	/* A program may answer SIGTERM with a checkpoint and the status 0. This cannot catch every such case: Slurm's
 	 * proctrack/linuxproc signals children before their parents, and at the time limit no SIGCONT comes first. */
 	if (foreground_cut_short(f)) {
-		print_error("paxctl: %s: the marker was not created, because the command was asked to terminate\n",
-			    marker);
+		abandon();
+		print_error("paxctl: %s: the work does not count as done, because the command was asked to terminate\n",
+			    marker.path);
 		return EXIT_OS;
 	}
-	int rc = marker_create(marker);
+	int rc = marker_finish(&marker);
 
 	if (rc < 0) {
-		print_error("paxctl: %s: the command has succeeded, but the marker cannot be created: %s\n", marker,
-			    strerror(-rc));
+		print_error("paxctl: %s: the command has succeeded, but the work cannot be marked as done: %s\n",
+			    marker.path, strerror(-rc));
 		return EXIT_OS;
 	}
-	if (rc == MARKER_EXISTED)
-		warn_of_early_marker();
+	if (rc == MARKER_UNRECORDED)
+		print_error("paxctl: %s: warning: the record of unfinished work vanished, so other callers may have "
+			    "used this file too early: either the command removed it, or a caller that does not share "
+			    "these locks did the work too (separate jobs need PAXSHM_POOL)\n",
+			    marker.path);
 	return 0;
-}
-
-static void check_not_marked(void)
-{
-	if (marker_exists(marker) > 0)
-		warn_of_early_marker();
 }
 
 int command_once(int argc, char **argv, struct common *common)
 {
-	static const struct lock_steps steps = { skip_if_done, mark_as_done, check_not_marked, LINGER_S };
+	static const struct lock_steps steps = { begin, mark_as_done, abandon, LINGER_S };
 	struct lock_options options;
 
 	once_options_parse(&options, argc, argv, common);
-	int rc = marker_resolve(options.key, marker);
+	int rc = marker_resolve(&marker, options.key);
 
+	if (rc == -EISDIR) {
+		print_error("paxctl: %s: the path must end with a name, not with a slash, \".\" or \"..\"\n",
+			    options.key);
+		return EXIT_USAGE;
+	}
 	if (rc < 0)
-		return rc == -EISDIR ? refuse_directory(options.key) : fail_for_path(options.key, rc);
-	int status = skip_unless_needed(false);
+		return fail_for_path(options.key, rc);
+	int status = skip_unless_needed(marker_needed(&marker));
 
 	if (status != LOCK_GOES_ON)
 		return status;
-	options.key = file_key(marker, options.file_keys[0]);
+	options.key = file_key(marker.path, options.file_keys[0]);
 	return lock_and_run(&options, &steps);
 }

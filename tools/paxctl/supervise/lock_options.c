@@ -316,14 +316,13 @@ static const struct argp once_argp = {
 	.options = once_argp_options,
 	.parser = parse_own,
 	.args_doc = "FILE -- CMD [ARGUMENT...]\nFILE -c LINE",
-	.doc = "Runs CMD under the lock of FILE unless FILE exists, and creates FILE when CMD has succeeded. Other "
-	       "callers "
-	       "wait meanwhile. FILE is a marker: CMD must not write it. If CMD fails or is killed, the next caller "
-	       "runs it."
+	.doc = "Runs CMD under the lock of FILE unless the work is done. Other callers wait meanwhile. CMD may create "
+	       "FILE, also as a directory; otherwise FILE is created empty when CMD has succeeded. If CMD fails or is "
+	       "killed, the next caller runs it, even if FILE exists."
 	       "\v"
-	       "Exit status: 0 FILE exists now; that of CMD if it failed; 1 or -E: another caller is running CMD, or "
-	       "the wait timed out; 64 usage; 69 no agent; 70 the lock was lost while CMD ran; 71 FILE was not "
-	       "created, or another error; 75 no quorum; 126 CMD cannot be run; 127 CMD not found.",
+	       "Exit status: 0 the work is done; that of CMD if it failed; 1 or -E: another caller is running CMD, or "
+	       "the wait timed out; 64 usage; 69 no agent; 70 the lock was lost while CMD ran; 71 the work was not "
+	       "marked as done, or another error; 75 no quorum; 126 CMD cannot be run; 127 CMD not found.",
 	.children = all_children,
 };
 
