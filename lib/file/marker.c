@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/file/nfs.h"
 #include "lib/file/path.h"
 
 static int exists(const char *path, struct stat *ret)
@@ -18,6 +19,15 @@ static int exists(const char *path, struct stat *ret)
 	if (stat(path, ret) == 0)
 		return 1;
 	return errno == ENOENT ? 0 : -errno;
+}
+
+/* An NFS client asks the server about a file that it believes to exist. It still trusts that a name is absent. */
+static int still_exists(const char *path, struct stat *ret)
+{
+	struct statx fresh;
+
+	(void)statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_CTIME, &fresh);
+	return exists(path, ret);
 }
 
 /* A file that exists is left as it is. */
@@ -69,7 +79,7 @@ static int find_record(struct marker *m)
 	struct stat attributes;
 
 	for (struct ancestor a = { 0 }; go_up(m, &a);) {
-		int rc = exists(m->record, &attributes);
+		int rc = still_exists(m->record, &attributes);
 
 		if (rc && rc != -ENAMETOOLONG)
 			return rc;
@@ -129,13 +139,11 @@ int marker_resolve(struct marker *m, const char *path)
  * and create FILE after the look at the record, or fail and remove both before it. */
 static int exists_without_record(struct marker *m, struct stat *ret)
 {
-	struct statx fresh;
 	int rc = exists(m->path, ret);
 
 	if (rc <= 0 || (rc = find_record(m)) != 0)
 		return MIN(rc, 0);
-	(void)statx(AT_FDCWD, m->path, AT_STATX_FORCE_SYNC, STATX_CTIME, &fresh); /* makes an NFS client ask again */
-	return exists(m->path, ret);
+	return still_exists(m->path, ret);
 }
 
 static bool is_unchanged(const struct stat *a, const struct stat *b)
@@ -210,14 +218,18 @@ int marker_finish(struct marker *m)
 	char hidden[MARKER_PATH_BYTES];
 	struct stat attributes;
 
-	path_refresh(m->path); /* the work may have run on other hosts, too */
-	/* For stat(), an NFS client first sends what was written to FILE, so the data precedes the record's removal. */
+	path_refresh(m->path);   /* the work may have run on other hosts, too */
+	nfs_write_back(m->path); /* callers without the lock read FILE as soon as the record is gone */
 	int existed = exists(m->path, &attributes), rc = MIN(existed, 0);
 
 	if (!existed && (rc = create_directories(m->path)) == 0)
 		rc = create_file(m->path);
 	if (existed > 0 && S_ISDIR(attributes.st_mode))
 		rc = create_file(hidden_marker(m, hidden));
+	/* The removal gives the directory a newer time stamp than the record's creation did. Otherwise a waiter that
+	 * looked in that tick would still believe that FILE is absent, and would repeat short work. */
+	if (nfs_version_of(m->path) == NFS_3)
+		nfs_await_tick();
 	if (rc < 0 || unlink(m->record) == 0)
 		return rc;
 	if (errno != ENOENT)

@@ -189,8 +189,9 @@ once_runs_once() {
 	if strace -o /dev/null true 2>/dev/null; then
 		status statx 0 strace -s 999 -e trace=statx paxctl once "$here/cache/of/all/filled" -- false
 		says statx 'statx\(AT_FDCWD, ".*/cache/of/all", AT_STATX_FORCE_SYNC'
-		[ "$(grep -c FORCE_SYNC err)" = $(($(echo "$here" | tr -cd / | wc -c) + 5)) ] ||
+		[ "$(grep -c 'FORCE_SYNC.* = 0$' err)" = $(($(echo "$here" | tr -cd / | wc -c) + 5)) ] ||
 			fail "not one refresh for the file and each of its directories: $(cat err)"
+		says 'the record' 'statx\(AT_FDCWD, ".*/\.paxshm-unfinished-[0-9a-f]+", AT_STATX_FORCE_SYNC'
 		status 'a relative path' 0 strace -s 999 -e trace=statx paxctl once cache/of/all/filled -- false
 		says 'a relative path' "statx\(AT_FDCWD, \"${here%/*}\", AT_STATX_FORCE_SYNC"
 		status 'statx after a lock' 0 strace -f -s 999 -e trace=statx paxctl lock --file cache/of/none -- true
