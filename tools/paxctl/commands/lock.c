@@ -179,6 +179,8 @@ static bool hides_death(const struct locked_command *held, const struct child *c
 static int end_lock(struct locked_command *held, const struct child *command, int status, struct foreground *f)
 {
 	held->is_abandoned = has_crashed(status, f) || hides_death(held, command) || f->fd < 0;
+	if (held->is_abandoned)
+		locked_command_write_back(held);
 	int rc = locked_command_check(held);
 
 	return held->is_abandoned || rc == PAXSHM_NO_QUORUM ? rc : locked_command_release(held);

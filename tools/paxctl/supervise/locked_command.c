@@ -46,6 +46,22 @@ static int share(paxshm_lock_handle *l)
 	return paxshm_lock_convert(l, PAXSHM_PR, NULL, NULL);
 }
 
+/* Each release writes the lock's file back, also that of a repeated acquire: paxshm_file_key(3). */
+static int write_back(paxshm_lock_handle *l)
+{
+	struct paxshm_acquire again = { .size = sizeof(again), .mode = PAXSHM_PR, .flags = PAXSHM_NOWAIT };
+
+	if (paxshm_lock_acquire(l, &again, NULL) == 0)
+		(void)!paxshm_lock_release(l);
+	return 0;
+}
+
+void locked_command_write_back(struct locked_command *h)
+{
+	if (h->options->common->is_file && locked_command_check(h) == 0)
+		(void)for_each_lock(h, write_back);
+}
+
 int locked_command_check(struct locked_command *h)
 {
 	return for_each_lock(h, paxshm_lock_check);

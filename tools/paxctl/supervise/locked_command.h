@@ -49,6 +49,8 @@ int locked_command_refused(struct locked_command *h, int rc);
 int locked_command_check(struct locked_command *h);
 int locked_command_release(struct locked_command *h);
 int locked_command_share(struct locked_command *h);
+/* Sends the locked files to their NFS server, for locks that will end without a release. */
+void locked_command_write_back(struct locked_command *h);
 
 /* Ties session and lock to another process, too. Without pidfds (Linux before 5.3) they end with this process. */
 int locked_command_adopt(struct locked_command *h, int pidfd);
