@@ -122,6 +122,25 @@ static int ensure_record(struct marker *m)
 
 /* ---- before the work ---- */
 
+/* The work may make FILE a symbolic link. While that work is unfinished, the link is not followed, because its own path
+ * has the record and the lock. */
+static void stay_at_unfinished_link(struct marker *m, const char *path, const char *name)
+{
+	struct marker link;
+	struct stat attributes;
+
+	if (lstat(path, &attributes) < 0 || !S_ISLNK(attributes.st_mode))
+		return;
+	snprintf(link.record, sizeof(link.record), "%.*s.", (int)(name - path), path);
+	if (path_resolve(link.record, link.path) < 0)
+		return;
+	size_t len = link.path[1] ? strlen(link.path) : 0;
+
+	if (snprintf(link.path + len, sizeof(link.path) - len, "/%s", name) < (int)(sizeof(link.path) - len) &&
+	    find_record(&link) > 0)
+		memcpy(m->path, link.path, sizeof(m->path));
+}
+
 int marker_resolve(struct marker *m, const char *path)
 {
 	const char *name = basename(path);
@@ -132,7 +151,11 @@ int marker_resolve(struct marker *m, const char *path)
 		m->seen = (struct stat){ 0 };
 	if (*path != '/' && getcwd(m->path, sizeof(m->path))) /* the record may be above the working directory */
 		path_refresh(m->path);
-	return path_resolve_now(path, m->path);
+	int rc = path_resolve_now(path, m->path);
+
+	if (rc == 0)
+		stay_at_unfinished_link(m, path, name);
+	return rc;
 }
 
 /* Returns 1 if FILE exists both before and after no record is found, 0, or an error. Without the lock, work may begin
@@ -213,9 +236,32 @@ static int create_directories(const char *path)
 	return 0;
 }
 
-int marker_finish(struct marker *m)
+/* The work may have left its directory read-only, as tar(1) does with some archives. */
+static int mark_directory(const struct marker *m, mode_t mode)
 {
 	char hidden[MARKER_PATH_BYTES];
+	int rc = create_file(hidden_marker(m, hidden));
+
+	if (rc != -EACCES || chmod(m->path, mode | S_IWUSR) < 0)
+		return rc;
+	rc = create_file(hidden);
+	(void)chmod(m->path, mode);
+	return rc;
+}
+
+/* A waiter that looked in the tick of the directory's last change would otherwise still believe that FILE is absent, and
+ * would repeat the work. */
+static void give_directory_a_new_time(const struct marker *m)
+{
+	char directory[PATH_MAX];
+
+	nfs_await_tick();
+	snprintf(directory, sizeof(directory), "%.*s/", (int)(strrchr(m->path, '/') - m->path), m->path);
+	(void)utimensat(AT_FDCWD, directory, NULL, 0);
+}
+
+int marker_finish(struct marker *m)
+{
 	struct stat attributes;
 
 	path_refresh(m->path);   /* the work may have run on other hosts, too */
@@ -225,11 +271,9 @@ int marker_finish(struct marker *m)
 	if (!existed && (rc = create_directories(m->path)) == 0)
 		rc = create_file(m->path);
 	if (existed > 0 && S_ISDIR(attributes.st_mode))
-		rc = create_file(hidden_marker(m, hidden));
-	/* The removal gives the directory a newer time stamp than the record's creation did. Otherwise a waiter that
-	 * looked in that tick would still believe that FILE is absent, and would repeat short work. */
+		rc = mark_directory(m, attributes.st_mode);
 	if (nfs_version_of(m->path) == NFS_3)
-		nfs_await_tick();
+		give_directory_a_new_time(m);
 	if (rc < 0 || unlink(m->record) == 0)
 		return rc;
 	if (errno != ENOENT)

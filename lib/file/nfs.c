@@ -46,7 +46,7 @@ static enum nfs_version version_of_device(dev_t device, const char *path)
 	struct statfs about;
 
 	if (known >> 2 != question >> 2) {
-		bool is_nfs = statfs(path, &about) == 0 && about.f_type == NFS_SUPER_MAGIC;
+		bool is_nfs = statfs(path, &about) < 0 || about.f_type == NFS_SUPER_MAGIC; /* a doubt only costs time */
 
 		last = known = question | (!is_nfs ? NFS_NONE : is_mounted_as_nfs4(device) ? NFS_4 : NFS_3);
 	}

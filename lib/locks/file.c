@@ -8,8 +8,11 @@
 #include "lib/file/marker.h"
 #include "lib/file/path.h"
 #include "lib/job/array_warning.h"
-#include "lib/locks/file_key.h"
+#include "lib/file/file_key.h"
 #include "lib/locks/lock.h"
+
+_Static_assert(PAXSHM_FILE_KEY_BYTES == FILE_KEY_BYTES && FILE_KEY_BYTES - 1 <= PAXSHM_VALUE_KEY_MAX,
+	       "a file can have a value");
 
 int paxshm_file_key(const char *path, char ret_key[PAXSHM_FILE_KEY_BYTES])
 {

@@ -4,7 +4,7 @@
 #include "lib/core/session.h"
 #include "lib/file/nfs.h"
 #include "lib/file/path.h"
-#include "lib/locks/file_key.h"
+#include "lib/file/file_key.h"
 
 #define REMEMBERED 16384u
 

@@ -231,6 +231,21 @@ once_names_its_output() {
 		status "$output needs no agent" 0 paxctl --socket none once $output -- false
 	done
 
+	status 'a read-only directory' 0 paxctl once unpacked -c 'mkdir -m 555 unpacked'
+	[ "$(stat -c %a unpacked)" = 555 ] && chmod u+w unpacked || fail 'the mode of the output has changed'
+
+	hold it paxctl once link
+	ln -s index link
+	status 'a link whose work runs' 1 paxctl --socket "$two" once -n link -- true
+	let_go it 3
+	status 'a link whose work has failed' 4 paxctl once link -c 'exit 4'
+	status 'a link whose work succeeds' 0 paxctl once link -- true
+	status 'a finished link' 0 paxctl once link -- false
+	no_record 'a link'
+
+	status 'a redirection outside' 64 sh -c 'paxctl once sorted -- echo line >sorted'
+	says 'a redirection outside' 'redirect inside'
+
 	mkdir empty
 	status 'work that needs an empty directory' 0 paxctl once empty/.done -c 'rmdir empty && mkdir empty'
 	silent 'work that needs an empty directory'

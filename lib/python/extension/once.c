@@ -4,7 +4,7 @@
 
 #include "lib/core/lease.h"
 #include "lib/core/session.h"
-#include "lib/locks/file_key.h"
+#include "lib/file/file_key.h"
 #include "lib/python/extension/file_holder.h"
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/own_pid.h"

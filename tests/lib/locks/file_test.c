@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/locks/file_key.h"
+#include "lib/file/file_key.h"
 #include "tests/lib/one_session.h"
 
 static char folder[PATH_MAX]; /* the working directory, without links */

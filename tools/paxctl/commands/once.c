@@ -2,8 +2,10 @@
 /* paxctl once FILE -- CMD: paxctl lock --file, with the steps of lib/file/marker.h. */
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "lib/base/print.h"
+#include "lib/file/file_key.h"
 #include "lib/file/marker.h"
 #include "tools/paxctl/commands/lock.h"
 
@@ -11,6 +13,7 @@
 #define LINGER_S 10u
 
 static struct marker marker;
+static char given[PATH_MAX]; /* FILE as the user has written it, which may be a link to the user's data */
 
 /* `rc` is a result of marker_needed() or marker_begin(). */
 static int skip_unless_needed(int rc)
@@ -18,7 +21,7 @@ static int skip_unless_needed(int rc)
 	if (rc == -EISDIR) {
 		print_error("paxctl: %s: this directory was not made under paxctl once, so the command was not run: "
 			    "remove it, name a file in it, or create " MARKER_IN_DIRECTORY " in it if it is complete\n",
-			    marker.path);
+			    given);
 		return EXIT_USAGE;
 	}
 	if (rc < 0) {
@@ -69,6 +72,15 @@ static int mark_as_done(const struct foreground *f)
 	return 0;
 }
 
+/* The shell has then created FILE before paxctl started. */
+static bool is_standard_output(const struct stat *file)
+{
+	struct stat output;
+
+	return S_ISREG(file->st_mode) && fstat(STDOUT_FILENO, &output) == 0 && output.st_dev == file->st_dev &&
+	       output.st_ino == file->st_ino;
+}
+
 int command_once(int argc, char **argv, struct common *common)
 {
 	static const struct lock_steps steps = { begin, mark_as_done, abandon, LINGER_S };
@@ -84,10 +96,19 @@ int command_once(int argc, char **argv, struct common *common)
 	}
 	if (rc < 0)
 		return fail_for_path(options.key, rc);
+	if (is_standard_output(&marker.seen)) {
+		print_error(
+			"paxctl: %s: the shell has created this file for paxctl's output, so the command was not run: "
+			"remove the file, and redirect inside, as in -c 'CMD >FILE'\n",
+			options.key);
+		return EXIT_USAGE;
+	}
+	snprintf(given, sizeof(given), "%s", options.key);
 	int status = skip_unless_needed(marker_needed(&marker));
 
 	if (status != LOCK_GOES_ON)
 		return status;
 	options.key = file_key(marker.path, options.file_keys[0]);
+	file_key_make(marker.path, options.file_keys[0]); /* the call above would follow an unfinished link */
 	return lock_and_run(&options, &steps);
 }

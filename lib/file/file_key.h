@@ -2,18 +2,19 @@
 /*
  * file_key: the key of a file, and the way back from such a key to its path.
  *
- * Used by: file.c, file_cache.c and the Python package.
+ * Used by: file.c, file_cache.c, paxctl once and the Python package.
  */
-#ifndef PAXSHM_LIB_LOCKS_FILE_KEY_H
-#define PAXSHM_LIB_LOCKS_FILE_KEY_H
+#ifndef PAXSHM_LIB_FILE_FILE_KEY_H
+#define PAXSHM_LIB_FILE_FILE_KEY_H
 
 #include <linux/limits.h>
 #include <stdbool.h>
+#include <stddef.h>
 
-#include "lib/paxshm.h"
+#define FILE_KEY_BYTES 193u /* with the NUL */
 
 /* `path` is a result of path_resolve(). Returns the length of the key. */
-int file_key_make(const char *path, char ret_key[PAXSHM_FILE_KEY_BYTES]);
+int file_key_make(const char *path, char ret_key[FILE_KEY_BYTES]);
 
 /* Lets file_key_path() know this path, in all threads and in forked children. 0 or -ENOMEM. */
 int file_key_remember(const char *path);

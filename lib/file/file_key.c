@@ -6,21 +6,19 @@
  * A program may lock millions of files, so the process remembers only the heads of their paths, of which there are few:
  * the top-level directory of a short path, and what the key leaves out of a long one.
  */
-#include "lib/locks/file_key.h"
+#include "lib/file/file_key.h"
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdio.h>
 
-#include "shm/atom.h"
 #include "lib/base/base.h"
 
-#define WHOLE_MAX 192u /* bytes of a path that is its own key */
-#define TAIL_MAX 172u  /* bytes that the key keeps of a longer one */
+#define WHOLE_MAX (FILE_KEY_BYTES - 1) /* bytes of a path that is its own key */
+#define TAIL_MAX 172u                  /* bytes that the key keeps of a longer one */
 #define DOTS_LEN 3u
 #define HASH_LEN 17u /* with the "#" */
-
-_Static_assert(PAXSHM_FILE_KEY_BYTES == WHOLE_MAX + 1 && WHOLE_MAX <= PAXSHM_VALUE_KEY_MAX, "a file can have a value");
 
 #define FNV_PRIME 0x100000001b3u
 #define FNV_INVERSE 0xce965057aff6957bu
@@ -58,7 +56,7 @@ static size_t head_len(const char *path, size_t len)
 	return head;
 }
 
-int file_key_make(const char *path, char ret_key[PAXSHM_FILE_KEY_BYTES])
+int file_key_make(const char *path, char ret_key[FILE_KEY_BYTES])
 {
 	size_t len = strlen(path);
 
@@ -66,8 +64,7 @@ int file_key_make(const char *path, char ret_key[PAXSHM_FILE_KEY_BYTES])
 		memcpy(ret_key, path, len + 1);
 		return (int)len;
 	}
-	return snprintf(ret_key, PAXSHM_FILE_KEY_BYTES, "...%s#%016" PRIx64, path + head_len(path, len),
-			fnv1a(path, len));
+	return snprintf(ret_key, FILE_KEY_BYTES, "...%s#%016" PRIx64, path + head_len(path, len), fnv1a(path, len));
 }
 
 /* ---- heads: only added, and without a mutex, which fork() could leave locked ---- */
@@ -80,11 +77,11 @@ struct head {
 	char text[];
 };
 
-static struct head *buckets[BUCKETS]; /* atomic */
+static struct head *_Atomic buckets[BUCKETS];
 
 static const struct head *head_find(uint64_t hash)
 {
-	const struct head *head = atom_load_acquire(&buckets[hash % BUCKETS]); /* pairs with the release below */
+	const struct head *head = buckets[hash % BUCKETS];
 
 	while (head && head->hash != hash)
 		head = head->next;
@@ -105,7 +102,7 @@ int file_key_remember(const char *path)
 		return -ENOMEM;
 	head->hash = hash;
 	snprintf(head->text, len + 1, "%.*s", (int)len, path);
-	while (!atom_try_pointer_release(&buckets[hash % BUCKETS], &head->next, head))
+	while (!atomic_compare_exchange_weak(&buckets[hash % BUCKETS], &head->next, head))
 		;
 	return 0;
 }
