@@ -135,6 +135,7 @@ struct host_row {
 		uint32_t linked; /* LINKED_; 0: no connection stands */
 		/* Among the names: when its lease ends, if a pool's voter does not hear it; else 0. CLOCK_MONOTONIC */
 		uint32_t silent_lease_ends_s;
+#define HOST_IS_CUT_OFF 1u /* in place of that time: the host shows signs of life, so its lease has no known end */
 	};
 	uint32_t role; /* enum host_role; 0: not in the configuration */
 	char name[NAME_BYTES];

@@ -61,12 +61,18 @@ static __attribute__((noinline)) void look_at_holders(struct wait_notice *n)
 
 	for (uint32_t i = 0; i < MAX(value.holders, 1u) && !n->is_told; i++) {
 		uint64_t ends_s = atom_load_relaxed(&tables_host(names, holders[i].host)->silent_lease_ends_s);
+		bool is_cut_off = ends_s == HOST_IS_CUT_OFF;
 
-		if (ends_s <= now_s || !may_tell(n, holders[i].incarnation))
+		if ((ends_s <= now_s && !is_cut_off) || !may_tell(n, holders[i].incarnation))
 			continue;
 		describe_host(n->session, holders[i].host, who);
-		print_error("paxshm: %s does not answer; its %s is free in %u s\n", who, what,
-			    (unsigned)(ends_s - now_s));
+		if (is_cut_off)
+			print_error(
+				"paxshm: %s is alive but cut off from the pool; it keeps its %s for up to %u minutes\n",
+				who, what, POOL_STALL_MINUTES);
+		else
+			print_error("paxshm: %s does not answer; its %s is free in %u s\n", who, what,
+				    (unsigned)(ends_s - now_s));
 	}
 }
 

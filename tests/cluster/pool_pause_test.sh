@@ -88,9 +88,7 @@ some_commands_are_terminated() {
 	kill "$mute"
 	until_true 'paxctl ends although its output is blocked' sh -c "! grep '^State:.[^Z]' /proc/$mute/status"
 	kill -KILL "$(cat "$work/hold.finished.owner")"
-	until_true 'the command ends' [ ! -e "/proc/$(cat "$work/hold.finished.owner")" ]
-	kill "$(cat "$work/hold.finished.holder")"
-	exits finished 143
+	exits finished 137
 }
 
 a_failure_of_the_voter_is_told_instead_of_a_pause() {

@@ -317,4 +317,10 @@ void agent_journal_written(struct agent *a, uint64_t took_ns); /* a batch that w
 /* For so long the voter was not allowed to answer, so no host could renew its lease. */
 void agent_journal_waited(struct agent *a, uint64_t ns);
 
+/* Whether the caller must collect the signs of life in the pool's directory now, because a host is silent. It must also
+ * do so before the first step. */
+bool agent_wants_signs_of_life(struct agent *a);
+/* Counts the lease of that host anew, without granting it one. Returns whether that is its first sign since a renewal. */
+bool agent_host_is_alive(struct agent *a, uint16_t host, uint64_t incarnation);
+
 #endif

@@ -212,7 +212,8 @@ static int check_host(struct ensure *e, const struct paxshm_name_info *name, con
 	    paxshm_job(e->s, &name->who, NULL, 0, paxshm_deadline_ms(ANSWER_MS), &job) != -ETIMEDOUT)
 		return 0;
 	if (++e->silences == SILENCES_UNTOLD && !batch_warnings_silenced())
-		print_error("paxctl: %s: its job does not answer; the name is free within a lease\n", e->text);
+		print_error("paxctl: %s: its job does not answer; if it has ended, the name is free within a lease\n",
+			    e->text);
 	return is_over(e->deadline_ns) ? -ETIMEDOUT : -EAGAIN;
 }
 

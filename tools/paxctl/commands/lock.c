@@ -105,7 +105,8 @@ static int run(struct locked_command *held, struct child *child, struct foregrou
 	(void)!child_go(child, &word); /* fails if the child was killed: guard_wait() returns how */
 	int status = guard_wait(guard, child, f);
 
-	locked_command_end(held, f);
+	if (!WIFSIGNALED(status) || !guard->stall.socket) /* in a pool, the wait would keep the lock for minutes */
+		locked_command_end(held, f);
 	while (foreground_signal(f))
 		;
 	return guard->has_lingered ? status_after_lingering(status, f) : status;

@@ -12,6 +12,7 @@
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/disk/journal_file.h"
+#include "tools/paxshmd/disk/sign_of_life.h"
 
 #define APPENDED_BYTES (512u << 10) /* or as many as the snapshot has: then a new journal begins */
 
@@ -40,6 +41,15 @@ static bool receive_grant(struct journal_writer *w)
 		n = recv(w->link_fd, &w->grant, sizeof(w->grant), 0);
 	while (n < 0 && errno == EINTR);
 	return n == sizeof(w->grant);
+}
+
+static void found_alive(void *agent, uint16_t host, uint64_t incarnation)
+{
+	if (agent_host_is_alive(agent, host, incarnation))
+		log_line(LOG_WARNING,
+			 "event=guest.cut-off host=%u text=\"this job reaches only the pool's directory, and "
+			 "keeps its locks; check the network\"",
+			 host);
 }
 
 /* ---- the previous voter's journal ---- */
@@ -92,6 +102,7 @@ bool journal_writer_begin(struct journal_writer *w, struct agent *a)
 	if (report.error)
 		return report_failure(w, &report);
 	journal_file_reserve_space(w->grant.directory);
+	sign_of_life_remove(w->grant.directory, 0, found_alive, a);
 	return true;
 }
 
@@ -150,6 +161,8 @@ static bool await_grant(struct journal_writer *w)
 
 bool journal_writer_commit(struct journal_writer *w, struct agent *a)
 {
+	if (agent_wants_signs_of_life(a))
+		sign_of_life_remove(w->grant.directory, 0, found_alive, a);
 	bool is_first = !w->batch.journal;
 	uint64_t begun_ns = sys_boot_ns(), written_ns;
 	int rc = write_step(w, a, begun_ns);

@@ -12,6 +12,7 @@
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/disk/era_file.h"
 #include "tools/paxshmd/disk/journal_file.h"
+#include "tools/paxshmd/disk/sign_of_life.h"
 #include "tools/paxshmd/pool/owner_file.h"
 #include "tools/paxshmd/pool/predecessor.h"
 #include "tools/paxshmd/pool/roster_file.h"
@@ -60,6 +61,7 @@ static void remove_data(const char *directory, uint64_t state)
 	roster_file_data_path(directory, state, data);
 	owner_file_remove(data);
 	journal_file_remove_earlier(data, UINT64_MAX);
+	sign_of_life_remove(data, 0, NULL, NULL);
 	journal_file_free_space(data, -ENOSPC);
 	rmdir(data); /* fails if the user has put a file there */
 }

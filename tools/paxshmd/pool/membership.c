@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxshmd/pool/membership.h"
 
+#include "lib/job/cluster_kind.h"
+
 #define TICK_NS (100 * NS_PER_MS) /* a tick reads only shared memory */
 #define QUICK_TICK_NS (10 * NS_PER_MS)
 #define PAUSE_MAX_NS (2 * NS_PER_S)
@@ -20,6 +22,7 @@
 #define TURN_NS (400 * NS_PER_MS)  /* longer than a tick, and than the pause of an owner that watches */
 #define UNRENAMED_NS (2 * OWNERSHIP_RENAME_NS)
 #define FIRST_RANKS 4u
+#define OUTSIDER_NS (2 * NS_PER_S)
 #define YIELD_NS (6 * NS_PER_S) /* for an owner to act on a request */
 #define BACKOFF_MIN_NS (3 * NS_PER_S)
 #define BACKOFF_MAX_NS (12 * NS_PER_S)
@@ -56,11 +59,14 @@ static bool may_own(const struct membership *m, uint64_t now_ns)
 	return !m->has_owner && now_ns >= m->failed_ns + m->backoff_ns;
 }
 
+/* An outsider may reach no other node, so members that had a link go first. But those of a lower priority let it pass,
+ * or the programs of a login node would hand the voter to each other while a job requests it. */
 static enum membership_task take_over(struct membership *m, uint64_t now_ns)
 {
 	if (!may_own(m, now_ns))
 		return MEMBERSHIP_WAIT;
 	m->has_owner = true;
+	m->delay_ns = m->is_outranked ? 2 * OUTSIDER_NS : m->is_outsider ? OUTSIDER_NS : 0;
 	return MEMBERSHIP_OWN;
 }
 
@@ -77,6 +83,7 @@ static void owner_ended(struct membership *m, enum ownership_outcome outcome, ui
 	m->has_owner = false;
 	m->is_owned = outcome == OWNERSHIP_OF_ANOTHER;
 	m->is_unable = outcome == OWNERSHIP_UNABLE || outcome == OWNERSHIP_DAMAGED;
+	m->is_outsider |= m->is_owned && !m->view.is_linked;
 	if (m->is_owned)
 		return;
 	m->was_unable = m->is_unable;
@@ -161,11 +168,28 @@ static enum membership_task started(struct membership *m, const struct membershi
 
 /* ---- as a guest ---- */
 
+/* The voter looks for a sign of life when half an interval has passed beyond the renewal. */
+static bool renewal_is_late(const struct membership *m, uint64_t now_ns)
+{
+	return now_ns - m->renewed_ns >= m->view.renewal_ns + m->view.renewal_ns / 4;
+}
+
+/* A guard kills its paused command POOL_STALL_MS after the lease has run low. The last sign comes later than that. */
+static bool sign_is_due(const struct membership *m, uint64_t now_ns)
+{
+	const struct membership_view *v = &m->view;
+
+	return v->lease_ends_ns && renewal_is_late(m, now_ns) && now_ns >= m->sign_ns &&
+	       now_ns < v->lease_ends_ns + POOL_STALL_MS * NS_PER_MS + 2 * v->renewal_ns;
+}
+
 /* A voter that is frozen, or whose node is lost, keeps its link. It shows by a late renewal or a stuck command. */
 static bool voter_answers(struct membership *m, const struct membership_view *v, uint64_t now_ns)
 {
-	if (v->lease_ends_ns != m->view.lease_ends_ns)
+	if (v->lease_ends_ns != m->view.lease_ends_ns) {
 		m->renewed_ns = now_ns;
+		m->is_outsider = false;
+	}
 	if (v->applied != m->view.applied || !v->has_commands)
 		m->applied_ns = now_ns;
 	m->view = *v;
@@ -212,6 +236,13 @@ static enum membership_task watch_voter(struct membership *m, const struct membe
 	if (!answers) /* all guests share one file server, so together they read at most a thousand times a second */
 		interval_ns = pause_ns(r->now_ns - m->outage_ns, QUICK_TICK_NS + r->view.hosts * NS_PER_MS);
 	m->wake_ns = r->now_ns + MIN(interval_ns, TICK_NS);
+	if (sign_is_due(m, r->now_ns)) {
+		m->sign_ns = r->now_ns + r->view.renewal_ns;
+		return MEMBERSHIP_SIGN;
+	}
+	/* A voter would take old signs for new ones if this job were killed later. */
+	if (m->has_signs && answers && !renewal_is_late(m, r->now_ns))
+		return MEMBERSHIP_UNSIGN;
 	return r->now_ns - m->read_ns < interval_ns ? MEMBERSHIP_WAIT : MEMBERSHIP_READ;
 }
 
@@ -277,6 +308,7 @@ static enum membership_task next_task(struct membership *m, const struct members
 		if (r->owner_stamp != m->owner_stamp)
 			m->renamed_ns = r->now_ns;
 		m->owner_stamp = r->owner_stamp;
+		m->is_outranked = r->is_outranked;
 		if (r->has_moved)
 			forget_voter(m, r->now_ns);
 		return is_joining ? read_while_joining(m, r) : read_as_guest(m, r);
@@ -289,6 +321,8 @@ static enum membership_task next_task(struct membership *m, const struct members
 		m->has_asked = r->answer != MEMBERSHIP_AGAIN;
 		m->watch_until_ns = r->answer ? 0 : r->now_ns + YIELD_NS;
 		return take_over(m, r->now_ns);
+	case MEMBERSHIP_SIGN: m->has_signs |= r->has_signed; return MEMBERSHIP_WAIT;
+	case MEMBERSHIP_UNSIGN: m->has_signs = false; return MEMBERSHIP_WAIT;
 	case MEMBERSHIP_OWN: return MEMBERSHIP_WAIT;
 	case MEMBERSHIP_END: break;
 	}

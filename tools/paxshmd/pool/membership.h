@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * membership: when a member of a pool joins, retries, gives up, and starts an owner (ownership.h) to take the voter over.
+ * membership: when a member of a pool joins, retries, gives up, shows that it lives, and starts an owner (ownership.h) to take the voter over.
  * A member is one node of a job, or `paxctl serve`.
  *
  * A pure step function. The caller carries out one task at a time, and passes its result to the next step.
@@ -20,7 +20,9 @@ enum membership_task {
 	MEMBERSHIP_ASK,     /* the voter for an id, for at most `ask_ns`. A member that has an id keeps it */
 	MEMBERSHIP_START,   /* the keeper, with that id */
 	MEMBERSHIP_REQUEST, /* that an owner of a lower priority end, if this node has a network */
-	MEMBERSHIP_OWN,     /* start an owner, with `watch_until_ns` */
+	MEMBERSHIP_OWN,     /* start an owner, with `watch_until_ns` and `delay_ns` */
+	MEMBERSHIP_SIGN,    /* create a sign of life, if a program holds a lock or a name, or can take one at once */
+	MEMBERSHIP_UNSIGN,  /* remove this member's signs */
 	MEMBERSHIP_END,     /* for the reason of the last result, unless `is_late` */
 };
 
@@ -59,6 +61,8 @@ struct membership_result {
 
 	bool has_moved;       /* READ: the roster has another voter than the last one that was read */
 	uint64_t owner_stamp; /* READ: changes with each rename of the owner file; 0: unknown */
+	bool is_outranked;    /* READ: a member of higher priority has requested the voter */
+	bool has_signed;      /* SIGN: it has tried to create the file */
 };
 
 struct membership_config {
@@ -69,7 +73,7 @@ struct membership_config {
 
 struct membership {
 	enum membership_task task;
-	uint64_t wake_ns, ask_ns, watch_until_ns;
+	uint64_t wake_ns, ask_ns, watch_until_ns, delay_ns;
 	bool is_unable; /* the pool has no voter, and the last lasting error keeps this member from running one */
 	bool is_late;   /* END: the voter has not registered this host in time */
 
@@ -88,8 +92,12 @@ struct membership {
 
 	struct membership_view view;     /* of the last WAIT */
 	uint64_t renewed_ns, applied_ns; /* when that view last showed progress */
+	uint64_t sign_ns;                /* when the next sign of life may be due */
+	bool has_signs;                  /* the directory may have signs of this member */
 
 	bool has_owner;
+	bool is_outsider;               /* since its last renewal, it has found an owner alive without being linked */
+	bool is_outranked;              /* as last read */
 	bool was_unable;                /* at its last attempt to take the pool */
 	uint64_t failed_ns, backoff_ns; /* when its last owner failed, and for how long none is started then */
 };

@@ -84,8 +84,10 @@ static enum ownership_task watch(struct ownership *o, const struct ownership_res
 		o->seen_ns = r->now_ns;
 	if (is_new)
 		o->name = r->name;
-	if ((o->name.owner || !o->name.count) && r->now_ns < o->seen_ns + OWNERSHIP_NOTICE_NS)
-		return wait_until(o, MIN(r->now_ns + WATCH_NS, o->seen_ns + OWNERSHIP_NOTICE_NS));
+	uint64_t due_ns = o->seen_ns + o->config.delay_ns + (o->name.owner || !o->name.count ? OWNERSHIP_NOTICE_NS : 0);
+
+	if (r->now_ns < due_ns)
+		return wait_until(o, MIN(r->now_ns + WATCH_NS, due_ns));
 	if (!o->name.count)
 		return end(o, -ENOENT);
 	o->state = OWNERSHIP_TAKING;

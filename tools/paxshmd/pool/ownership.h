@@ -72,6 +72,7 @@ struct ownership_config {
 	uint64_t slot;      /* one that the pool is known to have announced */
 	enum pool_priority priority;
 	uint64_t watch_until_ns; /* an owner that is alive was asked to end, so it is watched until then */
+	uint64_t delay_ns;       /* it takes the pool so much later than it could */
 };
 
 enum ownership_outcome {

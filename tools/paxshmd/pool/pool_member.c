@@ -11,6 +11,7 @@
 #include "shm/sys.h"
 #include "tools/paxshmd/agent.h"
 #include "tools/paxshmd/common/keeper_ipc.h"
+#include "tools/paxshmd/disk/sign_of_life.h"
 #include "tools/paxshmd/pool/create.h"
 #include "tools/paxshmd/pool/location.h"
 #include "tools/paxshmd/pool/owner_file.h"
@@ -172,6 +173,7 @@ static enum membership_answer follow_roster(struct pool_member *p, struct member
 	if (rc)
 		return rc == -ERANGE || rc == -EPROTONOSUPPORT ? MEMBERSHIP_UNUSABLE : answer_of(rc);
 	ret->has_moved = next.generation != known->generation;
+	ret->is_outranked = next.requested > p->priority;
 	*known = next;
 	roster_file_data_path(p->request.directory, known->servers[0].state, data);
 	ret->owner_stamp = p->membership.state == MEMBERSHIP_FOLLOWING ? 0 : owner_file_stamp(data);
@@ -231,7 +233,8 @@ static void start_owner(struct pool_member *p)
 				   .rdma = p->config->rdma,
 				   .slot = p->keeper->pid ? m->view.applied : 0,
 				   .priority = p->priority,
-				   .watch_until_ns = m->watch_until_ns };
+				   .watch_until_ns = m->watch_until_ns,
+				   .delay_ns = m->delay_ns };
 
 	(void)subprocess_start(&p->owner, FORK_SURVIVES, FD_NULL, voter_own, &plan, p->cause);
 }
@@ -265,6 +268,40 @@ static void show_trouble(struct pool_member *p)
 	voter_failure_write(p->config->socket, text);
 }
 
+/* ---- signs of life ---- */
+
+/* The tables do not show a lock that came by a direct hand-off, but its gate does. They name a process only if it
+ * is one of this host. An idle lock counts as long as a program can take it at its gate. The list of names leaves out the starter's. */
+static bool program_holds(paxshm_session *s, bool has_lease)
+{
+	struct paxshm_lock_info lock = PAXSHM_INIT(lock);
+	struct paxshm_name_info name = PAXSHM_INIT(name);
+
+	for (uint32_t gate = 1; gate <= s->view.n_gates; gate++)
+		if (gate_owner(gate_load_word(&s->view, gate)) - 1 < s->tables->n_sessions)
+			return true;
+	for (uint32_t cursor = 0; paxshm_next_lock(s, &cursor, &lock) == 1;)
+		if ((lock.mode == PAXSHM_PR && lock.owner.pid) || (has_lease && lock.flags & PAXSHM_KEPT))
+			return true;
+	for (uint32_t cursor = 0; paxshm_next_name(s, &cursor, &name) == 1;)
+		if (name.who.host_id == s->host && name.who.pid)
+			return true;
+	return false;
+}
+
+static void update_signs(const struct pool_member *p, struct membership_result *ret)
+{
+	const struct membership *m = &p->membership;
+	paxshm_session *s = p->keeper->session;
+	char data[CONFIG_PATH];
+
+	roster_file_data_path(p->request.directory, p->request.roster.servers[0].state, data);
+	if (m->task == MEMBERSHIP_UNSIGN)
+		sign_of_life_remove(data, s->host, NULL, NULL);
+	else if ((ret->has_signed = program_holds(s, m->view.has_lease)))
+		sign_of_life_create(data, s->host, atom_load_acquire(&s->tables->incarnation), m->sign_ns / NS_PER_MS);
+}
+
 /* ---- the steps ---- */
 
 static enum membership_answer carry_out(struct pool_member *p, struct membership_result *ret, char *why)
@@ -276,6 +313,8 @@ static enum membership_answer carry_out(struct pool_member *p, struct membership
 	case MEMBERSHIP_START: return answer_of(start_keeper(p, why));
 	case MEMBERSHIP_REQUEST: return answer_of(request(p));
 	case MEMBERSHIP_OWN: start_owner(p); break;
+	case MEMBERSHIP_SIGN:
+	case MEMBERSHIP_UNSIGN: update_signs(p, ret); break;
 	case MEMBERSHIP_WAIT:
 	case MEMBERSHIP_END: break;
 	}

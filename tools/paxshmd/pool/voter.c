@@ -311,7 +311,8 @@ int voter_own(void *context, char *why)
 						   .idle_ns = 2 * NS_PER_MS * v->config.heartbeat_ms,
 						   .slot = v->plan.slot,
 						   .priority = v->plan.priority,
-						   .watch_until_ns = v->plan.watch_until_ns },
+						   .watch_until_ns = v->plan.watch_until_ns,
+						   .delay_ns = v->plan.delay_ns },
 		       sys_boot_ns());
 	while (o->task != OWNERSHIP_END) {
 		struct ownership_result result = { 0 };

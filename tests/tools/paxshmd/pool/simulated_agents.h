@@ -58,6 +58,9 @@ struct job {
 	enum pool_priority priority;
 	bool has_firewall;  /* no other node can connect to this one */
 	bool is_read_only;  /* its renames fail */
+	bool holds;         /* its program has a lock */
+	bool drops_data;    /* during a cut, its link stays open */
+	uint64_t cut_ns;    /* until then it reaches no other node, and none reaches it */
 	uint64_t frozen_ns; /* until then */
 	uint64_t hangs_ns;  /* until then its syncs do not return */
 
@@ -67,7 +70,8 @@ struct job {
 	uint64_t asked_turn;
 	struct owner owner;
 
-	uint64_t linked;       /* the address of the voter to which its agent has a link; 0: none */
+	uint64_t linked; /* the address of the voter to which its agent has a link; 0: none */
+	bool has_lost_frames;
 	uint64_t dialled_turn; /* 0: it does not dial */
 	uint64_t wake_ns;
 	struct frames inbox;
@@ -84,6 +88,7 @@ static struct world {
 		struct owner_name name;
 		uint64_t generation, address; /* an address is the `self` of an owner */
 		enum pool_priority requested;
+		uint64_t signs[HOSTS + 1]; /* by host: the incarnation in its signs of life; 0: there is none */
 		struct {
 			void *bytes;
 			size_t len;
@@ -91,7 +96,7 @@ static struct world {
 	} directory;
 
 	struct voter {
-		enum { VOTER_NONE, VOTER_READS, VOTER_STEPS, VOTER_WRITES, VOTER_AWAITS } state;
+		enum { VOTER_NONE, VOTER_READS, VOTER_STEPS, VOTER_LISTS, VOTER_WRITES, VOTER_AWAITS } state;
 		struct job *job;
 		uint64_t address, turns, wake_ns, begun_ns, written_ns;
 		struct journal_grant grant;
@@ -198,6 +203,16 @@ static inline bool has_voters_link(const struct job *j)
 	return j->linked && j->linked == w.voter.address;
 }
 
+static inline bool is_cut_from(const struct job *j, const struct job *other)
+{
+	return j != other && now_ns < MAX(j->cut_ns, other->cut_ns);
+}
+
+static inline bool reaches_voter(const struct job *j)
+{
+	return has_voters_link(j) && !is_cut_from(j, w.voter.job);
+}
+
 static inline struct agent_actions step_host(uint16_t host, struct agent_event e)
 {
 	struct agent_actions actions = step(&hosts[host], e);
@@ -205,9 +220,9 @@ static inline struct agent_actions step_host(uint16_t host, struct agent_event e
 	for (; queue_first < queue_end; queue_first++) {
 		struct frame *f = queue[queue_first];
 
-		if (f->from == 1 && has_voters_link(job_of(f->to)))
+		if (f->from == 1 && reaches_voter(job_of(f->to)))
 			add(&w.voter.outbox, f);
-		else if (f->to == 1 && has_voters_link(job_of(f->from)))
+		else if (f->to == 1 && reaches_voter(job_of(f->from)))
 			add(&w.voter.inbox, f);
 		else
 			free(f);
@@ -247,12 +262,14 @@ static inline void close_link(struct job *j)
 		add(&w.voter.inbox, end);
 	}
 	j->linked = j->dialled_turn = 0;
+	j->has_lost_frames = false;
 	clear(&j->inbox);
 }
 
 static inline bool can_connect(const struct job *j)
 {
-	return w.voter.state && j->address == w.voter.address && (w.voter.job == j || !w.voter.job->has_firewall);
+	return w.voter.state && j->address == w.voter.address && (w.voter.job == j || !w.voter.job->has_firewall) &&
+	       !is_cut_from(j, w.voter.job);
 }
 
 /* A voter that was deposed keeps its links until its owner has stopped it. */
@@ -267,8 +284,11 @@ static inline bool voter_exists(uint64_t address)
 static inline void run_agent(struct job *j)
 {
 	bool has_work = j->inbox.n || now_ns >= j->wake_ns;
+	bool is_cut = has_voters_link(j) && is_cut_from(j, w.voter.job);
 
-	if (j->linked && !voter_exists(j->linked)) {
+	/* A link that has lost frames is closed at the end of the cut at the latest. */
+	j->has_lost_frames |= is_cut;
+	if (j->linked && (!voter_exists(j->linked) || (j->has_lost_frames && !(is_cut && j->drops_data)))) {
 		close_link(j);
 		step_host(j->id, (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = 1 });
 	}
@@ -307,6 +327,15 @@ static inline void start_voter(struct job *j)
 	TRACE("job %u starts a voter", j->id);
 }
 
+static inline void take_signs(void)
+{
+	for (uint16_t host = 2; host <= HOSTS; host++) {
+		if (w.directory.signs[host])
+			(void)agent_host_is_alive(hosts[1].agent, host, w.directory.signs[host]);
+		w.directory.signs[host] = 0;
+	}
+}
+
 static inline void read_journal(struct voter *v)
 {
 	const uint64_t n = v->grant.journal;
@@ -316,6 +345,7 @@ static inline void read_journal(struct voter *v)
 	MUST(!journal_reader_begin(&reader, n, w.directory.journals[n].bytes, w.directory.journals[n].len));
 	MUST(!agent_journal_read(hosts[1].agent, &reader));
 	MUST(agent_paxos(hosts[1].agent)->memory->chosen >= v->grant.slot);
+	take_signs();
 	v->batch.w = writer_on(malloc(agent_journal_room(hosts[1].agent)), agent_journal_room(hosts[1].agent));
 	v->batch.journal = v->grant.count;
 	v->job->owner.reports.has_report = true;
@@ -335,17 +365,25 @@ static inline void check_grant(struct voter *v)
 	reports->name.slot = agent_paxos(hosts[1].agent)->memory->chosen;
 }
 
-static inline void step_voter(struct voter *v, struct agent_event e)
+static inline void write_step(struct voter *v)
 {
-	struct agent_actions actions = step_host(1, e);
-
-	v->wake_ns = actions.again ? 0 : actions.wake_at_ns;
 	v->begun_ns = now_ns;
 	MUST(agent_journal_write(hosts[1].agent, &v->batch));
 	if (journal_batch_is_empty(&v->batch))
 		check_grant(v);
 	else
 		v->state = VOTER_WRITES;
+}
+
+static inline void step_voter(struct voter *v, struct agent_event e)
+{
+	struct agent_actions actions = step_host(1, e);
+
+	v->wake_ns = actions.again ? 0 : actions.wake_at_ns;
+	if (agent_wants_signs_of_life(hosts[1].agent))
+		v->state = VOTER_LISTS;
+	else
+		write_step(v);
 }
 
 static inline bool accept_link(struct voter *v)
@@ -414,9 +452,15 @@ static inline bool advance_voter(struct voter *v)
 	case VOTER_NONE: return false;
 	case VOTER_STEPS: return take_turn(v);
 	case VOTER_READS:
-		if (!has_returned(v->job, &v->call, 3, 0))
+		if (!has_returned(v->job, &v->call, 5, 0))
 			return false;
 		read_journal(v);
+		return true;
+	case VOTER_LISTS:
+		if (!has_returned(v->job, &v->call, 3, 0))
+			return false;
+		take_signs();
+		write_step(v);
 		return true;
 	case VOTER_WRITES:
 		if (!has_returned(v->job, &v->call, v->batch.offset ? 0 : 2, v->batch.offset ? 1 : 2))

@@ -91,7 +91,8 @@ static inline bool carry_out_for_owner(struct job *j, struct ownership_result *r
 	case OWNERSHIP_PUBLISH: has_returned(j, &owner->link, 4, 1); break;
 	case OWNERSHIP_WAIT: return await_events(j, ret);
 	case OWNERSHIP_STOP:
-		if (w.voter.job == j && w.voter.state == VOTER_WRITES && !owner->call.runs)
+		if (w.voter.job == j && (w.voter.state == VOTER_WRITES || w.voter.state == VOTER_LISTS) &&
+		    !owner->call.runs)
 			owner->call =
 				(struct call){ true, now_ns + 2 * NS_PER_S }; /* then the keeper kills the agent */
 		if (owner->call.runs && now_ns < owner->call.ends_ns)
@@ -154,6 +155,7 @@ static inline void read_roster(struct job *j, struct membership_result *ret)
 		return;
 	if (j->m.state != MEMBERSHIP_FOLLOWING)
 		ret->owner_stamp = w.directory.name.count;
+	ret->is_outranked = w.directory.requested > j->priority;
 	ret->has_moved = j->generation != w.directory.generation;
 	if (has_agent(j) && j->address != w.directory.address) {
 		close_link(j);
@@ -193,7 +195,8 @@ static inline void start_owner(struct job *j)
 						   .idle_ns = 2 * HEARTBEAT_NS,
 						   .slot = has_agent(j) ? j->m.view.applied : 0,
 						   .priority = j->priority,
-						   .watch_until_ns = j->m.watch_until_ns },
+						   .watch_until_ns = j->m.watch_until_ns,
+						   .delay_ns = j->m.delay_ns },
 		       now_ns);
 }
 
@@ -223,6 +226,18 @@ static inline bool carry_out_for_member(struct job *j, struct membership_result 
 						: MEMBERSHIP_DONE;
 		if (!ret->answer && j->generation == w.directory.generation)
 			w.directory.requested = MAX(w.directory.requested, j->priority);
+		return true;
+	case MEMBERSHIP_SIGN:
+		if (j->holds && !has_returned(j, &j->call, 1, 0))
+			return false;
+		ret->has_signed = j->holds;
+		if (j->holds && !j->is_read_only && !passing_error())
+			w.directory.signs[j->id] = tables_of(j->id)->incarnation;
+		return true;
+	case MEMBERSHIP_UNSIGN:
+		if (!has_returned(j, &j->call, 3, 0))
+			return false;
+		w.directory.signs[j->id] = 0;
 		return true;
 	case MEMBERSHIP_OWN: start_owner(j); return true;
 	default: return false;

@@ -23,8 +23,9 @@
 
 #include <syslog.h>
 
-#define EARLY 4u /* a host that is awake anyway asks up to 1/EARLY of the interval early */
-#define LOOKS 4u /* for silent hosts, per leader lease */
+#define EARLY 4u        /* a host that is awake anyway asks up to 1/EARLY of the interval early */
+#define LOOKS 4u        /* for silent hosts, per leader lease */
+#define CUT_OFF 0x8000u /* in a host id of SILENT_HOSTS; release 0.5.0 ignores such a host */
 #define NOTE_NS (500 * NS_PER_MS)
 #define NOTE_WRITES 10u /* a voter spends at most one part in so many of its time on writing notes */
 
@@ -261,6 +262,7 @@ static void look_at_host(struct agent *a, uint16_t host, bool late)
 	if (!alive)
 		return;
 	if (l->incarnation != alive || is_own(a, host) || late) {
+		l->is_missed = l->is_cut_off = false;
 		l->incarnation = alive;
 		count_from_now(a, l);
 	}
@@ -349,6 +351,45 @@ void leases_discount(struct agent *a, uint64_t ns)
 		l->ends_ns += l->incarnation ? ns : 0;
 }
 
+/* ---- signs of life in a pool's directory: pool/README.md, rule 10 ---- */
+
+/* A member that lives has created its first sign by then. The voter answers nobody while it lists the directory, so it
+ * does that only a few times in a lease. */
+static void miss_silent_hosts(struct agent *a)
+{
+	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
+		struct host_lease *l = &a->leases.hosts[host];
+
+		if (host_table_alive(a->tables, host) && silence_of(a, l) >= 3 * renewal_ns(a) / 2) {
+			l->is_missed = a->leases.wants_signs = true;
+			a->leases.signs_at_ns = a->now_ns + 2 * renewal_ns(a);
+		}
+	}
+}
+
+bool agent_wants_signs_of_life(struct agent *a)
+{
+	bool wants = a->leases.wants_signs;
+
+	a->leases.wants_signs = false;
+	return wants;
+}
+
+bool agent_host_is_alive(struct agent *a, uint16_t host, uint64_t incarnation)
+{
+	struct host_lease *l = &a->leases.hosts[host % HOSTS_MAX];
+	bool is_news = !l->is_cut_off;
+
+	if (host >= HOSTS_MAX || !incarnation || l->incarnation != incarnation || l->condemned == incarnation)
+		return false;
+	withdraw_note(a, l);
+	count_from_now(a, l);
+	l->left_ns = a->config.host_lease_ns; /* a voter that does not lead yet will count from this */
+	l->is_missed = false;
+	l->is_cut_off = true;
+	return is_news;
+}
+
 /* ---- the leader's tick ---- */
 
 static void lead(struct agent *a)
@@ -364,6 +405,8 @@ static void lead(struct agent *a)
 	a->leases.look_at_ns = a->now_ns + a->config.leader_lease_ns / LOOKS;
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
 		look_at_host(a, host, late);
+	if (a->config.has_journal && a->now_ns >= a->leases.signs_at_ns)
+		miss_silent_hosts(a);
 }
 
 /* ---- from one leader to the next ---- */
@@ -464,11 +507,11 @@ static void send_silent_hosts(struct agent *a, uint16_t to)
 
 	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
 		const struct host_lease *l = &a->leases.hosts[host];
-		uint64_t usual_ns = a->linked[host] ? 2 * renewal_ns(a) : renewal_ns(a) / 2;
+		bool is_silent = l->is_missed && (!a->linked[host] || silence_of(a, l) >= 2 * renewal_ns(a));
 
-		if (l->ends_ns > a->now_ns && silence_of(a, l) >= usual_ns &&
+		if (l->ends_ns > a->now_ns && (is_silent || l->is_cut_off) &&
 		    l->incarnation == host_table_alive(a->tables, host)) {
-			put_u16(&w, host);
+			put_u16(&w, is_silent ? host : host | CUT_OFF);
 			put_u32(&w, (uint32_t)((l->ends_ns - a->now_ns) / NS_PER_MS));
 		}
 	}
@@ -483,8 +526,8 @@ void receive_silent_hosts(struct agent *a, struct reader *r)
 		uint16_t host = get_u16(r);
 		uint64_t ends_ns = agent_monotonic_ns(a, a->now_ns) + get_u32(r) * NS_PER_MS;
 
-		if (host < HOSTS_MAX)
-			ends_s[host] = (uint32_t)(ends_ns / NS_PER_S);
+		if ((host & ~CUT_OFF) < HOSTS_MAX)
+			ends_s[host & ~CUT_OFF] = host & CUT_OFF ? HOST_IS_CUT_OFF : (uint32_t)(ends_ns / NS_PER_S);
 	}
 	for (uint16_t host = 1; host < HOSTS_MAX && reader_done(r); host++)
 		atom_store_relaxed(&tables_host(&a->names->table, host)->silent_lease_ends_s, ends_s[host]);
@@ -498,6 +541,7 @@ void receive_renew(struct agent *a, uint16_t from, struct reader *r)
 		return;
 	withdraw_note(a, &a->leases.hosts[from]);
 	a->leases.hosts[from].incarnation = incarnation;
+	a->leases.hosts[from].is_missed = a->leases.hosts[from].is_cut_off = false;
 	count_from_now(a, &a->leases.hosts[from]);
 	send_renewed(a, from, incarnation, stamp_ns);
 	if (a->config.has_journal && !looks_late(a))

@@ -220,6 +220,22 @@ static uint32_t silent_lease_ends_s(uint16_t viewer, uint16_t host)
 	return tables_host(&tables_names(tables(viewer))->table, host)->silent_lease_ends_s;
 }
 
+Test(journal, guests_learn_that_a_silent_host_shows_signs_of_life)
+{
+	uint64_t incarnation = tables(2)->incarnation;
+
+	cut_off_holder();
+	pass(LEASE_MS / 3);
+	cr_assert(agent_wants_signs_of_life(voter->agent));
+	cr_assert_not(agent_host_is_alive(voter->agent, 2, incarnation + 1));
+	cr_assert(agent_host_is_alive(voter->agent, 2, incarnation));
+	pass(LEASE_MS / 7);
+	cr_assert_eq(silent_lease_ends_s(3, 2), HOST_IS_CUT_OFF);
+	pass(LEASE_MS / 3);
+	cr_assert_gt(silent_lease_ends_s(3, 2), HOST_IS_CUT_OFF, "the signs have stopped");
+	cr_assert_leq(tables(2)->deadline_ns, now_ns + LEASE_MS * NS_PER_MS / 4, "a sign grants no lease");
+}
+
 Test(journal, guests_learn_which_host_is_silent_until_it_answers_again)
 {
 	pass(LEASE_MS);
