@@ -79,8 +79,8 @@ inside() {
 
 end_job() { : >"$work/$1/end" && ends "$1" 0; }
 
-# messages [FILE]: all lines but the one that explains a slow start, which a loaded machine may cause in any job.
-messages() { grep -v ': waiting: .*no voter that answers' "$@"; }
+# messages [FILE]: all lines but those that the machine may cause in any job: by its load, or by being a container.
+messages() { grep -v -e ': waiting: .*no voter that answers' -e ': warning: other containers' "$@"; }
 
 # refuses STATUS PATTERN HOST COMMAND…: with one message.
 refuses() {

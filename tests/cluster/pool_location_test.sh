@@ -7,6 +7,7 @@
 . tests/cluster/pool.sh
 
 lock='paxctl lock k -- true'
+mount --bind "$work" "$work" # this machine may be a container, on whose root mount jobs create no pool
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12
 
@@ -88,6 +89,24 @@ check_image() {
 an_overlay_is_local() { check_image 'mount -t overlay overlay'; }
 an_overlay_through_fuse_is_local() { check_image fuse-overlayfs; }
 
+# As under Enroot, the root is a directory of the shared file system, and so is /bound.
+the_root_of_a_container_is_its_own() {
+	root=$work/$name/root
+	mkdir -p "$root/bound" "$root/old" "$work/$name/bound"
+	set -- unshare -m sh -ec 'mount --bind "$0" "$0"; cd "$0"; mount --bind ../bound bound
+		for part in /bin /sbin /lib* /usr /etc /dev /proc /run "$BUILD"; do mkdir -p ".$part"; mount --rbind "$part" ".$part"; done
+		mkdir -p "./$work"; cp "$work/nfs.so" "./$work"; pivot_root . old; exec env PAXSHM_JOB_TMPDIR=/run "$@"' "$root" $shared
+	export BUILD
+	declines 'only this container has' SLURM_JOB_ID=7 PAXSHM_POOL=/pool "$@" $lock
+	works PAXSHM_POOL=/pool "$@" $lock
+	grep -q 'warning: other containers do not share' "$work/$name.said" || fail "no warning: $(cat "$work/$name.said")"
+	works SLURM_JOB_ID=7 PAXSHM_POOL=/pool "$@" $lock
+	works PAXSHM_QUIET=1 PAXSHM_POOL=/quiet "$@" $lock
+	[ ! -s "$work/$name.said" ] || fail "a quiet program says: $(cat "$work/$name.said")"
+	works SLURM_JOB_ID=7 PAXSHM_POOL=/bound/pool "$@" $lock
+	! grep container "$work/$name.said" || fail 'a warning for a directory that was bound'
+}
+
 a_misspelt_name_makes_no_second_pool() {
 	works PAXSHM_POOL=spelt $lock
 	declines 'carriage return' PAXSHM_POOL="$(printf 'spelt\r')" $lock
@@ -95,13 +114,17 @@ a_misspelt_name_makes_no_second_pool() {
 	for wrong in 'spelt ' ' spelt' '"spelt"' "'spelt'" '“spelt”'; do
 		declines 'a blank or a quote' PAXSHM_POOL="$wrong" $lock
 	done
+	for wrong in 'spelt # for all' '$spelt' 'my${spelt}' '~spelt'; do
+		declines 'no shell has read' PAXSHM_POOL="$wrong" $lock
+	done
 	declines 'but there is spelt' PAXSHM_POOL=Spelt $lock
 	refuses 1 'but there is spelt' n1 paxctl serve SPELT
 	[ "$(find "$HOME/.paxshm" -maxdepth 1 -iname '*spelt*' | wc -l)" = 1 ] || fail "pools: $(ls "$HOME/.paxshm")"
 
 	job n1 renamed keeps && end_job keeps
-	mv "$HOME/.paxshm/renamed" "$HOME/.paxshm/renamed "
-	works PAXSHM_POOL='renamed ' $lock
+	mv "$HOME/.paxshm/renamed" "$HOME/.paxshm/~\$renamed # "
+	works PAXSHM_POOL='~$renamed # ' $lock
+	works PAXSHM_POOL='run#1~' $lock
 }
 
 variables_that_contradict_each_other_are_an_error() {
@@ -156,8 +179,8 @@ job_and_serve_obey_the_variables() {
 
 set -- a_batch_job_creates_no_pool_that_only_its_node_sees a_job_is_recognised_without_its_variables \
 	a_word_means_the_pool_in_the_home_of_the_account an_overlay_is_local an_overlay_through_fuse_is_local \
-	a_misspelt_name_makes_no_second_pool variables_that_contradict_each_other_are_an_error \
-	job_and_serve_obey_the_variables
+	the_root_of_a_container_is_its_own a_misspelt_name_makes_no_second_pool \
+	variables_that_contradict_each_other_are_an_error job_and_serve_obey_the_variables
 check_cases "$@"
 run_cases "$@"
 exit $bad

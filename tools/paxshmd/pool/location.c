@@ -1,22 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
 #include "tools/paxshmd/pool/location.h"
 
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <linux/magic.h>
 #include <strings.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 
 #include "lib/base/base.h"
+#include "lib/base/small_file.h"
 #include "lib/job/batch_job.h"
 #include "lib/job/pool_directory.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/config/config.h"
 
-#define XFS_TYPE 0x58465342u /* statfs(2); old headers lack it and FUSE's, and ZFS is not in the kernel */
-#define FUSE_TYPE 0x65735546u
+#define XFS_TYPE 0x58465342u /* statfs(2); old headers lack it, and ZFS is not in the kernel */
 #define ZFS_TYPE 0x2fc12fc1u
 
 #define ADVICE_SHARED \
@@ -68,6 +69,11 @@ int location_check_name(const char *directory, char *why)
 	if (has_outer_blank_or_quote(name))
 		return because(why, -EINVAL, "the pool's name [%s] begins or ends with a blank or a quote; remove that",
 			       name);
+	if (*name == '~' || strchr(name, '$') || strstr(name, " #"))
+		return because(
+			why, -EINVAL,
+			"the pool's name [%s] has a ~, $ or comment that no shell has read; write the name itself",
+			name);
 	if (find_in_other_case(directory, name, other))
 		return because(
 			why, -EINVAL,
@@ -79,42 +85,66 @@ int location_check_name(const char *directory, char *why)
 
 /* ---- the file system ---- */
 
-/* The status of `path`, or of its nearest ancestor that exists. */
-static struct stat stat_nearest(const char *path)
+struct mount {
+	char type[64];        /* with the subtype of FUSE, which statfs(2) lacks */
+	bool is_root;         /* it is mounted on / */
+	bool is_subdirectory; /* it shows only a part of its file system */
+};
+
+/* Returns the id of the mount of `path`, or of its nearest ancestor that exists; -1: it is not known. The device would
+ * not do, because a container's root and a directory that is bound into it may be on one file system. */
+static long mount_id(const char *path)
 {
-	char part[PATH_MAX], *slash;
-	struct stat st = { 0 };
+	char part[PATH_MAX], text[256], *at;
+	int fd;
 
 	snprintf(part, sizeof(part), "/%s", path);
-	while (stat(part, &st) && (slash = strrchr(part, '/')))
-		*slash = '\0';
-	return st;
+	while ((fd = open(part, O_PATH | O_CLOEXEC)) < 0 && (at = strrchr(part, '/')))
+		*at = '\0';
+	snprintf(part, sizeof(part), "/proc/self/fdinfo/%d", fd);
+	at = small_file_read(part, text, sizeof(text)) > 0 ? strstr(text, "mnt_id:") : NULL;
+	fd_close(&fd);
+	return at ? strtol(at + strlen("mnt_id:"), NULL, 10) : -1;
 }
 
-/* All FUSE mounts have one type in statfs(2). mountinfo has their subtypes: proc(5). */
-static bool is_fuse_image(dev_t device)
+/* proc(5) describes mountinfo. */
+static struct mount mount_of(const char *path)
 {
 	FILE *mounts = fopen("/proc/self/mountinfo", "re");
-	char *line = NULL, type[64];
-	unsigned high, low;
-	bool is_image = false;
+	char *line = NULL, root[3];
+	long id = mount_id(path);
+	struct mount m = { .is_root = id == mount_id("/") };
 
-	for (size_t size; mounts && !is_image && getline(&line, &size, mounts) > 0;)
-		if (sscanf(line, "%*u %*u %u:%u", &high, &low) == 2 && makedev(high, low) == device &&
-		    strstr(line, " - ") && sscanf(strstr(line, " - "), " - %63s", type) == 1)
-			is_image = strstr(type, "overlay") || strstr(type, "squash") || strstr(type, "fuse2fs");
+	for (size_t size; mounts && !*m.type && getline(&line, &size, mounts) > 0;)
+		if (strtol(line, NULL, 10) == id && sscanf(line, "%*s %*s %*s %2s", root) == 1 && strstr(line, " - ") &&
+		    sscanf(strstr(line, " - "), " - %63s", m.type) == 1)
+			m.is_subdirectory = strcmp(root, "/") != 0;
 	free(line);
 	if (mounts)
 		fclose(mounts);
-	return is_image;
+	return m;
 }
 
 static bool is_in_image(const char *directory)
 {
 	uint32_t type = files_system_type(directory);
+	struct mount m = mount_of(directory);
 
 	return type == OVERLAYFS_SUPER_MAGIC || type == SQUASHFS_MAGIC ||
-	       (type == FUSE_TYPE && is_fuse_image(stat_nearest(directory).st_dev));
+	       !fnmatch("@(fuse*overlay|fuse*squash|*fuse2fs)*", m.type, FNM_EXTMATCH);
+}
+
+/* Enroot and Charliecloud make a directory the root, on any file system. On Btrfs and ZFS, the root of a host looks
+ * like that of Docker or Podman, so their marks decide there. Elsewhere a mark may be a leftover in a virtual machine. */
+bool location_is_container_root(const char *directory)
+{
+	struct mount m = mount_of(directory);
+	bool is_btrfs = !strcmp(m.type, "btrfs");
+
+	if ((is_btrfs || !strcmp(m.type, "zfs")) &&
+	    (!access("/.dockerenv", F_OK) || !access("/run/.containerenv", F_OK)))
+		return m.is_root;
+	return m.is_root && ((m.is_subdirectory && !is_btrfs) || is_in_image(directory));
 }
 
 static bool is_local(const char *directory)
@@ -125,7 +155,7 @@ static bool is_local(const char *directory)
 	for (size_t i = 0; i < ARRAY_LEN(disks); i++)
 		if (type == disks[i])
 			return true;
-	return files_are_in_memory(directory) || is_in_image(directory);
+	return files_are_in_memory(directory);
 }
 
 /* ---- the surroundings ---- */
@@ -139,10 +169,10 @@ static bool is_in_apptainer(void)
 static bool is_own_tmpfs(const char *home)
 {
 	char parent[PATH_MAX];
-	struct stat st;
+	struct stat st, above;
 
 	snprintf(parent, sizeof(parent), "%s/..", home);
-	return files_are_in_memory(home) && !stat(parent, &st) && st.st_dev != stat_nearest(home).st_dev;
+	return files_are_in_memory(home) && !stat(home, &st) && !stat(parent, &above) && st.st_dev != above.st_dev;
 }
 
 static bool is_same_directory(const char *a, const char *b)
@@ -185,14 +215,16 @@ int location_check_new(const char *directory, bool has_bare_name, bool is_in_job
 			       directory);
 	if (has_bare_name && check_home(directory, is_in_job, why))
 		return -EXDEV;
-	if (!(is_in_job || is_in_apptainer()) || !is_local(directory))
+	bool is_in_container = is_in_image(directory) || location_is_container_root(directory);
+
+	if (!(is_in_job || is_in_apptainer()) || !(is_in_container || is_local(directory)))
 		return 0;
 	return because(
 		why, -EXDEV,
 		"%s is on a file system that only this %s has, so each would get a pool of its own; " ADVICE_SHARED
 		". If all jobs run on this node, create the pool outside a job and a container: paxctl lock key -- "
 		"true",
-		directory, is_in_image(directory) ? "container" : "node");
+		directory, is_in_container ? "container" : "node");
 }
 
 int location_check_existing(const char *directory, const struct roster *r, bool is_in_job, char *why)
