@@ -10,6 +10,7 @@
 #include "lib/process/process_stat.h"
 
 #define ROLE_LOCK_GUARD "lock-guard"
+#define ROLE_NO_PAUSE_GUARD "no-pause-guard" /* of a lock in a pool; an enclosing guard must not pause it */
 #define ROLE_NAME_GUARD "name-guard"
 #define ROLE_ENSURE_FRONT "paxctl-ensure"
 #define ROLE_ENSURE_GUARD "ensure-guard"
@@ -19,7 +20,7 @@
 
 static inline bool process_guards_lock(const struct process_stat *st)
 {
-	return strcmp(st->name, ROLE_LOCK_GUARD) == 0;
+	return strcmp(st->name, ROLE_LOCK_GUARD) == 0 || strcmp(st->name, ROLE_NO_PAUSE_GUARD) == 0;
 }
 
 static inline bool process_guards_name(const struct process_stat *st)

@@ -67,6 +67,10 @@ some_commands_are_terminated() {
 	start launcher paxctl lock launcher -- sh -c 'shift; "$0" 600 "$@"' "$work/srun"
 	start unwilling paxctl lock --no-pause unwilling
 	start name paxctl run name
+	start over.unwilling paxctl lock over.unwilling -- paxctl lock --no-pause inner
+	start over.name paxctl lock over.name -- paxctl run inner
+	echo 'shift; trap "echo graceful >&2; exit" TERM; "$@" & wait' >"$work/aprun"
+	start script paxctl lock script -- sh "$work/aprun" # it is stopped before its name is read
 	start cancelled paxctl lock cancelled
 	start finished paxctl lock finished
 	mkfifo "$work/full" && exec 3<>"$work/full" && dd if=/dev/zero of="$work/full" oflag=nonblock 2>/dev/null
@@ -79,6 +83,9 @@ some_commands_are_terminated() {
 	exits launcher 70 'would not stop what srun has launched'
 	exits unwilling 70
 	exits name 70
+	exits over.unwilling 70 'an inner paxctl with --no-pause'
+	exits over.name 70 'an inner paxctl run'
+	exits script 70 graceful
 	exits warned 70
 	for label in cancelled finished; do until_true "$label is paused" is_paused $label; done
 	until_true 'the lease ends' has_no_lease
@@ -115,10 +122,48 @@ a_failure_of_the_voter_ends_a_pause() {
 	exits later 70 'the disk is full'
 }
 
+# has_own_code PID: each page of code that the process has from the FUSE mount is a private copy.
+has_own_code() {
+	awk '/^[0-9a-f]*-/ { is_code = $2 ~ /x/ && /\/mounted\// } is_code && /^Size/ { size += $2 }
+		is_code && /^Anonymous/ { own += $2 } END { exit !size || own != size }' "/proc/$1/smaps"
+}
+
+# Each open of a file on this mount drops its pages, even locked ones.
+a_guard_acts_while_its_own_file_system_hangs() {
+	mkdir "$work/installed" "$work/mounted" && cp "$BUILD/paxctl" "$work/installed"
+	cp "$(ldd "$BUILD/paxctl" | awk '/libc\.so/ { print $3 }')" "$work/installed"
+	bindfs -f "$work/installed" "$work/mounted" 2>/dev/null &
+	server=$!
+	until_true 'bindfs mounts or fails' sh -c "[ -e $work/mounted/paxctl ] || ! grep -s '^State:.[^Z]' /proc/$server/status"
+	[ -e "$work/mounted/paxctl" ] || { not_tried 'paxctl on a file system that hangs (bindfs fails)' && return; }
+	set -- $server
+	begin hangs
+	for label in resident hung; do
+		start $label env LD_LIBRARY_PATH="$work/mounted" "$work/mounted/paxctl" lock $label -- \
+			env -u LD_LIBRARY_PATH sh -c 'shift; exec "$@"' sh
+		guard=$(ps -o ppid= -p "$owner" | xargs)
+		for pid in $holder $guard; do until_true 'the code is copied' has_own_code "$pid"; done
+	done
+	"$work/mounted/paxctl" register --kill --pid "$(cat "$work/hold.resident.owner")" watched >/dev/null
+	until_true 'the watcher copies its code' has_own_code "$(pgrep -x name-watcher)"
+	paxctl unregister watched
+	for file in "$work"/mounted/*; do : <"$file"; done
+	kill -STOP "$1"
+	kill -KILL "$guard"
+	until_true 'paxctl ends with its guard' sh -c "! grep -s '^State:.[^Z]' /proc/$holder/status"
+	stall STOP
+	until_true 'the command is paused' is_paused resident
+	stall CONT
+	kill -CONT "$1"
+	let_go resident || fail "the command does not go on: $(cat "$work/resident.said")"
+	umount -l "$work/mounted"
+}
+
 add_host n1 10.9.0.11
 
 set -- every_form_of_lock_outlasts_a_stall some_commands_are_terminated \
-	a_failure_of_the_voter_is_told_instead_of_a_pause a_failure_of_the_voter_ends_a_pause
+	a_failure_of_the_voter_is_told_instead_of_a_pause a_failure_of_the_voter_ends_a_pause \
+	a_guard_acts_while_its_own_file_system_hangs
 check_cases "$@"
 run_cases "$@"
 exit $bad

@@ -200,7 +200,9 @@ static int run_locked(struct locked_command *held, const struct lock_steps *step
 
 	if (status != LOCK_GOES_ON)
 		return status;
-	guard_rename(ROLE_LOCK_GUARD, held->options->common->last_argument);
+	bool forbids_pause = held->lease.is_of_pool && held->options->pauses == PAUSES_NEVER;
+
+	guard_rename(forbids_pause ? ROLE_NO_PAUSE_GUARD : ROLE_LOCK_GUARD, held->options->common->last_argument);
 	held->guard.linger_ms = steps ? steps->linger_s * 1000ull : 0;
 	*ret_status = run(held, &c->command, f);
 	if (steps && held->guard.left_processes)

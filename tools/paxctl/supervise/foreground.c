@@ -25,6 +25,7 @@
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/supervise/process_tree.h"
+#include "tools/paxctl/supervise/resident.h"
 
 #define LOOK_MS 10 /* how often the guard checks whether a foreground process that does not answer is stopped */
 #define FLUSH_LOOKS 50u
@@ -38,6 +39,7 @@ enum {
 	WAIT,      /* pass none on: there is no command */
 	FLUSH,     /* report the pending signals */
 	EARLIER,   /* `due_ms` has moved forward */
+	RESIDE,    /* call resident_begin() */
 };
 
 static bool say(int fd, int word)
@@ -144,6 +146,7 @@ static void heed(const struct foreground *f, int word, int *signals, int guard)
 		pass_signals(f, *signals, guard);
 		say(guard, 0);
 		break;
+	case RESIDE: resident_begin(); break;
 	}
 }
 
@@ -369,6 +372,11 @@ void foreground_expect(struct foreground *f, uint64_t due_ms)
 
 	if (due_ms && due_ms < (before_ms ? before_ms : UINT64_MAX))
 		(void)!send(f->fd, &(int){ EARLIER }, sizeof(int), MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+void foreground_reside(const struct foreground *f)
+{
+	(void)!send(f->fd, &(int){ RESIDE }, sizeof(int), MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
 /* The foreground process has a descriptor of the same open file, so it stays open when the guard dies and the

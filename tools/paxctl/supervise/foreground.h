@@ -60,6 +60,8 @@ void foreground_rest(struct foreground *f);
 /* From now on the foreground process kills guard and process tree at `due_ms` (as guard_now_ms()), unless this is
  * called again before. UINT64_MAX: it kills the tree only if the guard dies. 0: no command is guarded. */
 void foreground_expect(struct foreground *f, uint64_t due_ms);
+/* Makes the foreground process keep its code in memory (resident.h). */
+void foreground_reside(const struct foreground *f);
 bool foreground_is_stopped(const struct foreground *f);
 /* Apart: from now on the kernel kills this process group when the guard dies, even if the foreground process is
  * stopped. 0 or -errno. */

@@ -21,6 +21,7 @@
 #include "lib/base/print.h"
 #include "tools/paxctl/supervise/pause.h"
 #include "tools/paxctl/supervise/process_tree.h"
+#include "tools/paxctl/supervise/resident.h"
 
 #define LATE_MS 5        /* how long after the end of poll() a timer continues a stopped guard */
 #define KILL_AGAIN_MS 10 /* a process may have forked before it was killed; twice as long each time, up to a second */
@@ -28,6 +29,7 @@
 #define GIVE_UP_MS 1000  /* then a process that the command left cannot be killed: it runs as another user */
 #define REPORT_MS 1000   /* how long continued() and ending() may take */
 #define REPORT_AGAIN_MS 100
+#define RESIDE_MS 1000 /* a shorter command does not pay for resident_begin() */
 
 struct watch {
 	struct guard *g;
@@ -288,7 +290,6 @@ static bool must_hold(struct watch *w, uint64_t now)
 
 static void hold_or_continue(struct watch *w, uint64_t now)
 {
-	w->holds = must_hold(w, now);
 	if (w->holds) {
 		process_tree_hold(&w->held);
 		return;
@@ -322,6 +323,8 @@ static uint64_t handle_time(struct watch *w)
 	bool was_told = w->g->told, was_held = w->holds;
 
 	pause_look(&w->pause, now, w->end, waits_for_lease(w));
+	w->holds = must_hold(w, now);
+	now = guard_now_ms(); /* the search for launchers may have blocked */
 	hold_or_continue(w, now);
 	if (!w->holds)
 		terminate_if_due(w, now, was_held);
@@ -453,6 +456,7 @@ int guard_wait(struct guard *g, struct child *c, struct foreground *f)
 		.kill_at = GUARD_NO_END,
 		.kill_again_ms = KILL_AGAIN_MS,
 	};
+	uint64_t reside_at = guard_now_ms() + RESIDE_MS;
 	sigset_t set;
 
 	sigemptyset(&set);
@@ -464,6 +468,11 @@ int guard_wait(struct guard *g, struct child *c, struct foreground *f)
 		uint64_t at = handle_time(&w), now = guard_now_ms();
 
 		set_timers(&w, at);
+		if (!g->is_resident && now >= reside_at) {
+			g->is_resident = true;
+			foreground_reside(f);
+			resident_begin();
+		}
 		if (w.lingered_at && !w.rest_ends)
 			at = MIN(at, now + MIN(g->linger_ms, PAUSE_LOOK_MS));
 		at = pause_plan(&w.pause, at);

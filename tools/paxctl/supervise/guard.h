@@ -57,6 +57,7 @@ struct guard {
 	bool ends_with_foreground; /* when the foreground process is killed the program is killed too */
 	bool told; /* set by guard_wait(): the command was sent SIGTERM because of the deadline, or stopping */
 	bool killed_in_pause; /* the same: it was killed without SIGTERM, because the deadline had passed in a pause */
+	bool is_resident;     /* the same: resident_begin() was called */
 	struct stall stall;
 };
 

@@ -10,10 +10,12 @@
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/job/cluster_kind.h"
-#include "lib/process/process_stat.h"
+#include "lib/process/process_role.h"
 
 /* What these programs have started runs on while they are stopped. Open MPI's mpirun becomes orterun or prterun. */
-#define LAUNCHERS "@(srun?(.*)|mpirun*|mpiexec*|[op]rterun|ssh|blaunch|qrsh|flux?(-job)|docker|podman?(-*))"
+#define LAUNCHERS \
+	"@(srun?(.*)|mpirun*|mpiexec*|[op]rterun|@(ap|js|p)run|[rs]sh|blaunch|qrsh|pbsdsh|flux?(-job)|docker|" \
+	"podman?(-*)|kubectl)"
 #define INTERPRETERS "@(?(a|ba|da|k|z|c|tc)sh|python*|perl*)"
 
 /* Returns the last component of `path` if that matches, or NULL. */
@@ -32,28 +34,59 @@ static const char *operand_named(const char *line, const char *end, const char *
 	return NULL;
 }
 
-/* A launcher that was started through a link has its name only in `exe`, and a script may have it only in `cmdline`. */
+static void note_launcher(struct stall *s, const char *name)
+{
+	if (name)
+		snprintf(s->cause, sizeof(s->cause), "a pause would not stop what %.64s has launched", name);
+}
+
+/* This search reads no memory of the process, so it does not wait for a file system. */
 static void note_obstacle(pid_t pid, void *context)
 {
 	struct stall *s = context;
-	char path[32], exe[PATH_MAX] = "", line[4096] = "";
 	struct process_stat st;
-	const char *name;
 
 	if (process_stat(pid, &st) && st.state == 'Z' && st.threads == 1)
 		return;
+	if (process_guards_name(&st) || strcmp(st.name, ROLE_NO_PAUSE_GUARD) == 0)
+		snprintf(s->cause, sizeof(s->cause), "an inner paxctl %s does not allow a pause",
+			 process_guards_name(&st) ? "run" : "with --no-pause");
+	else if (descendant_pid(pid) && kill(descendant_pid(pid), 0) < 0 && errno == EPERM)
+		snprintf(s->cause, sizeof(s->cause), "paxctl has no permission to pause process %d", (int)pid);
+	note_launcher(s, named(st.name, LAUNCHERS));
+}
+
+/* A launcher that was started through a link has its name only in `exe`, and a script may have it only in `cmdline`.
+ * Reading these may block while the process waits for a page of a file. */
+static void note_hidden_launcher(pid_t pid, void *context)
+{
+	char path[32], exe[PATH_MAX] = "", line[4096] = "";
+
 	snprintf(path, sizeof(path), "/proc/%d/exe", (int)pid);
 	(void)!readlink(path, exe, sizeof(exe) - 1);
 	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
 	ssize_t len = small_file_read(path, line, sizeof(line));
 	const char *end = line + MAX(len, 0);
 
-	if ((name = named(st.name, LAUNCHERS)) || (name = named(exe, LAUNCHERS)) ||
-	    (named(line, INTERPRETERS) && (name = operand_named(line, end, LAUNCHERS))) ||
-	    (named(line, "paxctl") && operand_named(line, end, "exec") && (name = "paxctl exec")))
-		snprintf(s->cause, sizeof(s->cause), "a pause would not stop what %.64s has launched", name);
-	else if (descendant_pid(pid) && kill(descendant_pid(pid), 0) < 0 && errno == EPERM)
-		snprintf(s->cause, sizeof(s->cause), "paxctl has no permission to pause process %d", (int)pid);
+	if (named(line, INTERPRETERS))
+		note_launcher(context, operand_named(line, end, LAUNCHERS));
+	else if (named(line, "paxctl") && operand_named(line, end, "exec"))
+		note_launcher(context, "paxctl exec");
+	note_launcher(context, named(exe, LAUNCHERS));
+}
+
+/* The names are searched before anything is stopped, because an inner guard could take the stop for a suspension, and
+ * deny its command the grace time. They are searched again afterwards, because a process may have started meanwhile. */
+static void stop_and_search(struct stall *s, struct pid_list *held)
+{
+	do {
+		process_tree_visit(note_obstacle, s);
+		if (*s->cause)
+			return;
+		s->checked = held->len;
+		process_tree_hold(held);
+	} while (held->len != s->checked);
+	process_tree_visit(note_hidden_launcher, s);
 }
 
 bool stall_is_hopeless(struct stall *s, uint64_t waited_ms)
@@ -77,15 +110,14 @@ static void *announce(void *key)
 
 /* The search is repeated when more processes were stopped, because one may have started a launcher just before. A
  * thread prints the line, because standard error may be a file on the blocked file system. */
-bool stall_can_pause(struct stall *s, const struct pid_list *held)
+bool stall_can_pause(struct stall *s, struct pid_list *held)
 {
 	pthread_t thread;
 
 	if (!s->socket || !s->key)
 		return false;
 	if (!s->pauses || held->len != s->checked)
-		process_tree_visit(note_obstacle, s);
-	s->checked = held->len;
+		stop_and_search(s, held);
 	if (!s->pauses && !*s->cause && pthread_create(&thread, NULL, announce, (void *)s->key) == 0)
 		pthread_detach(thread);
 	return !*s->cause;

@@ -26,6 +26,7 @@
 #include "tools/paxctl/supervise/lease.h"
 #include "tools/paxctl/supervise/pause.h"
 #include "tools/paxctl/supervise/process_tree.h"
+#include "tools/paxctl/supervise/resident.h"
 
 #define GRACE_MS 2000u      /* from SIGTERM to SIGKILL */
 #define AGAIN_MS 1000u      /* between two tries to register again */
@@ -345,6 +346,8 @@ int watcher_main(const struct watcher_plan *plan, int ready)
 	signal(SIGPIPE, SIG_IGN); /* if paxctl was killed, the name is registered all the same */
 	(void)!write(ready, &w.token, sizeof(w.token));
 	close(ready);
+	if (plan->kill)
+		resident_begin();
 	watch(&w);
 	continue_program(&w); /* it may have been dismissed */
 	lose(&w);

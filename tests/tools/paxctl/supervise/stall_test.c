@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
+#undef _FORTIFY_SOURCE /* it would define readlink() */
 #include "tools/paxctl/supervise/stall.h"
 
 #include <criterion/criterion.h>
 #include <criterion/redirect.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 
 #include "lib/base/base.h"
+#include "lib/process/process_role.h"
 #include "tests/lib/job/job_directory.h"
 #include "tests/tools/paxctl/script.h"
 #include "tools/paxctl/supervise/guard.h"
@@ -17,6 +20,7 @@
 static char socket_path[JOB_SOCKET_BYTES];
 static struct stall stall = { .socket = socket_path, .key = "k" };
 static struct child command;
+static struct pid_list held;
 
 static void setup(void)
 {
@@ -39,6 +43,7 @@ static void start(const char *script)
 static void finish(void)
 {
 	process_tree_kill();
+	pid_list_release(&held);
 	command.pid = 0;
 	child_drop(&command);
 }
@@ -51,7 +56,7 @@ static void expect_cause(const char *name, const char *script, const char *words
 	snprintf(line, sizeof(line), "mkdir d && cd d && x=$PWD/%s stay='" STAY "'; %s; :", name, script);
 	start(line);
 	cr_expect_not(stall_is_hopeless(&stall, 0));
-	cr_expect_eq(stall_can_pause(&stall, &(struct pid_list){ 0 }), !words, "%s: %s", name, script);
+	cr_expect_eq(stall_can_pause(&stall, &held), !words, "%s: %s", name, script);
 	cr_expect(!words || strstr(stall.cause, words), "%s: %s", name, stall.cause);
 	finish();
 	cr_assert_eq(system("rm -r d"), 0);
@@ -61,10 +66,11 @@ static void expect_cause(const char *name, const char *script, const char *words
 
 Test(stall, each_launcher_prevents_a_pause)
 {
-	static const char *const names[] = { "srun",          "mpirun",  "mpirun.openmpi", "mpiexec",
-					     "mpiexec.hydra", "orterun", "prterun",        "ssh",
-					     "blaunch",       "qrsh",    "flux",           "flux-job",
-					     "docker",        "podman" };
+	static const char *const names[] = {
+		"srun",  "mpirun",  "mpirun.openmpi", "mpiexec", "mpiexec.hydra", "orterun", "prterun",
+		"ssh",   "blaunch", "qrsh",           "flux",    "flux-job",      "docker",  "podman",
+		"aprun", "jsrun",   "pbsdsh",         "prun",    "rsh",           "kubectl"
+	};
 
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
 		expect_cause(names[i], AS_PROGRAM, names[i]);
@@ -93,13 +99,49 @@ Test(stall, similar_names_and_mere_arguments_do_not_prevent_a_pause)
 	expect_cause("work", "sh -ec \"mpirun_was=here; $stay\"", NULL);
 }
 
+Test(stall, an_inner_guard_that_allows_no_pause_prevents_one)
+{
+	expect_cause(ROLE_NO_PAUSE_GUARD, AS_PROGRAM, "--no-pause");
+	expect_cause(ROLE_NAME_GUARD, AS_PROGRAM, "paxctl run");
+	expect_cause(ROLE_LOCK_GUARD, AS_PROGRAM, NULL);
+}
+
+Test(stall, an_inner_guard_that_prevents_the_pause_is_never_stopped)
+{
+	start("ln -s /bin/sh name-guard; exec ./name-guard -c 'rm name-guard; " STAY "'");
+	cr_expect_not(stall_can_pause(&stall, &held));
+	cr_expect_eq(held.len, 0);
+	finish();
+}
+
+static unsigned links_read, links_read_while_running;
+
+/* This replaces the function of the C library. The search reads the link `exe` of a process before its `cmdline`. */
+ssize_t readlink(const char *path, char *buffer, size_t size)
+{
+	if (fnmatch("/proc/[0-9]*/exe", path, 0) == 0) {
+		links_read++;
+		links_read_while_running += !process_is_stopped(command.pid);
+	}
+	return readlinkat(AT_FDCWD, path, buffer, size);
+}
+
+Test(stall, the_program_is_stopped_before_anything_is_read_that_may_block)
+{
+	start("echo ready; exec sleep 60");
+	cr_expect(stall_can_pause(&stall, &held));
+	cr_expect_gt(links_read, 0);
+	cr_expect_eq(links_read_while_running, 0);
+	finish();
+}
+
 Test(stall, a_launcher_that_has_ended_does_not_prevent_a_pause)
 {
 	siginfo_t info;
 
 	start("ln -s /bin/sh ssh; exec ./ssh -c 'rm ssh; echo ready'");
 	cr_assert_eq(waitid(P_PID, (id_t)command.pid, &info, WEXITED | WNOWAIT), 0);
-	cr_expect(stall_can_pause(&stall, &(struct pid_list){ 0 }), "%s", stall.cause);
+	cr_expect(stall_can_pause(&stall, &held), "%s", stall.cause);
 	finish();
 }
 
@@ -109,7 +151,7 @@ Test(stall, a_process_of_another_user_prevents_a_pause)
 		cr_skip_test("only root can change its user");
 	start(STAY);
 	if (setresuid(65534, 65534, 0) == 0) {
-		cr_expect_not(stall_can_pause(&stall, &(struct pid_list){ 0 }));
+		cr_expect_not(stall_can_pause(&stall, &held));
 		cr_expect(strstr(stall.cause, "no permission"));
 		cr_assert_eq(setresuid(0, 0, 0), 0);
 	}
@@ -118,10 +160,11 @@ Test(stall, a_process_of_another_user_prevents_a_pause)
 
 Test(stall, a_launcher_that_starts_just_before_the_pause_ends_it)
 {
-	stall.pauses = stall_can_pause(&stall, &(struct pid_list){ 0 });
+	stall.pauses = stall_can_pause(&stall, &held);
 	cr_assert(stall.pauses);
 	start("ln -s /bin/sh srun; exec ./srun -c 'rm srun; " STAY "'");
-	cr_expect_not(stall_can_pause(&stall, &(struct pid_list){ .len = 1 }));
+	process_tree_hold(&held);
+	cr_expect_not(stall_can_pause(&stall, &held));
 	finish();
 }
 

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tools/paxctl/supervise/resident.h"
+
+#include <link.h>
+#include <linux/futex.h>
+#include <linux/magic.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <sys/auxv.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#define XFS_TYPE 0x58465342 /* statfs(2); old headers lack it */
+
+/* A write gives this process its own copy of a page. The kernel adds 0 atomically, so other threads lose no store, and
+ * a page that cannot be read raises no SIGBUS. MADV_POPULATE_WRITE would do the same, but needs Linux 5.14. */
+static bool copy_pages(char *begin, size_t len, uint32_t flags)
+{
+	int protection = PROT_READ | (flags & PF_X ? PROT_EXEC : 0), nobody = 0;
+
+	if (!(flags & PF_W) && mprotect(begin, len, protection | PROT_WRITE) < 0)
+		return false;
+	for (size_t at = 0; at < len; at += (size_t)getpagesize())
+		syscall(SYS_futex, &nobody, FUTEX_WAKE_OP_PRIVATE, 0, NULL, begin + at,
+			FUTEX_OP(FUTEX_OP_ADD, 0, 0, 0));
+	return flags & PF_W || mprotect(begin, len, protection) == 0;
+}
+
+/* Pages of a local disk are locked, which lets all processes share them. Others are copied, because FUSE and network
+ * file systems also invalidate locked pages. Each way stands in for the other: RLIMIT_MEMLOCK or SELinux may refuse.
+ * The system call is made directly, because sanitizers turn mlock() into nothing. */
+static int keep_object(struct dl_phdr_info *object, size_t size, void *unused)
+{
+	struct statfs fs;
+	bool is_on_disk = statfs(*object->dlpi_name ? object->dlpi_name : "/proc/self/exe", &fs) == 0 &&
+			  (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == XFS_TYPE);
+
+	(void)size, (void)unused;
+	for (const ElfW(Phdr) *p = object->dlpi_phdr; p < object->dlpi_phdr + object->dlpi_phnum; p++) {
+		size_t offset = p->p_vaddr % (size_t)getpagesize(), len = offset + p->p_filesz;
+		char *begin = (char *)(object->dlpi_addr + p->p_vaddr - offset);
+
+		if (p->p_type != PT_LOAD || (uintptr_t)begin == getauxval(AT_SYSINFO_EHDR)) /* the vDSO has no file */
+			continue;
+		if ((!is_on_disk || syscall(SYS_mlock, begin, len) < 0) && !copy_pages(begin, len, p->p_flags))
+			syscall(SYS_mlock, begin, len);
+	}
+	return 0;
+}
+
+static void *keep_objects(void *unused)
+{
+	dl_iterate_phdr(keep_object, NULL);
+	return unused;
+}
+
+/* The thread blocks all signals, so that they still reach the caller's signalfd. */
+void resident_begin(void)
+{
+	sigset_t all, before;
+	pthread_t thread;
+
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &before);
+	if (pthread_create(&thread, NULL, keep_objects, NULL) == 0)
+		pthread_detach(thread);
+	else
+		keep_objects(NULL);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+}

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * resident: keeps the code and data of paxctl and its libraries in memory. A process must end a command in time also
+ * while the file system hangs on which paxctl is installed.
+ *
+ * Used by: guard.c, foreground.c and watcher.c.
+ */
+#ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_RESIDENT_H
+#define PAXSHM_TOOLS_PAXCTL_SUPERVISE_RESIDENT_H
+
+/* A thread does the work, because the file system may hang already. Call it once in a process. */
+void resident_begin(void);
+
+#endif
