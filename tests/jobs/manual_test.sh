@@ -90,6 +90,7 @@ status 0 typed 'PAXSHM_POOL=mine paxctl job -- true' # a batch job creates no po
 status 0 typed '. ./run; . ./start || true; touch again; . ./start'
 [ "$(cut -d ' ' -f 1 pieces | sort -n)" = "$(seq 0 99)" ] || fail "not each piece once: $(cat pieces slurm-*.out)"
 [ "$(cut -d ' ' -f 2 pieces | uniq -c | awk '{ print $1 }' | xargs)" = '99 1' ] || fail "not resumed: $(cat pieces)"
+! grep -h 'may have been skipped' slurm-*.out || fail 'a count has lost its number'
 ! grep -h warning slurm-*.out || fail 'a task that has joined a pool was warned'
 [ "$(cut -d : -f 1 tasks.txt | xargs)" = '1 2 3 4 5 6' ] || fail "tasks.txt: $(cat tasks.txt slurm-*.out)"
 

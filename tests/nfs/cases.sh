@@ -179,8 +179,7 @@ pieces_sh() {
 	shown docs/jobs.md pieces.sh start
 	program piece <<<'echo "piece $1"'
 	status 0 typed 'export PAXSHM_POOL=mine PAXSHM_QUIET=1; . ./start'
-	[ "$(grep -hv 'a number may have been skipped' slurm-*.out | sort -V)" = "$(seq -f 'piece %g' 0 99)" ] ||
-		fail "not each piece once: $(sort -V slurm-*.out)"
+	[ "$(sort -V slurm-*.out)" = "$(seq -f 'piece %g' 0 99)" ] || fail "not each piece once: $(sort -V slurm-*.out)"
 }
 
 update_sh() {
