@@ -59,6 +59,31 @@ paxctl_sees_changes() { sees_every_change exclusive shared; }
 compiled_programs_see_changes() { sees_every_change locked-{c,c++,fortran}; }
 python_sees_changes() { sees_every_change 'locked-python '{Lock,MultiLock,FileLock,asyncio}; }
 
+# ---- the table of access patterns ----
+
+# The two ranks of the column "pool" are separate jobs.
+table() {
+	local fifos=/run/nodes/job/table.$version
+	local python='export PYTHONPATH=~/.local/lib/paxshm/python HDF5_USE_FILE_LOCKING=FALSE'
+	shown README.md count.py
+	shown docs/jobs.md update.py
+	install "$repository/tests/nfs/table.py" .
+	mkdir "$fifos" && mkfifo -m 666 "$fifos"/{barrier,baton}.{0,1}
+	mkdir -m 777 "$NODES_HOME/xfs/$version" && ln -s "../../xfs/$version" xfs
+	program rank <<<"exec ./table.py run \$1 \${2:-\$SLURM_PROCID} $fifos"
+	status 0 typed "$python; srun --nodes=2 -K ./rank flock"
+	cat out
+	submit --nodes=2 --wrap "'$python; paxctl job --filelock -- srun -K ./rank job'"
+	cat out
+	status 0 typed "$python PAXSHM_POOL=table$version PAXSHM_QUIET=1
+		srun --nodelist=node1 paxctl job --filelock -- ./rank pool 0 &
+		srun --nodelist=node2 paxctl job --filelock -- ./rank pool 1
+		wait \$!"
+	cat out
+	(cd "/run/export/$version/table" && PYTHONPATH=/run/export/.local/lib/paxshm/python ./table.py judge flock job pool) ||
+		fail 'data is not right'
+}
+
 # ---- README.md ----
 
 # The user has nothing but the wheel.
@@ -123,13 +148,11 @@ first_c() {
 
 batch() { shown docs/jobs.md "$1" && submit "$1"; }
 
-# Version 3 can miss an update that follows another within one tick of the server's clock: paxshm_file_key(3).
 check_sh() {
 	shown docs/jobs.md check.sh
-	touch out && typed 'sbatch --quiet --wait check.sh'
-	cat slurm-*.out | tee out
-	[ "$(grep -v ^counter out | grep -cE '^[a-z]+ +ok ')" = 8 ] || fail 'not all findings are ok'
-	if [ "$version" = 3 ]; then says '^counter .* updates under'; else says '^counter +ok '; fi
+	submit check.sh
+	cat out
+	[ "$(grep -cE '^[a-z]+ +ok ' out)" = 11 ] || fail 'not all findings are ok'
 	[ -z "$(find "/run/export/$version" -name 'paxctl-check.*')" ] || fail 'the check has left its directory'
 }
 
@@ -191,5 +214,5 @@ update_sh() {
 after_case() { :; }
 mkdir "$version" && cd "$version" || exit 1
 run_cases clients_have_caches_of_their_own unlocked_reader_misses_every_change paxctl_sees_changes \
-	compiled_programs_see_changes python_sees_changes count_py array_outlasts_its_voter_and_the_server tour_sh first_c \
-	check_sh append_c count_sh prepare_sh throttle_sh service_sh array_sh pieces_sh update_sh
+	compiled_programs_see_changes python_sees_changes table count_py array_outlasts_its_voter_and_the_server tour_sh \
+	first_c check_sh append_c count_sh prepare_sh throttle_sh service_sh array_sh pieces_sh update_sh

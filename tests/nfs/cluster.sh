@@ -23,8 +23,12 @@ everywhere bash -c "$daemons"
 
 mkfs.ext4 -q /dev/ram0
 mkdir $export && mount /dev/ram0 $export && chown --reference="$NODES_HOME" $export
+# XFS V4 has no change counter, so even version 4.2 must rely on its time stamps.
+mkfs.xfs -q -m crc=0 -K /dev/ram1 >/dev/null
+mkdir $export/xfs && mount /dev/ram1 $export/xfs
 mount -t nfsd nfsd /proc/fs/nfsd
-exportfs -i -o fsid=root,rw,no_subtree_check,no_root_squash "10.77.0.0/24:$export"
+exportfs -i -o fsid=root,crossmnt,rw,no_subtree_check,no_root_squash "10.77.0.0/24:$export"
+exportfs -i -o fsid=1,rw,no_subtree_check,no_root_squash "10.77.0.0/24:$export/xfs"
 rpc.mountd
 rpc.nfsd --grace-time 10
 

@@ -9,10 +9,10 @@ top=$PWD
 . tests/vm.sh
 subject=NFS work=$BUILD-nfs TEST_TIMEOUT=${TEST_TIMEOUT:-14400}
 
-needs rpc.nfsd:nfs-kernel-server mount.nfs:nfs-common rpcbind:rpcbind mkfs.ext4:e2fsprogs slurmd:slurmd mpicc:libopenmpi-dev \
-	"${CXX:=g++}:g++" "${FC:=gfortran}:gfortran"
-/usr/bin/python3 -c 'import pip, filelock' 2>/dev/null || skip 'no pip or filelock (scripts/deps nfs)'
-modules='virtio_pci 9pnet_virtio 9p overlay bridge veth brd crc32c_generic ext4 nfsd nfsv3 nfsv4'
+needs rpc.nfsd:nfs-kernel-server mount.nfs:nfs-common rpcbind:rpcbind mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs slurmd:slurmd \
+	mpicc:libopenmpi-dev "${CXX:=g++}:g++" "${FC:=gfortran}:gfortran"
+/usr/bin/python3 -c 'import pip, filelock, h5py' 2>/dev/null || skip 'no pip, filelock or h5py (scripts/deps nfs)'
+modules='virtio_pci 9pnet_virtio 9p overlay bridge veth brd crc32c_generic ext4 xfs nfsd nfsv3 nfsv4'
 prepare_guest $modules
 
 export PKG_CONFIG_PATH=$work/usr/lib/pkgconfig
@@ -30,7 +30,7 @@ cp "$(ls -t "$BUILD"/dist/*.whl | head -n 1)" usr
 cat >root/init <<END
 #! /bin/sh
 echo
-modprobe brd rd_nr=1 rd_size=500000
+modprobe brd rd_nr=2 rd_size=500000
 modprobe -a $modules
 mkdir host layer new
 mount -t 9p -o ro,trans=virtio,cache=loose,msize=512000 host host
