@@ -130,6 +130,18 @@ union address interfaces_address_towards(const union address *peer)
 	return own;
 }
 
+bool interfaces_have(const union address *address)
+{
+	int fd = socket(address->any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	union address any_port = *address;
+
+	any_port.v4.sin_port = 0; /* in the same place for IPv6 */
+	bool is_gone = fd >= 0 && bind(fd, &any_port.any, address_size(address)) < 0 && errno == EADDRNOTAVAIL;
+
+	fd_close(&fd);
+	return !is_gone;
+}
+
 /* ---- listening ---- */
 
 static int listen_at(struct interface *i, uint16_t port)
@@ -216,7 +228,8 @@ int interfaces_listen(struct interfaces *ret, const struct interface_choice *cho
 	ret->n = 0;
 	if (getifaddrs(&all))
 		return because(why, -errno, "cannot list the network interfaces: %s", strerror(errno));
-	if (choice->name[0] || address_size(&choice->only) || gethostname(host, sizeof(host) - 1) ||
+	if (choice->is_urgent || choice->name[0] || address_size(&choice->only) ||
+	    gethostname(host, sizeof(host) - 1) ||
 	    getaddrinfo(host, NULL, &(struct addrinfo){ .ai_socktype = SOCK_STREAM }, &of_host_name))
 		of_host_name = NULL;
 	for (unsigned rank = 0; rank <= INTERFACE_OTHER; rank++) {

@@ -28,6 +28,7 @@ struct interface_choice {
 	union address only;             /* if it is one: this address, whatever the name is */
 	uint16_t first_port, last_port; /* 0: the kernel chooses */
 	unsigned most;                  /* addresses; 0: INTERFACES_MAX */
+	bool is_urgent;                 /* the caller must not wait for a name server, so no rank is OF_HOST_NAME */
 };
 
 struct interfaces {
@@ -42,6 +43,9 @@ int interfaces_listen(struct interfaces *ret, const struct interface_choice *cho
 
 /* The address from which this node connects to `peer`; none, if there is no route. Sends nothing. */
 union address interfaces_address_towards(const union address *peer);
+
+/* False: this node no longer has that address. */
+bool interfaces_have(const union address *address);
 
 /* Accepts and closes the connections that wait at any of the sockets. */
 void interfaces_drain(const struct interfaces *s);

@@ -41,7 +41,7 @@ struct owner_name {
 enum ownership_task {
 	OWNERSHIP_LIST,   /* gives the name. -ENOENT: the directory is gone; -EAGAIN: it shows no name */
 	OWNERSHIP_RENAME, /* `name` to `next`. After an error the rename may have happened, or may still happen */
-	OWNERSHIP_ROSTER, /* read it. -ECANCELED: this cluster must not go on */
+	OWNERSHIP_ROSTER, /* read it. -ECANCELED: this cluster or this voter must not go on */
 	OWNERSHIP_GRANT, /* tell the voter `name`, `synced_journal` and `limit_ns`; start it first, unless `has_voter` */
 	OWNERSHIP_PUBLISH, /* start a write: a roster with the voter's address. It also marks the pool's files as used */
 	OWNERSHIP_SYNC,    /* start a write: the owner file's directory */

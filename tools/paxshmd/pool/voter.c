@@ -56,6 +56,17 @@ static void warn_of_exposure(const struct voter *v)
 	subprocess_tell(text);
 }
 
+/* A laptop has another address in each network. Not even the voter's own job can reach it then. */
+static bool has_lost_addresses(const struct voter *v)
+{
+	const union address *addresses = v->own.servers[0].addresses;
+
+	for (unsigned i = 0; i < addresses_count(addresses); i++)
+		if (interfaces_have(&addresses[i]))
+			return false;
+	return v->own.n_servers;
+}
+
 static int read_roster(struct voter *v, struct ownership_result *ret)
 {
 	char why[CONFIG_WHY];
@@ -137,6 +148,7 @@ static int open_port(struct voter *v, union address ret_addresses[ADDRESSES_MAX]
 	struct interfaces own;
 
 	choice->most = ADDRESSES_MAX;
+	choice->is_urgent = true; /* the next rename is due */
 	int rc = interfaces_listen(&own, choice, v->why);
 
 	if (rc == -ENODEV && !choice->name[0]) { /* a laptop without a network */
@@ -232,6 +244,10 @@ static int stop_keeper(struct voter *v, struct ownership_result *ret)
 	if (v->ownership.error == -ETIMEDOUT)
 		log_line(LOG_ERR, "event=pool.stalled text=\"the voter makes no progress, probably because the pool's "
 				  "directory is slow or hangs on this node; another job may take over\"");
+	else if (has_lost_addresses(v))
+		log_line(LOG_NOTICE,
+			 "event=pool.yielded text=\"this node has lost the voter's addresses, so a new voter "
+			 "starts\"");
 	else if (v->roster.requested > v->plan.priority)
 		log_line(LOG_NOTICE,
 			 "event=pool.yielded text=\"a member of higher priority cannot reach this voter, and "
@@ -251,7 +267,7 @@ static int carry_out(struct voter *v, struct ownership_result *ret)
 	switch (o->task) {
 	case OWNERSHIP_LIST: return owner_file_list(v->data, &ret->name);
 	case OWNERSHIP_RENAME: return owner_file_rename(v->data, &o->name, &o->next);
-	case OWNERSHIP_ROSTER: return read_roster(v, ret);
+	case OWNERSHIP_ROSTER: return has_lost_addresses(v) ? -ECANCELED : read_roster(v, ret);
 	case OWNERSHIP_GRANT: return grant(v);
 	case OWNERSHIP_PUBLISH:
 		owner_file_refresh(v->data, &o->name); /* here, because its name keeps changing */
