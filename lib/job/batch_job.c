@@ -233,3 +233,16 @@ bool batch_job_has_several_nodes(void)
 		return true;
 	return has_several_nodes(batch_scheduler()) || has_several_nodes(scheduler_of_id());
 }
+
+/* Either name may lack its domain. */
+bool batch_job_is_on_submit_host(void)
+{
+	const char *host = batch_variable(scheduler_of_id()->submit_host_variable);
+	struct utsname machine;
+
+	uname(&machine);
+	size_t len = strcspn(machine.nodename, ".");
+
+	return host && strcspn(host, ".") == len && strncmp(host, machine.nodename, len) == 0 &&
+	       !batch_job_has_several_nodes();
+}

@@ -58,6 +58,9 @@ bool batch_job_in_array(void);
 
 bool batch_job_has_several_nodes(void);
 
+/* Whether the job has one node, and was submitted there, as on a workstation that runs a scheduler. */
+bool batch_job_is_on_submit_host(void);
+
 /* The name that the scheduler has for this node, or else its host name; cut to `size`. */
 void batch_node_name(char *ret, size_t size);
 

@@ -366,6 +366,7 @@ const struct scheduler schedulers[] = {
 	},
 	{
 		.is_present = slurm_is_present,
+		.submit_host_variable = "SLURM_SUBMIT_HOST",
 		.has_several_nodes = slurm_has_several_nodes,
 		.control_groups = { "/slurm", "_slurmstepd.scope/" },
 		.id = slurm_id,
@@ -384,6 +385,7 @@ const struct scheduler schedulers[] = {
 	},
 	{
 		.is_present = pbs_is_present,
+		.submit_host_variable = "PBS_O_HOST",
 		.bond = BATCH_BY_SESSION,
 		.has_several_nodes = pbs_has_several_nodes,
 		.control_groups = { "/pbs_jobs.service/" },
@@ -400,6 +402,7 @@ const struct scheduler schedulers[] = {
 	},
 	{
 		.is_present = lsf_is_present,
+		.submit_host_variable = "LSB_SUB_HOST",
 		.has_several_nodes = lsf_has_several_nodes,
 		.control_groups = { "/lsf/" },
 		.id_variable = "LSB_JOBID",
@@ -415,6 +418,7 @@ const struct scheduler schedulers[] = {
 	},
 	{
 		.is_present = grid_engine_is_present,
+		.submit_host_variable = "SGE_O_HOST",
 		.bond = BATCH_BY_GROUP,
 		.has_several_nodes = grid_engine_has_several_nodes,
 		.id = grid_engine_id,

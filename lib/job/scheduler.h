@@ -59,6 +59,7 @@ struct scheduler {
 	enum batch_bond bond;
 	bool (*has_several_nodes)(void);
 	const char *control_groups[3]; /* a job's path in /proc/PID/cgroup contains one of these */
+	const char *submit_host_variable;
 
 	/* Its id. A text is valid until the thread's next call into this module. */
 	const char *id_variable;

@@ -223,6 +223,32 @@ the_shell_of_salloc_counts_as_a_program() {
 	let_go salloc
 }
 
+a_job_with_a_cleared_environment_counts_as_a_job() {
+	create h1 cleared
+	cp "$(command -v timeout)" "$work/slurmstepd"
+	hold cleared task apart cleared paxctl lock --pause driver
+	task n1 cleared "$work/slurmstepd" 60 paxctl lock key -- true || fail 'the job is shut out'
+	let_go cleared
+}
+
+# The name server never answers, and the resolver waits for it far longer than an owner may.
+the_voter_asks_no_name_server() {
+	echo 'hosts: dns' >"$work/nameless/etc/nsswitch.conf"
+	printf 'nameserver 10.9.0.99\noptions timeout:30 attempts:5\n' >"$work/nameless/etc/resolv.conf"
+	on nameless ip neighbour add 10.9.0.99 lladdr 02:00:00:00:00:99 dev eth0
+	task nameless names env PAXSHM_JOB_TIMEOUT=40 paxctl lock key -- true || fail 'the job has got no lock'
+}
+
+a_voter_whose_address_is_gone_gives_way() {
+	job laptop roaming roaming
+	inside roaming hold roaming paxctl lock key
+	on laptop sh -c 'ip address flush dev eth0 && ip address add 10.9.1.1/24 dev eth0'
+	until_true 'the voter has the new address' lists roaming ' 10\.9\.1\.1:'
+	task laptop roaming paxctl lock other -- true || fail 'a new program gets no lock'
+	let_go roaming || fail 'the holder has lost its lock'
+	end_job roaming
+}
+
 a_job_asks_for_the_voter_when_it_has_moved_out_of_reach() {
 	job n1 moved moved.first
 	SLURM_JOB_ID=7 job n2 moved moved.job
@@ -276,6 +302,8 @@ add_host gpu 10.9.0.8
 add_host mixed 10.9.0.9
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12
+add_host nameless 10.9.0.21
+add_host laptop 10.9.0.22
 
 set -- slow_syncs_cost_no_lock_and_depose_no_voter a_passing_error_is_retried \
 	a_purge_finds_no_old_file_in_a_pool_that_is_in_use a_pool_without_its_owner_file_is_restored_with_values_and_tokens \
@@ -283,6 +311,7 @@ set -- slow_syncs_cost_no_lock_and_depose_no_voter a_passing_error_is_retried \
 	a_pool_with_nothing_but_its_journal_is_restored \
 	old_rosters_make_room_under_a_quota_of_files a_program_leaves_the_voter_to_a_job_that_cannot_reach_it \
 	the_shell_of_salloc_counts_as_a_program a_job_asks_for_the_voter_when_it_has_moved_out_of_reach \
+	a_job_with_a_cleared_environment_counts_as_a_job the_voter_asks_no_name_server a_voter_whose_address_is_gone_gives_way \
 	fabric_ports_do_not_hide_the_ethernet infiniband_comes_before_an_ethernet_port_with_rdma
 check_cases "$@"
 run_cases "$@"

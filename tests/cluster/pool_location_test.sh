@@ -40,6 +40,14 @@ a_batch_job_creates_no_pool_that_only_its_node_sees() {
 	works PAXSHM_POOL=/run/pool SLURM_JOB_ID=7 $lock
 }
 
+a_scheduler_on_one_machine_needs_no_shared_home() {
+	set -- SLURM_JOB_ID=7 SLURM_SUBMIT_HOST=n1.lab.example PAXSHM_POOL=workstation
+	for other in SLURM_SUBMIT_HOST=n10 SLURM_JOB_NUM_NODES=2 PAXSHM_POOL="$HOME/.paxshm/workstation"; do
+		declines 'only this node has' "$@" "$other" $lock
+	done
+	works "$@" $lock
+}
+
 a_job_is_recognised_without_its_variables() {
 	cp "$(command -v timeout)" "$work/slurmstepd"
 	declines 'only this node has' PAXSHM_POOL=/run/cleared "$work/slurmstepd" 60 $lock
@@ -177,7 +185,8 @@ job_and_serve_obey_the_variables() {
 	PAXSHM_JOB_PORTS=many on n1 paxctl job -- true 2>&1 | grep -q 'PAXSHM_JOB_PORTS=many: expected' || fail 'a wrong range'
 }
 
-set -- a_batch_job_creates_no_pool_that_only_its_node_sees a_job_is_recognised_without_its_variables \
+set -- a_batch_job_creates_no_pool_that_only_its_node_sees a_scheduler_on_one_machine_needs_no_shared_home \
+	a_job_is_recognised_without_its_variables \
 	a_word_means_the_pool_in_the_home_of_the_account an_overlay_is_local an_overlay_through_fuse_is_local \
 	the_root_of_a_container_is_its_own a_misspelt_name_makes_no_second_pool \
 	variables_that_contradict_each_other_are_an_error job_and_serve_obey_the_variables

@@ -150,14 +150,20 @@ static void tell(void *context, const char *text)
 		channel_write(&j->channel, JOB_NOTICE, "%s", text);
 }
 
-/* A launcher such as ssh passes no job's id on, so a job is also known by its several nodes. The shell of salloc has an
- * id, but the agents that its programs start are on the login node. */
+/* A launcher such as ssh passes no job's id on, so a job is also known by its several nodes. A library before 0.5.0 does
+ * not say `is_in_job`. */
+static bool is_batch_job(const struct job_settings *s)
+{
+	return s->is_in_job || s->nodes > 1 || batch_job_id();
+}
+
+/* The shell of salloc has a job's id, but the agents that its programs start are on the login node. */
 static enum pool_priority priority_in_pool(const struct job_settings *s)
 {
 	bool is_below_salloc =
 		s->shared[0] && slurm_variable("SLURM_JOB_NODELIST") && !slurm_variable("SLURMD_NODENAME");
 
-	if ((batch_job_id() && !is_below_salloc) || s->nodes > 1)
+	if (is_batch_job(s) && !is_below_salloc)
 		return POOL_JOB;
 	return s->join_mode == JOIN_READ_ONLY ? POOL_READER : POOL_PROGRAM;
 }
@@ -177,7 +183,7 @@ static void begin_joining(struct job *j)
 		.timeout_ns = timeout_ns - MIN(timeout_ns / 4, EXPLAIN_NS),
 		.mode = j->settings.join_mode,
 		.has_bare_name = j->settings.has_bare_name,
-		.is_in_job = j->settings.is_in_job || j->settings.nodes > 1 || batch_job_id(),
+		.is_in_job = is_batch_job(&j->settings),
 		.priority = priority_in_pool(&j->settings),
 		.tell = tell,
 		.context = j,

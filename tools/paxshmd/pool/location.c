@@ -216,8 +216,11 @@ int location_check_new(const char *directory, bool has_bare_name, bool is_in_job
 	if (has_bare_name && check_home(directory, is_in_job, why))
 		return -EXDEV;
 	bool is_in_container = is_in_image(directory) || location_is_container_root(directory);
+	/* check_home() has seen that this word means the account's home. */
+	bool is_workstation = has_bare_name && !is_in_apptainer() && !location_is_container_root("/") &&
+			      batch_job_is_on_submit_host();
 
-	if (!(is_in_job || is_in_apptainer()) || !(is_in_container || is_local(directory)))
+	if (!(is_in_job || is_in_apptainer()) || !(is_in_container || (is_local(directory) && !is_workstation)))
 		return 0;
 	return because(
 		why, -EXDEV,
