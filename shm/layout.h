@@ -577,9 +577,10 @@ struct ring_completion {
 
 struct session_rings {
 	struct segment_header segment;
-	uint32_t slot;        /* this session's slot */
-	uint32_t closed;      /* the agent ended this session: -errno as a positive number; atomic */
-	uint64_t incarnation; /* of the host when the session was opened, 0: not registered then */
+	uint32_t slot;             /* this session's slot */
+	uint32_t closed;           /* the agent ended this session: -errno as a positive number; atomic */
+	uint64_t incarnation;      /* of the host when the session was opened, 0: not registered then */
+	uint64_t guarded_until_ns; /* when its lock guard died; UINT64_MAX: it lives; 0: it has none. Agent writes */
 	/* Each on its own line: producer's and consumer's ends. */
 	_Alignas(64) uint32_t request_tail; /* session writes */
 	uint32_t sleeper_core;              /* the session writes: where the thread ran that slept last */

@@ -13,6 +13,7 @@
 #define JOB_DIRECTORY_PREFIX "paxshm-job-"
 #define JOB_SOCKET "agent.sock"
 #define JOB_VOTER_SOCKET "voter.sock" /* of a pool's voter, which no program uses */
+#define JOB_CANCELLED_SUFFIX ".term"  /* a file beside the socket of a job in a pool: its agent has got SIGTERM */
 #define JOB_SOCKET_BYTES 108u         /* the size of sun_path */
 
 struct job_names {

@@ -96,6 +96,25 @@ frees_the_locks_of_jobs_that_have_ended() {
 	wait $server
 }
 
+# Slurm kills the guard with the script. Only a rank on another node goes on.
+keeps_the_lock_until_the_ranks_of_a_cancelled_job_have_ended() {
+	program rank <<'END'
+trap '[ "$SLURM_NODEID" = 0 ] || { trap "" TERM; sleep 3; touch written; }; exit' TERM
+touch "running.$(hostname)"
+while :; do sleep 0.1; done 2>/dev/null
+END
+	as-user paxctl serve --lease 600 "$PWD/pool" >server 2>&1 &
+	local server=$!
+	await grep serving server
+	submit <<<"paxctl job --join $PWD/pool -- paxctl lock k -- srun ./rank; echo not cancelled"
+	await all_run
+	scancel "$id"
+	status 0 as-user paxctl job --join "$PWD/pool" -- paxctl lock -w 60 k -- test -e written
+	finish >out
+	kill $server
+	wait $server
+}
+
 keeps_the_key_in_no_file_or_command_line() {
 	# This srun notes the key backwards.
 	program srun <<'END'
@@ -309,7 +328,7 @@ END
 
 run_cases counts_across_nodes works_with_any_options_of_the_job shares_the_job_with_its_steps serves_all_components \
 	starts_under_flux_and_lsf starts_under_pbs keeps_two_jobs_apart counts_across_jobs \
-	frees_the_locks_of_jobs_that_have_ended \
+	frees_the_locks_of_jobs_that_have_ended keeps_the_lock_until_the_ranks_of_a_cancelled_job_have_ended \
 	keeps_the_key_in_no_file_or_command_line joins_from_inside_a_job refuses_the_wrong_order runs_mpirun \
 	starts_one_node_without_srun runs_in_an_interactive_step starts_by_ssh runs_programs_of_an_old_release \
 	outlasts_warnings_and_scancel removes_the_folder_of_a_killed_job names_a_node_without_the_program \

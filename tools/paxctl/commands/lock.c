@@ -6,10 +6,12 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/compat.h"
 #include "lib/base/print.h"
 #include "lib/process/process_role.h"
 #include "tools/paxctl/common/capacity.h"
@@ -55,6 +57,7 @@ static int acquire_for_command(struct locked_command *held, const struct lock_st
 		rc = children_fork(c, held->options, f);
 		if (rc < 0)
 			return fail("cannot start the command", rc);
+		prctl(PR_SET_NAME, ROLE_LOCK_GUARD); /* the agent reads the name at the adoption */
 		rc = locked_command_adopt(held, c->command.pidfd);
 		if (rc < 0)
 			return fail("cannot tie the lock to the command", rc);
@@ -174,14 +177,27 @@ static bool hides_death(const struct locked_command *held, const struct child *c
 	return was_told && child_error(command) != 0;
 }
 
+/* Tells a pool's agent that this guard exits by itself, so that it frees the lock at once: see session_events_tick().
+ * If the foreground process and the command were both killed, the guard counts as killed too, because a batch system
+ * kills the three in any order. */
+static void resign(struct locked_command *held, int status, const struct foreground *f)
+{
+	if (!held->lease.is_of_pool || (f->fd < 0 && WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL))
+		return;
+	prctl(PR_SET_NAME, "paxctl");
+	(void)locked_command_adopt(held, compat_pidfd_open(getpid()));
+}
+
 /* If the command has crashed, or nobody learns how it ended because the foreground process is dead, the lock ends with
  * this process, and the next holder finds PAXSHM_OWNER_DIED. A suspended lock ends with the session: its release could
  * wait for the lease a second time. Returns as locked_command_check(). */
 static int end_lock(struct locked_command *held, const struct child *command, int status, struct foreground *f)
 {
 	held->is_abandoned = has_crashed(status, f) || hides_death(held, command) || f->fd < 0;
-	if (held->is_abandoned)
+	if (held->is_abandoned) {
 		locked_command_write_back(held);
+		resign(held, status, f);
+	}
 	int rc = locked_command_check(held);
 
 	return held->is_abandoned || rc == PAXSHM_NO_QUORUM ? rc : locked_command_release(held);

@@ -71,12 +71,13 @@ static bool leave(struct reactor *r)
 /* Does all that can be done now; answers until when the process may sleep, 0: it may not. */
 static uint64_t work(struct reactor *r)
 {
-	uint64_t peers_ns, clients_ns, space_ns, links_ns = NEVER, until;
+	uint64_t peers_ns, guards_ns, clients_ns, space_ns, links_ns = NEVER, until;
 	bool has_left;
 
 	agent_driver_read_clocks(r);
 	atom_store_relaxed(&r->tables->agent_core, (uint64_t)sys_core());
 	peers_ns = peers_tick(r);
+	guards_ns = session_events_tick(r);
 	agent_driver_run(r);
 	has_left = r->keeper.leave_until_ns && !is_ending(r) && leave(r);
 	clients_ns = session_accept_tick(r);
@@ -90,7 +91,7 @@ static uint64_t work(struct reactor *r)
 		keeper_link_exit(&r->keeper, 0);
 	if (r->driver.again || more_message || is_ending(r))
 		return 0;
-	until = MIN(peers_ns, clients_ns);
+	until = MIN(peers_ns, MIN(guards_ns, clients_ns));
 	until = MIN(until, MIN(space_ns, links_ns));
 	/* The keeper's watchdog also expects steps of an agent that has no lease to renew. */
 	until = MIN(until, r->driver.now_ns + r->config->host_lease_ms * NS_PER_MS / LEASE_RENEWALS);

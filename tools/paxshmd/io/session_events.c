@@ -6,6 +6,8 @@
 #include <sys/socket.h>
 
 #include "lib/base/base.h"
+#include "lib/job/job_names.h"
+#include "lib/process/process_role.h"
 #include "shm/atom.h"
 #include "shm/gate/arena.h"
 #include "shm/sys.h"
@@ -15,6 +17,8 @@
 
 #define BATCH 8
 #define PASSES_MAX 32 /* then other sockets get their turn */
+#define SIGTERM_WAIT_NS NS_PER_S
+#define GUARD_POLL_NS (100 * NS_PER_MS)
 
 /* ---- messages on the socket ---- */
 
@@ -74,20 +78,59 @@ unsigned session_events_receive(int socket, session_events_serve *serve, void *c
 	return kinds;
 }
 
+/* ---- killed guards ---- */
+
+static bool keeps_sessions; /* some may have no process */
+
+/* The value is in the session's segment, because a change of voter replaces the agent. */
+static uint64_t *guarded_until_ns(const struct reactor *r, uint32_t slot)
+{
+	return &((struct session_rings *)r->sessions[slot].rings.at)->guarded_until_ns;
+}
+
+uint64_t session_events_tick(struct reactor *r)
+{
+	char path[CONFIG_SOCKET + sizeof(JOB_CANCELLED_SUFFIX)];
+	uint64_t keep_ns = r->keeper.leave_until_ns ? 0 : SIGTERM_WAIT_NS;
+
+	if (!keeps_sessions)
+		return NEVER;
+	snprintf(path, sizeof(path), "%s" JOB_CANCELLED_SUFFIX, r->config->socket);
+	if (!access(path, F_OK))
+		keep_ns = r->config->host_lease_ms * NS_PER_MS;
+	keeps_sessions = false;
+	for (uint32_t slot = 1; slot <= SESSIONS_MAX; slot++) {
+		if (!r->sessions[slot].used || client_session_has_process(&r->sessions[slot]))
+			continue;
+		keeps_sessions = true;
+		if (sys_now_ns() - *guarded_until_ns(r, slot) >= keep_ns)
+			agent_driver_step(r, &(struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = slot });
+	}
+	return r->driver.now_ns + GUARD_POLL_NS;
+}
+
 /* ---- what follows ---- */
 
 void session_events_process_ended(struct reactor *r, uint32_t slot, uint32_t place)
 {
-	if (client_session_remove_process(r, slot, place))
+	if (client_session_remove_process(r, slot, place)) {
 		shown_process_update(r, slot);
-	else
+	} else if (r->config->may_be_killed && *guarded_until_ns(r, slot)) {
+		*guarded_until_ns(r, slot) = MIN(*guarded_until_ns(r, slot), sys_now_ns());
+		keeps_sessions = true;
+	} else {
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = slot });
+	}
 }
 
 static int adopt(struct reactor *r, uint32_t slot, int pidfd)
 {
 	int rc = process_identity_check(pidfd, r->sessions[slot].uid);
+	struct process_stat opener = { 0 };
 
+	if (r->config->may_be_killed)
+		sys_program((pid_t)r->sessions[slot].pid, opener.name, sizeof(opener.name));
+	*guarded_until_ns(r, slot) = process_guards_lock(&opener) ? NEVER : 0;
 	if (!rc)
 		rc = client_session_add_process(r, slot, pidfd);
 	if (rc)

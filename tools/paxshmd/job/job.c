@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/signalfd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
@@ -44,7 +45,7 @@ _Static_assert(JOB_SETTINGS_WHY <= CONFIG_WHY, "one buffer explains all errors")
 
 struct job {
 	struct channel channel;
-	int signal_fd;
+	int signal_fd, directory_fd;
 	bool terminated; /* by SIGTERM */
 	struct job_settings settings;
 	struct config config;
@@ -97,6 +98,8 @@ static int wait_ms(struct job *j, int ms, char *why)
 	poll(p, ARRAY_LEN(p), ms);
 	while (read(j->signal_fd, &info, sizeof(info)) == sizeof(info))
 		j->terminated |= info.ssi_signo == SIGTERM;
+	if (j->member && p[1].revents && j->terminated) /* session_events_tick() looks for this file */
+		mknodat(j->directory_fd, JOB_SOCKET JOB_CANCELLED_SUFFIX, S_IFREG | 0600, 0);
 	if (p[4].revents)
 		take_requests(j);
 	if (p[3].revents || (p[4].revents && j->is_ready)) /* a program that exits has closed its other connection */
@@ -341,11 +344,11 @@ static int serve(struct job *j, char *why)
 
 static int run_in_directory(struct job *j, char *why)
 {
-	int directory_fd = job_directory_create(j->settings.names.directory, why), rc;
+	int rc = j->directory_fd = job_directory_create(j->settings.names.directory, why);
 
-	if (directory_fd < 0)
-		return directory_fd;
-	job_directory_label(directory_fd, &j->settings);
+	if (rc < 0)
+		return rc;
+	job_directory_label(j->directory_fd, &j->settings);
 	rc = start_keeper(j, why);
 	if (!rc)
 		rc = await_ready(j, why);
@@ -353,6 +356,7 @@ static int run_in_directory(struct job *j, char *why)
 		rc = await_starter(j, why);
 	if (!rc)
 		rc = serve(j, why);
+	unlinkat(j->directory_fd, JOB_SOCKET JOB_CANCELLED_SUFFIX, 0);
 	starter_guard_stop(&j->starter); /* first: a host on which a name is held cannot leave */
 	if (!rc && j->member)
 		pool_member_await_voter(j->member);
@@ -361,7 +365,7 @@ static int run_in_directory(struct job *j, char *why)
 	keeper_child_stop(&j->keeper);
 	if (j->member)
 		pool_member_end(j->member);
-	job_directory_remove(j->settings.names.directory, directory_fd);
+	job_directory_remove(j->settings.names.directory, j->directory_fd);
 	return rc;
 }
 

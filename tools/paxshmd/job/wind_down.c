@@ -87,14 +87,26 @@ static pid_t find_program(const struct keeper_child *keeper, pid_t first, pid_t 
 	return found;
 }
 
+/* The agent keeps such sessions until the job's programs have ended: see session_events_tick(). */
+static unsigned sessions_without_process(const struct keeper_child *keeper)
+{
+	struct process_stat st;
+	unsigned n = 0;
+	pid_t pid;
+
+	for (uint32_t cursor = 0; (pid = pool_member_next_process(keeper, &cursor));)
+		n += !process_stat(pid, &st) || (st.state == 'Z' && st.threads == 1);
+	return n;
+}
+
 static bool has_programs(struct wind_down *w)
 {
 	struct paxshm_status st = PAXSHM_INIT(st);
 	unsigned other_sessions = 1; /* this process has one */
 
 	w->program = find_program(w->keeper, w->program, 0, 0, &other_sessions);
-	return w->program ||
-	       (w->keeper->session && !paxshm_status(w->keeper->session, 0, &st) && st.sessions > other_sessions);
+	return w->program || (w->keeper->session && !paxshm_status(w->keeper->session, 0, &st) &&
+			      st.sessions > other_sessions + sessions_without_process(w->keeper));
 }
 
 /* The agent releases what a process holds only after its exit. */
