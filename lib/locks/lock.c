@@ -291,20 +291,27 @@ int lock_release_now(struct paxshm_lock_handle *l)
 	return gone ? gone : rc;
 }
 
-/* If the lease is renewed in the same incarnation, the lock was held to the end. Another thread may use or free the
- * handle meanwhile. */
+bool lock_awaits_pool(struct paxshm_lock_handle *l)
+{
+	return l->session->stall_patience_ns && !l->is_name && paxshm_lock_check(l) == -ENETUNREACH;
+}
+
+/* If the lease is renewed in the same incarnation, the lock was held to the end. In a pool the wait precedes the
+ * release, because only a job that holds something keeps its incarnation while it is cut off. After the release, another
+ * thread may use or free the handle. */
 static __attribute__((noinline)) int release_slow(struct paxshm_lock_handle *l)
 {
 	struct paxshm_session *s = l->session;
 	uint64_t incarnation = atom_load_relaxed(&l->incarnation);
-	bool interrupted = false, is_name = l->is_name;
+	bool interrupted = false;
 	struct wait_limit wait_limit = session_wait_limit(s, NEVER, &interrupted);
+
+	if (lock_awaits_pool(l))
+		(void)lease_await_in_pool(s, incarnation, wait_limit);
 	int rc = lock_release_now(l);
 
 	if (rc == -ENETUNREACH)
 		rc = lease_await_after_pause(s, incarnation, wait_limit);
-	if (rc == -ENETUNREACH && !is_name)
-		rc = lease_await_in_pool(s, incarnation, wait_limit);
 	return wait_limit_ended(rc) ? -ENETUNREACH : rc;
 }
 

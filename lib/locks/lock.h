@@ -38,6 +38,9 @@ bool lock_acquire_if_free(struct paxshm_lock_handle *l, uint32_t mode);
 /* paxshm_lock_release() for a checked handle, without its wait for the lease after a pause. */
 int lock_release_now(struct paxshm_lock_handle *l);
 
+/* Whether a release must first call lease_await_in_pool(). */
+bool lock_awaits_pool(struct paxshm_lock_handle *l);
+
 /* paxshm_lock_check() for a call that may block: as lease_await_after_pause(). Also -ECANCELED and -EINTR. */
 int lock_check_after_pause(struct paxshm_lock_handle *l);
 

@@ -75,6 +75,43 @@ a_lock_is_freed_when_its_command_is_killed_during_the_cut() {
 	until_true 'the signs of life are removed' has_no_signs
 }
 
+# unlocks POOL NODE COMMAND…: that program unlocks when it reads a line, after its lease has ended.
+unlocks() {
+	begin "$1" "$2"
+	shift 2
+	mkfifo "$work/$pool.line"
+	inside "$pool" "$@" <>"$work/$pool.line" >"$work/$pool.said" 2>&1 &
+	program=$!
+	until_true 'the program holds the lock' is_held "$pool" k
+	cut_off
+	until_true 'the lease ends' inside "$pool" sh -c 'paxctl status | grep -q "^lease *ENDED"'
+	echo >"$work/$pool.line"
+	outlast_lease
+	mend
+	wait $program || fail "the unlock has failed: $(cat "$work/$pool.said")"
+}
+
+an_unlock_in_c_outlasts_the_cut() {
+	${CC:-cc} -I. -x c -o "$work/unlocker" - -x none "$BUILD/libpaxshm.a" -pthread <<-'END' || fail 'it does not compile'
+		#include <stdio.h>
+		#include "lib/paxshm.h"
+		int main(void)
+		{
+			paxshm_session *s;
+
+			return paxshm_open(&s, NULL) || paxshm_lock(s, "k") || getchar() < 0 || paxshm_unlock(s, "k");
+		}
+	END
+	unlocks c n6 "$work/unlocker"
+}
+
+an_unlock_in_python_outlasts_the_cut() {
+	export PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
+	python3 -c 'import paxshm' 2>/dev/null || { not_tried 'an unlock in Python (make python)' && return; }
+	unlocks python n7 python3 -c 'import paxshm
+with paxshm.Lock("k"): input()'
+}
+
 a_new_voter_removes_old_signs() {
 	pool=old
 	serve login old
@@ -86,10 +123,11 @@ a_new_voter_removes_old_signs() {
 }
 
 add_host login 10.9.0.10
-for n in 1 2 3 4 5; do add_host "n$n" "10.9.0.1$n"; done
+for n in 1 2 3 4 5 6 7; do add_host "n$n" "10.9.0.1$n"; done
 
 set -- a_holder_keeps_its_lock a_reader_keeps_its_lock a_holder_keeps_its_permit a_program_keeps_its_name \
-	a_lock_is_freed_when_its_command_is_killed_during_the_cut a_new_voter_removes_old_signs
+	a_lock_is_freed_when_its_command_is_killed_during_the_cut an_unlock_in_c_outlasts_the_cut \
+	an_unlock_in_python_outlasts_the_cut a_new_voter_removes_old_signs
 check_cases "$@"
 run_cases "$@"
 exit $bad

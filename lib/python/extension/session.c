@@ -286,13 +286,19 @@ int session_release(paxshm_lock_handle *handle)
 	paxshm_session *s = handle->session;
 	uint64_t incarnation = atom_load_relaxed(&handle->incarnation), deadline_ns = 0;
 	int rc;
+	bool awaits_pool = !handle_check(handle) && lock_awaits_pool(handle);
 
+	lease_waiters += awaits_pool;
+	if (awaits_pool)
+		(void)session_await_pool(s, incarnation);
+	lease_waiters -= awaits_pool && lease_waiters > 0;
+	if (awaits_pool && session_check(s)) /* a handler has forked */
+		return 0;
 	WITHOUT_GIL(rc, session_release_unconfirmed(handle));
-	if (rc != -ENETUNREACH)
+	if (rc != -ENETUNREACH || PyErr_Occurred())
 		return rc;
 	lease_waiters++;
-	if ((rc = session_await_pool(s, incarnation)) == -ENETUNREACH)
-		RESTARTED(rc, await_lease(s, incarnation, &deadline_ns));
+	RESTARTED(rc, await_lease(s, incarnation, &deadline_ns));
 	lease_waiters -= lease_waiters > 0;
 	return rc == -ETIMEDOUT ? -ENETUNREACH : rc == -ENOTCONN ? -ESTALE : rc;
 }

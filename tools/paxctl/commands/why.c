@@ -7,6 +7,7 @@
 
 #include "lib/base/print.h"
 #include "lib/convention/starter_name.h"
+#include "lib/job/cluster_kind.h"
 #include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/spaces/all_spaces.h"
@@ -145,8 +146,11 @@ static void advise(const struct findings *f, char out[ADVICE_TEXT])
 		why_deadlock_advise(&f->deadlock, out);
 	else if (!f->owner.pid && !is_here(f))
 		snprintf(out, ADVICE_TEXT,
-			 "%s does not answer: if it or its job has ended, the lock is free after a lease of %g s",
-			 f->owner.host, (double)f->status.host_lease_ns / 1e9);
+			 "%s does not answer: if it or its job has ended, the lock is free after a lease of %g s%s",
+			 f->owner.host, (double)f->status.host_lease_ns / 1e9,
+			 cluster_kind(f->status.cluster) == CLUSTER_OF_POOL
+				 ? "; if it is only cut off, it keeps the lock for minutes"
+				 : "");
 	else
 		advise_on(&f->owner, "lock", is_here(f), f->state, out);
 }
