@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "lib/base/base.h"
 #include "lib/process/process_stat.h"
 
 #define ANCESTORS_MAX 64u
@@ -14,6 +15,16 @@ const char *batch_variable(const char *name)
 	const char *value = name ? secure_getenv(name) : NULL;
 
 	return value && *value ? value : NULL;
+}
+
+bool batch_means_no(const char *value)
+{
+	static const char *const words[] = { "0", "n", "no", "false", "off" }; /* as in lib/python/paxshm.pth */
+
+	for (size_t i = 0; i < ARRAY_LEN(words); i++)
+		if (strcspn(value, " \r") == strlen(words[i]) && strncasecmp(value, words[i], strlen(words[i])) == 0)
+			return true;
+	return false;
 }
 
 int32_t batch_number_from(const char *text)

@@ -11,6 +11,9 @@
 /* The value of a variable; NULL if it is not set or empty, or if `name` is NULL. */
 const char *batch_variable(const char *name);
 
+/* Whether the value is one of the words that switch a variable off. */
+bool batch_means_no(const char *value);
+
 /* These return -1 for anything but a number from 0 to INT32_MAX. */
 int32_t batch_number(const char *name);
 int32_t batch_number_from(const char *text);

@@ -10,13 +10,9 @@
 
 bool batch_warnings_silenced(void)
 {
-	static const char *const off[] = { "0", "n", "no", "false", "off" }; /* as in lib/python/paxshm.pth */
 	const char *value = batch_variable("PAXSHM_QUIET");
 
-	for (size_t i = 0; value && i < ARRAY_LEN(off); i++)
-		if (strcspn(value, " \r") == strlen(off[i]) && strncasecmp(value, off[i], strlen(off[i])) == 0)
-			return false;
-	return value != NULL;
+	return value && !batch_means_no(value);
 }
 
 /* ---- the scheduler ---- */

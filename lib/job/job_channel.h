@@ -23,6 +23,7 @@
  *     interface NAME
  *     ports FIRST-LAST
  *     no-rdma             the agents use only TCP, and so does a voter that they start
+ *     or rdma             with `join`: they may use RDMA, which is the default only without `join`
  *     report              the agents keep statistics
  *     start
  *

@@ -63,9 +63,8 @@ static bool take(struct job_settings *s, enum job_option option, const char *val
 	case JOB_INTERFACE: return take_interface(value, s->interface);
 	case JOB_PORTS: return job_parse_ports(value, &s->first_port, &s->last_port);
 	case JOB_RDMA:
-		s->is_rdma_given = true;
-		s->forbids_rdma = !strcasecmp(value, "no");
-		return s->forbids_rdma || !strcasecmp(value, "auto");
+		s->rdma = batch_means_no(value) ? JOB_RDMA_NO : JOB_RDMA_AUTO;
+		return s->rdma == JOB_RDMA_NO || !strcasecmp(value, "auto");
 	case JOB_TMPDIR: s->tmpdir = value; return *value == '/' && !strpbrk(value, "\r\n");
 	default: return job_parse_number(value, TIMEOUT_MAX_S, &s->timeout_s);
 	}
@@ -79,10 +78,12 @@ const char *job_option_take(struct job_settings *s, enum job_option option, cons
 /* A pool has its own number of locks. */
 bool job_options_complete(struct job_settings *s, char *why)
 {
-	const bool is_given[JOB_OPTIONS] = {
-		[JOB_LOCKS] = s->locks || s->join[0], [JOB_INTERFACE] = s->interface[0], [JOB_PORTS] = s->first_port,
-		[JOB_RDMA] = s->is_rdma_given,        [JOB_TMPDIR] = s->tmpdir,          [JOB_TIMEOUT] = s->timeout_s
-	};
+	const bool is_given[JOB_OPTIONS] = { [JOB_LOCKS] = s->locks || s->join[0],
+					     [JOB_INTERFACE] = s->interface[0],
+					     [JOB_PORTS] = s->first_port,
+					     [JOB_RDMA] = s->rdma,
+					     [JOB_TMPDIR] = s->tmpdir,
+					     [JOB_TIMEOUT] = s->timeout_s };
 
 	for (enum job_option o = 0; o < JOB_OPTIONS; o++) {
 		const char *value = is_given[o] ? NULL : batch_variable(options[o].variable);

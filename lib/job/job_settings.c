@@ -48,7 +48,12 @@ void job_settings_format(const struct job_settings *s, char *ret, size_t size)
 		append(ret, size, "interface %s\n", s->interface);
 	if (s->first_port)
 		append(ret, size, "ports %u-%u\n", s->first_port, s->last_port);
-	append(ret, size, "%s%sstart\n", s->forbids_rdma ? "no-rdma\n" : "", s->report ? "report\n" : "");
+	/* paxshmd 0.5.0 uses RDMA unless it is told not to, and refuses "rdma", so only a pool sends that word. */
+	if (!job_settings_allow_rdma(s))
+		append(ret, size, "no-rdma\n");
+	else if (s->join[0])
+		append(ret, size, "rdma\n");
+	append(ret, size, "%sstart\n", s->report ? "report\n" : "");
 }
 
 /* ---- the agent's end ---- */
@@ -150,7 +155,9 @@ int job_settings_take(struct job_settings *s, const char *line, char *why)
 	else if (!strcmp(line, "look"))
 		s->join_mode = JOIN_READ_ONLY;
 	else if (!strcmp(line, "no-rdma"))
-		s->forbids_rdma = true;
+		s->rdma = JOB_RDMA_NO;
+	else if (!strcmp(line, "rdma"))
+		s->rdma = JOB_RDMA_AUTO;
 	else if (!strcmp(line, "report"))
 		s->report = true;
 	else

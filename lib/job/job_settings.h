@@ -24,6 +24,8 @@ enum join_mode {
 	JOIN_READ_ONLY, /* neither */
 };
 
+enum job_rdma { JOB_RDMA_DEFAULT, JOB_RDMA_AUTO, JOB_RDMA_NO };
+
 /* A setting that is not given is "" or 0. */
 struct job_settings {
 	struct job_names names;                      /* with `join`, only the directory is sent */
@@ -37,7 +39,7 @@ struct job_settings {
 	bool has_bare_name; /* the user gave a word, so `join` depends on HOME */
 	bool is_in_job;     /* batch_job_surrounds() the coordinator. The agent may have lost those ancestors */
 	uint16_t first_port, last_port;
-	bool is_rdma_given, forbids_rdma; /* "auto" is not sent, because paxshmd 0.4.0 would refuse it */
+	enum job_rdma rdma;
 	bool report;
 	bool is_greeted; /* job_settings_take() has had the first line */
 };
@@ -47,6 +49,13 @@ struct job_settings {
 static inline uint32_t job_settings_timeout_s(const struct job_settings *s)
 {
 	return s->join[0] ? POOL_STALL_MINUTES * 60 : JOB_TIMEOUT_S;
+}
+
+/* A pool uses RDMA only on request, because its locks wait for an fsync anyway, and the job that runs its voter would
+ * be charged for the pinned memory of all links. */
+static inline bool job_settings_allow_rdma(const struct job_settings *s)
+{
+	return s->rdma == JOB_RDMA_AUTO || (s->rdma == JOB_RDMA_DEFAULT && !s->join[0]);
 }
 
 /* Writes all lines, from the greeting to "start", as a string. They must fit. */

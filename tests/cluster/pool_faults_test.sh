@@ -118,6 +118,7 @@ a_pool_without_its_owner_file_is_restored_with_values_and_tokens() {
 	head -c 70 "$(journal restored)" >"$work/incomplete" && mv "$work/incomplete" "$data/journal.99999"
 	refuses 125 'paxctl serve restored --force --keep-values' n1 paxctl job --join restored -- true
 	[ -z "$(ls "$data/owner")" ] || fail 'a job has created an owner file'
+	refuses 1 'because --keep-values cannot change them' h1 paxctl serve restored --force --keep-values --locks 77
 	serve h1 restored --force --keep-values
 	says h1.restored serving
 	job n2 restored restored.after

@@ -118,32 +118,39 @@ member() { start "$1" "$2" "PAXSHM_POOL=mine PAXSHM_JOB_TMPDIR=$HOME/$1 ${3:-} p
 both_use_rdma() { uses rdma second n2 "$1+voter=rdma" && uses rdma third n3 "$1+voter=rdma"; } # VOTER
 
 pool() {
-	check 'a program creates a pool' member first n1
-	check 'a second one joins' member second n2
-	check 'a third one joins' member third n3
+	auto=PAXSHM_JOB_RDMA=auto
+	check "a program creates a pool with $auto" member first n1 $auto
+	check 'a second one joins' member second n2 $auto
+	check 'a third one joins' member third n3 $auto
 	check 'both reach the voter by RDMA' both_use_rdma n1
 	check 'the first ends' finish first
 	check 'both reach the next voter by RDMA' both_use_rdma 'n[23]'
-	check 'a fourth one joins with PAXSHM_JOB_RDMA=no' member fourth n1 PAXSHM_JOB_RDMA=no
+	check 'a fourth one joins without the variable' member fourth n1
 	check 'it reaches the voter by TCP' uses tcp fourth n1 'n[23]+voter=sealed'
 	check 'the second has kept its lock, and ends' finish second
 	check 'the third has kept its lock, and ends' finish third
 	check 'the fourth takes the voter' await_links fourth n1 n1+voter=sealed
-	check 'a fifth one joins' member fifth n3
+	check 'a fifth one joins with the variable' member fifth n3 $auto
 	check 'it reaches that voter by TCP' uses tcp fifth n3 n1+voter=sealed
 	check 'the fifth ends' finish fifth
 	check 'the fourth ends' finish fourth
 }
 
-serve() {
-	on n1 'exec paxctl serve served --rdma=no' 2>/tmp/serve.log &
+# serve_by rdma|tcp LINK [OPTION]: the job always allows RDMA, so the server decides.
+serve_by() {
+	on n1 "exec paxctl serve served.$1 ${3:-}" 2>"/tmp/serve.$1.log" &
 	server=$!
-	check 'paxctl serve starts with --rdma=no' within 60 grep -q serving /tmp/serve.log
-	check 'a job joins' start guest n2 "paxctl job --join served -- $STAY"
-	check 'it reaches the voter by TCP' uses tcp guest n2 n1+voter=sealed
-	check 'the job ends' finish guest
+	check "paxctl serve starts with ${3:-no option}" within 60 grep -q serving "/tmp/serve.$1.log"
+	check 'a job joins with --rdma=auto' start "guest.$1" n2 "paxctl job --rdma=auto --join served.$1 -- $STAY"
+	check "its link to the voter is $2" uses "$1" "guest.$1" n2 "n1+voter=$2"
+	check 'the job ends' finish "guest.$1"
 	kill "$server"
 	check 'the server ends' wait "$server"
+}
+
+serve() {
+	serve_by tcp sealed
+	serve_by rdma rdma --rdma=auto
 }
 
 make_nodes

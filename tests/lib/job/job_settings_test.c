@@ -43,37 +43,56 @@ Test(job_settings, in_the_order_of_an_earlier_library_are_taken_and_written_agai
 	for (size_t i = 0; i < ARRAY_LEN(lines); i++)
 		cr_assert_eq(take(lines[i]), 0, "%s", why);
 	cr_assert_eq(take("start"), 1, "%s", why);
+	cr_expect(!job_settings_allow_rdma(&settings));
 	job_settings_format(&settings, text, sizeof(text));
 	cr_expect_str_eq(text, GREETING "\njoin /a b\nshared s\nfolder /t/f\nnodes 1\nlocks 5\ninterface ib0\n"
-					"ports 7-9\nreport\nstart\n");
+					"ports 7-9\nno-rdma\nreport\nstart\n");
 }
 
-/* Whether an agent is told to use no RDMA. Nothing else is sent about RDMA, so the other cases suit paxshmd 0.4.0. */
-static bool agent_forbids_rdma(const char *option, const char *variable)
+/* Returns whether the agent may use RDMA. `join` is "" for a private job. */
+static bool agent_allows_rdma(const char *join, const char *option, const char *variable)
 {
-	struct job_settings sent = { .join = "/pool", .names.directory = "/t/f", .nodes = 1 };
+	struct job_settings sent = { .names = { .cluster = "c", .key = HALF_KEY HALF_KEY, .directory = "/t/f" },
+				     .nodes = 1 };
 	char text[JOB_SETTINGS_BYTES];
 
+	snprintf(sent.join, sizeof(sent.join), "%s", join);
 	setenv("PAXSHM_JOB_RDMA", variable, 1);
 	cr_assert(!option || !job_option_take(&sent, JOB_RDMA, option));
 	cr_assert(job_options_complete(&sent, why), "%s", why);
 	job_settings_format(&sent, text, sizeof(text));
-	bool is_mentioned = strstr(text, "rdma");
+	cr_expect(*join || !strstr(text, "\nrdma\n"), "paxshmd 0.5.0 would refuse a private job");
 
 	settings = (struct job_settings){ 0 };
 	for (const char *line = strtok(text, "\n"); line; line = strtok(NULL, "\n"))
 		cr_assert_geq(take(line), 0, "%s", why);
-	cr_expect_eq(is_mentioned, settings.forbids_rdma);
-	return settings.forbids_rdma;
+	return job_settings_allow_rdma(&settings);
 }
 
-Test(job_settings, forbid_rdma_by_the_option_or_else_by_the_variable)
+Test(job_settings, allow_rdma_by_default_only_in_a_private_job)
 {
-	cr_expect(!agent_forbids_rdma(NULL, ""));
-	cr_expect(!agent_forbids_rdma(NULL, "auto"));
-	cr_expect(agent_forbids_rdma(NULL, "No"));
-	cr_expect(agent_forbids_rdma("no", "auto"));
-	cr_expect(!agent_forbids_rdma("auto", "no"));
+	cr_expect(agent_allows_rdma("", NULL, ""));
+	cr_expect(!agent_allows_rdma("/pool", NULL, ""));
+}
+
+Test(job_settings, choose_rdma_by_the_option_or_else_by_the_variable)
+{
+	static const char *const joins[] = { "", "/pool" };
+
+	for (size_t i = 0; i < ARRAY_LEN(joins); i++) {
+		cr_expect(agent_allows_rdma(joins[i], NULL, "auto"));
+		cr_expect(agent_allows_rdma(joins[i], "auto", "no"));
+		cr_expect(!agent_allows_rdma(joins[i], "no", "auto"));
+	}
+}
+
+Test(job_settings, forbid_rdma_by_each_word_for_no)
+{
+	static const char *const words[] = { "0", "n", "No", "false", "OFF", "no\r" };
+
+	for (size_t i = 0; i < ARRAY_LEN(words); i++)
+		cr_expect(!agent_allows_rdma("", NULL, words[i]), "%s", words[i]);
+	cr_expect_not_null(job_option_take(&settings, JOB_RDMA, "none"));
 }
 
 Test(job_settings, of_another_version_or_out_of_range_are_refused)

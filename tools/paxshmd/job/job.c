@@ -207,7 +207,7 @@ static int start_keeper(struct job *j, char *why)
 	strcpy(c->cluster, s->names.cluster);
 	job_names_socket(&s->names, c->socket);
 	c->report = s->report;
-	c->rdma = s->forbids_rdma ? RDMA_NO : RDMA_AUTO;
+	c->rdma = job_settings_allow_rdma(s) ? RDMA_AUTO : RDMA_NO;
 	if (s->locks)
 		c->locks = MAX(s->locks, NAMES_PER_NODE * s->nodes);
 	if (s->join[0]) {

@@ -76,7 +76,7 @@ static const struct argp_option options[] = {
 	{ "starter", OPTION_STARTER, NULL, 0, "let your jobs start programs on this host: paxctl-starter(1)", 0 },
 	{ "interface", OPTION_INTERFACE, "NAME", 0, "listen only on this network interface (default: on all)", 1 },
 	{ "ports", OPTION_PORTS, "FIRST-LAST", 0, "TCP ports that the server may use (default: any)", 1 },
-	{ "rdma", OPTION_RDMA, "auto|no", 0, "whether the server may use RDMA (default: auto)", 1 },
+	{ "rdma", OPTION_RDMA, "auto|no", 0, "whether the server may use RDMA (default: no)", 1 },
 	{ "tmpdir", OPTION_TMPDIR, "DIR", 0, "local directory for the agent's socket (default: /tmp)", 1 },
 	{ 0 },
 };
@@ -198,11 +198,11 @@ static int check_settings(struct serve *s, const struct roster *r)
 	if ((!given->locks || given->locks == r->locks) &&
 	    (!given->lease_s || given->lease_s == r->lease_s || was_raised))
 		return 0;
-	return because(
-		s->why, -EINVAL,
-		"the pool %s was created with --locks %u --lease %u; leave these options out, or replace the pool "
-		"with --force",
-		s->name, r->locks, r->lease_s);
+	return because(s->why, -EINVAL,
+		       "the pool %s was created with --locks %u --lease %u; leave these options out, %s", s->name,
+		       r->locks, r->lease_s,
+		       s->options.keeps_values ? "because --keep-values cannot change them"
+					       : "or replace the pool with --force");
 }
 
 static int read_or_create(struct serve *s, struct roster *ret)
@@ -330,7 +330,7 @@ static int run_in_directory(struct serve *s)
 	if (fd < 0)
 		return fd;
 	config_job(&s->config);
-	s->config.rdma = s->options.job.forbids_rdma ? RDMA_NO : RDMA_AUTO;
+	s->config.rdma = s->options.job.rdma == JOB_RDMA_AUTO ? RDMA_AUTO : RDMA_NO;
 	job_names_socket(&names, s->config.socket);
 	rc = create_or_check(s);
 	if (!rc)
