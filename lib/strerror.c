@@ -14,6 +14,7 @@
 #include "shm/sys.h"
 
 _Static_assert(PAXSHM_NO_QUORUM == -ENETUNREACH, "the header names no errno of its own");
+_Static_assert(PAXSHM_CALLS_MAX == 256, "a text names this limit");
 
 #define NOT_CONNECTED "the agent has ended or does not answer ("
 #define OR_CLOSED "), or this program has closed a descriptor of the session"
@@ -22,6 +23,7 @@ _Static_assert(PAXSHM_NO_QUORUM == -ENETUNREACH, "the header names no errno of i
 	"are exhausted, or too many calls of this session are waiting; "
 
 static uint32_t last_kind = CLUSTER_OF_SITE;
+static _Thread_local bool calls_are_full;
 
 void strerror_set_cluster(const char *cluster)
 {
@@ -31,6 +33,11 @@ void strerror_set_cluster(const char *cluster)
 enum cluster_kind strerror_cluster_kind(void)
 {
 	return (enum cluster_kind)atom_load_relaxed(&last_kind);
+}
+
+void strerror_set_calls_full(bool are_full)
+{
+	calls_are_full = are_full;
 }
 
 /* NULL: the text is the same as at a site. */
@@ -60,6 +67,9 @@ const char *paxshm_strerror(int rc)
 		return "success";
 	if (rc < -4095)
 		return "unknown error";
+	if (rc == -ENOSPC && calls_are_full)
+		return "no room: 256 calls of this session are already waiting, which is the limit (use fewer threads, "
+		       "or let them take a mutex first, such as a threading.Lock in Python)";
 	enum cluster_kind kind = strerror_cluster_kind();
 	const char *words = kind == CLUSTER_OF_SITE ? NULL : text_in_job(-rc, kind == CLUSTER_OF_POOL);
 

@@ -8,4 +8,7 @@
 void strerror_set_cluster(const char *cluster);
 enum cluster_kind strerror_cluster_kind(void);
 
+/* Records whether this thread's latest call found all call slots taken, because -ENOSPC then needs other advice. */
+void strerror_set_calls_full(bool are_full);
+
 #endif

@@ -8,6 +8,7 @@
 #include "shm/interrupt.h"
 #include "shm/session/ring.h"
 #include "lib/core/session.h"
+#include "lib/strerror.h"
 
 #define POLL_EVERY_NS NS_PER_S /* a sleeper checks that the session has not ended */
 #define SPIN_TURNS 2048u       /* at most, before a thread sleeps */
@@ -38,8 +39,10 @@ static int slot_take(struct paxshm_session *s, uint8_t op)
 		ASSERT(s->calls.slots[slot].state == CALL_FREE);
 		s->calls.slots[slot] = (struct call){ .state = CALL_WAITING, .op = op };
 		atom_or_seq_cst(&s->calls.used[w], 1ull << (slot % 64));
+		strerror_set_calls_full(false);
 		return (int)slot;
 	}
+	strerror_set_calls_full(true);
 	return -ENOSPC;
 }
 

@@ -68,6 +68,14 @@ class Acquiring(TestCase):
         self.assert_free()
         lock.release(force=True)
 
+    def test_force_leaves_the_acquires_of_another_object(self) -> None:
+        with paxshm.Lock(self.key):
+            second = paxshm.Lock(self.key)
+            second.acquire()
+            second.release(force=True)
+            self.assertFalse(second.is_locked)
+            self.assert_held()
+
     def test_a_lock_that_is_not_held_has_no_token(self):
         lock = paxshm.Lock(self.key)
         for use in lock.release, lock.check, lambda: lock.token, lambda: lock.owner_died:

@@ -494,14 +494,14 @@ static PyMethodDef lock_methods[] = {
 	  "The result is true, and releases the lock if it is used in a with statement." },
 	{ "release", (PyCFunction)(void (*)(void))lock_release, METH_VARARGS | METH_KEYWORDS,
 	  "release($self, /, force=False)\n--\n\n"
-	  "Undo one acquire of this thread, or with force all of them. Raise LockLost if the lock was lost." },
+	  "Undo one acquire of this thread and object, or with force all. Raise LockLost if the lock was lost." },
 	{ "check", lock_check, METH_NOARGS,
 	  "check($self, /)\n--\n\nRaise LockLost if the lock was lost, and NoQuorum while this host is cut off." },
 	{ 0 },
 };
 
 static PyGetSetDef lock_attributes[] = {
-	{ "is_locked", get_is_locked, NULL, "Whether this thread has acquired the lock and has not lost it.", NULL },
+	{ "is_locked", get_is_locked, NULL, "Whether this thread holds the lock through this object.", NULL },
 	{ "lock_counter", get_lock_counter, NULL, "The number of this thread's acquires that are not yet released.",
 	  NULL },
 	{ "token", get_token, NULL, "The fencing token of this thread's acquisition.", NULL },

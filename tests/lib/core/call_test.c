@@ -169,10 +169,13 @@ Test(call, one_call_too_many_is_no_space)
 		acquirer_start(&a[i], session, "k", FOREVER);
 	testbed_until_waiting("k", PAXSHM_CALLS_MAX);
 	cr_expect_eq(acquire_within(handle(session, "other"), FOREVER), -ENOSPC);
+	cr_expect(strstr(paxshm_strerror(-ENOSPC), "fewer threads"));
+	cr_expect_null(strstr(paxshm_strerror(-ENOSPC), "locks"));
 	cr_expect_eq(paxshm_cancel(session), 0);
 	for (int i = 0; i < PAXSHM_CALLS_MAX; i++)
 		cr_expect_eq(acquirer_end(&a[i]), -ECANCELED);
 	cr_expect_eq(acquire_within(handle(session, "other"), FOREVER), 0);
+	cr_expect(strstr(paxshm_strerror(-ENOSPC), "locks"), "a later -ENOSPC means a full table");
 }
 
 /* ---- deadlines ---- */
