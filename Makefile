@@ -42,9 +42,10 @@ CLANG      ?= clang
 OBJCOPY    ?= objcopy
 PKG_CONFIG ?= pkg-config
 INSTALL    ?= install
-JOBS       ?= $(shell nproc 2>/dev/null || echo 2)
+# The build ignores OMP_NUM_THREADS, which nproc obeys and many users set to 1. It stops at 16, as login nodes are shared.
+JOBS       ?= $(shell env -u OMP_NUM_THREADS OMP_THREAD_LIMIT=16 nproc 2>/dev/null || echo 2)
 
-# All cores are used, unless -j says otherwise. Of several goals, as in `make clean all`, each waits for the one before it.
+# JOBS cores are used, unless -j says otherwise. Of several goals, as in `make clean all`, each waits for the one before it.
 # One job of `make check` and `make check-ci` mostly waits, and two of `make check-long`.
 ifeq ($(MAKELEVEL)$(word 2,$(MAKECMDGOALS)),0)
 MAKEFLAGS += -j$(shell expr $(JOBS) + $(if $(filter check check-ci,$(MAKECMDGOALS)),1,$(if $(filter check-long,$(MAKECMDGOALS)),2,0)))
@@ -126,6 +127,8 @@ exists = $(shell $(PKG_CONFIG) --exists '$(call wanted,$(1))' 2>/dev/null && ech
 FOUND   := $(strip $(foreach name,$(filter-out $(WITHOUT),$(OPTIONAL)),$(call exists,$(name))))
 MISSING := $(filter-out $(FOUND),$(OPTIONAL))
 found = $(filter $(FOUND),$(1))
+# paxctl version shows this list. Its words are in the order of OPTIONAL.
+FEATURES := $(join $(foreach name,$(OPTIONAL),$(if $(call found,$(name)),+,-)),config json systemd io_uring rdma)
 ifneq ($(filter $(WITH),$(MISSING)),)
 $(error WITH asks for $(filter $(WITH),$(MISSING)), which pkg-config does not find or WITHOUT leaves out; see scripts/deps)
 endif
@@ -192,6 +195,7 @@ $(BUILD)/%.o: %.c $(BUILD)/flags
 $(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(PAXBENCH_SRC)): BASE_CFLAGS += $(PAXSHMD_CFLAGS)
 $(call objects,$(PAXSHMD_SRC) $(NET_SRC) $(PAXBENCH_SRC)): | $(BUILD)/packages
 $(call objects,$(PAXCTL_SRC)): BASE_CFLAGS += $(PAXCTL_CFLAGS)
+$(BUILD)/tools/paxctl/commands/version.o: BASE_CFLAGS += -DFEATURES='$(FEATURES)'
 
 # Only those of this tree's sources: tests build earlier releases below $(BUILD), whose files name the same targets.
 -include $(shell find $(addprefix $(BUILD)/,lib shm net tools bench tests) -type f -name '*.d' 2>/dev/null)

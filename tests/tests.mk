@@ -54,7 +54,7 @@ threads: threads-built ## part: many threads in one session; with SAN=thread, wa
 
 demo: ## first: runs three agents and eight programs, kills some, and tells what happened
 	@scripts/deps demo
-	@$(MAKE) -s all $(BUILD)/demo
+	@$(MAKE) -s $(addprefix $(BUILD)/,paxshmd paxcluster demo)
 	@$(BUILD)/paxcluster run --config host_lease_ms=3000 -- $(BUILD)/demo
 
 # ---- tests ----

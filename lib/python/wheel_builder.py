@@ -103,6 +103,8 @@ def make(target: str, build: str) -> Path:
 
 
 def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: Optional[str] = None) -> str:
+    if sysconfig.get_config_var("Py_GIL_DISABLED"):
+        sys.exit("paxshm does not support a free-threaded Python, which lacks the stable ABI: use one with the GIL")
     with tempfile.TemporaryDirectory() as build:
         wheel, = make("wheel", build).glob("*.whl")
         shutil.copy(wheel, wheel_directory)

@@ -241,6 +241,7 @@ refuses_wrong_usage() {
 	status 'negative time' 64 paxctl lock --wait=-1 key -- true
 	status 'no status' 64 paxctl lock -E 256 key -- true
 	status 'no such behaviour' 64 paxctl lock --no-quorum=pray key -- true
+	paxctl --help | grep -q 'PAXSHM_POOL=NAME' || fail 'the help does not name PAXSHM_POOL'
 	status 'help' 0 paxctl lock --help
 	status 'no agent' 69 paxctl --socket "$work/none" lock key -- touch wrong
 	says 'no agent' 'no agent'
@@ -308,6 +309,8 @@ shows_locks() {
 	paxctl status --hash --json >status.json
 	grep -q '"quorum": true' status.json || fail "status --json: $(cat status.json)"
 	paxctl version --json >version.json
+	grep -q '"features": "+config +json ' version.json || fail "version --json: $(cat version.json)"
+	paxctl version 2>&1 >/dev/null | grep -q '^features: +config +json ' || fail 'version does not show its parts'
 	paxctl ls --waiters --json >waiters.json
 	paxctl why --json plain >why.json
 	paxctl top --json -d 0.1 >top.json

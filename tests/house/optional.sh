@@ -65,6 +65,8 @@ readelf -d "$bin"/* | grep NEEDED | grep -vE '\[(libssl|libcrypto|libc|libm|libd
 	fail 'the programs need other libraries:'
 [ ! -e "$work/home/lib/systemd/system/paxshmd.service" ] || fail 'a unit is installed that cannot work'
 
+"$bin/paxctl" version 2>"$work/said" >/dev/null
+grep -qx 'features: -config -json -systemd -io_uring -rdma' "$work/said" || fail 'paxctl version shows other parts:'
 refused 64 'built without libconfuse' "$bin/paxshmd" --config docs/paxshmd.conf.example
 refused 64 'built without libsystemd' env NOTIFY_SOCKET="$work/notify" sh -c \
 	'SYSTEMD_EXEC_PID=$$ exec "$@"' - "$bin/paxshmd" --single --socket "$work/agent.sock"

@@ -3,6 +3,7 @@
 #
 # The upgrade tests build earlier releases below the build directory. Their dependency files name the same objects as
 # ours, and other headers: make must not read them. It must still read its own.
+# Also tests how many jobs make runs, and what it builds for the demo.
 set -u
 . tests/common.sh
 make_work
@@ -16,4 +17,11 @@ mkdir -p "$work/build/release/build/lib"
 printf '%s: removed.h\nremoved.h:\n' "$object" >"$work/build/release/build/lib/strerror.d"
 ! compiles || fail 'the object is compiled again after an earlier release was built'
 compiles -W lib/paxshm.h || fail 'the object is not compiled again after a change of its header'
+
+jobs_with() { env -u MAKEFLAGS -u MAKELEVEL -u JOBS "$1" make -s BUILD="$work/build" --eval 'jobs:; @echo $(JOBS)' jobs; }
+[ "$(jobs_with OMP_NUM_THREADS=1)" = "$(jobs_with OMP_NUM_THREADS=3)" ] || fail 'the build obeys OMP_NUM_THREADS'
+
+MAKEFLAGS='' make -n BUILD="$work/build" demo >"$work/commands"
+grep -q ' tests/demo/main\.c' "$work/commands" || fail 'make demo does not compile the demo'
+! grep -qE ' -c (tools/paxctl|bench)/' "$work/commands" || fail 'make demo compiles programs that it does not run'
 exit $bad

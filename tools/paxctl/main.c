@@ -148,6 +148,7 @@ int main(int argc, char **argv)
 		       "  job -- CMD...        run CMD with agents on the nodes of this job\n"
 		       "  check DIR            test flock, pools and locked files in DIR on the nodes\n"
 		       "  serve NAME           keep a pool's voter in one place\n"
+		       "Jobs that export the same PAXSHM_POOL=NAME share locks: see paxshm-pool(7).\n"
 		       "\n"
 		       "Locks:\n"
 		       "  lock KEY -- CMD...   run CMD under the lock KEY; -j N: at most N at a time\n"
@@ -182,7 +183,7 @@ int main(int argc, char **argv)
 		       "  spaces               list the spaces that admit you; remove or resize one\n"
 		       "  metrics              print the metrics of this host for Prometheus\n"
 		       "  leader [move HOST]   show the leading host, or make HOST the leader\n"
-		       "  version              show the versions of paxctl and of the library\n"
+		       "  version              show the versions, and the build's optional parts\n"
 		       "\n"
 		       "More: paxctl COMMAND --help, and paxctl(1).",
 		.children = common_json_children,

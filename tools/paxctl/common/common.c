@@ -25,7 +25,7 @@ enum { OPTION_SOCKET = 256, OPTION_CLUSTER, OPTION_SPACE, OPTION_JSON };
 	  OPTION_SOCKET, \
 	  "PATH", \
 	  0, \
-	  "socket of the agent (default: $PAXSHM_SOCKET, else the paths listed in paxshm(7))", \
+	  "socket of the agent (default: $PAXSHM_SOCKET, else the pool $PAXSHM_POOL, else the paths in paxshm(7))", \
 	  20 }, \
 		{ "space", \
 		  OPTION_SPACE, \
