@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/paxos/roles.h"
 
-/* What a voter answers. Hosts that do not vote come here only to hear BEAT. */
+/* The acceptor answers PREVOTE, PREPARE, ACCEPT and BEAT. A host that does not vote follows the leader by BEAT. */
 
-/* It began an election just before it was removed from the list. No voter may have heard of that ballot, and it follows
- * no leader of a lower one. */
+/*
+ * Returns true if this host began an election just before it was removed from the voters. It follows no leader of a
+ * lower ballot, and perhaps no voter knows its ballot, so it must send REFUSED although it does not vote.
+ */
 static bool is_former_candidate(const struct paxos *p)
 {
 	return paxos_voter(p, p->config.self) < 0 && paxos_ballot_host(p->memory->promised) == p->config.self;
@@ -29,7 +31,7 @@ bool paxos_lease_forbids(const struct paxos_stepping *s, uint64_t life)
 	return s->now_ns < memory->lease_until_ns && life != memory->lease_life;
 }
 
-/* Would we promise? Nothing is promised by the answer, and nothing remembered. */
+/* Tells a candidate whether this voter would promise its ballot. The answer binds nobody and changes no state. */
 void paxos_on_prevote(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
 	const struct paxos_memory *memory = s->p->memory;
@@ -45,17 +47,22 @@ void paxos_on_prevote(struct paxos_stepping *s, uint16_t from, const struct paxo
 	answer->flag = m->ballot > memory->promised && m->chosen >= memory->chosen && !paxos_lease_forbids(s, m->life);
 }
 
-/* Did the leader of what we promised last hand over to the asker? Then no lease rests on our promise any more:
- * not its own, nor an older one, which was over when its ballot was won (leader_transfer.c). */
+/*
+ * Returns true if the sender was named as successor by the leader of a ballot not below our promise. Our lease promise
+ * may then be ignored: that leader has ended its lease, and all older leases had ended when it won its ballot (see
+ * leader_transfer.c).
+ */
 static bool is_successor(const struct paxos *p, const struct paxos_message *m)
 {
 	return m->flag && m->promised >= p->memory->promised;
 }
 
-/* Phase 1b: "if n is greater than that of any prepare request to which it has already responded, it
- * responds with a promise not to accept any more proposals numbered less than n and with the
- * highest-numbered proposal that it has accepted" - for each slot that the asker does not know. An asker
- * who knows less than we do is refused, so that the answer is never more than a window. */
+/*
+ * Phase 1b: "if n is greater than that of any prepare request to which it has already responded, it responds with a
+ * promise not to accept any more proposals numbered less than n and with the highest-numbered proposal that it has
+ * accepted". The answer covers each slot that the candidate does not know as chosen. A candidate that knows fewer
+ * chosen slots than we do is refused, so the answer never exceeds one window.
+ */
 void paxos_on_prepare(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
 	struct paxos *p = s->p;
@@ -69,7 +76,7 @@ void paxos_on_prepare(struct paxos_stepping *s, uint16_t from, const struct paxo
 		refuse(s, from, m->ballot);
 		return;
 	}
-	paxos_step_down(s); /* whatever we followed or led has lost our promise */
+	paxos_step_down(s); /* The new promise ends any lower ballot that we followed or led. */
 	p->seen_ballot = MAX(p->seen_ballot, m->ballot);
 	paxos_log_promise(p, m->ballot);
 	answer = paxos_say(s, from, PAXOS_PROMISE);
@@ -82,9 +89,11 @@ void paxos_on_prepare(struct paxos_stepping *s, uint16_t from, const struct paxo
 	}
 }
 
-/* Is a slot that we know to be chosen as good as accepted in this ballot? Our entry's ballot is not below
- * the one the choice fell in, so what a ballot from there on proposes is the same value; below, or when the
- * entry has left the log, the asker may hold another, and must not count us. */
+/*
+ * Returns true if a slot that we know as chosen may be acknowledged as accepted in `ballot`. Our entry's ballot is not
+ * below the one in which the value was chosen, so every ballot from there on proposes the same value. In a lower
+ * ballot, or if the entry has left the log, the proposer may hold another value and must not count our vote.
+ */
 static bool chosen_means_accepted(const struct paxos *p, uint64_t slot, uint64_t ballot)
 {
 	const struct paxos_slot *known = paxos_log_find(p, slot);
@@ -92,8 +101,11 @@ static bool chosen_means_accepted(const struct paxos *p, uint64_t slot, uint64_t
 	return known && known->ballot <= ballot;
 }
 
-/* In a list of three, the leader's acceptance and ours are a majority. Who lacks slots before this one may lack a
- * change of the list: `known` were chosen before this step, and so have been applied. */
+/*
+ * Returns true if accepting this value proves that it is chosen: among three voters, the leader's acceptance and ours
+ * are a majority. The slot must directly follow `known`, the last slot applied before this step, because a slot in
+ * between could change the list of voters.
+ */
 static bool learns_early(const struct paxos *p, const struct paxos_message *m, uint64_t known)
 {
 	return p->config.n_voters == 3 && p->config.votes && m->flag && m->entries[0].slot == known + 1;
@@ -127,7 +139,7 @@ void paxos_on_accept(struct paxos_stepping *s, uint16_t from, const struct paxos
 	paxos_learn_up_to(p, m->ballot, m->chosen);
 	if (paxos_log_has_place(p, slot)) {
 		accept(p, m, known);
-	} else if (slot > p->memory->chosen) { /* too far ahead of us */
+	} else if (slot > p->memory->chosen) { /* The slot lies beyond our window. */
 		paxos_catch_up(s, from, m->chosen);
 		return;
 	} else if (!chosen_means_accepted(p, slot, m->ballot)) {
@@ -140,9 +152,11 @@ void paxos_on_accept(struct paxos_stepping *s, uint16_t from, const struct paxos
 	paxos_catch_up(s, from, m->chosen);
 }
 
-/* "From when it received it": `now` is not before that. What was promised to another life is replaced although
- * it may not have run out here: this ballot was won from a majority whose promises had, in which stands one of
- * every majority that the other could have had its lease from. So that lease is over. */
+/*
+ * Renews the lease promise, counted from now, and acknowledges the heartbeat. This may replace an unexpired promise to
+ * an earlier leader. That is safe: the sender won its ballot from a majority whose promises had expired, and any two
+ * majorities overlap, so the earlier leader's lease has ended.
+ */
 static void promise_lease(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
 	struct paxos *p = s->p;
@@ -163,7 +177,11 @@ void paxos_on_beat(struct paxos_stepping *s, uint16_t from, const struct paxos_m
 	}
 	paxos_hear_leader(s, from, m->ballot);
 	paxos_learn_up_to(p, m->ballot, m->chosen);
-	if (!m->flag) /* all else it may say and hear no answer */
+	/*
+	 * Only a real heartbeat restarts the election timer. A leader that receives nothing stops its heartbeats, but
+	 * may still send other messages.
+	 */
+	if (!m->flag)
 		paxos_wait_for_leader(p, s->now_ns);
 	if (p->config.votes && !m->flag)
 		promise_lease(s, from, m);

@@ -3,8 +3,10 @@
 
 /* How a ballot is won and lost. */
 
-/* An observer hears every fifteenth heartbeat only, and never stands: after three of those it no longer says
- * that it knows a leader. */
+/*
+ * Returns the election timeout, which is random for a voter. An observer is never a candidate and gets only every
+ * fifteenth heartbeat. It forgets its leader after missing three of those, plus two leases.
+ */
 static uint64_t wait_limit(struct paxos *p)
 {
 	const struct paxos_config *c = &p->config;
@@ -47,8 +49,10 @@ void paxos_meet_ballot(struct paxos_stepping *s, uint64_t ballot)
 		paxos_step_down(s);
 }
 
-/* A leader's ballot has a majority behind it, so hearing it is as good as having promised it: this way
- * there is one ballot that we follow, and an older leader is never followed again. */
+/*
+ * Follows the sender as leader, and promises its ballot, which a majority has already promised. So this host follows
+ * exactly one ballot, and never returns to an older leader.
+ */
 void paxos_hear_leader(struct paxos_stepping *s, uint16_t leader, uint64_t ballot)
 {
 	struct paxos *p = s->p;
@@ -56,7 +60,7 @@ void paxos_hear_leader(struct paxos_stepping *s, uint16_t leader, uint64_t ballo
 	ASSERT(ballot >= p->memory->promised);
 	if (p->role != PAXOS_FOLLOWER)
 		paxos_step_down(s);
-	if (ballot != p->leader_ballot) /* time for its first heartbeat */
+	if (ballot != p->leader_ballot) /* A new leader gets a full timeout for its first heartbeat. */
 		paxos_wait_for_leader(p, s->now_ns);
 	p->seen_ballot = MAX(p->seen_ballot, ballot);
 	paxos_log_promise(p, ballot);
@@ -67,7 +71,7 @@ void paxos_hear_leader(struct paxos_stepping *s, uint16_t leader, uint64_t ballo
 	p->has_caught_up = false;
 }
 
-/* Above all that we have promised and met. */
+/* Returns a ballot of this host that is above every ballot that it has promised or seen. */
 static uint64_t next_ballot(const struct paxos *p)
 {
 	uint64_t election = (MAX(p->memory->promised, p->seen_ballot) >> 16) + 1;
@@ -87,14 +91,17 @@ static void say_candidacy(struct paxos_stepping *s, uint16_t to, enum paxos_mess
 	}
 }
 
-/* Phase 1a: "a proposer selects a proposal number n and sends a prepare request". Promised to ourselves
- * before anybody hears of it, so no later life takes it again. */
+/*
+ * Phase 1a: "a proposer selects a proposal number n and sends a prepare request". This host promises the ballot to
+ * itself before it sends anything, so it cannot reuse the ballot after a restart.
+ */
 static void prepare(struct paxos_stepping *s)
 {
 	struct paxos *p = s->p;
 
 	p->role = PAXOS_PREPARING;
-	p->ballot = next_ballot(p); /* who would have promised the ballot we asked for promises a higher one */
+	/* This may exceed the ballot of the PREVOTE. A voter that would promise that one also promises a higher one. */
+	p->ballot = next_ballot(p);
 	ASSERT(p->ballot > p->memory->promised);
 	ASSERT(!paxos_lease_forbids(s, p->config.life));
 	p->seen_ballot = p->ballot;
@@ -122,7 +129,8 @@ static void ask(struct paxos_stepping *s)
 	struct paxos *p = s->p;
 
 	paxos_step_down(s);
-	if (paxos_lease_forbids(s, p->config.life)) { /* our own promise binds us like any other */
+	/* Our own lease promise to another leader forbids our candidacy, too. */
+	if (paxos_lease_forbids(s, p->config.life)) {
 		p->election_at_ns = p->memory->lease_until_ns;
 		return;
 	}
@@ -132,11 +140,14 @@ static void ask(struct paxos_stepping *s)
 	if (paxos_is_majority(p, p->votes))
 		prepare(s);
 	else
-		/* a new voter may not know yet that it is one: it catches up */
+		/*
+		 * The PREVOTE goes to all hosts: a new voter that does not know its role yet catches up when it gets
+		 * one.
+		 */
 		say_candidacy(s, PAXOS_TO_ALL, PAXOS_PREVOTE);
 }
 
-/* Something was in the way that will be gone within about so long. */
+/* Brings the next election forward to a random time between ns / 2 and ns from now, unless it is due earlier. */
 void paxos_ask_again_within(struct paxos_stepping *s, uint64_t ns)
 {
 	struct paxos *p = s->p;
@@ -145,8 +156,11 @@ void paxos_ask_again_within(struct paxos_stepping *s, uint64_t ns)
 	p->election_at_ns = MIN(p->election_at_ns, s->now_ns + half + random_next(&p->random) % half);
 }
 
-/* A leader may send its last slots to a majority first, so after its death a candidate often lacks some. Only once: a
- * candidate that cannot hear a living leader lacks slots each time that it asks. */
+/*
+ * Lets a candidate that has fetched its missing slots repeat its PREVOTE at once. Candidates often lack the last slots
+ * of a dead leader, which may have sent them only to a majority. This happens only once, because a candidate that
+ * cannot hear a live leader lacks slots at every attempt.
+ */
 void paxos_election_caught_up(struct paxos_stepping *s)
 {
 	struct paxos *p = s->p;
@@ -168,7 +182,10 @@ void paxos_on_prevoted(struct paxos_stepping *s, uint16_t from, const struct pax
 
 		paxos_catch_up(s, from, m->chosen);
 		paxos_meet_ballot(s, m->promised);
-		/* Else it follows a leader that we do not hear, or its promise is about to run out. */
+		/*
+		 * Missing slots or a low ballot are quickly repaired, so we retry soon. Otherwise the voter has a lease
+		 * promise to another leader, which takes longer to expire.
+		 */
 		paxos_ask_again_within(s, lags || low ? p->config.heartbeat_ns : p->config.leader_lease_ns / 4);
 		return;
 	}
@@ -177,7 +194,7 @@ void paxos_on_prevoted(struct paxos_stepping *s, uint16_t from, const struct pax
 		prepare(s);
 }
 
-/* An honest promise of our ballot holds acceptances of lower ones, in the window we asked about. */
+/* Checks that the entries of a PROMISE are from ballots below ours, and do not lie beyond our window. */
 static bool promise_makes_sense(const struct paxos *p, const struct paxos_message *m)
 {
 	for (uint32_t i = 0; i < m->n_entries; i++) {
@@ -204,7 +221,7 @@ static void keep_highest(struct paxos *p, const struct paxos_entry *e)
 		memcpy(p->found_values + (uint64_t)at * p->config.value_max, e->bytes, e->len);
 }
 
-/* Only promises of the ballot we prepare now count, each voter's once. */
+/* Counts a promise only if it is for the ballot that we are preparing, and only once for each voter. */
 void paxos_on_promise(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
 	struct paxos *p = s->p;
@@ -221,16 +238,18 @@ void paxos_on_promise(struct paxos_stepping *s, uint16_t from, const struct paxo
 		paxos_take_office(s);
 }
 
-/* While our lease stands nobody else can have won: a candidate that could not win has promised itself a ballot
- * above ours and refuses our heartbeats for it. Every promise is still to us, so we may have the office again in a
- * ballot that it follows, and it would be wrong to leave it empty for a lease. */
+/*
+ * Schedules the next election after a refusal. A leader that still had its lease retries at once. No other host can
+ * have won in that time, so the refusal came from a failed candidate that promised itself a higher ballot. The voters'
+ * lease promises still allow us to win a ballot above it, whereas any other host would have to wait for a whole lease.
+ */
 static void stand_again(struct paxos_stepping *s, bool had_lease, bool lags)
 {
 	struct paxos *p = s->p;
 
 	if (had_lease)
 		p->election_at_ns = s->now_ns;
-	else /* a lease in the way, or a rival */
+	else /* We lack slots, or a lease promise or a rival candidate is in the way. */
 		paxos_ask_again_within(s, lags ? p->config.heartbeat_ns : p->config.leader_lease_ns / 4);
 }
 

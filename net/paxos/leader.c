@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/paxos/roles.h"
 
-/* A ballot in use: proposals under way, heartbeats, the end of office. */
+/* The leader proposes values, sends heartbeats, keeps its lease, and steps down when the lease ends. */
 
-#define OBSERVER_BEATS 15u /* observers hear one heartbeat in so many */
-#define REST_PART 5u       /* when nothing happens, a lease still has so many heartbeats */
+#define OBSERVER_BEATS 15u /* Observers get one of this many heartbeats. */
+#define REST_PART 5u       /* An idle leader still sends this many heartbeats per lease. */
 
-/* Our own acceptor promises its lease like any other. */
+/* Sends a heartbeat, and makes the lease promise of this host's own acceptor, as every voter does. */
 static void beat(struct paxos_stepping *s, uint16_t to)
 {
 	struct paxos *p = s->p;
@@ -18,7 +18,7 @@ static void beat(struct paxos_stepping *s, uint16_t to)
 	paxos_log_lease(p, s->now_ns + p->config.leader_lease_ns, p->config.life);
 }
 
-/* The flag says that we accepted it ourselves, which the commit before any send makes durable. */
+/* Sends ACCEPT, and states that we have accepted the value ourselves. The caller commits that before it sends. */
 static void say_accept(struct paxos_stepping *s, uint16_t to, uint64_t slot)
 {
 	const struct paxos_slot *own = paxos_log_find(s->p, slot);
@@ -43,11 +43,14 @@ static void notify_commit(struct paxos_stepping *s, uint16_t to)
 static void tell_choice(struct paxos_stepping *s, uint64_t slot)
 {
 	paxos_attach(s, paxos_say(s, PAXOS_TO_OBSERVERS, PAXOS_LEARN), slot);
-	if (s->p->config.n_voters > 1 && s->p->config.n_voters != 3) /* only three voters learn early */
+	if (s->p->config.n_voters > 1 && s->p->config.n_voters != 3) /* Only three voters learn by accepting. */
 		notify_commit(s, PAXOS_TO_VOTERS);
 }
 
-/* "A value is chosen when a majority of acceptors have accepted it" - in one ballot: this one. */
+/*
+ * Adds `vote` to the acceptances of a slot in our ballot. "A value is chosen when a majority of acceptors have accepted
+ * it."
+ */
 static void count(struct paxos_stepping *s, uint64_t slot, uint32_t vote)
 {
 	struct paxos *p = s->p;
@@ -70,7 +73,7 @@ void paxos_propose(struct paxos_stepping *s, enum paxos_value_kind kind, const v
 		.slot = p->next_slot, .ballot = p->ballot, .kind = kind, .len = len, .bytes = bytes
 	};
 
-	if (p->memory->promised > p->ballot) { /* our own acceptor is asked like any other */
+	if (p->memory->promised > p->ballot) { /* Our own acceptor refuses, as any other would. */
 		paxos_step_down(s);
 		return;
 	}
@@ -84,8 +87,10 @@ void paxos_propose(struct paxos_stepping *s, enum paxos_value_kind kind, const v
 	count(s, entry.slot, paxos_own_vote(p));
 }
 
-/* LEADS comes behind all that was found, as soon as the window has room for it. It names its ballot: a later
- * leader may propose it again in its own. */
+/*
+ * Proposes LEADS after all values recovered in phase 1, as soon as the window has room. The value contains our ballot,
+ * because a later leader may propose it again in another ballot.
+ */
 static void propose_leads(struct paxos_stepping *s)
 {
 	struct paxos *p = s->p;
@@ -99,8 +104,10 @@ static void propose_leads(struct paxos_stepping *s)
 	paxos_propose(s, PAXOS_LEADS, ballot, sizeof(ballot));
 }
 
-/* "The value of the highest-numbered proposal among the responses", ours among them; "a no-op" where
- * there is none. */
+/*
+ * Proposes "the value of the highest-numbered proposal among the responses", including our own acceptor's, or a no-op
+ * if there is none.
+ */
 static void propose_found(struct paxos_stepping *s, uint64_t slot)
 {
 	struct paxos *p = s->p;
@@ -147,7 +154,7 @@ void paxos_take_office(struct paxos_stepping *s)
 		p->heard_ns[i] = 0;
 	for (unsigned i = 0; i < PAXOS_WINDOW_MAX; i++)
 		p->flight[i].slot = 0;
-	/* The heartbeat comes first, so the lease is there when LEADS is chosen and all hosts ask for theirs. */
+	/* The heartbeat is sent first, so that we have our lease when LEADS is chosen and the hosts ask for theirs. */
 	beat(s, PAXOS_TO_ALL);
 	for (uint64_t slot = p->next_slot; slot <= last; slot++)
 		propose_found(s, slot);
@@ -167,7 +174,10 @@ bool paxos_can_propose(const struct paxos *p)
 	return paxos_in_office(p) && paxos_log_has_place(p, p->next_slot);
 }
 
-/* The latest time from which on a majority, with us, promised its lease; 0: none has. */
+/*
+ * Returns the latest time T such that a majority, including us, has acknowledged a heartbeat sent at or after T.
+ * Returns 0 if no majority has answered yet.
+ */
 static uint64_t majority_heard(const struct paxos *p)
 {
 	uint64_t latest = 0;
@@ -184,15 +194,18 @@ static uint64_t majority_heard(const struct paxos *p)
 	return latest;
 }
 
-/* A lease of ours counts from `since_ns`. */
+/* Sets our lease to run from `since_ns`, shortened by the possible drift of the clocks. */
 static void take_lease(struct paxos *p, uint64_t since_ns)
 {
 	p->leader_heard_ns = MAX(p->leader_heard_ns, since_ns);
 	p->lease_until_ns = since_ns + paxos_less_drift(p->config.leader_lease_ns, p->config.drift_ppm);
 }
 
-/* What was accepted in another ballot than the present one is counted nowhere. One of three voters does not learn early
- * if it lacked the previous slot or had another list of voters. It would then lag until the next heartbeat. */
+/*
+ * Counts an acceptance, if it is for our current ballot. Among three voters a follower normally learns the choice by
+ * accepting. If it could not, because it lacked the previous slot or had another list of voters, it gets a commit
+ * notification, so that it does not lag until the next heartbeat.
+ */
 void paxos_on_accepted(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
 	struct paxos *p = s->p;
@@ -223,9 +236,11 @@ bool paxos_has_lease(const struct paxos *p, uint64_t now_ns)
 	return p->role == PAXOS_LEADING && now_ns < p->lease_until_ns;
 }
 
-/* A leader that has missed its own heartbeats stood still, and perhaps all hosts did. The voters may only now read
- * its last heartbeats, and then help no other host for a lease. So it asks them again as soon as it has read what
- * has arrived meanwhile. */
+/*
+ * Steps down because the lease has ended. If our own heartbeat is overdue, this process was paused, and perhaps all
+ * hosts were. The voters may then read our last heartbeats only now, and refuse other candidates for a whole lease. So
+ * we run for election again within one heartbeat, after reading what has arrived meanwhile.
+ */
 static void lose_lease(struct paxos_stepping *s)
 {
 	struct paxos *p = s->p;
@@ -241,13 +256,13 @@ void paxos_leader_expire(struct paxos_stepping *s)
 
 	if (p->role != PAXOS_LEADING)
 		return;
-	if (p->config.n_voters == 1) /* nobody else can be promised anything */
+	if (p->config.n_voters == 1) /* A sole voter has no rival, so its lease is always renewed. */
 		take_lease(p, s->now_ns);
 	else if (s->now_ns >= (p->lease_until_ns ? p->lease_until_ns : p->office_ns + p->config.leader_lease_ns))
 		lose_lease(s);
 }
 
-/* To each voter that has not accepted; with one message when none has. */
+/* Repeats ACCEPT to each voter that has not accepted, in a single message if no other voter has. */
 static void send_again(struct paxos_stepping *s, uint64_t slot, uint32_t accepted)
 {
 	const struct paxos_config *c = &s->p->config;
@@ -270,16 +285,18 @@ static void send_old_flights_again(struct paxos_stepping *s)
 
 		if (paxos_log_find(p, slot)->chosen || s->now_ns - flight->sent_ns < 2 * p->config.heartbeat_ns)
 			continue;
-		if (paxos_room(s) < PAXOS_VOTERS_MAX) /* the rest is as old at the next heartbeat */
+		if (paxos_room(s) < PAXOS_VOTERS_MAX) /* The remaining slots are resent at the next heartbeat. */
 			return;
 		flight->sent_ns = s->now_ns;
 		send_again(s, slot, flight->accepted);
 	}
 }
 
-/* We speak, and no majority answers. Who hears a leader waits for it, a lease long; one that hears nobody will be none
- * when its lease ends, and whatever it still says only keeps the others from having the next by then. A leader that
- * stood still itself is not meant: it spoke no later than it heard. */
+/*
+ * Returns true if no majority has answered our heartbeats for the timeout. The leader then stops sending them: it is
+ * about to lose its lease, and each further heartbeat would delay the election of a successor. The time is measured up
+ * to the last heartbeat sent, not up to now, so a pause of the leader itself does not count.
+ */
 static bool unanswered(const struct paxos *p)
 {
 	uint64_t timeout_ns = MAX(p->config.leader_lease_ns / 4, 2 * p->config.heartbeat_ns);
@@ -287,8 +304,10 @@ static bool unanswered(const struct paxos *p)
 	return p->config.n_voters > 1 && p->beaten_ns >= p->leader_heard_ns + timeout_ns;
 }
 
-/* Until the next heartbeat. Most of what an idle cluster costs is heartbeats: where all was known at the last one, and
- * that was answered, fewer of them keep the lease. */
+/*
+ * Returns the time until the next heartbeat. It is up to twice as long if the last heartbeat was answered and no slot
+ * has been open since, because heartbeats are most of the cost of an idle cluster.
+ */
 static uint64_t pace_ns(const struct paxos *p)
 {
 	uint64_t usual_ns = p->config.heartbeat_ns;
@@ -307,7 +326,10 @@ void paxos_leader_tick(struct paxos_stepping *s)
 	propose_leads(s);
 	if (s->now_ns < p->heartbeat_at_ns)
 		return;
-	/* An only voter leads on after it stood still. Its observers may have given it up, and must hear it now. */
+	/*
+	 * A sole voter still leads after a long pause. Its observers may have timed out, so this heartbeat goes to them
+	 * too.
+	 */
 	if (s->now_ns >= p->heartbeat_at_ns + p->config.leader_lease_ns)
 		p->beats = 0;
 	p->heartbeat_at_ns = s->now_ns + pace_ns(p);
@@ -319,7 +341,7 @@ void paxos_leader_tick(struct paxos_stepping *s)
 	send_old_flights_again(s);
 }
 
-/* Bits are places in the list. */
+/* Converts a bit mask of voters from their positions in the old list to their positions in the current one. */
 static uint32_t in_new_places(const struct paxos *p, const struct paxos_config *before, uint32_t votes)
 {
 	uint32_t ret = 0;
@@ -345,12 +367,13 @@ void paxos_leader_voters_changed(struct paxos_stepping *s, const struct paxos_co
 			heard_ns[place] = p->heard_ns[i];
 	}
 	memcpy(p->heard_ns, heard_ns, sizeof(heard_ns));
-	if (before->n_voters == 1) /* it promised itself nothing */
+	/* A sole voter renews its lease without a lease promise, so the promise is made now. */
+	if (before->n_voters == 1)
 		paxos_log_lease(p, p->lease_until_ns, p->config.life);
 	for (unsigned i = 0; i < PAXOS_WINDOW_MAX; i++)
 		p->flight[i].accepted = in_new_places(p, before, p->flight[i].accepted);
 	for (uint64_t slot = p->memory->chosen + 1; slot < p->next_slot; slot++)
-		count(s, slot, 0); /* a shorter list may need no further vote */
+		count(s, slot, 0); /* With fewer voters, the existing votes may be a majority. */
 	p->heartbeat_at_ns = s->now_ns;
 }
 

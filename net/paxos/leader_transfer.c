@@ -24,8 +24,10 @@ int paxos_may_hand_over(const struct paxos *p, uint16_t to, uint64_t now_ns)
 	return 0;
 }
 
-/* With three voters the next leader needs this host's promise, so this host drops its own lease promise at once. It
- * stands for election itself only after the time that follows a heartbeat. */
+/*
+ * Ends our leadership and sends MOVE. With three voters the successor needs this host's promise, so this host drops its
+ * own lease promise at once. It runs for election itself only after a normal election timeout.
+ */
 void paxos_hand_over(struct paxos_stepping *s, uint16_t to)
 {
 	struct paxos *p = s->p;

@@ -1,16 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/paxos/roles.h"
 
-/* How a host finds out what was chosen.
+/*
+ * How a host finds out what was chosen.
  *
- * What all rules here keep: the entry of a slot known to be chosen carries a ballot that is not below the
- * one in which the choice fell. From there on every ballot proposes that value, so such entries may be
- * passed on, promised and compared like acceptances. */
+ * All functions here keep one invariant: the entry of a slot known to be chosen carries a ballot that is not below the
+ * one in which the value was chosen. Every ballot from there on proposes that value, so such entries may be passed on,
+ * promised and compared like acceptances.
+ */
 
-#define FETCH_BYTES (256u * 1024) /* about so much is answered to one FETCH */
+#define FETCH_BYTES (256u * 1024) /* approximate limit of the answer to one FETCH */
 
-/* The sender led this ballot and knew these slots as chosen, so if we accepted one of them in the same
- * ballot, ours is that value. Of another ballot's entry it says nothing. */
+/*
+ * Marks as chosen the slots up to `chosen` that we accepted in `ballot`. The leader of that ballot reports them as
+ * chosen, and it proposed only one value for each. An entry from another ballot may differ, so the loop stops there.
+ */
 void paxos_learn_up_to(struct paxos *p, uint64_t ballot, uint64_t chosen)
 {
 	while (p->memory->chosen < chosen) {
@@ -46,15 +50,17 @@ uint64_t paxos_learner_tick(struct paxos_stepping *s)
 	return p->fetch_at_ns;
 }
 
-/* Keeps a chosen value. Its ballot counts as promised from now on: a leader of an older one may be asking
- * for another value in this slot, and must not hear that we "have" it. */
+/*
+ * Stores a chosen value and promises its ballot. The leader of an older ballot may be proposing another value for this
+ * slot, and must be refused rather than acknowledged.
+ */
 static void keep(struct paxos_stepping *s, const struct paxos_entry *e)
 {
 	struct paxos *p = s->p;
 
 	paxos_meet_ballot(s, e->ballot);
 	if (p->role == PAXOS_LEADING && e->slot >= p->next_slot)
-		paxos_step_down(s); /* chosen without us: we lead no longer */
+		paxos_step_down(s); /* Another leader has filled a slot that we never proposed. */
 	paxos_log_promise(p, e->ballot);
 	paxos_log_store(p, e);
 	paxos_log_choose(p, e->slot);
@@ -71,7 +77,8 @@ void paxos_on_learn(struct paxos_stepping *s, uint16_t from, const struct paxos_
 		paxos_wait_for_leader(p, s->now_ns);
 	}
 	if (m->flag && p->memory->chosen >= p->fetch_slot)
-		p->fetch_at_ns = 0; /* the answer is complete and has helped: ask on at once */
+		/* The answer to our FETCH is complete and useful, so the next may follow at once. */
+		p->fetch_at_ns = 0;
 	if (m->flag && p->memory->chosen >= m->chosen)
 		paxos_election_caught_up(s);
 	paxos_catch_up(s, from, m->chosen);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/paxos/roles.h"
 
-/* The ring: slot s stands at s % log_slots, a long value in the place of the same number. */
+/* The log is a ring. Slot s has the index s % log_slots, and a long value is in the buffer with the same index. */
 
 #define SLOT_HEAD offsetof(struct paxos_slot, few)
 
@@ -18,8 +18,11 @@ void paxos_format(struct paxos_memory *memory, uint32_t log_slots, uint32_t valu
 
 uint64_t paxos_undo_size(uint32_t window, uint32_t value_max)
 {
-	/* The largest step is the one that takes office: a whole window of values found elsewhere, and
-	 * LEADS. Each is a record of the value, one of its slot, and one each of base, flag, chosen. */
+	/*
+	 * The largest step is that of a new leader, which proposes a whole window of recovered values and LEADS. Each
+	 * proposal saves the value, the slot's header, and the words `base`, the slot's `chosen` and the log's
+	 * `chosen`.
+	 */
 	uint64_t a_value = MAX(value_max, PAXOS_FEW) + 16, a_slot = SLOT_HEAD + 8, a_word = 16, a_lease = 24;
 
 	return (window + 1) * (a_value + 2 * a_slot + 3 * a_word) + 4 * a_word + a_lease;
@@ -30,7 +33,7 @@ static struct paxos_slot *place(const struct paxos *p, uint64_t slot)
 	return &p->memory->slots[slot & (p->memory->log_slots - 1)];
 }
 
-/* Where a value of `len` bytes stands. */
+/* Returns the address of a value of `len` bytes at this index of the ring: in the slot if it fits, else in a buffer. */
 static unsigned char *bytes_at(struct paxos_memory *memory, uint64_t place, uint32_t len)
 {
 	unsigned char *values = (unsigned char *)&memory->slots[memory->log_slots];
@@ -73,7 +76,8 @@ void paxos_log_lease(struct paxos *p, uint64_t until_ns, uint64_t life)
 
 	if (life == memory->lease_life)
 		until_ns = MAX(until_ns, memory->lease_until_ns);
-	undo_save(p->undo, &memory->lease_until_ns, 2 * sizeof(uint64_t)); /* both: they are neighbours */
+	/* This also saves lease_life, the next field. */
+	undo_save(p->undo, &memory->lease_until_ns, 2 * sizeof(uint64_t));
 	memory->lease_until_ns = until_ns;
 	memory->lease_life = life;
 }
@@ -89,8 +93,10 @@ void paxos_log_promise(struct paxos *p, uint64_t ballot)
 		SET(p->undo, p->memory->promised, ballot);
 }
 
-/* The place of `slot` is wanted: what stood there a lap ago leaves the log. It was applied long ago,
- * since the ring is at least two windows long. */
+/*
+ * Frees the ring position of `slot` by raising `base` past the slot that used it one lap earlier. That slot has been
+ * applied, because the ring is at least two windows long.
+ */
 static void make_room(struct paxos *p, uint64_t slot)
 {
 	struct paxos_memory *memory = p->memory;
@@ -109,7 +115,8 @@ void paxos_log_store(struct paxos *p, const struct paxos_entry *e)
 	ASSERT(paxos_log_has_place(p, e->slot));
 	ASSERT(e->len <= p->memory->value_max);
 	ASSERT(e->ballot <= p->memory->promised);
-	if (same) { /* the value is the one we have: a ballot proposes one, and a choice is for ever */
+	/* We have this value already: a ballot proposes one value per slot, and a chosen value never changes. */
+	if (same) {
 		if (e->ballot > at->ballot)
 			SET(p->undo, at->ballot, e->ballot);
 		return;
@@ -128,7 +135,7 @@ void paxos_log_store(struct paxos *p, const struct paxos_entry *e)
 	at->chosen = 0;
 }
 
-/* "Chosen" moves over all that is known to be, without gaps. */
+/* Advances `chosen` over all consecutive slots that are known to be chosen. */
 static void advance(struct paxos *p)
 {
 	uint64_t chosen = p->memory->chosen;
@@ -162,7 +169,7 @@ void paxos_log_restart(struct paxos *p, uint64_t slot)
 {
 	ASSERT(slot > p->memory->chosen);
 	SET(p->undo, p->memory->chosen, slot);
-	SET(p->undo, p->memory->base, slot); /* nothing up to here is found any more */
+	SET(p->undo, p->memory->base, slot); /* This drops all slots up to `slot` from the log. */
 	advance(p);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/paxos/roles.h"
 
-#define ELECTION_MAX (UINT64_MAX >> 17) /* more elections than will ever be: a ballot above is nonsense */
+#define ELECTION_MAX (UINT64_MAX >> 17) /* No cluster holds this many elections, so a higher ballot is invalid. */
 
 uint64_t paxos_scratch_size(const struct paxos_config *config)
 {
@@ -50,7 +50,7 @@ void paxos_init(struct paxos *p, const struct paxos_config *config, struct paxos
 		p->election_at_ns = now_ns;
 }
 
-/* ---- what every role says and counts with ---- */
+/* ---- helpers for sending messages and counting votes ---- */
 
 unsigned paxos_room(const struct paxos_stepping *s)
 {
@@ -103,7 +103,7 @@ bool paxos_is_majority(const struct paxos *p, uint32_t votes)
 	return 2 * n > p->config.n_voters;
 }
 
-/* ---- what comes from a peer is looked at before anybody acts on it ---- */
+/* ---- validation of messages from peers ---- */
 
 enum speaker {
 	ANYBODY,
@@ -131,7 +131,7 @@ static const struct {
 	[PAXOS_MOVE] = { paxos_on_move, OWNER_OF_BALLOT, 0, 0, false },
 };
 
-/* Its host may be no voter any more, or not yet as far as we know. */
+/* Checks the form of a ballot. Its host need not be in our list: it may be a former voter, or one that is new to us. */
 static bool ballot_makes_sense(uint64_t ballot)
 {
 	uint64_t election = ballot >> 16;
@@ -184,8 +184,14 @@ static bool makes_sense(const struct paxos *p, const struct paxos_message *m)
 
 /* ---- the step ---- */
 
-/* Perhaps it is a voter since a slot that we lack. Or it stands for election because it lacks the slot since which it
- * is none. Or it has promised itself a ballot above ours just before that slot, and follows only a higher one. */
+/*
+ * Handles a message from a host that is not in our list of voters. There are three cases:
+ *
+ * - A PREVOTE with fewer chosen slots: the sender missed its own removal, so we send it the slots.
+ * - A refusal of our ballot: the sender promised itself a higher one just before its removal. It follows only a
+ *   still higher ballot, so we handle the refusal.
+ * - Otherwise the sender may have become a voter in a slot that we lack, so we catch up.
+ */
 static void on_pending(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
 	if (m->kind == PAXOS_PREVOTE && m->chosen < s->p->memory->chosen)
@@ -214,8 +220,10 @@ static void on_propose(struct paxos_stepping *s, const void *bytes, uint32_t len
 		paxos_propose(s, PAXOS_COMMANDS, bytes, len);
 }
 
-/* Whoever led stops: it has skipped slots without knowing their ballots, and what it says as a leader about
- * "chosen" must be about values of its own ballot or older ones. */
+/*
+ * Restarts the log after a snapshot. A leader or candidate steps down, because it does not know the ballots of the
+ * skipped slots. A leader may report as chosen only values of its own ballot or older ones.
+ */
 static void on_installed(struct paxos_stepping *s, uint64_t slot)
 {
 	if (slot <= s->p->memory->chosen)
@@ -226,7 +234,10 @@ static void on_installed(struct paxos_stepping *s, uint64_t slot)
 	s->p->fetch_at_ns = 0;
 }
 
-/* The lost state of this host may have promised its lease to any leader a moment ago. */
+/*
+ * Lets this host vote again. It supports no candidate for one lease, because just before it lost its state it may have
+ * made a lease promise to any leader.
+ */
 static void on_votes(struct paxos_stepping *s, uint64_t ballot)
 {
 	struct paxos *p = s->p;
@@ -252,7 +263,11 @@ static void on_voters(struct paxos_stepping *s, const uint16_t *voters, uint32_t
 	if (p->role == PAXOS_LEADING && p->config.votes)
 		paxos_leader_voters_changed(s, &before);
 	else if (p->role != PAXOS_FOLLOWER || p->config.votes != before.votes)
-		paxos_step_down(s); /* its votes were counted by places in the list; and who has none may not stand */
+		/*
+		 * A candidate's votes refer to positions in the old list, and a removed voter may neither lead nor
+		 * campaign.
+		 */
+		paxos_step_down(s);
 }
 
 static void on_event(struct paxos_stepping *s, const struct paxos_event *event)
@@ -280,7 +295,7 @@ static void on_event(struct paxos_stepping *s, const struct paxos_event *event)
 	}
 }
 
-/* What holds between two steps: README.md. */
+/* Asserts the invariants that hold between two steps (see README.md). */
 static void assert_invariants(const struct paxos *p)
 {
 	const struct paxos_memory *memory = p->memory;
@@ -294,7 +309,7 @@ static void assert_invariants(const struct paxos *p)
 	ASSERT(memory->promised == p->ballot);
 	if (p->role != PAXOS_LEADING)
 		return;
-	ASSERT(p->next_slot > memory->chosen); /* it calls no slot chosen that it has not proposed */
+	ASSERT(p->next_slot > memory->chosen); /* A leader knows no chosen slot beyond its proposals. */
 	ASSERT(p->next_slot - memory->chosen <= p->config.window + 1);
 	ASSERT(memory->lease_life == p->config.life);
 	ASSERT(p->config.n_voters == 1 || memory->lease_until_ns >= p->lease_until_ns);
@@ -314,11 +329,11 @@ void paxos_step(struct paxos *p, const struct paxos_event *event, struct paxos_u
 	paxos_election_tick(&s);
 	uint64_t fetch_at_ns = paxos_learner_tick(&s);
 
-	for (unsigned i = 0; i < ret->n_sends; i++) /* the newest we know, now that all is done */
+	for (unsigned i = 0; i < ret->n_sends; i++) /* Each message carries `chosen` as it is at the end of the step. */
 		ret->sends[i].message.chosen = p->memory->chosen;
 	ret->leader_changed = p->leader_ballot != followed;
 	if (p->role == PAXOS_LEADING)
-		paxos_leader_expire(&s); /* a lone voter's lease begins with its office */
+		paxos_leader_expire(&s); /* A sole voter gets its lease in the step in which it is elected. */
 	ret->wake_at_ns = p->role == PAXOS_LEADING ? p->heartbeat_at_ns : MIN(p->election_at_ns, fetch_at_ns);
 	ASSERT(p->memory->promised >= promised);
 	ASSERT(p->memory->chosen >= chosen);
