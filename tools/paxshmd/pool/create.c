@@ -18,11 +18,12 @@
 #include "tools/paxshmd/pool/roster_file.h"
 
 #define JOURNAL_WORDS (JOURNAL_OVERHEAD / sizeof(uint64_t))
-#define PLACEHOLDER "127.0.0.1:9" /* a roster needs an address. No host uses it before `founded` */
+/* A roster needs an address. No host uses this one, because none joins before `is_founded` is set. */
+#define PLACEHOLDER "127.0.0.1:9"
 
 /* ---- the directory and the roster ---- */
 
-/* The first journal of a pool whose tables are empty. */
+/* Returns the first journal of a pool whose tables are empty. */
 static struct journal_batch empty_journal(uint64_t bytes[JOURNAL_WORDS], const struct era_entry *first)
 {
 	struct journal_batch batch = { .w = writer_on(bytes, JOURNAL_OVERHEAD), .journal = 1 };
@@ -34,7 +35,8 @@ static struct journal_batch empty_journal(uint64_t bytes[JOURNAL_WORDS], const s
 	return batch;
 }
 
-/* mkdir(1) or an inherited ACL may have left `directory` open to others. roster_file_read() has found it empty then. */
+/* Makes `directory` private, and creates `data` with the owner file and the first journal. mkdir(1) or an inherited ACL
+ * may have left `directory` open to other users; roster_file_read() accepts that only while it is empty. */
 static int prepare_data(const char *directory, const char *data, const struct journal_batch *first, char *why)
 {
 	int rc = files_make_directory(directory, 0700, why);
@@ -74,7 +76,8 @@ static void name_cluster(const char *directory, uint64_t state, char ret[NAME_BY
 	snprintf(ret, NAME_BYTES, POOL_CLUSTER_PREFIX "%s-%08" PRIx64, name, state >> 32);
 }
 
-/* `next` has the settings. Without a cluster's name it gets a new one, and a new key. */
+/* Creates a new data directory, and then writes `next` as the roster that follows `r`. `next` brings the settings. If
+ * it has no cluster name, it gets a new name and a new key. */
 static int commit(const char *directory, struct roster *r, struct roster next, struct journal_batch first, char *why)
 {
 	union address addresses[ADDRESSES_MAX] = { 0 };
@@ -100,7 +103,8 @@ static int commit(const char *directory, struct roster *r, struct roster next, s
 		return rc;
 	}
 	rc = roster_file_write(directory, r, &next, why);
-	/* The roster may be there although the call has failed, and many later ones may name this directory. */
+	/* A write that reports a failure may still have created the roster, and later rosters may already name this
+	 * data directory. So it is removed only if the latest roster names another one. */
 	if (rc && !roster_file_read(directory, &latest, ignored) && latest.servers[0].state != state)
 		remove_data(directory, state);
 	if (rc)
@@ -111,16 +115,17 @@ static int commit(const char *directory, struct roster *r, struct roster next, s
 	return 0;
 }
 
-/* Nothing tells the new cluster when the old one's locks are free. So it waits until the old voter renews no leases any
- * more, and those that it gave have ended. A cluster that was never bootstrapped has granted no lock, but may not have
- * finished that wait. */
+/* Returns the seconds for which a new cluster must wait before it grants locks. It cannot learn when the locks of the
+ * replaced cluster are free, so it waits until the old voter has stopped renewing leases and the last lease has
+ * expired. A replaced cluster that was never bootstrapped has granted no lock, but passes on its own unfinished
+ * wait. */
 static uint32_t wait_for(const struct roster *replaced)
 {
 	return replaced->is_founded ? replaced->lease_s + OWNERSHIP_NOTICE_S : replaced->wait_s;
 }
 
-/* Returns the state of the journal's directory that has changed last; 0: there is none. A creator that has lost the race,
- * or was killed, has only the first journal, which does not count. */
+/* Returns the `state` number of the most recently changed data directory, or 0 if there is none. A directory with only
+ * the first journal is ignored: its creator lost the race or was killed. */
 static uint64_t find_used_journal(const char *directory)
 {
 	const size_t prefix = strlen(ROSTER_DATA_PREFIX);
@@ -161,7 +166,8 @@ int pool_create(const char *directory, struct roster *r, const struct pool_setti
 			       : because(why, -ENOENT,
 					 "%s has a journal, but its files roster.* are gone; " ADVICE_RESTORE,
 					 directory, pool_name(directory));
-	/* If the roster is damaged, an earlier one tells the lease; if all are gone, the user does. */
+	/* The wait depends on the old pool's lease. If the latest roster is damaged, an earlier one supplies that
+	 * lease. If all rosters are gone, the new setting is used. */
 	if (r->lease_s)
 		next.wait_s = wait_for(r);
 	else if (roster_file_read_earlier(directory, r->generation, &earlier))
@@ -173,7 +179,8 @@ int pool_create(const char *directory, struct roster *r, const struct pool_setti
 
 /* ---- a pool without its owner file or its roster ---- */
 
-/* A voter that was killed while it began a journal has left that one incomplete, and has announced nothing from it. */
+/* Reads the newest journal that is complete. A voter that was killed while it began a journal leaves that file
+ * incomplete. Skipping it is safe, because the voter has announced nothing from it. */
 static int read_newest_journal(const char *directory, const char *data, struct journal_batch *ret, char *why)
 {
 	struct journal_reader reader;
@@ -195,7 +202,8 @@ static int read_newest_journal(const char *directory, const char *data, struct j
 		       pool_name(directory));
 }
 
-/* The old voter writes until its limit has passed. A listing during a rename may show no name, so there are two. */
+/* The directory is listed twice, the notice time apart, before the journal is read. An old voter may write until its
+ * limit has passed, and a single listing may miss an owner file that is being renamed. */
 int pool_restore(const char *directory, struct roster *r, const struct pool_settings *settings, char *why)
 {
 	struct roster next =
@@ -258,7 +266,8 @@ static int read_era_file(const char *directory, const struct roster *r, const st
 	return rc ? rc : era_file_read(path, &own, ret);
 }
 
-/* An era that has granted a lock is in the files of a majority of its voters, and the roster lists all of those. */
+/* Finds an era above all that the old pool has used, so that fencing tokens keep rising. The era files of a majority of
+ * the voters suffice: an era that has granted a lock was recorded by a majority, and the roster lists all voters. */
 static int find_next_era(const char *directory, const struct roster *r, struct era_entry *ret, char *why)
 {
 	unsigned voters_found = 0;
@@ -296,7 +305,7 @@ int pool_convert(const char *directory, struct roster *r, uint32_t least_lease_s
 	next.wait_s = wait_for(r);
 	if (next.lease_s < least_lease_s) {
 		next.lease_s = least_lease_s;
-		next.cluster[0] = '\0'; /* no running agent can change its lease */
+		next.cluster[0] = '\0'; /* This makes a new cluster, because a running agent cannot change its lease. */
 	}
 	return rc ? rc : commit(directory, r, next, empty_journal((uint64_t[JOURNAL_WORDS]){ 0 }, &first), why);
 }

@@ -21,12 +21,13 @@ struct id_request {
 	union address reached; /* an address at which the voter has answered this host */
 };
 
-/* Asks once, for a name like `name`. Returns 0 or -errno, explained in why[CONFIG_WHY]. These may pass:
+/* Asks the voter once for an id and for `name`, to which the voter may add a suffix. Returns 0 or -errno, explained in
+ * why[CONFIG_WHY]. These errors may be temporary:
  *
  *   -EHOSTUNREACH   the voter cannot be reached
- *   -ETIMEDOUT      it can, but has not answered within `wait_ms`
+ *   -ETIMEDOUT      it can be reached, but has not answered within `wait_ms`
  *   -EINPROGRESS    the pool has had no voter yet
- *   -EUSERS         it is full
+ *   -EUSERS         the pool is full
  */
 int id_request_send(struct id_request *q, const char *name, unsigned wait_ms, char *why);
 

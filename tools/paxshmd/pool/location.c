@@ -26,7 +26,8 @@
 
 /* ---- the name ---- */
 
-/* Some readers of files with variables keep these, and word processors add their own. */
+/* Detects blanks and quotes around a name. Some parsers of environment files keep them in the value, and word
+ * processors insert typographic ones. */
 static bool has_outer_blank_or_quote(const char *name)
 {
 	static const char *const marks[] = { " ", "\"", "'", "\u00a0", "\u2018", "\u2019", "\u201c", "\u201d" };
@@ -91,8 +92,8 @@ struct mount {
 	bool is_subdirectory; /* it shows only a part of its file system */
 };
 
-/* Returns the id of the mount of `path`, or of its nearest ancestor that exists; -1: it is not known. The device would
- * not do, because a container's root and a directory that is bound into it may be on one file system. */
+/* Returns the id of the mount of `path`, or of its nearest ancestor that exists; -1: it is not known. The device number
+ * is not enough, because a container's root and a directory that is bound into it may be on one file system. */
 static long mount_id(const char *path)
 {
 	char part[PATH_MAX], text[256], *at;
@@ -134,8 +135,9 @@ static bool is_in_image(const char *directory)
 	       !fnmatch("@(fuse*overlay|fuse*squash|*fuse2fs)*", m.type, FNM_EXTMATCH);
 }
 
-/* Enroot and Charliecloud make a directory the root, on any file system. On Btrfs and ZFS, the root of a host looks
- * like that of Docker or Podman, so their marks decide there. Elsewhere a mark may be a leftover in a virtual machine. */
+/* Enroot and Charliecloud use a directory of any file system as the root, so a root mount that shows a subdirectory
+ * indicates a container. On Btrfs and ZFS, a host's root looks like that of Docker or Podman, so the marker files of
+ * those two decide. On other file systems the markers are ignored, because a virtual machine may have leftover ones. */
 bool location_is_container_root(const char *directory)
 {
 	struct mount m = mount_of(directory);
@@ -160,7 +162,8 @@ static bool is_local(const char *directory)
 
 /* ---- the surroundings ---- */
 
-/* Apptainer keeps the marks of Singularity. The directory outlasts `env -i`. */
+/* Apptainer still sets the variable and creates the directory of its predecessor, Singularity. The directory is checked
+ * too, because `env -i` removes the variable. */
 static bool is_in_apptainer(void)
 {
 	return batch_variable("SINGULARITY_CONTAINER") || !access("/.singularity.d", F_OK);
@@ -182,7 +185,8 @@ static bool is_same_directory(const char *a, const char *b)
 	return !stat(a, &x) && !stat(b, &y) && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
-/* Other programs find a bare name in the account's home. */
+/* Refuses a pool under a HOME that other programs would not share. They look for a pool with a bare name in the
+ * account's home directory. */
 static int check_home(const char *directory, bool is_in_job, char *why)
 {
 	const char *name = strrchr(directory, '/') + 1;
@@ -205,8 +209,8 @@ static int check_home(const char *directory, bool is_in_job, char *why)
 		       home, name, other, name);
 }
 
-/* Apptainer can put any directory at any path, and writes any HOME into the user database. So only a directory that
- * exists already is taken for one that was bound. */
+/* Apptainer can put any directory at any path, and writes any HOME into the user database. So in Apptainer a pool is
+ * created only in an existing directory, which is assumed to be bound from the host. */
 int location_check_new(const char *directory, bool has_bare_name, bool is_in_job, char *why)
 {
 	if (is_in_apptainer() && access(directory, F_OK))
@@ -216,7 +220,8 @@ int location_check_new(const char *directory, bool has_bare_name, bool is_in_job
 	if (has_bare_name && check_home(directory, is_in_job, why))
 		return -EXDEV;
 	bool is_in_container = is_in_image(directory) || location_is_container_root(directory);
-	/* check_home() has seen that this word means the account's home. */
+	/* A job that runs on the host where it was submitted may use a local home directory. check_home() has verified
+	 * that the bare name refers to the account's home. */
 	bool is_workstation = has_bare_name && !is_in_apptainer() && !location_is_container_root("/") &&
 			      batch_job_is_on_submit_host();
 

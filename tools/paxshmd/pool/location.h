@@ -10,16 +10,17 @@
 
 #include "tools/paxshmd/pool/roster.h"
 
-/* For a directory without a pool: refuses a name that is probably a misspelling of another. */
+/* Refuses a name that is probably a misspelling of another. It is called when the directory has no pool. */
 int location_check_name(const char *directory, char *why);
 
-/* Before a program creates a pool without being told to. `has_bare_name`: the directory follows from HOME. */
+/* Checks that a pool which a program is about to create implicitly would be visible to other programs. `has_bare_name`
+ * means that the directory was derived from HOME. */
 int location_check_new(const char *directory, bool has_bare_name, bool is_in_job, char *why);
 
 /* Whether the directory, which may not exist yet, is on a container's root mount. Other containers do not see it. */
 bool location_is_container_root(const char *directory);
 
-/* Before a program joins the pool `r`: refuses the copy that an image has brought along. */
+/* Checks the pool `r` before a program joins it, and refuses a copy of a pool that is part of a container image. */
 int location_check_existing(const char *directory, const struct roster *r, bool is_in_job, char *why);
 
 #endif

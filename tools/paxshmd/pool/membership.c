@@ -8,8 +8,8 @@
 #define PAUSE_MAX_NS (2 * NS_PER_S)
 #define READ_RARELY_NS (30 * NS_PER_S)
 
-#define ABSENT_NS (4 * NS_PER_S)  /* for a pool that is just being created; below POOL_SILENCE_NS */
-#define EXPOSED_NS (2 * NS_PER_S) /* for a voter to restore the modes */
+#define ABSENT_NS (4 * NS_PER_S)  /* how long to wait for a pool that is being created; below POOL_SILENCE_NS */
+#define EXPOSED_NS (2 * NS_PER_S) /* how long to wait for a voter to make the files private again */
 #define SHUT_OUT_NS (15 * NS_PER_S)
 #define STALLED_NS NS_PER_S
 #define ASK_MIN_NS (300 * NS_PER_MS)
@@ -17,13 +17,13 @@
 #define ASK_SLOW_NS (12 * NS_PER_S) /* a voter may sync between any two packets of the query */
 #define PROBE_NS (2 * NS_PER_S)
 
-#define LATE_NS NS_PER_S           /* a renewal */
-#define STUCK_NS (500 * NS_PER_MS) /* a command */
+#define LATE_NS NS_PER_S           /* a renewal that is so late indicates a lost voter */
+#define STUCK_NS (500 * NS_PER_MS) /* so does a command that is not applied for so long */
 #define TURN_NS (400 * NS_PER_MS)  /* longer than a tick, and than the pause of an owner that watches */
 #define UNRENAMED_NS (2 * OWNERSHIP_RENAME_NS)
 #define FIRST_RANKS 4u
 #define OUTSIDER_NS (2 * NS_PER_S)
-#define YIELD_NS (6 * NS_PER_S) /* for an owner to act on a request */
+#define YIELD_NS (6 * NS_PER_S) /* how long an owner gets to act on a request to end */
 #define BACKOFF_MIN_NS (3 * NS_PER_S)
 #define BACKOFF_MAX_NS (12 * NS_PER_S)
 #define BACKOFF_FORGOTTEN_NS (60 * NS_PER_S)
@@ -33,7 +33,7 @@ void membership_init(struct membership *m, const struct membership_config *confi
 	*m = (struct membership){ .task = MEMBERSHIP_WAIT, .config = *config, .begun_ns = now_ns };
 }
 
-/* The pause grows, because a thousand jobs may be waiting. */
+/* Returns the pause before the next attempt. It grows with the wait, because a thousand jobs may be waiting. */
 static uint64_t pause_ns(uint64_t waited_ns, uint64_t least_ns)
 {
 	return MIN(MAX(waited_ns / 16, least_ns), PAUSE_MAX_NS);
@@ -44,7 +44,7 @@ static uint64_t join_ends_ns(const struct membership *m)
 	return m->config.timeout_ns == NEVER ? NEVER : m->begun_ns + m->config.timeout_ns;
 }
 
-/* Nothing is known yet about the voter that the roster names. */
+/* Resets what this member has learned about the voter, because the roster may now name another one. */
 static void forget_voter(struct membership *m, uint64_t now_ns)
 {
 	m->outage_ns = now_ns;
@@ -59,8 +59,10 @@ static bool may_own(const struct membership *m, uint64_t now_ns)
 	return !m->has_owner && now_ns >= m->failed_ns + m->backoff_ns;
 }
 
-/* An outsider may reach no other node, so members that had a link go first. But those of a lower priority let it pass,
- * or the programs of a login node would hand the voter to each other while a job requests it. */
+/* Starts an owner, with a delay that ranks the members. An outsider (README.md, rule 11) may be unable to reach any
+ * other node, so it waits for members that had a link. A member waits longer still if one of higher priority has
+ * requested the voter. Otherwise the programs of a login node would pass the voter among themselves while a job asks
+ * for it. */
 static enum membership_task take_over(struct membership *m, uint64_t now_ns)
 {
 	if (!may_own(m, now_ns))
@@ -70,14 +72,15 @@ static enum membership_task take_over(struct membership *m, uint64_t now_ns)
 	return MEMBERSHIP_OWN;
 }
 
-/* A voter that is only slow, as in a burst of jobs, needs no successor while its owner renames the file. A process
- * for each member that waits would slow it down further. */
+/* Returns whether the owner file was renamed recently. Then the voter is only slow, as in a burst of jobs, and needs no
+ * successor. If each waiting member started an owner process, the voter would become slower still. */
 static bool owner_seems_alive(const struct membership *m)
 {
 	return m->owner_stamp && m->read_ns < m->renamed_ns + UNRENAMED_NS;
 }
 
-/* The other members get a turn before this one tries again. */
+/* Handles the end of this member's owner process. After a failure the member backs off, so that other members can try
+ * first. */
 static void owner_ended(struct membership *m, enum ownership_outcome outcome, uint64_t now_ns)
 {
 	m->has_owner = false;
@@ -93,7 +96,8 @@ static void owner_ended(struct membership *m, enum ownership_outcome outcome, ui
 	m->failed_ns = now_ns;
 }
 
-/* A member that cannot run a voter would only take turns with the owner. */
+/* Returns whether this member may ask the current owner to end. It may not if it has failed to run a voter before,
+ * because the voter would then only move back and forth. */
 static bool may_request(const struct membership *m, uint64_t now_ns)
 {
 	return m->is_owned && !m->has_asked && !m->was_unable && m->config.priority > POOL_READER && may_own(m, now_ns);
@@ -101,7 +105,7 @@ static bool may_request(const struct membership *m, uint64_t now_ns)
 
 /* ---- joining ---- */
 
-/* Until when joining goes on after this answer. */
+/* Returns the time until which the member keeps trying to join after this answer. */
 static uint64_t patience_ends_ns(const struct membership *m, enum membership_answer answer)
 {
 	switch (answer) {
@@ -133,7 +137,7 @@ static enum membership_task read_while_joining(struct membership *m, const struc
 		return MEMBERSHIP_CREATE;
 	if (r->answer)
 		return joins_again(m, r) ? MEMBERSHIP_WAIT : MEMBERSHIP_END;
-	m->config.may_create = false; /* a pool that was removed stays so */
+	m->config.may_create = false; /* if the pool is removed later, it is not created again */
 	m->ask_ns = MIN(MAX((r->now_ns - m->begun_ns) / 2, ASK_MIN_NS), m->is_slow ? ASK_SLOW_NS : ASK_MAX_NS);
 	return MEMBERSHIP_ASK;
 }
@@ -168,13 +172,15 @@ static enum membership_task started(struct membership *m, const struct membershi
 
 /* ---- as a guest ---- */
 
-/* The voter looks for a sign of life when half an interval has passed beyond the renewal. */
+/* A renewal is late a quarter of an interval after it was due. That leaves time to create a sign of life, for which the
+ * voter looks after half an interval. */
 static bool renewal_is_late(const struct membership *m, uint64_t now_ns)
 {
 	return now_ns - m->renewed_ns >= m->view.renewal_ns + m->view.renewal_ns / 4;
 }
 
-/* A guard kills its paused command POOL_STALL_MS after the lease has run low. The last sign comes later than that. */
+/* Signs of life continue until the guard has killed its paused command, which happens POOL_STALL_MS after the lease has
+ * run low. The last sign comes after that, so the command never outlives its lock. */
 static bool sign_is_due(const struct membership *m, uint64_t now_ns)
 {
 	const struct membership_view *v = &m->view;
@@ -183,7 +189,8 @@ static bool sign_is_due(const struct membership *m, uint64_t now_ns)
 	       now_ns < v->lease_ends_ns + POOL_STALL_MS * NS_PER_MS + 2 * v->renewal_ns;
 }
 
-/* A voter that is frozen, or whose node is lost, keeps its link. It shows by a late renewal or a stuck command. */
+/* Updates the view, and returns whether the voter is responsive. A link stays up when the voter is frozen or its node
+ * is lost, so a late renewal or a stuck command also counts as a failure. */
 static bool voter_answers(struct membership *m, const struct membership_view *v, uint64_t now_ns)
 {
 	if (v->lease_ends_ns != m->view.lease_ends_ns) {
@@ -198,8 +205,10 @@ static bool voter_answers(struct membership *m, const struct membership_view *v,
 }
 
 /*
- * Higher priorities go first, and then the lowest ids, so that a thousand guests do not all watch the owner file. Those
- * hosts may be dead. A voter that has kept its links is missed by each guest at its own next renewal.
+ * Returns how long after the start of an outage this member waits before it starts an owner. Higher priorities go
+ * first, and then the lowest ids, so that a thousand guests do not all watch the owner file. The others follow later,
+ * because the first ones may be dead. If the link is still up, a lower priority waits one more renewal interval,
+ * because each guest notices the outage only at its own next renewal.
  */
 static uint64_t takeover_delay_ns(const struct membership *m)
 {
@@ -240,13 +249,15 @@ static enum membership_task watch_voter(struct membership *m, const struct membe
 		m->sign_ns = r->now_ns + r->view.renewal_ns;
 		return MEMBERSHIP_SIGN;
 	}
-	/* A voter would take old signs for new ones if this job were killed later. */
+	/* The member removes its signs after the outage. If the job were killed later, a voter would mistake them for
+	 * new ones. */
 	if (m->has_signs && answers && !renewal_is_late(m, r->now_ns))
 		return MEMBERSHIP_UNSIGN;
 	return r->now_ns - m->read_ns < interval_ns ? MEMBERSHIP_WAIT : MEMBERSHIP_READ;
 }
 
-/* A job goes on without its directory, as long as it has a lease. */
+/* Handles the result of reading the roster after the member has joined. If the directory is gone, a job continues as
+ * long as it has a lease. */
 static enum membership_task read_as_guest(struct membership *m, const struct membership_result *r)
 {
 	bool is_server = m->config.priority == POOL_SERVER;
@@ -282,7 +293,8 @@ static enum membership_task keeper_ended(struct membership *m, const struct memb
 
 /* ---- the step ---- */
 
-/* A member that joins gives up at the second failure of its voter: another job may have taken over meanwhile. */
+/* Handles the end of a wait. A joining member gives up only when its own voter has failed twice, because another job
+ * may take over after the first failure. */
 static enum membership_task waited(struct membership *m, const struct membership_result *r)
 {
 	bool fails_again = r->owner == OWNERSHIP_UNABLE && m->was_unable;
@@ -329,7 +341,8 @@ static enum membership_task next_task(struct membership *m, const struct members
 	return MEMBERSHIP_END;
 }
 
-/* While the directory or this job stands still, no new voter can publish its address. That is no sign of a firewall. */
+/* A stall of the directory or of this job resets `shut_out_ns`. No new voter can publish its address during a stall, so
+ * an unreachable voter does not indicate a firewall then. */
 void membership_step(struct membership *m, const struct membership_result *result)
 {
 	if (m->task != MEMBERSHIP_ASK && result->now_ns >= MAX(m->stepped_ns, m->wake_ns) + STALLED_NS)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * membership: when a member of a pool joins, retries, gives up, shows that it lives, and starts an owner (ownership.h) to take the voter over.
- * A member is one node of a job, or `paxctl serve`.
+ * membership: decides when a member of a pool joins, retries, gives up, shows signs of life, and starts an owner
+ * (ownership.h) to take the voter over. A member is one node of a job, or `paxctl serve`.
  *
  * A pure step function. The caller carries out one task at a time, and passes its result to the next step.
  *
@@ -14,42 +14,43 @@
 #include "tools/paxshmd/pool/ownership.h"
 
 enum membership_task {
-	MEMBERSHIP_WAIT,    /* until `wake_ns`, or the end of the keeper */
-	MEMBERSHIP_READ,    /* the roster and, unless FOLLOWING, the owner file. A keeper gets a new address */
-	MEMBERSHIP_CREATE,  /* the pool; answers as READ */
-	MEMBERSHIP_ASK,     /* the voter for an id, for at most `ask_ns`. A member that has an id keeps it */
-	MEMBERSHIP_START,   /* the keeper, with that id */
-	MEMBERSHIP_REQUEST, /* that an owner of a lower priority end, if this node has a network */
+	MEMBERSHIP_WAIT, /* wait until `wake_ns`, or until the keeper ends */
+	/* Read the roster and, unless FOLLOWING, the owner file. Pass a new voter address to the keeper. */
+	MEMBERSHIP_READ,
+	MEMBERSHIP_CREATE,  /* create the pool; the answers are those of READ */
+	MEMBERSHIP_ASK,     /* Ask the voter for an id, for at most `ask_ns`. A member that has an id keeps it. */
+	MEMBERSHIP_START,   /* start the keeper with that id */
+	MEMBERSHIP_REQUEST, /* ask an owner of lower priority to end, if this node has a network */
 	MEMBERSHIP_OWN,     /* start an owner, with `watch_until_ns` and `delay_ns` */
 	MEMBERSHIP_SIGN,    /* create a sign of life, if a program holds a lock or a name, or can take one at once */
 	MEMBERSHIP_UNSIGN,  /* remove this member's signs */
-	MEMBERSHIP_END,     /* for the reason of the last result, unless `is_late` */
+	MEMBERSHIP_END,     /* end; the last result has the reason, unless `is_late` */
 };
 
 enum membership_answer {
 	MEMBERSHIP_DONE,
-	MEMBERSHIP_AGAIN,       /* an error that may pass; or the pool has had no voter yet */
+	MEMBERSHIP_AGAIN,       /* a temporary error; or the pool has had no voter yet */
 	MEMBERSHIP_FAILED,      /* an error that lasts until the user acts. WAIT: the keeper has ended */
 	MEMBERSHIP_NO_POOL,     /* READ */
 	MEMBERSHIP_EXPOSED,     /* READ: other users can read the pool's files. Only a member that joins gets this */
 	MEMBERSHIP_UNUSABLE,    /* READ: the roster is of another release, or has reverted to an earlier generation */
-	MEMBERSHIP_REPLACED,    /* READ: it is of another cluster than the keeper's */
+	MEMBERSHIP_REPLACED,    /* READ: the roster is of another cluster than the keeper's */
 	MEMBERSHIP_UNREACHABLE, /* ASK: no address of the voter takes a connection */
-	MEMBERSHIP_SILENT,      /* ASK: one does, but the voter has not answered in time */
+	MEMBERSHIP_SILENT,      /* ASK: the voter was connected, but has not answered in time */
 	MEMBERSHIP_FULL,        /* ASK: the voter has no free id, or the member's name is taken */
 	MEMBERSHIP_ID_LOST,     /* WAIT: the keeper has ended, because another host has its id */
 };
 
-/* What the member's agent shows. */
+/* The state of the member's agent, as read from shared memory. */
 struct membership_view {
 	bool is_registered, has_lease;
 	bool is_linked;         /* to a leader */
-	bool has_commands;      /* that are not applied yet */
+	bool has_commands;      /* some commands of this host are not applied yet */
 	uint64_t lease_ends_ns; /* changes with each renewal, and only then */
 	uint64_t renewal_ns;    /* from one renewal to the next */
 	uint64_t applied;
-	unsigned hosts, rank; /* registered guests; those with a lower id than this one */
-	bool has_server;      /* among the other guests */
+	unsigned hosts, rank; /* the number of registered guests, and of those with a lower id */
+	bool has_server;      /* one of the guests is a `paxctl serve` */
 };
 
 struct membership_result {
@@ -57,36 +58,36 @@ struct membership_result {
 	enum membership_answer answer;
 
 	struct membership_view view;  /* WAIT */
-	enum ownership_outcome owner; /* WAIT: how that process has ended, or why it could not start */
+	enum ownership_outcome owner; /* WAIT: how the owner process has ended, or why it could not start */
 
 	bool has_moved;       /* READ: the roster has another voter than the last one that was read */
 	uint64_t owner_stamp; /* READ: changes with each rename of the owner file; 0: unknown */
 	bool is_outranked;    /* READ: a member of higher priority has requested the voter */
-	bool has_signed;      /* SIGN: it has tried to create the file */
+	bool has_signed;      /* SIGN: the member has tried to create the file */
 };
 
 struct membership_config {
 	enum pool_priority priority; /* a server ends with its pool */
-	uint64_t timeout_ns;         /* of joining */
+	uint64_t timeout_ns;         /* how long joining may take */
 	bool may_create, is_read_only;
 };
 
 struct membership {
 	enum membership_task task;
 	uint64_t wake_ns, ask_ns, watch_until_ns, delay_ns;
-	bool is_unable; /* the pool has no voter, and the last lasting error keeps this member from running one */
+	bool is_unable; /* the pool has no voter, and a permanent error keeps this member from running one */
 	bool is_late;   /* END: the voter has not registered this host in time */
 
 	enum { MEMBERSHIP_JOINING, MEMBERSHIP_REGISTERING, MEMBERSHIP_FOLLOWING, MEMBERSHIP_OUTAGE } state;
 	struct membership_config config;
 	uint64_t stepped_ns;  /* when the present task began */
-	uint64_t begun_ns;    /* of joining */
-	uint64_t read_ns;     /* when the roster was last read */
-	uint64_t outage_ns;   /* since when its voter seems to be gone */
-	uint64_t shut_out_ns; /* since when its voter runs, but cannot be reached; 0: that is not known */
-	bool is_owned;        /* its voter's owner was found alive */
-	bool has_asked;       /* whether its voter can be reached is settled */
-	bool is_slow;         /* its voter was SILENT */
+	uint64_t begun_ns;    /* when joining began */
+	uint64_t read_ns;     /* when the roster was last read; the fields below refer to the voter that it names */
+	uint64_t outage_ns;   /* since when the voter seems to be gone */
+	uint64_t shut_out_ns; /* since when the voter runs but is unreachable; 0: not known */
+	bool is_owned;        /* the voter's owner was found alive */
+	bool has_asked;       /* this member has already probed or requested the voter */
+	bool is_slow;         /* the voter's last answer was SILENT */
 	uint64_t owner_stamp; /* as last read */
 	uint64_t renamed_ns;  /* when that stamp was first seen */
 
@@ -96,10 +97,10 @@ struct membership {
 	bool has_signs;                  /* the directory may have signs of this member */
 
 	bool has_owner;
-	bool is_outsider;               /* since its last renewal, it has found an owner alive without being linked */
-	bool is_outranked;              /* as last read */
-	bool was_unable;                /* at its last attempt to take the pool */
-	uint64_t failed_ns, backoff_ns; /* when its last owner failed, and for how long none is started then */
+	bool is_outsider;  /* since its last renewal, this member has found a live owner while it had no link */
+	bool is_outranked; /* as last read */
+	bool was_unable;   /* its last owner ended as UNABLE or DAMAGED */
+	uint64_t failed_ns, backoff_ns; /* when its last owner failed; the pause before the next one */
 };
 
 /* Sets the first task. */

@@ -53,7 +53,8 @@ void owner_file_remove(const char *data)
 	files_remove_directory(directory_of(data, path));
 }
 
-/* A listing during a rename may show both names, or neither. */
+/* A listing during a rename may show both names, and then the higher count wins. If it shows neither, the result is
+ * -EAGAIN. */
 int owner_file_list(const char *data, struct owner_name *ret)
 {
 	char path[PATH_MAX];
@@ -75,7 +76,8 @@ int owner_file_list(const char *data, struct owner_name *ret)
 uint64_t owner_file_stamp(const char *data)
 {
 	char path[PATH_MAX];
-	int fd = open(directory_of(data, path), O_RDONLY | O_DIRECTORY | O_CLOEXEC); /* stat(2) on NFS is cached */
+	/* The directory is opened, because NFS would answer stat(2) from its cache. */
+	int fd = open(directory_of(data, path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct stat st;
 	bool is_known = fd >= 0 && !fstat(fd, &st);
 

@@ -9,11 +9,13 @@
 
 #include "tools/paxshmd/pool/ownership.h"
 
-int owner_file_create(const char *data, const struct owner_name *name); /* with its directory, on disk */
+/* Creates the file with its directory, and syncs it. */
+int owner_file_create(const char *data, const struct owner_name *name);
 void owner_file_remove(const char *data);
 
 int owner_file_list(const char *data, struct owner_name *ret);
-/* Changes with each rename; 0: unknown. Unlike a listing, it never waits for an owner that is frozen within rename(2). */
+/* Returns a value that changes with each rename, or 0 if it is unknown. Unlike a listing, this call never waits for an
+ * owner that is frozen within rename(2). */
 uint64_t owner_file_stamp(const char *data);
 int owner_file_rename(const char *data, const struct owner_name *from, const struct owner_name *to);
 int owner_file_sync(const char *data);

@@ -5,7 +5,7 @@
 
 #define WATCH_NS (250 * NS_PER_MS)
 #define SILENT_NS \
-	(8 * NS_PER_S) /* longer than two syncs of a slow disk; short enough for others to keep their leases */
+	(8 * NS_PER_S) /* longer than two syncs of a slow disk; short enough for guests to keep their leases */
 #define REFRESH_NS (86400 * NS_PER_S)
 
 void ownership_init(struct ownership *o, const struct ownership_config *config, uint64_t now_ns)
@@ -37,7 +37,8 @@ static enum ownership_task wait_until(struct ownership *o, uint64_t wake_ns)
 
 /* ---- renaming ---- */
 
-/* A rename whose result is unknown is repeated, and counts from its first call. */
+/* Prepares the next rename. A rename whose result is unknown is repeated with the same name, and the limit counts from
+ * the first attempt, which may have succeeded. */
 static enum ownership_task rename_to(struct ownership *o, uint64_t owner, uint64_t now_ns)
 {
 	if (o->next.count <= o->name.count || o->next.owner != owner) {
@@ -55,7 +56,8 @@ static enum ownership_task renamed(struct ownership *o)
 	return OWNERSHIP_ROSTER;
 }
 
-/* NFS may report a failure for a rename that it has made. A listing may be outdated, but then it shows a lower count. */
+/* Decides from a listing whether a failed rename has happened after all, as it can on NFS. An outdated listing shows a
+ * lower count, so an owner concludes that it has lost the file only from a higher count or a missing directory. */
 static enum ownership_task listed_after_failure(struct ownership *o, const struct ownership_result *r)
 {
 	if (!r->error && r->name.owner == o->config.self && r->name.count == o->next.count)
@@ -73,7 +75,8 @@ static enum ownership_task listed_after_failure(struct ownership *o, const struc
 static enum ownership_task watch(struct ownership *o, const struct ownership_result *r)
 {
 	bool is_new = !r->error && r->name.count > o->name.count;
-	/* The owner has probably waited for the directory as well. If it has not, this node is too slow for a voter. */
+	/* A listing that took the whole notice time restarts the watch, because the same stall has probably delayed the
+	 * owner's renames. If only this node stalls, it is too slow to run a voter anyway. */
 	bool has_stalled = r->now_ns - o->stepped_ns >= OWNERSHIP_NOTICE_NS;
 
 	if (r->error && r->error != -EAGAIN)
@@ -98,7 +101,8 @@ static enum ownership_task watch(struct ownership *o, const struct ownership_res
 
 /* ---- as the owner ---- */
 
-/* An owner whose limit has passed may have a successor, whose address it must not overwrite. */
+/* Starts the next background write, if one is due. The roster is published only within the limit. After it, there may
+ * be a successor whose address must not be overwritten. */
 static enum ownership_task start_write(struct ownership *o, uint64_t now_ns)
 {
 	if (!o->has_voter || o->write != OWNERSHIP_WAIT)
@@ -111,8 +115,9 @@ static enum ownership_task start_write(struct ownership *o, uint64_t now_ns)
 	return o->write;
 }
 
-/* The first grant lets the voter begin its journal. It gets the next only when the jobs can find it, because it would
- * take their silence for their end. */
+/* Passes a new limit to the voter, if that is allowed. The first grant lets the voter begin its journal. Further grants
+ * wait until the roster has its address. Before that the jobs cannot reach the voter, and it would take their silence
+ * for their death. */
 static enum ownership_task grant(struct ownership *o, uint64_t now_ns)
 {
 	if (now_ns < o->limit_ns && (o->has_voter ? o->is_published : now_ns >= o->opens_ns))
@@ -129,13 +134,13 @@ static enum ownership_task read_roster(struct ownership *o, const struct ownersh
 	if (!o->opens_ns)
 		o->opens_ns = r->now_ns + r->wait_ns;
 	o->is_published = r->names_voter;
-	if (!o->is_published) /* also later: an earlier owner that was frozen may still write its own address */
+	if (!o->is_published) /* Publish again: a frozen earlier owner may have overwritten the address. */
 		o->publish_ns = 0;
 	o->limit_ns = o->begun_ns + paxos_less_drift(OWNERSHIP_NOTICE_NS, o->config.drift_ppm);
 	return grant(o, r->now_ns);
 }
 
-/* A write whose error may pass is repeated after the next rename. */
+/* Handles the end of a background write. After a temporary error, the write is repeated after the next rename. */
 static enum ownership_task written(struct ownership *o, int error, uint64_t now_ns)
 {
 	enum ownership_task write = o->write;
@@ -166,8 +171,8 @@ static void take_report(struct ownership *o, const struct ownership_result *r)
 	o->slot = r->name.slot;
 }
 
-/* The voter reports whenever its limit has passed. One that hangs, or gets no limit in time, must not keep other jobs
- * from the pool. */
+/* Handles the end of a wait while this process is the owner. A working voter reports whenever its limit has passed. A
+ * voter that stays silent, because it hangs or gets no limit in time, is stopped so that another job can take over. */
 static enum ownership_task waited(struct ownership *o, const struct ownership_result *r)
 {
 	if (r->name.journal && r->name.journal != o->journal)
@@ -218,7 +223,8 @@ static enum ownership_task next_task(struct ownership *o, const struct ownership
 	return OWNERSHIP_END;
 }
 
-/* A single long task shows that the directory or this whole job stood still, and says little about the voter. */
+/* Each task adds at most the notice time to the voter's silence. A longer task means that the directory or this whole
+ * job has stalled, which says little about the voter. */
 void ownership_step(struct ownership *o, const struct ownership_result *result)
 {
 	if (o->state == OWNERSHIP_OWNING && result->now_ns >= o->opens_ns)
@@ -227,7 +233,8 @@ void ownership_step(struct ownership *o, const struct ownership_result *result)
 	o->stepped_ns = result->now_ns;
 }
 
-/* The error of a process that has lost the pool means nothing: its successor may have removed the files that it missed. */
+/* If this process has lost the owner file, its error is ignored: a file that it could not find may have been removed by
+ * its successor. */
 enum ownership_outcome ownership_outcome(const struct ownership *o)
 {
 	ASSERT(o->task == OWNERSHIP_END);

@@ -20,10 +20,12 @@
 #define OWNERSHIP_NOTICE_S 2u /* a successor waits so long for the owner file to change */
 #define OWNERSHIP_NOTICE_NS (OWNERSHIP_NOTICE_S * NS_PER_S)
 
-/* A higher member is more likely to run where the jobs can reach it. The numbers stand in names of files. */
+/* A member of higher priority is more likely to run where the jobs can reach it. These numbers are part of file
+ * names. */
 enum pool_priority { POOL_READER, POOL_PROGRAM, POOL_JOB, POOL_SERVER };
 
-/* The error of a file server that fails over or has evicted this client, or of a race with another process. */
+/* Returns whether an error may be temporary. These come from a file server that fails over or has evicted this client,
+ * or from a race with another process. */
 static inline bool pool_error_may_pass(int error)
 {
 	return error == -ESTALE || error == -EIO || error == -ETIMEDOUT || error == -EINTR || error == -ENOTCONN ||
@@ -34,21 +36,24 @@ static inline bool pool_error_may_pass(int error)
 struct owner_name {
 	uint64_t owner;   /* random; 0: none */
 	uint64_t count;   /* rises with each rename */
-	uint64_t journal; /* its number */
-	uint64_t slot;    /* the journal has at least this one */
+	uint64_t journal; /* the number of the current journal */
+	uint64_t slot;    /* the journal reaches at least this slot */
 };
 
 enum ownership_task {
-	OWNERSHIP_LIST,   /* gives the name. -ENOENT: the directory is gone; -EAGAIN: it shows no name */
-	OWNERSHIP_RENAME, /* `name` to `next`. After an error the rename may have happened, or may still happen */
-	OWNERSHIP_ROSTER, /* read it. -ECANCELED: this cluster or this voter must not go on */
-	OWNERSHIP_GRANT, /* tell the voter `name`, `synced_journal` and `limit_ns`; start it first, unless `has_voter` */
-	OWNERSHIP_PUBLISH, /* start a write: a roster with the voter's address. It also marks the pool's files as used */
-	OWNERSHIP_SYNC,    /* start a write: the owner file's directory */
-	/* Until `wake_ns`, a report of the voter or the end of the write. -ECANCELED: this process is to end; another
-	 * error: the voter has ended with it. */
+	OWNERSHIP_LIST, /* List the owner file's name. -ENOENT: the directory is gone; -EAGAIN: it shows no name. */
+	/* Rename `name` to `next`. After an error the rename may have happened, or may still happen. */
+	OWNERSHIP_RENAME,
+	OWNERSHIP_ROSTER, /* read the roster. -ECANCELED: this cluster or this voter must not go on */
+	/* Tell the voter `name`, `synced_journal` and `limit_ns`; start it first, unless `has_voter`. */
+	OWNERSHIP_GRANT,
+	/* Start a write: a roster with the voter's address. It also marks the pool's files as used. */
+	OWNERSHIP_PUBLISH,
+	OWNERSHIP_SYNC, /* start a write: the owner file's directory */
+	/* Wait for `wake_ns`, a report of the voter or the end of the write. -ECANCELED means that this process must
+	 * end. Another error means that the voter has ended with that error. */
 	OWNERSHIP_WAIT,
-	OWNERSHIP_STOP, /* the voter, and wait until it has exited */
+	OWNERSHIP_STOP, /* stop the voter, and wait until it has exited */
 	OWNERSHIP_END,  /* see ownership_outcome() */
 };
 
@@ -61,18 +66,18 @@ struct ownership_result {
 	int write_error;
 
 	bool names_voter;             /* ROSTER: it has the address of this process's voter */
-	uint64_t wait_ns;             /* ROSTER: the locks of a replaced cluster can be held for so long */
-	enum pool_priority requested; /* ROSTER: the highest member that cannot reach the voter that it names */
+	uint64_t wait_ns;             /* ROSTER: how long the locks of a replaced cluster may still be held */
+	enum pool_priority requested; /* ROSTER: the highest priority that has asked the voter to end */
 };
 
 struct ownership_config {
 	uint64_t self;      /* random, not 0 */
 	uint32_t drift_ppm; /* the bound of net/paxos/drift.h */
 	uint64_t idle_ns;   /* the longest sleep of the voter */
-	uint64_t slot;      /* one that the pool is known to have announced */
+	uint64_t slot;      /* a slot that the pool is known to have announced */
 	enum pool_priority priority;
-	uint64_t watch_until_ns; /* an owner that is alive was asked to end, so it is watched until then */
-	uint64_t delay_ns;       /* it takes the pool so much later than it could */
+	uint64_t watch_until_ns; /* until then, keep watching a live owner, because it was asked to end */
+	uint64_t delay_ns;       /* an extra delay before this process takes over */
 };
 
 enum ownership_outcome {
@@ -80,7 +85,7 @@ enum ownership_outcome {
 	OWNERSHIP_OF_ANOTHER, /* another owner is alive, or was first */
 	OWNERSHIP_GIVEN_UP,   /* another process may do better, and so may this one later */
 	OWNERSHIP_UNABLE,     /* this job cannot run a voter until the user changes something */
-	OWNERSHIP_DAMAGED,    /* no job can */
+	OWNERSHIP_DAMAGED,    /* no job can run a voter */
 };
 
 struct ownership {
@@ -95,13 +100,13 @@ struct ownership {
 	struct ownership_config config;
 	uint64_t stepped_ns;    /* when the present task began */
 	uint64_t seen_ns;       /* WATCHING: when `name` was first seen */
-	uint64_t begun_ns;      /* of the first call of the last rename */
-	int rename_error;       /* of its last call */
+	uint64_t begun_ns;      /* when the last rename was first attempted */
+	int rename_error;       /* the error of its last attempt */
 	uint64_t journal, slot; /* the voter's last report */
 	uint64_t opens_ns;      /* no voter starts before; 0: the roster was not read yet */
-	uint64_t silent_ns;     /* since the voter or a write has made progress */
+	uint64_t silent_ns;     /* time since the voter or a write last made progress */
 
-	enum ownership_task write; /* PUBLISH or SYNC, which runs; WAIT: none does */
+	enum ownership_task write; /* the write in progress, PUBLISH or SYNC; WAIT: none */
 	uint64_t syncing_journal;
 	bool is_published;
 	uint64_t publish_ns; /* when the next roster is due */

@@ -6,8 +6,8 @@
 #include "lib/base/base.h"
 #include "tools/paxshmd/pool/roster_file.h"
 
-#define LEADER_LEASES 5u /* in a host lease */
-#define HEARTBEATS 10u   /* in a leader lease */
+#define LEADER_LEASES 5u /* leader leases per host lease */
+#define HEARTBEATS 10u   /* heartbeats per leader lease */
 
 /* ---- the configuration ---- */
 
@@ -25,7 +25,8 @@ static unsigned common_bits(const union address *a, const union address *b)
 	return n;
 }
 
-/* An agent waits two seconds for an address that it cannot reach, so the one in the network of `reached` goes first. */
+/* Moves the address that shares the longest prefix with `reached` to the front, because an agent loses two seconds on
+ * each address that it cannot reach. */
 static void prefer_nearest(union address addresses[ADDRESSES_MAX], const union address *reached)
 {
 	union address nearest;

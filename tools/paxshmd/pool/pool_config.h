@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * pool_config: what a pool's guests and its voter have in common: a configuration that follows the roster.
+ * pool_config: derives the configuration of a pool's guest or voter from the roster.
  *
  * Errors are explained in why[CONFIG_WHY].
  */
@@ -15,11 +15,11 @@
 void pool_config_fill(struct config *c, const struct roster *r, const struct config_host *guest,
 		      const union address *reached);
 
-/* Reads the roster that follows `known`. 0; -ECANCELED: the pool was replaced; -ERANGE: the generation has fallen; or an
- * error of roster_file_read(). */
+/* Reads the latest roster, and compares it with `known`. Returns 0, -ECANCELED if the pool was replaced, -ERANGE if the
+ * generation has fallen, or an error of roster_file_read(). */
 int pool_config_read_roster(const char *directory, const struct roster *known, struct roster *ret, char *why);
 
-/* Whether the two give a guest the same configuration. */
+/* Returns whether the two rosters give a guest the same configuration. */
 bool pool_config_has_same_hosts(const struct roster *a, const struct roster *b);
 
 #endif

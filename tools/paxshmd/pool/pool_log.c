@@ -38,7 +38,7 @@ static void append(const char *path, const char *lines, size_t len)
 
 void pool_log_flush(const struct pool_log *l)
 {
-	char lines[1 << 16]; /* what a pipe holds */
+	char lines[1 << 16]; /* the capacity of a pipe */
 	ssize_t n = read(l->fd, lines, sizeof(lines));
 
 	if (n > 0)

@@ -46,8 +46,8 @@ struct interface_choice pool_member_interfaces(const struct job_settings *s)
 
 /* ---- the keeper ---- */
 
-/* Other observers connect to this one in the network in which it reaches the leader. The job does not need their links,
- * so loopback will do if it cannot listen there. The last port of a range is left to the voter. */
+/* Listens for other observers in the network through which this host reaches the voter. If that fails, it listens on
+ * loopback, because the job does not need their links. The last port of a range is left to the voter. */
 static int listen_for_observers(const struct pool_member *p, struct interfaces *ret, char *why)
 {
 	struct interface_choice choice = p->listen;
@@ -112,7 +112,8 @@ static struct membership_view view_agent(const struct pool_member *p)
 	v.is_registered = st.incarnation != 0;
 	v.is_linked = st.leader_id && paxshm_link(s, st.leader_id) > 0 && !paxshm_next_voters(s, &next);
 	v.has_commands = atom_load_relaxed(&tables_names(s->tables)->commands_in_flight) != 0;
-	/* The status converts this time between two clocks, so there it differs at each call. */
+	/* This time is read from the tables, because paxshm_status() converts it between two clocks and so returns a
+	 * slightly different value at each call. */
 	v.lease_ends_ns = atom_load_relaxed(&s->tables->deadline_boot_ns);
 	v.renewal_ns = st.host_lease_ns / LEASE_RENEWALS;
 	v.applied = st.applied;
@@ -203,7 +204,8 @@ static enum membership_answer ask(struct pool_member *p, char *why)
 		p->told = rc;
 	}
 	switch (rc) {
-	case 0: p->request.ticket = 0; return MEMBERSHIP_DONE; /* a host that asks again has found this id in use */
+	/* With the old ticket, a later query would get the same id, which was then found in use. */
+	case 0: p->request.ticket = 0; return MEMBERSHIP_DONE;
 	case -EHOSTUNREACH: return MEMBERSHIP_UNREACHABLE;
 	case -ETIMEDOUT: return MEMBERSHIP_SILENT;
 	case -EINPROGRESS: return MEMBERSHIP_AGAIN;
@@ -213,7 +215,8 @@ static enum membership_answer ask(struct pool_member *p, char *why)
 	}
 }
 
-/* A voter that listens only on loopback would serve no other node. */
+/* Asks the current owner to end, so that this member can run the voter. It does not ask if it can listen only on
+ * loopback, because its voter would then serve no other node. */
 static int request(const struct pool_member *p)
 {
 	char why[CONFIG_WHY];
@@ -227,7 +230,7 @@ static int request(const struct pool_member *p)
 	return roster_file_request(p->request.directory, &p->request.roster, p->priority);
 }
 
-/* If no process can be started, the next tick finds that. */
+/* Starts the owner process. If that fails, poll_owner() reports it at the next tick. */
 static void start_owner(struct pool_member *p)
 {
 	const struct membership *m = &p->membership;
@@ -260,7 +263,8 @@ static enum ownership_outcome poll_owner(struct pool_member *p)
 	return OWNERSHIP_RUNS;
 }
 
-/* The programs of the job need not wait for a voter that it cannot run. */
+/* Tells the user and the job's programs when this member cannot run the voter, so that the programs need not wait for
+ * one. */
 static void show_trouble(struct pool_member *p)
 {
 	const char *text = p->membership.is_unable && p->keeper->pid ? p->cause : "";
@@ -275,8 +279,10 @@ static void show_trouble(struct pool_member *p)
 
 /* ---- signs of life ---- */
 
-/* The tables do not show a lock that came by a direct hand-off, but its gate does. They name a process only if it
- * is one of this host. An idle lock counts as long as a program can take it at its gate. The list of names leaves out the starter's. */
+/* Returns whether a program on this host holds a lock or a name. Gates are checked first, because the tables do not
+ * show a lock that came by a direct hand-off. The tables give a holder's pid only if it runs on this host. An idle lock
+ * counts while the lease is valid, because a program can then take it at its gate. The starter's name does not count,
+ * because the list of names omits it. */
 static bool program_holds(paxshm_session *s, bool has_lease)
 {
 	struct paxshm_lock_info lock = PAXSHM_INIT(lock);

@@ -22,20 +22,20 @@ struct pool_member {
 	struct keeper_child *keeper;
 	const char *node;
 	struct interface_choice listen;
-	uint64_t timeout_ns; /* of joining */
+	uint64_t timeout_ns; /* how long joining may take */
 	enum join_mode mode;
 	enum pool_priority priority;
 	bool has_bare_name, is_in_job;
-	bool needs_name;                               /* it waits until `node` is free */
-	void (*tell)(void *context, const char *text); /* the user */
+	bool needs_name;                               /* joining waits until no other host has the name `node` */
+	void (*tell)(void *context, const char *text); /* shows a line to the user */
 	void *context;
 
 	struct membership membership;
 	struct id_request request;
 	struct subprocess owner;
 	int told;                 /* the last reason for a wait that the user was told of */
-	char waiting[CONFIG_WHY]; /* its text, while it holds; else "" */
-	char cause[CONFIG_WHY];   /* the last lasting error of the owner or of the roster */
+	char waiting[CONFIG_WHY]; /* the text of that reason while it applies; else "" */
+	char cause[CONFIG_WHY];   /* the last permanent error of the owner or of the roster */
 	char trouble[CONFIG_WHY]; /* the same, while it keeps the pool without a voter; else "" */
 };
 
@@ -43,22 +43,25 @@ struct interface_choice pool_member_interfaces(const struct job_settings *s);
 
 void pool_member_begin(struct pool_member *p);
 
-/* Starts the keeper once it has an id. 0 or -errno. */
+/* Carries out the tasks that are due, such as starting the keeper once the member has an id. Returns 0, or -errno if
+ * the member must end. */
 int pool_member_tick(struct pool_member *p, char *why);
 int pool_member_wait_ms(const struct pool_member *p); /* until the next tick */
 
-/* In place of keeper_child_failed(). 0: the host joins again; or -errno. */
+/* Handles the end of the keeper, in place of keeper_child_failed(). Returns 0 if the host joins again, or -errno. */
 int pool_member_keeper_ended(struct pool_member *p, char *why);
 
-/* The other hosts that a voter of this job serves; 0: it runs none. */
+/* Returns the number of other guests that this job's voter serves, or 0 if this job runs no voter. */
 unsigned pool_member_other_guests(const struct pool_member *p);
 
-/* Iterates over the processes that have a session with that keeper's agent. *cursor begins at 0. Returns 0 at the end. */
+/* Iterates over the processes that have a session with that keeper's agent. *cursor begins at 0. Returns 0 at the
+ * end. */
 pid_t pool_member_next_process(const struct keeper_child *keeper, uint32_t *cursor);
 
-/* Before the keeper stops: a host that left without a voter would keep its idle locks for a lease. */
+/* Waits a few seconds for a voter if the pool has none. Call it before the keeper stops: a host that leaves without a
+ * voter keeps its idle locks until its lease expires. */
 void pool_member_await_voter(struct pool_member *p);
-/* After it has stopped. */
+/* Stops this member's owner process. Call it after the keeper has stopped. */
 void pool_member_end(struct pool_member *p);
 
 #endif

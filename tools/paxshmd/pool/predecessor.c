@@ -22,7 +22,8 @@ struct place predecessor_place_here(void)
 			       .network = stat("/proc/self/ns/net", &st) ? 0 : st.st_ino };
 }
 
-/* A listener at any address of a family keeps others from listening at all of its addresses. */
+/* Tests the port by listening at the wildcard address, which fails if any process listens on that port at any address
+ * of the family. */
 static bool is_port_free(const union address *a)
 {
 	union address any = { .v6 = { .sin6_family = a->any.sa_family, .sin6_port = a->v6.sin6_port } };
@@ -53,8 +54,8 @@ static bool is_own_address(const union address *a)
 	return is_own;
 }
 
-/* Nodes that boot one image may share their machine id, their name, and the address of a local bridge. They cannot
- * share all their addresses. */
+/* This is the server's machine only if it also has all of the server's addresses. Nodes that boot one image may share
+ * their machine id, their name and the address of a local bridge, but not all addresses. */
 static bool is_this_machine(const struct server *s, const struct place *here)
 {
 	for (unsigned i = 0; i < addresses_count(s->addresses); i++)

@@ -7,9 +7,10 @@
  *
  *   - The process has written into the roster that it has ended.
  *   - It ran on this machine before the last boot.
- *   - It ran in this network namespace since the last boot, and its port is free. All three processes keep the listening
- *     socket open until they end. A pid would say less, because it names only one of them, and only in one pid
- *     namespace. With --starter, so does the starter's guard, until the programs that were started have ended.
+ *   - It ran in this network namespace since the last boot, and its port is free. All three processes keep the
+ *     listening socket open until they end. A pid would say less, because it names only one of them, and only in one
+ *     pid namespace. With --starter, the starter's guard keeps it open too, until the programs that were started have
+ *     ended.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_POOL_PREDECESSOR_H
 #define PAXSHM_TOOLS_PAXSHMD_POOL_PREDECESSOR_H

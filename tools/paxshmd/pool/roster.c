@@ -99,7 +99,7 @@ size_t roster_format(const struct roster *r, char ret[ROSTER_TEXT_MAX])
 
 /* Like struct reader: `ok` turns false at the first fault, and stays so. */
 struct scanner {
-	char *text, *line; /* what is left of each */
+	char *text, *line; /* the unread rest of the text, and of the current line */
 	bool ok;
 };
 
@@ -212,7 +212,9 @@ int roster_parse(char *text, struct roster *ret)
 	ret->wait_s = (uint32_t)number(&s, 10, 0, ROSTER_LEASE_MAX_S + OWNERSHIP_NOTICE_S);
 	while (ret->n_servers < ROSTER_SERVERS && next_line_is(&s, "server"))
 		scan_server(&s, &ret->servers[ret->n_servers++]);
-	if (roster_has_journal(ret)) /* a server of 0.3.0 may have listed itself as a spare. It is an ordinary guest */
+	/* Further entries are ignored. A server of 0.3.0 may have listed itself as a spare, but it is an ordinary
+	 * guest. */
+	if (roster_has_journal(ret))
 		ret->n_servers = 1;
 	begin_line(&s, "end");
 	return s.ok && !s.line && !s.text[0] && is_consistent(ret) ? 0 : -EBADMSG;

@@ -17,12 +17,13 @@
 #define ROSTER_SERVERS 16u
 #define ROSTER_TEXT_MAX 16384u
 #define ROSTER_VOTER_ID 1u
-#define ROSTER_VOTER_SUFFIX "+voter"  /* of the host's name, so that a job on that node gets the plain name */
+/* Appended to the voter's host name, so that a job on that node gets the plain name. */
+#define ROSTER_VOTER_SUFFIX "+voter"
 #define ROSTER_SERVER_SUFFIX "+serve" /* the same for `paxctl serve` */
 #define ROSTER_HOST_BYTES (NAME_BYTES - sizeof(ROSTER_SERVER_SUFFIX) + 1)
 #define ROSTER_LEASE_MAX_S 600u
 
-/* Where a server of 0.3.0 runs. Each field is 0 if it is not known, and all are for the voter of a journal. */
+/* Where a server of 0.3.0 runs. Each field is 0 if it is not known, and all are 0 in a pool that has a journal. */
 struct place {
 	uint64_t machine; /* hash of host name and machine-id(5) */
 	uint64_t boot;    /* hash of the kernel's boot id */
@@ -50,14 +51,15 @@ struct roster {
 	uint8_t key[TLS_KEY_BYTES];
 	uint32_t locks, lease_s;
 	bool is_founded; /* the first voter has published its address. Until then no host joins */
-	uint32_t wait_s; /* before that: the locks of a cluster that this one replaces can be held for so long */
+	uint32_t wait_s; /* how long the first voter waits for the locks of a replaced cluster to expire */
 	unsigned n_servers;
 	struct server servers[ROSTER_SERVERS];
 };
 
-/* Returns the length; 0: out of memory. */
+/* Returns the length of the text, or 0 if memory is short. */
 size_t roster_format(const struct roster *r, char ret[ROSTER_TEXT_MAX]);
-/* Changes `text`, and sets the generation to 0. 0; -EPROTONOSUPPORT: a later version; -EBADMSG. */
+/* Parses `text`, which it overwrites, and sets the generation to 0. Returns 0, -EPROTONOSUPPORT for a later version, or
+ * -EBADMSG. */
 int roster_parse(char *text, struct roster *ret);
 
 int roster_find(const struct roster *r, uint64_t state); /* the server's index; -1: none has this state */

@@ -23,7 +23,7 @@
 
 struct listing {
 	uint64_t latest;
-	uint64_t request; /* the latest and highest one: its generation * REQUESTS, plus its priority */
+	uint64_t request; /* the latest, highest request: its generation * REQUESTS, plus its priority */
 	bool is_exposed;
 	bool has_files; /* other than unfinished ones */
 };
@@ -53,7 +53,8 @@ static int create_unfinished(const char *directory, uint64_t generation, char re
 	return mkostemp(ret, O_CLOEXEC);
 }
 
-/* A file server may show this user's files under another uid. A new file tells which. */
+/* Returns whether `owner` is this user. A file server may map the user to another uid, so the owner of a newly created
+ * file counts as well. */
 static bool is_this_user(uid_t owner, const char *directory)
 {
 	static struct stat probe = { .st_uid = (uid_t)-1 };
@@ -68,8 +69,9 @@ static bool is_this_user(uid_t owner, const char *directory)
 	return owner == geteuid() || owner == probe.st_uid;
 }
 
-/* A user who can write here can lead jobs into another cluster, and one who can read the key can take any lock. An empty
- * directory has nothing to protect yet, unless it is meant for all users, as /tmp is. */
+/* Checks that a directory or roster is private. Another user who can write to it can lead jobs into another cluster,
+ * and one who can read the key can take any lock. An empty directory passes, because it has nothing to protect yet,
+ * unless it is sticky and thus meant for all users, as /tmp is. */
 static int check_private(int fd, const char *path, const char *directory, struct listing *l, char *why)
 {
 	struct stat st;
@@ -92,7 +94,8 @@ static int check_private(int fd, const char *path, const char *directory, struct
 		st.st_mode & 022 ? "write" : "read", path, directory, pool_name(directory));
 }
 
-/* The number between `prefix` and a suffix of the form of `suffix` in a file's name; 0: the name has another form. */
+/* Returns the number between `prefix` and the suffix in a file's name, or 0 if the name has another form. Only the
+ * first character and the length of `suffix` are compared. */
 static uint64_t number_in(const char *name, const char *prefix, int base, const char *suffix)
 {
 	const char *digits;
@@ -107,8 +110,8 @@ static uint64_t number_in(const char *name, const char *prefix, int base, const 
 		       : 0;
 }
 
-/* Opening a directory makes an NFS client check its cache. It would remember a failed lookup of the next name for up to
- * a minute: nfs(5). */
+/* Finds the latest generation by listing the directory, because opening it makes an NFS client revalidate its cache.
+ * Probing for the next name would not work: the client caches a failed lookup for up to a minute, see nfs(5). */
 static int list(const char *directory, struct listing *ret, char *why)
 {
 	DIR *dir = opendir(directory);
@@ -116,8 +119,7 @@ static int list(const char *directory, struct listing *ret, char *why)
 	int rc;
 
 	*ret = (struct listing){ 0 };
-	if (!dir &&
-	    errno == ENOENT) { /* the same holds for the directory, which a new server may have created meanwhile */
+	if (!dir && errno == ENOENT) { /* That cache may also hide a directory that was just created. */
 		(void)path_exists_now(directory);
 		dir = opendir(directory);
 	}
@@ -187,7 +189,7 @@ int roster_file_read(const char *directory, struct roster *ret, char *why)
 			 : because(why, -ENAMETOOLONG, "the path %s has more than %zu bytes; choose a shorter one",
 				   directory, ROSTER_DIRECTORY_MAX);
 
-	if (rc == -EPERM) /* NFS may have shown a creator's first file together with the mode from before */
+	if (rc == -EPERM) /* Retry: NFS may have shown a creator's first file with the directory's old mode. */
 		rc = list(directory, &l, why);
 	if (!rc && !l.latest)
 		rc = because(why, -ENOENT,
@@ -226,8 +228,9 @@ static int write_text(int fd, const struct roster *r)
 	return rc;
 }
 
-/* The directory may have been removed, and created anew for another cluster, while the writer was suspended. If that
- * happens after this check, the writer's unfinished file goes with it. */
+/* Returns whether `r` is still the latest roster. The cluster's name is compared too, because the directory may have
+ * been removed and created anew while the writer was suspended. If that happens after this check, the writer's
+ * unfinished file is removed too, so its link fails. */
 static bool is_latest(const char *directory, const struct roster *r)
 {
 	char why[CONFIG_WHY];
@@ -254,7 +257,8 @@ static int create(const char *directory, const struct roster *before, const stru
 	return rc ? rc : files_sync_directory(directory);
 }
 
-/* The roster lists a server of 0.3.0 before it has a state directory. So a roster that is read now tells whether that is used. */
+/* Removes the state directory of a server of 0.3.0, unless the latest roster lists that server. A server is listed
+ * before it creates its directory, so a roster that is read now is conclusive. */
 static void remove_unused_state(const char *directory, uint64_t state)
 {
 	char path[CONFIG_PATH], why[CONFIG_WHY];
@@ -292,8 +296,9 @@ static void remove_outdated(const char *directory, const struct roster *latest, 
 	closedir(dir);
 }
 
-/* A writer that was stopped for long may have found its generation's name free again. Its roster counts only if the
- * latest one follows from it, which then names the same journal. */
+/* Checks that the roster just written is not stale. A writer that was suspended for long can link its file although
+ * later generations exist, because old ones are removed. So if there is a later roster, it must be within ROSTER_KEPT
+ * generations and name the same data directory. */
 static int check_followed(const char *directory, const struct roster *written, uint64_t generation, char *why)
 {
 	struct listing l;
@@ -339,7 +344,8 @@ int roster_file_request(const char *directory, const struct roster *r, unsigned 
 	return fd < 0 || close(fd) ? -errno : 0;
 }
 
-/* The private directory hides all files but those that a reader checks. */
+/* Makes the directory and its rosters private. Other files need no change: the directory hides them, and readers check
+ * only the modes of rosters. */
 static int make_private(const char *path, const struct stat *st, int kind, struct FTW *place)
 {
 	bool is_roster = kind == FTW_F && number_in(path + place->base, ROSTER_PREFIX, 10, "");
@@ -349,7 +355,8 @@ static int make_private(const char *path, const struct stat *st, int kind, struc
 	return place->level ? FTW_SKIP_SUBTREE : FTW_CONTINUE;
 }
 
-/* What others could write stays so, because it must not be trusted. The dot follows a symbolic link to the directory. */
+/* A file that others can write keeps its mode, so that readers go on distrusting it. The "/." makes nftw() follow a
+ * symbolic link to the directory. */
 void roster_file_make_private(const char *directory)
 {
 	char path[PATH_MAX];

@@ -34,17 +34,19 @@ int roster_file_read(const char *directory, struct roster *ret, char *why);
 /* Reads the latest generation before `generation` that is not damaged. False: there is none. */
 bool roster_file_read_earlier(const char *directory, uint64_t generation, struct roster *ret);
 
-/* Stores `next` as the generation after `before`, and removes old generations and the state directories of servers that
- * it lacks. If space is short, it removes all generations below `before`. 0, and next->generation is set; -EEXIST: `before` is not the latest any more; or another -errno. */
+/* Stores `next` as the generation after `before`, and sets next->generation. Removes old generations, and the state
+ * directories of servers that `next` does not list. If space is short, it removes all generations below `before`.
+ * Returns 0, -EEXIST if `before` is no longer the latest, or another -errno. */
 int roster_file_write(const char *directory, const struct roster *before, struct roster *next, char *why);
 
 /* Asks the owner of the voter that `r` names to end, if its priority is lower. 0 or -errno. */
 int roster_file_request(const char *directory, const struct roster *r, unsigned priority);
 
-/* Takes from other users the access to read the directory and the rosters. */
+/* Revokes other users' read access to the directory and the rosters. */
 void roster_file_make_private(const char *directory);
 
-/* The directories that a server's `state` names: that of a server of 0.3.0, and that of the journal and the owner file. */
+/* These give the directories that a server's `state` names: the first that of a server of 0.3.0, the second that of the
+ * journal and the owner file. */
 void roster_file_state_path(const char *directory, uint64_t state, char ret[CONFIG_PATH]);
 void roster_file_data_path(const char *directory, uint64_t state, char ret[CONFIG_PATH]);
 

@@ -32,7 +32,7 @@ struct voter {
 	struct ownership ownership;
 	char data[CONFIG_PATH];
 	struct roster roster; /* as last read */
-	struct roster own;    /* as this process publishes it; without servers: the keeper has not been started */
+	struct roster own;    /* the roster that this process publishes; it has no servers until the keeper starts */
 	struct config config;
 	struct keeper_child keeper;
 	int link_fd;       /* of common/journal_link.h */
@@ -56,7 +56,8 @@ static void warn_of_exposure(const struct voter *v)
 	subprocess_tell(text);
 }
 
-/* A laptop has another address in each network. Not even the voter's own job can reach it then. */
+/* Returns whether this node has lost all addresses of the voter, as a laptop does when it changes networks. Then not
+ * even the voter's own job can reach it. */
 static bool has_lost_addresses(const struct voter *v)
 {
 	const union address *addresses = v->own.servers[0].addresses;
@@ -128,7 +129,8 @@ static void start_logger(struct voter *v)
 		subprocess_start(&v->logger, FORK_SURVIVES, v->log.fd, write_log, v, ignored.why);
 }
 
-/* The last lines follow those that are being written. A file server that hangs keeps only the logger. */
+/* Waits for the running logger, and then has another one write the remaining lines. The waits are bounded, so a file
+ * server that hangs blocks only the logger. */
 static void finish_log(struct voter *v)
 {
 	for (unsigned i = 0; i < 2; i++) {
@@ -189,7 +191,7 @@ static int grant(struct voter *v)
 	int rc = o->has_voter ? 0 : start_keeper(v);
 
 	memcpy(g.directory, v->data, sizeof(g.directory));
-	if (!rc) /* a full socket has enough for the agent to read */
+	if (!rc) /* a failed send is harmless: a full socket has unread grants */
 		send(v->link_fd, &g, sizeof(g), MSG_NOSIGNAL | MSG_DONTWAIT);
 	return rc;
 }
@@ -238,7 +240,7 @@ static int await(struct voter *v, struct ownership_result *ret)
 	return 0;
 }
 
-/* An agent that waits for a grant finds the end of its socket. */
+/* Stops the voter. The socket is shut down first, which wakes an agent that waits for a grant. */
 static int stop_keeper(struct voter *v, struct ownership_result *ret)
 {
 	if (v->ownership.error == -ETIMEDOUT)
@@ -270,7 +272,7 @@ static int carry_out(struct voter *v, struct ownership_result *ret)
 	case OWNERSHIP_ROSTER: return has_lost_addresses(v) ? -ECANCELED : read_roster(v, ret);
 	case OWNERSHIP_GRANT: return grant(v);
 	case OWNERSHIP_PUBLISH:
-		owner_file_refresh(v->data, &o->name); /* here, because its name keeps changing */
+		owner_file_refresh(v->data, &o->name); /* not in the writer, because the file's name keeps changing */
 		return subprocess_start(&v->writer, SIGKILL, FD_NULL, publish, v, v->why);
 	case OWNERSHIP_SYNC: return subprocess_start(&v->writer, SIGKILL, FD_NULL, sync_owner_file, v, v->why);
 	case OWNERSHIP_WAIT: return await(v, ret);

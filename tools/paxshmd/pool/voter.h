@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * voter: a child of a guest's parent that becomes the pool's owner if no other process is, and then runs the voter until
- * the parent stops it or dies. It carries out the tasks of ownership.h.
+ * voter: a child of a guest's parent that becomes the pool's owner if no other process is, and then runs the voter
+ * until the parent stops it or dies. It carries out the tasks of ownership.h.
  *
  *   paxshmd --job or --serve --> this process --> keeper --> agent, which writes the journal
  */
@@ -17,16 +17,17 @@
 struct voter_plan {
 	const char *directory;
 	const struct roster *roster; /* the latest one that the caller knows; it has a journal */
-	const char *guest_socket;    /* the voter's lies beside it */
+	const char *guest_socket;    /* the voter's socket is created in the same directory */
 	struct interface_choice listen;
 	enum config_rdma rdma;
-	uint64_t slot; /* that the guest has applied, so the journal must have it */
+	uint64_t slot; /* the last slot that the guest has applied; the journal must have it */
 	enum pool_priority priority;
 	uint64_t watch_until_ns, delay_ns; /* of struct ownership_config */
 };
 
-/* Work for subprocess_start(), with a struct voter_plan. Returns an enum ownership_outcome, and explains
- * OWNERSHIP_UNABLE and OWNERSHIP_DAMAGED. Earlier reports are warnings for the user. */
+/* Runs the owner; pass it to subprocess_start() with a struct voter_plan. Returns an enum ownership_outcome, and
+ * explains OWNERSHIP_UNABLE and OWNERSHIP_DAMAGED in `why`. Reports that it sends before it ends are warnings for the
+ * user. */
 subprocess_work voter_own;
 
 #endif
