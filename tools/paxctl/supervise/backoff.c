@@ -7,7 +7,8 @@
 #define LONGEST_AFTER 7u /* 2^6 s are more than a minute */
 #define FAILURES_MAX 255u
 
-/* Each minute that it ran makes up for one failure: a program that lives for a minute now and then is not fine. */
+/* Each minute of run time cancels one failure. The count is not simply reset, because a program that only sometimes
+ * survives a minute is still failing. */
 unsigned backoff_forgive(unsigned failures, uint64_t lived_ms)
 {
 	uint64_t minutes = lived_ms / MINUTE_MS;

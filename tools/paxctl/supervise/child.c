@@ -54,7 +54,7 @@ static void tell_environment(const char *key, const struct child_word *word, boo
 	setenv("PAXSHM_KEY", key, 1);
 	setenv("PAXSHM_TOKEN", token, 1);
 	tell_tokens(word);
-	if (word->is_permit) { /* else that of an enclosing semaphore stays */
+	if (word->is_permit) { /* otherwise PAXSHM_PERMIT keeps the value from an enclosing semaphore */
 		snprintf(token, sizeof(token), "%u", PAXSHM_PERMIT(word->tokens[0]));
 		setenv("PAXSHM_PERMIT", token, 1);
 	}
@@ -87,7 +87,8 @@ static _Noreturn void child_main(int word_fd, int error_fd, const struct child_p
 	_exit(status);
 }
 
-/* The child has the name that exec will set, so paxctl shows the holder by the command's name from the start. */
+/* Forks a child that already has the process name that exec will set, so that paxctl lists the holder under the
+ * command's name from the start. */
 static pid_t fork_named(const char *file)
 {
 	char ours[16] = "", path[256];
@@ -119,7 +120,7 @@ int child_fork(struct child *c, const struct child_plan *plan)
 	fflush(NULL);
 	c->pid = fork_named(plan->argv[0]);
 	if (c->pid == 0) {
-		close(word[1]); /* else it would not read the end of file when the parent dies */
+		close(word[1]); /* otherwise the child would not see end of file when the parent dies */
 		child_main(word[0], error[1], plan);
 	}
 	int rc = c->pid < 0 ? c->pid : 0;
@@ -127,7 +128,8 @@ int child_fork(struct child *c, const struct child_plan *plan)
 	close(error[1]);
 	if (rc == 0) {
 		if (plan->group)
-			setpgid(c->pid, plan->group); /* not in the child, which could undo what child_drop() does */
+			/* The parent does this, because the child could undo the setpgid() of child_drop(). */
+			setpgid(c->pid, plan->group);
 		c->pidfd = compat_pidfd_open(c->pid);
 		if (c->pidfd < 0 && errno != ENOSYS)
 			rc = -errno;
@@ -140,10 +142,10 @@ int child_fork(struct child *c, const struct child_plan *plan)
 void child_drop(struct child *c)
 {
 	if (c->pid > 0) {
-		/* First out of the foreground process's group: its exit may orphan that group, and the kernel then
-		 * sends SIGHUP and SIGCONT to a foreground process that is stopped. */
+		/* The child leaves the foreground process's group before it is killed. Otherwise its exit could orphan
+		 * that group, and the kernel would send SIGHUP and SIGCONT to a stopped foreground process. */
 		setpgid(c->pid, getpgrp());
-		kill(c->pid, SIGKILL); /* it may be stopped, and would not see that the pipe is closed */
+		kill(c->pid, SIGKILL); /* a stopped child would not notice that the pipe is closed */
 		(void)wait_for_child(c->pid);
 	}
 	if (c->word >= 0)

@@ -23,7 +23,7 @@ struct child {
 	pid_t pid;
 	int pidfd; /* -1: this kernel has none */
 	int word;  /* the parent's end of the pipe at which the child waits */
-	int error; /* and of the one that tells why it could not be executed */
+	int error; /* the parent's end of the pipe on which the child reports a failed exec */
 };
 
 #define CHILD_NONE \
@@ -34,32 +34,34 @@ struct child {
 struct child_plan {
 	const char *key;
 	char **argv;
-	/* the process group that it is to be in; 0: a session of its own. A group outside our pid namespace is 0,
-	 * too */
+	/* The process group that the child joins; 0: it starts a new session. getpgrp() also returns 0 for a group
+	 * outside this PID namespace. */
 	pid_t group;
 	const sigset_t *mask; /* its signal mask */
-	int tell;             /* gets -errno if it cannot be executed, and is closed when it is; 0: none */
+	int tell;             /* a descriptor that receives -errno if exec fails, and is closed by exec; 0: none */
 	bool is_name;         /* `key` is that of a name, not of a lock */
 };
 
-/* Sent to the child when it may run, for PAXSHM_TOKEN, PAXSHM_TOKENS, PAXSHM_PERMIT and PAXSHM_OWNER_DIED, or for
- * PAXSHM_NAME_TOKEN. */
+/* The message that lets the child run. The child sets PAXSHM_TOKEN, PAXSHM_TOKENS, PAXSHM_PERMIT and PAXSHM_OWNER_DIED
+ * from it, or PAXSHM_NAME_TOKEN. */
 struct child_word {
 	uint64_t tokens[LOCK_KEYS_MAX];
-	unsigned n_also; /* tokens behind the first */
+	unsigned n_also; /* number of tokens after the first */
 	bool owner_died;
 	bool is_permit; /* the first token is a permit's */
 };
 
-/* 0 or -errno. The child has the command's name already. */
+/* Forks the child, which already has the command's process name. Returns 0 or -errno. */
 int child_fork(struct child *c, const struct child_plan *plan);
 /* Kills the child, unless it has ended (pid 0), and closes its descriptors. */
 void child_drop(struct child *c);
-/* Whether a child that has not been let run still waits. If not, it has been reaped, maybe by guard_wait(). */
+/* Returns whether a child that has not had child_go() is still alive. If not, it has been reaped, here or by
+ * guard_wait(). */
 bool child_waits(struct child *c);
-/* Lets it run. 0 or -errno (-EPIPE: it is dead already). SIGPIPE is to be blocked or ignored. */
+/* Lets the child execute the command. Returns 0 or -errno; -EPIPE means that the child is dead. The caller must block
+ * or ignore SIGPIPE. */
 int child_go(struct child *c, const struct child_word *word);
-/* Once it has ended: why it could not be executed (-errno), or 0. */
+/* Returns the -errno with which exec failed, or 0. Call it after the child has ended. */
 int child_error(const struct child *c);
 
 #endif

@@ -4,8 +4,8 @@
 
 #include "lib/convention/enclosing.h"
 
-/* Items of an earlier attempt stay in the list. They do no harm, because their tokens hold no lock. Without memory the
- * command still runs, and only its deadlocks go unreported. */
+/* Items from an earlier acquisition stay in the list. They are harmless, because their tokens no longer match a held
+ * lock. If malloc() fails, the command still runs; only its deadlocks go unreported. */
 void enclosing_export(const struct locked_command *h)
 {
 	const char *outer = getenv(ENCLOSING_VARIABLE);

@@ -9,7 +9,8 @@
 
 #include "tools/paxctl/supervise/locked_command.h"
 
-/* Sets the variable in this process, after the locks are acquired and before the command is forked. */
+/* Appends the held locks to ENCLOSING_VARIABLE in this process. Call it after the locks are acquired and before the
+ * command is forked. */
 void enclosing_export(const struct locked_command *h);
 
 #endif

@@ -29,16 +29,17 @@
 
 #define LOOK_MS 10 /* how often the guard checks whether a foreground process that does not answer is stopped */
 #define FLUSH_LOOKS 50u
-#define HANG_MS 250u              /* for so long before it is due, the guard is watched */
-#define HANG_AFTER_PAUSE_MS 2000u /* all processes of the job want a core then */
+#define HANG_MS 250u              /* a hung guard is watched for this long before its deadline */
+#define HANG_AFTER_PAUSE_MS 2000u /* the same after a pause, when all processes of the job compete for the CPU */
 
-/* Messages of the guard. The foreground process answers BEGIN and FLUSH with 0. Its other messages are signals: for
- * the command or, if negative, those that the terminal has sent to its whole job. */
+/* The guard sends these messages to the foreground process, which answers BEGIN and FLUSH with 0. All other messages
+ * from the foreground process are signal numbers. A positive number is for the command; a negative one is a signal that
+ * the terminal has sent to the whole job. */
 enum {
-	BEGIN = 1, /* pass signals on */
-	WAIT,      /* pass none on: there is no command */
+	BEGIN = 1, /* start forwarding signals */
+	WAIT,      /* stop forwarding signals, because there is no command */
 	FLUSH,     /* report the pending signals */
-	EARLIER,   /* `due_ms` has moved forward */
+	EARLIER,   /* `due_ms` is now earlier */
 	RESIDE,    /* call resident_begin() */
 };
 
@@ -47,7 +48,8 @@ static bool say(int fd, int word)
 	return send(fd, &word, sizeof(word), MSG_NOSIGNAL) == sizeof(word);
 }
 
-/* False: the other process is gone or, with MSG_DONTWAIT, nothing has arrived (errno EAGAIN). */
+/* Receives one message. Returns false if the other process is gone or, with MSG_DONTWAIT, if nothing has arrived (errno
+ * is then EAGAIN). */
 static bool hear(int fd, int *ret_word, int flags)
 {
 	ssize_t n;
@@ -55,7 +57,7 @@ static bool hear(int fd, int *ret_word, int flags)
 	errno = 0;
 	do
 		n = recv(fd, ret_word, sizeof(*ret_word), flags);
-	while (n < 0 && (errno == EINTR || errno == ECONNRESET)); /* its last words follow the reset */
+	while (n < 0 && (errno == EINTR || errno == ECONNRESET)); /* queued messages can still be read after a reset */
 	return n == sizeof(*ret_word);
 }
 
@@ -73,8 +75,9 @@ bool is_request_to_end(int sig)
 	return sig == SIGTERM || sig == SIGINT || sig == SIGQUIT;
 }
 
-/* All signals but those about this process itself. Those that stop are included: the guard stops this process when the
- * command has stopped, and it must not stop twice. A command that is apart does not stop with the terminal's job. */
+/* Fills `set` with the signals to forward: all except SIGCHLD and this process's own faults. The stop signals are
+ * included, because the guard stops this process once the command has stopped, and it must not stop twice. They are
+ * left out for a command that is `apart`, which does not stop with the terminal's job. */
 static void passed_on(const struct foreground *f, sigset_t *set)
 {
 	static const int own[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP, SIGSYS, SIGCHLD };
@@ -93,19 +96,19 @@ static bool is_ignored(int sig)
 	return sigaction(sig, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 
-/* The message for a signal, or 0. */
+/* Returns the message that reports a signal to the guard, or 0 if the signal is not forwarded. */
 static int word_for(const struct foreground *f, const struct signalfd_siginfo *info)
 {
 	int sig = (int)info->ssi_signo;
 
-	if (sig == SIGCONT && (pid_t)info->ssi_pid == f->guard) /* foreground_continue() */
+	if (sig == SIGCONT && (pid_t)info->ssi_pid == f->guard) /* sent by foreground_continue() */
 		return 0;
 	/* When a terminal is closed, SIGHUP and SIGCONT go to the session leader alone, which may be this process. */
 	if (info->ssi_code != SI_KERNEL || sig == SIGCONT || sig == SIGHUP)
 		return sig;
 	if (sig == SIGINT || sig == SIGQUIT)
 		return f->apart || !is_ignored(sig) ? -sig : 0;
-	if (is_job_stop(sig)) /* no shell would continue the group of the session leader */
+	if (is_job_stop(sig)) /* the session leader's group is not stopped, because no shell would continue it */
 		return getpgrp() != getsid(0) && !is_ignored(sig) ? -sig : 0;
 	return f->apart ? sig : 0;
 }
@@ -150,7 +153,8 @@ static void heed(const struct foreground *f, int word, int *signals, int guard)
 	}
 }
 
-/* Children of the program that this process was before it executed paxctl do not belong to the command. */
+/* Returns whether this process has children, which it can only have inherited across exec. They do not belong to the
+ * command, so they must not be killed with it. */
 static bool has_children(void)
 {
 	siginfo_t info;
@@ -163,14 +167,14 @@ static uint64_t ms_until(uint64_t at_ms)
 	return at_ms - MIN(at_ms, paxshm_deadline_ms(0) / NS_PER_MS);
 }
 
-/* For poll(): until guard_hangs() must be asked. */
+/* Returns the timeout for poll(): the time until guard_hangs() must be called. */
 static int patience_ms(uint64_t due_ms)
 {
 	return !due_ms || due_ms == UINT64_MAX ? -1 : (int)MIN(ms_until(due_ms - MIN(due_ms, HANG_MS)), INT_MAX);
 }
 
-/* The guard is also overdue after a pause of the whole job. So it hangs only if it stays silent while this process
- * runs. */
+/* Returns whether the guard hangs. A pause of the whole job also makes the guard miss its deadline, so it counts as
+ * hung only if it stays silent for a while during which this process runs. */
 static bool guard_hangs(const struct foreground *f, int fd)
 {
 	uint64_t due_ms = *f->due_ms, limit_ms = ms_until(due_ms) > HANG_MS / 2 ? HANG_MS : HANG_AFTER_PAUSE_MS;
@@ -188,7 +192,8 @@ static _Noreturn void end_without_guard(const struct foreground *f, bool has_oth
 	char key[ESCAPED_MAX];
 
 	if (!has_others)
-		process_tree_signal(SIGKILL); /* all at once: the lock may end with the guard */
+		/* Kill the whole tree together with the guard, whose death may free the lock. */
+		process_tree_signal(SIGKILL);
 	kill(f->guard, SIGKILL);
 	waitpid(f->guard, NULL, 0);
 	if (!has_others)
@@ -214,14 +219,15 @@ static _Noreturn void foreground_main(const struct foreground *f, int fd, bool h
 			pass_signals(f, signals, fd);
 			continue;
 		}
-		/* Before the signals: after WAIT they act on this process. */
+		/* The guard's message is handled before pending signals, because after WAIT they act on this
+		 * process. */
 		if (!hear(fd, &word, 0))
 			break;
 		heed(f, word, &signals, fd);
 	}
 	int status = wait_for_child(f->guard);
 
-	if ((f->apart || *f->due_ms) && !has_others) /* nobody is left unless the guard was killed */
+	if ((f->apart || *f->due_ms) && !has_others) /* the tree is empty unless the guard was killed */
 		process_tree_kill();
 	exit_like(status);
 }
@@ -235,8 +241,8 @@ _Noreturn void exit_like(int status)
 	struct rlimit no_core = { 0, 0 };
 	sigset_t set;
 
-	fflush(stdout);                   /* stderr has no buffer, and a thread may be blocked in it */
-	setrlimit(RLIMIT_CORE, &no_core); /* only the command's core is of use */
+	fflush(stdout); /* stderr is not flushed: it has no buffer, and a thread may be blocked in it */
+	setrlimit(RLIMIT_CORE, &no_core); /* only the command's core dump is useful */
 	signal(sig, SIG_DFL);
 	sigemptyset(&set);
 	sigaddset(&set, sig);
@@ -247,8 +253,8 @@ _Noreturn void exit_like(int status)
 
 /* ---- in the guard ---- */
 
-/* The guard ends when the foreground process is killed. Ctrl-Z does not stop it, nor does SIGTTOU when it writes to
- * the terminal. A closed pipe as its standard error does not end it. */
+/* Makes the guard die when the foreground process dies. It also blocks the stop signals and SIGPIPE, so that neither
+ * Ctrl-Z nor a write to the terminal or to a closed pipe affects the guard. */
 static void depend_on(const struct foreground *f)
 {
 	sigset_t mask = f->mask;
@@ -301,8 +307,8 @@ int foreground_leave(struct foreground *f)
 	return 0;
 }
 
-/* Whether the foreground process has answered BEGIN. Signals that it passed on before were meant for itself, and are
- * sent back. */
+/* Returns whether the foreground process has answered BEGIN. Signals that it forwarded before the answer were meant for
+ * itself, because no command ran, so they are sent back to it. */
 static bool answered(struct foreground *f, int flags)
 {
 	int word;
@@ -316,8 +322,9 @@ static bool answered(struct foreground *f, int flags)
 	return !f->asked;
 }
 
-/* The guard leaves the terminal's session, too. As the command's parent in that session, it would keep the job from
- * being orphaned, and a stopped job would get no SIGHUP when its shell has exited. */
+/* Blocks all signals, lets the guard outlive the foreground process, and leaves the terminal's session. If the
+ * command's parent stayed in that session, the job's process group could never become orphaned, and a stopped job would
+ * get no SIGHUP when its shell exits. */
 static void become_independent(const struct foreground *f)
 {
 	sigset_t all;
@@ -363,7 +370,8 @@ void foreground_rest(struct foreground *f)
 	depend_on(f);
 }
 
-/* The message only ends a poll(). A foreground process whose socket is full is about to wake anyway. */
+/* EARLIER only wakes the foreground process from poll(). It may be dropped if the socket is full, because that process
+ * is then about to wake anyway. */
 void foreground_expect(struct foreground *f, uint64_t due_ms)
 {
 	if (f->fd < 0)
@@ -379,8 +387,8 @@ void foreground_reside(const struct foreground *f)
 	(void)!send(f->fd, &(int){ RESIDE }, sizeof(int), MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-/* The foreground process has a descriptor of the same open file, so it stays open when the guard dies and the
- * command has closed all of its own. */
+/* With O_ASYNC, the kernel sends SIGKILL to the group when the pipe loses its last writer, the guard. The foreground
+ * process shares the open file of the read end, which therefore survives the guard and the command's exec. */
 int foreground_watch_group(const struct foreground *f, pid_t group)
 {
 	bool done = fcntl(f->life[0], F_SETOWN, -group) == 0 && fcntl(f->life[0], F_SETSIG, SIGKILL) == 0 &&
@@ -391,7 +399,7 @@ int foreground_watch_group(const struct foreground *f, pid_t group)
 
 #define STOP_BITS (1ull << SIGTSTP | 1ull << SIGTTIN | 1ull << SIGTTOU)
 
-/* Takes note of a message after foreground_begin(). Returns its signal, or 0 for an answer. */
+/* Records a message that arrived after foreground_begin(). Returns its signal, or 0 if it answers FLUSH. */
 static int note(struct foreground *f, int word)
 {
 	int sig = abs(word);

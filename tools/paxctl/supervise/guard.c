@@ -23,30 +23,31 @@
 #include "tools/paxctl/supervise/process_tree.h"
 #include "tools/paxctl/supervise/resident.h"
 
-#define LATE_MS 5        /* how long after the end of poll() a timer continues a stopped guard */
-#define KILL_AGAIN_MS 10 /* a process may have forked before it was killed; twice as long each time, up to a second */
-#define SLICE_NS 100000  /* the shortest that Linux allows */
-#define GIVE_UP_MS 1000  /* then a process that the command left cannot be killed: it runs as another user */
-#define REPORT_MS 1000   /* how long continued() and ending() may take */
+#define LATE_MS 5 /* how long after the end of poll() a timer continues a stopped guard */
+/* SIGKILL is repeated, because a process may have just forked; the delay doubles up to a second. */
+#define KILL_AGAIN_MS 10
+#define SLICE_NS 100000 /* the shortest that Linux allows */
+#define GIVE_UP_MS 1000 /* a process that survives SIGKILL for this long counts as unkillable */
+#define REPORT_MS 1000  /* how long continued() and ending() may take */
 #define REPORT_AGAIN_MS 100
-#define RESIDE_MS 1000 /* a shorter command does not pay for resident_begin() */
+#define RESIDE_MS 1000 /* only a command that runs for this long is worth the cost of resident_begin() */
 
 struct watch {
 	struct guard *g;
 	struct child *c;
 	struct foreground *f;
 	int signals, resume; /* a signalfd; a timer for SIGCONT to this process */
-	uint64_t end;        /* as last asked for */
+	uint64_t end;        /* the deadline that must_end() last returned */
 	uint64_t final_end;  /* the deadline that caused SIGTERM: a renewed lease does not change it */
 	uint64_t kill_at;    /* when the process tree gets SIGKILL */
 	uint64_t kill_again_ms;
 	struct pause pause;
 	bool holds, owes_sigcont;
-	struct pid_list held; /* what this process has stopped */
+	struct pid_list held; /* the processes that the guard has stopped */
 	uint64_t lingered_at; /* when linger_ms was last counted down; 0: the command has not ended */
 	bool rest_ends;       /* the command has ended, and the processes that it left were sent SIGTERM */
 	int stop;             /* the signal that has stopped the command, until follow_stop() has acted */
-	bool stopped_foreground, stopped_group; /* by this process, which has not continued them yet */
+	bool stopped_foreground, stopped_group; /* the guard has stopped them and not yet continued them */
 	bool reported_ending, warned;
 	pid_t shown; /* the process that was last given to continued(); 0: it has ended */
 	int status;
@@ -57,7 +58,7 @@ uint64_t guard_now_ms(void)
 	return clock_ns(CLOCK_MONOTONIC) / NS_PER_MS;
 }
 
-/* ---- a timer, which also acts on a stopped process; system calls, as old C libraries have them in librt ---- */
+/* ---- a timer that can continue a stopped guard (raw system calls, because old C libraries need librt) ---- */
 
 static int timer_new(int sig)
 {
@@ -67,7 +68,7 @@ static int timer_new(int sig)
 	return syscall(SYS_timer_create, CLOCK_BOOTTIME, &event, &timer) == 0 ? timer : -1;
 }
 
-/* 0 disarms it. */
+/* Arms the timer to fire in `ms`; 0 disarms it. */
 static void timer_in(int timer, uint64_t ms)
 {
 	struct itimerspec in = { .it_value = { (time_t)(ms / 1000), (long)(ms % 1000) * 1000000 } };
@@ -95,7 +96,7 @@ static void hurry(void)
 		(void)!syscall(SYS_sched_setattr, 0, &short_slice, 0);
 }
 
-/* The next command must not inherit that. */
+/* Undoes hurry(), so that the next command does not inherit the guard's scheduling policy. */
 static void calm_down(void)
 {
 	struct sched_attr usual = { .size = sizeof(usual),
@@ -107,8 +108,10 @@ static void calm_down(void)
 
 /* ---- the command ---- */
 
-/* A command in the terminal's process group has the terminal's signals already; no group has its pid then, and kill()
- * fails. A group of its own is orphaned, because the guard is in another session, so only SIGSTOP stops it. */
+/* Forwards a signal to the command. A signal from the terminal goes to the process group that the command leads. If the
+ * command is still in the terminal's group, it has received the signal already, and kill() fails because no group has
+ * its pid. A group that the command leads is orphaned, since the guard is in another session, so only SIGSTOP can stop
+ * it. */
 static void signal_command(struct watch *w, int sig)
 {
 	pid_t pid = w->c->pid; /* not reaped yet, so the pid is still this child's */
@@ -121,7 +124,7 @@ static void signal_command(struct watch *w, int sig)
 	} else {
 		kill(w->f->from_terminal ? -pid : pid, sig);
 	}
-	if (is_job_stop(sig)) /* a SIGCONT may have overtaken it */
+	if (is_job_stop(sig)) /* a later SIGCONT may already be pending in the foreground process */
 		foreground_ask(w->f);
 }
 
@@ -135,8 +138,8 @@ static void pass_on(struct watch *w, int sig)
 		process_tree_signal(sig);
 }
 
-/* Notes that the command has stopped, continued or ended. The foreground process continues with it, but not when the
- * guard has ended the command of a stopped job. */
+/* Records that the command has stopped, continued or ended. A foreground process that was stopped with the command is
+ * continued with it. It stays stopped if the guard itself has terminated the command of a stopped job. */
 static void note_change(struct watch *w, int status)
 {
 	w->stop = WIFSTOPPED(status) && !w->f->apart ? WSTOPSIG(status) : 0;
@@ -148,9 +151,10 @@ static void note_change(struct watch *w, int status)
 	}
 }
 
-/* Stops the foreground process after the command, so that the shell sees a stopped job. SIGSTOP discards a pending
- * SIGCONT, so the foreground process reports its signals first. A command that got SIGSTOP was stopped alone, unless
- * the job was asked to stop: top(1) and paxctl itself answer Ctrl-Z that way. */
+/* Stops the foreground process when the command has stopped, so that the shell sees a stopped job. It first waits for
+ * the foreground process to report its signals, because SIGSTOP would discard a pending SIGCONT. If SIGSTOP stopped the
+ * command, only the command was meant, unless the job also got a stop signal: top(1) and paxctl itself react to Ctrl-Z
+ * with SIGSTOP. */
 static void follow_stop(struct watch *w)
 {
 	if (!w->stop || w->f->unanswered)
@@ -172,7 +176,7 @@ static void reap(struct watch *w)
 
 		if (pid == w->shown && has_ended)
 			w->shown = 0;
-		/* When the command has ended, the job stops and continues with the processes that it waits for. */
+		/* After the command has ended, the job stops and continues with its remaining descendants. */
 		if (pid == w->c->pid || w->lingered_at)
 			note_change(w, status);
 		if (pid == w->c->pid && has_ended) {
@@ -188,8 +192,9 @@ static void kill_by(struct watch *w, uint64_t at)
 	w->kill_at = MIN(w->kill_at, at);
 }
 
-/* Under --pause and in a stall the hold is long, so the user must be able to end it. Only SIGCONT has to wait, which
- * pass_on() also sends to the processes that the command left. */
+/* Handles signals while the process tree is held. Under --pause and during a stall that can last long, so the user must
+ * still be able to terminate the command. Only SIGCONT is deferred. Nothing is forwarded once the command has ended,
+ * because pass_on() would then also continue its descendants. */
 static void take_signals_while_held(struct watch *w)
 {
 	struct guard *g = w->g;
@@ -208,14 +213,15 @@ static void take_signals_while_held(struct watch *w)
 	}
 }
 
-/* Those for the command wait while it is held or may have to be, because SIGCONT is among them. */
+/* Drains the guard's own signals and forwards those for the command. Forwarding is deferred while the tree is held, or
+ * may have to be after a pause, because a SIGCONT would let the command run. */
 static void take_signals(struct watch *w)
 {
 	struct signalfd_siginfo info;
 	int sig;
 
 	while (read(w->signals, &info, sizeof(info)) == sizeof(info))
-		; /* they only had to end poll() */
+		; /* these signals only serve to wake poll() */
 	if (w->holds && (w->g->always_holds || w->g->stall.pauses))
 		take_signals_while_held(w);
 	if (w->holds || pause_has_occurred(&w->pause, guard_now_ms()))
@@ -229,7 +235,7 @@ static void take_signals(struct watch *w)
 		kill_by(w, guard_now_ms());
 }
 
-/* By a scheduler or a shell. The guard never continues such a job. */
+/* Returns whether a scheduler or a shell has stopped the job. The guard never continues such a job. */
 static bool job_is_stopped(const struct watch *w)
 {
 	return w->f->fd >= 0 && foreground_is_stopped(w->f) && process_tree_is_stopped();
@@ -265,13 +271,15 @@ static void terminate_if_due(struct watch *w, uint64_t now, bool was_held)
 
 /* ---- after a pause ---- */
 
-/* Whether the job has been continued. Its agent may be stopped as long as it has not. */
+/* Returns whether the time counts as waiting for the lease: the tree is held, and the rest of the job runs again. While
+ * the job is still stopped, its agent may be stopped too and cannot renew the lease. */
 static bool waits_for_lease(const struct watch *w)
 {
 	return w->holds && (w->f->fd >= 0 ? !foreground_is_stopped(w->f) : w->held.len > 0);
 }
 
-/* A command that was sent SIGTERM before a stall gets its grace time instead of a pause. */
+/* Returns whether the process tree must be held (stopped), and not terminated, because the deadline is near. A command
+ * that was sent SIGTERM before a stall gets its grace time instead. */
 static bool must_hold(struct watch *w, uint64_t now)
 {
 	struct stall *stall = &w->g->stall;
@@ -313,11 +321,11 @@ static uint64_t next_look(const struct watch *w, uint64_t now)
 	return w->g->look_ms ? now + w->g->look_ms : GUARD_NO_END;
 }
 
-/* Ends the program when its time has come. Returns when to look again. */
+/* Holds, terminates or kills the program as its deadline requires. Returns when to call it again. */
 static uint64_t handle_time(struct watch *w)
 {
 	if (!w->holds)
-		timer_in(w->resume, LATE_MS); /* this process may be stopped in here, too */
+		timer_in(w->resume, LATE_MS); /* continues the guard if it is stopped during this function */
 	w->end = w->g->must_end(w->g);
 	uint64_t now = guard_now_ms();
 	bool was_told = w->g->told, was_held = w->holds;
@@ -329,7 +337,7 @@ static uint64_t handle_time(struct watch *w)
 	if (!w->holds)
 		terminate_if_due(w, now, was_held);
 	if (w->g->told && !was_told && w->c->pid == 0)
-		return now; /* is_over() tells the processes that it left */
+		return now; /* is_over() sends SIGTERM to the command's remaining descendants */
 	if (now < w->kill_at)
 		return MIN(w->kill_at, next_look(w, now));
 	if (w->c->pid > 0)
@@ -339,8 +347,9 @@ static uint64_t handle_time(struct watch *w)
 	return now + w->kill_again_ms / 2;
 }
 
-/* No timer runs while the tree is held. If a scheduler stops the job again, the guard then stays stopped, too, and does
- * not continue the tree. */
+/* Arms the timer that continues a stopped guard, and gives the foreground process the guard's deadline. Neither applies
+ * while the tree is held: if a scheduler stops the job again, the guard must stay stopped too, or it would continue the
+ * tree. */
 static void set_timers(const struct watch *w, uint64_t at)
 {
 	uint64_t now = guard_now_ms(), end = MIN(w->end, w->final_end);
@@ -372,7 +381,8 @@ static enum process_tree_fate fate(const struct watch *w)
 	});
 }
 
-/* Processes that are held must not run to handle SIGTERM. */
+/* Terminates the processes that the command left. Held processes get SIGKILL at once, because they must not run, even
+ * to handle SIGTERM. */
 static void end_rest(struct watch *w)
 {
 	w->rest_ends = true;
@@ -381,7 +391,8 @@ static void end_rest(struct watch *w)
 		kill_by(w, guard_now_ms() + w->g->stop_grace_ms);
 }
 
-/* A lock is released although a process has survived SIGKILL. A name is not. */
+/* Returns whether to stop waiting for a process that survives SIGKILL. A lock is then released; a name is kept until
+ * the process has ended. */
 static bool gives_up(struct watch *w)
 {
 	if (guard_now_ms() <= w->kill_at + GIVE_UP_MS)
@@ -395,12 +406,13 @@ static bool gives_up(struct watch *w)
 	return !w->f->apart;
 }
 
-/* Whether the processes that may run on without the lock are still waited for. */
+/* Counts `linger_ms` down, and returns whether the guard still waits for the processes that the command left. After
+ * that they run on without the lock. */
 static bool lingers(struct watch *w)
 {
 	uint64_t now = guard_now_ms();
 
-	if (w->lingered_at && !w->holds && !foreground_is_stopped(w->f)) /* a longer gap was a pause */
+	if (w->lingered_at && !w->holds && !foreground_is_stopped(w->f)) /* the step is capped to leave pauses out */
 		w->g->linger_ms -= MIN(w->g->linger_ms, MIN(now - w->lingered_at, PAUSE_LOOK_MS + PAUSE_LATE_MS));
 	w->lingered_at = now;
 	w->g->has_lingered |= w->g->linger_ms > 0;
@@ -426,7 +438,8 @@ static bool is_over(struct watch *w)
 	return w->g->left_processes;
 }
 
-/* False: it must be tried again. */
+/* After the command has ended, tells the callbacks ending() or continued() about the remaining processes. Returns false
+ * if that must be retried. */
 static bool report(struct watch *w, uint64_t until_ms)
 {
 	struct guard *g = w->g;
@@ -481,7 +494,7 @@ int guard_wait(struct guard *g, struct child *c, struct foreground *f)
 		sleep_until(&w, at);
 		take_signals(&w);
 	}
-	process_tree_continue(&w.held); /* those that run on without the lock */
+	process_tree_continue(&w.held); /* detached processes must not stay stopped */
 	foreground_expect(f, 0);
 	calm_down();
 	timer_free(w.resume);
@@ -495,5 +508,6 @@ void guard_rename(const char *name, char *last_argument)
 	char *line = program_invocation_name;
 
 	prctl(PR_SET_NAME, name);
-	strncpy(line, name, (size_t)(last_argument - line) + strlen(last_argument)); /* and zeros behind it */
+	/* strncpy() zeroes the rest of the command line. */
+	strncpy(line, name, (size_t)(last_argument - line) + strlen(last_argument));
 }

@@ -8,9 +8,9 @@
  * SIGTERM, and SIGKILL after `stop_grace_ms` or at the deadline. If they may run on without the lock, they keep it for
  * `linger_ms` first.
  *
- * If the deadline is near because the job was suspended (pause.h), or the job is stopped at that time, the guard holds
- * the process tree still instead. It continues the tree when the deadline has moved, and kills it when the lock is lost.
- * In a pool it may do the same without a suspension (stall.h).
+ * If the deadline is near because the job was suspended (pause.h), or the job is stopped at that time, the guard
+ * *holds* the process tree instead: it stops all its processes with SIGSTOP. It continues the tree when the deadline
+ * has moved, and kills it when the lock is lost. In a pool it may do the same without a suspension (stall.h).
  *
  *   running --near--> told --deadline--> killed
  *     ^  `--near, after a pause--> held --lost, or no renewal--^
@@ -38,26 +38,26 @@ struct guard {
 	 * readable. May change the fields of this group. */
 	uint64_t (*must_end)(struct guard *g);
 	int event_fd;                 /* -1: none */
-	uint64_t look_ms;             /* without a deadline: when to ask again; 0: not before something happens */
-	uint64_t grace_ms, margin_ms; /* between SIGTERM and the deadline; how long killing may take after it */
+	uint64_t look_ms;             /* polling interval while there is no deadline; 0: only events wake the guard */
+	uint64_t grace_ms, margin_ms; /* time from SIGTERM to the deadline; time allowed for killing after it */
 	bool is_final;                /* the lock is lost: the deadline will not move */
 	bool stopping;                /* the command is to end now, in stop_grace_ms */
 
-	/* For a command that is apart, has ended and has left processes; may be NULL. Both return by `until_ms`, and
-	 * are called again soon if they return false. continued(): the program goes on, and `pid` stands for it. Called
-	 * again when that process has ended. ending(): the processes are being ended. `status` is the command's, as of
-	 * waitpid(). */
+	/* These callbacks report on the remaining processes after a command that is `apart` has ended; they may be
+	 * NULL. Both must return by `until_ms`, and are retried soon if they return false. continued() says that the
+	 * program goes on and that `pid` now represents it; it is called again when that process ends. ending() says
+	 * that the processes are being terminated; `status` is the command's, as of waitpid(). */
 	bool (*continued)(struct guard *g, pid_t pid, uint64_t until_ms);
 	bool (*ending)(struct guard *g, int status, uint64_t until_ms);
 	uint64_t stop_grace_ms;
 	uint64_t linger_ms;        /* guard_wait() counts it down, except while the job is stopped */
-	bool has_lingered;         /* set by guard_wait(): it has waited for such processes */
-	bool left_processes;       /* set by guard_wait(): some run on without the lock */
-	bool always_holds;         /* whatever has brought the deadline near, and for however long */
+	bool has_lingered;         /* set by guard_wait(): it has waited for processes that the command left */
+	bool left_processes;       /* set by guard_wait(): some of those processes run on without the lock */
+	bool always_holds;         /* --pause: hold the tree whenever the deadline is near, without a time limit */
 	bool ends_with_foreground; /* when the foreground process is killed the program is killed too */
-	bool told; /* set by guard_wait(): the command was sent SIGTERM because of the deadline, or stopping */
-	bool killed_in_pause; /* the same: it was killed without SIGTERM, because the deadline had passed in a pause */
-	bool is_resident;     /* the same: resident_begin() was called */
+	bool told;            /* set by guard_wait(): it has begun to terminate the command (deadline or `stopping`) */
+	bool killed_in_pause; /* set by guard_wait(): the deadline passed during a pause, so no SIGTERM was sent */
+	bool is_resident;     /* set by guard_wait(): resident_begin() was called */
 	struct stall stall;
 };
 
@@ -68,8 +68,8 @@ uint64_t guard_now_ms(void); /* CLOCK_MONOTONIC */
  * blocked. */
 int guard_wait(struct guard *g, struct child *c, struct foreground *f);
 
-/* What ps(1) shows of this process from now on; overwrites the strings of the command line up to `last_argument`. For
- * `pkill paxctl` must reach foreground processes alone: if it killed a guard, the command would die. */
+/* Changes the name that ps(1) shows for this process, and overwrites its command line up to `last_argument`. That way
+ * `pkill paxctl` reaches only foreground processes; if it killed a guard, the command would die too. */
 void guard_rename(const char *name, char *last_argument);
 
 #endif

@@ -55,7 +55,7 @@ static void set_wait(struct paxshm_acquire *how, uint64_t ms)
 		how->deadline_ns = paxshm_deadline_ms(ms);
 }
 
-/* As flock(1) runs it. */
+/* Builds the arguments that run `line` in a shell, as flock(1) does for -c. */
 static void shell_command(char *argv[4], char *line)
 {
 	char *shell = getenv("SHELL");
@@ -124,7 +124,7 @@ static void check_end(const struct lock_options *options, const struct argp_stat
 		usage_error(state, "no command given (paxctl lock KEY -- CMD..., or paxctl lock KEY -c 'CMD...')");
 }
 
-/* At the end, because --file may follow the keys. */
+/* Converts or checks the keys. This happens after all options are parsed, because --file may follow the keys. */
 static void finish_keys(struct lock_options *options, const struct argp_state *state)
 {
 	for (unsigned i = 0; i <= options->n_also; i++) {
@@ -149,7 +149,7 @@ static error_t parse_all(int key, char *arg, struct argp_state *state)
 	case 'x': options->how.mode = PAXSHM_EX; return 0;
 	case 'c': set_line(options, state, arg); return 0;
 	case 'F': options->ends_with_us = true; return 0;
-	case 'o': /* no descriptor is the lock: what the command leaves behind never keeps it */ return 0;
+	case 'o': /* no effect: no descriptor holds the lock */ return 0;
 	case 'u': usage_error(state, "there is nothing to unlock: a lock is released when its command ends"); return 0;
 	case OPTION_FCNTL:
 		usage_error(state, "--fcntl does not apply, because paxctl locks no file: leave it out");
@@ -179,7 +179,7 @@ static error_t parse_all(int key, char *arg, struct argp_state *state)
 	}
 }
 
-/* Of `lock`, `once` and `run` alike. */
+/* The options that `lock`, `once` and `run` share. */
 static const struct argp_option all_options[] = {
 	{ "nonblock", 'n', NULL, 0, "do not wait: exit at once if the lock or name is held", 0 },
 	{ "nonblocking", 0, NULL, OPTION_ALIAS | OPTION_HIDDEN, NULL, 0 },
@@ -264,7 +264,7 @@ static void check_modes(struct lock_options *options, const struct argp_state *s
 	if (options->limit && options->how.mode && !options->n_also)
 		usage_error(state, "a permit of -j is neither shared nor exclusive: leave out -s and -x");
 	if (options->limit && options->how.mode == PAXSHM_EX)
-		options->how.mode = 0; /* a permit of the semaphore, and the other locks exclusively */
+		options->how.mode = 0; /* the default takes a permit, and the --also locks exclusively */
 }
 
 static error_t parse_own(int key, char *arg, struct argp_state *state)

@@ -14,8 +14,8 @@
 #include "tools/paxctl/common/output.h"
 #include "tools/paxctl/supervise/pause.h"
 
-#define NAP_MS 10u       /* between two looks at a lease that is short */
-#define RENEWALS 8u      /* of a lease within its length */
+#define NAP_MS 10u       /* polling interval while the lease is short */
+#define RENEWALS 8u      /* number of renewals within the length of a lease */
 #define NO_LEASE_MS 750u /* how often a lease without end is read; at least 1/4 of the lease */
 
 /* ---- all of its locks ---- */
@@ -46,7 +46,8 @@ static int share(paxshm_lock_handle *l)
 	return paxshm_lock_convert(l, PAXSHM_PR, NULL, NULL);
 }
 
-/* Each release writes the lock's file back, also that of a repeated acquire: paxshm_file_key(3). */
+/* Flushes the lock's file by acquiring the held lock again and releasing it. Every release writes the file back, even a
+ * nested one: see paxshm_file_key(3). */
 static int write_back(paxshm_lock_handle *l)
 {
 	struct paxshm_acquire again = { .size = sizeof(again), .mode = PAXSHM_PR, .flags = PAXSHM_NOWAIT };
@@ -77,16 +78,16 @@ int locked_command_share(struct locked_command *h)
 	return for_each_lock(h, share);
 }
 
-/* ---- until when ---- */
+/* ---- the deadline ---- */
 
-/* As lease_read(). */
+/* Reads the lease and adapts the guard's times to it. Returns what lease_read() returns. */
 static int see_lease(struct locked_command *h)
 {
 	int rc = lease_read(h->s, &h->lease);
 
 	if (rc < 0)
 		return rc;
-	bool endless = h->lease.end_ms == GUARD_NO_END; /* but the host may still give it up */
+	bool endless = h->lease.end_ms == GUARD_NO_END; /* it is still polled, because the host may give it up */
 
 	h->guard.look_ms = endless ? MAX(h->lease.length_ms / 4, NO_LEASE_MS) : 0;
 	h->guard.margin_ms = h->lease.margin_ms;
@@ -94,14 +95,15 @@ static int see_lease(struct locked_command *h)
 	return 0;
 }
 
-/* The descriptor becomes readable when the lock may be lost, and stays so until all events are read. */
+/* Drains the session's events. The session's descriptor becomes readable when the lock may be lost, and stays readable
+ * until all events are read. */
 static void take_events(struct locked_command *h)
 {
 	struct paxshm_event event = PAXSHM_INIT(event);
 	int rc;
 
 	while ((rc = paxshm_next_event(h->s, &event)) == 1)
-		if (event.kind == PAXSHM_EVENT_WANTED) { /* somebody stops the name */
+		if (event.kind == PAXSHM_EVENT_WANTED) { /* the name is being stopped */
 			h->guard.stopping = true;
 			h->stopped_for_next = event.grant.flags & PAXSHM_STOP_NEXT;
 		}
@@ -109,8 +111,8 @@ static void take_events(struct locked_command *h)
 		h->guard.event_fd = -1;
 }
 
-/* The command's deadline. A lease that is not renewed ends the lock before another host can get it. A change of
- * leader or a restart of the agent does not. */
+/* Returns the command's deadline. If the lease is not renewed, the lock ends with it, before another host can get the
+ * lock. A change of leader or a restart of the agent does not end the lock. */
 static uint64_t must_end(struct guard *guard)
 {
 	struct locked_command *h = (struct locked_command *)guard;
@@ -127,8 +129,8 @@ static uint64_t must_end(struct guard *guard)
 	return h->lost ? MIN(h->lease.end_ms, guard_now_ms() + guard->grace_ms) : h->lease.end_ms;
 }
 
-/* 0: a command can start, because the next renewal is due before the guard would send SIGTERM. -EAGAIN: not before the
- * lease is renewed. -ESTALE: the lock is lost. */
+/* Returns 0 if a command can start, because the next renewal is due before the guard would send SIGTERM. Returns
+ * -EAGAIN if the lease must be renewed first, and -ESTALE if the lock is lost. */
 static int check_lease(struct locked_command *h)
 {
 	bool was_read = see_lease(h) == 0;
@@ -141,7 +143,8 @@ static int check_lease(struct locked_command *h)
 	return rc == 0 && was_read && h->lease.end_ms > guard_now_ms() + needed_ms ? 0 : -EAGAIN;
 }
 
-/* A lock in a pool waits for minutes, so the user must be able to end that. No command runs that needs the signals. */
+/* Returns whether to keep waiting for a lease renewal. For a lock in a pool that can take minutes, so the user's
+ * signals end the wait. They can be consumed here, because no command is running. */
 static bool keeps_waiting(struct locked_command *h, struct foreground *f, unsigned waited_ms)
 {
 	struct stall *stall = &h->guard.stall;
@@ -153,7 +156,8 @@ static bool keeps_waiting(struct locked_command *h, struct foreground *f, unsign
 	return !stall->signal && !stall_is_hopeless(stall, waited_ms) && (is_long || waited_ms < PAUSE_PATIENCE_MS);
 }
 
-/* Counts naps and reads no clock, so that another pause does not use up the time. */
+/* Waits for the lease to be renewed, and returns whether it was. It counts its sleeps instead of reading a clock, so
+ * that another pause does not use up the time limit. */
 static bool outwait_pause(struct locked_command *h, struct foreground *f)
 {
 	int rc;
@@ -216,7 +220,7 @@ int locked_command_report_until(struct locked_command *h, const struct paxshm_na
 	return rc;
 }
 
-/* ---- the way to it ---- */
+/* ---- acquiring ---- */
 
 static struct wanted wanted(const struct locked_command *h, unsigned i)
 {
@@ -253,8 +257,9 @@ static int acquire(struct locked_command *h, const struct foreground *f)
 {
 	struct wanted first = wanted(h, 0);
 
-	/* Without a wait there is nothing to show; but the foreground process of a name may outlive this process,
-	 * and ends what is left. */
+	/* The session adopts the foreground process, so that lists of waiters show that process. This is skipped if no
+	 * wait is expected. For a name it is always done: if the guard dies, the name must stay held until the
+	 * foreground process has killed the rest of the program. */
 	if (!h->shows_foreground && (h->options->is_name || !all_are_free(h) || host_is_cut_off(h->s, true)))
 		h->shows_foreground = adopt_foreground(h, f) == 0;
 	if (first.limit && !(h->options->how.flags & PAXSHM_NOWAIT))
@@ -269,8 +274,9 @@ static int acquire(struct locked_command *h, const struct foreground *f)
 	return rc;
 }
 
-/* The processes of a host take a lock at its gate until the lease has ended. The wait for the renewal ends as that for
- * the lock would. */
+/* Waits until enough of the lease is left to start a command. That is necessary because a host's processes can acquire
+ * a delegated lock locally up to the very end of the lease. The wait obeys the same options (-n, -w, --no-quorum) as
+ * the wait for the lock. */
 static int await_lease(struct locked_command *h)
 {
 	const struct paxshm_acquire *how = &h->options->how;
@@ -304,7 +310,7 @@ int locked_command_refused(struct locked_command *h, int rc)
 		return fail_for_name_room(h->s, h->key, rc);
 	if (rc != -EBUSY && rc != -ETIMEDOUT)
 		return fail_for_room(h->s, h->key, rc);
-	/* A loop over pieces of work meets many that are in progress. */
+	/* `once -n` is silent about a busy lock, because a loop over many pieces of work meets many of those. */
 	if (rc == -EBUSY && h->options->is_once && !h->options->verbose && !host_is_cut_off(h->s, true))
 		return h->options->conflict;
 	int status = conflict_report(&w, rc, &h->grants[h->subject].holder);

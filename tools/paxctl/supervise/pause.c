@@ -29,7 +29,8 @@ uint64_t pause_plan(struct pause *p, uint64_t at_ms)
 	return p->due_ms;
 }
 
-/* A deadline can also pass without a late look: the clock stands still while the whole machine is suspended. */
+/* A deadline that has already passed counts as a pause, too. When the whole machine is suspended, the monotonic clock
+ * stands still, so no check appears to be late. */
 bool pause_excuses(const struct pause *p)
 {
 	return p->end_ms < p->excused_ms || p->end_ms <= p->look_ms;

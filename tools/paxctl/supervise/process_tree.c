@@ -30,7 +30,7 @@ void process_tree_init(void)
 
 /* ---- lists of processes ---- */
 
-/* False: there is no memory. */
+/* Returns false if memory runs out. */
 static bool list_add(struct pid_list *list, pid_t pid)
 {
 	if (list->len == list->capacity) {
@@ -74,11 +74,11 @@ static void add_member(pid_t pid, void *context)
 	if (process_stat(pid, &st) && process_is_independent(&st))
 		return;
 	if (!list_add(&w->members, pid))
-		w->visit(pid, w->context); /* its children are found when they have become ours */
+		w->visit(pid, w->context); /* out of memory; a later walk finds its children once we inherit them */
 }
 
-/* The tree is listed before the first visit, because the children of a dead process have another parent. Parents are
- * visited first, because a script whose step has died would begin its next step. */
+/* The whole tree is listed before the first visit, because a visit may kill a process, whose children then get another
+ * parent. Parents are visited first, because a script would otherwise start its next command when its child dies. */
 void process_tree_visit(children_visit_fn *visit, void *context)
 {
 	struct walk w = { .visit = visit, .context = context };
@@ -115,9 +115,10 @@ void process_tree_signal(int sig)
 	process_tree_visit(signal_member, &sig);
 }
 
-/* ---- holding still ---- */
+/* ---- stopping and continuing ---- */
 
-/* SIGSTOP stays pending while a process waits in the kernel, for instance in vfork(2). */
+/* A pending SIGSTOP counts as stopped. It stays pending while a process waits in the kernel, for instance in
+ * vfork(2). */
 static bool thread_is_stopped(pid_t pid, const char *thread)
 {
 	char path[320], line[128];
@@ -153,7 +154,8 @@ bool process_is_stopped(pid_t in_proc)
 	return stopped;
 }
 
-/* A process that cannot be noted would never be continued. */
+/* Stops a running process and records it. If memory runs out, the process is killed instead, because nobody would ever
+ * continue it. */
 static void hold_member(pid_t pid, void *context)
 {
 	struct pid_list *held = context;
@@ -167,7 +169,7 @@ void process_tree_hold(struct pid_list *held)
 	process_tree_visit(hold_member, held);
 }
 
-/* Children first, so that a shell does not find its job stopped. */
+/* Children are continued first, so that a shell does not find its job stopped. */
 void process_tree_continue(struct pid_list *held)
 {
 	while (held->len)
@@ -207,7 +209,8 @@ static struct census count_children(void)
 	return c;
 }
 
-/* Every process of the tree has an ancestor among our children, and only this process removes those. */
+/* It is enough to check the direct children: every process of the tree descends from one of them, and only this process
+ * reaps them. */
 bool process_tree_is_empty(void)
 {
 	siginfo_t info;
@@ -216,10 +219,10 @@ bool process_tree_is_empty(void)
 		return true;
 	struct census c = count_children();
 
-	return c.members == 0 && c.independent > 0; /* neither: /proc could not be read */
+	return c.members == 0 && c.independent > 0; /* both are 0 if /proc could not be read */
 }
 
-/* A process whose first thread has ended runs on, although /proc shows a zombie. */
+/* Falls back to a zombie, because /proc also shows a running process as one if its main thread has exited. */
 pid_t process_tree_first(void)
 {
 	struct census c = count_children();

@@ -21,7 +21,7 @@
 /* How the command ended. */
 struct command_end {
 	int status;        /* as of waitpid() */
-	bool under_name;   /* else under a lock */
+	bool under_name;   /* the command ran under a name; false: under a lock */
 	bool asked_to_end; /* by a signal to paxctl, by paxctl stop, or because the lease ends */
 	bool hung_up;      /* paxctl got SIGHUP, which asks some commands to end and others to reload */
 };
@@ -32,7 +32,7 @@ enum process_tree_fate {
 	PROCESS_TREE_DETACHES,  /* they run on without the lock */
 };
 
-/* What becomes of the processes that the command left. */
+/* Decides what happens to the descendants that are still running when the command has ended. */
 enum process_tree_fate process_tree_fate(const struct command_end *end);
 
 /* Makes this process the root: orphaned descendants become its children from now on. */
@@ -43,7 +43,7 @@ void process_tree_visit(children_visit_fn *visit, void *context);
 void process_tree_signal(int sig);
 /* True if no process is left. A child that has ended counts until the caller has waited for it. */
 bool process_tree_is_empty(void);
-/* The running child that the root has had longest, or 0. */
+/* Returns the running child that this process has had for the longest time, or 0. */
 pid_t process_tree_first(void);
 /* Kills all processes and waits until none is left, however long one of them hangs in the kernel. */
 void process_tree_kill(void);

@@ -34,8 +34,9 @@ static bool is_stopped_for_all(paxshm_session *s)
 	return false;
 }
 
-/* The agent refuses a waiter that is queued when a stop comes. A stop that came earlier is an event of the old
- * handle. */
+/* This thread releases the old handle once the new one is in the wait queue. No `paxctl stop` is missed: if it comes
+ * later, the agent refuses the queued waiter; if it came earlier, the old handle has an event for it, and the thread
+ * cancels the acquire. */
 static void *release_when_queued(void *context)
 {
 	struct requeue *q = context;

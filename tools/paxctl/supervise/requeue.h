@@ -24,12 +24,12 @@ struct requeue {
 	bool stopped;
 };
 
-/* Replaces *name, which is held, by a new handle that the caller acquires next. The caller has all signals
- * blocked. False: nothing was changed, because resources are short. */
+/* Replaces *name, which is held, by a new handle that the caller acquires next. The caller has all signals blocked.
+ * Returns false, with nothing changed, if resources are short. */
 bool requeue_begin(struct requeue *q, paxshm_session *s, paxshm_lock_handle **name, const char *key);
 
-/* Called with the result of that acquire, and returns it; -ESHUTDOWN if the name was stopped for all in the meantime.
- * The old handle is released and freed. Does nothing without requeue_begin(). */
+/* Takes the result of that acquire and returns it, or -ESHUTDOWN if a stop without --next came meanwhile. It releases
+ * and frees the old handle. Without a preceding requeue_begin() it only returns `rc`. */
 int requeue_end(struct requeue *q, int rc);
 
 #endif

@@ -16,8 +16,9 @@
 
 #define XFS_TYPE 0x58465342 /* statfs(2); old headers lack it */
 
-/* A write gives this process its own copy of a page. The kernel adds 0 atomically, so other threads lose no store, and
- * a page that cannot be read raises no SIGBUS. MADV_POPULATE_WRITE would do the same, but needs Linux 5.14. */
+/* Replaces file-backed pages by private copies, by writing to each page. The write is a futex operation in which the
+ * kernel atomically adds 0. So no store of another thread is lost, and an unreadable page raises no SIGBUS.
+ * MADV_POPULATE_WRITE would do the same, but needs Linux 5.14. */
 static bool copy_pages(char *begin, size_t len, uint32_t flags)
 {
 	int protection = PROT_READ | (flags & PF_X ? PROT_EXEC : 0), nobody = 0;
@@ -31,8 +32,8 @@ static bool copy_pages(char *begin, size_t len, uint32_t flags)
 }
 
 /* Pages of a local disk are locked, which lets all processes share them. Others are copied, because FUSE and network
- * file systems also invalidate locked pages. Each way stands in for the other: RLIMIT_MEMLOCK or SELinux may refuse.
- * The system call is made directly, because sanitizers turn mlock() into nothing. */
+ * file systems also invalidate locked pages. Each method is the fallback for the other, because RLIMIT_MEMLOCK or
+ * SELinux may forbid one. The system call is made directly, because sanitizers turn mlock() into nothing. */
 static int keep_object(struct dl_phdr_info *object, size_t size, void *unused)
 {
 	struct statfs fs;

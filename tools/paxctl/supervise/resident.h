@@ -8,7 +8,8 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_RESIDENT_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_RESIDENT_H
 
-/* A thread does the work, because the file system may hang already. Call it once in a process. */
+/* Starts a thread that makes the pages resident; the caller does not wait, because the file system may hang already.
+ * Call it once per process. */
 void resident_begin(void);
 
 #endif

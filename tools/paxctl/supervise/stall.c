@@ -12,7 +12,8 @@
 #include "lib/job/cluster_kind.h"
 #include "lib/process/process_role.h"
 
-/* What these programs have started runs on while they are stopped. Open MPI's mpirun becomes orterun or prterun. */
+/* These programs start work elsewhere, which keeps running when they are stopped. So a command that contains one cannot
+ * be paused. Open MPI's mpirun appears as orterun or prterun. */
 #define LAUNCHERS \
 	"@(srun?(.*)|mpirun*|mpiexec*|[op]rterun|@(ap|js|p)run|[rs]sh|blaunch|qrsh|pbsdsh|flux?(-job)|docker|" \
 	"podman?(-*)|kubectl)"
@@ -24,8 +25,8 @@ static const char *named(const char *path, const char *pattern)
 	return fnmatch(pattern, basename(path), FNM_EXTMATCH) == 0 ? basename(path) : NULL;
 }
 
-/* Matches the first argument that is no option, unless it is the line of -c. An argument that follows a long option may
- * be its value, so the search then goes on. */
+/* Applies named() to the first argument in the NUL-separated `line` that is no option. The string after -c never
+ * matches. An argument after a long option may be that option's value, so the search continues if it does not match. */
 static const char *operand_named(const char *line, const char *end, const char *pattern)
 {
 	for (const char *before = line, *word; (word = strchr(before, '\0') + 1) < end; before = word)
@@ -40,7 +41,8 @@ static void note_launcher(struct stall *s, const char *name)
 		snprintf(s->cause, sizeof(s->cause), "a pause would not stop what %.64s has launched", name);
 }
 
-/* This search reads no memory of the process, so it does not wait for a file system. */
+/* Sets `cause` if this process prevents a pause. It does not read the process's memory, so it cannot block on a hung
+ * file system. */
 static void note_obstacle(pid_t pid, void *context)
 {
 	struct stall *s = context;
@@ -56,8 +58,9 @@ static void note_obstacle(pid_t pid, void *context)
 	note_launcher(s, named(st.name, LAUNCHERS));
 }
 
-/* A launcher that was started through a link has its name only in `exe`, and a script may have it only in `cmdline`.
- * Reading these may block while the process waits for a page of a file. */
+/* Looks for a launcher that the process name does not reveal. If it was started through a symbolic link, only `exe` has
+ * its name; if it is a script, perhaps only `cmdline` has. Reading these may block while the process waits for a page
+ * of a file. */
 static void note_hidden_launcher(pid_t pid, void *context)
 {
 	char path[32], exe[PATH_MAX] = "", line[4096] = "";
@@ -75,8 +78,9 @@ static void note_hidden_launcher(pid_t pid, void *context)
 	note_launcher(context, named(exe, LAUNCHERS));
 }
 
-/* The names are searched before anything is stopped, because an inner guard could take the stop for a suspension, and
- * deny its command the grace time. They are searched again afterwards, because a process may have started meanwhile. */
+/* Stops the process tree unless one of its processes prevents a pause. Process names are checked before anything is
+ * stopped, because an inner guard could mistake the stop for a suspension and deny its command the grace time. They are
+ * checked again afterwards, because a process may have started meanwhile. */
 static void stop_and_search(struct stall *s, struct pid_list *held)
 {
 	do {

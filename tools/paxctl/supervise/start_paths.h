@@ -6,16 +6,18 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_START_PATHS_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_START_PATHS_H
 
-/* Absolute paths. NULL: no path leads there, and each start inherits what the guard has. */
+/* Both paths are absolute. A path is NULL if none is known; each start then inherits the guard's directory or
+ * output. */
 struct start_paths {
 	char *directory, *output;
 };
 
-/* `path` from the root, for free(); NULL stands for the working directory. Returns NULL and sets errno on failure. */
+/* Returns `path` as an absolute path, which the caller frees. A NULL `path` means the working directory. On failure it
+ * returns NULL and sets errno. */
 char *start_paths_absolute(const char *path);
 
 /* Changes to `directory` and records the paths. Both arguments are relative to the present working directory, and may
- * be NULL. `output` is the file that standard output is already. Returns 0, or the -errno of chdir(). */
+ * be NULL. `output` names the file that is already open as standard output. Returns 0, or the -errno of chdir(). */
 int start_paths_init(struct start_paths *p, const char *directory, const char *output);
 void start_paths_release(struct start_paths *p);
 

@@ -28,14 +28,15 @@
 #include "tools/paxctl/supervise/process_tree.h"
 #include "tools/paxctl/supervise/resident.h"
 
-#define GRACE_MS 2000u      /* from SIGTERM to SIGKILL */
-#define AGAIN_MS 1000u      /* between two tries to register again */
-#define KILL_AGAIN_MS 200u  /* the program hangs in the kernel */
-#define OVERFLOW_UID 65534u /* stands for every user that a user namespace does not map, perhaps for this one too */
+#define GRACE_MS 2000u     /* from SIGTERM to SIGKILL */
+#define AGAIN_MS 1000u     /* between two tries to register again */
+#define KILL_AGAIN_MS 200u /* SIGKILL is repeated while the program hangs in the kernel */
+/* A user namespace shows this uid for every user that it does not map, which may include the watcher's own. */
+#define OVERFLOW_UID 65534u
 
 struct watcher {
 	const struct watcher_plan *plan;
-	paxshm_session *s; /* NULL: it is over, and the name lost */
+	paxshm_session *s; /* NULL: the session has ended, and the name is lost */
 	paxshm_lock_handle *name;
 	uint64_t token;
 	int listener;
@@ -43,12 +44,13 @@ struct watcher {
 	struct lease lease;  /* as last read */
 	uint64_t kill_at_ms; /* SIGTERM was sent, and SIGKILL follows; 0: neither */
 	struct pause pause;
-	bool holds, has_stopped; /* the program must stand still; it was this process that stopped it */
+	bool holds, has_stopped; /* the program must stay stopped; the watcher itself has stopped it */
 };
 
-/* ---- the socket at which it is dismissed ---- */
+/* ---- the socket through which paxctl unregister dismisses the watcher ---- */
 
-/* A program may have several names, of which each counts its own tokens. */
+/* Builds the abstract address of the watcher's socket. It contains a hash of the key, because one program may have
+ * several names, and their tokens may be equal. */
 static socklen_t dismissal_address(uint64_t history, const char *key, uint32_t pid, uint64_t token,
 				   struct sockaddr_un *ret)
 {
@@ -148,7 +150,8 @@ static int take_name(struct watcher *w, uint64_t deadline_ns, struct paxshm_gran
 	return rc;
 }
 
-/* Prints who has the name, or that there is no quorum, without which that is unknown. Returns the exit status. */
+/* Prints who holds the name. Without a quorum the holder is unknown, so it reports the missing quorum instead. Returns
+ * the exit status. */
 static int say_taken(const struct watcher *w, const char *text, struct paxshm_who holder, int rc)
 {
 	const char *key = w->plan->common->key, *begin = rc == -ETIMEDOUT ? "timed out: " : "";
@@ -182,7 +185,8 @@ static int say_refusal(const struct watcher *w, const struct paxshm_who *holder,
 	return EXIT_CONFLICT;
 }
 
-/* After paxshmd was restarted without its state: the program still runs, and nobody else may have the name yet. */
+/* Tries to register the lost name again, for example after paxshmd has restarted without its state. The program still
+ * runs, and the name may still be free. */
 static void take_again(struct watcher *w)
 {
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
@@ -209,7 +213,7 @@ static void continue_program(struct watcher *w)
 
 static bool program_is_stopped(const struct watcher *w)
 {
-	return proc_self() == getpid() && process_is_stopped(w->plan->pid); /* else /proc has other pids */
+	return proc_self() == getpid() && process_is_stopped(w->plan->pid); /* /proc must use our PID namespace */
 }
 
 static void hold_program(struct watcher *w)
@@ -237,7 +241,8 @@ static uint64_t handle_lease(struct watcher *w)
 {
 	struct lease lease = w->lease;
 
-	/* Checked after the lease was read: a new lease of the host does not cover this name. */
+	/* The name is checked after the lease is read, because a new lease of the host does not cover a name that was
+	 * lost. */
 	if (w->s && lease_read(w->s, &lease) == 0 && paxshm_lock_check(w->name) != -ESTALE)
 		w->lease = lease;
 	uint64_t now_ms = guard_now_ms(), end_ms = w->lease.end_ms;
@@ -265,7 +270,8 @@ static uint64_t handle_lease(struct watcher *w)
 	return end_ms == NEVER ? now_ms + MAX(w->lease.length_ms / 4, 1) : end_ms - grace_ms;
 }
 
-/* The name was lost, or somebody wants the program to end. False: only the name ends, with its job. */
+/* Handles the session's events: the name was lost, or is being stopped. Returns false if the watcher must give the name
+ * up and leave the program running, which happens without --kill when the job has ended. */
 static bool take_events(struct watcher *w)
 {
 	struct paxshm_event event = PAXSHM_INIT(event);
@@ -296,7 +302,7 @@ static uint64_t handle_time(struct watcher *w)
 	return w->s ? NEVER : guard_now_ms() + AGAIN_MS;
 }
 
-/* Until the program or its job has ended, or somebody dismisses the watcher. */
+/* Runs until the program or its job has ended, or until the watcher is dismissed. */
 static void watch(struct watcher *w)
 {
 	for (;;) {
@@ -313,7 +319,8 @@ static void watch(struct watcher *w)
 	}
 }
 
-/* Releases what the caller may wait for, read from or want to unmount. */
+/* Detaches from the caller: it drops the standard descriptors, on which the caller may wait for end of file, and the
+ * working directory, which would prevent an unmount. */
 static void go_to_background(void)
 {
 	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -349,7 +356,7 @@ int watcher_main(const struct watcher_plan *plan, int ready)
 	if (plan->kill)
 		resident_begin();
 	watch(&w);
-	continue_program(&w); /* it may have been dismissed */
+	continue_program(&w); /* the watcher may have been dismissed while it held the program */
 	lose(&w);
 	return 0;
 }

@@ -3,8 +3,8 @@
  * watcher: a process in the background that keeps a name for a program that runs already. Its session adopts the
  * program, so the name lasts as long as the program does, even if the watcher is killed.
  *
- * The watcher listens at an abstract socket whose name follows from what others see of the name: a connection of
- * the same user or of root dismisses it.
+ * The watcher listens on an abstract socket whose address is derived from the name's published key, pid and token. A
+ * connection from the same user or from root dismisses the watcher: it releases the name and exits.
  *
  * Used by: paxctl register and unregister.
  */
@@ -23,10 +23,11 @@ struct watcher_plan {
 };
 
 /* Registers the program and, if that succeeds, writes its token to `ready` and goes on in the background. Until then it
- * ends with its parent. Returns an exit status; an error was said on standard error. */
+ * ends with its parent. Returns an exit status; errors are printed on standard error. */
 int watcher_main(const struct watcher_plan *plan, int ready);
 
-/* Tells the watcher of this host's program to give the name back. 0, -ESRCH: there is no such watcher, -errno. */
+/* Tells the watcher of a program on this host to release the name. Returns 0, -ESRCH if there is no such watcher, or
+ * another -errno. */
 int watcher_dismiss(uint64_t history, const char *key, const struct paxshm_who *program);
 
 #endif
