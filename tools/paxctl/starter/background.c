@@ -26,7 +26,7 @@
 #include "tools/paxctl/supervise/foreground.h"
 
 #define TELL_FD 3
-#define ONLY_FD 4 /* the file of output_path(), locked as long as this user has a guard for the name here */
+#define ONLY_FD 4 /* the file of output_path(); its flock() allows one guard per name, user and host */
 #define LIFELINE_FD 5
 
 const char *background_output(const struct background *b, paxshm_session *s, const char *key,
@@ -40,7 +40,7 @@ const char *background_output(const struct background *b, paxshm_session *s, con
 	return output_path(&st, key, strlen(key), path);
 }
 
-/* What another host needs to start the program, but for key and paths. */
+/* Builds the request with which another host can start the program. The caller adds the key and the paths. */
 static struct starter_request request_for(const struct background *b)
 {
 	return (struct starter_request){
@@ -104,7 +104,7 @@ static _Noreturn void background_main(const struct background *b, const struct f
 	}
 	struct starter_request request = request_for(b);
 
-	/* Copies, because the guard overwrites its command line. */
+	/* The strings are copied, because the guard overwrites its command line. */
 	request.job = request.job ? strdup(request.job) : NULL;
 	request.output = b->output && *b->output == '/' ? strdup(b->output) : caller.paths.output;
 	request.directory = caller.paths.directory;
@@ -165,7 +165,7 @@ static int start(const struct background *b, struct files *f, const char *own, c
 	if (pid == 0) {
 		/* The new process is independent of the caller's program from its first instruction. */
 		prctl(PR_SET_NAME, ROLE_ENSURE_FRONT);
-		if (fork_child(FORK_SURVIVES) == 0) /* an orphan, so that the caller need not reap it */
+		if (fork_child(FORK_SURVIVES) == 0) /* double fork, so that the caller need not reap it */
 			background_main(b, f, own, key, deadline_ns);
 		_exit(0);
 	}

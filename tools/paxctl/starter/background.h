@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * background: a program under a name (run_name.h), started from here in the background: in a session of its own, with
- * nothing of the caller open, it reads /dev/null and writes to a file. It is no part of the caller's process tree
- * (process_tree.h). The caller's control group keeps it, so it ends with the Slurm step or the unit.
+ * background: starts a program under a name (run_name.h) as a daemon. It gets its own Unix session and none of the
+ * caller's descriptors, reads /dev/null and writes to a file. It is no part of the caller's process tree
+ * (process_tree.h). It stays in the caller's control group, so it ends with the Slurm step or the systemd unit.
  *
  * Used by: ensure.c, and a starter (start.c).
  */
@@ -19,16 +19,17 @@ struct background {
 	const char *output;    /* a file; NULL: that of output_path() */
 	const char *directory; /* where it runs; NULL: here */
 	uint64_t grace_ms;
-	bool restart;           /* if the name is taken, the guard stands by: one for each host, name and user */
+	bool restart;           /* if the name is taken, the guard waits for it; at most one per host, name and user */
 	const char *job;        /* the batch job in which stand-bys are recruited; NULL: none */
 	bool sends_environment; /* other hosts use this process's environment, not that of their starter */
 	int lifeline;           /* as in struct stand_by */
-	uint64_t recruited_for; /* the same: it only stands by, and the result is -EBUSY once it is queued */
+	uint64_t recruited_for; /* as in struct stand_by; if set, the guard only queues, and the result is -EBUSY */
 	char *last_argument;
 };
 
-/* Starts the program, and returns 0 once it is executed. -EBUSY: another process has the name, or is about to start the
- * program. -ETIMEDOUT: the start goes on. Above 0: the reason why the program ended at once. Else another -errno. */
+/* Starts the program, and returns 0 once it is executed. Returns -EBUSY if another process has the name or is about to
+ * start the program, -ETIMEDOUT if the start is still in progress, or another -errno. A positive result means that the
+ * program ended at once, and is its `reason` as in struct paxshm_name_info. */
 int background_start(const struct background *b, paxshm_session *s, const char *key, uint64_t deadline_ns);
 
 /* Like background_start(), by the starter on `host`. Returns reply->rc; errors are also those of starter_call(). */

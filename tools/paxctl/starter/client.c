@@ -16,7 +16,7 @@ uint32_t starter_own_uid(paxshm_session *s)
 
 	while ((rc = paxshm_status(s, 0, &here)) == -EAGAIN)
 		;
-	return rc == 0 && here.session ? here.uid : geteuid(); /* an extra session of PAXSHM_LOOK has no row */
+	return rc == 0 && here.session ? here.uid : geteuid(); /* a PAXSHM_LOOK session may lack an entry */
 }
 
 int starter_find(paxshm_session *s, uint32_t uid, const char *host, struct paxshm_name_info *ret)
@@ -58,7 +58,7 @@ const char *starter_host_on_node(paxshm_session *s, const char *node, char ret[P
 
 	if (!starter_job_of_agent(s, job))
 		return node;
-	/* Only brings this host's tables up to date: a job that has just begun may not know all its hosts. */
+	/* The lookup only brings this host's tables up to date, because a new job may not know all its hosts yet. */
 	(void)!paxshm_lookup(s, node, len, PAXSHM_LINEARIZABLE, &who);
 	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) == 1;)
 		if (strncmp(host.name, node, len) == 0 && host.name[len] == '+' &&
@@ -85,7 +85,8 @@ static bool is_host(paxshm_session *s, const char *name)
 	return false;
 }
 
-/* This host's tables may lack a starter that has just begun. */
+/* Finds this user's starter on `host`, or explains the failure in *reply. Before it gives up, it makes a linearizable
+ * lookup, because this host's tables may lack a starter that has just begun. */
 static int find_own(paxshm_session *s, const char *host, struct paxshm_name_info *ret, struct starter_reply *reply)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
@@ -127,7 +128,7 @@ int starter_call(paxshm_session *s, const char *host, const struct starter_reque
 
 	if (rc)
 		return rc;
-	/* Not to the name: another user may hold it by now. */
+	/* The request goes to the verified pid and not to the name, which another user may hold by now. */
 	snprintf(address, sizeof(address), "pid:%s/%u", starter.who.host, starter.who.pid);
 	rc = paxshm_call(s, address, bytes, (size_t)len, deadline_ns, &answer);
 	if (rc == -ESRCH)

@@ -5,7 +5,7 @@
 
 #include "tools/paxctl/starter/request.h"
 
-#define STARTER_JOB_PREFIX "job=" /* of a starter's address; its batch job follows, if it is in one */
+#define STARTER_JOB_PREFIX "job=" /* begins a starter's address; its batch job follows, if it has one */
 
 /* The user of this session, as the agent publishes it. In a user namespace that is not geteuid(). */
 uint32_t starter_own_uid(paxshm_session *s);
@@ -19,9 +19,9 @@ int starter_find(paxshm_session *s, uint32_t uid, const char *host, struct paxsh
 /* The batch job of a starter that was found; "": none. */
 const char *starter_job(const struct paxshm_name_info *starter);
 
-/* If `s` is with an agent of paxctl job, paxctl serve or MPI, replaces `job` by a name that all their nodes share, and
- * returns true. A batch system's variables would not do: ssh does not pass them on, and one job may run paxctl job
- * twice. */
+/* If the agent of `s` was started by paxctl job, paxctl serve or MPI, sets `job` to a name that all nodes of that job
+ * share, and returns true. The batch system's variables cannot serve for this: ssh does not pass them on, and one batch
+ * job may run paxctl job twice. */
 bool starter_job_of_agent(paxshm_session *s, char job[PAXSHM_JOB_BYTES]);
 
 /* Jobs that have joined one cluster may share a node. They are then the hosts "NODE" and "NODE+ID". Returns the host of

@@ -31,7 +31,7 @@
 #include "tools/paxctl/supervise/start_paths.h"
 
 #define START_SECONDS 30 /* default of --wait */
-#define CALL_MS 1000     /* then the caller looks whether the proxy is still there, and repeats the call */
+#define CALL_MS 1000     /* after this time the caller checks that the proxy still exists, and repeats the call */
 #define RETRY_US 50000   /* before a call that has failed, or a read of the terminal, is repeated */
 #define SIGNAL_MS 2000   /* how long the caller tries to pass on a signal that asks it to end */
 
@@ -45,14 +45,14 @@ struct exec {
 	bool no_input, is_proxy;
 
 	paxshm_session *s;
-	paxshm_lock_handle *name; /* the caller's */
+	paxshm_lock_handle *name; /* the name KEY/caller, which this process holds */
 	char key[PAXSHM_KEY_MAX + 1], proxy[EXEC_ADDRESS_BYTES];
 	uint32_t uid;
 	uint64_t token;                    /* of the proxy's name */
-	uint64_t numbers[EXEC_OPERATIONS]; /* of the last calls; each belongs to one thread */
-	sigset_t signals;                  /* that are passed on */
+	uint64_t numbers[EXEC_OPERATIONS]; /* each operation's last call number; used by one thread each */
+	sigset_t signals;                  /* the signals that are forwarded */
 	struct lease lease;                /* of this host, as last read */
-	atomic_uint writes;                /* of output, begun and ended: odd during one */
+	atomic_uint writes;                /* incremented before and after each write of output, so odd during one */
 };
 
 struct reply {
@@ -63,7 +63,8 @@ struct reply {
 
 /* ---- the end ---- */
 
-/* Returns in the first thread only. The session stays open, because the other threads are in calls. */
+/* Releases the caller's name before exit. Only the first thread that calls this returns; later ones block for ever. The
+ * session stays open, because the other threads are still using it. */
 static void begin_exit(const struct exec *e)
 {
 	static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -104,7 +105,8 @@ static _Noreturn void end_as(const struct exec *e, const struct reply *reply)
 
 /* ---- calls ---- */
 
-/* `suspended_ms`: for how long this host has been without a lease. After a pause of the job it soon has one again. */
+/* Exits if this host has lost the caller's name, or if the proxy is gone. `suspended_ms` is how long this host has been
+ * without a lease. A short time is tolerated, because the lease is soon renewed after a pause of the job. */
 static void check_both_hosts(const struct exec *e, unsigned suspended_ms)
 {
 	struct paxshm_who proxy = PAXSHM_INIT(proxy);
@@ -120,7 +122,7 @@ static void check_both_hosts(const struct exec *e, unsigned suspended_ms)
 			"that host was lost, or paxctl was killed there; the command's exit status is not known");
 }
 
-/* Repeats the call until it is answered. False: the deadline (0: none) has passed. */
+/* Calls the proxy, and repeats the call until it is answered. Returns false if the deadline (0: none) has passed. */
 static bool ask(struct exec *e, enum exec_operation operation, const void *data, size_t len, uint64_t deadline_ns,
 		struct reply *ret)
 {
@@ -159,7 +161,8 @@ static bool ask(struct exec *e, enum exec_operation operation, const void *data,
 
 /* ---- the threads ---- */
 
-/* Another process may have made a shared descriptor non-blocking. */
+/* Returns whether a failed read or write should be retried. After EAGAIN it first waits for the descriptor, which
+ * another process may have made non-blocking. */
 static bool is_worth_repeating(int fd, short events)
 {
 	return errno == EINTR || (errno == EAGAIN && poll(&(struct pollfd){ .fd = fd, .events = events }, 1, -1) != 0);
@@ -194,8 +197,9 @@ static _Noreturn void pass_output(struct exec *e)
 	end_as(e, &reply);
 }
 
-/* With SIGTTIN blocked, a job in the background is not stopped for input that its command may never want. Its reads
- * fail with EIO until it is in the foreground. */
+/* Reads standard input, and returns 0 at its end. SIGTTIN is blocked, so that a background job is not stopped for input
+ * that its command may never want. Reads of the terminal then fail with EIO, and are retried until the job is in the
+ * foreground. */
 static size_t read_input(const struct exec *e, unsigned char bytes[EXEC_DATA_MAX])
 {
 	char why[128];
@@ -206,7 +210,7 @@ static size_t read_input(const struct exec *e, unsigned char bytes[EXEC_DATA_MAX
 
 		if (is_worth_repeating(STDIN_FILENO, POLLIN))
 			continue;
-		if (error == EBADF) /* nohup(1) leaves it so */
+		if (error == EBADF) /* nohup(1) makes standard input unreadable */
 			return 0;
 		if (error != EIO || !isatty(STDIN_FILENO)) {
 			snprintf(why, sizeof(why), "cannot read its input here, so it is terminated: %s",
@@ -230,8 +234,8 @@ static void *pass_input(void *context)
 	return NULL;
 }
 
-/* Once a signal has asked for the end, the caller does not wait for a host that does not answer, nor for a reader that
- * does not take the output of a killed command. */
+/* Forwards signals to the proxy. After a terminating signal, this process exits if the other host does not answer in
+ * time. It also exits if the command has been killed and a write of its output is blocked here. */
 static void *pass_signals(void *context)
 {
 	const struct timespec second = { .tv_sec = 1 };
@@ -260,7 +264,8 @@ static void *pass_signals(void *context)
 	return NULL;
 }
 
-/* The lease is read before the name is checked: a new lease of the host does not cover the locks of before. */
+/* Sends the proxy the time that is left of this host's lease. The lease is read before the name is checked, because a
+ * new lease does not cover locks that were lost with the old one. */
 static void renew(struct exec *e)
 {
 	unsigned char data[2 * sizeof(uint64_t)];
@@ -283,7 +288,8 @@ static void *pass_lease(void *context)
 	return NULL;
 }
 
-/* A signal that the caller's parent has ignored, as nohup(1) does, stays so. paxctl itself ignores the user signals. */
+/* Blocks the signals that pass_signals() forwards, and SIGTTIN. A signal that was inherited as ignored, as under
+ * nohup(1), is not forwarded. SIGUSR1 and SIGUSR2 always are, because paxctl itself has set them to be ignored. */
 static void block_signals(struct exec *e)
 {
 	static const int ending[] = { SIGHUP, SIGINT, SIGQUIT, SIGTERM };
@@ -293,7 +299,7 @@ static void block_signals(struct exec *e)
 	sigaddset(&e->signals, SIGUSR1);
 	sigaddset(&e->signals, SIGUSR2);
 	sigaddset(&e->signals,
-		  SIGCONT); /* timeout(1) and shells send it after SIGTERM, for a command that is stopped */
+		  SIGCONT); /* timeout(1) and shells send SIGCONT after SIGTERM, in case the command is stopped */
 	for (size_t i = 0; i < ARRAY_LEN(ending); i++)
 		if (sigaction(ending[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN)
 			sigaddset(&e->signals, ending[i]);
@@ -303,7 +309,8 @@ static void block_signals(struct exec *e)
 	pthread_sigmask(SIG_BLOCK, &blocked, NULL);
 }
 
-/* Then one pipe on the other host keeps the order of the two. */
+/* Returns whether standard output and error are the same file. The proxy then uses one pipe for both, which preserves
+ * their order. */
 static bool outputs_are_one_file(void)
 {
 	struct stat out, err;
@@ -399,7 +406,8 @@ static int take_name(struct exec *e)
 	return rc ? not_started(e, rc) : 0;
 }
 
-/* The proxy waits for EXEC_START, so no failure here leaves a doubt whether the command has run. */
+/* Has the starter launch the proxy, and waits until that is ready. After a failure here the command has certainly not
+ * run, because the proxy starts it only on EXEC_START. */
 static int start_proxy(struct exec *e)
 {
 	struct starter_request request = {
@@ -462,7 +470,8 @@ int command_exec(int argc, char **argv, struct common *common)
 		{ "cwd", OPTION_CWD, "DIR", 0, "run CMD in DIR (default: the current directory)", 0 },
 		{ "no-input", 'n', NULL, 0, "give CMD an empty standard input, and read none", 0 },
 		{ "wait", 'w', "SEC", 0, "wait at most SEC seconds until CMD can start (default: 30)", 0 },
-		/* The spelling stays: a running starter of an earlier release passes it to the installed paxctl. */
+		/* The option keeps its old name, because a running starter of an earlier release passes it to the
+		 * installed paxctl. */
 		{ "relay", OPTION_PROXY, NULL, OPTION_HIDDEN, NULL, 0 },
 		{ 0 },
 	};
@@ -482,7 +491,7 @@ int command_exec(int argc, char **argv, struct common *common)
 	command_parse(&argp, argc, argv, &e);
 	if (e.is_proxy)
 		return exec_proxy(&e.common, e.command);
-	e.directory = start_paths_absolute(e.directory); /* not resolved: it need only exist on the other host */
+	e.directory = start_paths_absolute(e.directory); /* the directory need not exist on this host */
 	if (!e.directory) {
 		print_error("paxctl: exec: the current directory: %s; give one with --cwd\n", strerror(errno));
 		return EXIT_OS;

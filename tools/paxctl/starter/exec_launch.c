@@ -21,7 +21,8 @@
 #define LOOK_MS 50 /* how often the worker looks whether paxctl run has failed */
 #define OWN_PROGRAM "/proc/self/exe"
 
-/* The real path makes lists of processes show "paxctl". It is gone after an upgrade. */
+/* Returns the path of paxctl. The resolved path is preferred, so that ps(1) shows "paxctl". It no longer resolves after
+ * an upgrade has replaced the file. */
 static const char *own_program(char path[PATH_MAX])
 {
 	return realpath(OWN_PROGRAM, path) ? path : OWN_PROGRAM;
@@ -49,7 +50,7 @@ static _Noreturn void become_run(const struct starter_request *request, int log)
 	_exit(EXIT_OS);
 }
 
-/* The first line that paxctl run or the proxy has written says why. */
+/* Fails the request, with the first line that paxctl run or the proxy has printed as the explanation. */
 static int refuse(struct worker *w, int log)
 {
 	char line[512] = "";

@@ -5,17 +5,17 @@
  *   paxctl exec --request--> starter --> paxctl run KEY --> proxy --> command
  *        `------------------------ calls --------------------^
  *
- * KEY is unique to the caller. The proxy has the name KEY, so a guard ends the command before the cluster gives its
- * host up. The caller has the name KEY/caller and the proxy waits for it, so the proxy learns when the caller or its
+ * KEY is unique to the caller. The proxy has the name KEY, so a guard ends the command before the cluster declares its
+ * host down. The caller has the name KEY/caller and the proxy waits for it, so the proxy learns when the caller or its
  * host is gone. A lock would serve as well, but would stay in the table as an idle lock.
  *
- * Only the caller calls, and it has at most one call of each operation under way. So nothing is buffered but one
- * message, and a slow reader slows the writer. The calls of each operation are numbered from 1. A call whose outcome is
- * not known is repeated with its number, and the proxy acts on each number once.
+ * All calls go from the caller to the proxy, and at most one call of each operation is in progress. So at most one
+ * message is buffered, and a slow reader slows the writer. The calls of each operation are numbered from 1. A call
+ * whose outcome is unknown is repeated with the same number, and the proxy acts on each number once.
  *
- * A caller that runs under a lock or a name sends the proxy its host's lease with EXEC_RENEW, before EXEC_START and from
- * then on whenever the proxy has answered. The hosts share no clock. But the caller measures what is left after it has
- * the previous answer, so the proxy errs on the safe side if it counts from when it gave that answer.
+ * A caller that runs under a lock or a name sends the remaining time of its host's lease with EXEC_RENEW: once before
+ * EXEC_START, and again after each answer. The hosts share no clock, so the proxy counts that time from its previous
+ * answer. The caller measured it after receiving that answer, so the proxy's deadline can only be too early.
  *
  *   call  = version 1 | operation 1 | number 8 | data
  *   reply = version 1 | answer 1 | data
@@ -35,14 +35,14 @@
 #define EXEC_DATA_MAX (PAXSHM_MESSAGE_MAX - EXEC_CALL_HEAD)
 
 enum exec_operation {
-	/* data: one byte; 1: standard error is to share the pipe of standard output. Then variables for the command, each
-	 * "NAME=VALUE" and a NUL */
+	/* The data begins with one byte, which is 1 if standard error is to share the pipe of standard output.
+	 * Variables for the command follow, each as "NAME=VALUE" and a NUL. */
 	EXEC_START,
 	EXEC_READ,   /* answered when there is output, or when the process tree has ended and all output was read */
-	EXEC_WRITE,  /* data: input; none: its end. Answered when the command's pipe has taken all of it */
+	EXEC_WRITE,  /* data: input, or nothing for end of file. Answered when the pipe has taken all of it */
 	EXEC_SIGNAL, /* data: one byte, the signal; 0 only asks whether the command has been killed */
-	/* data: ms until the command must have ended 8 (all ones: never) | length of a lease in ms 8. Answered when the
-	 * next one is due */
+	/* The data is two 8-byte numbers in ms: the time until the command must have ended (all ones: never), and the
+	 * length of a lease. The proxy answers when the next renewal is due. */
 	EXEC_RENEW,
 	EXEC_OPERATIONS
 };
@@ -54,12 +54,13 @@ enum exec_answer {
 	EXEC_INPUT_CLOSED,  /* the command reads no more */
 	EXEC_EXITED,        /* data: one byte, the exit status */
 	EXEC_KILLED,        /* data: one byte, the signal */
-	EXEC_STARTER_ENDED, /* the proxy has ended the command for that reason */
-	EXEC_TERMINATED,    /* the same after SIGTERM, which the guard sends for paxctl stop and before a lease ends */
-	EXEC_NOT_RENEWED,   /* the same before the deadline of EXEC_RENEW */
+	EXEC_STARTER_ENDED, /* the proxy terminated the command because the starter has ended */
+	EXEC_TERMINATED,    /* ... because its guard sent SIGTERM (paxctl stop, or the lease is ending) */
+	EXEC_NOT_RENEWED,   /* ... because the deadline of EXEC_RENEW was near */
 };
 
-/* What paxctl lock and paxctl run tell their command. The one that may be long is last. */
+/* The variables that paxctl lock and paxctl run set for their command; they are forwarded to the remote command. The
+ * last one may be long, so it is the first to be dropped if the message is full. */
 #define EXEC_VARIABLES \
 	"PAXSHM_KEY", "PAXSHM_TOKEN", "PAXSHM_TOKENS", "PAXSHM_PERMIT", "PAXSHM_OWNER_DIED", "PAXSHM_NAME", \
 		"PAXSHM_NAME_TOKEN", ENCLOSING_VARIABLE

@@ -2,8 +2,8 @@
 /*
  * The proxy is the command's parent, and answers the calls of exec_protocol.h.
  *
- * It ends the process tree itself and does not leave that to its guard: without a reader of their pipes, the processes
- * would die of SIGPIPE while they clean up.
+ * The proxy terminates the process tree itself and does not leave that to its guard. If it exited first, the processes'
+ * pipes would have no reader, and they would die of SIGPIPE while they clean up.
  *
  * Its guard watches the lease of this host. The proxy does the same for the lease of a caller that holds a lock.
  */
@@ -35,7 +35,7 @@
 
 #define ANSWER_MS 250u /* how long a host may take to answer; that time is taken from the grace time */
 #define GRACE_MS 2000  /* between SIGTERM and SIGKILL, as for paxctl run */
-#define RENEWALS 16u   /* of the caller's deadline within a lease: twice as many as of the lease itself */
+#define RENEWALS 16u   /* EXEC_RENEW calls per lease length: twice as many as renewals of the lease itself */
 
 /* The newest call of one operation. */
 struct call {
@@ -46,7 +46,8 @@ struct call {
 	size_t reply_len;
 };
 
-/* Of a caller that runs under a lock or a name. */
+/* The deadline that follows from the lease of the caller's host. It applies if the caller runs under a lock or a
+ * name. */
 struct deadline {
 	uint64_t end_ms;      /* GUARD_NO_END: there is none */
 	uint64_t lease_ms;    /* 0: the caller is under no lock */
@@ -112,7 +113,8 @@ static void answer_with_end(struct proxy *r, enum exec_operation operation)
 
 /* ---- the process tree ---- */
 
-/* The name in this process's environment is the proxy's. */
+/* Sets the variables that the caller sent. PAXSHM_NAME and PAXSHM_NAME_TOKEN are removed first, because they describe
+ * the proxy's own name. */
 static void take_variables(struct proxy *r)
 {
 	static const char *const names[] = { EXEC_VARIABLES };
@@ -158,18 +160,21 @@ static bool start_command(struct proxy *r)
 	return pid > 0;
 }
 
-/* To the process group, as a terminal does: a shell that waits for a step would not pass it on. */
+/* Signals the command's whole process group, as a terminal does, because a shell that waits for a child would not
+ * forward the signal. */
 static void signal_command(const struct proxy *r, int sig)
 {
 	if ((sig == SIGCONT && r->deadline.holds) || (sig == SIGTERM && r->ended_for == EXEC_NOT_RENEWED))
-		return; /* the caller's guard acts on the same deadline, and the proxy has done so already */
+		return; /* the proxy follows the same deadline as the caller's guard, and has acted already */
 	if (!r->pid)
 		process_tree_signal(sig);
 	else if (kill(-r->pid, sig) < 0) /* it has not called setsid() yet, and has the signal blocked */
 		kill(r->pid, sig);
 }
 
-/* The grace time ends early if the caller's lock does. The lock of a caller that is gone may be free already. */
+/* Begins to terminate the process tree. SIGKILL follows after the grace time, but no later than the deadline of the
+ * caller's lock. It follows at once if the tree is held, or if a caller with a lock is gone, because that lock may be
+ * free already. */
 static void end_tree(struct proxy *r, enum exec_answer why)
 {
 	const struct deadline *d = &r->deadline;
@@ -203,7 +208,8 @@ static bool has_output(const struct proxy *r)
 	return r->pipes[STDOUT_FILENO] >= 0 || r->pipes[STDERR_FILENO] >= 0;
 }
 
-/* As in $(...), the processes that a command leaves may go on writing, unless it was killed. */
+/* Terminates the tree when the caller is gone or the command is over, and kills it when the grace time ends. As in a
+ * shell's $(...), the command's descendants may run on until they close its output, unless the command was killed. */
 static void watch_tree(struct proxy *r)
 {
 	if (r->caller_gone || (r->started && !r->pid && (WIFSIGNALED(r->status) || !has_output(r))))
@@ -246,8 +252,9 @@ static void take_renewal(struct deadline *d, struct reader in)
 	d->lease_ms = MAX(lease_ms, RENEWALS);
 }
 
-/* A caller that has not renewed the deadline although its agent answers is stopped, and may keep its lock for long.
- * The caller takes no messages, so that answer is a refusal. */
+/* Returns whether the caller is stopped: its renewal is overdue, but its agent still answers. Such a caller may keep
+ * its lock for a long time. The probe is a call to the caller, which receives no messages, so a live agent answers
+ * -ESRCH. */
 static bool caller_is_stopped(struct proxy *r)
 {
 	struct paxshm_message none = PAXSHM_INIT(none);
@@ -261,7 +268,8 @@ static bool caller_is_stopped(struct proxy *r)
 	return paxshm_call(r->s, address, "", 0, paxshm_deadline_ms(wait_ms), &none) == -ESRCH;
 }
 
-/* A held tree needs no limit of time: the caller either renews the deadline or loses its name. */
+/* Holds or terminates the tree when the caller's deadline is near, and answers EXEC_RENEW when that is due. A hold
+ * needs no time limit, because the caller either renews the deadline or loses its name. */
 static void watch_deadline(struct proxy *r)
 {
 	struct deadline *d = &r->deadline;
@@ -282,7 +290,7 @@ static void watch_deadline(struct proxy *r)
 	}
 }
 
-/* A command that would be ended at once waits for a renewal. */
+/* Starts the command once EXEC_START has arrived. If the deadline is already near, the start waits for a renewal. */
 static void start_if_due(struct proxy *r)
 {
 	if (!r->calls[EXEC_START].waits || r->caller_gone || (!r->ending && guard_now_ms() >= warn_at_ms(&r->deadline)))
@@ -377,7 +385,7 @@ static void take_call(struct proxy *r, const struct paxshm_message *message)
 	struct call *call = &r->calls[operation];
 
 	if (number < call->number)
-		return; /* it was overtaken by its repetition */
+		return; /* a late duplicate of an earlier call */
 	call->message = *message;
 	if (number > call->number) {
 		call->number = number;
@@ -473,7 +481,8 @@ static void serve(struct proxy *r)
 	}
 }
 
-/* Signals for the command stay blocked in its process until it has given up this process's actions. */
+/* Returns a signalfd for SIGCHLD and SIGTERM. All signals are blocked, so that a signal for the new command stays
+ * pending until the child has reset its signal actions. */
 static int open_signals(void)
 {
 	sigset_t set;

@@ -10,7 +10,7 @@
 
 #include "lib/base/base.h"
 
-#define CANCEL_AGAIN_US 200u /* a cancel does not affect a call that begins later */
+#define CANCEL_AGAIN_US 200u /* paxshm_cancel() is repeated, because it does not affect a call that begins later */
 
 int helper_thread_start(struct helper_thread *t, void *(*work)(void *context), void *context)
 {

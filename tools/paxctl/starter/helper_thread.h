@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * helper_thread: a second thread of a guard, for work that the guard itself has no time for: it is blocked in an
+ * helper_thread: a second thread of a guard, for work that the main thread cannot do, because it is blocked in an
  * acquire, or must end its program by a deadline. The thread gets no signals.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_STARTER_HELPER_THREAD_H
@@ -20,7 +20,8 @@ struct helper_thread {
 /* Returns 0 or a negative errno. */
 int helper_thread_start(struct helper_thread *t, void *(*work)(void *context), void *context);
 
-/* In the thread: sleeps for `ms`, or until `fd` (-1: none) is readable. False: the thread is to end. */
+/* Sleeps for `ms`, or until `fd` (-1: none) is readable. The helper thread calls it, and must end if it returns
+ * false. */
 bool helper_thread_sleep(const struct helper_thread *t, int ms, int fd);
 
 /* Ends the thread, if it runs, and cancels the calls on `s` in which it waits. */

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * inherited: what a program on another host has of its caller, besides the directory. paxctl-starter(1) compares all
- * that a process inherits.
+ * inherited: the process attributes that a program on another host inherits from its caller, besides the working
+ * directory. paxctl-starter(1) has the full comparison.
  *
- * The starter's other limits stay: those of a login node would harm a program on a compute node.
+ * All other limits remain the starter's, because those of a login node would harm a program on a compute node.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_STARTER_INHERITED_H
 #define PAXSHM_TOOLS_PAXCTL_STARTER_INHERITED_H
 
 #include <stdint.h>
 
-/* All 0, as from a caller of release 0.2.0: everything stays the starter's.
+/* A caller of release 0.2.0 sends none of these. All are then 0, and the program keeps the starter's attributes.
  * Compatibility: stays, for old programs. */
 struct inherited {
 	uint64_t has_umask, umask;
@@ -18,10 +18,12 @@ struct inherited {
 	uint64_t stack_bytes, open_files; /* soft limits; UINT64_MAX: none */
 };
 
-/* Of this process, in which no other thread may be creating a file. */
+/* Returns this process's attributes. No other thread may create a file meanwhile, because the umask is changed
+ * briefly. */
 struct inherited inherited_read(void);
 
-/* Sets the umask of this process. Its nice value and its limits only rise, as far as they may. */
+/* Applies the attributes to this process. The nice value and the soft limits are only raised, the latter at most to the
+ * hard limits. */
 void inherited_apply(const struct inherited *from);
 
 #endif

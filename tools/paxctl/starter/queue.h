@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* queue: what this host's tables show of those who wait for a name, and of their starters. */
+/* queue: reads from this host's tables which hosts wait for a name, and which starters run on them. */
 #ifndef PAXSHM_TOOLS_PAXCTL_STARTER_QUEUE_H
 #define PAXSHM_TOOLS_PAXCTL_STARTER_QUEUE_H
 
@@ -23,7 +23,8 @@ int queue_read(paxshm_session *s, const char *key, struct queue *ret);
 
 bool queue_has(const struct queue *queue, const char *host);
 
-/* Whether one of these starters still runs. Its host has then kept its lease since the queue was read. */
+/* Returns whether one of the starters in `queue` still runs. If so, its host has kept its lease since the queue was
+ * read. */
 bool queue_has_survivor(const struct queue *queue, paxshm_session *s);
 
 #endif

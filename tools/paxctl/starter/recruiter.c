@@ -9,14 +9,15 @@
 #include "tools/paxctl/starter/client.h"
 
 #define LOOK_MS 1000
-#define FIRST_LOOK_MS 5 /* until the guard has published its program; doubles up to LOOK_MS */
+#define FIRST_LOOK_MS 5 /* polling interval until the guard has published its program; doubles up to LOOK_MS */
 #define CALL_MS 3000u
-#define CALLS_MAX 8u        /* in one pass: all of a thousand hosts may lack the program */
-#define PAUSE_LOOKS_MAX 15u /* after a pass with refusals; the pause doubles up to this */
+#define CALLS_MAX 8u        /* limit for one pass, because each of a thousand hosts might refuse */
+#define PAUSE_LOOKS_MAX 15u /* most passes that are skipped after refusals; the number doubles up to this */
 
 /* ---- the reason why a stand-by is missing ---- */
 
-/* A hash, because the key alone may have the greatest length of a name. */
+/* Builds the name under which the reason is published. It contains a hash of the key, because the key itself may
+ * already have the maximum length. */
 static char *note_name(uint32_t uid, const void *key, size_t len, char ret[STARTER_NAME_BYTES])
 {
 	char suffix[PAXSHM_NAME_BYTES];
@@ -37,7 +38,7 @@ bool recruiter_find_note(paxshm_session *s, const struct paxshm_name_info *name,
 	return true;
 }
 
-/* "" withdraws the note. */
+/* Publishes `text` as the reason why a stand-by is missing; "" withdraws it. */
 static void set_note(struct recruiter *r, const char *text)
 {
 	char key[STARTER_NAME_BYTES], note[RECRUITER_NOTE_BYTES];
@@ -58,22 +59,22 @@ static void set_note(struct recruiter *r, const char *text)
 
 /* ---- one pass ---- */
 
-/* Reads the queue, and the token for which stand-bys are recruited. False: the name is not surely held, nothing is
- * published yet, or the program is being stopped. */
+/* Reads the queue, and the token for which stand-bys are recruited. Returns false if the name is not certainly held,
+ * nothing is published yet, or the program is being stopped. */
 static bool look(struct recruiter *r)
 {
 	struct paxshm_name_info name = PAXSHM_INIT(name);
 	struct queue queue;
 
 	if (name_look(r->s, r->request.key, &name) < 0 || queue_read(r->s, r->request.key, &queue) < 0 ||
-	    paxshm_lock_check(r->name) < 0) /* last: what was read is then about this guard's program */
+	    paxshm_lock_check(r->name) < 0) /* checked last, to prove that the data is about our program */
 		return false;
 	r->queue = queue;
 	r->request.token = name.who.token;
 	return name.who.token && name.state && name.state != PAXSHM_NAME_STOPPING;
 }
 
-/* Takes the hosts in turn. False: the cluster shows none. */
+/* Returns the hosts in round-robin order; false if the cluster shows none. */
 static bool next_host(struct recruiter *r, struct paxshm_host *ret)
 {
 	if (paxshm_next_host(r->s, &r->cursor, ret) == 1)
@@ -95,7 +96,7 @@ static unsigned count_hosts(paxshm_session *s)
 struct pass {
 	unsigned waiting, calls;
 	bool was_refused;
-	struct starter_reply reason; /* why a stand-by is missing; a refusal counts before all else */
+	struct starter_reply reason; /* why a stand-by is missing; a refusal overrides other reasons */
 };
 
 static void ask(struct recruiter *r, struct pass *pass, const char *host)
@@ -123,7 +124,7 @@ static void consider(struct recruiter *r, struct pass *pass, uint32_t uid, const
 		starter_reply_other_job(&pass->reason, host, starter_job(&starter), job);
 }
 
-/* Returns whether a starter has refused. */
+/* Asks the starters of other hosts for the missing stand-bys. Returns whether one of them has refused. */
 static bool recruit(struct recruiter *r)
 {
 	struct paxshm_status here = PAXSHM_INIT(here);
@@ -181,7 +182,8 @@ int recruiter_start(struct recruiter *r, paxshm_session *s, paxshm_lock_handle *
 	*r = (struct recruiter){ .s = s, .name = name, .request = *request };
 	r->request.kind = STARTER_STAND_BY;
 	(void)look(r); /* the name may be lost before the thread runs */
-	/* Each host begins behind itself, so the stand-bys of many names are spread over the cluster. */
+	/* Each host begins its search at the next host after itself, which spreads the stand-bys of many names over the
+	 * cluster. */
 	if (paxshm_status(s, 0, &here) == 0)
 		while (paxshm_next_host(s, &r->cursor, &host) == 1 && host.id != here.host_id)
 			;

@@ -17,7 +17,7 @@
 #define RECRUITER_NOTE_BYTES 512
 
 struct recruiter {
-	struct queue queue; /* as last seen while the name was held; the thread's until recruiter_stop() */
+	struct queue queue; /* as last seen while the name was held; the thread owns it until recruiter_stop() */
 	struct helper_thread thread;
 	paxshm_session *s;
 	paxshm_lock_handle *name;
@@ -26,13 +26,14 @@ struct recruiter {
 	char note[RECRUITER_NOTE_BYTES]; /* as published; "": none */
 };
 
-/* `name` is held. The strings of `request` stay valid until recruiter_stop(). Returns 0 or a negative errno. */
+/* Starts the thread. The caller must hold `name`, and keep the strings of `request` valid until recruiter_stop().
+ * Returns 0 or a negative errno. */
 int recruiter_start(struct recruiter *r, paxshm_session *s, paxshm_lock_handle *name,
 		    const struct starter_request *request);
-/* Before the name is released. */
+/* Ends the thread. Call it before the name is released. */
 void recruiter_stop(struct recruiter *r);
 
-/* Finds why the recruiter of this name lacks a stand-by. False: it has published no reason. */
+/* Stores the published reason why this name lacks a stand-by. Returns false if there is none. */
 bool recruiter_find_note(paxshm_session *s, const struct paxshm_name_info *name, char ret[RECRUITER_NOTE_BYTES]);
 
 #endif

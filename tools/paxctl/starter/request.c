@@ -46,7 +46,8 @@ static void put_list(struct encoder *w, const char *name, char *const *list)
 		put_string(w, name, *list);
 }
 
-/* Left out if there is no room: release 0.2.0 gave the command all of the message. */
+/* Appends the inherited attributes, or none of them if they do not fit. A command that filled the whole message in
+ * release 0.2.0 thus still works. */
 static void put_inherited(struct encoder *w, const struct inherited *inherited)
 {
 	size_t len = w->len;

@@ -26,29 +26,29 @@
 #include "tools/paxctl/supervise/requeue.h"
 
 struct run {
-	struct locked_command held; /* first: the guard's callbacks are passed its first member */
+	struct locked_command held; /* must be first, because the callbacks cast `held.guard` to this structure */
 	struct foreground foreground;
 	struct child child;
 	struct requeue requeue;
 	struct recruiter recruiter;
 	struct stand_by stand_by;
-	uint64_t begin_ms; /* of the last program */
+	uint64_t begin_ms; /* when the last program was started */
 	const struct run_caller *caller;
 	int tell;          /* caller->tell, until the caller has its answer */
-	unsigned failures; /* of programs under this name, one after the other, on whatever host */
+	unsigned failures; /* consecutive failures of the name's program, on any host */
 	int status;        /* of the last program, as of waitpid() */
-	int32_t reason;    /* that status as the name's row has it, or the -errno of its start */
+	int32_t reason;    /* `status` as the name table encodes it, or the -errno of a failed start */
 	bool had_name;     /* a program has run, so later ones append to its output */
 	char *last_argument;
 };
 
 #define QUEUE_AGAIN (-1) /* in place of a status: wait for the name again, in a new session */
 #define REQUEUED (-2)    /* the same, but the session stays */
-#define AGAIN_US 100000u /* before a new session: the agent may end again and again */
+#define AGAIN_US 100000u /* delay before a new session, in case the agent keeps dying */
 #define LEASE_LOOK_MS 20u
 #define EXITED(code) W_EXITCODE(code, 0)
 
-/* ---- what others are told ---- */
+/* ---- reports to the caller and to the name table ---- */
 
 static void tell_caller(struct run *r, int rc)
 {
@@ -85,9 +85,10 @@ static void report_wait(struct run *r, uint64_t retry_ms)
 			    reason_text(r->reason, text), (double)retry_ms / 1000);
 }
 
-/* ---- the program, once ---- */
+/* ---- one run of the program ---- */
 
-/* The child waits until the name's row says that it is being started, and is tied to the name before. */
+/* Forks and starts the program. The child runs only after the session has adopted it and the name table shows
+ * PAXSHM_NAME_STARTING. */
 static int start(struct run *r)
 {
 	struct lock_options *options = r->held.options;
@@ -115,7 +116,7 @@ static int start(struct run *r)
 	if (rc == 0)
 		rc = report(r, &starting, &word.tokens[0]);
 	if (rc == 0 && locked_command_begin(&r->held, &r->foreground))
-		(void)!child_go(&r->child, &word); /* fails if it was killed: guard_wait() returns how */
+		(void)!child_go(&r->child, &word); /* if the child was killed, guard_wait() reports it */
 	return rc;
 }
 
@@ -134,13 +135,14 @@ static bool is_told_to_end(const struct run *r)
 	return r->foreground.fd < 0 || foreground_asked_to_end(&r->foreground) || hung_up;
 }
 
-/* The guard learns of a lost or stopped name from the session's events. */
+/* Returns whether a report is finished. It is not retried for a lost or stopped name, because the guard learns of that
+ * from the session's events. */
 static bool needs_no_retry(int rc)
 {
 	return rc == 0 || rc == -ESTALE || rc == -ESHUTDOWN || rc == -ENOTCONN;
 }
 
-/* The command has exited with 0, and another process stands for the program. */
+/* Publishes that the command has exited with 0, and that its descendant `pid` now represents the program. */
 static bool report_continued(struct guard *guard, pid_t pid, uint64_t until_ms)
 {
 	struct run *r = (struct run *)guard;
@@ -200,7 +202,7 @@ static void run_once(struct run *r)
 	r->held.guard.ending = report_ending;
 	if (rc == 0 && !r->held.lost) {
 		if (r->tell)
-			close(r->tell); /* the child has it, and closes it when it is executed */
+			close(r->tell); /* the child's copy is closed by exec, which tells the caller */
 		r->tell = 0;
 		r->status = guard_wait(&r->held.guard, &r->child, &r->foreground);
 		rc = child_error(&r->child);
@@ -212,7 +214,7 @@ static void run_once(struct run *r)
 	count_failure(r, guard_now_ms() - r->begin_ms);
 }
 
-/* ---- between two of them ---- */
+/* ---- between two runs ---- */
 
 /* Waits between two starts. Returns false if no further start is wanted. */
 static bool wait_ms(struct run *r, uint64_t ms)
@@ -229,7 +231,7 @@ static bool wait_ms(struct run *r, uint64_t ms)
 		guard->must_end(guard); /* reads the session's events */
 		while (sig = foreground_signal(&r->foreground), sig) {
 			if (sig == SIGHUP || is_request_to_end(sig))
-				r->status = W_EXITCODE(0, sig); /* paxctl ends by it, since no program runs */
+				r->status = W_EXITCODE(0, sig); /* no program runs, so paxctl dies of the signal */
 		}
 		if (is_given_up(r) || is_told_to_end(r))
 			return false;
@@ -239,7 +241,8 @@ static bool wait_ms(struct run *r, uint64_t ms)
 	}
 }
 
-/* A recruited host that cannot execute the program does not keep the name from the hosts that wait. */
+/* Returns whether to release the name to a waiting host, because this host was recruited and cannot execute the
+ * program. */
 static bool leaves_it_to_others(struct run *r)
 {
 	struct queue queue;
@@ -258,7 +261,8 @@ static bool goes_on(struct run *r)
 	uint64_t retry_ms = backoff_ms(r->failures);
 	bool leaves = leaves_it_to_others(r);
 
-	/* The next host waits for a failure that is reported. After the first one it need not. */
+	/* The next holder observes the back-off of a published failure. So a guard that leaves does not publish the
+	 * first failure, and the next host starts at once. */
 	if (leaves ? r->failures > 1 : fails || retry_ms)
 		report_wait(r, r->held.options->restart ? retry_ms : 0);
 	if (leaves)
@@ -271,9 +275,10 @@ static bool goes_on(struct run *r)
 	return wait_ms(r, retry_ms) && r->held.options->restart;
 }
 
-/* A lease that runs low ends the program, but the name is lost only when the host is declared down. Until then the
- * guard of a permanent name keeps it. Without a leader all leases run low, and guards that left the name to each other
- * would all leave (stand_by.h). True: the lease was renewed, and the program may be started again. */
+/* Keeps a permanent name after a short lease has terminated its program, and waits for a renewal. The name is lost only
+ * when the host is declared down. Releasing it earlier would be unsafe: without a leader all leases run low, so every
+ * guard would leave and count on another to take over (stand_by.h). Returns true if the lease was renewed and the
+ * program may be started again. */
 static bool outlasts_lease(struct run *r)
 {
 	struct locked_command *h = &r->held;
@@ -320,7 +325,7 @@ static int acquire(struct run *r)
 	uint64_t begin_ms = guard_now_ms();
 	int rc = requeue_end(&r->requeue, acquire_once(r));
 
-	if (rc == -EBUSY && r->tell && r->held.options->restart) { /* it stands by from now on */
+	if (rc == -EBUSY && r->tell && r->held.options->restart) { /* from now on the guard waits as a stand-by */
 		tell_caller(r, rc);
 		wait_without_limit(r);
 		rc = acquire_once(r);
@@ -373,7 +378,7 @@ static int give_up(struct run *r)
 	if (makes_way)
 		return QUEUE_AGAIN;
 	if (h->guard.stopping) {
-		if (!r->caller->own_output) /* a line would keep an empty output file from being removed */
+		if (!r->caller->own_output) /* a message would keep an empty output file from being removed */
 			print_error("paxctl: %s: stopped by paxctl stop%s\n", h->key,
 				    getenv("PAXSHM_JOIN") ? ", or by the end of its job" : "");
 		return EXITED(EXIT_STOPPED);
@@ -392,8 +397,8 @@ static int give_up(struct run *r)
 	return stands_by ? QUEUE_AGAIN : EXITED(EXIT_LOST);
 }
 
-/* Whether to wait for a new agent after the session has ended. Not while a caller waits for the start: that caller has
- * lost the agent, too. */
+/* Returns whether to wait for a new agent after the session has ended. The guard does not wait while a caller waits for
+ * the start, because that caller has lost the agent, too. */
 static bool waits_for_agent(const struct run *r, int rc)
 {
 	return rc == -ENOTCONN && r->held.options->restart && !r->tell && !(r->held.options->how.flags & PAXSHM_NOWAIT);
@@ -443,7 +448,7 @@ static int hold(struct run *r)
 	guard_rename(r->caller->tell ? ROLE_ENSURE_GUARD : ROLE_NAME_GUARD, r->last_argument);
 	if (r->caller->own_output && !r->had_name)
 		(void)!ftruncate(STDOUT_FILENO, 0);
-	wait_without_limit(r); /* from now on, whatever -w said */
+	wait_without_limit(r); /* -w applies only to the first wait */
 	r->had_name = true;
 	if (r->reason == -ESHUTDOWN) /* left by `stop --next`; if published, it would mean a stop for all */
 		r->reason = 0;
@@ -470,7 +475,8 @@ static int open_first(struct run *r)
 	return 0;
 }
 
-/* A job's agent removes its directory at the end, and no other agent ever gets that socket. */
+/* Returns whether `socket` belonged to a job that has ended. A job's agent removes its directory at the end, and no
+ * other agent ever uses that socket. */
 static bool job_has_ended(const char *socket)
 {
 	char directory[PATH_MAX];
@@ -488,8 +494,9 @@ static bool begin_again(struct run *r)
 {
 	struct lock_options *options = r->held.options;
 	uint64_t deadline_ns = options->how.deadline_ns;
-	bool told = r->caller->own_output; /* as in give_up() */
-	char socket[PATH_MAX];             /* PAXSHM_SOCKET may be unset, or that of the job which submitted this one */
+	bool told = r->caller->own_output; /* no message then, so that an empty output file can be removed */
+	/* Taken from the session, because PAXSHM_SOCKET may be unset or belong to the job that submitted this one. */
+	char socket[PATH_MAX];
 
 	snprintf(socket, sizeof(socket), "%s", r->held.s ? paxshm_socket(r->held.s) : "");
 	paxshm_close(r->held.s);
@@ -513,7 +520,7 @@ static bool begin_again(struct run *r)
 	return false;
 }
 
-/* Once this process is renamed, its command line is overwritten. */
+/* Copies the strings that point into the command line, because guard_rename() overwrites it. */
 static void keep_words(struct lock_options *options, char *words[])
 {
 	struct common *common = options->common;

@@ -24,7 +24,8 @@ static bool is_unconfirmed(const struct stand_by *sb)
 	return sb->recruited_for && !sb->is_confirmed;
 }
 
-/* Returns this host's id; 0: the tables cannot be read just now. */
+/* Sets `lost_place` if this host has a new incarnation, because its waiters ended with the old one. Returns this host's
+ * id, or 0 if the tables cannot be read just now. */
 static uint32_t check_incarnation(struct stand_by *sb)
 {
 	struct paxshm_status here = PAXSHM_INIT(here);
@@ -39,7 +40,8 @@ static uint32_t check_incarnation(struct stand_by *sb)
 	return here.host_id;
 }
 
-/* The queue is read before the name: a stop that the name does not show yet will find this guard queued. */
+/* Confirms a recruited guard once it is queued, if the program for which it was recruited still runs. The queue is read
+ * before the name, so a stop that the name does not show yet is certain to find this guard queued. */
 static void confirm(struct stand_by *sb)
 {
 	struct paxshm_name_info name = PAXSHM_INIT(name);
@@ -59,7 +61,8 @@ static void confirm(struct stand_by *sb)
 	}
 }
 
-/* Whether another host has published a program, or a failure to start one. */
+/* Tracks how long the current program has run. Returns whether another host has published a program, or a failure to
+ * start one. */
 static bool watch_program(struct stand_by *sb, uint32_t self)
 {
 	struct paxshm_name_info name = PAXSHM_INIT(name);
@@ -76,7 +79,8 @@ static bool watch_program(struct stand_by *sb, uint32_t self)
 	return true;
 }
 
-/* `is_settled`: the stand-bys of a guard that has lost its place have had their turn. */
+/* Applies the rules of stand_by.h about an ended starter and a lost place. `is_settled` means that the name has had a
+ * new holder since, so this guard's former stand-bys have had their chance to take over. */
 static bool must_leave(const struct stand_by *sb, bool is_settled)
 {
 	if (stand_by_starter_has_ended(sb))
@@ -86,7 +90,8 @@ static bool must_leave(const struct stand_by *sb, bool is_settled)
 	return sb->recruited_for || (is_settled && queue_has_survivor(sb->successors, sb->s));
 }
 
-/* The guard has the name, and has published nothing yet. */
+/* Returns whether the name was stopped while this guard was out of the queue. The guard must hold the name and have
+ * published nothing yet, because that would clear the record of the stop. */
 static bool has_missed_stop(const struct stand_by *sb)
 {
 	struct paxshm_name_info name = PAXSHM_INIT(name);
@@ -112,7 +117,7 @@ static void *stand_by_main(void *context)
 	} while (!sb->leaves && helper_thread_sleep(&sb->thread, is_unconfirmed(sb) ? QUICK_LOOK_MS : LOOK_MS,
 						    sb->lifeline ? sb->lifeline : -1));
 	while (sb->leaves && helper_thread_sleep(&sb->thread, QUICK_LOOK_MS, -1))
-		paxshm_cancel(sb->s); /* again and again: the acquire may not have begun */
+		paxshm_cancel(sb->s); /* repeated, because the acquire may not have begun yet */
 	return NULL;
 }
 

@@ -24,12 +24,13 @@
 struct stand_by {
 	/* Set by the guard. */
 	const char *key;
-	int lifeline;                   /* readable when its starter has ended; 0: it has no starter */
-	uint64_t recruited_for;         /* a token; 0: it was not recruited, or has had the name since */
-	int *tell;                      /* as in struct run_caller: a recruit tells -EBUSY once it is queued */
-	const struct queue *successors; /* who waited when the guard last had the name */
+	int lifeline; /* readable when its starter has ended; 0: it has no starter */
+	/* Token of the program that it stands by for; 0: not recruited, or it has held the name since. */
+	uint64_t recruited_for;
+	int *tell;                      /* as in struct run_caller; a recruited guard sends -EBUSY once it is queued */
+	const struct queue *successors; /* the hosts that waited when the guard last held the name */
 	bool lost_place;
-	bool saw_program; /* its own or another, before any stop */
+	bool saw_program; /* it has seen a program under the name, on any host, that was not being stopped */
 
 	uint64_t watched_ms; /* for how long the last program was seen to run on another host */
 
@@ -39,11 +40,11 @@ struct stand_by {
 	bool is_confirmed, leaves;
 };
 
-/* Before the acquire. Returns 0 or a negative errno. */
+/* Starts the thread; call it before the acquire. Returns 0 or a negative errno. */
 int stand_by_begin(struct stand_by *sb, paxshm_session *s);
 
-/* Called with the result of that acquire, and returns it. If the guard must leave, even if it was granted the name:
- * -ESHUTDOWN after a stop, else -ESTALE. */
+/* Ends the thread. It takes the result of the acquire and returns it, unless the guard must leave. In that case it
+ * returns -ESHUTDOWN after a stop and otherwise -ESTALE, even if the name was granted. */
 int stand_by_end(struct stand_by *sb, int rc);
 
 bool stand_by_starter_has_ended(const struct stand_by *sb);

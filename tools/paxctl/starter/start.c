@@ -11,7 +11,8 @@
 
 #define START_MS 10000u /* no worker waits longer for a quorum; the caller asks again */
 
-/* background_start() ends the process if it cannot write to the file. */
+/* Checks that the output file can be written. background_start() would exit on that error, and the caller would get no
+ * explanation. */
 static int check_output(struct worker *w, const struct background *program)
 {
 	char own[OUTPUT_PATH_MAX];
@@ -61,7 +62,7 @@ int start_stand_by(struct worker *w)
 
 	if (rc == -EBUSY)
 		return 0;
-	if (rc == 0) /* the guard has ended without a word */
+	if (rc == 0) /* the guard has ended without an answer */
 		rc = -EIO;
 	return w->reply.len ? rc : starter_reply_fail(&w->reply, rc, "on %s: %s", w->host, error_text(rc));
 }

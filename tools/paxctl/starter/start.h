@@ -8,8 +8,8 @@
 /* Returns what background_start() returns. */
 int start_program(struct worker *w);
 
-/* 0: a guard of this host waits for the name; -ESTALE: the program for which it was asked has ended or is stopping;
- * -EXDEV: the starter is in another batch job; or another error. */
+/* Returns 0 if a guard on this host now waits for the name, -ESTALE if the program that needed the stand-by has ended
+ * or is stopping, -EXDEV if the starter is in another batch job, or another error. */
 int start_stand_by(struct worker *w);
 
 #endif

@@ -23,9 +23,9 @@
 #include "tools/paxctl/starter/client.h"
 #include "tools/paxctl/starter/worker.h"
 
-#define PUBLISH_MS 500  /* a shorter task does not pay for publishing its batch job */
+#define PUBLISH_MS 500  /* idle time before the batch job is published, which spares short tasks that cost */
 #define WORKERS_MAX 32u /* further requests wait in the mailbox */
-#define GOES_ON (-1)    /* no exit status */
+#define GOES_ON (-1)    /* in place of an exit status: the starter keeps running */
 
 /* A request that a worker is carrying out. */
 struct task {
@@ -38,7 +38,7 @@ struct starter {
 	paxshm_session *s;
 	uint32_t uid, pid; /* as the agent publishes them */
 	char host[PAXSHM_NAME_BYTES], job[PAXSHM_JOB_BYTES], name[STARTER_NAME_BYTES];
-	char batch_job[PAXSHM_JOB_BYTES]; /* only in a pool, where `job` does not tell it */
+	char batch_job[PAXSHM_JOB_BYTES]; /* set only in a pool, where `job` is not the batch system's id */
 	bool has_published;
 	int lifeline[2]; /* only this process has the writing end */
 	struct task tasks[WORKERS_MAX];

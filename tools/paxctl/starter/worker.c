@@ -21,7 +21,8 @@ static int (*const handlers[STARTER_KINDS])(struct worker *w) = {
 	[STARTER_EXEC] = exec_launch,
 };
 
-/* The variables that lead to the agent stay the starter's: the caller's are those of another host. */
+/* Replaces the environment by the caller's. The variables that select the agent keep the starter's values, because the
+ * caller's apply to another host. */
 static void take_environment(char **envp)
 {
 	static const char *const kept[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE" };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * worker: the process that carries out one request for a starter. A file system that hangs or a start that waits so
- * delays no other request, and the worker may change its directory and environment.
+ * worker: the process that carries out one request for a starter. In a separate process, a hung file system or a slow
+ * start delays no other request, and the worker may change its directory and environment.
  *
  * Only the session that received a message can reply to it, so the worker passes its reply to the starter.
  */
@@ -14,7 +14,7 @@
 #define WORKER_REPLY_FD 3    /* a SOCK_SEQPACKET socket to the starter */
 #define WORKER_LIFELINE_FD 4 /* a pipe that becomes readable when the starter has ended */
 
-/* What the handler of a kind of request is given. It returns the reply's `rc`. */
+/* The argument of a request's handler. The handler's result becomes the reply's `rc`. */
 struct worker {
 	struct common common;
 	paxshm_session *s;      /* the worker's own */
@@ -25,7 +25,8 @@ struct worker {
 	struct starter_reply reply;
 };
 
-/* In the new process, with `common`, `host` and `job` set. */
+/* Carries out the request, sends the reply to the starter and exits. It runs in the forked process; the caller has set
+ * `common`, `host` and `job`. */
 _Noreturn void worker_main(struct worker *w, const struct paxshm_message *message, int reply_fd, int lifeline_fd);
 
 #endif
