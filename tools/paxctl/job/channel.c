@@ -14,7 +14,7 @@
 #include "tools/paxctl/job/process.h"
 
 #define SPARE_DESCRIPTORS 16u
-#define READS_MAX 1024u /* in a row: a launcher, or a process that it left behind, may write for ever */
+#define READS_MAX 1024u /* limit for consecutive reads, because a launcher or its descendant may write for ever */
 
 /* ---- starting ---- */
 
@@ -119,7 +119,8 @@ static void log_line(const struct channel *c, struct launch *l, const char *line
 		print_line(l, line, strlen(line));
 		return;
 	}
-	if (strstr(line, " level=info ") || strstr(line, " level=notice ")) /* they would displace what went wrong */
+	/* Routine lines would displace the errors. */
+	if (strstr(line, " level=info ") || strstr(line, " level=notice "))
 		return;
 	while (strlen(kept) + len + 2 > sizeof(l->log))
 		kept = strchr(kept, '\n') + 1;
@@ -151,7 +152,7 @@ static void take_lines(struct channel *c, struct launch *l, struct line_reader *
 	}
 }
 
-/* The last line may lack its newline. */
+/* Handles the remaining input, whose last line may lack its newline, and closes the reader. */
 static void end_reader(struct channel *c, struct launch *l, struct line_reader *r)
 {
 	r->input.bytes[r->input.len++] = '\n';
@@ -159,7 +160,7 @@ static void end_reader(struct channel *c, struct launch *l, struct line_reader *
 	close_reader(r);
 }
 
-/* Reads once. False: nothing has arrived. */
+/* Reads once and handles the complete lines. Returns false if nothing was read. */
 static bool receive(struct channel *c, struct launch *l, struct line_reader *r)
 {
 	struct job_input *in = &r->input;
@@ -212,7 +213,7 @@ static void send_text(const struct channel *c, struct launch *l)
 
 		if (n >= 0)
 			l->sent += (size_t)n;
-		else if (errno != EAGAIN && errno != EINTR) /* it reads no more */
+		else if (errno != EAGAIN && errno != EINTR) /* the launcher has closed its input */
 			l->sent = c->len;
 	}
 	if (!c->input && l->sent == c->len)

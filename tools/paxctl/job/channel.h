@@ -2,8 +2,8 @@
 /*
  * channel: the running launchers of a job, and the lines that pass through them to and from the agents.
  *
- * All launchers get the same text, each at its own pace. Nothing here blocks but channel_wait(), which always reads
- * from all of them, so a launcher that writes before it reads cannot cause a deadlock.
+ * All launchers get the same text, each at its own pace. Only channel_wait() blocks, and it always reads from all of
+ * them, so a launcher that writes before it reads cannot cause a deadlock.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_JOB_CHANNEL_H
 #define PAXSHM_TOOLS_PAXCTL_JOB_CHANNEL_H
@@ -27,9 +27,10 @@ struct launch {
 	const char *host; /* NULL: it starts the agents of many hosts */
 	pid_t pid;        /* 0: it has ended */
 	int status;       /* of waitpid(), once it has ended */
-	size_t sent;      /* of the channel's text */
+	size_t sent;      /* bytes of the channel's `text` that were sent to it */
 	struct line_reader output, errors;
-	char log[CHANNEL_LOG_BYTES]; /* the last lines that were not for the coordinator, without the agents' routine */
+	/* Its latest lines that were not for the coordinator, without info and notice lines. */
+	char log[CHANNEL_LOG_BYTES];
 };
 
 struct channel {
@@ -49,16 +50,17 @@ struct channel {
 	struct pollfd *polled;
 };
 
-/* Starts the launchers. False: the reason was printed; some may be running. */
+/* Starts the launchers. On failure it prints the reason and returns false; some launchers may then be running. */
 bool channel_open(struct channel *c, const struct launcher *l);
 /* Closes the descriptors. Launchers that still run are left alone. */
 void channel_release(struct channel *c);
 
-/* The agents read the end of the file after the text so far. */
+/* Ends the input: the agents read end of file after the text that was written so far. */
 void channel_close_input(struct channel *c);
-/* Sends and receives what it can, after waiting until that is possible, `wake_fd` is readable, or the deadline. */
+/* Waits until a launcher is ready, `wake_fd` is readable or the deadline has come. Then it sends and receives what it
+ * can. */
 void channel_wait(struct channel *c, int wake_fd, uint64_t deadline_ns);
-/* Call it after SIGCHLD. */
+/* Reaps the launchers that have ended, and calls `ended` for each. Call it after SIGCHLD. */
 void channel_reap(struct channel *c);
 /* Signals the launchers that still run. */
 void channel_kill(struct channel *c, int sig);

@@ -13,7 +13,8 @@
 #define NAMES_SHOWN 16u
 #define NAMES_BYTES (NAMES_SHOWN * (PAXSHM_NAME_BYTES + 2) + 32)
 
-/* Prints the log of `l`, if given, which may explain the trouble, and then one line. Trouble ends a start. */
+/* Prints an error, after the log of `l` (if not NULL), which may explain it. During the start, an error makes the start
+ * fail. */
 static __attribute__((format(printf, 3, 4))) void trouble(struct coordinator *c, struct launch *l, const char *format,
 							  ...)
 {
@@ -32,7 +33,8 @@ static __attribute__((format(printf, 3, 4))) void trouble(struct coordinator *c,
 	print_error("paxctl: %s\n", text);
 }
 
-/* The agents log much about a lost node, and the job's user can act on none of it. */
+/* Returns a hint at -v, which replaces the agents' log in messages about a lost node. That log is long, and the job's
+ * user can act on none of it. */
 static const char *log_hint(const struct coordinator *c)
 {
 	return c->channel.verbose ? "" : " (-v shows the agents' log)";
@@ -68,7 +70,8 @@ static bool has_node(const struct coordinator *c, const char *host, bool (*is_do
 	return false;
 }
 
-/* Writes the names of the nodes that are not done, and returns the launcher of the first. NULL: all are done. */
+/* Writes the names of the nodes that are not done, and returns the launcher of the first. Returns NULL if all are
+ * done. */
 static struct launch *name_others(const struct coordinator *c, bool (*is_done)(const struct node *),
 				  char ret[NAMES_BYTES])
 {
@@ -93,7 +96,7 @@ static struct launch *name_others(const struct coordinator *c, bool (*is_done)(c
 	return count ? &c->channel.launches[first] : NULL;
 }
 
-/* The nodes that the start waits for. */
+/* Like name_others(), for the nodes that the start is still waiting for. */
 static struct launch *name_silent(const struct coordinator *c, char ret[NAMES_BYTES])
 {
 	return name_others(c, c->named < c->launcher->hosts.count ? has_arrived : has_answered, ret);
@@ -130,7 +133,8 @@ void coordinator_name_remaining(struct coordinator *c)
 
 /* ---- what the agents write ---- */
 
-/* A login script may print text that begins like an agent's line, or that lacks its last newline. */
+/* Finds an agent's line in a line of output. The output of a launcher for one host is searched at every position,
+ * because a login script may print text without a final newline, or text that begins like an agent's line. */
 static bool find_line(const struct launch *from, const char *text, struct job_line *ret)
 {
 	if (!from->host)
@@ -141,7 +145,7 @@ static bool find_line(const struct launch *from, const char *text, struct job_li
 	return false;
 }
 
-/* NULL: there are more agents than nodes. */
+/* Returns the node with this name, and adds it if it is new. Returns NULL if there are more agents than nodes. */
 static struct node *node_named(struct coordinator *c, const char name[PAXSHM_NAME_BYTES], unsigned launch)
 {
 	for (struct node *n = c->nodes; n < c->nodes + c->named; n++)
@@ -154,7 +158,8 @@ static struct node *node_named(struct coordinator *c, const char name[PAXSHM_NAM
 	return &c->nodes[c->named++];
 }
 
-/* In the order of the nodes, not of the lines' arrival, so that a start can be repeated. */
+/* Sends the collected lines of a roll call to all agents. They go in the order of the nodes and not of their arrival,
+ * so that a start is reproducible. */
 static void end_roll_call(struct coordinator *c)
 {
 	bool all_ready = true;

@@ -18,11 +18,11 @@ enum coordinator_state { COORDINATOR_STARTING, COORDINATOR_SERVING, COORDINATOR_
 
 struct node {
 	char name[PAXSHM_NAME_BYTES]; /* as its agent reports it */
-	unsigned launch;              /* that has started its agent */
+	unsigned launch;              /* index of the launch that started its agent */
 	char *line;                   /* its line of this roll call; NULL: none yet, or it is ready */
 	bool answered;                /* in this roll call */
 	bool gone;                    /* its agent has ended or failed, or its launcher has ended */
-	bool is_cut_off;              /* it went with the launcher that has ended last */
+	bool is_cut_off;              /* it was lost when the most recent launcher ended */
 };
 
 struct coordinator {
@@ -32,7 +32,7 @@ struct coordinator {
 	struct report report;
 	bool joins_pool;
 	bool has_told;      /* an agent has said what it waits for */
-	bool job_is_ending; /* set by the caller after SIGTERM: launchers that end now are no news */
+	bool job_is_ending; /* set by the caller after SIGTERM; launchers that end then are not reported */
 	unsigned roll_call, answers;
 	/* With a launcher for each host, the nodes are in the order of the hosts, else in that of their first lines. */
 	unsigned named;
@@ -42,11 +42,11 @@ struct coordinator {
 /* Starts the launchers and sends the settings. `c` is zeroed. The state is STARTING or FAILED afterwards. */
 void coordinator_begin(struct coordinator *c, const struct launcher *l, const struct job_settings *settings,
 		       bool verbose);
-/* The start has taken so long: names the nodes that have not answered. */
+/* Fails the start after a timeout of `seconds`, and prints the nodes that have not answered. */
 void coordinator_give_up(struct coordinator *c, double seconds);
 /* Tells the agents to end: at once, or else when the job's programs have ended. */
 void coordinator_end(struct coordinator *c, bool at_once);
-/* After the end: names the nodes whose agents have not confirmed it. */
+/* Prints the nodes whose agents have not confirmed their end. Call it after coordinator_end(). */
 void coordinator_name_remaining(struct coordinator *c);
 void coordinator_release(struct coordinator *c);
 

@@ -15,9 +15,10 @@
 static const char *const exported[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE",
 					"PAXSHM_JOB",    "PAXSHM_JOIN",    BATCH_NO_ARRAY };
 static const char *const of_filelock[] = { "PYTHONPATH", "PAXSHM_FILELOCK" };
-static size_t passed_on; /* so many of those are added to the lists of srun and mpirun */
+static size_t passed_on; /* how many of `of_filelock` are added to the lists of srun and mpirun */
 
-/* The id that only a command of the scheduler can tell. NULL: the environment has it, or there is none. */
+/* Returns the job's id if only a command of the scheduler can tell it. Returns NULL if the environment has the id, or
+ * if there is none. */
 static const char *queried_id(void)
 {
 	const struct scheduler *s = batch_scheduler();
@@ -38,7 +39,8 @@ static const char *this_job(void)
 	return id ? id : BATCH_NO_JOB;
 }
 
-/* A job that was submitted by a task of an array has that task's variables. Slurm calls it 20, and not 12_3. */
+/* Returns whether this job is no array task, but has inherited the array variables of the task that submitted it.
+ * squeue then shows a plain id such as 20, and not one such as 12_3. */
 static bool has_inherited_array(void)
 {
 	const char *id = slurm_variable("SLURM_JOB_ID");
@@ -52,7 +54,8 @@ static bool has_inherited_array(void)
 	       *name && !name[strspn(name, "0123456789+\n")];
 }
 
-/* Of two processes of one job, a daemon may not know a borrowed id that the other one knows. */
+/* Returns whether `id` is this job. Under a scheduler that borrows the id of the surrounding job, a daemon may be
+ * unable to find an id that other processes of the job know. So any id counts that is not certainly another job's. */
 static bool is_this_job(const char *id)
 {
 	return job_id_is_same(id, this_job()) ||
@@ -131,7 +134,8 @@ static void set_list(const char *variable, const char *others, char separator)
 	free(list);
 }
 
-/* After `sbatch --export=NONE` or `--export=A,B`, srun passes on only the variables that this one lists. */
+/* Adds paxshm's variables to the export list in `variable`. After `sbatch --export=NONE` or `--export=A,B`, srun passes
+ * on only the variables in that list. */
 static void tell_srun(const char *variable)
 {
 	const char *list = batch_variable(variable);
@@ -141,8 +145,9 @@ static void tell_srun(const char *variable)
 	set_list(variable, strcasecmp(list, "NONE") == 0 || strcasecmp(list, "NIL") == 0 ? NULL : list, ',');
 }
 
-/* Over ssh, Open MPI passes on only the variables that one of two lists names, and refuses to run if both are set.
- * `mpirun -x` counts as the internal list, and is far more common than the documented one. */
+/* Adds paxshm's variables to Open MPI's export list. Over ssh, Open MPI passes on only the variables that one of two
+ * lists names, and refuses to run if both are set. `mpirun -x` counts as the internal list, and is far more common than
+ * the documented one. */
 static void tell_open_mpi(bool may_create)
 {
 	const char *documented = "OMPI_MCA_mca_base_env_list", *internal = "OMPI_MCA_mca_base_env_list_internal";
@@ -168,10 +173,10 @@ void environment_update_lists(void)
 
 void environment_export(const char *socket, const char *cluster, const char *join, bool by_ssh)
 {
-	if (queried_id()) /* this scheduler would pass it on to the jobs that the command submits */
+	if (queried_id()) /* jobs that the command submits must not inherit this id */
 		unsetenv(batch_scheduler()->id_variable);
 	setenv("PAXSHM_SOCKET", socket, 1);
-	setenv("PAXSHM_SPACE", "default", 1); /* the only one; the profile of a remote shell may name another */
+	setenv("PAXSHM_SPACE", "default", 1); /* a job's only space; a remote shell's profile may set another */
 	setenv("PAXSHM_JOB", this_job(), 1);
 	if (join)
 		setenv("PAXSHM_JOIN", join, 1);

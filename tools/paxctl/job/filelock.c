@@ -16,7 +16,8 @@
 
 #define HOOK "/paxshm/_site/sitecustomize.py"
 
-/* As seen from the directory of paxctl. The package serves every Python, whichever one it was installed for. */
+/* The hook is searched at these paths, relative to paxctl's directory. It works with every Python version, whichever
+ * one it was installed for. */
 static const char *const places[] = {
 	"python" HOOK,                      /* make python */
 	"../lib/paxshm/python" HOOK,        /* make install */
@@ -24,7 +25,7 @@ static const char *const places[] = {
 	".." HOOK,                          /* pip install --target */
 };
 
-/* `bin` may contain characters that glob() would interpret. */
+/* Looks for the glob pattern `place` below `bin`. `bin` is escaped, because it may contain glob characters. */
 static bool find_from(const char *bin, const char *place, char ret_hook[PATH_MAX])
 {
 	char pattern[3 * PATH_MAX], *end = pattern;

@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-/* Puts the directory first in PYTHONPATH, for all nodes. False: it cannot, and has printed why. */
+/* Puts that directory first in PYTHONPATH, for all nodes. On failure it prints the reason and returns false. */
 bool filelock_set_path(void);
 
 #endif

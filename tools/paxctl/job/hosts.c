@@ -14,7 +14,7 @@
 #define SPACE " \t\r\n\f\v"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-#define SHOWN_BYTES 32u /* of a wrong word */
+#define SHOWN_BYTES 32u /* how much of an invalid word an error message shows */
 
 static __attribute__((format(printf, 2, 3))) bool refuse(struct hosts *h, const char *format, ...)
 {
@@ -76,7 +76,7 @@ static bool add_word(struct hosts *h, char *word)
 	return true;
 }
 
-/* Grid Engine writes "HOST SLOTS QUEUE@HOST PROCESSORS". */
+/* Keeps only the host of a line in Grid Engine's format, "HOST SLOTS QUEUE@HOST PROCESSORS". */
 static void cut_off_queue(char *line)
 {
 	int host_end = 0;
@@ -86,7 +86,7 @@ static void cut_off_queue(char *line)
 		line[host_end] = '\0';
 }
 
-/* Cuts `text` into pieces. */
+/* Adds the hosts that `text` names. It modifies `text`. */
 static bool add_text(struct hosts *h, char *text)
 {
 	char *lines, *words;

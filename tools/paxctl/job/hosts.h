@@ -2,9 +2,9 @@
 /*
  * hosts: the nodes of a job, from a list or a host file as batch systems and MPI users write them.
  *
- * White space and commas separate names, and brackets hold ranges (hostlist.h). What tells MPI how many ranks
- * to start is left out: "slots=4", a number, ":4" behind a name, and the repetition of a name. So are comments, and
- * the queues in a host file of Grid Engine.
+ * White space and commas separate names, and brackets hold ranges (hostlist.h). The parser ignores MPI's rank counts:
+ * "slots=4", a bare number, ":4" after a name, and repeated names. It also ignores comments and the queues in a host
+ * file of Grid Engine.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_JOB_HOSTS_H
 #define PAXSHM_TOOLS_PAXCTL_JOB_HOSTS_H
@@ -16,13 +16,13 @@
 
 struct hosts {
 	unsigned count;
-	char names[JOB_NODES_MAX][PAXSHM_NAME_BYTES]; /* no shell changes them, and none looks like an option */
+	char names[JOB_NODES_MAX][PAXSHM_NAME_BYTES]; /* safe in a shell without quotes; none begins with '-' */
 	unsigned listed;                              /* names so far, with repetitions */
-	unsigned ranks[JOB_NODES_MAX];                /* where each name first stands among those */
+	unsigned ranks[JOB_NODES_MAX];                /* position of each name's first occurrence among those */
 	char error[256];                              /* after a failure: what is wrong, and what to do */
 };
 
-/* Each of these replaces the names. False: see `error`; there is at least one name otherwise. */
+/* Each of these replaces the names. It returns true if there is at least one name; otherwise `error` has the reason. */
 bool hosts_parse(struct hosts *h, const char *text);
 bool hosts_read(struct hosts *h, const char *path);
 /* The argument of --hosts: a file if it has a slash or if there is such a file, else a list. */

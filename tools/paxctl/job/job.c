@@ -12,9 +12,9 @@
 #include "tools/paxctl/job/environment.h"
 #include "tools/paxctl/job/process.h"
 
-#define END_MS 10000u    /* for the agents to end after the command, */
-#define GIVE_UP_MS 3000u /* or after a failed start, */
-#define PER_NODE_MS 20u  /* and so much more for each node */
+#define END_MS 10000u    /* time for the agents to end after the command */
+#define GIVE_UP_MS 3000u /* time for the agents to end after a failed start */
+#define PER_NODE_MS 20u  /* added to both for each node */
 #define KILL_MS 1000u    /* for a launcher to end after a signal */
 
 struct job {
@@ -40,7 +40,7 @@ static void handle_signal(struct job *job, const struct received_signal *sig)
 		kill(job->command, sig->number);
 }
 
-/* Waits for events and handles them. False: the deadline has passed, or paxctl was asked to end. */
+/* Waits for events and handles them. Returns false if the deadline has passed or paxctl was asked to end. */
 static bool step(struct job *job, uint64_t deadline_ns)
 {
 	struct received_signal sig;
@@ -97,7 +97,7 @@ static void run_command(struct job *job, const struct job_plan *plan)
 		step(job, NEVER);
 }
 
-/* A signal cuts the wait short. */
+/* Waits until all launchers have ended, for at most `limit_ms`. A signal ends the wait early. */
 static void await_launchers(struct job *job, unsigned limit_ms)
 {
 	uint64_t deadline_ns = paxshm_deadline_ms(limit_ms);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* job: the course of paxctl job: start the agents, run the command, end the agents. Each wait has a limit but that for
- * the command. */
+/* job: the sequence of paxctl job: start the agents, run the command, end the agents. Every wait has a time limit,
+ * except the wait for the command. */
 #ifndef PAXSHM_TOOLS_PAXCTL_JOB_JOB_H
 #define PAXSHM_TOOLS_PAXCTL_JOB_JOB_H
 

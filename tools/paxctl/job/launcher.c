@@ -15,7 +15,7 @@
 
 /* ---- programs ---- */
 
-/* Stores an absolute path, which also holds in the working directory of another node. Returns 0 or -errno. */
+/* Stores an absolute path, which is also valid in the working directory of another node. Returns 0 or -errno. */
 static int find_absolute(const char *file, char ret[PATH_MAX])
 {
 	char found[PATH_MAX];
@@ -41,7 +41,8 @@ bool launcher_find_agent(char ret[PATH_MAX])
 
 /* ---- nodes ---- */
 
-/* The scheduler of this job; NULL: there is none, or it names no nodes. */
+/* Returns this job's scheduler, or NULL if there is none, if it lists no nodes, or if it says that the job has only
+ * one. */
 static const struct scheduler *job_scheduler(void)
 {
 	const struct scheduler *s = batch_scheduler();
@@ -132,7 +133,7 @@ static bool choose_hosts(struct launcher *l, const char *choice)
 {
 	const struct scheduler *s = job_scheduler();
 
-	/* srun would submit a job of its own. */
+	/* Outside a job, a launcher such as srun would submit a job of its own. */
 	if (l->scheduler && l->kind != LAUNCHER_SSH && l->scheduler != s) {
 		print_error("paxctl: --launcher %s works only inside a job of that system; submit one first\n", choice);
 		return false;
@@ -188,7 +189,8 @@ static void plan_launches(struct launcher *l)
 		l->launch_of[i] = l->per_host ? (uint16_t)i : 0;
 }
 
-/* The scheduler runs one task in each slot, and an agent is a task. mpirun needs one more on each other node. */
+/* Warns if an agent takes the job's only slot on another node. This scheduler runs one task per slot and counts the
+ * agent as a task, so mpirun could start nothing there. */
 static void warn_of_last_slot(const struct launcher *l)
 {
 	const struct hosts *h = &l->hosts;
@@ -224,7 +226,7 @@ bool launcher_init(struct launcher *l, const char *choice)
 
 /* ---- commands ---- */
 
-/* Writes `word`, quoted for so many shells that read it one after the other: 1 or 2. */
+/* Writes `word`, quoted so that it survives `shells` (1 or 2) rounds of shell parsing. */
 static void put_quoted(FILE *out, const char *word, unsigned shells)
 {
 	const char *edge = shells == 1 ? "'" : "\\''", *other_edge = shells == 1 ? "'" : "'\\'";
@@ -254,9 +256,10 @@ static void put_agent(FILE *out, const struct launcher *l, const char *host, uns
 		fprintf(out, " --host %s", host);
 }
 
-/* A launcher for many hosts keeps running when one task cannot be executed, so such a node must report that itself. And srun holds
- * back the input of all tasks while one node hangs, so the others must be heard before they have their settings. The
- * shell does not stay as the agent's parent: the batch system's signals would end it, and with it the task. */
+/* Writes the agent's command for a launcher of many hosts, inside a small shell script. The script first announces its
+ * node, because srun withholds the input of all tasks while one node hangs, and paxctl must be able to name that node.
+ * It also reports if paxshmd cannot be executed, because the launcher would just keep running. The shell execs the
+ * agent: if it stayed as the parent, the batch system's signals would kill it, and with it the task. */
 static void put_checked_agent(FILE *out, const struct launcher *l)
 {
 	fputs(" /bin/sh -c 'node=${SLURMD_NODENAME:-$(uname -n)}; echo " JOB_CHANNEL_PREFIX LAUNCHER_ARRIVED " $node;"
@@ -280,11 +283,13 @@ static void put_srun(FILE *out, const struct launcher *l, unsigned launch)
 			before = ",";
 		}
 	}
-	/* srun exports its --network, which an srun in a program of the starter must not obey. */
+	/* srun exports --network as SLURM_NETWORK. It is removed, so that it does not affect an srun in a program that
+	 * the starter runs. */
 	fputs(" /usr/bin/env -u SLURM_NETWORK", out);
 }
 
-/* Without a terminal, which would echo the key, and without questions, which nobody could answer. */
+/* Writes the ssh command. It uses no terminal, which would echo the job's key, and no prompts, which nobody could
+ * answer. */
 static void put_ssh(FILE *out, const struct launcher *l, const char *host)
 {
 	const struct scheduler *s = l->scheduler;
@@ -301,7 +306,8 @@ static void put_ssh(FILE *out, const struct launcher *l, const char *host)
 	}
 }
 
-/* `host` NULL: the command runs once for all hosts. */
+/* Writes the launcher's command with its placeholders filled in. `host` is NULL if the command runs once for all
+ * hosts. */
 static void put_command(FILE *out, const struct launcher *l, const char *host)
 {
 	const char *command = l->command, *placeholder = l->kind == LAUNCHER_BY_RANKS ? LAUNCHER_RANKS : LAUNCHER_HOST;

@@ -20,7 +20,7 @@
 
 struct launcher {
 	enum launcher_kind kind;
-	const struct scheduler *scheduler; /* whose launcher this is; NULL: it is one of paxctl or of the user */
+	const struct scheduler *scheduler; /* the scheduler that provides it; NULL: it is paxctl's or the user's */
 	const char *command;               /* with a placeholder, if the kind has one */
 	const char *name;                  /* for messages */
 	bool per_host;                     /* launch number N starts the agent of host number N */
@@ -31,16 +31,17 @@ struct launcher {
 	char agent[PATH_MAX]; /* the absolute path of paxshmd, which is the same on all nodes */
 };
 
-/* `choice` is the argument of --launcher, or NULL for what the batch system suggests. Unless `hosts` has names already,
- * they are those of the batch job. False: the agents cannot be started, and the reason was printed. */
+/* Chooses the launcher and the nodes. `choice` is the argument of --launcher, or NULL for the batch system's default.
+ * If `hosts` is empty, it is filled with the nodes of the batch job. On failure it prints the reason and returns
+ * false. */
 bool launcher_init(struct launcher *l, const char *choice);
 
-/* The absolute path of paxshmd. False: there is none, and that was printed. */
+/* Stores the absolute path of paxshmd. If there is none, it prints an error and returns false. */
 bool launcher_find_agent(char ret[PATH_MAX]);
 
 /* The command for /bin/sh, which the caller frees, or NULL without memory. */
 char *launcher_command(const struct launcher *l, unsigned launch);
-/* Whether that command becomes the agent of this host. */
+/* Returns whether the command of this launch executes the agent directly on this host, without a launcher. */
 bool launcher_is_direct(const struct launcher *l, unsigned launch);
 
 #endif

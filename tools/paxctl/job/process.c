@@ -85,7 +85,8 @@ pid_t process_start_command(char **argv)
 
 	if (pid != 0)
 		return pid;
-	signals_restore(); /* first, or a signal that was passed on early would be discarded */
+	/* Must come first, or a signal that is already pending would be ignored when it is unblocked. */
+	signals_restore();
 	restore_for_child();
 	exec_command("paxctl", argv);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * process: the signals and the descriptor limit of paxctl job, and children that have those of its caller instead.
+ * process: handles the signals and the descriptor limit of paxctl job, and starts its children with the signal mask and
+ * the limit that paxctl itself inherited.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_JOB_PROCESS_H
 #define PAXSHM_TOOLS_PAXCTL_JOB_PROCESS_H
@@ -23,9 +24,10 @@ bool process_next_signal(struct received_signal *ret);
 /* Raises the limit of open files. False: the hard limit is lower than `count`. */
 bool process_allow_descriptors(unsigned count);
 
-/* Both return a pid or -errno. `channel` is a launcher's input and output. It ignores the warning signals, and runs in
- * a session of its own, out of reach of the terminal. But if it `is_agent` itself, it goes only as far as
- * batch_detach(), and may lead no process group. */
+/* Both return a pid or -errno. `channel` is a launcher's standard input and output, and `log` its standard error. A
+ * launcher ignores the warning signals, and runs in its own session, out of reach of the terminal. If `is_agent` says
+ * that the command is the agent itself, it detaches only as far as batch_detach() does, and so may lead no process
+ * group. */
 pid_t process_start_launcher(const char *command, bool is_agent, int channel, int log);
 pid_t process_start_command(char **argv);
 

@@ -12,7 +12,7 @@
 #include "lib/paxshm.h"
 #include "lib/process/spawn.h"
 
-/* False: the deadline came before the end of the output. */
+/* Reads the output to its end and keeps what fits. Returns false if the deadline comes first. */
 static bool read_answer(int fd, uint64_t deadline_ns, char ret[QUERY_BYTES])
 {
 	struct pollfd answer = { .fd = fd, .events = POLLIN };
@@ -43,7 +43,7 @@ int query(const char *const argv[], unsigned limit_ms, char ret[QUERY_BYTES])
 	*ret = '\0';
 	if (pipe2(ends, O_CLOEXEC) < 0)
 		return -errno;
-	void (*before)(int) = signal(SIGCHLD, SIG_DFL); /* ignored, it would take the status away */
+	void (*before)(int) = signal(SIGCHLD, SIG_DFL); /* if SIGCHLD were ignored, the exit status would be lost */
 	pid_t pid = spawn(&(struct spawn){ .argv = argv, .in = FD_NULL, .out = ends[1], .err = ends[1] });
 
 	close(ends[1]);

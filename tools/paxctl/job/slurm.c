@@ -7,7 +7,8 @@
 
 #define NO_STEP UINT16_MAX
 
-/* What sbatch or the user has set for the job's own steps. srun would apply it to the agents' step, too. */
+/* sbatch or the user may have set these variables for the job's own steps. They are unset, because srun would apply
+ * them to the agents' step, too. */
 static const char *const step_variables[] = {
 	/* These redirect its output, */
 	"SLURM_LABELIO SLURM_UNBUFFEREDIO SLURM_STDOUTMODE SLURM_STDERRMODE SRUN_OUTPUT SRUN_ERROR",
@@ -82,27 +83,29 @@ static void put_unset(FILE *out, unsigned component)
 	fputs("; done; ", out);
 }
 
-/* A step inherits a number of GPUs that was asked for the job as a whole, and some of the nodes do not have so many. */
+/* Returns whether the step would ask for more GPUs than its nodes have. A step inherits a GPU count that was requested
+ * for the whole job, even if it runs on only some of the nodes. */
 static bool would_lack_gpus(const struct slurm_step *step)
 {
 	return step->is_partial &&
 	       (*variable_of(step->component, "SLURM_GPUS") || *variable_of(step->component, "SLURM_NTASKS_PER_GPU"));
 }
 
-/* The job says how many processors a task has, and leaves the number of tasks to Slurm. */
+/* Returns whether the job sets the processors per task, but leaves the number of tasks to Slurm. */
 static bool infers_tasks(unsigned component)
 {
 	return *variable_of(component, "SLURM_CPUS_PER_TASK") && !*variable_of(component, "SLURM_NTASKS") &&
 	       !*variable_of(component, "SLURM_NTASKS_PER_NODE");
 }
 
-/* Sets the shell's arguments to the options that only some versions need, so that the job's own steps do not wait.
+/* Writes shell code that sets "$@" to the options that depend on Slurm's version. They keep the agents' step from
+ * blocking the job's own steps.
  *
- * Before 22.05, a step with --overlap still occupies its processors and GPUs for every step without. One with
- * --overcommit and --exact is counted with no processor.
+ * Before 22.05, a step with --overlap still blocks its processors and GPUs for steps without that option. A step with
+ * --overcommit and --exact is counted as using no processor.
  *
- * Since 24.05, a step whose tasks are inferred waits for nodes that have no other step, but for an external launcher's.
- * That kind of step ignores --no-kill and --network, so other jobs do not get it. */
+ * Since 24.05, a step whose number of tasks is inferred waits for nodes that run no other step, unless that other step
+ * has --external-launcher. This option makes srun ignore --no-kill and --network, so it is used only for such jobs. */
 static void put_version_options(FILE *out, unsigned component)
 {
 	fprintf(out,
@@ -115,8 +118,8 @@ void slurm_put_srun(FILE *out, const struct slurm_step *step, unsigned nodes)
 {
 	put_unset(out, step->component);
 	put_version_options(out, step->component);
-	/* --no-kill and the two options behind it: the step outlasts a lost node. no_vni: a node with Slingshot has room
-	 * for only a few steps that use that network directly; other networks ignore the option. */
+	/* --no-kill and the next two options let the step survive a lost node. no_vni is there because a node with a
+	 * Slingshot network allows only a few steps that use it directly; other networks ignore the option. */
 	fprintf(out,
 		"exec srun \"$@\" --job-name=paxshm --nodes=%u --ntasks=%u --ntasks-per-node=1 --overlap --mem=0"
 		" --mpi=none --network=no_vni --cpu-bind=none --no-kill --kill-on-bad-exit=0 --wait=0 --input=all"

@@ -51,7 +51,8 @@ bool visit_is_id(const char *text)
 
 /* ---- what Slurm knows of the job ---- */
 
-/* The caller may be in a job of its own, and may have chosen defaults for squeue and srun. */
+/* Removes Slurm's variables, except those needed to reach Slurm. They may describe another job that the caller runs in,
+ * or set defaults for squeue and srun. */
 static void clear_slurm_variables(void)
 {
 	static const char *const cleared[] = { "SLURM_", "SLURMD_", "SRUN_", "SQUEUE_" };
@@ -78,7 +79,7 @@ static const char *last_line(const char *text)
 	return newline ? newline + 1 : text;
 }
 
-/* False: squeue lists no such job. */
+/* Fills *ret from squeue. Returns false if squeue lists no such job. */
 static bool ask_for_job(const char *id, struct slurm_job *ret)
 {
 	static const char format[] = "--format=" ROW "%A %i %T %U %u %B";
@@ -120,12 +121,13 @@ static void find_job(const char *id, struct slurm_job *job)
 		refuse("job %s has ended (%s), and its agents with it", id, job->state);
 }
 
-/* The node of the job's script has an agent, unless --hosts has put the agents' step elsewhere. */
+/* Chooses a node that has an agent: the first node of the agents' step if squeue lists one. Otherwise the node of the
+ * job's script stays chosen. */
 static void choose_node(struct slurm_job *job)
 {
 	static const char format[] = "--format=%j %N";
 	static struct hosts hosts;
-	const char *id = strchr(job->name, '_') ? job->name : job->id; /* one task has the number of its whole array */
+	const char *id = strchr(job->name, '_') ? job->name : job->id; /* one array task shares the array's number */
 	char answer[QUERY_BYTES], *next = answer;
 
 	query((const char *[]){ "squeue", "--noheader", "--all", "--steps", format, "--jobs", id, NULL }, SQUEUE_MS,
@@ -145,8 +147,8 @@ static void add_option(const char ***at, const char *option, const char *value)
 	}
 }
 
-/* The step needs nothing for itself, and the loss of its node does not end the job. It runs in /, because
- * the node may lack the caller's directory. */
+/* Executes srun to run paxctl in a new step of the job. The step reserves no resources, and the loss of its node does
+ * not end the job. It runs in /, because the node may lack the caller's directory. */
 static _Noreturn void become_srun(const struct visit *visit, const struct slurm_job *job, char **command,
 				  const struct common *common)
 {
@@ -181,8 +183,8 @@ static _Noreturn void become_srun(const struct visit *visit, const struct slurm_
 	refuse("cannot run srun: %s", strerror(-exec_program(*argv, argv)));
 }
 
-/* Passes srun's standard error on. A status other than 0 is an answer of the command, so srun's complaint of it is left
- * out. Returns whether there was one. */
+/* Copies srun's standard error, except its line about a non-zero exit status, which is a normal result of the command.
+ * Returns whether that line appeared. */
 static bool forward_errors(int fd)
 {
 	FILE *errors = fdopen(fd, "r");
@@ -227,7 +229,8 @@ static _Noreturn void run_step(const struct visit *visit, const struct slurm_job
 
 /* ---- on a node of the job ---- */
 
-/* A scheduler may accept several spellings of an id, and only its own command knows them all. */
+/* Finds the job's agents on this node. If none has this id, it asks the schedulers for their spelling of it and tries
+ * again, because a scheduler may accept several spellings. */
 static struct job_agents find_agents(const char *prefix, const char *id)
 {
 	struct job_agents agents = job_agents_find(prefix, id);
@@ -246,7 +249,8 @@ static struct job_agents find_agents(const char *prefix, const char *id)
 	return agents;
 }
 
-/* False: the job has no agent here. */
+/* Sets the socket of the job's agent in `common`, unless the user gave one. Returns false if the job has no agent on
+ * this node. */
 static bool choose_agent(const struct visit *visit, struct common *common)
 {
 	static struct job_agents agents;
@@ -271,7 +275,7 @@ void visit_job(const struct visit *visit, char **argv, struct common *common)
 	environment_clear();
 	if (choose_agent(visit, common))
 		return;
-	if (common->directory) { /* this is the step already */
+	if (common->directory) { /* this process already runs in the step of run_step() */
 		gethostname(node, sizeof(node) - 1);
 		batch_job_name(name, sizeof(name));
 		refuse("job %s has no agent of its own on %s: no \"paxctl job\" or paxshm_mpi_open() runs there now; "
