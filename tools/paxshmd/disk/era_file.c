@@ -12,7 +12,7 @@
 #include "lib/base/base.h"
 #include "tools/paxshmd/common/files.h"
 
-/* With the host's id: after a change of its name it is still the voter that made promises. */
+/* The name has the host's id and not its name, because a renamed host is still the voter that made the promises. */
 void era_file_name(const struct config *c, const char *name, char ret[NAME_MAX])
 {
 	size_t len = (size_t)sprintf(ret, "%s.", name);
@@ -27,7 +27,8 @@ void era_file_name(const struct config *c, const char *name, char ret[NAME_MAX])
 	sprintf(ret + len, ".%u", c->hosts[c->self].id);
 }
 
-/* Images of machines share the first, and containers of one machine the second. */
+/* Returns a hash that identifies this machine, or 0. It needs both ids: machines that boot one image share the machine
+ * id, and the containers of one machine share the product UUID. */
 static uint64_t this_machine(void)
 {
 	uint64_t system = files_hash("/etc/machine-id"), board = files_hash("/sys/class/dmi/id/product_uuid");
@@ -35,7 +36,7 @@ static uint64_t this_machine(void)
 	return system && board ? hash_mix(system ^ hash_mix(board)) : 0;
 }
 
-/* Of the voters' ids, in whatever order the file lists them. */
+/* Returns a hash of the voters' ids that does not depend on their order in the configuration. */
 static uint64_t hash_of_voters(const struct config *c)
 {
 	uint64_t sum = 0;
@@ -62,7 +63,8 @@ int era_file_begin(const struct config *c, struct era_entry *ret, char ret_path[
 	return 0;
 }
 
-/* Returns the place of the newest entry; -1: there is none of this cluster and host. */
+/* Reads the newest entry, and returns its place in the file, 0 or 1. Returns -1 if there is no valid entry, or if it
+ * belongs to another cluster or host. */
 static int look(int fd, const struct era_entry *self, struct era_entry *ret)
 {
 	unsigned char file[ERA_FILE_SIZE];
@@ -97,7 +99,8 @@ static int write_at(int fd, const void *bytes, size_t len, int place)
 	return fdatasync(fd) ? -errno : 0;
 }
 
-/* Under another name first, so that there is never an empty file. Later writes need no more room on the disk. */
+/* Creates the file under a temporary name first, so that no reader sees an empty file. It gets its full size now, so
+ * later writes need no more disk space. */
 static int create(const char *path, const struct era_entry *r)
 {
 	unsigned char file[ERA_FILE_SIZE] = { 0 };
@@ -110,7 +113,8 @@ static int create(const char *path, const struct era_entry *r)
 	fd = open(unfinished, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
 	rc = fd < 0 ? -errno : write_at(fd, file, sizeof(file), 0);
 	fd_close(&fd);
-	/* link() does not overwrite what another process has just made; not every file system has it. */
+	/* link() does not overwrite a file that another process has just created. rename() is the fallback for file
+	 * systems without hard links. */
 	if (!rc && (rc = files_link(unfinished, path)))
 		rc = rc == -EEXIST ? -EBUSY : rename(unfinished, path) ? -errno : 0;
 	unlink(unfinished);

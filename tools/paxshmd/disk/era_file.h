@@ -16,19 +16,20 @@
 	"the state directory is in memory, so a reboot empties it. If all voters reboot at once, the cluster is " \
 	"lost: a voter with --bootstrap then creates a new cluster, and fencing tokens restart"
 
-/* NAME.CLUSTER.ID: hosts and clusters may share the directory. */
+/* Builds the file name NAME.CLUSTER.ID, which lets several hosts and clusters share the directory. */
 void era_file_name(const struct config *c, const char *name, char ret[NAME_MAX]);
 
-/* An entry of this voter as it would be written now, and the path of its file. 0 or -errno. */
+/* Fills in this voter's entry, except for the era and the history, and the path of its file. Returns 0 or -errno. */
 int era_file_begin(const struct config *c, struct era_entry *ret, char ret_path[PATH_MAX]);
 
-/* 1; 0: there is no file; -EBADMSG: it has no valid entry of this cluster and host; -EXDEV: it is of version 1, which
- * does not say who the voters were, and they were not those of the configuration; or -errno. */
+/* Reads the newest entry. Returns 1, or 0 if there is no file. -EBADMSG means that the file has no valid entry of this
+ * cluster and host. -EXDEV means that the entry is of version 1, which has only a hash of the voters, and that hash
+ * does not match the configuration. Other errors are -errno. */
 int era_file_read(const char *path, const struct era_entry *self, struct era_entry *ret);
 
-/* On disk before it returns: 0. A later era stays, and a later list: a voter may have voted up to there, and a process
- * that was held up may still write an earlier one. -EBUSY: another process writes at this moment. Or -errno, and the
- * last valid entry is as it was. */
+/* Writes and syncs the entry, and returns 0. If the file has a later era or a later list of voters, that is kept: the
+ * voter may have voted in that era, and a delayed writer must not undo the record. Returns -EBUSY if another process is
+ * writing, or another -errno; then the last valid entry is unchanged. */
 int era_file_write(const char *path, const struct era_entry *r);
 /* For a file system without flock(2), where era_file_write() returns -ENOLCK. The caller excludes other writers. */
 int era_file_write_unlocked(const char *path, const struct era_entry *r);

@@ -19,7 +19,7 @@ void era_file_encode(const struct era_entry *r, unsigned char ret[ERA_ENTRY_BYTE
 	put_u32(&w, r->era);
 	put_u64(&w, r->machine);
 	put_u64(&w, r->voters.version);
-	for (unsigned i = 0; i < VOTERS_MAX; i++) /* behind the last one: 0 */
+	for (unsigned i = 0; i < VOTERS_MAX; i++) /* unused entries are 0 */
 		put_u16(&w, i < r->voters.n ? r->voters.voters[i] : 0);
 	put_u16(&w, 0);
 	put_u64(&w, 0);

@@ -74,15 +74,16 @@ struct agent_era_file era_file_writer_begin(struct era_file_writer *s, const str
 	ret.history = found.history;
 	ret.voters = found.voters;
 	ret.is_current = found.boot && found.boot == s->record.boot;
-	/* No state votes before it is recorded: if none was since this machine started, none has voted since. The file
-	 * may have come from another machine, where one did until now. */
+	/* gone_ns is the time since which no earlier agent state of this voter has run. A state writes the file before
+	 * it votes. So if this machine wrote the file in an earlier boot, none has voted since this boot began, at time
+	 * 0. Otherwise, as when the file comes from another machine, one may have voted until now. */
 	ret.gone_ns =
 		found.boot && !ret.is_current && found.machine && found.machine == s->record.machine ? 0 : boot_ns;
 	return ret;
 }
 
-/* The servers of an open cluster keep their era files in a home directory, which may have no flock(2). There a writer
- * ends with its agent instead, so it cannot overwrite what a later agent has written. */
+/* The servers of an open cluster keep their era files in a home directory, which may have no flock(2). There the writer
+ * takes no lock, but is killed when its agent dies, so it cannot overwrite what a later agent has written. */
 static int write_entry(const struct era_file_writer *s, pid_t agent)
 {
 	int rc = era_file_write(s->path, &s->record);
@@ -92,7 +93,8 @@ static int write_entry(const struct era_file_writer *s, pid_t agent)
 	return era_file_write_unlocked(s->path, &s->record);
 }
 
-/* With a mark --bootstrap creates no second cluster here, also in an earlier version, which knows no era file. */
+/* Writes the founding mark if it is missing, and then the era file. The mark keeps --bootstrap from creating a second
+ * cluster here, even in an earlier version that knows no era file. */
 static int write_all(const struct era_file_writer *s, pid_t agent)
 {
 	char mark[PATH_MAX], why[CONFIG_WHY];
@@ -103,7 +105,8 @@ static int write_all(const struct era_file_writer *s, pid_t agent)
 	return marked < 0 ? marked : write_entry(s, agent);
 }
 
-/* Without the agent's descriptors: sockets and locks would stay open as long as the disk hangs. */
+/* Runs in the child. It first closes the agent's descriptors, or sockets and file locks would stay open as long as the
+ * disk hangs. */
 static void write_and_exit(const struct era_file_writer *s, int answer, pid_t agent)
 {
 	int rc;
@@ -139,10 +142,10 @@ int era_file_writer_finish(struct era_file_writer *s)
 	bool is_answered = read(s->fd, &rc, sizeof(rc)) == sizeof(rc);
 
 	if (!is_answered)
-		rc = -EIO; /* it was killed */
+		rc = -EIO; /* the child was killed */
 	close(s->fd);
 	s->fd = -1;
-	waitpid(s->child, NULL, is_answered ? 0 : WNOHANG); /* with its answer it ends */
+	waitpid(s->child, NULL, is_answered ? 0 : WNOHANG); /* a child that has answered exits at once */
 	if (rc)
 		log_line(LOG_ERR,
 			 "event=record.failed file=%s error=%s text=\"cannot write the era file: this voter keeps its "

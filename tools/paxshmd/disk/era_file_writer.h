@@ -11,21 +11,22 @@
 
 struct era_file_writer {
 	const struct config *config;
-	struct era_entry record; /* that is being written */
+	struct era_entry record; /* the entry that is being written */
 	char path[PATH_MAX];     /* "": this host keeps no era file */
 	int fd;                  /* pipe from the child; -1: none runs */
 	int child;
 };
 
-/* Only voters of a cluster keep an era file, and hosts that were or shall be voters. `is_new`: agent state begins now,
- * and has to know what the disk says of earlier ones. */
+/* Prepares the writer, and returns what the era file says. Only hosts that are, were or shall be voters of a cluster
+ * keep that file. `is_new` means that new agent state begins, which must learn from the disk what earlier states
+ * did. */
 struct agent_era_file era_file_writer_begin(struct era_file_writer *s, const struct config *c, bool is_new,
 					    uint64_t boot_ns);
 
-/* Starts to write it, behind the founding mark if that is missing. 0: era_file_writer_fd() becomes readable when it is
- * done; or -errno. One at a time. */
+/* Starts a child that writes the era file, after the founding mark if that is missing. Returns 0, and
+ * era_file_writer_fd() becomes readable when the child is done; or -errno. Only one write may run at a time. */
 int era_file_writer_write(struct era_file_writer *s, uint32_t era, uint64_t history, const struct voter_list *voters);
 int era_file_writer_fd(const struct era_file_writer *s);
-int era_file_writer_finish(struct era_file_writer *s); /* 0: it is on disk; or -errno */
+int era_file_writer_finish(struct era_file_writer *s); /* returns 0 if the entry is on disk, or -errno */
 
 #endif

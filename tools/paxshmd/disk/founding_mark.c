@@ -28,7 +28,8 @@ static int in_state(const struct config *c, const char *name, char ret[PATH_MAX]
 
 /* ---- what a mark says ---- */
 
-/* Reads the line "name=value". Returns what follows it; NULL: this is another line, or it is cut off. */
+/* Reads the value of the line "name=value" into `ret`. Returns the text after that line, or NULL if the line has
+ * another name or is truncated. */
 static const char *take_line(const char *text, const char *name, char *ret, size_t cap)
 {
 	size_t len = strlen(name);
@@ -56,7 +57,7 @@ static bool names_host(const char *text, const struct config *c)
 	return !strcmp(host, self->name) || (id[0] && strtoul(id, NULL, 10) == self->id);
 }
 
-/* 1: the file is this host's mark; 0: it is not, or does not exist. */
+/* Returns 1 if the file is this host's mark, 0 if it is not or does not exist, or -errno. */
 static int read_mark(const struct config *c, const char *path, char *why)
 {
 	char text[512];
@@ -114,7 +115,7 @@ static int reserve_first_name(const char *first)
 }
 
 /* Gives the complete file its name: `founded` if that is free, else this host's own name. link() does not overwrite
- * what another host may have written a moment ago. 1: it is `founded`; 0: its own name; or -errno. */
+ * what another host may have written a moment ago. Returns 1 for `founded`, 0 for the host's own name, or -errno. */
 static int publish(const struct config *c, const char *finished, const char *first, const char *own, char *why)
 {
 	char path[PATH_MAX];

@@ -6,7 +6,7 @@
  * The first host that marks a directory writes `founded`. If hosts or clusters share the directory, the others write
  * `founded.CLUSTER.ID`. A mark is complete or absent, and is never overwritten. It counts for the cluster and host that
  * it names; an empty or truncated one names none. Versions that know only `founded` bootstrap nothing where that file
- * exists, whatever it says, so it always exists.
+ * exists, whatever it says, so it exists whenever any mark does.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_DISK_FOUNDING_MARK_H
 #define PAXSHM_TOOLS_PAXSHMD_DISK_FOUNDING_MARK_H
@@ -15,14 +15,15 @@
 
 #include "tools/paxshmd/config/config.h"
 
-/* Looks for the mark of this host. 1 and its path; 0: there is none; or -errno, explained in why[CONFIG_WHY]. */
+/* Looks for the mark of this host. Returns 1 with its path, 0 if there is none, or -errno, explained in
+ * why[CONFIG_WHY]. */
 int founding_mark_find(const struct config *c, char ret_path[PATH_MAX], char *why);
 
-/* Writes the mark, on disk before it returns. 0 and its path; or -errno, explained in why, and no mark was left.
- * -EEXIST: another process has just bootstrapped as this host. */
+/* Writes and syncs the mark. Returns 0 with its path; or -errno, explained in `why`, and then no mark is left. -EEXIST
+ * means that another process has just bootstrapped as this host. */
 int founding_mark_make(const struct config *c, char ret_path[PATH_MAX], char *why);
 
-/* Makes a mark of this process void, when nothing was bootstrapped after all. */
+/* Revokes a mark that this process has written, if no cluster was bootstrapped after all. */
 void founding_mark_revoke(const struct config *c, const char *path);
 
 #endif

@@ -68,7 +68,7 @@ static int read_uncached(int fd, void **ret_bytes, size_t *ret_len)
 	return 0;
 }
 
-/* A size or a page from this host's cache would cut the journal short, and nothing would show it. */
+/* The read bypasses this host's cache. A stale size or page would look like a valid journal that ends earlier. */
 int journal_file_read(const char *directory, uint64_t journal, void **ret_bytes, size_t *ret_len)
 {
 	char path[PATH_MAX];
@@ -82,7 +82,7 @@ int journal_file_read(const char *directory, uint64_t journal, void **ret_bytes,
 	return rc;
 }
 
-/* Returns the highest number below `journal`. */
+/* Returns the highest journal number below `journal`, or 0. With `removes`, it also deletes all those journals. */
 static uint64_t visit_below(const char *directory, uint64_t journal, bool removes)
 {
 	DIR *dir = opendir(directory);
@@ -123,7 +123,8 @@ static const char *reserve_path(const char *directory, char ret[PATH_MAX])
 	return ret;
 }
 
-/* Random bytes, because a file system may compress. A reserve that was freed returns only if twice its size fits. */
+/* The reserve has random bytes, because a file system may compress. Twice its size is written first, so that it is only
+ * created while as much space remains for the journal. */
 void journal_file_reserve_space(const char *directory)
 {
 	char path[PATH_MAX];

@@ -77,7 +77,7 @@ void journal_batch_end(struct journal_batch *b, uint32_t level)
 
 /* ---- reading ---- */
 
-/* NULL: no valid batch begins there. */
+/* Returns the batch at `offset`, or NULL if no valid batch begins there. */
 static const struct batch_head *batch_at(const struct reader *file, uint64_t journal, size_t offset)
 {
 	const struct batch_head *head = (const struct batch_head *)(file->bytes + offset);
@@ -106,7 +106,7 @@ int journal_reader_begin(struct journal_reader *ret, uint64_t journal, const voi
 		if (batch_at(&file, journal, at))
 			return -EBADMSG;
 	ret->batches.len = end;
-	return end > file.at ? 0 : -EBADMSG; /* no journal counts before its first batch is synced */
+	return end > file.at ? 0 : -EBADMSG; /* a journal without a complete batch is invalid */
 }
 
 int journal_reader_next(struct journal_reader *r, struct journal_record *ret)

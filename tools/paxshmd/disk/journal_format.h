@@ -4,7 +4,7 @@
  * docs/protocol.md describes them.
  *
  * A writer syncs each batch before it begins the next. So only the last one can be torn, and a valid batch behind a
- * damaged one proves other damage.
+ * damaged one proves that the file is corrupt.
  *
  * Pure.
  */
@@ -19,7 +19,7 @@
 
 enum journal_kind {
 	JOURNAL_ERA = 1,  /* empty tables. slot: the era; ballot: the history, or 0 */
-	JOURNAL_SNAPSHOT, /* bytes: of shm/snapshot; ballot: the promised one */
+	JOURNAL_SNAPSHOT, /* bytes: a snapshot (shm/snapshot); ballot: the promised ballot */
 	JOURNAL_SLOT,     /* slot, ballot, value_kind, bytes: a chosen entry of the log */
 	JOURNAL_LEASES,   /* bytes: what is left of the leases of silent hosts. It replaces all earlier such records */
 };
@@ -33,16 +33,17 @@ struct journal_record {
 /* ---- writing ---- */
 
 struct journal_batch {
-	struct writer w;  /* on 8-aligned memory; not ok: it is too small */
+	struct writer w;  /* writes to 8-aligned memory; `w.ok` turns false if that is too small */
 	uint64_t journal; /* the file's number */
 	uint64_t offset;  /* of `w` in the file. A batch at 0 begins with the file's head */
 };
 
 void journal_batch_begin(struct journal_batch *b);
-/* Returns the place of the record's bytes, which the caller fills if record->bytes is NULL; NULL: there is no room. */
+/* Adds a record, and returns the address of its bytes in the batch, or NULL if there is no room. If record->bytes is
+ * NULL, the caller fills them in. */
 void *journal_batch_add(struct journal_batch *b, const struct journal_record *record);
 bool journal_batch_is_empty(const struct journal_batch *b);
-/* `level`: the protocol level that a reader needs. */
+/* Completes the batch with its head and checksum. `level` is the protocol level that a reader needs. */
 void journal_batch_end(struct journal_batch *b, uint32_t level);
 
 /* ---- reading ---- */
@@ -53,11 +54,11 @@ struct journal_reader {
 	char release[JOURNAL_RELEASE_BYTES]; /* of the writer */
 };
 
-/* Checks all batches, and leaves out a torn last one. `bytes` are 8-aligned. 0; -EBADMSG: the journal is damaged;
- * -EPROTONOSUPPORT: it is of a later version, and only `release` is set. */
+/* Checks all batches, and leaves out a torn last one. `bytes` are 8-aligned. Returns 0, -EBADMSG if the journal is
+ * damaged, or -EPROTONOSUPPORT if it is of a later version; then only `release` is set. */
 int journal_reader_begin(struct journal_reader *ret, uint64_t journal, const void *bytes, size_t len);
 
-/* 1 and a record that points into the journal; 0: there is no more; -EBADMSG. */
+/* Returns 1 with the next record, which points into the journal; 0 at the end; or -EBADMSG. */
 int journal_reader_next(struct journal_reader *r, struct journal_record *ret);
 
 #endif

@@ -3,7 +3,7 @@
  * sign_of_life: the empty files `alive.HOST.INCARNATION.NUMBER` beside a pool's journal. A member whose lease is not
  * renewed creates them, and the voter removes them (pool/README.md, rule 10).
  *
- * No name recurs, so neither host's cache of names can hide a file. Errors are not reported: a sign is only lost.
+ * No name recurs, so a cached lookup on either host cannot hide a file. Errors are not reported; they only lose a sign.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_DISK_SIGN_OF_LIFE_H
 #define PAXSHM_TOOLS_PAXSHMD_DISK_SIGN_OF_LIFE_H
