@@ -36,7 +36,8 @@ static bool has_word(const char *list, const char *word)
 	return false;
 }
 
-/* The path of this process in a hierarchy, as in cgroup(7): "4:memory:/path", or "0::/path" of the unified one. */
+/* Finds the cgroup path of this process in a hierarchy. The lines are as in cgroup(7): "4:memory:/path", or "0::/path"
+ * for the unified hierarchy. */
 static bool find_path(const char *proc, const struct hierarchy *h, const char *controller, char ret[PATH_MAX])
 {
 	char name[PATH_MAX], line[PATH_MAX + 256];
@@ -60,7 +61,8 @@ static bool find_path(const char *proc, const struct hierarchy *h, const char *c
 	return found;
 }
 
-/* Where the hierarchy is mounted, and which group is the root of that mount: a container sees only its own part. */
+/* Finds where the hierarchy is mounted, and which group is the root of that mount. A container sees only its own
+ * subtree. */
 static bool find_mount(const char *proc, const struct hierarchy *h, char ret_root[PATH_MAX], char ret_mount[PATH_MAX])
 {
 	char name[PATH_MAX], line[2 * PATH_MAX], type[32], options[512];
@@ -80,9 +82,10 @@ static bool find_mount(const char *proc, const struct hierarchy *h, char ret_roo
 	return found;
 }
 
-/* ---- what they say ---- */
+/* ---- memory limits ---- */
 
-/* The number in a file of one line, or behind `word` at the start of a line. */
+/* Reads the number that follows `word` at the start of a line. With an empty `word`, that is the file's first
+ * number. */
 static bool read_number(const char *dir, const char *name, const char *word, uint64_t *ret)
 {
 	char path[PATH_MAX], value[32];
@@ -158,7 +161,8 @@ static bool file_has_word(const char *path, const char *word)
 	return has;
 }
 
-/* cgroup v2 has no file that shows it, so the kernel's configuration and command line are read. */
+/* Returns whether real-time group scheduling is enabled. cgroup v2 has no file that shows it, so this reads the
+ * kernel's configuration and command line. */
 static bool has_rt_group_sched(const char *root)
 {
 	char config[PATH_MAX], cmdline[PATH_MAX];
@@ -187,8 +191,8 @@ bool cgroup_realtime_blocks_cpu(const char *root)
 	/* Under v1 the kernel itself refuses the priority to a group without a budget. */
 	if (find_path(proc, &older, "cpu", path) || !find_path(proc, &unified, "", path))
 		return false;
-	/* "/" may be the root of a container's namespace, which is no root to the kernel: only the true one has no
-	 * type. */
+	/* In a container, "/" may be the root of a cgroup namespace, which is an ordinary group to the kernel. Only the
+	 * true root has no file cgroup.type. */
 	if (!strcmp(path, "/")) {
 		snprintf(path, sizeof(path), "%s/sys/fs/cgroup/cgroup.type", root);
 		if (access(path, F_OK))

@@ -38,9 +38,9 @@ void core_dump_disable(void)
 {
 	if (!before.is_saved)
 		save();
-	/* The kernel ignores the limit when it pipes a dump to a program (core(5)), so the filter is needed, too. A
-	 * process that is not dumpable would do for both, but its own user could then neither trace it nor read its
-	 * files in /proc. */
+	/* The kernel ignores the limit when it pipes a dump to a program (core(5)), so the filter is needed, too.
+	 * PR_SET_DUMPABLE would cover both cases, but is only the fallback, because the user could then neither trace
+	 * the process nor read its files in /proc. */
 	if (!set_filter("0"))
 		(void)prctl(PR_SET_DUMPABLE, 0);
 	if (before.is_saved)

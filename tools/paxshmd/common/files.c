@@ -20,7 +20,7 @@
 int files_sync_directory(const char *path)
 {
 	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	/* Some file systems have nothing to write for a directory. */
+	/* Some file systems do not support fsync(2) on a directory, which is no error. */
 	int rc = fd < 0 || (fsync(fd) && errno != EINVAL && errno != ENOTSUP) ? -errno : 0;
 
 	fd_close(&fd);
@@ -98,8 +98,9 @@ int files_replace(const char *path, const void *bytes, size_t len)
 	return rc ? rc : files_sync_parent(path);
 }
 
-/* NFS may report a failure for a link that it has made, if it had to repeat the request: see O_EXCL in open(2). A
- * symbolic link claims the name as exclusively as a hard link, but would dangle without `from`. */
+/* NFS may report a failure for a link that it has made, if it had to repeat the request: see O_EXCL in open(2). Some
+ * file systems create a symbolic link instead. That claims the name just as exclusively, but would dangle once `from`
+ * is removed, so `from` is renamed over it. */
 int files_link(const char *from, const char *to)
 {
 	int rc = link(from, to) || (readlink(to, &(char){ 0 }, 1) > 0 && rename(from, to)) ? -errno : 0;

@@ -23,19 +23,22 @@ int files_sync_parent(const char *path);
 /* Writes all the bytes, on disk before it returns. 0 or -errno. */
 int files_write(int fd, const void *bytes, size_t len);
 
-/* Gives a file these bytes, on disk before it returns. 0; or -errno, and it has the old bytes or the new ones. */
+/* Replaces a file's contents atomically, and syncs it. Returns 0 or -errno. After an error the file has either the old
+ * bytes or the new ones. */
 int files_replace(const char *path, const void *bytes, size_t len);
 
-/* link(2), also on a file system that makes a symbolic link instead. The caller then removes `from`. 0 or -errno. */
+/* Works like link(2), also on a file system that makes a symbolic link instead. The caller then removes `from`. Returns
+ * 0 or -errno. */
 int files_link(const char *from, const char *to);
-/* Closes a file to other users, which an inherited ACL may have admitted. 0; -EPERM: it stays open; or another -errno. */
+/* Removes the permissions of the group and of others, which an inherited ACL may have granted. Returns 0, -EPERM if the
+ * file system keeps them, or another -errno. */
 int files_make_private(const char *path);
 /* Whether a file is missing or was made by paxshmd: it has `mark` near its start, or is empty and private. */
 bool files_is_ours(const char *path, const char *mark);
 
 /* The f_type of statfs(2) for a directory that may not be there yet; 0: not known. */
 uint32_t files_system_type(const char *path);
-/* Whether this directory, which may not be there yet, is gone with each reboot. */
+/* Returns whether this directory, which need not exist yet, is on tmpfs or ramfs, so that a reboot empties it. */
 bool files_are_in_memory(const char *path);
 
 #define FILES_BOOT_ID "/proc/sys/kernel/random/boot_id"

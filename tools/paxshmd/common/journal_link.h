@@ -1,23 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * journal_link: the messages between the agent of a pool's voter, which writes the journal (io/journal_writer.h), and the
- * process that owns the pool (pool/voter.h). They pass over a SOCK_SEQPACKET pair, within one release.
+ * journal_link: the messages between the agent of a pool's voter, which writes the journal (io/journal_writer.h), and
+ * the process that owns the pool (pool/voter.h). They pass over a SOCK_SEQPACKET pair, within one release.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_COMMON_JOURNAL_LINK_H
 #define PAXSHM_TOOLS_PAXSHMD_COMMON_JOURNAL_LINK_H
 
 #include "tools/paxshmd/config/config.h"
 
-/* From the owner, for each new limit. The first one starts the agent. */
+/* The owner sends this for each new limit. The agent waits for the first grant before it starts. */
 struct journal_grant {
-	uint64_t limit_ns; /* CLOCK_BOOTTIME: no successor reads the journal before */
-	uint64_t count;    /* of the owner file; no other voter gets it, so it can number a new journal */
-	uint64_t journal;  /* that the owner file names, on disk */
+	uint64_t limit_ns; /* CLOCK_BOOTTIME: no successor reads the journal before this time */
+	uint64_t count;    /* the owner file's count; no other voter gets it, so it can number a new journal */
+	uint64_t journal;  /* the journal that the synced owner file names */
 	uint64_t slot;     /* that journal has at least this slot */
 	char directory[CONFIG_PATH];
 };
 
-/* From the agent: it has synced this journal up to this slot; or it has failed, and ends; or, with zeros, it runs. */
+/* The agent sends this when it has synced `journal` up to `slot`, or with `error` when it has failed and exits. A
+ * report of all zeros only shows that the agent is alive. */
 struct journal_report {
 	uint64_t journal, slot;
 	int error;

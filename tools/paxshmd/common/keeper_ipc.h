@@ -29,7 +29,8 @@
  * and protocol, and writes the process list. */
 #define IPC_VERSION (4u << 16 | LAYOUT_VERSION << 8 | WIRE_VERSION)
 
-/* An agent that stops its names may take so much longer to leave. It is the default grace time of their programs. */
+/* An agent that stops the programs of its names may take this much longer to leave. It is the default grace time of
+ * those programs. */
 #define LEAVE_NAMES_NS (2 * NS_PER_S)
 
 /* Exit statuses of an agent. */
@@ -42,17 +43,17 @@ enum ipc_kind {
 	IPC_SEGMENTS,   /* fds: private, tables, arena; nonce, heir_of, bootstrap, gone_ns */
 	IPC_LISTEN,     /* fds: UNIX socket or a space's channel, lock file, and perhaps a TCP socket */
 	IPC_SESSION,    /* slot, pid, uid, pidfds, has_socket, welcomed; fds: rings, pidfds by place, socket */
-	IPC_GO,         /* all was handed over */
+	IPC_GO,         /* the keeper has handed everything over */
 	IPC_END,        /* exit: another agent takes over */
 	IPC_LEAVE,      /* exit: this host stops; a leader transfers leadership first */
 	IPC_PAUSE,      /* the same, but the next keeper may go on with this state */
-	/* space, locks, generation; fd: the site's end of its channel. To its keeper: bootstrap, gone_ns; fds: the
-	 * other end, its store */
+	/* To the site's agent: space, locks, generation; fd: the site's end of the space's channel. To the space's
+	 * keeper: also bootstrap, gone_ns; fds: the other end, and the space's store. */
 	IPC_SPACE,
 	IPC_SPACE_ENDED, /* space */
 	IPC_JOURNAL,     /* fd: the socket of common/journal_link.h; only for a pool's voter */
 	IPC_LEDGER,      /* fd: see space_batch.h */
-	IPC_RECORDED,    /* fd: the same */
+	IPC_RECORDED,    /* fd: as for IPC_LEDGER */
 
 	IPC_SERVES = 100,
 	IPC_SESSION_BEGINS, /* slot, pid, uid; fds: rings, pidfd, socket */
@@ -97,7 +98,7 @@ struct ipc_message {
 		};
 		uint64_t gone_ns; /* CLOCK_BOOTTIME: no earlier state of the space has run here since; 0: unknown */
 	};
-	uint32_t starts; /* of keepers in a row whose agents did not come to serve */
+	uint32_t starts; /* how many keepers in a row started without an agent that came to serve */
 	union {
 		uint64_t nonce;
 		uint64_t space; /* its id: spaces/config/space.h */
@@ -105,24 +106,27 @@ struct ipc_message {
 	uint64_t heir_of;
 };
 
-/* Whether it matters beyond the life of this agent. */
+/* Returns whether the message still matters after the agent that sent it has ended. */
 static inline bool keeper_ipc_is_lasting(const struct ipc_message *m)
 {
 	return m->kind != IPC_SERVES && m->kind != IPC_SPACE_WANTED && m->kind != IPC_IDLE &&
 	       m->kind != IPC_SPACE_UNWANTED && m->kind != IPC_RECORD;
 }
 
-/* The descriptors stay the caller's. 0 or -errno; -EPIPE: the other end has closed. */
+/* Sends a message with descriptors, which the caller still owns. Returns 0 or -errno; -EPIPE means that the other end
+ * has closed. */
 int keeper_ipc_send(int socket, const struct ipc_message *message, const int *fds, unsigned n);
 
-/* For an agent that has missed a message: it exits, and the next one is told everything. */
+/* Shuts the socket down, for use when an agent has missed a message. The agent then exits, and the next one receives
+ * the whole state. */
 void keeper_ipc_hang_up(int socket);
 
-/* 1; 0: the other end has closed; -EAGAIN: no message (only with `wait` false); or -errno. The caller owns the
- * descriptors. */
+/* Returns 1 with a message, 0 if the other end has closed, -EAGAIN if `wait` is false and there is no message, or
+ * another -errno. The caller owns the descriptors. */
 int keeper_ipc_receive(int socket, bool wait, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n);
 
-/* The same without waiting, and the message stays in the socket, until keeper_ipc_skip() removes it: 0 or -errno. */
+/* Works like keeper_ipc_receive() without waiting, but leaves the message in the socket. keeper_ipc_skip() removes it,
+ * and returns 0 or -errno. */
 int keeper_ipc_peek(int socket, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n);
 int keeper_ipc_skip(int socket);
 

@@ -17,7 +17,7 @@
 #define QUOTES 8
 
 static const char *log_part = "paxshmd";
-static char log_space[80]; /* with its key and a blank */
+static char log_space[80]; /* "space=NAME ", or empty */
 static bool log_journal;
 
 /* JOURNAL_STREAM=DEVICE:INODE names the journal's stream (systemd.exec(5)). The variable may be inherited, and
@@ -50,7 +50,7 @@ static const char *level_word(int level)
 	return words[level < 0 || level > 7 ? 3 : level];
 }
 
-/* "time=2026-11-22T22:58:02.123Z "; "" if the clock cannot be read. */
+/* Writes a timestamp such as "time=2026-11-22T22:58:02.123Z ", or "" if the clock cannot be read. */
 static void stamp(char *ret, size_t size)
 {
 	struct timespec now;
@@ -69,7 +69,7 @@ static size_t begin_line(char *line, size_t size, int level)
 {
 	char time[48];
 
-	if (log_journal) /* it shows its own time */
+	if (log_journal) /* the journal adds its own timestamp */
 		return (size_t)snprintf(line, size, "<%d>part=%s %s", level, log_part, log_space);
 	stamp(time, sizeof(time));
 	return (size_t)snprintf(line, size, "%slevel=%s part=%s %s", time, level_word(level), log_part, log_space);

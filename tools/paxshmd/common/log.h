@@ -9,7 +9,7 @@
  * peer can forge a line. Lines that a peer can provoke go through log_peer(): ten a minute for each peer, then one line
  * that counts the suppressed ones.
  *
- * For one thread. The pure agent returns its lines as actions.
+ * These functions are not thread-safe. The pure agent does not call them; it returns its lines as actions.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_COMMON_LOG_H
 #define PAXSHM_TOOLS_PAXSHMD_COMMON_LOG_H
@@ -24,24 +24,26 @@ void log_begin(const char *part);
 /* From now on each line has space=NAME behind the part. `name` is copied. */
 void log_set_space(const char *name);
 
-/* `format`: the rest of the line: event=… and more pairs. */
+/* Writes one line. `format` gives the rest of it: event=… and more pairs. */
 void log_line(int level, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* The same for a line that `peer` caused. now_ns: CLOCK_MONOTONIC. */
 void log_peer(const char *peer, uint64_t now_ns, int level, const char *format, ...)
 	__attribute__((format(printf, 4, 5)));
 
-/* Once a minute for each peer: for what goes on until somebody mends it. */
+/* Works like log_peer(), but writes only one line a minute for each peer. It is for faults that persist until somebody
+ * repairs them. */
 void log_peer_once(const char *peer, uint64_t now_ns, int level, const char *format, ...)
 	__attribute__((format(printf, 4, 5)));
 
-/* The value for use behind "key=", quoted and escaped if necessary. Valid for the next seven calls. */
+/* Returns the value for use after "key=", quoted and escaped if necessary. The result stays valid during the next seven
+ * calls. */
 const char *log_quote(const char *value);
 
 /* ---- the counting behind log_peer ---- */
 
 #define LOG_LINES_A_MINUTE 10u
-#define LOG_PEERS 64u /* remembered at once; the oldest minute is replaced */
+#define LOG_PEERS 64u /* peers tracked at once; a new one replaces the one whose minute began first */
 
 struct log_limits {
 	unsigned most; /* lines a minute; 0: LOG_LINES_A_MINUTE */
@@ -52,8 +54,8 @@ struct log_limits {
 	} peer[LOG_PEERS];
 };
 
-/* Whether another line of this peer may be written. *ret_suppressed: lines that were suppressed in its last minute,
- * not 0 only once. */
+/* Returns whether another line of this peer may be written. At the first call of a new minute, *ret_suppressed is the
+ * number of lines that were suppressed in the previous one; otherwise it is 0. */
 bool log_allows(struct log_limits *limits, const char *peer, uint64_t now_ns, unsigned *ret_suppressed);
 
 #endif

@@ -20,7 +20,8 @@
 
 #define STARVED_TIMES 4u           /* an agent starves if it waits so many times as long as it runs, */
 #define STARVED_NS (300 * 1000ull) /* and at least for so long */
-#define ARRIVAL_NS (100 * 1000ull) /* by then a real-time process has its core, and its wait is counted */
+/* After so long a real-time thread has got a core, and schedstat includes its wait. */
+#define ARRIVAL_NS (100 * 1000ull)
 
 enum aside {
 	REALTIME,
@@ -33,12 +34,12 @@ static struct {
 	pid_t agent; /* 0: not real-time, or without a rescuer */
 	clockid_t core_clock;
 	int waits_fd;     /* schedstat: how long the agent has waited for a core */
-	uint32_t aside;   /* enum aside: the agent steps aside, the rescuer makes it real-time again */
+	uint32_t aside;   /* enum aside: the agent drops its priority, and the rescuer restores it */
 	uint32_t resting; /* the rescuer sleeps until the agent steps aside */
-	uint32_t starved; /* whether it starved the last time */
+	uint32_t starved; /* the agent starved the last time that it was an ordinary process */
 } state;
 
-/* thread 0: the calling one. */
+/* Makes a thread real-time; 0 means the calling thread. */
 static int be_realtime(pid_t thread)
 {
 	const struct sched_param level = { .sched_priority = PRIORITY_REALTIME_LEVEL };
@@ -53,7 +54,7 @@ static int be_ordinary(void)
 
 /* ---- the rescuer ---- */
 
-struct share { /* of the agent's thread, since its start */
+struct share { /* the running and waiting time of the agent's thread since its start */
 	uint64_t core_ns, wait_ns;
 };
 
@@ -63,13 +64,15 @@ static struct share share_of_agent(void)
 	unsigned long long wait_ns = 0;
 	char text[96] = "";
 
-	/* "RUN_NS WAIT_NS SLICES". Without it only an agent that gets no core at all is noticed. */
+	/* The file has "RUN_NS WAIT_NS SLICES". If it cannot be read, starvation is noticed only when the agent gets no
+	 * core at all. */
 	if (pread(state.waits_fd, text, sizeof(text) - 1, 0) <= 0 || sscanf(text, "%*u %llu", &wait_ns) != 1)
 		wait_ns = 0;
 	return (struct share){ core_ns, wait_ns };
 }
 
-/* Since `before`. Also true for a thread that slept all the time or still waits: the kernel has counted neither. */
+/* Returns whether the agent has starved since `before`. It is also true for a thread that has slept all the time or is
+ * still waiting, because the kernel has then counted neither running nor waiting time. */
 static bool is_starved(const struct share *before, uint64_t *ret_wait_ns)
 {
 	struct share now = share_of_agent();
@@ -101,8 +104,8 @@ static void watch(void)
 	nap(PRIORITY_RESCUE_NS);
 	if (is_starved(&before, &wait_ns))
 		make_it_realtime(&before);
-	/* In the state GOING the agent may become ordinary before or after this. In the state ORDINARY it changes
-	 * nothing itself, so the kernel's answer stays true. */
+	/* The state returns to REALTIME only from ORDINARY. In GOING the agent may drop its priority at any moment. In
+	 * ORDINARY it no longer changes its policy, so the kernel's answer stays true. */
 	if (atom_load_acquire(&state.aside) == ORDINARY && sched_getscheduler(state.agent) == SCHED_RR)
 		atom_store_release(&state.aside, REALTIME);
 }

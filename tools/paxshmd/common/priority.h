@@ -11,7 +11,8 @@
  *   nice      nice -10. With the kernel's autogroup that counts only among processes of the agent's session.
  *   normal    the priority with which paxshmd was started
  *
- * The last two also ask for a short time slice (Linux 6.12 and newer, any user): not more of a core, but sooner.
+ * The last two also ask for a short time slice (Linux 6.12 and newer, any user): the agent then gets a core sooner, but
+ * no more CPU time.
  *
  * The state is static: a process has one agent.
  */
@@ -35,17 +36,17 @@
 struct priority_answer {
 	enum priority had;
 	int error;        /* -errno of the first refusal; 0: none */
-	bool short_slice; /* granted */
+	bool short_slice; /* the kernel has granted the short time slice */
 };
 
-/* Called by the agent's thread. */
+/* Asks for `wanted`, and falls back to the next lower priority if that is refused. The agent's thread must call it. */
 struct priority_answer priority_ask(enum priority wanted);
 
 /* Explains what a refusal means, and what to do; NULL: nothing was refused. */
 const char *priority_advice(const struct priority_answer *answer);
 
-/* A real-time agent is about to poll and becomes an ordinary process. Returns 0; or PRIORITY_RESCUE_NS if it starved
- * as an ordinary process the last time: then other processes need the cores, and it stays real-time. */
+/* Makes a real-time agent an ordinary process before it polls, and returns 0. If the agent starved the last time, other
+ * processes need the cores; then it stays real-time, and the result is PRIORITY_RESCUE_NS. */
 uint64_t priority_step_aside(void);
 
 /* Called by the keeper before it starts an agent, which inherits this. With `realtime` the keeper is real-time too:

@@ -29,8 +29,8 @@ static int peer_pidfd(int socket, pid_t pid)
 		return fd;
 	if (errno != ENOPROTOOPT)
 		return -errno;
-	/* An older kernel: between connect and here the pid could have passed to another process,
-	 * but only if the first one ended while a child of it kept the socket open. */
+	/* An older kernel only gives the pid. That could have been reused since connect(2), but only if the process has
+	 * ended while one of its children kept the socket open. */
 	fd = compat_pidfd_open(pid);
 	return fd < 0 ? -errno : fd;
 }
@@ -42,7 +42,8 @@ static bool has_ended(int pidfd)
 	return poll(&p, 1, 0) != 0;
 }
 
-/* As long as the process behind the pidfd lives, no other one has its pid. */
+/* The pidfd is checked after the read. If the process is still alive, its pid was not reused, so the data is its
+ * own. */
 int process_identity_refresh(int pidfd, struct session_identity *is)
 {
 	sys_program((pid_t)is->pid, is->program, sizeof(is->program));
@@ -118,7 +119,7 @@ int process_identity_check(int fd, uint32_t uid)
 	if (pid <= 0)
 		return pid == NO_FIELD ? -EBADF : -ESRCH;
 	snprintf(path, sizeof(path), "/proc/%ld/status", pid);
-	owner = read_field(path, "Uid:"); /* the real one */
+	owner = read_field(path, "Uid:"); /* the first field is the real uid */
 	if (owner < 0 || has_ended(fd))
 		return -ESRCH;
 	return uid == 0 || (uint32_t)owner == uid ? 0 : -EPERM;

@@ -10,23 +10,24 @@ struct client_process {
 	int pidfd; /* -1: none; the caller's */
 };
 
-/* The process that connected: SO_PEERCRED, its pidfd, and what is read while that shows that it lives. 0; -ESRCH: it
- * has ended, or is in a pid namespace that this process cannot see; or -errno. */
+/* Identifies the process that connected, by SO_PEERCRED and /proc, and opens a pidfd for it. Returns 0; -ESRCH if it
+ * has ended, or is in a pid namespace that this process cannot see; or another -errno. */
 int process_identity_of_peer(int socket, struct client_process *ret);
 
-/* The pid, as this process sees it. 0: the other one is in another pid namespace; below 0: it has ended, or this is no
- * pidfd. */
+/* Returns the pid of a pidfd, as this process sees it. The result is 0 if the process is in a pid namespace that this
+ * one cannot see, and negative if it has ended or the descriptor is no pidfd. */
 long process_identity_pid(int pidfd);
 
-/* Pid, start time and program, but not the user. 0; -ESRCH: it has ended, or cannot be seen. */
+/* Reads the pid, start time and program, but not the user. Returns 0, or -ESRCH if the process has ended or cannot be
+ * seen. */
 int process_identity_of_pidfd(int pidfd, struct session_identity *ret);
 
 /* Reads the program of a known process again. That does not use /proc/PID/stat, whose reader waits while the process is
- * in execve(2), perhaps for a file server. 0; -ESRCH: it has ended, and the program is void. */
+ * in execve(2), perhaps for a file server. Returns 0, or -ESRCH if it has ended; then the program's name is invalid. */
 int process_identity_refresh(int pidfd, struct session_identity *is);
 
-/* Whether `fd` is the pidfd of a living process that runs under `uid`; 0 stands for any. 0; -EBADF: it is no pidfd;
- * -ESRCH: the process has ended, or cannot be seen; -EPERM: another user's. */
+/* Checks that `fd` is the pidfd of a living process of the user `uid`; a `uid` of 0 accepts any user. Returns 0, -EBADF
+ * if it is no pidfd, -ESRCH if the process has ended or cannot be seen, or -EPERM if it belongs to another user. */
 int process_identity_check(int fd, uint32_t uid);
 
 /* Whether a process is in a PID namespace inside that of this process. Needs no right to its /proc/PID/ns. */

@@ -37,7 +37,8 @@ static int write_at(int fd, off_t at, const void *bytes, size_t len)
 }
 
 /* The word that marks a complete list. It depends on the namespaces and the boot in which pids and start times mean
- * something, so a keeper in another container, or after a reboot, does not accept it. 0: they are unknown here. */
+ * something, so a keeper in another container, or after a reboot, does not accept it. It is 0 if they cannot be
+ * determined. */
 static uint64_t complete_word(void)
 {
 	uint64_t pids = sys_namespace(0, "pid"), word = hash_mix(pids ^ sys_namespace(0, "time") << 32);
@@ -80,7 +81,8 @@ int process_list_note(const struct ipc_message *m, const int *fds, unsigned n)
 		if (n)
 			session.process[0] = entry_of(process_identity_pid(fds[0]));
 	}
-	/* Writing the word needs no new page, so it works on a full disk. */
+	/* If the entry cannot be written, the list is marked incomplete. That write needs no new page, so it works on a
+	 * full disk. */
 	return write_at(list_fd, at, &session, len)
 		       ? write_at(list_fd, PROCESS_LIST_WORD_AT, &incomplete, sizeof(incomplete))
 		       : 0;
@@ -88,8 +90,8 @@ int process_list_note(const struct ipc_message *m, const int *fds, unsigned n)
 
 /* ---- in the next keeper ---- */
 
-/* The pid may belong to another process by now. A process whose first thread has ended may go on in others: its
- * pidfd tells. */
+/* Returns whether the listed process is alive. The start time is compared, because the pid may have been reused. The
+ * pidfd decides whether it has exited, because other threads may run on after the first one has ended. */
 static bool is_alive(const struct entry *e)
 {
 	uint64_t start;
@@ -106,7 +108,7 @@ static bool is_alive(const struct entry *e)
 	return !gone;
 }
 
-/* Which processes of a session may still hold its locks: one bit each. */
+/* Returns a bit for each process of a session that may still hold its locks. */
 static unsigned may_hold(const struct session_entries *session, int lock_fd, bool (*has_open)(int lock_fd, pid_t pid))
 {
 	bool opener_lives = session->process[0].pid && is_alive(&session->process[0]);
@@ -153,7 +155,8 @@ int process_list_renew(int lock_fd, bool complete)
 {
 	uint64_t word = complete ? complete_word() : 0;
 
-	/* In this order: a keeper that finds the old word finds an empty list. */
+	/* The list is emptied before the word is written. After a crash in between, a keeper finds the old word with an
+	 * empty list. */
 	if (complete && ftruncate(lock_fd, PROCESS_LIST_AT))
 		return -errno;
 	return write_at(lock_fd, PROCESS_LIST_WORD_AT, &word, sizeof(word));

@@ -3,8 +3,8 @@
  * process_list: the processes whose end frees a lock of this host, written into the keeper's lock file. A keeper that
  * starts with new agent state reads there which of them are left, however the previous keeper and agent ended.
  *
- * The read lock on LIFE_BYTE alone does not tell: a daemon that a locked command left behind inherits the descriptor
- * and holds no lock.
+ * The read lock on LIFE_BYTE alone cannot answer that: a daemon that a locked command left behind inherits the
+ * descriptor and holds no lock.
  *
  * The agent adds a process before it can hold a lock, and removes it after its locks are free. Both happen with the
  * messages about sessions that it sends to its keeper (keeper_ipc.c), so none is forgotten.
@@ -32,14 +32,14 @@ enum { KEEPER_BYTE, LIFE_BYTE, AGENT_BYTE };
 /* From now on process_list_note() writes here. The descriptor stays the caller's. */
 void process_list_begin(int lock_fd);
 
-/* Before a message to the keeper is sent: writes down what it changes. If there is no room for an entry, the list is
- * marked incomplete. 0; or -errno: not even that was possible. */
+/* Records the change that a message to the keeper describes; it is called before the message is sent. If there is no
+ * room for an entry, the list is marked incomplete. Returns 0, or -errno if that has failed too. */
 int process_list_note(const struct ipc_message *m, const int *fds, unsigned n);
 
 /* ---- in the next keeper, when no agent is left that writes ---- */
 
-/* How many listed processes may still hold locks, and some of their pids as text. -ENODATA: the list is incomplete,
- * or was written in another pid namespace.
+/* Returns how many listed processes may still hold locks, and writes some of their pids as text. -ENODATA means that
+ * the list is incomplete, or was written in another pid namespace.
  *
  * A process that opened a session may have closed it when no agent ran to remove it. So it counts only if `has_open`
  * says that it has the lock file open or mapped; and so do the other processes of its session. When the opener has

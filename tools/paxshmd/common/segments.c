@@ -36,7 +36,8 @@ static int check_address_space(const char *cluster, uint64_t bytes, char *why)
 		       advice_for_less_memory(cluster));
 }
 
-/* To the kernel a segment is a file. process_reset() has raised this limit as far as allowed. */
+/* RLIMIT_FSIZE applies, because a segment is a file to the kernel. process_reset() has already raised that limit as far
+ * as allowed. */
 static int check_file_size(const char *name, uint64_t size, const char *settings, char *why)
 {
 	struct rlimit most;
@@ -70,7 +71,7 @@ int segments_fits(const char *cluster, const struct cgroup_memory *m, uint64_t b
 }
 
 struct wanted {
-	const char *name, *settings; /* those that its size depends on */
+	const char *name, *settings; /* `settings` names the settings that its size depends on */
 	uint64_t size;
 };
 
@@ -171,7 +172,7 @@ int segments_create_config(const struct config *c, int *ret, char *why)
 	rc = segment_create(&s, "configuration", size);
 	if (rc)
 		return because(why, rc, "no memory for the configuration: %s", advice_strerror(-rc));
-	for (uint64_t at = 0; segment_touch(&s, &at);) /* instead of a fault for each page */
+	for (uint64_t at = 0; segment_touch(&s, &at);) /* map the pages in bulk, instead of with one fault each */
 		;
 	config_write(c, s.at);
 	munmap(s.at, s.size);

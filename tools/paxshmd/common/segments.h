@@ -11,13 +11,15 @@
 
 enum agent_segment { AGENT_SEGMENT_PRIVATE, AGENT_SEGMENT_TABLES, AGENT_SEGMENT_ARENA, AGENT_SEGMENTS };
 
-/* Whether an agent can run with them, the limits of this process allow them, and the machine has the memory to fill
- * them. It allocates nothing and reads no disk, so the site's agent, which has the limits of a space's keeper, asks
- * before it records a size. 0; or -errno, explained in why[CONFIG_WHY]. */
+/* Checks that the configured sizes are valid, that the limits of this process allow the segments, and that the machine
+ * has the memory to fill them. It allocates nothing and reads no disk, so the site's agent can call it before it
+ * records a space's size; it has the same limits as a space's keeper. Returns 0; or -errno, explained in
+ * why[CONFIG_WHY]. */
 int segments_check(const struct config *c, char *why);
 
-/* Creates all of them. Lean ones may exceed the machine's memory, so that a space also starts on a small host. 0; or
- * -errno, explained in why[CONFIG_WHY]. The caller closes what is in ret, also after a failure. */
+/* Creates all segments. With config.lean their pages are allocated at first use, so they may exceed the machine's
+ * memory, and a space also starts on a small host. Returns 0; or -errno, explained in why[CONFIG_WHY]. The caller
+ * closes what is in ret, also after a failure. */
 int segments_create(const struct config *c, int ret[AGENT_SEGMENTS], char *why);
 
 /* Puts the configuration into a segment. 0 or -errno, explained in why. */

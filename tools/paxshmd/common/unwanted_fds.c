@@ -10,10 +10,11 @@
 #include "shm/sys.h"
 
 #define FIRST_SIGNAL_US 50
-#define NEXT_SIGNAL_US 1000 /* if the first came before the wait began */
+#define NEXT_SIGNAL_US 1000 /* the timer repeats, in case the first signal came before the wait began */
 #define BATCH_MAX 256u      /* messages of one system call: one signal ends the waits for all of them */
 
-/* paxshmd otherwise blocks or ignores SIGALRM: program_warning_signals(). */
+/* The handling of SIGALRM is saved and restored, because paxshmd otherwise blocks or ignores it: see
+ * program_warning_signals(). */
 struct saved_alarm {
 	struct sigaction action;
 	sigset_t mask;
@@ -63,7 +64,8 @@ static bool discard(int socket, unsigned max)
 	return n > 0 ? messages[n - 1].msg_hdr.msg_flags & MSG_CTRUNC : n < 0 && errno == ECONNRESET;
 }
 
-/* An empty message reads like the end of the input. With SO_PASSCRED a message has control data, and the end has none. */
+/* SO_PASSCRED is set in order to tell an empty message from the end of the input. Both have length 0, but with that
+ * option every message has control data, and so gets MSG_CTRUNC. */
 void unwanted_fds_drain(int socket)
 {
 	struct saved_alarm saved;
