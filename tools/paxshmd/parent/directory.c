@@ -43,7 +43,8 @@ void job_directory_remove(const char *path, int fd)
 {
 	struct stat st;
 
-	if (!fstat(fd, &st) && !st.st_nlink) { /* a cleaner has removed it, and the keeper may have put it back */
+	/* A cleaner of /tmp has removed it, and the keeper may have recreated it. */
+	if (!fstat(fd, &st) && !st.st_nlink) {
 		close(fd);
 		fd = open_locked(path);
 		if (fd < 0)
@@ -104,7 +105,8 @@ int job_directory_create(const char *path, char *why)
 	return fd;
 }
 
-/* The cluster's name comes first, because ssh passes no id on. */
+/* Finds the batch job's id, and returns false if there is none. The id in the cluster's name is preferred, because ssh
+ * does not pass the batch system's variables on. */
 static bool job_id(const struct job_settings *s, char ret[JOB_ID_MAX + 1])
 {
 	if (!job_cluster_parse(s->names.cluster, ret) || !*ret)

@@ -14,7 +14,8 @@
  * lock; or -errno, explained in why[CONFIG_WHY]. */
 int job_directory_create(const char *path, char *why);
 
-/* Lets other steps of the job find the agent: lib/job/job_agents.h. Outside a batch job it does nothing. */
+/* Creates the label by which other steps of the job find the agent (lib/job/job_agents.h). Outside a batch job it does
+ * nothing. */
 void job_directory_label(int fd, const struct job_settings *s);
 
 /* Whether the job has an agent on this node that shares no locks with this one. */

@@ -67,9 +67,10 @@ bool interface_parse(const char *word, struct interface *ret)
 	return true;
 }
 
-/* ---- which there are ---- */
+/* ---- the interfaces of this node ---- */
 
-/* A link-local address needs the name of an interface, which differs from node to node. */
+/* Returns whether the address is up and matches `choice`. Link-local IPv6 addresses are left out, because they need the
+ * name of an interface, which differs from node to node. */
 static bool is_usable(const struct ifaddrs *a, const struct interface_choice *choice)
 {
 	if (!a->ifa_addr || !a->ifa_netmask || !(a->ifa_flags & IFF_RUNNING))
@@ -173,7 +174,8 @@ static int add(struct interfaces *s, struct interface i, const struct interface_
 	return 0;
 }
 
-/* As ib0 and ib1, or ibp12s0 and ibp18s0. */
+/* Returns whether two interfaces have the same rank, address family and name up to the first digit, as ib0 and ib1 or
+ * ibp12s0 and ibp18s0 do. */
 static bool is_same_kind(const struct interface *a, const struct interface *b)
 {
 	size_t len = strcspn(a->name, "0123456789");

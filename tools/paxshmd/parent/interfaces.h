@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* interfaces: the addresses at which this node could serve other hosts, the fastest first, each with a listening socket. */
+/* interfaces: the addresses at which this node could serve other hosts, the fastest first, each with a listening
+ * socket. */
 #ifndef PAXSHM_TOOLS_PAXSHMD_PARENT_INTERFACES_H
 #define PAXSHM_TOOLS_PAXSHMD_PARENT_INTERFACES_H
 
@@ -12,8 +13,9 @@
 
 #define INTERFACES_MAX 8u
 
-/* A lower one is preferred. Even a management port may have an RDMA driver. A node's name usually resolves to the slow
- * management network, which still reaches more than a network that nobody has named. */
+/* A lower rank is preferred. RDMA ranks below a fabric, because even a management port may have an RDMA driver. The
+ * node's name usually resolves to the slow management network, but that is still more likely to reach all nodes than
+ * any other network. */
 enum interface_rank { INTERFACE_FABRIC, INTERFACE_RDMA, INTERFACE_OF_HOST_NAME, INTERFACE_OTHER };
 
 struct interface {
@@ -25,26 +27,27 @@ struct interface {
 
 struct interface_choice {
 	char name[IF_NAMESIZE];         /* "": all but loopback */
-	union address only;             /* if it is one: this address, whatever the name is */
+	union address only;             /* if set: only this address, whatever `name` is */
 	uint16_t first_port, last_port; /* 0: the kernel chooses */
-	unsigned most;                  /* addresses; 0: INTERFACES_MAX */
+	unsigned most;                  /* the most addresses to keep; 0: INTERFACES_MAX */
 	bool is_urgent;                 /* the caller must not wait for a name server, so no rank is OF_HOST_NAME */
 };
 
 struct interfaces {
 	unsigned n;
-	struct interface at[INTERFACES_MAX + 1]; /* the last is only used while they are chosen */
+	struct interface at[INTERFACES_MAX + 1]; /* the extra entry is only used while they are chosen */
 	int fd[INTERFACES_MAX + 1];
 };
 
-/* Of too many addresses, it keeps some of each kind of network.
- * 0, with at least one interface; or -errno with none, explained in why[CONFIG_WHY]. */
+/* Listens at each address that matches `choice`. If there are too many, it keeps some of each kind of network. Returns
+ * 0 with at least one interface; or -errno with none, explained in why[CONFIG_WHY]. */
 int interfaces_listen(struct interfaces *ret, const struct interface_choice *choice, char *why);
 
-/* The address from which this node connects to `peer`; none, if there is no route. Sends nothing. */
+/* Returns the address from which this node would connect to `peer`, or a zeroed one if there is no route. It sends
+ * nothing. */
 union address interfaces_address_towards(const union address *peer);
 
-/* False: this node no longer has that address. */
+/* Returns false if this node no longer has that address. */
 bool interfaces_have(const union address *address);
 
 /* Accepts and closes the connections that wait at any of the sockets. */
@@ -54,7 +57,7 @@ void interfaces_drain(const struct interfaces *s);
 int interfaces_keep(struct interfaces *s, unsigned index);
 void interfaces_close(struct interfaces *s);
 
-/* One word, "ib0,10.1.0.7:40123,16,0": name, address, prefix and rank. */
+/* The text of an interface is one word with its name, address, prefix and rank, such as "ib0,10.1.0.7:40123,16,0". */
 #define INTERFACE_TEXT (IF_NAMESIZE + ADDRESS_TEXT + 8)
 const char *interface_text(const struct interface *i, char ret[INTERFACE_TEXT]);
 bool interface_parse(const char *word, struct interface *ret);

@@ -26,18 +26,19 @@
 #include "tools/paxshmd/keeper/agent_process.h"
 #include "tools/paxshmd/keeper/keeper.h"
 
-/* In the keeper, which closes all higher descriptors. */
+/* These are the descriptor numbers in the keeper, which closes all higher ones. */
 #define PARENT_FD IPC_FD
 #define PEER_FD 4
 #define JOURNAL_FD 5
 
 #define OPEN_TIMEOUT_MS 1000u
-#define FILES_MIN 24 /* with fewer, some child fails where it cannot tell why */
+#define FILES_MIN 24 /* with fewer descriptors, a child would fail without being able to report why */
 
 int keeper_child_prepare(void)
 {
 	static const int signals[] = { SIGTERM, SIGINT, SIGHUP };
-	/* The first two are meant for slurmd or sshd, from which this process descends. */
+	/* The children must not inherit these variables. The first two are meant for slurmd or sshd, from which this
+	 * process descends. */
 	static const char *const variables[] = { "NOTIFY_SOCKET", "FDSTORE",     "PAXSHM_CLUSTER",
 						 "PAXSHM_JOB",    "PAXSHM_JOIN", "PAXSHM_SPACE" };
 	sigset_t set;
@@ -49,7 +50,8 @@ int keeper_child_prepare(void)
 	sigemptyset(&set);
 	for (size_t i = 0; i < ARRAY_LEN(signals); i++)
 		sigaddset(&set, signals[i]);
-	/* Linux queues a blocked signal even if it is ignored. Agents unblock all, and go on ignoring these. */
+	/* The signals are both blocked and ignored. Linux queues a blocked signal even if it is ignored, so the
+	 * signalfd still gets it. Agents unblock all signals, and then ignore these. */
 	sigprocmask(SIG_BLOCK, &set, NULL);
 	for (size_t i = 0; i < ARRAY_LEN(signals); i++)
 		signal(signals[i], SIG_IGN);
@@ -67,8 +69,9 @@ int keeper_child_prepare(void)
 static _Noreturn void become_keeper(const struct keeper_child *k, struct config *config, bool bootstrap, int peer_fd,
 				    int journal_fd)
 {
-	/* Standard input and output may be the parent's channel, whose end the coordinator must see. Agents inherit the
-	 * new input, so that socket stays open until they have ended, too. */
+	/* Standard input and output are replaced, because they may be the parent's channel to the coordinator, which
+	 * must see it close when the parent ends. The new input is the socket to the parent. Agents inherit it, so the
+	 * parent sees it close only when they have ended too. */
 	int fds[] = { [STDIN_FILENO] = k->fd,
 		      [STDOUT_FILENO] = k->report_fd < 0 ? FD_NULL : k->report_fd,
 		      [STDERR_FILENO] = STDERR_FILENO,

@@ -26,8 +26,8 @@ struct keeper_child {
  * signalfd(2) for them, or -errno. */
 int keeper_child_prepare(void);
 
-/* `peer_fd`: a socket that listens at this host's address, or -1; it is closed in any case. 0; or -errno, explained in
- * why[CONFIG_WHY]. */
+/* Starts the keeper. `peer_fd` is a socket that listens at this host's address, or -1; it is closed in any case.
+ * Returns 0; or -errno, explained in why[CONFIG_WHY]. */
 int keeper_child_start(struct keeper_child *ret, struct config *config, bool bootstrap, int peer_fd, char *why);
 
 /* The same for the voter of a pool. `journal_fd` is closed in any case. */
