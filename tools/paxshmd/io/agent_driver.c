@@ -16,7 +16,7 @@
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/sigbus.h"
 
-#define TURNS_MAX 16u /* in a row, before descriptors are looked at again */
+#define TURNS_MAX 16u /* steps in a row, before the loop polls its descriptors again */
 
 /* ---- actions ---- */
 
@@ -49,7 +49,8 @@ static void push_held(struct reactor *r, uint16_t to)
 		links_push(r->peers.links, to);
 }
 
-/* Wakes a thread of this session. If it runs on the agent's core, the agent has to leave it. */
+/* Wakes a thread of this session. If that thread slept on the agent's core, the agent must give the core up instead of
+ * polling (spin.h). */
 static void wake(struct reactor *r, const struct session_rings *rings, uint32_t *bell)
 {
 	if (sys_futex_wake(bell, 1) > 0 && atom_load_relaxed(&rings->sleeper_core) == sys_core())
@@ -87,7 +88,8 @@ bool agent_driver_take_memory(void *reactor, uint32_t slot, uint64_t from, uint6
 	return segment_take(&r->sessions[slot].rings, from, to) == 0;
 }
 
-/* If the socket is full, the program has enough there to wake it. */
+/* Tells the program to check shared memory. A failed send is harmless: if the socket is full, the unread messages wake
+ * the program. */
 static void tell_to_look(const struct reactor *r, uint32_t slot)
 {
 	const char look[] = { SOCKET_LOOK, 0 };
@@ -96,8 +98,9 @@ static void tell_to_look(const struct reactor *r, uint32_t slot)
 		(void)!send(r->sessions[slot].socket, look, sizeof(look), MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
-/* Whoever opened the session ends the program. If that process was killed, what it adopted still has the name, and
- * knows nothing of paxshm: it is ended from here, on whichever host somebody asked for it. */
+/* Asks for a named program to be stopped. Normally the process that opened the session terminates it. If that process
+ * was killed, the processes that it adopted still hold the name but know nothing of paxshm, so the agent terminates
+ * them itself. */
 static void tell_to_stop(const struct reactor *r, uint32_t slot)
 {
 	const struct client_session *s = &r->sessions[slot];
@@ -174,7 +177,8 @@ static void carry_out(struct reactor *r, const struct agent_action *a)
 
 /* ---- time ---- */
 
-/* By the cheap clocks, as programs measure it. */
+/* Returns CLOCK_REALTIME minus CLOCK_MONOTONIC, from the coarse clocks, as programs measure it. The difference changes
+ * when the machine is suspended. */
 static uint64_t clock_gap_ns(void)
 {
 	uint64_t real_ns = clock_ns(CLOCK_REALTIME_COARSE);
@@ -183,11 +187,11 @@ static uint64_t clock_gap_ns(void)
 }
 
 /*
- * CLOCK_BOOTTIME is read after `now_ns`: what is handed to the agent was received before it. The difference between the
- * clocks is exact when both are read at once, so it is kept until the machine has slept.
+ * CLOCK_BOOTTIME is read after `now_ns`, so the agent's time is never earlier than the arrival of an event.
+ * `suspended_ns` is exact only if both clocks were read together, so it is kept unless it has grown by over 1 ms.
  *
- * The gap that programs compare with theirs is read first: if the machine sleeps after that, and before a lease that
- * follows from this time is published, programs find another gap, and ask the clock that does not stop.
+ * The clock gap is read first. If the machine is suspended between now and the publication of a lease, programs then
+ * measure a different gap, and check the lease against CLOCK_BOOTTIME, which runs on during a suspension.
  */
 void agent_driver_set_time(struct reactor *r, uint64_t now_ns)
 {
@@ -208,8 +212,9 @@ void agent_driver_read_clocks(struct reactor *r)
 
 /* ---- steps ---- */
 
-/* The reader of a ring finds zeros in it and bans the session. In the arena they mean that programs and agent no longer
- * share the same locks: only a new incarnation of the host repairs that. */
+/* Logs the shared pages that were replaced by zeros after a SIGBUS (sigbus.h). In a session's ring, the reader finds
+ * the zeros and bans the session. In the arena, programs and agent no longer share the same locks, so the agent exits;
+ * only a new incarnation of the host repairs that. */
 static void check_lost_pages(struct reactor *r)
 {
 	unsigned area;
@@ -236,7 +241,8 @@ void agent_driver_step(struct reactor *r, struct agent_event *e)
 	e->suspended_ns = d->suspended_ns;
 	e->clock_gap_ns = d->clock_gap_ns;
 	actions = agent_step(r->agent, e);
-	/* First: an action may follow from zeros in place of a lock, as the release of one that somebody holds. */
+	/* Lost pages are checked before any action runs. A step that has read zeros in place of a lock may have
+	 * produced a wrong action, such as the release of a lock that is held. */
 	check_lost_pages(r);
 	if (r->journal.link_fd && !is_ending(r) && !journal_writer_commit(&r->journal, r->agent))
 		keeper_link_exit(&r->keeper, AGENT_EXIT_FATAL);

@@ -12,7 +12,8 @@
 struct reactor;
 
 struct agent_driver {
-	/* Read once for each event, and once for the work of a turn: all steps of it have the same time. */
+	/* The clocks are read once for each event, and once for the work of a turn. All steps that follow use that
+	 * time. */
 	uint64_t now_ns;       /* CLOCK_MONOTONIC */
 	uint64_t boot_ns;      /* CLOCK_BOOTTIME, read after it: the agent's time */
 	uint64_t suspended_ns; /* the difference of the two */
@@ -20,27 +21,27 @@ struct agent_driver {
 	uint64_t wake_at_ns;   /* the agent wants to be stepped by then */
 	bool stepping;
 	bool again;       /* more can be done at once */
-	bool tidies;      /* and part of it is clean-up after dead sessions, which need not be done at once */
+	bool tidies;      /* part of that is clean-up after dead sessions, which can wait */
 	int record_error; /* the era file could not be written, and the agent does not know yet */
-	bool asleep;      /* agent_may_sleep() said yes: doorbells must be rung */
+	bool asleep;      /* agent_may_sleep() returned true: programs must ring the doorbell to wake the agent */
 	struct message_wakes message_wakes;
 };
 
-/* The time of the steps that follow. */
+/* Sets the time for the following steps. `now_ns` is CLOCK_MONOTONIC. */
 void agent_driver_set_time(struct reactor *r, uint64_t now_ns);
-/* The same, and measures anew for how long the machine was suspended. */
+/* Sets that time to now, and measures anew for how long the machine was suspended. */
 void agent_driver_read_clocks(struct reactor *r);
 
-/* Not from within a step. */
+/* Steps the agent with an event, and carries out its actions. It must not be called from within a step. */
 void agent_driver_step(struct reactor *r, struct agent_event *e);
-/* Lets the agent do what is due: once, or until nothing is left, but not for ever. */
+/* Steps the agent until nothing is due, but only a bounded number of times, and only once during a clean-up. */
 void agent_driver_run(struct reactor *r);
 
-/* Wakes some of those whom messages wake. True: more are left. */
+/* Wakes a few of the threads for which messages have arrived. Returns true if more are left. */
 bool agent_driver_wake_for_message(struct reactor *r);
-void agent_driver_recorded(struct reactor *r); /* era_file_writer_fd() is readable */
+void agent_driver_recorded(struct reactor *r); /* call it when era_file_writer_fd() is readable */
 
-/* For agent_config.take_memory. */
+/* Implements agent_config.take_memory: allocates the pages of a range of the session's segment. */
 bool agent_driver_take_memory(void *reactor, uint32_t slot, uint64_t from, uint64_t to);
 
 bool agent_driver_may_sleep(struct reactor *r);

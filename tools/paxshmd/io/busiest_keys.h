@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * busiest_keys: the acquires of this agent, in all and for the keys that had most, for `paxctl job --report`.
+ * busiest_keys: counts this agent's acquires, in total and for the busiest keys, for `paxctl job --report`.
  *
- * Each key has a few places in a table of fixed size. A new key replaces the one with the fewest acquires there, so the
- * count of a key may be too low. The sum is exact.
+ * The table is set-associative, with a fixed size. A new key replaces the key with the fewest acquires in its set, so
+ * the count of a key may be too low. The sum is exact.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_BUSIEST_KEYS_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_BUSIEST_KEYS_H

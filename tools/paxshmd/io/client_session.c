@@ -22,7 +22,7 @@ void client_session_init(struct client_session *s)
 		s->pidfd[i] = -1;
 }
 
-/* Rings and pidfds are set already. */
+/* Marks the session as open. The caller has already set its rings and pidfds. */
 static void begin(struct client_session *s, const struct ipc_message *m, int socket)
 {
 	ASSERT(!s->used);
@@ -95,8 +95,8 @@ int client_session_welcome(struct reactor *r, uint32_t slot, int life_fd)
 	return 0;
 }
 
-/* For an adopted process: behind the last one, so that they are in the order of their adoption (shown_process.c), else
- * any that is free. 0: none is. */
+/* Returns the index in `pidfd` for an adopted process, or 0 if none is free. It prefers the index after the last used
+ * one, so that the processes stay in the order of their adoption, as shown_process.c expects. */
 static uint32_t free_place(const struct client_session *s)
 {
 	uint32_t place = IPC_PIDFDS;

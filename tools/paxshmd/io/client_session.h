@@ -23,25 +23,26 @@ struct client_session {
 };
 
 void client_session_init(struct client_session *s);
-/* A session of an earlier agent, from the keeper: takes over its descriptors. 0 or -errno. */
+/* Takes over the descriptors of a session of an earlier agent, which the keeper has sent. Returns 0 or -errno. */
 int client_session_restore(struct reactor *r, const struct ipc_message *m, const int *fds, unsigned n);
-/* A new session: takes over socket, pidfd and rings. */
+/* Opens a new session, which takes over the socket, the pidfd and the rings. */
 void client_session_open(struct reactor *r, uint32_t slot, const struct client_process *client, int socket,
 			 struct segment rings);
 int client_session_watch(struct reactor *r, uint32_t slot); /* 0 or -errno */
-/* Sends the client its descriptors. Closes life_fd, which is handshake_open_life()'s answer. 0 or -errno. */
+/* Sends the client its descriptors. `life_fd` is the result of handshake_open_life(), and is closed here. Returns 0 or
+ * -errno. */
 int client_session_welcome(struct reactor *r, uint32_t slot, int life_fd);
 
-/* From now on the session lasts until this process has ended, too. Takes the pidfd over on success. 0; -ENOSPC or other
- * -errno. */
+/* Adds a process, so that the session lasts until that process has ended too. Returns 0 and takes over the pidfd; or
+ * -ENOSPC if the session has too many processes, or another -errno. */
 int client_session_add_process(struct reactor *r, uint32_t slot, int pidfd);
-/* A process has ended. Answers whether the session has others. */
+/* Removes a process that has ended. Returns whether the session has other processes. */
 bool client_session_remove_process(struct reactor *r, uint32_t slot, uint32_t place);
 bool client_session_has_process(const struct client_session *s);
-/* Sends SIGTERM to the processes that it adopted. */
+/* Sends SIGTERM to the processes that the session has adopted. */
 void client_session_end_adopted(const struct client_session *s);
 
-/* Closes the socket alone: the session and its locks end with its processes. */
+/* Closes only the socket. The session and its locks last until its processes have ended. */
 void client_session_close_socket(struct reactor *r, uint32_t slot);
 /* The same, and logs what the program did wrong. */
 void client_session_ban(struct reactor *r, uint32_t slot, const char *reason);

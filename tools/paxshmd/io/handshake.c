@@ -22,7 +22,8 @@ void handshake_read_namespaces(struct agent_identity *agent)
 	agent->time_ns = sys_namespace(0, "time");
 }
 
-/* Without permission to ask the kernel, what the client says counts. 0: neither knows. */
+/* Returns the client's namespace as /proc shows it. If the agent may not read that, it trusts the client's own value,
+ * `said`. The result is 0 if neither is known. */
 static uint64_t namespace_of(pid_t pid, const char *name, uint64_t said)
 {
 	uint64_t seen = sys_namespace(pid, name);
@@ -61,7 +62,7 @@ int handshake_read(const struct agent_identity *agent, const void *bytes, size_t
 	struct greeting g = { 0 };
 
 	memcpy(&g, bytes, MIN(len, sizeof(g)));
-	/* That of another version may have another length. */
+	/* The version is checked before the length, because the greeting of another version may have another length. */
 	if (len >= offsetof(struct greeting, flags) && g.magic == GREETING_MAGIC && g.version != LAYOUT_VERSION)
 		return because(why, -EPROTO,
 			       "this program's libpaxshm has layout %u, the agent has layout %u: install the same "
@@ -121,7 +122,8 @@ int handshake_open_life(int life_fd)
 	struct flock lock = { .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = LIFE_BYTE, .l_len = 1 };
 	int fd, rc;
 
-	/* Opened anew, not duplicated: each process can then release only its own lock. */
+	/* The file is opened anew and not duplicated, so that each client gets its own lock and cannot release that of
+	 * another. */
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", life_fd);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)

@@ -14,7 +14,8 @@
 #include "tools/paxshmd/disk/journal_file.h"
 #include "tools/paxshmd/disk/sign_of_life.h"
 
-#define APPENDED_BYTES (512u << 10) /* or as many as the snapshot has: then a new journal begins */
+/* A new journal begins after so many appended bytes, or after the size of its snapshot if that is larger. */
+#define APPENDED_BYTES (512u << 10)
 
 static void send_report(const struct journal_writer *w, struct journal_report *report)
 {
@@ -106,12 +107,12 @@ bool journal_writer_begin(struct journal_writer *w, struct agent *a)
 	return true;
 }
 
-/* ---- this voter's ---- */
+/* ---- this voter's journal ---- */
 
 static int begin_journal(struct journal_writer *w, struct agent *a)
 {
 	fd_close(&w->fd);
-	send_report(w, &(struct journal_report){ 0 }); /* a sign of life: two syncs follow */
+	send_report(w, &(struct journal_report){ 0 }); /* shows the owner progress, because two slow syncs follow */
 	w->batch.journal = w->grant.count;
 	w->batch.offset = 0;
 	ASSERT(agent_journal_write(a, &w->batch));
@@ -179,12 +180,14 @@ bool journal_writer_commit(struct journal_writer *w, struct agent *a)
 		return true;
 	if (!await_grant(w))
 		return false;
-	/* Later writes count against silent hosts, or a busy voter would never declare a host down. */
+	/* The time of the first write and of each wait for a grant does not count against the leases of silent hosts.
+	 * Later writes do count, or a busy voter would never declare a host down. */
 	agent_journal_waited(a, sys_boot_ns() - (is_first ? begun_ns : written_ns));
 	return true;
 }
 
-/* Nothing of the last step is announced, so it needs no limit. It may add notes of leases. */
+/* Writes the last step, which may add notes about leases. It need not wait for a limit, because no frame of that step
+ * is sent. */
 void journal_writer_end(struct journal_writer *w, struct agent *a)
 {
 	if (w->grant.journal == w->batch.journal && !write_step(w, a, sys_boot_ns()))

@@ -14,22 +14,23 @@
 
 struct journal_writer {
 	int link_fd;                /* 0: this agent has no journal */
-	struct journal_grant grant; /* the last that was read */
+	struct journal_grant grant; /* the last grant that was received */
 	struct journal_batch batch; /* its offset is the size of the file; 0: there is none yet */
 	int fd;
-	uint64_t full_offset; /* then a new journal begins */
-	uint64_t slot;        /* the last one on disk */
+	uint64_t full_offset; /* at this size a new journal begins */
+	uint64_t slot;        /* the last slot on disk */
 };
 
 /* Both return false if the agent must end without another action. The owner has been told why. */
 
-/* Before the first step of new agent state: restores the previous voter's. */
+/* Restores the previous voter's state from its journal. Call it before the first step of new agent state. */
 bool journal_writer_begin(struct journal_writer *w, struct agent *a);
 
-/* Between each step and its actions. Returns when the step is on disk, and no successor can have read the journal. */
+/* Writes a step to the journal; call it between the step and its actions. It returns when the step is on disk and the
+ * limit is valid, so that no successor can have read the journal yet. */
 bool journal_writer_commit(struct journal_writer *w, struct agent *a);
 
-/* After the last step. */
+/* Writes what the agent's last step has changed. */
 void journal_writer_end(struct journal_writer *w, struct agent *a);
 
 #endif

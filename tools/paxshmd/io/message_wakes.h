@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * message_wakes: threads that messages wake, each by one futex. A wake-up takes some microseconds, and hundreds may be
- * due at once: so they come after all that locks wait for, and the agent looks for other events between a few of them.
+ * message_wakes: a queue of the threads that must be woken for a message, each by a futex call. A wake-up takes some
+ * microseconds, and hundreds may be due at once. So the agent does all work for locks first, and wakes only a few
+ * threads in each turn.
  *
- * Pure: the caller wakes.
+ * Pure: the caller supplies the function that wakes.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_MESSAGE_WAKES_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_MESSAGE_WAKES_H
@@ -21,10 +22,10 @@ struct message_wakes { /* a ring */
 	} at[MESSAGE_WAKES_MAX];
 };
 
-/* False: there is no room for it. */
+/* Queues a wake-up. Returns false if the queue is full. */
 bool message_wakes_add(struct message_wakes *w, uint32_t slot, uint32_t place);
 
-/* Those of one turn, the oldest first. True: more are left. */
+/* Performs the wake-ups of one turn, the oldest first. Returns true if more are left. */
 bool message_wakes_turn(struct message_wakes *w, void (*wake)(void *context, uint32_t slot, uint32_t place),
 			void *context);
 

@@ -13,7 +13,8 @@ static struct guards {
 	uint32_t len, pids[GUARDS_MAX];
 } known[SESSIONS_MAX + 1];
 
-/* Finds the guards of all enclosing locks, and that of the innermost name. False: an ancestor has just ended. */
+/* Finds the guards of all enclosing locks, and that of the innermost name. Returns false if an ancestor has just
+ * ended. */
 static bool read_guards(pid_t pid, struct guards *ret)
 {
 	struct process_stat st;

@@ -12,7 +12,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* For agent_config.runs_under. */
+/* Implements agent_config.runs_under: returns whether the session `slot` runs under the guard that has the session
+ * `holder`. */
 bool program_guards_runs_under(void *reactor, uint32_t slot, uint64_t opened, uint32_t holder);
 
 #endif

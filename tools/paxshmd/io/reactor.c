@@ -57,8 +57,9 @@ static void handle_event(void *context, const struct loop_event *event)
 
 /* ---- work ---- */
 
-/* This host stops: another one leads, and locks that no program here holds are released, before the lease ends.
- * Programs that are just ending release theirs in this time. Answers whether that is done. */
+/* Takes one step towards stopping this host, and returns whether it is done or the time is up. The agent transfers its
+ * leadership and releases the locks that no program here holds, so that other hosts need not wait for its lease.
+ * Programs that are exiting release their locks meanwhile. */
 static bool leave(struct reactor *r)
 {
 	agent_driver_step(r, &(struct agent_event){ .kind = r->keeper.pauses ? AGENT_PAUSE : AGENT_LEAVE });
@@ -68,7 +69,7 @@ static bool leave(struct reactor *r)
 	       r->driver.now_ns >= until_ns;
 }
 
-/* Does all that can be done now; answers until when the process may sleep, 0: it may not. */
+/* Does all work that is due. Returns the time until which the process may sleep, or 0 if it must not sleep. */
 static uint64_t work(struct reactor *r)
 {
 	uint64_t peers_ns, guards_ns, clients_ns, space_ns, links_ns = NEVER, until;
@@ -93,7 +94,8 @@ static uint64_t work(struct reactor *r)
 		return 0;
 	until = MIN(peers_ns, MIN(guards_ns, clients_ns));
 	until = MIN(until, MIN(space_ns, links_ns));
-	/* The keeper's watchdog also expects steps of an agent that has no lease to renew. */
+	/* An agent without a lease to renew still wakes that often, because the keeper's watchdog expects it to
+	 * step. */
 	until = MIN(until, r->driver.now_ns + r->config->host_lease_ms * NS_PER_MS / LEASE_RENEWALS);
 	if (r->keeper.leave_until_ns)
 		return MIN(until, r->driver.now_ns + LEAVE_PAUSE_NS);
@@ -106,12 +108,12 @@ static struct idle {
 	uint64_t seen_work; /* requests and log slots when has_worked() last looked */
 	uint64_t seen_messages;
 	uint64_t yield_at_ns; /* the core need not be yielded before */
-	unsigned touching;    /* which segment touch_ahead() is in … */
-	uint64_t touched;     /* … and how far */
+	unsigned touching;    /* the index of the segment that touch_ahead() is mapping */
+	uint64_t touched;     /* the offset that it has reached there */
 } idle;
 
-/* Whether anything was done for programs since the last call. A proposal counts: its answers may be held, and then the
- * leader applies it much later. */
+/* Returns whether anything was done for programs since the last call. A proposal counts as work, because other hosts
+ * may delay their acknowledgements, and then the leader applies it much later. */
 static bool has_worked(const struct reactor *r)
 {
 	uint64_t work = r->tables->requests + r->tables->agreed.applied + agent_paxos(r->agent)->next_slot;
@@ -121,7 +123,8 @@ static bool has_worked(const struct reactor *r)
 	return more;
 }
 
-/* Whether a poll has found something that came by RDMA: the loop knows nothing of that. */
+/* Returns whether the links have received messages since the last call. The event loop does not count those that arrive
+ * by RDMA. */
 static bool has_heard(const struct reactor *r)
 {
 	uint64_t messages = r->peers.links ? links_messages(r->peers.links) : 0;
@@ -131,8 +134,8 @@ static bool has_heard(const struct reactor *r)
 	return more;
 }
 
-/* Between two pieces of work that can wait. A process that computes keeps the core for a time slice; then the agent
- * does for as long. */
+/* Yields the core between two pieces of background work. If a busy process then keeps the core for a time slice, the
+ * agent does not yield again for equally long. */
 static void yield_core(void)
 {
 	uint64_t before = sys_now_ns(), after;
@@ -144,9 +147,9 @@ static void yield_core(void)
 		idle.yield_at_ns = after + (after - before);
 }
 
-/* The first access to a page would delay some program's acquire, so all pages are mapped ahead; but only when programs
- * have made no requests for a while. Between requests of many programs the agent would lose the core for each piece,
- * and fall behind the other hosts. */
+/* Maps the next piece of the shared segments in advance, because a page fault would delay some program's acquire.
+ * Returns true if it has done so. It runs only when programs have made no requests for a while: on a busy host the
+ * agent would lose the core after each piece, and fall behind the other hosts. */
 static bool touch_ahead(const struct reactor *r, uint64_t now_ns)
 {
 	const struct segment *all[] = { &r->public_tables, &r->private_state, &r->arena };
@@ -161,7 +164,7 @@ static bool touch_ahead(const struct reactor *r, uint64_t now_ns)
 	return false;
 }
 
-/* One turn of the loop, until an event comes or `until`. */
+/* Runs one turn of the loop, which waits until an event comes or until the time `until`. */
 static int wait_for(struct reactor *r, uint64_t until)
 {
 	uint64_t events = loop_counts(r->loop).events, before = r->driver.now_ns;
@@ -172,7 +175,7 @@ static int wait_for(struct reactor *r, uint64_t until)
 		spin_event(&r->spin, 0);
 	if (has_worked(r)) {
 		if (r->spin.polling)
-			spin_event(&r->spin, 0); /* a request without its doorbell */
+			spin_event(&r->spin, 0); /* polling has found a request that rang no doorbell */
 		spin_worked(&r->spin, before);
 	}
 	polls = would_sleep && spin_polls(&r->spin, before, r->tables->requests);
@@ -232,13 +235,13 @@ static void serve(struct reactor *r)
 
 int reactor_run(void)
 {
-	static struct reactor reactor; /* large, and one a process */
+	static struct reactor reactor; /* static, because it is large and the process has only one */
 	struct reactor *r = &reactor;
 
 	log_begin("agent");
 	signal(SIGPIPE, SIG_IGN);
 	fcntl(IPC_FD, F_SETFD, FD_CLOEXEC);
-	sigbus_begin(); /* without it a lost page ends the agent, and its keeper starts another */
+	sigbus_begin(); /* if this fails, a lost page kills the agent, and its keeper starts another */
 	for (unsigned i = 0; i <= SESSIONS_MAX; i++)
 		client_session_init(&r->sessions[i]);
 	takeover(r);

@@ -6,7 +6,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_REACTOR_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_REACTOR_H
 
-/* Takes over from the keeper on IPC_FD and serves until told to end: the exit status. */
+/* Takes over from the keeper on IPC_FD, and serves until it is told to end. Returns the exit status. */
 int reactor_run(void);
 
 #endif

@@ -11,10 +11,10 @@
  *   space_read_only.c                     at a site: read-only programs in a space that does not exist
  *   space_start.c                       at a site: which spaces start
  *   guests.c                            hosts that no configuration lists
- *   peer_list.c                         which hosts those are, and where
+ *   peer_list.c                         the hosts to link with, and their addresses
  *   session_events.c, shown_process.c   open sessions: messages, adopted processes, ends
  *   agent_driver.c                      steps the agent, carries its actions out
- *   message_wakes.c                        whom messages wake
+ *   message_wakes.c                        queued wake-ups for messages
  *   client_session.c, listeners.c       descriptors
  *   space_channels.c                    at a site: the spaces that run
  *   journal_writer.c                    in a pool's voter: the journal
@@ -81,7 +81,7 @@ static inline bool is_ending(const struct reactor *r)
 	return r->keeper.exits;
 }
 
-/* What the loop watches. Links have a byte of their own: LINK_TAG. */
+/* What the loop watches. This is the top byte of an event's tag; links use LINK_TAG there. */
 enum watch {
 	WATCH_KEEPER = 1,
 	WATCH_CONNECT,

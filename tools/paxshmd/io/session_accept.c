@@ -27,7 +27,7 @@
 #include "tools/paxshmd/io/unread_sockets.h"
 
 #define GREETING_TIMEOUT_NS (2 * NS_PER_S)
-#define ADMITTED_A_TURN 16u /* of those that wait for a session: each costs some 50 us */
+#define ADMITTED_A_TURN 16u /* waiting programs that are admitted in one turn; each costs some 50 us */
 #define NO_DESCRIPTOR "the agent has no file descriptor left: raise ulimit -Hn, or LimitNOFILE of its service"
 
 void session_accept_start(struct reactor *r)
@@ -66,7 +66,8 @@ static int open_session(struct reactor *r, const struct client_process *client, 
 
 	rings_format(at, slot, atom_load_acquire(&r->tables->incarnation));
 	batch_job_name(at->agent_job.id, sizeof(at->agent_job.id));
-	/* The keeper first: from here on this process may be killed at any instruction. */
+	/* The keeper gets the descriptors before the agent state changes, so the session survives if this process is
+	 * killed at any later point. */
 	client_session_open(r, slot, client, socket, rings);
 	s->is_read_only = is_read_only;
 	if (!is_read_only)
@@ -80,19 +81,19 @@ static int open_session(struct reactor *r, const struct client_process *client, 
 		close(life_fd);
 		return 0;
 	}
-	loop_forget(r->loop, socket); /* WATCH_GREETING */
+	loop_forget(r->loop, socket); /* ends the WATCH_GREETING */
 	rc = client_session_watch(r, slot);
 	if (!rc)
 		rc = client_session_welcome(r, slot, life_fd);
 	else
 		close(life_fd);
 	if (rc && s->used)
-		/* The client never received it, so it holds nothing. */
+		/* The client never received the session, so it holds no lock, and the session can end at once. */
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = slot });
 	return 0;
 }
 
-/* 0: none. */
+/* Returns a free session slot, or 0 if there is none. */
 static uint32_t free_slot(const struct reactor *r)
 {
 	return r->tables->sessions < r->tables->n_sessions ? agent_free_slot(r->agent) : 0;
@@ -133,10 +134,12 @@ static int add_waiting(struct reactor *r, int socket, const struct session_ident
 
 /* ---- greetings ---- */
 
-/* A session, or what the greeting asks for if there is none. On success `socket` is taken over. */
+/* Gives the client a session. If none is free, the client becomes a reader or is queued, as the flags of its greeting
+ * ask. On success `socket` is taken over. */
 static int admit(struct reactor *r, const struct client_process *client, int socket, uint32_t flags)
 {
-	/* A program may have overwritten the header, and then no other could open a session. */
+	/* The arena's header is written again, because no program could open a session if another had overwritten
+	 * it. */
 	arena_write_header(r->arena.at, r->tables);
 	uint32_t slot = session_queue_length() ? 0 : free_slot(r); /* those that wait come first */
 	int rc = slot ? open_session(r, client, socket, slot, flags & GREETING_READ_ONLY) : -ENOSPC;
@@ -154,7 +157,7 @@ static int admit(struct reactor *r, const struct client_process *client, int soc
 	return rc;
 }
 
-/* Answers the error that the client is told. */
+/* Explains `rc` in `why`, and returns the error that the client is sent. */
 static int explain(const struct reactor *r, int rc, char *why)
 {
 	if (rc == -ESRCH)
@@ -173,7 +176,7 @@ static int explain(const struct reactor *r, int rc, char *why)
 	return because(why, rc, "the agent cannot open another session: %s", strerror(-rc));
 }
 
-/* -1: unknown. */
+/* Returns the uid of the socket's peer, or -1 if it is unknown. */
 static uid_t user_of(int socket)
 {
 	struct ucred peer;
@@ -208,7 +211,8 @@ static bool has_hung_up(int socket)
 	return poll(&p, 1, 0) == 1;
 }
 
-/* `greeting` NULL: a program that has waited for a session. Takes `socket` over. */
+/* Admits or refuses a client, and takes `socket` over. `greeting` is NULL for a program that has waited in the
+ * queue. */
 static void handle_client(struct reactor *r, int socket, const struct greeting *greeting)
 {
 	struct client_process client = { .pidfd = -1 };
@@ -321,10 +325,11 @@ static void add_pending(struct reactor *r, int fd)
 		end_connection(r, &a->pending[i].fd);
 		return;
 	}
-	session_accept_handle_greeting(r, i); /* most have sent it by now */
+	session_accept_handle_greeting(r, i); /* most clients have sent their greeting by now */
 }
 
-/* Accepts with the descriptor in reserve, to tell each client why it is refused. */
+/* Refuses all waiting connections when no descriptor is left. It closes the reserved descriptor, so that it can accept
+ * each one and tell it why. */
 static void refuse_all(struct reactor *r)
 {
 	struct session_accept *a = &r->accept;
@@ -337,7 +342,7 @@ static void refuse_all(struct reactor *r)
 	close(a->reserve_fd);
 	while ((fd = accept4(r->client_fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK)) >= 0) {
 		handshake_answer(fd, &a->agent, -EMFILE, NO_DESCRIPTOR);
-		unwanted_fds_drain(fd); /* also: with unread bytes in the socket the kernel would discard the answer */
+		unwanted_fds_drain(fd); /* With unread bytes in the socket, the kernel would also discard the answer. */
 		close(fd);
 	}
 	a->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
@@ -377,7 +382,7 @@ static uint64_t close_silent(struct reactor *r)
 	return a->check_pending_at_ns;
 }
 
-/* Sessions may have ended. */
+/* Gives free sessions to the programs that wait in the queue. */
 static void admit_waiting(struct reactor *r)
 {
 	for (unsigned i = 0; i < ADMITTED_A_TURN && session_queue_length() && !is_ending(r) && free_slot(r); i++) {

@@ -17,17 +17,18 @@ struct session_accept {
 		uint32_t uid;
 		uint64_t until_ns;
 	} pending[PENDING_MAX];
-	uint64_t check_pending_at_ns; /* none times out before; 0: check */
-	uint64_t used_ns;             /* when a program last had a session that does more than look */
+	uint64_t check_pending_at_ns; /* no pending connection times out before this time; 0: check now */
+	uint64_t used_ns;             /* when a program last had a session that was not read-only */
 };
 
 void session_accept_start(struct reactor *r);
 
 void session_accept_handle_connect(struct reactor *r, int fd_or_error);
 void session_accept_handle_greeting(struct reactor *r, uint32_t place);
-/* A connection with its first message. Takes `socket` over. */
+/* Handles a connection whose first message is `bytes`, and takes `socket` over. */
 void session_accept_take(struct reactor *r, int socket, const void *bytes, size_t len);
-/* Once a turn: closes silent connections, gives free sessions to programs that wait; answers when to be called next. */
+/* Closes silent connections, and gives free sessions to waiting programs. It is called once a turn, and returns when it
+ * is due next. */
 uint64_t session_accept_tick(struct reactor *r);
 
 #endif

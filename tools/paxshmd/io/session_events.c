@@ -33,7 +33,7 @@ static unsigned handle_message(struct msghdr *m, size_t len, char first, session
 
 	if (len == 1 && first == SOCKET_RING && !n)
 		return MESSAGE_RING;
-	/* This process may open no more files. */
+	/* The kernel drops the descriptor and sets MSG_CTRUNC if this process may open no more files. */
 	bool cut_off = !n && m->msg_flags & MSG_CTRUNC;
 	if (len == 1 && (first == SOCKET_ADOPT || first == SOCKET_IDENTIFY) && (n == 1 || cut_off)) {
 		serve(context, first, cut_off ? -EMFILE : fds[0]);
@@ -80,9 +80,10 @@ unsigned session_events_receive(int socket, session_events_serve *serve, void *c
 
 /* ---- killed guards ---- */
 
-static bool keeps_sessions; /* some may have no process */
+static bool keeps_sessions; /* some sessions may be kept although their processes have ended */
 
-/* The value is in the session's segment, because a change of voter replaces the agent. */
+/* Returns the address of the time at which a guard's session lost its last process. It is NEVER while one runs, and 0
+ * if the opener is no guard. The value is in the session's segment, because a change of voter replaces the agent. */
 static uint64_t *guarded_until_ns(const struct reactor *r, uint32_t slot)
 {
 	return &((struct session_rings *)r->sessions[slot].rings.at)->guarded_until_ns;
@@ -109,7 +110,7 @@ uint64_t session_events_tick(struct reactor *r)
 	return r->driver.now_ns + GUARD_POLL_NS;
 }
 
-/* ---- what follows ---- */
+/* ---- the processes of a session ---- */
 
 void session_events_process_ended(struct reactor *r, uint32_t slot, uint32_t place)
 {
@@ -183,11 +184,13 @@ void session_events_handle_socket(struct reactor *r, uint32_t slot)
 	if (kinds & MESSAGE_INVALID) {
 		client_session_ban(r, slot, "invalid message on the program's socket");
 	} else if (kinds & MESSAGE_HANGUP) {
-		/* A library that could not use the session has left a close in the ring, which it cannot announce. */
+		/* A library that could not use the session has left a close request in the ring, but cannot announce
+		 * it. So the agent announces it on the library's behalf. */
 		(void)arena_announce(r->arena.at, r->tables, slot);
 		client_session_close_socket(r, slot);
 	} else if (more) {
-		/* A watch reports only what arrives after it began. */
+		/* Messages are left unread. The watch is registered anew, because the existing one would report only
+		 * later arrivals. */
 		loop_forget(r->loop, s->socket);
 		if (loop_poll(r->loop, s->socket, watch_tag(WATCH_SESSION_SOCKET, slot, 0)))
 			client_session_close_socket(r, slot);

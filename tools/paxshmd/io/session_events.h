@@ -19,7 +19,8 @@ enum { MESSAGE_RING = 1, MESSAGE_HANGUP = 2, MESSAGE_INVALID = 4 };
 /* Handles SOCKET_ADOPT or SOCKET_IDENTIFY. `fd` is a descriptor, which it then owns, or -EMFILE. */
 typedef void session_events_serve(void *context, char kind, int fd);
 
-/* Receives all messages that are there. Answers which kinds came. *ret_more: it stopped early, more may be there. */
+/* Receives the waiting messages, and returns the MESSAGE_ bits of the kinds that came. *ret_more is set if it has
+ * stopped early, so that more may be waiting. */
 unsigned session_events_receive(int socket, session_events_serve *serve, void *context, bool *ret_more);
 
 /* In a pool, the session of a killed lock guard outlasts its processes, because the ranks of a cancelled job may still

@@ -15,16 +15,17 @@
 #define SESSION_QUEUE_MAX 512u /* further ones are refused, and the library tries again later */
 #define SESSION_READERS_MAX 32u
 
-/* Takes the connection over. False: there is no room, and it stays the caller's. */
+/* Takes the connection over. Returns false if there is no room; then the caller still owns it. */
 bool session_queue_add(int socket, bool is_reader);
 
-/* How many wait, or have given up since. */
+/* Returns the number of waiting connections, including closed ones that were not noticed yet. */
 unsigned session_queue_length(void);
 
-/* The open connection that has waited longest: the caller's. -1: none waits. */
+/* Removes and returns the open connection that has waited longest, or -1 if none waits. The caller owns it. */
 int session_queue_next(void);
 
-/* For a program without a session. It has nothing to send: one that does breaks the protocol, and counts as closed. */
+/* Returns whether the connection of a program without a session is still open. Such a program must send nothing, so a
+ * connection with unread data counts as closed. */
 bool session_queue_is_open(int socket);
 
 #endif

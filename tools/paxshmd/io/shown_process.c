@@ -7,9 +7,11 @@
 #include "shm/sys.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 
-#define READ_MIN_NS NS_PER_MS        /* from one reading of a name to the next: as long as the process has run, */
-#define READ_MAX_NS (600 * NS_PER_S) /* for each reading wakes the agent, and idle commands are to cost nothing */
-#define READS_A_TURN 16u             /* each takes some 10 us */
+/* The pause between two reads of a process's name equals the time since its adoption, within these bounds. It grows
+ * because each read wakes the agent, and idle commands should cost nothing. */
+#define READ_MIN_NS NS_PER_MS
+#define READ_MAX_NS (600 * NS_PER_S)
+#define READS_A_TURN 16u /* each takes some 10 us */
 
 static struct shown {
 	uint64_t since_ns;
@@ -71,8 +73,8 @@ void shown_process_restore(struct reactor *r, uint32_t slot)
 	shown[slot] = (struct shown){ .since_ns = next_ns, .read_at_ns = next_ns };
 }
 
-/* Those that are due soon are read along with those that are due: so a thousand commands wake the agent little more
- * often than one does. */
+/* A read counts as due a quarter of its pause early. Reads are thus batched, and a thousand commands wake the agent
+ * little more often than one does. */
 static bool is_due(const struct shown *s, uint64_t now_ns)
 {
 	return s->read_at_ns - MIN(s->read_at_ns - s->since_ns, READ_MAX_NS) / 4 <= now_ns;

@@ -13,13 +13,13 @@
 
 struct reactor;
 
-/* The processes of a session have changed: chooses the one to show. */
+/* Chooses the process to show, after the processes of a session have changed. */
 void shown_process_update(struct reactor *r, uint32_t slot);
 
 /* The same for a session of an earlier agent, at the next tick, if the tables may show the wrong one. */
 void shown_process_restore(struct reactor *r, uint32_t slot);
 
-/* Once a turn: reads the names that are due; answers when the next one is. */
+/* Reads the process names that are due. It is called once a turn, and returns when the next read is due. */
 uint64_t shown_process_tick(struct reactor *r);
 
 #endif

@@ -10,7 +10,8 @@
 
 #include "lib/base/base.h"
 
-/* Written only while no guarded area is touched: the handler runs in the same thread. */
+/* The handler runs in the thread that writes this state, and only when that thread touches a guarded area. So it never
+ * sees a partial update. */
 static struct {
 	uintptr_t page;
 	struct area {
@@ -20,7 +21,7 @@ static struct {
 	volatile sig_atomic_t any;
 } handler;
 
-/* Async-signal-safe: own memory and mmap(). */
+/* The handler is async-signal-safe: it uses only its own state and mmap(). */
 static void on_bus(int signal_number, siginfo_t *info, void *context)
 {
 	uintptr_t address = (uintptr_t)info->si_addr, page = address & ~(handler.page - 1);
@@ -38,7 +39,8 @@ static void on_bus(int signal_number, siginfo_t *info, void *context)
 		errno = saved;
 		return;
 	}
-	/* Not ours: the access is repeated on return and ends the process. */
+	/* The fault cannot be repaired here. The access is repeated on return, and the default action then terminates
+	 * the process. */
 	signal(signal_number, SIG_DFL);
 }
 

@@ -20,10 +20,11 @@
 /* Installs the handler. 0 or -errno. */
 int sigbus_begin(void);
 
-/* `area`: SIGBUS_ARENA, or a session's slot. `at` is page-aligned; NULL: no longer mapped. */
+/* Registers a guarded area. `area` is SIGBUS_ARENA or a session's slot. `at` is page-aligned, or NULL if the area is no
+ * longer mapped. */
 void sigbus_area(unsigned area, void *at, size_t size);
 
-/* Whether an area was hit: each once. */
+/* Returns true with the next area in which a page was replaced. Each area is reported once. */
 bool sigbus_hit(unsigned *ret_area);
 
 #endif

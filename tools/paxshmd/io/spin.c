@@ -33,7 +33,7 @@ static bool wants_to_poll(struct spin *s, uint64_t now_ns, uint64_t requests)
 		return true;
 	}
 	if (s->polling && s->credit)
-		s->credit--; /* polled to the end, in vain */
+		s->credit--; /* the whole polling period has passed without an event */
 	s->polling = false;
 	return false;
 }

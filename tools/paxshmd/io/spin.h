@@ -26,36 +26,38 @@
 #define SPIN_REST_MAX_NS 2000000000ull
 #define SPIN_AWAY_NS 60000ull /* longer than another agent and its programs need between two sleeps */
 #define SPIN_CREDIT_MAX 16u
-#define SPIN_QUIET_NS 10000000ull /* without work for programs: time for work that can wait */
+#define SPIN_QUIET_NS 10000000ull /* after so long without work for programs, background work may run */
 
 struct spin {
 	bool able; /* more than one core */
-	/* Makes the agent an ordinary process; returns how long it waited for a core the last time. NULL: it is one. */
+	/* Makes the agent an ordinary process, and returns 0; or a pretended wait for the core if it starved the last
+	 * time. NULL means that the agent is not real-time. */
 	uint64_t (*step_aside)(void);
-	bool polling;        /* since the last work or sleep, in vain so far */
-	bool owes_core;      /* to a program that was woken on it … */
-	uint64_t owes_since; /* … when programs had made so many requests */
+	bool polling;        /* the agent is polling, and has found nothing yet */
+	bool owes_core;      /* a program was woken on the agent's core */
+	uint64_t owes_since; /* the count of requests at that time */
 	unsigned credit;
 	uint64_t until_ns; /* poll until then */
 	uint64_t rest_until_ns, rest_ns;
 };
 
-/* Work for programs was done at now_ns. */
+/* Notes that work for programs was done at now_ns. */
 void spin_worked(struct spin *s, uint64_t now_ns);
 
-/* No work for programs was done for SPIN_QUIET_NS. */
+/* Returns whether no work for programs was done for SPIN_QUIET_NS. */
 bool spin_is_quiet(const struct spin *s, uint64_t now_ns);
 
-/* A program that slept on the agent's core was woken. `requests`, here and below: made by programs up to now. */
+/* Notes that a program which slept on the agent's core was woken. Here and below, `requests` is the count of all
+ * requests that programs have made. */
 void spin_woke_program(struct spin *s, uint64_t requests);
 
-/* Nothing is to be done: poll (true) or sleep? */
+/* Decides what an idle agent does: true means poll, false means sleep. */
 bool spin_polls(struct spin *s, uint64_t now_ns, uint64_t requests);
 
-/* The core was yielded from before_ns to now_ns. */
+/* Notes that the core was yielded from before_ns to now_ns. */
 void spin_yielded(struct spin *s, uint64_t before_ns, uint64_t now_ns);
 
-/* An event came, `slept_ns` after falling asleep; 0: it was found by polling. */
+/* Notes an event that came after a sleep of `slept_ns`. That is 0 if polling has found the event. */
 void spin_event(struct spin *s, uint64_t slept_ns);
 
 #endif

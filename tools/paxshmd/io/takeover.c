@@ -25,7 +25,7 @@
 
 static int take_config(struct reactor *r, int fd)
 {
-	static struct config config; /* large, and one a process */
+	static struct config config; /* static, because it is large and the process has only one */
 	int rc = config_from_segment(&config, fd);
 	char name[NAME_BYTES];
 
@@ -68,7 +68,7 @@ static int take_journal(struct reactor *r, int fd)
 	return 0;
 }
 
-/* Everything up to GO. *ret_segments: the message that brought the segments. */
+/* Receives the keeper's messages up to IPC_GO. *ret_segments is the message that brought the segments. */
 static int receive_all(struct reactor *r, struct ipc_message *ret_segments)
 {
 	struct ipc_message m;
@@ -160,7 +160,8 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 	space_name(c, c->space, config.space);
 	config.n_voters = voters.n;
 	memcpy(config.voters, voters.voters, voters.n * sizeof(voters.voters[0]));
-	/* The voters of a job or of a space found it together. The leaders of spaces are spread over the voters. */
+	/* The voters of a job or of a space bootstrap it together, and the one of rank 0 stands for election first. The
+	 * ranks rotate with the space's id, which spreads the leaders of spaces over the voters. */
 	config.is_known_new = c->space && m->bootstrap;
 	config.rank = rank_of(&voters, config.self, (uint32_t)c->space);
 	config.stands_first = (!c->state[0] || c->space) && m->bootstrap && !state->magic && !config.rank;
@@ -170,14 +171,15 @@ static int start_agent(struct reactor *r, const struct ipc_message *m, const cha
 	return rc;
 }
 
-/* What programs see of the configured hosts. */
+/* Publishes the names and roles of the configured hosts in the tables, where programs read them. */
 static void publish_hosts(struct reactor *r)
 {
 	struct tables *t = r->tables;
 
 	for (unsigned i = 1; i < t->n_hosts; i++) {
 		tables_host(t, i)->linked = tables_host(t, i)->role = 0;
-		if (r->config->is_open && !tables_host(t, i)->name[0]) /* a dead guest tells no new voter its name */
+		/* A guest that has died cannot tell a new voter its name. */
+		if (r->config->is_open && !tables_host(t, i)->name[0])
 			snprintf(tables_host(t, i)->name, NAME_BYTES, "host-%u", i);
 	}
 	for (unsigned i = 0; i < r->config->n_hosts; i++) {
@@ -185,7 +187,8 @@ static void publish_hosts(struct reactor *r)
 		struct host_row *row = tables_host(t, h->id);
 
 		memcpy(row->name, h->name, sizeof(row->name));
-		/* Which of the others vote is known when they are linked. */
+		/* A configured voter is shown as voteless only if it is this host and has no vote. Whether another host
+		 * votes becomes known when it is linked. */
 		atom_store_release(&row->role, h->id == t->self && h->role == HOST_VOTER && t->role != HOST_VOTER
 						       ? HOST_VOTELESS
 						       : h->role);
@@ -223,7 +226,8 @@ static void restore_sessions(struct reactor *r)
 		const struct client_session *s = &r->sessions[slot];
 
 		if (s->used && !agent_has_session(r->agent, slot))
-			client_session_close(r, slot); /* it never began, or had ended */
+			/* The agent state has not opened this session, or has ended it. */
+			client_session_close(r, slot);
 		else if (s->used)
 			agent_driver_step(
 				r, &(struct agent_event){ .kind = AGENT_SESSION_MAP,
@@ -241,7 +245,7 @@ static void restore_sessions(struct reactor *r)
 static void lock_memory(void)
 {
 #ifndef __SANITIZE_ADDRESS__
-	/* Only what is mapped by now: RLIMIT_MEMLOCK must not refuse a session later. */
+	/* Only the current mappings are locked. With MCL_FUTURE, RLIMIT_MEMLOCK could later make a new session fail. */
 	mlockall(MCL_CURRENT | MCL_ONFAULT);
 #endif
 }
@@ -268,7 +272,7 @@ static void ask_for_priority(struct reactor *r)
 		log_line(LOG_INFO, "event=agent.priority wanted=%s had=%s", names[wanted], names[answer.had]);
 }
 
-/* Exit status, or -1: go on. */
+/* Returns the exit status of the agent, or -1 if it goes on starting. */
 static int restore_agent(struct reactor *r)
 {
 	struct ipc_message segments = { 0 };
@@ -294,7 +298,7 @@ static int restore_agent(struct reactor *r)
 	return -1;
 }
 
-/* Exit status, or -1: go on. */
+/* Returns the exit status of the agent, or -1 if it goes on starting. */
 static int start_loop(struct reactor *r)
 {
 	const char *why = "";

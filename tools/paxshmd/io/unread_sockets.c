@@ -14,10 +14,11 @@
 static struct {
 	bool counts;
 	unsigned n;
-	int fd[UNREAD_SOCKETS_MAX + SESSIONS_MAX]; /* sessions that are open at the limit may follow */
+	int fd[UNREAD_SOCKETS_MAX + SESSIONS_MAX]; /* sessions that are open when the limit is reached may add theirs */
 } unread;
 
-/* The kernel drops the messages when the other end is closed. */
+/* Returns whether the peer has not yet read all that the agent has sent. It turns false when the peer closes its end,
+ * because the kernel then drops the messages. */
 bool unread_sockets_has_unread(int socket)
 {
 	int bytes;

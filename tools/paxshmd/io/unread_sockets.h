@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * unread_sockets: connections that an agent at a site with spaces has ended, and in which its messages still lie.
+ * unread_sockets: connections that an agent at a site with spaces has ended, but whose programs have not read its
+ * messages.
  *
  * An unread welcome keeps a session's memory, and its descriptors count against a limit that the agents of all spaces
  * share (ETOOMANYREFS in unix(7)). The agent cannot take a message back. So a space in which too many are left opens no
@@ -15,7 +16,8 @@
 
 void unread_sockets_begin(void); /* without this call, none is counted */
 
-/* Before the caller closes a program's connection. Discards what the program has sent. */
+/* Call it before closing a program's connection. It discards what the program has sent, and counts the connection if
+ * the program has unread messages. */
 void unread_sockets_end(int socket);
 bool unread_sockets_are_too_many(void);
 

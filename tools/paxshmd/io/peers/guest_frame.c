@@ -17,7 +17,7 @@ size_t guest_frame_put(unsigned char frame[GUEST_FRAME_MAX], const struct guest_
 	return frame_wrap(frame, GUEST_FRAME_MAX, &w);
 }
 
-/* Names are printed on terminals. */
+/* Rejects blanks and control characters, because names are printed on terminals. */
 static bool is_printable(const unsigned char *name, size_t len)
 {
 	for (size_t i = 0; i < len; i++)

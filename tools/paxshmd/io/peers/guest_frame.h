@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * guest_frame: the frames of open membership (guests.h). They are AGENT frames, which the agent itself never gets.
+ * guest_frame: the frames of open membership (guests.h). They travel as AGENT frames, but are handled before they reach
+ * the pure agent.
  *
  * Pure. Used by: guests, and a host that asks for an id.
  */

@@ -141,7 +141,7 @@ static void send_host_name(struct reactor *r, uint16_t to, uint16_t host)
 /* Programs look a host up by its name, so a host that has left must not keep that name. */
 static void set_name(struct reactor *r, uint16_t host, const char name[NAME_BYTES])
 {
-	if (!strcmp(tables_host(r->tables, host)->name, name)) /* each voter tells it */
+	if (!strcmp(tables_host(r->tables, host)->name, name)) /* the same name arrives from each voter */
 		return;
 	for (uint16_t other = 1; other < HOSTS_MAX; other++) {
 		char *has = tables_host(r->tables, other)->name;
@@ -168,7 +168,7 @@ static void receive_host_name(struct reactor *r, uint16_t from, const struct gue
 	new_names_add(&r->peers.guests.new_names, from);
 }
 
-/* A link sends the frames of one turn together. */
+/* Sends the new names to all linked hosts. Each name is one frame, but a link sends all frames of a turn together. */
 static void send_new_names(struct reactor *r)
 {
 	struct new_names *names = &r->peers.guests.new_names;
@@ -186,7 +186,8 @@ static void send_new_names(struct reactor *r)
 	new_names_sent(names, linked, r->driver.now_ns);
 }
 
-/* A guest that has vanished holds its locks until its lease ends, and then its name is wanted most. */
+/* Returns whether this host knows the guest's name first-hand, and should pass it on. That includes a guest that has
+ * lost its link but is still registered: it holds its locks until its lease ends, and users then need its name most. */
 static bool knows_name(const struct reactor *r, uint16_t host)
 {
 	const struct guest *guest = &r->peers.guests.at[host];

@@ -33,14 +33,15 @@ struct guests {
 /* Whether this host id is that of a guest. Guests come and go by the thousand, so their links are not logged. */
 bool guests_has(const struct reactor *r, uint16_t host);
 
-link_answer guests_answer; /* with the reactor */
+link_answer guests_answer; /* answers a query for an id; its context is the reactor */
 
-/* For every link, whether of a guest or not. */
+/* These are called for every link, whether it is a guest's or not. */
 void guests_link_up(struct reactor *r, const struct link_event *event);
 void guests_link_down(struct reactor *r, uint16_t host);
 void guests_take_frame(struct reactor *r, const struct link_event *event); /* ignores one that is malformed */
 
-/* A voter is linked to another host with this host's id. A guest without a lease ends, and its parent asks again. */
+/* Handles a voter's report that another host is linked with this host's id. A guest without a lease then exits, and its
+ * parent asks for a new id. */
 void guests_id_in_use(struct reactor *r);
 
 uint64_t guests_tick(struct reactor *r); /* once a turn; returns when it has more to send */

@@ -31,8 +31,8 @@ struct host_ids {
 	} at[HOSTS_MAX];
 };
 
-/* Reserves one of the ids that are not `used`, and returns it; 0: none is left. `ticket`: random, of the asking
- * host. */
+/* Reserves one of the ids that are not `used`, and returns it, or 0 if none is left. `ticket` is a random number of the
+ * asking host; a repeated query with the same ticket gets the same id. */
 uint16_t host_ids_offer(struct host_ids *ids, const bool used[HOSTS_MAX], uint64_t ticket, uint64_t now_ns);
 bool host_ids_is_reserved(const struct host_ids *ids, uint16_t host, uint64_t now_ns);
 

@@ -29,7 +29,7 @@ static void add(struct reactor *r, const union address *a, int fd)
 		links_listen(r->peers.links, fd);
 }
 
-/* The keeper's socket may be bound already; port 0: it is not. */
+/* Uses the keeper's socket as a listener if it is already bound, which a port other than 0 shows. */
 static void inherit(struct reactor *r)
 {
 	union address at = { 0 };
@@ -64,7 +64,7 @@ static int listen_at(struct reactor *r, const union address *a)
 	return 0;
 }
 
-/* The host's name may resolve to other addresses than before. The keeper's socket stays bound. */
+/* Closes the listeners at addresses to which the host's name no longer resolves. The keeper's socket stays bound. */
 static void close_unwanted(struct reactor *r)
 {
 	struct listeners *l = &r->listeners;

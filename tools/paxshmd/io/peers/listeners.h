@@ -27,9 +27,9 @@ struct listeners {
 };
 
 void listeners_set_addresses(struct listeners *l, const union address addresses[ADDRESSES_MAX]);
-/* One of the addresses at which other hosts reach this agent; NULL: there are no more. */
+/* Returns address number `i` of those at which other hosts reach this agent, or NULL if there are no more. */
 const union address *listeners_address(const struct reactor *r, unsigned i);
-/* Once a turn: listens at each wanted address that is up; answers when to be called next. */
+/* Listens at each wanted address that is up. It is called once a turn, and returns when it is due next. */
 uint64_t listeners_tick(struct reactor *r);
 
 #endif

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * new_names: the guests whose names a voter has still to pass on to its peers. It sends them in batches, and the pause
- * after a batch grows with the number of peers. So the messages of a second stay the same, however many guests join.
+ * after a batch grows with the number of peers. So the number of batches sent per second stays the same, however many
+ * guests join.
  *
  * Pure: time comes in. Used by: guests.
  */

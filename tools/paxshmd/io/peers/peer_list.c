@@ -19,13 +19,13 @@ static bool is_in_force(const struct reactor *r, uint16_t host)
 	return voter_list_place(&now, host) >= 0;
 }
 
-/* While the list of voters changes, those of before and those to come count. */
+/* Both the current voters and the configured ones count as voters. They differ while the list of voters changes. */
 static bool is_voter(const struct reactor *r, const struct config_host *h)
 {
 	return h->role == HOST_VOTER || is_in_force(r, h->id);
 }
 
-/* 0: the file here does not list it. */
+/* Returns the host's role, or 0 if this host's configuration does not list it. */
 static uint32_t role_of(const struct reactor *r, uint16_t host)
 {
 	return atom_load_relaxed(&tables_host(r->tables, host)->role);
@@ -73,8 +73,8 @@ static struct link_peer *find(struct peers *p, uint16_t host)
  * An observer connects to the voters. Of two voters the one with the smaller id connects, and the other one when that
  * does not happen. Two observers have a link only when one of them has asked for it.
  *
- * Each side applies this rule to its own file. A host that only an earlier file listed may take this one for an
- * observer, and wait for it.
+ * Each side applies this rule to its own configuration. A host that only an earlier configuration listed may regard
+ * this host as an observer and wait for it, so a voter connects to such a host at once.
  */
 void peer_list_choose(struct reactor *r)
 {
@@ -94,7 +94,8 @@ void peer_list_choose(struct reactor *r)
 		memcpy(p->addresses, h->addresses, sizeof(p->addresses));
 		snprintf(p->name, sizeof(p->name), "%s", h->name);
 		p->dial = voter && (!votes || self->id < h->id);
-		/* One that knows no cluster yet looks for it at the hosts that were its voters before. */
+		/* A voter that knows no cluster yet also connects to its observers, because they may be the voters of
+		 * an existing cluster. */
 		p->reverse = !p->dial && votes && (voter || unlisted || r->peers.searches);
 		r->peers.unheard[h->id] = p->reverse && !voter && !unlisted;
 		p->eager = p->reverse && unlisted;
@@ -113,9 +114,10 @@ void peer_list_add_guest(struct reactor *r, uint16_t host)
 		r->peers.at[r->peers.n++] = (struct link_peer){ .host = host, .guest = true };
 }
 
-/* A registered host keeps its link when it is missing in a file that was read later: its programs may hold locks. So
- * does a current voter, registered or not: there may be no majority without it. An observer
- * admits the other observers of its file, too. */
+/* Decides whether a host that is not a configured peer may link. A registered host may, even if a reloaded
+ * configuration omits it, because its programs may hold locks. A current voter may, registered or not, because a
+ * majority may need it. An observer also admits the other observers of its configuration, and those whose address it
+ * has asked for. */
 bool peer_list_admits(void *context, uint16_t host)
 {
 	struct reactor *r = context;
@@ -126,7 +128,7 @@ bool peer_list_admits(void *context, uint16_t host)
 	return true;
 }
 
-/* The hosts of an earlier cluster need not be looked for any more: peer_list_choose(). */
+/* Stops connecting to observers in search of an existing cluster, which peer_list_choose() has set up. */
 void peer_list_end_search(struct reactor *r)
 {
 	r->peers.searches = false;
@@ -143,7 +145,7 @@ void peer_list_end_search(struct reactor *r)
 
 /* ---- voters that the file here does not name ---- */
 
-/* A current voter that this host would not connect to by its own file. */
+/* Returns whether `host` is a current voter to which this host would not connect by its own configuration. */
 static bool is_sought(struct reactor *r, uint16_t host)
 {
 	const struct link_peer *p = find(&r->peers, host);
@@ -158,7 +160,8 @@ static void send_address_frame(struct reactor *r, uint16_t to, const struct vote
 	links_send(r->peers.links, to, frame, voter_address_put(frame, m));
 }
 
-/* A message is lost only with its link, so each new link is asked once. */
+/* Asks the host `to` for the addresses of the voters that this host seeks. The question needs no retry: it is lost only
+ * with its link, and each new link is asked again. */
 void peer_list_ask_for_addresses(struct reactor *r, uint16_t to)
 {
 	struct voter_list now = agent_current_voters(r->agent);
@@ -208,7 +211,8 @@ void peer_list_take_frame(struct reactor *r, const struct link_event *event)
 		receive_address(r, event->host, &m);
 }
 
-/* This host is not a voter yet, or no more: the voters may take it for an observer, and wait for it. */
+/* Connects to the current voters at once. This host is not a current voter, so they may regard it as an observer and
+ * wait for it to connect. */
 static void seek_voters(struct reactor *r)
 {
 	for (unsigned i = 0; i < r->peers.n; i++) {
@@ -232,8 +236,9 @@ void peer_list_follow_voters(struct reactor *r)
 
 /* ---- links between observers ---- */
 
-/* No host resolves the names of observers, and a guest is in no file. A loopback address means this machine only to a
- * voter that is reached by one. */
+/* Tells a voter where this observer listens. Other hosts cannot find that out: they do not resolve the names of
+ * observers, and no configuration lists a guest. A loopback address is sent only to a voter that is itself reached over
+ * loopback, and so runs on this machine. */
 void peer_list_tell_address(struct reactor *r, uint16_t to)
 {
 	const struct link_peer *p = find(&r->peers, to);
@@ -268,7 +273,8 @@ bool peer_list_is_registered(void *context, const struct wire_hello *hello)
 	return host_table_alive(r->tables, hello->from) && tables_host(r->tables, hello->from)->nonce == hello->nonce;
 }
 
-/* Every linked host knows this one, and so answers the question for its address. */
+/* Tests whether a linked host is alive, by asking it for this host's address. Every linked host knows this one, and so
+ * answers. */
 void peer_list_probe(void *context, uint16_t host)
 {
 	struct reactor *r = context;

@@ -23,21 +23,22 @@ _Static_assert(HOSTS_MAX == LINK_HOSTS_MAX, "each host may link");
 
 /* ---- links ---- */
 
-/* `linked`: bits LINKED_ */
+/* Records the state of a link. `linked` is a set of LINKED_ bits. */
 static void set_linked(struct reactor *r, uint16_t host, uint32_t linked, bool votes)
 {
 	r->peers.votes[host] = linked && votes;
 	atom_store_relaxed(&tables_host(r->tables, host)->linked, linked);
 }
 
-/* Guests, and links between observers, come and go by the thousand. */
+/* Returns whether the events of this link are logged. Those of guests and of links between observers are not, because
+ * they come and go by the thousand. */
 static bool is_logged(const struct reactor *r, uint16_t host)
 {
 	return !guests_has(r, host) && !peer_list_both_observe(r, host);
 }
 
-/* A voter without a vote makes the cluster less fault-tolerant: logged when it changes. One that is still to become a
- * voter has none. */
+/* Records whether a configured voter votes. If a current voter has lost its vote, that is logged, because the cluster
+ * is less fault-tolerant. A host that has yet to become a voter has no vote either, which is not logged. */
 static void set_vote(struct reactor *r, uint16_t host, const char *name, bool votes)
 {
 	struct host_row *row = tables_host(r->tables, host);
@@ -75,8 +76,8 @@ static const char *quote_reason(const struct reactor *r, const char *reason)
 }
 
 /*
- * Log lines are limited for each host and reason, so that an old reason does not hide a new one. Numbers do not count:
- * an unknown host connects from another port each time.
+ * Builds the key under which a log line is rate-limited. It has the host and the reason, so that an old reason does not
+ * hide a new one. Digits are left out, because an unknown host connects from another port each time.
  */
 static void name_limit(char *ret, size_t cap, const char *name, const char *reason)
 {
@@ -97,7 +98,8 @@ static void note_heard(struct peers *p, uint16_t host)
 static void handle_refused(struct reactor *r, const struct link_event *event, const char *name)
 {
 	struct peers *p = &r->peers;
-	/* Nothing depends on a link that this observer tries to another one, and no name server has the address. */
+	/* A link between two observers is optional, so its failure is not logged. Nor does it hurry the resolver,
+	 * because the address did not come from a name server. */
 	bool is_optional = p->wanted[event->host] && peer_list_both_observe(r, event->host);
 	char limit[192];
 
@@ -186,7 +188,7 @@ static void handle_up(struct reactor *r, const struct link_event *event, const c
 		guests_link_up(r, event);
 		peer_list_tell_address(r, host);
 	}
-	space_start_link_up(r, host); /* its hello precedes all frames of the agent */
+	space_start_link_up(r, host); /* this comes first, so that its hello precedes all frames of the agent */
 	set_vote(r, host, name, event->hello->votes);
 	agent_driver_step(
 		r, &(struct agent_event){
@@ -247,7 +249,8 @@ static void log_verdict(const struct split_brain *s, enum grants_paused verdict,
 		log_line(LOG_NOTICE, "event=voters.agreed text=\"this host grants locks again\"");
 }
 
-/* refused_by is for programs, and for the next agent. */
+/* Passes a changed verdict to the agent. It is also stored in `refused_by`, where programs and the next agent read
+ * it. */
 static void set_verdict(struct reactor *r, enum grants_paused verdict)
 {
 	if (verdict == r->peers.verdict)
@@ -329,8 +332,8 @@ int peers_start(struct reactor *r)
 {
 	const struct config *c = r->config;
 	struct peers *p = &r->peers;
-	/* A space relies on its site to find hosts with other voters: most hosts do not run the space. A pool has the
-	 * owner file. */
+	/* Only a site or a job searches for hosts with another list of voters. A space relies on its site, because most
+	 * hosts do not run the space. In a pool, the owner file excludes a second voter. */
 	bool may_have_rivals = !c->space && !r->journal.link_fd;
 	int rc;
 

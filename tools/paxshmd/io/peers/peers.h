@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * peers: the links to other hosts: what log and tables say of them, and whether their lists of voters allow this host
- * to grant locks. Which hosts those are: peer_list.h.
+ * peers: handles the links to other hosts. It logs their events, publishes their state in the tables, and decides from
+ * the peers' lists of voters whether this host may grant locks. peer_list.h chooses the hosts.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_IO_PEERS_PEERS_H
 #define PAXSHM_TOOLS_PAXSHMD_IO_PEERS_PEERS_H
@@ -23,8 +23,8 @@ struct peers {
 	struct resolver *resolver;
 	struct guests guests;
 
-	bool searches;           /* for a cluster that lives, at the observers of the file, too */
-	bool unheard[HOSTS_MAX]; /* of these: it has not said yet which voters it knows */
+	bool searches;           /* this host also asks its observers whether a cluster exists */
+	bool unheard[HOSTS_MAX]; /* such observers that have not told their list of voters yet */
 	struct split_brain_past past;
 	struct split_brain split_brain;
 	bool split_brain_news; /* something was received that may change the verdict */
@@ -34,7 +34,7 @@ struct peers {
 };
 
 int peers_start(struct reactor *r); /* links follow as soon as this host can be reached; 0 or -errno */
-/* Once a turn. Tells the agent when this host may grant locks, and when not; answers when to be called next. */
+/* Tells the agent whether this host may grant locks. It is called once a turn, and returns when it is due next. */
 uint64_t peers_tick(struct reactor *r);
 
 #endif

@@ -14,7 +14,7 @@
 #include "tools/paxshmd/common/thread.h"
 
 #define PAUSE_MS 30000    /* between two passes, unless resolver_hurry() was called */
-#define PAUSE_MIN_S 2     /* … and even then */
+#define PAUSE_MIN_S 2     /* the shortest pause, even after that call */
 #define PAUSE_UNKNOWN_S 1 /* while a name has not been found yet */
 
 struct resolver {
@@ -58,7 +58,7 @@ static void *run(void *context)
 		} else {
 			nanosleep(&(struct timespec){ .tv_sec = PAUSE_UNKNOWN_S }, NULL);
 		}
-		/* This pass answers all calls up to now. */
+		/* The wake-ups are discarded, because this pass serves all earlier calls of resolver_hurry(). */
 		while (read(r->wakeups[0], bytes, sizeof(bytes)) > 0)
 			;
 		for (unsigned i = 0; i < r->n; i++)

@@ -4,12 +4,13 @@
 #include "lib/base/base.h"
 #include "net/link/link.h"
 
-/* Hosts with another list try to connect every LINK_REVERSE_EVERY_MS; one that has just started needs longer. */
+/* A sole voter waits so long before it bootstraps. Hosts with another list try to connect every LINK_REVERSE_EVERY_MS,
+ * and one that has just started needs longer. */
 #define ALONE_NS (3 * LINK_REVERSE_EVERY_MS * NS_PER_MS)
 /* By then a side that must stop has received our settings. */
 #define SETTLE_NS (3 * LINK_REVERSE_AFTER_MS * NS_PER_MS)
 
-/* Of a voter, in `agree` and `tried`; 0: the host is not in the list. */
+/* Returns the voter's bit in `agree` and `tried`, or 0 if the host is not in the list. */
 static uint64_t bit_of(const struct cluster_settings *t, uint16_t host)
 {
 	for (unsigned i = 0; i < t->n_voters; i++)
@@ -80,7 +81,8 @@ void split_brain_unreachable(struct split_brain *s, uint16_t host)
 	s->tried |= bit_of(&s->ours, host);
 }
 
-/* A restarted host knows fewer hosts of its side than before: the larger number counts until it has our list. */
+/* Records a host with another list of voters as a rival. A restarted rival reports a smaller side than before, so the
+ * larger size that it has reported is kept while its list stays the same. */
 void split_brain_link_refused(struct split_brain *s, uint16_t host, const struct cluster_settings *theirs)
 {
 	struct rival *at = s->rival;
@@ -102,8 +104,10 @@ void split_brain_link_refused(struct split_brain *s, uint16_t host, const struct
 
 /* ---- precedence ---- */
 
-/* The size of a rival side. One host cannot stop several that grant locks by claiming a larger side: it may err, or
- * lie. Those that grant none yet believe it: it may be the only host of a living cluster that their file names. */
+/* Returns the size of a rival side. `several` means that this side has several hosts and grants locks. Then only the
+ * rivals that were heard from count, so that one mistaken or lying host cannot stop this side by claiming a larger one.
+ * Otherwise the claim is believed, because that rival may be the only host of a running cluster that this configuration
+ * names. */
 static unsigned side_size(const struct split_brain *s, const struct cluster_settings *t, bool several)
 {
 	unsigned claims = 0;
@@ -113,7 +117,8 @@ static unsigned side_size(const struct split_brain *s, const struct cluster_sett
 	return several ? MIN(t->agreed, claims) : t->agreed;
 }
 
-/* The order of split_brain.h as one number, with the first criterion in the highest bit. 0: no majority. */
+/* Encodes the order of precedence of split_brain.h as one number, with the first criterion in the highest bit. Returns
+ * 0 for a side without a majority. */
 static uint64_t rank(const struct cluster_settings *t, unsigned agreed)
 {
 	uint64_t hash = 0;
@@ -150,7 +155,7 @@ static bool rival_serves(const struct split_brain *s)
 	return false;
 }
 
-/* Until when hosts with another list may still turn up. */
+/* Returns the time until which this host waits for hosts with another list to appear, or 0 if it need not wait. */
 static uint64_t search_until(const struct split_brain *s)
 {
 	uint64_t all = (1ull << s->ours.n_voters) - 1;
@@ -172,14 +177,15 @@ enum grants_paused split_brain_decide(struct split_brain *s, uint64_t now_ns, ui
 	s->ours.serves = s->served && s->is_founded;
 	*ret_again_ns = NEVER;
 	if (highest_rank(s) > rank(&s->ours, s->ours.agreed)) {
-		/* Usually a bootstrapping voter is about to meet others with its list: no reason for an alarm yet. */
+		/* A bootstrapping voter that has no majority yet will usually soon meet others with its list. So at
+		 * first it only pauses, and reports no conflict. */
 		if (s->bootstrap && now_ns < s->begun_ns + SETTLE_NS && !rank(&s->ours, s->ours.agreed)) {
 			*ret_again_ns = s->begun_ns + SETTLE_NS;
 			return GRANTS_PAUSED;
 		}
 		s->stopped = true;
 		s->served = s->ours.serves = false;
-		s->ours.agreed = 0; /* it stops nobody else */
+		s->ours.agreed = 0; /* a stopped side must not stop another one */
 		s->wait_until_ns = 0;
 		return GRANTS_REFUSED;
 	}

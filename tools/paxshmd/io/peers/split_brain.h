@@ -6,7 +6,7 @@
  *
  *   - A side consists of those voters of a list that have this list themselves. Without a majority of it they grant no
  *     locks and stop no other side.
- *   - One host never stops several that grant locks: a truncated configuration is found on one host.
+ *   - One host never stops several that grant locks: a faulty configuration is usually that of a single host.
  *   - Otherwise a side that has granted locks takes precedence over one that bootstraps, then the larger side,
  *     then the longer list, then the higher hash of the list, so both sides decide alike.
  *
@@ -27,7 +27,7 @@
 struct split_brain {
 	struct cluster_settings ours; /* split_brain_decide() updates `agreed` and `serves` */
 	uint16_t self;
-	uint64_t agree, tried; /* bits by place in our list of voters: has the same list; we have tried to reach it */
+	uint64_t agree, tried; /* one bit per voter of our list: it has the same list; a link to it has failed */
 	uint64_t begun_ns, wait_until_ns, wait_ns;
 	bool bootstrap, served, stopped;
 	bool is_founded;            /* set by the caller: there is a cluster */
@@ -42,12 +42,12 @@ struct split_brain {
 struct split_brain_past {
 	bool bootstrap; /* this host may bootstrap the cluster, and no lock has been granted yet */
 	bool served;    /* its cluster has granted locks: this host counts as a majority before any link is up */
-	bool stopped;   /* … but an earlier agent had to stop */
+	bool stopped;   /* an earlier agent had to stop granting locks */
 };
 void split_brain_start(struct split_brain *s, const struct cluster_settings *ours, uint16_t self,
 		       struct split_brain_past past, uint64_t now_ns);
 
-/* The cluster has agreed on other voters. */
+/* Adopts the new list of voters on which the cluster has agreed. */
 void split_brain_set_voters(struct split_brain *s, const struct cluster_settings *ours);
 
 void split_brain_link_up(struct split_brain *s, uint16_t host);
