@@ -13,7 +13,8 @@ int channel_fd(const struct channel *c)
 	return c->closed ? -1 : STDIN_FILENO;
 }
 
-/* The descriptor stays blocking, because the launcher may share it. */
+/* Reads more input if any is there. It polls first instead of setting O_NONBLOCK, because the launcher may share the
+ * open file. */
 static bool read_more(struct channel *c)
 {
 	ssize_t n;
@@ -46,7 +47,8 @@ void channel_write_to(const struct channel *c, int fd, const char *kind, const c
 	char line[JOB_LINE_MAX];
 	size_t len = job_line_format(line, kind, c->node, words);
 
-	/* One write, so that the lines of several agents do not mix. It fails only when the reader has gone. */
+	/* The line goes out in one write, so that the lines of several agents do not mix. The write fails only when the
+	 * reader has gone. */
 	(void)!write(fd, line, len);
 }
 

@@ -18,7 +18,8 @@ struct channel {
 /* The descriptor to poll; -1 after the end of the input. */
 int channel_fd(const struct channel *c);
 
-/* Takes the next line, without its newline. Does not wait. False: there is none now. The line "end" is not returned. */
+/* Takes the next line, without its newline. It does not wait, and returns false if there is no line now. The line "end"
+ * is not returned, but sets `told_to_end`. */
 bool channel_read(struct channel *c, char ret[JOB_LINE_MAX]);
 
 static inline bool channel_is_over(const struct channel *c)
@@ -30,7 +31,7 @@ static inline bool channel_is_over(const struct channel *c)
 void channel_write(const struct channel *c, const char *kind, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 
-/* The same to another reader than the coordinator. `words` may be NULL. */
+/* Writes such a line to `fd` instead of the coordinator. `words` may be NULL. */
 void channel_write_to(const struct channel *c, int fd, const char *kind, const char *words);
 
 #endif

@@ -45,7 +45,8 @@ static int take_name(struct clients *clients, const char *name)
 	return clients->poll_fd < 0 || watch(clients, clients->listen_fd) ? -errno : 0;
 }
 
-/* The first client may wait for all its children, or kill them, while other clients need this agent. */
+/* Forks and lets the parent exit, so that the agent is no child of its first client. That client may wait for all its
+ * children, or kill them, while other clients still need the agent. */
 static int detach(void)
 {
 	pid_t pid = fork_child(FORK_SURVIVES);
@@ -87,7 +88,8 @@ static void admit(struct clients *clients, const struct channel *c, const char *
 		clients->count++;
 		channel_write_to(c, fd, *trouble ? "failed" : "ready", *trouble ? trouble : socket);
 	}
-	if (clients->count == CLIENTS_MAX || errno != EAGAIN) /* the latter: no descriptor is left */
+	/* An error other than EAGAIN means that no descriptor is left. */
+	if (clients->count == CLIENTS_MAX || errno != EAGAIN)
 		clients_close(clients, c, NULL);
 }
 
@@ -100,7 +102,8 @@ void clients_attend(struct clients *clients, const struct channel *c, const char
 			admit(clients, c, socket, trouble);
 			continue;
 		}
-		/* A client writes nothing. A keeper that is being forked may have the descriptor, too. */
+		/* A client writes nothing, so this event means that it has hung up. The descriptor is removed from the
+		 * epoll set explicitly, because a keeper that is being forked may have a copy. */
 		epoll_ctl(clients->poll_fd, EPOLL_CTL_DEL, event.data.fd, NULL);
 		close(event.data.fd);
 		clients->count--;

@@ -12,7 +12,7 @@
 
 #include "tools/paxshmd/job/channel.h"
 
-#define CLIENTS_MAX 256u /* then the agent gives up the name, and the next process starts another agent */
+#define CLIENTS_MAX 256u /* with so many, the agent gives up the name, and the next process starts another agent */
 
 struct clients {
 	int listen_fd, request_fd, poll_fd; /* -1: closed */
@@ -29,11 +29,12 @@ int clients_listen(struct clients *clients, const char *name, char *why);
 /* Returns the next connection of this user at one of the two sockets, or -1. */
 int clients_accept(int listen_fd);
 
-/* When the agent is ready and `poll_fd` is readable: admits those that wait, and forgets those that have ended. Unless
- * `trouble` is "", they are told that in place of the socket. */
+/* Admits the waiting clients, and forgets those that have ended. Call it when the agent is ready and `poll_fd` is
+ * readable. New clients are sent the path `socket`, or a failure with the text `trouble` if that is not "". */
 void clients_attend(struct clients *clients, const struct channel *c, const char *socket, const char *trouble);
 
-/* Gives up the name. Those that wait are told `why` the start has failed; if that is NULL, they try another agent. */
+/* Gives up the socket's name. Waiting clients are told `why` the start has failed; if `why` is NULL, they try another
+ * agent. */
 void clients_close(struct clients *clients, const struct channel *c, const char *why);
 
 #endif

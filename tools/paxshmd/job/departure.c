@@ -7,7 +7,7 @@
 #include "lib/job/job_sharing.h"
 #include "tools/paxshmd/common/files.h"
 
-/* Returns a socket that has the name with this number; -1: another process has it. */
+/* Returns a socket that is bound to the name with this number, or -1 if another process has that name. */
 static int take_number(const char *name, unsigned number)
 {
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -52,7 +52,7 @@ void departure_decline(struct departure *d)
 
 void departure_begin(const struct departure *d)
 {
-	(void)take_number(d->name, d->number); /* until this process ends */
+	(void)take_number(d->name, d->number); /* the socket stays open until this process ends */
 }
 
 void departure_end(struct departure *d, unsigned linger_s)

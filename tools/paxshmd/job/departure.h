@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * departure: lets a short task leave its pool in order. A batch system kills the agent as soon as the job's script has
+ * departure: lets a short task leave its pool cleanly. A batch system kills the agent as soon as the job's script has
  * ended, and the loss of a voter stops the pool for seconds. So a program that exits waits until its agent has left.
  *
  * The next command of that script then needs a new agent. So only a few agents in a row leave early, and the next one
- * stays for a loop. Each that has left keeps a numbered abstract name for a while, by which its successor counts them.
+ * stays, because the script is probably in a loop. Each agent that has left keeps a numbered abstract name for a while,
+ * by which its successor counts them.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_JOB_DEPARTURE_H
 #define PAXSHM_TOOLS_PAXSHMD_JOB_DEPARTURE_H
@@ -28,9 +29,10 @@ void departure_request(struct departure *d, int fd);
 int departure_pid(const struct departure *d); /* of that program */
 void departure_decline(struct departure *d);
 
-/* Before the agent gives up its name. */
+/* Takes this agent's numbered name. Call it before the agent gives up the name at which it is shared. */
 void departure_begin(const struct departure *d);
-/* When it has left the pool: lets the program exit, and stays for `linger_s`. */
+/* Lets the waiting program exit, and then keeps the numbered name for `linger_s`. Call it when the agent has left the
+ * pool. */
 void departure_end(struct departure *d, unsigned linger_s);
 
 #endif

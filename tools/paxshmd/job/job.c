@@ -31,12 +31,15 @@
 #define READY_POLL_MAX_MS 50
 #define NAMES_PER_NODE 2u /* the starter's and that of wind_down.h; there is room for as many names as locks */
 #define SLOW_START_NS (2 * NS_PER_S)
-/* A lock that has been idle for twice as long is free even if the agent is killed without warning. A lock that is used
- * more rarely costs a round trip each time, which is usually below a hundredth of this. */
+/* In a pool, an idle lock is released after so long. So a lock that has been idle for twice as long is free even if the
+ * agent is killed without warning. A lock that is used more rarely costs a round trip each time, which usually takes
+ * less than a hundredth of this. */
 #define JOINED_KEEP_MS 100u
-#define EXPLAIN_NS (5 * NS_PER_S) /* an agent gives up joining before its coordinator does, which would not know why */
-#define LINGER_NS (2 * NS_PER_S)  /* a shared agent waits for the script's next command */
-#define FEW_GUESTS 8u             /* of other jobs; each must connect to the next voter */
+/* An agent gives up joining so much earlier than its coordinator, so that it can report the reason. */
+#define EXPLAIN_NS (5 * NS_PER_S)
+#define LINGER_NS (2 * NS_PER_S) /* a shared agent waits for the script's next command */
+/* A voter with at most so many guests of other jobs may leave at once. Each guest must connect to the next voter. */
+#define FEW_GUESTS 8u
 #define STARTER_WAIT_NS (5 * NS_PER_S)
 
 _Static_assert(JOB_NODES_MAX == CONFIG_HOSTS && JOB_NODE_BYTES == NAME_BYTES, "each node is a host");
@@ -83,7 +86,8 @@ static void take_requests(struct job *j)
 	}
 }
 
-/* Sleeps until there is input, a signal or the keeper's end, for at most `ms`. 0; or -errno: there is no agent. */
+/* Sleeps until there is input, a signal or the keeper's end, for at most `ms`. Returns 0, or -errno if the agent has
+ * ended or cannot start. */
 static int wait_ms(struct job *j, int ms, char *why)
 {
 	struct pollfd p[] = { { .fd = channel_fd(&j->channel), .events = POLLIN },
@@ -153,8 +157,8 @@ static void tell(void *context, const char *text)
 		channel_write(&j->channel, JOB_NOTICE, "%s", text);
 }
 
-/* A launcher such as ssh passes no job's id on, so a job is also known by its several nodes. A library before 0.5.0 does
- * not say `is_in_job`. */
+/* A launcher such as ssh passes no job's id on, so a job is also known by its several nodes. A library before 0.5.0
+ * does not say `is_in_job`. */
 static bool is_batch_job(const struct job_settings *s)
 {
 	return s->is_in_job || s->nodes > 1 || batch_job_id();
@@ -232,7 +236,8 @@ static int start_keeper(struct job *j, char *why)
 	return keeper_child_start(&j->keeper, c, true, peer_fd, why);
 }
 
-/* A trial of OpenSSL in this process would be up to a fifth of a node's work. So only a slow start is examined. */
+/* Waits until programs can take locks. OpenSSL is checked only if the start is slow, because that check would be up to
+ * a fifth of the work of starting a node. */
 static int await_ready(struct job *j, char *why)
 {
 	uint64_t examine_ns = j->config.keys.n || j->member ? sys_now_ns() + SLOW_START_NS : NEVER;
@@ -249,8 +254,8 @@ static int await_ready(struct job *j, char *why)
 	return rc;
 }
 
-/* What the starter starts has the variables that `paxctl job` gives its command, so a `paxctl job` there uses this
- * agent. */
+/* Starts the starter. Its programs get the variables that `paxctl job` gives its command, so that a nested `paxctl job`
+ * uses this agent. */
 static void start_starter(struct job *j)
 {
 	const char *id = batch_job_id();
@@ -262,7 +267,8 @@ static void start_starter(struct job *j)
 	starter_guard_start(&j->starter, &j->config);
 }
 
-/* In a pool, a killed job on this node may have that name for a lease, also without a process. */
+/* Returns whether the starter has yet to register its name. A holder without a process on this host does not count: in
+ * a pool, a killed job on this node may keep that name for a lease. */
 static bool lacks_starter(struct job *j)
 {
 	struct paxshm_name_info holder = PAXSHM_INIT(holder);
@@ -299,10 +305,12 @@ static int outlast_programs(struct job *j, char *why)
 	struct wind_down wind_down;
 	int rc = 0;
 
-	/* The batch system may kill this job at any moment now. The end of a session releases the idle locks. */
+	/* The batch system may kill this job at any moment now. So this process closes its session, which makes the
+	 * agent release the idle locks. */
 	if (j->member && j->terminated && keeper_child_is_ready(&j->keeper))
 		keeper_child_close_session(&j->keeper);
-	/* New stand-bys would miss the batch system's SIGTERM, and keep a permanent name and the job alive. */
+	/* The starter is dismissed, because a stand-by that it started now would miss the batch system's SIGTERM, and
+	 * keep a permanent name and the job alive. */
 	starter_guard_dismiss(&j->starter);
 	wind_down_begin(&wind_down, &j->keeper, &j->settings, j->channel.node);
 	while (!rc && !j->channel.told_to_end && !wind_down_is_over(&wind_down)) {
@@ -312,8 +320,8 @@ static int outlast_programs(struct job *j, char *why)
 	return rc;
 }
 
-/* In a burst of short tasks each new voter would leave at once. So a voter with many guests keeps its program waiting
- * for as long as it lingers. */
+/* Returns whether the agent leaves now, at the request of an exiting program. A voter with many guests lingers first,
+ * and keeps that program waiting. Otherwise, in a burst of short tasks, each new voter would leave at once. */
 static bool departs(struct job *j)
 {
 	if (j->departure.program_fd < 0)
@@ -357,7 +365,8 @@ static int run_in_directory(struct job *j, char *why)
 	if (!rc)
 		rc = serve(j, why);
 	unlinkat(j->directory_fd, JOB_SOCKET JOB_CANCELLED_SUFFIX, 0);
-	starter_guard_stop(&j->starter); /* first: a host on which a name is held cannot leave */
+	/* The starter stops first, because a host cannot leave while it holds a name. */
+	starter_guard_stop(&j->starter);
 	if (!rc && j->member)
 		pool_member_await_voter(j->member);
 	if (!rc && j->settings.report)

@@ -9,7 +9,8 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_JOB_JOB_H
 #define PAXSHM_TOOLS_PAXSHMD_JOB_JOB_H
 
-/* `node`: this node's name; NULL: Slurm's name for it, else the host name. Returns the exit status. */
+/* Runs the agent, and returns the exit status. `node` is this node's name; NULL means Slurm's name for it, or else the
+ * host name. */
 int job_run(const char *node);
 
 #endif

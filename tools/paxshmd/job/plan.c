@@ -10,7 +10,7 @@
 #include "lib/base/base.h"
 #include "lib/job/job_channel.h"
 
-#define FIVE_VOTERS_FROM 64u /* nodes */
+#define FIVE_VOTERS_FROM 64u /* a job with so many nodes has five voters */
 
 bool plan_add(struct plan *p, const char *name, const char *words)
 {
@@ -50,8 +50,9 @@ bool plan_is_voter(const struct plan *p, unsigned node)
 
 /* ---- networks ---- */
 
-/* How surely two interfaces of different nodes are on one network; 0: they are not. Large systems have a subnet for
- * each rack, with routers between them. */
+/* Returns a score for how likely two interfaces of different nodes are on one network; 0 means that they are not. An
+ * equal name or rank counts even across subnets, because large systems have a subnet for each rack, with routers
+ * between them. */
 static unsigned likeness(const struct interface *a, const struct interface *b)
 {
 	if (a->address.any.sa_family != b->address.any.sa_family)
@@ -77,8 +78,9 @@ const struct interface *plan_interface(const struct plan *p, unsigned network, u
 	return node ? counterpart(first, &p->nodes[node]) : first;
 }
 
-/* The first node that is not on the network of `first`; 0: all are. A bridge for containers has the same address on
- * every node, and leads to no other. */
+/* Returns the index of the first node that is not on the network of `first`, or 0 if all are on it. A node with the
+ * same address does not count as on it: a bridge for containers has the same address on every node, and connects none
+ * of them. */
 static unsigned first_outside(const struct plan *p, const struct interface *first)
 {
 	for (unsigned i = 1; i < p->n_nodes; i++) {

@@ -22,10 +22,11 @@ struct plan {
 	unsigned networks[INTERFACES_MAX]; /* the best first; each is an interface of the first node */
 };
 
-/* Adds a node with its interfaces, which are the words of interface_text(). False: they are malformed. */
+/* Adds a node with its interfaces, which are the words of interface_text(). Returns false if they are malformed. */
 bool plan_add(struct plan *p, const char *name, const char *words);
 
-/* After the last node. 0, with at least one network; or -errno, explained in why[CONFIG_WHY]. */
+/* Sorts the nodes and finds their common networks; call it after the last plan_add(). Returns 0 with at least one
+ * network; or -errno, explained in why[CONFIG_WHY]. */
 int plan_finish(struct plan *p, char *why);
 
 /* The index of a node, or -1. */
@@ -36,7 +37,7 @@ bool plan_is_voter(const struct plan *p, unsigned node);
 /* The interface that a node has in one of the plan's networks. */
 const struct interface *plan_interface(const struct plan *p, unsigned network, unsigned node);
 
-/* Puts all nodes into a configuration without hosts. */
+/* Adds all nodes to a configuration that has no hosts yet, with their addresses in `network`. */
 void plan_configure(const struct plan *p, unsigned network, struct config *c);
 
 #endif

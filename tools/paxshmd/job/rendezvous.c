@@ -23,8 +23,8 @@ struct meeting {
 	struct plan plan;
 };
 
-/* Sleeps until something happens, or until_ns. Meanwhile other nodes test whether they can connect to this one. 0 or
- * -ECANCELED. */
+/* Sleeps until something happens, or until `until_ns`. It also accepts the test connections of other nodes. Returns 0,
+ * or -ECANCELED if `stop_fd` is readable. */
 static int wait_for(struct meeting *m, struct pollfd *awaited, uint64_t until_ns)
 {
 	struct pollfd p[2 + INTERFACES_MAX] = { *awaited, { .fd = m->stop_fd, .events = POLLIN } };
@@ -128,7 +128,7 @@ static int send_reach(struct meeting *m, unsigned network)
 	return 0;
 }
 
-/* 0: all nodes reach the voters; -EHOSTUNREACH: some do not; or another -errno. */
+/* Tests one network. Returns 0 if all nodes reach the voters, -EHOSTUNREACH if some do not, or another -errno. */
 static int try_network(struct meeting *m, unsigned network, char *why)
 {
 	char text[JOB_LINE_MAX];

@@ -10,11 +10,11 @@ static uint64_t waited_ns(struct keeper_child *keeper)
 {
 	struct paxshm_timings t = PAXSHM_INIT(t);
 
-	keeper_child_is_ready(keeper); /* for its session */
+	keeper_child_is_ready(keeper); /* called only to open the session */
 	return keeper->session && !paxshm_timings(keeper->session, &t) ? (t.cold.sum_us + t.wait.sum_us) * 1000 : 0;
 }
 
-/* The lines are those of io/busiest_keys.h, from each agent that has ended in order. */
+/* The report file has the lines of io/busiest_keys.h from each agent that has shut down cleanly. */
 void report_stop_and_send(struct keeper_child *keeper, const struct channel *channel)
 {
 	uint64_t acquires = 0, wait_ns = waited_ns(keeper);

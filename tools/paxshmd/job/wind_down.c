@@ -14,7 +14,9 @@
 #include "shm/sys.h"
 #include "tools/paxshmd/pool/pool_member.h"
 
-#define QUIET_NS NS_PER_S /* for all nodes to learn what this one knows, before it takes its vote away */
+/* The agent ends when it has not been needed for so long. That gives all nodes time to learn its state before the
+ * cluster loses its vote. */
+#define QUIET_NS NS_PER_S
 #define BUSY "busy"
 #define IDLE "idle"
 
@@ -37,13 +39,15 @@ static bool has_in_environment(pid_t pid, const char *setting)
 	return found;
 }
 
-/* The two processes with which `paxctl ensure` keeps a name, or waits for it. The child has the session. */
+/* A minder is one of the two processes, parent and child, with which `paxctl ensure` keeps a name or waits for it. The
+ * child has the session. */
 static bool is_minder(const struct process_stat *st)
 {
 	return !strcmp(st->name, ROLE_ENSURE_FRONT) || !strcmp(st->name, ROLE_ENSURE_GUARD);
 }
 
-/* Minders are no programs, but what they run is, whatever its environment. Counts their sessions. */
+/* Returns whether a process is a program of the job. A minder is not, but the command that it runs is, whatever its
+ * environment. The sessions of minders are counted in *minder_sessions. */
 static bool is_program(pid_t pid, const char *setting, unsigned *minder_sessions)
 {
 	struct process_stat st, parent;
@@ -139,8 +143,9 @@ bool wind_down_is_needless(struct keeper_child *keeper, pid_t exiting, pid_t sta
 	return !find_program(keeper, 0, exiting, starter_guard, &(unsigned){ 0 });
 }
 
-/* What fails is tried again at the next tick. A change takes the name anew, because paxshm_publish() has no deadline,
- * and would wait for ever if the other voters ended just then. */
+/* Publishes whether this node has programs, as the address of its name. After a failure, the next tick tries again. A
+ * change registers the name anew, because paxshm_publish() has no deadline, and would wait for ever if the other voters
+ * ended just then. */
 static void tell_others(const struct wind_down *w, bool programs)
 {
 	struct paxshm_name_info own = PAXSHM_INIT(own);
@@ -150,7 +155,7 @@ static void tell_others(const struct wind_down *w, bool programs)
 
 	if (paxshm_find(s, w->name, len, NULL, &own) == 0 && !strcmp(own.address, state))
 		return;
-	paxshm_unregister(s, w->name, len); /* also if it was lost with a lease */
+	paxshm_unregister(s, w->name, len); /* this is needed even if the name was lost with an expired lease */
 	paxshm_register_wait(s, w->name, len, state, sys_now_ns() + QUIET_NS);
 }
 
@@ -189,10 +194,12 @@ void wind_down_begin(struct wind_down *w, struct keeper_child *keeper, const str
 
 bool wind_down_is_over(struct wind_down *w)
 {
-	/* A search reads three files of each process on the node. With nobody to tell, only its last result counts. */
+	/* A search for programs is costly: it reads three files of each process on the node. A job of one node tells no
+	 * other node the result, so it skips the searches until the agent could end. */
 	if (w->is_alone && sys_now_ns() - w->begun_ns < QUIET_NS)
 		return false;
-	/* A host without a lease is of no use to others, and would never see their names go. */
+	/* A host without a lease ignores the other nodes. It is of no use to them, and would never see their names
+	 * disappear. */
 	bool has_others = keeper_child_is_ready(w->keeper) && !w->is_alone, programs = has_programs(w);
 
 	if (has_others)

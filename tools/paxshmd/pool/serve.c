@@ -35,7 +35,7 @@ struct serve_options {
 	char directory[CONFIG_PATH];
 	bool starter, keeps_values;
 	struct pool_settings settings;
-	struct job_settings job; /* only its options */
+	struct job_settings job; /* only the options in it are used */
 };
 
 struct serve {
@@ -162,8 +162,8 @@ static void notify(void *context, const char *text)
 		tell(context, text);
 }
 
-/* A crontab may run the same command again and again. So the server listens at a name, where the next one learns its
- * pid. */
+/* Refuses to start if the same server already runs on this host, as when a crontab repeats the command. The first
+ * server listens at an abstract socket name, through which a later one learns its pid. */
 static int refuse_second(struct serve *s)
 {
 	char name[JOB_SHARING_NAME_BYTES];
@@ -193,7 +193,8 @@ static int refuse_second(struct serve *s)
 static int check_settings(struct serve *s, const struct roster *r)
 {
 	const struct pool_settings *given = &s->options.settings;
-	bool was_raised = given->lease_s < r->lease_s && r->lease_s == POOL_LEASE_S; /* perhaps by a conversion */
+	/* A conversion may have done that. */
+	bool was_raised = given->lease_s < r->lease_s && r->lease_s == POOL_LEASE_S;
 
 	if ((!given->locks || given->locks == r->locks) &&
 	    (!given->lease_s || given->lease_s == r->lease_s || was_raised))
@@ -260,7 +261,7 @@ static void tell_ready(const struct serve *s)
 			 POOL_LEASE_S);
 }
 
-/* 0; -EINTR: a signal to stop; or -errno. */
+/* Waits for the next event or tick, and handles it. Returns 0, -EINTR after a signal to stop, or another -errno. */
 static int attend(struct serve *s)
 {
 	struct pollfd p[] = { { .fd = s->signal_fd, .events = POLLIN },
@@ -269,8 +270,8 @@ static int attend(struct serve *s)
 	struct signalfd_siginfo info;
 
 	poll(p, ARRAY_LEN(p), pool_member_wait_ms(&s->member));
-	if (s->member.membership.state ==
-	    MEMBERSHIP_FOLLOWING) /* a file system that hangs must not delay the next voter */
+	/* The log is not written during an outage, because a file system that hangs must not delay the next voter. */
+	if (s->member.membership.state == MEMBERSHIP_FOLLOWING)
 		pool_log_flush(&s->log);
 	while (read(s->signal_fd, &info, sizeof(info)) == sizeof(info))
 		if (info.ssi_signo != SIGHUP)
@@ -352,7 +353,7 @@ int serve_main(int argc, char **argv)
 	s->name_fd = s->keeper.fd = -1;
 	roster_this_host(s->host);
 	s->user = fdopen(fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0), "w");
-	if (!s->user) /* after 2>&- it is open for reading: lib/process/program_start.h */
+	if (!s->user) /* After 2>&-, descriptor 2 is open for reading only: lib/process/program_start.h. */
 		s->user = fopen("/dev/null", "we");
 	rc = s->signal_fd = s->user ? keeper_child_prepare() : -errno;
 	if (rc >= 0)
