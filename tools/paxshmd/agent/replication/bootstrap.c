@@ -1,25 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * bootstrap: how voters create their cluster when not all of them were started with --bootstrap, and how one that was
- * gives way to a cluster that lives.
+ * bootstrap: how voters create their cluster when not all of them were started with --bootstrap, and how a voter with
+ * that option yields to a cluster that already exists.
  *
  * A voter with --bootstrap votes at once. A blank voter, which has neither an era file nor a founding mark, joins when
- * all voters are linked and no host knows a history. All, not a majority: a missing voter could be the one that does.
- * It joins the first era only: in a later one it gets its vote from the leader (rejoin.c).
+ * all voters are linked and no host knows a history (the id of an existing cluster). A majority is not enough, because
+ * a missing voter could know one. A blank voter joins only the first era this way: in a later era it gets its vote from
+ * the leader (rejoin.c).
  *
- * A voter with a mark and no era file may have voted in the first era: it restarted before the others came, or all
- * hosts have lost what an earlier version kept in memory alone. Then they all begin the next era together (era.c).
+ * A voter with a founding mark and no era file may have voted in the first era. Either it restarted before the other
+ * voters came, or all hosts have lost what an earlier version kept only in memory. In that case all voters begin the
+ * next era together (era.c).
  *
- * The voters of a space know from the site that it is new, and that they have never taken part. So each votes at once,
- * however late it comes, and a majority waits for nobody. Their seeds (spaces/disk/space_directory.h) name the history.
+ * The voters of a space know from the site that the space is new, and that they have never voted in it. So each votes
+ * at once, however late it starts, and a majority does not wait for the rest. Their initial era files ("seeds",
+ * spaces/disk/space_directory.h) name the history.
  */
 #include "tools/paxshmd/agent/internal.h"
 
 #include <syslog.h>
 
-/* By then hosts that belong to a cluster have had time to connect, whatever their list of voters. */
+/* A blank voter waits this long after all voters are linked. The hosts of an existing cluster have connected by then,
+ * whatever their list of voters. */
 #define ALL_HERE_NS (2 * NS_PER_S)
-#define RANK_NS (50 * NS_PER_MS) /* for the voter before this one to start, and to stand */
+#define RANK_NS (50 * NS_PER_MS) /* the time that each voter of a lower rank gets to start and call an election */
 
 #define BOOTSTRAPPED_BEFORE \
 	"a connected host belongs to an existing cluster of this name, so --bootstrap does not create another. To " \
@@ -32,7 +36,7 @@ static bool knows_nothing(const struct agent *a)
 }
 
 struct seen {
-	bool vote, forgot; /* somebody does, or has */
+	bool vote, forgot; /* another voter has a vote; another voter has lost one */
 	uint32_t era;      /* the latest one in which somebody votes */
 };
 
@@ -49,7 +53,8 @@ static bool all_are_here(const struct agent *a, struct seen *ret)
 		ret->era = MAX(ret->era, state == ERA_VOTES ? a->eras.voters[i].era : 0);
 		ret->forgot |= state == ERA_FORGOT || state == ERA_READY;
 	}
-	return a->state.header->voters.n > 1; /* a file that lost its end names nobody else */
+	/* a list of only this host may come from a truncated configuration file */
+	return a->state.header->voters.n > 1;
 }
 
 bool bootstrap_joins(struct agent *a)
@@ -77,7 +82,8 @@ static void propose(struct agent *a)
 {
 	const struct table_capacity *capacity = &a->config.limits.capacity;
 	uint64_t random = a->config.seed ^ a->state.header->nonce ^ a->paxos.ballot;
-	/* In the first era a history that is known is that of another cluster, unless it is from a seed. */
+	/* A later era keeps the cluster's history. In the first era, a known history belongs to another cluster, unless
+	 * it comes from the seed of a space. */
 	uint64_t known = era_of(a->paxos.ballot) || a->config.is_known_new ? a->state.header->history : 0;
 	struct command c = {
 		.kind = COMMAND_FOUND,
@@ -92,7 +98,7 @@ static void propose(struct agent *a)
 	a->bootstrap.is_proposed = true;
 }
 
-/* With this one. */
+/* Returns the number of connected voters, including this host. */
 static uint32_t voters_here(const struct agent *a)
 {
 	const struct voter_list *l = &a->state.header->voters;
@@ -103,7 +109,8 @@ static uint32_t voters_here(const struct agent *a)
 	return n;
 }
 
-/* A majority of voters with new disks may bootstrap beside one that remembers, but only after its leases. */
+/* Returns why the leader must not bootstrap yet, or NULL. A missing voter may still belong to an earlier cluster. So a
+ * majority with new disks bootstraps without that voter only after the leases of such a cluster have expired. */
 static const char *why_not(const struct agent *a)
 {
 	if (era_of(a->paxos.ballot))
@@ -125,8 +132,9 @@ void bootstrap_leads(struct agent *a)
 	a->bootstrap.leads_ns = a->now_ns;
 }
 
-/* All voters have lost their disks, and an observer has kept running. With one --bootstrap nobody leads who could say
- * so. */
+/* Logs once that a host of an earlier cluster prevents the bootstrap, as when all voters have lost their disks and an
+ * observer has kept running. With only one --bootstrap voter there is no leader, so bootstrap_tick() would not log
+ * it. */
 static void log_if_held(struct agent *a)
 {
 	struct seen others = { 0 };
@@ -159,7 +167,8 @@ void bootstrap_tick(struct agent *a)
 	a->bootstrap.is_told = why;
 }
 
-/* The voter that stands first may be away. Before a majority is linked, all others would stand at once when it is. */
+/* Schedules the first election of a new space when a majority is linked, because the voter that should call it may be
+ * absent. The times are staggered by rank; otherwise all voters would become candidates at the same moment. */
 void bootstrap_link_up(struct agent *a)
 {
 	if (a->config.is_known_new && a->paxos.config.votes && !a->state.paxos->promised &&
@@ -167,7 +176,7 @@ void bootstrap_link_up(struct agent *a)
 		paxos_stand_by(&a->paxos, a->now_ns + a->config.rank * RANK_NS);
 }
 
-/* ---- beside a living cluster ---- */
+/* ---- hosts that belong to an existing cluster ---- */
 
 void bootstrap_link(struct agent *a, uint16_t host, bool knows)
 {

@@ -8,8 +8,8 @@
 
 #include <syslog.h>
 
-#define SMALL_BATCH 3u /* commands: a RELEASE, and the ACQUIREs of this holder and the one before */
-#define TOLD_SLOTS 8u  /* that a follower sends an observer at once, at most */
+#define SMALL_BATCH 3u /* commands: a RELEASE, and the ACQUIREs of this holder and the previous one */
+#define TOLD_SLOTS 8u  /* the most slots that a follower sends to an observer at once */
 
 void consensus_begin(struct agent *a)
 {
@@ -45,8 +45,9 @@ static bool stands_behind_leader(const struct agent *a)
 	return false;
 }
 
-/* The host that waits most for this slot: one that was handed a lock, which it cannot release before the log grants
- * it; or the host of all commands. 0: none; in a larger batch the delay does not matter. */
+/* Returns the host that waits most urgently for this slot: the receiver of a direct hand-off, which cannot release the
+ * lock before the log grants it, or else the host that issued all commands of the slot. Returns 0 if there is none, and
+ * for a larger batch, where the delay does not matter. */
 static uint16_t host_that_waits(const struct paxos_entry *entry)
 {
 	struct reader r = reader_on(entry->bytes, entry->kind == PAXOS_COMMANDS ? entry->len : 0);
@@ -68,12 +69,12 @@ static void send_slot_alone(struct agent *a, uint16_t to, uint64_t slot)
 	agent_send_paxos(a, to, &(struct paxos_message){ .kind = PAXOS_LEARN, .n_entries = 1, .entries = &entry });
 }
 
-/* Tells an observer one message delay earlier that a slot was chosen. The leader tells it once a voter's
- * acknowledgement has arrived; with three voters, the acknowledging voter knows the choice already, so one of the
- * two tells the observer, too. It calls no other slot chosen: the leader may hold those back (feed.c).
- *
- * The observer needs all earlier slots as well. Those up to the last one that this voter sent, it has or gets from the
- * leader. If few have followed, this voter sends them, too, and returns the observer; else 0. */
+/* On a follower: sends a chosen slot to the observer that waits for it, one message delay before the leader could. With
+ * three voters a follower knows that a slot is chosen as soon as it accepts it, so the follower that comes after the
+ * leader in the list does this. The message calls no other slot chosen, because the leader may hold those back
+ * (feed.c). The observer also needs all earlier slots. It has, or gets from the leader, those up to the last one that
+ * this follower sent. If only a few have followed, this function sends them too and returns the observer; otherwise it
+ * returns 0. */
 static uint16_t notify_observer(struct agent *a)
 {
 	uint64_t slot = a->state.paxos->chosen;
@@ -128,7 +129,7 @@ static void send_heartbeat_to_all(struct agent *a, struct paxos_message beat)
 static void send_message_of_step(struct agent *a, const struct paxos_send *s)
 {
 	if (s->message.kind == PAXOS_FETCH && a->catchup.on)
-		return; /* a snapshot comes, and snapshot_catchup.c fetches the slots behind it */
+		return; /* a snapshot is arriving, and snapshot_catchup.c fetches the slots after it */
 	if (s->message.kind == PAXOS_LEARN && s->to == PAXOS_TO_OBSERVERS)
 		return; /* feed.c decides when each of them gets the slot */
 	if (s->message.kind == PAXOS_BEAT && s->to == PAXOS_TO_ALL)
@@ -157,7 +158,7 @@ static struct consensus_outcome carry_out(struct agent *a)
 
 	if (a->state.header->leading != (a->paxos.role == PAXOS_LEADING))
 		CHANGE(a->state.header->leading, a->paxos.role == PAXOS_LEADING);
-	undo_commit(&a->undo); /* what is promised and accepted survives before any host hears of it */
+	undo_commit(&a->undo); /* promises and acceptances must survive this process before any host hears of them */
 
 	a->consensus.told_host = notify_observer(a);
 	for (unsigned i = 0; i < u->n_sends; i++)

@@ -21,7 +21,8 @@ static uint32_t majority(uint32_t n)
 	return n / 2 + 1;
 }
 
-/* An era that began from nothing has agreed on no list yet. */
+/* Returns whether the current list is valid in this era. A later era begins with empty tables, and has to agree on its
+ * list again. */
 bool voters_agreed_in_era(const struct agent *a)
 {
 	uint32_t era = era_of(a->state.paxos->promised);
@@ -57,14 +58,16 @@ void voters_adopt(struct agent *a, const struct voter_list *list)
 	undo_save(&a->undo, &p->voters, sizeof(*list));
 	p->voters = *list;
 	CHANGE(p->voters_guessed, 0);
-	if (p->votes && voter_list_place(list, a->config.self) < 0) { /* it has not voted in a later era since */
+	/* A host that is removed from the list loses its vote. Its wait for old leases (era.c) counts from now. */
+	if (p->votes && voter_list_place(list, a->config.self) < 0) {
 		CHANGE(p->votes, 0);
 		CHANGE(p->gone_ns, a->now_ns);
 	}
 	a->voters.changed = true;
 }
 
-/* Two leaders may propose changes of one list; the second one is void. */
+/* Returns whether a VOTERS command has no effect. Two leaders may each propose a change of the same list; only the
+ * first change counts. */
 static bool is_void(const struct agent *a, const struct voter_list *proposed, uint64_t slot)
 {
 	if (in_force(a)->version >= slot)
@@ -78,7 +81,9 @@ void voters_applied(struct agent *a, const struct command *c, uint64_t slot)
 {
 	struct voter_list list = c->voters;
 
-	a->voters.changed |= in_force(a)->version == slot; /* it was told before; now it may vote */
+	/* Another host may have sent this list earlier. A new voter may use its vote only now that the slot is
+	 * applied. */
+	a->voters.changed |= in_force(a)->version == slot;
 	if (is_void(a, &list, slot))
 		return;
 	list.version = slot;
@@ -109,11 +114,11 @@ void voters_installed(struct agent *a)
 	if (p->voters_coming_at == a->tables->agreed.applied &&
 	    (p->voters_coming.version > p->voters.version || p->voters_guessed))
 		voters_adopt(a, &p->voters_coming);
-	a->voters.changed = true; /* it may have been told before; now it may vote */
+	a->voters.changed = true; /* even a list that was known before may give this host its vote only now */
 }
 
-/* In an era that has not agreed on a list yet, all begin at one slot. So who knows a later list says so by not
- * helping. */
+/* In an era that has not agreed on a list yet, all logs begin at the same slot, so Paxos cannot tell which candidate is
+ * out of date. A voter therefore ignores PREVOTE and PREPARE from a candidate whose list is older than its own. */
 bool voters_allow(const struct agent *a, uint16_t from, const struct paxos_message *m)
 {
 	return (m->kind != PAXOS_PREVOTE && m->kind != PAXOS_PREPARE) || voters_agreed_in_era(a) ||
@@ -122,7 +127,8 @@ bool voters_allow(const struct agent *a, uint16_t from, const struct paxos_messa
 
 /* ---- a voter without a leader has missed a change ---- */
 
-/* A bootstrapping voter asks nobody: the other host may be left over from an earlier cluster. */
+/* Returns whether that host has reported a later list. It is always false while this voter bootstraps, because the
+ * other host may be left over from an earlier cluster. */
 static bool has_later_list(const struct agent *a, uint16_t host)
 {
 	return a->linked[host] && a->voters.peers[host].version > in_force(a)->version && a->tables->agreed.history;
@@ -133,8 +139,9 @@ bool voters_are_outdated(const struct agent *a)
 	return has_later_list(a, a->voters.teacher) && !a->catchup.on;
 }
 
-/* The voters that it asks for a vote may have none any more, or be gone for good. It asks one host after another,
- * because some have the list and not the log. */
+/* Fetches the missing slots from a host that has a later list. An election cannot help, because the voters in this
+ * host's outdated list may have been removed. Each call asks the next such host, because some have the list but not the
+ * log. */
 void voters_fetch_change(struct agent *a)
 {
 	uint64_t chosen = a->state.paxos->chosen;

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * desired_voters: which hosts shall be voters, as the configuration of each host says. The current list changes only
- * when all configurations agree (voters.c), so one that was not copied stops the change, and never the cluster.
+ * when all configurations agree (voters.c). So a configuration that was not copied to every host stops the change, but
+ * never the cluster.
  *
- * A host asks the others as soon as its desired voters differ from the current list. They change only with a new
- * agent, and so with a new link. The leader hears from all hosts, and tells them for which host the change waits.
+ * A host asks the others for their desired voters as soon as its own differ from the current list. A host's desired
+ * voters change only with a new agent, and therefore with a new link. The leader hears from all hosts, and tells them
+ * which host the change is waiting for.
  */
 #include "lib/job/advice.h"
 #include "tools/paxshmd/agent/internal.h"
@@ -14,8 +16,8 @@
 _Static_assert(ARRAY_LEN(((struct voters_view *)0)->next) == PAXOS_VOTERS_MAX && HOSTS_MAX <= 1u << VOTERS_WAIT_SHIFT,
 	       "each list and host has room");
 
-#define ASK_BEATS 8u   /* from one question to the next, while somebody has not answered */
-#define TELL_BEATS 64u /* from one word of the leader to the next */
+#define ASK_BEATS 8u   /* heartbeats between two queries, while a host has not answered */
+#define TELL_BEATS 64u /* heartbeats between two announcements of the leader */
 
 /* ---- lists ---- */
 
@@ -94,17 +96,18 @@ void desired_voters_link_changed(struct agent *a, uint16_t host)
 	a->desired_voters.at_ns = 0;
 }
 
-/* ---- for whom the change waits ---- */
+/* ---- which host delays the change ---- */
 
-/* Whether the configuration here names that host. One that it names no more cannot read a new one. */
+/* Returns whether this host's configuration names that host. A removed host cannot load the new configuration, so its
+ * agreement is not required. */
 static bool is_listed(const struct agent *a, uint16_t host)
 {
 	return has(a->config.voters, a->config.n_voters, host) ||
 	       atom_load_relaxed(&tables_host(a->tables, host)->role);
 }
 
-/* As a file that was cut short behind this host: no other host can confirm its list, so the others are not taken
- * for removed. */
+/* Returns whether the configuration names only this host. The file may have been truncated after this host's entry, so
+ * find_obstacle() then does not treat the unlisted hosts as removed. */
 static bool lists_nobody_else(const struct agent *a)
 {
 	if (a->config.n_voters > 1)
@@ -115,7 +118,8 @@ static bool lists_nobody_else(const struct agent *a)
 	return true;
 }
 
-/* Hosts that only others are connected to concern the leader alone. */
+/* Returns how that host delays the change, if at all. An unconnected host delays it if it is a desired voter. The
+ * leader, which should have a link to every host, also waits for all other registered hosts. */
 static enum voters_wait look_at_host(const struct agent *a, const struct desired_voters_list *desired, uint16_t host)
 {
 	const struct desired_voters_list *theirs = &a->desired_voters.of[host];
@@ -132,8 +136,9 @@ static enum voters_wait look_at_host(const struct agent *a, const struct desired
 	return same_list(theirs, desired->voters, desired->n) ? VOTERS_AGREED : VOTERS_DIFFER;
 }
 
-/* What a person must do something about comes first. A voter that is to leave may be away. A host that is not listed has
- * no say: of the jobs in a pool, some are always starting, suspended or just lost. */
+/* Returns the most serious reason why the change waits, and stores its host; a reason that needs an administrator ranks
+ * highest. Hosts that the configuration does not list are ignored. So a voter that is being removed may be absent, and
+ * the guests of a pool, of which some are always starting, suspended or just lost, delay nothing. */
 static enum voters_wait find_obstacle(const struct agent *a, const struct desired_voters_list *desired,
 				      uint16_t *ret_host)
 {
@@ -164,7 +169,8 @@ bool desired_voters_agreed(const struct agent *a, uint16_t ret[PAXOS_VOTERS_MAX]
 
 /* ---- a leader that was taken out of the configuration ---- */
 
-/* The current voters that this list keeps, if all of them desire it. */
+/* Returns the current voters that `desired` keeps. The result is empty unless all of them are other hosts, are
+ * connected, and desire that same list. */
 static struct voter_list staying_voters(const struct agent *a, const struct desired_voters_list *desired)
 {
 	const struct voter_list *now = &a->state.header->voters;
@@ -183,8 +189,9 @@ static struct voter_list staying_voters(const struct agent *a, const struct desi
 	return stay;
 }
 
-/* It cannot read a file that does not name it, so it would never make the change. A single host that desires it may
- * have a file that was cut short: then a person decides. */
+/* Transfers leadership if the other voters want to remove this leader. It cannot load a configuration that does not
+ * name it, so it would never make the change itself. At least two voters must agree, because a single one may have a
+ * truncated file; then an administrator has to decide. */
 static void give_way(struct agent *a)
 {
 	const struct voter_list *now = &a->state.header->voters;
@@ -231,7 +238,8 @@ static void log_obstacle(struct agent *a)
 			  a->desired_voters.waits_for, text);
 }
 
-/* Most obstacles last for a moment, while hosts are reloaded: the log is not told at once. */
+/* Publishes the pending change and its obstacle to programs. The obstacle is logged only if it lasts, because most
+ * vanish within a moment while hosts are being reloaded. */
 static void show(struct agent *a, const struct desired_voters_list *next, uint16_t host, enum voters_wait why)
 {
 	struct voters_view *v = &a->names->voters;
@@ -255,7 +263,8 @@ static void ask_silent(struct agent *a)
 			send_desired_voters(a, host, true);
 }
 
-/* All other voters that have told their list have the current one. Then this host most likely has an outdated file. */
+/* Returns whether `host` alone wants a change: all other voters that have reported their desired voters want the
+ * current list. Then `host` most likely has an outdated configuration. */
 static bool is_alone(const struct agent *a, uint16_t host)
 {
 	const struct voter_list *now = &a->state.header->voters;
@@ -296,7 +305,8 @@ static bool show_own(struct agent *a)
 	return true;
 }
 
-/* The leader, if it desires a change; on the leader, a host that does. A host that was removed keeps its old list. */
+/* Returns a host that desires a change, or 0. A follower checks only the leader. The leader checks all listed hosts; it
+ * skips removed ones, because those keep their old list. */
 static uint16_t find_change(const struct agent *a)
 {
 	uint16_t leader = a->paxos.leader;
@@ -311,7 +321,7 @@ static uint16_t find_change(const struct agent *a)
 	return 0;
 }
 
-/* Our configuration has the current list. */
+/* Publishes a change that another host desires. This host's own configuration has the current list. */
 static void show_others(struct agent *a)
 {
 	uint16_t host = find_change(a);

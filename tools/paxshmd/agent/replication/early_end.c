@@ -4,18 +4,19 @@
 
 #include <syslog.h>
 
-#define CLOSED_NS NS_PER_S /* a guest that is alive usually connects again sooner */
+#define CLOSED_NS NS_PER_S /* the wait after a link has closed; a living guest usually reconnects sooner */
 #define LOOK_NS (250 * NS_PER_MS)
 #define ENDS_A_SLOT (COMMAND_BYTES_MAX / 27) /* so many HOST_DOWNs, of 27 bytes each, fit into any slot */
 
-enum stake { STAKE_NONE, STAKE_WAITS, STAKE_HOLDS }; /* the most that a host has in the tables */
+enum stake { STAKE_NONE, STAKE_WAITS, STAKE_HOLDS }; /* the strongest interest that a host has in any lock or name */
 
 void early_end_link_up(struct agent *a, uint16_t host)
 {
 	a->early_end.links[host] = (struct guest_link){ 0 };
 }
 
-/* The tables may not show what a guest holds whose slots the journal has lost. */
+/* Starts the wait for the early end of a guest. A guest that has diverged from the journal is never ended early,
+ * because the tables may not show what it holds. */
 void early_end_link_down(struct agent *a, uint16_t host)
 {
 	if (!a->config.has_journal || a->history.is_refused[host])
@@ -61,7 +62,8 @@ static bool may_end(const struct agent *a, uint16_t host, uint64_t incarnation, 
 	return stake == STAKE_NONE && is_due;
 }
 
-/* The tables must show every slot that was proposed, and the next slot must be free. */
+/* The voter decides only while its tables show every proposed slot and it can propose the next one at once. So no grant
+ * can come between the decision and its HOST_DOWN. */
 static bool may_decide(const struct agent *a)
 {
 	return a->config.has_journal && a->commands.leading && a->tables->agreed.applied + 1 == a->paxos.next_slot &&

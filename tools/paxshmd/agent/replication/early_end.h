@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* early_end: the voter of a pool ends a guest that holds nothing soon after its link has closed, and does not wait for
- * its lease. The guest may be alive; pool/README.md says why that is safe. */
+/* early_end: the voter of a pool declares a guest down soon after its link has closed, without waiting for its lease,
+ * if the guest holds no lock. The guest may still be alive; pool/README.md says why that is safe. */
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_EARLY_END_H
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_EARLY_END_H
 
@@ -18,7 +18,8 @@ struct early_end {
 void early_end_link_up(struct agent *a, uint16_t host);
 void early_end_link_down(struct agent *a, uint16_t host);
 void receive_no_handoff(struct agent *a, uint16_t from, struct reader *r);
-/* True: the pending commands begin with HOST_DOWNs. Propose them at once, before another command can get ahead. */
+/* Proposes HOST_DOWN for the guests that may be ended now. Returns true if there are any: the caller must then propose
+ * the pending commands at once, before another command can get ahead of them. */
 bool early_end_decide(struct agent *a);
 uint64_t early_end_wake_at(const struct agent *a);
 

@@ -2,9 +2,9 @@
 /*
  * era: how the cluster goes on when a majority of its voters has lost its state.
  *
- * A voter that has forgotten its promises must not vote again among those who count them. If too few voters are left to
- * elect a leader, the voters begin another era: with empty tables, and ballots, slots and tokens above all earlier
- * ones. There every voter has a vote, for nobody has promised anything yet.
+ * A voter that has forgotten its promises must not vote again among hosts that rely on them. If too few voters are left
+ * to elect a leader, the voters begin a new era, with empty tables, and with ballots, slots and tokens above all
+ * earlier ones. In the new era every voter has a vote, because nobody has promised anything yet.
  *
  *   FORGOT --> READY    too few can vote, a majority is linked, and the era file is written
  *   READY  --> VOTES    a majority is ready, and all leases are over
@@ -13,31 +13,31 @@
  *
  * Three rules make this safe, whatever each host believes of the others:
  *
- *   - A state votes in an era only when this host's era file says so, and none does that began later: so no
- *     voter has two votes in an era.
- *   - A voter votes in one era at a time, and in no earlier one again. Any two majorities have a voter in common, so
- *     when one votes in this era no earlier one has a leader.
- *   - It helps to begin an era only when it has voted in no earlier one for a leader lease and a host lease. Then every
- *     lease that a leader of an earlier era can have given is over.
+ *   - An agent state votes in an era only after this host's era file records that era, and no later state of the host
+ *     votes in a recorded era. So no voter has two votes in an era.
+ *   - A voter votes in one era at a time, and never returns to an earlier one. Any two majorities have a voter in
+ *     common, so once a majority votes in this era, no earlier era has a leader.
+ *   - A voter helps to begin an era only after it has not voted in any earlier era for a leader lease plus a host
+ *     lease. By then every lease that a leader of an earlier era can have granted has expired.
  *
- * tests/model/era.pml explores this. How soon an era begins depends on what voters tell each other; nothing else does.
+ * tests/model/era.pml explores this. What voters tell each other affects only how soon an era begins, not its safety.
  */
 #include "tools/paxshmd/agent/internal.h"
 
 #include <syslog.h>
 
-#define SAY_BEATS 4u         /* from one announcement to the next while there is no leader … */
+#define SAY_BEATS 4u         /* heartbeats between two ERA frames while there is no leader … */
 #define SAY_RARELY_BEATS 64u /* … and while there is one */
 #define RETRY_MAX_NS (60 * NS_PER_S)
 
-/* The era of this host's vote; without one, the latest that it has heard of. */
+/* Returns the era in which this host votes or, if it has no vote, the latest era that it has heard of. */
 static uint32_t present_era(const struct agent *a)
 {
 	return era_of(a->state.paxos->promised);
 }
 
-/* A voter that has no era file and is to be an observer is given none. It acts like a voter whose disk cannot be
- * written. */
+/* Returns whether this host takes part in changes of era. A voter that is configured to become an observer may keep no
+ * era file. It still takes part, like a voter whose disk cannot be written. */
 static bool takes_part(const struct agent *a)
 {
 	return agent_voter(a, a->config.self) >= 0 && (a->config.record.kept || !desired_voters_has_self(a));
@@ -60,7 +60,8 @@ static uint64_t majority(const struct agent *a)
 
 /* ---- the era file ---- */
 
-/* Whether the disk says that this state may vote in this era, and covers its tokens. If not, it is written. */
+/* Returns whether the era file allows this agent state to vote in `era`, and also covers the era of the token floor. If
+ * not, it schedules a write of the file. */
 static bool is_recorded(struct agent *a, uint32_t era)
 {
 	era = MAX(era, token_era(a->tables->agreed.token_floor));
@@ -95,7 +96,8 @@ bool era_reserve(struct agent *a, uint32_t era)
 
 bool era_may_vote(struct agent *a, uint64_t ballot)
 {
-	/* Without an era file, the next state of this host will not count on one. */
+	/* A host without an era file may vote in the first era unrecorded, because its next state will not rely on a
+	 * file either. */
 	bool has_none = !knows_last_era(a) && !a->config.record.is_hidden;
 
 	return !takes_part(a) || (!era_of(ballot) && has_none) || is_recorded(a, era_of(ballot));
@@ -105,7 +107,8 @@ static void write_era_file(struct agent *a)
 {
 	struct agent_action *action;
 
-	a->eras.write &= a->config.record.kept; /* it may lead still, when its configuration has made it an observer */
+	/* a host that is configured as an observer keeps no file, but may still lead */
+	a->eras.write &= a->config.record.kept;
 	if (!a->eras.write || a->eras.writing || a->now_ns < a->eras.write_ns)
 		return;
 	action = agent_act(a, ACTION_WRITE_ERA_FILE);
@@ -120,7 +123,7 @@ static void write_era_file(struct agent *a)
 
 void era_recorded(struct agent *a, uint32_t era, uint64_t history, int error)
 {
-	bool is_ours = a->eras.writing != 0; /* else an earlier process had it written */
+	bool is_ours = a->eras.writing != 0; /* otherwise a previous agent requested this write */
 
 	a->eras.writing = 0;
 	if (error) {
@@ -137,7 +140,8 @@ void era_recorded(struct agent *a, uint32_t era, uint64_t history, int error)
 	agent_commit(a);
 }
 
-/* What a later state must know: that this one votes, and the name of the cluster's history. */
+/* Keeps the era file up to date with what a later state of this host must know: the era in which this state votes, the
+ * cluster's history, and the current voters. */
 static void update_era_file(struct agent *a)
 {
 	struct agent_state_header *p = a->state.header;
@@ -146,7 +150,8 @@ static void update_era_file(struct agent *a)
 		CHANGE(p->history, a->tables->agreed.history);
 	if (a->paxos.config.votes)
 		is_recorded(a, present_era(a));
-	/* Until then it may have been started beside a living cluster, where a former state of it had a vote. */
+	/* A bootstrapping voter sets era_voted only once the cluster has a history. Until then it may have been started
+	 * beside a running cluster, in which an earlier state of this host voted. */
 	if (a->paxos.config.votes && !knows_last_era(a) && a->tables->agreed.history)
 		CHANGE(p->era_voted, present_era(a));
 	if (token_era(a->tables->agreed.token_floor) > a->tables->agreed.era)
@@ -214,7 +219,7 @@ bool era_link(struct agent *a, uint16_t host, bool up, bool is_unknown)
 		return true;
 	a->eras.voters[i] = (struct era_voter){ .is_unknown = is_unknown };
 	if (up) {
-		a->eras.silent_ns = 0; /* with this one there may be a leader soon */
+		a->eras.silent_ns = 0; /* this voter may complete a majority, so the wait for a leader starts again */
 		send_era(a, host);
 	}
 	return true;
@@ -225,7 +230,7 @@ bool era_link(struct agent *a, uint16_t host, bool up, bool is_unknown)
 static void vote(struct agent *a, uint64_t ballot)
 {
 	a->eras.next = 0;
-	a->eras.silent_ns = 0; /* that was the era before */
+	a->eras.silent_ns = 0; /* the time without a leader belonged to the previous era */
 	vote_take(a, ballot);
 	agent_log(a, LOG_NOTICE, "event=voter.votes era=%u", present_era(a));
 	send_era_to_voters(a, SAY_BEATS);
@@ -233,7 +238,8 @@ static void vote(struct agent *a, uint64_t ballot)
 
 /* ---- there is a leader ---- */
 
-/* In this era this host never had a vote, so there is nothing that it could have forgotten. */
+/* Runs while there is a leader. A voter without a vote starts voting if it has never voted in the leader's era, because
+ * it cannot have forgotten any promise there. Returns true if it did so. */
 static bool follow(struct agent *a)
 {
 	uint32_t era = era_of(a->paxos.leader_ballot);
@@ -249,18 +255,18 @@ static bool follow(struct agent *a)
 	return true;
 }
 
-/* ---- there is none ---- */
+/* ---- there is no leader ---- */
 
 struct count {
-	unsigned here;   /* voters that are linked and know what they had voted in */
-	unsigned with;   /* vote in this era, or are ready to */
-	unsigned others; /* cannot */
+	unsigned here;   /* voters that are linked and know in which eras they have voted */
+	unsigned with;   /* voters that vote in the given era, or are ready to */
+	unsigned others; /* voters that cannot vote in it */
 };
 
 static void count_voter(struct count *c, struct era_voter v, uint32_t era)
 {
 	bool with = (v.state == ERA_VOTES || v.state == ERA_READY) && v.era == era;
-	/* It will, when it hears of this era: its link was down for a moment, perhaps. */
+	/* A voter of an earlier era will join when it hears of this one. Its link may have been down for a moment. */
 	bool may_come = (v.state == ERA_FORGOT || v.state == ERA_READY) && v.era < era;
 
 	if (v.state == ERA_UNKNOWN)
@@ -280,14 +286,14 @@ static struct count count_voters(const struct agent *a, uint32_t era)
 	return c;
 }
 
-/* No majority can vote in this era any more, even if all hosts were here. */
+/* Returns whether no majority can vote in the counted era any more, even if all absent voters return. */
 static bool is_over(const struct agent *a, const struct count *c)
 {
 	return a->state.header->voters.n - c->others < majority(a);
 }
 
-/* The era for which this host is ready: one that others have begun if it can vote there, else the first one where all
- * who are here can. 0: none, because the present one may go on. */
+/* Returns the era for which this host should get ready: an era that others have begun, if this host may vote in it, or
+ * else the first era in which all connected voters may vote. Returns 0 if the present era may still go on. */
 static uint32_t next_era(const struct agent *a)
 {
 	uint32_t least = MAX((uint32_t)a->state.header->era_voted + 1, present_era(a)), new = least, begun = 0,
@@ -303,7 +309,8 @@ static uint32_t next_era(const struct agent *a)
 		if (v->state == ERA_VOTES)
 			present = MAX(present, v->era);
 	}
-	/* and the later one of two, or hosts that are ready for different ones would change places for ever */
+	/* Join an era that others have begun, but never go back to an earlier one. Otherwise two hosts that are ready
+	 * for different eras would swap them for ever. */
 	if (begun >= least)
 		return MAX(begun, a->eras.next);
 	struct count c = count_voters(a, present);
@@ -339,21 +346,22 @@ static bool begin_era(struct agent *a)
 	return true;
 }
 
-/* It votes in an era whose first command it has not applied, so its hello names no history. Hosts with another list of
- * voters take it for a voter of a second cluster, and refuse its links (net/link/hello_check.h). */
+/* Returns whether other hosts may refuse this voter's links. It votes in an era whose first command it has not applied,
+ * so its hello names no history. Hosts with another list of voters then take it for a voter of a second cluster
+ * (net/link/hello_check.h). */
 static bool may_be_refused(const struct agent *a)
 {
 	return a->paxos.config.votes && present_era(a) && !a->tables->agreed.history;
 }
 
-/* Waiting for the voters that are not here may never end. */
+/* Returns whether the absent voters may never connect to this host. */
 static bool waits_in_vain(const struct agent *a)
 {
 	return may_be_refused(a) || voters_are_outdated(a);
 }
 
-/* For a host lease too few voters could vote, although a majority was here or will not come. An agent that was stopped
- * meanwhile has heard nobody. */
+/* Returns whether too few voters could vote for a whole host lease, although a majority was connected or the absent
+ * voters will not come. The time starts again if this agent was paused, because it could hear nobody then. */
 static bool was_silent(struct agent *a, const struct count *c)
 {
 	bool stood_still = a->now_ns - a->eras.looked_ns > 2 * SAY_BEATS * a->config.heartbeat_ns;
@@ -379,7 +387,7 @@ static bool search(struct agent *a)
 	} else if (knows_last_era(a)) {
 		uint32_t next = next_era(a);
 
-		if (next || c.here >= majority(a)) /* a link that begins anew takes nothing back */
+		if (next || c.here >= majority(a)) /* a voter stays ready while a link is only reconnecting */
 			a->eras.next = next;
 		if (a->eras.next)
 			vote_forget_returned(a);
@@ -400,7 +408,7 @@ bool era_tick(struct agent *a)
 	bool stepped;
 
 	if (!takes_part(a)) {
-		write_era_file(a); /* it may be asked to before it is a voter */
+		write_era_file(a); /* a future voter writes the file before it is in the list */
 		return false;
 	}
 	stepped = a->paxos.leader ? follow(a) : search(a);
@@ -429,11 +437,13 @@ static uint32_t era_of_message(const struct paxos_message *m)
 	return MAX(era_of(ballot), (uint32_t)(m->chosen / era_begin(1)));
 }
 
-/* False: the frame is to be ignored. */
+/* Notes that a host is in `era`, which ends this host's vote if that is a later era. Returns false if the frame must be
+ * ignored. */
 static bool heard(struct agent *a, const struct era_voter *v, uint32_t era)
 {
 	vote_era_has_begun(a, era);
-	/* Not before it has said that its era file lets it vote in this era. */
+	/* A voter with an unknown agent state is ignored until it has said that its era file lets it vote in this
+	 * era. */
 	return !v || !v->is_unknown || !a->paxos.config.votes;
 }
 
@@ -456,8 +466,8 @@ void receive_era(struct agent *a, uint16_t from, struct reader *r)
 		CHANGE(a->state.header->history, history);
 }
 
-/* A voter that has sent no ERA may keep no era file. It may have voted in the era before a moment ago, so it cannot
- * help to elect a leader in a later one. */
+/* After the first era, this ignores PREVOTED and PROMISE from a voter that has sent no ERA frame. Such a voter may keep
+ * no era file, and may have voted in the previous era a moment ago, so it must not help to elect a leader. */
 bool era_allows(struct agent *a, uint16_t from, const struct paxos_message *m)
 {
 	int i = agent_voter(a, from);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * era_view: shows programs which era this is, since when, the state of the era file, and how long the next era waits.
- * Nothing depends on it.
+ * era_view: shows programs the current era and when it began, the state of the era file, and how long the next era has
+ * to wait. The agent's decisions do not depend on any of this.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -18,11 +18,13 @@ static int record_now(const struct agent *a)
 
 	if (!a->config.record.kept)
 		return 0;
-	era = MAX(era, a->eras.wanted); /* of a leader that it follows without a vote */
+	/* a host without a vote may be recording the era of the leader that it follows */
+	era = MAX(era, a->eras.wanted);
 	return a->state.header->era_recorded <= era ? -EAGAIN : a->config.record.is_in_memory ? 2 : 1;
 }
 
-/* 0 also when they are over: then the era waits for voters. */
+/* Returns when the old leases end and the next era may begin. Returns 0 if no era is pending, or if the leases have
+ * ended and the era waits only for voters. */
 static uint64_t opens_ns(const struct agent *a)
 {
 	uint64_t at_ns = era_leases_end(a);
@@ -44,7 +46,7 @@ void era_view_tick(struct agent *a)
 		atom_store_relaxed(&view->since_ns, agent_monotonic_ns(a, a->now_ns));
 		atom_store_release(&view->era, era);
 	}
-	/* A failure is shown until it has been tried again. */
+	/* A write error stays visible until the next write has finished. */
 	if (view->record >= 0 || view->record == -EAGAIN)
 		atom_store_relaxed(&view->record, record_now(a));
 	atom_store_relaxed(&view->opens_ns, opens_ns(a));

@@ -18,9 +18,9 @@
 
 #include <limits.h>
 
-#define PAUSE_EACH_NS NS_PER_MS /* between paced rounds, for each host; at most FEED_DELAY_NS */
-#define BURST_ROUNDS 16u        /* that need no pause, after a quiet time */
-#define TURN_LINKS 4u           /* that a paced round serves in one turn: commands are handled in between */
+#define PAUSE_EACH_NS NS_PER_MS /* the pause between rounds grows by this for each host, up to FEED_DELAY_NS */
+#define BURST_ROUNDS 16u        /* so many rounds need no pause after a quiet time */
+#define TURN_LINKS 4u           /* links that a paced round serves in one turn; commands are handled in between */
 
 /* ---- one host ---- */
 
@@ -40,7 +40,7 @@ static uint64_t advance(struct agent *a, uint16_t host, uint64_t last)
 	return lacks;
 }
 
-/* False: it lacked nothing. */
+/* Sends the host the slots that it lacks, up to `last`. Returns false if it lacked none. */
 static bool tell(struct agent *a, uint16_t host, uint64_t last)
 {
 	uint64_t lacks = advance(a, host, last);
@@ -49,7 +49,8 @@ static bool tell(struct agent *a, uint16_t host, uint64_t last)
 	return lacks;
 }
 
-/* Brings the relay up to date, and through it those of these hosts that it feeds. It links to the others. */
+/* Sends the relay all chosen slots, and asks it to forward them to those of `hosts` that it feeds. The relay is also
+ * asked to connect to the others. */
 static void tell_through(struct agent *a, uint16_t relay, struct host_range hosts)
 {
 	uint64_t chosen = a->state.paxos->chosen;
@@ -65,8 +66,8 @@ static void tell_through(struct agent *a, uint16_t relay, struct host_range host
 	agent_frame_send(a, relay, &w);
 }
 
-/* A few slots go directly, which saves the host the hop. Many go through the relay, which needs them anyway: otherwise
- * a leader of many busy hosts would send the whole log to each of them. */
+/* Sends an urged host its slots. A few slots go directly, which saves a hop. Many slots go through the relay, which
+ * needs them anyway; otherwise a leader of many busy hosts would send the whole log to each of them. */
 static void tell_urged(struct agent *a, uint16_t host)
 {
 	uint16_t relay = a->relays.hosts[host].through;
@@ -160,7 +161,7 @@ static uint16_t first_waiter(const struct agent *a, uint32_t row)
 	return 0;
 }
 
-/* Those whose delegation is later than `after`. */
+/* Urges the hosts that hold this lock under a delegation later than `after`. */
 static void urge_holders(struct agent *a, uint32_t row, uint64_t after, uint64_t slot)
 {
 	struct lock_value v = table_value(a->tables, row);
@@ -172,8 +173,9 @@ static void urge_holders(struct agent *a, uint32_t row, uint64_t after, uint64_t
 			feed_urge(a, tables_wait(a->tables, at)->host, slot);
 }
 
-/* Holders act on the head of the queue only. The first waiter must know that it is the first, and who has the lock,
- * before it can accept a direct hand-off. */
+/* Urges the hosts that must act on this command: the holders and the first waiter. Holders react only to the head of
+ * the queue. The first waiter must know that it is first, and who has the lock, before it can accept a direct
+ * hand-off. */
 static void urge_concerned(struct agent *a, const struct command *c, const struct effects *e, uint64_t slot)
 {
 	for (unsigned i = 0; i < e->n_grants; i++) {
@@ -190,7 +192,7 @@ static void urge_concerned(struct agent *a, const struct command *c, const struc
 		urge_holders(a, e->row, 0, slot);
 }
 
-/* Also those of an ended incarnation, until they are swept. */
+/* Returns whether the host holds any name. The names of an ended incarnation count until they are swept. */
 static bool has_names(const struct agent *a, uint16_t host)
 {
 	const struct tables *t = &a->names->table;
@@ -201,8 +203,9 @@ static bool has_names(const struct agent *a, uint16_t host)
 	return false;
 }
 
-/* Programs of any host may wait for a name, and a name ends with the incarnation of its host. HOST_UP ends one only if
- * it comes from the heir. When the table is full, all hosts release idle locks. */
+/* Returns whether every host must learn of this command at once. Programs of any host may wait for a name, and a name
+ * ends with the incarnation of its host. HOST_UP ends an incarnation only if it replaces it (heir_of). When the table
+ * is full, all hosts have to release idle locks. */
 static bool concerns_all(const struct agent *a, const struct command *c, const struct effects *e)
 {
 	switch (c->kind) {
@@ -230,7 +233,8 @@ void feed_command_applied(struct agent *a, const struct command *c, const struct
 		urge_all(a); /* feed_is_batched() has changed */
 }
 
-/* A round begins in time for its slots to be in the log, and to fit into the backlog of a link. */
+/* Starts a round early when much has been applied. The unsent slots must still be in the log, and must fit into the
+ * backlog of a link. */
 void feed_slot_applied(struct agent *a, const struct paxos_entry *entry)
 {
 	struct feed *f = &a->feed;
@@ -258,7 +262,7 @@ static uint64_t next_round_ns(const struct agent *a)
 	return MIN(f->paced_ns - MIN(f->paced_ns, (BURST_ROUNDS - 1) * pause_ns(a)), f->round.ns + pause_ns(a));
 }
 
-/* A round that is under way goes on from where it is, once more around. */
+/* If a round is still under way, the new one starts at its cursor and visits every host once. */
 static void begin_round(struct agent *a)
 {
 	struct feed *f = &a->feed;
@@ -270,7 +274,7 @@ static void begin_round(struct agent *a)
 	pace_look(a);
 }
 
-/* An empty PASS_ON only asks for the answer. */
+/* Asks the host how far it has applied the log, with a PASS_ON that names no hosts. */
 static void ask_progress(struct agent *a, uint16_t host)
 {
 	struct writer w = relays_pass_on_begin(a, host, a->feed.hosts[host].told);
@@ -278,7 +282,7 @@ static void ask_progress(struct agent *a, uint16_t host)
 	agent_frame_send(a, host, &w);
 }
 
-/* Returns to how many links it has sent. */
+/* Sends the host its slots, directly or through its relay. Returns the number of links on which it has sent. */
 static unsigned serve_in_round(struct agent *a, uint16_t host)
 {
 	struct feed *f = &a->feed;
@@ -286,7 +290,7 @@ static unsigned serve_in_round(struct agent *a, uint16_t host)
 	bool is_relayed = a->relays.hosts[host].through;
 	unsigned links = 0;
 
-	/* Once a round; and again for a host that the relay has taken over since. */
+	/* The relay gets a PASS_ON once in each round, and another one if it has taken over this host since. */
 	if (relay && (f->hosts[relay].passed < f->round.slot || (is_relayed && f->hosts[host].told < f->round.slot))) {
 		f->hosts[relay].passed = f->round.slot;
 		tell_through(a, relay, relays_group(a, host));
@@ -360,7 +364,7 @@ void feed_lead(struct agent *a, bool leads)
 	if (leads == f->leads)
 		return;
 	f->leads = leads;
-	f->hurries = true; /* a leader's last round has what it has held back */
+	f->hurries = true; /* a leader that steps down sends what it has held back in one last round */
 	if (!leads)
 		return;
 	for (uint16_t host = 1; host < f->hosts_end; host++) {
@@ -371,7 +375,7 @@ void feed_lead(struct agent *a, bool leads)
 	urge_all(a);
 }
 
-/* The heartbeat on a new link makes the host fetch what was chosen before. */
+/* On a new link the feed begins at the current slot. The heartbeat makes the host fetch earlier slots itself. */
 void feed_link(struct agent *a, uint16_t host, bool is_fed)
 {
 	struct feed *f = &a->feed;

@@ -3,16 +3,16 @@
  * feed_pace: how far behind the hosts are that the leader feeds, and whether the leader must wait for them.
  *
  * A host answers PASS_ON when it has applied the slots before that frame. While most hosts are two rounds behind, the
- * leader proposes only a slot now and then. Otherwise their links would fill up and break, and each host would need a
- * snapshot. The leader never waits for one host, nor for hosts that have stopped answering.
+ * leader proposes only a few slots per heartbeat. Without that limit their links would fill up and break, and each host
+ * would need a snapshot. The leader never waits for a single host, nor for hosts that have stopped answering.
  */
 #include "tools/paxshmd/agent/internal.h"
 
 #include <syslog.h>
 
 #define BEHIND_BYTES (2ull * FEED_ROUND_BYTES)
-#define STOPPED_BEATS 25u /* without an answer: the host is not slow, but stopped or cut off */
-#define SLOTS_A_BEAT 2u   /* that a leader proposes while it waits */
+#define STOPPED_BEATS 25u /* after so many heartbeats without an answer, a host counts as stopped, not slow */
+#define SLOTS_A_BEAT 2u   /* the slots per heartbeat that a leader still proposes while it waits */
 #define LOG_AGAIN_NS (600 * NS_PER_S)
 
 void pace_forget(struct agent *a, uint16_t host)

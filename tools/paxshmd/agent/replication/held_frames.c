@@ -2,8 +2,8 @@
 /*
  * held_frames: which frames of the log stay in their link's queue, because nobody waits for them.
  *
- * A held frame leaves with the next frame on its link, or when the link is pushed: at the latest HOLD_NS after it was
- * held. So each link carries the same frames in the same order, and a wrong guess here costs that time and nothing else.
+ * A held frame is sent with the next frame on its link, or when the link is pushed, at the latest after HOLD_NS. So
+ * each link carries the same frames in the same order, and a wrong guess here costs only that delay.
  *
  *   held                                   pushed early
  *   RELEASEs that no host waits for        when their host applies a contended command, or is asked for a holder
@@ -15,11 +15,11 @@
  */
 #include "tools/paxshmd/agent/internal.h"
 
-#define SMALL_VALUE 1024u         /* bytes; a larger one costs more than its frames do */
-#define SHUN_NS (100 * NS_PER_MS) /* at most */
+#define SMALL_VALUE 1024u         /* bytes; a larger slot is never held, because its size costs more than its frames */
+#define SHUN_NS (100 * NS_PER_MS) /* the longest time for which the leader does not rely on a slow follower */
 #define EVERYBODY UINT32_MAX
 
-/* A bit for each place in the list of voters; 0: this host is not in it. */
+/* Returns the bit for the host's index in the list of voters, or 0 if the host is not a voter. */
 static uint32_t bit_of(const struct agent *a, uint16_t host)
 {
 	int place = agent_voter(a, host);
@@ -37,7 +37,8 @@ static struct lock_value lock_of(const struct agent *a, uint32_t row)
 	return row ? table_value(a->tables, row) : (struct lock_value){ 0 };
 }
 
-/* Every other command reaches all voters at once: programs of any host may watch names and values. */
+/* Returns whether the frames of this command may be held. All other commands go to all voters at once, because programs
+ * of any host may watch names and values. */
 static bool is_routine(const struct command *c)
 {
 	return !c->names && (c->kind == COMMAND_ACQUIRE || c->kind == COMMAND_RELEASE || c->kind == COMMAND_ADD);
@@ -68,8 +69,9 @@ bool held_commands_from(const struct agent *a, uint64_t number)
 
 /* ---- the leader ---- */
 
-/* The holder and the first two waiters: a RELEASE makes the second one the first. The tables do not show the slots under
- * way, so this is a guess, which held_urge() corrects. */
+/* Returns the voters that a command probably concerns: its own host, the holder, and the first two waiters (a RELEASE
+ * makes the second waiter the first). This is a guess, because the tables do not show the slots in flight; held_urge()
+ * corrects it. */
 static uint32_t concerned_by(const struct agent *a, const struct command *c)
 {
 	uint32_t row = table_find(a->tables, c->key, c->key_len), voters = bit_of(a, c->host);
@@ -83,7 +85,8 @@ static uint32_t concerned_by(const struct agent *a, const struct command *c)
 	return voters | bit_of(a, v.host);
 }
 
-/* 0: nobody waits for this slot. A RELEASE of another host has been held there already. */
+/* Returns the voters that wait for this slot, or 0 if nobody does. Only the leader's own RELEASEs can count as
+ * unawaited, because another host has already held its RELEASE before sending it. */
 static uint32_t concerned_by_slot(const struct agent *a, const struct paxos_entry *entry)
 {
 	struct reader r = reader_on(entry->bytes, entry->len);
@@ -102,7 +105,7 @@ static uint32_t concerned_by_slot(const struct agent *a, const struct paxos_entr
 	return voters;
 }
 
-/* It has owed an answer for so long, and the slot was chosen without it. */
+/* Returns whether the follower has owed an ACCEPTED for `for_ns`, and the slot was chosen without it. */
 static bool is_outrun(const struct agent *a, const struct held_follower *f, uint64_t for_ns)
 {
 	return f->owes && f->owes <= a->state.paxos->chosen && a->now_ns - f->asked_ns >= for_ns;
@@ -116,8 +119,8 @@ static bool is_reliable(const struct agent *a, unsigned place)
 	return votes_by_link(a, host) && a->now_ns >= f->shunned_until_ns && !is_outrun(a, f, HOLD_NS);
 }
 
-/* Adds followers until the reliable ones make a majority with the leader. The one behind the leader in the list comes
- * first, because it tells observers (consensus.c). */
+/* Adds followers to `voters` until the reliable ones form a majority with the leader. The follower after the leader in
+ * the list is added first, because it notifies observers (consensus.c). */
 static uint32_t with_majority(const struct agent *a, uint32_t voters)
 {
 	unsigned n = a->state.header->voters.n, self = (unsigned)agent_voter(a, a->config.self), votes = 1;
@@ -152,8 +155,8 @@ static bool holds_accept(struct agent *a, const struct paxos_entry *entry)
 	return true;
 }
 
-/* A follower may hold its answer for HOLD_NS. One that takes much longer is shunned until its next answer is due, which
- * shows whether it stays slow. */
+/* Notes a follower's ACCEPTED. A follower may hold that for HOLD_NS. If it took much longer, the leader does not rely
+ * on it for twice that delay, by which time its next answer shows whether it is still slow. */
 void held_accepted(struct agent *a, uint16_t from, uint64_t slot)
 {
 	int place = agent_voter(a, from);
@@ -177,8 +180,9 @@ void held_urge(struct agent *a, uint16_t host, uint64_t slot)
 
 /* ---- followers ---- */
 
-/* This voter has just learnt the slot, and is about to apply it: held_command_applied() has the last word. Without the
- * third voter the leader could not get the slot by a push. */
+/* Returns whether this follower may hold its ACCEPTED. It has just learnt the slot and is about to apply it, so
+ * held_command_applied() can still push the frame. The third voter must be connected, so that the leader can get a
+ * majority by pushing to that one. */
 static bool holds_accepted(const struct agent *a, const struct paxos_message *m)
 {
 	const struct voter_list *list = &a->state.header->voters;
@@ -205,7 +209,7 @@ bool held_paxos(struct agent *a, const struct paxos_send *s)
 	return m->kind == PAXOS_BEAT && m->flag;
 }
 
-/* It concerns no other host than its own. */
+/* Returns whether the command concerns only the host that issued it. */
 static bool is_uncontended(const struct agent *a, const struct command *c, const struct effects *e)
 {
 	bool is_done = c->kind == COMMAND_ADD || e->outcome == (c->kind == COMMAND_ACQUIRE ? LOCK_GRANTED : LOCK_FREED);
@@ -220,7 +224,8 @@ void held_command_applied(struct agent *a, const struct command *c, const struct
 	bool is_known_to_its_host = c->host == a->config.self || c->host == a->consensus.told_host;
 
 	if (a->commands.leading) {
-		/* It may have issued the RELEASE of this lock while the waiter's ACQUIRE was under way. */
+		/* The leader may be holding its own RELEASE of this lock, issued while the waiter's ACQUIRE was in
+		 * flight. */
 		bool may_hold_release = a->held.unawaited && lock_of(a, e->row).waiting;
 
 		if (!is_routine(c) || effects_lack_room(e) || slot <= a->held.urged_to || may_hold_release)

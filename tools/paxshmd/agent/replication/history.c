@@ -40,7 +40,8 @@ void send_history(struct agent *a)
 
 /* ---- the voter ---- */
 
-/* The guest is declared down only when its lease has ended, because its holders may run until then. */
+/* Tells a guest that its log has diverged, and ignores it from now on. The guest is declared down only when its lease
+ * has ended, because its holders may run until then. */
 static void refuse(struct agent *a, uint16_t host, uint64_t slot)
 {
 	struct writer w = agent_frame_begin(a, MSG_HISTORY_LOST);
@@ -54,7 +55,8 @@ static void refuse(struct agent *a, uint16_t host, uint64_t slot)
 		  host, (unsigned long long)slot);
 }
 
-/* A guest whose slot precedes all known authors is behind the log, too. So a snapshot replaces its tables. */
+/* Refuses a guest whose last slot is not in the voter's log, or has another author there. A slot that precedes all
+ * known authors needs no check: it has left the log, so a snapshot replaces that guest's tables. */
 void receive_history(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t slot = get_u64(r), its_author = get_u64(r);
@@ -66,8 +68,9 @@ void receive_history(struct agent *a, uint16_t from, struct reader *r)
 		refuse(a, from, slot);
 }
 
-/* A guest of 0.4.0 sends no HISTORY, so the voter fetches the slots that it has from the voter's own LEADS on.
- * Compatibility: sent until 0.4.0, accepted until 0.5.0. */
+/* Compares a slot of a guest with the voter's own, and refuses the guest if they differ. A guest of 0.4.0 sends no
+ * HISTORY, so the voter fetches that guest's slots, from the voter's own LEADS on. Compatibility: sent until 0.4.0,
+ * accepted until 0.5.0. */
 void history_compare(struct agent *a, uint16_t from, const struct paxos_entry *theirs)
 {
 	struct paxos_entry ours = { 0 };
@@ -105,8 +108,8 @@ void history_note_author(struct agent *a)
 	h->authors[h->n++] = (struct author){ .first_slot = a->tables->agreed.applied, .id = author(a) };
 }
 
-/* An only voter proposes no slot again, so each slot has the ballot of the last LEADS. A guest notices the contrary by
- * itself, and thus also under a voter of 0.4.0. */
+/* A sole voter never proposes a slot again, so each slot has the ballot of the last LEADS. Any other ballot shows a
+ * guest that its log has diverged. This check needs no help from the voter, so it also works under one of 0.4.0. */
 void history_slot_applied(struct agent *a, const struct paxos_entry *entry)
 {
 	if (entry->ballot != a->tables->agreed.leads)

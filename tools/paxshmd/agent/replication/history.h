@@ -3,9 +3,10 @@
  * history: finds the guests of a pool that have applied slots which the journal has lost.
  *
  * The next voter fills such slots with other values, and may use a lost ballot again. But each voter begins with a
- * LEADS and then registers a random nonce, so the tables show which voter wrote their last slot: that is their *author*.
- * One voter never chooses two values for a slot, so two hosts with the same author at a slot have the same log up to
- * it. A guest names its last slot and that author first on each link, and the voter knows the authors of its own log.
+ * LEADS entry and then registers a random nonce, so the tables show which voter wrote their last slot: the slot's
+ * *author*. One voter never chooses two values for a slot, so two hosts with the same author at a slot have the same
+ * log up to it. On each new link a guest first sends its last slot and that slot's author, and the voter compares them
+ * with the authors of its own log.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_HISTORY_H
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_HISTORY_H

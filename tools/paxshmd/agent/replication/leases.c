@@ -3,10 +3,10 @@
  * leases: until when this host may use the locks that are delegated to it and, on the leader, which hosts are alive.
  *
  * A host asks the leader to renew the lease of its registered incarnation. The leader does so only while its own lease
- * holds. It counts from the receipt of the request; the host counts from when it sent it, less what their clocks may
- * differ (net/paxos/drift.h): so the host's lease ends first. A leader that has not heard of an incarnation for a host
- * lease proposes that it is down, and never renews it again. It then frees what the ended incarnation held, some rows
- * per command.
+ * is valid. The leader counts the lease from when it received the request. The host counts from when it sent it, and
+ * subtracts the possible drift of the clocks (net/paxos/drift.h), so the host's lease ends first. A leader that has not
+ * heard from an incarnation for a host lease proposes HOST_DOWN, and never renews that incarnation again. It then frees
+ * what the incarnation held, some rows per command.
  *
  * A new leader waits for a whole host lease first, unless its predecessor has told it what was left of each lease when
  * it stopped renewing. That time needs no allowance for drift: a host's lease ends before the fastest clock has counted
@@ -24,10 +24,10 @@
 #include <syslog.h>
 
 #define EARLY 4u        /* a host that is awake anyway asks up to 1/EARLY of the interval early */
-#define LOOKS 4u        /* for silent hosts, per leader lease */
-#define CUT_OFF 0x8000u /* in a host id of SILENT_HOSTS; release 0.5.0 ignores such a host */
+#define LOOKS 4u        /* checks for silent hosts in each leader lease */
+#define CUT_OFF 0x8000u /* a flag in a host id of SILENT_HOSTS; release 0.5.0 ignores such a host */
 #define NOTE_NS (500 * NS_PER_MS)
-#define NOTE_WRITES 10u /* a voter spends at most one part in so many of its time on writing notes */
+#define NOTE_WRITES 10u /* a voter spends at most 1/NOTE_WRITES of its time on writing notes */
 
 bool leases_valid(const struct agent *a)
 {
@@ -45,13 +45,15 @@ bool leases_allow_grants(const struct agent *a)
 	return a->now_ns + own_lease_ns(a) / 2 < a->leases.deadline_ns;
 }
 
-/* No other host can ever lead, and this one does not declare itself down. */
+/* Returns whether this host is the only voter. Its lease then needs no end, because no other host can lead and declare
+ * it down. */
 static bool alone(const struct agent *a)
 {
 	return a->state.header->voters.n == 1 && a->state.header->voters.voters[0] == a->config.self;
 }
 
-/* By CLOCK_MONOTONIC, which stands still while the machine is suspended, and by CLOCK_BOOTTIME. */
+/* Publishes the end of the lease to programs on two clocks: CLOCK_MONOTONIC, which stops while the machine is
+ * suspended, and CLOCK_BOOTTIME. */
 static void publish_deadline(struct agent *a)
 {
 	bool plain = a->leases.deadline_ns == 0 || a->leases.deadline_ns == NEVER;
@@ -66,7 +68,8 @@ static void end(struct agent *a)
 	publish_deadline(a);
 }
 
-/* The lease of an only voter has no end. It gets one before this host helps another one to lead. */
+/* Gives the unlimited lease of a sole voter an end when a second voter is added. This must happen before this host
+ * helps another one to become the leader. */
 void leases_voters_changed(struct agent *a)
 {
 	if (a->leases.deadline_ns != NEVER || alone(a))
@@ -86,7 +89,8 @@ static void resume(struct agent *a)
 	a->leases.suspended = false;
 }
 
-/* True: the host may grant locks again. */
+/* Extends the lease by a renewal that was requested at `stamp_ns`. `slot` is the leader's last proposed slot. Returns
+ * true if the host could not grant locks before and can now. */
 static bool renewed(struct agent *a, uint64_t stamp_ns, uint64_t slot)
 {
 	uint64_t until = alone(a) ? NEVER : stamp_ns + own_lease_ns(a);
@@ -95,15 +99,16 @@ static bool renewed(struct agent *a, uint64_t stamp_ns, uint64_t slot)
 	if (a->leases.renounced)
 		return false;
 	quorum_heard(a, stamp_ns);
-	/* A later slot does not replace one that is waited for, or tables under load would never count as fresh. But
-	 * a slot that a former leader named may never be chosen; its successor's is no higher, and does replace it. */
+	/* The tables count as fresh once `slot` is applied. A higher slot does not replace the awaited one, because
+	 * under load the tables would never catch up. A slot that is not higher does replace it, because the awaited
+	 * slot may come from a former leader and never be chosen. */
 	if (!a->leases.fresh.stamp_ns || (slot <= a->leases.fresh.slot && stamp_ns > a->leases.fresh.stamp_ns)) {
 		a->leases.fresh.stamp_ns = stamp_ns;
 		a->leases.fresh.slot = slot;
 	}
 	leases_publish_freshness(a);
-	/* An equal one is published again: the previous agent may have died while it published, or have published a
-	 * later one. */
+	/* An unchanged deadline is published again, because the previous agent may have died while publishing it, or
+	 * may have published a later one. */
 	if (until < a->leases.deadline_ns)
 		return false;
 	a->leases.deadline_ns = until;
@@ -178,8 +183,9 @@ void leases_forget_hosts(struct agent *a)
 	a->leases.notes_version++;
 }
 
-/* A leader renews only after its LEADS is chosen. So if the LEADS before ours is that of the ballot that passed the
- * leases on, none was renewed since. They count from now, because no host could ask for a renewal meanwhile. */
+/* Takes over the remaining leases from the previous leader if they are still valid. A leader renews only after its
+ * LEADS is chosen. So if the LEADS before ours has the ballot that passed the leases on, nobody has renewed any since.
+ * The remaining times count from now, because no host could ask for a renewal meanwhile. */
 void leases_begin_leading(struct agent *a, uint64_t ballot_before)
 {
 	if (!a->leases.passed_ballot || a->leases.passed_ballot != ballot_before)
@@ -188,7 +194,7 @@ void leases_begin_leading(struct agent *a, uint64_t ballot_before)
 		if (!l->incarnation)
 			continue;
 		l->ends_ns = a->now_ns + l->left_ns;
-		l->condemned = 0; /* a HOST_DOWN of that ballot is void from here on */
+		l->condemned = 0; /* a HOST_DOWN of the previous ballot has no effect after this LEADS */
 	}
 	a->leases.passed_ballot = 0;
 	a->leases.look_at_ns = a->now_ns;
@@ -206,8 +212,9 @@ void leases_pause(struct agent *a)
 	a->leases.look_at_ns = a->now_ns + a->config.leader_lease_ns;
 }
 
-/* With this the leader's look at other hosts is late, so their silence counts from now. It still renews no
- * incarnation that it has proposed to be down: that command may yet be chosen. */
+/* Resetting look_at_ns makes the leader's next check count as late (looks_late()), so the silence of all hosts counts
+ * from now. The leader still does not renew an incarnation for which it has proposed HOST_DOWN, because that command
+ * may yet be chosen. */
 void leases_continue(struct agent *a)
 {
 	a->leases.renew_at_ns = a->leases.look_at_ns = 0;
@@ -241,19 +248,22 @@ static void count_from_now(const struct agent *a, struct host_lease *l)
 	l->ends_ns = MAX(l->ends_ns, a->now_ns + a->config.host_lease_ns);
 }
 
-/* A voter may lead before it is registered. An incarnation of an earlier state of its host ends like any other. */
+/* Returns whether the host's registered incarnation belongs to this agent state. A voter may lead before it is
+ * registered; the incarnation of its earlier state must then expire like that of any other host. */
 static bool is_own(const struct agent *a, uint16_t host)
 {
 	return host == a->config.self && tables_host(a->tables, host)->nonce == a->state.header->nonce;
 }
 
-/* A leader that stood still has heard no host. Of several voters another one leads by now; an only voter still does. */
+/* Returns whether the check for silent hosts is overdue. The leader was then paused and could hear nobody, so the
+ * silence is not the hosts' fault. This matters for a sole voter, which still leads after a pause. */
 static bool looks_late(const struct agent *a)
 {
 	return a->now_ns >= a->leases.look_at_ns + a->config.leader_lease_ns;
 }
 
-/* Only while this leader's own lease holds. An incarnation that it has not renewed yet counts from now. */
+/* Declares the host down if its lease has ended. The leader's own lease must be valid. The lease of an incarnation that
+ * this leader has not seen before counts from now. */
 static void look_at_host(struct agent *a, uint16_t host, bool late)
 {
 	struct host_lease *l = &a->leases.hosts[host];
@@ -270,7 +280,7 @@ static void look_at_host(struct agent *a, uint16_t host, bool late)
 		declare_down(a, host);
 }
 
-/* False: nothing is left of it in this table. */
+/* Proposes a SWEEP of what the host's ended incarnation has left in this table. Returns false if nothing is left. */
 static bool sweep_host(struct agent *a, const struct tables *t, uint16_t host)
 {
 	const struct host_row *h = tables_host(t, host);
@@ -308,8 +318,9 @@ void leases_host_changed(struct agent *a)
 
 /* ---- notes in a pool's journal ----
  *
- * Each new voter would count the lease of a dead host anew, so short jobs would never free its locks. A note says what
- * was left of a lease. It holds until that lease is renewed, so it is withdrawn in the step that renews.
+ * Each new voter would count the lease of a dead host from the start, so a series of short jobs would never free that
+ * host's locks. A note in the journal therefore says how much of a lease was left. A renewal makes the note wrong, so
+ * the note is withdrawn in the same step that renews.
  */
 
 static uint64_t silence_of(const struct agent *a, const struct host_lease *l)
@@ -334,7 +345,8 @@ void leases_note_silent(struct agent *a, uint64_t least_silent_ns)
 	}
 }
 
-/* After a change of voter all hosts return at about the same time. One write withdraws the notes of them all. */
+/* Withdraws the note of this host, and of all hosts that have been silent for about as long. After a change of voter
+ * all hosts return at about the same time, so one write serves them all. */
 static void withdraw_note(struct agent *a, struct host_lease *l)
 {
 	if (!l->is_noted)
@@ -353,8 +365,9 @@ void leases_discount(struct agent *a, uint64_t ns)
 
 /* ---- signs of life in a pool's directory: pool/README.md, rule 10 ---- */
 
-/* A member that lives has created its first sign by then. The voter answers nobody while it lists the directory, so it
- * does that only a few times in a lease. */
+/* Asks for the signs of life if a host has been silent for one and a half renewal intervals, by when a living member
+ * has created its first sign. The voter answers nobody while it lists the directory, so it does that only a few times
+ * in a lease. */
 static void miss_silent_hosts(struct agent *a)
 {
 	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
@@ -431,8 +444,9 @@ static void send_leases(struct agent *a)
 	agent_frame_send(a, PAXOS_TO_VOTERS, &w);
 }
 
-/* Any voter may lead next, this one included. A leader that could not renew up to now passes nothing on: the silence
- * was its own, and its successor would declare living hosts down for it. */
+/* Sends the remaining leases to all voters, and keeps them here, because any voter may lead next. A leader that was
+ * unable to renew passes nothing on: the hosts only seemed silent, and its successor would declare living hosts
+ * down. */
 void leases_stop_leading(struct agent *a)
 {
 	if (a->now_ns >= a->paxos.lease_until_ns || looks_late(a) || a->grants_paused)
@@ -465,8 +479,8 @@ void receive_leases(struct agent *a, struct reader *r)
 		a->leases.passed_ballot = ballot;
 }
 
-/* The agent state has no place of its own for them, so they lie in the inbox. A later snapshot may overwrite them:
- * hence the hash. */
+/* Saves the remaining leases for the next agent. The agent state has no field for them, so they are stored in the
+ * snapshot inbox. The hash detects whether a later snapshot has overwritten them. */
 void leases_bequeath(struct agent *a)
 {
 	struct writer w = writer_on(a->state.inbox, a->state.header->inbox_size);
@@ -500,7 +514,8 @@ static void send_renewed(struct agent *a, uint16_t to, uint64_t incarnation, uin
 	agent_frame_send(a, to, &w);
 }
 
-/* Programs that wait for a lock of such a host tell their user: lib/core/wait_notice.h. */
+/* Tells a guest which hosts are silent or cut off. Programs that wait for a lock of such a host report that to their
+ * user (lib/core/wait_notice.h). */
 static void send_silent_hosts(struct agent *a, uint16_t to)
 {
 	struct writer w = agent_frame_begin(a, MSG_SILENT_HOSTS);
@@ -556,8 +571,8 @@ bool receive_renewed(struct agent *a, struct reader *r)
 	       stamp_ns <= a->now_ns && renewed(a, stamp_ns, slot);
 }
 
-/* That host has given up its lease, and no program there holds a lock. It repeats this until its incarnation has
- * ended. */
+/* Ends the incarnation of a host that is leaving. The sender has given up its lease, and none of its programs holds a
+ * lock. It repeats LEFT until its incarnation has ended. */
 void receive_left(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t incarnation = get_u64(r);
@@ -622,13 +637,14 @@ uint64_t leases_wake_at(const struct agent *a)
 	return at; /* a leader wakes every heartbeat anyway */
 }
 
-/* The lease that the previous agent published goes on, by the same clock. */
+/* Continues the lease that the previous agent published. Its deadline is on CLOCK_BOOTTIME, so it is still correct. */
 uint64_t leases_inherit(struct agent *a)
 {
 	uint64_t length = own_lease_ns(a);
 
 	inherit_remaining(a);
-	/* If that incarnation has ended meanwhile, applying the log finds out, or the installed snapshot. */
+	/* If that incarnation has ended meanwhile, this host finds out when it applies the log or installs a
+	 * snapshot. */
 	a->leases.deadline_ns = a->state.header->incarnation ? a->tables->deadline_boot_ns : 0;
 	if (!a->leases.deadline_ns || a->leases.deadline_ns == NEVER)
 		return a->now_ns;

@@ -7,13 +7,14 @@
  * lowest level, and accepts no command above it. Once a command was accepted, hellos carry its level, and no host below
  * it can connect (net/wire.h).
  *
- * So such a host never sees the command. If only a follower is linked to it, that follower closes the link in the step
- * in which it applies the first such command, and sends no slot before it has applied it. The host can get one only
- * from the next leader, if the leader dies just then. It is then cut off, and without a quorum it has no lease.
+ * So a host with an older build never sees such a command. If only a follower is linked to the old host, that follower
+ * closes the link in the step in which it applies the first such command, and it sends no slot before it has applied
+ * it. The old host can get the command only from the next leader, if the leader dies just then. It is then cut off, and
+ * without a quorum it has no lease.
  *
- * Each host that joins makes the lowest level unknown for a moment. The leader does not announce that, or the start of
- * a cluster would take messages in the square of its size. It refuses a command that comes in that moment, and the host
- * of the command then asks for the level.
+ * Each host that joins makes the lowest level unknown for a moment. The leader does not announce that, because the
+ * start of a cluster would then take a quadratic number of messages. It refuses a command that arrives in that moment,
+ * and the command's host then asks for the level.
  *
  * A hello never carries less than LEVEL_OLDEST, which keeps the agents of unsupported releases out. A peer's hello says
  * what its cluster uses and not what its build can read, so no peer is refused for a low level there. Only its
@@ -58,7 +59,7 @@ static void send_level(struct agent *a, uint16_t to, bool heard)
 	agent_frame_send(a, to, &w);
 }
 
-/* To all hosts, or to those that wait for the result. */
+/* Sends this host's level to all linked hosts, or only to those that still wait to hear the lowest level. */
 static void announce(struct agent *a, bool to_all)
 {
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
@@ -66,7 +67,7 @@ static void announce(struct agent *a, bool to_all)
 			send_level(a, host, false);
 }
 
-/* For programs that look at links. */
+/* Shows programs whether the linked host has an older build than this one. */
 static void publish(struct agent *a, uint16_t host)
 {
 	uint32_t *linked = &tables_host(a->tables, host)->linked, now = atom_load_relaxed(linked);
@@ -83,13 +84,15 @@ void levels_link_up(struct agent *a, uint16_t host)
 	send_level(a, host, false);
 }
 
-/* An agent that was stopped right after its hello keeps its link, and the lowest level would stay unknown. */
+/* Returns whether a peer has not announced its level for a host lease. The leader then reconnects, because an agent
+ * that was stopped right after its hello keeps its link, and the lowest level would stay unknown. */
 static bool is_silent(const struct agent *a, const struct peer_level *p)
 {
 	return a->commands.leading && !p->known && a->now_ns - p->linked_ns > a->config.host_lease_ns;
 }
 
-/* Also to a peer of which this host hears nothing: it may hear us. */
+/* Repeats the announcements that were not acknowledged. That includes peers from which nothing has arrived, because the
+ * link may work in the other direction. */
 static void repeat(struct agent *a)
 {
 	if (a->now_ns < a->levels.again_ns)
@@ -149,7 +152,7 @@ bool level_fits(struct agent *a, uint16_t host, const struct wire_hello *hello)
 		  "event=level.refused peer=%u level=%u own=%u text=\"this paxshmd is too old for what the cluster "
 		  "uses: install the peer's version here, and restart paxshmd\"",
 		  host, hello->level, level_own(a));
-	send_level(a, host, false); /* so that its log says it, too; then it closes the link */
+	send_level(a, host, false); /* the peer then logs the problem too, and closes the link */
 	return false;
 }
 
@@ -160,7 +163,8 @@ void levels_hosts_changed(struct agent *a)
 	a->levels.look = true;
 }
 
-/* A voter that is away will be back: it counts as what it was. */
+/* Returns whether the host's level limits the cluster. An absent voter will return, so it counts with its last known
+ * level. */
 static bool counts(const struct agent *a, uint16_t host)
 {
 	return a->linked[host] || host_table_alive(a->tables, host) ||
@@ -244,14 +248,15 @@ uint16_t level_oldest_host(const struct agent *a)
 
 void levels_ask_again(struct agent *a)
 {
-	if (a->commands.leading) /* nobody knows better */
+	if (a->commands.leading) /* the leader is the source of this knowledge */
 		return;
 	a->levels.all_known = false;
 	a->levels.lowest = LEVEL_MAX;
 	a->levels.again_ns = 0;
 }
 
-/* A linked host that has not announced this level must connect again, and read it in the hello. */
+/* Puts a newly activated level into the hello. Peers that have not announced that level must reconnect, so that they
+ * read it there. */
 static void tell_in_use(struct agent *a)
 {
 	a->levels.told = level_in_use(a);

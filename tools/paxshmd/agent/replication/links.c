@@ -2,9 +2,9 @@
 /* links: what happens when a link to another host goes up or down, and when a Paxos message arrives on it. */
 #include "tools/paxshmd/agent/internal.h"
 
-/* A voter whose state is not the one that the cluster knows of it: it was bootstrapped beside a running cluster, or
- * this is the late hello of an earlier incarnation. It does not know what that host promised, and could promise the
- * contrary. */
+/* Returns whether the host votes with another agent state than the one that the cluster knows. Either it was
+ * bootstrapped beside a running cluster, or this is a late hello of an earlier incarnation. That state does not know
+ * what the host has promised, and could promise the contrary. */
 static bool votes_unknown(const struct agent *a, uint16_t host, const struct wire_hello *hello)
 {
 	return hello->votes && era_file_is_stale(a, host, hello);
@@ -19,7 +19,7 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 		return;
 	if (agent_voter(a, host) >= 0 && era_file_is_stale(a, host, hello))
 		send_stale_era_file(a, host);
-	/* Unless it votes in a later era: it will say so. */
+	/* A voter with an unknown state is refused, unless era.c can wait to hear whether it votes in a later era. */
 	if (!era_link(a, host, true, votes_unknown(a, host, hello))) {
 		agent_bad_peer(a, host, UNKNOWN_VOTER);
 		return;
@@ -55,8 +55,8 @@ void link_down(struct agent *a, uint16_t host)
 	snapshot_receive_link_down(a, host);
 }
 
-/* While a snapshot is being installed nothing is applied, so no slot may be stored that pushes an unapplied one out
- * of the log. Such a message is dropped: it is sent again. */
+/* Returns whether the message must be dropped; its sender repeats it. Nothing is applied while a snapshot is being
+ * installed, so storing a new slot could push an unapplied one out of the log. */
 static bool must_wait(const struct agent *a, const struct paxos_message *m)
 {
 	uint64_t chosen = a->state.paxos->chosen;
@@ -77,7 +77,8 @@ void receive_paxos(struct agent *a, const struct agent_event *e)
 		agent_bad_peer(a, e->from, "it sent a Paxos message that does not decode");
 		return;
 	}
-	if (a->config.has_journal && message.kind == PAXOS_LEARN) { /* no guest can teach the only voter anything */
+	/* A pool's voter never learns slots from a guest. It only compares them with its own. */
+	if (a->config.has_journal && message.kind == PAXOS_LEARN) {
 		if (message.n_entries)
 			history_compare(a, e->from, message.entries);
 		return;

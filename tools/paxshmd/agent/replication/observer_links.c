@@ -23,8 +23,8 @@
 #define LONGEST_PAUSE_LEASES 8u /* host leases */
 
 #define PERIOD_LEASES 2u     /* host leases from one review to the next */
-#define HANDOFFS_TO_LINK 16u /* in a period: their detours take about as long as a handshake */
-#define HANDOFFS_TO_STAY 4u  /* fewer, so that a steady rate does not make and close a link by turns */
+#define HANDOFFS_TO_LINK 16u /* in one period; so many detours take about as long as a handshake */
+#define HANDOFFS_TO_STAY 4u  /* lower, so that a steady rate does not open and close a link by turns */
 
 static bool both_observe(const struct agent *a, uint16_t host)
 {
@@ -42,7 +42,8 @@ static bool act_on_link(struct agent *a, enum agent_action_kind kind, uint16_t h
 
 /* ---- places ---- */
 
-/* A new place survives the next review, so its link has at least a period to come up. */
+/* Reserves a place for a hand-off link to `host`; returns false if all are taken. A new place survives the next review,
+ * so its link has at least a period to come up. */
 static bool take_place(struct agent *a, uint16_t host)
 {
 	struct observer_links *links = &a->observer_links;
@@ -77,7 +78,7 @@ static void review(struct agent *a, uint16_t host)
 	l->is_kept &= a->linked[host];
 }
 
-/* It needs no timer: an observer renews its lease several times in a period. */
+/* The review needs no timer, because an observer wakes to renew its lease several times in a period. */
 void observer_links_tick(struct agent *a)
 {
 	if (a->now_ns < a->observer_links.review_ns)
@@ -98,7 +99,8 @@ void observer_link_keep(struct agent *a, uint16_t host)
 	l->is_kept = true;
 }
 
-/* A hand-off link has its place before LINK_MADE comes, and is still up for a moment after it was closed. */
+/* Both flags are needed: a hand-off link has its place before LINK_MADE arrives, and is still up for a moment after its
+ * place was freed. */
 bool observer_link_lasts(const struct agent *a, uint16_t host)
 {
 	const struct observer_link *l = &a->observer_links.hosts[host];
@@ -151,7 +153,8 @@ void receive_link_wanted(struct agent *a, uint16_t from, struct reader *r)
 		a->observer_links.hosts[from].is_dialled = act_on_link(a, ACTION_LINK, from);
 }
 
-/* The place is gone if the link has come very late, or if this agent is the successor of the one that asked. */
+/* Accepts a new link as a hand-off link, or closes it if no place is free. The reserved place may be gone, if the link
+ * came very late or the previous agent asked for it. */
 static void admit(struct agent *a, uint16_t host)
 {
 	struct observer_link *l = &a->observer_links.hosts[host];

@@ -3,8 +3,8 @@
  * obstacle: why this host cannot serve its programs, and which of their requests are refused instead of waiting.
  *
  * quorum.c knows whether a leader is heard. But a host may hear one and still get no lease, or never see its commands
- * applied. So what counts here is progress, whatever holds it up: a host serves while it has a lease and its oldest
- * command does not wait.
+ * applied. So this file measures progress, whatever holds it up: a host serves while it has a lease and its oldest
+ * command is not stuck.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -42,7 +42,8 @@ static void note_progress(struct agent *a)
 	o->first_number = p->first_number;
 }
 
-/* A remembered death gives way to a new lock. */
+/* Returns which resource is exhausted, if any. Rows that only keep an owner-died flag count as free, because a new lock
+ * can replace them. */
 static enum obstacle find_lack(const struct agent *a)
 {
 	const struct agent_state_header *p = a->state.header;
@@ -68,8 +69,9 @@ static enum obstacle find(const struct agent *a)
 	return OBSTACLE_NO_LEASE;
 }
 
-/* A rebooted host may wait a little longer than one host lease for its predecessor. Requests that wait for a holder sit
- * that out, because PAXSHM_FAIL would end their programs. */
+/* Returns which requests to refuse. Blocking requests are refused only after two host leases, because a rebooted host
+ * may wait a little longer than one lease for its earlier incarnation to end, and with PAXSHM_FAIL a refusal would
+ * terminate their programs. */
 static enum refusal refusal_for(const struct agent *a, enum obstacle obstacle)
 {
 	if (obstacle == OBSTACLE_ID_IN_USE)

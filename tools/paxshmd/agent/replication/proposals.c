@@ -8,7 +8,7 @@
  */
 #include "tools/paxshmd/agent/internal.h"
 
-#define DEFER_NS NS_PER_MS /* at most; a lock that is held for longer gains little from one slot less */
+#define DEFER_NS NS_PER_MS /* the longest deferral; a lock that is held for longer gains little from it */
 
 static void pending_put(const struct agent *a, uint32_t at, const void *bytes, uint16_t len)
 {
@@ -45,7 +45,8 @@ static size_t encode(unsigned char bytes[COMMAND_BYTES_MAX], const struct comman
 	return w.len;
 }
 
-/* Ahead of the commands of hosts. Under overload those wait for seconds, and so would every lock of a dead host. */
+/* Queues the leader's own command ahead of those of the hosts. Under overload those wait for seconds, which would delay
+ * freeing the locks of a dead host. */
 void proposals_add_own(struct agent *a, const struct command *c)
 {
 	unsigned char bytes[COMMAND_BYTES_MAX];
@@ -54,15 +55,15 @@ void proposals_add_own(struct agent *a, const struct command *c)
 
 	if (!a->commands.leading || all > PENDING_BYTES)
 		return;
-	if (a->proposals.pending_first < size) /* with as much room behind it as before it */
+	if (a->proposals.pending_first < size) /* make room at the front: half of the free space */
 		pending_move(a, size + (PENDING_BYTES - all) / 2);
 	a->proposals.pending_first -= size;
 	a->proposals.deferred_until_ns = 0;
 	pending_put(a, a->proposals.pending_first, bytes, len);
 }
 
-/* In the place of a command that not every host can read: the release of nothing. Its host sees by the number which
- * command was refused (locks/settle_level.c). */
+/* Encodes a RELEASE without a delegation, which has no effect, as the substitute for a command that not every host can
+ * read. The command's host sees by the number which command was refused (locks/settle_level.c). */
 static size_t encode_void(unsigned char bytes[COMMAND_BYTES_MAX], const struct command *refused)
 {
 	struct command c = {
@@ -77,8 +78,9 @@ static size_t encode_void(unsigned char bytes[COMMAND_BYTES_MAX], const struct c
 	return encode(bytes, &c);
 }
 
-/* A stop that empties the queue reaches the waiters of a host that never applies it (locks/name_events.c). The leader
- * adds the flag, because the stop must not be refused while a host's level is unknown. */
+/* Returns whether the leader adds COMMAND_DISMISS to this STOP. The STOP then empties the name's queue, which is how a
+ * host that skips it by a snapshot learns of it (locks/name_events.c). The issuing host does not set the flag, because
+ * the STOP would then be refused while any host's level is unknown. */
 static bool may_dismiss(struct agent *a, const struct command *c)
 {
 	return c->kind == COMMAND_STOP && !c->flags && level_use(a, LEVEL_EXPIRY);
@@ -92,7 +94,8 @@ static size_t encode_dismissal(unsigned char bytes[COMMAND_BYTES_MAX], const str
 	return encode(bytes, &c);
 }
 
-/* The waiter ignores this hand-off. If the RELEASE named it, its early end would count as the death of a holder. */
+/* Returns whether this RELEASE hands the lock to a guest that ignores hand-offs. The leader then removes the hand-off,
+ * because an early end of that guest would otherwise count as the death of a holder. */
 static bool is_vain_handoff(const struct agent *a, const struct command *c)
 {
 	return c->kind == COMMAND_RELEASE && guest_ignores_handoffs(a, c->release.next, c->release.next_life);
@@ -127,7 +130,8 @@ void proposals_accept(struct agent *a, const struct command *c, const void *byte
 	const struct host_row *h = tables_host(a->tables, c->host);
 	unsigned char instead[COMMAND_BYTES_MAX];
 
-	/* A host repeats its registration while a pool's voter waits for the disk, and each slot would cost a write. */
+	/* A repeated HOST_UP is dropped. Hosts repeat it while a pool's voter waits for the disk, and each slot would
+	 * cost a write. */
 	if (c->kind == COMMAND_HOST_UP && a->config.has_journal && host_table_alive(a->tables, c->host) &&
 	    h->nonce == c->host_up.nonce)
 		return;
@@ -219,7 +223,7 @@ uint64_t proposals_wake_at(const struct agent *a)
 	return a->proposals.deferred_until_ns ? a->proposals.deferred_until_ns : NEVER;
 }
 
-/* One value: as many whole commands as fit. */
+/* Moves as many whole pending commands into `value` as fit into one slot. */
 uint32_t proposals_take(struct agent *a, unsigned char *value)
 {
 	uint32_t len = 0, cap = MIN(a->config.limits.value_max, BODY_BYTES);

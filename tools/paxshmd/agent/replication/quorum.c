@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * quorum: whether this host hears a leader that a majority follows, as its programs and the log are told.
+ * quorum: tells programs and the system log whether this host hears a leader that a majority follows.
  *
  *   QUORUM_STANDS --no leader for longer than an election takes--> QUORUM_LEADERLESS --for a host lease--> QUORUM_NONE
  *         ^------------------------------------ a leader ----------------------------------------------------/
  *
- * The log says so when no leader has come for SILENT_LEASES leader leases (a change of leader takes about two), or when
- * none has renewed this host's lease for half of it. Grants and reads stay valid until that lease ends, so waiting
- * calls are answered only then. Time in which this agent itself stood still does not count.
+ * A warning is logged when there has been no leader for SILENT_LEASES leader leases (a change of leader takes about
+ * two), or when this host's lease has not been renewed for half of its length. Grants and reads stay valid until that
+ * lease ends, so waiting calls are refused only then. Time in which this agent itself was paused does not count.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "shm/gate/lease_check.h"
@@ -76,7 +76,8 @@ void agent_expect_no_quorum(struct agent *a)
 	a->quorum.is_unexpected = !a->quorum.ever_heard;
 }
 
-/* For a host with a lease, its renewals count; for one without, the leader's heartbeats. */
+/* Notes when a leader was last heard. A host with a lease goes by its renewals (leases.c), and a host without one by
+ * the leader's heartbeats. */
 static void note_leader(struct agent *a)
 {
 	if (a->paxos.leader && !a->leases.deadline_ns)
@@ -94,7 +95,7 @@ static uint64_t log_leaderless_at_ns(const struct agent *a)
 	return a->quorum.leaderless_ns + SILENT_LEASES * a->config.leader_lease_ns;
 }
 
-/* No leader for long, or one that renews nothing because it does not hear this host. */
+/* Returns whether there has long been no leader, or only one that does not hear this host and so renews nothing. */
 static bool silent(const struct agent *a)
 {
 	uint64_t timeout_ns = MAX(SILENT_LEASES * a->config.leader_lease_ns, a->config.host_lease_ns / 2);
@@ -103,7 +104,8 @@ static bool silent(const struct agent *a)
 	       a->now_ns - a->quorum.last_heard_ns >= timeout_ns;
 }
 
-/* GRANTS_PAUSED lasts only a moment: no program is told. */
+/* Shows "no quorum" to programs while grants are refused. GRANTS_PAUSED is not shown, because it lasts only a
+ * moment. */
 static bool check_grants_paused(struct agent *a)
 {
 	if (a->grants_paused == GRANTS_PAUSED) {
@@ -120,7 +122,7 @@ static bool check_grants_paused(struct agent *a)
 
 bool quorum_check(struct agent *a)
 {
-	uint32_t shown = atom_load_relaxed(&a->tables->quorum); /* perhaps by the previous agent */
+	uint32_t shown = atom_load_relaxed(&a->tables->quorum); /* the previous agent may have stored it */
 
 	if (a->grants_paused != GRANTS_ALLOWED)
 		return check_grants_paused(a);

@@ -2,9 +2,9 @@
 /*
  * rejoin: how a voter that lost its state gets its vote back.
  *
- * It has forgotten what it promised and accepted. If it voted, a second majority could contradict one that relied on
- * its former votes. So it follows like an observer and asks the leader for its vote. It may vote again once its former
- * votes do not matter any more:
+ * Such a voter has forgotten what it promised and accepted. If it voted, a second majority could contradict one that
+ * relied on its former votes. So it follows like an observer and asks the leader for its vote. It may vote again once
+ * its former votes no longer matter, which takes two conditions:
  *
  *   - No former vote is, or will be, counted. Each other voter confirms this (MSG_VOTE_CLEARED) when it counts no votes
  *     itself: it follows this leader, in this ballot, and has promised no higher one. Its link leads to the new state,
@@ -24,7 +24,7 @@
 
 #include <syslog.h>
 
-#define ASKS 8u /* within a host lease */
+#define ASKS 8u /* how often a voter asks for its vote in one host lease */
 
 /* ---- links ---- */
 
@@ -36,7 +36,8 @@ void rejoin_link(struct agent *a, uint16_t host, const struct wire_hello *hello)
 		a->rejoin.learns[i] = hello && !hello->votes ? hello->nonce : 0;
 }
 
-/* The link leads to the incarnation with this nonce, which has no vote and is the one that the log knows. */
+/* Returns whether the link leads to the agent state with this nonce, and that state has no vote and is registered in
+ * the tables. */
 static bool link_leads_to(const struct agent *a, uint16_t host, uint64_t nonce)
 {
 	int i = agent_voter(a, host);
@@ -115,7 +116,8 @@ static void return_vote(struct agent *a)
 	send_vote_given(a);
 }
 
-/* Repeated until that host has its vote: voters that did not answer are asked again. */
+/* The host repeats its request until it has its vote. Each time, the leader asks the voters that have not confirmed
+ * yet. */
 void receive_vote_wanted(struct agent *a, uint16_t from, struct reader *r)
 {
 	struct vote_frame f;
@@ -166,7 +168,8 @@ void receive_vote_clear(struct agent *a, uint16_t from, struct reader *r)
 
 /* ---- the voter without a vote ---- */
 
-/* Not with a new disk and a configuration that makes it an observer: it keeps no era file. */
+/* Returns whether this host is a voter that wants its vote back. A voter that has a new disk and is configured as an
+ * observer does not, because it keeps no era file. */
 static bool wants(const struct agent *a)
 {
 	return !a->paxos.config.votes && agent_voter(a, a->config.self) >= 0 &&
@@ -201,7 +204,7 @@ void rejoin_voters_changed(struct agent *a)
 			learns[place] = a->rejoin.learns[i];
 	}
 	memcpy(a->rejoin.learns, learns, sizeof(learns));
-	a->rejoin.host = 0; /* its voters are asked anew */
+	a->rejoin.host = 0; /* a rejoin in progress starts again with the new voters */
 }
 
 bool rejoin_tick(struct agent *a)

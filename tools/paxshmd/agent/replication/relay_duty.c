@@ -12,7 +12,7 @@ static bool is_other_host(const struct agent *a, uint16_t host)
 	return host && host < HOSTS_MAX && host != a->config.self;
 }
 
-/* A host that lacks the slots itself does not answer: the leader then chooses another relay. */
+/* A relay that lacks the slots itself does not answer, so the leader chooses another relay. */
 void receive_pass_on(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t volume = get_u64(r), slot = get_u64(r);

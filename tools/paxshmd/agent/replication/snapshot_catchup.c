@@ -13,7 +13,8 @@
 #define RECORD_HEAD 13u
 #define RING_MIN (4u << 20)
 
-/* A quarter of the largest snapshot: at the pace of snapshots, some 13 MB of values per second. */
+/* Returns the size of the ring: a quarter of the largest snapshot. At the pace of snapshots, that absorbs about 13 MB
+ * of new slots per second. */
 uint64_t catchup_size(const struct agent *a)
 {
 	return a->state.header->inbox_size / 4 + RING_MIN;
@@ -76,7 +77,7 @@ void catchup_learn(struct agent *a, const struct paxos_message *m)
 		put(a, e->bytes, e->len);
 	a->catchup.next_slot++;
 	a->catchup.learnt++;
-	/* This answer to a FETCH ends here, and the next one would be as full: ask at once. */
+	/* This is the last slot of an answer to FETCH. If a full answer is still missing, ask again at once. */
 	if (m->flag && m->chosen >= a->catchup.next_slot + PAXOS_FETCH_MAX)
 		a->catchup.ask_ns = a->now_ns;
 }
@@ -92,7 +93,7 @@ static void ask(struct agent *a)
 		agent_send_paxos(a, a->catchup.from, &fetch);
 }
 
-/* The oldest one, as a message without a sender: it is no sign of life of any host. */
+/* Hands the oldest stored slot to Paxos. The message has no sender, so that it counts as a sign of life of no host. */
 static void replay_one(struct agent *a)
 {
 	unsigned char head[RECORD_HEAD] = { 0 };
@@ -107,7 +108,7 @@ static void replay_one(struct agent *a)
 	entry.len = get_u32(&r);
 	get(a, a->actions.body, entry.len);
 	entry.slot = a->catchup.first_slot++;
-	if (entry.slot > a->state.paxos->chosen) /* else it came another way */
+	if (entry.slot > a->state.paxos->chosen) /* otherwise Paxos has already learnt it */
 		step_paxos(a, &e);
 }
 
@@ -125,7 +126,7 @@ bool catchup_turn(struct agent *a)
 		return true;
 	}
 	a->catchup.on = false;
-	ask(a); /* the log of the sender has the rest, but not for long */
+	ask(a); /* fetch the remaining slots now, before the sender's log overwrites them */
 	return false;
 }
 

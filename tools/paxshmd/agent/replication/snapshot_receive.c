@@ -20,7 +20,7 @@
 
 #include <syslog.h>
 
-#define TIMEOUT_NS NS_PER_S /* with a sender that sends nothing */
+#define TIMEOUT_NS NS_PER_S /* a transfer is dropped when its sender is silent for this long */
 #define RECORD_BYTES 32u    /* verifying or installing one record takes as long as copying so many bytes */
 
 static uint32_t records_per_part(const struct agent *a)
@@ -47,8 +47,8 @@ static void drop(struct agent *a)
 	catchup_drop(a);
 }
 
-/* Even a leader can need a snapshot: for slots that were chosen before its time and have left every log that it can
- * reach. Without them it can propose nothing. */
+/* Makes this host a follower before it takes a snapshot. Even a leader can need one, for slots that were chosen before
+ * its election and have left every log that it can reach. Without them it can propose nothing. */
 static void resign(struct agent *a)
 {
 	struct paxos_event e = { .kind = PAXOS_EVENT_RESIGN, .now_ns = a->now_ns };
@@ -59,10 +59,11 @@ static void resign(struct agent *a)
 		  "event=leader.resigns applied=%llu text=\"this host needs a snapshot, because the other hosts' logs "
 		  "no longer have the slots that it lacks\"",
 		  (unsigned long long)a->tables->agreed.applied);
-	step_paxos(a, &e); /* chooses nothing */
+	step_paxos(a, &e); /* this step chooses no slot, so nothing has to be applied */
 }
 
-/* Not while slots behind the last snapshot are still handed to Paxos: that snapshot may be enough. */
+/* No new snapshot begins while the slots after the last one are still being handed to Paxos, because that one may turn
+ * out to be enough. */
 bool snapshot_receive_may_begin(const struct agent *a, uint16_t from)
 {
 	if (snapshot_installing(a) || a->config.has_journal)
@@ -74,7 +75,7 @@ bool snapshot_receive_may_begin(const struct agent *a, uint16_t from)
 
 static void begin(struct agent *a, uint16_t from, uint64_t slot, uint64_t len)
 {
-	snapshot_send_stop(a); /* it uses the inbox */
+	snapshot_send_stop(a); /* sending uses the inbox, too */
 	resign(a);
 	a->receiving.stage = RECEIVE_STREAM;
 	a->receiving.from = from;
@@ -157,7 +158,7 @@ static void verified(struct agent *a)
 		drop(a);
 		return;
 	}
-	resign(a); /* elected meanwhile */
+	resign(a); /* this host may have been elected during the transfer */
 	vote_era_has_begun(a, a->receiving.check.parts.locks.agreed.era);
 	CHANGE(a->state.header->installing, a->receiving.len);
 	agent_commit(a);

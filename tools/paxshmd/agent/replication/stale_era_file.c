@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * stale_era_file: tells a voter that another state of its host was registered in this era, before anything else.
+ * stale_era_file: tells a voter, first on a new link, that another agent state of its host was registered in this era.
  *
  * Normally the voter knows that from its era file. It does not when it bootstraps with a new disk beside the running
  * cluster, or when its disk was restored from an old image. Then it would vote a second time.
@@ -18,8 +18,8 @@ bool era_file_is_stale(const struct agent *a, uint16_t host, const struct wire_h
 {
 	const struct host_row *h = tables_host(a->tables, host);
 
-	/* Tables of an earlier era than that of our vote know nothing of this one. An observer may not know the latest
-	 * state. */
+	/* Only a voter with a vote decides this, because an observer may not know the host's latest state. A
+	 * registration from an earlier era than that of our vote says nothing about this era. */
 	return a->paxos.config.votes && h->incarnation && h->incarnation >= era_begin(present_era(a)) &&
 	       h->nonce != hello->nonce;
 }
@@ -32,7 +32,7 @@ void send_stale_era_file(struct agent *a, uint16_t host)
 	agent_frame_send(a, host, &w);
 }
 
-/* The sender may be a voter that an old era file does not list. */
+/* The sender is not required to be in this host's list of voters, because an outdated era file may not list it. */
 void receive_stale_era_file(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint32_t era = get_u32(r);
@@ -50,7 +50,7 @@ void receive_stale_era_file(struct agent *a, uint16_t from, struct reader *r)
 	if (voted == NEVER || voted >= era)
 		return;
 	CHANGE(a->state.header->era_voted, era);
-	era_list_is_recorded(a, era); /* its next state need not be told */
+	era_list_is_recorded(a, era); /* update the file, so that the next state of this host knows it */
 	agent_log(a, LOG_WARNING,
 		  "event=record.old era=%u text=\"this host's era file is outdated, perhaps because its disk was "
 		  "restored from an old copy. This host votes again when all other voters are connected\"",

@@ -2,17 +2,19 @@
 /*
  * token_limit: keeps all tokens below those of every later era, and raises that limit before they run out.
  *
- * A new era begins at a fixed token, because no voter remembers how far the last one came. So tokens stay within one
- * era's range, that of the token floor. To go on, the cluster reserves the number of the next era:
+ * A new era begins at a fixed token, because no voter remembers the last token of the previous era. So tokens must stay
+ * within one era's range: the range that contains the token floor. Before that runs out, the cluster reserves the
+ * number of the next era:
  *
  *   any host   sees that a quarter is left     TOKENS_LOW, to the leader
  *   leader     asks the voters                 RESERVE
  *   voter      writes it into its era file     RESERVED. It now acts as if it had voted in that era
  *   leader     hears that from a majority      the command RAISE_FLOOR, which moves the floor into that era's range
  *
- * A majority begins each later era, so one of its voters makes that era's number higher. This holds through changes:
- * every voter records the floor's era before it votes (era.c), and the list of voters changes only while a majority has
- * the reservation. Each host decides by its own tables when to ask and when to stop, so all of this may be repeated.
+ * Any majority that begins a later era includes a voter with the reservation, and that voter makes the new era's number
+ * higher. This survives changes of voters: every voter records the floor's era before it votes (era.c), and the list
+ * changes only while a majority has the reservation. Each host decides by its own tables when to ask and when to stop,
+ * so every step may be repeated.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -57,7 +59,8 @@ bool tokens_are_refused(const struct agent *a)
 	return a->token_limit.exhausted > floor_era(a);
 }
 
-/* A raise takes a round trip and a write to disk. */
+/* Logs a warning if this host has asked for more tokens for a whole host lease. Raising the floor normally takes only a
+ * round trip and a write to disk. */
 static void log_if_stuck(struct agent *a)
 {
 	struct token_limit *t = &a->token_limit;
@@ -82,7 +85,8 @@ static void log_if_stuck(struct agent *a)
 
 /* ---- voters ---- */
 
-/* A job is never started again, and a pool's voter continues its journal. */
+/* Jobs and pools need no reservation on disk, because they never begin another era: a job is never restarted, and a
+ * pool's next voter continues the journal. */
 static bool reserve(struct agent *a, uint32_t era)
 {
 	return a->config.has_one_era || era_reserve(a, era);
@@ -114,7 +118,7 @@ void receive_reserved(struct agent *a, uint16_t from, struct reader *r)
 		a->voters.peers[from].reserved = MAX(a->voters.peers[from].reserved, era);
 }
 
-/* Asks the voters that have not answered. */
+/* Returns whether a majority of the voters has reserved `era`, and asks the voters that have not confirmed it. */
 static bool majority_has_reserved(struct agent *a, uint32_t era)
 {
 	const struct voter_list *list = &a->state.header->voters;
@@ -147,7 +151,7 @@ static void raise_floor(struct agent *a, uint32_t era)
 	proposals_add_own(a, &(struct command){ .kind = COMMAND_RAISE_FLOOR, .host = a->config.self, .era = era });
 }
 
-/* No timer: every host wakes for heartbeats or for its lease. */
+/* This needs no timer, because every host wakes for heartbeats or for its lease anyway. */
 void token_limit_tick(struct agent *a)
 {
 	struct token_limit *t = &a->token_limit;

@@ -24,13 +24,13 @@ void vote_forget_returned(struct agent *a)
 	a->vote.given_slot = 0;
 }
 
-/* The other hosts learn it from the next hello. */
+/* Reconnects all links, because the other hosts learn from the hello whether this host votes. */
 void vote_announce(struct agent *a)
 {
 	bool votes = a->paxos.config.votes;
 
 	a->tables->role = votes ? HOST_VOTER : HOST_OBSERVER;
-	/* others' come with hellos */
+	/* This host sets its own role. The roles of other hosts come from their hellos. */
 	atom_store_release(&tables_host(a->tables, a->config.self)->role, votes ? HOST_VOTER : HOST_VOTELESS);
 	agent_act(a, ACTION_HELLO);
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
@@ -42,11 +42,11 @@ void vote_take(struct agent *a, uint64_t ballot)
 {
 	struct paxos_event step = { .kind = PAXOS_EVENT_VOTES, .now_ns = a->now_ns, .ballot = ballot };
 
-	ASSERT(era_of(ballot) >= era_of(a->state.paxos->promised)); /* else it would vote in another era than it may */
+	ASSERT(era_of(ballot) >= era_of(a->state.paxos->promised)); /* it must never return to an earlier era */
 	CHANGE(a->state.header->votes, 1);
 	if (a->state.header->voters_guessed) { /* it bootstraps the cluster with others that have the same list */
 		CHANGE(a->state.header->voters_guessed, 0);
-		a->voters.changed = true; /* tells them */
+		a->voters.changed = true; /* so the list is sent to them */
 	}
 	if (a->state.header->era_voted == NEVER || a->state.header->era_voted < era_of(ballot))
 		CHANGE(a->state.header->era_voted, era_of(ballot));
@@ -55,7 +55,7 @@ void vote_take(struct agent *a, uint64_t ballot)
 	vote_announce(a);
 }
 
-/* For good, as long as this era lasts: unless its leader returns it (rejoin.c). */
+/* This host stops voting for the rest of this era, unless the leader returns its vote (rejoin.c). */
 void vote_renounce(struct agent *a, const char *why)
 {
 	struct paxos_event leaves = { .kind = PAXOS_EVENT_LEAVES, .now_ns = a->now_ns };
@@ -67,7 +67,7 @@ void vote_renounce(struct agent *a, const char *why)
 	vote_announce(a);
 }
 
-/* If it is a later one, a majority was ready for it, and this one is over. */
+/* Gives up this host's vote if `era` is a later one. A majority was ready for that era, so the present one is over. */
 void vote_era_has_begun(struct agent *a, uint32_t era)
 {
 	if (a->paxos.config.votes && era > present_era(a))

@@ -2,9 +2,9 @@
 /*
  * voters: the list of voters changes while the cluster runs.
  *
- * The list is agreed on in the log (VOTERS) and counts from the slot behind. Each time one voter is added or removed,
- * so any majority of the list before and any of the one after have a voter in common. The leader goes step by step
- * towards the list that the hosts' files have (desired_voters.c):
+ * The list is agreed on in the log (the command VOTERS), and is valid from the next slot on. Each change adds or
+ * removes one voter, so any majority of the old list and any majority of the new one have a voter in common. The leader
+ * moves step by step towards the list in the hosts' configurations (desired_voters.c):
  *
  *   the files have another list --a new voter is ready--> VOTERS is proposed --applied--> a majority knows it --> the
  *   next step
@@ -14,13 +14,13 @@
  *   - No voter helps a candidate that knows less of the log than the voter does. So hosts that have missed a change
  *     follow a leader that has it, or have no majority.
  *   - Before the next change, a majority of the voters has applied this one, has it on disk, and follows the leader in
- *     the highest ballot that it promised (KNOWN). So of any two lists that are in use, at any time and after any loss
- *     of memory, one follows the other. Nor does the leader go on before its lease rests on promises to this list.
+ *     the highest ballot that it promised (KNOWN). So any two lists that are in use at the same time are consecutive,
+ *     even after a loss of state. The leader also waits until its lease rests on promises of the new list.
  *   - In a site with spaces, KNOWN also waits for the ledger of spaces (space_ledger_has_inherited()).
  *   - A host that has applied a slot has its list, or a later one: a snapshot is installed only with its list.
- *   - A new voter has its vote from VOTERS, which names its state: another state of that host does not vote.
- *   - A new era begins with the list that its voters know, the latest one of those who are here; its leader agrees on
- *     it anew before anything is changed.
+ *   - A new voter gets its vote from VOTERS, which names its agent state. Another state of that host does not vote.
+ *   - A new era begins with the latest list that any of its connected voters knows. Its leader has that list agreed on
+ *     again before it changes anything.
  *
  * tests/model/voters.pml explores this. One change at a time, with overlapping majorities: Ongaro's thesis (2014), 4.1,
  * with the correction of 2015 that the leader must have chosen a value of its own ballot first: it proposes nothing
@@ -56,7 +56,8 @@ static void log_change(struct agent *a)
 	agent_log(a, LOG_NOTICE, "event=voters hosts=%s needed=%u", text, majority(l->n));
 }
 
-/* The vote that comes with the list; once, and only in the era of that change. */
+/* Starts voting if the current list added this agent state as a voter. That vote can be taken only once, and only in
+ * the era of the change. */
 static void take_vote(struct agent *a)
 {
 	struct agent_state_header *p = a->state.header;
@@ -78,7 +79,8 @@ static bool is_news(const struct agent *a)
 	return c->n_voters != in_force(a)->n || memcmp(c->voters, in_force(a)->voters, sizeof(c->voters)) != 0;
 }
 
-/* Also when an agent starts: the last one may have died in between. */
+/* Passes a changed list to Paxos and to the other hosts. This also runs when an agent starts, because the previous one
+ * may have died after it stored the list and before it got here. */
 bool voters_tick_applied(struct agent *a)
 {
 	const struct voter_list *l = in_force(a);
@@ -91,7 +93,7 @@ bool voters_tick_applied(struct agent *a)
 		return false;
 	a->voters.changed = false;
 	a->voters.changed_ns = a->now_ns;
-	leases_voters_changed(a); /* before anybody else can lead */
+	leases_voters_changed(a); /* this must happen before another host can lead */
 	era_voters_changed(a);
 	rejoin_voters_changed(a);
 	if (is_news(a)) {
@@ -102,7 +104,8 @@ bool voters_tick_applied(struct agent *a)
 	take_vote(a);
 	if (leaves)
 		vote_announce(a);
-	/* it is no voter that lacks its vote */
+	/* A host that is neither a voter nor configured as one is shown as an observer, not as a voter without a
+	 * vote. */
 	if (voter_list_place(l, a->config.self) < 0 && !desired_voters_has_self(a))
 		atom_store_release(&tables_host(a->tables, a->config.self)->role, HOST_OBSERVER);
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
@@ -111,10 +114,11 @@ bool voters_tick_applied(struct agent *a)
 	return true;
 }
 
-/* ---- VOTERS: what the list is: on each new link, and with a snapshot, which does not have it ---- */
+/* ---- MSG_VOTERS: the list is sent on each new link, and before a snapshot, which does not contain it ---- */
 
-/* Between hosts that wait for a leader, the latest list that one of them knows counts. A follower has it from
- * the log. */
+/* Returns whether this host adopts a list that another host has sent. A voter with a vote normally gets changes from
+ * the log. It adopts a later list only at the start of an era, when the voters must settle on the latest list that any
+ * of them knows. Other hosts adopt any later list. */
 static bool may_take_over(const struct agent *a, const struct voter_list *list)
 {
 	if (a->state.header->voters_guessed)
@@ -208,13 +212,15 @@ static bool follows(const struct agent *a, uint16_t leader, uint64_t ballot)
 	return p->leader == leader && p->leader_ballot == ballot && p->memory->promised == ballot;
 }
 
-/* A voter that has lost its vote is of no help in the list to come. A voter to be has none yet. */
+/* Returns whether this host may confirm the list. A voter that has lost its vote may not, because it could not help to
+ * form a majority. A future voter may, although it has no vote yet. */
 static bool may_serve(const struct agent *a)
 {
 	return a->paxos.config.votes || voter_list_place(in_force(a), a->config.self) < 0;
 }
 
-/* It is asked again until it can say yes. */
+/* Confirms the list to the leader once this host has it on disk, is nearly up to date, and follows that leader. Until
+ * then it sends nothing, and the leader asks again. */
 void receive_voters_ask(struct agent *a, uint16_t from, struct reader *r)
 {
 	struct agent_state_header *p = a->state.header;
@@ -224,14 +230,15 @@ void receive_voters_ask(struct agent *a, uint16_t from, struct reader *r)
 	    p->voters_guessed || a->tables->agreed.applied + BEHIND_MAX < slot || !a->config.record.kept ||
 	    !is_on_disk(a, ballot))
 		return;
-	/* As its next state would read it from the era file. The next era may need it, although its vote never came. */
+	/* Set era_voted as the next state of this host would read it from the era file. This host may be needed to
+	 * begin the next era even if it never gets its vote in this one. */
 	if (p->era_voted == NEVER && !a->paxos.config.votes)
 		CHANGE(p->era_voted, era_of(ballot));
 	send_voters_known(a, from, ballot);
 }
 
-/* While an earlier state of a voter to be is registered, the others would take its vote for that of a second cluster
- * (stale_era_file.c). */
+/* A future voter's confirmation counts only once its present agent state is registered. While an earlier state is
+ * registered, the others would take its vote for that of a second cluster (stale_era_file.c). */
 void receive_voters_known(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t version = get_u64(r), ballot = get_u64(r), nonce = get_u64(r);
@@ -250,7 +257,8 @@ static void propose(struct agent *a, const struct voter_list *list)
 {
 	struct command c = { .kind = COMMAND_VOTERS, .host = a->config.self, .voters = *list };
 
-	a->voters.again_ns = a->now_ns + 16 * a->config.heartbeat_ns; /* it may be dropped */
+	/* the proposal may be dropped, and is repeated then */
+	a->voters.again_ns = a->now_ns + 16 * a->config.heartbeat_ns;
 	if (level_use(a, LEVEL_VOTERS))
 		proposals_add_own(a, &c);
 }
@@ -260,7 +268,7 @@ static bool is_ready(const struct agent *a, uint16_t host)
 	return host == a->config.self || (a->linked[host] && voters_known_to(a, host));
 }
 
-/* Enough of them are here to go on with this list. */
+/* Returns whether a majority of `list` is connected and has confirmed the current list. */
 static bool can_serve(const struct agent *a, const struct voter_list *list)
 {
 	uint32_t n = 0;
@@ -281,7 +289,7 @@ static uint16_t voter_to_add(const struct agent *a, const struct voter_list *des
 	return add;
 }
 
-/* A voter that is no longer desired: first those that do not answer, and this host last. */
+/* Returns a voter that is no longer desired, or 0. It prefers voters that do not answer, and picks this host last. */
 static uint16_t voter_to_remove(const struct agent *a, const struct voter_list *desired)
 {
 	const struct voter_list *l = in_force(a);
@@ -305,7 +313,8 @@ static uint16_t voter_behind(const struct agent *a)
 	return voters_known_to(a, a->config.self) ? 0 : a->config.self;
 }
 
-/* Adds before it removes, as long as there is room. */
+/* Proposes the next single change towards `desired`. Voters are added before any is removed, while the list has
+ * room. */
 static void go_on(struct agent *a, const struct voter_list *desired)
 {
 	struct voter_list next = *in_force(a);
@@ -317,8 +326,8 @@ static void go_on(struct agent *a, const struct voter_list *desired)
 	a->voters.waits_for = add && !is_ready(a, add) ? add : 0;
 	if (!change || a->voters.waits_for)
 		return;
-	/* The next leader removes this host. Without an era file it must not be left for last: it cannot confirm a
-	 * list. */
+	/* A leader does not remove itself, but lets the next leader do it. A leader without an era file hands over
+	 * before any removal, because it cannot confirm the smaller list. */
 	if (change == a->config.self || (change == remove && !a->config.record.kept)) {
 		leader_transfer_to_one_of(a, desired);
 		return;
@@ -329,8 +338,8 @@ static void go_on(struct agent *a, const struct voter_list *desired)
 		propose(a, &next);
 }
 
-/* What voters of the list before promised to this leader no longer matters: two lists further on, others could elect
- * the next one. */
+/* Returns whether the leader's lease rests on promises that were made after the last change. Promises of the previous
+ * list are not enough: after one more change, a majority that has promised nothing could elect another leader. */
 static bool has_lease_of_this_list(const struct agent *a)
 {
 	return a->paxos.leader_heard_ns > a->voters.changed_ns && paxos_has_lease(&a->paxos, a->now_ns);
@@ -349,7 +358,8 @@ static void ask(struct agent *a, const struct voter_list *desired)
 			send_voters_ask(a, host);
 }
 
-/* Somebody knows of a change that this era may not know. */
+/* Returns whether the list must be agreed on again: it was changed in an earlier era, as far as any host knows, and
+ * this era has not confirmed it. */
 static bool has_to_agree_anew(const struct agent *a)
 {
 	return (in_force(a)->version || a->voters.heard_of_change) && !voters_agreed_in_era(a);
@@ -369,7 +379,7 @@ void voters_tick(struct agent *a)
 
 	if (!a->commands.leading || !paxos_can_propose(&a->paxos) || a->now_ns < a->voters.again_ns)
 		return;
-	/* a change may wait for days, and each look goes through all hosts */
+	/* Check only once per heartbeat, because a change may wait for days and each check visits all hosts. */
 	a->voters.again_ns = a->now_ns + a->config.heartbeat_ns;
 	if (a->voters.ballot != a->paxos.ballot)
 		begin_leading(a);
