@@ -14,7 +14,7 @@ enum check { NETWORK, SHARED, SPEED, SYNC, MODES, LINKS, RENAME, COUNTER, ABSENT
 enum verdict { VERDICT_SKIPPED, VERDICT_OK, VERDICT_FAILED, VERDICT_WARNING };
 
 struct probe_answer {
-	unsigned wins, highest; /* the calls that succeeded, and the highest number that they wrote; SPEED: ms */
+	unsigned wins, highest; /* successful calls; highest number written (SPEED: the time of fsync in ms) */
 	char error[160];
 };
 
@@ -26,8 +26,9 @@ struct findings {
 	enum check running; /* CHECKS once all have finished */
 };
 
-/* Both may block for ever, and return an exit status. *f stays valid if the process is killed at any moment. */
+/* Both may block for ever, and return an exit status. *f is valid at every moment, so the parent can still report it
+ * after killing the process. */
 int findings_collect(struct findings *f);
-int probe_serve(char *scratch); /* a request is three bytes: the check, this node's number and that of all nodes */
+int probe_serve(char *scratch); /* reads requests of three bytes: the check, this node's index, the number of nodes */
 
 #endif

@@ -5,7 +5,7 @@
 
 #include "tools/paxctl/check/check.h"
 
-#define NODES_MAX 8u /* that run a probe; more would only add time and files */
+#define NODES_MAX 8u /* at most so many nodes run a probe; more would only add time and files */
 #define COUNTER_ROUNDS 30u
 #define COUNTER_MS 4000u
 #define RECORD(check, ok, ...) \
@@ -25,7 +25,7 @@ static void skip(struct findings *f, enum check check, const char *reason)
 	strcpy(f->texts[check], reason);
 }
 
-/* If this fails, ask() finds that the node does not answer. */
+/* Starts a probe on `host` through paxctl exec. A failure shows later, when ask() gets no answer from that node. */
 static void start_probe(struct findings *f, const struct paxshm_host *host)
 {
 	const char *argv[] = { "paxctl",  "exec",  "--cwd=/", "--host",   host->name,

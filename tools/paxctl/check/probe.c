@@ -6,12 +6,12 @@
 
 #include "tools/paxctl/check/check.h"
 
-#define PROBE_MS 2000u /* for each loop; a pool's next voter also waits so long before it reads the journal */
+#define PROBE_MS 2000u /* time limit of each loop; a pool's next voter waits as long before it reads the journal */
 #define FAIL(...) print_into(answer.error, sizeof(answer.error), __VA_ARGS__)
 
 static struct probe_answer answer;
 static char own[32], alias[32]; /* this node's file, and a second name for it */
-static int own_fd;              /* stays open, as a journal does, so that close() cannot do the work of fsync() */
+static int own_fd;              /* stays open like a journal, so that a flush by close() cannot hide a broken fsync() */
 static uint64_t began_ns;
 
 static unsigned elapsed_ms(void)
@@ -81,7 +81,8 @@ static void probe_links(void)
 	unlink(alias); /* the nodes do this in parallel, which shortens the clean-up */
 }
 
-/* Each rename adds one to the number in the name. So more wins than the highest number mean that two nodes won. */
+/* All nodes race to rename one file, and each rename increments the number in its name. If the nodes' successful
+ * renames exceed the highest number, two nodes have won the same rename. */
 static void probe_rename(unsigned node)
 {
 	for (glob_t found; elapsed_ms() < PROBE_MS; globfree(&found)) {
@@ -113,7 +114,8 @@ static bool write_number(int fd, unsigned number)
 	return works("write", pwrite(fd, text, print_into(text, sizeof(text), "%u\n", number), 0));
 }
 
-/* As a shell under paxctl lock --file does, this relies on close() and calls no fsync(). */
+/* Increments the number in the file. Like a shell under paxctl lock --file, it relies on close() and calls no
+ * fsync(). */
 static void update_and_close(const char *path)
 {
 	answer.highest = read_number(path) + 1;
@@ -122,7 +124,8 @@ static void update_and_close(const char *path)
 	answer.wins = works("open", fd) && write_number(fd, answer.highest) && works("close", close(fd));
 }
 
-/* The file is opened once and never synced, so only its lock can refresh the data and send it. */
+/* Increments the number in a file that stays open and is never synced. Only acquiring and releasing its lock can then
+ * refresh the cached data and write it back. */
 static void update_open_file(const char *path)
 {
 	static int fd = -1;
@@ -143,7 +146,8 @@ static void create_if_absent(const char *path)
 	answer.wins = works("create a file", fd) && works("close", close(fd));
 }
 
-/* The first request only looks for the name, so that this node may cache its absence, as a waiter of once does. */
+/* Tests that a node sees a file that another node created under the lock. The first request only looks the name up, so
+ * that this node may cache its absence, as a waiter of paxctl once does. */
 static void probe_absent(paxshm_session *s)
 {
 	static bool has_looked;
@@ -155,7 +159,8 @@ static void probe_absent(paxshm_session *s)
 	has_looked = true;
 }
 
-/* A winner keeps the lock until its process ends. */
+/* Tries to flock() the file. A node that gets the lock keeps it until the probe exits, so only one node should
+ * succeed. */
 static void probe_flock(void)
 {
 	int fd = open("probe.flock", O_RDWR);

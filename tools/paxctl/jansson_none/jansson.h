@@ -16,7 +16,7 @@
 typedef struct json_t json_t;
 typedef long long json_int_t;
 
-/* These take the arguments, which would otherwise count as unused. */
+/* These functions consume the macros' arguments, which would otherwise cause warnings about unused variables. */
 static inline json_t *json_no_value(int first, ...)
 {
 	(void)first;
