@@ -22,7 +22,7 @@ struct account {
 	char name[NAME_SERVICE_BYTES]; /* "": not known */
 };
 
-static struct account *accounts; /* those that were looked up: top asks for the same ones in every sample */
+static struct account *accounts; /* cache, because top asks for the same accounts in every sample */
 static uint64_t spent_ns;
 static bool ran_late;
 
@@ -34,7 +34,8 @@ static void *look_up(void *argument)
 	return NULL;
 }
 
-/* A lookup cannot be interrupted, so a thread makes it. One that is late keeps `a`, and is the last. */
+/* Looks the name up in a thread, because a lookup cannot be interrupted. Returns false on a timeout; the thread then
+ * still owns `a`, and no further lookup is made. */
 static bool look_up_in_time(struct account *a)
 {
 	uint64_t began_ns = paxshm_deadline_ms(0);
@@ -42,7 +43,7 @@ static bool look_up_in_time(struct account *a)
 	pthread_t thread;
 
 	if (pthread_create(&thread, NULL, look_up, a))
-		return true; /* without a name */
+		return true; /* the name stays unknown */
 	ran_late = pthread_timedjoin_np(thread, NULL, &until) != 0;
 	if (ran_late)
 		pthread_detach(thread);
@@ -96,7 +97,7 @@ static bool has_only_digits(const char *text)
 	return !text[strspn(text, "0123456789")];
 }
 
-/* A name with a blank would shift the columns of a table. */
+/* A user name that contains a space is left out, because it would shift the columns of a table. */
 const char *space_with_user(const char *space, char out[SPACE_TEXT])
 {
 	const char *uid = after_user_prefix(space);

@@ -17,7 +17,7 @@ struct cancel_timer { /* what cancel_timer_stop() restores */
 	sigset_t mask;
 };
 
-/* `deadline_ns`: as for the library; 0: none. */
+/* Makes calls on `s` return -ECANCELED from `deadline_ns` on, a time as from paxshm_deadline_ms(); 0 means never. */
 void cancel_timer_start(struct cancel_timer *t, paxshm_session *s, uint64_t deadline_ns);
 void cancel_timer_stop(const struct cancel_timer *t);
 

@@ -10,7 +10,7 @@
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
 
-/* A key takes a cell for each 64 bytes behind its first 64. */
+/* A key needs one storage cell for each 64 bytes beyond its first 64. */
 #define KEY_FREE_BYTES 64u
 #define KEY_CELLS_MAX ((PAXSHM_KEY_MAX - 1) / KEY_FREE_BYTES)
 #define HOW_MANY_FIT "room for %u of up to 128 bytes, %u of up to 192 or %u longer ones"
@@ -61,7 +61,8 @@ char *room_text(const struct paxshm_status *st, char out[ROOM_TEXT])
 			more_locks(st, advice));
 		return out;
 	}
-	/* How much of its own room this host uses is not shown. Or the table was full, and is not any more. */
+	/* No table of the cluster is full, so the host's own limit is the likely cause; the status does not show its
+	 * use. It is also possible that a table was full a moment ago. */
 	snprintf(out, ROOM_TEXT,
 		 "this host has no room for another lock or waiting program (the lock table of the cluster has room: "
 		 "%u of "
@@ -130,14 +131,14 @@ int fail_for_value_room(paxshm_session *s, const char *what)
 char *name_room_text(const struct paxshm_name_room *room, const struct paxshm_status *st, size_t name_len,
 		     char out[ROOM_TEXT])
 {
-	uint32_t cells = room->names_max / 4; /* their use is not shown */
+	uint32_t cells = room->names_max / 4; /* cells for long names; the API does not show how many are in use */
 	char advice[ADVICE_TEXT];
 
 	if (room->names >= room->names_max)
 		snprintf(out, ROOM_TEXT,
 			 "the cluster has no room for another name: %u of %u are in use (paxctl ls shows them); %s",
 			 room->names, room->names_max, more_locks(st, advice));
-	else if (room->addresses + PAXSHM_ADDRESS_MAX / 64 >= room->addresses_max) /* of the longest address */
+	else if (room->addresses + PAXSHM_ADDRESS_MAX / 64 >= room->addresses_max) /* the longest address may not fit */
 		snprintf(out, ROOM_TEXT,
 			 "the cluster has no room for another address: %u of %u address cells are in use; publish "
 			 "shorter ones, or %s",

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * capacity: what a person needs to know when there is no room for a lock or a name: which limit, how much of it is in
- * use, and the setting, option or command that raises it. The library's error says only that some limit was reached.
+ * capacity: explains -ENOSPC for a lock, a value or a name: which limit was reached, how much of it is in use, and
+ * which setting, option or command raises it. The library's error says only that some limit was reached.
  *
  * Used by: the commands that ask for locks and names.
  */
@@ -15,22 +15,23 @@
 
 #define ROOM_TEXT 576
 
-/* Fills `out` and answers it. */
+/* Explains why no further lock fits. Fills `out` and returns it. */
 char *room_text(const struct paxshm_status *status, char out[ROOM_TEXT]);
 
-/* Why this host can grant no new lock although it has a quorum; NULL: it can. `status` is of a PAXSHM_LOOK session. */
+/* Returns why this host can grant no new lock although it has a quorum, or NULL if it can. `status` must come from a
+ * PAXSHM_LOOK session. */
 const char *lack_text(const struct paxshm_status *status, char out[ROOM_TEXT]);
 
-/* Whether long keys, shared locks or waiters find no room. */
+/* Returns whether the cells for long keys, or the entries for shared holders and waiters, are exhausted. */
 bool is_partly_full(const struct paxshm_status *status);
 
-/* As fail() with exit_status_or_too_old(), and for -ENOSPC with that text. */
+/* Prints the error as fail() does, but with room_text() for -ENOSPC. Returns exit_status_or_too_old(rc). */
 int fail_for_room(paxshm_session *s, const char *what, int rc);
 
 /* Says that there is no room for another value. Returns the exit status. */
 int fail_for_value_room(paxshm_session *s, const char *what);
 
-/* For names: as fail_for_name(). */
+/* These are room_text() and fail_for_room() for names. Other errors than -ENOSPC go to fail_for_name(). */
 char *name_room_text(const struct paxshm_name_room *room, const struct paxshm_status *status, size_t name_len,
 		     char out[ROOM_TEXT]);
 int fail_for_name_room(paxshm_session *s, const char *what, int rc);

@@ -182,7 +182,7 @@ double parse_seconds(const struct argp_state *state, const char *text)
 	char *end;
 	double seconds = strtod(text, &end);
 
-	if (end == text || *end || !(seconds >= 0 && seconds <= 1e9)) /* which no NaN is */
+	if (end == text || *end || !(seconds >= 0 && seconds <= 1e9)) /* this form also rejects NaN */
 		usage_error(state, "\"%s\" is not a time in seconds", text);
 	return seconds;
 }
@@ -227,7 +227,8 @@ void pass_space_on(const struct common *common, const paxshm_session *s)
 	if (common->socket || common->space)
 		setenv("PAXSHM_SPACE", paxshm_space(s), 1);
 	if (common->space && batch_variable(POOL_VARIABLE) && !job_socket_random(paxshm_socket(s)))
-		setenv("PAXSHM_SOCKET", paxshm_socket(s), 1); /* the space alone would contradict the pool */
+		/* PAXSHM_SPACE without a socket would contradict PAXSHM_POOL. */
+		setenv("PAXSHM_SOCKET", paxshm_socket(s), 1);
 }
 
 int exit_status(int rc)

@@ -11,11 +11,12 @@
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
 
-#define QUIET 4 /* leases are renewed after 1/8 of their length: after 1/4 without news, the host is cut off */
+#define QUIET 4 /* a host counts as cut off after 1/4 of a lease without news; renewals come every 1/8 */
 #define WAITERS_SEEN 64u
 #define LIMITS_DIFFER "others have given the limit %u, not %u, and different limits take turns"
 
-/* Also between two starts of its program, and while that cannot end: then pid is 0. */
+/* Finds the holder of a name. It also finds one between two starts of the program, and while the program cannot be
+ * ended; ret->pid is then 0. */
 static int find_name_holder(const struct wanted *w, struct paxshm_who *ret)
 {
 	struct paxshm_name_info info = PAXSHM_INIT(info);
@@ -58,7 +59,7 @@ static bool look_at_semaphore(const struct wanted *w, struct paxshm_lock_info *r
 	return !w->is_name && paxshm_look(w->s, w->key, strlen(w->key), ret) == 0 && ret->limit;
 }
 
-/* The limit of the holders, or of one of the first waiters, if it is not the wanted one. Else 0. */
+/* Returns a semaphore limit other than w->limit that the holders or one of the first waiters have given, or 0. */
 static uint32_t other_limit(const struct wanted *w)
 {
 	struct paxshm_waiter waiters[WAITERS_SEEN] = { PAXSHM_INIT(waiters[0]) };

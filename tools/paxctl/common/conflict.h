@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * conflict: why a lock, a permit or a name cannot be had now: who holds it, or that there is no quorum.
+ * conflict: explains why a lock, a permit or a name was not acquired: who holds it, or that there is no quorum.
  *
  * Used by: locked_command.c and value_command.c.
  */
@@ -18,13 +18,15 @@ struct wanted {
 	uint32_t limit; /* of the semaphore whose permit is wanted; 0: a lock or a name */
 };
 
-/* This host knows of no holder: with a quorum, the request is granted at once. */
+/* Returns whether this host knows of no holder, so that a request would be granted at once, given a quorum. */
 bool wanted_is_free(const struct wanted *w);
 
-/* Whether the majority is unreachable. `surely`: as the agent says, which knows it only after a whole lease. */
+/* Returns whether the majority is unreachable. With `surely`, only the agent's verdict counts, which takes a whole
+ * lease. Without it, a quarter of a lease without news from the cluster is enough. */
 bool host_is_cut_off(paxshm_session *s, bool surely);
 
-/* Before a wait for a permit: says so if holders or waiters have given another limit. */
+/* Prints a warning if holders or waiters of the semaphore have given another limit. Call it before waiting for a
+ * permit. */
 void conflict_warn_of_limits(const struct wanted *w);
 
 /* Explains -EBUSY, whose holder is `holder`, or -ETIMEDOUT. Returns EXIT_CONFLICT or EXIT_NO_QUORUM. */

@@ -13,20 +13,22 @@
 #include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
 
-/* Bytes of the printable character at `at`; 0: there is none. */
+/* Returns the length in bytes of the printable character at `at`, or 0 if there is none. */
 static size_t printable(const char *at, size_t len)
 {
 	mbstate_t state = { 0 };
 	wchar_t c;
 	size_t n = mbrtowc(&c, at, len, &state);
 
-	/* Characters without width are combining marks and marks of direction: they change what stands around them. */
+	/* Zero-width characters, such as combining and direction marks, are escaped, because they change how their
+	 * neighbours look. */
 	if (n == 0 || n > len || wcwidth(c) <= 0)
 		return 0;
 	return n;
 }
 
-/* `character` answers the bytes of the one at `at` that may stay as it is; 0: there is none. */
+/* Copies `in` to `out` with escapes. `character` returns the length of the character at `at` if that may be copied
+ * unchanged, and 0 if the byte must be escaped. */
 static char *escape(const char *in, size_t len, size_t (*character)(const char *at, size_t len), char *out)
 {
 	char *to = out;
@@ -62,7 +64,7 @@ char *escape_key_within(const void *key, size_t len, int columns, char out[ESCAP
 
 	if (tail >= ESCAPED_MAX || wcswidth(text, tail) <= columns)
 		return out;
-	/* From both ends in turn, the end first: there paths differ. */
+	/* Characters are kept from both ends in turn. The end comes first, because paths usually differ there. */
 	columns -= (int)strlen("...");
 	for (bool end = true;; end = !end) {
 		columns -= wcwidth(text[end ? tail - 1 : head]);
@@ -73,18 +75,18 @@ char *escape_key_within(const void *key, size_t len, int columns, char out[ESCAP
 		else
 			head++;
 	}
-	text[head] = L'\0'; /* it is left out: not all fitted */
+	text[head] = L'\0'; /* this character is in the omitted middle, which is never empty */
 	return snprintf(out, ESCAPED_MAX, "%ls...%ls", text, text + tail) < 0 ? escape_key(key, len, out) : out;
 }
 
-/* Bytes of the character of UTF-8 at `at`, no control character; 0: there is none. */
+/* Returns the length in bytes of the UTF-8 character at `at`, or 0 if it is invalid or a control character. */
 static size_t utf8(const char *at, size_t len)
 {
 	if ((uint8_t)*at < ' ' || *at == 0x7f || (len > 1 && (uint8_t)*at == 0xc2 && (uint8_t)at[1] < 0xa0))
 		return 0;
 	for (size_t n = 1; n <= len && n <= 4; n++) {
 		json_t *character = json_stringn(at, n);
-		bool taken = character != NULL; /* who must take the text decides */
+		bool taken = character != NULL; /* jansson decides what is valid, because it must accept the result */
 
 		json_decref(character);
 		if (taken)
@@ -95,7 +97,7 @@ static size_t utf8(const char *at, size_t len)
 
 json_t *json_text(const void *bytes, size_t len)
 {
-	json_t *exact = json_stringn(bytes, len); /* NULL: no UTF-8 */
+	json_t *exact = json_stringn(bytes, len); /* NULL if the bytes are not valid UTF-8 */
 
 	if (exact)
 		return exact;

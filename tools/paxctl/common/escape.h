@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * escape: keys may hold any bytes; these show them without harming a terminal or a JSON reader.
+ * escape: shows keys, which may contain any bytes, without harming a terminal or a JSON reader.
  *
  * Used by: the commands that print keys.
  */
@@ -12,15 +12,15 @@
 
 #define ESCAPED_MAX (4 * 255 + 1)
 
-/* Printable characters of the locale as they are, a backslash doubled, every other byte as \xHH: no
- * two keys look alike. `out` has room for 4 * len + 1; what is returned is `out`. */
+/* Escapes a key so that no two keys look alike: printable characters of the locale stay, a backslash is doubled, and
+ * every other byte becomes \xHH. `out` must have room for 4 * len + 1 bytes. Returns `out`. */
 char *escape_key(const void *key, size_t len, char *out);
 
-/* The same, but "..." stands for the middle of a key that would take more than so many columns of a terminal. */
+/* Like escape_key(), but replaces the middle by "..." if the key is wider than `columns` terminal columns. */
 char *escape_key_within(const void *key, size_t len, int columns, char out[ESCAPED_MAX]);
 
-/* Text that is UTF-8 as it is, other bytes escaped so that they become it: the locale, which escape_key() goes by, is
- * no matter here. */
+/* Returns a JSON string. Valid UTF-8 is kept unchanged; anything else is escaped so that it becomes valid UTF-8. Unlike
+ * escape_key(), this does not depend on the locale. */
 json_t *json_text(const void *bytes, size_t len);
 
 /* Two hexadecimal digits for each byte. */
@@ -29,11 +29,11 @@ json_t *json_hex(const void *bytes, size_t len);
 /* Adds "key" (as json_text()) and "key_hex" (its bytes) to an object. */
 void json_add_key(json_t *object, const void *key, size_t len);
 
-/* 64-bit numbers as strings of digits: many readers of JSON lose digits above 2^53. */
+/* Returns a 64-bit number as a string of digits, because many JSON readers lose precision above 2^53. */
 json_t *json_u64(unsigned long long n);
 
-/* One document and a newline on standard output; takes the reference. 0, or EXIT_OS when memory is short, for which
- * NULL stands, too. Whether it could be written main() sees. */
+/* Prints the document and a newline on standard output, and drops the reference. Returns 0, or EXIT_OS if memory ran
+ * out, which a NULL document also means. main() checks for write errors. */
 int json_print(json_t *document);
 
 #endif

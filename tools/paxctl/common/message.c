@@ -26,7 +26,7 @@
 
 /* ---- the command line ---- */
 
-/* A bare word is a name. */
+/* Stores the address. An argument without the prefix name:, lock: or pid: is taken as a name. */
 static void set_address(const struct argp_state *state, struct message_options *options, const char *arg)
 {
 	bool whole = strncmp(arg, "name:", 5) == 0 || strncmp(arg, "lock:", 5) == 0 || strncmp(arg, "pid:", 4) == 0;
@@ -37,7 +37,8 @@ static void set_address(const struct argp_state *state, struct message_options *
 			    PAXSHM_KEY_MAX);
 }
 
-/* One byte more than a message may have: the library refuses it then. */
+/* Reads the text from standard input. It reads one byte more than a message may have, so that the library refuses a
+ * text that is too long. */
 static const char *read_input(const struct argp_state *state, size_t *ret_len)
 {
 	static char text[PAXSHM_MESSAGE_MAX + 1];
@@ -150,8 +151,8 @@ int fail_for_message(const paxshm_session *s, const char *address, int rc)
 
 /* ---- a command for a message ---- */
 
-/* Files, not pipes: a command that does not read its input, or writes more than a reply has, waits for nobody.
- * Returns a descriptor or -errno. */
+/* Returns a descriptor of a memory file with these bytes, or -errno. The command gets files instead of pipes, so that
+ * nothing blocks if it ignores its input or writes more than fits into a reply. */
 static int file_with(const void *bytes, size_t len)
 {
 	int fd = memfd_create("message", MFD_CLOEXEC);
@@ -183,7 +184,8 @@ static _Noreturn void become_command(char **command, uint32_t uid, int in, int o
 	exec_command("paxctl", command);
 }
 
-/* As run_with_message(), after the command has ended. Output that nobody has asked for may be of any length. */
+/* Reads the reply after the command has ended, and returns as run_with_message(). If no reply is `wanted`, the output
+ * is ignored and may have any length. */
 static int read_reply(const char *command, int status, bool wanted, int out, char *reply)
 {
 	struct stat st;

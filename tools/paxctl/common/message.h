@@ -11,16 +11,17 @@
 
 struct message_options {
 	struct common common;                           /* first: parse_no_argument() is given this structure */
-	char address[sizeof("name:") + PAXSHM_KEY_MAX]; /* with its kind */
+	char address[sizeof("name:") + PAXSHM_KEY_MAX]; /* with its prefix, such as "name:" */
 	const char *text;
 	size_t len;
 	uint64_t deadline_ns; /* 0: none */
 };
 
-/* ADDRESS, TEXT and -w; the input is struct message_options. */
+/* Parses ADDRESS, TEXT and -w. The parser's input is a struct message_options. */
 error_t parse_message(int key, char *arg, struct argp_state *state);
 
-/* The bytes as they are, or as JSON. Only on a terminal is a missing newline added. 0, or an exit status. */
+/* Prints the message unchanged, or as JSON. A missing newline is added only on a terminal. Returns 0 or an exit
+ * status. */
 int print_message(const struct paxshm_message *message, bool json);
 
 /* Runs a command that reads the message and writes the reply, for which `reply` has PAXSHM_MESSAGE_MAX bytes. Returns
@@ -28,7 +29,7 @@ int print_message(const struct paxshm_message *message, bool json);
  * are printed. *ret_exit is the command's exit status, or 0 if it has none. */
 int run_with_message(char **command, const struct paxshm_message *message, char *reply, int *ret_exit);
 
-/* As fail(), in the words of messages. */
+/* Like fail(), with error texts and exit statuses for messages. */
 int fail_for_message(const paxshm_session *s, const char *address, int rc);
 
 #endif

@@ -13,10 +13,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define READABLE_MAX 220u     /* bytes of a file's name, which has up to 255 */
-#define KEPT_BYTES (16 << 20) /* of the output */
+#define READABLE_MAX 220u     /* limit for the readable part of a file name, which may have 255 bytes in all */
+#define KEPT_BYTES (16 << 20) /* output_limit() keeps this much of the end of the output */
 
-/* FNV-1a: tells long names apart that begin alike. */
+/* Returns the FNV-1a hash, which distinguishes long names with the same beginning. */
 static uint64_t hash(const unsigned char *key, size_t len)
 {
 	uint64_t h = 0xcbf29ce484222325;
@@ -31,7 +31,8 @@ static bool is_plain(unsigned char byte)
 	return byte && byte < 128 && (isalnum(byte) || strchr("-_+=@,.", byte));
 }
 
-/* The directory has the uid that the agent sees: containers share the host's /tmp, and in many the user is root. */
+/* The directory is named after the uid that the agent sees. geteuid() would not do: containers share the host's /tmp,
+ * and in many of them every user is root. */
 char *output_path(const struct paxshm_status *st, const void *key, size_t len, char out[OUTPUT_PATH_MAX])
 {
 	unsigned char name[3 * PAXSHM_NAME_BYTES + PAXSHM_KEY_MAX];
@@ -51,7 +52,8 @@ char *output_path(const struct paxshm_status *st, const void *key, size_t len, c
 	return out;
 }
 
-/* /tmp is everybody's: somebody else may have made that directory, or a link in its place. */
+/* Creates and opens the file's directory, and checks that only this user can write to it. In /tmp, another user may
+ * have created that directory, or a symbolic link in its place. */
 static int open_directory(const char *path)
 {
 	char directory[OUTPUT_PATH_MAX];
@@ -69,7 +71,8 @@ static int open_directory(const char *path)
 	return -EPERM;
 }
 
-/* A hole, because the program goes on writing to this file: who follows its end does not notice. */
+/* The old output is freed by punching a hole, not by truncating. The program keeps writing to this file, and a reader
+ * such as tail -f notices nothing. */
 void output_limit(int fd)
 {
 	struct stat st;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * output: where the output of a program goes that `paxctl ensure` started without --output: a file of its user's own
- * directory in /tmp, which follows from space, cluster, host and name. It is begun anew with each ensure. If it is
- * empty in the end, it is removed; else it stays for who wants to know what happened, until the next start or the
- * host's cleaning of /tmp.
+ * output: the default output file of a program that `paxctl ensure` started without --output. It lies in a per-user
+ * directory in /tmp, and its name is derived from space, cluster, host and name. Each ensure that starts the program
+ * empties it. An empty file is removed when the program ends; any other stays until the next start, or until the host
+ * cleans /tmp.
  *
  * Used by: the commands that are about names.
  */
@@ -19,11 +19,11 @@
 /* Fills `out` with /tmp/paxshm-UID/[SPACE@]CLUSTER.HOST.NAME.out for this process's user, and returns it. */
 char *output_path(const struct paxshm_status *st, const void *key, size_t len, char out[OUTPUT_PATH_MAX]);
 
-/* Opens it to write at its end, and creates its directory. The descriptor, or -errno; -EPERM: that is not a directory
- * which this user alone may write to. */
+/* Opens the file for appending, and creates its directory. Returns the descriptor or -errno; -EPERM means that the
+ * directory is not one that only this user can write to. */
 int output_open(const char *path);
 
-/* To be called now and then: of an output that has become very long, only the end stays on the disk. */
+/* Frees the disk space of all but the end of a very long output file. Call it periodically. */
 void output_limit(int fd);
 
 #endif

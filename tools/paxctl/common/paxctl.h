@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * paxctl: the command line of paxshm. One file a command; here is what they share: the options that
- * every command takes, the way to the agent, and the exit statuses.
+ * paxctl: the command line of paxshm. Each command has its own file. This header declares what they share: the common
+ * options, the functions that open a session, and the exit statuses.
  *
  * Used by: the files of this directory. They see the public header and nothing behind it.
  */
@@ -20,7 +20,7 @@ enum {
 	EXIT_USAGE = 64,
 	EXIT_BAD_VALUE = 65, /* count: no number, or the sum is too large */
 	EXIT_NO_VALUE = 66,
-	EXIT_NO_AGENT = 69, /* none there, one that does not let us in, or one that is too old */
+	EXIT_NO_AGENT = 69, /* the agent is missing, refuses this process, or is too old */
 	EXIT_LOST = 70,     /* the lock was lost while the command ran */
 	EXIT_OS = 71,       /* anything else: a limit reached, not allowed, … */
 	EXIT_NO_QUORUM = 75,
@@ -36,11 +36,11 @@ struct common {
 	const char *key;                      /* of a command with one KEY */
 	const char *noun;                     /* what the command calls it: "key" or "name" */
 	bool is_file;                         /* --file: the keys on the command line are paths */
-	char file_key[PAXSHM_FILE_KEY_BYTES]; /* what `key` then points to */
-	const char *directory;                /* of the caller, if --job has brought paxctl to another node */
+	char file_key[PAXSHM_FILE_KEY_BYTES]; /* with --file, `key` points here */
+	const char *directory;                /* the caller's directory, if --job runs paxctl on another node */
 	bool more;                            /* the command's own option was given: holder -l, ls -w */
 	bool all_spaces;                      /* ls, why and top */
-	char *last_argument; /* of the command line, for guard_rename(); main() replaces one element of argv */
+	char *last_argument;                  /* the last string of the original command line, for guard_rename() */
 };
 
 /* The options of every command; those that print take --json as well. paxctl check takes only --json. */
@@ -49,14 +49,15 @@ extern const struct argp_child common_children[], common_json_children[], json_o
 /* The options of paxctl job. From the first one of group 1 on, they say how the agents are started. */
 extern const struct argp_option job_option_list[];
 
-/* Parses one command's options: argp_parse() with the exit status and the manners that all share. */
+/* Parses one command's options with argp_parse(), and handles usage errors in the same way for all commands. */
 void command_parse(const struct argp *argp, int argc, char **argv, void *input);
 
 /* Parsers of commands with at most one option of their own; their input is struct common. */
 error_t parse_no_argument(int key, char *arg, struct argp_state *state);
 error_t parse_key(int key, char *arg, struct argp_state *state);
 
-/* A key from the command line; ends the program with EXIT_USAGE when it is none. `noun`: see struct common. */
+/* Checks the length of a key from the command line, and exits with EXIT_USAGE if it is invalid. `noun` is as in struct
+ * common. */
 void check_key(const struct argp_state *state, const char *noun, const char *key);
 
 /* --file, for parse_key() and others that set common->is_file. */
@@ -65,63 +66,63 @@ void check_key(const struct argp_state *state, const char *noun, const char *key
 	{ \
 		"file", OPTION_FILE, NULL, 0, "KEY is the path of a file: use the key that all its paths have", 0 \
 	}
-/* Returns `ret`, with the key of that file; or says why it has none, and ends the program. */
+/* Stores the key of that file in `ret`, and returns `ret`. On failure it prints the reason and exits. */
 const char *file_key(const char *path, char ret[PAXSHM_FILE_KEY_BYTES]);
 /* As paxshm_file_key(), for common->key as a path from the caller's directory. */
 int key_as_file(const struct common *common, char ret[PAXSHM_FILE_KEY_BYTES]);
 /* Says why a path cannot be resolved, and returns the exit status. */
 int fail_for_path(const char *path, int rc);
 
-/* A time from the command line, as exact as it was given; as above. */
+/* Parses a time in seconds, which may have a fraction. Exits with EXIT_USAGE if it is invalid. */
 double parse_seconds(const struct argp_state *state, const char *text);
-/* So many seconds from now, for the library. */
+/* Returns the deadline that lies `text` seconds from now, as paxshm_deadline_ms() does. */
 uint64_t parse_deadline(const struct argp_state *state, const char *text);
 uint64_t parse_token(const struct argp_state *state, const char *text);
-bool read_token(const char *text, uint64_t *ret); /* false: it is none */
+bool read_token(const char *text, uint64_t *ret); /* returns false if `text` is no valid number */
 
-/* What --socket, --cluster and --space have chosen. */
+/* Returns the options for paxshm_open() that --socket, --cluster and --space have chosen. */
 struct paxshm_options session_options(const struct common *common, uint32_t flags);
 /* Why paxshm_open() or paxshm_spaces() has just returned rc in this thread. */
 const char *open_error_text(int rc);
 /* Opens a session, with flags as in struct paxshm_options, or says why not and ends the program. */
 paxshm_session *open_session(const struct common *common, uint32_t flags);
-/* Gets the part of the log that this host has not learned yet. `s` is the session that was opened last. */
+/* Brings this host's tables up to date, if a leader answers soon. `s` must be the session that was opened last. */
 void catch_up_tables(paxshm_session *s);
 /* open_session() with PAXSHM_LOOK, and catch_up_tables(): for a command that shows locks or names. */
 paxshm_session *open_caught_up(const struct common *common);
 /* As open_session(), for a command that waits until the deadline (0: none). It waits as long for a quorum that starts
  * the space, and with PAXSHM_WAIT for a free session. */
 paxshm_session *open_session_until(const struct common *common, uint32_t flags, uint64_t deadline_ns);
-/* The same, as the first part of the wait of this acquire. */
+/* Like open_session_until(), with the deadline and the waiting rules of the acquire `how` that will follow. */
 paxshm_session *open_to_acquire(const struct common *common, uint32_t flags, const struct paxshm_acquire *how);
-/* For a command that has nothing to act on in a space that does not exist, and so must not create it. Returns NULL if
- * the space exists; else a session of PAXSHM_LOOK. Without a quorum neither is known: it then says so and ends the
- * program, or with `waits` does so at the deadline (0: none). */
+/* Checks whether the space exists without creating it, for commands that have nothing to do in a new space. Returns
+ * NULL if it exists, and a PAXSHM_LOOK session if it does not. Without a quorum the answer is unknown, so it prints an
+ * error and exits: at once, or with `waits` at the deadline (0: none). */
 paxshm_session *open_if_absent(const struct common *common, bool waits, uint64_t deadline_ns);
 /* If PAXSHM_POOL applies, joins that pool now, or ends the process, and moves *deadline_ns by the time that this
  * took. `flags`: 0 or PAXSHM_LOOK. Commands that fork before they open a session need this, too: an agent that a child
  * started would belong to the process tree that paxctl supervises. */
 void join_pool_first(const struct common *common, uint32_t flags, uint64_t *deadline_ns);
-/* As paxshm_open(), without a word. */
+/* Like paxshm_open(): it returns an error and does not print it. */
 int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret);
 /* Lets a program that is started under a name find the agent that was given with --socket, in whatever directory it
  * runs. */
 void pass_socket_on(struct common *common);
-/* The same for the space of the session, if an option has chosen the socket or the space. */
+/* Exports the session's space as PAXSHM_SPACE, if an option has chosen the socket or the space. */
 void pass_space_on(const struct common *common, const paxshm_session *s);
 
 /* The exit status that stands for an error of the library. */
 int exit_status(int rc);
-/* The same for a call that earlier agents lack: EXIT_NO_AGENT if one of them is the cause. */
+/* Like exit_status(), but returns EXIT_NO_AGENT if the call failed because an agent is too old for it. */
 int exit_status_or_too_old(int rc);
-/* What keeps the host of the last session from granting locks. */
+/* Returns a text that says why the host of the last session cannot grant locks. */
 const char *no_quorum_text(void);
-/* As paxshm_strerror(), for people who run a command instead of writing one. */
+/* Like paxshm_strerror(), but worded for users of paxctl and not for programmers. */
 const char *error_text(int rc);
-/* "paxctl: WHAT: the error in words" on standard error; answers exit_status(rc). */
+/* Prints "paxctl: WHAT: error text" on standard error, and returns exit_status(rc). */
 int fail(const char *what, int rc);
 
-/* Each: argv[0] is "paxctl COMMAND"; answers the exit status. */
+/* Each command gets "paxctl COMMAND" as argv[0], and returns the exit status. */
 int command_job(int argc, char **argv, struct common *common);
 int command_check(int argc, char **argv, struct common *common);
 int command_serve(int argc, char **argv, struct common *common);

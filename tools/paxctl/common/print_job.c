@@ -9,7 +9,7 @@
 #define QUESTION_NS (500 * NS_PER_MS)
 #define VIEW_NS NS_PER_S
 #define HOSTS 1024u
-#define REMEMBERED 256u /* processes: one often holds thousands of locks */
+#define REMEMBERED 256u /* cache size in processes; one process often holds thousands of locks */
 
 static struct view {
 	uint64_t spent_ns;

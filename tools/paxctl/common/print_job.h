@@ -2,8 +2,8 @@
 /*
  * print_job: finds and prints the batch job and the rank of holders and waiters.
  *
- * The views must work when hosts or agents do not. So a host that does not answer is not asked again, and all questions
- * of one view together take about a second at most.
+ * A *view* is one listing, such as the output of ls. It must finish even if hosts or agents hang. So a host that does
+ * not answer is not asked again, and all queries of one view together take about a second at most.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_PRINT_JOB_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_PRINT_JOB_H
@@ -19,11 +19,11 @@
 
 /* As paxshm_job(); NO_JOB for any failure. */
 struct paxshm_job job_find(paxshm_session *s, const struct paxshm_who *who, const void *key, size_t len);
-struct paxshm_job job_find_holder(paxshm_session *s, const struct paxshm_lock_info *lock); /* the exclusive one */
+struct paxshm_job job_find_holder(paxshm_session *s, const struct paxshm_lock_info *lock); /* of the exclusive holder */
 
-void job_view_begin(void);       /* another view: all hosts are asked again */
-void job_view_enter_space(void); /* the same, but in the time that this view has left */
-bool job_view_is_cut(void);      /* jobs were found, and the time ran out before all were */
+void job_view_begin(void);       /* begins a new view, in which all hosts are asked again */
+void job_view_enter_space(void); /* asks all hosts again, but within this view's remaining time */
+bool job_view_is_cut(void);      /* whether some jobs were found, but the time ran out before all were */
 
 static inline bool job_is_known(const struct paxshm_job *job)
 {

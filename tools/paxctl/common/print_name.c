@@ -104,7 +104,7 @@ int name_print_json(const char *key, const struct paxshm_name_info *name)
 	return json_print(answer);
 }
 
-/* The name comes last: it is the one column that may be long. */
+/* The name is the last column, because only it can be long. */
 void name_print_head(void)
 {
 	print("%-16s %8s %5s  %-8s  %s\n", "HOST", "PID", "WAITS", "STATE", "NAME");

@@ -94,7 +94,7 @@ bool find_host(paxshm_session *s, const char *name, struct paxshm_host *ret)
 	return false;
 }
 
-/* As paxshm_waiters(), for those who have the lock. */
+/* Lists the holders of a lock, with the signature of paxshm_waiters(). */
 static int find_holders(paxshm_session *s, const void *key, size_t len, struct paxshm_waiter *ret, size_t max)
 {
 	struct paxshm_who *holders = calloc(max + 1, sizeof(*holders));
@@ -109,7 +109,8 @@ static int find_holders(paxshm_session *s, const void *key, size_t len, struct p
 	return n;
 }
 
-/* `key`: that of the lock which they hold; NULL: they wait, and a waiting host has no job. */
+/* Fills *ret with `found` and the batch job of each entry. For holders, `key` is their lock, by which a remote host can
+ * find the process. For waiters it is NULL, so an entry that names only a host gets no job. */
 static int add_jobs(paxshm_session *s, const void *key, size_t len, const struct paxshm_waiter *found, size_t n,
 		    struct people *ret)
 {
@@ -136,7 +137,7 @@ int people_find(paxshm_session *s, const void *key, size_t len, enum people_who 
 
 	if (n < 0)
 		return n;
-	size_t room = (size_t)n + 64; /* some more may come in between */
+	size_t room = (size_t)n + 64; /* the list may grow between the two calls */
 	struct paxshm_waiter *at = calloc(room, sizeof(*at));
 
 	if (!at)
@@ -164,7 +165,7 @@ int people_find_sharers(paxshm_session *s, const struct paxshm_lock_info *lock, 
 	for (size_t i = 0; rc == 0 && lock->limit && i < ret->n; i++) {
 		ret->at[i].limit = lock->limit;
 		if (!ret->at[i].who.pid && host_is_repeated(ret, i))
-			ret->at[i].job = NO_JOB; /* another host names one holder, whichever permit is meant */
+			ret->at[i].job = NO_JOB; /* a remote host reports the same holder for all its permits */
 	}
 	return rc;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * print_process: prints a process as the library names it, since when, and what belongs to it.
+ * print_process: finds the holders and waiters of a lock, and formats processes, times and permits as text or JSON.
  *
  * Used by: the commands that print owners and waiters.
  */
@@ -13,31 +13,33 @@
 #include "lib/paxshm.h"
 #include "tools/paxctl/common/print_job.h"
 
-/* "host", "host_id", "pid", "start_time", "session", "token", "program", "since_ns"; what is not known is null. */
+/* Returns an object with "host", "host_id", "pid", "start_time", "session", "token", "program" and "since_ns". Unknown
+ * values are null. */
 json_t *who_json(const struct paxshm_who *who);
 
-/* A number as a column shows it: "-" stands for 0, not known. The text is one of a few buffers in turn. */
+/* Formats a number for a table, with "-" for 0, which means unknown. The result is in one of eight static buffers,
+ * which are reused in turn. */
 const char *column(unsigned long long n);
 
 #define PROGRAM_TEXT (4 * PAXSHM_PROGRAM_BYTES + 1)
 #define AGO_TEXT 32
 #define LEASE_TEXT 96
 
-/* Each fills `out` and answers it. */
-/* escaped as keys are: a program names itself as it likes */
+/* Each of the next three fills `out` and returns it. */
+/* The program's name is escaped like a key, because a program can give itself any name. */
 char *program_text(const struct paxshm_who *who, char out[PROGRAM_TEXT]);
 char *ago_text(uint64_t since_ns, uint64_t now_ns, char out[AGO_TEXT]); /* "3.2 s", "4 min 10 s", …; "": not known */
-char *lease_text(const struct paxshm_status *status, char out[LEASE_TEXT]); /* how much is left of it */
+char *lease_text(const struct paxshm_status *status, char out[LEASE_TEXT]); /* the time that is left */
 
 const char *mode_name(uint32_t mode);
 
-/* The host of this name, or of this id in digits. False: there is none. */
+/* Finds a host by its name or its decimal id. Returns false if there is none. */
 bool find_host(paxshm_session *s, const char *name, struct paxshm_host *ret);
 
-/* All who have a lock, or all who wait for it. */
+/* A list of the holders, or of the waiters, of a lock or a name. */
 struct people {
 	struct person {
-		uint32_t mode;  /* 0: has it */
+		uint32_t mode;  /* the mode that it waits for; 0: it is a holder */
 		uint32_t limit; /* of the semaphore whose permit it has or waits for; 0: none */
 		struct paxshm_who who;
 		struct paxshm_job job;
@@ -53,13 +55,15 @@ int person_permit(const struct person *person);
 char *permit_text(const struct person *person, char out[PERMIT_TEXT]); /* "permit 2", or "permit" */
 json_t *limit_json(uint32_t limit);                                    /* null for 0 */
 
-/* 0, or -errno as paxshm_waiters(), and then *ret is unchanged. */
+/* Lists the processes that `who` selects, with their batch jobs. Returns 0, or -errno as paxshm_waiters(); *ret is then
+ * unchanged. */
 int people_find(paxshm_session *s, const void *key, size_t len, enum people_who who, struct people *ret);
 
 /* The same for the holders of a lock in the shared mode, which may be a semaphore. */
 int people_find_sharers(paxshm_session *s, const struct paxshm_lock_info *lock, struct people *ret);
 
-/* A list with who_json() and the job of each; the "mode" and "limit" of a waiter, or the "permit" of a holder. */
+/* Returns an array with who_json() and the job of each entry. A waiter also gets "mode" and "limit", and the holder of
+ * a permit gets "permit". */
 json_t *people_json(const struct people *people);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* session: how every command gets its session, and what it says where there is none. */
+/* session: opens the session for a command, and explains why that failed. */
 #include <errno.h>
 #include <stdlib.h>
 #include <time.h>
@@ -10,9 +10,9 @@
 #include "lib/job/pool_directory.h"
 #include "tools/paxctl/common/paxctl.h"
 
-#define OBSTACLE_MS 500u /* an error message waits no longer for the agent */
-#define CATCH_UP_MS 500u /* nor does a look at the locks for a leader */
-#define LOOK_MS 20       /* between looks at a space of which nothing is known */
+#define OBSTACLE_MS 500u /* how long no_quorum_text() waits for the agent */
+#define CATCH_UP_MS 500u /* how long catch_up_tables() waits for the leader */
+#define LOOK_MS 20       /* polling interval while it is unknown whether a space exists */
 
 static struct paxshm_options last_options; /* size 0: no session was opened */
 
@@ -41,7 +41,8 @@ int try_session(const struct common *common, uint32_t flags, uint64_t deadline_n
 	return paxshm_open(ret, &last_options);
 }
 
-/* The process stays in the pool when its session is closed. Errors of another agent are left to the next session. */
+/* Opening a session joins the pool, and the process stays in it when the session is closed. Errors that are not about
+ * the pool are left for the command's own session to report. */
 void join_pool_first(const struct common *common, uint32_t flags, uint64_t *deadline_ns)
 {
 	const char *pool = getenv(POOL_VARIABLE);
@@ -66,7 +67,7 @@ void join_pool_first(const struct common *common, uint32_t flags, uint64_t *dead
 	setenv(POOL_SESSION_VARIABLE, session, 0);
 }
 
-/* By a session of its own: commands may have closed theirs. */
+/* Asks the agent through a new session, because the command may have closed its own. */
 const char *no_quorum_text(void)
 {
 	struct paxshm_options options = last_options;
@@ -120,7 +121,7 @@ paxshm_session *open_session(const struct common *common, uint32_t flags)
 	return open_session_until(common, flags | PAXSHM_OPEN_RETURN, 0);
 }
 
-/* No agent has ever served the tables of a space that does not exist. */
+/* A space that does not exist is recognised by `agent_starts` being 0: no agent has ever served its tables. */
 paxshm_session *open_if_absent(const struct common *common, bool waits, uint64_t deadline_ns)
 {
 	paxshm_session *s = open_session_until(common, PAXSHM_LOOK | (waits ? 0 : PAXSHM_OPEN_RETURN), deadline_ns);

@@ -11,7 +11,8 @@
 
 static bool had_default[NSIG];
 
-/* SIGALRM is not among them: a caller may have set an alarm before exec, as a time limit. */
+/* Returns whether paxctl ignores this signal (signals.h). SIGALRM is excluded, because a caller may have set an alarm
+ * before exec as a time limit. */
 static bool is_warning(int sig)
 {
 	switch (sig) {
@@ -37,7 +38,8 @@ void signals_ignore_warnings(void)
 	}
 }
 
-/* Forked children inherit this handler, and die of the signal itself. */
+/* Raises the signal again, with its default action. That kills a forked child, which inherits this handler. Process 1
+ * survives it, and exits with the status that a shell would report. */
 static void end_by(int sig)
 {
 	raise(sig);

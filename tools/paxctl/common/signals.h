@@ -13,9 +13,10 @@ void signals_ignore_warnings(void);
 /* Called once, in main(). As the first process of a PID namespace, paxctl gets no signal that has the default action
  * (pid_namespaces(7)). This makes it end when it is asked to, as it does elsewhere. */
 void signals_end_first_process(void);
-/* Before exec: gives the command the actions that paxctl inherited. */
+/* Restores the signal actions that paxctl inherited. A child calls it before exec. */
 void signals_restore(void);
-/* For a process in the background: continues as if paxctl had inherited default actions and an empty mask. */
+/* Resets the signal state as if paxctl had inherited default actions and an empty mask. Background processes call
+ * it. */
 void signals_forget_caller(void);
 
 #endif

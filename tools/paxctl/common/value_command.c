@@ -51,8 +51,9 @@ error_t value_command_parse(struct value_command *c, int key, char *arg, struct 
 	}
 }
 
-/* Lists of sharers have no tokens, so any process of this host that shares the lock counts. Of the sharers on other
- * hosts only one is found; the wait for another one is left to the detection of deadlocks. */
+/* Returns whether the acquisition with `token` still holds the key. Lists of shared holders have no tokens, so any
+ * local process that shares the lock counts. Only one remote shared holder can be found; waiting for another one is
+ * left to deadlock detection. */
 static bool is_held_with(const struct value_command *c, uint64_t token)
 {
 	const char *key = c->common->key;
@@ -68,7 +69,8 @@ static bool is_held_with(const struct value_command *c, uint64_t token)
 	return held;
 }
 
-/* The environment alone does not say so: a background process keeps it after the lock's release. */
+/* Returns whether this command runs inside a paxctl lock on the same key. The environment variable alone is no proof,
+ * because a background process keeps it after the lock is released. */
 static bool is_enclosed(const struct value_command *c)
 {
 	uint64_t wanted = enclosing_hash(paxshm_space(c->s), c->common->key, strlen(c->common->key)), hash, token;

@@ -25,8 +25,8 @@ struct value_command {
 /* Parses KEY, --file and -w, for a parser whose children are common_json_children. */
 error_t value_command_parse(struct value_command *c, int key, char *arg, struct argp_state *state);
 
-/* Opens the session, or says why not and ends the process. It also does so inside `paxctl lock` of the same key.
- * Unless the command `creates` a value, it may have its answer already: -ENODATA. Else 0. */
+/* Opens the session. It prints the reason and exits if that fails, or if the command runs inside `paxctl lock` on the
+ * same key. Returns 0, or -ENODATA if the space does not exist and the command `creates` no value. */
 int value_command_open(struct value_command *c, bool creates);
 
 /* Says what an error of the library means, and returns the exit status. */

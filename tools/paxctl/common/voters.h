@@ -15,9 +15,9 @@
 
 bool is_voter(const struct paxshm_host *host); /* with or without a vote */
 
-/* This host has a leader, is linked with all voters, and all of them vote. */
+/* Returns whether this host has a leader and links to all voters, and all of them can vote. */
 bool is_settled(paxshm_session *s, const struct paxshm_status *st);
 
-bool is_older(int link); /* as paxshm_link() answers it */
+bool is_older(int link); /* whether a result of paxshm_link() shows an earlier version */
 
 #endif

@@ -6,7 +6,7 @@
 
 #include "lib/base/print.h"
 
-#define ANSWER_MS 500u /* a remark is not worth a longer wait */
+#define ANSWER_MS 500u /* time limit for the agent; the note about the space is not worth a longer wait */
 
 bool has_other_spaces(const paxshm_session *s)
 {

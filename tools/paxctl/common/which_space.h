@@ -19,7 +19,8 @@ bool has_other_spaces(const paxshm_session *s);
 /* Fills `out` with ` in the space "NAME"`, or with "", and returns it. */
 char *in_space(const paxshm_session *s, char out[IN_SPACE_TEXT]);
 
-/* After a command's output: names the space on standard error. `advice` follows; it may be "". */
+/* Prints on standard error which space was searched, if there are others, followed by `advice`, which may be "". Call
+ * it after the command's output. */
 void note_space(const paxshm_session *s, const char *command, const char *advice);
 
 #endif
