@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* paxctl alive NAME: for `if` and `while`: the exit status is the answer. */
+/* paxctl alive NAME: tells by its exit status whether a program runs under NAME, for a shell's `if` and `while`. */
 #include <string.h>
 
 #include "tools/paxctl/common/escape.h"

@@ -8,7 +8,7 @@
 
 struct call_options {
 	struct message_options message; /* first: parse_message() is given this structure */
-	char **command;                 /* starts the name; NULL: nothing does */
+	char **command;                 /* is started if no program has the name; NULL: none */
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)

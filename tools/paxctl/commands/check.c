@@ -65,7 +65,8 @@ static int report(const struct findings *f, bool json)
 	return json && json_print(json_pack("{s:o}", "findings", list)) ? EXIT_OS : status;
 }
 
-/* The removal is repeated, because a listing may be outdated, and a probe may still be ending. */
+/* Removes the scratch directory. It retries, because a cached directory listing may be outdated, and a probe may still
+ * be running. */
 static int clean(struct findings *f)
 {
 	if (chdir(f->scratch) < 0)
@@ -76,7 +77,8 @@ static int clean(struct findings *f)
 	return 0;
 }
 
-/* Returns the exit status of `work`, or -1 if it had to be killed. No signal cuts the clean-up short. */
+/* Runs `work` in a child for at most `limit_ms`. Returns its exit status, or -1 if it had to be killed. A signal ends
+ * the wait early, except for clean(). */
 static int run_limited(int (*work)(struct findings *), struct findings *f, unsigned limit_ms)
 {
 	uint64_t until_ns = paxshm_deadline_ms(limit_ms);
@@ -118,7 +120,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	if (key == ARGP_KEY_END && !role && batch_task().count > 1)
 		usage_error(state, "start it once, without srun or mpirun; it reaches the other nodes by itself");
 	for (const struct argp_option *o = options; o->name; o++)
-		if (key == o->key && o->group == 1 && job_argc < (int)ARRAY_LEN(job_argv) - 8) /* the command follows */
+		/* Options about starting the agents are passed on to paxctl job. Eight elements stay free for the
+		 * command. */
+		if (key == o->key && o->group == 1 && job_argc < (int)ARRAY_LEN(job_argv) - 8)
 			return asprintf(&job_argv[job_argc++], arg ? "--%s=%s" : "--%s", o->name, arg) < 0 ? ENOMEM : 0;
 	switch (key) {
 	case OPTION_COLLECT:
@@ -154,7 +158,7 @@ int command_check(int argc, char **argv, struct common *common)
 	environment_clear(); /* the check needs agents of its own, with starters */
 	unsetenv("PAXSHM_POOL");
 	unsetenv("PAXSHM_NO_STARTER");
-	setenv("PAXSHM_QUIET", "1", 1); /* so it is no news that the job has other agents */
+	setenv("PAXSHM_QUIET", "1", 1); /* suppresses the warning that the job has other agents */
 	int status = command_job(job_argc + (int)ARRAY_LEN(command), job_argv, common);
 	struct findings f = { .verdicts = { VERDICT_FAILED }, .texts = { "the agents cannot start or connect" } };
 

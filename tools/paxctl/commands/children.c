@@ -29,7 +29,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	return 0;
 }
 
-/* `names` NULL: as text. */
+/* Appends the names of `host` to the JSON array `names`, or prints them if that is NULL. */
 static int show(paxshm_session *s, uint32_t host, json_t *names)
 {
 	struct paxshm_name_info name = PAXSHM_INIT(name);

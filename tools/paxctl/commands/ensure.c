@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * paxctl ensure NAME -- CMD: the program under NAME, which is started in the background if there is none.
+ * paxctl ensure NAME -- CMD: shows the program that runs under NAME, and starts it in the background if there is none.
  *
- * paxshm_ensure() calls it, too, with --tell: then it closes what it inherited, goes on in a process of its own, and
- * writes one int32_t to that descriptor: 0: it runs; below 0: -errno; above: the reason why it ended at once
- * (paxshm.h). The library passes --starter-env if the caller gave no environment. Without that option, and so for the
+ * paxshm_ensure() runs this command with --tell FD. The command then closes its other inherited descriptors, continues
+ * in a child, and writes one int32_t to FD: 0 if the program runs, -errno, or a positive reason why it ended at once
+ * (paxshm.h). The library passes --starter-env if its caller gave no environment. Without that option, as with the
  * library of 0.1.0, other hosts are sent the environment of this process.
  */
 #define _GNU_SOURCE
@@ -30,7 +30,7 @@
 #include "tools/paxctl/starter/client.h"
 #include "tools/paxctl/supervise/lock_options.h"
 
-#define SLICE_MS 500u /* how often to look whether a name that somebody else was about to use is free */
+#define SLICE_MS 500u /* interval for checking whether a name that another process was about to use is free */
 #define ANSWER_MS 1000u
 #define SILENCES_UNTOLD 5u
 #define NAP_US 10000u
@@ -56,12 +56,12 @@ struct ensure {
 	int tell; /* the library's descriptor for the result; 0: the result is printed */
 	uint64_t deadline_ns;
 	paxshm_session *s;
-	unsigned silences; /* of the host that has the name */
+	unsigned silences; /* how often the name's host has failed to answer */
 	char key[PAXSHM_KEY_MAX + 1], text[ESCAPED_MAX], job[PAXSHM_JOB_BYTES], own_host[PAXSHM_NAME_BYTES];
 	struct starter_reply reply; /* of the starter on `host` */
 };
 
-/* ---- what was asked for ---- */
+/* ---- the command line ---- */
 
 static void set_name(struct ensure *e, const struct argp_state *state, const char *arg)
 {
@@ -121,7 +121,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	}
 }
 
-/* ---- the way to a program ---- */
+/* ---- finding or starting the program ---- */
 
 static bool is_over(uint64_t deadline_ns)
 {
@@ -133,7 +133,7 @@ static bool has_failed(const struct paxshm_name_info *name)
 	return name->state == PAXSHM_NAME_WAITING && name->reason;
 }
 
-/* Without a quorum, this host cannot know what runs on other hosts. */
+/* Waits for a quorum, because without one this host cannot know what runs on other hosts. */
 static int await_quorum(const struct ensure *e, struct paxshm_status *here)
 {
 	int rc;
@@ -146,7 +146,8 @@ static int await_quorum(const struct ensure *e, struct paxshm_status *here)
 	return rc;
 }
 
-/* Waits for a moment, or until a program runs (and is ready), or a later start than `old` has failed. */
+/* Waits up to SLICE_MS until a program runs (with PAXSHM_FIND_READY: is ready), or until a later start than that in
+ * `old` has failed. The end of that time is no error. */
 static int await_news(const struct ensure *e, uint32_t flags, const struct paxshm_name_info *old,
 		      struct paxshm_name_info *ret)
 {
@@ -167,8 +168,8 @@ static bool is_new_failure(const struct paxshm_name_info *name, const struct pax
 	       !(has_failed(old) && name->who.token == old->who.token && name->failures == old->failures);
 }
 
-/* After a start. As ensure(). When the published process has ended, its guard soon names another one, reports a
- * failure or frees the name. */
+/* Waits until the name shows the process that was just started, and returns as ensure(). If the published process has
+ * already ended, its guard soon publishes another one, reports a failure or frees the name. */
 static int await_process(const struct ensure *e, struct paxshm_name_info *name)
 {
 	while (name_look(e->s, e->key, name) == 0) {
@@ -202,8 +203,9 @@ static int start(struct ensure *e)
 	return rc;
 }
 
-/* A batch system kills a job's services with its agent, and their names stay for a lease. So in a pool a program of
- * another host counts only if that host answers. Returns 0 if it does; -EAGAIN: look again; or -ETIMEDOUT. */
+/* Checks, in a pool, that the remote host of the name's program still answers. A batch system kills a job's programs
+ * together with its agent, and their names remain for a whole lease. Returns 0 if the program counts as running,
+ * -EAGAIN if the name must be read again, or -ETIMEDOUT. */
 static int check_host(struct ensure *e, const struct paxshm_name_info *name, const struct paxshm_status *here)
 {
 	struct paxshm_job job = PAXSHM_INIT(job);
@@ -217,7 +219,8 @@ static int check_host(struct ensure *e, const struct paxshm_name_info *name, con
 	return is_over(e->deadline_ns) ? -ETIMEDOUT : -EAGAIN;
 }
 
-/* 0: a program runs under the name; above 0: it ended at once, for this reason; below: -errno. */
+/* Finds or starts the program. Returns 0 if one runs under the name, a positive reason if it ended at once, or
+ * -errno. */
 static int ensure(struct ensure *e, struct paxshm_name_info *name)
 {
 	struct paxshm_name_info old = PAXSHM_INIT(old);
@@ -230,7 +233,7 @@ static int ensure(struct ensure *e, struct paxshm_name_info *name)
 		e->host = starter_host_on_node(e->s, e->host, e->own_host);
 	if (e->host && strcmp(e->host, here.host) == 0)
 		e->host = NULL;
-	bool stands_by = !e->program.restart || e->host; /* or need not */
+	bool stands_by = !e->program.restart || e->host; /* this host needs no stand-by, or already has one */
 
 	if (rc == 0 && name_look(e->s, e->key, &old) < 0)
 		old = (struct paxshm_name_info)PAXSHM_INIT(old);
@@ -288,7 +291,8 @@ static int answer(struct ensure *e, const struct paxshm_name_info *name)
 	return 0;
 }
 
-/* Errors of exec() and chdir(): the others are the library's. */
+/* Returns whether `rc` is about the program: it ended at once, or exec() or chdir() failed. All other errors come from
+ * the library. */
 static bool is_about_program(int rc)
 {
 	static const int errors[] = { ENOENT, EACCES, ENOTDIR, ELOOP, ENOEXEC, EISDIR, ETXTBSY, E2BIG, ELIBBAD };
@@ -336,7 +340,7 @@ static int say_failed(const struct ensure *e, int rc)
 	return EXIT_CONFLICT;
 }
 
-/* With --json, what is known of the name follows. */
+/* Prints the error and, with --json, what is known about the name. Returns the exit status. */
 static int fail_to_ensure(const struct ensure *e, int rc)
 {
 	struct paxshm_name_info name = PAXSHM_INIT(name);

@@ -47,7 +47,7 @@ static void print_holder(const struct paxshm_who *who)
 	print("%-16s %8s %8s  %s\n", who->host, column(who->pid), column(who->session), column(who->token));
 }
 
-/* `name` NULL: there is none with this key. */
+/* `name` is NULL if no program runs under a name with the same key. */
 static int print_json(const char *key, const struct paxshm_who *who, const struct paxshm_job *job,
 		      const struct paxshm_name_info *name, const struct semaphore *semaphore)
 {

@@ -88,8 +88,9 @@ static void parse_option(const struct argp_state *state, const char *name, enum 
 		usage_error(state, "%s takes %s", name, expected);
 }
 
-/* Other commands would use a site's socket in spite of the pool. A command of `paxctl lock` or `run` may have got that
- * socket from paxctl. */
+/* Refuses PAXSHM_POOL together with a variable that selects another agent, because other commands would then use a
+ * site's socket and not the pool. A socket is tolerated below `paxctl lock` or `run`, because paxctl itself may have
+ * exported it. */
 static void refuse_contradiction(const struct argp_state *state)
 {
 	const char *socket = batch_variable("PAXSHM_SOCKET");
@@ -103,7 +104,7 @@ static void refuse_contradiction(const struct argp_state *state)
 			    other, other);
 }
 
-/* The agents of an enclosing paxctl job come before the variable. */
+/* Decides which pool to join, if any. The agents of an enclosing paxctl job take precedence over PAXSHM_POOL. */
 static void choose_pool(const struct argp_state *state, struct job_options *o)
 {
 	const char *named = batch_variable(POOL_VARIABLE);
@@ -193,7 +194,8 @@ static bool enclosing_agent_answers(const struct job_options *o)
 	return true;
 }
 
-/* Without a pool, each task would get a cluster of its own, and no lock would exclude another task. */
+/* Returns true, after printing an error, if paxctl job was started as one of several tasks. Without a pool each task
+ * would get its own cluster, and no lock would exclude another task. */
 static bool would_split_locks(const char *program)
 {
 	const char *copied_job = batch_scheduler()->launcher.copied_job;
@@ -214,7 +216,8 @@ static bool would_split_locks(const char *program)
 
 /* ---- names ---- */
 
-/* They are new for each start, so a requeued job never meets an agent of its earlier run. */
+/* Generates the job's names and key. They are new for each start, so a requeued job never meets an agent of its earlier
+ * run. */
 static bool choose_names(struct job_options *o)
 {
 	const char *tmpdir = o->plan.settings.tmpdir;

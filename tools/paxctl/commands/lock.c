@@ -18,8 +18,8 @@
 #include "tools/paxctl/supervise/enclosing.h"
 #include "tools/paxctl/supervise/process_tree.h"
 
-/* Both are forked before the first runs: after that the guard has left the terminal's session, and a new child could
- * not join the caller's process group. */
+/* Both children are forked before the first one runs. Later the guard has left the terminal's session, so a new child
+ * could not join the caller's process group. */
 struct children {
 	struct child command;
 	struct child shared; /* of --then-shared */
@@ -76,7 +76,8 @@ static int acquire_for_command(struct locked_command *held, const struct lock_st
 
 /* ---- the command ---- */
 
-/* A signal that ends the wait for the command's descendants ends paxctl, too, or a shell would go on with its loop. */
+/* Returns the status with which paxctl exits after it has waited for the command's descendants. If a signal ended that
+ * wait, paxctl dies of the same signal; otherwise a shell would continue its loop. */
 static int status_after_lingering(int status, struct foreground *f)
 {
 	static const int ending[] = { SIGINT, SIGQUIT, SIGTERM };
@@ -117,7 +118,8 @@ static int run(struct locked_command *held, struct child *child, struct foregrou
 
 #define AS_THE_COMMAND (-1)
 
-/* After the first command has succeeded. Returns 0 with *ret_status, or an exit status. */
+/* Converts the lock to shared and runs the line of --then-shared, after the first command has succeeded. Returns 0 and
+ * sets *ret_status, or returns an exit status. */
 static int run_shared(struct locked_command *held, struct child *child, struct foreground *f, int *ret_status)
 {
 	if (f->fd < 0 || foreground_cut_short(f) || !child_waits(child)) {
@@ -158,7 +160,8 @@ static int finish_steps(struct locked_command *held, const struct lock_steps *st
 	return status;
 }
 
-/* SIGPIPE only says that the reader of its output has left. A signal that paxctl got, too, was the user's request. */
+/* Returns whether the command died of an unexpected signal. SIGPIPE does not count, because it only means that the
+ * reader of the output has left. Nor does a signal that paxctl also received, which was the user's request. */
 static bool has_crashed(int status, struct foreground *f)
 {
 	if (!WIFSIGNALED(status) || WTERMSIG(status) == SIGPIPE)
@@ -167,7 +170,8 @@ static bool has_crashed(int status, struct foreground *f)
 	return !foreground_got(f, WTERMSIG(status));
 }
 
-/* A command that could not be executed has repaired nothing. */
+/* Returns whether a release would wrongly clear PAXSHM_OWNER_DIED: the flag was set, and the command could not be
+ * executed, so it has repaired nothing. */
 static bool hides_death(const struct locked_command *held, const struct child *command)
 {
 	bool was_told = false;
@@ -188,9 +192,10 @@ static void resign(struct locked_command *held, int status, const struct foregro
 	(void)locked_command_adopt(held, compat_pidfd_open(getpid()));
 }
 
-/* If the command has crashed, or nobody learns how it ended because the foreground process is dead, the lock ends with
- * this process, and the next holder finds PAXSHM_OWNER_DIED. A suspended lock ends with the session: its release could
- * wait for the lease a second time. Returns as locked_command_check(). */
+/* Releases or abandons the lock, and returns as locked_command_check(). The lock is abandoned if the command has
+ * crashed, or if the foreground process is dead and nobody learns how the command ended. It then ends with this
+ * process, and the next holder gets PAXSHM_OWNER_DIED. A suspended lock is left to end with the session, because its
+ * release could wait for the lease a second time. */
 static int end_lock(struct locked_command *held, const struct child *command, int status, struct foreground *f)
 {
 	held->is_abandoned = has_crashed(status, f) || hides_death(held, command) || f->fd < 0;
@@ -239,7 +244,7 @@ static int run_locked(struct locked_command *held, const struct lock_steps *step
 
 	if (failed)
 		return failed;
-	if (held->guard.stall.signal) { /* paxctl ends by it, or a shell would go on with its loop */
+	if (held->guard.stall.signal) { /* paxctl dies of that signal; otherwise a shell would continue its loop */
 		*ret_status = W_EXITCODE(0, held->guard.stall.signal);
 		return AS_THE_COMMAND;
 	}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* paxctl ls: all locks that are owned, kept, waited for, or remembered because their owner died or they have a
- * value; and who waits for them. Then all names. */
+/* paxctl ls: lists all locks that are held, idle or waited for, or that have an owner-died flag or a value, with their
+ * waiters. Then it lists all names. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,7 +35,7 @@ static json_t *lock_json(const struct paxshm_lock_info *lock, const struct paxsh
 	return object;
 }
 
-/* The key comes last: it is the one column that may be long. */
+/* The key is the last column, because only it can be long. */
 static void print_lock(const struct paxshm_lock_info *lock)
 {
 	bool died = lock->flags & PAXSHM_OWNER_DIED, kept = lock->flags & PAXSHM_KEPT;
@@ -57,7 +57,7 @@ static void print_lock(const struct paxshm_lock_info *lock)
 		print("  value: %u byte%s\n", lock->value_len, lock->value_len == 1 ? "" : "s");
 }
 
-/* A line of its own, so that the columns are the same with and without jobs. */
+/* Prints the holder's batch job on a separate line, so that the columns are the same with and without jobs. */
 static void print_holder(const struct paxshm_job *job)
 {
 	char text[JOB_TEXT];
@@ -79,7 +79,7 @@ static void print_person(const struct person *person, uint64_t now_ns)
 	      job_text(who->program[0] ? "; " : "", &person->job, job));
 }
 
-/* Frees the list. `object` NULL: as text. */
+/* Adds the list to `object` as `field`, or prints it if `object` is NULL. Frees the list. */
 static void show_people(struct people *people, json_t *object, const char *field)
 {
 	uint64_t now_ns = paxshm_deadline_ms(0);
@@ -114,7 +114,7 @@ static int show_waiters(paxshm_session *s, const void *key, size_t len, enum peo
 struct listing {
 	const struct common *common;
 	json_t *locks, *names;
-	bool has_names; /* one was printed, below its heading */
+	bool has_names; /* the heading of the names has been printed */
 };
 
 /* With --all-spaces the space is the first column. */
@@ -162,7 +162,7 @@ static int show_locks(paxshm_session *s, void *context)
 	return rc;
 }
 
-/* Where there are none, the list looks as it did before there were names. */
+/* Lists the names. Their heading is printed with the first one, so nothing is printed if there are none. */
 static int show_names(paxshm_session *s, void *context)
 {
 	struct listing *l = context;

@@ -36,7 +36,8 @@ struct host_counts {
 	uint32_t own_role;
 };
 
-/* Everything is read before anything is written. A structure that this host's agent lacks has size 0. */
+/* One reading of the site's state, which is complete before any output is written. A structure that this host's agent
+ * does not provide has size 0. */
 struct sample {
 	struct space_state state; /* only `info`, `status`, `names` and `value_cells` */
 	struct paxshm_era era;
@@ -126,13 +127,13 @@ static bool take_sample(struct common common, const struct paxshm_space_info *in
 struct readings {
 	const char *cluster;
 	bool up;       /* the site's agent has answered */
-	bool has_site; /* and `site` is valid: the site's own tables admit the caller */
+	bool has_site; /* `site` is valid: the agent is up, and admits the caller to the site's own tables */
 	struct sample site;
 	struct space_survey survey;
 	const struct totals *totals;
 };
 
-/* The label of a host on which no agent answers. */
+/* Returns the cluster label to use if no agent answers. */
 static const char *expected_cluster(const struct common *common)
 {
 	const char *name = common->cluster ? common->cluster : getenv("PAXSHM_CLUSTER");
@@ -373,7 +374,7 @@ int command_metrics(int argc, char **argv, struct common *common)
 	int rc = 0;
 
 	command_parse(&argp, argc, argv, &options);
-	if (options.output) /* before the readings: if two runs overlap, counts must not seem to have fallen */
+	if (options.output) /* read first, so that counters do not seem to fall if two runs overlap */
 		totals_read(&before, options.output);
 	take_readings(common, &readings);
 	if (options.output)

@@ -9,13 +9,15 @@
 #include "lib/file/marker.h"
 #include "tools/paxctl/commands/lock.h"
 
-/* The output of `fill > >(gzip >out)` is complete when gzip has ended. But the command may also have started a daemon. */
+/* How long the lock waits for processes that the command left. It must wait, because the output of `fill > >(gzip
+ * >out)` is complete only when gzip has ended. The wait is limited, because the command may have started a daemon. */
 #define LINGER_S 10u
 
 static struct marker marker;
 static char given[PATH_MAX]; /* FILE as the user has written it, which may be a link to the user's data */
 
-/* `rc` is a result of marker_needed() or marker_begin(). */
+/* Converts a result of marker_needed() or marker_begin() to LOCK_GOES_ON if the command must run, else to an exit
+ * status. */
 static int skip_unless_needed(int rc)
 {
 	if (rc == -EISDIR) {
@@ -49,8 +51,9 @@ static void abandon(void)
 
 static int mark_as_done(const struct foreground *f)
 {
-	/* A program may answer SIGTERM with a checkpoint and the status 0. This cannot catch every such case: Slurm's
-	 * proctrack/linuxproc signals children before their parents, and at the time limit no SIGCONT comes first. */
+	/* The work is not marked as done after a terminating signal, because a program may react to SIGTERM by writing
+	 * a checkpoint and exiting with 0. This cannot catch every such case: Slurm's proctrack/linuxproc signals
+	 * children before their parents, and at the time limit no SIGCONT comes first. */
 	if (foreground_cut_short(f)) {
 		abandon();
 		print_error("paxctl: %s: the work does not count as done, because the command was asked to terminate\n",
@@ -72,7 +75,8 @@ static int mark_as_done(const struct foreground *f)
 	return 0;
 }
 
-/* The shell has then created FILE before paxctl started. */
+/* Returns whether FILE is paxctl's standard output. If so, the shell created it before paxctl started, and it would
+ * wrongly count as finished work. */
 static bool is_standard_output(const struct stat *file)
 {
 	struct stat output;
@@ -109,6 +113,8 @@ int command_once(int argc, char **argv, struct common *common)
 	if (status != LOCK_GOES_ON)
 		return status;
 	options.key = file_key(marker.path, options.file_keys[0]);
-	file_key_make(marker.path, options.file_keys[0]); /* the call above would follow an unfinished link */
+	/* The key is made again, because file_key() follows a symbolic link that unfinished work may have left at
+	 * FILE. */
+	file_key_make(marker.path, options.file_keys[0]);
 	return lock_and_run(&options, &steps);
 }

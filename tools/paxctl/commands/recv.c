@@ -35,8 +35,8 @@ static uint64_t deadline(const struct recv_options *options)
 	return options->waits ? paxshm_deadline_ms((uint64_t)(options->seconds * 1000 + 0.999)) : 0;
 }
 
-/* Runs the command for one message. What it prints is the reply. If the caller cannot be told that there is none,
- * this process ends, which ends the call, too. */
+/* Runs the command for one message. Its output is the reply. If neither a reply nor an error can be sent, this process
+ * exits, so that the sender's call fails and does not hang. */
 static int serve(paxshm_session *s, const struct paxshm_message *message, char **command)
 {
 	static char reply[PAXSHM_MESSAGE_MAX];

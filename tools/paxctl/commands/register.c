@@ -62,7 +62,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	}
 }
 
-/* "register 4711 ADDRESS" is valid, and rarely what was meant. */
+/* Prints a hint if the name is the pid of a process. "register 4711 ADDRESS" is valid, but --pid was probably meant. */
 static void hint_at_pid(const struct register_options *options)
 {
 	const char *name = options->common.key;
@@ -93,7 +93,7 @@ static int open_process(pid_t pid)
 	return -reason;
 }
 
-/* `token` 0: it did not get the name. */
+/* `token` is 0 if the program did not get the name. */
 static int print_json(const struct register_options *options, uint64_t token)
 {
 	json_t *answer = json_object();
@@ -140,7 +140,8 @@ static int await_watcher(pid_t watcher, int ready, const struct watcher_plan *pl
 static int start_watcher(const struct watcher_plan *plan, uint64_t *ret_token)
 {
 	int ready;
-	/* A caller that gives up the wait leaves no watcher in the queue. */
+	/* The watcher dies with this process until it has the name, so an interrupted wait leaves no watcher in the
+	 * queue. */
 	pid_t watcher = fork_with_socket(SIGKILL, SOCK_STREAM, &ready);
 
 	if (watcher < 0)

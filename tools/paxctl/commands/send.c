@@ -7,7 +7,7 @@
 #include "tools/paxctl/common/message.h"
 #include "tools/paxctl/common/paxctl.h"
 
-/* `delivered` is null where nobody knows. */
+/* `delivered` is null if it is unknown whether the message arrived. */
 static int print_json(int rc)
 {
 	json_t *answer = json_object();

@@ -28,7 +28,7 @@ struct report {
 	struct space_survey others;
 };
 
-/* An agent without names has no such fields. */
+/* Adds the use of the name table, unless the agent is too old to have names. */
 static void add_room_for_names(paxshm_session *s, json_t *out)
 {
 	struct paxshm_name_room room = PAXSHM_INIT(room);
@@ -111,7 +111,8 @@ static void print_identity(paxshm_session *s, const struct paxshm_status *st, co
 	      st->agent_starts == 1 ? " time" : " times");
 }
 
-/* Only the voters know whether the space exists. */
+/* Prints the heading for a space that does not run on this host. Without a quorum it is unknown whether the space
+ * exists, because only the voters know that. */
 static void print_absence(const struct paxshm_status *st, const struct host_list *hosts)
 {
 	print("cluster   %s, space %s\n", st->cluster, st->space);
@@ -223,7 +224,7 @@ int command_status(int argc, char **argv, struct common *common)
 		       "75 if there is no quorum, 69 if there is no agent.",
 		.children = common_json_children,
 	};
-	static struct report report; /* large */
+	static struct report report; /* static, because it is too large for the stack */
 	struct status_options options = { .common = *common };
 	int status = EXIT_NO_AGENT;
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* paxctl top: the locks that this host uses most or waits for, what happens to them in a second, live. And its
+/* paxctl top: a live view of the locks that this host uses most or waits for, with their rates per second, and of its
  * names. */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -16,7 +16,7 @@
 #include "tools/paxctl/views/top/screen.h"
 #include "tools/paxctl/views/top/top_page.h"
 
-#define SHOWN_PLAIN 20u /* where it is no terminal */
+#define SHOWN_PLAIN 20u /* rows that are shown if the output is no terminal */
 #define DELAY_LEAST 0.01
 
 struct top_options {
@@ -63,15 +63,15 @@ static int show_on_screen(const struct sample *sample, int rc)
 	else
 		top_page_print(out, sample, screen_size().ws_col);
 	fclose(out);
-	/* Not the last newline: it would scroll a full page away. */
+	/* The last newline is left out, because it would scroll a full screen by one line. */
 	screen_show(page, len && page[len - 1] == '\n' ? len - 1 : len);
 	free(page);
 	return 0;
 }
 
-/* ---- going on ---- */
+/* ---- the loop ---- */
 
-static bool passes(int rc) /* errors that may be gone at the next sample */
+static bool passes(int rc) /* whether the error is transient, so that the next sample may succeed */
 {
 	return rc == -EAGAIN || rc == PAXSHM_NO_QUORUM;
 }
@@ -101,7 +101,7 @@ static int show(const struct top_options *options, const struct sample *sample, 
 		status = json_print(top_page_json(sample));
 	else
 		top_page_print(stdout, sample, INT_MAX);
-	fflush(stdout); /* a sample is of use while it is new */
+	fflush(stdout); /* a reader of a pipe should get each sample at once */
 	return ferror(stdout) ? EXIT_OS : status;
 }
 
@@ -120,7 +120,7 @@ static int run(paxshm_session *s, const struct top_options *options, struct samp
 	int status = 0, rc = 0;
 
 	make_room(sample, terminal);
-	rc = take(s, options, sample); /* the first look is what the first sample is compared with */
+	rc = take(s, options, sample); /* the baseline from which the first rates are computed */
 	if (terminal && rc == 0)
 		status = show(options, sample, terminal, rc);
 	while (status == 0 && (rc == 0 || (terminal && passes(rc)))) {

@@ -20,7 +20,7 @@ struct value_options {
 };
 
 struct outcome {
-	char value[PAXSHM_VALUE_MAX]; /* that the key has in the end */
+	char value[PAXSHM_VALUE_MAX]; /* the key's value after the command */
 	size_t len;
 	bool written;
 	bool owner_died;
@@ -59,7 +59,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	}
 }
 
-/* To argp, -12 is the option -1 with the argument 2. */
+/* argp reads -12 as the option -1 with the argument 2. So each digit is a hidden option, and parse() takes the whole
+ * word as a negative number. */
 #define NEGATIVE(digit) \
 	{ \
 		NULL, digit, "DIGITS", OPTION_HIDDEN | OPTION_ARG_OPTIONAL, NULL, 0 \
@@ -117,7 +118,7 @@ static int read_or_write(const struct value_options *options, paxshm_lock_handle
 	return paxshm_lock_set_value(lock, o->value, o->len);
 }
 
-/* Leaves the lock to paxshm_close(). */
+/* Acquires the lock, and reads or writes the value. The lock stays held until paxshm_close(). */
 static int lock_and_act(const struct value_options *options, struct outcome *o)
 {
 	const struct value_command *c = &options->command;
@@ -174,7 +175,7 @@ static int print_json(const char *key, const struct outcome *o)
 	return json_print(answer);
 }
 
-/* A program may have written any bytes. */
+/* Prints the value. On a terminal it is escaped, because a program may have stored any bytes. */
 static void print_value(const struct outcome *o)
 {
 	char text[ESCAPED_MAX];
@@ -197,7 +198,7 @@ int command_value(int argc, char **argv, struct common *common)
 
 	if (rc == 0) {
 		rc = lock_and_act(&options, &outcome);
-	} else if (options.deletes) { /* as for any key that has no value */
+	} else if (options.deletes) { /* the space does not exist; deleting an absent value succeeds */
 		outcome.written = true;
 		rc = 0;
 	}

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* paxctl version: of paxctl, and of the library that it was linked with; and the optional parts of the build. */
+/* paxctl version: prints the versions of paxctl and its library, and the optional parts of the build. */
 
 #include "lib/base/print.h"
 #include "lib/base/version.h"

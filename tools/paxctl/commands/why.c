@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* paxctl why KEY: in words: who owns it, since when, who waits, and where to look. Names: why_name.c. */
+/* paxctl why KEY: explains who holds a lock and since when, who waits, and what to check next. why_name.c does the same
+ * for names. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +17,7 @@
 #include "tools/paxctl/views/why/why_deadlock.h"
 #include "tools/paxctl/views/why/why_name.h"
 
-/* All that is known. */
+/* Everything that was found out about one key. */
 struct findings {
 	const char *key;
 	char key_text[ESCAPED_MAX];
@@ -24,7 +25,7 @@ struct findings {
 	struct paxshm_lock_info lock; /* all zeros: no host has it */
 	struct paxshm_who owner;      /* host_id 0: nobody owns it; pid 0: only the host is known */
 	struct paxshm_job job;        /* of the owner */
-	int asked;                    /* what asking for the owner on its host came to, when that was needed */
+	int asked;                    /* result of asking the holder's host; 0 also if it was not asked */
 	struct people holders;        /* when it is shared */
 	struct people waiters;
 	char state; /* of the owner's process, when it is here; 0: not known */
@@ -40,7 +41,7 @@ static bool is_here(const struct findings *f)
 	return f->owner.host_id == f->status.host_id;
 }
 
-/* The owner: as the tables show it, else as its host says. */
+/* Finds the holder in this host's tables. If they show only its host, that host is asked for the process. */
 static void find_owner(paxshm_session *s, struct findings *f)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
@@ -57,7 +58,8 @@ static void find_owner(paxshm_session *s, struct findings *f)
 		f->owner = (struct paxshm_who){ 0 };
 }
 
-/* Each host of a pool is one job, which its starter publishes. So a host need not answer, or name a process. */
+/* Fills in a missing job id from the name that the host's starter publishes. In a pool each host is one job, so this
+ * works even if the host does not answer or no process is known. */
 static void add_job_of_host(paxshm_session *s, const struct paxshm_who *who, struct paxshm_job *job)
 {
 	struct paxshm_name_info published = PAXSHM_INIT(published);
@@ -83,7 +85,7 @@ static int find_out(paxshm_session *s, const char *key, struct findings *f)
 		rc = people_find(s, key, len, WAIT_FOR_LOCK, &f->waiters);
 	if (rc == 0 && f->lock.mode == PAXSHM_PR)
 		rc = people_find_sharers(s, &f->lock, &f->holders);
-	if (rc == -ESRCH) /* and so nobody waits */
+	if (rc == -ESRCH) /* the lock has no entry, so it has no holder and no waiter */
 		rc = 0;
 	if (rc == 0)
 		find_owner(s, f);
@@ -99,7 +101,7 @@ static int find_out(paxshm_session *s, const char *key, struct findings *f)
 	return rc == 0 ? why_name_find(s, key, &f->status, &f->name) : rc;
 }
 
-/* 0: somebody owns the lock, or a program runs under the name. */
+/* Returns the exit status, which is 0 if the lock has a holder or a program runs under the name. */
 static int answer(const struct findings *f)
 {
 	if (!f->status.quorum)
@@ -111,7 +113,7 @@ static int answer(const struct findings *f)
 
 /* ---- in words ---- */
 
-/* Two limits that the holders and waiters have given. False: all who gave one agree. */
+/* Returns whether the holders and waiters of a semaphore have given different limits, and stores two of them. */
 static bool limits_differ(const struct findings *f, uint32_t *ret_first, uint32_t *ret_other)
 {
 	uint32_t first = f->lock.limit;
@@ -129,7 +131,7 @@ static bool limits_differ(const struct findings *f, uint32_t *ret_first, uint32_
 	return false;
 }
 
-/* What to do next; "": nothing. */
+/* Writes advice on what to do next, or "" if there is none. */
 static void advise(const struct findings *f, char out[ADVICE_TEXT])
 {
 	uint32_t first, other;
@@ -180,7 +182,7 @@ static void print_owner(const struct findings *f)
 		print("  holder   %s was asked: %s\n", f->owner.host, paxshm_strerror(f->asked));
 }
 
-/* What is known of how the cluster gave the lock to a host. */
+/* Prints to which hosts the cluster has delegated the lock. */
 static void print_given(const struct findings *f)
 {
 	const struct paxshm_lock_info *lock = &f->lock;
@@ -194,7 +196,7 @@ static void print_given(const struct findings *f)
 		print("  given    to %u hosts, %s\n", lock->holders, mode_name(lock->mode));
 	else if (!ours)
 		print("  given    to %s\n", lock->owner.host);
-	else if (lock->flags & PAXSHM_RECALLED && lock->waiting) /* the agent also wants it for programs of this host */
+	else if (lock->flags & PAXSHM_RECALLED && lock->waiting) /* a recall may also be for local programs */
 		print("  given    to this host; another host waits and gets it %s\n",
 		      f->owner.pid ? "as soon as it is released" : "now");
 	else if (lock->flags & PAXSHM_KEPT)
@@ -203,7 +205,7 @@ static void print_given(const struct findings *f)
 		print("  given    to this host\n");
 }
 
-/* There is nothing to say of a lock that was never used, when the key is a name. */
+/* Returns whether to describe the key as a lock. That is skipped if the key is a name and its lock is unused. */
 static bool is_lock(const struct findings *f)
 {
 	return f->lock.owner.host_id || f->lock.flags || f->lock.value_len || f->waiters.n || !f->name.exists;
@@ -313,7 +315,8 @@ struct search {
 	int status; /* the best answer of a space in which the key is in use */
 };
 
-/* Not an idle lock: hundreds of users may have used the same key once. */
+/* Returns whether the key is in use in this space. An idle lock does not count, because hundreds of users may have used
+ * the same key once. */
 static bool is_in_use(const struct findings *f)
 {
 	return f->owner.host_id || f->waiters.n || f->lock.flags & PAXSHM_OWNER_DIED || f->lock.value_len ||
@@ -363,7 +366,8 @@ static int print_search(const struct search *search, const struct space_survey *
 	return 0;
 }
 
-/* A holder in any space is an answer. That there is none is an answer only if every space has said so. */
+/* Searches all spaces. A holder in any space is a definite result, but "no holder" is definite only if every space has
+ * answered. */
 static int explain_in_all_spaces(const struct common *common)
 {
 	struct search search = { .common = common, .status = EXIT_CONFLICT };
