@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Completes paxctl in bash: commands and options as its help lists them, so that this file needs no change with them;
-# locks, names and hosts as the agent knows them. Keys may hold anything: none is ever expanded by the shell.
+# Completes paxctl in bash. Commands and options come from paxctl's help, so this file need not change with them. Locks,
+# names and hosts come from the agent. Keys may contain anything, so the shell never expands one.
 
-# What stands in the last column of `paxctl ls` below the heading KEY or NAME. Keys with escaped bytes cannot be typed.
+# Prints the last column of `paxctl ls` below the heading KEY or NAME, except escaped keys, which cannot be typed.
 _paxctl_keys() { # KEY|NAME OPTION…
 	paxctl "${@:2}" ls "${everywhere[@]}" 2>/dev/null | awk -v wanted="$1" -v with_spaces=${#everywhere[@]} '
 		with_spaces { sub(/^[^ ]+ +/, "") }
@@ -16,7 +16,7 @@ _paxctl_hosts() {
 	paxctl "$@" status --all 2>/dev/null | awk 'table { print $1 } $1 == "HOST" { table = 1 }'
 }
 
-# A user's space goes by number. Names may be slow to look up, so they are offered only when one has been begun.
+# Users' spaces are offered as user-UID. Looking up names may be slow, so user-NAME needs a first letter.
 _paxctl_spaces() {
 	if [[ ${current#--space=} == user-[!0-9]* ]]; then
 		paxctl "$@" spaces 2>/dev/null | sed -nE 's/^[ *] user-[0-9]+ +user ([^ ]+) .*/user-\1/p'
@@ -26,7 +26,7 @@ _paxctl_spaces() {
 	fi
 }
 
-# What could stand at the place of the argument that the usage line of a command names.
+# Prints the candidates for a command's argument, whose kind it takes from the command's usage line.
 _paxctl_arguments() { # COMMAND OPTION…
 	case $(paxctl "$1" --help 2>/dev/null | head -n 1) in
 	*' NAME'* | *' ADDRESS'*) _paxctl_keys NAME "${@:2}" ;;
@@ -49,7 +49,7 @@ _paxctl_arguments() { # COMMAND OPTION…
 	esac
 }
 
-# Behind `--` stands a command line of its own.
+# Completes the words after `--` as a separate command line.
 _paxctl_command_line() { # its first word, counted in COMP_WORDS
 	if declare -F _command_offset >/dev/null; then
 		_command_offset "$1"
@@ -70,7 +70,7 @@ _paxctl() {
 			return
 		fi
 	done
-	# Not COMP_WORDS: there `=` and `:` separate words.
+	# The line is split again, because COMP_WORDS also splits at `=` and `:`.
 	read -ra words <<<"$line"
 	[[ $line != *[[:space:]] ]] || words+=('')
 	current=${words[${#words[@]} - 1]}
@@ -78,7 +78,7 @@ _paxctl() {
 		case $before$word in
 		--socket=* | --cluster=* | --space=*) agent+=("$before$word") ;;
 		-A | --all-spaces) everywhere=(--all-spaces) ;;
-		--job=*) ;; # a step for each press of Tab would take too long
+		--job=*) ;; # ignored: starting a Slurm step for each Tab would take too long
 		--host=*) ;;
 		--socket | --cluster | --space | --job | --host)
 			before=$word=
@@ -97,7 +97,7 @@ _paxctl() {
 		[[ $word == "$current"* ]] || continue
 		[[ $word == *= ]] && compopt -o nospace 2>/dev/null
 		[[ $word == -* ]] || word=$(printf %q "$word")
-		# What stands before the last separator is on the line already.
+		# Bash replaces only the text after the last `:` or `=`, so the part before it is removed.
 		COMPREPLY+=("${word#"${current%"${current##*[:=]}"}"}")
 	done < <(
 		case $before$current in

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds the command and hands it the rest of the line. */
+/* main: finds the command, and passes it the rest of the command line. */
 #include <errno.h>
 #include <locale.h>
 #include <poll.h>
@@ -58,7 +58,7 @@ static const struct command {
 struct invocation {
 	struct common common;
 	const struct command *command;
-	int at; /* its place in argv */
+	int at; /* the command's index in argv */
 	struct visit visit;
 };
 
@@ -108,7 +108,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	}
 }
 
-/* As with `paxctl ls | head -1` where SIGPIPE is ignored: to have read enough is nothing to complain of. */
+/* Returns whether the reader of standard output has closed its pipe, as in `paxctl ls | head -1` with SIGPIPE ignored.
+ * That deserves no error message. */
 static bool reader_has_left(void)
 {
 	struct pollfd out = { .fd = STDOUT_FILENO };
@@ -116,7 +117,7 @@ static bool reader_has_left(void)
 	return poll(&out, 1, 0) == 1 && (out.revents & POLLERR);
 }
 
-/* The exit status of a command that came to `status`: an answer that could not be written is none. */
+/* Flushes standard output, and returns the command's `status`, or EXIT_OS if its output could not be written. */
 static int finish(int status)
 {
 	errno = 0;
@@ -203,6 +204,6 @@ int main(int argc, char **argv)
 	snprintf(name, sizeof(name), "paxctl %s", call.command->name);
 	call.common.noun = call.command->is_name ? "name" : "key";
 	call.common.last_argument = argv[argc - 1];
-	argv[call.at] = name; /* what its usage messages begin with */
+	argv[call.at] = name; /* usage messages begin with argv[0] */
 	return finish(call.command->run(argc - call.at, argv + call.at, &call.common));
 }
