@@ -3,7 +3,7 @@
  * paxctl: the command line of paxshm. Each command has its own file. This header declares what they share: the common
  * options, the functions that open a session, and the exit statuses.
  *
- * Used by: the files of this directory. They see the public header and nothing behind it.
+ * Used by: all of paxctl, which reaches the agent only through the public header.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_PAXCTL_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_PAXCTL_H

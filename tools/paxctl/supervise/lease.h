@@ -2,7 +2,7 @@
 /*
  * lease: computes the time by which a program must have ended, so that it does not outlive its host's lease.
  *
- * Used by: locked_command.c, watcher.c and exec.c.
+ * Used by: locked_command.c, watcher.c, exec.c and exec_proxy.c.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_LEASE_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_LEASE_H
