@@ -23,7 +23,7 @@
 #define SPARE_FILES ((rlim_t)16)
 #define SEND_TIMEOUT_S 5 /* an agent that does not read for so long is killed */
 
-/* All other new system calls have a replacement. */
+/* Only pidfd_open(2) is checked, because all other recent system calls that paxshmd uses have a fallback. */
 int agent_process_check_kernel(char *why)
 {
 	int fd = compat_pidfd_open(getpid());
@@ -42,18 +42,20 @@ static _Noreturn void become_agent(const char *file, char *const argv[], int con
 {
 	struct rlimit files;
 
-	/* The agent reaches its limit first, so the keeper can always accept its descriptors. */
+	/* The agent gets a lower limit on open files than the keeper, so the keeper can always accept its
+	 * descriptors. */
 	if (!getrlimit(RLIMIT_NOFILE, &files) && files.rlim_cur > 4 * SPARE_FILES) {
 		files.rlim_cur -= SPARE_FILES;
 		setrlimit(RLIMIT_NOFILE, &files);
 	}
-	/* Ctrl-C at a terminal then reaches only the keeper. And the kernel's autogroup divides the cores among
-	 * sessions: in the session of a job the agent would compete with all its processes. */
+	/* Detaches the agent, so that Ctrl-C at a terminal reaches only the keeper. Also, the kernel's autogroup
+	 * divides CPU time among sessions, and in a job's session the agent would compete with all the job's
+	 * processes. */
 	if (stops_with_job)
 		batch_detach();
 	else
 		setsid();
-	signal(SIGHUP, SIG_IGN); /* see main() */
+	signal(SIGHUP, SIG_IGN); /* "killall -HUP paxshmd" is meant for the keeper */
 	fork_unblock_signals();
 	if (control == IPC_FD ? fcntl(control, F_SETFD, 0) : dup2(control, IPC_FD) < 0)
 		_exit(1);

@@ -19,11 +19,11 @@ struct agent_process {
  * -errno: none was started. `stops_with_job`: see struct keeper_options. */
 int agent_process_start(struct agent_process *ret, const char *file, const char *option, const char *value,
 			bool stops_with_job);
-/* Calls the function in a child that has no socket pair, and none of the keeper's descriptors but the standard ones. Its
- * exit status is 0 if the function returns 0. */
+/* Calls `function` in a child process that has no socket pair, and none of the keeper's descriptors but the standard
+ * ones. The child's exit status is 0 if the function returns 0. */
 int agent_process_call(struct agent_process *ret, int (*function)(void *context), void *context);
 void agent_process_kill(const struct agent_process *p);
-/* Waits for its end, and closes the descriptors. */
+/* Waits until the process has exited, closes its descriptors, and returns how it ended. */
 siginfo_t agent_process_reap(struct agent_process *p);
 
 /* Whether this kernel and /proc can run an agent. 0; or -errno, explained in why[CONFIG_WHY]. */

@@ -23,7 +23,7 @@ int capabilities_drop(void)
 	sets[0].effective &= kept;
 	if (syscall(SYS_capset, &header, sets))
 		return -errno;
-	/* Process 1 stands for those of other users. */
+	/* If /proc hides process 1, it hides the processes of all other users, and CAP_SYS_PTRACE must stay. */
 	if (sys_start_time(1, &start))
 		kept |= CAP_TO_MASK(CAP_SYS_PTRACE);
 	/* The kernel removes them from the ambient set too, so the agent does not inherit them. */

@@ -10,7 +10,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_CAPABILITIES_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_CAPABILITIES_H
 
-/* Leaves root, and all other capabilities, as they are. 0 or -errno. */
+/* Drops these three capabilities and keeps all others. Does nothing for root. Returns 0 or -errno. */
 int capabilities_drop(void);
 
 #endif

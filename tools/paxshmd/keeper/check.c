@@ -21,7 +21,7 @@
 
 #define LOOKUPS_NS (2 * NS_PER_S)
 
-/* Shows to what a name was resolved: that may not be what was meant. */
+/* Prints a host with the addresses to which its name resolved, so that the reader can spot a wrong one. */
 static void print_host(const struct config_host *h)
 {
 	const char *role = h->role == HOST_VOTER ? "voter" : "observer";
@@ -33,7 +33,8 @@ static void print_host(const struct config_host *h)
 		print("host %s: id %u, %s is %s, %s\n", h->name, h->id, h->address_text, address, role);
 }
 
-/* What becomes of the voters that this host's record knows. Without one it is no voter yet. */
+/* Prints how the configured voters differ from those in this host's era file. Prints nothing without an era file,
+ * because the host has not been a voter yet. */
 static void print_change(const struct config *c)
 {
 	struct era_entry own, found = { 0 };
@@ -55,7 +56,7 @@ static void print_change(const struct config *c)
 		      found.voters.voters[i]);
 }
 
-/* The names of its keys show whether two hosts have the same. */
+/* Prints the names of the keys, by which an administrator can tell whether two hosts have the same keys. */
 static void print_key(const struct config *c)
 {
 	char name[TLS_KEY_NAME];
@@ -70,7 +71,7 @@ static void print_key(const struct config *c)
 	print("\n");
 }
 
-/* Shows to what a name was resolved: hosts may differ in that. */
+/* Prints a space entry with the uid and gid to which its names resolved, because hosts may resolve them differently. */
 static void print_space(const struct config_space *entry)
 {
 	print("space %s: ", entry->name);
@@ -83,7 +84,8 @@ static void print_space(const struct config_space *entry)
 	print("locks %u, sessions %u%s\n", entry->locks, entry->sessions, entry->is_closed ? ", closed" : "");
 }
 
-/* The entry that a space's title or group may have been meant for. False: there is none. */
+/* Builds the entry that the author may have meant instead: digits read as a name and not as an id, or a group's space
+ * read as a user's. Returns false if the entry has no second reading. */
 static bool other_meaning(const struct config_space *entry, struct config_space *ret)
 {
 	const size_t prefix = strlen(SPACE_USER_PREFIX);
@@ -119,7 +121,8 @@ static void warn_of_meaning(const struct config *c, const struct config_space *e
 		      c->file, entry->line, entry->name, other->name);
 }
 
-/* A directory service that hangs must not hold up the check. */
+/* Warns of space entries that probably mean something else than intended. Lookups stop after LOOKUPS_NS, so that a
+ * hanging directory service cannot hold up the check. */
 static void warn_of_meanings(const struct config *c)
 {
 	static struct config trial; /* large */
@@ -162,7 +165,8 @@ static void print_spaces(const struct config *c)
 	warn_of_meanings(c);
 }
 
-/* The packaged unit hides home directories, and gives its account the default key if that belongs to root. */
+/* Whether the packaged service could read `path`, as tested in a child under its account. The systemd unit hides home
+ * directories. It also gives a default key that root owns to the account, so that file need only exist. */
 static bool service_reads(const char *path, const struct passwd *account)
 {
 	struct stat st;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* check: the output of paxshmd --check: the settings, and warnings of what cannot have its evident effect. */
+/* check: the output of paxshmd --check: the settings, and warnings about those that will not work as they seem to. */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_CHECK_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_CHECK_H
 

@@ -12,7 +12,8 @@
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/keeper/internal.h"
 
-/* The space was removed or resized, so no keeper follows, and the other hosts stop as well. */
+/* Stops this keeper if the parent has sent IPC_END, which means that the space was removed or resized. No later keeper
+ * needs the state, and the other hosts stop as well. */
 static void take_end_of_generation(struct keeper *k)
 {
 	struct ipc_message m;

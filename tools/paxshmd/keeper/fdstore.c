@@ -20,8 +20,8 @@
 
 /* ---- systemd ---- */
 
-/* systemd keeps descriptors across a restart if FileDescriptorStoreMax= says so, and tells by $FDSTORE since version
- * 254. For older ones the unit sets it. */
+/* Whether systemd will keep two descriptors across a restart (FileDescriptorStoreMax=). Since version 254 it says so in
+ * $FDSTORE; for older versions the unit sets that variable itself. */
 static bool is_offered(void)
 {
 	const char *most = getenv("FDSTORE");
@@ -29,7 +29,7 @@ static bool is_offered(void)
 	return getenv("NOTIFY_SOCKET") && most && atoi(most) >= 2;
 }
 
-/* Those that systemd passes, behind standard error. */
+/* Takes the two ends of the fdstore from the descriptors that systemd has passed, and closes all others. */
 static void find_passed(struct fdstore *s)
 {
 	char **names = NULL;
@@ -53,7 +53,7 @@ static void make_room(int fd)
 {
 	int most = ROOM;
 
-	/* The first needs a privilege, and the second obeys a limit. */
+	/* SO_SNDBUFFORCE needs CAP_NET_ADMIN. Without it, SO_SNDBUF gives as much as net.core.wmem_max allows. */
 	if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &most, sizeof(most)))
 		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &most, sizeof(most));
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * fdstore: where a keeper leaves what the next one is to go on with: systemd's descriptor store (FDSTORE=1 in
- * sd_notify(3)).
+ * fdstore: passes a keeper's state to the next keeper through systemd's descriptor store (FDSTORE=1 in sd_notify(3)).
  *
  * systemd keeps only two descriptors: both ends of a socket pair that nobody reads. In it lie messages of
  * common/keeper_ipc.h, with all descriptors of this host attached. So systemd has no work when sessions begin and end,
@@ -20,10 +19,11 @@
 
 #include "tools/paxshmd/common/keeper_ipc.h"
 
-/* Descriptors of sessions. During a rewrite the old messages and the new state are in flight together. */
+/* Limits on the number of session descriptors. During a rewrite, the old messages and the new state are in flight
+ * together. */
 #define STORE_FDS_MAX 512u    /* with more in it, the fdstore is rewritten */
 #define STORE_FDS_DEFER 384u  /* with more in the state, the fdstore is deferred */
-#define STORE_FDS_RESUME 288u /* and with no more than this, it is kept up to date again */
+#define STORE_FDS_RESUME 288u /* with at most so many in the state, a deferred fdstore is used again */
 
 struct fdstore {
 	int in, out;   /* -1: there is no fdstore */
@@ -37,7 +37,7 @@ struct fdstore {
 /* Opens the fdstore that the service manager has kept, or gives it a new one; if it keeps nothing, there is no
  * fdstore. */
 void fdstore_open(struct fdstore *s);
-/* An empty one that the service manager does not know. If that is impossible, *s is not open. */
+/* Creates an empty fdstore without giving it to the service manager. On failure, *s is not open. */
 void fdstore_create(struct fdstore *s);
 void fdstore_close(struct fdstore *s);
 static inline bool fdstore_is_open(const struct fdstore *s)
@@ -47,16 +47,16 @@ static inline bool fdstore_is_open(const struct fdstore *s)
 
 /* Adds a message. If that is impossible, the fdstore is given up, and the log says so. */
 void fdstore_add(struct fdstore *s, const struct ipc_message *m, const int *fds, unsigned n);
-/* The same, for `added` messages that were sent to s->in, or an -errno. */
+/* Counts `added` messages that the caller has sent to s->in itself. If `added` is -errno, gives the fdstore up. */
 void fdstore_added(struct fdstore *s, int added);
 
-/* Receives the next message of an agent, which is in the fdstore before it leaves `socket`: this process may be killed
- * at any instruction. Without an fdstore it only receives it. Answers as keeper_ipc_receive() does that does not
- * wait. */
+/* Receives the agent's next message without waiting, and returns as keeper_ipc_receive() does. A message that the next
+ * keeper needs is copied to the fdstore before it is removed from `socket`, because this process may be killed at any
+ * instruction. */
 int fdstore_forward(struct fdstore *s, int socket, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n);
 
-/* Reads from the oldest message on, and removes none. fdstore_read(): 1; 0: there are no more; -EPROTO: it is of
- * another version; or -errno. The caller owns the descriptors. */
+/* fdstore_rewind() goes to the oldest message, and fdstore_read() reads the next one without removing it. It returns 1,
+ * 0 at the end, -EPROTO for a message of another version, or -errno. The caller owns the descriptors. */
 void fdstore_rewind(struct fdstore *s);
 int fdstore_read(struct fdstore *s, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n);
 
@@ -65,7 +65,7 @@ void store_defer(struct fdstore *s);
 
 /* Removes the n oldest messages; the kernel closes their descriptors. */
 void fdstore_remove(struct fdstore *s, unsigned n);
-/* Removes all. */
+/* Removes all messages. */
 void fdstore_clear(struct fdstore *s);
 
 #endif

@@ -27,17 +27,17 @@ struct keeper {
 	struct config *config;
 	struct keeper_options options;
 	struct config_names names;
-	struct config_state shown; /* `keeper` 0: it is not shown */
+	struct config_state shown; /* for the file SOCKET.config; not written if its `keeper` is 0 */
 	struct program program;
 	int lock_fd;   /* the lock file, locked by this keeper alone */
 	int signal_fd; /* signalfd(2) */
 	struct socket_path path;
 	struct state_fds state;
 	struct fdstore store;
-	unsigned fdstore_most; /* messages in it before it is written anew */
+	unsigned fdstore_most; /* with more messages than this, the fdstore is rewritten */
 	unsigned starts;       /* see struct succession */
 	char mark[PATH_MAX];   /* founding mark that this keeper made and may still revoke; "": none */
-	unsigned states;       /* how many so far */
+	unsigned states;       /* how many agent states this keeper has had */
 	uint64_t oom_killed;   /* as cgroup_memory() counts */
 
 	struct agent_process agent;
@@ -63,8 +63,8 @@ void control_await(struct keeper *k, int ms); /* sleeps until the time is over o
 int state_open(struct keeper *k, char *why);  /* continues what the previous keeper left, or begins anew */
 int state_renew(struct keeper *k, char *why); /* drops the agent state and creates a new one */
 
-void state_store(struct keeper *k);     /* all of it, or defers that: see fdstore.h */
-void state_store_now(struct keeper *k); /* without deferring */
+void state_store(struct keeper *k);     /* writes the whole state to the fdstore, or defers that: fdstore.h */
+void state_store_now(struct keeper *k); /* the same, but never defers */
 void state_store_lock_file(struct keeper *k);
 void state_store_agent(struct keeper *k);
 void state_write_size(const struct keeper *k); /* only for a space on a voter: spaces/disk/space_size.h */

@@ -36,20 +36,21 @@ static void handle_serves(struct keeper *k)
 	}
 	systemd_notify(k->told_ready ? "STATUS=serving" : "READY=1\nSTATUS=serving");
 	k->told_ready = true;
-	/* A pool's voter waits for a file system in its steps, so its owner supervises it instead. */
+	/* A pool's voter gets no watchdog, because its steps may block on the file system. The pool member that runs it
+	 * supervises it instead. */
 	if (k->options.journal_fd)
 		return;
 	watchdog_begin(&k->watchdog, k->state.segment[AGENT_SEGMENT_TABLES], k->agent.pid, k->config->host_lease_ms,
 		       sys_now_ns());
 }
 
-/* Owns the descriptors from here on. */
+/* Handles a message of the agent, and takes ownership of its descriptors. */
 static void handle(struct keeper *k, const struct ipc_message *m, int *fds, unsigned n)
 {
 	if (m->kind == IPC_SERVES && !n) {
 		handle_serves(k);
 	} else if (m->kind == IPC_IDLE && !n) {
-		fdstore_close(&k->store); /* no keeper follows */
+		fdstore_close(&k->store); /* the space is idle and stops, so no later keeper needs the state */
 		k->stop = true;
 	} else if (!space_recorder_take(&k->recorder, m, fds, n, k->agent.control)) {
 		session_fds_handle(k->state.sessions, m, fds, n);
@@ -72,7 +73,7 @@ static void receive_from_agent(struct keeper *k)
 	if (rc != -EAGAIN && rc != 0)
 		log_line(LOG_ERR, "event=keeper.control error=%s", log_quote(strerror(-rc)));
 	if (rc != -EAGAIN)
-		fd_close(&k->agent.control); /* what follows depends on how the process ends */
+		fd_close(&k->agent.control); /* after_agent() acts when the process has exited */
 }
 
 static int hand_over(struct keeper *k)
@@ -88,7 +89,7 @@ static int hand_over(struct keeper *k)
 				     &k->options.journal_fd, 1);
 	if (rc < 0)
 		return rc;
-	k->mark[0] = '\0'; /* not revoked any more: the agent may vote from here on */
+	k->mark[0] = '\0'; /* The agent may vote from now on, so the founding mark must not be revoked any more. */
 	return keeper_ipc_send(k->agent.control, &(struct ipc_message){ .kind = IPC_GO }, NULL, 0);
 }
 
@@ -111,12 +112,13 @@ static int start_agent(struct keeper *k)
 		log_line(LOG_ERR, "event=agent.stuck pid=%d text=\"the new agent did not take over and was killed\"",
 			 (int)k->agent.pid);
 		agent_process_kill(&k->agent);
-	} else if (rc < 0 && rc != -EPIPE && rc != -ECONNRESET) { /* it lives, and would wait for the rest for ever */
+	} else if (rc < 0 && rc != -EPIPE && rc != -ECONNRESET) {
+		/* The agent is alive, and would wait for the rest of the handover for ever. */
 		agent_process_kill(&k->agent);
 		agent_process_reap(&k->agent);
 		return rc;
 	}
-	return 0; /* if it has died meanwhile, its pidfd tells */
+	return 0; /* if the agent has died meanwhile, its pidfd reports that */
 }
 
 /* Starts an agent with the same state, and tries until it works: processes, descriptors or memory may be short only
@@ -143,7 +145,7 @@ static siginfo_t reap_agent(struct keeper *k)
 	siginfo_t end;
 
 	if (k->agent.control >= 0)
-		receive_from_agent(k); /* what it sent before it died counts */
+		receive_from_agent(k); /* handles the messages that the agent sent before it died */
 	end = agent_process_reap(&k->agent);
 	watchdog_end(&k->watchdog);
 	return end;
@@ -178,7 +180,7 @@ static void stop_agent(struct keeper *k, enum ipc_kind how)
 
 /* ---- what follows the death of an agent ---- */
 
-/* After five deaths within ten seconds the state itself may be the cause. */
+/* Records an agent's death. Returns true after five deaths within ten seconds, when the state may be the cause. */
 static bool too_many_deaths(struct keeper *k)
 {
 	uint64_t now = sys_now_ns();
@@ -187,7 +189,7 @@ static bool too_many_deaths(struct keeper *k)
 	return k->deaths >= DEATHS_MAX && now - k->death_ns[k->deaths % DEATHS_MAX] < DEATHS_NS;
 }
 
-/* The log of a process that the kernel killed for lack of memory ends without a reason. */
+/* Logs new kills by the kernel's OOM killer in this cgroup, because a killed process cannot log the reason itself. */
 static void log_oom_kills(struct keeper *k)
 {
 	struct cgroup_memory m;
@@ -218,7 +220,8 @@ static int after_agent(struct keeper *k, char *why)
 		return AGENT_EXIT_FATAL;
 	if (exited && end.si_status == AGENT_EXIT_ERROR(-ENOMEM) && k->options.parent_fd >= 0 && !k->config->space &&
 	    !k->told_ready)
-		return because(why, 1, "%s", advice_strerror(ENOMEM)); /* a job has no session to save yet */
+		/* The first agent of a job lacks memory. It has no sessions to save yet, so the keeper gives up. */
+		return because(why, 1, "%s", advice_strerror(ENOMEM));
 	if (exited)
 		log_line(LOG_ERR, "event=agent.died pid=%d status=%d sessions=%u", (int)k->agent.pid, end.si_status,
 			 session_fds_count(k->state.sessions));
@@ -240,7 +243,7 @@ static int after_agent(struct keeper *k, char *why)
 
 static struct config next_config; /* large */
 
-/* Puts next_config in force, with a new agent. If that fails, the running agent stays. */
+/* Activates next_config by replacing the agent. If that fails, the running agent stays. */
 static int change_config(struct keeper *k, char *why)
 {
 	char wrong[CONFIG_WHY] = "";
@@ -265,7 +268,8 @@ static int change_config(struct keeper *k, char *why)
 	return 0;
 }
 
-/* A setting that waits for a restart must not keep an old key valid. */
+/* Refuses a reload that changes a fixed setting, but still applies its new keys. A setting that needs a restart must
+ * not keep an old key valid. */
 static int change_only_keys(struct keeper *k, const char *fixed, char *why)
 {
 	struct tls_keys keys = next_config.keys;
@@ -306,7 +310,8 @@ static int reload_config(struct keeper *k, char *why)
 	return change_config(k, why);
 }
 
-/* Only a site's keeper reads its configuration from files. */
+/* Records the configuration file and key file with their modification times, for SOCKET.config. Only a site's keeper
+ * reads its configuration from files. */
 static void note_sources(struct keeper *k)
 {
 	if (!k->config->file[0] || k->options.parent_fd >= 0)
@@ -347,7 +352,8 @@ static void reload(struct keeper *k)
 	show_config(k);
 }
 
-/* An agent takes its listening socket only when it starts. */
+/* Recreates the socket if it was removed. That needs a new agent, because an agent receives its listening socket only
+ * when it starts. */
 static void restore_socket(struct keeper *k)
 {
 	int fd = socket_path_restore(&k->path, sys_now_ns());
@@ -372,7 +378,8 @@ static void kill_hanging_agent(struct keeper *k)
 	agent_process_kill(&k->agent);
 }
 
-/* Returns how long the keeper may sleep; -1: until an event. */
+/* Reaps and starts the keepers of spaces, and advances the ledger's writes. Returns how many milliseconds the keeper
+ * may sleep; -1 means until an event. */
 static int tend_spaces(struct keeper *k)
 {
 	uint64_t now_ns = sys_now_ns(), until_ns, start_ns;
@@ -407,8 +414,8 @@ static int serve(struct keeper *k, char *why)
 
 		if (!k->config->space && (wait_ms < 0 || wait_ms > SOCKET_PATH_CHECK_MS))
 			wait_ms = SOCKET_PATH_CHECK_MS;
-		poll(p, ARRAY_LEN(p) - !k->recorder.writing,
-		     wait_ms); /* even unused ones count against RLIMIT_NOFILE */
+		/* The last element is left out while unused, because poll(2) counts it against RLIMIT_NOFILE. */
+		poll(p, ARRAY_LEN(p) - !k->recorder.writing, wait_ms);
 		kill_hanging_agent(k);
 		if (p[0].revents || p[3].revents)
 			control_take(k);
@@ -450,8 +457,8 @@ static int begin(struct keeper *k, char *why)
 	return rc;
 }
 
-/* systemd says the same for a stop as for a restart. After a stop it drops the fdstore, and with it all that is left.
- * False: the fdstore did not take the state. */
+/* Stops the agent and leaves the state in the fdstore for the next keeper. The keeper cannot tell a stop from a
+ * restart, but after a stop systemd drops the fdstore. Returns false if the state could not be stored. */
 static bool leave_state(struct keeper *k)
 {
 	stop_agent(k, IPC_PAUSE);
@@ -498,7 +505,7 @@ static void take_descriptors(struct keeper *k)
 
 int keeper_run(struct config *config, const struct keeper_options *options, char *why)
 {
-	static struct keeper keeper; /* large, and one a process */
+	static struct keeper keeper; /* large, and a process has only one */
 	struct keeper *k = &keeper;
 	int rc, status = 1;
 
@@ -517,7 +524,8 @@ int keeper_run(struct config *config, const struct keeper_options *options, char
 
 	rc = begin(k, why);
 	if (rc >= 0) {
-		if (k->starts) /* programs depend on it */
+		/* The state was inherited and programs depend on it, so the keeper retries until an agent starts. */
+		if (k->starts)
 			start_next_agent(k);
 		rc = k->starts ? 0 : start_agent(k);
 		if (rc)
@@ -532,7 +540,8 @@ int keeper_run(struct config *config, const struct keeper_options *options, char
 	if (why[0])
 		log_line(LOG_ERR, "event=keeper.failed text=%s", log_quote(why));
 	systemd_notify("STOPPING=1");
-	starter_guard_stop(&k->starter); /* first: a host on which a name is held cannot leave */
+	/* The starter stops first, because a host cannot leave the cluster while it holds a name. */
+	starter_guard_stop(&k->starter);
 	space_keepers_stop(&k->spaces);
 	if (!k->stop || status || !(k->store.used || k->store.deferred) || !leave_state(k))
 		finish(k);

@@ -7,9 +7,9 @@
  * On SIGHUP it reads the configuration again. What can change is applied by a new agent that takes over from the
  * running one, so no lock and no session is lost.
  *
- * The agent state lasts as long as the keeper, unless agents die of it five times in ten seconds: then the keeper
- * starts with new state. If no process of the previous state is left, the host registers at once; otherwise the cluster
- * accepts it when the lease of its previous incarnation has ended.
+ * The agent state lasts as long as the keeper, unless agents die five times in ten seconds: then the keeper creates new
+ * state. If no process of the previous state is left, the host registers at once; otherwise the cluster accepts it when
+ * the lease of its previous incarnation has expired.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_KEEPER_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_KEEPER_H
@@ -22,7 +22,7 @@ typedef int keeper_reread(struct config *ret, void *context, char *why);
 
 keeper_reread keeper_receive_config; /* from a parent whose socket is IPC_FD */
 
-struct keeper_space { /* what the keeper of a space has from the site's: space_keepers.h */
+struct keeper_space { /* what the site's keeper passes to a space's keeper: space_keepers.h */
 	int channel;
 	struct fdstore store;
 	uint64_t gone_ns; /* see struct ipc_message */
@@ -37,13 +37,13 @@ struct keeper_options {
 	 * job: input means reload, and its end means stop. -1: none. */
 	int parent_fd;
 	int journal_fd;                   /* for IPC_JOURNAL; 0: none */
-	const struct keeper_space *space; /* NULL: the keeper is no space's */
+	const struct keeper_space *space; /* NULL: this keeper does not serve a space */
 	bool has_usual_path;              /* a user's `paxshmd --single` that was given no socket: socket_path.h */
 	bool may_run_starter;             /* starter_guard_follow() decides */
 	bool ends_with_cluster;           /* all hosts stop together, so this one need not leave the cluster first */
-	/* The agent stays where a scheduler finds it when it suspends the job (batch_bond()), because other jobs wait
-	 * for this one's locks. A job's private agents do not: if only some of them were stopped, those would lose
-	 * their locks for nobody's gain. */
+	/* The agent stays where the scheduler finds it when it suspends the job (batch_bond()), so it is suspended too
+	 * and other jobs can get this job's locks. A job's private agents do not set this: if only some of them were
+	 * suspended, those would lose their locks and nobody would gain. */
 	bool stops_with_job;
 };
 

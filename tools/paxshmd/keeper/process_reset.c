@@ -14,8 +14,8 @@
 #include "lib/process/program_start.h"
 #include "tools/paxshmd/keeper/systemd.h"
 
-/* To the hard limits. RLIMIT_FSIZE applies to shared segments and to a log file, and RLIMIT_CPU adds up as long as a
- * daemon runs. */
+/* Raises the soft limits to the hard limits. RLIMIT_FSIZE also applies to shared segments and to a log file, and
+ * RLIMIT_CPU adds up as long as a daemon runs. */
 static void raise_limits(void)
 {
 	static const int resources[] = { RLIMIT_NOFILE, RLIMIT_FSIZE, RLIMIT_CPU, RLIMIT_RTTIME };
@@ -34,7 +34,8 @@ int process_reset(int last_kept_fd)
 	sigset_t ours;
 	int fd;
 
-	/* The standard descriptors are open: lib/process/program_start.h. Those that systemd passes come next. */
+	/* Closes inherited descriptors. The standard ones are known to be open (lib/process/program_start.h), and those
+	 * that systemd passes follow them. */
 	compat_close_from(MAX(SYSTEMD_FIRST_FD + systemd_count_fds(), last_kept_fd + 1));
 	raise_limits();
 	/* Keeps the restrictions for group and others, and none for the owner. */

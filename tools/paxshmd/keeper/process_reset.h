@@ -6,8 +6,8 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_PROCESS_RESET_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_PROCESS_RESET_H
 
-/* For the keeper and the agents that it starts. Returns a descriptor from which SIGTERM, SIGINT, SIGHUP and
- * the warning signals (lib/process/program_start.h) are read from now on, or -errno. Descriptors up to last_kept_fd stay open. */
+/* Resets the keeper's process, and so that of its agents. Descriptors up to last_kept_fd stay open. Returns a signalfd
+ * for SIGTERM, SIGINT, SIGHUP and the warning signals (lib/process/program_start.h), or -errno. */
 int process_reset(int last_kept_fd);
 
 #endif

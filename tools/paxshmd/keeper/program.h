@@ -20,7 +20,8 @@ int program_find(struct program *ret, char *why);
 /* The path that a child of the keeper executes. */
 const char *program_file(const struct program *p);
 
-/* After an agent failed. True: it ran a new version, and the next agents run the keeper's own program. */
+/* Call this after an agent has failed. Returns true if that agent ran an updated file; later agents then run the
+ * keeper's own program. */
 bool program_fall_back(struct program *p);
 
 #endif

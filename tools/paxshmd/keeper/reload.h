@@ -7,8 +7,9 @@
 
 #include "tools/paxshmd/config/config.h"
 
-/* 0: `c` is in force; or -errno, explained in why[CONFIG_WHY]. `c` is NULL if `why` has a mistake of the file already.
- * The keeper gets the signal even then, so that its log and the status show the mistake. */
+/* Sends SIGHUP to the keeper and waits for the result. Returns 0 if the reload succeeded, or -errno, explained in
+ * why[CONFIG_WHY]. `c` is NULL if the file has an error that `why` already describes. The keeper gets the signal even
+ * then, so that its log and the status show the error. */
 int reload_keeper(pid_t keeper, const struct config *c, char *why);
 
 #endif

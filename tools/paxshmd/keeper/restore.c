@@ -64,7 +64,8 @@ static int read_store(struct fdstore *store, struct previous *p, struct state_fd
 	return rc;
 }
 
-/* The agent was killed with its keeper, but that may take a moment. What it had sent counts. */
+/* Waits until the previous agent has exited, and applies the messages that it had still sent. It is killed with its
+ * keeper, but that may take a moment. */
 static int end_agent(struct fdstore *store, const struct previous *p, struct state_fds *state)
 {
 	struct pollfd end = { .fd = p->agent_pidfd, .events = POLLIN };
@@ -91,8 +92,8 @@ static int end_agent(struct fdstore *store, const struct previous *p, struct sta
 
 static struct config made_for; /* large */
 
-/* The agent opens the segments again for each session, which only their owner may. The seals show that a descriptor
- * is a segment, and not one of root's files. */
+/* Changes the owner of the segments to this user, because the agent reopens them for each session, which only their
+ * owner may do. The seals prove that a descriptor is a segment, and not one of root's files. */
 static bool adopt_segments(const struct state_fds *state)
 {
 	struct stat st;
@@ -107,7 +108,7 @@ static bool adopt_segments(const struct state_fds *state)
 	return true;
 }
 
-/* NULL: it does. */
+/* Reads the fdstore and prepares to continue with its state. Returns why that is impossible, or NULL on success. */
 static const char *find_misfit(struct fdstore *store, struct config *config, struct previous *p,
 			       struct state_fds *state, char *why)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* restore: takes over what the previous keeper left in the fdstore, if this one can go on with it. */
+/* restore: takes over the state that the previous keeper left in the fdstore, if this keeper can use it. */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_RESTORE_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_RESTORE_H
 
@@ -12,13 +12,13 @@
 
 struct succession {
 	int lock_fd;
-	unsigned starts;             /* of keepers whose agents did not come to serve, this one included */
+	unsigned starts;             /* keepers in a row, including this one, whose agents have not begun to serve */
 	const struct config *config; /* of the previous keeper; static */
 };
 
-/* True: *state, but for its configuration, and *ret are complete, and no earlier agent runs. False: there is nothing,
- * or it cannot be used: then the log says why, and all of it is closed. `state`: initialised. What spaces have
- * left goes to `spaces` in either case. */
+/* Returns true if the stored state is usable: *ret and *state, except for its configuration, are then filled, and no
+ * earlier agent runs. Returns false if nothing is stored, or if it is unusable; then the reason is logged and all
+ * descriptors are closed. `state` must be initialised. The stores of spaces go to `spaces` in either case. */
 bool restore_state(struct fdstore *store, struct config *config, struct state_fds *state, struct space_keepers *spaces,
 		   struct succession *ret);
 

@@ -6,7 +6,8 @@
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
 
-/* For its program, too: the fdstore may have a copy of this descriptor for a while. */
+/* Shuts the socket down before closing it, so that the program sees the end at once although the fdstore may still hold
+ * a copy of the descriptor. */
 static void end_socket(struct session_fds *s)
 {
 	if (s->socket >= 0)

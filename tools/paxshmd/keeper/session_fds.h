@@ -15,20 +15,20 @@ struct session_fds {
 	uint32_t pid, uid;
 };
 
-/* `sessions`, below: one for each slot, SESSIONS_MAX + 1. */
+/* In all these functions, `sessions` is an array of SESSIONS_MAX + 1 elements, indexed by slot. */
 
 void session_fds_init(struct session_fds *sessions);
-/* Closes all of them. */
+/* Closes the descriptors of all sessions. */
 void session_fds_release(struct session_fds *sessions);
 unsigned session_fds_count(const struct session_fds *sessions);
-/* How many descriptors all of them have. */
+/* Returns how many descriptors the sessions have in total. */
 unsigned session_fds_descriptors(const struct session_fds *sessions);
 
 /* Handles a message about a session, of an agent or of session_fds_send(): keeps the descriptors that belong to it, and
  * closes the others. */
 void session_fds_handle(struct session_fds *sessions, const struct ipc_message *m, int *fds, unsigned n);
 
-/* Sends all of them. How many sessions that were, or -errno. */
+/* Sends one message for each session, with its descriptors. Returns the number of sessions, or -errno. */
 int session_fds_send(const struct session_fds *sessions, int control);
 
 #endif

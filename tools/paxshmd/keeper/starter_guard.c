@@ -26,17 +26,17 @@
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/common/process_title.h"
 
-/* In the guard, which closes all higher descriptors. */
+/* The guard's end of the socket to its parent. The guard closes all higher descriptors. */
 #define PARENT_FD 3
 
 #define PAUSE_FIRST_NS (100 * NS_PER_MS) /* before the next starter; it doubles while starters end early */
 #define PAUSE_MAX_NS (10 * NS_PER_S)
-/* Stand-bys leave by themselves when their starter has ended. Programs get SIGTERM after that, so that none is started
- * again on a host that ends at the same time. */
+/* The time for stand-bys to exit by themselves after their starter has ended. Programs get SIGTERM only afterwards, so
+ * that no stand-by restarts one on a host that is stopping too. */
 #define LEAVE_NS (250 * NS_PER_MS)
 #define GRACE_NS (2 * NS_PER_S)
 #define KILL_AGAIN_NS (20 * NS_PER_MS)
-#define STOP_MS 4000 /* after that, a process hangs in the kernel */
+#define STOP_MS 4000 /* a guard that needs longer waits for a process that hangs in the kernel */
 
 #define STOPPED 79 /* the exit status of a starter after paxctl stop; no other starter follows */
 
@@ -51,7 +51,8 @@ struct guard {
 
 /* ---- in the starter ---- */
 
-/* These describe the service or the rank from which paxshmd descends. A program would take itself for that rank. */
+/* Whether an environment variable describes the service or the job rank that started paxshmd. It must not be inherited,
+ * or a program would take itself for that rank. */
 static bool is_of_ancestor(const char *variable)
 {
 	static const char *const prefixes[] = { "NOTIFY_SOCKET=", "FDSTORE=", "LISTEN_",          "PAXSHM_SPACE=",
@@ -75,13 +76,13 @@ static void set_environment(const struct config *c)
 		if (!is_of_ancestor(*at))
 			*kept++ = *at;
 	*kept = NULL;
-	/* Programs run in other directories. */
+	/* The socket's path is made absolute, because programs run in other directories. */
 	setenv("PAXSHM_SOCKET", c->socket[0] != '/' && realpath(c->socket, socket) ? socket : c->socket, 1);
 	if (!getenv("PAXSHM_JOIN"))
 		setenv("PAXSHM_CLUSTER", c->cluster, 1);
 }
 
-/* ssh gives the agent a PATH without the user's own installation, and scripts call paxctl. */
+/* Appends paxctl's directory to PATH. Scripts call paxctl, and the PATH from ssh lacks the user's own installation. */
 static void append_to_path(const char *paxctl)
 {
 	const char *before = getenv("PATH"), *slash = strrchr(paxctl, '/');
@@ -152,7 +153,7 @@ static void starter_ended(struct guard *g, int status)
 	log_line(LOG_NOTICE, "event=starter.ended status=%d again_ms=%u", code, (unsigned)(g->pause_ns / NS_PER_MS));
 }
 
-/* False: no child is left. */
+/* Reaps the children that have exited. Returns false if no child is left. */
 static bool reap(struct guard *g)
 {
 	struct signalfd_siginfo info;
@@ -199,7 +200,7 @@ static void keep_starter(struct guard *g)
 	}
 }
 
-/* False: no child is left. */
+/* Waits up to `for_ns` for all children to exit. Returns false if no child is left. */
 static bool await_children(struct guard *g, uint64_t for_ns)
 {
 	uint64_t until_ns = sys_now_ns() + for_ns;
@@ -209,8 +210,8 @@ static bool await_children(struct guard *g, uint64_t for_ns)
 	return reap(g);
 }
 
-/* Each child passes SIGTERM on to its program. What a killed child leaves becomes a child in turn. The guard may be
- * root's, so it signals only its own children, whose pids no other process can have. */
+/* Terminates all descendants. Each child passes SIGTERM on to its program, and the orphans of a killed child become the
+ * guard's children. The guard may run as root, so it signals only its own children, whose pids cannot be reused. */
 static void end_descendants(struct guard *g)
 {
 	dismiss(g);
@@ -235,7 +236,7 @@ static _Noreturn void become_guard(const struct config *config, int parent_fd)
 	sigfillset(&signals);
 	sigprocmask(SIG_SETMASK, &signals, NULL);
 	setsid();
-	if (sched_getscheduler(0) == SCHED_RR) /* the keeper's, which no program must inherit */
+	if (sched_getscheduler(0) == SCHED_RR) /* Programs must not inherit the keeper's real-time priority. */
 		sched_setscheduler(0, SCHED_OTHER, &(struct sched_param){ 0 });
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	sigemptyset(&signals);
@@ -269,7 +270,8 @@ void starter_guard_start(struct starter_guard *g, const struct config *config)
 			 log_quote(strerror(-pid)));
 }
 
-/* The packages create a local account. getpwuid(3) may ask a directory server, which could hang the keeper. */
+/* Whether `uid` is the packaged service's account, which is local. This reads /etc/passwd directly, because getpwuid(3)
+ * may ask a directory server, which could hang the keeper. */
 static bool is_service_account(uid_t uid)
 {
 	FILE *accounts = fopen("/etc/passwd", "re");
@@ -284,8 +286,8 @@ static bool is_service_account(uid_t uid)
 	return found;
 }
 
-/* Any process with the key can claim any uid. That is safe only if the key file is this user's, since only its owner
- * may read it. */
+/* Whether the cluster belongs to this one ordinary user. Any process with the key can claim any uid, so a starter is
+ * safe only if this user owns the key file, which only its owner may read. */
 static bool is_private_cluster(const struct config *c)
 {
 	uid_t uid = geteuid();

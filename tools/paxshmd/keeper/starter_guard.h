@@ -4,9 +4,10 @@
  *
  *   keeper, job or server  --fork-->  starter-guard  --exec-->  paxctl starter  -->  stand-bys and programs
  *
- * The guard adopts all that the starter leaves behind (PR_SET_CHILD_SUBREAPER), and ends it when its parent stops it or
- * dies. A stand-by would otherwise wait for the next agent for ever. The guard ignores signals, which a batch system
- * sends to all processes of a job, and sleeps until a child ends or its parent speaks.
+ * The guard adopts all processes that the starter leaves behind (PR_SET_CHILD_SUBREAPER), and terminates them when the
+ * guard's parent stops it or dies. A stand-by would otherwise wait for the next agent for ever. The guard ignores
+ * signals, which a batch system sends to all processes of a job, and sleeps until a child exits or its parent's socket
+ * becomes readable.
  *
  * The guards of paxctl (tools/paxctl/supervise) cannot do this task: they end one program by a lease's deadline, and
  * spare exactly the stand-bys and background programs that this guard must end.
@@ -28,13 +29,14 @@ struct starter_guard {
  * session. */
 void starter_guard_start(struct starter_guard *g, const struct config *config);
 
-/* For a keeper, whenever an agent serves. Starts the guard if this process is neither root nor the packaged service,
- * owns the cluster's key file and serves no spaces. Otherwise stops it, since a reload may have removed the key. */
+/* A keeper calls this whenever an agent begins to serve. It starts the guard if this process is neither root nor the
+ * packaged service, owns the cluster's key file and serves no spaces. Otherwise it stops the guard, since a reload may
+ * have removed the key. */
 void starter_guard_follow(struct starter_guard *g, const struct config *config);
 
 bool starter_guard_runs(const struct starter_guard *g);
 
-/* Ends the starter for good, and leaves what it has started. */
+/* Terminates the starter and prevents its restart. The programs that it has started keep running. */
 void starter_guard_dismiss(const struct starter_guard *g);
 
 /* Ends the starter and what it has started: SIGTERM, and SIGKILL two seconds later. Returns when they have ended. */

@@ -19,7 +19,7 @@
 #define STORE_SPARE 64u
 #define PREVIOUS_POLL_MS 50        /* how often to look whether processes of the previous state have ended */
 #define OTHERS_POLL_MS 250         /* the same, through all of /proc */
-#define PREVIOUS_GRACE_NS NS_PER_S /* for those that are just ending */
+#define PREVIOUS_GRACE_NS NS_PER_S /* the time that processes get to exit before they are logged */
 #define PREVIOUS_LOG_NS (10 * NS_PER_S)
 #define PREVIOUS_PORT_NS (3 * NS_PER_S)
 #define PAUSE_MAX_S 30u /* between agent states that end in crashes */
@@ -42,7 +42,7 @@ static void log_previous_processes(struct keeper *k, const char *what)
 	log_processes(n, pids, what);
 }
 
-/* The lease of such a host has no end. */
+/* Whether this host is the cluster's only voter. The lease of such a host never expires. */
 static bool is_only_voter(const struct config *c)
 {
 	unsigned voters = 0;
@@ -52,7 +52,8 @@ static bool is_only_voter(const struct config *c)
 	return voters == 1 && c->hosts[c->self].role == HOST_VOTER;
 }
 
-/* The directory of a job or a server is new, and so is a space that is founded. */
+/* Whether the keeper must search for other lock files (other_lock_files.h). A job, a server or a space that is being
+ * created has a new path, so no earlier lock file can exist. */
 static bool may_have_other_lock_files(const struct keeper *k)
 {
 	if (k->options.parent_fd >= 0)
@@ -82,10 +83,10 @@ static int await_other_lock_files(struct keeper *k, char *why)
 	return -ECANCELED;
 }
 
-/* Prepares for new agent state. Returns 0, or -ECANCELED when asked to stop. Processes of the previous state get a
- * moment to end. After that their lease ends what they hold, and the cluster registers this host when it has. A host
- * that bootstraps a cluster, or is its only voter, cannot rely on such a lease, so it waits until all of them have
- * ended. */
+/* Prepares for new agent state. Returns 0, -ECANCELED when asked to stop, or another -errno. Processes of the previous
+ * state get a moment to exit. After that the keeper continues, and the cluster registers this host when their lease has
+ * expired. A host that bootstraps a cluster, or is its only voter, cannot rely on such a lease, so it waits until all
+ * of them have exited. */
 static int begin_state(struct keeper *k, bool bootstrap, char *why)
 {
 	uint64_t begin = sys_now_ns(), log_at = begin + PREVIOUS_GRACE_NS;
@@ -140,8 +141,8 @@ void state_store_agent(struct keeper *k)
 		fdstore_add(&k->store, &m, (int[]){ k->agent.control, k->agent.pidfd }, 2);
 }
 
-/* All of it, in place of what is there. The lock file comes last: the next keeper refuses a state without it, so it
- * never continues with only some of the sessions. */
+/* Replaces the contents of the fdstore by the whole state. The lock file is stored last: the next keeper refuses a
+ * state without it, so it never continues with only some of the sessions. */
 void state_store_now(struct keeper *k)
 {
 	unsigned older = k->store.used;
@@ -160,7 +161,9 @@ void state_store(struct keeper *k)
 {
 	if (!fdstore_is_open(&k->store))
 		return;
-	if (k->config->space) { /* the descriptors of hundreds of spaces would be too many */
+	/* A space stores its state only at shutdown, because hundreds of spaces would keep too many descriptors in
+	 * flight. */
+	if (k->config->space) {
 		fdstore_clear(&k->store);
 		k->store.deferred = true;
 	} else if (session_fds_descriptors(k->state.sessions) <=
@@ -201,7 +204,7 @@ static int may_bootstrap(struct keeper *k, char *why)
 	marked = founding_mark_find(c, k->mark, why);
 	if (k->options.bootstrap)
 		return marked < 0 ? marked : !marked;
-	why[0] = '\0'; /* it bootstraps nothing, whatever the mark says */
+	why[0] = '\0'; /* without --bootstrap, an error in reading the mark does not matter */
 	return 0;
 }
 
@@ -239,7 +242,7 @@ static int listen_for_programs(struct keeper *k, char *why)
 	return fd;
 }
 
-/* 1: goes on with what the previous keeper left; 0: there is nothing to go on with; or -errno. */
+/* Continues with the state that the previous keeper left. Returns 1, 0 if there is no usable state, or -errno. */
 static int continue_state(struct keeper *k, char *why)
 {
 	struct succession from;
@@ -251,7 +254,8 @@ static int continue_state(struct keeper *k, char *why)
 	k->lock_fd = from.lock_fd;
 	k->starts = from.starts;
 	config_remember(k->config, from.config);
-	if (k->config->space || lstat(k->config->socket, &st)) { /* a new channel; or somebody has removed the socket */
+	/* A space has a new channel after each start, and a site's socket may have been removed. */
+	if (k->config->space || lstat(k->config->socket, &st)) {
 		fd_close(&k->state.client_fd);
 		rc = k->state.client_fd = listen_for_programs(k, why);
 	} else {
@@ -267,7 +271,8 @@ static int continue_state(struct keeper *k, char *why)
 	return 1;
 }
 
-/* The kernel closes the sockets in a killed agent's io_uring some time after that process has ended. */
+/* Returns the socket that listens for other hosts, or -errno. It retries while the port is in use, because the kernel
+ * closes the sockets in a killed agent's io_uring only some time after that process has exited. */
 static int listen_for_hosts(struct keeper *k, char *why)
 {
 	uint64_t until = k->state.nonce ? sys_now_ns() + PREVIOUS_PORT_NS : 0;
@@ -294,7 +299,7 @@ static int new_state(struct keeper *k, char *why)
 		return rc;
 	k->state.bootstrap = bootstrap > 0;
 	k->state.gone_ns = k->options.space ? k->options.space->gone_ns : 0;
-	/* First of all: a process of the previous state may still have the port. */
+	/* The wait for earlier processes comes first, because one of them may still hold the port. */
 	rc = may_have_other_lock_files(k) ? await_other_lock_files(k, why) : 0;
 	if (!rc)
 		rc = begin_state(k, k->state.bootstrap, why);
@@ -306,8 +311,8 @@ static int new_state(struct keeper *k, char *why)
 		rc = segments_create_config(k->config, &k->state.config_fd, why);
 	if (!rc)
 		rc = create_state(k, why);
-	/* As the last step, so a failed start can be repeated; and before an agent can vote, or this host could
-	 * found, and vote, a second time. */
+	/* The founding mark is written last, so that a failed start can be repeated. It must exist before an agent can
+	 * vote, or this host could bootstrap the cluster, and vote, a second time. */
 	if (!rc && bootstrap && c->state[0])
 		rc = founding_mark_make(c, k->mark, why);
 	return rc;

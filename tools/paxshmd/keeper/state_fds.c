@@ -50,7 +50,8 @@ int state_fds_send(const struct state_fds *s, int socket)
 	return rc < 0 ? rc : rc + 3;
 }
 
-/* Takes the first `wanted` of them, closes the others, and what was there before. */
+/* Closes the `wanted` descriptors in places[] and replaces them by the first ones of fds[]. Closes the rest of
+ * fds[]. */
 static void replace(int *const places[], unsigned wanted, int *fds, unsigned n)
 {
 	for (unsigned i = 0; i < wanted; i++) {

@@ -6,9 +6,10 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SYSTEMD_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_SYSTEMD_H
 
-#define SYSTEMD_FIRST_FD 3 /* of those that the service manager passes */
+#define SYSTEMD_FIRST_FD 3 /* the first descriptor that the service manager passes */
 
-/* Explains why this process cannot run as the service that it was started as; NULL: it can, or it is none. */
+/* Returns why this process cannot run as the systemd service that it was started as. NULL means that it can, or that it
+ * is no service. */
 const char *systemd_obstacle(void);
 
 /* Sends assignments of sd_notify(3), such as "READY=1". */
@@ -20,8 +21,8 @@ int systemd_store_fd(const char *name, int fd);
 /* How many descriptors the service manager has passed. */
 int systemd_count_fds(void);
 
-/* The same, once: later calls and child processes find none. If there are any, the caller frees *ret_names and each
- * name in it. */
+/* Like systemd_count_fds(), but later calls and child processes find no descriptors. If there are any, the caller frees
+ * *ret_names and each name in it. */
 int systemd_take_fds(char ***ret_names);
 
 #endif

@@ -5,8 +5,8 @@
 
 #include "tools/paxshmd/keeper/systemd.h"
 
-/* A unit with Type=notify would wait for READY=1 for ever. A child of another service may have inherited
- * $NOTIFY_SOCKET: since version 248, systemd names the process that it means. */
+/* Refuses to run under a unit with Type=notify, which would wait for READY=1 for ever. A child of another service may
+ * merely have inherited $NOTIFY_SOCKET; since version 248, $SYSTEMD_EXEC_PID tells the two cases apart. */
 const char *systemd_obstacle(void)
 {
 	const char *meant = getenv("SYSTEMD_EXEC_PID");

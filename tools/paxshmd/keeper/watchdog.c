@@ -41,7 +41,7 @@ bool watchdog_excused(struct watchdog *w, const struct process_stat *st)
 	return starved || st->state == 'T' || st->state == 't';
 }
 
-/* Looks at the agent's main thread, which takes the steps. */
+/* Applies watchdog_excused() to the agent's main thread, which runs the event loop. */
 static bool is_excused(struct watchdog *w)
 {
 	struct process_stat st;

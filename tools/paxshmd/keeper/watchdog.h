@@ -19,10 +19,12 @@
 #include "shm/layout.h"
 
 #define WATCHDOG_CHECKS 4u /* in a row without progress */
-/* The time between checks. An agent may hang 1/8 of a lease after a renewal, and is killed at most 1/4 of a lease
- * later. A guard terminates its command 9/20 of a lease after that renewal at the earliest (paxctl/supervise/lease.c). */
+/* Checks are 1/20 of a host lease apart. An agent may hang 1/8 of a lease after a renewal, and is then killed within
+ * 1/4 of a lease. That is before a guard terminates its command, 9/20 of a lease after the renewal at the earliest
+ * (paxctl/supervise/lease.c). */
 #define WATCHDOG_LEASE_PART 20u
-/* With less, agents that hang again and again would die so often that the keeper discards the agent state. */
+/* The shortest time between checks. With less, agents that hang repeatedly would die so often that the keeper discards
+ * the agent state. */
 #define WATCHDOG_LEAST_MS 500u
 
 struct watchdog { /* zeroed: no agent is watched */
@@ -34,7 +36,7 @@ struct watchdog { /* zeroed: no agent is watched */
 	uint64_t worked;  /* processor time at the last check, in clock ticks */
 };
 
-/* Counts one check that read this time. True: the agent hangs. */
+/* Counts one check that found the agent's clock at `agent_ns`. Returns true if the agent hangs. */
 bool watchdog_check(struct watchdog *w, uint64_t agent_ns, bool excused);
 
 /* Whether the agent is stopped, or got no core since the last check. */
@@ -44,7 +46,7 @@ bool watchdog_excused(struct watchdog *w, const struct process_stat *st);
 void watchdog_begin(struct watchdog *w, int tables_fd, pid_t agent, uint64_t host_lease_ms, uint64_t now_ns);
 void watchdog_end(struct watchdog *w);
 
-/* Checks when that is due. True, once: the agent hangs. */
+/* Makes a check if one is due. Returns true if the agent hangs, and then stops watching it. */
 bool watchdog_hangs(struct watchdog *w, uint64_t now_ns);
 /* For poll(2): the time until the next check; -1: none is due. */
 int watchdog_wait_ms(const struct watchdog *w, uint64_t now_ns);

@@ -22,7 +22,7 @@ static bool read_line(const char *line, unsigned long long *ret_at, struct mappe
 	return sscanf(line, "%llx-%*x %*s %*x %x:%x %llu", ret_at, &ret->high, &ret->low, &ret->inode) == 4;
 }
 
-/* Maps the file and looks how the kernel shows that. */
+/* Finds the file's device and inode as /proc/PID/maps shows them, by mapping it into this process. */
 static bool find_as_mapped(int lock_fd, struct mapped *ret)
 {
 	void *at = mmap(NULL, 1, PROT_READ, MAP_SHARED, lock_fd, 0);
@@ -40,7 +40,7 @@ static bool find_as_mapped(int lock_fd, struct mapped *ret)
 	return found;
 }
 
-/* libpaxshm maps the lock file. */
+/* Whether the process has mapped the lock file, as libpaxshm does. */
 static bool is_mapped_in(const char *pid, const struct mapped *lock)
 {
 	char path[300], line[512];
@@ -59,7 +59,7 @@ static bool is_mapped_in(const char *pid, const struct mapped *lock)
 	return found;
 }
 
-/* A command started by paxctl has it open. */
+/* Whether the lock file is among a process's open descriptors, as in a command that paxctl has started. */
 static bool is_open_in(DIR *fds, const struct stat *lock)
 {
 	struct stat st;

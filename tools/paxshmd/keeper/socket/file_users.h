@@ -7,10 +7,12 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-/* Whether this process has. True if it cannot be known: two holders of a lock are worse than a longer wait. */
+/* Whether process `pid` has the file open or mapped. Returns true if that cannot be determined, because two holders of
+ * a lock are worse than a longer wait. */
 bool file_users_has(int lock_fd, pid_t pid);
 
-/* How many other processes have, of those that we may look at, and some of their pids as text. */
+/* Counts the other processes that have the file open or mapped, among those that this one may inspect. Writes some of
+ * their pids as text. */
 unsigned file_users_find(int lock_fd, char *ret_pids, size_t cap);
 
 #endif

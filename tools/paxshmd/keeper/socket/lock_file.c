@@ -20,7 +20,8 @@
 #include "tools/paxshmd/config/default_paths.h"
 #include "tools/paxshmd/keeper/socket/file_users.h"
 
-/* Programs of other users open the socket there, so the umask does not apply. */
+/* Creates the socket's directory if it is missing. The umask is ignored, because programs of other users must reach the
+ * socket. */
 static int make_socket_directory(const char *path, char *why)
 {
 	char dir[PATH_MAX];
@@ -51,7 +52,7 @@ static int lock_byte(int fd, short type, off_t byte)
 int lock_file_note_state(int lock_fd, uint64_t nonce, char *why)
 {
 	char text[64];
-	/* Fixed length: it overwrites the previous text as a whole, also on a full disk. */
+	/* The text has a fixed length, so it overwrites the previous text completely and needs no new disk space. */
 	int len = snprintf(text, sizeof(text), "%-10d\n%016llx\n", (int)getpid(), (unsigned long long)nonce);
 
 	if (pwrite(lock_fd, text, (size_t)len, 0) == len)
@@ -64,9 +65,9 @@ static bool lock_path(const char *socket_path, char ret[CONFIG_SOCKET + 8])
 	return snprintf(ret, CONFIG_SOCKET + 8, "%s" LOCK_FILE_SUFFIX, socket_path) < (int)CONFIG_SOCKET + 8;
 }
 
-/* A user without a runtime directory has the socket in a directory of /tmp, which anybody could have created, and which
- * cleaners of /tmp would remove. The flock keeps cleaners out for as long as this process runs (tmpfiles.d(5)), so
- * its descriptor stays open. */
+/* Creates and checks the directory in /tmp that holds the socket of a user without a runtime directory. Anybody could
+ * have created it, so owner and mode are verified. A flock keeps cleaners of /tmp away (tmpfiles.d(5)), so the
+ * descriptor stays open as long as this process runs. */
 static int guard_temporary(const char *socket_path, char *why)
 {
 	static int guard_fd = -1;
@@ -95,7 +96,7 @@ static int guard_temporary(const char *socket_path, char *why)
 	return 0;
 }
 
-/* The previous keeper may have removed the file between our open() and our lock. */
+/* Whether `fd` is still the file at `path`. The previous keeper may have removed it between our open() and our lock. */
 static bool is_at(int fd, const char *path)
 {
 	struct stat ours, there;
@@ -155,7 +156,7 @@ int lock_file_check_socket(const char *socket_path, char *why)
 		(int)who.pid, socket_path);
 }
 
-/* Returns ret: the keeper's pid first. */
+/* Reads the text at the start of the lock file, which begins with the keeper's pid. Returns ret. */
 static char *read_text(int fd, char ret[PROCESS_LIST_WORD_AT])
 {
 	ssize_t n = pread(fd, ret, PROCESS_LIST_WORD_AT - 1, 0);
@@ -184,7 +185,7 @@ int lock_file_check_keeper(int fd, const char *socket_path, char *why)
 	return fcntl(fd, F_OFD_GETLK, &lock) || lock.l_type == F_UNLCK ? 0 : refuse(fd, socket_path, -EAGAIN, why);
 }
 
-/* The descriptor, with its lock; or -errno. */
+/* Opens and locks <socket>.lock. Returns the descriptor, or -errno. */
 static int open_locked(const char *socket_path, char *why)
 {
 	char path[CONFIG_SOCKET + 8];
@@ -235,7 +236,8 @@ int lock_file_acquire(const char *socket_path, uint64_t *ret_nonce, char *why)
 	return rc;
 }
 
-/* The new file has no process list. So it does not get the nonce, with which the next keeper could skip the lease. */
+/* The new file lacks the process list, so it gets the nonce 0. With the real nonce, the next keeper could wrongly
+ * conclude that no process is left, and skip the wait for the lease. */
 int lock_file_replace(const char *socket_path, char *why)
 {
 	int rc = guard_temporary(socket_path, why), fd = rc ? rc : open_locked(socket_path, why);

@@ -10,8 +10,8 @@
  *   process list           the processes whose end frees a lock (common/process_list.h)
  *
  * The locks belong to open file descriptions: the kernel drops them with the last descriptor, however a process ends.
- * Whoever reads the nonce runs on this machine, so a keeper that finds no process of that state left may register in
- * its place.
+ * Only a keeper on this machine can read the nonce. If it finds no process of that state left, it may register in place
+ * of that state without waiting for the lease.
  *
  * Errors are explained in why[CONFIG_WHY], with what to do about them.
  */
@@ -34,30 +34,31 @@ int lock_file_replace(const char *socket_path, char *why);
 
 bool lock_file_is_at(int lock_fd, const char *socket_path);
 
-/* 0; -EADDRINUSE: a keeper has locked this file, or listens at this socket. */
+/* These return -EADDRINUSE if a keeper has locked this file, or listens at this socket; otherwise 0. */
 int lock_file_check_keeper(int fd, const char *socket_path, char *why);
 int lock_file_check_socket(const char *socket_path, char *why);
 
-/* For a descriptor that the previous keeper had acquired and handed on, with the agent state of this nonce. 0 or
- * -errno; -ENOENT: the file was removed. */
+/* Takes over a locked descriptor that was inherited from the previous keeper, and writes this keeper's pid and `nonce`
+ * into the file. Returns 0, -ENOENT if the file was removed, or another -errno. */
 int lock_file_continue(const char *socket_path, int lock_fd, uint64_t nonce, char *why);
 
 /* Notes the nonce of the agent state that is in force from now on. 0 or -errno. */
 int lock_file_note_state(int lock_fd, uint64_t nonce, char *why);
 
-/* Removes the file, unless the next keeper needs what it says: then false. The last thing done under the lock. */
+/* Removes the lock file and returns true, unless processes of this state are left, about which the next keeper must
+ * learn from it. This must be the last action under the lock. */
 bool lock_file_remove(const char *socket_path, int lock_fd);
 
 /* ---- processes of the previous agent state ---- */
 
-/* 0: none is left that may hold a lock; -EAGAIN: some are; or another -errno. */
+/* Returns 0 if no process is left that may hold a lock, -EAGAIN if some are, or another -errno. */
 int lock_file_previous_ended(int lock_fd);
 
-/* How many are left, and some of their pids as text. */
+/* Returns how many such processes are left, and writes some of their pids as text. */
 unsigned lock_file_previous_processes(int lock_fd, char *ret_pids, size_t cap);
 
-/* Begins with a new agent state. `ended`: what lock_file_previous_ended() said. Returns a descriptor with read locks
- * on bytes 1 and 2, which the processes of this state share, or -errno. */
+/* Prepares the lock file for a new agent state. `ended` says that lock_file_previous_ended() returned 0. Returns a
+ * descriptor with read locks on bytes 1 and 2, which the processes of this state share, or -errno. */
 int lock_file_begin_state(int lock_fd, bool ended, char *why);
 
 #endif

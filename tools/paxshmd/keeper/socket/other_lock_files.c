@@ -48,7 +48,7 @@ struct search {
 	struct other_lock_files *found;
 	char socket[PATH_MAX]; /* as /proc shows it */
 	bool or_usual;
-	bool is_same_user; /* the process that is being looked at */
+	bool is_same_user; /* the process that is being inspected belongs to this user */
 };
 
 static bool ends_with(const char *text, const char *end)
@@ -56,8 +56,9 @@ static bool ends_with(const char *text, const char *end)
 	return strlen(text) >= strlen(end) && !strcmp(text + strlen(text) - strlen(end), end);
 }
 
-/* Cuts `shown` down to the path of the socket. Of a file system that was unmounted, as a runtime directory is at the last
- * logout, /proc shows the path without the mount point. */
+/* Whether the path `shown` from /proc is a removed lock file that the search wants, and cuts it down to the socket's
+ * path. A suffix match suffices, because /proc omits the mount point of an unmounted file system, such as a runtime
+ * directory after the last logout. */
 static bool is_wanted(const struct search *s, char *shown)
 {
 	if (!ends_with(shown, REMOVED))
@@ -68,8 +69,8 @@ static bool is_wanted(const struct search *s, char *shown)
 	return ends_with(s->socket, shown) || (s->or_usual && default_paths_looks_usual(shown));
 }
 
-/* Keeper, agent, and the commands of paxctl have the file open. A daemon that such a command left behind has, too, so the
- * file's process list decides. */
+/* Whether a process has a removed lock file open whose users may still hold locks. Keeper, agent and paxctl's commands
+ * have the file open, but so does a daemon that such a command left behind, so the file's process list decides. */
 static bool has_open(const struct search *s, DIR *fds)
 {
 	const struct dirent *entry;
@@ -88,7 +89,7 @@ static bool has_open(const struct search *s, DIR *fds)
 	return may_hold;
 }
 
-/* libpaxshm maps the file for as long as a session lasts. */
+/* Whether a process maps a removed lock file, as libpaxshm does for as long as a session lasts. */
 static bool has_mapped(const struct search *s, pid_t pid)
 {
 	char line[PATH_MAX + 128];
@@ -132,7 +133,8 @@ static void look_at_process(struct search *s, pid_t pid)
 void other_lock_files_removed(struct other_lock_files *o, int lock_fd, bool or_usual)
 {
 	struct search s = { .found = o, .or_usual = or_usual };
-	uint64_t mounts = sys_namespace(0, "mnt"); /* in another, the same path is another file */
+	/* In another mount namespace, the same path may name another file. */
+	uint64_t mounts = sys_namespace(0, "mnt");
 	const struct dirent *entry;
 	char link[40], *suffix;
 	DIR *all;
@@ -140,7 +142,7 @@ void other_lock_files_removed(struct other_lock_files *o, int lock_fd, bool or_u
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", lock_fd);
 	if (readlink(link, s.socket, sizeof(s.socket) - 1) < 0 || !(suffix = strrchr(s.socket, '.')))
 		return;
-	*suffix = '\0'; /* which is REMOVED if this file has gone meanwhile, too */
+	*suffix = '\0'; /* cuts off ".lock", or ".lock (deleted)" if this file was removed too */
 	all = opendir("/proc");
 	while (all && !o->has_keeper && (entry = readdir(all))) {
 		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);

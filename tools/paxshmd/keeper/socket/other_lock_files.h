@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * other_lock_files: keepers and programs that the lock file of this keeper cannot tell of, because they have another: one
- * that was removed from its path, or one at another usual path of this user.
+ * other_lock_files: finds keepers and programs that use another lock file than this keeper's: one that was removed from
+ * its path, or one at another usual path of this user (config/default_paths.h).
  *
- * Only a host that bootstraps its cluster or is its only voter asks. For all others, the cluster knows the earlier
- * incarnation, and waits for its lease.
+ * Only a host that bootstraps its cluster or is its only voter needs this. For any other host, the cluster knows the
+ * earlier incarnation, and waits for its lease to expire.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_OTHER_LOCK_FILES_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_SOCKET_OTHER_LOCK_FILES_H
@@ -22,8 +22,8 @@ struct other_lock_files {
 /* Looks at the lock file of this socket. */
 void other_lock_files_at(struct other_lock_files *o, const char *socket_path);
 
-/* Looks for removed files that had the path of `lock_fd`, and with `or_usual` any usual path. It finds them in /proc, so
- * only through the processes of this mount namespace that this one may inspect. */
+/* Looks for removed lock files that had the path of `lock_fd` or, with `or_usual`, any usual path. It searches /proc,
+ * so it sees only the processes of this mount namespace that this process may inspect. */
 void other_lock_files_removed(struct other_lock_files *o, int lock_fd, bool or_usual);
 
 #endif

@@ -27,7 +27,8 @@ static const char *directory_of(const struct owned_path *o, char ret[CONFIG_SOCK
 	return dirname(strcpy(ret, o->socket));
 }
 
-/* The listening socket keeps its inode in use, so no other file gets that number. */
+/* Whether the file at this path is the keeper's listening socket. Comparing inodes is safe, because the socket keeps
+ * its inode in use. */
 static bool listens_at(const struct socket_path *p, const struct owned_path *o)
 {
 	struct stat st;
@@ -35,7 +36,7 @@ static bool listens_at(const struct socket_path *p, const struct owned_path *o)
 	return !lstat(o->socket, &st) && st.st_ino == p->socket.st_ino && st.st_dev == p->socket.st_dev;
 }
 
-/* "": it is no link. */
+/* Returns the target of a symbolic link, or "" if `path` is none. */
 static const char *read_link(const char *path, char ret[CONFIG_SOCKET])
 {
 	ssize_t len = readlink(path, ret, CONFIG_SOCKET - 1);
@@ -56,7 +57,8 @@ static void link_spare(const struct socket_path *p)
 
 /* ---- the start ---- */
 
-/* Another user who has created the directory in /tmp must not keep this one from starting. */
+/* Locks the spare path. Only another keeper makes this fail; other errors are just logged, so that another user cannot
+ * block the start by creating the directory in /tmp. */
 static int acquire_spare(struct socket_path *p, char *why)
 {
 	int fd = lock_file_acquire(p->spare.socket, &(uint64_t){ 0 }, why);
@@ -95,7 +97,7 @@ static void find_others_at(const struct socket_path *p, const char *socket_path,
 		ret->processes += MAX(lock_file_previous_processes(p->spare.lock_fd, ret->pids, sizeof(ret->pids)), 1u);
 }
 
-/* All usual paths count, because the spare path of a keeper may have been taken. */
+/* All usual paths are searched, because another keeper may have failed to get the spare path. */
 void socket_path_find_others(const struct socket_path *p, struct other_lock_files *ret)
 {
 	char path[CONFIG_SOCKET], target[CONFIG_SOCKET];
@@ -131,7 +133,8 @@ static void log_restored(const char *path, const char *suffix)
 		 log_quote(file));
 }
 
-/* Not if its owner or its group decided who may enter, which a new directory would change. */
+/* Whether the keeper may recreate this directory. It may not if another user owned it or its group had rights of its
+ * own, because a new directory would change who may enter. */
 static bool may_make_again(const struct stat *directory)
 {
 	mode_t mode = directory->st_mode;
@@ -139,7 +142,9 @@ static bool may_make_again(const struct stat *directory)
 	return S_ISDIR(mode) && directory->st_uid == geteuid() && (mode & S_IRWXG) >> 3 == (mode & S_IRWXO);
 }
 
-/* Never its parents: a runtime directory is the system's. The flock keeps cleaners out, as in parent/directory.h. */
+/* Recreates the socket's directory, and checks that its owner is the same and its mode no wider. Parents are never
+ * created, because a runtime directory belongs to the system. The flock keeps cleaners out, as in
+ * parent/directory.h. */
 static int restore_directory(struct socket_path *p, char *why)
 {
 	char buffer[CONFIG_SOCKET];
@@ -208,7 +213,7 @@ static int restore_own(struct socket_path *p, int *ret_fd, char *why)
 	return rc || listens_at(p, &p->own) ? rc : listen_at(p, &p->own, ret_fd, why);
 }
 
-/* Once for each cause. */
+/* Logs that the path cannot be restored, unless the last attempt failed with the same error. */
 static void log_missing(struct owned_path *o, int rc, const char *why)
 {
 	if (rc && rc != o->logged_error)
@@ -224,7 +229,8 @@ static void restore_spare(struct socket_path *p, int *ret_fd)
 	char why[CONFIG_WHY];
 	int rc = restore_lock_file(&p->spare, why);
 
-	if (p->spare.lock_fd >= 0) /* else it was never this keeper's, which acquire_spare() has logged */
+	/* Otherwise this keeper never had the spare path, which acquire_spare() has logged. */
+	if (p->spare.lock_fd >= 0)
 		log_missing(&p->spare, rc, why);
 	if (rc)
 		return;
@@ -259,7 +265,8 @@ void socket_path_remove_socket(const struct socket_path *p)
 		unlink(p->spare.socket);
 }
 
-/* The link stays as long as the lock file that it leads to. Before this keeper listens, it is the previous one's. */
+/* The spare link is removed only together with the lock file that it leads to. If this keeper has never listened, the
+ * link is the previous keeper's and stays. */
 void socket_path_release(struct socket_path *p, bool removes_lock_file)
 {
 	bool is_removed = removes_lock_file && lock_file_remove(p->own.socket, p->own.lock_fd);

@@ -9,8 +9,8 @@
 
 #include "tools/paxshmd/config/config.h"
 
-/* For programs: the UNIX socket, in place of a stale one or of a spare path's link (socket_path.h). No other kind of file
- * is removed. The caller holds the lock file. */
+/* Listens for programs on the UNIX socket. It replaces a stale socket or a spare path's link (socket_path.h), but no
+ * other kind of file. The caller holds the lock file. */
 int sockets_listen_programs(const char *socket_path, char *why);
 
 /* For other hosts: TCP at the first address of this host that is up. If none is, the socket does not listen, and the
