@@ -64,7 +64,7 @@ static bool contains(const char *text, const char *part)
 	return strstr(text, part) != NULL;
 }
 
-/* The parser's own errors, with a remedy. */
+/* Reports an error that libconfuse has found, and adds a remedy. */
 static void parser_error(cfg_t *cfg, const char *format, va_list arguments)
 {
 	char what[256];
@@ -93,7 +93,7 @@ static int once(unsigned *line, cfg_t *cfg, cfg_opt_t *opt)
 	return 0;
 }
 
-/* Decimal only: the parser itself would read 010 as 8. */
+/* Parses a number as decimal only, because libconfuse would read 010 as octal. */
 static int take_number(cfg_t *cfg, cfg_opt_t *opt, const char *value, void *ret)
 {
 	const char *name = cfg_opt_name(opt), *digits = value + (value[0] == '-');
@@ -114,7 +114,8 @@ static int take_number(cfg_t *cfg, cfg_opt_t *opt, const char *value, void *ret)
 	return 0;
 }
 
-/* `table` has the setting, and lines[] its line so far. */
+/* Checks the range of a numeric setting of `table` and stores it in the structure `ret`. lines[] records where each
+ * setting was given, to detect duplicates. */
 static int store_number(cfg_t *cfg, cfg_opt_t *opt, const struct number *table, unsigned *lines, void *ret)
 {
 	unsigned i = 0;
@@ -124,7 +125,8 @@ static int store_number(cfg_t *cfg, cfg_opt_t *opt, const struct number *table, 
 		i++;
 	if (once(&lines[i], cfg, opt))
 		return -1;
-	if ((value < 1 || value > TABLE_ROWS_MAX) && table[i].most == TABLE_ROWS_MAX) /* the real limit may be lower */
+	/* The real limit may be lower than TABLE_ROWS_MAX, so this message does not name that number. */
+	if ((value < 1 || value > TABLE_ROWS_MAX) && table[i].most == TABLE_ROWS_MAX)
 		return config_wrong((unsigned)cfg->line,
 				    "%s = %ld is out of range; choose a number from 1 to the limit under CAPACITY in "
 				    "paxshmd.conf(5)",
@@ -293,7 +295,8 @@ static int check_space_closed(cfg_t *cfg, cfg_opt_t *opt)
 	return once(&reading->space.closed_line, cfg, opt);
 }
 
-/* The parser would compare each title with those of all sections that it has kept. */
+/* Adds a completed space section and removes it from the parser, which would otherwise compare each new title with
+ * those of all earlier sections. */
 static int check_space_end(cfg_t *cfg, cfg_opt_t *opt)
 {
 	int rc = config_add_space(reading->c, cfg_title(cfg_opt_getnsec(opt, 0)), reading->space.entry,
@@ -315,8 +318,8 @@ static unsigned line_of_word(const char *name)
 	return reading->word_line[i];
 }
 
-/* Reads the file that `key` names. Without that setting it is the default one if that is there. It belongs to the
- * machine's own agent, so an agent that another user starts may be unable to read it and goes without. */
+/* Reads the key file that the setting `key` names, or else the default file if it exists. The default file belongs to
+ * the machine's own agent, so another user who may not read it continues without a key. */
 static int read_key(void)
 {
 	struct config *c = reading->c;
@@ -410,7 +413,8 @@ static bool is_called(const char *machine, const char *name)
 	return !strncasecmp(machine, name, len) && (!machine[len] || machine[len] == '.');
 }
 
-/* Case matters only if two names differ by nothing else. */
+/* Sets c->self to the host of that name. An exact match wins; otherwise case is ignored and, unless `whole` is set, so
+ * is a domain after the name. */
 static bool find_host(struct config *c, const char *name, bool whole)
 {
 	for (c->self = 0; c->self < c->n_hosts; c->self++)
@@ -445,8 +449,8 @@ static int find_self(const char *host)
 			    host ? host : machine, names);
 }
 
-/* Some installers write "127.0.1.1 NAME" into /etc/hosts. With names as addresses each host would then listen where
- * no other host can reach it. */
+/* Checks that this host's address resolves, and that it is not a loopback address while other hosts have real ones.
+ * Some installers write "127.0.1.1 NAME" into /etc/hosts, and the host would listen where nobody can reach it. */
 static int check_self(void)
 {
 	struct config *c = reading->c;

@@ -20,13 +20,13 @@
 #include "tools/paxshmd/config/key_file.h"
 
 #define CONFIG_HOSTS (HOSTS_MAX - 1)
-#define CONFIG_PORT 7411                              /* of a host without an address */
+#define CONFIG_PORT 7411                              /* the port of a host whose entry has no address */
 #define CONFIG_PATH 256u                              /* bytes of a path, with its NUL */
 #define CONFIG_SOCKET 108u                            /* the size of sun_path */
 #define CONFIG_WHY 1024u                              /* room for an error message */
-#define CONFIG_ADDRESS (ADDRESSES_MAX * ADDRESS_TEXT) /* and for the addresses of a host in digits */
+#define CONFIG_ADDRESS (ADDRESSES_MAX * ADDRESS_TEXT) /* room for the numeric addresses of a host as text */
 
-/* What the agent asks the scheduler for; if that is refused, it asks for the next. */
+/* The scheduling priority that the agent asks for. If the kernel refuses it, the agent tries the next one. */
 enum priority { PRIORITY_REALTIME, PRIORITY_NICE, PRIORITY_NORMAL };
 
 /* Where `priority` comes from. LOWERED: it is the default of a host on which real-time priority would do harm. */
@@ -46,13 +46,15 @@ struct config_host {
 		struct sockaddr_storage address; /* the first */
 		union address addresses[ADDRESSES_MAX];
 	};
-	uint32_t address_len; /* of the first; 0: not resolved: an observer, or the name server does not answer */
+	/* Length of the first address; 0: not resolved, because the host is an observer or the name server is
+	 * silent. */
+	uint32_t address_len;
 };
 _Static_assert(sizeof(union address) * ADDRESSES_MAX <= sizeof(struct sockaddr_storage),
 	       "keepers and agents of two versions agree");
 
-/* An entry `space "NAME" { … }`: for a group, for one user, or with the name SPACE_USER for all other users. New fields
- * go to its end, as in struct config. */
+/* An entry `space "NAME" { … }`: for a group, for one user, or with the name SPACE_USER for all other users. New
+ * fields go to its end, as in struct config. */
 struct config_space {
 	uint64_t space;                   /* its id; 0: for all other users; or SPACE_UNRESOLVED */
 	char name[NAME_BYTES];            /* as written */
@@ -61,7 +63,8 @@ struct config_space {
 	uint32_t locks, claims, sessions; /* claims 0: as many as locks */
 	uint32_t line;
 	bool is_closed;
-	bool is_remembered; /* its name was resolved before the last reload, and not since */
+	/* Its name no longer resolves, so it keeps the uid or gid that it had before the last reload. */
+	bool is_remembered;
 };
 
 struct config {
@@ -75,16 +78,18 @@ struct config {
 	uint32_t heartbeat_ms, leader_lease_ms, host_lease_ms, drift_ppm, handover_max, handover_ms, keep_ms;
 	uint32_t self; /* index in hosts */
 	uint32_t n_hosts;
-	struct config_host hosts[CONFIG_HOSTS]; /* behind those of the file: config_remember() */
+	struct config_host hosts[CONFIG_HOSTS]; /* after the first n_hosts: those of config_remember() */
 	struct tls_keys keys;
-	char key_file[CONFIG_PATH]; /* "": none is used. With no keys: the default file, which this user may not read */
-	uint8_t rdma;               /* enum config_rdma */
-	uint8_t priority_origin;    /* enum priority_origin */
-	uint8_t lean;               /* the log is shorter, and shared memory gets its pages when they are first used */
-	uint8_t report;             /* an agent that ends writes its busiest keys to standard output */
-	uint8_t is_open;            /* hosts that have the key may join without being listed: io/peers/guests.h */
-	uint8_t may_be_killed;      /* with any of its programs, while the cluster goes on: agent/locks/idle.c */
-	uint32_t relay_group;       /* 0: the default */
+	/* "": no key is used. If it is set and `keys` is empty, this user may not read the default key file. */
+	char key_file[CONFIG_PATH];
+	uint8_t rdma;            /* enum config_rdma */
+	uint8_t priority_origin; /* enum priority_origin */
+	uint8_t lean;            /* the log is shorter, and shared memory gets its pages when they are first used */
+	uint8_t report;          /* an agent that ends writes its busiest keys to standard output */
+	uint8_t is_open;         /* hosts that have the key may join without being listed: io/peers/guests.h */
+	/* This host may be killed with its programs while the cluster continues (agent/locks/idle.c). */
+	uint8_t may_be_killed;
+	uint32_t relay_group; /* 0: the default */
 	/* Spaces: space.h. */
 	uint32_t spaces;          /* at most so many; 0: this site has none */
 	uint32_t default_is_user; /* default_space = user */
@@ -93,31 +98,31 @@ struct config {
 	uint64_t space;        /* which space this process serves; 0: the site itself */
 	uint32_t unused[1344]; /* keeps the offsets below. Keepers of earlier releases fill it with zeros */
 	uint32_t cells; /* for long keys and values; 0: as table_capacity_for() says, which all releases agree on */
-	uint32_t entry_size; /* in a segment */
+	uint32_t entry_size; /* bytes of one entry in a segment */
 	uint32_t n_entries;
 	struct config_space *entries; /* sorted by id and name. A space's processes get only the entry that applies */
 };
-/* What a keeper of the previous release hands over. */
+/* The size of the structure that a keeper of the previous release passes to its agent. */
 #define CONFIG_SIZE_LEAST (offsetof(struct config, entries) + sizeof(struct config_space *))
 
-/* Reads and checks a file. `host`: this host's name in it; NULL: the machine's name. 0; or -errno with *ret
- * undefined and why[CONFIG_WHY] = "FILE:LINE: what is wrong; what to do". */
+/* Reads and checks a configuration file. `host` is this host's name in it; NULL means the machine's name. Returns 0, or
+ * -errno with *ret undefined and why[CONFIG_WHY] = "FILE:LINE: what is wrong; what to do". */
 int config_read(struct config *ret, const char *path, const char *host, char *why);
 
-/* With entries of its own. False: there is no memory for them. */
+/* Copies `c`, including its space entries. Returns false if there is no memory for them. */
 bool config_copy(struct config *ret, const struct config *c);
 
 /* Frees the entries of what config_read() or config_from_segment() has returned. */
 void config_release(struct config *c);
 
-/* Whether all addresses that this host needs are resolved. paxshmd starts without them, but --check reports it. 0;
- * or -EAGAIN and why. */
+/* Checks that the addresses of all voters and of this host are resolved. paxshmd starts without them, but --check
+ * reports it. Returns 0, or -EAGAIN, explained in `why`. */
 int config_complete(const struct config *c, char *why);
 
-/* Reads a configuration that a keeper, perhaps of an earlier version, put into a segment. What that did not know is 0.
- * Closes `fd`. 0; -EPROTO: it is not readable here; or another -errno. */
+/* Reads a configuration that a keeper, perhaps of an earlier version, put into a segment, and closes `fd`. Fields that
+ * the keeper's version lacks are 0. Returns 0, -EPROTO if this build cannot read it, or another -errno. */
 int config_from_segment(struct config *ret, int fd);
-/* How large that segment must be, and its contents. */
+/* config_bytes() returns the size of the segment for `c`, and config_write() fills it. */
 size_t config_bytes(const struct config *c);
 void config_write(const struct config *c, void *to);
 
@@ -127,18 +132,19 @@ void config_defaults(struct config *ret);
 /* The defaults for the agent of a batch job, which shares the job's memory and cores and has no privileges. */
 void config_job(struct config *ret);
 
-/* Appends a host whose addresses are known in digits. The caller ensures that there is room. */
+/* Appends a host whose addresses are already resolved. The caller ensures that there is room. */
 struct config_host *config_add_host(struct config *c, uint16_t id, const char *name, enum host_role role,
 				    const union address *addresses, unsigned n);
 
 /* A cluster of one host, without a file. */
 void config_single(struct config *ret);
 
-/* Explains which setting cannot change on a running host, and what to do; NULL: all changes can be applied. Fixed
- * are settings for which the agent state was made, that the keeper uses, or on which all hosts must agree. */
+/* Returns a message that names a changed setting that a reload cannot apply, and the remedy; NULL if all changes can be
+ * applied. A setting is fixed if the agent state was sized for it, if the keeper uses it, or if all hosts must agree on
+ * it. */
 const char *config_fixed(const struct config *now, const struct config *next);
-/* Names such a setting, for a keeper that was started with `next` and finds agent state that was made for `now`; NULL:
- * it can go on with that. */
+/* For a keeper that was started with `next` and inherits agent state made for `now`: returns the name of a fixed
+ * setting that differs, or NULL if the keeper can continue with that state. */
 const char *config_misfit(const struct config *now, const struct config *next);
 
 /* Appends to the hosts of `next`, behind n_hosts, those that `now` lists or remembers and `next` does not list. They
@@ -146,14 +152,13 @@ const char *config_misfit(const struct config *now, const struct config *next);
 void config_remember(struct config *next, const struct config *now);
 /* The voters that the file lists. */
 struct voter_list config_voters(const struct config *c);
-/* How many hosts it has, with those that it remembers. */
+/* Returns the number of hosts, including those that config_remember() has appended. */
 unsigned config_known_hosts(const struct config *c);
 
 /* The numeric addresses of a host: "192.0.2.7:7411, [2001:db8::7]:7411", or "not found". Returns ret. */
 const char *config_address(const struct config_host *h, char ret[CONFIG_ADDRESS]);
 
-/* Whether this host may have a link to that address: over a network only with a key, unless told that the network is
- * trusted. */
+/* Whether this host may have a link to that address. Any address other than loopback needs a key or insecure = yes. */
 bool config_permits(const struct config *c, const union address *a);
 
 /* Resolves a host's address, which may take seconds; `digits_only`: accepts only a numeric one. 0; or an error of
@@ -163,7 +168,7 @@ int config_resolve(const char *address, bool digits_only, union address ret[ADDR
 /* Whether a path has a ~ or a variable that only a shell would expand. */
 bool config_needs_shell(const char *path);
 
-/* "auto", "io_uring" or "epoll": 0; -EINVAL. */
+/* Parses "auto", "io_uring" or "epoll" into an enum loop_engine. Returns 0 or -EINVAL. */
 int config_engine(const char *word, uint8_t *ret);
 
 /* Explains an error in why[CONFIG_WHY]; returns rc. */
@@ -181,7 +186,7 @@ struct agent_limits config_limits(const struct config *c);
 
 /* Whether an agent can run with that size, given enough memory. 0; or -ERANGE, explained in why[CONFIG_WHY]. */
 int config_check_size(struct config_size size, char *why);
-/* The most locks that pass this check in place of size.locks; 0: none, because of the claims. */
+/* Returns the largest size.locks that passes config_check_size(); 0 if size.claims is too large for any. */
 uint32_t config_locks_max(struct config_size size);
 
 #endif

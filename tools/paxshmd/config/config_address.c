@@ -37,7 +37,8 @@ static bool split(struct parts *ret, const char *address)
 	return true;
 }
 
-/* The resolver also takes what inet_aton(3) takes: there 010 is 8, 10.1 is 10.0.0.1, and 0x10 is 16. */
+/* Whether `host` is numeric, but not four plain decimal numbers. The resolver accepts all that inet_aton(3) does, where
+ * 010 is 8, 10.1 is 10.0.0.1, and 0x10 is 16. */
 static bool is_odd_ipv4(const char *host)
 {
 	struct in_addr read;
@@ -85,7 +86,7 @@ static int check_written(const struct config_host *h, const struct parts *p)
 
 /* ---- looking up ---- */
 
-/* ::ffff:192.0.2.7 becomes 192.0.2.7: only so can a socket listen there. */
+/* Returns the address, with ::ffff:192.0.2.7 converted to 192.0.2.7, because a socket can listen only on the latter. */
 static union address plain(const struct addrinfo *found)
 {
 	union address a = { 0 };
@@ -100,7 +101,7 @@ static union address plain(const struct addrinfo *found)
 	return a;
 }
 
-/* If a host has many addresses of one family, one place stays free for the other. */
+/* Whether the list can take another address of this family. One element is reserved for the other family. */
 static bool has_room(const union address list[ADDRESSES_MAX], sa_family_t family)
 {
 	unsigned n = addresses_count(list), alike = 0;
@@ -208,7 +209,7 @@ bool config_permits(const struct config *c, const union address *a)
 	return c->keys.n || c->insecure || address_is_loopback(a);
 }
 
-/* What to do where links would go over a network without a key. */
+/* Writes the remedy for a link that would cross a network without a key. */
 static void describe_missing_key(const struct config *c, char *ret, size_t cap)
 {
 	if (c->key_file[0])

@@ -13,8 +13,8 @@ static const struct config_host *host_of(const struct config *c, uint16_t id)
 	return NULL;
 }
 
-/* Remedies. What all hosts must agree on cannot change by restarting one host after the other: no majority would
- * keep its state. */
+/* The remedies for a refused reload. A setting on which all hosts must agree cannot be changed by a rolling restart,
+ * because no majority would keep its state. */
 #define BY_RESTART " cannot change while paxshmd runs: restart paxshmd, one voter at a time: see SIGNALS in paxshmd(8)"
 #define BY_BOOTSTRAP \
 	" cannot change in a running cluster, because all hosts must agree on it. Warning: a change needs a new " \
@@ -23,7 +23,8 @@ static const struct config_host *host_of(const struct config *c, uint16_t id)
 #define BY_STOPPING \
 	" cannot change while paxshmd runs: stop paxshmd on all hosts, change it there, and start them again"
 
-/* Otherwise links to hosts would be lost. */
+/* Whether this host's address, and each voter's address that is resolved in `now`, is resolved in `next`. Otherwise a
+ * reload would lose links. */
 static bool resolves_as_many(const struct config *next, const struct config *now)
 {
 	for (unsigned i = 0; i < next->n_hosts; i++) {
@@ -42,7 +43,7 @@ struct fixed {
 
 #define FIXED(name, remedy) name, name remedy
 
-/* The first setting that cannot change and differs; without a name: none does. */
+/* Returns the first fixed setting that differs. Its name is NULL if none does. */
 static struct fixed find_fixed(const struct config *now, const struct config *next)
 {
 	const struct config_host *self = &now->hosts[now->self], *then = &next->hosts[next->self];
@@ -107,7 +108,7 @@ void config_remember(struct config *next, const struct config *now)
 {
 	unsigned known = config_known_hosts(now), at = next->n_hosts;
 
-	if (next->is_open) /* their ids go to other hosts */
+	if (next->is_open) /* An open cluster reuses the ids of hosts that have left. */
 		return;
 	for (unsigned i = 0; i < known && at < CONFIG_HOSTS; i++)
 		if (!host_of(next, now->hosts[i].id))

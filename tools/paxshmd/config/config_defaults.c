@@ -35,7 +35,7 @@ void config_job(struct config *ret)
 	ret->locks = 16384;
 	ret->priority = PRIORITY_NORMAL;
 	ret->priority_origin = PRIORITY_GIVEN;
-	/* Beside ranks that compute on all cores the leader may wait long for one. */
+	/* The job's ranks may keep all cores busy, so the leader may wait long for a core and needs a longer lease. */
 	ret->heartbeat_ms = 200;
 	ret->leader_lease_ms = 2000;
 }

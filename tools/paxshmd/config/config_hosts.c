@@ -123,7 +123,7 @@ int config_add_hosts(struct config *c, const struct config_entry *e, bool *mute)
 		if (take_name(&h, e, i) || take_address(&h, e, i) || config_locate(&h, !e->observers, mute) ||
 		    check_unique(c, &h, e))
 			return -1;
-		c->hosts[c->n_hosts++] = h; /* there is a place for each id */
+		c->hosts[c->n_hosts++] = h; /* ids are unique, so the array has room */
 	}
 	return 0;
 }

@@ -32,11 +32,11 @@ struct config_entry {
 	const char *names, *addresses; /* host lists (hostlist.h) */
 	long id, port;
 	bool observers;
-	unsigned line;                                        /* in which it ends */
+	unsigned line;                                        /* in which the section ends */
 	unsigned id_line, address_line, port_line, role_line; /* 0: not given */
 };
 
-/* Appends its hosts to those of `c`. `mute`: see config_locate(). 0 or -1. */
+/* Appends the hosts of the section `e` to those of `c`. For `mute`, see config_locate(). Returns 0 or -1. */
 int config_add_hosts(struct config *c, const struct config_entry *e, bool *mute);
 
 /* ---- config_spaces.c ---- */
@@ -44,7 +44,7 @@ int config_add_hosts(struct config *c, const struct config_entry *e, bool *mute)
 int config_add_space(struct config *c, const char *name, struct config_space entry, unsigned line); /* 0 or -1 */
 int config_check_spaces(struct config *c, unsigned line); /* when all entries and the key were read; 0 or -1 */
 
-/* Gives each entry its id, and restores their order. */
+/* Computes the space id of each entry, and sorts the entries by id and name. */
 void config_sort_spaces(struct config *c);
 int config_compare_spaces(const void *left, const void *right);
 
@@ -58,15 +58,16 @@ const char *config_unseen(const char *text);
 
 /* Checks and copies a value; `name` says what it is. 0 or -1. */
 int config_take_text(unsigned line, const char *name, const char *value, char *ret, size_t cap);
-/* The same for a text that people type again elsewhere. */
+/* Like config_take_text(), but also refuses invisible and typographic characters, because people must be able to type
+ * the name elsewhere. */
 int config_take_name(unsigned line, const char *name, const char *value, char *ret, size_t cap);
 
 /* ---- config_address.c ---- */
 
-/* Resolves a host's address. address_len is 0 if that fails for a host that is not `needed`, or if the name server
- * does not answer (*mute). 0 or -1. */
+/* Resolves a host's address, and returns 0 or -1. A failure is no error, and leaves address_len 0, if the host is not
+ * `needed` or the name server does not answer. The latter sets *mute, after which only numeric addresses resolve. */
 int config_locate(struct config_host *h, bool needed, bool *mute);
-/* Whether other hosts can reach the address, and may. 0 or -1. */
+/* Checks that other hosts can reach the host's addresses, and that config_permits() allows them. Returns 0 or -1. */
 int config_check_address(const struct config *c, const struct config_host *h);
 /* Whether two hosts have an address and port in common. */
 bool config_same_place(const struct config_host *a, const struct config_host *b);

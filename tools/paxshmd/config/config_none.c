@@ -6,7 +6,8 @@
 #include "lib/base/print.h"
 #include "tools/paxshmd/config/config.h"
 
-/* The command line is at fault, not the file. With that status no service manager tries again. */
+/* Exits with EX_USAGE, because the command line is at fault and not the file. A service manager does not restart the
+ * service after that status. */
 int config_read(struct config *ret, const char *path, const char *host, char *why)
 {
 	(void)ret, (void)path, (void)host, (void)why;

@@ -26,7 +26,7 @@ struct scan {
 	const char *at, *end; /* the rest of the file */
 	char *out;
 	unsigned line;
-	unsigned section; /* the line in which the open one begins; 0: none is open */
+	unsigned section; /* the line in which the open section begins; 0: none is open */
 	enum place place;
 };
 
@@ -84,7 +84,8 @@ const char *config_unseen(const char *text)
 	return NULL;
 }
 
-/* The ASCII character that stands here or is meant, and its length in bytes. */
+/* Returns the next character, with a typographic one replaced by its ASCII equivalent. *ret_len is its length in the
+ * file. */
 static char plain_at(const struct scan *s, size_t *ret_len)
 {
 	const struct typed *t = (unsigned char)*s->at < 0x80 ? NULL : typed_at(s->at, s->end);
@@ -110,7 +111,7 @@ static void copy(struct scan *s, size_t len)
 	}
 }
 
-/* Removes a comment but keeps its line ends: the parser would count them wrongly. */
+/* Removes a comment but keeps its newlines. libconfuse would count the lines of a comment wrongly. */
 static int skip_comment(struct scan *s)
 {
 	unsigned begins = s->line;
@@ -134,7 +135,7 @@ static int skip_comment(struct scan *s)
 	return 0;
 }
 
-/* The parser replaces ${NAME} by nothing if the variable is not set: "${SCRATCH}/state" would become "/state". */
+/* Refuses ${NAME} if the variable is not set. The parser would silently turn "${SCRATCH}/state" into "/state". */
 static int check_variable(const struct scan *s)
 {
 	const char *brace = follows(s, "${") ? memchr(s->at, '}', (size_t)(s->end - s->at)) : NULL;
@@ -149,7 +150,7 @@ static int check_variable(const struct scan *s)
 			    name, name);
 }
 
-/* A quoted text. One that begins with a typographic quote may end with any quote. */
+/* Copies a quoted string. If it begins with a typographic quote, a typographic or an ASCII quote may end it. */
 static int copy_text(struct scan *s, char quote, size_t len)
 {
 	bool is_typed = len > 1;
@@ -165,7 +166,7 @@ static int copy_text(struct scan *s, char quote, size_t len)
 			break;
 		if (quote == '"' && check_variable(s))
 			return -1;
-		/* In names such as CAMPUS\tom, the parser would read an escape. */
+		/* Doubles the backslash in names such as CAMPUS\tom, where the parser would read an escape sequence. */
 		if (*s->at == '\\' && s->at + 1 < s->end && !strchr("\\\"'$", s->at[1]) &&
 		    (s->place != VALUE || s->section))
 			*s->out++ = '\\';

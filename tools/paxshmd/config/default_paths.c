@@ -11,7 +11,7 @@
 
 #define BELOW_RUNTIME "/paxshm/agent.sock"
 
-/* `option`: for the command line, without its dashes. */
+/* Joins `dir` and `rest` into `ret`. Error messages advise the command-line option --`option`. */
 static int fill(char *ret, size_t cap, const char *option, const char *dir, const char *rest, char *why)
 {
 	if (!dir || !dir[0])
@@ -58,9 +58,8 @@ bool default_paths_looks_usual(const char *socket_path)
 	       (len >= strlen(BELOW_RUNTIME) && !strcmp(socket_path + len - strlen(BELOW_RUNTIME), BELOW_RUNTIME));
 }
 
-/* libpaxshm looks for the socket in the same order. XDG_RUNTIME_DIR is missing under cron, su and in some batch
- * jobs; other jobs inherit the one of the machine that submitted them, where it names a directory that does not exist
- * here. */
+/* Chooses the default socket, in the order in which libpaxshm searches. XDG_RUNTIME_DIR is unset under cron, su and in
+ * some batch jobs. Other jobs inherit it from the submitting machine, and its directory may not exist here. */
 static int fill_socket(struct config *c, char *why)
 {
 	const char *named = getenv("PAXSHM_SOCKET"), *run = getenv("XDG_RUNTIME_DIR"), *rest = BELOW_RUNTIME;

@@ -49,7 +49,7 @@ static int write_key(int fd)
 	for (unsigned i = 0; i < TLS_KEY_BYTES; i++)
 		len += snprintf(text + len, sizeof(text) - (size_t)len, "%02x", key[i]);
 	text[len++] = '\n';
-	/* Not as the umask and the directory's own rights would have it. */
+	/* Sets the mode explicitly, because the umask or a default ACL of the directory may have changed it. */
 	if (!rc && fchmod(fd, 0400))
 		rc = -errno;
 	if (!rc)
@@ -96,13 +96,14 @@ int key_file_create(const char *path, char *why)
 
 /* ---- reading ---- */
 
-/* The packaged service owns its key, and root must still be able to check the configuration. */
+/* Whether root is reading a key that the service account owns. That is allowed, so root can check the configuration. */
 static bool is_of_service(const struct stat *st)
 {
 	return geteuid() == 0 && name_service_uid(SERVICE_ACCOUNT) == st->st_uid;
 }
 
-/* The kernel shows an access control list in the bits of the group. */
+/* Refuses a key file that other users can read or change. This covers access control lists too, because the kernel
+ * shows their mask in the group bits. */
 static int check_access(const char *path, const struct stat *st, char *why)
 {
 	uid_t self = geteuid();
@@ -138,7 +139,7 @@ int key_file_decode(const char *digits, size_t len, uint8_t ret[TLS_KEY_BYTES])
 	return 0;
 }
 
-/* One key of `len` characters, which may be anything. */
+/* Checks that the `len` characters at `at` are a key, and adds it to `keys`. */
 static int take_key(struct tls_keys *keys, const char *path, unsigned line, const char *at, size_t len, char *why)
 {
 	size_t digits = 0;

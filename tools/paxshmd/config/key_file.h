@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * key_file: the cluster's key, which seals the links between its hosts. Whoever has it can take any lock.
+ * key_file: the cluster's key, which encrypts and authenticates the links between hosts. Anyone who has it can take any
+ * lock.
  *
- * The file is text, so that it survives being copied: a line of 64 hexadecimal digits for each key, and comments behind
- * #. It may have two keys: the first one seals the links that this host makes, and hosts that use either are accepted.
+ * The file is text, so that it survives being copied: a line of 64 hexadecimal digits for each key, and comments after
+ * #. It may have two keys: this host uses the first for its outgoing links, and accepts hosts that use either.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_CONFIG_KEY_FILE_H
 #define PAXSHM_TOOLS_PAXSHMD_CONFIG_KEY_FILE_H
