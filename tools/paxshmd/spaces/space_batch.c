@@ -56,7 +56,8 @@ static void sort(struct space_batch *b)
 	b->n = n;
 }
 
-/* A seed is right only under the list for which it was asked. */
+/* Copies the history and voters of `b`. If they differ, pending seeds are cancelled, because a seed is valid only under
+ * the list of voters for which it was requested. */
 static void take_voters(struct space_batch *into, const struct space_batch *b)
 {
 	bool is_same =
@@ -87,7 +88,7 @@ int space_batch_merge(struct space_batch **sorted, const struct space_batch *b)
 		else if (all->n < SPACE_RECORDS_MAX)
 			all->at[all->n++] = b->at[i];
 		else
-			all->complete_for = 0; /* it lacks this one */
+			all->complete_for = 0; /* a record was dropped, so the ledger is not complete */
 	}
 	sort(all);
 	free(old);

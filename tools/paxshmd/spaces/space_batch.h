@@ -22,9 +22,10 @@
 #include "shm/voter_list.h"
 #include "tools/paxshmd/spaces/space_record.h"
 
-/* How this voter begins the generation of a record that is news to its disk. */
+/* How this voter begins the generation of a record that is not yet on its disk. */
 enum space_beginning {
-	SPACE_AS_IT_IS, /* with the files that it has; without any, the other voters must give it its vote */
+	/* It uses the files that it has. Without any, it is treated like a voter that has lost its state. */
+	SPACE_AS_IT_IS,
 	/* The voter is complete, and the record came under the current list. If it has no files of the space, it has
 	 * never taken part, and gets an era file. After a removal, the current list replaces that of its era file. */
 	SPACE_SEEDED,
@@ -32,18 +33,18 @@ enum space_beginning {
 };
 
 struct space_batch {
-	uint64_t complete_for;    /* the agent's name for the voters for which the ledger is complete; 0: none */
+	uint64_t complete_for;    /* the ledger_status.list for which the ledger is complete; 0: none */
 	uint64_t history;         /* for seeds: of the site … */
 	struct voter_list voters; /* … and its current voters */
-	/* From the keeper: it has not yet answered all that it was sent, by this agent or an earlier one. Meanwhile the
-	 * agent must not tell another voter that it has named all its spaces. */
+	/* Set by the keeper while it has not answered all records that it was sent, by this agent or an earlier one.
+	 * Meanwhile the agent must not tell another voter that it has sent all its records. */
 	bool is_writing;
 	uint64_t n;
 	struct space_batch_entry {
 		struct space_record record;
 		enum space_beginning beginning; /* in IPC_RECORD only */
-		/* From the keeper. Without one, this voter may have lost a disk that knew of later eras than the
-		 * record: a removal needs a majority that has one. */
+		/* Set by the keeper if this voter has an era file of the space. A voter without one may have lost a
+		 * disk that knew later eras than the record, so a removal needs a majority with era files. */
 		bool has_era_file;
 	} at[];
 };
@@ -54,13 +55,13 @@ size_t space_batch_size(uint64_t n); /* in bytes */
 
 /* `sorted` has each space once, in rising order of ids; NULL counts as empty. */
 struct space_batch_entry *space_batch_find(struct space_batch *sorted, uint64_t space); /* NULL: it is not there */
-/* Replaces *sorted by a batch that also has the records of `b`, as far as SPACE_RECORDS_MAX allows, and its
- * `complete_for`. 0; or -ENOMEM, and nothing has changed. */
+/* Merges the records of `b` into *sorted, up to SPACE_RECORDS_MAX, and takes its `complete_for`. *sorted is
+ * reallocated. Returns 0, or -ENOMEM with nothing changed. */
 int space_batch_merge(struct space_batch **sorted, const struct space_batch *b);
 
-/* A descriptor for a message, which the caller closes; or -errno. */
+/* Copies the batch into a memfd for a message. Returns the descriptor, which the caller closes, or -errno. */
 int space_batch_to_fd(const struct space_batch *b);
-/* Closes `fd`. NULL: there is no memory, or that is no batch. */
+/* Reads a batch from `fd` and closes it. Returns NULL if there is no memory or the contents are no batch. */
 struct space_batch *space_batch_from_fd(int fd);
 
 #endif

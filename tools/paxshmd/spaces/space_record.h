@@ -19,22 +19,22 @@ struct space_record {
 	uint64_t ballot;     /* of the site's leader that made the record; 0: release 0.2.0 created the space */
 	uint32_t generation; /* 1: as created; each removal, resize and later creation takes the next one */
 	uint32_t locks;      /* 0: the space is removed */
-	uint32_t era;        /* voters may have voted up to this one, while the space ran; merged by maximum */
+	uint32_t era;        /* the latest era in which voters may have voted; merging takes the maximum */
 };
 
-/* Of two records of one space, this one wins. */
+/* Whether record `a` supersedes record `b` of the same space. */
 static inline bool space_record_is_newer(const struct space_record *a, const struct space_record *b)
 {
 	return a->generation != b->generation ? a->generation > b->generation : a->ballot > b->ballot;
 }
 
-/* Whether a space that runs under one of them may go on under the other. */
+/* Whether a space that runs under one of the two records may continue under the other. */
 static inline bool space_record_same_generation(const struct space_record *a, const struct space_record *b)
 {
 	return a->generation == b->generation && a->locks == b->locks;
 }
 
-/* Whether it ends that generation of its space. */
+/* Whether record `r` ends the running space that has this generation and size. */
 static inline bool space_record_ends(const struct space_record *r, uint32_t generation, uint32_t locks)
 {
 	return r->generation != generation ? r->generation > generation : r->locks != locks;

@@ -11,7 +11,7 @@
 #include "tools/paxshmd/common/thread.h"
 
 #define FOUND_NS (60 * NS_PER_S) /* how long an answer is kept */
-#define FAILED_NS NS_PER_S       /* longer than a program takes to ask again */
+#define FAILED_NS NS_PER_S       /* how long a failure is kept; a program asks again sooner */
 
 static struct account {
 	uint32_t uid;
@@ -42,7 +42,8 @@ static void *run(void *context)
 static int begin_lookup(struct account *a, uint32_t uid)
 {
 	*a = (struct account){ .uid = uid, .result = -EINPROGRESS };
-	if (thread_start(run, a)) /* a limit on tasks: as if all threads were in use */
+	/* If no thread can be created, the caller asks again, as when all threads are busy. */
+	if (thread_start(run, a))
 		*a = (struct account){ 0 };
 	return -EINPROGRESS;
 }

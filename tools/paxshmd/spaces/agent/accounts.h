@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * accounts: whether a uid has an account on this host. Only such a uid gets a space, because a rootless container
- * gives one user 65,536 others. A directory service may be slow or hang, so each uid is looked up by a thread of its
- * own, and delays no other.
+ * accounts: whether a uid has an account on this host. Only such a uid gets a space, because rootless containers give
+ * one user 65,536 subordinate uids. A directory service may be slow or hang, so each uid is looked up by a thread of
+ * its own, and delays no other.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_ACCOUNTS_H
 #define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_ACCOUNTS_H

@@ -12,7 +12,7 @@
 #include "shm/table/table_names.h"
 #include "tools/paxshmd/spaces/config/space.h"
 
-/* Pages get memory only when they are used, so the capacities of the real space cost nothing. */
+/* Creates a segment whose pages are allocated on first use, so it can have the real space's capacities at no cost. */
 static int create(struct segment *ret, const char *name, uint64_t size)
 {
 	return segment_create_partly(ret, name, align_up(size, 4096), sizeof(struct segment_header));

@@ -18,7 +18,8 @@ struct empty_space {
 int empty_space_init(struct empty_space *e, const struct config *site, uint64_t space);
 void empty_space_release(struct empty_space *e);
 
-/* `absent_ns`: the space did not exist at this time; 0: nothing is known, and programs find no quorum. */
+/* Copies the site's hosts, leader and lease into the tables. `absent_ns` is a time at which the space is known not to
+ * have existed. With 0 nothing is known, and programs find no quorum. */
 void empty_space_update(struct empty_space *e, const struct tables *site, uint64_t absent_ns);
 
 #endif

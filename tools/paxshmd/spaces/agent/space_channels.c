@@ -9,7 +9,7 @@
 #include "lib/base/base.h"
 #include "shm/sys.h"
 
-/* s->n: it does not run. */
+/* Returns the index of the space's channel, or s->n if the space does not run. */
 static unsigned place_of(const struct space_channels *s, uint64_t space)
 {
 	unsigned i = 0;

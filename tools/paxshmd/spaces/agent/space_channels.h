@@ -26,15 +26,15 @@ struct handed_connection {
 struct space_channels {
 	struct space_channel {
 		uint64_t space;
-		uint32_t generation, locks; /* with which it runs */
+		uint32_t generation, locks; /* those with which the space runs */
 		int fd;
-		uint32_t level; /* that it was told last */
+		uint32_t level; /* the protocol level that was last sent to the space's agent */
 	} at[SPACES_MAX];
 	unsigned n;
 };
 
 bool space_channels_has(const struct space_channels *s, uint64_t space);
-/* Its generation and size; generation 0: it does not run. */
+/* Returns the generation and size with which a space runs here; generation 0 if it does not run. */
 struct space_record space_channels_generation(const struct space_channels *s, uint64_t space);
 
 /* Has the keeper start a space that does not run. 0 or -errno. */
@@ -45,8 +45,8 @@ void space_channels_stop(struct space_channels *s, struct keeper_link *keeper, u
 /* Takes IPC_SPACE or IPC_SPACE_ENDED, with its descriptors. 0; -EPROTO: it is neither. */
 int space_channels_take(struct space_channels *s, const struct ipc_message *m, const int *fds, unsigned n);
 
-/* Never waits. False: the space does not run, or its channel is full; the connection ends when the caller closes `fd`,
- * and the other side tries again. */
+/* Passes a connection to a space's agent without waiting. Returns false if the space does not run or its channel is
+ * full; the connection then ends when the caller closes `fd`, and the other side tries again. */
 bool space_channels_hand_over(const struct space_channels *s, uint64_t space, enum handed_kind kind, int fd,
 			      const void *bytes, size_t len);
 

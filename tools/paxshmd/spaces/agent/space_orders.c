@@ -14,9 +14,9 @@
 #include "tools/paxshmd/spaces/agent/user_names.h"
 #include "tools/paxshmd/spaces/config/space.h"
 
-#define PATIENCE_NS (3 * NS_PER_S) /* for what may pass, such as an election */
-#define VERDICT_NS NS_PER_S        /* an older one is of a leader that has fallen silent */
-#define WRITING_NS (30 * NS_PER_S) /* for the voters' disks */
+#define PATIENCE_NS (3 * NS_PER_S) /* how long to wait out a temporary obstacle, such as an election */
+#define VERDICT_NS NS_PER_S        /* an older verdict is ignored, because its leader has fallen silent */
+#define WRITING_NS (30 * NS_PER_S) /* how long to wait for the voters to write their ledgers */
 
 _Static_assert(SPACE_ORDER_NAME == NAME_BYTES, "the same names");
 
@@ -59,7 +59,8 @@ static int list_entries(struct answering *a)
 	return ORDER_DONE;
 }
 
-/* A group whose entry was deleted still has its record, which can be removed. */
+/* Resolves the order's space name to an id, and adds its entry to the reply. A group's space needs no entry in the
+ * configuration, because its record outlasts the entry and must remain removable. */
 static int find_space(struct answering *a, uint64_t *ret)
 {
 	char *name = a->order.space;
@@ -106,7 +107,7 @@ static int explain_absence(struct answering *a)
 		       entry->name, entry->locks);
 }
 
-/* For an answer that may still change. */
+/* Handles an answer that may still change: returns ORDER_REPEAT for a while, and then an error. */
 static int explain_delay(struct answering *a, const struct space_verdict *v)
 {
 	const char *host = tables_host(a->r->tables, v->host)->name;

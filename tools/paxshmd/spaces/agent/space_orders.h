@@ -11,7 +11,7 @@
 
 struct reactor;
 
-/* Replies to the first message of a connection. False: it is no order. `socket` stays the caller's. */
+/* If the first message of a connection is an order, replies to it and returns true. The caller keeps `socket`. */
 bool space_orders_take(struct reactor *r, int socket, const void *bytes, size_t len);
 
 #endif

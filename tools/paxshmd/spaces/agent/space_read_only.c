@@ -39,7 +39,7 @@ static struct {
 	struct watched_space spaces[SPACE_READ_ONLY_MAX];
 	struct client at[SPACE_READ_ONLY_MAX];
 	unsigned n;
-	bool some_wait;    /* each turn may bring their answer */
+	bool some_wait;    /* a client waits for its welcome, so every turn of the loop checks for an answer */
 	uint64_t check_ns; /* when the connections are checked next */
 } clients;
 
@@ -58,7 +58,8 @@ static void take_answer(const struct reactor *r, struct watched_space *w)
 	empty_space_update(&w->empty, r->tables, w->absent_ns);
 }
 
-/* One question at a time, so that a stream of clients cannot outrun the answers. */
+/* Asks the voters periodically whether the space exists. A new client causes an early question only when the last one
+ * is answered, so that a stream of clients cannot outrun the answers. */
 static void watch(struct reactor *r, struct watched_space *w)
 {
 	struct space_question question = { .kind = SPACE_ASK_LOOK, .space = w->space };
@@ -71,7 +72,7 @@ static void watch(struct reactor *r, struct watched_space *w)
 	w->is_due = false;
 	w->asked_ns = r->driver.now_ns;
 	space_start_ask(r, &question);
-	take_answer(r, w); /* this host may lead */
+	take_answer(r, w); /* if this host is the leader, the answer is already there */
 }
 
 /* ---- connections ---- */
@@ -86,7 +87,8 @@ static void hang_up(struct client *l)
 	shutdown(l->socket, SHUT_RDWR);
 }
 
-/* Only the answer to a question that was asked after the program came tells that the space does not exist. */
+/* Gives a waiting program the empty tables once the voters have said that the space does not exist. Only the answer to
+ * a question asked after the program connected counts. If none comes, the tables say "no quorum". */
 static void welcome_if_due(struct reactor *r, struct client *l)
 {
 	struct watched_space *w = l->watched;
@@ -103,7 +105,8 @@ static void welcome_if_due(struct reactor *r, struct client *l)
 		hang_up(l);
 }
 
-/* False: it is closed. An unread welcome keeps its place: see unread_sockets.h. */
+/* Serves one client, and returns false if its socket was closed. A client that has not read its welcome keeps its
+ * entry, and so still counts against the limits: see unread_sockets.h. */
 static bool serve(struct reactor *r, struct client *l, bool checks)
 {
 	if (l->watched && (space_channels_has(&r->space_channels, l->watched->space) ||
@@ -157,7 +160,8 @@ static bool has_room(uint32_t uid)
 	return clients.n < SPACE_READ_ONLY_MAX && own < SPACE_READ_ONLY_OF_USER;
 }
 
-/* 0 or -errno. There is room for the client, so there is for its space. */
+/* Finds or creates the entry that watches `space`. One is always free, because there are as many entries as clients.
+ * Returns 0 or -errno. */
 static int begin_watching(const struct reactor *r, uint64_t space, struct watched_space **ret)
 {
 	struct watched_space *w = NULL;

@@ -16,7 +16,8 @@ struct reactor;
 #define SPACE_READ_ONLY_MAX 512u
 #define SPACE_READ_ONLY_OF_USER 128u
 
-/* Keeps a copy of `socket`. 0; or -errno, explained in why[CONFIG_WHY]. -EAGAIN: there is no room now. */
+/* Adds a read-only program, and keeps a copy of `socket`. Returns 0, or -errno, explained in why[CONFIG_WHY]. -EAGAIN
+ * means that there is no room now. */
 int space_read_only_add(struct reactor *r, uint64_t space, int socket, const struct greeting *greeting, char *why);
 
 uint64_t space_read_only_tick(struct reactor *r); /* once a turn; returns when to be called next */

@@ -14,8 +14,8 @@
 
 #define ASK_EVERY_NS (100 * NS_PER_MS)
 #define LOOKUP_NS (250 * NS_PER_MS) /* a name service that takes longer is slow */
-#define FORGET_NS NS_PER_S          /* a program that waits asks again four times as often */
-#define PATIENCE_NS (5 * NS_PER_S)  /* for what may pass; less than the library waits */
+#define FORGET_NS NS_PER_S          /* a waiting program asks again four times within this time */
+#define PATIENCE_NS (5 * NS_PER_S)  /* How long to wait out a temporary obstacle. The library waits longer. */
 
 static struct space_request *note_request(struct reactor *r, uint64_t space)
 {
@@ -46,7 +46,8 @@ static int check_account(struct space_request *request, bool is_patient, char *w
 			       "uid %u has no account on this host, so it gets no space; in a container, run the "
 			       "program under the uid that stands for your own",
 			       uid);
-	/* The first question never finds an answer, and a program whose time is up shows the last text that it got. */
+	/* The first call always finds the lookup still running, and a program that times out shows the last text that
+	 * it got. So the name service is not blamed until it is really slow. */
 	if (rc == -EINPROGRESS && request->seen_ns < request->since_ns + LOOKUP_NS)
 		return because(why, -EAGAIN, "no quorum yet: the voters have not answered for the space of uid %u",
 			       uid);
@@ -81,13 +82,13 @@ static struct space_verdict ask_voters(struct reactor *r, struct space_request *
 	return verdict;
 }
 
-/* A refusal that waiting does not cure; 0: the verdict is none. */
+/* Returns -errno, explained in `why`, if the verdict is a refusal that waiting does not cure; otherwise 0. */
 static int explain_refusal(const struct reactor *r, const struct space_verdict *verdict, const char *name, char *why)
 {
 	const char *host = tables_host(r->tables, verdict->host)->name;
 
 	switch (verdict->answer) {
-	case SPACE_FULL: /* not -ENOSPC: a library with PAXSHM_WAIT would wait for a free session */
+	case SPACE_FULL: /* This is not -ENOSPC, on which a library with PAXSHM_WAIT would wait for a free session. */
 		return because(why, -EDQUOT,
 			       "this site has no room for the new space \"%s\": ask its administrator to raise "
 			       "\"spaces\", or to remove a space (paxctl spaces remove)",
@@ -110,7 +111,8 @@ static int explain_refusal(const struct reactor *r, const struct space_verdict *
 	}
 }
 
-/* What holds the space up, with the error for a program that waits no longer. -EAGAIN: nothing but time. */
+/* Explains what delays the space, and returns the error for a program that stops waiting. -EAGAIN means that the space
+ * is simply still starting. */
 static int explain_delay(const struct reactor *r, const struct space_verdict *verdict, const char *name, char *why)
 {
 	uint32_t id = verdict->answer == SPACE_UNANSWERED ? r->tables->leader : verdict->host;
@@ -143,7 +145,8 @@ bool space_requests_is_cut_off(const struct reactor *r)
 	return r->tables->incarnation && r->tables->quorum == QUORUM_NONE;
 }
 
-/* As in a running space, a program that does not wait for a quorum is refused after a host lease without one. */
+/* Whether a program that does not wait for a quorum should be refused now. As in a running space, that happens after a
+ * host lease without a quorum at the latest. */
 static bool is_late(const struct reactor *r, const struct space_request *request)
 {
 	return space_requests_is_cut_off(r) ||
@@ -169,7 +172,7 @@ int space_requests_wanted(struct reactor *r, uint64_t space, int socket, const s
 {
 	struct space_request *request = note_request(r, space);
 	bool is_patient = greeting->flags & GREETING_AWAITS_QUORUM;
-	/* The administrator must see what is left of a deleted account before he removes it. */
+	/* The administrator may read a space whose account was deleted, to see what it holds before removing it. */
 	bool needs_account = !is_administrator || !(greeting->flags & GREETING_CREATES_NOTHING);
 	int rc = request->has_account || !needs_account ? 0 : check_account(request, is_patient, why);
 

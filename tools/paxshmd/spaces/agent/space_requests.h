@@ -12,11 +12,12 @@
 struct reactor;
 
 struct space_requests {
-	/* What programs here have asked for lately. Forgetting one only delays its error. */
+	/* The spaces that programs on this host have asked for lately. Dropping an entry only delays an error
+	 * message. */
 	struct space_request {
 		uint64_t space;
 		uint64_t asked_ns, seen_ns; /* when the voters were last asked for it, and when it was last wanted */
-		uint64_t since_ns;          /* of the present obstacle: the account, or else `answer` */
+		uint64_t since_ns; /* when the current wait began: for the account, or else with this `answer` */
 		enum space_answer answer;
 		bool has_account;
 	} at[SPACES_MAX];
@@ -27,7 +28,8 @@ struct space_requests {
 int space_requests_wanted(struct reactor *r, uint64_t space, int socket, const struct greeting *greeting,
 			  bool is_administrator, char *why);
 
-/* Whether the site's agent knows that this host has no quorum. One that has only just started does not. */
+/* Whether the site's agent knows that this host has no quorum. An agent that has only just started does not know
+ * yet. */
 bool space_requests_is_cut_off(const struct reactor *r);
 
 #endif

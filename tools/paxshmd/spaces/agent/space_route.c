@@ -126,7 +126,8 @@ int space_route_program(struct reactor *r, int socket, struct greeting *greeting
 	return rc ? rc : ROUTE_HANDED_OVER;
 }
 
-/* Anybody can claim any cluster id, so a connection starts no space. The space's agent does the handshake. */
+/* Passes a host's connection to the agent of its space, which does the TLS handshake. The cluster id is not
+ * authenticated yet, so such a connection never starts a space. */
 bool space_route_host(void *context, uint64_t cluster_id, int fd, const unsigned char *record, size_t len)
 {
 	const struct reactor *r = context;

@@ -12,16 +12,18 @@
 
 struct reactor;
 
-/* As it was when the program connected. The groups are valid until the next call. 0 or -errno. */
+/* Reads the uid and groups that the program had when it connected. The groups are valid until the next call. Returns 0
+ * or -errno. */
 int space_route_read_caller(const struct config *c, int socket, struct space_caller *ret);
 
 enum { ROUTE_HERE, ROUTE_HANDED_OVER, ROUTE_DONE };
 
-/* For every greeting; the agent of a space checks again whether the program may enter. Returns ROUTE_HERE: the program
- * may have a session of this agent; ROUTE_HANDED_OVER; ROUTE_DONE: it has its answer, or will try again; or -errno,
- * explained in why[CONFIG_WHY]. `socket` stays the caller's. A user's name in the greeting is replaced by the uid. */
+/* Decides which agent serves a program's greeting. A space's agent calls this too, to check again that the program may
+ * enter. Returns ROUTE_HERE if the program may have a session of this agent; ROUTE_HANDED_OVER; ROUTE_DONE if it has
+ * its answer or will try again; or -errno, explained in why[CONFIG_WHY]. The caller keeps `socket`. A user's name in
+ * the greeting is replaced by the uid. */
 int space_route_program(struct reactor *r, int socket, struct greeting *greeting, char *why);
 
-link_divert space_route_host; /* with the reactor */
+link_divert space_route_host; /* its context is the reactor */
 
 #endif

@@ -14,9 +14,9 @@
 #define CONNECTIONS_A_TURN 16u
 #define JOIN_NS (3 * NS_PER_S)
 #define ERA_NS (5 * NS_PER_S) /* more than voters take to begin an era that waits for no leases */
-#define CHECKS 4u             /* in space_idle_ms */
-/* A program that was put off asks again within 250 ms. If the space had stopped by then, the program would start it and
- * be put off again. */
+#define CHECKS 4u             /* checks for idleness within one space_idle_ms */
+/* The least idle time before a space stops. A program that got -EAGAIN asks again within 250 ms. If the space had
+ * stopped by then, the program would start it and get -EAGAIN again. */
 #define IDLE_MIN_MS 500u
 
 static bool has_joined(const struct reactor *r)
@@ -36,31 +36,33 @@ static bool is_overdue(const struct reactor *r)
 	return r->driver.now_ns > r->space_service.begun_ns + (lacks_votes(r) ? ERA_NS : JOIN_NS);
 }
 
-/* Only a voter knows when the era opens. Others see only that too few voters vote. */
+/* Whether the space waits for a new era. Only a voter knows when that opens; other hosts infer it from a lasting lack
+ * of votes. */
 static bool awaits_era(const struct reactor *r)
 {
 	return tables_names(r->tables)->era.opens_ns || (is_overdue(r) && lacks_votes(r));
 }
 
-/* A program that has started the space expects its first lookup to work, so it keeps trying until this host has joined.
- * If that takes long, it gets a session all the same, and learns from there what is wrong. */
+/* Whether programs get sessions now. They are told to retry until this host has joined the space's cluster, because a
+ * program that started the space expects its first lookup to work. If joining takes long, they get a session anyway,
+ * through which they learn what is wrong. */
 static bool takes_programs(const struct reactor *r)
 {
 	return !r->space_service.ends && (has_joined(r) || is_overdue(r) || r->space_service.cannot_join);
 }
 
-/* Takes `fd` over. The answer lets the program count this time against its deadline. */
+/* Tells a program to try again, and closes `fd`. The answer lets the program count this time against its deadline. */
 static void put_off(struct reactor *r, int fd)
 {
 	char why[CONFIG_WHY];
 	int rc = because(why, -EAGAIN, "no quorum yet: the space \"%s\" is starting", r->tables->space);
 
 	handshake_answer(fd, &r->accept.agent, rc, why);
-	unwanted_fds_drain(fd); /* the site's agent may be the last to close it */
+	unwanted_fds_drain(fd); /* so that the site's agent does not block if it is the last to close the socket */
 	close(fd);
 }
 
-/* Takes `fd` over. */
+/* Opens a session for a program, or tells it to try again. Takes ownership of `fd`. */
 static void take_program(struct reactor *r, const struct handed_connection *m, size_t len, int fd)
 {
 	if (!has_joined(r) && (m->kind == HANDED_PROGRAM_CUT_OFF || awaits_era(r))) {
@@ -73,7 +75,7 @@ static void take_program(struct reactor *r, const struct handed_connection *m, s
 		put_off(r, fd);
 }
 
-/* Takes `fd` over. */
+/* Handles a connection from the channel. Takes ownership of `fd`. */
 static void take(struct reactor *r, const struct handed_connection *m, size_t len, int fd)
 {
 	if (m->kind == HANDED_PROGRAM || m->kind == HANDED_PROGRAM_CUT_OFF)
@@ -123,7 +125,8 @@ static bool has_programs(const struct reactor *r)
 	return false;
 }
 
-/* Monitoring opens a session every few seconds, which must not keep the space running. */
+/* Stops the space on an observer after space_idle_ms without programs. Read-only sessions do not count as use, because
+ * monitoring opens one every few seconds. */
 uint64_t space_service_tick(struct reactor *r)
 {
 	struct space_service *s = &r->space_service;

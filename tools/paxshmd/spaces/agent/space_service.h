@@ -14,7 +14,7 @@ struct reactor;
 struct space_service {
 	uint64_t begun_ns, check_at_ns;
 	bool ends;
-	bool cannot_join; /* not soon: programs are no longer put off */
+	bool cannot_join; /* the space cannot join its cluster soon, so programs get sessions without waiting */
 };
 
 void space_service_handle_channel(struct reactor *r);

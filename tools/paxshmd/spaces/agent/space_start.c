@@ -80,7 +80,8 @@ static struct space_record running(void *context, uint64_t space)
 
 /* ---- its actions ---- */
 
-/* Without memory for that, the next agent begins with what is on disk. */
+/* Sends records to the keeper, which writes them to disk. If that fails for lack of memory, the agent exits, and the
+ * next agent starts from what is on disk. */
 static void write_records(struct reactor *r, const struct ledger_action *a)
 {
 	struct space_batch *b = space_batch_new(a->n);
@@ -187,7 +188,8 @@ static void tell_agent(struct reactor *r)
 	agent_confirm_only(r->agent, has_inherited ? &s->site.voters : &(struct voter_list){ 0 });
 }
 
-/* Any host of the site may start a space at any time. A space's agent that was restarted has forgotten the level. */
+/* Sends the spaces the protocol level that all hosts of the site can read, because any of those hosts may start a space
+ * at any time. The level is repeated periodically, because a restarted agent of a space has forgotten it. */
 static void tell_level(struct reactor *r)
 {
 	struct space_start *s = &r->space_start;
@@ -290,10 +292,11 @@ int space_start_begin(struct reactor *r)
 		step(r, (struct ledger_event){ .kind = LEDGER_RECORDED, .batch = s->loaded });
 	free(s->loaded);
 	s->loaded = NULL;
-	for (unsigned i = r->space_channels.n; i--;) /* a step may drop this channel, and move the last one here */
+	/* The loop runs backwards, because a step may drop this channel and move the last one into its place. */
+	for (unsigned i = r->space_channels.n; i--;)
 		step(r, (struct ledger_event){ .kind = LEDGER_RUNNING,
 					       .record = running(r, r->space_channels.at[i].space) });
-	space_start_tick(r); /* before the agent can confirm a list of voters */
+	space_start_tick(r); /* this must run before the agent can confirm a list of voters */
 	return 0;
 }
 

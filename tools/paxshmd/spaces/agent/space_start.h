@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * space_start: connects the ledger of spaces (space_ledger.h) to the links, the keeper and the configuration of the
- * site's agent, and keeps the verdicts for those who ask it.
+ * site's agent, and stores the ledger's verdicts until callers fetch them.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_START_H
 #define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_START_H
@@ -15,26 +15,28 @@ struct reactor;
 #define SPACE_VERDICTS 256u
 
 struct space_start {
-	/* The leader's latest answers. Forgetting one only delays whoever asks again. */
+	/* The latest answers of the voters. If one is dropped, its caller only has to ask again. */
 	struct kept_verdict {
 		struct space_verdict verdict;
 		uint64_t at_ns;
 	} verdicts[SPACE_VERDICTS];
 	struct space_ledger *ledger; /* NULL in a space's agent */
-	struct space_batch *loaded;  /* IPC_LEDGER, until space_start_begin() */
+	struct space_batch *loaded;  /* the records of IPC_LEDGER, kept until space_start_begin() */
 	struct ledger_site site;     /* of the last LEDGER_TICK */
 	uint64_t tick_ns;
-	uint64_t level_ns, level_again_ns; /* when the spaces are next told the level: if it has changed; in any case */
+	/* The next times at which the spaces are sent the protocol level: if it has changed, and unconditionally. */
+	uint64_t level_ns, level_again_ns;
 };
 
-/* Takes a message of the keeper about spaces, with its descriptors. 0; -EPROTO: it is another; -ENOMEM. */
+/* Handles a message of the keeper about spaces, and takes its descriptors. Returns 0, -EPROTO for any other message, or
+ * -ENOMEM. */
 int space_start_take_message(struct reactor *r, const struct ipc_message *m, const int *fds, unsigned n);
 int space_start_begin(struct reactor *r); /* 0 or -ENOMEM */
 void space_start_end(struct reactor *r);
 uint64_t space_start_tick(struct reactor *r); /* returns when to be called next */
 
-/* Asks once. Questions and answers may be lost: repeat it every 100 ms until the verdict is final. A space that starts
- * here in answer shows in space_channels_has(), perhaps without any verdict. */
+/* Sends a question to the voters once. Questions and answers may be lost, so repeat it every 100 ms until the verdict
+ * is final. If the answer starts the space here, space_channels_has() shows that, perhaps without any verdict. */
 void space_start_ask(struct reactor *r, const struct space_question *question);
 
 /* The latest answer to that question, if it came at or after `since_ns`; else SPACE_UNANSWERED. */

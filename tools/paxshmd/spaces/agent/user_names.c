@@ -14,12 +14,12 @@
 
 #define LOOKUPS 64u
 #define LOOKUPS_OF_CALLER 4u
-#define FRESH_NS (2 * NS_PER_S)    /* the ranks of a job share one answer */
-#define PATIENCE_NS (5 * NS_PER_S) /* less than the library waits */
+#define FRESH_NS (2 * NS_PER_S)    /* how long an answer is kept, so that the ranks of a job share one lookup */
+#define PATIENCE_NS (5 * NS_PER_S) /* after this, a lookup is late; the library waits longer */
 
 static struct lookup {
 	char name[NAME_BYTES];       /* "": free */
-	uint64_t begun_ns, asked_ns; /* asked_ns: for the last time, until a caller has had the answer */
+	uint64_t begun_ns, asked_ns; /* asked_ns: of the latest request, until a caller has got the answer */
 	bool is_used;
 	uint32_t caller_uid;
 	uint32_t runs; /* atomic: the thread owns `uid` until it stores 0 here */
@@ -59,7 +59,8 @@ static struct lookup *find(const char *name, uint64_t now_ns)
 	return NULL;
 }
 
-/* Returns false if the caller's earlier lookups, or those of all callers, leave no room and do not end. */
+/* Starts a lookup if there is room for one. Returns false if there is none, and all lookups of this caller, or all
+ * lookups together, are overdue. */
 static bool begin(const char *name, uint32_t caller_uid, uint64_t now_ns)
 {
 	struct lookup *oldest = NULL;

@@ -10,8 +10,9 @@
 
 #include "shm/layout.h"
 
-/* Never waits. 0: `space` has no user's name in it, or no longer; or -errno, explained in why[CONFIG_WHY].
- * -EAGAIN: the caller should ask again; -ETIMEDOUT: the same, but the name service is seconds late. */
+/* Replaces "user-NAME" in `space` by "user-UID", without waiting. Returns 0 if it did so or there was no name to
+ * replace, or -errno, explained in why[CONFIG_WHY]. After -EAGAIN the caller should ask again; -ETIMEDOUT means the
+ * same, but the name service is seconds late. */
 int user_names_replace(char space[NAME_BYTES], uint32_t caller_uid, uint64_t now_ns, char *why);
 
 #endif

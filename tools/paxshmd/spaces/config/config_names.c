@@ -37,7 +37,8 @@ static void set_id(struct config_space *entry, uint32_t id)
 	*(entry->group[0] ? &entry->gid : &entry->uid) = id;
 }
 
-/* A closed space admits no group, so that group may be gone. */
+/* Whether the entry names a user or group whose id is unknown. The group of a closed space does not count, because it
+ * is not needed and may have been deleted. */
 static bool is_unresolved(const struct config_space *entry)
 {
 	return (entry->group[0] ? !entry->is_closed : space_user_name(entry->name) != NULL) &&
@@ -123,7 +124,7 @@ static _Noreturn void run_child(const struct config *c, uint32_t *ids)
 	_exit(0);
 }
 
-/* If this fails, it is an attempt that has resolved nothing. */
+/* Forks the child that resolves the names. A failure counts as an attempt that has resolved nothing. */
 static void start_child(struct config_names *names, const struct config *c)
 {
 	size_t size = c->n_entries * sizeof(names->ids[0]);

@@ -19,7 +19,8 @@ void config_names_resolve(struct config *c);
 /* For a reload: a name that `next` could not resolve keeps the number that it has in `now`. */
 void config_names_remember(struct config *next, const struct config *now);
 
-/* What is wrong with the name in an entry, and what to write instead, in why[CONFIG_WHY]. False: nothing is. */
+/* Returns true if an entry's user or group name deserves a warning, which it writes to why[CONFIG_WHY] with the
+ * remedy. */
 bool config_names_explain(const struct config *c, const struct config_space *entry, char *why);
 
 /* ---- the keeper's further attempts ---- */
@@ -34,8 +35,8 @@ struct config_names {         /* all zero: nothing to do */
 /* For each configuration that comes into force: logs its unresolved names, and begins to try them again. */
 void config_names_watch(struct config_names *names, const struct config *c, uint64_t now_ns);
 
-/* Call it about once a second; it never waits. True: more names of `c` are known, and *ret is a copy of `c` with them,
- * which the caller releases. */
+/* Retries unresolved names without waiting; call it about once a second. Returns true if more names of `c` were
+ * resolved. *ret is then a copy of `c` with their ids, which the caller releases. */
 bool config_names_tick(struct config_names *names, const struct config *c, uint64_t now_ns, struct config *ret);
 
 void config_names_release(struct config_names *names);

@@ -99,7 +99,8 @@ int config_add_space(struct config *c, const char *name, struct config_space ent
 	return append(c, &entry);
 }
 
-/* Before names are resolved: whether a file is accepted must not depend on a directory service. */
+/* Refuses duplicate entries, hash collisions and too many groups. This runs before names are resolved, because whether
+ * a file is accepted must not depend on a directory service. */
 static int check_entries(const struct config *c)
 {
 	unsigned groups = 0;

@@ -13,7 +13,7 @@ enum { KIND_USER = 1, KIND_GROUP };
 
 #define LONGEST_USER SPACE_USER_PREFIX "4294967294"
 
-/* A voter runs hundreds of spaces, most of them idle. */
+/* Spaces have a longer leader lease and fewer heartbeats, because a voter runs hundreds of them, mostly idle. */
 #define SPACE_LEADER_LEASE_MS 2000u
 #define HEARTBEATS_A_LEASE 5u
 
@@ -34,7 +34,8 @@ bool space_is_of_group(uint64_t space)
 	return space >> 32 == KIND_GROUP;
 }
 
-/* Without leading zeros, so that a space has one name. */
+/* Returns the id of the space of a decimal uid, or 0. Leading zeros are refused, so that each space has only one
+ * name. */
 static uint64_t id_of_digits(const char *digits)
 {
 	size_t n = strspn(digits, "0123456789");
@@ -43,7 +44,7 @@ static uint64_t id_of_digits(const char *digits)
 	return !n || digits[n] || (digits[0] == '0' && n > 1) || uid >= SPACE_NO_ID ? 0 : space_of_user((uint32_t)uid);
 }
 
-/* The name becomes that of a file. */
+/* A group's space name is used as a file name, so only these characters are allowed. */
 uint64_t space_id(const char *name)
 {
 	size_t len = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-");
@@ -238,7 +239,7 @@ static void append(char *path, size_t cap, const char *separator, const char *na
 {
 	size_t len = strlen(path);
 
-	ASSERT(len + strlen(separator) + strlen(name) < cap); /* space_check_paths() */
+	ASSERT(len + strlen(separator) + strlen(name) < cap); /* space_check_paths() has ensured this */
 	snprintf(path + len, cap - len, "%s%s", separator, name);
 }
 

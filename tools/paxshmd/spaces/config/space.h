@@ -31,17 +31,19 @@ uint64_t space_id(const char *name);
 const char *space_user_name(const char *name); /* the NAME of "user-NAME", unless that is a number; else NULL */
 const char *space_name(const struct config *c, uint64_t space, char ret[NAME_BYTES]); /* returns ret */
 
-/* The entry that applies to a space; NULL: there is none. Of several for one user, one that closes the space applies. */
+/* Returns the entry that applies to a space, or NULL. If several entries name one user, an entry that closes the space
+ * wins. */
 const struct config_space *space_entry(const struct config *c, uint64_t space);
 struct config_space space_settings(const struct config *c, uint64_t space); /* that entry, or the defaults */
 bool space_is_open(const struct config *c, uint64_t space);
-/* One that no agent can run with is no error of the configuration: it keeps only that space from starting. */
+/* Returns the size that an entry asks for. A size that is too large for any agent does not invalidate the
+ * configuration; it only keeps that space from starting. */
 struct config_size space_entry_size(const struct config_space *entry);
 
-/* What the links of this process's cluster say first. Hosts that differ in default_space have different ones: they
- * would grant the same key of the same user in two clusters. */
+/* Returns the cluster id with which this process's links begin. It depends on default_space, so that hosts that differ
+ * in that setting cannot connect: they would grant the same key of the same user in two clusters. */
 uint64_t space_cluster_id(const struct config *c);
-/* The space of this site whose links say that; 0: none. */
+/* Returns the space of this site that has this cluster id, or 0 if there is none. */
 uint64_t space_of_cluster_id(const struct config *site, uint64_t cluster_id);
 
 /* ---- who may enter ---- */
@@ -56,7 +58,8 @@ struct space_caller { /* as the kernel reports it */
 bool space_admits(const struct config *c, uint64_t space, const struct space_caller *caller);
 uint64_t space_default(const struct config *c, const struct space_caller *caller);
 
-/* The space that a greeting means, once a user's name in it was replaced by the uid. 0; or -errno, explained in why[CONFIG_WHY]: the caller may not enter it. */
+/* Finds the space that a greeting names, after any user's name in it was replaced by the uid. Returns 0, or -errno,
+ * explained in why[CONFIG_WHY], if there is no such space or the caller may not enter it. */
 int space_choose(const struct config *c, const struct space_caller *caller, const char *name, uint64_t *ret, char *why);
 
 /* ---- the processes of a space ---- */
@@ -64,13 +67,16 @@ int space_choose(const struct config *c, const struct space_caller *caller, cons
 /* Whether the site's paths leave room for those of its spaces. 0; or -errno, explained in why[CONFIG_WHY]. */
 int space_check_paths(const struct config *site, char *why);
 
-/* Nothing listens at ret->socket: it only names the lock file. `ret` borrows its entry from `site`. */
+/* Derives a space's configuration from the site's. Nothing listens at ret->socket: it only names the lock file. `ret`
+ * borrows its entry from `site`. */
 void space_configure(struct config *ret, const struct config *site, uint64_t space);
 
-/* A space that runs keeps the capacities that its agent state was made for: an entry often applies to many users, and
- * must neither end their sessions nor hold back other changes. Does nothing for a site. */
+/* Copies `claims` and `sessions` from `now` to `next`, because a running space keeps the capacities of its agent state.
+ * An entry often applies to many users, so changing it must neither end their sessions nor block the reload. Does
+ * nothing for a site. */
 void space_keep_capacities(struct config *next, const struct config *now);
-/* Then: whether the reload has changed a capacity that the space keeps, and what applies it, in why[CONFIG_WHY]. */
+/* Call this after space_keep_capacities(). Returns true if the reload has changed a capacity that the space keeps;
+ * why[CONFIG_WHY] then says how to apply it. */
 bool space_explain_kept(const struct config *next, const struct config *now, char *why);
 
 #endif

@@ -90,7 +90,8 @@ int ledger_file_decode(const struct config *site, const unsigned char *bytes, si
 
 /* ---- the disk ---- */
 
-/* Hosts may share the directory, so each has its own file. No space has a dot in its name. */
+/* Builds the paths of the directory and the ledger file. Hosts may share the directory, so each has its own file. Its
+ * name contains a dot, so it cannot collide with a space's directory. */
 static int locate(const struct config *site, char directory[PATH_MAX], char path[PATH_MAX])
 {
 	char name[NAME_MAX];
@@ -121,7 +122,7 @@ int ledger_file_read(const struct config *site, struct space_batch **ret, char p
 	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	if (fd < 0)
 		return -errno;
-	files_sync_directory(directory); /* its writer may have been killed before it did that */
+	files_sync_directory(directory); /* the writer may have been killed before it synced the directory */
 	rc = read_open(site, fd, ret);
 	close(fd);
 	return rc;

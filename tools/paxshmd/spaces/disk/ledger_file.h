@@ -11,13 +11,13 @@
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/spaces/space_batch.h"
 
-/* The records, in rising order of their ids, and `complete_for`; the caller frees *ret. 0; -EBADMSG: these bytes are
- * no ledger of this cluster and host; or -ENOMEM. */
+/* Decodes a ledger file into its records, in rising order of ids, and `complete_for`. The caller frees *ret. Returns 0,
+ * -EBADMSG if the bytes are no ledger of this cluster and host, or -ENOMEM. */
 int ledger_file_decode(const struct config *site, const unsigned char *bytes, size_t len, struct space_batch **ret);
 
-/* The same from the disk. -ENOENT: there is no file; or another -errno. Both functions name the file in `path`. */
+/* Reads and decodes the file; -ENOENT means that there is none. This function and the next store its name in `path`. */
 int ledger_file_read(const struct config *site, struct space_batch **ret, char path[PATH_MAX]);
-/* On disk before it returns: 0. Or -errno, and the file is the old one or the new one. */
+/* Replaces the file, and returns 0 once it is durable. After -errno, the file is either the old one or the new one. */
 int ledger_file_write(const struct config *site, const struct space_batch *all, char path[PATH_MAX]);
 
 #endif

@@ -33,7 +33,8 @@ int space_directory_list(const struct config *site, void (*visit)(void *context,
 	return rc;
 }
 
-/* By its name, which the configuration may not have any more. */
+/* Sets of_space to the configuration of the space `name`. The state directory is built from `name`, because the
+ * configuration may no longer declare the space. Returns false if the path is too long. */
 static bool enter(const struct config *site, const char *name)
 {
 	int len;
@@ -64,7 +65,8 @@ bool space_directory_read(const struct config *site, const char *name, struct sp
 	return true;
 }
 
-/* All voters that create a space give it the same history, even two majorities with a power cut between them. */
+/* Derives a space's history id from the site's. So all voters that create the space choose the same one, even two
+ * majorities with a power cut between them. */
 static uint64_t history_of(uint64_t site_history, uint64_t space)
 {
 	return hash_mix(site_history ^ hash_mix(space)) | 1;
@@ -83,7 +85,8 @@ int space_directory_seed(const struct config *site, const struct space_record *r
 	if (rc)
 		return rc;
 	rc = era_file_begin(&of_space, &seed, path);
-	if (!rc && (rc = era_file_read(path, &seed, &found)) >= 0) { /* one that cannot be read may name any era */
+	/* An unreadable era file is not replaced, because it may name any era. */
+	if (!rc && (rc = era_file_read(path, &seed, &found)) >= 0) {
 		seed.history = rc && found.history ? found.history : history_of(site_history, record->space);
 		seed.era = record->era;
 		seed.voters = *voters;

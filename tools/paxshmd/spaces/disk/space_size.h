@@ -9,7 +9,7 @@
 
 #include "tools/paxshmd/config/config.h"
 
-/* `c` is the configuration of a space. 0: there is no valid file. */
+/* Returns the stored number of locks of the space that `c` configures, or 0 if there is no valid file. */
 uint32_t space_size_read(const struct config *c);
 
 /* Writes c->locks, on disk before it returns. 0; or -errno, explained in why[CONFIG_WHY]. */

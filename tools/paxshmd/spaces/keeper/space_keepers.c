@@ -16,7 +16,8 @@
 #include "tools/paxshmd/common/unwanted_fds.h"
 #include "tools/paxshmd/spaces/config/space.h"
 
-#define START_EVERY_NS (5 * NS_PER_MS) /* hundreds at once would leave the site's agent without a core */
+/* Keepers start one by one, because hundreds at once would leave the site's agent without a core. */
+#define START_EVERY_NS (5 * NS_PER_MS)
 #define PAUSE_MIN_NS (250 * NS_PER_MS) /* before a keeper that failed is started again; it doubles … */
 #define PAUSE_MAX_NS (30 * NS_PER_S)   /* … up to this, unless the keeper has lasted as long */
 #define STOP_NS (5 * NS_PER_S)
@@ -55,7 +56,7 @@ static struct space_keeper *append(struct space_keepers *s)
 	return &s->at[s->high++];
 }
 
-/* Returns the entry that it has already, if any; NULL: there is no room. */
+/* Returns the space's entry, which is created if necessary, or NULL if there is no room. */
 static struct space_keeper *add(struct space_keepers *s, uint64_t space, uint32_t generation, uint32_t locks)
 {
 	struct space_keeper *k = find(s, space);
@@ -71,7 +72,7 @@ static struct space_keeper *add(struct space_keepers *s, uint64_t space, uint32_
 
 static void remove_entry(struct space_keeper *k)
 {
-	unwanted_fds_drain(k->channel[1]); /* the connections in it may have some */
+	unwanted_fds_drain(k->channel[1]); /* queued connections may carry descriptors that make close() block */
 	fd_close(&k->channel[0]);
 	fd_close(&k->channel[1]);
 	fdstore_clear(&k->store);
@@ -98,7 +99,7 @@ static int make_channel(struct space_keeper *k)
 	return socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, k->channel) ? -errno : 0;
 }
 
-/* The end of its input tells a keeper to stop. */
+/* Tells a space's keeper to stop, by shutting down its control socket. It is killed if it takes longer than STOP_NS. */
 static void stop(struct space_keepers *s, struct space_keeper *k)
 {
 	k->is_ending = true;
@@ -244,7 +245,8 @@ void space_keepers_wanted(struct space_keepers *s, const struct ipc_message *m, 
 		return;
 	}
 	space_keepers_refuse(m->space, fds, agent);
-	if (runs && send_space(runs, agent)) /* messages about it have crossed */
+	/* The space runs already, but the agent asked before it learned that, so it is told again. */
+	if (runs && send_space(runs, agent))
 		keeper_ipc_hang_up(agent);
 }
 
@@ -276,7 +278,7 @@ void space_keepers_end_earlier(struct space_keepers *s, const struct space_recor
 
 /* ---- generations that have ended ---- */
 
-/* Replaces the oldest. */
+/* Records that a generation of `space` has ended now, in a free element or in place of the oldest. */
 static void note_end(struct space_keepers *s, uint64_t space)
 {
 	struct ended_generation *place = s->ended;
@@ -287,7 +289,8 @@ static void note_end(struct space_keepers *s, uint64_t space)
 	*place = (struct ended_generation){ .space = space, .at_ns = sys_boot_ns() };
 }
 
-/* Only one keeper may be told, because its state will vote. 0: unknown. */
+/* Returns when the space's last generation ended, or 0 if that is unknown, and forgets the time. It is valid for only
+ * one keeper, because that keeper's state will vote and so start new leases. */
 static uint64_t take_end(struct space_keepers *s, uint64_t space)
 {
 	for (unsigned i = 0; i < SPACES_MAX; i++) {
@@ -339,7 +342,8 @@ static int send_start(struct space_keepers *s, struct space_keeper *k)
 				    fdstore_is_open(&k->store) ? 3 : 1);
 }
 
-/* A child that has not called exec yet has a copy of the pidfd, so closing it would not end the watch. */
+/* Reaps a space's keeper. Its pidfd is removed from epoll explicitly: a child that has not called exec yet has a copy,
+ * so closing it would not end the watch. */
 static siginfo_t reap(const struct space_keepers *s, struct space_keeper *k)
 {
 	epoll_ctl(s->epoll_fd, EPOLL_CTL_DEL, k->process.pidfd, NULL);
@@ -373,10 +377,10 @@ static void handle_end(struct space_keepers *s, struct space_keeper *k, int agen
 	}
 	if (!k->is_ending)
 		send_ended(agent, k->space);
-	else if (exited && !end.si_status) /* so it has waited for the end of its agent */
+	else if (exited && !end.si_status) /* after a clean exit, the keeper's agent is gone too */
 		note_end(s, k->space);
 	remove_entry(k);
-	s->due_ns = MIN(s->due_ns, now_ns); /* its next generation may wait for that */
+	s->due_ns = MIN(s->due_ns, now_ns); /* the space's next generation may have waited for this exit */
 }
 
 static bool waits_for_earlier_generation(const struct space_keepers *s, const struct space_keeper *k)

@@ -20,8 +20,8 @@ static unsigned receive(enum ipc_kind kind, struct ipc_message *ret, int fds[IPC
 	return keeper_ipc_receive(IPC_FD, true, ret, fds, &n) > 0 && ret->kind == kind ? n : 0;
 }
 
-/* This host was a voter when the space was removed, and its era file still lists the voters of that time. With others
- * of them it could begin an era beside that of the present voters. The ledger has kept its era. */
+/* Removes the era file of a host that was a voter when the space was removed, and is none now. The file lists the
+ * voters of that time, who could begin an era beside that of the current voters. The ledger has kept the file's era. */
 static void remove_era_file(const struct config *c)
 {
 	char path[PATH_MAX];
@@ -41,7 +41,7 @@ int space_main(const char *name)
 	unsigned n;
 
 	core_dump_disable();
-	unsetenv("NOTIFY_SOCKET"); /* systemd hears the site's keeper only */
+	unsetenv("NOTIFY_SOCKET"); /* only the site's keeper notifies systemd */
 	fcntl(IPC_FD, F_SETFD, FD_CLOEXEC);
 	if (!receive(IPC_CONFIG, &m, fds) || config_from_segment(&config, fds[0]) ||
 	    !(n = receive(IPC_SPACE, &m, fds))) {

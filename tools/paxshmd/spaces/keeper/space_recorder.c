@@ -37,7 +37,7 @@ static bool is_removed(const struct space_recorder *r, uint64_t space)
 	return record && !record->locks;
 }
 
-/* Such a space must not start before its record is on disk. */
+/* Whether a record of the space is still to be written. The space must not start before that record is on disk. */
 static bool is_pending(const struct space_recorder *r, uint64_t space)
 {
 	return space_batch_find(r->wanted, space) || space_batch_find(r->writing, space);
@@ -45,8 +45,9 @@ static bool is_pending(const struct space_recorder *r, uint64_t space)
 
 /* ---- the child ---- */
 
-/* The list in an era file is that of the time of the removal. The voters since then need a version above all that the
- * last era can have had, and below those of the next one. */
+/* Returns the version for the list of voters in the seed of a space that is created again after a removal. The era file
+ * still has the list from the time of the removal. So the new version must be above all that the last era can have had,
+ * and below those of the next era. */
 static uint64_t version_after_removal(const struct space_record *record)
 {
 	return era_begin(record->era + 1) - (1ull << 32) + record->generation;
@@ -64,7 +65,8 @@ static void read_era_file(void *context, const char *name)
 		e->record.era = MAX(e->record.era, files.record.era);
 }
 
-/* Returns how the space begins after all. */
+/* Writes the seed for a record (space_directory.h), if it is requested and still applies. Returns how the space
+ * actually begins. */
 static enum space_beginning seed(const struct space_recorder *r, const struct space_batch_entry *e)
 {
 	const struct config *site = r->keepers->site;
@@ -97,7 +99,8 @@ static bool is_news(const struct space_recorder *r)
 	return r->writing->complete_for != r->on_disk->complete_for;
 }
 
-/* Seeds come first: after a power cut, each voter that has the record can help to begin an era. */
+/* Runs in the child: writes the seeds, and then the ledger. In this order, each voter that has the record after a power
+ * cut also has an era file, and can help to begin an era. */
 static int write_all(void *context)
 {
 	struct space_recorder *r = context;
@@ -122,7 +125,8 @@ static int write_all(void *context)
 
 /* ---- writing ---- */
 
-/* The agent may have spoken before it heard of the disk's record. */
+/* Merges the record on disk into an entry that is about to be written, and cancels the seed unless the entry begins a
+ * new generation. The agent may have sent the entry before it learned of the record on disk. */
 static void follow_disk(const struct space_recorder *r, struct space_batch_entry *e)
 {
 	const struct space_record *old = on_disk(r, e->record.space);
@@ -207,7 +211,8 @@ static void finish_write(struct space_recorder *r, int agent, uint64_t now_ns)
 	release_writing(r);
 }
 
-/* An era file tells the last era only when its space has stopped. */
+/* Whether a space with a record to write is still stopping. The write waits, because the era file shows the last era
+ * only after the space has stopped. */
 static bool waits_for_space(const struct space_recorder *r)
 {
 	for (unsigned i = 0; i < r->keepers->high; i++)
@@ -319,8 +324,8 @@ static void note_directory(void *context, const char *name)
 		found->at[found->n++] = files;
 }
 
-/* Release 0.2.0 has left directories without a record, and so does a power cut behind a seed. A space that this voter
- * does not tell the others of could be created twice.
+/* Adds a record for each space that has files here but none in the ledger. Release 0.2.0 left such directories, and so
+ * does a power cut after a seed. If this voter did not report such a space, it could be created twice.
  * Compatibility: stays, for stored files. */
 static int read_directories(struct space_recorder *r)
 {
@@ -335,7 +340,8 @@ static int read_directories(struct space_recorder *r)
 	return rc;
 }
 
-/* Other voters may take this one's place while a space is closed, and must learn its era. */
+/* Schedules the records of closed spaces for rewriting, which adds the eras from their era files. Other voters may
+ * replace this one while a space is closed, and must learn its era. */
 static int want_eras_of_closed(struct space_recorder *r)
 {
 	struct space_batch *closed = space_batch_new(r->on_disk->n);
@@ -377,7 +383,8 @@ int space_recorder_configure(struct space_recorder *r, char *why)
 	for (uint64_t i = 0; r->on_disk && i < r->on_disk->n; i++) {
 		const struct space_record *record = &r->on_disk->at[i].record;
 
-		space_keepers_end_earlier(r->keepers, record, -1); /* the previous keeper may have left one */
+		/* The previous keeper may have left an outdated generation. */
+		space_keepers_end_earlier(r->keepers, record, -1);
 		if (!is_pending(r, record->space))
 			space_keepers_start(r->keepers, record, false, -1);
 	}

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * ledger_exchange: a voter writes each record that is news to it, and then tells it to all other voters. It tells
- * only what is on its disk, so the frame that spreads a record also acknowledges it.
+ * ledger_exchange: a voter writes each new record to disk, and then sends it to all other voters. It sends only what is
+ * on its disk, so the frame that spreads a record also acknowledges it.
  *
- * A link loses no frame while it stands, and all records are told on each new one.
+ * A link loses no frame while it is up, and all records are sent again on each new link.
  */
 #include "tools/paxshmd/spaces/ledger/ledger_internal.h"
 
@@ -42,7 +42,7 @@ struct space_frame *exchange_begin_records(struct space_ledger *s)
 	return m;
 }
 
-/* Whether a voter that had told all need not say so again. */
+/* Whether an earlier has_told_all still applies, because the voter's lists, ballot and completeness are unchanged. */
 static bool still_holds(const struct ledger_status *before, const struct ledger_status *now)
 {
 	return before->has_told_all && before->list == now->list && before->in_force == now->in_force &&
@@ -127,9 +127,10 @@ static void stop_other_generation(const struct space_ledger *s, const struct led
 		ledger_act(s, &(struct ledger_action){ .kind = LEDGER_STOP, .record = running });
 }
 
-/* ---- news ---- */
+/* ---- new records ---- */
 
-/* Every voter has this record and no era file, as when its stored size has never fitted into memory. */
+/* Whether the space has never run: every voter has this record, and none has an era file. That happens if its stored
+ * size has never fitted into memory. */
 static bool has_never_begun(const struct space_ledger *s, const struct ledger_entry *e)
 {
 	return e->is_on_disk && !e->has_era_file && !e->held_with_era_file &&
@@ -137,9 +138,10 @@ static bool has_never_begun(const struct space_ledger *s, const struct ledger_en
 }
 
 /*
- * A complete voter has heard of every generation in which an earlier disk of its own can have voted. So it has not
- * voted in a space that is news to it, and after a removal not beyond the record's era. After a resize it may have,
- * unless the space has never begun. One with an era file needs no proof, but its seed replaces the voters of before the
+ * Decides whether this voter may seed a space, that is, attest that it has not voted in it. A complete voter knows
+ * every generation in which it can have voted, even with an earlier disk. So it has not voted in a space that is new to
+ * it, nor beyond the record's era in one that was removed. After a resize it may have voted, unless the space has never
+ * run. A voter with an era file need not be complete; its seed only replaces the list of voters from before the
  * removal.
  */
 enum space_beginning exchange_beginning(struct space_ledger *s, const struct space_record *record, uint64_t list)
@@ -214,7 +216,7 @@ static void tell_observers(struct space_ledger *s, const struct ledger_entry *e)
 			exchange_send(s, host);
 }
 
-/* It need not wait for its next question. */
+/* Tells the host that asked for the space that it exists now, so that this host need not wait for its next question. */
 static void tell_creator(struct space_ledger *s, const struct ledger_entry *e)
 {
 	space_frame_begin(&s->out, MSG_SPACE_VERDICT)->verdict =
@@ -252,7 +254,9 @@ void exchange_recorded(struct space_ledger *s, const struct space_batch *batch)
 		}
 		ledger_table_merge(&s->table, e, written);
 		e->has_era_file = batch->at[i].has_era_file;
-		if (!has_file(s)) /* no voter any more: its keeper may just have started an outdated generation */
+		/* This host is no longer a voter, and its keeper may just have started an outdated generation.
+		 * follow_records() will stop that. */
+		if (!has_file(s))
 			ledger_set_add(&s->unwritten, (uint32_t)(e - s->table.at));
 		else if (!space_record_is_newer(&e->record, written) && e->record.era == written->era)
 			publish(s, e);
@@ -266,7 +270,8 @@ void exchange_recorded(struct space_ledger *s, const struct space_batch *batch)
 	s->is_loaded = true;
 }
 
-/* The completeness goes with the last batch: it must not reach the disk before the records. */
+/* Sends the unwritten records to the keeper. A new complete_for goes with the last batch, because it must not reach the
+ * disk before the records. */
 static void write_records(struct space_ledger *s)
 {
 	while (s->unwritten.n || s->complete_for_sent != s->complete_for) {
@@ -301,7 +306,8 @@ static void follow_records(struct space_ledger *s)
 
 /* ---- completeness ---- */
 
-/* All, not a majority: an earlier disk of this voter may have promised something to a single one (rejoin.c). */
+/* Whether every other current voter has sent all its records. A majority is not enough, because an earlier disk of this
+ * voter may have promised something to a single voter (rejoin.c). */
 static bool all_have_told(const struct space_ledger *s)
 {
 	uint32_t told = 1;
@@ -314,7 +320,8 @@ static bool all_have_told(const struct space_ledger *s)
 	return told == s->site.voters.n;
 }
 
-/* It ends with its list for good: if that list returns, other voters may have created spaces in between. */
+/* Marks the ledger as complete for the current list of voters once all have sent their records. A change of the list
+ * clears the mark for good: if the old list returns, other voters may have created spaces in between. */
 static void update_completeness(struct space_ledger *s)
 {
 	if (s->site.history && s->complete_for != current_list(s))
@@ -323,9 +330,10 @@ static void update_completeness(struct space_ledger *s)
 		s->complete_for = s->list;
 }
 
-/* ---- telling ---- */
+/* ---- sending records ---- */
 
-/* Not while a seed is under way: under another list of voters, the others could create that space a second time. */
+/* Whether all records were sent to this peer and no write is pending. A pending write may be the seed of a space that
+ * the peer does not know; under another list of voters, the others could create that space a second time. */
 static bool has_told_all(const struct space_ledger *s, const struct ledger_peer *p)
 {
 	bool is_writing = s->table.n_pending || s->keeper_is_writing ||
@@ -334,7 +342,8 @@ static bool has_told_all(const struct space_ledger *s, const struct ledger_peer 
 	return !p->untold.n && !is_writing;
 }
 
-/* One that is not on disk is added again when it is. Returns NULL at the end. */
+/* Returns the next entry to send to this peer, or NULL at the end. An entry that is not on disk is skipped; publish()
+ * queues it again after the write. */
 static const struct ledger_entry *next_untold(const struct space_ledger *s, struct ledger_peer *p)
 {
 	while (p->untold.n) {
@@ -361,8 +370,8 @@ static void tell(struct space_ledger *s, struct ledger_peer *p)
 	exchange_send(s, p->host);
 }
 
-/* A voter to come gets all at once. The site may replace all its voters within milliseconds, and the records must pass
- * the link before the frames that do that. */
+/* Sends a current voter one frame of records, and a future voter all records at once. The site may replace all its
+ * voters within milliseconds, and the records must cross the link before the frames that do that. */
 static void tell_some(struct space_ledger *s, struct ledger_peer *p)
 {
 	do

@@ -28,7 +28,7 @@ static bool is_complete(const struct space_ledger *s, uint16_t voter)
 	return s->peers[exchange_slot(s, voter)].heard.is_complete;
 }
 
-/* SPACE_DONE: the voter has told all its records. */
+/* Returns SPACE_DONE if the voter has sent all its records in this ballot; otherwise what is in the way. */
 static enum space_answer state_of(const struct space_ledger *s, uint16_t voter)
 {
 	const struct ledger_peer *p;
@@ -45,7 +45,8 @@ static enum space_answer state_of(const struct space_ledger *s, uint16_t voter)
 	return p->heard.ballot == s->site.ballot ? SPACE_DONE : SPACE_PENDING;
 }
 
-/* SPACE_DONE: the leader knows all. */
+/* Phase 1: returns SPACE_DONE if a majority of the voters is complete and has sent all its records, so that the leader
+ * knows every space. Otherwise returns what is in the way. */
 static struct space_verdict survey(const struct space_ledger *s)
 {
 	struct space_verdict obstacle = verdict(SPACE_PENDING, 0);
@@ -98,10 +99,11 @@ static struct holders count_holders(const struct space_ledger *s, const struct l
 }
 
 /*
- * SPACE_DONE: every later leader will know this record.
+ * Phase 2: returns SPACE_DONE once a majority has the record in this ballot, so that every later leader will know it. A
+ * record of an earlier ballot is first written again in this one.
  *
- * The era of a removal is the last one of the space only if a majority has read it from era files, or all voters were
- * asked. Whether a space has no era file anywhere, only all voters can say.
+ * The era in a removal is known to be the space's last only if a majority has read it from era files, or if all voters
+ * have the record. Likewise, it takes all voters to show that a space has no era file anywhere.
  */
 static struct space_verdict confirm(struct space_ledger *s, struct ledger_entry *e)
 {
@@ -128,7 +130,7 @@ static struct space_verdict confirm(struct space_ledger *s, struct ledger_entry 
 
 /* ---- new records ---- */
 
-/* `before` has generation 0 if the space is new. */
+/* Returns the record of the generation after `before`, which has generation 0 if the space is new. */
 static struct space_record successor(const struct space_ledger *s, const struct space_record *before, uint32_t locks)
 {
 	return (struct space_record){ .space = before->space,
@@ -138,7 +140,7 @@ static struct space_record successor(const struct space_ledger *s, const struct 
 				      .era = before->era };
 }
 
-/* SPACE_PENDING: it is being written. */
+/* Begins to write a new record and returns SPACE_PENDING, unless the space is too large or the ledger is full. */
 static struct space_verdict make(struct space_ledger *s, const struct space_record *record,
 				 enum space_beginning beginning)
 {
@@ -186,7 +188,8 @@ static struct space_verdict change(struct space_ledger *s, struct ledger_entry *
 		return verdict(SPACE_UNDECLARED, s->config.self);
 	if ((v = confirm(s, e)).answer != SPACE_DONE)
 		return v;
-	/* A space without any era file has never begun. The other voters seed it, too: exchange_beginning(). */
+	/* A resized space without any era file has never run, so it is seeded. The other voters reach the same
+	 * conclusion in exchange_beginning(). */
 	record = successor(s, &e->record, q->locks);
 	return make(s, &record, q->locks && !count_holders(s, e).with_era_file ? SPACE_SEEDED : SPACE_AS_IT_IS);
 }
@@ -201,7 +204,7 @@ static struct space_verdict decide(struct space_ledger *s, uint16_t from, const 
 		return verdict(SPACE_VOTER_WITHOUT, s->config.self);
 	if (starts && !s->config.configured_locks(s->config.context, q->space))
 		return verdict(SPACE_UNDECLARED, s->config.self);
-	if (starts && is_live) /* else any voter would have answered */
+	if (starts && is_live) /* The record is not on disk yet, or receive_question() would have answered. */
 		return verdict(SPACE_PENDING, 0);
 	v = survey(s);
 	if (v.answer != SPACE_DONE)

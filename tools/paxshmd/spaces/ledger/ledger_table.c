@@ -3,7 +3,8 @@
 
 #include "lib/base/base.h"
 
-/* Where the index has that space, or would. It is at most half full. */
+/* Returns the index slot that holds `space`, or the free slot where it belongs. The index is at most half full, so the
+ * probe ends. */
 static uint32_t place_of(const struct ledger_table *t, uint64_t space)
 {
 	uint32_t place = (uint32_t)(hash_mix(space) % ARRAY_LEN(t->index));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * ledger_table: the records of space_ledger.h in memory, by the id of their space. An entry is never removed, so
- * its number is a name for it.
+ * ledger_table: the records of space_ledger.h in memory, indexed by space id. An entry is never removed, so its index,
+ * called its number, identifies it for good.
  *
  * Pure.
  */
@@ -12,15 +12,16 @@
 
 struct ledger_entry {
 	struct space_record record;
-	enum space_beginning beginning; /* of that generation, until the keeper has been sent it */
+	enum space_beginning beginning; /* how this generation begins; reset when it was sent to the keeper */
 	bool is_open;                   /* in this host's configuration */
-	bool is_on_disk;                /* all of `record` */
+	bool is_on_disk;                /* `record` is on disk exactly as it is here */
 	bool has_era_file;
 	bool is_news_to_observers;
-	/* Bit i: peers[i] has told this generation and ballot; and it had an era file then. */
+	/* Bit i of held_by: peers[i] has sent this generation and ballot. Of held_with_era_file: it also had an era
+	 * file. */
 	uint16_t held_by, held_with_era_file;
 	uint16_t creator;            /* leader: the host that waits for the creation */
-	uint32_t removed_generation; /* leader: of the last removal that it has made final */
+	uint32_t removed_generation; /* leader: the generation of the last removal that it has made final */
 };
 
 struct ledger_table {
@@ -33,14 +34,14 @@ struct ledger_table {
 
 uint32_t ledger_table_number(const struct ledger_table *t, uint64_t space); /* t->n: there is none */
 struct ledger_entry *ledger_table_find(struct ledger_table *t, uint64_t space);
-/* For a space that has no entry. Its record has generation 0. NULL: the table is full. */
+/* Adds an entry with generation 0 for a space that has none. Returns NULL if the table is full. */
 struct ledger_entry *ledger_table_add(struct ledger_table *t, uint64_t space, bool is_open);
 
-/* The newer record and the later era stay. Returns whether the entry has changed. */
+/* Merges a record into an entry, which keeps the newer record and the later era. Returns whether the entry changed. */
 bool ledger_table_merge(struct ledger_table *t, struct ledger_entry *e, const struct space_record *record);
 void ledger_table_set_on_disk(struct ledger_table *t, struct ledger_entry *e, bool is_on_disk);
 
-/* Numbers of entries. */
+/* A set of entry numbers, as a bitmap. */
 struct ledger_set {
 	uint32_t n;
 	uint32_t first_word; /* all before it are 0 */
@@ -48,6 +49,6 @@ struct ledger_set {
 };
 
 void ledger_set_add(struct ledger_set *set, uint32_t number);
-uint32_t ledger_set_take(struct ledger_set *set); /* the least; the set is not empty */
+uint32_t ledger_set_take(struct ledger_set *set); /* removes and returns the least number; the set must not be empty */
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * space_frame: the frames by which the agents of a site agree on its spaces (space_ledger.h). They are AGENT frames,
- * which the agent itself never gets.
+ * space_frame: the frames by which the agents of a site agree on its spaces (space_ledger.h). They have the wire type
+ * AGENT, but go to the ledger and never to the agent's own step function.
  *
  * Pure.
  */
@@ -19,11 +19,11 @@
 
 /* What a voter says of itself with each MSG_SPACE_RECORDS. */
 struct ledger_status {
-	uint64_t list;     /* names the current voters, if its configuration has the same; else 0 */
-	uint64_t in_force; /* names the current voters, whatever its configuration has */
+	uint64_t list;     /* hash of the current voters and the history; 0 if its configuration has other voters */
+	uint64_t in_force; /* hash of the current voters, whatever its configuration has */
 	uint64_t ballot;   /* of the last leader that it has followed */
 	bool has_ledger;   /* it is a voter, and has these records on disk */
-	bool is_complete;  /* for that list */
+	bool is_complete;  /* all other voters of `list` have sent it all their records */
 	bool has_told_all; /* all that it knows is on its disk, and was sent on this link */
 };
 

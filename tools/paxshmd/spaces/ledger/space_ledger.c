@@ -15,8 +15,8 @@ struct space_record space_ledger_record(const struct space_ledger *s, uint64_t s
 	return number < s->table.n ? s->table.at[number].record : (struct space_record){ .space = space };
 }
 
-/* What a voter told under an earlier list may lack the records that it has confirmed since. A voter without spaces says
- * nothing. */
+/* Whether a voter has sent all its records under the current list of voters. What it sent under an earlier list may
+ * lack records that it has confirmed since. A voter without spaces sends nothing, and counts after SILENT_NS. */
 static bool has_told_under_this_list(const struct space_ledger *s, uint16_t voter, uint64_t now_ns)
 {
 	const struct ledger_peer *p = &s->peers[exchange_slot(s, voter)];
@@ -69,7 +69,8 @@ static void report_all(struct space_ledger *s, uint16_t to)
 		exchange_send(s, to);
 }
 
-/* Repeated, because a voter announces a change only of a space that it knew. Returns when it is due again. */
+/* On an observer, reports the running spaces to the voters, who correct outdated records. This is repeated, because a
+ * voter announces a change only for a space that it already knew. Returns when it is due again. */
 static uint64_t report_to_voters(struct space_ledger *s)
 {
 	if (is_voter(s) || !s->table.n)
@@ -82,12 +83,14 @@ static uint64_t report_to_voters(struct space_ledger *s)
 	return s->report_ns = s->now_ns + REPORT_EVERY_NS;
 }
 
-/* The voter that said so may have missed a change, which the others announced when the space did not run here. */
+/* Starts a space that a voter has said exists, and reports it to all voters at once. That voter may have missed a
+ * change, which the others announced while the space did not run here. */
 static void start_on_observer(struct space_ledger *s, const struct space_record *record)
 {
 	struct ledger_entry *e = ledger_table_find(&s->table, record->space);
 
-	/* The record that this host had may have been lost with the only disk that held it. */
+	/* The voter's record replaces this host's record of the same generation, which may have been lost with the only
+	 * disk that held it. */
 	if (e && e->record.locks && !s->config.running(s->config.context, record->space).generation)
 		e->record.ballot = 0;
 	e = exchange_learn(s, record, SPACE_AS_IT_IS);
@@ -115,8 +118,9 @@ static void correct_observer(struct space_ledger *s, uint16_t to, const struct s
 		exchange_send(s, to);
 }
 
-/* A sender without a ledger counts as an observer, whatever the list of voters says: what it tells is on no disk. One
- * with a ledger may be a voter of a list that this host has not learned yet, and sends each record only once. */
+/* Handles MSG_SPACE_RECORDS. A sender without a ledger counts as an observer, whatever the list of voters says, because
+ * its records are on no disk. The records of an unknown sender with a ledger are merged: it may be a voter of a list
+ * that this host has not learned yet, and it sends each record only once. */
 static void receive_records(struct space_ledger *s, uint16_t from, const struct space_frame *m)
 {
 	int slot = exchange_slot(s, from);
@@ -134,7 +138,8 @@ static void receive_records(struct space_ledger *s, uint16_t from, const struct 
 
 /* ---- verdicts ---- */
 
-/* A voter takes a record only from MSG_SPACE_RECORDS, which says under which list it comes. */
+/* Only an observer takes the record from a verdict. A voter takes records only from MSG_SPACE_RECORDS, which names the
+ * sender's list of voters. */
 static void receive_verdict(struct space_ledger *s, const struct space_verdict *v)
 {
 	if (v->answer == SPACE_EXISTS && starts_space(&v->question) && !is_voter(s))
@@ -154,7 +159,8 @@ static void send_verdict(struct space_ledger *s, uint16_t to, const struct space
 
 /* ---- questions ---- */
 
-/* Any voter says that a space exists, so that spaces start while the site has no leader. */
+/* Any voter may answer that a space exists, so that spaces can start while the site has no leader. Only the leader
+ * answers other questions. */
 static void receive_question(struct space_ledger *s, uint16_t from, const struct space_question *q)
 {
 	const struct ledger_entry *e = ledger_table_find(&s->table, q->space);
@@ -163,7 +169,7 @@ static void receive_question(struct space_ledger *s, uint16_t from, const struct
 	if (!is_voter(s))
 		return;
 	if (starts_space(q) && e && e->is_open && e->record.locks && e->is_on_disk) {
-		if (!s->keeper_is_writing) /* perhaps a newer record, for an earlier agent */
+		if (!s->keeper_is_writing) /* The keeper may be writing a newer record that an earlier agent sent. */
 			exchange_start(s, e);
 		v = (struct space_verdict){ .question = *q, .answer = SPACE_EXISTS, .record = e->record };
 	} else if (s->site.leader == s->config.self) {

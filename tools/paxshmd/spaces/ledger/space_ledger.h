@@ -18,7 +18,7 @@
 #include "tools/paxshmd/spaces/ledger/space_frame.h"
 #include "tools/paxshmd/spaces/space_batch.h"
 
-#define LEDGER_PEERS (2 * VOTERS_MAX) /* the current ones and those of the configuration */
+#define LEDGER_PEERS (2 * VOTERS_MAX) /* the current voters and the configured ones */
 
 struct ledger_action {
 	enum ledger_action_kind {
@@ -40,7 +40,7 @@ struct ledger_action {
 	const struct space_verdict *verdict;
 };
 
-/* None of the functions may step the ledger. */
+/* The callbacks must not call space_ledger_step(). */
 struct ledger_config {
 	uint16_t self;
 	struct voter_list voters; /* of the configuration */
@@ -63,7 +63,7 @@ struct ledger_site {
 
 struct ledger_event {
 	enum ledger_event_kind {
-		LEDGER_TICK,      /* site: the first event; then when that has changed, or the time has come */
+		LEDGER_TICK,      /* site: sent first, then whenever `site` changes or the tick is due */
 		LEDGER_RECORDED,  /* batch: IPC_LEDGER or IPC_RECORDED */
 		LEDGER_RUNNING,   /* record: at the start, for each space that runs */
 		LEDGER_LINK_UP,   /* host */
@@ -80,21 +80,21 @@ struct ledger_event {
 	const struct space_question *question;
 };
 
-/* Another voter, while this host is one. All but `host` is about the present link. */
+/* This voter's view of another voter. All fields but `host` are reset when the link changes. */
 struct ledger_peer {
 	uint16_t host; /* 0: the slot is free */
 	uint64_t linked_ns;
 	bool has_spoken;
 	struct ledger_status heard, sent;
 	struct ledger_set untold;
-	uint64_t send_ns; /* nothing is sent before */
+	uint64_t send_ns; /* no records are sent to it before this time */
 };
 
 struct space_ledger {
 	struct ledger_config config;
 	struct ledger_site site; /* its ballot stays while there is no leader */
 	uint64_t now_ns;
-	uint64_t report_ns; /* an observer reports its spaces then */
+	uint64_t report_ns; /* when an observer next reports its running spaces */
 	uint64_t list;      /* as in struct ledger_status */
 	enum ledger_link {
 		LEDGER_UNLINKED,
@@ -105,8 +105,8 @@ struct space_ledger {
 	struct ledger_peer peers[LEDGER_PEERS];
 	struct ledger_table table;
 
-	uint64_t complete_for;         /* a `list`; 0: none */
-	uint64_t complete_for_sent;    /* to the keeper */
+	uint64_t complete_for;         /* the `list` for which this ledger is complete; 0: none */
+	uint64_t complete_for_sent;    /* the value last sent to the keeper */
 	uint64_t complete_for_on_disk; /* as the keeper last said */
 	bool is_loaded;                /* the keeper has sent its ledger; never on a host without spaces */
 	bool keeper_is_writing;
@@ -116,7 +116,7 @@ struct space_ledger {
 	struct space_batch_entry batch[SPACE_FRAME_RECORDS];
 };
 
-/* *s is zeroed. It has megabytes, of which only what holds records is ever touched. */
+/* *s must be zeroed. It is megabytes large, but only the pages that hold records are ever touched. */
 void space_ledger_init(struct space_ledger *s, const struct ledger_config *config);
 
 /* Returns when the next LEDGER_TICK is due. */
@@ -124,15 +124,16 @@ uint64_t space_ledger_step(struct space_ledger *s, const struct ledger_event *ev
 
 struct space_record space_ledger_record(const struct space_ledger *s, uint64_t space); /* generation 0: none */
 
-/* In place of an event, because it is called for each frame that is for the agent. */
+/* Notes that `host` has sent a frame for the agent. If no MSG_SPACES_HELLO came before it, that host has no spaces.
+ * This is no event, because it runs for every such frame and must be cheap. */
 static inline void space_ledger_note_frame(struct space_ledger *s, uint16_t host)
 {
 	if (s->links[host] == LEDGER_LINKED)
 		s->links[host] = LEDGER_PEER_WITHOUT;
 }
 
-/* This host has on disk all records of a majority of the current voters, or it need not: it is no such voter, or has
- * no spaces. The site's list of voters takes its next step only when that holds for a majority. */
+/* Whether this host has on disk all records of a majority of the current voters. It is also true if the host is no
+ * current voter or has no spaces. The site changes its voters further only when this holds for a majority. */
 bool space_ledger_has_inherited(const struct space_ledger *s, uint64_t now_ns);
 
 #endif

@@ -28,7 +28,7 @@ enum space_answer {
 	SPACE_UNANSWERED,
 	SPACE_EXISTS,
 	SPACE_ANSWER_RETIRED,
-	SPACE_FULL,          /* the site has all its spaces */
+	SPACE_FULL,          /* the site has reached its limit on spaces */
 	SPACE_UNDECLARED,    /* the configuration of `host` lacks it, or closes it */
 	SPACE_VOTER_AWAY,    /* too few voters are connected; `host` is one that is not */
 	SPACE_VOTER_WITHOUT, /* the voter `host` is needed and has no spaces, or no ledger */
