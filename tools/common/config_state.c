@@ -29,7 +29,8 @@ void config_source_set(struct config_source *ret, const char *path)
 	ret->modified_ns = modified_ns(ret->path);
 }
 
-/* A container may have the socket, but not the directory of the files. */
+/* Whether a file was modified or removed. It does not count as removed if its directory is missing too, because a
+ * container may see the socket but not that directory. */
 static bool is_modified(const struct config_source *source)
 {
 	char directory[sizeof(source->path)];
@@ -81,7 +82,7 @@ void config_state_remove(const char *socket)
 	unlink(path_of(socket, "", path));
 }
 
-/* The value in the next line. */
+/* Consumes the next line of *text, and returns what follows its ": ". */
 static char *next_value(char **text)
 {
 	char *line = *text ? strsep(text, "\n") : NULL, *colon = line ? strstr(line, ": ") : NULL;

@@ -17,10 +17,10 @@
 
 struct config_state {
 	pid_t keeper;
-	unsigned reloads; /* refused ones, too */
+	unsigned reloads; /* the number of reloads, including refused ones */
 	struct config_source {
 		char path[CONFIG_STATE_TEXT]; /* "": none */
-		uint64_t modified_ns;         /* before it was read */
+		uint64_t modified_ns;         /* its modification time just before it was read */
 	} file, key_file;
 	char keys[CONFIG_STATE_TEXT];    /* their names, with spaces between; links are made with the first */
 	char refused[CONFIG_STATE_TEXT]; /* why the last reload was refused; "": it was not */
@@ -29,7 +29,7 @@ struct config_state {
 /* Notes a file that is about to be read. */
 void config_source_set(struct config_source *ret, const char *path);
 
-/* The file that was modified since the keeper read it; NULL: none was, as far as the caller may know. */
+/* Returns the path of a file that was modified since the keeper read it; NULL if the caller can see no change. */
 const char *config_state_modified(const struct config_state *state);
 
 int config_state_write(const char *socket, const struct config_state *state); /* 0 or -errno */

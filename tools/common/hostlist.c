@@ -14,7 +14,7 @@ struct range {
 	int width;
 };
 
-/* The functions that read advance *at behind what they have read, and return NULL or what is wrong. */
+/* The read_ functions advance *at past what they have read. They return NULL on success, or an error message. */
 
 static const char *read_number(const char **at, uint32_t *ret)
 {
@@ -69,7 +69,8 @@ static const char *read_bracket(const char **at, uint64_t *ret_count)
 	return NULL;
 }
 
-/* The length of the text that stands for itself at the beginning of `at`. */
+/* Returns the length of the literal text at `at`, up to the next bracket or comma. A bracketed IPv6 address is
+ * literal. */
 static size_t literal_length(const char *at)
 {
 	size_t len = strcspn(at, "]"), colon = strcspn(at, ":]");
@@ -138,7 +139,7 @@ static int print_number(const char *bracket, uint64_t index, char *ret, size_t c
 	return snprintf(ret, cap, "%0*u", range.width, range.first + (unsigned)index);
 }
 
-/* `count`: of the names of this item. */
+/* Writes name number `index` of the item at `at`, which expands to `count` names. */
 static size_t print_item(const char *at, uint64_t index, uint64_t count, char *ret, size_t cap)
 {
 	size_t len = 0;

@@ -11,12 +11,12 @@
 
 #include <stdint.h>
 
-#define SPACE_ORDER_MAGIC 0x524544524f585000ull /* a change of the structures below needs another */
+#define SPACE_ORDER_MAGIC 0x524544524f585000ull /* change it whenever the structures below change */
 #define SPACE_ORDER_NAME 64u
 #define SPACE_ORDER_ENTRIES 256u /* in one reply */
 
 enum space_order_kind {
-	ORDER_ENTRIES = 1, /* from: the entries of this host's configuration, from that place on */
+	ORDER_ENTRIES = 1, /* from: lists the entries of this host's configuration, starting at that index */
 	ORDER_RECORD,      /* space: its generation and size, as the site's leader has them */
 	ORDER_CHANGE,      /* space, generation, locks: replace that generation; locks 0: remove the space */
 };
@@ -25,7 +25,7 @@ struct space_order {
 	uint64_t magic;
 	uint32_t kind;
 	uint32_t from, generation, locks;
-	uint64_t since_ns; /* 0 at first, then that of the last reply */
+	uint64_t since_ns; /* 0 at first; when repeating, since_ns of the last reply */
 	char space[SPACE_ORDER_NAME];
 };
 
@@ -35,7 +35,7 @@ enum space_order_result {
 	ORDER_NOT_ALLOWED,
 	ORDER_NO_SPACE,
 	ORDER_NO_MAJORITY,
-	ORDER_TOO_OLD, /* an agent is */
+	ORDER_TOO_OLD, /* an agent is too old for this order */
 	ORDER_REFUSED, /* for another reason */
 };
 
@@ -43,17 +43,18 @@ struct space_order_entry {
 	char name[SPACE_ORDER_NAME]; /* "user-UID", unless this host does not know the user */
 	uint32_t uid, gid;           /* UINT32_MAX: none */
 	uint32_t is_closed;
-	uint32_t locks; /* that it would be created with */
+	uint32_t locks; /* the size with which the space would be created */
 };
 
-struct space_order_reply { /* cut off behind its last entry */
+struct space_order_reply { /* sent only up to its last used entry */
 	uint64_t magic;
 	uint32_t result;
 	uint32_t next;              /* ORDER_ENTRIES: `from` for the rest; 0: there is none */
 	uint32_t generation, locks; /* ORDER_RECORD */
 	uint64_t since_ns;          /* on the agent's clock: when the order came first */
 	char reason[512];           /* of a refusal, for a person */
-	struct space_order_entry entries[SPACE_ORDER_ENTRIES]; /* for an order with a space: the one that applies */
+	/* For an order that names a space, this holds only the entry that applies to it. */
+	struct space_order_entry entries[SPACE_ORDER_ENTRIES];
 };
 
 #endif

@@ -19,7 +19,8 @@ static ssize_t write_escaped(void *out, const char *text, size_t len)
 	return (ssize_t)len;
 }
 
-/* getopt() prints an unknown option by itself, to stderr. The GNU C library lets a program assign to that variable. */
+/* getopt() prints an unknown option to stderr by itself, so stderr is replaced by an escaping stream meanwhile. The GNU
+ * C library lets a program assign to that variable. */
 void usage_parse(const struct argp *argp, int argc, char **argv, unsigned flags, void *input)
 {
 	FILE *real = stderr, *escaped = fopencookie(real, "w", (cookie_io_functions_t){ .write = write_escaped });

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * usage: argp, whose errors quote the command line, with the escaping of lib/base/print.h.
+ * usage: wraps argp so that its error messages, which quote the command line, are escaped as in lib/base/print.h.
  *
  * Used by: all tools.
  */
