@@ -43,7 +43,7 @@ static void print_name(const char *name, const char *value)
 void assign_print(const struct cluster *c)
 {
 	visit_all(c, print_assignment);
-	print("export"); /* on a line of its own: scripts read the others */
+	print("export"); /* on a separate line, because scripts parse the plain assignments */
 	visit_all(c, print_name);
 	print("\n");
 }

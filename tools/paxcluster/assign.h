@@ -9,9 +9,9 @@
 
 #include "tools/paxcluster/cluster.h"
 
-/* As lines for a shell: one assignment each, and one that exports them all. */
+/* Prints the variables for a shell: one line for each assignment, and one line that exports them all. */
 void assign_print(const struct cluster *c);
-/* Into our own environment. */
+/* Sets the variables in this process's environment. */
 void assign_environment(const struct cluster *c);
 
 #endif

@@ -163,7 +163,7 @@ static bool is_empty(const char *path)
 	return dir && n == 0;
 }
 
-/* A new directory, or one that is empty. */
+/* Creates the cluster's directory, or accepts an existing one if it is empty. */
 static int make_directory(struct cluster *c)
 {
 	const char *tmp = getenv("TMPDIR");
@@ -209,7 +209,7 @@ static int make_hosts(const struct cluster *c)
 	return 0;
 }
 
-/* The key, the logs and the state directories have modes of their own. */
+/* Lets other users reach the sockets. The key, the logs and the state directories are protected by their own modes. */
 static int admit_other_users(const struct cluster *c)
 {
 	for (unsigned i = 0; i <= cluster_size(c); i++)

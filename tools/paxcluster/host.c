@@ -22,7 +22,7 @@
 #define LOOK_MS 20 /* between two looks at something that takes a while */
 #define STARTER_MS 5000
 #define CHILDREN (CLUSTER_SPACES + 8) /* of a keeper */
-#define LOG_LINES 10u                 /* of an agent that does not start */
+#define LOG_LINES 10u                 /* how much of the log is shown if an agent does not start */
 
 struct process cluster_keeper(const struct cluster *c, unsigned n)
 {
@@ -50,7 +50,8 @@ struct process cluster_agent(const struct cluster *c, unsigned n)
 	return keeper_child(c, n, false);
 }
 
-/* An agent ends when its keeper has, and so does the keeper of a space. All of them share one time limit. */
+/* Waits for the children of a dead keeper, which exit by themselves: its agent and the keepers of spaces. Kills those
+ * that are left after one common time limit. */
 static void end_orphans(const struct process *children, unsigned n)
 {
 	uint64_t deadline = paxshm_deadline_ms(INSIST_MS);
@@ -89,11 +90,12 @@ int host_start(const struct cluster *c, unsigned n, bool bootstrap)
 
 	if (pid < 0)
 		return pid;
-	struct process keeper = process_of_child(pid); /* also one that has ended already: see say_ended() */
+	/* This also finds a keeper that has exited already, which say_ended() needs. */
+	struct process keeper = process_of_child(pid);
 	int rc = process_save(&keeper, path);
 	if (rc < 0) {
 		say_unwritten(rc, path);
-		end_keeper(&keeper, n); /* without the file, no later command could end it */
+		end_keeper(&keeper, n); /* without the file, no later command could stop this keeper */
 	}
 	return rc;
 }
@@ -118,14 +120,14 @@ bool host_kill(const struct cluster *c, unsigned n, bool keeper)
 	return true;
 }
 
-/* Observers first: a host that ends tells the leader so, and waits while there is none. */
+/* Observers are stopped first, because a stopping host notifies the leader, and waits while there is no leader. */
 void cluster_stop(const struct cluster *c)
 {
 	for (unsigned n = cluster_size(c); n >= 1; n--)
 		host_stop(c, n);
 }
 
-/* NULL: no agent answers. */
+/* Opens a read-only session on host n. Returns NULL if no agent answers. */
 static paxshm_session *look_at(const struct cluster *c, unsigned n)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
@@ -167,7 +169,8 @@ static void show_log(const struct cluster *c, unsigned n)
 		print_error("  %.*s\n", (int)strcspn(lines[i % LOG_LINES], "\n"), lines[i % LOG_LINES]);
 }
 
-/* A paxshmd that refuses its command line, as one without --config does, says all in its first line. */
+/* If paxshmd has refused its command line, as a build without libconfuse does, prints the first line of its log, which
+ * has the whole reason. Returns whether it printed. */
 static bool say_refused(const struct cluster *c, unsigned n)
 {
 	char line[1024];
@@ -215,7 +218,8 @@ static void pause_briefly(void)
 	nanosleep(&(struct timespec){ .tv_nsec = LOOK_MS * 1000000 }, NULL);
 }
 
-/* The user's first command may need the starters. The cluster is of use without them, so this cannot fail. */
+/* Waits for the starter of host n, which the user's first command may need. A timeout is no error, because the cluster
+ * is useful without starters. */
 static void await_starter(const struct cluster *c, unsigned n, const char *host, uint64_t deadline_ns)
 {
 	struct process guard = geteuid() ? keeper_child(c, n, true) : (struct process){ 0 };

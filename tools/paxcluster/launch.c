@@ -21,10 +21,10 @@
 #include "tools/paxcluster/net.h"
 #include "tools/paxcluster/say.h"
 
-#define LOG_ROOM 16384 /* on the disk, so that an agent that does not start can always say why */
+#define LOG_ROOM 16384 /* bytes reserved on disk, so that an agent that fails to start can always log why */
 #define TROUBLE_FD 3
 
-/* The log of a host, with room for some lines. A descriptor, or -errno after saying why. */
+/* Opens a host's log and reserves disk space for some lines. Returns the descriptor, or -errno after printing it. */
 static int open_log(const char *path)
 {
 	int log = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
@@ -32,7 +32,7 @@ static int open_log(const char *path)
 
 	if (log < 0 || fstat(log, &st) < 0)
 		return say_unwritten(-errno, path);
-	/* Other errors mean that this file system cannot do it. */
+	/* Other errors are ignored, because they mean that the file system does not support fallocate(). */
 	if (fallocate(log, FALLOC_FL_KEEP_SIZE, st.st_size, LOG_ROOM) < 0 && (errno == ENOSPC || errno == EDQUOT)) {
 		int rc = say_unwritten(-errno, path);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * launch: the keeper of a host becomes a process. What fails before paxshmd itself can write to the host's log is said
- * where paxcluster was called.
+ * launch: starts the keeper process of a host. Errors that occur before paxshmd can write to the host's log go to
+ * paxcluster's standard error.
  *
  * Used by: host.
  */
@@ -10,7 +10,7 @@
 
 #include "tools/paxcluster/cluster.h"
 
-/* The pid of host n's keeper, which runs paxshmd now; or -errno after saying why. */
+/* Starts the keeper of host n. Returns its pid once it has executed paxshmd, or -errno after printing the error. */
 pid_t launch_keeper(const struct cluster *c, unsigned n, bool bootstrap);
 
 #endif

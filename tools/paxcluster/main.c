@@ -42,11 +42,11 @@ struct options {
 	bool netns, plain, keeper, keep;
 	const char *settings[SETTINGS];
 	unsigned n_settings;
-	char **args; /* what is left, NULL at its end */
+	char **args; /* the arguments that are no options, ending with NULL */
 	int n_args;
-	bool takes_command; /* the arguments end its own options */
-	char *places[3];    /* else they are collected here */
-	sigset_t mask;      /* of signals, as paxcluster was started */
+	bool takes_command; /* the first such argument begins a command, and ends paxcluster's options */
+	char *places[3];    /* without takes_command, `args` points here */
+	sigset_t mask;      /* the signal mask with which paxcluster was started */
 };
 
 static unsigned parse_number(const struct argp_state *state, const char *text, unsigned min, unsigned max)
@@ -89,7 +89,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case ARGP_KEY_ARG:
 		if (o->takes_command)
-			return ARGP_ERR_UNKNOWN; /* all, as ARGP_KEY_ARGS */
+			return ARGP_ERR_UNKNOWN; /* argp then passes all remaining arguments as ARGP_KEY_ARGS */
 		if (o->n_args == 2)
 			usage_error(state, "too many arguments");
 		o->args = o->places;
@@ -137,7 +137,8 @@ static void take_down(const struct cluster *c, const struct options *o)
 	print_error("paxcluster: kept the directory %s\n", c->dir);
 }
 
-/* Everything runs and has a quorum, or nothing is left (but a directory that shall be kept). */
+/* Creates and starts the cluster, and returns true when every host has a quorum. On failure nothing is left, except the
+ * directory with --keep. */
 static bool bring_up(struct cluster *c, struct janitor *janitor, const struct options *o, bool die_with_us)
 {
 	struct sigaction act = { .sa_handler = interrupt };
@@ -165,7 +166,7 @@ static bool bring_up(struct cluster *c, struct janitor *janitor, const struct op
 	return false;
 }
 
-/* False, after saying so: what was printed did not arrive. */
+/* Flushes standard output. Returns false, after printing an error, if the output could not be written. */
 static bool printed(void)
 {
 	int rc = file_flush(stdout);
@@ -191,7 +192,7 @@ static int command_start(struct options *o, struct cluster *c)
 	assign_print(c);
 	bool ok = printed();
 	if (!ok)
-		take_down(c, o); /* the caller has not learned where it is */
+		take_down(c, o); /* the caller has not learned the directory, so it could never stop the cluster */
 	janitor_dismiss(&janitor);
 	if (ok && isatty(STDERR_FILENO))
 		print_error(
@@ -201,20 +202,22 @@ static int command_start(struct options *o, struct cluster *c)
 	return ok ? 0 : EXIT_FAILED;
 }
 
-/* A terminal sends these to its whole foreground process group, so the command has them already. */
+/* Whether a signal came from the terminal. A terminal signals its whole foreground process group, so the command has
+ * got it already. */
 static bool is_from_terminal(const siginfo_t *info)
 {
 	return info->si_code == SI_KERNEL &&
 	       (info->si_signo == SIGINT || info->si_signo == SIGQUIT || info->si_signo == SIGHUP);
 }
 
-/* The command, with every signal for us passed on to it. Its wait status. */
+/* Runs the command, forwards this process's signals to it, and returns its wait status. */
 static int run_command(char **argv, const sigset_t *mask)
 {
 	sigset_t set;
 	int status = 0;
 
-	/* A warning from before its start would kill the command before it can install a handler. */
+	/* Discards pending warning signals. Forwarded now, they would kill the command before it can install a
+	 * handler. */
 	program_warning_signals(&set);
 	while (sigtimedwait(&set, NULL, &(struct timespec){ 0 }) > 0)
 		;
@@ -317,7 +320,7 @@ static int command_restart(struct options *o, struct cluster *c)
 	return 0;
 }
 
-/* A voter that has lost its memory acts as an observer until all voters are there. */
+/* Returns the text for the ROLE column. A voter that has lost its state has no vote until all voters are connected. */
 static const char *role_name(const struct cluster *c, unsigned n, const struct paxshm_status *status)
 {
 	return n > c->voters ? "observer" : status->role == 1 ? "voter" : "no vote";
@@ -394,7 +397,7 @@ static const struct argp_option kill_options[] = {
 static const struct command {
 	const char *name;
 	int (*run)(struct options *o, struct cluster *c);
-	bool on_cluster; /* the first argument is the directory of one */
+	bool on_cluster; /* the first argument is a cluster's directory */
 	struct argp argp;
 } commands[] = {
 	{ "start",
@@ -480,7 +483,7 @@ int main(int argc, char **argv)
 
 	program_start();
 	unsetenv("PAXSHM_CLUSTER"); /* it names another cluster, so these agents would refuse all sessions */
-	/* Blocked, not ignored: the command of `run` inherits their actions. */
+	/* The warning signals are blocked and not ignored, because the command of `run` would inherit SIG_IGN. */
 	program_warning_signals(&warnings);
 	sigprocmask(SIG_BLOCK, &warnings, &options.mask);
 	argp_program_version = "paxcluster " PAXSHM_VERSION;

@@ -23,7 +23,7 @@
 #include "tools/paxcluster/process.h"
 
 #define FIRST_PORT 15000u
-#define PORTS 15000u /* below 32768, where Linux begins to give ports away */
+#define PORTS 15000u /* all below 32768, where Linux's ephemeral ports begin */
 #define TRIES 1000u
 
 static bool port_free(uint16_t port)
@@ -80,7 +80,7 @@ bool net_loopback_up(void)
 {
 	struct ifreq lo = { .ifr_name = "lo" };
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	/* If the state cannot be read, the agents may try. */
+	/* If the state cannot be read, the interface is assumed to be up. */
 	bool up = fd < 0 || ioctl(fd, SIOCGIFFLAGS, &lo) < 0 || lo.ifr_flags & IFF_UP;
 
 	if (fd >= 0)
@@ -99,7 +99,7 @@ static bool run(const char *const argv[], bool quiet)
 	return pid > 0 && wait_for_child(pid) == 0;
 }
 
-/* ip(8) with one line of words. */
+/* Runs ip(8) with the formatted arguments, split at spaces. Returns true on success. */
 __attribute__((format(printf, 2, 3))) static bool ip(bool quiet, const char *format, ...)
 {
 	const char *argv[24] = { "ip" };

@@ -12,22 +12,22 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* n ports of 127.0.0.1 that nobody listens on, outside the range from which the kernel gives ports to
- * connections, so that only another listener could take one meanwhile. False, and errno: there are none. */
+/* Finds n free ports of 127.0.0.1. They lie outside the kernel's ephemeral range, so that only another listener could
+ * take one meanwhile. Returns false and sets errno if there are too few. */
 bool net_free_ports(uint16_t *ret, unsigned n);
-/* Keeps other clusters that start meanwhile from this port until the process ends: agents listen there by then. False:
- * another one has it. */
+/* Reserves a port against other paxclusters until this process exits, by which time the agents listen on it. Returns
+ * false if another paxcluster has reserved it. */
 bool net_reserve_port(uint16_t port);
 /* Whether the loopback interface is up. In a new network namespace it is not. */
 bool net_loopback_up(void);
 
 #define NETNS_PORT 7400u
 
-/* Namespaces TAG-0 (the bridge) and TAG-1 … TAG-n, each with eth0 at 10.77.0.N. Needs root. False: not
- * all could be made; what was made is gone again. */
+/* Creates the namespaces TAG-0, with the bridge, and TAG-1 … TAG-n, each with eth0 at 10.77.0.N. Needs root. On
+ * failure, it removes what it has created and returns false. */
 bool netns_make(const char *tag, unsigned n);
 void netns_remove(const char *tag, unsigned n);
-/* Enters one, for good. 0 or -errno. */
+/* Moves this process into the network namespace of host n. Returns 0 or -errno. */
 int netns_enter(const char *tag, unsigned n);
 
 #endif

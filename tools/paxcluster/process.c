@@ -30,7 +30,7 @@ struct process process_of(pid_t pid)
 	return process_state(&p) ? p : (struct process){ 0 };
 }
 
-/* A pidfd of just this process, or -1: it is gone. */
+/* Returns a pidfd of exactly this process, or -1 if it is gone. */
 static int open_process(const struct process *p)
 {
 	if (p->pid <= 0)

@@ -20,14 +20,14 @@ struct process {
 
 /* The process that has this pid now, or none. */
 struct process process_of(pid_t pid);
-/* A child of ours that was not waited for: also one that has ended already. */
+/* Like process_of(), for an unreaped child of this process. It also finds a child that has exited. */
 struct process process_of_child(pid_t pid);
 bool process_alive(const struct process *p);
 /* Its state as /proc/PID/stat has it: 'R', 'S', 'T' (stopped), …; 0: it is gone. */
 char process_state(const struct process *p);
-/* True: it was there, and was sent the signal. */
+/* Sends a signal. Returns false if the process is gone or the signal could not be sent. */
 bool process_signal(const struct process *p, int sig);
-/* True: it is gone, or went within the time. */
+/* Waits for the process to exit. Returns false on a timeout. */
 bool process_wait_gone(const struct process *p, int timeout_ms);
 
 /* Children of a process, up to max of them. */
