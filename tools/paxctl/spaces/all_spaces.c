@@ -8,8 +8,8 @@
 #include "tools/paxctl/common/print_job.h"
 #include "tools/paxctl/common/voters.h"
 
-/* The leader holds a part of the log back from an observer. A linearizable lookup of any name fetches it; if that
- * fails, the command shows what this host knows. */
+/* Brings an observer's tables up to date, because the leader delays a part of the log for observers. A linearizable
+ * lookup of any name fetches that part. If it fails, the command shows what this host knows. */
 static int catch_up(paxshm_session *s, struct space_state *space)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
@@ -40,7 +40,7 @@ void all_spaces_enter(struct space_survey *all, const struct common *common, spa
 	}
 }
 
-/* Only a space that answers tells the role of this host. */
+/* Returns the first space that answered, or NULL. Only such a space can tell this host's role. */
 static const struct space_state *first_to_answer(const struct space_survey *all)
 {
 	for (unsigned i = 0; i < all->n; i++)
@@ -94,7 +94,8 @@ static int survey_exit_status(const struct space_survey *all)
 	return count(all, space_lacks_quorum, &first) ? EXIT_NO_QUORUM : 0;
 }
 
-/* One example stands for all: without a majority of the voters, hundreds of spaces have the same trouble. */
+/* Reports `n` spaces with the same trouble, and names only the first. Without a majority of the voters there may be
+ * hundreds. */
 static void report(const char *command, const struct space_state *first, unsigned n, const char *effect,
 		   const char *cause)
 {

@@ -21,9 +21,9 @@
 
 /* Surveys the spaces. Returns 0, or an exit status after a line on standard error. */
 int all_spaces_open(struct space_survey *ret, const struct common *common);
-int all_spaces_fail(int rc); /* that line and status, for an error of the survey */
+int all_spaces_fail(int rc); /* prints an error of the survey, and returns the exit status */
 
-/* space_enter() for each space; in a new space, all hosts are asked for jobs again. */
+/* Calls space_enter() for each space. In each space, all hosts are asked for their jobs anew. */
 void all_spaces_enter(struct space_survey *all, const struct common *common, space_action *act, void *context);
 
 /* Whether the host is known to be an observer of a site with spaces, which runs only those that its programs use. */

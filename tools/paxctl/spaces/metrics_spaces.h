@@ -13,7 +13,7 @@
 
 space_reader read_space_metrics;
 
-/* Prints nothing if only the site's own tables are there. */
+/* Prints the metrics of each space in the survey, except for the site's own cluster. */
 void print_space_metrics(struct prometheus *p, const struct space_survey *survey);
 
 #endif

@@ -33,7 +33,8 @@ static int connect_to(const char *path)
 	return -1;
 }
 
-/* As the library does, except for the agents of a job, which have no spaces. */
+/* Connects to the site's agent. It searches as the library does, but skips the agents of a job, which have no
+ * spaces. */
 static int connect_site(const struct common *common)
 {
 	const char *named = common->socket && *common->socket ? common->socket : getenv("PAXSHM_SOCKET");

@@ -109,7 +109,7 @@ static int read_state(paxshm_session *s, struct space_state *space)
 
 	if (rc < 0)
 		return rc;
-	(void)paxshm_name_room(s, &space->names); /* an agent without names has room for none */
+	(void)paxshm_name_room(s, &space->names); /* on failure the capacity stays 0, as for an agent without names */
 	space->era = paxshm_era(s, &era) == 0 ? era.era : 0;
 	space->serving = space->status.quorum && space->status.lease_until_ns > paxshm_deadline_ms(0) &&
 			 !paxshm_obstacle(s) && !space->status.lacks;
@@ -190,7 +190,8 @@ static void *visit_spaces(void *argument)
 	return NULL;
 }
 
-/* After a reload, a space may look settled only because it has not seen the new configuration yet. */
+/* Marks a space as unsettled if its configured voters differ from the site's. After a reload, it may look settled only
+ * because it has not read the new configuration yet. */
 static void compare_voters(const struct space_state *site, struct space_state *space)
 {
 	if (!site->answers || !space->answers || memcmp(site->voters, space->voters, sizeof(site->voters)) == 0)
@@ -226,7 +227,8 @@ int space_survey_take_with(struct space_survey *ret, const struct common *common
 
 /* ---- at least one ---- */
 
-/* Without any row, the agent says why it refuses the default space. The array has room for one more. */
+/* Opens and reads the default space, or else the first one listed. If none is listed, the open makes the agent explain
+ * its refusal; should it succeed, the array has room for one more element. */
 static int open_default(struct space_survey *survey, const struct common *common, space_reader *reader)
 {
 	struct paxshm_options options = session_options(common, PAXSHM_LOOK | PAXSHM_OPEN_RETURN);

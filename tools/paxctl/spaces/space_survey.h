@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * space_survey: the state of every space that admits the caller. Only spaces that run on this host are opened, so a
- * survey starts none, unless it must have one. A space whose agent hangs costs it a second.
+ * space_survey: reads the state of every space that admits the caller. It opens only spaces that run on this host, so
+ * it starts none, except in space_survey_take_at_least_one(). A space whose agent hangs delays it by a second.
  *
  * Used by: paxctl spaces, status, metrics and leader; all_spaces.
  */
@@ -21,7 +21,7 @@ struct space_state {
 	struct paxshm_name_room names;
 	uint32_t era;
 	uint32_t voters[7];      /* ids, as its configuration has them */
-	bool changes_voters;     /* or may have to, if it runs and does not answer */
+	bool changes_voters;     /* a change of voters is pending, or cannot be ruled out because the space is silent */
 	char trouble[NEXT_TEXT]; /* why no voter should be stopped now; "": it is settled, or does not run */
 
 	/* Only the reader of paxctl metrics fills these. */
@@ -44,8 +44,9 @@ int space_survey_take(struct space_survey *ret, const struct common *common);
 /* The same, and calls `reader` for each space that answers, from several threads. An error counts as no answer. */
 typedef int space_reader(paxshm_session *s, struct space_state *space);
 int space_survey_take_with(struct space_survey *ret, const struct common *common, space_reader *reader);
-/* The same, but if no space runs, it opens one as a command without a survey does: one that does not exist looks empty,
- * and an observer starts one that does. So it also returns the errors of paxshm_open(). */
+/* Like space_survey_take_with(), but if no space runs, it opens one as an ordinary read-only command does: a space that
+ * does not exist looks empty, and an observer starts one that exists. So it also returns the errors of
+ * paxshm_open(). */
 int space_survey_take_at_least_one(struct space_survey *ret, const struct common *common, space_reader *reader);
 void space_survey_release(struct space_survey *survey);
 

@@ -16,7 +16,7 @@ struct search {
 	paxshm_session *s;
 	struct space_users *users;
 	uint32_t own_host;
-	bool is_silent[PAXSHM_HOST_IDS]; /* it has not named a holder in time, and is not asked again */
+	bool is_silent[PAXSHM_HOST_IDS]; /* that host did not name a holder in time, and is not asked again */
 };
 
 /* ---- the list ---- */
@@ -68,7 +68,7 @@ static void merge(struct space_users *users)
 
 /* ---- the tables ---- */
 
-/* This host waits only on behalf of its threads, which are listed themselves. */
+/* Adds the waiters for a key. This host's own entry is skipped, because its waiting threads are listed one by one. */
 static int add_waiters(struct search *search, const void *key, size_t len, enum people_who which)
 {
 	struct people people = { 0 };
@@ -81,7 +81,7 @@ static int add_waiters(struct search *search, const void *key, size_t len, enum 
 	return rc;
 }
 
-/* `known`: one of them, whose host has named it. */
+/* Adds all holders of a shared lock. `known` is one of them, whose pid its host has already reported. */
 static int add_sharers(struct search *search, const struct paxshm_lock_info *lock, const struct paxshm_who *known)
 {
 	struct people people = { 0 };
@@ -98,7 +98,8 @@ static int add_sharers(struct search *search, const struct paxshm_lock_info *loc
 	return rc;
 }
 
-/* The table names only the hosts, where the lock may be idle. */
+/* Adds the holders of a lock. The lock table names only their hosts, where the lock may be idle, so the holder's host
+ * is asked for the process. */
 static int add_holders(struct search *search, const struct paxshm_lock_info *lock)
 {
 	struct paxshm_who who = lock->owner;
@@ -168,7 +169,8 @@ static int search_tables(paxshm_session *s, struct space_users *users)
 	return rc < 0 ? rc : search_names(&search);
 }
 
-/* The site's voters have just answered, so the usual text about a majority would mislead. */
+/* Records why the space could not be read. The usual text for "no quorum" is replaced, because the site's voters have
+ * just answered and it would mislead. */
 static void note_unknown(struct space_users *users, int rc, const char *text)
 {
 	if (rc == -ENETUNREACH)

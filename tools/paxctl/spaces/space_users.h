@@ -24,7 +24,7 @@ struct space_users {
 	char unknown[512];   /* why the space could not be read; "": it was */
 };
 
-/* On an observer this starts the space. */
+/* Finds the programs and values of a space. On an observer, this starts the space. */
 void space_users_find(struct space_users *ret, const struct common *common, const char *space);
 void space_users_release(struct space_users *users);
 

@@ -45,7 +45,8 @@ static int compare_names(const void *left, const void *right)
 	return strverscmp(a->info.name, b->info.name);
 }
 
-/* Appends those that the survey lacks. The agent refuses the order of an ordinary user. */
+/* Appends the configured spaces that the survey lacks. For an ordinary user the agent refuses the order, and nothing is
+ * added. */
 static void add_entries(struct space_survey *survey, const struct common *common)
 {
 	static struct space_order_reply reply; /* large */
@@ -71,7 +72,7 @@ static void add_entries(struct space_survey *survey, const struct common *common
 
 /* ---- the list ---- */
 
-/* A user's number is in the name of the space. */
+/* Returns the text for the ADMITS column. A user's name is shown without the uid, which is in the space's name. */
 static const char *admits_text(const struct paxshm_space_info *info, char out[CELL])
 {
 	const char *user = user_name(info->uid), *group = group_name(info->gid);

@@ -101,9 +101,10 @@ static int change(struct change *c, bool force)
 {
 	int status;
 
-	if (!c->entry.is_closed) /* closing has ended all that it held */
+	if (!c->entry.is_closed) /* a closed space has no sessions, locks or values left */
 		space_users_find(&c->users, c->common, c->entry.name);
-	if (c->users.changes_voters) { /* its former voters would not hear of the change, and could go on */
+	/* The space's former voters would not learn of the removal or resize, and could keep running it. */
+	if (c->users.changes_voters) {
 		print_error("paxctl: nothing was changed, because the voters of %s are changing; try again when "
 			    "paxctl status --settled succeeds on a voter\n",
 			    c->entry.name);

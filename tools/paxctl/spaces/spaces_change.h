@@ -5,7 +5,8 @@
 
 #include "tools/paxctl/common/paxctl.h"
 
-/* `space` is shorter than PAXSHM_NAME_BYTES. `locks` 0: remove it. Returns the exit status. */
+/* Resizes a space to `locks`, or removes it if `locks` is 0. `space` is shorter than PAXSHM_NAME_BYTES. Returns the
+ * exit status. */
 int spaces_change(const struct common *common, const char *space, uint32_t locks, bool force);
 
 #endif

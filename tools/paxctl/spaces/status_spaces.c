@@ -35,7 +35,8 @@ unsigned count_unsettled(const struct space_survey *others)
 	return n;
 }
 
-/* One example stands for all: after a voter's reboot, hundreds of spaces have the same trouble. */
+/* Prints the trouble of only the first matching space, because hundreds have the same trouble after a voter's
+ * reboot. */
 static void print_example(const struct space_survey *others, const char *heading, bool changes_voters)
 {
 	for (unsigned i = 0; i < others->n; i++) {

@@ -13,7 +13,7 @@ bool survey_other_spaces(struct space_survey *ret, const struct common *common, 
 
 unsigned count_unsettled(const struct space_survey *others);
 
-/* The lines "spaces" and "next"; nothing if there is no other space. */
+/* Prints the lines "spaces" and "next", unless there is no other space. */
 void print_other_spaces(const struct space_survey *others);
 void add_other_spaces(const struct space_survey *others, json_t *out); /* "unsettled_spaces" */
 
