@@ -6,12 +6,13 @@
 #include "lib/base/base.h"
 #include "tools/paxctl/common/voters.h"
 
-#define CELL_BYTES 64u /* a key takes a cell for each so many bytes behind the first ones, and a value takes one */
+#define CELL_BYTES 64u /* A key needs one cell for every 64 bytes after its first 64, and a value needs one cell. */
 #define TABLES 7u
 #define VALUE_CELLS_UNKNOWN UINT32_MAX
 
-/* A new value needs half of the cells free, and idle locks alone may fill seven eighths. Hosts give those back when a
- * value waits, so only the other entries count. Whether another host's lock is idle cannot be seen from here. */
+/* Returns how many cells of this entry count against the room for new values. A new value needs half of all cells free.
+ * Idle locks may fill seven eighths, but hosts release them when a value waits, so they do not count. Another host's
+ * lock is taken to be idle, because this host cannot tell. */
 static uint32_t cells_denied_to_values(const struct paxshm_lock_info *lock)
 {
 	bool stays = lock->value_len || lock->owner.pid || lock->waiting;
@@ -25,7 +26,8 @@ int tables_count_value_cells(paxshm_session *s, struct space_state *space)
 	uint32_t cursor = 0;
 	int rc = 0;
 
-	/* The site's table may have a million entries and is the same everywhere: spare the hosts that run jobs. */
+	/* Only voters scan the site's table. It may have a million entries and is the same on all hosts, so those that
+	 * run jobs are spared the work. */
 	if (space_is_site(space) && space->status.role != ROLE_VOTER) {
 		space->value_cells = VALUE_CELLS_UNKNOWN;
 		return 0;

@@ -13,7 +13,7 @@
 /* Sets space->value_cells. Returns 0, or an error of paxshm_next_lock(). */
 int tables_count_value_cells(paxshm_session *s, struct space_state *space);
 
-/* The part in use of the fullest table, from 0 to 1. */
+/* Returns the used fraction of the fullest table, from 0 to 1. */
 double tables_use_ratio(const struct space_state *space);
 
 void print_table_metrics(struct prometheus *p, const struct space_state *site);

@@ -12,8 +12,8 @@
 #define MARK "# counted "
 #define ALL_SPACES "*"
 
-/* A space's programs can overwrite its histograms. A greater step is such damage, and would leave the totals of all
- * users without precision. In microseconds it is nine years. */
+/* The largest increase that is accepted; in microseconds it is nine years. A space's programs can overwrite its
+ * histograms, and a huge value would ruin the precision of all users' totals. */
 #define STEP_MAX (1ull << 48)
 
 /* A histogram is its buckets, which are not cumulative here, and then its sum. */
@@ -126,7 +126,8 @@ static struct space_counts counts_before(const struct totals *before, const char
 	return nothing;
 }
 
-/* If any count has fallen, the space has a new agent state, which began at 0. */
+/* Adds a space's increase from `then` to `now` to the totals. If any count has fallen, the space has a new agent state,
+ * which began at 0. */
 static void add_step(struct space_counts *all, const struct space_counts *then, const struct space_counts *now)
 {
 	for (unsigned i = 0; i < TOTALS_COUNTS; i++)
@@ -147,7 +148,7 @@ static bool is_surveyed(const struct space_survey *survey, const char *name)
 	return false;
 }
 
-/* Without its record, a space that --space has left out would be counted again from 0. */
+/* Keeps the records of the spaces that --space has left out, which would otherwise be counted again from 0. */
 static void keep_the_others(struct totals *ret, const struct totals *before, const struct space_survey *survey)
 {
 	for (unsigned i = 0; before->all.is_known && i < before->n && ret->n < ARRAY_LEN(ret->spaces); i++)
@@ -213,7 +214,7 @@ static void print_histogram(struct prometheus *p, const char *name, const uint64
 	prometheus_buckets(p, ALL_SPACES, bounds_us, &h);
 }
 
-/* The library has one set of bounds, and reports it with the timings of any cluster. */
+/* Returns the histograms' bucket bounds from any space that has reported timings. They are the same for all spaces. */
 static const uint64_t *find_bounds_us(const struct space_survey *survey)
 {
 	for (unsigned i = 0; i < survey->n; i++)

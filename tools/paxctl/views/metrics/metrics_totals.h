@@ -3,8 +3,8 @@
  * metrics_totals: counters and histograms of all spaces of this host together.
  *
  * A plain sum would fall whenever a space stops or does not answer. Prometheus takes each fall for a reset, and counts
- * all that remains a second time. So a run adds to the totals of the run before what each space has counted since. Its
- * memory is the metrics file, in comments, which are thus always replaced together with the totals:
+ * all that remains a second time. So each run takes the previous run's totals, and adds what each space has counted
+ * since. It keeps this state in comments of the metrics file, so that state and totals are always replaced together:
  *
  *     # counted * N…       the totals
  *     # counted NAME N…    what a space had counted when it last answered; without such a line: nothing
@@ -33,13 +33,14 @@ struct totals {
 	unsigned n;
 };
 
-/* Reads the memory of the run before. If there is none, or it is damaged, the totals have not begun. */
+/* Reads the previous run's state from the metrics file. If it is missing or damaged, the totals have not begun. */
 void totals_read(struct totals *ret, const char *path);
 void totals_write(const struct totals *t, FILE *out);
 
-/* Totals that have not begun begin at 0, because Prometheus may know greater ones of a file that was lost. */
+/* Adds to `before` what the spaces have counted since. New totals start at 0 and not at the current sum, because
+ * Prometheus may have seen greater totals from a file that was lost. */
 void totals_advance(struct totals *ret, const struct totals *before, const struct space_survey *survey);
-/* For output without a memory: the plain sum over the spaces that answer. */
+/* Computes the plain sum over the spaces that answer, for output that has no file to keep state in. */
 void totals_sum(struct totals *ret, const struct space_survey *survey);
 
 /* Prints nothing unless the totals have begun. They begin only at a site with spaces. */

@@ -3,8 +3,8 @@
 
 #include <math.h>
 
-/* A value that is not UTF-8 would make the reader drop the whole file, and a series must not change with the locale.
- * So other bytes than printable ASCII become the four characters \xHH. */
+/* Prints a label, with each byte outside printable ASCII as \xHH. A value that is not UTF-8 would make the reader drop
+ * the whole file, and a series must not change with the locale. */
 static void print_label(FILE *out, const char *name, const char *value)
 {
 	fprintf(out, "%s=\"", name);

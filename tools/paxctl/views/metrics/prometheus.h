@@ -24,7 +24,8 @@ struct prometheus {
 /* Declares a metric. `type` is "gauge", "counter" or "histogram". */
 void prometheus_family(struct prometheus *p, const char *name, const char *type, const char *help);
 
-/* One series of that metric. `labels`: names and values in turn, then NULL; NULL: none. Values may hold any bytes. */
+/* Writes one series of the metric declared last. `labels` alternates names and values and ends with NULL, or is NULL
+ * itself. Values may hold any bytes. */
 void prometheus_series(struct prometheus *p, const char *const *labels, double value);
 
 /* A metric with one series. */

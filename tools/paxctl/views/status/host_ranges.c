@@ -11,13 +11,13 @@
 #define DIGITS_MAX 18u
 #define MORE " and %zu more"
 
-/* What names have in common that differ in one number only. */
+/* The common prefix and suffix of names that differ in one number only. */
 struct pattern {
 	const char *prefix, *suffix;
 	int prefix_len;
 };
 
-/* The number is the one in which `name` first differs from `next`. */
+/* Splits `name` around the number in which it first differs from `next`. */
 static struct pattern pattern_of(const char *name, const char *next)
 {
 	int at = 0;
@@ -39,7 +39,7 @@ static int digits_of(const struct pattern *p, const char *name)
 	return digits <= DIGITS_MAX && strcmp(name + p->prefix_len + digits, p->suffix) == 0 ? (int)digits : 0;
 }
 
-/* Counts the names that go on from the first without a gap. All numbers of a range are padded like its first. */
+/* Counts the names, from the first on, whose numbers are consecutive and zero-padded like the first. */
 static size_t range_length(const struct pattern *p, const char *const *names, size_t n)
 {
 	unsigned long long first = strtoull(names[0] + p->prefix_len, NULL, 10);
@@ -59,7 +59,7 @@ static size_t range_length(const struct pattern *p, const char *const *names, si
 struct line {
 	char *text;
 	size_t len, columns;
-	size_t shown, total; /* names */
+	size_t shown, total; /* numbers of names */
 };
 
 /* Appends `piece`, which stands for `count` names, if there is room for it and for `closing` bytes behind it. */

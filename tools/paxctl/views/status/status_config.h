@@ -10,7 +10,7 @@
 
 #define CONFIG_TEXT (CONFIG_STATE_TEXT + 64)
 
-/* Why the files on disk are not in force; NULL: they are, or that is not known. */
+/* Returns why the configuration on disk is not in effect; NULL if it is, or if that is unknown. */
 const char *config_obstacle(paxshm_session *s, char out[CONFIG_TEXT]);
 
 void print_config(paxshm_session *s);

@@ -11,7 +11,7 @@
 
 char *era_text(const struct paxshm_era *era, uint64_t now_ns, char out[ERA_TEXT]);
 
-/* An agent without eras adds neither line nor fields. */
+/* These print and add nothing if the agent does not support eras. */
 void print_era(paxshm_session *s);
 void add_era(paxshm_session *s, json_t *out);
 

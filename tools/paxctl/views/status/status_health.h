@@ -12,13 +12,13 @@ struct health {
 	bool refused, no_quorum, obstacle, no_lease;
 	bool partly_full, config_not_in_force, unlike_voters;
 	bool voter_down, voter_without_vote, no_era_file, voters_change, space_unsettled, older_host;
-	bool space_absent; /* no fault, but nothing shows that locks work */
+	bool space_absent; /* not a fault, but there is no evidence that locks work */
 };
 
 /* "OK: ...", "WARNING: ..." or "FAILED: ...", for the most serious problem. A static string. */
 const char *health_text(const struct health *h);
 
-/* The session reads the empty tables that stand in for a space, on which no agent has ever started. */
+/* Whether the session reads the empty tables of a space that does not exist. No agent has ever started on those. */
 bool space_is_absent(const struct paxshm_status *st);
 
 /* `obstacle`: why this host can get no lock, or NULL. */

@@ -10,9 +10,9 @@
 #include "tools/paxctl/common/which_space.h"
 #include "tools/paxctl/views/status/host_ranges.h"
 
-#define TABLE_MAX 32u /* hosts */
+#define TABLE_MAX 32u /* with more hosts, a summary replaces the table */
 #define ANSWER_MS 1000u
-#define COLUMNS 70u /* of a line of 80, behind its heading */
+#define COLUMNS 70u /* what is left of 80 columns after a line's heading */
 
 const char *role_name(uint32_t role)
 {
@@ -26,7 +26,8 @@ const char *role_text(uint32_t role)
 
 /* ---- reading ---- */
 
-/* Of a host without a link that the site's agent says is up. A voter must have a link to every host, in every space. */
+/* Returns the state of a host that has no link to this one, although the site's agent says that it is up. A voter needs
+ * a link to every host that runs the space, so a missing link is harmless only for observers. */
 static enum host_state state_without_link(const struct host_list *hosts, const struct paxshm_host *host, bool in_site)
 {
 	if (is_voter(host))
@@ -36,7 +37,7 @@ static enum host_state state_without_link(const struct host_list *hosts, const s
 	return in_site ? HOST_IS_DOWN : HOST_IS_IDLE;
 }
 
-/* If the site's agent cannot say, the hosts stay down. */
+/* Asks the site's agent which of the hosts without a link are up. If it does not answer, they stay marked as down. */
 static void ask_site(paxshm_session *s, const struct common *common, struct host_list *hosts)
 {
 	struct paxshm_options options = session_options(common, 0);
@@ -89,7 +90,7 @@ static const char *link_text(const struct listed_host *host)
 	case HOST_IS_LINKED: break;
 	}
 	if (host->link & PAXSHM_LINK_RDMA)
-		return "rdma"; /* and sealed */
+		return "rdma"; /* RDMA links are always encrypted */
 	return host->link & PAXSHM_LINK_SEALED ? "sealed" : "plain";
 }
 
@@ -200,7 +201,8 @@ static unsigned count_links(const struct host_list *hosts, const char *text)
 	return n;
 }
 
-/* Only kinds that exist are named, so that a search for "plain" finds what it would find in the table. */
+/* Prints the number of links of each kind. Kinds without links are omitted, so that a search for "plain" matches only
+ * if it would match in the table. */
 static void print_links(const struct host_list *hosts)
 {
 	static const char *const kinds[] = { "sealed", "rdma", "plain" };

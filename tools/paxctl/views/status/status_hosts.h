@@ -18,7 +18,7 @@ enum host_state {
 struct host_list {
 	struct listed_host {
 		struct paxshm_host info;
-		int link; /* PAXSHM_LINK_ */
+		int link; /* PAXSHM_LINK_* flags */
 		enum host_state state;
 	} at[PAXSHM_HOST_IDS];
 	unsigned n;
@@ -32,7 +32,7 @@ const char *role_name(uint32_t role); /* for JSON */
 const char *role_text(uint32_t role);
 
 void print_older(const struct host_list *hosts); /* the line "versions", if a host runs an earlier paxshmd */
-/* A large cluster gets its table only with `all`. */
+/* Prints the table of hosts. A large cluster gets a summary instead, unless `all` is set. */
 void print_hosts(const struct host_list *hosts, bool all);
 json_t *hosts_json(const struct host_list *hosts);
 

@@ -32,7 +32,7 @@ static unsigned hosts_in_file(paxshm_session *s)
 	return n;
 }
 
-/* `host`: for which the change waits. */
+/* Returns why the change of voters waits for `host`. */
 static const char *reason_text(paxshm_session *s, uint32_t reason, const struct paxshm_host *host)
 {
 	static const char *const texts[] = {
@@ -50,7 +50,8 @@ static const char *reason_text(paxshm_session *s, uint32_t reason, const struct 
 	if ((reason == DESIRES_OTHERS || reason == NEXT_UNLIKE) && hosts_in_file(s) == 1)
 		return "the file here names no other host: if the file is complete, make the other voters observers "
 		       "first";
-	if (reason == DESIRES_OTHERS && !host->role) /* the file of any other such host does not count */
+	/* A host that the file does not list can hold up the change only as the leader. */
+	if (reason == DESIRES_OTHERS && !host->role)
 		return "it leads, and is not in the file: let another voter lead (paxctl leader move --all)";
 	return texts[reason < ARRAY_LEN(texts) ? reason : 0];
 }

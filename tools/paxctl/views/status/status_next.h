@@ -14,7 +14,8 @@
 /* Writes the desired voters, and what the change waits for. Returns false, and writes nothing, if none is pending. */
 bool next_text(paxshm_session *s, char out[NEXT_TEXT]);
 
-void print_next(paxshm_session *s);            /* nothing while none is wanted */
-void add_next(paxshm_session *s, json_t *out); /* "next", "waits_for" and "waits_because": null then */
+void print_next(paxshm_session *s); /* prints nothing if no change is pending */
+/* Adds "next", "waits_for" and "waits_because", which are null if no change is pending. */
+void add_next(paxshm_session *s, json_t *out);
 
 #endif

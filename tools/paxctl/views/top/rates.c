@@ -75,8 +75,8 @@ struct rate rate_since(const struct counts *before, const struct paxshm_lock_inf
 
 	return (struct rate){
 		.known = true,
-		.acquired = (uint32_t)(lock->acquired - was->acquired) / seconds, /* wraps */
-		/* Sessions write these: they may do anything. */
+		.acquired = (uint32_t)(lock->acquired - was->acquired) / seconds, /* the counter may wrap around */
+		/* Any session can overwrite these counters, so they may even fall. */
 		.handed = lock->handed > was->handed ? (double)(lock->handed - was->handed) / seconds : 0,
 		.revoked = lock->revoked > was->revoked ? (double)(lock->revoked - was->revoked) / seconds : 0,
 	};

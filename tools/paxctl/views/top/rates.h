@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * rates: how fast the counts of locks rise between two looks at all of them, and which locks are used most.
+ * rates: how fast the counters of locks rise between two samples, and which locks are used most.
  *
  * Used by: top.
  */
@@ -13,25 +13,26 @@
 
 #include "lib/paxshm.h"
 
-/* One look: the counts of each lock that this host has or had. All zeros: none yet. */
+/* One sample: the counters of each lock that this host has or had. All zero means that there is no sample yet. */
 struct counts {
 	struct count *at; /* by series, once counts_sort() was called */
 	size_t n, room;
 	uint64_t taken_ns;
 };
 
-/* 0, -ENOMEM. Locks that this host never had have no counts here and are passed over. */
+/* Adds a lock's counters, unless this host has never had the lock and so has none. Returns 0 or -ENOMEM. */
 int counts_add(struct counts *c, const struct paxshm_lock_info *lock);
 void counts_sort(struct counts *c);
-bool counts_have(const struct counts *c, uint64_t series); /* sorted */
+bool counts_have(const struct counts *c, uint64_t series); /* `c` must be sorted */
 void counts_release(struct counts *c);
 
-struct rate { /* a second */
+struct rate { /* events per second */
 	bool known;
 	double acquired, handed, revoked;
 };
 
-/* Not known: this host had not had the lock at the look before, or its gate served another meanwhile. */
+/* Returns a lock's rates since the sample `before`. They are unknown if this host had no counters for the lock then, or
+ * if its gate was used for another lock in between. */
 struct rate rate_since(const struct counts *before, const struct paxshm_lock_info *lock, uint64_t now_ns);
 
 struct hot {
@@ -41,7 +42,7 @@ struct hot {
 	struct paxshm_job job; /* of its holder; the caller fills it */
 };
 
-/* The hottest first, at most `max`: those acquired most often, then those for which most wait. Idle locks come last. */
+/* The `max` busiest locks, ordered by their rate of acquisitions and then by their waiters. Idle locks come last. */
 struct hottest {
 	struct hot *at;
 	size_t n, max;

@@ -14,20 +14,21 @@
 #include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
 
-/* The other screen, no cursor, lines cut at the edge instead of folded; and back. */
+/* ENTER switches to the alternate screen, hides the cursor and turns off line wrapping. LEAVE undoes that. */
 #define ENTER "\033[?1049h\033[?25l\033[?7l"
 #define LEAVE "\033[?7h\033[?25h\033[?1049l"
-#define CLEAR_REST "\033[K" /* of a line: what the last page had there */
+#define CLEAR_REST "\033[K" /* erases the rest of the line */
 
 static const int signals[] = { SIGINT, SIGTERM, SIGHUP, SIGTSTP, SIGWINCH };
-static volatile sig_atomic_t arrived; /* the last of them */
-static sigset_t waiting_mask;         /* while the program waits; else they are blocked */
+static volatile sig_atomic_t arrived; /* the last signal that arrived */
+static sigset_t waiting_mask;         /* the signal mask during ppoll(); otherwise the signals are blocked */
 static struct termios before;
-static bool terminal, keys; /* standard output is one; and standard input, which was changed */
+/* `terminal`: pages go to a terminal. `keys`: standard input is a terminal too, whose mode was changed. */
+static bool terminal, keys;
 
 static void note(int signal)
 {
-	/* To be stopped or to show the page anew is less urgent than to end. */
+	/* A signal that ends the program is never overwritten by a later one. */
 	if (arrived != SIGINT && arrived != SIGTERM && arrived != SIGHUP)
 		arrived = signal;
 }
@@ -73,7 +74,7 @@ bool screen_open(bool wanted)
 	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++) {
 		struct sigaction was;
 
-		/* What nohup or a shell has set to be ignored stays so. */
+		/* A signal that nohup or a shell has set to be ignored stays ignored. */
 		if (sigaction(signals[i], NULL, &was) == 0 && was.sa_handler == SIG_IGN)
 			continue;
 		sigaddset(&blocked, signals[i]);
@@ -110,7 +111,7 @@ void screen_show(const char *page, size_t len)
 	say("\033[J");
 }
 
-/* Stops as the terminal wishes, and comes back. */
+/* Handles SIGTSTP: restores the terminal, stops the process, and takes the terminal again when it continues. */
 static void stop(void)
 {
 	leave();
@@ -145,8 +146,8 @@ enum screen_event screen_wait(uint64_t until_ns)
 			stop();
 		if (got && terminal)
 			return SCREEN_RESIZE;
-		/* The terminal is gone. It is readable then, too, and for ever: no signal would come through any
-		 * more. */
+		/* The terminal is gone. It then stays readable for ever, so ppoll() would never deliver a signal
+		 * again. */
 		if (n > 0 && (in.revents & (POLLHUP | POLLERR | POLLNVAL)))
 			return SCREEN_KILLED;
 		if (n > 0 && quit_was_pressed())

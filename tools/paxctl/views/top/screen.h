@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * screen: a page of text that is shown in place on a terminal until it is to be another, or the reader has seen enough.
- * The terminal is given back as it was: on q, on SIGINT, SIGTERM, SIGHUP, and while the program is stopped.
+ * screen: shows a page of text on a terminal and replaces it in place, until the user quits. The terminal's settings
+ * are restored on q, SIGINT, SIGTERM and SIGHUP, and while the program is stopped.
  *
  * Used by: top.
  */
@@ -13,8 +13,8 @@
 #include <stdint.h>
 #include <sys/ioctl.h>
 
-/* Takes the signals, and the terminal when it is wanted and standard output is one: true then, and for
- * screen_show(). */
+/* Installs the signal handlers. If `wanted` is set and standard output is a terminal, it also takes over the terminal
+ * and returns true; only then may screen_show() be called. */
 bool screen_open(bool wanted);
 void screen_close(void);
 
@@ -26,14 +26,14 @@ void screen_show(const char *page, size_t len);
 
 enum screen_event {
 	SCREEN_TIME,   /* `until_ns` has come (CLOCK_MONOTONIC) */
-	SCREEN_RESIZE, /* or the program was stopped and goes on: show the page again */
+	SCREEN_RESIZE, /* the size changed, or the program was stopped and continued: show the page again */
 	SCREEN_QUIT,   /* q, SIGINT */
 	SCREEN_KILLED, /* SIGTERM, SIGHUP, or the terminal is gone: screen_close(), then screen_die() */
 };
 
 enum screen_event screen_wait(uint64_t until_ns);
 
-/* Ends the program by the signal that it was sent; by SIGHUP when it was none. */
+/* Terminates the program with the signal that it received, or with SIGHUP if the terminal is gone. */
 void screen_die(void);
 
 #endif

@@ -15,7 +15,7 @@
 #define HEADING_LINES 2u
 #define NAME_AT 41 /* the column in which names begin */
 
-/* Whether `a` needs somebody more than `b`. */
+/* Whether `a` needs attention more urgently than `b`. */
 static bool is_worse(const struct paxshm_name_info *a, const struct paxshm_name_info *b)
 {
 	static const unsigned rank[] = { 0, [PAXSHM_NAME_STARTING] = 2, [PAXSHM_NAME_READY] = 0,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * top_names: the names of this host, those first that need somebody: what cannot be started, then what is not ready.
+ * top_names: the names held on this host. Those that need attention come first: programs that cannot be started, then
+ * programs that are not ready.
  *
  * Used by: top.
  */
@@ -22,7 +23,7 @@ struct top_names {
 	size_t n, max;
 };
 
-/* Adds those of a space. 0, also where there are no names; else -errno. */
+/* Adds the names that `host` holds in the session's space. Returns 0, also if the agent has no names, or -errno. */
 int top_names_add(paxshm_session *s, uint32_t host, struct top_names *names);
 
 /* How many lines it takes to print them. */

@@ -10,7 +10,7 @@
 #include "tools/paxctl/common/account_names.h"
 #include "tools/paxctl/common/escape.h"
 
-#define KEY_LEAST 24 /* columns: for less of a key no field is worth its place */
+#define KEY_LEAST 24 /* fields are dropped until the key has at least this many columns */
 
 static const char *rate_text(const struct rate *rate, double value, char out[16])
 {
@@ -20,16 +20,17 @@ static const char *rate_text(const struct rate *rate, double value, char out[16]
 	return out;
 }
 
-/* What stands before the key. */
+/* The columns before the key. */
 enum field { SPACE, TAKEN, HANDED, LOST, WAIT, HOSTS, PID, PROGRAM, JOB, RANK, FIELDS };
 
 static const char *const names[FIELDS] = { "SPACE", "TAKEN/S", "HANDED/S", "LOST/S", "WAIT",
 					   "HOSTS", "PID",     "PROGRAM",  "JOB",    "RANK" };
-static const int widths[FIELDS] = { -SPACE_COLUMN, 9, 8, 6, 4, 5, 8, -15, -13, 5 }; /* below 0: it begins at the left */
+/* A negative width means that the column is left-aligned. */
+static const int widths[FIELDS] = { -SPACE_COLUMN, 9, 8, 6, 4, 5, 8, -15, -13, 5 };
 
 struct layout {
 	bool has[FIELDS];
-	int key; /* columns that are left for it */
+	int key; /* the columns that are left for the key */
 };
 
 static bool has_jobs(const struct hottest *h)
@@ -43,7 +44,7 @@ static bool has_jobs(const struct hottest *h)
 static struct layout layout_for(int columns, bool spaces, bool jobs)
 {
 	static const enum field least_useful_first[] = { HANDED, PROGRAM, LOST, PID, JOB, RANK, HOSTS, WAIT };
-	struct layout layout = { .key = columns - 1 }; /* the mark before it */
+	struct layout layout = { .key = columns - 1 }; /* one column is for the mark before the key */
 
 	for (int f = 0; f < FIELDS; f++) {
 		layout.has[f] = f == SPACE ? spaces : jobs || (f != JOB && f != RANK);

@@ -9,7 +9,7 @@
 #include "lib/base/base.h"
 #include "lib/job/cluster_kind.h"
 
-#define LOOKS_AGAIN 20u /* a millisecond apart, in a space */
+#define LOOKS_AGAIN 20u /* retries per space in look_again(), a millisecond apart */
 
 /* ---- the locks of one space ---- */
 
@@ -18,7 +18,7 @@ static bool is_in(const struct hot *hot, const paxshm_session *s)
 	return strcmp(hot->space, paxshm_space(s)) == 0;
 }
 
-/* This host has it, alone or with others, somebody here waits for it, or had it since the sample before. In a
+/* Whether top shows a lock: this host holds it, has a waiter for it, or has acquired it since the previous sample. In a
  * pool, top is usually a host of its own without any lock, so the locks of all jobs count. */
 static bool concerns(const struct paxshm_lock_info *lock, const struct rate *rate, const struct paxshm_status *here)
 {
@@ -37,8 +37,8 @@ static bool is_shown(const struct hottest *h, const struct hot *hot)
 	return false;
 }
 
-/* A lock that hosts fight over is nobody's for a moment now and then, and stands in no table: what was hot is looked
- * for again. */
+/* Looks again for locks that were busy in the previous sample and are missing now. A lock that hosts contend for is
+ * briefly in no table while it moves between them. */
 static int look_again(paxshm_session *s, const struct counts *before, struct counts *now, struct sample *sample)
 {
 	const struct timespec pause = { .tv_nsec = 1000000 };
@@ -67,7 +67,7 @@ static int look_again(paxshm_session *s, const struct counts *before, struct cou
 	return rc;
 }
 
-/* A look at every lock: *ret_now for the next sample. */
+/* Scans all locks and adds the busiest to the sample. *ret_now gets their counters, as the next sample's baseline. */
 static int look(paxshm_session *s, const struct paxshm_status *here, const struct counts *before,
 		struct counts *ret_now, struct sample *sample)
 {
@@ -141,7 +141,8 @@ static int add_space(paxshm_session *s, void *context)
 	return 0;
 }
 
-/* Only for the locks that have made it into the sample, because it asks other hosts. */
+/* Finds the holder's job, and the holders of a semaphore. That asks other hosts, so it is done only for the locks in
+ * the sample. */
 static int find_holders(paxshm_session *s, void *context)
 {
 	struct sample *sample = context;
@@ -153,7 +154,8 @@ static int find_holders(paxshm_session *s, void *context)
 			continue;
 		hot->job = job_find_holder(s, &hot->lock);
 		if (hot->lock.limit)
-			(void)people_find_sharers(s, &hot->lock, &sample->permits[i]); /* else only their number */
+			/* On failure, only the number of holders is shown. */
+			(void)people_find_sharers(s, &hot->lock, &sample->permits[i]);
 	}
 	return 0;
 }

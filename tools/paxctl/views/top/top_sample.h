@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * top_sample: one look at the locks and names of this host, in one space or in all, compared with the look before.
+ * top_sample: one sample of the locks and names of this host, in one space or in all, compared with the previous one.
  *
  * Used by: top and top_page.
  */
@@ -13,7 +13,7 @@
 #include "tools/paxctl/views/top/top_names.h"
 
 #define SHOWN_MAX 200u
-#define NAMES_SHARE 4u /* names get at most one line of so many */
+#define NAMES_SHARE 4u /* names get at most a quarter of the lines */
 
 /* What the next sample needs of one space. */
 struct baseline {
@@ -32,8 +32,8 @@ struct sample {
 	 * lease. Its size is 0 if no space was seen. */
 	struct paxshm_status status;
 	uint64_t taken_ns;
-	uint64_t interval_ns, revocations; /* since the look before */
-	struct hottest hottest, last;      /* last: of the look before */
+	uint64_t interval_ns, revocations; /* since the previous sample */
+	struct hottest hottest, last;      /* last: of the previous sample */
 	struct people permits[SHOWN_MAX];  /* the holders of each semaphore in `hottest` */
 	struct top_names names;
 	struct baselines baselines, before;

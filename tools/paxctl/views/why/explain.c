@@ -8,7 +8,7 @@
 #include "lib/process/process_stat.h"
 #include "tools/paxctl/common/which_space.h"
 
-#define SHOWN 20u /* of those who share or wait; --json shows all */
+#define SHOWN 20u /* holders or waiters that are printed; --json shows all */
 
 char who_state(const struct paxshm_status *status, const struct paxshm_who *who)
 {

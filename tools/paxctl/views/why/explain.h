@@ -15,21 +15,24 @@
 #define ADVICE_TEXT (ESCAPED_MAX + 256)
 #define OLD_NEWS "no quorum: nothing is granted, and this answer may be out of date: paxctl status"
 
-/* What a process of this host does: R, S, D, T or t, as in /proc/PID/stat; 0: not known, or it has ended. */
+/* Returns the state of a process of this host: R, S, D, T or t, as in /proc/PID/stat; 0 if it is unknown or has
+ * exited. */
 char who_state(const struct paxshm_status *status, const struct paxshm_who *who);
 #define STATE_UNSEEN '?' /* this process is in a container, and its /proc has other pids */
 
-/* The bytes of a host's name that name its machine. In a pool, each job's agent is a host of its own: NODE+ID. */
+/* Returns the length of the machine's name within a host's name. In a pool, each job's agent is a host named
+ * NODE+ID. */
 int node_length(const char *host);
 
-/* What to do about the process that has a `what` ("lock", "name"). `here`: it is on this host, in `state`. */
+/* Writes advice on the process that holds a `what` ("lock" or "name"). If `here` is set, it runs on this host and
+ * `state` is its who_state(). */
 void advise_on(const struct paxshm_who *who, const char *what, bool here, char state, char out[ADVICE_TEXT]);
-/* For a KEY that has no holder: advises --file, on standard error, if the lock of the file KEY has one. */
+/* For a KEY that has no holder: suggests --file on standard error if the lock of the file named KEY is held. */
 void hint_at_file(paxshm_session *s, const struct common *common);
 
 void print_process(const struct paxshm_who *who); /* "pid 4711 (sort)" */
 void print_for(uint64_t since_ns, uint64_t now_ns);
-/* A line for each, the first twenty. `self`: the id of this host. */
+/* Prints one line for each of the first twenty holders or waiters. `self` is the id of this host. */
 void print_people(const char *do_what, const struct people *people, uint32_t self, uint64_t now_ns);
 
 #endif

@@ -7,7 +7,7 @@
 #include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
 
-#define SEARCH_MS 1000u /* only a host that does not answer makes it last so long */
+#define SEARCH_MS 1000u /* the search takes this long only if a host does not answer */
 
 void why_deadlock_find(paxshm_session *s, const char *key, struct why_deadlock *ret)
 {

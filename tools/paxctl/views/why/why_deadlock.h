@@ -15,11 +15,12 @@ struct why_deadlock {
 	struct paxshm_deadlock_member members[PAXSHM_DEADLOCK_MAX];
 };
 
-/* Finds none if the search fails: all else that paxctl why says is still of use. */
+/* Searches for a deadlock. A failed search reports none, because the rest of the output of paxctl why is still
+ * useful. */
 void why_deadlock_find(paxshm_session *s, const char *key, struct why_deadlock *ret);
 
 void why_deadlock_print(const struct why_deadlock *d);
-void why_deadlock_advise(const struct why_deadlock *d, char out[ADVICE_TEXT]); /* there is one */
+void why_deadlock_advise(const struct why_deadlock *d, char out[ADVICE_TEXT]); /* only if a deadlock was found */
 json_t *why_deadlock_json(const struct why_deadlock *d);                       /* null: there is none */
 
 #endif

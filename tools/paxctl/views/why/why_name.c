@@ -22,7 +22,7 @@ static bool is_here(const struct why_name *n)
 	return n->name.who.host_id == n->self;
 }
 
-/* What standard output of a process of this host is: a file, or what else can be said of it. */
+/* Finds where the standard output of the name's local process goes: a file's path, or a description. */
 static void find_output(struct why_name *n)
 {
 	char link[64], target[PATH_MAX];
@@ -31,7 +31,7 @@ static void find_output(struct why_name *n)
 	snprintf(link, sizeof(link), "/proc/%u/fd/1", pid);
 	ssize_t len = readlink(link, target, sizeof(target) - 1);
 	if (len < 0)
-		return; /* another user's */
+		return; /* the process belongs to another user */
 	target[len] = '\0';
 	if (strncmp(target, "socket:", strlen("socket:")) == 0)
 		snprintf(n->output, sizeof(n->output), "a socket, usually that of the journal: journalctl _PID=%u",
@@ -42,8 +42,8 @@ static void find_output(struct why_name *n)
 		memcpy(n->output, target, (size_t)len + 1);
 }
 
-/* Since when a process of this host runs, CLOCK_MONOTONIC. It may have been started again since its minder got the
- * name. */
+/* Returns when a process of this host started, on CLOCK_MONOTONIC. That may be later than the grant of the name,
+ * because its guard may have restarted the program. */
 static uint64_t started_ns(const struct paxshm_who *who, uint64_t now_ns)
 {
 	uint64_t age_ns = clock_ns(CLOCK_BOOTTIME) - who->start_time * (NS_PER_S / (uint64_t)sysconf(_SC_CLK_TCK));
@@ -51,7 +51,7 @@ static uint64_t started_ns(const struct paxshm_who *who, uint64_t now_ns)
 	return now_ns > age_ns ? now_ns - age_ns : 1;
 }
 
-/* Of a program that does not run just now: the file of paxctl ensure, if it wrote there. */
+/* For a program that is not running now, finds the output file of paxctl ensure, if there is one. */
 static void find_last_output(const struct paxshm_status *st, struct why_name *n)
 {
 	char path[OUTPUT_PATH_MAX];
@@ -86,7 +86,8 @@ static bool has_starter_elsewhere(paxshm_session *s, const struct paxshm_name_in
 	return false;
 }
 
-/* The tables do not show whether a name is permanent. */
+/* Explains in n->lacks why the name has no stand-by, or too few. The text covers every name, because the tables do not
+ * show whether it is permanent (--restart). */
 static void find_lack(paxshm_session *s, struct why_name *n)
 {
 	if (!n->name.state || n->name.state == PAXSHM_NAME_STOPPING || recruiter_find_note(s, &n->name, n->lacks) ||

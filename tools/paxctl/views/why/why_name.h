@@ -27,7 +27,7 @@ struct why_name {
 	bool exists;                      /* false: no host has the name or waits for it, and nothing else is filled */
 };
 
-/* 0, also when there is no such name; else -errno. */
+/* Collects the facts about a name. Returns 0, also if there is no such name, or -errno. */
 int why_name_find(paxshm_session *s, const char *key, const struct paxshm_status *status, struct why_name *ret);
 void why_name_release(struct why_name *n);
 
