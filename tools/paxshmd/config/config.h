@@ -32,7 +32,7 @@ enum priority { PRIORITY_REALTIME, PRIORITY_NICE, PRIORITY_NORMAL };
 /* Where `priority` comes from. LOWERED: it is the default of a host on which real-time priority would do harm. */
 enum priority_origin { PRIORITY_DEFAULT, PRIORITY_GIVEN, PRIORITY_LOWERED };
 
-/* Whether links may go by RDMA. As long as nothing was said about it, a host without a device does not mention it. */
+/* Whether links may use RDMA. RDMA_DEFAULT means that the setting is absent, and acts like RDMA_AUTO. */
 enum config_rdma { RDMA_DEFAULT, RDMA_AUTO, RDMA_NO };
 
 struct config_host {
@@ -68,7 +68,7 @@ struct config_space {
 };
 
 struct config {
-	uint32_t size; /* of this structure: keeper and agent must come from one build */
+	uint32_t size; /* of this structure in the writer's build; an older keeper's may be smaller */
 	uint8_t single, insecure, engine /* enum loop_engine */, priority /* enum priority */;
 	char file[CONFIG_PATH]; /* "": none */
 	char cluster[NAME_BYTES];
