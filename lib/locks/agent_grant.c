@@ -37,8 +37,9 @@ void agent_grant_accept(struct paxshm_lock_handle *l, const struct ring_completi
 	if (grant->gate) {
 		local_lock_set_gate(l, grant->gate, grant->serial);
 		atom_store_relaxed(&l->gate_at->since_ns, sys_coarse_ns());
-		/* Otherwise threads that ask again at once would always find the gate with the agent, and never meet in
-		 * its queue: each turn would wake the agent. */
+		/* Other threads are waiting, so this handle's next acquire joins the gate's queue. Otherwise threads
+		 * that ask again at once would always find the agent holding the gate, and each turn would wake the
+		 * agent. */
 		if (grant->flags & COMPLETION_CONTENDED)
 			l->queued = grant->count;
 	}

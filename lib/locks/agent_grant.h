@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * agent_grant: the cold acquire: the request for a lock, and what its answer means. The handle is busy.
+ * agent_grant: builds the request for a lock and interprets the agent's answer (a cold acquire). The caller has made
+ * the handle busy.
  *
  * Used by: lock.c, which waits for the answer, and async.c, which does not.
  */
@@ -9,7 +10,8 @@
 
 #include "lib/locks/handle.h"
 
-/* Whether the lock is owned at a gate. A shared lock, a permit or a name from the agent goes back to the agent. */
+/* Returns whether a grant in this mode is held at a gate. Shared locks, permits and names that the agent grants have no
+ * gate, and are released through the agent. */
 static inline bool agent_grant_at_gate(const struct paxshm_lock_handle *l, uint32_t mode)
 {
 	return mode == PAXSHM_EX && !l->is_name;
@@ -18,7 +20,7 @@ static inline bool agent_grant_at_gate(const struct paxshm_lock_handle *l, uint3
 void agent_grant_request(const struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode,
 			 struct ring_request *ret);
 
-/* 0: the answer is a grant; the agent's error; -EPROTO. */
+/* Returns 0 if the answer is a grant, the agent's error if it is a refusal, or -EPROTO if it is malformed. */
 int agent_grant_result(const struct paxshm_lock_handle *l, uint32_t mode, const struct ring_completion *answer);
 
 /* Whether the session still has the gate of a grant. Call it after the check of the lease. */

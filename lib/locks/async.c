@@ -8,14 +8,14 @@
 #include "lib/locks/local_lock.h"
 #include "lib/locks/timing.h"
 
-#define RING_RESERVE 8u      /* places of the request ring that stay free for calls that would wait for one */
-#define PROBE_NS NS_PER_S    /* as often as a waiting thread checks on its agent */
-#define CLOSE_POLL_NS 100000 /* between two looks while a session closes */
+#define RING_RESERVE 8u      /* entries of the request ring that are left free for blocking calls */
+#define PROBE_NS NS_PER_S    /* interval of checks that the agent is responsive, the same as for a waiting thread */
+#define CLOSE_POLL_NS 100000 /* interval of polling for answers while a session closes */
 
 /* ---- waking the program ---- */
 
-/* Setting the timer here would clear an expiry that stands for another event. So the program is woken, and
- * paxshm_next_event() sets it. */
+/* Ensures that the program calls paxshm_next_event() by `at_ns`. Setting the timer here could clear an expiry that
+ * signals another event, so this wakes the program at once, and paxshm_next_event() then sets the timer. */
 static void wake_by(struct paxshm_session *s, uint64_t at_ns)
 {
 	if (s->async.timer_ns && s->async.timer_ns <= at_ns)
@@ -74,7 +74,7 @@ static void send_posted(struct paxshm_session *s)
 		session_wake_agent_once(s);
 }
 
-/* Sends as much as the ring has room for. For the rest, the agent reports when it has taken requests. */
+/* Sends as many requests as the ring has room for. If some remain, it asks the agent to report when there is room. */
 static void flush(struct paxshm_session *s)
 {
 	send_posted(s);
@@ -92,7 +92,8 @@ int async_begin(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, 
 	struct async_acquires *all = &s->async;
 
 	pthread_mutex_lock(&s->mutex);
-	/* The check of the socket is a system call: paxshm_next_event() repeats it while acquires are in flight. */
+	/* Checking the socket costs a system call. That is skipped while other acquires are in flight, because
+	 * paxshm_next_event() then checks it regularly. */
 	int slot = all->count || session_has_socket(s) ? call_reserve(s) : -ENOTCONN;
 
 	if (slot >= 0) {
@@ -102,12 +103,14 @@ int async_begin(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, 
 		a->how.mode = mode;
 		a->due_ns = how->deadline_ns ? how->deadline_ns : NEVER;
 		l->async_slot = (uint16_t)(slot + 1);
-		local_lock_set_gate(l, 0, 0); /* the uncontended path does not check that a handle is busy */
+		/* Forgetting the gate keeps the handle off the uncontended path, which does not check `busy`. */
+		local_lock_set_gate(l, 0, 0);
 		all->active_ns = sys_now_ns();
 		a->notice = (struct wait_notice){
 			.session = s, .key = l->key, .key_len = l->key_len, .is_name = l->is_name
 		};
-		a->notice.next_look_ns = all->active_ns + PROBE_NS; /* the program looks at once, too */
+		/* The program's first, immediate call must not count as a second of waiting. */
+		a->notice.next_look_ns = all->active_ns + PROBE_NS;
 		if (!all->count) {
 			all->agent = (struct agent_seen){ 0 };
 			all->agent_hangs = false;
@@ -134,7 +137,8 @@ static void make_due(struct paxshm_session *s, unsigned slot)
 	slot_queue_push(&s->calls.answered, slot);
 }
 
-/* A request that was sent ends with the agent's answer, because only the agent knows whether the grant came first. */
+/* Withdraws an acquire. If its request was sent, it ends only with the agent's answer, because only the agent knows
+ * whether the grant came first. */
 static void withdraw(struct paxshm_session *s, unsigned slot, int reason)
 {
 	struct async_acquire *a = &s->async.acquires[slot];
@@ -191,7 +195,8 @@ uint64_t async_tend(struct paxshm_session *s)
 
 	all->armed = has_work(s);
 	if (!all->armed) {
-		/* Another acquire is likely soon after the last one. It then finds the timer running. */
+		/* The timer keeps running for a while after the last acquire, so that the next one need not wake the
+		 * program to set it. */
 		all->timer_ns = all->active_ns && now_ns < all->active_ns + PROBE_NS ? now_ns + PROBE_NS : NEVER;
 		return all->timer_ns;
 	}
@@ -249,9 +254,10 @@ static enum async_outcome finish(struct paxshm_session *s, unsigned slot, int rc
 	return rc == -ENETUNREACH && a->how.no_quorum == PAXSHM_FAIL ? ASYNC_FATAL : ASYNC_EVENT;
 }
 
-enum { ASK_AGAIN = 1, AWAIT_LEASE }; /* beside 0 and negative errno */
+enum { ASK_AGAIN = 1, AWAIT_LEASE }; /* results of judge_grant(), besides 0 and negative errno */
 
-/* As in an acquire that waits, a grant is valid if the lease is valid after it came. */
+/* Returns 0 if the grant is valid, an error that ends the acquire, ASK_AGAIN or AWAIT_LEASE. As in a blocking acquire,
+ * a grant is valid if the lease is valid after the grant arrived. */
 static int judge_grant(const struct paxshm_session *s, const struct async_acquire *a,
 		       const struct ring_completion *grant)
 {
@@ -275,7 +281,7 @@ static enum async_outcome act_on_answer(struct paxshm_session *s, unsigned slot,
 	int result = agent_grant_result(a->handle, a->how.mode, &c->answer);
 	int rc = a->withdrawn == -ECANCELED ? -ECANCELED : result ? result : judge_grant(s, a, &c->answer);
 
-	unpost(s, slot); /* a CANCEL must not meet the next request in this slot */
+	unpost(s, slot); /* an unsent CANCEL would otherwise cancel the next request in this slot */
 	if (rc == AWAIT_LEASE) {
 		a->stage = ASYNC_PARKED;
 		return ASYNC_NONE;
@@ -315,7 +321,8 @@ static bool gets_no_answer(const struct paxshm_session *s, const struct async_ac
 	return session_ended(s) || (a->withdrawn && now_ns >= a->due_ns) || (must_not_block && s->async.agent_hangs);
 }
 
-/* The slot stays in use until the agent has answered; a late grant then goes back. */
+/* Ends an acquire without an answer. If the request was sent, the slot stays in use until the agent answers, and a late
+ * grant is then given back. */
 static void abandon(struct paxshm_session *s, unsigned slot, struct paxshm_event *event)
 {
 	const struct async_acquire *a = &s->async.acquires[slot];

@@ -22,11 +22,11 @@
 enum async_stage { ASYNC_UNSENT, ASYNC_SENT, ASYNC_PARKED, ASYNC_DUE /* in calls.answered without a new answer */ };
 
 struct async_acquire {
-	struct paxshm_lock_handle *handle; /* NULL: the slot has no asynchronous acquire */
+	struct paxshm_lock_handle *handle; /* NULL if the slot has no asynchronous acquire */
 	struct paxshm_acquire how;         /* its mode is never 0 */
-	uint64_t due_ns;                   /* the deadline; once withdrawn, when the agent must have answered */
-	int32_t withdrawn;                 /* 0, -ETIMEDOUT or -ECANCELED */
-	uint8_t stage;                     /* enum async_stage */
+	uint64_t due_ns;   /* the deadline; after a withdrawal, the time by which the agent must answer */
+	int32_t withdrawn; /* 0, -ETIMEDOUT or -ECANCELED */
+	uint8_t stage;     /* enum async_stage */
 	bool in_outbox;
 	struct wait_notice notice;
 };
@@ -34,16 +34,17 @@ struct async_acquire {
 struct async_acquires {     /* under the session's mutex */
 	uint32_t count;     /* atomic: acquires whose event is not yet taken */
 	bool armed;         /* the agent will send SOCKET_LOOK for the next answer, or the socket holds one */
-	uint64_t timer_ns;  /* the descriptor becomes readable no later than this. 0: not known */
+	uint64_t timer_ns;  /* the descriptor becomes readable no later than this; 0 if unknown */
 	uint64_t active_ns; /* when the last acquire began; 0: none ever did */
 	uint64_t probe_ns;  /* when to check next that the agent does not hang */
 	struct agent_seen agent;
 	bool agent_hangs;
-	struct slot_queue outbox;                  /* UNSENT: the ACQUIRE is to be sent; SENT: the CANCEL */
+	struct slot_queue outbox; /* slots that must send their ACQUIRE (if UNSENT) or their CANCEL (if SENT) */
 	struct async_acquire acquires[RING_CALLS]; /* by call slot */
 };
 
-/* For a busy handle. -EINPROGRESS: the handle is no longer the caller's; -ENOSPC; -ENOTCONN. */
+/* Starts an acquire on a busy handle. Returns -EINPROGRESS on success, after which the caller must not touch the
+ * handle; otherwise -ENOSPC or -ENOTCONN. */
 int async_begin(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode);
 
 /* Withdraws all acquires, and gives their grants back so that the next holder still learns of a death. Waits for the
@@ -52,13 +53,13 @@ void async_close(struct paxshm_session *s, uint64_t deadline_ns);
 
 /* ---- the caller holds the mutex ---- */
 
-/* After the session's socket was read: acts on deadlines, and asks the agent for the next SOCKET_LOOK. Returns the
- * time at which to call it again at the latest (CLOCK_MONOTONIC), or NEVER. */
+/* Call this after reading the session's socket. It acts on deadlines, and asks the agent for the next SOCKET_LOOK.
+ * Returns the time at which to call it again at the latest (CLOCK_MONOTONIC), or NEVER. */
 uint64_t async_tend(struct paxshm_session *s);
 
 enum async_outcome { ASYNC_NONE, ASYNC_EVENT, ASYNC_FATAL /* an event, and PAXSHM_FAIL applies */ };
 
-/* Ends an acquire that the agent has answered, and fills in its event. Reads only memory, as a rule. */
+/* Ends an acquire that the agent has answered, and fills in its event. It usually makes no system call. */
 enum async_outcome async_next_answered(struct paxshm_session *s, struct paxshm_event *event);
 
 /* Ends an acquire that gets no answer, because the session has ended or the agent is silent. */

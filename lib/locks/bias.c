@@ -26,7 +26,7 @@ bool bias_register(void)
 #endif
 }
 
-/* The barrier fails unless the process is registered already. */
+/* The barrier succeeds only if the process is registered already, so it serves as the test for that. */
 bool bias_registers_at_once(void)
 {
 	struct process_stat self;
@@ -40,8 +40,8 @@ static void nap(void)
 	nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
 }
 
-/* After the registration this fails only if a filter forbids the call since. A store stays in a processor's buffer
- * for less than a microsecond: a pause a thousand times as long takes its place. */
+/* Makes all threads execute a barrier. After registration, membarrier(2) fails only if a seccomp filter has since
+ * forbidden it. A sleep of 1 ms then substitutes, because a store leaves a processor's buffer within a microsecond. */
 static void barrier_everywhere(void)
 {
 	if (!membarrier(MEMBARRIER_CMD_PRIVATE_EXPEDITED))

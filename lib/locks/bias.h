@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * bias: biased locking. Most handles are used by one thread. That thread enters its handle without the mutex and
- * without an atomic read-modify-write. The first other thread to come pays for both.
+ * without an atomic read-modify-write. When a second thread uses the handle, that thread bears the cost of revoking the
+ * bias.
  *
  *   thread   the thread that may enter alone, or BIAS_NOBODY. Written once, under the mutex
  *   inside   1 while that thread is in the handle: a few instructions that neither take a lock nor wait
@@ -31,9 +32,10 @@ struct bias {
 	uint32_t inside, shared;
 };
 
-/* The thread pointer, which is in a register. A new thread may get that of an ended one, and its handles with it:
- * nobody else is inside then. A thread-local variable would cost a call each time, or room that may be used up when
- * the library is loaded by dlopen(3). */
+/* Identifies the calling thread by its thread pointer, which is in a register. A new thread may get the pointer of one
+ * that has ended, and so inherit its bias; that is safe, because the old thread cannot be inside. A thread-local
+ * variable would cost a call each time, or static TLS space, which may be exhausted when dlopen(3) loads the
+ * library. */
 static inline uint64_t bias_this_thread(void)
 {
 #if defined(__x86_64__) && !defined(__ILP32__)
@@ -48,19 +50,21 @@ static inline uint64_t bias_this_thread(void)
 #endif
 }
 
-/* Registers the process for membarrier(2). false: it has no such barrier. */
+/* Registers the process for membarrier(2). Returns false if that barrier is not available. */
 bool bias_register(void);
 
-/* If not, bias_register() waits about 10 ms for a grace period of RCU, because the process has threads. */
+/* Returns whether bias_register() will be fast. In a process with several threads, the first registration waits about
+ * 10 ms for an RCU grace period. */
 bool bias_registers_at_once(void);
 
-/* true: this thread is alone in the handle until bias_leave(). */
+/* Tries to enter the handle without the mutex. After true, this thread is alone in the handle until bias_leave(). */
 static inline bool bias_enter(struct bias *b)
 {
 	if (RARELY(atom_load_relaxed(&b->thread) != bias_this_thread()) || RARELY(atom_load_relaxed(&b->shared)))
 		return false;
 	atom_store_relaxed(&b->inside, 1u);
-	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* for the compiler; for the processor: see above */
+	/* This orders the compiler only; membarrier(2) in bias_share() orders the processor. */
+	__atomic_signal_fence(__ATOMIC_SEQ_CST);
 	if (RARELY(atom_load_relaxed(&b->shared))) {
 		atom_store_release(&b->inside, 0u);
 		return false;
@@ -78,7 +82,7 @@ static inline void bias_leave(struct bias *b)
 /* From now on all threads take the mutex. Waits until the thread that was inside has left. */
 void bias_share(struct bias *b);
 
-/* Gives a handle that no thread has used to this thread; shares one that is another thread's. */
+/* Biases an unused handle to this thread. If the handle is biased to another thread, it becomes shared. */
 static inline void bias_claim(struct bias *b)
 {
 	if (b->shared == BIAS_SHARED || b->thread == bias_this_thread())

@@ -4,7 +4,7 @@
  * (tools/paxshmd/agent/locks/convert.c), so the call waits for neither the cluster nor another holder.
  *
  * The handle is busy meanwhile. It has the mode PAXSHM_PR from the start, so that another thread that checks the lock
- * does not take the loss of the gate for the loss of the lock.
+ * does not mistake the loss of the gate for the loss of the lock.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -15,11 +15,13 @@
 #include "lib/locks/local_lock.h"
 #include "lib/locks/lock.h"
 
-#define LEVEL_POLL_NS NS_PER_MS /* while the agent does not know yet whether all hosts can convert */
+/* Interval of retries while the agent does not know yet whether all hosts can convert. */
+#define LEVEL_POLL_NS NS_PER_MS
 
 enum { CONVERT_NOTHING, CONVERT_BEGUN };
 
-/* CONVERT_NOTHING, CONVERT_BEGUN or negative errno. */
+/* Makes the handle busy and returns CONVERT_BEGUN. Returns CONVERT_NOTHING if the lock has that mode already, or
+ * negative errno. */
 static int begin(struct paxshm_lock_handle *l, uint32_t mode)
 {
 	struct paxshm_session *s = l->session;
@@ -45,8 +47,8 @@ static int begin(struct paxshm_lock_handle *l, uint32_t mode)
 	return rc;
 }
 
-/* A request without an answer may still take effect. Then its share is given back like any late grant, so the handle
- * must not go on with the lock in either mode. */
+/* Finishes the conversion. After -ENOTCONN the handle drops the lock entirely: the unanswered request may still take
+ * effect, and its shared lock would then be given back like any late grant. */
 static void end(struct paxshm_lock_handle *l, int rc, const struct ring_completion *answer)
 {
 	struct paxshm_session *s = l->session;

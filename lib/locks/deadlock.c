@@ -12,7 +12,7 @@
 
 _Static_assert(PAXSHM_DEADLOCK_MAX == DEADLOCK_MEMBERS_MAX, "the header states the limit");
 
-/* Reads as far as the key goes. Returns the number of members, or an error. */
+/* Reads member `i` of the cycle in pieces, up to the end of its key. Returns the number of members, or an error. */
 static int read_member(struct paxshm_session *s, struct ring_request *request, unsigned i, struct wait_limit limit,
 		       struct deadlock_member *ret)
 {
@@ -52,7 +52,8 @@ static void add_member(const struct paxshm_session *s, const struct deadlock_mem
 	answers_add(members, &out, sizeof(out));
 }
 
-/* -EAGAIN: the search goes on, or the agent has dropped the cycle before all of it was read. */
+/* Returns the number of members, 0 if there is no cycle, or an error. -EAGAIN means that the search is still running,
+ * or that the agent dropped the cycle before all of it was read. */
 static int read_cycle(struct paxshm_session *s, struct ring_request *request, struct wait_limit limit,
 		      struct answers members)
 {
@@ -91,7 +92,8 @@ int paxshm_deadlock(paxshm_session *s, const void *key, size_t len, uint64_t dea
 		session_wait_limit(s, deadline_ns ? deadline_ns : sys_now_ns() + s->agent_timeout_ns, &interrupted);
 
 	memcpy(request.key, key, len);
-	request.question ^= bias_this_thread() << 20; /* two threads may read the same time */
+	/* This keeps the ids of two threads distinct if they read the same time. */
+	request.question ^= bias_this_thread() << 20;
 	for (unsigned turn = 0; rc == 0; turn++) {
 		if (!session_agent_offers(s, &s->rings->takes_lock_extensions))
 			return -ENOSYS;

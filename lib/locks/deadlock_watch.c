@@ -5,9 +5,9 @@
 #include "lib/core/owner.h"
 #include "shm/session/ring.h"
 
-#define IDLE_NS NS_PER_S            /* until the next look of a thread that has nothing to report */
-#define REPEAT_NS (500 * NS_PER_MS) /* of one that has reported */
-#define RETRY_NS (50 * NS_PER_MS)   /* of one that found no room in the ring */
+#define IDLE_NS NS_PER_S            /* delay until the next check if the thread had nothing to report */
+#define REPEAT_NS (500 * NS_PER_MS) /* the same after a report */
+#define RETRY_NS (50 * NS_PER_MS)   /* the same if the ring had no room for the report */
 
 /* ---- enclosing locks ---- */
 
@@ -29,7 +29,8 @@ static bool is_held_by_this_thread(const struct paxshm_lock_handle *l)
 	return ours && !l->is_name && atom_load_acquire(&l->depth);
 }
 
-/* The agent closes a gate when a request or another host waits for it. */
+/* Returns whether anybody waits for a lock that this handle holds. GATE_CLOSING counts, because the agent closes a gate
+ * when a request or another host waits for it. */
 static bool is_wanted(const struct paxshm_lock_handle *l)
 {
 	const struct paxshm_session *s = l->session;
@@ -44,7 +45,8 @@ static bool is_wanted(const struct paxshm_lock_handle *l)
 	       waiters_here(s, l->key, l->key_len);
 }
 
-/* A lock that nobody waits for is in no cycle. The agent checks whether each one is still held. */
+/* Adds this thread's locks and the enclosing locks to the report. It skips a lock of this thread that nobody waits for,
+ * which cannot be in a cycle. The agent checks whether each lock is still held. */
 static void collect_holds(const struct paxshm_session *s, struct wait_report *report)
 {
 	const struct deadlock_watches *d = &s->deadlocks;
@@ -72,7 +74,7 @@ static bool take_place(struct paxshm_session *s, struct deadlock_watch *w)
 	}
 	w->number = s->deadlocks.number = s->deadlocks.number % WAIT_NUMBER_MAX + 1;
 	atom_store_relaxed(&s->rings->verdicts[w->place], 0);
-	atom_store_relaxed(&s->rings->waits[w->place], w->number); /* the request publishes both */
+	atom_store_relaxed(&s->rings->waits[w->place], w->number); /* pushing the request publishes both stores */
 	return true;
 }
 

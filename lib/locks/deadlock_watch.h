@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * deadlock_watch: a thread that has waited for a second tells the agent which locks it holds meanwhile, and learns
- * whether it is to end a deadlock (shm/session/wait_report.h). A shorter wait only fills in the structure.
+ * whether it must give up in order to break a deadlock (shm/session/wait_report.h). A shorter wait sends nothing.
  *
  * Used by: lock.c.
  */
@@ -11,28 +11,29 @@
 #include "shm/session/wait_report.h"
 #include "lib/core/wait_limit.h"
 
-#define ENCLOSING_MAX 16u /* the outermost ones count */
+#define ENCLOSING_MAX 16u /* if there are more enclosing locks, only the outermost ones are reported */
 
 struct paxshm_lock_handle;
 
 struct deadlock_watches { /* of a session */
-	bool asks;        /* PAXSHM_DEADLOCKS; atomic */
+	bool asks;        /* atomic: the program wants -EDEADLK (PAXSHM_DEADLOCKS) */
 	uint16_t number;  /* of the last wait that was reported; under the mutex */
 	uint16_t n_enclosing;
 	struct wait_hold enclosing[ENCLOSING_MAX];
 };
 
 struct deadlock_watch {          /* of one acquire, on its thread's stack */
-	struct wait_watch watch; /* first: deadlock_watch_look() gets it back */
+	struct wait_watch watch; /* must be first, because deadlock_watch_look() casts its pointer back */
 	const struct paxshm_lock_handle *wanted;
 	uint32_t mode;
-	uint16_t place, number; /* number 0: nothing was reported */
+	uint16_t place, number; /* index in `rings->waits`, and id of the wait (0 until it is reported) */
 };
 
-/* When a session is opened. `enclosing`: the value of ENCLOSING_VARIABLE, or NULL. */
+/* Called when a session is opened. `enclosing` is the value of ENCLOSING_VARIABLE, or NULL. */
 void deadlock_watches_init(struct deadlock_watches *d, bool asks, const char *enclosing);
 
-/* For the Python package, whose programs do not open their session themselves. */
+/* Switches PAXSHM_DEADLOCKS on or off in an open session. The Python package needs this, because its programs do not
+ * open their session themselves. */
 static inline void deadlock_watches_ask(struct deadlock_watches *d, bool asks)
 {
 	atom_store_relaxed(&d->asks, asks);
@@ -45,7 +46,7 @@ static inline struct deadlock_watch deadlock_watch_for(const struct paxshm_lock_
 	return (struct deadlock_watch){ .watch.look = deadlock_watch_look, .wanted = wanted, .mode = mode };
 }
 
-/* Withdraws the report. Before the acquire returns, if `number` is set. */
+/* Withdraws the report. If `number` is set, call this before the acquire returns. */
 void deadlock_watch_end(const struct deadlock_watch *w);
 
 #endif

@@ -31,7 +31,7 @@ struct paxshm_once {
 	struct marker marker;
 };
 
-/* As paxshm_once_begin(). The lock is held only after 1. */
+/* Returns as paxshm_once_begin(). The lock stays held only if the result is 1. */
 static int acquire_if_needed(struct paxshm_once *once, const struct paxshm_acquire *how, struct paxshm_grant *grant)
 {
 	int rc = paxshm_lock_acquire(once->lock, how, grant);
@@ -41,7 +41,7 @@ static int acquire_if_needed(struct paxshm_once *once, const struct paxshm_acqui
 	rc = marker_begin(&once->marker);
 	if (rc <= 0)
 		(void)lock_release_now(once->lock);
-	return rc == -ENOSPC ? -EDQUOT : rc; /* callers take -ENOSPC for a full lock table */
+	return rc == -ENOSPC ? -EDQUOT : rc; /* callers would interpret -ENOSPC as a full lock table */
 }
 
 static int begin(paxshm_session *s, struct paxshm_once *once, const struct paxshm_acquire *how,
@@ -96,7 +96,8 @@ int paxshm_once_end(paxshm_once *once, int done)
 		rc = marker_finish(&once->marker);
 	else if (rc == 0)
 		marker_abandon(&once->marker);
-	/* A loss after the check does not matter: the work had ended. */
+	/* The result of the release is ignored: a lock that is lost after the check above was lost after the work
+	 * ended. */
 	(void)lock_release_now(once->lock);
 	paxshm_lock_unref(once->lock);
 	free(once);

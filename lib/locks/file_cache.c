@@ -10,11 +10,12 @@
 
 enum { ON_NFS = 1, HAS_TICKED = 2, FLAGS = ON_NFS | HAS_TICKED };
 
-/* By gate, the delegation that was last refreshed, and its flags; atomic. Handles come and go, as those of
- * paxshm_lock() do, and a new one must not make a warm lock wait for the server. */
+/* Records for each gate the delegation that was last refreshed, and its flags; entries are atomic. The record is kept
+ * per process because handles, such as those of paxshm_lock(), are short-lived, and a new handle must not make a warm
+ * acquire wait for the server. */
 static uint64_t refreshed[REMEMBERED];
 
-/* 0: the agent has granted a shared lock or a permit, and has named no gate. */
+/* Returns the first token of the delegation, or 0 if the agent granted a shared lock or a permit without a gate. */
 static uint64_t base_of(const struct paxshm_lock_handle *l)
 {
 	return l->mode == PAXSHM_EX || l->note ? atom_load_relaxed(&l->terms->base) : 0;

@@ -16,20 +16,22 @@
 #include "shm/atom.h"
 #include "lib/locks/handle.h"
 
-/* For a handle that has just acquired its lock at a gate: whether that is its first acquisition in this delegation. */
+/* Returns whether this is the handle's first acquisition in the current delegation. The handle has just acquired its
+ * lock at a gate. */
 static inline bool file_cache_refresh_is_due(const struct paxshm_lock_handle *l)
 {
 	return RARELY(atom_load_relaxed(&l->terms->base) != l->refreshed_base);
 }
 
-/* Call it after a grant, and before the program learns of it. */
+/* Refreshes the cache. Call it after a grant, and before the program learns of the grant. */
 void file_cache_refresh(struct paxshm_lock_handle *l);
 
 /* The same for a handle that is busy, and only for its first acquisition in a delegation. */
 void file_cache_refresh_if_due(struct paxshm_lock_handle *l);
 
-/* Ensures that whatever the holder changes gets a newer time stamp than the changes of other hosts. That protects other
- * files than the locked one, if the client has only time stamps to go by. A refresh does this on NFS 3. */
+/* Ensures that whatever the holder changes gets a newer time stamp than the changes of other hosts. Clients that detect
+ * changes only by time stamps then also notice changes to files other than the locked one. On NFS 3, a refresh includes
+ * this wait. */
 void file_cache_await_tick(const struct paxshm_lock_handle *l);
 
 /* Call it before the handle releases its lock or lets others share it. */

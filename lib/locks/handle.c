@@ -156,8 +156,9 @@ static int turn_wait(struct paxshm_session *s, struct wait_limit wait_limit)
 	return rc;
 }
 
-/* A process with threads registers when the mutex has cost about as much as the registration will, and only while it
- * keeps nobody waiting for a lock. This releases the mutex meanwhile. */
+/* Enables biased locking in a process that already had threads at open. Registration is slow, so it happens only after
+ * the mutex has cost about as much time, and only while the session holds no lock for which others could wait. The
+ * mutex is released during the registration. */
 static void bias_if_worthwhile(struct paxshm_session *s)
 {
 	if (s->biased || ++s->unbiased_enters % HANDLE_BIAS_AFTER)
@@ -210,11 +211,12 @@ int handle_enter(struct paxshm_lock_handle *l, uint32_t mode, uint32_t flags, st
 			rc = HANDLE_REENTERED;
 	} else if (rc == 0) {
 		l->busy = true;
-		l->acquirer = bias_this_thread(); /* and stays so for as long as the handle is this thread's alone */
+		/* This stays correct for as long as the handle is biased to this thread. */
+		l->acquirer = bias_this_thread();
 		rc = HANDLE_ENTERED;
 	}
 	pthread_mutex_unlock(&s->mutex);
-	/* A system call: not under the mutex. */
+	/* session_poll_ended() makes system calls, so it runs after the mutex is released. */
 	return owned && rc == -ENETUNREACH && session_poll_ended(s) ? -ESTALE : rc;
 }
 
@@ -233,7 +235,7 @@ void handle_leave(struct paxshm_lock_handle *l, bool owned)
 {
 	struct paxshm_session *s = l->session;
 
-	/* Still one thread's alone: so no other waits for it. */
+	/* If the handle is still biased to this thread, no other thread can be waiting for it. */
 	if (bias_enter(&l->bias)) {
 		handle_leave_locked(l, owned);
 		bias_leave(&l->bias);

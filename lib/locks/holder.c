@@ -17,9 +17,9 @@
 
 #define ASK_AGENT 1 /* read_tables(): a host has the lock; the tables do not say which process */
 
-/* The process that owns the gate while its word is `word`. false: no session does, or the word has changed. While a
- * session owns a gate, its slot goes to no other session and the range of tokens stays: an unchanged word proves that
- * everything read belongs together. */
+/* Describes the process that holds the gate while its word is `word`. Returns false if no session holds it, or if the
+ * word has changed. While a session holds a gate, its slot is not reused and the token range is fixed, so an unchanged
+ * word proves that the reads are consistent. */
 static inline __attribute__((always_inline)) bool read_owner(const struct paxshm_session *s, uint32_t gate_at,
 							     uint64_t word, struct paxshm_who *ret)
 {
@@ -28,7 +28,7 @@ static inline __attribute__((always_inline)) bool read_owner(const struct paxshm
 	const struct tables *t = s->tables;
 	uint32_t slot = gate_owner(word);
 
-	if (RARELY(slot - 1 >= t->n_sessions)) /* nobody, the agent, or nonsense */
+	if (RARELY(slot - 1 >= t->n_sessions)) /* the gate is free, the agent holds it, or the word is corrupt */
 		return false;
 	if (RARELY(gate_flags(word) & GATE_OFFERED)) /* read_tables() resolves it */
 		return false;
@@ -50,8 +50,8 @@ static inline __attribute__((always_inline)) bool read_owner(const struct paxshm
 	return true;
 }
 
-/* The fast path: a process of this host owns the lock and nothing changes. The lease is checked after the gate's
- * word was read: so it stood at that time. */
+/* The fast path succeeds if a process of this host holds the lock and nothing changes meanwhile. The lease is checked
+ * after the gate's word is read, which proves that it was valid at the time of the read. */
 static inline __attribute__((always_inline)) bool read_local(struct paxshm_session *s, const void *key, uint32_t len,
 							     struct paxshm_who *ret)
 {
@@ -62,7 +62,8 @@ static inline __attribute__((always_inline)) bool read_local(struct paxshm_sessi
 	       read_owner(s, gate, word, ret);
 }
 
-/* As paxshm_holder(), by the tables alone; also -EAGAIN: they changed meanwhile; or ASK_AGENT. */
+/* Returns as paxshm_holder(), but uses only the tables. It may also return ASK_AGENT, or -EAGAIN if the tables changed
+ * during the read. */
 static int read_tables(struct paxshm_session *s, const void *key, uint32_t len, struct paxshm_who *ret)
 {
 	struct lock_gate lock = table_read_gate(s->tables, key, len);
@@ -72,8 +73,8 @@ static int read_tables(struct paxshm_session *s, const void *key, uint32_t len, 
 			return -ENETUNREACH;
 		return lock.gate == -ESRCH ? -ESRCH : ASK_AGENT;
 	}
-	/* Before tables_fresh(): an owner whose word is unchanged afterwards was the owner when the tables were
-	 * fresh. */
+	/* The word is read before tables_fresh(). If it is unchanged afterwards, its owner held the lock at a time when
+	 * the tables were fresh. */
 	uint64_t word = gate_load_word(&s->view, (uint32_t)lock.gate);
 
 	if (!tables_fresh(s))
@@ -114,7 +115,8 @@ static __attribute__((noinline)) int ask(struct paxshm_session *s, const void *k
 	return 0;
 }
 
-/* For a PAXSHM_LOOK session, which cannot ask the agent: of an owner on another host, the host alone. */
+/* Answers for a PAXSHM_LOOK session, which cannot ask the agent. For a holder on another host it reports only the
+ * host. */
 static int read_host(struct paxshm_session *s, const void *key, size_t len, struct paxshm_who *ret)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);

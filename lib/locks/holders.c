@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * holders: paxshm_holders(): all holders of a lock: the processes of this host, then the other hosts. Read from shared
- * memory; the processes of another host are known there only. A semaphore has one entry for each permit.
+ * holders: paxshm_holders() lists all holders of a lock from shared memory: first the processes of this host, then the
+ * other hosts, whose processes are not known here. A semaphore has one entry for each permit.
  */
 #include <errno.h>
 
@@ -30,7 +30,7 @@ static void add_sharers(const struct paxshm_session *s, const struct sharers *al
 		}
 }
 
-/* A permit of this host has no process while it is on its way to one, or back. */
+/* Adds one permit. A permit of this host shows no process while the agent is granting or releasing it. */
 static void add_permit(const struct paxshm_session *s, const struct sharers *all, const struct table_wait *permit,
 		       struct answers *l)
 {
@@ -106,7 +106,7 @@ int paxshm_holders(paxshm_session *s, const void *key, size_t len, struct paxshm
 	}
 	if (rc < 0)
 		return rc;
-	if (seen != OWNER_NONE) { /* MOVED after all tries: this host, which is giving it back */
+	if (seen != OWNER_NONE) { /* OWNER_MOVED after all tries means that this host is releasing the delegation. */
 		host_name(s, who.host_id, who.host);
 		answers_add(&l, &who, sizeof(who));
 	}

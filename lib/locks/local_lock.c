@@ -9,7 +9,8 @@
 
 /* ---- the gate of a key ---- */
 
-/* The row is read before and after the serial: so the gate served this key when the serial was read. */
+/* Finds the key's gate and its serial. The lock entry is read before and after the serial, which proves that the gate
+ * served this key when the serial was read. */
 static bool find_gate(const struct paxshm_session *s, const void *key, uint32_t len, uint32_t *ret_gate,
 		      uint32_t *ret_serial)
 {
@@ -100,7 +101,7 @@ bool local_lock_release_once(struct paxshm_lock_handle *l)
 	return released;
 }
 
-/* The handle is busy meanwhile, so another thread that acquires it waits for the refresh, too. */
+/* The handle stays busy during the refresh, so that another thread that acquires it also waits for the refresh. */
 enum local_lock local_lock_first(struct paxshm_lock_handle *l, struct paxshm_grant *grant)
 {
 	l->busy = true;
@@ -138,7 +139,7 @@ bool local_lock_hand_over(struct paxshm_lock_handle *l)
 	return false;
 }
 
-/* ---- release by the long way ---- */
+/* ---- the slow path of a release ---- */
 
 int local_lock_end(struct paxshm_session *s, uint32_t gate, uint32_t count)
 {

@@ -10,14 +10,14 @@
  *   local_lock_release()   enter the handle → is the lease valid? → swap the word back to 0 → leave
  *
  * An acquisition is valid if the gate still serves the key, the token lies in the range of the delegation, and the
- * host's lease is valid in the incarnation in which the word was swapped. An invalid one is given back to the agent,
- * not released: so the next owner still learns that the last one died.
+ * host's lease is valid in the incarnation in which the word was swapped. An invalid one is given back to the agent
+ * instead of being released, so that the next owner still learns that the last one died.
  *
- * Each test that leaves the path is marked RARELY(), one by one: the path then runs straight, and a jump that is taken
- * costs more than the test.
+ * Each test that leaves the fast path has its own RARELY(). The compiler then lays the path out without taken jumps,
+ * which cost more than the tests.
  *
- * Shared locks have a path of their own: local_share.h. Everything else is lock.c's: several threads with one handle,
- * waiting, and locks that this host does not hold.
+ * Shared locks have a path of their own: local_share.h. lock.c handles everything else: several threads with one
+ * handle, waiting, and locks that this host does not hold.
  */
 #ifndef PAXSHM_LIB_LOCKS_LOCAL_LOCK_H
 #define PAXSHM_LIB_LOCKS_LOCAL_LOCK_H
@@ -37,14 +37,14 @@ enum local_lock {
 
 /* ---- rare steps, not inlined: local_lock.c ---- */
 
-/* Writes into the gate what people see there: since when it is owned, and how often it was handed over directly. */
+/* Updates the gate's statistics for status output: the time of the acquisition, and the count of hand-overs. */
 void local_lock_show(struct paxshm_lock_handle *l, uint64_t second);
 
-/* Reads all clocks: once in each second, and near the end of the lease. */
+/* Checks the lease against all clocks. The fast path needs this once in each second, and near the end of the lease. */
 bool local_lock_lease_valid(struct paxshm_lock_handle *l);
 
-/* For a handle that owns the lock already: acquires it once more, or releases it once, and leaves the handle. false:
- * not done. */
+/* These acquire once more, or release once, a lock that the handle already holds. Both leave the handle, and return
+ * false if the caller must take the slow path. */
 bool local_lock_reenter(struct paxshm_lock_handle *l, uint32_t mode, struct paxshm_grant *grant);
 bool local_lock_release_once(struct paxshm_lock_handle *l);
 
@@ -54,17 +54,17 @@ enum local_lock local_lock_first(struct paxshm_lock_handle *l, struct paxshm_gra
 /* Leaves the handle and gives back what it acquired. */
 void local_lock_give_back(struct paxshm_lock_handle *l);
 
-/* Before a release. If others wait, the next acquire joins their queue. */
+/* Call this before a release. If others are waiting, it makes the handle's next acquire join their queue. */
 void local_lock_note_queue(struct paxshm_lock_handle *l);
 
-/* Hands the lock to the only waiter, if it watches the gate's word. false: that is not so; notes whether there is a
- * queue. */
+/* Hands the lock to the only waiter, if that waiter is spinning on the gate's word. Otherwise it notes whether there is
+ * a queue, and returns false. */
 bool local_lock_hand_over(struct paxshm_lock_handle *l);
 
 /* ---- the gate of a key ---- */
 
-/* Stores which gate serves the key, as a grant said; 0: not known. / Finds it in the tables. false: this host has no
- * gate for the key. */
+/* local_lock_set_gate() stores the gate that serves the key, or 0 for unknown. local_lock_find() looks the gate up in
+ * the tables, and returns false if this host has none for the key. */
 void local_lock_set_gate(struct paxshm_lock_handle *l, uint32_t gate, uint32_t serial);
 bool local_lock_find(struct paxshm_lock_handle *l);
 
@@ -76,7 +76,7 @@ static inline bool local_lock_known(const struct paxshm_lock_handle *l)
 	return l->terms && !RARELY(atom_load_acquire(&l->terms->serial) != l->serial);
 }
 
-/* A store that would change nothing is left out: the compare-and-swap of the release waits for all stores before it. */
+/* These skip a store that would change nothing, because the release's compare-and-swap waits for all earlier stores. */
 static inline void update_u32(uint32_t *at, uint32_t value)
 {
 	if (RARELY(atom_load_relaxed(at) != value))
@@ -89,8 +89,8 @@ static inline void update_u64(uint64_t *at, uint64_t value)
 		atom_store_relaxed(at, value);
 }
 
-/* After (slot, count) was written into the gate's word: notes in the handle what it owns, and returns whether that is
- * valid. */
+/* Records the acquisition in the handle, after (slot, count) was written into the gate's word. Returns whether the
+ * acquisition is valid. */
 UNCONTENDED bool local_lock_confirm(struct paxshm_lock_handle *l, uint32_t count, bool died, uint64_t incarnation)
 {
 	if (RARELY(l->died != died))
@@ -99,7 +99,7 @@ UNCONTENDED bool local_lock_confirm(struct paxshm_lock_handle *l, uint32_t count
 	update_u64(&l->incarnation, incarnation);
 	atom_store_relaxed(&l->gate_count, count);
 	uint64_t second = lease_second();
-	/* lease_second() is a call: variables that live across it would cost a store each. So all are read after it. */
+	/* The fields are read after the call of lease_second(), because each value kept across a call costs a store. */
 	struct paxshm_session *s = l->session;
 	const struct gate_terms *terms = l->terms;
 	uint32_t nth = token_gate_index(terms, atom_load_relaxed(&l->gate_count));
@@ -111,7 +111,8 @@ UNCONTENDED bool local_lock_confirm(struct paxshm_lock_handle *l, uint32_t count
 		return false;
 	if (RARELY(!lease_valid_at_once(s->tables, incarnation, second, &s->agreed)))
 		return local_lock_lease_valid(l);
-	if (RARELY(l->shown != second)) /* once a second: a waiter may be reading the gate's cache line */
+	/* This happens only once a second, because a waiter may be spinning on the gate's cache line. */
+	if (RARELY(l->shown != second))
 		local_lock_show(l, second);
 	return true;
 }
@@ -120,7 +121,7 @@ UNCONTENDED bool local_lock_confirm(struct paxshm_lock_handle *l, uint32_t count
 UNCONTENDED enum local_lock local_lock_take(struct paxshm_lock_handle *l)
 {
 	const struct paxshm_session *s = l->session;
-	/* Before the swap: if it is the same afterwards, the host was in one incarnation all the time. */
+	/* The incarnation is read before the swap. If it is the same afterwards, it did not change in between. */
 	uint64_t incarnation = atom_load_acquire(&s->tables->incarnation);
 	uint32_t count;
 	bool died;
@@ -137,7 +138,7 @@ static inline void local_lock_describe(const struct paxshm_lock_handle *l, struc
 	memset(grant->stamp_ns, 0, sizeof(grant->stamp_ns));
 }
 
-/* grant: NULL, or filled in when the lock is owned. */
+/* Tries a warm exclusive acquire. On success it fills in `grant`, which may be NULL. */
 UNCONTENDED enum local_lock local_lock_acquire(struct paxshm_lock_handle *l, struct paxshm_grant *grant)
 {
 	enum local_lock got = LOCAL_LOCK_NOT;
@@ -165,8 +166,9 @@ UNCONTENDED enum local_lock local_lock_acquire(struct paxshm_lock_handle *l, str
 
 /* ---- release ---- */
 
-/* Swaps the gate's word. If the last release had a waiter, another one is likely: it is tried first, because a swap
- * that fails would take the gate's cache line away from it. false: the handle still owns the lock. */
+/* Frees the gate or hands it to a waiter. Returns false if the handle still holds the lock. If the last release was a
+ * hand-over, a hand-over is tried first, because a failed swap would take the gate's cache line away from the
+ * waiter. */
 UNCONTENDED bool local_lock_free_gate(struct paxshm_lock_handle *l)
 {
 	if (RARELY(l->handed != 0) && local_lock_hand_over(l))
@@ -176,13 +178,14 @@ UNCONTENDED bool local_lock_free_gate(struct paxshm_lock_handle *l)
 	return true;
 }
 
-/* The last release of an exclusive lock. It leaves the handle, which the caller has entered. false: nothing has changed:
- * take another path. */
+/* Performs the outermost release of an exclusive lock, and leaves the handle, which the caller has entered. Returns
+ * false if nothing has changed and the caller must take the slow path. */
 UNCONTENDED bool local_lock_release(struct paxshm_lock_handle *l)
 {
 	uint64_t second = lease_second();
-	const struct paxshm_session *s = l->session; /* after the call: see local_lock_confirm() */
-	/* The lease first: if it is valid and the word is still ours, nobody else has owned the lock. */
+	/* Read after the call, for the reason given in local_lock_confirm(). */
+	const struct paxshm_session *s = l->session;
+	/* The lease is checked first. If it is valid and the word is still ours, nobody else has held the lock. */
 	bool released = !session_ended(s) && lease_valid_by_second(s->tables, l->incarnation, second) &&
 			local_lock_free_gate(l);
 
@@ -192,8 +195,8 @@ UNCONTENDED bool local_lock_release(struct paxshm_lock_handle *l)
 	return released;
 }
 
-/* Ends an acquisition, with or without waiters. It is named by its count: the handle may be in use again. 0;
- * -ESTALE: it was lost before. The caller does not hold the mutex. */
+/* Releases a gate, with or without waiters. `count` identifies the acquisition, because another thread may already be
+ * using the handle again. Returns 0, or -ESTALE if the lock was lost before. The caller does not hold the mutex. */
 int local_lock_end(struct paxshm_session *s, uint32_t gate, uint32_t count);
 
 #endif

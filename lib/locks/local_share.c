@@ -5,7 +5,8 @@
 #include "shm/table/table.h"
 #include "lib/core/lease.h"
 
-/* The notes of a session that has ended are the agent's to clear, and may be another session's by now. */
+/* If the session has ended, its note is left alone: the agent clears it, and another session may already be using
+ * it. */
 uint32_t local_share_leave(struct paxshm_lock_handle *l)
 {
 	struct share_note *note = l->note;
@@ -16,7 +17,8 @@ uint32_t local_share_leave(struct paxshm_lock_handle *l)
 
 /* ---- acquire ---- */
 
-/* An acquire does not wait for room in the ring for this: the next request for the lock has the same effect. */
+/* Reports the gate to the agent, unless the ring is full. Dropping the report is harmless, because the next request for
+ * the lock has the same effect. */
 static void report(struct paxshm_session *s, uint32_t gate)
 {
 	call_report_gate(s, gate, (struct wait_limit){ .deadline_ns = 0 });
@@ -28,8 +30,8 @@ static inline bool lease_is_valid(struct paxshm_session *s, uint64_t incarnation
 	       lease_check_clocks(s->tables, incarnation, lease_margin_of(s->tables), &s->agreed) == 0;
 }
 
-/* One attempt at the gate that the handle knows. The caller is alone in the handle, and reports *ret_gate unless that
- * stays 0. */
+/* Makes one attempt at the gate that the handle knows. The caller is alone in the handle. If this sets *ret_gate to a
+ * gate, the caller must report that gate to the agent. */
 UNCONTENDED bool take(struct paxshm_lock_handle *l, uint32_t *ret_gate)
 {
 	struct paxshm_session *s = l->session;
@@ -81,8 +83,9 @@ enum local_lock local_share_acquire(struct paxshm_lock_handle *l, struct paxshm_
 	return owned ? LOCAL_LOCK_OWNED : LOCAL_LOCK_NOT;
 }
 
-/* The row leads to the gate before and after the serial is read. The agent takes that link away before it gives the gate
- * to another key, so the serial is this key's, or one under which the gate is never opened again. */
+/* Finds the key's gate and its serial. The lock entry must name the gate both before and after the serial is read. The
+ * agent removes that link before it reuses the gate for another key, so the serial is either this key's, or one under
+ * which the gate is never opened again. */
 static void find_gate(struct paxshm_lock_handle *l)
 {
 	const struct paxshm_session *s = l->session;

@@ -8,12 +8,12 @@
 #include "lib/locks/local_lock.h"
 #include "lib/core/owner.h"
 
-#define COME_BACK_NS (100 * NS_PER_MS) /* a thread that comes back to a queue within this time has its old position */
-#define TRIES 16u                      /* attempts at a gate that others take each time; then the agent is asked */
+#define COME_BACK_NS (100 * NS_PER_MS) /* a thread that returns to a queue within this time regains its position */
+#define TRIES 16u                      /* lost races for a gate, after which the agent is asked */
 
 /* ---- the session's records ---- */
 
-/* The number of its first record in shared memory. */
+/* Returns the index of the session's first record in shared memory. */
 static uint32_t first_record(const struct paxshm_session *s)
 {
 	return (s->slot - 1) * s->tables->records_each + 1;
@@ -24,8 +24,8 @@ static struct gate_record *record_of(const struct paxshm_session *s, unsigned re
 	return &s->view.records[first_record(s) + record];
 }
 
-/* A record that is neither in use nor in `tried`: one that was left at this gate a moment ago, else one that is in
- * no queue, else any. -1: none. */
+/* Chooses a record that is neither in use nor in `tried`, or returns -1. It prefers one that was recently left in this
+ * gate's queue, and next one that is in no queue. */
 static int record_choose(const struct paxshm_session *s, uint32_t gate, uint64_t tried)
 {
 	unsigned each = MIN(s->tables->records_each, GATE_RECORDS_EACH);
@@ -53,13 +53,14 @@ static int record_take(struct paxshm_session *s, uint32_t gate, uint64_t *tried)
 {
 	int record;
 
-	/* seq_cst: either paxshm_cancel() finds the record, or its thread finds that `cancels` has moved. */
+	/* The exchange is seq_cst, so that either paxshm_cancel() finds the record, or this thread sees the new value
+	 * of `cancels`. */
 	do
 		record = record_choose(s, gate, *tried);
 	while (record >= 0 && atom_exchange_seq_cst(&s->waits.used[record], 1)); /* another thread was faster */
 	if (record >= 0)
 		*tried |= 1ull << record;
-	/* It is another session's: this one has ended. */
+	/* If the record now belongs to another session, this session has ended. */
 	if (record >= 0 && s->view.slots[first_record(s) + (unsigned)record] != s->slot) {
 		atom_store_release(&s->waits.used[record], 0);
 		return -1;
@@ -67,7 +68,7 @@ static int record_take(struct paxshm_session *s, uint32_t gate, uint64_t *tried)
 	return record;
 }
 
-/* `granted`: the thread was handed the lock, and so the record is in no queue. */
+/* Frees a record. `granted` means that the thread was handed the lock, so the record is in no queue. */
 static void record_give(struct paxshm_session *s, int record, bool granted)
 {
 	uint64_t bit = 1ull << record;
@@ -91,13 +92,15 @@ void local_wait_cancel(struct paxshm_session *s)
 
 /* ---- waiting in the queue of the gate ---- */
 
-/* The gate was handed to this thread. `since`: the host's incarnation before it waited. 0: it is valid. */
+/* Validates a gate that was handed to this thread. `since` is the host's incarnation before the wait. Returns 0, or
+ * gives an invalid acquisition back and returns LOCAL_WAIT_ASK. */
 static int accept(struct paxshm_lock_handle *l, const struct gate_place *p, uint64_t since,
 		  struct wait_limit wait_limit)
 {
 	struct paxshm_session *s = l->session;
-	/* The terms are read before gate_holds(): so the gate was handed over under these terms. In one incarnation
-	 * all the time nobody can have taken the gate away, and the agent cannot have written others. */
+	/* The terms are read before gate_holds(), which then proves that the gate was handed over under these terms.
+	 * That check is skipped if the incarnation is unchanged, because then the agent can neither have taken the gate
+	 * away nor have written other terms. */
 	uint64_t incarnation = atom_load_acquire(&s->view.terms[p->gate].incarnation);
 
 	if (local_lock_confirm(l, p->count, p->died, incarnation) &&
@@ -107,7 +110,7 @@ static int accept(struct paxshm_lock_handle *l, const struct gate_place *p, uint
 	return LOCAL_WAIT_ASK;
 }
 
-/* When a second has passed, or the agent has the gate. 0: go on waiting. */
+/* Runs after each second of waiting, and when the agent holds the gate. Returns 0 to continue the wait. */
 static int check_wait(const struct paxshm_lock_handle *l, const struct paxshm_acquire *how,
 		      struct wait_limit wait_limit, int because)
 {
@@ -117,7 +120,7 @@ static int check_wait(const struct paxshm_lock_handle *l, const struct paxshm_ac
 		return -ENOTCONN;
 	if (because == GATE_WAIT_LOOK && wait_limit.interrupted && signal_is_pending())
 		return -EINTR;
-	/* First, so that a wait for the agent that follows does not begin with a look that is overdue. */
+	/* The periodic check runs first, so that it is not overdue if the thread goes on to wait for the agent. */
 	int rc = because == GATE_WAIT_LOOK ? wait_limit_look(wait_limit) : 0;
 
 	if (rc)
@@ -131,7 +134,7 @@ static int check_wait(const struct paxshm_lock_handle *l, const struct paxshm_ac
 	return 0;
 }
 
-/* As gate_wait(), and LOCAL_WAIT_ASK. Afterwards the thread is in no queue. */
+/* Waits with one record. Returns as gate_wait(), or LOCAL_WAIT_ASK. Afterwards the thread is in no queue. */
 static int wait_with(struct paxshm_lock_handle *l, struct gate_place *p, const struct paxshm_acquire *how,
 		     struct wait_limit wait_limit)
 {
@@ -158,8 +161,9 @@ static int wait_with(struct paxshm_lock_handle *l, struct gate_place *p, const s
 	return rc;
 }
 
-/* An earlier session of this slot has left the record in the gate's queue. If each session added one, a cron job that
- * gives up on a lock that is held for days would use up the records, and make every walk of that queue long. */
+/* Returns whether an earlier session of this slot left the record in the gate's queue. The caller then adds no further
+ * record. Otherwise a cron job that keeps timing out on a long-held lock would use up the records and lengthen the
+ * queue. */
 static bool is_left_at_gate(const struct paxshm_session *s, unsigned record, uint32_t gate)
 {
 	const struct gate_record *r = record_of(s, record);
@@ -184,7 +188,8 @@ static int wait_in_queue(struct paxshm_lock_handle *l, const struct paxshm_acqui
 		};
 		rc = wait_with(l, &p, how, wait_limit);
 		record_give(s, record, rc == 0);
-		/* The next waiter may be first now. If the agent has the gate, no release will wake it. */
+		/* Leaving may have made another waiter the first. If the agent holds the gate, no release will wake
+		 * that waiter, so the agent is told. */
 		if (wait_limit_ended(rc) && gate_owner(atom_load_acquire(&s->view.gates[l->gate].word)) == GATE_AGENT)
 			call_report_gate(s, l->gate, wait_limit);
 		if (rc == 0)
@@ -192,7 +197,7 @@ static int wait_in_queue(struct paxshm_lock_handle *l, const struct paxshm_acqui
 		if (rc == -EBUSY && is_left_at_gate(s, (unsigned)record, l->gate))
 			return LOCAL_WAIT_ASK;
 	} while (rc == -EBUSY);
-	if (rc == -ENOENT) { /* it serves another key */
+	if (rc == -ENOENT) { /* the gate now serves another key */
 		local_lock_set_gate(l, 0, 0);
 		return LOCAL_WAIT_ASK;
 	}
@@ -201,7 +206,8 @@ static int wait_in_queue(struct paxshm_lock_handle *l, const struct paxshm_acqui
 
 /* ---- acquiring ---- */
 
-/* For PAXSHM_NOWAIT: the process that owned the gate when its word was `word`. LOCAL_WAIT_ASK: that has changed. */
+/* For PAXSHM_NOWAIT: describes the process that held the gate when its word was `word`, and returns -EBUSY. Returns
+ * LOCAL_WAIT_ASK if the holder has changed since. */
 static int name_owner(const struct paxshm_lock_handle *l, uint64_t word, struct paxshm_who *ret)
 {
 	const struct paxshm_session *s = l->session;
@@ -225,8 +231,8 @@ int local_wait_acquire(struct paxshm_lock_handle *l, const struct paxshm_acquire
 
 	call_settle(s);
 	for (unsigned i = 0; i < TRIES && local_lock_find(l); i++) {
-		/* Others waited when this handle was last released. In the queue it has its turn among them, even
-		 * while the agent has the gate. */
+		/* If others were waiting at this handle's last release, it joins the queue directly. There it takes
+		 * turns with them, even while the agent holds the gate. */
 		if (l->queued && l->queued == l->gate_count && !how->flags && how->no_quorum == PAXSHM_RETRY)
 			return wait_in_queue(l, how, wait_limit, 0);
 		switch (local_lock_take(l)) {

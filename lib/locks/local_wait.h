@@ -25,8 +25,8 @@ struct local_waits {                         /* a session's records */
 
 #define LOCAL_WAIT_ASK 1 /* only the agent can grant the lock */
 
-/* For a busy handle; notes in it what it owns. Returns 0; LOCAL_WAIT_ASK; -EBUSY and *ret_holder; -ENETUNREACH;
- * -ENOTCONN; or as wait_limit_over(). */
+/* Acquires the lock for a busy handle, and records the acquisition in it. Returns 0; LOCAL_WAIT_ASK; -EBUSY with
+ * *ret_holder; -ENETUNREACH; -ENOTCONN; or as wait_limit_over(). */
 int local_wait_acquire(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
 		       struct paxshm_who *ret_holder);
 

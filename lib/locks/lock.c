@@ -32,8 +32,8 @@ static int ask(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, u
 	return rc ? rc : agent_grant_result(l, mode, ret);
 }
 
-/* A grant is valid if the lease is valid after it came. If the host's incarnation has ended since, the agent is asked
- * again. */
+/* Asks the agent for the lock. A grant is valid if the lease is valid after the grant arrived. If the host's
+ * incarnation has ended meanwhile, the agent is asked again. */
 static int acquire_by_agent(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode,
 			    struct wait_limit wait_limit, struct ring_completion *ret)
 {
@@ -67,7 +67,7 @@ int lock_options_check(const struct paxshm_acquire *how)
 	return 0;
 }
 
-/* In a busy handle. As local_wait_acquire(). */
+/* Tries to acquire the lock without the agent, for a busy handle. Returns as local_wait_acquire(). */
 static int acquire_locally(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode,
 			   struct wait_limit wait_limit, struct paxshm_who *ret_holder)
 {
@@ -78,7 +78,8 @@ static int acquire_locally(struct paxshm_lock_handle *l, const struct paxshm_acq
 	return local_share_join(l) ? 0 : LOCAL_WAIT_ASK;
 }
 
-/* As handle_enter(). A repeated acquire without a limit waits for the lease after a pause, as the first one would. */
+/* Returns as handle_enter(). After a pause of the host, a recursive acquire without a deadline waits for the renewal of
+ * the lease, as a first acquire would. */
 static int enter(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode,
 		 struct wait_limit wait_limit, uint64_t *ret_token)
 {
@@ -91,7 +92,8 @@ static int enter(struct paxshm_lock_handle *l, const struct paxshm_acquire *how,
 	return rc;
 }
 
-/* `by_agent`: the uncontended path has found that only the agent can grant the lock. */
+/* The slow path of an acquire. `by_agent` means that the uncontended path found that only the agent can grant the
+ * lock. */
 static int acquire_contended(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode,
 			     bool by_agent, struct wait_limit wait_limit, struct paxshm_grant *grant)
 {
@@ -102,7 +104,8 @@ static int acquire_contended(struct paxshm_lock_handle *l, const struct paxshm_a
 
 	if (s->look_only)
 		return -EACCES;
-	if (l->limit) /* the uncontended path has taken mode 0 for PAXSHM_EX, and has found no gate */
+	/* A semaphore's default mode is PAXSHM_PR. The uncontended path assumed PAXSHM_EX, but found no gate. */
+	if (l->limit)
 		mode = how->mode ? how->mode : PAXSHM_PR;
 	if (l->is_name ? mode != PAXSHM_EX : !lock_access_valid(mode, l->limit))
 		return -EINVAL;
@@ -231,8 +234,8 @@ int paxshm_lock_acquire(paxshm_lock_handle *l, const struct paxshm_acquire *how,
 
 /* ---- release and check ---- */
 
-/* While the lease is suspended there is time to see whether the session has ended: a program that only checks its
- * lock would never learn it. */
+/* Returns as handle_state(). While the lease is suspended, it also polls whether the session has ended; otherwise a
+ * program that only checks its lock would never learn of that. */
 static int check_owned(const struct paxshm_lock_handle *l)
 {
 	int rc = handle_state(l);
@@ -240,7 +243,8 @@ static int check_owned(const struct paxshm_lock_handle *l)
 	return rc == -ENETUNREACH && session_poll_ended(l->session) ? -ESTALE : rc;
 }
 
-/* The last release of a shared lock. No answer is awaited: the agent reads requests in order. */
+/* Performs the outermost release of a lock that the agent granted without a gate. It awaits no answer, because the
+ * agent reads requests in order. */
 static int release_claim(struct paxshm_lock_handle *l)
 {
 	struct ring_request request = { .op = REQUEST_RELEASE, .call = CALL_NONE, .claim = l->claim };
@@ -259,7 +263,8 @@ int lock_release_now(struct paxshm_lock_handle *l)
 	uint32_t gate = 0, count = 0, wanted = 0;
 	int rc, gone = 0;
 
-	file_cache_write_back(l); /* first, so that the result says whether the lock outlasted the writes */
+	/* This comes first, so that the result says whether the lock was held until the writes ended. */
+	file_cache_write_back(l);
 	pthread_mutex_lock(&s->mutex);
 	bias_claim(&l->bias);
 	if (l->depth && l->busy) { /* another thread converts it */
@@ -272,7 +277,7 @@ int lock_release_now(struct paxshm_lock_handle *l)
 		wanted = local_share_leave(l);
 	} else if (l->depth == 1 && rc != -ESTALE && l->mode != PAXSHM_EX) {
 		gone = release_claim(l);
-	} else if (l->depth) { /* one that was lost needs no release */
+	} else if (l->depth) { /* a lost lock is only counted down, and not released */
 		if (l->depth == 1 && rc != -ESTALE) {
 			gate = l->gate;
 			count = l->gate_count;
@@ -282,7 +287,7 @@ int lock_release_now(struct paxshm_lock_handle *l)
 	}
 	bool waited = s->turn_waiters;
 	pthread_mutex_unlock(&s->mutex);
-	if (gate) /* another thread may be acquiring with this handle by now, and waits in the queue */
+	if (gate) /* by now another thread may be acquiring with this handle, and waiting in the queue */
 		gone = local_lock_end(s, gate, count);
 	if (wanted)
 		call_report_gate(s, wanted, (struct wait_limit){ .deadline_ns = NEVER });
@@ -296,9 +301,9 @@ bool lock_awaits_pool(struct paxshm_lock_handle *l)
 	return l->session->stall_patience_ns && !l->is_name && paxshm_lock_check(l) == -ENETUNREACH;
 }
 
-/* If the lease is renewed in the same incarnation, the lock was held to the end. In a pool the wait precedes the
- * release, because only a job that holds something keeps its incarnation while it is cut off. After the release, another
- * thread may use or free the handle. */
+/* Releases the lock and, if the lease is suspended, waits for its renewal: a renewal in the same incarnation proves
+ * that the lock was held to the end. In a pool the wait precedes the release, because a job that is cut off keeps its
+ * incarnation only while it holds something. After the release, another thread may use or free the handle. */
 static __attribute__((noinline)) int release_slow(struct paxshm_lock_handle *l)
 {
 	struct paxshm_session *s = l->session;

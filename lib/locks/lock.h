@@ -5,25 +5,25 @@
 
 #include "lib/locks/local_share.h"
 
-/* The uncontended path of either mode, for a checked handle. grant: NULL, or filled in when the lock is owned. */
+/* Tries the uncontended path of either mode on a checked handle. On success it fills in `grant`, which may be NULL. */
 UNCONTENDED enum local_lock lock_acquire_at_once(struct paxshm_lock_handle *l, uint32_t mode,
 						 struct paxshm_grant *grant)
 {
 	return mode == PAXSHM_EX ? local_lock_acquire(l, grant) : local_share_acquire(l, grant);
 }
 
-/* false: nothing has changed: take another path. */
+/* Tries the uncontended release. Returns false if nothing has changed and the caller must take the slow path. */
 UNCONTENDED bool lock_release_at_once(struct paxshm_lock_handle *l)
 {
 	if (RARELY(atom_load_relaxed(&l->is_on_nfs)) || !bias_enter(&l->bias))
 		return false;
-	/* Two loads: one of both words would wait for the stores that wrote them a moment ago. */
+	/* `depth` and `mode` are loaded separately, because one wide load would stall on the two recent stores. */
 	if (RARELY(atom_load_relaxed(&l->depth) != 1))
 		return local_lock_release_once(l);
 	return RARELY(atom_load_relaxed(&l->mode) != PAXSHM_EX) ? local_share_release(l) : local_lock_release(l);
 }
 
-/* 0, -EINVAL or -ENOSYS. */
+/* Validates the options. Returns 0, -EINVAL, or -ENOSYS for an unsupported mode. */
 int lock_options_check(const struct paxshm_acquire *how);
 
 /* paxshm_lock_acquire() for checked arguments, as part of a longer call: `wait_limit` replaces the deadline, and the
@@ -31,8 +31,8 @@ int lock_options_check(const struct paxshm_acquire *how);
 int lock_acquire_within(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
 			struct paxshm_grant *grant);
 
-/* Acquires a lock that this host has and that is free. Unlike lock_acquire_at_once(), it also serves a new or a shared
- * handle. It waits for no holder, and sends no request. */
+/* Acquires a lock that is idle on this host. Unlike lock_acquire_at_once(), it also serves a new or a shared handle. It
+ * waits for no holder, and sends no request. */
 bool lock_acquire_if_free(struct paxshm_lock_handle *l, uint32_t mode);
 
 /* paxshm_lock_release() for a checked handle, without its wait for the lease after a pause. */

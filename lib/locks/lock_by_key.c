@@ -23,8 +23,8 @@ struct cached {
 	struct paxshm_lock_handle *handle;
 };
 
-/* The faster TLS models need room that may be used up when a program loads the library by dlopen(3). So this address
- * is computed, once in a call. */
+/* The cache uses dynamic TLS, because the faster models need static space that may be exhausted when dlopen(3) loads
+ * the library. Computing its address is slow, so each call does that only once. */
 static __thread struct thread_cache {
 	uint64_t number; /* handle_thread_number(); 0: not known yet */
 	struct cached places[CACHE_SIZE];
@@ -56,7 +56,8 @@ static struct cached *place_of(struct thread_cache *t, const struct paxshm_sessi
 	return &t->places[hash_bytes(s->serial, key, len) & (CACHE_SIZE - 1)];
 }
 
-/* Whether the handle may be looked at: another session may have been closed, and its handles freed. */
+/* Returns whether the cache entry belongs to this session. Only then may its handle be dereferenced, because another
+ * session may have been closed and its handles freed. */
 static bool is_of(const struct cached *place, const struct paxshm_session *s)
 {
 	return place->session == s->serial;
@@ -69,7 +70,8 @@ static struct paxshm_lock_handle **by_key_bucket(struct paxshm_session *s, const
 	return &s->by_key.buckets[hash_bytes(thread, key, len) & (HANDLE_BUCKETS - 1)];
 }
 
-/* Where in its bucket's chain the handle of this thread is, or the chain's end. The caller holds the mutex. */
+/* Returns the link that points to this thread's handle for the key, or the end of the bucket's chain. The caller holds
+ * the mutex. */
 static struct paxshm_lock_handle **by_key_find(struct paxshm_session *s, const char *key, size_t len, uint64_t thread)
 {
 	struct paxshm_lock_handle **at = by_key_bucket(s, key, len, thread);
@@ -101,8 +103,9 @@ static void by_key_drop(struct paxshm_lock_handle *l)
 	free(l);
 }
 
-/* Whether the handle holds no lock and is in no cache. The kernel is asked about other threads: a destructor for
- * threads could run after dlclose(3) of the library. If the id has gone to a new thread, the handle only stays longer. */
+/* Returns whether the handle holds no lock and is in no live thread's cache. It asks the kernel whether another thread
+ * has ended, because a thread destructor could run after dlclose(3) of the library. If the thread id was reused, the
+ * handle is merely freed later. */
 static bool is_left_behind(struct thread_cache *t, const struct paxshm_lock_handle *l, pid_t pid)
 {
 	if (atom_load_acquire(&l->depth))
@@ -116,8 +119,8 @@ static bool is_left_behind(struct thread_cache *t, const struct paxshm_lock_hand
 	return syscall(SYS_tgkill, pid, l->thread_id, 0) < 0 && errno == ESRCH && !atom_load_acquire(&l->depth);
 }
 
-/* Runs only if the session has made as many handles since the last sweep as it has now. So each new handle pays for
- * one system call at most. Other threads get the mutex between two buckets. */
+/* Frees the handles that were left behind. It runs only if the session has created as many handles since the last sweep
+ * as it has now, so each new handle costs at most one system call. The mutex is released between buckets. */
 static __attribute__((noinline)) void by_key_sweep(struct thread_cache *t, struct paxshm_session *s)
 {
 	pthread_mutex_lock(&s->mutex);
@@ -142,7 +145,8 @@ static __attribute__((noinline)) void by_key_sweep(struct thread_cache *t, struc
 	}
 }
 
-/* After each use of a handle of this thread. */
+/* Caches a handle of this thread after each use, and frees the handle that it displaces. A handle that cannot be cached
+ * is freed unless it holds its lock. */
 static void by_key_keep(struct thread_cache *t, struct paxshm_lock_handle *l)
 {
 	struct paxshm_session *s = l->session;
@@ -176,11 +180,11 @@ static struct paxshm_lock_handle *by_key_get(struct thread_cache *t, struct paxs
 	pthread_mutex_lock(&s->mutex);
 	l = *by_key_find(s, key, len, t->number);
 	pthread_mutex_unlock(&s->mutex);
-	return l; /* it is this thread's: no other thread frees it */
+	return l; /* the handle stays valid, because no other thread frees it */
 }
 
-/* For a handle that may have been freed since it was found: keeping one handle may free another, and so may the calls of
- * the program's fatal handler. */
+/* Calls by_key_keep() for a handle that may have been freed since it was found. Caching one handle may free another,
+ * and so may calls from the program's fatal handler. */
 static void by_key_find_and_keep(struct thread_cache *t, struct paxshm_session *s, const char *key)
 {
 	struct paxshm_lock_handle *l = by_key_get(t, s, key, strlen(key));
@@ -215,7 +219,7 @@ bool lock_held_by_thread(struct paxshm_session *s, const void *key, size_t len)
 
 /* ---- the calls ---- */
 
-/* The length of the key, or negative errno. */
+/* Checks the session and the key. Returns the length of the key, or negative errno. */
 static int by_key_check(const struct paxshm_session *s, const char *key)
 {
 	int rc = session_check(s);
@@ -256,7 +260,7 @@ int paxshm_lock(paxshm_session *s, const char *key)
 
 int paxshm_lock_with(paxshm_session *s, const char *key, const struct paxshm_acquire *how, struct paxshm_grant *grant)
 {
-	/* An event names a handle, and the caller has none. */
+	/* PAXSHM_ASYNC is refused, because its event names a handle and this caller has none. */
 	if (RARELY(how && how->flags & PAXSHM_ASYNC))
 		return -EINVAL;
 	return by_key_acquire(s, key, how, grant);

@@ -15,7 +15,7 @@ struct wanted {
 	struct paxshm_grant grant;
 };
 
-/* Locks before names; then by bytes, and a prefix before the longer key. */
+/* Orders locks before names, and keys by their bytes; a prefix precedes the longer key. */
 static int compare(const void *left, const void *right)
 {
 	const struct paxshm_lock_handle *a = ((const struct wanted *)left)->handle;
@@ -27,7 +27,7 @@ static int compare(const void *left, const void *right)
 	return order ? order : (int)a->key_len - (int)b->key_len;
 }
 
-/* The caller's structure may be longer than this library's. */
+/* Returns element `i`. The stride comes from the caller, whose structure may be longer than this library's. */
 static struct paxshm_grant *grant_at(struct paxshm_grant *grants, size_t i)
 {
 	return (struct paxshm_grant *)((char *)grants + i * grants->size);
@@ -50,7 +50,7 @@ static int arguments_check(paxshm_lock_handle *const *locks, size_t n, const str
 	return rc;
 }
 
-/* -EINVAL: a key is there twice. */
+/* Fills `all` in the order of acquisition. Returns -EINVAL if a key occurs twice. */
 static int sort(struct wanted *all, paxshm_lock_handle *const *locks, size_t n)
 {
 	for (size_t i = 0; i < n; i++)
@@ -134,7 +134,7 @@ int paxshm_lock_many(paxshm_lock_handle *const *locks, size_t n, const struct pa
 		failed && rc == -ENETUNREACH && how->no_quorum == PAXSHM_FAIL ? failed->handle : NULL;
 
 	free(all);
-	if (fatal) /* last: the handler need not return */
+	if (fatal) /* this comes last, because the fatal handler need not return */
 		agent_grant_fail(fatal);
 	return rc;
 }

@@ -7,7 +7,7 @@
 
 #define NS_PER_US 1000u
 
-/* Part of the shared layout: the libraries of all programs on a host count in the same buckets. */
+/* These bounds are part of the shared layout, because all programs on a host count in the same buckets. */
 static const uint64_t bounds_us[HISTOGRAM_BUCKETS] = { 30,      100,      300,       1000,       3000,
 						       10000,   30000,    100000,    300000,     1000000,
 						       3000000, 10000000, 100000000, 1000000000, NEVER };
@@ -28,7 +28,8 @@ static bool has_exclusive_holder_here(const struct paxshm_session *s, const stru
 	return owner && owner != GATE_AGENT;
 }
 
-/* For a reader, a lock that others only share is free. Readers also share an exclusive delegation of their host. */
+/* Returns whether the acquire need not wait for a holder. For a reader that includes a lock that others only share, and
+ * one that is delegated exclusively to this host but has no exclusive holder. */
 static bool is_free(const struct paxshm_lock_handle *l, uint32_t mode)
 {
 	struct lock_value value;

@@ -46,7 +46,8 @@ static int check_holder(struct paxshm_lock_handle *l)
 	return l->is_name ? -EINVAL : lock_check_after_pause(l);
 }
 
-/* These calls have no deadline, so they do not wait for a quorum. */
+/* Sends a request about the value of a held lock. It does not wait for a quorum, because these calls have no
+ * deadline. */
 static int ask_as_holder(struct paxshm_lock_handle *l, struct ring_request *request, struct ring_completion *ret)
 {
 	bool interrupted = false;
@@ -131,10 +132,10 @@ int paxshm_lock_init_value(paxshm_lock_handle *l, const void *value, size_t len)
 /* ---- counters ---- */
 
 /*
- * A count that waits for the lock makes its host a holder for a moment, and so makes the counts of other hosts wait. If
- * each joined the queue at once, the queue would never drain: a convoy (Blasgen, Gray, Mitoma, Price 1979). So a count
- * that meets a holder first leaves time for the turns of the holder and of the hosts that wait. Its own round trip is
- * the measure of a turn.
+ * Pauses before a count joins the queue of a held lock. A queued count makes its host a holder for a moment, and so
+ * makes the counts of other hosts wait. If each joined at once, the queue would never drain: a convoy (Blasgen, Gray,
+ * Mitoma, Price 1979). The pause leaves time for the holder and the waiting hosts, and estimates each turn from the
+ * count's own round trip.
  */
 static int let_queue_drain(uint32_t hosts_waiting, uint64_t round_trip_ns, struct wait_limit wait_limit)
 {

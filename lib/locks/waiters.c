@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * waiters: paxshm_waiters(), paxshm_name_waiters(): all who wait for a lock or a name: first the sessions of this host,
- * in the gate's queue and through the agent, then the hosts in the lock's queue. Read from shared memory.
+ * waiters: paxshm_waiters() and paxshm_name_waiters() list the waiters for a lock or a name from shared memory. First
+ * come the sessions of this host, which wait at the gate or through the agent, then the hosts in the lock's queue.
  */
 #include <errno.h>
 
@@ -20,7 +20,7 @@ static void add_waiter(struct answers *l, struct paxshm_waiter *w)
 
 #define TRIES 100u
 
-struct awaited { /* what they wait for */
+struct awaited { /* the lock or name whose waiters are listed */
 	const struct tables *table;
 	const void *key;
 	uint32_t len;
@@ -38,7 +38,7 @@ static void add_session(const struct paxshm_session *s, const struct gate_waiter
 			 .since_ns = since_checked(s->tables, sleeper->since_ns) },
 	};
 
-	/* In this order: if it still waits, the row that was read is its session's. */
+	/* The order matters: if the waiter is still queued afterwards, the row that was read belongs to its session. */
 	if (!who_from_session(s, sleeper->slot, &w.who) || !gate_still_waits(&s->view, sleeper))
 		return;
 	host_name(s, w.who.host_id, w.who.host);
@@ -48,14 +48,15 @@ static void add_session(const struct paxshm_session *s, const struct gate_waiter
 static void add_claim(const struct paxshm_session *s, const struct claim_seen *claim, struct answers *l)
 {
 	bool permit =
-		claim->permit && atom_load_relaxed(&s->tables->agreed.level) >= LEVEL_PERMITS; /* struct claim_row */
+		/* See struct claim_row. */
+		claim->permit && atom_load_relaxed(&s->tables->agreed.level) >= LEVEL_PERMITS;
 	struct paxshm_waiter w = { .mode = claim->mode, .limit = permit ? permit_number(claim->since_ns) : 0 };
 
 	if (who_from_claim(s, claim, &w.who))
 		add_waiter(l, &w);
 }
 
-/* Two lists, each oldest first. */
+/* This host's waiters at the gate and through the agent. Each list is sorted oldest first. */
 struct here {
 	struct gate_waiter *sleepers;
 	struct claim_seen *claims;
@@ -71,7 +72,7 @@ static void add_by_age(const struct paxshm_session *s, const struct here *h, str
 			add_claim(s, &h->claims[k++], l);
 }
 
-/* Those who wait through the agent. */
+/* Reads the sessions that wait through the agent, and returns their number. */
 static uint32_t read_claims(const struct paxshm_session *s, const struct awaited *a, struct claim_seen *ret,
 			    uint32_t max)
 {
@@ -79,7 +80,7 @@ static uint32_t read_claims(const struct paxshm_session *s, const struct awaited
 									 ret, max);
 }
 
-/* Returns how many sessions of this host wait, in the queue of the gate (0: it has none) or through the agent; or
+/* Adds this host's waiters, at the gate (0 if there is none) and through the agent. Returns their number, or
  * -ENOMEM. */
 static int add_here(const struct paxshm_session *s, uint32_t gate, const struct awaited *a, struct answers *l)
 {
@@ -106,7 +107,8 @@ static int add_here(const struct paxshm_session *s, uint32_t gate, const struct 
 
 /* ---- other hosts ---- */
 
-/* The entry of a host that was lost stays in the queue until it is swept or comes to the head. */
+/* Returns whether a queued host is still up. The entry of a lost host stays in the queue until it is swept or reaches
+ * the head. */
 static bool is_alive(const struct paxshm_session *s, const struct table_wait *wait)
 {
 	if (wait->host >= s->tables->n_hosts)
@@ -159,8 +161,8 @@ static int read_waiters(struct paxshm_session *s, const struct awaited *a, struc
 	here = add_here(s, (uint32_t)rc, a, &l);
 	if (here < 0)
 		return here;
-	/* Some may have left since they were counted. With room for all, those that were written are the true
-	 * number. */
+	/* Waiters may have left since they were counted. If the array had room for all, the number written is the exact
+	 * one. */
 	if (answers_room(&l))
 		here = (int)l.n;
 	rc = add_hosts(s, a, &l);
