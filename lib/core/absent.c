@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/core/absent.h"
 
-/* Other threads may be reading `s`, so it stays until it is closed. If no successor opens, `s` has ended like any other
- * session, and the next call tries again. */
+/* Opens the successor, or returns NULL. `s` is kept until it is closed, because other threads may be reading it. After
+ * a failure `s` behaves like any ended session, and the next call tries again. */
 static struct paxshm_session *open_successor(struct paxshm_session *s)
 {
 	struct paxshm_session *next = NULL;

@@ -2,7 +2,7 @@
 /*
  * absent: a PAXSHM_LOOK session in a space that does not exist. It reads empty tables, which the site's agent keeps
  * fresh. That agent hangs up when the space is created; the session then opens a successor, and every call that reads
- * goes there. So a program may look for as long as it likes.
+ * goes there. So a read-only session stays usable across the creation of its space.
  */
 #ifndef PAXSHM_LIB_CORE_ABSENT_H
 #define PAXSHM_LIB_CORE_ABSENT_H
@@ -11,13 +11,14 @@
 
 struct paxshm_session *absent_successor(struct paxshm_session *s);
 
-/* The session to read from: `s` itself, unless it has a successor. First in every public call that reads. */
+/* Returns the session to read from: `s`, unless it has a successor. Every public call that reads begins with this. */
 static inline struct paxshm_session *absent_follow(struct paxshm_session *s)
 {
 	return RARELY(s && s->absent.reopen) ? absent_successor(s) : s;
 }
 
-/* For PAXSHM_LINEARIZABLE: a new session has the voters' present answer. Calls `read` with one. */
+/* Implements PAXSHM_LINEARIZABLE: calls `read` with a temporary new session, because opening one asks the voters
+ * whether the space exists now. */
 typedef int absent_read(paxshm_session *s, const void *key, size_t len, uint32_t flags, struct paxshm_who *ret_who);
 int absent_read_now(const struct paxshm_session *s, absent_read *read, const void *key, size_t len,
 		    struct paxshm_who *ret_who);

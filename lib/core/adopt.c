@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * adopt: makes the session live as long as another process: paxshm_adopt() for any, paxshm_life_fd() for a child that
- * inherits the descriptor. A question about a process goes to the agent in the same way as an adoption.
+ * adopt: ties the lifetime of a session to another process: paxshm_adopt() to any process, and paxshm_life_fd() to a
+ * child that inherits the descriptor. adopt_identify() is here because it uses the same exchange on the socket.
  */
 #define _GNU_SOURCE
 #include <poll.h>
@@ -10,7 +10,8 @@
 #include "lib/base/compat.h"
 #include "lib/core/session.h"
 
-/* The caller holds adopt_mutex. */
+/* Discards all pending messages of the socket, and sets *ret_looked if one was SOCKET_LOOK. The caller holds
+ * adopt_mutex. */
 static void drain(struct paxshm_session *s, bool *ret_looked)
 {
 	char byte;
@@ -27,13 +28,14 @@ void adopt_drain(struct paxshm_session *s)
 {
 	bool looked = false;
 
-	if (pthread_mutex_trylock(&s->adopt_mutex)) /* a thread in paxshm_adopt() reads it all, and stirs */
+	/* The thread that holds the mutex reads the socket, and wakes the program if necessary. */
+	if (pthread_mutex_trylock(&s->adopt_mutex))
 		return;
 	drain(s, &looked);
 	pthread_mutex_unlock(&s->adopt_mutex);
 }
 
-/* The answer is one byte: 0 or an errno. */
+/* Waits for the agent's answer, which is one byte: 0 or an errno. */
 static int adopt_answer(struct paxshm_session *s, uint64_t deadline_ns, int *ret_answer, bool *ret_looked)
 {
 	struct pollfd p = { .fd = s->socket, .events = POLLIN };
@@ -43,7 +45,9 @@ static int adopt_answer(struct paxshm_session *s, uint64_t deadline_ns, int *ret
 		ssize_t n = recv(s->socket, &answer, 1, MSG_DONTWAIT | MSG_TRUNC);
 		uint64_t now = sys_now_ns();
 
-		if (n > 1) { /* SOCKET_LOOK; or a repeated welcome: the agent died while it sent the first */
+		/* A longer message is SOCKET_LOOK, or a welcome that was repeated because the agent died while it sent
+		 * the first. */
+		if (n > 1) {
 			*ret_looked = true;
 			continue;
 		}
@@ -77,11 +81,11 @@ static int exchange(struct paxshm_session *s, char kind, int pidfd, bool *ret_lo
 	uint64_t deadline_ns = sys_now_ns() + s->agent_timeout_ns;
 	int answer = 0, rc;
 
-	drain(s, ret_looked); /* the agent does not answer into a full socket */
+	drain(s, ret_looked); /* this makes room, because the agent does not answer into a full socket */
 	rc = adopt_ask(s, kind, pidfd, deadline_ns);
 	if (rc)
 		return rc;
-	/* Answers come in order: those to abandoned calls first. */
+	/* Answers arrive in order, so those to abandoned calls come first and are skipped. */
 	for (s->adopts_unanswered++; s->adopts_unanswered; s->adopts_unanswered--)
 		if ((rc = adopt_answer(s, deadline_ns, &answer, ret_looked)))
 			return rc;
@@ -91,7 +95,8 @@ static int exchange(struct paxshm_session *s, char kind, int pidfd, bool *ret_lo
 static void unlock(struct paxshm_session *s, bool looked)
 {
 	pthread_mutex_unlock(&s->adopt_mutex);
-	if (looked) { /* what paxshm_next_event() would have found in the socket */
+	/* This thread consumed a SOCKET_LOOK that was meant for paxshm_next_event(), so it wakes the program. */
+	if (looked) {
 		pthread_mutex_lock(&s->mutex);
 		session_stir(s);
 		pthread_mutex_unlock(&s->mutex);
@@ -128,7 +133,8 @@ int adopt_identify(struct paxshm_session *s, pid_t pid, uint32_t *ret_pid, uint6
 	int pidfd = compat_pidfd_open(pid);
 
 	if (pidfd < 0)
-		return errno == EINVAL || errno == ENOENT ? -ESRCH : -errno; /* the number of a thread */
+		/* These two errors mean that `pid` is the id of a thread. */
+		return errno == EINVAL || errno == ENOENT ? -ESRCH : -errno;
 	pthread_mutex_lock(&s->adopt_mutex);
 	int rc = exchange(s, SOCKET_IDENTIFY, pidfd, &looked);
 

@@ -12,7 +12,7 @@
 
 #define POLL_EVERY_NS NS_PER_S /* a sleeper checks that the session has not ended */
 #define SPIN_TURNS 2048u       /* at most, before a thread sleeps */
-#define AGENT_SILENT 1         /* beside 0 and negative errno */
+#define AGENT_SILENT 1         /* a result of call_await(), besides 0 and negative errno */
 
 /* Whether the answer may be a grant, which must go back if nobody waits for it any more. */
 static bool brings_grant(uint32_t op)
@@ -58,8 +58,8 @@ static bool try_push(struct paxshm_session *s, const struct ring_request *reques
 	return ring_room(s->rings) > request->more + CLOSE_PLACES && ring_push_long(s->rings, request, bytes, len);
 }
 
-/* The request that gives a grant back. A shared one is released by its claim. The gate of an exclusive one is
- * already the agent's: this tells it. */
+/* Builds the request that gives a grant back. A grant without a gate is released by its request number. For an
+ * exclusive grant the gate has already been passed to the agent, and the request only reports that. */
 static struct ring_request give_back_request(const struct ring_completion *grant)
 {
 	return (struct ring_request){
@@ -99,7 +99,8 @@ static void send_owed(struct paxshm_session *s)
 		session_wake_agent(s);
 }
 
-/* Makes the agent the owner of the gate. The next owner still learns that the last one died. true: tell the agent. */
+/* Passes the gate to the agent, so that the next holder still learns if the previous one died. Returns true if the
+ * caller must tell the agent. */
 static bool surrender(const struct paxshm_session *s, uint32_t gate, uint32_t count)
 {
 	enum gate_next next;
@@ -110,8 +111,8 @@ static bool surrender(const struct paxshm_session *s, uint32_t gate, uint32_t co
 	return next == GATE_TELL;
 }
 
-/* Hands an exclusive grant that came too late to the next waiter of this host, if any. true: tell the agent. If the
- * last owner died, the grant is surrendered: so the next owner learns of it. */
+/* Hands a late exclusive grant to the next waiter of this host, if any. If the previous holder died, the gate goes to
+ * the agent instead, so that the next holder learns of the death. Returns true if the caller must tell the agent. */
 static bool pass_on(const struct paxshm_session *s, const struct ring_completion *grant)
 {
 	if (grant->gate > s->view.n_gates)
@@ -294,7 +295,7 @@ void call_give_back(struct paxshm_session *s, const struct ring_completion *gran
 	pthread_mutex_unlock(&s->mutex);
 }
 
-/* Calls that must not block also return when the agent is stopped or hangs. */
+/* Returns whether the call must not block, and so must also return when the agent is stopped or hangs. */
 static bool must_not_block(const struct ring_request *request)
 {
 	if (request->op == REQUEST_VALUE || request->op == REQUEST_SET_VALUE)
@@ -302,14 +303,15 @@ static bool must_not_block(const struct ring_request *request)
 	return brings_grant(request->op) && request->flags & (REQUEST_TRY | REQUEST_RETURN);
 }
 
-/* Takes a slot and sends the request. Returns the slot, or negative errno: nothing was sent. */
+/* Takes a slot and sends the request. Returns the slot, or negative errno if nothing was sent. */
 static int call_begin(struct paxshm_session *s, struct ring_request *request, struct load load,
 		      struct wait_limit wait_limit)
 {
 	struct wait_limit for_room = wait_limit;
 	int slot, rc;
 
-	/* The agent would still grant the lock to a session that the program has ended, and nobody would release it. */
+	/* No lock is requested once the program has closed the session's socket. The agent would still grant it, and
+	 * nobody would release it. */
 	if (brings_grant(request->op) && !session_has_socket(s))
 		return -ENOTCONN;
 	if (must_not_block(request))
@@ -346,9 +348,9 @@ static bool call_answered(struct paxshm_session *s, unsigned slot)
 	return answered;
 }
 
-/* Sleeps unless the bell was rung since `heard`. Bit 0 says that somebody sleeps. The agent (after the answer is
- * visible) and call_cancel() (after `cancels` has moved) change the word and then look at bit 0; the sleeper sets
- * bit 0 and then compares: one of them sees the other. */
+/* Sleeps unless the futex word `bell` has changed since it was `heard`. Bit 0 says that a thread sleeps on it. The
+ * agent (after it has published the answer) and call_cancel() (after `cancels` was incremented) change the word and
+ * then test bit 0. The sleeper sets bit 0 and then compares, so no wake-up is lost. */
 static void sleep_on(uint32_t *bell, uint32_t heard, uint64_t deadline_ns, bool *interrupted)
 {
 	uint32_t now = atom_or_seq_cst(bell, 1u) | 1u;
@@ -358,7 +360,8 @@ static void sleep_on(uint32_t *bell, uint32_t heard, uint64_t deadline_ns, bool 
 	atom_and_seq_cst(bell, ~1u);
 }
 
-/* A long gap between two looks counts little: this process was suspended, and its agent probably with it. */
+/* Each gap between two checks counts for at most 2 * POLL_EVERY_NS. A longer gap means that this process was suspended,
+ * and probably its agent too. */
 bool call_agent_hangs(struct paxshm_session *s, struct agent_seen *seen)
 {
 	uint64_t step_ns = atom_load_relaxed(&s->tables->clock_ns), now_ns = sys_now_ns();
@@ -371,8 +374,8 @@ bool call_agent_hangs(struct paxshm_session *s, struct agent_seen *seen)
 	return seen->silent_ns >= s->agent_timeout_ns;
 }
 
-/* Spins for a while. true: the bell was rung. An agent on the same core can answer only when this thread sleeps;
- * sched_yield() may need many attempts to get it there. */
+/* Spins for a while, and returns true if the bell was rung. It does not spin if the agent is on the same core, because
+ * the agent can then answer only when this thread sleeps, and sched_yield() may need many attempts to run it. */
 static bool rung_soon(const struct paxshm_session *s, const uint32_t *bell, uint32_t heard)
 {
 	return atom_load_relaxed(&s->tables->agent_core) != sys_core() && sys_spin_while(bell, heard, SPIN_TURNS);
@@ -385,7 +388,8 @@ static uint64_t next_look_ns(struct wait_watch *watch)
 	return watch ? watch->look_ns : sys_now_ns() + POLL_EVERY_NS;
 }
 
-/* 0: answered; -ENOTCONN: no answer will come; AGENT_SILENT, if `watch_agent`; or as wait_limit_over(). */
+/* Waits for the answer. Returns 0 once it is there; -ENOTCONN if none will come; AGENT_SILENT if `watch_agent` is set
+ * and the agent hangs; or as wait_limit_over(). */
 static int call_await(struct paxshm_session *s, unsigned slot, struct wait_limit wait_limit, bool watch_agent)
 {
 	uint32_t *bell = &s->rings->bell[slot];
@@ -399,7 +403,7 @@ static int call_await(struct paxshm_session *s, unsigned slot, struct wait_limit
 		if (call_answered(s, slot))
 			return 0;
 		if (session_ended(s))
-			return -ENOTCONN; /* call_end() looks again: answers from before the session's end count */
+			return -ENOTCONN; /* call_end() still accepts an answer from before the session ended */
 		rc = wait_limit_over(wait_limit);
 		if (rc)
 			return rc;
@@ -462,7 +466,7 @@ static int call_end(struct paxshm_session *s, unsigned slot, int rc, struct ring
 			atom_store_relaxed(&s->calls.unanswered, s->calls.unanswered + 1);
 		if (rc == AGENT_SILENT || atom_load_acquire(&s->ended) == ENDED_BY_PROGRAM ||
 		    (awaits_cluster(c->op) && rc != -ENOTCONN)) {
-			c->uncancelled = true; /* frees the slot soon */
+			c->uncancelled = true; /* the CANCEL makes the agent answer soon, which frees the slot */
 			c->reason = rc == -ETIMEDOUT ? rc : -ECANCELED;
 		}
 		if (rc == AGENT_SILENT)
@@ -488,19 +492,20 @@ int call_run_long(struct paxshm_session *s, struct ring_request *request, const 
 	if (slot < 0)
 		return slot;
 	rc = why = call_await(s, (unsigned)slot, wait_limit, must_not_block(request));
-	/* A count that is withdrawn may have taken its number, which a repeated call would skip unnoticed. */
+	/* After a signal, a count keeps waiting if the language binding allows it. A withdrawn count may already have
+	 * advanced the counter, and a repeated call would then skip a number unnoticed. */
 	while (rc == -EINTR && request->op == REQUEST_COUNT && wait_limit.interrupted && s->messaging.resumes) {
 		*wait_limit.interrupted = false;
 		bool resumes = s->messaging.resumes();
 
-		if (session_check(s)) /* a handler has forked, and the slot is the parent's */
+		if (session_check(s)) /* a signal handler has forked, and the slot belongs to the parent */
 			return -EPERM;
 		if (!resumes)
 			break;
 		rc = why = call_await(s, (unsigned)slot, wait_limit, false);
 	}
 	if ((brings_grant(request->op) || request->op == REQUEST_COUNT) && wait_limit_ended(rc))
-		/* the agent knows neither -EINTR nor -EDEADLK */
+		/* A CANCEL cannot carry -EINTR or -EDEADLK, so those are restored below. */
 		rc = call_withdraw(s, (unsigned)slot, rc == -ETIMEDOUT ? rc : -ECANCELED);
 	rc = call_end(s, (unsigned)slot, rc, ret);
 	if (rc == 0 && (why == -EINTR || why == -EDEADLK) && ret->result == -ECANCELED)

@@ -20,19 +20,19 @@
 #include "lib/core/wait_limit.h"
 
 #define CALL_WORDS (RING_CALLS / 64)
-#define CLOSE_PLACES 2u /* of the request ring are kept for call_close(): a CANCEL and the CLOSE */
+#define CLOSE_PLACES 2u /* entries of the request ring that are reserved for call_close(): a CANCEL and the CLOSE */
 
 struct paxshm_session;
 
 enum call_state { CALL_FREE = 0, CALL_WAITING, CALL_ANSWERED, CALL_GIVEN_UP, CALL_LATE };
 
 struct call {
-	uint8_t state;                 /* enum call_state */
-	uint8_t op;                    /* of its request */
-	bool async;                    /* no thread waits for it: its answer puts it into `answered` */
-	bool uncancelled;              /* GIVEN_UP: its CANCEL is not yet in the ring */
-	bool reused;                   /* by call_close(): the next answer belongs to the abandoned call */
-	int32_t reason;                /* of that CANCEL */
+	uint8_t state;    /* enum call_state */
+	uint8_t op;       /* of its request */
+	bool async;       /* no thread waits for it: its answer puts it into `answered` */
+	bool uncancelled; /* GIVEN_UP: its CANCEL is not yet in the ring */
+	bool reused;      /* call_close() took this slot, so the next answer belongs to the abandoned call */
+	int32_t reason;   /* of that CANCEL */
 	struct ring_completion answer; /* ANSWERED, LATE */
 };
 
@@ -45,8 +45,8 @@ struct calls {                     /* under the session's mutex, unless marked a
 };
 
 struct agent_seen {
-	uint64_t step_ns, look_ns; /* the agent's clock at its last step, and when this was last seen */
-	uint64_t silent_ns;        /* for how long it has been seen */
+	uint64_t step_ns, look_ns; /* the agent's clock at its last step, and the time of the last check */
+	uint64_t silent_ns;        /* for how long `step_ns` has been seen unchanged */
 };
 
 static inline struct ring_request call_cancel_request(unsigned slot, int reason)
@@ -56,10 +56,10 @@ static inline struct ring_request call_cancel_request(unsigned slot, int reason)
 	};
 }
 
-/* Sends a request and waits for its answer. 0 and *ret; -ENOSPC: RING_CALLS calls wait already; -ENOTCONN: the
- * session has ended, or the agent was silent for too long; -EACCES: a PAXSHM_LOOK session; or as wait_limit_over().
- * Past the deadline an ACQUIRE is withdrawn: the agent answers it with -ETIMEDOUT, or with the grant if that came
- * first. */
+/* Sends a request and waits for its answer. Returns 0 and *ret; -ENOSPC if RING_CALLS calls are waiting already;
+ * -ENOTCONN if the session has ended or the agent was silent for too long; -EACCES in a PAXSHM_LOOK session; or as
+ * wait_limit_over(). After the deadline an ACQUIRE is withdrawn, and the agent answers it with -ETIMEDOUT, or with the
+ * grant if that came first. */
 int call_run(struct paxshm_session *s, struct ring_request *request, struct wait_limit wait_limit,
 	     struct ring_completion *ret);
 
@@ -73,15 +73,15 @@ int call_post(struct paxshm_session *s, struct ring_request *request, struct wai
 int call_post_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len,
 		   struct wait_limit wait_limit);
 
-/* Tells the agent that it has a gate which somebody of this host wants. A waiter repeats that each second. */
+/* Tells the agent that it holds a gate which a session of this host wants. A waiter repeats this each second. */
 void call_report_gate(struct paxshm_session *s, uint32_t gate, struct wait_limit wait_limit);
 
 /* Gives a grant back that is not valid or that nobody wants. When the wait limit ends before the ring has room, a
  * later call sends it. */
 void call_give_back(struct paxshm_session *s, const struct ring_completion *grant, struct wait_limit wait_limit);
 
-/* Gives back grants that answer abandoned acquires. Before a thread waits for a lock that such a grant may have
- * given to this session. */
+/* Gives back grants that answer abandoned acquires. Call it before a thread waits for a lock, because such a grant may
+ * have made this very session the holder. */
 void call_settle(struct paxshm_session *s);
 
 /* Asks the agent to close the session, and waits for its answer until the deadline. Needs no free slot, and every other
@@ -91,8 +91,8 @@ void call_close(struct paxshm_session *s, uint64_t deadline_ns);
 /* For paxshm_cancel(): wakes all threads that wait for an answer. Async-signal-safe. */
 void call_cancel(struct paxshm_session *s);
 
-/* Whether the agent has taken no step for agent_timeout_ns. It is woken each time: an agent that works takes a step
- * then. */
+/* Returns whether the agent has taken no step for agent_timeout_ns. Each call wakes the agent, so that a healthy but
+ * idle agent takes a step. */
 bool call_agent_hangs(struct paxshm_session *s, struct agent_seen *seen);
 
 /* ---- for acquires that no thread waits for; the caller holds the mutex ---- */
@@ -100,10 +100,12 @@ bool call_agent_hangs(struct paxshm_session *s, struct agent_seen *seen);
 /* Returns a WAITING slot, whose request the caller sends; or -ENOSPC or -ENOTCONN, as call_run(). */
 int call_reserve(struct paxshm_session *s);
 
-/* Stores each answer in the ring in its call, whichever thread waits for it, and sends what abandoned calls owe. */
+/* Moves all answers from the ring into their slots, including those for other threads. Then sends the CANCELs and
+ * releases that abandoned calls still owe. */
 void call_take_answers(struct paxshm_session *s);
 
-/* Each ends a call: one that was answered or never sent; one whose grant nobody wants; one that is still WAITING. */
+/* These end a call. call_free() is for one that was answered or never sent, call_decline() gives an unwanted grant
+ * back, and call_abandon() cancels one that is still WAITING. */
 void call_free(struct paxshm_session *s, unsigned slot);
 void call_decline(struct paxshm_session *s, unsigned slot);
 void call_abandon(struct paxshm_session *s, unsigned slot);

@@ -22,7 +22,8 @@ struct file_id {
 	int64_t offset; /* 0: it is not compared */
 };
 
-/* `tag`: not 0 for a file that several sessions have open. It becomes the file offset, which tells them apart. */
+/* Records the identity of a descriptor. For a file that several sessions have open, pass a nonzero `tag`: it becomes
+ * the file offset, which tells their descriptors apart. */
 struct file_id descriptor_identify(int fd, uint64_t tag);
 bool descriptor_is_file(int fd, const struct file_id *id);
 
@@ -34,7 +35,8 @@ bool descriptor_is_timer(int fd, uint64_t tag);
 
 /* Adds `member` for EPOLLIN. Returns 0 or negative errno. */
 int descriptor_watch(int epoll_fd, int member);
-/* `member` must have been recognised: then no epoll instance of the program watches it. */
+/* Returns whether `epoll_fd` is the session's. The caller must have verified that `member` is the session's, because
+ * then no epoll instance of the program watches it. */
 bool descriptor_is_watching(int epoll_fd, int member);
 
 #endif

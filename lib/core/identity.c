@@ -11,7 +11,8 @@
 
 #define PAUSE_US 1000u
 
-/* The kernel gives pid 0 for a peer in an outer namespace, and the agent refuses programs from outside its own. */
+/* Returns whether this process is in a PID namespace below the agent's. The kernel then reports pid 0 for the peer. No
+ * other case needs detecting, because the agent refuses programs from outside its namespace. */
 static bool is_nested(int socket)
 {
 	struct ucred agent;
@@ -27,11 +28,11 @@ struct identity identity_read(const struct paxshm_session *s)
 	if (s->slot) {
 		uint64_t deadline_ns = sys_now_ns() + s->agent_timeout_ns;
 
-		/* An agent that takes over writes all rows again. */
+		/* The read is retried, because a restarted agent rewrites all rows. */
 		while (!session_row_read(tables_session(s->tables, s->slot), &row) && !session_ended(s) &&
 		       sys_now_ns() < deadline_ns)
 			usleep(PAUSE_US);
-	} else if (s->absent.reopen) { /* no agent knows this process by other numbers */
+	} else if (s->absent.reopen) { /* no agent has registered this process, so its own ids are used */
 		row = (struct session_row){ .pid = (uint32_t)getpid(), .uid = geteuid() };
 	}
 	return (struct identity){ .start = row.start,

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * identity: who this process is for the agent. All pids, start times and uids in shared memory and in messages are
- * the agent's. A program in a container may have other ones, so the library never compares them with getpid() or
- * geteuid(), and looks such a pid up in /proc only if `foreign_pids` is false.
+ * identity: the pid, start time and uid by which the agent knows this process. Shared memory and messages always have
+ * these values as the agent sees them. A program in a container may see others, so the library never compares them with
+ * getpid() or geteuid(), and looks such a pid up in /proc only if `foreign_pids` is false.
  */
 #ifndef PAXSHM_LIB_CORE_IDENTITY_H
 #define PAXSHM_LIB_CORE_IDENTITY_H
@@ -18,7 +18,8 @@ struct identity {
 	bool foreign_pids; /* this process or its /proc is in another PID namespace than the agent */
 };
 
-/* Called when the session is opened: until it adopts a process, its row shows this one. */
+/* Reads the identity from the session's row. Call it when the session is opened, because after paxshm_adopt() the row
+ * shows the adopted process. */
 struct identity identity_read(const struct paxshm_session *s);
 
 #endif

@@ -32,7 +32,8 @@ void job_tell(struct paxshm_session *s, int32_t rank)
 	pthread_mutex_unlock(&s->mutex);
 }
 
-/* The agent answers -EAGAIN until it has heard from the other host: tools/paxshmd/agent/jobs.c. */
+/* Repeats the request while the agent answers -EAGAIN, which it does until the other host has replied
+ * (tools/paxshmd/agent/jobs.c). */
 static int ask(struct paxshm_session *s, struct ring_request *request, const struct job_process *process,
 	       uint64_t deadline_ns, struct ring_completion *ret)
 {

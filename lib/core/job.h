@@ -5,8 +5,8 @@
 
 #include "lib/core/session.h"
 
-/* Sends what the environment says, and waits for no answer. `rank` stands in if the environment names none; -1: no
- * rank. Sends nothing outside a job, or to an agent that does not offer the request. */
+/* Sends the job and rank that the environment names, and waits for no answer. `rank` is used if the environment names
+ * none; pass -1 for no rank. Sends nothing outside a job, or to an agent that does not offer the request. */
 void job_tell(struct paxshm_session *s, int32_t rank);
 
 #endif

@@ -5,7 +5,7 @@
 #include "shm/interrupt.h"
 
 #define NAP_NS NS_PER_MS
-#define LATE_NS (500 * NS_PER_MS) /* a process that runs so much too late was paused */
+#define LATE_NS (500 * NS_PER_MS) /* a delay of this length shows that the process was paused */
 
 int lease_state(const struct paxshm_session *s, uint64_t incarnation)
 {
@@ -14,7 +14,7 @@ int lease_state(const struct paxshm_session *s, uint64_t incarnation)
 	return session_ended(s) ? -ESTALE : lease_check(t, incarnation, lease_margin_of(t));
 }
 
-/* 0, -ENOTCONN, or as wait_limit_over(). */
+/* Sleeps for a moment. Returns 0, -ENOTCONN, or as wait_limit_over(). */
 static int nap(struct paxshm_session *s, struct wait_limit wait_limit)
 {
 	static const uint32_t never_rung;
@@ -38,8 +38,8 @@ int lease_await(struct paxshm_session *s, uint64_t incarnation, struct wait_limi
 	return rc;
 }
 
-/* The agent of a host that is cut off reports the loss of the quorum when the lease ends. It does not count the time in
- * which it did not run. So a quorum that outlasts the lease shows a pause. */
+/* A pause is recognised by a quorum that is still reported after the lease has expired. On a host that is cut off, the
+ * agent reports the loss of the quorum when the lease expires; but it does not count time in which it did not run. */
 int lease_await_after_pause(struct paxshm_session *s, uint64_t incarnation, struct wait_limit wait_limit)
 {
 	const struct tables *t = s->tables;
@@ -81,8 +81,8 @@ int lease_await_in_pool(struct paxshm_session *s, uint64_t incarnation, struct w
 	return rc;
 }
 
-/* The lease ends no earlier than the tables that came with its renewal grow old, and unlike CLOCK_MONOTONIC it goes
- * on while the machine is suspended: hence both checks. */
+/* Both the lease and the age of the tables are checked. The tables become too old no later than the lease expires, but
+ * their age is measured on CLOCK_MONOTONIC, which stops while the machine is suspended. The lease's clock does not. */
 bool tables_fresh_by_clocks(struct paxshm_session *s)
 {
 	const struct tables *t = s->tables;

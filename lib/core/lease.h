@@ -7,26 +7,26 @@
 #include "shm/gate/lease_check.h"
 #include "lib/core/session.h"
 
-/* For lease_check(). */
+/* Returns the safety margin to pass to lease_check(). */
 static inline uint64_t lease_margin_of(const struct tables *t)
 {
 	return lease_margin_ns(atom_load_relaxed(&t->host_lease_ns));
 }
 
-/* For a grant that was made in this incarnation of the host. 0: it is valid, nobody else can own the lock;
- * -ENETUNREACH: suspended, the lease was not renewed; -ESTALE: lost for good. */
+/* Checks a grant that was made in this incarnation of the host. Returns 0 if it is valid, so that nobody else can hold
+ * the lock; -ENETUNREACH while it is suspended because the lease was not renewed; or -ESTALE if it is lost for good. */
 int lease_state(const struct paxshm_session *s, uint64_t incarnation);
 
 /* The same; with `wait` it waits while the lease is suspended. Also -ENOTCONN, or as wait_limit_over(). */
 int lease_await(struct paxshm_session *s, uint64_t incarnation, struct wait_limit wait_limit, bool wait);
 
-/* As lease_state(). If the lease has ended during a pause of this host, which usually costs no lock, it waits for the
- * renewal: for `pause_patience_ns`, once for all calls of the session. It does not wait on a host that is cut off.
- * Also as wait_limit_over(). The caller does not hold the mutex. */
+/* Returns as lease_state() or wait_limit_over(). If the lease expired during a pause of this host, which usually loses
+ * no lock, it first waits for the renewal. It waits up to `pause_patience_ns`; after that, no call of the session waits
+ * for the same renewal. It does not wait on a host that is cut off. The caller does not hold the mutex. */
 int lease_await_after_pause(struct paxshm_session *s, uint64_t incarnation, struct wait_limit wait_limit);
 
-/* As lease_await_after_pause(), but it waits only in a pool, whose directory may be blocked: until `stall_patience_ns`
- * after the end of the lease, and not if this job has failed to run the voter. */
+/* As lease_await_after_pause(), but it waits only in a pool, whose directory may be stalled. It waits until
+ * `stall_patience_ns` after the lease expired, and stops if this job has failed to run the voter. */
 int lease_await_in_pool(struct paxshm_session *s, uint64_t incarnation, struct wait_limit wait_limit);
 
 /* Whether the tables are recent enough to answer from. In most cases the agent's published second decides; all

@@ -12,7 +12,7 @@
 
 #define VOTER_OBSTACLE "no quorum: this job cannot run the pool's voter: "
 
-/* Of a space that this host has not joined yet. */
+/* Returns whether this host has not joined its space yet, and at least half of the space's voters cannot vote. */
 static bool lacks_votes(const struct tables *t)
 {
 	unsigned votes = 0, voteless = 0;
@@ -28,7 +28,7 @@ static bool lacks_votes(const struct tables *t)
 	return voteless && voteless >= votes;
 }
 
-/* NULL: nothing beside the quorum. An earlier agent publishes no obstacle. */
+/* Returns an obstacle that is specific to this host, or NULL. Agents of older releases publish none. */
 static const char *host_obstacle(const struct tables *t)
 {
 	const struct names *n = tables_names(t);

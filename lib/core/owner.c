@@ -6,8 +6,8 @@
 #include "shm/session/session_row.h"
 #include "shm/sys.h"
 
-#define TICK_NS (10 * NS_PER_MS) /* of the slowest timer */
-#define TRIES 8u                 /* the agent writes a session's row within a few instructions */
+#define TICK_NS (10 * NS_PER_MS) /* one tick of a kernel with HZ=100, the lowest setting */
+#define TRIES 8u                 /* few are needed, because the agent writes a session's row in a few instructions */
 
 _Static_assert(PAXSHM_PROGRAM_BYTES == sizeof(((struct session_row *)0)->program), "layout");
 
@@ -76,7 +76,8 @@ bool who_from_session(const struct paxshm_session *s, uint32_t slot, struct paxs
 	return known;
 }
 
-/* The time may come from a clock that is a tick ahead of the coarse one. */
+/* A time up to one tick in the future is accepted as now, because it may come from a clock that is ahead of the coarse
+ * one. */
 uint64_t since_checked_by_clock(uint64_t since_ns)
 {
 	uint64_t now_ns = sys_coarse_ns();
@@ -86,7 +87,8 @@ uint64_t since_checked_by_clock(uint64_t since_ns)
 	return since_ns - now_ns <= TICK_NS ? now_ns : 0;
 }
 
-/* Writes each field once: clearing the whole structure first would cost as much as the copy. */
+/* Clears all fields but the host's name, which the caller writes. Clearing that too would cost as much as copying
+ * it. */
 static void who_clear(uint32_t host, struct paxshm_who *ret)
 {
 	_Static_assert(sizeof(*ret) == 40 + PAXSHM_NAME_BYTES + PAXSHM_PROGRAM_BYTES,

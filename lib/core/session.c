@@ -62,8 +62,8 @@ void session_wake_agent(struct paxshm_session *s)
 {
 	char ring = SOCKET_RING;
 
-	/* EAGAIN: bytes that wake the agent are on their way. An error: the session has ended, and waiting threads
-	 * find out by themselves. */
+	/* The result of send() is ignored. After EAGAIN, unread bytes will wake the agent anyway. After any other error
+	 * the session has ended, which waiting threads detect themselves. */
 	if (arena_announce(s->arena, s->tables, s->slot) && session_has_socket(s))
 		(void)!send(s->socket, &ring, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
@@ -74,7 +74,7 @@ void session_wake_agent_once(struct paxshm_session *s)
 		session_wake_agent(s);
 }
 
-/* Closes those that are still the session's. The epoll instance is recognised by what it watches. */
+/* Closes the descriptors that are still the session's. The epoll instance is recognised by what it watches. */
 static void close_descriptors(const struct paxshm_session *s)
 {
 	bool socket = descriptor_is_file(s->socket, &s->socket_id), timer = descriptor_is_timer(s->timer_fd, s->serial);
@@ -103,7 +103,7 @@ void session_free(struct paxshm_session *s)
 	segment_release(&s->tables_segment);
 	segment_release(&s->arena_segment);
 	segment_release(&s->rings_segment);
-	/* Last: from here on the agent takes this process for dead. */
+	/* The life descriptor is released last, because the agent then considers this process dead. */
 	if (s->life)
 		munmap(s->life, 1);
 	if (descriptor_is_file(s->life_fd, &s->life_id))
@@ -116,7 +116,8 @@ void session_free(struct paxshm_session *s)
 	munmap(s, sizeof(*s));
 }
 
-/* An agent that takes over counts its start first, and announces itself to each session a moment later. */
+/* The wait is needed because a restarted agent increments `agent_starts` first, and announces its features to each
+ * session a moment later. */
 bool session_agent_offers(const struct paxshm_session *s, const uint32_t *feature)
 {
 	uint64_t deadline_ns = sys_now_ns() + s->agent_timeout_ns;

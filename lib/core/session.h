@@ -40,17 +40,17 @@ struct paxshm_session {
 	struct gate_view view;
 	uint32_t slot, host;      /* slot 0: the session has no rings and cannot ask the agent */
 	uint64_t agreed;          /* atomic: the last second in which the clocks were found to agree: lease_check.h */
-	uint32_t ended;           /* atomic: 0 → enum session_end, once. Stale 0: one more look is made */
+	uint32_t ended;           /* atomic: 0 or an enum session_end, set once. A stale 0 only costs another check */
 	bool biased;              /* handles may belong to one thread: bias.h. Under the mutex */
-	uint32_t unbiased_enters; /* under the mutex */
+	uint32_t unbiased_enters; /* acquires that took the mutex because `biased` is false; under the mutex */
 	bool look_only;           /* PAXSHM_LOOK: acquires nothing */
 	bool interruptible, explains_waits;
 
 	/* Written when the session is opened. */
 	uint64_t serial; /* among the sessions of this process; from 1, never used again */
 	uint64_t agent_timeout_ns;
-	uint64_t pause_patience_ns; /* lease_await_after_pause() */
-	uint64_t stall_patience_ns; /* lease_await_in_pool(); 0: the cluster is no pool */
+	uint64_t pause_patience_ns; /* longest wait of lease_await_after_pause() */
+	uint64_t stall_patience_ns; /* longest wait of lease_await_in_pool(); 0 outside a pool */
 	struct identity self;
 	paxshm_fatal_handler *fatal;
 	void *fatal_context;
@@ -63,11 +63,12 @@ struct paxshm_session {
 	struct file_id socket_id, life_id;
 	struct agent_child agent; /* that paxshm_group_open() started on this rank */
 
-	/* Written by any thread. Apart from what every acquisition reads. */
+	/* Any thread writes the following fields, so they are kept apart from those that every acquisition reads. */
 	uint32_t cancels;      /* atomic: counts paxshm_cancel() */
 	uint32_t turn;         /* atomic, a futex: changes to wake threads that wait for another one of this process */
-	uint32_t turn_waiters; /* how many */
-	/* atomic: 1 + deadline_boot_ns of the lease for whose renewal a call has waited in vain; 0: none */
+	uint32_t turn_waiters; /* the number of threads that wait on `turn` */
+	/* Atomic: 1 + deadline_boot_ns of the lease for whose renewal a call has waited in vain, or 0. Later calls do
+	 * not wait for that renewal again. */
 	uint64_t lease_given_up;
 	uint64_t stall_given_up; /* atomic: the same for lease_await_in_pool(); only the Python package sets it */
 	pthread_mutex_t mutex;
@@ -82,7 +83,8 @@ struct paxshm_session {
 	struct messaging messaging;
 
 	struct { /* absent.c */
-		/* open.c opens and closes a session like this one. NULL: the space exists */
+		/* open.c sets these functions, which open and close a session like this one. They are NULL if the space
+		 * exists. */
 		int (*reopen)(const struct paxshm_session *s, struct paxshm_session **ret);
 		int (*close)(struct paxshm_session *s);
 		struct paxshm_session *successor; /* atomic; written once, under the mutex */
@@ -99,7 +101,8 @@ struct paxshm_session {
 	uint32_t quick_events;  /* outcomes of acquires that were reported since the last look for other events */
 };
 
-/* 0; -EINVAL: no session; -EPERM: another process's. First in every public call. */
+/* Returns 0, -EINVAL for NULL, or -EPERM if the session was inherited through fork(). Every public call begins with
+ * this. */
 static inline int session_check(const struct paxshm_session *s)
 {
 	if (!s)
@@ -113,15 +116,18 @@ static inline bool session_ended(const struct paxshm_session *s)
 	return RARELY(atom_load_acquire(&s->ended)) || RARELY(atom_load_acquire(&s->rings->closed));
 }
 
-/* The same after a look at the socket: two system calls. */
+/* The same, but it first polls the socket, which costs two system calls. */
 bool session_poll_ended(struct paxshm_session *s);
 
-/* Before each use of a descriptor: whether it is still the session's (descriptor.h). If not, the session has ended. */
+/* Returns whether the socket's descriptor is still the session's (descriptor.h), and ends the session if not. Call it
+ * before each use of the descriptor. */
 bool session_has_socket(struct paxshm_session *s);
-/* both of paxshm_fd(), if it was called. The caller holds the mutex */
+/* The same for the two descriptors behind paxshm_fd(). It also returns false if paxshm_fd() was never called. The
+ * caller holds the mutex. */
 bool session_has_events(struct paxshm_session *s);
 
-/* For a call that paxshm_cancel() ends, and in a PAXSHM_INTERRUPTIBLE session a signal. */
+/* Returns the limit of a wait that ends at the deadline, by paxshm_cancel(), or in a PAXSHM_INTERRUPTIBLE session by a
+ * signal. */
 static inline struct wait_limit session_wait_limit(const struct paxshm_session *s, uint64_t deadline_ns,
 						   bool *interrupted)
 {
@@ -133,7 +139,7 @@ static inline struct wait_limit session_wait_limit(const struct paxshm_session *
 	};
 }
 
-/* For what must be sent although the caller's wait limit has ended: as long as the agent may be silent. */
+/* Returns a limit of one agent timeout, for a request that must be sent although the caller's own limit has ended. */
 static inline struct wait_limit session_agent_wait_limit(const struct paxshm_session *s)
 {
 	return (struct wait_limit){ .deadline_ns = sys_now_ns() + s->agent_timeout_ns };
@@ -149,8 +155,8 @@ void session_stir(struct paxshm_session *s);
  * up. In adopt.c. */
 void adopt_drain(struct paxshm_session *s);
 
-/* The pid and start time that the agent knows the process `pid` of this PID namespace by. 0; -ESRCH; -ENOSYS: the
- * agent is too old to tell; -ENOTCONN. In adopt.c. */
+/* Finds the pid and start time by which the agent knows the process `pid` of this PID namespace. Returns 0, -ESRCH,
+ * -ENOTCONN, or -ENOSYS if the agent is too old. In adopt.c. */
 int adopt_identify(struct paxshm_session *s, pid_t pid, uint32_t *ret_pid, uint64_t *ret_start);
 
 /* Wakes the agent, if it sleeps: a request is in the ring. */
@@ -162,7 +168,7 @@ void session_wake_agent_once(struct paxshm_session *s);
 /* Accepts half-built sessions. */
 void session_free(struct paxshm_session *s);
 
-/* 0; -EINVAL: NULL or empty; -ENAMETOOLONG. */
+/* Returns 0, -EINVAL for a NULL or empty key, or -ENAMETOOLONG. */
 static inline int key_check(const void *key, size_t len)
 {
 	if (!key || !len)
@@ -170,8 +176,9 @@ static inline int key_check(const void *key, size_t len)
 	return len > KEY_MAX ? -ENAMETOOLONG : 0;
 }
 
-/* Whether the agent that runs now has written its number into this word of the rings. If an earlier one has, the call
- * waits up to agent_timeout_ms for a takeover. */
+/* Returns whether the running agent supports a feature, which it announces by writing its start count into this word of
+ * the rings. If the word has the count of an earlier agent, the call waits up to the agent timeout for the restarted
+ * one to announce itself. */
 bool session_agent_offers(const struct paxshm_session *s, const uint32_t *feature);
 
 #endif

@@ -13,7 +13,7 @@
 
 #include <stdbool.h>
 
-/* Whether the calling thread should return with -EINTR. NULL: only EINTR tells. */
+/* Returns whether the calling thread should return with -EINTR. If the hook is NULL, only EINTR ends a wait. */
 extern bool (*signal_hook)(void);
 
 static inline bool signal_is_pending(void)

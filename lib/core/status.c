@@ -16,18 +16,20 @@
 #define STATUS_0_3 offsetof(struct paxshm_status, lacks)
 #define LOCK_INFO_0_1 offsetof(struct paxshm_lock_info, limit)
 
-/* The lease's end on CLOCK_MONOTONIC, the clock of programs. Good for now only: a suspended machine stops that clock
- * and not the lease. */
+/* Converts the end of the lease to CLOCK_MONOTONIC, which programs use. The result holds only until the machine is next
+ * suspended, because that stops this clock but not the lease. */
 static uint64_t lease_until_ns(const struct tables *t)
 {
 	uint64_t deadline_ns = atom_load_acquire(&t->deadline_boot_ns), now_ns = sys_now_ns(), boot_ns = sys_boot_ns();
 
 	if (deadline_ns == 0 || deadline_ns == NEVER)
 		return deadline_ns;
-	return deadline_ns - MIN(boot_ns - now_ns, deadline_ns - 1); /* now_ns was read first: early, if anything */
+	/* Because now_ns was read first, any error makes the result too early, which is safe. */
+	return deadline_ns - MIN(boot_ns - now_ns, deadline_ns - 1);
 }
 
-/* Checks the arguments that all calls here have, and that the session has not ended. `poll`: with a system call. */
+/* Checks the arguments that all calls here have, and that the session has not ended. With `poll`, it also polls the
+ * socket. */
 static int check_call_by(paxshm_session *s, const void *ret, size_t known, bool poll)
 {
 	int rc = session_check(s);
@@ -44,7 +46,7 @@ static int check_call(paxshm_session *s, const void *ret, size_t known)
 	return check_call_by(s, ret, known, true);
 }
 
-/* The hash of the replicated tables at one index of the log: repeated while the agent changes them. */
+/* Hashes the replicated tables at one index of the log. It retries if the agent changes them meanwhile. */
 static int state_hash(const struct tables *t, uint64_t *ret_hash, uint64_t *ret_applied)
 {
 	for (unsigned i = 0; i < TRIES; i++) {
@@ -56,7 +58,7 @@ static int state_hash(const struct tables *t, uint64_t *ret_hash, uint64_t *ret_
 		if (!atom_load_acquire(&t->ready))
 			return -ENETUNREACH;
 		hash = tables_hash(t);
-		atom_fence_acquire(); /* hashes before it compares */
+		atom_fence_acquire(); /* the hash's reads must precede the comparisons below */
 		if (atom_load_relaxed(&t->changing) == changing && atom_load_relaxed(&t->recoveries) == recoveries &&
 		    !(changing & 1) && !(recoveries & 1)) {
 			*ret_hash = hash;
@@ -67,7 +69,7 @@ static int state_hash(const struct tables *t, uint64_t *ret_hash, uint64_t *ret_
 	return -EAGAIN;
 }
 
-/* Whether new locks can be granted: needs a leader, too. */
+/* Returns whether new locks can be granted, which needs a leader as well as fresh tables. */
 static bool has_quorum(struct paxshm_session *s)
 {
 	return tables_fresh(s) && atom_load_acquire(&s->tables->quorum) != QUORUM_LEADERLESS;
@@ -180,7 +182,7 @@ int paxshm_next_voters(paxshm_session *s, struct paxshm_next *ret_next)
 
 	if (rc)
 		return rc;
-	if (n) { /* else its agent changes no voters */
+	if (n) { /* an agent without this table never changes the voters */
 		for (unsigned i = 0; i < ARRAY_LEN(out.voters); i++)
 			out.voters[i] = atom_load_relaxed(&n->voters.next[i]);
 		waits_for = atom_load_relaxed(&n->voters.waits_for);
@@ -202,7 +204,7 @@ int paxshm_next_host(paxshm_session *s, uint32_t *cursor, struct paxshm_host *re
 		rc = -EINVAL;
 	if (rc)
 		return rc;
-	/* Fields are independent of each other: no retry. */
+	/* The read needs no retry, because the fields are independent of each other. */
 	for (uint32_t id = *cursor < HOSTS_MAX ? *cursor + 1 : HOSTS_MAX; id < s->tables->n_hosts; id++) {
 		const struct host_row *row = tables_host(s->tables, id);
 		struct paxshm_host out = {
@@ -213,10 +215,10 @@ int paxshm_next_host(paxshm_session *s, uint32_t *cursor, struct paxshm_host *re
 			.incarnation = atom_load_relaxed(&row->incarnation),
 		};
 
-		/* Not configured any more, and stopped. */
+		/* A host is skipped if it has stopped and is no longer configured. */
 		if (!out.role && !out.linked && (!out.incarnation || atom_load_relaxed(&row->down)))
 			continue;
-		/* No configuration lists the jobs that join a server. */
+		/* A job that joins a pool is in no configuration, so it has no role and is shown as an observer. */
 		if (!out.role && !strncmp(s->tables->cluster, POOL_CLUSTER_PREFIX, strlen(POOL_CLUSTER_PREFIX)))
 			out.role = HOST_OBSERVER;
 		host_name(s, id, out.name);
@@ -258,7 +260,7 @@ static int show_shared(const struct paxshm_session *s, struct paxshm_lock_info *
 	out->waiting = value->waiting;
 	out->mode = value->mode;
 	out->holders = value->holders;
-	/* A permit is neither kept nor recalled. */
+	/* These flags do not apply to a semaphore, whose permits are never idle and never revoked. */
 	out->flags = out->limit ? 0 : (unused ? PAXSHM_KEPT : 0) | (ours && value->waiting ? PAXSHM_RECALLED : 0);
 	out->waiters = ours || value->waiting ? waiters_here(s, out->key, out->key_len) : 0;
 	out->acquired = 0;
@@ -266,7 +268,7 @@ static int show_shared(const struct paxshm_session *s, struct paxshm_lock_info *
 	return 1;
 }
 
-/* Counters of this host's gate. They stay for a while after the lock has gone to another host. */
+/* Copies the counters of this host's gate, which remain for a while after the lock has gone to another host. */
 static void show_counts(const struct paxshm_session *s, struct paxshm_lock_info *out, int gate)
 {
 	struct gate_counts counts = gate_read_counts(&s->view, (uint32_t)MAX(gate, 0));
@@ -277,8 +279,8 @@ static void show_counts(const struct paxshm_session *s, struct paxshm_lock_info 
 	out->revoked = counts.revoked;
 }
 
-/* Describes a row, by its number or (0) by out->key. Row, owner and gate are each consistent. Returns 1; 0: no such
- * row; or as table_read(). */
+/* Describes the lock entry with the number `row`, or with out->key if `row` is 0. The entry, the holder and the gate
+ * are each read consistently. Returns 1, 0 if there is no such entry, or an error of table_read(). */
 static int show_row(const struct paxshm_session *s, struct paxshm_lock_info *out, uint32_t row)
 {
 	struct table_wait hosts[HOSTS_MAX];
@@ -307,13 +309,14 @@ static int show_row(const struct paxshm_session *s, struct paxshm_lock_info *out
 
 	bool delegated = value.delegation != 0, ours = delegated && value.host == s->tables->self,
 	     here = ours && value.gate && seen != OWNER_MOVED;
-	/* MOVED after all tries: the gate no longer serves the row's delegation, and its release is on the way. The
-	 * agent also closes a gate to serve programs of this host that wait through it: the lock is recalled only if
-	 * another host waits, too. */
+	/* OWNER_MOVED after all tries means that the gate no longer serves the row's delegation, and its release is on
+	 * the way. The agent also closes a gate to serve programs of this host that wait through the agent, so a
+	 * closing gate counts as recalled only if another host waits, too. */
 	bool recalled = here ? value.waiting && (shown.flags & GATE_CLOSING || shown.owner == GATE_AGENT)
 			     : ours && seen == OWNER_MOVED;
-	/* A local waiter is in the gate's queue, or has made the agent close the gate; for another host's lock this
-	 * host is in the lock's queue. */
+	/* Counting waiters is skipped unless there can be some. A local waiter is in the gate's queue or has made the
+	 * agent close the gate. If another host has the lock, a local waiter has put this host into the lock's
+	 * queue. */
 	bool waited =
 		here ? shown.queued || shown.flags & GATE_CLOSING || shown.owner == GATE_AGENT : value.waiting != 0;
 
@@ -328,7 +331,7 @@ static int show_row(const struct paxshm_session *s, struct paxshm_lock_info *out
 	return 1;
 }
 
-/* How many bytes of it the caller's program knows. */
+/* Returns how many bytes of the structure the caller's program knows. */
 static uint32_t lock_info_size(const struct paxshm_lock_info *info)
 {
 	return info && info->size == LOCK_INFO_0_1 ? LOCK_INFO_0_1 : sizeof(*info);

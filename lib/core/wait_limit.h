@@ -11,9 +11,9 @@
 #include "lib/core/signal_hook.h"
 #include "lib/core/wait_notice.h"
 
-/* What a thread does now and then while it waits long for a lock. */
+/* A callback that a thread runs periodically during a long wait for a lock. */
 struct wait_watch {
-	uint64_t look_ns;                   /* when; 0 until the thread first sleeps */
+	uint64_t look_ns;                   /* the time of the next call; 0 until the thread first sleeps */
 	int (*look)(struct wait_watch *it); /* sets look_ns again. Returns 0, or -EDEADLK, which ends the wait */
 };
 
@@ -36,7 +36,7 @@ static inline int wait_limit_over(struct wait_limit p)
 	return p.deadline_ns != NEVER && sys_now_ns() >= p.deadline_ns ? -ETIMEDOUT : 0;
 }
 
-/* When a sleep has lasted until look_ns. */
+/* Runs the periodic checks of a wait. Call it when a sleep has lasted until look_ns. */
 static inline int wait_limit_look(struct wait_limit p)
 {
 	if (p.notice)
@@ -44,7 +44,7 @@ static inline int wait_limit_look(struct wait_limit p)
 	return p.watch ? p.watch->look(p.watch) : 0;
 }
 
-/* Whether a call returned one of these. */
+/* Returns whether `rc` is an error of wait_limit_over() or wait_limit_look(). */
 static inline bool wait_limit_ended(int rc)
 {
 	return rc == -ETIMEDOUT || rc == -ECANCELED || rc == -EINTR || rc == -EDEADLK;

@@ -7,11 +7,12 @@
 #include "lib/job/batch_job.h"
 #include "shm/table/table_names.h"
 
-#define LOOK_NS (990 * NS_PER_MS) /* a waiter that looks once a second is never too early */
+#define LOOK_NS (990 * NS_PER_MS) /* just under a second, so that a check once a second always counts */
 #define QUIET_LOOKS 5u
 #define WHO_BYTES 128u
 
-/* The threads of a process print one line together. `cause` is a number that differs from one outage to the next. */
+/* Returns whether this thread should print the notice. The threads of a process print only one line for each outage,
+ * which `cause` identifies. */
 static bool may_tell(struct wait_notice *n, uint64_t cause)
 {
 	static uint64_t last_cause = NEVER;
@@ -20,8 +21,9 @@ static bool may_tell(struct wait_notice *n, uint64_t cause)
 	return !batch_warnings_silenced() && atom_exchange_seq_cst(&last_cause, cause) != cause;
 }
 
-/* A new voter has never heard the name of a host that died before it. But that host's starter has put the name and the
- * job into the replicated tables, where they stay as long as its locks. */
+/* Describes a host, preferably by the names that its starter registered. A new voter does not know the name of a host
+ * that died earlier, but those names have the host and the job, and stay in the replicated tables as long as its
+ * locks. */
 static void describe_host(const struct paxshm_session *s, uint32_t host, char ret[WHO_BYTES])
 {
 	const struct names *names = tables_names(s->tables);
@@ -44,7 +46,8 @@ static void describe_host(const struct paxshm_session *s, uint32_t host, char re
 	}
 }
 
-/* Not inlined: a program that prints nothing must not need the stack for `holders`. */
+/* Prints a notice if a holder's host is silent or cut off. It is not inlined, so that other waits do not need the stack
+ * space for `holders`. */
 static __attribute__((noinline)) void look_at_holders(struct wait_notice *n)
 {
 	const struct tables *t = n->session->tables, *names = &tables_names(t)->table;

@@ -15,7 +15,8 @@ struct wait_notice {
 	const void *key;
 	uint32_t key_len;
 	bool is_name, is_told;
-	/* Looks are counted instead of the time, so that a job does not complain of its own suspension. */
+	/* The wait is measured in checks and not in time, so that a job prints no warning because of its own
+	 * suspension. */
 	uint32_t looks, looks_without_voter;
 	uint64_t next_look_ns;
 };
