@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * name: the side of the process that has a name: paxshm_name_ref(), and how a report is sent.
+ * name: paxshm_name_ref(), and the reports by which a name's holder publishes its state.
  */
 #define _GNU_SOURCE
 #include "lib/names/name.h"
@@ -45,8 +45,8 @@ uint64_t name_process_start(uint32_t pid)
 	return stat.start;
 }
 
-/* /proc may hide the processes of other users (hidepid=), but anybody can open a pidfd. If the pid was used again, the
- * agent is about to withdraw the name. */
+/* If /proc does not show the process, a pidfd decides, because hidepid= may hide the processes of other users. A pidfd
+ * cannot detect a reused pid, but in that case the agent is about to withdraw the name. */
 bool name_process_lives(uint32_t pid, uint64_t start)
 {
 	uint64_t seen = name_process_start(pid);

@@ -11,8 +11,8 @@
 #include "shm/table/table_names.h"
 #include "lib/core/session.h"
 
-/* Every call about names begins so. 0; as session_check() or key_check(); -ENOSYS: the agent has no names, and would
- * end a session that asks for one. */
+/* Checks the arguments of every call about names. Returns 0, an error of session_check() or key_check(), or -ENOSYS if
+ * the agent has no names; such an agent would end a session that asks for one. */
 static inline int name_check(const struct paxshm_session *s, const void *key, size_t len)
 {
 	int rc = session_check(s);
@@ -22,21 +22,22 @@ static inline int name_check(const struct paxshm_session *s, const void *key, si
 	return rc == 0 && !tables_names(s->tables) ? -ENOSYS : rc;
 }
 
-/* 0; -EINVAL: a control character, which would reach the terminals of others; -ENAMETOOLONG. NULL is no address. */
+/* Validates an address, which may be NULL. Returns 0, -ENAMETOOLONG, or -EINVAL for a control character, which would
+ * reach other users' terminals. */
 int name_address_check(const char *address, size_t *ret_len);
 
-/* When a process of this host began, clock ticks since boot; 0: it has ended. A process whose first thread alone has
- * ended lives on. */
+/* Returns the start time of a process of this host in clock ticks since boot, or 0 if it has ended. A process counts as
+ * running while any of its threads runs. */
 uint64_t name_process_start(uint32_t pid);
-/* Whether the process that began then still runs. */
+/* Returns whether the process with this pid and start time still runs. */
 bool name_process_lives(uint32_t pid, uint64_t start);
 
-/* Says in a report that this process is behind the name. */
+/* Enters this process into a report as the one behind the name. */
 void name_report_self(const struct paxshm_session *s, struct name_report *report);
 /* The same of a process of the caller's PID namespace. 0, or as adopt_identify(). */
 int name_report_process(struct paxshm_session *s, uint32_t pid, struct name_report *report);
 
-/* Publishes `report` about a name and waits until it is. `address` as name_address_check() has passed it. */
+/* Publishes `report` about a name, and waits until it is published. `address` must have passed name_address_check(). */
 int name_publish(struct paxshm_session *s, const void *key, size_t len, struct name_report *report, const char *address,
 		 struct wait_limit wait_limit, uint64_t *ret_token);
 

@@ -45,14 +45,16 @@ static int ensure_check(const struct paxshm_session *s, const struct paxshm_name
 		rc = name_check(s, n->key, n->key_len);
 	if (rc == 0)
 		rc = child_check(n->child);
-	if (rc == 0 && n->child && memchr(n->key, '\0', n->key_len)) /* the program finds its name in its environment */
+	/* A NUL in the key is refused, because the program receives its name in an environment variable. */
+	if (rc == 0 && n->child && memchr(n->key, '\0', n->key_len))
 		rc = -EINVAL;
 	return rc;
 }
 
 /* ---- one name ---- */
 
-/* Whether a minder of this user waits in line here, to take over when the host that runs the program goes down. */
+/* Returns whether a stand-by of this user waits for the name on this host, to take over if the program's host goes
+ * down. */
 static bool stands_by(const struct paxshm_session *s, const struct paxshm_name *n)
 {
 	struct claim_seen claims[64];
@@ -65,7 +67,7 @@ static bool stands_by(const struct paxshm_session *s, const struct paxshm_name *
 	return false;
 }
 
-/* As paxshm_lookup(), but knows of the end of a process of this host before the agent does. `wait_ns`: as for
+/* As paxshm_lookup(), but it notices that a local process has ended before the agent does. `wait_ns` is passed to
  * name_read_living(). */
 static int look_up_living(struct paxshm_session *s, const struct paxshm_name *n, uint64_t wait_ns,
 			  struct paxshm_who *ret)
@@ -84,7 +86,7 @@ static int look_up_living(struct paxshm_session *s, const struct paxshm_name *n,
 	return 0;
 }
 
-/* 0: it runs, and nothing is to be started; -ESRCH: something is; or as paxshm_lookup(). */
+/* Returns 0 if the program runs, -ESRCH if it or a stand-by for it must be started, or an error of paxshm_lookup(). */
 static int find_running(struct paxshm_session *s, const struct paxshm_name *n, struct paxshm_who *ret)
 {
 	struct paxshm_who who;
@@ -103,7 +105,7 @@ static int begin(struct name_start *start, struct paxshm_session *s, const struc
 	return s->look_only ? -EACCES : name_start_begin(start, s, n, deadline_ns);
 }
 
-/* Waits for what a start comes to. */
+/* Waits for the outcome of a start, and looks the started process up. */
 static int end(struct name_start *start, struct paxshm_session *s, const struct paxshm_name *n,
 	       struct wait_limit wait_limit, struct paxshm_who *ret)
 {
@@ -112,7 +114,7 @@ static int end(struct name_start *start, struct paxshm_session *s, const struct 
 
 	if (rc == 0)
 		rc = look_up_living(s, n, MIN(left_ns, s->agent_timeout_ns), ret);
-	return rc == -ESRCH ? -ECHILD : rc; /* it has ended since */
+	return rc == -ESRCH ? -ECHILD : rc; /* the program started, but has ended since */
 }
 
 int paxshm_ensure(paxshm_session *s, const struct paxshm_name *n, uint64_t deadline_ns, struct paxshm_who *ret_who)
@@ -135,13 +137,13 @@ int paxshm_ensure(paxshm_session *s, const struct paxshm_name *n, uint64_t deadl
 
 /* ---- many ---- */
 
-/* A program compiled with a later header has larger elements. */
+/* Returns element `i`. The stride comes from the caller, because a later header may have larger elements. */
 static const struct paxshm_name *name_at(const struct paxshm_name *names, size_t i)
 {
 	return (const struct paxshm_name *)((const char *)names + i * names->size);
 }
 
-/* Starts some at the same time; returns how many run. */
+/* Starts up to STARTS_AT_ONCE programs concurrently, and returns how many of them run. */
 static int start_some(struct paxshm_session *s, const struct paxshm_name *names, size_t n, struct wait_limit wait_limit)
 {
 	struct name_start starts[STARTS_AT_ONCE];
@@ -161,7 +163,7 @@ static int start_some(struct paxshm_session *s, const struct paxshm_name *names,
 	return running;
 }
 
-/* On a session that starts nothing. */
+/* For a read-only session: returns -EACCES if any program would have to be started, and otherwise 0. */
 static int find_missing(struct paxshm_session *s, const struct paxshm_name *names, size_t n)
 {
 	struct paxshm_who who;

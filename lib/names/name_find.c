@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * name_find: which process is behind a name: paxshm_lookup(), paxshm_alive(), paxshm_find(), and walks over all names.
- * Read from shared memory. Only who waits for a change asks the agent: it answers at the next change, and then the
- * tables are read again.
+ * They read shared memory. Only a caller that waits for a change asks the agent, which answers at the next change, and
+ * then the tables are read again.
  */
 #define _GNU_SOURCE
 #include "lib/convention/starter_name.h"
@@ -33,7 +33,7 @@ int name_catch_up(struct paxshm_session *s, const void *key, size_t len)
 	return rc ? rc : MIN(answer.result, 0);
 }
 
-/* The fast path: a short name, behind which a process runs, and nothing changes. */
+/* The fast path succeeds if the name is short, a process runs behind it, and nothing changes meanwhile. */
 static inline __attribute__((always_inline)) bool look_up_now(const struct paxshm_session *s, const void *key,
 							      uint32_t len, struct paxshm_who *ret)
 {
@@ -72,7 +72,7 @@ static __attribute__((noinline)) int look_up_slow(struct paxshm_session *s, cons
 	rc = name_read(s, key, len, &seen, false);
 	if (rc < 0)
 		return rc;
-	if (!tables_fresh(s)) /* read after the row: so the row was fresh, too */
+	if (!tables_fresh(s)) /* this check follows the read of the row, so it proves that the row was fresh */
 		return -ENETUNREACH;
 	if (rc == 0 || !name_runs(s, &seen))
 		return -ESRCH;
@@ -137,7 +137,7 @@ int name_nap(struct paxshm_session *s, struct wait_limit wait_limit)
 
 static const struct paxshm_find at_once = { .size = sizeof(at_once), .flags = PAXSHM_FIND_NOWAIT };
 
-/* Whether the name is as asked for. */
+/* Returns whether the name meets the conditions of `how`. */
 static bool fits(const struct paxshm_find *how, const struct name_seen *seen, bool lives)
 {
 	if (seen->row.token <= how->newer && how->newer)
@@ -149,8 +149,8 @@ static bool fits(const struct paxshm_find *how, const struct name_seen *seen, bo
 	return how->flags & PAXSHM_FIND_ANY || lives;
 }
 
-/* 0 and *ret; -ESRCH: it is not as asked for, and *ret_version is what it is; or as paxshm_lookup(). Of a name whose
- * program need not run, tables of any age tell. */
+/* Reads the name once. Returns 0 and *ret; -ESRCH and its present version if it does not meet the conditions; or an
+ * error of paxshm_lookup(). With PAXSHM_FIND_ANY the tables need not be fresh. */
 static int look(struct paxshm_session *s, const struct paxshm_find *how, struct paxshm_name_info *ret,
 		uint64_t *ret_version)
 {
@@ -216,13 +216,14 @@ int paxshm_find(paxshm_session *s, const void *key, size_t len, const struct pax
 
 /* ---- all names ---- */
 
-/* A user who holds the name of another user's starter is listed. */
+/* Returns whether lists omit the name, as they do with starters' names. A starter's name that is held by the wrong user
+ * is listed. */
 static bool is_unlisted(const char *key, const struct name_seen *seen)
 {
 	return starter_name_is_reserved(key) && (!seen->row.state || starter_name_belongs_to(key, seen->row.uid));
 }
 
-/* 1: *ret_seen is the next name behind *cursor, with its key in *ret; 0: none; or negative errno. */
+/* Finds the next name after *cursor. Returns 1 with *ret_seen and the key in *ret, 0 at the end, or negative errno. */
 static int next(struct paxshm_session *s, uint32_t *cursor, struct name_seen *ret_seen, struct paxshm_name_info *ret)
 {
 	const struct names *n = tables_names(s->tables);

@@ -16,8 +16,8 @@ static int report_check(const struct paxshm_name_report *report)
 	return -EINVAL;
 }
 
-/* A program may say that it is ready while this report is under way, and its command then names the previous process.
- * So the report is repeated until the agent finds nothing to change. */
+/* Reports that the program continues in another process. A concurrent "ready" from the program would publish the
+ * previous process again, so the report is repeated until the agent finds nothing to change. */
 static int report_continued(const struct paxshm_lock_handle *l, struct name_report *report,
 			    struct wait_limit wait_limit, uint64_t *ret_token)
 {
@@ -28,7 +28,8 @@ static int report_continued(const struct paxshm_lock_handle *l, struct name_repo
 		return rc ? rc : -ESTALE;
 	if (!seen.row.pid)
 		return -EINVAL;
-	report->state = NAME_STARTING; /* with the token of the running program: see name_publish.c of the agent */
+	/* The agent recognises a continuation by this state with the running program's token (its name_publish.c). */
+	report->state = NAME_STARTING;
 	report->token = seen.row.token;
 	do {
 		rc = name_publish(l->session, l->key, l->key_len, report, "", wait_limit, NULL);

@@ -46,7 +46,7 @@ int name_read_living(const struct paxshm_session *s, const void *key, size_t len
 	}
 }
 
-/* ---- who is it? ---- */
+/* ---- describing the process ---- */
 
 void name_who(const struct paxshm_session *s, const struct name_seen *seen, struct paxshm_who *ret)
 {
@@ -62,7 +62,8 @@ void name_who(const struct paxshm_session *s, const struct name_seen *seen, stru
 	name_process_who(s, &is, ret);
 }
 
-/* What the session of this host that has the name tells: since when, and perhaps which program runs. */
+/* If a session of this host holds the name, adds since when it does. If that session is the published process, also
+ * adds its program name. */
 static void add_holder(const struct paxshm_session *s, struct paxshm_name_info *info)
 {
 	struct paxshm_who holder = PAXSHM_INIT(holder);
@@ -84,7 +85,7 @@ void name_describe(const struct paxshm_session *s, const struct name_seen *seen,
 		name_who(s, seen, &ret->who);
 	else
 		who_from_host(s, seen->value.host, &ret->who);
-	ret->who.token = seen->row.token; /* also of a start that failed: the next one has a greater one */
+	ret->who.token = seen->row.token; /* a failed start has a token too, and the next start has a greater one */
 	ret->who.since_ns = 0;
 	if (here)
 		add_holder(s, ret);

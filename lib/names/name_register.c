@@ -11,7 +11,8 @@
 
 /* ---- registering ---- */
 
-/* Where in its bucket's chain the name is, or the chain's end. The caller holds the mutex, here and below. */
+/* Returns the link that points to the name's handle, or the end of the bucket's chain. The caller holds the mutex, also
+ * for the next two functions. */
 static struct paxshm_lock_handle **registered_find(struct paxshm_session *s, const void *key, size_t len)
 {
 	struct paxshm_lock_handle **at = &s->registered.buckets[hash_bytes(0, key, len) & (HANDLE_BUCKETS - 1)];
@@ -56,8 +57,9 @@ static bool is_registered(struct paxshm_session *s, const void *key, size_t len)
 	return found;
 }
 
-/* Whether the report that came with the request was published with the grant. Not if the name was taken then; and who
- * is to stop already learns it from another report. */
+/* Returns whether the report that came with the request was published with the grant. It was not if the request had to
+ * wait. A name that is already told to stop also yields false, so that the caller learns of that from a second
+ * report. */
 static bool is_published(const struct paxshm_lock_handle *l)
 {
 	struct name_seen seen;
@@ -66,7 +68,8 @@ static bool is_published(const struct paxshm_lock_handle *l)
 	       !name_stops(&seen);
 }
 
-/* The quorum may be lost between the grant and the report. A grant that came just in time still gets its report. */
+/* Returns the deadline for the report, which is needed because the quorum may be lost after the grant. It leaves at
+ * least one agent timeout, so that a grant that came just in time still gets its report. */
 static uint64_t report_deadline(const struct paxshm_session *s, const struct paxshm_acquire *how)
 {
 	if (!how->deadline_ns && !(how->flags & PAXSHM_NOWAIT))
@@ -74,7 +77,7 @@ static uint64_t report_deadline(const struct paxshm_session *s, const struct pax
 	return MAX(how->deadline_ns, session_agent_wait_limit(s).deadline_ns);
 }
 
-/* Takes the name, and says who has it: in one round trip to the leader, if the name is free. */
+/* Acquires the name and publishes its process. If the name is free, both take one round trip to the leader. */
 static int acquire_and_report(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, const char *address,
 			      size_t address_len)
 {
@@ -137,7 +140,8 @@ int paxshm_register_wait(paxshm_session *s, const void *key, size_t len, const c
 		how.deadline_ns = deadline_ns;
 		return register_with(s, key, len, &how, address);
 	}
-	/* One attempt: with the deadline, the request would be cancelled before even a free name is granted. */
+	/* The deadline has passed, so this makes one attempt without waiting. With that deadline, the request would be
+	 * cancelled before even a free name is granted. */
 	how.flags = PAXSHM_NOWAIT;
 	how.no_quorum = PAXSHM_RETURN;
 	int rc = register_with(s, key, len, &how, address);

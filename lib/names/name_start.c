@@ -16,23 +16,23 @@
 
 #define LOOK_MS 20u /* how often a waiting thread looks whether paxshm_cancel() was called */
 
-/* ---- its command line ---- */
+/* ---- paxctl's command line ---- */
 
-#define WORDS_BEFORE 26u /* at most, before the program's own */
+#define WORDS_BEFORE 26u /* the most arguments that precede the program's own */
 
 struct command_line {
 	char seconds[32], key[2 * KEY_MAX + 1], job[PAXSHM_JOB_BYTES];
 	const char **argv;
 };
 
-/* In hexadecimal: a key may contain any byte. */
+/* Writes the key in hexadecimal, because it may contain any byte. */
 static void write_key(const struct paxshm_name *n, char *ret)
 {
 	for (uint32_t i = 0; i < n->key_len; i++)
 		sprintf(ret + 2ul * i, "%02x", n->key[i]);
 }
 
-/* What paxctl needs to ask starters on other hosts. Returns the number of words. */
+/* Appends the options that paxctl needs to ask starters on other hosts. Returns the new number of arguments. */
 static size_t write_starter_options(struct command_line *c, const struct paxshm_session *s,
 				    const struct paxshm_child *child, size_t at)
 {
@@ -141,7 +141,7 @@ int name_start_begin(struct name_start *start, struct paxshm_session *s, const s
 	free(line.argv);
 	if (pid < 0)
 		return pid;
-	(void)wait_for_child(pid); /* it goes on in a process of its own */
+	(void)wait_for_child(pid); /* this returns soon, because paxctl continues in a detached process */
 	return 0;
 }
 

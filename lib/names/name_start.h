@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * name_start: starts the program behind a name, by `paxctl ensure --tell`, which detaches itself, decides who starts it
- * when many ask at once, and leaves a minder that holds the name while the program runs.
+ * name_start: starts the program behind a name, by running `paxctl ensure --tell`. That command detaches itself,
+ * decides which of several concurrent callers starts the program, and leaves a guard that holds the name while the
+ * program runs.
  *
- *   name_start_begin()  posix_spawn: safe beside other threads, and with memory that must not be forked
- *   name_start_await()  one number comes through a pipe: it runs, or why not
+ *   name_start_begin()  uses posix_spawn, which is safe with threads and with memory that must not be forked
+ *   name_start_await()  reads one number from a pipe, which says that the program runs, or why it does not
  *
  * Included by: name_ensure.c.
  */
@@ -14,7 +15,7 @@
 #include "lib/names/name.h"
 
 struct name_start {
-	int told; /* the pipe; -1: nothing was started */
+	int told; /* the pipe on which paxctl reports; -1 if nothing was started */
 };
 
 /* Whether another host is to start the program. */
@@ -23,12 +24,12 @@ static inline bool name_is_placed(const struct paxshm_session *s, const struct p
 	return child->placement && strcmp(child->placement, s->host_name) != 0;
 }
 
-/* 0, or negative errno. -ENOENT: there is no paxctl. */
+/* Starts paxctl. Returns 0 or negative errno; -ENOENT means that paxctl was not found. */
 int name_start_begin(struct name_start *start, struct paxshm_session *s, const struct paxshm_name *n,
 		     uint64_t deadline_ns);
 
-/* 0: the program was executed; -ECHILD: it ended at once; -EIO: paxctl was killed; another errno of the start; or as
- * wait_limit_over(): the start goes on. */
+/* Returns 0 if the program was executed, -ECHILD if it ended at once, -EIO if paxctl was killed, or another error of
+ * the start. After an error of wait_limit_over(), the start continues in the background. */
 int name_start_await(struct name_start *start, struct wait_limit wait_limit);
 
 #endif

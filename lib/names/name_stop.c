@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * name_stop: paxshm_stop(): ends the program behind a name. The cluster agrees on the request, which the program's minder
- * carries out; the name is free of it when no process of the program is left.
+ * name_stop: paxshm_stop() terminates the program behind a name. The cluster agrees on the request, and the program's
+ * guard carries it out. The name is released when no process of the program is left.
  */
 #include "lib/names/name_read.h"
 
 #define FIRST_REPORT_NS NS_PER_S
 
-/* Waits until whoever was told to stop has the name no more. */
+/* Waits until the holder that was told to stop has released the name. */
 static int await_end(struct paxshm_session *s, const void *key, size_t len, struct wait_limit wait_limit)
 {
 	uint64_t told = 0;
@@ -51,7 +51,8 @@ static int await_published(struct paxshm_session *s, const void *key, size_t len
 	return 0;
 }
 
-/* The name may pass to the next waiter while the request is under way. That one is meant as well. */
+/* Sends the stop request. If the name passes to the next waiter while the request is under way, the request is repeated
+ * for the new holder. */
 static int request_stop(struct paxshm_session *s, const void *key, size_t len, uint32_t flags,
 			struct wait_limit wait_limit)
 {
@@ -82,7 +83,9 @@ int paxshm_stop(paxshm_session *s, const void *key, size_t len, uint32_t flags, 
 		rc = -EINVAL;
 	if (rc == 0 && s->look_only)
 		rc = -EACCES;
-	if (rc == 0) /* the agent tells by its tables whose program it is, which another host may have just started */
+	/* The tables must be current, because the agent reads the program's user from them, and another host may have
+	 * just started the program. */
+	if (rc == 0)
 		rc = name_catch_up(s, key, len);
 	if (rc)
 		return rc;
