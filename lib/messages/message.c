@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * message: paxshm_send(), paxshm_send_many(), paxshm_call(), paxshm_recv(), paxshm_reply(), and the two that start a
- * name first.
+ * message: paxshm_send(), paxshm_send_many(), paxshm_call(), paxshm_recv(), paxshm_reply(), and also paxshm_name_send()
+ * and paxshm_name_call(), which first start the program.
  *
  * A message that is posted has a place in the mailbox until its answer is there or its sender gives up. The agent and
  * the sender both move the place's word by compare-and-swap, so exactly one of them ends the message.
@@ -17,10 +17,10 @@
 
 #define POLL_EVERY_NS NS_PER_S /* a sleeper checks that the session has not ended */
 #define SPIN_TURNS 2048u       /* at most, before a thread sleeps */
-#define SPIN_RESTS 31u         /* messages that do not poll after one that polled in vain */
-#define MOVES_NS NS_PER_S      /* a lock that changes hosts has arrived by then */
+#define SPIN_RESTS 31u         /* waits that skip spinning after one that spun in vain */
+#define MOVES_NS NS_PER_S      /* for how long a message to a lock that is moving between hosts is retried */
 #define MOVE_NAP_NS 1000000l
-/* Compatibility: stays, for old programs. */
+/* Compatibility: programs built with the oldest header pass this size, so it must stay accepted. */
 #define MESSAGE_SIZE_OLDEST offsetof(struct paxshm_message, uid) /* in the header of release 0.1.0 */
 
 _Static_assert(PAXSHM_MESSAGE_MAX == MESSAGE_BYTES, "one limit");
@@ -31,7 +31,8 @@ static _Thread_local struct stored_message received, replied;
 void message_begin(struct paxshm_session *s)
 {
 	s->messaging.box = s->slot ? mailbox_behind(s->rings, s->rings_segment.size) : NULL;
-	/* a late reply to another session finds no such number */
+	/* The numbers start at a random value, so that a late reply to an earlier session matches no message of this
+	 * one. */
 	s->messaging.number = hash_mix(sys_now_ns()) % (MESSAGE_NUMBERS / 2);
 }
 
@@ -48,8 +49,8 @@ static int message_check(const struct paxshm_session *s)
 
 /* ---- waiting ---- */
 
-/* Polls for a moment. The agent of a host where many send at once has to wake others first: then polling only takes a
- * core from them. True: the bell was rung. */
+/* Spins for a moment, and returns true if the bell was rung. After a failure it skips the next SPIN_RESTS attempts:
+ * when many processes send at once, the agent wakes others first, and spinning only takes a core from them. */
 static bool rung_soon(struct paxshm_session *s, const struct message_bell *bell, uint32_t heard)
 {
 	uint32_t sleeps = atom_load_relaxed(&s->messaging.sleeps);
@@ -66,7 +67,8 @@ static bool rung_soon(struct paxshm_session *s, const struct message_bell *bell,
 	return false;
 }
 
-/* Sleeps until the bell was rung since `heard`, or for a while. 0: look again; -ENOTCONN; or as wait_limit_over(). */
+/* Sleeps until the bell was rung since `heard`, or for a while. Returns 0 if the caller should check again; -ENOTCONN;
+ * or as wait_limit_over(). */
 static int wait_for_bell(struct paxshm_session *s, struct message_bell *bell, uint32_t heard,
 			 struct wait_limit wait_limit, bool polls)
 {
@@ -130,7 +132,7 @@ bool message_waiting(struct paxshm_session *s)
 
 /* ---- messages under way ---- */
 
-/* Returns the place, or -ENOSPC. */
+/* Allocates a place in the mailbox for an outgoing message. Returns its index, or -ENOSPC. */
 static int place_take(struct paxshm_session *s, enum message_state posted, uint64_t *ret_call)
 {
 	struct mailbox *box = s->messaging.box;
@@ -151,7 +153,7 @@ static int place_take(struct paxshm_session *s, enum message_state posted, uint6
 	return place;
 }
 
-/* From here on an answer finds nobody. */
+/* Frees the place, so that a late answer is dropped. */
 static void place_free(struct paxshm_session *s, unsigned place)
 {
 	atom_store_seq_cst(&s->messaging.box->places[place].word, 0);
@@ -175,8 +177,8 @@ static bool is_answered(const struct message_place *p)
 	return message_state(atom_load_acquire(&p->word)) == MESSAGE_ANSWERED;
 }
 
-/* Posts a message and waits for its answer. A reply is copied to `replied`. *delivered: of a batch, how many were; else
- * NULL. */
+/* Posts a message and waits for its answer. A reply is copied to `replied`. For a batch, *delivered gets the number of
+ * delivered messages; otherwise `delivered` is NULL. */
 static int deliver_once(struct paxshm_session *s, struct ring_request *request, struct message_request *m,
 			struct wait_limit wait_limit, uint32_t *delivered)
 {
@@ -196,7 +198,7 @@ static int deliver_once(struct paxshm_session *s, struct ring_request *request, 
 		if (rc == -EINTR && wait_limit.interrupted && s->messaging.resumes) {
 			*wait_limit.interrupted = false;
 			rc = s->messaging.resumes() ? 0 : -EINTR;
-			if (session_check(s)) /* a handler has forked, and the place is the parent's */
+			if (session_check(s)) /* a signal handler has forked, and the place belongs to the parent */
 				return -EPERM;
 		}
 	}
@@ -211,7 +213,7 @@ static int deliver_once(struct paxshm_session *s, struct ring_request *request, 
 	return rc;
 }
 
-/* The same until the lock whose holder is meant has arrived somewhere. */
+/* As deliver_once(), but it retries while the addressed lock is moving between hosts. */
 static int deliver(struct paxshm_session *s, struct ring_request *request, struct message_request *m,
 		   struct wait_limit wait_limit, uint32_t *delivered)
 {
@@ -269,7 +271,7 @@ static void read_message(const struct paxshm_session *s, const struct stored_mes
 
 /* ---- the calls ---- */
 
-/* To an address, or to a name. */
+/* Sends to `name`, or to `address` if `name` is NULL. */
 static int send_to(struct paxshm_session *s, const char *address, const struct paxshm_name *name, const void *bytes,
 		   size_t len, bool wants_reply, struct wait_limit wait_limit)
 {
@@ -297,7 +299,7 @@ int paxshm_send(paxshm_session *s, const char *address, const void *bytes, size_
 			    session_wait_limit(s, sys_now_ns() + s->agent_timeout_ns, &interrupted));
 }
 
-/* As many of these as one batch holds; how many. */
+/* Packs as many of the messages as fit into one batch, and returns their number. */
 static uint32_t write_batch(struct message_request *m, const struct iovec *messages, size_t n)
 {
 	uint32_t i = 0;
@@ -310,7 +312,7 @@ static uint32_t write_batch(struct message_request *m, const struct iovec *messa
 	return i;
 }
 
-/* One batch, or one message; counts in *sent what was delivered. */
+/* Sends one batch or a single message, and adds the number of delivered messages to *sent. */
 static int send_some(struct paxshm_session *s, struct ring_request *request, struct message_request *m,
 		     const struct iovec *messages, size_t n, struct wait_limit wait_limit, size_t *sent)
 {
@@ -371,7 +373,8 @@ int paxshm_call(paxshm_session *s, const char *address, const void *bytes, size_
 	return rc;
 }
 
-/* A program that was just started is there before it has a session. */
+/* Starts the program if necessary, and sends to it. It retries after -ESRCH, because a program that was just started
+ * may not have opened its session yet. */
 static int send_to_name(struct paxshm_session *s, const struct paxshm_name *n, const void *bytes, size_t len,
 			bool wants_reply, uint64_t deadline_ns)
 {
@@ -385,7 +388,7 @@ static int send_to_name(struct paxshm_session *s, const struct paxshm_name *n, c
 		if (!rc)
 			rc = send_to(s, NULL, n, bytes, len, wants_reply, wait_limit);
 		else if (rc == -ESRCH)
-			return rc; /* nobody may start it */
+			return rc; /* the program does not run, and the caller gave no command to start it */
 	} while (rc == -ESRCH && !(rc = name_nap(s, wait_limit)));
 	return rc;
 }
@@ -474,7 +477,7 @@ int paxshm_recv(paxshm_session *s, struct paxshm_message *ret_message, uint64_t 
 	}
 	if (taken)
 		read_message(s, &received, ret_message);
-	/* only this thread may have been woken for it */
+	/* Another receiver is woken if messages remain, because only this thread may have been woken for them. */
 	if (mailbox_waiting(box) && atom_load_relaxed(&box->bell.sleepers))
 		sys_futex_wake(&box->bell.rung, 1);
 	return rc;

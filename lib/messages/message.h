@@ -13,8 +13,8 @@ struct paxshm_session;
 struct messaging {           /* under the session's mutex */
 	struct mailbox *box; /* NULL: the agent or the session has none */
 	uint64_t number;     /* of the last message */
-	uint32_t told;       /* count of messages at the last PAXSHM_EVENT_MAIL */
-	uint32_t sleeps;     /* atomic: so many messages wait asleep before one polls again */
+	uint32_t told;       /* the mailbox's `put` at the last PAXSHM_EVENT_MAIL */
+	uint32_t sleeps;     /* atomic: the number of waits that will skip spinning */
 	/* For a language binding; written when the session is opened. Called when a signal interrupts the wait for
 	 * the answer to a message or a count, without the mutex. true: the wait goes on. NULL: it ends with -EINTR. */
 	bool (*resumes)(void);
@@ -25,17 +25,18 @@ void message_begin(struct paxshm_session *s);
 /* For paxshm_cancel(): wakes all threads that wait for a message or an answer. Async-signal-safe. */
 void message_cancel(struct paxshm_session *s);
 
-/* For events; the caller holds the mutex. Whether an unreported message is waiting. From then on the next
- * message makes the session's socket readable (SOCKET_LOOK). message_waiting() counts it as reported. */
+/* Returns whether a message is waiting that no event has reported, and makes the next message send SOCKET_LOOK.
+ * message_waiting() also marks the message as reported. The caller holds the mutex. */
 bool message_watch(struct paxshm_session *s);
 bool message_waiting(struct paxshm_session *s);
 
 /* ---- message_address.c ---- */
 
-/* Where a message goes. request->key has the key of a lock or name. 0, or the error of paxshm_send(). */
+/* Parses the destination of a message into *ret, and the key of a lock or name into request->key. Returns 0, or an
+ * error of paxshm_send(). */
 int message_address(struct paxshm_session *s, const char *address, struct ring_request *request,
 		    struct message_request *ret);
-/* For "HOST/PID"; the name of a host may contain slashes. 0, -EINVAL, or -ESRCH if there is no such host. */
+/* Parses "HOST/PID", where HOST may contain slashes. Returns 0, -EINVAL, or -ESRCH if there is no such host. */
 int message_process_address(const struct paxshm_session *s, const char *process, struct message_request *ret);
 int message_name_address(struct paxshm_session *s, const void *key, size_t len, struct ring_request *request,
 			 struct message_request *ret);

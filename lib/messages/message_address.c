@@ -36,7 +36,8 @@ int message_process_address(const struct paxshm_session *s, const char *process,
 	return ret->host ? 0 : -ESRCH;
 }
 
-/* The session that said "ready" gets messages; before that, or when it has ended, another one of the program. */
+/* Addresses the program behind a name. The message goes to the session that reported "ready", or to another session of
+ * the program if there is none yet or it has ended. */
 int message_name_address(struct paxshm_session *s, const void *key, size_t len, struct ring_request *request,
 			 struct message_request *ret)
 {

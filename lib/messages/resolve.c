@@ -10,7 +10,7 @@
 #include "lib/core/owner.h"
 #include "lib/messages/message.h"
 
-/* A session of this host. */
+/* Finds a process of this host by its session. */
 static int find_session(const struct paxshm_session *s, uint32_t pid, struct paxshm_who *ret)
 {
 	struct paxshm_who who;
@@ -25,7 +25,7 @@ static int find_session(const struct paxshm_session *s, uint32_t pid, struct pax
 	return -ESRCH;
 }
 
-/* A process of another host is known here only by its names. */
+/* Finds a process of another host, which is known here only if it has a name. */
 static int find_named(struct paxshm_session *s, uint32_t host, uint32_t pid, struct paxshm_who *ret)
 {
 	struct paxshm_name_info info = PAXSHM_INIT(info);
