@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Assertions stay on in release builds. One fact each. Never about bytes from a peer or from
+/* Assertions stay on in release builds. Each states one fact. Never assert anything about bytes from a peer or from
  * memory that another process can write: those are checked and refused. */
 #define ASSERT(fact) ((fact) ? (void)0 : base_assert_failed(#fact, __FILE__, __LINE__))
 
@@ -50,8 +50,8 @@ static inline uint64_t hash_mix(uint64_t x)
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "hashes go over the wire: hosts of one byte order only");
 
-/* The next 8 bytes; and the last 1 to 7, zeros behind them, as they would lie in memory. A memcpy() of
- * a length that the compiler does not know costs more than all the rest of hashing a short key. */
+/* word_at() loads 8 bytes. word_of_tail() loads the last 1 to 7 bytes of a key, padded with zeros. It avoids a memcpy()
+ * of variable length, which would cost more than all the rest of hashing a short key. */
 static inline uint64_t word_at(const unsigned char *at)
 {
 	uint64_t word;
@@ -64,7 +64,7 @@ static inline uint64_t word_of_tail(const unsigned char *at, size_t len)
 {
 	uint32_t first, last;
 
-	if (len < 4) /* one byte may be taken twice, to the same place */
+	if (len < 4) /* a byte may be read twice, but lands in the same position */
 		return at[0] | (uint64_t)at[len / 2] << (8 * (len / 2)) | (uint64_t)at[len - 1] << (8 * (len - 1));
 	memcpy(&first, at, 4);
 	memcpy(&last, at + len - 4, 4);
@@ -81,8 +81,8 @@ static inline uint64_t hash_tail(uint64_t h, uint64_t tail, size_t len)
 	return hash_mix(h ^ tail ^ ((uint64_t)len << 56));
 }
 
-/* A 64-bit hash of bytes: for hash tables, checksums against accidents and comparison of tables.
- * Not against an adversary who chooses keys. Stable: it goes over the wire. */
+/* A 64-bit hash of bytes: for hash tables, checksums against accidents and comparison of tables. It does not resist an
+ * adversary who chooses keys. It must never change, because hashes go over the wire. */
 static inline uint64_t hash_bytes(uint64_t seed, const void *bytes, size_t len)
 {
 	const unsigned char *at = bytes;
@@ -123,7 +123,7 @@ static inline void put_bytes(struct writer *w, const void *bytes, size_t len)
 	w->len += len;
 }
 
-/* Little-endian, as every host is: the first bytes of the word. */
+/* Writes the low `size` bytes of `value`, which come first because every host is little-endian. */
 static inline void put_uint(struct writer *w, uint64_t value, size_t size)
 {
 	put_bytes(w, &value, size);
@@ -146,7 +146,7 @@ static inline void put_u64(struct writer *w, uint64_t v)
 	put_uint(w, v, 8);
 }
 
-/* ---- bytes in: never reads past `len`; `ok` turns false instead, stays so, and zeros come ---- */
+/* ---- bytes in: never reads past `len`; `ok` turns false for good instead, and reads return zeros ---- */
 
 struct reader {
 	const unsigned char *bytes;
@@ -201,7 +201,7 @@ static inline size_t reader_left(const struct reader *r)
 {
 	return r->ok ? r->len - r->at : 0;
 }
-/* Everything was there and nothing is left over. */
+/* Returns whether all reads succeeded and no byte is left over. */
 static inline bool reader_done(const struct reader *r)
 {
 	return r->ok && r->at == r->len;

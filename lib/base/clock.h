@@ -7,7 +7,7 @@
 
 #include "lib/base/base.h"
 
-/* Returns 0 if the clock does not exist, as that of a process that has ended. */
+/* Returns 0 if the clock does not exist, such as the CPU clock of a process that has ended. */
 static inline uint64_t clock_ns(clockid_t clock)
 {
 	struct timespec now;

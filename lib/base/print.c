@@ -29,7 +29,7 @@ static bool is_control(uint32_t c)
 	return false;
 }
 
-/* The length of a character of several bytes, or 0 if RFC 3629 does not allow them. */
+/* Decodes a multibyte character and returns its length, or 0 if RFC 3629 does not allow these bytes. */
 static size_t decode_utf8(const char *text, size_t len, uint32_t *ret)
 {
 	static const uint32_t least[] = { [2] = 0x80, [3] = 0x800, [4] = 0x10000 };
@@ -82,8 +82,8 @@ static int format_copy(char *out, size_t size, const char *format, va_list args)
 	return len;
 }
 
-/* The offset of the first newline at or after `from` that the format itself has put into its text, or SIZE_MAX. That is
- * the length of what the format prints up to there; printf() ignores the arguments that are left over. */
+/* Returns the offset in the output of the first newline at or after `from` that comes from the format and not from an
+ * argument, or SIZE_MAX. It formats the part of the format before each newline; printf() ignores surplus arguments. */
 static size_t own_newline(const char *format, va_list args, size_t from)
 {
 	for (const char *end = strchr(format, '\n'); end; end = strchr(end + 1, '\n')) {
@@ -113,7 +113,7 @@ static void put_escaped(struct writer *w, const char *text, size_t len)
 	}
 }
 
-/* `raw`: room for the text before it is escaped. */
+/* Formats into the scratch buffer `raw`, and appends the escaped text to `w`. */
 static void put_formatted(struct writer *w, char *raw, size_t size, const char *format, va_list args)
 {
 	int formatted = format_copy(raw, size, format, args);
@@ -129,7 +129,7 @@ static void put_formatted(struct writer *w, char *raw, size_t size, const char *
 
 size_t vprint_into(char *out, size_t size, const char *format, va_list args)
 {
-	char raw[size + MB_LEN_MAX]; /* a character that is cut here would not have fitted */
+	char raw[size + MB_LEN_MAX]; /* the margin ensures that a character cut off in `raw` would not fit into `out` */
 	struct writer w = writer_on(out, size - 1);
 
 	put_formatted(&w, raw, sizeof(raw), format, args);
@@ -154,7 +154,7 @@ void print_verbatim(FILE *out, const void *bytes, size_t len)
 	fwrite(bytes, 1, len, out);
 }
 
-/* A usual line needs no memory but the stack's, so that a program can say that it has none. */
+/* A line of usual length needs only the stack, so that a program can still report that it is out of memory. */
 int vprint_to(FILE *out, const char *format, va_list args)
 {
 	char usual[USUAL_BYTES * (1 + ESCAPE_BYTES)];

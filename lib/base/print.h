@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * print: the one way by which text reaches a person. Paths, names and errors come from users and from other hosts, and
- * a terminal obeys some of their bytes. These functions work as printf() does, but show each such byte as \xHH.
+ * may contain bytes that a terminal interprets as commands. These functions work as printf() does, but show each such
+ * byte as \xHH.
  *
  * A backslash stays as it is, so text that is escaped already passes unchanged, through any number of programs.
  *
@@ -29,8 +30,9 @@ __attribute__((format(printf, 3, 0))) size_t vprint_into(char *out, size_t size,
 /* Not escaped: for data that programs read (a value, a reply), and for our own control sequences. */
 void print_verbatim(FILE *out, const void *bytes, size_t len);
 
-/* The bytes of the first character of `text` if it is printed as it is, else 0. Text is taken as UTF-8, unless the
- * locale names another encoding than that or ASCII: batch jobs seldom have a locale, but their output is read in one. */
+/* Returns the length of the first character of `text`, or 0 if it must be escaped. Text is taken as UTF-8, unless the
+ * locale names another encoding than that or ASCII: batch jobs seldom have a locale, but their output is read in
+ * one. */
 size_t printable_length(const char *text, size_t len);
 
 #endif

@@ -23,15 +23,16 @@
 /* Any eight bytes of an area, whatever type they have to others. */
 typedef uint64_t __attribute__((may_alias)) undo_word;
 
-/* In the surviving memory. Records: old words, then one header word (area 8 | length in words 24 | offset in words 32).
- * So the log can be read from its end. */
+/* The log lies in the memory that outlives the process. A record is the old words, followed by one header word with the
+ * area (8 bits), the length in words (24) and the offset in words (32). So the log can be read from its end. */
 struct undo_log {
 	uint64_t used;     /* words; 0: nothing to undo */
 	uint64_t capacity; /* words in `words` */
 	uint64_t words[];
 };
 
-/* In the process: the surviving areas, in an order that must never change. */
+/* The process's private view of the log and of the surviving areas. The order of the areas must never change, because
+ * records name them by index. */
 struct undo {
 	struct undo_log *log; /* NULL: changes are not logged */
 	struct {
@@ -39,10 +40,10 @@ struct undo {
 		uint64_t words;
 	} area[UNDO_AREAS];
 	unsigned n_areas;
-	/* called before each change: for a snapshot that is being written */
+	/* This hook is called before each change, for a snapshot that is being written. */
 	void (*before)(void *context, const void *at);
 	void *before_context;
-	void (*probe)(void *context);                    /* tests: called after every save; may longjmp = die here */
+	void (*probe)(void *context); /* for tests: called after every save; a longjmp simulates a death */
 	void (*around_commit)(void *context, bool done); /* tests: called before and after every commit */
 	void *probe_context;
 };
@@ -58,8 +59,8 @@ static inline void undo_add_area(struct undo *u, void *base, size_t bytes)
 	u->n_areas++;
 }
 
-/* Appends a record of the `n` words from address `from` on; asserts that one area holds them. On addresses, not
- * pointers: the difference of pointers into different objects means nothing. */
+/* Appends a record of the `n` words from address `from` on; asserts that one area holds them. It computes with
+ * integers, because subtracting pointers into different objects is undefined. */
 static inline __attribute__((always_inline)) void undo_append(struct undo *u, uintptr_t from, uint64_t n)
 {
 	struct undo_log *log = u->log;
@@ -76,13 +77,13 @@ static inline __attribute__((always_inline)) void undo_append(struct undo *u, ui
 	log->words[used + n] = area << 56 | n << 32 | offset;
 	__atomic_signal_fence(__ATOMIC_SEQ_CST);
 	__atomic_store_n(&log->used, used + n + 1, __ATOMIC_RELEASE);
-	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* the record before the change */
+	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* the record must be written before the change */
 	if (RARELY(u->probe != NULL))
 		u->probe(u->probe_context);
 }
 
-/* Remembers `len` bytes at `at` (widened to whole words), which lie within one area. The other
- * fields of a shared word are put back with it: never save a word that another process changes, too. */
+/* Remembers `len` bytes at `at` (widened to whole words), which lie within one area. A rollback restores the whole
+ * words, so never save a word that another process changes, too. */
 static inline void undo_save(struct undo *u, const void *at, size_t len)
 {
 	uintptr_t from = (uintptr_t)at & ~(uintptr_t)7;
@@ -95,8 +96,9 @@ static inline void undo_save(struct undo *u, const void *at, size_t len)
 		undo_append(u, from, ((uintptr_t)at + len - from + 7) / 8);
 }
 
-/* The same for the one word that holds `at`, as most changes need it: without a copy of unknown length it takes half
- * the instructions. Not inlined: an agent that has slept waits for each cache line of its code. */
+/* The same for the one word that holds `at`, which is what most changes need. Without a copy of variable length it
+ * takes half the instructions. It is not inlined, because an agent that has slept incurs a cache miss for each line of
+ * code. */
 static __attribute__((noinline, unused)) void undo_save_word(struct undo *u, const void *at)
 {
 	if (RARELY(!u || u->before || !u->log))
@@ -131,7 +133,7 @@ static inline void undo_commit(struct undo *u)
 		return;
 	if (__builtin_expect(u->around_commit != NULL, 0))
 		u->around_commit(u->probe_context, false);
-	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* the changes before the commit */
+	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* the changes must be written before the commit */
 	__atomic_store_n(&u->log->used, 0, __ATOMIC_RELEASE);
 	__atomic_signal_fence(__ATOMIC_SEQ_CST);
 	if (__builtin_expect(u->around_commit != NULL, 0))
