@@ -16,13 +16,15 @@
 #define ENCLOSING_PRINT "1:%" PRIx64 ":%" PRIu64
 #define ENCLOSING_ITEM_BYTES sizeof(" 1:ffffffffffffffff:18446744073709551615")
 
-/* Identifies a key. Two spaces may give the same token for the same key. */
+/* Identifies a lock by its space and key. The space is included because two spaces may issue the same token for the
+ * same key. */
 static inline uint64_t enclosing_hash(const char *space, const void *key, size_t len)
 {
 	return hash_bytes(hash_bytes(0, space, strlen(space)), key, len);
 }
 
-/* Reads the next item at *at, which may be NULL, and skips those that it does not understand. False: none is left. */
+/* Reads the next item at *at, which may be NULL, and skips those that it does not understand. Returns false if none is
+ * left. */
 bool enclosing_next(const char **at, uint64_t *ret_hash, uint64_t *ret_token);
 
 #endif

@@ -11,7 +11,7 @@
 #define SOCKET_PLACES 4u
 #define SOCKET_PLACE_BYTES 4096u
 
-/* Returns how many there are. */
+/* Fills in the candidate paths, and returns their number. */
 unsigned socket_places(char place[SOCKET_PLACES][SOCKET_PLACE_BYTES]);
 
 #endif

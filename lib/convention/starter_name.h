@@ -33,7 +33,8 @@ static inline bool starter_name_is_reserved(const char *key)
 	return strncmp(key, STARTER_NAME_PREFIX, strlen(STARTER_NAME_PREFIX)) == 0;
 }
 
-/* PREFIX UID/HOST, without a NUL. Each host of a job registers one, and no other host waits for it. */
+/* Returns whether the key, which has no NUL, has the form PREFIX UID/HOST. Each host of a job registers one such name,
+ * and no other host waits for it. */
 static inline bool starter_name_is_of_host(const uint8_t *key, size_t key_len)
 {
 	size_t len = strlen(STARTER_NAME_PREFIX);
