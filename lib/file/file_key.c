@@ -34,7 +34,8 @@ static uint64_t fnv1a(const char *text, size_t len)
 	return hash;
 }
 
-/* From the hash of a text, that of the text without its tail. */
+/* Given the hash of a text and its tail, returns the hash of the text without that tail, by running FNV-1a
+ * backwards. */
 static uint64_t fnv1a_without(uint64_t hash, const char *tail, size_t len)
 {
 	while (len--)
@@ -67,7 +68,7 @@ int file_key_make(const char *path, char ret_key[FILE_KEY_BYTES])
 	return snprintf(ret_key, FILE_KEY_BYTES, "...%s#%016" PRIx64, path + head_len(path, len), fnv1a(path, len));
 }
 
-/* ---- heads: only added, and without a mutex, which fork() could leave locked ---- */
+/* ---- the table of heads: it only grows, and has no mutex, which fork() could leave locked ---- */
 
 #define BUCKETS 4096u
 

@@ -19,7 +19,8 @@ int file_key_make(const char *path, char ret_key[FILE_KEY_BYTES]);
 /* Lets file_key_path() know this path, in all threads and in forked children. 0 or -ENOMEM. */
 int file_key_remember(const char *path);
 
-/* False: the key is not that of a remembered path, nor a path below the same top-level directory. No system call. */
+/* Finds the path of a key, without a system call. Returns false unless the key is that of a remembered path, or of a
+ * path with the same head (see file_key.c). */
 bool file_key_path(const char *key, size_t len, char ret_path[PATH_MAX]);
 
 #endif

@@ -21,7 +21,8 @@ static int exists(const char *path, struct stat *ret)
 	return errno == ENOENT ? 0 : -errno;
 }
 
-/* An NFS client asks the server about a file that it believes to exist. It still trusts that a name is absent. */
+/* As exists(), but it makes an NFS client revalidate a file that it believes to exist. A cached absence is still
+ * trusted. */
 static int still_exists(const char *path, struct stat *ret)
 {
 	struct statx fresh;
@@ -158,8 +159,9 @@ int marker_resolve(struct marker *m, const char *path)
 	return rc;
 }
 
-/* Returns 1 if FILE exists both before and after no record is found, 0, or an error. Without the lock, work may begin
- * and create FILE after the look at the record, or fail and remove both before it. */
+/* Returns 1 if FILE exists both before and after a search that finds no record, and otherwise 0 or an error. Both
+ * checks are needed without the lock: another process may begin the work and create FILE after the search, or fail and
+ * remove FILE and the record before it. */
 static int exists_without_record(struct marker *m, struct stat *ret)
 {
 	int rc = exists(m->path, ret);
@@ -192,8 +194,8 @@ static int is_done(struct marker *m)
 	return rc;
 }
 
-/* Asks about the nearest directory that exists. access() and not AT_EACCESS, which glibc before 2.33 may answer from
- * the mode bits alone. */
+/* Checks that the nearest existing ancestor is writable. It uses access() and not AT_EACCESS, which glibc before 2.33
+ * may answer from the mode bits alone. */
 static int check_directory(struct marker *m)
 {
 	int rc = -ENOENT;
@@ -236,7 +238,8 @@ static int create_directories(const char *path)
 	return 0;
 }
 
-/* The work may have left its directory read-only, as tar(1) does with some archives. */
+/* Creates the hidden marker in the directory FILE. It makes the directory writable for a moment if the work left it
+ * read-only, as tar(1) does with some archives. */
 static int mark_directory(const struct marker *m, mode_t mode)
 {
 	char hidden[MARKER_PATH_BYTES];
@@ -249,8 +252,8 @@ static int mark_directory(const struct marker *m, mode_t mode)
 	return rc;
 }
 
-/* A waiter that looked in the tick of the directory's last change would otherwise still believe that FILE is absent, and
- * would repeat the work. */
+/* Touches FILE's directory one clock tick later. NFS 3 detects changes by time stamps, so a waiter that looked during
+ * the tick of the last change would otherwise still believe that FILE is absent, and would repeat the work. */
 static void give_directory_a_new_time(const struct marker *m)
 {
 	char directory[PATH_MAX];

@@ -32,8 +32,9 @@ struct marker {
 /* Returns as path_resolve_now(). -EISDIR: only a directory can have this path, such as "done/" or "done/.". */
 int marker_resolve(struct marker *m, const char *path);
 
-/* 0: the work is done. 1: it is not, and no reason is known why FILE could not be created. Otherwise that reason
- * (-EACCES, -EROFS), an error of stat(2), or -EISDIR: FILE is a directory that has neither a marker nor a record. */
+/* Returns 0 if the work is done, and 1 if it is not and FILE seems creatable. Otherwise it returns the reason why FILE
+ * cannot be created (-EACCES, -EROFS), an error of stat(2), or -EISDIR if FILE is a directory with neither a marker nor
+ * a record. */
 int marker_needed(struct marker *m);
 
 /* Looks again, because the previous holder may have done the work, and returns as the two calls above. After 1 the
@@ -47,7 +48,7 @@ int marker_begin(struct marker *m);
  * existed and the record was gone, so other callers may have used FILE too early. */
 int marker_finish(struct marker *m);
 
-/* Ensures that a record exists if FILE does, and otherwise removes it. */
+/* Ensures that a record exists if FILE does. If FILE does not exist, it removes the record. */
 void marker_abandon(struct marker *m);
 
 #endif

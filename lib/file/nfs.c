@@ -20,7 +20,7 @@
 
 #define TICK_NS (10 * NS_PER_MS) /* of a kernel with HZ=100, the lowest setting */
 
-/* statfs(2) has one type for all versions. mountinfo has "nfs" and "nfs4": proc(5). */
+/* Reads the NFS version from mountinfo, which distinguishes "nfs" and "nfs4" (proc(5)). statfs(2) does not. */
 static bool is_mounted_as_nfs4(dev_t device)
 {
 	FILE *mounts = fopen("/proc/self/mountinfo", "re");
@@ -37,23 +37,25 @@ static bool is_mounted_as_nfs4(dev_t device)
 	return found;
 }
 
-/* The answer costs a request, so the process remembers the last one. It does so only for the present second, because
- * the automounter gives a device number to one mount after another. */
+/* Returns the NFS version of a device. statfs(2) costs a request to the server, so the last result is cached. The cache
+ * lasts only for the present second, because the automounter reuses device numbers. */
 static enum nfs_version version_of_device(dev_t device, const char *path)
 {
-	static _Atomic uint64_t last; /* the question, plus the answer in its two lowest bits */
+	static _Atomic uint64_t last; /* the time and the device, with the version in the two lowest bits */
 	uint64_t question = (uint64_t)time(NULL) << 32 | minor(device) << 2, known = last;
 	struct statfs about;
 
 	if (known >> 2 != question >> 2) {
-		bool is_nfs = statfs(path, &about) < 0 || about.f_type == NFS_SUPER_MAGIC; /* a doubt only costs time */
+		/* After an error it assumes NFS, which only costs time. */
+		bool is_nfs = statfs(path, &about) < 0 || about.f_type == NFS_SUPER_MAGIC;
 
 		last = known = question | (!is_nfs ? NFS_NONE : is_mounted_as_nfs4(device) ? NFS_4 : NFS_3);
 	}
 	return known & 3;
 }
 
-/* NFS has devices with the major number 0. That test spares Lustre a statfs(2), which asks all of its servers. */
+/* NFS devices have the major number 0. Testing that first avoids a statfs(2) on Lustre, which would ask all its
+ * servers. */
 enum nfs_version nfs_version_of(const char *path)
 {
 	char existing[PATH_MAX];
@@ -91,7 +93,7 @@ static int drop_in_child(void *path)
 	return open_and_drop(path) < 0;
 }
 
-/* A process loses its POSIX locks on a file when it closes any descriptor of that file: fcntl(2). So a child opens it. */
+/* A process loses its POSIX locks on a file when it closes any descriptor of it (fcntl(2)), so a child opens the file. */
 void nfs_drop_pages(const char *path)
 {
 	struct flock any = { .l_type = F_WRLCK };
@@ -100,14 +102,15 @@ void nfs_drop_pages(const char *path)
 	if (stat(path, &attributes) < 0 || !S_ISREG(attributes.st_mode) ||
 	    call_in_child(drop_in_child, (void *)path) == 0)
 		return;
-	/* The process is at its limit of children. It leaves the descriptor open if a lock on the file may be its own. */
+	/* No child could be created, so this process opens the file itself. It leaves the descriptor open if the file
+	 * has a lock, which may be its own. */
 	int fd = open_and_drop(path);
 
 	if (fd >= 0 && (fcntl(fd, F_OFD_GETLK, &any) < 0 || any.l_type == F_UNLCK))
 		close(fd);
 }
 
-/* The client must write a file before it can tell its times: nfs_getattr() in Linux. */
+/* stat(2) suffices, because the client writes a file back before it reports its times (nfs_getattr() in Linux). */
 void nfs_write_back(const char *path)
 {
 	struct stat attributes;

@@ -14,7 +14,8 @@ enum nfs_version {
 	NFS_4,
 };
 
-/* Returns where a resolved path is. If the file does not exist, its nearest existing ancestor decides. */
+/* Returns the NFS version of the file system of a resolved path. If the file does not exist, its nearest existing
+ * ancestor decides. */
 enum nfs_version nfs_version_of(const char *path);
 
 /* Discards the cached contents of a regular file. The client itself keeps them, even if it knows of a change, while a
@@ -25,7 +26,7 @@ void nfs_drop_pages(const char *path);
  * write(2), fsync(2) or close(2). */
 void nfs_write_back(const char *path);
 
-/* Sleeps for the longest tick of a server's clock, so that later changes get a newer time stamp than all earlier ones. */
+/* Sleeps for the longest tick of a server's clock, so that later changes get a newer time stamp than earlier ones. */
 void nfs_await_tick(void);
 
 #endif

@@ -36,7 +36,7 @@ static void refresh(const char *path)
 		close(fd);
 }
 
-/* From the top down, because a directory may have been replaced. */
+/* The directories are refreshed from the top down, because one of them may have been replaced. */
 void path_refresh(char *path)
 {
 	for (char *slash = path; (slash = strchr(slash + 1, '/'));) {

@@ -14,15 +14,15 @@
  * -ENOTDIR, -EACCES, and others of readlink(2) and getcwd(3). */
 int path_resolve(const char *path, char ret[PATH_MAX]);
 
-/* The same, but it believes nothing that an NFS client remembers: that a name was absent, or that it was there. This
- * costs a round trip for each directory of the path. Later calls, such as open(2), see what this one saw. */
+/* The same, but it bypasses the NFS client's cache of present and absent names. This costs a round trip for each
+ * directory of the path. Later calls, such as open(2), see what this one saw. */
 int path_resolve_now(const char *path, char ret[PATH_MAX]);
 
 /* Makes an NFS client forget what is outdated of a resolved path: its lookups in each directory below the root, and the
  * attributes of the file. `path` is changed during the call. */
 void path_refresh(char *path);
 
-/* 1: the file exists. 0: it does not. Or an error of path_resolve_now(). */
+/* Returns 1 if the file exists, 0 if it does not, or an error of path_resolve_now(). */
 int path_exists_now(const char *path);
 
 #endif
