@@ -48,8 +48,8 @@ int find_command(const char *file, char *ret)
 
 /* ---- a program of paxshm ---- */
 
-/* For dl_iterate_phdr(3): stores the path of the library or program that contains this code. `ret` is zeroed.
- * readlink() also tells the directory of a program that an upgrade has replaced. */
+/* For dl_iterate_phdr(3): stores the path of the library or program that contains this code. `ret` is zeroed. For a
+ * program it uses readlink(), which still yields the directory after an upgrade has replaced the file. */
 static int find_own_file(struct dl_phdr_info *info, size_t size, void *ret)
 {
 	uintptr_t here = (uintptr_t)find_own_file;

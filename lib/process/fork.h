@@ -8,7 +8,7 @@
 
 #include "lib/process/spawn.h"
 
-/* As a shell's. */
+/* These exit statuses are the same as a shell's. */
 enum {
 	EXIT_NOT_RUN = 126, /* the command exists and cannot be executed */
 	EXIT_NOT_FOUND = 127,

@@ -23,7 +23,7 @@ static int give(posix_spawn_file_actions_t *files, int from, int to)
 	return from ? posix_spawn_file_actions_adddup2(files, from, to) : 0;
 }
 
-/* glibc has a single call for this only since 2.34. */
+/* Adds actions that close all descriptors from `first` on. glibc has a single call for this only since 2.34. */
 static int close_from(posix_spawn_file_actions_t *files, int first)
 {
 	DIR *open_now = opendir("/proc/self/fd");
@@ -38,7 +38,7 @@ static int close_from(posix_spawn_file_actions_t *files, int first)
 			rc = posix_spawn_file_actions_addclose(files, fd);
 	}
 	closedir(open_now);
-	return rc == ENOMEM ? rc : 0; /* EBADF: above the limit, as valgrind's are */
+	return rc == ENOMEM ? rc : 0; /* EBADF is ignored: it means a descriptor above the limit, such as valgrind's */
 }
 
 static void set_attributes(posix_spawnattr_t *attr, const struct spawn *s)
@@ -80,7 +80,8 @@ static int spawn_with(const struct spawn *s, int fd3, pid_t *ret)
 
 pid_t spawn(const struct spawn *s)
 {
-	/* Before glibc 2.29, a descriptor that is copied to itself stays close-on-exec. */
+	/* If `fd3` is 3 already, it is duplicated first. Before glibc 2.29, a descriptor that is copied to itself stays
+	 * close-on-exec. */
 	int fd3 = s->fd3 == FD3 ? fcntl(FD3, F_DUPFD_CLOEXEC, FD3 + 1) : s->fd3;
 	pid_t pid = 0;
 

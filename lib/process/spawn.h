@@ -24,7 +24,7 @@ struct spawn {
 	const char *const *argv;
 	char *const *envp;
 	int in, out, err, fd3; /* become descriptors 0 to 3. Each is FD_NULL, or a descriptor above 2 */
-	bool closes_others;    /* also those that are not close-on-exec */
+	bool closes_others;    /* closes all other descriptors, even those that are not close-on-exec */
 	bool resets_signals;   /* default actions, and none blocked */
 	enum spawn_detach detach;
 };
@@ -32,7 +32,7 @@ struct spawn {
 /* Returns the child's pid once the program is executed, or -errno. */
 pid_t spawn(const struct spawn *s);
 
-/* Waits until a child has ended, through any signal. Returns its status as of waitpid(2), or -errno. */
+/* Waits until a child has ended, even if signals interrupt the wait. Returns its status as of waitpid(2), or -errno. */
 int wait_for_child(pid_t pid);
 
 /* Runs `function` in a child that shares the caller's memory but has a copy of its descriptor table, and waits for it.
