@@ -32,13 +32,15 @@ namespace paxshm
 namespace detail
 {
 
-// No quorum is no error for try_lock(): std::scoped_lock then calls lock(), which waits for a quorum.
+// Returns whether an acquire merely failed to get the lock. For try_lock() that includes a missing quorum, because
+// std::scoped_lock then calls lock(), which waits for one.
 inline bool is_not_free(int rc, const paxshm_acquire &how)
 {
 	return rc == -EBUSY || rc == -ETIMEDOUT || (rc == -ENETUNREACH && how.flags == PAXSHM_NOWAIT);
 }
 
-// The standard's ways to lock, made of `bool Mutex::acquire(mode, timeout)`. A mutex decides which ones are public.
+// Implements the standard's locking functions with `bool Mutex::acquire(mode, timeout)`. Each mutex class decides which
+// ones are public.
 template <class Mutex> class lockable
 {
 public:
@@ -123,7 +125,8 @@ public:
 	// See lock_was_lost().
 	void unlock() noexcept
 	{
-		// Another thread may destroy the mutex as soon as the lock is free: the library reads the key before.
+		// Another thread may destroy the mutex as soon as the lock is free. That is safe, because the library
+		// reads the key before it releases the lock.
 		if (paxshm_unlock(session_.current(), key_.c_str()) < 0)
 			lock_lost = true;
 	}
@@ -275,7 +278,7 @@ public:
 		}
 	}
 
-	// Without it, {"a", "b"} would be taken for a pair of iterators.
+	// Without this overload, {"a", "b"} would be taken for a pair of iterators.
 	explicit multi_mutex(std::initializer_list<std::string> keys, session in = session())
 	    : multi_mutex(std::vector<std::string>(keys), in)
 	{
@@ -289,7 +292,8 @@ public:
 
 	void unlock() noexcept
 	{
-		// No other thread can lock all keys, and then destroy this object, before the last one is free.
+		// The loop may use this object until the last unlock: before that, no other thread can lock all keys
+		// and then destroy it.
 		for (std::size_t n = keys_.size(); n; n--)
 			mutexes_[n - 1].unlock();
 	}
@@ -349,7 +353,7 @@ public:
 		mutex_.set_value(std::to_string(number));
 	}
 
-	// Like store(), but leaves a counter that exists. Returns whether it has stored.
+	// Like store(), but leaves an existing counter unchanged. Returns whether it has stored.
 	bool init(std::int64_t number)
 	{
 		std::lock_guard hold(mutex_);
@@ -413,7 +417,7 @@ inline std::string file_key(const std::string &path)
 namespace detail
 {
 
-// The lock of call_once(). Its destructor leaves the work to the next caller.
+// Holds the lock of call_once(). If finish() was not called, the destructor leaves the work to the next caller.
 class once
 {
 public:
@@ -429,7 +433,7 @@ public:
 			(void)!paxshm_once_end(once_, 0);
 	}
 
-	// 1: the work is needed. 0: it is done. Negative: another caller is still at work.
+	// Returns 1 if the work is needed, 0 if it is done, and a negative errno if another caller is still at work.
 	int begin(seconds timeout)
 	{
 		const paxshm_acquire how = session_.options(PAXSHM_EX, timeout);

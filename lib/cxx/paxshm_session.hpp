@@ -37,7 +37,8 @@ public:
 	}
 
 private:
-	// A key may have control characters, which a terminal would obey: those of ASCII, and C1 in UTF-8.
+	// Escapes the control characters of ASCII, and C1 in UTF-8. A key may contain them, and a terminal would
+	// interpret them.
 	static std::string shown(const std::string &line)
 	{
 		std::string text = "paxshm: ";
@@ -84,9 +85,9 @@ inline bool usable(paxshm_session *s)
 	return s && paxshm_status(s, 0, &status) == 0;
 }
 
-// Makes the default session usable, unless its space is still starting at the end of a turn. The session that
-// it replaces is never closed, because other threads may be using it.
-// A std::mutex cannot make the threads take turns here: it would stay locked in a child that is forked meanwhile.
+// Makes one attempt to open the default session, which waits at most turn_ms for the space to start. The session that
+// it replaces is never closed, because other threads may be using it. Threads take turns through `opener`, because a
+// std::mutex would stay locked in a child that is forked meanwhile.
 inline int open_in_turn(std::uint32_t flags, bool *ret_is_starting)
 {
 	const pid_t self = getpid();
@@ -105,8 +106,8 @@ inline int open_in_turn(std::uint32_t flags, bool *ret_is_starting)
 	return rc;
 }
 
-// Makes the default session usable. The start of its space is part of the wait that `how` describes, and so it returns
-// 0, -ETIMEDOUT or -ENETUNREACH. Turns are short, because each thread has a deadline of its own.
+// Makes the default session usable, and waits for its space to start within the limits of `how`. Returns 0, -ETIMEDOUT
+// or -ENETUNREACH. Each attempt is short, because each waiting thread has its own deadline.
 inline int renew_default_session(const paxshm_acquire &how)
 {
 	for (bool is_starting = false;; std::this_thread::sleep_for(std::chrono::milliseconds(5 * turn_ms))) {
@@ -155,7 +156,8 @@ template <class Clock, class Duration> seconds time_left(const std::chrono::time
 	return wide(end.time_since_epoch()) - wide(Clock::now().time_since_epoch());
 }
 
-// The library waits by the monotonic clock. `Clock` may be slower, or may have been set back meanwhile.
+// Repeats the attempt until `Clock` reaches `end`. The library waits by the monotonic clock, but `Clock` may be slower,
+// or may have been set back meanwhile.
 template <class Clock, class Duration, class Attempt>
 auto try_until(const std::chrono::time_point<Clock, Duration> &end, const Attempt &attempt)
 {
@@ -320,7 +322,8 @@ private:
 		return given_ ? given_ : detail::default_session.load(std::memory_order_acquire);
 	}
 
-	// Joining a pool does not count against a timeout. Throws if the pool is known to admit no host in time.
+	// Converts a timeout to a deadline. It first joins the pool if that is still needed, so that joining does not
+	// count against the timeout. Throws if the pool is known to admit no host in time.
 	std::uint64_t deadline_after(seconds timeout) const
 	{
 		const std::uint64_t deadline = detail::deadline_after(timeout);
@@ -349,7 +352,8 @@ private:
 		return how;
 	}
 
-	// Makes a call that may be repeated in a new default session. Only a failure pays for testing the session.
+	// Makes a call, and repeats it in a new default session if the old one is no longer usable. The session is
+	// tested only after a failure.
 	template <class Call> int run(const paxshm_acquire &how, const Call &c_call) const
 	{
 		paxshm_session *s = current();
@@ -372,7 +376,8 @@ private:
 		return rc >= 0;
 	}
 
-	// For a call that must not be repeated: a message would be sent twice, or a counter would skip a number.
+	// Returns a session that was just tested. This is for calls that must not be repeated, because a message would
+	// be sent twice or a counter would skip a number.
 	paxshm_session *tested(const paxshm_acquire &how) const
 	{
 		if (const int rc = given_ || detail::usable(current()) ? 0 : detail::renew_default_session(how); rc < 0)
