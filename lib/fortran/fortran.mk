@@ -7,7 +7,8 @@ ifeq ($(origin FC),default)
 FC := gfortran
 endif
 FFLAGS  ?= -O2 -g
-# Not INCLUDEDIR: pkg-config omits -I/usr/include, and gfortran does not look for modules there.
+# Modules are not installed in INCLUDEDIR, because pkg-config omits -I/usr/include, and gfortran does not look for
+# modules there.
 FMODDIR ?= $(LIBDIR)/fortran/paxshm
 
 FORTRAN_BUILD := $(BUILD)/fortran

@@ -52,7 +52,7 @@ module paxshm
     character(PAXSHM_KEY_MAX), private :: key = ''
   end type
 
-  ! Do not end a copy, for the same reason.
+  ! Do not pass a copy to paxshm_once_end: both would refer to one handle.
   type :: paxshm_once
     logical :: needed = .false. ! the caller is to do the work, and then to call paxshm_once_end
     type(c_ptr), private :: handle = c_null_ptr
@@ -64,7 +64,7 @@ module paxshm
     character(PAXSHM_KEY_MAX) :: key = ''
     character(PAXSHM_NAME_BYTES) :: host = ''
     integer :: pid = 0
-    logical :: certain = .false. ! that the lock stays held meanwhile; otherwise the deadlock is only possible
+    logical :: certain = .false. ! true if the lock is sure to stay held; else the deadlock is only possible
   end type
 
   type :: paxshm_message
@@ -322,7 +322,8 @@ contains
     call finish(s, acquire_result(rc, how), 'acquire a permit of', key, ierr, errmsg)
   end subroutine
 
-  ! PAXSHM_ESTALE: the permit was lost, or the variable has none. Afterwards it has none.
+  ! Releases the permit, and leaves the variable without one. PAXSHM_ESTALE means that the permit was lost, or that the
+  ! variable had none.
   recursive subroutine paxshm_release_permit(s, permit, ierr, errmsg)
     type(paxshm_session), intent(in) :: s
     type(paxshm_permit), intent(inout) :: permit
@@ -363,7 +364,7 @@ contains
 
     rc = PAXSHM_EINVAL
     if (index(path, c_null_char) == 0) rc = c_file_key(trim(path)//c_null_char, buffer)
-    if (rc > 0) then ! a link may lead to a name that ends in a blank, which paxshm_lock would drop
+    if (rc > 0) then ! refuses a key that ends in a blank (through a link), which paxshm_lock would drop
       if (buffer(rc:rc) == ' ') rc = PAXSHM_EINVAL
     end if
     key = buffer(:max(rc, 0))
@@ -562,7 +563,7 @@ contains
     call finish(s, c_reply(s%handle, m, bytes, len(bytes, c_size_t)), 'reply', '', ierr, errmsg)
   end subroutine
 
-  ! 0 if a permit or a once has a handle. Closing the session has freed it.
+  ! Returns 0 if the handle of a permit or a once can be used. It cannot after paxshm_close, which has freed it.
   recursive integer(c_int) function handle_state(s, handle) result(rc)
     type(paxshm_session), intent(in) :: s
     type(c_ptr), intent(in) :: handle
@@ -625,7 +626,8 @@ contains
     if (present(shared)) how%mode = merge(PAXSHM_PR, 0, shared)
   end function
 
-  ! A timeout that was computed gives the same error whether or not it happens to be 0.
+  ! Maps the errors of an acquire with timeout 0 to PAXSHM_ETIMEDOUT, so that a computed timeout gives the same error
+  ! whether or not it happens to be 0.
   recursive integer(c_int) function acquire_result(rc, how)
     integer(c_int), intent(in) :: rc
     type(struct_acquire), intent(in) :: how
@@ -634,7 +636,8 @@ contains
     if (how%flags /= 0 .and. any(rc == [PAXSHM_EBUSY, PAXSHM_ENETUNREACH])) acquire_result = PAXSHM_ETIMEDOUT
   end function
 
-  ! The library refuses a key that is too long, or empty because it contained a NUL.
+  ! Returns the length of a key. For a key that is too long or contains a NUL, it returns a length that the library
+  ! refuses.
   recursive integer(c_size_t) function key_length(key) result(length)
     character(*), intent(in) :: key
 

@@ -416,7 +416,7 @@ contains
     if (present(option)) is_true = option
   end function
 
-  ! Rounds up. Returns huge() for a wait without end, and -1 for what is not a timeout.
+  ! Converts a timeout to milliseconds, rounded up. Returns huge() for no limit, and -1 for an invalid timeout.
   recursive integer(c_int64_t) function milliseconds(timeout)
     class(*), intent(in), optional :: timeout
     real(real64), parameter :: century = 100 * 365 * 86400.0_real64
@@ -474,7 +474,8 @@ contains
     call copy_bytes(from, int(c_strlen(from)), to)
   end subroutine
 
-  ! A key may have control characters, which a terminal would obey: those of ASCII, and C1 in UTF-8.
+  ! Escapes the control characters of ASCII, and C1 in UTF-8. A key may contain them, and a terminal would interpret
+  ! them.
   pure recursive function shown(line) result(text)
     character(*), intent(in) :: line
     character(*), parameter :: digits = '0123456789abcdef'
@@ -519,7 +520,7 @@ contains
     if (present(errmsg)) errmsg = 'paxshm: '//shown(line)
   end subroutine
 
-  ! Ends a procedure that opens a session.
+  ! Reports the result of a procedure that opens a session.
   recursive subroutine finish_open(rc, ierr, errmsg)
     integer(c_int), intent(in) :: rc
     integer, intent(out), optional :: ierr
@@ -532,7 +533,7 @@ contains
     call fail(rc, reason, ierr, errmsg)
   end subroutine
 
-  ! Ends a procedure whose errors are those of the file system.
+  ! Reports the result of a procedure whose errors are those of the file system.
   recursive subroutine finish_file(rc, verb, path, ierr, errmsg)
     integer(c_int), intent(in) :: rc
     character(*), intent(in) :: verb, path
@@ -546,7 +547,7 @@ contains
     call fail(rc, 'cannot '//verb//' "'//trim(path)//'": '//reason, ierr, errmsg)
   end subroutine
 
-  ! Ends any other procedure. `key` may be empty.
+  ! Reports the result of any other procedure. `key` may be empty.
   recursive subroutine finish(s, rc, verb, key, ierr, errmsg)
     type(paxshm_session), intent(in) :: s
     integer(c_int), intent(in) :: rc
