@@ -33,7 +33,8 @@
 extern "C" {
 #endif
 
-/* Some functions have the name of a structure, as stat(2) has, and g++ warns of each. Write "struct paxshm_status". */
+/* Some functions share their name with a structure, like stat(2), which makes g++ warn. Write "struct
+ * paxshm_status". */
 #if defined(__cplusplus) && defined(__GNUC__)
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wshadow"
@@ -589,7 +590,7 @@ int paxshm_holders(paxshm_session *s, const void *key, size_t len, struct paxshm
 
 #define PAXSHM_DEADLOCK_MAX 64 /* members of a cycle; a longer one is not found */
 
-/* Why a member may not be what keeps its lock held, so that its cycle is only a possible deadlock. */
+/* These flags mark a member that may not be what keeps its lock held. Its cycle is then only a possible deadlock. */
 #define PAXSHM_BY_HANDLE 1u /* it acquired a handle without PAXSHM_DEADLOCKS: another thread may release that */
 #define PAXSHM_ENCLOSED 2u  /* it runs under a paxctl lock that holds the key and may not wait for it */
 

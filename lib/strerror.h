@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* strerror: paxshm_strerror() takes no session, so its advice is for the cluster that this process met last. */
+/* strerror: paxshm_strerror() takes no session, so its advice is for the cluster that this process connected to
+ * last. */
 #ifndef PAXSHM_LIB_STRERROR_H
 #define PAXSHM_LIB_STRERROR_H
 
