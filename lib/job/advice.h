@@ -3,7 +3,8 @@
  * advice: what the reader of a message can do depends on who runs the agent. A site has paxshmd.conf and a journal. A
  * job and a pool have neither, only the options of `paxctl job` and `paxctl serve`.
  *
- * Used by: the library, paxctl and the agent, also by its pure part. No text has a double quote, because of the log.
+ * Used by: the library, paxctl and the agent, including its pure part. No text contains a double quote, because the log
+ * quotes these texts.
  */
 #ifndef PAXSHM_LIB_JOB_ADVICE_H
 #define PAXSHM_LIB_JOB_ADVICE_H
@@ -37,7 +38,8 @@ static inline const char *advice_for_room(const char *cluster, const char *of_si
 	}
 }
 
-/* A space has its own size, and its own entry in paxshmd.conf. `space`: as the tables name it. */
+/* Returns whether the advice should be about a space, which has its own size and its own entry in paxshmd.conf. `space`
+ * is the name in the tables. */
 static inline bool advice_is_for_space(const char *space)
 {
 	return space[0] && strcmp(space, "default") != 0;
@@ -56,20 +58,21 @@ static inline const char *advice_for_less_memory(const char *cluster)
 #define ADVICE_CLAIMS_OF_SPACE "raise claims in the entry of the space in paxshmd.conf(5) " ADVICE_NEXT_START
 #define ADVICE_SESSIONS_OF_SPACE "raise sessions in the entry of the space in paxshmd.conf(5) " ADVICE_NEXT_START
 
-/* What follows "To raise locks, " in the log. */
+/* Returns the words that follow "To raise locks, " in the log. */
 static inline const char *advice_in_log_for_locks(const char *cluster, const char *space)
 {
 	return advice_is_for_space(space) ? "run paxctl spaces resize"
 					  : advice_for_room(cluster, "see WARNINGS in paxshmd(8)");
 }
 
-/* For advice that only an administrator can follow. */
+/* Returns `text` at a site and "" elsewhere. It is for advice that only an administrator can follow. */
 static inline const char *advice_of_site(const char *cluster, const char *text)
 {
 	return cluster_kind(cluster) == CLUSTER_OF_SITE ? text : "";
 }
 
-/* strerror(3), and the remedy if the error means a limit. Not for calls whose EAGAIN only means that they would block. */
+/* As strerror(3), but it adds the remedy if the error means a resource limit. Do not use it for calls whose EAGAIN only
+ * means that they would block. */
 static inline const char *advice_strerror(int error)
 {
 	switch (error) {

@@ -10,7 +10,8 @@
 #include "lib/job/batch_job.h"
 #include "lib/job/job_names.h"
 
-static char shared_file[JOB_SOCKET_BYTES + sizeof(ARRAY_WARNING_FILE)]; /* "": none */
+/* The file whose creation decides which process warns; "" if there is none. */
+static char shared_file[JOB_SOCKET_BYTES + sizeof(ARRAY_WARNING_FILE)];
 
 void array_warning_share(const char *socket)
 {

@@ -10,8 +10,8 @@
 
 #define ARRAY_WARNING_FILE "array-warned" /* in the directory of a job's agent */
 
-/* From now on, of all processes that call this with the socket of one agent, only the first warns. That is for programs
- * that start many workers. */
+/* Makes all processes that call this with the same agent's socket share one warning, so that a program with many
+ * workers warns only once. */
 void array_warning_share(const char *socket);
 
 /* Warns on standard error if this process is in a task of an array, and `cluster` is the cluster of one job, or NULL

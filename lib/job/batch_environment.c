@@ -56,7 +56,7 @@ struct proc_strings proc_strings_read(pid_t pid, const char *file)
 	for (ssize_t n = 1; n > 0 && (more = realloc(strings.bytes, strings.len + PIECE_BYTES + 1));) {
 		n = read(fd, more + strings.len, PIECE_BYTES);
 		strings = (struct proc_strings){ more, strings.len + (n > 0 ? (size_t)n : 0) };
-		more[strings.len] = '\0'; /* a process may have overwritten its last one */
+		more[strings.len] = '\0'; /* a process may have overwritten the NUL of its last string */
 	}
 	close(fd);
 	return strings;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* batch_environment: the variables and ancestors of this process, from which scheduler.c and batch_job.c conclude. */
+/* batch_environment: reads the variables and ancestors of this process, for scheduler.c and batch_job.c. */
 #ifndef PAXSHM_LIB_JOB_BATCH_ENVIRONMENT_H
 #define PAXSHM_LIB_JOB_BATCH_ENVIRONMENT_H
 
@@ -29,11 +29,12 @@ struct proc_strings proc_strings_read(pid_t pid, const char *file);
 /* The value of a variable in the strings of "environ"; NULL: it is not set. */
 const char *proc_strings_value(const struct proc_strings *environment, const char *name);
 
-/* Whether the process began with the value that this variable has here; false if that cannot be read. */
+/* Returns whether the process `pid` started with the value that this variable has here. Returns false if its
+ * environment cannot be read. */
 bool batch_began_with(pid_t pid, const char *name);
 
-/* The nearest ancestor of `pid` whose name begins with one of `prefixes`, which end with NULL; 0: there is none.
- * *ret_child is its child on the way there. */
+/* Returns the nearest ancestor of `pid` whose name begins with one of the NULL-terminated `prefixes`, or 0. *ret_child
+ * gets that ancestor's child from which `pid` descends, which may be `pid` itself. */
 pid_t batch_ancestor(pid_t pid, const char *const *prefixes, pid_t *ret_child);
 
 #endif

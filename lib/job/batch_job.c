@@ -45,7 +45,8 @@ static const struct scheduler *scheduler_of_id(void)
 enum batch_bond batch_bond(void)
 {
 	for (const struct scheduler *s = schedulers; s->is_present; s++)
-		if (s->bond != BATCH_BY_DESCENT && s->is_present()) /* also if another one runs in its job */
+		/* This applies even if another scheduler runs inside its job. */
+		if (s->bond != BATCH_BY_DESCENT && s->is_present())
 			return s->bond;
 	return BATCH_BY_DESCENT;
 }
@@ -146,7 +147,8 @@ void batch_job_name(char *ret, size_t size)
 
 /* ---- the task ---- */
 
-/* The ancestor that the scheduler has started on this node: the job's script, or a task of a step. 0: unknown. */
+/* Returns the ancestor that the scheduler started on this node, which is the job's script or a task of a step; 0 if it
+ * is unknown. */
 static pid_t first_process(void)
 {
 	const struct scheduler *s = batch_scheduler();
@@ -157,10 +159,10 @@ static pid_t first_process(void)
 	return first;
 }
 
-/* Innermost first: Open MPI's mpirun may run in a task of another launcher. */
+/* The launchers are listed innermost first, because Open MPI's mpirun may run in a task of another launcher. */
 static const struct mpi_launcher {
 	const char *rank, *count, *local_count;
-	const char *launch; /* differs between two launches that agree in the other variables */
+	const char *launch; /* a variable that tells apart two launches with the same rank and count */
 } mpi_launchers[] = {
 	{ "OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE", "OMPI_COMM_WORLD_LOCAL_SIZE", "PMIX_NAMESPACE" },
 	{ "PMI_RANK", "PMI_SIZE", "MPI_LOCALNRANKS", "PMI_FD" },
@@ -168,7 +170,8 @@ static const struct mpi_launcher {
 	{ "PMIX_RANK", NULL, NULL, "PMIX_NAMESPACE" },
 };
 
-/* Variables that the first process had already are the submitter's, or repeat what the scheduler says itself. */
+/* Returns whether this launcher started this process. Variables that the job's first process already had do not count,
+ * because they come from the submitter, or only repeat what the scheduler says. */
 static bool has_started_us(const struct mpi_launcher *l)
 {
 	if (!batch_variable(l->rank) && !batch_variable(l->count))
@@ -205,8 +208,8 @@ struct batch_task batch_task(void)
 
 /* ---- the nodes ---- */
 
-/* The variable counts only where its scheduler has started the process. MPICH, and a scheduler that runs inside the job,
- * give every task the value of the first node. */
+/* The scheduler's variable is used only if that scheduler started the process. MPICH, and a scheduler that runs inside
+ * the job, give every task the value of the first node. */
 void batch_node_name(char *ret, size_t size)
 {
 	const char *name = mpi_launcher() ? NULL : batch_variable(batch_scheduler()->node_variable);
@@ -230,7 +233,7 @@ bool batch_job_has_several_nodes(void)
 	return has_several_nodes(batch_scheduler()) || has_several_nodes(scheduler_of_id());
 }
 
-/* Either name may lack its domain. */
+/* The comparison ignores the domain, because either name may lack it. */
 bool batch_job_is_on_submit_host(void)
 {
 	const char *host = batch_variable(scheduler_of_id()->submit_host_variable);

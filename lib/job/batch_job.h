@@ -26,7 +26,7 @@ bool batch_warnings_silenced(void);
 
 /* ---- the job ---- */
 
-/* The innermost one; outside any job, a row whose columns are all 0. */
+/* Returns the scheduler of the innermost job, or outside any job a row whose columns are all 0. */
 const struct scheduler *batch_scheduler(void);
 
 /* The id that the job's script and all its steps have in common; NULL: this process is in no job, or its job has no
@@ -36,18 +36,19 @@ const char *batch_job_id(void);
 /* Whether this process is in a job, also if a tool has cleared its environment. */
 bool batch_job_surrounds(void);
 
-/* Whether the innermost scheduler has no id, and runs in whatever job surrounds it. Only its descendants may be able to
- * tell that job's id. */
+/* Returns whether the innermost scheduler has no id of its own, so that batch_job_id() is that of the surrounding job,
+ * if any. It may be that only the descendants of that scheduler can find this id. */
 bool batch_job_id_is_borrowed(void);
 
-/* An id as it stands in a cluster name, which cannot hold every byte: "12[3].server" is "12_3_.server". */
+/* Converts an id to its form in a cluster name, which allows fewer characters: "12[3].server" becomes
+ * "12_3_.server". */
 void job_id_in_cluster(const char *id, char ret[BATCH_ID_MAX + 1]);
 
 /* Whether both are spellings of one id; false if either is NULL. */
 bool job_id_is_same(const char *a, const char *b);
 
-/* Whether this process is surely not in the job `id`, which is BATCH_NO_JOB or a result of batch_job_id(), also as it
- * stands in a cluster name. A rank that ssh started has no id, and cannot tell. */
+/* Returns whether this process is certainly not in the job `id`. That is BATCH_NO_JOB or a result of batch_job_id(), in
+ * either spelling (see job_id_in_cluster()). A rank that ssh started has no id, and so gets false. */
 bool batch_job_is_other(const char *id);
 
 /* The job as squeue, qstat and bjobs show it, cut to `size`; "": it has no id. */
@@ -66,7 +67,8 @@ void batch_node_name(char *ret, size_t size);
 
 enum batch_bond batch_bond(void);
 
-/* Leaves the session, or else the process group, as far as batch_bond() allows. */
+/* Starts a new session, or else a new process group, unless batch_bond() says that the scheduler would then lose track
+ * of the process. */
 void batch_detach(void);
 
 /* ---- the task ---- */
@@ -77,7 +79,8 @@ struct batch_task {
 	const char *variable; /* that gives the count; NULL: none does */
 };
 
-/* What srun, mpirun or the like has told this process. A job's script or interactive shell is no task. */
+/* Returns the rank and count that srun, mpirun or a similar launcher gave this process. A job's script or interactive
+ * shell is not a task. */
 struct batch_task batch_task(void);
 
 #endif

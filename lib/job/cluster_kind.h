@@ -9,7 +9,7 @@
 #define JOB_CLUSTER_PREFIX "job-"    /* "job-ID-RANDOM", or "job-RANDOM" outside a batch job */
 #define POOL_CLUSTER_PREFIX "serve-" /* "serve-NAME-RANDOM" */
 #define JOB_RANDOM_DIGITS 16u
-/* How long the jobs of a pool wait for a blocked directory. File systems recover within that time. */
+/* How long the jobs of a pool wait for a stalled directory. File systems usually recover within that time. */
 #define POOL_STALL_MINUTES 5u
 #define POOL_STALL_MS (POOL_STALL_MINUTES * 60000ull)
 /* A flag of paxshm_open() that only paxctl and the Python package know: lib/core/wait_notice.h. */
@@ -17,7 +17,7 @@
 
 enum cluster_kind { CLUSTER_OF_SITE, CLUSTER_OF_JOB, CLUSTER_OF_POOL };
 
-/* PREFIX, anything, and a last word of so many hexadecimal digits. */
+/* Returns whether the name begins with `prefix`, and ends with a dash and `digits` hexadecimal digits. */
 static inline bool cluster_is_named(const char *cluster, const char *prefix, size_t digits)
 {
 	size_t len = strlen(cluster);

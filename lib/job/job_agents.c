@@ -26,7 +26,8 @@ static const char *listening_agent(char *line)
 	return *path == '/' && strlen(path) < JOB_SOCKET_BYTES && job_socket_random(path) ? path : NULL;
 }
 
-/* Anybody can create a directory of this name, so it must be this user's, and closed to others. */
+/* Reads the label beside a socket. Anybody can create a directory of this name, so it is trusted only if this user owns
+ * it and others cannot write to it. */
 static bool read_label(const char *socket, char ret[LABEL_BYTES])
 {
 	char directory[JOB_SOCKET_BYTES];
@@ -47,7 +48,8 @@ static bool read_label(const char *socket, char ret[LABEL_BYTES])
 	return true;
 }
 
-/* `id` may lack what follows a dot: the server of PBS, or the index in an array. */
+/* Returns whether the label names the job. `id` may lack the part after a dot, which is the PBS server or the index in
+ * an array. */
 static bool is_of_job(const char *label, const char *id)
 {
 	char whole[JOB_ID_MAX + 1];

@@ -14,20 +14,24 @@
 #include "lib/job/job_names.h"
 
 #define JOB_LABEL "job"
-/* What stands before ID. An agent that programs have started for a pool ends with them, so only paxctl --job uses it. */
+/* These prefixes precede ID in a label. A shared agent is one that programs started for a pool. It ends with them, so
+ * only paxctl --job looks for it. */
 #define JOB_LABEL_OWN ""
 #define JOB_LABEL_SHARED "shared:"
 
 struct job_agents {
-	/* 0; 1; or 2: at least two that share no locks. Agents that have joined one pool count as one. */
+	/* The number of groups of agents that share no locks: 0, 1, or 2 for two or more. Agents that joined one pool
+	 * count as one group. */
 	unsigned sets;
 	char sockets[2][JOB_SOCKET_BYTES];
 };
 
-/* The ID of a label. If the tasks of this process's array have one id, it ends with a dot and the task's index. */
+/* Makes the ID for a label. If all tasks of this process's array have the same id, it appends a dot and the task's
+ * index. */
 void job_id_in_label(const char *id, char ret[JOB_ID_MAX + 1]);
 
-/* `prefix` is one of the two above. Only agents of this user are found. "12" also finds those of PBS's job "12.server". */
+/* Finds this user's agents of the job `id`. `prefix` is JOB_LABEL_OWN or JOB_LABEL_SHARED. The id "12" also matches
+ * PBS's job "12.server". */
 struct job_agents job_agents_find(const char *prefix, const char *id);
 
 #endif

@@ -45,14 +45,14 @@
  * The coordinator sends "end" when the job's command has ended, or to give up the start. If the channel is closed
  * without that, or after SIGTERM, the agents serve until the job's programs have ended on all nodes.
  *
- * With `shared`, the agent listens at that name (job_sharing.h), or ends at once if another agent does. Each process that
- * connects reads one line, "paxshm ready NODE SOCKET" or "paxshm failed NODE TEXT". The agent serves at least until all of
- * them have hung up.
+ * With `shared`, the agent listens at that name (job_sharing.h), or ends at once if another agent does. Each process
+ * that connects reads one line, "paxshm ready NODE SOCKET" or "paxshm failed NODE TEXT". The agent serves at least
+ * until all of them have hung up.
  *
- * It also listens at that name with JOB_SHARING_REQUESTS. Until it is ready, it answers a connection there with the
- * reason of its wait, if it knows one: "paxshm closed NODE TEXT" if the pool admits no host for a known time, and else a
- * notice. Later, a connection there means that a process is exiting. The agent closes it at once, or when it has left
- * the pool.
+ * The agent also listens at that name with the suffix JOB_SHARING_REQUESTS. Until it is ready, it answers a connection
+ * there with the reason for its wait, if it knows one: "paxshm closed NODE TEXT" if the pool admits no host for a known
+ * time, and otherwise a notice. Once it is ready, a connection there means that a process is exiting. The agent closes
+ * that connection at once, or when it has left the pool.
  */
 #ifndef PAXSHM_LIB_JOB_JOB_CHANNEL_H
 #define PAXSHM_LIB_JOB_JOB_CHANNEL_H
@@ -75,22 +75,22 @@
 /* The reader appends what it receives to `bytes`. There is room whenever job_input_take() has returned false. */
 struct job_input {
 	size_t len;
-	char bytes[2 * JOB_LINE_MAX]; /* a login script may have begun the line */
+	char bytes[2 * JOB_LINE_MAX]; /* twice a line, because output of a login script may precede the line */
 	bool was_cut;                 /* a line has come in pieces */
 };
 
-/* Moves the next line to `ret`, without its newline. False: none is complete. A line that does not fit comes in
- * pieces. `size` is at most that of `bytes`. */
+/* Moves the next line to `ret`, without its newline. Returns false if no line is complete. A line that does not fit
+ * comes in pieces. `size` is at most that of `bytes`. */
 bool job_input_take(struct job_input *in, char *ret, size_t size);
 
 /* ---- the lines of agents: "paxshm KIND NODE WORDS" ---- */
 
 struct job_line {
-	const char *text, *words; /* all of it, and its end, which may be empty */
+	const char *text, *words; /* the whole line, and the part after NODE, which may be empty */
 	char kind[32], node[JOB_NODE_BYTES];
 };
 
-/* False: `text` is no line of an agent. *ret points into `text`. */
+/* Parses a line, or returns false if `text` is not a line of an agent. *ret points into `text`. */
 bool job_line_parse(const char *text, struct job_line *ret);
 bool job_line_is(const struct job_line *line, const char *kind);
 bool job_line_is_wait(const struct job_line *line); /* a notice that begins with JOB_WAITING */

@@ -5,12 +5,13 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-/* Fills `ret` with digits and a NUL; it is no larger than a key. Returns 0 or negative errno. */
+/* Fills `ret` with random hexadecimal digits and a NUL. `size` is at most that of a key. Returns 0 or negative
+ * errno. */
 static int random_hex(char *ret, size_t size)
 {
 	unsigned char bytes[JOB_KEY_BYTES];
 
-	while (getrandom(bytes, size / 2, 0) < 0) /* so few bytes come whole or not at all */
+	while (getrandom(bytes, size / 2, 0) < 0) /* a request this small is never filled in part */
 		if (errno != EINTR)
 			return -errno;
 	for (size_t i = 0; i < size / 2; i++)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* job_names: the cluster name, directory and key that a job's coordinator makes up, and what they tell others. */
+/* job_names: generates the cluster name, directory and key of a job, and extracts the job's id from such names. */
 #ifndef PAXSHM_LIB_JOB_JOB_NAMES_H
 #define PAXSHM_LIB_JOB_JOB_NAMES_H
 

@@ -75,7 +75,7 @@ const char *job_option_take(struct job_settings *s, enum job_option option, cons
 	return take(s, option, value) ? NULL : options[option].expected;
 }
 
-/* A pool has its own number of locks. */
+/* PAXSHM_JOB_LOCKS is ignored with `join`, because a pool has its own number of locks. */
 bool job_options_complete(struct job_settings *s, char *why)
 {
 	const bool is_given[JOB_OPTIONS] = { [JOB_LOCKS] = s->locks || s->join[0],

@@ -14,7 +14,8 @@ enum job_option { JOB_LOCKS, JOB_INTERFACE, JOB_PORTS, JOB_RDMA, JOB_TMPDIR, JOB
 bool job_parse_number(const char *text, uint32_t most, uint32_t *ret);           /* decimal, from 1 to `most` */
 bool job_parse_ports(const char *text, uint16_t *ret_first, uint16_t *ret_last); /* "FIRST-LAST", or one port */
 
-/* Stores the value of an option in *s, which may point to it afterwards. Returns NULL, or what the option takes. */
+/* Stores the value of an option in *s, which may point to `value` afterwards. Returns NULL, or for a wrong value a
+ * description of what is expected. */
 const char *job_option_take(struct job_settings *s, enum job_option option, const char *value);
 
 /* Gives each option that *s lacks the value of its variable, and `tmpdir` its default. Returns false if a variable is

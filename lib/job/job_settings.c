@@ -68,7 +68,7 @@ static __attribute__((format(printf, 2, 3))) int refuse(char *why, const char *f
 	return -EINVAL;
 }
 
-/* What follows the first word, if that is `name`. */
+/* Returns the rest of the line if its first word is `name`, and otherwise NULL. */
 static const char *value_of(const char *line, const char *name)
 {
 	size_t len = strlen(name);
@@ -137,7 +137,7 @@ int job_settings_take(struct job_settings *s, const char *line, char *why)
 	if ((value = value_of(line, "nodes")))
 		return take_number("nodes", value, &s->nodes, JOB_NODES_MAX, why);
 	if ((value = value_of(line, "locks")))
-		return take_number("locks", value, &s->locks, UINT32_MAX, why); /* the keeper knows the limit */
+		return take_number("locks", value, &s->locks, UINT32_MAX, why); /* the keeper checks the real limit */
 	if ((value = value_of(line, "timeout")))
 		return take_number("seconds", value, &s->timeout_s, UINT32_MAX, why);
 	if ((value = value_of(line, "interface")))

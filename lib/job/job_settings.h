@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * job_settings: the first lines of job_channel.h. A coordinator formats them, and its agents take them.
+ * job_settings: the first lines of job_channel.h. A coordinator formats them, and its agents parse them.
  *
  * A library of an earlier release may start the agent, so the agent accepts them in any order.
  */
@@ -19,9 +19,9 @@
 
 /* What an agent may do to the pool that it joins. */
 enum join_mode {
-	JOIN_CONTINUES, /* convert one of release 0.3.0 */
-	JOIN_CREATES,   /* that, and create one if there is none */
-	JOIN_READ_ONLY, /* neither */
+	JOIN_CONTINUES, /* it may convert a pool of release 0.3.0 */
+	JOIN_CREATES,   /* it may also create the pool if there is none */
+	JOIN_READ_ONLY, /* it may do neither */
 };
 
 enum job_rdma { JOB_RDMA_DEFAULT, JOB_RDMA_AUTO, JOB_RDMA_NO };
@@ -30,22 +30,22 @@ enum job_rdma { JOB_RDMA_DEFAULT, JOB_RDMA_AUTO, JOB_RDMA_NO };
 struct job_settings {
 	struct job_names names;                      /* with `join`, only the directory is sent */
 	char join[JOB_LINE_MAX - sizeof("join \n")]; /* "": the job has a cluster of its own */
-	char shared[JOB_SHARING_NAME_BYTES];         /* "": only the coordinator keeps the agent */
+	char shared[JOB_SHARING_NAME_BYTES]; /* the name at which other processes can share the agent; "" if none can */
 	char interface[IF_NAMESIZE];
 	const char *tmpdir; /* is sent as a part of the names */
 	uint32_t nodes, locks;
 	uint32_t timeout_s; /* with `join` */
 	enum join_mode join_mode;
-	bool has_bare_name; /* the user gave a word, so `join` depends on HOME */
-	bool is_in_job;     /* batch_job_surrounds() the coordinator. The agent may have lost those ancestors */
+	bool has_bare_name; /* the user gave a name and not a path, so `join` depends on HOME */
+	bool is_in_job;     /* batch_job_surrounds() of the coordinator; the agent may lack its ancestors */
 	uint16_t first_port, last_port;
 	enum job_rdma rdma;
 	bool report;
-	bool is_greeted; /* job_settings_take() has had the first line */
+	bool is_greeted; /* job_settings_take() has read the first line */
 };
 
-/* The default limit of the start, without the time for each node. A job that arrives while the pool's directory is
- * blocked waits as long as the jobs that hold locks. */
+/* Returns the default timeout of the start, to which the caller adds time for each node. A job that arrives while the
+ * pool's directory is stalled waits as long as the jobs that hold locks. */
 static inline uint32_t job_settings_timeout_s(const struct job_settings *s)
 {
 	return s->join[0] ? POOL_STALL_MINUTES * 60 : JOB_TIMEOUT_S;
@@ -61,8 +61,8 @@ static inline bool job_settings_allow_rdma(const struct job_settings *s)
 /* Writes all lines, from the greeting to "start", as a string. They must fit. */
 void job_settings_format(const struct job_settings *s, char *ret, size_t size);
 
-/* Takes one line into *s, which begins zeroed. 0: more must follow; 1: that was the last; or -EINVAL, explained in
- * why[JOB_SETTINGS_WHY]. */
+/* Parses one line into *s, which begins zeroed. Returns 0 if more lines must follow, 1 after the last one, or -EINVAL
+ * with an explanation in why[JOB_SETTINGS_WHY]. */
 int job_settings_take(struct job_settings *s, const char *line, char *why);
 
 #endif

@@ -11,10 +11,10 @@
 
 #define JOB_SHARING_REQUESTS "?" /* the suffix of the agent's second socket */
 
-/* In the abstract namespace of unix(7). Returns the length of the address. */
+/* Builds the address in the abstract namespace of unix(7), and returns its length. */
 socklen_t job_sharing_address(const char *name, const char *suffix, struct sockaddr_un *ret);
 
-/* An abstract name has no permissions, so each end checks that the other one is of its own user. */
+/* Returns whether the peer runs as this user. Both ends check that, because an abstract socket has no permissions. */
 bool job_sharing_is_own(int connection);
 
 #endif

@@ -41,7 +41,7 @@ const char *pool_directory(const char *name, char ret[POOL_DIRECTORY_BYTES])
 		       "~/.paxshm";
 	if (len >= (int)POOL_DIRECTORY_BYTES)
 		return "the path of the pool's directory is too long; choose a shorter one";
-	while (len > 1 && ret[len - 1] == '/') /* as the shell's completion adds it */
+	while (len > 1 && ret[len - 1] == '/') /* the shell's completion appends a slash */
 		ret[--len] = '\0';
 	return NULL;
 }
@@ -64,7 +64,8 @@ bool pool_variable_is_bare(void)
 	return name && *name != '/';
 }
 
-/* paxctl gives its commands the socket and the cluster of a job, and the space "default", which every pool has. */
+/* A job's socket and cluster, and the space "default", are no contradiction: paxctl sets them for its commands, and
+ * every pool has that space. */
 const char *pool_contradicting_variable(const char *socket, const char *cluster, const char *space)
 {
 	if (socket && !job_socket_random(socket))
@@ -74,7 +75,7 @@ const char *pool_contradicting_variable(const char *socket, const char *cluster,
 	return cluster && *cluster && cluster_kind(cluster) == CLUSTER_OF_SITE ? "PAXSHM_CLUSTER" : NULL;
 }
 
-/* Each new voter writes a roster there. */
+/* The directory's mtime shows the last use, because each new voter writes a roster there. */
 time_t pool_last_used(const char *directory)
 {
 	DIR *dir = opendir(directory);

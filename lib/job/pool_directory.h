@@ -7,19 +7,21 @@
 #include <time.h>
 
 #define POOL_VARIABLE "PAXSHM_POOL"
-#define POOL_SESSION_VARIABLE "PAXSHM_POOL_SESSION" /* for paxctl's commands: the setsid(2) session of its agent */
-#define POOL_OF_JOB_VARIABLE "PAXSHM_POOL_OF_JOB"   /* what POOL_VARIABLE was when paxctl job obeyed it */
+/* Set for paxctl's commands: the setsid(2) session whose agent paxctl uses. */
+#define POOL_SESSION_VARIABLE "PAXSHM_POOL_SESSION"
+#define POOL_OF_JOB_VARIABLE "PAXSHM_POOL_OF_JOB" /* the value of POOL_VARIABLE when paxctl job started */
 #define POOL_HOME_DIRECTORY "/.paxshm/"
 #define POOL_DIRECTORY_BYTES 256u
 
-#define POOL_SILENCE_NS 5000000000ull /* after which a wait for the pool is explained */
+#define POOL_SILENCE_NS 5000000000ull /* a wait for the pool is explained to the user after this time */
 #define POOL_NO_ANSWER "the pool has no voter that answers, or its directory is blocked"
 
-/* A format, for two times the result of pool_contradicting_variable(). */
+/* This format takes the result of pool_contradicting_variable() twice. */
 #define POOL_CONTRADICTION \
 	"PAXSHM_POOL and %s contradict each other; unset PAXSHM_POOL to use the site's agents, or %s to use the pool"
 
-/* `name`: a word, which stands for ~/.paxshm/NAME, or an absolute path. Returns NULL, or says what is wrong. */
+/* Finds the directory of a pool. `name` is an absolute path, or a word that stands for ~/.paxshm/NAME. Returns NULL, or
+ * a text that says what is wrong. */
 const char *pool_directory(const char *name, char ret[POOL_DIRECTORY_BYTES]);
 
 /* What the user calls the pool: NAME for ~/.paxshm/NAME, else the whole path. Points into `directory`. */
@@ -28,12 +30,12 @@ const char *pool_name(const char *directory);
 /* The home directory that the user database has for this process, whatever HOME says. */
 bool pool_account_home(char ret[POOL_DIRECTORY_BYTES]);
 
-bool pool_variable_is_bare(void); /* PAXSHM_POOL is a word */
+bool pool_variable_is_bare(void); /* whether PAXSHM_POOL is a word and not a path */
 
-/* Returns the name of a variable whose value, which may be NULL, asks for a site's agent; NULL: none does. */
+/* Returns the name of a variable whose value asks for a site's agent, or NULL if none does. Each value may be NULL. */
 const char *pool_contradicting_variable(const char *socket, const char *cluster, const char *space);
 
-time_t pool_last_used(const char *directory); /* 0: it is no pool */
+time_t pool_last_used(const char *directory); /* returns 0 if the directory is not a pool */
 
 /* Finds the pool in ~/.paxshm that was used last. */
 bool pool_find_latest(char ret_name[POOL_DIRECTORY_BYTES]);

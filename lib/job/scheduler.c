@@ -18,7 +18,7 @@ static bool is_equal(const char *a, const char *b)
 	return a && b && strcmp(a, b) == 0;
 }
 
-/* The id of a task in an array whose tasks all have the number `job`. `index` -1: there is no array. */
+/* Returns the id "JOB.INDEX" of a task in an array, or "JOB" if `index` is -1. Returns NULL if `job` is negative. */
 static const char *dotted(int32_t job, int32_t index)
 {
 	static _Thread_local char id[24];
@@ -78,7 +78,7 @@ unsigned slurm_components(void)
 {
 	int32_t count = slurm_number("SLURM_HET_SIZE");
 
-	/* The components are those of the submitter unless this job is one of them. */
+	/* The variables were inherited from the submitter unless this job is one of the components. */
 	for (unsigned i = 0; (int32_t)i < count && slurm_component_id(i) >= 0; i++)
 		if (slurm_component_id(i) == slurm_number("SLURM_JOB_ID"))
 			return (unsigned)count;
@@ -126,8 +126,9 @@ static bool is_called(pid_t pid, const char *text)
 	return found;
 }
 
-/* The script of a job that was submitted by a task has the variables of that task's step. Only names tell the
- * difference: the script's, until it calls exec, and its parent's, unless /proc hides the processes of root. */
+/* Returns whether this process descends from the job's script and not from a task. Variables cannot tell, because a job
+ * that was submitted by a task inherits those of that task's step. So it checks the name of the script, which lasts
+ * until the script calls exec, and that of its parent, which /proc may hide. */
 static bool slurm_in_script(void)
 {
 	struct process_stat st = { 0 };
@@ -136,9 +137,9 @@ static bool slurm_in_script(void)
 	       (process_stat(slurm_task(), &st) && is_called(st.parent, ".batch]"));
 }
 
-/* `srun -N3 --pty bash` has three tasks, but only one shell. Steps that this shell starts inherit the variable, but their
- * tasks have no terminal. This process may have left the terminal or opened another, so it counts only where the task
- * cannot be seen, as in a container. */
+/* Returns whether this process runs in an interactive shell: `srun -N3 --pty bash` has three tasks, but only one shell.
+ * Steps that this shell starts inherit SLURM_PTY_PORT, but their tasks have no terminal. This process may have left the
+ * terminal or opened another, so its own terminal is checked only if the task is not visible, as in a container. */
 static bool slurm_in_interactive_step(void)
 {
 	struct process_stat st;
@@ -157,7 +158,8 @@ static bool slurm_is_task(void)
 
 /* ---- Flux ---- */
 
-/* A job of Slurm may also be submitted from inside Flux. */
+/* A Slurm job that was submitted from inside Flux inherits FLUX_URI, so the variable does not count if the Slurm task
+ * started with it. */
 static bool flux_is_present(void)
 {
 	if (!batch_variable("FLUX_URI"))
@@ -233,7 +235,7 @@ static bool pbs_in_array(const char *id)
 	return strchr(id, '[');
 }
 
-/* The id ends with the name of the server. */
+/* Drops the name of the server from the end of the id. */
 static void pbs_write_name(const char *id, char *ret, size_t size)
 {
 	snprintf(ret, size, "%.*s", (int)strcspn(id, "."), id);
@@ -269,7 +271,7 @@ static void lsf_write_name(const char *id, char *ret, size_t size)
 
 /* ---- Grid Engine ---- */
 
-/* Many scripts have a JOB_ID of their own, and login shells have SGE_ROOT. */
+/* JOB_ID alone proves nothing, because many scripts set it. Nor does SGE_ROOT, which login shells have. */
 static bool grid_engine_is_present(void)
 {
 	return batch_variable("JOB_ID") && (batch_variable("SGE_TASK_ID") || batch_variable("PE_HOSTFILE"));
@@ -282,7 +284,8 @@ static bool grid_engine_has_several_nodes(void)
 
 static const char *grid_engine_id(void)
 {
-	return dotted(batch_number("JOB_ID"), batch_number("SGE_TASK_ID")); /* "undefined" outside an array */
+	/* SGE_TASK_ID is "undefined" outside an array. */
+	return dotted(batch_number("JOB_ID"), batch_number("SGE_TASK_ID"));
 }
 
 static bool grid_engine_in_array(const char *id)
@@ -334,9 +337,10 @@ static bool condor_in_array(const char *id)
 
 /* ---- the table ---- */
 
-/* flux exec makes its input non-blocking. That must not be the socket of its output, or it drops the lines that do not
- * fit. And it never flushes its output. It passes its variables on, so those of stdbuf are taken back. Its ranks are
- * brokers, of which a node may have several. */
+/* This command works around three traits of flux exec. It makes its input non-blocking, and drops lines if that is also
+ * the socket of its output; so cat supplies the input. It never flushes its output, so it runs under stdbuf. It passes
+ * its environment on, so env removes the variables of stdbuf. Its ranks are brokers, of which a node may have
+ * several. */
 #define FLUX_EXEC \
 	"exec bash --norc -c 'exec \"$@\" < <(exec cat)' bash stdbuf -oL flux exec --rank=" LAUNCHER_RANKS \
 	" env -u _STDBUF_O -u LD_PRELOAD ${LD_PRELOAD+\"LD_PRELOAD=$LD_PRELOAD\"}"

@@ -8,17 +8,17 @@
 
 #include "lib/job/batch_environment.h"
 
-/* Only Slurm's controller knows whether the variables of an array are a job's own. If they are not, paxctl job sets
- * this variable to the job's id. */
+/* Only Slurm's controller knows whether a job's array variables are its own or were inherited from the submitter. If
+ * they were inherited, paxctl job sets this variable to the job's id. */
 #define BATCH_NO_ARRAY "PAXSHM_NO_ARRAY"
 
 #define LAUNCHER_HOST "{host}"
 #define LAUNCHER_RANKS "{ranks}"
 
-/* How the scheduler finds the processes that it suspends. An agent that escaped would renew the lease of a suspended
- * job, and other jobs would wait for its locks. */
+/* How the scheduler finds the processes that it suspends. An agent must not detach itself so far that it is missed: it
+ * would keep renewing the lease of a suspended job, and other jobs would wait for that job's locks. */
 enum batch_bond {
-	BATCH_BY_DESCENT, /* or by a control group; also outside any job */
+	BATCH_BY_DESCENT, /* by ancestry or control group; also used outside any job */
 	BATCH_BY_SESSION,
 	BATCH_BY_GROUP, /* the process group */
 };
@@ -28,8 +28,8 @@ enum launcher_kind {
 	LAUNCHER_SSH,
 	LAUNCHER_SRUN,      /* its options depend on the job: tools/paxctl/job/slurm.c */
 	LAUNCHER_EACH_HOST, /* `command` runs once for each node, whose name replaces LAUNCHER_HOST */
-	/* `command` runs once, and copies its input to all agents. LAUNCHER_RANKS becomes "0,2,4": where each node first
-	 * stands in the list of nodes. */
+	/* `command` runs once, and copies its input to all agents. LAUNCHER_RANKS becomes a list such as "0,2,4", with
+	 * the first index of each node in the list of nodes. */
 	LAUNCHER_BY_RANKS,
 	LAUNCHER_COMMAND, /* the user's own */
 };
@@ -41,21 +41,24 @@ struct scheduler_launcher {
 	const char *command;     /* for /bin/sh; the agent's command line is appended */
 	const char *programs[4]; /* that must be in PATH; messages name the first */
 	const char *attach;      /* LAUNCHER_SSH: "ATTACH -j ID COMMAND" makes a login a part of the job */
-	bool takes_slot;         /* an agent takes one of the slots that the file of nodes counts */
+	bool takes_slot;         /* each agent occupies one of the job's slots on its node */
 
 	const char *nodes;         /* a variable that every parallel job has, and that lists its nodes, */
 	bool nodes_in_file;        /* or names a file that lists them, */
 	const char *nodes_command; /* unless this shell command prints them */
 	const char *node_count;    /* a variable; if it is 1, `nodes` may be the submitter's */
 
-	/* Without a launcher: the kind of job that runs its script on every node, for a message. */
+	/* For a scheduler without a launcher: its term for a job that runs its script on every node, for use in a
+	 * message. */
 	const char *copied_job;
 };
 
 struct scheduler {
 	/* The job. */
 	bool (*is_present)(void);
-	bool nests; /* it may run inside a job, whose id it shares if it has none. Its own ids begin with no digit */
+	/* The scheduler may run inside another one's job, and then uses that job's id if it has none. Its own ids never
+	 * begin with a digit. */
+	bool nests;
 	enum batch_bond bond;
 	bool (*has_several_nodes)(void);
 	const char *control_groups[3]; /* a job's path in /proc/PID/cgroup contains one of these */
@@ -63,30 +66,31 @@ struct scheduler {
 
 	/* Its id. A text is valid until the thread's next call into this module. */
 	const char *id_variable;
-	const char *(*id)(void);        /* if the variable alone does not tell */
+	const char *(*id)(void);        /* computes the id if the variable alone is not enough */
 	const char *id_query[4];        /* a command that prints the id if the variable is not set */
-	const char *second_id_variable; /* another id that a paxctl job of this job may have taken */
-	bool may_lack_id;               /* a paxctl job of this job may have found none */
+	const char *second_id_variable; /* another id under which a paxctl job of this job may run */
+	bool may_lack_id;               /* a paxctl job of this job may have found no id */
 	const char *respell_query[5];   /* a command that prints its argument, an id, as the variable would spell it */
-	bool (*is_same_id)(const char *a, const char *b); /* for ids that differ; both as in a cluster name */
+	bool (*is_same_id)(const char *a, const char *b); /* compares two spellings, as in cluster names */
 	bool (*in_array)(const char *id);
-	const char *index_variable;                                 /* if all tasks of an array have one id */
-	void (*write_name)(const char *id, char *ret, size_t size); /* if its commands do not show the id itself */
+	const char *index_variable;                                 /* the task's index, if all tasks have one id */
+	void (*write_name)(const char *id, char *ret, size_t size); /* if users see another name than the id */
 
 	/* The task. */
 	const char *rank_variable, *count_variable;
-	bool (*is_task)(void);          /* if a script or shell may have these variables, too */
+	bool (*is_task)(void);          /* set if a script or shell may have these variables, too */
 	const char *node_variable;      /* the node's name, if that may differ from the host name */
-	const char *first_pid_variable; /* the job's script or the task, on this node */
-	const char *daemons[3];         /* or else: how the name of that process's parent begins */
+	const char *first_pid_variable; /* names the pid of the job's script or of the task on this node */
+	const char *daemons[3];         /* otherwise, prefixes of the name of that process's parent */
 
 	struct scheduler_launcher launcher;
 };
 
-/* Innermost first. The last row stands for no batch system, and only there `is_present` is NULL. */
+/* The rows are ordered innermost first. The last one stands for no batch system, and is the only one whose `is_present`
+ * is NULL. */
 extern const struct scheduler schedulers[];
 
-/* A variable of the job of Slurm, also below an instance of Flux in that job; NULL: it is not set. */
+/* Returns a variable of the Slurm job, or NULL if it is not set. It also works below a Flux instance in that job. */
 const char *slurm_variable(const char *name);
 
 /* The number of components of a heterogeneous job of Slurm; 0 for any other job. */

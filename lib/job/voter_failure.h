@@ -3,7 +3,7 @@
  * voter_failure: why a job cannot run its pool's voter. The job's `paxshmd --job` notes the reason in a file beside the
  * agent's socket while the pool has no voter, and the job's programs read it there.
  *
- * A directory that is only slow, or does not answer, is no such reason: a wait can still end well.
+ * A directory that is only slow or stalled is not such a reason, because the wait may still succeed.
  */
 #ifndef PAXSHM_LIB_JOB_VOTER_FAILURE_H
 #define PAXSHM_LIB_JOB_VOTER_FAILURE_H
@@ -13,10 +13,11 @@
 #define VOTER_FAILURE_FILE "voter-failure"
 #define VOTER_FAILURE_BYTES 1024u /* with the NUL */
 
-/* "" withdraws the reason. The first call allocates the file, so later ones work on a full file system. */
+/* Records the reason, or withdraws it if `reason` is "". The first call allocates the file, so later ones work on a
+ * full file system. */
 void voter_failure_write(const char *socket, const char *reason);
 
-/* False: the job has noted no reason, or `socket` is not that of a pool's agent. */
+/* Reads the reason. Returns false if the job has noted none, or if `socket` is not that of a pool's agent. */
 bool voter_failure_read(const char *socket, char ret[VOTER_FAILURE_BYTES]);
 
 #endif
