@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/core/session.h"
 
-/* Async-signal-safe: atomic words and system calls; errno is restored. A thread that waits either sees that
- * `cancels` has moved, or its bell is rung after it has said that it sleeps. */
+/* This function is async-signal-safe: it uses only atomic operations and system calls, and restores errno. A waiting
+ * thread either sees the new value of `cancels`, or has already announced that it sleeps and is woken. */
 int paxshm_cancel(paxshm_session *s)
 {
 	int saved = errno, rc = session_check(s);

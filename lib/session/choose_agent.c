@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * choose_agent: paxshm_open(). The agent is the first of: that of the options; PAXSHM_SOCKET, unless another job has left
- * that; one in the pool PAXSHM_POOL; one at the usual places (connect.c); that of the batch job.
+ * choose_agent: paxshm_open() uses the first of these agents: the one that the options name; that of PAXSHM_SOCKET,
+ * unless the variable was inherited from another job; one in the pool PAXSHM_POOL; one at the usual paths (connect.c);
+ * that of the batch job.
  */
 #include <errno.h>
 

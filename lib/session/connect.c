@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * connect: finds the agent's socket and connects to it. The agents of the batch job come after the usual places
- * (socket_places.h), so that a step never moves from the locks of a site to private ones.
+ * connect: finds the agent's socket and connects to it. It tries the usual paths (socket_places.h) before the agents of
+ * the batch job, so that a job step that would use the site's locks never gets the job's private ones instead.
  */
 #define _GNU_SOURCE
 #include <errno.h>

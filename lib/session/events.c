@@ -3,8 +3,8 @@
  * events: paxshm_fd() and paxshm_next_event(): tell a program that its locks are suspended, good again, or lost,
  * that one of its names is to be stopped, and how an asynchronous acquire has ended (async.h).
  *
- * Most follow from the tables and from the end of the session's socket. So they come without an agent, too. The agent
- * only wakes a program that sleeps: SOCKET_LOOK.
+ * Most events are derived from the tables and from a hang-up of the session's socket, so they also arrive while no
+ * agent runs. The agent only wakes a sleeping program, by sending SOCKET_LOOK.
  */
 #define _GNU_SOURCE
 #include <sys/epoll.h>
@@ -17,10 +17,10 @@
 #include "lib/names/name_read.h"
 
 #define SUSPENDED_POLL_NS (100 * NS_PER_MS)
-#define QUICK_EVENTS_MAX PAXSHM_CALLS_MAX /* then other kinds of events get their turn */
+#define QUICK_EVENTS_MAX PAXSHM_CALLS_MAX /* outcomes of acquires in a row, after which other events get their turn */
 
-/* The timer expires with the lease; while the lease is suspended, again and again; and at `look_ns` (CLOCK_MONOTONIC).
- * The caller holds the mutex. */
+/* Sets the timer to the end of the lease, or to a short poll interval while the lease is suspended, but no later than
+ * `look_ns` (CLOCK_MONOTONIC). The caller holds the mutex. */
 static void timer_set(struct paxshm_session *s, uint64_t look_ns)
 {
 	uint64_t deadline_ns = atom_load_acquire(&s->tables->deadline_boot_ns);
@@ -42,7 +42,7 @@ static int fd_make(struct paxshm_session *s)
 	if (rc == 0)
 		rc = descriptor_watch(s->event_fd, s->timer_fd);
 	if (rc == 0)
-		rc = descriptor_watch(s->event_fd, s->socket); /* SOCKET_LOOK; the session has ended */
+		rc = descriptor_watch(s->event_fd, s->socket); /* it signals SOCKET_LOOK and the end of the session */
 	if (rc == 0) {
 		timer_set(s, NEVER);
 		s->async.timer_ns = 0;
@@ -84,8 +84,8 @@ static struct paxshm_lock_handle *find_lost(struct paxshm_session *s)
 {
 	for (struct paxshm_lock_handle *l = s->handles; l; l = l->next)
 		if (is_lost(l)) {
-			/* Its thread may be acquiring it anew at this moment: checked again when that thread is out
-			 * of the handle. */
+			/* The handle's own thread may be acquiring the lock again right now, so the check is repeated
+			 * after that thread has left the handle. */
 			bias_share(&l->bias);
 			if (is_lost(l))
 				return l;
@@ -93,8 +93,8 @@ static struct paxshm_lock_handle *find_lost(struct paxshm_session *s)
 	return NULL;
 }
 
-/* How somebody wants a name of this session to be stopped (enum name_state); 0: nobody does, or the program knows
- * it. */
+/* Returns the kind of stop (enum name_state) that was requested for this name, or 0 if there is none or the program was
+ * already told. */
 static uint8_t wanted_to(const struct paxshm_session *s, const struct paxshm_lock_handle *l)
 {
 	struct name_seen seen;
@@ -138,7 +138,7 @@ static enum async_outcome next_quickly(struct paxshm_session *s, struct paxshm_e
 	if (!atom_load_relaxed(&s->async.count))
 		return ASYNC_NONE;
 	pthread_mutex_lock(&s->mutex);
-	if (!s->told_suspended && s->quick_events++ < QUICK_EVENTS_MAX) /* RESUMED comes before a grant */
+	if (!s->told_suspended && s->quick_events++ < QUICK_EVENTS_MAX) /* RESUMED must be reported before a grant */
 		outcome = async_next_answered(s, event);
 	pthread_mutex_unlock(&s->mutex);
 	return outcome;
@@ -153,17 +153,18 @@ static int next_of_any_kind(struct paxshm_session *s, struct paxshm_event *event
 
 	session_poll_ended(s);
 	if (session_has_socket(s))
-		adopt_drain(s); /* before the checks, as the timer */
+		/* This precedes the checks, so that a later change makes the descriptor readable again. */
+		adopt_drain(s);
 	pthread_mutex_lock(&s->mutex);
 	s->quick_events = 0;
 	uint64_t look_ns = async_tend(s);
 
 	if (session_has_events(s)) {
 		(void)!read(s->timer_fd, &times, sizeof(times));
-		timer_set(s, look_ns); /* before the checks: any later change makes the descriptor readable again */
+		timer_set(s, look_ns); /* This precedes the checks for the same reason. */
 	}
-	/* Before find_lost(): it sees a new incarnation, or the end of the session, if this line does. So no RESUMED
-	 * comes before a LOST. */
+	/* These are read before find_lost(), which therefore sees any new incarnation or end of the session that they
+	 * see. So RESUMED is never reported before a LOST. */
 	bool suspended = host_suspended(s), ended = session_ended(s);
 
 	if ((gone = find_lost(s))) {

@@ -28,8 +28,8 @@ static const char *cut(char *name, size_t size)
 	return name;
 }
 
-/* Checked before the greeting: when a process has too few descriptors left, the kernel drops those of a message
- * silently, and the agent has already made the session by then. */
+/* Checks that enough descriptors are free. This precedes the greeting, because the kernel would silently drop those of
+ * the welcome, and by then the agent has already created the session. */
 static int descriptors_left(int socket)
 {
 	int fds[WELCOME_FDS], rc = 0;
@@ -53,7 +53,7 @@ static int refused(int rc, const char *reason)
 	return open_refuse(rc, "%s", *reason ? reason : "the agent refused the session without giving a reason");
 }
 
-/* What holds for every answer of `len` bytes. Returns 0, or negative errno, which may be the agent's refusal. */
+/* Makes the checks that apply to every answer. Returns 0, or negative errno, which may be the agent's refusal. */
 static int answer_check(const struct open_how *how, struct welcome *welcome, size_t len)
 {
 	if (len < offsetof(struct welcome, slot) || welcome->magic != GREETING_MAGIC)
@@ -138,7 +138,7 @@ static int greet(int socket, const struct open_how *how)
 		       : open_refuse(-errno, "the handshake cannot be sent to the agent: %s", sys_strerror(errno));
 }
 
-/* `len` is what a receive has returned instead of a message: 0 or negative errno. */
+/* Handles a receive that returned no message; `len` is 0 or negative errno. A hang-up yields -EAGAIN. */
 static int refuse_receive(ssize_t len)
 {
 	if (len == 0 || has_hung_up((int)len))
@@ -146,7 +146,7 @@ static int refuse_receive(ssize_t len)
 	return open_refuse((int)len, "the agent's answer cannot be received: %s", sys_strerror((int)-len));
 }
 
-/* The agent reads the ring when the socket is closed. */
+/* Writes a CLOSE request into the ring through the descriptor. The agent reads it when the socket is closed. */
 void handshake_hand_back(int rings_fd)
 {
 	const struct ring_request request = { .op = REQUEST_CLOSE };
@@ -156,8 +156,8 @@ void handshake_hand_back(int rings_fd)
 		(void)!pwrite(rings_fd, &tail, sizeof(tail), offsetof(struct session_rings, request_tail));
 }
 
-/* For a caller that waits no longer. A welcome either is in the socket by now, or fails after the shutdown, and then
- * the agent ends the session itself. */
+/* Cancels a handshake whose caller has stopped waiting. A welcome that is already in the socket is handed back. A later
+ * one cannot be sent after the shutdown, and the agent then ends the session itself. */
 static void withdraw(int socket)
 {
 	struct welcome welcome;
@@ -201,7 +201,8 @@ int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, stru
 			ret->queued = true;
 			deadline_ns = how->deadline_ns;
 		} else if (len == -EBADMSG) {
-			rc = descriptors_left(socket); /* other threads may have used them up since */
+			/* Other threads may have used up the descriptors since the first check. */
+			rc = descriptors_left(socket);
 			return rc ? rc : open_refuse(-EPROTO, "the socket does not belong to a paxshm agent");
 		} else if (len != -EAGAIN) {
 			return refuse_receive(len);

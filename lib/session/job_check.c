@@ -17,7 +17,8 @@
 
 /* ---- the agents of another job ---- */
 
-/* An administrator may look at any agent by naming its socket. */
+/* Returns whether the session may use another job's agent. A read-only session may if it names the socket, so that an
+ * administrator can inspect any agent. */
 static bool may_visit(const struct open_how *how)
 {
 	return how->flags & PAXSHM_LOOK && !how->socket_inherited;
@@ -37,7 +38,8 @@ static int refuse_other_job(const char *id)
 		batch_job_id(), id);
 }
 
-/* The job for which the agent of PAXSHM_SOCKET was started. False: that is unknown, or it is no job's agent. */
+/* Finds the job for which the agent of PAXSHM_SOCKET was started. Returns false if that is unknown, or if it is not a
+ * job's agent. */
 static bool job_of_inherited_socket(const char *socket, char ret_id[JOB_ID_MAX + 1])
 {
 	const char *cluster = batch_variable("PAXSHM_CLUSTER"), *job = batch_variable("PAXSHM_JOB");
@@ -73,7 +75,7 @@ void job_ignore_submitter(struct open_how *how, const struct paxshm_options *opt
 
 int job_find_agent(const struct open_how *how, char *ret_socket)
 {
-	/* Whoever names a cluster wants its locks, and no others. */
+	/* A caller that names a cluster wants that cluster's locks, so the job's agents are not searched. */
 	const char *id = *how->cluster ? NULL : batch_job_id();
 	struct job_agents agents = id ? job_agents_find(JOB_LABEL_OWN, id) : (struct job_agents){ 0 };
 
@@ -100,7 +102,7 @@ int job_check_cluster(const struct open_how *how, const paxshm_session *s)
 
 /* ---- warnings ---- */
 
-/* One line for each process, in one write, because the ranks of a job share standard error. */
+/* Prints at most one warning for each process. It uses one write, because the ranks of a job share standard error. */
 static __attribute__((format(printf, 1, 2))) void warn_once(const char *format, ...)
 {
 	static uint32_t warned;
@@ -127,7 +129,8 @@ void job_warn_of_one_host(const struct open_how *how, const paxshm_session *s)
 {
 	char id[JOB_ID_MAX + 1];
 
-	/* A job's own agent is alone only if the user asked for one node; other nodes then find none, and say so. */
+	/* A job's own agent needs no warning. It is alone only if the user asked for one node, and programs on other
+	 * nodes then fail with "no agent". */
 	if (how->flags & PAXSHM_LOOK || job_cluster_parse(s->cluster, id) || !cluster_has_one_host(s->tables) ||
 	    !batch_job_has_several_nodes())
 		return;
@@ -145,7 +148,7 @@ void job_warn_of_other_job(const struct open_how *how, const paxshm_session *s)
 		return;
 	theirs.id[sizeof(theirs.id) - 1] = '\0';
 	batch_job_name(ours.id, sizeof(ours.id));
-	if (*how->other_job) /* the user may expect the submitter's locks, as those of a pool */
+	if (*how->other_job) /* the user may expect to share the submitter's locks, as with a pool */
 		warn_once("job %s does not get the agents of the \"paxctl job\" that submitted it, and uses the agent "
 			  "at %s",
 			  ours.id, s->socket_path);

@@ -24,9 +24,9 @@
 
 #define AGENT_TIMEOUT_MS 10000u
 #define PAUSE_PATIENCE_NS (20 * NS_PER_S)
-#define ROOM_MS 100u      /* first pause between questions for a free session; it doubles … */
+#define ROOM_MS 100u      /* first pause between requests for a free session; it doubles … */
 #define ROOM_MAX_MS 1600u /* … up to this */
-#define START_MIN_MS 2u   /* pauses between questions for a space that starts: an eighth of the time so far */
+#define START_MIN_MS 2u   /* bounds of the pause while a space starts, which is an eighth of the wait so far */
 #define START_MAX_MS 250u
 
 /* ---- options ---- */
@@ -53,7 +53,7 @@ int open_how_from(const struct paxshm_options *options, struct open_how *ret)
 	}
 	if (o.flags & ~(FLAGS | POOL_EXPLAINS_WAITS))
 		return open_refuse(-EINVAL, "struct paxshm_options: unknown flags %#x", o.flags & ~FLAGS);
-	/* A deadline that has passed means "do not wait", as PAXSHM_NOWAIT does: the cluster still gets time to answer. */
+	/* A deadline that has passed means "do not wait", like PAXSHM_NOWAIT: the cluster still gets time to answer. */
 	bool has_time = o.deadline_ns > sys_now_ns(), waits = o.deadline_ns ? has_time : o.flags & PAXSHM_WAIT;
 
 	*ret = (struct open_how){
@@ -79,7 +79,7 @@ int open_how_from(const struct paxshm_options *options, struct open_how *ret)
 
 /* ---- the session ---- */
 
-/* s->mine: a word that the kernel sets to 0 in every forked child. */
+/* Allocates s->mine, a word that is 1 here and that the kernel sets to 0 in every forked child. */
 static int mine_new(const uint32_t **ret)
 {
 	uint32_t *page = mmap(NULL, sizeof(*page), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -124,7 +124,8 @@ static int life_take(struct paxshm_session *s, int fd, bool keep)
 	return 0;
 }
 
-/* EAGAIN: the process has called mlockall(), and this mapping exceeds its limit. */
+/* Explains a failed mapping. EAGAIN means that the process has called mlockall(), and that the mapping exceeds its
+ * limit. */
 static int refuse_memory(int rc, const char *what)
 {
 	if (rc == -EAGAIN)
@@ -144,10 +145,11 @@ static int map(struct segment *ret, int *fd, bool writable, const char *what)
 	return 0;
 }
 
-/* A PAXSHM_LOOK session has no rings of its own and never writes to these. */
+/* A session without a slot has no rings of its own. It points to these, and never writes to them. */
 static struct session_rings no_rings;
 
-/* Sets each descriptor that it has taken over to -1. The rings come last, for handshake_hand_back(). */
+/* Maps the segments, and sets each descriptor that it has taken over to -1. The rings come last, so that their
+ * descriptor remains for handshake_hand_back() if a mapping fails. */
 static int session_map(struct paxshm_session *s, struct welcomed *in)
 {
 	const char *wrong = NULL;
@@ -189,7 +191,8 @@ static int reopen(const struct paxshm_session *s, struct paxshm_session **ret)
 	return open_plain(ret, &how);
 }
 
-/* Most of it is room for the calls of 256 threads: in pages of its own, those that are never used take no memory. */
+/* Allocates the session with mmap(). Most of it is room for the calls of 256 threads, and pages that are never used
+ * take no memory. */
 static struct paxshm_session *session_alloc(const struct open_how *how, const struct welcomed *in)
 {
 	static uint64_t serials;
@@ -223,7 +226,7 @@ static struct paxshm_session *session_alloc(const struct open_how *how, const st
 	return s;
 }
 
-/* The steps that may fail. */
+/* Performs the steps of a session's construction that may fail. */
 static int session_fill(struct paxshm_session *s, const struct open_how *how, struct welcomed *in)
 {
 	int rc = mine_new(&s->mine);
@@ -274,8 +277,8 @@ static int attempt(const struct open_how *how, uint64_t deadline_ns, int *ret_so
 	return rc;
 }
 
-/* All sessions are in use and the agent cannot queue this program: pauses before the next question. The pause has a
- * random part, so that programs that started together spread out. */
+/* All sessions are in use and the agent cannot queue this program, so this pauses before the next attempt. The pause
+ * has a random part, so that programs that started together spread out. */
 static int wait_for_room(const struct open_how *how, unsigned *ms)
 {
 	uint64_t now_ns = sys_now_ns();
@@ -286,7 +289,8 @@ static int wait_for_room(const struct open_how *how, unsigned *ms)
 	return open_nap(how, (unsigned)MIN((how->deadline_ns - now_ns) / NS_PER_MS + 1, *ms / 2 + now_ns / 1000 % *ms));
 }
 
-/* For a space that is starting, after an attempt that the agent has put off or has not answered. */
+/* Pauses while a space is starting, after an attempt that the agent deferred or did not answer. Fails once the time is
+ * up. */
 static int wait_for_start(const struct open_how *how, const struct welcomed *in, uint64_t begun_ns, uint64_t silent_ns)
 {
 	uint64_t now_ns = sys_now_ns(), end_ns = MIN(how->start_ns, silent_ns);
@@ -299,8 +303,8 @@ static int wait_for_start(const struct open_how *how, const struct welcomed *in,
 						      : open_refuse_late(how);
 }
 
-/* Retries until there is a session. The limit for a silent agent starts anew when the agent answers with something
- * that the caller waits for. */
+/* Retries until there is a session. The timeout for a silent agent restarts whenever the agent reports a condition for
+ * which the caller wants to wait. */
 static int open_retry(const struct open_how *how, int *ret_socket, struct welcomed *in)
 {
 	uint64_t begun_ns = sys_now_ns(), silent_ns = begun_ns + how->timeout_ns;
@@ -341,7 +345,7 @@ int open_plain(paxshm_session **ret, const struct open_how *how)
 	if (rc)
 		close(socket);
 	else
-		open_clear_reason(); /* of earlier attempts */
+		open_clear_reason(); /* earlier attempts may have left a reason */
 	return rc;
 }
 
@@ -372,8 +376,8 @@ const char *paxshm_space(const paxshm_session *s)
 	return s ? s->tables->space : NULL;
 }
 
-/* Without an answer within a second the request stays in the ring, which the agent holds too: it is served later, or
- * the end of this process makes it needless. */
+/* Closes the session, and waits up to a second for the agent's answer. After that the request stays in the ring, which
+ * the agent has mapped too. The agent serves it later, or the end of this process makes it unnecessary. */
 static void session_close(struct paxshm_session *s)
 {
 	for (const struct paxshm_lock_handle *l = s->handles; l; l = l->next)

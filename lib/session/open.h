@@ -17,21 +17,21 @@
 struct open_how {                             /* the caller's options, checked, with those from the environment */
 	const char *socket, *cluster, *space; /* socket NULL: the usual places; cluster "": any */
 	bool names_agent;                     /* the options name a socket, a cluster, or a space that no pool has */
-	bool socket_inherited;                /* it is PAXSHM_SOCKET */
+	bool socket_inherited;                /* `socket` comes from PAXSHM_SOCKET */
 	char other_job[BATCH_ID_MAX + 1];     /* the job whose PAXSHM_SOCKET was ignored; "": none */
 	bool searches_job;                    /* after the usual places, look for agents of this process's job */
 	uint32_t flags;
 	uint64_t timeout_ns;  /* how long the agent may stay silent */
 	uint64_t deadline_ns; /* of the wait for a free session; NEVER: none */
 	uint64_t start_ns;    /* by when the space must have started; NEVER: no limit */
-	bool awaits_quorum;   /* else the agent refuses a space that cannot start */
+	bool awaits_quorum;   /* if false, the agent refuses a space that cannot start yet */
 	paxshm_fatal_handler *fatal;
 	void *fatal_context;
 };
 
 /* ---- open.c ---- */
 
-#define CLOSE_WAIT_NS NS_PER_S /* for the agent to confirm */
+#define CLOSE_WAIT_NS NS_PER_S /* how long paxshm_close() waits for the agent's confirmation */
 
 int open_how_from(const struct paxshm_options *options, struct open_how *ret);
 
@@ -42,11 +42,11 @@ int open_checked(paxshm_session **ret, const struct open_how *how);
 
 /* ---- job_check.c ---- */
 
-/* Takes out of `how` what the process that submitted this job has left in the environment. */
+/* Removes from `how` the socket and cluster that this job inherited from the process that submitted it. */
 void job_ignore_submitter(struct open_how *how, const struct paxshm_options *options);
 
-/* Where no usual place has an agent. Returns 1 and the socket of this job's agent; 0: there is none; or -EINVAL: the job
- * has several, or has only inherited that of another job. */
+/* Looks for this job's agent, after no usual path had one. Returns 1 and its socket, 0 if there is none, or -EINVAL if
+ * the job has several or has only inherited another job's. */
 int job_find_agent(const struct open_how *how, char *ret_socket);
 
 /* 0, or -EINVAL if the agent was started for another job. */
@@ -74,12 +74,14 @@ void open_clear_reason(void);
 /* ---- connect.c ---- */
 
 #define OPEN_NAP_MS 20u
-#define OPEN_POLL_MS 1000u /* at most, for signal_hook.h */
+#define OPEN_POLL_MS 1000u /* the longest sleep between two calls of the hook in signal_hook.h */
 
-/* Sleeps until `fd` is readable. Returns 0; -EINTR: a signal ended a PAXSHM_INTERRUPTIBLE open. */
+/* Sleeps until `fd` is readable, for at most `ms`. Returns 0, or -EINTR if a signal ended a PAXSHM_INTERRUPTIBLE
+ * open. */
 int open_poll(const struct open_how *how, int fd, unsigned ms);
 
-/* Sleeps between two attempts. Returns -EAGAIN: try again; -EINTR: a signal ended a PAXSHM_INTERRUPTIBLE open. */
+/* Sleeps between two attempts. Returns -EAGAIN to try again, or -EINTR if a signal ended a PAXSHM_INTERRUPTIBLE
+ * open. */
 int open_nap(const struct open_how *how, unsigned ms);
 
 #define SOCKET_PATH_BYTES 108u
@@ -106,7 +108,7 @@ int handshake(int socket, const struct open_how *how, uint64_t deadline_ns, stru
 /* Closes a session that the agent has made, without mapping it. Otherwise the session would last as long as the
  * process, and a program that retries would use up all sessions. The caller then closes the socket. */
 void handshake_hand_back(int rings_fd);
-/* As handshake(), for the question which spaces there are. Returns the number of rows instead of 0. */
+/* As handshake(), but it asks for the list of spaces. Returns the number of rows instead of 0. */
 int handshake_list(int socket, const struct open_how *how, uint64_t deadline_ns, struct space_list *ret);
 
 #endif

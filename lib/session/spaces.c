@@ -38,7 +38,7 @@ static int ask(const struct open_how *how, struct space_list *ret)
 static void copy_rows(const struct space_list *list, size_t n, struct paxshm_space_info *ret)
 {
 	const struct space_row *rows = list->rows;
-	uint32_t size = n ? ret->size : 0; /* of a later header, it may be larger */
+	uint32_t size = n ? ret->size : 0; /* a program built with a later header may have larger elements */
 
 	for (size_t i = 0; i < n; i++) {
 		struct paxshm_space_info info = {
@@ -61,7 +61,8 @@ static int fetch(const struct paxshm_options *options, struct space_list **ret_l
 	struct open_how how = { 0 };
 	int rc = open_how_from(options, &how);
 
-	how.flags = (how.flags & PAXSHM_INTERRUPTIBLE) | PAXSHM_LOOK; /* it creates no pool */
+	/* PAXSHM_LOOK keeps this call from creating a pool. */
+	how.flags = (how.flags & PAXSHM_INTERRUPTIBLE) | PAXSHM_LOOK;
 	if (rc || (rc = pool_join_by_variable(&how)) < 0)
 		return rc;
 	*ret_list = calloc(1, sizeof(**ret_list));
@@ -72,7 +73,7 @@ static int fetch(const struct paxshm_options *options, struct space_list **ret_l
 	how.flags &= PAXSHM_INTERRUPTIBLE;
 	rc = ask(&how, *ret_list);
 	if (rc >= 0)
-		open_clear_reason(); /* of earlier attempts */
+		open_clear_reason(); /* earlier attempts may have left a reason */
 	return rc;
 }
 
