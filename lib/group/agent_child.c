@@ -29,8 +29,8 @@
 
 /* ---- starting ---- */
 
-/* A child inherits the affinity of the calling thread, often one core on which the rank computes. The kernel cuts the
- * full set down to the processors of the job. */
+/* Spawns a child that may run on all of the job's processors. It would otherwise inherit the calling thread's affinity,
+ * which is often the one core on which the rank computes. The kernel reduces the full set to the job's processors. */
 static pid_t spawn_on_all_processors(const struct spawn *s)
 {
 	cpu_set_t own[CPUS_MAX / CPU_SETSIZE], all[CPUS_MAX / CPU_SETSIZE];
@@ -44,9 +44,10 @@ static pid_t spawn_on_all_processors(const struct spawn *s)
 	return pid;
 }
 
-/* Detached as by batch_detach(), so that it outlives the signal with which a launcher ends the rank's process group, and
- * can remove its directory. MPI's sockets and devices are seldom close-on-exec; an agent that held them would hide a
- * rank's death from its launcher. Returns a pid or -errno. */
+/* Spawns the agent, and returns its pid or -errno. The agent is detached as by batch_detach(), so that it survives the
+ * signal with which a launcher ends the rank's process group, and can remove its directory. It inherits no other
+ * descriptors, because MPI's sockets and devices are seldom close-on-exec, and holding them would hide a rank's death
+ * from its launcher. */
 static pid_t spawn_agent(const char *program, int channel, int log)
 {
 	static const enum spawn_detach detach[] = { [BATCH_BY_DESCENT] = SPAWN_OWN_SESSION,
@@ -125,8 +126,8 @@ int agent_child_send(const struct agent_child *child, const char *text, size_t l
 	return 0;
 }
 
-/* An agent's advice names the options of `paxctl job`. A program has variables instead: "--ports" becomes
- * "PAXSHM_JOB_PORTS", except in a clause that names paxctl. */
+/* Copies an agent's advice, and replaces the options of `paxctl job` with the variables that a program uses instead:
+ * "--ports" becomes "PAXSHM_JOB_PORTS", except in a clause that names paxctl. */
 static void put_advice(struct writer *w, const char *text)
 {
 	for (bool in_option = false, of_paxctl = false; *text; text++) {
@@ -150,7 +151,8 @@ static int refuse_failed(const char *advice)
 	return open_refuse(-EHOSTDOWN, "the agent cannot start: %.*s", (int)w.len, text);
 }
 
-/* The agent wrote no "failed" line, so it is too old, lacks a library or was killed: its last words may say which. */
+/* Explains an agent that ended without a "failed" line. It is too old, lacks a library or was killed, and the last line
+ * of its log may say which. */
 static int refuse_ended(const struct agent_output *output)
 {
 	char tail[LOG_TAIL + 1];
@@ -176,7 +178,7 @@ int agent_child_read(const struct agent_child *child, struct agent_output *outpu
 
 	for (;;) {
 		while (job_input_take(in, output->text, sizeof(output->text)))
-			if (job_line_parse(output->text, ret)) /* other lines are a wrapper script's */
+			if (job_line_parse(output->text, ret)) /* other lines come from a wrapper script */
 				return job_line_is(ret, "failed") ? refuse_failed(ret->words) : 1;
 		ssize_t n = recv(child->channel, in->bytes + in->len, sizeof(in->bytes) - in->len, MSG_DONTWAIT);
 
@@ -199,15 +201,16 @@ static void await_hang_up(int channel, uint64_t deadline_ns)
 		;
 }
 
-/* The program may reap its children by itself, so the pid is used only while waitpid() says that it is a child's. */
+/* Waits for the child, and kills it at the deadline. The program may reap its children by itself, so the pid is used
+ * only while waitpid() says that it is still a child's. */
 static void reap(pid_t pid, uint64_t deadline_ns)
 {
 	while (waitpid(pid, NULL, WNOHANG) == 0) {
 		uint64_t now_ns = sys_now_ns();
 
 		if (now_ns >= deadline_ns + NS_PER_S)
-			return;                                       /* it hangs in the kernel */
-		if (now_ns >= deadline_ns && kill(-pid, SIGKILL) < 0) /* it may lead no group */
+			return; /* even SIGKILL had no effect, so it hangs in the kernel */
+		if (now_ns >= deadline_ns && kill(-pid, SIGKILL) < 0) /* the child may not be a process group leader */
 			kill(pid, SIGKILL);
 		nanosleep(&(struct timespec){ .tv_nsec = NS_PER_MS }, NULL);
 	}

@@ -27,14 +27,16 @@ struct agent_output {
 	char text[JOB_LINE_MAX]; /* of the line that was read last */
 };
 
-/* `program` NULL: the places listed in paxshm_mpi_open(3). The caller closes output->log, also after a failure. */
+/* Starts the agent. If `program` is NULL, paxshmd is searched as paxshm_mpi_open(3) describes. The caller closes
+ * output->log, also after a failure. */
 int agent_child_start(struct agent_child *ret, const char *program, struct agent_output *output);
 
-/* Returns 0, or -ETIMEDOUT without an explanation. That the agent has ended shows in agent_child_read(). */
+/* Sends text to the agent. Returns 0, or -ETIMEDOUT without an explanation. If the agent has ended, agent_child_read()
+ * reports that. */
 int agent_child_send(const struct agent_child *child, const char *text, size_t len, uint64_t deadline_ns);
 
-/* Returns 1 and the agent's next line, which points into `output`; or 0: the deadline came first. -EHOSTDOWN: the agent
- * has failed or ended. -ECONNREFUSED, without an explanation: it has hung up, and there is no log. */
+/* Returns 1 and the agent's next line, which points into `output`, or 0 at the deadline. Returns -EHOSTDOWN if the
+ * agent has failed or ended; if it has hung up and there is no log, -ECONNREFUSED without an explanation. */
 int agent_child_read(const struct agent_child *child, struct agent_output *output, uint64_t deadline_ns,
 		     struct job_line *ret);
 

@@ -9,7 +9,7 @@
 #include "lib/session/open.h"
 #include "shm/sys.h"
 
-#define TESTS_A_NAP 8u /* MPI moves an operation on by one step in each */
+#define TESTS_A_NAP 8u /* tests between two naps; each advances MPI's operation by one step */
 #define NAP_MAX_NS (4 * NS_PER_MS)
 #define NAP_SHARE 16u /* a nap is this fraction of the time waited so far, and so adds little to it */
 

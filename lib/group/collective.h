@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * collective: what the ranks of a group do together, all made of the one operation of struct paxshm_group. `among` is
+ * collective: the collective operations of a group, all built from the one operation of struct paxshm_group. `among` is
  * PAXSHM_AMONG_RANKS or PAXSHM_AMONG_NODES. Each function returns -ECOMM if the operation fails.
  *
  * A rank sleeps while it waits. MPI would spin, and take the processor from the agent that the rank waits for.

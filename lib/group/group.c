@@ -26,11 +26,12 @@ static bool has_place(const struct paxshm_group *g)
 /* ---- agents that exist ---- */
 
 struct membership {
-	uint64_t history; /* tells clusters of one name apart, such as `paxshmd --single` on each node */
+	uint64_t history; /* distinguishes clusters with the same name, such as `paxshmd --single` on each node */
 	char cluster[NAME_BYTES], space[NAME_BYTES], host[NAME_BYTES];
 };
 
-/* An agent that has just started learns the history from the leader. */
+/* Reads the session's cluster, space and host. It waits for the history, which an agent that has just started must
+ * first learn from the leader. */
 static int read_membership(const paxshm_session *s, const struct open_how *how, struct membership *ret)
 {
 	uint64_t deadline_ns = sys_now_ns() + how->timeout_ns;
@@ -49,7 +50,8 @@ static int read_membership(const paxshm_session *s, const struct open_how *how, 
 	return 0;
 }
 
-/* `s` NULL: this rank found no agent. `first`: the lowest rank that found one. */
+/* Checks that all ranks found agents of one cluster and space. `s` is NULL if this rank found none. `first` is the
+ * lowest rank that found one. */
 static int check_one_cluster(const struct paxshm_group *g, const paxshm_session *s, const struct open_how *how,
 			     int first)
 {
@@ -79,7 +81,8 @@ static int check_one_cluster(const struct paxshm_group *g, const paxshm_session 
 	return collective_agree(g, rc);
 }
 
-/* A user who names a socket, a cluster or a group's space wants its locks, and no others. */
+/* Returns whether the user named a socket, a cluster or a group's space. Such a user wants those locks, so the ranks
+ * must not start agents of their own. */
 static bool names_other_locks(const struct open_how *how)
 {
 	return how->socket || *how->cluster ||
@@ -133,7 +136,7 @@ static int open_own(const struct paxshm_group *g, struct open_how how, paxshm_se
 
 	explicit_bzero(settings.lines, sizeof(settings.lines));
 	how.socket = settings.ranks.socket;
-	how.space = SPACE_DEFAULT; /* the only one of these agents */
+	how.space = SPACE_DEFAULT; /* these agents have no other space */
 	return rc ? rc : collective_agree(g, open_plain(ret, &how));
 }
 
@@ -184,7 +187,7 @@ int paxshm_group_close(paxshm_session *s, const struct paxshm_group *group)
 
 	s->agent.pid = 0;
 	paxshm_close(s);
-	rc = collective_barrier(group); /* the voters must serve until no rank needs them */
+	rc = collective_barrier(group); /* the voters must keep running until no rank needs them */
 	agent_child_stop(&child);
 	return rc;
 }

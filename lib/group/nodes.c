@@ -10,7 +10,8 @@
 
 #define BATCH 512 /* nodes in one operation */
 
-/* The boot id tells machines apart that have the same name, so that their agents can report it. */
+/* Identifies the machine. The boot id distinguishes machines with the same name, so that each gets an agent, and the
+ * agents can report the duplicate name. */
 static uint64_t machine_hash(void)
 {
 	struct utsname name;

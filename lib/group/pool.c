@@ -17,14 +17,14 @@
 #include "shm/atom.h"
 #include "shm/sys.h"
 
-#define EXIT_CLOSES 5u        /* each may time out while the voter moves */
+#define EXIT_CLOSES 5u        /* attempts of release_idle_locks(); each may time out while the voter moves */
 #define EXIT_WAIT_NS NS_PER_S /* for an agent that does not answer */
 #define DEPARTURE_NS (6 * NS_PER_S)
 #define ANSWER_NS (200 * NS_PER_MS)
 
 /* The pool that this process has entered. A forked child inherits the connection, and so keeps the agent, too. */
 static struct pool entered = { .agent.channel = -1 };
-/* The same for PAXSHM_POOL, which any thread may join. An entry never changes, and is never freed. */
+/* The pool of PAXSHM_POOL, which any thread may join. The structure never changes and is never freed. */
 static struct pool *named;
 
 /* ---- a pool that the process is in already ---- */
@@ -36,7 +36,8 @@ static bool is_connected(const struct agent_child *agent)
 	       poll(&(struct pollfd){ .fd = agent->channel, .events = POLLIN }, 1, 0) <= 0;
 }
 
-/* A directory has many paths, such as one with the slash that a shell's completion appends. */
+/* Compares by inode, because a directory has many paths, such as one with the slash that a shell's completion
+ * appends. */
 static bool is_same_directory(const char *a, const char *b)
 {
 	struct stat x, y;
@@ -45,7 +46,7 @@ static bool is_same_directory(const char *a, const char *b)
 	       (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
 }
 
-/* The pool that the environment names, if its agent answers and may serve this job. */
+/* Finds the pool that the environment names. Returns false unless its agent answers and may serve this job. */
 static bool find_inherited(uint32_t flags, struct pool *ret)
 {
 	struct paxshm_options options = { .size = sizeof(options), .flags = flags | PAXSHM_LOOK };
@@ -71,12 +72,13 @@ struct search {
 	bool has_failed, has_told;
 	struct settings settings;
 	uint64_t begun_ns, deadline_ns;
-	uint64_t salt; /* of the name; not 0 once another user was found to have it */
+	uint64_t salt; /* varies the name; nonzero once another user was found to have that name */
 	char name[JOB_SHARING_NAME_BYTES];
 };
 
-/* Processes share an agent if they are of one job and one session of setsid(2): whatever ends or suspends the agent
- * then does the same to all of them. They must also see the same processes and files as the agent. */
+/* Computes the name by which processes share an agent. They must be of one job and one session of setsid(2), so that
+ * whatever ends or suspends the agent does the same to all of them. They must also have the same PID and mount
+ * namespaces. */
 static void name_for_sharing(const char *directory, pid_t session, uint64_t salt, char ret[JOB_SHARING_NAME_BYTES])
 {
 	const uint64_t place[] = { (uint64_t)session, sys_namespace(0, "pid"), sys_namespace(0, "mnt") };
@@ -125,7 +127,8 @@ static bool request(const char *name, uint64_t wait_ns, struct agent_output *out
 	return rc > 0;
 }
 
-/* The caller's deadline ends only a wait that is known to be long. Returns 0 or -ENETUNREACH. */
+/* Tells the user why a long wait lasts, and returns 0. It returns -ENETUNREACH if the caller's deadline has passed and
+ * the agent says that the pool is closed; that deadline ends no other wait. */
 static int explain_wait(struct search *s)
 {
 	uint64_t now_ns = sys_now_ns(), waited_ns = now_ns - s->begun_ns;
@@ -167,7 +170,8 @@ static int read_line(struct search *s, const struct agent_child *agent, struct a
 	}
 }
 
-/* Returns 0 when an agent has the name: this one, or one that another process has started meanwhile. */
+/* Starts an agent. Returns 0 once some agent listens at the shared name: this one, or one that another process has
+ * started meanwhile. */
 static int start_agent(struct search *s, struct agent_child *ret)
 {
 	struct agent_output output = { .log = -1 };
@@ -221,13 +225,14 @@ static int prepare(struct search *s, const char *directory)
 	return settings_make_for_pool(&s->settings, directory, s->name, s->mode);
 }
 
-/* Returns 0, negative errno, or 1: an agent was started, so try again. `started` is the agent of the attempt before, if
- * any. */
+/* Returns 0, negative errno, or 1 if the caller should try again, as it does after an agent was started. `started` is
+ * the agent of the previous attempt, if any. */
 static int attempt(struct search *s, struct agent_child *started, struct pool *ret)
 {
 	int rc = connect_shared(s, ret);
 
-	/* An agent that a reader has started fails where there is no pool. */
+	/* The agent may have been started by a read-only process, and fails then if the pool does not exist. So a
+	 * process that may change the pool tries once more. */
 	if (rc == -EHOSTDOWN && s->mode != JOIN_READ_ONLY && !s->has_failed) {
 		s->has_failed = true;
 		return 1;
@@ -236,7 +241,7 @@ static int attempt(struct search *s, struct agent_child *started, struct pool *r
 		return rc;
 	if (sys_now_ns() >= s->deadline_ns)
 		return refuse_late(s);
-	if (rc == -EADDRINUSE) /* this process gets an agent of its own */
+	if (rc == -EADDRINUSE) /* another user has the name, so this process gets an agent of its own */
 		s->salt = sys_now_ns();
 	if (started->pid && open_nap(&s->how, OPEN_NAP_MS) == -EINTR)
 		return -EINTR;
@@ -247,7 +252,8 @@ static int attempt(struct search *s, struct agent_child *started, struct pool *r
 	return rc ? rc : 1;
 }
 
-/* A command of `paxctl run` has a session of its own, but needs the agent that has its name. */
+/* Connects to the agent of an enclosing paxctl. A command of `paxctl run` has its own setsid(2) session, but must use
+ * the agent through which its name is held. */
 static bool connect_enclosing(struct search *s, struct pool *ret)
 {
 	const char *session = secure_getenv(POOL_SESSION_VARIABLE);
@@ -275,13 +281,13 @@ static int find_shared(uint32_t flags, uint64_t limit_ns, enum join_mode mode, s
 	do
 		rc = attempt(&s, &started, ret);
 	while (rc == 1);
-	agent_child_leave(&started); /* only now: an agent that has no connection ends */
+	agent_child_leave(&started); /* This must follow the connection, because an agent without connections ends. */
 	return rc;
 }
 
-/* The end of this process may end its step, and the batch system then kills the agent at once. The agent answers the
- * close of any session only when it has released its idle locks. The program's own sessions stay open, because other
- * threads may still use them. */
+/* Makes the agent release its idle locks, by opening and closing a session: the agent answers a close only after it has
+ * released them. This is needed because the end of this process may end its job step, and the batch system then kills
+ * the agent at once. The program's own sessions stay open, because other threads may still use them. */
 static void release_idle_locks(const struct pool *p)
 {
 	const struct open_how how = { .socket = p->socket,
@@ -313,7 +319,7 @@ static void leave_pool(const struct pool *p)
 	(void)request(p->shared, DEPARTURE_NS, &(struct agent_output){ .log = -1 }, &(struct job_line){ 0 });
 }
 
-/* It runs after the program's own destructors, which may take locks. */
+/* The priority makes this run after the program's own destructors, which may take locks. */
 static __attribute__((destructor(200))) void leave_pools(void)
 {
 	const struct pool *p = atom_load_acquire(&named);
@@ -325,7 +331,8 @@ static __attribute__((destructor(200))) void leave_pools(void)
 
 /* ---- PAXSHM_POOL ---- */
 
-/* The agent of a parent that has called paxshm_join() may be in another job or step, and end with that. */
+/* Returns whether PAXSHM_POOL chooses the agent. It also overrides a socket that a parent's paxshm_join() set for the
+ * same pool, because that agent may be in another job or step, and end with it. */
 static bool is_named_by_variable(const struct open_how *how, const char *directory)
 {
 	const char *joined = batch_variable("PAXSHM_JOIN");
@@ -335,7 +342,8 @@ static bool is_named_by_variable(const struct open_how *how, const char *directo
 	return !how->socket || (joined && !batch_variable("PAXSHM_JOB") && is_same_directory(joined, directory));
 }
 
-/* The agents of `paxctl job` come first, although a script below it has set the variable. */
+/* Warns if a script below `paxctl job` has set PAXSHM_POOL. That has no effect, because the agents of `paxctl job` take
+ * precedence. */
 static void warn_if_set_too_late(const struct open_how *how, const char *name, const char *directory)
 {
 	const char *at_start = secure_getenv(POOL_OF_JOB_VARIABLE), *joined = batch_variable("PAXSHM_JOIN");
@@ -350,12 +358,14 @@ static void warn_if_set_too_late(const struct open_how *how, const char *name, c
 		    name);
 }
 
-/* Threads that race all find the same agent, and one of them keeps its connection. */
+/* Joins the pool of PAXSHM_POOL. Threads that race all find the same agent, and only one of them keeps its
+ * connection. */
 static int join_named(const struct open_how *how, const char *directory, const struct pool **ret)
 {
 	struct pool *before = atom_load_acquire(&named), *p;
 	bool was_member = before && strcmp(before->directory, directory) == 0;
-	enum join_mode mode = was_member ? JOIN_CONTINUES : JOIN_CREATES; /* a pool that was removed stays so */
+	/* A pool that was removed after this process joined it is not created again. */
+	enum join_mode mode = was_member ? JOIN_CONTINUES : JOIN_CREATES;
 	int rc;
 
 	*ret = before;
@@ -431,7 +441,8 @@ int pool_find_agent(const char *name, uint32_t flags, struct pool *ret)
 			-EBUSY, "this process is in the pool %s already; join %s in a new process, without PAXSHM_JOIN",
 			pool_name(present.directory), name);
 	strcpy(ret->directory, present.directory);
-	/* The agent of a parent that has joined may be in another job, and end with that. */
+	/* An agent that was inherited from a parent's paxshm_join() is not used, because it may be in another job, and
+	 * end with that job. */
 	if (!has_entered && !batch_variable("PAXSHM_JOB"))
 		return find_shared(flags, NEVER, JOIN_CONTINUES, ret);
 	strcpy(ret->socket, present.socket);
@@ -456,7 +467,7 @@ int pool_enter(const struct pool *p)
 		close(entered.agent.channel);
 	entered = *p;
 	unsetenv("PAXSHM_CLUSTER");
-	unsetenv("PAXSHM_JOB"); /* it would tell a `paxctl job` that all nodes have this agent */
+	unsetenv("PAXSHM_JOB"); /* this variable would tell a `paxctl job` that all nodes have this agent */
 	if ((rc = set_variable("PAXSHM_SPACE", SPACE_DEFAULT)) || (rc = set_variable("PAXSHM_JOIN", p->directory)))
 		return rc;
 	return set_variable("PAXSHM_SOCKET", p->socket);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * pool: finds or starts this process's agent in a pool, for PAXSHM_POOL and for paxshm_join(). The latter has two steps,
- * because Python must decide between them what becomes of its session. One thread at a time may use those.
+ * pool: finds or starts this process's agent in a pool, for PAXSHM_POOL and for paxshm_join(). The latter has two
+ * steps, because Python must decide between them what becomes of its session. Only one thread at a time may run these
+ * steps.
  *
  * Each agent is a host of the pool, which has room for 1,023. So the workers that one command has started on a node
  * share an agent: the first of them starts it, and it stays while any of them keeps its connection open.
@@ -17,20 +18,22 @@
 struct pool {
 	char directory[POOL_DIRECTORY_BYTES];
 	char socket[SOCKET_PATH_BYTES];
-	char shared[JOB_SHARING_NAME_BYTES]; /* the name of its agent, if a batch system may kill that; else "" */
-	bool was_member;                     /* the environment named this pool already, perhaps with another agent */
-	struct agent_child agent;            /* only its channel, which is -1 if `paxctl job` keeps the agent */
+	/* The agent's shared name if it runs in a batch job, which may kill it; else "". */
+	char shared[JOB_SHARING_NAME_BYTES];
+	bool was_member;          /* the environment named this pool already, perhaps with another agent */
+	struct agent_child agent; /* only its channel, which is -1 if `paxctl job` keeps the agent */
 };
 
-/* If PAXSHM_POOL applies to `how`, joins that pool for as long as the process lives, and makes `how` name its agent.
- * Its deadlines move by the time that this took. Returns 1 then; 0: it does not apply; or negative errno, explained to open_refuse(). */
+/* If PAXSHM_POOL applies to `how`, joins that pool for as long as the process lives, makes `how` name the pool's agent,
+ * extends its deadlines by the time that this took, and returns 1. Otherwise returns 0, or negative errno with an
+ * explanation in open_refuse(). */
 int pool_join_by_variable(struct open_how *how);
 
 /* Finds or starts an agent of the pool. `flags`: 0 or PAXSHM_INTERRUPTIBLE. Failures are explained to open_refuse(). */
 int pool_find_agent(const char *name, uint32_t flags, struct pool *ret);
 
-/* One of these follows. pool_enter() sets the variables, keeps the agent until the process ends, and returns 0 or
- * -ENOMEM. */
+/* One of these two must follow pool_find_agent(). pool_enter() sets the variables, keeps the agent until the process
+ * ends, and returns 0 or -ENOMEM. */
 int pool_enter(const struct pool *p);
 void pool_abandon(const struct pool *p);
 

@@ -13,7 +13,7 @@
 #include "lib/group/collective.h"
 #include "shm/sys.h"
 
-#define LISTEN_NS (200 * NS_PER_MS) /* to the agent, before the nodes compare again */
+#define LISTEN_NS (200 * NS_PER_MS) /* how long to wait for the agent before the nodes compare their states again */
 #define WORD sizeof(int32_t)
 
 struct roll_calls {
@@ -24,15 +24,15 @@ struct roll_calls {
 	uint32_t timeout_s;
 	uint64_t deadline_ns;
 	int rc;     /* the failure of this node */
-	bool ready; /* its agent has said so, or this rank starts none */
+	bool ready; /* its agent has reported "ready", or this rank starts no agent */
 	size_t len; /* of its agent's line in this roll call; 0: none yet */
 	char line[JOB_LINE_MAX + 1];
 	int32_t *all; /* room for a line of each node */
 };
 
 struct tally {
-	int32_t failed, waiting;      /* 1: true of some node */
-	int32_t words[JOB_NODES_MAX]; /* of each node's line */
+	int32_t failed, waiting;      /* 1 if that is true of any node */
+	int32_t words[JOB_NODES_MAX]; /* the length of each node's line, in 32-bit words */
 };
 
 static int refuse_late(const struct roll_calls *r)
@@ -94,7 +94,7 @@ static int pass_lines(struct roll_calls *r, const struct tally *tally)
 {
 	size_t words = 0;
 
-	ASSERT(r->all); /* else this node has reported a failure */
+	ASSERT(r->all); /* without this buffer, the node would have reported a failure */
 	for (int32_t node = 0; node < r->nodes.count; node++) {
 		bool ours = node == r->nodes.own;
 

@@ -10,7 +10,7 @@
 #include "lib/job/pool_directory.h"
 #include "shm/sys.h"
 
-#define NODES_A_SECOND 4u /* by which the default timeout grows */
+#define NODES_A_SECOND 4u /* the default timeout grows by one second for this many nodes */
 
 /* Completes `job` with the variables and new names, and encodes it. */
 static int complete(struct settings *ret, struct job_settings *job)

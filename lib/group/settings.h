@@ -13,7 +13,8 @@ struct settings {
 		uint32_t timeout_s; /* of the start */
 		char socket[SOCKET_PATH_BYTES];
 	} ranks;
-	/* Those of job_channel.h up to "start". They hold the key, so only first ranks get them, as 32-bit words. */
+	/* The settings of job_channel.h, up to "start". They contain the key, so only the first rank of each node gets
+	 * them. They are sent as 32-bit words. */
 	_Alignas(int32_t) char lines[704];
 	bool is_in_job; /* as in struct job_settings */
 };
