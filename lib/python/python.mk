@@ -26,7 +26,7 @@ python-headers:
 $(PYTHON_OBJ): BASE_CFLAGS += $(PYTHON_CFLAGS) -fno-plt
 $(PYTHON_OBJ): | python-headers
 
-# Linked with the library's objects and not its archive, which hides the uncontended path.
+# The extension is linked with the library's objects, because the archive hides the symbols of the uncontended path.
 $(PYTHON_PACKAGE)/_paxshm.abi3.so: $(PYTHON_OBJ) $(LIB_OBJ) lib/python/extension/exports.map
 	@mkdir -p $(@D)
 	$(CC) -shared $(BASE_LDFLAGS) $(LDFLAGS) -Wl,--version-script=$(filter %.map,$^) -o $@ $(filter %.o,$^)
@@ -49,7 +49,8 @@ python-if-possible: lib
 		$(CC) $(PYTHON_CFLAGS) -DPy_LIMITED_API=0x03060000 -E - >/dev/null 2>&1; then $(MAKE) -s python; \
 	else echo 'Built without paxctl job --filelock: it needs the headers of Python 3.6 or later (PYTHON=program).' >&2; fi
 
-# Byte code only saves time at each start of Python, and root may lack the Python of the build.
+# A failure of compileall is ignored, because byte code only saves time at each start of Python, and root may lack the
+# Python of the build.
 install-python:
 ifneq ($(and $(PYTHON),$(wildcard $(PYTHON_PACKAGE)/_paxshm.abi3.so)),)
 install-python: $(PYTHON_FILES)
@@ -71,7 +72,7 @@ uninstall-python:
 
 # ---- the wheel ----
 
-# A build of its own, without the optional libraries that a compute node may lack.
+# The wheel has a build of its own, without the optional libraries that a compute node may lack.
 WHEEL_BUILD   := $(BUILD)/wheel
 WHEEL_WITHOUT ?= libconfuse jansson libsystemd liburing
 

@@ -12,7 +12,7 @@
 #define VECTORCALL (1u << 11)
 #define VECTORCALL_MINOR 9
 
-/* What a class has as its __exit__. */
+/* The descriptor object that a class has as its attribute __exit__. */
 struct exit {
 	PyObject base;
 	PyTypeObject *type;
@@ -37,8 +37,9 @@ struct acquired {
 };
 
 static PyObject *exit_type, *block_type, *acquired_type, *instruction_name;
-static struct block *entering; /* its statement calls __enter__() next, and runs no other code before */
-static struct block *spare;    /* a dropped one, which saves the next statement an allocation */
+/* The block whose `with` statement is about to call __enter__(). No other code runs before that call. */
+static struct block *entering;
+static struct block *spare; /* a freed block, kept to save the next statement an allocation */
 static _Thread_local uint64_t calls;
 
 /* ---- blocks ---- */
@@ -48,7 +49,7 @@ static PyObject *leave(const struct block_kind *kind, PyObject *owner, uint64_t 
 	return raised && kind->leave_raised ? kind->leave_raised(owner, mark) : kind->leave(owner, mark);
 }
 
-/* While the interpreter shuts down, locks stay held: claim_end_all(). */
+/* It does not release while the interpreter shuts down; claim_end_all() says why. */
 void block_abandon(const struct block_kind *kind, PyObject *self, uint64_t mark)
 {
 	PyObject *type, *value, *traceback;
@@ -152,7 +153,8 @@ static bool applies_to(const struct exit *exit, PyObject *owner)
 	return false;
 }
 
-/* Other threads and greenlets may begin blocks while the __enter__() of a subclass runs. */
+/* Returns whether the owner's class has not overridden __enter__(). An override cannot use `entering`, because other
+ * threads and greenlets may begin blocks while its Python code runs. */
 static bool inherits_enter(const struct exit *exit, PyObject *owner)
 {
 	PyObject *enter = PyObject_GetAttr((PyObject *)Py_TYPE(owner), exit->enter_name);
@@ -189,7 +191,7 @@ static PyObject *exit_bind(PyObject *self, PyObject *owner, PyObject *Py_UNUSED(
 	return (PyObject *)block;
 }
 
-/* Lock.__exit__(lock, ...), as contextlib calls it. */
+/* Handles a call through the class, Lock.__exit__(lock, ...), as contextlib makes it. */
 static PyObject *exit_call(PyObject *self, PyObject *arguments, PyObject *Py_UNUSED(keywords))
 {
 	const struct exit *exit = (struct exit *)self;
@@ -198,7 +200,7 @@ static PyObject *exit_call(PyObject *self, PyObject *arguments, PyObject *Py_UNU
 	return applies_to(exit, owner) ? leave(exit->kind, owner, 0, is_given(arguments, 1)) : NULL;
 }
 
-/* It lives as long as its class, which is never freed. */
+/* The descriptor lives as long as its class, which is never freed. */
 int block_add_exit(PyObject *type, const struct block_kind *kind)
 {
 	struct exit *exit = (struct exit *)PyType_GenericAlloc((PyTypeObject *)exit_type, 0);
@@ -266,8 +268,8 @@ void call_site_note(struct call_site *ret)
 	*ret = call_site_now();
 }
 
-/* The serial tells apart the turns of a loop: if one acquire of [lock.acquire() for lock in locks] fails, the earlier
- * ones stay. */
+/* The serial distinguishes the iterations of a loop. If one acquire of [lock.acquire() for lock in locks] fails, the
+ * earlier ones stay held. */
 bool call_site_interrupted(const struct call_site *site)
 {
 	PyObject *type, *value, *traceback;

@@ -18,11 +18,11 @@
 
 #include "lib/python/extension/convert.h"
 
-/* A mark tells one acquisition of an object from its others. It is 0 if no `with` statement has made the
- * acquisition. */
+/* A mark distinguishes one acquisition of an object from its other acquisitions. It is 0 if the acquisition was not
+ * made by a `with` statement. */
 struct block_kind {
 	PyObject *(*leave)(PyObject *self, uint64_t mark);        /* returns None, or NULL with an exception */
-	PyObject *(*leave_raised)(PyObject *self, uint64_t mark); /* instead, after an exception; may be NULL */
+	PyObject *(*leave_raised)(PyObject *self, uint64_t mark); /* replaces leave() after an exception; may be NULL */
 	bool (*holds)(PyObject *self, uint64_t mark);             /* whether leave() is still to be called */
 	bool is_async; /* leave() is Python code, which Ctrl-C can interrupt, and returns an awaitable */
 };
@@ -32,15 +32,15 @@ struct block;
 /* Gives the class its __exit__ or __aexit__. Returns 0, or -1 with an exception. */
 int block_add_exit(PyObject *type, const struct block_kind *kind);
 
-/* The first and the last step of __enter__(). The block is NULL if the caller is no `with` statement. The mark is 0 if
- * nothing was acquired. */
+/* These are the first and the last step of __enter__(). block_begin() returns NULL if the caller is not a `with`
+ * statement. Pass block_end() the mark 0 if nothing was acquired. */
 struct block *block_begin(PyObject *self);
 void block_end(struct block *block, uint64_t mark);
 
 /* Returns a mark that no other block of the process has. */
 uint64_t block_new_mark(void);
 
-/* Leaves unless that was done, and keeps the pending exception. */
+/* Releases the acquisition unless that was done, and preserves the pending exception. */
 void block_abandon(const struct block_kind *kind, PyObject *self, uint64_t mark);
 
 /* __aenter__() and __aexit__() of a class that has the methods _enter_task(), _exit_task() and _task_holds(). Each of
@@ -59,7 +59,8 @@ struct call_site {
 /* The first step of acquire(). */
 void call_site_note(struct call_site *ret);
 
-/* For the result's Py_tp_dealloc: whether the program got an exception from that call, and never saw the result. */
+/* Returns whether an exception interrupted that call, so that the program never saw its result. The result's
+ * Py_tp_dealloc calls this. */
 bool call_site_interrupted(const struct call_site *site);
 
 /* Returns the result for `with self.acquire() as self:`, or NULL with an exception. Call it before the acquire. */

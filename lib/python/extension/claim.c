@@ -8,13 +8,13 @@
 
 TAILQ_HEAD(holder_queue, holder);
 
-/* Python frees it with the thread's state, before join() returns. */
+/* The claims and holders of one thread. Python frees this with the thread's state, before join() returns. */
 struct thread {
 	struct claim_list claims;
 	PyObject *holders;        /* dict: key → capsule of struct holder */
 	struct holder_queue idle; /* those without a claim, the oldest first */
 	size_t n_idle;
-	uint64_t forks; /* of the process in which it was made */
+	uint64_t forks; /* the value of `forks` at its creation, which differs in a forked child */
 };
 
 static _Thread_local struct thread *this_thread;
@@ -26,7 +26,7 @@ void claim_after_fork(void)
 	forks++;
 }
 
-/* Takes over what calloc() has returned. Returns NULL with an exception. */
+/* Wraps the result of calloc(), which may be NULL, in a capsule that owns it. Returns NULL with an exception. */
 static PyObject *capsule_of(void *memory, PyCapsule_Destructor destructor)
 {
 	PyObject *capsule = memory ? PyCapsule_New(memory, NULL, destructor) : NULL;
@@ -103,7 +103,8 @@ static struct holder *holder_ref(struct thread *thread, const struct key *key)
 
 /* ---- the end of a claim ---- */
 
-/* The GIL stays locked, because the claim's thread may be another one, which could end meanwhile. */
+/* Releases all acquisitions of a claim. It keeps the GIL, because the claim may belong to another thread, which could
+ * otherwise end meanwhile. */
 static void release_all(struct claim *claim)
 {
 	struct holder *holder = claim->holder;
@@ -115,7 +116,8 @@ static void release_all(struct claim *claim)
 	}
 }
 
-/* The program may believe that it still holds the lock, so the warning is one that Python shows by default. */
+/* Frees a claim, and releases what it still holds. The program may believe that it still holds the lock, so this issues
+ * a warning of a class that Python shows by default. */
 static void claim_end(struct claim *claim, const char *cause)
 {
 	struct thread *thread = claim->thread;
@@ -134,7 +136,7 @@ static void claim_end(struct claim *claim, const char *cause)
 	free(claim);
 	if (--holder->claims == 0)
 		idle_add(thread, holder);
-	/* Last, because it runs Python code, which may end other claims. */
+	/* The warning comes last, because it runs Python code, which may end other claims. */
 	if (key && PyErr_WarnFormat(PyExc_RuntimeWarning, 1, "paxshm released the lock %R because %s", key, cause) < 0)
 		PyErr_WriteUnraisable(key);
 	Py_XDECREF(key);
@@ -187,7 +189,8 @@ static struct thread *thread_get(void)
 	TAILQ_INIT(&thread->idle);
 	thread->holders = PyDict_New();
 	PyObject *state = thread->holders ? PyThreadState_GetDict() : NULL;
-	/* The capsule is its own key, so that a forked child keeps the claims of its parent. */
+	/* The capsule is its own key in the dict, so that a forked child's new entry does not replace, and so free, the
+	 * parent's claims. */
 	bool kept = state && PyDict_SetItem(state, capsule, Py_None) == 0;
 
 	Py_DECREF(capsule);
@@ -195,7 +198,7 @@ static struct thread *thread_get(void)
 		PyErr_NoMemory();
 		return NULL;
 	}
-	if (!this_thread) /* else a finalizer has used a lock during one of the allocations */
+	if (!this_thread) /* a finalizer may have used a lock, and set it, during one of the allocations */
 		this_thread = thread;
 	return this_thread;
 }

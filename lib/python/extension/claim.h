@@ -25,11 +25,11 @@ struct holder {
 	size_t claims;               /* that point to it */
 	PyObject *key;               /* bytes */
 	TAILQ_ENTRY(holder) of_idle; /* while it has no claim */
-	/* Of runner.h. Each object may be NULL. */
-	PyObject *runner;        /* of the first acquisition */
-	PyObject *guest;         /* one that has re-entered within that runner */
-	size_t guest_above;      /* the depth that the guest found */
-	PyObject *main_greenlet; /* the thread itself */
+	/* runner.c uses these fields. Each object may be NULL. */
+	PyObject *runner;        /* the runner of the first acquisition */
+	PyObject *guest;         /* another runner that has re-entered the lock from within `runner` */
+	size_t guest_above;      /* `depth` at the moment when the guest entered */
+	PyObject *main_greenlet; /* the greenlet that stands for the thread itself */
 };
 
 struct claim {
@@ -61,7 +61,8 @@ static inline void claim_acquired(struct claim *claim)
 /* Undoes one acquisition, and returns what paxshm_lock_release() returns. */
 int claim_release(struct claim *claim);
 
-/* In a forked child: undoes an acquisition of the parent, without effect on the lock. false: there is none. */
+/* In a forked child: undoes an acquisition of the parent, without effect on the lock. Returns false if there is
+ * none. */
 bool claim_release_inherited(struct claim_list *claims);
 
 /* Ends the claims of an object that is garbage collected. */
@@ -70,7 +71,7 @@ void claim_end_all(struct claim_list *claims);
 /* Releases what the calling thread holds, with a warning that names the cause. */
 void claim_release_thread(const char *cause);
 
-/* In a forked child: all claims are the parent's. */
+/* Call this in a forked child. It marks all existing claims as the parent's. */
 void claim_after_fork(void);
 
 #endif

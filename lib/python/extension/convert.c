@@ -65,7 +65,8 @@ int convert_key(PyObject *object, void *ret_key)
 
 int convert_timeout(PyObject *object, void *ret_seconds)
 {
-	/* threading's acquire(True) waits without a limit. Here it would silently mean one second. */
+	/* A bool is refused, because threading's acquire(True) waits without a limit, and here it would silently mean
+	 * one second. */
 	if (PyBool_Check(object)) {
 		PyErr_SetString(PyExc_TypeError, "timeout must be a number of seconds, not a bool");
 		return 0;
@@ -107,7 +108,8 @@ bool convert_has_thread(PyObject *threads, pthread_t thread)
 
 /* ---- results ---- */
 
-/* None is immortal since Python 3.12. The macros know only what was true for the headers that they come from. */
+/* This calls Py_IncRef() and not the macro. None is immortal since Python 3.12, and the macros assume the version of
+ * the headers, which may not be the one that runs. */
 PyObject *convert_none(void)
 {
 	Py_IncRef(Py_None);
@@ -132,7 +134,8 @@ PyObject *convert_process(const struct paxshm_who *who)
 
 PyObject *convert_message(const struct paxshm_message *message)
 {
-	/* The bytes first: Python code that runs meanwhile may receive another message into the same buffer. */
+	/* The bytes are copied first, because Python code that runs later may receive another message into the same
+	 * buffer. */
 	PyObject *data = PyBytes_FromStringAndSize(message->bytes, message->len);
 
 	if (!data)

@@ -6,8 +6,8 @@
 #ifndef PAXSHM_LIB_PYTHON_EXTENSION_CONVERT_H
 #define PAXSHM_LIB_PYTHON_EXTENSION_CONVERT_H
 
-/* No format may contain `#`. It needs PY_SSIZE_T_CLEAN, which the headers of Python 3.13 ignore, so their wheel would
- * fail in older versions. */
+/* No format string of PyArg_ParseTuple() or Py_BuildValue() may contain `#`. That needs PY_SSIZE_T_CLEAN, which the
+ * headers of Python 3.13 ignore, so a wheel built with them would fail in older versions. */
 #define Py_LIMITED_API 0x03060000
 #include <Python.h>
 
@@ -30,13 +30,14 @@ struct key {
 int convert_key(PyObject *object, void *ret_key);         /* struct key */
 int convert_timeout(PyObject *object, void *ret_seconds); /* double; below 0: no limit */
 
-/* For the arguments of acquire(timeout=None, blocking=None), which are the first two here. `blocking` and *seconds are
- * the object's settings. Sets *seconds to the time that this call may wait. Returns false with an exception. */
+/* Converts the arguments of acquire(timeout=None, blocking=None), which are passed as `timeout` and `given`. `blocking`
+ * and *seconds are the object's settings. Sets *seconds to the time that this call may wait. Returns false with an
+ * exception. */
 bool convert_wait(PyObject *timeout, PyObject *given, bool blocking, double *seconds);
 
 uint64_t deadline_after(double seconds);
 
-/* `threads` is a set of results of threading.get_ident(). */
+/* Returns whether `thread` is in `threads`, a set of results of threading.get_ident(). */
 bool convert_has_thread(PyObject *threads, pthread_t thread);
 
 /* These return a new reference, or NULL with an exception. */

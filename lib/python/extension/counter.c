@@ -23,7 +23,7 @@ static PyObject *counter_count(PyObject *Py_UNUSED(module), PyObject *arguments)
 	if (!(session = session_ref(deadline_ns)))
 		return NULL;
 	RESTARTED(rc, paxshm_count(session->s, key.bytes, key.len, by, deadline_ns, &before));
-	if (rc == -EOVERFLOW) /* the library's words are also about messages */
+	if (rc == -EOVERFLOW) /* paxshm_strerror() would also mention messages, so this has its own text */
 		convert_error(rc, "the counter would overflow 64 bits, and is unchanged", &key, NULL);
 	return session_finish(session, rc, &key) ? PyLong_FromLongLong(before) : NULL;
 }

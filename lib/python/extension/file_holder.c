@@ -36,7 +36,8 @@ bool file_holder_exists(const struct key *key)
 	return false;
 }
 
-/* Other threads run during a release, and may drop the owner or change the list. So this returns its new beginning. */
+/* Abandons a holder, and returns the head of the list, from which the caller must restart. Other threads run during a
+ * release, and may drop the owner or change the list. */
 static struct file_holder *abandon(const struct file_holder *holder)
 {
 	PyObject *owner = holder->owner;

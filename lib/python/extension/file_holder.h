@@ -12,7 +12,7 @@
 
 struct file_holder {
 	struct key key;
-	PyObject *owner;                  /* which contains this; NULL: it is not in the list */
+	PyObject *owner;                  /* the object that contains this; NULL if it is not in the list */
 	void (*abandon)(PyObject *owner); /* releases without an exception, and calls file_holder_remove() */
 	bool any_thread_releases;
 	pthread_t thread; /* that has acquired */
@@ -20,7 +20,7 @@ struct file_holder {
 	LIST_ENTRY(file_holder) link;
 };
 
-/* The calling thread has acquired holder->key. */
+/* Records that the calling thread has acquired holder->key. */
 void file_holder_add(struct file_holder *holder, PyObject *owner, void (*abandon)(PyObject *owner));
 
 /* The holder need not be in the list. */
@@ -29,7 +29,7 @@ void file_holder_remove(struct file_holder *holder);
 /* Whether the key has a file holder that only the calling thread can release. */
 bool file_holder_exists(const struct key *key);
 
-/* Abandons all holders but those of `running`, which is for convert_has_thread(). */
+/* Abandons all holders except those of the threads in the set `running` (see convert_has_thread()). */
 void file_holder_abandon_all(PyObject *running);
 
 /* In a forked child: abandons the parent's holders, without effect on their locks. */

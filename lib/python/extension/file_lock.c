@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * file_lock: the part of paxshm.FileLock that Ctrl-C must not divide. paxshm/_file_lock.py takes the two locks and puts
- * them into a Hold. This file counts the acquisitions, and empties the Hold after the last release or a failed attempt.
+ * file_lock: the part of paxshm.FileLock that Ctrl-C must not interrupt. paxshm/_file_lock.py takes the two locks and
+ * puts them into a Hold. This file counts the acquisitions, and empties the Hold after the last release or a failed
+ * attempt.
  *
  * A Hold has a handle of its own, as it has a descriptor of its own. So two objects for one file exclude each other
  * even in one thread, and any thread can release.
@@ -37,19 +38,20 @@ struct hold {
 	PyObject base;
 	struct locks locks;
 	size_t count; /* acquisitions that are not released yet */
-	uint64_t
-		taker; /* the thread whose attempt is under way, or 0. Others that share this Hold wait for its outcome */
+	/* The thread whose attempt is under way, or 0. Other threads that share this Hold wait for its outcome. */
+	uint64_t taker;
 	bool unwanted; /* set by another thread: ends the wait in lock() within a second */
 	pid_t pid;
 	struct file_holder holder;
 };
 
 static PyObject *hold_type;
-static _Thread_local const struct hold *queued; /* for which this thread waits in the library */
+static _Thread_local const struct hold *queued; /* the Hold for which this thread waits in the library */
 
 /* ---- Hold ---- */
 
-/* A forked child holds nothing. It closes its descriptor without LOCK_UN, which would release its parent's flock. */
+/* Returns the Hold, which it first resets in a forked child, because a child holds nothing. The child closes its
+ * descriptor without LOCK_UN, which would release its parent's flock. */
 static struct hold *hold_in_this_process(PyObject *self)
 {
 	struct hold *hold = (struct hold *)self;
@@ -64,7 +66,8 @@ static struct hold *hold_in_this_process(PyObject *self)
 	return hold;
 }
 
-/* Where flock does not exist, a file that O_EXCL has created is itself the lock, unless somebody has replaced it. */
+/* Removes the lock file where flock does not exist, because a file that O_EXCL created is then itself the lock. It
+ * leaves a file that somebody has replaced. */
 static void remove_marker(const struct locks *locks)
 {
 	struct stat ours, present;
@@ -74,7 +77,7 @@ static void remove_marker(const struct locks *locks)
 		unlink(locks->created);
 }
 
-/* LOCK_UN, because a child may have a copy of the descriptor. */
+/* It unlocks explicitly, because close() alone would keep the flock if a child has a copy of the descriptor. */
 static void release_file(const struct locks *locks)
 {
 	PyThreadState *saved_state = PyEval_SaveThread();
@@ -85,13 +88,13 @@ static void release_file(const struct locks *locks)
 	PyEval_RestoreThread(saved_state);
 }
 
-/* Raises an exception if the cluster's lock was lost, unless `quietly`. */
+/* Releases both locks. Raises an exception if the cluster's lock was lost, unless `quietly`. */
 static void hold_empty(struct hold *hold, bool quietly)
 {
 	struct locks locks = hold->locks;
 	int rc;
 
-	hold->locks = (struct locks){ .fd = -1 }; /* before other threads run */
+	hold->locks = (struct locks){ .fd = -1 }; /* this must precede the release of the GIL */
 	hold->count = 0;
 	file_holder_remove(&hold->holder);
 	if (locks.fd >= 0)
@@ -200,7 +203,7 @@ static PyObject *hold_take_from(PyObject *self, PyObject *arguments)
 
 	if (!theirs->handle)
 		return PyBool_FromLong(0);
-	theirs->handle->acquirer = bias_this_thread(); /* for reports of deadlocks */
+	theirs->handle->acquirer = bias_this_thread(); /* deadlock reports must name the new thread */
 	hold_granted(hold, theirs->session, theirs->handle, &theirs->key);
 	theirs->handle = NULL;
 	file_holder_remove(&other->holder);
@@ -227,7 +230,8 @@ static int open_file(const char *path, int flags, mode_t mode)
 	return fd < 0 ? -errno : fd;
 }
 
-/* Ctrl-C could come between os.open() and the assignment of its result. A signal handler may have filled the Hold. */
+/* Opens the lock file into the Hold. This is in C because Ctrl-C could come between os.open() and the assignment of its
+ * result. It opens nothing if a signal handler has acquired the FileLock meanwhile. */
 static PyObject *hold_open(PyObject *self, PyObject *arguments)
 {
 	struct hold *hold = hold_in_this_process(self);
@@ -278,7 +282,8 @@ static PyObject *hold_has_created(PyObject *self, PyObject *Py_UNUSED(arguments)
 	return PyBool_FromLong(hold_in_this_process(self)->locks.created != NULL);
 }
 
-/* While the interpreter shuts down, locks stay held: claim_end_all(). But a marker would outlast the process. */
+/* While the interpreter shuts down, locks stay held (see claim_end_all()). A marker file is still removed, because it
+ * would outlast the process. */
 static void hold_dealloc(PyObject *self)
 {
 	if (Py_IsInitialized())
@@ -305,7 +310,8 @@ static PyObject *hold_of(PyObject *self)
 	return hold;
 }
 
-/* Returns whether the Hold is full. A signal handler may make an attempt within this one, and may keep the lock. */
+/* Makes one attempt, and returns whether the Hold now has its locks. A signal handler may make a nested attempt, and
+ * may keep the lock. */
 static bool attempt(PyObject *wait, struct hold *hold)
 {
 	uint64_t outer = hold->taker;
@@ -348,7 +354,7 @@ static PyObject *leave(PyObject *self, uint64_t Py_UNUSED(mark))
 	return PyErr_Occurred() ? NULL : convert_none();
 }
 
-/* A release too many has no effect, so one mark serves all acquisitions. */
+/* A surplus release has no effect, so all acquisitions can have the same mark. */
 static bool holds(PyObject *Py_UNUSED(self), uint64_t Py_UNUSED(mark))
 {
 	return true;

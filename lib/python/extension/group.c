@@ -17,7 +17,8 @@ struct operation {
 	Py_ssize_t size; /* in bytes */
 };
 
-/* The first exception ends all operations, and becomes that of the whole call. */
+/* Starts the operation in Python. After the first exception all operations fail, and the whole call raises that
+ * exception. */
 static int begin_max(void *context, int among, int32_t *values, int count)
 {
 	struct operation *operation = context;
@@ -103,7 +104,7 @@ static PyObject *group_close(PyObject *Py_UNUSED(module), PyObject *arguments)
 			"cannot close the MPI session: a lock is still held, or another thread waits in paxshm");
 		return NULL;
 	}
-	PyCapsule_SetName(capsule, NULL); /* refuses a second call */
+	PyCapsule_SetName(capsule, NULL); /* this makes a second close fail */
 	session_drop(session);
 	WITHOUT_GIL(rc, paxshm_group_close(session->s, &group));
 	free(session);

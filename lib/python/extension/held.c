@@ -17,7 +17,7 @@ static int call_convert(paxshm_lock_handle *handle, struct value *Py_UNUSED(valu
 {
 	struct paxshm_acquire how = PAXSHM_INIT(how);
 
-	how.no_quorum = PAXSHM_RETURN; /* as for values: the call has no timeout, and may block a loop */
+	how.no_quorum = PAXSHM_RETURN; /* like the value calls, it has no timeout and must not block an event loop */
 	return paxshm_lock_convert(handle, PAXSHM_PR, &how, NULL);
 }
 
@@ -62,7 +62,7 @@ static int run_once(PyObject *self, held_call *call, struct value *value, struct
 	return rc;
 }
 
-/* Each of these calls may be repeated. Returns false with an exception. */
+/* Runs the call, and repeats it after a signal, which is safe for each of them. Returns false with an exception. */
 static bool run(PyObject *self, held_call *call, struct value *value)
 {
 	struct key key;
@@ -122,7 +122,8 @@ static PyObject *held_set_value(PyObject *Py_UNUSED(module), PyObject *arguments
 	return run(self, call_write, &value) ? convert_none() : NULL;
 }
 
-/* For a rank that waits for the others while it exits. The threads in the set `running` may still be writing. */
+/* Releases all locks of a rank that is exiting and will wait for the other ranks. It skips the threads in the set
+ * `running`, which may still be writing. */
 static PyObject *held_release_all(PyObject *Py_UNUSED(module), PyObject *running)
 {
 	claim_release_thread("its MPI rank exits");

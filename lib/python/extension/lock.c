@@ -18,7 +18,8 @@
 
 PyObject *lock_type;
 static const struct block_kind lock_block;
-static PyObject *task_lookup; /* Lock → what the running task holds of it, or None. NULL: no task has used a Lock */
+/* Maps a Lock to what the running task holds of it, or to None. It is NULL until a task has used a Lock. */
+static PyObject *task_lookup;
 
 /* ---- acquire ---- */
 
@@ -26,7 +27,7 @@ struct session *lock_bind(struct holder *holder, const struct key *key, uint64_t
 {
 	if (!holder->depth && !session_open(deadline_ns))
 		return NULL;
-	if (holder->depth) { /* also if a signal handler has just acquired the lock */
+	if (holder->depth) { /* a signal handler may have acquired the lock during session_open() */
 		holder->session->refs++;
 		return holder->session;
 	}
@@ -45,7 +46,8 @@ struct session *lock_bind(struct holder *holder, const struct key *key, uint64_t
 	return session;
 }
 
-/* Reads only shared memory, because the caller's time is up. `holder` NULL: the tables tell. */
+/* Raises Timeout. It reads only shared memory, because the caller's time is up. If `holder` is NULL, the holder comes
+ * from the tables. */
 static PyObject *raise_timeout(paxshm_session *s, int rc, const struct key *key, const struct paxshm_who *holder)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
@@ -123,7 +125,7 @@ static int acquire_once(struct lock *lock, const struct paxshm_acquire *how, uin
 	return rc;
 }
 
-/* It saves the five system calls of the signal watch. */
+/* Tries an acquire that cannot wait, which saves the five system calls of the signal watch. */
 static bool acquire_if_free(struct lock *lock, struct claim *claim)
 {
 	struct session *session = claim->holder->session;
@@ -311,8 +313,8 @@ static PyObject *set_task_lookup(PyObject *Py_UNUSED(module), PyObject *function
 	return convert_none();
 }
 
-/* For a Lock that the calling thread has not acquired: the attribute of the running task's acquisition. If there is
- * none either, `otherwise` gives the result. */
+/* Returns an attribute of the running task's acquisition, for a Lock that the calling thread has not acquired. If the
+ * task has not acquired it either, `otherwise` gives the result. */
 static PyObject *of_task(PyObject *self, const char *attribute, PyObject *(*otherwise)(void))
 {
 	PyObject *held = task_lookup ? PyObject_CallFunctionObjArgs(task_lookup, self, NULL) : convert_none();

@@ -21,7 +21,7 @@ PyObject *lock_raise_refused(paxshm_session *s, int rc, const struct key *key, c
 PyObject *lock_raise_lost(int rc, const struct key *key);
 PyObject *lock_raise_unchecked(int rc, const struct key *key);
 
-/* For a wait without a limit, for a key that only the calling thread can release. */
+/* Raises the error for a wait without a limit on a key that only the calling thread could release. */
 PyObject *lock_raise_deadlock(const struct key *key, const char *through);
 
 /* Returns false with that exception if the wait would be for a FileLock or a once() of the calling thread. */
@@ -32,9 +32,9 @@ struct paxshm_acquire lock_options(uint32_t mode, double timeout, uint64_t deadl
 
 extern PyObject *lock_type;
 
-/* For the calling thread and the Lock `self`: one acquire, which returns false with an exception; one release, which
- * returns None or NULL with an exception; the number of releases that it owes. No Python code runs after the grant, or
- * before the release. */
+/* These act for the calling thread on the Lock `self`. lock_hold() acquires once, or returns false with an exception.
+ * lock_leave() releases once, and returns None, or NULL with an exception. lock_count() returns the number of
+ * unreleased acquires. No Python code runs after the grant, or before the release. */
 bool lock_hold(PyObject *self, double timeout);
 PyObject *lock_leave(PyObject *self);
 size_t lock_count(PyObject *self);
@@ -48,7 +48,7 @@ paxshm_lock_handle *lock_thread_handle(PyObject *self, struct key *ret_key);
 /* Returns the capsule of the handle by which the running task holds it, or NULL with an exception. */
 PyObject *lock_task_handle(PyObject *self);
 
-/* Releases all permits but those of `running`, which is for convert_has_thread(). */
+/* Releases all permits except those of the threads in the set `running` (see convert_has_thread()). */
 void semaphore_release_all(PyObject *running);
 
 /* For "O&": the handle in a capsule of tasks.c. */

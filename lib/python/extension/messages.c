@@ -20,8 +20,8 @@ static int convert_bytes(PyObject *object, void *ret_outgoing)
 	return PyBytes_AsStringAndSize(object, (char **)&out->bytes, &out->len) == 0;
 }
 
-/* `reply` is NULL if none is expected. A program has its name before its first receive(), and only the calls that take
- * a name wait for that. */
+/* `reply` is NULL if none is expected. For a name it uses the calls that take a struct paxshm_name, because only those
+ * wait for a program that has its name but has not called receive() yet. */
 static int deliver(paxshm_session *s, const struct outgoing *out, struct paxshm_message *reply)
 {
 	size_t len = (size_t)out->len;
@@ -39,7 +39,8 @@ static int deliver(paxshm_session *s, const struct outgoing *out, struct paxshm_
 		     : paxshm_name_send(s, &name, out->bytes, len, out->deadline_ns);
 }
 
-/* Once a message is posted, only a handler that raises ends the wait (session.c). So a restart never repeats it. */
+/* Once a message is posted, only a signal handler that raises ends the wait (session.c). So RESTARTED never sends it
+ * twice. */
 static bool send_message(PyObject *arguments, struct paxshm_message *reply)
 {
 	struct session *session;
@@ -82,7 +83,7 @@ static PyObject *messages_receive(PyObject *Py_UNUSED(module), PyObject *timeout
 	return session_finish(session, rc, NULL) ? convert_message(&message) : NULL;
 }
 
-/* Without bytes, the sender's call fails. */
+/* Sends the reply. Without the argument for the bytes, it makes the sender's call fail. */
 static PyObject *messages_reply(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
 	struct paxshm_message to = PAXSHM_INIT(to);

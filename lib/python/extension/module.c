@@ -7,7 +7,8 @@
 #include "lib/python/extension/claim.h"
 #include "lib/python/extension/own_pid.h"
 
-/* A thread that does not hold the GIL may have forked, so this follows no pointer. */
+/* This runs in a forked child. It follows no pointer, because a thread without the GIL may have forked while another
+ * one was changing the structures. */
 static void after_fork(void)
 {
 	own_pid_update();

@@ -21,8 +21,8 @@ static struct lock *many_lock(const struct many *m, size_t i)
 	return (struct lock *)PyTuple_GetItem(m->locks, (Py_ssize_t)i);
 }
 
-/* Finds the calling thread's handles. Returns how many it found, each with a reference to its session; fewer than all
- * with an exception. */
+/* Finds the calling thread's handles. Returns how many it found, each with a reference to its session. If that is fewer
+ * than all, an exception is set. */
 static size_t many_bind(struct many *m, uint64_t deadline_ns)
 {
 	for (size_t i = 0; i < m->n; i++) {
@@ -135,8 +135,8 @@ static PyObject *multi_lock_enter(PyObject *self, PyObject *Py_UNUSED(arguments)
 	return valid ? m.locks : NULL;
 }
 
-/* Releases all, even if some were lost, and raises the first error. A signal handler may run while an error is made,
- * and its exception then takes the error's place. */
+/* Releases all, even if some were lost, and raises the first error. A signal handler may run while an error is being
+ * built, and its exception then replaces that error. */
 static PyObject *multi_lock_leave(PyObject *self, uint64_t Py_UNUSED(count))
 {
 	PyObject *type = NULL, *value = NULL, *traceback = NULL;

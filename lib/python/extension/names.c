@@ -4,7 +4,7 @@
 
 #include "lib/python/extension/session.h"
 
-/* paxshm_register() takes no address. */
+/* Registers without waiting. It publishes the address separately, because paxshm_register() takes none. */
 static int register_now(paxshm_session *s, const struct key *key, const char *address)
 {
 	int rc = paxshm_register(s, key->bytes, key->len);
@@ -96,7 +96,8 @@ static PyObject *names_lookup(PyObject *Py_UNUSED(module), PyObject *name)
 	return rc ? convert_none() : convert_process(&who);
 }
 
-/* For "O&": a tuple of bytes as a NULL-terminated array, which the caller frees. The strings stay the tuple's. */
+/* For "O&": a tuple of bytes as a NULL-terminated array, which the caller frees. The strings still belong to the
+ * tuple. */
 static int convert_strings(PyObject *tuple, void *ret_strings)
 {
 	Py_ssize_t count = PyTuple_Size(tuple);
@@ -169,7 +170,7 @@ static PyObject *names_stop(PyObject *Py_UNUSED(module), PyObject *arguments)
 	    !(session = session_ref(deadline_ns)))
 		return NULL;
 	RESTARTED(rc, (calls++, paxshm_stop(session->s, key.bytes, key.len, 0, deadline_ns)));
-	if (rc == -ESRCH && calls > 1) /* the interrupted call has stopped the program */
+	if (rc == -ESRCH && calls > 1) /* an earlier call, which a signal interrupted, has stopped the program */
 		rc = 0;
 	return session_finish(session, rc, &key) ? convert_none() : NULL;
 }

@@ -47,7 +47,8 @@ static PyObject *find_key(PyObject *path, struct key *ret_key)
 	return NULL;
 }
 
-/* The inverse of convert_key(), so the text stands for the same bytes in any locale. */
+/* Returns the key as a str. The decoding is the inverse of convert_key(), so the text stands for the same bytes in any
+ * locale. */
 static PyObject *file_key(PyObject *Py_UNUSED(module), PyObject *path)
 {
 	struct key key;
@@ -85,7 +86,8 @@ static bool begin(struct once *once, const char *path)
 
 	if (!session_deadline(once->timeout, 0, &deadline_ns))
 		return false;
-	/* A wait could then never end, but the file may exist. */
+	/* If this thread holds the key, a wait would never end. The call is still made, without waiting, because the
+	 * work may be done already. */
 	bool holds_key = !deadline_ns && (file_holder_exists(key) || claim_exists(key));
 	struct paxshm_acquire how = lock_options(PAXSHM_EX, holds_key ? 0 : once->timeout, deadline_ns);
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
@@ -129,8 +131,9 @@ static PyObject *once_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 
 /* ---- the end of a block ---- */
 
-/* The library's own wait for the lease would end with any signal, and finished work would be repeated. Only the long
- * wait in a pool runs signal handlers, and ends with their exception. */
+/* Calls paxshm_once_end(), but first waits for the lease itself. The library's own wait would end with any signal, and
+ * finished work would then be repeated. Only the long wait in a pool runs signal handlers, and ends with their
+ * exception. */
 static int end_in_spite_of_signals(paxshm_session *s, paxshm_once *work, bool done)
 {
 	uint64_t incarnation = atom_load_acquire(&s->tables->incarnation);
@@ -148,7 +151,7 @@ static int end(struct once *once, bool done)
 	paxshm_once *work = once->work;
 	int rc = 0;
 
-	once->work = NULL; /* before other threads run */
+	once->work = NULL; /* this must precede the release of the GIL */
 	file_holder_remove(&once->holder);
 	if (work && once->holder.pid == own_pid()) {
 		rc = end_in_spite_of_signals(once->session->s, work, done);
@@ -211,7 +214,7 @@ static PyObject *once_new(PyTypeObject *type, PyObject *arguments, PyObject *key
 	return &once->base;
 }
 
-/* `if paxshm.once(path):` would do the work every time, and without the lock. */
+/* Refuses a truth test, because `if paxshm.once(path):` would do the work every time, and without the lock. */
 static int refuse_truth(PyObject *Py_UNUSED(self))
 {
 	PyErr_SetString(PyExc_TypeError, "write \"with paxshm.once(path) as needed:\", and test needed");

@@ -3,7 +3,8 @@
 
 #include "lib/locks/handle.h"
 
-/* A function without arguments, which each warm block calls. */
+/* A function without arguments that returns the running loop or greenlet. It must be cheap, because each warm `with`
+ * block calls it. */
 struct probe {
 	PyObject *function; /* NULL: its package is not imported */
 	PyCFunction direct; /* NULL: it is written in Python */
@@ -16,7 +17,7 @@ enum thread_kind { THREAD_UNKNOWN, THREAD_PLAIN, THREAD_OF_EXECUTOR };
 static PyObject *runners, *modules;
 static Py_ssize_t modules_seen;
 static struct probe running_loop, current_greenlet;
-static PyObject *running_tasks; /* asyncio's dict of them, which is cheaper to ask than running_loop; may be NULL */
+static PyObject *running_tasks; /* asyncio's dict of running tasks, cheaper to check than running_loop; may be NULL */
 static _Thread_local enum thread_kind thread_kind;
 
 /* ---- asyncio and greenlet ---- */
@@ -40,7 +41,8 @@ static inline PyObject *probe_call(const struct probe *probe)
 	return result;
 }
 
-/* A program may import these packages at any time, and one that does not must not pay for them. */
+/* Looks for asyncio and greenlet among the imported modules. A program may import them at any time, and a program that
+ * never does must not pay for them. */
 static bool find_probes(void)
 {
 	PyObject *found, *all, *loop, *tasks, *greenlet;
@@ -67,7 +69,7 @@ static inline bool knows_imports(void)
 	return modules && PyDict_Size(modules) == modules_seen;
 }
 
-/* Whether the thread certainly runs no task and no spawned greenlet. If not, there may be an exception. */
+/* Returns true if the thread certainly runs no task and no spawned greenlet. After false, an exception may be set. */
 static inline bool runs_plainly(const struct holder *holder)
 {
 	if (running_loop.function &&
@@ -77,7 +79,7 @@ static inline bool runs_plainly(const struct holder *holder)
 	       (holder->main_greenlet && probe_call(&current_greenlet) == holder->main_greenlet);
 }
 
-/* ---- who runs ---- */
+/* ---- the current runner ---- */
 
 /* Returns false with an exception. */
 static bool learn_thread(struct holder *holder, bool kind_matters)
@@ -95,9 +97,9 @@ static bool learn_thread(struct holder *holder, bool kind_matters)
 	return answer;
 }
 
-/* Sets *ret to a weak reference, or to NULL if the thread itself runs. A strong one would keep an abandoned task, and
- * so its lock. Python has one such reference for each object, so they can be compared. Returns false with an
- * exception. */
+/* Sets *ret to a weak reference to the current runner, or to NULL if the thread itself runs. A strong reference would
+ * keep an abandoned task alive, and so its lock. Python reuses one weak reference for each object, so they can be
+ * compared by address. Returns false with an exception. */
 static bool runner_now(struct holder *holder, bool may_be_call, PyObject **ret)
 {
 	*ret = NULL;
@@ -122,7 +124,8 @@ static void replace(PyObject **place, PyObject *reference)
 	Py_XDECREF(earlier);
 }
 
-/* A thread may hold a lock while it runs a loop, and one task at a time may then re-enter. */
+/* Checks a recursive acquire, and warns if another runner is inside. A thread may hold a lock while it runs a loop, and
+ * one task at a time may then re-enter. */
 static bool reenter(struct holder *holder)
 {
 	PyObject *now;
@@ -148,7 +151,8 @@ static bool reenter(struct holder *holder)
 	return verdict;
 }
 
-/* A block ends before the executor's call does, so it need not search for that call. */
+/* The slow path of runner_enter(). For a `with` block it does not look for an executor's call, because the block ends
+ * before that call does. */
 static __attribute__((noinline)) bool enter(struct holder *holder, bool in_block)
 {
 	PyObject *now;

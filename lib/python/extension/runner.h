@@ -8,8 +8,8 @@
 
 #include "lib/python/extension/claim.h"
 
-/* Call this before each acquire. `in_block`: it is that of a `with` statement. Python code may run. Returns false with
- * an exception. */
+/* Call this before each acquire. `in_block` is true for the acquire of a `with` statement. It may run Python code.
+ * Returns false with an exception. */
 bool runner_enter(struct holder *holder, bool in_block);
 
 #endif

@@ -22,13 +22,16 @@ struct permit {
 	PyObject *task_handle;      /* the capsule, while it has the handle of a task */
 	unsigned long long token;
 	unsigned long taker; /* identifies the thread or task that acquired it */
-	uint64_t mark; /* of its block, until whose end it is listed even if it is released earlier; 0: it has none */
+	/* The mark of its `with` block, or 0. Such a permit stays listed until the block ends, even if it is released
+	 * earlier. */
+	uint64_t mark;
 	bool listed;
 	LIST_ENTRY(permit) link, of_process;
 	struct key key;
 };
 
-/* It is apart from its permit, so that it ends as soon as the program drops it (block.h). */
+/* The Permit object is separate from its permit, so that it is deallocated as soon as the program drops it
+ * (block.h). */
 struct permit_object {
 	PyObject base;
 	struct permit *permit;
@@ -47,7 +50,7 @@ struct semaphore {
 };
 
 static PyObject *permit_type;
-static struct permit_list held; /* all that have a handle */
+static struct permit_list held; /* all permits that have a handle */
 
 /* ---- permits ---- */
 
@@ -62,7 +65,7 @@ static int permit_give_back(struct permit *permit, bool confirms)
 	paxshm_lock_handle *handle = permit->handle;
 	int rc;
 
-	permit->handle = NULL; /* before other threads run */
+	permit->handle = NULL; /* this must precede the release of the GIL */
 	LIST_REMOVE(permit, of_process);
 	if (confirms)
 		rc = session_release(handle);
@@ -78,7 +81,8 @@ static int permit_give_back(struct permit *permit, bool confirms)
 	return rc == -EPERM ? 0 : rc;
 }
 
-/* As the end of a claim: the program may believe that it still has the permit. */
+/* Releases a permit that was garbage collected. It warns like claim_end(), because the program may believe that it
+ * still has the permit. */
 static void permit_abandon(struct permit *permit)
 {
 	PyObject *type, *value, *traceback;
@@ -107,7 +111,7 @@ static void permit_unref(struct permit *permit)
 	free(permit);
 }
 
-/* Returns the permit, with the list's reference. */
+/* Removes the permit from its Semaphore's list, and returns it. The list's reference passes to the caller. */
 static struct permit *permit_unlist(struct permit *permit)
 {
 	LIST_REMOVE(permit, link);
@@ -143,7 +147,7 @@ void semaphore_release_all(PyObject *running)
 {
 	for (struct permit *permit; (permit = find_except(running));) {
 		Py_DecRef(permit_end(permit, false));
-		PyErr_Clear(); /* one that was lost is not held either */
+		PyErr_Clear(); /* the error of a lost permit is ignored, because it is not held either way */
 	}
 }
 
@@ -297,7 +301,8 @@ static struct permit *find_marked(PyObject *self, uint64_t mark)
 	return permit;
 }
 
-/* Prefers the taker's latest permit, and then one of this process to one of its parent. */
+/* Chooses a permit and releases it. It prefers the taker's latest one, and next a permit of this process to one
+ * inherited from its parent. */
 static PyObject *release(PyObject *self, unsigned long taker, bool of_block)
 {
 	struct permit *best = NULL, *permit;

@@ -12,7 +12,8 @@ static struct session *current;
 static bool asks_for_deadlocks;
 static size_t lease_waiters;
 
-/* For a message or a count that is under way. Repeating it after -EINTR could deliver it twice, or skip a number. */
+/* Runs the signal handlers while a message or a count is under way, and returns whether its wait continues. Repeating
+ * the call after -EINTR instead could deliver the message twice, or skip a number. */
 static bool run_signal_handlers(void)
 {
 	PyGILState_STATE state = PyGILState_Ensure();
@@ -63,7 +64,8 @@ static int open_new(uint32_t flags, uint64_t deadline_ns, struct session **ret)
 	return rc;
 }
 
-/* Threads may open at the same time, because fork() could leave a mutex locked. The first session is kept. */
+/* Several threads may open a session at the same time, and the first one is kept. No mutex prevents that, because
+ * fork() could leave it locked. */
 int session_try_open(uint32_t flags, uint64_t deadline_ns)
 {
 	while (!current) {
@@ -101,7 +103,8 @@ int session_convert_deadline(PyObject *object, void *ret_deadline)
 	return convert_timeout(object, &timeout) && session_deadline(timeout, 0, ret_deadline);
 }
 
-/* A wait for a quorum times out like any other. A call whose deadline had passed before has not waited. */
+/* A wait for a quorum that reaches the deadline raises Timeout, like any other wait. If the deadline had already
+ * passed, the call has not waited, and raises NoQuorum. */
 bool session_open(uint64_t deadline_ns)
 {
 	if (current)
@@ -218,7 +221,8 @@ bool session_finish(struct session *session, int rc, const struct key *key)
 		convert_error(rc, obstacle ? obstacle : paxshm_strerror(rc), key, NULL);
 	}
 	session_unref(session);
-	return rc >= 0 && !PyErr_Occurred(); /* a handler may have raised while the answer came */
+	/* A signal handler may have raised an exception while the answer arrived. */
+	return rc >= 0 && !PyErr_Occurred();
 }
 
 /* ---- releases ---- */
@@ -230,7 +234,8 @@ int session_release_unconfirmed(paxshm_lock_handle *handle)
 	return rc || lock_release_at_once(handle) ? rc : lock_release_now(handle);
 }
 
-/* Only the first attempt can tell a pause from a lost quorum. A handler may have forked. */
+/* Waits for the lease after a pause. Only the first attempt can tell a pause from a lost quorum, so a retry after a
+ * signal just waits until *deadline_ns. Returns 0 if a signal handler has forked. */
 static int await_lease(paxshm_session *s, uint64_t incarnation, uint64_t *deadline_ns)
 {
 	bool interrupted = false;
@@ -264,7 +269,8 @@ static int await_pool(paxshm_session *s, uint64_t incarnation)
 	return session_check(s) ? 0 : lease_await_in_pool(s, incarnation, session_wait_limit(s, NEVER, &interrupted));
 }
 
-/* One Ctrl-C must end the program, however many locks it has yet to release. A handler may have forked. */
+/* After a failed or interrupted wait, later releases do not wait again, so that one Ctrl-C ends the program however
+ * many locks it still has. The session is checked because a signal handler may have forked. */
 int session_await_pool(paxshm_session *s, uint64_t incarnation)
 {
 	int rc = lease_state(s, incarnation);
@@ -280,7 +286,8 @@ int session_await_pool(paxshm_session *s, uint64_t incarnation)
 	return rc;
 }
 
-/* The library's own wait would end with any signal, and report a lock as lost that was kept. */
+/* This waits for the lease itself, because the library's own wait would end with any signal, and would report a lock as
+ * lost although it was kept. */
 int session_release(paxshm_lock_handle *handle)
 {
 	paxshm_session *s = handle->session;

@@ -52,10 +52,10 @@ bool session_read_voter_failure(char ret[VOTER_FAILURE_BYTES]);
 void session_drop(struct session *session);
 void session_drop_if_ended(struct session *session);
 
-/* The same for the current session, if there is one. Returns false if it has a lock or a name, or a thread uses it. */
+/* Drops the current session, if there is one. Returns false instead if it has a lock or a name, or a thread uses it. */
 bool session_give_up(void);
 
-/* In a forked child, which must leave its parent's session alone. */
+/* Forgets the current session in a forked child, which must not use or close its parent's session. */
 void session_after_fork(void);
 
 /* Ends a call that returned `rc`, and gives up its reference. Returns true if the call succeeded, else false with an
@@ -65,8 +65,8 @@ bool session_finish(struct session *session, int rc, const struct key *key);
 /* As paxshm_lock_release(), but it never waits for the lease. For a release whose result nobody sees. */
 int session_release_unconfirmed(paxshm_lock_handle *handle);
 
-/* As paxshm_lock_release(). Other threads run meanwhile, and signal handlers during a wait for the lease: their
- * exception gives -EINTR. No task session may be closed while session_awaits_lease(). */
+/* As paxshm_lock_release(). Other threads run meanwhile. Signal handlers run during a wait for the lease, and an
+ * exception from one gives -EINTR. No task session may be closed while session_awaits_lease(). */
 int session_release(paxshm_lock_handle *handle);
 bool session_awaits_lease(void);
 /* As lease_await_in_pool(), with signals as in session_release(). */

@@ -17,7 +17,8 @@ static struct {
 } wakeups;
 static int program_fd = REFUSED; /* the wakeup descriptor that ours replaces; REFUSED: no thread watches */
 static _Thread_local bool is_on;
-static _Thread_local pid_t refused_in; /* the process in which Python has refused this thread */
+/* The pid of the process in which Python refused set_wakeup_fd() to this thread. */
+static _Thread_local pid_t refused_in;
 
 int signal_watch_init(void)
 {
@@ -25,7 +26,8 @@ int signal_watch_init(void)
 	return set_wakeup_fd ? 0 : -1;
 }
 
-/* Returns the previous descriptor, or -1 for none. Python refuses every thread but the one that runs its handlers. */
+/* Sets Python's wakeup descriptor. Returns the previous one, -1 if there was none, or REFUSED. Python refuses every
+ * thread but the one that runs its handlers. */
 static int swap_wakeup_fd(int fd)
 {
 	PyObject *type, *value, *traceback;
@@ -39,7 +41,8 @@ static int swap_wakeup_fd(int fd)
 	return previous;
 }
 
-/* An earlier pipe is not closed: it is the parent's, or its numbers are the program's by now. */
+/* Ensures that this process has its pipe. An earlier pipe is not closed, because it is the parent's, or the program has
+ * reused its descriptor numbers. */
 static bool open_pipe(void)
 {
 	int ends[2];
@@ -56,7 +59,8 @@ static bool open_pipe(void)
 	return true;
 }
 
-/* The second look finds a signal that came just before the swap. The first lets a handler see the program's state. */
+/* Handlers are run twice. The first time precedes the swap, so that they see the program's own wakeup descriptor. The
+ * second time catches a signal that came just before the swap. */
 bool signal_watch_begin(void)
 {
 	signal_watch_end();

@@ -74,7 +74,7 @@ static PyObject *convert_spaces(const struct paxshm_space_info *spaces, int n)
 	return list;
 }
 
-/* Needs no session, which would start the caller's space. */
+/* It opens no session, because that would start the caller's space. */
 static PyObject *status_spaces(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
 {
 	struct paxshm_space_info *spaces = calloc(PAXSHM_SPACES_MAX, sizeof(*spaces));

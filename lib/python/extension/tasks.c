@@ -73,8 +73,9 @@ static PyObject *session_capsule(paxshm_session *s)
 	return capsule;
 }
 
-/* Opens the process's session, and blocks the loop for a moment at most. Returns whether that is done; False: the space
- * is starting. With `waits`, a missing quorum is no error until the task `is_late`. */
+/* Tries to open the process's session, and blocks the loop for at most OPEN_STEP_MS while the space starts. Returns
+ * True if it is open, and False if the space is still starting. With `waits`, a missing quorum is no error until the
+ * task `is_late`. */
 static PyObject *task_space_runs(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
 	uint64_t deadline_ns = paxshm_deadline_ms(OPEN_STEP_MS);
@@ -150,8 +151,8 @@ static PyObject *task_close(PyObject *Py_UNUSED(module), PyObject *capsule)
 	return PyBool_FromLong(!session->s);
 }
 
-/* An ended session delays the restart of its host while it is open, and a traceback may refer to it for long. So it is
- * closed here if possible. */
+/* Returns whether the session is usable. If not, it is closed here if possible, because an ended session delays the
+ * restart of its host while it is open, and a traceback may keep it referenced for a long time. */
 static PyObject *task_usable(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
 	struct task_session *session;
@@ -269,9 +270,9 @@ static PyObject *task_cancel(PyObject *Py_UNUSED(module), PyObject *capsule)
 	return task_convert_handle(capsule, &l) ? PyBool_FromLong(paxshm_lock_cancel(l) == 0) : NULL;
 }
 
-/* For the arguments (handle, keep). Sets *ret to the handle if it has more than `keep` acquisitions, and else to NULL.
- * So a call that Ctrl-C may have prevented can be repeated. A forked child has no acquisitions. Returns false with an
- * exception. */
+/* Parses the arguments (handle, keep). Sets *ret to the handle if it has more than `keep` acquisitions, and else to
+ * NULL. So a call that Ctrl-C may have prevented can be repeated. A forked child has no acquisitions. Returns false
+ * with an exception. */
 static bool convert_surplus(PyObject *arguments, paxshm_lock_handle **ret)
 {
 	PyObject *capsule;

@@ -20,7 +20,7 @@ void type_free_object(PyObject *self)
 	PyTypeObject *type = Py_TYPE(self);
 
 	((freefunc)PyType_GetSlot(type, Py_tp_free))(self);
-	if (type_python_minor() >= 8) /* before that, the interpreter did it for a subclass */
+	if (type_python_minor() >= 8) /* older versions do this themselves for a subclass */
 		Py_DECREF((PyObject *)type);
 }
 

@@ -72,7 +72,8 @@ def make_error(code: int, reason: str, key: Optional[bytes], holder: Optional[Pr
         reason = f"{show_key(key)}: {reason}"
     if holder is not None:
         reason += f": held by {holder}"
-    is_refusal = code == errno.EBUSY and key is None  # as by join(): no holder is in the way
+    # EBUSY without a key, as from join(), is no Timeout, because no holder is in the way.
+    is_refusal = code == errno.EBUSY and key is None
     error = Error(code, reason) if is_refusal else _CLASSES.get(code, Error)(code, reason)
     error.key = key
     if isinstance(error, Timeout):

@@ -27,15 +27,16 @@ _UMASK_DECIDES = -1
 _FLOCK_IS_HELD = errno.EWOULDBLOCK, errno.EACCES
 FLOCK_IS_MISSING = errno.ENOSYS, errno.ENOLCK, errno.EOPNOTSUPP, 524  # the last is the kernel's own ENOTSUPP
 _WAS_REMOVED = errno.ENOENT, errno.ESTALE
-_CREATE_TRIES = 100  # then the error is not that of a race, but of a path that cannot exist
+_CREATE_TRIES = 100  # after that many failures it is no race, but a path that cannot exist
 
-# After an agent has answered, and under `paxctl job --filelock`, flock alone would be a silent loss of exclusion.
+# True once an agent has answered, and under `paxctl job --filelock`. Falling back to flock alone would then silently
+# lose exclusion.
 needs_agent = False
 
-# Not a WeakValueDictionary: Python ignores a Ctrl-C that comes during a callback that is written in Python.
+# This is not a WeakValueDictionary, because Python ignores a Ctrl-C during a callback that is written in Python.
 _singletons: Dict[Tuple[type, str], "weakref.ref[Any]"] = {}
 
-# Otherwise the flock of a parent that is killed would last as long as its child.
+# A forked child closes the inherited lock files. Otherwise a killed parent's flock would last as long as its child.
 if hasattr(os, "register_at_fork"):  # Python 3.7
     os.register_at_fork(after_in_child=_paxshm.close_inherited)
 
@@ -60,13 +61,13 @@ def _timeout_class(theirs: Optional[type]) -> Type[_Timeout]:
 
 
 def _make_timeout(code: int, reason: str) -> _Timeout:
-    """A program that catches filelock.Timeout has imported filelock."""
+    """Return a Timeout that is also a filelock.Timeout if filelock is imported, as it is wherever that is caught."""
     cls: Type[_Timeout] = _timeout_class(getattr(sys.modules.get("filelock"), "Timeout", None))
     return cls(code, reason)
 
 
 def is_from_library(error: BaseException) -> bool:
-    """For an error of _turns.lock(). One that a signal handler has raised has the handler's frame, too."""
+    """Return whether an error of _turns.lock() comes from paxshm, and not from a signal handler."""
     trace = error.__traceback__
     while trace and trace.tb_frame.f_globals.get("__name__", "").startswith("paxshm."):
         trace = trace.tb_next
@@ -89,7 +90,7 @@ def _lock_in_cluster(hold: Hold, key: str, timeout: float) -> bool:
 
 
 def _open_or_create(hold: Hold, path: str, mode: int) -> None:
-    """In a directory such as /tmp, the kernel may refuse O_CREAT for another user's file: fs.protected_regular."""
+    """Open without O_CREAT first, which fs.protected_regular may refuse for another user's file, as in /tmp."""
     flags = os.O_RDWR | os.O_NOFOLLOW
     try:
         return hold.open(path, flags, 0)
@@ -102,7 +103,7 @@ def _open_or_create(hold: Hold, path: str, mode: int) -> None:
 
 
 def _open(hold: Hold, path: str, mode: int) -> None:
-    """On NFS and FUSE, even O_CREAT fails if another node removes the file at that moment."""
+    """Open with retries, because on NFS and FUSE even O_CREAT fails if another node removes the file just then."""
     for tries_left in reversed(range(_CREATE_TRIES)):
         try:
             return _open_or_create(hold, path, 0o666 if mode == _UMASK_DECIDES else mode)
@@ -112,7 +113,7 @@ def _open(hold: Hold, path: str, mode: int) -> None:
 
 
 def _flock(fd: int, path: str) -> bool:
-    """Return False if another holder has it, or has removed the file meanwhile."""
+    """Try to take the flock. Return False if another holder has it, or has removed the file meanwhile."""
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
         opened = os.fstat(fd)  # some file systems have no count of links, and others no stable inode numbers
@@ -138,7 +139,7 @@ class Wait:
         self.poll_interval: float = getattr(lock, "poll_interval", 0.05) if interval is None else interval
         self.lock, self.cancel_check, self.blocks = lock, cancel_check, timeout != 0
         self.deadline = math.inf if timeout < 0 else time.monotonic() + timeout
-        self.refusal: Optional[Error] = None  # of the latest attempt, by the cluster
+        self.refusal: Optional[Error] = None  # the cluster's refusal of the latest attempt
 
     def left(self) -> float:
         return max(self.deadline - time.monotonic(), 0)
@@ -150,7 +151,7 @@ class Wait:
         return error
 
     def nap(self) -> Optional[float]:
-        """For _turns.wait(). Another thread or task that shares the object may have acquired it."""
+        """Return how long _turns.wait() sleeps, or None if a thread or task that shares the object has acquired it."""
         if not self.left() or (self.cancel_check and self.cancel_check()):
             raise self.timeout()
         return None if self.lock.is_locked else min(self.poll_interval, self.left())
@@ -171,7 +172,7 @@ class Attempts(Wait):
         if lock.has_explicit_mode:
             with contextlib.suppress(PermissionError):  # the file is another user's
                 os.fchmod(hold.fd, lock.mode)
-        lock._paxshm_latest = hold  # the lock outlasts its thread, though not its object
+        lock._paxshm_latest = hold  # this keeps the lock held after its thread ends, until the object is freed
         if lock.on_acquired:
             os.ftruncate(hold.fd, 0)
             lock.on_acquired(hold.fd)
@@ -194,7 +195,8 @@ class Attempts(Wait):
         except OSError as error:
             if error.errno not in FLOCK_IS_MISSING or hold.fd < 0:
                 raise
-            if not in_cluster:  # programs look for this class and these last words, as filelock has them
+            # Programs look for this class and the last words of the message, which filelock has too.
+            if not in_cluster:
                 raise NotImplementedError(f"{self.lock.lock_file!r}: this file system has no flock, and no agent runs: "
                                           'start the program with "paxctl job -- COMMAND", or use SoftFileLock instead'
                                           ) from error
@@ -209,7 +211,8 @@ class Attempts(Wait):
         return True
 
     def pause(self) -> None:
-        """A timeout may be shorter than a round trip, so an attempt that waits for no holder follows the queue."""
+        """Wait before the next attempt. After a timeout in the queue, allow one last attempt that waits for no holder,
+        because the timeout may have been shorter than a round trip."""
         if self.queued and not self.left():
             self.queued = False
         else:
@@ -217,7 +220,8 @@ class Attempts(Wait):
 
 
 class _Singletons(abc.ABCMeta):
-    """Compares finished objects, because the __init__() of a subclass may change the path and the settings."""
+    """Implements is_singleton. It compares fully constructed objects, because the __init__() of a subclass may change
+    the path and the settings."""
 
     def __call__(cls, *args: Any, **kwargs: Any) -> Any:
         new = super().__call__(*args, **kwargs)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which lock files no other node can see. Each node has its own file at such a path, but the key would be the same."""
+"""Recognises lock files that no other node can see. Each node has its own file at such a path, so the cluster's lock,
+whose key is the path, must not be used for it."""
 
 import contextlib
 import os
@@ -9,7 +10,8 @@ from . import _paxshm
 _DIRECTORIES = tuple(os.path.realpath(directory) + b"/" for directory in (b"/tmp", b"/var/tmp", b"/dev/shm"))
 # The types of statfs(2): tmpfs, ext2 to ext4, XFS, Btrfs, ZFS, F2FS, and overlayfs, which writes to one of these.
 _FILE_SYSTEMS = 0x01021994, 0xEF53, 0x58465342, 0x9123683E, 0x2FC12FC1, 0xF2F52010, 0x794C7630
-# What exportfs has exported; and the kernel's list, which a container sees, too, but which has only exports in use.
+# The list that exportfs writes, and the kernel's list. A container sees the latter too, but it has only the exports
+# that are in use.
 _EXPORT_LISTS = "/var/lib/nfs/etab", "/proc/fs/nfs/exports"
 
 
@@ -22,7 +24,7 @@ def _node_exports() -> bool:
 
 
 def is_local(lock_file: str) -> bool:
-    """The file and its directories need not exist yet."""
+    """Return whether only this node can see the file. The file and its directories need not exist yet."""
     path = os.path.realpath(os.fsencode(lock_file))
     if not path.startswith(_DIRECTORIES):
         return False

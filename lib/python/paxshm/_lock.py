@@ -74,14 +74,16 @@ def _describe(lock: Lock) -> str:
 
 
 def pickled_path(key: bytes) -> Tuple[bytes, ...]:
-    """The process that gets a file's lock needs the path, or it would not refresh that file on NFS."""
+    """Return the path of a file's key for a pickle. Without it, the receiving process would not refresh that file on
+    NFS."""
     path = _paxshm.file_path(key)
     return (path,) if path else ()
 
 
 def restore_path(path: Optional[bytes]) -> None:
     if path:
-        with contextlib.suppress(OSError, ValueError):  # this process may only lock the key, and not use the file
+        # Errors are ignored, because this process may only lock the key, and not use the file.
+        with contextlib.suppress(OSError, ValueError):
             _paxshm.file_key(path)
 
 

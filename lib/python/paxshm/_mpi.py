@@ -55,7 +55,7 @@ class _Departure:
         return self._values if self._request.Test() else None
 
     def wait(self) -> None:
-        """MPI's own wait would spin, and ignore Ctrl-C."""
+        """Poll the barrier, because MPI's own wait would spin, and would ignore Ctrl-C."""
         self.begin()
         while not self._request.Test():
             time.sleep(_NAP_SECONDS)
@@ -65,7 +65,7 @@ class _Departure:
 
 
 def _failure_aborts() -> bool:
-    """Under `python -m mpi4py`, a program that fails calls MPI_Abort after the functions of atexit."""
+    """Return whether the program runs under `python -m mpi4py`, which calls MPI_Abort after atexit if it fails."""
     main = getattr(getattr(sys.modules["__main__"], "__spec__", None), "name", "")
     return "mpi4py.run" in sys.modules or main.startswith("mpi4py.")
 
@@ -80,7 +80,7 @@ class MPISession:
         self._has_left = self._exits_well = False
         for_children = {"PAXSHM_SOCKET": socket, "PAXSHM_SPACE": space}
         cluster = status().cluster
-        # The name tells a job that is submitted from here that the socket is not its own.
+        # The cluster's name tells a job that is submitted from here that the inherited socket is not its own.
         if cluster.startswith("job-"):
             for_children["PAXSHM_CLUSTER"] = cluster
         self._earlier = {name: os.environ.get(name) for name in for_children}
@@ -110,7 +110,8 @@ class MPISession:
             self._departure.wait()
 
     def _leave(self) -> None:
-        """Let the other ranks finish. A wait for them could last for ever here, and would hide the traceback."""
+        """Enter the barrier without waiting, so that the other ranks can finish. A wait here could last for ever, and
+        would hide the traceback."""
         if self._group is not None and self._pid == os.getpid():
             self._has_left = True
             if not importlib.import_module("mpi4py.MPI").Is_finalized():
@@ -133,7 +134,8 @@ _open_sessions: List[MPISession] = []
 
 @atexit.register
 def _finish_at_exit() -> None:
-    """The other ranks may wait for this one's locks, and need its node's agent until they have finished."""
+    """Release this rank's locks, for which others may wait, and keep this node's agent until all ranks have
+    finished."""
     sessions = [session for session in reversed(_open_sessions) if session._pid == os.getpid()]
     if not sessions or importlib.import_module("mpi4py.MPI").Is_finalized():
         return
@@ -157,7 +159,7 @@ def mpi_open(comm: Any = None) -> MPISession:
     if not isinstance(comm, mpi.Intracomm):
         raise TypeError(f"comm must be an intracommunicator of mpi4py, not {type(comm).__name__}")
     for earlier in [session for session in reversed(_open_sessions) if session._has_left]:
-        earlier._finish()  # or this rank would find agents that the others have ended
+        earlier._finish()  # otherwise this rank would find agents that the other ranks have stopped
     node = comm.Split_type(mpi.COMM_TYPE_SHARED)
     is_first = node.rank == 0
     node.Free()

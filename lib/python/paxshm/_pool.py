@@ -8,7 +8,8 @@ from typing import Any, Dict, Union
 
 from . import _paxshm
 
-# The threads of a worker may each begin with join(). By pid, because a forked child may inherit a lock that is held.
+# Serialises the threads that call join(). There is a lock for each pid, because a forked child may inherit one that is
+# held.
 _joining: Dict[int, Any] = {}
 
 

@@ -18,7 +18,8 @@ class Process(NamedTuple):
     def __str__(self) -> str:
         if not self.pid:
             return f"a process on {self.host}"
-        program = "".join(c if c.isprintable() else ascii(c)[1:-1] for c in self.program)  # it names itself
+        # The name is escaped, because a process chooses its own.
+        program = "".join(c if c.isprintable() else ascii(c)[1:-1] for c in self.program)
         return f"{program or 'a process'} (pid {self.pid}) on {self.host}"
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The warning for a greenlet, a task or an executor's call that re-enters the lock of another one of its thread.
+"""Warns when a greenlet, a task or an executor's call re-enters a lock that another one of its thread holds.
 
 It is no error, because the first one may be waiting for the second. extension/runner.c calls these functions.
 """
@@ -19,7 +19,7 @@ _found: Dict[str, Any] = dict.fromkeys(["running_loop", "running_tasks", "curren
 
 
 def find_probes() -> Tuple[object, int, object, object, object]:
-    """Return the modules, their number, and what tells the running loop, the running tasks and the greenlet."""
+    """Return the modules, their number, and the objects that reveal the running loop, tasks and greenlet."""
     count, asyncio, greenlet = len(_modules), _modules.get("asyncio"), _modules.get("greenlet")
     try:
         if greenlet and not _found["current_greenlet"]:

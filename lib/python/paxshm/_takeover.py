@@ -27,9 +27,9 @@ from ._errors import NoQuorum, Timeout
 from ._local import is_local
 from ._paxshm import Hold
 
-_JOB = "PAXSHM_FILELOCK_JOB"  # in which join() has set PYTHONPATH
+_JOB = "PAXSHM_FILELOCK_JOB"  # names the job in which join() has set PYTHONPATH
 _LEFT_OVER_SECONDS = 10  # the age at which an empty file is not a marker that is just being written
-_PADDING = "0"  # before the pid in the marker of a program whose filelock has no rule for stale markers
+_PADDING = "0"  # precedes the pid in a marker if the program's filelock has no rule for stale markers
 
 
 class _Attempts(_file_lock.Attempts):
@@ -48,7 +48,7 @@ class _Attempts(_file_lock.Attempts):
         return super().take_flock(hold)
 
     def do_without_flock(self, hold: Hold, error: OSError) -> bool:
-        """Programs outside the job then use SoftFileLock, whose holder is whoever has created the file."""
+        """Use the file itself as the lock, because programs outside the job then use SoftFileLock, which does that."""
         if error.errno != errno.ENOSYS:
             return True
         soft = _soft_lock(self.lock.lock_file)
@@ -64,13 +64,15 @@ class _Attempts(_file_lock.Attempts):
 
 @functools.lru_cache()
 def _soft_lock(path: str) -> Any:
-    """It is never acquired, but remembers for how long a marker has not changed."""
+    """Return a SoftFileLock that is never acquired. It is cached, because it remembers how long a marker is
+    unchanged."""
     return importlib.import_module("filelock").SoftFileLock(path)
 
 
 def _remove_stale_marker(soft: Any, fd: int) -> None:
-    """By the rules of the program's filelock. Older versions have none, and their holders leave a marker empty. Among
-    programs with such a version, the cluster's lock decides, and the caller holds it."""
+    """Remove a stale marker by the rules of the program's filelock. Older versions have no rules, and their holders
+    leave a marker empty. A padded marker comes from paxshm under such a version, and is stale because the caller holds
+    the cluster's lock."""
     marker = os.fstat(fd)
     is_old = time.time() - marker.st_mtime > _LEFT_OVER_SECONDS
     has_rules = hasattr(soft, "_try_break_stale_lock")
@@ -104,7 +106,8 @@ def _in_turns(theirs: Callable[..., Any]) -> Callable[..., Any]:
     """Make filelock's acquire() try only once, and wait for a turn between the attempts."""
     def once(wait: _file_lock.Wait) -> Dict[str, Any]:
         if wait.deadline == math.inf and "cancel_check" in theirs.__code__.co_varnames:
-            return {"timeout": -1, "blocking": True, "cancel_check": lambda: True}  # so it still detects deadlocks
+            # With these arguments, filelock tries only once but still detects deadlocks.
+            return {"timeout": -1, "blocking": True, "cancel_check": lambda: True}
         return {"timeout": 0}
 
     def acquire(lock: Any, *args: Any, **kwargs: Any) -> Any:
@@ -113,7 +116,7 @@ def _in_turns(theirs: Callable[..., Any]) -> Callable[..., Any]:
             try:
                 return theirs(lock, **once(wait))
             except sys.modules["filelock"].Timeout as error:
-                if error.lock_file != lock.lock_file:  # a signal handler's
+                if error.lock_file != lock.lock_file:  # a signal handler has raised this for another lock
                     raise
             _turns.wait(getattr(lock, "_paxshm_refused", None), wait.nap)
 
@@ -131,7 +134,7 @@ def _in_turns(theirs: Callable[..., Any]) -> Callable[..., Any]:
 
 
 class _Acquire:
-    """The attribute acquire of the original class. The method that it hides is a coroutine in AsyncFileLock."""
+    """A descriptor that wraps the inherited acquire() of the original class, which is a coroutine in AsyncFileLock."""
 
     def __init__(self, owner: Any) -> None:
         self.owner = owner
@@ -149,7 +152,7 @@ def _subclass_with_cluster_lock(soft: type) -> type:
 
 
 def _add_cluster_lock(original: Any) -> None:
-    """filelock polls with _acquire(), so that never waits."""
+    """Make _acquire() and _release() take and release the cluster's lock. _acquire() never waits: filelock polls it."""
     try_file, release_file = original._acquire, original._release
 
     def acquire(self: Any) -> None:
@@ -192,7 +195,7 @@ def _replace_class(filelock: Any) -> None:
     if not original:
         warnings.warn(f"paxshm leaves {filelock!r} as it is: that is not the package filelock of PyPI", RuntimeWarning)
         return
-    if issubclass(original, FileLock):  # the hook of an enclosing job, or an earlier join(), was first
+    if issubclass(original, FileLock):  # the hook of an enclosing job, or an earlier join(), has patched it
         return
     version = [int(number) for number in re.findall(r"\d+", filelock.__version__)[:2]]
     filelock.FileLock = filelock.UnixFileLock = FileLock if version >= [3, 11] else SharedFileLock

@@ -26,7 +26,7 @@ class _Hold(_waiting.Acquire):
         self.lock, self.mark, self.place = lock, mark, (lock.key, loop)
 
     def end(self, release: Callable[[object, int], None]) -> None:
-        """The hold stays listed until the lock is released, so that a second call completes an interrupted one."""
+        """Release this hold. It stays listed until then, so that a second call completes an interrupted one."""
         others = [hold for hold in _holds.get(self.place, ()) if hold is not self]
         try:
             if self.handle:
@@ -60,7 +60,7 @@ class Held:
         _paxshm.task_check(self.handle)
 
 
-# A key's list is never removed while another thread could append to it: each loop has its own entry.
+# The key includes the loop, so a list is never removed while another thread could append to it.
 _holds: Dict[Tuple[bytes, int], List[_Hold]] = {}
 
 
@@ -103,7 +103,8 @@ async def acquire(lock: Lock, timeout: float, mark: int) -> None:
 
 
 def _holds_of(lock: Lock) -> List[_Hold]:
-    """Another task, or none, may end a block: that of an asynchronous generator, or of a collected task."""
+    """Return the holds of a Lock, also those of other tasks and loops. Another task, or none, may end the block of an
+    asynchronous generator or of a collected task."""
     here = lock.key, _current()[1]
     places = [here] if here in _holds else [place for place in list(_holds) if place[0] == lock.key]
     return [hold for place in places for hold in _holds.get(place, ()) if hold.lock is lock]
@@ -114,7 +115,7 @@ def _marked(locks: Sequence[Lock], mark: int) -> List[_Hold]:
 
 
 def _unmarked(lock: Lock) -> _Hold:
-    """For an __aexit__() that no `async with` statement calls."""
+    """Choose the hold that a direct call of __aexit__(), outside an `async with` statement, releases."""
     task, _ = _current()
     candidates = _holds_of(lock)
     if not candidates:

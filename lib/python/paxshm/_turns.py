@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A turn in the cluster's queue, for a waiter of a FileLock that cannot sleep there: a task, or one with cancel_check.
+"""Waits in the cluster's queue on behalf of FileLock waiters that cannot block: tasks, and those with cancel_check.
 
 A waiter that only polled would starve, because a released lock goes straight to the first in the queue. So one thread
 for each file stands in the queue, wakes the waiters one by one, and lets each take the lock. It releases a lock that
@@ -17,8 +17,8 @@ from typing import Callable, Dict, List, Optional, Tuple
 from ._errors import Error
 from ._paxshm import Hold
 
-_TAKE_SECONDS = 1  # that a waiter has to take the lock
-_ERROR_SECONDS = 0.05  # after an error, before the waiters try for themselves
+_TAKE_SECONDS = 1  # how long a woken waiter has to take the lock
+_ERROR_SECONDS = 0.05  # the pause after an error, before the waiters try for themselves
 
 # Returns how long to sleep before it is called again, or None to stop waiting.
 Nap = Callable[[], Optional[float]]
@@ -39,7 +39,7 @@ class _Line:
         return False
 
     def _hand_over(self) -> bool:
-        """Return False if the waiters should try for themselves."""
+        """Acquire the lock and offer it to the first waiter. Return False if the waiters should try for themselves."""
         self.taken.clear()
         self.hold.unwanted = False
         try:
@@ -95,12 +95,12 @@ class _Turn:
 
 
 def may_block() -> bool:
-    """Under gevent, which replaces sleep(), threads are greenlets: a wait in the queue would stop them all."""
+    """Return False under gevent, which replaces sleep(). Its threads are greenlets, and a wait would stop them all."""
     return isinstance(time.sleep, types.BuiltinFunctionType)
 
 
 def lock(hold: Hold, key: str, timeout: float) -> None:
-    """As hold.lock(), but first take a lock that the thread has been granted."""
+    """As hold.lock(), but take over the lock if the file's waiting thread has been granted it."""
     line = _lines and _lines.get((os.getpid(), key))
     if line and hold.take_from(line.hold):
         line.taken.set()
@@ -133,7 +133,7 @@ async def wait_in_task(key: Optional[str], nap: Nap) -> None:
 
 
 def join_idle_threads() -> None:
-    """A thread uses the session for up to a second after its last waiter has left."""
+    """Wait for the threads without waiters. Each uses the session for up to a second after its last waiter left."""
     for (pid, _), line in list(_lines.items()):
         if pid == os.getpid() and not line.wakes:
             line.thread.join()

@@ -9,7 +9,7 @@ from typing import Callable, Deque, Dict, List, Optional
 from . import _paxshm
 
 _CALLS_MAX = 256  # PAXSHM_CALLS_MAX
-_START_SECONDS = 0.05  # between two looks at a space that starts
+_START_SECONDS = 0.05  # interval of polling while a space starts
 _SPARE_SECONDS = 0.5  # how often a loop tries to close a session beyond its first
 
 
@@ -19,7 +19,7 @@ def _wake(future: "asyncio.Future[None]") -> None:
 
 
 def time_left(loop: asyncio.AbstractEventLoop, timeout: float, start: float) -> float:
-    """Keep the meaning of 0 (do not wait for a holder) and of a negative timeout (no limit)."""
+    """Return the rest of a timeout. 0 (do not wait for a holder) and a negative value (no limit) are preserved."""
     return max(start + timeout - loop.time(), 1e-9) if timeout > 0 else timeout
 
 
@@ -39,7 +39,8 @@ class _Request:
 
 
 class _Requests:
-    """Those of one session that are in flight. The loop's reader keeps this object, and so their tasks, alive."""
+    """The requests of one session that are in flight. The loop's reader keeps this object, and so their tasks,
+    alive."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, session: object, fd: int) -> None:
         self.loop, self.session, self.fd = loop, session, fd
@@ -62,7 +63,7 @@ class _Requests:
         self.by_number[number] = request
 
     async def acquire(self, wanted: Acquire, timeout: float) -> None:
-        """No request stays in flight, whatever this raises."""
+        """Acquire the lock or permit. No request stays in flight, whatever this raises."""
         wanted.handle, number = _paxshm.task_handle(self.session, wanted.key, wanted.limit)
         request = _Request(self.loop.create_future())
         try:
@@ -79,7 +80,8 @@ class _Requests:
             raise request.error
 
     async def _refusal(self, request: _Request, may_await: bool) -> None:
-        """A grant that came first goes back only when the outcome is taken, and the loop may end with this task."""
+        """Wait for the outcome of a cancelled request. A grant that came first is given back only when its outcome is
+        taken, and the loop may end with this task."""
         while may_await and not request.ended:
             request.future = self.loop.create_future()
             try:
@@ -119,11 +121,12 @@ class _Loop:
 
     def __init__(self) -> None:
         self.sessions: List[_Session] = []
-        # Not a WeakValueDictionary: Python ignores a Ctrl-C that comes during one of its callbacks.
+        # This is not a WeakValueDictionary, because Python ignores a Ctrl-C during one of its callbacks.
         self.lines: Dict[bytes, "weakref.ref[_Line]"] = {}
 
     def with_room(self, loop: asyncio.AbstractEventLoop) -> _Requests:
-        """A wait for room could deadlock: the holders of the awaited locks may need room, too."""
+        """Return the requests of a session with room for another, and open a new session if all are full. Waiting for
+        room could deadlock, because the holders of the awaited locks may need room, too."""
         self.sessions = [session for session in self.sessions if _paxshm.task_usable(session.session)]
         for session in self.sessions:
             requests = session.requests(loop)
@@ -179,7 +182,7 @@ _loops: "weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, _Loop]" = weakref.
 
 
 def _close_sessions_of_closed_loops() -> None:
-    """An exception or a reference cycle may keep a closed loop for long, and the host has a limit on sessions."""
+    """Close these early, because an exception or a cycle may keep a closed loop alive, and sessions are limited."""
     for reference in _loops.keyrefs():  # a copy: other threads may add their loops
         loop = reference()
         state = _loops.get(loop) if loop and loop.is_closed() else None

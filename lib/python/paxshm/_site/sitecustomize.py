@@ -13,12 +13,12 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 
 
 def refuse(reason):
-    """Not an ImportError, after which a program may go on without any lock."""
+    """Raise RuntimeError and not ImportError, after which a program might go on without any lock."""
     raise RuntimeError("paxshm cannot serve the filelock of %s: %s" % (sys.executable, reason))
 
 
 def import_paxshm():
-    """Take the environment's own package if it has FileLock, and else the one around this directory."""
+    """Import the environment's own paxshm if it has FileLock, and otherwise the package that contains this file."""
     from importlib import util
 
     if "paxshm" not in sys.modules:
@@ -46,7 +46,7 @@ def take_over(filelock):
 
 
 class Loader(object):
-    """Stands in for the loader of filelock until that has run."""
+    """Wraps the loader of filelock, and patches the module after that loader has run."""
 
     def __init__(self, loader):
         self.loader = loader
@@ -84,7 +84,8 @@ class Finder(object):
 
 
 def run_hidden_sitecustomize():
-    """This directory returns to sys.path, because some programs make the PYTHONPATH of their children from that."""
+    """Run the sitecustomize that this file hides. Afterwards this directory is put back into sys.path, because some
+    programs derive their children's PYTHONPATH from that."""
     ours = sys.modules.pop(__name__)
     places = [(index, entry) for index, entry in enumerate(sys.path) if os.path.abspath(entry) == HERE]
     for index, _ in reversed(places):
