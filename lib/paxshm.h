@@ -33,8 +33,7 @@
 extern "C" {
 #endif
 
-/* Some functions share their name with a structure, like stat(2), which makes g++ warn. Write "struct
- * paxshm_status". */
+/* Some functions share a name with a structure, like stat(2), and g++ warns of that. Write "struct paxshm_status". */
 #if defined(__cplusplus) && defined(__GNUC__)
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wshadow"

@@ -40,7 +40,7 @@ void strerror_set_calls_full(bool are_full)
 	calls_are_full = are_full;
 }
 
-/* NULL: the text is the same as at a site. */
+/* Returns the text of an error in a job or a pool, or NULL if it is the same as at a site. */
 static const char *text_in_job(int error, bool in_pool)
 {
 	switch (error) {

@@ -161,7 +161,8 @@ public:
 		return std::string(bytes, len);
 	}
 
-	// Stores up to 32 bytes, which outlast the unlock; none erases the value. This thread holds the lock exclusively.
+	// Stores up to 32 bytes, which outlast the unlock; an empty string erases the value. This thread must hold the
+	// lock exclusively.
 	void set_value(std::string_view bytes)
 	{
 		as_holder("set the value of",
@@ -263,8 +264,9 @@ public:
 	using lockable::unlock_shared;
 };
 
-// Like shared_mutex, for several keys: it locks all or none. It waits for them in the order of the keys, so threads that
-// hold no other lock cannot deadlock. Unlike std::scoped_lock of several mutexes, it keeps its place in each queue.
+// Like shared_mutex, for several keys: it locks all or none. It waits for them in the order of the keys, so threads
+// that hold no other lock cannot deadlock. Unlike std::scoped_lock of several mutexes, it keeps its place in each
+// queue.
 class multi_mutex : public detail::lockable<multi_mutex>
 {
 public:
@@ -334,7 +336,7 @@ private:
 	}
 
 	const session session_;
-	std::deque<mutex> mutexes_; // a mutex cannot be moved
+	std::deque<mutex> mutexes_; // a deque, because a mutex cannot be moved
 	std::vector<const char *> keys_;
 };
 

@@ -55,7 +55,7 @@ private:
 		return text;
 	}
 
-	std::runtime_error line_; // a string whose copy cannot throw
+	std::runtime_error line_; // used as a string, because copying it cannot throw
 };
 
 using seconds = std::chrono::duration<double>; // every duration converts to it without overflow

@@ -93,7 +93,7 @@ static int drop_in_child(void *path)
 	return open_and_drop(path) < 0;
 }
 
-/* A process loses its POSIX locks on a file when it closes any descriptor of it (fcntl(2)), so a child opens the file. */
+/* A child opens the file, because closing any descriptor of it would release this process's POSIX locks (fcntl(2)). */
 void nfs_drop_pages(const char *path)
 {
 	struct flock any = { .l_type = F_WRLCK };
