@@ -2,8 +2,8 @@
 /*
  * connection: the life of one connection, and the frames that it sends.
  *
- * Invariants: a peer's `connection` is its only one, DIALLING or later; a connection in phase FREE has no descriptor
- * and no memory; the handler is called when the state is already what the event says.
+ * Invariants: a peer has at most one `connection`, in phase DIALLING or later; a connection in phase FREE has no
+ * descriptor and no memory; the handler is called only after the change that it reports has taken effect.
  */
 #include <netinet/tcp.h>
 #include <stdarg.h>
@@ -11,9 +11,12 @@
 
 #include "net/link/internal.h"
 
-#define SILENCE_MS 3000 /* sent bytes without acknowledgement, or no life sign at all: the peer is gone */
+#define SILENCE_MS 3000 /* TCP gives up when data or keepalives stay unacknowledged for this long. */
 
-/* Frames leave at once, and a host that vanished without a word is noticed. Without these a link only works worse. */
+/*
+ * Sets socket options so that frames leave at once and a vanished host is noticed. A link also works without them, so
+ * errors are ignored.
+ */
 static void tune(int fd)
 {
 	static const struct {
@@ -45,7 +48,8 @@ struct connection *link_begin(struct links *ls, int fd, enum phase phase, uint64
 	if (c) {
 		TAILQ_REMOVE(&ls->free, c, among);
 	} else {
-		ASSERT(ls->n_connections < CONNECTIONS_MAX); /* one for each peer and each pending connection */
+		/* There is room for each peer and each pending connection. */
+		ASSERT(ls->n_connections < CONNECTIONS_MAX);
 		c = &ls->connections[ls->n_connections++];
 	}
 	*c = (struct connection){
@@ -76,7 +80,7 @@ void link_free_connection(struct links *ls, struct connection *c)
 	rdma_link_down(ls->rdma, c->host, &c->transport);
 	loop_forget(ls->loop, c->transport.fd);
 	if (c->phase == UP)
-		(void)shutdown(c->transport.fd, SHUT_RDWR); /* a forked child may have a copy */
+		(void)shutdown(c->transport.fd, SHUT_RDWR); /* close() is not enough if a forked child has a copy. */
 	close(c->transport.fd);
 	tls_destroy(c->tls);
 	stream_release(&c->in.part);
@@ -104,7 +108,10 @@ void link_tell_refused(struct links *ls, uint16_t host, const char *reason)
 	ls->handler(ls->context, &event);
 }
 
-/* A reverse connect may find no listener, and one of two crossing connections is closed. */
+/*
+ * Returns true if this end of a connection is normal and needs no log line: a reverse connect found no listener, or
+ * both hosts dialled and one connection was dropped.
+ */
 static bool is_usual(const struct connection *c, const struct peer *p)
 {
 	return c->end == DIAL_DECLINED || c->end == DIAL_CROSSED ||
@@ -136,11 +143,11 @@ void link_end(struct links *ls, struct connection *c, const struct cluster_setti
 		p->attempt = c->next_attempt;
 		link_plan_dial(ls, p, was_up ? DIAL_LOST : c->end, was_up ? now_ns - c->up_ns : 0, now_ns);
 	}
-	if (c->end != DIAL_AGAIN) /* no refusal: the host must not count as unreachable */
+	if (c->end != DIAL_AGAIN) /* An immediate retry is not reported, because the host would count as unreachable. */
 		ls->handler(ls->context, &event);
 }
 
-/* The end of the stream comes back through the loop. */
+/* Shuts the socket down. The loop then reports the end of the stream, and only then is the handler called. */
 void link_break(struct connection *c, const char *reason)
 {
 	ASSERT(c->phase == UP);
@@ -150,7 +157,7 @@ void link_break(struct connection *c, const char *reason)
 	(void)shutdown(c->transport.fd, SHUT_RDWR);
 }
 
-/* ---- out ---- */
+/* ---- sending ---- */
 
 void link_make_dirty(struct links *ls, struct connection *c)
 {
@@ -181,7 +188,7 @@ static void encrypt_frames(struct connection *c)
 
 void link_push(struct connection *c)
 {
-	/* What is queued while a send is under way leaves together behind it. */
+	/* While a send is under way, new frames accumulate and leave together after it. */
 	if (c->transport.in_flight.len || !is_open(c))
 		return;
 	if (c->frames.len && tls_is_up(c->tls))

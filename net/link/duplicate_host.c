@@ -32,7 +32,10 @@ bool link_contest_begin(struct links *ls, struct connection *c, uint64_t now_ns)
 	return true;
 }
 
-/* Returns when to look again. */
+/*
+ * Accepts or refuses the newcomer once the linked host has had time to answer. Returns the time of the next check, or
+ * NEVER.
+ */
 static uint64_t decide(struct links *ls, struct connection *c, uint64_t now_ns)
 {
 	const struct connection *link = contested_link(ls, c);

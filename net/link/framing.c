@@ -8,8 +8,10 @@
 
 #define FIRST_FRAME_MAX 256 /* a pending connection gets no more memory than that */
 
-/* Where the lists of voters differ, a host says its second hello before it has read ours, and may refuse us behind
- * it. */
+/*
+ * Returns true for a hello that refuses us. One can arrive on a link that is up: if the lists of voters differ, the
+ * peer sends its second hello before it has read ours, and may refuse us afterwards.
+ */
 static bool is_refusal(const unsigned char *frame, size_t len)
 {
 	struct wire_hello hello;
@@ -41,7 +43,7 @@ static void take_frame(struct links *ls, struct connection *c, const unsigned ch
 		ls->handler(ls->context, &event);
 }
 
-/* What came is no frame: says why, and closes. */
+/* Closes a connection whose bytes are no valid frame, and reports the likely cause. */
 static void no_frame(struct links *ls, struct connection *c, int error, const unsigned char *header, uint64_t now_ns)
 {
 	if (error == -ENOMEM)
@@ -66,7 +68,7 @@ void link_receive_frames(struct links *ls, struct connection *c, const unsigned 
 {
 	const unsigned char *frame = NULL;
 
-	/* A handler may drop the link, and what follows then counts no more. */
+	/* A handler may drop the link. The remaining bytes are then ignored. */
 	while (is_open(c)) {
 		size_t max = c->phase == UP ? WIRE_FRAME_MAX : FIRST_FRAME_MAX;
 		int whole = stream_next(&c->in, &bytes, &len, max, &frame);

@@ -1,7 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * hello_check: see hello_check.h.
- */
 #include "net/link/hello_check.h"
 
 #include <stdarg.h>
@@ -15,7 +12,10 @@ const char LINK_SETTINGS_DIFFER[] =
 
 const char LINK_ID_IN_USE[] = "the peer is linked to another machine that has this host's id" SITE_ADVICE_ENTRY;
 
-/* What explains most comes first: in another cluster nothing else can fit either. */
+/*
+ * The most basic mismatch is reported first. If the cluster differs, for example, all other differences follow from
+ * that.
+ */
 const char *link_misfit(const struct wire_hello *ours, const struct wire_hello *theirs, const struct link_peer *peer,
 			uint16_t dialled)
 {
@@ -81,7 +81,10 @@ bool link_may_differ(const struct wire_hello *our_hello, const struct cluster_se
 
 	if (!same_settings(ours, theirs))
 		return false;
-	if (!our_hello->history && !their_hello->history) /* a power cut while the list changed: the later one counts */
+	/*
+	 * A power failure during a change of the voters can leave two lists. The hosts link, and the newer list wins.
+	 */
+	if (!our_hello->history && !their_hello->history)
 		return !our_hello->votes && !their_hello->votes;
 	return our_hello->history == their_hello->history || (!new->history && !new->votes);
 }

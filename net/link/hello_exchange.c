@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * hello_exchange: the first frames of a connection: who is it, and does it fit? See link.c for their order.
+ * hello_exchange: the first frames of a connection, which identify the peer and show whether it is compatible. link.c
+ * describes their order.
  */
 #include "net/link/internal.h"
 #include "net/site_advice.h"
 
-#define EXPLAIN_MS 500    /* an agent that can say what differs does so at once */
-#define DIAL_TAKES_MS 100 /* to a host that can be reached, as a rule */
+#define EXPLAIN_MS 500    /* time to wait for the peer's settings, which it sends at once or never */
+#define DIAL_TAKES_MS 100 /* A connect to a reachable host normally takes less than this. */
 
-/* ---- said ---- */
+/* ---- sending ---- */
 
 bool link_send_hello(struct links *ls, struct connection *c, uint16_t to)
 {
@@ -23,7 +24,7 @@ bool link_send_hello(struct links *ls, struct connection *c, uint16_t to)
 	return link_enqueue(ls, c, frame, (size_t)len);
 }
 
-/* Of a connection that does not come up. A fresh socket has room for it. */
+/* Sends frames at once, on a connection that may be closed next. A new socket has room for them. */
 static void say_now(struct links *ls, struct connection *c, const unsigned char *frames, int len)
 {
 	ASSERT(len > 0);
@@ -31,7 +32,7 @@ static void say_now(struct links *ls, struct connection *c, const unsigned char 
 		link_push(c);
 }
 
-/* Followed by our settings, if the settings are what differs. */
+/* Sends a hello that refuses the connection. With `explain`, our settings follow it. */
 static void send_refusal(struct links *ls, struct connection *c, bool explain)
 {
 	unsigned char frames[WIRE_HELLO_SIZE + WIRE_SETTINGS_MAX];
@@ -52,9 +53,9 @@ static void send_settings(struct links *ls, struct connection *c)
 	say_now(ls, c, frame, wire_put_settings(frame, sizeof(frame), &ls->config.settings));
 }
 
-/* ---- heard ---- */
+/* ---- receiving ---- */
 
-/* What both must agree on differs: who knows how says what it has, and both logs can name the setting. */
+/* Starts the exchange of settings after their hashes differed, so that both hosts can log which setting differs. */
 static void explain(struct links *ls, struct connection *c, uint64_t now_ns)
 {
 	if (!c->dialled)
@@ -74,13 +75,19 @@ void link_unexplained(struct links *ls, struct connection *c, uint64_t now_ns)
 			      : LINK_SETTINGS_DIFFER);
 }
 
-/* Hosts that differ in their voters alone may link all the same: then each says hello once more. An earlier build ends
- * the connection here. */
+/*
+ * Handles the peer's settings. If only the lists of voters differ, the hosts may still link, and each sends a second
+ * hello. An older release closes the connection instead.
+ */
 static void explained(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns)
 {
 	struct wire_hello ours = ls->config.hello;
 
-	if (!ours.history) /* else a second cluster could win over who has just lost its state */
+	/*
+	 * A host that has lost its state uses the history that it remembers, so that it cannot join a second cluster by
+	 * mistake.
+	 */
+	if (!ours.history)
 		ours.history = ls->config.remembers;
 	c->explained = wire_type_of(frame) == WIRE_SETTINGS && wire_get_settings(frame, len, &c->settings) == 0;
 	if (c->explained && c->dialled)
@@ -90,7 +97,7 @@ static void explained(struct links *ls, struct connection *c, const unsigned cha
 		link_unexplained(ls, c, now_ns);
 }
 
-/* It refuses us, and nothing else is wrong: it dials us itself. */
+/* Returns true if a compatible peer refused our connection only because it dials us itself. */
 static bool was_declined(const struct links *ls, const struct connection *c, const struct peer *p)
 {
 	struct wire_hello as_if = c->hello;
@@ -100,8 +107,11 @@ static bool was_declined(const struct links *ls, const struct connection *c, con
 	       !link_misfit(&ls->config.hello, &as_if, &p->is, c->host);
 }
 
-/* A host that we dial connects to us, and has our own hello to read, or will in a moment: that connection counts. If
- * their lists of voters differ, or both connect once, both may dial: then that of the smaller id counts. */
+/*
+ * Returns true if this incoming connection must yield to one that we dialled, on which the peer has got our hello or
+ * soon will. Normally the connection of the designated dialler wins. If the lists of voters differ, or after
+ * links_connect_once(), both hosts may dial, and the connection from the smaller host id wins.
+ */
 static bool crosses(const struct links *ls, const struct connection *c, const struct peer *p, uint64_t now_ns)
 {
 	const struct connection *own = p->connection;
@@ -147,7 +157,10 @@ static void come_up(struct links *ls, struct connection *c, struct peer *p, uint
 	if (may_use_rdma(ls, c))
 		rdma_link_up(ls->rdma, c->host, &c->transport, c->dialled);
 	ls->handler(ls->context, &event);
-	/* Else the other host would count with a vote that we do not have any more, as long as this link lasts. */
+	/*
+	 * If `votes` has changed since we sent our hello, we reconnect. Otherwise the peer would rely on the old value
+	 * for as long as the link lasts.
+	 */
 	if (c->phase == UP && c->said_votes != ls->config.hello.votes)
 		link_break(c, "this host reconnects to announce its new state");
 }
@@ -178,7 +191,7 @@ static bool receive_query(struct links *ls, struct connection *c, const unsigned
 	answer_len = ls->config.answer(ls->context, frame, len, answer);
 	if (answer_len) {
 		say_now(ls, c, answer, (int)answer_len);
-		c->end = DIAL_AGAIN; /* no refusal to report */
+		c->end = DIAL_AGAIN; /* The handler is not told of a refusal. */
 	}
 	end(ls, c, now_ns, "%s sent a query that this host does not know", c->address);
 	return true;
@@ -229,7 +242,7 @@ bool link_receive_greeting(struct links *ls, struct connection *c, const unsigne
 		end_misfit(ls, c, p, wrong, now_ns);
 		return false;
 	}
-	ASSERT(p); /* whom the configuration does not know was a misfit */
+	ASSERT(p); /* link_misfit() has rejected unknown hosts. */
 	return true;
 }
 

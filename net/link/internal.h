@@ -35,16 +35,16 @@ enum attempt { ATTEMPT_TLS, ATTEMPT_TLS_AGAIN, ATTEMPT_TLS_SHA384, ATTEMPT_PROBE
 
 struct contest {
 	uint64_t until_ns;     /* 0: the connection waits for no other one */
-	uint64_t tick, frames; /* when it began: the turn, and frames_in of the link */
+	uint64_t tick, frames; /* links.ticks and the existing link's frames_in when the contest began */
 };
 
 struct connection {
 	struct transport transport;
 	enum phase phase;
 	bool dialled, dirty;
-	bool holds;                    /* all that is queued came by links_hold() */
+	bool holds;                    /* everything that is queued came from links_hold() */
 	bool is_patient;               /* it has LINK_CROWD_MS for its hello */
-	bool said_votes;               /* in our hello */
+	bool said_votes;               /* the value of `votes` in the hello that we sent */
 	uint16_t host;                 /* 0: a pending connection */
 	TAILQ_ENTRY(connection) among; /* in the list of free or of pending connections */
 	uint64_t begun_ns, begun_tick;
@@ -52,12 +52,13 @@ struct connection {
 	uint64_t up_ns;
 	uint64_t frames_in;
 	struct contest contest;
-	bool id_in_use;                   /* the other side refused us for that */
-	enum dial_end end;                /* if it ends now, for the next dial */
+	bool id_in_use; /* the peer refused us because another machine has our host id */
+	/* how an end of the connection at this point would count; decides when to dial again */
+	enum dial_end end;
 	struct wire_hello hello;          /* theirs, from EXPLAINING on */
-	struct cluster_settings settings; /* theirs, when they were explained */
+	struct cluster_settings settings; /* the peer's, if `explained` */
 	bool explained;
-	bool crossed;                       /* for its sake, one that the other side dialled was refused */
+	bool crossed;                       /* we refused a connection from the peer in favour of this one */
 	enum attempt attempt, next_attempt; /* of this connection, if it was dialled, and of the next one */
 	bool plain;                         /* not encrypted. Neither this nor `tls` is set before the first bytes */
 	struct tls_connection *tls;
@@ -84,30 +85,30 @@ struct links {
 	void *context;
 	struct peer *peers;
 	unsigned n_peers;
-	uint16_t peer_of[LINK_HOSTS_MAX]; /* host id -> place in peers + 1 */
+	uint16_t peer_of[LINK_HOSTS_MAX]; /* host id -> index in `peers` + 1; 0: no peer */
 	struct connection *connections;   /* one for each peer, and the pending ones */
-	uint32_t n_connections;           /* that were ever in use */
+	uint32_t n_connections;           /* how many entries of `connections` were ever used */
 	uint32_t n_pending;
 	struct connections free, pending; /* the oldest pending connection first */
 	uint32_t *dirty;                  /* connections with something queued */
 	uint32_t n_dirty;
 	uint16_t holding[LINK_HOSTS_MAX]; /* hosts for which frames were held since links_push_all() */
 	unsigned n_holding;
-	bool is_holding[LINK_HOSTS_MAX]; /* [host]: it is one of them */
+	bool is_holding[LINK_HOSTS_MAX]; /* [host]: the host is in `holding` */
 	uint64_t next_ns;                /* nothing is due before; 0: the first tick is still to come */
 	uint64_t ticks;
-	uint64_t admitted_ns; /* when a patient connection was last accepted as a link */
+	uint64_t admitted_ns; /* when a connection with is_patient last became a link */
 	bool begun;
-	bool contested; /* a connection may be in a contest */
+	bool contested; /* some connection may be waiting in duplicate_host.c */
 	int listening[1 + 2 * ADDRESSES_MAX];
 	unsigned n_listening;
-	bool full;                             /* of pending connections: no more are accepted */
-	unsigned char decrypted[TLS_READ_MAX]; /* what is read just now */
+	bool full;                             /* the limit of pending connections was reached, so none are accepted */
+	unsigned char decrypted[TLS_READ_MAX]; /* scratch buffer for tls_read() */
 	const struct transport_handler *transport_handler;
 	struct rdma *rdma;
 };
 
-/* What the low half of a loop's tag says, when it is no connection's place. */
+/* The low half of a loop tag is the index of a connection, or one of these values. */
 #define LINK_LISTENER UINT32_MAX
 #define LINK_RDMA_COMPLETION (UINT32_MAX - 1)
 #define LINK_RDMA_FAULT (UINT32_MAX - 2)
@@ -139,7 +140,7 @@ static inline bool is_open(const struct connection *c)
 
 /* ---- connection.c ---- */
 
-/* Closes a connection and says so: DOWN when it was up, else REFUSED. */
+/* Closes a connection, and reports LINK_DOWN if it was up, else LINK_REFUSED. */
 void link_end(struct links *ls, struct connection *c, const struct cluster_settings *settings, uint64_t now_ns,
 	      const char *format, ...) __attribute__((format(printf, 5, 6)));
 #define end(ls, c, now_ns, ...) link_end(ls, c, NULL, now_ns, __VA_ARGS__)
@@ -147,7 +148,7 @@ void link_end(struct links *ls, struct connection *c, const struct cluster_setti
 struct connection *link_begin(struct links *ls, int fd, enum phase phase, uint64_t now_ns);
 void link_tell_refused(struct links *ls, uint16_t host, const char *reason);
 
-/* Ends a link that is up from where the handler may not be called. */
+/* Ends a link that is up without calling the handler. LINK_DOWN is reported in a later turn of the loop. */
 void link_break(struct connection *c, const char *reason);
 void link_free_connection(struct links *ls, struct connection *c); /* calls no handler */
 void link_remove_pending(struct links *ls, struct connection *c);
@@ -171,25 +172,31 @@ void link_demand_tls(struct connection *c);
 
 void link_accepted(struct links *ls, int result, uint64_t now_ns); /* a descriptor, or -errno */
 void link_add_pending(struct links *ls, struct connection *c);
-/* For a connection that deserves_patience(), in the next tick: the answer to its handshake leaves then. */
+/*
+ * Extends the deadline of a connection that deserves_patience(). It is called in the next tick, when our answer to the
+ * handshake is sent.
+ */
 void link_await_handshake(struct links *ls, struct connection *c, uint64_t now_ns);
-/* Whether this host has had the turns to read what a pending connection has sent. */
+/* Returns true if the loop has run often enough to have read whatever a pending connection has sent. */
 bool link_was_read(const struct links *ls, const struct connection *c);
 /* Once a tick: closes stalled pending connections if others wait. Returns when to be called next. */
 uint64_t link_make_room(struct links *ls, uint64_t now_ns);
 
 /* ---- duplicate_host.c ---- */
 
-/* For a hello that fits. True: its host is linked with another nonce, and link_contest_tick() answers it. */
+/*
+ * Is called for a compatible hello. Returns true if its host is already linked with another nonce; link_contest_tick()
+ * then answers the hello later.
+ */
 bool link_contest_begin(struct links *ls, struct connection *c, uint64_t now_ns);
 uint64_t link_contest_tick(struct links *ls, uint64_t now_ns); /* returns when to be called next */
 
 /* ---- link_peers.c ---- */
 
-/* 0; -EINVAL. */
+/* Returns 0, or -EINVAL for a host id that is invalid, our own, or listed twice. */
 int link_add_peers(struct links *ls, const struct link_peer *peers, unsigned n);
 bool link_is_welcome(const struct links *ls, const struct peer *p);
-/* The peer that says this hello; NULL: it may not link. */
+/* Returns the peer that sent this hello, adding it as a guest if that is allowed. Returns NULL if it may not link. */
 struct peer *link_admit(struct links *ls, const struct wire_hello *hello, bool has_key);
 
 /* ---- hello_exchange.c ---- */
@@ -198,7 +205,7 @@ struct peer *link_admit(struct links *ls, const struct wire_hello *hello, bool h
 bool link_send_hello(struct links *ls, struct connection *c, uint16_t to);
 /* Ends a connection that is EXPLAINING. */
 void link_unexplained(struct links *ls, struct connection *c, uint64_t now_ns);
-/* Answer a hello that fits. */
+/* These two answer a compatible hello. */
 void link_welcome(struct links *ls, struct connection *c, uint64_t now_ns);
 void link_refuse_duplicate(struct links *ls, struct connection *c, const struct connection *link, uint64_t now_ns);
 /* Takes a frame of a connection that is GREETING or EXPLAINING. True: it is a hello that fits, and needs an answer. */

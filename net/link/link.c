@@ -5,13 +5,12 @@
  *     dialling side:   FREE -> DIALLING -> GREETING -> UP -> (BROKEN) -> FREE, and again after a pause
  *     accepting side:  FREE -> GREETING (pending)      -> UP -> (BROKEN) -> FREE
  *
- * The dialler says hello first. The other side reads it, answers with its own and is up; a hello that it
- * refuses it answers with one to nobody (`to` 0), so that both logs can say what does not fit. Nothing
- * else is sent before both hellos were read, but when the settings differ that both must agree on: then each side
- * tells its own (EXPLAINING), the one that refuses first, and the connection ends; or, if hosts may differ in them,
- * both say hello once more.
+ * The dialler says hello first. The other side answers with its own hello, and is then up. It refuses with a hello
+ * whose `to` is 0, so that both hosts can log the mismatch. Nothing else is sent before both hellos were read, unless
+ * the cluster settings differ. In that case each side sends its settings (EXPLAINING), the refusing side first. The
+ * connection then ends, or, if the difference is allowed, both send a second hello.
  *
- * Both sides may dial at once (link_dial.h). Then the connection of the side that dials counts, unless it does not get
+ * Both sides may dial at once (link_dial.h). Then the connection of the designated dialler wins, unless it does not get
  * through. The dialling side alone decides that, so both keep the same one.
  */
 #include <errno.h>
@@ -27,7 +26,7 @@ static struct connection *find_up(const struct links *ls, uint16_t host)
 	return p && p->connection && p->connection->phase == UP ? p->connection : NULL;
 }
 
-/* ---- out ---- */
+/* ---- sending ---- */
 
 int links_send(struct links *ls, uint16_t host, const void *frame, size_t len)
 {
@@ -85,7 +84,7 @@ void links_flush(struct links *ls)
 	rdma_flushed(ls->rdma);
 }
 
-/* ---- in ---- */
+/* ---- receiving ---- */
 
 static void on_received(struct links *ls, struct connection *c, const struct loop_event *event, uint64_t now_ns)
 {
@@ -100,7 +99,7 @@ static void on_received(struct links *ls, struct connection *c, const struct loo
 		return;
 	if (c->phase == UP || c->phase == BROKEN)
 		end(ls, c, now_ns, "%s", event->result ? strerror(-event->result) : "the peer closed the connection");
-	else if (c->phase == EXPLAINING) /* an agent that cannot say what it has, or refuses it */
+	else if (c->phase == EXPLAINING) /* The peer is too old to send its settings, or has rejected ours. */
 		link_unexplained(ls, c, now_ns);
 	else if ((why = link_tls_unanswered(ls, c)))
 		end(ls, c, now_ns, "%s: %s", c->address, why);
@@ -164,8 +163,11 @@ static void end_silent(struct links *ls, struct connection *c, uint64_t now_ns)
 		    c->is_patient ? LINK_CROWD_MS : LINK_HELLO_MS);
 }
 
-/* The peer's machine has taken the connection, and TCP notices if that machine goes away. If its agent is busy with a
- * crowd, a new connection would cost both sides another handshake, and wait at the end of the same queue. */
+/*
+ * Returns true if an overdue TLS handshake that we dialled should get more time. The peer's machine has accepted the
+ * connection, and TCP notices if it goes away. If its agent is busy with many handshakes, a new connection would only
+ * cost another one, and wait at the end of the same queue.
+ */
 static bool is_worth_waiting(const struct links *ls, const struct connection *c)
 {
 	const struct peer *p = find_peer(ls, c->host);
@@ -174,7 +176,7 @@ static bool is_worth_waiting(const struct links *ls, const struct connection *c)
 	       (tls_was_answered(c->tls) || p->dial.address + 1 >= addresses_count(p->is.addresses));
 }
 
-/* The handler hears of it now, because this host may be waiting to learn whether the peer can be reached. */
+/* Extends the deadline, but reports a refusal now: the agent may be waiting to learn whether the peer is reachable. */
 static void wait_longer(struct links *ls, struct connection *c, uint64_t now_ns)
 {
 	char reason[REASON_MAX];
@@ -253,7 +255,7 @@ void links_event(struct links *ls, const struct loop_event *event, uint64_t now_
 	}
 	ASSERT(slot < ls->n_connections);
 	c = &ls->connections[slot];
-	ASSERT(c->phase != FREE); /* the loop keeps quiet about what was forgotten */
+	ASSERT(c->phase != FREE); /* The loop reports no event after loop_forget(). */
 	switch (event->kind) {
 	case LOOP_CONNECTED: on_connected(ls, c, event->result, now_ns); break;
 	case LOOP_RECEIVED: on_received(ls, c, event, now_ns); break;
@@ -321,7 +323,7 @@ static void on_transport_changed(void *context, uint16_t host, bool by_rdma, con
 	ls->handler(ls->context, &event);
 }
 
-/* This host connects to voters only. */
+/* Returns true if the host is a voter, which holds for every host that this one dials. */
 static bool is_essential(void *context, uint16_t host)
 {
 	const struct link_peer *p = &find_peer(context, host)->is;
@@ -344,7 +346,7 @@ static const struct rdma_handler rdma_handler = {
 	.count_peers = count_peers,
 };
 
-/* ---- all of them ---- */
+/* ---- the set of links ---- */
 
 bool links_is_up(const struct links *ls, uint16_t host)
 {
@@ -385,7 +387,7 @@ int links_open(struct links **ret, struct loop *loop, const struct link_config *
 			      .transport_handler = &transport_handler };
 	TAILQ_INIT(&ls->free);
 	TAILQ_INIT(&ls->pending);
-	/* What is never used takes no memory. */
+	/* The arrays have their maximum size. Pages that are never touched take no memory. */
 	ls->peers = calloc(LINK_HOSTS_MAX, sizeof(*ls->peers));
 	ls->dirty = calloc(CONNECTIONS_MAX, sizeof(*ls->dirty));
 	ls->connections = calloc(CONNECTIONS_MAX, sizeof(*ls->connections));

@@ -5,8 +5,9 @@
  * has had time to identify itself is then closed to make room. So returning hosts get in, however many connections
  * stay silent.
  *
- * A handshake is expensive, and a host whose connection is closed begins another one. So a crowd of hosts must not be
- * hurried: a connection that has shown the key gets LINK_CROWD_MS, and makes room only when no other one gets through.
+ * A handshake is expensive, and a host whose connection is closed begins another one. So when many hosts connect at
+ * once, a connection that has proved the key gets LINK_CROWD_MS. It is closed to make room only if no handshake at all
+ * is completing.
  */
 #include <errno.h>
 #include <netinet/tcp.h>
@@ -14,14 +15,17 @@
 
 #include "net/link/internal.h"
 
-#define SPOKEN_MS 100u     /* a host that can be reached has said hello by then, … */
-#define SPOKEN_TICKS 4u    /* … and we have had the time to read it */
-#define HANDSHAKE_MS 1500u /* for a handshake: of a thousand hosts that return at once, too */
-#define KERNEL_WAITS_S 10  /* for a first byte, before we hear of a connection */
+#define SPOKEN_MS 100u     /* A reachable host sends its hello within this time. */
+#define SPOKEN_TICKS 4u    /* Within this many ticks, this host has read what arrived. */
+#define HANDSHAKE_MS 1500u /* time for a handshake, even if a thousand hosts return at once */
+#define KERNEL_WAITS_S 10  /* how long the kernel holds back a connection that has sent nothing */
 
-/* ---- who listens ---- */
+/* ---- listening sockets ---- */
 
-/* Who connects speaks first, so a silent connection need not concern us. Without that option it only costs more. */
+/*
+ * Starts accepting on `fd`. The dialler always sends first, so TCP_DEFER_ACCEPT can keep silent connections in the
+ * kernel. The option only saves work, so its failure is ignored.
+ */
 static int watch(struct links *ls, int fd)
 {
 	int wait_s = KERNEL_WAITS_S;
@@ -58,7 +62,7 @@ bool link_was_read(const struct links *ls, const struct connection *c)
 	return ls->ticks - c->begun_tick >= SPOKEN_TICKS;
 }
 
-/* The time that it has waited for this host does not count against it. */
+/* The connection's time starts again, because so far it was waiting for this host. */
 void link_await_handshake(struct links *ls, struct connection *c, uint64_t now_ns)
 {
 	c->is_patient = true;
@@ -69,7 +73,7 @@ void link_await_handshake(struct links *ls, struct connection *c, uint64_t now_n
 	TAILQ_INSERT_TAIL(&ls->pending, c, among);
 }
 
-/* The oldest one that has had its time. */
+/* Returns the oldest pending connection of this kind, encrypted or not, that has exceeded its time, or NULL. */
 static struct connection *find_slow(const struct links *ls, bool encrypted, uint64_t now_ns)
 {
 	uint64_t timeout_ns = (encrypted ? HANDSHAKE_MS : SPOKEN_MS) * NS_PER_MS;
@@ -142,7 +146,7 @@ void link_accepted(struct links *ls, int result, uint64_t now_ns)
 		link_tell_refused(ls, 0, reason);
 		return;
 	}
-	ASSERT(ls->n_pending < LINK_PENDING_MAX); /* else nobody listens */
+	ASSERT(ls->n_pending < LINK_PENDING_MAX); /* At the limit the listeners are not watched. */
 	begin_pending(ls, result, now_ns);
 }
 

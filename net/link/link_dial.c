@@ -1,7 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * link_dial: see link_dial.h.
- */
 #include "net/link/link_dial.h"
 
 #include "lib/base/base.h"
@@ -9,7 +6,7 @@
 #define PAUSE_MIN_NS (5 * NS_PER_MS)
 #define PAUSE_MAX_NS NS_PER_S
 #define SETTLED_NS (100 * NS_PER_MS)    /* a link that lived that long is dialled again at once */
-#define DECLINED_MAX_NS (60 * NS_PER_S) /* an earlier build says a line in its log each time */
+#define DECLINED_MAX_NS (60 * NS_PER_S) /* longest pause after a declined dial, which older releases log each time */
 
 void dial_begin(struct dial *d, const struct link_peer *peer, uint64_t reverse_ns, uint64_t now_ns)
 {
@@ -24,7 +21,10 @@ static void dial_later(struct dial *d, uint64_t now_ns)
 	d->pause_ns = MIN(d->pause_ns * 2, PAUSE_MAX_NS);
 }
 
-/* All addresses of a host are tried in one go; the next time begins with the one that was good last. */
+/*
+ * Moves on to the host's next address, to be dialled without a pause. Returns false when all have been tried. After a
+ * success the index stays, so the next dial begins with the address that worked.
+ */
 static bool try_next_address(struct dial *d, const struct link_peer *peer, uint64_t now_ns)
 {
 	if (++d->address >= addresses_count(peer->addresses)) {
@@ -63,7 +63,7 @@ void dial_again(struct dial *d, const struct link_peer *peer, enum dial_end how,
 		return;
 	if (!addresses_count(peer->addresses) || !persists)
 		return;
-	if (how == DIAL_CROSSED) { /* after equal pauses they would cross again */
+	if (how == DIAL_CROSSED) { /* The two sides pause for different times, or their dials would cross again. */
 		d->at_ns = now_ns + (d->yields ? LINK_REVERSE_EVERY_MS * NS_PER_MS : PAUSE_MIN_NS);
 	} else if (!peer->dial && !(peer->eager && how == DIAL_LOST)) {
 		reverse_connect_again(d, how, now_ns);
@@ -74,7 +74,11 @@ void dial_again(struct dial *d, const struct link_peer *peer, enum dial_end how,
 		/* Two reverse connects that cross end each other. After equal pauses they would cross again. */
 		d->at_ns = now_ns + LINK_REVERSE_EVERY_MS * NS_PER_MS;
 	} else {
-		if (how == DIAL_LOST) /* it had been away for long, perhaps, and connects anew to say that it votes */
+		/*
+		 * The pause may have grown while the peer was away. It is cut, because the peer may just be
+		 * reconnecting to announce that it votes.
+		 */
+		if (how == DIAL_LOST)
 			d->pause_ns = MIN(d->pause_ns, SETTLED_NS);
 		dial_later(d, now_ns);
 	}

@@ -16,23 +16,23 @@
 struct dial {
 	uint64_t at_ns; /* NEVER: not now, or not by us */
 	uint64_t pause_ns;
-	unsigned address; /* place in the peer's */
-	bool yields;      /* true on one side of a link, false on the other; the caller sets it, and it stays */
+	unsigned address; /* index into the peer's addresses */
+	bool yields;      /* this side waits longer after crossing dials; the caller sets it on one side only */
 };
 
 enum dial_end {
 	DIAL_FAILED,  /* nobody there, or somebody else */
-	DIAL_REFUSED, /* its settings are others than ours */
-	/* all fits, but it dials itself: an agent that knows no reverse connect, or is just dialling */
+	DIAL_REFUSED, /* the peer's settings differ from ours */
+	/* The peer is compatible, but dials us itself: it knows no reverse connects, or is dialling right now. */
 	DIAL_DECLINED,
-	DIAL_CROSSED, /* each side refused the other one: by their files, both dial */
+	DIAL_CROSSED, /* each side refused the other, because by its own configuration each is the dialler */
 	DIAL_AGAIN,   /* a step in finding out how to encrypt: the next one follows at once */
 	DIAL_LOST,    /* it was up, for `up_ns` */
 };
 
-/* The first time. `reverse_ns`: how long to wait for the other host before a reverse connect. */
+/* Schedules the first dial. `reverse_ns` is how long to wait for the other host before a reverse connect. */
 void dial_begin(struct dial *d, const struct link_peer *peer, uint64_t reverse_ns, uint64_t now_ns);
-/* The next time, after a connection has ended. */
+/* Schedules the next dial after a connection has ended. */
 void dial_again(struct dial *d, const struct link_peer *peer, enum dial_end how, uint64_t up_ns, uint64_t now_ns);
 
 #endif

@@ -128,7 +128,9 @@ static void begin_plain(struct links *ls, struct connection *c, const unsigned c
 		    : "the peer sent no valid paxshm hello");
 }
 
-/* A host that has waited too long has closed its connection by now, and would cost a handshake. */
+/*
+ * Returns true if the peer has closed the connection already, perhaps after waiting too long. That saves a handshake.
+ */
 static bool has_gone(const struct connection *c)
 {
 	char byte;

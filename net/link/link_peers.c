@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * link_peers: the hosts that may link. Those of the configuration are known from the start. Others are guests: whoever
- * uses the links says each time whether they may; with open membership the key is enough. A guest is dialled only if
- * they have given its address.
+ * link_peers: the hosts that may link. Those of the configuration are known from the start. Others are guests, which
+ * the `admits` callback must approve for each connection. With open membership the key is enough. A guest is dialled
+ * only if the caller has supplied its address.
  */
 #include <errno.h>
 

@@ -49,7 +49,9 @@ static void release(struct attempt *a)
 	*a = (struct attempt){ .state = OVER, .address = a->address };
 }
 
-/* The reason of the preferred address counts, and the next address need not wait any longer. */
+/*
+ * Ends a failed attempt, and starts the next address at once. The reason of the preferred address replaces any other.
+ */
 static void fail(struct run *r, struct attempt *a, const char *reason)
 {
 	char text[ADDRESS_TEXT];

@@ -27,9 +27,10 @@ struct link_query {
 	int wait_ms;
 
 	/* Results, zero before the run. */
-	union address reached;       /* where the host has answered; none: it has not */
-	char reason[TLS_REASON_MAX]; /* why not */
-	bool is_silent;              /* its machine has taken a connection, which was still open at the end */
+	union address reached;       /* the address at which the host answered; empty if it did not */
+	char reason[TLS_REASON_MAX]; /* why no answer came */
+	/* the host's machine accepted a connection, but it was still unanswered at the end */
+	bool is_silent;
 };
 
 /* Returns 0; -EAGAIN: the handler refused the answer; -EHOSTUNREACH: none came; or an error of tls_context_open(). */
