@@ -12,7 +12,7 @@
 #include "lib/base/clock.h"
 #include "net/loop/loop_engine.h"
 
-#define NEAR_NS (2 * NS_PER_MS) /* of a deadline */
+#define NEAR_NS (2 * NS_PER_MS) /* A deadline at most this far away is left to the timer. */
 
 void loop_close(struct loop *l)
 {
@@ -131,7 +131,7 @@ int loop_poll(struct loop *l, int fd, uint64_t tag)
 
 int loop_send(struct loop *l, int fd, const void *bytes, size_t len, uint64_t tag)
 {
-	if (len == 0 || len > INT32_MAX) /* the result must be able to say it */
+	if (len == 0 || len > INT32_MAX) /* The event's result, an int, must be able to hold the length. */
 		return -EINVAL;
 	return start(l, fd, LOOP_OUT, LOOP_OP_SEND, bytes, len, tag);
 }
@@ -180,7 +180,9 @@ uint64_t loop_arm_due(struct loop *l, uint64_t now_ns)
 
 	if (n == 0)
 		return NEVER;
-	/* Arming may call the handler, which may queue more: that is behind n. */
+	/*
+	 * Arming may call the handler, which may queue more sides. Those land after index n and wait for the next call.
+	 */
 	for (unsigned i = 0; i < n; i++) {
 		struct loop_ref ref = l->queue[i];
 		struct loop_side *side = loop_side(l, ref.fd, ref.which);
@@ -257,7 +259,7 @@ static void tell(struct loop *l, enum loop_event_kind kind, uint64_t tag, int fd
 	l->handler(l->context, &event);
 }
 
-/* Ends the watch first: the handler may start the next one. */
+/* Reports the last event of a watch. It ends the watch first, because the handler may start the next one. */
 static void tell_last(struct loop *l, enum loop_event_kind kind, struct loop_side *side, int fd, int result)
 {
 	uint64_t tag = side->tag;
@@ -266,12 +268,15 @@ static void tell_last(struct loop *l, enum loop_event_kind kind, struct loop_sid
 	tell(l, kind, tag, fd, result, NULL);
 }
 
-/* Each of these puts the side where it belongs before it tells: the handler may forget or start anything. */
+/*
+ * Each of the following functions updates the side's state before it calls the handler, which may forget or start any
+ * watch.
+ */
 
 static void accept_result(struct loop *l, int fd, struct loop_side *side, int result, bool more)
 {
 	switch (result) {
-	/* accept(2): what went wrong with the new connection before it was taken. The next one may be well. */
+	/* These errors concern only the new connection (see accept(2)), so accepting goes on. */
 	case -EINTR:
 	case -ECONNABORTED:
 	case -EPROTO:
@@ -307,7 +312,10 @@ static void accept_result(struct loop *l, int fd, struct loop_side *side, int re
 static void receive_result(struct loop *l, int fd, struct loop_side *side, int result, const unsigned char *bytes,
 			   bool more)
 {
-	/* Out of provided buffers: the handlers of this turn give them back. */
+	/*
+	 * ENOBUFS means that the provided buffers ran out. They are returned in this turn, so the receive is armed
+	 * again.
+	 */
 	bool again = result == -ENOBUFS || result == -EINTR;
 
 	if (result <= 0 && !again) {

@@ -38,28 +38,35 @@ struct loop_event {
 	int fd;
 	int result;
 	const unsigned char *bytes; /* valid during the handler only */
-	uint64_t now_ns; /* CLOCK_MONOTONIC, not before what is told had happened; io_uring reads it once a turn */
+	uint64_t now_ns;            /* CLOCK_MONOTONIC, read after the event happened; io_uring reads it once a turn */
 };
 
 typedef void loop_handler(void *context, const struct loop_event *event);
 
 struct loop;
 
-/* 0; -ENOSYS: LOOP_URING was asked for and the kernel has none, forbids it or is older than 6.0; -EMFILE, -ENFILE,
- * -ENOMEM. LOOP_AUTO takes io_uring where it works. *ret_why, when given: what is wrong with io_uring and what to
- * do about it, for the log; NULL: nothing, or it was not asked for. Call it in the thread that will run the loop. */
+/*
+ * Opens a loop; call it in the thread that will run the loop. LOOP_AUTO uses io_uring where it works. Returns 0,
+ * -EMFILE, -ENFILE or -ENOMEM, or -ENOSYS if LOOP_URING was requested and the kernel lacks it, forbids it or is older
+ * than 6.0.
+ *
+ * If `ret_why` is not NULL, it receives a text for the log on why io_uring is unusable and what to do. The text is NULL
+ * if io_uring works or was not tried.
+ */
 int loop_open(struct loop **ret, enum loop_engine engine, const char **ret_why);
 void loop_close(struct loop *l);                    /* closes no descriptor of the caller's; NULL is fine */
 const char *loop_engine_name(const struct loop *l); /* "io_uring (single issuer, deferred)", "epoll", … */
 
-/* Each starts a watch and answers 0; -EBADF: no number of a descriptor; -EBUSY: this side is watched already
- * (accept, receive and poll are one side, connect and send the other); -EINVAL: nothing or more than 2 GiB to
- * send; -ENOMEM. No system call is made before the next turn, and all results come as events.
- * accept, receive and poll go on until loop_forget; after a result below 0, and a RECEIVED of 0, they have ended by
- * themselves, but for an accept that failed for want of descriptors or memory (-EMFILE, -ENFILE, -ENOBUFS, -ENOMEM):
- * that is said once, and tried again by the loop after 100 ms.
- * poll reports a descriptor in each turn in which it is readable, whether the handler reads all of it or not. */
-int loop_accept(struct loop *l, int fd, uint64_t tag); /* fd does not block */
+/*
+ * Each of these starts a watch. No system call is made before the next turn, and all results come as events. Returns 0;
+ * -EBADF for an invalid descriptor number; -EBUSY if this side of the descriptor is already watched (accept, receive
+ * and poll share one side, connect and send the other); -EINVAL for a send of 0 bytes or more than 2 GiB; -ENOMEM.
+ *
+ * Accept, receive and poll continue until loop_forget(), a negative result, or a RECEIVED of 0. The exception is an
+ * accept that lacks descriptors or memory (-EMFILE, -ENFILE, -ENOBUFS, -ENOMEM): the loop reports that, and retries
+ * after 100 ms. A poll reports its descriptor in every turn in which it is readable.
+ */
+int loop_accept(struct loop *l, int fd, uint64_t tag); /* `fd` must be non-blocking. */
 int loop_connect(struct loop *l, int fd, const struct sockaddr *address, socklen_t len, uint64_t tag);
 int loop_receive(struct loop *l, int fd, uint64_t tag);
 int loop_poll(struct loop *l, int fd, uint64_t tag);
@@ -71,9 +78,11 @@ int loop_send(struct loop *l, int fd, const void *bytes, size_t len, uint64_t ta
  * from or writes to any buffer of theirs. */
 void loop_forget(struct loop *l, int fd);
 
-/* One turn: submits what was queued, waits for something until `deadline_ns` (CLOCK_MONOTONIC, absolute;
- * 0: does not wait; NEVER), hands every event that is there to the handler. 0 or -errno. May end early without an
- * event: after a signal, when only what was forgotten completed, or at the near deadline of an earlier turn. */
+/*
+ * One turn: submits what was queued, waits for something until `deadline_ns` (CLOCK_MONOTONIC, absolute; 0: does not
+ * wait; NEVER), hands every event that is there to the handler. 0 or -errno. May end early without an event: after a
+ * signal, when only forgotten watches completed, or at the near deadline of an earlier turn.
+ */
 int loop_turn(struct loop *l, uint64_t deadline_ns, loop_handler *handler, void *context);
 
 uint64_t loop_now_ns(void); /* CLOCK_MONOTONIC */

@@ -25,7 +25,7 @@
 #include "net/loop/loop.h"
 
 #define LOOP_ACCEPT_PAUSE_MS 100u
-#define LOOP_FD_MAX (1 << 26) /* a descriptor's number fits a completion's name */
+#define LOOP_FD_MAX (1 << 26) /* A descriptor must fit into the user_data of an io_uring request. */
 
 enum loop_which { LOOP_IN, LOOP_OUT, LOOP_SIDES };
 enum loop_op { LOOP_OP_NONE, LOOP_OP_ACCEPT, LOOP_OP_RECEIVE, LOOP_OP_POLL, LOOP_OP_CONNECT, LOOP_OP_SEND };
@@ -36,9 +36,9 @@ struct loop_side {
 	uint64_t not_before_ns;     /* QUEUED: armed not before this time; 0: in the next turn */
 	const unsigned char *bytes; /* SEND: the caller's; CONNECT: our copy of the address */
 	size_t len, done;
-	uint32_t generation; /* of the watch: a completion with another one is of a forgotten watch */
+	uint32_t generation; /* identifies the watch; a completion with another generation is stale */
 	uint8_t op, state;
-	bool in_queue;   /* has a place in the queue, perhaps of an earlier watch */
+	bool in_queue;   /* the queue has an entry for this side, perhaps from an earlier watch */
 	bool wait_ready; /* io_uring: the kernel would not wait for this operation itself: poll first */
 };
 
@@ -55,17 +55,19 @@ struct loop_ref {
 struct loop_ops {
 	const char *(*name)(const struct loop *l);
 	void (*close)(struct loop *l);
-	/* Hands a QUEUED side to the kernel; it is ARMED afterwards, or complete. False: no room, try in the next
-	 * turn. */
+	/*
+	 * Hands a QUEUED side to the kernel, after which it is ARMED or complete. Returns false if there is no room in
+	 * this turn.
+	 */
 	bool (*arm)(struct loop *l, int fd, enum loop_which which);
-	/* Takes back what is ARMED on both sides: no buffer of theirs is touched afterwards. */
+	/* Cancels the ARMED requests of both sides. The kernel touches none of their buffers afterwards. */
 	void (*disarm)(struct loop *l, int fd);
 	int (*turn)(struct loop *l, uint64_t deadline_ns);
 };
 
 struct loop {
 	const struct loop_ops *ops;
-	struct loop_fd *fds; /* by number; moves when it grows: never kept across a handler */
+	struct loop_fd *fds; /* indexed by descriptor; a handler may reallocate it, so keep no pointer across one */
 	int n_fds;
 	struct loop_ref *queue;
 	unsigned n_queue;
@@ -76,7 +78,7 @@ struct loop {
 		int fd;
 		uint64_t at_ns; /* 0: it is not set */
 	} timer;                /* for near deadlines: loop.c */
-	uint64_t told_ns;       /* of the events told now; 0: the next one reads the clock, for a result of later */
+	uint64_t told_ns;       /* timestamp for the current events; 0 makes the next event read the clock again */
 	loop_handler *handler;  /* of the turn under way, else NULL */
 	void *context;
 };
@@ -87,17 +89,19 @@ enum loop_flavour { LOOP_DEFERRED, LOOP_COOPERATIVE, LOOP_PLAIN, LOOP_FLAVOURS }
 int loop_uring_open(struct loop **ret, enum loop_flavour flavour, const char **ret_why);
 int loop_epoll_open(struct loop **ret);
 
-/* Without the timer a loop works all the same. */
+/* Creates the timer for near deadlines. A failure is ignored, because the loop also works without it. */
 void loop_timer_open(struct loop *l);
 
 struct loop_side *loop_side(struct loop *l, int fd, enum loop_which which);
 
-/* Arms what is due; answers when the next queued side will be. */
+/* Arms the queued sides that are due. Returns when the next one is due, or NEVER. */
 uint64_t loop_arm_due(struct loop *l, uint64_t now_ns);
-/* Back into the queue. */
+/* Queues a side, to be armed in a turn at or after `not_before_ns`. */
 void loop_queue(struct loop *l, int fd, enum loop_which which, uint64_t not_before_ns);
-/* A result of an ARMED side: moves it on and tells the handler what it must know. `more`: the engine
- * stays armed. After it anything may have happened to the descriptor. */
+/*
+ * Handles a result of an ARMED side: updates its state, and calls the handler if there is an event. `more` means that
+ * the request stays armed. The handler may have forgotten, closed or reused the descriptor by the time this returns.
+ */
 void loop_complete(struct loop *l, int fd, enum loop_which which, int result, const unsigned char *bytes, bool more);
 
 #endif

@@ -116,7 +116,10 @@ static void ready_out(struct loop *l, int fd)
 		loop_complete(l, fd, LOOP_OUT, result, NULL, true);
 }
 
-/* What a handler forgot or started in this turn is not ARMED before the next: its readiness here is another's. */
+/*
+ * Performs the operations for which a descriptor is ready. Only ARMED sides count: a watch that a handler started in
+ * this turn is still QUEUED, and the readiness may belong to the descriptor's previous use.
+ */
 static void dispatch(struct loop *l, const struct epoll_event *event)
 {
 	const uint32_t broken = EPOLLHUP | EPOLLERR;
@@ -126,10 +129,13 @@ static void dispatch(struct loop *l, const struct epoll_event *event)
 		ready_in(l, fd);
 	if (loop_side(l, fd, LOOP_OUT)->state == LOOP_ARMED && event->events & (EPOLLOUT | broken))
 		ready_out(l, fd);
-	(void)update_interest(l, fd); /* takes back at most, and what is gone is taken back */
+	/*
+	 * This can only remove interest. It fails only if the descriptor is closed, which has removed the interest too.
+	 */
+	(void)update_interest(l, fd);
 }
 
-/* Sends and connects are tried at once: most succeed, and need no interest. */
+/* Sends and connects are tried at once. Most succeed, and then need no epoll_ctl(). */
 static bool epoll_arm(struct loop *l, int fd, enum loop_which which)
 {
 	struct loop_side *side = loop_side(l, fd, which);
@@ -162,7 +168,7 @@ static void epoll_disarm(struct loop *l, int fd)
 	l->fds[fd].interest = 0;
 }
 
-/* Rounded up: a turn is never over early for nothing. */
+/* Returns the timeout for epoll_wait(), rounded up so that a turn does not end just before its deadline. */
 static int timeout_ms(uint64_t now_ns, uint64_t deadline_ns)
 {
 	if (deadline_ns == NEVER)

@@ -7,10 +7,10 @@
  * cancelling. All of it is tried when the ring is opened; where something is missing the answer is
  * -ENOSYS and epoll does the work.
  *
- * Listeners are polled, and connections taken by a call of their own. An accept in the ring waits
- * exclusively: of all who wait for one socket, one is woken. A killed agent's ring goes on waiting for
- * some milliseconds while its successor listens to the same socket, and would be the one that is
- * woken; nobody would take that connection before another one comes. Polls are woken all.
+ * Listeners are polled, and connections taken by a call of their own. An accept in the ring waits exclusively: only one
+ * of a socket's waiters is woken. A killed agent's ring goes on waiting for some milliseconds while its successor
+ * listens to the same socket, and would be the one that is woken; nobody would take that connection before another one
+ * comes. A connection wakes all polls.
  *
  * Polls are armed again after each report, by the submission that is made anyway: a multishot poll
  * reports edges, and a handler that leaves something unread would never hear of it again.
@@ -86,7 +86,7 @@ static struct request request_of(uint64_t name)
 	};
 }
 
-/* ---- provided buffers: lent to the kernel but while a handler looks at one ---- */
+/* ---- provided buffers: the kernel has each one, except while a handler reads it ---- */
 
 static void lend_buffer(struct loop_uring *u, unsigned id)
 {
@@ -164,9 +164,9 @@ static bool uring_arm(struct loop *l, int fd, enum loop_which which)
 	return true;
 }
 
-/* ---- taking back ---- */
+/* ---- cancelling ---- */
 
-/* What a submission that failed has left behind is not submitted later. */
+/* Replaces a request with a NOP if a failed submission has left it in the ring, so that it is not submitted later. */
 static void withdraw(struct loop_uring *u, uint64_t name)
 {
 	for (unsigned back = io_uring_sq_ready(&u->ring); back; back--) {
@@ -187,11 +187,15 @@ static void cancel(struct loop_uring *u, uint64_t name)
 		u->base.counts.enters++;
 		rc = io_uring_register_sync_cancel(&u->ring, &reg);
 	} while (rc == -EINTR);
-	ASSERT(rc == 0 || rc == -ENOENT); /* taken back; or complete, and its completion will find nobody */
+	/* The request is cancelled, or was complete; its completion is then ignored. */
+	ASSERT(rc == 0 || rc == -ENOENT);
 }
 
-/* A request that waits only looked for readiness so far; cancelled, it never looks again. Entering the
- * ring afterwards lets go of the requests, and so of the file: closing it then closes it. */
+/*
+ * Cancels the descriptor's requests. A waiting request has only polled so far, and after the cancellation it never
+ * touches its buffer. Entering the ring afterwards frees the requests and their references to the file, so that close()
+ * really closes it.
+ */
 static void uring_disarm(struct loop *l, int fd)
 {
 	struct loop_uring *u = of(l);
@@ -220,13 +224,19 @@ static bool nobody_waits(const struct loop *l, const struct request *request)
 	return side->state != LOOP_ARMED || side->generation != request->generation;
 }
 
-/* Descriptors that do not block make some kernels give up where they would have waited. */
+/*
+ * Returns true if the operation must wait for readiness first. On a non-blocking descriptor, some kernels fail the
+ * request instead of waiting.
+ */
 static bool must_poll_first(const struct loop_side *side, int result)
 {
 	return side->op == LOOP_OP_CONNECT ? result == -EINPROGRESS || result == -EALREADY : result == -EAGAIN;
 }
 
-/* A listener is readable, or its poll failed. One connection a turn: what is left is reported again. */
+/*
+ * Accepts one connection from a readable listener, or reports its failed poll. Further connections are reported in
+ * later turns.
+ */
 static void accept_ready(struct loop *l, int fd, int result)
 {
 	if (result >= 0) {
@@ -236,7 +246,7 @@ static void accept_ready(struct loop *l, int fd, int result)
 		if (result < 0)
 			result = -errno;
 	}
-	if (result == -EAGAIN) /* it left again before it was taken */
+	if (result == -EAGAIN) /* The connection went away before we accepted it. */
 		loop_queue(l, fd, LOOP_IN, 0);
 	else
 		loop_complete(l, fd, LOOP_IN, result, NULL, false);
@@ -268,7 +278,7 @@ static void reap(struct loop_uring *u, const struct io_uring_cqe *cqe)
 	unsigned flags = cqe->flags, id = flags >> IORING_CQE_BUFFER_SHIFT;
 	int result = cqe->res;
 
-	io_uring_cq_advance(&u->ring, 1); /* before the handler: it may enter the ring */
+	io_uring_cq_advance(&u->ring, 1); /* This comes first, because the handler may enter the ring. */
 	completed(&u->base, &request, result,
 		  flags & IORING_CQE_F_BUFFER ? u->buffers + (size_t)id * BUFFER_SIZE : NULL,
 		  flags & IORING_CQE_F_MORE);
@@ -301,12 +311,14 @@ static int uring_turn(struct loop *l, uint64_t deadline_ns)
 	struct io_uring_cqe *cqe;
 
 	l->told_ns = 0;
-	/* Those that came up to now; what handlers cause is for the next turn. */
+	/* Only the completions that are there now are handled. Those that handlers cause wait for the next turn. */
 	for (unsigned n = io_uring_cq_ready(&u->ring); n && io_uring_peek_cqe(&u->ring, &cqe) == 0; n--)
 		reap(u, cqe);
 
-	/* Nothing came in time; a signal; short of memory or completions not yet reaped: the next turn submits the
-	 * rest. */
+	/*
+	 * A timeout, a signal, a lack of memory and a full completion queue are no errors. The next turn submits what
+	 * is left.
+	 */
 	if (rc == -ETIME || rc == -EINTR || rc == -EAGAIN || rc == -EBUSY)
 		return 0;
 	return MIN(rc, 0);
@@ -367,7 +379,9 @@ static void note_result(void *context, const struct loop_event *event)
 	*(int *)context = event->result;
 }
 
-/* No probe tells whether a receive may be multishot, so one is made; forgetting it tries cancelling too. */
+/*
+ * Tests multishot receive and synchronous cancelling on a socket pair, because the kernel's probe does not report them.
+ */
 static bool receives_and_cancels(struct loop_uring *u)
 {
 	struct io_uring_sync_cancel_reg nothing = { .addr = UINT64_MAX,
