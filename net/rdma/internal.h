@@ -16,26 +16,27 @@
 #include "net/rdma/rdma.h"
 #include "net/rdma/verbs.h"
 
-#define POSITION 8u          /* bytes of a position in the stream */
-#define STALL_MS 100u        /* longer than a busy host takes; locks wait for as long when a cable is cut */
+#define POSITION 8u /* bytes of a position in the stream */
+/* RDMA counts as stalled after this long. A busy host is faster; a cut cable delays locks by this time. */
+#define STALL_MS 100u
 #define NO_DEVICE_MS 600000u /* between searches on a host that never had a device: each takes milliseconds */
 
 /* The state of a connection that goes by RDMA, or is changing over. */
 struct rdma_path {
 	struct verbs_pair *pair;          /* NULL: falls back as soon as the other side has sent its position */
 	uint32_t number;                  /* of the pair */
-	uint32_t messages;                /* received, up to 3 */
-	bool turns, out;                  /* our bytes will go by RDMA; they do */
-	uint64_t in_from;                 /* theirs do from this one on; NEVER: not yet */
-	struct stream_buffer early;       /* those that came before the last one by TCP */
+	uint32_t messages;                /* messages received, counted up to 3 */
+	bool turns, out;                  /* turns: our sending is to change to RDMA; out: it has changed */
+	uint64_t in_from;                 /* stream position from which the peer sends by RDMA; NEVER: not known yet */
+	struct stream_buffer early;       /* bytes that came by RDMA before the last bytes by TCP */
 	size_t flown;                     /* bytes of `in_flight` that the pair has taken */
 	uint64_t told_ns;                 /* since when it goes by RDMA both ways; 0: not yet */
 	bool sending;                     /* the other side's device may not have taken everything yet */
-	uint64_t taken;                   /* messages that it had taken at the last check */
-	uint64_t due_ns;                  /* when it must have taken more, or when the change must be complete */
+	uint64_t taken;                   /* messages that the peer's device had acknowledged at the last check */
+	uint64_t due_ns;                  /* deadline for the next acknowledgement, or for completing the change */
 	struct stream_buffer kept;        /* the last bytes that we sent by RDMA */
-	uint64_t kept_from;               /* their position */
-	unsigned char position[POSITION]; /* of the other side, as far as it has come */
+	uint64_t kept_from;               /* the stream position of `kept` */
+	unsigned char position[POSITION]; /* the peer's position in a fallback, as far as it has arrived */
 	size_t position_len;
 };
 
@@ -48,24 +49,24 @@ struct rdma_link {
 	struct rdma_path *path; /* NULL: by TCP alone */
 	uint64_t offer_at_ns;
 	uint32_t pause_ms;
-	const char *why_not; /* as was reported last */
+	const char *why_not; /* the last reported reason for using TCP */
 	bool had_rdma;
 };
 
 struct rdma {
 	struct rdma_config config;
 	struct rdma_link *links; /* [host] */
-	unsigned n_links;        /* no host from this id on was ever linked */
+	unsigned n_links;        /* one more than the highest host id that was ever linked */
 	struct verbs *device;    /* open while there are pairs */
 	unsigned pairs;
 	uint64_t now_ns, next_ns; /* of the last tick, and when something is due */
-	bool waiting;             /* something that was queued found no room */
-	uint64_t messages;        /* that have come */
-	const char *why_not;      /* as was reported last */
-	const char *why_none;     /* no device could be opened */
-	uint64_t none_until_ns;   /* none is looked for before */
-	bool looked;              /* whether this host has any device, for a link that it did not dial */
-	bool had_any;             /* links that went by RDMA */
+	bool waiting;             /* some link has bytes for which its queue pair had no room */
+	uint64_t messages;        /* messages received so far */
+	const char *why_not;      /* the last reported reason for using TCP, on any link */
+	const char *why_none;     /* why no device could be opened */
+	uint64_t none_until_ns;   /* no device is looked for before this time */
+	bool looked;              /* rdma_expect_offer() has checked whether this host has a device */
+	bool had_any;             /* some link has used RDMA */
 };
 
 /* Whether the link has changed over in both directions. */
@@ -101,7 +102,10 @@ void rdma_send_rest(struct rdma_link *l);
 
 /* Sends our position, and keeps what the other side may lack. `told`: the other side has fallen back already. */
 void rdma_fall_back(struct rdma_link *l, bool told, const char *why, uint64_t now_ns);
-/* Takes bytes by TCP behind the last that were announced. Returns how many belonged to the other side's position. */
+/*
+ * Takes TCP bytes that follow the peer's announced end of TCP, which means that the peer has fallen back. Returns how
+ * many of them belong to its 8-byte position.
+ */
 size_t rdma_receive_position(struct rdma_link *l, const unsigned char *bytes, size_t len, uint64_t now_ns);
 
 /* ---- rdma_receive.c ---- */
@@ -121,7 +125,7 @@ void path_send_probe(const struct rdma_link *l);
 void path_turn_out(struct rdma_link *l);
 /* Sets when this side offers RDMA again. `lived`: the path was good for a long time. */
 void rdma_pause(struct rdma_link *l, bool lived, uint64_t now_ns);
-/* Closes a path by which nothing has gone yet. */
+/* Closes a path that has carried no bytes of the stream yet, and schedules the next offer. */
 void rdma_give_up(struct rdma_link *l, const char *why, uint64_t now_ns);
 void rdma_report(const struct rdma_link *l, bool by_rdma, const char *reason);
 void rdma_report_once(struct rdma_link *l, const char *why);

@@ -1,7 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * ipoib: see ipoib.h.
- */
 #include "net/rdma/ipoib.h"
 
 #include <net/if_arp.h>
@@ -62,7 +59,10 @@ static const struct ifaddrs *with_address(const struct ifaddrs *i, const union a
 	return NULL;
 }
 
-/* NULL: it is none of InfiniBand. The C libraries make room for it, though sll_addr is declared with 8 bytes. */
+/*
+ * Returns the 20-byte InfiniBand address in `a`, or NULL if it is of another kind. The C libraries allocate room for
+ * it, although sll_addr is declared with 8 bytes.
+ */
 static const uint8_t *hardware_address(const struct sockaddr *a)
 {
 	const struct sockaddr_ll *link = (const struct sockaddr_ll *)a;

@@ -21,13 +21,18 @@ struct ipoib {
 	union address own, mask;
 };
 
-/* False: no interface of this kind has the address. Ports do not count. May wait while a driver reconfigures its
- * device. */
+/*
+ * Finds the IPoIB interface that has the address `own`, ignoring its port number. Returns false if there is none. It
+ * may block while a driver reconfigures its device.
+ */
 bool ipoib_find(const union address *own, struct ipoib *ret);
 bool ipoib_find_among(const struct ifaddrs *interfaces, const union address *own, struct ipoib *ret);
 
 bool ipoib_has(const struct ipoib *i, const union address *own);
-/* Whether IP goes there without a router. Then both are in one fabric, and a LID names the same port for both. */
+/*
+ * Returns true if `other` is in the interface's subnet. Both hosts are then in one fabric, where a LID names the same
+ * port for both.
+ */
 bool ipoib_is_neighbour(const struct ipoib *i, const union address *other);
 
 #endif

@@ -2,7 +2,7 @@
 /* rdma: see rdma.h. This file has the links' registration, and what is due for each in a turn of the loop. */
 #include "net/rdma/internal.h"
 
-#define CHECK_MS 1000u /* the removal of a device waits for so long */
+#define CHECK_MS 1000u /* The device is checked this often, so its removal waits at most this long. */
 #define POLL_LOOKS 64u /* about as long as the rest of an idle turn, with its two system calls */
 
 struct rdma *rdma_new(const struct rdma_config *config)

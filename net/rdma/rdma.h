@@ -53,12 +53,12 @@ void rdma_free(struct rdma *r);                          /* after all links are 
 
 /* The link to this host may go by RDMA. The side that has dialled offers it. */
 void rdma_link_up(struct rdma *r, uint16_t host, struct transport *t, bool dialled);
-/* Before a connection is freed, whether it was announced here or not. */
+/* Must be called before any connection is freed, even one that rdma_link_up() has not seen. */
 void rdma_link_down(struct rdma *r, uint16_t host, const struct transport *t);
-/* Takes an ENDPOINT frame of a link that was announced. */
+/* Handles an ENDPOINT frame of a link for which rdma_link_up() was called. */
 void rdma_receive_endpoint(struct rdma *r, uint16_t host, const unsigned char *frame, size_t len, uint64_t now_ns);
 
-/* A turn of the loop, as links_tick() and its neighbours describe it. */
+/* These are the RDMA parts of links_tick(), links_flush() and the like; see link.h. */
 uint64_t rdma_tick(struct rdma *r, uint64_t now_ns);
 void rdma_flushed(struct rdma *r);
 uint64_t rdma_sleep(struct rdma *r, uint64_t until_ns);

@@ -2,7 +2,7 @@
 /* rdma_fallback: from RDMA back to TCP. rdma.h shows what the two sides send. */
 #include "net/rdma/internal.h"
 
-#define SETTLED_MS 60000u /* a path that lived that long was good */
+#define SETTLED_MS 60000u /* After a path has lasted this long, the pause before a new offer is reset. */
 
 void rdma_fall_back(struct rdma_link *l, bool told, const char *why, uint64_t now_ns)
 {
@@ -19,9 +19,12 @@ void rdma_fall_back(struct rdma_link *l, bool told, const char *why, uint64_t no
 	rdma_receive_all(l->rdma);
 	if (!rdma_link_is_up(l))
 		return;
-	ASSERT(l->path == p); /* no ENDPOINT frame changes it any more */
+	ASSERT(l->path == p); /* An ENDPOINT frame can no longer replace the path. */
 	rdma_pause(l, lived, now_ns);
-	/* The side that dialled has received the other one's position in answer to its own. */
+	/*
+	 * A fallback works only if the peer is known to have our end of TCP. That is so if the peer fell back first, or
+	 * if we dialled, since its position answers ours, or if its device has acknowledged our probe and our position.
+	 */
 	changed = path_is_complete(p) && (told || l->dialled || pair_taken(p->pair) >= 2);
 	have = pair_received(p->pair);
 	if (!changed || pair_sent_last(p->pair, &p->kept, &p->kept_from) < 0 ||

@@ -44,7 +44,10 @@ void rdma_expect_offer(struct rdma_link *l)
 	l->rdma->looked = true;
 }
 
-/* This does not wait, because TCP has just gone the same way: the kernel knows the hardware address. */
+/*
+ * Connects our queue pair to the peer's. This does not block on address resolution, because the TCP connection has just
+ * used the same route.
+ */
 static int connect_to(const struct rdma_link *l, const struct rdma_endpoint *theirs, const char **ret_why)
 {
 	union address peer = { 0 };
@@ -67,7 +70,7 @@ static void receive_offer(struct rdma_link *l, const struct rdma_endpoint *their
 	const char *why = no_device;
 	bool able = l->rdma->config.enabled && verbs_exist();
 
-	path_close(l); /* of an earlier offer */
+	path_close(l); /* An earlier offer may have left a path. */
 	if (able && (use_rdma(l, &endpoint, &why) < 0 || connect_to(l, theirs, &why) < 0)) {
 		path_close(l);
 		endpoint = (struct rdma_endpoint){ 0 };
@@ -85,7 +88,7 @@ static void receive_answer(struct rdma_link *l, const struct rdma_endpoint *thei
 	const char *why = "the peer has no RDMA device, or does not use it: see the peer's log";
 
 	if (!l->path || l->path->number != theirs->answers || l->path->messages)
-		return; /* to an offer that was given up */
+		return; /* This answers an offer that we have given up. */
 	if (theirs->pair && connect_to(l, theirs, &why) == 0) {
 		path_send_probe(l);
 		return;

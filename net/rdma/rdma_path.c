@@ -6,7 +6,8 @@
 
 #define PINNED_MAX (64u * 1024 * 1024)
 #define PAIRS_MAX (PINNED_MAX / VERBS_PAIR_BYTES)
-#define MORE_PEERS 56u /* that come while the device is open: 32 of a relay, 16 for hand-offs, and others */
+/* room for peers that appear while the device is open: 32 of a relay, 16 for hand-offs, and a few more */
+#define MORE_PEERS 56u
 #define CHANGE_MS 200u /* from our last byte by TCP until the other side's */
 #define PAUSE_MIN_MS 3000u
 #define PAUSE_MAX_MS 48000u /* RDMA is back within a minute after a repair */
@@ -18,7 +19,10 @@ void rdma_report(const struct rdma_link *l, bool by_rdma, const char *reason)
 	l->rdma->config.handler->changed(l->rdma->config.context, l->host, by_rdma, reason);
 }
 
-/* Most reasons are the same for all hosts, and each comes again with each try. */
+/*
+ * Reports why a link uses TCP, unless that reason was the last one reported. Most reasons apply to all hosts and recur
+ * at each attempt.
+ */
 void rdma_report_once(struct rdma_link *l, const char *why)
 {
 	bool known = why == l->rdma->why_not || why == l->why_not;
@@ -71,7 +75,7 @@ void rdma_close_device(struct rdma *r)
 
 /* ---- paths ---- */
 
-/* Observers leave room for the voters. */
+/* Returns true if the link may get a queue pair. The last few pairs are reserved for links to voters. */
 static bool has_room(const struct rdma_link *l)
 {
 	const struct rdma_config *c = &l->rdma->config;

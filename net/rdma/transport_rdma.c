@@ -83,7 +83,10 @@ static void rdma_receive(struct transport *t, const unsigned char *bytes, size_t
 	struct rdma_link *l = t->state;
 
 	for (size_t at = 0; at < len && rdma_link_is_up(l);) {
-		/* The other side has said by RDMA where its bytes by TCP end, and before it sent these. */
+		/*
+		 * The peer sends its end of TCP by RDMA before any later TCP bytes. So we read the RDMA messages first,
+		 * to know whether these bytes are data or a fallback.
+		 */
 		if (l->path && l->path->in_from == NEVER)
 			rdma_receive_all(l->rdma);
 		if (rdma_link_is_up(l))

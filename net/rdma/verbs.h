@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * verbs: RDMA. Messages of up to VERBS_MESSAGE bytes between two hosts, in order, through a pair of queues on each
- * side, until something fails. It never says which messages the other side has; that is for the two sides to settle:
- * the last ones can be read again, by their position among all bytes that were sent (rdma_fallback.c).
+ * verbs: the interface to an RDMA device. A queue pair carries messages of up to VERBS_MESSAGE bytes between two hosts,
+ * in order, until it fails. After a failure the two hosts must find out themselves which messages arrived. For that,
+ * the last messages sent can be read again by their position in the stream (rdma_fallback.c).
  *
- * libibverbs is looked for when a device is opened, so that paxshmd runs without it. Its words end here.
+ * libibverbs is loaded when a device is opened, so that paxshmd runs without it. Its types and error codes do not
+ * pass this interface. The "bell" is the device's completion channel.
  *
- *   verbs_library.c libibverbs, opened at run time
- *   verbs_device.c  the device, its completions and its bell
- *   verbs_port.c    its port with the address of a link: RoCE v2 or InfiniBand
- *   verbs_pair.c    queue pairs and their buffers
- *   verbs_none.c    in place of these, where the build found no headers of libibverbs
+ *   verbs_library.c   libibverbs, opened at run time
+ *   verbs_device.c    the device, its completions and its bell
+ *   verbs_port.c      its port with the address of a link: RoCE v2 or InfiniBand
+ *   verbs_pair.c      queue pairs and their buffers
+ *   verbs_none.c      in place of these, where the build found no headers of libibverbs
  *
  * Only verbs_open() and pair_connect() may wait. Used by: links. One thread, and not before a fork.
  */
@@ -38,17 +39,31 @@ bool verbs_exist(void);
 int verbs_open(struct verbs **ret, const union address *own, unsigned pairs, const char **ret_why);
 void verbs_close(struct verbs *v); /* after all its pairs; NULL is fine */
 
-/* The first is readable when something has come since verbs_arm(), the second when the device reports a fault. */
+/*
+ * Returns two descriptors to poll. The first, the completion channel, is readable when something has arrived since
+ * verbs_arm(). The second is readable when the device reports a fault.
+ */
 void verbs_bells(const struct verbs *v, int ret_fds[2]);
-/* Call them when it is. Pairs may have failed then. */
+/*
+ * Call verbs_rang() when the first descriptor is readable, and verbs_faulty() for the second. Pairs may have failed
+ * afterwards.
+ */
 void verbs_rang(struct verbs *v);
 void verbs_faulty(struct verbs *v);
-/* The first may stay readable until this is called: a system call, for when the answers are under way. */
+/*
+ * Reads the event that verbs_rang() has left in the completion channel, which stays readable until then. This costs a
+ * system call, so call it after the answers have been sent.
+ */
 void verbs_silence(struct verbs *v);
-/* To be called now and then: when somebody removes the device, all its pairs fail. Some drivers tell nobody, and the
- * removal then waits until nobody has the device open. */
+/*
+ * Fails all pairs if the device is being removed. Call it periodically: some drivers report no event, and the removal
+ * waits until nobody has the device open.
+ */
 void verbs_check(struct verbs *v);
-/* To be called before sleeping: from now on the bell rings. False: something has come meanwhile: do not sleep. */
+/*
+ * Arms the completion channel before the caller sleeps. Returns false if a message has arrived meanwhile, and the
+ * caller must not sleep.
+ */
 bool verbs_arm(struct verbs *v);
 
 struct verbs_message {
@@ -60,8 +75,11 @@ struct verbs_message {
 /* A pair has failed since the last call. */
 bool verbs_failed(struct verbs *v);
 
-/* Looks what has come: false: nothing. Then the next message of that, for any pair. The time must be read between the
- * two: a message that is taken for older than it is could end a lease too late. */
+/*
+ * verbs_look() polls for completions, and returns false if there are none. verbs_next() then returns their messages one
+ * by one, for any pair. Read the clock between the two calls: a lease that is counted from a time before its message
+ * arrived would be wrong.
+ */
 bool verbs_look(struct verbs *v);
 bool verbs_next(struct verbs *v, struct verbs_message *ret);
 
@@ -74,8 +92,10 @@ int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own
 void pair_close(struct verbs_pair *p); /* NULL is fine */
 uint32_t pair_tag(const struct verbs_pair *p);
 
-/* To the pair of that endpoint. 0 or -errno. Over Ethernet the kernel waits up to a second for the other host's
- * hardware address, if it does not have it: so TCP must have gone the same way just before. */
+/*
+ * Connects to the peer's queue pair. Returns 0 or -errno. Over Ethernet the kernel waits up to a second if it lacks the
+ * peer's hardware address, so TCP must have used the same route just before.
+ */
 int pair_connect(struct verbs_pair *p, const struct rdma_endpoint *theirs);
 
 /* NULL: the port of this endpoint belongs to the host with this address, and can be reached. Else why not, for the
@@ -83,16 +103,16 @@ int pair_connect(struct verbs_pair *p, const struct rdma_endpoint *theirs);
 const char *pair_cannot_reach(const struct verbs_pair *pair, const struct rdma_endpoint *endpoint,
 			      const union address *host);
 
-/* How many of these bytes it took; the bell rings when there is room for the rest. */
+/* Sends as much as fits, and returns that number of bytes. The completion channel signals when there is room again. */
 size_t pair_send(struct verbs_pair *p, const void *bytes, size_t len);
 /* How many messages were sent, and how many of them the device of the other side has taken. */
 uint64_t pair_sent(const struct verbs_pair *p);
 uint64_t pair_taken(const struct verbs_pair *p);
 const char *pair_failure(const struct verbs_pair *p); /* NULL: none so far */
 
-/* Nothing more comes but what verbs_next() has for it. */
+/* Stops the pair. It receives nothing more, but verbs_next() still returns what has already arrived. */
 void pair_stop(struct verbs_pair *p);
-uint64_t pair_received(const struct verbs_pair *p); /* bytes in all messages that verbs_next() has told of */
+uint64_t pair_received(const struct verbs_pair *p); /* total bytes that verbs_next() has returned */
 /* Adds the last VERBS_SLOTS messages to `out`, whether they have arrived or not: 0 or -ENOMEM. *ret_from: how many
  * bytes were sent before them. */
 int pair_sent_last(const struct verbs_pair *p, struct stream_buffer *out, uint64_t *ret_from);

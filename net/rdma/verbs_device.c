@@ -2,9 +2,9 @@
 /*
  * verbs_device: the device, its completions and its bell.
  *
- * One queue of completions and one channel serve all pairs. The channel rings once for each arming, and not for what
- * came before it: so after arming the queue is looked at once more. What was sent completes in a queue of its own that
- * is armed only when a pair has no room left: else each message would wake the agent twice.
+ * One queue of completions and one channel serve all pairs. The channel signals once per arming, and not for earlier
+ * completions, so the queue is polled once more after arming. Sends complete in a separate queue, which is armed only
+ * when a pair has no room left. Otherwise each message would wake the agent twice.
  */
 #include "net/rdma/verbs_internal.h"
 
@@ -17,7 +17,9 @@
 
 /* ---- the device ---- */
 
-/* libibverbs would wait for five seconds, in case udev is about to allow it. */
+/*
+ * Returns true if this user may not open the device file. libibverbs would wait five seconds for udev before it fails.
+ */
 static bool is_forbidden(const struct ibv_device *device)
 {
 	char path[sizeof("/dev/infiniband/") + sizeof(device->dev_name)];
@@ -147,7 +149,7 @@ void verbs_check(struct verbs *v)
 		all_failed(v, "the device was removed");
 }
 
-/* A device whose cable is out says so; without that its pairs would only notice that nothing is taken any more. */
+/* Handles the device's asynchronous events. A pulled cable thus fails its pairs at once, instead of after a stall. */
 void verbs_faulty(struct verbs *v)
 {
 	struct ibv_async_event event;
@@ -175,13 +177,15 @@ static bool read_event(struct verbs *v)
 	if (verbs_library->ibv_get_cq_event_(v->channel, &which, &context))
 		return false;
 	*(which == v->received ? &v->armed : &v->sent_armed) = false;
-	/* Each must be acknowledged before its queue is destroyed: that would wait for ever. */
+	/* Every event must be acknowledged, or destroying its queue would block for ever. */
 	verbs_library->ibv_ack_cq_events_(which, 1);
 	return true;
 }
 
-/* What was armed rings once. To look for more than that would be a system call for each message. If only one queue can
- * have rung, not even that call is needed before its messages are answered. */
+/*
+ * Reads the channel's events. Each armed queue signals only once, so reading stops when none is armed, which saves a
+ * system call. If only the receive queue was armed, even its event is left for verbs_silence().
+ */
 void verbs_rang(struct verbs *v)
 {
 	v->rings = !v->sent_armed;
@@ -211,7 +215,7 @@ bool verbs_look(struct verbs *v)
 bool verbs_arm(struct verbs *v)
 {
 	verbs_silence(v);
-	/* Not for solicited ones only: rxe does not ring for errors then. */
+	/* The queue is armed for all completions, not only solicited ones, because rxe would then not signal errors. */
 	if (!v->armed)
 		v->armed = ibv_req_notify_cq(v->received, 0) == 0;
 	return !verbs_look(v);
@@ -239,7 +243,7 @@ bool verbs_next(struct verbs *v, struct verbs_message *ret)
 		if (!p)
 			continue;
 		if (wc->status != IBV_WC_SUCCESS) {
-			verbs_reap(v); /* a failed message says more than the receives that are flushed behind it */
+			verbs_reap(v); /* A failed send explains more than the receives that are flushed after it. */
 			pair_failed(p, verbs_library->ibv_wc_status_str_(wc->status));
 			continue;
 		}

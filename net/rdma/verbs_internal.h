@@ -11,7 +11,7 @@
 #include "net/rdma/ipoib.h"
 #include "net/rdma/verbs.h"
 
-/* What is called by name. Sending, receiving and looking are inline in the header. */
+/* These functions are looked up with dlsym(). Posting and polling are inline functions of the libibverbs header. */
 #define VERBS_CALLS(X) \
 	X(ibv_fork_init) \
 	X(ibv_get_device_list) \
@@ -57,13 +57,13 @@ struct verbs {
 	struct ibv_comp_channel *channel;
 	struct ibv_cq *received, *sent;
 	bool armed, sent_armed, failed, gone;
-	bool rings;              /* for `received`, and that event is still to be read */
-	struct ibv_wc found[16]; /* of `received`; told up to `next` */
+	bool rings;              /* the channel has an unread event for `received` */
+	struct ibv_wc found[16]; /* completions polled from `received`; those before `next` are handled */
 	int n_found, next;
 	struct verbs_pair **pairs; /* by their place */
 	unsigned n_pairs;
 	uint32_t generation;
-	struct verbs_pair *told; /* verbs_next() told of this one's message in `told_slot` last */
+	struct verbs_pair *told; /* the pair and slot of the message that verbs_next() returned last */
 	uint32_t told_slot;
 };
 
@@ -72,7 +72,7 @@ struct verbs_port {
 	union ibv_gid gid;
 	uint8_t number, gid_index;
 	bool is_infiniband;
-	struct ipoib ipoib; /* then */
+	struct ipoib ipoib; /* only if is_infiniband */
 	uint16_t key_index; /* of its partition */
 };
 
@@ -87,20 +87,20 @@ struct verbs_pair {
 	const char *failure;
 	uint64_t received;
 	uint64_t posted, done;       /* messages sent; and taken by the other side's device */
-	uint64_t begin[VERBS_SLOTS]; /* the position of the first byte of the message in each slot … */
-	uint64_t sent;               /* … and of the next */
+	uint64_t begin[VERBS_SLOTS]; /* stream position of the first byte of the message in each slot */
+	uint64_t sent;               /* stream position of the next message */
 };
 
 /* The port of this device that has the address. 0 or -EADDRNOTAVAIL. *known: zeroed, or what earlier calls found
  * out. */
 int verbs_port_find(struct ibv_context *device, const union address *own, struct ipoib *known, struct verbs_port *ret);
 struct ibv_ah_attr verbs_port_path(const struct verbs_port *p, const struct rdma_endpoint *to);
-/* Whose completion is it? An older pair may have left some: then NULL. */
+/* Returns the pair that a completion belongs to, or NULL if that pair has been closed. */
 struct verbs_pair *verbs_pair_of(const struct verbs *v, uint64_t wr_id);
-/* Looks which messages have been taken. */
+/* Polls the send completions, and counts them for their pairs. */
 void verbs_reap(struct verbs *v);
 void pair_failed(struct verbs_pair *p, const char *failure);
-/* The slot may be received into again. */
+/* Posts the slot as a receive buffer. */
 void pair_receive(struct verbs_pair *p, uint32_t slot);
 
 #endif

@@ -44,6 +44,6 @@ int verbs_library_open(const char **ret_why)
 	}
 	VERBS_CALLS(X)
 #undef X
-	verbs_library = &library; /* stays open: a device's driver may have left something behind */
+	verbs_library = &library; /* It is never unloaded, because a provider may still refer to it. */
 	return 0;
 }

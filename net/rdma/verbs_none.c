@@ -31,7 +31,7 @@ void pair_close(struct verbs_pair *p)
 	ASSERT(!p);
 }
 
-/* Nothing was opened, so nobody has anything to call these with. */
+/* verbs_open() always fails in this build, so these can never be called. */
 #define NONE(call) \
 	call \
 	{ \

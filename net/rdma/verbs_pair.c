@@ -3,8 +3,8 @@
  * verbs_pair: queue pairs and their buffers.
  *
  * A message is sent from a slot of its own, small ones too: there it can be read again until VERBS_SLOTS others have
- * been sent. The other side holds us back by receiving nothing (RNR), so there are no credits; whether it does so for
- * too long, the caller sees from pair_taken().
+ * been sent. There are no credits: a receiver without buffers stalls the sender (RNR, receiver not ready). The caller
+ * detects a long stall with pair_taken().
  */
 #include "net/rdma/verbs_internal.h"
 
@@ -47,10 +47,10 @@ static bool make_queues(struct verbs_pair *p)
 
 	p->qp = verbs_library->ibv_create_qp_(p->verbs->pd, &init);
 	if (!p->qp) {
-		init.cap.max_inline_data = 0; /* some devices have none */
+		init.cap.max_inline_data = 0; /* Some devices cannot send inline. */
 		p->qp = verbs_library->ibv_create_qp_(p->verbs->pd, &init);
 	}
-	p->inline_max = init.cap.max_inline_data; /* what it got */
+	p->inline_max = init.cap.max_inline_data; /* the size that the device granted */
 	return p->qp && !verbs_library->ibv_modify_qp_(
 				p->qp, &attr, IBV_QP_STATE | IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS);
 }
@@ -195,7 +195,7 @@ void pair_stop(struct verbs_pair *p)
 	struct ibv_qp_attr attr = { .qp_state = IBV_QPS_ERR };
 
 	pair_failed(p, "the queue pair was stopped");
-	/* fails when the device is gone: nothing comes then */
+	/* This fails if the device is gone, but then nothing arrives either. */
 	(void)verbs_library->ibv_modify_qp_(p->qp, &attr, IBV_QP_STATE);
 }
 
@@ -268,7 +268,7 @@ size_t pair_send(struct verbs_pair *p, const void *bytes, size_t len)
 		size_t n = MIN(len - taken, VERBS_MESSAGE);
 
 		if (p->posted - p->done == VERBS_SLOTS) {
-			/* Armed first, then looked at once more: what came before rings nothing. */
+			/* The queue is armed and then polled again, because earlier completions raise no event. */
 			if (!p->verbs->sent_armed)
 				p->verbs->sent_armed = ibv_req_notify_cq(p->verbs->sent, 0) == 0;
 			verbs_reap(p->verbs);

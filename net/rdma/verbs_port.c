@@ -3,7 +3,7 @@
  * verbs_port: which port of a device has the IP address of a link, and whether it reaches the port of another host.
  *
  *     RoCE v2      the address is one of the port's GIDs; packets are routed as IP is
- *     InfiniBand   the address is that of IP over InfiniBand on this port (ipoib.h); packets go to a LID, within one subnet
+ *     InfiniBand   the address is this port's IPoIB address (ipoib.h); packets go to a LID, within one subnet
  */
 #include "net/rdma/verbs_internal.h"
 
@@ -14,7 +14,7 @@
 
 #define GIDS_MAX 1024u
 
-/* RoCE v2 of an IPv4 address is that address as IPv6 writes it. */
+/* Returns the RoCE v2 GID of an address. For IPv4 that is the IPv4-mapped IPv6 address. */
 static union ibv_gid gid_of(const union address *own)
 {
 	union ibv_gid gid = { .raw = { [10] = 0xff, [11] = 0xff } };
@@ -43,7 +43,10 @@ static bool has_infiniband(const struct ibv_gid_entry *table, ssize_t n)
 	return false;
 }
 
-/* As a full member where it can: two limited ones do not reach each other. */
+/*
+ * Finds the index of the interface's partition key. It prefers full membership, because two limited members cannot
+ * reach each other.
+ */
 static bool find_partition(struct ibv_context *device, struct verbs_port *p)
 {
 	bool found = false;
@@ -109,7 +112,8 @@ struct ibv_ah_attr verbs_port_path(const struct verbs_port *p, const struct rdma
 	struct ibv_ah_attr path = {
 		.port_num = p->number,
 		.dlid = to->lid,
-		.is_global = !p->is_infiniband || p->is.flags & IBV_QPF_GRH_REQUIRED, /* as virtual functions do */
+		/* SR-IOV virtual functions require it. */
+		.is_global = !p->is_infiniband || p->is.flags & IBV_QPF_GRH_REQUIRED,
 		.grh = { .sgid_index = p->gid_index, .hop_limit = 64 },
 	};
 
