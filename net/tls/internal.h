@@ -18,7 +18,7 @@ enum { RECORD_CHANGE = 0x14, RECORD_ALERT = 0x15, RECORD_HANDSHAKE = 0x16, RECOR
 		RECORD_ALERT, 3, 3, 0, 2, 2, what \
 	}
 
-/* TLS has names for what we have to say when no key is proven yet. */
+/* Before the key is proved, only TLS alerts can be sent. These standard ones carry our reasons for a refusal. */
 enum {
 	WRONG_HOST = SSL_AD_ACCESS_DENIED,
 	TLS_REQUIRED = SSL_AD_INSUFFICIENT_SECURITY,
@@ -43,11 +43,11 @@ struct tls_connection {
 	uint32_t records;        /* sent with the present key */
 	const unsigned char *in; /* the caller's, not read yet */
 	size_t in_len;
-	struct stream_buffer *out; /* the caller's, while it calls */
+	struct stream_buffer *out; /* the caller's output buffer, during a call */
 	struct tls_identity identity;
 	unsigned char identity_bytes[TLS_IDENTITY_SIZE];
 	bool dials, up, heard, answered;
-	unsigned char alert; /* tells the other side more than OpenSSL would; 0: none */
+	unsigned char alert; /* our own alert, sent instead of OpenSSL's less precise one; 0: none */
 	char reason[TLS_REASON_MAX];
 };
 

@@ -50,7 +50,7 @@ static BIO *new_bytes(struct tls_connection *s)
 	return bio;
 }
 
-/* ---- what all share ---- */
+/* ---- the context ---- */
 
 /* Returns 0 or -errno, as tls_policy_apply() does. */
 static int set_up(struct tls_context *context)
@@ -68,7 +68,8 @@ static int set_up(struct tls_context *context)
 		if (tls_key_number(context->keys.key[i], &context->key_numbers[i]))
 			return -ENOSYS;
 	SSL_CTX_set_session_cache_mode(context->ssl, SSL_SESS_CACHE_OFF);
-	SSL_CTX_set_mode(context->ssl, SSL_MODE_RELEASE_BUFFERS); /* 33 KiB less, until the peer has proved its key */
+	/* This saves 33 KiB per connection until the peer has proved its key. */
+	SSL_CTX_set_mode(context->ssl, SSL_MODE_RELEASE_BUFFERS);
 	rc = tls_policy_apply(context->ssl, &context->policy);
 	tls_handshake_set_up(context->ssl);
 	return rc;
@@ -147,7 +148,7 @@ struct tls_connection *tls_dial(struct tls_context *context, uint16_t host, enum
 		hash = hash == TLS_SHA256 ? TLS_SHA384 : TLS_SHA256;
 	s->identity = (struct tls_identity){ context->cluster_id, context->self, host, context->key_numbers[0], hash };
 	tls_identity_put(&s->identity, s->identity_bytes);
-	/* Without this OpenSSL is content with a certificate in place of the key. */
+	/* Without this, OpenSSL would accept any certificate in place of the key. */
 	SSL_set_verify(s->ssl, SSL_VERIFY_PEER, NULL);
 	SSL_set_connect_state(s->ssl);
 	return s;
@@ -238,7 +239,7 @@ int tls_write(struct tls_connection *s, const void *bytes, size_t len, struct st
 	return -ENOMEM;
 }
 
-/* OpenSSL takes the key for a resumed session, once it has verified the binder (RFC 8446, 4.2.11.2). */
+/* OpenSSL treats a pre-shared key as a resumed session, once it has verified the binder (RFC 8446, 4.2.11.2). */
 bool tls_has_shown_key(const struct tls_connection *s)
 {
 	return !s->dials && SSL_session_reused(s->ssl);

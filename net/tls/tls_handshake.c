@@ -30,7 +30,10 @@ int tls_hello_length(const unsigned char *bytes, size_t len)
 
 /* ---- reasons ---- */
 
-/* The first one counts: what follows from it explains less. */
+/*
+ * Records the reason for a failure and the alert to send, and returns -EPROTO. Only the first reason is kept, because
+ * later ones are its consequences.
+ */
 __attribute__((format(printf, 3, 4))) static int refuse(struct tls_connection *s, unsigned char alert,
 							const char *format, ...)
 {
@@ -112,7 +115,11 @@ int tls_failed(struct tls_connection *s, size_t out_len)
 	int rc = explain(s);
 
 	ERR_clear_error();
-	if (s->up || s->alert) /* a link that is up just ends: its bytes may not go by TCP */
+	/*
+	 * OpenSSL's own alert is dropped if we have a better one, or if the link is up: its stream may run over RDMA by
+	 * then, so it just ends.
+	 */
+	if (s->up || s->alert)
 		s->out->len = out_len;
 	alert[sizeof(alert) - 1] = s->alert;
 	if (s->alert)
@@ -140,7 +147,7 @@ static SSL_SESSION *new_session(const struct tls_connection *s, const uint8_t ke
 	return session;
 }
 
-/* The dialling side says by which key. */
+/* OpenSSL calls this on the dialling side, to get the identity and the pre-shared key to offer. */
 static int use_key(SSL *ssl, const EVP_MD *md, const unsigned char **ret_identity, size_t *ret_len, SSL_SESSION **ret)
 {
 	struct tls_connection *s = SSL_get_app_data(ssl);
@@ -169,7 +176,10 @@ static bool hash_fits(const struct tls_connection *s)
 	       (!agreed || tls_policy_hash(agreed) == s->identity.hash);
 }
 
-/* The other side looks whether that is meant for it. An error ends the handshake. */
+/*
+ * OpenSSL calls this on the accepting side. It checks that the offered identity is meant for this host, and supplies
+ * the key. Returning 0 ends the handshake.
+ */
 static int look_key_up(SSL *ssl, const unsigned char *identity, size_t len, SSL_SESSION **ret)
 {
 	struct tls_connection *s = SSL_get_app_data(ssl);
@@ -212,7 +222,8 @@ int tls_handshake(struct tls_connection *s)
 		       "the peer does not have this host's key: it is not a paxshm agent of this cluster");
 		return tls_failed(s, out_len);
 	}
-	SSL_clear_mode(s->ssl, SSL_MODE_RELEASE_BUFFERS); /* it would cost a malloc() and a free() for each record */
+	/* That mode would cost a malloc() and a free() for each record. */
+	SSL_clear_mode(s->ssl, SSL_MODE_RELEASE_BUFFERS);
 	s->up = true;
 	return 0;
 }

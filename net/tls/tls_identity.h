@@ -15,7 +15,7 @@
 struct tls_identity {
 	uint64_t cluster_id;
 	uint16_t dials, dialled; /* host ids */
-	uint32_t key;            /* its name */
+	uint32_t key;            /* the key's number: tls_key_number() */
 	enum tls_hash hash;
 };
 
@@ -23,7 +23,7 @@ struct tls_identity {
 int tls_key_number(const uint8_t key[TLS_KEY_BYTES], uint32_t *ret);
 
 void tls_identity_put(const struct tls_identity *i, unsigned char ret[TLS_IDENTITY_SIZE]);
-/* 0; -EPROTO: these are other bytes. */
+/* Decodes an identity. Returns 0, or -EPROTO if the bytes are none. */
 int tls_identity_get(const unsigned char *bytes, size_t len, struct tls_identity *ret);
 
 /* The key of one connection. Returns 0, or -ENOSYS if OpenSSL fails. */

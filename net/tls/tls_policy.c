@@ -82,7 +82,10 @@ static int note_offered_groups(SSL *server, void *ret)
 	return 0;
 }
 
-/* OpenSSL tells only which groups a peer offers. So a client of this context greets a server in memory. */
+/*
+ * Returns the key exchange groups that this context offers. OpenSSL reports only a peer's groups, so a client of this
+ * context starts a handshake with a server in memory.
+ */
 static struct groups read_groups(SSL_CTX *context)
 {
 	SSL *client = SSL_new(context), *server = SSL_new(context);
@@ -102,8 +105,10 @@ static struct groups read_groups(SSL_CTX *context)
 	return groups;
 }
 
-/* Returns the place of the group that is to come first. A group without a NID may be a post-quantum one, and could
- * not be set again. */
+/*
+ * Returns the index of the group to move to the front, or 0 to keep the order. The order is kept if a group has no NID,
+ * as post-quantum ones may, because the list could not be set again with it.
+ */
 static int cheaper_group(const struct groups *groups)
 {
 	int place = 0;
