@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* address: see address.h. */
 #include "net/address.h"
 
 #include <errno.h>

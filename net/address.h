@@ -20,21 +20,22 @@ union address {
 	struct sockaddr_in6 v6;
 };
 
-/* As calls that take a socket's address want it; 0: it is none. */
+/* Returns the length to pass to bind() or connect(), or 0 for an empty address. */
 socklen_t address_size(const union address *a);
-bool address_same(const union address *a, const union address *b); /* port included; none is like none */
+/* Compares the ports too. Two empty addresses are equal. */
+bool address_same(const union address *a, const union address *b);
 bool address_is_loopback(const union address *a);
 
-/* In digits: "192.0.2.7:7411", "[2001:db8::7]:7411", "none". Answers ret. */
+/* Writes the address in numeric form, as "192.0.2.7:7411", "[2001:db8::7]:7411" or "none". Returns `ret`. */
 const char *address_text(const union address *a, char ret[ADDRESS_TEXT]);
 
-/* Binds a fresh socket of its family there, and listens. 0 or -errno. */
+/* Binds `fd`, a new socket of the address's family, to the address and listens. Returns 0 or -errno. */
 int address_listen(const union address *a, int fd);
 
-/* Of a list that ends with the first that is none. */
+/* Returns the length of a list, which ends at its first empty address. */
 unsigned addresses_count(const union address list[ADDRESSES_MAX]);
 bool addresses_have(const union address list[ADDRESSES_MAX], const union address *a);
-/* The same ones, in any order: name servers rotate them. */
+/* Returns true if both lists have the same addresses. The order is ignored, because name servers rotate it. */
 bool addresses_same(const union address a[ADDRESSES_MAX], const union address b[ADDRESSES_MAX]);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* site_advice: the endings of a link's reasons that only a site can follow. A job and a pool leave them out. */
+/* site_advice: advice at the end of a link's error text that applies only to a site. Jobs and pools omit it. */
 #ifndef PAXSHM_NET_SITE_ADVICE_H
 #define PAXSHM_NET_SITE_ADVICE_H
 

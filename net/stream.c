@@ -1,7 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * stream: see stream.h.
- */
 #include "net/stream.h"
 
 #include <errno.h>
@@ -31,7 +28,7 @@ static bool reserve(struct stream_buffer *b, size_t cap)
 bool stream_append(struct stream_buffer *b, const void *bytes, size_t len)
 {
 	if (!len)
-		return true; /* then there may be no `bytes` */
+		return true; /* `bytes` may be NULL in this case. */
 	if (!reserve(b, b->len + len))
 		return false;
 	memcpy(b->bytes + b->len, bytes, len);
@@ -60,7 +57,7 @@ static int length_within(const unsigned char *bytes, size_t len, size_t max)
 	return whole > 0 && (size_t)whole > max ? -EMSGSIZE : whole;
 }
 
-/* Copies what the part lacks, its header first: 0, or -ENOMEM. */
+/* Moves input bytes into `part` until it has `want` bytes or the input ends. Returns 0 or -ENOMEM. */
 static int gather(struct stream_buffer *part, size_t want, const unsigned char **bytes, size_t *len)
 {
 	size_t n = MIN(*len, want - part->len);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * stream: whole frames out of the bytes of a connection, which come split and merged as they please.
- * A frame that was received in one piece is read where it lies; only what is not whole yet is copied,
- * and never a byte beyond the end of its frame.
+ * stream: reassembles frames from the bytes of a connection, which arrive in arbitrary pieces. A frame that arrives in
+ * one piece is read in place. Only an incomplete frame is copied, and never beyond its end.
  *
  * Allocates, otherwise pure. Used by: links.
  */
@@ -11,25 +10,30 @@
 
 #include "net/wire.h"
 
-/* Zeroed: empty. */
+/* A growing buffer of bytes. A zeroed one is empty. */
 struct stream_buffer {
 	unsigned char *bytes;
 	size_t len, cap;
 };
 
 bool stream_append(struct stream_buffer *b, const void *bytes, size_t len); /* false: out of memory, nothing changed */
-void stream_empty(struct stream_buffer *b);                                 /* keeps its memory unless that is much */
+/* Discards the contents, and frees the memory only if it is large. */
+void stream_empty(struct stream_buffer *b);
 void stream_release(struct stream_buffer *b);
 
-/* What is not a whole frame yet. Zeroed: nothing. */
+/* Holds the start of an incomplete frame. A zeroed stream is empty. */
 struct stream {
 	struct stream_buffer part;
 	bool taken;
 };
 
-/* The next frame of what came before and *bytes, which it moves on: its length and where it lies until the next
- * call; 0: all was taken, more is needed; -EMSGSIZE: a length that is not possible or above `max`; -EPROTO: a version
- * that we do not speak, *ret_frame points to the header; -ENOMEM. After an error the stream is of no use. */
+/*
+ * Takes the next frame from the bytes kept earlier and from *bytes, and advances *bytes and *len. Returns the frame's
+ * length; *ret_frame is valid until the next call. Returns 0 if all bytes are consumed and more are needed.
+ *
+ * Errors: -EMSGSIZE for a length that is invalid or above `max`; -EPROTO for an unsupported version, with *ret_frame
+ * pointing to the header; -ENOMEM. After an error the stream cannot be used.
+ */
 int stream_next(struct stream *s, const unsigned char **bytes, size_t *len, size_t max,
 		const unsigned char **ret_frame);
 

@@ -6,8 +6,10 @@
 
 #include "lib/base/base.h"
 
-/* Bytes that the socket takes at once bypass the loop, where their completion would cost a turn. The loop meets an
- * error again, and reports it when the handler may be called. */
+/*
+ * Writes what the socket takes at once, because a send through the loop would cost an extra turn. An error is ignored
+ * here: the loop's send fails again, and reports it at a time when the handler may be called.
+ */
 static size_t send_now(const struct transport *t)
 {
 	ssize_t n = send(t->fd, t->queued.bytes, t->queued.len, MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -30,7 +32,10 @@ static void tcp_send(struct transport *t)
 		return;
 	}
 	if (loop_send(t->loop, t->fd, all.bytes + sent, all.len - sent, t->tag) < 0) {
-		/* Out of memory: the rest stays queued, and the backlog or the silence ends the link. */
+		/*
+		 * Memory is short, so the rest stays queued. If that lasts, the backlog limit or a timeout ends the
+		 * link.
+		 */
 		memmove(all.bytes, all.bytes + sent, all.len - sent);
 		t->queued.len -= sent;
 		return;
@@ -46,7 +51,7 @@ static void tcp_receive(struct transport *t, const unsigned char *bytes, size_t 
 	t->handler->arrived(t, bytes, len, now_ns);
 }
 
-/* The loop reports the end of a socket after its last bytes. */
+/* TCP has nothing to drain, because the loop reports the end of a socket after its last bytes. */
 static void tcp_drain(struct transport *t)
 {
 	(void)t;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * wire: see wire.h. One writer and one reader for each body, kept side by side; what the reader
- * accepts is exactly what the writer can produce.
+ * Each kind of frame has an encoder and a decoder, side by side. The decoder accepts exactly what the encoder can
+ * produce.
  */
 #include "net/wire.h"
 
@@ -9,9 +9,9 @@
 
 #include "lib/base/base.h"
 
-#define LENGTH_SIZE 4u /* of the length itself, which it does not count */
+#define LENGTH_SIZE 4u /* size of the length field, which the length does not include */
 
-/* Without what a hello says beside it. */
+/* Returns the version without the level, which a hello carries in the same byte. */
 static uint8_t version_of(uint8_t version, uint8_t type)
 {
 	return type == WIRE_HELLO ? version & ((1u << WIRE_LEVEL_SHIFT) - 1) : version;
@@ -48,7 +48,7 @@ static struct writer frame_begin(void *buf, size_t cap, enum wire_type type)
 {
 	struct writer w = writer_on(buf, MIN(cap, WIRE_FRAME_MAX));
 
-	put_u32(&w, 0); /* the length: known at the end */
+	put_u32(&w, 0); /* frame_end() fills in the length. */
 	put_u8(&w, WIRE_VERSION);
 	put_u8(&w, (uint8_t)type);
 	return w;
@@ -76,7 +76,7 @@ static struct reader body_of(const void *frame, size_t len, enum wire_type type)
 	return r;
 }
 
-/* A truth value has one encoding for each truth. */
+/* Reads a boolean, and rejects any byte other than 0 or 1. */
 static bool get_bool(struct reader *r)
 {
 	uint8_t value = get_u8(r);
@@ -201,7 +201,7 @@ int wire_get_endpoint(const void *frame, size_t len, struct rdma_endpoint *ret)
 
 /* ---- Paxos ---- */
 
-/* How many entries a message of this kind carries. */
+/* Returns true if a message of this kind may carry `n` entries. */
 static bool entries_fit(uint8_t kind, uint32_t n)
 {
 	switch (kind) {

@@ -14,8 +14,8 @@
 #include "net/paxos/paxos.h"
 
 #define WIRE_VERSION 3u
-#define WIRE_VERSION_OLDEST 3u /* spoken with */
-#define WIRE_LEVEL_SHIFT 5u    /* in the version of a hello: wire_hello.level */
+#define WIRE_VERSION_OLDEST 3u /* the oldest version that a peer may use */
+#define WIRE_LEVEL_SHIFT 5u    /* A hello carries wire_hello.level in the upper bits of its version byte. */
 #define WIRE_LEVEL_MAX 7u
 #define WIRE_MAGIC 0x50585348u
 #define WIRE_HEADER 6u
@@ -26,54 +26,66 @@
 
 enum wire_type { WIRE_HELLO = 1, WIRE_PAXOS, WIRE_AGENT, WIRE_SETTINGS, WIRE_ENDPOINT };
 
-/* The first frame each way. Whoever disagrees with what it says closes the connection. */
+/* A hello is the first frame in each direction. A host that finds it incompatible closes the connection. */
 /* in a hello that refuses: the sender is linked to another machine with the receiver's id */
 #define WIRE_NONCE_ID_IN_USE 0u
 
 struct wire_hello {
 	uint64_t cluster_id; /* hash of the cluster's name */
-	uint64_t history;    /* of the tables; 0: none yet. Two different ones never talk */
+	/* the cluster's id from its bootstrap; 0: none yet. Hosts with different ids never link. */
+	uint64_t history;
 	/* hash of voter list, agreed capacities and lease settings: configurations that differ are found here */
 	uint64_t voters_id;
 	uint16_t from;  /* host id of the sender */
-	uint16_t to;    /* host id of who is meant; 0 in an answer: the sender refuses the connection */
-	bool votes;     /* the sender is a voter with its memory */
-	uint64_t nonce; /* the sender's memory */
-	/* What the sender's cluster uses (shm/state/level.h). Agents that do not know it take this for another version,
-	 * and refuse the connection: they could not read the log. */
+	uint16_t to;    /* host id of the receiver; 0 in an answer: the sender refuses the connection */
+	bool votes;     /* the sender is a voter and has not lost its state */
+	uint64_t nonce; /* identifies the sender's agent state */
+	/*
+	 * The protocol level that is active in the sender's cluster (shm/state/level.h). Agents that know no levels
+	 * read it as an unknown version and refuse the connection, which is right because they could not read the log.
+	 */
 	uint8_t level;
 };
 
-/* What voters_id is the hash of, told when it differs: behind the hello that refuses a connection, and back. An agent
- * that does not know this frame has closed the connection before it reads it. */
+/*
+ * The settings that voters_id is the hash of. If the hashes differ, the accepting host sends its settings after its
+ * refusal, and the dialling host answers with its own. An agent that does not know this frame has closed the connection
+ * before reading it.
+ */
 struct cluster_settings {
 	uint8_t n_voters;
 	uint16_t voters[PAXOS_VOTERS_MAX]; /* in rising order */
 	uint32_t rows, cells, waits;
 	uint64_t leader_lease_ns, host_lease_ns;
 	uint32_t drift_ppm;
-	uint8_t agreed; /* voters of that list that have the same, as far as the sender has heard; itself included */
-	bool serves;    /* programs of the sender could be given locks under these settings */
+	uint8_t agreed; /* how many of these voters the sender knows to have the same settings, itself included */
+	bool serves;    /* the sender's programs may have been granted locks under these settings */
 };
 
-/* For a link that could go by RDMA: where to send to. Said on an encrypted link that is up, by the side that dialled
- * it, and answered. */
+/*
+ * The address of an RDMA queue pair. Once an encrypted link is up, the dialling side offers its endpoint, and the other
+ * side answers with its own.
+ */
 struct rdma_endpoint {
-	uint32_t pair, psn; /* number of the queue pair, and of its first packet; pair 0, in an answer: no */
-	uint32_t answers;   /* the pair of the endpoint that this one answers; 0: none */
+	uint32_t pair, psn; /* numbers of the queue pair and of its first packet; pair 0 declines an offer */
+	uint32_t answers;   /* in an answer, the offer's `pair`; 0 in an offer */
 	uint16_t lid;       /* InfiniBand */
 	uint8_t mtu;        /* as verbs write it: 1 (256 bytes) to 5 (4096) */
 	uint8_t gid[16];
 };
 
-/* One frame off the front of a stream: its whole length once `len` bytes tell it; 0: more is needed;
- * -EMSGSIZE: too long or shorter than its header; -EPROTO: a version we do not speak. */
+/*
+ * Returns the total length of the frame that begins at `bytes`, or 0 if its header is incomplete. Returns -EMSGSIZE if
+ * the frame is too long or shorter than its header, and -EPROTO for an unsupported version.
+ */
 int wire_frame_length(const void *bytes, size_t len);
 
-enum wire_type wire_type_of(const void *frame); /* of a whole frame; unknown types come as they are */
+enum wire_type wire_type_of(const void *frame); /* Needs a whole frame. An unknown type is returned unchanged. */
 
-/* Each encodes a whole frame and answers its length, or -EMSGSIZE: more than `cap` or WIRE_FRAME_MAX.
- * A Paxos message carries one entry (ACCEPT, LEARN), up to a window of them (PROMISE) or none. */
+/*
+ * Each encodes a whole frame and returns its length, or -EMSGSIZE: more than `cap` or WIRE_FRAME_MAX. A Paxos message
+ * carries one entry (ACCEPT, LEARN), up to a window of them (PROMISE) or none.
+ */
 int wire_put_hello(void *buf, size_t cap, const struct wire_hello *hello);
 int wire_put_settings(void *buf, size_t cap, const struct cluster_settings *settings);
 int wire_put_endpoint(void *buf, size_t cap, const struct rdma_endpoint *endpoint);
