@@ -81,14 +81,15 @@ const char *arena_verify(const struct arena *a, uint64_t size, const struct tabl
 
 bool arena_is_announced(const struct arena *a, uint32_t slot)
 {
-	atom_fence_seq_cst(); /* the agent clears the bit before it reads the ring: so it sees the caller's request */
+	/* The agent clears the bit before it reads the ring, so a set bit means that it will see the request. */
+	atom_fence_seq_cst();
 	return atom_load_seq_cst(&a->pending[slot / 64]) >> slot % 64 & 1;
 }
 
 bool arena_announce(struct arena *a, const struct tables *t, uint32_t slot)
 {
 	ASSERT(slot >= 1 && slot <= SESSIONS_MAX);
-	/* Both in the one order of all seq_cst operations, as the agent's two are: see ring.h. */
+	/* Both are seq_cst, like the agent's two operations, so at least one side sees the other (see ring.h). */
 	atom_or_seq_cst(&a->pending[slot / 64], 1ull << slot % 64);
 	return atom_load_seq_cst(&t->agent_sleeps) != 0;
 }

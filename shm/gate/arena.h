@@ -9,14 +9,16 @@
 #include "shm/gate/gate.h"
 #include "shm/table/table.h"
 
-/* The arena that goes with these tables: its size, made of zeroed memory, recognised. A gate begins in the agent's
- * hands. */
+/*
+ * These compute the size of an arena, format zeroed memory as one, and verify one against its tables. After formatting,
+ * the agent owns every gate.
+ */
 uint64_t arena_size(uint32_t n_gates, uint32_t n_records);
 void arena_format(struct arena *a, const struct tables *t);
 /* The part of arena_format() that arena_verify() checks. It may be repeated while the arena is in use. */
 void arena_write_header(struct arena *a, const struct tables *t);
 const char *arena_verify(const struct arena *a, uint64_t size, const struct tables *t);
-/* Where gates and records stand, for whoever has mapped both; the arena was verified. */
+/* Returns pointers to the gates and records of a verified arena, and to their data in the tables. */
 struct gate_view arena_view(struct arena *a, const struct tables *t);
 /* The histograms in a verified arena of `size` bytes. In an arena that an earlier build made they use the rest of the
  * last page; NULL if that is too short. */

@@ -10,7 +10,7 @@
 
 /* ---- arrive ---- */
 
-/* DONE: in no queue; WAITS, AGAIN, CORRUPT. */
+/* Returns GATE_DONE if the record is in no queue, GATE_WAITS if it is in one, or GATE_AGAIN or GATE_CORRUPT. */
 static enum gate_next where_it_stands(const struct gate_view *v, const struct gate_record *r)
 {
 	uint32_t gate = atom_load_relaxed(&r->gate);
@@ -18,9 +18,11 @@ static enum gate_next where_it_stands(const struct gate_view *v, const struct ga
 	return gate_at(v, gate) ? gate_reach(v, gate, (uint32_t)(r - v->records)) : GATE_DONE;
 }
 
-/* The process that marked the record may have died before it took it out, and the agent raises counts without
- * looking at the queue: so only the queue itself tells. Once the record is out, the word has changed, and no older
- * value of it can be swapped. */
+/*
+ * Returns true if a GONE record has left its queue. Only a walk of the queue can tell: the process that marked the
+ * record may have died before removing it, and the agent raises counts without looking at the queue. Once the record is
+ * out, the word has changed, so no swap of an older value can succeed.
+ */
 static bool gone_is_out(const struct gate_view *v, const struct gate_record *r)
 {
 	return where_it_stands(v, r) == GATE_DONE;
@@ -30,7 +32,7 @@ static bool out_is_old(const struct gate_view *v, const struct gate_record *r, u
 {
 	uint64_t word = gate_load_word(v, gate);
 
-	/* Free: the next acquisition raises the count. */
+	/* A free gate is safe too, because its next acquisition raises the count. */
 	return atom_load_relaxed(&r->gate) != gate || gate_owner(word) == 0 || gate_count(word) != count_of(state);
 }
 
@@ -45,7 +47,7 @@ static enum gate_next back_in_queue(struct gate_record *r, struct gate_place *p,
 	return GATE_WAITS;
 }
 
-/* A session owns the gate and nobody waits: the next waiter watches the word. */
+/* Returns true if a new waiter may watch the word: the queue is empty, and the agent does not own the gate. */
 static bool may_watch(uint64_t word)
 {
 	return gate_top(word) == 0 && gate_owner(word) != GATE_AGENT;
@@ -77,7 +79,7 @@ static enum gate_next record_take(const struct gate_view *v, struct gate_place *
 			return GATE_BUSY;
 		gen++;
 		break;
-	default: return GATE_BUSY; /* another thread's */
+	default: return GATE_BUSY; /* Another thread uses the record. */
 	}
 	p->gen = gen & GEN_MASK;
 	atom_store_relaxed(&r->gate, p->gate);
@@ -90,7 +92,7 @@ static enum gate_next record_take(const struct gate_view *v, struct gate_place *
 		       : GATE_AGAIN;
 }
 
-/* The record is in no queue; only the agent may have changed it meanwhile. */
+/* Frees a record that is in no queue. Only the agent can change it concurrently. */
 static void record_drop(struct gate_record *r)
 {
 	for (unsigned i = 0; i < GATE_TRIES; i++) {
@@ -101,7 +103,10 @@ static void record_drop(struct gate_record *r)
 	}
 }
 
-/* The thread looks at its record from now on. If the swap fails, the record already has its next state. */
+/*
+ * Makes the thread wait on its record instead of the word. If the swap fails, another process has already set the
+ * record's next state.
+ */
 static void watch_no_more(struct gate_place *p, struct gate_record *r)
 {
 	uint64_t state = atom_load_acquire(&r->state);
@@ -111,7 +116,10 @@ static void watch_no_more(struct gate_place *p, struct gate_record *r)
 		atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), GATE_RECORD_WAIT, 0));
 }
 
-/* An earlier load is as good as one now: the swap that follows proves it. */
+/*
+ * Returns the word that the caller saw last, or loads it. A stale value is harmless, because the swap that follows
+ * would fail.
+ */
 static uint64_t word_seen(const struct gate_view *v, struct gate_place *p)
 {
 	uint64_t seen = p->seen;
@@ -120,7 +128,10 @@ static uint64_t word_seen(const struct gate_view *v, struct gate_place *p)
 	return seen && !(gate_flags(seen) & GATE_OFFERED) ? seen : gate_load_word(v, p->gate);
 }
 
-/* One try to push. DONE: pushed on *ret_word; MINE; AGAIN. */
+/*
+ * Tries once to push the record onto the queue. Returns GATE_DONE with the replaced word in *ret_word, GATE_MINE if it
+ * took a free gate, or GATE_AGAIN.
+ */
 static enum gate_next push(const struct gate_view *v, struct gate_place *p, uint64_t *ret_word)
 {
 	struct gate *g = &v->gates[p->gate];
@@ -130,11 +141,13 @@ static enum gate_next push(const struct gate_view *v, struct gate_place *p, uint
 	if (gate_owner(word) == 0)
 		return gate_take(g, p->slot, &p->count, &p->died) ? GATE_MINE : GATE_AGAIN;
 
-	/* Before the push: only a single waiter watches. */
+	/* Only a sole waiter may watch the word, so this is decided before the push. */
 	if (p->watches && !may_watch(word))
 		watch_no_more(p, r);
-	/* The generation is read between the word and the swap: it was right when the swap succeeds. A nonsensical
-	 * top counts as the end of the queue. */
+	/*
+	 * The generation is read between loading and swapping the word, so a successful swap proves it current. An
+	 * invalid top counts as the end of the queue.
+	 */
 	below = record_at(v, gate_top(word));
 	if (below && below != r)
 		link = link_to(gate_top(word), atom_load_acquire(&below->state));
@@ -149,7 +162,9 @@ static enum gate_next push(const struct gate_view *v, struct gate_place *p, uint
 	}
 	p->pushed = gate_count(word);
 
-	/* Hints, written only now: a hint names a record that has been in the queue. */
+	/*
+	 * The hints are written only after the swap, so that they never name a record that has not been in the queue.
+	 */
 	if (link)
 		atom_store_release(&below->newer, (uint64_t)p->gen << 32 | p->record);
 	else
@@ -188,7 +203,10 @@ enum gate_next gate_arrive(const struct gate_view *v, struct gate_place *p, uint
 
 /* ---- wait ---- */
 
-/* The record is CHOSEN(c). MINE; SLEEP: an old choice, as good as waiting; AGAIN. */
+/*
+ * Handles a record that is CHOSEN. Returns GATE_MINE, GATE_AGAIN, or GATE_SLEEP if the choice is void and the thread
+ * must go on waiting.
+ */
 static enum gate_next chosen(const struct gate_view *v, struct gate_place *p, struct gate_record *r, uint64_t state)
 {
 	struct gate *g = &v->gates[p->gate];
@@ -198,13 +216,16 @@ static enum gate_next chosen(const struct gate_view *v, struct gate_place *p, st
 	if (!owned_by(word, p->slot, count)) {
 		if (!gate_owner(word) || gate_count(word) + 1 != count)
 			return GATE_SLEEP;
-		/* The releaser may never come to its swap. */
+		/* The chosen thread swaps the word itself, because the releaser may have been stopped or killed. */
 		uint64_t handed = word_handed(word, p->slot, p->record);
 		if (!atom_cas_acq_rel(&g->word, word, handed))
 			return GATE_AGAIN;
 		word = handed;
 	}
-	/* Before the acquisition can end. Fails: it is void. */
+	/*
+	 * The record gets a new generation before the acquisition can end. If this swap fails, the agent has voided the
+	 * acquisition.
+	 */
 	if (!atom_cas_acq_rel(&r->state, state, state_word(gen_of(state) + 1, GATE_RECORD_FREE, 0)))
 		return GATE_AGAIN;
 	p->count = count;
@@ -212,8 +233,11 @@ static enum gate_next chosen(const struct gate_view *v, struct gate_place *p, st
 	return GATE_MINE;
 }
 
-/* The record is INVALID. It may have entered the queue since, or never have been handed the gate: the queue itself
- * tells. (A broken one will be cut.) */
+/*
+ * Handles a record that is INVALID. It may still be in the queue, because it entered after the cut or was never handed
+ * the gate, so the queue is walked. If the record is found, or the queue is broken and will be cut, the thread keeps
+ * waiting. Otherwise it must arrive again.
+ */
 static enum gate_next invalid(const struct gate_view *v, struct gate_record *r, uint64_t state)
 {
 	enum gate_next stands = where_it_stands(v, r);
@@ -234,8 +258,10 @@ static enum gate_next handed(struct gate_place *p, struct gate_record *r, uint64
 	uint64_t state = atom_load_acquire(&r->state);
 	enum gate_state was = gate_record_state(state);
 
-	/* INVALID: the queue was cut before the record entered it, or the acquisition is void, which its owner will
-	 * find out. */
+	/*
+	 * INVALID is accepted too. Either the queue was cut before the record entered it, or the acquisition is void,
+	 * which the owner finds out later.
+	 */
 	if (was != GATE_RECORD_WATCH && was != GATE_RECORD_INVALID) {
 		p->watches = false;
 		return GATE_DONE;
@@ -248,8 +274,11 @@ static enum gate_next handed(struct gate_place *p, struct gate_record *r, uint64
 	return GATE_MINE;
 }
 
-/* While the word is WATCHED nothing has happened. Every change of it clears the flag: a hand-over to this waiter,
- * another waiter, the agent. MINE, SPIN (unless `stop`), AGAIN; DONE: look at the record. */
+/*
+ * Checks the word for a waiter that watches it. While GATE_WATCHED is set nothing has happened, because a hand-over, a
+ * second waiter and the agent all clear it. Returns GATE_MINE, GATE_SPIN (unless `stop`), GATE_AGAIN, or GATE_DONE if
+ * the caller must look at its record from now on.
+ */
 static enum gate_next watch(const struct gate_view *v, struct gate_place *p, bool stop)
 {
 	struct gate *g = &v->gates[p->gate];
@@ -278,8 +307,10 @@ enum gate_next gate_look(const struct gate_view *v, struct gate_place *p, bool s
 			return next;
 	}
 	struct gate_record *r = &v->records[p->record];
-	/* The bell first: if it rings after this load, the sleep ends at once. Acquire: pairs with the ring in
-	 * choose(). */
+	/*
+	 * The bell is read before the state, so that a later ring ends the sleep at once. Acquire: pairs with the ring
+	 * in choose().
+	 */
 	uint32_t bell = atom_load_acquire(&r->bell);
 	uint64_t state = atom_load_acquire(&r->state);
 	enum gate_next next;
@@ -328,7 +359,9 @@ enum gate_next gate_cancel(const struct gate_view *v, struct gate_place *p)
 
 /* ---- the queue, as the gate's owner sees it ---- */
 
-/* The record that the hint names, if it is at this gate and has nobody below it. */
+/*
+ * Finds the oldest waiter by the hint `head`. Returns false unless that record is at this gate and has none below it.
+ */
 static bool oldest_by_hint(const struct gate_view *v, uint32_t gate, struct standing *ret)
 {
 	struct standing hinted = { 0 }, below = { 0 };
@@ -344,7 +377,10 @@ static bool oldest_by_hint(const struct gate_view *v, uint32_t gate, struct stan
 	return true;
 }
 
-/* From the top down to the end. DONE; AGAIN: the queue has changed; CORRUPT. */
+/*
+ * Finds the oldest waiter by walking down from the top. Returns GATE_DONE, GATE_AGAIN if the queue changed meanwhile,
+ * or GATE_CORRUPT.
+ */
 static enum gate_next oldest_by_walk(const struct gate_view *v, uint64_t word, struct standing *ret)
 {
 	struct standing at = { .record = gate_top(word) }, below = { 0 };
@@ -373,7 +409,7 @@ static enum gate_next oldest_by_walk(const struct gate_view *v, uint64_t word, s
 
 /* ---- release ---- */
 
-/* The word when no waiter is left. */
+/* Returns the word that a release leaves behind if nobody waits. */
 static uint64_t word_left(const struct gate_pass *p, uint64_t word, bool open)
 {
 	if (p->slot == GATE_AGENT)
@@ -407,7 +443,10 @@ static enum gate_next corrupt(const struct gate_view *v, struct gate_pass *p, ui
 	return surrender(v, p, word);
 }
 
-/* Bounded local passing while another host waits (cohort locks: Dice, Marathe, Shavit 2012, section 2.2). */
+/*
+ * Returns true if a closing gate may still go to this local waiter. That is bounded, because another host waits (cohort
+ * locks: Dice, Marathe, Shavit 2012, section 2.2).
+ */
 static bool may_pass(const struct gate_view *v, const struct gate_pass *p, const struct gate_record *to,
 		     uint64_t now_ns)
 {
@@ -418,7 +457,7 @@ static bool may_pass(const struct gate_view *v, const struct gate_pass *p, const
 	       (now_ns < atom_load_relaxed(&t->stop_ns) || p->count == atom_load_relaxed(&t->closed_at));
 }
 
-/* The oldest record's thread waits no longer. */
+/* Removes the oldest record, whose thread no longer waits, from the queue. */
 static enum gate_next take_out(const struct gate_view *v, const struct gate_pass *p, uint64_t word, struct standing h,
 			       bool open)
 {
@@ -429,13 +468,15 @@ static enum gate_next take_out(const struct gate_view *v, const struct gate_pass
 		return GATE_AGAIN;
 	}
 	if (gate_top(word) != h.record) {
-		/* The next record becomes the oldest: without this hint the queue is walked once for each that has
-		 * left. */
+		/*
+		 * The hint moves to the next record. Without it, the queue would be walked once for each waiter that
+		 * has left.
+		 */
 		atom_store_relaxed(&v->gates[p->gate].head, atom_load_acquire(&r->newer));
 		atom_cas_acq_rel(&r->state, h.state, state_word(gen_of(h.state) + 1, GATE_RECORD_OUT, p->count));
 		return GATE_AGAIN;
 	}
-	/* It is the only one. */
+	/* This is the only record in the queue. */
 	enum gate_next next = leave(v, p, word, open);
 	if (next != GATE_AGAIN)
 		atom_cas_acq_rel(&r->state, h.state, state_word(gen_of(h.state) + 1, GATE_RECORD_OUT, p->count));
@@ -470,7 +511,7 @@ static enum gate_next choose(const struct gate_view *v, struct gate_pass *p, str
 	atom_add_release(&r->bell, 1u); /* pairs with the load in gate_look() */
 	p->chosen = true;
 	p->record = h.record;
-	/* A thread that was awake has not gone to sleep since; the others may sleep. */
+	/* A thread that was awake sees the choice before it can sleep. Any other thread needs a wake. */
 	bool awake = gate_record_state(h.state) == GATE_RECORD_WAIT || gate_record_state(h.state) == GATE_RECORD_WATCH;
 	return awake ? hand_over(v, p) : GATE_WAKE;
 }
@@ -495,7 +536,10 @@ static enum gate_next release_once(const struct gate_view *v, struct gate_pass *
 		if (next != GATE_DONE)
 			return next;
 	}
-	/* Again, after the state was read: that state is older than any choice of a later owner. */
+	/*
+	 * Ownership is checked again after the record's state was read. That proves the state older than any choice by
+	 * a later owner, which we must not overwrite.
+	 */
 	word = gate_load_word(v, p->gate);
 	if (!owned_by(word, p->slot, p->count))
 		return GATE_LOST;
@@ -507,7 +551,7 @@ static enum gate_next release_once(const struct gate_view *v, struct gate_pass *
 	case GATE_RECORD_WAIT:
 	case GATE_RECORD_SLEEP:
 	case GATE_RECORD_CHOSEN:
-	case GATE_RECORD_INVALID: /* entered the queue after that was cut, which its thread will see */
+	case GATE_RECORD_INVALID: /* It entered the queue after the cut, as its thread will notice. */
 		if (to == 0 || to > SESSIONS_MAX)
 			break;
 		if (purpose == PRUNE) {
@@ -517,7 +561,7 @@ static enum gate_next release_once(const struct gate_view *v, struct gate_pass *
 		if (gate_flags(word) & GATE_CLOSING && !may_pass(v, p, &v->records[h.record], now_ns))
 			return surrender(v, p, word);
 		return choose(v, p, h);
-	default: /* a record that leaves has a new generation */ break;
+	default: /* No other state is valid here, because a record that leaves gets a new generation. */ break;
 	}
 	return corrupt(v, p, word);
 }
@@ -635,7 +679,7 @@ enum gate_next gate_close(const struct gate_view *v, uint32_t gate)
 		uint32_t owner = gate_owner(word);
 
 		if (owner == 0 || owner == GATE_AGENT) {
-			/* Also if the agent owns it: this makes older choices void. */
+			/* The count rises even if the agent owns the gate already, which voids older choices. */
 			if (atom_cas_acq_rel(&g->word, word,
 					     word_surrendered(word, gate_top(word), gate_flags(word) & GATE_DIED)))
 				return GATE_DONE;

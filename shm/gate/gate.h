@@ -9,7 +9,7 @@
  *            the gate is closed. Top: the newest record in the queue. Count: rises by 1 with each new owner, session or
  *            agent, and is never reset while the gate serves one key; (owner, count) names one acquisition.
  *   record   one waiter's place in a queue. The read-only tables say whose record it is.
- *   queue    the chain from top through `older`. A link names the generation of the record that it leads to; a link with
+ *   queue    the chain from top through `older`. A link names the generation of the record it leads to; a link with
  *            another generation ends the queue. Records enter at the top, leave at the other end only, and get a new
  *            generation when they leave. So the word alone determines which records are in the queue.
  *
@@ -27,7 +27,7 @@
  * killed in between: before the wake it still owns the gate.
  *
  * A single waiter that is awake watches the word instead of its record, and marks the word WATCHED. The releaser then
- * needs only one swap to hand over: one cache line travels instead of two, back and forth. The mark goes when somebody
+ * needs only one swap to hand over: only one cache line moves between the cores, not two. The mark goes when somebody
  * queues behind the waiter, when the agent closes the gate or takes it from its owner, and before the waiter sleeps or
  * leaves. The waiter was pushed at a known count, and the hand-over makes that count + 1: so it cannot mistake an
  * acquisition of another thread of its session for its own.
@@ -42,8 +42,8 @@
  *     gate: it becomes INVALID, and its thread looks for itself in the queue.
  *   - A dead session's record stops watching before it is retired: nobody is there to see a hand-over.
  *   - A record that left a queue at count k (OUT) does not enter the same gate while the count is k. Otherwise a thread
- *     that has read the word (…, k, top = that record) and the old generation could push itself above a dead link, and
- *     all below would be lost.
+ *     that has read the word (count k, top = that record) and the old generation could push itself above a dead link,
+ *     and all below would be lost.
  *   - A record that is GONE may be in the queue at any later count: the process that marked it may have died before it
  *     took it out, and the agent raises the count without looking at the queue. If it were used again it could be found
  *     as the oldest, and be handed a gate for which its thread does not wait.
@@ -114,7 +114,7 @@ struct gate_view {
 	uint32_t records_each; /* session slot i has the records (i-1) * records_each + 1 .. */
 };
 
-/* One thread's attempt to acquire a gate. The caller fills the first line and zeroes the rest. */
+/* One thread's attempt to acquire a gate. The caller sets gate, slot and record, and zeroes the rest. */
 struct gate_place {
 	uint32_t gate, slot, record;
 	uint32_t gen;    /* of the record, while it is in the queue */
@@ -123,16 +123,16 @@ struct gate_place {
 	uint32_t pushed; /* the gate's count when a watching record was pushed */
 	uint64_t word;   /* GATE_SPIN, if it watches: the word */
 	uint64_t seen;   /* the word as the caller read it last, which saves a load; 0: unknown. Used once */
-	bool stands;     /* gate_wait's: in the queue */
-	uint32_t value;  /* GATE_SLEEP: the bell's */
+	bool stands;     /* gate_wait.c sets it while the record is in the queue */
+	uint32_t value;  /* GATE_SLEEP: the value of the bell to sleep on */
 	uint32_t count;  /* GATE_MINE: (slot, count) is this acquisition */
 	bool died;       /* GATE_MINE: the owner before died */
 };
 
-/* The end of an acquisition. The caller fills the first line and zeroes the rest. */
+/* The state of one release. The caller sets gate, slot and count, and zeroes the rest. */
 struct gate_pass {
 	uint32_t gate, slot, count;
-	uint32_t record; /* GATE_WAKE: whose thread */
+	uint32_t record; /* GATE_WAKE: the record whose thread must be woken */
 	bool chosen;     /* the next owner is `record` */
 	bool corrupt;    /* GATE_TELL: because the queue is broken */
 };
@@ -271,10 +271,13 @@ enum gate_next gate_begin(const struct gate_view *v, uint32_t gate, bool died, u
 enum gate_next gate_open(const struct gate_view *v, struct gate_pass *p);
 struct gate_pass gate_agent_pass(const struct gate_view *v, uint32_t gate);
 
-/* Gives a gate that the agent owns as (GATE_AGENT, count) to a session, ahead of the queue: (slot, count + 1). May
- * be repeated. The caller sees to two things. A new agent that may have found an opening half done closes the gate
- * before it picks `count`: an older choice could be the session's own, and two of its threads would be owners. And a
- * grant to a dead session is dropped before the sweep. DONE and whether the owner before died; AGAIN; LOST. */
+/*
+ * Gives a gate that the agent owns as (GATE_AGENT, count) to a session, ahead of the queue: (slot, count + 1). May be
+ * repeated. The caller must ensure two things. First, a new agent that may have found an opening half done closes the
+ * gate before it picks `count`: an older choice could be the session's own, and two of its threads would be owners.
+ * Second, a grant to a dead session is dropped before the sweep. Returns DONE, with *ret_died saying whether the
+ * previous owner died; AGAIN; or LOST.
+ */
 enum gate_next gate_give(const struct gate_view *v, uint32_t gate, uint32_t count, uint32_t slot, bool *ret_died);
 
 /* Takes the gate from the acquisition (slot, count), ahead of the queue. As a release does, that clears DIED. May be

@@ -11,7 +11,7 @@ static bool accepted(const struct gate_view *v, uint32_t gate, uint64_t word, ui
 
 	if (!r)
 		return false;
-	/* seq_cst: after the word was frozen. */
+	/* seq_cst orders this load after the swap that froze the word. */
 	uint64_t state = *ret_state = atom_load_seq_cst(&r->state);
 	if (state != state_word(gen_of(state), GATE_RECORD_EXPECTS, count - 1) &&
 	    state != state_word(gen_of(state), GATE_RECORD_CHOSEN, count))
@@ -33,7 +33,7 @@ uint64_t gate_offer_read(const struct gate_view *v, uint32_t gate, uint64_t word
 	return plain(word, accepted(v, gate, word, &state));
 }
 
-/* One try. The word must be read again afterwards. */
+/* Tries once to replace an offer by a plain word. The caller must read the word again afterwards. */
 static void resolve(const struct gate_view *v, uint32_t gate, uint64_t word)
 {
 	struct gate *g = &v->gates[gate];
@@ -57,6 +57,9 @@ uint64_t gate_resolve_offer(const struct gate_view *v, uint32_t gate, uint64_t w
 		resolve(v, gate, word);
 		word = atom_load_acquire(&v->gates[gate].word);
 	}
-	/* Others were faster each time: no swap matches this word. */
+	/*
+	 * If the word is still an offer after all tries, we return a plain word that no swap can match, so the caller
+	 * retries.
+	 */
 	return gate_flags(word) & GATE_OFFERED ? plain(word, true) : word;
 }

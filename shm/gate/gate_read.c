@@ -21,7 +21,9 @@ int gate_read(const struct gate_view *v, uint32_t gate, uint64_t delegation, str
 
 	if (!g || !delegation)
 		return 0;
-	/* Each field is stored by itself: copying a structure would wait for its stores. */
+	/*
+	 * The results are stored field by field, because copying a structure would stall on the stores that built it.
+	 */
 	const struct gate_terms *t = &v->terms[gate];
 	uint64_t word = read_word(v, gate);
 	uint32_t owner = gate_owner(word), count = gate_count(word);
@@ -30,10 +32,10 @@ int gate_read(const struct gate_view *v, uint32_t gate, uint64_t delegation, str
 		return 0;
 	uint64_t token = owner && owner != GATE_AGENT ? token_of_gate_checked(t, count) : 0;
 	uint64_t since_ns = atom_load_acquire(&g->since_ns);
-	/* After all loads above: they acquire. */
+	/* The loads above have acquire order, so this one comes after them. */
 	if (!owned_by(read_word(v, gate), owner, count))
 		return -EAGAIN;
-	/* Again: the agent may have begun another delegation. */
+	/* The delegation is checked again, because the agent may have begun another one. */
 	if (atom_load_acquire(&t->delegation) != delegation)
 		return 0;
 	ret->owner = owner;
@@ -80,8 +82,10 @@ static bool waits(const struct gate_view *v, uint64_t word, struct standing at)
 	}
 }
 
-/* false: the walk ends here. A record leaves as the oldest and gets a new generation: if that has changed, nobody is
- * below it. */
+/*
+ * Reads one record of the queue, and returns false if the walk ends here. A record leaves only as the oldest, and then
+ * gets a new generation. So if that has changed, no record is below it.
+ */
 static bool read_record(const struct gate_view *v, uint32_t gate, struct standing at, struct gate_waiter *ret,
 			uint64_t *ret_older)
 {
@@ -98,8 +102,10 @@ static bool read_record(const struct gate_view *v, uint32_t gate, struct standin
 	return here && gen_of(atom_load_acquire(&r->state)) == gen_of(at.state);
 }
 
-/* From the newest to the oldest. If n wait, the i-th found is the (n-1-i)-th oldest, and is written there if there
- * is room. Returns how many were found. */
+/*
+ * Walks the queue from the newest waiter to the oldest, and returns how many it found. Assuming that `n` wait, it
+ * stores them oldest first in ret[], as far as they fit.
+ */
 static uint32_t walk(const struct gate_view *v, uint32_t gate, uint64_t word, uint32_t n, struct gate_waiter *ret,
 		     uint32_t max)
 {
@@ -133,7 +139,7 @@ uint32_t gate_read_queue(const struct gate_view *v, uint32_t gate, struct gate_w
 
 	if (max && n)
 		met = MIN(walk(v, gate, word, n, ret, max), n);
-	/* Waiters that left between the walks were the oldest: the first places were not written. */
+	/* Waiters that left between the two walks were the oldest, so the first entries of ret[] were not written. */
 	left = MIN(n - met, MIN(n, max));
 	if (left)
 		memmove(ret, ret + left, (MIN(n, max) - left) * sizeof(*ret));

@@ -20,7 +20,10 @@ struct gate_shown {
 	uint64_t since_ns;            /* as the owner wrote it; for a moment still the previous owner's */
 };
 
-/* 1 and *ret; 0: the gate does not serve this delegation; -EAGAIN: it has changed, read the row again too. */
+/*
+ * Reads the owner of a gate into *ret, and returns 1. Returns 0 if the gate does not serve this delegation, or -EAGAIN
+ * if it changed meanwhile; the caller then reads the lock's row again, too.
+ */
 int gate_read(const struct gate_view *v, uint32_t gate, uint64_t delegation, struct gate_shown *ret);
 
 /* Statistics of the key that the gate serves, or served last. */

@@ -5,7 +5,10 @@
 
 /* ---- after a session has ended ---- */
 
-/* The record is CHOSEN(c). DONE; SLEEP: an old choice; AGAIN; TELL: the agent has taken the gate in its place. */
+/*
+ * Retires a dead session's record that is CHOSEN. Returns GATE_DONE, GATE_AGAIN, GATE_SLEEP if the choice is void, or
+ * GATE_TELL if the agent has taken the gate in the session's place.
+ */
 static enum gate_next retire_chosen(const struct gate_view *v, struct gate_record *r, uint32_t record, uint32_t slot,
 				    uint64_t state)
 {
@@ -13,7 +16,7 @@ static enum gate_next retire_chosen(const struct gate_view *v, struct gate_recor
 	struct gate *g = gate_at(v, gate);
 	uint64_t word = g ? gate_load_word(v, gate) : 0, settled = state_word(gen_of(state) + 1, GATE_RECORD_FREE, 0);
 
-	if (owned_by(word, slot, count_of(state))) /* out of the queue; the sweep takes the gate */
+	if (owned_by(word, slot, count_of(state))) /* The record has left the queue; gate_sweep() takes the gate. */
 		return atom_cas_acq_rel(&r->state, state, settled) ? GATE_DONE : GATE_AGAIN;
 	if (!gate_owner(word) || gate_count(word) + 1 != count_of(state))
 		return GATE_SLEEP;
@@ -23,7 +26,10 @@ static enum gate_next retire_chosen(const struct gate_view *v, struct gate_recor
 	return GATE_TELL;
 }
 
-/* The gate is not handed to this record by the word any more. false: the word has changed. */
+/*
+ * Clears GATE_WATCHED if this record watches, so that gate_hand() cannot give it the gate. Returns false if the word
+ * changed meanwhile.
+ */
 static bool stop_watching(const struct gate_view *v, uint32_t gate, uint32_t record)
 {
 	struct gate *g = gate_at(v, gate);
@@ -34,8 +40,10 @@ static bool stop_watching(const struct gate_view *v, uint32_t gate, uint32_t rec
 	return atom_cas_acq_rel(&g->word, word, word & ~(uint64_t)GATE_WATCHED);
 }
 
-/* Only the record of an older program shows that it has accepted an offer: so the offer is resolved first. false:
- * look again. */
+/*
+ * Resolves an offer to this record before the record is retired, because only the record shows whether the offer was
+ * accepted. Returns false if there was one; the caller must then read the record again.
+ */
 static bool offer_is_resolved(const struct gate_view *v, uint32_t gate, uint32_t record)
 {
 	uint64_t word = gate_at(v, gate) ? atom_load_acquire(&v->gates[gate].word) : 0;
@@ -71,13 +79,13 @@ enum gate_next gate_retire_record(const struct gate_view *v, uint32_t record, ui
 		break;
 	}
 	case GATE_RECORD_WATCH:
-	case GATE_RECORD_INVALID: /* marked before it entered the queue, it may watch all the same */
+	case GATE_RECORD_INVALID: /* It may still watch, if it was marked before it entered the queue. */
 		if (!stop_watching(v, gate, record))
 			return GATE_AGAIN;
 		break;
 	default: break;
 	}
-	/* Not gate_load_word(): an offer has the same count, and was resolved above if it matters. */
+	/* gate_load_word() is not needed: an offer has the same count, and was resolved above if it matters. */
 	uint32_t count = gate_at(v, gate) ? gate_count(atom_load_acquire(&v->gates[gate].word)) : 0;
 	return atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), GATE_RECORD_GONE, count)) ? GATE_DONE
 												      : GATE_AGAIN;
@@ -146,16 +154,19 @@ enum gate_next gate_expire_record(const struct gate_view *v, uint32_t record, ui
 	if (atom_load_relaxed(&r->gate) != gate)
 		return GATE_DONE;
 	if (gate_record_state(state) == GATE_RECORD_CHOSEN && count_of(state) == count) {
-		/* Its thread owns the gate and has not yet noticed. */
+		/* The record's thread owns the gate, but has not noticed yet. */
 		if (!atom_cas_acq_rel(&r->state, state, state_word(gen_of(state) + 1, GATE_RECORD_INVALID, count + 1)))
 			return GATE_AGAIN;
 	} else if (gate_record_state(state) == GATE_RECORD_WATCH) {
-		/* The same, handed over by the word; or it waits for another thread of its session. */
+		/*
+		 * The thread may have been handed the gate through the word, or may wait for another thread of its
+		 * session.
+		 */
 		if (!atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), GATE_RECORD_INVALID, count + 1)))
 			return GATE_AGAIN;
 	} else if (gate_record_state(state) != GATE_RECORD_INVALID) {
 		return GATE_DONE;
-	} /* else an agent that died may have marked it and not yet rung */
+	} /* An INVALID record is rung again: an earlier agent may have died between marking and ringing. */
 	atom_add_release(&r->bell, 1u);
 	return GATE_WAKE;
 }
@@ -187,7 +198,7 @@ enum gate_next gate_repair_queue(const struct gate_view *v, uint32_t gate, uint3
 
 		if (gate_owner(word) != GATE_AGENT)
 			return GATE_LOST;
-		/* Before the cut: the first waiter after it sets the hint again. */
+		/* The hint is cleared before the cut, because the first waiter after the cut sets it again. */
 		atom_store_relaxed(&g->head, (uint64_t)0);
 		if (atom_cas_acq_rel(&g->word, word, cut)) {
 			*ret_count = gate_count(cut);

@@ -47,7 +47,7 @@ static inline uint64_t share_note_word(uint32_t gate, uint32_t opened_at)
 	return (uint64_t)opened_at << 32 | (uint64_t)gate << 1;
 }
 
-/* The bits in a gate's `noted` that lead to this note. */
+/* Returns the bits that this note sets in a gate's `noted`, which narrows the agent's search for notes. */
 static inline uint64_t share_noted_bits(uint32_t slot, uint32_t place)
 {
 	return 1ull << (32 + place) | 1ull << slot % 32;
@@ -71,7 +71,10 @@ struct share_offer { /* what one opening allows */
 	bool died; /* the last exclusive holder died */
 };
 
-/* false: the word is closed, the tokens are used up, or the gate serves another key than under `serial`. */
+/*
+ * Reads the terms of the current opening into *ret. Returns false if the word is closed, the tokens are used up, or the
+ * gate's serial is no longer `serial`, which means that it serves another key.
+ */
 static inline bool share_look(const struct gate *g, const struct gate_terms *t, uint32_t serial,
 			      struct share_offer *ret)
 {
@@ -108,8 +111,10 @@ static inline struct share_note *share_note(const struct gate_view *v, uint32_t 
 	return NULL;
 }
 
-/* Returns the word from before. Release: pairs with share_close(). seq_cst: what is read of the lease afterwards is
- * read after it. */
+/*
+ * Increments the share word, and returns its previous value. Release: pairs with share_close(). seq_cst keeps the reads
+ * of the lease after it.
+ */
 static inline uint64_t share_count_one(struct gate *g)
 {
 	return atom_add_seq_cst(&g->share, 1);
@@ -127,13 +132,16 @@ static inline uint64_t share_draw(struct gate *g, const struct share_offer *offe
 	return token_after(offer->base, share_drawn(word));
 }
 
-/* The reader with this token tells the agent of the gate, so that it can get more tokens in time. */
+/*
+ * Returns true for the token in the middle of the range. Its reader notifies the agent, which then asks for more tokens
+ * in time.
+ */
 static inline bool share_is_halfway(const struct share_offer *offer, uint64_t token)
 {
 	return token - offer->base == offer->range / 2;
 }
 
-/* For holder queries and the search for deadlocks. */
+/* Publishes the reader's token and start time, for holder queries and deadlock detection. */
 static inline void share_show(struct share_note *note, uint64_t token, uint64_t since_ns)
 {
 	atom_store_relaxed(&note->since_ns, since_ns);
@@ -170,11 +178,14 @@ void share_begin(struct gate *g);
 /* Sets the count of a closed word. */
 void share_set_drawn(struct gate *g, uint32_t drawn);
 
-/* The terms and the count are written before. */
+/* Opens the share word. The terms and the count must be written first. */
 void share_open(struct gate *g);
 void share_close(struct gate *g);
 
-/* The word is closed. true: a reader is left, and will tell the agent when it leaves. */
+/*
+ * Marks the note of one remaining reader, which will then notify the agent when it leaves. Returns false if no reader
+ * is left. The share word must be closed.
+ */
 bool share_want_reader(const struct gate_view *v, uint32_t gate);
 
 #endif

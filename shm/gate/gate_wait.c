@@ -7,7 +7,7 @@
 #include "shm/interrupt.h"
 #include "shm/sys.h"
 
-#define SPIN_TURNS 2048u /* at most; sys_spin_while() spins as long as it has paid lately */
+#define SPIN_TURNS 2048u /* upper limit; sys_spin_while() spins less if recent spins have failed */
 
 /* 0: keep waiting; otherwise why the wait ends. */
 static int over(const struct gate_wait_limit *wait_limit, uint64_t *ret_until_ns)
@@ -53,7 +53,7 @@ int gate_leave(const struct gate_view *v, struct gate_place *p, int why)
 static int sleep_on(const struct gate_view *v, const struct gate_place *p, const struct gate_wait_limit *wait_limit)
 {
 	uint64_t until_ns = 0;
-	/* After the bell was read: a cancel changes its word, then rings. */
+	/* This check follows the read of the bell. A cancel changes its word and then rings, so it cannot be missed. */
 	int rc = over(wait_limit, &until_ns);
 
 	if (wait_limit->slept_ns && !*wait_limit->slept_ns)
@@ -81,7 +81,7 @@ static int arrive(const struct gate_view *v, struct gate_place *p)
 	}
 }
 
-/* true: what it waits for has changed. */
+/* Spins on the word or the bell, and returns true if it has changed. */
 static bool spin(const struct gate_view *v, struct gate_place *p)
 {
 	if (p->watches) {
@@ -121,13 +121,13 @@ int gate_pass_on(const struct gate_view *v, uint32_t gate, uint32_t slot, uint32
 {
 	struct gate_pass pass = { .gate = gate, .slot = slot, .count = count };
 	bool counted = false;
-	/* Used when the gate is closing: bounds in milliseconds. */
+	/* The coarse clock is enough: the time only limits hand-overs at a closing gate, in milliseconds. */
 	uint64_t now_ns = sys_coarse_ns();
 
 	for (;;)
 		switch (gate_release(v, &pass, now_ns)) {
 		case GATE_WAKE:
-			/* Before the wake: until then the gate is ours. */
+			/* The hand-off is counted before the wake, while the gate is still ours. */
 			counted = true;
 			gate_add_handed(v, gate, 1);
 			sys_futex_wake(&v->records[pass.record].bell, 1);

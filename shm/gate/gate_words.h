@@ -42,7 +42,7 @@ static inline uint32_t link_gen(uint64_t link)
 	return (uint32_t)(link >> 32);
 }
 
-/* Counts wrap. */
+/* Compares two counts, allowing for wrap-around. */
 static inline bool count_before(uint32_t a, uint32_t b)
 {
 	return (int32_t)(a - b) < 0;
@@ -74,7 +74,7 @@ static inline uint64_t word_handed(uint64_t word, uint32_t owner, uint32_t recor
 	return gate_word(gate_count(word) + 1, top, owner, flags);
 }
 
-/* The same queue, owned by the agent. */
+/* Returns the word that gives the gate to the agent, with the next count and this top. */
 static inline uint64_t word_surrendered(uint64_t word, uint32_t top, uint32_t flags)
 {
 	return gate_word(gate_count(word) + 1, top, GATE_AGENT, flags);

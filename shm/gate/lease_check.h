@@ -22,7 +22,7 @@
 #include "shm/atom.h"
 #include "shm/layout.h"
 
-#define LEASE_GAP_NS 50000000ull    /* the clocks' distance may move so far by itself between two renewals */
+#define LEASE_GAP_NS 50000000ull    /* The offset between the two clocks may drift this far between renewals. */
 #define LEASE_TICKS_NS 100000000ull /* ten ticks of the slowest timer */
 #define LEASE_SECOND_NS (NS_PER_S + 2 * LEASE_GAP_NS)
 
@@ -35,19 +35,19 @@ enum {
 
 enum lease_verdict { LEASE_VALID, LEASE_ENDED, LEASE_ASK_BOOT }; /* the exact clock decides */
 
-/* So near to the deadline the exact clock decides. */
+/* Returns the margin before the deadline within which the exact clock must decide. */
 static inline uint64_t lease_margin_ns(uint64_t lease_ns)
 {
 	return lease_ns / 4 > LEASE_TICKS_NS ? lease_ns / 4 : LEASE_TICKS_NS;
 }
 
-/* What the two cheap clocks say. */
+/* Judges the lease by the coarse CLOCK_MONOTONIC (`now_ns`) and CLOCK_REALTIME (`real_ns`). */
 static inline enum lease_verdict lease_judge(uint64_t deadline_ns, uint64_t gap_ns, uint64_t margin_ns, uint64_t now_ns,
 					     uint64_t real_ns)
 {
 	uint64_t moved = real_ns - now_ns - gap_ns; /* wraps below 0 */
 
-	if (now_ns >= deadline_ns) /* a lagging clock is past it already; 0: the tables have moved */
+	if (now_ns >= deadline_ns) /* Even the lagging clock is past the deadline, or that is 0: no lease. */
 		return LEASE_ENDED;
 	if (deadline_ns - now_ns < margin_ns || moved + LEASE_GAP_NS > 2 * LEASE_GAP_NS)
 		return LEASE_ASK_BOOT;
@@ -62,7 +62,7 @@ static inline uint64_t lease_coarse_ns(clockid_t clock)
 	return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
 }
 
-/* The exact clock. */
+/* Returns true if the lease is valid by the exact clock, CLOCK_BOOTTIME. */
 bool lease_valid_by_boot(const struct tables *t);
 
 /* CLOCK_REALTIME in whole seconds: takes a third of the time of any other clock. */
@@ -100,7 +100,7 @@ static inline int lease_check(const struct tables *t, uint64_t incarnation, uint
 {
 	bool valid = lease_valid(t, margin_ns);
 
-	/* Last: it tells whose deadline was read. */
+	/* The incarnation is read last, to prove that the deadline belonged to it. */
 	if (atom_load_acquire(&t->incarnation) != incarnation)
 		return -ESTALE;
 	return valid ? 0 : -ENETUNREACH;
@@ -115,7 +115,10 @@ static inline uint64_t lease_old_ns(const struct tables *t)
 /* Call after each change of the lease, of the quorum, or of fresh_as_of_ns. */
 static inline void lease_publish_fresh(struct tables *t)
 {
-	/* While the clocks agree, CLOCK_MONOTONIC is at most the second's begin - clock_gap_ns + LEASE_SECOND_NS. */
+	/*
+	 * While the clocks agree, CLOCK_MONOTONIC is at most the start of the current second - clock_gap_ns +
+	 * LEASE_SECOND_NS.
+	 */
 	uint64_t old_ns = lease_old_ns(t) + t->clock_gap_ns;
 	uint64_t fresh_s = old_ns > LEASE_SECOND_NS ? (old_ns - LEASE_SECOND_NS) / NS_PER_S : 0;
 
@@ -125,7 +128,7 @@ static inline void lease_publish_fresh(struct tables *t)
 /* Writes the lease into the tables. Deadlines: 0: no lease; NEVER: it does not end. */
 static inline void lease_publish(struct tables *t, uint64_t deadline_ns, uint64_t deadline_boot_ns, uint64_t gap_ns)
 {
-	/* As lease_is_far(). */
+	/* glance_s uses the same margin as lease_is_far(). */
 	uint64_t far_ns = lease_margin_ns(t->host_lease_ns) + LEASE_SECOND_NS, end_ns = deadline_ns + gap_ns;
 	uint64_t glance_s = deadline_ns && end_ns > far_ns ? (end_ns - far_ns + NS_PER_S - 1) / NS_PER_S : 0;
 
@@ -142,11 +145,14 @@ static inline bool lease_valid_by_second(const struct tables *t, uint64_t incarn
 {
 	if (RARELY(second >= atom_load_acquire(&t->glance_s)))
 		return false;
-	/* last: it tells whose lease was read */
+	/* The incarnation is read last, to prove that the lease belonged to it. */
 	return atom_load_acquire(&t->incarnation) == incarnation;
 }
 
-/* As lease_check(), and notes in *agreed the second in which the clocks were found to agree with the gap published. */
+/*
+ * Works like lease_check(). If the clocks agree with the published gap and the deadline is far, it also stores the
+ * current second in *agreed, for lease_valid_at_once().
+ */
 int lease_check_clocks(const struct tables *t, uint64_t incarnation, uint64_t margin_ns, uint64_t *agreed);
 
 /* For an acquire: as lease_valid_by_second(), but all clocks are read once in each second. false:
@@ -162,7 +168,10 @@ static inline bool lease_valid_at_once(const struct tables *t, uint64_t incarnat
 	return lease_valid_by_second(t, incarnation, second);
 }
 
-/* The second as CLOCK_MONOTONIC, for display: never late, and up to a second early when no agent is running. */
+/*
+ * Converts a second of CLOCK_REALTIME to CLOCK_MONOTONIC, for display. The result is never late, and up to a second
+ * early if no agent is running.
+ */
 static inline uint64_t lease_about_ns(const struct tables *t, uint64_t second)
 {
 	uint64_t by_second_ns = second * NS_PER_S - atom_load_relaxed(&t->clock_gap_ns),
