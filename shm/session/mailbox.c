@@ -14,7 +14,10 @@ static uint32_t size_of(uint32_t len)
 	return (uint32_t)align_up(STORED_MESSAGE_HEAD + len, 8);
 }
 
-/* Nobody can fill a mailbox for others: a user's share is at most what is left for them. */
+/*
+ * Returns true if this user may add a message. A user must have fewer messages waiting than there are free slots, so
+ * that no user can fill the mailbox for the others.
+ */
 static bool may_add(const struct mailbox *m, uint32_t taken, uint32_t waiting, uint32_t uid)
 {
 	uint32_t left = MAILBOX_SLOTS - waiting, his = 0;
@@ -28,7 +31,8 @@ static bool may_add(const struct mailbox *m, uint32_t taken, uint32_t waiting, u
 
 int mailbox_find_room(const struct mailbox *m, uint32_t len, uint32_t uid)
 {
-	uint32_t taken = atom_load_acquire(&m->taken); /* pairs with mailbox_take(): what it names was read */
+	/* pairs with mailbox_take(): the taken messages have been read */
+	uint32_t taken = atom_load_acquire(&m->taken);
 	uint32_t waiting = atom_load_relaxed(&m->put) - taken, size = size_of(len);
 
 	if (waiting == 0)
@@ -38,8 +42,8 @@ int mailbox_find_room(const struct mailbox *m, uint32_t len, uint32_t uid)
 	uint32_t begin = atom_load_relaxed(&m->slots[taken % MAILBOX_SLOTS].at), end = atom_load_relaxed(&m->end);
 
 	if (begin >= MAILBOX_BYTES || end > MAILBOX_BYTES || (begin | end) % 8)
-		return -EAGAIN; /* its program wrote over it */
-	if (end <= begin)       /* they go on at the start */
+		return -EAGAIN; /* The receiving program has corrupted the mailbox. */
+	if (end <= begin)       /* The ring has wrapped around. */
 		return begin - end > size ? (int)end : -EAGAIN;
 	if (MAILBOX_BYTES - end >= size)
 		return (int)end;

@@ -19,8 +19,8 @@
  * A batch is several messages to one address that travel as one: its bytes are theirs, each behind its length. It
  * begins in POSTED_BATCH.
  *
- * The agent writes here and does not trust what it reads: a program can only spoil its own messages. The pages behind
- * `storage` are taken when they are first needed.
+ * The agent writes here and does not trust what it reads: a program can only spoil its own messages. The pages from
+ * `storage` on are allocated when they are first needed.
  */
 #ifndef PAXSHM_SHM_SESSION_MAILBOX_H
 #define PAXSHM_SHM_SESSION_MAILBOX_H
@@ -76,7 +76,7 @@ struct message_place {
 	uint32_t host, session; /* who has it; from SENT on, `host` is where it goes */
 	uint64_t opened;        /* of that session */
 	uint32_t via;           /* the linked host to which its frame went; 0: it is on this host */
-	uint32_t delivered;     /* messages of a batch, the first ones; the session writes 0 before */
+	uint32_t delivered;     /* how many messages of a batch were delivered; the session zeroes it first */
 	uint32_t spare[4];
 };
 
@@ -86,10 +86,10 @@ struct message_slot { /* of a message that waits */
 };
 
 struct mailbox {
-	uint32_t put;                /* messages so far; the agent writes */
-	uint32_t end;                /* of the newest one in `storage` */
+	uint32_t put;                /* messages stored so far; the agent writes */
+	uint32_t end;                /* the end of the newest message in `storage` */
 	uint32_t reply_errors;       /* tables.agent_starts of the last agent that reads message_request.error */
-	_Alignas(64) uint32_t taken; /* messages so far; the session writes */
+	_Alignas(64) uint32_t taken; /* messages taken so far; the session writes */
 	uint32_t receives;           /* the program has asked for messages */
 	uint32_t watched;            /* 1: the next message shall make paxshm_fd() readable; the agent sets it to 0 */
 	/* Compatibility: stays, for old programs. */
@@ -102,7 +102,7 @@ struct mailbox {
 	struct stored_message replies[MESSAGE_CALLS];
 };
 
-/* Behind a REQUEST_MESSAGE, in the slots that `more` counts. */
+/* The payload of a REQUEST_MESSAGE. It follows the request in the ring, in the `more` extra slots. */
 struct message_request {
 	uint64_t call; /* message_call() of this message; of a reply: of the call that it answers */
 	/* TO_PROCESS: */
@@ -127,7 +127,10 @@ enum message_to {
 	MESSAGE_TO_CALLER
 }; /* a reply */
 
-/* The errors with which a receiver may end a call. No other one says that the message was delivered. */
+/*
+ * Returns true for the errors with which a receiver may end a call. Only these errors imply that the message was
+ * delivered.
+ */
 static inline bool message_is_reply_error(int error)
 {
 	return error == -EOVERFLOW || error == -EREMOTEIO;
@@ -217,7 +220,7 @@ bool message_batch_next(const struct stored_message *batch, uint32_t *at, struct
 
 /* ---- bells ---- */
 
-/* After the change that it announces. True: wake one sleeper. */
+/* Rings the bell; call it after the change that it announces. Returns true if the caller must wake a sleeper. */
 static inline bool message_bell_ring(struct message_bell *b)
 {
 	atom_add_seq_cst(&b->rung, 1u); /* pairs with the sleeper, which counts itself and then compares */

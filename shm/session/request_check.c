@@ -84,7 +84,7 @@ static const char *value_check(const struct ring_request *q)
 	return q->flags & ~REQUEST_RETURN ? "about a value: unknown flags" : NULL;
 }
 
-/* What a request may bring beside its key. */
+/* Returns true if the number of extra slots (`more`) is valid for this kind of request. */
 static bool more_fits(const struct ring_request *q)
 {
 	bool may_report = q->op == REQUEST_REPORT || (q->op == REQUEST_ACQUIRE && q->flags & REQUEST_NAME);
@@ -96,7 +96,7 @@ static bool more_fits(const struct ring_request *q)
 	return may_report && q->more <= ring_slots(sizeof(struct name_report));
 }
 
-/* It is answered in the mailbox: mailbox.h. */
+/* A message has no call, because it is answered in the mailbox (mailbox.h). */
 static const char *message_check(const struct ring_request *q)
 {
 	if (q->call != CALL_NONE)
@@ -160,14 +160,13 @@ const char *ring_request_check(const struct ring_request *q)
 	switch (q->op) {
 	case REQUEST_ACQUIRE: return acquire_check(q);
 	case REQUEST_PERMIT: return permit_check(q);
-	case REQUEST_RELEASE:
-		return q->flags ? "release: unknown flags" : NULL; /* the claim is the agent's to look up */
+	case REQUEST_RELEASE: return q->flags ? "release: unknown flags" : NULL; /* The agent validates the claim. */
 	case REQUEST_CONVERT: return convert_check(q);
 	case REQUEST_CANCEL: return cancel_check(q);
 	case REQUEST_HOLDER: return holder_check(q);
 	case REQUEST_CLOSE: return q->flags ? "close: unknown flags" : NULL;
-	case REQUEST_LEAD: return q->flags ? "lead: unknown flags" : NULL; /* the host is the agent's to look up */
-	case REQUEST_GATE: return q->flags ? "gate: unknown flags" : NULL; /* as is the gate */
+	case REQUEST_LEAD: return q->flags ? "lead: unknown flags" : NULL; /* The agent validates the host. */
+	case REQUEST_GATE: return q->flags ? "gate: unknown flags" : NULL; /* The agent validates the gate. */
 	case REQUEST_REPORT:
 	case REQUEST_WATCH:
 	case REQUEST_STOP: return name_check(q);

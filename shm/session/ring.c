@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * ring: see ring.h. Places are counted up for ever and wrap; a count minus another is a number of
- * entries, and count modulo length a place.
+ * Heads and tails are counters that only rise, and wrap. Their difference is the number of entries, and a counter
+ * modulo the ring's length is an index.
  */
 #include "shm/session/ring.h"
 
@@ -45,7 +45,7 @@ uint32_t ring_room(const struct session_rings *r)
 
 bool ring_push_long(struct session_rings *r, const struct ring_request *request, const void *bytes, size_t len)
 {
-	uint32_t tail = atom_load_relaxed(&r->request_tail); /* our own */
+	uint32_t tail = atom_load_relaxed(&r->request_tail); /* Only this side writes it. */
 	uint32_t head = atom_load_acquire(&r->request_head); /* pairs with ring_publish_head: the place was read */
 	const unsigned char *at = bytes;
 
@@ -94,8 +94,10 @@ typedef uint64_t __attribute__((may_alias)) any_word;
 #define HEAD_WORDS (offsetof(struct ring_request, key) / 8)
 _Static_assert(offsetof(struct ring_request, key) % 8 == 0, "the key begins a word");
 
-/* As far as its key goes. Loads each word once, whatever the compiler thinks of memcpy: what was checked is what is
- * used, and the length in the copy is the one that was copied. */
+/*
+ * Copies a request up to the end of its key. Each word is loaded exactly once, which memcpy() does not guarantee. So
+ * the session cannot change a value, such as the key's length, between its check and its use.
+ */
 static void copy_once(struct ring_request *ret, const struct ring_request *from)
 {
 	any_word *to = (any_word *)ret;
@@ -150,13 +152,16 @@ void ring_publish_tail(struct session_rings *r, uint32_t tail)
 bool ring_bell(struct session_rings *r, uint32_t call)
 {
 	ASSERT(call < RING_CALLS);
-	/* Adding changes the word under a sleeper that is just about to sleep: its futex wait returns. */
+	/* The addition changes the word, so the futex wait of a thread that is about to sleep returns at once. */
 	return atom_add_seq_cst(&r->bell[call], 2) & 1;
 }
 
 bool ring_take_watch(struct session_rings *r, uint32_t what)
 {
-	/* A session's first watch precedes the requests that it is for. So other sessions need no fence. */
+	/*
+	 * A session sets its first watch before it sends the requests concerned. So a session that has never watched
+	 * needs no fence.
+	 */
 	if (!atom_load_relaxed(&r->watch))
 		return false;
 	atom_fence_seq_cst(); /* pairs with ring_watch() */

@@ -41,7 +41,7 @@ static inline uint8_t ring_slots(size_t len)
 	return (uint8_t)((len + sizeof(struct ring_request) - 1) / sizeof(struct ring_request));
 }
 
-/* The same with `len` bytes, for which request->more is set. The agent sees all or nothing. */
+/* Like ring_push(), with `len` extra bytes, for which request->more must be set. The agent sees all or nothing. */
 bool ring_push_long(struct session_rings *r, const struct ring_request *request, const void *bytes, size_t len);
 
 /* Takes the next completion; false: none. */
@@ -67,8 +67,10 @@ const char *ring_request_check(const struct ring_request *request);
 /* Makes it known that all requests before `head` were taken. */
 void ring_publish_head(struct session_rings *r, uint32_t head);
 
-/* Writes a completion at `tail`, not yet visible. Not under an undo log: who dies before the commit
- * leaves bytes that nobody sees, and the successor writes them again. */
+/*
+ * Writes a completion at `tail`, without making it visible. It needs no undo log: if the agent dies before its commit,
+ * no session sees these bytes, and the next agent writes them again.
+ */
 void ring_put(struct session_rings *r, uint32_t tail, const struct ring_completion *completion);
 
 /* Makes all completions before `tail` visible. */

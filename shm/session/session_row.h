@@ -24,18 +24,20 @@ static inline void session_row_write(struct session_row *row, const struct sessi
 	for (unsigned i = 1; i < SESSION_ROW_WORDS; i++)
 		atom_store_relaxed(&to[i], from[i]);
 	atom_store_relaxed(&row->uid, now->uid);
-	atom_store_release(&row->pid, now->pid); /* pairs with the first */
+	atom_store_release(&row->pid, now->pid); /* pairs with the first look in session_row_read() */
 }
 
-/* false: no process has it, or it is being written. */
+/* Copies the row to *ret. Returns false if no process has the slot, or the row is being written. */
 static inline __attribute__((always_inline)) bool session_row_read(const struct session_row *row,
 								   struct session_row *ret)
 {
 	const uint64_t *from = (const uint64_t *)row;
 	uint64_t seen[SESSION_ROW_WORDS], moved = 0;
 
-	/* Unrolled, so that the words stay in registers. Stored by 8 bytes and loaded by 16, they would hold up the
-	 * processor until all loads before them are done, and lookups in a row would not overlap. */
+	/*
+	 * The loops are unrolled so that the words stay in registers. On the stack they would be stored by 8 bytes and
+	 * loaded by 16, which stalls the processor and keeps consecutive lookups from overlapping.
+	 */
 #pragma GCC unroll 4
 	for (unsigned i = 0; i < SESSION_ROW_WORDS; i++)
 		seen[i] = atom_load_acquire(&from[i]);

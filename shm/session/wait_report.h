@@ -30,7 +30,7 @@ struct wait_hold {
 	uint32_t kind, spare;
 };
 
-/* Behind a REQUEST_EDGE, up to its last hold. */
+/* The payload of a REQUEST_EDGE. It is sent only up to its last hold. */
 struct wait_report {
 	uint16_t place, number; /* number: 1 .. WAIT_NUMBER_MAX */
 	uint16_t asks;          /* 1: the session has PAXSHM_DEADLOCKS */
