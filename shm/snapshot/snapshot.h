@@ -10,8 +10,8 @@
  * Where a name was ever taken, the table of names follows in the same form, and then what is published beside its rows
  * (snapshot_names.h).
  *
- * Making, verifying and installing one are each done in bites, as large as the caller says, so that
- * nobody is held up by tables of any size.
+ * Making, verifying and installing one are each done in steps of a size that the caller chooses, so that large tables
+ * do not block the agent.
  *
  *   tables --copy, while they go on changing--> bytes --check--> good --install--> other tables
  *
@@ -28,20 +28,20 @@ struct table_extent {
 	uint64_t hosts_at, rows_at, cells_at, waits_at, hash_at, len;
 };
 
-/* The same of what is published of names. */
+/* The same for the published data of names. */
 struct published_extent {
 	uint32_t rows, addresses;
 	uint64_t rows_at, addresses_at, hash_at, len;
 };
 
-/* One part behind the other. */
+/* The sizes of a snapshot's parts, which follow each other in this order. */
 struct snapshot_extent {
-	struct table_extent locks, names;  /* names.len 0: there never was a name … */
-	struct published_extent published; /* … and this is empty, too */
+	struct table_extent locks, names;  /* names.len is 0 if no name was ever used */
+	struct published_extent published; /* empty if names.len is 0 */
 	uint64_t len;
 };
 
-/* A table of a snapshot: `bytes` hold all that extent says (opening it has seen to that). */
+/* One table within a snapshot. snapshot_open() has checked that `bytes` covers the whole extent. */
 struct snapshot_view {
 	const unsigned char *bytes;
 	struct agreed agreed;
@@ -61,17 +61,18 @@ struct snapshot_parts {
 
 struct snapshot_extent snapshot_extent_now(const struct tables *t);
 
-/* The memory in which a snapshot can be made: its bytes, and behind them a mark for each record. */
+/* Returns the memory needed to write a snapshot: its bytes, followed by one bit for each record. */
 uint64_t snapshot_extent_room(const struct snapshot_extent *e);
-uint64_t snapshot_room_max(const struct table_capacity *capacity); /* of the largest with these capacities */
+uint64_t snapshot_room_max(const struct table_capacity *capacity); /* for the largest possible snapshot */
 
-/* ---- making one (snapshot_write.c) ----
+/*
+ * ---- writing a snapshot (snapshot_write.c) ----
  *
- * The tables as they are when it begins, however they go on: each record is written down before
- * its row, cell or wait first changes. Every change of them goes through undo.h and is announced by
- * undo->before = snapshot_copy_before, undo->before_context = the copy; nothing else may change them.
- * It begins between two slots, with nothing to undo. Whoever gives it up takes `before` away; no more
- * is needed. */
+ * The snapshot shows the tables as they were when it began, although they keep changing: each record is written before
+ * its row, cell or wait first changes. For that, the caller sets undo->before to snapshot_copy_before and
+ * undo->before_context to the copy, and makes every change through undo.h. A snapshot begins between two slots, with an
+ * empty undo log. To abandon it, the caller only clears `before`.
+ */
 struct table_copy {
 	const struct tables *t;
 	unsigned char *bytes;
@@ -101,16 +102,18 @@ struct snapshot_copy {
 
 /* `memory`: 8-aligned, with the room for snapshot_extent_now(). */
 void snapshot_copy_begin(struct snapshot_copy *c, const struct tables *t, void *memory, uint64_t cap);
-/* Goes on by about `bytes` (a record more, at most): answers how many from the start are final; all
- * extent.len of them when it is done. */
+/*
+ * Writes about `bytes` more bytes, and at most one record beyond that. Returns how many bytes from the start are final,
+ * which is extent.len when the snapshot is complete.
+ */
 uint64_t snapshot_copy_more(struct snapshot_copy *c, uint64_t bytes);
-/* `at` is about to change; whatever has no record is passed over. */
+/* Writes the record that contains `at`, which is about to change. Addresses outside the records are ignored. */
 void snapshot_copy_before(void *copy, const void *at);
 
 /* The empty tables with which this era begins, for tables like t; answers the length. */
 uint64_t snapshot_write_era(const struct tables *t, uint32_t era, void *memory, uint64_t cap);
 
-/* ---- looking at one that a peer sent (snapshot_verify.c) ---- */
+/* ---- verifying a snapshot from a peer (snapshot_verify.c) ---- */
 
 struct table_check { /* of a table */
 	const struct tables *t;
@@ -132,36 +135,40 @@ struct snapshot_check {
 	const struct tables *t;
 	struct snapshot_parts parts;
 	const char *wrong; /* NULL: nothing so far */
-	bool names;        /* `table` is theirs */
+	bool names;        /* `table` is checking the names' table */
 	struct table_check table;
 	struct published_check published;
 };
 
 /* The bytes must stay as they are until it is done. */
 void snapshot_check_begin(struct snapshot_check *c, const struct tables *t, const void *bytes, uint64_t len);
-/* Looks at about so many records more (a queue more, at most). True: done, and `wrong` is the verdict. It refuses
- * another version, other capacities than t has, a wrong length or hash, a snapshot from the midst of a slot, an index
- * out of range, a list that does not end, and an element with two owners or none. Whatever passes may be installed. It
- * does not notice a key that stands in two rows. */
+/*
+ * Checks about `records` more records, and at most one queue beyond that. Returns true when it has finished; c->wrong
+ * is then the verdict. It refuses another version, other capacities than t has, a wrong length or hash, a snapshot from
+ * the midst of a slot, an index out of range, a list that does not end, and an element with two owners or none.
+ * Whatever passes may be installed. It does not notice a key that stands in two rows.
+ */
 bool snapshot_check_more(struct snapshot_check *c, uint32_t records);
 
-/* ---- putting a verified one in place of the agreed part (snapshot_install.c) ----
+/*
+ * ---- installing a verified snapshot (snapshot_install.c) ----
  *
- * The host's own view of itself is kept for host rows and zeroed in lock values. `ready` falls to 0 when it begins
- * and stays so: nothing of the tables may be used until it is done and the caller raises it; `agreed` is
- * switched last. Not undone: whoever dies in the middle installs the same bytes again from the start, or
- * empties the tables. */
+ * The local fields of host rows are kept, and those of lock values are zeroed. `ready` becomes 0 at the start, and the
+ * tables must not be used until the installation is complete and the caller sets it again. `agreed` is replaced last.
+ * There is no undo: if the agent dies midway, the next one installs the same bytes from the start, or empties the
+ * tables.
+ */
 struct snapshot_install {
-	struct tables *locks, *t; /* the names' table comes first */
+	struct tables *locks, *t; /* t: the table being installed; the names' table comes first */
 	struct snapshot_parts parts;
 	struct snapshot_view view; /* of t */
-	uint32_t old_rows;         /* that may be in use beyond the new ones */
+	uint32_t old_rows;         /* the previous high-water mark; rows beyond the snapshot's must be freed */
 	unsigned stage;
 	uint32_t at;
 };
 
 void snapshot_install_begin(struct snapshot_install *i, struct tables *t, const void *bytes, uint64_t len);
-/* So many records or buckets more. True: done. */
+/* Installs up to `records` more records or buckets. Returns true when the installation is complete. */
 bool snapshot_install_more(struct snapshot_install *i, uint32_t records);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * snapshot, installing one: rows, cells and waits in place, then the buckets; the counts, the free lists' heads and
- * the index last, at once. Until then `agreed` is what it was, so that who is told of a death in the
- * middle knows which rows may be in use.
+ * Installs a snapshot: first rows, cells and waits in place, then the buckets, and last `agreed`, with the counts, the
+ * free lists and the log index. `agreed` keeps its old value until then, so that after a crash the next agent knows
+ * which rows may be in use.
  */
 #include "shm/snapshot/snapshot.h"
 #include "shm/atom.h"
@@ -30,8 +30,10 @@ static void install_hosts(struct tables *t, const struct snapshot_view *v)
 	}
 }
 
-/* A reader who came in before ready fell to 0 may still look on. Whatever word it meets is stored
- * with release: so it finds ready at 0, or recoveries raised, when it looks there afterwards. */
+/*
+ * Copies words with release order, because a reader that began before `ready` became 0 may still be reading. If it sees
+ * one of these words, its final check also sees that `ready` is 0 or `recoveries` has risen.
+ */
 static void store_bytes(uint64_t *to, const void *bytes, uint32_t len)
 {
 	for (uint32_t i = 0; i < len / 8; i++) {
@@ -92,7 +94,7 @@ static void install_wait(struct tables *t, const struct snapshot_view *v, uint32
 	store_bytes((uint64_t *)tables_wait(t, i), &wait, sizeof(wait));
 }
 
-/* ---- bites: of the records 1 .. `of` of a stage the next; true: that was the last ---- */
+/* ---- the stages of an installation ---- */
 
 enum {
 	ROWS,
@@ -101,12 +103,12 @@ enum {
 	WAITS,
 	BUCKETS,
 	CHAINS,
-	PUBLISHED, /* of names alone, as the next */
+	PUBLISHED, /* this stage and the next apply only to names */
 	ADDRESSES,
 	DONE
 };
 
-#define BUCKETS_A_RECORD 4u /* emptied in the time of a record */
+#define BUCKETS_A_RECORD 4u /* Emptying this many buckets takes as long as installing one record. */
 
 static void begin_table(struct snapshot_install *i, struct tables *t, const struct snapshot_view *v)
 {
@@ -116,8 +118,10 @@ static void begin_table(struct snapshot_install *i, struct tables *t, const stru
 	i->stage = i->at = 0;
 }
 
-/* Where there are none, the bytes say nothing of them: a table as the era began with, and the hosts that the locks
- * know. */
+/*
+ * Begins to install the names' table. If the snapshot has none, the table becomes empty, as at the start of the era,
+ * and takes its hosts from the lock table.
+ */
 static void begin_names(struct snapshot_install *i, struct names *n)
 {
 	atom_store_seq_cst(&n->table.ready, 0);

@@ -53,7 +53,7 @@ struct address_record published_address(const struct published_view *v, uint32_t
 	return a;
 }
 
-/* NULL, or what is wrong. The part has `len` bytes, and fills them. */
+/* Opens the published part, which must have exactly `len` bytes. Returns NULL, or what is wrong. */
 static const char *published_open(const struct names *n, uint32_t rows, const unsigned char *bytes, uint64_t len,
 				  struct published_view *ret)
 {
@@ -91,7 +91,7 @@ const char *snapshot_open_parts(const struct tables *t, const void *bytes, uint6
 			      &ret->published);
 }
 
-/* ---- making one ---- */
+/* ---- writing ---- */
 
 static bool not_yet_written(struct published_copy *c, uint64_t record)
 {
@@ -176,7 +176,7 @@ bool published_copy_before(struct published_copy *c, const void *at)
 	return keep_row(c, (uint32_t)i);
 }
 
-/* ---- looking at one ---- */
+/* ---- verifying ---- */
 
 enum { HASH, ROWS, ADDRESSES };
 
@@ -189,7 +189,7 @@ static bool zeros(const void *at, size_t len)
 	return !len;
 }
 
-/* A chain that ends after as many cells as the address needs has none of them twice. */
+/* Checks the chain of cells of an address. If it ends after the expected number of cells, it contains no cell twice. */
 static const char *check_address(struct published_check *c, const struct published_view *v, const struct name_row *row)
 {
 	uint32_t at = row->address;
@@ -279,7 +279,7 @@ const char *published_check_one(struct published_check *c, const struct snapshot
 	if (c->at <= v->extent.addresses) {
 		struct address_record a = published_address(v, c->at++);
 
-		/* Each that a name has was counted: what is left of them when all were seen belongs to nobody. */
+		/* `used` counts the cells reached from names. If more cells claim an owner, it does not end at 0. */
 		if (a.owner)
 			c->used--;
 		return a.owner || zeros(&a, sizeof(a)) ? NULL : "a free address with something in it";
@@ -288,7 +288,7 @@ const char *published_check_one(struct published_check *c, const struct snapshot
 	return c->used == 0 ? NULL : "an address of no name";
 }
 
-/* ---- putting it in place ---- */
+/* ---- installing ---- */
 
 void published_install_begin(struct names *n, const struct published_view *v)
 {
@@ -305,10 +305,10 @@ void published_install_row(struct names *n, const struct published_view *v, uint
 	if (i <= v->extent.rows)
 		row = published_row(v, i);
 	memcpy(words, &row, sizeof(words));
-	for (unsigned w = 1; w < ARRAY_LEN(words); w++) /* seq and address are the first */
+	for (unsigned w = 1; w < ARRAY_LEN(words); w++) /* Word 0 holds seq and address, which follow. */
 		atom_store_release((undo_word *)to + w, words[w]);
 	atom_store_release(&to->address, row.address);
-	atom_store_release(&to->seq, (to->seq | 1) + 1); /* whoever waits for a change looks again */
+	atom_store_release(&to->seq, (to->seq | 1) + 1); /* This makes waiting readers look again. */
 }
 
 void published_install_address(struct names *n, const struct published_view *v, uint32_t i)

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * snapshot_names: the last part of a snapshot: what is published beside the rows of the names' table, and the cells of
- * the addresses. It is written, verified and installed in bites, as the tables before it are. For snapshot*.c alone.
+ * the addresses. It is written, verified and installed in steps, as the tables before it are. For snapshot*.c alone.
  *
  * Bytes: how many address cells there are and are in use, a record for each row, one for each cell, and a hash. A row
  * is written down with its address: address cells change only after their row was saved, so a cell that no row had was
- * free. Free cells are zeros: which is taken next is each host's own matter.
+ * free. Free cells are zeros: each host keeps its own free list.
  *
  * Pure.
  */
@@ -36,11 +36,16 @@ uint64_t published_copy_more(struct published_copy *c, uint64_t bytes);
 bool published_copy_before(struct published_copy *c, const void *at);
 
 void published_check_begin(struct published_check *c);
-/* Looks at one record, or some bytes of the hash, of names that stand in a verified table. *ret_done: that was the
- * last. */
+/*
+ * Checks the next record, or the next piece of the hash, after the names' table has been verified. Returns NULL or what
+ * is wrong. *ret_done becomes true after the last step.
+ */
 const char *published_check_one(struct published_check *c, const struct snapshot_parts *parts, bool *ret_done);
 
-/* One record each; addresses from the last to the first. The counts at the begin. */
+/*
+ * published_install_begin() sets the counts. The other two install one record each; addresses must be installed from
+ * the last to the first.
+ */
 void published_install_begin(struct names *n, const struct published_view *v);
 void published_install_row(struct names *n, const struct published_view *v, uint32_t i);
 void published_install_address(struct names *n, const struct published_view *v, uint32_t i);

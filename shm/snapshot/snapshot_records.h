@@ -24,7 +24,9 @@
 #define CELL_BYTES (2 * 4 + KEY_CELL)
 #define WAIT_BYTES (2 * 4 + 2 + 1 + 3 * 8)
 #define HASH_BYTES 8
-/* hashed one after the other, each with the hash so far as its seed: so that it can be done in bites */
+/*
+ * The hash is computed in pieces of this size, each seeded with the hash so far, so that the work can be done in steps.
+ */
 #define HASH_PIECE 4096u
 
 struct cell_record {
@@ -33,7 +35,7 @@ struct cell_record {
 	uint8_t bytes[KEY_CELL];
 };
 
-struct wait_record {    /* of a queue, or of a list of holders: those have a delegation */
+struct wait_record {    /* a waiter, or a holder if it has a delegation */
 	uint32_t owner; /* 0: free */
 	uint32_t next;
 	uint16_t host;
@@ -59,7 +61,7 @@ uint32_t snapshot_hosts_registered(const struct tables *t);
  * After it the records below may be asked for: hosts 0 .. hosts-1, the others 1 .. high. What they say is not
  * checked yet. */
 const char *snapshot_open(const struct tables *t, const void *bytes, uint64_t len, struct snapshot_view *ret);
-/* The same of all parts, which fill the bytes (snapshot_names.c). */
+/* Like snapshot_open(), for all parts of a snapshot, which must have exactly `len` bytes (snapshot_names.c). */
 const char *snapshot_open_parts(const struct tables *t, const void *bytes, uint64_t len, struct snapshot_parts *ret);
 
 struct host_record snapshot_host(const struct snapshot_view *v, uint32_t i);
@@ -67,10 +69,13 @@ struct row_record snapshot_row(const struct snapshot_view *v, uint32_t i);
 struct cell_record snapshot_cell(const struct snapshot_view *v, uint32_t i);
 struct wait_record snapshot_wait(const struct snapshot_view *v, uint32_t i);
 
-/* The key of a row whose cells are in range, with what stands behind its end. */
+/* Copies the key of a row, including its padding. The row's cells must be in range. */
 void snapshot_key(const struct snapshot_view *v, const struct row_record *r, uint8_t ret[KEY_PADDED]);
 
-/* Hashes on from *from to `to`, as far as whole pieces go, or all when `to` is where the hash stands. */
+/*
+ * Continues the hash from *from towards `to` in whole pieces, and advances *from. The last, shorter piece is hashed
+ * when `to` equals `hash_at`, the end of the data.
+ */
 uint64_t snapshot_hash_on(uint64_t hash, const unsigned char *bytes, uint64_t *from, uint64_t to, uint64_t hash_at);
 uint64_t snapshot_hash_found(const struct snapshot_view *v);
 

@@ -4,11 +4,11 @@
 #include "shm/snapshot/snapshot_records.h"
 
 /*
- * snapshot, looking at one. Each check answers NULL, or what is wrong. None needs memory or more than
- * one step for each element: the bytes are a peer's.
+ * Verifies a snapshot. Each check returns NULL, or what is wrong. The bytes come from a peer, so no check allocates
+ * memory or takes more than one step per element.
  */
 
-/* Numbers that only a liar has, and that would wrap around. */
+/* No real counter gets this high, and a higher one could wrap around. */
 #define COUNT_MAX (1ull << 62)
 
 static const char *check_numbers(const struct agreed *a)
@@ -87,7 +87,7 @@ static const char *check_value_cell(const struct snapshot_view *v, const struct 
 	return NULL;
 }
 
-/* The hosts of one row, each of which may stand there once, beside its permits. */
+/* The hosts already seen in one row. A host may appear only once, except as a holder of permits. */
 struct seen {
 	uint64_t hosts[HOSTS_MAX / 64];
 };
@@ -137,7 +137,10 @@ static const char *check_queue(const struct tables *t, const struct snapshot_vie
 	return at || r->queue_tail != last ? "queue does not end where it should" : NULL;
 }
 
-/* An entry is in one of the two lists: what a holder has, who waits has not. */
+/*
+ * Checks the holders of a shared lock. Holders have a delegation and waiters have none, so no entry can be in both
+ * lists.
+ */
 static const char *check_holders(const struct tables *t, const struct snapshot_view *v, uint32_t row,
 				 const struct row_record *r, struct seen *seen)
 {
@@ -162,7 +165,7 @@ static const char *check_holders(const struct tables *t, const struct snapshot_v
 	return at ? "holders do not end where they should" : NULL;
 }
 
-/* The holders of a semaphore, newest first. */
+/* Checks the holders of a semaphore, which are listed newest first. */
 static const char *check_permits(const struct tables *t, const struct snapshot_view *v, uint32_t row,
 				 const struct row_record *r)
 {
@@ -190,7 +193,7 @@ static const char *check_permits(const struct tables *t, const struct snapshot_v
 	return at ? "holders do not end where they should" : NULL;
 }
 
-/* A row kept for LOCK_DIED: has no queue, its links are looked at with the list. */
+/* Checks a row that is kept only for LOCK_DIED. It has no queue; died_more() checks its links. */
 static const char *check_died(const struct row_record *r)
 {
 	const struct lock_value *v = &r->value;
@@ -200,7 +203,7 @@ static const char *check_died(const struct row_record *r)
 		       : NULL;
 }
 
-/* A row kept for its value: it is in no list, and may remember a death. */
+/* Checks a row that is kept for its value. It is in no list, and may have LOCK_DIED. */
 static const char *check_kept_for_value(const struct row_record *r)
 {
 	struct row_record as_died = *r;
@@ -209,7 +212,7 @@ static const char *check_kept_for_value(const struct row_record *r)
 	return r->queue_head || r->queue_tail ? "a queue without a holder" : check_died(&as_died);
 }
 
-/* One host in EX, or some that share it. */
+/* Checks that a held lock has either one exclusive host, or at least one shared holder. */
 static const char *check_holding(const struct tables *t, const struct lock_value *v)
 {
 	if (v->mode == LOCK_MODE_PR)
@@ -278,11 +281,11 @@ static bool wait_step(const struct snapshot_view *v, uint32_t i, uint32_t *ret_n
 	return w.owner == 0;
 }
 
-/* ---- in bites ---- */
+/* ---- the stages of a check ---- */
 
 enum { HASH, HOSTS, ROWS, DIED, FREE_ROWS, FREE_CELLS, FREE_WAITS, DONE };
 
-#define RECORD_BYTES 64u /* hashed in the time of a record, about */
+#define RECORD_BYTES 64u /* Hashing this many bytes takes about as long as checking one record. */
 
 /* The stages that walk a list begin at its head. */
 static void enter(struct table_check *c, unsigned stage)
@@ -322,8 +325,10 @@ static const char *hosts_more(struct table_check *c)
 	return wrong ? wrong : check_hosts(c->t, &c->view);
 }
 
-/* Rows in use, and through them every cell and queue entry in use: each is counted once, because it
- * names its row and, within a row, comes once. */
+/*
+ * Checks the next row, and counts its cells and queue entries. None is counted twice, because each names its row and
+ * appears only once in it.
+ */
 static const char *row_more(struct table_check *c, uint32_t *records)
 {
 	const struct snapshot_view *v = &c->view;
@@ -349,7 +354,7 @@ static const char *row_more(struct table_check *c, uint32_t *records)
 	c->waits += r.value.waiting + r.value.holders;
 	c->died += !r.value.delegation && !record_has_value(&r);
 	*records -= MIN(*records, (uint32_t)r.value.waiting + r.value.holders);
-	/* Here and not at the end: walks together are no longer than the pool. */
+	/* This is checked after each row, so that all walks together are bounded by the number of entries. */
 	return c->waits > a->waits_used ? "more waiting than there are entries" : NULL;
 }
 
@@ -408,14 +413,17 @@ static const char *table_check_one(struct table_check *c, uint32_t *records)
 	}
 }
 
-/* ---- one part behind the other ---- */
+/* ---- the parts of a snapshot, in order ---- */
 
 static void begin_table(struct snapshot_check *c, const struct tables *t, const struct snapshot_view *v)
 {
 	c->table = (struct table_check){ .t = t, .view = *v, .hash = SNAPSHOT_MAGIC };
 }
 
-/* The names' host rows follow those of the locks: only how far each was swept, and when a stop met it, is their own. */
+/*
+ * Checks that the names' table has the same hosts as the lock table. Only `sweep` and `last_number` may differ; for
+ * names, the latter records when a STOP affected the host.
+ */
 static const char *check_same_hosts(const struct snapshot_parts *parts)
 {
 	const struct agreed *a = &parts->names.agreed;

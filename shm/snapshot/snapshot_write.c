@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * snapshot, making one: the records are written in order, a bite at a time, and out of order just
- * before their original first changes. So the bytes are the tables at one index, and a record costs
- * one look at a bit afterwards.
+ * Writes a snapshot. Records are written in order, in steps, or early, just before their original first changes. So the
+ * snapshot shows the tables at one log index. Once a record is written, a change of its original costs only the test of
+ * one bit.
  *
- * A row goes down with its cells, and names itself in the record of each wait of its queue and of its list of holders.
- * Cells change only after their row (a row that loses its cells is no row any more first), so one that changes before
- * it was written down was free. Waits change before their row: they are written without an owner, and the row, when its
- * turn comes, follows both lists as they *were*, by the records already written.
+ * A row is written with its cells, and marks its waiters and holders as its own. A row's cells change only after the
+ * row itself, so a cell that changes before it was written must have been free. Waits change before their row, so they
+ * are first written without an owner. The row later follows both lists as they were, through the records already
+ * written.
  */
 #include "shm/snapshot/snapshot.h"
 #include "shm/snapshot/snapshot_names.h"
@@ -147,7 +147,7 @@ static void keep_wait(struct table_copy *c, uint32_t i)
 		snapshot_put_wait(&w, &wait);
 }
 
-/* Whose a wait was; answers the next of the queue as it was. */
+/* Writes a wait's record with `row` as its owner. Returns the next entry of the list as of the snapshot. */
 static uint32_t own_wait(struct table_copy *c, uint32_t i, uint32_t row)
 {
 	struct snapshot_view v = { .bytes = c->bytes, .extent = c->extent };
@@ -189,7 +189,8 @@ static void keep_row(struct table_copy *c, uint32_t i)
 static bool table_copy_before(struct table_copy *c, const void *at)
 {
 	const struct tables *t = c->t;
-	uint64_t offset = (uintptr_t)at - (uintptr_t)t; /* of other memory: beyond the tables */
+	/* An address outside the tables gives an offset out of range. */
+	uint64_t offset = (uintptr_t)at - (uintptr_t)t;
 	uint64_t i;
 
 	if (offset < t->rows_at || offset >= t->hosts_at)
@@ -283,7 +284,7 @@ static uint64_t table_copy_more(struct table_copy *c, uint64_t bytes)
 
 	for (; c->final < e->cells_at && c->final < until; c->final += ROW_BYTES)
 		keep_row(c, index_at(c->final, e->rows_at, ROW_BYTES));
-	/* Of the rows each is written: a cell that none of them had was free. */
+	/* All rows are written by now, so any cell that is still unwritten was free. */
 	for (; c->final >= e->cells_at && c->final < e->waits_at && c->final < until; c->final += CELL_BYTES)
 		keep_free_cell(c, index_at(c->final, e->cells_at, CELL_BYTES));
 	for (; c->final >= e->waits_at && c->final < e->hash_at && c->final < until; c->final += WAIT_BYTES)
@@ -304,7 +305,7 @@ uint64_t snapshot_copy_more(struct snapshot_copy *c, uint64_t bytes)
 
 	if (c->locks.final < e->locks.len)
 		c->final = table_copy_more(&c->locks, bytes);
-	else if (e->names.len && c->final == e->locks.len) /* the head of the next part was written at the begin */
+	else if (e->names.len && c->final == e->locks.len) /* The next part's header was written at the start. */
 		c->final += c->names.final;
 	else if (c->names.final < e->names.len)
 		c->final = e->locks.len + table_copy_more(&c->names, bytes);
