@@ -101,7 +101,10 @@ static void apply_name(struct names *n, struct undo *u, const struct command *c,
 	}
 }
 
-/* Both bounds keep the undo log small: so many rows, and so many entries that were dropped or given the lock. */
+/*
+ * Returns true if a SWEEP must stop. Its limits on freed rows, and on waiters dropped or granted, keep the undo log
+ * small.
+ */
 static bool sweep_full(unsigned frees, uint64_t entries)
 {
 	return frees == SWEEP_FREES || entries >= SWEEP_WAITS;
@@ -126,7 +129,7 @@ static void note_grant(struct effects *ret, uint32_t row)
 	ret->grants[ret->n_grants++] = row;
 }
 
-/* `names`: those whose table t is; NULL: t is the lock table. */
+/* If `t` is the names' table, `names` is its container. For the lock table it is NULL. */
 static void apply_sweep(struct tables *t, struct names *names, struct undo *u, const struct command *c,
 			struct effects *ret)
 {
@@ -174,8 +177,10 @@ static void apply_to(struct tables *t, struct names *names, struct undo *u, cons
 		note_grant(ret, ret->row);
 }
 
-/* Whoever looks at several rows of the names compares `changing`; of the lock table the caller changes it, once a
- * slot. */
+/*
+ * Applies a command about a name. The names' `changing` is odd meanwhile, for readers of several rows. For the lock
+ * table the caller does that, once per slot.
+ */
 static void apply_to_names(struct tables *t, struct undo *u, const struct command *c, struct effects *ret)
 {
 	struct names *n = tables_names(t);

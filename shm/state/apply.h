@@ -13,21 +13,25 @@
 #include "shm/state/command.h"
 #include "shm/state/name_table.h"
 
-#define SWEEP_ROWS 1024u      /* entries that one SWEEP looks at, */
-#define SWEEP_FREES 64u       /* and frees, at most; each permit counts. As many deaths expire at once */
+#define SWEEP_ROWS 1024u      /* the most entries that one SWEEP examines */
+#define SWEEP_FREES 64u       /* the most that it frees, counting each permit; also the limit of EXPIRE_DEATHS */
 #define SWEEP_WAITS HOSTS_MAX /* it also stops after it has dropped, or granted the lock to, so many waiters */
 
-/* The most undo words that one command can take: a SWEEP that frees SWEEP_FREES entries and, one waiter before
- * SWEEP_WAITS is reached, comes to a queue in which every host has ended. An entry costs most when its only share
- * ends and it is removed with all its cells, the last one outside its bucket; a waiter that is dropped costs more
- * than one that is granted the lock. So all waiters that want to share fit into the one command that makes room. Of a
- * name, what is published ends, too. */
+/*
+ * The most undo words that one command can need. The worst case is a SWEEP that frees SWEEP_FREES entries and, one
+ * waiter short of SWEEP_WAITS, reaches a queue in which every host has ended. An entry costs most if its only share
+ * ends and it is removed with all its cells, outside its home bucket; for a name, the published data is removed too.
+ * Dropping a waiter costs more than granting it the lock, so one command can also grant a shared lock to all waiters.
+ */
 #define APPLY_UNDO_WORDS ((33 + 16) * SWEEP_FREES + 8 * (SWEEP_WAITS + HOSTS_MAX) + 10)
 
 enum applied {
-	APPLIED_DONE,     /* took effect: see outcome and grants */
-	APPLIED_REPEATED, /* ignored: a number applied before, of an ended incarnation, or ahead; a second FOUND; a HOST_UP,
-			    * HOST_DOWN or SWEEP whose condition does not hold (any more) */
+	APPLIED_DONE, /* took effect: see outcome and grants */
+	/*
+	 * The command was ignored. Its number was applied before, is ahead, or belongs to an ended incarnation; or it
+	 * is a second FOUND; or it is a HOST_UP, HOST_DOWN or SWEEP whose condition does not hold.
+	 */
+	APPLIED_REPEATED,
 	APPLIED_UNFIT, /* FOUND with other capacities than these tables have: this host cannot join */
 };
 
@@ -36,8 +40,10 @@ struct effects {
 	enum applied applied;
 	enum lock_outcome outcome; /* of ACQUIRE, RELEASE, CANCEL, REPORT, STOP, for the command's own host */
 	uint32_t row;              /* entry of the command's key afterwards; 0: none */
-	/* Entries whose lock this command granted, to one host in EX or to several in PR. A host was granted it if
-	 * its lock_table_hold() has a delegation above `delegations`, the last id before this command. */
+	/*
+	 * The last delegation id before this command. grants[] lists the entries whose lock the command granted; a host
+	 * is among the new holders if its lock_table_hold() has a delegation above this id.
+	 */
 	uint64_t delegations;
 	unsigned swept; /* SWEEP: entries that it has changed */
 	int result;     /* VALUE, ADD: as in value_table.h */

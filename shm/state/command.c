@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "shm/state/command.h"
 
-/* kind, host, incarnation, number; then at most what ACQUIRE with a report has: flags, mode, four words, five half
- * ones, state, failures, address, key. */
+/*
+ * The longest command is an ACQUIRE with a report: kind, host, incarnation, number, flags, mode, four 64-bit and five
+ * 32-bit fields, state, failures, address and key.
+ */
 _Static_assert(1 + 2 + 8 + 8 + 1 + 1 + 4 * 8 + 5 * 4 + 1 + 1 + 2 + ADDRESS_MAX + 1 + KEY_MAX <= COMMAND_BYTES_MAX,
 	       "a command fits");
 
@@ -51,7 +53,10 @@ static bool has_report(const struct command *c)
 	return c->kind == COMMAND_REPORT || (c->kind == COMMAND_ACQUIRE && c->flags & COMMAND_PUBLISH);
 }
 
-/* Only what a program can be in is reported. Who just asks for a name has no delegation yet. */
+/*
+ * Checks a report. Its state must be one that a program can report, and only a REPORT names a delegation: an ACQUIRE
+ * has none yet.
+ */
 static bool report_valid(const struct command *c)
 {
 	const struct name_row *r = &c->report.row;
@@ -60,7 +65,7 @@ static bool report_valid(const struct command *c)
 	       r->state <= NAME_WAITING && r->address_len <= ADDRESS_MAX;
 }
 
-/* A name has one holder, and is never handed on ahead of the log. */
+/* Checks a command about a name. A name is always exclusive, and has no direct hand-off. */
 static bool name_valid(const struct command *c)
 {
 	if (has_report(c) && !report_valid(c))
@@ -78,8 +83,10 @@ static bool name_valid(const struct command *c)
 	}
 }
 
-/* What both ends hold a command to. A peer's bytes that fail are refused; a command of our own that
- * fails must not be proposed. */
+/*
+ * Validates a command, for both the encoder and the decoder. Invalid bytes from a peer are refused, and an invalid
+ * command of our own fails an assertion.
+ */
 static bool command_valid(const struct command *c)
 {
 	if (!kind_known(c->kind) || c->host == 0 || c->host >= HOSTS_MAX)
@@ -247,7 +254,7 @@ static void key_decode(struct reader *r, struct command *c)
 
 bool command_decode(struct reader *r, struct command *ret)
 {
-	struct command c; /* its key is not cleared: it is written as far as it is read */
+	struct command c; /* The key is not cleared, because only key_len bytes of it are used. */
 
 	memset(&c, 0, COMMAND_HEAD);
 	c.kind = get_u8(r);

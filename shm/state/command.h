@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * command: what hosts propose, as a structure and as bytes. A value of the log is a row of them.
+ * command: what hosts propose, as a structure and as bytes. A value of the log is a sequence of commands.
  *
  * Bytes: kind u8, host u16, incarnation u64, number u64, then the fields that `kind` has, in the
  * order below, little-endian, a key as length u8 and bytes. Unknown kinds do not decode: hosts only
@@ -16,19 +16,23 @@
 #include "shm/voter_list.h"
 
 enum command_kind {
-	COMMAND_FOUND = 1, /* history, rows, cells, waits: the first of a cluster's life; unnumbered */
-	COMMAND_HOST_UP,   /* nonce, expected, heir_of: a new life of `host`, see host_table_up(); unnumbered */
-	COMMAND_ACQUIRE,   /* flags, mode, limit, what PUBLISH brings, key: the host wants the lock */
-	/* delegation, used, next, next_life, flags, key: the host gives the delegation back; in PR the rest but the key
-	 * means nothing */
+	COMMAND_FOUND = 1, /* history, rows, cells, waits: bootstraps the cluster; unnumbered */
+	COMMAND_HOST_UP,   /* nonce, expected, heir_of: registers a new incarnation (host_table_up()); unnumbered */
+	COMMAND_ACQUIRE,   /* flags, mode, limit, report (with PUBLISH), key: the host requests the lock */
+	/*
+	 * delegation, used, next, next_life, flags, key: the host releases the delegation. In PR only delegation and
+	 * key count.
+	 */
 	COMMAND_RELEASE,
 	COMMAND_CANCEL,    /* key: the host no longer wants the lock */
 	COMMAND_HOST_DOWN, /* ballot: the leader of this ballot declares the incarnation of `host` dead; unnumbered */
 	COMMAND_SWEEP,     /* row: frees some of what ended incarnations of `host` held, from this row on; unnumbered */
 	COMMAND_REPORT,    /* delegation, …, address, key: publishes what became of the program behind a name */
 	COMMAND_STOP,      /* delegation, flags, key: the name shall be stopped, if it is that delegation; 0: any */
-	/* version, added, voters: from the next slot on these vote, if the list was not changed since that version;
-	 * unnumbered */
+	/*
+	 * version, added, voters: sets the voters from the next slot on, unless the list has changed since `version`;
+	 * unnumbered
+	 */
 	COMMAND_VOTERS,
 	/* From here on: LEVEL_PERMITS. */
 	COMMAND_CONVERT, /* delegation, used, key: the host shares the lock that it has exclusively */
@@ -43,12 +47,15 @@ enum command_kind {
 	COMMAND_END
 };
 
-/* in the encoded kind: of ACQUIRE to CANCEL, SWEEP and expiry about a name, and always of REPORT and STOP */
+/*
+ * This bit in the encoded kind makes a command apply to the table of names. REPORT and STOP always have it. ACQUIRE,
+ * RELEASE, CANCEL, SWEEP and the two EXPIRE commands may have it.
+ */
 #define COMMAND_NAMES 0x40u
 
 #define COMMAND_TRY 1u      /* ACQUIRE: do not queue */
 #define COMMAND_DIED 2u     /* RELEASE: the owner died with it */
-#define COMMAND_NEXT 4u     /* STOP: the next in line takes over */
+#define COMMAND_NEXT 4u     /* STOP: the next waiter takes over */
 #define COMMAND_PUBLISH 8u  /* ACQUIRE of a name: with a report, which is published if the name is granted at once */
 #define COMMAND_LIMIT 16u   /* ACQUIRE of a lock: with a limit, for a permit of a semaphore; LEVEL_PERMITS */
 #define COMMAND_DISMISS 32u /* STOP without NEXT: the waiting hosts leave the queue; set by the leader; LEVEL_EXPIRY */
@@ -76,12 +83,12 @@ struct command {
 		struct {
 			uint64_t delegation;
 			uint32_t used;       /* tokens given, 0 .. LOCK_RANGE */
-			uint16_t next;       /* this host was told to go on with the lock, 0: none was … */
-			uint64_t next_life;  /* … in this incarnation */
+			uint16_t next;       /* the host that got the lock by a direct hand-off; 0: none */
+			uint64_t next_life;  /* that host's incarnation */
 		} release;                   /* and CONVERT */
 		struct {                     /* REPORT, and ACQUIRE with PUBLISH */
 			struct name_row row; /* seq and address are 0; with ACQUIRE also delegation and token */
-			/* row.address_len bytes; decoded: where they stand in the bytes that were read */
+			/* row.address_len bytes; after decoding, this points into the input */
 			const unsigned char *address;
 		} report;
 		struct { /* VALUE, ADD */
@@ -112,11 +119,13 @@ static inline struct lock_access command_access(const struct command *c)
 /* Appends; w->ok turns false when it does not fit. */
 void command_encode(struct writer *w, const struct command *c);
 
-/* Takes the next; false: the bytes are no command (r->ok is false then, too). Checks kind, host
- * range, key length, `used`, flags, mode. Behind its key *ret is left as it was. */
+/*
+ * Decodes and validates the next command. Returns false, and clears r->ok, if the bytes are no valid command. The bytes
+ * of ret->key beyond key_len are left unchanged.
+ */
 bool command_decode(struct reader *r, struct command *ret);
 
-/* Whether commands of this kind carry a number: those that a registered host says for itself. */
+/* Returns true if commands of this kind have a sequence number: those that a registered host proposes for itself. */
 bool command_numbered(uint8_t kind);
 
 static inline bool command_is_about_value(uint8_t kind)
@@ -129,7 +138,7 @@ static inline bool command_expires(uint8_t kind)
 	return kind == COMMAND_EXPIRE_DEATHS || kind == COMMAND_EXPIRE_WAITERS;
 }
 
-/* Whether only the leader says it, of the cluster or of another host: never taken from a peer. */
+/* Returns true if only the leader may propose this kind of command. Such a command is never accepted from a peer. */
 bool command_is_leaders(uint8_t kind);
 
 #endif

@@ -14,9 +14,12 @@
 
 #include "shm/table/table.h"
 
-/* Registers a new incarnation at `slot` in place of the incarnation `expected` (0: the first). True if that has
- * ended: it was declared down, or the new one names the nonce of its agent state (`heir_of`). Only a keeper on the
- * same machine knows that nonce, and it names it only when every process of the old incarnation has ended. */
+/*
+ * Registers a new incarnation at `slot` in place of the incarnation `expected` (0: the first). It does so, and returns
+ * true, only if that incarnation has ended: either it was declared down, or the new one names the nonce of its agent
+ * state (`heir_of`). Only a keeper on the same machine knows that nonce, and it names it only when every process of the
+ * old incarnation has ended.
+ */
 bool host_table_up(struct tables *t, struct undo *u, uint16_t host, uint64_t nonce, uint64_t expected, uint64_t heir_of,
 		   uint64_t slot);
 

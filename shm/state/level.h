@@ -25,7 +25,7 @@ enum level {
 	LEVEL_END
 };
 
-#define LEVEL_OLDEST LEVEL_RESERVE /* of the builds that this one links with: the previous release */
+#define LEVEL_OLDEST LEVEL_RESERVE /* the oldest level that this build links with: the previous release's */
 #define LEVEL (LEVEL_END - 1u)
 #define LEVEL_MAX 7u /* what fits into a hello; docs/protocol.md says what follows */
 
@@ -51,13 +51,19 @@ static inline uint32_t tables_level(const struct tables *t)
 	return tables_names(t)->table.agreed.rows_high ? LEVEL_NAMES : LEVEL_LOCKS;
 }
 
-/* The first range of a shared delegation. One that was granted before the level rose has more than this says. */
+/*
+ * Returns the size of the first token range of a shared delegation. A delegation from before LEVEL_RESERVE has a larger
+ * one.
+ */
 static inline uint32_t tables_shared_range(const struct tables *t)
 {
 	return t->agreed.level >= LEVEL_RESERVE ? LOCK_SHARED_SMALL : LOCK_SHARED_RANGE;
 }
 
-/* Something of this level is applied. Names themselves show that they were used. */
+/*
+ * Raises the tables' level for a command that is being applied. LEVEL_NAMES is not stored, because the names' table
+ * itself shows that it was used.
+ */
 static inline void tables_raise_level(struct tables *t, struct undo *u, uint32_t level)
 {
 	if (level > MAX(t->agreed.level, (uint32_t)LEVEL_NAMES))

@@ -149,7 +149,7 @@ static uint32_t free_permit_number(const struct tables *t, const struct lock_val
 	return permit_set_lowest_free(&set);
 }
 
-/* Turns a waiter into the first of the holders. */
+/* Turns a waiter into a holder, at the front of the list. */
 static void grant_shared(struct tables *t, struct undo *u, struct lock_value *v, uint32_t wait)
 {
 	struct table_wait w = *tables_wait(t, wait);

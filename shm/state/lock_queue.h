@@ -15,7 +15,7 @@
 
 /* ---- the wait queue, oldest first ---- */
 
-/* A host's entry and the one before it; 0: none. */
+/* Returns the host's entry in the queue, or 0 if it has none. *ret_before is the entry before it, or 0. */
 uint32_t lock_queue_find(const struct tables *t, uint32_t row, uint16_t host, uint32_t *ret_before);
 void lock_queue_remove(struct tables *t, struct undo *u, uint32_t row, uint32_t wait, uint32_t before);
 /* False: the pool is empty. */
@@ -26,8 +26,10 @@ bool lock_queue_alive(const struct tables *t, const struct table_wait *w);
 
 /* ---- shared holders, newest first ---- */
 
-/* An entry of a host and the one before it; 0: none. A host may have many permits: these find its newest entry, the one
- * of a delegation, and the newest of an ended incarnation. */
+/*
+ * These return a holder's entry, or 0, and the entry before it in *ret_before. A host may have many permits, so they
+ * find, in this order: its newest entry, the entry of a given delegation, and the newest entry of an ended incarnation.
+ */
 uint32_t lock_queue_holder(const struct tables *t, const struct lock_value *v, uint16_t host, uint32_t *ret_before);
 uint32_t lock_queue_delegated(const struct tables *t, const struct lock_value *v, uint16_t host, uint64_t delegation,
 			      uint32_t *ret_before);
@@ -41,7 +43,7 @@ void lock_queue_remove_holder(struct tables *t, struct undo *u, struct lock_valu
 struct lock_value lock_queue_vacant(uint64_t base, bool died, uint32_t waiting);
 /* Grants it to one host in exclusive mode. */
 void lock_queue_grant(struct tables *t, struct undo *u, struct lock_value *v, uint16_t host, uint64_t incarnation);
-/* Makes a host that does not wait a shared holder. The pool has a free entry. */
+/* Makes a host a shared holder without queueing it. The pool must have a free entry. */
 void lock_queue_grant_shared(struct tables *t, struct undo *u, struct lock_value *v, uint16_t host,
 			     uint64_t incarnation);
 /* Grants the lock to all waiters at the head that fit with its holders, and drops entries of ended

@@ -7,14 +7,16 @@
 /* How many of the oldest entries of the died list are searched for one with a long key. */
 #define DIED_LOOK 1024u
 
-/* Before an entry is removed whose next token is `base`. */
+/*
+ * Raises the token floor before an entry whose next token is `base` is removed, so that the key's tokens keep rising.
+ */
 static void raise_floor(struct tables *t, struct undo *u, uint64_t base)
 {
 	if (base > token_above_floor(&t->agreed))
 		SET(u, t->agreed.token_floor, token_last(base, 0));
 }
 
-/* Shows the value with which a command leaves the entry. */
+/* Checks the entry's new value, and makes it visible to readers. */
 static void publish(struct tables *t, struct undo *u, uint32_t row, const struct lock_value *v)
 {
 	ASSERT(v->base >= table_value(t, row).base); /* tokens rise */
@@ -119,8 +121,10 @@ bool lock_table_hold(const struct tables *t, uint32_t row, uint16_t host, struct
 
 /* ---- grants ---- */
 
-/* A new row, for which the memory of an older death gives way when there is no room. At most
- * KEY_CELLS of them: each brings a row and, when cells are what is short, at least one of these. */
+/*
+ * Inserts a row, and evicts the oldest owner-died entries if there is no room. Returns 0 if that does not help. At most
+ * KEY_CELLS are evicted: each frees a row and, if cells are short, at least one cell.
+ */
 static uint32_t make_row(struct tables *t, struct undo *u, struct hashed_key key)
 {
 	uint32_t row;
@@ -198,8 +202,10 @@ static enum lock_outcome acquire_kept(struct tables *t, struct undo *u, uint32_t
 	return acquire_vacant(t, u, row, lock_queue_vacant(v.base, v.flags & LOCK_DIED, 0), q);
 }
 
-/* A place in the queue, or a share, of an earlier incarnation of this host is dropped, and the new one queues at the
- * end. A host never has both. (What an earlier incarnation holds in EX, and its permits, end by its clean-up alone.) */
+/*
+ * Queues a request for a lock that is held. If an earlier incarnation of the host waits for the lock or shares it
+ * (never both), that entry is dropped first. Its exclusive lock and its permits end only by its clean-up.
+ */
 static enum lock_outcome acquire_queue(struct tables *t, struct undo *u, uint32_t row, const struct lock_request *q)
 {
 	struct lock_value v = table_value(t, row);
@@ -213,7 +219,7 @@ static enum lock_outcome acquire_queue(struct tables *t, struct undo *u, uint32_
 		v.waiting--;
 	} else if (!lock_value_limit(&v) && (holder = lock_queue_holder(t, &v, q->host, &before))) {
 		lock_queue_remove_holder(t, u, &v, holder, before);
-		table_set(t, u, row, &v); /* readers leave the holder before it is freed */
+		table_set(t, u, row, &v); /* Readers must stop seeing the holder before it is freed. */
 		table_wait_free(t, u, holder);
 		if (!v.holders)
 			v = lock_queue_vacant(v.base, v.flags & LOCK_DIED, v.waiting);
@@ -386,13 +392,13 @@ enum lock_outcome lock_table_cancel(struct tables *t, struct undo *u, uint16_t h
 		return LOCK_IGNORED;
 	v = table_value(t, row);
 	if (!v.delegation)
-		return LOCK_IGNORED; /* its links are those of the died list */
+		return LOCK_IGNORED; /* It has no queue: those fields link the died list. */
 	wait = lock_queue_find(t, row, host, &before);
 	if (!wait)
 		return LOCK_IGNORED;
 	lock_queue_remove(t, u, row, wait, before);
 	v.waiting--;
-	lock_queue_serve(t, u, row, &v); /* it may have kept others from sharing */
+	lock_queue_serve(t, u, row, &v); /* The waiter may have blocked shared waiters behind it. */
 	publish(t, u, row, &v);
 	return LOCK_FREED;
 }
@@ -414,7 +420,7 @@ enum lock_outcome lock_table_invalidate(struct tables *t, struct undo *u, uint32
 	holder = lock_queue_ended(t, &v, host, &before);
 	if (holder)
 		return end_holder(t, u, row, holder, before, &row);
-	/* Its request did not fit: those behind it may. */
+	/* An ended waiter at the head may block waiters that fit with the holders. */
 	if (tables_row(t, row)->queue_head && !lock_queue_alive(t, tables_wait(t, tables_row(t, row)->queue_head)))
 		return grant_next(t, u, row, &v, &row);
 	return LOCK_IGNORED;
@@ -457,7 +463,8 @@ static uint32_t first_waiter(const struct tables *t, uint32_t row)
 	bool is_held =
 		row && row <= t->agreed.rows_high && tables_row(t, row)->key_len && table_value(t, row).delegation;
 
-	return is_held ? tables_row(t, row)->queue_head : 0; /* otherwise its links are those of the died list */
+	/* A row that is not held uses this field for the died list. */
+	return is_held ? tables_row(t, row)->queue_head : 0;
 }
 
 bool lock_table_has_ended_waiter(const struct tables *t, uint32_t row)
@@ -485,5 +492,5 @@ enum lock_outcome lock_table_expire_waiters(struct tables *t, struct undo *u, ui
 		lock_queue_remove(t, u, row, wait, before);
 		v.waiting--;
 	}
-	return grant_next(t, u, row, &v, ret_row); /* the first may have kept others from sharing */
+	return grant_next(t, u, row, &v, ret_row); /* A removed head may have blocked shared waiters. */
 }

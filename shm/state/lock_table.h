@@ -36,13 +36,16 @@
 enum lock_outcome {
 	LOCK_GRANTED, /* the host holds it now (or held it already, in this incarnation) */
 	LOCK_QUEUED,  /* the host waits for it now (or did already) */
-	LOCK_BUSY, /* not free, and the host only tried; or this incarnation holds it or waits for it in the other mode, and must release or
-		       * cancel that first. Nothing has changed */
-	LOCK_FULL, /* the table has no room: -ENOSPC */
+	/*
+	 * Nothing has changed. Either the lock is not free and the host only tried, or this incarnation holds or awaits
+	 * it in another mode, and must release or cancel that first.
+	 */
+	LOCK_BUSY,
+	LOCK_FULL,      /* the table has no room: -ENOSPC */
 	LOCK_IGNORED,   /* the host does not hold it, or does not wait for it */
 	LOCK_FREED,     /* released; no host waited */
 	LOCK_PASSED,    /* released, and granted to the next waiter, or to all next ones that share */
-	LOCK_PUBLISHED, /* of names alone: what the host said stands in the row */
+	LOCK_PUBLISHED, /* only for names: the host's report or stop is now in the row */
 };
 
 struct lock_request {
@@ -62,9 +65,11 @@ struct lock_release {
 	uint64_t delegation;
 	uint32_t used; /* how many of its tokens may have been given out */
 	bool died;     /* the holder died with it */
-	uint16_t next; /* the host to which this one handed the lock directly; 0: none, */
-	/* and its incarnation. If that has ended since, it counts as a holder that died, with a token range of its
-	 * own */
+	uint16_t next; /* the host to which this one handed the lock directly; 0: none */
+	/*
+	 * The incarnation of `next`. If it has ended since, it counts as a holder that died, with a token range of its
+	 * own.
+	 */
 	uint64_t next_life;
 };
 
@@ -87,18 +92,26 @@ enum lock_outcome lock_table_refill(struct tables *t, struct undo *u, uint16_t h
 enum lock_outcome lock_table_cancel(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
 				    uint32_t *ret_row);
 
-/* Ends what an ended incarnation of `host` has here: exclusive mode (as a death), its share, one permit, or a place at
- * the head of the queue that keeps others from sharing. LOCK_FREED, LOCK_PASSED, or LOCK_IGNORED: nothing. */
+/*
+ * Cleans up one thing that an ended incarnation of `host` has in this row: the exclusive lock (which counts as a
+ * death), a share, one permit, or the head of the queue, which may block shared waiters. Returns LOCK_FREED,
+ * LOCK_PASSED, or LOCK_IGNORED if there was nothing.
+ */
 enum lock_outcome lock_table_invalidate(struct tables *t, struct undo *u, uint32_t row, uint16_t host);
 
-/* Forgets the oldest deaths until `keep` are left, but at most `most`. */
+/* Removes the oldest owner-died entries until `keep` are left, but no more than `most` of them. */
 void lock_table_expire_deaths(struct tables *t, struct undo *u, uint32_t keep, uint32_t most);
 uint32_t lock_table_cells_of_deaths(const struct tables *t);
-/* How many of the oldest deaths must expire to free so many cells, or all the cells that deaths have. */
+/*
+ * Returns how many of the oldest owner-died entries must expire to free `cells` key cells, or all their cells if they
+ * have fewer.
+ */
 uint32_t lock_table_deaths_with_cells(const struct tables *t, uint32_t cells);
 
-/* Ended incarnations in the queue of a row, which may be any number. Removing them: LOCK_FREED; LOCK_PASSED; or
- * LOCK_IGNORED, with *ret_row 0: there are none. */
+/*
+ * The first returns true if the row's queue contains an ended incarnation; `row` need not be valid. The second removes
+ * all such waiters, and returns LOCK_FREED or LOCK_PASSED, or LOCK_IGNORED with *ret_row 0 if there are none.
+ */
 bool lock_table_has_ended_waiter(const struct tables *t, uint32_t row);
 enum lock_outcome lock_table_expire_waiters(struct tables *t, struct undo *u, uint32_t row, uint32_t *ret_row);
 

@@ -54,7 +54,10 @@ static void write_cell(struct undo *u, struct address_cell *cell, const void *by
 	atom_store_release(&cell->next, (uint64_t)next);
 }
 
-/* From its end: so each cell knows the next. There is room. */
+/*
+ * Stores an address in a chain of cells, and returns the first. It writes from the end, so that each cell knows its
+ * successor. The caller has checked that there is room.
+ */
 static uint32_t write_address(struct names *n, struct undo *u, const unsigned char *address, uint32_t len)
 {
 	uint32_t first = 0;
@@ -83,7 +86,7 @@ static void end_change(struct name_row *row)
 	atom_store_release(&row->seq, row->seq + 1);
 }
 
-/* Shows `to` and the address, in place of what was there. */
+/* Replaces what is published in row i by `to` and the address. */
 static void show(struct names *n, struct undo *u, uint32_t i, const struct name_row *to, const void *address)
 {
 	struct name_row *row = names_published(n, i);
@@ -93,18 +96,18 @@ static void show(struct names *n, struct undo *u, uint32_t i, const struct name_
 	free_address(n, u, row);
 	atom_store_release(&row->address, write_address(n, u, address, to->address_len));
 	memcpy(words, to, sizeof(words));
-	for (unsigned w = 1; w < ARRAY_LEN(words); w++) /* seq and address are the first */
+	for (unsigned w = 1; w < ARRAY_LEN(words); w++) /* Word 0 holds seq and address. */
 		atom_store_release((undo_word *)row + w, words[w]);
 	end_change(row);
 }
 
-/* What the next holder may know of the one before. */
+/* Returns the part of a row that the next holder inherits. */
 static struct name_row inherited(const struct name_row *row)
 {
 	return (struct name_row){ .reason = row->reason, .failures = row->failures };
 }
 
-/* Behind every end of a delegation. */
+/* Withdraws what row i has published if its delegation has ended. It follows every operation that may end one. */
 static void withdraw_ended(struct names *n, struct undo *u, uint32_t i)
 {
 	struct name_row *row = names_published(n, i), left = inherited(row);
@@ -123,8 +126,9 @@ enum lock_outcome name_table_acquire(struct names *n, struct undo *u, const stru
 	enum lock_outcome outcome = lock_table_acquire(&n->table, u, q, key, len, ret_row);
 	const struct name_row *row = names_published(n, *ret_row);
 
-	ASSERT(known || !row->delegation);                        /* a publication ends with its delegation */
-	if (!known && *ret_row && (row->reason || row->failures)) /* those of another name, that had this row */
+	ASSERT(known || !row->delegation); /* a publication ends with its delegation */
+	/* They were left by another name that used this row. */
+	if (!known && *ret_row && (row->reason || row->failures))
 		show(n, u, *ret_row, &(const struct name_row){ 0 }, "");
 	return outcome;
 }
@@ -161,7 +165,7 @@ static bool stopping(const struct name_row *row)
 	return row->state == NAME_STOPPING || row->state == NAME_STOPPING_NEXT;
 }
 
-/* From the delegation's range, and no older than the last. */
+/* Returns true if the token lies in the delegation's range, and is not below the last one published. */
 static bool token_fits(const struct lock_value *v, const struct name_row *row, uint64_t token)
 {
 	return token_in_range(v->base, token) && token >= row->token;
@@ -216,7 +220,7 @@ enum lock_outcome name_table_stop(struct names *n, struct undo *u, const void *k
 	if (!v.delegation || (delegation && delegation != v.delegation))
 		return LOCK_IGNORED;
 	ASSERT(!row->delegation || row->delegation == v.delegation);
-	if (row->state == NAME_STOPPING) /* all are meant already */
+	if (row->state == NAME_STOPPING) /* A stop for all is already in force. */
 		return LOCK_PUBLISHED;
 	begin_change(u, row);
 	atom_store_release(&row->delegation, v.delegation);
@@ -230,7 +234,7 @@ static void note_stop(struct names *n, struct undo *u, const struct tables *lock
 	SET(u, tables_host(&n->table, host)->last_number, tables_host(locks, host)->last_number);
 }
 
-/* Nothing is published after a stop, so the next holder inherits this. */
+/* Records a stop in the row's reason. Nothing is published after a stop, so the next holder inherits it. */
 static void remember_stop(struct name_row *row, struct undo *u)
 {
 	begin_change(u, row);
@@ -274,7 +278,10 @@ void name_table_host_changed(struct names *n, struct undo *u, const struct table
 	const struct host_row *now = tables_host(locks, host);
 	struct host_row *h = tables_host(&n->table, host);
 
-	/* Nothing to sweep where there never was a name: then snapshots need not tell how far it is. */
+	/*
+	 * No sweep is started if no name was ever used, because a snapshot then omits this table and could not carry
+	 * the sweep's progress.
+	 */
 	if (host_table_alive(&n->table, host) && n->table.agreed.rows_high)
 		SET(u, h->sweep, 1);
 	SET(u, h->incarnation, now->incarnation);

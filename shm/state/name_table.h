@@ -33,32 +33,44 @@ enum lock_outcome name_table_release(struct names *n, struct undo *u, uint16_t h
 /* As lock_table_invalidate(). */
 enum lock_outcome name_table_invalidate(struct names *n, struct undo *u, uint32_t row, uint16_t host);
 
-/* Publishes in the row of a name that `host` has by report->delegation. `report`: all but seq and address.
- * LOCK_PUBLISHED; LOCK_IGNORED: the host has not the name, or the token is none that it may give now; LOCK_BUSY: the
- * name is to be stopped; LOCK_FULL: no room for the address. Nothing has changed but for the first. */
+/*
+ * Publishes a report for a name that `host` holds under report->delegation. The report's seq and address fields are
+ * ignored. Returns LOCK_PUBLISHED, or changes nothing and returns LOCK_IGNORED (the host does not hold the name, or the
+ * token is invalid), LOCK_BUSY (the name is being stopped) or LOCK_FULL (no room for the address).
+ */
 enum lock_outcome name_table_publish(struct names *n, struct undo *u, uint16_t host, const void *key, uint32_t len,
 				     const struct name_row *report, const void *address, uint32_t *ret_row);
 
-/* For a name that was granted to `host` just now: by that delegation, with its first token. Without room for the
- * address nothing is published. */
+/*
+ * Publishes a report for a name that was just granted to `host`, with the new delegation and its first token. If the
+ * address does not fit, nothing is published.
+ */
 void name_table_publish_granted(struct names *n, struct undo *u, uint16_t host, const void *key, uint32_t len,
 				const struct name_row *report, const void *address);
 
-/* Says that the name is to be stopped. `delegation` 0: whoever has it. `next`: the next in line takes over; else all
- * who wait are meant, too. LOCK_PUBLISHED; LOCK_IGNORED: nobody has the name, or not by that delegation. */
+/*
+ * Marks the name as to be stopped, if it is held under `delegation`; 0 matches any holder. With `next` the next waiter
+ * takes over; otherwise the stop applies to all waiters too. Returns LOCK_PUBLISHED, or LOCK_IGNORED if no holder
+ * matches.
+ */
 enum lock_outcome name_table_stop(struct names *n, struct undo *u, const void *key, uint32_t len, uint64_t delegation,
 				  bool next, uint32_t *ret_row);
 
 /* After a stop for all: empties the queue of this row, and sets its reason. */
 void name_table_dismiss(struct names *n, struct undo *u, const struct tables *locks, uint32_t row);
 
-/* Before the host releases the name: notes it if the name is stopped for all. True: the row remembers a
- * stop, and must stay. */
+/*
+ * Is called before `host` releases the name. If the name is stopped for all, it notes that for name_table_stop_met().
+ * Returns true if the row records a stop, and must therefore be kept.
+ */
 bool name_table_note_release(struct names *n, struct undo *u, const struct tables *locks, uint16_t host,
 			     const void *key, uint32_t len);
 
-/* The name's row does not say whom a stop has met, but a host that catches up by a snapshot must learn that. True:
- * since the host's command with this number, a stop has dismissed the host, or the host has released a stopped name. */
+/*
+ * Returns true if, since the host's command `number`, a stop has dismissed the host from a queue, or the host has
+ * released a stopped name. A host that catches up by a snapshot needs this, because the name's row does not say whom a
+ * stop affected.
+ */
 static inline bool name_table_stop_met(const struct names *n, uint16_t host, uint64_t number)
 {
 	return number <= tables_host(&n->table, host)->last_number;

@@ -24,7 +24,7 @@ int value_table_write(struct tables *t, struct undo *u, const struct command *c)
 
 /* ---- counters ---- */
 
-/* Digits, with a minus sign or none. Summed below zero, where 64 bits reach further. */
+/* Parses decimal digits with an optional minus sign. The sum is built as a negative number, so that INT64_MIN fits. */
 static int number_parse(const struct value_cell *cell, int64_t *ret)
 {
 	bool negative = cell->bytes[0] == '-', overflows = false;
@@ -64,7 +64,7 @@ int value_table_add(struct tables *t, struct undo *u, const struct command *c, i
 	const struct value_cell *cell = row ? table_value_cell(t, row) : NULL;
 	int64_t before = 0, sum;
 
-	/* Before -ENODATA: the holder may be about to create the counter. */
+	/* -EBUSY takes precedence over -ENODATA, because the holder may be about to create the counter. */
 	if (row && table_value(t, row).delegation && !is_delegated_for(t, row, c))
 		return -EBUSY;
 	int rc = cell ? number_parse(cell, &before) : -ENODATA;

@@ -15,7 +15,10 @@
 #include "shm/state/command.h"
 #include "shm/table/table.h"
 
-/* No value is created while so many cells are in use: values stay, and the rest is kept for long keys. */
+/*
+ * Returns the number of used cells at which no further value is created. Values are permanent, so the other half is
+ * reserved for long keys.
+ */
 static inline uint32_t value_table_cells_max(const struct tables *t)
 {
 	return (t->n_cells + 1) / 2;
