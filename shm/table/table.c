@@ -2,7 +2,7 @@
 /*
  * table: see table.h. Shape and arithmetic, then the writer. Readers stand in table_read.c.
  *
- * Where a row can be, and what a reader who still stands on it sees:
+ * The states of a row, with the order in which its fields are written:
  *
  *   free --insert: key, value, key_len, then the slot--> used --remove: slot, key_len, seq--> free
  *
@@ -26,7 +26,10 @@ struct names_shape {
 	uint32_t n_addresses;
 };
 
-/* Fourteen slots for every nine rows: even in a full table 24 rows of 25 stand in their own bucket. */
+/*
+ * Returns the number of buckets: 14 slots for every 9 rows. Even in a full table, 24 of 25 rows are then in their home
+ * bucket.
+ */
 static uint32_t buckets_for(uint32_t rows)
 {
 	return (2 * rows + 8) / 9;
@@ -141,7 +144,8 @@ static void format(struct tables *t, const struct table_capacity *capacity, cons
 	t->claims_at = s->claims;
 
 	for (uint32_t host = 0; host < HOSTS_MAX; host++)
-		tables_host(t, host)->sweep = HOST_SWEPT; /* no older incarnation, nothing left of it */
+		/* No earlier incarnation exists, so there is nothing to sweep. */
+		tables_host(t, host)->sweep = HOST_SWEPT;
 	t->ready = 1;
 }
 
@@ -208,7 +212,10 @@ static const char *verify_shape(const struct tables *t, const struct shape *s, u
 	return t->self < t->n_hosts ? NULL : "the host's id is out of range";
 }
 
-/* Their capacities follow from the number of locks. `size`: bytes behind the locks. */
+/*
+ * Verifies the names' table, whose capacities follow from the number of locks. `size` is the number of bytes after the
+ * lock table.
+ */
 static const char *verify_names(const struct names *n, uint32_t locks, uint64_t size)
 {
 	struct table_capacity capacity = names_capacity_for(locks), has;
@@ -282,13 +289,13 @@ static uint32_t pool_left(const struct pool *p)
 	return p->capacity - *p->used;
 }
 
-/* What pool_take will answer next: the caller looks up where its free link leads. */
+/* Returns the index that pool_take() will take, so that the caller can read its free link first. */
 static uint32_t pool_next(const struct pool *p)
 {
 	return *p->free ? *p->free : *p->high + 1;
 }
 
-/* The three counters are neighbours. */
+/* Saves high, free and used, which are adjacent, in the undo log. */
 static void pool_save(const struct pool *p, struct undo *u)
 {
 	undo_save(u, p->high, 3 * sizeof(*p->high));
@@ -320,7 +327,7 @@ struct finding {
 	uint32_t row;
 };
 
-/* As row_has_key(), without the care of a reader. */
+/* Compares a row's key like row_has_key(), but with plain loads, since only the writer calls it. */
 static inline enum look find_at(const struct tables *t, uint64_t slot, void *with)
 {
 	struct finding *f = with;
@@ -349,8 +356,10 @@ uint32_t table_find(const struct tables *t, const void *key, uint32_t len)
 	return len && len <= KEY_MAX ? table_find_hashed(t, hashed_key(key, len)) : 0;
 }
 
-/* Fills the hidden copy and shows it. Each word with release: a reader who meets one of them in a
- * copy that it still takes for the shown one also finds the seq that an earlier call raised. */
+/*
+ * Writes the hidden copy of the value, then makes it current. Each word is stored with release: a slow reader that
+ * still takes this copy for the current one, and sees a new word, also sees the seq that an earlier call raised.
+ */
 static void row_show(struct undo *u, struct table_row *row, const struct lock_value *value)
 {
 	uint64_t words[LOCK_VALUE_WORDS], *hidden = row->value[(row->seq + 1) & 1];
@@ -369,7 +378,10 @@ static void store_words(struct undo *u, uint64_t *to, const uint64_t *words, uin
 		atom_store_release(&to[i], words[i]);
 }
 
-/* Takes cells for what does not fit into the row, and writes the key. The row is saved. */
+/*
+ * Writes the key, and allocates cells for the part that does not fit into the row. The caller has saved the row for
+ * undo.
+ */
 static void row_write_key(struct tables *t, struct undo *u, struct table_row *row, struct hashed_key key)
 {
 	struct pool cells = pool_of_cells(t);
@@ -398,13 +410,13 @@ static void cell_free(struct tables *t, struct undo *u, uint32_t i)
 	pool_give(&cells, u, i);
 }
 
-/* A slot: the n-th of a bucket, `distance` behind the one where its key belongs. */
+/* The position of a slot: slot `n` of `bucket`, which lies `distance` buckets after the key's home bucket. */
 struct place {
 	struct table_bucket *home, *bucket;
 	uint32_t distance, n;
 };
 
-/* The slot of a row from the bucket of its key on; row 0: the first free one. */
+/* Finds the slot of a row, searching from its key's home bucket. For row 0 it finds the first free slot. */
 static struct place place_of(struct tables *t, uint64_t hash, uint32_t row)
 {
 	struct table_bucket *buckets = tables_buckets(t);
@@ -437,7 +449,7 @@ static void slot_take(struct tables *t, struct undo *u, uint64_t hash, uint32_t 
 		SET_RELEASE(u, p.bucket->tags, p.bucket->tags ^ changes << 8 * p.n);
 }
 
-/* Whether a row that belongs into a bucket stands so far behind it. */
+/* Returns true if the bucket at this distance from `home` holds a row whose home bucket is `home`. */
 static bool any_away(const struct tables *t, const struct table_bucket *home, uint64_t distance)
 {
 	uint32_t own = (uint32_t)(home - tables_buckets(t));
@@ -449,7 +461,7 @@ static bool any_away(const struct tables *t, const struct table_bucket *home, ui
 	return false;
 }
 
-/* While the row has its key. */
+/* Frees a row's slot, and lowers the reach of its home bucket if possible. The row must still have its key. */
 static void slot_free(struct tables *t, struct undo *u, uint32_t i)
 {
 	struct place p = place_of(t, row_hash(t, tables_row(t, i)), i);
@@ -496,15 +508,16 @@ void table_remove(struct tables *t, struct undo *u, uint32_t i)
 	ASSERT(i >= 1 && i <= t->agreed.rows_high);
 	ASSERT(row->key_len != 0);
 	ASSERT(!table_value_cell(t, i));
-	ASSERT(!row->queue_head && !row->queue_tail); /* nor links of the died list */
+	ASSERT(!row->queue_head && !row->queue_tail); /* These fields also link the died list. */
 	slot_free(t, u, i);
 	undo_save(u, row, offsetof(struct table_row, value));
 	if (n_cells)
 		undo_save(u, row->cell, sizeof(row->cell));
-	/* Before the key changes: who reads it looks at seq afterwards. */
+	/* seq rises before the key is overwritten, so a reader that checks seq afterwards notices. */
 	atom_store_release(&row->key_len, 0u);
 	atom_store_release(&row->seq, row->seq + 1);
-	for (uint32_t c = n_cells; c-- > 0;) { /* last first: they are taken again in the same order */
+	/* The last cell is freed first, so that the cells are reused in the same order. */
+	for (uint32_t c = n_cells; c-- > 0;) {
 		cell_free(t, u, row->cell[c]);
 		atom_store_release(&row->cell[c], 0u);
 	}
@@ -538,8 +551,10 @@ void table_set_gate(struct tables *t, struct undo *u, uint32_t i, uint32_t gate)
 		SET_RELEASE(u, *slot, slot_word(gate, i));
 }
 
-/* The row changes first: a snapshot takes a cell that changes before its row for a free one, and a reader of the cell
- * looks at seq afterwards. */
+/*
+ * The row changes before the cell, for two reasons. A snapshot takes a cell that changes before its row for a free one,
+ * and a reader of the cell checks the row's seq afterwards.
+ */
 void table_set_value_cell(struct tables *t, struct undo *u, uint32_t i, const void *bytes, uint32_t len)
 {
 	struct pool cells = pool_of_cells(t);
@@ -550,7 +565,7 @@ void table_set_value_cell(struct tables *t, struct undo *u, uint32_t i, const vo
 	ASSERT(len <= VALUE_MAX && row->key_len != 0 && row->key_len <= VALUE_KEY_MAX);
 	if (!len)
 		SET_RELEASE(u, row->cell[VALUE_CELL], 0);
-	SET_RELEASE(u, row->seq, row->seq + 2); /* shows the same copy */
+	SET_RELEASE(u, row->seq, row->seq + 2); /* Adding 2 keeps the same copy of the value current. */
 	if (!len && cell) {
 		cell_free(t, u, cell);
 	} else if (len) {
@@ -617,7 +632,7 @@ void table_show_claim(struct tables *t, uint32_t i, uint32_t gen, uint32_t slot,
 	atom_store_release(&row->word, (uint64_t)0);
 	if (!shown)
 		return;
-	/* With release: who meets this in the row's former life also finds its word changed. */
+	/* Release: a reader of the previous claim that sees this time also sees that the word has changed. */
 	atom_store_release(&row->since_ns, since_ns);
 	atom_store_release(&row->word, claim_word(hash, gen, slot, shown, mode));
 	if (i > t->claims_high)
@@ -629,14 +644,19 @@ bool table_recover(struct tables *t, struct undo *u)
 	struct names *names = tables_names(t);
 	bool any;
 
-	/* Odd already: a successor died at this. The loads of readers pair with the release stores of
-	 * the rollback: who sees a word that was put back also sees this one odd. */
+	/*
+	 * `recoveries` is already odd if an earlier agent died during its rollback. The readers' loads pair with the
+	 * release stores of the rollback, so a reader that sees a restored word also sees `recoveries` odd.
+	 */
 	atom_store_release(&t->recoveries, t->recoveries | 1);
 	if (names)
 		atom_store_release(&names->table.recoveries, names->table.recoveries | 1);
 	any = undo_rollback(u);
 	if (names) {
-		/* Names change within one command, and that is undone as a whole. */
+		/*
+		 * `changing` becomes even again, because names change within one command, which is now undone as a
+		 * whole.
+		 */
 		atom_store_release(&names->table.changing, (names->table.changing + 1) & ~1ull);
 		atom_store_release(&names->table.recoveries, names->table.recoveries + 1);
 	}
@@ -661,7 +681,10 @@ void table_rebuild_row(struct tables *t, uint32_t i)
 		slot_take(t, NULL, row_hash(t, row), i);
 }
 
-/* To the next even number: for who began before ready was 0 and ends when it is 1 again. */
+/*
+ * Raises `recoveries` to the next even number. A reader that began before the installation and ends after it then
+ * retries.
+ */
 void table_rebuilt(struct tables *t)
 {
 	atom_store_release(&t->recoveries, (t->recoveries | 1) + 1);

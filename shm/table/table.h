@@ -33,9 +33,11 @@ struct table_capacity { /* agreed for the whole cluster; each 1 .. TABLE_ROWS_MA
 
 #define TABLE_ROWS_MAX ((1u << 27) - 1)
 
-/* What `locks = rows` stands for: a wait for each row, a cell for every fourth. With its share of a bucket that
- * makes 238.2 bytes a lock, 64 of them for the key and 16 for long ones, and 80 more (terms of a gate, a claim's
- * row) where the host can own as many. */
+/*
+ * Returns the capacities for the setting `locks = rows`: a wait for each row, a cell for every fourth. With its share
+ * of a bucket that makes 238.2 bytes a lock, 64 of them for the key and 16 for long ones, and 80 more (terms of a gate,
+ * a claim's row) where the host can own as many.
+ */
 struct table_capacity table_capacity_for(uint32_t rows);
 
 /* The same for the names of a cluster with so many locks: as many, up to NAMES_MAX. */
@@ -47,7 +49,7 @@ uint32_t names_addresses_for(const struct table_capacity *names);
 uint64_t tables_size(const struct table_capacity *capacity);
 uint64_t tables_locks_size(const struct table_capacity *capacity);
 
-/* Places to wait at gates that go with it. */
+/* Returns the number of waiter records (struct gate_record) for this capacity. */
 uint32_t tables_records(const struct table_capacity *capacity);
 
 /* Makes zeroed memory of that size an empty table, ready to be read. Names are copied and cut to
@@ -84,7 +86,7 @@ static inline struct gate_terms *tables_terms(const struct tables *t, uint32_t g
 {
 	return (struct gate_terms *)((char *)t + t->terms_at) + gate;
 }
-static inline uint16_t *tables_slots(const struct tables *t) /* [record]: whose it is */
+static inline uint16_t *tables_slots(const struct tables *t) /* [record]: the slot of its session */
 {
 	return (uint16_t *)((char *)t + t->slots_at);
 }
@@ -129,7 +131,7 @@ static inline void key_short_words(const void *key, uint32_t len, uint64_t *ret_
 
 	if (len > 8) {
 		*ret_first = word_at(at);
-		/* its last 8 bytes, of which some belong to the first word */
+		/* This loads the key's last 8 bytes, and shifts out those that belong to the first word. */
 		*ret_second = word_at(at + len - 8) >> (8 * (KEY_SHORT - len));
 	} else {
 		*ret_first = len == 8 ? word_at(at) : word_of_tail(at, len);
@@ -137,7 +139,7 @@ static inline void key_short_words(const void *key, uint32_t len, uint64_t *ret_
 	}
 }
 
-/* Both halves of a product of 64 bits by 64. */
+/* Returns the XOR of the two halves of the 128-bit product. */
 static inline uint64_t key_fold(uint64_t a, uint64_t b)
 {
 	unsigned __int128 product = (unsigned __int128)a * b;
@@ -150,8 +152,10 @@ static inline uint64_t key_short_hash(uint64_t first, uint64_t second, uint32_t 
 	return key_fold(first ^ 0xa0761d6478bd642full, second ^ (0xe7037ed1a0b428dbull + len));
 }
 
-/* Where a key belongs. It stays on this host: hosts compare keys and values, never this. hash_bytes() takes a dozen
- * multiplications one after the other for a key of two words, which were the greater part of a lookup in cache. */
+/*
+ * Returns the hash that selects a key's bucket. It is local to this host, and never compared between hosts. Short keys
+ * get a cheaper hash, because the dozen serial multiplications of hash_bytes() would dominate a cached lookup.
+ */
 static inline uint64_t key_hash(const void *key, uint32_t len)
 {
 	uint64_t first, second;
@@ -162,14 +166,16 @@ static inline uint64_t key_hash(const void *key, uint32_t len)
 	return key_short_hash(first, second, len);
 }
 
-/* By which a claim row names its key: 32 bits of it. Two keys with the same ones would show each other's claims, and
- * no more. */
+/*
+ * Returns the hash of which a claim row stores 32 bits to identify its key. A collision only makes two keys list each
+ * other's claims.
+ */
 static inline uint64_t claim_hash(const void *key, uint32_t len)
 {
 	return hash_bytes(0, key, len);
 }
 
-/* The same of a name, which may have the key of a lock. */
+/* The same for a name. It has another seed, because a name and a lock may have the same key. */
 static inline uint64_t name_claim_hash(const void *key, uint32_t len)
 {
 	return hash_bytes(1, key, len);
@@ -210,9 +216,11 @@ void table_remove(struct tables *t, struct undo *u, uint32_t row);
 struct lock_value table_value(const struct tables *t, uint32_t row);
 /* Shows another value, at one instant. */
 void table_set(struct tables *t, struct undo *u, uint32_t row, const struct lock_value *value);
-/* Names this host's gate for the row's lock, whichever host has that; 0: it has none any more. */
+/* Records in the row's slot which gate of this host serves the lock, whichever host holds it. 0 means none. */
 void table_set_gate(struct tables *t, struct undo *u, uint32_t row, uint32_t gate);
-/* The same word of a name leads to the claim of its holder. It may be old: a reader looks at the claim. */
+/*
+ * For a name, the slot's gate field holds the claim of its holder instead. It may be stale, so readers check the claim.
+ */
 static inline void table_set_name_claim(struct tables *names, struct undo *u, uint32_t row, uint32_t claim)
 {
 	table_set_gate(names, u, row, claim);
@@ -233,22 +241,25 @@ void table_set_value_cell(struct tables *t, struct undo *u, uint32_t row, const 
 /* Copies the key (up to KEY_MAX bytes) and answers its length. */
 uint32_t table_key(const struct tables *t, uint32_t row, void *ret_key);
 
-/* An entry for a queue or a list of holders from the pool, all zeros, or 0. Given back with table_wait_free.
+/*
+ * An entry for a queue or a list of holders from the pool, all zeros, or 0. Given back with table_wait_free.
  *
- * Readers walk the holders that a row's shown value leads to. So an entry is written before a value shows
- * it, and freed after another value of that row is shown (or the row was removed). The link past one who leaves is
- * changed before that: who counts one too few looks again. */
+ * Readers walk the holders that a row's shown value leads to. So an entry is written before a value shows it, and freed
+ * after another value of that row is shown (or the row was removed). A leaving holder is unlinked before that, so a
+ * reader may count one holder too few, and then retries.
+ */
 uint32_t table_wait_new(struct tables *t, struct undo *u);
 void table_wait_set(struct tables *t, struct undo *u, uint32_t wait, const struct table_wait *to);
 void table_wait_free(struct tables *t, struct undo *u, uint32_t wait);
 
-/* Shows claim i, or (shown 0) that there is nothing to be seen of it. Not undone. */
+/* Publishes claim i, or hides it if `shown` is 0. The change is not saved in the undo log. */
 void table_show_claim(struct tables *t, uint32_t i, uint32_t gen, uint32_t slot, unsigned shown, uint8_t mode,
 		      uint64_t hash, uint64_t since_ns);
 
-/* What a successor of a dead writer does first: puts back what was changed since the last commit,
- * in all areas of `u`, and lets readers know; true if there was anything. May itself be interrupted
- * and called again. */
+/*
+ * Rolls back all changes since the last commit, in all areas of `u`, and makes readers retry. A new agent calls it
+ * first. Returns true if there was anything to roll back. It may itself be interrupted and called again.
+ */
 bool table_recover(struct tables *t, struct undo *u);
 
 /* Rebuild the buckets from the rows of an installed snapshot: each bucket (0 ..), then each row (1 ..), then the end.
@@ -263,20 +274,24 @@ void table_rebuilt(struct tables *t);
  * once the first was used. */
 uint64_t tables_hash(const struct tables *t);
 
-/* Looks a key up: 1 and *ret_value, or 0 when there is no row, or -EAGAIN when the writer was too
- * busy to get a steady look in a bounded number of tries, or -ENETUNREACH while a copy is installed.
- * What it shows may not be committed yet: a successor may take the last transaction back. */
+/*
+ * Looks a key up. Returns 1 and sets *ret_value, or 0 if the key has no row. Returns -EAGAIN if it got no consistent
+ * read within a bounded number of tries, and -ENETUNREACH while a snapshot is being installed. The value may not be
+ * committed yet: a new agent may roll the last transaction back.
+ */
 int table_read(const struct tables *t, const void *key, uint32_t len, struct lock_value *ret_value);
 
 /* The gate of this host that serves a lock. */
 struct lock_gate {
-	uint64_t delegation; /* which the gate's terms must name: else it does not serve the lock any more */
-	/* 0: a host has it, and none of this one's gates serves it; -ESRCH: nobody has it; -EAGAIN, -ENETUNREACH: as
-	 * above */
+	uint64_t delegation; /* The gate serves the lock only while its terms name this delegation. */
+	/*
+	 * The gate; 0 if the lock is held, but no gate of this host serves it; -ESRCH if it is free; or an error of
+	 * table_read().
+	 */
 	int64_t gate;
 };
 
-/* Whether it names one. */
+/* Returns true if lock.gate is a valid gate, not 0 or an error. */
 static inline bool lock_has_gate(const struct tables *t, struct lock_gate lock)
 {
 	return (uint64_t)lock.gate - 1 < t->n_gates;
@@ -284,8 +299,10 @@ static inline bool lock_has_gate(const struct tables *t, struct lock_gate lock)
 
 struct lock_gate table_read_gate(const struct tables *t, const void *key, uint32_t len);
 
-/* This host's gate for a lock, whichever host has that: who stands in its line waits for this lock. 0: there is
- * none; -EAGAIN, -ENETUNREACH as above. */
+/*
+ * Returns this host's gate for a lock, whichever host holds it; the gate's queue has the local waiters. Returns 0 if
+ * there is none, or an error of table_read().
+ */
 int table_read_own_gate(const struct tables *t, const void *key, uint32_t len);
 
 /* The length of the value beside a lock; 0: there is none, or the tables cannot be read now. */
@@ -312,17 +329,20 @@ struct claim_seen {
 	uint64_t since_ns;
 };
 
-/* Adds one to a list of the oldest `max` of `n`, oldest first. */
+/* Inserts `c` into ret[], which holds the oldest `max` of `n` claims, oldest first. */
 void claims_insert(struct claim_seen *ret, uint32_t n, uint32_t max, const struct claim_seen *c);
 
 /* The claims on a key that show `shown`, oldest first: how many there are, and the oldest `max` of them in ret[].
  * Each was so at some instant of the call. */
 uint32_t table_read_claims(const struct tables *t, const void *key, uint32_t len, enum claim_shown shown,
 			   struct claim_seen *ret, uint32_t max);
-/* The same of a name: who of this host waits for it (WAITS), or has it (SHARES). */
+/* The same for a name: the sessions of this host that wait for it (WAITS) or hold it (SHARES). */
 uint32_t table_read_name_claims(const struct tables *t, const void *key, uint32_t len, enum claim_shown shown,
 				struct claim_seen *ret, uint32_t max);
-/* Who of this host has a name: found without a walk, as a rule. False: nobody. */
+/*
+ * Finds the session of this host that holds a name, usually without scanning all claims. Returns false if there is
+ * none.
+ */
 bool table_read_name_holder(const struct tables *t, const void *key, uint32_t len, struct claim_seen *ret);
 
 #endif

@@ -28,18 +28,18 @@ static inline __attribute__((always_inline)) bool table_gate_now(const struct ta
 
 	if (RARELY(!at))
 		return false;
-	uint64_t slot = atom_load_acquire(at); /* written by the agent: its row and gate exist, 0 included */
+	uint64_t slot = atom_load_acquire(at); /* The agent wrote it, so its row and gate are in range. */
 	const struct table_row *row = tables_row(t, slot_row(slot));
-	/* before the word: the row changes when a gate returns to its lock */
+	/* seq is read before the gate's word, because the row changes when a gate returns to its lock. */
 	uint32_t seq = atom_load_acquire(&row->seq);
 
 	*ret_gate = slot_gate(slot);
 	*ret_word = atom_load_acquire(&gates[slot_gate(slot)].word);
-	/* A row's key is padded with zeros; cells of longer keys have another length. */
+	/* A row's key is padded with zeros, so two words and the length identify a short key. */
 	if (RARELY(atom_load_acquire(&row->key[0]) != first || atom_load_acquire(&row->key[1]) != second ||
 		   atom_load_acquire(&row->key_len) != len))
 		return false;
-	/* Unchanged: so all that was read belongs together. */
+	/* If slot, seq and state are unchanged, all that was read is consistent. */
 	return !RARELY(atom_load_acquire(at) != slot || atom_load_acquire(&row->seq) != seq ||
 		       tables_state(t) != state);
 }

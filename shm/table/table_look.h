@@ -9,10 +9,13 @@
 
 #include <errno.h>
 
-/* Looks a reader takes before it answers -EAGAIN: some ten microseconds of bad luck. */
+/* A reader tries this often, for some ten microseconds, before it returns -EAGAIN. */
 #define READ_TRIES 256u
 
-/* Whether looks may be taken now: 0, or -EAGAIN or -ENETUNREACH; and the state to compare afterwards. */
+/*
+ * Begins a lock-free read, and stores the state for look_holds(). Returns 0, -EAGAIN during a rollback, or -ENETUNREACH
+ * while a snapshot is being installed.
+ */
 static inline int look_begins(const struct tables *t, uint64_t *ret_state)
 {
 	*ret_state = tables_state(t);
@@ -21,7 +24,7 @@ static inline int look_begins(const struct tables *t, uint64_t *ret_state)
 	return *ret_state & 1 ? -EAGAIN : 0;
 }
 
-/* Whether nobody put things right or installed a copy meanwhile. */
+/* Returns true if no rollback or installation of a snapshot has happened since look_begins(). */
 static inline bool look_holds(const struct tables *t, uint64_t state)
 {
 	return tables_state(t) == state;

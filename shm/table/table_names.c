@@ -3,7 +3,10 @@
 #include "shm/table/table_look.h"
 #include "shm/table/table_slots.h"
 
-/* The cells that a row leads to, which may be torn or old: the caller looks at its seq afterwards. */
+/*
+ * Copies the address from the row's chain of cells. The chain may be torn or stale, so the caller checks the row's seq
+ * afterwards.
+ */
 static bool copy_address(const struct names *n, const struct name_row *row, char ret[ADDRESS_MAX + 1])
 {
 	uint64_t cell = row->address;
@@ -25,7 +28,10 @@ static bool copy_address(const struct names *n, const struct name_row *row, char
 	return true;
 }
 
-/* What is published of the name in row i, which was delegated as seen->value says. */
+/*
+ * Copies what row i has published, or blanks it if that is not of the delegation in seen->value. Returns false if the
+ * row changed meanwhile.
+ */
 static inline bool copy_published(const struct names *n, uint32_t i, struct name_seen *seen, bool with_address)
 {
 	const struct name_row *row = names_published(n, i);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * table_names: how any process reads a name (state/name_table.h says what a name is): who has it, which process that
- * is, and its address. Without the agent, a lock or a system call, beside a writer who may be dead.
+ * is, and its address. It needs no agent, lock or system call, and the writer may be dead.
  *
- * The row of the name's lock and its name_row are read between two looks at the seq of each: so all of it was so at
- * one instant. The writer makes name_row.seq odd before he changes anything of it, and even afterwards.
+ * The row of the name's lock and its name_row are read between two looks at the seq of each: so the result is
+ * consistent. The writer makes name_row.seq odd before it changes that row, and even afterwards.
  *
  * Pure.
  */
@@ -19,17 +19,20 @@ struct name_seen {
 	char address[ADDRESS_MAX + 1]; /* followed by a NUL */
 };
 
-/* Another one each time that anything of a name changes, also when it is freed and taken again. 0: no host has it.
- * `row` as it was read, whether it counts or not. */
+/*
+ * Returns a version that changes whenever anything about the name does, also when it is released and acquired again.
+ * Returns 0 if no host holds it. `row` is the published row as read, even if it is of an earlier delegation.
+ */
 static inline uint64_t name_version(const struct lock_value *v, const struct name_row *row)
 {
 	return v->delegation ? v->delegation << 32 | row->seq : 0;
 }
 
-/* 1: *ret is what the name was at one instant; else it means nothing. 0: no host has it; -EAGAIN, -ENETUNREACH: as
- * table_read(). Unlike a lock it cannot be had while a writer stands still in the midst of publishing: then it is
- * -EAGAIN, until he goes on or his successor has put things right. Without with_address, ret->address is left as it
- * is. */
+/*
+ * Reads a name consistently into *ret, and returns 1. Returns 0 if no host holds it, or an error as table_read() does;
+ * *ret is then undefined. Unlike a lock, a name cannot be read while the writer is stopped in the middle of publishing:
+ * the result is -EAGAIN until it continues or a new agent rolls back. Without with_address, ret->address is unchanged.
+ */
 int name_table_read(const struct names *n, const void *key, uint32_t len, struct name_seen *ret, bool with_address);
 
 /* The same of row i, as table_read_row_holders(), always with the address. */

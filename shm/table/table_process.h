@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * table_process: the fast path of paxshm_lookup(): from a name to the process behind it. It finds what table_gate.h
- * finds, of locks: short keys that are the first with their tag in their own bucket, unless the tables are being rolled
+ * table_process: the fast path of paxshm_lookup(): from a name to the process behind it. Like table_gate.h for locks,
+ * it finds only short keys that are the first with their tag in their own bucket, unless the tables are being rolled
  * back. For the rest, and for names behind which no program runs, use name_table_read().
  *
  * Inline, without a branch that depends on the key. What is published is loaded by the slot alone, at the same time as
@@ -32,7 +32,7 @@ static inline __attribute__((always_inline)) bool table_process_now(const struct
 
 	if (RARELY(!at))
 		return false;
-	uint64_t slot = atom_load_acquire(at); /* written by the agent: its row exists, 0 included */
+	uint64_t slot = atom_load_acquire(at); /* The agent wrote it, so its row is in range. */
 	const struct table_row *row = tables_row(t, slot_row(slot));
 	const struct name_row *is = names_published(n, slot_row(slot));
 	uint32_t seq = atom_load_acquire(&row->seq), published = atom_load_acquire(&is->seq);
@@ -47,13 +47,13 @@ static inline __attribute__((always_inline)) bool table_process_now(const struct
 	ret->mailbox = atom_load_acquire(&is->mailbox);
 	uint64_t then = atom_load_acquire(&is->delegation);
 	uint8_t now = atom_load_acquire(&is->state);
-	/* A row's key is padded with zeros; cells of longer keys have another length. */
+	/* A row's key is padded with zeros, so two words and the length identify a short key. */
 	if (RARELY(atom_load_acquire(&row->key[0]) != first || atom_load_acquire(&row->key[1]) != second ||
 		   atom_load_acquire(&row->key_len) != len))
 		return false;
 	if (RARELY(delegation != then || !delegation || !ret->pid || now == NAME_WAITING || published & 1))
 		return false;
-	/* Unchanged: so all that was read belongs together. */
+	/* If both seqs and the state are unchanged, all that was read is consistent. */
 	return !RARELY(atom_load_acquire(&row->seq) != seq || atom_load_acquire(&is->seq) != published ||
 		       tables_state(t) != state);
 }

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* table, the readers' side: any process, any time, beside a writer who may be dead. See table.h. */
+/* The readers' side of table.h. Any process may read at any time, even if the writer has died. */
 #include "shm/table/table_look.h"
 #include "shm/table/table_slots.h"
 
-/* Where the holders go, if anybody wants them. */
+/* The caller's buffer for the holders. A `cap` of 0 means that it wants none. */
 struct holders {
 	struct table_wait *at;
 	uint32_t cap;
 };
 
-/* The holders that a value leads to, which may be torn or old: the caller looks at its row's seq afterwards. An entry
- * is freed only when another value is shown, with release: who meets one that was finds another seq. */
+/*
+ * Copies the holders of a value. The list may be torn or stale, so the caller checks the row's seq afterwards. That
+ * suffices, because an entry is freed only after another value was published, with release.
+ */
 static bool copy_holders(const struct tables *t, const struct lock_value *v, const struct holders *h)
 {
 	uint32_t i = v->holder;
@@ -42,7 +44,7 @@ struct key_look {
 	struct lock_value value;
 };
 
-/* One look at a row that a slot named. The slot may be old, and so may each index be that the row holds. */
+/* Reads the row that a slot names, once. The slot and every index in the row may be stale. */
 static inline enum look look_at(const struct tables *t, uint64_t slot, void *with)
 {
 	const struct table_row *row = tables_row(t, slot_row(slot));
@@ -81,7 +83,7 @@ static enum look look_at_row(const struct tables *t, uint32_t i, void *ret_key, 
 static inline int find_key(const struct tables *t, const void *key, uint32_t len, const struct holders *h,
 			   struct key_look *k)
 {
-	k->holders = h; /* nothing is cleared: that would be half of a look */
+	k->holders = h; /* *k is not cleared, which would take half the time of a lookup. */
 	if (!key_words_init(&k->key, key, len))
 		return 0;
 	for (unsigned tries = 0; tries < READ_TRIES; tries++, atom_pause()) {
@@ -215,12 +217,15 @@ int table_read_row_holders(const struct tables *t, uint32_t i, void *ret_key, ui
 	return -EAGAIN;
 }
 
-/* Entries change while a slot is applied, and `changing` is odd then. Each index may be torn. */
+/*
+ * Copies a row's queue, and returns its length. Any index may be torn, so the caller must check afterwards that
+ * `changing` has not changed.
+ */
 static uint32_t look_at_queue(const struct tables *t, uint32_t row, struct table_wait *ret, uint32_t max)
 {
 	uint32_t n = 0, at = atom_load_acquire(&tables_row(t, row)->queue_head);
 
-	while (at && at <= t->n_waits && n < HOSTS_MAX) { /* a host stands in it once */
+	while (at && at <= t->n_waits && n < HOSTS_MAX) { /* Each host waits at most once. */
 		const struct table_wait *wait = tables_wait(t, at);
 
 		if (n < max) {
@@ -256,7 +261,8 @@ int table_read_queue(const struct tables *t, const void *key, uint32_t len, stru
 
 		enum look found = slots_look(t, k.key.hash, look_at, &k);
 
-		if (found == LOOK_FOUND && k.value.delegation) /* else the words are the died list's */
+		/* Without a delegation, the queue's fields link the died list. */
+		if (found == LOOK_FOUND && k.value.delegation)
 			n = look_at_queue(t, k.row, ret, max);
 		if (found != LOOK_AGAIN && look_holds(t, state) && atom_load_acquire(&t->changing) == changing)
 			return (int)n;
@@ -280,7 +286,7 @@ static bool read_claim(const struct claim_row *row, uint64_t hash, enum claim_sh
 	return atom_load_acquire(&row->word) == word;
 }
 
-/* Puts it where its age says, behind those of the same age; the youngest falls out when there is no room. */
+/* The claim is inserted by age, after those of the same age. If there is no room, the youngest drops out. */
 void claims_insert(struct claim_seen *ret, uint32_t n, uint32_t max, const struct claim_seen *c)
 {
 	uint32_t at = MIN(n, max);
@@ -299,7 +305,7 @@ static uint32_t read_claims(const struct tables *t, uint64_t hash, enum claim_sh
 	uint32_t high = MIN(atom_load_acquire(&t->claims_high), t->n_claims), n = 0;
 	struct claim_seen c;
 
-	if (!atom_load_relaxed(&t->claims_shown)) /* in general: then there is nothing to look through */
+	if (!atom_load_relaxed(&t->claims_shown)) /* Usually there are no claims, and the scan is skipped. */
 		return 0;
 	for (uint32_t i = 1; i <= high; i++)
 		if (read_claim(tables_claim(t, i), hash, shown, &c))

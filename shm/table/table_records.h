@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * table_records: what all hosts have alike of the counts, a host, a row and a name, as bytes of a fixed size.
- * tables_hash() hashes these bytes and a snapshot carries them, so they are the same in every release.
+ * table_records: the replicated part of the counters, a host, a row and a name, as bytes of a fixed size. tables_hash()
+ * hashes these bytes and a snapshot carries them, so they are the same in every release.
  *
  * Pure.
  */
@@ -26,7 +26,7 @@ struct row_record {
 	struct lock_value value;
 };
 
-/* What hosts have alike of a row of a table, and its whole key, padded with zeros. */
+/* Returns the replicated part of a row, and writes its whole key, padded with zeros, to ret_key. */
 struct row_record record_of_row(const struct tables *t, uint32_t row, uint8_t ret_key[KEY_PADDED]);
 
 /* Whether the last cell of the row is a value. */

@@ -36,9 +36,11 @@ static inline bool key_words_init(struct key_words *k, const void *key, uint32_t
 		k->hash = key_short_hash(k->words[0], k->words[1], len);
 		return true;
 	}
-	/* key_hash(key, len), and the words on the way: one pass. Each store by itself: the compiler would make a
-	 * block copy of them, which takes longer to begin than a short key takes. Nothing is written behind the key:
-	 * nobody compares it, and clearing it would be half of a lookup. */
+	/*
+	 * This computes key_hash() and copies the words in one pass. The stores are atomic only to keep the compiler
+	 * from making them a block copy, which is slow for short keys. The words beyond the key are not cleared:
+	 * nothing compares them, and clearing would take half the time of a lookup.
+	 */
 	h = hash_begin(0, len);
 	for (; len >= 8; at += 8, len -= 8) {
 		uint64_t next = word_at(at);
@@ -66,13 +68,13 @@ static inline uint64_t tables_state(const struct tables *t)
 	return atom_load_acquire((const uint64_t *)&t->recoveries);
 }
 
-/* Nobody puts things right, and no copy is being installed. */
+/* Returns true if no rollback is under way, and no snapshot is being installed. */
 static inline bool tables_steady(uint64_t state)
 {
 	return !((uint32_t)state & 1) && (uint32_t)(state >> 32);
 }
 
-/* The word of the key that row shows at place i; 0 where a torn row points nowhere. */
+/* Returns word i of the row's key, or 0 if a torn row names a cell that is out of range. */
 static inline uint64_t row_key_word(const struct tables *t, const struct table_row *row, uint32_t i)
 {
 	uint32_t cell;
@@ -84,8 +86,10 @@ static inline uint64_t row_key_word(const struct tables *t, const struct table_r
 	return cell <= t->n_cells ? atom_load_acquire(tables_cell(t, cell) + i % KEY_CELL_WORDS) : 0;
 }
 
-/* Asks for all of a row at once: its lines arrive together instead of one after another. Always inline: the compiler
- * leaves out the call of a function that does nothing else. */
+/*
+ * Prefetches all cache lines of a row, so that they arrive in parallel. It is always inlined, because the compiler
+ * drops calls of a function that only prefetches.
+ */
 static inline __attribute__((always_inline)) void row_prefetch(const struct table_row *row)
 {
 	for (size_t at = 0; at < sizeof(*row) + 63; at += 64)
@@ -106,7 +110,7 @@ static inline bool row_has_key(const struct tables *t, const struct table_row *r
 
 typedef uint64_t __attribute__((may_alias)) value_word;
 
-/* By words: loads of twice the size behind the stores of words would wait until these have left the core. */
+/* Copies the value word by word. Wider loads that follow word-sized stores would stall until those stores complete. */
 static inline void row_copy_value(const struct table_row *row, uint32_t seq, struct lock_value *ret)
 {
 	value_word *to = (value_word *)ret;
@@ -123,7 +127,7 @@ static inline void value_copy(struct lock_value *to, const struct lock_value *fr
 		atom_store_relaxed((value_word *)to + i, atom_load_relaxed((const value_word *)from + i));
 }
 
-/* The whole words of the key, and of them the first `len` bytes. */
+/* Copies the first `len` bytes of a row's key, reading whole words. */
 static inline void row_copy_key(const struct tables *t, const struct table_row *row, uint32_t len, void *ret_key)
 {
 	uint64_t words[KEY_WORDS];
@@ -133,8 +137,7 @@ static inline void row_copy_key(const struct tables *t, const struct table_row *
 	memcpy(ret_key, words, len);
 }
 
-/* key_hash() of the key of a row in use. No row keeps it: it is wanted when the row goes, or when all slots are
- * filled anew. */
+/* Computes key_hash() of a row in use. Rows do not store it, because it is rarely needed. */
 static inline uint64_t row_hash(const struct tables *t, const struct table_row *row)
 {
 	const uint64_t *word = row->key;

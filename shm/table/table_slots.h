@@ -32,8 +32,10 @@ static inline uint32_t slot_gate(uint64_t slot)
 	return (uint32_t)(slot >> 32);
 }
 
-/* Where a key belongs: the lower half of its hash, which is mixed best, taken for a fraction, so that any number of
- * buckets will do. */
+/*
+ * Returns a key's home bucket. The lower half of the hash, which is mixed best, is scaled to the number of buckets, so
+ * that need not be a power of two.
+ */
 static inline uint32_t bucket_home(const struct tables *t, uint64_t hash)
 {
 	return (uint32_t)((uint64_t)(uint32_t)hash * t->n_buckets >> 32);
@@ -46,8 +48,8 @@ static inline uint32_t bucket_after(const struct tables *t, uint32_t bucket)
 
 /* ---- tags ---- */
 
-#define TAGS_REACH (8 * BUCKET_SLOTS) /* where it begins */
-#define REACH_ALL 255u                /* so far or further; no table of keys that chance has chosen comes near it */
+#define TAGS_REACH (8 * BUCKET_SLOTS) /* the bit position of the reach in `tags` */
+#define REACH_ALL 255u                /* means this far or further; random keys never come near it */
 
 static inline uint64_t tags_reach(uint64_t tags)
 {
@@ -58,8 +60,10 @@ static inline uint64_t hash_tag(uint64_t hash)
 	return hash >> 57;
 }
 
-/* Bit 8n + 7 for each slot n whose tag is the hash's. All at once: tags leave the upper bits of their bytes free, so
- * 0x80 less how two differ keeps that bit only when they do not, and no byte borrows from the next. */
+/*
+ * Returns a mask with bit 8n + 7 set for each slot n whose tag matches the hash. Tags have 7 bits, so in each byte 0x80
+ * minus the XOR of the two tags keeps bit 7 only if they are equal, and never borrows from the next byte.
+ */
 static inline uint64_t tags_fitting(uint64_t tags, uint64_t hash)
 {
 	const uint64_t ones = 0x01010101010101;
@@ -67,7 +71,7 @@ static inline uint64_t tags_fitting(uint64_t tags, uint64_t hash)
 	return ((ones << 7) - (tags ^ hash_tag(hash) * ones)) & ones << 7;
 }
 
-/* The slot of the first of them: it stands a word and 8n bytes behind the begin of its bucket. */
+/* Returns the first matching slot. Its bit 8n + 7, plus 1, is the slot's byte offset in the bucket. */
 static inline const uint64_t *tags_first(const struct table_bucket *b, uint64_t fitting)
 {
 	return (const uint64_t *)((const char *)b + __builtin_ctzll(fitting) + 1);
@@ -87,10 +91,13 @@ static inline __attribute__((always_inline)) const uint64_t *slots_first(const s
 
 enum look { LOOK_AGAIN, LOOK_FOUND, LOOK_NOTHING };
 
-/* What a row shows to who looks for a key. NOTHING: it is not the key's. */
+/* Examines the row of one slot for a lookup. It returns LOOK_NOTHING if the row has another key. */
 typedef enum look row_look(const struct tables *t, uint64_t slot, void *with);
 
-/* Through the slots that may lead to a key of this hash. Always inline, so that `at` is no call. */
+/*
+ * Calls `at` for each slot that may lead to a key of this hash, until one matches. It is always inlined, so that `at`
+ * is inlined too.
+ */
 static inline __attribute__((always_inline)) enum look slots_look(const struct tables *t, uint64_t hash, row_look *at,
 								  void *with)
 {
