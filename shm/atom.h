@@ -36,7 +36,7 @@ static inline bool atom_cas_release(uint64_t *p, uint64_t expected, uint64_t val
 	return __atomic_compare_exchange_n(p, &expected, value, false, __ATOMIC_RELEASE, __ATOMIC_RELAXED);
 }
 
-/* The same for who guesses: *p held *expected, or *expected becomes what it holds. */
+/* Like atom_cas_acq_rel(), but on failure it stores the current value in *expected. */
 static inline bool atom_try_acq_rel(uint64_t *p, uint64_t *expected, uint64_t value)
 {
 	return __atomic_compare_exchange_n(p, expected, value, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE);

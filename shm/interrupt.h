@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * interrupt: a futex wait that notes whether a signal handler has run meanwhile.
- */
+/* interrupt: a futex wait that notes whether a signal handler has run meanwhile. */
 #ifndef PAXSHM_SHM_INTERRUPT_H
 #define PAXSHM_SHM_INTERRUPT_H
 
@@ -9,7 +7,7 @@
 
 #include "shm/sys.h"
 
-/* As sys_futex_wait(). *interrupted becomes true when a handler ran; NULL: nobody wants to know. */
+/* Waits like sys_futex_wait(), and sets *interrupted to true if a signal handler ran. `interrupted` may be NULL. */
 static inline int interrupt_futex_wait(const uint32_t *word, uint32_t value, uint64_t deadline_ns, bool *interrupted)
 {
 	errno = 0;

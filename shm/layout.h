@@ -28,15 +28,15 @@
 #include "shm/obstacles.h"
 
 #define LAYOUT_VERSION 10u
-/* Beside the version of the private segment, where it kept earlier agents from taking over.
- * Compatibility: sent until 0.3.0; stays accepted, because agent state outlasts upgrades. */
+/* This flag in the version of the private segment kept older agents from taking that segment over. Compatibility:
+ * written until 0.3.0; it stays accepted, because agent state outlasts upgrades. */
 #define STATE_HAS_READERS (1u << 16)
 
 #define KEY_MAX 255u       /* bytes of a key; at least 1 */
 #define NAME_BYTES 64u     /* names of clusters, spaces and hosts, with their final NUL */
 #define HOSTS_MAX 1024u    /* host ids are 1 .. HOSTS_MAX-1 */
-#define LEASE_RENEWALS 8u  /* that a host asks for in each host lease */
-#define SESSIONS_MAX 4094u /* session slots are 1 .. SESSIONS_MAX: 12 bits in a gate, two taken */
+#define LEASE_RENEWALS 8u  /* renewals that a host asks for within one host lease */
+#define SESSIONS_MAX 4094u /* session slots are 1 .. SESSIONS_MAX; a gate reserves 2 of its 4096 owners */
 
 #define SEGMENT_MAGIC 0x314d48535841505full /* "_PAXSHM1" read as a little-endian word */
 
@@ -51,9 +51,10 @@ struct segment_header {
 
 /* ---- tables ---- */
 
-/* A row of the lock table holds one value twice and shows one of them: see table.h. */
+/* The state of one lock. A row has two copies of it, of which one is current: see table.h. */
 struct lock_value {
-	/* id of the grant to the host; shared: of the last one; 0: nobody has it (kept for OWNER_DIED) */
+	/* id of the grant to the host; of a shared lock, the latest grant; 0: no holder (the row is kept for
+	 * LOCK_DIED) */
 	uint64_t delegation;
 	union {
 		uint64_t incarnation; /* of that host */
@@ -61,12 +62,12 @@ struct lock_value {
 	};
 	uint64_t base;    /* first token of the reserved range; shared, or without a delegation: the next one */
 	uint16_t host;    /* shared: 0 */
-	uint8_t mode;     /* LOCK_MODE_EX: one host has it; LOCK_MODE_PR: those in the list; 0: none */
+	uint8_t mode;     /* LOCK_MODE_EX: held by `host`; LOCK_MODE_PR: by the list `holder`; 0: free */
 	uint8_t flags;    /* LOCK_DIED */
 	uint16_t waiting; /* hosts in the queue */
-	uint16_t holders; /* shared: how many hosts have it … */
-	uint32_t holder;  /* … and the first of them in waits[] */
-	/* What only the delegation's host knows. Never part of what hosts compare or send to each other. */
+	uint16_t holders; /* shared: how many hosts hold it */
+	uint32_t holder;  /* shared: index in waits[] of the first holder */
+	/* The rest is local to the host that holds the delegation. Hosts never compare it or send it to each other. */
 	uint32_t gate; /* through which its sessions take the lock; 0: they ask the agent */
 };
 
@@ -76,13 +77,14 @@ struct lock_value {
 #define LOCK_DIED 1u /* the last owner (EX) died with the lock */
 
 #define LOCK_VALUE_WORDS (sizeof(struct lock_value) / 8)
-#define LOCK_VALUE_AGREED offsetof(struct lock_value, gate) /* bytes of it */
+#define LOCK_VALUE_AGREED offsetof(struct lock_value, gate) /* the replicated bytes of a lock_value */
 
 #define KEY_INLINE 64u /* bytes of a key in its row; the rest stands in up to three cells */
 #define KEY_CELL 64u
 #define KEY_CELLS 3u
 
-/* The value beside a lock takes the last cell of its row, which its key must not need. */
+/* The value stored beside a lock uses the last key cell of its row, so the key must be short enough to leave it
+ * free. */
 #define VALUE_MAX 32u
 #define VALUE_CELL (KEY_CELLS - 1)
 #define VALUE_KEY_MAX (KEY_INLINE + VALUE_CELL * KEY_CELL)
@@ -92,14 +94,14 @@ struct value_cell {
 	uint8_t bytes[KEY_CELL - 8u]; /* zeros behind the value */
 };
 
-/* What a lookup by a short key reads stands together: all before the third word of the key. */
+/* A lookup by a short key reads only the fields before the third word of the key, so these are adjacent. */
 struct table_row {
 	uint32_t next;    /* in the free list; atomic */
 	uint32_t seq;     /* value[seq & 1] is the one shown; rises with each change, never reset; atomic */
 	uint32_t key_len; /* 0: a free row; atomic */
 	union {
 		uint32_t queue_head; /* a lock with a delegation: its waiters in waits[], first come first served */
-		uint32_t died_older; /* one without, in the died list: the row that died before this one */
+		uint32_t died_older; /* a lock without a delegation: the next older row in the died list */
 	};
 	uint64_t value[2][LOCK_VALUE_WORDS];
 	uint64_t key[KEY_INLINE / 8];
@@ -124,16 +126,18 @@ struct table_wait { /* a host that waits for a lock, or is one of those that sha
 };
 
 struct host_row {
-	/* Agreed. */
-	uint64_t incarnation; /* the slot of its host-up; 0: never registered */
-	uint64_t nonce;       /* of that host-up: the memory it was made from */
+	/* These fields are replicated. */
+	uint64_t incarnation; /* the log slot of its HOST_UP command; 0: never registered */
+	uint64_t nonce;       /* identifies the agent state that sent that command */
 	uint64_t last_number; /* its last command that was applied */
-	uint32_t sweep;       /* rows below this index hold nothing of its ended incarnations; HOST_SWEPT: none does */
-	uint32_t down;        /* 1: this incarnation was declared down; it is never taken up again */
+	/* Rows below this index are cleared of its ended incarnations. HOST_SWEPT: all rows are. */
+	uint32_t sweep;
+	uint32_t down; /* 1: this incarnation was declared down; it is never taken up again */
 	/* This host's own view. */
 	union {
 		uint32_t linked; /* LINKED_; 0: no connection stands */
-		/* Among the names: when its lease ends, if a pool's voter does not hear it; else 0. CLOCK_MONOTONIC */
+		/* Names' table only: the CLOCK_MONOTONIC second at which the lease of a host ends that a pool's voter
+		 * does not hear; else 0. */
 		uint32_t silent_lease_ends_s;
 #define HOST_IS_CUT_OFF 1u /* in place of that time: the host shows signs of life, so its lease has no known end */
 	};
@@ -146,23 +150,23 @@ struct host_row {
 #define LINKED_UP 1u
 #define LINKED_ENCRYPTED 2u /* nobody between the two hosts can read or change what they say */
 #define LINKED_RDMA 4u
-#define LINKED_OLDER 8u /* its build has a lower level: state/level.h */
+#define LINKED_OLDER 8u /* the peer's build has a lower protocol level: state/level.h */
 
 enum host_role {
 	HOST_VOTER = 1,
 	HOST_OBSERVER = 2,
 	HOST_VOTELESS = 3
-}; /* a voter that lost its memory, and its vote with it; in host rows alone */
+}; /* a voter that lost its state, and so its vote; only in host rows */
 
-/* What every host has alike at the same index, beside rows, waits, cells and host rows. */
+/* These fields are equal on all hosts at the same log index, as are the rows, waits, cells and host rows. */
 struct agreed {
 	uint64_t applied;      /* the last slot that was applied as a whole */
 	uint64_t applied_part; /* commands of slot applied+1 already applied */
 	uint64_t history;      /* random id of the bootstrap; 0: not bootstrapped yet */
 	uint64_t token_floor;  /* every token given for a key whose row is gone is below or at this */
-	uint64_t delegations;  /* ids given so far */
+	uint64_t delegations;  /* the number of delegation ids allocated so far */
 	uint64_t leads;        /* the highest ballot that has begun to lead here */
-	uint32_t era, level;   /* of the names: 0; level: state/level.h */
+	uint32_t era, level;   /* level: see state/level.h. Both are 0 in the names' table. */
 	uint32_t rows_high, rows_free, rows_used; /* indices 1..high were ever in use */
 	uint32_t cells_high, cells_free, cells_used;
 	uint32_t waits_high, waits_free, waits_used;
@@ -177,10 +181,9 @@ struct session_row {
 	char program[16]; /* its name then (/proc/PID/comm); ends with a NUL */
 };
 
-/* A session's request that waits at the agent, or its shared lock, for readers of holders and waiters. Row i belongs to
- * request i in the agent's memory. `word` is 0 while `since_ns` changes and has the request's generation: a reader
- * compares it before and after. (It cannot tell a request from one for the same key 2048 generations later.) Not in the
- * undo log: a new agent writes all rows again. */
+/* A claim is a session's request that waits at the agent, or a shared lock that it holds. These rows let readers list
+ * holders and waiters; row i is request i of the agent state. `word` has the request's generation (modulo 2048), and is
+ * 0 while `since_ns` changes, so a reader compares it before and after. There is no undo: a new agent rewrites all. */
 struct claim_row {
 	/* claim_hash() of its key 32 | permit 1 | gen 11 | session slot 12 | enum claim_shown 4 | LOCK_MODE_ 4; 0:
 	 * neither waits nor shares. Agents below LEVEL_PERMITS write a twelfth bit of gen in the place of `permit` */
@@ -211,36 +214,38 @@ struct tables {
 	/* id of a host whose different voter list takes precedence: this host grants nothing; 0: none. Atomic */
 	uint32_t refused_by;
 
-	/* Published by the agent, each word on its own; atomic. Never saved in an undo log: a rollback
-	 * would put `recoveries` back in the midst of announcing itself. */
+	/* The agent publishes each of the following words atomically. They are never in the undo log, because a
+	 * rollback would reset `recoveries` while that word announces the rollback. */
 	uint64_t incarnation;      /* of this host; 0: not registered yet */
 	uint64_t deadline_ns;      /* host lease, CLOCK_MONOTONIC; 0: none; NEVER: it does not end */
 	uint64_t deadline_boot_ns; /* the same in CLOCK_BOOTTIME */
 	uint64_t clock_gap_ns;     /* CLOCK_REALTIME - CLOCK_MONOTONIC at the last renewal */
 	uint64_t glance_s;         /* before this second of CLOCK_REALTIME the lease is valid: lease_publish() */
 	uint64_t fresh_as_of_ns;   /* the tables are no older than this, CLOCK_MONOTONIC */
-	uint64_t fresh_s; /* the same, and the tables are recent enough to answer from: lease_publish_fresh() */
-	uint64_t ballot;  /* highest ballot seen */
-	uint64_t chosen;  /* highest slot known to be chosen without a gap */
-	uint32_t leader;  /* host id, 0: none known */
+	/* the second until which the tables are recent enough to answer from: lease_publish_fresh() */
+	uint64_t fresh_s;
+	uint64_t ballot; /* highest ballot seen */
+	uint64_t chosen; /* highest slot known to be chosen without a gap */
+	uint32_t leader; /* host id, 0: none known */
 	/* QUORUM_ in lease_check.h; 0: no message from a leader with a majority within the host lease */
 	uint32_t quorum;
 	uint32_t role;                                         /* enum host_role of this host, as it acts */
 	uint32_t agent_sleeps;                                 /* 1: ring the doorbell after publishing a request */
 	uint32_t recoveries;                                   /* odd while a new agent rolls back: table_recover() */
-	uint32_t ready;                                        /* 0: a copy is being installed, read nothing */
+	uint32_t ready;                                        /* 0: a snapshot is being installed, so read nothing */
 	uint32_t agent_pid, sessions;                          /* in use */
 	uint64_t agent_starts;                                 /* agents that served this memory */
 	uint64_t grants, releases, refusals, deaths, requests; /* counters since the memory was made */
 	uint64_t host_lease_ns;                                /* how long a lease is */
 	uint64_t revocations;                                  /* locks given back because another host waited */
 	uint64_t evictions;                                    /* locks given back because nobody here used them */
-	uint64_t repairs;                                      /* gates put right after a death */
-	uint64_t nonsense;                                     /* gates that somebody had written over */
+	uint64_t repairs;                                      /* gates repaired after a death */
+	uint64_t nonsense;                                     /* gates that were found corrupt */
 	uint32_t claims_high, claims_shown; /* claim rows 1..high have been in use; how many wait or share */
 	uint64_t clock_ns;                  /* CLOCK_MONOTONIC_COARSE when the agent last woke */
-	uint64_t agent_core; /* where it ran when it last woke: a thread on that core must sleep to get an answer */
-	uint64_t changing;   /* odd while a command is applied: compare before and after reading several rows */
+	/* the core on which the agent last woke; a thread there must sleep, not spin, to get an answer */
+	uint64_t agent_core;
+	uint64_t changing; /* odd while a command is applied: compare before and after reading several rows */
 
 	struct agreed agreed;
 };
@@ -261,18 +266,18 @@ enum name_state {
 	NAME_WAITING,
 	NAME_STOPPING, /* the program shall end, and so shall all who wait for the name */
 	NAME_STOPPING_NEXT
-}; /* the program shall end, and the next in line takes over */
+}; /* the program shall end, and the next waiter takes over */
 
 struct name_row {            /* what is published of the name in the row with the same index */
 	uint32_t seq;        /* odd while the rest is written; atomic */
 	uint32_t address;    /* its first cell; 0: none */
-	uint64_t delegation; /* it counts only while the name's lock_value has this one */
+	uint64_t delegation; /* the row is valid only while the name's lock_value has this delegation */
 	uint64_t token;      /* of this start of the program */
 	uint64_t start;      /* of the process, clock ticks since its host's boot */
-	uint64_t opened; /* which session of that slot `mailbox` is: its host's count of sessions when it was opened */
-	uint32_t pid, uid; /* pid 0: no program runs */
-	uint32_t mailbox;  /* session slot that gets its messages; 0: none */
-	int32_t reason;    /* of the last failed start, as in paxshm.h */
+	uint64_t opened;     /* the host's session count when `mailbox` was opened; detects a reused slot */
+	uint32_t pid, uid;   /* pid 0: no program runs */
+	uint32_t mailbox;    /* session slot that gets its messages; 0: none */
+	int32_t reason;      /* of the last failed start, as in paxshm.h */
 	uint32_t retry_ms;
 	uint16_t address_len;
 	uint8_t state;    /* enum name_state; 0: nothing is published */
@@ -291,16 +296,15 @@ struct voters_view {
 };
 #define VOTERS_WAIT_SHIFT 10u
 
-/* What people want to know of the era, beside its number in struct agreed. Published by the agent, each word on its
- * own; atomic. */
+/* Details of the era for status output; its number is in struct agreed. The agent publishes each word atomically. */
 struct era_view {
 	/* CLOCK_MONOTONIC: since when this host's tables are of `era`; 0: an earlier build does not say */
 	uint64_t since_ns;
 	/* CLOCK_MONOTONIC: before that no other era begins, because leases may be valid; 0: none is to begin */
 	uint64_t opens_ns;
 	uint32_t era;
-	/* what became of this voter's record. 1: written; 2: to a directory that a reboot empties; 0: this host keeps
-	 * none; -EAGAIN: not written yet; or -errno */
+	/* The state of this voter's era file. 1: written; 2: written to a directory that a reboot empties; 0: this host
+	 * keeps none; -EAGAIN: not written yet; or another -errno. */
 	int32_t record;
 };
 
@@ -308,19 +312,19 @@ struct names {
 	struct tables table; /* without gates, sessions and claims; offsets from here */
 	uint64_t published_at, addresses_at;
 	uint32_t n_addresses;
-	/* all hosts have as many in use, each where it likes */
+	/* all hosts use equally many address cells, but not the same ones */
 	uint32_t addresses_high, addresses_free, addresses_used;
-	/* Of the host, not of names: earlier builds leave this room at 0. */
+	/* The rest describes the host, not its names. Earlier builds leave it at 0. */
 	struct voters_view voters;
 	struct era_view era;
-	uint32_t obstacle, commands_in_flight; /* enum obstacle; its unapplied commands; from the agent; atomic */
+	uint32_t obstacle, commands_in_flight; /* enum obstacle; this host's unapplied commands. Atomic. */
 	uint32_t stops_own; /* 1: this host's job has ended, and its names count as stopped; from the agent; atomic */
 };
 
 #define NAMES_HEAD 704u /* from the structure's begin to its first array: the same in all builds of this version */
 _Static_assert(sizeof(struct names) <= NAMES_HEAD, "arrays of names stay where they are");
 
-/* A line of the cache, with a slot for each of seven rows: table_slots.h. */
+/* A bucket is one cache line, with a slot for each of seven rows: see table_slots.h. */
 #define BUCKET_SLOTS 7u
 
 struct table_bucket {
@@ -334,14 +338,14 @@ struct table_bucket {
 
 struct arena {
 	struct segment_header segment;
-	uint64_t pending[(SESSIONS_MAX + 64) / 64]; /* bit of a session slot: look into its ring; atomic */
+	uint64_t pending[(SESSIONS_MAX + 64) / 64]; /* one bit per session slot: its ring has requests; atomic */
 	uint64_t gates_at, records_at;              /* byte offsets, checked against the tables */
 	uint32_t n_gates, n_records;
 };
 
-/* How long acquires took that were not served at once. Sessions count, each word by an atomic addition; the agent
- * never looks. For people: nothing depends on them. They stand behind the last record, where earlier builds do not
- * look, and may reach beyond segment.size: arena_histograms(). */
+/* Histograms of the duration of acquires that were not served at once. Sessions add to them atomically, and they serve
+ * only as statistics. They lie after the last record, where earlier builds do not look, and may extend beyond
+ * segment.size: see arena_histograms(). */
 #define HISTOGRAM_BUCKETS 15u
 
 struct histogram_words {
@@ -361,11 +365,11 @@ struct histograms {
 struct gate {          /* in the arena: sessions and agent write it */
 	uint64_t word; /* count 32 | top 16 | owner 12 | flags 4 */
 	uint64_t head; /* hint: link to the oldest sleeper */
-	/* For people; nothing depends on them. */
+	/* The next three fields are only statistics. */
 	uint64_t since_ns; /* when its owner acquired it, CLOCK_MONOTONIC_COARSE */
 	/* direct hand-offs to a waiter; each session adds its own once a second. In gate 0: of all gates */
 	uint64_t handed;
-	uint64_t since; /* which serial of its terms these counts are one key's */
+	uint64_t since; /* the gate_terms.serial of the key that these statistics belong to */
 	/* For readers: gate_share.h. Both 0 admits none. */
 	uint64_t share; /* opening 31 | SHARE_OPEN 1 | tokens drawn 32 */
 	uint64_t noted; /* where notes of this delegation may be: places 32 | session slots modulo 32 */
@@ -388,20 +392,23 @@ struct gate_record {    /* of one sleeper; in the arena */
 	struct share_note note; /* of the same session; independent of the sleeper */
 };
 
-/* In the tables: what the agent says of a gate. Sessions read it only. Written while the agent owns the gate, but
- * for the three that bound the passing: those are written before CLOSING is set. Of a shared lock, those that readers
- * use are written while its share word is closed. */
+/* The terms under which the agent has opened a gate. They lie in the tables, so sessions can only read them. The agent
+ * writes them while it owns the gate, except the three limits on local hand-over, which it writes before it sets
+ * GATE_CLOSING. For a shared lock, it writes the fields that readers use while the share word is closed. */
 struct gate_terms {
 	uint64_t delegation;
-	uint64_t incarnation;     /* of this host, under which the gate was opened */
-	uint64_t base;            /* token of the first acquisition after the opening */
-	uint64_t remote_since_ns; /* closing: who waits here for longer may still be given the gate … */
-	uint64_t stop_ns; /* … until then (the owner of `closed_at` at any time: it may have had the lock for long) … */
-	uint32_t stop_at;   /* … and up to this count */
+	uint64_t incarnation; /* of this host, under which the gate was opened */
+	uint64_t base;        /* token of the first acquisition after the opening */
+	/* While the gate is closing, it may be handed only to a local waiter that has waited since before this time. */
+	uint64_t remote_since_ns;
+	/* Such hand-overs end at this time, except by the owner at `closed_at`, which may have held the lock for
+	 * long. */
+	uint64_t stop_ns;
+	uint32_t stop_at;   /* Such hand-overs also end at this count. */
 	uint32_t opened_at; /* count at the opening */
 	uint32_t range;     /* tokens from `base` on */
 	uint32_t serial;    /* rises when the gate is given to another key */
-	uint32_t closed_at; /* count when the gate was wanted back */
+	uint32_t closed_at; /* the count when the agent began to close the gate */
 	uint32_t revoked;   /* times that it was taken back because another host waited, for this key */
 };
 
@@ -466,10 +473,10 @@ struct job_process {
 	uint64_t start;        /* 0: not known */
 };
 
-#define STOP_NEXT 1u    /* the next in line takes over */
+#define STOP_NEXT 1u    /* the next waiter takes over */
 #define COUNT_QUEUES 1u /* the count waits for a lock that is held */
 
-/* Behind its request, in the slots that `more` counts. */
+/* The payload of a request about a name. It follows the request in the ring, in the `more` extra slots. */
 struct name_report {
 	uint64_t token; /* of the program that says it; 0: the session has the name, or asks for it */
 	uint64_t start; /* of the process */
@@ -487,11 +494,11 @@ struct name_report {
 #define REQUEST_TRY 1u          /* NOWAIT */
 #define REQUEST_RETURN 2u       /* no quorum: answer -ENETUNREACH instead of waiting */
 #define REQUEST_LINEARIZABLE 4u /* HOLDER: agree on an index first */
-#define REQUEST_STAMPS 8u       /* ACQUIRE: the completion says when the request passed each place */
+#define REQUEST_STAMPS 8u       /* ACQUIRE: the completion carries a timestamp for each stage */
 /* ACQUIRE: the key is a name's. Granted as a shared lock is: with a claim and without a gate */
 #define REQUEST_NAME 16u
 
-/* The places, in CLOCK_MONOTONIC nanoseconds; 0: it did not pass here. */
+/* The stages of a request. Each stamp is in CLOCK_MONOTONIC nanoseconds, or 0 if the request skipped that stage. */
 enum stamp {
 	STAMP_TAKEN,   /* the agent took it from the ring */
 	STAMP_SENT,    /* its command was proposed, or handed to the link to the leader */
@@ -568,7 +575,7 @@ struct ring_completion {
 #define COMPLETION_PERMIT 2u    /* the grant is a permit; a library of 0.2.0 gives back one without this flag */
 #define COMPLETION_CONTENDED 4u /* EX: the next request in the agent's queue is for EX, too */
 
-/* What the agent is to report, once, by SOCKET_LOOK. A bit that is set without need costs one message. */
+/* A session sets these bits to get one SOCKET_LOOK from the agent after the event. A needless bit costs one message. */
 #define RING_WATCH_ANSWERS 1u /* it has published a completion */
 #define RING_WATCH_ROOM 2u    /* it has taken requests */
 #define RING_WATCH_EVER 4u    /* a new agent has taken over: its predecessor may have owed a report. Never cleared */
@@ -581,9 +588,9 @@ struct session_rings {
 	uint32_t closed;           /* the agent ended this session: -errno as a positive number; atomic */
 	uint64_t incarnation;      /* of the host when the session was opened, 0: not registered then */
 	uint64_t guarded_until_ns; /* when its lock guard died; UINT64_MAX: it lives; 0: it has none. Agent writes */
-	/* Each on its own line: producer's and consumer's ends. */
+	/* The producer's and the consumer's index of each ring lie on separate cache lines. */
 	_Alignas(64) uint32_t request_tail; /* session writes */
-	uint32_t sleeper_core;              /* the session writes: where the thread ran that slept last */
+	uint32_t sleeper_core;              /* the core of the thread that slept last; session writes */
 	uint16_t waits[RING_WAITS];         /* the session writes: the number of a reported wait; 0: none. Atomic */
 	_Alignas(64) uint32_t request_head; /* agent writes */
 	uint32_t takes_jobs;                /* tables.agent_starts of the last agent that takes requests about jobs */
@@ -600,7 +607,7 @@ struct session_rings {
 	uint32_t watch; /* RING_WATCH_ bits: the session sets them, the agent clears them; atomic */
 	_Alignas(64) uint32_t completion_head; /* session writes; the agent never reads it */
 	uint16_t verdicts[RING_WAITS];         /* wait_verdict(): the agent sets it, the session clears it; atomic */
-	/* One a call: a futex word. Bit 0: somebody sleeps on it; the agent adds 2. */
+	/* Each call has a futex word. Bit 0 says that a thread sleeps on it. The agent adds 2 for a completion. */
 	_Alignas(64) uint32_t bell[RING_CALLS];
 	struct ring_request requests[RING_REQUESTS];
 	struct ring_completion completions[RING_CALLS];
@@ -619,18 +626,19 @@ struct greeting { /* library -> agent */
 	char space[NAME_BYTES];   /* "": default */
 };
 
-/* What to do where all sessions are in use; without one of these the answer is -ENOSPC. */
+/* These two flags say what the agent does if all sessions are in use. Without either, it answers -ENOSPC. */
 #define GREETING_WAITS 1u     /* WELCOME_QUEUED, and another welcome when one is free */
 #define GREETING_READ_ONLY 2u /* slot 0 and two descriptors: tables and arena, both read-only */
-/* The library does not take the agent's pids for its own, so it may be in another PID namespace. */
+/* The library does not mistake the agent's pids for its own, so it may run in another PID namespace. */
 #define GREETING_ANY_PID_NS 4u
 /* While the space starts, the answer is -EAGAIN with the reason, and the library asks again. With this flag, that goes
  * on for as long as a quorum or the user's account is missing. */
 #define GREETING_AWAITS_QUORUM 8u
 #define GREETING_CREATES_NOTHING 16u /* WELCOME_ABSENT if the space does not exist */
 
-/* Agent -> library. result 0: with four descriptors: tables (read-only), arena, session, life
- * (held open until the process ends, so that a later keeper knows that it has not). */
+/* The agent's answer to a greeting. With result 0 it carries four descriptors: the tables (read-only), the arena, the
+ * session, and a liveness descriptor. The process keeps the last one open until it ends, so that a later keeper can
+ * tell that it still runs. */
 struct welcome {
 	uint64_t magic;
 	uint32_t version; /* the agent's LAYOUT_VERSION */

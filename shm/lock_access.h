@@ -51,7 +51,7 @@ static inline bool lock_value_fits(const struct lock_value *v, struct lock_acces
 	return lock_fits((struct lock_access){ v->mode, lock_value_limit(v) }, v->holders, wanted);
 }
 
-/* Of an entry in a wait queue. */
+/* Returns the access that an entry of a wait queue asks for. */
 static inline struct lock_access lock_wait_access(const struct table_wait *w)
 {
 	return (struct lock_access){ w->mode, (uint16_t)w->limit };

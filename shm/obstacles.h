@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* obstacles: the reasons that an agent publishes in its tables. Libraries of every release read them, so only append. */
+/* obstacles: the reasons that an agent publishes in its tables. Every release reads them, so only append. */
 #ifndef PAXSHM_SHM_OBSTACLES_H
 #define PAXSHM_SHM_OBSTACLES_H
 
@@ -11,7 +11,7 @@ enum obstacle {
 	OBSTACLE_WITHHELD,    /* it cannot listen, or other hosts may have another list of voters */
 	OBSTACLE_NO_LEASE,
 	OBSTACLE_BEHIND, /* its commands are not applied */
-	/* It lacks room for another lock; in the order of paxshm_status.lacks. */
+	/* The host has no room for another lock. These follow the order of paxshm_status.lacks. */
 	OBSTACLE_TOKENS,
 	OBSTACLE_ROWS,
 	OBSTACLE_CLAIMS,
@@ -21,7 +21,7 @@ enum obstacle {
 /* Why a change of the voters waits for a host. */
 enum voters_wait {
 	VOTERS_AGREED,
-	VOTERS_BEHIND, /* it lacks a part of the log, or its record */
+	VOTERS_BEHIND, /* it lacks a part of the log, or its era file */
 	VOTERS_AWAY,   /* it is not connected */
 	VOTERS_SILENT, /* it has not said what its configuration asks for */
 	VOTERS_DIFFER, /* its configuration asks for others */

@@ -24,7 +24,7 @@
 #define MADV_POPULATE_WRITE 23
 #endif
 
-/* SEAL too: else a session could add F_SEAL_FUTURE_WRITE and lock everybody else out. */
+/* F_SEAL_SEAL keeps a session from adding F_SEAL_FUTURE_WRITE, which would lock all other processes out. */
 #define SEALS (F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL)
 
 static int make_memfd(const char *debug_name)
@@ -37,12 +37,15 @@ static int make_memfd(const char *debug_name)
 	return fd < 0 ? -errno : fd;
 }
 
-/* Takes the space now: a page that is not to be had later is a SIGBUS in whoever touches it. */
+/* Allocates the pages now. If one were unavailable later, the process that touches it would get SIGBUS. */
 static int take_space(int fd, uint64_t from, uint64_t size)
 {
 	int rc;
 
-	/* Under the usual overcommit rules the kernel gives pages until it must kill somebody: ask first. */
+	/*
+	 * With the usual overcommit rules, fallocate() would trigger the OOM killer instead of failing, so we check
+	 * first.
+	 */
 	if (size > INT64_MAX || size > sys_memory_available())
 		return -ENOMEM;
 	do
@@ -111,7 +114,7 @@ int segment_map(struct segment *ret, int fd, bool writable, bool child_keeps)
 	/* EINVAL: no memfd at all. */
 	if (seals < 0)
 		return errno == EINVAL ? -EPROTO : -errno;
-	if (!(seals & F_SEAL_SHRINK)) /* whoever made it could take pages away under our feet */
+	if (!(seals & F_SEAL_SHRINK)) /* Its creator could truncate it, and our accesses would get SIGBUS. */
 		return -EPROTO;
 	if (fstat(fd, &st) < 0)
 		return -errno;
@@ -155,7 +158,7 @@ bool segment_touch(const struct segment *s, uint64_t *at)
 
 void segment_release(struct segment *s)
 {
-	bool empty = s->fd < 0 || (s->fd == 0 && s->size == 0); /* the second: zeroed memory, not stdin */
+	bool empty = s->fd < 0 || (s->fd == 0 && s->size == 0); /* A zeroed struct does not own descriptor 0. */
 
 	if (s->at)
 		munmap(s->at, s->size);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * segment: shared memory without a name. A memfd of fixed size, its space taken at once, sealed against shrinking,
- * growing and further seals, mode 0600. Other processes get it only as a descriptor: there is no path that could be
- * guessed, linked or truncated.
+ * segment: shared memory without a name. A memfd of fixed size, allocated at once, sealed against shrinking, growing
+ * and further seals, mode 0600. Other processes get it only as a descriptor: there is no path that could be guessed,
+ * linked or truncated.
  */
 #ifndef PAXSHM_SHM_SEGMENT_H
 #define PAXSHM_SHM_SEGMENT_H
@@ -19,12 +19,16 @@ struct segment {
 
 #define SEGMENT_NONE ((struct segment){ .fd = -1 })
 
-/* Makes one, zeroed, and maps it writable. -ENOMEM: the memory is not to be had (asked now so that
- * nobody meets SIGBUS later), or other negative errno; *ret stays untouched. */
+/*
+ * Creates a zeroed segment and maps it writable. The memory is allocated now, so that no later access gets SIGBUS.
+ * Returns 0, -ENOMEM or another -errno; on failure *ret is untouched.
+ */
 int segment_create(struct segment *ret, const char *debug_name, uint64_t size);
 
-/* The same, with memory for its first `taken` bytes only. Before anybody touches others, segment_take() gets theirs:
- * 0 or -ENOMEM. */
+/*
+ * Like segment_create(), but allocates only the first `taken` bytes. Other ranges must be allocated with segment_take()
+ * before their first use; it returns 0 or -ENOMEM.
+ */
 int segment_create_partly(struct segment *ret, const char *debug_name, uint64_t size, uint64_t taken);
 int segment_take(const struct segment *s, uint64_t from, uint64_t to);
 
@@ -36,9 +40,10 @@ int segment_map(struct segment *ret, int fd, bool writable, bool child_keeps);
 /* A second descriptor of the same memory through which it can never be mapped writable. */
 int segment_open_readonly(const struct segment *s);
 
-/* Whoever touches a page of a mapping first waits until the kernel has cleared and mapped it, in the midst of what
- * he does. This does so for the next SEGMENT_BITE bytes from *at on, and moves *at behind them. False: all is
- * mapped, or the kernel cannot do it ahead (before Linux 5.14). */
+/*
+ * segment_touch() prefaults the next SEGMENT_BITE bytes from *at on and advances *at, so that later accesses do not
+ * wait for page faults. It returns false if all is mapped, or if the kernel cannot prefault (before Linux 5.14).
+ */
 #define SEGMENT_BITE (256u * 1024)
 bool segment_touch(const struct segment *s, uint64_t *at);
 

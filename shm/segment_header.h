@@ -8,7 +8,7 @@
 #include "shm/atom.h"
 #include "shm/layout.h"
 
-/* The magic last: a segment without it was never finished. */
+/* Writes the header. The magic comes last, so a segment that has it is complete. */
 static inline void header_format(struct segment_header *h, enum segment_kind kind, uint64_t size)
 {
 	h->version = LAYOUT_VERSION;
@@ -17,7 +17,7 @@ static inline void header_format(struct segment_header *h, enum segment_kind kin
 	atom_store_release(&h->magic, SEGMENT_MAGIC);
 }
 
-/* NULL, or what is wrong, for a person. */
+/* Returns NULL if the header is valid, else a message that says what is wrong. */
 static inline const char *header_verify(const struct segment_header *h, enum segment_kind kind, uint64_t need,
 					uint64_t size)
 {

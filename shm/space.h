@@ -12,8 +12,8 @@
 #define SPACES_OF_GROUPS_MAX 64u /* that are open in its configuration */
 
 #define SPACE_DEFAULT "default"   /* the site's own tables; with default_space = user, SPACE_USER for ordinary users */
-#define SPACE_USER "user"         /* the caller's own space … */
-#define SPACE_USER_PREFIX "user-" /* … which has this name, followed by the uid, or by the name of the user */
+#define SPACE_USER "user"         /* stands for the caller's own space */
+#define SPACE_USER_PREFIX "user-" /* the name of a user's space: this prefix, then the uid or user name */
 
 /* A greeting for this space opens no session. The answer is a struct space_list, cut off behind its last row. */
 #define SPACE_LIST "*"
@@ -23,7 +23,7 @@
  * voter. */
 struct space_row {
 	char name[NAME_BYTES];
-	uint32_t uid, gid;           /* whom it admits; UINT32_MAX: not by that */
+	uint32_t uid, gid;           /* the user or group that it admits; UINT32_MAX: none */
 	uint32_t flags;              /* SPACE_ */
 	union {                      /* 0 from an agent of 0.2.0 */
 		uint32_t generation; /* of a space: see struct space_record */

@@ -59,13 +59,13 @@ int sys_futex_wake(uint32_t *word, int n)
 
 /* ---- spinning ---- */
 
-#define FEW_CORES 4u /* here a spinner probably stands in somebody's way */
+#define FEW_CORES 4u /* With so few cores, a spinning thread probably delays another one. */
 #define TURNS_BEFORE_YIELD 64u
 #define SPIN_LEAST 32u
-#define SPIN_EACH 8u       /* of those for whom even that is in vain: they try at each eighth wait … */
-#define SPIN_LONG_EACH 64u /* … and now and then for longer: others may have become quicker, or never were slow */
+#define SPIN_EACH 8u       /* A process whose shortest spins fail spins only at every eighth wait. */
+#define SPIN_LONG_EACH 64u /* At every 64th wait it spins for longer, to find out whether spinning pays again. */
 #define SPIN_LONG 256u
-#define AWAY_NS 20000u /* longer than an agent or a program needs that has just been woken */
+#define AWAY_NS 20000u /* A yield that takes longer than this shows that other threads compete for the core. */
 
 unsigned sys_cores(void)
 {
@@ -88,9 +88,11 @@ unsigned sys_core(void)
 	return (unsigned)sched_getcpu();
 }
 
-/* Whether whoever is waited for may run while this thread spins. A program that is kept on one core, as launchers
- * keep the ranks of a job, waits for others that are kept on others: so all of the machine's count. Where they do
- * share a core, the spinner learns from what it gets. */
+/*
+ * Returns true if the machine has several cores, so that the awaited process can run while this thread spins. The
+ * affinity mask is ignored, because launchers pin each rank of a job to a different core. If two processes do share a
+ * core, their failed spins shorten the later ones.
+ */
 static bool others_run(void)
 {
 	static unsigned known; /* 1 + the answer */
@@ -103,11 +105,13 @@ static bool others_run(void)
 	return answer > 1;
 }
 
-/* How long this process spins follows what it got from it: at least doubled after a success, halved after a
- * failure. A stale value costs some turns and nothing else. */
-static unsigned spin_worth = 1024, spin_vain; /* waits since the least was in vain */
+/*
+ * spin_worth is this process's limit of turns. It is at least doubled after a successful spin, and halved after a
+ * failed one. A stale value only costs some turns.
+ */
+static unsigned spin_worth = 1024, spin_vain; /* spin_vain counts the waits at the lowest limit. */
 
-/* One of the two words is NULL. What was seen last stays in *value. */
+/* Returns true if the word still equals *value, and stores its current value there. One of the two pointers is NULL. */
 static inline __attribute__((always_inline)) bool holds(const uint32_t *narrow, const uint64_t *wide, uint64_t *value)
 {
 	uint64_t seen = narrow ? atom_load_acquire(narrow) : atom_load_acquire(wide);
@@ -117,8 +121,11 @@ static inline __attribute__((always_inline)) bool holds(const uint32_t *narrow, 
 	return same;
 }
 
-/* true: others want this core. Who sleeps leaves it to them; and what has changed meanwhile, a sleeper would have
- * heard of, too. A crowd that takes that for a success never sleeps, and the agent, one of many then, falls behind. */
+/*
+ * Yields, and returns true if other threads used the core for long. The spin then ends, and does not count as a success
+ * even if the word has changed. Otherwise many competing processes would keep spinning instead of sleeping, and starve
+ * the agent.
+ */
 static bool yield_core(void)
 {
 	uint64_t before = sys_now_ns();
@@ -135,7 +142,7 @@ static inline __attribute__((always_inline)) bool spin_while(const uint32_t *nar
 	unsigned worth = atom_load_relaxed(&spin_worth), most = MIN(turns, worth);
 	bool yields = sys_cores() <= FEW_CORES;
 
-	if (!others_run()) /* who would change it? */
+	if (!others_run()) /* On a single core, no other thread can change the word meanwhile. */
 		return false;
 	if (worth == SPIN_LEAST) {
 		unsigned vain = atom_load_relaxed(&spin_vain) + 1;
@@ -194,7 +201,7 @@ const char *sys_strerror(int error)
 {
 #if defined(__GLIBC__) && __GLIBC_PREREQ(2, 32)
 	return strerrordesc_np(error);
-#else /* the words of what it knows are constant there, too */
+#else /* There, strerror() returns constant strings for known errors. */
 	return strerror(error);
 #endif
 }
@@ -321,7 +328,7 @@ ssize_t sys_recv_fds(int socket, void *bytes, size_t cap, int *ret_fds, unsigned
 		return -errno;
 
 	n = sys_collect_fds(&message, fds, max);
-	/* An empty message reads like the end; nobody would own what came with it. */
+	/* An empty message looks like the end of the stream, so its descriptors are closed too. */
 	if (got == 0 || (message.msg_flags & (MSG_TRUNC | MSG_CTRUNC))) {
 		while (n)
 			close(fds[--n]);

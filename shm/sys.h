@@ -13,7 +13,7 @@
 
 uint64_t sys_now_ns(void);  /* CLOCK_MONOTONIC */
 uint64_t sys_boot_ns(void); /* CLOCK_BOOTTIME: goes on while the machine is suspended */
-/* CLOCK_MONOTONIC as of the kernel's last tick: a quarter of the price, up to 10 ms behind */
+/* CLOCK_MONOTONIC as of the kernel's last tick. It costs a quarter as much, and is up to 10 ms behind. */
 uint64_t sys_coarse_ns(void);
 
 /* Sleeps on *word while it holds `value`, until woken or `deadline_ns` (absolute CLOCK_MONOTONIC,
@@ -23,11 +23,13 @@ int sys_futex_wait(const uint32_t *word, uint32_t value, uint64_t deadline_ns);
 /* Wakes up to n sleepers in any process; how many were woken. */
 int sys_futex_wake(uint32_t *word, int n);
 
-/* Spins up to about `turns` turns while *word holds `value`; true: it changed. Not at all where the machine has one
- * core, and seldom in a process that got nothing from it for long. Gives the core away now and then where this
- * process may use few. */
+/*
+ * Spins for up to about `turns` turns while *word holds `value`, and returns true if it changed. It never spins on a
+ * machine with one core, and rarely in a process whose recent spins have failed. If the process may use only a few
+ * cores, it yields now and then.
+ */
 bool sys_spin_while(const uint32_t *word, uint32_t value, unsigned turns);
-/* The same; afterwards *value is what the word was. To load it again could cost a journey of its line. */
+/* The same for 64 bits. It leaves the last value seen in *value, because another load could be a cache miss. */
 bool sys_spin_while64(const uint64_t *word, uint64_t *value, unsigned turns);
 
 /* Cores this process may run on. Asked once. */
@@ -36,12 +38,12 @@ unsigned sys_cores(void);
 /* The core that this thread runs on now. */
 unsigned sys_core(void);
 
-/* Bytes of memory that can be taken without driving something out; UINT64_MAX: unknown. */
+/* Returns the bytes of memory available without swapping, or UINT64_MAX if that is unknown. */
 uint64_t sys_memory_available(void);
 
 int sys_random(void *bytes, size_t len);
 
-/* What an errno means, in constant words; NULL: there is no such errno. Any thread may ask. */
+/* Returns a constant description of an errno, or NULL if there is no such errno. It is thread-safe. */
 const char *sys_strerror(int error);
 
 /* The inode of /proc/self/ns/NAME, or of another process; 0 when it cannot be known. */

@@ -119,8 +119,10 @@ static inline uint32_t permit_set_lowest_free(const struct permit_set *set)
 	return word * 64 + (uint32_t)__builtin_ctzll(~set->taken[word]);
 }
 
-/* The first token from `base` on that has this number. A permit takes no range: the floor is common to all keys, so an
- * era would be over after 2^32 permits. */
+/*
+ * Returns the first token from `base` on that has this permit number. A permit reserves no range of tokens: all keys
+ * share one floor, so an era's tokens would run out after 2^32 permits.
+ */
 static inline uint64_t token_of_permit(uint64_t base, uint32_t number)
 {
 	return base + permit_number(number - base);

@@ -7,11 +7,11 @@
 #include "shm/layout.h"
 
 #define VOTERS_MAX 7u
-#define VOTERS_ANEW UINT64_MAX /* as version, where a list is proposed: the first one of its era */
+#define VOTERS_ANEW UINT64_MAX /* the version of a proposed list that is the first of its era */
 
 struct voter_list {
 	uint64_t version; /* the slot of the log that has it; 0: it is that of the bootstrap */
-	uint64_t added;   /* nonce of the state that got a vote with it; 0: none did */
+	uint64_t added;   /* nonce of the agent state that this list adds as a voter; 0: none */
 	uint32_t n;
 	uint16_t voters[VOTERS_MAX]; /* in rising order */
 	uint16_t spare;
@@ -45,7 +45,7 @@ static inline void voter_list_toggle(struct voter_list *l, uint16_t host)
 	l->voters[i] = host;
 }
 
-/* Of what a peer or a disk says. No list is empty. */
+/* Validates a list from a peer or from disk. An empty list is invalid. */
 static inline bool voter_list_valid(const struct voter_list *l)
 {
 	for (uint32_t i = 0; i < l->n && i < VOTERS_MAX; i++)
