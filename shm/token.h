@@ -6,7 +6,7 @@
  *   delegation   its range from `base` on          who counts                  what counts as used when it ends
  *   exclusive    LOCK_RANGE                        the gate: token_of_gate()   what the host reports; all if it died
  *   name         LOCK_RANGE                        the agent, at each start    the same, and all that was published
- *   shared       LOCK_SHARED_RANGE, then refills   the gate's share word       all
+ *   shared       tables_shared_range(), refills    the gate's share word       all
  *   permit       one token: token_of_permit()      nobody                      that token
  *
  * The next range of the key begins at token_after() the used ones. When the key's entry is removed, the floor of the

@@ -12,7 +12,7 @@
  * A watch is named by the caller's 64-bit `tag`; after loop_forget(fd) no event of that watch comes
  * any more, even when a completion was under way and even when the descriptor number is used again.
  *
- * Used by: link_tcp and the reactor. One thread.
+ * Used by: links and the reactor. One thread.
  */
 #ifndef PAXSHM_NET_LOOP_LOOP_H
 #define PAXSHM_NET_LOOP_LOOP_H

@@ -89,7 +89,7 @@ bool arena_is_announced(const struct arena *a, uint32_t slot)
 bool arena_announce(struct arena *a, const struct tables *t, uint32_t slot)
 {
 	ASSERT(slot >= 1 && slot <= SESSIONS_MAX);
-	/* Both are seq_cst, like the agent's two operations, so at least one side sees the other (see ring.h). */
+	/* Both are seq_cst, like the agent's two operations, so at least one side sees the other (see arena.h). */
 	atom_or_seq_cst(&a->pending[slot / 64], 1ull << slot % 64);
 	return atom_load_seq_cst(&t->agent_sleeps) != 0;
 }

@@ -19,9 +19,9 @@
  *     (until its host's clean-up, if that host has ended);
  *   - every token of a delegation in EX lies in [base, base + LOCK_RANGE) (or below, after a direct hand-off whose
  *     sender was cleaned up: tools/paxshmd/agent/locks/direct_handoff.c). A delegation in PR has a range of
- *     LOCK_SHARED_RANGE tokens, and one more range for each refill. The next range of the key begins behind the tokens
- *     used, behind the whole range after PR. An entry that is removed raises the floor below which no new key gets
- *     tokens;
+ *     tables_shared_range() tokens, and one more range for each refill. The next range of the key begins behind the
+ *     tokens used, behind the whole range after PR. An entry that is removed raises the floor below which no new key
+ *     gets tokens;
  *   - value.waiting is the length of the queue, value.holders that of the list of holders;
  *   - LOCK_DIED stays in the value until an exclusive holder has been told, that is, until it releases with a token
  *     used. Shared holders are told too; their own deaths are not reported.
