@@ -44,7 +44,8 @@ void paxos_on_prevote(struct paxos_stepping *s, uint16_t from, const struct paxo
 	answer = paxos_say(s, from, PAXOS_PREVOTED);
 	answer->ballot = m->ballot;
 	answer->promised = memory->promised;
-	answer->flag = m->ballot > memory->promised && m->chosen >= memory->chosen && !paxos_lease_forbids(s, m->life);
+	answer->would_promise =
+		m->ballot > memory->promised && m->chosen >= memory->chosen && !paxos_lease_forbids(s, m->life);
 }
 
 /*
@@ -54,7 +55,7 @@ void paxos_on_prevote(struct paxos_stepping *s, uint16_t from, const struct paxo
  */
 static bool is_successor(const struct paxos *p, const struct paxos_message *m)
 {
-	return m->flag && m->promised >= p->memory->promised;
+	return m->after_hand_over && m->promised >= p->memory->promised;
 }
 
 /*
@@ -108,7 +109,7 @@ static bool chosen_means_accepted(const struct paxos *p, uint64_t slot, uint64_t
  */
 static bool learns_early(const struct paxos *p, const struct paxos_message *m, uint64_t known)
 {
-	return p->config.n_voters == 3 && p->config.votes && m->flag && m->entries[0].slot == known + 1;
+	return p->config.n_voters == 3 && p->config.votes && m->leader_accepted && m->entries[0].slot == known + 1;
 }
 
 static void accept(struct paxos *p, const struct paxos_message *m, uint64_t known)
@@ -181,9 +182,9 @@ void paxos_on_beat(struct paxos_stepping *s, uint16_t from, const struct paxos_m
 	 * Only a real heartbeat restarts the election timer. A leader that receives nothing stops its heartbeats, but
 	 * may still send other messages.
 	 */
-	if (!m->flag)
+	if (!m->commit_only)
 		paxos_wait_for_leader(p, s->now_ns);
-	if (p->config.votes && !m->flag)
+	if (p->config.votes && !m->commit_only)
 		promise_lease(s, from, m);
 	paxos_catch_up(s, from, m->chosen);
 }

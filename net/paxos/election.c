@@ -86,7 +86,7 @@ static void say_candidacy(struct paxos_stepping *s, uint16_t to, enum paxos_mess
 	m->ballot = s->p->ballot;
 	m->life = s->p->config.life;
 	if (kind == PAXOS_PREPARE && s->p->call_ballot) {
-		m->flag = true;
+		m->after_hand_over = true;
 		m->promised = s->p->call_ballot;
 	}
 }
@@ -177,7 +177,7 @@ void paxos_on_prevoted(struct paxos_stepping *s, uint16_t from, const struct pax
 
 	if (p->role != PAXOS_ASKING || m->ballot != p->ballot)
 		return;
-	if (!m->flag) {
+	if (!m->would_promise) {
 		bool lags = m->chosen > p->memory->chosen, low = m->promised >= p->ballot;
 
 		paxos_catch_up(s, from, m->chosen);

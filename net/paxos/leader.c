@@ -27,7 +27,7 @@ static void say_accept(struct paxos_stepping *s, uint16_t to, uint64_t slot)
 	ASSERT(own != NULL);
 	ASSERT(own->ballot == s->p->ballot);
 	m->ballot = s->p->ballot;
-	m->flag = true;
+	m->leader_accepted = true;
 	paxos_attach(s, m, slot);
 }
 
@@ -37,7 +37,7 @@ static void notify_commit(struct paxos_stepping *s, uint16_t to)
 
 	m->ballot = s->p->ballot;
 	m->life = s->p->config.life;
-	m->flag = true;
+	m->commit_only = true;
 }
 
 static void tell_choice(struct paxos_stepping *s, uint64_t slot)

@@ -76,10 +76,10 @@ void paxos_on_learn(struct paxos_stepping *s, uint16_t from, const struct paxos_
 		p->leader_heard_ns = s->now_ns;
 		paxos_wait_for_leader(p, s->now_ns);
 	}
-	if (m->flag && p->memory->chosen >= p->fetch_slot)
+	if (m->ends_fetch && p->memory->chosen >= p->fetch_slot)
 		/* The answer to our FETCH is complete and useful, so the next may follow at once. */
 		p->fetch_at_ns = 0;
-	if (m->flag && p->memory->chosen >= m->chosen)
+	if (m->ends_fetch && p->memory->chosen >= m->chosen)
 		paxos_election_caught_up(s);
 	paxos_catch_up(s, from, m->chosen);
 }
@@ -104,5 +104,5 @@ void paxos_on_fetch(struct paxos_stepping *s, uint16_t from, const struct paxos_
 		paxos_attach(s, learn, slot);
 	}
 	if (learn)
-		learn->flag = true;
+		learn->ends_fetch = true;
 }

@@ -203,18 +203,17 @@ void paxos_stand_by(struct paxos *p, uint64_t at_ns);
 
 enum paxos_message_kind {
 	PAXOS_PREVOTE = 1, /* ballot (intended), life, chosen: asks whether the voter would promise */
-	PAXOS_PREVOTED,    /* ballot (asked), flag yes, chosen, promised */
-	PAXOS_PREPARE,  /* ballot, life, chosen; flag: the leader of ballot `promised` has handed over to the sender */
-	PAXOS_PROMISE,  /* ballot, chosen, entries accepted above `chosen` of the asker */
-	PAXOS_ACCEPT,   /* ballot, chosen, slot in entries[0]; flag: the leader has accepted it itself */
-	PAXOS_ACCEPTED, /* ballot, slot, chosen */
-	PAXOS_REFUSED,  /* ballot (refused), promised, chosen */
-	PAXOS_LEARN,    /* chosen; entries[0] is a chosen value; flag: the last of an answer to FETCH */
-	/* ballot, life, stamp, chosen; flag: only news of `chosen`, wants no answer */
-	PAXOS_BEAT,
-	PAXOS_BEATEN, /* ballot, stamp (of that BEAT), chosen: a voter's answer, and its lease promise */
-	PAXOS_FETCH,  /* slot: send me chosen values from here on */
-	PAXOS_MOVE,   /* ballot, chosen, slot (the successor's host id): the leader hands over */
+	PAXOS_PREVOTED,    /* ballot (asked), would_promise, chosen, promised */
+	PAXOS_PREPARE,     /* ballot, life, chosen, after_hand_over, promised */
+	PAXOS_PROMISE,     /* ballot, chosen, entries accepted above `chosen` of the asker */
+	PAXOS_ACCEPT,      /* ballot, chosen, slot in entries[0], leader_accepted */
+	PAXOS_ACCEPTED,    /* ballot, slot, chosen */
+	PAXOS_REFUSED,     /* ballot (refused), promised, chosen */
+	PAXOS_LEARN,       /* chosen, ends_fetch; entries[0] is a chosen value */
+	PAXOS_BEAT,        /* ballot, life, stamp, chosen, commit_only: the leader's heartbeat */
+	PAXOS_BEATEN,      /* ballot, stamp (of that BEAT), chosen: a voter's answer, and its lease promise */
+	PAXOS_FETCH,       /* slot: send me chosen values from here on */
+	PAXOS_MOVE,        /* ballot, chosen, slot (the successor's host id): the leader hands over */
 };
 
 struct paxos_entry {
@@ -226,7 +225,15 @@ struct paxos_entry {
 
 struct paxos_message {
 	uint8_t kind;
-	bool flag;
+	/* One byte on the wire, whose meaning depends on `kind`. */
+	union {
+		bool flag;            /* any kind: for encoding and tracing */
+		bool would_promise;   /* PREVOTED: the voter would promise the ballot */
+		bool after_hand_over; /* PREPARE: the leader of ballot `promised` has handed over to the sender */
+		bool leader_accepted; /* ACCEPT: the leader has accepted the value itself */
+		bool ends_fetch;      /* LEARN: this is the last message of an answer to FETCH */
+		bool commit_only;     /* BEAT: it only announces `chosen`; it renews no lease and gets no answer */
+	};
 	uint64_t ballot, promised, chosen, slot;
 	uint64_t life;  /* the sender's */
 	uint64_t stamp; /* a time of the leader's clock */

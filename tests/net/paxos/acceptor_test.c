@@ -23,7 +23,7 @@ static bool would_promise(struct core *c, uint16_t asker, uint64_t ballot, uint6
 	cr_assert_eq(answer->message.ballot, ballot);
 	cr_assert_eq(answer->message.promised, c->memory->promised);
 	cr_assert_eq(answer->message.chosen, c->memory->chosen);
-	return answer->message.flag;
+	return answer->message.would_promise;
 }
 
 /* ---- would you? ---- */
@@ -82,7 +82,7 @@ Test(acceptor, prevote_is_no_to_another_life_of_the_leaders_host)
 	m.life = 33;
 	core_hear(c, 3, BEAT(BALLOT(2, 3), 0));
 	core_hear(c, 3, m);
-	cr_assert_not(core_said(c, PAXOS_PREVOTED, 0)->message.flag);
+	cr_assert_not(core_said(c, PAXOS_PREVOTED, 0)->message.would_promise);
 }
 
 Test(acceptor, prevote_of_a_leader_with_a_majority_is_no)
@@ -289,7 +289,7 @@ Test(acceptor, only_a_heartbeat_that_wants_an_answer_is_promised_a_lease)
 	struct core *c = host(1, 5);
 	struct paxos_message news = BEAT(BALLOT(2, 3), 0);
 
-	news.flag = true;
+	news.commit_only = true;
 	core_hear(c, 3, news);
 	core_hear(c, 3, ACCEPT(BALLOT(2, 3), 1, "a"));
 	cr_assert(promises(c, 2, BALLOT(6, 2)), "the leader will not hear of any promise");
@@ -407,7 +407,7 @@ Test(acceptor, voters_answer_heartbeats_unless_these_only_bring_news)
 
 	core_hear(c, 2, BEAT(BALLOT(5, 2), 0));
 	cr_assert_eq(core_said(c, PAXOS_BEATEN, 0)->message.ballot, BALLOT(5, 2));
-	news.flag = true;
+	news.commit_only = true;
 	core_hear(c, 2, news);
 	cr_assert_null(core_said(c, PAXOS_BEATEN, 0));
 }

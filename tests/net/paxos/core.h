@@ -69,7 +69,7 @@ const char *core_text(const struct core *c, uint64_t slot);
 #define PREVOTED(b) \
 	(struct paxos_message) \
 	{ \
-		.kind = PAXOS_PREVOTED, .ballot = (b), .flag = true \
+		.kind = PAXOS_PREVOTED, .ballot = (b), .would_promise = true \
 	}
 #define PREPARE(b, known) \
 	(struct paxos_message) \
@@ -89,7 +89,8 @@ const char *core_text(const struct core *c, uint64_t slot);
 #define ACCEPT(b, at, text) \
 	(struct paxos_message) \
 	{ \
-		.kind = PAXOS_ACCEPT, .ballot = (b), .flag = true, .n_entries = 1, .entries = ENTRY(at, b, text) \
+		.kind = PAXOS_ACCEPT, .ballot = (b), .leader_accepted = true, .n_entries = 1, \
+		.entries = ENTRY(at, b, text) \
 	}
 #define ACCEPTED(b, at) \
 	(struct paxos_message) \

@@ -73,7 +73,7 @@ Test(election, what_a_leader_says_beside_its_heartbeats_does_not_put_it_off)
 {
 	struct paxos_message news = BEAT(BALLOT(3, 2), 0);
 
-	news.flag = true;
+	news.commit_only = true;
 	for (unsigned i = 0; i < 2; i++) {
 		struct core *c = host(1, 3);
 
@@ -206,7 +206,7 @@ static void catch_up_while_asking(struct core *c, uint64_t slot)
 	struct paxos_message learn = LEARN(BALLOT(1, 2), slot, "a", slot);
 
 	core_hear(c, 3, (struct paxos_message){ .kind = PAXOS_PREVOTED, .ballot = c->p.ballot, .chosen = slot });
-	learn.flag = true;
+	learn.ends_fetch = true;
 	core_hear(c, 3, learn);
 	cr_assert_eq(c->memory->chosen, slot);
 }

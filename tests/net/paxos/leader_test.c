@@ -24,7 +24,7 @@ Test(leader, accepts_first_and_says_so)
 	core_propose(c, "a");
 	const struct paxos_send *said = core_said(c, PAXOS_ACCEPT, 0);
 	cr_assert_eq(said->to, PAXOS_TO_VOTERS);
-	cr_assert(said->message.flag);
+	cr_assert(said->message.leader_accepted);
 	cr_assert_eq(said->message.ballot, c->p.ballot);
 	cr_assert_eq(said->message.chosen, 1);
 	cr_assert_eq(said->message.entries[0].slot, 2);
@@ -81,7 +81,7 @@ static void expect_commit_notification(struct core *c, uint16_t to)
 	cr_assert_not_null(news);
 	cr_assert_eq(news->to, to);
 	cr_assert_eq(news->message.chosen, 2);
-	cr_assert(news->message.flag, "it wants no answer");
+	cr_assert(news->message.commit_only, "it wants no answer");
 }
 
 Test(leader, one_of_three_voters_that_did_not_learn_early_is_notified)
@@ -638,7 +638,8 @@ Test(leader, a_clock_is_reckoned_with_that_is_wrong_of_itself_and_slewed_as_fast
 	static const uint32_t own[] = { 0, 1, 999, 1000, 1001, 50000, DRIFT_OWN_MAX_PPM };
 
 	for (unsigned i = 0; i < ARRAY_LEN(own); i++) {
-		uint64_t fast = (1000000 + 100000 + 500 + 500) * (1000000ull + own[i]), slow = (1000000 - 100000 - 500 - 500) * (1000000ull - own[i]);
+		uint64_t fast = (1000000 + 100000 + 500 + 500) * (1000000ull + own[i]),
+			 slow = (1000000 - 100000 - 500 - 500) * (1000000ull - own[i]);
 
 		cr_expect_geq((1000000 + drift_bound(own[i])) * 1000000ull, fast, "%u ppm", own[i]);
 		cr_expect_leq((1000000 - drift_bound(own[i])) * 1000000ull, slow, "%u ppm", own[i]);

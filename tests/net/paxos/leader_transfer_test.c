@@ -35,7 +35,7 @@ static struct core *follower_of(uint32_t n_voters)
 static bool would_promise(struct core *c, uint16_t asker)
 {
 	core_hear(c, asker, PREVOTE(BALLOT(90, asker), 90));
-	return core_said(c, PAXOS_PREVOTED, 0)->message.flag;
+	return core_said(c, PAXOS_PREVOTED, 0)->message.would_promise;
 }
 
 /* ---- the leader ---- */
@@ -223,13 +223,13 @@ Test(leader_transfer, the_successors_prepare_passes_the_move_on)
 	struct core *c = follower_of(3);
 
 	core_hear(c, 2, MOVE(BALLOT(3, 2), 0, 1));
-	cr_assert(core_said(c, PAXOS_PREPARE, 0)->message.flag);
+	cr_assert(core_said(c, PAXOS_PREPARE, 0)->message.after_hand_over);
 	cr_assert_eq(core_said(c, PAXOS_PREPARE, 0)->message.promised, BALLOT(3, 2));
 	core_peer_up(c, 3);
-	cr_assert(core_said(c, PAXOS_PREPARE, 0)->message.flag, "said again to who may have missed it");
+	cr_assert(core_said(c, PAXOS_PREPARE, 0)->message.after_hand_over, "said again to who may have missed it");
 	core_wait(c, 2 * CORE_LEASE);
 	core_hear(c, 3, PREVOTED(c->p.ballot));
-	cr_assert_not(core_said(c, PAXOS_PREPARE, 0)->message.flag, "but not in a later candidacy");
+	cr_assert_not(core_said(c, PAXOS_PREPARE, 0)->message.after_hand_over, "but not in a later candidacy");
 }
 
 /* ---- the others ---- */
@@ -262,7 +262,7 @@ static bool promises_successor(struct core *c, uint64_t move_ballot)
 {
 	struct paxos_message m = PREPARE(BALLOT(90, 3), 0);
 
-	m.flag = true;
+	m.after_hand_over = true;
 	m.promised = move_ballot;
 	core_hear(c, 3, m);
 	return core_said(c, PAXOS_PROMISE, 0) != NULL;

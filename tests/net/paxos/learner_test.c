@@ -48,10 +48,11 @@ Test(learner, a_voter_that_lacks_slots_learns_nothing_by_accepting)
 Test(learner, nor_does_one_that_learns_of_them_in_the_same_step)
 {
 	struct core *c = host(3, 3);
-	struct paxos_message first = ACCEPT(BALLOT(1, 1), 1, "host 4 votes"), second = ACCEPT(BALLOT(1, 1), 2, "host 5 votes");
+	struct paxos_message first = ACCEPT(BALLOT(1, 1), 1, "host 4 votes"),
+			     second = ACCEPT(BALLOT(1, 1), 2, "host 5 votes");
 	struct paxos_message third = ACCEPT(BALLOT(1, 1), 3, "accepted by 1 and 3");
 
-	first.flag = second.flag = false; /* or found in a former ballot */
+	first.leader_accepted = second.leader_accepted = false; /* or found in a former ballot */
 	core_hear(c, 1, first);
 	core_hear(c, 1, second);
 	third.chosen = 2;
@@ -74,7 +75,7 @@ Test(learner, trap_34_nothing_is_learnt_early_unless_the_leader_has_accepted)
 	struct core *c = host(1, 3);
 	struct paxos_message m = ACCEPT(BALLOT(5, 2), 1, "a");
 
-	m.flag = false;
+	m.leader_accepted = false;
 	core_hear(c, 2, m);
 	cr_assert_str_eq(core_text(c, 1), "a");
 	cr_assert_eq(c->memory->chosen, 0);
@@ -221,7 +222,7 @@ Test(learner, fetches_on_at_once_when_an_answer_has_helped)
 	core_hear(c, 2, m);
 	cr_assert_null(core_said(c, PAXOS_FETCH, 0), "the answer goes on");
 	m = LEARN(BALLOT(5, 2), 2, "b", 9);
-	m.flag = true;
+	m.ends_fetch = true;
 	core_hear(c, 2, m);
 	cr_assert_eq(core_said(c, PAXOS_FETCH, 0)->message.slot, 3);
 	core_hear(c, 2, m);
@@ -236,7 +237,7 @@ Test(learner, fetches_on_at_once_when_an_earlier_part_of_the_answer_has_helped)
 
 	core_hear(c, 2, last);
 	core_hear(c, 2, LEARN(BALLOT(5, 2), 1, "a", 9));
-	last.flag = true;
+	last.ends_fetch = true;
 	core_hear(c, 2, last);
 	cr_assert_not_null(core_said(c, PAXOS_FETCH, 0));
 	cr_assert_eq(core_said(c, PAXOS_FETCH, 0)->message.slot, 3);
@@ -270,11 +271,11 @@ Test(learner, anybody_teaches_what_it_knows)
 	cr_assert_eq(c->out.n_sends, 2, "up to the gap");
 	cr_assert_eq(c->out.sends[0].to, 9);
 	cr_assert_eq(c->out.sends[0].message.entries[0].slot, 1);
-	cr_assert_not(c->out.sends[0].message.flag);
+	cr_assert_not(c->out.sends[0].message.ends_fetch);
 	cr_assert_eq(c->out.sends[1].message.entries[0].slot, 2);
 	cr_assert_eq(c->out.sends[1].message.entries[0].ballot, BALLOT(5, 2));
 	cr_assert_eq(c->out.sends[1].message.chosen, 2);
-	cr_assert(c->out.sends[1].message.flag, "the last of the answer");
+	cr_assert(c->out.sends[1].message.ends_fetch, "the last of the answer");
 }
 
 Test(learner, what_is_not_known_is_not_answered)
@@ -329,7 +330,7 @@ Test(learner, an_answer_is_no_longer_than_a_few_values)
 
 	core_hear(c, 9, FETCH(1));
 	cr_assert_eq(core_times_said(c, PAXOS_LEARN), PAXOS_FETCH_MAX);
-	cr_assert(core_said(c, PAXOS_LEARN, PAXOS_FETCH_MAX - 1)->message.flag);
+	cr_assert(core_said(c, PAXOS_LEARN, PAXOS_FETCH_MAX - 1)->message.ends_fetch);
 }
 
 Test(learner, an_answer_is_no_larger_than_about_a_quarter_mebibyte)

@@ -151,8 +151,14 @@ Test(log, short_and_long_values_take_each_others_places)
 	memset(text[1], 'l', sizeof(text[1]));
 	for (uint64_t slot = 1; slot <= 16; slot++) { /* the second lap: each place by the other kind */
 		unsigned kind = (slot + (slot > 8)) % 2;
-		struct paxos_entry e = { .slot = slot, .ballot = BALLOT(3, 2), .kind = PAXOS_COMMANDS, .len = PAXOS_FEW + kind, .bytes = text[kind] };
-		struct paxos_message m = { .kind = PAXOS_ACCEPT, .ballot = e.ballot, .flag = true, .n_entries = 1, .entries = &e };
+		struct paxos_entry e = { .slot = slot,
+					 .ballot = BALLOT(3, 2),
+					 .kind = PAXOS_COMMANDS,
+					 .len = PAXOS_FEW + kind,
+					 .bytes = text[kind] };
+		struct paxos_message m = {
+			.kind = PAXOS_ACCEPT, .ballot = e.ballot, .leader_accepted = true, .n_entries = 1, .entries = &e
+		};
 		struct paxos_event event = { .kind = PAXOS_EVENT_MESSAGE, .now_ns = c->now, .from = 2, .message = &m };
 
 		for (int n = 1; dies_cleanly(c, &event, n); n++)
@@ -197,8 +203,16 @@ Test(log, undo_has_room_for_the_largest_step)
 		core_wait(c, CORE_LEASE);
 	core_hear(c, 2, PREVOTED(c->p.ballot));
 	for (uint32_t i = 0; i < PAXOS_WINDOW_MAX; i++)
-		found[i] = (struct paxos_entry){ .slot = 129 + i, .ballot = BALLOT(2, 2), .kind = PAXOS_COMMANDS, .len = sizeof(value), .bytes = value };
-	core_hear(c, 2, (struct paxos_message){ .kind = PAXOS_PROMISE, .ballot = c->p.ballot, .n_entries = PAXOS_WINDOW_MAX, .entries = found });
+		found[i] = (struct paxos_entry){ .slot = 129 + i,
+						 .ballot = BALLOT(2, 2),
+						 .kind = PAXOS_COMMANDS,
+						 .len = sizeof(value),
+						 .bytes = value };
+	core_hear(c, 2,
+		  (struct paxos_message){ .kind = PAXOS_PROMISE,
+					  .ballot = c->p.ballot,
+					  .n_entries = PAXOS_WINDOW_MAX,
+					  .entries = found });
 	cr_assert_eq(c->p.next_slot, 129 + PAXOS_WINDOW_MAX);
 	cr_assert_eq(core_times_said(c, PAXOS_ACCEPT), PAXOS_WINDOW_MAX);
 }

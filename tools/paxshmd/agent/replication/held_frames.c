@@ -206,7 +206,7 @@ bool held_paxos(struct agent *a, const struct paxos_send *s)
 		return false;
 	if (m->kind == PAXOS_ACCEPT)
 		return holds_accept(a, &m->entries[0]);
-	return m->kind == PAXOS_BEAT && m->flag;
+	return m->kind == PAXOS_BEAT && m->commit_only;
 }
 
 /* Returns whether the command concerns only the host that issued it. */

@@ -78,7 +78,7 @@ void catchup_learn(struct agent *a, const struct paxos_message *m)
 	a->catchup.next_slot++;
 	a->catchup.learnt++;
 	/* This is the last slot of an answer to FETCH. If a full answer is still missing, ask again at once. */
-	if (m->flag && m->chosen >= a->catchup.next_slot + PAXOS_FETCH_MAX)
+	if (m->ends_fetch && m->chosen >= a->catchup.next_slot + PAXOS_FETCH_MAX)
 		a->catchup.ask_ns = a->now_ns;
 }
 
