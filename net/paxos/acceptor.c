@@ -161,7 +161,7 @@ void paxos_on_accept(struct paxos_stepping *s, uint16_t from, const struct paxos
 static void promise_lease(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
 	struct paxos *p = s->p;
-	struct paxos_message *answer = paxos_say(s, from, PAXOS_BEATEN);
+	struct paxos_message *answer = paxos_say(s, from, PAXOS_BEAT_ACK);
 
 	paxos_log_lease(p, s->now_ns + p->config.leader_lease_ns, m->life);
 	answer->ballot = m->ballot;

@@ -160,7 +160,7 @@ void paxos_take_office(struct paxos_stepping *s)
 		propose_found(s, slot);
 	propose_leads(s);
 	p->beats = 1;
-	p->beaten_ns = s->now_ns;
+	p->last_beat_ns = s->now_ns;
 	p->heartbeat_at_ns = s->now_ns + p->config.heartbeat_ns;
 }
 
@@ -217,7 +217,7 @@ void paxos_on_accepted(struct paxos_stepping *s, uint16_t from, const struct pax
 		notify_commit(s, from);
 }
 
-void paxos_on_beaten(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
+void paxos_on_beat_ack(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
 	struct paxos *p = s->p;
 	uint64_t *heard_ns = &p->heard_ns[paxos_voter(p, from)], since_ns;
@@ -301,7 +301,7 @@ static bool unanswered(const struct paxos *p)
 {
 	uint64_t timeout_ns = MAX(p->config.leader_lease_ns / 4, 2 * p->config.heartbeat_ns);
 
-	return p->config.n_voters > 1 && p->beaten_ns >= p->leader_heard_ns + timeout_ns;
+	return p->config.n_voters > 1 && p->last_beat_ns >= p->leader_heard_ns + timeout_ns;
 }
 
 /*
@@ -311,8 +311,8 @@ static bool unanswered(const struct paxos *p)
 static uint64_t pace_ns(const struct paxos *p)
 {
 	uint64_t usual_ns = p->config.heartbeat_ns;
-	bool rests = p->beaten_slot == p->next_slot && p->next_slot == p->memory->chosen + 1 &&
-		     p->leader_heard_ns >= p->beaten_ns;
+	bool rests = p->last_beat_slot == p->next_slot && p->next_slot == p->memory->chosen + 1 &&
+		     p->leader_heard_ns >= p->last_beat_ns;
 
 	return rests ? MAX(usual_ns, MIN(2 * usual_ns, p->config.leader_lease_ns / REST_PART)) : usual_ns;
 }
@@ -336,8 +336,8 @@ void paxos_leader_tick(struct paxos_stepping *s)
 	if (unanswered(p))
 		return;
 	beat(s, p->beats++ % OBSERVER_BEATS ? PAXOS_TO_VOTERS : PAXOS_TO_ALL);
-	p->beaten_ns = s->now_ns;
-	p->beaten_slot = p->next_slot;
+	p->last_beat_ns = s->now_ns;
+	p->last_beat_slot = p->next_slot;
 	send_old_flights_again(s);
 }
 

@@ -126,7 +126,7 @@ static const struct {
 	[PAXOS_REFUSED] = { paxos_on_refused, VOTER, 0, 0, false },
 	[PAXOS_LEARN] = { paxos_on_learn, ANYBODY, 1, 1, false },
 	[PAXOS_BEAT] = { paxos_on_beat, OWNER_OF_BALLOT, 0, 0, true },
-	[PAXOS_BEATEN] = { paxos_on_beaten, VOTER, 0, 0, false },
+	[PAXOS_BEAT_ACK] = { paxos_on_beat_ack, VOTER, 0, 0, false },
 	[PAXOS_FETCH] = { paxos_on_fetch, ANYBODY, 0, 0, false },
 	[PAXOS_MOVE] = { paxos_on_move, OWNER_OF_BALLOT, 0, 0, false },
 };

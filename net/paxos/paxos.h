@@ -154,8 +154,8 @@ struct paxos {
 	 */
 	uint64_t leader_heard_ns;
 	uint64_t office_ns;      /* leading: when we won the ballot */
-	uint64_t beaten_ns;      /* leading: when all voters were last sent a heartbeat */
-	uint64_t beaten_slot;    /* leading: next_slot at that time */
+	uint64_t last_beat_ns;   /* leading: when all voters were last sent a heartbeat */
+	uint64_t last_beat_slot; /* leading: next_slot at that time */
 	uint64_t lease_until_ns; /* leading: the end of our lease; 0: none yet */
 	uint64_t next_slot;      /* leading: the next to propose */
 	uint64_t leads_slot;     /* leading: the slot of our LEADS; 0: not proposed yet */
@@ -211,7 +211,7 @@ enum paxos_message_kind {
 	PAXOS_REFUSED,     /* ballot (refused), promised, chosen */
 	PAXOS_LEARN,       /* chosen, ends_fetch; entries[0] is a chosen value */
 	PAXOS_BEAT,        /* ballot, life, stamp, chosen, commit_only: the leader's heartbeat */
-	PAXOS_BEATEN,      /* ballot, stamp (of that BEAT), chosen: a voter's answer, and its lease promise */
+	PAXOS_BEAT_ACK,    /* ballot, stamp (of that BEAT), chosen: a voter's answer, and its lease promise */
 	PAXOS_FETCH,       /* slot: send me chosen values from here on */
 	PAXOS_MOVE,        /* ballot, chosen, slot (the successor's host id): the leader hands over */
 };

@@ -84,7 +84,7 @@ void paxos_stand_for(struct paxos_stepping *s, uint64_t call_ballot);
 void paxos_take_office(struct paxos_stepping *s);
 void paxos_propose(struct paxos_stepping *s, enum paxos_value_kind kind, const void *bytes, uint32_t len);
 void paxos_on_accepted(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m);
-void paxos_on_beaten(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m);
+void paxos_on_beat_ack(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m);
 void paxos_leader_tick(struct paxos_stepping *s);
 /* Makes a leader whose lease has ended step down. Each step calls this first. */
 void paxos_leader_expire(struct paxos_stepping *s);

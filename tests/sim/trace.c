@@ -30,7 +30,8 @@ const char *trace_key(const struct key *k)
 	unsigned n = 0;
 
 	for (uint32_t i = 0; i < k->len && n + 4 < sizeof(text[0]) - 12; i++)
-		n += (unsigned)(k->bytes[i] > ' ' && k->bytes[i] < 127 ? sprintf(out + n, "%c", k->bytes[i]) : sprintf(out + n, "\\x%02x", k->bytes[i]));
+		n += (unsigned)(k->bytes[i] > ' ' && k->bytes[i] < 127 ? sprintf(out + n, "%c", k->bytes[i])
+								       : sprintf(out + n, "\\x%02x", k->bytes[i]));
 	if (k->len > 20)
 		sprintf(out + n, "..(%u)%02x", k->len, k->bytes[k->len - 1]);
 	else
@@ -48,15 +49,16 @@ static size_t say_commands(char *out, size_t cap, const unsigned char *bytes, si
 		struct key k = { .len = c.key_len };
 
 		memcpy(k.bytes, c.key, c.key_len);
-		n += (size_t)snprintf(out + n, cap - n, " %s(%u#%llu%s%s%s)", command_name(c.kind), c.host, (ull)c.number,
-				      c.key_len ? " " : "", trace_key(&k), c.flags ? " *" : "");
+		n += (size_t)snprintf(out + n, cap - n, " %s(%u#%llu%s%s%s)", command_name(c.kind), c.host,
+				      (ull)c.number, c.key_len ? " " : "", trace_key(&k), c.flags ? " *" : "");
 	}
 	return MIN(n, cap);
 }
 
 static void say_paxos(char *out, size_t cap, const void *frame, size_t len)
 {
-	static const char *const names[] = { "?", "prevote", "prevoted", "prepare", "promise", "accept", "accepted", "refused", "learn", "beat", "beaten", "fetch" };
+	static const char *const names[] = { "?",        "prevote", "prevoted", "prepare", "promise",  "accept",
+					     "accepted", "refused", "learn",    "beat",    "beat-ack", "fetch" };
 	static const char *const kinds[] = { "?", "noop", "leads", "commands" };
 	struct paxos_message m;
 	struct paxos_entry entries[PAXOS_WINDOW_MAX];
@@ -66,10 +68,12 @@ static void say_paxos(char *out, size_t cap, const void *frame, size_t len)
 		snprintf(out, cap, "paxos, undecodable");
 		return;
 	}
-	n = (size_t)snprintf(out, cap, "%s ballot %llx promised %llx chosen %llu slot %llu%s", names[m.kind < ARRAY_LEN(names) ? m.kind : 0],
-			     (ull)m.ballot, (ull)m.promised, (ull)m.chosen, (ull)m.slot, m.flag ? " flag" : "");
+	n = (size_t)snprintf(out, cap, "%s ballot %llx promised %llx chosen %llu slot %llu%s",
+			     names[m.kind < ARRAY_LEN(names) ? m.kind : 0], (ull)m.ballot, (ull)m.promised,
+			     (ull)m.chosen, (ull)m.slot, m.flag ? " flag" : "");
 	for (uint32_t i = 0; i < m.n_entries && n < cap; i++) {
-		n += (size_t)snprintf(out + n, cap - n, " [%llu@%llx %s", (ull)m.entries[i].slot, (ull)m.entries[i].ballot,
+		n += (size_t)snprintf(out + n, cap - n, " [%llu@%llx %s", (ull)m.entries[i].slot,
+				      (ull)m.entries[i].ballot,
 				      kinds[m.entries[i].kind < ARRAY_LEN(kinds) ? m.entries[i].kind : 0]);
 		if (n < cap && m.entries[i].kind == PAXOS_COMMANDS)
 			n += say_commands(out + n, cap - n, m.entries[i].bytes, m.entries[i].len);
@@ -96,18 +100,25 @@ void trace_hosts(struct sim *s)
 
 		for (uint32_t i = 0; i < p->voters.n; i++)
 			voters |= 1u << p->voters.voters[i];
-		trace(s, "host %u: %s, promised %llx, applied %llx, voted in era %d; list %llx%s: %x; record%s: era %d, list %llx, history %llx", id,
-		      p->votes ? "votes" : "no vote", (ull)h->promised, (ull)h->applied, (int)p->era_voted, (ull)p->voters.version,
-		      p->voters_guessed ? " (guessed)" : "", voters, h->config.record.kept ? "" : " (not kept)", h->disk.record.exists ? (int)h->disk.record.era : -1,
+		trace(s,
+		      "host %u: %s, promised %llx, applied %llx, voted in era %d; list %llx%s: %x; record%s: era %d, "
+		      "list %llx, history %llx",
+		      id, p->votes ? "votes" : "no vote", (ull)h->promised, (ull)h->applied, (int)p->era_voted,
+		      (ull)p->voters.version, p->voters_guessed ? " (guessed)" : "", voters,
+		      h->config.record.kept ? "" : " (not kept)", h->disk.record.exists ? (int)h->disk.record.era : -1,
 		      (ull)h->disk.record.voters.version, (ull)h->disk.record.history);
 	}
 }
 
 static void say_agent(char *out, size_t cap, const void *frame, size_t len)
 {
-	static const char *const words[] = { "?", "commands", "ask", "tell", "chunk", "have", "renew", "renewed", "index", "indexed", "lead", "handoff",
-					     "vote wanted", "vote clear", "vote cleared", "vote given", "left", "level", "era", "wish", "voters", "voters ask",
-					     "voters known", "took part", "routed handoff" };
+	static const char *const words[] = {
+		"?",          "commands",   "ask",          "tell",       "chunk",
+		"have",       "renew",      "renewed",      "index",      "indexed",
+		"lead",       "handoff",    "vote wanted",  "vote clear", "vote cleared",
+		"vote given", "left",       "level",        "era",        "wish",
+		"voters",     "voters ask", "voters known", "took part",  "routed handoff"
+	};
 	const unsigned char *bytes;
 	size_t n, size;
 
@@ -137,16 +148,20 @@ void trace_frame(struct sim *s, const char *what, uint16_t from, uint16_t to, co
 
 void trace_request(struct sim *s, const struct client *c, const struct ring_request *r)
 {
-	static const char *const ops[] = { "?", "acquire", "release", "cancel", "holder", "close", "lead", "gate", "report", "watch", "stop",
-					   [REQUEST_PERMIT] = "permit", "convert", "read", "write", "count" };
+	static const char *const ops[] = { "?",       "acquire", "release", "cancel",
+					   "holder",  "close",   "lead",    "gate",
+					   "report",  "watch",   "stop",    [REQUEST_PERMIT] = "permit",
+					   "convert", "read",    "write",   "count" };
 	struct key k = { .len = r->key_len };
 
 	if (!s->options.trace)
 		return;
 	memcpy(k.bytes, r->key, r->key_len);
-	trace(s, "program %u of host %u asks: %s %s, call %d%s%s%s%s, argument %u", c->id, c->host, r->op == REQUEST_PERMIT ? "permit" : ops[r->op], trace_key(&k), (int)r->call,
+	trace(s, "program %u of host %u asks: %s %s, call %d%s%s%s%s, argument %u", c->id, c->host,
+	      r->op == REQUEST_PERMIT ? "permit" : ops[r->op], trace_key(&k), (int)r->call,
 	      r->flags & REQUEST_TRY ? ", try" : "", r->flags & REQUEST_RETURN ? ", return" : "",
-	      r->flags & REQUEST_LINEARIZABLE ? ", linearizable" : "", r->op == REQUEST_ACQUIRE && r->mode == LOCK_MODE_PR ? ", shared" : "", r->options);
+	      r->flags & REQUEST_LINEARIZABLE ? ", linearizable" : "",
+	      r->op == REQUEST_ACQUIRE && r->mode == LOCK_MODE_PR ? ", shared" : "", r->options);
 }
 
 /* What the agent's memory says about a call: claim, line, and which of its commands are under way. */
@@ -162,9 +177,12 @@ static size_t describe_claim(const struct sim *s, const struct client *c, const 
 
 	if (!c->kept || !t->pushed || !record->call_request[t->call])
 		return 0;
-	return (size_t)snprintf(ret, cap, " <claim %u %s, stage %u, number %llu; line %u %s, queued %u, given %u, number %llu; commands %llu .. %llu>",
-				record->call_request[t->call], claim_states[claim->state % 5], claim->stage, (unsigned long long)claim->number,
-				claim->lock, line_states[line->state % 5], line->queued, line->granting, (unsigned long long)line->number,
+	return (size_t)snprintf(ret, cap,
+				" <claim %u %s, stage %u, number %llu; line %u %s, queued %u, given %u, number %llu; "
+				"commands %llu .. %llu>",
+				record->call_request[t->call], claim_states[claim->state % 5], claim->stage,
+				(unsigned long long)claim->number, claim->lock, line_states[line->state % 5],
+				line->queued, line->granting, (unsigned long long)line->number,
 				(unsigned long long)p->first_number, (unsigned long long)p->next_number - 1);
 }
 
@@ -177,9 +195,12 @@ static size_t describe_gate(const struct sim *s, const struct client *c, const s
 	const struct agent_state_header *p = h->memory.private;
 	const struct host_lock *line = (const struct host_lock *)((const unsigned char *)p + p->locks_at) + t->gate;
 
-	return (size_t)snprintf(ret, cap, " <step %u, gate %u: count %u, top %u, owner %u, flags %u; record %u: gen %u, state %u, count %u; line state %u>",
-				t->step, t->gate, gate_count(word), gate_top(word), gate_owner(word), gate_flags(word), t->place.record,
-				(unsigned)(state >> 36), gate_record_state(state), (uint32_t)state, line->state);
+	return (size_t)snprintf(ret, cap,
+				" <step %u, gate %u: count %u, top %u, owner %u, flags %u; record %u: gen %u, state "
+				"%u, count %u; line state %u>",
+				t->step, t->gate, gate_count(word), gate_top(word), gate_owner(word), gate_flags(word),
+				t->place.record, (unsigned)(state >> 36), gate_record_state(state), (uint32_t)state,
+				line->state);
 }
 
 /* What keeps its session from ending. */
@@ -187,18 +208,20 @@ static size_t describe_session(const struct sim *s, const struct client *c, char
 {
 	const struct host *h = &s->host[c->host];
 	const struct agent_state_header *p = h->memory.private;
-	const struct session_record *record = (const struct session_record *)((const unsigned char *)p + p->sessions_at) + c->slot;
+	const struct session_record *record =
+		(const struct session_record *)((const unsigned char *)p + p->sessions_at) + c->slot;
 	struct gate_view v = gates_view(h);
 	uint32_t each = h->memory.tables->records_each;
-	size_t n = (size_t)snprintf(ret, cap, " session state %u, claims %u, swept to %u;", record->state, record->requests, record->sweep_at);
+	size_t n = (size_t)snprintf(ret, cap, " session state %u, claims %u, swept to %u;", record->state,
+				    record->requests, record->sweep_at);
 
 	for (uint32_t r = (c->slot - 1) * each + 1; c->slot && r <= c->slot * each && n < cap; r++) {
 		const struct gate_record *at = &v.records[r];
 		uint64_t word = at->gate && at->gate <= v.n_gates ? v.gates[at->gate].word : 0;
 
 		if (gate_record_state(at->state) != GATE_RECORD_FREE && gate_record_state(at->state) != GATE_RECORD_OUT)
-			n += (size_t)snprintf(ret + n, cap - n, " record %u state %u gate %u (top %u, owner %u);", r, gate_record_state(at->state), at->gate,
-					      gate_top(word), gate_owner(word));
+			n += (size_t)snprintf(ret + n, cap - n, " record %u state %u gate %u (top %u, owner %u);", r,
+					      gate_record_state(at->state), at->gate, gate_top(word), gate_owner(word));
 	}
 	return n;
 }
@@ -206,19 +229,22 @@ static size_t describe_session(const struct sim *s, const struct client *c, char
 void client_describe(const struct sim *s, const struct client *c, char *ret, size_t cap)
 {
 	static const char *const client_states[] = { "free", "opening", "open", "closed", "dead" };
-	static const char *const thread_states[] = { "idle", "waits", "at the gate", "holds", "releases", "converts",
-						     "leaves", "asks", "names", "uses a value", "closes" };
-	size_t n = (size_t)snprintf(ret, cap, "program %u on host %u, session %u, %s%s%s:", c->id, c->host, c->slot,
-				    client_states[c->state], c->closing ? ", closing" : "", c->kept ? "" : ", not kept");
+	static const char *const thread_states[] = { "idle",     "waits",        "at the gate", "holds",
+						     "releases", "converts",     "leaves",      "asks",
+						     "names",    "uses a value", "closes" };
+	size_t n =
+		(size_t)snprintf(ret, cap, "program %u on host %u, session %u, %s%s%s:", c->id, c->host, c->slot,
+				 client_states[c->state], c->closing ? ", closing" : "", c->kept ? "" : ", not kept");
 
 	if (c->kept && n < cap)
 		n += describe_session(s, c, ret + n, cap - n);
 	for (unsigned i = 0; i < c->n_threads && n < cap; i++) {
 		const struct thread *t = &c->thread[i];
 
-		n += (size_t)snprintf(ret + n, cap - n, " thread %u %s %s (call %u, flags %u%s%s%s%s%s);", i, thread_states[t->state],
-				      t->key ? trace_key(&s->key[t->key]) : "", t->call, t->flags, t->pushed ? "" : ", not pushed",
-				      t->told ? ", told" : "", t->taken ? ", taken" : "", t->cancelled ? ", cancelled" : "",
+		n += (size_t)snprintf(ret + n, cap - n, " thread %u %s %s (call %u, flags %u%s%s%s%s%s);", i,
+				      thread_states[t->state], t->key ? trace_key(&s->key[t->key]) : "", t->call,
+				      t->flags, t->pushed ? "" : ", not pushed", t->told ? ", told" : "",
+				      t->taken ? ", taken" : "", t->cancelled ? ", cancelled" : "",
 				      t->asleep ? ", asleep" : "");
 		if (n < cap)
 			n += describe_claim(s, c, t, ret + n, cap - n);

@@ -179,9 +179,9 @@ Test(acceptor, a_heartbeats_answer_carries_its_ballot_and_stamp)
 
 	m.stamp = 77;
 	core_hear(c, 3, m);
-	cr_assert_eq(core_said(c, PAXOS_BEATEN, 0)->to, 3);
-	cr_assert_eq(core_said(c, PAXOS_BEATEN, 0)->message.ballot, BALLOT(2, 3));
-	cr_assert_eq(core_said(c, PAXOS_BEATEN, 0)->message.stamp, 77);
+	cr_assert_eq(core_said(c, PAXOS_BEAT_ACK, 0)->to, 3);
+	cr_assert_eq(core_said(c, PAXOS_BEAT_ACK, 0)->message.ballot, BALLOT(2, 3));
+	cr_assert_eq(core_said(c, PAXOS_BEAT_ACK, 0)->message.stamp, 77);
 }
 
 Test(acceptor, a_lease_forbids_others_for_one_leader_lease)
@@ -280,7 +280,7 @@ Test(acceptor, an_older_leaders_heartbeat_is_promised_nothing)
 
 	cr_assert(promises(c, 2, BALLOT(6, 2)));
 	core_hear(c, 3, BEAT(BALLOT(2, 3), 0));
-	cr_assert_null(core_said(c, PAXOS_BEATEN, 0));
+	cr_assert_null(core_said(c, PAXOS_BEAT_ACK, 0));
 	cr_assert(promises(c, 2, BALLOT(7, 2)));
 }
 
@@ -406,10 +406,10 @@ Test(acceptor, voters_answer_heartbeats_unless_these_only_bring_news)
 	struct paxos_message news = BEAT(BALLOT(5, 2), 0);
 
 	core_hear(c, 2, BEAT(BALLOT(5, 2), 0));
-	cr_assert_eq(core_said(c, PAXOS_BEATEN, 0)->message.ballot, BALLOT(5, 2));
+	cr_assert_eq(core_said(c, PAXOS_BEAT_ACK, 0)->message.ballot, BALLOT(5, 2));
 	news.commit_only = true;
 	core_hear(c, 2, news);
-	cr_assert_null(core_said(c, PAXOS_BEATEN, 0));
+	cr_assert_null(core_said(c, PAXOS_BEAT_ACK, 0));
 }
 
 Test(acceptor, hosts_without_a_vote_promise_and_accept_nothing)

@@ -3,9 +3,17 @@
 
 struct paxos_config core_config(uint16_t self, uint32_t n_voters)
 {
-	struct paxos_config config = {
-		.self = self, .n_voters = n_voters, .votes = self <= n_voters, .log_slots = 8, .window = 4, .value_max = 32, .heartbeat_ns = CORE_HEARTBEAT, .leader_lease_ns = CORE_LEASE, .drift_ppm = CORE_DRIFT, .life = self, .seed = 1
-	};
+	struct paxos_config config = { .self = self,
+				       .n_voters = n_voters,
+				       .votes = self <= n_voters,
+				       .log_slots = 8,
+				       .window = 4,
+				       .value_max = 32,
+				       .heartbeat_ns = CORE_HEARTBEAT,
+				       .leader_lease_ns = CORE_LEASE,
+				       .drift_ppm = CORE_DRIFT,
+				       .life = self,
+				       .seed = 1 };
 
 	for (uint32_t i = 0; i < n_voters; i++)
 		config.voters[i] = (uint16_t)(i + 1);
@@ -62,12 +70,16 @@ void core_wait(struct core *c, uint64_t ns)
 
 void core_hear(struct core *c, uint16_t from, struct paxos_message m)
 {
-	core_step(c, &(struct paxos_event){ .kind = PAXOS_EVENT_MESSAGE, .now_ns = c->now, .from = from, .message = &m });
+	core_step(c,
+		  &(struct paxos_event){ .kind = PAXOS_EVENT_MESSAGE, .now_ns = c->now, .from = from, .message = &m });
 }
 
 void core_propose(struct core *c, const char *text)
 {
-	core_step(c, &(struct paxos_event){ .kind = PAXOS_EVENT_PROPOSE, .now_ns = c->now, .bytes = text, .len = (uint32_t)strlen(text) });
+	core_step(c, &(struct paxos_event){ .kind = PAXOS_EVENT_PROPOSE,
+					    .now_ns = c->now,
+					    .bytes = text,
+					    .len = (uint32_t)strlen(text) });
 }
 
 void core_peer_up(struct core *c, uint16_t host)
@@ -129,7 +141,7 @@ void core_lead(struct core *c)
 {
 	core_win(c);
 	let_others_say(c, ACCEPTED(c->p.ballot, c->p.leads_slot));
-	let_others_say(c, BEATEN(c->p.ballot, c->now));
+	let_others_say(c, BEAT_ACK(c->p.ballot, c->now));
 	ASSERT(paxos_can_propose(&c->p));
 }
 
@@ -141,7 +153,6 @@ const char *core_text(const struct core *c, uint64_t slot)
 
 	if (memory->slots[at].index != slot)
 		return "-";
-	snprintf(text, sizeof(text), "%.*s", (int)memory->slots[at].len,
-		 (const char *)paxos_memory_value(memory, at));
+	snprintf(text, sizeof(text), "%.*s", (int)memory->slots[at].len, (const char *)paxos_memory_value(memory, at));
 	return text;
 }

@@ -112,10 +112,10 @@ const char *core_text(const struct core *c, uint64_t slot);
 	{ \
 		.kind = PAXOS_BEAT, .ballot = (b), .life = paxos_ballot_host(b), .chosen = (known) \
 	}
-#define BEATEN(b, sent) \
+#define BEAT_ACK(b, sent) \
 	(struct paxos_message) \
 	{ \
-		.kind = PAXOS_BEATEN, .ballot = (b), .stamp = (sent) \
+		.kind = PAXOS_BEAT_ACK, .ballot = (b), .stamp = (sent) \
 	}
 #define MOVE(b, known, to) \
 	(struct paxos_message) \

@@ -156,7 +156,7 @@ Test(leader, trap_14_heartbeats_of_a_lost_ballot_keep_nobody_in_office)
 	end = c->now + 2 * CORE_LEASE;
 	while (c->p.role == PAXOS_LEADING && c->now < end) {
 		core_wait(c, CORE_HEARTBEAT);
-		core_hear(c, 2, BEATEN(old, c->now));
+		core_hear(c, 2, BEAT_ACK(old, c->now));
 	}
 	cr_assert_eq(c->p.role, PAXOS_FOLLOWER);
 }
@@ -170,14 +170,14 @@ Test(leader, beats_to_voters_and_each_fifteenth_time_to_all)
 
 	for (unsigned i = 0; i < 150; i++) {
 		core_wait(c, CORE_HEARTBEAT);
-		core_hear(c, 2, BEATEN(c->p.ballot, c->now));
+		core_hear(c, 2, BEAT_ACK(c->p.ballot, c->now));
 		core_wait(c, 0);
 		cr_assert_eq(c->out.n_sends, 0, "not before the time");
 		c->now += CORE_HEARTBEAT;
 		core_wait(c, 0);
 		cr_assert_eq(core_times_said(c, PAXOS_BEAT), 1);
 		to_all += core_said(c, PAXOS_BEAT, 0)->to == PAXOS_TO_ALL;
-		core_hear(c, 2, BEATEN(c->p.ballot, c->now));
+		core_hear(c, 2, BEAT_ACK(c->p.ballot, c->now));
 	}
 	cr_assert_eq(to_all, 10, "of every other one, which is looked at");
 }
@@ -192,7 +192,7 @@ static unsigned beats_in(struct core *c, unsigned n)
 		if (!core_times_said(c, PAXOS_BEAT))
 			continue;
 		beats++;
-		core_hear(c, 2, BEATEN(c->p.ballot, c->now));
+		core_hear(c, 2, BEAT_ACK(c->p.ballot, c->now));
 	}
 	return beats;
 }
@@ -254,14 +254,14 @@ Test(leader, a_step_never_says_more_than_it_has_room_for)
 		core_propose(&core, "x");
 	for (uint64_t slot = 3; slot <= core.p.next_slot - 1; slot++)
 		core_hear(&core, 2, ACCEPTED(core.p.ballot, slot));
-	core_hear(&core, 3, BEATEN(core.p.ballot, core.now));
-	core_hear(&core, 4, BEATEN(core.p.ballot, core.now));
+	core_hear(&core, 3, BEAT_ACK(core.p.ballot, core.now));
+	core_hear(&core, 4, BEAT_ACK(core.p.ballot, core.now));
 	core_wait(&core, 2 * CORE_HEARTBEAT);
 	cr_assert_leq(core.out.n_sends, PAXOS_SENDS_MAX);
 	uint64_t first = core_said(&core, PAXOS_ACCEPT, 0)->message.entries[0].slot;
 	cr_assert_eq(first, 2, "the oldest first");
 	for (uint16_t voter = 2; voter <= 4; voter++)
-		core_hear(&core, voter, BEATEN(core.p.ballot, core.now));
+		core_hear(&core, voter, BEAT_ACK(core.p.ballot, core.now));
 	core_wait(&core, CORE_HEARTBEAT);
 	cr_assert_gt(core_said(&core, PAXOS_ACCEPT, 0)->message.entries[0].slot, first, "the rest a heartbeat later");
 }
@@ -344,7 +344,7 @@ Test(leader, without_a_majority_it_ends_after_a_lease)
 	for (unsigned i = 0; i < 100 && c->p.role == PAXOS_LEADING; i++) {
 		core_wait(c, CORE_HEARTBEAT);
 		if (c->p.role == PAXOS_LEADING)
-			core_hear(c, 2, BEATEN(c->p.ballot, c->now)); /* with us two of five */
+			core_hear(c, 2, BEAT_ACK(c->p.ballot, c->now)); /* with us two of five */
 	}
 	cr_assert_eq(c->now, heard + CORE_LEASE);
 	cr_assert_eq(c->p.leader, 0);
@@ -384,10 +384,10 @@ Test(leader, has_no_lease_before_a_majority_has_answered_a_heartbeat)
 	core_hear(&core, 3, ACCEPTED(core.p.ballot, 1));
 	cr_assert(paxos_can_propose(&core.p), "it may propose,");
 	cr_assert_not(paxos_has_lease(&core.p, core.now), "but acceptances promise no lease");
-	core_hear(&core, 2, BEATEN(core.p.ballot, core.now));
-	core_hear(&core, 2, BEATEN(core.p.ballot, core.now));
+	core_hear(&core, 2, BEAT_ACK(core.p.ballot, core.now));
+	core_hear(&core, 2, BEAT_ACK(core.p.ballot, core.now));
 	cr_assert_not(paxos_has_lease(&core.p, core.now), "one voter is counted once");
-	core_hear(&core, 5, BEATEN(core.p.ballot, core.now));
+	core_hear(&core, 5, BEAT_ACK(core.p.ballot, core.now));
 	cr_assert(paxos_has_lease(&core.p, core.now));
 }
 
@@ -432,9 +432,9 @@ Test(leader, speaks_again_when_it_is_answered)
 	struct core *c = leased(5, &sent);
 
 	beats_within(c, 3 * CORE_HEARTBEAT);
-	core_hear(c, 2, BEATEN(c->p.ballot, sent + 2 * CORE_HEARTBEAT));
+	core_hear(c, 2, BEAT_ACK(c->p.ballot, sent + 2 * CORE_HEARTBEAT));
 	cr_assert_eq(beats_within(c, CORE_HEARTBEAT), 0, "one of two that are needed");
-	core_hear(c, 3, BEATEN(c->p.ballot, sent + 2 * CORE_HEARTBEAT));
+	core_hear(c, 3, BEAT_ACK(c->p.ballot, sent + 2 * CORE_HEARTBEAT));
 	cr_assert_eq(beats_within(c, CORE_HEARTBEAT), 1);
 }
 
@@ -477,7 +477,7 @@ Test(leader, trap_12_a_lease_counts_from_the_send_of_the_heartbeat)
 	uint64_t second = core_said(c, PAXOS_BEAT, 0)->message.stamp;
 	cr_assert_eq(second, sent + CORE_HEARTBEAT);
 	core_wait(c, CORE_OWN_LEASE - CORE_HEARTBEAT - 1);
-	core_hear(c, 2, BEATEN(c->p.ballot, second));
+	core_hear(c, 2, BEAT_ACK(c->p.ballot, second));
 	cr_assert(paxos_has_lease(&c->p, second + CORE_OWN_LEASE - 1));
 	cr_assert_not(paxos_has_lease(&c->p, second + CORE_OWN_LEASE));
 }
@@ -489,7 +489,7 @@ Test(leader, trap_12_an_answer_as_late_as_the_lease_is_worth_nothing)
 	core_start(&core, &config, NS_PER_S);
 	core_win(&core);
 	core_wait(&core, CORE_OWN_LEASE);
-	core_hear(&core, 2, BEATEN(core.p.ballot, core.now - CORE_OWN_LEASE));
+	core_hear(&core, 2, BEAT_ACK(core.p.ballot, core.now - CORE_OWN_LEASE));
 	cr_assert_not(paxos_has_lease(&core.p, core.now));
 }
 
@@ -499,8 +499,8 @@ Test(leader, an_older_answer_shortens_no_lease)
 	struct core *c = leased(3, &sent);
 
 	c->now = sent + CORE_HEARTBEAT;
-	core_hear(c, 2, BEATEN(c->p.ballot, c->now));
-	core_hear(c, 2, BEATEN(c->p.ballot, sent));
+	core_hear(c, 2, BEAT_ACK(c->p.ballot, c->now));
+	core_hear(c, 2, BEAT_ACK(c->p.ballot, sent));
 	cr_assert(paxos_has_lease(&c->p, sent + CORE_HEARTBEAT + CORE_OWN_LEASE - 1));
 }
 
@@ -509,7 +509,7 @@ Test(leader, an_answer_to_what_was_not_sent_yet_is_not_heard)
 	uint64_t sent;
 	struct core *c = leased(3, &sent);
 
-	core_hear(c, 2, BEATEN(c->p.ballot, sent + 1));
+	core_hear(c, 2, BEAT_ACK(c->p.ballot, sent + 1));
 	cr_assert_not(paxos_has_lease(&c->p, sent + CORE_OWN_LEASE));
 }
 
@@ -519,10 +519,10 @@ Test(leader, a_lease_counts_from_the_latest_heartbeat_that_a_majority_answered)
 	struct core *c = leased(5, &sent); /* 2 and 3 answered the first */
 
 	core_wait(c, CORE_HEARTBEAT);
-	core_hear(c, 4, BEATEN(c->p.ballot, c->now));
+	core_hear(c, 4, BEAT_ACK(c->p.ballot, c->now));
 	cr_assert_not(paxos_has_lease(&c->p, sent + CORE_OWN_LEASE), "one has");
 	core_wait(c, CORE_HEARTBEAT);
-	core_hear(c, 5, BEATEN(c->p.ballot, c->now));
+	core_hear(c, 5, BEAT_ACK(c->p.ballot, c->now));
 	cr_assert(paxos_has_lease(&c->p, sent + CORE_HEARTBEAT + CORE_OWN_LEASE - 1), "two have, or a later one");
 	cr_assert_not(paxos_has_lease(&c->p, sent + CORE_HEARTBEAT + CORE_OWN_LEASE));
 }
@@ -541,7 +541,7 @@ Test(leader, trap_5_past_its_lease_it_is_none_before_it_handles_anything)
 	cr_assert_eq(c->out.n_sends, 0);
 	cr_assert(c->out.leader_changed);
 	cr_assert_eq(c->p.role, PAXOS_FOLLOWER);
-	core_hear(c, 2, BEATEN(ballot, sent + 1));
+	core_hear(c, 2, BEAT_ACK(ballot, sent + 1));
 	cr_assert_eq(c->p.role, PAXOS_FOLLOWER);
 	cr_assert_not(paxos_has_lease(&c->p, sent));
 }
@@ -553,7 +553,7 @@ Test(leader, trap_5_no_answer_that_waited_meanwhile_renews_its_lease)
 
 	core_wait(c, CORE_HEARTBEAT);
 	c->now = sent + CORE_OWN_LEASE;
-	core_hear(c, 2, BEATEN(c->p.ballot, sent + CORE_HEARTBEAT));
+	core_hear(c, 2, BEAT_ACK(c->p.ballot, sent + CORE_HEARTBEAT));
 	cr_assert_eq(c->p.role, PAXOS_FOLLOWER);
 	core_peer_up(c, 2);
 	cr_assert_eq(c->out.n_sends, 0, "and it says nothing as a leader");
@@ -568,7 +568,7 @@ Test(leader, its_next_office_begins_without_a_lease)
 	core_wait(c, 0);
 	core_win(c);
 	cr_assert_not(paxos_has_lease(&c->p, c->now));
-	core_hear(c, 2, BEATEN(c->p.ballot, c->now));
+	core_hear(c, 2, BEAT_ACK(c->p.ballot, c->now));
 	cr_assert(paxos_has_lease(&c->p, c->now));
 }
 
@@ -583,9 +583,9 @@ Test(leader, answers_in_an_older_ballot_of_its_own_give_no_lease)
 	for (uint16_t id = 2; id <= 3; id++)
 		core_hear(c, id, PROMISE(c->p.ballot));
 	cr_assert_eq(c->p.role, PAXOS_LEADING);
-	core_hear(c, 4, BEATEN(c->p.ballot, c->now));
+	core_hear(c, 4, BEAT_ACK(c->p.ballot, c->now));
 	cr_assert_not(paxos_has_lease(&c->p, c->now));
-	core_hear(c, 5, BEATEN(c->p.ballot, c->now));
+	core_hear(c, 5, BEAT_ACK(c->p.ballot, c->now));
 	cr_assert(paxos_has_lease(&c->p, c->now));
 }
 
@@ -668,7 +668,7 @@ Test(leader, with_a_majority_it_stays)
 
 	for (unsigned i = 0; i < 100; i++) {
 		core_wait(c, CORE_HEARTBEAT);
-		core_hear(c, (uint16_t)(2 + i % 4), BEATEN(c->p.ballot, c->now));
+		core_hear(c, (uint16_t)(2 + i % 4), BEAT_ACK(c->p.ballot, c->now));
 	}
 	cr_assert_eq(c->p.role, PAXOS_LEADING);
 	cr_assert_eq(c->p.leader_heard_ns, c->now - CORE_HEARTBEAT, "the second last answer makes three");
@@ -677,7 +677,7 @@ Test(leader, with_a_majority_it_stays)
 Test(leader, a_voter_that_knows_more_is_asked_for_it)
 {
 	struct core *c = leader_of(3);
-	struct paxos_message m = BEATEN(c->p.ballot, c->now);
+	struct paxos_message m = BEAT_ACK(c->p.ballot, c->now);
 
 	core_propose(c, "a");
 	m.chosen = 2;

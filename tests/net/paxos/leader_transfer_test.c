@@ -64,8 +64,8 @@ Test(leader_transfer, ends_the_lease_for_good)
 	uint64_t ballot = c->p.ballot;
 
 	core_hand_over(c, 2);
-	core_hear(c, 2, BEATEN(ballot, c->now));
-	core_hear(c, 3, BEATEN(ballot, c->now));
+	core_hear(c, 2, BEAT_ACK(ballot, c->now));
+	core_hear(c, 3, BEAT_ACK(ballot, c->now));
 	cr_assert_not(paxos_has_lease(&c->p, c->now));
 	cr_assert_eq(c->p.role, PAXOS_FOLLOWER);
 }
@@ -120,7 +120,7 @@ Test(leader_transfer, is_refused_by_who_is_not_in_office)
 	core_hand_over(c, 2);
 	cr_assert_eq(c->out.n_sends, 0);
 	core_win(c);
-	core_hear(c, 2, BEATEN(c->p.ballot, c->now));
+	core_hear(c, 2, BEAT_ACK(c->p.ballot, c->now));
 	cr_assert_eq(paxos_may_hand_over(&c->p, 2, c->now), -EAGAIN, "LEADS is not chosen");
 	core_hand_over(c, 2);
 	cr_assert_eq(c->p.role, PAXOS_LEADING);

@@ -49,7 +49,7 @@ Test(paxos, strangers_are_not_counted)
 
 	core_win(c);
 	core_hear(c, 9, ACCEPTED(c->p.ballot, 1));
-	core_hear(c, 9, BEATEN(c->p.ballot, c->now));
+	core_hear(c, 9, BEAT_ACK(c->p.ballot, c->now));
 	core_hear(c, 9, REFUSED(c->p.ballot, BALLOT(50, 2), 0));
 	cr_assert_eq(c->memory->chosen, 0);
 	cr_assert_eq(c->p.role, PAXOS_LEADING);
@@ -178,7 +178,7 @@ Test(paxos, who_has_left_answers_nobody_and_never_stands)
 	core_hear(c, 2, PREPARE(BALLOT(90, 2), 9));
 	cr_assert_eq(c->out.n_sends, 0);
 	core_hear(c, 2, BEAT(BALLOT(90, 2), c->memory->chosen));
-	cr_assert_eq(core_times_said(c, PAXOS_BEATEN), 0);
+	cr_assert_eq(core_times_said(c, PAXOS_BEAT_ACK), 0);
 	cr_assert_eq(c->p.leader, 2, "it follows like an observer");
 }
 
@@ -335,7 +335,7 @@ static void expect_failover(uint16_t voters, bool is_heard, uint64_t usual, uint
 
 	for (uint64_t seed = 1; seed <= 5 * SEEDS; seed++) {
 		uint16_t old = start(voters, seed);
-		uint64_t since_ns = is_heard ? now_ns : cores[old].p.beaten_ns;
+		uint64_t since_ns = is_heard ? now_ns : cores[old].p.last_beat_ns;
 
 		cut(old, true, !is_heard);
 		while (!leader() || leader() == old) {

@@ -295,7 +295,7 @@ static bool is_message(const struct frame *f, enum agent_frame_kind kind)
 
 static bool renews_lease_after_the_change(const struct frame *f)
 {
-	return is_paxos(f, PAXOS_BEATEN) && agent_current_voters(hosts[f->to].agent).version;
+	return is_paxos(f, PAXOS_BEAT_ACK) && agent_current_voters(hosts[f->to].agent).version;
 }
 
 /* Two lists further on, a majority could elect another leader without any of those who promised this lease. */
