@@ -12,8 +12,8 @@
  *      see the answers when the slot is applied.
  *   3. The actions: the caller carries them out in their order after the step.
  *
- * So no frame is sent before the state that it speaks of would survive the agent, and no command is applied before it
- * is chosen.
+ * So no frame is sent before the state that it reports would survive the agent, and no command is applied before it is
+ * chosen.
  *
  * The agent may be killed at any point. The next one rolls back to the last commit, applies what is chosen, and
  * publishes and wakes everything again: a frame that was not sent counts as lost by the network, and no wake-up is
@@ -39,19 +39,20 @@ struct agent_limits {
 /* The defaults, with room for `rows` locks. */
 struct agent_limits agent_limits_for(uint32_t rows);
 
-/* What a voter's disk says of its earlier states: replication/era.c. */
+/* What a voter's disk says about the earlier agent states of this host: replication/era.c. */
 struct agent_era_file {
-	/* the caller carries out ACTION_WRITE_ERA_FILE. Else a majority that loses its state stays without a leader */
+	/* The caller carries out ACTION_WRITE_ERA_FILE. Without era files, a cluster whose majority loses its state
+	 * never gets a leader again. */
 	bool kept;
-	bool is_hidden;           /* there may be one, but it cannot be read now */
-	bool is_in_memory;        /* the next reboot removes it: for people to see */
+	bool is_hidden;           /* a file may exist, but it cannot be read now */
+	bool is_in_memory;        /* it is on a file system that a reboot clears; this is only displayed */
 	bool is_marked;           /* this voter has a founding mark: an earlier state of it voted */
-	bool exists;              /* the rest is known, */
+	bool exists;              /* the file was read, so the following fields are valid */
 	bool is_current;          /* it was written since this machine was started */
-	uint32_t era;             /* the last one in which an earlier state may have voted */
+	uint32_t era;             /* the last era in which an earlier state may have voted */
 	uint64_t history;         /* of the cluster; 0: not known */
-	uint64_t gone_ns;         /* since then none of them has run */
-	struct voter_list voters; /* as it knew them; n 0: it is of a build that did not write them */
+	uint64_t gone_ns;         /* no earlier state has run since this time */
+	struct voter_list voters; /* the voters in the file; n is 0 if an older build wrote it */
 };
 
 struct agent_config {
@@ -61,61 +62,64 @@ struct agent_config {
 	uint32_t n_voters;
 	bool bootstrap;    /* this is the first start of the cluster: a voter without state votes at once */
 	bool stands_first; /* no leader can exist yet, so this voter does not wait for one */
-	/* It bootstraps a space: the site's voters know that no earlier cluster exists. An era file is then a seed,
-	 * from before its first vote. `rank` voters stand before this one, if they are here. */
+	/* This voter bootstraps a space, and the site's voters know that no earlier cluster exists. Its era file is
+	 * then a "seed", written before its first vote. `rank` is the number of voters that may call an election before
+	 * this one. */
 	bool is_known_new;
 	uint8_t rank;
-	struct agent_era_file record; /* for state that begins now */
+	struct agent_era_file record; /* used only when new agent state is created */
 	char cluster[NAME_BYTES];
 	char space[NAME_BYTES]; /* "": the default one */
 	uint64_t cluster_id;    /* 0: the hash of `cluster` */
 	struct agent_limits limits;
 	uint64_t heartbeat_ns, leader_lease_ns;
-	/* so long after it asked for renewal a host may use the locks that are delegated to it */
+	/* A host may use the locks that are delegated to it for this long after it has asked for a renewal. */
 	uint64_t host_lease_ns;
-	/* how much a host's clock may run too fast or too slow, in millionths, as agreed; leases use drift_bound() of
-	 * it */
+	/* The agreed bound on how much a host's clock may run fast or slow, in parts per million. Leases use
+	 * drift_bound() of it. */
 	uint32_t drift_ppm;
 	uint64_t heir_of; /* nonce of this host's last agent state, if all processes that used it have ended; else 0 */
 	uint32_t handover_max; /* while another host waits, local waiters get a lock at most so many times … */
 	uint64_t handover_ns;  /* … and for at most so long */
 	uint64_t keep_ns;      /* an idle lock is released after this time; 0: at once */
 	bool has_journal;      /* the caller uses agent_journal_write() */
-	bool is_guest;         /* of a pool */
-	bool has_one_era;      /* no voter will ever begin another one */
-	bool may_be_killed;    /* as soon as any session ends: see locks/idle.c */
+	bool is_guest;         /* this host is a guest of a pool */
+	bool has_one_era;      /* no voter will ever begin another era */
+	bool may_be_killed;    /* this host may be killed as soon as any session ends: see locks/idle.c */
 	uint32_t range;        /* tokens of a delegation that are used before a new one is asked for; 0: LOCK_RANGE */
 	uint64_t ask_ns;       /* how long another host may take to say which process holds a lock */
-	uint32_t uid;          /* of the agent's process: it and root may move the leader */
-	/* bytes of a snapshot that are copied, verified or installed per turn; 0, or more than SNAPSHOT_PART: that */
+	uint32_t uid;          /* of the agent's process; this user and root may move the leader */
+	/* The bytes of a snapshot that are copied, verified or installed per turn. 0 means SNAPSHOT_PART, which is also
+	 * the maximum. */
 	uint32_t snapshot_part;
 	uint64_t snapshot_pace_ns; /* from one part to the next; 0: SNAPSHOT_PACE_NS */
-	/* leading: so many host ids share a relay, if there are more observers than that; 1: no relays; 0: the most */
+	/* So many host ids share a relay, once there are more observers than that. 1: no relays; 0: RELAY_GROUP_MAX. */
 	uint32_t relay_group;
-	uint8_t handoffs_to_link;   /* tests: so many in a period make a link between observers; 0: as usual */
-	uint64_t era_tokens;        /* tests: after so many the next era is reserved; 0: as usual */
+	uint8_t handoffs_to_link;   /* tests: so many hand-offs in a period link two observers; 0: the default */
+	uint64_t era_tokens;        /* tests: the next era is reserved after so many tokens; 0: the default */
 	uint32_t levels_planted;    /* tests: a later build, which has so many levels more (shm/state/level.h) */
 	uint32_t oldest_planted;    /* tests: a build that also links with so many levels below LEVEL_OLDEST */
 	uint64_t seed;              /* random: for timeouts */
 	uint64_t nonce;             /* random, not 0: identifies agent state that begins now */
 	uint64_t (*clock_ns)(void); /* for requests that ask for time stamps; NULL: they get the time of the event */
-	/* Takes memory for these bytes of a session's segment, before the agent writes there; false: there is none.
-	 * NULL: they have memory. */
+	/* Allocates memory for this range of a session's segment before the agent writes there, and returns false if
+	 * there is none. NULL: the segments are fully allocated. */
 	bool (*take_memory)(void *context, uint32_t slot, uint64_t from, uint64_t to);
-	/* Whether the process of a session belongs to the program that the session `holder` guards. `opened` tells the
-	 * sessions of one slot apart. NULL: none does. */
+	/* Returns whether the process of session `slot` belongs to the program that session `holder` guards. `opened`
+	 * distinguishes successive sessions of one slot. NULL: no process does. */
 	bool (*runs_under)(void *context, uint32_t slot, uint64_t opened, uint32_t holder);
-	/* Is told of the acquires of a lock's key, some time after them. NULL: they are not counted. */
+	/* Receives the number of acquires of a key, some time after they happened. NULL: they are not counted. */
 	void (*count_acquires)(void *context, const void *key, uint32_t len, uint32_t acquires);
 	void *context;
 };
 
-/* Some 60 us of work per part, one each 500 us: 64 MB a second, and no program waits longer than one part takes. */
+/* One part is about 60 us of work. One part each 500 us gives 64 MB a second, and no program waits longer than one part
+ * takes. */
 #define SNAPSHOT_PART (32u * 1024)
 #define SNAPSHOT_PACE_NS (500 * 1000ull)
 
-#define RELAY_GROUP_MAX 32u   /* so the leader of HOSTS_MAX hosts has as many relays as each of them has hosts */
-#define HANDOFF_LINKS_MAX 16u /* links of an observer that serve only for hand-offs, whichever end has asked for them */
+#define RELAY_GROUP_MAX 32u   /* with HOSTS_MAX hosts, the leader then has as many relays as each relay has hosts */
+#define HANDOFF_LINKS_MAX 16u /* the most links that an observer has only for hand-offs, whichever end asked */
 
 struct agent_segments { /* mapped; `private` and `tables` zeroed when they are new */
 	void *private;
@@ -133,8 +137,9 @@ uint64_t agent_arena_size(const struct agent_limits *limits);
 
 struct agent;
 
-/* Formats new segments, or takes over the state that an earlier agent left in them. Allocates all that it will ever
- * need. 0; -ENOMEM; -EPROTO: they are of another layout or configuration (*ret_why says how). */
+/* Formats new segments, or takes over the state that an earlier agent left in them. Allocates all the memory that the
+ * agent will ever need. Returns 0, -ENOMEM, or -EPROTO if the segments have another layout or configuration (*ret_why
+ * says how). */
 int agent_new(struct agent **ret, const struct agent_config *config, const struct agent_segments *segments,
 	      uint64_t now_ns, const char **ret_why);
 void agent_free(struct agent *a); /* leaves the segments as they are; NULL is fine */
@@ -146,10 +151,10 @@ enum agent_event_kind {
 	AGENT_TURN,  /* the caller has no further event: read the rings, send what has collected */
 	AGENT_FRAME, /* from, bytes, len: a whole frame from a linked host */
 	AGENT_LEAVE, /* this host stops for good: repeated until agent_has_left(), or until the caller gives up */
-	/* this host stops, perhaps only for a moment, and its state stays: repeated until agent_may_pause(), or
-	 * likewise */
+	/* This host stops, perhaps only for a moment, and its state stays. The event is repeated until
+	 * agent_may_pause(), or until the caller gives up. */
 	AGENT_PAUSE,
-	AGENT_END,       /* the last event of an agent that ends in order, as for a reload; its state stays */
+	AGENT_END,       /* the last event before a clean exit, as for a reload; the state stays */
 	AGENT_LINK_UP,   /* from, hello, encrypted */
 	AGENT_LINK_DOWN, /* from */
 	/* slot, rings, mailbox, identity: a new session. Without rings: another process represents this open session
@@ -167,7 +172,7 @@ enum agent_event_kind {
 /* Whether this host grants locks to its programs, if it has a lease. */
 enum grants_paused {
 	GRANTS_ALLOWED,
-	GRANTS_PAUSED,  /* until it is known whether it may */
+	GRANTS_PAUSED,  /* paused until it is known whether this host may grant */
 	GRANTS_REFUSED, /* programs are told that there is no quorum */
 };
 
@@ -188,7 +193,7 @@ struct agent_event {
 	int error;
 	uint32_t slot;
 	struct session_rings *rings;
-	struct mailbox *mailbox; /* behind them; NULL: none */
+	struct mailbox *mailbox; /* follows the rings in the segment; NULL: none */
 	struct session_identity {
 		uint32_t pid, uid, gid, spare;
 		uint64_t start;
@@ -202,7 +207,7 @@ enum agent_action_kind {
 	/* to (a host or PAXOS_TO_*), bytes, len: a whole frame. is_held: it may stay in the queue of each link until a
 	 * frame follows that is not held, or until ACTION_PUSH */
 	ACTION_SEND,
-	ACTION_PUSH,        /* to (a host or PAXOS_TO_ALL): the frames that are held there leave */
+	ACTION_PUSH,        /* to (a host or PAXOS_TO_ALL): send the frames that are held on that link */
 	ACTION_WAKE,        /* slot, call: wake one sleeper on rings->bell[call] */
 	ACTION_WAKE_WAITER, /* record: wake one sleeper on the bell of this gate record */
 	ACTION_CLOSED,      /* slot: the session has ended and its slot is free: drop its descriptors */
@@ -219,8 +224,8 @@ enum agent_action_kind {
 	/* slot, call: wake one sleeper on this place in the session's mailbox; MESSAGE_CALLS: on the mailbox itself */
 	ACTION_WAKE_MESSAGE,
 	ACTION_LOOK, /* slot: tell the program through its socket to look into shared memory: SOCKET_LOOK */
-	/* slot: the same, because a name of its session is to be stopped. If it has died, end the processes that the
-	 * session adopted */
+	/* slot: like ACTION_LOOK, because a name of this session is to be stopped. If the program has died, terminate
+	 * the processes that the session adopted */
 	ACTION_STOP,
 	/* era, history, voters: write this to the era file, then AGENT_ERA_FILE_WRITTEN. One at a time */
 	ACTION_WRITE_ERA_FILE,
@@ -247,7 +252,8 @@ struct agent_actions { /* valid until the next step */
 	unsigned n;
 	uint64_t wake_at_ns; /* step with AGENT_TIME by then */
 	bool again;          /* there is more to do: step with AGENT_TURN without sleeping */
-	/* part of it is long work, as the clean-up of ended sessions, some per turn: let other processes run first */
+	/* Some of that is long work, such as the clean-up of ended sessions, so the caller should yield the CPU
+	 * first. */
 	bool tidies;
 };
 
@@ -261,10 +267,11 @@ void agent_awake(struct agent *a);
 /* Tells agent_config.count_acquires of all acquires so far. */
 void agent_count_acquires(struct agent *a);
 
-/* After AGENT_LEAVE: no other host has to wait for this one any more, or there is no leader to tell. */
+/* After AGENT_LEAVE: returns whether this host may stop, because no other host has to wait for it any more or there is
+ * no leader to tell. */
 bool agent_has_left(const struct agent *a);
-/* After AGENT_PAUSE: another host leads, and locks that no program here uses are released; or nobody is there for whom
- * that matters. */
+/* After AGENT_PAUSE: returns whether this host may stop. That is so when another host leads and the idle locks are
+ * released, or when no other host would be affected. */
 bool agent_may_pause(const struct agent *a);
 
 /* A free session slot, 0: none. SESSION_OPEN takes it. */
@@ -278,26 +285,27 @@ struct agent_votes {
 };
 struct agent_votes agent_votes(const struct agent *a);
 
-/* An agent that has never heard a leader waits a host lease before it tells programs that there is no quorum. The
- * caller knows that already: from the next step on they are told at once, until a leader is heard. */
+/* An agent that has never heard a leader normally waits a host lease before it tells programs that there is no quorum.
+ * After this call it tells them from the next step on, until it hears a leader. The caller must already know that there
+ * is no quorum. */
 void agent_expect_no_quorum(struct agent *a);
 
 /* The list of voters that the cluster has agreed on, as far as this host knows. */
 struct voter_list agent_current_voters(const struct agent *a);
-/* For a host whose disk must hold more than the list before the voters change again: the ledger of spaces. From now
- * on the agent confirms only these voters to the leader; an empty list: none. */
+/* From now on the agent confirms only this list of voters to the leader; an empty list confirms none. This delays the
+ * next change of voters until the host has more than the list on disk, namely the ledger of spaces. */
 void agent_confirm_only(struct agent *a, const struct voter_list *voters);
 
 /* The highest level that all hosts can read (shm/state/level.h); 0: that is not known now. */
 uint32_t agent_common_level(const struct agent *a);
-/* While this host leads, no higher level comes into use: for hosts that may join later. */
+/* While this host leads, it activates no level above this one, so that hosts with an older build can still join. */
 void agent_limit_level(struct agent *a, uint32_t level);
 
 /* What this host sends first on each link (`to` is 0). */
 struct wire_hello agent_hello(const struct agent *a);
-/* The settings that its voters_id is a hash of. */
+/* Returns the settings from which the hello's voters_id is hashed. */
 struct cluster_settings agent_cluster_settings(const struct agent *a);
-/* Of the cluster that this host belongs to, also when only its era file knows that. */
+/* Returns the history of the cluster that this host belongs to, even if only its era file knows it. */
 uint64_t agent_history(const struct agent *a);
 
 const struct paxos *agent_paxos(const struct agent *a);
@@ -307,20 +315,24 @@ const struct paxos *agent_paxos(const struct agent *a);
 struct journal_batch;
 struct journal_reader;
 
-/* Before the first step of new agent state. 0; -EBADMSG; or -EPROTONOSUPPORT: the journal is of a higher level. */
+/* Restores the state from a journal, before the first step of new agent state. Returns 0, -EBADMSG if the journal is
+ * damaged, or -EPROTONOSUPPORT if it has a higher level than this build. */
 int agent_journal_read(struct agent *a, struct journal_reader *r);
-/* Fills `b` with what must be on disk before the actions of the last step: at offset 0 with the whole state, and else
- * with what has changed since the last call. False: that does not fit, so a new journal must begin. */
+/* Fills `b` with what must be on disk before the actions of the last step are carried out. At offset 0 that is the
+ * whole state, and otherwise what has changed since the last call. Returns false if that does not fit, so that a new
+ * journal must begin. */
 bool agent_journal_write(struct agent *a, struct journal_batch *b);
 uint64_t agent_journal_room(const struct agent *a);            /* bytes in which the whole state always fits */
 void agent_journal_written(struct agent *a, uint64_t took_ns); /* a batch that was not empty is on disk */
-/* For so long the voter was not allowed to answer, so no host could renew its lease. */
+/* Reports that the voter was not allowed to answer for `ns`. No host could renew its lease in that time, so it does not
+ * count as their silence. */
 void agent_journal_waited(struct agent *a, uint64_t ns);
 
 /* Whether the caller must collect the signs of life in the pool's directory now, because a host is silent. It must also
  * do so before the first step. */
 bool agent_wants_signs_of_life(struct agent *a);
-/* Counts the lease of that host anew, without granting it one. Returns whether that is its first sign since a renewal. */
+/* Reports a sign of life. The voter counts that host's lease from now, but grants it none. Returns whether this is the
+ * host's first sign since its last renewal. */
 bool agent_host_is_alive(struct agent *a, uint16_t host, uint64_t incarnation);
 
 #endif

@@ -174,7 +174,8 @@ static int apply_options(struct config *c, struct options *o, char *why)
 		snprintf(why, CONFIG_WHY, "--loop %s is not known; choose auto, io_uring or epoll", o->loop);
 		return -EINVAL;
 	}
-	/* On SIGHUP the default found at the start stays, even if other directories exist now: programs use it. */
+	/* A reload keeps the default socket that was found at the start, because programs use it, even if a search
+	 * would now find another directory. */
 	is_given = c->socket[0];
 	if (!is_given)
 		strcpy(c->socket, o->found_socket);
@@ -227,7 +228,8 @@ static int create_key(const char *path, char *why)
 	return EXIT_SUCCESS;
 }
 
-/* Root has only one default path. */
+/* Returns whether this is a user's --single at its default socket. Root is excluded, because it has only one default
+ * path. */
 static bool has_usual_path(const struct options *o)
 {
 	const char *named = getenv("PAXSHM_SOCKET");
@@ -235,7 +237,8 @@ static bool has_usual_path(const struct options *o)
 	return o->single && !o->socket && !(named && named[0]) && geteuid() != 0;
 }
 
-/* Resolving names may take seconds. A SIGHUP of that time stays pending until the keeper reads it. */
+/* Blocks SIGHUP, because resolving host names at the start may take seconds. A SIGHUP that arrives meanwhile stays
+ * pending until the keeper reads it. */
 static void defer_reload(void)
 {
 	sigset_t hangup;
@@ -267,7 +270,7 @@ int main(int argc, char **argv)
 	process_title_init(argc, argv);
 	program_start();
 	program_ignore_warning_signals();
-	/* Only for the keeper, which starts an agent with it. A further word is only for ps. */
+	/* Only the keeper uses --agent, to start its agent. A further argument serves only as a label in ps. */
 	if (argc >= 2 && !strcmp(argv[1], "--agent")) {
 		prctl(PR_SET_NAME, "paxshmd"); /* the keeper may run it as /proc/self/exe */
 		/* "killall -HUP paxshmd" is meant for the keeper. */
@@ -275,7 +278,7 @@ int main(int argc, char **argv)
 		return reactor_run();
 	}
 
-	if (argc == 3 && !strcmp(argv[1], "--space")) { /* likewise */
+	if (argc == 3 && !strcmp(argv[1], "--space")) { /* this option is internal, too */
 		prctl(PR_SET_NAME, "paxshmd");
 		return space_main(argv[2]);
 	}

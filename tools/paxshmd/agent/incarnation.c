@@ -11,8 +11,8 @@
 
 #define INVALIDATED_A_TURN 1024u /* host locks */
 
-/* Programs learn first that none of their locks counts any more; only then can anything be granted in this host's
- * name again. */
+/* Tells programs that all their locks are lost, and starts to invalidate the host locks. That comes before the next
+ * registration, so nothing is granted to this host while a program trusts an old lock. */
 static void end_incarnation(struct agent *a)
 {
 	struct agent_state_header *p = a->state.header;
@@ -63,7 +63,7 @@ void incarnation_check(struct agent *a)
 	atom_store_release(&a->tables->incarnation, p->incarnation);
 }
 
-/* An earlier incarnation is still registered. Logged once for each, to explain why programs wait. */
+/* Logs that an earlier incarnation of this host is still registered, once for each, to explain why programs wait. */
 void incarnation_refused(struct agent *a)
 {
 	const struct host_row *h = tables_host(a->tables, a->config.self);

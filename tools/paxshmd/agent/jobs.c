@@ -2,10 +2,10 @@
 /*
  * jobs: the batch job and the rank of each session, for people who look for the holder of a lock.
  *
- * A session's label lies in its segment, which outlives the agent. A question about another host is answered with
- * -EAGAIN and passed on; the program repeats it until the answer has arrived. So a lost frame, a restart or an older
- * agent that ignores the frame leaves nothing to clean up. A question is passed on only when it has a record for its
- * answer: otherwise programs that ask at the same time could displace each other's answers for ever.
+ * A session's label is stored in its segment, which outlives the agent. A question about another host is answered with
+ * -EAGAIN and forwarded; the program repeats it until the answer has arrived. So a lost frame, a restart or an older
+ * agent that ignores the frame leaves nothing to clean up. A question is forwarded only when a record is reserved for
+ * its answer. Otherwise programs that ask at the same time could displace each other's answers for ever.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -82,7 +82,7 @@ static struct job_query *query_find(struct agent *a, uint32_t slot, uint64_t num
 	return NULL;
 }
 
-/* Takes a free record, or else the oldest one if its time is over. NULL: there is no room now. */
+/* Takes a free record, or else the oldest one if it has expired. Returns NULL if there is none. */
 static struct job_query *query_new(struct agent *a, uint32_t slot, uint64_t number)
 {
 	struct job_query *oldest = a->jobs.queries;

@@ -2,19 +2,19 @@
 /*
  * leave: this host is about to stop for good.
  *
- * It gives back its idle locks and moves leadership to another voter. When no program here holds a lock any more, it
- * asks the leader to end its incarnation: then other hosts wait neither for its lease nor behind its waiters. It gives
- * up its lease before it asks, so that no program can acquire a lock that another host is about to be granted. While
- * programs here hold locks it does not ask: then its lease decides. The host of a job in a pool first stops its names,
- * because services run until they are told to end.
+ * The host releases its idle locks and moves leadership to another voter. When no program here holds a lock any more,
+ * it asks the leader to end its incarnation, so that other hosts wait neither for its lease nor behind its waiters. It
+ * gives up its lease before it asks, so that no program can acquire a lock that another host is about to be granted.
+ * While programs here hold locks it does not ask, and the locks are freed when its lease expires. A job's host in a
+ * pool first stops its names, because services run until they are told to end.
  *
- * A host that pauses is about to stop, perhaps only for a moment. Nobody is to wait meanwhile for locks that no program
- * here uses, nor for a leader; but its incarnation stays, for the next agent goes on with it.
+ * A host that pauses stops perhaps only for a moment. It releases its idle locks and its leadership too, so that nobody
+ * waits for them. But its incarnation stays, because the next agent continues it.
  */
 #include "tools/paxshmd/agent/internal.h"
 
-/* After idle_release_all() a delegated lock is held, or its RELEASE is under way. That must be applied first, or the
- * next holder would be told that this one had died. */
+/* After idle_release_all(), any lock that is still delegated is held. Commands in flight count too: a RELEASE must be
+ * applied before the incarnation ends, or the next holder would be told that the previous one had died. */
 static bool may_hold_locks(const struct agent *a)
 {
 	if (a->state.header->first_number != a->state.header->next_number)
@@ -63,7 +63,8 @@ void agent_leave(struct agent *a, bool returns)
 	leader_transfer_to_any(a);
 }
 
-/* The next agent of this host usually leads again at once. It need not wait a whole lease for a lost host either. */
+/* Saves the hosts' remaining leases before the agent exits. The next agent of this host usually leads again at once,
+ * and then need not wait a whole lease for a lost host. */
 void agent_end(struct agent *a)
 {
 	leases_note_silent(a, 0);

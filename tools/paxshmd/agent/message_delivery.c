@@ -3,8 +3,9 @@
  * message_delivery: messages that sessions of this host send or receive (shm/session/mailbox.h). message_routing.c
  * carries them to other hosts.
  *
- * A message is answered when it is in the receiver's mailbox, a call when its reply is there or can no longer come.
- * Whoever gave up waiting has taken the place back by then: a move of its word fails, and the answer is dropped.
+ * A message is answered when it is in the receiver's mailbox, and a call when its reply has arrived or can no longer
+ * come. Each has a "place" in the sender's mailbox. A sender that has given up has taken its place back, so the
+ * compare-and-swap of the place's word fails, and the answer is dropped.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -26,7 +27,7 @@ bool message_move(struct message_place *p, uint64_t number, enum message_state f
 	return atom_cas_acq_rel(&p->word, message_word(number, from), message_word(number, to));
 }
 
-/* Without an action the thread looks by itself within a second. */
+/* If the step has no room for the action, the thread wakes by itself within a second. */
 static void wake(struct agent *a, uint32_t slot, uint32_t place)
 {
 	struct agent_action *wake = agent_act(a, ACTION_WAKE_MESSAGE);
@@ -43,8 +44,9 @@ static void ring(struct agent *a, uint32_t slot, uint32_t place, struct message_
 		wake(a, slot, place);
 }
 
-/* After messages were put into the mailbox. If an older one is still there, a thread was woken for that, has not run
- * yet, and will find them all: where many messages come, most need no wake-up. Of several threads each may take one. */
+/* Wakes a receiver after `n_new` messages were put into its mailbox. If an older message is still there, a thread has
+ * already been woken and will find them all, so under load most messages need no wake-up. When several threads sleep,
+ * one is woken anyway, because each may take only one message. */
 static void ring_receiver(struct agent *a, uint32_t slot, struct mailbox *box, uint32_t n_new)
 {
 	if (message_bell_ring(&box->bell) &&
@@ -52,7 +54,8 @@ static void ring_receiver(struct agent *a, uint32_t slot, struct mailbox *box, u
 		wake(a, slot, MESSAGE_CALLS);
 }
 
-/* The program reads the result when the word says so, and by then no other message can have this place. */
+/* Stores the result, and then marks the place as answered. The program reads the result only after it sees that mark,
+ * and no other message can use the place before then. */
 static void finish(struct agent *a, uint32_t slot, uint32_t place, enum message_state from, int result)
 {
 	struct message_place *p = &a->messaging.boxes[slot]->places[place];
@@ -72,7 +75,7 @@ struct message_place *message_place_of(const struct agent *a, uint64_t call, enu
 
 /* ---- memory ---- */
 
-/* Of a mailbox, from one byte of it to another. */
+/* Allocates memory for the bytes from `from` to `to` of a session's mailbox. */
 static bool take_memory(const struct agent *a, uint32_t slot, uint64_t from, uint64_t to)
 {
 	return !a->config.take_memory ||
@@ -109,9 +112,9 @@ static bool receives(const struct agent *a, uint32_t slot)
 	return box_of(a, slot) && atom_load_relaxed(&a->messaging.boxes[slot]->receives);
 }
 
-/* Several sessions may stand for one process, as that of `paxctl lock` and its command's own. Only one that has asked
- * for messages gets any: nobody may ever read the others'. `slot` 0: none is preferred. `start` 0: any process with
- * this pid. */
+/* Returns a session of this process that receives messages, preferably `slot`, or 0. A process may have several
+ * sessions, such as that of `paxctl lock` and the command's own. Only one that has asked for messages gets any, because
+ * the other mailboxes may never be read. `start` 0 matches any process with this pid. */
 static uint32_t session_of_process(const struct agent *a, uint32_t slot, uint32_t pid, uint64_t start)
 {
 	if (receives(a, slot))
@@ -125,8 +128,8 @@ static uint32_t session_of_process(const struct agent *a, uint32_t slot, uint32_
 	return 0;
 }
 
-/* The oldest receiving session among the descendants of a command of `paxctl lock` or `paxctl run`, whose session is
- * `holder`; or 0. They were all opened after that one. */
+/* Returns the oldest receiving session among the descendants of a command of `paxctl lock` or `paxctl run`, or 0.
+ * `holder` is paxctl's session, which is older than all of them. */
 static uint32_t session_of_program(const struct agent *a, uint32_t holder)
 {
 	const struct session_record *sessions = a->state.sessions;
@@ -142,8 +145,8 @@ static uint32_t session_of_program(const struct agent *a, uint32_t holder)
 	return oldest;
 }
 
-/* The session that holds the name which a message is for, or 0. An older library does not send the key: then it is the
- * session that shows the published process. */
+/* Returns the session that holds the name which a message is for, or 0. An older library does not send the key; the
+ * session is then found by the published process. */
 static uint32_t holder_of_name(const struct agent *a, const struct message_target *t)
 {
 	if (t->key_len) {
@@ -207,7 +210,7 @@ static int put(struct agent *a, uint32_t slot, const struct stored_message *stor
 	return 0;
 }
 
-/* Up to the first one that is refused, so that its sender can go on from there. */
+/* Delivers the messages of a batch up to the first one that is refused, so that the sender can resume from there. */
 static int put_batch(struct agent *a, uint32_t slot, const struct stored_message *batch, uint32_t *delivered)
 {
 	struct stored_message *part = &a->messaging.part;
@@ -277,7 +280,7 @@ void message_delivered(struct agent *a, uint64_t call, enum message_state from, 
 	message_move(p, message_call_number(call), from, MESSAGE_DELIVERED);
 }
 
-/* Only the session that has the call may answer it. */
+/* Only the session that received the call may answer it. */
 static bool has_call(const struct message_place *p, const struct message_receiver *by)
 {
 	return p->host == by->host && p->session == by->session && p->opened == by->opened;
@@ -379,14 +382,15 @@ void message_session_begins(struct agent *a, uint32_t slot, struct mailbox *box)
 
 /* ---- after a restart ---- */
 
-/* Links went down with the last agent, and with them frames. */
+/* Returns whether a call can get no answer after a restart. That is so if it went to another host, because the links
+ * and their frames were lost with the previous agent, or if its receiver has ended. */
 static bool is_orphan(const struct agent *a, const struct message_place *p, const void *context)
 {
 	(void)context;
 	return p->via || !box_of(a, p->session) || a->state.sessions[p->session].opened != p->opened;
 }
 
-/* Wakes everybody whom the last agent may have left asleep. */
+/* Wakes all threads of the session that the previous agent may have failed to wake. */
 static void ring_all(struct agent *a, uint32_t slot)
 {
 	struct mailbox *box = a->messaging.boxes[slot];

@@ -4,8 +4,9 @@
 
 #include <errno.h>
 
-/* The host to which the tables say that the lock is delegated; -ESRCH: none. If the leader may hold back the grant, it
- * gets the message, and answers that the lock has moved or that no host has it. */
+/* Returns the host to which the lock is delegated according to the tables, or -errno. If the tables show no holder, the
+ * leader may be holding back the grant. The message then goes to the leader, which answers that the lock has moved or
+ * is free. */
 static int host_of_lock(const struct agent *a, const uint8_t *key, uint32_t len)
 {
 	uint32_t lock = host_lock_find(a, false, key, len), row = table_find(a->tables, key, len);
@@ -15,7 +16,7 @@ static int host_of_lock(const struct agent *a, const uint8_t *key, uint32_t len)
 	if (a->quorum.none)
 		return -ENETUNREACH;
 	struct lock_value v = row ? table_value(a->tables, row) : (struct lock_value){ 0 };
-	bool may_lag = a->commands.leading || a->linked[a->paxos.leader]; /* it may hold back the grant */
+	bool may_lag = a->commands.leading || a->linked[a->paxos.leader]; /* the leader may hold back the grant */
 
 	if (!v.delegation)
 		return may_lag ? a->paxos.leader : -ESRCH;
@@ -57,7 +58,8 @@ static void reply(struct agent *a, uint32_t slot, uint64_t call, int error)
 		send_message_reply(a, call, &by, &a->messaging.stored);
 }
 
-/* A message in TAKEN was begun by an agent that died: it may be delivered. */
+/* Delivers or sends a message. A message that is already TAKEN was begun by an agent that died. It may have been
+ * delivered, so it fails with -ETIMEDOUT instead of being sent twice. */
 static void post(struct agent *a, const struct message_request *m, struct message_target *t)
 {
 	enum message_state posted = m->is_batch ? MESSAGE_POSTED_BATCH : MESSAGE_POSTED;

@@ -3,11 +3,12 @@
  * message_routing: messages to and from other hosts. They are routed like other frames (core/route.c), but never by a
  * link that may soon be closed. A frame is never sent twice, and links keep their order.
  *
- * Answers go back the way that the message came. So a sender that waits learns of every break: of its own link by
- * itself, of the one behind it from the host in between.
+ * Answers go back the way that the message came. So a waiting sender learns of every broken link: its host notices a
+ * break of its own link, and the forwarding host reports a break of the second one.
  *
- * Programs decide by the sender's uid whom they obey, and anybody can write to a link that is not encrypted. So the
- * uid is trusted only if every link on the way was encrypted. A forwarding host reports on the link behind it.
+ * Programs decide by the sender's uid whom they obey, and anybody can write to a link that is not encrypted. So the uid
+ * is trusted only if every link on the way was encrypted. A forwarding host marks a frame that it received on an
+ * unencrypted link.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -27,7 +28,7 @@ static void put_message(struct writer *w, const struct stored_message *l)
 	put_bytes(w, l->bytes, l->len);
 }
 
-/* Into a->messaging.stored; NULL: it does not decode. */
+/* Decodes a message into a->messaging.stored. Returns NULL if it is malformed. */
 static const struct stored_message *get_message(struct agent *a, const struct route *route, struct reader *r)
 {
 	struct stored_message *l = &a->messaging.stored;
@@ -75,7 +76,7 @@ int send_message(struct agent *a, uint16_t to, const struct message_target *t, u
 
 	if (!hop)
 		return -ENETUNREACH;
-	if (a->actions.len > a->actions.cap / 2) /* the rest of this step's frames is for the cluster */
+	if (a->actions.len > a->actions.cap / 2) /* keep the rest of this step's buffer for the cluster's own frames */
 		return -EAGAIN;
 	struct writer w = route_begin(a, kind, to);
 
@@ -92,7 +93,8 @@ int send_message(struct agent *a, uint16_t to, const struct message_target *t, u
 	return hop;
 }
 
-/* Without that link the sender has given up already. */
+/* Sends an answer on the link on which the message came. If that link is down, the sender has already failed the
+ * call. */
 static void send_back(struct agent *a, uint16_t link, const struct writer *w)
 {
 	if (a->linked[link])
@@ -112,7 +114,7 @@ static void send_message_delivered(struct agent *a, uint16_t link, uint16_t to, 
 	send_back(a, link, &w);
 }
 
-/* As if all sessions of `host` had ended: nothing more comes from there by this link. */
+/* Tells `to` that no more answers will come from `host` on this link, as if all sessions of `host` had ended. */
 static void send_way_broken(struct agent *a, uint16_t link, uint16_t to, uint16_t host)
 {
 	struct writer w = route_begin_as(a, MSG_MESSAGE_GONE, to, host);
@@ -134,8 +136,9 @@ void message_link_down(struct agent *a, uint16_t host)
 
 /* ---- calls that wait for their reply ----
  *
- * The sender's host has to know who has a call only when a reply comes, or the end of the receiver. So it is told just
- * before, in the same packet. What a newer call displaces here is told at once. */
+ * The sender's host needs to know which session received a call only when the reply comes, or when that session ends.
+ * So MESSAGE_DELIVERED is deferred until then, and travels in the same packet. If a newer call needs the entry in
+ * `untold`, the older call's delivery is reported at once. */
 
 static struct message_untold *untold(struct agent *a, uint64_t call)
 {
@@ -181,14 +184,15 @@ void send_message_reply(struct agent *a, uint64_t call, const struct message_rec
 	send_back(a, a->messaging.back[to], &w);
 }
 
-/* The error takes the place of a delivery that was not told yet. An older agent understands it only then. */
+/* Sends the error as a failed delivery. If the delivery was not reported yet, this frame replaces that report; an older
+ * agent understands the error only in that case. */
 void send_message_reply_error(struct agent *a, uint64_t call, const struct message_receiver *by, int error)
 {
 	uint16_t to = (uint16_t)message_call_host(call);
 	struct message_untold *u = untold(a, call);
 
 	if (u->call == call && (u->by.session != by->session || u->by.opened != by->opened))
-		return; /* only the session that has the call may end it */
+		return; /* only the session that received the call may end it */
 	if (u->call == call)
 		u->call = 0;
 	send_message_delivered(a, a->messaging.back[to], to, call,
@@ -221,7 +225,8 @@ void message_session_ends(struct agent *a, uint32_t slot)
 
 /* ---- receiving ---- */
 
-/* One way is remembered for each host: calls that came another way before will get no reply. */
+/* Remembers the link on which a host's calls arrive. Only one link is kept for each host, so if it changes, that host
+ * is told that its earlier calls will get no reply. */
 static void call_came_by(struct agent *a, uint16_t link, uint16_t from)
 {
 	if (a->messaging.back[from] != link)
@@ -250,7 +255,9 @@ static void receive_message(struct agent *a, const struct route *route, bool is_
 
 	if (is_call)
 		call_came_by(a, link, from);
-	if (is_call && link == from) /* if this agent dies, so does that link, and the sender's host knows enough */
+	/* On a direct link the report of the delivery can wait. If this agent dies, the link breaks, and the sender's
+	 * host fails the call. */
+	if (is_call && link == from)
 		tell_with_reply(a, call, &d.by);
 	else
 		send_message_delivered(a, link, from, call, &d);
@@ -295,7 +302,7 @@ static void receive_message_gone(struct agent *a, uint16_t link, uint16_t from, 
 		message_way_broken(a, link, from);
 }
 
-/* If a message cannot go on, its sender is told why. */
+/* Forwards a frame. If a message cannot be forwarded, its sender is told. */
 static void forward(struct agent *a, enum agent_frame_kind kind, const struct route *route, struct reader *r)
 {
 	uint16_t from = route->from;

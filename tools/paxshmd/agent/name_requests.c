@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* name_requests: what programs ask about names, beside acquiring them: sessions.c reads that as for locks. */
+/* name_requests: requests of programs about names. Acquiring a name is not among them: sessions.c handles it like a
+ * lock. */
 #include "tools/paxshmd/agent/internal.h"
 
 #include <errno.h>
@@ -15,19 +16,21 @@ static const char *check_report(const struct name_report *r, size_t len)
 	return NULL;
 }
 
-/* Programs that would rather know than wait are answered while there is no quorum. */
+/* Returns whether the request fails now because there is no quorum. Its program has asked for an error instead of a
+ * wait. */
 static bool gives_up(const struct agent *a, const struct ring_request *r)
 {
 	return a->quorum.none && r->flags & REQUEST_RETURN;
 }
 
-/* There will be no room for a command before there is a quorum again. */
+/* Returns whether there will be no room for a command until the quorum returns. */
 static bool is_cut_off(const struct agent *a)
 {
 	return a->quorum.none && agent_registered(a) && !commands_room(a);
 }
 
-/* It keeps all that follows in its ring waiting, also for locks: so only for what will soon be over. */
+/* A request that waits for room blocks all later requests in its ring, including those for locks. So it waits only
+ * while there is a quorum, when room will come soon. */
 bool name_request_needs_room(const struct agent *a, const struct ring_request *r)
 {
 	return (r->op == REQUEST_STOP || r->op == REQUEST_REPORT) && agent_registered(a) && !commands_room(a) &&

@@ -18,7 +18,7 @@ void session_end(struct agent *a, uint32_t slot, uint32_t closing_call)
 	CHANGE(s->state, SESSION_ENDING);
 	CHANGE(s->closing_call, closing_call);
 	a->session_ends.ending++;
-	idle_drain(a); /* the clean-up may take longer than this host lives */
+	idle_drain(a); /* start now, because this host may be killed before the clean-up ends */
 }
 
 static void drop_request(struct agent *a, uint32_t i, bool died)
@@ -87,7 +87,8 @@ void session_ends_tick(struct agent *a)
 	uint32_t n = MAX(a->sessions.high, 1u), looked = 0;
 
 	ends->parked = 0;
-	/* Continues behind the last session of the turn before, so that none keeps the others waiting. */
+	/* Each turn continues after the last session of the previous turn, so that no session keeps the others
+	 * waiting. */
 	for (unsigned room = DROPPED_A_TURN; session_ends_due(a) && room && looked < n; looked++) {
 		uint32_t slot = 1 + (ends->from + looked) % n;
 

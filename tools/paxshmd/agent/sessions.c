@@ -24,7 +24,7 @@ static struct session_record *session_of(struct agent *a, uint32_t slot)
 
 /* ---- requests ---- */
 
-/* `report`: what came with a request for a name; NULL: nothing. */
+/* Queues a request for a lock, a permit or a name. `report` is what a name is to publish with the grant, or NULL. */
 static void session_acquire(struct agent *a, uint32_t slot, const struct ring_request *r,
 			    const struct name_report *report)
 {
@@ -95,8 +95,8 @@ static void release(struct agent *a, uint32_t slot, const struct ring_request *r
 	session_answer(a, slot, r->call, 0);
 }
 
-/* A program waits at this gate, which the agent owns. If the host lock of the gate is gone, its waiters look for the
- * new one. */
+/* Handles the notice that a program waits at a gate which the agent owns. If the gate's host lock has been freed, the
+ * waiters are sent away, and look the lock up again. */
 static void gate(struct agent *a, const struct ring_request *r)
 {
 	uint32_t lock = r->gate;
@@ -194,7 +194,8 @@ static void ban(struct agent *a, uint32_t slot, const char *why)
 	action->text = why;
 }
 
-/* `lives`: its processes do, and so can wait for a host lock. */
+/* Takes the requests from a session's ring. `lives` is false if its processes have died; a request then does not wait
+ * for a free host lock. */
 static void take_requests(struct agent *a, uint32_t slot, bool lives)
 {
 	struct session_record *s = session_of(a, slot);
@@ -242,8 +243,9 @@ bool session_has_room(const struct agent *a)
 	return a->sessions.need_room && commands_room(a) && idle_may_retry(a);
 }
 
-/* Every session can write the bits that announce requests. If one clears those of others, it only delays them. The
- * pass begins with the session that found no room first, so that none starves. */
+/* Looks into every ring once a second, and when room has become free. Any session can overwrite the bits that announce
+ * requests; thanks to this pass, that only delays the others. The pass begins with the session that first found no
+ * room, so that none starves. */
 static void look_at_all(struct agent *a)
 {
 	uint32_t n = a->state.header->n_sessions, first = MAX(a->sessions.need_room, 1u);
@@ -257,7 +259,7 @@ static void look_at_all(struct agent *a)
 			take_requests(a, slot, true);
 }
 
-/* A bit in a later word names no session. */
+/* Returns how many words of the `pending` bitmap can name a mapped session. */
 static uint32_t pending_words(const struct agent *a)
 {
 	return a->completions.highest_slot / 64 + 1;
@@ -294,7 +296,8 @@ void session_scan(struct agent *a)
 
 /* ---- open, map, gone ---- */
 
-/* A killed agent may have left the row half written. */
+/* Publishes the session's process in the tables. A restart repeats this, because a killed agent may have left the row
+ * half written. */
 static void show_process(struct agent *a, uint32_t slot)
 {
 	const struct session_identity *i = &session_of(a, slot)->identity;
@@ -304,7 +307,7 @@ static void show_process(struct agent *a, uint32_t slot)
 	session_row_write(tables_session(a->tables, slot), &row);
 }
 
-/* Shows another process of the session to others. The session keeps the user of the process that opened it. */
+/* Makes another process of the session the one that is shown to others. The session keeps the user that opened it. */
 static void represent(struct agent *a, const struct agent_event *e)
 {
 	struct session_record *s = session_of(a, e->slot);
@@ -378,8 +381,8 @@ void session_gone(struct agent *a, uint32_t slot)
 		a->sessions.gone[slot / 64] |= 1ull << slot % 64;
 		return;
 	}
-	/* Its last requests count: one may be a release or a close. One ringful only: what follows was written by
-	 * another process. */
+	/* The session's last requests are still carried out, because one may be a release or a close. Only one ringful
+	 * is taken: anything beyond it was written by another process. */
 	if (s->state == SESSION_OPEN && a->completions.rings[slot])
 		take_requests(a, slot, false);
 	if (s->state == SESSION_ENDING)

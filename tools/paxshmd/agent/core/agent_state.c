@@ -6,7 +6,7 @@
 #include "shm/state/apply.h"
 #include "shm/snapshot/snapshot.h"
 
-/* Part of the shape: with another number, agents of other releases would refuse the state. */
+/* This value is hashed into the shape of the state. If it changed, agents of other releases would refuse the state. */
 #define UNDO_WORDS 46858u
 
 /* The largest transaction is either a step of Paxos (the whole window of a new leader), or a command that frees
@@ -49,7 +49,7 @@ static uint64_t shape_of(const struct agent_config *c)
 
 static uint32_t locks_for(const struct agent_limits *l)
 {
-	return l->requests + COMMANDS_MAX; /* a host lock without requests waits for a command */
+	return l->requests + COMMANDS_MAX; /* a host lock without requests may still wait for a command */
 }
 
 static uint32_t buckets_for(const struct agent_limits *l)
@@ -131,7 +131,7 @@ struct agent_limits agent_limits_for(uint32_t rows)
 {
 	return (struct agent_limits){
 		.capacity = table_capacity_for(rows),
-		.sessions = 2560, /* 1,000 started programs, each with the session of its minder, and others */
+		.sessions = 2560, /* enough for 1,000 started programs, each with its guard's session, and others */
 		.requests = 16384,
 		.log_slots = 4096, /* most of a second at full speed */
 		.window = 64,
@@ -164,13 +164,15 @@ static bool votes_at_first(const struct agent_config *c)
 	return false;
 }
 
-/* The era file of a bootstrapping voter is left from another cluster, unless it is a seed. */
+/* A bootstrapping voter ignores its era file, which is left over from another cluster, unless the file is the seed of a
+ * new space. */
 static bool trusts_era_file(const struct agent_state_header *p, const struct agent_config *c)
 {
 	return c->record.exists && (!p->votes || c->is_known_new);
 }
 
-/* The configuration lists the desired voters: they count only until this host knows better. */
+/* Takes the first list of voters from the era file. Without one, the desired voters of the configuration serve until
+ * this host learns the cluster's list. */
 static void begin_voters(struct agent_state_header *p, const struct agent_config *c)
 {
 	if (trusts_era_file(p, c) && c->record.voters.n) {
@@ -195,13 +197,14 @@ const char *agent_state_attach(struct agent_state *ret, struct agent_state_heade
 		p->shape = shape_of(config);
 		p->votes = votes_at_first(config);
 		p->first_number = p->next_number = 1;
-		/* who bootstraps: see era.c */
+		/* A bootstrapping voter starts with NEVER; update_era_file() in era.c says why. */
 		p->era_voted = trusts_era_file(p, config) ? config->record.era : NEVER;
 		p->era_recorded = config->record.exists && config->record.is_current ? config->record.era + 1ull : 0;
 		p->history = trusts_era_file(p, config) ? config->record.history : 0;
 		p->gone_ns = config->record.gone_ns;
 		begin_voters(p, config);
-		p->sessions_opened = config->nonce; /* not from 0: nobody takes a session for one of the state before */
+		/* The count starts at a random value, so that no session is mistaken for one of the previous state. */
+		p->sessions_opened = config->nonce;
 		point(ret, p);
 		ret->undo->capacity = undo_words_for(l);
 		paxos_format(ret->paxos, l->log_slots, l->value_max);

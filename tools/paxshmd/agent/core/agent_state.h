@@ -10,7 +10,7 @@
  * request    what one call of a session waits for: a lock, or the name of its holder
  * host lock  one key that this host holds, keeps idle or waits for; its gate (shm/gate/gate.h) has the same index
  * command    a numbered command of this host that is not known to be applied yet
- * inbox      a snapshot: received, or being installed; else room to make one for another host
+ * inbox      a snapshot that is being received or installed, or else one that is being made for another host
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_CORE_AGENT_STATE_H
 #define PAXSHM_TOOLS_PAXSHMD_AGENT_CORE_AGENT_STATE_H
@@ -18,8 +18,8 @@
 #include "tools/paxshmd/agent.h"
 #include "shm/state/command.h"
 
-#define COMMANDS_MAX 1024u       /* numbered commands under way; a power of two */
-#define TRANSACTION_REQUESTS 64u /* requests that leave a wait queue in one transaction, at most */
+#define COMMANDS_MAX 1024u       /* the most numbered commands that can be in flight; a power of two */
+#define TRANSACTION_REQUESTS 64u /* the most requests that leave a wait queue in one transaction */
 
 enum session_state {
 	SESSION_FREE,
@@ -32,11 +32,12 @@ enum session_state {
 
 struct session_record {
 	uint32_t state;
-	uint32_t head, tail;   /* of its rings: requests taken, completions written */
+	uint32_t head, tail;   /* positions in its rings: requests taken, completions written */
 	uint32_t requests;     /* list, newest first */
 	uint32_t closing_call; /* ENDING: the call that closed it; CALL_NONE: its processes died */
 	uint32_t sweep_at;     /* ENDING: it holds no gate below this one; SWEEP_DONE: none at all */
-	/* how many sessions this host had opened then: names it for good, where its slot is used again */
+	/* The value of sessions_opened when it was opened. This identifies the session even after its slot is
+	 * reused. */
 	uint64_t opened;
 	struct session_identity identity;
 	uint32_t call_request[RING_CALLS]; /* the request that a call waits for; 0: none */
@@ -48,37 +49,42 @@ enum request_state {
 	REQUEST_GRANTING, /* its session is being given the gate, or converts: the host lock's `granting` */
 	REQUEST_SHARING,  /* holds the lock in shared mode: among the host lock's `sharers` */
 	REQUEST_QUERYING, /* asks who holds the lock: among the host lock's `queries` */
-	/* About a name or a value (locks/values.c), among the host lock's `watches`: */
-	REQUEST_WATCHING,  /* answered when the name is not as its program has seen it any more */
+	/* These two are about a name or a value (locks/values.c), and are in the host lock's list `watches`. */
+	REQUEST_WATCHING,  /* is answered when the name differs from what its program has seen */
 	REQUEST_REPORTING, /* answered when its command is applied */
 };
 
 enum query_stage {
 	QUERY_INDEX,      /* has to learn the read index from the leader first */
-	QUERY_INDEX_SENT, /* waits for the answer `number`, and until that index is applied */
+	QUERY_INDEX_SENT, /* waits for the answer to index query `number`, and until that index is applied */
 	QUERY_LOOK,       /* looks into the tables, then is answered or asks the holding host */
 	QUERY_SENT,       /* waits for the answer of that host */
 };
 
 struct request {
 	uint32_t gen; /* rises each time the record is freed */
-	/* enum request_state, enum query_stage (REPORTING: it brings an address, or is a stop for all; WAITING: the
-	 * ACQUIRE publishes it, see name_acquire(); of a count: COUNT_QUEUES), REQUEST_*, enum request_op */
+	/* `state` is an enum request_state, `flags` are REQUEST_ bits, and `op` is an enum request_op. `stage` is an
+	 * enum query_stage while QUERYING. While REPORTING, it is 1 if the command carries an address or is a stop for
+	 * all. While WAITING, it is 1 if the ACQUIRE publishes this request (name_acquire()). For a count, it holds the
+	 * option COUNT_QUEUES. */
 	uint8_t state, stage, flags, op;
 	uint32_t session, call, lock;
 	uint32_t next, prev; /* in a list of the host lock; next also in the free list */
 	uint32_t session_next, session_prev;
 	uint32_t mode; /* of an acquisition: LOCK_MODE_ */
 	union {
-		uint64_t token; /* SHARING; REPORTING: of the start that it is about; a write: the gate's count */
-		uint64_t limit; /* a REQUEST_PERMIT that is WAITING or QUERYING: of its semaphore */
+		/* SHARING: its token. REPORTING: the token of the program's start. A write: the gate's count. */
+		uint64_t token;
+		uint64_t limit; /* of the semaphore, for a REQUEST_PERMIT that is WAITING or QUERYING */
 		int64_t by;     /* of a count: what it adds */
 	};
 	uint64_t since_ns; /* when it came into its state; QUERY_SENT: when to ask again */
-	/* QUERY_INDEX_SENT: of the message; later: 1 if the holder in the tables has released it. WATCHING: the
-	 * name_version() that its program has seen. REPORTING: of the command. SHARING: the delegation of a permit. */
+	/* The meaning depends on the state. QUERY_INDEX_SENT: the number of the index query. Later query stages: 1 if
+	 * the host that the tables name has released the lock. WATCHING: the name_version() that its program has seen.
+	 * REPORTING: the number of its command. SHARING: the delegation of a permit. */
 	uint64_t number;
-	uint64_t give_up_ns; /* QUERYING: when to answer with what is known by then; a write: that there is no room */
+	/* QUERYING: when to answer with what is known by then. A write: when to fail because the table is full. */
+	uint64_t give_up_ns;
 };
 
 /* locks/settle.c has the diagram. */
@@ -91,7 +97,8 @@ enum host_lock_state {
 	HOST_LOCK_PERMITTED,  /* a permit was granted, and no request has it yet: locks/permits.c */
 };
 
-/* Of a host lock in PR whose delegation is still exclusive. locks/convert.c has the diagram. */
+/* The state of a host lock that is already in PR while its delegation is still exclusive. locks/convert.c has the
+ * diagram. */
 enum conversion {
 	CONVERSION_NONE,
 	CONVERSION_DUE,    /* CONVERT is to be issued */
@@ -108,32 +115,34 @@ struct host_lock {
 	uint32_t head, tail;               /* WAITING requests, oldest first */
 	uint32_t queries;                  /* QUERYING requests */
 	uint32_t granting, granting_count; /* the GRANTING request, 0: none, and the gate's count before */
-	uint32_t n_waiting, n_blocking;    /* WAITING requests; of them, without TRY */
+	uint32_t n_waiting, n_blocking;    /* the number of WAITING requests, and of those without TRY */
 	union {
 		uint32_t full_tries;     /* NONE: how often the lock table was full */
 		uint32_t former_key_len; /* of a free record */
 	};
-	uint32_t mode; /* DELEGATED: LOCK_MODE_; of a name PR, because a request holds it and not the gate */
-	uint32_t sharers, shared_tokens; /* SHARING requests; DELEGATED in PR: how many tokens were given */
+	/* DELEGATED: a LOCK_MODE_. A name is always in PR, because a request holds it and not the gate. */
+	uint32_t mode;
+	uint32_t sharers, shared_tokens; /* the list of SHARING requests; DELEGATED in PR: tokens used */
 	uint32_t watches;                /* WATCHING and REPORTING requests */
 	uint8_t name;                    /* the key is a name's: locks/name.c */
-	uint8_t died;                    /* a name, DELEGATED; PERMITTED: a holder died, and nobody was told since */
-	uint8_t stopped;                 /* of a name: those who wait are refused */
-	uint8_t conversion;              /* DELEGATED: enum conversion */
-	uint16_t limit;    /* of the last ACQUIRE, and so of the permits of this host; 0: it was for a lock */
-	uint8_t releasing; /* a name: its RELEASE is under way, and a stop before that refuses its waiters */
+	uint8_t died;       /* for a delegated name or a permit: the last holder died, and the next one is to be told */
+	uint8_t stopped;    /* for a name: it was stopped, so its waiters are to be refused */
+	uint8_t conversion; /* DELEGATED: enum conversion */
+	uint16_t limit; /* the semaphore's limit in the last ACQUIRE, and so of this host's permits; 0: a plain lock */
+	uint8_t releasing; /* for a name: its RELEASE is in flight, and a stop that precedes it refuses the waiters */
 	uint8_t refills;   /* DELEGATED in PR: how often the range at `base` was doubled: locks/refill.c */
 	uint64_t hash;
 	uint64_t number; /* of the last command about this key */
-	/* DELEGATED; in EX, the terms of the gate say what it allows. Otherwise that of the newest permit; 0: none */
+	/* DELEGATED: the number of the delegation; in EX, the gate's terms say what it allows. In other states: the
+	 * delegation of the newest permit, or 0. */
 	uint64_t delegation;
 	union {
-		uint64_t base;           /* DELEGATED: of its tokens; PERMITTED: the token */
-		uint64_t release_number; /* while `releasing`: of that command */
+		uint64_t base;           /* DELEGATED: the first token of its range; PERMITTED: the permit's token */
+		uint64_t release_number; /* while `releasing`: the number of that RELEASE */
 	};
 	union {
 		uint64_t remote_since_ns; /* DELEGATED: since when another host waits, CLOCK_MONOTONIC; 0: none does */
-		uint64_t owed_from;       /* otherwise: the newest permit whose RELEASE found no room; 0: none */
+		uint64_t owed_from; /* otherwise: the newest permit whose RELEASE could not be issued yet; 0: none */
 	};
 	uint8_t key[KEY_MAX + 1];
 };
@@ -144,44 +153,46 @@ struct stored_command {
 	uint8_t bytes[COMMAND_BYTES_MAX];
 };
 
-/* Room for the header. The next build goes on with this state when the service is restarted, so new fields come at the
- * end of the header, where they are 0 then, and all other structures of this file stay as they are. */
+/* The space that is reserved for the header. A newer build continues with this state after a restart of the service. So
+ * new fields are added at the end of the header, where they start as 0, and all other structures of this file must stay
+ * as they are. */
 #define HEADER_BYTES 1024u
 
 struct agent_state_header {
 	struct segment_header segment;
 	uint64_t nonce; /* identifies this state */
 	uint64_t shape; /* hash of the settings that it was made for */
-	uint32_t votes; /* with this state the host may vote */
+	uint32_t votes; /* 1: this state has a vote */
 	uint32_t n_sessions, n_requests, n_locks, n_buckets;
-	uint32_t leading; /* Paxos led when this was last written */
+	uint32_t leading; /* 1: this host was the leader at the last step of Paxos */
 	uint64_t undo_at, paxos_at, sessions_at, requests_at, locks_at, buckets_at, commands_at, inbox_at;
 	uint64_t inbox_size;
 	uint64_t incarnation;  /* of this host, while it is registered */
 	uint64_t first_number; /* commands first_number .. next_number - 1 are under way */
 	uint64_t next_number;
 	uint64_t installing;    /* bytes of the snapshot in the inbox; 0: none is being installed */
-	uint64_t invalidate_at; /* host locks from this one on are of an ended incarnation; 0: none is */
+	uint64_t invalidate_at; /* the host locks from this index on belong to an ended incarnation; 0: none does */
 	uint32_t requests_free, requests_high, requests_used;
 	uint32_t locks_free, locks_high, locks_used;
 	uint32_t sessions_used, spare;
 	uint64_t sessions_opened; /* so far */
 	/* replication/era.c */
-	uint64_t era_voted; /* this voter may have voted up to this era; NEVER: nobody knows */
-	/* the era up to which the era file lets this state vote, plus 1; 0: the file does not know this state */
+	uint64_t era_voted; /* this voter may have voted in the eras up to this one; NEVER: unknown */
+	/* The last era in which the era file lets this state vote, plus 1. 0: the file does not know this state. */
 	uint64_t era_recorded;
-	uint64_t history_recorded; /* what it says of … */
+	uint64_t history_recorded; /* the history that the era file contains */
 	uint64_t history;          /* the history of the cluster; 0: not known */
-	/* since then no state of this host has voted in an era before the next one in which it will */
+	/* The time since which this host has not voted. A new era waits for the old leases from then on. */
 	uint64_t gone_ns;
 	/* replication/voters.c */
 	struct voter_list voters;        /* the current ones */
-	struct voter_list voters_coming; /* with the snapshot of slot voters_coming_at */
+	struct voter_list voters_coming; /* the list that belongs to the snapshot of slot voters_coming_at */
 	uint64_t voters_coming_at;
-	uint64_t voters_recorded; /* the version that is on disk, and 1; 0: not known */
-	uint64_t vote_given;      /* the version with which this state last got a vote */
-	uint64_t voters_guessed;  /* 1: they are those of the configuration; this host has heard of no others */
-	/* replication/leases.c: what was left of the hosts' leases when an agent ended in order; it is in the inbox */
+	uint64_t voters_recorded; /* the version of the list in the era file, plus 1; 0: not known */
+	uint64_t vote_given;      /* the version of the list that last gave this state a vote */
+	uint64_t voters_guessed;  /* 1: `voters` is only a guess, such as the list of the configuration */
+	/* replication/leases.c: the length and hash of the remaining leases that an agent left in the inbox at a clean
+	 * shutdown. */
 	uint64_t leases_len, leases_hash;
 };
 
@@ -205,12 +216,12 @@ struct agent_state {
 	unsigned char *inbox;
 };
 
-/* Formats a zeroed segment, or takes over the state in it; *ret_fresh says which. NULL, or a text that says what
- * does not fit. */
+/* Formats a zeroed segment, or takes over the state in it; *ret_fresh says which. Returns NULL, or a text that says why
+ * the state cannot be used. */
 const char *agent_state_attach(struct agent_state *ret, struct agent_state_header *p, const struct agent_config *config,
 			       bool *ret_fresh);
 
-/* The capacity of this host's tables: the agreed one, and its own gates, sessions and requests. */
+/* Returns the capacity of this host's tables: the cluster's capacity, plus this host's gates, sessions and requests. */
 struct table_capacity agent_state_tables_capacity(const struct agent_limits *limits);
 
 #endif

@@ -2,8 +2,8 @@
 /*
  * completions: the answers to programs, and the commit that makes them visible.
  *
- * The agent state changes in transactions. Until a transaction is committed, the successor of a killed agent takes all
- * of it back, and no program sees an answer of it.
+ * The agent state changes in transactions. If the agent is killed before it commits one, its successor rolls the whole
+ * transaction back. So no program may see an answer before the commit.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -69,7 +69,7 @@ void session_report(struct agent *a, uint32_t slot, uint32_t what)
 
 void session_publish(struct agent *a)
 {
-	ASSERT(a->undo.log->used == 0); /* all is committed: a successor cannot take back what a program has seen */
+	ASSERT(a->undo.log->used == 0); /* all is committed, so a successor cannot roll back what a program has seen */
 	for (unsigned i = 0; i < a->completions.count; i++) {
 		uint32_t slot = a->completions.list[i].slot;
 

@@ -62,14 +62,16 @@ struct agent_action *agent_act(struct agent *a, enum agent_action_kind kind);
 void agent_bad_peer(struct agent *a, uint16_t host, const char *text); /* text: a literal */
 void agent_log(struct agent *a, uint8_t level, const char *format, ...) __attribute__((format(printf, 3, 4)));
 void agent_fatal(struct agent *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Whether a line that was last logged at *logged_ns (0: never) may be repeated. If so, that becomes the present. */
+/* Rate-limits a log line that was last written at *logged_ns (0: never). If it may be repeated now, this returns true
+ * and sets *logged_ns to the present time. */
 bool agent_may_log(const struct agent *a, uint64_t *logged_ns, uint64_t pause_ns);
 
 /* Begins a WIRE_AGENT frame, which is filled through the writer and then sent. */
 struct writer agent_frame_begin(struct agent *a, enum agent_frame_kind kind);
 void agent_frame_send(struct agent *a, uint16_t to, const struct writer *w);
 void agent_send_paxos(struct agent *a, uint16_t to, const struct paxos_message *m);
-/* The same for frames that nobody waits for: replication/held_frames.c decides that, and pushes them. */
+/* These two send frames that nobody waits for, and which may stay in the link's queue. replication/held_frames.c
+ * decides which frames those are, and when they are pushed. */
 void agent_frame_hold(struct agent *a, uint16_t to, const struct writer *w);
 void agent_hold_paxos(struct agent *a, uint16_t to, const struct paxos_message *m);
 
@@ -79,7 +81,7 @@ struct route {         /* of a frame that has arrived */
 	uint16_t link; /* the host that has sent it here */
 	uint16_t to, from;
 	uint8_t hops;
-	bool trusted; /* no host on its way doubts the uid in a message */
+	bool trusted; /* all links on its way were encrypted, so the uid in a message can be trusted */
 };
 
 /* Begin a FRAME_ROUTED frame: from this host, or on behalf of the host `from`. */
@@ -88,20 +90,21 @@ struct writer route_begin_as(struct agent *a, enum agent_frame_kind kind, uint16
 
 uint16_t route_by_leader(const struct agent *a); /* the leader if it is another host, and linked; else 0 */
 
-/* Directly, else through the leader. Without either link the frame is lost. */
+/* Sends the frame directly, or else through the leader. Without either link the frame is lost. */
 void route_send(struct agent *a, uint16_t to, const struct writer *w);
 
-/* Reads the route of a frame from `link`. False: it is invalid, or the frame is too long. */
+/* Reads the route of a frame that came from `link`. Returns false if the route is invalid or the frame is too long. */
 bool route_read(struct reader *r, uint16_t link, struct route *ret);
 
-/* Sends on a frame for another host; `r` stands behind its route. False: there is no link, or no hop is left. */
+/* Forwards a frame that is for another host; `r` is positioned after the route. Returns false if there is no link to
+ * that host, or no hop is left. */
 bool route_forward(struct agent *a, enum agent_frame_kind kind, const struct route *route, const struct reader *r);
 
 /* ---- completions.c: the answers to programs, and the commit that makes them visible ---- */
 
 struct completions {
 	struct session_rings **rings; /* [session]; NULL: not mapped */
-	uint32_t highest_slot;        /* no later one has had rings in this process */
+	uint32_t highest_slot;        /* no higher session slot has had rings in this process */
 	struct {
 		uint32_t slot, call;
 	} * list; /* written and not visible yet */
@@ -110,16 +113,16 @@ struct completions {
 
 void agent_commit(struct agent *a);
 
-/* Commits, and leaves the answers for the next agent_commit(). */
+/* Commits the transaction, but keeps the answers invisible until the next agent_commit(). */
 void agent_commit_silently(struct agent *a);
 
 void session_close_rings(struct agent *a, uint32_t slot, int error);                 /* the program reads this errno */
-void session_map_rings(struct agent *a, uint32_t slot, struct session_rings *rings); /* NULL: no more */
+void session_map_rings(struct agent *a, uint32_t slot, struct session_rings *rings); /* NULL: unmaps them */
 
 /* Answers a call of this session, with the commit of the current transaction. */
 void session_complete(struct agent *a, uint32_t slot, const struct ring_completion *completion);
 
-/* The same for a call that gets only a result. CALL_NONE: nothing. */
+/* Answers a call that gets only a result. It does nothing for CALL_NONE. */
 void session_answer(struct agent *a, uint32_t slot, uint32_t call, int result);
 
 /* Makes the answers so far visible, and wakes the calls that wait for them. */
@@ -143,9 +146,9 @@ struct stamps {
 uint64_t agent_stamp(const struct agent *a);
 
 void stamps_taken(struct agent *a, uint32_t request);
-void stamps_sent(struct agent *a); /* the commands of this step */
+void stamps_sent(struct agent *a); /* the commands of this step were sent */
 void stamps_step_ends(struct agent *a);
-void stamps_chosen(struct agent *a, uint64_t at_ns); /* the last step of Paxos began */
+void stamps_chosen(struct agent *a, uint64_t at_ns); /* at_ns: when the last step of Paxos began */
 void stamps_granted(struct agent *a, uint32_t request, uint64_t ret_stamp_ns[STAMPS]);
 
 #endif

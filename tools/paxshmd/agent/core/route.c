@@ -11,7 +11,7 @@
 
 #define HOPS_MAX 2u
 #define HOPS_UNTRUSTED 0x80u /* a flag beside the hops */
-#define FIELDS_MAX 8192u     /* bytes behind the route */
+#define FIELDS_MAX 8192u     /* the most bytes that may follow the route */
 
 _Static_assert(sizeof(struct stored_message) + 512 <= FIELDS_MAX, "a message fits, with its address");
 

@@ -20,7 +20,8 @@ void stamps_sent(struct agent *a)
 		a->stamps.at[a->stamps.unsent[a->stamps.n_unsent - 1]][STAMP_SENT] = agent_stamp(a);
 }
 
-/* Requests without a command by now were granted here, or wait for room. */
+/* A request that has no command by the end of the step was granted locally, or waits for room. It gets no
+ * STAMP_SENT. */
 void stamps_step_ends(struct agent *a)
 {
 	a->stamps.n_unsent = 0;
