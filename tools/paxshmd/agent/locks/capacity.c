@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * capacity: which parts of the cluster's tables are short. Every host sees that in its own copy, so no message asks for
- * room: each host releases its idle locks (idle.c), and the leader expires what has no host (expiry.c).
+ * capacity: which parts of the cluster's tables are nearly full ("short"). Every host sees that in its own copy, so no
+ * message has to ask for room. Each host releases its idle locks (idle.c), and the leader frees the entries that belong
+ * to no living host (expiry.c).
  *
  * A part is short while less than an eighth of it is free. New values may use only half of the cells. So for a while
- * after a value was refused, the cells are short from a little below that half.
+ * after a value was refused, the eighth is measured against that half.
  */
 #include "lib/job/advice.h"
 #include "tools/paxshmd/agent/internal.h"
@@ -13,7 +14,7 @@
 
 #define FULL_SAID_NS (60 * NS_PER_S)
 
-/* How many of `used` must go until an eighth is free, and at least `least`. */
+/* Returns how many of `used` entries must be freed so that an eighth of `of`, and at least `least`, is free. */
 static uint32_t excess(uint32_t used, uint32_t of, uint32_t least)
 {
 	uint32_t allowed = of - MIN(of, MAX(of / 8, least));

@@ -39,14 +39,15 @@ static void table_full(struct agent *a, uint32_t i)
 			settle_next_turn(a, i);
 		if (l->head || !gate_has_waiters(a, i))
 			return;
-		/* waiters at the gate cannot be refused: the cluster is asked for them now and then */
+		/* Waiters at the gate cannot be refused, so this host keeps asking the cluster for them. */
 		CHANGE(l->full_tries, 1);
 	}
 	recheck_pause(a, CAPACITY_PAUSE_NS);
 	recheck_later(a, i);
 }
 
-/* Not before other hosts have had some time: a program that polls with a short timeout expects no error. */
+/* A full table counts only after other hosts have had some time to make room, because a program that polls with a short
+ * timeout expects no error. */
 bool cluster_stays_full(const struct host_lock *l)
 {
 	return l->full_tries >= FULL_TRIES / 6 && !l->queued && !host_lock_is_granted(l);
@@ -62,7 +63,7 @@ void cluster_acquire_applied(struct agent *a, const struct command *c, enum lock
 	l = host_lock_of(a, i);
 	if (outcome == LOCK_QUEUED && l->state == HOST_LOCK_ACQUIRING) {
 		CHANGE(l->queued, 1);
-		host_lock_publish_gate(a, i); /* the row may be a new one since this host had the lock */
+		host_lock_publish_gate(a, i); /* the lock may have got a new row since this host last had it */
 	} else if (outcome == LOCK_BUSY && l->state == HOST_LOCK_TRYING) {
 		CHANGE(l->state, HOST_LOCK_NONE);
 		if (!settle_query_tries(a, i))
@@ -76,7 +77,8 @@ void cluster_acquire_applied(struct agent *a, const struct command *c, enum lock
 	settle_lock(a, i);
 }
 
-/* Permits that the host lock has seen before do not count. */
+/* Returns whether the table grants this lock to this host. A permit that the host lock has already seen does not
+ * count. */
 static bool is_granted_here(const struct agent *a, const struct host_lock *l, uint32_t row)
 {
 	struct lock_hold hold;
@@ -92,8 +94,8 @@ void cluster_cancel_applied(struct agent *a, const struct command *c)
 
 	if (!i || host_lock_of(a, i)->number != c->number || host_lock_of(a, i)->state != HOST_LOCK_CANCELLING)
 		return;
-	/* No command of this host about the key is under way behind the CANCEL. So a grant in the table came before it,
-	 * perhaps unseen in a snapshot. */
+	/* This host has issued no command about the key after the CANCEL. So a grant in the table came before the
+	 * CANCEL, and a snapshot may have hidden it. */
 	if (is_granted_here(a, host_lock_of(a, i), row)) {
 		cluster_granted(a, c->names, row);
 		return;
@@ -135,7 +137,7 @@ void cluster_wanted_elsewhere(struct agent *a, const struct command *c)
 		settle_lock(a, i);
 }
 
-/* Shared requests here may have waited behind that host, which wanted the lock exclusively. */
+/* Settles a shared lock again, because local readers may have been waiting behind the host that has cancelled. */
 void cluster_waiter_left(struct agent *a, const struct command *c)
 {
 	uint32_t i = host_lock_find(a, false, c->key, c->key_len);
@@ -144,8 +146,9 @@ void cluster_waiter_left(struct agent *a, const struct command *c)
 		settle_lock(a, i);
 }
 
-/* The sweep removed waiters of ended incarnations from these rows. All are looked at, even where this sweep changed
- * nothing: another host's release may have removed such a waiter before, without a message. */
+/* Settles the shared locks in the swept rows, whose local readers may have been waiting behind an ended incarnation.
+ * That includes rows which this sweep did not change, because another host's release may have removed such a waiter
+ * earlier without notice. */
 void cluster_swept(struct agent *a, const struct command *c)
 {
 	uint32_t end = MIN(a->tables->agreed.rows_high, c->row + SWEEP_ROWS - 1);
@@ -194,10 +197,11 @@ static void compare_delegated(struct agent *a, uint32_t i, uint32_t row, bool gr
 	    (hold.delegation != l->delegation && !l->queued && !l->conversion))
 		agent_fatal(a, "a snapshot grants another host a %s that this host holds", l->name ? "name" : "lock");
 	else
-		cluster_granted(a, l->name, row); /* the row names the gate again */
+		cluster_granted(a, l->name, row); /* this stores the gate in the row again */
 }
 
-/* The snapshot holds the answer to a command of this host that it never saw applied. */
+/* Brings a host lock in line with a snapshot, which may contain the result of a command that this host never saw
+ * applied. */
 static void compare(struct agent *a, uint32_t i, uint64_t last_number)
 {
 	struct host_lock *l = host_lock_of(a, i);
@@ -212,7 +216,7 @@ static void compare(struct agent *a, uint32_t i, uint64_t last_number)
 		return;
 	}
 	if (l->state == HOST_LOCK_NONE || l->state == HOST_LOCK_PERMITTED || l->number > last_number)
-		/* no answer is due, or it is still to come: a grant in the table is one that this host knows */
+		/* No command of this host lock was skipped, so this host already knows any grant in the table. */
 		return;
 	if (granted) {
 		cluster_granted(a, l->name, row);
@@ -223,7 +227,7 @@ static void compare(struct agent *a, uint32_t i, uint64_t last_number)
 	} else {
 		if (l->name && l->state == HOST_LOCK_ACQUIRING)
 			name_not_queued(a, i);
-		CHANGE(l->state, HOST_LOCK_NONE); /* refused: asked again while somebody waits */
+		CHANGE(l->state, HOST_LOCK_NONE); /* it was refused; this host asks again while somebody waits */
 	}
 	settle_lock(a, i);
 }
@@ -240,7 +244,8 @@ void cluster_snapshot_installed(struct agent *a)
 		if (a->state.locks[i].key_len)
 			compare(a, i, last_number);
 		if (a->state.locks[i].key_len && a->state.locks[i].name)
-			/* it may have changed, and those who have their answer may want it no more */
+			/* The name may have changed, and the requests that were just answered may have been its last
+			 * users. */
 			settle_lock(a, i);
 		agent_commit(a);
 	}

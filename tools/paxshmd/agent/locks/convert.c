@@ -117,7 +117,8 @@ static enum settled stay_exclusive(struct agent *a, uint32_t i)
 	return SETTLE_NEXT_TURN;
 }
 
-/* Tries wait for an answer of the cluster, but not for room or for an upgrade. */
+/* Refuses the try requests. A try may wait for the cluster's answer, but not for room in the table or for an upgrade of
+ * a host. */
 static enum settled pause_conversion(struct agent *a, uint32_t i)
 {
 	struct holder holder = shared_holder(a, i);

@@ -22,12 +22,13 @@ struct wanted_lock {
 	uint8_t key[KEY_MAX];
 };
 
-/* Orders all edges of the cluster. Only the highest edge of a cycle finds it, so one host logs it and one thread is
- * told. That is a thread that asked for -EDEADLK if there is one, and none if the deadlock is only possible. */
+/* A total order of all edges in the cluster. Only the search of a cycle's highest edge reports the cycle, so one host
+ * logs it and one thread is told. The order prefers a thread that asked for -EDEADLK. No thread gets that error if the
+ * deadlock is only possible. */
 struct edge_rank {
 	uint8_t standing; /* RANK_ bits */
 	uint16_t host;
-	uint64_t wait; /* names the wait on that host */
+	uint64_t wait; /* identifies the wait on that host */
 };
 
 #define RANK_ASKS 1u
@@ -49,19 +50,20 @@ struct edge {
 
 struct edge_query {
 	struct wanted_lock lock;
-	struct edge_rank rank; /* no higher edges are wanted … */
-	bool exact;            /* … and no lower ones */
+	struct edge_rank rank; /* the answer has no edges that rank higher … */
+	bool exact;            /* … and, if this is set, none that rank lower */
 };
 
 struct reported_wait {
 	uint32_t slot;                  /* 0: the record is free */
-	bool certain_due, possible_due; /* a search is to start: for its certain holds; for the others */
+	bool certain_due, possible_due; /* a search is due: for its certain holds, or for the others */
 	uint64_t id;                    /* its session's `opened` 32 | place 16 | number 16 */
 	struct wait_report report;
 	struct wanted_lock wanted;
 };
 
-/* Whether one holder alone keeps a request waiting. One of several permits does not: any other may be released. */
+/* Returns whether one holder alone keeps a request waiting. The holder of one of several permits does not, because any
+ * other permit may be released. */
 static inline bool holder_blocks(struct lock_access held, struct lock_access wanted)
 {
 	return !lock_fits(held, 1, wanted);
@@ -73,11 +75,11 @@ bool wanted_lock_equal(const struct wanted_lock *x, const struct wanted_lock *y)
 const char *edges_report(struct agent *a, uint32_t slot, const struct ring_request *r); /* NULL, or why it is invalid */
 struct edge_rank edges_rank(const struct agent *a, const struct reported_wait *w, bool possible);
 
-/* The edges of this host's holders of a lock that each keep the request waiting. Of those that lead to one lock,
- * only the highest. Returns how many. */
+/* Finds the edges of this host's holders of the queried lock, if each of them blocks the request. Of several edges that
+ * lead to the same lock, only the highest is kept. Returns the number of edges. */
 unsigned edges_find(struct agent *a, const struct edge_query *q, struct edge ret[EDGES_MAX]);
 
-/* Tells the thread of this rank that it is in a cycle. False: it was told before, or waits no longer. */
+/* Tells the thread with this rank that it is in a cycle. Returns false if it was told before, or no longer waits. */
 bool edges_tell(struct agent *a, const struct edge_rank *rank);
 
 /* ---- deadlock_search.c: follows edges from host to host ---- */
@@ -93,10 +95,10 @@ enum search_stage {
 };
 
 struct search {
-	uint64_t number;       /* of its queries in this stage; 0: it was never used */
-	uint64_t until_ns;     /* then it may be replaced, although answers are missing */
-	uint64_t question;     /* of the program in session `slot` */
-	uint32_t slot;         /* 0: it is for a wait */
+	uint64_t number;       /* identifies its queries in this stage; 0: this record was never used */
+	uint64_t until_ns;     /* from then on it may be replaced, even if answers are missing */
+	uint64_t question;     /* identifies the question of the program in session `slot` */
+	uint32_t slot;         /* 0: a reported wait started it, not a program's question */
 	uint32_t unanswered;   /* queries */
 	struct edge_rank rank; /* of that wait, or RANK_ANY */
 	uint8_t stage;         /* enum search_stage */

@@ -40,7 +40,8 @@ static bool still_waits(const struct agent *a, const struct reported_wait *w)
 	return atom_load_seq_cst(&rings->waits[w->report.place]) == w->report.number;
 }
 
-/* The record that has this session's place, else one whose wait has ended, else a new one. NULL: all are in use. */
+/* Returns the record for a wait: the one with this session and place, else one whose wait has ended, else a new one.
+ * Returns NULL if all are in use. */
 static struct reported_wait *record_for(struct agent *a, uint32_t slot, uint16_t place)
 {
 	struct deadlocks *d = &a->deadlocks;
@@ -188,7 +189,8 @@ unsigned edges_find(struct agent *a, const struct edge_query *q, struct edge ret
 	uint64_t hash = enclosing_hash(a->tables->space, q->lock.key, q->lock.key_len);
 	unsigned n = 0;
 
-	/* Without a lease, or before the locks of an ended incarnation are taken away, another host may hold it. */
+	/* This host reports no edges without a lease, or while it invalidates the locks of an ended incarnation,
+	 * because another host may hold the lock then. */
 	if (!lock || !leases_valid(a) || a->state.header->invalidate_at)
 		return 0;
 	for (const struct reported_wait *w = d->waits; w < d->waits + d->waits_high; w++)

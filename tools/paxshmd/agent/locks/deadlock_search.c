@@ -109,7 +109,8 @@ static void send_edge_answer(struct agent *a, uint16_t to, uint64_t number, uint
 
 /* ---- what an answer adds to a search ---- */
 
-/* Answers to an earlier stage, also to one of an earlier agent, must match no search. */
+/* Each stage gets a new query number, so that late answers to an earlier stage, or to an earlier agent, match no
+ * search. */
 static void enter_stage(struct agent *a, struct search *s, enum search_stage stage)
 {
 	s->stage = (uint8_t)stage;
@@ -143,7 +144,8 @@ static void close_cycle(struct agent *a, struct search *s, uint8_t node, const s
 	enter_stage(a, s, SEARCH_CONFIRMS);
 }
 
-/* The search of a wait is for cycles through that wait only: others have their own highest edge. */
+/* Adds an edge to the search tree, or closes a cycle with it. The search of a wait accepts only cycles through that
+ * wait, because any other cycle is found by the search of its own highest edge. */
 static void explore(struct agent *a, struct search *s, uint8_t node, const struct edge *e)
 {
 	uint8_t known = 0;
@@ -202,7 +204,8 @@ static void ask_host(struct agent *a, struct search *s, uint16_t host, uint8_t n
 	}
 }
 
-/* A host that has several permits of a semaphore is in the list as often, and is asked once. */
+/* Asks the hosts that hold the node's lock for their edges. A host with several permits is in the list several times,
+ * but is asked once. */
 static void ask_holders(struct agent *a, struct search *s, uint8_t node)
 {
 	const struct edge_query q = { .lock = s->nodes[node].edge.wanted, .rank = s->rank };
@@ -231,7 +234,8 @@ static void ask_again(struct agent *a, struct search *s, uint8_t node)
 	ask_host(a, s, q.rank.host, node, &q);
 }
 
-/* This host answers at once, so each loop may get more to do while it runs. */
+/* Sends the queries that are due. This host answers its own queries at once, so the search may grow or change its stage
+ * during each loop. */
 static void advance(struct agent *a, struct search *s)
 {
 	while (s->stage == SEARCH_EXPLORES && s->n_asked < s->n_nodes)
@@ -284,7 +288,8 @@ void receive_edge_answer(struct agent *a, uint16_t from, struct reader *r)
 
 /* ---- searches of waits ---- */
 
-/* When it may be replaced. A program needs time to fetch its answer. */
+/* Returns when the search's record may be reused. It is kept while answers are missing, and while a program has yet to
+ * fetch the result. */
 static uint64_t free_at(const struct search *s)
 {
 	return s->unanswered || s->slot ? s->until_ns : 0;
@@ -300,7 +305,7 @@ static struct search *free_soonest(struct search *searches, unsigned n)
 	return best;
 }
 
-/* Begins one of the searches that are due for this wait; that for its certain holds comes first. */
+/* Begins one of the searches that are due for this wait. The search for its certain holds comes first. */
 static void begin_for_wait(struct agent *a, struct search *s, struct reported_wait *w)
 {
 	bool possible = !w->certain_due;
@@ -311,7 +316,7 @@ static void begin_for_wait(struct agent *a, struct search *s, struct reported_wa
 	begin(a, s, &w->wanted, edges_rank(a, w, possible));
 }
 
-/* Waits take turns, so that each is served when there are more than searches. */
+/* The waits are served round robin, so that each gets its turn when there are more waits than search records. */
 void deadlock_tick(struct agent *a)
 {
 	struct deadlocks *d = &a->deadlocks;
@@ -342,8 +347,8 @@ uint64_t deadlock_wake_at(const struct agent *a)
 
 /* ---- searches of programs ---- */
 
-/* Begins the search if it is new, or if an answer seems lost. NULL: there is no room now, or the cycle that the program
- * has begun to read is gone. */
+/* Returns the search for a program's question, and begins it if it is new or an answer seems lost. Returns NULL if no
+ * record is free, or if the cycle that the program has begun to read is gone. */
 static struct search *search_for(struct agent *a, uint32_t slot, const struct ring_request *r)
 {
 	struct search *all = a->deadlocks.searches + SEARCHES_OF_WAITS, *s = all;

@@ -30,8 +30,8 @@ struct deadlock_member deadlock_member(const struct search *s, unsigned i)
 	return m;
 }
 
-/* Programs choose keys and their own names, so only printable characters reach the log. Of a long key the end is
- * shown, because paths differ there. */
+/* Returns a printable copy for the log, because programs can put any bytes into keys and their own names. Of a long key
+ * only the end is shown, because paths differ there. */
 static const char *printable(const void *bytes, size_t len, char out[KEY_SHOWN + 1])
 {
 	size_t n = MIN(len, KEY_SHOWN);
@@ -65,7 +65,7 @@ static const char *outcome(const struct search *s)
 	return s->rank.standing == RANK_ASKS ? "the first of these gets EDEADLK" : "terminate one of these programs";
 }
 
-/* The cycle ends with the wait that found it; the line begins with that one. */
+/* Logs the cycle, beginning with the wait that found it, which is the last member. */
 void deadlock_log(struct agent *a, const struct search *s)
 {
 	char cycle[CYCLE_BYTES];

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* delegation: what the cluster's grant of a lock allows this host: which tokens it may give, and in which mode. */
+/* delegation: what the cluster's grant of a lock allows this host: which tokens it may use, and in which mode. */
 #include "tools/paxshmd/agent/internal.h"
 
-/* Tokens that a delegation in EX may give, of those that the cluster reserves for it. */
+/* Returns how many of the `reserved` tokens a delegation in EX may use. */
 static uint32_t range_of(const struct agent *a, uint32_t reserved)
 {
 	return a->config.range ? MIN(a->config.range, reserved) : reserved;
 }
 
-/* A successor may write the terms again: no session is let in before this transaction is committed. A gate that cannot
- * be started gets no tokens, so the lock is released. */
+/* The gate's terms are written without undo. A successor can safely write them again, because no session is let in
+ * before this transaction is committed. A gate that cannot be started gets no tokens, so the lock is released. */
 void delegation_begin(struct agent *a, uint32_t i, const struct lock_hold *hold)
 {
 	struct host_lock *l = host_lock_of(a, i);
@@ -41,8 +41,8 @@ void delegation_begin(struct agent *a, uint32_t i, const struct lock_hold *hold)
 	reuse_delegated(a, l);
 }
 
-/* The log confirms a direct hand-off: sessions that use the lock go on, with the tokens that they have. The gate may be
- * open, so its delegation is rolled back together with the host lock's. */
+/* The log has confirmed a direct hand-off. Sessions that use the lock continue with the tokens that they have. The gate
+ * may be open, so its delegation is written under undo, and is rolled back together with the host lock's. */
 static void confirm(struct agent *a, uint32_t i, const struct lock_hold *hold)
 {
 	struct host_lock *l = host_lock_of(a, i);
@@ -75,12 +75,13 @@ void delegation_granted(struct agent *a, uint32_t i, uint32_t row)
 		permit_granted(a, i, &hold);
 	else if (l->state == HOST_LOCK_DELEGATED && l->queued)
 		confirm(a, i, &hold);
-	else if (l->state != HOST_LOCK_DELEGATED || l->delegation != hold.delegation) /* else it is known */
+	/* Nothing is done for a delegation that this host already knows. */
+	else if (l->state != HOST_LOCK_DELEGATED || l->delegation != hold.delegation)
 		delegation_begin(a, i, &hold);
 }
 
-/* While other hosts wait, local hand-overs are bounded. The bounds stand in the terms: sessions that release while the
- * gate is closing apply them as well as the agent. */
+/* While other hosts wait, local hand-overs are bounded. The bounds are stored in the gate's terms, so that sessions
+ * which release while the gate is closing apply them too. */
 void delegation_note_remote_waiters(struct agent *a, uint32_t i)
 {
 	struct host_lock *l = host_lock_of(a, i);
@@ -100,7 +101,8 @@ void delegation_note_remote_waiters(struct agent *a, uint32_t i)
 	}
 }
 
-/* Terms are not rolled back, except the delegation of an open gate. */
+/* Writes the gate's terms again from the host lock. A rollback does not restore them, except for the delegation of an
+ * open gate. */
 void delegation_restore_terms(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);

@@ -1,30 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * direct hand-off: the log has agreed on the wait queue already. So a host that releases a lock tells the first waiter
- * at once, beside the RELEASE for the log: that takes half a round trip, where a grant by the log takes one or two.
+ * direct hand-off: a host that releases a lock tells the first waiter at once, in addition to sending RELEASE to the
+ * log. That is possible because the log has already agreed on the wait queue. It takes half a round trip, whereas a
+ * grant through the log takes one or two.
  *
- * Why this is safe: while the first waiter's incarnation lives, the log can grant the lock to nobody else before it,
- * whatever becomes of the RELEASE, of its sender and of leaders. The first waiter leaves the queue only by its own
- * CANCEL, after which it ignores hand-offs, or when its incarnation is declared over, and then its lease has ended. So
- * a host is alone with the lock if it is the first waiter by its own tables, and hears, in the incarnation that was
- * meant, that the holder in these tables has released the very delegation that they show. Its host lock is DELEGATED
- * and `queued` until the log grants the lock. It releases nothing before: its RELEASE must name the grant.
+ * Why this is safe: while the first waiter's incarnation lives, the log cannot grant the lock to anybody else before
+ * it, whatever happens to the RELEASE, its sender or the leader. The first waiter leaves the queue only by its own
+ * CANCEL, after which it ignores hand-offs, or when it is declared down, by when its lease has ended. So host B has the
+ * lock exclusively if three things hold: B's own tables show B as the first waiter, the hand-off names B's incarnation,
+ * and it comes from the holder and names the delegation that these tables show. B's host lock is DELEGATED and `queued`
+ * until the log grants the lock. B does not release before then, because its RELEASE must name that grant.
  *
- * Tokens begin behind those that were used, as they would by the log. If either host dies before the log has its part,
- * the next delegation begins behind a whole range: the sender's own when that host is swept, or the one after what the
- * RELEASE said when it names an ended incarnation (lock_table.h). So no host hands off a delegation after it used half
- * of its range, and no host uses more than the other half before the log confirms.
+ * The receiver's tokens begin after those that the sender used, as they would through the log. If either host dies
+ * before its part is in the log, the next delegation skips a whole range. That range begins at the sender's first token
+ * if the sender is swept, or after the tokens that the RELEASE reports if it names an ended incarnation (lock_table.h).
+ * So a host hands off only a delegation that has used at most half of its range, and the receiver uses at most the
+ * other half before the log confirms.
  *
- * A hand-off that is lost, late, or meets tables that are behind does no harm: the log says the same. Old tables cannot
- * mislead the receiver: only its own CANCEL, the grant or the end of its incarnation takes it from the head of the
- * queue. The feed tells a host at once when it becomes the first waiter (feed.c), so its tables are soon new enough.
- * Until then it keeps the last hand-off that came too early, which is as safe as a frame that is late.
+ * A hand-off that is lost, late, or ahead of the receiver's tables does no harm, because the log grants the same. Old
+ * tables cannot mislead the receiver: only its own CANCEL, the grant or the end of its incarnation removes it from the
+ * head of the queue. The feed tells a host at once when it becomes the first waiter (feed.c), so its tables soon catch
+ * up. Until then it keeps the last hand-off that came too early, which is as safe as receiving that frame late.
  *
  * Without a link to the first waiter, the frame goes through the leader. The leader only forwards it, so none of the
  * above depends on that host. Two observers that often hand off to each other get a link (observer_links.c).
  *
  * The voter of a pool may end a waiter whose lease is valid, but only one that has renounced hand-offs (early_end.h). A
- * guest does so unless it has released a lock within the last second: hand-offs can double a contended lock's turns.
+ * guest renounces them unless it has released a lock within the last second, because hand-offs can double the
+ * throughput of a contended lock.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -51,7 +54,7 @@ static bool is_delegated_to(const struct agent *a, uint32_t row, uint16_t host, 
 	return v.host == host && v.delegation == delegation;
 }
 
-/* On a link of its own, or through the leader. */
+/* Returns whether a frame can reach the host, on a direct link or through the leader. */
 static bool can_reach(const struct agent *a, uint16_t host)
 {
 	return a->linked[host] || (host != a->config.self && a->linked[a->paxos.leader]);
@@ -97,7 +100,8 @@ void send_handoff(struct agent *a, const struct command *release)
 		send_link_wanted(a, to);
 }
 
-/* The log may still be on its way to this host when a hand-off comes by another link. */
+/* Keeps a hand-off for a retry if this host's tables may be behind. The hand-off comes on another link than the log,
+ * and can overtake it. */
 static void keep_if_early(struct agent *a, const struct handoff *h, uint32_t row)
 {
 	if (row && table_value(a->tables, row).delegation <= h->delegation)
@@ -182,7 +186,7 @@ void handoff_renounce(struct agent *a)
 		return;
 	for (const struct host_lock *l = a->state.locks + 1; l <= a->state.locks + a->state.header->locks_high; l++) {
 		if (l->key_len && l->state == HOST_LOCK_DELEGATED && l->queued)
-			return; /* it has this lock by hand-off, and the voter takes it for a waiter */
+			return; /* this host has the lock by hand-off, but the voter sees only a waiter */
 		waits |= l->key_len && l->state == HOST_LOCK_ACQUIRING;
 	}
 	a->no_handoff.looked = last;

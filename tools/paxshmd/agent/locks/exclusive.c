@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * While a lock is delegated to this host in EX, the word of its gate alone says who owns it (shm/gate/gate.h): a
- * session, nobody, or the agent. Sessions hand it over among themselves. The agent takes the gate back when somebody
- * waits whom the gate does not know: a request that came through the ring, or another host.
+ * session, nobody, or the agent. Sessions hand it over among themselves. The agent takes the gate back for a waiter
+ * that is not in the gate's queue: a request that came through a ring, or another host.
  *
- * The order of steps lets the successor of a killed agent do nothing twice:
+ * This order of steps ensures that the successor of a killed agent does nothing twice:
  *   - a gate is opened, or given to a session, only after the host lock's state that says so is committed, and never
  *     within a transaction with other changes;
  *   - the host lock names the request that is to get the gate (`granting`) first, so that a successor gives it to the
  *     same one;
  *   - a gate may be closed at any time: while the lock is delegated, it is opened again;
- *   - before the lock is released the agent closes the gate once more, which voids a choice of the next owner that a
- *     predecessor left half made.
+ *   - before the lock is released, the agent closes the gate once more. That cancels a choice of the next owner which a
+ *     previous agent left half done.
  *
  * While another host waits, local hand-overs are bounded (cohort locks: Dice, Marathe, Shavit 2012, section 2.2): at
  * most handover_max processes that waited longer than that host get the lock, for at most handover_ns. The first owner
@@ -21,8 +21,8 @@
 
 #include <errno.h>
 
-#define PASSES 64u      /* of one gate in one turn */
-#define FAILURES_MAX 2u /* tries to get the gate in one turn that other processes may spoil */
+#define PASSES 64u      /* the most steps at one gate in one turn */
+#define FAILURES_MAX 2u /* how often other processes may spoil a step at one gate in one turn */
 
 struct holder exclusive_holder(const struct agent *a, uint32_t i)
 {
@@ -37,7 +37,8 @@ struct holder exclusive_holder(const struct agent *a, uint32_t i)
 
 /* ---- granting to a request ---- */
 
-/* Also finishes what a predecessor began. False: somebody has overwritten the gate, and the request waits again. */
+/* Gives the gate to the request in `granting`, which a previous agent may have chosen. Returns false if a process has
+ * overwritten the gate; the request then waits again. */
 static bool finish_grant(struct agent *a, uint32_t i)
 {
 	struct host_lock *l = host_lock_of(a, i);
@@ -77,8 +78,8 @@ static bool finish_grant(struct agent *a, uint32_t i)
 	return true;
 }
 
-/* The gate is closed once more first: otherwise another thread of the same session could use a choice that a
- * predecessor left half made, and help itself to this very acquisition. */
+/* Grants the lock to the oldest request. The gate is closed once more first. Otherwise another thread of the same
+ * session could use a choice of owner that a previous agent left half done, and take this acquisition for itself. */
 static bool grant_oldest(struct agent *a, uint32_t i)
 {
 	struct host_lock *l = host_lock_of(a, i);
@@ -101,7 +102,8 @@ static bool grant_oldest(struct agent *a, uint32_t i)
 
 enum next_owner { NEXT_NOBODY, NEXT_REQUEST, NEXT_COUNT, NEXT_AT_GATE, NEXT_ELSEWHERE };
 
-/* Since when the oldest of those wait whom the gate does not know; NEVER: nobody does. */
+/* Returns since when the oldest waiter outside the gate's queue has waited, be it another host or a blocking request.
+ * Returns NEVER if there is none. */
 static uint64_t unseen_since_ns(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
@@ -115,7 +117,7 @@ static uint64_t unseen_since_ns(struct agent *a, uint32_t i)
 	return since_ns;
 }
 
-/* For a gate that the agent owns. */
+/* Decides who gets the lock next. The agent must own the gate. */
 static enum next_owner next_owner(struct agent *a, uint32_t i, uint64_t word)
 {
 	struct host_lock *l = host_lock_of(a, i);
@@ -128,7 +130,7 @@ static enum next_owner next_owner(struct agent *a, uint32_t i, uint64_t word)
 	delegation_note_remote_waiters(a, i);
 	if (!l->head && !record)
 		return l->remote_since_ns || l->release_unused || !reuse_keep_pays(a, l) ? NEXT_ELSEWHERE : NEXT_NOBODY;
-	if (gate_tokens_used(a, i) + 1 >= t->range) /* closing it once more takes one */
+	if (gate_tokens_used(a, i) + 1 >= t->range) /* closing the gate once more uses a token */
 		return NEXT_ELSEWHERE;              /* a new delegation brings new tokens */
 	if (l->remote_since_ns && !first &&
 	    (MIN(request_ns, record_ns) > l->remote_since_ns || (int32_t)(t->stop_at - gate_count(word) - 1) < 0 ||
@@ -136,7 +138,8 @@ static enum next_owner next_owner(struct agent *a, uint32_t i, uint64_t word)
 		return NEXT_ELSEWHERE;
 	if (l->head && request_ns <= record_ns && request_of(a, l->head)->op == REQUEST_COUNT)
 		return NEXT_COUNT;
-	if (l->head && request_ns <= record_ns) /* for a shared request the delegation must change its mode */
+	/* A shared request needs a new delegation in PR, so the lock is released. */
+	if (l->head && request_ns <= record_ns)
 		return request_of(a, l->head)->mode == LOCK_MODE_EX ? NEXT_REQUEST : NEXT_ELSEWHERE;
 	return NEXT_AT_GATE;
 }
@@ -161,7 +164,7 @@ static enum settled settle_held(struct agent *a, uint32_t i, uint64_t word)
 		gate_sweep(&a->gates, gate_owner(word), GATE_DIED, &(uint32_t){ i }, 1);
 		return SETTLE_NEXT_TURN;
 	}
-	if (leases_valid(a)) { /* else another host may hold it */
+	if (leases_valid(a)) { /* without a lease, another host may be the holder */
 		struct holder holder = exclusive_holder(a, i);
 
 		all_told = requests_refuse(a, i, REQUEST_TRY, -EBUSY, &holder);
@@ -194,7 +197,7 @@ enum settled exclusive_settle(struct agent *a, uint32_t i)
 		case NEXT_REQUEST: failures += !grant_oldest(a, i); break;
 		case NEXT_COUNT:
 			if (host_lock_of(a, i)->queued)
-				return SETTLED; /* its command names the log's grant */
+				return SETTLED; /* the ADD must name the log's grant, which has not come yet */
 			if (!commands_room(a))
 				return SETTLE_WITH_ROOM;
 			failures += !value_count_in_turn(a, i);
@@ -206,7 +209,7 @@ enum settled exclusive_settle(struct agent *a, uint32_t i)
 		case NEXT_NOBODY: agent_commit(a); return gate_open_to_next(a, i) ? SETTLED : SETTLE_NEXT_TURN;
 		case NEXT_ELSEWHERE:
 			if (host_lock_of(a, i)->queued)
-				return SETTLED; /* after a direct hand-off: the log's grant comes first */
+				return SETTLED; /* after a direct hand-off, RELEASE must wait for the log's grant */
 			if (!commands_room(a))
 				return SETTLE_WITH_ROOM;
 			if (gate_take_back(a, i, NEVER) == GATE_DONE)

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * expiry: the leader frees entries of the tables that no host will ever release: rows that only remember a death, and
- * the places of ended incarnations in the queue of a lock that is held for long.
+ * expiry: the leader frees entries of the tables that no host will ever release. These are rows that only keep an
+ * owner-died flag (a "death"), and the entries of ended incarnations in the queue of a lock that is held for long.
  *
- * Both expire when they are in the way, not with age. A remembered death tells the next holder to check its data, and
- * that holder may come months later.
+ * Both expire only when their space is needed, not with age. An owner-died flag tells the next holder to check its
+ * data, and that holder may come months later.
  *
  * The commands are harmless when repeated or late, so a new leader needs to know nothing of its predecessor.
  */
 #include "tools/paxshmd/agent/internal.h"
 
 #define LOOK_NS NS_PER_MS
-#define DEATH_NS 1000ull   /* of pause for each death that a look has passed: about a hundred times its cost */
+#define DEATH_NS 1000ull   /* extra pause for each death that a check has scanned; about a hundred times its cost */
 #define LOOK_ROWS 1024u    /* searched for ended waiters in one look */
 #define LOOK_COMMANDS 16u  /* of each kind in one look */
 #define UNDER_WAY_BEATS 4u /* until a command counts as lost */
@@ -28,8 +28,9 @@ static void propose(struct agent *a, const struct tables *t, struct command *c)
 
 /* ---- deaths ---- */
 
-/* Deaths are worth more than idle locks, and keep half of the rows and half of the cells. They give those cells up only
- * to a value that still waits when the hosts have had time to release idle locks. */
+/* Returns how many owner-died flags must expire to free cells. These flags are worth more than idle locks, so they may
+ * keep half of the rows and half of the cells. They lose that half of the cells only to a value that still waits after
+ * the hosts have had time to release their idle locks. */
 static uint32_t deaths_in_the_way_of_cells(struct agent *a, const struct tables *t)
 {
 	bool for_value = t == a->tables && capacity_value_waited_ns(a) >= CAPACITY_PATIENCE_NS / 4;
@@ -53,7 +54,8 @@ static void expire_deaths(struct agent *a, const struct tables *t)
 
 /* ---- waiters ---- */
 
-/* Begins long before the entries are short, because a pass over a large table takes many looks. */
+/* Proposes to remove the waiters of ended incarnations. This starts when half of the queue entries are used, because a
+ * pass over a large table takes many checks. */
 static void expire_waiters(struct agent *a, const struct tables *t, uint32_t *row)
 {
 	unsigned found = 0;
@@ -76,7 +78,8 @@ void expiry_applied(struct agent *a)
 	a->expiry.lost_at_ns = 0;
 }
 
-/* No timer: tables fill only by commands, each of which is an event, and a leader also wakes for its heartbeats. */
+/* This needs no timer: tables fill only by commands, each of which is an event, and a leader also wakes for its
+ * heartbeats. */
 void expiry_tick(struct agent *a)
 {
 	if (!a->commands.leading || a->now_ns < MAX(a->expiry.look_at_ns, a->expiry.lost_at_ns))

@@ -26,7 +26,7 @@ static void gate_wake(struct agent *a, uint32_t record)
 {
 	struct agent_action *action = agent_act(a, ACTION_WAKE_WAITER);
 
-	if (action) /* else it looks by itself after a second at most */
+	if (action) /* otherwise the waiter wakes by itself within a second */
 		action->record = record;
 }
 
@@ -50,7 +50,7 @@ uint32_t gate_tokens_used(const struct agent *a, uint32_t i)
 {
 	uint32_t used = gate_count(gate_word_of(a, i)) - gate_terms_of(a, i)->opened_at;
 
-	return MIN(used, LOCK_RANGE); /* more only if somebody wrote over it */
+	return MIN(used, LOCK_RANGE); /* it is higher only if a process has overwritten the count */
 }
 
 /* ---- delegations ---- */
@@ -63,15 +63,16 @@ bool gate_start(struct agent *a, uint32_t i, bool died, uint32_t *ret_count)
 
 		if (next == GATE_DONE)
 			return true;
-		if (next == GATE_LOST) /* the gate was not delegated, so a session that owns it wrote itself there */
+		/* No session can own a gate that was not delegated, so the owner has overwritten the word. */
+		if (next == GATE_LOST)
 			gate_invalidate(a, i);
 	}
 	*ret_count = gate_count(gate_word_of(a, i));
 	return false;
 }
 
-/* With an empty token range, a session that finds the gate open because somebody has overwritten it does not acquire
- * the lock. */
+/* The token range is emptied too. So a session cannot acquire the lock even if it finds the gate open because a process
+ * has overwritten it. */
 void gate_end_delegation(struct agent *a, uint32_t i)
 {
 	tally_gate(a, i);
@@ -96,8 +97,8 @@ static void step_records(struct agent *a, record_step *step, uint32_t first, uin
 	}
 }
 
-/* A process that overwrites the word all the time keeps a gate without tokens; sessions that acquired the lock before
- * see it by the incarnation. */
+/* If a process keeps overwriting the word, the gate cannot be taken, but it still loses its tokens. Sessions that
+ * acquired the lock earlier notice the loss by the incarnation. */
 void gate_invalidate(struct agent *a, uint32_t i)
 {
 	uint32_t owner, count, each = a->tables->records_each;
@@ -112,9 +113,9 @@ void gate_invalidate(struct agent *a, uint32_t i)
 	gate_end_delegation(a, i);
 }
 
-/* `remote_since_ns` is written before the gate is closed; while it is closing it may only become earlier. A closing
- * gate is left to its owner, who may surrender it at any moment: to close it then would raise the count behind
- * tally_gate(). */
+/* `remote_since_ns` is written before the gate is closed, and may only become earlier while the gate is closing. A gate
+ * that is already closing is not closed again. Its owner may surrender it at any moment, and closing it then would
+ * raise the count after tally_gate() has read it. */
 enum gate_next gate_take_back(struct agent *a, uint32_t i, uint64_t since_ns)
 {
 	struct gate_terms *t = gate_terms_of(a, i);
@@ -130,21 +131,21 @@ enum gate_next gate_take_back(struct agent *a, uint32_t i, uint64_t since_ns)
 		next = gate_close(&a->gates, i);
 	if (next == GATE_DONE)
 		return next;
-	recheck_later(a, i); /* a session that is killed between its release and the message about it tells nobody */
+	recheck_later(a, i); /* a session that is killed right after its release never reports it */
 	return GATE_WAITS;
 }
 
 /* ---- keys ---- */
 
-/* A session that still has the former key in mind sees by the serial that the gate is another's; those who wait already
- * are sent away. The count never restarts. */
+/* Raises the gate's serial, by which a session that remembers the former key sees that the gate now belongs to another
+ * lock. Threads that already wait there are sent away. The gate's count is never reset. */
 void gate_new_key(struct agent *a, uint32_t i)
 {
 	struct gate_terms *t = gate_terms_of(a, i);
 
 	gate_end_delegation(a, i);
 	atom_store_seq_cst(&t->serial, t->serial + 1);
-	atom_fence_seq_cst(); /* pairs with the arriver's: it pushes, then reads the serial */
+	atom_fence_seq_cst(); /* pairs with the fence of an arriving waiter, which pushes, then reads the serial */
 	if (gate_top(gate_word_of(a, i)))
 		gate_dismiss_waiters(a, i);
 }
@@ -177,11 +178,12 @@ void gate_dismiss_waiters(struct agent *a, uint32_t i)
 {
 	uint32_t count = 0;
 
-	if (cut_queue(a, i, &count)) /* else waiters look by themselves */
+	if (cut_queue(a, i, &count)) /* otherwise the waiters wake by themselves */
 		step_records(a, gate_repair_record, 1, a->gates.n_records, i, count);
 }
 
-/* Each step takes eight records out of the queue; some steps are to spare for waiters that arrive meanwhile. */
+/* Returns a bound on the steps through a queue. Each step removes eight records, and some extra steps allow for waiters
+ * that arrive meanwhile. */
 static uint32_t steps_through_queue(const struct agent *a)
 {
 	return a->gates.n_records / 8 + 4 * GATE_TRIES;
@@ -239,7 +241,8 @@ void gates_wake_chosen(struct agent *a)
 {
 	for (uint32_t r = 1; r <= a->gates.n_records; r++) {
 		if (!a->gates.slots[r])
-			r += a->tables->records_each - 1 - (r - 1) % a->tables->records_each; /* the next session's */
+			/* Skip the remaining records of this unused session slot. */
+			r += a->tables->records_each - 1 - (r - 1) % a->tables->records_each;
 		else if (gate_ring_chosen(&a->gates, r))
 			gate_wake(a, r);
 	}

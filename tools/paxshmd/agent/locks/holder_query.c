@@ -4,21 +4,23 @@
  * REQUEST_QUERYING looks into the tables and is answered from them, or asks that host until it answers or `give_up_ns`
  * is reached.
  *
- * Each answer was true at an instant within the call: the state of the holding host said so, or the tables showed no
- * holder. For a linearizable query they showed it at an index that the leader, under its lease, named as the highest it
- * had sent after the call began ("read index": Ongaro's thesis, 2014, 6.4).
+ * Each answer was true at some instant during the call: either the holding host's state said so, or the tables showed
+ * no holder. For a linearizable query, the tables must first reach the "read index": the highest slot that the leader,
+ * under its lease, had proposed at some time after the call began (Ongaro's thesis, 2014, 6.4).
  */
 #include "tools/paxshmd/agent/internal.h"
 
 #include <errno.h>
 
-#define LOOK_AGAIN_NS (2 * NS_PER_MS) /* "not mine": its release is on its way to this host's tables */
+/* the pause after a host has denied having the lock: its RELEASE is on its way here */
+#define LOOK_AGAIN_NS (2 * NS_PER_MS)
 
 /* ---- queries ---- */
 
-/* Hosts that share a lock are asked one after the other, so their answers alone cannot show that none of them used it
- * at one instant. Therefore each host that does not use the lock releases it when asked, until one names a process, or
- * the tables show no holder. This applies when more hosts than `host` may share it. */
+/* Returns whether the queried host must release the lock if it does not use it. That applies when other hosts than
+ * `host` may share the lock. They are asked one after the other, so their answers alone cannot show that none of them
+ * used it at one instant. Therefore each releases its unused share, until one names a process or the tables show no
+ * holder. */
 static bool must_release_unused(const struct agent *a, const struct request *r, uint16_t host)
 {
 	struct lock_value v = host_lock_value(a, &a->state.locks[r->lock]);
@@ -31,8 +33,8 @@ static bool must_release_unused(const struct agent *a, const struct request *r, 
 /* The field `try` of a query. */
 enum query_kind {
 	QUERY_HOLDER,
-	QUERY_TRY,       /* the lock is released if nobody uses it there */
-	QUERY_TRY_SHARED /* the same, about an exclusive delegation: a shared holder since then may be no conflict */
+	QUERY_TRY,       /* the queried host releases the lock if no process there uses it */
+	QUERY_TRY_SHARED /* the same, but only for an exclusive delegation: a shared one is no conflict */
 };
 
 static enum query_kind query_kind(const struct agent *a, const struct request *r, uint16_t to)
@@ -66,13 +68,13 @@ static void answer(struct agent *a, uint32_t i, int result, const struct holder 
 	settle_lock(a, lock);
 }
 
-/* The lock may be free now. */
+/* Queues a try request again, because the lock may be free now. */
 static void try_again(struct agent *a, uint32_t i)
 {
 	uint32_t lock = a->state.requests[i].lock;
 
 	request_unlink(a, i);
-	CHANGE(a->state.requests[i].since_ns, a->now_ns); /* was the time of the next query */
+	CHANGE(a->state.requests[i].since_ns, a->now_ns); /* until now it was the time of the next query */
 	request_wait(a, i);
 	settle_lock(a, lock);
 }
@@ -95,7 +97,7 @@ static bool is_delegated_exclusively(const struct host_lock *l)
 	return l->state == HOST_LOCK_DELEGATED && l->mode == LOCK_MODE_EX;
 }
 
-/* One of the local processes that hold it. */
+/* Returns one of the local processes that hold the lock. */
 static struct holder local_holder(const struct agent *a, uint32_t lock)
 {
 	return is_delegated_exclusively(&a->state.locks[lock]) ? exclusive_holder(a, lock)
@@ -109,7 +111,8 @@ struct holder query_holder_here(const struct agent *a, const uint8_t *key, uint3
 	return lock ? local_holder(a, lock) : (struct holder){ .host = a->config.self };
 }
 
-/* Another host to which the lock is delegated; of several, another one in each heartbeat. */
+/* Returns another host to which the lock is delegated, or 0. If there are several, the choice changes with each
+ * heartbeat. */
 static uint16_t other_holder(const struct agent *a, const struct lock_value *v)
 {
 	uint32_t skip = v->holders ? (uint32_t)(a->now_ns / a->config.heartbeat_ns % v->holders) : 0;
@@ -123,8 +126,8 @@ static uint16_t other_holder(const struct agent *a, const struct lock_value *v)
 	return other;
 }
 
-/* 0: no other host can have the lock. If the host that the tables name has released it, the first waiter may have it
- * already (direct_handoff.c). */
+/* Returns the host to ask for the holder, or 0 if no other host can have the lock. If the host that the tables name has
+ * released the lock, the first waiter may already have it (direct_handoff.c). */
 static uint16_t host_to_ask(const struct agent *a, const struct request *r, const struct lock_value *v)
 {
 	bool released = r->number || (v->host == a->config.self && v->incarnation == a->state.header->incarnation);
@@ -141,7 +144,8 @@ static void release_unused(struct agent *a, uint32_t lock)
 	settle_lock(a, lock);
 }
 
-/* Their RELEASE is under way. A try that asked again before it is applied would come back here at once. */
+/* Returns whether this host is queued behind its own permits, whose RELEASE is in flight. A try then stays in its
+ * query, because a retry before that RELEASE is applied would come back here at once. */
 static bool waits_behind_own_permits(const struct host_lock *l)
 {
 	return l->state == HOST_LOCK_ACQUIRING && l->queued;
@@ -154,11 +158,11 @@ static void look(struct agent *a, uint32_t i)
 	struct lock_value v = host_lock_value(a, l);
 
 	ASSERT(r->state == REQUEST_QUERYING);
-	if (l->name) { /* its program reads the rest from the tables, which are recent enough now */
+	if (l->name) { /* for a name, the program itself reads the tables, which are recent enough now */
 		answer(a, i, 0, NULL);
 		return;
 	}
-	/* by the tables, or by a direct hand-off */
+	/* This host has the lock exclusively, by the tables or by a direct hand-off. */
 	bool alone = is_delegated_exclusively(l);
 	uint16_t other = v.delegation && !alone ? host_to_ask(a, r, &v) : 0;
 	struct holder holder = local_holder(a, r->lock);
@@ -189,8 +193,8 @@ static void look(struct agent *a, uint32_t i)
 
 /* ---- the read index ---- */
 
-/* Only the leader knows it, while no other host can lead. The highest chosen slot would not do: a voter may know that a
- * slot is chosen before the leader does. */
+/* Returns whether this host knows the read index. Only a leader with a lease does. The index is its highest proposed
+ * slot, not its highest chosen one, because a follower may know that a slot is chosen before the leader does. */
 static bool know_index(const struct agent *a)
 {
 	return a->commands.leading && paxos_has_lease(&a->paxos, a->now_ns);
@@ -211,7 +215,8 @@ static void send_index(struct agent *a, uint16_t leader)
 	agent_frame_send(a, leader, &w);
 }
 
-/* One frame serves all requests that wait for it. Those that arrive while it is under way wait for the next. */
+/* Asks the leader for the read index. One query serves all requests that wait for it; requests that arrive while it is
+ * in flight wait for the next one. */
 static void ask_index(struct agent *a)
 {
 	uint16_t leader = a->paxos.leader;
@@ -229,7 +234,8 @@ static void ask_index(struct agent *a)
 	}
 }
 
-/* A message that is under way may have been answered before this request arrived, so the next one counts. */
+/* The request needs the answer to the next query, because the leader may have answered the one in flight before the
+ * request arrived. */
 static void want_index(struct agent *a, uint32_t i)
 {
 	CHANGE(a->state.requests[i].number, a->queries.index.number + 1);
@@ -256,7 +262,7 @@ void query_applied(struct agent *a)
 	}
 }
 
-/* A slot that the former leader sent may never be chosen: requests that wait for it ask the new leader. */
+/* Requests that wait for an index ask the new leader, because the former leader's slot may never be chosen. */
 void query_leader_changed(struct agent *a)
 {
 	a->queries.index.slot = a->queries.index.sent_ns = 0;
@@ -331,8 +337,8 @@ enum query_answer {
 	ANSWER_UNUSED
 }; /* delegated to that host, but none of its processes holds it */
 
-/* Monotonic clocks of two hosts cannot be compared, so the answer says for how long. 0: not known, or a process
- * overwrote it. */
+/* Returns for how long the holder has had the lock, because the monotonic clocks of two hosts cannot be compared.
+ * Returns 0 if that is unknown, or if a process has overwritten the time. */
 static uint64_t held_for_ns(const struct agent *a, const struct holder *holder)
 {
 	uint64_t now_ns = agent_monotonic_ns(a, a->now_ns);
@@ -364,7 +370,7 @@ void receive_holder_query(struct agent *a, uint16_t from, struct reader *r)
 	uint32_t len = get_u8(r);
 	const unsigned char *key = get_bytes(r, len);
 
-	/* Without a valid lease this state may be outdated. The other host asks again. */
+	/* Without a valid lease this host's state may be outdated, so it does not answer. The other host asks again. */
 	if (!reader_done(r) || !len || !leases_valid(a))
 		return;
 	uint32_t lock = host_lock_find(a, false, key, len);

@@ -42,7 +42,7 @@ uint32_t host_lock_find(const struct agent *a, bool name, const void *key, uint3
 	return host_lock_find_hashed(a, name, key, len, hash_of(name, key, len));
 }
 
-/* For a long key, claim_hash() equals key_hash(). */
+/* Returns the host lock's row. A long key is not hashed again, because its claim_hash() equals its key_hash(). */
 static uint32_t row_of(const struct agent *a, const struct host_lock *l, uint32_t len)
 {
 	if (l->name || len <= KEY_SHORT)
@@ -104,7 +104,8 @@ bool host_lock_issue(struct agent *a, struct host_lock *l, struct command *c)
 	return number != 0;
 }
 
-/* One for each request that there can be, and one for each command under way that no request waits for. */
+/* The limit is one host lock for each possible request, plus one for each command in flight, whose host lock may have
+ * no request left. */
 bool host_lock_has_room(const struct agent *a)
 {
 	const struct agent_state_header *p = a->state.header;
@@ -112,8 +113,8 @@ bool host_lock_has_room(const struct agent *a)
 	return p->locks_used < MIN(p->n_locks, p->n_requests + (p->next_number - p->first_number));
 }
 
-/* A free host lock remembers its key: when a contended lock returns, its use counts go on. For another key, the former
- * one's row must not lead to this gate any more. Rows of names lead to none. */
+/* Returns whether this free host lock last had the same key. If so, its use counts continue, as when a contended lock
+ * returns. If not, the former key's row must no longer point to this gate. Rows of names never point to a gate. */
 static bool had_key(struct agent *a, uint32_t i, bool name, const void *key, uint32_t len)
 {
 	const struct host_lock *l = &a->state.locks[i];
@@ -176,7 +177,7 @@ void host_lock_free(struct agent *a, uint32_t i)
 	CHANGE(l->next, p->locks_free);
 	CHANGE(l->former_key_len, l->key_len);
 	CHANGE(l->key_len, 0);
-	gate_new_key(a, i); /* at once, or sessions with the old key would return here for ever */
+	gate_new_key(a, i); /* do it now, or sessions with the old key would keep coming to this gate */
 	CHANGE(p->locks_free, i);
 	CHANGE(p->locks_used, p->locks_used - 1);
 }

@@ -2,22 +2,23 @@
 /*
  * idle: releases locks that are delegated to this host and that no process uses.
  *
- * An idle lock stays here, so that its next use needs no message, until another host wants it, until it was not used
- * for keep_ns, or until host locks or the cluster's tables run short (capacity.c): then a clock sweep evicts those that
- * were not used since it last came by. A request that finds no host lock waits in its ring while one can be freed.
+ * An idle lock stays on this host, so that its next use needs no message. It is released when another host wants it, or
+ * when it was not used for keep_ns. When the host locks or the cluster's tables are nearly full (capacity.c), a clock
+ * sweep evicts the locks that were not used since its last visit. A request that finds no free host lock waits in its
+ * ring as long as one can be freed.
  *
- * A host that is killed takes its idle locks along: other hosts wait for its lease, and are told that a holder died. A
- * batch system kills the agent of a job as soon as a step's program has ended. Such a host (may_be_killed) therefore
- * keeps few locks (reuse.c), and drains whenever a session ends: it releases all idle locks, and answers a close only
- * when the cluster knows.
+ * If a host is killed, other hosts must wait for its lease before they get its idle locks, and are told that a holder
+ * died. A batch system kills the agent of a job as soon as a step's program has ended. Such a host (may_be_killed)
+ * therefore keeps few locks (reuse.c), and drains whenever a session ends: it releases all idle locks, and answers the
+ * session's close only when those releases are applied.
  */
 #include "tools/paxshmd/agent/internal.h"
 
 #define PASS_STEPS 16u  /* a pass over many locks has at least so many steps, */
 #define STEP_LOCKS 512u /* and none of them looks at more locks */
-#define SWEEP_LOCKS 64u /* looked at in one turn while room is short */
+#define SWEEP_LOCKS 64u /* locks that the clock sweep visits in one turn */
 #define SWEEP_LOCK_NS 1000ull
-#define RETRY_NS NS_PER_MS /* until the sweep goes on for a request */
+#define RETRY_NS NS_PER_MS /* the pause before the sweep continues for a waiting request */
 #define DRAIN_SCANS 2u     /* the second finds grants that were under way during the first */
 
 /* ---- eviction ---- */
@@ -31,7 +32,8 @@ static bool is_idle(const struct agent *a, uint32_t i)
 	       (l->mode == LOCK_MODE_PR ? !shared_is_held(a, i) : gate_owner(gate_word_of(a, i)) == 0);
 }
 
-/* The session that surrendered the gate was killed before it could tell the agent, or a process overwrote the gate. */
+/* Returns whether the gate is stuck without anybody having told the agent. Either the session that surrendered it was
+ * killed before it could report that, or a process has overwritten it. */
 static bool is_forgotten(const struct agent *a, uint32_t i)
 {
 	uint64_t word = gate_word_of(a, i);
@@ -53,7 +55,7 @@ static void evict_if_idle(struct agent *a, uint32_t i)
 	agent_commit(a);
 }
 
-/* Releases an idle lock. False: a process has just come for it, or the command has no room. */
+/* Releases an idle lock. Returns false if a process has just arrived for it, or if the command has no room. */
 static bool release_now(struct agent *a, uint32_t i)
 {
 	if (readers_remain(a, i))
@@ -75,7 +77,8 @@ static uint32_t sweep_next(struct agent *a)
 	return a->idle.sweep_lock;
 }
 
-/* CAPACITY_ bits. Every lock takes a row, as it takes a host lock. */
+/* Returns the CAPACITY_ bits of what is nearly full. A lack of host locks counts as CAPACITY_ROWS, because every lock
+ * takes one of each. */
 static unsigned lacking(const struct agent *a)
 {
 	return capacity_short(a, a->tables) | (capacity_host_locks_short(a) ? CAPACITY_ROWS : 0);
@@ -96,8 +99,8 @@ static void sweep(struct agent *a)
 	}
 }
 
-/* A host whose programs do nothing has few turns, and its idle locks may be all that fills the table. Two passes find
- * them. */
+/* Makes the clock sweep do two full passes on a timer, which finds all idle locks. A host whose programs do nothing has
+ * few turns, and its idle locks may be what fills the table. */
 void idle_table_full(struct agent *a, const struct command *c)
 {
 	if (c->kind == COMMAND_VALUE)
@@ -106,8 +109,9 @@ void idle_table_full(struct agent *a, const struct command *c)
 		a->idle.hurry_locks = 2 * a->state.header->locks_high;
 }
 
-/* How many host locks the sweep may pass for one request. Two passes find any idle lock. But programs that find the
- * table full may ask again at once, so each passed lock costs SWEEP_LOCK_NS of time in the long run. */
+/* Returns how many host locks the sweep may visit for one request. Two passes (`all`) find any idle lock. But programs
+ * that find the table full may ask again at once, so in the long run the sweep visits only one lock per
+ * SWEEP_LOCK_NS. */
 static uint32_t sweep_reach(const struct agent *a, uint64_t all)
 {
 	uint64_t owed = a->idle.sweep_ns > a->now_ns ? (a->idle.sweep_ns - a->now_ns) / SWEEP_LOCK_NS : 0;
@@ -115,8 +119,8 @@ static uint32_t sweep_reach(const struct agent *a, uint64_t all)
 	return (uint32_t)MAX(MIN(all, SWEEP_LOCKS), all - MIN(all, owed));
 }
 
-/* Releases one idle lock now, which frees a host lock. After a pass in vain, one that was used lately will do. Returns
- * the length of its key; 0: none was found. */
+/* Releases one idle lock now, which frees a host lock. After a whole pass without success, it also takes a lock that
+ * was used recently. Returns the length of the lock's key, or 0 if none was found. */
 static uint32_t evict_one(struct agent *a)
 {
 	struct idle *idle = &a->idle;
@@ -139,7 +143,8 @@ static uint32_t evict_one(struct agent *a)
 	return evicted;
 }
 
-/* One eviction may not be enough: commands under way count as room, and that ends when they are applied. */
+/* Evicts idle locks until the request can get a host lock, and returns true if the request must wait. One eviction may
+ * not be enough, because each command in flight adds room only until it is applied (host_lock_has_room()). */
 static bool make_room(struct agent *a, const struct ring_request *r, uint64_t since)
 {
 	while (request_lacks_host_lock(a, r)) {
@@ -155,9 +160,9 @@ static bool make_room(struct agent *a, const struct ring_request *r, uint64_t si
 	return false;
 }
 
-/* A program with many requests in flight fills the cluster's table faster than the sweep of each turn empties it. So
- * once the commands under way could fill it, each new key displaces idle locks, whose RELEASE goes first: one for its
- * row, and up to one for each of its cells. */
+/* Evicts idle locks for a new key if the commands in flight could fill the cluster's table: one lock for its row, and
+ * up to one for each of its cells. Their RELEASEs precede the new ACQUIRE. Without this, a program with many requests
+ * in flight would fill the table faster than the sweep empties it. */
 static void make_room_in_cluster(struct agent *a, const struct ring_request *r)
 {
 	const struct tables *t = a->tables;
@@ -215,7 +220,8 @@ static void continue_pass(struct agent *a)
 	a->idle.pass_at_ns = MAX(a->idle.pass_at_ns, a->idle.pass_ns);
 }
 
-/* Names are never idle, and no lock comes without a command. */
+/* No pass is needed if the last one found only names, which are never idle, and no command was issued since, because
+ * every new lock needs a command. */
 static bool needs_pass(const struct agent *a)
 {
 	return a->config.keep_ns && a->state.header->locks_used &&
@@ -224,8 +230,8 @@ static bool needs_pass(const struct agent *a)
 
 /* ---- all at once ---- */
 
-/* Otherwise other hosts would wait for the end of this host's lease, and be told that a holder died. Locks for which no
- * command has room wait for that all the same. */
+/* Releases all idle locks, as far as commands have room. For a lock that stays here, other hosts would have to wait for
+ * the end of this host's lease, and would be told that a holder died. */
 void idle_release_all(struct agent *a)
 {
 	for (uint32_t i = 1; i <= a->state.header->locks_high && commands_room(a); i++)
@@ -241,7 +247,7 @@ void idle_drain(struct agent *a)
 	a->idle.drain_number = 0;
 }
 
-/* A new incarnation numbers its commands anew. */
+/* The second comparison detects a new incarnation, whose command numbers start again at 1. */
 static bool drain_awaits_commands(const struct agent *a)
 {
 	const struct agent_state_header *p = a->state.header;
@@ -249,7 +255,7 @@ static bool drain_awaits_commands(const struct agent *a)
 	return p->first_number < a->idle.drain_number && a->idle.drain_number <= p->next_number;
 }
 
-/* Also without a link: the pool's next voter comes within seconds. */
+/* The drain continues even without a link to the leader, because the pool's next voter comes within seconds. */
 bool idle_is_draining(const struct agent *a)
 {
 	return (a->idle.drain_scans || drain_awaits_commands(a)) && agent_registered(a) && leases_valid(a);

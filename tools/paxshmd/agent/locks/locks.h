@@ -17,24 +17,26 @@ struct agent;
 #define HOST_LOCK_HEAD offsetof(struct host_lock, key) /* what changes while a host lock keeps its key */
 
 struct host_lock *host_lock_of(struct agent *a, uint32_t lock);
-struct tables *host_lock_table(const struct agent *a, bool name); /* which the cluster has agreed on */
+struct tables *host_lock_table(const struct agent *a, bool name); /* the lock table, or that of names */
 uint32_t host_lock_find(const struct agent *a, bool name, const void *key, uint32_t len); /* 0: none */
-bool tokens_exhausted(struct agent *a, uint32_t lock); /* this host must not ask for it: token_limit.c */
+/* Returns whether this host must not ask for the lock, because the era's tokens are used up (token_limit.c). */
+bool tokens_exhausted(struct agent *a, uint32_t lock);
 uint32_t host_lock_find_hashed(const struct agent *a, bool name, const void *key, uint32_t len, uint64_t hash);
 uint32_t host_lock_row(const struct agent *a, const struct host_lock *l);            /* in its table; 0: none */
 struct lock_value host_lock_value(const struct agent *a, const struct host_lock *l); /* of that row; zeros: none */
-uint32_t host_lock_remote_waiters(const struct agent *a, const struct host_lock *l); /* other hosts */
+uint32_t host_lock_remote_waiters(const struct agent *a, const struct host_lock *l); /* how many other hosts wait */
 bool host_lock_is_granted(const struct host_lock *l);                                /* DELEGATED or PERMITTED */
 bool host_lock_is_here(const struct host_lock *l); /* it is delegated to this host, or a process here has a permit */
 bool host_lock_has_room(const struct agent *a);
 uint32_t host_lock_new(struct agent *a, bool name, const void *key, uint32_t len); /* 0: no room */
 void host_lock_free(struct agent *a, uint32_t lock);                               /* its state is NONE */
 
-/* Issues a command about the key of the host lock, which notes its number; false: no room. */
+/* Issues a command about the host lock's key, and stores its number in the host lock. Returns false if there is no room
+ * for a command. */
 bool host_lock_issue(struct agent *a, struct host_lock *l, struct command *c);
 
-/* Programs find the host lock's gate through the lock's table row, whichever host holds the lock: they see there who
- * waits, and use counts. */
+/* Stores the host lock's gate in the lock's table row, whichever host holds the lock. Programs find the gate through
+ * the row, and read the waiters and the use counts there. */
 void host_lock_publish_gate(struct agent *a, uint32_t lock);
 
 /* ---- requests.c: records of what programs asked for ---- */
@@ -49,7 +51,7 @@ struct holder {
 struct holder session_holder(const struct agent *a, uint32_t slot, uint64_t token, uint64_t since_ns);
 struct holder shared_holder(const struct agent *a, uint32_t lock); /* one of those in REQUEST_SHARING */
 
-/* Whether a process holds the lock. A reader that was too quick to be named is known by its token alone. */
+/* Returns whether a process holds the lock. A reader that released too quickly to be identified has only a token. */
 static inline bool holder_exists(const struct holder *h)
 {
 	return h->pid || h->token;
@@ -57,15 +59,17 @@ static inline bool holder_exists(const struct holder *h)
 
 struct requests {
 	uint32_t querying;    /* in REQUEST_QUERYING */
-	uint32_t queries;     /* how many came into that state so far */
-	uint64_t transaction; /* that `answered` belongs to */
-	unsigned answered;    /* by requests_refuse() */
+	uint32_t queries;     /* how many requests have entered that state so far */
+	uint64_t transaction; /* the transaction that `answered` belongs to */
+	unsigned answered;    /* requests answered in it: requests_transaction_has_room() */
 };
 
 struct request *request_of(struct agent *a, uint32_t request);
-/* What a program names in REQUEST_RELEASE: the generation of the record, above its index. */
+/* Returns the id by which a program releases this request: the record's generation in the high half, and its index in
+ * the low half. */
 uint64_t request_claim(struct agent *a, uint32_t request);
-bool request_lacks_host_lock(const struct agent *a, const struct ring_request *r); /* and nothing else */
+/* Returns whether the request needs a new host lock, and the lack of a free one is its only obstacle. */
+bool request_lacks_host_lock(const struct agent *a, const struct ring_request *r);
 
 /* What a request that is WAITING or QUERYING asks for. */
 static inline struct lock_access request_access(const struct request *r)
@@ -73,26 +77,27 @@ static inline struct lock_access request_access(const struct request *r)
 	return (struct lock_access){ (uint8_t)r->mode, r->op == REQUEST_PERMIT ? (uint16_t)r->limit : 0 };
 }
 
-struct lock_access host_lock_wanted(struct agent *a, uint32_t lock); /* by its oldest waiter */
+struct lock_access host_lock_wanted(struct agent *a, uint32_t lock); /* what its oldest waiter asks for */
 
-/* 0: no room for it, or for a host lock. */
+/* Creates a request, and its host lock if necessary. Returns 0 if there is no room for either. */
 uint32_t request_new(struct agent *a, uint32_t slot, const struct ring_request *r);
 void request_free(struct agent *a, uint32_t request); /* it is in no list */
 
 void request_wait(struct agent *a, uint32_t request); /* at the end of the queue */
 void request_query(struct agent *a, uint32_t request, enum query_stage stage);
 void request_share(struct agent *a, uint32_t request);
-/* WATCHING or REPORTING */
+/* Adds the request to its host lock's `watches`, in the state WATCHING or REPORTING. */
 void request_watch(struct agent *a, uint32_t request, enum request_state state, uint64_t number);
 void request_unlink(struct agent *a, uint32_t request); /* out of its list, without an answer */
 
-/* Answer its call. */
+/* These two answer the request's call. */
 void request_complete(struct agent *a, uint32_t request, struct ring_completion *completion);    /* the request stays */
 void request_answer(struct agent *a, uint32_t request, int result, const struct holder *holder); /* frees it */
 
 /* Whether the current transaction has room for one more request that is answered while others wait. */
 bool requests_transaction_has_room(struct agent *a);
-/* Answers the waiting requests that have this flag (0: all). False: the rest needs another transaction. */
+/* Answers the waiting requests that have this flag (0: all of them). Returns false if the rest needs another
+ * transaction. */
 bool requests_refuse(struct agent *a, uint32_t lock, uint8_t flag, int result, const struct holder *holder);
 
 void requests_rebuild(struct agent *a); /* after a restart */
@@ -102,62 +107,65 @@ void requests_rebuild(struct agent *a); /* after a restart */
 /* A step at a gate is repeated while other processes change the same words. After this many tries the gate is skipped
  * and revisited later: only a faulty process writes there all the time. */
 #define GATE_TRIES 4u
-/* The same where processes that work correctly may be in the way and what follows relies on the step. */
+/* The limit for a step that must succeed, and with which correct processes may compete. */
 #define GATE_TRIES_SURE 1024u
 
 bool gate_session_owns(uint64_t word);
 bool gate_owner_is_nobody(const struct agent *a, uint64_t word); /* the owner is a slot without a session */
 uint32_t gate_tokens_used(const struct agent *a, uint32_t lock); /* of the current delegation */
 
-/* Delegations. Starting one fails while a process overwrites the gate all the time. */
+/* These begin and end a delegation at the gate. gate_start() fails if a process keeps overwriting the gate. */
 bool gate_start(struct agent *a, uint32_t lock, bool died, uint32_t *ret_count);
 void gate_end_delegation(struct agent *a, uint32_t lock);
 void gate_invalidate(struct agent *a, uint32_t lock); /* also takes the lock from a session that holds it */
 
-/* Asks for the gate. Those who wait there since before `since_ns` may still get the lock first. DONE: the agent owns
- * the gate; WAITS. */
+/* Takes the gate back for the agent. Threads that have waited there since before `since_ns` may still get the lock
+ * first. Returns GATE_DONE if the agent owns the gate now, and otherwise GATE_WAITS. */
 enum gate_next gate_take_back(struct agent *a, uint32_t lock, uint64_t since_ns);
 
-/* Keys. */
+/* These prepare a gate for another key. */
 void gate_new_key(struct agent *a, uint32_t lock);
 void gate_reset_counts(struct agent *a, uint32_t lock); /* the use counts that programs see start again */
 
 /* The wait queue of a gate that the agent owns. */
 uint32_t gate_oldest_waiter(struct agent *a, uint32_t lock); /* its record; 0: none */
 bool gate_has_waiters(struct agent *a, uint32_t lock);
-void gate_dismiss_waiters(struct agent *a, uint32_t lock); /* all of them arrive anew */
-/* To the oldest waiter, else to any session. False: not yet, because other processes keep changing it. */
+void gate_dismiss_waiters(struct agent *a, uint32_t lock); /* empties the queue; each waiter starts its acquire again */
+/* Opens the gate to its oldest waiter, or else to any session. Returns false if that must be repeated, because other
+ * processes keep changing the gate. */
 bool gate_open_to_next(struct agent *a, uint32_t lock);
 
 void gate_log_damage(struct agent *a, uint32_t lock, const char *what);
-void gates_wake_chosen(struct agent *a); /* waiters that a killed session chose and may not have woken */
+void gates_wake_chosen(struct agent *a); /* wakes the waiters that a killed session chose and may not have woken */
 
 /* ---- delegation.c: what a grant of the cluster allows ---- */
 
-/* In the current transaction: by the lock's table row; or before the log says so, with these values. */
+/* Both begin a delegation in the current transaction: the first from the lock's table row, the second from the given
+ * values, which may come from a direct hand-off. */
 void delegation_granted(struct agent *a, uint32_t lock, uint32_t row);
 void delegation_begin(struct agent *a, uint32_t lock, const struct lock_hold *hold);
-void delegation_note_remote_waiters(struct agent *a, uint32_t lock); /* from then on local hand-overs are bounded */
-void delegation_restore_terms(struct agent *a, uint32_t lock);       /* after a restart */
+/* Notes whether other hosts wait for the lock. While they do, local hand-overs are bounded. */
+void delegation_note_remote_waiters(struct agent *a, uint32_t lock);
+void delegation_restore_terms(struct agent *a, uint32_t lock); /* after a restart */
 
 /* ---- settle_queue.c: host locks to settle again ---- */
 
 /* What a host lock needs next. */
 enum settled {
-	SETTLED,            /* nothing until something changes */
-	SETTLE_NEXT_TURN,   /* more of the same, after other locks had their turn */
-	SETTLE_WITH_ROOM,   /* a command */
-	SETTLE_AFTER_PAUSE, /* another look */
+	SETTLED,            /* it needs nothing until something changes */
+	SETTLE_NEXT_TURN,   /* it continues in the next turn, after the other locks */
+	SETTLE_WITH_ROOM,   /* it continues when there is room for a command */
+	SETTLE_AFTER_PAUSE, /* it is checked again after a pause */
 	SETTLE_ACQUIRE,     /* the permits of this host do not keep it from asking the cluster */
-	SETTLE_RELEASE,     /* nobody here is next: the lock goes back to the cluster. The agent owns its gate */
+	SETTLE_RELEASE,     /* no local process is next, so the lock is released; the agent owns its gate */
 };
 
 struct settle_queue {
 	uint32_t *ring, first, count;
 	uint8_t *queued;  /* [lock] */
-	bool next_turn;   /* some need no command, only a transaction of their own */
+	bool next_turn;   /* some queued locks must be settled even if no command has room */
 	uint32_t pass_at; /* the next host lock of a pass over all of them; 0: there is none */
-	bool pass_again;  /* and another one follows */
+	bool pass_again;  /* another pass follows the current one */
 };
 
 struct recheck {
@@ -169,31 +177,33 @@ struct recheck {
 void settle_with_room(struct agent *a, uint32_t lock);
 void settle_next_turn(struct agent *a, uint32_t lock);
 void settle_all_next_turn(struct agent *a);
-/* The same, some in each turn: all of a million at once would take longer than the leader's lease. */
+/* Queues all host locks, some in each turn. Settling a million at once would take longer than the leader's lease. */
 void settle_all_soon(struct agent *a);
 bool settle_pass_goes_on(const struct agent *a);
 bool settle_due(const struct agent *a); /* the next turn should follow at once */
-/* A turn takes `count` host locks, while a command has room or settle_queue_begin() said true. */
+/* Begins a turn. Returns true if all queued host locks must be settled, and false if the turn may stop when no command
+ * has room. */
 bool settle_queue_begin(struct agent *a);
 uint32_t settle_queue_take(struct agent *a);
 
-/* Rechecks find what nobody reports, such as the release of a session that was killed before it could tell. The pause
- * doubles each time. */
+/* A recheck settles a host lock again after a pause, which doubles each time. It finds changes that nobody reports,
+ * such as a release by a session that was killed before it could tell the agent. */
 void recheck_later(struct agent *a, uint32_t lock);
 void recheck_pause(struct agent *a, uint64_t pause_ns);
 void recheck_soon(struct agent *a); /* a session has ended, and may have released any of them */
-void recheck_tick(struct agent *a); /* due ones: into the queue */
+void recheck_tick(struct agent *a); /* moves the due host locks into the settle queue */
 uint64_t recheck_wake_at(const struct agent *a);
 
 /* ---- settle_level.c: requests that need every host to have a level ---- */
 
 struct settle_level {
-	uint32_t awaited;   /* a bit for each level of which a request waits to know */
+	uint32_t awaited;   /* a bit for each level whose availability a request waits to learn */
 	uint64_t logged_ns; /* when a refusal was last logged */
 };
 
-/* Before a command of this level is issued. 0: all hosts can read it. -EAGAIN: that is not known yet, and all host
- * locks are settled when it is. -EOPNOTSUPP: a host is too old, and the log says which; the request gets that. */
+/* Checks whether a command of this level may be issued. Returns 0 if all hosts can read it. Returns -EAGAIN if that is
+ * not known yet; all host locks are settled once it is. Returns -EOPNOTSUPP, for the request, if a host is too old, and
+ * logs which one. */
 int settle_level_check(struct agent *a, uint32_t level);
 void settle_level_tick(struct agent *a);
 
@@ -207,12 +217,14 @@ void exclusive_rebuild(struct agent *a); /* after a restart: finishes what the p
 
 /* ---- readers.c: processes that share a lock without the agent ---- */
 
-void readers_count(struct agent *a, uint32_t lock);    /* adds the tokens that readers drew to `shared_tokens` */
-uint64_t readers_draw(struct agent *a, uint32_t lock); /* for a grant by the agent; 0: the range is used up */
+void readers_count(struct agent *a, uint32_t lock); /* adds the tokens that readers took to `shared_tokens` */
+/* Allocates a token for a grant by the agent. Returns 0 if the range is used up. */
+uint64_t readers_draw(struct agent *a, uint32_t lock);
 
-void readers_open(struct agent *a, uint32_t lock);  /* commits */
-void readers_close(struct agent *a, uint32_t lock); /* also before the host lock's range changes */
-/* Closes. False: no reader holds the lock, and none can come. True: one of them will report its release. */
+void readers_open(struct agent *a, uint32_t lock);  /* lets readers in without the agent; commits */
+void readers_close(struct agent *a, uint32_t lock); /* stops that; also needed before the range changes */
+/* Closes the lock to new readers, and returns whether any still holds it. If so, one of them will report its
+ * release. */
 bool readers_remain(struct agent *a, uint32_t lock);
 
 struct holder readers_holder(const struct agent *a, uint32_t lock);                  /* one of them, if any */
@@ -221,61 +233,63 @@ uint32_t readers_session_with(const struct agent *a, uint32_t lock, uint64_t tok
 /* ---- shared.c: which processes share a lock that is delegated in PR ---- */
 
 enum settled shared_settle(struct agent *a, uint32_t lock);             /* as exclusive_settle() */
-struct holder shared_lock_holder(const struct agent *a, uint32_t lock); /* one of them, of either kind */
+struct holder shared_lock_holder(const struct agent *a, uint32_t lock); /* one holder: a request or a reader */
 bool shared_is_held(const struct agent *a, uint32_t lock);
 
 /* ---- convert.c: from exclusive to shared ---- */
 
 /* Unless this answers the request, convert_finish() must follow the commit of the transaction. */
 void convert_request(struct agent *a, uint32_t slot, const struct ring_request *r);
-void convert_finish(struct agent *a, uint32_t lock);         /* also what a predecessor began. Commits */
+void convert_finish(struct agent *a, uint32_t lock); /* also finishes a conversion of the previous agent; commits */
 enum settled convert_settle(struct agent *a, uint32_t lock); /* as exclusive_settle(), during a conversion */
-/* This host's commands up to `number` are applied. A CONVERT among them that brought no grant is repeated. */
+/* Reports that this host's commands up to `number` are applied. A CONVERT among them that brought no grant is repeated
+ * after a pause. */
 void convert_applied(struct agent *a, uint32_t lock, uint64_t number);
 
 /* ---- permits.c: which processes have permits of a semaphore ---- */
 
-bool permits_remain(const struct host_lock *l); /* some whose RELEASE is not issued yet */
+bool permits_remain(const struct host_lock *l); /* whether this host has permits whose RELEASE is not issued */
 void permit_granted(struct agent *a, uint32_t lock, const struct lock_hold *hold);
 void permit_holder_leaves(struct agent *a, uint32_t request); /* before any SHARING request is released */
 enum settled permits_settle(struct agent *a, uint32_t lock);  /* while permits_remain(); in this transaction */
 
 /* ---- settle.c: what happens to a host lock next ---- */
 
-/* After each change to a host lock or its requests, within the current transaction. A delegated lock waits for the next
- * turn, because each step at its gate needs a transaction of its own. So does any lock while a snapshot is being
- * installed. */
+/* Call this after each change to a host lock or its requests, within the current transaction. A delegated lock is only
+ * queued for the next turn, because each step at its gate needs a transaction of its own. So is any lock while a
+ * snapshot is being installed. */
 void settle_lock(struct agent *a, uint32_t lock);
 
-/* Between two transactions only: without waiting for the next turn. */
+/* Settles the host lock at once instead of in the next turn. Call it only between two transactions. */
 void settle_lock_now(struct agent *a, uint32_t lock);
 void settle_tick(struct agent *a); /* those in the queue */
 
-/* Asks the cluster for a lock in state NONE that somebody waits for; false: no room for the command, or no tokens.
- * `acquire`: its kind, and what it brings. */
+/* Asks the cluster for a lock in state NONE that somebody waits for. The caller has set the kind and any payload of
+ * `acquire`. Returns false if there is no room for the command, or if the tokens are used up. */
 bool settle_acquire(struct agent *a, uint32_t lock, struct command *acquire);
 
 /* Releases a delegated lock whose gate the agent owns; false: no room for the command. settle_lock() it afterwards. */
 bool settle_release(struct agent *a, uint32_t lock);
 
-/* While another host has the lock, tries ask which process holds it before they are refused. As requests_refuse(). */
+/* While another host has the lock, this makes the waiting try requests ask which process holds it, so that their
+ * refusal can name that process. It returns what requests_refuse() returns. */
 bool settle_query_tries(struct agent *a, uint32_t lock);
 
 /* ---- cluster_events.c: what the log, a snapshot or the loss of the quorum changes here ---- */
 
-/* A command was applied: this host's … */
+/* These handle an applied command of this host. */
 void cluster_granted(struct agent *a, bool name, uint32_t row); /* whichever command brought the grant */
 void cluster_acquire_applied(struct agent *a, const struct command *c, enum lock_outcome outcome);
 void cluster_cancel_applied(struct agent *a, const struct command *c);
-void cluster_command_refused(struct agent *a, const struct command *c); /* by the leader; as it was issued */
-/* … or another's. */
+void cluster_command_refused(struct agent *a, const struct command *c); /* the leader refused `c`, as it was issued */
+/* These handle an applied command of another host. */
 void cluster_wanted_elsewhere(struct agent *a, const struct command *acquire);
 void cluster_waiter_left(struct agent *a, const struct command *cancel);
 void cluster_swept(struct agent *a, const struct command *sweep);
 
 void cluster_handed_off(struct agent *a, uint16_t from, struct reader *r); /* a direct hand-off by another host */
 
-bool cluster_stays_full(const struct host_lock *l); /* its waiters wait for room, not for a holder */
+bool cluster_stays_full(const struct host_lock *l); /* whether its waiters are held up by a full table */
 
 void cluster_snapshot_installed(struct agent *a);
 void cluster_no_quorum(struct agent *a); /* answers the requests that obstacle_refuses() */
@@ -294,34 +308,37 @@ struct name_log {
 
 enum settled name_settle(struct agent *a, uint32_t lock); /* as exclusive_settle() */
 void name_granted(struct agent *a, uint32_t lock, uint32_t row);
-void name_holder_died(struct agent *a, uint32_t lock); /* for a lock: nothing */
+void name_holder_died(struct agent *a, uint32_t lock); /* does nothing if the host lock is not a name */
 
 uint64_t name_token(const struct host_lock *l); /* of the present start of the program */
-/* by the present holder, on whatever host; NULL: nothing */
+/* Returns what the present holder, on any host, has published of this name, or NULL. */
 const struct name_row *name_published(const struct agent *a, uint32_t lock);
-void name_show_holder(struct agent *a, uint32_t lock); /* lets programs find its claim; after a snapshot again */
+/* Stores the holder's request in the name's row, where programs find it. This is repeated after a snapshot. */
+void name_show_holder(struct agent *a, uint32_t lock);
 
 bool name_refuse_tries(struct agent *a, uint32_t lock); /* as requests_refuse() */
 void name_log_full(struct agent *a);
 
-/* ---- name_publish.c: what programs let the cluster know of a name ---- */
+/* ---- name_publish.c: what programs publish about a name ---- */
 
-/* 0: the request is answered when its command, for which there is room, is applied. Else the error. */
+/* Both return 0 if the command was issued; the request is then answered when it is applied. Otherwise they return the
+ * error. name_report() requires room for a command. */
 int name_report(struct agent *a, uint32_t slot, const struct ring_request *q, const struct name_report *report);
 int name_stop(struct agent *a, uint32_t slot, const struct ring_request *q);
-/* Before settle_lock(), for a request that came with a report: if its name is free, both take effect in one command. If
- * the cluster cannot be asked just now, or asks for somebody else, the report is dropped: the program repeats it once
- * it has the name. */
+/* Issues an ACQUIRE that also publishes the request's report, so that both take effect in one command if the name is
+ * free. Call it before settle_lock(). If this host cannot ask the cluster now, or is asking for another request, the
+ * report is dropped, and the program repeats it once it has the name. */
 void name_acquire(struct agent *a, uint32_t request, const struct name_report *report);
-/* this host's REPORT or STOP */
+/* Answers the request whose REPORT or STOP was applied. */
 void name_command_applied(struct agent *a, const struct command *c, enum lock_outcome outcome);
-void name_answers_installed(struct agent *a, uint32_t lock, uint64_t last_number); /* a snapshot may hold them */
+/* Answers the requests whose commands, up to `last_number`, were skipped by a snapshot. */
+void name_answers_installed(struct agent *a, uint32_t lock, uint64_t last_number);
 void name_reports_void(struct agent *a, uint32_t lock); /* this host's incarnation has ended */
 
 /* ---- name_watch.c: programs that wait for a name to change ---- */
 
-/* Answers the requests that wait for a change that has come, and refuses the waiters of a name that was stopped.
- * False: the rest needs another transaction. */
+/* Answers the watches of a name that has changed, and refuses the waiters of a name that was stopped. Returns false if
+ * the rest needs another transaction. */
 bool name_tell(struct agent *a, uint32_t lock);
 
 /* ---- name_events.c: what commands about names change here ---- */
@@ -337,10 +354,12 @@ void name_not_queued(struct agent *a, uint32_t lock);
 /* Returns the host lock to settle_lock(); 0: none. So does value_command_applied(). */
 uint32_t value_request(struct agent *a, uint32_t slot, const struct ring_request *q);
 bool values_settle(struct agent *a, uint32_t lock); /* false: the rest needs another transaction */
-/* The oldest request is a count, the agent owns the gate, and a command has room. False: somebody spoiled the gate. */
+/* Issues the ADD of the oldest request, which is a count. The agent must own the gate, and a command must have room.
+ * Returns false if another process has changed the gate. */
 bool value_count_in_turn(struct agent *a, uint32_t lock);
 
-/* What became of this host's VALUE or ADD: applied; refused by the leader; unknown, up to this number. */
+/* These report what became of this host's VALUE or ADD: it was applied, the leader refused it, or the results of the
+ * commands up to `last_number` are unknown. */
 uint32_t value_command_applied(struct agent *a, const struct command *c, int result, int64_t before);
 void value_command_refused(struct agent *a, uint32_t lock, uint64_t number);
 void value_answers_lost(struct agent *a, uint32_t lock, uint64_t last_number);
@@ -352,43 +371,46 @@ void value_snapshot_installed(struct agent *a, uint32_t lock, uint64_t last_numb
  * hand-off. */
 #define LOCK_PASSED_RANGE (LOCK_RANGE / 2)
 
-/* The first living waiter for a row that is delegated in EX, if it wants EX, too; else NULL. */
+/* Returns the first living waiter of a row that is delegated in EX, if that waiter wants EX too. Otherwise returns
+ * NULL. */
 const struct table_wait *handoff_next(const struct agent *a, uint32_t row);
 
-/* Names in RELEASE the host that gets the lock directly, if one can. Then, in the transaction that issues the command,
- * tell that host. */
+/* handoff_choose() names in the RELEASE the host that gets the lock directly, if there is one. send_handoff() tells
+ * that host, and belongs in the transaction that issues the command. */
 void handoff_choose(const struct agent *a, const struct host_lock *l, struct command *release);
 void send_handoff(struct agent *a, const struct command *release);
 
 struct handoff {
-	uint64_t delegation, incarnation; /* of the sender; of the receiver */
+	uint64_t delegation, incarnation; /* the sender's delegation, and the receiver's incarnation */
 	uint32_t used;
 	uint16_t from; /* 0: there is none */
 	uint8_t key_len, key[UINT8_MAX];
 };
 
-/* Both return the host lock that the hand-off delegates to this host; settle_lock_now() it. 0: none. */
+/* Both return the host lock that the hand-off delegates to this host, or 0. The caller passes it to
+ * settle_lock_now(). */
 uint32_t receive_handoff(struct agent *a, uint16_t from, struct reader *r);
-uint32_t handoff_retry(struct agent *a); /* in each turn: the one that came before the tables were new enough */
+uint32_t handoff_retry(struct agent *a); /* in each turn: retries a hand-off that was ahead of the tables */
 
 struct no_handoff {      /* of a pool's guest */
-	uint64_t number; /* an ACQUIRE up to this number takes no hand-off */
+	uint64_t number; /* ACQUIREs up to this command number ignore hand-offs */
 	uint64_t looked; /* the last command that the voter was told of, or that needs no announcement */
-	uint64_t due_ns; /* a second after this host's last RELEASE */
+	uint64_t due_ns; /* NO_HANDOFF is not sent before this: a second after the last RELEASE */
 };
 
 void handoff_renounce(struct agent *a);       /* in each turn: sends NO_HANDOFF if that is due */
 void handoff_renounce_again(struct agent *a); /* for a new link or incarnation */
-void handoff_take_over(struct agent *a);      /* the previous agent may have sent it */
+void handoff_take_over(struct agent *a);      /* the previous agent may have sent NO_HANDOFF */
 uint64_t handoff_wake_at(const struct agent *a);
 
-/* ---- capacity.c: which parts of the tables are short ---- */
+/* ---- capacity.c: which parts of the tables are nearly full ---- */
 
 #define CAPACITY_ROWS 1u
 #define CAPACITY_CELLS 2u
 #define CAPACITY_WAITS 4u /* queue entries; each host that shares a lock takes one, too */
 
-/* A request that finds the cluster's table full waits for so long while other hosts make room, and looks so often. */
+/* A request that finds the cluster's table full waits this long for other hosts to make room, and retries at this
+ * interval. */
 #define CAPACITY_PATIENCE_NS NS_PER_S
 #define CAPACITY_PAUSE_NS (20 * NS_PER_MS)
 
@@ -398,10 +420,11 @@ struct capacity {
 	uint64_t full_said_ns;   /* when it was last logged that there is no room */
 };
 
-unsigned capacity_short(const struct agent *a, const struct tables *t); /* CAPACITY_ bits, of locks or of names */
-uint32_t capacity_excess_cells(const struct agent *a, const struct tables *t); /* to free until they are not short */
+/* the CAPACITY_ bits of the nearly full parts */
+unsigned capacity_short(const struct agent *a, const struct tables *t);
+uint32_t capacity_excess_cells(const struct agent *a, const struct tables *t); /* how many cells must be freed */
 bool capacity_host_locks_short(const struct agent *a);
-unsigned capacity_taken_by(const struct host_lock *l); /* CAPACITY_ bits of a delegated lock */
+unsigned capacity_taken_by(const struct host_lock *l); /* the CAPACITY_ bits of the parts that this lock uses */
 void capacity_value_refused(struct agent *a);
 void capacity_check_value(struct agent *a);               /* ends the value's wait if a cell is free for it */
 uint64_t capacity_value_waited_ns(const struct agent *a); /* 0: no value waits */
@@ -411,8 +434,8 @@ void capacity_log_full(struct agent *a);                  /* a request is refuse
 
 struct expiry {
 	uint64_t look_at_ns;
-	uint64_t lost_at_ns; /* until then, commands of the last look are under way; 0: none is */
-	uint32_t row[2];     /* [is name]: the last one that was searched for ended waiters */
+	uint64_t lost_at_ns; /* commands of the last check are in flight, and count as lost at this time; 0: none is */
+	uint32_t row[2];     /* for locks and for names: the last row that was searched for ended waiters */
 };
 
 void expiry_applied(struct agent *a);
@@ -420,32 +443,33 @@ void expiry_tick(struct agent *a);
 
 /* ---- idle.c: releases locks that no process uses ---- */
 
-struct room_wait { /* of the first request in a session's ring */
+struct room_wait { /* the wait of a session's first request for a free host lock */
 	bool waits;
-	uint64_t since; /* `passed` when it began to */
+	uint64_t since; /* the value of `passed` when the wait began */
 };
 
 struct idle {
-	/* The clock sweep, while room is short. */
+	/* The clock sweep, which runs while a table is nearly full. */
 	uint32_t sweep_lock;  /* the lock it looked at last */
-	uint32_t hurry_locks; /* after a refusal it passes so many without waiting for other events */
+	uint32_t hurry_locks; /* after a refused command, it visits so many locks without waiting for events */
 	/* The sweep for requests that find no host lock. */
 	uint32_t evict_lock;      /* the lock it looked at last */
 	uint64_t passed, in_vain; /* locks that it looked at: in all, and since the last eviction */
-	uint64_t sweep_ns;        /* it has used up its time until then */
+	uint64_t sweep_ns;        /* its budget of processor time is spent until then */
 	uint64_t retry_ns;        /* when it goes on */
 	struct room_wait *waits;  /* [slot] */
 	/* The regular pass, once in keep_ns. */
 	uint32_t pass_lock;
 	uint64_t pass_ns, pass_at_ns; /* when it began or begins, and when it continues */
-	uint64_t empty_number;        /* next_number at its beginning, if it has found only names; else 0 */
+	uint64_t empty_number;        /* next_number when the pass began, if it has found only names; else 0 */
 	/* The drain after the end of a session. */
-	uint32_t drain_scans;  /* that remain */
+	uint32_t drain_scans;  /* how many scans remain */
 	uint64_t drain_number; /* it goes on when the commands below this one are applied */
 };
 
-/* Between two transactions, before a request is taken: evicts idle locks if it needs a host lock. True: it stays in its
- * ring, because the sweep needs more time or a command needs room. False: there is room, or none can be made. */
+/* Evicts idle locks if the request needs a host lock. Call it between two transactions, before the request is taken.
+ * Returns true if the request must stay in its ring, because the sweep needs more time or a command needs room. Returns
+ * false if there is room, or if none can be made. */
 bool idle_wait_for_room(struct agent *a, uint32_t slot, const struct ring_request *r, bool may_wait);
 bool idle_may_retry(const struct agent *a);
 void idle_release_all(struct agent *a);                         /* before this host stops */
@@ -467,7 +491,8 @@ struct reuse {
 	uint64_t hot_until_ns[REUSE_SLOTS]; /* [hash], with may_be_killed: keep_ns after its last release */
 };
 
-bool reuse_used_again(const struct agent *a, const struct host_lock *l); /* in its present delegation */
+/* whether it was used more than once in its present delegation */
+bool reuse_used_again(const struct agent *a, const struct host_lock *l);
 bool reuse_keep_pays(const struct agent *a, const struct host_lock *l);
 void reuse_wanted_elsewhere(struct agent *a, uint64_t hash);
 void reuse_delegated(struct agent *a, const struct host_lock *l);
@@ -483,8 +508,8 @@ struct queries {
 	uint64_t at_ns; /* when to look at all requests in REQUEST_QUERYING again */
 	uint32_t seen;  /* a->requests.queries at the last look */
 	struct {
-		uint64_t number;  /* of the last message that asked for the index */
-		uint64_t sent_ns; /* 0: it was answered */
+		uint64_t number;  /* of the last query for the read index */
+		uint64_t sent_ns; /* when that was sent; 0: it was answered */
 		uint64_t slot;    /* the answer, until it is applied; 0: no request waits for one */
 	} index;
 };
@@ -505,16 +530,16 @@ struct holder query_holder_here(const struct agent *a, const uint8_t *key, uint3
  * all are done; then gates_wake_chosen() is due, once for all sessions that end in this turn. */
 bool cleanup_session(struct agent *a, uint32_t slot, bool died);
 
-/* Then: frees its records, except those that are still in the queue of a gate. */
+/* Afterwards, this frees the session's waiter records, except those that are still in the queue of a gate. */
 void cleanup_reclaim_records(struct agent *a, uint32_t slot);
 
-/* Shows programs who has the records of this slot; NULL: nobody. */
+/* Publishes which process owns the waiter records of this slot. NULL means none. */
 void cleanup_assign_records(struct agent *a, uint32_t slot, const struct session_identity *identity);
 
 /* ---- tally.c ---- */
 
 struct gate_tally {
-	uint32_t count; /* of the gate, up to which its acquires are counted */
+	uint32_t count; /* the gate's count up to which acquires have been tallied */
 	bool given;     /* programs may have acquired it since */
 };
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The host lock of a name. At most one process of this host has a name that is delegated here: a request in
- * REQUEST_SHARING, so a successor knows it after any death, and its gate stays closed.
+ * The host lock of a name. At most one process of this host holds a name that is delegated here. The holder is a
+ * request in REQUEST_SHARING, so it is part of the agent state and survives any crash. The name's gate stays closed.
  *
- * One delegation serves one holder. When that releases the name or dies, the delegation ends, and with it all that was
- * published under it; the next process of this host asks the cluster anew. So what is published never outlives its
- * holder, and hosts take turns. Names are neither kept idle nor handed off directly.
+ * One delegation serves one holder. When the holder releases the name or dies, the delegation ends, and with it all
+ * that was published under it; the next process of this host asks the cluster again. So published data never outlives
+ * its holder, and hosts take turns. Names are neither kept idle nor handed off directly.
  *
  * Each start of the program has a token of its own. The holder's first one comes with the grant.
  */
@@ -15,7 +15,7 @@
 #include <errno.h>
 #include <syslog.h>
 
-#define SAID_NS (60 * NS_PER_S) /* the same is logged again after this */
+#define SAID_NS (60 * NS_PER_S) /* the interval at which the warning is repeated */
 
 /* ---- who has it ---- */
 
@@ -56,7 +56,7 @@ void name_granted(struct agent *a, uint32_t i, uint32_t row)
 
 	ASSERT(is_held_here);
 	if (l->state == HOST_LOCK_DELEGATED && l->delegation == hold.delegation)
-		return; /* it is known */
+		return; /* this host already knows the grant */
 	undo_save(&a->undo, l, HOST_LOCK_HEAD);
 	l->state = HOST_LOCK_DELEGATED;
 	l->mode = LOCK_MODE_PR;
@@ -109,7 +109,8 @@ void name_holder_died(struct agent *a, uint32_t i)
 		CHANGE(l->died, 1);
 }
 
-/* What the cluster published with the grant is about the request that it was asked for. That one may have gone. */
+/* Returns whether the grant published the report of a request that has gone since. The oldest waiter must then not get
+ * this delegation, because the published data is not its own. */
 static bool published_another(const struct agent *a, uint32_t i)
 {
 	const struct name_row *p = name_published(a, i);

@@ -9,7 +9,8 @@
  */
 #include "tools/paxshmd/agent/internal.h"
 
-/* A sweep ended delegations in these rows. A row that was removed since was free before. */
+/* Settles the watched names in the rows of a SWEEP, which may have ended their delegations. A row that has been removed
+ * was already free, so its watchers have nothing to learn. */
 static void swept(struct agent *a, uint32_t row)
 {
 	uint32_t end = MIN(a->names->table.agreed.rows_high, row + SWEEP_ROWS - 1);
@@ -27,7 +28,7 @@ static void wake_holder(struct agent *a, const struct host_lock *l)
 {
 	struct agent_action *stop = l->sharers ? agent_act(a, ACTION_STOP) : NULL;
 
-	if (stop) /* else the program finds out with its next report */
+	if (stop) /* otherwise the program finds out with its next report */
 		stop->slot = request_of(a, l->sharers)->session;
 }
 
@@ -37,7 +38,8 @@ static void refuse_waiters(struct agent *a, struct host_lock *l)
 		CHANGE(l->stopped, 1);
 }
 
-/* The holder looks at the row. The waiters are refused, unless one of them is to take over. */
+/* Handles an applied STOP. The holder is woken, and reads the stop from the name's row. The waiters are refused, unless
+ * one of them is to take over. */
 static void stopped(struct agent *a, struct host_lock *l, uint8_t flags)
 {
 	wake_holder(a, l);
@@ -64,8 +66,9 @@ void names_changed(struct agent *a, const struct command *c, enum lock_outcome o
 	settle_lock(a, i);
 }
 
-/* A STOP command would not do: it either dismisses the waiters of other jobs, or lets a waiter of this host take over.
- * Holders are woken once, because that may send a signal. A later holder is refused when it reports a start. */
+/* Stops all names of this host locally. A STOP command would not do, because it either dismisses the waiters of other
+ * jobs, or lets a waiter of this host take over. Holders are woken only on the first call, because a wake-up may send a
+ * signal. A later holder is refused when it reports a start. */
 void names_stop_own(struct agent *a)
 {
 	bool is_first = !a->names->stops_own;
@@ -86,7 +89,8 @@ void names_stop_own(struct agent *a)
 
 /* ---- snapshots ---- */
 
-/* Without a stop, the ACQUIRE has found no room, or the leader has refused it. */
+/* Refuses the waiters if a stop has emptied the queue. Otherwise the ACQUIRE found no room or the leader refused it,
+ * and this host asks again. */
 void name_not_queued(struct agent *a, uint32_t i)
 {
 	struct host_lock *l = host_lock_of(a, i);
@@ -102,7 +106,8 @@ static void release_skipped(struct agent *a, struct host_lock *l)
 		refuse_waiters(a, l);
 }
 
-/* A host that is still queued came after the stop, and waits to start the program again. */
+/* Returns whether the name's queue shows if a stop concerns this host. A stop for all empties the queue, so a host that
+ * is still in it came after the stop, and its waiters are not refused. */
 static bool queue_decides(const struct agent *a, const struct host_lock *l)
 {
 	return tables_level(a->tables) >= LEVEL_EXPIRY && l->state == HOST_LOCK_ACQUIRING && l->queued &&

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What programs want the cluster to know of a name: what became of the program behind it (REPORT), or that it shall end
+ * Programs publish two things about a name: the state of the program behind it (REPORT), or that this program shall end
  * (STOP). Each request is answered when its command is applied.
  *
- * The session that has the name may report anything. Another session of the same user may say that the program is
- * ready, if it knows the token of its start: it is the program itself.
+ * The session that holds the name may report anything. Another session of the same user may report that the program is
+ * ready, if it knows the token of the program's start, which shows that it is the program itself.
  *
  * A report of the holder with the state STARTING and the token of the running program changes only the process that
  * stands for that program. An older agent refuses it with -EINVAL.
@@ -46,7 +46,8 @@ static bool is_reporting(const struct agent *a, const struct host_lock *l)
 	return false;
 }
 
-/* The command repeats the published row, so it must not be issued behind one that changes the row. */
+/* A change of process copies the rest of the published row. So it is refused while another report is in flight, whose
+ * changes it would undo. */
 static int may_change_process(const struct agent *a, const struct host_lock *l, const struct name_row *p,
 			      const struct name_report *report)
 {
@@ -81,7 +82,8 @@ static int may_report(const struct agent *a, uint32_t slot, uint32_t i, const st
 	return changes_process(report) ? may_change_process(a, l, p, report) : 0;
 }
 
-/* The process that the report is about: the one that it names, else the one that is published, else its sender. */
+/* Stores in *ret the process that the report is about: the one that it names, else the one that is published, else its
+ * sender. */
 static void name_process(const struct agent *a, uint32_t slot, const struct name_report *report,
 			 const struct name_row *now, struct name_row *ret)
 {
@@ -98,7 +100,7 @@ static void name_process(const struct agent *a, uint32_t slot, const struct name
 	}
 }
 
-/* *ret: the delegation and the token. `now`: what is published; NULL: nothing. */
+/* Fills *ret from the report. The caller has set its delegation and token. `now` is what is published, or NULL. */
 static void describe(const struct agent *a, uint32_t slot, const struct name_report *report, const struct name_row *now,
 		     struct name_row *ret)
 {
@@ -188,7 +190,7 @@ void name_acquire(struct agent *a, uint32_t request, const struct name_report *r
 
 /* ---- stops ---- */
 
-/* The user of the program, root, and the agent's own user may end it. */
+/* The user of the program, root, and the agent's own user may stop it. */
 static int may_stop(const struct agent *a, uint32_t slot, const struct name_row *p)
 {
 	uint32_t uid = user_of(a, slot);
@@ -240,7 +242,8 @@ static void answer(struct agent *a, uint32_t request, int result)
 	request_free(a, request);
 }
 
-/* Before the numbers of commands begin anew. */
+/* Fails the requests whose commands are in flight. This must happen before the next incarnation reuses their command
+ * numbers. */
 void name_reports_void(struct agent *a, uint32_t i)
 {
 	uint32_t next;
@@ -268,7 +271,7 @@ void name_command_applied(struct agent *a, const struct command *c, enum lock_ou
 
 /* ---- snapshots ---- */
 
-/* What became of a report whose command was applied in a snapshot. */
+/* Infers the result of a report whose command was skipped by a snapshot from what is published now. */
 static int report_result(const struct name_row *p, const struct request *r)
 {
 	if (!p) /* nothing was published, or the holder has released the name since */
@@ -278,8 +281,8 @@ static int report_result(const struct name_row *p, const struct request *r)
 	return p->state >= NAME_STOPPING ? -ESHUTDOWN : -ENOSPC;
 }
 
-/* If another program has the name now, a stop for all may have come too late for the one that it meant. The library
- * then stops that program, too. */
+/* Infers the result of a stop that was skipped by a snapshot. If another program has the name now, a stop for all may
+ * have come too late for its target. It then fails with -ESRCH, and the library stops the new program too. */
 static int stop_result(const struct agent *a, uint32_t i, const struct request *r)
 {
 	const struct name_row *p = name_published(a, i);

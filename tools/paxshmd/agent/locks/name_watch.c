@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Programs that wait for a name to change. A program read the name from shared memory and says what it saw; it is
- * answered as soon as the name is something else, and then reads again. Each comparison is with the table itself, so
- * nothing is missed that happens before the request arrives, during a restart, or within a snapshot.
+ * Programs can wait for a name to change. A program reads the name from shared memory, and sends the version that it
+ * saw. It is answered as soon as the name has another version, and then reads again. The agent always compares with the
+ * table itself, so it misses no change before the request arrives, during a restart, or within a snapshot.
  */
 #include "tools/paxshmd/agent/internal.h"
 
@@ -16,7 +16,7 @@ static uint64_t version(const struct agent *a, uint32_t i)
 	return row ? name_version(&v, names_published(a->names, row)) : 0;
 }
 
-/* False: the rest needs another transaction. */
+/* Answers the watches that have seen an older version. Returns false if the rest needs another transaction. */
 static bool answer_watches(struct agent *a, uint32_t i)
 {
 	uint64_t now = version(a, i);

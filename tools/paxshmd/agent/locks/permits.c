@@ -51,9 +51,9 @@ void permit_holder_leaves(struct agent *a, uint32_t request)
 		release(a, l, r->number);
 }
 
-/* The request of a permit whose RELEASE found no room is gone, but the table still has the permit. Holders in the table
- * and sharers are both in the order of their delegations, newest first. A RELEASE that is issued twice has no effect
- * the second time. */
+/* Releases the permits whose RELEASE found no room earlier. Their requests are gone, so they are found as this host's
+ * permits in the table that no sharer has. Both lists are ordered by delegation, newest first. A RELEASE that is issued
+ * twice has no effect the second time. */
 static enum settled release_owed(struct agent *a, struct host_lock *l)
 {
 	struct lock_value v = host_lock_value(a, l);
@@ -121,7 +121,8 @@ static bool fits_here(const struct host_lock *l, struct lock_access wanted)
 	return lock_fits((struct lock_access){ LOCK_MODE_PR, l->limit }, 0, wanted);
 }
 
-/* The request for which the host has asked may have gone. */
+/* Gives the granted permit to the oldest request. If the request that asked for it has gone and the next one does not
+ * fit, the permit is released. */
 static void use_permit(struct agent *a, uint32_t i)
 {
 	struct host_lock *l = host_lock_of(a, i);
@@ -135,7 +136,8 @@ static void use_permit(struct agent *a, uint32_t i)
 
 /* ---- requests that do not fit with the permits of this host ---- */
 
-/* A try does not wait, so it must not stop the requests behind it. */
+/* Returns whether the oldest request is a try that conflicts with this host's permits. It is refused at once, so that
+ * it does not block the requests behind it. */
 static bool oldest_tries_in_vain(struct agent *a, const struct host_lock *l)
 {
 	return l->head && request_of(a, l->head)->flags & REQUEST_TRY &&
@@ -161,7 +163,7 @@ static enum settled settle_held(struct agent *a, uint32_t i)
 	}
 	if (!requests_refuse(a, i, REQUEST_TRY, -EBUSY, &holder))
 		return SETTLE_NEXT_TURN;
-	/* A waiter at the gate may leave or die without a message. */
+	/* A waiter at the gate may leave or die without telling the agent, so the lock is checked again. */
 	return l->head && gate_has_waiters(a, i) ? SETTLE_AFTER_PAUSE : SETTLED;
 }
 

@@ -3,12 +3,12 @@
  * refill: a host that shares a lock gets further ranges of tokens while its readers hold it.
  *
  * The host asks for the next range when it passes the middle of the present one, so that readers need not wait for the
- * cluster. Tokens that it does not use are lost to the era. So the ranges begin small and double, and only a delegation
- * that has used many tokens can lose many.
+ * cluster. Tokens that it does not use are wasted for the rest of the era. So the ranges begin small and double, and
+ * only a delegation that has used many tokens can waste many.
  *
- * The host lock has the present range. The table has the first token of the newest one, and the next range is there
- * when the two differ. Its size is known because the host asks for one range at a time. There is no other state, so a
- * restart or a snapshot needs no repair.
+ * The host lock has the present range. The table has the first token of the newest range, so the next range has been
+ * granted when the two differ. Its size is known because the host asks for one range at a time. There is no other
+ * state, so a restart or a snapshot needs no repair.
  */
 #include "tools/paxshmd/agent/locks/refill.h"
 #include "tools/paxshmd/agent/internal.h"
@@ -38,7 +38,7 @@ bool refill_no_token_used(const struct host_lock *l)
 	return !l->shared_tokens && !l->refills;
 }
 
-/* 0: the cluster has reserved no further range. */
+/* Returns the first token of the next range, or 0 if the cluster has not reserved one. */
 static uint64_t next_base(const struct agent *a, const struct host_lock *l)
 {
 	uint32_t row = host_lock_row(a, l);
@@ -51,13 +51,15 @@ static uint64_t next_base(const struct agent *a, const struct host_lock *l)
 
 /* ---- asking ---- */
 
-/* Any command about the key counts, because a REFILL may be ahead of it. */
+/* Returns whether a REFILL may be in flight. The host lock knows only its last command, so any command about the key
+ * counts. */
 static bool is_command_under_way(const struct agent *a, const struct host_lock *l)
 {
 	return l->number >= a->state.header->first_number;
 }
 
-/* Until the level is in use the leader may refuse the command. The host then waits for a recheck. */
+/* Returns whether a REFILL may be issued. Until its level is in use the leader may refuse it; after a refusal the host
+ * waits for a recheck. */
 static bool is_level_available(const struct agent *a, uint32_t i)
 {
 	return tables_level(a->tables) >= LEVEL_EXPIRY ||
@@ -74,7 +76,8 @@ static bool issue(struct agent *a, struct host_lock *l)
 	return host_lock_issue(a, l, &c);
 }
 
-/* Not while the delegation is about to end: the range would be lost. */
+/* Returns whether to ask for the next range in advance. The host does not when the delegation is about to end, because
+ * the range would be wasted. */
 static bool may_ask_ahead(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
@@ -121,14 +124,14 @@ enum settled refill_await(struct agent *a, uint32_t i)
 	}
 	if (is_level_available(a, i))
 		return issue(a, l) ? SETTLED : SETTLE_WITH_ROOM;
-	recheck_later(a, i); /* holders may stay until after the last host is upgraded */
+	recheck_later(a, i); /* the readers may hold the lock until the last host has been upgraded */
 	return level_known(a, LEVEL_EXPIRY) == KNOWN_NO ? SETTLE_RELEASE : SETTLE_AFTER_PAUSE;
 }
 
 /* ---- the cluster's answers ---- */
 
-/* Readers may wait for this command, whatever its kind: see is_command_under_way(). None waits behind an ACQUIRE or a
- * RELEASE, which come before the grant and after the delegation. */
+/* Readers may wait for any command about their key: see is_command_under_way(). The exceptions are ACQUIRE and RELEASE,
+ * which come before and after the delegation. */
 uint32_t refill_command_applied(struct agent *a, const struct command *c)
 {
 	if (c->names || c->kind == COMMAND_ACQUIRE || c->kind == COMMAND_RELEASE)

@@ -6,13 +6,13 @@
 #include "tools/paxshmd/agent/locks/locks.h"
 
 uint32_t refill_range(const struct agent *a, const struct host_lock *l); /* the size of the range at l->base */
-bool refill_no_token_used(const struct host_lock *l);                    /* of the whole delegation */
+bool refill_no_token_used(const struct host_lock *l); /* whether the whole delegation has used no token */
 
 /* Before readers are admitted: begins the next range if the present one is used up, and asks for one in time. */
 void refill_settle(struct agent *a, uint32_t lock);
 
-/* A reader is next, and the range is used up. SETTLE_RELEASE: this delegation can get no more tokens for now.
- * SETTLE_AFTER_PAUSE: it may get some soon, so its holders are no reason to refuse a try. */
+/* Call this when a reader is next and the range is used up. It returns SETTLE_RELEASE if this delegation can get no
+ * more tokens for now. It returns SETTLE_AFTER_PAUSE if tokens may come soon; a try is then not refused. */
 enum settled refill_await(struct agent *a, uint32_t lock);
 
 /* What became of a command of this host. */

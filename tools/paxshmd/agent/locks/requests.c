@@ -106,8 +106,8 @@ void request_free(struct agent *a, uint32_t i)
 
 /* ---- what programs see ---- */
 
-/* paxctl shows waiters and shared holders from here: no other memory that programs can read has them. A try waits for
- * the cluster's answer, not for the lock. */
+/* Publishes a waiting or sharing request in the tables, which is where paxctl finds waiters and shared holders. A try
+ * is not shown, because it waits for the cluster's answer and not for the lock. */
 static void publish(struct agent *a, uint32_t i)
 {
 	const struct request *r = &a->state.requests[i];
@@ -130,7 +130,7 @@ static void publish(struct agent *a, uint32_t i)
 
 /* ---- the lists of a host lock ---- */
 
-/* Those at the gate want EX. */
+/* A waiter in the gate's queue always wants EX. */
 struct lock_access host_lock_wanted(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
@@ -308,7 +308,7 @@ bool requests_transaction_has_room(struct agent *a)
 	return a->requests.answered++ < TRANSACTION_REQUESTS;
 }
 
-/* With result 0 they query instead: settle_query_tries(). */
+/* With `result` 0 the requests are not answered, but turned into queries for the holder: see settle_query_tries(). */
 bool requests_refuse(struct agent *a, uint32_t lock, uint8_t flag, int result, const struct holder *holder)
 {
 	struct host_lock *l = host_lock_of(a, lock);
@@ -332,21 +332,21 @@ bool requests_refuse(struct agent *a, uint32_t lock, uint8_t flag, int result, c
 
 /* ---- after a restart ---- */
 
-/* The predecessor may have published changes that it did not commit, and may have died between a row and the count of
- * rows. */
+/* Publishes all requests again from scratch. The previous agent may have published changes that it did not commit, and
+ * may have died between updating a row and the count of rows. */
 void requests_rebuild(struct agent *a)
 {
 	for (uint32_t i = 1; i <= a->tables->claims_high; i++)
 		atom_store_release(&tables_claim(a->tables, i)->word, (uint64_t)0);
 	atom_store_relaxed(&a->tables->claims_shown, 0u);
-	a->requests.querying = 0; /* while a snapshot was being installed, requests may have been answered */
+	a->requests.querying = 0; /* recount: requests may have been answered while a snapshot was being installed */
 	for (uint32_t i = 1; i <= a->state.header->requests_high; i++) {
 		struct request *r = &a->state.requests[i];
 
 		publish(a, i);
 		a->requests.querying += r->state == REQUEST_QUERYING;
 		if (r->state == REQUEST_QUERYING && r->stage == QUERY_INDEX_SENT)
-			CHANGE(r->stage, QUERY_INDEX); /* only the predecessor knew for which index it waits */
+			CHANGE(r->stage, QUERY_INDEX); /* only the previous agent knew which index it waits for */
 		agent_commit(a);
 	}
 }

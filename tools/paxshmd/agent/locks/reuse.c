@@ -2,21 +2,24 @@
 /*
  * reuse: whether this host should keep a lock that none of its processes uses.
  *
- * Keeping it saves a request to the cluster at the next use here, and costs another host that wants the lock a wait. A
- * two-bit counter for each key (by its hash) predicts which it will be, as branch predictors do (Smith, "A study of
- * branch prediction strategies", 1981, strategy 7): one less when a delegation is revoked after at most one use, one
- * more when the lock was used again, or when this host asks for it again and no other host did in between.
+ * Keeping the lock saves a request to the cluster at the next local use, but makes another host that wants it wait. A
+ * two-bit counter for each key (by its hash) predicts which will happen, as branch predictors do (Smith, "A study of
+ * branch prediction strategies", 1981, strategy 7). It moves towards releasing when a delegation is revoked after at
+ * most one use. It moves towards keeping when the lock was used again, or when this host asks for it again and no other
+ * host did in between.
  *
  * A host that may be killed risks more with each idle lock (idle.c). It keeps a lock only if it is used again
  * in the same delegation, or within keep_ns of the previous one.
  */
 #include "tools/paxshmd/agent/internal.h"
 
-#define COUNTER_MAX 3u  /* counted down, so that zeroed memory means "keep" */
-#define COUNTER_KEEP 1u /* up to here */
-#define WANTED_SINCE 4u /* flag: another host asked for it since this one had it */
-#define COLD 8u         /* flag, with may_be_killed: it was not in use here shortly before this delegation */
-#define ONE_USE 4u /* counts that a delegation takes for one use: closed, given, closed to get it back, and to end it */
+#define COUNTER_MAX 3u  /* a higher count favours releasing, so that zeroed memory means "keep" */
+#define COUNTER_KEEP 1u /* the lock is kept up to this count */
+#define WANTED_SINCE 4u /* flag: another host has asked for the lock since this host had it */
+#define COLD 8u         /* flag, with may_be_killed: the lock was not used here shortly before this delegation */
+/* A single use raises the gate's count by so much: the agent closes the gate, gives it away, takes it back, and closes
+ * it for the release. */
+#define ONE_USE 4u
 
 static uint32_t slot_of(uint64_t hash)
 {
@@ -75,7 +78,7 @@ void reuse_released(struct agent *a, const struct host_lock *l, bool used_again,
 	if (used_again || revoked)
 		learn(a, l, used_again);
 	if ((*counter_of(a, l->hash) & COUNTER_MAX) > COUNTER_KEEP || a->config.may_be_killed)
-		held_push_all(a); /* another host is expected to ask next, and shall find the lock free */
+		held_push_all(a); /* send the RELEASE now, because another host is expected to ask next */
 }
 
 bool reuse_unused_since(struct agent *a, uint32_t i)

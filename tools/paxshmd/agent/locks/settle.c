@@ -9,8 +9,8 @@
  *	                                          \--- applied --> NONE
  *
  * A lock is wanted while a request or a waiter at its gate waits for it. Once RELEASE is issued the delegation is over
- * for this host, although it is not applied yet: the gate stays closed, and the next ACQUIRE stands behind the RELEASE
- * in the log. The next host in the wait queue gets the lock at once (direct_handoff.c).
+ * for this host, although the command is not applied yet: the gate stays closed, and the next ACQUIRE follows the
+ * RELEASE in the log. The next host in the wait queue gets the lock at once (direct_handoff.c).
  *
  * A permit of a semaphore leads to PERMITTED instead of DELEGATED: permits.c.
  */
@@ -20,7 +20,8 @@
 
 /* ---- commands ---- */
 
-/* No process waits for a name at a gate: a waiter there has come for a lock that had this gate before. */
+/* Waiters at the gate of a name are ignored. No process waits for a name there, so they came for a lock that had this
+ * gate before. */
 static bool is_wanted_at_gate(struct agent *a, uint32_t i)
 {
 	return !host_lock_of(a, i)->name && gate_has_waiters(a, i);
@@ -55,7 +56,8 @@ bool settle_acquire(struct agent *a, uint32_t i, struct command *c)
 	return true;
 }
 
-/* Waiters at the gate cannot be answered there: they come back through their rings. */
+/* Refuses all waiters with -ERANGE. Waiters at the gate cannot be answered there, so they are sent away and come back
+ * through their rings. */
 static enum settled refuse_without_tokens(struct agent *a, uint32_t i)
 {
 	if (!requests_refuse(a, i, 0, -ERANGE, NULL))
@@ -65,7 +67,7 @@ static enum settled refuse_without_tokens(struct agent *a, uint32_t i)
 	return SETTLED;
 }
 
-/* Of the ACQUIRE for the oldest request. */
+/* Returns the protocol level that the ACQUIRE for the oldest request needs. */
 static uint32_t wanted_level(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
@@ -96,8 +98,9 @@ static enum settled acquire(struct agent *a, uint32_t i)
 	return tokens_exhausted(a, i) ? refuse_without_tokens(a, i) : SETTLE_WITH_ROOM;
 }
 
-/* The request for which the host has asked is gone, and the next one has another limit. If the host stayed in the
- * queue, it could keep all hosts from a semaphore's free permits until the last holder has left. */
+/* Returns whether this host is queued with another limit than its oldest waiter wants, because the request that it
+ * asked for has gone. It must then cancel: by staying in the queue, it could keep all hosts from a semaphore's free
+ * permits until the last holder has left. */
 static bool asks_for_other_limit(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
@@ -111,7 +114,7 @@ static enum settled cancel_unless_wanted(struct agent *a, uint32_t i)
 	struct host_lock *l = host_lock_of(a, i);
 	struct command c = { .kind = COMMAND_CANCEL };
 
-	if (l->queued && !settle_query_tries(a, i)) /* another host has it: which process? */
+	if (l->queued && !settle_query_tries(a, i)) /* another host has the lock, so tries ask for its holder */
 		return SETTLE_NEXT_TURN;
 	if (is_wanted(a, i) && !asks_for_other_limit(a, i))
 		return SETTLED;
@@ -138,7 +141,8 @@ bool settle_release(struct agent *a, uint32_t i)
 		c.flags = l->died ? COMMAND_DIED : 0;
 		c.release.used = l->shared_tokens;
 	} else if (l->mode == LOCK_MODE_EX) {
-		/* of a shared lock the tables know the tokens, and whether a holder died */
+		/* Only an exclusive delegation reports its tokens and a holder's death. For a shared one the tables
+		 * already have both. */
 		c.flags = gate_flags(gate_word_of(a, i)) & GATE_DIED ? COMMAND_DIED : 0;
 		c.release.used = gate_tokens_used(a, i);
 		handoff_choose(a, l, &c);
@@ -172,7 +176,7 @@ static enum settled release_and_learn(struct agent *a, uint32_t i)
 	a->tables->revocations += revoked;
 	if (exclusive)
 		atom_store_relaxed(&gate_terms_of(a, i)->revoked, gate_terms_of(a, i)->revoked + revoked);
-	return SETTLE_WITH_ROOM; /* waiters ask the cluster anew; without any the host lock is freed */
+	return SETTLE_WITH_ROOM; /* any waiters ask the cluster again; without any, the host lock is freed */
 }
 
 static enum settled settle_delegated(struct agent *a, uint32_t i)
@@ -196,7 +200,7 @@ static enum settled advance(struct agent *a, uint32_t i)
 	const struct host_lock *l = host_lock_of(a, i);
 	bool all_told = l->name ? name_tell(a, i) : values_settle(a, i);
 
-	/* Before the cluster is asked, and even while the lock is delegated here. */
+	/* Without a quorum, requests that asked for an error get it now, even if the lock is delegated to this host. */
 	if (all_told && a->quorum.none && (l->state == HOST_LOCK_NONE || host_lock_is_granted(l)))
 		all_told = requests_refuse(a, i, REQUEST_RETURN, -ENETUNREACH, NULL);
 	if (!all_told)

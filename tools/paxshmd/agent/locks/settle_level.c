@@ -2,10 +2,10 @@
 /*
  * settle_level: requests whose commands an agent of an earlier build cannot read (replication/levels.c).
  *
- * Such a request waits until this host knows the level of every host, and is refused if one is too old. The leader
- * decides, because a host may join meanwhile: it puts a void RELEASE in the place of a command that it refuses. This
- * host then forgets what it knew, asks the leader again, and treats the request as a new one:
- * cluster_command_refused().
+ * Such a request waits until this host knows the level of every host, and is refused if one is too old. The leader has
+ * the last word, because a host may join meanwhile: it replaces a command that it refuses with a RELEASE that has no
+ * effect. This host then forgets the levels, asks the leader again, and treats the request as a new one
+ * (cluster_command_refused()).
  */
 #include "tools/paxshmd/agent/internal.h"
 

@@ -2,7 +2,7 @@
 #include "tools/paxshmd/agent/internal.h"
 
 #define PAUSE_MAX_NS NS_PER_S
-#define PASS_LOCKS 64u /* a turn: some 20 us */
+#define PASS_LOCKS 64u /* host locks that a pass queues in one turn, which takes about 20 us */
 
 void settle_with_room(struct agent *a, uint32_t i)
 {

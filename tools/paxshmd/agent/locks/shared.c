@@ -3,10 +3,10 @@
  * The agent owns the gate of a shared lock. A holder is a request in persistent state (REQUEST_SHARING), or a reader
  * that has left a note in shared memory (readers.c). Such readers are admitted while nobody waits for the lock.
  *
- * Nobody overtakes a waiter that wants the lock exclusively. Requests are granted in their order up to the first that
- * does not fit, or that is younger than a waiter at the gate, or than another host that waits (which does not fit, or
- * it would share the lock). When the last holder has released, the lock goes back to the cluster and is requested anew
- * in the mode that the next waiter wants.
+ * No reader overtakes a waiter that wants the lock exclusively. Requests are granted in their order, up to the first
+ * one that conflicts, or that is younger than a waiter at the gate or than another waiting host. (A waiting host always
+ * conflicts, or it would already share the lock.) When the last holder has released, the lock goes back to the cluster,
+ * and is requested again in the mode that the next waiter wants.
  */
 #include "tools/paxshmd/agent/internal.h"
 #include "tools/paxshmd/agent/locks/refill.h"
@@ -65,7 +65,7 @@ static void grant_oldest(struct agent *a, uint32_t i)
 	uint64_t token = readers_draw(a, i);
 
 	ASSERT(leases_allow_grants(a));
-	if (!token) /* readers have just drawn the last one */
+	if (!token) /* readers have just taken the last token */
 		return;
 	request_unlink(a, first);
 	request_share(a, first);
@@ -78,7 +78,8 @@ static void grant_oldest(struct agent *a, uint32_t i)
 	agent_commit(a);
 }
 
-/* A try that does not fit does not wait, so it must not stop shared requests behind it. */
+/* Returns whether the oldest request is a try that conflicts with the holders. It is refused at once, so that it does
+ * not block shared requests behind it. */
 static bool oldest_tries_in_vain(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
@@ -95,7 +96,7 @@ static void refuse_oldest(struct agent *a, uint32_t i)
 	agent_commit(a);
 }
 
-/* Some hold it, and nobody else may join them now. */
+/* Settles a lock that has holders and admits no further ones now. */
 static enum settled settle_held(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
@@ -108,13 +109,14 @@ static enum settled settle_held(struct agent *a, uint32_t i)
 		if (!all_told)
 			return SETTLE_NEXT_TURN;
 	}
-	/* A reader may be stopped or killed between its release and the report. A waiter at the gate may leave or die
-	 * without a message: then those behind it may share the lock. */
+	/* The lock is checked again if the agent may not be told of a change. A reader may be stopped or killed between
+	 * its release and its report. A waiter at the gate may leave or die, which lets the requests behind it share
+	 * the lock. */
 	return !l->sharers || (l->head && gate_has_waiters(a, i)) ? SETTLE_AFTER_PAUSE : SETTLED;
 }
 
-/* Nobody waits for it. A lock that is to be released when it is unused stays closed to readers, who would not report
- * that moment. */
+/* Returns whether readers may take the lock without the agent, which requires that nobody waits for it. A lock that is
+ * to be released once it is unused stays closed, because such readers would not report that moment. */
 static bool stays_open(struct agent *a, uint32_t i)
 {
 	const struct host_lock *l = host_lock_of(a, i);
@@ -134,12 +136,12 @@ enum settled shared_settle(struct agent *a, uint32_t i)
 		readers_close(a, i);
 		return SETTLED; /* a renewed lease settles all locks */
 	}
-	if (!has_tokens(a, i)) /* before the base changes */
+	if (!has_tokens(a, i)) /* the share word must be closed before the range changes */
 		readers_close(a, i);
 	refill_settle(a, i);
 	agent_commit(a);
 	for (unsigned n = 0; may_share(a, i) || oldest_tries_in_vain(a, i); n++) {
-		if (n == TRANSACTION_REQUESTS) /* other locks have their turn */
+		if (n == TRANSACTION_REQUESTS) /* let other locks have their turn */
 			return SETTLE_NEXT_TURN;
 		if (fits(request_of(a, l->head)))
 			grant_oldest(a, i);
