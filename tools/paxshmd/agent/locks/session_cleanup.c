@@ -9,7 +9,7 @@
  */
 #include "tools/paxshmd/agent/internal.h"
 
-#define GATES_A_TURN 64u /* looked at for one session: 20 us in which others wait */
+#define GATES_A_TURN 64u /* gates checked for one session in a turn; other work waits for about 20 us */
 
 void cleanup_assign_records(struct agent *a, uint32_t slot, const struct session_identity *identity)
 {
@@ -29,7 +29,7 @@ void cleanup_assign_records(struct agent *a, uint32_t slot, const struct session
 		atom_store_release(&slots[r], (uint16_t)(identity ? slot : 0));
 }
 
-/* The number comes from memory that any process can write. */
+/* The gate's number is checked, because it comes from memory that any process can write. */
 static void settle_gate(struct agent *a, uint32_t gate)
 {
 	if (gate && gate <= a->state.header->locks_high && host_lock_of(a, gate)->key_len)
@@ -57,8 +57,8 @@ static enum gate_next forget_record(struct agent *a, uint32_t r)
 	return next;
 }
 
-/* The next owner of a gate removes records that have left its wait queue. While the agent owns the gate nobody else
- * does, and the lock may be requested or kept for dead waiters alone. */
+/* Removes abandoned records from the queue in which this record is. A session that holds the lock does that when it
+ * releases. Otherwise the agent must, or the lock could be requested or kept only for waiters that are dead. */
 static void prune_queue(struct agent *a, uint32_t record, bool corrupt)
 {
 	uint32_t i = atom_load_relaxed(&a->gates.records[record].gate), at = i;
@@ -87,7 +87,7 @@ static void prune_queue(struct agent *a, uint32_t record, bool corrupt)
 	agent_commit(a);
 }
 
-/* cleanup_session() cleaned the records already, but any process of the host can write to them. */
+/* A record may need cleaning again after cleanup_session(), because any process of the host can write to it. */
 void cleanup_reclaim_records(struct agent *a, uint32_t slot)
 {
 	uint32_t first = (slot - 1) * a->tables->records_each + 1;
