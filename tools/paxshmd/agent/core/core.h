@@ -56,8 +56,8 @@ struct actions { /* of this step */
 unsigned actions_max(const struct agent_limits *limits);
 void actions_begin(struct agent *a);
 
-/* Appends one, zeroed. NULL (SEND, WAKE_WAITER, WAKE_MAIL, LOOK, LINK, LOG and FATAL only): this step has enough of its
- * kind. */
+/* Appends a zeroed action. Returns NULL if this step has reached its limit for that kind. Only SEND, WAKE_WAITER,
+ * WAKE_MESSAGE, LOOK, STOP, LINK, UNLINK, LOG and FATAL have a limit. */
 struct agent_action *agent_act(struct agent *a, enum agent_action_kind kind);
 void agent_bad_peer(struct agent *a, uint16_t host, const char *text); /* text: a literal */
 void agent_log(struct agent *a, uint8_t level, const char *format, ...) __attribute__((format(printf, 3, 4)));

@@ -479,7 +479,7 @@ uint64_t idle_wake_at(const struct agent *a);
 
 void idle_drain(struct agent *a);             /* begins a drain, if this host may be killed */
 void idle_drain_tick(struct agent *a);        /* after settle_tick(), which makes locks idle */
-bool idle_is_draining(const struct agent *a); /* and has a leader, so the drain will end */
+bool idle_is_draining(const struct agent *a); /* false once this host has no lease: a drain might never end */
 
 /* ---- reuse.c: whether an idle lock is worth keeping ---- */
 

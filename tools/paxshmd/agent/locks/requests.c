@@ -163,7 +163,7 @@ void request_wait(struct agent *a, uint32_t i)
 	publish(a, i);
 }
 
-/* In front of a list whose order does not matter. */
+/* Adds the request at the front, so the list is newest first. release_owed() and values_settle() rely on that. */
 static struct request *push(struct agent *a, uint32_t i, uint32_t *list, enum request_state state)
 {
 	struct request *r = request_of(a, i);
