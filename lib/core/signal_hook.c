@@ -2,3 +2,4 @@
 #include "lib/core/signal_hook.h"
 
 bool (*signal_hook)(void);
+bool (*signal_resume_hook)(void);

@@ -15,6 +15,8 @@
 
 /* Returns whether the calling thread should return with -EINTR. If the hook is NULL, only EINTR ends a wait. */
 extern bool (*signal_hook)(void);
+/* Runs the postponed handlers for a wait that holds nothing and cannot be repeated. Returns whether it goes on. */
+extern bool (*signal_resume_hook)(void);
 
 static inline bool signal_is_pending(void)
 {

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "lib/core/job.h"
+#include "lib/core/signal_hook.h"
 #include "lib/group/collective.h"
 #include "lib/group/pool.h"
 #include "lib/group/roll_calls.h"
@@ -155,6 +156,7 @@ int paxshm_group_open(paxshm_session **ret_session, const struct paxshm_group *g
 		return open_refuse(-EINVAL, "struct paxshm_group: its size, a function, its rank or its node is wrong");
 	int rc = collective_agree(group, open_how_from(options, &how));
 
+	how.resumes = signal_resume_hook; /* one rank's -EINTR fails the call of all */
 	if (rc == 0) {
 		rc = pool_join_by_variable(&how);
 		rc = collective_agree(group, MIN(rc, 0));

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
@@ -21,6 +22,7 @@
 #define EXIT_WAIT_NS NS_PER_S /* for an agent that does not answer */
 #define DEPARTURE_NS (6 * NS_PER_S)
 #define ANSWER_NS (200 * NS_PER_MS)
+#define RESUME_NS (10 * NS_PER_S) /* a call that comes later after -EINTR begins a new search */
 
 /* The pool that this process has entered. A forked child inherits the connection, and so keeps the agent, too. */
 static struct pool entered = { .agent.channel = -1 };
@@ -67,14 +69,25 @@ static bool find_inherited(uint32_t flags, struct pool *ret)
 /* ---- an agent that processes share ---- */
 
 struct search {
-	struct open_how how; /* only its flags and `start_ns` */
+	struct open_how how; /* of the present call; only its flags, its deadline and the way in which it waits */
+	char directory[POOL_DIRECTORY_BYTES];
 	enum join_mode mode;
+	pid_t pid;
 	bool has_failed, has_told;
+	bool tries_enclosing; /* `name` is that of POOL_SESSION_VARIABLE */
 	struct settings settings;
-	uint64_t begun_ns, deadline_ns;
+	uint64_t begun_ns, deadline_ns, asked_ns, interrupted_ns;
 	uint64_t salt; /* varies the name; nonzero once another user was found to have that name */
 	char name[JOB_SHARING_NAME_BYTES];
+	struct agent_child started; /* the agent that this search has started, if any */
+	struct agent_child shared;  /* a connection to the name, which awaits its answer */
+	struct agent_output output; /* of `started` while it has a log, else of `shared` */
+	struct file_id log_id;
 };
+
+/* A search that has returned -EINTR keeps its connections for the thread's next call, because an agent whose channel
+ * closes gives up. The agent's own start sends a SIGCHLD, so a program with a handler would never join otherwise. */
+static _Thread_local struct search *interrupted;
 
 /* Computes the name by which processes share an agent. They must be of one job and one session of setsid(2), so that
  * whatever ends or suspends the agent does the same to all of them. They must also have the same PID and mount
@@ -131,13 +144,18 @@ static bool request(const char *name, uint64_t wait_ns, struct agent_output *out
  * the agent says that the pool is closed; that deadline ends no other wait. */
 static int explain_wait(struct search *s)
 {
-	uint64_t now_ns = sys_now_ns(), waited_ns = now_ns - s->begun_ns;
-	bool is_late = now_ns >= s->how.start_ns && waited_ns >= NS_PER_S;
-	bool is_due = !s->has_told && waited_ns >= POOL_SILENCE_NS;
+	uint64_t now_ns = sys_now_ns();
+	bool is_late =
+		s->how.deadline_ns > s->begun_ns && now_ns >= s->how.deadline_ns && now_ns - s->asked_ns >= NS_PER_S;
+	bool is_due = !s->has_told && now_ns - s->begun_ns >= POOL_SILENCE_NS;
 	struct agent_output output = { .log = -1 };
 	struct job_line line;
-	bool knows = (is_late || is_due) && request(s->name, ANSWER_NS, &output, &line);
 
+	if (!is_late && !is_due)
+		return 0;
+	bool knows = request(s->name, ANSWER_NS, &output, &line);
+
+	s->asked_ns = now_ns;
 	if (is_late && knows && job_line_is(&line, JOB_CLOSED))
 		return open_refuse(-ENETUNREACH, "%s", line.words);
 	if (is_due && !batch_warnings_silenced())
@@ -147,11 +165,10 @@ static int explain_wait(struct search *s)
 }
 
 /* Waits for the agent's next line. Returns 0 or negative errno. */
-static int read_line(struct search *s, const struct agent_child *agent, struct agent_output *output,
-		     struct job_line *ret)
+static int read_line(struct search *s, const struct agent_child *agent, struct job_line *ret)
 {
 	for (;;) {
-		int rc = agent_child_read(agent, output, 0, ret);
+		int rc = agent_child_read(agent, &s->output, 0, ret);
 
 		if (rc > 0 && job_line_is(ret, JOB_NOTICE)) {
 			if (!batch_warnings_silenced())
@@ -170,21 +187,26 @@ static int read_line(struct search *s, const struct agent_child *agent, struct a
 	}
 }
 
-/* Starts an agent. Returns 0 once some agent listens at the shared name: this one, or one that another process has
- * started meanwhile. */
-static int start_agent(struct search *s, struct agent_child *ret)
+/* Returns 1 once some agent listens at the shared name: the started one, or one of another process. */
+static int await_started(struct search *s)
 {
-	struct agent_output output = { .log = -1 };
-	struct job_line line;
-	int rc = agent_child_start(ret, NULL, &output);
+	int rc = read_line(s, &s->started, &(struct job_line){ 0 });
 
-	if (rc == 0 && agent_child_send(ret, s->settings.lines, strlen(s->settings.lines), s->deadline_ns))
+	if (rc)
+		return rc;
+	close(s->output.log);
+	s->output.log = -1;
+	return 1;
+}
+
+static int start_agent(struct search *s)
+{
+	int rc = agent_child_start(&s->started, NULL, &s->output);
+
+	s->log_id = descriptor_identify(s->output.log, 0);
+	if (rc == 0 && agent_child_send(&s->started, s->settings.lines, strlen(s->settings.lines), s->deadline_ns))
 		rc = refuse_late(s);
-	if (rc == 0)
-		rc = read_line(s, ret, &output, &line);
-	if (output.log >= 0)
-		close(output.log);
-	return rc;
+	return rc ? rc : await_started(s);
 }
 
 static int take_socket(const struct job_line *line, char ret[SOCKET_PATH_BYTES])
@@ -200,37 +222,48 @@ static int take_socket(const struct job_line *line, char ret[SOCKET_PATH_BYTES])
  * that was explained. */
 static int connect_shared(struct search *s, struct pool *ret)
 {
-	struct agent_child agent = { .channel = connect_named(s->name, "") };
-	struct agent_output output = { .log = -1 };
 	struct job_line line;
-	int rc = agent.channel;
+	int rc;
 
-	if (rc == -ECONNREFUSED || rc == -EADDRINUSE)
-		return rc;
-	if (rc < 0)
-		return open_refuse(rc, "no descriptor for the agent: %s", advice_strerror(-rc));
-	if ((rc = read_line(s, &agent, &output, &line)) || (rc = take_socket(&line, ret->socket))) {
-		close(agent.channel);
-		return rc;
+	if (s->shared.channel < 0) {
+		rc = connect_named(s->name, "");
+		if (rc == -ECONNREFUSED || rc == -EADDRINUSE)
+			return rc;
+		if (rc < 0)
+			return open_refuse(rc, "no descriptor for the agent: %s", advice_strerror(-rc));
+		s->shared = (struct agent_child){ .channel = rc, .channel_id = descriptor_identify(rc, 0) };
+		s->output.input.len = 0;
 	}
-	agent.channel_id = descriptor_identify(agent.channel, 0);
-	ret->agent = agent;
-	strcpy(ret->shared, s->settings.is_in_job ? s->name : "");
-	return 0;
+	if ((rc = read_line(s, &s->shared, &line)) == -EINTR)
+		return rc;
+	if (rc || (rc = take_socket(&line, ret->socket))) {
+		close(s->shared.channel);
+	} else {
+		ret->agent = s->shared;
+		strcpy(ret->shared, s->settings.is_in_job ? s->name : "");
+	}
+	s->shared.channel = -1;
+	return rc;
 }
 
-static int prepare(struct search *s, const char *directory)
+static int prepare(struct search *s)
 {
-	name_for_sharing(directory, getsid(0), s->salt, s->name);
-	return settings_make_for_pool(&s->settings, directory, s->name, s->mode);
+	name_for_sharing(s->directory, getsid(0), s->salt, s->name);
+	return settings_make_for_pool(&s->settings, s->directory, s->name, s->mode);
 }
 
-/* Returns 0, negative errno, or 1 if the caller should try again, as it does after an agent was started. `started` is
- * the agent of the previous attempt, if any. */
-static int attempt(struct search *s, struct agent_child *started, struct pool *ret)
+/* Returns 0, negative errno, or 1 if the caller should try again. After -EINTR, the next attempt continues this one. */
+static int attempt(struct search *s, struct pool *ret)
 {
+	if (s->output.log >= 0)
+		return await_started(s);
 	int rc = connect_shared(s, ret);
 
+	if (rc && rc != -EINTR && s->tries_enclosing) {
+		s->tries_enclosing = false;
+		name_for_sharing(s->directory, getsid(0), 0, s->name);
+		return 1;
+	}
 	/* The agent may have been started by a read-only process, and fails then if the pool does not exist. So a
 	 * process that may change the pool tries once more. */
 	if (rc == -EHOSTDOWN && s->mode != JOIN_READ_ONLY && !s->has_failed) {
@@ -243,45 +276,90 @@ static int attempt(struct search *s, struct agent_child *started, struct pool *r
 		return refuse_late(s);
 	if (rc == -EADDRINUSE) /* another user has the name, so this process gets an agent of its own */
 		s->salt = sys_now_ns();
-	if (started->pid && open_nap(&s->how, OPEN_NAP_MS) == -EINTR)
-		return -EINTR;
-	agent_child_leave(started);
-	rc = prepare(s, ret->directory); /* each agent needs a directory of its own */
-	if (rc == 0)
-		rc = start_agent(s, started);
-	return rc ? rc : 1;
+	if (s->started.pid) {
+		agent_child_leave(&s->started);
+		return open_nap(&s->how, OPEN_NAP_MS) == -EINTR ? -EINTR : 1;
+	}
+	rc = prepare(s); /* each agent needs a directory of its own */
+	return rc ? rc : start_agent(s);
 }
 
-/* Connects to the agent of an enclosing paxctl. A command of `paxctl run` has its own setsid(2) session, but must use
- * the agent through which its name is held. */
-static bool connect_enclosing(struct search *s, struct pool *ret)
+/* The search first tries the agent of an enclosing paxctl. A command of `paxctl run` has its own setsid(2) session, but
+ * must use the agent through which its name is held. */
+static int search_begin(struct search *s, const char *directory, enum join_mode mode)
 {
 	const char *session = secure_getenv(POOL_SESSION_VARIABLE);
 
-	if (!session)
-		return false;
-	name_for_sharing(ret->directory, (pid_t)strtol(session, NULL, 10), 0, s->name);
-	if (connect_shared(s, ret) == 0)
-		return true;
-	name_for_sharing(ret->directory, getsid(0), 0, s->name);
-	return false;
+	*s = (struct search){ .mode = mode, .pid = getpid(), .shared.channel = -1, .output.log = -1 };
+	s->begun_ns = s->asked_ns = sys_now_ns();
+	strcpy(s->directory, directory);
+	int rc = prepare(s);
+
+	s->deadline_ns = s->begun_ns + s->settings.ranks.timeout_s * NS_PER_S;
+	s->tries_enclosing = session;
+	if (session)
+		name_for_sharing(directory, (pid_t)strtol(session, NULL, 10), 0, s->name);
+	return rc;
 }
 
-static int find_shared(uint32_t flags, uint64_t limit_ns, enum join_mode mode, struct pool *ret)
+static void close_if_ours(int fd, const struct file_id *id)
 {
-	struct search s = { .how = { .flags = flags, .start_ns = limit_ns }, .mode = mode, .begun_ns = sys_now_ns() };
-	struct agent_child started = { 0 };
-	int rc = prepare(&s, ret->directory);
+	if (descriptor_is_file(fd, id))
+		close(fd);
+}
 
-	if (rc)
-		return rc;
-	s.deadline_ns = s.begun_ns + s.settings.ranks.timeout_s * NS_PER_S;
-	if (connect_enclosing(&s, ret))
-		return 0;
-	do
-		rc = attempt(&s, &started, ret);
-	while (rc == 1);
-	agent_child_leave(&started); /* This must follow the connection, because an agent without connections ends. */
+/* It neither waits for nor kills the started process, whose pid may be another child's by now. Accepts NULL. */
+static void search_free(struct search *s)
+{
+	if (!s)
+		return;
+	if (s->started.pid) {
+		close_if_ours(s->started.channel, &s->started.channel_id);
+		waitpid(s->started.pid, NULL, WNOHANG);
+	}
+	close_if_ours(s->shared.channel, &s->shared.channel_id);
+	close_if_ours(s->output.log, &s->log_id);
+	free(s);
+}
+
+static void replace_interrupted(struct search *s)
+{
+	search_free(interrupted);
+	interrupted = s;
+}
+
+static bool is_continued_by(const struct search *s, const char *directory, enum join_mode mode)
+{
+	return s->pid == getpid() && s->mode == mode && strcmp(s->directory, directory) == 0 &&
+	       sys_now_ns() - s->interrupted_ns < RESUME_NS &&
+	       (!s->started.pid || descriptor_is_file(s->started.channel, &s->started.channel_id)) &&
+	       (s->shared.channel < 0 || descriptor_is_file(s->shared.channel, &s->shared.channel_id));
+}
+
+static int find_shared(const struct open_how *how, enum join_mode mode, struct pool *ret)
+{
+	if (interrupted && !is_continued_by(interrupted, ret->directory, mode))
+		replace_interrupted(NULL);
+	struct search *s = interrupted ? interrupted : malloc(sizeof(*s));
+
+	if (!s)
+		return open_refuse(-ENOMEM, "no memory for the pool");
+	int rc = interrupted ? 0 : search_begin(s, ret->directory, mode);
+
+	interrupted = NULL; /* A handler that `how->resumes` runs may join, too. */
+	s->how = *how;
+	if (rc == 0)
+		do
+			rc = attempt(s, ret);
+		while (rc == 1);
+	if (rc == -EINTR) {
+		s->interrupted_ns = sys_now_ns();
+		replace_interrupted(s);
+	} else {
+		/* This must follow the connection, because an agent without connections ends. */
+		agent_child_leave(&s->started);
+		search_free(s);
+	}
 	return rc;
 }
 
@@ -324,6 +402,7 @@ static __attribute__((destructor(200))) void leave_pools(void)
 {
 	const struct pool *p = atom_load_acquire(&named);
 
+	replace_interrupted(NULL);
 	leave_pool(&entered);
 	if (p)
 		leave_pool(p);
@@ -375,11 +454,10 @@ static int join_named(const struct open_how *how, const char *directory, const s
 	if (!p)
 		return open_refuse(-ENOMEM, "no memory for the pool");
 	strcpy(p->directory, directory);
-	rc = find_shared(how->flags & PAXSHM_INTERRUPTIBLE, how->start_ns,
-			 how->flags & PAXSHM_LOOK ? JOIN_READ_ONLY : mode, p);
+	rc = find_shared(how, how->flags & PAXSHM_LOOK ? JOIN_READ_ONLY : mode, p);
 	if (rc == 0 && atom_try_pointer_release(&named, &before, p)) {
-		if (before && descriptor_is_file(before->agent.channel, &before->agent.channel_id))
-			close(before->agent.channel);
+		if (before)
+			close_if_ours(before->agent.channel, &before->agent.channel_id);
 	} else {
 		if (rc == 0)
 			close(p->agent.channel);
@@ -428,6 +506,7 @@ int pool_join_by_variable(struct open_how *how)
 int pool_find_agent(const char *name, uint32_t flags, struct pool *ret)
 {
 	const char *wrong = name ? pool_directory(name, ret->directory) : "the name is NULL";
+	const struct open_how how = { .flags = flags, .deadline_ns = NEVER };
 	bool has_entered = is_connected(&entered.agent);
 	struct pool present = entered;
 
@@ -435,7 +514,7 @@ int pool_find_agent(const char *name, uint32_t flags, struct pool *ret)
 		return open_refuse(-EINVAL, "cannot join \"%.60s\": %s", name ? name : "", wrong);
 	ret->was_member = has_entered || find_inherited(flags, &present);
 	if (!ret->was_member)
-		return find_shared(flags, NEVER, JOIN_CONTINUES, ret);
+		return find_shared(&how, JOIN_CONTINUES, ret);
 	if (!is_same_directory(present.directory, ret->directory))
 		return open_refuse(
 			-EBUSY, "this process is in the pool %s already; join %s in a new process, without PAXSHM_JOIN",
@@ -444,7 +523,7 @@ int pool_find_agent(const char *name, uint32_t flags, struct pool *ret)
 	/* An agent that was inherited from a parent's paxshm_join() is not used, because it may be in another job, and
 	 * end with that job. */
 	if (!has_entered && !batch_variable("PAXSHM_JOB"))
-		return find_shared(flags, NEVER, JOIN_CONTINUES, ret);
+		return find_shared(&how, JOIN_CONTINUES, ret);
 	strcpy(ret->socket, present.socket);
 	strcpy(ret->shared, present.shared);
 	ret->agent = present.agent;
@@ -462,9 +541,8 @@ int pool_enter(const struct pool *p)
 
 	if (p->agent.channel < 0)
 		return 0;
-	if (entered.agent.channel != p->agent.channel &&
-	    descriptor_is_file(entered.agent.channel, &entered.agent.channel_id))
-		close(entered.agent.channel);
+	if (entered.agent.channel != p->agent.channel)
+		close_if_ours(entered.agent.channel, &entered.agent.channel_id);
 	entered = *p;
 	unsetenv("PAXSHM_CLUSTER");
 	unsetenv("PAXSHM_JOB"); /* this variable would tell a `paxctl job` that all nodes have this agent */

@@ -26,7 +26,7 @@ struct pool {
 
 /* If PAXSHM_POOL applies to `how`, joins that pool for as long as the process lives, makes `how` name the pool's agent,
  * extends its deadlines by the time that this took, and returns 1. Otherwise returns 0, or negative errno with an
- * explanation in open_refuse(). */
+ * explanation in open_refuse(). After -EINTR, the thread's next call continues the join, also in pool_find_agent(). */
 int pool_join_by_variable(struct open_how *how);
 
 /* Finds or starts an agent of the pool. `flags`: 0 or PAXSHM_INTERRUPTIBLE. Failures are explained to open_refuse(). */

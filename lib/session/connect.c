@@ -23,10 +23,14 @@
 
 int open_poll(const struct open_how *how, int fd, unsigned ms)
 {
+	if (how->never_sleeps)
+		return -EINTR;
 	int ready = poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, (int)ms);
 	bool interrupted = ready < 0 ? errno == EINTR : ready == 0 && signal_is_pending();
 
-	return how->flags & PAXSHM_INTERRUPTIBLE && interrupted ? open_refuse_signal() : 0;
+	if (!interrupted || !(how->flags & PAXSHM_INTERRUPTIBLE))
+		return 0;
+	return how->resumes && how->resumes() ? 0 : open_refuse_signal();
 }
 
 int open_nap(const struct open_how *how, unsigned ms)

@@ -21,10 +21,12 @@ struct open_how {                             /* the caller's options, checked, 
 	char other_job[BATCH_ID_MAX + 1];     /* the job whose PAXSHM_SOCKET was ignored; "": none */
 	bool searches_job;                    /* after the usual places, look for agents of this process's job */
 	uint32_t flags;
-	uint64_t timeout_ns;  /* how long the agent may stay silent */
-	uint64_t deadline_ns; /* of the wait for a free session; NEVER: none */
-	uint64_t start_ns;    /* by when the space must have started; NEVER: no limit */
-	bool awaits_quorum;   /* if false, the agent refuses a space that cannot start yet */
+	uint64_t timeout_ns;   /* how long the agent may stay silent */
+	uint64_t deadline_ns;  /* of the wait for a free session; NEVER: none */
+	uint64_t start_ns;     /* by when the space must have started; NEVER: no limit */
+	bool awaits_quorum;    /* if false, the agent refuses a space that cannot start yet */
+	bool never_sleeps;     /* each wait ends with -EINTR at once */
+	bool (*resumes)(void); /* runs a signal's handlers, and returns whether the wait goes on; NULL: it does not */
 	paxshm_fatal_handler *fatal;
 	void *fatal_context;
 };

@@ -20,6 +20,45 @@ int main(int, char **argv) { return !paxshm::mutex("cxx").try_lock_for(std::chro
 END
 	{ not_tried 'short tasks in C++ (the program does not compile)' && cxx=; }
 
+cat >"$work/disturbed.py" <<'END'
+"""disturbed.py timer|join|task TIMEOUT: takes a lock beside a timer's signals or another task, which create "go"."""
+import asyncio, os, pathlib, signal, sys
+import paxshm
+
+how, lock, ticks = sys.argv[1], paxshm.Lock("disturbed", float(sys.argv[2])), []
+
+def tick(*_: object) -> None:
+    ticks.append(None)
+    if len(ticks) == 10:
+        pathlib.Path(__file__).with_name(f"go.{os.getsid(0)}").touch()
+
+async def ticker() -> None:
+    while True:
+        tick()
+        await asyncio.sleep(0.01)
+
+async def main() -> None:
+    other = asyncio.ensure_future(ticker())
+    try:
+        async with lock:
+            pass
+    finally:
+        other.cancel()
+
+if how == "task":
+    sys.exit(asyncio.new_event_loop().run_until_complete(main()))
+signal.signal(signal.SIGCHLD, tick)
+signal.signal(signal.SIGALRM, tick)
+signal.setitimer(signal.ITIMER_REAL, 0.01, 0.01)
+try:
+    if how == "join":
+        paxshm.join(os.environ.pop("PAXSHM_POOL"))
+    with lock:
+        pass
+finally:
+    signal.setitimer(signal.ITIMER_REAL, 0)
+END
+
 # create NAME: outside a job, which may not create a pool in this home.
 create() { task n1 "$1" paxctl job -- paxctl value next 0 2>/dev/null; }
 
@@ -90,9 +129,30 @@ joining_uses_up_no_time_limit_and_is_explained() {
 		slowly $python -W ignore -c "import paxshm, sys; paxshm.$call" "$work/file" &
 		set -- "$@" $!
 	done
+	for how in ${python:+timer task}; do
+		slowly $python "$work/disturbed.py" $how 6 &
+		set -- "$@" $!
+	done
 	[ -z "$cxx" ] || (slowly "$cxx" 6) || bad=1
 	for pid; do wait "$pid" || bad=1; done
 	end_job holds
+}
+
+# The agent starts only when the program has been interrupted ten times.
+an_interrupted_join_continues() {
+	[ -n "$python" ] || return 0
+	printf '#!/bin/sh\necho >>"$0.starts"\nuntil [ -e "$GO" ]; do sleep 0.05; done\nexec paxshmd "$@"\n' >"$work/late"
+	printf '#!/bin/sh\nexec cat 3>&1 >/dev/null\n' >"$work/mute"
+	chmod +x "$work/late" "$work/mute"
+	create continues
+	for how in timer join task; do
+		: >"$work/late.starts"
+		task n1 continues env PAXSHM_PAXSHMD="$work/late" sh -c 'GO=$0/go.$$ timeout 60 "$@"' "$work" \
+			$python "$work/disturbed.py" $how -1 || fail "$how: the program fails"
+		[ "$(wc -l <"$work/late.starts")" = 1 ] || fail "$how: $(wc -l <"$work/late.starts") agents were started"
+		task n1 continues env PAXSHM_PAXSHMD="$work/mute" PAXSHM_JOB_TIMEOUT=1 timeout 60 $python "$work/disturbed.py" \
+			$how -1 2>&1 | grep -q 'not ready within 1 s' || fail "$how: the join has lost its deadline"
+	done
 }
 
 a_time_limit_ends_the_wait_for_a_closed_pool() {
@@ -103,14 +163,15 @@ a_time_limit_ends_the_wait_for_a_closed_pool() {
 	refuses 75 'timed out: the pool closed admits no host for 602 s' n1 env PAXSHM_POOL=closed setsid -w sh -c '
 		paxctl count next & until grep -qs "$0" /proc/net/unix; do sleep 0.05; done
 		paxctl lock -w 1 k -- true; status=$?; kill $!; exit $status' @paxshm-join
-	for program in ${cxx:+"$cxx 1"} ${python:+"$python -c 'import paxshm; paxshm.Lock(\"k\", 1).acquire()'"}; do
+	for program in ${cxx:+"$cxx 1"} ${python:+"$python -c 'import paxshm; paxshm.Lock(\"k\", 1).acquire()'"} \
+		${python:+"$python $work/disturbed.py timer 1" "$python $work/disturbed.py task 1"}; do
 		task n1 closed sh -c "$program" 2>&1 | grep -q 'admits no host' || fail "$program is not told why"
 	done
 	stop n2.closed
 }
 
 set -- a_short_task_has_left_when_it_exits a_loop_keeps_its_agent an_agent_stays_for_what_remains \
-	ensure_does_not_report_the_program_of_a_killed_job \
+	ensure_does_not_report_the_program_of_a_killed_job an_interrupted_join_continues \
 	joining_uses_up_no_time_limit_and_is_explained a_time_limit_ends_the_wait_for_a_closed_pool
 check_cases "$@"
 run_cases "$@"

@@ -4,6 +4,7 @@
 import contextlib
 import errno
 import os
+import signal
 import subprocess
 import sys
 import threading
@@ -47,6 +48,14 @@ def share():
     else:
         world.barrier()
         check.assertFalse(os.path.exists(used))
+
+
+def disturbed():
+    signal.signal(signal.SIGCHLD, lambda *_: None)
+    signal.signal(signal.SIGALRM, lambda *_: None)
+    signal.setitimer(signal.ITIMER_REAL, 0.005, 0.005)
+    with paxshm.mpi_open(), paxshm.Lock("ranks"):
+        signal.setitimer(signal.ITIMER_REAL, 0)
 
 
 def refused():

@@ -25,6 +25,11 @@ class MPI(TestCase):
         done = self.mpirun(*ranks[0], ":", *ranks[1])
         self.assertEqual((done.stdout, done.returncode), ("", 0))
 
+    def test_ranks_join_a_pool_beside_signal_handlers(self):
+        pool = [f"PAXSHM_POOL={self.folder()}/pool", "PAXSHM_JOB_INTERFACE=lo", "PAXSHM_QUIET=1"]
+        done = self.mpirun("-n", "2", "env", *pool, *RANK, "disturbed")
+        self.assertEqual((done.stdout, done.returncode), ("", 0))
+
     def test_all_ranks_raise_if_only_one_finds_an_agent(self):
         done = self.mpirun("-n", "1", "env", "PAXSHM_SOCKET=" + os.environ["PAXSHM_SOCKET"], *RANK, "refused", ":",
                            "-n", "1", *RANK, "refused")

@@ -6,6 +6,7 @@
 #include "lib/core/signal_hook.h"
 #include "lib/python/extension/claim.h"
 #include "lib/python/extension/own_pid.h"
+#include "lib/python/extension/session.h"
 
 /* This runs in a forked child. It follows no pointer, because a thread without the GIL may have forked while another
  * one was changing the structures. */
@@ -36,6 +37,7 @@ static int fill(PyObject *module)
 	}
 	own_pid_update();
 	signal_hook = wait_must_end;
+	signal_resume_hook = session_run_signal_handlers;
 	if (convert_init() < 0 || signal_watch_init() < 0 || block_add_types(module) < 0 ||
 	    multi_lock_add_type(module) < 0)
 		return -1;

@@ -12,9 +12,7 @@ static struct session *current;
 static bool asks_for_deadlocks;
 static size_t lease_waiters;
 
-/* Runs the signal handlers while a message or a count is under way, and returns whether its wait continues. Repeating
- * the call after -EINTR instead could deliver the message twice, or skip a number. */
-static bool run_signal_handlers(void)
+bool session_run_signal_handlers(void)
 {
 	PyGILState_STATE state = PyGILState_Ensure();
 	bool resumes = signal_watch_is_on() ? signal_watch_begin() : PyErr_CheckSignals() == 0;
@@ -27,7 +25,7 @@ void session_adopt(struct session *session)
 {
 	session->refs = 1;
 	array_warning_share(paxshm_socket(session->s));
-	session->s->messaging.resumes = run_signal_handlers;
+	session->s->messaging.resumes = session_run_signal_handlers;
 	deadlock_watches_ask(&session->s->deadlocks, asks_for_deadlocks);
 	if (current) {
 		struct session *older = current;
@@ -94,6 +92,23 @@ bool session_deadline(double timeout, uint32_t flags, uint64_t *ret)
 		convert_error(rc == -ENETUNREACH ? -ETIMEDOUT : rc, paxshm_open_reason(), NULL, NULL);
 	*ret = rc ? deadline_after(timeout) : options.deadline_ns;
 	return rc >= 0;
+}
+
+int session_join_step(bool is_late)
+{
+	struct open_how how;
+
+	if (current || open_how_from(NULL, &how))
+		return 1;
+	how.never_sleeps = true;
+	how.deadline_ns = is_late ? sys_now_ns() : NEVER;
+	int rc;
+
+	WITHOUT_GIL(rc, pool_join_by_variable(&how));
+	if (rc >= 0 || rc == -EINTR)
+		return rc >= 0;
+	convert_error(rc == -ENETUNREACH ? -ETIMEDOUT : rc, paxshm_open_reason(), NULL, NULL);
+	return -1;
 }
 
 int session_convert_deadline(PyObject *object, void *ret_deadline)

@@ -23,6 +23,12 @@ extern uint64_t session_generation;
  * `timeout`. `flags`: 0 or PAXSHM_LOOK. Returns false with an exception. */
 bool session_deadline(double timeout, uint32_t flags, uint64_t *ret);
 int session_convert_deadline(PyObject *object, void *ret_deadline); /* the same for "O&" of PyArg_ParseTuple() */
+/* The same join without a wait. Returns 1: it is done or needless; 0: call again; or -1 with an exception. */
+int session_join_step(bool is_late);
+
+/* Runs the signal handlers inside a call that cannot be repeated after -EINTR, and returns whether its wait continues.
+ * A message could be delivered twice, a count could skip a number, and mpi_open() involves the other ranks. */
+bool session_run_signal_handlers(void);
 
 /* Opens a session unless there is a current one; signal handlers may run meanwhile. It waits until the deadline for a
  * free session of this host, and for the space to start. Returns false with an exception. */

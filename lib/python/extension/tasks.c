@@ -96,6 +96,13 @@ static PyObject *join_pool_first(PyObject *Py_UNUSED(module), PyObject *timeout)
 	return session_convert_deadline(timeout, &(uint64_t){ 0 }) ? convert_none() : NULL;
 }
 
+static PyObject *task_has_joined(PyObject *Py_UNUSED(module), PyObject *is_late)
+{
+	int rc = session_join_step(is_late == Py_True);
+
+	return rc < 0 ? NULL : PyBool_FromLong(rc);
+}
+
 /* Does not wait for a free session: that would block the loop. */
 static PyObject *task_open(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
 {
@@ -337,6 +344,8 @@ static PyObject *task_grant(PyObject *Py_UNUSED(module), PyObject *capsule)
 
 PyMethodDef task_functions[] = {
 	{ "join_pool_first", join_pool_first, METH_O, "Join the pool of PAXSHM_POOL before the timeout begins." },
+	{ "task_has_joined", task_has_joined, METH_O,
+	  "Continue to join PAXSHM_POOL, and return whether that is done." },
 	{ "task_space_runs", task_space_runs, METH_VARARGS, "Try to start the space, and return whether it runs." },
 	{ "task_open", task_open, METH_NOARGS, "Return a new session and its descriptor." },
 	{ "task_close", task_close, METH_O, "Close the session unless it is in use. Return whether it is closed." },

@@ -148,7 +148,7 @@ def _undo(locks: Sequence[Lock], mark: int) -> None:
 async def acquire_many(locks: Sequence[Lock], timeout: float, mark: int) -> None:
     """As paxshm_lock_many(), and in the same order."""
     loop = asyncio.get_event_loop()
-    _paxshm.join_pool_first(timeout)
+    await _waiting.join_pool_first(loop, timeout)
     start = loop.time()
     locks = sorted(locks, key=lambda lock: lock.key)
     try:

@@ -190,9 +190,16 @@ def _close_sessions_of_closed_loops() -> None:
             _loops.pop(loop, None)
 
 
+async def join_pool_first(loop: asyncio.AbstractEventLoop, timeout: float) -> None:
+    """The pauses grow with the wait, because a healthy pool is joined within milliseconds."""
+    start = loop.time()
+    while not _paxshm.task_has_joined(0 < timeout <= loop.time() - start):
+        await asyncio.sleep(min((loop.time() - start) / 4, _START_SECONDS))
+
+
 async def acquire(wanted: Acquire, timeout: float) -> None:
     loop = asyncio.get_event_loop()
-    _paxshm.join_pool_first(timeout)
+    await join_pool_first(loop, timeout)
     start = loop.time()
     while not _paxshm.task_space_runs(timeout != 0, 0 < timeout <= loop.time() - start):
         await asyncio.sleep(_START_SECONDS)
