@@ -11,6 +11,7 @@
 #include "lib/strerror.h"
 
 #define POLL_EVERY_NS NS_PER_S /* a sleeper checks that the session has not ended */
+#define WITHDRAW_NS NS_PER_S   /* for which a withdrawal waits in spite of further signals */
 #define SPIN_TURNS 2048u       /* at most, before a thread sleeps */
 #define AGENT_SILENT 1         /* a result of call_await(), besides 0 and negative errno */
 
@@ -424,12 +425,14 @@ static int call_await(struct paxshm_session *s, unsigned slot, struct wait_limit
 }
 
 /* Asks the agent to end an ACQUIRE with the answer `reason`. The agent decides which came first, the grant or this.
- * If it is silent, the timeout or another signal ends the wait. */
+ * If it is silent, the timeout or another signal ends the wait. An agent that is only slow gets WITHDRAW_NS in spite of
+ * a timer's signals, because the session refuses acquires until it has answered. */
 static int call_withdraw(struct paxshm_session *s, unsigned slot, int reason)
 {
 	struct ring_request request = call_cancel_request(slot, reason);
 	bool interrupted = false;
-	struct wait_limit wait_limit = { .deadline_ns = sys_now_ns() + s->agent_timeout_ns,
+	uint64_t begun_ns = sys_now_ns();
+	struct wait_limit wait_limit = { .deadline_ns = begun_ns + s->agent_timeout_ns,
 					 .after_signal = true,
 					 .interrupted = s->interruptible ? &interrupted : NULL };
 	int rc;
@@ -442,8 +445,9 @@ static int call_withdraw(struct paxshm_session *s, unsigned slot, int reason)
 	}
 	pthread_mutex_unlock(&s->mutex);
 	session_wake_agent(s);
-	if (rc == 0)
-		rc = call_await(s, slot, wait_limit, false);
+	if (rc == 0 && (rc = call_await(s, slot, wait_limit, false)) == -EINTR &&
+	    call_await(s, slot, (struct wait_limit){ .deadline_ns = begun_ns + WITHDRAW_NS }, false) == 0)
+		return 0;
 	return rc == -ETIMEDOUT ? -ENOTCONN : rc;
 }
 

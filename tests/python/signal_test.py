@@ -31,6 +31,13 @@ class Signals(TestCase):
         self.signal_when_asleep(peer, signal.SIGINT)
         self.assertRaises(KeyboardInterrupt, peer.result)
 
+    def test_a_timer_that_is_faster_than_the_agent_does_not_fail_a_wait(self):
+        holder, peer = self.peer(2), self.peer(1)
+        holder.run("_ = lock.acquire()")
+        peer.run("paxshm.status(); signal.signal(signal.SIGALRM, lambda *_: None)")
+        self.assertRaises(paxshm.Timeout, peer.run, "signal.setitimer(signal.ITIMER_REAL, 1e-4, 1e-4)\n"
+                          "try: lock.acquire(timeout=0.3)\nfinally: signal.setitimer(signal.ITIMER_REAL, 0)")
+
     def peer_with_handler(self):
         """Return a peer, and a function that returns when the peer's handler has run."""
         path = os.path.join(self.folder(), "handled")
