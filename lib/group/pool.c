@@ -14,6 +14,7 @@
 #include "lib/group/settings.h"
 #include "lib/job/advice.h"
 #include "lib/job/batch_job.h"
+#include "lib/job/cluster_kind.h"
 #include "lib/job/job_names.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
@@ -390,7 +391,8 @@ static void release_idle_locks(const struct pool *p)
 /* If no other process needs the agent, it leaves the pool before the batch system can kill it. */
 static void leave_pool(const struct pool *p)
 {
-	release_idle_locks(p);
+	if (!p->is_of_paxctl || atom_load_relaxed(&open_sessions))
+		release_idle_locks(p);
 	if (!*p->shared || !is_connected(&p->agent))
 		return;
 	close(p->agent.channel);
@@ -454,6 +456,7 @@ static int join_named(const struct open_how *how, const char *directory, const s
 	if (!p)
 		return open_refuse(-ENOMEM, "no memory for the pool");
 	strcpy(p->directory, directory);
+	p->is_of_paxctl = how->flags & POOL_JOINS_ONLY;
 	rc = find_shared(how, how->flags & PAXSHM_LOOK ? JOIN_READ_ONLY : mode, p);
 	if (rc == 0 && atom_try_pointer_release(&named, &before, p)) {
 		if (before)

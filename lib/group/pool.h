@@ -21,6 +21,7 @@ struct pool {
 	/* The agent's shared name if it runs in a batch job, which may kill it; else "". */
 	char shared[JOB_SHARING_NAME_BYTES];
 	bool was_member;          /* the environment named this pool already, perhaps with another agent */
+	bool is_of_paxctl;        /* paxctl has joined, whose processes each close their own sessions */
 	struct agent_child agent; /* only its channel, which is -1 if `paxctl job` keeps the agent */
 };
 

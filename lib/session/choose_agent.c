@@ -8,6 +8,7 @@
 
 #include "lib/core/job.h"
 #include "lib/group/pool.h"
+#include "lib/job/cluster_kind.h"
 
 int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *options)
 {
@@ -21,6 +22,8 @@ int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *optio
 	how.searches_job = true;
 	if (rc == 0)
 		rc = pool_join_by_variable(&how);
+	if (how.flags & POOL_JOINS_ONLY)
+		return rc;
 	if (rc >= 0)
 		rc = open_checked(ret_session, &how);
 	if (rc)

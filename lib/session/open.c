@@ -29,6 +29,8 @@
 #define START_MIN_MS 2u   /* bounds of the pause while a space starts, which is an eighth of the wait so far */
 #define START_MAX_MS 250u
 
+uint32_t open_sessions;
+
 /* ---- options ---- */
 
 #define OPTIONS_0_1 offsetof(struct paxshm_options, deadline_ns) /* size in programs built before this field */
@@ -51,7 +53,7 @@ int open_how_from(const struct paxshm_options *options, struct open_how *ret)
 			return open_refuse(-EINVAL, "struct paxshm_options: size is not set (PAXSHM_INIT)");
 		memcpy(&o, options, MIN(options->size, sizeof(o)));
 	}
-	if (o.flags & ~(FLAGS | POOL_EXPLAINS_WAITS))
+	if (o.flags & ~(FLAGS | POOL_EXPLAINS_WAITS | POOL_JOINS_ONLY))
 		return open_refuse(-EINVAL, "struct paxshm_options: unknown flags %#x", o.flags & ~FLAGS);
 	/* A deadline that has passed means "do not wait", like PAXSHM_NOWAIT: the cluster still gets time to answer. */
 	bool has_time = o.deadline_ns > sys_now_ns(), waits = o.deadline_ns ? has_time : o.flags & PAXSHM_WAIT;
@@ -257,6 +259,7 @@ static int session_new(struct paxshm_session **ret, const struct open_how *how, 
 	s->socket = descriptor_above_stdio(socket);
 	s->socket_id = descriptor_identify(s->socket, 0);
 	s->self = identity_read(s);
+	atom_add_relaxed(&open_sessions, s->slot ? 1u : 0u);
 	*ret = s;
 	return 0;
 }
@@ -388,6 +391,7 @@ static void session_close(struct paxshm_session *s)
 
 		async_close(s, deadline_ns);
 		call_close(s, deadline_ns);
+		atom_add_relaxed(&open_sessions, sys_now_ns() < deadline_ns ? -1u : 0u);
 	}
 	session_free(s);
 }

@@ -35,6 +35,8 @@ struct open_how {                             /* the caller's options, checked, 
 
 #define CLOSE_WAIT_NS NS_PER_S /* how long paxshm_close() waits for the agent's confirmation */
 
+extern uint32_t open_sessions; /* that may acquire, until the agent has confirmed their close; atomic */
+
 int open_how_from(const struct paxshm_options *options, struct open_how *ret);
 
 /* paxshm_open() without job_check.c, and without telling the agent of the job. */

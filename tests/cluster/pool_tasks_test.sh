@@ -77,6 +77,51 @@ a_short_task_has_left_when_it_exits() {
 	! grep host-down "$HOME/.paxshm/short/log.voter" || fail 'a task did not leave in order'
 }
 
+# Each rank lets the next one exit when it has asked the agent to leave, and then keeps its session until all have asked.
+ranks_that_exit_together_leave_in_order() {
+	${CC:-cc} -Ilib -x c -o "$work/rank" - -x none "$BUILD/libpaxshm.a" -pthread <<-'END' || { fail 'no ranks' && return; }
+		#include <paxshm.h>
+		#include <stdlib.h>
+		#include <unistd.h>
+		static void await(int count) { while (lseek(STDOUT_FILENO, 0, SEEK_END) < count) usleep(1000); }
+		static void arrive(void) { if (write(STDOUT_FILENO, "x", 1) != 1) _exit(1); }
+		static __attribute__((destructor(101))) void stay(void) { arrive(); await(6); }
+		int main(int argc, char **argv)
+		{
+			paxshm_session *s;
+			if (paxshm_open(&s, NULL) || paxshm_lock(s, "k") < 0 || paxshm_unlock(s, "k")) exit(1);
+			arrive();
+			await(3 + atoi(argv[argc - 1]));
+		}
+	END
+	create ranks
+	script ranks "for rank in 0 1 2; do timeout 60 $work/rank \$rank >>$work/barrier & done; wait"
+	has_left ranks || fail 'the voter outlasts the ranks'
+}
+
+# strace stays until the agent has ended: early in a job, and otherwise after it has lingered.
+a_command_opens_one_session_and_reads_no_other_process() {
+	strace -o /dev/null true 2>/dev/null || { not_tried 'the system calls of a task (strace does not work)' && return; }
+	create cheap
+	for job in SLURM_JOB_ID=7 ''; do
+		task n1 cheap env $job strace -f -e trace=connect,openat -o "$work/trace" paxctl lock k -- true 2>/dev/null
+		! grep '"/proc", ' "$work/trace" || fail "the task lists all processes: $job"
+	done
+	task n1 cheap paxctl lock outer -- strace -f -e trace=connect -o "$work/trace" paxctl lock k -- true
+	[ "$(grep -c agent.sock "$work/trace")" = 1 ] || fail "the command's sessions: $(cat "$work/trace")"
+}
+
+# The child has only the socket, and no session yet. A command with the variable has started the agent.
+an_agent_stays_for_the_child_of_a_program_that_has_joined() {
+	[ -n "$python" ] || return 0
+	create child
+	joins='import paxshm, subprocess; paxshm.join("child"); subprocess.Popen(["sh", "-c", "read -r go && paxctl count next"])'
+	mkfifo "$work/turn"
+	script child "exec 3<>$work/turn; paxctl lock k -- sh -c 'env -u PAXSHM_POOL \"\$@\" <&3 >$work/counted' sh $python -c '$joins'
+		echo >&3"
+	until_true 'the child uses the agent' [ -s "$work/counted" ]
+}
+
 a_loop_keeps_its_agent() {
 	create loop
 	script loop 'for i in $(seq 30); do paxctl status | grep ^agent; done' >"$work/agents"
@@ -171,6 +216,8 @@ a_time_limit_ends_the_wait_for_a_closed_pool() {
 }
 
 set -- a_short_task_has_left_when_it_exits a_loop_keeps_its_agent an_agent_stays_for_what_remains \
+	ranks_that_exit_together_leave_in_order a_command_opens_one_session_and_reads_no_other_process \
+	an_agent_stays_for_the_child_of_a_program_that_has_joined \
 	ensure_does_not_report_the_program_of_a_killed_job an_interrupted_join_continues \
 	joining_uses_up_no_time_limit_and_is_explained a_time_limit_ends_the_wait_for_a_closed_pool
 check_cases "$@"

@@ -31,7 +31,7 @@ jobs-under-gridengine: all
 jobs-workflows: all ## special: a pool from Apptainer, Snakemake and cwltool under Slurm; needs root, these programs and bindfs
 	@BUILD=$(BUILD) tests/jobs/workflows.sh
 
-jobs-programs: all python ## special: the recipes for Optuna, conda, micromamba and Snakemake; needs these programs
+jobs-programs: all python ## special: the recipes for Optuna, conda, micromamba and Snakemake, and PyTorch's DataLoader; needs these programs
 	@BUILD=$(BUILD) tests/jobs/programs.sh
 
 pool-storm: all python ## special: an array of 200 tasks in a pool, with faults, also on mounts that cache, stall and fill up; holders that are cut off; needs root

@@ -3,6 +3,7 @@
 #
 # The recipes of docs/jobs.md for Optuna, conda, micromamba and Snakemake, as they are printed, in a pool on loopback.
 # Optuna must be in the python3 that is first in PATH: `micromamba create -p DIR -c conda-forge optuna` installs one.
+# The same holds for PyTorch (pytorch-cpu there), whose DataLoader takes locks in its workers.
 # shellcheck disable=SC2016,SC2317
 set -u
 
@@ -64,6 +65,17 @@ optuna_outlasts_a_killed_worker() {
 	status 0 python3 "$top/tests/jobs/optuna_study.py" list
 	says_only "$(echo 0 RUNNING && seq -f '%g COMPLETE' 60)"
 	echo "tried: Optuna $(python3 -c 'import optuna; print(optuna.__version__)')"
+}
+
+# ---- PyTorch ----
+
+data_loader_takes_locks() {
+	python3 -c 'import torch' 2>/dev/null || { not_tried 'PyTorch (python3 does not have it)' && return; }
+	local method
+	for method in fork spawn; do
+		status 0 setsid -w timeout "$patience" python3 "$top/tests/jobs/data_loader.py" "$method"
+	done
+	echo "tried: PyTorch $(python3 -c 'import torch; print(torch.__version__)')"
 }
 
 # ---- conda and micromamba ----
@@ -179,5 +191,5 @@ snakemake_runs_take_turns() {
 	has_whole_result
 }
 
-run_cases optuna_outlasts_a_killed_worker conda_takes_turns micromamba_takes_turns \
+run_cases optuna_outlasts_a_killed_worker data_loader_takes_locks conda_takes_turns micromamba_takes_turns \
 	snakemake_alone_stays_locked snakemake_restarts_after_a_kill snakemake_runs_take_turns

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "lib/base/print.h"
-#include "lib/job/job_names.h"
+#include "lib/job/cluster_kind.h"
 #include "lib/job/pool_directory.h"
 #include "tools/paxctl/common/paxctl.h"
 
@@ -41,8 +41,7 @@ int try_session(const struct common *common, uint32_t flags, uint64_t deadline_n
 	return paxshm_open(ret, &last_options);
 }
 
-/* Opening a session joins the pool, and the process stays in it when the session is closed. Errors that are not about
- * the pool are left for the command's own session to report. */
+/* Errors that are not about the pool are left for the command's own session to report. */
 void join_pool_first(const struct common *common, uint32_t flags, uint64_t *deadline_ns)
 {
 	const char *pool = getenv(POOL_VARIABLE);
@@ -52,17 +51,15 @@ void join_pool_first(const struct common *common, uint32_t flags, uint64_t *dead
 
 	if (!pool || !*pool || common->socket || common->cluster)
 		return;
-	int rc = try_session(common, flags | PAXSHM_OPEN_RETURN, *deadline_ns, &s);
+	int rc = try_session(common, flags | POOL_JOINS_ONLY, *deadline_ns, &s);
 	bool is_late = rc == PAXSHM_NO_QUORUM && *deadline_ns > begun_ns && paxshm_deadline_ms(0) >= *deadline_ns;
 
 	if (rc == -EHOSTDOWN || rc == -ETIMEDOUT || is_late) {
 		print_error("paxctl: %s%s\n", is_late ? "timed out: " : "", open_error_text(rc));
 		exit(is_late ? EXIT_NO_QUORUM : EXIT_NO_AGENT);
 	}
-	if (rc == 0 && *deadline_ns > begun_ns && job_socket_random(paxshm_socket(s)))
+	if (rc == 1 && *deadline_ns > begun_ns)
 		*deadline_ns += paxshm_deadline_ms(0) - begun_ns;
-	if (rc == 0)
-		paxshm_close(s);
 	snprintf(session, sizeof(session), "%d", (int)getsid(0));
 	setenv(POOL_SESSION_VARIABLE, session, 0);
 }

@@ -9,7 +9,9 @@
 #include <unistd.h>
 
 #include "lib/job/advice.h"
+#include "lib/job/batch_environment.h"
 #include "lib/job/job_sharing.h"
+#include "lib/job/pool_directory.h"
 #include "lib/process/fork.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"
@@ -76,6 +78,14 @@ int clients_accept(int listen_fd)
 	return fd;
 }
 
+pid_t clients_pid(int connection)
+{
+	struct ucred peer = { 0 };
+
+	getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){ sizeof(peer) });
+	return peer.pid;
+}
+
 static void admit(struct clients *clients, const struct channel *c, const char *socket, const char *trouble)
 {
 	int fd;
@@ -86,6 +96,7 @@ static void admit(struct clients *clients, const struct channel *c, const char *
 			continue;
 		}
 		clients->count++;
+		clients->lacked_variable |= !batch_began_with(clients_pid(fd), POOL_VARIABLE);
 		channel_write_to(c, fd, *trouble ? "failed" : "ready", *trouble ? trouble : socket);
 	}
 	/* An error other than EAGAIN means that no descriptor is left. */

@@ -8,7 +8,9 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_JOB_CLIENTS_H
 #define PAXSHM_TOOLS_PAXSHMD_JOB_CLIENTS_H
 
+#include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "tools/paxshmd/job/channel.h"
 
@@ -17,7 +19,8 @@
 struct clients {
 	int listen_fd, request_fd, poll_fd; /* -1: closed */
 	unsigned count;
-	uint64_t left_ns; /* when the last one hung up, or asked why it waits */
+	bool lacked_variable; /* one of them began without this process's PAXSHM_POOL */
+	uint64_t left_ns;     /* when the last one hung up, or asked why it waits */
 };
 
 #define CLIENTS_NONE ((struct clients){ .listen_fd = -1, .request_fd = -1, .poll_fd = -1 })
@@ -28,6 +31,7 @@ int clients_listen(struct clients *clients, const char *name, char *why);
 
 /* Returns the next connection of this user at one of the two sockets, or -1. */
 int clients_accept(int listen_fd);
+pid_t clients_pid(int connection);
 
 /* Admits the waiting clients, and forgets those that have ended. Call it when the agent is ready and `poll_fd` is
  * readable. New clients are sent the path `socket`, or a failure with the text `trouble` if that is not "". */

@@ -4,8 +4,10 @@
 
 #include <unistd.h>
 
+#include "lib/base/base.h"
 #include "lib/job/job_sharing.h"
 #include "tools/paxshmd/common/files.h"
+#include "tools/paxshmd/job/clients.h"
 
 /* Returns a socket that is bound to the name with this number, or -1 if another process has that name. */
 static int take_number(const char *name, unsigned number)
@@ -33,16 +35,17 @@ void departure_request(struct departure *d, int fd)
 {
 	departure_decline(d);
 	d->program_fd = fd;
+	d->exiting[d->requests++ % DEPARTURE_PROGRAMS] = clients_pid(fd);
 	if (!d->number)
 		departure_decline(d);
 }
 
-int departure_pid(const struct departure *d)
+bool departure_is_exiting(const struct departure *d, pid_t pid)
 {
-	struct ucred program = { 0 };
-
-	getsockopt(d->program_fd, SOL_SOCKET, SO_PEERCRED, &program, &(socklen_t){ sizeof(program) });
-	return program.pid;
+	for (unsigned i = 0; i < MIN(d->requests, DEPARTURE_PROGRAMS); i++)
+		if (d->exiting[i] == pid)
+			return true;
+	return false;
 }
 
 void departure_decline(struct departure *d)

@@ -11,13 +11,17 @@
 #define PAXSHM_TOOLS_PAXSHMD_JOB_DEPARTURE_H
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 #define DEPARTURES_IN_ROW 3u
+#define DEPARTURE_PROGRAMS 256u /* the most ranks of an agent that may exit together */
 
 struct departure {
-	const char *name; /* at which the agent is shared */
-	unsigned number;  /* of this agent in the row, from 1; 0: it does not leave early */
-	int program_fd;   /* the connection of the program that waits; -1: none does */
+	const char *name;                  /* at which the agent is shared */
+	unsigned number;                   /* of this agent in the row, from 1; 0: it does not leave early */
+	int program_fd;                    /* the connection of the program that waits; -1: none does */
+	pid_t exiting[DEPARTURE_PROGRAMS]; /* a ring of the programs that have asked last */
+	unsigned requests;
 };
 
 #define DEPARTURE_NONE ((struct departure){ .program_fd = -1 })
@@ -26,7 +30,8 @@ void departure_init(struct departure *d, const char *name);
 
 /* Takes over the connection of a program that exits. */
 void departure_request(struct departure *d, int fd);
-int departure_pid(const struct departure *d); /* of that program */
+/* Whether the process has asked, too. It may still have its session when the last rank asks. */
+bool departure_is_exiting(const struct departure *d, pid_t pid);
 void departure_decline(struct departure *d);
 
 /* Takes this agent's numbered name. Call it before the agent gives up the name at which it is shared. */

@@ -300,6 +300,12 @@ static int await_starter(struct job *j, char *why)
 
 /* ---- while the job runs ---- */
 
+/* paxshm_join() and `paxctl job` pass the socket on in the environment. PAXSHM_POOL does not. */
+static bool is_by_variable(const struct job *j)
+{
+	return j->settings.shared[0] && j->settings.join_mode != JOIN_CONTINUES && !j->clients.lacked_variable;
+}
+
 static int outlast_programs(struct job *j, char *why)
 {
 	struct wind_down wind_down;
@@ -312,7 +318,7 @@ static int outlast_programs(struct job *j, char *why)
 	/* The starter is dismissed, because a stand-by that it started now would miss the batch system's SIGTERM, and
 	 * keep a permanent name and the job alive. */
 	starter_guard_dismiss(&j->starter);
-	wind_down_begin(&wind_down, &j->keeper, &j->settings, j->channel.node);
+	wind_down_begin(&wind_down, &j->keeper, &j->settings, j->channel.node, is_by_variable(j));
 	while (!rc && !j->channel.told_to_end && !wind_down_is_over(&wind_down)) {
 		rc = wait_ms(j, WIND_DOWN_TICK_MS, why);
 		skip_input(j);
@@ -328,7 +334,7 @@ static bool departs(struct job *j)
 		return false;
 	if (is_cancelled(j) && pool_member_other_guests(j->member) > FEW_GUESTS && lingers(j))
 		return false;
-	if (!is_cancelled(j) || !wind_down_is_needless(&j->keeper, departure_pid(&j->departure), j->starter.pid))
+	if (!is_cancelled(j) || !wind_down_is_needless(&j->keeper, &j->departure, j->starter.pid, is_by_variable(j)))
 		departure_decline(&j->departure);
 	return j->departure.program_fd >= 0;
 }

@@ -60,17 +60,17 @@ static bool is_program(pid_t pid, const char *setting, unsigned *minder_sessions
 	return !is_minder(&st);
 }
 
-static bool is_bystander(pid_t pid, pid_t exiting, pid_t starter_guard)
+static bool is_bystander(pid_t pid, const struct departure *exiting, pid_t starter_guard)
 {
 	struct process_stat st;
 
-	return pid == exiting || pid == getpid() || !process_stat(pid, &st) ||
+	return (exiting && departure_is_exiting(exiting, pid)) || pid == getpid() || !process_stat(pid, &st) ||
 	       (starter_guard && st.parent == starter_guard);
 }
 
 /* Returns the pid of a program other than `exiting` and the starter; 0: there is none. `first` is tried first. */
-static pid_t find_program(const struct keeper_child *keeper, pid_t first, pid_t exiting, pid_t starter_guard,
-			  unsigned *minder_sessions)
+static pid_t find_program(const struct keeper_child *keeper, pid_t first, const struct departure *exiting,
+			  pid_t starter_guard, unsigned *minder_sessions)
 {
 	char setting[sizeof("PAXSHM_SOCKET=") + CONFIG_SOCKET];
 	const struct dirent *process;
@@ -108,13 +108,16 @@ static bool has_programs(struct wind_down *w)
 	struct paxshm_status st = PAXSHM_INIT(st);
 	unsigned other_sessions = 1; /* this process has one */
 
-	w->program = find_program(w->keeper, w->program, 0, 0, &other_sessions);
+	if (w->is_by_variable && w->keeper->session && !paxshm_status(w->keeper->session, 0, &st) &&
+	    st.sessions == other_sessions)
+		return false;
+	w->program = find_program(w->keeper, w->program, NULL, 0, &other_sessions);
 	return w->program || (w->keeper->session && !paxshm_status(w->keeper->session, 0, &st) &&
 			      st.sessions > other_sessions + sessions_without_process(w->keeper));
 }
 
 /* The agent releases what a process holds only after its exit. */
-static bool holds_something(paxshm_session *s, pid_t exiting)
+static bool holds_something(paxshm_session *s, const struct departure *exiting)
 {
 	struct paxshm_lock_info lock = PAXSHM_INIT(lock);
 	struct paxshm_name_info name = PAXSHM_INIT(name);
@@ -126,12 +129,13 @@ static bool holds_something(paxshm_session *s, pid_t exiting)
 		if (lock.owner.host_id == here.host_id || lock.waiters)
 			return true;
 	for (uint32_t cursor = 0; paxshm_next_name(s, &cursor, &name) == 1;)
-		if (name.who.host_id == here.host_id && (pid_t)name.who.pid == exiting)
+		if (name.who.host_id == here.host_id && departure_is_exiting(exiting, (pid_t)name.who.pid))
 			return true;
 	return false;
 }
 
-bool wind_down_is_needless(struct keeper_child *keeper, pid_t exiting, pid_t starter_guard)
+bool wind_down_is_needless(struct keeper_child *keeper, const struct departure *exiting, pid_t starter_guard,
+			   bool is_by_variable)
 {
 	pid_t pid;
 
@@ -140,7 +144,7 @@ bool wind_down_is_needless(struct keeper_child *keeper, pid_t exiting, pid_t sta
 	for (uint32_t cursor = 0; (pid = pool_member_next_process(keeper, &cursor));)
 		if (!is_bystander(pid, exiting, starter_guard))
 			return false;
-	return !find_program(keeper, 0, exiting, starter_guard, &(unsigned){ 0 });
+	return is_by_variable || !find_program(keeper, 0, exiting, starter_guard, &(unsigned){ 0 });
 }
 
 /* Publishes whether this node has programs, as the address of its name. After a failure, the next tick tries again. A
@@ -179,13 +183,14 @@ static bool others_may_have_programs(const struct wind_down *w)
 }
 
 void wind_down_begin(struct wind_down *w, struct keeper_child *keeper, const struct job_settings *settings,
-		     const char *node)
+		     const char *node, bool is_by_variable)
 {
 	const char *job = strrchr(settings->names.directory, '/') + 1;
 
 	*w = (struct wind_down){ .keeper = keeper,
 				 .own_cluster = !settings->join[0],
 				 .is_alone = settings->nodes == 1,
+				 .is_by_variable = is_by_variable,
 				 .prefix_len = strlen(job) + 1,
 				 .begun_ns = sys_now_ns(),
 				 .needed_ns = sys_now_ns() };

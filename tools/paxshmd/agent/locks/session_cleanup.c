@@ -9,7 +9,8 @@
  */
 #include "tools/paxshmd/agent/internal.h"
 
-#define GATES_A_TURN 64u /* gates checked for one session in a turn; other work waits for about 20 us */
+#define GATES_A_TURN 64u   /* gates repaired for one session in a turn; other work waits for about 20 us */
+#define LOOKS_A_TURN 2048u /* gates checked in a turn, most of which the session does not own */
 
 void cleanup_assign_records(struct agent *a, uint32_t slot, const struct session_identity *identity)
 {
@@ -120,9 +121,9 @@ bool cleanup_session(struct agent *a, uint32_t slot, bool died)
 
 	if (!s->sweep_at)
 		clean_records(a, slot);
-	end = MIN(a->state.header->locks_high, at + GATES_A_TURN - 1);
+	end = MIN(a->state.header->locks_high, at + LOOKS_A_TURN - 1);
 	/* A gate whose word changed meanwhile is tried again, here or in the next turn. */
-	for (unsigned n = 0; n < GATES_A_TURN + GATE_TRIES_SURE && at <= end; n++) {
+	for (unsigned n = 0; n < GATES_A_TURN && at <= end; n++) {
 		gate = gate_sweep(&a->gates, slot, died ? GATE_DIED : 0, &at, end - at + 1);
 		if (!gate)
 			continue;
