@@ -59,6 +59,7 @@ takes_the_options_of_flock() {
 	says '-c takes one argument' 'put it in quotes'
 	status 'a descriptor' 64 paxctl lock -n 9
 	says 'a descriptor' "paxctl lock KEY -c 'COMMANDS'"
+	says 'a descriptor' 'paxctl register --kill --pid [$][$] NAME .*paxctl unregister NAME'
 	status 'letters of flock' 0 paxctl lock -e -o --nb --verbose key true
 	says '--verbose' 'got the lock after [0-9.]+ s'
 	status '-u' 64 paxctl lock -u key

@@ -116,9 +116,9 @@ static void check_end(const struct lock_options *options, const struct argp_stat
 		usage_error(state, "no command given (paxctl once FILE -- CMD..., or paxctl once FILE -c 'CMD...')");
 	else if (options->key[strspn(options->key, "0123456789")] == '\0')
 		usage_error(state,
-			    "no command given. Unlike flock %s, paxctl cannot lock a file descriptor: a lock lasts as "
-			    "long as a command "
-			    "(paxctl lock KEY -c 'COMMANDS')",
+			    "no command given. Unlike flock %s, paxctl cannot lock a file descriptor. Use paxctl lock "
+			    "KEY -c 'COMMANDS', or in the middle of a script, put the lines between "
+			    "\"paxctl register --kill --pid $$ NAME || exit\" and \"paxctl unregister NAME\"",
 			    options->key);
 	else
 		usage_error(state, "no command given (paxctl lock KEY -- CMD..., or paxctl lock KEY -c 'CMD...')");
