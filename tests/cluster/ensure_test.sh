@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxctl run and paxctl ensure against real agents: what paxctl(1) says of them, and the traps of programs that are started
+# paxctl run and ensure against real agents: what paxctl-names(1) says, and the traps of programs that are started
 # when they are needed. "row N" is a property that paxshm has in common with its model.
 # shellcheck disable=SC2317
 set -u

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# "Programs" in paxctl(1), against real agents: wrapper scripts, masters with workers and daemons under a lock or a name;
+# SUPERVISION in paxctl(1), against real agents: wrappers, masters with workers and daemons under a lock or a name;
 # the paths of a restart; the warning signals of batch systems.
 # shellcheck disable=SC2016,SC2317
 set -u

@@ -35,7 +35,9 @@ program() {
 	done
 }
 
-program paxctl docs/paxctl.1 lock once run ensure holder lookup publish register unregister alive stop children starter ls why top status spaces leader version send call recv
+program paxctl docs/paxctl.1 lock once holder ls why top version
+program paxctl docs/paxctl-names.1 run ensure lookup alive children publish register unregister stop send call recv
+program paxctl docs/paxctl-admin.1 status spaces leader
 program paxctl docs/paxctl-job.1 job
 program paxctl docs/paxctl-check.1 check
 program paxctl docs/paxctl-serve.1 serve

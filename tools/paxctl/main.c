@@ -186,7 +186,7 @@ int main(int argc, char **argv)
 		       "  leader [move HOST]   show the leading host, or make HOST the leader\n"
 		       "  version              show the versions, and the build's optional parts\n"
 		       "\n"
-		       "More: paxctl COMMAND --help, and paxctl(1).",
+		       "More: paxctl COMMAND --help, paxctl(1), paxctl-names(1), paxctl-admin(1).",
 		.children = common_json_children,
 	};
 	struct invocation call = { 0 };

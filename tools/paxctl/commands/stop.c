@@ -53,7 +53,7 @@ int command_stop(int argc, char **argv, struct common *common)
 		.doc = "Terminates the program that runs under NAME, and all waiters for the name on every host. "
 		       "Returns when the program has ended, or its host has lost its lease. Exits 1 if no program "
 		       "runs; then nothing is stopped, and a host that is cut off may start the program when it "
-		       "returns: see paxctl(1).",
+		       "returns: see paxctl-names(1).",
 		.children = common_json_children,
 	};
 	struct stop_options options = { .common = *common };
