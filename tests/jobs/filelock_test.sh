@@ -15,7 +15,7 @@ if [ -z "${NODES_HOME:-}" ]; then
 fi
 . tests/recipes/shown.sh
 # shellcheck disable=SC2034
-page=docs/jobs.md
+page=docs/filelock.md
 
 cd "$NODES_HOME" || exit 1
 status 0 env MAKEFLAGS= make -s -C "$top" BUILD="$BUILD" install-python PREFIX=/run/nodes

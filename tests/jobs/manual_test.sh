@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# The lines of docs/jobs.md as they are printed, as an ordinary user of a Slurm cluster with three nodes.
+# The lines of docs/jobs.md and its examples as printed, as an ordinary user of a Slurm cluster with three nodes.
 # The installation compiles everything, so it is copied from $BUILD unless FROM_SOURCE is set (make jobs-long).
 # shellcheck disable=SC2016,SC2317
 set -u
@@ -13,21 +13,18 @@ if [ -z "${NODES_HOME:-}" ]; then
 	exec tests/jobs/nodes -l -- "$0"
 fi
 . tests/recipes/shown.sh
-# shellcheck disable=SC2034
-page=docs/jobs.md
 
 rm /run/nodes/bin/{paxctl,paxshmd} # the user has only what the page installs
 cd "$NODES_HOME" || exit 1
-for block in install settings try append.c append.sh submit count.sh prepare.sh throttle.sh service.sh array.sh run \
-	pieces.sh start; do
-	recipe $block
-done
+for block in install settings; do page=docs/install.md recipe $block; done
+for block in try {count,prepare,throttle,array,share,middle}.sh run; do page=docs/jobs.md recipe $block; done
+for block in append.c append.sh submit service.sh pieces.sh start; do page=docs/examples/README.md recipe $block; done
 typed() { as-user timeout 300 bash -ec ". ./settings; $1"; }
 queue_is_empty() { [ -z "$(squeue -h)" ]; }
 
 if [ -n "${FROM_SOURCE:-}" ]; then
 	git -C "$top" bundle create -q "$PWD/repository" HEAD
-	status 0 typed 'REPOSITORY=$PWD/repository; . ./install'
+	status 0 typed 'git clone repository paxshm; cd paxshm; . ../install'
 else
 	status 0 env MAKEFLAGS= make -s -C "$top" BUILD="$BUILD" install-files PREFIX="$PWD/.local"
 fi
@@ -93,6 +90,31 @@ status 0 typed '. ./run; . ./start || true; touch again; . ./start'
 ! grep -h 'may have been skipped' slurm-*.out || fail 'a count has lost its number'
 ! grep -h warning slurm-*.out || fail 'a task that has joined a pool was warned'
 [ "$(cut -d : -f 1 tasks.txt | xargs)" = '1 2 3 4 5 6' ] || fail "tasks.txt: $(cat tasks.txt slurm-*.out)"
+
+# No piece ends before tasks on two nodes have one. A second submission does only the piece that has failed.
+mkdir share && chown nobody share && cd share || exit 1
+program piece <<'END'
+hostname >>hosts
+until [ "$(sort -u hosts | wc -l)" -ge 2 ]; do sleep 0.05; done
+[ "$1" != 7 ] || [ -e again ] || exit 1
+echo "$1" >"piece.$1.$SLURM_JOB_ID"
+END
+cd .. || exit 1
+status 0 typed 'cd share; export PAXSHM_POOL=mine; sbatch --wait ../share.sh; touch again; sbatch --wait ../share.sh'
+[ "$(cat share/piece.* | sort -n)" = "$(seq 0 99)" ] || fail "share.sh: $(ls share; cat share/slurm-*.out)"
+
+status 0 typed 'export PAXSHM_POOL=mine; echo 0 >total; sbatch --wait --array=1-6 middle.sh'
+[ "$(cat total)" = 6 ] || fail "middle.sh: $(cat total)"
+# The first script goes on from its read only when the second waits for the name.
+cat >slow <<'END'
+cat() {
+	command cat "$@"
+	until [ -e waited ] || paxctl why results | grep -q '^  waits  *pid'; do sleep 0.05; done
+	: >waited
+}
+END
+status 0 typed 'paxctl job -- sh -c "for i in 1 2; do sh -c \". ./slow && . ./middle.sh\" & done; wait"'
+[ "$(cat total)" = 8 ] || fail "middle.sh, twice at once: $(cat total out)"
 
 # A piece that fails in silence is named. Its task needs no pool here.
 rm ./done/3 && program piece <<<'exit 1'

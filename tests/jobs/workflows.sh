@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # A pool from Apptainer, Snakemake and cwltool, in jobs of Slurm: each either shares the pool or is refused with the
-# remedy. The lines of docs/jobs.md run as they are printed. Apptainer may be one of conda-forge, first in PATH.
+# remedy. The lines of docs/examples run as they are printed. Apptainer may be one of conda-forge, first in PATH.
 # shellcheck disable=SC2016,SC2034,SC2317
 set -u
 
@@ -15,7 +15,7 @@ if [ -z "${NODES_HOME:-}" ]; then
 	exec tests/jobs/nodes -k "${APPTAINER%/bin}" -l -- "$0"
 fi
 . tests/recipes/shown.sh
-page=docs/jobs.md
+page=docs/examples/README.md
 
 cd "$NODES_HOME" || exit 1
 install -D -t .local/bin /run/nodes/bin/{paxctl,paxshmd}

@@ -9,7 +9,7 @@ set -u
 . tests/recipes/shown.sh
 version=$1 patience=300 repository=$top
 cd "$NODES_HOME" || exit 1
-page=docs/jobs.md recipe settings
+page=docs/install.md recipe settings
 
 # With version 4.2, cat lets the server copy into the file "out", and the server asks who owns it.
 typed() { chown nobody out && as-user timeout 600 bash -ec ". ~/settings; $1"; }
@@ -66,7 +66,7 @@ table() {
 	local fifos=/run/nodes/job/table.$version
 	local python='export PYTHONPATH=~/.local/lib/paxshm/python HDF5_USE_FILE_LOCKING=FALSE'
 	shown README.md count.py
-	shown docs/jobs.md update.py
+	shown docs/filelock.md update.py
 	install "$repository/tests/nfs/table.py" .
 	mkdir "$fifos" && mkfifo -m 666 "$fifos"/{barrier,baton}.{0,1}
 	mkdir -m 777 "$NODES_HOME/xfs/$version" && ln -s "../../xfs/$version" xfs
@@ -144,9 +144,9 @@ first_c() {
 	[ "$(grep -cx 'hello from process [0-9]*' results.txt)" = 6 ] || fail "six ranks wrote: $(cat results.txt)"
 }
 
-# ---- docs/jobs.md ----
+# ---- docs/jobs.md, its examples and docs/filelock.md ----
 
-batch() { shown docs/jobs.md "$1" && submit "$1"; }
+batch() { shown "${2:-docs/jobs.md}" "$1" && submit "$1"; } # batch NAME [PAGE]
 
 check_sh() {
 	shown docs/jobs.md check.sh
@@ -157,7 +157,8 @@ check_sh() {
 }
 
 append_c() {
-	shown docs/jobs.md try append.c append.sh submit
+	shown docs/jobs.md try
+	shown docs/examples/README.md append.c append.sh submit
 	status 0 typed '. ./try'
 	says_only 'it works'
 	status 0 typed '. ./submit'
@@ -188,7 +189,7 @@ throttle_sh() {
 }
 
 service_sh() {
-	batch service.sh
+	batch service.sh docs/examples/README.md
 	says '^node3$'
 }
 
@@ -199,15 +200,15 @@ array_sh() {
 }
 
 pieces_sh() {
-	shown docs/jobs.md pieces.sh start
+	shown docs/examples/README.md pieces.sh start
 	program piece <<<'echo "piece $1"'
 	status 0 typed 'export PAXSHM_POOL=mine PAXSHM_QUIET=1; . ./start'
 	[ "$(sort -V slurm-*.out)" = "$(seq -f 'piece %g' 0 99)" ] || fail "not each piece once: $(sort -V slurm-*.out)"
 }
 
 update_sh() {
-	shown docs/jobs.md update.py
-	batch update.sh
+	shown docs/filelock.md update.py
+	batch update.sh docs/filelock.md
 	says_only 60
 }
 

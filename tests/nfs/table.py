@@ -232,7 +232,7 @@ class CountPy(Access):
 
 
 class UpdatePy(Access):
-    """Runs the sample of docs/jobs.md with one update in a turn. Outside the column "flock", filelock has the hook."""
+    """Runs the sample of docs/filelock.md with one update in a turn. Outside the column "flock", it has the hook."""
 
     def __init__(self) -> None:
         super().__init__()

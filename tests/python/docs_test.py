@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The programs and commands of docs/python.md, as printed. install.sh runs the lines that install the package."""
+"""The programs and commands of docs/python.md and its examples, as printed. install.sh runs the lines for pip."""
 
 import re
 import subprocess
@@ -10,18 +10,19 @@ import paxshm
 from support import PATIENCE, TOP, TestCase
 
 PAGE = Path(TOP, "docs/python.md").read_text(encoding="utf-8")
+SAMPLES = PAGE + "\n" + Path(TOP, "docs/examples/python.md").read_text(encoding="utf-8")
 BLOCK = r"\n\n((?:    .*\n|\n)+)"
 
 
 def programs():
     """Return the name and text of each block that follows a name in bold."""
-    found = re.findall(r"\*\*(\w+\.py)\*\*(?:.|\n(?!\n))*" + BLOCK, PAGE)
+    found = re.findall(r"\*\*(\w+\.py)\*\*(?:.|\n(?!\n))*" + BLOCK, SAMPLES)
     return {name: textwrap.dedent(block) for name, block in found}
 
 
 def sessions():
     """Return the script and the output of each block that begins with a prompt."""
-    blocks = [textwrap.dedent(block).strip().splitlines(True) for block in re.findall(BLOCK, PAGE)]
+    blocks = [textwrap.dedent(block).strip().splitlines(True) for block in re.findall(BLOCK, SAMPLES)]
     return [("".join(line[2:] for line in lines if line.startswith("$ ")),
              "".join(line for line in lines if not line.startswith("$ ")))
             for lines in blocks if lines and lines[0].startswith("$ ")]

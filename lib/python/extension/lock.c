@@ -528,7 +528,19 @@ static const char lock_doc[] = "Lock(key, timeout=-1, *, shared=False, blocking=
 			       "A thread or task that holds the lock may acquire it again.\n"
 			       "An acquire raises Timeout after timeout seconds, or at once if blocking is false.\n"
 			       "With shared, the lock admits other shared holders.\n"
-			       "poll_interval is that of the package filelock, and has no effect: no acquire polls.";
+			       "poll_interval is that of the package filelock, and has no effect: no acquire polls.\n\n"
+			       "A thread's greenlets, its tasks in a plain `with`, and the calls that an executor\n"
+			       "gives it are one holder. One that enters while another holds the lock gets a\n"
+			       "RuntimeWarning, except with trio and pools other than concurrent.futures.\n"
+			       "Greenlets should first take a lock of their own library; a wait blocks them all.\n\n"
+			       "Signal handlers run during a wait, which then continues, possibly at the end of the\n"
+			       "queue. A wait in the main thread borrows signal.set_wakeup_fd(), and resets its\n"
+			       "warn_on_full_buffer. Ctrl-C at the start or end of a block leaves nothing held,\n"
+			       "except with contextlib.ExitStack or overridden methods. While KeyboardInterrupt or\n"
+			       "SystemExit is handled, a release raises LockLost instead of waiting for a lease.\n\n"
+			       "If the holding thread ends or the object is garbage collected, the lock is released\n"
+			       "with a RuntimeWarning. If the agent does not answer, an acquire with a timeout\n"
+			       "waits 10 s longer, and then raises NoAgent.";
 
 int lock_add_types(PyObject *module)
 {
