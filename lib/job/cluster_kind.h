@@ -14,7 +14,7 @@
 #define POOL_STALL_MS (POOL_STALL_MINUTES * 60000ull)
 /* A flag of paxshm_open() that only paxctl and the Python package know: lib/core/wait_notice.h. */
 #define POOL_EXPLAINS_WAITS (1u << 29)
-/* With this flag, which only paxctl knows, paxshm_open() opens no session, and returns 1 if it has joined PAXSHM_POOL. */
+/* With this flag of paxctl, paxshm_open() opens no session, and returns 1 if it has joined PAXSHM_POOL. */
 #define POOL_JOINS_ONLY (1u << 28)
 
 enum cluster_kind { CLUSTER_OF_SITE, CLUSTER_OF_JOB, CLUSTER_OF_POOL };

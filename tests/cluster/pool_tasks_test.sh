@@ -77,9 +77,9 @@ a_short_task_has_left_when_it_exits() {
 	! grep host-down "$HOME/.paxshm/short/log.voter" || fail 'a task did not leave in order'
 }
 
-# Each rank lets the next one exit when it has asked the agent to leave, and then keeps its session until all have asked.
+# A rank lets the next one exit when it has asked the agent to leave, and keeps its session until all have asked.
 ranks_that_exit_together_leave_in_order() {
-	${CC:-cc} -Ilib -x c -o "$work/rank" - -x none "$BUILD/libpaxshm.a" -pthread <<-'END' || { fail 'no ranks' && return; }
+	${CC:-cc} -Ilib -x c -o "$work/rank" - -x none "$BUILD/libpaxshm.a" -pthread <<-'END' || fail 'no ranks'
 		#include <paxshm.h>
 		#include <stdlib.h>
 		#include <unistd.h>
@@ -101,10 +101,10 @@ ranks_that_exit_together_leave_in_order() {
 
 # strace stays until the agent has ended: early in a job, and otherwise after it has lingered.
 a_command_opens_one_session_and_reads_no_other_process() {
-	strace -o /dev/null true 2>/dev/null || { not_tried 'the system calls of a task (strace does not work)' && return; }
+	strace -o /dev/null true 2>/dev/null || { not_tried 'system calls (strace does not work)' && return; }
 	create cheap
 	for job in SLURM_JOB_ID=7 ''; do
-		task n1 cheap env $job strace -f -e trace=connect,openat -o "$work/trace" paxctl lock k -- true 2>/dev/null
+		task n1 cheap env $job strace -f -e trace=connect,openat -o "$work/trace" paxctl lock k -- true
 		! grep '"/proc", ' "$work/trace" || fail "the task lists all processes: $job"
 	done
 	task n1 cheap paxctl lock outer -- strace -f -e trace=connect -o "$work/trace" paxctl lock k -- true
@@ -115,9 +115,11 @@ a_command_opens_one_session_and_reads_no_other_process() {
 an_agent_stays_for_the_child_of_a_program_that_has_joined() {
 	[ -n "$python" ] || return 0
 	create child
-	joins='import paxshm, subprocess; paxshm.join("child"); subprocess.Popen(["sh", "-c", "read -r go && paxctl count next"])'
+	joins='import paxshm, subprocess; paxshm.join("child")
+subprocess.Popen(["sh", "-c", "read -r go && paxctl count next"])'
 	mkfifo "$work/turn"
-	script child "exec 3<>$work/turn; paxctl lock k -- sh -c 'env -u PAXSHM_POOL \"\$@\" <&3 >$work/counted' sh $python -c '$joins'
+	script child "exec 3<>$work/turn
+		paxctl lock k -- sh -c 'env -u PAXSHM_POOL \"\$@\" <&3 >$work/counted' sh $python -c '$joins'
 		echo >&3"
 	until_true 'the child uses the agent' [ -s "$work/counted" ]
 }
@@ -186,7 +188,8 @@ joining_uses_up_no_time_limit_and_is_explained() {
 # The agent starts only when the program has been interrupted ten times.
 an_interrupted_join_continues() {
 	[ -n "$python" ] || return 0
-	printf '#!/bin/sh\necho >>"$0.starts"\nuntil [ -e "$GO" ]; do sleep 0.05; done\nexec paxshmd "$@"\n' >"$work/late"
+	printf '%s\n' '#!/bin/sh' 'echo >>"$0.starts"' 'until [ -e "$GO" ]; do sleep 0.05; done' \
+		'exec paxshmd "$@"' >"$work/late"
 	printf '#!/bin/sh\nexec cat 3>&1 >/dev/null\n' >"$work/mute"
 	chmod +x "$work/late" "$work/mute"
 	create continues
@@ -194,9 +197,10 @@ an_interrupted_join_continues() {
 		: >"$work/late.starts"
 		task n1 continues env PAXSHM_PAXSHMD="$work/late" sh -c 'GO=$0/go.$$ timeout 60 "$@"' "$work" \
 			$python "$work/disturbed.py" $how -1 || fail "$how: the program fails"
-		[ "$(wc -l <"$work/late.starts")" = 1 ] || fail "$how: $(wc -l <"$work/late.starts") agents were started"
-		task n1 continues env PAXSHM_PAXSHMD="$work/mute" PAXSHM_JOB_TIMEOUT=1 timeout 60 $python "$work/disturbed.py" \
-			$how -1 2>&1 | grep -q 'not ready within 1 s' || fail "$how: the join has lost its deadline"
+		[ "$(wc -l <"$work/late.starts")" = 1 ] || fail "$how: several agents were started"
+		task n1 continues env PAXSHM_PAXSHMD="$work/mute" PAXSHM_JOB_TIMEOUT=1 timeout 60 \
+			$python "$work/disturbed.py" $how -1 2>&1 | grep -q 'not ready within 1 s' ||
+			fail "$how: the join has lost its deadline"
 	done
 }
 
