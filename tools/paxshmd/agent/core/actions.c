@@ -43,7 +43,7 @@ unsigned actions_max(const struct agent_limits *l)
 	 * ring holds. */
 	unsigned answers = l->sessions * (RING_CALLS + 2 * RING_REQUESTS);
 
-	return answers + ENDS_EACH * l->sessions + OTHERS_MAX + SENDS_MAX + GATE_RECORDS_MAX + 2 * WAKES_MAX +
+	return answers + ENDS_EACH * l->sessions + OTHERS_MAX + SENDS_MAX + GATE_RECORDS_MAX + 3 * WAKES_MAX +
 	       logs_max(l) + 1;
 }
 
