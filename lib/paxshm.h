@@ -442,7 +442,7 @@ struct paxshm_status {
 	/* Counters of this host since its agent state was created. */
 	uint64_t grants, releases, handovers, refusals, deaths, requests;
 	uint64_t revocations; /* locks returned because another host requested them */
-	uint64_t evictions;   /* idle locks returned because the table was nearly full */
+	uint64_t evictions;   /* idle locks returned because they were unused, or to make room */
 	/* gates (locks in the shared memory of this host) that the agent repaired after a process died */
 	uint64_t repairs;
 	uint64_t nonsense; /* gates and their wait queues that a program had overwritten */

@@ -41,7 +41,7 @@ enum lock_outcome {
 	 * it in another mode, and must release or cancel that first.
 	 */
 	LOCK_BUSY,
-	LOCK_FULL,      /* the table has no room: -ENOSPC */
+	LOCK_FULL,      /* the table has no room; the agent may retry before it answers -ENOSPC */
 	LOCK_IGNORED,   /* the host does not hold it, or does not wait for it */
 	LOCK_FREED,     /* released; no host waited */
 	LOCK_PASSED,    /* released, and granted to the next waiter, or to all next ones that share */

@@ -57,8 +57,9 @@ static size_t say_commands(char *out, size_t cap, const unsigned char *bytes, si
 
 static void say_paxos(char *out, size_t cap, const void *frame, size_t len)
 {
-	static const char *const names[] = { "?",        "prevote", "prevoted", "prepare", "promise",  "accept",
-					     "accepted", "refused", "learn",    "beat",    "beat-ack", "fetch" };
+	static const char *const names[] = { "?",        "prevote",  "prevoted", "prepare", "promise",
+					     "accept",   "accepted", "refused",  "learn",   "beat",
+					     "beat-ack", "fetch",    "move" };
 	static const char *const kinds[] = { "?", "noop", "leads", "commands" };
 	struct paxos_message m;
 	struct paxos_entry entries[PAXOS_WINDOW_MAX];

@@ -9,7 +9,7 @@
 #include "lib/base/base.h"
 #include "lib/job/cluster_kind.h"
 
-#define LOOKS_AGAIN 20u /* retries per space in look_again(), a millisecond apart */
+#define LOOKS_AGAIN 20u /* the milliseconds that top waits in each space for locks that move between hosts */
 
 /* ---- the locks of one space ---- */
 

@@ -102,8 +102,10 @@ static struct holders count_holders(const struct space_ledger *s, const struct l
  * Phase 2: returns SPACE_DONE once a majority has the record in this ballot, so that every later leader will know it. A
  * record of an earlier ballot is first written again in this one.
  *
- * The era in a removal is known to be the space's last only if a majority has read it from era files, or if all voters
- * have the record. Likewise, it takes all voters to show that a space has no era file anywhere.
+ * A removal records the space's last era, so that a space that is created again repeats no token. A voter without an
+ * era file may have lost a disk that knew a later era. So the era is known to be the last only if a majority has read
+ * it from era files, or if all voters have the record. Likewise, it takes all voters to show that a space has no era
+ * file anywhere.
  */
 static struct space_verdict confirm(struct space_ledger *s, struct ledger_entry *e)
 {
