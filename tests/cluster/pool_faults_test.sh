@@ -278,6 +278,21 @@ fabric_ports_do_not_hide_the_ethernet() {
 	end_job fabric.first
 }
 
+# The voter can publish four addresses. By their kinds alone, it would drop the last of these.
+the_voter_keeps_the_address_of_its_nodes_name() {
+	on crowded sh -ec 'n=0
+		for name in docker0 virbr0 cni0 eth1; do
+			n=$((n + 1))
+			ip link add $name up type veth peer name port$n && ip link set port$n up
+			ip address add 10.$n.3.1/24 dev $name
+		done'
+	echo '10.4.3.1 crowded' >"$work/crowded/etc/hosts"
+	until_true 'the ports are up' on crowded sh -c '[ "$(ip link show | grep -c "state UP")" = 9 ]'
+	job crowded crowded crowded.first
+	lists crowded ' 10\.4\.3\.1:' || fail "the roster: $(roster crowded)"
+	end_job crowded.first
+}
+
 # The files in /sys are those of the kernel's drivers: an adapter with RDMA, and IP over InfiniBand under any name.
 infiniband_comes_before_an_ethernet_port_with_rdma() {
 	on mixed sh -ec 'n=0
@@ -305,6 +320,7 @@ add_host n1 10.9.0.11
 add_host n2 10.9.0.12
 add_host nameless 10.9.0.21
 add_host laptop 10.9.0.22
+add_host crowded 10.9.0.23
 
 set -- slow_syncs_cost_no_lock_and_depose_no_voter a_passing_error_is_retried \
 	a_purge_finds_no_old_file_in_a_pool_that_is_in_use a_pool_without_its_owner_file_is_restored_with_values_and_tokens \
@@ -313,6 +329,7 @@ set -- slow_syncs_cost_no_lock_and_depose_no_voter a_passing_error_is_retried \
 	old_rosters_make_room_under_a_quota_of_files a_program_leaves_the_voter_to_a_job_that_cannot_reach_it \
 	the_shell_of_salloc_counts_as_a_program a_job_asks_for_the_voter_when_it_has_moved_out_of_reach \
 	a_job_with_a_cleared_environment_counts_as_a_job the_voter_asks_no_name_server a_voter_whose_address_is_gone_gives_way \
+	the_voter_keeps_the_address_of_its_nodes_name \
 	fabric_ports_do_not_hide_the_ethernet infiniband_comes_before_an_ethernet_port_with_rdma
 check_cases "$@"
 run_cases "$@"

@@ -168,6 +168,7 @@ int rendezvous(struct channel *channel, int stop_fd, unsigned nodes, const struc
 	       struct config *config, char *why)
 {
 	struct meeting *m = calloc(1, sizeof(*m));
+	struct interface_choice choice = *listen;
 	int rc;
 
 	if (!m)
@@ -175,7 +176,8 @@ int rendezvous(struct channel *channel, int stop_fd, unsigned nodes, const struc
 	m->channel = channel;
 	m->stop_fd = stop_fd;
 	m->nodes = nodes;
-	rc = interfaces_listen(&m->own, listen, why);
+	interfaces_resolve_host(&choice);
+	rc = interfaces_listen(&m->own, &choice, why);
 	if (!rc)
 		rc = meet(m, config, why);
 	interfaces_close(&m->own);

@@ -93,19 +93,19 @@ static bool has_attribute(const struct ifaddrs *a, const char *name)
 }
 
 /* Only IP over InfiniBand has a partition key, whatever the site calls the interface. */
-static enum interface_rank rank_of(const struct ifaddrs *a, const struct addrinfo *of_host_name)
+static enum interface_rank rank_of(const struct ifaddrs *a, const union address *of_host_name)
 {
 	if (has_attribute(a, "pkey") || !strncmp(a->ifa_name, "ib", 2) || !strncmp(a->ifa_name, "hsn", 3))
 		return INTERFACE_FABRIC;
 	if (has_attribute(a, "device/infiniband"))
 		return INTERFACE_RDMA;
-	for (; of_host_name; of_host_name = of_host_name->ai_next)
-		if (begin_alike(a->ifa_addr, of_host_name->ai_addr, 128))
+	for (unsigned i = 0; i < ADDRESSES_MAX; i++)
+		if (begin_alike(a->ifa_addr, &of_host_name[i].any, 128))
 			return INTERFACE_OF_HOST_NAME;
 	return INTERFACE_OTHER;
 }
 
-static struct interface describe(const struct ifaddrs *a, const struct addrinfo *of_host_name)
+static struct interface describe(const struct ifaddrs *a, const union address *of_host_name)
 {
 	struct interface i = { .rank = (uint8_t)rank_of(a, of_host_name) };
 	unsigned len;
@@ -117,6 +117,26 @@ static struct interface describe(const struct ifaddrs *a, const struct addrinfo 
 	while (len)
 		i.prefix += (uint8_t)__builtin_popcount(mask[--len]);
 	return i;
+}
+
+void interfaces_resolve_host(struct interface_choice *choice)
+{
+	char host[HOST_NAME_MAX + 1] = "";
+	struct addrinfo *found;
+	struct ifaddrs *all;
+	unsigned usable = 0, n = 0;
+
+	if (choice->name[0] || getifaddrs(&all))
+		return;
+	for (const struct ifaddrs *a = all; a; a = a->ifa_next)
+		usable += is_usable(a, choice);
+	freeifaddrs(all);
+	if (usable <= choice->most || gethostname(host, sizeof(host) - 1) ||
+	    getaddrinfo(host, NULL, &(struct addrinfo){ .ai_socktype = SOCK_STREAM }, &found))
+		return;
+	for (const struct addrinfo *a = found; a && n < ADDRESSES_MAX; a = a->ai_next)
+		memcpy(&choice->of_host_name[n++], a->ai_addr, MIN(a->ai_addrlen, sizeof(union address)));
+	freeaddrinfo(found);
 }
 
 union address interfaces_address_towards(const union address *peer)
@@ -222,28 +242,20 @@ static int explain(int rc, const struct interface_choice *choice, char *why)
 
 int interfaces_listen(struct interfaces *ret, const struct interface_choice *choice, char *why)
 {
-	struct addrinfo *of_host_name = NULL;
-	char host[HOST_NAME_MAX + 1] = "";
 	struct ifaddrs *all;
 	int rc = 0;
 
 	ret->n = 0;
 	if (getifaddrs(&all))
 		return because(why, -errno, "cannot list the network interfaces: %s", strerror(errno));
-	if (choice->is_urgent || choice->name[0] || address_size(&choice->only) ||
-	    gethostname(host, sizeof(host) - 1) ||
-	    getaddrinfo(host, NULL, &(struct addrinfo){ .ai_socktype = SOCK_STREAM }, &of_host_name))
-		of_host_name = NULL;
 	for (unsigned rank = 0; rank <= INTERFACE_OTHER; rank++) {
 		for (const struct ifaddrs *a = all; a; a = a->ifa_next) {
-			if (is_usable(a, choice) && rank_of(a, of_host_name) == rank)
-				rc = add(ret, describe(a, of_host_name), choice);
+			if (is_usable(a, choice) && rank_of(a, choice->of_host_name) == rank)
+				rc = add(ret, describe(a, choice->of_host_name), choice);
 			if (ret->n > (choice->most ? choice->most : INTERFACES_MAX))
 				drop_one(ret);
 		}
 	}
-	if (of_host_name)
-		freeaddrinfo(of_host_name);
 	freeifaddrs(all);
 	return ret->n ? 0 : explain(rc, choice, why);
 }

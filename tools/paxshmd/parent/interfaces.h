@@ -30,7 +30,7 @@ struct interface_choice {
 	union address only;             /* if set: only this address, whatever `name` is */
 	uint16_t first_port, last_port; /* 0: the kernel chooses */
 	unsigned most;                  /* the most addresses to keep; 0: INTERFACES_MAX */
-	bool is_urgent;                 /* the caller must not wait for a name server, so no rank is OF_HOST_NAME */
+	union address of_host_name[ADDRESSES_MAX]; /* set by interfaces_resolve_host() */
 };
 
 struct interfaces {
@@ -38,6 +38,10 @@ struct interfaces {
 	struct interface at[INTERFACES_MAX + 1]; /* the extra entry is only used while they are chosen */
 	int fd[INTERFACES_MAX + 1];
 };
+
+/* Looks up this node's name, so that its addresses get their rank. That may wait for a name server. So with
+ * `choice->most`, it does nothing unless there are more addresses, of which the rank then decides. */
+void interfaces_resolve_host(struct interface_choice *choice);
 
 /* Listens at each address that matches `choice`. If there are too many, it keeps some of each kind of network. Returns
  * 0 with at least one interface; or -errno with none, explained in why[CONFIG_WHY]. */

@@ -220,11 +220,9 @@ static enum membership_answer ask(struct pool_member *p, char *why)
 static int request(const struct pool_member *p)
 {
 	char why[CONFIG_WHY];
-	struct interface_choice choice = p->listen;
 	struct interfaces own;
 
-	choice.is_urgent = true; /* the next sign of life may be due */
-	if (!strcmp(choice.name, "lo") || interfaces_listen(&own, &choice, why))
+	if (!strcmp(p->listen.name, "lo") || interfaces_listen(&own, &p->listen, why))
 		return -ENODEV;
 	interfaces_close(&own);
 	return roster_file_request(p->request.directory, &p->request.roster, p->priority);

@@ -148,9 +148,6 @@ static int open_port(struct voter *v, union address ret_addresses[ADDRESSES_MAX]
 {
 	struct interface_choice *choice = &v->plan.listen;
 	struct interfaces own;
-
-	choice->most = ADDRESSES_MAX;
-	choice->is_urgent = true; /* the next rename is due */
 	int rc = interfaces_listen(&own, choice, v->why);
 
 	if (rc == -ENODEV && !choice->name[0]) { /* a laptop without a network */
@@ -320,6 +317,8 @@ int voter_own(void *context, char *why)
 	roster_file_data_path(v->plan.directory, v->roster.servers[0].state, v->data);
 	if (rc || (rc = pool_log_open(&v->log, v->plan.directory, "voter")))
 		return because(why, OWNERSHIP_UNABLE, "cannot start the pool's voter: %s", advice_strerror(-rc));
+	v->plan.listen.most = ADDRESSES_MAX;
+	interfaces_resolve_host(&v->plan.listen); /* An owner must not wait for a name server between its renames. */
 	config_job(&v->config);
 	v->config.rdma = v->plan.rdma;
 	pool_config_fill(&v->config, &v->roster, NULL, NULL);
