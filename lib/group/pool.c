@@ -329,17 +329,19 @@ static void replace_interrupted(struct search *s)
 	interrupted = s;
 }
 
-static bool is_continued_by(const struct search *s, const char *directory, enum join_mode mode)
+/* The steps of an event loop may be far apart, so they continue a search until its deadline. */
+static bool is_continued_by(const struct search *s, const struct open_how *how, const char *directory,
+			    enum join_mode mode)
 {
 	return s->pid == getpid() && s->mode == mode && strcmp(s->directory, directory) == 0 &&
-	       sys_now_ns() - s->interrupted_ns < RESUME_NS &&
+	       sys_now_ns() < MAX(s->interrupted_ns + RESUME_NS, how->never_sleeps ? s->deadline_ns : 0) &&
 	       (!s->started.pid || descriptor_is_file(s->started.channel, &s->started.channel_id)) &&
 	       (s->shared.channel < 0 || descriptor_is_file(s->shared.channel, &s->shared.channel_id));
 }
 
 static int find_shared(const struct open_how *how, enum join_mode mode, struct pool *ret)
 {
-	if (interrupted && !is_continued_by(interrupted, ret->directory, mode))
+	if (interrupted && !is_continued_by(interrupted, how, ret->directory, mode))
 		replace_interrupted(NULL);
 	struct search *s = interrupted ? interrupted : malloc(sizeof(*s));
 
