@@ -364,6 +364,7 @@ uint32_t value_command_applied(struct agent *a, const struct command *c, int res
 void value_command_refused(struct agent *a, uint32_t lock, uint64_t number);
 void value_answers_lost(struct agent *a, uint32_t lock, uint64_t last_number);
 void value_snapshot_installed(struct agent *a, uint32_t lock, uint64_t last_number);
+void receive_answers(struct agent *a, struct reader *r); /* from a pool's voter */
 
 /* ---- direct_handoff.c: a released lock goes to the first waiter before the log says so ---- */
 
