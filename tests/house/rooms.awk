@@ -5,6 +5,7 @@
 
 function room_of(file) {
 	sub(".*tools/paxshmd/agent/", "", file)
+	sub(/^names\//, "locks/", file) # a name is a kind of host lock
 	return file ~ /\// ? substr(file, 1, index(file, "/") - 1) : "agent"
 }
 

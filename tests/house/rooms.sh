@@ -1,8 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The agent's rooms, highest first: agent, locks, replication, core. A room calls only itself and those below it, and writes only its own
-# members of `struct agent`. Comments in that structure name the room whose members follow; the first are core's.
+# The agent's rooms, highest first: agent, locks with names, replication, core. A room calls only
+# itself and those below it, and writes only its own members of `struct agent`. Comments in that structure name the room
+# whose members follow; the first are core's.
 set -eu
 BUILD=${BUILD:-build}
 top=tools/paxshmd/agent

@@ -124,7 +124,7 @@ struct host_lock {
 	uint32_t mode;
 	uint32_t sharers, shared_tokens; /* the list of SHARING requests; DELEGATED in PR: tokens used */
 	uint32_t watches;                /* WATCHING and REPORTING requests */
-	uint8_t name;                    /* the key is a name's: locks/name.c */
+	uint8_t name;                    /* the key is a name's: names/name.c */
 	uint8_t died;       /* for a delegated name or a permit: the last holder died, and the next one is to be told */
 	uint8_t stopped;    /* for a name: it was stopped, so its waiters are to be refused */
 	uint8_t conversion; /* DELEGATED: enum conversion */

@@ -79,7 +79,7 @@ static size_t encode_void(unsigned char bytes[COMMAND_BYTES_MAX], const struct c
 }
 
 /* Returns whether the leader adds COMMAND_DISMISS to this STOP. The STOP then empties the name's queue, which is how a
- * host that skips it by a snapshot learns of it (locks/name_events.c). The issuing host does not set the flag, because
+ * host that skips it by a snapshot learns of it (names/name_events.c). The issuing host does not set the flag, because
  * the STOP would then be refused while any host's level is unknown. */
 static bool may_dismiss(struct agent *a, const struct command *c)
 {
