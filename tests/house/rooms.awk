@@ -33,7 +33,7 @@ function writes(before, after) {
 	return before ~ /(^|[^&])&$/ && !reads_address(before)
 }
 
-BEGIN { floor["core"] = 1; floor["replication"] = 2; floor["locks"] = 3; floor["agent"] = 4 }
+BEGIN { floor["core"] = 1; floor["replication"] = 2; floor["locks"] = 3; floor["messages"] = 4; floor["agent"] = 5 }
 
 reading == "symbols" {
 	file = $1

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The agent's rooms, highest first: agent, locks with names, replication, core. A room calls only
+# The agent's rooms, highest first: agent, messages, locks with names, replication, core. A room calls only
 # itself and those below it, and writes only its own members of `struct agent`. Comments in that structure name the room
 # whose members follow; the first are core's.
 set -eu

@@ -366,8 +366,8 @@ Test(message_delivery, a_uid_is_trusted_only_if_every_link_on_the_way_is_encrypt
 		begin_on_observers(&from, &to);
 		struct agent *between = hosts[leader()].agent, *receiver = hosts[5].agent;
 
-		between->messaging.encrypted[4] = c != FIRST_IS_PLAIN;
-		receiver->messaging.encrypted[leader()] = c != SECOND_IS_PLAIN;
+		between->encrypted[4] = c != FIRST_IS_PLAIN;
+		receiver->encrypted[leader()] = c != SECOND_IS_PLAIN;
 		send_to_holder(&hosts[4], from, "order");
 		settle();
 		got(&hosts[5], to, "order", &stored);

@@ -318,7 +318,7 @@ static void forward(struct agent *a, enum agent_frame_kind kind, const struct ro
 
 void receive_message_frame(struct agent *a, enum agent_frame_kind kind, struct route route, struct reader *r)
 {
-	route.trusted &= a->messaging.encrypted[route.link];
+	route.trusted &= a->encrypted[route.link];
 	observer_link_keep(a, route.link);
 	if (route.to != a->config.self)
 		forward(a, kind, &route, r);
