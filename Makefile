@@ -140,7 +140,7 @@ NOT_BUILT := $(call unused,liburing,net/loop/loop_uring.c,net/loop/loop_uring_no
 	$(call unused,libconfuse,tools/paxshmd/config/config.c,tools/paxshmd/config/config_none.c) \
 	$(call unused,libsystemd,tools/paxshmd/keeper/systemd.c,tools/paxshmd/keeper/systemd_none.c)
 
-sources = $(filter-out $(NOT_BUILT),$(sort $(wildcard $(foreach folder,$(1),$(folder)/*.c $(folder)/*/*.c $(folder)/*/*/*.c))))
+sources = $(filter-out $(NOT_BUILT),$(sort $(wildcard $(foreach below,* */* */*/* */*/*/*,$(addsuffix /$(below).c,$(1))))))
 
 LIB_SRC        := $(filter-out lib/python/%,$(call sources,lib))
 SHM_SRC        := $(call sources,shm)

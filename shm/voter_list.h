@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* voter_list: the agreed voters; all other hosts are observers (tools/paxshmd/agent/replication/voters.c). Pure. */
+/* voter_list: the agreed voters; all other hosts are observers (tools/paxshmd/agent/replication/voters/voters.c).
+ * Pure. */
 #ifndef PAXSHM_SHM_VOTER_LIST_H
 #define PAXSHM_SHM_VOTER_LIST_H
 

@@ -21,7 +21,7 @@ $(BUILD)/barrier: $(call objects,tests/cluster/barrier_main.c tests/cluster/barr
 	$(call link,$^ $(PAXSHMD_LIBS))
 
 # Each shared lock uses up the tokens of an era.
-$(BUILD)/paxshmd-short-eras: tools/paxshmd/agent/replication/token_limit.c $(BUILD)/tools/paxshmd/main.o $(BUILD)/all.a
+$(BUILD)/paxshmd-short-eras: tools/paxshmd/agent/replication/voters/token_limit.c $(BUILD)/tools/paxshmd/main.o $(BUILD)/all.a
 	$(call link,$(BASE_CFLAGS) $(CFLAGS) -DERA_TOKENS=LOCK_SHARED_SMALL $^ $(PAXSHMD_LIBS))
 
 cluster-built: test-programs $(BUILD)/paxshmd-short-eras $(filter $(BUILD)/%,$(CLUSTER_TESTS))

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * era: three voters lose their memory, and begin another era (tools/paxshmd/agent/replication/era.c). tests/model/era_test.sh searches it.
+ * era: three voters lose their memory, and begin another era (tools/paxshmd/agent/replication/voters/era.c). tests/model/era_test.sh searches it.
  *
  * Anybody may try to begin an era at any time: safety must not rest on who believes that a majority is lost. What is said may come late. Paxos within
  * an era is taken for granted (net/paxos, tests/sim); the question here is whether a host has a lease when another one is given its lock in a later era.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * voters: the list of voters changes by one voter at a time, while hosts lose their memory and begin other eras (agent/replication/voters.c, era.c).
+ * voters: the list of voters changes by one voter at a time, while hosts lose their memory and begin other eras (agent/replication/voters/voters.c, era.c).
  * tests/model/voters_test.sh searches it.
  *
  * Paxos with one list is taken for granted (net/paxos, tests/sim), and so are the waits for leases (era.pml). The question here is whether all who could

@@ -39,7 +39,7 @@ struct agent_limits {
 /* The defaults, with room for `rows` locks. */
 struct agent_limits agent_limits_for(uint32_t rows);
 
-/* What a voter's disk says about the earlier agent states of this host: replication/era.c. */
+/* What a voter's disk says about the earlier agent states of this host: replication/voters/era.c. */
 struct agent_era_file {
 	/* The caller carries out ACTION_WRITE_ERA_FILE. Without era files, a cluster whose majority loses its state
 	 * never gets a leader again. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * era_file_format: the bytes of the file that records the last era in which a voter may have voted
- * (agent/replication/era.c). The file has two places that are written in turn. So if the power fails during a write,
- * the other place still has the previous entry.
+ * (agent/replication/voters/era.c). The file has two places that are written in turn. So if the power fails during a
+ * write, the other place still has the previous entry.
  *
  * Pure.
  */

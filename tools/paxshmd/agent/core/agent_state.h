@@ -176,7 +176,7 @@ struct agent_state_header {
 	uint32_t locks_free, locks_high, locks_used;
 	uint32_t sessions_used, spare;
 	uint64_t sessions_opened; /* so far */
-	/* replication/era.c */
+	/* replication/voters/era.c */
 	uint64_t era_voted; /* this voter may have voted in the eras up to this one; NEVER: unknown */
 	/* The last era in which the era file lets this state vote, plus 1. 0: the file does not know this state. */
 	uint64_t era_recorded;
@@ -184,7 +184,7 @@ struct agent_state_header {
 	uint64_t history;          /* the history of the cluster; 0: not known */
 	/* The time since which this host has not voted. A new era waits for the old leases from then on. */
 	uint64_t gone_ns;
-	/* replication/voters.c */
+	/* replication/voters/voters.c */
 	struct voter_list voters;        /* the current ones */
 	struct voter_list voters_coming; /* the list that belongs to the snapshot of slot voters_coming_at */
 	uint64_t voters_coming_at;

@@ -41,8 +41,8 @@ struct space_keepers {
 	bool has_stores;
 	uint64_t due_ns; /* no keeper is started or killed before this time */
 	/* When the latest generations ended, on CLOCK_BOOTTIME. A space's next era waits for the leases of its earlier
-	 * generation to expire (agent/replication/era.c), counted from that time or, if it is unknown, from the space's
-	 * start. So dropping an element only delays a space. */
+	 * generation to expire (agent/replication/voters/era.c), counted from that time or, if it is unknown, from the
+	 * space's start. So dropping an element only delays a space. */
 	struct ended_generation {
 		uint64_t space, at_ns;
 	} ended[SPACES_MAX];

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* token_limit: keeps all tokens below those of every later era, and raises that limit. */
-#ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_TOKEN_LIMIT_H
-#define PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_TOKEN_LIMIT_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_VOTERS_TOKEN_LIMIT_H
+#define PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_VOTERS_TOKEN_LIMIT_H
 
 #include <stdbool.h>
 #include <stdint.h>
