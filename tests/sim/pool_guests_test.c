@@ -8,7 +8,7 @@
  * faults every program gets further grants.
  */
 #define HOSTS 6
-#include "tests/tools/paxshmd/agent/replication/pool_rig.h"
+#include "tests/tools/paxshmd/agent/replication/pool/pool_rig.h"
 
 #include <malloc.h>
 

@@ -27,7 +27,7 @@ static void end_incarnation(struct agent *a)
 
 static void declared_down(struct agent *a)
 {
-	if (a->config.is_guest && leases_valid(a)) /* replication/early_end.h */
+	if (a->config.is_guest && leases_valid(a)) /* replication/pool/early_end.h */
 		agent_log(a, LOG_INFO, "event=guest.requeued text=\"the voter ended this host, which held no lock\"");
 	else if (!a->leases.renounced)
 		agent_log(a, LOG_ERR,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* early_end: which guests the voter of a pool ends before their leases. tests/sim/pool_guests_test.c has the random faults. */
 #define HOSTS 4
-#include "tests/tools/paxshmd/agent/replication/pool_rig.h"
+#include "tests/tools/paxshmd/agent/replication/pool/pool_rig.h"
 
 #include <syslog.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* answers: two guests count while answers are lost, links close, guests are ended early and the voter changes. */
-#include "tests/tools/paxshmd/agent/replication/pool_rig.h"
+#include "tests/tools/paxshmd/agent/replication/pool/pool_rig.h"
 
 #define AT_ONCE 24u /* more than the voter keeps */
 

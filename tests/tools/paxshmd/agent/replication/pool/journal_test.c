@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* journal: a new voter that reads it goes on as the previous one would have. */
-#include "tests/tools/paxshmd/agent/replication/pool_rig.h"
+#include "tests/tools/paxshmd/agent/replication/pool/pool_rig.h"
 #include "tools/paxshmd/frames.h"
 
 TestSuite(journal, .init = start_pool, .fini = free_cluster);

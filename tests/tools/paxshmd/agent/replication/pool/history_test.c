@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* history: a guest that has applied slots which the journal has lost is found out, and no other guest is. */
-#include "tests/tools/paxshmd/agent/replication/pool_rig.h"
+#include "tests/tools/paxshmd/agent/replication/pool/pool_rig.h"
 
 static struct host *const witness = &hosts[2], *const other = &hosts[3];
 static uint64_t saved_file[ARRAY_LEN(file)], saved_size;

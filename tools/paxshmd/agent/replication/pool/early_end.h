@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* early_end: the voter of a pool declares a guest down soon after its link has closed, without waiting for its lease,
  * if the guest holds no lock. The guest may still be alive; pool/README.md says why that is safe. */
-#ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_EARLY_END_H
-#define PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_EARLY_END_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_POOL_EARLY_END_H
+#define PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_POOL_EARLY_END_H
 
 #include "tools/paxshmd/agent.h"
 

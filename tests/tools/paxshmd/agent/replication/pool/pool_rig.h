@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* pool_rig: a pool in the agent rig. Host 1 is the voter, and its journal is an array; the others are guests. */
-#ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_AGENT_REPLICATION_POOL_RIG_H
-#define PAXSHM_TESTS_TOOLS_PAXSHMD_AGENT_REPLICATION_POOL_RIG_H
+#ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_AGENT_REPLICATION_POOL_POOL_RIG_H
+#define PAXSHM_TESTS_TOOLS_PAXSHMD_AGENT_REPLICATION_POOL_POOL_RIG_H
 
 #include "tests/tools/paxshmd/agent_rig.h"
 #include "shm/state/host_table.h"

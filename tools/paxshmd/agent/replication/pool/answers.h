@@ -5,8 +5,8 @@
  * results, also in its journal, and sends them ahead of the snapshot. A guest sends an ADD only if it is among its
  * ANSWERS oldest unapplied commands, so no result is overwritten before the guest has it.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_ANSWERS_H
-#define PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_ANSWERS_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_POOL_ANSWERS_H
+#define PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_POOL_ANSWERS_H
 
 #include "shm/state/apply.h"
 #include "tools/paxshmd/agent.h"

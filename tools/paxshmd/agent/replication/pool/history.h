@@ -8,8 +8,8 @@
  * log up to it. On each new link a guest first sends its last slot and that slot's author, and the voter compares them
  * with the authors of its own log.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_HISTORY_H
-#define PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_HISTORY_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_POOL_HISTORY_H
+#define PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_POOL_HISTORY_H
 
 #include "tools/paxshmd/agent.h"
 

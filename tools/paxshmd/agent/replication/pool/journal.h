@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* journal: what the journal of a pool has so far. */
+#ifndef PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_POOL_JOURNAL_H
+#define PAXSHM_TOOLS_PAXSHMD_AGENT_REPLICATION_POOL_JOURNAL_H
+
+#include <stdint.h>
+
+struct journal {
+	uint64_t slot, leases_version;
+	uint64_t write_ns;     /* how long writing the last batch took */
+	uint64_t next_slot_ns; /* no slot is proposed before this time */
+};
+
+#endif
