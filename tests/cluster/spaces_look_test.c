@@ -10,7 +10,7 @@
 #include "lib/base/base.h"
 #include "tests/cluster/rig.h"
 #include "tests/path_key.h"
-#include "tools/paxshmd/spaces/agent/space_read_only.h"
+#include "tools/paxshmd/spaces/io/space_read_only.h"
 
 #define VOTER 1u
 #define OBSERVER 2u

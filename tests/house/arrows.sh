@@ -10,7 +10,7 @@ set -eu
 # place FILE: sets $place. Each directory of spaces has the rules of the layer that it extends.
 place() {
 	case $1 in
-	spaces/agent/* | spaces/ledger/*) place=io/$1 ;;
+	spaces/io/* | spaces/ledger/*) place=io/$1 ;;
 	spaces/keeper/* | spaces/disk/* | spaces/config/*) place=${1#spaces/} ;;
 	spaces/*/*) place=$1 ;;
 	spaces/*) place=common/$1 ;;

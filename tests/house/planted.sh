@@ -53,7 +53,7 @@ echo '#include "tools/paxshmd/agent/internal.h"' >tools/paxshmd/io/planted.c
 echo '#include "tools/paxshmd/io/reactor.h"' >tools/paxshmd/keeper/planted.c
 echo '#include "net/link/link.h"' >tools/paxshmd/agent/planted.c
 echo '#include "tools/paxshmd/agent/locks/locks.h"' >tools/paxshmd/agent/core/planted.c
-echo '#include "tools/paxshmd/spaces/agent/space_start.h"' >tools/paxshmd/spaces/ledger/planted.h
+echo '#include "tools/paxshmd/spaces/io/space_start.h"' >tools/paxshmd/spaces/ledger/planted.h
 echo '#include "tools/paxshmd/spaces/ledger/space_ledger.h"' >tools/paxshmd/spaces/keeper/planted.h
 echo '#include "shm/../shm/sys.h"' >shm/planted2.h
 planted arrows 'planted2.h: includes "shm/../shm/sys.h", which is no path' \
@@ -61,7 +61,7 @@ planted arrows 'planted2.h: includes "shm/../shm/sys.h", which is no path' \
 	'lib/planted.c: must not include net/wire.h' 'tools/paxctl/planted.c: must not include shm/layout.h' \
 	'lib/paxshm.h: must not include lib/base/base.h' 'shm/table/table.h: includes "base.h", which is no path from the root' 'net/planted.c: must not include tools/paxshmd/agent.h' \
 	'io/planted.c: must not include tools/paxshmd/agent/internal.h' 'keeper/planted.c: must not include tools/paxshmd/io/reactor.h' \
-	'ledger/planted.h: must not include tools/paxshmd/spaces/agent' \
+	'ledger/planted.h: must not include tools/paxshmd/spaces/io' \
 	'keeper/planted.h: must not include tools/paxshmd/spaces/ledger' \
 	'agent/planted.c: must not include net/link/link.h' 'core/planted.c: must not include tools/paxshmd/agent/locks/locks.h'
 

@@ -4,7 +4,7 @@
  * and sends one order in place of a greeting; the agent replies at once, and hangs up. It remembers no order: paxctl
  * repeats one until the reply is final.
  *
- * Used by: tools/paxctl/spaces/space_orders.c and tools/paxshmd/spaces/agent/space_orders.c.
+ * Used by: tools/paxctl/spaces/space_orders.c and tools/paxshmd/spaces/io/space_orders.c.
  */
 #ifndef PAXSHM_TOOLS_COMMON_SPACE_ORDER_H
 #define PAXSHM_TOOLS_COMMON_SPACE_ORDER_H

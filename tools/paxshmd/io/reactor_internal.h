@@ -28,6 +28,7 @@
 #include "net/loop/loop.h"
 #include "shm/segment.h"
 #include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/disk/era_file_writer.h"
 #include "tools/paxshmd/io/agent_driver.h"
 #include "tools/paxshmd/io/busiest_keys.h"
 #include "tools/paxshmd/io/client_session.h"
@@ -35,13 +36,12 @@
 #include "tools/paxshmd/io/keeper_link.h"
 #include "tools/paxshmd/io/peers/listeners.h"
 #include "tools/paxshmd/io/peers/peers.h"
-#include "tools/paxshmd/disk/era_file_writer.h"
 #include "tools/paxshmd/io/session_accept.h"
-#include "tools/paxshmd/spaces/agent/space_channels.h"
-#include "tools/paxshmd/spaces/agent/space_requests.h"
-#include "tools/paxshmd/spaces/agent/space_service.h"
-#include "tools/paxshmd/spaces/agent/space_start.h"
 #include "tools/paxshmd/io/spin.h"
+#include "tools/paxshmd/spaces/io/space_channels.h"
+#include "tools/paxshmd/spaces/io/space_requests.h"
+#include "tools/paxshmd/spaces/io/space_service.h"
+#include "tools/paxshmd/spaces/io/space_start.h"
 
 struct reactor {
 	/* Set by takeover.c before the loop starts. */

@@ -21,10 +21,10 @@
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/session_queue.h"
 #include "tools/paxshmd/io/shown_process.h"
-#include "tools/paxshmd/spaces/agent/space_read_only.h"
-#include "tools/paxshmd/spaces/agent/space_orders.h"
-#include "tools/paxshmd/spaces/agent/space_route.h"
 #include "tools/paxshmd/io/unread_sockets.h"
+#include "tools/paxshmd/spaces/io/space_orders.h"
+#include "tools/paxshmd/spaces/io/space_read_only.h"
+#include "tools/paxshmd/spaces/io/space_route.h"
 
 #define GREETING_TIMEOUT_NS (2 * NS_PER_S)
 #define ADMITTED_A_TURN 16u /* waiting programs that are admitted in one turn; each costs some 50 us */

@@ -15,7 +15,7 @@
 #include "tools/paxshmd/io/peers/peer_list.h"
 #include "tools/paxshmd/io/peers/resolver.h"
 #include "tools/paxshmd/io/reactor_internal.h"
-#include "tools/paxshmd/spaces/agent/space_route.h"
+#include "tools/paxshmd/spaces/io/space_route.h"
 
 _Static_assert(HOSTS_MAX == LINK_HOSTS_MAX, "each host may link");
 

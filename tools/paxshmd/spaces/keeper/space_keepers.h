@@ -6,7 +6,7 @@
  *     site's keeper --+-- site's agent ------------- channel: new connections ---+
  *                     +-- paxshmd --space NAME --+-- the space's agent <---------+
  *
- * The site's agent decides which spaces start (spaces/agent/space_start.h); on a voter they follow the ledger
+ * The site's agent decides which spaces start (spaces/io/space_start.h); on a voter they follow the ledger
  * (space_recorder.h). A space's keeper that fails is started again; one that exits with status 0 has ended its space on
  * this host.
  *

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/spaces/agent/space_requests.h"
+#include "tools/paxshmd/spaces/io/space_requests.h"
 
 #include <errno.h>
 #include <string.h>
@@ -8,9 +8,9 @@
 #include "shm/atom.h"
 #include "shm/gate/lease_check.h"
 #include "tools/paxshmd/io/reactor_internal.h"
-#include "tools/paxshmd/spaces/agent/accounts.h"
-#include "tools/paxshmd/spaces/agent/space_read_only.h"
 #include "tools/paxshmd/spaces/config/space.h"
+#include "tools/paxshmd/spaces/io/accounts.h"
+#include "tools/paxshmd/spaces/io/space_read_only.h"
 
 #define ASK_EVERY_NS (100 * NS_PER_MS)
 #define LOOKUP_NS (250 * NS_PER_MS) /* a name service that takes longer is slow */

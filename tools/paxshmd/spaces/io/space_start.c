@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/spaces/agent/space_start.h"
+#include "tools/paxshmd/spaces/io/space_start.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -3,8 +3,8 @@
  * space_requests: programs that wait for a space to start on this host. The site's agent checks their accounts, asks
  * the voters (space_start.h), and explains the delay or the refusal. It keeps no connection: the programs ask again.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_REQUESTS_H
-#define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_REQUESTS_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_REQUESTS_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_REQUESTS_H
 
 #include "shm/space.h"
 #include "tools/paxshmd/spaces/ledger/space_question.h"

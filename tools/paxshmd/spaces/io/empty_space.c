@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/spaces/agent/empty_space.h"
+#include "tools/paxshmd/spaces/io/empty_space.h"
 
 #include <string.h>
 #include <unistd.h>

@@ -3,8 +3,8 @@
  * empty_space: the shared memory that programs read in place of a space that does not exist (space_read_only.h). Its
  * tables have no locks and no names, and show the hosts, the leader and the lease of the site.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_EMPTY_SPACE_H
-#define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_EMPTY_SPACE_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_IO_EMPTY_SPACE_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_IO_EMPTY_SPACE_H
 
 #include "shm/segment.h"
 #include "tools/paxshmd/config/config.h"

@@ -4,8 +4,8 @@
  * one user 65,536 subordinate uids. A directory service may be slow or hang, so each uid is looked up by a thread of
  * its own, and delays no other.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_ACCOUNTS_H
-#define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_ACCOUNTS_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_IO_ACCOUNTS_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_IO_ACCOUNTS_H
 
 #include <stdint.h>
 

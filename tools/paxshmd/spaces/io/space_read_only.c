@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxshmd/spaces/agent/space_read_only.h"
+#include "tools/paxshmd/spaces/io/space_read_only.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +14,7 @@
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/session_queue.h"
 #include "tools/paxshmd/io/unread_sockets.h"
-#include "tools/paxshmd/spaces/agent/empty_space.h"
+#include "tools/paxshmd/spaces/io/empty_space.h"
 
 #define ASK_EVERY_NS (100 * NS_PER_MS)
 #define PATIENCE_NS NS_PER_S /* for the voters' answer; longer than a change of leader takes */

@@ -5,8 +5,8 @@
  *
  * A directory service may hang, so each name has a thread, and a caller can keep only a few of them busy.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_USER_NAMES_H
-#define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_USER_NAMES_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_IO_USER_NAMES_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_IO_USER_NAMES_H
 
 #include "shm/layout.h"
 

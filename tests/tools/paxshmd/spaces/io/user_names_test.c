@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* user_names: a name becomes a uid without a wait, and a name service that hangs delays only who asks it. */
-#include "tools/paxshmd/spaces/agent/user_names.h"
+#include "tools/paxshmd/spaces/io/user_names.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxshmd/spaces/agent/space_route.h"
+#include "tools/paxshmd/spaces/io/space_route.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -10,8 +10,8 @@
 #include "lib/base/base.h"
 #include "tools/paxshmd/io/peers/peer_list.h"
 #include "tools/paxshmd/io/reactor_internal.h"
-#include "tools/paxshmd/spaces/agent/user_names.h"
 #include "tools/paxshmd/spaces/config/space.h"
+#include "tools/paxshmd/spaces/io/user_names.h"
 
 #ifndef SO_PEERGROUPS
 #define SO_PEERGROUPS 59 /* Linux 4.13 */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/spaces/agent/space_orders.h"
+#include "tools/paxshmd/spaces/io/space_orders.h"
 
 #include <errno.h>
 #include <string.h>
@@ -10,9 +10,9 @@
 #include "tools/common/space_order.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/io/reactor_internal.h"
-#include "tools/paxshmd/spaces/agent/space_route.h"
-#include "tools/paxshmd/spaces/agent/user_names.h"
 #include "tools/paxshmd/spaces/config/space.h"
+#include "tools/paxshmd/spaces/io/space_route.h"
+#include "tools/paxshmd/spaces/io/user_names.h"
 
 #define PATIENCE_NS (3 * NS_PER_S) /* how long to wait out a temporary obstacle, such as an election */
 #define VERDICT_NS NS_PER_S        /* an older verdict is ignored, because its leader has fallen silent */

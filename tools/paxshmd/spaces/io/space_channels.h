@@ -4,8 +4,8 @@
  * each: a socket pair, through which it hands over connections. The site's keeper holds both ends, so a channel
  * outlives the agents at both of them, and no other process can write into it.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_CHANNELS_H
-#define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_CHANNELS_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_CHANNELS_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_CHANNELS_H
 
 #include "net/tls/tls.h"
 #include "shm/space.h"

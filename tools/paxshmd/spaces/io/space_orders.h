@@ -3,8 +3,8 @@
  * space_orders: the agent's end of tools/common/space_order.h. It checks who asks, passes the question on to the voters
  * (space_start.h), and explains their answer.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_ORDERS_H
-#define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_ORDERS_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_ORDERS_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_ORDERS_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/spaces/agent/accounts.h"
+#include "tools/paxshmd/spaces/io/accounts.h"
 
 #include <errno.h>
 #include <sched.h>

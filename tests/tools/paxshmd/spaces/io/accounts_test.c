@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* accounts, with a directory service that hangs for some uids. */
-#include "tools/paxshmd/spaces/agent/accounts.h"
+#include "tools/paxshmd/spaces/io/accounts.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

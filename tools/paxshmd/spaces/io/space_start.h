@@ -3,8 +3,8 @@
  * space_start: connects the ledger of spaces (space_ledger.h) to the links, the keeper and the configuration of the
  * site's agent, and stores the ledger's verdicts until callers fetch them.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_START_H
-#define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_START_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_START_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_START_H
 
 #include "net/link/link.h"
 #include "tools/paxshmd/common/keeper_ipc.h"

@@ -3,8 +3,8 @@
  * space_service: what only the agent of a space does. It listens nowhere, and receives its connections from the site's
  * agent (space_channels.h). On an observer it ends when no program needs it any more.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_SERVICE_H
-#define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_SERVICE_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_SERVICE_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_SERVICE_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/spaces/agent/user_names.h"
+#include "tools/paxshmd/spaces/io/user_names.h"
 
 #include <errno.h>
 #include <sched.h>

@@ -6,8 +6,8 @@
  * up, and the program connects again. If not, the program gets empty tables (empty_space.h), which say "no quorum"
  * unless the voters have answered. The agent keeps asking, and hangs up as soon as the space runs.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_READ_ONLY_H
-#define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_READ_ONLY_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_READ_ONLY_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_READ_ONLY_H
 
 #include "shm/layout.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/spaces/agent/space_service.h"
+#include "tools/paxshmd/spaces/io/space_service.h"
 
 #include <errno.h>
 #include <sys/socket.h>

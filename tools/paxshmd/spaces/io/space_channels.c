@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxshmd/spaces/agent/space_channels.h"
+#include "tools/paxshmd/spaces/io/space_channels.h"
 
 #include <errno.h>
 #include <string.h>

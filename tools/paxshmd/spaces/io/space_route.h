@@ -3,8 +3,8 @@
  * space_route: which agent gets a new connection. Programs and hosts connect to the site's agent, which hands the
  * connections of a space to that space's agent, and has no further part in them.
  */
-#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_ROUTE_H
-#define PAXSHM_TOOLS_PAXSHMD_SPACES_AGENT_SPACE_ROUTE_H
+#ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_ROUTE_H
+#define PAXSHM_TOOLS_PAXSHMD_SPACES_IO_SPACE_ROUTE_H
 
 #include "net/link/link.h"
 #include "shm/layout.h"
