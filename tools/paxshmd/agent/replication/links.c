@@ -25,7 +25,7 @@ void link_up(struct agent *a, uint16_t host, const struct wire_hello *hello)
 		return;
 	}
 	a->linked[host] = true;
-	history_link_up(a, host);
+	divergence_link_up(a, host);
 	bootstrap_link(a, host, hello->history);
 	bootstrap_link_up(a);
 	levels_link_up(a, host);
@@ -80,7 +80,7 @@ void receive_paxos(struct agent *a, const struct agent_event *e)
 	/* A pool's voter never learns slots from a guest. It only compares them with its own. */
 	if (a->config.has_journal && message.kind == PAXOS_LEARN) {
 		if (message.n_entries)
-			history_compare(a, e->from, message.entries);
+			divergence_compare(a, e->from, message.entries);
 		return;
 	}
 	if (!era_allows(a, e->from, &message))

@@ -19,7 +19,7 @@ void early_end_link_up(struct agent *a, uint16_t host)
  * because the tables may not show what it holds. */
 void early_end_link_down(struct agent *a, uint16_t host)
 {
-	if (!a->config.has_journal || a->history.is_refused[host])
+	if (!a->config.has_journal || a->divergence.is_refused[host])
 		return;
 	a->early_end.links[host].ends_ns = a->now_ns + CLOSED_NS;
 	a->early_end.look_at_ns = MIN(a->early_end.look_at_ns, a->now_ns + CLOSED_NS);

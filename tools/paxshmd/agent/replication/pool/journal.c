@@ -13,8 +13,8 @@
 #define SLOW_WRITE_NS (100 * NS_PER_MS)
 #define PAUSE_PART 16u /* after a slow write, the voter only answers hosts for 1/PAUSE_PART of the time it took */
 
-/* A JOURNAL_LEASES record with this `value_kind` holds the authors of history.c instead of leases. They have no kind of
- * their own, because release 0.4.0 refuses unknown kinds. That release reads the record as notes about host 0, which
+/* A JOURNAL_LEASES record with this `value_kind` holds the authors of divergence.c instead of leases. They have no kind
+ * of their own, because release 0.4.0 refuses unknown kinds. That release reads the record as notes about host 0, which
  * the next record replaces. Compatibility: stays. */
 #define HAS_AUTHORS 1u
 #define HAS_ANSWERS 2u /* the same for answers.h; release 0.5.0 takes these for notes, too */
@@ -26,7 +26,7 @@ struct noted_lease {
 uint64_t agent_journal_room(const struct agent *a)
 {
 	return JOURNAL_OVERHEAD + a->state.header->inbox_size + HOSTS_MAX * sizeof(struct noted_lease) +
-	       sizeof(a->history.authors) + HOSTS_MAX * ANSWERS * sizeof(struct answer);
+	       sizeof(a->divergence.authors) + HOSTS_MAX * ANSWERS * sizeof(struct answer);
 }
 
 /* ---- writing ---- */
@@ -59,8 +59,8 @@ static void add_snapshot(struct agent *a, struct journal_batch *b)
 		;
 	journal_batch_add(b, &(struct journal_record){ .kind = JOURNAL_LEASES,
 						       .value_kind = HAS_AUTHORS,
-						       .len = a->history.n * sizeof(struct author),
-						       .bytes = a->history.authors });
+						       .len = a->divergence.n * sizeof(struct author),
+						       .bytes = a->divergence.authors });
 	add_answers(a, b);
 }
 
@@ -202,10 +202,10 @@ static bool restore_leases(struct agent *a, const struct journal_record *record)
 
 static bool restore_authors(struct agent *a, const struct journal_record *record)
 {
-	if (record->len > sizeof(a->history.authors))
+	if (record->len > sizeof(a->divergence.authors))
 		return false;
-	memcpy(a->history.authors, record->bytes, record->len);
-	a->history.n = (unsigned)(record->len / sizeof(struct author));
+	memcpy(a->divergence.authors, record->bytes, record->len);
+	a->divergence.n = (unsigned)(record->len / sizeof(struct author));
 	return true;
 }
 
@@ -249,7 +249,7 @@ int agent_journal_read(struct agent *a, struct journal_reader *r)
 		if (!restore_record(a, &record, is_first))
 			return -EBADMSG;
 		undo_commit(&a->undo);
-		history_note_author(a);
+		divergence_note_author(a);
 	}
 	a->paxos.seen_ballot = a->state.paxos->promised;
 	a->leases.passed_ballot = a->tables->agreed.leads;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* history: a guest that has applied slots which the journal has lost is found out, and no other guest is. */
+/* divergence: a guest that has applied slots which the journal has lost is found out, and no other guest is. */
 #include "tests/tools/paxshmd/agent/replication/pool/pool_rig.h"
 
 static struct host *const witness = &hosts[2], *const other = &hosts[3];
@@ -11,7 +11,7 @@ static void begin(void)
 	start_pool();
 }
 
-TestSuite(history, .init = begin, .fini = free_cluster);
+TestSuite(divergence, .init = begin, .fini = free_cluster);
 
 static void save_journal(void)
 {
@@ -119,27 +119,27 @@ static void assert_unharmed(uint64_t incarnation)
 
 /* ---- guests that have applied lost slots ---- */
 
-Test(history, a_guest_that_is_ahead_of_the_voter_is_found_out)
+Test(divergence, a_guest_that_is_ahead_of_the_voter_is_found_out)
 {
 	lose_slots(8);
 	cr_assert_gt(tables(2)->agreed.applied, tables(1)->agreed.applied);
 	assert_found_out();
 }
 
-Test(history, so_is_one_whose_only_lost_slot_now_has_the_leads_of_the_next_voter)
+Test(divergence, so_is_one_whose_only_lost_slot_now_has_the_leads_of_the_next_voter)
 {
 	lose_slots(1);
 	assert_found_out();
 }
 
-Test(history, so_is_one_when_the_voter_has_chosen_more_slots)
+Test(divergence, so_is_one_when_the_voter_has_chosen_more_slots)
 {
 	lose_slots(4);
 	choose_until(tables(2)->agreed.applied + 4);
 	assert_found_out();
 }
 
-Test(history, so_is_one_that_is_behind_a_snapshot_of_a_later_voter)
+Test(divergence, so_is_one_that_is_behind_a_snapshot_of_a_later_voter)
 {
 	lose_slots(4);
 	choose_until(tables(2)->agreed.applied + 2 * n_log_slots);
@@ -148,7 +148,7 @@ Test(history, so_is_one_that_is_behind_a_snapshot_of_a_later_voter)
 	assert_found_out();
 }
 
-Test(history, so_is_one_when_the_voter_uses_the_same_ballot_for_as_many_slots)
+Test(divergence, so_is_one_when_the_voter_uses_the_same_ballot_for_as_many_slots)
 {
 	cut_off(3);
 	save_journal();
@@ -163,7 +163,7 @@ Test(history, so_is_one_when_the_voter_uses_the_same_ballot_for_as_many_slots)
 	assert_found_out();
 }
 
-Test(history, so_is_one_that_is_installing_a_lost_snapshot)
+Test(divergence, so_is_one_that_is_installing_a_lost_snapshot)
 {
 	witness->config.snapshot_part = 64;
 	restart(witness);
@@ -184,7 +184,7 @@ Test(history, so_is_one_that_is_installing_a_lost_snapshot)
 	assert_told();
 }
 
-Test(history, its_other_locks_are_freed_only_when_its_lease_has_ended)
+Test(divergence, its_other_locks_are_freed_only_when_its_lease_has_ended)
 {
 	uint64_t deadline_ns;
 
@@ -197,7 +197,7 @@ Test(history, its_other_locks_are_freed_only_when_its_lease_has_ended)
 	cr_assert_geq(now_ns, deadline_ns);
 }
 
-Test(history, a_guest_that_was_found_out_keeps_its_lease_although_the_tables_show_no_lock_of_it)
+Test(divergence, a_guest_that_was_found_out_keeps_its_lease_although_the_tables_show_no_lock_of_it)
 {
 	lose_slots(8);
 	assert_found_out();
@@ -208,7 +208,7 @@ Test(history, a_guest_that_was_found_out_keeps_its_lease_although_the_tables_sho
 
 /* ---- other guests ---- */
 
-Test(history, guests_that_are_up_to_date_or_behind_keep_their_locks_over_many_voters)
+Test(divergence, guests_that_are_up_to_date_or_behind_keep_their_locks_over_many_voters)
 {
 	uint64_t incarnation = tables(2)->incarnation, random = 1;
 
@@ -226,7 +226,7 @@ Test(history, guests_that_are_up_to_date_or_behind_keep_their_locks_over_many_vo
 	assert_unharmed(incarnation);
 }
 
-Test(history, so_does_one_that_has_missed_more_voters_than_the_journal_remembers)
+Test(divergence, so_does_one_that_has_missed_more_voters_than_the_journal_remembers)
 {
 	uint64_t incarnation = tables(2)->incarnation;
 
@@ -249,7 +249,7 @@ static bool has_missing_slot(const struct frame *f)
 	       m.n_entries && entries[0].slot == missing_slot && f->to == 2;
 }
 
-Test(history, lost_slots_that_a_guest_has_stored_beyond_a_gap_are_never_applied)
+Test(divergence, lost_slots_that_a_guest_has_stored_beyond_a_gap_are_never_applied)
 {
 	uint64_t incarnation = tables(2)->incarnation;
 
@@ -288,14 +288,14 @@ static void assert_lease_runs_out(void)
 	cr_assert_not(host_table_alive(tables(1), 2));
 }
 
-Test(history, an_old_guest_that_is_ahead_gets_no_further_lease)
+Test(divergence, an_old_guest_that_is_ahead_gets_no_further_lease)
 {
 	make_witness_old();
 	lose_slots(8);
 	assert_lease_runs_out();
 }
 
-Test(history, nor_does_one_when_the_voter_has_chosen_more_slots)
+Test(divergence, nor_does_one_when_the_voter_has_chosen_more_slots)
 {
 	make_witness_old();
 	lose_slots(1);
@@ -303,7 +303,7 @@ Test(history, nor_does_one_when_the_voter_has_chosen_more_slots)
 	assert_lease_runs_out();
 }
 
-Test(history, an_old_guest_that_links_again_keeps_its_locks)
+Test(divergence, an_old_guest_that_links_again_keeps_its_locks)
 {
 	uint64_t incarnation = tables(2)->incarnation;
 
@@ -316,7 +316,7 @@ Test(history, an_old_guest_that_links_again_keeps_its_locks)
 }
 
 /* The voter's FETCH asks for slots that have left the guest's log. */
-Test(history, the_voter_installs_no_snapshot_of_a_guest)
+Test(divergence, the_voter_installs_no_snapshot_of_a_guest)
 {
 	uint64_t applied;
 
@@ -341,7 +341,7 @@ static bool is_comparison(const struct frame *f)
 	return frame_open(f->bytes, f->len, &fields) == MSG_HISTORY || is_voters_fetch(f);
 }
 
-Test(history, under_an_old_voter_a_guest_notices_a_slot_of_another_ballot)
+Test(divergence, under_an_old_voter_a_guest_notices_a_slot_of_another_ballot)
 {
 	is_lost = is_comparison;
 	lose_slots(4);
@@ -350,7 +350,7 @@ Test(history, under_an_old_voter_a_guest_notices_a_slot_of_another_ballot)
 	assert_told();
 }
 
-Test(history, under_an_old_voter_a_guest_notices_a_snapshot_without_its_commands)
+Test(divergence, under_an_old_voter_a_guest_notices_a_snapshot_without_its_commands)
 {
 	is_lost = is_comparison;
 	cut_off(3);

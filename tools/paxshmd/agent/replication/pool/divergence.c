@@ -18,7 +18,7 @@ static uint64_t author(const struct agent *a)
 
 /* ---- the guest ---- */
 
-void history_lost(struct agent *a)
+void divergence_found(struct agent *a)
 {
 	if (!a->config.is_guest)
 		return;
@@ -47,7 +47,7 @@ static void refuse(struct agent *a, uint16_t host, uint64_t slot)
 	struct writer w = agent_frame_begin(a, MSG_HISTORY_LOST);
 
 	agent_frame_send(a, host, &w);
-	a->history.is_refused[host] = true;
+	a->divergence.is_refused[host] = true;
 	feed_link(a, host, false);
 	agent_log(a, LOG_ERR,
 		  "event=guest.diverged host=%u slot=%llu text=\"the guest " HISTORY_LOST
@@ -60,18 +60,18 @@ static void refuse(struct agent *a, uint16_t host, uint64_t slot)
 void receive_history(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t slot = get_u64(r), its_author = get_u64(r);
-	unsigned n = a->history.n;
+	unsigned n = a->divergence.n;
 
-	while (n && a->history.authors[n - 1].first_slot > slot)
+	while (n && a->divergence.authors[n - 1].first_slot > slot)
 		n--;
-	if (reader_done(r) && n && (slot > a->tables->agreed.applied || a->history.authors[n - 1].id != its_author))
+	if (reader_done(r) && n && (slot > a->tables->agreed.applied || a->divergence.authors[n - 1].id != its_author))
 		refuse(a, from, slot);
 }
 
 /* Compares a slot of a guest with the voter's own, and refuses the guest if they differ. A guest of 0.4.0 sends no
  * HISTORY, so the voter fetches that guest's slots, from the voter's own LEADS on. Compatibility: sent until 0.4.0,
  * accepted until 0.5.0. */
-void history_compare(struct agent *a, uint16_t from, const struct paxos_entry *theirs)
+void divergence_compare(struct agent *a, uint16_t from, const struct paxos_entry *theirs)
 {
 	struct paxos_entry ours = { 0 };
 
@@ -86,9 +86,9 @@ void history_compare(struct agent *a, uint16_t from, const struct paxos_entry *t
 
 /* ---- both ---- */
 
-void history_link_up(struct agent *a, uint16_t host)
+void divergence_link_up(struct agent *a, uint16_t host)
 {
-	a->history.is_refused[host] = false;
+	a->divergence.is_refused[host] = false;
 	if (a->config.has_journal && a->paxos.leads_slot > a->state.paxos->base)
 		agent_send_paxos(a, host, &(struct paxos_message){ .kind = PAXOS_FETCH, .slot = a->paxos.leads_slot });
 	if (a->config.is_guest && host == only_voter(a)) {
@@ -97,22 +97,22 @@ void history_link_up(struct agent *a, uint16_t host)
 	}
 }
 
-void history_note_author(struct agent *a)
+void divergence_note_author(struct agent *a)
 {
-	struct history *h = &a->history;
+	struct divergence *d = &a->divergence;
 
-	if (!a->config.has_journal || (h->n && h->authors[h->n - 1].id == author(a)))
+	if (!a->config.has_journal || (d->n && d->authors[d->n - 1].id == author(a)))
 		return;
-	if (h->n == AUTHORS_MAX)
-		memmove(h->authors, h->authors + 1, --h->n * sizeof(h->authors[0]));
-	h->authors[h->n++] = (struct author){ .first_slot = a->tables->agreed.applied, .id = author(a) };
+	if (d->n == AUTHORS_MAX)
+		memmove(d->authors, d->authors + 1, --d->n * sizeof(d->authors[0]));
+	d->authors[d->n++] = (struct author){ .first_slot = a->tables->agreed.applied, .id = author(a) };
 }
 
 /* A sole voter never proposes a slot again, so each slot has the ballot of the last LEADS. Any other ballot shows a
  * guest that its log has diverged. This check needs no help from the voter, so it also works under one of 0.4.0. */
-void history_slot_applied(struct agent *a, const struct paxos_entry *entry)
+void divergence_slot_applied(struct agent *a, const struct paxos_entry *entry)
 {
 	if (entry->ballot != a->tables->agreed.leads)
-		history_lost(a);
-	history_note_author(a);
+		divergence_found(a);
+	divergence_note_author(a);
 }
