@@ -244,7 +244,7 @@ int reactor_run(void)
 	sigbus_begin(); /* if this fails, a lost page kills the agent, and its keeper starts another */
 	for (unsigned i = 0; i <= SESSIONS_MAX; i++)
 		client_session_init(&r->sessions[i]);
-	takeover(r);
+	inherit_from_keeper(r);
 	if (!is_ending(r))
 		serve(r);
 	links_close(r->peers.links);

@@ -4,7 +4,7 @@
  * go from top to bottom:
  *
  *   reactor.c                           the event loop
- *   takeover.c                          start: what the keeper hands over, sessions included
+ *   inherit.c                           start: what the keeper hands over, sessions included
  *   space_service.c                     in a space: connections from the site's agent
  *   peers.c, session_accept.c           links to other hosts; programs that connect
  *   space_route.c, space_requests.c     at a site: connections for spaces; programs that wait for one
@@ -44,7 +44,7 @@
 #include "tools/paxshmd/spaces/io/space_start.h"
 
 struct reactor {
-	/* Set by takeover.c before the loop starts. */
+	/* Set by inherit.c before the loop starts. */
 	const struct config *config;
 	struct agent *agent;
 	struct loop *loop;
@@ -72,9 +72,9 @@ struct reactor {
 	struct busiest_keys busiest_keys;
 };
 
-/* takeover.c: starts with the configuration, agent state and sessions that the keeper hands over. The process
+/* inherit.c: starts with the configuration, agent state and sessions that the keeper hands over. The process
  * is_ending() afterwards if that failed, or if it was told to end meanwhile. */
-void takeover(struct reactor *r);
+void inherit_from_keeper(struct reactor *r);
 
 static inline bool is_ending(const struct reactor *r)
 {

@@ -330,7 +330,7 @@ static int start_loop(struct reactor *r)
 	return -1;
 }
 
-void takeover(struct reactor *r)
+void inherit_from_keeper(struct reactor *r)
 {
 	int status = restore_agent(r);
 
