@@ -153,7 +153,7 @@ int paxshm_life_fd(paxshm_session *s)
 
 	if (rc)
 		return rc;
-	if (s->life_fd < 0)
+	if (s->liveness_fd < 0)
 		return -EINVAL;
-	return descriptor_is_file(s->life_fd, &s->life_id) ? s->life_fd : -EBADF;
+	return descriptor_is_file(s->liveness_fd, &s->liveness_id) ? s->liveness_fd : -EBADF;
 }

@@ -103,11 +103,11 @@ void session_free(struct paxshm_session *s)
 	segment_release(&s->tables_segment);
 	segment_release(&s->arena_segment);
 	segment_release(&s->rings_segment);
-	/* The life descriptor is released last, because the agent then considers this process dead. */
-	if (s->life)
-		munmap(s->life, 1);
-	if (descriptor_is_file(s->life_fd, &s->life_id))
-		close(s->life_fd);
+	/* The liveness descriptor is released last, because the agent then considers this process dead. */
+	if (s->liveness_map)
+		munmap(s->liveness_map, 1);
+	if (descriptor_is_file(s->liveness_fd, &s->liveness_id))
+		close(s->liveness_fd);
 	if (s->mine)
 		munmap((void *)s->mine, sizeof(*s->mine));
 	pthread_mutex_destroy(&s->absent.mutex);

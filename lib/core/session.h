@@ -58,9 +58,9 @@ struct paxshm_session {
 	struct segment tables_segment, arena_segment, rings_segment;
 	char socket_path[108]; /* to which it is connected */
 	int socket;            /* non-blocking */
-	void *life;            /* a mapping that holds the life descriptor's open file description, or NULL */
-	int life_fd;           /* the descriptor itself, if the program asked for it, or -1 */
-	struct file_id socket_id, life_id;
+	void *liveness_map;    /* a mapping that holds the liveness descriptor's open file description, or NULL */
+	int liveness_fd;       /* the descriptor itself, if the program asked for it, or -1 */
+	struct file_id socket_id, liveness_id;
 	struct agent_child agent; /* that paxshm_group_open() started on this rank */
 
 	/* Any thread writes the following fields, so they are kept apart from those that every acquisition reads. */

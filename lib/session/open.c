@@ -98,29 +98,29 @@ static int mine_new(const uint32_t **ret)
 	return 0;
 }
 
-static void life_keep(struct paxshm_session *s, int fd)
+static void liveness_keep(struct paxshm_session *s, int fd)
 {
-	s->life_fd = descriptor_above_stdio(fd);
-	s->life_id = descriptor_identify(s->life_fd, s->serial);
+	s->liveness_fd = descriptor_above_stdio(fd);
+	s->liveness_id = descriptor_identify(s->liveness_fd, s->serial);
 }
 
-/* The agent has locked the life descriptor's open file description; when the lock is gone, the process is dead. A
+/* The agent has locked the liveness descriptor's open file description; when the lock is gone, the process is dead. A
  * mapping holds the description exactly as long as this address space: a forked child (MADV_DONTFORK) and an exec do
  * not inherit it, and a program that closes all its descriptors keeps it. A file that cannot be mapped is held by
  * its descriptor. */
-static int life_take(struct paxshm_session *s, int fd, bool keep)
+static int liveness_take(struct paxshm_session *s, int fd, bool keep)
 {
 	void *at = mmap(NULL, 1, PROT_NONE, MAP_PRIVATE, fd, 0);
 
 	if (at == MAP_FAILED) {
-		life_keep(s, fd);
+		liveness_keep(s, fd);
 		return 0;
 	}
-	s->life = at;
+	s->liveness_map = at;
 	if (madvise(at, 1, MADV_DONTFORK) < 0)
 		return -errno;
 	if (keep)
-		life_keep(s, fd);
+		liveness_keep(s, fd);
 	else
 		close(fd);
 	return 0;
@@ -202,7 +202,7 @@ static struct paxshm_session *session_alloc(const struct open_how *how, const st
 
 	if (s == MAP_FAILED)
 		return NULL;
-	s->socket = s->life_fd = s->event_fd = s->timer_fd = -1;
+	s->socket = s->liveness_fd = s->event_fd = s->timer_fd = -1;
 	s->tables_segment = s->arena_segment = s->rings_segment = SEGMENT_NONE;
 	pthread_mutex_init(&s->mutex, NULL);
 	pthread_mutex_init(&s->adopt_mutex, NULL);
@@ -238,9 +238,9 @@ static int session_fill(struct paxshm_session *s, const struct open_how *how, st
 	rc = session_map(s, in);
 	if (rc || !s->slot)
 		return rc;
-	rc = life_take(s, in->fds[3], how->flags & PAXSHM_KEEP_LIFE);
+	rc = liveness_take(s, in->fds[3], how->flags & PAXSHM_KEEP_LIFE);
 	if (rc)
-		return open_refuse(rc, "cannot keep the agent's life descriptor open: %s", sys_strerror(-rc));
+		return open_refuse(rc, "cannot keep the agent's liveness descriptor open: %s", sys_strerror(-rc));
 	in->fds[3] = -1;
 	return 0;
 }

@@ -99,7 +99,7 @@ int connect_agent(const struct open_how *how, uint64_t deadline_ns, char ret_pat
 
 struct welcomed {
 	struct welcome welcome;       /* slot 0: a PAXSHM_LOOK session */
-	int fds[WELCOME_FDS];         /* tables, arena, rings, life; -1: none */
+	int fds[WELCOME_FDS];         /* tables, arena, rings, liveness; -1: none */
 	char path[SOCKET_PATH_BYTES]; /* of the socket */
 	bool queued;                  /* all sessions are in use, and the agent has queued this connection */
 	bool put_off;                 /* the agent has answered that the space is starting */

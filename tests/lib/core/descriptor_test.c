@@ -113,7 +113,7 @@ Test(descriptor, an_epoll_instance_of_the_program_is_not_returned_or_closed)
 Test(descriptor, those_of_a_later_session_are_not_closed)
 {
 	paxshm_session *later = open_with_all_descriptors();
-	int numbers[] = { replace(session->socket, later->socket), replace(session->life_fd, later->life_fd),
+	int numbers[] = { replace(session->socket, later->socket), replace(session->liveness_fd, later->liveness_fd),
 			  replace(session->event_fd, later->event_fd), replace(session->timer_fd, later->timer_fd) };
 
 	cr_expect_eq(paxshm_life_fd(session), -EBADF);

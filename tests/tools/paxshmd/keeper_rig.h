@@ -183,7 +183,7 @@ static inline int stop_keeper(struct keeper_process *k)
 /* ---- a client, by hand ---- */
 
 struct client {
-	int socket, fds[4]; /* tables, arena, rings, life */
+	int socket, fds[4]; /* tables, arena, rings, liveness */
 	struct welcome welcome;
 };
 

@@ -274,7 +274,7 @@ int foreground_leave(struct foreground *f)
 
 	f->due_ms = mmap(NULL, sizeof(*f->due_ms), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (f->due_ms == MAP_FAILED || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0 ||
-	    (f->apart && pipe2(f->life, O_CLOEXEC) < 0))
+	    (f->apart && pipe2(f->liveness, O_CLOEXEC) < 0))
 		return -errno;
 	f->fd = pair[1];
 	f->pid = getpid();
@@ -292,7 +292,7 @@ int foreground_leave(struct foreground *f)
 	close(pair[guard == 0 ? 0 : 1]);
 	if (guard > 0) {
 		if (f->apart)
-			close(f->life[1]);
+			close(f->liveness[1]);
 		if (f->closes)
 			close(f->closes);
 		f->guard = guard;
@@ -391,8 +391,8 @@ void foreground_reside(const struct foreground *f)
  * process shares the open file of the read end, which therefore survives the guard and the command's exec. */
 int foreground_watch_group(const struct foreground *f, pid_t group)
 {
-	bool done = fcntl(f->life[0], F_SETOWN, -group) == 0 && fcntl(f->life[0], F_SETSIG, SIGKILL) == 0 &&
-		    fcntl(f->life[0], F_SETFL, O_ASYNC) == 0;
+	bool done = fcntl(f->liveness[0], F_SETOWN, -group) == 0 && fcntl(f->liveness[0], F_SETSIG, SIGKILL) == 0 &&
+		    fcntl(f->liveness[0], F_SETFL, O_ASYNC) == 0;
 
 	return done ? 0 : -errno;
 }

@@ -31,9 +31,9 @@
 struct foreground {
 	const char *key; /* for error messages; the caller sets `key`, `apart` and `closes` */
 	bool apart;
-	int closes;  /* a descriptor that the foreground process closes and the guard keeps; 0: none */
-	int life[2]; /* if `apart`: a pipe whose only writer is the guard, so it hangs up when the guard dies */
-	int fd;      /* socket to the foreground process; -1: that process is dead */
+	int closes;      /* a descriptor that the foreground process closes and the guard keeps; 0: none */
+	int liveness[2]; /* if `apart`: a pipe whose only writer is the guard, so it hangs up when the guard dies */
+	int fd;          /* socket to the foreground process; -1: that process is dead */
 	pid_t pid;
 	pid_t guard;              /* known in the foreground process only */
 	pid_t proc_pid;           /* `pid` as /proc shows it (proc_pids.h) */

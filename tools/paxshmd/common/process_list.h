@@ -3,7 +3,7 @@
  * process_list: the processes whose end frees a lock of this host, written into the keeper's lock file. A keeper that
  * starts with new agent state reads there which of them are left, however the previous keeper and agent ended.
  *
- * The read lock on LIFE_BYTE alone cannot answer that: a daemon that a locked command left behind inherits the
+ * The read lock on LIVENESS_BYTE alone cannot answer that: a daemon that a locked command left behind inherits the
  * descriptor and holds no lock.
  *
  * The agent adds a process before it can hold a lock, and removes it after its locks are free. Both happen with the
@@ -20,7 +20,7 @@
 #include "tools/paxshmd/common/keeper_ipc.h"
 
 /* Bytes of the lock file that processes lock: see keeper/socket/lock_file.h. */
-enum { KEEPER_BYTE, LIFE_BYTE, AGENT_BYTE };
+enum { KEEPER_BYTE, LIVENESS_BYTE, AGENT_BYTE };
 
 /* Where the list stands in the lock file, behind the text: a word that says that it is complete, and the entries.
  * Keepers that know no list truncate the file when they write their text, and remove both. */

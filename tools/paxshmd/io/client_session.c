@@ -78,16 +78,16 @@ int client_session_watch(struct reactor *r, uint32_t slot)
 	return rc;
 }
 
-int client_session_welcome(struct reactor *r, uint32_t slot, int life_fd)
+int client_session_welcome(struct reactor *r, uint32_t slot, int liveness_fd)
 {
 	struct client_session *s = &r->sessions[slot];
 	int rc;
 
-	if (life_fd < 0)
-		return life_fd;
+	if (liveness_fd < 0)
+		return liveness_fd;
 	rc = handshake_welcome(s->socket, &r->accept.agent, slot,
-			       (int[]){ r->tables_fd, r->arena.fd, s->rings.fd, life_fd }, 4);
-	close(life_fd);
+			       (int[]){ r->tables_fd, r->arena.fd, s->rings.fd, liveness_fd }, 4);
+	close(liveness_fd);
 	if (rc)
 		return rc;
 	s->welcomed = true;

@@ -29,9 +29,9 @@ int client_session_restore(struct reactor *r, const struct ipc_message *m, const
 void client_session_open(struct reactor *r, uint32_t slot, const struct client_process *client, int socket,
 			 struct segment rings);
 int client_session_watch(struct reactor *r, uint32_t slot); /* 0 or -errno */
-/* Sends the client its descriptors. `life_fd` is the result of handshake_open_life(), and is closed here. Returns 0 or
- * -errno. */
-int client_session_welcome(struct reactor *r, uint32_t slot, int life_fd);
+/* Sends the client its descriptors. `liveness_fd` is the result of handshake_open_liveness(), and is closed here.
+ * Returns 0 or -errno. */
+int client_session_welcome(struct reactor *r, uint32_t slot, int liveness_fd);
 
 /* Adds a process, so that the session lasts until that process has ended too. Returns 0 and takes over the pidfd; or
  * -ENOSPC if the session has too many processes, or another -errno. */

@@ -116,15 +116,15 @@ void handshake_answer(int socket, const struct agent_identity *agent, int result
 	(void)sys_send_fds(socket, &w, sizeof(w), NULL, 0, MSG_DONTWAIT);
 }
 
-int handshake_open_life(int life_fd)
+int handshake_open_liveness(int liveness_fd)
 {
 	char path[40];
-	struct flock lock = { .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = LIFE_BYTE, .l_len = 1 };
+	struct flock lock = { .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = LIVENESS_BYTE, .l_len = 1 };
 	int fd, rc;
 
 	/* The file is opened anew and not duplicated, so that each client gets its own lock and cannot release that of
 	 * another. */
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", life_fd);
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", liveness_fd);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return -errno;

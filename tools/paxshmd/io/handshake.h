@@ -33,9 +33,9 @@ int handshake_welcome_absent(int socket, const struct agent_identity *agent, con
  * ended. */
 void handshake_answer(int socket, const struct agent_identity *agent, int result, const char *reason);
 
-/* Returns a liveness descriptor for one client, or -errno. It is the lock file, with a read lock on LIFE_BYTE that
+/* Returns a liveness descriptor for one client, or -errno. It is the lock file, with a read lock on LIVENESS_BYTE that
  * lasts until all copies of the descriptor are closed. A later keeper tests that lock to learn whether client processes
  * are left. */
-int handshake_open_life(int life_fd);
+int handshake_open_liveness(int liveness_fd);
 
 #endif

@@ -57,7 +57,7 @@ static int take_segments(struct reactor *r, const struct ipc_message *m, const i
 static int take_sockets(struct reactor *r, const int *fds, unsigned n)
 {
 	r->client_fd = fds[0];
-	r->life_fd = fds[1];
+	r->liveness_fd = fds[1];
 	r->peer_fd = n > 2 ? fds[2] : -1;
 	return 0;
 }
@@ -216,7 +216,7 @@ static void restore_session(struct reactor *r, uint32_t slot)
 	if (client_session_watch(r, slot))
 		log_line(LOG_ERR, "event=session.unwatched slot=%u", slot);
 	/* The last agent may have sent a welcome before it died: the library ignores a second one. */
-	if (!s->welcomed && s->socket >= 0 && client_session_welcome(r, slot, handshake_open_life(r->life_fd)))
+	if (!s->welcomed && s->socket >= 0 && client_session_welcome(r, slot, handshake_open_liveness(r->liveness_fd)))
 		client_session_close_socket(r, slot);
 }
 

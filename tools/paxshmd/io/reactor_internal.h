@@ -53,7 +53,7 @@ struct reactor {
 	int tables_fd;         /* the same, read-only: for programs */
 	int client_fd;         /* listening UNIX socket; in a space, its channel */
 	int peer_fd;           /* TCP socket, perhaps not bound yet; -1: a cluster of one host, or a space */
-	int life_fd;           /* lock file: see handshake_open_life() */
+	int liveness_fd;       /* lock file: see handshake_open_liveness() */
 	bool bootstrap;
 
 	struct keeper_link keeper;

@@ -52,14 +52,14 @@ static int open_session(struct reactor *r, const struct client_process *client, 
 {
 	struct client_session *s = &r->sessions[slot];
 	struct segment rings = SEGMENT_NONE;
-	int life_fd = handshake_open_life(r->life_fd), rc;
+	int liveness_fd = handshake_open_liveness(r->liveness_fd), rc;
 
-	if (life_fd < 0)
-		return life_fd;
+	if (liveness_fd < 0)
+		return liveness_fd;
 	rc = segment_create_partly(&rings, "paxshm-session", align_up(MESSAGE_SEGMENT, 4096),
 				   align_up(MESSAGE_SEGMENT_FIRST, 4096));
 	if (rc) {
-		close(life_fd);
+		close(liveness_fd);
 		return rc;
 	}
 	struct session_rings *at = rings.at;
@@ -78,15 +78,15 @@ static int open_session(struct reactor *r, const struct client_process *client, 
 						    .mailbox = mailbox_behind(rings.at, rings.size),
 						    .identity = client->identity });
 	if (is_ending(r) || !s->used) {
-		close(life_fd);
+		close(liveness_fd);
 		return 0;
 	}
 	loop_forget(r->loop, socket); /* ends the WATCH_GREETING */
 	rc = client_session_watch(r, slot);
 	if (!rc)
-		rc = client_session_welcome(r, slot, life_fd);
+		rc = client_session_welcome(r, slot, liveness_fd);
 	else
-		close(life_fd);
+		close(liveness_fd);
 	if (rc && s->used)
 		/* The client never received the session, so it holds no lock, and the session can end at once. */
 		agent_driver_step(r, &(struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = slot });

@@ -109,7 +109,7 @@ static int begin_state(struct keeper *k, bool bootstrap, char *why)
 	else if (rc)
 		return because(why, rc, "%s.lock: cannot lock this file: %s", k->config->socket, strerror(-rc));
 	k->state.heir_of = rc ? 0 : k->state.nonce;
-	rc = k->state.life_fd = lock_file_begin_state(k->lock_fd, !rc, why);
+	rc = k->state.liveness_fd = lock_file_begin_state(k->lock_fd, !rc, why);
 	return rc < 0 ? rc : 0;
 }
 

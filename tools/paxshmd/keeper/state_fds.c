@@ -5,7 +5,7 @@
 
 void state_fds_init(struct state_fds *s)
 {
-	s->config_fd = s->client_fd = s->peer_fd = s->life_fd = -1;
+	s->config_fd = s->client_fd = s->peer_fd = s->liveness_fd = -1;
 	for (unsigned i = 0; i < AGENT_SEGMENTS; i++)
 		s->segment[i] = -1;
 	s->nonce = s->heir_of = 0;
@@ -18,7 +18,7 @@ void state_fds_drop(struct state_fds *s)
 	session_fds_release(s->sessions);
 	for (unsigned i = 0; i < AGENT_SEGMENTS; i++)
 		fd_close(&s->segment[i]);
-	fd_close(&s->life_fd);
+	fd_close(&s->liveness_fd);
 }
 
 void state_fds_release(struct state_fds *s)
@@ -32,7 +32,7 @@ void state_fds_release(struct state_fds *s)
 int state_fds_send(const struct state_fds *s, int socket)
 {
 	struct ipc_message m = { .kind = IPC_CONFIG };
-	const int listen[] = { s->client_fd, s->life_fd, s->peer_fd };
+	const int listen[] = { s->client_fd, s->liveness_fd, s->peer_fd };
 	int rc = keeper_ipc_send(socket, &m, &s->config_fd, 1);
 
 	m = (struct ipc_message){ .kind = IPC_SEGMENTS,
@@ -66,7 +66,7 @@ static void replace(int *const places[], unsigned wanted, int *fds, unsigned n)
 void state_fds_take(struct state_fds *s, const struct ipc_message *m, int *fds, unsigned n)
 {
 	int *const segments[] = { &s->segment[0], &s->segment[1], &s->segment[2] };
-	int *const listen[] = { &s->client_fd, &s->life_fd, &s->peer_fd };
+	int *const listen[] = { &s->client_fd, &s->liveness_fd, &s->peer_fd };
 	int *const config[] = { &s->config_fd };
 
 	_Static_assert(AGENT_SEGMENTS == 3, "all segments are in use");
@@ -88,5 +88,5 @@ bool state_fds_complete(const struct state_fds *s)
 	for (unsigned i = 0; i < AGENT_SEGMENTS; i++)
 		if (s->segment[i] < 0)
 			return false;
-	return s->config_fd >= 0 && s->client_fd >= 0 && s->life_fd >= 0;
+	return s->config_fd >= 0 && s->client_fd >= 0 && s->liveness_fd >= 0;
 }

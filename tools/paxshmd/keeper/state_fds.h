@@ -14,7 +14,7 @@ struct state_fds {
 	int config_fd; /* memfd with the configuration */
 	/* listening sockets for programs and for other hosts; peer_fd -1: the cluster is one host */
 	int client_fd, peer_fd;
-	int life_fd;      /* the lock file, locked by all who use this state */
+	int liveness_fd;  /* the lock file, locked by all who use this state */
 	uint64_t nonce;   /* random id of this state; until that exists, the id of the previous state */
 	uint64_t heir_of; /* nonce of the previous state if none of its processes is left, else 0 */
 	uint64_t gone_ns; /* see struct ipc_message; not passed to the next keeper */
@@ -24,7 +24,7 @@ struct state_fds {
 
 void state_fds_init(struct state_fds *s);
 
-/* Closes the segments, the sessions and life_fd. */
+/* Closes the segments, the sessions and liveness_fd. */
 void state_fds_drop(struct state_fds *s);
 /* Closes everything. */
 void state_fds_release(struct state_fds *s);

@@ -384,7 +384,7 @@ Test(keeper, a_new_life_waits_for_the_clients_of_the_old_one)
 	cr_assert_eq(stop_keeper(&next), 0);
 }
 
-/* A process that had a session, ended, and left a child with its life descriptor: as `paxctl lock` of before and a
+/* A process that had a session, ended, and left a child with its liveness descriptor: as `paxctl lock` of before and a
  * command that starts a daemon. Answers the child's leash. */
 static int leave_a_daemon(void)
 {

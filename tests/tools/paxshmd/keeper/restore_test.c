@@ -50,7 +50,7 @@ static void fill_store(unsigned starts)
 	for (unsigned i = 0; i < AGENT_SEGMENTS; i++)
 		left.segment[i] = some_fd();
 	left.client_fd = some_fd();
-	left.life_fd = some_fd();
+	left.liveness_fd = some_fd();
 	fdstore_add(&store, &(struct ipc_message){ .kind = IPC_KEEPER, .starts = starts }, &lock_fd, 1);
 	fdstore_added(&store, state_fds_send(&left, store.in));
 	state_fds_release(&left);

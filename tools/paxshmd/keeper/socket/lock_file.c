@@ -299,7 +299,7 @@ int lock_file_previous_ended(int lock_fd)
 	bool is_held;
 
 	if (!rc)
-		rc = lock_byte(lock_fd, F_WRLCK, LIFE_BYTE);
+		rc = lock_byte(lock_fd, F_WRLCK, LIVENESS_BYTE);
 	is_held = rc == -EACCES || rc == -EAGAIN;
 	if (rc && !is_held)
 		return rc;
@@ -321,11 +321,11 @@ int lock_file_begin_state(int lock_fd, bool ended, char *why)
 	if (fd < 0)
 		return because(why, -errno, "cannot open the lock file again: %s; is /proc mounted?", strerror(errno));
 	/* Byte 0 is ours, so no other keeper can take the lock in between. */
-	rc = lock_byte(lock_fd, F_UNLCK, LIFE_BYTE);
+	rc = lock_byte(lock_fd, F_UNLCK, LIVENESS_BYTE);
 	if (!rc)
 		rc = lock_byte(lock_fd, F_UNLCK, AGENT_BYTE);
 	if (!rc)
-		rc = lock_byte(fd, F_RDLCK, LIFE_BYTE);
+		rc = lock_byte(fd, F_RDLCK, LIVENESS_BYTE);
 	if (!rc)
 		rc = lock_byte(fd, F_RDLCK, AGENT_BYTE);
 	if (!rc)

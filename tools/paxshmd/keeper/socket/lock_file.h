@@ -4,7 +4,7 @@
  * one are left.
  *
  *   byte 0 (KEEPER_BYTE)   write-locked by the one keeper of the socket
- *   byte 1 (LIFE_BYTE)     read-locked by every process that uses the current shared memory: keeper, agent, programs
+ *   byte 1 (LIVENESS_BYTE) read-locked by every process that uses the current shared memory: keeper, agent, programs
  *   byte 2 (AGENT_BYTE)    read-locked by keeper and agent alone
  *   text                   the keeper's pid, and the nonce of the agent state in force
  *   process list           the processes whose end frees a lock (common/process_list.h)

@@ -128,9 +128,9 @@ Test(lock_file, the_lock_file_goes_when_the_next_keeper_needs_nothing_of_it)
 	int lock = lock_file_acquire(in_dir("s"), &last_nonce, why), client;
 
 	cr_assert_eq(lock_file_previous_ended(lock), 0);
-	int life = lock_file_begin_state(lock, false, why);
-	client = handshake_open_life(life);
-	close(life);
+	int liveness = lock_file_begin_state(lock, false, why);
+	client = handshake_open_liveness(liveness);
+	close(liveness);
 	lock_file_remove(in_dir("s"), lock);
 	cr_assert_eq(access(in_dir("s.lock"), F_OK), 0, "a client may own a lock");
 	close(client);
@@ -190,14 +190,14 @@ Test(lock_file, a_life_waits_for_the_last_process_of_the_older_one)
 	cr_assert_eq(pipe(ready), 0);
 	cr_assert_eq(pipe(go), 0);
 	cr_assert_eq(lock_file_previous_ended(lock), 0);
-	int life = lock_file_begin_state(lock, false, why); /* it has no roll */
-	cr_assert_geq(life, 0, "%s", why);
+	int liveness = lock_file_begin_state(lock, false, why); /* it has no roll */
+	cr_assert_geq(liveness, 0, "%s", why);
 
 	pid_t client = fork();
 	if (client == 0) {
-		int mine = handshake_open_life(life);
+		int mine = handshake_open_liveness(liveness);
 
-		close(life);
+		close(liveness);
 		close(lock);
 		close(ready[0]);
 		close(go[1]);
@@ -209,7 +209,7 @@ Test(lock_file, a_life_waits_for_the_last_process_of_the_older_one)
 	close(go[0]);
 	cr_assert_eq(read(ready[0], &byte, 1), 1);
 	cr_assert_eq(byte, 1);
-	close(life); /* the keeper's and the agent's own end */
+	close(liveness); /* the keeper's and the agent's own end */
 	cr_assert_eq(lock_file_previous_ended(lock), -EAGAIN);
 	snprintf(expect, sizeof(expect), "%d", (int)client);
 	cr_assert_eq(lock_file_previous_processes(lock, pids, sizeof(pids)), 1);
@@ -227,16 +227,16 @@ Test(lock_file, a_life_does_not_wait_for_whoever_is_not_on_its_roll)
 	char pids[64];
 
 	cr_assert_eq(lock_file_previous_ended(lock), 0);
-	int life = lock_file_begin_state(lock, true, why), daemon = handshake_open_life(life);
+	int liveness = lock_file_begin_state(lock, true, why), daemon = handshake_open_liveness(liveness);
 	cr_assert_geq(daemon, 0);
 	cr_assert_eq(lock_file_previous_ended(lock), -EAGAIN, "the agent is there, and may let somebody in");
-	close(life);
+	close(liveness);
 	cr_assert_eq(lock_file_previous_ended(lock), 0);
-	life = lock_file_begin_state(lock, true, why);
-	cr_assert_geq(life, 0, "%s", why);
-	process_list_begin(life);
+	liveness = lock_file_begin_state(lock, true, why);
+	cr_assert_geq(liveness, 0, "%s", why);
+	process_list_begin(liveness);
 	cr_assert_eq(process_list_note(&(struct ipc_message){ .kind = IPC_SESSION_BEGINS, .slot = 1, .pid = (uint32_t)getpid() }, NULL, 0), 0);
-	close(life);
+	close(liveness);
 	cr_assert_eq(lock_file_previous_ended(lock), -EAGAIN, "with a session, this process may own something");
 	cr_assert_eq(lock_file_previous_processes(lock, pids, sizeof(pids)), 1);
 	cr_assert_eq(atoi(pids), getpid());
@@ -303,15 +303,15 @@ Test(lock_file, the_keepers_pid_is_named_behind_its_memory_too)
 
 Test(lock_file, a_client_cannot_end_the_life_of_others)
 {
-	struct flock unlock = { .l_type = F_UNLCK, .l_whence = SEEK_SET, .l_start = LIFE_BYTE, .l_len = 1 };
+	struct flock unlock = { .l_type = F_UNLCK, .l_whence = SEEK_SET, .l_start = LIVENESS_BYTE, .l_len = 1 };
 	int lock = lock_file_acquire(in_dir("s"), &last_nonce, why);
 
 	cr_assert_eq(lock_file_previous_ended(lock), 0);
-	int life = lock_file_begin_state(lock, false, why);
-	int one = handshake_open_life(life), other = handshake_open_life(life);
+	int liveness = lock_file_begin_state(lock, false, why);
+	int one = handshake_open_liveness(liveness), other = handshake_open_liveness(liveness);
 	cr_assert_geq(one, 0);
 	cr_assert_geq(other, 0);
-	close(life);
+	close(liveness);
 	cr_assert_eq(fcntl(one, F_OFD_SETLK, &unlock), 0);
 	cr_assert_eq(lock_file_previous_ended(lock), -EAGAIN);
 	close(other);

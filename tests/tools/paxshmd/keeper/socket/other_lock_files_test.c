@@ -15,7 +15,7 @@
 #include "tests/tools/paxshmd/own_dir.h"
 
 static char why[CONFIG_WHY];
-static int lock_fd, life_fd;
+static int lock_fd, liveness_fd;
 
 static int acquire(const char *name)
 {
@@ -33,8 +33,8 @@ static void begin(void)
 	make_dir();
 	lock_fd = acquire("s");
 	cr_assert_eq(lock_file_previous_ended(lock_fd), 0);
-	life_fd = lock_file_begin_state(lock_fd, true, why);
-	process_list_begin(life_fd);
+	liveness_fd = lock_file_begin_state(lock_fd, true, why);
+	process_list_begin(liveness_fd);
 }
 
 TestSuite(other_lock_files, .init = begin, .fini = remove_dir);
@@ -42,7 +42,7 @@ TestSuite(other_lock_files, .init = begin, .fini = remove_dir);
 /* A process that has the descriptors of the keeper, or the one that a command inherits. */
 static pid_t start_process(bool is_keeper)
 {
-	int own = handshake_open_life(life_fd), ready[2];
+	int own = handshake_open_liveness(liveness_fd), ready[2];
 	pid_t pid;
 
 	cr_assert_eq(pipe(ready), 0);
@@ -51,7 +51,7 @@ static pid_t start_process(bool is_keeper)
 		prctl(PR_SET_PDEATHSIG, SIGKILL);
 		if (!is_keeper) {
 			close(lock_fd);
-			close(life_fd);
+			close(liveness_fd);
 		}
 		close(ready[1]);
 		pause();
@@ -66,7 +66,7 @@ static pid_t start_process(bool is_keeper)
 static void lose_lock_file(void)
 {
 	close(lock_fd);
-	close(life_fd);
+	close(liveness_fd);
 	remove_dir();
 }
 
