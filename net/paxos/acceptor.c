@@ -24,11 +24,11 @@ static void refuse(struct paxos_stepping *s, uint16_t from, uint64_t ballot)
 	s->p->refused++;
 }
 
-bool paxos_lease_forbids(const struct paxos_stepping *s, uint64_t life)
+bool paxos_lease_forbids(const struct paxos_stepping *s, uint64_t nonce)
 {
 	const struct paxos_memory *memory = s->p->memory;
 
-	return s->now_ns < memory->lease_until_ns && life != memory->lease_life;
+	return s->now_ns < memory->lease_until_ns && nonce != memory->lease_nonce;
 }
 
 /* Tells a candidate whether this voter would promise its ballot. The answer binds nobody and changes no state. */
@@ -45,7 +45,7 @@ void paxos_on_prevote(struct paxos_stepping *s, uint16_t from, const struct paxo
 	answer->ballot = m->ballot;
 	answer->promised = memory->promised;
 	answer->would_promise =
-		m->ballot > memory->promised && m->chosen >= memory->chosen && !paxos_lease_forbids(s, m->life);
+		m->ballot > memory->promised && m->chosen >= memory->chosen && !paxos_lease_forbids(s, m->nonce);
 }
 
 /*
@@ -72,7 +72,7 @@ void paxos_on_prepare(struct paxos_stepping *s, uint16_t from, const struct paxo
 	if (!p->config.votes)
 		return;
 	if (m->ballot <= p->memory->promised || m->chosen < p->memory->chosen ||
-	    (paxos_lease_forbids(s, m->life) && !is_successor(p, m))) {
+	    (paxos_lease_forbids(s, m->nonce) && !is_successor(p, m))) {
 		p->seen_ballot = MAX(p->seen_ballot, m->ballot);
 		refuse(s, from, m->ballot);
 		return;
@@ -163,7 +163,7 @@ static void promise_lease(struct paxos_stepping *s, uint16_t from, const struct 
 	struct paxos *p = s->p;
 	struct paxos_message *answer = paxos_say(s, from, PAXOS_BEAT_ACK);
 
-	paxos_log_lease(p, s->now_ns + p->config.leader_lease_ns, m->life);
+	paxos_log_lease(p, s->now_ns + p->config.leader_lease_ns, m->nonce);
 	answer->ballot = m->ballot;
 	answer->stamp = m->stamp;
 }

@@ -84,7 +84,7 @@ static void say_candidacy(struct paxos_stepping *s, uint16_t to, enum paxos_mess
 	struct paxos_message *m = paxos_say(s, to, kind);
 
 	m->ballot = s->p->ballot;
-	m->life = s->p->config.life;
+	m->nonce = s->p->config.nonce;
 	if (kind == PAXOS_PREPARE && s->p->call_ballot) {
 		m->after_hand_over = true;
 		m->promised = s->p->call_ballot;
@@ -103,7 +103,7 @@ static void prepare(struct paxos_stepping *s)
 	/* This may exceed the ballot of the PREVOTE. A voter that would promise that one also promises a higher one. */
 	p->ballot = next_ballot(p);
 	ASSERT(p->ballot > p->memory->promised);
-	ASSERT(!paxos_lease_forbids(s, p->config.life));
+	ASSERT(!paxos_lease_forbids(s, p->config.nonce));
 	p->seen_ballot = p->ballot;
 	p->elections++;
 	paxos_log_promise(p, p->ballot);
@@ -130,7 +130,7 @@ static void ask(struct paxos_stepping *s)
 
 	paxos_step_down(s);
 	/* Our own lease promise to another leader forbids our candidacy, too. */
-	if (paxos_lease_forbids(s, p->config.life)) {
+	if (paxos_lease_forbids(s, p->config.nonce)) {
 		p->election_at_ns = p->memory->lease_until_ns;
 		return;
 	}

@@ -13,9 +13,9 @@ static void beat(struct paxos_stepping *s, uint16_t to)
 	struct paxos_message *m = paxos_say(s, to, PAXOS_BEAT);
 
 	m->ballot = p->ballot;
-	m->life = p->config.life;
+	m->nonce = p->config.nonce;
 	m->stamp = s->now_ns;
-	paxos_log_lease(p, s->now_ns + p->config.leader_lease_ns, p->config.life);
+	paxos_log_lease(p, s->now_ns + p->config.leader_lease_ns, p->config.nonce);
 }
 
 /* Sends ACCEPT, and states that we have accepted the value ourselves. The caller commits that before it sends. */
@@ -36,7 +36,7 @@ static void notify_commit(struct paxos_stepping *s, uint16_t to)
 	struct paxos_message *m = paxos_say(s, to, PAXOS_BEAT);
 
 	m->ballot = s->p->ballot;
-	m->life = s->p->config.life;
+	m->nonce = s->p->config.nonce;
 	m->commit_only = true;
 }
 
@@ -369,7 +369,7 @@ void paxos_leader_voters_changed(struct paxos_stepping *s, const struct paxos_co
 	memcpy(p->heard_ns, heard_ns, sizeof(heard_ns));
 	/* A sole voter renews its lease without a lease promise, so the promise is made now. */
 	if (before->n_voters == 1)
-		paxos_log_lease(p, p->lease_until_ns, p->config.life);
+		paxos_log_lease(p, p->lease_until_ns, p->config.nonce);
 	for (unsigned i = 0; i < PAXOS_WINDOW_MAX; i++)
 		p->flight[i].accepted = in_new_places(p, before, p->flight[i].accepted);
 	for (uint64_t slot = p->memory->chosen + 1; slot < p->next_slot; slot++)

@@ -39,7 +39,7 @@ void paxos_hand_over(struct paxos_stepping *s, uint16_t to)
 	m->ballot = p->ballot;
 	m->slot = to;
 	paxos_step_down(s);
-	ASSERT(p->memory->lease_life == p->config.life);
+	ASSERT(p->memory->lease_nonce == p->config.nonce);
 	paxos_log_end_lease(p);
 }
 

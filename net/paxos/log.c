@@ -70,16 +70,16 @@ bool paxos_log_has_place(const struct paxos *p, uint64_t slot)
 	return slot > p->memory->chosen && slot - p->memory->chosen <= p->config.window;
 }
 
-void paxos_log_lease(struct paxos *p, uint64_t until_ns, uint64_t life)
+void paxos_log_lease(struct paxos *p, uint64_t until_ns, uint64_t nonce)
 {
 	struct paxos_memory *memory = p->memory;
 
-	if (life == memory->lease_life)
+	if (nonce == memory->lease_nonce)
 		until_ns = MAX(until_ns, memory->lease_until_ns);
-	/* This also saves lease_life, the next field. */
+	/* This also saves lease_nonce, the next field. */
 	undo_save(p->undo, &memory->lease_until_ns, 2 * sizeof(uint64_t));
 	memory->lease_until_ns = until_ns;
-	memory->lease_life = life;
+	memory->lease_nonce = nonce;
 }
 
 void paxos_log_end_lease(struct paxos *p)

@@ -23,7 +23,7 @@ static void assert_sane(const struct paxos_config *c)
 	ASSERT(c->heartbeat_ns >= 2);
 	ASSERT(c->leader_lease_ns >= 3 * c->heartbeat_ns);
 	ASSERT(c->drift_ppm <= drift_bound(DRIFT_OWN_MAX_PPM));
-	ASSERT(c->life != 0);
+	ASSERT(c->nonce != 0);
 	for (uint32_t i = 0; i < c->n_voters; i++) {
 		ASSERT(c->voters[i] != 0);
 		for (uint32_t j = 0; j < i; j++)
@@ -115,7 +115,7 @@ static const struct {
 	void (*handle)(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m);
 	enum speaker speaker;
 	uint32_t entries_min, entries_max;
-	bool names_life;
+	bool has_nonce;
 } messages[] = {
 	[PAXOS_PREVOTE] = { paxos_on_prevote, OWNER_OF_BALLOT, 0, 0, true },
 	[PAXOS_PREVOTED] = { paxos_on_prevoted, VOTER, 0, 0, false },
@@ -174,7 +174,7 @@ static bool makes_sense(const struct paxos *p, const struct paxos_message *m)
 		return false;
 	if (m->promised && !ballot_makes_sense(m->promised))
 		return false;
-	if (messages[m->kind].names_life && m->life == 0)
+	if (messages[m->kind].has_nonce && m->nonce == 0)
 		return false;
 	for (uint32_t i = 0; i < m->n_entries; i++)
 		if (!entry_makes_sense(p, &m->entries[i]))
@@ -311,7 +311,7 @@ static void assert_invariants(const struct paxos *p)
 		return;
 	ASSERT(p->next_slot > memory->chosen); /* A leader knows no chosen slot beyond its proposals. */
 	ASSERT(p->next_slot - memory->chosen <= p->config.window + 1);
-	ASSERT(memory->lease_life == p->config.life);
+	ASSERT(memory->lease_nonce == p->config.nonce);
 	ASSERT(p->config.n_voters == 1 || memory->lease_until_ns >= p->lease_until_ns);
 }
 

@@ -24,7 +24,7 @@
  * The leader counts its lease from the sending, less drift (drift.h), and steps down when it ends. So no other host
  * leads during the lease. If no majority has answered for a quarter of a lease, the leader suspends its heartbeats,
  * which would only delay the next election. The promise is kept in the surviving memory, and is made to the leader's
- * memory (`life`), not to its process. So a restarted leader can be elected again at once. So can a leader that is
+ * memory (`nonce`), not to its process. So a restarted leader can be elected again at once. So can a leader that is
  * refused for a higher ballot during its lease, because nobody can have won that ballot.
  *
  * Hand-over: a leader ends its lease for good, drops the lease promise of its own acceptor, and sends MOVE. The voters
@@ -42,10 +42,10 @@
  *   - a leader accepts in its own acceptor before it sends;
  *   - slots in (chosen, chosen + window] only are accepted, so no chosen slot is ever overwritten by
  *     the ring before it was applied, and a promise fits one message;
- *   - a ballot is used by one life of one process: after a restart a new one is taken;
+ *   - a ballot is used by one run of one process: after a restart a new one is taken;
  *   - messages of other ballots than the one they answer are counted nowhere;
- *   - nothing is promised to another life while a lease promise stands;
- *   - a lease promise to a life gets no shorter unless MOVE ends it;
+ *   - nothing is promised to another nonce while a lease promise stands;
+ *   - a lease promise to a nonce gets no shorter unless MOVE ends it;
  *   - the own acceptor's promise stands by a leader at least as long as the leader's lease.
  *
  * Time is that of one clock of this host that never stops, not even while the machine is suspended; a time read before
@@ -89,7 +89,7 @@ struct paxos_config {
 	 */
 	uint64_t leader_lease_ns;
 	uint32_t drift_ppm; /* how much a host's clock may run fast or slow, in millionths: drift_bound() */
-	uint64_t life;      /* nonzero id of this host's surviving memory; no other memory has the same */
+	uint64_t nonce;     /* nonzero id of this host's surviving memory; no other memory has the same */
 	uint64_t seed;      /* of the random timeouts */
 };
 
@@ -119,8 +119,8 @@ struct paxos_memory {
 	uint64_t promised;       /* highest ballot promised or accepted in */
 	uint64_t chosen;         /* All slots up to this one are chosen. Those above `base` are in the ring. */
 	uint64_t base;           /* slots up to here are no longer in the log */
-	uint64_t lease_until_ns; /* Until this time, the voter supports no candidate but `lease_life`. */
-	uint64_t lease_life;
+	uint64_t lease_until_ns; /* Until this time, the voter supports no candidate but `lease_nonce`. */
+	uint64_t lease_nonce;
 	uint32_t log_slots, value_max;
 	/*
 	 * There are log_slots slots, followed by as many buffers of value_max bytes for values longer than PAXOS_FEW.
@@ -202,15 +202,15 @@ void paxos_stand_by(struct paxos *p, uint64_t at_ns);
 /* ---- messages ---- */
 
 enum paxos_message_kind {
-	PAXOS_PREVOTE = 1, /* ballot (intended), life, chosen: asks whether the voter would promise */
+	PAXOS_PREVOTE = 1, /* ballot (intended), nonce, chosen: asks whether the voter would promise */
 	PAXOS_PREVOTED,    /* ballot (asked), would_promise, chosen, promised */
-	PAXOS_PREPARE,     /* ballot, life, chosen, after_hand_over, promised */
+	PAXOS_PREPARE,     /* ballot, nonce, chosen, after_hand_over, promised */
 	PAXOS_PROMISE,     /* ballot, chosen, entries accepted above `chosen` of the asker */
 	PAXOS_ACCEPT,      /* ballot, chosen, slot in entries[0], leader_accepted */
 	PAXOS_ACCEPTED,    /* ballot, slot, chosen */
 	PAXOS_REFUSED,     /* ballot (refused), promised, chosen */
 	PAXOS_LEARN,       /* chosen, ends_fetch; entries[0] is a chosen value */
-	PAXOS_BEAT,        /* ballot, life, stamp, chosen, commit_only: the leader's heartbeat */
+	PAXOS_BEAT,        /* ballot, nonce, stamp, chosen, commit_only: the leader's heartbeat */
 	PAXOS_BEAT_ACK,    /* ballot, stamp (of that BEAT), chosen: a voter's answer, and its lease promise */
 	PAXOS_FETCH,       /* slot: send me chosen values from here on */
 	PAXOS_MOVE,        /* ballot, chosen, slot (the successor's host id): the leader hands over */
@@ -235,7 +235,7 @@ struct paxos_message {
 		bool commit_only;     /* BEAT: it only announces `chosen`; it renews no lease and gets no answer */
 	};
 	uint64_t ballot, promised, chosen, slot;
-	uint64_t life;  /* the sender's */
+	uint64_t nonce; /* the sender's */
 	uint64_t stamp; /* a time of the leader's clock */
 	uint32_t n_entries;
 	const struct paxos_entry *entries; /* the sender's, valid until the next step */

@@ -42,8 +42,8 @@ struct paxos_entry paxos_log_entry(const struct paxos *p, uint64_t slot); /* The
 /* Returns true if the slot is in (chosen, chosen + window]. */
 bool paxos_log_has_place(const struct paxos *p, uint64_t slot);
 void paxos_log_promise(struct paxos *p, uint64_t ballot); /* raises `promised`, never lowers it */
-/* Records a lease promise to `life`. An existing promise to the same life is never shortened. */
-void paxos_log_lease(struct paxos *p, uint64_t until_ns, uint64_t life);
+/* Records a lease promise to `nonce`. An existing promise to the same nonce is never shortened. */
+void paxos_log_lease(struct paxos *p, uint64_t until_ns, uint64_t nonce);
 /* Drops the lease promise. The caller knows that no lease depends on it. */
 void paxos_log_end_lease(struct paxos *p);
 void paxos_log_store(struct paxos *p, const struct paxos_entry *e);
@@ -58,8 +58,8 @@ void paxos_on_prevote(struct paxos_stepping *s, uint16_t from, const struct paxo
 void paxos_on_prepare(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m);
 void paxos_on_accept(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m);
 void paxos_on_beat(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m);
-/* Returns true if an unexpired lease promise to another life forbids us to support this one. */
-bool paxos_lease_forbids(const struct paxos_stepping *s, uint64_t life);
+/* Returns true if an unexpired lease promise to another nonce forbids us to support this one. */
+bool paxos_lease_forbids(const struct paxos_stepping *s, uint64_t nonce);
 
 /* ---- election.c ---- */
 

@@ -53,7 +53,7 @@ static void apply_lock(struct tables *t, struct undo *u, const struct command *c
 {
 	const struct lock_request q = request_in(c);
 	const struct lock_release r = { c->release.delegation, c->release.used, c->flags & COMMAND_DIED,
-					c->release.next, c->release.next_life };
+					c->release.next, c->release.next_incarnation };
 
 	switch (c->kind) {
 	case COMMAND_ACQUIRE: ret->outcome = lock_table_acquire(t, u, &q, c->key, c->key_len, &ret->row); break;

@@ -105,7 +105,7 @@ static bool command_valid(const struct command *c)
 		return c->limit != 0;
 	if (c->kind == COMMAND_RELEASE)
 		return c->release.used <= LOCK_RANGE && c->release.next < HOSTS_MAX &&
-		       (c->release.next != 0) == (c->release.next_life != 0);
+		       (c->release.next != 0) == (c->release.next_incarnation != 0);
 	if (c->kind == COMMAND_CONVERT)
 		return c->release.used && c->release.used <= LOCK_RANGE;
 	if (c->kind == COMMAND_REFILL)
@@ -212,7 +212,7 @@ void command_encode(struct writer *w, const struct command *c)
 		put_u64(w, c->release.delegation);
 		put_u32(w, c->release.used);
 		put_u16(w, c->release.next);
-		put_u64(w, c->release.next_life);
+		put_u64(w, c->release.next_incarnation);
 		break;
 	case COMMAND_CONVERT:
 		put_u64(w, c->release.delegation);
@@ -284,7 +284,7 @@ bool command_decode(struct reader *r, struct command *ret)
 		c.release.delegation = get_u64(r);
 		c.release.used = get_u32(r);
 		c.release.next = get_u16(r);
-		c.release.next_life = get_u64(r);
+		c.release.next_incarnation = get_u64(r);
 		break;
 	case COMMAND_CONVERT:
 		c.release.delegation = get_u64(r);

@@ -20,8 +20,8 @@ enum command_kind {
 	COMMAND_HOST_UP,   /* nonce, expected, heir_of: registers a new incarnation (host_table_up()); unnumbered */
 	COMMAND_ACQUIRE,   /* flags, mode, limit, report (with PUBLISH), key: the host requests the lock */
 	/*
-	 * delegation, used, next, next_life, flags, key: the host releases the delegation. In PR only delegation and
-	 * key count.
+	 * delegation, used, next, next_incarnation, flags, key: the host releases the delegation. In PR only delegation
+	 * and key count.
 	 */
 	COMMAND_RELEASE,
 	COMMAND_CANCEL,    /* key: the host no longer wants the lock */
@@ -82,12 +82,12 @@ struct command {
 		uint32_t era;    /* RAISE_FLOOR */
 		struct {
 			uint64_t delegation;
-			uint32_t used;       /* tokens given, 0 .. LOCK_RANGE */
-			uint16_t next;       /* the host that got the lock by a direct hand-off; 0: none */
-			uint64_t next_life;  /* that host's incarnation */
-		} release;                   /* and CONVERT */
-		struct {                     /* REPORT, and ACQUIRE with PUBLISH */
-			struct name_row row; /* seq and address are 0; with ACQUIRE also delegation and token */
+			uint32_t used;             /* tokens given, 0 .. LOCK_RANGE */
+			uint16_t next;             /* the host that got the lock by a direct hand-off; 0: none */
+			uint64_t next_incarnation; /* that host's incarnation */
+		} release;                         /* and CONVERT */
+		struct {                           /* REPORT, and ACQUIRE with PUBLISH */
+			struct name_row row;       /* seq and address are 0; with ACQUIRE also delegation and token */
 			/* row.address_len bytes; after decoding, this points into the input */
 			const unsigned char *address;
 		} report;

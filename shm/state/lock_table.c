@@ -302,7 +302,7 @@ static enum lock_outcome end_owner(struct tables *t, struct undo *u, uint32_t ro
 static enum lock_outcome end_released(struct tables *t, struct undo *u, uint32_t row, const struct lock_release *r,
 				      uint32_t *ret_row)
 {
-	bool lost = r->next && host_table_alive(t, r->next) != r->next_life;
+	bool lost = r->next && host_table_alive(t, r->next) != r->next_incarnation;
 
 	ASSERT(r->used <= LOCK_RANGE);
 	return end_owner(t, u, row, r->used + (lost ? (uint64_t)LOCK_RANGE : 0), r->died || lost, ret_row);

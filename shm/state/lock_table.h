@@ -70,7 +70,7 @@ struct lock_release {
 	 * The incarnation of `next`. If it has ended since, it counts as a holder that died, with a token range of its
 	 * own.
 	 */
-	uint64_t next_life;
+	uint64_t next_incarnation;
 };
 
 enum lock_outcome lock_table_release(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,

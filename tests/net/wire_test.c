@@ -32,7 +32,7 @@ static int put_message(uint8_t kind, uint32_t n, uint32_t len)
 	static unsigned char value[8192];
 	static struct paxos_entry entries[PAXOS_WINDOW_MAX];
 	struct paxos_message message = {
-		.kind = kind, .flag = true, .ballot = 1ull << 48, .promised = 2, .chosen = 3, .slot = 4, .life = 5, .stamp = 6, .n_entries = n, .entries = entries
+		.kind = kind, .flag = true, .ballot = 1ull << 48, .promised = 2, .chosen = 3, .slot = 4, .nonce = 5, .stamp = 6, .n_entries = n, .entries = entries
 	};
 
 	memset(value, 0x5a, sizeof(value));
@@ -236,7 +236,7 @@ Test(wire, paxos_message_comes_back)
 		{ .slot = 13, .ballot = 14, .kind = PAXOS_COMMANDS, .len = sizeof(bytes), .bytes = bytes },
 	};
 	struct paxos_message message = {
-		.kind = PAXOS_PROMISE, .flag = true, .ballot = ~0ull, .promised = 1, .chosen = 2, .slot = 3, .life = 4, .stamp = 5, .n_entries = 2, .entries = in
+		.kind = PAXOS_PROMISE, .flag = true, .ballot = ~0ull, .promised = 1, .chosen = 2, .slot = 3, .nonce = 4, .stamp = 5, .n_entries = 2, .entries = in
 	};
 	struct paxos_message got;
 	struct paxos_entry out[PAXOS_WINDOW_MAX];
@@ -250,7 +250,7 @@ Test(wire, paxos_message_comes_back)
 	cr_expect_eq(got.promised, message.promised);
 	cr_expect_eq(got.chosen, message.chosen);
 	cr_expect_eq(got.slot, message.slot);
-	cr_expect_eq(got.life, message.life);
+	cr_expect_eq(got.nonce, message.nonce);
 	cr_expect_eq(got.stamp, message.stamp);
 	cr_assert_eq(got.n_entries, 2);
 	cr_assert_eq(got.entries, out);
@@ -273,11 +273,11 @@ Test(wire, every_kind_of_message_comes_back)
 	}
 }
 
-/* docs/protocol.md: kind, flag, ballot, promised, chosen, slot, life, stamp, count, entries. */
+/* docs/protocol.md: kind, flag, ballot, promised, chosen, slot, nonce, stamp, count, entries. */
 Test(wire, paxos_fields_stand_where_the_protocol_says)
 {
 	struct paxos_message message = {
-		.kind = PAXOS_MOVE, .flag = true, .ballot = 0x11, .promised = 0x22, .chosen = 0x33, .slot = 0x44, .life = 0x55, .stamp = 0x66
+		.kind = PAXOS_MOVE, .flag = true, .ballot = 0x11, .promised = 0x22, .chosen = 0x33, .slot = 0x44, .nonce = 0x55, .stamp = 0x66
 	};
 	int len = wire_put_paxos(frame, sizeof(frame), &message);
 	const unsigned char *body = frame + WIRE_HEADER;

@@ -310,7 +310,7 @@ static void end_share(struct sim *s, struct key *k, unsigned i)
 /* The next one was told at once. If its life has ended since, it may have given as many tokens as there are, and died with the lock. */
 static void release_alone(struct sim *s, struct key *k, const struct command *c)
 {
-	bool lost = c->release.next && reference_alive(s, c->release.next) != c->release.next_life;
+	bool lost = c->release.next && reference_alive(s, c->release.next) != c->release.next_incarnation;
 	uint64_t used = c->release.used + (lost ? (uint64_t)LOCK_RANGE : 0);
 
 	if (lost) {

@@ -79,7 +79,7 @@ Test(acceptor, prevote_is_no_to_another_life_of_the_leaders_host)
 	struct core *c = host(1, 3);
 	struct paxos_message m = PREVOTE(BALLOT(3, 3), 0);
 
-	m.life = 33;
+	m.nonce = 33;
 	core_hear(c, 3, BEAT(BALLOT(2, 3), 0));
 	core_hear(c, 3, m);
 	cr_assert_not(core_said(c, PAXOS_PREVOTED, 0)->message.would_promise);
@@ -230,12 +230,12 @@ Test(acceptor, a_lease_lets_its_own_life_pass_and_no_other_of_that_host)
 	struct core *c = host(1, 3);
 	struct paxos_message other = PREPARE(BALLOT(3, 3), 0);
 
-	other.life = 33;
+	other.nonce = 33;
 	core_hear(c, 3, BEAT(BALLOT(2, 3), 0));
 	core_hear(c, 3, other);
 	cr_assert_null(core_said(c, PAXOS_PROMISE, 0));
 	cr_assert(promises(c, 3, BALLOT(4, 3)));
-	cr_assert_not(promises(c, 2, BALLOT(5, 2)), "the promise to that life stands on");
+	cr_assert_not(promises(c, 2, BALLOT(5, 2)), "the promise to that nonce stands on");
 }
 
 Test(acceptor, a_lease_survives_the_process)
@@ -246,7 +246,7 @@ Test(acceptor, a_lease_survives_the_process)
 	core_restart(c, false);
 	cr_assert_not(would_promise(c, 2, BALLOT(6, 2), 0));
 	cr_assert_not(promises(c, 2, BALLOT(6, 2)));
-	cr_assert(promises(c, 3, BALLOT(6, 3)), "nor is its life forgotten");
+	cr_assert(promises(c, 3, BALLOT(6, 3)), "nor is its nonce forgotten");
 	core_restart(c, false);
 	c->now += CORE_LEASE;
 	cr_assert(promises(c, 2, BALLOT(7, 2)));

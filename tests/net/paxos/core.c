@@ -12,7 +12,7 @@ struct paxos_config core_config(uint16_t self, uint32_t n_voters)
 				       .heartbeat_ns = CORE_HEARTBEAT,
 				       .leader_lease_ns = CORE_LEASE,
 				       .drift_ppm = CORE_DRIFT,
-				       .life = self,
+				       .nonce = self,
 				       .seed = 1 };
 
 	for (uint32_t i = 0; i < n_voters; i++)

@@ -25,12 +25,12 @@ struct core {
 	uint64_t now;
 };
 
-/* Host `self` of voters 1 .. n_voters; a host above these observes. Window 4, 8 slots, 32 bytes; a host's life is
+/* Host `self` of voters 1 .. n_voters; a host above these observes. Window 4, 8 slots, 32 bytes; a host's nonce is
  * its number. */
 struct paxos_config core_config(uint16_t self, uint32_t n_voters);
 
 void core_start(struct core *c, const struct paxos_config *config, uint64_t now); /* over fresh memory */
-void core_restart(struct core *c, bool was_leader); /* a new life over the same memory; rolls back first */
+void core_restart(struct core *c, bool was_leader); /* a new process over the same memory; rolls back first */
 void core_release(struct core *c);
 
 void core_step(struct core *c, const struct paxos_event *event); /* and commits */
@@ -60,11 +60,11 @@ const char *core_text(const struct core *c, uint64_t slot);
 		.slot = (at), .ballot = (of), .kind = PAXOS_COMMANDS, .len = sizeof(text) - 1, \
 		.bytes = (const unsigned char *)(text) \
 	}
-/* What others say. The life of a leader or candidate is the number of its host. */
+/* What others say. The nonce of a leader or candidate is the number of its host. */
 #define PREVOTE(b, known) \
 	(struct paxos_message) \
 	{ \
-		.kind = PAXOS_PREVOTE, .ballot = (b), .life = paxos_ballot_host(b), .chosen = (known) \
+		.kind = PAXOS_PREVOTE, .ballot = (b), .nonce = paxos_ballot_host(b), .chosen = (known) \
 	}
 #define PREVOTED(b) \
 	(struct paxos_message) \
@@ -74,7 +74,7 @@ const char *core_text(const struct core *c, uint64_t slot);
 #define PREPARE(b, known) \
 	(struct paxos_message) \
 	{ \
-		.kind = PAXOS_PREPARE, .ballot = (b), .life = paxos_ballot_host(b), .chosen = (known) \
+		.kind = PAXOS_PREPARE, .ballot = (b), .nonce = paxos_ballot_host(b), .chosen = (known) \
 	}
 #define PROMISE(b) \
 	(struct paxos_message) \
@@ -110,7 +110,7 @@ const char *core_text(const struct core *c, uint64_t slot);
 #define BEAT(b, known) \
 	(struct paxos_message) \
 	{ \
-		.kind = PAXOS_BEAT, .ballot = (b), .life = paxos_ballot_host(b), .chosen = (known) \
+		.kind = PAXOS_BEAT, .ballot = (b), .nonce = paxos_ballot_host(b), .chosen = (known) \
 	}
 #define BEAT_ACK(b, sent) \
 	(struct paxos_message) \

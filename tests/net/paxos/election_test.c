@@ -132,9 +132,9 @@ Test(election, its_own_lease_promise_to_its_own_life_does_not)
 	core_restart(c, true);
 	core_wait(c, 0);
 	cr_assert_eq(c->p.role, PAXOS_ASKING);
-	cr_assert_eq(core_said(c, PAXOS_PREVOTE, 0)->message.life, c->config.life);
+	cr_assert_eq(core_said(c, PAXOS_PREVOTE, 0)->message.nonce, c->config.nonce);
 	core_hear(c, 2, PREVOTED(c->p.ballot));
-	cr_assert_eq(core_said(c, PAXOS_PREPARE, 0)->message.life, c->config.life);
+	cr_assert_eq(core_said(c, PAXOS_PREPARE, 0)->message.nonce, c->config.nonce);
 }
 
 Test(election, observers_never_stand)

@@ -286,7 +286,7 @@ Test(leader_transfer, a_prepare_that_passes_the_move_on_is_as_good_as_the_move)
 	cr_assert_null(core_said(c, PAXOS_PROMISE, 0), "without the flag it says nothing");
 }
 
-/* Host 2 leads again, in a higher ballot of the same life: its lease rests on this promise. */
+/* Host 2 leads again, in a higher ballot of the same nonce: its lease rests on this promise. */
 Test(leader_transfer, a_promise_in_a_later_ballot_is_not_dropped)
 {
 	struct core *c = follower_of(3);

@@ -142,7 +142,7 @@ Test(paxos, a_change_of_leader_or_of_its_ballot_is_told_once)
 	core_hear(c, 2, BEAT(BALLOT(3, 2), 0));
 	cr_assert_not(c->out.leader_changed);
 	core_hear(c, 2, BEAT(BALLOT(4, 2), 0));
-	cr_assert(c->out.leader_changed, "it is another life of that host: what it was told is lost");
+	cr_assert(c->out.leader_changed, "it is another nonce of that host: what it was told is lost");
 	core_wait(c, 2 * CORE_LEASE);
 	cr_assert(c->out.leader_changed);
 	cr_assert_eq(c->p.leader, 0);

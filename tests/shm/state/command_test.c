@@ -49,7 +49,7 @@ static struct command a_command(uint8_t kind)
 		c.release.delegation = 0x3132333435363738;
 		c.release.used = LOCK_RANGE;
 		c.release.next = 0x0203;
-		c.release.next_life = 0x5152535455565758;
+		c.release.next_incarnation = 0x5152535455565758;
 		break;
 	case COMMAND_CONVERT:
 		c.release.delegation = 0x3132333435363738;
@@ -99,7 +99,7 @@ static struct command a_command_of_names(uint8_t kind)
 	if (kind == COMMAND_ACQUIRE)
 		c.mode = LOCK_MODE_EX;
 	if (kind == COMMAND_RELEASE)
-		c.release.next = 0, c.release.next_life = 0;
+		c.release.next = 0, c.release.next_incarnation = 0;
 	return c;
 }
 

@@ -426,7 +426,7 @@ Test(lock_table, there_is_nothing_to_cancel_for_who_does_not_wait)
 /* Host 1 gives it back after one use, and has told host 2, in its present life or in one that is over by now, to go on. */
 static struct lock_value passed_on(bool ended)
 {
-	struct lock_release r = { .used = 1, .next = 2, .next_life = life[2] };
+	struct lock_release r = { .used = 1, .next = 2, .next_incarnation = life[2] };
 	uint32_t row;
 
 	acquire(1, A);

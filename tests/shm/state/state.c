@@ -122,7 +122,7 @@ static void random_release(const struct state *s, uint64_t *random, struct state
 		uint32_t head = v.waiting ? tables_row(s->tables, table_find(s->tables, key.bytes, key.len))->queue_head : 0;
 
 		c->release.next = head ? tables_wait(s->tables, head)->host : 0;
-		c->release.next_life = head ? MAX(tables_wait(s->tables, head)->incarnation - random_next(random) % 2, 1u) : 0;
+		c->release.next_incarnation = head ? MAX(tables_wait(s->tables, head)->incarnation - random_next(random) % 2, 1u) : 0;
 	}
 }
 

@@ -68,7 +68,7 @@ void handoff_choose(const struct agent *a, const struct host_lock *l, struct com
 	    release->release.used > LOCK_PASSED_RANGE)
 		return;
 	release->release.next = next->host;
-	release->release.next_life = next->incarnation;
+	release->release.next_incarnation = next->incarnation;
 }
 
 static void send_link_wanted(struct agent *a, uint16_t to)
@@ -90,7 +90,7 @@ void send_handoff(struct agent *a, const struct command *release)
 
 	put_u64(&w, release->release.delegation);
 	put_u32(&w, release->release.used);
-	put_u64(&w, release->release.next_life);
+	put_u64(&w, release->release.next_incarnation);
 	put_u8(&w, release->key_len);
 	put_bytes(&w, release->key, release->key_len);
 	route_send(a, to, &w);

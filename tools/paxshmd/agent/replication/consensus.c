@@ -24,7 +24,7 @@ void consensus_begin(struct agent *a)
 		.heartbeat_ns = c->heartbeat_ns,
 		.leader_lease_ns = c->leader_lease_ns,
 		.drift_ppm = drift_bound(c->drift_ppm),
-		.life = a->state.header->nonce,
+		.nonce = a->state.header->nonce,
 		.seed = c->seed,
 	};
 

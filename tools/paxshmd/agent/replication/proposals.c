@@ -98,7 +98,7 @@ static size_t encode_dismissal(unsigned char bytes[COMMAND_BYTES_MAX], const str
  * because an early end of that guest would otherwise count as the death of a holder. */
 static bool is_vain_handoff(const struct agent *a, const struct command *c)
 {
-	return c->kind == COMMAND_RELEASE && guest_ignores_handoffs(a, c->release.next, c->release.next_life);
+	return c->kind == COMMAND_RELEASE && guest_ignores_handoffs(a, c->release.next, c->release.next_incarnation);
 }
 
 static size_t encode_without_handoff(unsigned char bytes[COMMAND_BYTES_MAX], const struct command *release)
@@ -106,7 +106,7 @@ static size_t encode_without_handoff(unsigned char bytes[COMMAND_BYTES_MAX], con
 	struct command c = *release;
 
 	c.release.next = 0;
-	c.release.next_life = 0;
+	c.release.next_incarnation = 0;
 	return encode(bytes, &c);
 }
 
