@@ -25,11 +25,14 @@ in_steps = mkdir -p $(dir $(2)) && touch $(2) && TEST_RESULTS=$(abspath $(2)) $(
 # of the repository or Slurm. A fresh clone has no stored durations, so the longest come first.
 FIRST_TIER := $(addprefix tests/,python/python_test.sh cxx/cxx_test.sh fortran/fortran_test.sh jobs/coordinator_test.sh \
 	examples/readme_test.sh examples/key_test.sh jobs/filelock_test.sh) \
-	$(addprefix tests/cluster/,era_test guard_test kill_test lease_test paxctl_test.sh names_test.sh exec_test.sh \
-	ensure_test.sh pause_test.sh stop_test.sh pool_handover_test.sh lost_state_test space_generations_test voters_test netns_test disks_test \
-	paxctl_files_test.sh restart_test tap_test badinput_test paxctl_values_test.sh deadlock_test values_test names_test \
-	message_test paxshmd_test.sh paxctl_permits_test.sh quorum_test badstart_test semaphore_test readers_test \
-	observers_test old_kernel_test async_test barrier_test convert_test upgrade_test)
+	$(addprefix tests/cluster/,voters/era_test locks/guard_test locks/kill_test locks/lease_test \
+	tools/paxctl_test.sh names/names_test.sh names/exec_test.sh names/ensure_test.sh locks/pause_test.sh \
+	names/stop_test.sh pool/pool_handover_test.sh voters/lost_state_test spaces/space_generations_test \
+	voters/voters_test network/netns_test voters/disks_test tools/paxctl_files_test.sh daemon/restart_test \
+	network/tap_test daemon/badinput_test tools/paxctl_values_test.sh locks/deadlock_test locks/values_test \
+	names/names_test messages/message_test daemon/paxshmd_test.sh tools/paxctl_permits_test.sh voters/quorum_test \
+	daemon/badstart_test locks/semaphore_test locks/readers_test network/observers_test daemon/old_kernel_test \
+	locks/async_test rigs/barrier_test locks/convert_test upgrades/upgrade_test)
 FIRST_TESTS := $(foreach test,$(FIRST_TIER),$(if $(filter %.sh,$(test)),,$(BUILD)/)$(test))
 FIRST_SEEDS := 60
 
@@ -56,8 +59,8 @@ check-computing:
 # ---- make check-ci ----
 
 # The tests with real agents that take longest. Each has others of its kind in the lower tiers.
-LONG_ONLY := $(BENCH_TESTS) $(addprefix tests/,jobs/agent_test.sh jobs/manual_test.sh cluster/members_test \
-	cluster/spaces_test cluster/capacity_calls_test cluster/demo_test.sh)
+LONG_ONLY := $(BENCH_TESTS) $(addprefix tests/,jobs/agent_test.sh jobs/manual_test.sh cluster/voters/members_test \
+	cluster/spaces/spaces_test cluster/limits/capacity_calls_test cluster/tools/demo_test.sh)
 SECOND_TIER = $(PLAIN) LEFT_OUT='$(FIRST_TIER) $(LONG_ONLY)'
 
 # All files passed the lint then. make check-long checks all again.

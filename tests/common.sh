@@ -153,7 +153,7 @@ make_work() {
 # copies of this file, barrier.sh and the FILEs at their paths. $BUILD becomes $work/bin, with copies of the programs.
 share_with_users() {
 	make_work
-	cp --parents tests/common.sh tests/cluster/barrier.sh "$@" "$work" &&
+	cp --parents tests/common.sh tests/cluster/rigs/barrier.sh "$@" "$work" &&
 		{ [ ! -e "$BUILD/barrier" ] || install -D -t "$work/bin" "$BUILD/barrier"; } &&
 		install -D -t "$work/bin" "$BUILD/paxctl" "$BUILD/paxshmd" "$BUILD/paxcluster" &&
 		chmod -R a+rX "$work" && chmod 1777 "$work" || exit 1
@@ -191,8 +191,8 @@ in_namespaces() {
 	exit
 }
 
-# in_cluster OPTION...: the rest of the test runs under `paxcluster run OPTION...`, with tests/cluster/expect.sh.
+# in_cluster OPTION...: the rest of the test runs under `paxcluster run OPTION...`, with tests/cluster/rigs/expect.sh.
 in_cluster() {
 	[ "$first_argument" = inside ] || exec "$BUILD/paxcluster" run "$@" -- "$0" inside
-	. tests/cluster/expect.sh
+	. tests/cluster/rigs/expect.sh
 }

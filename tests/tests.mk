@@ -96,7 +96,7 @@ suites-built: $(call tests_of,$(QUICK_SRC))
 suites: $(call tests_of,$(QUICK_SRC)) ## part: the quick suites without the source checks; also with SAN=address,undefined
 	@TEST_JOBS=$(JOBS) $(RUN) $^
 
-# ONLY names suites and scripts of any kind: by name (table), with a folder (cluster/names), or by path.
+# ONLY names suites and scripts of any kind: by name (table), with a folder (locks/readers), or by path.
 ONLY ?=
 ifeq ($(ONLY),)
 test: all suites-built ## first: runs the quick suites; any one test: make test ONLY=table
@@ -113,7 +113,7 @@ endif
 .PHONY: test-toolchain
 test-toolchain: ## special: the quick suites and encrypted clusters with other tools: OPENSSL_PREFIX=folder CC=compiler
 	@$(MAKE) -s BUILD=build-toolchain WERROR=1 all suites
-	@BUILD=build-toolchain tests/run tests/cluster/tls_test.sh tests/cluster/keys_test.sh
+	@BUILD=build-toolchain tests/run tests/cluster/network/tls_test.sh tests/cluster/network/keys_test.sh
 	@echo "test-toolchain: passed with OpenSSL $(or $(OPENSSL_PREFIX),$$($(PKG_CONFIG) --modversion openssl)) and $$($(CC) --version | head -n 1)"
 
 .PHONY: test-rhel8 rhel8-built not-built

@@ -6,7 +6,7 @@ AGENT_SUITES := $(call tests_of,$(filter tests/cluster/%,$(TEST_SRC)))
 
 # These tests mostly wait, so several run side by side.
 AGENT_TESTS := $(foreach folder,bench jobs python cxx fortran recipes,$(wildcard tests/$(folder)/*_test.sh)) $(AGENT_SUITES) \
-	$(wildcard tests/cluster/*_test.sh) tests/examples/key_test.sh tests/examples/readme_test.sh
+	$(wildcard tests/cluster/*/*_test.sh) tests/examples/key_test.sh tests/examples/readme_test.sh
 # These poll on all cores. Beside other work, MPI's ranks need minutes to start.
 BENCH_TESTS := tests/bench/paxbench_test.sh tests/bench/peers_test.sh
 LEFT_OUT    ?=
@@ -17,7 +17,7 @@ CLUSTER_TESTS = $(filter-out $(LEFT_OUT) $(addprefix $(BUILD)/,$(LEFT_OUT)),$(AG
 
 test-programs: $(BUILD)/barrier
 
-$(BUILD)/barrier: $(call objects,tests/cluster/barrier_main.c tests/cluster/barrier.c) $(BUILD)/all.a
+$(BUILD)/barrier: $(call objects,tests/cluster/rigs/barrier_main.c tests/cluster/rigs/barrier.c) $(BUILD)/all.a
 	$(call link,$^ $(PAXSHMD_LIBS))
 
 # Each shared lock uses up the tokens of an era.
@@ -46,15 +46,15 @@ $(BUILD)/held/$(HOLD_HEADER): $(HOLD_HEADER)
 endif
 
 # The thousand callers run alone: beside them, an agent of another test has stood still for most of its lease.
-names-long: all $(BUILD)/tests/cluster/name_stress_test ## long: names under 10,000 kills, 1,000 callers and ten minutes of failed starts
-	@NAMES_LONG=1 $(BUILD)/tests/cluster/name_stress_test --filter '*many_callers*'
-	@NAMES_LONG=1 $(BUILD)/tests/cluster/name_stress_test --filter '!(*many_callers*)' --jobs 3
+names-long: all $(BUILD)/tests/cluster/names/name_stress_test ## long: names under 10,000 kills, 1,000 callers and ten minutes of failed starts
+	@NAMES_LONG=1 $(BUILD)/tests/cluster/names/name_stress_test --filter '*many_callers*'
+	@NAMES_LONG=1 $(BUILD)/tests/cluster/names/name_stress_test --filter '!(*many_callers*)' --jobs 3
 
-spaces-long: all $(BUILD)/tests/cluster/space_generations_test ## long: spaces while voters lose their disks or are replaced
-	@SPACES_LONG=1 $(BUILD)/tests/cluster/space_generations_test --jobs 4
-	@$(RUN) tests/cluster/spaces_leaders_mixed.sh
+spaces-long: all $(BUILD)/tests/cluster/spaces/space_generations_test ## long: spaces while voters lose their disks or are replaced
+	@SPACES_LONG=1 $(BUILD)/tests/cluster/spaces/space_generations_test --jobs 4
+	@$(RUN) tests/cluster/spaces/spaces_leaders_mixed.sh
 
-$(BUILD)/reserve_ids: $(call objects,tests/cluster/reserve_ids.c) $(BUILD)/all.a
+$(BUILD)/reserve_ids: $(call objects,tests/cluster/pool/reserve_ids.c) $(BUILD)/all.a
 	$(call link,$^ $(PAXSHMD_LIBS))
 
 POOL_SIM := $(BUILD)/tests/tools/paxshmd/pool/membership_test
@@ -63,13 +63,13 @@ END_SIM  := $(BUILD)/tests/sim/pool_guests_test
 pool-long: all python $(BUILD)/reserve_ids $(POOL_SIM) $(END_SIM) ## long: pools with more jobs than host ids; 2,000 simulated pools
 	@POOL_SEEDS=2000 $(POOL_SIM)
 	@POOL_SEEDS=2000 $(END_SIM)
-	@BUILD=$(BUILD) tests/cluster/pool_long.sh
+	@BUILD=$(BUILD) tests/cluster/pool/pool_long.sh
 	@BUILD=$(BUILD) LONG=1 tests/python/python_test.sh join_test
 
 DEADLOCKS_SECONDS ?= 300
 
-deadlocks-long: all $(BUILD)/tests/cluster/deadlock_test ## long: the time to report a deadlock; five minutes without a false report
-	@DEADLOCKS_SECONDS=$(DEADLOCKS_SECONDS) $(BUILD)/tests/cluster/deadlock_test --jobs 1
+deadlocks-long: all $(BUILD)/tests/cluster/locks/deadlock_test ## long: the time to report a deadlock; five minutes without a false report
+	@DEADLOCKS_SECONDS=$(DEADLOCKS_SECONDS) $(BUILD)/tests/cluster/locks/deadlock_test --jobs 1
 
 test-apptainer: all ## special: locks, names and messages between Apptainer and its host
-	@BUILD=$(BUILD) tests/cluster/containers_apptainer.sh
+	@BUILD=$(BUILD) tests/cluster/daemon/containers_apptainer.sh

@@ -38,7 +38,7 @@ joins_a_pool ./join
 status 'join after the first lock' 1 ./join pool key late
 says 'join after the first lock' 'call join\(\) earlier'
 
-status wait.cpp 0 env -C "$top" tests/cluster/spaces_wait_test.sh "$work/wait"
+status wait.cpp 0 env -C "$top" tests/cluster/spaces/spaces_wait_test.sh "$work/wait"
 sed -n '/^not tried: /p' out
 status mutex.cpp 0 timeout 100 ./mutex
 exit $bad

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// wait KEY SECONDS: for tests/cluster/spaces_wait_test.sh. Another thread waits for the default session all the time.
+// wait KEY SECONDS: for tests/cluster/spaces/spaces_wait_test.sh. Another thread waits for the default session
+// all the time.
 #include <paxshm.hpp>
 
 #include <cstdlib>

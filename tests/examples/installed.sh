@@ -10,7 +10,7 @@
 make -s install-files BUILD="$BUILD" PREFIX="$PAXCLUSTER_DIR/usr" DESTDIR= || exit 1
 export PKG_CONFIG_PATH="$PAXCLUSTER_DIR/usr/lib/pkgconfig" LD_LIBRARY_PATH="$PAXCLUSTER_DIR/usr/lib"
 . tests/recipes/shown.sh
-. tests/cluster/expect.sh
+. tests/cluster/rigs/expect.sh
 flags=$(pkg-config --cflags --libs paxshm)
 
 # has_python WHAT: whether $PYTHON can use the package that `make python` has built.

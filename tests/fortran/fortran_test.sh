@@ -41,7 +41,7 @@ for program in threads.f90 pieces.f90 tickets.f90 "$top/tests/fortran/module.f90
 	"$top/tests/fortran/join.f90" "$top/tests/fortran/wait.f90"; do
 	status "$program" 0 $FC $strict "$program" paxshm.o -o "$(basename "$program" .f90)" $flags
 done
-status wait.f90 0 env -C "$top" tests/cluster/spaces_wait_test.sh "$work/wait"
+status wait.f90 0 env -C "$top" tests/cluster/spaces/spaces_wait_test.sh "$work/wait"
 sed -n '/^not tried: /p' out
 status threads.f90 0 env OMP_NUM_THREADS=4 ./threads
 [ "$(sort -u out | grep -c '^writing with token')" = 4 ] || fail "four threads wrote: $(cat out)"

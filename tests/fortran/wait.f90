@@ -1,5 +1,5 @@
 ! SPDX-License-Identifier: Apache-2.0
-! wait KEY SECONDS: for tests/cluster/spaces_wait_test.sh.
+! wait KEY SECONDS: for tests/cluster/spaces/spaces_wait_test.sh.
 program wait_for_space
   use paxshm
   implicit none

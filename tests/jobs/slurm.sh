@@ -10,7 +10,7 @@ if [ -z "${NODES_HOME:-}" ]; then
 	# Only the backfill scheduler starts heterogeneous jobs.
 	cluster+=(-o SchedulerType=sched/backfill -o 'SchedulerParameters=batch_sched_delay=0,sched_min_interval=0,bf_interval=1')
 	why=$(tests/jobs/nodes -q "${cluster[@]}") || skip "paxctl job under Slurm ($why)"
-	(. tests/cluster/old_release.sh) || exit 1
+	(. tests/cluster/rigs/old_release.sh) || exit 1
 	exec tests/jobs/nodes "${cluster[@]}" -l -- "$0" "$@"
 fi
 old=$BUILD/$old_commit/build

@@ -10,7 +10,7 @@ set -u
 if [ "${1:-}" != inside ] && [ "$(id -u)" != 0 ]; then
 	skip 'the board at a site with real users (needs root)'
 fi
-. tests/cluster/hosts.sh
+. tests/cluster/rigs/hosts.sh
 . tests/monitoring/servers.sh
 
 config=/etc/paxshm/paxshmd.conf

@@ -8,7 +8,7 @@ set -u
 if [ "${1:-}" != inside ]; then
 	promtool test rules tests/monitoring/alerts_test.yml || exit 1
 fi
-. tests/cluster/hosts.sh
+. tests/cluster/rigs/hosts.sh
 . tests/monitoring/servers.sh
 
 config=/etc/paxshm/paxshmd.conf

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read after tests/cluster/hosts.sh: a node_exporter and the timer's command for each host, and a Prometheus.
+# Read after tests/cluster/rigs/hosts.sh: a node_exporter and the timer's command for each host, and a Prometheus.
 # shellcheck shell=sh disable=SC2154
 
 exporter=$(command -v prometheus-node-exporter || command -v node_exporter) || exit 1

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read by the tests of packages: the machine of tests/cluster/systemd.sh, switched on, with a copy of this machine's list of
+# Read by the tests of packages: the machine of tests/cluster/rigs/systemd.sh, switched on, with a copy of this machine's list of
 # packages, the users alice and bob, and $BUILD/dist as /var/dist. It cannot see the checkout, and this machine is not changed.
 # shellcheck shell=sh disable=SC2034
 
 for_packages=yes
-. tests/cluster/systemd.sh
+. tests/cluster/rigs/systemd.sh
 
 version=$(sed -n 's/^Version: *//p' "$BUILD/dist/paxshm.spec")
 chmod 755 "$work/etc" "$work/var" "$work/local"

@@ -8,7 +8,7 @@
 set -u
 
 old_programs='all build/paxbench'
-. tests/cluster/old_release.sh
+. tests/cluster/rigs/old_release.sh
 . tests/packages/machine.sh
 
 logged() { inside journalctl -o cat -u paxshmd | grep -- "$1"; }

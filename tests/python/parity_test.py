@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Row 25, beside the rows of tests/cluster/parity_test.c: the same locks from a second language."""
+"""Row 25, beside the rows of tests/cluster/locks/parity_test.c: the same locks from a second language."""
 
 import subprocess
 

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "shm/session/ring.h"
-#include "tests/cluster/raw_session.h"
+#include "tests/cluster/rigs/raw_session.h"
 
 #define EXCLUSIVE 5
 

@@ -23,5 +23,5 @@ alone)
 esac
 
 . tests/recipes/shown.sh
-. tests/cluster/expect.sh
+. tests/cluster/rigs/expect.sh
 PATH=$work:$PATH

@@ -5,7 +5,7 @@
 # another socket.
 set -u
 
-. tests/cluster/systemd.sh
+. tests/cluster/rigs/systemd.sh
 . tests/recipes/shown.sh
 
 needs 'the unit of a scheduler' /usr/bin/python3

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "lib/base/compat.h"
-#include "tests/cluster/rig.h"
+#include "tests/cluster/rigs/rig.h"
 #include "tools/paxcluster/net.h"
 
 bool account_find(const char *name, struct account *ret)

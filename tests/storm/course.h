@@ -15,7 +15,7 @@
 #ifndef PAXSHM_TESTS_STORM_COURSE_H
 #define PAXSHM_TESTS_STORM_COURSE_H
 
-#include "tests/cluster/rig.h"
+#include "tests/cluster/rigs/rig.h"
 #include "tests/storm/account.h"
 #include "tests/storm/history.h"
 

@@ -23,7 +23,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "tests/cluster/rig.h"
+#include "tests/cluster/rigs/rig.h"
 #include "tests/storm/account.h"
 #include "tests/storm/draw.h"
 #include "tests/storm/history.h"

@@ -8,7 +8,7 @@
 #ifndef PAXSHM_TESTS_STORM_CUT_H
 #define PAXSHM_TESTS_STORM_CUT_H
 
-#include "tests/cluster/rig.h"
+#include "tests/cluster/rigs/rig.h"
 
 struct cut {
 	unsigned percent; /* dropped by chance; 0: all */

@@ -14,7 +14,7 @@
 #include "net/stream.h"
 #include "net/tls/tls.h"
 #include "shm/space.h"
-#include "tests/cluster/raw_session.h"
+#include "tests/cluster/rigs/raw_session.h"
 #include "tests/storm/crew.h"
 #include "tests/storm/named.h"
 #include "tools/paxcluster/net.h"

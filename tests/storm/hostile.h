@@ -11,7 +11,7 @@
 #include <netinet/in.h>
 #include <stdatomic.h>
 
-#include "tests/cluster/rig.h"
+#include "tests/cluster/rigs/rig.h"
 #include "tests/storm/account.h"
 
 #define HOSTILE_TARGETS 128

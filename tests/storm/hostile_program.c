@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "tests/cluster/raw_session.h"
+#include "tests/cluster/rigs/raw_session.h"
 #include "tests/storm/hostile.h"
 #include "tests/storm/key.h"
 

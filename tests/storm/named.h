@@ -25,7 +25,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "tests/cluster/rig.h"
+#include "tests/cluster/rigs/rig.h"
 #include "tests/storm/account.h"
 
 enum {

@@ -4,7 +4,7 @@
 
 PROCESS_SRC    := tools/paxcluster/process.c lib/process/children.c
 NAMED_SRC      := $(wildcard $(addprefix tests/storm/,named_program.c named_call.c named_judge.c)) $(PROCESS_SRC)
-HOSTILE_SRC    := $(wildcard tests/storm/hostile_program.c tests/cluster/raw_session.c) shm/gate/arena.c shm/sys.c $(PROCESS_SRC)
+HOSTILE_SRC    := $(wildcard tests/storm/hostile_program.c tests/cluster/rigs/raw_session.c) shm/gate/arena.c shm/sys.c $(PROCESS_SRC)
 
 $(BUILD)/named_program: $(call objects,$(NAMED_SRC)) $(BUILD)/libpaxshm.a
 	$(call link,$^)

@@ -12,7 +12,7 @@
 
 #include "lib/base/base.h"
 #include "lib/process/process_stat.h"
-#include "tests/cluster/rig.h"
+#include "tests/cluster/rigs/rig.h"
 
 /* What the reaper tells the test. */
 struct tree_report {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The refusals of paxshm_job(). tests/cluster/job_label_test.sh tests its answers. */
+/* The refusals of paxshm_job(). tests/cluster/tools/job_label_test.sh tests its answers. */
 #include <criterion/criterion.h>
 
 #include "lib/core/job.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* message: what the library does with a mailbox. The agent is a thread here; tests/cluster/message_test.sh has real
- * ones. */
+/* message: what the library does with a mailbox. The agent is a thread here; tests/cluster/messages/message_test.sh has
+ * real ones. */
 #include "tests/lib/plain_host.h"
 
 #include <linux/futex.h>

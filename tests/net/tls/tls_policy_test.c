@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tls_policy: links offer what the system permits, and nothing else. tests/cluster/tls_test.sh does the same with real
- * hosts. */
+/* tls_policy: links offer what the system permits, and nothing else. tests/cluster/network/tls_test.sh does the same
+ * with real hosts. */
 #include <criterion/criterion.h>
 #include <errno.h>
 

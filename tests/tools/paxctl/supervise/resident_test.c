@@ -9,7 +9,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-/* tests/cluster/pool_pause_test.sh has a file system that hangs. */
+/* tests/cluster/pool/pool_pause_test.sh has a file system that hangs. */
 TestSuite(resident, .timeout = 60);
 
 /* Whether all code of this program and its libraries is locked or a private copy, and is not writable. */

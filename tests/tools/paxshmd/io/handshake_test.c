@@ -118,7 +118,7 @@ Test(handshake, admits_another_pid_namespace_only_with_a_library_that_knows_of_i
 	cr_assert_eq(check(&h, &g, sizeof(g)), 0);
 }
 
-/* Other offsets: tests/cluster/containers_test.sh. */
+/* Other offsets: tests/cluster/daemon/containers_test.sh. */
 Test(handshake, admits_another_time_namespace_with_the_same_offsets)
 {
 	struct agent_identity h = an_agent();

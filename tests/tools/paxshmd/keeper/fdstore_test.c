@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fdstore: descriptors that a service manager keeps, and what lies between them. The next keeper is in
- * tests/cluster/restart_test.c. */
+ * tests/cluster/daemon/restart_test.c. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/keeper/fdstore.h"
 

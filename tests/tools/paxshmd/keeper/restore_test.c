@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* restore: what a keeper takes over, from a store that the test has filled. Whole restarts are in
- * tests/cluster/restart_test.c. */
+ * tests/cluster/daemon/restart_test.c. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/keeper/restore.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* space_orders: a real agent gets orders that paxctl would not send. tests/cluster/spaces_orders_test.sh has the
+/* space_orders: a real agent gets orders that paxctl would not send. tests/cluster/spaces/spaces_orders_test.sh has the
  * rest. */
 #define _GNU_SOURCE
 #include "tests/tools/paxshmd/keeper_rig.h"

@@ -1,0 +1,35 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# An ordinary user's programs in Apptainer, and an agent outside. The image is an empty directory with the host's /usr.
+# shellcheck disable=SC2086,SC2119,SC2154
+set -u
+
+. tests/common.sh
+. tests/cluster/daemon/containers.sh
+needs Apptainer apptainer
+[ "${1:-}" = inside ] || run_as_user
+. tests/cluster/rigs/expect.sh
+
+for folder in usr etc tmp proc sys dev var/tmp; do
+	mkdir -p "image/$folder"
+done
+for folder in bin sbin lib lib64; do
+	ln -s "usr/$folder" "image/$folder"
+done
+ln -s "${PAXSHM_SOCKET##*/}" "${PAXSHM_SOCKET%/*}/agent.sock" 2>/dev/null
+
+# As paxshm(7) says: the socket's folder is bound to the usual place, and no variable names it.
+apptainer="env -u PAXSHM_SOCKET apptainer --silent exec --bind /usr:/usr:ro,$BUILD,${PAXSHM_SOCKET%/*}:/run/paxshm
+	--env PATH=$BUILD:/usr/bin --pwd $work"
+
+for options in --pid '--pid --no-init' --containall --fakeroot '--fakeroot --pid'; do
+	if $apptainer $options image true 2>err; then
+		check_container "apptainer $options" $apptainer $options image
+		echo "tried: $(apptainer --version) $options"
+	else
+		not_tried "apptainer $options ($(tail -n 1 err))"
+	fi
+done
+
+exit $bad

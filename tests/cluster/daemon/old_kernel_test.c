@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Agents, the library and the command line on older kernels, which a filter plays: see old_kernel.h. */
+#define _GNU_SOURCE
+#include "tests/cluster/rigs/old_kernel.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "tests/cluster/rigs/puppet.h"
+#include "tests/cluster/rigs/rig.h"
+
+RIG_SUITE(old_kernel);
+
+static char said[4096];
+
+#define EXPECT_PAXCTL(status, n, ...) \
+	do { \
+		int got_ = rig_paxctl(said, n, __VA_ARGS__); \
+		cr_assert(rig_exited(got_, status), "status %x: %s", got_, said); \
+	} while (0)
+
+/* The second gets it when the first gives it back, on its own host and on another. */
+static void contended(struct puppet *here, struct puppet *beside, struct puppet *there)
+{
+	cr_assert_eq(puppet_lock(here, "contended").rc, 0);
+	cr_assert_eq(puppet_try(beside, "contended").rc, -EBUSY);
+	puppet_queue(beside, "contended");
+	cr_assert_eq(puppet_unlock(here, "contended"), 0);
+	cr_assert_eq(puppet_answer(beside).rc, 0);
+	puppet_queue(there, "contended");
+	cr_assert_eq(puppet_unlock(beside, "contended"), 0);
+	cr_assert_eq(puppet_answer(there).rc, 0);
+	cr_assert_eq(puppet_unlock(there, "contended"), 0);
+}
+
+static void owner_killed(struct puppet *waiter)
+{
+	struct puppet *owner = puppet_new(1);
+	struct answer next;
+
+	cr_assert_eq(puppet_lock(owner, "killed").rc, 0);
+	puppet_queue(waiter, "killed");
+	puppet_kill(owner);
+	next = puppet_answer(waiter);
+	cr_assert_eq(next.rc, 0);
+	cr_assert(next.grant.flags & PAXSHM_OWNER_DIED);
+	cr_assert_eq(puppet_unlock(waiter, "killed"), 0);
+}
+
+static void agent_killed(struct puppet *owner)
+{
+	cr_assert_eq(puppet_lock(owner, "kept").rc, 0);
+	rig_kill_agent(1);
+	rig_back(1);
+	cr_assert_eq(rig_log_count(1, "signal=Killed"), 1, "the keeper knows how its agent ended");
+	EXPECT_PAXCTL(1, 2, "lock", "-n", "kept", "--", "true");
+	cr_assert_eq(puppet_check(owner, "kept"), 0, "it is still owned");
+	cr_assert_eq(puppet_unlock(owner, "kept"), 0);
+	EXPECT_PAXCTL(0, 2, "lock", "kept", "--", "true");
+}
+
+/* Two commands share a lock, each until the other has it too. */
+static void shared(void)
+{
+	static const char meet[] = "touch $0.$1; until [ -e $0.$2 ]; do sleep 0.01; done";
+	const char *place = rig_path("shared");
+	pid_t first = rig_spawn(-1, -1, (const char *const[]){ "paxctl", "lock", "-s", "--socket", rig->host[1].socket, "shared", "--", "sh", "-c", meet, place, "a", "b", NULL });
+
+	EXPECT_PAXCTL(0, 2, "lock", "-s", "shared", "--", "sh", "-c", meet, place, "b", "a");
+	cr_assert_eq(rig_wait(first), 0);
+}
+
+static void other_programs(void)
+{
+	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "paxcluster", "run", "-n", "1", "--", "true", NULL }), 0, "%s", said);
+	setenv("PAXSHM_SOCKET", rig->host[1].socket, 1);
+	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "paxbench", "local", "--seconds", "0.01", NULL }), 0, "%s", said);
+	cr_assert(strstr(said, "system calls"), "%s", said);
+	unsetenv("PAXSHM_SOCKET");
+}
+
+static void everything(enum old_kernel kernel, const char *why_epoll)
+{
+	old_kernel_begin(kernel);
+	rig_start(&(struct rig_plan){ .voters = 3 });
+	struct puppet *here = puppet_new(1), *beside = puppet_new(1), *there = puppet_new(2);
+
+	cr_assert_eq(rig_log_count(1, "event=loop.fallback loop=epoll"), 1);
+	cr_assert_eq(rig_log_count(1, why_epoll), 1);
+	EXPECT_PAXCTL(7, 1, "lock", "ended", "--", "sh", "-c", "exit 7");
+	contended(here, beside, there);
+	owner_killed(there);
+	agent_killed(here);
+	shared();
+
+	cr_assert_eq(puppet_lock(here, "seen").rc, 0);
+	EXPECT_PAXCTL(0, 1, "why", "seen");
+	EXPECT_PAXCTL(0, 2, "ls");
+	EXPECT_PAXCTL(0, 1, "status");
+	EXPECT_PAXCTL(0, 1, "top", "-d", "0.01");
+	puppet_free(here), puppet_free(beside), puppet_free(there);
+	other_programs();
+	rig_end();
+}
+
+Test(old_kernel, red_hat_5_14)
+{
+	everything(RED_HAT_5_14, "io_uring is forbidden here");
+}
+
+Test(old_kernel, red_hat_4_18)
+{
+	everything(RED_HAT_4_18, "this kernel has no io_uring");
+}
+
+/* The one thing that has no other way. */
+Test(old_kernel, a_kernel_without_pidfd_open_is_named)
+{
+	char command[512];
+
+	old_kernel_begin(LINUX_4_18);
+	snprintf(command, sizeof(command), "d=$(mktemp -d) && timeout 20 %s --single --socket $d/sock 2>&1; s=$?; rm -r $d; exit $s", rig_program("paxshmd"));
+	FILE *out = popen(command, "r");
+	cr_assert(out);
+	size_t len = fread(said, 1, sizeof(said) - 1, out);
+	int status = pclose(out);
+
+	said[len] = '\0';
+	cr_assert(rig_exited(status, 1), "status %x: %s", status, said);
+	cr_assert(strstr(said, "pidfd_open") && strstr(said, "Linux 5.3"), "%s", said);
+}

@@ -1,0 +1,467 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What a process needs for its threads, its sessions and its connections is given back, however they end: ten times the
+ * capacity passes through each.
+ */
+#define _GNU_SOURCE
+#include <dirent.h>
+#include <poll.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+
+#include "lib/base/compat.h"
+#include "lib/convention/enclosing.h"
+#include "lib/process/process_stat.h"
+#include "tests/cluster/limits/capacity.h"
+#include "tests/cluster/rigs/raw_session.h"
+#include "tools/paxshmd/common/keeper_ipc.h"
+#include "tools/paxshmd/io/session_accept.h"
+#include "tools/paxshmd/io/session_queue.h"
+
+RIG_SUITE(capacity_process);
+
+static void start(const char *settings)
+{
+	rig_start(&(struct rig_plan){ .voters = 1, .settings = settings });
+}
+
+static pthread_t thread_start(void *(*run)(void *), void *context)
+{
+	pthread_t thread;
+
+	cr_assert_eq(pthread_create(&thread, NULL, run, context), 0);
+	return thread;
+}
+
+/* ---- the handles of paxshm_lock() ---- */
+
+static bool use_key(paxshm_session *s, unsigned number)
+{
+	return paxshm_lock(s, path_key(number).text) == 0 && paxshm_unlock(s, path_key(number).text) == 0;
+}
+
+static bool is_cached(paxshm_session *s, unsigned number)
+{
+	struct path_key key = path_key(number);
+
+	cr_assert(use_key(s, number));
+	for (const paxshm_lock_handle *l = s->handles; l; l = l->next)
+		if (l->thread == handle_thread_number() && l->key_len == key.len && !memcmp(l->key, key.text, key.len))
+			return true;
+	return false;
+}
+
+static void *use_keys(void *s)
+{
+	for (unsigned i = 0; i < 16; i++)
+		if (!use_key(s, i))
+			return NULL;
+	return s;
+}
+
+/* Each thread leaves several handles behind. Returns in how many of the gaps between them this thread could not cache a
+ * key. */
+static unsigned run_threads(paxshm_session *s, unsigned n)
+{
+	unsigned misses = 0;
+
+	for (unsigned i = 0; i < n; i++) {
+		void *done;
+
+		pthread_join(thread_start(use_keys, s), &done);
+		cr_assert(done && s->by_key.n <= BY_KEY_MAX);
+		misses += !is_cached(s, 16 + i % 64);
+	}
+	return misses;
+}
+
+static void *hold_key(void *s)
+{
+	return paxshm_lock(s, path_key(100).text) == 0 ? s : NULL;
+}
+
+Test(capacity_process, threads_that_have_ended_leave_room_for_handles_and_keep_their_locks)
+{
+	enum { THREADS = TIMES * BY_KEY_MAX / 8 };
+	struct paxshm_acquire nowait = { .size = sizeof(nowait), .flags = PAXSHM_NOWAIT };
+
+	start(LONG_LEASES);
+	paxshm_session *s = rig_open(1);
+	void *held;
+
+	pthread_join(thread_start(hold_key, s), &held);
+	cr_assert(held);
+	cr_expect_lt(run_threads(s, THREADS), THREADS / 10);
+	cr_expect_eq(paxshm_lock_with(s, path_key(100).text, &nowait, NULL), -EBUSY);
+	unsigned holders = 0;
+
+	for (const paxshm_lock_handle *l = s->handles; l; l = l->next)
+		holders += l->depth;
+	cr_expect_eq(holders, 1);
+	paxshm_close(s);
+	rig_end();
+}
+
+static void *run_threads_beside(void *s)
+{
+	for (unsigned i = 0; i < BY_KEY_MAX / 4; i++)
+		pthread_join(thread_start(use_keys, s), NULL);
+	return NULL;
+}
+
+/* The kernel's id of this thread is that of a thread of the parent, which is not in the child. */
+static bool keeps_its_handle(paxshm_session *s)
+{
+	const paxshm_lock_handle *l;
+
+	if (!use_key(s, 100))
+		return false;
+	pthread_join(thread_start(run_threads_beside, s), NULL);
+	for (l = s->handles; l && l->thread != handle_thread_number(); l = l->next)
+		;
+	return l && use_key(s, 100);
+}
+
+Test(capacity_process, a_thread_that_lives_keeps_its_handles_also_in_a_forked_child)
+{
+	start(LONG_LEASES);
+	paxshm_session *s = rig_open(1);
+
+	cr_assert(keeps_its_handle(s));
+	program_kill(program_start(1, keeps_its_handle));
+	paxshm_close(s);
+	rig_end();
+}
+
+Test(capacity_process, a_thread_that_alternates_between_sessions_leaves_room_for_handles)
+{
+	unsigned misses = 0;
+
+	start("locks = 32768\n" LONG_LEASES);
+	paxshm_session *s = rig_open(1), *other = rig_open(1);
+
+	for (unsigned i = 0; i < TIMES * BY_KEY_MAX; i++) {
+		misses += !is_cached(s, i % (2 * BY_KEY_MAX));
+		cr_assert(use_keys(other) && s->by_key.n <= BY_KEY_MAX);
+	}
+	cr_expect_lt(misses, BY_KEY_MAX / 10);
+	cr_assert(paxshm_close(s) == 0 && paxshm_close(other) == 0);
+	rig_end();
+}
+
+/* ---- reported waits ---- */
+
+static struct waiter {
+	paxshm_session *s;
+	unsigned timeout_ms;
+	int expected;
+	pthread_t threads[RING_WAITS];
+} waiters[] = { { .expected = 0 }, { .timeout_ms = 1200, .expected = -ETIMEDOUT }, { .expected = -ECANCELED } };
+
+static void *wait_long(void *context)
+{
+	const struct waiter *w = context;
+	struct paxshm_acquire how = { .size = sizeof(how), .mode = PAXSHM_PR };
+	struct path_key key = path_key((unsigned)(w - waiters));
+
+	how.deadline_ns = w->timeout_ms ? paxshm_deadline_ms(w->timeout_ms) : 0;
+	int rc = paxshm_lock_with(w->s, key.text, &how, NULL);
+
+	cr_expect(rc == w->expected && (rc != 0 || paxshm_unlock(w->s, key.text) == 0), "%d", rc);
+	return NULL;
+}
+
+static unsigned reported(const struct waiter *w)
+{
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < RING_WAITS; i++)
+		n += atom_load_relaxed(&w->s->rings->waits[i]) != 0;
+	return n;
+}
+
+/* A wait is reported after a second, so the ways of ending run side by side, each in its own session. */
+Test(capacity_process, reported_waits_that_succeed_time_out_or_are_cancelled)
+{
+	struct waiter *granted = &waiters[0], *cancelled = &waiters[2];
+
+	start("sessions = 8\n" LONG_LEASES);
+	paxshm_session *holder = rig_open(1);
+
+	for (struct waiter *w = waiters; w < waiters + ARRAY_LEN(waiters); w++) {
+		w->s = rig_open(1);
+		w->s->deadlocks.enclosing[w->s->deadlocks.n_enclosing++].kind =
+			HOLD_ENCLOSING; /* something to report */
+		cr_assert_eq(paxshm_lock(holder, path_key((unsigned)(w - waiters)).text), 0);
+	}
+	for (unsigned round = 0; round < TIMES; round++) {
+		for (unsigned i = 0; i < RING_WAITS; i++)
+			for (struct waiter *w = waiters; w < waiters + ARRAY_LEN(waiters); w++)
+				w->threads[i] = thread_start(wait_long, w);
+		RIG_WAIT(reported(granted) == RING_WAITS && reported(cancelled) == RING_WAITS);
+		cr_assert(paxshm_unlock(holder, path_key(0).text) == 0 && paxshm_cancel(cancelled->s) == 0);
+		for (struct waiter *w = waiters; w < waiters + ARRAY_LEN(waiters); w++) {
+			for (unsigned i = 0; i < RING_WAITS; i++)
+				pthread_join(w->threads[i], NULL);
+			cr_assert_eq(reported(w), 0);
+		}
+		cr_assert_eq(paxshm_lock(holder, path_key(0).text), 0);
+	}
+	rig_end();
+}
+
+/* ---- descriptors and mappings ---- */
+
+#define SESSIONS 8u /* the rig has one of them */
+#define FEW_SESSIONS "sessions = 8\n" LONG_LEASES
+
+/* Those whose target has `text` in its name. */
+static unsigned descriptors_of(pid_t pid, const char *text)
+{
+	char path[32];
+	unsigned n = 0;
+
+	snprintf(path, sizeof(path), "/proc/%d/fd", (int)pid);
+	DIR *dir = opendir(path);
+
+	cr_assert(dir, "%s", path);
+	for (const struct dirent *entry; (entry = readdir(dir));) {
+		char target[128] = "";
+
+		n += readlinkat(dirfd(dir), entry->d_name, target, sizeof(target) - 1) > 0 && strstr(target, text);
+	}
+	closedir(dir);
+	return n;
+}
+
+/* In bytes, because the kernel merges neighbours. The heap is left out. */
+static unsigned long mapped_by(pid_t pid)
+{
+	char line[512], *end;
+	unsigned long bytes = 0;
+
+	snprintf(line, sizeof(line), "/proc/%d/maps", (int)pid);
+	FILE *maps = fopen(line, "re");
+
+	cr_assert(maps);
+	while (fgets(line, sizeof(line), maps)) {
+		unsigned long from = strtoul(line, &end, 16);
+
+		if (!strstr(line, "[heap]") && !strstr(line, "[stack]"))
+			bytes += strtoul(end + 1, NULL, 16) - from;
+	}
+	fclose(maps);
+	return bytes;
+}
+
+static struct use {
+	pid_t pid;
+	unsigned descriptors;
+	unsigned long mapped;
+} at_start[3];
+
+static void note_use(void)
+{
+	const pid_t pids[] = { getpid(), rig_agent(1).pid, rig->host[1].keeper.pid };
+
+	/* The keeper gets its copies a moment after a session was opened. */
+	RIG_WAIT(descriptors_of(pids[2], "paxshm-session") == rig_status(1).sessions);
+	for (unsigned i = 0; i < ARRAY_LEN(pids); i++)
+		at_start[i] = (struct use){ pids[i], descriptors_of(pids[i], ""), mapped_by(pids[i]) };
+}
+
+/* Of this process, the agent and the keeper. The agent may keep `closed` connections until it needs their room. */
+static void expect_use_as_noted(unsigned closed)
+{
+	for (const struct use *u = at_start; u < at_start + ARRAY_LEN(at_start); u++)
+		RIG_WAIT(descriptors_of(u->pid, "") <= u->descriptors + (u == &at_start[1] ? closed : 0) &&
+				 mapped_by(u->pid) <= u->mapped,
+			 "process %td", u - at_start);
+}
+
+static int open_as(uint32_t flags, uint64_t deadline_ns, paxshm_session **ret)
+{
+	struct paxshm_options options = {
+		.size = sizeof(options), .socket = rig->host[1].socket, .flags = flags, .deadline_ns = deadline_ns
+	};
+
+	return paxshm_open(ret, &options);
+}
+
+/* The session gets all that it can have: descriptors for events, a lock, a name, and memory for messages. */
+static bool use_all(paxshm_session *s)
+{
+	static const char bytes[MESSAGE_BYTES];
+	struct paxshm_message m = PAXSHM_INIT(m);
+	struct path_key key = path_key(190);
+	char address[sizeof(key.text) + 8];
+
+	snprintf(address, sizeof(address), "lock:%s", key.text);
+	bool done = paxshm_fd(s) >= 0 && paxshm_lock(s, key.text) == 0 && paxshm_recv(s, &m, 1) == -ETIMEDOUT &&
+		    paxshm_register_wait(s, key.text, key.len, "here", 0) == 0;
+
+	for (unsigned i = 0; done && i < 16; i++)
+		done = paxshm_send(s, address, bytes, sizeof(bytes)) == 0;
+	return done;
+}
+
+static pid_t fork_sleeper(void)
+{
+	pid_t pid = rig_fork();
+
+	if (pid == 0)
+		for (;;)
+			pause();
+	return pid;
+}
+
+Test(capacity_process, sessions_that_are_closed_beside_a_forked_child_or_die)
+{
+	pid_t children[TIMES * SESSIONS];
+	paxshm_session *s;
+
+	start(FEW_SESSIONS);
+	note_use();
+	for (unsigned i = 0; i < ARRAY_LEN(children); i++) {
+		cr_assert_eq(open_as(PAXSHM_WAIT | (i % 2 ? PAXSHM_KEEP_LIFE : 0), 0, &s), 0);
+		cr_assert(use_all(s));
+		children[i] = fork_sleeper();
+		cr_assert_eq(paxshm_close(s), 0);
+		program_kill(program_start(1, use_all));
+	}
+	RIG_WAIT(rig_status(1).sessions == 1);
+	expect_use_as_noted(0);
+	for (unsigned i = 0; i < ARRAY_LEN(children); i++)
+		program_kill(children[i]);
+	rig_end();
+}
+
+Test(capacity_process, adopted_processes_that_die)
+{
+	pid_t children[IPC_PIDFDS - 1];
+
+	start(FEW_SESSIONS);
+	paxshm_session *s = rig_open(1);
+
+	note_use();
+	for (unsigned round = 0; round < TIMES; round++) {
+		for (unsigned i = 0; i < ARRAY_LEN(children); i++) {
+			int pidfd = compat_pidfd_open(children[i] = fork_sleeper());
+
+			cr_assert_eq(paxshm_adopt(s, pidfd), 0);
+			close(pidfd);
+		}
+		for (unsigned i = 0; i < ARRAY_LEN(children); i++)
+			program_kill(children[i]);
+		expect_use_as_noted(0);
+	}
+	paxshm_close(s);
+	rig_end();
+}
+
+/* ---- while all sessions are in use ---- */
+
+static void take_all_sessions(paxshm_session *ret[SESSIONS - 1])
+{
+	for (unsigned i = 0; i < SESSIONS - 1; i++)
+		ret[i] = rig_open(1);
+}
+
+/* As a program that is killed while it waits, or before it has sent its greeting (NULL). */
+static void connect_and_vanish(const struct greeting *greeting, int result)
+{
+	struct welcome welcome;
+	int socket = raw_connect(rig->host[1].socket);
+
+	cr_assert_geq(socket, 0);
+	if (greeting)
+		cr_assert(send(socket, greeting, sizeof(*greeting), 0) > 0 &&
+			  recv(socket, &welcome, sizeof(welcome), 0) > 0 && welcome.result == result);
+	close(socket);
+}
+
+Test(capacity_process, waiters_readers_and_silent_connections_that_leave)
+{
+	struct greeting waits = raw_greeting();
+	paxshm_session *all[SESSIONS - 1], *s;
+
+	start(FEW_SESSIONS);
+	take_all_sessions(all);
+	note_use();
+	waits.flags |= GREETING_WAITS;
+	for (unsigned i = 0; i < TIMES * SESSION_QUEUE_MAX; i++) {
+		cr_assert_eq(open_as(PAXSHM_WAIT, 1, &s), -ETIMEDOUT);
+		connect_and_vanish(&waits, WELCOME_QUEUED);
+	}
+	for (unsigned i = 0; i < TIMES * SESSION_READERS_MAX; i++)
+		cr_assert(open_as(PAXSHM_LOOK, 0, &s) == 0 && s->slot == 0 && paxshm_close(s) == 0);
+	for (unsigned i = 0; i < TIMES * PENDING_MAX; i++)
+		connect_and_vanish(NULL, 0);
+	cr_assert(paxshm_close(all[0]) == 0 && open_as(PAXSHM_WAIT, 0, &all[0]) == 0);
+	expect_use_as_noted(SESSION_READERS_MAX);
+	rig_end();
+}
+
+static pid_t opener; /* its thread id; atomic */
+static sem_t handling, welcomed;
+
+static void await_welcome(int signal)
+{
+	(void)signal;
+	sem_post(&handling);
+	while (sem_wait(&welcomed) < 0)
+		;
+}
+
+static void *open_until_signal(void *unused)
+{
+	paxshm_session *s;
+
+	atom_store_seq_cst(&opener, (pid_t)syscall(SYS_gettid));
+	int rc = open_as(PAXSHM_INTERRUPTIBLE, 0, &s);
+
+	cr_expect_eq(rc, -EINTR);
+	return unused;
+}
+
+static bool opener_sleeps(void)
+{
+	struct process_stat stat;
+
+	return atom_load_seq_cst(&opener) && process_stat(opener, &stat) && stat.state == 'S';
+}
+
+static bool agent_is_stopped(void)
+{
+	struct process_stat stat;
+
+	return process_stat(rig_agent(1).pid, &stat) && stat.state == 'T';
+}
+
+/* The session comes while the signal's handler runs. */
+Test(capacity_process, sessions_that_come_just_after_their_program_has_given_up)
+{
+	start(FEW_SESSIONS);
+	sem_init(&handling, 0, 0);
+	sem_init(&welcomed, 0, 0);
+	sigaction(SIGUSR1, &(struct sigaction){ .sa_handler = await_welcome }, NULL);
+	for (unsigned i = 0; i < TIMES * SESSIONS; i++) {
+		rig_signal_agent(1, SIGSTOP);
+		RIG_WAIT(agent_is_stopped());
+		atom_store_seq_cst(&opener, 0);
+		pthread_t thread = thread_start(open_until_signal, NULL);
+
+		RIG_WAIT(opener_sleeps());
+		pthread_kill(thread, SIGUSR1);
+		sem_wait(&handling);
+		rig_signal_agent(1, SIGCONT);
+		RIG_WAIT(rig_status(1).sessions == 2);
+		paxshm_close(rig_open(1)); /* by then the agent has sent the first welcome */
+		sem_post(&welcomed);
+		pthread_join(thread, NULL);
+		RIG_WAIT(rig_status(1).sessions == 1);
+	}
+	rig_end();
+}

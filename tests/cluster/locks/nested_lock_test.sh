@@ -1,0 +1,54 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# Nested paxctl lock: why shows a possible deadlock on every host, the log has it, and no command ends because of it.
+# shellcheck disable=SC2016,SC2153,SC2317
+set -u
+
+. tests/common.sh
+[ "${1:-}" = inside ] || exec env -i PATH="$PATH" BUILD="$BUILD" "$BUILD/paxcluster" run -- "$0" inside
+
+. tests/cluster/rigs/expect.sh
+
+programs=
+trap 'kill $programs 2>/dev/null; wait' EXIT
+
+start() { # start SOCKET PAXCTL-LOCK-ARGUMENT...
+	socket=$1
+	shift
+	PAXSHM_SOCKET=$socket paxctl lock "$@" 2>>said &
+	programs="$programs $!"
+}
+
+shows() { # shows PATTERN WHY-ARGUMENT...: on the third host; the output is joined into one line
+	pattern=$1
+	shift
+	PAXSHM_SOCKET=$PAXSHM_SOCKET_3 paxctl why "$@" 2>&1 | tr -s ' \n' ' ' >out
+	grep -qE -- "$pattern" out
+}
+
+comes_to_show() { until_true "paxctl why $2 shows \"$1\"" shows "$@" || cat out; }
+
+crossed='touch "$0"; until [ -e "$1" ]; do sleep 0.05; done; exec paxctl lock "$1" -- true'
+start "$one" a --also unrelated -- sh -c "$crossed" a b
+start "$two" --shared b -- sh -c "$crossed" b a
+start "$two" outer -- paxctl lock middle -- paxctl lock outer -- true
+start "$one" -j 1 single -- paxctl lock -j 1 single -- true
+# This inner command waits, too, but not for a lock that encloses it. It also meets items that it cannot read.
+start "$one" first -- sh -c 'until [ -e a ]; do sleep 0.05; done
+	PAXSHM_ENCLOSING="2:x 1: 1:g:1  $PAXSHM_ENCLOSING " exec paxctl lock a -- true'
+
+member='pid [0-9]+ \(paxctl\) on [^ ]+ runs under paxctl lock'
+comes_to_show "possible deadlock of 2 waits $member a and waits for b $member b and waits for a .* if it lasts, terminate" a
+comes_to_show "possible deadlock of 1 wait $member outer and waits for outer lease" outer
+comes_to_show "possible deadlock of 1 wait $member single " single
+comes_to_show 'possible deadlock of 2 waits' first
+shows ' lock first' first && fail "a wait behind a cycle is shown as a member: $(cat out)"
+shows '"deadlock": ?\{ ?"certain": ?false, ?"cycle": ?\[.*"holds": ?\{ ?"key": ?"b",[^}]*"mode": ?"shared" ?\}, ?"waits_for": ?\{ ?"key": ?"a",.*"enclosed": ?true' \
+	--json b || fail "why --json: $(cat out)"
+shows '"deadlock": ?null' --json free || fail "why --json of a free lock: $(cat out)"
+
+logged() { [ "$(cat "$PAXCLUSTER_DIR"/*/log | grep -c 'event=deadlock certain=no')" = 3 ]; }
+until_true "the logs have each cycle once" logged
+[ ! -s said ] || fail "a command has ended: $(cat said)"
+exit $bad

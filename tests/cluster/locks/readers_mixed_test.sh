@@ -1,0 +1,72 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# Readers in shared memory beside the library of 0.2.0, which asks the agent, and through a takeover from the agent of
+# the previous release and back.
+# shellcheck disable=SC2016,SC2153,SC2317
+set -u
+
+old_commit=5f304161
+. tests/cluster/rigs/old_release.sh
+early=$old/build/paxctl old_commit=
+. tests/cluster/rigs/old_release.sh
+if [ "${1:-}" != inside ]; then
+	make_work
+	cp "$old/build/paxshmd" "$work"
+	PAXSHMD=$work/paxshmd "$BUILD/paxcluster" run -n 1 --config keep_ms=600000 -- "$0" inside </dev/null
+	exit
+fi
+
+. tests/cluster/rigs/expect.sh
+
+key=$work/a/catalogue/that/programs/of/two/releases/read/at/the/same/time
+log=$(find "$PAXCLUSTER_DIR" -name '*log' | head -n 1)
+mkfifo go
+
+logged() { [ "$(grep -c "$1" "$log")" -ge "$2" ]; }
+
+# take_over PROGRAM: the agent is killed, and its keeper starts this one.
+take_over() {
+	cp "$1" "$PAXSHMD.new" && mv "$PAXSHMD.new" "$PAXSHMD"
+	served=$(grep -c event=agent.serves "$log")
+	paxcluster kill "$PAXCLUSTER_DIR" 1 >/dev/null
+	until_true 'the next agent' logged event=agent.serves $((served + 1))
+}
+
+# holds PAXCTL: until let_go.
+holds() {
+	rm -f held
+	"$1" lock -s "$key" -- sh -c 'touch held; cat go' 2>holder.err &
+	holder=$!
+	until_true "$1 shares the lock" test -e held
+}
+
+let_go() {
+	: >go
+	wait "$holder" || fail 'a holder has lost its lock'
+}
+
+excludes_writers() {
+	for paxctl in paxctl "$old/build/paxctl" "$early"; do
+		status "$1: a reader with $paxctl" 0 "$paxctl" lock -s -w 10 "$key" -- true
+		"$paxctl" lock -n "$key" -- true 2>/dev/null && fail "$1: a writer with $paxctl has got the lock"
+	done
+}
+
+holds paxctl
+excludes_writers 'the old agent'
+take_over "$BUILD/paxshmd"
+excludes_writers 'after the upgrade'
+let_go
+
+holds paxctl
+excludes_writers 'a reader in shared memory'
+status 'the old ls' 0 "$early" ls
+grep -q shares: out && fail "the reader has asked the agent: $(cat out)"
+status 'the new ls' 0 paxctl ls
+says 'the new ls' 'shares: .* sh$'
+
+take_over "$old/build/paxshmd"
+excludes_writers 'after the downgrade'
+let_go
+exit $bad

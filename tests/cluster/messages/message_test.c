@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Messages from C, with real agents: to names that are started by them, as events, and until a mailbox is full. */
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "tests/cluster/rigs/rig.h"
+
+RIG_SUITE(messaging);
+
+static paxshm_session *on[3]; /* [host] */
+
+static void two_hosts(void)
+{
+	rig_start(&(struct rig_plan){ .voters = 1, .observers = 1 });
+	setenv("PAXSHM_PAXCTL", rig_program("paxctl"), 1);
+	for (unsigned n = 1; n <= 2; n++)
+		on[n] = rig_open(n);
+}
+
+static void end(void)
+{
+	for (unsigned n = 1; n <= 2; n++)
+		cr_assert_eq(paxshm_close(on[n]), 0);
+	rig_end();
+}
+
+/* Asks for mail, as a program does that will come back for it. */
+static void receive_from_now_on(paxshm_session *s)
+{
+	struct paxshm_message none = PAXSHM_INIT(none);
+
+	cr_assert_eq(paxshm_recv(s, &none, 1), -ETIMEDOUT);
+}
+
+/* Of this process, whose session on host 2 gets its mail. */
+static void own_address(char address[static 64])
+{
+	snprintf(address, 64, "pid:%s/%d", rig->host[2].name, (int)getpid());
+}
+
+/* Row 21: a server that answers each message in capitals, started by the first one. */
+Test(message, row_21_message_starts_the_name_that_it_is_for)
+{
+	struct paxshm_child child = { .size = sizeof(child),
+				      .argv = (char *[]){ (char *)rig_program("paxctl"), "recv", "--", "tr", "a-z",
+							  "A-Z", NULL } };
+	struct paxshm_message reply = PAXSHM_INIT(reply);
+	struct paxshm_name n;
+
+	two_hosts();
+	uint64_t deadline = paxshm_deadline_ms(RIG_TIMEOUT_MS);
+	cr_assert_eq(paxshm_name_init(&n, "n", 1, &child), 0);
+	cr_assert_eq(paxshm_name_send(on[1], &n, "no answer", 9, deadline), 0);
+	cr_assert_eq(paxshm_alive(on[1], "n", 1), 1);
+	for (unsigned host = 1; host <= 2; host++) {
+		cr_assert_eq(paxshm_name_call(on[host], &n, "hello", 5, deadline, &reply), 0, "from host %u", host);
+		cr_expect_eq(reply.len, 5);
+		cr_expect_eq(memcmp(reply.bytes, "HELLO", 5), 0);
+		cr_expect_eq(reply.from.host_id, 1, "one program for all");
+	}
+	cr_expect_eq(paxshm_stop(on[2], "n", 1, 0, deadline), 0);
+	end();
+}
+
+Test(message, descriptor_becomes_readable_when_mail_comes)
+{
+	struct paxshm_event event = PAXSHM_INIT(event);
+	struct paxshm_message m = PAXSHM_INIT(m);
+	char address[64];
+
+	two_hosts();
+	receive_from_now_on(on[2]);
+	own_address(address);
+	struct pollfd p = { .fd = paxshm_fd(on[2]), .events = POLLIN };
+	while (paxshm_next_event(on[2], &event) == 1)
+		;
+	cr_assert_eq(poll(&p, 1, 0), 0, "nothing has come yet");
+	for (unsigned from = 1; from <= 2; from++) {
+		cr_assert_eq(paxshm_send(on[from], address, "x", 1), 0);
+		cr_assert_eq(poll(&p, 1, RIG_TIMEOUT_MS), 1, "from host %u", from);
+		cr_assert_eq(paxshm_next_event(on[2], &event), 1);
+		cr_expect_eq(event.kind, PAXSHM_EVENT_MAIL);
+		cr_expect_eq(paxshm_next_event(on[2], &event), 0);
+		cr_expect_eq(paxshm_recv(on[2], &m, 1), 0);
+		cr_expect_eq(m.from.host_id, from);
+	}
+	end();
+}
+
+Test(message, full_mailbox_refuses_and_the_rest_comes_in_order)
+{
+	struct paxshm_message m = PAXSHM_INIT(m);
+	char address[64], said[256];
+	unsigned sent = 0, got = 0;
+	int rc;
+
+	two_hosts();
+	receive_from_now_on(on[2]);
+	own_address(address);
+	while ((rc = paxshm_send(on[1], address, &sent, sizeof(sent))) == 0)
+		sent++;
+	cr_expect_eq(rc, -EAGAIN);
+	cr_expect_eq(sent, 256);
+	rc = rig_paxctl(said, 1, "send", address, "x");
+	cr_expect(rig_exited(rc, 1), "status %x", (unsigned)rc);
+	cr_expect(strstr(said, "mailbox is full"), "%s", said);
+	for (; paxshm_recv(on[2], &m, 1) == 0; got++)
+		cr_assert_eq(memcmp(m.bytes, &got, sizeof(got)), 0, "message %u is another one", got);
+	cr_expect_eq(got, sent);
+	end();
+}
+
+/* They have no link: the leader passes their messages on. */
+Test(message, a_call_between_observers_ends_when_the_receivers_host_dies)
+{
+	struct paxshm_message m = PAXSHM_INIT(m);
+	char address[64];
+
+	rig_start(&(struct rig_plan){ .voters = 1, .observers = 2 });
+	paxshm_session *receiver = rig_open(2);
+
+	receive_from_now_on(receiver);
+	own_address(address);
+	pid_t caller = rig_spawn(
+		-1, -1, (const char *const[]){ "paxctl", "call", "--socket", rig->host[3].socket, address, "x", NULL });
+
+	cr_assert_eq(paxshm_recv(receiver, &m, paxshm_deadline_ms(RIG_TIMEOUT_MS)), 0);
+	rig_kill_host(2);
+	int status = rig_wait(caller);
+
+	cr_expect(WIFEXITED(status) && WEXITSTATUS(status), "status %x", (unsigned)status);
+	paxshm_close(receiver);
+	rig_end();
+}
+
+#define MANY 1000u
+
+/* Of all lengths: empty ones, some of which fill a batch, and the longest, which fits into none. */
+static size_t length_of(size_t i)
+{
+	if (i % 97 == 96)
+		return PAXSHM_MESSAGE_MAX;
+	return i % 31 == 30 ? 3000 : i % 70;
+}
+
+Test(message, many_messages_go_on_behind_a_full_mailbox_and_come_once_and_in_order)
+{
+	static unsigned char bytes[MANY + PAXSHM_MESSAGE_MAX + 1];
+	struct paxshm_message m = PAXSHM_INIT(m);
+	struct iovec messages[MANY + 1];
+	char address[64];
+
+	for (size_t i = 0; i < sizeof(bytes); i++)
+		bytes[i] = (unsigned char)(i * i >> 3);
+	for (size_t i = 0; i < MANY; i++)
+		messages[i] = (struct iovec){ bytes + i, length_of(i) };
+	messages[MANY] = (struct iovec){ bytes, PAXSHM_MESSAGE_MAX + 1 };
+	two_hosts();
+	receive_from_now_on(on[2]);
+	own_address(address);
+	for (unsigned from = 1; from <= 2; from++) {
+		uint64_t requests = rig_requests(from);
+
+		for (size_t got = 0, sent; got < MANY;) {
+			size_t left = MANY - got;
+			int rc = paxshm_send_many(on[from], address, messages + got, left + 1, &sent);
+
+			cr_assert_eq(rc, left > 256 ? -EAGAIN : -EMSGSIZE, "%d", rc);
+			cr_assert_eq(sent, left > 256 ? 256 : left);
+			for (; paxshm_recv(on[2], &m, 1) == 0; got++) {
+				cr_assert_eq(m.len, length_of(got), "message %zu", got);
+				cr_assert_eq(memcmp(m.bytes, bytes + got, m.len), 0, "message %zu", got);
+				cr_assert_eq(m.from.host_id, from);
+			}
+			cr_assert_eq(MANY - got, left - sent);
+		}
+		cr_expect_lt(rig_requests(from) - requests, MANY / 4, "they travel together");
+	}
+	end();
+}

@@ -1,0 +1,81 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# Relays beside a voter and an observer of release 0.4.0, under leaders of both versions, and with an observer that the
+# others cannot reach. Programs on all observers take turns in each of these states.
+# shellcheck disable=SC2016,SC2086,SC2317
+set -u
+
+. tests/cluster/rigs/old_release.sh
+. tests/cluster/rigs/hosts.sh
+
+config=/etc/paxshm/paxshmd.conf
+paxshmd --create-key "$work/key" >/dev/null || exit 1
+{
+	printf '%s\n' 'cluster = "mixed"' 'relay_group = 2'
+	for n in 1 2 3 5 6 7 8; do
+		[ $n -le 3 ] && role=voter || role=observer
+		echo "host \"h$n\" { id = $n  address = \"10.0.0.$n:7411\"  role = $role }"
+	done
+} >"$work/conf"
+
+# Observers 5 and 6 are one group, 7 and 8 another. Hosts 3 and 8 run 0.4.0.
+for n in 1 2 3 5 6 7 8; do
+	add_host h$n 10.0.0.$n
+	cp "$work/conf" "$work/h$n/$config"
+	cp -p "$work/key" "$work/h$n/etc/paxshm/key"
+	[ $n -le 3 ] && first=--bootstrap || first=
+	[ $n = 3 ] || [ $n = 8 ] && program=$old/build/paxshmd || program=paxshmd
+	start h$n "$program" --config $config $first
+done
+for name in $hosts; do
+	until_true "$name serves" on "$name" paxctl status --settled
+done
+
+# take_turns STATE
+take_turns() {
+	echo 0 >"$work/count"
+	programs=
+	for name in h5 h6 h7 h8; do
+		on $name sh -c 'for _ in 1 2 3 4 5; do paxctl lock -w 20 turn -- sh -c "$0" || exit 1; done' \
+			'read -r n <"$work/count"; echo $((n + 1)) >"$work/count"' &
+		programs="$programs $!"
+	done
+	for program in $programs; do
+		wait "$program" || fail "$1: a program had no turn"
+	done
+	[ "$(cat "$work/count")" = 20 ] || fail "$1: the count is $(cat "$work/count")"
+}
+
+# has_relay LEADER: after one more slot. Each key is new, so the lock goes through the log.
+has_relay() {
+	on "$1" paxctl lock -w 20 "key$(date +%s%N)" -- true && grep -q 'event=relay.chosen host=[56]' "$work/$1/log"
+}
+
+leads() { on h1 paxctl leader move "$1" && on h6 paxctl leader | grep -q "$1"; }
+
+# user_seen SENDER RECEIVER: the receiver replies with the sender's uid, if it knows it.
+user_seen() { [ "$(on "$1" paxctl call -w 5 "who-$2" '')" = uid=0 ]; }
+
+for name in h5 h8; do
+	on $name paxctl ensure "who-$name" -- paxctl recv -- sh -c 'echo "uid=$PAXSHM_SENDER_UID"' >/dev/null
+done
+until_true 'a message from a host of 0.4.0 has a user' user_seen h3 h5
+until_true 'a message to a host of 0.4.0 has a user' user_seen h1 h8
+on h1 paxctl stop who-h5 && on h1 paxctl stop who-h8 || fail 'the receivers do not stop'
+
+until_true 'h1 leads' leads h1
+until_true 'h1 has a relay' has_relay h1
+take_turns 'a new leader'
+
+until_true 'h3 leads' leads h3
+take_turns 'a leader of 0.4.0'
+
+until_true 'h2 leads' leads h2
+until_true 'h2 has a relay' has_relay h2
+on h5 ip route add blackhole 10.0.0.6 && on h6 ip route add blackhole 10.0.0.5 || exit 1
+take_turns 'a firewall between two observers'
+
+grep -E 'event=(peer.bad|link.refused.*id is not|suspended|host-down)' "$work"/*/log &&
+	fail 'a host was refused or cut off'
+exit $bad

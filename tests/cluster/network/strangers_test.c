@@ -1,0 +1,310 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Who has no business at an agent's port keeps nobody from it who has. */
+#include <errno.h>
+#include <malloc.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "net/link/link.h"
+#include "net/stream.h"
+#include "shm/sys.h"
+#include "tests/cluster/rigs/counter.h"
+#include "tests/cluster/rigs/crowd.h"
+#include "tests/cluster/rigs/rig.h"
+#include "tests/cluster/rigs/stranger.h"
+#include "tests/net/loop_rig.h"
+#include "tools/paxshmd/config/config.h"
+#include "tools/paxshmd/config/key_file.h"
+
+RIG_SUITE(strangers);
+
+#define CROWD 1000u
+#define SOON_NS (8 * NS_PER_S) /* on a busy machine. What the crowd costs is counted in turns below */
+
+static bool is_linked(unsigned n, unsigned to)
+{
+	struct paxshm_host info = PAXSHM_INIT(info);
+	uint32_t cursor = 0;
+
+	while (paxshm_next_host(rig_watch(n), &cursor, &info) == 1)
+		if (info.id == to)
+			return info.linked;
+	return false;
+}
+
+/* Kills the agent of host n. The next one is linked to the other host soon, whoever else is at the port. */
+static void expect_back(unsigned n)
+{
+	unsigned other = 3 - n;
+	uint64_t until_ns;
+
+	rig_kill_agent(n);
+	rig_back(n);
+	for (until_ns = sys_now_ns() + SOON_NS; !is_linked(n, other) || !is_linked(other, n); rig_nap())
+		cr_assert_lt(sys_now_ns(), until_ns, "the agent of h%u is kept from h%u", n, other);
+}
+
+/* Programs of both hosts share a lock meanwhile. */
+static void expect_no_effect(const char *what, const char *says)
+{
+	struct counter *work = counter_new(what);
+	struct crowd *crowd = crowd_new(1, CROWD, says);
+
+	for (unsigned w = 0; w < 2; w++)
+		counter_work(work, w, 1 + w);
+	counter_wait(work, 50, 1);
+	expect_back(2);
+	expect_back(1);
+	counter_wait(work, 50, 1);
+	crowd_free(crowd);
+	counter_check(work);
+}
+
+Test(strangers, a_thousand_connections_keep_no_host_out)
+{
+	/* Only the observer connects: nobody helps it by knocking from the other side. */
+	rig_start(&(struct rig_plan){ .voters = 1, .observers = 1 });
+	expect_no_effect("silent", "");
+	expect_no_effect("half a handshake", "\x16\x03");
+	rig_end();
+}
+
+/* ---- who is refused, and what is said about it ---- */
+
+/* Starts a host whose configuration has another line for the key. */
+static void start_with(unsigned n, const char *key_line)
+{
+	char command[256], said[256];
+
+	snprintf(command, sizeof(command), "sed -i 's|^key = .*|%s|' %s", key_line, rig_path("cluster.conf"));
+	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "sh", "-c", command, NULL }), 0, "%s", said);
+	rig_start_host(n, true);
+	rig_log_wait(n, "event=agent.serves"); /* it has read that */
+}
+
+static int say(const char *text, size_t len)
+{
+	int fd = stranger_dial(1);
+
+	stranger_say(fd, text, len);
+	return fd;
+}
+
+Test(strangers, who_is_refused_has_one_clear_line_in_each_log)
+{
+	static const struct {
+		unsigned host;
+		const char *says;
+	} lines[] = {
+		{ 1, "host 2 has the key" },
+		{ 2, "is not in the peer's key file: give both hosts the same key file" },
+		{ 1, "the peer does not use TLS, and this host requires it: copy this host's key file there" },
+		{ 3, "this host has no key: copy the peer's key file to this host" },
+		{ 1, "no valid paxshm hello" },
+		{ 1, "sent no hello within" },
+	};
+	char why[CONFIG_WHY], line[128];
+	unsigned voter_before, observer_before;
+	int half;
+
+	rig_start(&(struct rig_plan){ .voters = 1, .observers = 3, .idle = true });
+	rig_start_host(1, true);
+	rig_start_host(4, true);
+	rig_settle(0);
+	/* either may have connected before the other one was ready */
+	voter_before = rig_log_count(1, "event=link.refused");
+	observer_before = rig_log_count(4, "event=link.refused");
+	half = say("\x16\x03\x01", 3);
+	cr_assert_eq(key_file_create(rig_path("another"), why), 0, "%s", why);
+	snprintf(line, sizeof(line), "key = \"%s\"", rig_path("another"));
+	start_with(2, line);
+	start_with(3, "key = none");
+	for (unsigned i = 0; i < 12; i++) {
+		int browser = say("GET / HTTP/1.1\r\nHost: h1\r\n\r\n", 29);
+
+		stranger_expect_end(browser);
+		close(browser);
+	}
+	stranger_expect_end(half); /* meanwhile the other two have tried many times */
+	close(half);
+	for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
+		rig_log_wait(lines[i].host, lines[i].says);
+		cr_expect_eq(rig_log_count(lines[i].host, lines[i].says), 1, "h%u: %s", lines[i].host, lines[i].says);
+	}
+	cr_expect_eq(rig_log_count(1, "event=link.refused"), voter_before + 4);
+	cr_expect_eq(rig_log_count(4, "event=link.refused"), observer_before);
+	for (unsigned n = 2; n <= 3; n++)
+		cr_expect_eq(rig_stop_host(n), 0);
+	rig_end();
+}
+
+/* ---- many hosts at once ---- */
+
+#define OBSERVERS 1000u
+#define SEALED 4u               /* one of so many: the others only spare this test the time for their handshakes */
+#define TURN_NS (NS_PER_MS / 2) /* time passes by turns: how fast this machine is does not matter */
+#define TURNS_MAX 3000u         /* a turn of the leader takes one of them in; a second in vain is 2,000 */
+
+struct end {
+	struct loop *loop;
+	struct links *links;
+	unsigned up;
+};
+
+static uint64_t now_ns = NS_PER_S;
+
+static void on_link(void *context, const struct link_event *event)
+{
+	struct end *e = context;
+
+	e->up += event->kind == LINK_UP;
+	e->up -= event->kind == LINK_DOWN;
+}
+
+static void on_loop(void *context, const struct loop_event *event)
+{
+	links_event(((struct end *)context)->links, event, now_ns);
+}
+
+static void turn(struct end *e)
+{
+	links_tick(e->links, now_ns);
+	links_flush(e->links);
+	cr_assert_eq(loop_turn(e->loop, 0, on_loop, e), 0);
+}
+
+static void open_end(struct end *e, uint16_t self, bool sealed, int listen_fd, const struct link_peer *peers,
+		     unsigned n_peers)
+{
+	struct link_config config = {
+		.hello = { .cluster_id = 1, .voters_id = 1, .from = self, .nonce = self },
+		.peers = peers,
+		.n_peers = n_peers,
+		.listen_fd = listen_fd,
+		.keys = { .n = sealed, .key = { "theirs" } },
+		.insecure = true,
+	};
+
+	*e = (struct end){ 0 };
+	cr_assert_eq(loop_open(&e->loop, LOOP_EPOLL, NULL), 0);
+	cr_assert_eq(links_open(&e->links, e->loop, &config, on_link, e), 0);
+}
+
+static void close_end(struct end *e)
+{
+	links_close(e->links);
+	loop_close(e->loop);
+}
+
+static struct end leader, observers[OBSERVERS];
+
+/* They were linked to an agent that was killed, and try again and again. */
+Test(strangers, a_thousand_observers_come_to_a_restarted_leader_at_once)
+{
+	static struct link_peer peers[OBSERVERS];
+	struct link_peer to = { .host = 1, .dial = true };
+	int fd = listen_somewhere(&to.addresses[0].v4);
+
+	for (unsigned i = 0; i < OBSERVERS; i++) {
+		peers[i].host = (uint16_t)(2 + i);
+		open_end(&observers[i], peers[i].host, i % SEALED == 0, -1, &to, 1);
+		turn(&observers[i]);
+	}
+	open_end(&leader, 1, true, fd, peers, OBSERVERS);
+	for (unsigned turns = 0; leader.up < OBSERVERS; turns++, now_ns += TURN_NS) {
+		cr_assert_lt(turns, TURNS_MAX, "%u of %u are linked", leader.up, OBSERVERS);
+		turn(&leader);
+		for (unsigned i = turns % 8; i < OBSERVERS; i += 8)
+			if (!observers[i].up)
+				turn(&observers[i]);
+	}
+	for (unsigned i = 0; i < OBSERVERS; i++)
+		close_end(&observers[i]);
+	close_end(&leader);
+	close(fd);
+}
+
+/* Opened again when closed. */
+static void stand_about(int *fd, const struct sockaddr_in *at, const char *says)
+{
+	char byte;
+
+	if (*fd >= 0 && recv(*fd, &byte, 1, MSG_DONTWAIT) < 0 && errno == EAGAIN)
+		return;
+	if (*fd >= 0)
+		close(*fd);
+	*fd = connect_to(at);
+	stranger_say(*fd, says, strlen(says));
+}
+
+/* An agent that begins again is one more behind all of them. */
+static void expect_linked_within_a_second(const char *says)
+{
+	struct link_peer observer = { .host = 2 }, to = { .host = 1, .dial = true };
+	int listener = listen_somewhere(&to.addresses[0].v4), crowd[CROWD];
+	uint64_t begun_ns = 0;
+
+	open_end(&leader, 1, true, listener, &observer, 1);
+	memset(crowd, -1, sizeof(crowd));
+	for (unsigned turns = 0; turns < CROWD || !leader.up; turns++, now_ns += TURN_NS) {
+		for (unsigned i = turns % 16; i < CROWD; i += 16)
+			stand_about(&crowd[i], &to.addresses[0].v4, says);
+		if (turns == CROWD) { /* the first have been closed, and are there again */
+			open_end(&observers[0], 2, true, -1, &to, 1);
+			begun_ns = now_ns;
+		}
+		turn(&leader);
+		if (turns >= CROWD)
+			turn(&observers[0]);
+		cr_assert(!begun_ns || now_ns - begun_ns <= NS_PER_S, "%s: kept out",
+			  *says ? "half a handshake" : "silent");
+	}
+	for (unsigned i = 0; i < CROWD; i++)
+		close(crowd[i]);
+	close_end(&observers[0]);
+	close_end(&leader);
+	close(listener);
+}
+
+Test(strangers, a_host_waits_less_than_a_second_behind_a_crowd)
+{
+	expect_linked_within_a_second("");
+	expect_linked_within_a_second("\x16\x03");
+}
+
+/* They have heard a host begin a handshake, and repeat it: who cannot end it costs more than others. */
+Test(strangers, a_crowd_takes_no_more_memory_than_it_may)
+{
+	struct link_peer peer = { .host = 2 };
+	struct tls_keys keys = { .n = 1, .key = { "theirs" } };
+	struct stream_buffer first = { 0 };
+	struct sockaddr_in address;
+	struct tls_context *tls_context;
+	int listener = listen_somewhere(&address), fds[LINK_PENDING_MAX];
+	struct tls_connection *seal;
+	size_t before;
+	char byte;
+
+	cr_assert_eq(tls_context_open(&tls_context, &keys, 1, 2, (char[TLS_REASON_MAX]){ 0 }), 0);
+	cr_assert(seal = tls_dial(tls_context, 1, TLS_SHA256));
+	cr_assert_eq(tls_read(seal, &byte, 1, &first), 0);
+	open_end(&leader, 1, true, listener, &peer, 1);
+	before = mallinfo2().uordblks;
+	for (unsigned i = 0; i < LINK_PENDING_MAX; i++) {
+		fds[i] = connect_to(&address);
+		stranger_say(fds[i], first.bytes, first.len);
+		for (unsigned turns = 0; recv(fds[i], &byte, 1, MSG_DONTWAIT) != 1; turns++) {
+			cr_assert_lt(turns, 1000, "it answers");
+			turn(&leader);
+		}
+	}
+	cr_expect_leq(mallinfo2().uordblks - before, 16u << 20, "as docs/protocol.md says");
+	for (unsigned i = 0; i < LINK_PENDING_MAX; i++)
+		close(fds[i]);
+	stream_release(&first);
+	tls_destroy(seal);
+	tls_context_close(tls_context);
+	close_end(&leader);
+	close(listener);
+}

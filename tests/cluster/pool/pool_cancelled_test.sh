@@ -1,0 +1,85 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# The lock of a killed `paxctl lock` outlasts the programs of its cancelled job. Unless a case says otherwise, the lease
+# is longer than any wait here. All cases run at once; CASE=NAME runs one.
+# shellcheck disable=SC2016,SC2154,SC2317
+. tests/cluster/rigs/hosts.sh
+. tests/cluster/pool/pool.sh
+
+# start POOL LEASE: the jobs POOL-old and POOL-next. The first has a rank that runs until its file is removed.
+start() {
+	serve n1 "$1" --lease "$2" && says "n1.$1" serving
+	job n2 "$1" "$1-old"
+	job n1 "$1" "$1-next"
+	touch "$work/$1.rank"
+	inside "$1-old" sh -c 'while [ -e "$0" ]; do sleep 0.1; done' "$work/$1.rank" &
+}
+
+cancel() {
+	signal_job "$1" TERM 2>/dev/null
+	until_true "the agent of $1 has got SIGTERM" test -e "$(cat "$work/$1/socket").term"
+}
+
+# Kills the processes of the last `hold`, as a batch system does.
+kill_holder() {
+	guard=$(ps -o ppid= -p "$owner" | tr -d ' ')
+	kill -s STOP "$holder" "$guard" && kill -s KILL "$holder" "$guard" "$owner"
+}
+
+# inherits LABEL KEY: that job gets the lock, with the owner-died flag.
+inherits() {
+	inside "$1" paxctl lock -w 60 "$2" -- sh -c '[ -n "$PAXSHM_OWNER_DIED" ]' || fail "$1 does not inherit $2"
+}
+
+only_a_killed_guards_lock_outlasts_the_ranks() {
+	start ranks 600
+	inside ranks-old hold ranks paxctl lock k
+	cancel ranks-old
+	kill_holder
+	inside ranks-old hold name paxctl run name
+	kill_holder
+	until_true 'the name of a killed program is free' inside ranks-next paxctl run -n name -- true
+	inside ranks-old paxctl lock crashed -- sh -c 'kill -s KILL $$'
+	inherits ranks-old crashed
+	kill -s KILL "$(inside ranks-old paxctl status --json | sed -n 's/.*"agent_pid": *\([0-9]*\).*/\1/p')"
+	inside ranks-old paxctl lock -w 60 k2 -- true || fail 'no agent has taken over'
+	! inside ranks-next paxctl lock -w 2 k -- true || fail 'the lock is free while a rank runs'
+	rm "$work/ranks.rank"
+	inherits ranks-next k
+}
+
+a_guard_that_dies_after_its_command_counts_as_killed() {
+	start last 600
+	inside last-old hold last paxctl lock k
+	cancel last-old
+	kill -s KILL "$holder" && wait "$holder"
+	kill -s KILL "$owner"
+	! inside last-next paxctl lock -w 2 k -- true || fail 'the lock is free while a rank runs'
+}
+
+the_lock_stays_at_most_for_a_lease() {
+	start lease 4
+	inside lease-old hold lease paxctl lock --grace 0 k
+	cancel lease-old
+	kill_holder
+	inherits lease-next k
+}
+
+the_agent_waits_a_second_for_sigterm() {
+	start second 600
+	inside second-old hold second paxctl lock k
+	killed_ns=$(date +%s%N)
+	kill_holder
+	inherits second-next k
+	[ $(($(date +%s%N) - killed_ns)) -ge 900000000 ] || fail 'the lock was free at once'
+}
+
+add_host n1 10.9.0.11
+add_host n2 10.9.0.12
+
+set -- only_a_killed_guards_lock_outlasts_the_ranks a_guard_that_dies_after_its_command_counts_as_killed \
+	the_lock_stays_at_most_for_a_lease the_agent_waits_a_second_for_sigterm
+check_cases "$@"
+run_cases "$@"
+exit $bad

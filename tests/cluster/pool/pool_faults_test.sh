@@ -1,0 +1,336 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# Pools whose directory is slow, fails, is purged or is opened to others, and whose voter cannot run or cannot be reached.
+# The suite `membership` simulates the decisions; these cases check the processes that carry them out. All cases run at
+# once; CASE=NAME runs one.
+# shellcheck disable=SC2016,SC2154,SC2317
+. tests/cluster/rigs/hosts.sh
+. tests/cluster/pool/pool.sh
+
+LEASE=6
+
+# With this library each sync takes $SYNC_MS while the file $SLOW exists. The call below $POOL that finds the number
+# $FAILING in the file $CALLS fails with $ERROR.
+${CC:-cc} -shared -fPIC -U_FORTIFY_SOURCE -x c -o "$work/faults.so" - -ldl <<'END' || exit 1
+#define _GNU_SOURCE
+#include <dirent.h>
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+#define NEXT(f) ((__typeof__(f) *)dlsym(RTLD_NEXT, #f))
+static int fails(const char *path)
+{
+	if (!getenv("FAILING") || strncmp(path, getenv("POOL"), strlen(getenv("POOL"))))
+		return 0;
+	int fd = syscall(SYS_openat, AT_FDCWD, getenv("CALLS"), O_WRONLY | O_APPEND | O_CREAT, 0600);
+	int is_due = write(fd, "", 1) == 1 && lseek(fd, 0, SEEK_CUR) == atoi(getenv("FAILING"));
+
+	close(fd);
+	return is_due ? errno = strcmp(getenv("ERROR"), "EIO") ? ESTALE : EIO : 0;
+}
+int open(const char *path, int flags, ...) { return fails(path) ? -1 : NEXT(open)(path, flags, 0600); }
+int __open_2(const char *path, int flags) { return open(path, flags); }
+DIR *opendir(const char *path) { return fails(path) ? NULL : NEXT(opendir)(path); }
+int rename(const char *from, const char *to) { return fails(from) ? -1 : NEXT(rename)(from, to); }
+int link(const char *from, const char *to) { return fails(from) ? -1 : NEXT(link)(from, to); }
+int fsync(int fd)
+{
+	char link[32], path[4096] = "";
+
+	if (getenv("SLOW") && !access(getenv("SLOW"), F_OK))
+		usleep(atoi(getenv("SYNC_MS")) * 1000);
+	sprintf(link, "/proc/self/fd/%d", fd);
+	return readlink(link, path, sizeof(path) - 1) > 0 && fails(path) ? -1 : NEXT(fsync)(fd);
+}
+END
+
+# create HOST NAME: a pool with a short lease, and without a member.
+create() {
+	serve "$1" "$2" --lease $LEASE
+	says "$1.$2" serving
+	stop "$1.$2"
+}
+
+logs() { grep -q -- "$2" "$HOME/.paxshm/$1/log.voter"; }
+count() { on "$1" paxctl job --join "$2" -- paxctl count next; }
+
+# ---- the directory ----
+
+slow_syncs_cost_no_lock_and_depose_no_voter() {
+	export LD_PRELOAD="$work/faults.so" SLOW="$work/slow" SYNC_MS=2200
+	job n1 slow slow.first
+	inside slow.first paxctl value next 5
+	for i in 1 2 3; do
+		job n2 slow slow.$i
+		inside slow.$i hold slow.$i paxctl lock --no-pause "key.$i"
+	done
+	: >"$SLOW"
+	end_job slow.first
+	[ "$(inside slow.1 paxctl count -w 60 next)" = 5 ] || fail 'the counter is lost'
+	rm "$SLOW"
+	has_voter_on slow n2 && ! ls "$HOME/.paxshm/slow/roster.4" 2>/dev/null || fail 'voters have deposed each other'
+	for i in 1 2 3; do let_go slow.$i || fail "the job $i has lost its lock"; done
+	for i in 1 2 3; do end_job slow.$i; done
+}
+
+# Each call of a job that finds the pool without a voter fails once.
+a_passing_error_is_retried() {
+	task n1 passing paxctl job -- paxctl value next 5 2>/dev/null
+	for call in $(seq 26); do
+		pool=$work/passing.$call
+		cp -a "$HOME/.paxshm/passing" "$pool"
+		[ $((call % 2)) = 0 ] && error=EIO || error=ESTALE
+		on n1 env LD_PRELOAD="$work/faults.so" POOL="$pool" CALLS="$work/calls.$call" FAILING="$call" ERROR=$error \
+			paxctl job --join "$pool" -- paxctl count next >"$work/said.$call" 2>&1 &
+		[ $((call % 13)) != 0 ] || wait
+	done
+	for call in $(seq 26); do
+		[ "$(messages "$work/said.$call")" = 5 ] || fail "call $call: $(cat "$work/said.$call")"
+		[ "$(wc -c <"$work/calls.$call")" -ge "$call" ] || fail "call $call was not made"
+	done
+}
+
+a_purge_finds_no_old_file_in_a_pool_that_is_in_use() {
+	task n1 purged paxctl job -- paxctl value next 5 2>/dev/null
+	find "$HOME/.paxshm/purged" -type f -exec touch -d '60 days ago' {} +
+	job n1 purged purged.long
+	find "$HOME/.paxshm/purged" -type f \( -mtime +30 -o -atime +30 \) -delete 2>/dev/null
+	end_job purged.long
+	ls "$HOME"/.paxshm/purged/data.*/reserve >/dev/null || fail 'the reserve was purged'
+	[ "$(count n2 purged)" = 5 ] || fail 'the counter is lost'
+}
+
+a_pool_without_its_owner_file_is_restored_with_values_and_tokens() {
+	create h1 restored
+	job n1 restored restored.before
+	inside restored.before paxctl value next 5
+	last=$(token restored.before)
+	refuses 1 'has its roster and its owner file' h1 paxctl serve restored --force --keep-values
+	end_job restored.before
+	data=$(echo "$HOME"/.paxshm/restored/data.*)
+	rm "$data"/owner/*
+	head -c 70 "$(journal restored)" >"$work/incomplete" && mv "$work/incomplete" "$data/journal.99999"
+	refuses 125 'paxctl serve restored --force --keep-values' n1 paxctl job --join restored -- true
+	[ -z "$(ls "$data/owner")" ] || fail 'a job has created an owner file'
+	refuses 1 'because --keep-values cannot change them' h1 paxctl serve restored --force --keep-values --locks 77
+	serve h1 restored --force --keep-values
+	says h1.restored serving
+	job n2 restored restored.after
+	[ "$(inside restored.after paxctl count next)" = 5 ] || fail 'the counter is lost'
+	rises restored.after
+	end_job restored.after
+	stop h1.restored
+}
+
+a_pool_with_nothing_but_its_journal_is_restored() {
+	create h1 bare
+	on n1 paxctl job --join bare -- paxctl value next 5
+	find "$HOME/.paxshm/bare" -type f ! -name 'journal.*' -delete
+	refuses 69 'paxctl serve bare --force --keep-values' n1 env PAXSHM_POOL=bare setsid -w paxctl lock k -- true
+	serve h1 bare --force --keep-values --lease $LEASE
+	says h1.bare serving
+	[ "$(count n2 bare)" = 5 ] || fail 'the counter is lost'
+	stop h1.bare
+}
+
+is_private() { [ -z "$(find "$1" "$1"/roster.* -prune -perm /077)" ]; }
+
+the_voter_restores_private_modes_but_stops_if_others_can_write() {
+	pool=$HOME/.paxshm/opened
+	create h1 opened
+	job n1 opened opened.job
+	inside opened.job hold opened paxctl lock key 2>"$work/opened.said"
+	chmod -R g+rX "$pool" 2>/dev/null
+	says opened.job "they may have read the pool's key"
+	until_true 'the voter logs it' logs opened event=pool.exposed
+	on n2 paxctl job --join opened -- true || fail 'a new job is refused'
+	until_true 'the directory is private' is_private "$pool"
+	chmod g+w "$pool"
+	wait "$holder"
+	[ $? = 70 ] && grep -q 'other users can write' "$work/opened.said" || fail "$(cat "$work/opened.said")"
+	end_job opened.job
+	chmod -R g=rX "$pool"
+	advice=$(on n2 paxctl job --join opened -- true 2>&1 | grep -o 'chmod [^,]*')
+	$advice && on n2 paxctl job --join opened -- true || fail "the advice \"$advice\" does not work"
+}
+
+# ---- a job that cannot run the voter ----
+
+# cannot_take_over POOL PATTERN COMMAND…: after that command the job on the host POOL cannot run the voter.
+cannot_take_over() {
+	pool=$1 pattern=$2
+	shift 2
+	serve h1 "$pool" --lease $LEASE
+	says "h1.$pool" serving
+	job "$pool" "$pool" "$pool.job"
+	inside "$pool.job" hold "$pool" on "$pool" paxctl lock key 2>"$work/$pool.said"
+	on "$pool" "$@" 2>/dev/null
+	stop "h1.$pool"
+	says "$pool.job" "cannot run the pool's voter: .*$pattern"
+	wait "$holder"
+	[ $? = 70 ] && grep -q "$pattern" "$work/$pool.said" || fail "the command's end: $(cat "$work/$pool.said")"
+	: >"$work/$pool.job/end"
+}
+
+a_read_only_home_is_named() {
+	cannot_take_over readonly 'Read-only file system' mount --bind -o ro "$HOME" "$HOME"
+}
+
+a_full_tmp_is_named() {
+	on fulltmp mount -t tmpfs -o size=64k small /var/lib
+	export job_options='--tmpdir /var/lib'
+	cannot_take_over fulltmp '/var/lib/.*No space left on device' sh -c 'cat /dev/zero >/var/lib/filler'
+}
+
+old_rosters_make_room_under_a_quota_of_files() {
+	disk=$work/quota
+	mkdir "$disk" && on n1 mount -t tmpfs -o nr_inodes=40 quota "$disk"
+	for _ in 1 2 3; do task n1 "$disk/pool" paxctl job -- paxctl value next 5 2>/dev/null; done
+	job n1 "$disk/pool" quota.first
+	job n1 "$disk/pool" quota.second
+	inside quota.second hold quota paxctl lock --no-pause key
+	on n1 sh -c 'cd "$0" && touch $(seq 40)' "$disk" 2>/dev/null
+	end_job quota.first
+	[ "$(inside quota.second paxctl count -w 60 next)" = 5 ] || fail 'the counter is lost'
+	let_go quota || fail 'the job has lost its lock'
+	end_job quota.second
+}
+
+# ---- the network ----
+
+# The host "apart" shares the home directory, and no network with the others.
+a_program_leaves_the_voter_to_a_job_that_cannot_reach_it() {
+	job apart reach notebook
+	inside notebook paxctl value next 5
+	on n2 env SLURM_JOB_ID=7 paxctl job --join reach --interface lo --timeout 6 -- true 2>/dev/null &&
+		fail 'a job without a network has taken the voter'
+	[ "$(on n1 env SLURM_JOB_ID=8 paxctl job --join reach -- paxctl count next)" = 5 ] || fail 'the job is shut out'
+	until_true 'the voter logs it' logs reach event=pool.yielded
+	[ "$(inside notebook paxctl count -w 60 next)" = 6 ] || fail 'the program does not continue'
+	end_job notebook
+}
+
+the_shell_of_salloc_counts_as_a_program() {
+	create h1 salloc
+	hold salloc task apart salloc env SLURM_JOB_ID=6 SLURM_JOB_NODELIST=n2 paxctl lock --pause shell
+	task n1 salloc env SLURM_JOB_ID=8 SLURM_JOB_NODELIST=n1 SLURMD_NODENAME=n1 paxctl lock key -- true ||
+		fail 'the job is shut out'
+	let_go salloc
+}
+
+a_job_with_a_cleared_environment_counts_as_a_job() {
+	create h1 cleared
+	cp "$(command -v timeout)" "$work/slurmstepd"
+	hold cleared task apart cleared paxctl lock --pause driver
+	task n1 cleared "$work/slurmstepd" 60 paxctl lock key -- true || fail 'the job is shut out'
+	let_go cleared
+}
+
+# The name server never answers, and the resolver waits for it far longer than an owner may.
+the_voter_asks_no_name_server() {
+	echo 'hosts: dns' >"$work/nameless/etc/nsswitch.conf"
+	printf 'nameserver 10.9.0.99\noptions timeout:30 attempts:5\n' >"$work/nameless/etc/resolv.conf"
+	on nameless ip neighbour add 10.9.0.99 lladdr 02:00:00:00:00:99 dev eth0
+	task nameless names env PAXSHM_JOB_TIMEOUT=40 paxctl lock key -- true || fail 'the job has got no lock'
+}
+
+a_voter_whose_address_is_gone_gives_way() {
+	job laptop roaming roaming
+	inside roaming hold roaming paxctl lock key
+	on laptop sh -c 'ip address flush dev eth0 && ip address add 10.9.1.1/24 dev eth0'
+	until_true 'the voter has the new address' lists roaming ' 10\.9\.1\.1:'
+	task laptop roaming paxctl lock other -- true || fail 'a new program gets no lock'
+	let_go roaming || fail 'the holder has lost its lock'
+	end_job roaming
+}
+
+a_job_asks_for_the_voter_when_it_has_moved_out_of_reach() {
+	job n1 moved moved.first
+	SLURM_JOB_ID=7 job n2 moved moved.job
+	job login moved moved.notebook
+	inside moved.job hold moved paxctl lock key
+	signal_job moved.job STOP
+	ip link set login nomaster
+	end_job moved.first
+	until_true 'the notebook has the voter' has_voter_on moved login
+	signal_job moved.job CONT
+	until_true 'the job has the voter' has_voter_on moved n2
+	let_go moved || fail 'the job has lost its lock'
+	end_job moved.job
+	end_job moved.notebook
+}
+
+fabric_ports_do_not_hide_the_ethernet() {
+	for n in 1 2 3 4 5 6 7 8 9; do
+		on gpu sh -c "ip link add ib$n up type veth peer name port$n && ip link set port$n up &&
+			ip address add 10.$n.1.1/24 dev ib$n"
+	done
+	until_true 'the ports are up' on gpu sh -c 'ip link show ib9 | grep -q "state UP"'
+	job gpu fabric fabric.first
+	lists fabric ' 10\.1\.1\.1:.* 10\.9\.0\.8:' || fail "the roster: $(roster fabric)"
+	on n1 paxctl job --join fabric -- true || fail 'a node with only Ethernet cannot join'
+	end_job fabric.first
+}
+
+# The voter can publish four addresses. By their kinds alone, it would drop the last of these.
+the_voter_keeps_the_address_of_its_nodes_name() {
+	on crowded sh -ec 'n=0
+		for name in docker0 virbr0 cni0 eth1; do
+			n=$((n + 1))
+			ip link add $name up type veth peer name port$n && ip link set port$n up
+			ip address add 10.$n.3.1/24 dev $name
+		done'
+	echo '10.4.3.1 crowded' >"$work/crowded/etc/hosts"
+	until_true 'the ports are up' on crowded sh -c '[ "$(ip link show | grep -c "state UP")" = 9 ]'
+	job crowded crowded crowded.first
+	lists crowded ' 10\.4\.3\.1:' || fail "the roster: $(roster crowded)"
+	end_job crowded.first
+}
+
+# The files in /sys are those of the kernel's drivers: an adapter with RDMA, and IP over InfiniBand under any name.
+infiniband_comes_before_an_ethernet_port_with_rdma() {
+	on mixed sh -ec 'n=0
+		for name in mgmt0 fast0 ib0; do
+			n=$((n + 1))
+			ip link add $name up type veth peer name port$n && ip link set port$n up
+			ip address add 10.$n.2.1/24 dev $name
+		done
+		mount -t tmpfs net /sys/class/net && cd /sys/class/net
+		mkdir -p mgmt0/device/infiniband fast0/device/infiniband ib0/device/infiniband && touch fast0/pkey'
+	until_true 'the ports are up' on mixed sh -c '[ "$(ip link show | grep -c "state UP")" = 7 ]'
+	job mixed mixed mixed.first
+	lists mixed ' 10\.2\.2\.1:.* 10\.3\.2\.1:.* 10\.1\.2\.1:.* 10\.9\.0\.9:' || fail "the roster: $(roster mixed)"
+	end_job mixed.first
+}
+
+add_host h1 10.9.0.1
+add_host readonly 10.9.0.2
+add_host fulltmp 10.9.0.3
+add_host login 10.9.0.4
+add_host apart 10.9.0.5 && ip link set apart nomaster
+add_host gpu 10.9.0.8
+add_host mixed 10.9.0.9
+add_host n1 10.9.0.11
+add_host n2 10.9.0.12
+add_host nameless 10.9.0.21
+add_host laptop 10.9.0.22
+add_host crowded 10.9.0.23
+
+set -- slow_syncs_cost_no_lock_and_depose_no_voter a_passing_error_is_retried \
+	a_purge_finds_no_old_file_in_a_pool_that_is_in_use a_pool_without_its_owner_file_is_restored_with_values_and_tokens \
+	the_voter_restores_private_modes_but_stops_if_others_can_write a_read_only_home_is_named a_full_tmp_is_named \
+	a_pool_with_nothing_but_its_journal_is_restored \
+	old_rosters_make_room_under_a_quota_of_files a_program_leaves_the_voter_to_a_job_that_cannot_reach_it \
+	the_shell_of_salloc_counts_as_a_program a_job_asks_for_the_voter_when_it_has_moved_out_of_reach \
+	a_job_with_a_cleared_environment_counts_as_a_job the_voter_asks_no_name_server a_voter_whose_address_is_gone_gives_way \
+	the_voter_keeps_the_address_of_its_nodes_name \
+	fabric_ports_do_not_hide_the_ethernet infiniband_comes_before_an_ethernet_port_with_rdma
+check_cases "$@"
+run_cases "$@"
+exit $bad

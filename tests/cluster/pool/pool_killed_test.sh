@@ -1,0 +1,112 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# A pool's voter ends a job that holds nothing without waiting for its lease, also beside jobs of release 0.4.0. The
+# lease is longer than any wait here. All cases run at once; CASE=NAME runs one.
+# shellcheck disable=SC2016,SC2154,SC2317
+. tests/cluster/rigs/old_release.sh
+. tests/cluster/rigs/hosts.sh
+. tests/cluster/pool/pool.sh
+
+# of_old FUNCTION ARGUMENT…: with the programs of 0.4.0.
+of_old() {
+	new_path=$PATH PATH=$old/build:$PATH
+	"$@"
+	PATH=$new_path
+}
+
+# start_pool POOL
+start_pool() { serve n1 "$1" --lease 600 && says "n1.$1" serving; }
+
+id_of() { inside "$1" paxctl status | sed -n 's/^host .*(id \([0-9]*\)).*/\1/p'; }
+has_ended() { grep -q "event=guest.ended host=$2 " "$HOME/.paxshm/$1/log.voter"; }
+has_waiter() { inside "$1" paxctl why k | grep -q 'waits  *host'; }
+
+# kill_job LABEL: all processes stop first, or the agent could leave the pool in order.
+kill_job() {
+	signal_job "$1" STOP
+	signal_job "$1" KILL
+}
+
+# holds LABEL: until let_go LABEL.
+holds() { inside "$1" hold "$1" paxctl lock k; }
+
+# waits LABEL HOLDER: $work/LABEL.got gets "died=" and the owner-died flag.
+waits() {
+	inside "$1" env JOB="$1" paxctl lock k -- sh -c 'echo "died=$PAXSHM_OWNER_DIED" >"$0"' "$work/$1.got" 2>/dev/null &
+	until_true "$1 waits" has_waiter "$2"
+}
+
+# gets_lock LABEL
+gets_lock() {
+	until_true "$1 gets the lock" [ -s "$work/$1.got" ]
+	[ "$(cat "$work/$1.got")" = died= ] || fail "$1 is told that a holder died"
+}
+
+a_killed_waiter_delays_nobody() {
+	start_pool new
+	of_old job n1 new new-holder
+	job n2 new new-waiter
+	job n2 new new-next
+	id=$(id_of new-waiter)
+	holds new-holder
+	waits new-waiter new-holder
+	kill_job new-waiter
+	until_true 'the voter ends the waiter' has_ended new "$id"
+	waits new-next new-holder
+	let_go new-holder
+	gets_lock new-next
+	! grep event=host-down "$HOME/.paxshm/new/log.voter" || fail 'the voter warns'
+}
+
+# The idle job is killed last, so the voter has decided about the others when it ends that one.
+a_holder_and_a_waiter_of_the_old_release_keep_their_leases() {
+	start_pool old
+	job n1 old old-holder
+	of_old job n2 old old-waiter
+	of_old job n2 old old-idle
+	holder_id=$(id_of old-holder) waiter_id=$(id_of old-waiter) idle_id=$(id_of old-idle)
+	holds old-holder
+	waits old-waiter old-holder
+	for label in old-holder old-waiter old-idle; do kill_job $label; done
+	until_true 'the voter ends the idle job' has_ended old "$idle_id"
+	! has_ended old "$holder_id" || fail 'the voter has ended a holder'
+	! has_ended old "$waiter_id" || fail 'the voter has ended a waiter that takes hand-offs'
+	let_go old-holder
+}
+
+# The link stays closed while the keeper cannot start another agent.
+a_live_waiter_that_was_ended_queues_again() {
+	start_pool live
+	job n1 live live-holder
+	job n2 live live-waiter
+	id=$(id_of live-waiter)
+	holds live-holder
+	waits live-waiter live-holder
+	agent=$(inside live-waiter paxctl status --json | sed -n 's/.*"agent_pid": *\([0-9]*\).*/\1/p')
+	keeper=$(ps -o ppid= -p "$agent" | tr -d ' ')
+	kill -s STOP "$keeper" && kill -s KILL "$agent"
+	until_true 'the voter ends the waiter' has_ended live "$id"
+	kill -s CONT "$keeper"
+	let_go live-holder
+	gets_lock live-waiter
+}
+
+an_old_voter_serves_a_waiter_that_ignores_handoffs() {
+	of_old start_pool voter
+	of_old job n1 voter voter-holder
+	job n2 voter voter-waiter
+	holds voter-holder
+	waits voter-waiter voter-holder
+	let_go voter-holder
+	gets_lock voter-waiter
+}
+
+add_host n1 10.9.0.11
+add_host n2 10.9.0.12
+
+set -- a_killed_waiter_delays_nobody a_holder_and_a_waiter_of_the_old_release_keep_their_leases \
+	a_live_waiter_that_was_ended_queues_again an_old_voter_serves_a_waiter_that_ignores_handoffs
+check_cases "$@"
+run_cases "$@"
+exit $bad

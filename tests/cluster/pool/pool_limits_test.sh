@@ -1,0 +1,203 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# Pools in directories that are not theirs alone or have odd rules, and jobs at their limits. All cases run at once;
+# CASE=NAME runs one.
+# shellcheck disable=SC2016,SC2154,SC2317
+. tests/cluster/rigs/hosts.sh
+. tests/cluster/pool/pool.sh
+
+# With this library, the file system below $ODD has the quirk $QUIRK.
+${CC:-cc} -shared -fPIC -U_FORTIFY_SOURCE -x c -o "$work/quirks.so" - -ldl <<'END' || exit 1
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+#define NEXT(f) ((__typeof__(f) *)dlsym(RTLD_NEXT, #f))
+static int has(const char *quirk, const char *path)
+{
+	return strstr(getenv("QUIRK"), quirk) && !strncmp(path, getenv("ODD"), strlen(getenv("ODD")));
+}
+int mkdir(const char *path, mode_t mode)
+{
+	return NEXT(mkdir)(path, mode) ? -1 : has("acl", path) ? NEXT(chmod)(path, 0775) : 0;
+}
+int mkostemp(char *path, int flags)
+{
+	int fd = NEXT(mkostemp)(path, flags);
+
+	if (has("acl", path))
+		fchmod(fd, 0664);
+	return fd;
+}
+int chmod(const char *path, mode_t mode) { return has("fixed", path) ? 0 : NEXT(chmod)(path, mode); }
+int link(const char *from, const char *to)
+{
+	if (has("quota", to))
+		return errno = EDQUOT, -1;
+	return has("symlinks", to) ? symlink(from, to) : NEXT(link)(from, to);
+}
+int fstat(int fd, struct stat *ret)
+{
+	char name[32], path[4096] = "";
+	int rc = syscall(SYS_fstat, fd, ret);
+
+	sprintf(name, "/proc/self/fd/%d", fd);
+	if (!rc && readlink(name, path, sizeof(path) - 1) > 0 && has("mapped", path))
+		ret->st_uid = 4711;
+	return rc;
+}
+int __fxstat(int version, int fd, struct stat *ret) { return fstat(fd, ret); }
+END
+
+export PAXSHM_QUIET=1 PAXSHM_JOB_TIMEOUT=30
+
+# quirk NAME: later commands find it in $pool, which does not exist yet.
+quirk() {
+	pool=$work/$1/pool
+	export LD_PRELOAD="$work/quirks.so" QUIRK="$1" ODD="$work/$1"
+}
+
+# The second job takes the voter over.
+keeps_a_value() {
+	task n1 "$1" paxctl job --timeout 30 -- paxctl value next 5 || fail "no pool is created in $1"
+	[ "$(task n1 "$1" paxctl job --timeout 30 -- paxctl count next)" = 5 ] || fail "the value in $1 is lost"
+	[ -z "$(find "$1" "$1"/roster.* -prune -perm /077)" ] || fail "others can read the key: $(ls -la "$1")"
+}
+
+# lock_fails STATUS PATTERN POOL [WRAPPER…]
+lock_fails() {
+	expected=$1 words=$2 where=$3
+	shift 3
+	refuses "$expected" "$words" n1 env PAXSHM_POOL="$where" "$@" setsid -w paxctl lock key -- true
+}
+
+# job_fails PATTERN [WRAPPER…]: the lines before the last one are the agent's log.
+job_fails() {
+	words=$1
+	shift
+	said=$(on n1 "$@" paxctl job --timeout 30 ${job_options:-} -- true 2>&1 | tail -n 1)
+	echo "$said" | grep -q -- "$words" || fail "$* paxctl job: expected \"$words\", but got: $said"
+}
+
+# ---- the directory ----
+
+an_empty_directory_becomes_private() {
+	for mode in 755 2775; do
+		mkdir -m $mode "$work/empty.$mode" && keeps_a_value "$work/empty.$mode"
+	done
+	[ -g "$work/empty.2775" ] || fail 'the set-group-ID bit is lost'
+}
+
+a_directory_in_use_stays_as_it_is_and_the_advice_works() {
+	mkdir -m 755 "$work/used" && mkdir -m 1777 "$work/public" && : >"$work/used/.notes"
+	lock_fails 69 "as in $work/public/pool\$" "$work/public"
+	lock_fails 69 "as in $work/used/pool\$" "$work/used"
+	refuses 1 "as in $work/used/pool\$" n1 paxctl serve "$work/used" --force
+	[ "$(stat -c %a "$work/used") $(ls -A "$work/used")" = '755 .notes' ] || fail "$(ls -la "$work/used")"
+	keeps_a_value "$work/used/pool"
+}
+
+force_leaves_the_files_of_the_user() {
+	pool=$work/mixed
+	mkdir -m 700 "$pool" && echo mine >"$pool/log.voter" && echo mine >"$pool/log.n1"
+	keeps_a_value "$pool"
+	data=$(echo "$pool"/data.*)
+	echo mine >"$data/journal.1.saved"
+	on n1 sh -c 'echo $$ >"$0.pid" && exec paxctl serve "$0" --force' "$pool" 2>"$pool.said" &
+	until_true 'the server waits for the old leases' grep -q 'admits no host' "$pool.said"
+	kill "$(cat "$pool.pid")" && wait $!
+	! grep 'run paxctl serve' "$pool.said" || fail 'the server is advised to run a server'
+	[ "$(cat "$data"/* "$pool"/log.* | xargs)" = 'mine mine mine' ] || fail "$(ls -lR "$pool")"
+}
+
+an_inherited_acl_works() { quirk acl && keeps_a_value "$pool"; }
+a_mapped_owner_works() { quirk mapped && keeps_a_value "$pool"; }
+links_that_become_symbolic_work() { quirk symlinks && keeps_a_value "$pool"; }
+
+no_key_is_written_where_modes_cannot_change() {
+	quirk acl+fixed
+	lock_fails 69 'choose a file system with modes' "$pool"
+	[ -z "$(ls -A "$pool")" ] || fail "$(ls -la "$pool")"
+}
+
+root_is_refused_the_pool_of_another_user() {
+	keeps_a_value "$work/foreign"
+	chown -R 4711 "$work/foreign" 2>/dev/null || { not_tried "another user's pool (there is only one user here)" && return; }
+	before=$(ls "$work/foreign")
+	lock_fails 69 'belongs to another user (uid 4711)' "$work/foreign"
+	refuses 1 'belongs to another user' n1 paxctl serve "$work/foreign" --force
+	[ "$(ls "$work/foreign")" = "$before" ] || fail "$(ls -la "$work/foreign")"
+}
+
+# ---- limits ----
+
+# A sanitizer reserves terabytes.
+can_limit_memory() {
+	prlimit --as=150000000 paxctl --version >/dev/null 2>&1 && return
+	not_tried 'limits of memory (this build needs more)'
+	return 1
+}
+
+# The shared memory fits, but the agent's own does not.
+too_little_memory_is_named() {
+	can_limit_memory || return 0
+	lock_fails 69 'Cannot allocate memory.*ulimit -v' space prlimit --as=130000000
+	job_fails 'Cannot allocate memory.*ulimit -d' prlimit --data=40000000
+}
+
+a_smaller_size_is_advised_as_it_can_be_set() {
+	can_limit_memory || return 0
+	lock_fails 69 'ulimit -v.*paxctl serve NAME --force and a lower --locks$' small prlimit --as=60000000
+	job_fails 'ulimit -v.*or lower --locks$' prlimit --as=60000000
+}
+
+# The limit does not bind root, so another user runs copies of the programs.
+too_few_processes_are_named() {
+	on n1 install -D -t /run/bin "$BUILD/paxctl" "$BUILD/paxshmd"
+	set -- setpriv --reuid 61234
+	"$@" true 2>/dev/null || set --
+	lock_fails 71 'limit of processes (ulimit -u' /run/none PATH="/run/bin:$PATH" "$@" prlimit --nproc=1
+	job_fails 'limit of processes (ulimit -u' env PATH="/run/bin:$PATH" "$@" prlimit --nproc=1
+}
+
+the_limits_of_files_are_named() {
+	lock_fails 69 'Too many open files.*ulimit -n' few prlimit --nofile=16
+	lock_fails 69 'File too large.*ulimit -f' short prlimit --fsize=0
+}
+
+a_full_tmp_is_not_blamed_on_the_home() {
+	on n1 sh -c 'mkdir /run/full && mount -t tmpfs -o size=4k full /run/full && echo >/run/full/filler'
+	advice='/run/full/.*No space left on device; .* PAXSHM_JOB_TMPDIR or the paxctl option --tmpdir$'
+	lock_fails 69 "$advice" tmp PAXSHM_JOB_TMPDIR=/run/full
+	job_options='--tmpdir /run/full' job_fails "$advice"
+}
+
+a_quota_is_named() {
+	quirk quota
+	lock_fails 69 'Disk quota exceeded; free a few files and megabytes there$' "$pool"
+}
+
+# ---- other advice ----
+
+a_user_name_of_digits_is_pointed_out() {
+	echo '20231234:x:61235:100::/:/bin/sh' >>"$work/n1/etc/passwd"
+	on n1 paxctl --space user-20231234 ls 2>&1 | grep -q 'has user-61235$' || fail 'there is no warning'
+	! on n1 paxctl --space user-61235 ls 2>&1 | grep warning || fail 'a uid gets a warning'
+}
+
+add_host n1 10.9.0.11
+
+set -- an_empty_directory_becomes_private a_directory_in_use_stays_as_it_is_and_the_advice_works \
+	force_leaves_the_files_of_the_user an_inherited_acl_works a_mapped_owner_works links_that_become_symbolic_work \
+	no_key_is_written_where_modes_cannot_change root_is_refused_the_pool_of_another_user too_little_memory_is_named \
+	a_smaller_size_is_advised_as_it_can_be_set too_few_processes_are_named the_limits_of_files_are_named \
+	a_full_tmp_is_not_blamed_on_the_home a_quota_is_named a_user_name_of_digits_is_pointed_out
+check_cases "$@"
+run_cases "$@"
+exit $bad

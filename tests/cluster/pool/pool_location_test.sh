@@ -1,0 +1,195 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# One name means one pool: where a program must not create one, and which variables it obeys. CASE=NAME runs one case.
+# shellcheck disable=SC2016,SC2086,SC2154,SC2317
+. tests/cluster/rigs/hosts.sh
+. tests/cluster/pool/pool.sh
+
+lock='paxctl lock k -- true'
+mount --bind "$work" "$work" # this machine may be a container, on whose root mount jobs create no pool
+add_host n1 10.9.0.11
+add_host n2 10.9.0.12
+
+# With the variables in $shared, every file system calls itself NFS.
+cat >"$work/nfs.c" <<'END'
+#include <sys/syscall.h>
+#include <unistd.h>
+int statfs(const char *path, long *ret) { return syscall(SYS_statfs, path, ret) ? -1 : (*ret = 0x6969, 0); }
+int statfs64(const char *path, long *ret) { return statfs(path, ret); }
+END
+${CC:-cc} -shared -fPIC -o "$work/nfs.so" "$work/nfs.c" || exit 1
+shared="LD_PRELOAD=$work/nfs.so ASAN_OPTIONS=verify_asan_link_order=0"
+
+# declines PATTERN VARIABLE=VALUE… COMMAND…: on n1, in a session of its own, and so with an agent of its own.
+declines() {
+	reason=$1
+	shift
+	refuses 69 "$reason" n1 setsid -w env "$@"
+}
+
+works() { on n1 setsid -w env "$@" >"$work/$name.said" 2>&1 || fail "$*: $(cat "$work/$name.said")"; }
+
+a_batch_job_creates_no_pool_that_only_its_node_sees() {
+	declines 'only this node has' SLURM_JOB_ID=7 PAXSHM_POOL=/run/pool $lock
+	declines 'only this node has' SINGULARITY_CONTAINER=image.sif PAXSHM_POOL="$(on n1 mktemp -d -p /run)" $lock
+	on n1 env PAXSHM_POOL=/run/pool paxctl job --hosts n1,n2 --launcher 'nsenter -t $(cat $work/{host}/pid) -m -n -u' \
+		-- true 2>&1 | grep -q 'only this node has' || fail 'each node of a job has created a pool'
+	on n1 [ ! -e /run/pool ] || fail 'the pool was created'
+	works PAXSHM_POOL=/run/pool paxctl job -- true
+	works PAXSHM_POOL=/run/pool SLURM_JOB_ID=7 $lock
+}
+
+a_scheduler_on_one_machine_needs_no_shared_home() {
+	set -- SLURM_JOB_ID=7 SLURM_SUBMIT_HOST=n1.lab.example PAXSHM_POOL=workstation
+	for other in SLURM_SUBMIT_HOST=n10 SLURM_JOB_NUM_NODES=2 PAXSHM_POOL="$HOME/.paxshm/workstation"; do
+		declines 'only this node has' "$@" "$other" $lock
+	done
+	works "$@" $lock
+}
+
+a_job_is_recognised_without_its_variables() {
+	cp "$(command -v timeout)" "$work/slurmstepd"
+	declines 'only this node has' PAXSHM_POOL=/run/cleared "$work/slurmstepd" 60 $lock
+	for group in /system.slice/slurmstepd.scope/job_7/step_0 /slurm/uid_1/job_7 /pbs_jobs.service/jobid/7 \
+		/lsf/site/job.7 /htcondor/slot1; do
+		echo "0::$group" >"$work/cgroup"
+		declines 'only this node has' PAXSHM_POOL=/run/cleared \
+			unshare -m sh -c 'mount --bind "$0" /proc/$$/cgroup && exec "$@"' "$work/cgroup" $lock
+	done
+}
+
+a_word_means_the_pool_in_the_home_of_the_account() {
+	mkdir "$work/task" "$work/memory" && ln -s "$HOME" "$work/link"
+	works HOME="$work/link" $shared SLURM_JOB_ID=7 PAXSHM_POOL=word $lock
+	works -u HOME PAXSHM_POOL=word paxctl value next 5
+	[ "$(task n2 word paxctl value next)" = 5 ] || fail 'a program without HOME was in another pool'
+	declines "such as $HOME/.paxshm/word" HOME="$work/task" PAXSHM_POOL=word $lock
+	declines "not the account's home" HOME="$work/task" $shared SLURM_JOB_ID=7 PAXSHM_POOL=new $lock
+	for pool in new "$work/unbound"; do
+		declines 'this container has no' $shared SINGULARITY_CONTAINER=image.sif PAXSHM_POOL="$pool" $lock
+	done
+	works $shared SINGULARITY_CONTAINER=image.sif PAXSHM_POOL="$(mktemp -d -p "$work")" $lock
+	declines 'that home is a tmpfs' HOME="$work/memory" PAXSHM_POOL=new \
+		unshare -m sh -c 'mount -t tmpfs home "$HOME" && exec "$@"' sh $lock
+	refuses 125 "not the account's home" n1 env HOME="$work/task" PAXSHM_POOL=word paxctl job -- true
+	[ -z "$(ls -A "$work/task")" ] || fail 'a refusal has left files'
+
+	works HOME="$work/task" PAXSHM_POOL=temporary $lock
+	works HOME="$work/task" $shared SLURM_JOB_ID=7 PAXSHM_POOL="$work/task/.paxshm/word" $lock
+	works HOME="$work/task" $shared SLURM_JOB_ID=7 PAXSHM_POOL=word $lock
+}
+
+# check_image MOUNT: that command mounts a new overlay over an image, whose pool was last run on n2.
+check_image() {
+	root=$work/$name/root
+	mkdir -p "$root" "$work/$name/image"
+	task n2 "$work/$name/image/built" paxctl job -- true 2>/dev/null
+	contained='mount -t tmpfs upper /mnt && mkdir /mnt/upper /mnt/work &&
+		'$1' -o lowerdir=$0/../image,upperdir=/mnt/upper,workdir=/mnt/work "$0" 2>/dev/null && "$@"; set $?; umount -l "$0"; exit $1'
+	on n1 unshare -m sh -c "$contained" "$root" true 2>/dev/null || { not_tried "a pool in an image ($1 fails)" && return; }
+	set -- unshare -m sh -c "$contained" "$root"
+	declines 'only this container has' SLURM_JOB_ID=7 PAXSHM_POOL="$root/new" "$@" $lock
+	declines 'was last run on n2' SLURM_JOB_ID=7 PAXSHM_POOL="$root/built" "$@" $lock
+	works PAXSHM_POOL="$root/new" "$@" paxctl job -- $lock # as in plain Docker
+}
+
+an_overlay_is_local() { check_image 'mount -t overlay overlay'; }
+an_overlay_through_fuse_is_local() { check_image fuse-overlayfs; }
+
+# As under Enroot, the root is a directory of the shared file system, and so is /bound.
+the_root_of_a_container_is_its_own() {
+	root=$work/$name/root
+	mkdir -p "$root/bound" "$root/old" "$work/$name/bound"
+	set -- unshare -m sh -ec 'mount --bind "$0" "$0"; cd "$0"; mount --bind ../bound bound
+		for part in /bin /sbin /lib* /usr /etc /dev /proc /run "$BUILD"; do mkdir -p ".$part"; mount --rbind "$part" ".$part"; done
+		mkdir -p "./$work"; cp "$work/nfs.so" "./$work"; pivot_root . old; exec env PAXSHM_JOB_TMPDIR=/run "$@"' "$root" $shared
+	export BUILD
+	declines 'only this container has' SLURM_JOB_ID=7 PAXSHM_POOL=/pool "$@" $lock
+	works PAXSHM_POOL=/pool "$@" $lock
+	grep -q 'warning: other containers do not share' "$work/$name.said" || fail "no warning: $(cat "$work/$name.said")"
+	works SLURM_JOB_ID=7 PAXSHM_POOL=/pool "$@" $lock
+	works PAXSHM_QUIET=1 PAXSHM_POOL=/quiet "$@" $lock
+	[ ! -s "$work/$name.said" ] || fail "a quiet program says: $(cat "$work/$name.said")"
+	works SLURM_JOB_ID=7 PAXSHM_POOL=/bound/pool "$@" $lock
+	! grep container "$work/$name.said" || fail 'a warning for a directory that was bound'
+}
+
+a_misspelt_name_makes_no_second_pool() {
+	works PAXSHM_POOL=spelt $lock
+	declines 'carriage return' PAXSHM_POOL="$(printf 'spelt\r')" $lock
+	declines 'carriage return' PAXSHM_POOL="$(printf '%s/.paxshm/spelt/\r' "$HOME")" paxctl ls
+	for wrong in 'spelt ' ' spelt' '"spelt"' "'spelt'" '“spelt”'; do
+		declines 'a blank or a quote' PAXSHM_POOL="$wrong" $lock
+	done
+	for wrong in 'spelt # for all' '$spelt' 'my${spelt}' '~spelt'; do
+		declines 'no shell has read' PAXSHM_POOL="$wrong" $lock
+	done
+	declines 'but there is spelt' PAXSHM_POOL=Spelt $lock
+	refuses 1 'but there is spelt' n1 paxctl serve SPELT
+	[ "$(find "$HOME/.paxshm" -maxdepth 1 -iname '*spelt*' | wc -l)" = 1 ] || fail "pools: $(ls "$HOME/.paxshm")"
+
+	job n1 renamed keeps && end_job keeps
+	mv "$HOME/.paxshm/renamed" "$HOME/.paxshm/~\$renamed # "
+	works PAXSHM_POOL='~$renamed # ' $lock
+	works PAXSHM_POOL='run#1~' $lock
+}
+
+variables_that_contradict_each_other_are_an_error() {
+	site=/run/paxshm/agent.sock
+	on n2 sh -ec 'mkdir /run/paxshm; paxshmd --create-key /run/key >/dev/null
+		printf "%s\n" "cluster = site" "locks = 256" "spaces = 2" "priority = normal" "key = \"/run/key\"" \
+			"space lab { gid = 0 }" "host n2 { id = 1  address = \"127.0.0.1:7411\" }" >/run/conf'
+	start n2 paxshmd --config /run/conf --socket $site --state /run/state --bootstrap
+	until_true 'the site runs' on n2 paxctl --space lab value owner site
+	task n2 beside paxctl value owner pool 2>/dev/null
+
+	for other in PAXSHM_SPACE=lab PAXSHM_CLUSTER=site; do
+		for command in "$lock" 'paxctl ls' 'paxctl spaces' 'paxctl run name -- true'; do
+			refuses 69 "unset PAXSHM_POOL .* or ${other%=*} " n2 env PAXSHM_POOL=beside $other $command
+		done
+	done
+	for other in PAXSHM_SPACE=lab PAXSHM_CLUSTER=site PAXSHM_SOCKET=$site; do
+		task n2 beside env $other paxctl job -- true 2>&1 | grep -q "unset ${other%=*}" || fail "paxctl job takes $other"
+		[ "$(task n2 beside env $other paxctl job --join beside -- paxctl value owner)" = pool ] || fail "--join, $other"
+	done
+	[ "$(task n2 beside paxctl --space lab run name -- paxctl value owner)" = site ] || fail 'the space is not passed on'
+	[ "$(task n2 beside paxctl job --private -- env SLURM_JOB_ID=8 paxctl job -- paxctl value owner)" = pool ] ||
+		fail "the variables of the submitter's paxctl job count"
+	for outer in '' another; do
+		task n2 "$outer" paxctl job -- env PAXSHM_POOL=beside $lock 2>&1 | grep -q 'warning: .* not in the pool beside' ||
+			fail "the variable is ignored in silence below a job with PAXSHM_POOL=$outer"
+	done
+	for same in '--private --' '--join another --' '--' "-- env PAXSHM_POOL=$HOME/.paxshm/beside"; do
+		[ -z "$(task n2 beside paxctl job $same $lock 2>&1 | messages)" ] || fail "a warning below paxctl job $same"
+	done
+	! task n2 beside paxctl spaces | grep lab || fail "paxctl spaces lists the site's spaces in a pool"
+	refuses 69 'which has no spaces' n2 env PAXSHM_POOL=beside paxctl spaces remove --force lab
+	[ "$(on n2 paxctl --space lab value owner)" = site ] || fail "the site's space was removed"
+}
+
+job_and_serve_obey_the_variables() {
+	mkdir "$work/t"
+	export PAXSHM_JOB_PORTS=21730-21739 PAXSHM_JOB_INTERFACE=lo PAXSHM_JOB_TMPDIR="$work/t" PAXSHM_QUIET=1
+	job n1 by.job obeys
+	lists by.job ' 127.0.0.1:2173' || fail "paxctl job: $(roster by.job)"
+	grep -q "^$work/t/" "$work/obeys/socket" || fail "the socket is $(cat "$work/obeys/socket")"
+	[ ! -s "$work/obeys/log" ] || fail "a quiet job says: $(cat "$work/obeys/log")"
+	end_job obeys
+	serve n1 by.serve --ports 21740
+	says n1.by.serve serving
+	lists by.serve ' 127.0.0.1:21740' || fail "paxctl serve: $(roster by.serve)"
+	[ -n "$(ls "$work/t")" ] || fail 'paxctl serve ignores PAXSHM_JOB_TMPDIR'
+	stop n1.by.serve
+	PAXSHM_QUIET=No task n1 loud paxctl job -- true 2>&1 | grep -q 'created the pool' || fail 'PAXSHM_QUIET=No silences'
+	PAXSHM_JOB_PORTS=many on n1 paxctl job -- true 2>&1 | grep -q 'PAXSHM_JOB_PORTS=many: expected' || fail 'a wrong range'
+}
+
+set -- a_batch_job_creates_no_pool_that_only_its_node_sees a_scheduler_on_one_machine_needs_no_shared_home \
+	a_job_is_recognised_without_its_variables \
+	a_word_means_the_pool_in_the_home_of_the_account an_overlay_is_local an_overlay_through_fuse_is_local \
+	the_root_of_a_container_is_its_own a_misspelt_name_makes_no_second_pool \
+	variables_that_contradict_each_other_are_an_error job_and_serve_obey_the_variables
+check_cases "$@"
+run_cases "$@"
+exit $bad

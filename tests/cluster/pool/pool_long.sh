@@ -1,0 +1,202 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# The slow tests of pools, such as more jobs than host ids: `make pool-long`. CASE=NAME runs one case; JOINS and AT_ONCE
+# set the number of jobs.
+# shellcheck disable=SC2016,SC2154,SC2317
+. tests/cluster/rigs/hosts.sh
+. tests/cluster/pool/pool.sh
+
+JOINS=${JOINS:-1200} AT_ONCE=${AT_ONCE:-100} VANISH_AT_ONCE=30
+
+voter_agent() { pgrep -P "$(pgrep -x -P "$(owner_pid "$1")" paxshmd)"; }
+descriptors() { find "/proc/$1/fd" -mindepth 1 | wc -l; }
+has_descriptors() { [ "$(descriptors "$1")" -le "$2" ]; }
+# What is allocated. What is resident rises for thousands of jobs, while the agent touches more of its fixed tables.
+memory_kb() { awk '$1 == "VmData:" { print $2 }' "/proc/$1/status"; }
+logged() { cat "$HOME"/.paxshm/many/log.* | wc -l; }
+id_of() { inside "$1" paxctl status | sed -n 's/^host .*(id \([0-9]*\)).*/\1/p'; }
+id_of_server() { sed -n 's/.*guest.linked host=\([0-9]*\) name=h1+serve.*/\1/p' "$HOME/.paxshm/$1/log.voter" | tail -n 1; }
+has_logged_server() { [ "$(grep -c 'guest.linked .*name=h1+serve' "$HOME/.paxshm/$1/log.voter")" -ge "$2" ]; }
+has_ended() { ! kill -0 "$1"; }
+
+# count JOBS AT_ONCE: each job adds one to $work/sum, which would lose additions without the lock.
+count() {
+	seq "$1" | on n1 xargs -P "$2" -I{} paxctl job --join many -- paxctl lock sum -- \
+		sh -c 'n=$(cat "$0"); echo $((n + 1)) >"$0"' "$work/sum" || fail "a job has failed"
+}
+
+ids_are_used_again() {
+	serve h1 many
+	says h1.many serving
+	job n1 many watcher
+	agent=$(voter_agent many)
+	before=$(descriptors "$agent")
+	echo 0 >"$work/sum"
+	count "$AT_ONCE" "$AT_ONCE"
+	count "$JOINS" 8 # the voter allocates a few KiB for each id when that is first used
+	memory=$(memory_kb "$agent") begin=$(date +%s) lines=$(logged)
+	count "$JOINS" 8
+	echo "$JOINS jobs took $(($(date +%s) - begin)) s; the leader's heap grew from $memory to $(memory_kb "$agent") KiB"
+	[ "$(cat "$work/sum")" = $((AT_ONCE + 2 * JOINS)) ] || fail "the sum is $(cat "$work/sum")"
+	kill -0 "$agent" || fail "the leader's agent was replaced"
+	until_true "the leader closes its connections" has_descriptors "$agent" $((before + 2))
+	[ "$(memory_kb "$agent")" -lt $((memory + 2048)) ] || fail "the leader leaks memory"
+	until_true "jobs that have ended are forgotten" is_only_job watcher
+	echo "voter and server logged $(($(logged) - lines)) lines for them"
+	[ $(($(logged) - lines)) -lt $((JOINS / 2)) ] || fail "the log is flooded"
+	end_job watcher
+	stop h1.many
+	[ "$(du -sk "$HOME"/.paxshm/many/data.* | cut -f 1)" -lt 3500 ] || fail "the journal grows: $(ls -l "$(journal many)")"
+}
+
+# Besides paxctl serve.
+is_only_job() { [ "$(inside "$1" paxctl status | grep -c ' observer  ')" = 2 ]; }
+
+# Each job holds a lock when it ends: its processes are killed, or its network goes. Both kinds are more than all ids.
+ids_of_jobs_that_vanish_are_used_again() {
+	serve h1 vanish --lease 1 --locks 1024
+	says h1.vanish serving
+	job n1 vanish observer
+	agent=$(voter_agent vanish)
+	before=$(descriptors "$agent")
+	for ending in killed lost; do
+		for round in $(seq $((JOINS / VANISH_AT_ONCE))); do
+			mkdir "$work/held"
+			nsenter -t "$(cat "$work/lost/pid")" -m -n -u unshare -pf --kill-child --mount-proc sh -c '
+				for i in $(seq "$1"); do
+					paxctl job --join vanish -- paxctl lock "$0/of/a/job/with/a/long/path/$i" -- \
+						sh -c "touch $0/$i; exec sleep 100" &
+				done; wait' "$work/held" "$VANISH_AT_ONCE" 2>/dev/null &
+			node=$!
+			until_true "round $round: the jobs hold their locks" has_files "$work/held" "$VANISH_AT_ONCE"
+			[ $ending = killed ] || ip link set lost down
+			kill -KILL $node
+			wait $node 2>/dev/null
+			until_true "round $round: the jobs are declared down" holds_no_lock observer
+			ip link set lost up
+			rm -r "$work/held"
+		done
+		until_true "the server forgets the jobs that were $ending" is_only_job observer
+		until_true "the server closes their connections" has_descriptors "$agent" $((before + 2))
+	done
+	kill -0 "$agent" || fail "the server's agent was replaced"
+	end_job observer
+	stop h1.vanish
+}
+has_files() { [ "$(find "$1" -type f | wc -l)" = "$2" ]; }
+holds_no_lock() { inside "$1" paxctl ls >"$work/$1/shown" && ! grep -q "^lost.*$work/held" "$work/$1/shown"; }
+
+# Each job has the voter in its turn, and they are many more than the rosters that are kept.
+voters_leave_nothing_behind() {
+	task n1 turns paxctl job -- paxctl value next 0 2>/dev/null
+	for round in $(seq 0 199); do
+		[ "$(on n1 paxctl job --join turns -- paxctl count next)" = "$round" ] || fail "the counter is not at $round"
+	done
+	[ "$(find "$HOME/.paxshm/turns" -type f | wc -l)" -le 37 ] || fail "the directory has: $(ls -R "$HOME/.paxshm/turns")"
+}
+
+a_full_cluster_is_reported() {
+	serve h1 full --lease 1
+	says h1.full serving
+	until_true "the voter logs the server" has_logged_server full 1
+	on n1 reserve_ids "$HOME/.paxshm/full" "$(id_of_server full)" || fail "not all ids were given out"
+	on n1 paxctl job --join full --timeout 8 -- true 2>"$work/said" && fail "a job has found a place"
+	[ "$(grep -c 'the pool full is full: it has room for 1022 nodes' "$work/said")" = 2 ] || fail "$(cat "$work/said")"
+	task n1 full env PAXSHM_JOB_TIMEOUT=120 paxctl lock k -- true 2>"$work/said" || fail "a task does not wait for a place"
+	grep -q '^paxshm: waiting: the pool full is full' "$work/said" || fail "a task waits in silence: $(cat "$work/said")"
+	stop h1.full
+}
+
+# The next voter has declared the suspended job down, and its id is the only one that is not reserved.
+a_suspended_job_joins_again_if_its_id_was_given_away() {
+	serve h1 taken --lease 2
+	says h1.taken serving
+	job n1 taken sleeper
+	id=$(id_of sleeper)
+	agent=$(inside sleeper paxctl status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p')
+	keeper=$(ps -o ppid= -p "$agent")
+	# shellcheck disable=SC2086
+	kill -STOP $keeper "$agent" "${follower:=$(($(ps -o ppid= -p $keeper)))}"
+	stop h1.taken
+	serve h1 taken
+	says h1.taken serving
+	until_true "the job is declared down" grep -q "host-down host=$id " "$HOME/.paxshm/taken/log.voter"
+	on n1 reserve_ids "$HOME/.paxshm/taken" "$id" "$(id_of_server taken)" || fail "not all ids were given out"
+	job n1 taken taker
+	[ "$(id_of taker)" = "$id" ] || fail "the second job has not got the id $id"
+	inside taker paxctl lock k -- cat "$work/taker/end" &
+	holder=$!
+	until_true "the lock is held" inside taker paxctl holder k
+	# shellcheck disable=SC2086
+	kill -CONT "$agent" $keeper "$follower"
+	inside sleeper paxctl lock -w 1 k -- true 2>/dev/null && fail "two hosts with one id hold one lock"
+	until_true "the first job's agent ends" has_ended "$agent"
+	end_job taker
+	wait $holder || fail "the host that had the id has lost its lock"
+	until_true "the first job takes locks again" inside sleeper paxctl lock -n k -- true
+	end_job sleeper
+	stop h1.taken
+}
+
+# As Lustre without the mount option flock, for all files in the home directory.
+a_restart_needs_no_flock() {
+	${CC:-cc} -shared -fPIC -x c -o "$work/no_flock.so" - <<'END' || exit 1
+#include <errno.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+int flock(int fd, int how)
+{
+	struct stat st;
+
+	if (!fstat(fd, &st) && S_ISDIR(st.st_mode)) /* the socket's folder, which is local */
+		return syscall(SYS_flock, fd, how);
+	errno = ENOSYS;
+	return -1;
+}
+END
+	export LD_PRELOAD="$work/no_flock.so"
+	for _ in 1 2; do
+		serve h1 lustre --lease 2
+		says h1.lustre serving
+		stop h1.lustre
+	done
+	unset LD_PRELOAD
+}
+
+# Guests are in no file: a relay learns from the leader where the hosts of its group listen.
+guests_are_fed_through_relays() {
+	serve h1 relays --locks 1024
+	says h1.relays serving
+	for i in $(seq 17); do
+		job n1 relays "a$i"
+		job h2 relays "b$i"
+	done
+	until_true "a relay feeds its group" has_relay
+	until_true "guests of two nodes are linked" guests_are_linked
+	echo 0 >"$work/sum"
+	for i in $(seq 17); do
+		for label in "a$i" "b$i"; do
+			inside "$label" paxctl lock -w 25 sum -- sh -c 'n=$(cat "$0"); echo $((n + 1)) >"$0"' "$work/sum"
+		done
+		end_job "a$i" # the first of them is the relay
+	done
+	[ "$(cat "$work/sum")" = 34 ] || fail "the sum is $(cat "$work/sum")"
+	for i in $(seq 17); do end_job "b$i"; done
+	stop h1.relays
+}
+has_relay() { inside b1 paxctl lock "key$(date +%s%N)" -- true && grep -q relay.chosen "$HOME"/.paxshm/relays/log.*; }
+guests_are_linked() { on n1 ss -tnH state established dst 10.9.0.2 | grep -q .; }
+
+for i in 1 2; do add_host h$i 10.9.0.$i; done
+add_host lost 10.9.0.4
+add_host n1 10.9.0.11
+add_host n2 10.9.0.12
+for name in ${CASE:-ids_are_used_again ids_of_jobs_that_vanish_are_used_again voters_leave_nothing_behind \
+	a_full_cluster_is_reported a_restart_needs_no_flock \
+	a_suspended_job_joins_again_if_its_id_was_given_away guests_are_fed_through_relays}; do
+	echo "$name"
+	$name
+done
+exit $bad

@@ -1,0 +1,104 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# A pool of release 0.3.0 is converted, and that release gets no lock in a pool of this version.
+# All cases run at once; CASE=NAME runs one.
+# shellcheck disable=SC2016,SC2154,SC2317
+old_commit=90e24a91
+. tests/cluster/rigs/old_release.sh
+. tests/cluster/rigs/hosts.sh
+. tests/cluster/pool/pool.sh
+
+# of_old COMMAND…: a command or a function, with the programs of 0.3.0.
+of_old() {
+	new_path=$PATH PATH=$old/build:$PATH join=yes
+	"$@"
+	set -- $?
+	PATH=$new_path join=
+	return "$1"
+}
+
+an_old_job_is_refused() {
+	job n1 new first
+	of_old on n2 timeout 100 paxctl job --join new --timeout 5 -- touch "$work/ran" 2>/dev/null
+	[ ! -e "$work/ran" ] || fail 'a job of 0.3.0 has run'
+	until_true 'the voter says why' grep -qr 'event=peer.bad' "$HOME/.paxshm/new"
+	rises first
+	end_job first
+}
+
+an_old_server_starts_no_second_cluster() {
+	job n1 spare present
+	rises present
+	end_job present
+	of_old serve h1 spare
+	job n2 spare later
+	until_true 'the voter refuses the old server' grep -qr 'event=peer.bad' "$HOME/.paxshm/spare"
+	rises later
+	[ "$(cat "$HOME"/.paxshm/spare/roster.* | grep '^cluster' | sort -u | wc -l)" = 1 ] || fail 'there are two clusters'
+	has_voter_on spare n2 || fail "the roster: $(roster spare)"
+	signal h1.spare TERM
+	end_job later
+}
+
+an_old_server_with_force_stops_the_new_voter_in_time() {
+	serve h2 forced --lease 4
+	says h2.forced serving
+	job n1 forced victim
+	inside victim paxctl lock --grace 0 k -- sh -c 'while touch "$0"; do sleep 0.05; done' "$work/holds" 2>/dev/null &
+	until_true 'the lock is held' [ -e "$work/holds" ]
+	of_old serve h1 forced --force
+	says h1.forced serving
+	of_old on n2 paxctl job --join forced -- paxctl lock k -- sh -c 'rm "$0"; sleep 0.3; [ ! -e "$0" ]' "$work/holds" ||
+		fail 'after --force both clusters grant one lock'
+	ends h2.forced 1
+	: >"$work/victim/end"
+	stop h1.forced
+}
+
+a_pool_is_converted_when_its_servers_have_ended() {
+	of_old serve h1 kept --lease 4
+	says h1.kept serving
+	last=$(of_old on n1 paxctl job --join kept -- paxctl lock k -- printenv PAXSHM_TOKEN)
+	refuses 125 'of release 0.3.0, and its server on h1 may still run' n2 paxctl job --join kept -- true
+	stop h1.kept
+	serve h2 kept
+	says h2.kept serving
+	job n2 kept of_new
+	rises of_new 1
+	has_voter_on kept h2 && lists kept '^lease 4$' || fail "the roster: $(roster kept)"
+	end_job of_new
+	stop h2.kept
+}
+
+a_job_converts_a_pool_whose_server_was_killed_on_its_node() {
+	of_old serve h2 killed --lease 1
+	says h2.killed serving
+	last=$(of_old on n1 paxctl job --join killed -- paxctl lock k -- printenv PAXSHM_TOKEN)
+	signal h2.killed KILL
+	ends h2.killed 137
+	refuses 125 'on h2 may still run' n1 paxctl job --join killed -- true
+	refuses 69 'paxctl serve killed converts it' h2 env PAXSHM_POOL=killed paxctl ls
+	mv "$HOME"/.paxshm/killed/state.* "$work/"
+	refuses 125 'keeps the fencing tokens rising' h2 paxctl job --join killed -- true
+	mv "$work"/state.* "$HOME/.paxshm/killed/"
+	job h2 killed converts
+	rises converts 1
+	lists killed '^lease 30$' || fail "the roster: $(roster killed)"
+	end_job converts
+	serve h2 killed --lease 1
+	says h2.killed 'lease of 30 s, so --lease is ignored'
+	stop h2.killed
+}
+
+add_host h1 10.9.0.1
+add_host h2 10.9.0.2
+add_host n1 10.9.0.11
+add_host n2 10.9.0.12
+
+set -- an_old_job_is_refused an_old_server_starts_no_second_cluster \
+	an_old_server_with_force_stops_the_new_voter_in_time a_pool_is_converted_when_its_servers_have_ended \
+	a_job_converts_a_pool_whose_server_was_killed_on_its_node
+check_cases "$@"
+run_cases "$@"
+exit $bad

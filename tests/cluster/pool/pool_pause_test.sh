@@ -1,0 +1,169 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# What paxctl does while a pool renews no lease. Each case has a pool with one job, and all cases run at once. CASE=NAME
+# runs one.
+# shellcheck disable=SC2016,SC2154,SC2317
+. tests/cluster/rigs/hosts.sh
+. tests/cluster/pool/pool.sh
+
+# begin POOL: the job of that pool, in which the rest of the case runs.
+begin() {
+	pool=$1
+	serve n1 "$pool" --lease 4
+	says "n1.$pool" serving
+	stop "n1.$pool"
+	job n1 "$pool" "$pool"
+	PAXSHM_SOCKET=$(cat "$work/$pool/socket")
+	export PAXSHM_SOCKET
+}
+
+# stall STOP|CONT: the processes that use the directory stand still, as in a file system that hangs.
+stall() { kill -s "$1" "$(ps -o ppid= -p "$(owner_pid "$pool")" | xargs)" "$(owner_pid "$pool")"; }
+
+# start LABEL PAXCTL ARGUMENT…: as hold, with the messages in $work/LABEL.said.
+start() { hold "$@" 2>"$work/$1.said"; }
+has_said() { grep -q -- "$2" "$work/$1.said"; }
+# SIGSTOP stays pending for a shell that waits in vfork(2).
+is_stopped() { grep -qE '^(State:.T|ShdPnd:.*[4-7c-f]....$)' "/proc/$(cat "$work/hold.$1.owner")/status"; }
+is_paused() { has_said "$1" 'paused for up to 5 minutes' && is_stopped "$1"; }
+has_no_lease() { paxctl status | grep -q '^lease *ENDED'; }
+fail_voter() { echo 'the disk is full' | tr '\n' '\0' >"${PAXSHM_SOCKET%/*}/voter-failure"; }
+
+# exits LABEL STATUS [PATTERN]
+exits() {
+	wait "$(cat "$work/hold.$1.holder")" 2>/dev/null
+	status=$?
+	[ $status = "$2" ] && has_said "$1" "${3:-}" || fail "$1 exits with $status: $(cat "$work/$1.said")"
+}
+
+every_form_of_lock_outlasts_a_stall() {
+	begin outlasts
+	start plain paxctl lock plain
+	start permit paxctl lock -j 2 permit
+	start files paxctl lock --file "$work/a" --also "$work/b"
+	start once paxctl once "$work/done"
+	start nested paxctl lock outer -- paxctl lock inner
+	start early paxctl lock early
+	start shares paxctl lock shares --then-shared "touch $work/shared"
+	paxctl lock plain -- true &
+	waiter=$!
+	stall STOP
+	let_go early 3
+	[ $? = 3 ] || fail "a command that ends in a stall has another status: $(cat "$work/early.said")"
+	echo 0 >"$work/hold.shares.status"
+	for label in plain permit files once nested; do until_true "$label is paused" is_paused $label; done
+	until_true 'the lease ends' has_no_lease
+	stall CONT
+	for label in plain permit files once nested shares; do let_go $label || fail "$label: $(cat "$work/$label.said")"; done
+	[ "$(wc -l <"$work/plain.said")" = 1 ] || fail "the pause is not told in one line: $(cat "$work/plain.said")"
+	[ -e "$work/done" ] && [ -e "$work/shared" ] || fail 'the step after a command is missing'
+	wait $waiter || fail 'the waiter has failed'
+}
+
+some_commands_are_terminated() {
+	begin ends
+	ln -s "$(command -v timeout)" "$work/srun"
+	start launcher paxctl lock launcher -- sh -c 'shift; "$0" 600 "$@"' "$work/srun"
+	start unwilling paxctl lock --no-pause unwilling
+	start name paxctl run name
+	start over.unwilling paxctl lock over.unwilling -- paxctl lock --no-pause inner
+	start over.name paxctl lock over.name -- paxctl run inner
+	echo 'shift; trap "echo graceful >&2; exit" TERM; "$@" & wait' >"$work/aprun"
+	start script paxctl lock script -- sh "$work/aprun" # it is stopped before its name is read
+	start cancelled paxctl lock cancelled
+	start finished paxctl lock finished
+	mkfifo "$work/full" && exec 3<>"$work/full" && dd if=/dev/zero of="$work/full" oflag=nonblock 2>/dev/null
+	hold mute paxctl lock mute 2>&3 # its line about the pause blocks
+	mute=$holder
+	start warned paxctl lock warned -- sh -c 'shift; trap "echo warned >&2" TERM; "$@" & while :; do wait; done' sh
+	kill "$holder"
+	until_true 'the command gets SIGTERM' has_said warned warned
+	stall STOP
+	exits launcher 70 'would not stop what srun has launched'
+	exits unwilling 70
+	exits name 70
+	exits over.unwilling 70 'an inner paxctl with --no-pause'
+	exits over.name 70 'an inner paxctl run'
+	exits script 70 graceful
+	exits warned 70
+	for label in cancelled finished; do until_true "$label is paused" is_paused $label; done
+	until_true 'the lease ends' has_no_lease
+	kill "$(cat "$work/hold.cancelled.holder")"
+	exits cancelled 143
+	until_true 'mute is paused' is_stopped mute
+	kill "$mute"
+	until_true 'paxctl ends although its output is blocked' sh -c "! grep '^State:.[^Z]' /proc/$mute/status"
+	kill -KILL "$(cat "$work/hold.finished.owner")"
+	exits finished 137
+}
+
+a_failure_of_the_voter_is_told_instead_of_a_pause() {
+	begin fails
+	start default paxctl lock default
+	start never paxctl lock --no-pause never
+	start service paxctl run service
+	start always paxctl lock --pause always
+	stall STOP
+	fail_voter
+	for label in default never service; do exits $label 70 'cannot run .* voter: the disk is full'; done
+	until_true 'paxctl status has the reason' sh -c 'paxctl status | grep "^cause.*the disk is full"'
+	stall CONT
+	let_go always || fail "--pause does not wait: $(cat "$work/always.said")"
+}
+
+a_failure_of_the_voter_ends_a_pause() {
+	begin later
+	start later paxctl once "$work/never"
+	stall STOP
+	until_true 'the command is paused' is_paused later
+	until_true 'the lease ends' has_no_lease
+	fail_voter
+	exits later 70 'the disk is full'
+}
+
+# has_own_code PID: each page of code that the process has from the FUSE mount is a private copy.
+has_own_code() {
+	awk '/^[0-9a-f]*-/ { is_code = $2 ~ /x/ && /\/mounted\// } is_code && /^Size/ { size += $2 }
+		is_code && /^Anonymous/ { own += $2 } END { exit !size || own != size }' "/proc/$1/smaps"
+}
+
+# Each open of a file on this mount drops its pages, even locked ones.
+a_guard_acts_while_its_own_file_system_hangs() {
+	mkdir "$work/installed" "$work/mounted" && cp "$BUILD/paxctl" "$work/installed"
+	cp "$(ldd "$BUILD/paxctl" | awk '/libc\.so/ { print $3 }')" "$work/installed"
+	bindfs -f "$work/installed" "$work/mounted" 2>/dev/null &
+	server=$!
+	until_true 'bindfs mounts or fails' sh -c "[ -e $work/mounted/paxctl ] || ! grep -s '^State:.[^Z]' /proc/$server/status"
+	[ -e "$work/mounted/paxctl" ] || { not_tried 'paxctl on a file system that hangs (bindfs fails)' && return; }
+	set -- $server
+	begin hangs
+	for label in resident hung; do
+		start $label env LD_LIBRARY_PATH="$work/mounted" "$work/mounted/paxctl" lock $label -- \
+			env -u LD_LIBRARY_PATH sh -c 'shift; exec "$@"' sh
+		guard=$(ps -o ppid= -p "$owner" | xargs)
+		for pid in $holder $guard; do until_true 'the code is copied' has_own_code "$pid"; done
+	done
+	"$work/mounted/paxctl" register --kill --pid "$(cat "$work/hold.resident.owner")" watched >/dev/null
+	until_true 'the watcher copies its code' has_own_code "$(pgrep -x name-watcher)"
+	paxctl unregister watched
+	for file in "$work"/mounted/*; do : <"$file"; done
+	kill -STOP "$1"
+	kill -KILL "$guard"
+	until_true 'paxctl ends with its guard' sh -c "! grep -s '^State:.[^Z]' /proc/$holder/status"
+	stall STOP
+	until_true 'the command is paused' is_paused resident
+	stall CONT
+	kill -CONT "$1"
+	let_go resident || fail "the command does not go on: $(cat "$work/resident.said")"
+	umount -l "$work/mounted"
+}
+
+add_host n1 10.9.0.11
+
+set -- every_form_of_lock_outlasts_a_stall some_commands_are_terminated \
+	a_failure_of_the_voter_is_told_instead_of_a_pause a_failure_of_the_voter_ends_a_pause \
+	a_guard_acts_while_its_own_file_system_hangs
+check_cases "$@"
+run_cases "$@"
+exit $bad

@@ -1,0 +1,39 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# The jobs of release 0.4.0 and of this version share a pool, and each takes the voter over from the other.
+# shellcheck disable=SC2016,SC2154,SC2317
+. tests/cluster/rigs/old_release.sh
+. tests/cluster/rigs/hosts.sh
+. tests/cluster/pool/pool.sh
+
+new_path=$PATH
+
+# job_of RELEASE HOST LABEL
+job_of() {
+	[ "$1" = new ] || PATH=$old/build:$PATH
+	job "$2" both "$3"
+	inside "$3" hold "$3" paxctl lock "key.$3"
+	PATH=$new_path
+}
+
+add_host n1 10.9.0.11
+add_host n2 10.9.0.12
+
+job_of old n1 0
+inside 0 paxctl value next 0
+turn=0 last=0
+for next in 'new n2 end' 'old n1 end' 'new n2 kill' 'old n1 kill'; do
+	# shellcheck disable=SC2086
+	set -- $next
+	test_case=$next before=$turn turn=$((turn + 1))
+	job_of "$1" "$2" $turn
+	rises $turn
+	let_go $before || fail 'a job has lost its lock'
+	if [ "$3" = end ]; then end_job $before; else signal_job $before KILL; fi
+	[ "$(inside $turn paxctl count -w 60 next)" = $before ] || fail 'the counter is lost'
+	has_voter_on both "$2" || fail "the roster: $(roster both)"
+done
+let_go $turn || fail 'the last job has lost its lock'
+end_job $turn
+exit $bad

@@ -1,0 +1,229 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# Short tasks in a pool: how they leave it, and what their time limits count. CASE=NAME runs one case.
+# shellcheck disable=SC2016,SC2086,SC2154,SC2317
+. tests/cluster/rigs/hosts.sh
+. tests/cluster/pool/pool.sh
+
+add_host n1 10.9.0.11
+add_host n2 10.9.0.12
+
+PYTHONPATH=$BUILD/python PYTHONDONTWRITEBYTECODE=1
+export PYTHONPATH PYTHONDONTWRITEBYTECODE
+python=python3 cxx=$work/limited
+python3 -c 'import paxshm' 2>/dev/null || { not_tried 'short tasks in Python (the package does not load)' && python=; }
+${CXX:-c++} -std=c++17 -Ilib -Ilib/cxx -x c++ -o "$cxx" - -x none "$BUILD/libpaxshm.a" -pthread 2>/dev/null <<'END' ||
+#include <cstdlib>
+#include <paxshm.hpp>
+int main(int, char **argv) { return !paxshm::mutex("cxx").try_lock_for(std::chrono::seconds(std::atoi(argv[1]))); }
+END
+	{ not_tried 'short tasks in C++ (the program does not compile)' && cxx=; }
+
+cat >"$work/disturbed.py" <<'END'
+"""disturbed.py timer|join|task TIMEOUT: takes a lock beside a timer's signals or another task, which create "go"."""
+import asyncio, os, pathlib, signal, sys
+import paxshm
+
+how, lock, ticks = sys.argv[1], paxshm.Lock("disturbed", float(sys.argv[2])), []
+
+def tick(*_: object) -> None:
+    ticks.append(None)
+    if len(ticks) == 10:
+        pathlib.Path(__file__).with_name(f"go.{os.getsid(0)}").touch()
+
+async def ticker() -> None:
+    while True:
+        tick()
+        await asyncio.sleep(0.01)
+
+async def main() -> None:
+    other = asyncio.ensure_future(ticker())
+    try:
+        async with lock:
+            pass
+    finally:
+        other.cancel()
+
+if how == "task":
+    sys.exit(asyncio.new_event_loop().run_until_complete(main()))
+signal.signal(signal.SIGCHLD, tick)
+signal.signal(signal.SIGALRM, tick)
+signal.setitimer(signal.ITIMER_REAL, 0.01, 0.01)
+try:
+    if how == "join":
+        paxshm.join(os.environ.pop("PAXSHM_POOL"))
+    with lock:
+        pass
+finally:
+    signal.setitimer(signal.ITIMER_REAL, 0)
+END
+
+# create NAME: outside a job, which may not create a pool in this home.
+create() { task n1 "$1" paxctl job -- paxctl value next 0 2>/dev/null; }
+
+# script NAME TEXT: a batch job.
+script() { task n1 "$1" env SLURM_JOB_ID=7 sh -ec "$2" || fail "the script fails: $2"; }
+
+has_left() { has_no_owner "$1" >/dev/null 2>&1; }
+
+a_short_task_has_left_when_it_exits() {
+	create short
+	for command in 'paxctl lock k -- true' 'paxctl count next; paxctl ls; paxctl count next' \
+		${python:+"$python -c 'import paxshm; lock = paxshm.Lock(\"k\"); lock.acquire(); lock.release()'"}; do
+		script short "$command" >/dev/null
+		has_left short || fail "the voter outlasts: $command"
+	done
+	! grep host-down "$HOME/.paxshm/short/log.voter" || fail 'a task did not leave in order'
+}
+
+# A rank lets the next one exit when it has asked the agent to leave, and keeps its session until all have asked.
+ranks_that_exit_together_leave_in_order() {
+	${CC:-cc} -Ilib -x c -o "$work/rank" - -x none "$BUILD/libpaxshm.a" -pthread <<-'END' || fail 'no ranks'
+		#include <paxshm.h>
+		#include <stdlib.h>
+		#include <unistd.h>
+		static void await(int count) { while (lseek(STDOUT_FILENO, 0, SEEK_END) < count) usleep(1000); }
+		static void arrive(void) { if (write(STDOUT_FILENO, "x", 1) != 1) _exit(1); }
+		static __attribute__((destructor(101))) void stay(void) { arrive(); await(6); }
+		int main(int argc, char **argv)
+		{
+			paxshm_session *s;
+			if (paxshm_open(&s, NULL) || paxshm_lock(s, "k") < 0 || paxshm_unlock(s, "k")) exit(1);
+			arrive();
+			await(3 + atoi(argv[argc - 1]));
+		}
+	END
+	create ranks
+	script ranks "for rank in 0 1 2; do timeout 60 $work/rank \$rank >>$work/barrier & done; wait"
+	has_left ranks || fail 'the voter outlasts the ranks'
+}
+
+# strace stays until the agent has ended: early in a job, and otherwise after it has lingered.
+a_command_opens_one_session_and_reads_no_other_process() {
+	strace -o /dev/null true 2>/dev/null || { not_tried 'system calls (strace does not work)' && return; }
+	create cheap
+	for job in SLURM_JOB_ID=7 ''; do
+		task n1 cheap env $job strace -f -e trace=connect,openat -o "$work/trace" paxctl lock k -- true
+		! grep '"/proc", ' "$work/trace" || fail "the task lists all processes: $job"
+	done
+	task n1 cheap paxctl lock outer -- strace -f -e trace=connect -o "$work/trace" paxctl lock k -- true
+	[ "$(grep -c agent.sock "$work/trace")" = 1 ] || fail "the command's sessions: $(cat "$work/trace")"
+}
+
+# The child has only the socket, and no session yet. A command with the variable has started the agent.
+an_agent_stays_for_the_child_of_a_program_that_has_joined() {
+	[ -n "$python" ] || return 0
+	create child
+	joins='import paxshm, subprocess; paxshm.join("child")
+subprocess.Popen(["sh", "-c", "read -r go && paxctl count next"])'
+	mkfifo "$work/turn"
+	script child "exec 3<>$work/turn
+		paxctl lock k -- sh -c 'env -u PAXSHM_POOL \"\$@\" <&3 >$work/counted' sh $python -c '$joins'
+		echo >&3"
+	until_true 'the child uses the agent' [ -s "$work/counted" ]
+}
+
+a_loop_keeps_its_agent() {
+	create loop
+	script loop 'for i in $(seq 30); do paxctl status | grep ^agent; done' >"$work/agents"
+	# Each gap of seconds, which an overloaded machine may cause, costs four more agents.
+	[ "$(sort -u "$work/agents" | wc -l)" -le 12 ] || fail "the agents of a loop: $(uniq -c "$work/agents")"
+}
+
+an_agent_stays_for_what_remains() {
+	create remains
+	script remains 'paxctl lock outer -- sh -ec "paxctl lock inner -- true; paxctl lock inner -- true"
+		paxctl ensure service -- sleep 600 >/dev/null
+		paxctl alive service
+		paxctl stop service' >/dev/null
+	[ -n "$python" ] || return
+	script remains "$python -c 'import paxshm, ctypes; lock = paxshm.Lock(\"k\"); lock.acquire(); ctypes.CDLL(None).exit(0)'"
+	[ "$(task n2 remains paxctl lock -w 20 k -- printenv PAXSHM_OWNER_DIED)" = 1 ] || fail 'the lock waits for a lease'
+}
+
+ensure_does_not_report_the_program_of_a_killed_job() {
+	serve n2 killed --lease 4
+	says n2.killed serving
+	on n1 env JOB=killed PAXSHM_POOL=killed setsid -w paxctl ensure -a service -- \
+		sh -c 'paxctl publish former && exec sleep 600' >/dev/null
+	signal_job killed STOP
+	signal_job killed KILL
+	address=$(task n2 killed paxctl ensure -a service -- sh -c 'paxctl publish latter && exec sleep 600' 2>/dev/null)
+	[ "$address" = latter ] || fail "the address is $address"
+	stop n2.killed
+}
+
+# slowly COMMAND…: its agent takes longer to start than the command may wait.
+slowly() {
+	said=$(task n1 slow env PAXSHM_PAXSHMD="$work/slow" "$@" 2>&1 >/dev/null) &&
+		[ "${said#pax*: }" = 'waiting: the pool has no voter that answers, or its directory is blocked' ] ||
+		{ echo "FAILED: $*: $said" && exit 1; }
+}
+
+joining_uses_up_no_time_limit_and_is_explained() {
+	printf '#!/bin/sh\nsleep 7\nexec paxshmd "$@"\n' >"$work/slow" && chmod +x "$work/slow"
+	job n2 slow holds
+	inside holds paxctl value next 0
+	inside holds paxctl ensure echo -- paxctl recv -- cat >/dev/null
+	set --
+	for command in 'lock -w 6 k -- true' "once -w 6 $work/marker -- true" 'count -w 6 next' 'value -w 6 next' \
+		'lookup -w 6 echo' 'call -w 6 echo text' 'ensure -w 6 other -- sleep 1' 'job -- true'; do
+		slowly paxctl $command &
+		set -- "$@" $!
+	done
+	for call in ${python:+'Lock("a",6).acquire()' 'FileLock(sys.argv[1],6).acquire()' 'find("echo",timeout=6,ready=False)'}; do
+		slowly $python -W ignore -c "import paxshm, sys; paxshm.$call" "$work/file" &
+		set -- "$@" $!
+	done
+	for how in ${python:+timer task}; do
+		slowly $python "$work/disturbed.py" $how 6 &
+		set -- "$@" $!
+	done
+	[ -z "$cxx" ] || (slowly "$cxx" 6) || bad=1
+	for pid; do wait "$pid" || bad=1; done
+	end_job holds
+}
+
+# The agent starts only when the program has been interrupted ten times.
+an_interrupted_join_continues() {
+	[ -n "$python" ] || return 0
+	printf '%s\n' '#!/bin/sh' 'echo >>"$0.starts"' 'until [ -e "$GO" ]; do sleep 0.05; done' \
+		'exec paxshmd "$@"' >"$work/late"
+	printf '#!/bin/sh\nexec cat 3>&1 >/dev/null\n' >"$work/mute"
+	chmod +x "$work/late" "$work/mute"
+	create continues
+	for how in timer join task; do
+		: >"$work/late.starts"
+		task n1 continues env PAXSHM_PAXSHMD="$work/late" sh -c 'GO=$0/go.$$ timeout 60 "$@"' "$work" \
+			$python "$work/disturbed.py" $how -1 || fail "$how: the program fails"
+		[ "$(wc -l <"$work/late.starts")" = 1 ] || fail "$how: several agents were started"
+		task n1 continues env PAXSHM_PAXSHMD="$work/mute" PAXSHM_JOB_TIMEOUT=1 timeout 60 \
+			$python "$work/disturbed.py" $how -1 2>&1 | grep -q 'not ready within 1 s' ||
+			fail "$how: the join has lost its deadline"
+	done
+}
+
+a_time_limit_ends_the_wait_for_a_closed_pool() {
+	serve n2 closed --force --lease 600
+	says n2.closed 'admits no host'
+	export PAXSHM_QUIET=1
+	# The first command has no limit, and has started the agent that the second one waits for.
+	refuses 75 'timed out: the pool closed admits no host for 602 s' n1 env PAXSHM_POOL=closed setsid -w sh -c '
+		paxctl count next & until grep -qs "$0" /proc/net/unix; do sleep 0.05; done
+		paxctl lock -w 1 k -- true; status=$?; kill $!; exit $status' @paxshm-join
+	for program in ${cxx:+"$cxx 1"} ${python:+"$python -c 'import paxshm; paxshm.Lock(\"k\", 1).acquire()'"} \
+		${python:+"$python $work/disturbed.py timer 1" "$python $work/disturbed.py task 1"}; do
+		task n1 closed sh -c "$program" 2>&1 | grep -q 'admits no host' || fail "$program is not told why"
+	done
+	stop n2.closed
+}
+
+set -- a_short_task_has_left_when_it_exits a_loop_keeps_its_agent an_agent_stays_for_what_remains \
+	ranks_that_exit_together_leave_in_order a_command_opens_one_session_and_reads_no_other_process \
+	an_agent_stays_for_the_child_of_a_program_that_has_joined \
+	ensure_does_not_report_the_program_of_a_killed_job an_interrupted_join_continues \
+	joining_uses_up_no_time_limit_and_is_explained a_time_limit_ends_the_wait_for_a_closed_pool
+check_cases "$@"
+run_cases "$@"
+exit $bad

@@ -1,0 +1,420 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# Pools, on hosts that share a home directory. Each case has a pool of its own, and mostly waits, so all cases run at
+# once. CASE=NAME runs one.
+# shellcheck disable=SC2016,SC2154,SC2317
+. tests/cluster/rigs/hosts.sh
+. tests/cluster/pool/pool.sh
+
+LEASE=4
+KEY=/scratch/projects/climate/ensemble-0042/member-017/restart/atmosphere.nc
+
+# ---- without a server ----
+
+the_variable_is_the_whole_setup() {
+	for reader in ls status "value $KEY" 'lookup name'; do
+		# shellcheck disable=SC2086
+		(refuses 69 'there is no pool in' n1 env PAXSHM_POOL=mine setsid -w paxctl $reader && exit $bad) &
+		readers="${readers:-} $!"
+	done
+	touch "$work/marker"
+	task n1 mine paxctl once "$work/marker" -- false || fail 'once needs an agent although its marker exists'
+	for reader in $readers; do wait "$reader" || bad=1; done
+	[ ! -e "$HOME/.paxshm/mine" ] || fail 'a command that only reads has created the pool'
+
+	for host in n1 n2 h1 h2; do task $host mine paxctl lock "$KEY" -- true 2>>"$work/creators" & done
+	wait
+	[ "$(messages "$work/creators")" = "paxshm: created the pool $HOME/.paxshm/mine" ] ||
+		fail "four jobs at once say: $(cat "$work/creators")"
+	task n1 mine paxctl value next 5
+	before=$(task n1 mine paxctl lock "$KEY" -- printenv PAXSHM_TOKEN)
+	until_true 'the last job leaves the pool' has_no_owner mine
+	[ "$(task n2 mine paxctl count next)" = 5 ] || fail 'the counter has not outlasted the jobs'
+	[ "$(on h1 paxctl job --join mine -- paxctl lock "$KEY" -- printenv PAXSHM_TOKEN)" -gt "$before" ] || fail 'tokens fall'
+	task n1 mine paxctl job --private -- paxctl job -- paxctl status | grep -q '^cluster *job-' || fail '--private joins'
+	task n1 other paxctl job --join mine -- paxctl job -- paxctl value next >/dev/null || fail 'a nested job leaves its pool'
+	refuses 69 'nowhere: no agent' n1 env PAXSHM_POOL=mine PAXSHM_SOCKET=/nowhere paxctl lock k -- true
+	refuses 69 'PAXSHM_POOL=a/b: the name of a pool must be' n1 env PAXSHM_POOL=a/b paxctl lock k -- true
+	refuses 125 'there is no pool in' n1 env PAXSHM_POOL=mine paxctl job --join mien -- true
+}
+
+the_commands_of_one_task_share_one_agent() {
+	task n1 shared sh -ec 'for i in $(seq 100); do paxctl once "$0/$i" -- sh -c "paxctl status | grep ^agent"; done
+		paxctl run server -- sh -c "paxctl publish here && paxctl status | grep ^agent"
+		sleep 600 & paxctl register --pid $! sleeper && paxctl status | grep ^agent && paxctl unregister sleeper; kill $!' \
+		"$work/pieces" >"$work/agents" 2>"$work/agents.err" || fail "a task fails: $(cat "$work/agents.err")"
+	# A new agent is started only after a gap of seconds, which an overloaded machine may cause.
+	[ "$(grep -c . "$work/agents")" = 102 ] && [ "$(sort -u "$work/agents" | wc -l)" -le 5 ] ||
+		fail "the agents of one task: $(sort "$work/agents" | uniq -c)"
+}
+
+# Nobody ends these programs but the end of their job. A stand-by of that job must not start, and one of another job must.
+names_end_with_their_job() {
+	job h1 ending stays
+	task n1 ending paxctl job -- sh -ec 'paxctl ensure plain -- sleep 600
+		paxctl ensure --restart permanent -- sleep 600
+		paxctl run --restart shared -- sleep 600 &
+		paxctl run background -- sleep 600 &
+		sleep 600 & paxctl register --pid $! registered && echo $! >"$0/spared"
+		sleep 600 & paxctl register --kill --pid $! killed
+		paxctl register script
+		until paxctl alive shared && paxctl alive background; do sleep 0.1; done
+		paxctl run background -- touch "$0/started" &
+		env -i PATH="$PATH" PAXSHM_SOCKET="$(cat "$0/socket")" paxctl ensure --restart shared -- sleep 600' \
+		"$work/stays" >"$work/names.out" 2>&1 || fail "the job fails: $(cat "$work/names.out")"
+	for key in plain permanent background registered killed script; do
+		inside stays paxctl run -n $key -- true || fail "the name $key outlasts its job"
+	done
+	kill "$(cat "$work/stays/spared")" || fail 'a program that was registered without --kill is terminated'
+	[ ! -e "$work/stays/started" ] || fail 'a stand-by has started its program after the end of its job'
+	until_true 'the stand-by of another job takes over' runs_on stays shared h1
+
+	# This program needs longer than an agent without names may take to leave. An overloaded machine may need more tries.
+	for try in 1 2 3 failed; do
+		task n1 ending paxctl job -- paxctl ensure -a --grace 1.5 "slow.$try" -- \
+			sh -c 'trap "" TERM && paxctl publish here && sleep 600' >/dev/null
+		inside stays paxctl run -n "slow.$try" -- true && break
+	done
+	[ $try != failed ] || fail 'the name of a program that ignores SIGTERM outlasts its job'
+	end_job stays
+}
+
+# runs_on LABEL NAME HOST
+runs_on() { inside "$1" paxctl lookup "$2" | grep -q "$3"; }
+
+# The first job has the voter. A command holds a lock while that job goes in one way after another.
+locks_outlast_the_job_that_has_the_voter() {
+	next=0
+	for way in ends is_killed is_frozen hangs loses_its_node; do
+		job lost moves "$way"
+		[ $next != 0 ] || inside "$way" paxctl value next 0
+		job n1 moves "holds.$way"
+		has_voter_on moves lost || fail "$way: $(roster moves)"
+		inside "holds.$way" hold "$way" paxctl lock "$KEY"
+		case $way in
+		ends) end_job ends ;;
+		is_killed) signal_job is_killed KILL ;;
+		is_frozen) signal_job is_frozen STOP ;;
+		hangs) kill -STOP "$(pgrep -P "$(pgrep -x -P "$(owner_pid moves)" paxshmd)")" ;; # only the agent: its owner goes on
+		loses_its_node) ip link set lost down && signal_job loses_its_node KILL ;;
+		esac
+		[ "$(inside "holds.$way" paxctl count -w 60 next)" = $next ] || fail "$way: the counter is not at $next"
+		next=$((next + 1))
+		[ $way != hangs ] || end_job hangs # which may have started the next voter, too
+		until_true "$way: the holder's job has the voter" has_voter_on moves n1
+		task n2 moves paxctl job -- paxctl lock -n "$KEY" -- true 2>/dev/null && fail "$way: two jobs hold one lock"
+		if [ $way = is_frozen ]; then
+			signal_job is_frozen CONT
+			[ "$(inside is_frozen paxctl count -w 60 next)" = $next ] || fail 'the former voter serves its own job'
+			next=$((next + 1))
+			end_job is_frozen
+		fi
+		let_go "$way" || fail "$way: the holder has lost its lock"
+		end_job "holds.$way"
+	done
+}
+
+# Its agent runs on, and its guests go on asking it. Kills do not show whether it heeds its limit.
+a_voter_whose_owner_is_stopped_gives_no_number() {
+	job n1 limit former
+	job n2 limit latter
+	inside former paxctl value next 0
+	owner=$(owner_pid limit)
+	follower=$(ps -o ppid= -p "$owner")
+	# shellcheck disable=SC2086
+	kill -STOP $follower "$owner"
+	(until [ -e "$work/enough" ]; do inside former paxctl count -w 1 next; done >"$work/numbers.1" 2>/dev/null) &
+	counts=$!
+	until has_voter_on limit n2; do inside latter paxctl count -w 1 next 2>/dev/null; done >"$work/numbers.2"
+	for _ in 1 2 3 4 5; do inside latter paxctl count -w 60 next; done >>"$work/numbers.2"
+	: >"$work/enough"
+	wait $counts
+	# shellcheck disable=SC2086
+	kill -CONT $follower "$owner"
+	twice=$(sort "$work"/numbers.* | uniq -d | xargs)
+	[ -z "$twice" ] || fail "given twice: $twice"
+	end_job former
+	end_job latter
+}
+
+# The only job's owner stands still, as in a file system that hangs, for longer than a lease.
+a_command_can_wait_for_the_lease() {
+	serve h1 stalls --lease $LEASE
+	says h1.stalls serving
+	stop h1.stalls
+	job n1 stalls patient
+	inside patient hold paused paxctl lock --pause "$KEY"
+	paused=$owner
+	inside patient hold cancelled paxctl lock --pause "$KEY.cancelled" 2>/dev/null
+	cancelled=$holder
+	inside patient hold ended paxctl lock --no-pause "$KEY.other" 2>/dev/null
+	kill -STOP "$(owner_pid stalls)"
+	wait "$holder"
+	[ $? = 70 ] || fail 'a command with --no-pause has outlasted the lease'
+	until_true 'the command is stopped' grep -qE '^(State:.T|ShdPnd:.*[4-7c-f]....$)' "/proc/$paused/status" # or in vfork(2)
+	kill "$cancelled"
+	wait "$cancelled" && fail 'a command that was cancelled during its pause has succeeded'
+	sleep $LEASE
+	kill -CONT "$(owner_pid stalls)"
+	let_go paused || fail 'the command has lost its lock'
+	end_job patient
+}
+
+a_faulty_journal_is_never_a_new_start() {
+	job n1 damaged counts
+	file=$(journal damaged)
+	inside counts paxctl value next 0
+	before_counts=$(wc -c <"$file")
+	inside counts sh -c 'for i in 1 2 3; do paxctl count next; done' >/dev/null
+	await_owner_round damaged # the voter has a grant to read
+	end_job counts
+	cp "$file" "$work/journal"
+	refused() {
+		refuses 125 "$1" n1 paxctl job --join damaged -- true
+		refuses 69 "$1" n2 env PAXSHM_POOL=damaged setsid -w paxctl lock k -- true
+		cp "$work/journal" "$file"
+	}
+	printf 'wrong' | dd of="$file" bs=1 seek=200 conv=notrunc status=none && refused 'is damaged; paxctl serve damaged --force'
+	truncate -s "$before_counts" "$file" && refused 'it was truncated'
+	printf '\2' | dd of="$file" bs=1 seek=16 conv=notrunc status=none && refused 'install paxshm [0-9.]* here, too'
+	rm "$file" && refused 'cannot read .*journal.*: No such file'
+	printf 'half a batch' >>"$file"
+	[ "$(on n1 paxctl job --join damaged -- paxctl count next)" = 3 ] || fail 'a torn last batch loses the counter'
+	rm "$HOME"/.paxshm/damaged/data.*/owner/*
+	refuses 125 "the pool's file in .* is missing" n1 paxctl job --join damaged -- true
+	rm "$HOME"/.paxshm/damaged/roster.*
+	refuses 69 'roster.* are gone' n1 env PAXSHM_POOL=damaged setsid -w paxctl lock k -- true
+}
+
+the_jobs_of_a_pool_that_was_removed_are_told() {
+	serve h1 removed --lease $LEASE
+	says h1.removed serving
+	job n1 removed orphan
+	rm -r "$HOME/.paxshm/removed"
+	says orphan 'directory .*/removed was removed'
+	ends h1.removed 1
+	: >"$work/orphan/end"
+}
+
+a_pool_outlasts_a_full_disk() {
+	disk=$work/small
+	mkdir "$disk" && on n1 mount -t tmpfs -o size=8m small "$disk"
+	job n1 "$disk/pool" filler
+	inside filler paxctl value next 0
+	on n1 sh -c 'cat /dev/zero >"$0"' "$disk/results" 2>/dev/null
+	last=$(inside filler sh -c 'for i in $(seq 40); do paxctl count -w 60 next; done' | tail -n 1)
+	[ "$last" = 39 ] || fail "on a full disk the counter stops at $last"
+	end_job filler
+	on n1 sh -c 'cat /dev/zero >>"$0"' "$disk/results" 2>/dev/null
+	refuses 125 'No space left on device' n1 paxctl job --join "$disk/pool" -- true
+	on n1 rm "$disk/results"
+	[ "$(on n1 paxctl job --join "$disk/pool" -- paxctl count next)" = 40 ] || fail 'the counter is lost'
+}
+
+# ---- paxctl serve ----
+
+jobs_share_locks_and_know_each_other_by_name() {
+	serve h1 names
+	says h1.names serving
+	job n1 names first
+	job n1 names second
+	job n2 names third
+	inside second paxctl lock k -- cat "$work/third/end" &
+	until_true "the lock is held" is_held third k
+	inside third paxctl lock -n k -- true 2>/dev/null && fail "two jobs hold one lock"
+	name=$(inside second paxctl status | sed -n 's/^host *\([^ ]*\) .*/\1/p')
+	case $name in n1+[0-9]*) ;; *) fail "the second job on n1 is called $name" ;; esac
+	on h2 paxctl job --join names -- paxctl ls | grep -qF "$name" || fail "a later job does not see who holds the lock"
+	lists_three() { [ "$(inside first paxctl status | grep -cE '^(n1|n1\+[0-9]+|n2) +[0-9]+ +observer')" = 3 ]; }
+	eventually lists_three || fail "the hosts of a job: $(inside first paxctl status)"
+	PAXSHM_SOCKET=$(cat "$work/first/socket") paxctl recv -w 25 >"$work/received" &
+	receiver=$!
+	until_true "a message reaches pid:n1" inside third paxctl send "pid:n1/$receiver" hello
+	wait $receiver
+	grep -q hello "$work/received" || fail "the message to pid:n1 was lost"
+	until_true "the voter logs the address of n2" \
+		grep -q 'event=guest.linked .*name=n2 address=10.9.0.12:' "$HOME/.paxshm/names/log.voter"
+	end_job third
+	end_job second
+	end_job first
+	refuses 1 'already running on h1, as process' h1 paxctl serve names
+	refuses 1 'created with --locks 16384 --lease 30' h2 paxctl serve names --locks 7
+	signal h1.names HUP
+	on n1 paxctl job --join names -- paxctl lock -n k -- true || fail "the lock of an ended job is not free after SIGHUP"
+	stop h1.names
+	[ "$(wc -l <"$work/h1.names/log")" = 1 ] || fail "the server printed: $(cat "$work/h1.names/log")"
+	on n1 paxctl job --join names -- true || fail "a job does not continue the pool"
+}
+
+# An NFS client forgets that the folder was absent only when it is made to ask its server about the parent.
+a_job_that_comes_before_the_server_asks_the_file_server_again() {
+	strace -o /dev/null true 2>/dev/null || return 0
+	mkdir -p "$HOME/.paxshm"
+	refuses 125 'there is no pool in' n1 strace -f -s 999 -e trace=statx -o "$work/calls" paxctl job --join early -- true
+	[ "$(grep -c "\"$HOME/.paxshm\", AT_STATX_FORCE_SYNC" "$work/calls")" -ge 2 ] || fail "not at each try"
+}
+
+servers_follow_each_other() {
+	serve h1 twice --ports 7000
+	serve h2 twice --ports 7000
+	says h1.twice serving
+	says h2.twice serving
+	[ "$(cat "$HOME"/.paxshm/twice/roster.* | grep '^cluster' | sort -u | wc -l)" = 1 ] || fail "two pools were created"
+	if has_voter_on twice h1; then first=h1 second=h2; else first=h2 second=h1; fi
+	on n1 paxctl job --join twice -- paxctl value next 5
+	signal "$first.twice" KILL
+	until_true "the other server takes the voter" has_voter_on twice "$second"
+	lists twice ':7000' || fail "--ports is ignored: $(roster twice)"
+	[ "$(on n1 paxctl job --join twice -- paxctl count next)" = 5 ] || fail "the counter is lost"
+	stop "$second.twice"
+}
+
+# The old owner stands still, as in a home directory that hangs, while its agent and its job run.
+a_voter_that_does_not_read_the_roster_renews_no_lease() {
+	serve h1 hangs --lease $LEASE
+	says h1.hangs serving
+	job n1 hangs blind
+	inside blind paxctl lock --grace 0 "$KEY" -- sh -c 'while touch "$0"; do sleep 0.05; done' "$work/blind/holds" &
+	until_true "the old cluster's lock is held" [ -e "$work/blind/holds" ]
+	follower=$(inside blind paxctl status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p' | xargs ps -o ppid= -p | xargs ps -o ppid= -p)
+	# shellcheck disable=SC2086
+	kill -STOP $follower "${owner:=$(owner_pid hangs)}"
+	serve h2 hangs --force --lease $LEASE
+	says h2.hangs serving
+	on n2 paxctl job --join hangs -- paxctl lock "$KEY" -- sh -c 'rm "$0"; sleep 0.3; [ ! -e "$0" ]' "$work/blind/holds" ||
+		fail "after --force the old and the new cluster grant one lock"
+	# shellcheck disable=SC2086
+	kill -CONT $follower "$owner"
+	ends h1.hangs 1
+	: >"$work/blind/end"
+	stop h2.hangs
+}
+
+a_server_stops_when_its_folder_is_restored() {
+	serve h1 restored --lease $LEASE
+	says h1.restored serving
+	stop h1.restored
+	serve h1 restored
+	says h1.restored serving
+	await_owner_round restored # an owner that has not read its own roster yet would only write it again
+	rm "$HOME/.paxshm/restored/roster.3"
+	ends h1.restored 1
+	says h1.restored 'has reverted to an earlier state'
+}
+
+# The host "apart" shares the home directory, and no network with the others.
+a_voter_behind_a_partition_is_not_replaced() {
+	serve apart parted --lease 10
+	says apart.parted serving
+	job apart parted near
+	before=$(roster parted)
+	(
+		refuses 125 'the voter of the pool parted on apart does not answer' n1 paxctl job --join parted -- true
+		exit $bad
+	) &
+	far=$!
+	refuses 1 'on apart does not answer' h1 paxctl serve parted
+	wait $far || bad=1
+	[ "$(roster parted)" = "$before" ] || fail "a job that was refused has changed the roster"
+	rises near
+
+	inside near paxctl lock --grace 0 k -- sh -c 'while touch "$0"; do sleep 0.05; done' "$work/holds" 2>/dev/null &
+	until_true "the old cluster's lock is held" [ -e "$work/holds" ]
+	serve h1 parted --force --lease $LEASE
+	says h1.parted 'warning: --force'
+	on n1 paxctl job --join parted -- paxctl lock k -- sh -c 'rm "$0"; sleep 0.3; [ ! -e "$0" ]' "$work/holds" ||
+		fail "after --force the old and the new cluster grant one lock"
+	ends apart.parted 1
+	says apart.parted 'on h1 has replaced the pool parted'
+	says near 'on h1 has replaced the pool parted'
+	: >"$work/near/end"
+	roster parted | grep -qF "$(echo "$before" | grep '^key')" && fail "--force has kept the key"
+	rm -r "$HOME/.paxshm/parted"
+	ends h1.parted 1
+}
+
+# The old lease is so long that no server here can finish the wait for it.
+an_interrupted_force_still_waits() {
+	serve h1 forced --lease 600
+	says h1.forced serving
+	stop h1.forced
+	for force in --force '' --force; do
+		# shellcheck disable=SC2086
+		serve h1 forced $force --lease 1
+		says h1.forced 'no host for 602 s'
+		[ -n "$force" ] || ! on n1 paxctl job --join forced --timeout 2 -- true 2>/dev/null || fail "a job has joined"
+		stop h1.forced
+	done
+	sed -i '$d' "$(find "$HOME/.paxshm/forced" -name 'roster.*' | sort -V | tail -n 1)"
+	serve h1 forced --force --lease 1
+	says h1.forced 'no host for 602 s'
+	stop h1.forced
+	rm -r "$HOME/.paxshm/forced"
+	serve h1 forced --force --lease 500
+	says h1.forced 'no host for 502 s'
+	stop h1.forced
+}
+
+# The first address of "split" is one that no other host reaches, and that answers nothing.
+a_job_uses_the_address_that_it_reaches() {
+	serve split reach
+	says split.reach serving
+	on n2 paxctl job --join reach -- paxctl lock k -- true || fail "a job does not find the second address"
+	lists reach ' 10.8.0.1:[0-9]* 10.9.0.7:' || fail "the roster: $(roster reach)"
+	stop split.reach
+}
+
+a_server_needs_no_standard_error() {
+	on h1 sh -c 'exec paxctl serve mute 2>&-' &
+	until_true "the pool is created" lists mute '^founded yes'
+	kill $(($(ps -o ppid= -p "$(owner_pid mute)")))
+	wait $! || fail "the server has ended with $?"
+}
+
+faulty_files_are_refused() {
+	folder=$HOME/.paxshm/faulty
+	serve h1 faulty --lease $LEASE
+	says h1.faulty serving
+	stop h1.faulty
+	for path in "$folder" "$folder/roster.2"; do
+		chmod g+r "$path"
+		refuses 125 "other users can read $path," n1 paxctl job --join faulty -- true
+		refuses 1 "chmod -R go= $folder," h1 paxctl serve faulty
+		chmod go= "$path"
+	done
+	sed -i '$d' "$folder/roster.2"
+	refuses 125 'roster.2 is damaged' n1 paxctl job --join "$folder" -- true
+	refuses 1 'is damaged; create a new pool with paxctl serve faulty --force' h1 paxctl serve faulty
+	serve h1 faulty --force --lease $LEASE
+	says h1.faulty serving
+	on n1 paxctl job --join faulty -- true || fail "--force does not replace a damaged roster"
+	stop h1.faulty
+	refuses 1 'the interface eth9 does not exist' h1 paxctl serve faulty --interface eth9
+	for wrong in '' 'a/b' 'a b' 'a --lease 0' 'a --ports 9-1' 'a --rdma yes' 'a --locks 1x'; do
+		# shellcheck disable=SC2086
+		on h1 paxctl serve $wrong 2>/dev/null
+		[ $? = 64 ] || fail "paxctl serve $wrong is not a usage error"
+	done
+}
+
+add_host h1 10.9.0.1
+add_host h2 10.9.0.2
+add_host lost 10.9.0.4
+add_host apart 10.9.0.5 && ip link set apart nomaster
+add_host split 10.8.0.1 && on split ip address add 10.9.0.7/24 dev eth0
+add_host n1 10.9.0.11
+add_host n2 10.9.0.12 && on n2 ip route add 10.8.0.0/24 via 10.9.0.99
+
+set -- the_variable_is_the_whole_setup the_commands_of_one_task_share_one_agent names_end_with_their_job \
+	locks_outlast_the_job_that_has_the_voter a_voter_whose_owner_is_stopped_gives_no_number \
+	the_jobs_of_a_pool_that_was_removed_are_told \
+	a_command_can_wait_for_the_lease a_faulty_journal_is_never_a_new_start a_pool_outlasts_a_full_disk \
+	a_job_that_comes_before_the_server_asks_the_file_server_again \
+	jobs_share_locks_and_know_each_other_by_name servers_follow_each_other a_voter_behind_a_partition_is_not_replaced \
+	a_voter_that_does_not_read_the_roster_renews_no_lease a_server_stops_when_its_folder_is_restored \
+	an_interrupted_force_still_waits a_job_uses_the_address_that_it_reaches a_server_needs_no_standard_error \
+	faulty_files_are_refused
+check_cases "$@"
+run_cases "$@"
+exit $bad

@@ -1,0 +1,153 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# What a program says while it waits in a pool, and what paxctl shows of such a wait. Each case has a pool with jobs that
+# have only the variable, and all cases run at once. CASE=NAME runs one.
+# shellcheck disable=SC2016,SC2154,SC2317
+. tests/cluster/rigs/hosts.sh
+. tests/cluster/pool/pool.sh
+
+export PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
+unset PAXSHM_QUIET
+cat >"$work/wait.py" <<'END'
+import asyncio, sys, threading, paxshm
+
+def lock():
+    with paxshm.Lock("k"):
+        pass
+
+def threads():
+    for _ in range(3):
+        threading.Thread(target=lock).start()
+
+def file():
+    with paxshm.FileLock(sys.argv[2]):
+        pass
+
+def task():
+    async def wait():
+        async with paxshm.Lock("k"):
+            pass
+    asyncio.new_event_loop().run_until_complete(wait())
+
+globals()[sys.argv[1]]()
+END
+python_forms='threads file task'
+if ! python3 -c 'import paxshm' 2>/dev/null; then
+	not_tried 'waits of Python (make python)'
+	python_forms=
+fi
+
+# begin POOL: the pool of this case. It exists before a job uses it, because no job creates one on a local disk.
+begin() {
+	pool=$1 here=$work/$1
+	mkdir "$here"
+	serve login "$pool"
+	says "login.$pool" serving
+}
+
+# submit HOST ID COMMAND…: a job in the background. Its messages go to $here/ID.
+submit() {
+	node=$1 id=$2
+	shift 2
+	task "$node" "$pool" env JOB="$pool.$id" SLURM_JOB_ID="$id" "$@" 2>"$here/$id" &
+}
+
+on_login() { task login "$pool" "$@"; }
+shows() { pattern=$1 && shift && on_login paxctl "$@" | grep -q -- "$pattern"; }
+is_published() { until_true "job $2 is published" on "$1" paxctl --job "$2" why "paxshm.starter/0/$1 job"; }
+is_silent() { [ -z "$(messages "$here/$1")" ] || fail "job $1 is not silent: $(cat "$here/$1")"; }
+
+# tells ID PATTERN: that job prints this line and no other.
+tells() {
+	until_true "job $1 says why it waits" messages "$here/$1"
+	[ "$(messages "$here/$1" | wc -l)" = 1 ] && grep -qx -- "paxshm: $2" "$here/$1" ||
+		fail "job $1 says: $(cat "$here/$1")"
+}
+tells_of_88() { tells "$1" "job 88 on n1 does not answer; its $2 is free in [12]\?[0-9] s"; }
+
+# The next voter has never been linked to that job.
+a_killed_holder_that_was_the_voter_is_named() {
+	begin voter
+	stop login.voter
+	submit n1 88 paxctl run service -- paxctl lock k --also results -- paxctl lock -j 1 permit -- paxctl lock --file "$here/file" -- \
+		paxctl once "$here/done" -- sh -c 'touch "$0/held" && exec sleep 600' "$here"
+	until_true 'job 88 has its locks' test -e "$here/held"
+	has_voter_on voter n1 || fail 'job 88 does not run the voter'
+	is_published n1 88
+	signal_job voter.88 STOP
+	signal_job voter.88 KILL
+	submit n2 1 env PAXSHM_QUIET=1 paxctl lock k -- true
+	submit n2 c "$work/joiner" voter exit
+	submit n2 2 paxctl lock k -- true
+	submit n2 3 paxctl lock -j 1 permit -- true
+	submit n2 4 paxctl once "$here/done" -- true
+	submit n2 5 paxctl count k
+	submit n2 6 paxctl value k 7
+	submit n2 7 paxctl run service -- true
+	for form in $python_forms; do submit n2 "$form" python3 "$work/wait.py" "$form" "$here/file"; done
+	for id in 2 4 5 6 $python_forms; do tells_of_88 "$id" lock; done
+	tells_of_88 3 permit
+	tells_of_88 7 name
+	is_silent 1
+	is_silent c
+}
+
+# A wait for another holder, which is dead, serves as the clock: it begins later, and prints after as long.
+a_holder_is_named_only_when_it_has_died() {
+	begin later
+	submit n1 86 paxctl lock k -- sleep 600
+	submit n2 87 paxctl lock clock -- sleep 600
+	until_true 'job 86 has its lock' shows 'held by.*job 86' why k
+	until_true 'job 87 has its lock' shows 'held by.*job 87' why clock
+	is_published n1 86
+	is_published n2 87
+	signal_job later.87 STOP
+	signal_job later.87 KILL
+	submit n2 1 paxctl lock k -- true
+	until_true 'why names the job of the waiter' shows '^  waits  *host n2.*; job 1$' why k
+	submit n2 2 paxctl lock clock -- true
+	tells 2 'job 87 on n2 does not answer; .*'
+	is_silent 1
+	signal_job later.86 STOP
+	signal_job later.86 KILL
+	tells 1 'job 86 on n1 does not answer; .*'
+	shows 'held by.*; job 86$' why k || fail 'why does not name the job of a dead holder'
+}
+
+is_refused() { ! inside only paxctl lock -w 0.5 "probe.$(date +%N)" -- true; }
+
+a_voter_that_does_not_answer_is_told() {
+	begin stalls
+	stop login.stalls
+	job n1 stalls only
+	inside only hold local paxctl lock local 2>/dev/null
+	# The processes that use the directory stand still, as in a file system that hangs.
+	kill -s STOP "$(ps -o ppid= -p "$(owner_pid stalls)" | xargs)" "$(owner_pid stalls)"
+	until_true 'the voter grants no lock' is_refused
+	inside only paxctl lock k -- true 2>"$here/1" &
+	inside only paxctl lock local -- true 2>"$here/2" & # This one waits at the gate, without the agent.
+	for id in 1 2; do tells $id 'the pool has no voter that answers; .*'; done
+}
+
+a_job_can_be_inspected() {
+	begin views
+	submit n1 99 paxctl lock k -- sleep 600
+	until_true 'job 99 has its lock' shows 'held by.*job 99' why k
+	shows ' 99 .* k$' top -d 0.01 || fail "top lacks the lock of a job: $(on_login paxctl top -d 0.01)"
+	on n1 paxctl --job 99 why k | grep -q 'held by pid .* on n1.*; job 99' || fail '--job does not find the agent'
+	if on n1 env SLURM_JOB_ID=99 paxctl holder k >/dev/null 2>&1; then
+		fail 'a program of the job without the variable uses the pool'
+	fi
+}
+
+${CC:-cc} -I. -o "$work/joiner" tests/jobs/joiner.c "$BUILD/libpaxshm.a" -pthread || exit 1
+add_host login 10.9.0.10
+add_host n1 10.9.0.11
+add_host n2 10.9.0.12
+
+set -- a_killed_holder_that_was_the_voter_is_named a_holder_is_named_only_when_it_has_died \
+	a_voter_that_does_not_answer_is_told a_job_can_be_inspected
+check_cases "$@"
+run_cases "$@"
+exit $bad

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * bad_disk: the disks of a rig's hosts fail, hang, and work again while their agents run. A seccomp filter hands each
+ * fsync(2) and fdatasync(2) of a host to a process that answers as the test says.
+ *
+ *   bad_disk_begin();  rig_start(&(struct rig_plan){ .in_keeper = bad_disk_attach });  bad_disk_set(1, EIO);
+ */
+#ifndef PAXSHM_TESTS_CLUSTER_RIGS_BAD_DISK_H
+#define PAXSHM_TESTS_CLUSTER_RIGS_BAD_DISK_H
+
+#define BAD_DISK_WORKS 0
+#define BAD_DISK_HANGS (-1) /* until something else is set */
+
+/* Skips the test where the kernel cannot do this (before Linux 5.5). */
+void bad_disk_begin(void);
+void bad_disk_attach(unsigned n);
+void bad_disk_set(unsigned n, int how); /* one of the above, or an errno */
+unsigned bad_disk_calls(unsigned n);    /* so far */
+
+#endif

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/cluster/rigs/barrier.h"
+
+#include "lib/core/absent.h"
+#include "lib/core/session.h"
+#include "shm/table/table.h"
+
+int barrier_catch_up(paxshm_session *s)
+{
+	struct paxshm_who who = PAXSHM_INIT(who);
+	int rc = paxshm_lookup(s, "-", 1, PAXSHM_LINEARIZABLE, &who);
+
+	return rc == -ESRCH ? 0 : rc;
+}
+
+bool barrier_is_quiet(paxshm_session *const sessions[], unsigned n, uint64_t *ret_slot)
+{
+	uint64_t slot = 0;
+
+	for (unsigned i = 0; i < n; i++) {
+		const struct tables *t = absent_follow(sessions[i])->tables;
+		const struct names *names = tables_names(t);
+
+		/* acquire: pairs with the release in commands_step_ends() */
+		if (names && atom_load_acquire(&names->commands_in_flight))
+			return false;
+		uint64_t applied = atom_load_acquire(&t->agreed.applied);
+
+		if (i && applied != slot)
+			return false;
+		slot = applied;
+	}
+	*ret_slot = slot;
+	return true;
+}
+
+/* The agent may give the first answer in the step that takes earlier requests and ends closed sessions, before it has
+ * published their commands. The second answer comes from a later step. */
+static int pass(paxshm_session *const sessions[], unsigned n, uint64_t *ret_slot)
+{
+	for (unsigned i = 0; i < 2 * n; i++) {
+		int rc = barrier_catch_up(sessions[i % n]);
+
+		if (rc)
+			return rc;
+	}
+	return barrier_is_quiet(sessions, n, ret_slot) ? 0 : -EAGAIN;
+}
+
+/* A host may answer the last slot with a command that the first pass reads too early to see. */
+int barrier_try(paxshm_session *const sessions[], unsigned n)
+{
+	uint64_t first = 0, second = 0;
+	int rc = pass(sessions, n, &first);
+
+	if (rc == 0)
+		rc = pass(sessions, n, &second);
+	return rc == 0 && first != second ? -EAGAIN : rc;
+}

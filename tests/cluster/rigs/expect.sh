@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Read by tests that paxcluster runs with their agents: a folder to work in, sockets of two hosts, and what is expected of a
+# command. The test ends with `exit $bad` or with run_cases.
+# shellcheck shell=sh disable=SC2034
+
+. tests/common.sh
+PATH=$BUILD:$PATH
+work=$PAXCLUSTER_DIR/test
+mkdir "$work" && cd "$work" || exit 1
+one=$PAXSHM_SOCKET_1 two=${PAXSHM_SOCKET_2-}
+export PAXSHM_SOCKET="$one"
+after_case() { PAXSHM_SOCKET=$one; } # each case begins on host 1
+
+# status WHAT EXPECTED COMMAND…: the exit status of a command; what it said lies in out and err.
+status() {
+	what=$1 expected=$2
+	shift 2
+	"$@" >out 2>err
+	rc=$?
+	[ $rc = "$expected" ] || fail "$what: exit $rc, not $expected: $(cat out err)"
+}
+
+# says WHAT PATTERN: what the last command said.
+says() {
+	grep -qE -- "$2" out err || fail "$1: does not say \"$2\": $(cat out err)"
+}
+
+# lacks WHAT PATTERN: what it did not say.
+lacks() { ! grep -qE -- "$2" out err || fail "$1: says \"$2\": $(cat out err)"; }
+
+# field NAME <JSON: the first value of that name.
+field() { sed -n "s/.*\"$1\": *\"\{0,1\}\([^\",}]*\).*/\1/p" | head -n 1; }
+
+host_of() { paxctl lookup "$1" | awk 'NR == 2 { print $1 }'; } # host_of NAME
+is_on() { [ "$(host_of "$1")" = "$2" ]; }                       # is_on NAME HOST
+
+# at NUMBER COMMAND…: on that host.
+at() { (eval "PAXSHM_SOCKET=\$PAXSHM_SOCKET_$1" && shift && exec "$@"); }
+
+on() { # on SOCKET COMMAND…
+	PAXSHM_SOCKET=$1
+	export PAXSHM_SOCKET
+	shift
+	"$@"
+}
+
+# Hosts 2 and 3 stand still, and host 1 has no quorum.
+pause() { # pause SIGNAL: agents first, so that no keeper sees a death
+	for n in 2 3; do
+		eval "keeper=\$PAXCLUSTER_PID_$n"
+		for pid in $(cat /proc/[0-9]*/stat 2>/dev/null | sed 's/(.*)/-/' | awk -v p="$keeper" '$4 == p { print $1 }') "$keeper"; do
+			kill "-$1" "$pid"
+		done
+	done
+}
+
+. "$top/tests/cluster/rigs/barrier.sh"

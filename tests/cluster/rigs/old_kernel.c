@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "tests/cluster/rigs/old_kernel.h"
+
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "lib/base/base.h"
+#include "lib/base/compat.h"
+
+/* From 424 on a system call has one number on all architectures (but alpha), and numbers follow time. */
+#define FIRST_AFTER_4_18 424u /* pidfd_send_signal, 5.1 */
+#define FIRST_AFTER_5_14 448u /* process_mrelease, 5.15 */
+
+/* Arguments that came later. Two are compared at most; what is looked at must be one of `values`, or above. */
+enum compare { EQUAL,
+	       ABOVE,
+	       HAS_BIT };
+
+static const struct later {
+	enum old_kernel up_to; /* kernels before this one know it */
+	uint32_t call;
+	struct {
+		unsigned argument;
+		enum compare how;
+		uint32_t value;
+	} is[2];
+	unsigned n;
+	int error;
+} later[] = {
+	{ RED_HAT_5_14, SYS_memfd_create, { { 1, HAS_BIT, 8 | 16 } }, 1, EINVAL },                        /* MFD_NOEXEC_SEAL, MFD_EXEC: 6.3 */
+	{ RED_HAT_5_14, SYS_getsockopt, { { 1, EQUAL, SOL_SOCKET }, { 2, EQUAL, 77 } }, 2, ENOPROTOOPT }, /* SO_PEERPIDFD: 6.5 */
+	{ RED_HAT_5_14, SYS_madvise, { { 2, ABOVE, 23 } }, 1, EINVAL },                                   /* 5.18 and later */
+	{ RED_HAT_4_18, SYS_madvise, { { 2, ABOVE, 19 } }, 1, EINVAL },                                   /* MADV_POPULATE_WRITE: 5.14 */
+	{ RED_HAT_4_18, SYS_waitid, { { 0, EQUAL, 3 } }, 1, EINVAL },                                     /* P_PIDFD: 5.4 */
+	{ RED_HAT_4_18, SYS_ptrace, { { 0, EQUAL, 0x420e } }, 1, EIO },                                   /* PTRACE_GET_SYSCALL_INFO: 5.3 */
+};
+
+static struct sock_filter program[128];
+static unsigned short n_steps;
+
+static void add(struct sock_filter step)
+{
+	cr_assert_lt(n_steps, ARRAY_LEN(program));
+	program[n_steps++] = step;
+}
+
+static void load(size_t offset)
+{
+	add((struct sock_filter)BPF_STMT(BPF_LD | BPF_W | BPF_ABS, (uint32_t)offset));
+}
+
+static void answer(int error)
+{
+	add((struct sock_filter)BPF_STMT(BPF_RET | BPF_K, error ? SECCOMP_RET_ERRNO | (uint32_t)error : SECCOMP_RET_ALLOW));
+}
+
+/* Goes on with the next step if it holds, else passes over `others`. */
+static void unless(unsigned short test, uint32_t value, unsigned others)
+{
+	add((struct sock_filter)BPF_JUMP(BPF_JMP | test | BPF_K, value, 0, (uint8_t)others));
+}
+
+static void refuse_argument(const struct later *l)
+{
+	static const unsigned short tests[] = { [EQUAL] = BPF_JEQ, [ABOVE] = BPF_JGT, [HAS_BIT] = BPF_JSET };
+	unsigned rest = 2 * l->n + 1;
+
+	load(offsetof(struct seccomp_data, nr));
+	unless(BPF_JEQ, l->call, rest);
+	for (unsigned i = 0; i < l->n; i++) {
+		rest -= 2;
+		load(offsetof(struct seccomp_data, args) + l->is[i].argument * sizeof(uint64_t)); /* the lower half: little endian */
+		unless(tests[l->is[i].how], l->is[i].value, rest);
+	}
+	answer(l->error);
+}
+
+static void refuse_calls(enum old_kernel kernel)
+{
+	load(offsetof(struct seccomp_data, nr));
+	if (kernel == RED_HAT_4_18) {
+		unless(BPF_JEQ, SYS_pidfd_open, 1);
+		answer(0);
+	}
+	if (kernel == RED_HAT_5_14) {
+		unless(BPF_JEQ, SYS_io_uring_setup, 1);
+		answer(EPERM);
+	}
+	unless(BPF_JGE, kernel == RED_HAT_5_14 ? FIRST_AFTER_5_14 : FIRST_AFTER_4_18, 1);
+	answer(ENOSYS);
+}
+
+void old_kernel_begin(enum old_kernel kernel)
+{
+	n_steps = 0;
+	for (size_t i = 0; i < ARRAY_LEN(later); i++)
+		if (kernel >= later[i].up_to)
+			refuse_argument(&later[i]);
+	refuse_calls(kernel);
+	answer(0);
+
+	struct sock_fprog all = { n_steps, program };
+	cr_assert_eq(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), 0);
+	cr_assert_eq(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &all), 0);
+
+	/* It works. */
+	cr_assert(syscall(FIRST_AFTER_5_14, -1, 0) < 0 && errno == ENOSYS);
+	cr_assert(syscall(SYS_memfd_create, "x", 8) < 0 && errno == EINVAL);
+	if (kernel != RED_HAT_5_14)
+		cr_assert(syscall(SYS_close_range, 1000000, ~0u, 0) < 0 && errno == ENOSYS);
+	int fd = compat_pidfd_open(getpid());
+	cr_assert_eq(fd >= 0, kernel != LINUX_4_18);
+	if (fd >= 0)
+		close(fd);
+}

@@ -1,0 +1,39 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# The spaces that release 0.2.0 has stored open in this version, with their history and size. A keeper of that release
+# gets no agent of this version.
+# shellcheck disable=SC2317
+set -u
+
+old_commit=5f304161
+. tests/cluster/rigs/old_release.sh
+. tests/cluster/spaces/spaces_upgrade.sh
+
+if [ "${1:-}" != inside ]; then
+	make_work
+	run_from "$old/build" stored && run_from "$old/build" old_keeper
+	exit
+fi
+
+. tests/cluster/rigs/expect.sh
+
+stored() {
+	install "$BUILD"
+	for n in 1 2 3; do "$BIN/paxcluster" kill --keeper "$PAXCLUSTER_DIR" "$n" >/dev/null; done
+	for n in 1 2 3; do "$BIN/paxcluster" restart "$PAXCLUSTER_DIR" "$n" >/dev/null; done
+	goes_on 'after the upgrade' 3
+	for n in 1 2 3; do until_true "the ledger of host $n is complete" is_complete "$n"; done
+	resize 'after the upgrade' 1 300
+}
+
+old_keeper() {
+	install "$BUILD"
+	reload 3
+	until_true 'host 3 goes on with its own agent, and says what to do' logs 3 'part=keeper event=agent.foreign.*stop and start'
+	goes_on 'after the refusal' 3
+}
+
+create_first
+"$2"
+exit $bad

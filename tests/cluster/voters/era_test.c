@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* All voters lose their state at once, as in a power cut, and nobody does anything about it. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+
+#include "tests/cluster/rigs/puppet.h"
+#include "tests/cluster/rigs/rig.h"
+
+RIG_SUITE(era);
+
+/* Host 4 keeps running. */
+static void cut_power_of_voters(bool bootstrap)
+{
+	for (unsigned n = 1; n <= 3; n++) {
+		rig_unwatch(n);
+		rig_kill_host(n);
+	}
+	for (unsigned n = 1; n <= 3; n++)
+		rig_start_host(n, bootstrap);
+}
+
+static uint64_t token_of(const struct answer *a)
+{
+	return a->grant.token;
+}
+
+Test(era, after_a_power_cut_the_cluster_comes_back_by_itself)
+{
+	uint64_t token = 0;
+
+	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1 });
+	for (unsigned era = 1; era <= 3; era++) {
+		struct puppet *owner = puppet_new(4), *waits = puppet_new(4);
+		struct answer had = puppet_lock(owner, "k"), got;
+		char event[64];
+
+		cr_assert_eq(had.rc, 0);
+		cr_assert_gt(token_of(&had), token);
+		puppet_begin(waits, DO_LOCK, "k");
+		RIG_WAIT(rig_waiters(4, "k") == 1);
+		cut_power_of_voters(era == 2); /* --bootstrap founds nothing where the cluster was founded */
+		got = puppet_answer(waits);
+		cr_assert_eq(got.rc, 0, "who waits goes on waiting: %d", got.rc);
+		cr_assert_gt(token_of(&got), token_of(&had));
+		cr_assert_eq(puppet_check(owner, "k"), -ESTALE, "who had it has lost it");
+		token = token_of(&got);
+		snprintf(event, sizeof(event), "event=locks.lost era=%u", era);
+		cr_assert_eq(rig_log_count(4, event), 1);
+		puppet_free(owner);
+		puppet_free(waits);
+		rig_settle(0);
+		for (unsigned n = 1; n <= 3; n++)
+			RIG_WAIT(rig_status(n).role == 1, "host %u votes", n);
+		rig_same_tables();
+	}
+	rig_end();
+}
+
+/* Somebody updates them all at once. The third one keeps its state, and says meanwhile what is missing. */
+Test(era, two_of_three_voters_are_restarted_in_the_same_second)
+{
+	char said[4096];
+
+	rig_start(&(struct rig_plan){ .voters = 3 });
+	struct puppet *owner = puppet_new(3), *waits = puppet_new(3);
+
+	cr_assert_eq(puppet_lock(owner, "k").rc, 0);
+	puppet_begin(waits, DO_LOCK, "k");
+	RIG_WAIT(rig_waiters(3, "k") == 1);
+	for (unsigned n = 1; n <= 2; n++) {
+		rig_unwatch(n);
+		rig_kill_host(n);
+	}
+	RIG_WAIT(WEXITSTATUS(rig_paxctl(said, 3, "status")) == 75, "%s", said);
+	for (unsigned n = 1; n <= 2; n++)
+		rig_start_host(n, false);
+	cr_assert_eq(puppet_answer(waits).rc, 0, "who waits goes on waiting");
+	cr_assert_eq(puppet_check(owner, "k"), -ESTALE);
+	rig_settle(0);
+	for (unsigned n = 1; n <= 3; n++)
+		RIG_WAIT(rig_status(n).role == 1, "host %u votes", n);
+	cr_assert_eq(WEXITSTATUS(rig_paxctl(said, 3, "status")), 0, "%s", said);
+	cr_assert(strstr(said, "era       1"), "%s", said);
+	puppet_free(owner);
+	puppet_free(waits);
+	rig_end();
+}
+
+/* ---- ten times in a row ---- */
+
+static void restart_all(unsigned times)
+{
+	uint64_t token = 0;
+
+	for (unsigned i = 0; i < times; i++) {
+		struct puppet *p = puppet_new(1 + i % 3);
+		struct answer a = puppet_lock(p, "k");
+
+		cr_assert_eq(a.rc, 0);
+		cr_assert_gt(token_of(&a), token);
+		token = token_of(&a);
+		puppet_free(p);
+		cut_power_of_voters(false);
+		rig_settle(0);
+	}
+}
+
+Test(era, the_whole_cluster_is_restarted_ten_times_in_a_row)
+{
+	rig_start(&(struct rig_plan){ .voters = 3 });
+	restart_all(10);
+	rig_end();
+}
+
+/* As in a home directory that is mounted everywhere. */
+Test(era, hosts_that_share_a_state_directory_come_back)
+{
+	rig_start(&(struct rig_plan){ .voters = 3, .idle = true });
+	for (unsigned n = 2; n <= 3; n++)
+		strcpy(rig->host[n].state, rig->host[1].state);
+	for (unsigned n = 1; n <= 3; n++)
+		rig_start_host(n, n == 2);
+	rig_settle(0);
+	restart_all(2);
+	rig_end();
+}
+
+/* One voter has its state still, and another one is gone for good. */
+Test(era, a_voter_is_gone_for_good_when_another_one_is_restarted)
+{
+	struct paxshm_era era = PAXSHM_INIT(era);
+	struct puppet *p;
+
+	rig_start(&(struct rig_plan){ .voters = 3 });
+	for (unsigned n = 1; n <= 3; n++) /* one that lost its state before would wait for all the others */
+		RIG_WAIT(paxshm_era(rig_watch(n), &era) == 0 && era.record > 0, "host %u writes its record", n);
+	for (unsigned n = 1; n <= 2; n++) {
+		rig_unwatch(n);
+		rig_kill_host(n);
+	}
+	rig_start_host(1, false);
+	p = puppet_new(3);
+	cr_assert_eq(puppet_lock(p, "k").rc, 0);
+	puppet_free(p);
+	rig_start_host(2, false);
+	rig_settle(0);
+	RIG_WAIT(rig_status(2).role == 1, "it votes when it is replaced after all");
+	rig_end();
+}
