@@ -17,9 +17,9 @@
 #include "lib/job/advice.h"
 #include "lib/job/batch_job.h"
 #include "lib/job/job_options.h"
+#include "lib/open/open.h"
 #include "lib/process/find_program.h"
 #include "lib/process/spawn.h"
-#include "lib/session/open.h"
 #include "shm/sys.h"
 
 #define STOP_NS (10 * NS_PER_S)

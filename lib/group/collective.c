@@ -6,7 +6,7 @@
 #include <time.h>
 
 #include "lib/base/base.h"
-#include "lib/session/open.h"
+#include "lib/open/open.h"
 #include "shm/sys.h"
 
 #define TESTS_A_NAP 8u /* tests between two naps; each advances MPI's operation by one step */

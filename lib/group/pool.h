@@ -13,7 +13,7 @@
 #include "lib/group/agent_child.h"
 #include "lib/job/job_sharing.h"
 #include "lib/job/pool_directory.h"
-#include "lib/session/open.h"
+#include "lib/open/open.h"
 
 struct pool {
 	char directory[POOL_DIRECTORY_BYTES];

@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 #include "lib/job/job_settings.h"
-#include "lib/session/open.h"
+#include "lib/open/open.h"
 
 struct settings {
 	struct settings_of_ranks {

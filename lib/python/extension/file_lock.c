@@ -20,11 +20,11 @@
 #include "lib/job/array_warning.h"
 #include "lib/job/batch_job.h"
 #include "lib/locks/lock.h"
+#include "lib/open/open.h"
 #include "lib/python/extension/file_holder.h"
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/own_pid.h"
 #include "lib/python/extension/type.h"
-#include "lib/session/open.h"
 
 struct locks {
 	struct session *session;    /* a reference, while there is a handle */

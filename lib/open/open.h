@@ -5,8 +5,8 @@
  *
  * Included by: those files, choose_agent.c, and lib/group.
  */
-#ifndef PAXSHM_LIB_SESSION_OPEN_H
-#define PAXSHM_LIB_SESSION_OPEN_H
+#ifndef PAXSHM_LIB_OPEN_OPEN_H
+#define PAXSHM_LIB_OPEN_OPEN_H
 
 #include <stdbool.h>
 

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "lib/core/session.h"
-#include "lib/session/open.h"
+#include "lib/open/open.h"
 #include "tests/lib/testbed.h"
 
 #define OF_JOB_7 "job-7-0123456789abcdef"

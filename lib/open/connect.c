@@ -18,7 +18,7 @@
 #include "lib/convention/socket_places.h"
 #include "lib/core/signal_hook.h"
 #include "lib/job/job_names.h"
-#include "lib/session/open.h"
+#include "lib/open/open.h"
 #include "shm/sys.h"
 
 int open_poll(const struct open_how *how, int fd, unsigned ms)

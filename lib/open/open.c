@@ -6,7 +6,7 @@
 #define _GNU_SOURCE
 #include "lib/convention/enclosing.h"
 #include "lib/job/advice.h"
-#include "lib/session/open.h"
+#include "lib/open/open.h"
 
 #include <errno.h>
 #include <sys/mman.h>

@@ -8,10 +8,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "shm/sys.h"
 #include "lib/base/base.h"
-#include "lib/session/open.h"
+#include "lib/open/open.h"
 #include "lib/strerror.h"
+#include "shm/sys.h"
 
 #define LOOK_FDS 2u /* a PAXSHM_LOOK session gets tables and arena */
 

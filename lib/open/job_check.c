@@ -12,7 +12,7 @@
 #include "lib/core/session.h"
 #include "lib/job/job_agents.h"
 #include "lib/job/job_names.h"
-#include "lib/session/open.h"
+#include "lib/open/open.h"
 #include "shm/table/table.h"
 
 /* ---- the agents of another job ---- */

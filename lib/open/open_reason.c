@@ -9,7 +9,7 @@
 #include "lib/base/print.h"
 #include "lib/job/batch_job.h"
 #include "lib/job/pool_directory.h"
-#include "lib/session/open.h"
+#include "lib/open/open.h"
 #include "lib/strerror.h"
 
 static __thread char reason[OPEN_REASON_BYTES];
