@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "lib/core/session.h"
+#include "lib/session/session.h"
 
 /* This function is async-signal-safe: it uses only atomic operations and system calls, and restores errno. A waiting
  * thread either sees the new value of `cancels`, or has already announced that it sleeps and is woken. */

@@ -11,10 +11,10 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-#include "lib/core/lease.h"
 #include "lib/locks/agent_grant.h"
 #include "lib/locks/file_cache.h"
 #include "lib/names/name_read.h"
+#include "lib/session/lease.h"
 
 #define SUSPENDED_POLL_NS (100 * NS_PER_MS)
 #define QUICK_EVENTS_MAX PAXSHM_CALLS_MAX /* outcomes of acquires in a row, after which other events get their turn */

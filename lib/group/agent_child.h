@@ -11,8 +11,8 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-#include "lib/core/descriptor.h"
 #include "lib/job/job_channel.h"
+#include "lib/session/descriptor.h"
 
 struct agent_child {
 	pid_t pid; /* 0: there is none */

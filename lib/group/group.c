@@ -5,11 +5,11 @@
  */
 #include <errno.h>
 
-#include "lib/core/job.h"
-#include "lib/core/signal_hook.h"
 #include "lib/group/collective.h"
 #include "lib/group/pool.h"
 #include "lib/group/roll_calls.h"
+#include "lib/session/job.h"
+#include "lib/session/signal_hook.h"
 
 #define HISTORY_NAP_MS 10u
 

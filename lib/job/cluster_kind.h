@@ -12,7 +12,7 @@
 /* How long the jobs of a pool wait for a stalled directory. File systems usually recover within that time. */
 #define POOL_STALL_MINUTES 5u
 #define POOL_STALL_MS (POOL_STALL_MINUTES * 60000ull)
-/* A flag of paxshm_open() that only paxctl and the Python package know: lib/core/wait_notice.h. */
+/* A flag of paxshm_open() that only paxctl and the Python package know: lib/session/wait_notice.h. */
 #define POOL_EXPLAINS_WAITS (1u << 29)
 /* With this flag of paxctl, paxshm_open() opens no session, and returns 1 if it has joined PAXSHM_POOL. */
 #define POOL_JOINS_ONLY (1u << 28)

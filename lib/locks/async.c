@@ -2,11 +2,11 @@
 #include "lib/locks/async.h"
 
 #include "shm/session/ring.h"
-#include "lib/core/lease.h"
-#include "lib/core/owner.h"
 #include "lib/locks/agent_grant.h"
 #include "lib/locks/local_lock.h"
 #include "lib/locks/timing.h"
+#include "lib/session/lease.h"
+#include "lib/session/owner.h"
 
 #define RING_RESERVE 8u      /* entries of the request ring that are left free for blocking calls */
 #define PROBE_NS NS_PER_S    /* interval of checks that the agent is responsive, the same as for a waiting thread */

@@ -10,10 +10,10 @@
 #include <errno.h>
 #include <time.h>
 
-#include "lib/core/lease.h"
 #include "lib/locks/agent_grant.h"
 #include "lib/locks/local_lock.h"
 #include "lib/locks/lock.h"
+#include "lib/session/lease.h"
 
 /* Interval of retries while the agent does not know yet whether all hosts can convert. */
 #define LEVEL_POLL_NS NS_PER_MS

@@ -2,10 +2,10 @@
 /* deadlock: paxshm_deadlock(): lets the agent search for a cycle, and reads it piece by piece. */
 #include <time.h>
 
+#include "lib/session/absent.h"
+#include "lib/session/lease.h"
+#include "lib/session/owner.h"
 #include "shm/session/wait_report.h"
-#include "lib/core/absent.h"
-#include "lib/core/lease.h"
-#include "lib/core/owner.h"
 
 #define NAP_FIRST_NS 50000l /* about a round trip between two agents; it doubles … */
 #define NAP_DOUBLINGS 9u    /* … up to 26 ms */

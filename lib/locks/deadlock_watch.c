@@ -2,7 +2,7 @@
 #include "lib/locks/deadlock_watch.h"
 
 #include "lib/convention/enclosing.h"
-#include "lib/core/owner.h"
+#include "lib/session/owner.h"
 #include "shm/session/ring.h"
 
 #define IDLE_NS NS_PER_S            /* delay until the next check if the thread had nothing to report */

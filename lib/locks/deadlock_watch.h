@@ -8,8 +8,8 @@
 #ifndef PAXSHM_LIB_LOCKS_DEADLOCK_WATCH_H
 #define PAXSHM_LIB_LOCKS_DEADLOCK_WATCH_H
 
+#include "lib/session/wait_limit.h"
 #include "shm/session/wait_report.h"
-#include "lib/core/wait_limit.h"
 
 #define ENCLOSING_MAX 16u /* if there are more enclosing locks, only the outermost ones are reported */
 

@@ -4,12 +4,12 @@
  */
 #include <errno.h>
 
-#include "lib/core/lease.h"
+#include "lib/file/file_key.h"
 #include "lib/file/marker.h"
 #include "lib/file/path.h"
 #include "lib/job/array_warning.h"
-#include "lib/file/file_key.h"
 #include "lib/locks/lock.h"
+#include "lib/session/lease.h"
 
 _Static_assert(PAXSHM_FILE_KEY_BYTES == FILE_KEY_BYTES && FILE_KEY_BYTES - 1 <= PAXSHM_VALUE_KEY_MAX,
 	       "a file can have a value");

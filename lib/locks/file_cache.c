@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/locks/file_cache.h"
 
-#include "lib/core/session.h"
+#include "lib/file/file_key.h"
 #include "lib/file/nfs.h"
 #include "lib/file/path.h"
-#include "lib/file/file_key.h"
+#include "lib/session/session.h"
 
 #define REMEMBERED 16384u
 

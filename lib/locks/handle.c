@@ -3,10 +3,10 @@
 
 #include <errno.h>
 
+#include "lib/session/lease.h"
+#include "lib/session/session.h"
 #include "shm/interrupt.h"
 #include "shm/lock_access.h"
-#include "lib/core/lease.h"
-#include "lib/core/session.h"
 
 #define HANDLE_ALIGN 64u
 #define TURN_EVERY_NS NS_PER_S /* a thread that waits for another one checks meanwhile that the session has not ended */

@@ -8,10 +8,10 @@
 #ifndef PAXSHM_LIB_LOCKS_HANDLE_H
 #define PAXSHM_LIB_LOCKS_HANDLE_H
 
-#include "shm/layout.h"
 #include "lib/locks/bias.h"
-#include "lib/core/wait_limit.h"
 #include "lib/paxshm.h"
+#include "lib/session/wait_limit.h"
+#include "shm/layout.h"
 
 struct timing {            /* of the acquire in progress: timing.h */
 	uint64_t since_ns; /* when the measurement began; 0 if none is running */

@@ -5,13 +5,13 @@
  */
 #include <errno.h>
 
+#include "lib/session/absent.h"
+#include "lib/session/lease.h"
+#include "lib/session/owner.h"
 #include "shm/atom.h"
 #include "shm/session/session_row.h"
 #include "shm/sys.h"
 #include "shm/table/table_gate.h"
-#include "lib/core/absent.h"
-#include "lib/core/lease.h"
-#include "lib/core/owner.h"
 
 #define TRIES 16u
 

@@ -5,8 +5,8 @@
  */
 #include <errno.h>
 
-#include "lib/core/absent.h"
-#include "lib/core/owner.h"
+#include "lib/session/absent.h"
+#include "lib/session/owner.h"
 
 #define TRIES 100u
 

@@ -3,9 +3,9 @@
 
 #include <errno.h>
 
+#include "lib/session/lease.h"
 #include "shm/gate/gate_wait.h"
 #include "shm/table/table.h"
-#include "lib/core/lease.h"
 
 /* ---- the gate of a key ---- */
 

@@ -22,9 +22,9 @@
 #ifndef PAXSHM_LIB_LOCKS_LOCAL_LOCK_H
 #define PAXSHM_LIB_LOCKS_LOCAL_LOCK_H
 
-#include "shm/gate/lease_check.h"
-#include "lib/core/session.h"
 #include "lib/locks/file_cache.h"
+#include "lib/session/session.h"
+#include "shm/gate/lease_check.h"
 #include "shm/token.h"
 
 #define UNCONTENDED static inline __attribute__((always_inline))

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/locks/local_share.h"
 
+#include "lib/session/lease.h"
 #include "shm/gate/gate_share.h"
 #include "shm/table/table.h"
-#include "lib/core/lease.h"
 
 /* If the session has ended, its note is left alone: the agent clears it, and another session may already be using
  * it. */

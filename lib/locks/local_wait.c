@@ -3,10 +3,10 @@
 
 #include <errno.h>
 
-#include "shm/gate/gate_wait.h"
-#include "lib/core/lease.h"
 #include "lib/locks/local_lock.h"
-#include "lib/core/owner.h"
+#include "lib/session/lease.h"
+#include "lib/session/owner.h"
+#include "shm/gate/gate_wait.h"
 
 #define COME_BACK_NS (100 * NS_PER_MS) /* a thread that returns to a queue within this time regains its position */
 #define TRIES 16u                      /* lost races for a gate, after which the agent is asked */

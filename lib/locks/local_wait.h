@@ -9,8 +9,8 @@
 #ifndef PAXSHM_LIB_LOCKS_LOCAL_WAIT_H
 #define PAXSHM_LIB_LOCKS_LOCAL_WAIT_H
 
+#include "lib/session/wait_limit.h"
 #include "shm/layout.h"
-#include "lib/core/wait_limit.h"
 
 struct paxshm_acquire;
 struct paxshm_lock_handle;

@@ -11,12 +11,12 @@
 
 #include <errno.h>
 
-#include "shm/lock_access.h"
-#include "shm/sys.h"
-#include "lib/core/lease.h"
 #include "lib/locks/agent_grant.h"
 #include "lib/locks/timing.h"
-#include "lib/core/owner.h"
+#include "lib/session/lease.h"
+#include "lib/session/owner.h"
+#include "shm/lock_access.h"
+#include "shm/sys.h"
 
 /* ---- through the agent ---- */
 

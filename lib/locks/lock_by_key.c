@@ -11,8 +11,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "lib/core/session.h"
 #include "lib/locks/lock.h"
+#include "lib/session/session.h"
 
 /* ---- the cache of a thread ---- */
 

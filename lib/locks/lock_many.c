@@ -5,9 +5,9 @@
  * Every caller acquires in the same order, one key at a time, so callers that hold nothing else cannot deadlock
  * (Havender 1968). Programs with different releases of the library rely on that order: it must never change.
  */
-#include "lib/core/session.h"
 #include "lib/locks/agent_grant.h"
 #include "lib/locks/lock.h"
+#include "lib/session/session.h"
 
 struct wanted {
 	struct paxshm_lock_handle *handle;

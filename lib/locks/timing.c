@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "lib/core/absent.h"
 #include "lib/locks/timing.h"
+#include "lib/session/absent.h"
 
+#include "lib/session/session.h"
 #include "shm/gate/arena.h"
-#include "lib/core/session.h"
 
 #define NS_PER_US 1000u
 

@@ -7,8 +7,8 @@
 #include <errno.h>
 #include <time.h>
 
-#include "lib/core/session.h"
 #include "lib/locks/lock.h"
+#include "lib/session/session.h"
 
 #define PAUSE_MAX_NS (NS_PER_S / 2)
 #define NAP_NS (5 * NS_PER_MS) /* paxshm_cancel() ends a pause within this time */

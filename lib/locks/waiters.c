@@ -5,10 +5,10 @@
  */
 #include <errno.h>
 
-#include "shm/state/level.h"
-#include "lib/core/absent.h"
 #include "lib/names/name.h"
-#include "lib/core/owner.h"
+#include "lib/session/absent.h"
+#include "lib/session/owner.h"
+#include "shm/state/level.h"
 
 #define WAITER_0_1 offsetof(struct paxshm_waiter, limit) /* size in programs built before this field */
 

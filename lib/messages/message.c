@@ -10,10 +10,10 @@
 #include <limits.h>
 #include <time.h>
 
-#include "shm/interrupt.h"
 #include "lib/messages/message.h"
 #include "lib/names/name_read.h"
-#include "lib/core/owner.h"
+#include "lib/session/owner.h"
+#include "shm/interrupt.h"
 
 #define POLL_EVERY_NS NS_PER_S /* a sleeper checks that the session has not ended */
 #define SPIN_TURNS 2048u       /* at most, before a thread sleeps */

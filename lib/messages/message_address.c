@@ -4,7 +4,7 @@
 
 #include "lib/messages/message.h"
 #include "lib/names/name_read.h"
-#include "lib/core/owner.h"
+#include "lib/session/owner.h"
 
 static int lock_address(const char *key, struct ring_request *request, struct message_request *ret)
 {

@@ -6,9 +6,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "lib/core/absent.h"
-#include "lib/core/owner.h"
 #include "lib/messages/message.h"
+#include "lib/session/absent.h"
+#include "lib/session/owner.h"
 
 /* Finds a process of this host by its session. */
 static int find_session(const struct paxshm_session *s, uint32_t pid, struct paxshm_who *ret)

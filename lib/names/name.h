@@ -8,8 +8,8 @@
 #ifndef PAXSHM_LIB_NAMES_NAME_H
 #define PAXSHM_LIB_NAMES_NAME_H
 
+#include "lib/session/session.h"
 #include "shm/table/table_names.h"
-#include "lib/core/session.h"
 
 /* Checks the arguments of every call about names. Returns 0, an error of session_check() or key_check(), or -ENOSYS if
  * the agent has no names; such an agent would end a session that asks for one. */

@@ -5,10 +5,10 @@
 #define _GNU_SOURCE
 #include <unistd.h>
 
-#include "lib/core/lease.h"
 #include "lib/names/name_read.h"
 #include "lib/names/name_start.h"
-#include "lib/core/owner.h"
+#include "lib/session/lease.h"
+#include "lib/session/owner.h"
 
 #define STARTS_AT_ONCE 32u /* of paxshm_start_children() */
 

@@ -6,9 +6,9 @@
  */
 #define _GNU_SOURCE
 #include "lib/convention/starter_name.h"
-#include "lib/core/absent.h"
-#include "lib/core/lease.h"
 #include "lib/names/name_read.h"
+#include "lib/session/absent.h"
+#include "lib/session/lease.h"
 #include "shm/interrupt.h"
 
 #define NAP_NS (20 * NS_PER_MS) /* between two looks at tables that are too old to answer from */

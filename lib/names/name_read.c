@@ -5,7 +5,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "lib/core/owner.h"
+#include "lib/session/owner.h"
 #include "shm/sys.h"
 
 #define TRIES 100u

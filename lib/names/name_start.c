@@ -9,10 +9,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "lib/core/descriptor.h"
 #include "lib/job/batch_job.h"
 #include "lib/process/find_program.h"
 #include "lib/process/spawn.h"
+#include "lib/session/descriptor.h"
 
 #define LOOK_MS 20u /* how often a waiting thread looks whether paxshm_cancel() was called */
 

@@ -16,9 +16,9 @@
 
 #include "lib/base/base.h"
 #include "lib/convention/socket_places.h"
-#include "lib/core/signal_hook.h"
 #include "lib/job/job_names.h"
 #include "lib/open/open.h"
+#include "lib/session/signal_hook.h"
 #include "shm/sys.h"
 
 int open_poll(const struct open_how *how, int fd, unsigned ms)

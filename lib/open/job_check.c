@@ -9,10 +9,10 @@
 #include <stdarg.h>
 
 #include "lib/base/print.h"
-#include "lib/core/session.h"
 #include "lib/job/job_agents.h"
 #include "lib/job/job_names.h"
 #include "lib/open/open.h"
+#include "lib/session/session.h"
 #include "shm/table/table.h"
 
 /* ---- the agents of another job ---- */

@@ -14,13 +14,13 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "lib/job/cluster_kind.h"
+#include "lib/locks/file_cache.h"
+#include "lib/session/session.h"
 #include "shm/gate/arena.h"
 #include "shm/session/ring.h"
 #include "shm/sys.h"
 #include "shm/table/table.h"
-#include "lib/core/session.h"
-#include "lib/job/cluster_kind.h"
-#include "lib/locks/file_cache.h"
 
 #define AGENT_TIMEOUT_MS 10000u
 #define PAUSE_PATIENCE_NS (20 * NS_PER_S)

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/core/session.h"
 #include "lib/group/pool.h"
+#include "lib/session/session.h"
 #include "shm/sys.h"
 
 #define SPACE_INFO_0_2 offsetof(struct paxshm_space_info, generation) /* size in programs built before this field */

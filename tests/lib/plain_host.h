@@ -12,12 +12,12 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "lib/core/lease.h"
-#include "shm/gate/arena.h"
+#include "lib/session/lease.h"
 #include "shm/atom.h"
+#include "shm/gate/arena.h"
 #include "shm/gate/gate.h"
-#include "shm/session/ring.h"
 #include "shm/segment.h"
+#include "shm/session/ring.h"
 #include "shm/state/lock_table.h"
 #include "shm/sys.h"
 #include "shm/table/table.h"

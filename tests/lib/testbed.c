@@ -7,7 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "lib/core/session.h"
+#include "lib/session/session.h"
 #include "shm/gate/lease_check.h"
 #include "shm/sys.h"
 #include "tests/tools/paxshmd/agent_rig.h"

@@ -5,7 +5,7 @@
 
 #include <criterion/criterion.h>
 
-#include "lib/core/session.h"
+#include "lib/session/session.h"
 #include "tests/lib/testbed.h"
 
 static paxshm_session *ours, *theirs; /* slots 1 and 2 */

@@ -256,7 +256,7 @@
 	M(DECLINED_LEASE, 1, "locks declined: the lease has ended") \
 	M(LEASE_ASKED_BOOT, 1, "leases near their end, or clocks that moved: the exact clock decided") \
 	M(GATE_MENDED, 1, "gates put right that somebody had written over") \
-	/* Releases do not go through rings: a program that waits fills none. tests/lib/core/call_test does. */ \
+	/* Releases do not go through rings: a program that waits fills none. tests/lib/session/call_test does. */ \
 	M(RING_FULL, 0, "requests that found their ring full") \
 	M(RELAY_CHOSEN, 1, "relays that began to feed a host") \
 	M(RELAY_SILENT, 1, "relays replaced because they did not answer") \

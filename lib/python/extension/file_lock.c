@@ -16,7 +16,6 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
-#include "lib/core/session.h"
 #include "lib/job/array_warning.h"
 #include "lib/job/batch_job.h"
 #include "lib/locks/lock.h"
@@ -25,6 +24,7 @@
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/own_pid.h"
 #include "lib/python/extension/type.h"
+#include "lib/session/session.h"
 
 struct locks {
 	struct session *session;    /* a reference, while there is a handle */

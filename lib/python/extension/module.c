@@ -3,10 +3,10 @@
 
 #include <pthread.h>
 
-#include "lib/core/signal_hook.h"
 #include "lib/python/extension/claim.h"
 #include "lib/python/extension/own_pid.h"
 #include "lib/python/extension/session.h"
+#include "lib/session/signal_hook.h"
 
 /* This runs in a forked child. It follows no pointer, because a thread without the GIL may have forked while another
  * one was changing the structures. */

@@ -2,13 +2,13 @@
 /* once: paxshm.file_key(), and the class paxshm.once around paxshm_once_begin() and paxshm_once_end(). */
 #include "lib/python/extension/module.h"
 
-#include "lib/core/lease.h"
-#include "lib/core/session.h"
 #include "lib/file/file_key.h"
 #include "lib/python/extension/file_holder.h"
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/own_pid.h"
 #include "lib/python/extension/type.h"
+#include "lib/session/lease.h"
+#include "lib/session/session.h"
 
 struct once {
 	PyObject base;

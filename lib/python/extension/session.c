@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/python/extension/session.h"
 
-#include "lib/core/lease.h"
-#include "lib/core/session.h"
 #include "lib/group/pool.h"
 #include "lib/job/array_warning.h"
 #include "lib/locks/lock.h"
+#include "lib/session/lease.h"
+#include "lib/session/session.h"
 
 uint64_t session_generation = 1;
 static struct session *current;

@@ -4,8 +4,8 @@
 #include <fcntl.h>
 #include <poll.h>
 
-#include "lib/core/descriptor.h"
 #include "lib/python/extension/own_pid.h"
+#include "lib/session/descriptor.h"
 
 #define REFUSED (-2)
 

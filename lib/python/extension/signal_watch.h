@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * signal_watch: tells a wait of the main thread that Python has a signal handler to run (lib/core/signal_hook.h).
+ * signal_watch: tells a wait of the main thread that Python has a signal handler to run (lib/session/signal_hook.h).
  *
  * The handler must not run inside the wait, because it may want the same lock. A wait that returned periodically to
  * check would lose its position in the queue. And Python reveals a pending handler in only one way: it writes a byte to

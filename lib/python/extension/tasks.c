@@ -7,10 +7,10 @@
  */
 #include "lib/python/extension/module.h"
 
-#include "lib/core/session.h"
 #include "lib/locks/lock.h"
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/session.h"
+#include "lib/session/session.h"
 
 #define OPEN_STEP_MS 10u
 #define SESSION "paxshm task session"

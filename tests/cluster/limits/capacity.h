@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "lib/core/session.h"
+#include "lib/session/session.h"
 #include "tests/cluster/rigs/rig.h"
 #include "tests/path_key.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/cluster/rigs/barrier.h"
 
-#include "lib/core/absent.h"
-#include "lib/core/session.h"
+#include "lib/session/absent.h"
+#include "lib/session/session.h"
 #include "shm/table/table.h"
 
 int barrier_catch_up(paxshm_session *s)

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/core/session.h"
+#include "lib/session/session.h"
 #include "tests/cluster/rigs/counter.h"
 #include "tests/cluster/rigs/puppet.h"
 #include "tests/cluster/rigs/rig.h"

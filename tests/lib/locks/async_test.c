@@ -4,7 +4,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "lib/core/session.h"
+#include "lib/session/session.h"
 #include "tests/lib/async_events.h"
 #include "tests/lib/one_session.h"
 

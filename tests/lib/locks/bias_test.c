@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "lib/core/session.h"
+#include "lib/session/session.h"
 #include "shm/atom.h"
 #include "tests/lib/one_session.h"
 

@@ -8,10 +8,10 @@
 #include <poll.h>
 #include <sys/stat.h>
 
-#include "shm/gate/gate.h"
-#include "lib/core/session.h"
 #include "lib/file/nfs.h"
 #include "lib/locks/file_cache.h"
+#include "lib/session/session.h"
+#include "shm/gate/gate.h"
 #include "tests/lib/testbed.h"
 
 #define FILE_PATH "/no-such-directory/run/results.h5"

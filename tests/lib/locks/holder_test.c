@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "lib/core/session.h"
+#include "lib/session/session.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
 #include "tests/lib/one_session.h"

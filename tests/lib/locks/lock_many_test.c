@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lock_many: all or none, one key at a time, in one order. */
-#include "lib/core/session.h"
+#include "lib/session/session.h"
 #include "tests/lib/async_events.h"
 #include "tests/lib/one_session.h"
 #include "tests/path_key.h"

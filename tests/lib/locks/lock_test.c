@@ -5,7 +5,7 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include "lib/core/session.h"
+#include "lib/session/session.h"
 #include "shm/atom.h"
 #include "tests/lib/one_session.h"
 #include "tests/path_key.h"

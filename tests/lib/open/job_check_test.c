@@ -5,8 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "lib/core/session.h"
 #include "lib/open/open.h"
+#include "lib/session/session.h"
 #include "tests/lib/testbed.h"
 
 #define OF_JOB_7 "job-7-0123456789abcdef"

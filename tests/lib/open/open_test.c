@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "lib/core/session.h"
+#include "lib/session/session.h"
 #include "shm/sys.h"
 #include "tests/lib/testbed.h"
 

@@ -4,9 +4,9 @@
 #include <poll.h>
 #include <sys/wait.h>
 
-#include "lib/core/session.h"
 #include "lib/job/voter_failure.h"
 #include "lib/process/fork.h"
+#include "lib/session/session.h"
 #include "shm/state/host_table.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/agent.h"

@@ -4,7 +4,7 @@
 
 #include <pthread.h>
 
-#include "lib/core/session.h"
+#include "lib/session/session.h"
 #include "tools/paxshmd/io/session_queue.h"
 
 #define SESSIONS 2u

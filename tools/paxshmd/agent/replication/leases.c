@@ -515,7 +515,7 @@ static void send_renewed(struct agent *a, uint16_t to, uint64_t incarnation, uin
 }
 
 /* Tells a guest which hosts are silent or cut off. Programs that wait for a lock of such a host report that to their
- * user (lib/core/wait_notice.h). */
+ * user (lib/session/wait_notice.h). */
 static void send_silent_hosts(struct agent *a, uint16_t to)
 {
 	struct writer w = agent_frame_begin(a, MSG_SILENT_HOSTS);

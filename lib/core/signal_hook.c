@@ -1,5 +1,0 @@
-/* SPDX-License-Identifier: Apache-2.0 */
-#include "lib/core/signal_hook.h"
-
-bool (*signal_hook)(void);
-bool (*signal_resume_hook)(void);

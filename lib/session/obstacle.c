@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* obstacle: paxshm_obstacle(): what keeps a session from getting locks, in words. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "lib/job/advice.h"
+#include "lib/job/voter_failure.h"
+#include "lib/session/absent.h"
+#include "lib/session/lease.h"
+#include "shm/space.h"
+#include "shm/table/table_names.h"
+
+#define VOTER_OBSTACLE "no quorum: this job cannot run the pool's voter: "
+
+/* Returns whether this host has not joined its space yet, and at least half of the space's voters cannot vote. */
+static bool lacks_votes(const struct tables *t)
+{
+	unsigned votes = 0, voteless = 0;
+
+	if (!t->space[0] || strcmp(t->space, SPACE_DEFAULT) == 0 || atom_load_relaxed(&t->incarnation))
+		return false;
+	for (uint32_t id = 1; id < t->n_hosts; id++) {
+		uint32_t role = atom_load_relaxed(&tables_host(t, id)->role);
+
+		votes += role == HOST_VOTER;
+		voteless += role == HOST_VOTELESS;
+	}
+	return voteless && voteless >= votes;
+}
+
+/* Returns an obstacle that is specific to this host, or NULL. Agents of older releases publish none. */
+static const char *host_obstacle(const struct tables *t)
+{
+	const struct names *n = tables_names(t);
+	enum cluster_kind kind = cluster_kind(t->cluster);
+	bool hears_leader = atom_load_acquire(&t->quorum) == QUORUM_STANDS && atom_load_relaxed(&t->leader);
+
+	if (atom_load_relaxed(&t->refused_by))
+		return ADVICE_WITH_LOG(kind,
+				       "no quorum: the list of voters of this host differs from that of other hosts (",
+				       ": event=voters.refused)");
+	if (!atom_load_acquire(&t->ready))
+		return "no quorum: this host is catching up with the cluster (try again)";
+	switch (n ? atom_load_acquire(&n->obstacle) : OBSTACLE_NONE) {
+	case OBSTACLE_ID_IN_USE:
+		if (kind != CLUSTER_OF_SITE)
+			return "no quorum: another node has this host's id (try again: this node gets a new one)";
+		return "no quorum: another machine runs with this host's id (give each machine its own entry in "
+		       "paxshmd.conf)";
+	case OBSTACLE_PREDECESSOR:
+		return "no quorum: an earlier incarnation of this host is still registered (try again after a host "
+		       "lease; if this lasts, another "
+		       "machine runs with this host's id)";
+	case OBSTACLE_WITHHELD:
+		return ADVICE_WITH_LOG(
+			kind,
+			"no quorum: this host cannot listen at its address, or waits for hosts that may have another "
+			"list of voters (",
+			")");
+	case OBSTACLE_NO_LEASE:
+		if (!hears_leader && lacks_votes(t))
+			return "no quorum yet: the space begins a new era, as after a resize or removal; with a "
+			       "majority "
+			       "of the voters that takes about 15 s, with default leases (see paxctl status)";
+		return hears_leader
+			       ? ADVICE_WITH_LOG(kind,
+						 "no quorum: this host knows a leader, but has no lease from it (", ")")
+			       : NULL;
+	case OBSTACLE_BEHIND:
+		return hears_leader
+			       ? ADVICE_WITH_LOG(
+					 kind,
+					 "no quorum: this host knows a leader, but gets no answer to its requests (",
+					 ")")
+			       : NULL;
+	}
+	return NULL;
+}
+
+/* Returns the reason that the job has noted, or else `usual`. The result of paxshm_obstacle() must stay valid for ever,
+ * so each different text is kept in a list that only grows. */
+static const char *voter_obstacle(const struct paxshm_session *s, const char *usual)
+{
+	static struct text {
+		struct text *next;
+		char bytes[sizeof(VOTER_OBSTACLE) + VOTER_FAILURE_BYTES];
+	} * texts;
+	struct text now = { atom_load_acquire(&texts), VOTER_OBSTACLE }, *kept;
+
+	if (!voter_failure_read(s->socket_path, now.bytes + strlen(VOTER_OBSTACLE)))
+		return usual;
+	for (kept = now.next; kept; kept = kept->next)
+		if (strcmp(kept->bytes, now.bytes) == 0)
+			return kept->bytes;
+	if (!(kept = malloc(sizeof(*kept))))
+		return usual;
+	for (*kept = now; !atom_try_pointer_release(&texts, &kept->next, kept);)
+		; /* release: pairs with the load above */
+	return kept->bytes;
+}
+
+const char *paxshm_obstacle(paxshm_session *s)
+{
+	s = absent_follow(s);
+	const char *obstacle;
+	int rc = session_check(s);
+
+	if (rc)
+		return paxshm_strerror(rc);
+	if (session_poll_ended(s))
+		return atom_load_acquire(&s->ended) == ENDED_BY_PROGRAM
+			       ? "this program has closed a descriptor of the session (close the session, and open a "
+				 "new one)"
+			       : paxshm_strerror(-ENOTCONN);
+	if (s->absent.reopen && !tables_fresh(s))
+		return "no quorum: nothing is known about this space, because the voters of the site do not answer";
+	obstacle = host_obstacle(s->tables);
+	if (!obstacle && tables_fresh(s) && atom_load_acquire(&s->tables->quorum) != QUORUM_LEADERLESS)
+		return NULL;
+	return voter_obstacle(s, obstacle ? obstacle : paxshm_strerror(-ENETUNREACH));
+}

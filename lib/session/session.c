@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define _GNU_SOURCE
+#include "lib/session/session.h"
+
+#include <limits.h>
+#include <poll.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "shm/gate/arena.h"
+
+#define TAKEOVER_POLL_US 1000u
+
+static void end(struct paxshm_session *s, enum session_end why)
+{
+	if (!atom_load_acquire(&s->ended))
+		atom_store_release(&s->ended, (uint32_t)why);
+}
+
+bool session_has_socket(struct paxshm_session *s)
+{
+	if (descriptor_is_file(s->socket, &s->socket_id))
+		return true;
+	end(s, ENDED_BY_PROGRAM);
+	return false;
+}
+
+bool session_has_events(struct paxshm_session *s)
+{
+	if (s->timer_fd < 0)
+		return false;
+	if (descriptor_is_timer(s->timer_fd, s->serial) && descriptor_is_watching(s->event_fd, s->timer_fd))
+		return true;
+	end(s, ENDED_BY_PROGRAM);
+	return false;
+}
+
+bool session_poll_ended(struct paxshm_session *s)
+{
+	struct pollfd p = { .fd = s->socket };
+
+	/* The keeper has the other end open for as long as the host's shared memory exists: a hang-up is final. */
+	if (!session_ended(s) && session_has_socket(s) && poll(&p, 1, 0) > 0)
+		end(s, ENDED_BY_AGENT);
+	return session_ended(s);
+}
+
+void session_wake_threads(struct paxshm_session *s)
+{
+	atom_add_seq_cst(&s->turn, 1u);
+	sys_futex_wake(&s->turn, INT_MAX);
+}
+
+void session_stir(struct paxshm_session *s)
+{
+	if (session_has_events(s))
+		descriptor_set_timer(s->timer_fd, s->serial, 0, 1);
+}
+
+void session_wake_agent(struct paxshm_session *s)
+{
+	char ring = SOCKET_RING;
+
+	/* The result of send() is ignored. After EAGAIN, unread bytes will wake the agent anyway. After any other error
+	 * the session has ended, which waiting threads detect themselves. */
+	if (arena_announce(s->arena, s->tables, s->slot) && session_has_socket(s))
+		(void)!send(s->socket, &ring, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+void session_wake_agent_once(struct paxshm_session *s)
+{
+	if (!arena_is_announced(s->arena, s->slot))
+		session_wake_agent(s);
+}
+
+/* Closes the descriptors that are still the session's. The epoll instance is recognised by what it watches. */
+static void close_descriptors(const struct paxshm_session *s)
+{
+	bool socket = descriptor_is_file(s->socket, &s->socket_id), timer = descriptor_is_timer(s->timer_fd, s->serial);
+
+	if ((socket || timer) && descriptor_is_watching(s->event_fd, timer ? s->timer_fd : s->socket))
+		close(s->event_fd);
+	if (timer)
+		close(s->timer_fd);
+	if (socket)
+		close(s->socket);
+	if (s->agent.pid && descriptor_is_file(s->agent.channel, &s->agent.channel_id))
+		close(s->agent.channel); /* the agents then end with the last session of the group */
+}
+
+void session_free(struct paxshm_session *s)
+{
+	struct paxshm_lock_handle *next;
+
+	if (!s)
+		return;
+	for (struct paxshm_lock_handle *l = s->handles; l; l = next) { /* their locks end with the session */
+		next = l->next;
+		free(l);
+	}
+	close_descriptors(s);
+	segment_release(&s->tables_segment);
+	segment_release(&s->arena_segment);
+	segment_release(&s->rings_segment);
+	/* The liveness descriptor is released last, because the agent then considers this process dead. */
+	if (s->liveness_map)
+		munmap(s->liveness_map, 1);
+	if (descriptor_is_file(s->liveness_fd, &s->liveness_id))
+		close(s->liveness_fd);
+	if (s->mine)
+		munmap((void *)s->mine, sizeof(*s->mine));
+	pthread_mutex_destroy(&s->absent.mutex);
+	pthread_mutex_destroy(&s->adopt_mutex);
+	pthread_mutex_destroy(&s->mutex);
+	munmap(s, sizeof(*s));
+}
+
+/* The wait is needed because a restarted agent increments `agent_starts` first, and announces its features to each
+ * session a moment later. */
+bool session_agent_offers(const struct paxshm_session *s, const uint32_t *feature)
+{
+	uint64_t deadline_ns = sys_now_ns() + s->agent_timeout_ns;
+
+	for (;; usleep(TAKEOVER_POLL_US)) {
+		uint32_t announced = atom_load_relaxed(feature);
+
+		if (announced == (uint32_t)atom_load_relaxed(&s->tables->agent_starts))
+			return true;
+		if (!announced || sys_now_ns() >= deadline_ns)
+			return false;
+	}
+}

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* obstacle: paxshm_obstacle() names what keeps a session from getting locks. */
+#include <criterion/criterion.h>
+#include <unistd.h>
+
+#include "lib/session/session.h"
+#include "shm/table/table_names.h"
+#include "tests/lib/job/job_directory.h"
+#include "tests/lib/one_session.h"
+
+TestSuite(obstacle, .init = start_session, .fini = stop_agent, .timeout = 60);
+
+static void expect_words(const char *words)
+{
+	const char *said = paxshm_obstacle(session);
+
+	cr_assert_not_null(said, "%s", words);
+	cr_expect(strstr(said, words), "\"%s\" is not in: %s", words, said);
+}
+
+Test(obstacle, each_state_of_the_host_has_its_words)
+{
+	static const char *const words[] = {
+		[OBSTACLE_ID_IN_USE] = "another machine runs",
+		[OBSTACLE_PREDECESSOR] = "earlier incarnation",
+		[OBSTACLE_WITHHELD] = "cannot listen",
+		[OBSTACLE_NO_LEASE] = "no lease",
+		[OBSTACLE_BEHIND] = "no answer",
+	};
+
+	cr_expect_null(paxshm_obstacle(session));
+	testbed.tables->leader = BETA;
+	for (uint32_t i = OBSTACLE_ID_IN_USE; i < ARRAY_LEN(words); i++) {
+		tables_names(testbed.tables)->obstacle = i;
+		expect_words(words[i]);
+	}
+	testbed_heard(0, false);
+	expect_words("cannot reach a majority");
+	testbed.tables->refused_by = BETA;
+	expect_words("list of voters");
+}
+
+Test(obstacle, a_session_whose_socket_the_program_has_closed_says_so)
+{
+	close(session->socket);
+	expect_words("this program has closed a descriptor of the session (close");
+}
+
+Test(obstacle, a_failure_of_the_voter_explains_a_missing_quorum_in_a_text_that_stays_valid)
+{
+	char socket[JOB_SOCKET_BYTES];
+
+	job_directory_make(socket);
+	strcpy(session->socket_path, socket);
+	voter_failure_write(socket, "the disk is full");
+	cr_expect_null(paxshm_obstacle(session));
+	testbed_heard(0, false);
+	const char *first = paxshm_obstacle(session);
+
+	voter_failure_write(socket, "too little memory");
+	expect_words("too little memory");
+	voter_failure_write(socket, "the disk is full");
+	cr_expect_eq(paxshm_obstacle(session), first, "each text is kept once");
+	voter_failure_write(socket, "");
+	expect_words("cannot reach a majority");
+	testbed_close(session);
+	cr_expect_str_eq(first, "no quorum: this job cannot run the pool's voter: the disk is full");
+	job_directory_remove();
+}
