@@ -6,8 +6,8 @@
 #include <errno.h>
 
 #include "lib/group/collective.h"
-#include "lib/group/pool.h"
 #include "lib/group/roll_calls.h"
+#include "lib/open/pool.h"
 #include "lib/session/job.h"
 #include "lib/session/signal_hook.h"
 

@@ -3,9 +3,9 @@
 #ifndef PAXSHM_LIB_GROUP_ROLL_CALLS_H
 #define PAXSHM_LIB_GROUP_ROLL_CALLS_H
 
-#include "lib/group/agent_child.h"
 #include "lib/group/nodes.h"
-#include "lib/group/settings.h"
+#include "lib/open/agent_child.h"
+#include "lib/open/settings.h"
 
 /* Returns when all agents are ready, or when any has failed. Only the node that failed returns the error, so a
  * collective_agree() must follow. The caller stops *ret_child in either case. */

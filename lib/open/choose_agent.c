@@ -6,8 +6,8 @@
  */
 #include <errno.h>
 
-#include "lib/group/pool.h"
 #include "lib/job/cluster_kind.h"
+#include "lib/open/pool.h"
 #include "lib/session/job.h"
 
 int paxshm_open(paxshm_session **ret_session, const struct paxshm_options *options)

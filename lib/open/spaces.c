@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/group/pool.h"
+#include "lib/open/pool.h"
 #include "lib/session/session.h"
 #include "shm/sys.h"
 

@@ -12,12 +12,12 @@
 #include <errno.h>
 #include <pthread.h>
 
-#include "lib/group/agent_child.h"
 #include "lib/locks/async.h"
 #include "lib/locks/deadlock_watch.h"
 #include "lib/locks/handle.h"
 #include "lib/locks/local_wait.h"
 #include "lib/messages/message.h"
+#include "lib/open/agent_child.h"
 #include "lib/paxshm.h"
 #include "lib/session/call.h"
 #include "lib/session/descriptor.h"

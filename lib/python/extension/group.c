@@ -5,8 +5,8 @@
  */
 #include "lib/python/extension/module.h"
 
-#include "lib/group/pool.h"
 #include "lib/job/cluster_kind.h"
+#include "lib/open/pool.h"
 #include "lib/python/extension/session.h"
 
 #define CAPSULE "paxshm session"

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/python/extension/session.h"
 
-#include "lib/group/pool.h"
 #include "lib/job/array_warning.h"
 #include "lib/locks/lock.h"
+#include "lib/open/pool.h"
 #include "lib/session/lease.h"
 #include "lib/session/session.h"
 

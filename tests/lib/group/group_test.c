@@ -14,9 +14,9 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/group/settings.h"
 #include "lib/job/job_channel.h"
 #include "lib/job/job_names.h"
+#include "lib/open/settings.h"
 #include "tests/lib/testbed.h"
 
 /* The words of a script, in their order. Each agent appends to the file "seen". */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "lib/group/settings.h"
+#include "lib/open/settings.h"
 
 #include <errno.h>
 

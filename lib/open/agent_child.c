@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "lib/group/agent_child.h"
+#include "lib/open/agent_child.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* settings: what rank 0 decides for all agents of a group, and paxshm_join() for its agent, from the environment. */
-#ifndef PAXSHM_LIB_GROUP_SETTINGS_H
-#define PAXSHM_LIB_GROUP_SETTINGS_H
+#ifndef PAXSHM_LIB_OPEN_SETTINGS_H
+#define PAXSHM_LIB_OPEN_SETTINGS_H
 
 #include <stdint.h>
 

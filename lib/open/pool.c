@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "lib/group/pool.h"
+#include "lib/open/pool.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -11,11 +11,11 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
-#include "lib/group/settings.h"
 #include "lib/job/advice.h"
 #include "lib/job/batch_job.h"
 #include "lib/job/cluster_kind.h"
 #include "lib/job/job_names.h"
+#include "lib/open/settings.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
 

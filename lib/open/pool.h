@@ -7,12 +7,12 @@
  * Each agent is a host of the pool, which has room for 1,023. So the workers that one command has started on a node
  * share an agent: the first of them starts it, and it stays while any of them keeps its connection open.
  */
-#ifndef PAXSHM_LIB_GROUP_POOL_H
-#define PAXSHM_LIB_GROUP_POOL_H
+#ifndef PAXSHM_LIB_OPEN_POOL_H
+#define PAXSHM_LIB_OPEN_POOL_H
 
-#include "lib/group/agent_child.h"
 #include "lib/job/job_sharing.h"
 #include "lib/job/pool_directory.h"
+#include "lib/open/agent_child.h"
 #include "lib/open/open.h"
 
 struct pool {

@@ -5,8 +5,8 @@
  *
  * If the rank dies, the kernel closes the channel. The agent then ends with the last program of the group.
  */
-#ifndef PAXSHM_LIB_GROUP_AGENT_CHILD_H
-#define PAXSHM_LIB_GROUP_AGENT_CHILD_H
+#ifndef PAXSHM_LIB_OPEN_AGENT_CHILD_H
+#define PAXSHM_LIB_OPEN_AGENT_CHILD_H
 
 #include <stddef.h>
 #include <sys/types.h>
