@@ -2,6 +2,7 @@
 #include "tools/paxshmd/job/job.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -17,6 +18,7 @@
 #include "lib/job/batch_job.h"
 #include "lib/job/job_settings.h"
 #include "shm/sys.h"
+#include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/job/channel.h"
 #include "tools/paxshmd/job/departure.h"
 #include "tools/paxshmd/pool/pool_member.h"
@@ -102,8 +104,11 @@ static int wait_ms(struct job *j, int ms, char *why)
 	poll(p, ARRAY_LEN(p), ms);
 	while (read(j->signal_fd, &info, sizeof(info)) == sizeof(info))
 		j->terminated |= info.ssi_signo == SIGTERM;
-	if (j->member && p[1].revents && j->terminated) /* session_events_tick() looks for this file */
-		mknodat(j->directory_fd, JOB_SOCKET JOB_CANCELLED_SUFFIX, S_IFREG | 0600, 0);
+	if (j->member && p[1].revents && j->terminated) { /* session_events_tick() looks for this file */
+		int fd = openat(j->directory_fd, JOB_SOCKET JOB_CANCELLED_SUFFIX, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+
+		fd_close(&fd);
+	}
 	if (p[4].revents)
 		take_requests(j);
 	if (p[3].revents || (p[4].revents && j->is_ready)) /* a program that exits has closed its other connection */
