@@ -124,13 +124,22 @@ Test(snapshot_send, a_bite_a_turn_and_no_more_than_a_few_ahead)
 	cr_assert_eq(c[0].offset, at);
 }
 
+/* agent_new() gives only a pool's voter the room for its guests' answers, so this function adds it. */
+static void a_giver_with_a_journal(void)
+{
+	static struct answer answers[HOSTS_MAX * ANSWERS];
+
+	a_giver();
+	giver->agent->config.has_journal = true;
+	giver->agent->answers = answers;
+}
+
 /* Each of its turns may wait for the disk. */
 Test(snapshot_send, the_voter_of_a_pool_sends_many_chunks_in_one_turn)
 {
 	struct chunk c[64];
 
-	a_giver();
-	giver->agent->config.has_journal = true;
+	a_giver_with_a_journal();
 	asks(2);
 	forget_frames();
 	unsigned n = turn(c, ARRAY_LEN(c));
@@ -143,8 +152,7 @@ Test(snapshot_send, the_voter_of_a_pool_waits_for_an_acknowledgement_before_the_
 {
 	struct chunk c[256];
 
-	a_giver();
-	giver->agent->config.has_journal = true;
+	a_giver_with_a_journal();
 	giver->agent->config.snapshot_part = 32;
 	asks(2);
 	forget_frames();
