@@ -27,6 +27,15 @@ SLOW_SRC   := $(filter tests/cluster/% tests/model/%,$(TEST_SRC))
 QUICK_SRC  := $(filter-out $(SLOW_SRC) $(STORM_SRC) $(KILLS_SRC),$(TEST_SRC))
 tests_of   = $(patsubst %.c,$(BUILD)/%,$(1))
 
+# Linking takes as long as compiling, so the quick suites of a directory are one program, `suites`. These suites replace
+# functions of libc or of the product, and must not share a program.
+ALONE_SRC := $(patsubst %,tests/%_test.c,lib/file/marker lib/file/nfs lib/group/group lib/locks/file_cache net/tls/tls \
+	tools/common/name_service tools/paxctl/supervise/stall tools/paxshmd/disk/era_file tools/paxshmd/io/shown_process \
+	tools/paxshmd/spaces/io/accounts tools/paxshmd/spaces/io/user_names)
+JOINED_SRC     := $(filter-out $(ALONE_SRC),$(QUICK_SRC))
+joined_program  = $(addprefix $(BUILD)/,$(addsuffix suites,$(sort $(dir $(1)))))
+QUICK_PROGRAMS := $(call joined_program,$(JOINED_SRC)) $(call tests_of,$(ALONE_SRC))
+
 .PHONY: demo threads threads-built house test suites suites-built deps
 
 TEST_CFLAGS := $(PAXSHMD_CFLAGS) $(PAXCTL_CFLAGS) $(call packages,--cflags,criterion)
@@ -79,8 +88,10 @@ $(BUILD)/helpers.a: $(call objects,$(HELPER_SRC))
 
 .SECONDARY: $(call objects,$(TEST_SRC))
 $(BUILD)/tests/model/gate_model_test: $(call objects,$(HOOKED_SRC))
-$(call tests_of,$(TEST_SRC)): %: %.o $(NO_CERTIFICATES) $(TEST_ARCHIVES)
-	$(call link,$(SUITE_LDFLAGS) $(SAN_STATIC) $(filter %.o,$^) -Wl$(comma)--start-group $(TEST_ARCHIVES) \
+$(call tests_of,$(TEST_SRC)): %: %.o
+$(foreach source,$(JOINED_SRC),$(eval $(call joined_program,$(source)): $(call objects,$(source))))
+$(call tests_of,$(TEST_SRC)) $(call joined_program,$(JOINED_SRC)): $(NO_CERTIFICATES) $(TEST_ARCHIVES)
+	$(call link,$(SAN_STATIC) $(filter %.o,$^) -Wl$(comma)--start-group $(TEST_ARCHIVES) \
 		-Wl$(comma)--end-group $(PAXSHMD_LIBS) $(PAXCTL_LIBS) $(call packages,--libs,criterion) -lm)
 
 RUN := BUILD=$(BUILD) tests/run
@@ -91,16 +102,16 @@ HOUSE := $(sort $(wildcard tests/house/*.sh))
 house: all ## first: checks the sources' structure, the manuals and the links
 	@TEST_JOBS=$(JOBS) TEST_TIMEOUT=600 $(RUN) $(HOUSE)
 
-suites-built: $(call tests_of,$(QUICK_SRC))
+suites-built: $(QUICK_PROGRAMS)
 
-suites: $(call tests_of,$(QUICK_SRC)) ## part: the quick suites without the source checks; also with SAN=address,undefined
+suites: $(QUICK_PROGRAMS) ## part: the quick suites without the source checks; also with SAN=address,undefined
 	@TEST_JOBS=$(JOBS) $(RUN) $^
 
 # ONLY names suites and scripts of any kind: by name (table), with a folder (locks/readers), or by path.
 ONLY ?=
 ifeq ($(ONLY),)
 test: all suites-built ## first: runs the quick suites; any one test: make test ONLY=table
-	@TEST_JOBS=$(JOBS) $(RUN) $(HOUSE) $(call tests_of,$(QUICK_SRC))
+	@TEST_JOBS=$(JOBS) $(RUN) $(HOUSE) $(QUICK_PROGRAMS)
 else ifneq ($(filter test,$(MAKECMDGOALS)),)
 ALL_TESTS  := $(TEST_SRC) $(HOUSE) $(shell find tests -name '*_test.sh')
 tests_named = $(filter $(1) %/$(1) $(foreach end,_test.c _test.sh .c .sh,%/$(1)$(end) $(1)$(end)),$(ALL_TESTS))

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include <sys/prctl.h>
 #include "tools/paxctl/views/why/why_name.h"
 
 #include "tests/tools/paxctl/served_names.h"
@@ -26,13 +27,14 @@ Test(why_name, program_of_this_host)
 {
 	char text[128];
 
+	cr_assert_eq(prctl(PR_SET_NAME, "server"), 0);
 	name_ask(&served, "n", 1);
 	name_ask(&served, "n", 3);
 	uint64_t token = name_say(&served, "n", 1, name_of_ours(PAXSHM_NAME_READY), "tcp://here:1");
 	struct said *said = why(NULL);
 
 	cr_expect_eq(said->status, 0);
-	snprintf(text, sizeof(text), "n: pid %d (why_name_test) on host1 for ", getpid());
+	snprintf(text, sizeof(text), "n: pid %d (server) on host1 for ", getpid());
 	served_says(said, text);
 	served_says(said, " s, ready\n  address  tcp://here:1\n");
 	snprintf(text, sizeof(text), " (%u), token %llu\n", getuid(), (unsigned long long)token);
