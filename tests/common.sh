@@ -107,6 +107,25 @@ let_go() {
 	wait "$(cat "$work/hold.$1.holder")" 2>/dev/null
 }
 
+# is_taken WHAT PAXCTL ARGUMENT...: `PAXCTL ARGUMENT... -- true` must find its lock held. Another error proves nothing.
+is_taken() {
+	taken=$1
+	shift
+	taken_said=$("$@" -- true 2>&1)
+	case $? in
+	1) ;;
+	0) fail "$taken: the lock has two holders" ;;
+	*) fail "$taken: it is unknown whether the lock is held: $taken_said" ;;
+	esac
+}
+
+# ---- earlier releases ----
+
+previous_release=5a553ec8 # 0.5.0
+
+# some_release COMMIT: for a test in which any older library will do. make check-ci builds only the previous release.
+some_release() { if [ -n "${ONLY_PREVIOUS_RELEASE:-}" ]; then echo $previous_release; else echo "$1"; fi; }
+
 # ---- named cases ----
 
 # check_cases NAME...: the test fails and ends if CASE has another name.

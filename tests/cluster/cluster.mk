@@ -64,6 +64,7 @@ pool-long: all python $(BUILD)/reserve_ids $(POOL_SIM) $(END_SIM) ## long: pools
 	@POOL_SEEDS=2000 $(POOL_SIM)
 	@POOL_SEEDS=2000 $(END_SIM)
 	@BUILD=$(BUILD) tests/cluster/pool/pool_long.sh
+	@BUILD=$(BUILD) old_commit=128645f6 tests/cluster/pool/pool_previous_test.sh
 	@BUILD=$(BUILD) LONG=1 tests/python/python_test.sh join_test
 
 DEADLOCKS_SECONDS ?= 300

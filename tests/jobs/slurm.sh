@@ -6,6 +6,7 @@
 # shellcheck shell=bash disable=SC2016,SC2031,SC2034,SC2154
 
 . tests/jobs/expect.sh
+old_commit=$(some_release "$old_commit")
 if [ -z "${NODES_HOME:-}" ]; then
 	# Only the backfill scheduler starts heterogeneous jobs.
 	cluster+=(-o SchedulerType=sched/backfill -o 'SchedulerParameters=batch_sched_delay=0,sched_min_interval=0,bf_interval=1')

@@ -1,9 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A host that runs release 0.4.0 as root, from `make install`, changes to the packages while programs of two users hold
-# locks. The service then runs under its own account and serves those users, also where /proc hides them. The
-# machine is the voter apple; banana and cherry stay with 0.4.0.
+# A host that runs the previous release as root, from `make install`, changes to the packages while programs of two
+# users hold locks. The service then runs under its own account and serves those users, also where /proc hides them. The
+# machine is the voter apple; banana and cherry stay with the previous release.
 # shellcheck disable=SC2016
 set -u
 
@@ -29,7 +29,7 @@ nothing_is_lost() {
 	[ $bad = 0 ] || exit 1
 }
 
-# ---- release 0.4.0, as its README installs it ----
+# ---- the previous release, as its README installs it ----
 
 cp -a "$old" "$work/var/old"
 step 'the earlier release is installed' inside sh -ec 'make -s -C /var/old -o all install; paxshmd --create-key'

@@ -14,6 +14,14 @@ if readelf -d "$BUILD/paxctl" | grep -q 'NEEDED.*lib[at]san'; then
 	skip 'Python (it cannot load an extension that is built with a sanitizer)'
 fi
 
+# The modules mostly wait, so they run side by side, each with a cluster of its own.
+if [ $# = 0 ]; then
+	for module in tests/python/*_test.py; do set -- "$@" "$0 $(basename "$module" .py)"; done
+	said=$(TEST_JOBS=4 tests/run "$@") || bad=1
+	printf '%s\n' "$said" | sed 's/^ *not tried: /not tried: /' | awk '!/^not tried: / || !seen[$0]++'
+	exit $bad
+fi
+
 # In namespaces, mpirun listens only on loopback, and a program that looks for an agent finds none of this machine's.
 [ "$(id -u)" = 0 ] && alone='unshare -mn' || alone='unshare -rmn'
 if [ -z "${IN_NAMESPACES:-}" ] && $alone true 2>/dev/null; then
@@ -25,6 +33,5 @@ elif [ -n "${IN_NAMESPACES:-}" ]; then
 		mount -t tmpfs -o mode=700 tmpfs "$output" || exit 1
 fi
 
-[ $# -gt 0 ] || set -- discover --pattern '*_test.py'
 cd "$(dirname "$0")" || exit 1
 exec paxcluster run --config locks=16384 -- "${PYTHON:-python3}" -m unittest "$@"

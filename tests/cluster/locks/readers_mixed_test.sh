@@ -6,7 +6,8 @@
 # shellcheck disable=SC2016,SC2153,SC2317
 set -u
 
-old_commit=5f304161
+. tests/common.sh
+old_commit=$(some_release 5f304161)
 . tests/cluster/rigs/old_release.sh
 early=$old/build/paxctl old_commit=
 . tests/cluster/rigs/old_release.sh
@@ -49,7 +50,7 @@ let_go() {
 excludes_writers() {
 	for paxctl in paxctl "$old/build/paxctl" "$early"; do
 		status "$1: a reader with $paxctl" 0 "$paxctl" lock -s -w 10 "$key" -- true
-		"$paxctl" lock -n "$key" -- true 2>/dev/null && fail "$1: a writer with $paxctl has got the lock"
+		is_taken "$1: a writer with $paxctl" "$paxctl" lock -n "$key"
 	done
 }
 

@@ -5,7 +5,8 @@
 # shellcheck disable=SC2016,SC2153,SC2317
 set -u
 
-old_commit=5f304161
+. tests/common.sh
+old_commit=$(some_release 5f304161)
 . tests/cluster/rigs/old_release.sh
 early=$old/build/paxctl old_commit=
 . tests/cluster/rigs/old_release.sh

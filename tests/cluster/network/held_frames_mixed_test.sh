@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Hosts that hold frames work beside a voter and an observer of release 0.4.0, under each voter as the leader. They go on
-# while a follower is stopped, and when the leader is killed in the middle of the work.
+# Hosts that hold frames work beside a voter and an observer of the previous release, under each voter as the leader.
+# They go on while a follower is stopped, and when the leader is killed in the middle of the work.
 # shellcheck disable=SC2086,SC2317
 set -u
 

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Relays beside a voter and an observer of release 0.4.0, under leaders of both versions, and with an observer that the
-# others cannot reach. Programs on all observers take turns in each of these states.
+# Relays beside a voter and an observer of the previous release, under leaders of both versions, and with an observer
+# that the others cannot reach. Programs on all observers take turns in each of these states.
 # shellcheck disable=SC2016,SC2086,SC2317
 set -u
 
@@ -19,7 +19,7 @@ paxshmd --create-key "$work/key" >/dev/null || exit 1
 	done
 } >"$work/conf"
 
-# Observers 5 and 6 are one group, 7 and 8 another. Hosts 3 and 8 run 0.4.0.
+# Observers 5 and 6 are one group, 7 and 8 another. Hosts 3 and 8 run the previous release.
 for n in 1 2 3 5 6 7 8; do
 	add_host h$n 10.0.0.$n
 	cp "$work/conf" "$work/h$n/$config"
@@ -60,8 +60,8 @@ user_seen() { [ "$(on "$1" paxctl call -w 5 "who-$2" '')" = uid=0 ]; }
 for name in h5 h8; do
 	on $name paxctl ensure "who-$name" -- paxctl recv -- sh -c 'echo "uid=$PAXSHM_SENDER_UID"' >/dev/null
 done
-until_true 'a message from a host of 0.4.0 has a user' user_seen h3 h5
-until_true 'a message to a host of 0.4.0 has a user' user_seen h1 h8
+until_true 'a message from a host of the previous release has a user' user_seen h3 h5
+until_true 'a message to a host of the previous release has a user' user_seen h1 h8
 on h1 paxctl stop who-h5 && on h1 paxctl stop who-h8 || fail 'the receivers do not stop'
 
 until_true 'h1 leads' leads h1
@@ -69,7 +69,7 @@ until_true 'h1 has a relay' has_relay h1
 take_turns 'a new leader'
 
 until_true 'h3 leads' leads h3
-take_turns 'a leader of 0.4.0'
+take_turns 'a leader of the previous release'
 
 until_true 'h2 leads' leads h2
 until_true 'h2 has a relay' has_relay h2

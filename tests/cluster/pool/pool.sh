@@ -79,8 +79,40 @@ inside() {
 
 end_job() { : >"$work/$1/end" && ends "$1" 0; }
 
-# messages [FILE]: all lines but those that the machine may cause in any job: by its load, or by being a container.
-messages() { grep -v -e ': waiting: .*no voter that answers' -e ': warning: other containers' "$@"; }
+# of_old COMMAND…: a command or a function, with the programs of old_release.sh.
+of_old() {
+	new_path=$PATH PATH=$old/build:$PATH
+	"$@"
+	set -- $?
+	PATH=$new_path
+	return "$1"
+}
+
+# messages [FILE]: all lines but those that the machine may cause in any job: by being a container, or by its load.
+# run_cases shows a slow start, unless the case has set $starts_slowly.
+messages() {
+	awk -v slow="$work/slow-starts" -v name="${starts_slowly:+-}$pool_case" '/: warning: other containers/ { next }
+		/: waiting: .*no voter that answers/ { print name >>slow; next } { print; n++ } END { exit !n }' "$@"
+}
+
+# keep_touching LABEL KEY FILE: that job holds the lock, and creates the file again and again.
+keep_touching() {
+	# shellcheck disable=SC2016
+	inside "$1" paxctl lock --grace 0 "$2" -- sh -c 'while touch "$0"; do sleep 0.05; done' "$3" 2>/dev/null &
+	until_true "$1 holds $2" [ -e "$3" ]
+}
+
+# holds_alone HOST POOL KEY FILE: a new job gets the lock of keep_touching, whose command has ended by then.
+holds_alone() {
+	# shellcheck disable=SC2016
+	said=$(on "$1" paxctl job --join "$2" -- paxctl lock "$3" -- \
+		sh -c 'rm "$0"; sleep 0.3; [ ! -e "$0" ] || exit 99' "$4" 2>&1)
+	case $? in
+	0) ;;
+	99) fail "two jobs hold $3" ;;
+	*) fail "a new job does not get $3: $said" ;;
+	esac
+}
 
 # refuses STATUS PATTERN HOST COMMAND…: with one message.
 refuses() {
@@ -141,5 +173,8 @@ run_cases() {
 	done
 	for one in $cases; do
 		wait "${one%:*}" || { fail "${one#*:}" && cat "$work/${one#*:}.out"; }
+	done
+	grep -sv '^-' "$work/slow-starts" | sort -u | while read -r name; do
+		not_tried "a quick start in $name (a job took more than 5 s to join: is the machine overloaded?)"
 	done
 }

@@ -47,7 +47,7 @@ hand_over() {
 	esac
 	until_true 'the idle job takes over' has_more_voters_than "$before"
 	[ "$(job "$1.next" paxctl count next)" = 7 ] || fail 'the counter is lost'
-	job "$1.next" paxctl lock -n key -- true 2>/dev/null && fail 'two jobs hold one lock'
+	is_taken "the idle job's lock" job "$1.next" paxctl lock -n key
 	let_go "$1.idle" || fail 'the idle job has lost its lock'
 	signal_job "$1" KILL
 	return $bad

@@ -1,21 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Pools whose journal loses its end or whose voter waits, also with jobs of release 0.4.0. All cases run at once;
+# Pools whose journal loses its end or whose voter waits, also with jobs of the previous release. All cases run at once;
 # CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/old_release.sh
 . tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
-
-# of_old COMMAND…: a command or a function, with the programs of 0.4.0.
-of_old() {
-	new_path=$PATH PATH=$old/build:$PATH
-	"$@"
-	set -- $?
-	PATH=$new_path
-	return "$1"
-}
 
 # hold LABEL KEY: that job holds the lock until $work/LABEL.holds is removed. $work/LABEL.status gets the exit status.
 hold() {

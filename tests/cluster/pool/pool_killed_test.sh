@@ -1,19 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A pool's voter ends a job that holds nothing without waiting for its lease, also beside jobs of release 0.4.0. The
-# lease is longer than any wait here. All cases run at once; CASE=NAME runs one.
+# A pool's voter ends a job that holds nothing without waiting for its lease, also beside jobs of the previous release.
+# The lease is longer than any wait here. All cases run at once; CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/old_release.sh
 . tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
-
-# of_old FUNCTION ARGUMENT…: with the programs of 0.4.0.
-of_old() {
-	new_path=$PATH PATH=$old/build:$PATH
-	"$@"
-	PATH=$new_path
-}
 
 # start_pool POOL
 start_pool() { serve n1 "$1" --lease 600 && says "n1.$1" serving; }
@@ -59,19 +52,16 @@ a_killed_waiter_delays_nobody() {
 	! grep event=host-down "$HOME/.paxshm/new/log.voter" || fail 'the voter warns'
 }
 
-# The idle job is killed last, so the voter has decided about the others when it ends that one.
-a_holder_and_a_waiter_of_the_old_release_keep_their_leases() {
+# The idle job is killed last, so the voter has decided about the holder when it ends that one.
+a_killed_holder_keeps_its_lease() {
 	start_pool old
 	job n1 old old-holder
-	of_old job n2 old old-waiter
 	of_old job n2 old old-idle
-	holder_id=$(id_of old-holder) waiter_id=$(id_of old-waiter) idle_id=$(id_of old-idle)
+	holder_id=$(id_of old-holder) idle_id=$(id_of old-idle)
 	holds old-holder
-	waits old-waiter old-holder
-	for label in old-holder old-waiter old-idle; do kill_job $label; done
+	for label in old-holder old-idle; do kill_job $label; done
 	until_true 'the voter ends the idle job' has_ended old "$idle_id"
 	! has_ended old "$holder_id" || fail 'the voter has ended a holder'
-	! has_ended old "$waiter_id" || fail 'the voter has ended a waiter that takes hand-offs'
 	let_go old-holder
 }
 
@@ -105,7 +95,7 @@ an_old_voter_serves_a_waiter_that_ignores_handoffs() {
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12
 
-set -- a_killed_waiter_delays_nobody a_holder_and_a_waiter_of_the_old_release_keep_their_leases \
+set -- a_killed_waiter_delays_nobody a_killed_holder_keeps_its_lease \
 	a_live_waiter_that_was_ended_queues_again an_old_voter_serves_a_waiter_that_ignores_handoffs
 check_cases "$@"
 run_cases "$@"

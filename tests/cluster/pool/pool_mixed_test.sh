@@ -45,12 +45,10 @@ an_old_server_with_force_stops_the_new_voter_in_time() {
 	serve h2 forced --lease 4
 	says h2.forced serving
 	job n1 forced victim
-	inside victim paxctl lock --grace 0 k -- sh -c 'while touch "$0"; do sleep 0.05; done' "$work/holds" 2>/dev/null &
-	until_true 'the lock is held' [ -e "$work/holds" ]
+	keep_touching victim k "$work/holds"
 	of_old serve h1 forced --force
 	says h1.forced serving
-	of_old on n2 paxctl job --join forced -- paxctl lock k -- sh -c 'rm "$0"; sleep 0.3; [ ! -e "$0" ]' "$work/holds" ||
-		fail 'after --force both clusters grant one lock'
+	of_old holds_alone n2 forced k "$work/holds"
 	ends h2.forced 1
 	: >"$work/victim/end"
 	stop h1.forced

@@ -1,7 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The jobs of release 0.4.0 and of this version share a pool, and each takes the voter over from the other.
+# The jobs of the previous release and of this version share a pool, and each takes the voter over from the other.
+# `make pool-long` also runs this with 0.4.0, whose jobs can still join.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/old_release.sh
 . tests/cluster/rigs/hosts.sh

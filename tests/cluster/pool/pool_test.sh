@@ -103,7 +103,7 @@ locks_outlast_the_job_that_has_the_voter() {
 		next=$((next + 1))
 		[ $way != hangs ] || end_job hangs # which may have started the next voter, too
 		until_true "$way: the holder's job has the voter" has_voter_on moves n1
-		task n2 moves paxctl job -- paxctl lock -n "$KEY" -- true 2>/dev/null && fail "$way: two jobs hold one lock"
+		is_taken "$way" task n2 moves paxctl job -- paxctl lock -n "$KEY"
 		if [ $way = is_frozen ]; then
 			signal_job is_frozen CONT
 			[ "$(inside is_frozen paxctl count -w 60 next)" = $next ] || fail 'the former voter serves its own job'
@@ -222,7 +222,7 @@ jobs_share_locks_and_know_each_other_by_name() {
 	job n2 names third
 	inside second paxctl lock k -- cat "$work/third/end" &
 	until_true "the lock is held" is_held third k
-	inside third paxctl lock -n k -- true 2>/dev/null && fail "two jobs hold one lock"
+	is_taken 'the lock of another job' inside third paxctl lock -n k
 	name=$(inside second paxctl status | sed -n 's/^host *\([^ ]*\) .*/\1/p')
 	case $name in n1+[0-9]*) ;; *) fail "the second job on n1 is called $name" ;; esac
 	on h2 paxctl job --join names -- paxctl ls | grep -qF "$name" || fail "a later job does not see who holds the lock"
@@ -275,15 +275,13 @@ a_voter_that_does_not_read_the_roster_renews_no_lease() {
 	serve h1 hangs --lease $LEASE
 	says h1.hangs serving
 	job n1 hangs blind
-	inside blind paxctl lock --grace 0 "$KEY" -- sh -c 'while touch "$0"; do sleep 0.05; done' "$work/blind/holds" &
-	until_true "the old cluster's lock is held" [ -e "$work/blind/holds" ]
+	keep_touching blind "$KEY" "$work/blind/holds"
 	follower=$(inside blind paxctl status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p' | xargs ps -o ppid= -p | xargs ps -o ppid= -p)
 	# shellcheck disable=SC2086
 	kill -STOP $follower "${owner:=$(owner_pid hangs)}"
 	serve h2 hangs --force --lease $LEASE
 	says h2.hangs serving
-	on n2 paxctl job --join hangs -- paxctl lock "$KEY" -- sh -c 'rm "$0"; sleep 0.3; [ ! -e "$0" ]' "$work/blind/holds" ||
-		fail "after --force the old and the new cluster grant one lock"
+	holds_alone n2 hangs "$KEY" "$work/blind/holds"
 	# shellcheck disable=SC2086
 	kill -CONT $follower "$owner"
 	ends h1.hangs 1
@@ -305,6 +303,7 @@ a_server_stops_when_its_folder_is_restored() {
 
 # The host "apart" shares the home directory, and no network with the others.
 a_voter_behind_a_partition_is_not_replaced() {
+	starts_slowly=1
 	serve apart parted --lease 10
 	says apart.parted serving
 	job apart parted near
@@ -319,12 +318,10 @@ a_voter_behind_a_partition_is_not_replaced() {
 	[ "$(roster parted)" = "$before" ] || fail "a job that was refused has changed the roster"
 	rises near
 
-	inside near paxctl lock --grace 0 k -- sh -c 'while touch "$0"; do sleep 0.05; done' "$work/holds" 2>/dev/null &
-	until_true "the old cluster's lock is held" [ -e "$work/holds" ]
+	keep_touching near k "$work/holds"
 	serve h1 parted --force --lease $LEASE
 	says h1.parted 'warning: --force'
-	on n1 paxctl job --join parted -- paxctl lock k -- sh -c 'rm "$0"; sleep 0.3; [ ! -e "$0" ]' "$work/holds" ||
-		fail "after --force the old and the new cluster grant one lock"
+	holds_alone n1 parted k "$work/holds"
 	ends apart.parted 1
 	says apart.parted 'on h1 has replaced the pool parted'
 	says near 'on h1 has replaced the pool parted'

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Read by tests that run an earlier release beside this version. Builds $old_programs of $old_commit, from the history
-# of this repository, into "$old/build". The default is the previous release, 0.4.0.
+# of this repository, into "$old/build". The default is the previous release.
 # shellcheck shell=sh disable=SC2034
 
 . tests/common.sh
-: "${old_commit:=128645f6}" "${old_programs:=build/paxshmd build/paxctl}"
+: "${old_commit:=$previous_release}" "${old_programs:=build/paxshmd build/paxctl}"
 old=$BUILD/$old_commit
 
 build_old() {

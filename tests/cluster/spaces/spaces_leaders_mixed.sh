@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Voters and observers of this version and of release 0.4.0 create, resize and remove spaces under a leader of each. A
-# majority with one voter of each version is enough.
+# Voters and observers of this version and of the previous release create, resize and remove spaces under a leader of
+# each. A majority with one voter of each version is enough.
 # shellcheck disable=SC2016,SC2317
 set -u
 

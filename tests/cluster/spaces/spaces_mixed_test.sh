@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Release 0.4.0 creates a space. Its hosts are upgraded one by one, by reloads and restarts, and then downgraded. The
-# space keeps its history and size. Leaders of each version create, resize and remove spaces for hosts of the other.
+# The previous release creates a space. Its hosts are upgraded one by one, by reloads and restarts, and then downgraded.
+# The space keeps its history and size. Leaders of each version create, resize and remove spaces for hosts of the other.
 # shellcheck disable=SC2317
 set -u
 

@@ -6,7 +6,7 @@
 set -u
 
 . tests/common.sh
-old_commit=d711be0 old_programs='build/paxshmd build/paxctl'
+old_commit=$(some_release d711be0)
 . tests/cluster/rigs/old_release.sh
 old_paxctl=$old/build/paxctl
 in_cluster --observers 1 --spaces 1 --config 'space "team" { gid = 1 }'

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Under a real systemd, a voter goes from release 0.4.0 to this version and back, by restarts and by reloads. Programs
-# keep their locks in the site's tables and in a space.
+# Under a real systemd, a voter goes from the previous release to this version and back, by restarts and by reloads.
+# Programs keep their locks in the site's tables and in a space.
 set -u
 . tests/cluster/rigs/old_release.sh
 . tests/cluster/rigs/systemd.sh

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A cluster of release 0.4.0 with encrypted links is upgraded host by host, and one host goes back and forth. Locks of
-# other hosts stay with their holders, programs take turns all the time, and names work between both versions.
+# A cluster of the previous release with encrypted links is upgraded host by host, and one host goes back and forth.
+# Locks of other hosts stay with their holders, programs take turns all the time, and names work between both versions.
 set -u
 
 . tests/cluster/rigs/old_release.sh
@@ -83,5 +83,5 @@ on damson paxctl run job -- true || fail 'names cannot be used when all hosts ar
 # A host can still go back.
 install banana "$old/build/paxshmd"
 on banana paxctl run job -- true || fail 'a host that went back cannot use a name'
-grep event=peer.bad "$work"/*/log && fail 'a host of 0.4.0 was refused'
+grep event=peer.bad "$work"/*/log && fail 'a host of the previous release was refused'
 exit $bad

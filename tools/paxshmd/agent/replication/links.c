@@ -77,12 +77,9 @@ void receive_paxos(struct agent *a, const struct agent_event *e)
 		agent_bad_peer(a, e->from, "it sent a Paxos message that does not decode");
 		return;
 	}
-	/* A pool's voter never learns slots from a guest. It only compares them with its own. */
-	if (a->config.has_journal && message.kind == PAXOS_LEARN) {
-		if (message.n_entries)
-			divergence_compare(a, e->from, message.entries);
+	/* A pool's voter never learns slots from a guest. */
+	if (a->config.has_journal && message.kind == PAXOS_LEARN)
 		return;
-	}
 	if (!era_allows(a, e->from, &message))
 		return;
 	observer_link_keep(a, e->from);

@@ -68,29 +68,11 @@ void receive_history(struct agent *a, uint16_t from, struct reader *r)
 		refuse(a, from, slot);
 }
 
-/* Compares a slot of a guest with the voter's own, and refuses the guest if they differ. A guest of 0.4.0 sends no
- * HISTORY, so the voter fetches that guest's slots, from the voter's own LEADS on. Compatibility: sent until 0.4.0,
- * accepted until 0.5.0. */
-void divergence_compare(struct agent *a, uint16_t from, const struct paxos_entry *theirs)
-{
-	struct paxos_entry ours = { 0 };
-
-	if (theirs->slot <= a->state.paxos->base)
-		return;
-	if (theirs->slot <= a->state.paxos->chosen)
-		ours = paxos_chosen_entry(&a->paxos, theirs->slot);
-	if (ours.ballot != theirs->ballot || ours.len != theirs->len ||
-	    (ours.len && memcmp(ours.bytes, theirs->bytes, ours.len) != 0))
-		refuse(a, from, theirs->slot);
-}
-
 /* ---- both ---- */
 
 void divergence_link_up(struct agent *a, uint16_t host)
 {
 	a->divergence.is_refused[host] = false;
-	if (a->config.has_journal && a->paxos.leads_slot > a->state.paxos->base)
-		agent_send_paxos(a, host, &(struct paxos_message){ .kind = PAXOS_FETCH, .slot = a->paxos.leads_slot });
 	if (a->config.is_guest && host == only_voter(a)) {
 		paxos_log_forget_beyond_gap(&a->paxos); /* the journal may have lost those slots, too */
 		send_history(a);
@@ -109,7 +91,7 @@ void divergence_note_author(struct agent *a)
 }
 
 /* A sole voter never proposes a slot again, so each slot has the ballot of the last LEADS. Any other ballot shows a
- * guest that its log has diverged. This check needs no help from the voter, so it also works under one of 0.4.0. */
+ * guest that its log has diverged. This check needs no help from the voter. */
 void divergence_slot_applied(struct agent *a, const struct paxos_entry *entry)
 {
 	if (entry->ballot != a->tables->agreed.leads)

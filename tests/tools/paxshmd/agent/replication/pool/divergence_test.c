@@ -90,19 +90,8 @@ static void assert_told(void)
 	cr_assert_eq(other->fatals + voter->fatals, 0);
 }
 
-static bool is_voters_fetch(const struct frame *f)
-{
-	struct paxos_entry entries[PAXOS_WINDOW_MAX];
-	struct paxos_message m;
-
-	return f->from == 1 && wire_type_of(f->bytes) == WIRE_PAXOS &&
-	       wire_get_paxos(f->bytes, f->len, &m, entries, 2048) >= 0 && m.kind == PAXOS_FETCH;
-}
-
-/* The authors alone must show it, without the comparison of slots that serves old guests. */
 static void assert_found_out(void)
 {
-	is_lost = is_voters_fetch;
 	come_back(witness);
 	cr_assert_eq(voter->heard, 1);
 	assert_told();
@@ -275,34 +264,6 @@ static void make_witness_old(void)
 	come_back(witness);
 }
 
-static void assert_lease_runs_out(void)
-{
-	uint64_t deadline_ns = tables(2)->deadline_boot_ns, applied = tables(1)->agreed.applied;
-
-	restart(witness);
-	come_back(witness);
-	cr_assert_eq(voter->heard, 1);
-	cr_assert_eq(tables(1)->agreed.applied, applied);
-	pass(LEASE_MS + LEASE_MS / 2);
-	cr_assert_eq(tables(2)->deadline_boot_ns, deadline_ns);
-	cr_assert_not(host_table_alive(tables(1), 2));
-}
-
-Test(divergence, an_old_guest_that_is_ahead_gets_no_further_lease)
-{
-	make_witness_old();
-	lose_slots(8);
-	assert_lease_runs_out();
-}
-
-Test(divergence, nor_does_one_when_the_voter_has_chosen_more_slots)
-{
-	make_witness_old();
-	lose_slots(1);
-	choose_until(tables(2)->agreed.applied + 4);
-	assert_lease_runs_out();
-}
-
 Test(divergence, an_old_guest_that_links_again_keeps_its_locks)
 {
 	uint64_t incarnation = tables(2)->incarnation;
@@ -315,8 +276,7 @@ Test(divergence, an_old_guest_that_links_again_keeps_its_locks)
 	assert_unharmed(incarnation);
 }
 
-/* The voter's FETCH asks for slots that have left the guest's log. */
-Test(divergence, the_voter_installs_no_snapshot_of_a_guest)
+Test(divergence, the_voter_learns_nothing_from_an_old_guest_that_is_ahead)
 {
 	uint64_t applied;
 
@@ -333,12 +293,12 @@ Test(divergence, the_voter_installs_no_snapshot_of_a_guest)
 	cr_assert_eq(tables(1)->agreed.applied, applied);
 }
 
-/* An old voter ignores HISTORY, and gets no LEARN because it sends no FETCH. */
+/* An old voter ignores HISTORY. */
 static bool is_comparison(const struct frame *f)
 {
 	struct reader fields;
 
-	return frame_open(f->bytes, f->len, &fields) == MSG_HISTORY || is_voters_fetch(f);
+	return frame_open(f->bytes, f->len, &fields) == MSG_HISTORY;
 }
 
 Test(divergence, under_an_old_voter_a_guest_notices_a_slot_of_another_ballot)
