@@ -4,10 +4,8 @@
 # The first tests the build of `make`. The others build in directories of their own, with warnings as errors.
 
 CHECK_BUILD ?= build-check
-# gold links a suite in less than half the time. make check does not use it, because it rejects some packagers' LDFLAGS.
-GOLD  = $(shell command -v ld.gold >/dev/null && echo SUITE_LDFLAGS=-fuse-ld=gold)
-PLAIN = $(MAKE) -s BUILD=$(CHECK_BUILD) WERROR=1 $(GOLD)
-ASAN  = $(MAKE) -s BUILD=build-asan WERROR= SAN=address,undefined $(GOLD)
+PLAIN = $(MAKE) -s BUILD=$(CHECK_BUILD) WERROR=1
+ASAN  = $(MAKE) -s BUILD=build-asan WERROR=1 SAN=address,undefined
 TSAN  = $(MAKE) -s BUILD=build-tsan WERROR= SAN=thread
 STEP := tests/step
 
@@ -21,22 +19,23 @@ in_steps = mkdir -p $(dir $(2)) && touch $(2) && TEST_RESULTS=$(abspath $(2)) $(
 
 # ---- make check ----
 
-# The tests with real agents that show each language, each feature and each kind of fault once. None needs the history
-# of the repository or Slurm. A fresh clone has no stored durations, so the longest come first.
-FIRST_TIER := $(addprefix tests/,python/python_test.sh cxx/cxx_test.sh fortran/fortran_test.sh jobs/coordinator_test.sh \
-	examples/readme_test.sh examples/key_test.sh jobs/filelock_test.sh) \
-	$(addprefix tests/cluster/,voters/era_test locks/guard_test locks/kill_test locks/lease_test \
-	tools/paxctl_test.sh names/names_test.sh names/exec_test.sh names/ensure_test.sh locks/pause_test.sh \
-	names/stop_test.sh pool/pool_handover_test.sh voters/lost_state_test spaces/space_generations_test \
-	voters/voters_test network/netns_test voters/disks_test tools/paxctl_files_test.sh daemon/restart_test \
-	network/tap_test daemon/badinput_test tools/paxctl_values_test.sh locks/deadlock_test locks/values_test \
-	names/names_test messages/message_test daemon/paxshmd_test.sh tools/paxctl_permits_test.sh voters/quorum_test \
-	daemon/badstart_test locks/semaphore_test locks/readers_test network/observers_test daemon/old_kernel_test \
-	locks/async_test rigs/barrier_test locks/convert_test upgrades/upgrade_test)
+# The tests with real agents that show each language, each feature and each kind of fault once, as jobs and pools meet
+# them. None needs the history of the repository or Slurm. A fresh clone has no stored durations, so the longest come first.
+FIRST_TIER := $(addprefix tests/,python/python_test.sh cxx/cxx_test.sh fortran/fortran_test.sh jobs/coordinator_test.sh) \
+	$(patsubst %,tests/cluster/pool/pool%test.sh,_ _faults_ _cut_ _waits_ _tasks_ _handover_ _pause_ _location_ \
+	_cancelled_ _limits_) \
+	$(addprefix tests/,examples/readme_test.sh examples/key_test.sh jobs/filelock_test.sh) \
+	$(addprefix tests/cluster/,locks/guard_test locks/kill_test locks/lease_test tools/paxctl_test.sh \
+	names/names_test.sh names/exec_test.sh names/ensure_test.sh locks/pause_test.sh names/stop_test.sh \
+	tools/paxctl_files_test.sh daemon/restart_test tools/paxctl_values_test.sh locks/deadlock_test locks/values_test \
+	names/names_test messages/message_test tools/paxctl_permits_test.sh voters/quorum_test locks/semaphore_test \
+	locks/readers_test network/observers_test daemon/old_kernel_test locks/async_test locks/convert_test)
 FIRST_TESTS := $(foreach test,$(FIRST_TIER),$(if $(filter %.sh,$(test)),,$(BUILD)/)$(test))
 FIRST_SEEDS := 60
+# make check-ci runs the quick suites with sanitizers instead.
+MAKE_SUITES  = $(if $(SANITIZED_SUITES),$(ASAN),$(MAKE) -s)
 
-check: ## first: tests paxshm on this system, in 5 to 10 minutes
+check: ## first: tests paxshm on this system, in about five minutes
 	@scripts/deps check
 	@rm -f $(BUILD)/results
 	+@$(call in_steps,check-steps,$(BUILD)/results)
@@ -44,7 +43,7 @@ check: ## first: tests paxshm on this system, in 5 to 10 minutes
 # Tests with real agents mostly wait, so the work that only computes runs beside them.
 check-steps:
 	+@$(STEP) build $(MAKE) -s check-built
-	+@$(MAKE) -sk check-waiting check-computing; status=$$?; $(STEP) 'quick suites' $(MAKE) -s suites && exit $$status
+	+@$(MAKE) -sk check-waiting check-computing; status=$$?; $(STEP) 'quick suites' $(MAKE_SUITES) suites && exit $$status
 
 check-built: test-programs $(filter $(BUILD)/%,$(FIRST_TESTS))
 
@@ -52,30 +51,33 @@ check-waiting:
 	@TEST_JOBS=4 TEST_TIMEOUT=900 $(STEP) 'tests with real agents' env $(RUN) $(FIRST_TESTS)
 
 check-computing:
-	+@$(STEP) 'build of the quick suites' nice -n 5 $(MAKE) -s suites-built $(SIM)
+	+@$(STEP) 'build of the quick suites' nice -n 5 $(MAKE_SUITES) suites-built
+	+@nice -n 5 $(MAKE) -s $(SIM)
 	@TEST_TIMEOUT=900 $(STEP) simulators nice -n 5 env $(RUN) '$(BUILD)/sim --seeds $(FIRST_SEEDS)' \
 		'$(BUILD)/sim-spaces --seeds $(SIM_SPACES_SEEDS)'
 
 # ---- make check-ci ----
 
-# The tests with real agents that take longest. Each has others of its kind in the lower tiers.
-LONG_ONLY := $(BENCH_TESTS) $(addprefix tests/,jobs/agent_test.sh jobs/manual_test.sh cluster/voters/members_test \
-	cluster/spaces/spaces_test cluster/limits/capacity_calls_test cluster/tools/demo_test.sh)
+# The tests with real agents that take longest, each with others of its kind in the lower tiers, and those that build
+# releases before the previous one.
+LONG_ONLY := $(BENCH_TESTS) $(addprefix tests/,jobs/agent_test.sh jobs/manual_test.sh) $(addprefix tests/cluster/, \
+	voters/members_test spaces/spaces_test limits/capacity_calls_test tools/demo_test.sh \
+	upgrades/early_releases_test.sh pool/pool_mixed_test.sh spaces/spaces_0_2_test.sh)
 SECOND_TIER = $(PLAIN) LEFT_OUT='$(FIRST_TIER) $(LONG_ONLY)'
 
-# All files passed the lint then. make check-long checks all again.
-LAST_RELEASE := 128645f6
+# All files passed the lint at this commit, so make check-ci lints only those that have changed since.
+LINTED_COMMIT := e9624e0c
 
-check-ci: ## first: make check, and all else that a change must pass, in about 30 minutes
+check-ci: export ONLY_PREVIOUS_RELEASE := 1
+check-ci: ## first: make check, and all else that a change must pass, in about 20 minutes
 	@scripts/deps ci
-	+@$(PLAIN) check
+	+@ASAN_OPTIONS=detect_leaks=0 $(PLAIN) SANITIZED_SUITES=1 check
 	+@$(call in_steps,ci-steps,$(CHECK_BUILD)/results)
 
 # Tests that count instructions or keep all cores busy run last, alone.
 ci-steps:
 	+@$(STEP) 'build of the remaining tests' $(SECOND_TIER) ci-built
 	+@$(MAKE) -s ci-waiting ci-computing
-	+@ASAN_OPTIONS=detect_leaks=0 $(STEP) 'quick suites with sanitizers' $(ASAN) suites
 	+@$(STEP) 'RHEL 8' $(PLAIN) test-rhel8
 	+@$(STEP) 'kills at each instruction' $(PLAIN) gate-step
 	+@$(STEP) 'storm of kills' $(PLAIN) kills
@@ -91,13 +93,12 @@ ci-waiting:
 
 ci-computing:
 	+@$(STEP) 'source checks' nice -n 19 $(PLAIN) house
-	+@$(STEP) lint nice -n 19 $(PLAIN) lint-files LINT_SINCE=$(LAST_RELEASE) LINT_NODES=5000 \
+	+@$(STEP) lint nice -n 19 $(PLAIN) lint-files LINT_SINCE=$(LINTED_COMMIT) LINT_NODES=5000 \
 		LINT_TESTS=--checks=-clang-analyzer-* LINT_DEFINES="-D__GNUC__ -D__$$(uname -m)__"
 	+@$(STEP) 'manual as HTML' nice -n 19 $(PLAIN) html
 	+@$(STEP) models nice -n 19 $(PLAIN) gate-models
 	@$(STEP) 'more seeds of the simulator' nice -n 19 $(CHECK_BUILD)/sim --from $$(($(FIRST_SEEDS) + 1)) --seeds 240 \
 		--seconds 300 --least 140
-	+@$(STEP) 'build with sanitizers' nice -n 19 $(ASAN) suites-built
 	+@$(STEP) 'build with ThreadSanitizer' nice -n 19 $(TSAN) THREADS_AGENT=$(CHECK_BUILD) threads-built
 	+@$(STEP) 'builds for the fuzzers and RHEL 8' nice -n 19 $(MAKE) -s fuzz-built rhel8-built
 
