@@ -261,7 +261,7 @@ void paxos_on_refused(struct paxos_stepping *s, uint16_t from, const struct paxo
 	if (ours)
 		paxos_catch_up(s, from, m->chosen);
 	paxos_meet_ballot(s, m->promised);
-	if (ours && p->role != PAXOS_LEADING)
+	if (ours)
 		stand_again(s, had_lease, m->chosen > p->memory->chosen);
 }
 

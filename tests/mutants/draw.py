@@ -36,7 +36,8 @@ SIMULATORS = ["build/sim --seeds 60 --failures 1"] + suites("sim") + suites("sca
 AREAS = [
     Area(["tools/paxshmd/pool/*.c"],
          [suites("tools/paxshmd/pool") + suites("sim"), scripts("pool/pool", "_faults _handover _limits _location"),
-          scripts("pool/pool", "_cut _history _killed _mixed _pause _previous _tasks _waits") + scripts("", "pool/pool")]),
+          scripts("pool/pool", "_cut _pause _tasks _waits") + scripts("", "pool/pool"),
+          scripts("pool/pool", "_history _killed _mixed _previous") + ["tests/jobs/starters_test.sh"]]),
     Area([f"{AGENT}/locks/*.c"], [LOCKS[:1], LOCKS[1:] + REPLICATION, SIMULATORS]),
     Area([f"{AGENT}/replication/**/*.c"], [REPLICATION, LOCKS, SIMULATORS]),
     Area(["net/paxos/*.c"], [suites("net/paxos"), REPLICATION, SIMULATORS]),
@@ -49,7 +50,8 @@ AREAS = [
 
 # ---- edits ----
 
-NO_CODE = re.compile(r'/\*.*?\*/|"(?:\\.|[^"\\])*"|\'(?:\\.|[^\'\\])*\'|^#(?:\\\n|[^\n])*|\bASSERT\(.*?\);', re.S | re.M)
+NO_CODE = re.compile(r'/\*.*?\*/|"(?:\\.|[^"\\])*"|\'(?:\\.|[^\'\\])*\'|^#(?:\\\n|[^\n])*|\bASSERT\(.*?\);',
+                     re.S | re.M)
 COMPARISONS = {"==": "!=", "!=": "==", "<": "<=", "<=": "<", ">": ">=", ">=": ">"}
 
 
@@ -64,7 +66,8 @@ def comparisons(code: str) -> Iterator[Edit]:
 
 
 def statements(code: str) -> Iterator[Edit]:
-    for match in re.finditer(r"(?:[;{})]|else)\s*\n\t+(?=((?!(?:if|else|for|while|do|switch|case)\b)[\w*(][^;{}]*);)", code):
+    simple = r"(?!(?:if|else|for|while|do|switch|case)\b)[\w*(][^;{}]*"
+    for match in re.finditer(r"(?:[;{})]|else)\s*\n\t+(?=(" + simple + ");)", code):
         yield match.start(1), match.end(1), ""
 
 
@@ -116,23 +119,27 @@ def mutate(clone: Path, area: Area, dice: random.Random) -> None:
         source.write_text(text)
 
 
+# Criterion names its socket and its shared memory after the pid, which another PID namespace may have, too.
+ISOLATED = """set -e; ip link set lo up; mount -t tmpfs shm /dev/shm
+rm -rf build/tmp; mkdir -m 1777 build/tmp; mount --bind build/tmp /tmp
+mkdir -p "$PWD"; mount --no-canonicalize --bind . "$PWD"; cd "$PWD"
+TEST_JOBS=$# TEST_TIMEOUT=240 tests/run "$@" || :"""
+
+
 def failures(clone: Path, tests: List[str]) -> List[str]:
-    """A mutant may signal any process, or leave some running, so the tests get a PID namespace."""
-    run(clone, "make", "-s", "all", "python", "build/barrier", *(t.split()[0] for t in tests if t.startswith("build/")))
-    alone = ["unshare", "--pid", "--kill-child", "--mount-proc"] + (["--map-root-user"] if os.getuid() else [])
-    output = run(clone, *alone, "sh", "-c", 'TEST_JOBS=$# TEST_TIMEOUT=240 tests/run "$@"; :', "sh", *tests, check=False)
-    if not re.search(r"^\d+ passed", output.stdout, re.M):
+    """A mutant may signal any process, or leave some running, so the tests get namespaces."""
+    programs = [test.split()[0] for test in tests if test.startswith("build/")]
+    run(clone, "make", "-s", "all", "python", "build/barrier", *programs)
+    unshare = ["unshare", "--pid", "--net", "--kill-child", "--mount-proc"] + ["--map-root-user"] * (os.getuid() != 0)
+    output = run(clone, *unshare, "sh", "-c", ISOLATED, "sh", *tests, check=False).stdout
+    if not re.search(r"^\d+ passed", output, re.M):
         return tests
-    return [t for t in tests if f"\nfailed: {re.sub('^build/', '', t)}\n" in output.stdout]
+    return [test for test in tests if f"\nfailed: {re.sub('^build/', '', test)}\n" in output]
 
 
 def finder(clone: Path, area: Area) -> Optional[str]:
-    """Return a test that fails. One with real agents must fail twice, because the machine is overloaded."""
-    for stage in area.stages:
-        failed = failures(clone, stage)[:1]
-        if failed and ("/cluster/" not in failed[0] or failures(clone, failed)):
-            return failed[0]
-    return None
+    """Return a test that fails twice. A single failure may be due to the overloaded machine."""
+    return next((test for stage in area.stages for test in failures(clone, stage) if failures(clone, [test])), None)
 
 
 def main() -> None:

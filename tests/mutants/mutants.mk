@@ -29,7 +29,7 @@ MAKE_MUTANTS  = $(MAKE) -s BUILD=$(MUTANT_BUILD) MUTANTS=1
 FINDERS = $(sort $(shell awk -F '|' -v only=' $(ONLY) ' '/^[A-Z]/ && (only == "  " || index(only, " " $$1 " ")) { print $$3 }' \
 	tests/mutants/list))
 
-.PHONY: mutants-built mutants storm-mutants
+.PHONY: mutants-built mutants storm-mutants random-mutants
 mutants-built:
 	$(if $(FINDERS),,$(error tests/mutants/list has no $(ONLY)))
 	+@$(MAKE_MUTANTS) $(addprefix $(MUTANT_BUILD)/,$(filter-out %.sh,$(FINDERS))) $(if $(filter %.sh,$(FINDERS)),tools)
@@ -40,3 +40,8 @@ mutants: mutants-built ## long: a test must find each planted mistake: ONLY="APP
 storm-mutants: ## long: the storm's judges must find mistakes in real agents
 	+@$(MAKE_MUTANTS) $(MUTANT_BUILD)/tests/storm/storm_test
 	@BUILD=$(MUTANT_BUILD) tests/storm/mutants $(ONLY)
+
+DRAW_SEED  ?= 1
+DRAW_COUNT ?= 40
+random-mutants: ## long: how many random mistakes the tests find: DRAW_SEED=1 DRAW_COUNT=40, or PATCHES=files
+	@tests/mutants/draw.py --seed $(DRAW_SEED) --count $(DRAW_COUNT) build-random $(PATCHES)

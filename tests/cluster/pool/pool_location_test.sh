@@ -102,10 +102,12 @@ the_root_of_a_container_is_its_own() {
 	root=$work/$name/root
 	mkdir -p "$root/bound" "$root/old" "$work/$name/bound"
 	set -- unshare -m sh -ec 'mount --bind "$0" "$0"; cd "$0"; mount --bind ../bound bound
-		for part in /bin /sbin /lib* /usr /etc /dev /proc /run "$BUILD"; do mkdir -p ".$part"; mount --rbind "$part" ".$part"; done
+		for part in /bin /sbin /lib* /usr /etc /dev /proc /run "$BUILD" "$HOME"; do
+			mkdir -p ".$part"; mount --rbind "$part" ".$part"; done
 		mkdir -p "./$work"; cp "$work/nfs.so" "./$work"; pivot_root . old; exec env PAXSHM_JOB_TMPDIR=/run "$@"' "$root" $shared
 	export BUILD
 	declines 'only this container has' SLURM_JOB_ID=7 PAXSHM_POOL=/pool "$@" $lock
+	declines 'only this node has' SLURM_JOB_ID=7 SLURM_SUBMIT_HOST=n1 PAXSHM_POOL=inside "$@" LD_PRELOAD= $lock
 	works PAXSHM_POOL=/pool "$@" $lock
 	grep -q 'warning: other containers do not share' "$work/$name.said" || fail "no warning: $(cat "$work/$name.said")"
 	works SLURM_JOB_ID=7 PAXSHM_POOL=/pool "$@" $lock

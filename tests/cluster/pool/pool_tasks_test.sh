@@ -107,6 +107,9 @@ a_command_opens_one_session_and_reads_no_other_process() {
 		task n1 cheap env $job strace -f -e trace=connect,openat -o "$work/trace" paxctl lock k -- true
 		! grep '"/proc", ' "$work/trace" || fail "the task lists all processes: $job"
 	done
+	task n1 cheap strace -f -e trace=openat -o "$work/served" sh -c 'echo $$; exec paxctl serve cheap 2>&1' |
+		{ read -r server && grep -q serving && kill "$server" && cat >/dev/null; } || fail 'no server'
+	! grep class/infiniband "$work/trace" "$work/served" || fail 'a pool looks for RDMA devices by default'
 	task n1 cheap paxctl lock outer -- strace -f -e trace=connect -o "$work/trace" paxctl lock k -- true
 	[ "$(grep -c agent.sock "$work/trace")" = 1 ] || fail "the command's sessions: $(cat "$work/trace")"
 }
@@ -122,6 +125,20 @@ subprocess.Popen(["sh", "-c", "read -r go && paxctl count next"])'
 		paxctl lock k -- sh -c 'env -u PAXSHM_POOL \"\$@\" <&3 >$work/counted' sh $python -c '$joins'
 		echo >&3"
 	until_true 'the child uses the agent' [ -s "$work/counted" ]
+}
+
+# The program has only the socket, and holds nothing when the command exits that has started the agent.
+an_agent_stays_for_an_idle_session() {
+	[ -n "$python" ] || return 0
+	create idle && mkdir "$work/idle"
+	task n1 idle env SLURM_JOB_ID=7 PAXSHM_JOB_TMPDIR="$work/idle" $python -c 'import glob, os, paxshm, subprocess
+first = subprocess.Popen("exec paxctl lock k -- sh -c \"echo; cat\"", shell=True, stdin=-1, stdout=-1)
+first.stdout.readline()
+del os.environ["PAXSHM_POOL"]
+os.environ["PAXSHM_SOCKET"], = glob.glob(os.environ["PAXSHM_JOB_TMPDIR"] + "/*/agent.sock")
+with paxshm.Lock("before"): pass
+first.communicate()
+with paxshm.Lock("after", 30): pass' || fail 'the agent has left an open session'
 }
 
 a_loop_keeps_its_agent() {
@@ -152,6 +169,41 @@ ensure_does_not_report_the_program_of_a_killed_job() {
 	address=$(task n2 killed paxctl ensure -a service -- sh -c 'paxctl publish latter && exec sleep 600' 2>/dev/null)
 	[ "$address" = latter ] || fail "the address is $address"
 	stop n2.killed
+}
+
+# The killed job ran the voter, so the next job on its node gets the node's name. Its starter had taken its own name,
+# but had not yet published its process.
+a_join_does_not_wait_for_the_starter_of_a_killed_job() {
+	${CC:-cc} -Ilib -x c -o "$work/unpublished" - -x none "$BUILD/libpaxshm.a" -pthread <<-END || fail 'no starter'
+		#include <paxshm.h>
+		#include <string.h>
+		#include <unistd.h>
+		int main(void)
+		{
+			const char *name = "paxshm.starter/$(id -u)/n1";
+			paxshm_session *s;
+			paxshm_lock_handle *l;
+			return paxshm_open(&s, NULL) || paxshm_name_ref(s, name, strlen(name), &l) ||
+			       paxshm_lock_acquire(l, NULL, NULL) < 0 || write(1, "\n", 1) < 0 || pause();
+		}
+	END
+	serve n2 starter --lease 600
+	says n2.starter serving
+	stop n2.starter
+	export PAXSHM_NO_STARTER=1 && job n1 starter victim && unset PAXSHM_NO_STARTER
+	inside victim env JOB=victim "$work/unpublished" >"$work/has.name" &
+	until_true 'the name is taken' [ -s "$work/has.name" ]
+	signal_job victim STOP
+	signal_job victim KILL
+	serve n2 starter
+	says n2.starter serving
+	for try in 1 2 3 failed; do # an overloaded machine may need more than one
+		said=$(task n1 starter paxctl job -- paxctl status 2>&1)
+		echo "$said" | grep -q '^host  *n1 (' || fail "the job has another name than the killed one: $said"
+		echo "$said" | grep -q ': waiting: ' || break
+	done
+	[ $try != failed ] || fail "each join waits: $said"
+	stop n2.starter
 }
 
 # slowly COMMAND…: its agent takes longer to start than the command may wait.
@@ -221,7 +273,8 @@ a_time_limit_ends_the_wait_for_a_closed_pool() {
 
 set -- a_short_task_has_left_when_it_exits a_loop_keeps_its_agent an_agent_stays_for_what_remains \
 	ranks_that_exit_together_leave_in_order a_command_opens_one_session_and_reads_no_other_process \
-	an_agent_stays_for_the_child_of_a_program_that_has_joined \
+	an_agent_stays_for_the_child_of_a_program_that_has_joined an_agent_stays_for_an_idle_session \
+	a_join_does_not_wait_for_the_starter_of_a_killed_job \
 	ensure_does_not_report_the_program_of_a_killed_job an_interrupted_join_continues \
 	joining_uses_up_no_time_limit_and_is_explained a_time_limit_ends_the_wait_for_a_closed_pool
 check_cases "$@"

@@ -141,7 +141,7 @@ a_voter_whose_owner_is_stopped_gives_no_number() {
 # The only job's owner stands still, as in a file system that hangs, for longer than a lease.
 a_command_can_wait_for_the_lease() {
 	serve h1 stalls --lease $LEASE
-	says h1.stalls serving
+	says h1.stalls 'with a lease below 30 s, jobs may lose their locks'
 	stop h1.stalls
 	job n1 stalls patient
 	inside patient hold paused paxctl lock --pause "$KEY"

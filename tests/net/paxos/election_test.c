@@ -54,6 +54,17 @@ Test(election, a_follower_waits_one_to_one_and_a_half_leases)
 	}
 }
 
+Test(election, an_early_election_is_only_for_a_follower_without_a_leader)
+{
+	struct core *c = host(1, 3);
+
+	paxos_stand_by(&c->p, c->now + 1);
+	cr_assert_eq(c->p.election_at_ns, c->now + 1);
+	core_hear(c, 2, BEAT(BALLOT(5, 2), 0));
+	paxos_stand_by(&c->p, c->now + 1);
+	cr_assert_geq(c->p.election_at_ns, c->now + CORE_LEASE);
+}
+
 Test(election, a_heard_leader_puts_it_off)
 {
 	struct core *c = host(1, 3);
@@ -396,6 +407,8 @@ Test(election, a_leader_passes_over_the_ballot_of_a_former_voter)
 	start_preparing(c);
 	core_hear(c, 2, PROMISE(c->p.ballot));
 	cr_assert_eq(c->p.role, PAXOS_LEADING);
+	core_hear(c, 4, REFUSED(c->p.ballot + BALLOT(1, 0), BALLOT(50, 4), 0));
+	cr_assert_eq(c->p.role, PAXOS_LEADING, "that refusal is of another ballot");
 	core_hear(c, 4, REFUSED(c->p.ballot, BALLOT(50, 4), 0));
 	start_preparing(c);
 	cr_assert_eq(c->p.ballot, BALLOT(51, 1));

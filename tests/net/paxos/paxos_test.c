@@ -108,6 +108,10 @@ Test(paxos, nonsense_changes_nothing)
 	entry.kind = PAXOS_LEADS;
 	core_hear(c, 2, m);
 	assert_unmoved(c, 0, "a LEADS without its ballot");
+	core_hear(c, 2, LEARN(0, 1, "a", 1));
+	assert_unmoved(c, 0, "a value without a ballot");
+	core_hear(c, 1, ACCEPT(BALLOT(5, 1), 1, "a"));
+	assert_unmoved(c, 0, "a message from this host itself");
 }
 
 Test(paxos, who_names_no_life_is_not_heard_where_one_counts)

@@ -243,7 +243,7 @@ static bool job_is_stopped(const struct watch *w)
 
 static bool is_near(const struct watch *w, uint64_t now)
 {
-	return w->end != GUARD_NO_END && now + w->g->grace_ms >= w->end;
+	return now + w->g->grace_ms >= w->end;
 }
 
 /* Sends SIGTERM to the command when the deadline is near or the name is being stopped. */

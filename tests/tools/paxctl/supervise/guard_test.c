@@ -26,6 +26,7 @@ static struct {
 static uint64_t no_end(struct guard *g)
 {
 	(void)g;
+	lease.looks++;
 	return GUARD_NO_END;
 }
 
@@ -199,6 +200,46 @@ Test(guard, one_that_loses_its_lock_in_a_stopped_job_counts_as_suspended)
 	child_drop(&c);
 }
 
+/* ---- the foreground process, which the test plays ---- */
+
+static int channel[2];
+static _Atomic uint64_t due_ms;
+
+/* The lease has ended for three looks. A signal comes meanwhile, and the one that ends the script comes later. */
+static uint64_t lapses_beside_signals(struct guard *g)
+{
+	(void)g;
+	if (++lease.looks == 2 || lease.looks == 6)
+		cr_assert_gt(write(channel[1], &(int){ lease.looks == 2 ? SIGURG : SIGWINCH }, sizeof(int)), 0);
+	cr_expect(lease.looks == 1 || due_ms == GUARD_NO_END, "the foreground process has no deadline to enforce");
+	return lease.looks < 4 ? 0 : GUARD_NO_END;
+}
+
+/* Returns what the process writes that continues a name after its command has ended. */
+static const char *signalled_while_held(bool always_holds)
+{
+	struct guard g = { .must_end = lapses_beside_signals, .event_fd = -1, .look_ms = 10 };
+	struct child c;
+
+	start(&c, "sh -c 'trap \"echo got\" URG; trap exit WINCH; echo ready; while :; do sleep 0.01; done' &", 0);
+	cr_assert_eq(waitid(P_PID, (id_t)c.pid, &(siginfo_t){ 0 }, WEXITED | WNOWAIT), 0);
+	cr_assert_eq(socketpair(AF_UNIX, SOCK_SEQPACKET, 0, channel), 0);
+	g.always_holds = always_holds;
+	guard_wait(&g, &c, &(struct foreground){ .fd = channel[0], .proc_pid = getpid(), .apart = true, .due_ms = &due_ms });
+	child_drop(&c);
+	return script_written();
+}
+
+Test(guard, a_signal_waits_for_the_end_of_a_short_hold)
+{
+	cr_assert_str_eq(signalled_while_held(false), "got\n");
+}
+
+Test(guard, no_signal_continues_what_a_paused_command_has_left)
+{
+	cr_assert_str_eq(signalled_while_held(true), "");
+}
+
 /* ---- those whom it started ---- */
 
 Test(guard, all_whom_it_started_are_killed_with_it)
@@ -230,6 +271,17 @@ Test(guard, whom_a_command_leaves_that_ended_by_itself_goes_on)
 }
 
 /* ---- the guard itself ---- */
+
+Test(guard, it_sleeps_while_a_name_continues_after_its_command)
+{
+	struct guard g = { .must_end = no_end, .event_fd = -1 };
+	struct child c;
+
+	start(&c, "sleep 0.2 & echo ready", 0);
+	guard_wait(&g, &c, &(struct foreground){ .fd = -1, .apart = true });
+	cr_assert_leq(lease.looks, 3);
+	child_drop(&c);
+}
 
 Test(guard, one_that_is_stopped_wakes_when_it_must)
 {

@@ -384,6 +384,25 @@ Test(membership, a_job_that_cannot_run_the_voter_says_so_only_until_another_does
 	cr_assert_not(unable->m.is_unable);
 }
 
+static bool ends_after_reading(struct membership m, enum membership_answer answer)
+{
+	m.task = MEMBERSHIP_READ;
+	membership_step(&m, &(struct membership_result){ .now_ns = now_ns, .answer = answer });
+	return m.task == MEMBERSHIP_END;
+}
+
+Test(membership, a_job_with_a_lease_outlasts_a_missing_or_unusable_roster_but_a_server_does_not)
+{
+	struct job *job = begin_with(1, 2, (enum pool_priority[]){ POOL_SERVER, POOL_JOB }) + 1, *server = w.jobs;
+
+	cr_expect(ends_after_reading(server->m, MEMBERSHIP_NO_POOL));
+	cr_expect(ends_after_reading(server->m, MEMBERSHIP_UNUSABLE));
+	cr_expect_not(ends_after_reading(job->m, MEMBERSHIP_NO_POOL));
+	cr_expect_not(ends_after_reading(job->m, MEMBERSHIP_UNUSABLE));
+	job->m.view.has_lease = false;
+	cr_expect(ends_after_reading(job->m, MEMBERSHIP_NO_POOL));
+}
+
 Test(membership, lower_priorities_let_higher_ones_take_over_first)
 {
 	static const enum pool_priority order[] = { POOL_JOB, POOL_READER, POOL_PROGRAM, POOL_JOB, POOL_SERVER };

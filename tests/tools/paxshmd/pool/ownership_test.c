@@ -398,3 +398,27 @@ Test(ownership, renames_go_on_during_a_write_but_an_unpublished_voter_gets_no_li
 	cr_assert_geq(renames, 14);
 	cr_assert_eq(alone.error, -ETIMEDOUT);
 }
+
+Test(ownership, a_failed_refresh_does_not_end_the_voter_but_a_failed_first_write_does, .init = begin_alone)
+{
+	run_until(OWNERSHIP_PUBLISH, POOL_READER);
+	struct ownership unpublished = alone;
+
+	run_until(OWNERSHIP_RENAME, POOL_READER);
+	run_until(OWNERSHIP_PUBLISH, POOL_READER);
+	step_alone((struct ownership_result){ .error = -EDQUOT });
+	cr_assert_eq(alone.task, OWNERSHIP_GRANT);
+	alone = unpublished, alone_ns = alone.stepped_ns;
+	step_alone((struct ownership_result){ .error = -EDQUOT });
+	cr_assert_eq(alone.task, OWNERSHIP_STOP);
+}
+
+Test(ownership, the_wait_after_force_does_not_count_as_silence_of_the_voter, .init = begin_alone)
+{
+	run_until(OWNERSHIP_ROSTER, POOL_READER);
+	for (; alone.task != OWNERSHIP_GRANT; step_alone((struct ownership_result){ .wait_ns = 60 * NS_PER_S })) {
+		cr_assert_neq(alone.task, OWNERSHIP_STOP);
+		alone_ns = alone.task == OWNERSHIP_WAIT ? alone.wake_ns : alone_ns;
+	}
+	cr_assert_geq(alone_ns, 60 * NS_PER_S);
+}

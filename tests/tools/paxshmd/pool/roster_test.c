@@ -66,6 +66,7 @@ Test(roster, a_wrong_field_is_refused)
 		{ " 192.0.2.1:40000", "" },
 		{ "192.0.2.1:", "login1:" },
 		{ "\nend\n", "\nend\nend\n" },
+		{ "\nend\n", "\nend now\n" },
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(changes); i++)

@@ -137,12 +137,12 @@ void cluster_wanted_elsewhere(struct agent *a, const struct command *c)
 		settle_lock(a, i);
 }
 
-/* Settles a shared lock again, because local readers may have been waiting behind the host that has cancelled. */
+/* Settles the lock again, because local readers may have been waiting behind the host that has cancelled. */
 void cluster_waiter_left(struct agent *a, const struct command *c)
 {
 	uint32_t i = host_lock_find(a, false, c->key, c->key_len);
 
-	if (i && host_lock_of(a, i)->state == HOST_LOCK_DELEGATED && host_lock_of(a, i)->mode == LOCK_MODE_PR)
+	if (i && host_lock_of(a, i)->state == HOST_LOCK_DELEGATED)
 		settle_lock(a, i);
 }
 

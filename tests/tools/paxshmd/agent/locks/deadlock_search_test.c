@@ -158,10 +158,17 @@ Test(deadlock_search, a_writer_waits_for_the_readers_of_all_hosts)
 	}
 }
 
+static bool forbid_queries_to_host_1(const struct frame *f)
+{
+	cr_expect_not(f->to == 1 && wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == MSG_EDGE_QUERY);
+	return false;
+}
+
 Test(deadlock_search, a_reader_does_not_wait_for_a_reader)
 {
 	struct program x = holds(1, "a", PR), y = holds(2, "b", EX);
 
+	is_lost = forbid_queries_to_host_1;
 	waits(&x, "b", EX);
 	waits(&y, "a", PR);
 	cr_expect_eq(lines(), 0);

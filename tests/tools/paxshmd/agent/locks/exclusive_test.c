@@ -327,6 +327,7 @@ Test(exclusive, a_death_is_told_to_the_next_owner_and_what_was_kept_stays)
 	cr_assert(take(h, heir, second.gate, &c));
 	cr_assert_eq(c.flags, COMPLETION_DIED);
 	cr_assert_eq(h->memory.tables->agreed.applied, applied, "no command was needed");
+	cr_assert_eq(h->memory.tables->deaths, 2);
 }
 
 Test(exclusive, who_dies_before_it_says_that_it_let_go_keeps_no_other_host_waiting)

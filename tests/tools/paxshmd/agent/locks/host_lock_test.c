@@ -133,6 +133,25 @@ Test(host_lock, waiting_hosts_get_the_lock_after_handover_max_local_turns)
 	cr_assert_geq(turns, 1 + 1, "and who waits here for as long is let in");
 }
 
+Test(host_lock, after_handover_ms_only_the_first_owner_hands_the_lock_to_a_local_waiter)
+{
+	ready(3, 64);
+	struct host *h = &hosts[1];
+	uint32_t here[] = { open_session(h, 1), open_session(h, 2), open_session(h, 3) };
+	uint32_t there = open_session(&hosts[2], 9);
+	struct ring_completion c = acquire(h, here[0], "k");
+
+	request(h, here[1], wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(h, here[2], wish(REQUEST_ACQUIRE, 0, "k", 0));
+	pass(5);
+	request(&hosts[2], there, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	pass(50);
+	release(h, here[0], &c);
+	cr_assert(answered(h, here[1], &c));
+	release(h, here[1], &c);
+	cr_assert(answered(&hosts[2], there, &c));
+}
+
 Test(host_lock, a_grant_says_whether_another_writer_waits_through_the_agent)
 {
 	static const char key[] = "/scratch/project-4711/climate/ensemble-03/output/2031/restart/catalogue.index.lock";

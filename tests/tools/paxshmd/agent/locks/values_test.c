@@ -253,6 +253,22 @@ Test(values, a_count_whose_answer_is_in_a_snapshot_fails_and_is_not_repeated)
 	expect_number(here, 1, 2);
 }
 
+static bool from_here(const struct frame *f)
+{
+	return f->from == here->config.self;
+}
+
+Test(values, a_site_repeats_no_count_of_a_host_that_was_declared_down)
+{
+	start_free();
+	is_lost = from_here;
+	ask(here, 1, count_request(0, 0));
+	pass(2 * host_lease_ns / NS_PER_MS);
+	is_lost = NULL;
+	pass(500);
+	cr_assert_eq(answer_of(here, 1).result, -ECONNRESET);
+}
+
 Test(values, a_write_whose_answer_is_in_a_snapshot_is_to_be_repeated)
 {
 	start_free();

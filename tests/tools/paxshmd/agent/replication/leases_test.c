@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Until when a host may trust its delegations; as leader, which hosts are alive. */
+#include "shm/state/host_table.h"
 #include "tests/tools/paxshmd/leases_rig.h"
 #include "tools/paxshmd/frames.h"
 
@@ -384,6 +385,25 @@ Test(leases, a_life_that_is_no_heir_waits_until_the_last_one_has_ended)
 	cr_assert_eq(hosts[host].heard, 1, "it says once why it does not serve");
 	cr_assert_eq(hosts[host].fatals, 0);
 	equal_tables();
+}
+
+static uint16_t sweeper, swept;
+
+static bool once_it_has_ended(const struct frame *f)
+{
+	return f->to == sweeper && !host_table_alive(tables(sweeper), swept);
+}
+
+Test(leases, a_sweep_is_not_proposed_again_while_it_is_under_way)
+{
+	ready(3, 64);
+	sweeper = leader(), swept = other_than(sweeper, 0);
+	freeze(swept);
+	is_lost = once_it_has_ended;
+	while (host_table_alive(tables(sweeper), swept))
+		pass(1);
+	pass(60);
+	cr_assert_eq(agent_paxos(hosts[sweeper].agent)->next_slot, tables(sweeper)->agreed.applied + 2);
 }
 
 Test(leases, what_an_ended_life_held_is_freed_in_bites)

@@ -26,7 +26,7 @@ struct divergence {
 void divergence_link_up(struct agent *a, uint16_t host); /* before any other frame is sent to that host */
 void divergence_slot_applied(struct agent *a, const struct paxos_entry *entry);
 void divergence_note_author(struct agent *a); /* of the last applied slot */
-void divergence_found(struct agent *a); /* a guest ends its lease and exits; other hosts do nothing */
+void divergence_found(struct agent *a);       /* a guest ends its lease and exits; other hosts do nothing */
 void send_history(struct agent *a);
 void receive_history(struct agent *a, uint16_t from, struct reader *r);
 

@@ -168,19 +168,23 @@ Test(relays, a_relay_that_reaches_no_host_gives_way_to_one_that_does)
 Test(relays, the_next_leader_has_relays_too)
 {
 	ready_with_relays();
+	use_up_rounds();
+	uint16_t former = leader();
+
+	pairs_at(former, 5);
 	move_leader();
+	cr_assert_eq(slots_sent[former][6], 0, "the last round of a leader goes through its relays");
 	rounds(3);
 	cr_assert_eq(relay_of(6), 5);
 	equal_tables();
 }
 
-Test(relays, relays_send_snapshots_while_the_leader_sends_one)
+/* Four hosts return after their slots have left the log. Returns how many get their snapshots from relays. */
+static unsigned catch_up_by_snapshots(void)
 {
 	static const uint16_t absent[] = { 7, 8, 11, 12 };
 	unsigned by_relays = 0;
 
-	n_bite = 32;
-	ready_with_relays();
 	for (unsigned i = 0; i < 30; i++)
 		acquire(&hosts[1], sessions[1], (char[]){ (char)('A' + i), 0 });
 	for (unsigned i = 0; i < ARRAY_LEN(absent); i++)
@@ -195,7 +199,30 @@ Test(relays, relays_send_snapshots_while_the_leader_sends_one)
 		cr_assert_eq(agent_snapshots(hosts[absent[i]].agent).installed, 1);
 		by_relays += chunks_sent[absent[i] < 9 ? 5 : 9][absent[i]] != 0;
 	}
-	cr_assert_geq(by_relays, 2);
+	return by_relays;
+}
+
+Test(relays, relays_send_snapshots_while_the_leader_sends_one)
+{
+	n_bite = 32;
+	ready_with_relays();
+	cr_assert_geq(catch_up_by_snapshots(), 2);
+}
+
+static bool forbid_passing_snapshots(const struct frame *f)
+{
+	if (is_of_kind(f, WIRE_AGENT, MSG_PASS_SNAPSHOT))
+		cr_assert_fail();
+	return false;
+}
+
+Test(relays, a_relay_that_reaches_no_host_is_asked_for_no_snapshot)
+{
+	n_bite = 32;
+	firewall = ~0u;
+	ready_with_observers(4);
+	is_lost = forbid_passing_snapshots;
+	catch_up_by_snapshots();
 }
 
 Test(relays, frames_with_impossible_hosts_and_slots_change_nothing)

@@ -508,6 +508,26 @@ Test(voters, one_that_missed_a_change_that_no_log_has_any_more_begins_an_era)
 	expect_only_voter_leads(1);
 }
 
+/* The disks of the voters were restored from a backup. */
+Test(voters, a_changed_list_that_no_voter_of_a_new_era_knows_is_replaced)
+{
+	begin_with(3);
+	struct agent_era_file before[] = { hosts[1].record, hosts[2].record, hosts[3].record };
+
+	configure_all(LIST(1, 2, 3, 4));
+	pass(3000);
+	for (uint16_t id = 1; id <= 5; id++) {
+		hosts[id].record = id <= 3 ? before[id - 1] : hosts[id].record;
+		hosts[id].config.n_voters = 3;
+		lose_power(id);
+	}
+	for (uint16_t id = 1; id <= 4; id++) {
+		back(id);
+		pass(id < 3 ? 0 : 4000);
+	}
+	all_have(LIST(1, 2, 3));
+}
+
 /* Machines without disks, after a power cut. Slots of the earlier cluster mean nothing in the new one. */
 Test(voters, a_cluster_that_is_founded_anew_inherits_no_version_of_the_list)
 {
