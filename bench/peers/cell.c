@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "bench/harness/process.h"
 #include "bench/harness/tcp_sent.h"
 #include "bench/peers/death.h"
 #include "bench/peers/placement.h"
@@ -109,8 +110,10 @@ bool cell_turn(struct cell *c, unsigned round, uint64_t ns)
 	if (c->series->errors)
 		return false;
 	bool counts = read_frames(c, &before);
+	uint64_t leader_ns = c->leader ? process_cpu_ns(c->leader) : 0;
 
 	work_for(c, round, ns);
+	c->leader_ns += c->leader ? process_cpu_ns(c->leader) - leader_ns : 0;
 	if (counts && read_frames(c, &after) && after.identity == before.identity) {
 		c->frames += after.segments - before.segments;
 		c->operations += series_done(c->series) - done;

@@ -15,11 +15,13 @@ struct cell {
 	const struct pattern *pattern;
 	unsigned programs;
 	const struct peer_status *servers; /* whose frames are counted with those of the programs; NULL: none are */
+	pid_t leader;                      /* whose processor time is measured; 0: nobody's */
 
 	struct series *series;      /* set by cell_begin(); what goes wrong is among its errors */
 	pid_t pid[WORKERS_MAX + 1]; /* of the programs; MPI has one more */
 	unsigned pids;
 	uint64_t frames, operations; /* of the turns in which frames could be counted */
+	uint64_t leader_ns;
 };
 
 /* Starts the programs. The cell must stay where it is until cell_end(). */

@@ -25,7 +25,10 @@ const struct peer *const peers[PEERS] = {
 
 static const struct {
 	const char *name, *title;
-} details[DETAILS] = { { "pairs", "pairs/s" }, { "wait", "longest wait" }, { "frames", "frames" } };
+} details[DETAILS] = { { "pairs", "pairs/s" },
+		       { "wait", "longest wait" },
+		       { "leader", "leader's processor time per pair" },
+		       { "frames", "frames" } };
 
 /* ---- figures ---- */
 

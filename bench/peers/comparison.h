@@ -28,7 +28,7 @@ struct text {
 };
 
 /* Rows that accompany the figure of a work. */
-enum detail { DETAIL_PAIRS, DETAIL_WAIT, DETAIL_FRAMES, DETAILS };
+enum detail { DETAIL_PAIRS, DETAIL_WAIT, DETAIL_LEADER, DETAIL_FRAMES, DETAILS };
 
 /* The `bench` of rows: "peers-cold", "peers-ratios-wire"; "peers-cold-frames". */
 struct text comparison_bench(enum placement placement, const char *table);

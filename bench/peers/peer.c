@@ -19,6 +19,8 @@ bool peer_unavailable(struct peer_status *status, enum peer_state state, const c
 void peer_add_server(struct peer_status *status, pid_t pid, int core)
 {
 	ASSERT(status->servers < PEER_SERVERS);
+	if (!core && !status->leader)
+		status->leader = pid;
 	status->pid[status->servers] = pid;
 	status->core[status->servers++] = core;
 }

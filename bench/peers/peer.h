@@ -30,6 +30,7 @@ struct peer_status {
 	enum peer_state state;
 	char version[32];
 	char why[WORKER_WHY]; /* unless it is ready */
+	pid_t leader;         /* the server that decides; 0: there is none */
 	unsigned servers;
 	pid_t pid[PEER_SERVERS];
 	int core[PEER_SERVERS]; /* with --pin */

@@ -116,7 +116,8 @@ static void column_begin(struct column *col, const struct comparison *c, unsigne
 		col->cell[i] = (struct cell){ .peer = peers[i],
 					      .pattern = &work->pattern,
 					      .programs = work->programs ? work->programs : processes,
-					      .servers = work->frames ? &c->status[i] : NULL };
+					      .servers = work->frames ? &c->status[i] : NULL,
+					      .leader = work->pattern.keys ? 0 : c->status[i].leader };
 		progress(work->pattern.name, peers[i]->name);
 		cell_begin(&col->cell[i]);
 	}
@@ -191,14 +192,21 @@ static void report_figures(struct column *col, struct report *r)
 	}
 }
 
-static void report_frames(const struct column *col, struct report *r)
+static void report_costs(const struct column *col, struct report *r)
 {
-	struct text bench = comparison_detail(col->placement, col->work, DETAIL_FRAMES);
+	struct text frames = comparison_detail(col->placement, col->work, DETAIL_FRAMES);
+	struct text leader = comparison_detail(col->placement, col->work, DETAIL_LEADER);
 
-	for (const struct cell *c = col->cell; c < col->cell + PEERS; c++)
-		if (c->frames && c->operations && !c->series->errors)
-			report_value(r, bench.is, c->peer->name, "frames", (double)c->frames / (double)c->operations,
+	for (const struct cell *c = col->cell; c < col->cell + PEERS; c++) {
+		uint64_t pairs = c->series && !c->series->errors ? series_done(c->series) : 0;
+
+		if (pairs && c->frames && c->operations)
+			report_value(r, frames.is, c->peer->name, "frames", (double)c->frames / (double)c->operations,
 				     c->operations, NULL, NAN);
+		if (pairs && c->leader_ns)
+			report_value(r, leader.is, c->peer->name, "us", (double)c->leader_ns / 1e3 / (double)pairs,
+				     pairs, NULL, NAN);
+	}
 }
 
 /* Changes of holder alone would hide both how much an unfair lock does, and how long it starves a program. */
@@ -280,7 +288,7 @@ static void measure_placement(struct bench *b, const struct comparison *c, enum 
 		column_begin(&col, c, b->processes);
 		column_measure(&col, b->seconds);
 		report_figures(&col, &b->report);
-		report_frames(&col, &b->report);
+		report_costs(&col, &b->report);
 		report_pairs_and_waits(&col, &b->report);
 		keep_ratios(&col, &rows);
 		column_end(&col);

@@ -68,11 +68,11 @@ fi
 all() { measured "$1" again ranks ranks-pairs ranks-wait keys cold cold-busy handoff-busy cold-one-core programs hot $wire; }
 for hosts in voters observers; do
 	all "paxshm, $hosts"
-	measured "paxshm, $hosts" shared catalogue death flight cold-frames cold-one-core-frames
+	measured "paxshm, $hosts" shared catalogue death flight flight-leader cold-frames cold-one-core-frames
 done
 all 'flock, one host'
 measured 'flock, one host' shared catalogue death
-unable 'flock, one host' flight cold-frames
+unable 'flock, one host' flight cold-frames cold-leader
 ratio 'shared, observer' 'pthread rwlock'
 says out '"peers-cold","metric":"paxshm, voters",.*"limit_name":"polling tcp","limit":[0-9]'
 says saved/peers.md '^| \.\.\. 99th percentile | [0-9.]* [mun]*s |'
@@ -81,7 +81,7 @@ says saved/peers.md '^| replicates; encrypts | yes; yes | .* no; no |$'
 if command -v redis-server >/dev/null && pkg-config --exists hiredis; then
 	for peer in Redis 'Redis, replicated'; do
 		all "$peer"
-		measured "$peer" shared catalogue death flight
+		measured "$peer" shared catalogue death flight flight-leader
 	done
 	measured 'Redis, queue' again ranks keys hot
 	unable 'Redis, queue' shared catalogue death cold
