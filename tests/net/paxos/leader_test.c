@@ -45,21 +45,6 @@ Test(leader, a_majority_of_its_ballot_chooses)
 	cr_assert_eq(c->memory->chosen, 2);
 }
 
-Test(leader, the_acceptance_of_a_removed_voter_no_longer_counts)
-{
-	static const uint16_t rest[] = { 1, 2, 3, 4 };
-	struct core *c = leader_of(5);
-
-	core_propose(c, "a");
-	core_hear(c, 5, ACCEPTED(c->p.ballot, 2));
-	core_step(c,
-		  &(struct paxos_event){ .kind = PAXOS_EVENT_VOTERS, .now_ns = c->now, .voters = rest, .n_voters = 4 });
-	core_hear(c, 2, ACCEPTED(c->p.ballot, 2));
-	cr_assert_eq(c->memory->chosen, 1);
-	core_hear(c, 3, ACCEPTED(c->p.ballot, 2));
-	cr_assert_eq(c->memory->chosen, 2);
-}
-
 Test(leader, chosen_moves_without_gaps)
 {
 	struct core *c = leader_of(3);

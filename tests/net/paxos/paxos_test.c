@@ -55,6 +55,24 @@ Test(paxos, strangers_are_not_counted)
 	cr_assert_eq(c->p.role, PAXOS_LEADING);
 }
 
+Test(paxos, the_acceptance_of_a_removed_voter_no_longer_counts)
+{
+	static const uint16_t rest[] = { 1, 2, 3, 4 };
+	struct paxos_config config = core_config(1, 5);
+	struct core *c = &core;
+
+	core_start(c, &config, NS_PER_S);
+	core_lead(c);
+	core_propose(c, "a");
+	core_hear(c, 5, ACCEPTED(c->p.ballot, 2));
+	core_step(c,
+		  &(struct paxos_event){ .kind = PAXOS_EVENT_VOTERS, .now_ns = c->now, .voters = rest, .n_voters = 4 });
+	core_hear(c, 2, ACCEPTED(c->p.ballot, 2));
+	cr_assert_eq(c->memory->chosen, 1);
+	core_hear(c, 3, ACCEPTED(c->p.ballot, 2));
+	cr_assert_eq(c->memory->chosen, 2);
+}
+
 Test(paxos, a_ballot_is_believed_only_of_its_own_host)
 {
 	struct core *c = voter_of_three();

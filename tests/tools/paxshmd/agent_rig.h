@@ -180,6 +180,34 @@ static inline struct agent_actions step(struct host *h, struct agent_event e)
 	return actions;
 }
 
+/* The host receives a frame between agents with this body. */
+static inline void give_frame(struct host *h, uint16_t from, const void *body, size_t len)
+{
+	static unsigned char frame[WIRE_FRAME_MAX];
+	int whole = wire_put_agent(frame, sizeof(frame), body, len);
+
+	cr_assert_gt(whole, 0);
+	step(h, (struct agent_event){ .kind = AGENT_FRAME, .from = from, .bytes = frame, .len = (size_t)whole });
+}
+
+/* The other hosts that are up lose their links to this one. */
+static inline void lose_links(uint16_t host)
+{
+	for (uint16_t i = 1; i <= n_hosts; i++)
+		if (i != host && hosts[i].up)
+			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = host });
+}
+
+/* The host's next agent begins a new state, as after a reboot. */
+static inline void erase_memory(struct host *h)
+{
+	memset(h->memory.private, 0, agent_private_size(&h->config.limits));
+	memset(h->memory.tables, 0, agent_tables_size(&h->config.limits));
+	memset(h->memory.arena, 0, agent_arena_size(&h->config.limits));
+	h->config.bootstrap = false;
+	h->config.nonce += 1000;
+}
+
 static inline void start_agent(struct host *h)
 {
 	const char *why = NULL;

@@ -46,11 +46,7 @@ static size_t make_answer(uint8_t error)
 /* Gives host 2 so many bytes of `body`, and returns how many frames it sends in reply. */
 static unsigned give(size_t len)
 {
-	unsigned char frame[WIRE_HEADER + sizeof(body)];
-	int whole = wire_put_agent(frame, sizeof(frame), body, len);
-
-	cr_assert_gt(whole, 0);
-	step(&hosts[2], (struct agent_event){ .kind = AGENT_FRAME, .from = 1, .bytes = frame, .len = (size_t)whole });
+	give_frame(&hosts[2], 1, body, len);
 	unsigned sent = queue_end - queue_first;
 
 	settle();

@@ -367,12 +367,9 @@ static bool keeps_frames(const struct frame *f)
 /* Returns how many frames the host sends in reply. */
 static unsigned give(uint16_t host, const unsigned char *body, size_t len)
 {
-	unsigned char frame[WIRE_HEADER + sizeof(kept[0])];
-	int whole = wire_put_agent(frame, sizeof(frame), body, len);
 	unsigned before = queue_end;
 
-	step(&hosts[host],
-	     (struct agent_event){ .kind = AGENT_FRAME, .from = 3 - host, .bytes = frame, .len = (size_t)whole });
+	give_frame(&hosts[host], 3 - host, body, len);
 	return queue_end - before;
 }
 

@@ -144,11 +144,8 @@ Test(holder_query, holder_answers_from_the_owners_host_and_also_linearizably)
 Test(holder_query, a_question_on_its_way_to_another_host_may_be_as_long_as_a_frame)
 {
 	ready(3, 64);
-	static unsigned char frame[WIRE_FRAME_MAX],
-		body[WIRE_FRAME_MAX - WIRE_HEADER] = { 2 /* MSG_HOLDER_QUERY */, 2, 3, 0, 1, 0 };
-	int len = wire_put_agent(frame, sizeof(frame), body, sizeof(body));
+	static unsigned char body[WIRE_FRAME_MAX - WIRE_HEADER] = { 2 /* MSG_HOLDER_QUERY */, 2, 3, 0, 1, 0 };
 
-	cr_assert_gt(len, 0);
-	step(&hosts[2], (struct agent_event){ .kind = AGENT_FRAME, .from = 1, .bytes = frame, .len = (size_t)len });
+	give_frame(&hosts[2], 1, body, sizeof(body));
 	settle();
 }

@@ -56,9 +56,7 @@ Test(settle_queue, hosts_and_leaders_that_come_and_go_make_it_look_at_none)
 		uint16_t goes = leader() == 1 ? 2 : leader();
 
 		set_up(goes, false);
-		for (unsigned i = 1; i <= n_hosts; i++)
-			if (i != goes)
-				step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = goes });
+		lose_links(goes);
 		pass(500);
 		set_up(goes, true);
 		pass(500);

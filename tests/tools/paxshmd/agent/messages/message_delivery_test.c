@@ -84,9 +84,7 @@ static void restart(struct host *h)
 {
 	agent_free(h->agent);
 	start_agent(h);
-	for (unsigned i = 1; i <= n_hosts; i++)
-		if (i != h->config.self)
-			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = h->config.self });
+	lose_links(h->config.self);
 	link_all(h);
 	settle();
 }

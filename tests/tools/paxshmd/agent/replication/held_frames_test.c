@@ -355,10 +355,7 @@ Test(held_frames, a_lost_follower_delays_nothing)
 	for (unsigned lost = 1; lost <= 2; lost++) {
 		begin(3);
 		hosts[follower(lost)].up = false;
-		for (unsigned host = 1; host <= n_hosts; host++)
-			if (hosts[host].up)
-				step(&hosts[host],
-				     (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = follower(lost) });
+		lose_links(follower(lost));
 		pair(leader());
 		pair(observer);
 		pair(follower(3 - lost));

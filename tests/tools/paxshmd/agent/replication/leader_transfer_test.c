@@ -130,16 +130,10 @@ static bool holds_back_leases(const struct frame *f)
 /* To all voters but its sender; without so many of its last bytes. */
 static void deliver_held_back(size_t cut)
 {
-	unsigned char frame[256];
-	int n = wire_put_agent(frame, sizeof(frame), held_back->bytes + WIRE_HEADER,
-			       held_back->len - WIRE_HEADER - cut);
-
-	cr_assert_gt(n, 0);
 	for (uint16_t host = 1; host <= 3; host++)
 		if (host != held_back->from)
-			step(&hosts[host],
-			     (struct agent_event){
-				     .kind = AGENT_FRAME, .from = held_back->from, .bytes = frame, .len = (size_t)n });
+			give_frame(&hosts[host], held_back->from, held_back->bytes + WIRE_HEADER,
+				   held_back->len - WIRE_HEADER - cut);
 }
 
 Test(leader_transfer, without_the_remaining_leases_the_next_leader_waits_a_whole_one)

@@ -10,7 +10,7 @@ enum { RENEW = 6, RENEWED = 7, INDEXED = 9 };
 /* Two numbers that follow a word, as an agent says them; the third may be left out (0). */
 static void say(uint16_t to, uint16_t from, uint8_t word, uint64_t x, uint64_t y, uint64_t z)
 {
-	unsigned char body[64], frame[128];
+	unsigned char body[64];
 	struct writer w = writer_on(body, sizeof(body));
 
 	put_u8(&w, word);
@@ -18,17 +18,7 @@ static void say(uint16_t to, uint16_t from, uint8_t word, uint64_t x, uint64_t y
 	put_u64(&w, y);
 	if (z)
 		put_u64(&w, z);
-	int n = wire_put_agent(frame, sizeof(frame), body, w.len);
-
-	cr_assert_gt(n, 0);
-	step(&hosts[to], (struct agent_event){ .kind = AGENT_FRAME, .from = from, .bytes = frame, .len = (size_t)n });
-}
-
-static void lose_links(uint16_t host)
-{
-	for (uint16_t i = 1; i <= n_hosts; i++)
-		if (i != host && hosts[i].up)
-			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = host });
+	give_frame(&hosts[to], from, body, w.len);
 }
 
 static void restart(uint16_t host)
@@ -47,11 +37,7 @@ static void begin_anew(uint16_t host, uint64_t heir_of)
 
 	lose_links(host);
 	agent_free(h->agent);
-	memset(h->memory.private, 0, agent_private_size(&h->config.limits));
-	memset(h->memory.tables, 0, agent_tables_size(&h->config.limits));
-	memset(h->memory.arena, 0, agent_arena_size(&h->config.limits));
-	h->config.bootstrap = false;
-	h->config.nonce += 1000;
+	erase_memory(h);
 	h->config.heir_of = heir_of;
 	start_agent(h);
 	link_all(h);

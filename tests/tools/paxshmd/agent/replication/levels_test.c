@@ -199,9 +199,7 @@ Test(levels, what_is_later_can_be_used_when_the_last_host_was_upgraded)
 static void loses(uint16_t host)
 {
 	hosts[host].up = false;
-	for (unsigned i = 1; i <= n_hosts; i++)
-		if (hosts[i].up)
-			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = host });
+	lose_links(host);
 	pass(3000);
 }
 

@@ -74,9 +74,7 @@ static void lose(enum agent_frame_kind kind)
 
 static void reboot(void)
 {
-	for (unsigned i = 1; i <= n_hosts; i++)
-		if (&hosts[i] != host)
-			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = host->config.self });
+	lose_links(host->config.self);
 	agent_free(host->agent);
 	memset(host->memory.private, 0, agent_private_size(&host->config.limits));
 	memset(host->memory.tables, 0, agent_tables_size(&host->config.limits));

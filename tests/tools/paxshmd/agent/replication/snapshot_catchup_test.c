@@ -89,9 +89,7 @@ Test(snapshot_catchup, who_dies_with_it_gets_another_copy)
 	cr_assert_gt(agent_snapshots(hosts[away].agent).learnt, 0);
 	cr_assert_eq(agent_snapshots(hosts[away].agent).installed, 0);
 	agent_free(hosts[away].agent);
-	for (uint16_t i = 1; i <= n_hosts; i++)
-		if (i != away)
-			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = away });
+	lose_links(away);
 	start_agent(&hosts[away]);
 	link_all(&hosts[away]);
 	pass(5000);

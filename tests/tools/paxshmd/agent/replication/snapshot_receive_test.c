@@ -274,9 +274,8 @@ static uint64_t said_have(struct host *h)
 static void send_chunk(struct host *h, uint16_t from, uint64_t slot, uint64_t len, uint64_t offset, const void *copy,
 		       uint64_t n)
 {
-	unsigned char *body = malloc(n + 64), *frame = malloc(n + 128);
+	unsigned char *body = malloc(n + 64);
 	struct writer w = writer_on(body, n + 64);
-	int frame_len;
 
 	cr_assert_lt(n, 65536);
 	put_u8(&w, MSG_SNAPSHOT_CHUNK);
@@ -284,11 +283,8 @@ static void send_chunk(struct host *h, uint16_t from, uint64_t slot, uint64_t le
 	put_u64(&w, len);
 	put_u64(&w, offset);
 	put_bytes(&w, copy, n);
-	frame_len = wire_put_agent(frame, n + 128, w.bytes, w.len);
-	cr_assert_gt(frame_len, 0);
-	step(h, (struct agent_event){ .kind = AGENT_FRAME, .from = from, .bytes = frame, .len = (size_t)frame_len });
+	give_frame(h, from, body, w.len);
 	free(body);
-	free(frame);
 }
 
 static unsigned char *copy_of(const struct host *h, uint64_t *ret_len)

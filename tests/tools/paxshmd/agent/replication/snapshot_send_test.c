@@ -85,15 +85,13 @@ static void asks(uint16_t host)
 
 static void has(uint16_t host, uint64_t slot, uint64_t have)
 {
-	unsigned char body[64], frame[128];
+	unsigned char body[64];
 	struct writer w = writer_on(body, sizeof(body));
-	int n;
 
 	put_u8(&w, MSG_SNAPSHOT_HAVE);
 	put_u64(&w, slot);
 	put_u64(&w, have);
-	n = wire_put_agent(frame, sizeof(frame), w.bytes, w.len);
-	step(giver, (struct agent_event){ .kind = AGENT_FRAME, .from = host, .bytes = frame, .len = (size_t)n });
+	give_frame(giver, host, body, w.len);
 }
 
 Test(snapshot_send, a_bite_a_turn_and_no_more_than_a_few_ahead)

@@ -5,9 +5,7 @@
 static void die(uint16_t host)
 {
 	hosts[host].up = false;
-	for (uint16_t other = 1; other <= HOSTS; other++)
-		if (other != host && hosts[other].up)
-			step(&hosts[other], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = host });
+	lose_links(host);
 }
 
 static void return_from_death(uint16_t host)
@@ -232,7 +230,7 @@ Test(relays, frames_with_impossible_hosts_and_slots_change_nothing)
 	ready_with_relays();
 	for (unsigned kind = MSG_FEED_WANTED; kind <= MSG_PASS_SNAPSHOT; kind++)
 		for (unsigned i = 0; i < 2 * ARRAY_LEN(ids); i++) {
-			unsigned char body[32], frame[64];
+			unsigned char body[32];
 			struct writer w = writer_on(body, sizeof(body));
 
 			put_u8(&w, (uint8_t)kind);
@@ -243,12 +241,8 @@ Test(relays, frames_with_impossible_hosts_and_slots_change_nothing)
 			put_u16(&w, ids[i / 2]);
 			if (kind != MSG_PASS_SNAPSHOT)
 				put_u16(&w, UINT16_MAX);
-			struct agent_event e = { .kind = AGENT_FRAME, .from = leader(), .bytes = frame };
-
-			e.len = (size_t)wire_put_agent(frame, sizeof(frame), body, w.len);
-			step(&hosts[5], e);
-			e.from = 5;
-			step(&hosts[leader()], e);
+			give_frame(&hosts[5], leader(), body, w.len);
+			give_frame(&hosts[leader()], 5, body, w.len);
 		}
 	rounds(2);
 	cr_assert_eq(relay_of(6), 5);

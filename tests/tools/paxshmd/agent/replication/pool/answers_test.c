@@ -106,16 +106,14 @@ Test(answers, more_counts_than_the_voter_keeps_outlast_two_changes_of_voter)
 
 Test(answers, an_answer_to_a_command_that_was_never_issued_is_ignored)
 {
-	unsigned char body[32], frame[64];
+	unsigned char body[32];
 	struct writer w = writer_on(body, sizeof(body));
-	struct agent_event e = { .kind = AGENT_FRAME, .from = 1, .bytes = frame };
 
 	put_u8(&w, MSG_ANSWERS);
 	put_u64(&w, hosts[2].memory.tables->incarnation);
 	put_u64(&w, UINT64_MAX);
 	put_u64(&w, 7);
-	e.len = (size_t)wire_put_agent(frame, sizeof(frame), body, w.len);
-	step(&hosts[2], e);
+	give_frame(&hosts[2], 1, body, w.len);
 	count(2, 1);
 	take_numbers(2);
 	cr_assert(is_drawn[0]);

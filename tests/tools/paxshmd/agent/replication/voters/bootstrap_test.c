@@ -114,9 +114,7 @@ static void lose_memory(uint16_t id)
 	memset(h->memory.private, 0, agent_private_size(&h->config.limits));
 	memset(h->memory.tables, 0, agent_tables_size(&h->config.limits));
 	memset(h->memory.arena, 0, agent_arena_size(&h->config.limits));
-	for (unsigned i = 1; i <= n_hosts; i++)
-		if (i != id && hosts[i].up)
-			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = id });
+	lose_links(id);
 	h->config.nonce += 1000;
 }
 

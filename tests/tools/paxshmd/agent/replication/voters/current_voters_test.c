@@ -10,9 +10,7 @@ static void reload_with_voter(uint16_t id, uint16_t voter)
 	hosts[id].config.voters[0] = voter;
 	agent_free(hosts[id].agent);
 	hosts[id].up = false;
-	for (unsigned i = 1; i <= n_hosts; i++)
-		if (hosts[i].up)
-			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = id });
+	lose_links(id);
 	start_agent(&hosts[id]);
 	link_all(&hosts[id]);
 	settle();

@@ -19,14 +19,8 @@ static void lose_memory(uint16_t id)
 
 	agent_free(h->agent);
 	h->up = false;
-	memset(h->memory.private, 0, agent_private_size(&h->config.limits));
-	memset(h->memory.tables, 0, agent_tables_size(&h->config.limits));
-	memset(h->memory.arena, 0, agent_arena_size(&h->config.limits));
-	for (unsigned i = 1; i <= n_hosts; i++)
-		if (i != id && hosts[i].up)
-			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = id });
-	h->config.bootstrap = false;
-	h->config.nonce += 1000;
+	erase_memory(h);
+	lose_links(id);
 	h->config.record.exists = h->record.exists;
 	h->config.record.era = h->record.era;
 	h->config.record.history = h->record.history;

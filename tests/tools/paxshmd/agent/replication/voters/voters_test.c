@@ -18,9 +18,7 @@ static void restart(uint16_t id)
 {
 	agent_free(hosts[id].agent);
 	hosts[id].up = false;
-	for (unsigned i = 1; i <= n_hosts; i++)
-		if (hosts[i].up)
-			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = id });
+	lose_links(id);
 	start_agent(&hosts[id]);
 	link_all(&hosts[id]);
 	settle();
@@ -57,17 +55,11 @@ static void lose_power(uint16_t id)
 	if (h->up)
 		agent_free(h->agent);
 	h->up = h->relinks = h->writes = false;
-	memset(h->memory.private, 0, agent_private_size(&h->config.limits));
-	memset(h->memory.tables, 0, agent_tables_size(&h->config.limits));
-	memset(h->memory.arena, 0, agent_arena_size(&h->config.limits));
-	h->config.bootstrap = false;
-	h->config.nonce += 1000;
+	erase_memory(h);
 	h->config.record = h->record;
 	h->config.record.kept = true;
 	h->config.record.gone_ns = now_ns;
-	for (unsigned i = 1; i <= n_hosts; i++)
-		if (hosts[i].up)
-			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = id });
+	lose_links(id);
 }
 
 static void back(uint16_t id)
@@ -601,7 +593,7 @@ Test(voters, a_snapshot_without_its_list_is_not_installed)
 static bool adds_a_second_sender(const struct frame *f)
 {
 	struct voter_list list = agent_current_voters(hosts[5].agent);
-	unsigned char body[64], bytes[128];
+	unsigned char body[64];
 	struct writer w = writer_on(body, sizeof(body));
 
 	if (!is_message(f, MSG_SNAPSHOT_CHUNK) || !agent_snapshots(hosts[behind].agent).begun)
@@ -609,10 +601,7 @@ static bool adds_a_second_sender(const struct frame *f)
 	put_u8(&w, MSG_VOTERS);
 	put_u64(&w, 1000);
 	voter_list_put(&w, &list);
-	step(&hosts[behind], (struct agent_event){ .kind = AGENT_FRAME,
-						   .from = 5,
-						   .bytes = bytes,
-						   .len = (size_t)wire_put_agent(bytes, sizeof(bytes), body, w.len) });
+	give_frame(&hosts[behind], 5, body, w.len);
 	return false;
 }
 
