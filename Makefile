@@ -51,8 +51,8 @@ ifeq ($(MAKELEVEL)$(word 2,$(MAKECMDGOALS)),0)
 MAKEFLAGS += -j$(shell expr $(JOBS) + $(if $(filter check check-ci,$(MAKECMDGOALS)),1,$(if $(filter check-long,$(MAKECMDGOALS)),2,0)))
 endif
 
-# Sanitizers need only line numbers, which take a quarter less time to compile.
-CFLAGS  ?= $(if $(SAN),-O1 -g1,-O2 -g)
+# Sanitizers and make check-ci need only line numbers, which take a quarter less time to compile.
+CFLAGS  ?= $(if $(SAN),-O1 -g1,-O2 $(if $(LINES_ONLY),-g1,-g))
 LDFLAGS ?=
 
 # Shared memory is looked at as structures and as words: no optimisation may assume otherwise.

@@ -4,7 +4,7 @@
 # The first tests the build of `make`. The others build in directories of their own, with warnings as errors.
 
 CHECK_BUILD ?= build-check
-PLAIN = $(MAKE) -s BUILD=$(CHECK_BUILD) WERROR=1
+PLAIN = $(MAKE) -s BUILD=$(CHECK_BUILD) WERROR=1 LINES_ONLY=1
 ASAN  = $(MAKE) -s BUILD=build-asan WERROR=1 SAN=address,undefined
 TSAN  = $(MAKE) -s BUILD=build-tsan WERROR= SAN=thread
 STEP := tests/step

@@ -123,8 +123,9 @@ is_taken() {
 
 previous_release=5a553ec8 # 0.5.0
 
-# some_release COMMIT: for a test in which any older library will do. make check-ci builds only the previous release.
-some_release() { if [ -n "${ONLY_PREVIOUS_RELEASE:-}" ]; then echo $previous_release; else echo "$1"; fi; }
+# make check-ci builds only the previous release, which then stands in for that of `some_release COMMIT`.
+has_early_releases() { [ -z "${ONLY_PREVIOUS_RELEASE:-}" ]; }
+some_release() { if has_early_releases; then echo "$1"; else echo $previous_release; fi; }
 
 # ---- named cases ----
 

@@ -35,14 +35,18 @@ ALONE_SRC := $(patsubst %,tests/%_test.c,lib/file/marker lib/file/nfs lib/group/
 JOINED_SRC     := $(filter-out $(ALONE_SRC),$(QUICK_SRC))
 joined_program  = $(addprefix $(BUILD)/,$(addsuffix suites,$(sort $(dir $(1)))))
 QUICK_PROGRAMS := $(call joined_program,$(JOINED_SRC)) $(call tests_of,$(ALONE_SRC))
+# A fresh clone has no stored durations, so the longest come first.
+LONGEST        := %/agent/locks/suites %/pool/suites %/sim/suites %/observers/suites %/table/suites %/link/suites
+QUICK_PROGRAMS := $(filter $(LONGEST),$(QUICK_PROGRAMS)) $(filter-out $(LONGEST),$(QUICK_PROGRAMS))
 
 .PHONY: demo threads threads-built house test suites suites-built deps
 
 TEST_CFLAGS := $(PAXSHMD_CFLAGS) $(PAXCTL_CFLAGS) $(call packages,--cflags,criterion)
 $(call objects,$(TEST_SRC) $(HELPER_SRC) $(HOOKED_SRC)): BASE_CFLAGS += $(TEST_CFLAGS)
 
-# Most of the compiler's time goes into the suites, which run for moments: what they test is optimised, they are not.
-$(call objects,$(TEST_SRC)): CFLAGS += -O0 -U_FORTIFY_SOURCE
+# Most of the compiler's time goes into the suites, which run for moments: what they test is optimised and checked for
+# undefined behaviour, but they are not.
+$(call objects,$(TEST_SRC)): CFLAGS += -O0 -U_FORTIFY_SOURCE $(if $(SAN),-fno-sanitize=undefined)
 
 $(BUILD)/demo: $(call objects,$(DEMO_SRC)) $(BUILD)/libpaxshm.a
 	$(call link,$^)

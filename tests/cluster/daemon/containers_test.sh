@@ -8,7 +8,8 @@ set -u
 . tests/common.sh
 . tests/cluster/daemon/containers.sh
 if [ "${1:-}" != inside ]; then
-	old_commit=$(some_release d711be0)
+	has_early_releases || run_as_user
+	old_commit=d711be0
 	(. tests/cluster/rigs/old_release.sh) || exit 1
 	[ -x "$BUILD/$old_commit/build/paxctl" ] || run_as_user
 	run_as_user "$BUILD/$old_commit/build/paxctl"

@@ -63,7 +63,7 @@ let_go
 holds paxctl
 excludes_writers 'a reader in shared memory'
 status 'the old ls' 0 "$early" ls
-grep -q shares: out && fail "the reader has asked the agent: $(cat out)"
+has_early_releases && grep -q shares: out && fail "the reader has asked the agent: $(cat out)"
 status 'the new ls' 0 paxctl ls
 says 'the new ls' 'shares: .* sh$'
 

@@ -113,5 +113,6 @@ status 'an old library in an arena with one page more' 0 "$old_paxctl" lock -w 6
 paxctl lock -w 60 b -- true
 status 'a site without spaces' 0 paxctl metrics -o plain.prom
 ! grep -q 'space\|counted' plain.prom || fail 'a site without spaces has metrics of spaces'
-expect 'an arena with one page more' cold_acquire_seconds_count 1 grants_total 2 lease_remaining_seconds +Inf
+has_early_releases && timed=1 || timed=2 # the library of 0.1.0 times no acquire
+expect 'an arena with one page more' cold_acquire_seconds_count $timed grants_total 2 lease_remaining_seconds +Inf
 exit $bad
