@@ -6,7 +6,8 @@
 HOME=$work/home
 export HOME
 mkdir "$HOME"
-unset SLURM_JOB_ID SLURM_JOB_NODELIST PAXSHM_CLUSTER PAXSHM_SPACE
+unset SLURM_JOB_ID SLURM_JOB_NODELIST PAXSHM_CLUSTER PAXSHM_SPACE PAXSHM_NO_STARTER
+[ ! -d /tmp/paxshm-0 ] || mount -t tmpfs -o mode=700 output /tmp/paxshm-0 # it may be the real root's
 
 # claim NAME: cases run at once, so the jobs of one would take the host names and locks that another expects.
 claim() {
