@@ -35,7 +35,7 @@ FIRST_SEEDS := 60
 # make check-ci runs the quick suites with sanitizers instead.
 MAKE_SUITES  = $(if $(SANITIZED_SUITES),$(ASAN),$(MAKE) -s)
 
-check: ## first: tests paxshm on this system, in about five minutes
+check: ## first: tests paxshm on this system, in about seven minutes
 	@scripts/deps check
 	@rm -f $(BUILD)/results
 	+@$(call in_steps,check-steps,$(BUILD)/results)
@@ -69,7 +69,7 @@ SECOND_TIER = $(PLAIN) LEFT_OUT='$(FIRST_TIER) $(LONG_ONLY)'
 LINTED_COMMIT := e9624e0c
 
 check-ci: export ONLY_PREVIOUS_RELEASE := 1
-check-ci: ## first: make check, and all else that a change must pass, in about 20 minutes
+check-ci: ## first: make check, and all else that a change must pass, in about 25 minutes
 	@scripts/deps ci
 	+@ASAN_OPTIONS=detect_leaks=0 $(PLAIN) SANITIZED_SUITES=1 check
 	+@$(call in_steps,ci-steps,$(CHECK_BUILD)/results)
