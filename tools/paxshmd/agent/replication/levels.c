@@ -16,7 +16,7 @@
  * start of a cluster would then take a quadratic number of messages. It refuses a command that arrives in that moment,
  * and the command's host then asks for the level.
  *
- * A hello never carries less than LEVEL_OLDEST, which keeps the agents of unsupported releases out. A peer's hello says
+ * A hello never carries less than LEVEL_OLDEST, which keeps out the releases with a lower level. A peer's hello says
  * what its cluster uses and not what its build can read, so no peer is refused for a low level there. Only its
  * announcement counts.
  */

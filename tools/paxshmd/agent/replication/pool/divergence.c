@@ -74,7 +74,8 @@ void divergence_link_up(struct agent *a, uint16_t host)
 {
 	a->divergence.is_refused[host] = false;
 	if (a->config.is_guest && host == only_voter(a)) {
-		paxos_log_forget_beyond_gap(&a->paxos); /* the journal may have lost those slots, too */
+		paxos_log_forget_beyond_gap(&a->paxos); /* the journal may have lost slots that wait here, too */
+		catchup_drop(a);
 		send_history(a);
 	}
 }

@@ -152,11 +152,10 @@ Test(divergence, so_is_one_when_the_voter_uses_the_same_ballot_for_as_many_slots
 	assert_found_out();
 }
 
-Test(divergence, so_is_one_that_is_installing_a_lost_snapshot)
+static void begin_to_install_snapshot(void)
 {
 	witness->config.snapshot_part = 64;
 	restart(witness);
-	save_journal();
 	choose_until(tables(1)->agreed.applied + 2 * n_log_slots);
 	witness->up = true;
 	link_to(witness, 1);
@@ -164,6 +163,12 @@ Test(divergence, so_is_one_that_is_installing_a_lost_snapshot)
 		cr_assert_lt(ms, LEASE_MS);
 		pass(5);
 	}
+}
+
+Test(divergence, so_is_one_that_is_installing_a_lost_snapshot)
+{
+	save_journal();
+	begin_to_install_snapshot();
 	cut_off(2);
 	cut_off(3);
 	next_voter_with_saved_journal();
@@ -250,6 +255,21 @@ Test(divergence, lost_slots_that_a_guest_has_stored_beyond_a_gap_are_never_appli
 	is_lost = NULL;
 	cut_off(3);
 	n_hosts = 2; /* host 3 was lost with the voter */
+	next_voter_with_saved_journal();
+	assert_unharmed(incarnation);
+	n_hosts = 3;
+}
+
+Test(divergence, nor_are_those_that_it_has_stored_behind_a_snapshot)
+{
+	uint64_t incarnation = tables(2)->incarnation;
+
+	begin_to_install_snapshot();
+	save_journal();
+	take_keys(other, 4);
+	cr_assert(!tables(2)->ready && agent_snapshots(witness->agent).learnt >= 4);
+	cut_off(3);
+	n_hosts = 2;
 	next_voter_with_saved_journal();
 	assert_unharmed(incarnation);
 	n_hosts = 3;
