@@ -109,7 +109,7 @@ house: all ## first: checks the sources' structure, the manuals and the links
 suites-built: $(QUICK_PROGRAMS)
 
 suites: $(QUICK_PROGRAMS) ## part: the quick suites without the source checks; also with SAN=address,undefined
-	@TEST_JOBS=$(JOBS) $(RUN) $^
+	@TEST_JOBS=$$(($(JOBS) + 1)) $(RUN) $^
 
 # ONLY names suites and scripts of any kind: by name (table), with a folder (locks/readers), or by path.
 ONLY ?=
