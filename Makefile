@@ -324,7 +324,7 @@ include lib/python/python.mk
 
 clean: ## build: removes every build folder
 	rm -rf build build-check build-asan build-tsan build-fuzz build-mutant build-rdma build-nfs build-kernel \
-		build-toolchain build-rhel8 build-aarch64 build-held
+		build-toolchain build-rhel8 build-aarch64 build-held build-random
 
 # A target's line ends with "## GROUP: what it does".
 help:

@@ -12,7 +12,7 @@ MODEL_SUITES := $(filter-out $(GATE_STEP),$(call tests_of,$(filter tests/model/%
 gate-step: $(GATE_STEP)
 	@TEST_TIMEOUT=300 $(RUN) $^
 
-gate-models: $(MODEL_SUITES)
+gate-models: $(MODEL_SUITES) ## part: every interleaving of the gate's steps, and its mutants
 	@TEST_JOBS=2 TEST_TIMEOUT=600 $(RUN) $^
 
 # The Promela models run no code of the product, so only a change of a model can make them fail.
