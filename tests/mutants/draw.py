@@ -166,7 +166,7 @@ def main() -> None:
     clones.put(first)
     for number in range(1, options.jobs):
         shutil.rmtree(top / str(number), ignore_errors=True)
-        clones.put(shutil.copytree(first, top / str(number), symlinks=True))
+        clones.put(shutil.copytree(first, top / str(number), symlinks=True, ignore=lambda *_: ["tmp"]))
 
     def is_caught(number: int) -> bool:
         clone = clones.get()
