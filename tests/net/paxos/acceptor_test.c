@@ -2,17 +2,7 @@
 /* acceptor: what a voter promises, accepts and refuses. */
 #include <criterion/criterion.h>
 
-#include "tests/net/paxos/core.h"
-
-static struct core core;
-
-static struct core *host(uint16_t self, uint32_t n_voters)
-{
-	struct paxos_config config = core_config(self, n_voters);
-
-	core_start(&core, &config, NS_PER_S);
-	return &core;
-}
+#include "tests/net/paxos/one_host.h"
 
 static bool would_promise(struct core *c, uint16_t asker, uint64_t ballot, uint64_t chosen)
 {

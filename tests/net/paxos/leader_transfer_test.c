@@ -3,17 +3,7 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 
-#include "tests/net/paxos/core.h"
-
-static struct core core;
-
-static struct core *host(uint16_t self, uint32_t n_voters)
-{
-	struct paxos_config config = core_config(self, n_voters);
-
-	core_start(&core, &config, NS_PER_S);
-	return &core;
-}
+#include "tests/net/paxos/one_host.h"
 
 static struct core *leader_of(uint32_t n_voters)
 {

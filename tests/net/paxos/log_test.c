@@ -3,19 +3,10 @@
 #include <criterion/criterion.h>
 #include <setjmp.h>
 
-#include "tests/net/paxos/core.h"
+#include "tests/net/paxos/one_host.h"
 
-static struct core core;
 static jmp_buf death;
 static int probes_left;
-
-static struct core *host(uint16_t self, uint32_t n_voters)
-{
-	struct paxos_config config = core_config(self, n_voters);
-
-	core_start(&core, &config, NS_PER_S);
-	return &core;
-}
 
 Test(log, base_moves_only_when_its_place_is_wanted)
 {

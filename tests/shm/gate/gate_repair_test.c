@@ -4,45 +4,9 @@
 
 #include <criterion/criterion.h>
 
-#include "tests/shm/gate_space.h"
-
-static struct gate_space *space;
-static struct gate_view view;
-
-static void setup(void)
-{
-	space = gate_space_new();
-	view = gate_space_view(space);
-}
+#include "tests/shm/gate/gate_steps.h"
 
 TestSuite(gate_repair, .init = setup);
-
-static uint64_t word(void)
-{
-	return space->gates[1].word;
-}
-static enum gate_state state_of(unsigned record)
-{
-	return gate_record_state(space->records[record].state);
-}
-
-static uint32_t take(uint32_t slot)
-{
-	uint32_t count;
-	bool died;
-
-	cr_assert(gate_take(&space->gates[1], slot, &count, &died));
-	return count;
-}
-
-static struct gate_place comes(uint32_t slot)
-{
-	struct gate_place p = gate_space_place(slot);
-
-	cr_assert_eq(gate_arrive(&view, &p, 1), GATE_WAITS);
-	cr_assert_eq(gate_look(&view, &p, true), GATE_SLEEP);
-	return p;
-}
 
 /* (slot, count) chooses whoever waits longest and is stopped before the swap. */
 static void chooses(uint32_t slot, uint32_t count)

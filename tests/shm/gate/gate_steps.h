@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* gate_steps: the fixture of gate_test.c, and the steps that its sessions make at gate 1. */
+/* gate_steps: the fixture of the gate's suites, and the steps that their sessions make at gate 1. */
 #ifndef PAXSHM_TESTS_SHM_GATE_GATE_STEPS_H
 #define PAXSHM_TESTS_SHM_GATE_GATE_STEPS_H
 

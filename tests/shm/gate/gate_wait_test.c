@@ -10,28 +10,11 @@
 #include <unistd.h>
 
 #include "shm/sys.h"
-#include "tests/shm/gate_space.h"
+#include "tests/shm/gate/gate_steps.h"
 
-static struct gate_space *space;
-static struct gate_view view;
 static const struct gate_wait_limit patient = { .deadline_ns = NEVER };
 
-static void setup(void)
-{
-	space = gate_space_new();
-	view = gate_space_view(space);
-}
-
 TestSuite(gate_wait, .init = setup);
-
-static uint32_t take(uint32_t slot)
-{
-	uint32_t count = 0;
-	bool died;
-
-	cr_assert(gate_take(&space->gates[1], slot, &count, &died));
-	return count;
-}
 
 static void await_state(uint32_t record, enum gate_state state)
 {
