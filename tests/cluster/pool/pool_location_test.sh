@@ -11,14 +11,18 @@ mount --bind "$work" "$work" # this machine may be a container, on whose root mo
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12
 
-# With the variables in $shared, every file system calls itself NFS.
+# With the variables in $shared, every file system calls itself NFS, and a file /mounts replaces the list of mounts.
 cat >"$work/nfs.c" <<'END'
+#include <stdio.h>
+#include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 int statfs(const char *path, long *ret) { return syscall(SYS_statfs, path, ret) ? -1 : (*ret = 0x6969, 0); }
 int statfs64(const char *path, long *ret) { return statfs(path, ret); }
+static int is_replaced(const char *path) { return !strcmp(path, "/proc/self/mountinfo") && !access("/mounts", F_OK); }
+FILE *fopen(const char *path, const char *mode) { return fopen64(is_replaced(path) ? "/mounts" : path, mode); }
 END
-${CC:-cc} -shared -fPIC -o "$work/nfs.so" "$work/nfs.c" || exit 1
+${CC:-cc} -D_GNU_SOURCE -shared -fPIC -o "$work/nfs.so" "$work/nfs.c" || exit 1
 shared="LD_PRELOAD=$work/nfs.so ASAN_OPTIONS=verify_asan_link_order=0"
 
 # declines PATTERN VARIABLE=VALUE… COMMAND…: on n1, in a session of its own, and so with an agent of its own.
@@ -115,6 +119,15 @@ the_root_of_a_container_is_its_own() {
 	[ ! -s "$work/$name.said" ] || fail "a quiet program says: $(cat "$work/$name.said")"
 	works SLURM_JOB_ID=7 PAXSHM_POOL=/bound/pool "$@" $lock
 	! grep container "$work/$name.said" || fail 'a warning for a directory that was bound'
+
+	# On Btrfs, only a marker file tells a container's root from a host's.
+	set -- "$@" sh -c 'sed "s/ - [^ ]*/ - btrfs/" </proc/self/mountinfo >/mounts && exec "$@"' sh
+	for marker in "$root/.dockerenv" /run/.containerenv; do
+		on n1 touch "$marker"
+		declines 'only this container has' SLURM_JOB_ID=7 PAXSHM_POOL=/btrfs "$@" $lock
+		on n1 rm "$marker"
+	done
+	works SLURM_JOB_ID=7 PAXSHM_POOL=/btrfs "$@" $lock
 }
 
 a_misspelt_name_makes_no_second_pool() {

@@ -1,18 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* election: how a ballot is won and lost, and what a new leader proposes first. */
 #include <criterion/criterion.h>
+#include <errno.h>
 
-#include "tests/net/paxos/core.h"
-
-static struct core core;
-
-static struct core *host(uint16_t self, uint32_t n_voters)
-{
-	struct paxos_config config = core_config(self, n_voters);
-
-	core_start(&core, &config, NS_PER_S);
-	return &core;
-}
+#include "tests/net/paxos/one_host.h"
 
 /* There were ballots before: up to election 9. */
 static struct core *late_host(uint16_t self, uint32_t n_voters)
@@ -505,6 +496,7 @@ Test(election, leads_waits_for_room_in_the_window)
 	core_hear(c, 2, PROMISE_WITH(c->p.ballot, ENTRY(4, BALLOT(1, 2), "the window's last")));
 	cr_assert_eq(core_times_said(c, PAXOS_ACCEPT), 4);
 	cr_assert_eq(c->p.leads_slot, 0);
+	cr_assert_eq(paxos_may_hand_over(&c->p, 2, c->now), -EAGAIN);
 	cr_assert_not(paxos_can_propose(&c->p));
 	core_hear(c, 2, ACCEPTED(c->p.ballot, 1));
 	cr_assert_eq(c->p.leads_slot, 5);

@@ -240,6 +240,22 @@ Test(guard, no_signal_continues_what_a_paused_command_has_left)
 	cr_assert_str_eq(signalled_while_held(true), "");
 }
 
+static uint64_t lapses(struct guard *g)
+{
+	(void)g;
+	return ++lease.looks < 4 ? 0 : GUARD_NO_END;
+}
+
+Test(guard, a_paused_command_outlasts_the_foreground_process)
+{
+	struct guard g = { .must_end = lapses, .event_fd = -1, .always_holds = true };
+	struct child c;
+
+	start(&c, "trap 'exit 0' CONT; echo ready; while :; do sleep 0.01; done", 0);
+	cr_assert_eq(guard_wait(&g, &c, &(struct foreground){ .fd = -1 }), 0);
+	child_drop(&c);
+}
+
 /* ---- those whom it started ---- */
 
 Test(guard, all_whom_it_started_are_killed_with_it)
@@ -268,6 +284,18 @@ Test(guard, whom_a_command_leaves_that_ended_by_itself_goes_on)
 	start(&c, "(sleep 0.2; echo goes on) & echo ready", 0);
 	cr_assert_eq(guarded(&c, 2000, no_end), 0);
 	cr_assert_str_eq(script_written(), "goes on\n");
+}
+
+Test(guard, what_a_command_leaves_keeps_the_lock_for_the_whole_linger_time)
+{
+	struct guard g = { .must_end = no_end, .event_fd = -1, .linger_ms = 200 };
+	struct child c;
+
+	start(&c, "sleep 60 & echo ready", g.linger_ms);
+	guard_wait(&g, &c, &(struct foreground){ .fd = -1 });
+	cr_expect_geq(guard_now_ms(), lease.end);
+	process_tree_signal(SIGKILL);
+	child_drop(&c);
 }
 
 /* ---- the guard itself ---- */

@@ -413,6 +413,15 @@ Test(ownership, a_failed_refresh_does_not_end_the_voter_but_a_failed_first_write
 	cr_assert_eq(alone.task, OWNERSHIP_STOP);
 }
 
+Test(ownership, a_failed_sync_ends_a_published_voter, .init = begin_alone)
+{
+	step_alone((struct ownership_result){ .name.count = 1 }); /* the pool has no journal yet */
+	run_until(OWNERSHIP_SYNC, POOL_READER);
+	cr_assert(alone.is_published);
+	step_alone((struct ownership_result){ .error = -EDQUOT });
+	cr_assert_eq(alone.task, OWNERSHIP_STOP);
+}
+
 Test(ownership, the_wait_after_force_does_not_count_as_silence_of_the_voter, .init = begin_alone)
 {
 	run_until(OWNERSHIP_ROSTER, POOL_READER);

@@ -484,6 +484,20 @@ Test(exclusive, words_written_over_are_put_right)
 	acquire(&hosts[2], far, "k");
 }
 
+Test(exclusive, a_damaged_queue_is_cut_before_a_request_gets_the_lock)
+{
+	keeping(1, 64);
+	struct host *h = &hosts[1];
+	uint32_t s = open_session(h, 1);
+	struct ring_completion c = acquire(h, s, "k");
+
+	request(h, open_session(h, 2), wish(REQUEST_ACQUIRE, 0, "k", 0));
+	settle();
+	gates_of(h).records[stand(h, open_session(h, 3), c.gate).record].older = UINT64_MAX;
+	release(h, s, &c);
+	cr_assert_eq(gate_top(gates_of(h).gates[c.gate].word), 0);
+}
+
 /* The successor of an agent looks at every gate in one step, so this would end one after the other. */
 Test(exclusive, who_writes_over_every_gate_of_a_large_host_does_not_end_its_agent)
 {

@@ -216,6 +216,23 @@ Test(values, after_a_direct_handoff_reads_and_writes_wait_for_the_log)
 	cr_expect_eq(answer_of(here, 1).result, -EAGAIN);
 }
 
+Test(values, after_a_direct_handoff_a_count_keeps_its_place_in_the_queue)
+{
+	struct ring_completion held = start_held();
+	uint32_t counter = open_session(here, 8), later = open_session(here, 9);
+
+	ask(here, 1, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	is_lost = commands;
+	release(there, 1, &held);
+	held = answer_of(here, 1);
+	ask(here, counter, count_request(0, COUNT_QUEUES));
+	ask(here, later, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	is_lost = NULL;
+	pass(300);
+	release(here, 1, &held);
+	expect_number(here, counter, 0);
+}
+
 Test(values, a_write_belongs_to_one_acquisition)
 {
 	struct ring_completion first = start_held();

@@ -111,7 +111,7 @@ Test(answers, an_answer_to_a_command_that_was_never_issued_is_ignored)
 
 	put_u8(&w, MSG_ANSWERS);
 	put_u64(&w, hosts[2].memory.tables->incarnation);
-	put_u64(&w, UINT64_MAX);
+	put_u64(&w, 256 * (tables_host(tables(2), 2)->last_number + 1)); /* the next number, without an error */
 	put_u64(&w, 7);
 	give_frame(&hosts[2], 1, body, w.len);
 	count(2, 1);
