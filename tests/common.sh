@@ -12,6 +12,7 @@ first_argument=${1:-}
 
 BUILD=$(realpath -m "${BUILD:-build}")
 export BUILD
+PATH=$PATH:/usr/sbin:/sbin # on Debian, an ordinary user would not find nft or pivot_root
 top=$PWD bad=0
 patience=60 # seconds of a wait. The limit only guards against a hang, so it is long.
 

@@ -29,8 +29,7 @@ if [ -z "${IN_NAMESPACES:-}" ] && $alone true 2>/dev/null; then
 elif [ -n "${IN_NAMESPACES:-}" ]; then
 	output=/tmp/paxshm-$(id -u) # of programs that ensure() starts
 	mkdir -p "$output"
-	PATH=$PATH:/usr/sbin:/sbin ip link set lo up && mount -t tmpfs tmpfs /run &&
-		mount -t tmpfs -o mode=700 tmpfs "$output" || exit 1
+	ip link set lo up && mount -t tmpfs tmpfs /run && mount -t tmpfs -o mode=700 tmpfs "$output" || exit 1
 fi
 
 cd "$(dirname "$0")" || exit 1
