@@ -4,7 +4,6 @@
 # The Slurm job of docs/recipes.md on a cluster of two nodes, with Slurm's own daemons: four ranks find the job's server.
 . tests/recipes/recipe.sh
 
-PATH=$PATH:/usr/sbin
 needs 'a Slurm job' python3 bash munged slurmctld slurmd srun sbatch
 [ -O / ] || skip 'a Slurm job (munged trusts no folders of root, unless root starts it)'
 for file in counter count rank train.job; do recipe $file; done

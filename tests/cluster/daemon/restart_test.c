@@ -233,7 +233,7 @@ Test(restart, a_waiting_program_goes_on_and_the_time_is_shown)
 
 	start(RIG_LONG_LEASE);
 	unsigned n = rig_follower(0);
-	struct stopwatch *w = stopwatch_start(rig->host[n].socket, STOPWATCH_SHARED);
+	struct stopwatch *w = stopwatch_start(rig->host[n].socket);
 
 	cr_assert(w && stopwatch_lap_us(w) >= 0);
 	for (int turn = turns ? atoi(turns) : 3; turn > 0; turn--) {

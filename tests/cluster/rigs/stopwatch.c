@@ -17,40 +17,36 @@
 #define TIMEOUT_MS 30000
 #define ROUNDS 10 /* then it has gone on */
 
-static int take_turn(paxshm_session *s, const char *key, enum stopwatch_lock lock)
+static int take_turn(paxshm_session *s, const char *key)
 {
-	struct paxshm_acquire how = PAXSHM_INIT(how);
 	struct paxshm_grant grant = PAXSHM_INIT(grant);
 	paxshm_lock_handle *handle;
 	int rc = paxshm_lock_ref(s, key, strlen(key), &handle);
 
 	if (rc)
 		return rc;
-	if (lock == STOPWATCH_SHARED)
-		how.mode = PAXSHM_PR;
-	rc = paxshm_lock_acquire(handle, &how, &grant);
+	rc = paxshm_lock_acquire(handle, NULL, &grant);
 	if (!rc)
 		rc = paxshm_lock_release(handle);
 	paxshm_lock_unref(handle);
 	return rc;
 }
 
-static _Noreturn void run(struct stopwatch *w, const char *socket, enum stopwatch_lock lock)
+static _Noreturn void run(struct stopwatch *w, const char *socket)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
 	paxshm_session *s;
-	char key[PAXSHM_KEY_MAX + 1] = FOLDER "stopwatch";
+	char key[PAXSHM_KEY_MAX + 1];
 
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	options.socket = socket;
 	if (paxshm_open(&s, &options))
 		_exit(1);
 	for (unsigned long long round = 1;; round++) {
-		if (lock == STOPWATCH_COLD)
-			snprintf(key, sizeof(key), FOLDER "stopwatch/%d/%llu", (int)getpid(), round);
+		snprintf(key, sizeof(key), FOLDER "stopwatch/%d/%llu", (int)getpid(), round);
 		uint64_t before = paxshm_deadline_ms(0);
 
-		if (take_turn(s, key, lock))
+		if (take_turn(s, key))
 			_exit(1);
 		uint64_t took = paxshm_deadline_ms(0) - before;
 
@@ -60,7 +56,7 @@ static _Noreturn void run(struct stopwatch *w, const char *socket, enum stopwatc
 	}
 }
 
-struct stopwatch *stopwatch_start(const char *socket, enum stopwatch_lock lock)
+struct stopwatch *stopwatch_start(const char *socket)
 {
 	struct stopwatch *w = mmap(NULL, sizeof(*w), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	pid_t pid;
@@ -69,7 +65,7 @@ struct stopwatch *stopwatch_start(const char *socket, enum stopwatch_lock lock)
 		return NULL;
 	pid = fork();
 	if (pid == 0)
-		run(w, socket, lock);
+		run(w, socket);
 	if (pid < 0) {
 		munmap(w, sizeof(*w));
 		return NULL;

@@ -8,7 +8,7 @@
 
 int main(int argc, char **argv)
 {
-	struct stopwatch *w = stopwatch_start(NULL, STOPWATCH_SHARED);
+	struct stopwatch *w = stopwatch_start(NULL);
 	int us;
 
 	if (!w)

@@ -462,7 +462,7 @@ Test(members, cold_acquires_go_on_and_their_pause_is_shown)
 	const char *turns = getenv("STOPWATCH");
 
 	begin(&(struct rig_plan){ .voters = 3, .observers = 2, .settings = "keep_ms = 0\nhost_lease_ms = 10000\n" }, 1);
-	struct stopwatch *w = stopwatch_start(rig->host[3].socket, STOPWATCH_COLD);
+	struct stopwatch *w = stopwatch_start(rig->host[3].socket);
 
 	cr_assert(w);
 	for (int turn = turns ? atoi(turns) : 1; turn > 0; turn--) {
