@@ -63,14 +63,14 @@ Test(async, a_grant_that_the_program_never_saw_hides_no_death)
 	struct paxshm_acquire nowait = { .size = sizeof(nowait), .flags = PAXSHM_NOWAIT };
 
 	rig_start(&(struct rig_plan){ 0 });
-	paxshm_session *s = rig_open(1), *next = rig_open(3);
+	paxshm_session *s = rig_open(1), *closes = rig_open(1), *next = rig_open(3);
 	struct puppet *dies = puppet_new(2);
 
 	cr_assert(puppet_lock(dies, "cancel").rc == 0 && puppet_lock(dies, "close").rc == 0 &&
 		  puppet_lock(dies, "many").rc == 0 && paxshm_lock(next, "z") == 0);
 	paxshm_lock_handle *l = begin(s, "cancel");
 
-	begin(s, "close");
+	begin(closes, "close"); /* the events of one session come in any order */
 	puppet_kill(dies);
 	RIG_WAIT(rig_holder(1, "cancel").host_id == 1 && rig_holder(1, "close").host_id == 1 &&
 		 rig_holder(1, "many").host_id == 0);
@@ -83,6 +83,7 @@ Test(async, a_grant_that_the_program_never_saw_hides_no_death)
 	cr_expect_eq(paxshm_lock_many(both, 2, &nowait, NULL), -EBUSY);
 	expect_death_reported(next, "many");
 	paxshm_close(s);
+	paxshm_close(closes);
 	expect_death_reported(next, "close");
 	paxshm_close(next);
 	puppet_free(dies);

@@ -14,7 +14,7 @@ starter_of() { echo "paxshm.starter/$(id -u)/host$1"; }
 start_starter() { # start_starter N: sets $starter
 	eval "socket=\$PAXSHM_SOCKET_$1"
 	# shellcheck disable=SC2154
-	(cd / && ulimit -Ss 4096 && ulimit -Sn 200 && WHERE=there exec paxctl --socket "$socket" starter 2>>"$work/starters.log") &
+	(cd / && ulimit -Ss 4096 && ulimit -Sn 2100 && WHERE=there exec paxctl --socket "$socket" starter 2>>"$work/starters.log") &
 	starter=$!
 	starters="$starters $starter"
 	until_true "the starter of host $1" paxctl alive "$(starter_of "$1")"
@@ -74,7 +74,7 @@ runs_the_command() {
 	here=$(umask 071 && ulimit -Ss "$(ulimit -Hs)" && ulimit -Sn "$(ulimit -Hn)" && nice -n 3 sh -c "$inherits" &&
 		nice -n 3 paxctl exec --host host2 sh -c "$inherits")
 	[ "$(echo "$here" | uniq -c | awk '{ print $1 }')" = 2 ] || fail "umask, nice value and limits: $here"
-	[ "$(ulimit -Sn 50 && there sh -c 'ulimit -Sn')" = 200 ] || fail "a lower limit replaces the starter's"
+	[ "$(ulimit -Sn 2048 && there sh -c 'ulimit -Sn')" = 2100 ] || fail "a lower limit replaces the starter's"
 
 	if may_unshare 'paxctl exec in a container' -rpf --mount-proc; then
 		status 'a caller in a container' 7 unshare -rpf --mount-proc paxctl exec --host host2 sh -c 'exit 7'

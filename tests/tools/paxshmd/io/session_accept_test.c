@@ -122,17 +122,18 @@ Test(session_accept, the_last_session_is_told_of_the_limit)
 
 Test(session_accept, without_descriptors_it_says_so_and_goes_on)
 {
-	struct rlimit files = { 80, 80 };
+	struct rlimit files = { 2048, 2048 }; /* the descriptors that other tests have in flight count against it */
 	struct keeper_process k;
 	struct client c, first;
 	int rc;
 
-	config.sessions = 64;
+	cr_assert_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 4096, 4096 }), 0, "raise ulimit -Hn");
+	config.sessions = 1024;
 	k = start_keeper(&files);
 	pid_t agent = wait_agent(&k);
 	cr_assert_eq(greet(&first), 0);
-	for (unsigned i = 0; i < 64 && !(rc = greet(&c)); i++)
-		;
+	for (unsigned i = 0; i < config.sessions && !(rc = greet(&c)); i++)
+		cr_assert(!close(c.fds[0]) && !close(c.fds[1]));
 	cr_assert_eq(rc, -EMFILE, "answered %d", rc);
 	cr_assert(strstr(c.welcome.reason, "descriptor"), "%s", c.welcome.reason);
 	/* The last ones go to visitors who say nothing: now it cannot even accept, but for its reserve. */
