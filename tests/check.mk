@@ -35,7 +35,7 @@ FIRST_SEEDS := 60
 # make check-ci runs the quick suites with sanitizers instead.
 MAKE_SUITES  = $(if $(SANITIZED_SUITES),$(ASAN),$(MAKE) -s)
 
-check: ## first: tests paxshm on this system, in about seven minutes
+check: ## first: tests paxshm on this system, in four to seven minutes
 	@scripts/deps check
 	@rm -f $(BUILD)/results
 	+@$(call in_steps,check-steps,$(BUILD)/results)
@@ -72,7 +72,7 @@ GATE_SOURCES  := shm/gate lib/base tests/mutants/edits/gate $(wildcard shm/*.[ch
 IF_GATE_CHANGED = git diff --quiet $(PASSED_COMMIT) -- $(GATE_SOURCES) 2>/dev/null ||
 
 check-ci: export ONLY_PREVIOUS_RELEASE := 1
-check-ci: ## first: make check, and all else that a change must pass, in about 25 minutes
+check-ci: ## first: make check, and all else that a change must pass, in 13 to 24 minutes
 	@scripts/deps ci
 	+@ASAN_OPTIONS=detect_leaks=0 $(PLAIN) SANITIZED_SUITES=1 check
 	+@$(call in_steps,ci-steps,$(CHECK_BUILD)/results)
