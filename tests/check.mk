@@ -65,11 +65,8 @@ LONG_ONLY := $(BENCH_TESTS) $(addprefix tests/,jobs/agent_test.sh jobs/manual_te
 	upgrades/early_releases_test.sh pool/pool_mixed_test.sh spaces/spaces_0_2_test.sh)
 SECOND_TIER = $(PLAIN) LEFT_OUT='$(FIRST_TIER) $(LONG_ONLY)'
 
-# make check-ci passed at this commit. So it lints only the files that have changed since, and repeats the exhaustive
-# searches of the gate only if their sources have.
-PASSED_COMMIT := 066a5def
-GATE_SOURCES  := shm/gate lib/base tests/mutants/edits/gate $(wildcard shm/*.[ch] tests/shm/*.h tests/model/*.[ch])
-IF_GATE_CHANGED = git diff --quiet $(PASSED_COMMIT) -- $(GATE_SOURCES) 2>/dev/null ||
+# All files passed the lint at this commit, so make check-ci lints only those that have changed since.
+LINTED_COMMIT := 066a5def
 
 check-ci: export ONLY_PREVIOUS_RELEASE := 1
 check-ci: ## first: make check, and all else that a change must pass, in 13 to 24 minutes
@@ -82,7 +79,7 @@ ci-steps:
 	+@$(STEP) 'build of the remaining tests' $(SECOND_TIER) ci-built
 	+@$(MAKE) -s ci-waiting ci-computing
 	+@$(STEP) 'RHEL 8' $(PLAIN) test-rhel8
-	+@$(IF_GATE_CHANGED) $(STEP) 'kills at each instruction' $(PLAIN) gate-step
+	+@$(STEP) 'kills at each instruction' $(PLAIN) gate-step
 	+@$(STEP) 'storm of kills' $(PLAIN) kills
 	+@CRITERION_TEST_PATTERN='storm/five*' $(STEP) storm $(PLAIN) storm STORMS=storm STORM_SECONDS=1
 	+@$(STEP) 'storms with starters and spaces' $(PLAIN) storm-brief
@@ -96,10 +93,10 @@ ci-waiting:
 
 ci-computing:
 	+@$(STEP) 'source checks' nice -n 19 $(PLAIN) house
-	+@$(STEP) lint nice -n 19 $(PLAIN) lint-files LINT_SINCE=$(PASSED_COMMIT) LINT_NODES=5000 \
+	+@$(STEP) lint nice -n 19 $(PLAIN) lint-files LINT_SINCE=$(LINTED_COMMIT) LINT_NODES=5000 \
 		LINT_TESTS=--checks=-clang-analyzer-* LINT_DEFINES="-D__GNUC__ -D__$$(uname -m)__"
 	+@$(STEP) 'manual as HTML' nice -n 19 $(PLAIN) html
-	+@$(IF_GATE_CHANGED) $(STEP) models nice -n 19 $(PLAIN) gate-models
+	+@$(STEP) models nice -n 19 $(PLAIN) gate-models
 	@$(STEP) 'more seeds of the simulator' nice -n 19 $(CHECK_BUILD)/sim --from $$(($(FIRST_SEEDS) + 1)) --seeds 240 \
 		--seconds 300 --least 140
 	+@$(STEP) 'build with ThreadSanitizer' nice -n 19 $(TSAN) THREADS_AGENT=$(CHECK_BUILD) threads-built
