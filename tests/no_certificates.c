@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * no_certificates: Criterion shows differences with libgit2, which reads all certificates of this machine when it
- * begins: in the process of each test, for longer than most tests take. Here it is told that there is no such file.
+ * no_certificates: speeds up the start of each test. Criterion initialises libgit2, which would load all CA
+ * certificates of this machine and take longer than most tests. This stub makes the loading fail at once.
  */
 int mbedtls_x509_crt_parse_file(void *chain, const char *path);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* path_key: keys as users have them: absolute paths of 60 to 250 bytes that differ only at their end. */
+/* path_key: generates realistic keys: absolute paths of 60 to 250 bytes that differ only at their end. */
 #ifndef PAXSHM_TESTS_PATH_KEY_H
 #define PAXSHM_TESTS_PATH_KEY_H
 

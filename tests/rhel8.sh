@@ -42,7 +42,7 @@ build() {
 		OPENSSL_PREFIX="$tools" PYTHON="$tools/bin/python3" PKG_CONFIG=false WITH= PREFIX="$out/usr" DESTDIR= "$@"
 }
 build all python 2> >(grep -v '^Built without lib\|^Built without jansson' >&2) && build install-files || exit 1
-# This machine's optional libraries need its own glibc. So what calls them is compiled with their headers, but not linked.
+# This machine's optional libraries need its newer glibc, so the code that calls them is compiled but not linked.
 build BUILD=build-rhel8/optional CPPFLAGS='-idirafter /usr/include' not-built || exit 1
 [ "${1:-}" != build ] || exit 0
 
@@ -72,7 +72,8 @@ says '^glibc 2.28 3.6'
 status 0 paxctl job -- sh -ec '. ./tour.sh; for _ in 1 2; do ./first & ./append & ./count & ./python count.py & done; wait'
 [ "$(cat count.txt) $(wc -l <results.txt)" = '4 4' ] || fail "not four updates of each file: $(cat count.txt results.txt out)"
 
-# Spaces need libconfuse, so these agents are those of $BUILD. paxctl refuses, and lists the holder.
+# Spaces need libconfuse, so the agents come from $BUILD. paxctl must refuse to resize a space in use, and list the
+# holder.
 status 1 "$BUILD/paxcluster" run -n 1 --spaces 1 -- \
 	sh -c 'export PAXSHM_SOCKET=$PAXSHM_SOCKET_1; "$0" --space user lock key -- "$0" spaces resize "user-$(id -u)" 128' \
 	"$out/usr/bin/paxctl"

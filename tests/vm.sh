@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read by the tests that boot Debian's kernel in qemu, which need neither root nor KVM. The guest has no network device.
+# Helpers for tests that boot Debian's kernel in qemu. They need neither root nor KVM. The guest has no network device.
 # A test sets $subject for messages, and works in the directory $work. It calls prepare_guest, completes the directory
 # "root" with a script "init", and calls boot_guest. The last line that init prints is "ended with STATUS".
 #
@@ -26,14 +26,14 @@ fetch_kernel() (
 	rm -rf "$kernel" && mkdir "$kernel" && cd "$kernel"
 	apt-get -qq download "$1" 2>apt.log || exit
 	dpkg -x linux-image-*.deb . && rm linux-image-*.deb && depmod -b "$kernel" "$(ls lib/modules)" || exit
-	# The guest would need seconds to unpack it.
+	# The kernel is decompressed here, because the emulated guest would need seconds for that.
 	begin=$(LC_ALL=C grep -obUaPm 1 '\xFD7zXZ\x00' boot/vmlinuz-* | head -n 1 | cut -d : -f 1)
 	tail -c +$((${begin:-0} + 1)) boot/vmlinuz-* >packed
 	xz -qdc --single-stream packed >unpacked 2>/dev/null || cp boot/vmlinuz-* unpacked
 	rm packed && mv unpacked vmlinux
 )
 
-# prepare_guest MODULE...: enters $work, and begins the directory "root" with busybox and these modules of the kernel.
+# prepare_guest MODULE...: enters $work, and creates the directory "root" with busybox and these kernel modules.
 prepare_guest() {
 	local package version
 	[ "$(uname -m)" = x86_64 ] || skip 'only x86_64 is emulated'
@@ -64,8 +64,8 @@ boot_guest() {
 	shift
 	chmod +x root/init
 	(cd root && find . | cpio -o -H newc --quiet) >root.cpio
-	# qemu copies byte by byte for ERMS, and translates a program again whenever it has another address.
-	# Waits inside end by the guest's time; this limit is for a guest that hangs.
+	# ERMS and address randomisation are off for speed: qemu emulates ERMS byte by byte, and translates a program
+	# anew at each new address. Waits in the guest have their own timeouts; this one is for a guest that hangs.
 	timeout --foreground "${TEST_TIMEOUT:-3600}" nice -n "${NICE:-5}" qemu-system-x86_64 "$@" -m 2G \
 		-cpu max,la57=off,erms=off -kernel "$kernel/vmlinux" -initrd root.cpio \
 		-append 'console=ttyS0 quiet panic=-1 mitigations=off tsc=reliable norandmaps' \
