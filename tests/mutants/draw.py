@@ -11,7 +11,7 @@ import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Iterator, List, NamedTuple, Optional, Tuple
+from typing import Dict, Iterator, List, NamedTuple, Optional, Tuple
 
 Edit = Tuple[int, int, str]  # where a piece of the source begins and ends, and what replaces it
 
@@ -29,24 +29,56 @@ def scripts(directory: str, names: str) -> List[str]:
     return [f"tests/cluster/{directory}{name}_test.sh" for name in names.split()]
 
 
+def cluster(directory: str, names: str) -> List[str]:
+    return [f"build/tests/cluster/{directory}{name}_test" for name in names.split()]
+
+
+def python(names: str) -> List[str]:
+    return [f"tests/python/python_test.sh {name}_test" for name in names.split()]
+
+
 AGENT = "tools/paxshmd/agent"
 LOCKS = suites(AGENT, "locks", "names", "messages", "") + suites("lib/locks")
 REPLICATION = suites(f"{AGENT}/replication", "", "observers", "pool", "voters")
 SIMULATORS = ["build/sim --seeds 60 --failures 1"] + suites("sim") + suites("scale")
-AREAS = [
-    Area(["tools/paxshmd/pool/*.c"],
-         [suites("tools/paxshmd/pool") + suites("sim"), scripts("pool/pool", "_faults _handover _limits _location"),
-          scripts("pool/pool", "_cut _pause _tasks _waits") + scripts("", "pool/pool"),
-          scripts("pool/pool", "_history _killed _mixed _previous") + ["tests/jobs/starters_test.sh"]]),
-    Area([f"{AGENT}/locks/*.c"], [LOCKS[:1], LOCKS[1:] + REPLICATION, SIMULATORS]),
-    Area([f"{AGENT}/replication/**/*.c"], [REPLICATION, LOCKS, SIMULATORS]),
-    Area(["net/paxos/*.c"], [suites("net/paxos"), REPLICATION, SIMULATORS]),
-    Area([f"tools/paxctl/supervise/{name}.c" for name in ("guard", "lease", "pause", "stall")],
-         [suites("tools/paxctl/supervise") + ["build/tests/tools/paxctl/supervise/stall_test"],
-          ["build/tests/cluster/locks/guard_test", "build/tests/cluster/names/run_test"] +
-          scripts("", "locks/pause names/exec_lock names/program names/stop pool/pool_cancelled pool/pool_handover "
-                  "pool/pool_pause")]),
-]
+LIB_LOCKS = suites("lib/locks") + ["build/tests/lib/locks/file_cache_test"]
+AREAS = {
+    "pool": Area(["tools/paxshmd/pool/*.c"], [
+        suites("tools/paxshmd/pool") + suites("sim"), scripts("pool/pool", "_faults _handover _limits _location"),
+        scripts("pool/pool", "_cut _pause _tasks _waits") + scripts("", "pool/pool"),
+        scripts("pool/pool", "_history _killed _mixed _previous") + ["tests/jobs/starters_test.sh"]]),
+    "locks": Area([f"{AGENT}/locks/*.c"], [LOCKS[:1], LOCKS[1:] + REPLICATION, SIMULATORS]),
+    "replication": Area([f"{AGENT}/replication/**/*.c"], [REPLICATION, LOCKS, SIMULATORS]),
+    "paxos": Area(["net/paxos/*.c"], [suites("net/paxos"), REPLICATION, SIMULATORS]),
+    "guard": Area([f"tools/paxctl/supervise/{name}.c" for name in ("guard", "lease", "pause", "stall")], [
+        suites("tools/paxctl/supervise") + ["build/tests/tools/paxctl/supervise/stall_test"],
+        cluster("", "locks/guard names/run") + scripts("", "locks/pause names/exec_lock names/program names/stop") +
+        scripts("pool/pool", "_cancelled _handover _pause")]),
+    "library": Area(["lib/locks/*.c"], [
+        LIB_LOCKS, suites("lib", "", "session", "names") + ["build/tests/lib/group/group_test"],
+        cluster("locks/", "async convert deadlock readers semaphore values"),
+        cluster("locks/", "kill lease parity tokens uncertain") + scripts("tools/paxctl_", "files permits values"),
+        python("deadlock file_lock interrupt lock semaphore thread value") + SIMULATORS[:1]]),
+    "messages": Area(["lib/messages/*.c", f"{AGENT}/messages/*.c"], [
+        suites("lib/messages") + suites(AGENT, "messages"),
+        suites(AGENT, "", "names") + suites("lib", "", "names", "session") + suites("tools/paxshmd/io"),
+        cluster("", "messages/message names/names locks/parity") + scripts("messages/", "message name_call"),
+        python("names signal") + SIMULATORS[:1]]),
+    "names": Area(["lib/names/*.c", f"{AGENT}/names/*.c", "tools/paxctl/starter/*.c",
+                   "tools/paxshmd/keeper/starter_guard.c"], [
+        suites("lib/names") + suites(AGENT, "names") + suites("tools/paxctl/starter"),
+        cluster("names/", "ensure names placement run") + scripts("names/", "ensure exec names starter"),
+        scripts("names/", "exec_lock program stop") + scripts("messages/", "name_call") +
+        python("names placement starter"), ["tests/jobs/starters_test.sh"] + SIMULATORS[:1]]),
+    "files": Area(["lib/file/*.c"], [
+        ["build/tests/lib/file/marker_test", "build/tests/lib/file/nfs_test"] + LIB_LOCKS,
+        suites("lib") + suites("tools/paxshmd/disk") + scripts("tools/", "check paxctl_files") +
+        python("file_lock filelock_hook once")]),
+    "links": Area(["net/link/*.c"], [
+        suites("net/link"), suites("tools/paxshmd/io", "", "peers") + cluster("network/", "badpeer strangers tap"),
+        cluster("network/", "addresses netns observers") + scripts("network/", "first_key keys tls") +
+        scripts("", "voters/clone pool/pool")]),
+}
 
 # ---- edits ----
 
@@ -123,33 +155,39 @@ def mutate(clone: Path, area: Area, dice: random.Random) -> None:
 ISOLATED = """set -e; ip link set lo up; mount -t tmpfs shm /dev/shm
 rm -rf build/tmp; mkdir -m 1777 build/tmp; mount --bind build/tmp /tmp
 mkdir -p "$PWD"; mount --no-canonicalize --bind . "$PWD"; cd "$PWD"
-TEST_JOBS=$# TEST_TIMEOUT=240 tests/run "$@" || :"""
+CRITERION_FAIL_FAST=1 TEST_JOBS=$# TEST_TIMEOUT=240 tests/run "$@" || :"""
 
 
-def failures(clone: Path, tests: List[str]) -> List[str]:
-    """A mutant may signal any process, or leave some running, so the tests get namespaces."""
+def failures(clone: Path, tests: List[str]) -> Dict[str, str]:
+    """Return each failed test with its reason. The tests run in namespaces, because a mutant may signal any process."""
     programs = [test.split()[0] for test in tests if test.startswith("build/")]
     run(clone, "make", "-s", "all", "python", "build/barrier", *programs)
     unshare = ["unshare", "--pid", "--net", "--kill-child", "--mount-proc"] + ["--map-root-user"] * (os.getuid() != 0)
     output = run(clone, *unshare, "sh", "-c", ISOLATED, "sh", *tests, check=False).stdout
     if not re.search(r"^\d+ passed", output, re.M):
-        return tests
-    return [test for test in tests if f"\nfailed: {re.sub('^build/', '', test)}\n" in output]
+        return dict.fromkeys(tests, "")
+    reasons = dict(re.findall(r"^failed: (.*)((?:\n {8}.*)*)", output, re.M))
+    return {test: reasons[name] for test in tests for name in [re.sub("^build/", "", test)] if name in reasons}
 
 
 def finder(clone: Path, area: Area) -> Optional[str]:
-    """Return a test that fails twice. A single failure may be due to the overloaded machine."""
-    return next((test for stage in area.stages for test in failures(clone, stage) if failures(clone, [test])), None)
+    """Return a test that fails twice, and why. A single failure may be due to an overloaded machine."""
+    return next((test + reason for stage in area.stages for test in failures(clone, stage)
+                 for reason in failures(clone, [test]).values()), None)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", default="1")
     parser.add_argument("--count", type=int, default=40)
+    parser.add_argument("--areas", default="", help=f"some of: {' '.join(AREAS)}")
     parser.add_argument("--jobs", type=int, default=3)
-    parser.add_argument("directory", type=Path, help="gets the clones, and a patch for each survivor")
+    parser.add_argument("directory", type=Path, help="gets the clones, and a patch for each mutant")
     parser.add_argument("patches", type=Path, nargs="*", help="are tried in place of new mutants")
     options = parser.parse_args()
+    if not set(options.areas.split()) <= set(AREAS):
+        parser.error(f"the areas are: {' '.join(AREAS)}")
+    areas = [AREAS[name] for name in options.areas.split() or AREAS]
     top = options.directory.resolve()
     os.environ.pop("MAKEFLAGS", None)
     os.environ.pop("MAKELEVEL", None)
@@ -159,9 +197,9 @@ def main() -> None:
     run(Path(), "git", "init", "-q", str(first))
     run(first, "git", "fetch", "-q", os.getcwd(), "HEAD")
     run(first, "git", "reset", "-q", "--hard", "FETCH_HEAD")
-    for stage in sorted({tuple(stage) for area in AREAS for stage in area.stages}):
-        for failed in failures(first, list(stage)):
-            raise SystemExit(f"{failed} fails without any mutant")
+    for stage in sorted({tuple(stage) for area in areas for stage in area.stages}):
+        for failed, reason in failures(first, list(stage)).items():
+            raise SystemExit(f"{failed} fails without any mutant{reason}")
     clones: "queue.Queue[Path]" = queue.Queue()
     clones.put(first)
     for number in range(1, options.jobs):
@@ -176,11 +214,10 @@ def main() -> None:
                 run(clone, "git", "apply", str(patch))
             else:
                 patch = top / f"{options.seed}-{number}.patch"
-                mutate(clone, AREAS[number % len(AREAS)], random.Random(patch.name))
+                mutate(clone, areas[number % len(areas)], random.Random(patch.name))
             name, diff = run(clone, "git", "diff", "--name-only").stdout.strip(), run(clone, "git", "diff").stdout
-            found = finder(clone, next(a for a in AREAS if any(clone / name in clone.glob(s) for s in a.sources)))
-            if not found:
-                patch.write_text(diff)
+            patch.write_text(diff)
+            found = finder(clone, next(a for a in areas if any(clone / name in clone.glob(s) for s in a.sources)))
             print(f"caught    {patch.stem}  {name}  by {found}" if found else f"SURVIVED  {patch.stem}  {name}",
                   *re.findall(r"^[-+]\t.*", diff, re.M), sep="\n    ", flush=True)
             return bool(found)
@@ -190,7 +227,7 @@ def main() -> None:
 
     with ThreadPoolExecutor(options.jobs) as threads:
         results = list(threads.map(is_caught, range(len(options.patches) or options.count)))
-    print(f"random mutants: {sum(results)} of {len(results)} caught; the survivors are in {top}")
+    print(f"random mutants: {sum(results)} of {len(results)} caught; their patches are in {top}")
 
 
 if __name__ == "__main__":

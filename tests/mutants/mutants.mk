@@ -43,5 +43,5 @@ storm-mutants: ## long: the storm's judges must find mistakes in real agents
 
 DRAW_SEED  ?= 1
 DRAW_COUNT ?= 40
-random-mutants: ## long: how many random mistakes the tests find: DRAW_SEED=1 DRAW_COUNT=40, or PATCHES=files
-	@tests/mutants/draw.py --seed $(DRAW_SEED) --count $(DRAW_COUNT) build-random $(PATCHES)
+random-mutants: ## long: how many random mistakes the tests find: DRAW_SEED=1 DRAW_COUNT=40 DRAW_AREAS=names, or PATCHES=files
+	@tests/mutants/draw.py --seed $(DRAW_SEED) --count $(DRAW_COUNT) --areas '$(DRAW_AREAS)' build-random $(PATCHES)
