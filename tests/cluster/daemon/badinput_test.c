@@ -24,9 +24,9 @@
 #include "shm/session/ring.h"
 #include "shm/sys.h"
 #include "shm/table/table.h"
+#include "tests/cluster/rigs/client.h"
 #include "tests/cluster/rigs/counter.h"
 #include "tests/cluster/rigs/precious.h"
-#include "tests/cluster/rigs/puppet.h"
 #include "tests/cluster/rigs/rig.h"
 #include "tests/cluster/rigs/stranger.h"
 
@@ -176,16 +176,16 @@ Test(badinput, a_full_lock_table)
 	cr_assert_eq(paxshm_close(s), 0);
 
 	/* Locks whose owners died are remembered while there is room, and give it up. */
-	struct puppet *p = puppet_new(1);
+	struct client *p = client_new(1);
 	char key[32];
 	for (unsigned i = 0; i < 14; i++) {
 		snprintf(key, sizeof(key), "died %u", i);
-		RIG_WAIT((rc = puppet_lock(p, key).rc) != -ENOSPC);
+		RIG_WAIT((rc = client_lock(p, key).rc) != -ENOSPC);
 		cr_assert_eq(rc, 0);
 	}
-	puppet_kill(p);
+	client_kill(p);
 	RIG_WAIT(rig_holder(2, "died 13").host_id == 0);
-	puppet_free(p);
+	client_free(p);
 	s = rig_open(3);
 	cr_assert_eq(fill(s, "new", 14, &rc), 14, "%s", paxshm_strerror(rc));
 	cr_assert_eq(paxshm_close(s), 0);
@@ -204,7 +204,7 @@ Test(badinput, more_claims_and_sessions_than_a_host_has_room_for)
 
 	cr_assert_eq(fill(s, "fill", 99, &rc), 7);
 	cr_assert_eq(rc, -ENOSPC);
-	cr_assert_eq(puppet_check(precious.owner, "precious"), 0);
+	cr_assert_eq(client_check(precious.owner, "precious"), 0);
 	cr_assert_eq(paxshm_unlock(s, "fill 0"), 0);
 	cr_assert_eq(paxshm_lock(s, "again"), 0);
 	cr_assert_eq(paxshm_unlock(s, "again"), 0);
@@ -395,22 +395,22 @@ static void leave_in_mid_request(const char *socket, uint64_t stage)
 Test(badinput, a_client_that_leaves_in_mid_request)
 {
 	begin(&(struct rig_plan){ .voters = 3 }, 1);
-	struct puppet *waiter = puppet_new(2);
+	struct client *waiter = client_new(2);
 	unsigned sessions = rig_status(1).sessions;
 
-	puppet_queue(waiter, "precious");
+	client_queue(waiter, "precious");
 	for (uint64_t stage = 0; stage < 12; stage++)
 		misbehave(leave_in_mid_request, rig->host[1].socket, stage);
 	RIG_WAIT(rig_status(1).sessions == sessions, "all of them are over");
 	RIG_WAIT(rig_holder(2, "left").host_id == 0, "and have nothing");
 	expect_untouched();
 	/* None of them stands in the queue. */
-	cr_assert_eq(puppet_unlock(precious.owner, "precious"), 0);
-	cr_assert_eq(puppet_answer(waiter).rc, 0);
-	cr_assert_eq(puppet_unlock(waiter, "precious"), 0);
-	precious.grant = puppet_lock(precious.owner, "precious");
+	cr_assert_eq(client_unlock(precious.owner, "precious"), 0);
+	cr_assert_eq(client_answer(waiter).rc, 0);
+	cr_assert_eq(client_unlock(waiter, "precious"), 0);
+	precious.grant = client_lock(precious.owner, "precious");
 	cr_assert_eq(precious.grant.rc, 0);
-	puppet_free(waiter);
+	client_free(waiter);
 	end();
 }
 
@@ -420,7 +420,7 @@ Test(badinput, a_socket_that_is_closed_ends_no_session)
 	struct ring_request take = raw_request(REQUEST_ACQUIRE, 0, "k");
 	struct ring_completion answer;
 	struct raw_session s;
-	struct puppet *p = puppet_new(1);
+	struct client *p = client_new(1);
 
 	cr_assert(raw_open(&s, rig->host[1].socket));
 	cr_assert(ring_push(s.rings, &take));
@@ -428,9 +428,9 @@ Test(badinput, a_socket_that_is_closed_ends_no_session)
 	RIG_WAIT(ring_take(s.rings, &answer));
 	cr_assert_eq(answer.result, 0);
 	close(s.socket);
-	cr_assert_eq(puppet_try(p, "other").rc, 0);
-	cr_assert_eq(puppet_try(p, "k").rc, -EBUSY, "its process lives");
-	puppet_free(p);
+	cr_assert_eq(client_try(p, "other").rc, 0);
+	cr_assert_eq(client_try(p, "k").rc, -EBUSY, "its process lives");
+	client_free(p);
 	end();
 }
 

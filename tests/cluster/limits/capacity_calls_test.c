@@ -293,61 +293,61 @@ static int ask_deadlock(unsigned key, uint64_t deadline_ns)
 	return paxshm_deadlock(near, path_key(key).text, path_key(key).len, deadline_ns, NULL, 0);
 }
 
-static struct crew {
+static struct workers {
 	const struct caller *caller;
 	unsigned calls_each, timeout_ms; /* 0: none */
 	int expected;
 	unsigned started, finished; /* atomic */
 	pthread_t threads[THREADS];
-} crew;
+} workers;
 
-static void *crew_work(void *unused)
+static void *worker_main(void *unused)
 {
-	unsigned key = atom_add_seq_cst(&crew.started, 1u);
+	unsigned key = atom_add_seq_cst(&workers.started, 1u);
 
-	for (unsigned i = 0; i < crew.calls_each; i++) {
-		int rc = crew.caller->call(key, crew.timeout_ms ? paxshm_deadline_ms(crew.timeout_ms) : 0);
+	for (unsigned i = 0; i < workers.calls_each; i++) {
+		int rc = workers.caller->call(key, workers.timeout_ms ? paxshm_deadline_ms(workers.timeout_ms) : 0);
 
-		if (rc != crew.expected) /* an assertion that holds costs Criterion a system call */
-			cr_expect_fail("%s: %d, not %d", crew.caller->name, rc, crew.expected);
+		if (rc != workers.expected) /* an assertion that holds costs Criterion a system call */
+			cr_expect_fail("%s: %d, not %d", workers.caller->name, rc, workers.expected);
 	}
-	atom_add_seq_cst(&crew.finished, 1u);
+	atom_add_seq_cst(&workers.finished, 1u);
 	return unused;
 }
 
 /* The threads together make so many calls, each of which must return `expected`. */
-static void crew_start(const struct caller *caller, unsigned calls, int expected)
+static void workers_start(const struct caller *caller, unsigned calls, int expected)
 {
-	crew = (struct crew){ .caller = caller,
-			      .calls_each = calls / THREADS,
-			      .timeout_ms = expected == -ETIMEDOUT ? 2 : 0,
-			      .expected = expected };
+	workers = (struct workers){ .caller = caller,
+				    .calls_each = calls / THREADS,
+				    .timeout_ms = expected == -ETIMEDOUT ? 2 : 0,
+				    .expected = expected };
 	for (unsigned i = 0; i < THREADS; i++)
-		cr_assert_eq(pthread_create(&crew.threads[i], NULL, crew_work, NULL), 0);
+		cr_assert_eq(pthread_create(&workers.threads[i], NULL, worker_main, NULL), 0);
 }
 
-static void crew_join(void)
+static void workers_join(void)
 {
 	for (unsigned i = 0; i < THREADS; i++)
-		pthread_join(crew.threads[i], NULL);
+		pthread_join(workers.threads[i], NULL);
 }
 
-static bool crew_works(void)
+static bool workers_running(void)
 {
-	return atom_load_seq_cst(&crew.finished) < THREADS;
+	return atom_load_seq_cst(&workers.finished) < THREADS;
 }
 
-static void crew_run(const struct caller *caller, int expected)
+static void workers_run(const struct caller *caller, int expected)
 {
-	crew_start(caller, TIMES * caller->capacity, expected);
-	for (; expected == -ECANCELED && crew_works(); rig_nap())
+	workers_start(caller, TIMES * caller->capacity, expected);
+	for (; expected == -ECANCELED && workers_running(); rig_nap())
 		cr_assert(paxshm_cancel(near) == 0 && paxshm_cancel(far) == 0);
-	crew_join();
+	workers_join();
 }
 
 static void pass_through(const struct caller *caller, int expected)
 {
-	crew_run(caller, expected);
+	workers_run(caller, expected);
 	expect_nothing_held(near);
 }
 
@@ -455,9 +455,9 @@ Test(capacity_calls, reports_that_are_cancelled_while_the_leader_is_silent)
 	start(ROOM LONG_LEASES);
 	cr_assert_eq(paxshm_register(far, name.text, name.len), 0);
 	rig_signal_agent(1, SIGSTOP);
-	crew_run(&reports, -ECANCELED);
+	workers_run(&reports, -ECANCELED);
 	rig_signal_agent(1, SIGCONT);
-	crew_run(&reports, 0);
+	workers_run(&reports, 0);
 	cr_assert_eq(paxshm_unregister(far, name.text, name.len), 0);
 	expect_nothing_held(far);
 	end();
@@ -504,25 +504,25 @@ Test(capacity_calls, message_calls_that_are_answered_or_given_up)
 {
 	start(ROOM LONG_LEASES);
 	for (unsigned round = 0; round < TIMES; round++) {
-		crew_start(&calls, THREADS, 0);
+		workers_start(&calls, THREADS, 0);
 		await_calls(far);
 		cr_assert_eq(call_far(0, 0), -ENOSPC);
 		receive_all(far, reply);
-		crew_join();
+		workers_join();
 
-		crew_start(&calls, THREADS, -EREMOTEIO);
+		workers_start(&calls, THREADS, -EREMOTEIO);
 		await_calls(far);
 		receive_all(far, refuse);
-		crew_join();
+		workers_join();
 
-		crew_start(&calls, THREADS, -ECANCELED);
+		workers_start(&calls, THREADS, -ECANCELED);
 		await_calls(far);
 		paxshm_cancel(near);
-		crew_join();
+		workers_join();
 		receive_all(far, reply);
 
-		crew_start(&calls, THREADS, -ETIMEDOUT);
-		crew_join();
+		workers_start(&calls, THREADS, -ETIMEDOUT);
+		workers_join();
 		cr_assert_eq(paxshm_send(near, far_address, "", 0), 0); /* it arrives behind the calls */
 		receive_all(far, NULL);
 		expect_nothing_held(near);
@@ -538,14 +538,14 @@ Test(capacity_calls, message_calls_whose_receiver_dies)
 		pid_t receiver = program_start(host, receive);
 
 		snprintf(far_address, sizeof(far_address), "pid:%s/%d", rig->host[host].name, (int)receiver);
-		crew_start(&calls, THREADS, -EPIPE);
+		workers_start(&calls, THREADS, -EPIPE);
 		RIG_WAIT(all_calls_are_under_way());
 		cr_assert_eq(paxshm_send(near, far_address, "", 0), -ENOSPC);
 		paxshm_session *behind = rig_open(1);
 
 		cr_assert(paxshm_send(behind, far_address, "", 0) == 0 && paxshm_close(behind) == 0);
 		program_kill(receiver);
-		crew_join();
+		workers_join();
 		expect_nothing_held(near);
 	}
 	end();
@@ -584,7 +584,7 @@ Test(capacity_calls, calls_to_and_from_a_host_that_is_lost)
 		cr_assert(lock_keys_from(near, KEYS) && lock_keys_from(far, 0));
 		cr_assert(begin_all(far, KEYS, (struct paxshm_acquire){ 0 }, handles) && send_all(far));
 		cr_assert(begin_all(near, 0, (struct paxshm_acquire){ 0 }, handles));
-		crew_start(&calls, THREADS, -EPIPE);
+		workers_start(&calls, THREADS, -EPIPE);
 		await_calls(far);
 
 		rig_signal_agent(2, SIGSTOP);
@@ -596,7 +596,7 @@ Test(capacity_calls, calls_to_and_from_a_host_that_is_lost)
 		expect_nothing_held(far);
 
 		rig_kill_host(2);
-		crew_join();
+		workers_join();
 		expect_nothing_held(near);
 		paxshm_close(far);
 		rig_unwatch(2);

@@ -14,8 +14,8 @@
 
 #include "lib/base/base.h"
 #include "lib/base/compat.h"
+#include "tests/cluster/rigs/client.h"
 #include "tests/cluster/rigs/counter.h"
-#include "tests/cluster/rigs/puppet.h"
 #include "tests/cluster/rigs/rig.h"
 
 RIG_SUITE(kill);
@@ -28,12 +28,12 @@ static void three_hosts(void)
 /* Waits until host n has noticed every death of a program on it so far. */
 static void let_notice_deaths(unsigned n)
 {
-	struct puppet *p = puppet_new(n);
+	struct client *p = client_new(n);
 
-	cr_assert_eq(puppet_lock(p, "a death to be noticed").rc, 0);
-	puppet_kill(p);
+	cr_assert_eq(client_lock(p, "a death to be noticed").rc, 0);
+	client_kill(p);
 	RIG_WAIT(rig_holder(n, "a death to be noticed").host_id == 0);
-	puppet_free(p);
+	client_free(p);
 }
 
 /* ---- programs ---- */
@@ -45,22 +45,22 @@ Test(kill, a_killed_owner_is_followed_by_one_who_is_told)
 
 	for (unsigned turn = 0; turn < 9; turn++) {
 		/* Owner and next on the same host, and on two. */
-		struct puppet *owner = puppet_new(1 + turn % 3), *next = puppet_new(1 + (turn + turn / 3) % 3);
-		struct answer a = puppet_lock(owner, "k");
+		struct client *owner = client_new(1 + turn % 3), *next = client_new(1 + (turn + turn / 3) % 3);
+		struct answer a = client_lock(owner, "k");
 
 		cr_assert_eq(a.rc, 0);
 		cr_assert_not(a.grant.flags & PAXSHM_OWNER_DIED);
 		cr_assert_gt(a.grant.token, token);
-		puppet_queue(next, "k");
-		puppet_kill(owner);
+		client_queue(next, "k");
+		client_kill(owner);
 		token = a.grant.token;
-		a = puppet_answer(next);
+		a = client_answer(next);
 		cr_assert_eq(a.rc, 0);
 		cr_assert(a.grant.flags & PAXSHM_OWNER_DIED);
 		cr_assert_gt(a.grant.token, token);
 		token = a.grant.token;
-		cr_assert_eq(puppet_unlock(next, "k"), 0);
-		puppet_free(owner), puppet_free(next);
+		cr_assert_eq(client_unlock(next, "k"), 0);
+		client_free(owner), client_free(next);
 	}
 	rig_end();
 }
@@ -68,17 +68,17 @@ Test(kill, a_killed_owner_is_followed_by_one_who_is_told)
 Test(kill, a_death_is_told_also_when_nobody_waited)
 {
 	three_hosts();
-	struct puppet *owner = puppet_new(1), *later = puppet_new(2);
-	struct answer a = puppet_lock(owner, "k"), b;
+	struct client *owner = client_new(1), *later = client_new(2);
+	struct answer a = client_lock(owner, "k"), b;
 
 	cr_assert_eq(a.rc, 0);
-	puppet_kill(owner);
+	client_kill(owner);
 	RIG_WAIT(rig_holder(1, "k").host_id == 0);
-	b = puppet_lock(later, "k");
+	b = client_lock(later, "k");
 	cr_assert_eq(b.rc, 0);
 	cr_assert(b.grant.flags & PAXSHM_OWNER_DIED);
 	cr_assert_gt(b.grant.token, a.grant.token);
-	puppet_free(owner), puppet_free(later);
+	client_free(owner), client_free(later);
 	rig_end();
 }
 
@@ -88,20 +88,20 @@ Test(kill, a_waiter_that_dies_as_the_lock_is_freed_takes_nothing_along)
 	uint64_t token = 0;
 
 	for (unsigned turn = 0; turn < 16; turn++) {
-		struct puppet *owner = puppet_new(1), *dies = puppet_new(turn % 2 ? 1 : 2), *last = puppet_new(turn % 4 < 2 ? 1 : 3);
-		struct answer a = puppet_lock(owner, "k");
+		struct client *owner = client_new(1), *dies = client_new(turn % 2 ? 1 : 2), *last = client_new(turn % 4 < 2 ? 1 : 3);
+		struct answer a = client_lock(owner, "k");
 
 		cr_assert_eq(a.rc, 0);
 		cr_assert_gt(a.grant.token, token);
-		puppet_queue(dies, "k");
-		puppet_queue(last, "k");
-		puppet_begin(owner, DO_UNLOCK, "k");
-		puppet_kill(dies);
-		cr_assert_eq(puppet_answer(owner).rc, 0);
-		a = puppet_answer(last);
+		client_queue(dies, "k");
+		client_queue(last, "k");
+		client_begin(owner, DO_UNLOCK, "k");
+		client_kill(dies);
+		cr_assert_eq(client_answer(owner).rc, 0);
+		a = client_answer(last);
 		cr_assert_eq(a.rc, 0);
 		token = a.grant.token;
-		puppet_free(owner), puppet_free(dies), puppet_free(last);
+		client_free(owner), client_free(dies), client_free(last);
 	}
 	rig_end();
 }
@@ -109,28 +109,28 @@ Test(kill, a_waiter_that_dies_as_the_lock_is_freed_takes_nothing_along)
 Test(kill, killed_waiters_leave_the_queue)
 {
 	three_hosts();
-	struct puppet *owner = puppet_new(1), *waiters[6], *last = puppet_new(2);
+	struct client *owner = client_new(1), *waiters[6], *last = client_new(2);
 
-	cr_assert_eq(puppet_lock(owner, "k").rc, 0);
+	cr_assert_eq(client_lock(owner, "k").rc, 0);
 	for (unsigned i = 0; i < 6; i++)
-		puppet_queue(waiters[i] = puppet_new(1 + i % 3), "k");
-	puppet_queue(last, "k");
+		client_queue(waiters[i] = client_new(1 + i % 3), "k");
+	client_queue(last, "k");
 	for (unsigned i = 0; i < 6; i++)
-		puppet_kill(waiters[i]);
+		client_kill(waiters[i]);
 	/* Whose death is not noticed yet may still be given the lock, and then dies with it. */
 	for (unsigned n = 1; n <= 3; n++)
 		let_notice_deaths(n);
 	/* Host 3's wish is taken back, host 2 still has one. */
 	RIG_WAIT(rig_waiting(1, "k") == 1);
-	cr_assert_not(puppet_answered(last));
-	cr_assert_eq(puppet_check(owner, "k"), 0);
-	cr_assert_eq(puppet_unlock(owner, "k"), 0);
-	struct answer a = puppet_answer(last);
+	cr_assert_not(client_answered(last));
+	cr_assert_eq(client_check(owner, "k"), 0);
+	cr_assert_eq(client_unlock(owner, "k"), 0);
+	struct answer a = client_answer(last);
 	cr_assert_eq(a.rc, 0);
 	cr_assert_not(a.grant.flags & PAXSHM_OWNER_DIED, "no owner died");
 	for (unsigned i = 0; i < 6; i++)
-		puppet_free(waiters[i]);
-	puppet_free(owner), puppet_free(last);
+		client_free(waiters[i]);
+	client_free(owner), client_free(last);
 	rig_end();
 }
 
@@ -140,25 +140,25 @@ Test(kill, the_same_program_started_again_keeps_its_new_lock)
 	uint64_t token = 0;
 
 	for (unsigned turn = 0; turn < 10; turn++) {
-		struct puppet *old = puppet_new(1), *again;
-		struct answer a = puppet_lock(old, "k");
+		struct client *old = client_new(1), *again;
+		struct answer a = client_lock(old, "k");
 
 		cr_assert_eq(a.rc, 0);
 		cr_assert_gt(a.grant.token, token);
 		cr_assert(process_signal(&old->process, SIGKILL));
-		again = puppet_new(1);
-		a = puppet_lock(again, "k");
+		again = client_new(1);
+		a = client_lock(again, "k");
 		cr_assert_eq(a.rc, 0);
 		cr_assert(a.grant.flags & PAXSHM_OWNER_DIED);
 		token = a.grant.token;
 		let_notice_deaths(1);
-		cr_assert_eq(puppet_check(again, "k"), 0);
+		cr_assert_eq(client_check(again, "k"), 0);
 		cr_assert_eq(rig_holder(2, "k").pid, (uint32_t)again->process.pid);
-		cr_assert_eq(puppet_unlock(again, "k"), 0);
-		puppet_kill(again);
-		puppet_free(again);
+		cr_assert_eq(client_unlock(again, "k"), 0);
+		client_kill(again);
+		client_free(again);
 		process_wait_gone(&old->process, RIG_TIMEOUT_MS);
-		puppet_free(old);
+		client_free(old);
 	}
 	rig_end();
 }
@@ -166,36 +166,36 @@ Test(kill, the_same_program_started_again_keeps_its_new_lock)
 Test(kill, a_child_that_holds_the_socket_keeps_no_lock)
 {
 	three_hosts();
-	struct puppet *p = puppet_new(1), *next = puppet_new(1);
-	struct answer a = puppet_lock(p, "k"), child;
+	struct client *p = client_new(1), *next = client_new(1);
+	struct answer a = client_lock(p, "k"), child;
 
 	cr_assert_eq(a.rc, 0);
-	puppet_begin(p, DO_FORK_EXEC, "k");
-	child = puppet_answer(p);
+	client_begin(p, DO_FORK_EXEC, "k");
+	child = client_answer(p);
 	cr_assert_eq(child.rc, 0);
-	puppet_queue(next, "k");
-	puppet_kill(p);
-	cr_assert_eq(puppet_answer(next).rc, 0, "the process that opened the session decides");
+	client_queue(next, "k");
+	client_kill(p);
+	cr_assert_eq(client_answer(next).rc, 0, "the process that opened the session decides");
 	cr_assert_eq(kill((pid_t)child.who.pid, 0), 0, "while its child lives");
-	puppet_free(p);
-	puppet_free(next);
+	client_free(p);
+	client_free(next);
 	rig_end();
 }
 
 Test(kill, a_forked_child_may_not_use_its_parents_session)
 {
 	three_hosts();
-	struct puppet *p = puppet_new(1), *other = puppet_new(2);
+	struct client *p = client_new(1), *other = client_new(2);
 
-	cr_assert_eq(puppet_lock(p, "k").rc, 0);
-	puppet_begin(p, DO_FORK_USE, "k");
-	cr_assert_eq(puppet_answer(p).rc, -EPERM);
+	cr_assert_eq(client_lock(p, "k").rc, 0);
+	client_begin(p, DO_FORK_USE, "k");
+	cr_assert_eq(client_answer(p).rc, -EPERM);
 	/* The parent's is unharmed, also by the end of that child. */
-	cr_assert_eq(puppet_check(p, "k"), 0);
-	cr_assert_eq(puppet_try(other, "k").rc, -EBUSY);
-	cr_assert_eq(puppet_unlock(p, "k"), 0);
-	cr_assert_eq(puppet_lock(other, "k").rc, 0);
-	puppet_free(p), puppet_free(other);
+	cr_assert_eq(client_check(p, "k"), 0);
+	cr_assert_eq(client_try(other, "k").rc, -EBUSY);
+	cr_assert_eq(client_unlock(p, "k"), 0);
+	cr_assert_eq(client_lock(other, "k").rc, 0);
+	client_free(p), client_free(other);
 	rig_end();
 }
 
@@ -240,51 +240,51 @@ static struct process command_on(unsigned n)
 Test(kill, a_killed_paxctl_frees_nothing_while_its_command_runs)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = RIG_LONG_LEASE });
-	struct puppet *here = puppet_new(1), *there = puppet_new(2);
+	struct client *here = client_new(1), *there = client_new(2);
 	int in;
 	pid_t ctl = lock_around_cat(1, &in);
 	struct process command = command_on(1);
 
-	puppet_queue(there, "k");
+	client_queue(there, "k");
 	RIG_WAIT(rig_waiting(1, "k") == 1);
 	cr_assert_eq(kill(ctl, SIGKILL), 0);
 	cr_assert(WIFSIGNALED(rig_wait(ctl)));
 	let_notice_deaths(1);
 	cr_assert(process_alive(&command));
-	cr_assert_eq(puppet_try(here, "k").rc, -EBUSY);
-	cr_assert_not(puppet_answered(there));
+	cr_assert_eq(client_try(here, "k").rc, -EBUSY);
+	cr_assert_not(client_answered(there));
 
 	/* Nor when the agent dies too: its successor knows both processes. */
 	rig_kill_agent(1);
 	rig_back(1);
 	let_notice_deaths(1);
-	cr_assert_eq(puppet_try(here, "k").rc, -EBUSY);
-	cr_assert_not(puppet_answered(there));
+	cr_assert_eq(client_try(here, "k").rc, -EBUSY);
+	cr_assert_not(client_answered(there));
 
 	close(in);
 	cr_assert(process_wait_gone(&command, RIG_TIMEOUT_MS));
-	struct answer a = puppet_answer(there);
+	struct answer a = client_answer(there);
 	cr_assert_eq(a.rc, 0);
 	cr_assert(a.grant.flags & PAXSHM_OWNER_DIED);
-	puppet_free(here), puppet_free(there);
+	client_free(here), client_free(there);
 	rig_end();
 }
 
 Test(kill, the_lock_of_paxctl_ends_with_its_command)
 {
 	three_hosts();
-	struct puppet *there = puppet_new(2);
+	struct client *there = client_new(2);
 	int in, status;
 	pid_t ctl = lock_around_cat(1, &in);
 	struct process command = command_on(1);
 
-	puppet_queue(there, "k");
+	client_queue(there, "k");
 	cr_assert(process_signal(&command, SIGKILL));
-	cr_assert_eq(puppet_answer(there).rc, 0);
+	cr_assert_eq(client_answer(there).rc, 0);
 	status = rig_wait(ctl);
 	cr_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL, "paxctl ends as its command did");
 	close(in);
-	puppet_free(there);
+	client_free(there);
 	rig_end();
 }
 
@@ -293,19 +293,19 @@ Test(kill, the_lock_of_paxctl_ends_with_its_command)
 /* Four programs that add to a counter, on all hosts, and one lock that is held and waited for throughout. */
 struct load {
 	struct counter *counter;
-	struct puppet *owner, *near, *far;
+	struct client *owner, *near, *far;
 	uint64_t token;
 };
 
 static struct load load_begin(unsigned n)
 {
-	struct load l = { .counter = counter_new("load"), .owner = puppet_new(n), .near = puppet_new(n), .far = puppet_new(n % 3 + 1) };
-	struct answer a = puppet_lock(l.owner, "held");
+	struct load l = { .counter = counter_new("load"), .owner = client_new(n), .near = client_new(n), .far = client_new(n % 3 + 1) };
+	struct answer a = client_lock(l.owner, "held");
 
 	cr_assert_eq(a.rc, 0);
 	l.token = a.grant.token;
-	puppet_queue(l.near, "held");
-	puppet_queue(l.far, "held");
+	client_queue(l.near, "held");
+	client_queue(l.far, "held");
 	for (unsigned w = 0; w < 4; w++)
 		counter_work(l.counter, w, 1 + (n + w) % 3);
 	counter_wait(l.counter, 5, 1);
@@ -319,20 +319,20 @@ static void load_end(struct load *l)
 	counter_wait(l->counter, 5, 1);
 	counter_check(l->counter);
 	cr_assert_eq(counter_deaths_told(l->counter), 0);
-	cr_assert_eq(puppet_check(l->owner, "held"), 0, "no lock is lost");
-	cr_assert_not(puppet_answered(l->near));
-	cr_assert_not(puppet_answered(l->far));
-	cr_assert_eq(puppet_unlock(l->owner, "held"), 0);
-	first = puppet_answer(l->near);
+	cr_assert_eq(client_check(l->owner, "held"), 0, "no lock is lost");
+	cr_assert_not(client_answered(l->near));
+	cr_assert_not(client_answered(l->far));
+	cr_assert_eq(client_unlock(l->owner, "held"), 0);
+	first = client_answer(l->near);
 	cr_assert_eq(first.rc, 0, "a call that waits is answered by the successor");
 	cr_assert_eq(first.grant.flags, 0);
 	cr_assert_gt(first.grant.token, l->token);
-	cr_assert_eq(puppet_unlock(l->near, "held"), 0);
-	second = puppet_answer(l->far);
+	cr_assert_eq(client_unlock(l->near, "held"), 0);
+	second = client_answer(l->far);
 	cr_assert_eq(second.rc, 0);
 	cr_assert_gt(second.grant.token, first.grant.token);
-	cr_assert_eq(puppet_lock(l->owner, "new").rc, 0, "the session is the same, and goes on");
-	puppet_free(l->owner), puppet_free(l->near), puppet_free(l->far);
+	cr_assert_eq(client_lock(l->owner, "new").rc, 0, "the session is the same, and goes on");
+	client_free(l->owner), client_free(l->near), client_free(l->far);
 }
 
 static void killed_under_load(bool leader)
@@ -347,7 +347,7 @@ static void killed_under_load(bool leader)
 			victim = rig_leader(), sessions = rig_status(victim).sessions;
 		rig_kill_agent(victim);
 		/* What needs no agent goes on meanwhile. */
-		cr_assert_eq(puppet_check(l.owner, "held"), 0);
+		cr_assert_eq(client_check(l.owner, "held"), 0);
 		rig_back(victim);
 		counter_wait(l.counter, 5, 1);
 		cr_assert_eq(rig_status(victim).sessions, sessions, "no session is lost");
@@ -418,20 +418,20 @@ Test(kill, programs_come_and_go_while_their_agent_dies)
 /* ---- hosts ---- */
 
 /* A call that needs the agent finds out; until then nobody else can own what it owns. */
-static void expect_session_over(struct puppet *p)
+static void expect_session_over(struct client *p)
 {
-	cr_assert_eq(puppet_lock(p, "of a session that is over").rc, -ENOTCONN);
-	cr_assert_eq(puppet_check(p, "k"), -ESTALE);
+	cr_assert_eq(client_lock(p, "of a session that is over").rc, -ENOTCONN);
+	cr_assert_eq(client_check(p, "k"), -ESTALE);
 }
 
 /* Its life goes on without its programs' locks. It has lost its memory, and has its vote back when all the others are there: then one of those
  * may be missing. */
 static void expect_new_life(unsigned victim, unsigned other, unsigned third)
 {
-	struct puppet *again = puppet_new(victim);
+	struct client *again = client_new(victim);
 
 	rig_settle(victim);
-	cr_assert_eq(puppet_lock(again, "n").rc, 0);
+	cr_assert_eq(client_lock(again, "n").rc, 0);
 	cr_assert_eq(rig_log_count(victim, "event=voter.memory_lost"), 1);
 	rig_log_wait(other, "event=voter.without_vote");
 	rig_log_wait(third, "event=voter.without_vote");
@@ -439,9 +439,9 @@ static void expect_new_life(unsigned victim, unsigned other, unsigned third)
 	rig_log_wait(victim, "event=voter.votes_again");
 	rig_same_tables();
 	rig_signal_agent(third, SIGSTOP);
-	cr_assert_eq(puppet_lock(again, "o").rc, 0, "two of three are a majority");
+	cr_assert_eq(client_lock(again, "o").rc, 0, "two of three are a majority");
 	rig_signal_agent(third, SIGCONT);
-	puppet_free(again);
+	client_free(again);
 }
 
 /* While another voter is missing, it may not vote; every host shows it. */
@@ -463,31 +463,31 @@ static void host_dies(bool leader)
 {
 	three_hosts();
 	unsigned victim = leader ? rig_leader() : rig_follower(0), other = victim % 3 + 1, third = other % 3 + 1;
-	struct puppet *old = puppet_new(victim), *waits = puppet_new(other), *busy = puppet_new(third);
-	struct answer a = puppet_lock(old, "k"), b;
+	struct client *old = client_new(victim), *waits = client_new(other), *busy = client_new(third);
+	struct answer a = client_lock(old, "k"), b;
 	char pid[32];
 
 	cr_assert_eq(a.rc, 0);
-	puppet_queue(waits, "k");
+	client_queue(waits, "k");
 	RIG_WAIT(rig_waiting(victim, "k") == 1);
 	rig_kill_host(victim);
-	cr_assert_eq(puppet_lock(busy, "m").rc, 0);
-	cr_assert_eq(puppet_unlock(busy, "m"), 0);
+	cr_assert_eq(client_lock(busy, "m").rc, 0);
+	cr_assert_eq(client_unlock(busy, "m"), 0);
 	expect_session_over(old);
 
 	/* It comes back while its old programs live: they are named, and their lease ends what they own. */
 	rig_start_host(victim, true);
 	snprintf(pid, sizeof(pid), "pids=%d ", (int)old->process.pid);
-	b = puppet_answer(waits);
+	b = client_answer(waits);
 	cr_assert_eq(b.rc, 0);
 	cr_assert(b.grant.flags & PAXSHM_OWNER_DIED);
 	cr_assert_gt(b.grant.token, a.grant.token);
 	cr_assert_eq(rig_log_count(other, "event=host-down") + rig_log_count(third, "event=host-down"), 1);
 	rig_log_wait(victim, "event=life.waiting");
 	cr_assert_eq(rig_log_count(victim, pid), 1);
-	cr_assert_eq(puppet_check(old, "k"), -ESTALE);
+	cr_assert_eq(client_check(old, "k"), -ESTALE);
 	expect_new_life(victim, other, third);
-	puppet_free(old), puppet_free(waits), puppet_free(busy);
+	client_free(old), client_free(waits), client_free(busy);
 	rig_end();
 }
 
@@ -506,17 +506,17 @@ Test(kill, a_host_that_is_back_without_its_programs_frees_their_locks_at_once)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 600000\n" });
 	unsigned victim = rig_follower(0), other = victim % 3 + 1;
-	struct puppet *old = puppet_new(victim), *waits = puppet_new(other);
+	struct client *old = client_new(victim), *waits = client_new(other);
 
-	cr_assert_eq(puppet_lock(old, "k").rc, 0);
-	puppet_queue(waits, "k");
+	cr_assert_eq(client_lock(old, "k").rc, 0);
+	client_queue(waits, "k");
 	RIG_WAIT(rig_waiting(victim, "k") == 1);
 	rig_kill_host(victim);
-	puppet_kill(old);
+	client_kill(old);
 	rig_start_host(victim, true);
-	cr_assert_eq(puppet_answer(waits).rc, 0);
+	cr_assert_eq(client_answer(waits).rc, 0);
 	cr_assert_eq(rig_log_count(victim, "event=life.waiting"), 0);
-	puppet_free(old), puppet_free(waits);
+	client_free(old), client_free(waits);
 	rig_end();
 }
 
@@ -524,13 +524,13 @@ Test(kill, a_host_that_is_stopped_loses_its_programs_locks_with_its_lease)
 {
 	three_hosts();
 	unsigned victim = rig_follower(0), other = victim % 3 + 1;
-	struct puppet *old = puppet_new(victim), *waits = puppet_new(other);
+	struct client *old = client_new(victim), *waits = client_new(other);
 
-	cr_assert_eq(puppet_lock(old, "k").rc, 0);
-	puppet_queue(waits, "k");
+	cr_assert_eq(client_lock(old, "k").rc, 0);
+	client_queue(waits, "k");
 	cr_assert_eq(rig_stop_host(victim), 0, "SIGTERM ends it cleanly, whatever its programs own");
 	expect_session_over(old);
-	cr_assert_eq(puppet_answer(waits).rc, 0);
+	cr_assert_eq(client_answer(waits).rc, 0);
 	rig_signal_agent(other % 3 + 1, SIGSTOP);
 	rig_start_host(victim, false);
 	expect_no_vote(victim, other);
@@ -538,7 +538,7 @@ Test(kill, a_host_that_is_stopped_loses_its_programs_locks_with_its_lease)
 	rig_settle(victim);
 	cr_assert_eq(rig_log_count(victim, "event=voter.without_memory"), 1);
 	RIG_WAIT(rig_status(victim).role == 1, "it votes again");
-	puppet_free(old), puppet_free(waits);
+	client_free(old), client_free(waits);
 	rig_end();
 }
 
@@ -553,10 +553,10 @@ Test(kill, all_voters_are_restarted_one_after_the_other)
 		rig_settle(n);
 		RIG_WAIT(rig_status(n).role == 1, "host %u votes again", n);
 	}
-	struct puppet *p = puppet_new(1);
+	struct client *p = client_new(1);
 
-	cr_assert_eq(puppet_lock(p, "k").rc, 0);
-	puppet_free(p);
+	cr_assert_eq(client_lock(p, "k").rc, 0);
+	client_free(p);
 	rig_end();
 }
 
@@ -564,29 +564,29 @@ Test(kill, five_crashes_in_ten_seconds_begin_a_new_life)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 5000\n" }); /* longer than four restarts take */
 	unsigned victim = rig_follower(0), other = victim % 3 + 1;
-	struct puppet *old = puppet_new(victim), *waits = puppet_new(other), *busy = puppet_new(other);
-	struct answer a = puppet_lock(old, "k"), b;
+	struct client *old = client_new(victim), *waits = client_new(other), *busy = client_new(other);
+	struct answer a = client_lock(old, "k"), b;
 
 	cr_assert_eq(a.rc, 0);
-	puppet_queue(waits, "k");
+	client_queue(waits, "k");
 	RIG_WAIT(rig_waiting(victim, "k") == 1);
 	for (unsigned turn = 0; turn < 4; turn++) {
 		rig_kill_agent(victim);
 		rig_back(victim);
 	}
-	cr_assert_eq(puppet_check(old, "k"), 0, "four are borne");
+	cr_assert_eq(client_check(old, "k"), 0, "four are borne");
 	cr_assert_eq(rig_log_count(victim, "event=life.ended"), 0);
 	rig_unwatch(victim); /* our own session is of the old life too */
 	rig_kill_agent(victim);
 	rig->critical_expected = true;
 	rig_log_wait(victim, "event=life.ended");
 	expect_session_over(old);
-	cr_assert_eq(puppet_lock(busy, "m").rc, 0);
-	b = puppet_answer(waits);
+	cr_assert_eq(client_lock(busy, "m").rc, 0);
+	b = client_answer(waits);
 	cr_assert_eq(b.rc, 0);
 	cr_assert_gt(b.grant.token, a.grant.token);
 	rig_settle(victim);
 	RIG_WAIT(rig_status(victim).role == 1, "it votes again");
-	puppet_free(old), puppet_free(waits), puppet_free(busy);
+	client_free(old), client_free(waits), client_free(busy);
 	rig_end();
 }

@@ -10,8 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "tests/cluster/rigs/client.h"
 #include "tests/cluster/rigs/counter.h"
-#include "tests/cluster/rigs/puppet.h"
 #include "tests/cluster/rigs/rig.h"
 
 RIG_SUITE(lease);
@@ -114,10 +114,10 @@ Test(lease, the_leader_moves_and_nobody_notices)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1 });
 	struct counter *c = counter_new("moves");
-	struct puppet *owner = puppet_new(1);
+	struct client *owner = client_new(1);
 	char said[512], name[8], expected[16];
 
-	cr_assert_eq(puppet_lock(owner, "mine").rc, 0);
+	cr_assert_eq(client_lock(owner, "mine").rc, 0);
 	for (unsigned w = 0; w < 4; w++)
 		counter_work(c, w, 1 + w);
 	for (unsigned turn = 0; turn < 6; turn++) {
@@ -130,7 +130,7 @@ Test(lease, the_leader_moves_and_nobody_notices)
 		snprintf(expected, sizeof(expected), "h%u\n", to);
 		cr_assert(rig_exited(rig_paxctl(said, to, "leader"), 0));
 		cr_assert_str_eq(said, expected);
-		cr_assert_eq(puppet_check(owner, "mine"), 0);
+		cr_assert_eq(client_check(owner, "mine"), 0);
 	}
 	cr_assert(rig_exited(rig_paxctl(said, 1, "leader", "move", "h4"), 64), "an observer");
 	cr_assert(strstr(said, "not a voter"), "%s", said);
@@ -142,7 +142,7 @@ Test(lease, the_leader_moves_and_nobody_notices)
 		 rig_exited(rig_paxctl(said, rig_leader(), "leader", "move", rig->host[down].name), 75));
 	rig_signal_agent(down, SIGCONT);
 	counter_check(c);
-	puppet_free(owner);
+	client_free(owner);
 	rig_end();
 }
 
@@ -150,14 +150,14 @@ Test(lease, a_leader_that_is_stopped_in_order_hands_over_first)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = "leader_lease_ms = 2000\nhost_lease_ms = 8000\n" });
 	unsigned old = rig_leader(), next = old % 3 + 1;
-	struct puppet *p = puppet_new(next);
+	struct client *p = client_new(next);
 
 	cr_assert_eq(rig_stop_host(old), 0);
 	cr_assert_eq(rig_log_count(old, "event=leader.moves"), 1);
-	cr_assert_eq(puppet_lock(p, "k").rc, 0);
-	cr_assert_eq(puppet_unlock(p, "k"), 0);
+	cr_assert_eq(client_lock(p, "k").rc, 0);
+	cr_assert_eq(client_unlock(p, "k"), 0);
 	cr_assert_eq(rig_log_count(next, "event=no-quorum"), 0);
-	puppet_free(p);
+	client_free(p);
 	rig_end();
 }
 
@@ -188,7 +188,7 @@ Test(lease, a_program_is_told_of_all_that_happens_to_its_locks)
 	rig_start(&(struct rig_plan){ .voters = 3 });
 	unsigned n = rig_follower(0), other = rig_leader();
 	paxshm_session *s = rig_open(n);
-	struct puppet *heir = puppet_new(other);
+	struct client *heir = client_new(other);
 
 	cr_assert_eq(paxshm_lock(s, "k"), 0);
 	cr_assert_eq(next_event(s), 0);
@@ -206,14 +206,14 @@ Test(lease, a_program_is_told_of_all_that_happens_to_its_locks)
 
 	/* Only this one does: it is declared down, and its lock is another's. */
 	rig_signal_agent(n, SIGSTOP);
-	cr_assert_eq(puppet_lock(heir, "k").rc, 0);
+	cr_assert_eq(client_lock(heir, "k").rc, 0);
 	cr_assert_eq(await_event(s), PAXSHM_EVENT_SUSPENDED);
 	rig_signal_agent(n, SIGCONT);
 	cr_assert_eq(await_event(s), PAXSHM_EVENT_LOST);
 	cr_assert_eq(await_event(s), PAXSHM_EVENT_RESUMED);
 	cr_assert_eq(next_event(s), 0);
 	cr_assert_eq(paxshm_unlock(s, "k"), -ESTALE);
-	cr_assert_eq(puppet_unlock(heir, "k"), 0);
+	cr_assert_eq(client_unlock(heir, "k"), 0);
 	cr_assert_eq(paxshm_lock(s, "k"), 0, "the session goes on in its host's new life");
 
 	rig_unwatch(n);
@@ -221,24 +221,24 @@ Test(lease, a_program_is_told_of_all_that_happens_to_its_locks)
 	cr_assert_eq(await_event(s), PAXSHM_EVENT_LOST);
 	cr_assert_eq(next_event(s), -ENOTCONN);
 	paxshm_close(s);
-	puppet_free(heir);
+	client_free(heir);
 	rig_end();
 }
 
 Test(lease, an_unlock_after_a_pause_of_all_hosts_succeeds)
 {
 	rig_start(&(struct rig_plan){ .voters = 3 });
-	struct puppet *holder = puppet_new(1);
+	struct client *holder = client_new(1);
 
-	cr_assert_eq(puppet_lock(holder, "k").rc, 0);
+	cr_assert_eq(client_lock(holder, "k").rc, 0);
 	for (unsigned i = 1; i <= 3; i++)
 		rig_signal_agent(i, SIGSTOP);
-	RIG_WAIT(puppet_check(holder, "k") == -ENETUNREACH);
-	puppet_begin(holder, DO_UNLOCK, "k");
+	RIG_WAIT(client_check(holder, "k") == -ENETUNREACH);
+	client_begin(holder, DO_UNLOCK, "k");
 	for (unsigned i = 1; i <= 3; i++)
 		rig_signal_agent(i, SIGCONT);
-	cr_assert_eq(puppet_answer(holder).rc, 0);
-	puppet_free(holder);
+	cr_assert_eq(client_answer(holder).rc, 0);
+	client_free(holder);
 	rig_end();
 }
 
@@ -265,12 +265,12 @@ Test(lease, reloads_of_the_leader_do_not_keep_a_lost_hosts_lock)
 	const char *key = "/scratch/projects/climate/run-2041/output/checkpoints/ocean-model-state.nc";
 
 	rig_start(&(struct rig_plan){ .voters = 1, .observers = 1 });
-	struct puppet *holder = puppet_new(2), *waiter = puppet_new(1);
+	struct client *holder = client_new(2), *waiter = client_new(1);
 
-	cr_assert_eq(puppet_lock(holder, key).rc, 0);
-	puppet_queue(waiter, key);
+	cr_assert_eq(client_lock(holder, key).rc, 0);
+	client_queue(waiter, key);
 	rig_signal_agent(2, SIGSTOP);
-	for (unsigned reloads = 1; !puppet_answered(waiter); reloads++) {
+	for (unsigned reloads = 1; !client_answered(waiter); reloads++) {
 		uint64_t at_ns = paxshm_deadline_ms(RIG_LEASE_MS / 2);
 
 		cr_assert_lt(reloads, 30);
@@ -278,10 +278,10 @@ Test(lease, reloads_of_the_leader_do_not_keep_a_lost_hosts_lock)
 		cr_assert_eq(kill(rig->host[1].keeper.pid, SIGHUP), 0);
 		RIG_WAIT(rig_log_count(1, "event=agent.serves") > reloads, "the next agent serves");
 	}
-	cr_assert_eq(puppet_answer(waiter).rc, 0);
+	cr_assert_eq(client_answer(waiter).rc, 0);
 	rig_signal_agent(2, SIGCONT);
-	puppet_free(holder);
-	puppet_free(waiter);
+	client_free(holder);
+	client_free(waiter);
 	rig_settle(0);
 	rig_end();
 }

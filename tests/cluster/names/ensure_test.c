@@ -227,7 +227,7 @@ Test(ensure, rows_11_12_permanent_name_moves_when_its_host_dies)
 	on[dies] = NULL;
 	rig_kill_host(dies);
 	RIG_WAIT(paxshm_lookup(on[lives], "n", 1, 0, &again) == 0 && again.host_id == lives,
-		 "the minder that waited in line has it");
+		 "the stand-by that waited has the name");
 	/* The one on the host that died outlives its agent, and waits in line as soon as there is another: only so can
 	 * it be stopped. */
 	rig_start_host(dies, false);

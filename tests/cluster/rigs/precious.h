@@ -10,21 +10,21 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "tests/cluster/rigs/puppet.h"
+#include "tests/cluster/rigs/client.h"
 #include "tests/cluster/rigs/rig.h"
 
 /* ---- the lock that nobody may touch ---- */
 
 static struct {
-	struct puppet *owner;
+	struct client *owner;
 	struct answer grant;
 } precious;
 
 static inline void begin(const struct rig_plan *plan, unsigned n)
 {
 	rig_start(plan);
-	precious.owner = puppet_new(n);
-	precious.grant = puppet_lock(precious.owner, "precious");
+	precious.owner = client_new(n);
+	precious.grant = client_lock(precious.owner, "precious");
 	cr_assert_eq(precious.grant.rc, 0);
 }
 
@@ -39,17 +39,17 @@ static inline void expect_untouched(void)
 		cr_assert_eq(who.pid, (uint32_t)precious.owner->process.pid);
 		cr_assert_eq(who.token, precious.grant.grant.token);
 	}
-	cr_assert_eq(puppet_check(precious.owner, "precious"), 0);
+	cr_assert_eq(client_check(precious.owner, "precious"), 0);
 }
 
 static inline void end(void)
 {
 	expect_untouched();
-	cr_assert_eq(puppet_unlock(precious.owner, "precious"), 0);
-	struct answer a = puppet_lock(precious.owner, "precious");
+	cr_assert_eq(client_unlock(precious.owner, "precious"), 0);
+	struct answer a = client_lock(precious.owner, "precious");
 	cr_assert_eq(a.rc, 0);
 	cr_assert_gt(a.grant.token, precious.grant.grant.token);
-	puppet_free(precious.owner);
+	client_free(precious.owner);
 	rig_end();
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tests/cluster/rigs/puppet.h"
+#include "tests/cluster/rigs/client.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,7 +19,7 @@
 
 #define KEYS 32
 
-/* ---- in the puppet's process: nothing here asserts, it answers ---- */
+/* ---- in the client's process: nothing here asserts, it answers ---- */
 
 static struct {
 	int orders;
@@ -136,14 +136,14 @@ static int fork_and_exec(struct answer *ret)
 	return pid < 0 ? -errno : 0;
 }
 
-static int obey(const struct order *o, struct answer *ret)
+static int execute(const struct order *o, struct answer *ret)
 {
 	paxshm_lock_handle *l = NULL;
-	int rc = o->deed == DO_CLOSE ? 0 : handle_of(o->key, &l);
+	int rc = o->op == DO_CLOSE ? 0 : handle_of(o->key, &l);
 
 	if (rc)
 		return rc;
-	switch (o->deed) {
+	switch (o->op) {
 	case DO_LOCK: return lock(o, l, ret);
 	case DO_UNLOCK: return paxshm_lock_release(l);
 	case DO_CHECK: return paxshm_lock_check(l);
@@ -159,7 +159,7 @@ static int obey(const struct order *o, struct answer *ret)
 	return -EINVAL;
 }
 
-static _Noreturn void be_puppet(const char *socket)
+static _Noreturn void client_main(const char *socket)
 {
 	struct order o;
 
@@ -171,10 +171,10 @@ static _Noreturn void be_puppet(const char *socket)
 			self.session = NULL;
 			memset(self.keys, 0, sizeof(self.keys));
 		}
-		if (!self.session && o.deed != DO_CLOSE)
+		if (!self.session && o.op != DO_CLOSE)
 			a.rc = open_session(socket, o.custom_handler);
 		if (!a.rc)
-			a.rc = obey(&o, &a);
+			a.rc = execute(&o, &a);
 		a.handled = self.handled;
 		if (send(self.orders, &a, sizeof(a), MSG_NOSIGNAL) != sizeof(a))
 			break;
@@ -186,9 +186,9 @@ static _Noreturn void be_puppet(const char *socket)
 
 /* ---- in the test's process ---- */
 
-struct puppet *puppet_new_err(unsigned host, int err_fd)
+struct client *client_new_err(unsigned host, int err_fd)
 {
-	struct puppet *p = calloc(1, sizeof(*p));
+	struct client *p = calloc(1, sizeof(*p));
 	int pair[2];
 
 	cr_assert(p);
@@ -201,7 +201,7 @@ struct puppet *puppet_new_err(unsigned host, int err_fd)
 		self.orders = dup2(pair[1], 3);
 		compat_close_from(4);
 		signal(SIGABRT, SIG_DFL);
-		be_puppet(rig->host[host].socket);
+		client_main(rig->host[host].socket);
 	}
 	close(pair[1]);
 	p->host = host;
@@ -210,19 +210,19 @@ struct puppet *puppet_new_err(unsigned host, int err_fd)
 	return p;
 }
 
-struct puppet *puppet_new(unsigned host)
+struct client *client_new(unsigned host)
 {
-	return puppet_new_err(host, -1);
+	return client_new_err(host, -1);
 }
 
-void puppet_give(struct puppet *p, const struct order *order)
+void client_send(struct client *p, const struct order *order)
 {
 	cr_assert_not(p->busy);
 	cr_assert_eq(send(p->orders, order, sizeof(*order), MSG_NOSIGNAL), sizeof(*order));
 	p->busy = true;
 }
 
-bool puppet_answered(struct puppet *p)
+bool client_answered(struct client *p)
 {
 	struct pollfd fd = { .fd = p->orders, .events = POLLIN };
 
@@ -230,7 +230,7 @@ bool puppet_answered(struct puppet *p)
 	return poll(&fd, 1, 0) == 1;
 }
 
-struct answer puppet_answer(struct puppet *p)
+struct answer client_answer(struct client *p)
 {
 	struct pollfd fd = { .fd = p->orders, .events = POLLIN };
 	struct answer a;
@@ -242,70 +242,70 @@ struct answer puppet_answer(struct puppet *p)
 	return a;
 }
 
-struct answer puppet_do(struct puppet *p, const struct order *order)
+struct answer client_do(struct client *p, const struct order *order)
 {
-	puppet_give(p, order);
-	return puppet_answer(p);
+	client_send(p, order);
+	return client_answer(p);
 }
 
-static struct order order_for(enum deed deed, const char *key)
+static struct order order_for(enum client_op op, const char *key)
 {
-	struct order o = { .deed = deed };
+	struct order o = { .op = op };
 
 	snprintf(o.key, sizeof(o.key), "%s", key);
 	return o;
 }
 
-void puppet_begin(struct puppet *p, enum deed deed, const char *key)
+void client_begin(struct client *p, enum client_op op, const char *key)
 {
-	struct order o = order_for(deed, key);
+	struct order o = order_for(op, key);
 
-	puppet_give(p, &o);
+	client_send(p, &o);
 }
 
-struct answer puppet_lock(struct puppet *p, const char *key)
+struct answer client_lock(struct client *p, const char *key)
 {
-	puppet_begin(p, DO_LOCK, key);
-	return puppet_answer(p);
+	client_begin(p, DO_LOCK, key);
+	return client_answer(p);
 }
 
-struct answer puppet_try(struct puppet *p, const char *key)
+struct answer client_try(struct client *p, const char *key)
 {
 	struct order o = order_for(DO_LOCK, key);
 
 	o.flags = PAXSHM_NOWAIT;
-	return puppet_do(p, &o);
+	return client_do(p, &o);
 }
 
-int puppet_unlock(struct puppet *p, const char *key)
+int client_unlock(struct client *p, const char *key)
 {
-	puppet_begin(p, DO_UNLOCK, key);
-	return puppet_answer(p).rc;
+	client_begin(p, DO_UNLOCK, key);
+	return client_answer(p).rc;
 }
 
-int puppet_check(struct puppet *p, const char *key)
+int client_check(struct client *p, const char *key)
 {
-	puppet_begin(p, DO_CHECK, key);
-	return puppet_answer(p).rc;
+	client_begin(p, DO_CHECK, key);
+	return client_answer(p).rc;
 }
 
-void puppet_queue(struct puppet *p, const char *key)
+void client_queue(struct client *p, const char *key)
 {
 	uint64_t before = rig_requests(p->host);
 	uint32_t stand = rig_waiters(p->host, key);
 
-	puppet_begin(p, DO_LOCK, key);
+	client_begin(p, DO_LOCK, key);
 	/* At the gate, or with the agent. */
 	RIG_WAIT(rig_requests(p->host) > before || rig_waiters(p->host, key) > stand, "it waits on host %u", p->host);
 }
 
-void puppet_kill(struct puppet *p)
+void client_kill(struct client *p)
 {
 	cr_assert(process_signal(&p->process, SIGKILL));
 	cr_assert(process_wait_gone(&p->process, RIG_TIMEOUT_MS));
 }
 
-void puppet_free(struct puppet *p)
+void client_free(struct client *p)
 {
 	close(p->orders);
 	if (p->busy)

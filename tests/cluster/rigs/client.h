@@ -1,30 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * puppet: a program with a session of its own, in a process of its own, that does what the test tells it. It can
+ * client: a program with a session of its own, in a process of its own, that does what the test tells it. It can
  * be killed at any time, and ends with the test.
  *
- *   struct puppet *p = puppet_new(1);                        on host 1
- *   cr_assert_eq(puppet_lock(p, "k").rc, 0);                 waits for the answer
- *   puppet_begin(q, DO_LOCK, "k"); … puppet_answer(q)        does not
+ *   struct client *p = client_new(1);                        on host 1
+ *   cr_assert_eq(client_lock(p, "k").rc, 0);                 waits for the answer
+ *   client_begin(q, DO_LOCK, "k"); … client_answer(q)        does not
  *
  * One order at a time: the answer is taken before the next is given.
  */
-#ifndef PAXSHM_TESTS_CLUSTER_RIGS_PUPPET_H
-#define PAXSHM_TESTS_CLUSTER_RIGS_PUPPET_H
+#ifndef PAXSHM_TESTS_CLUSTER_RIGS_CLIENT_H
+#define PAXSHM_TESTS_CLUSTER_RIGS_CLIENT_H
 
 #include <stdbool.h>
 
 #include "lib/paxshm.h"
 #include "tools/paxcluster/process.h"
 
-struct puppet {
+struct client {
 	unsigned host;
 	struct process process;
 	int orders; /* our end */
 	bool busy;
 };
 
-enum deed {
+enum client_op {
 	DO_LOCK = 1, /* by handle, with what the order says */
 	DO_UNLOCK,
 	DO_CHECK,
@@ -35,7 +35,7 @@ enum deed {
 };
 
 struct order {
-	enum deed deed;
+	enum client_op op;
 	char key[PAXSHM_KEY_MAX + 1];
 	uint32_t flags, no_quorum;
 	uint64_t wait_ms;    /* 0: no deadline */
@@ -50,26 +50,26 @@ struct answer {
 	unsigned handled; /* times the fatal handler was called */
 };
 
-struct puppet *puppet_new(unsigned host);
+struct client *client_new(unsigned host);
 /* One that inherits this process's standard error in err_fd (-1: as it is). */
-struct puppet *puppet_new_err(unsigned host, int err_fd);
+struct client *client_new_err(unsigned host, int err_fd);
 
-void puppet_give(struct puppet *p, const struct order *order);
-bool puppet_answered(struct puppet *p);        /* an answer is there to be taken */
-struct answer puppet_answer(struct puppet *p); /* waits for it */
-struct answer puppet_do(struct puppet *p, const struct order *order);
+void client_send(struct client *p, const struct order *order);
+bool client_answered(struct client *p);        /* an answer is there to be taken */
+struct answer client_answer(struct client *p); /* waits for it */
+struct answer client_do(struct client *p, const struct order *order);
 
-void puppet_begin(struct puppet *p, enum deed deed, const char *key);
-struct answer puppet_lock(struct puppet *p, const char *key);
-struct answer puppet_try(struct puppet *p, const char *key);
-int puppet_unlock(struct puppet *p, const char *key);
-int puppet_check(struct puppet *p, const char *key);
+void client_begin(struct client *p, enum client_op op, const char *key);
+struct answer client_lock(struct client *p, const char *key);
+struct answer client_try(struct client *p, const char *key);
+int client_unlock(struct client *p, const char *key);
+int client_check(struct client *p, const char *key);
 
 /* Gives DO_LOCK and waits until its host's agent has taken the request in. */
-void puppet_queue(struct puppet *p, const char *key);
+void client_queue(struct client *p, const char *key);
 
-void puppet_kill(struct puppet *p); /* kill -9, whatever it is doing */
+void client_kill(struct client *p); /* kill -9, whatever it is doing */
 /* Lets it close its session and end, or kills it when an order is under way; frees it. */
-void puppet_free(struct puppet *p);
+void client_free(struct client *p);
 
 #endif
