@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* async_events: begins asynchronous acquires and takes their events as a program does, for tests with any agent. */
+/* Helpers that begin asynchronous acquires and read their events as a program does. They work with any agent. */
 #ifndef PAXSHM_TESTS_LIB_ASYNC_EVENTS_H
 #define PAXSHM_TESTS_LIB_ASYNC_EVENTS_H
 
@@ -18,7 +18,7 @@ static inline paxshm_lock_handle *handle_of(paxshm_session *s, const char *key)
 	return l;
 }
 
-/* `how` needs no size. */
+/* The caller need not set `how.size`. */
 static inline int acquire_async(paxshm_lock_handle *l, struct paxshm_acquire how)
 {
 	how.size = sizeof(how);
@@ -45,7 +45,7 @@ static inline bool is_readable(paxshm_session *s, int timeout_ms)
 	return poll(&(struct pollfd){ .fd = paxshm_fd(s), .events = POLLIN }, 1, timeout_ms) == 1;
 }
 
-/* The next event of any kind. The descriptor must be readable for each. */
+/* Returns the next event of any kind. The session's descriptor must become readable for it. */
 static inline struct paxshm_event next_event(paxshm_session *s)
 {
 	struct paxshm_event event = PAXSHM_INIT(event);
@@ -58,7 +58,7 @@ static inline struct paxshm_event next_event(paxshm_session *s)
 	return event;
 }
 
-/* The next event that ends an acquire. */
+/* Returns the next event that grants or refuses an acquire, and skips all others. */
 static inline struct paxshm_event next_outcome(paxshm_session *s)
 {
 	for (;;) {
@@ -69,7 +69,7 @@ static inline struct paxshm_event next_outcome(paxshm_session *s)
 	}
 }
 
-/* `rc`: what an acquire that waits would have returned. */
+/* Expects the acquire of `l` to end with `rc`, the result that a blocking acquire would have returned. */
 static inline struct paxshm_grant expect_outcome(paxshm_session *s, const paxshm_lock_handle *l, int rc)
 {
 	struct paxshm_event event = next_outcome(s);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* events: what a program is told of its host's lease without asking. The agent never helps. */
+/* Tests of the events that tell a program of its host's lease. The library generates them without the agent. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -40,7 +40,7 @@ static bool readable(int fd, int timeout_ms)
 	return poll(&p, 1, timeout_ms) == 1;
 }
 
-/* Waits for the descriptor until there is an event: it may be readable for nothing. */
+/* Polls the descriptor until an event comes, and returns its kind. A wake-up may be spurious. */
 static uint32_t await_event(int fd)
 {
 	int rc;
@@ -75,7 +75,7 @@ Test(events, without_events_nothing_is_readable)
 	cr_expect_eq(paxshm_fd(session), fd, "the session has one");
 }
 
-/* The agent stands still all the time: the end of a lease needs nobody to tell of it. */
+/* The agent is blocked throughout, so the library must notice the end of the lease by itself. */
 Test(events, the_end_of_a_lease_and_its_renewal_are_events)
 {
 	testbed_lease(30 * NS_PER_MS);
@@ -93,7 +93,7 @@ Test(events, the_end_of_a_lease_and_its_renewal_are_events)
 	testbed_unlock();
 }
 
-/* The timer was set for a deadline that has moved since. */
+/* The library's timer was set for the old deadline. When it fires after a renewal, the program must get no event. */
 Test(events, a_renewal_puts_the_event_off)
 {
 	testbed_lease(20 * NS_PER_MS);
@@ -133,7 +133,7 @@ Test(events, each_owned_handle_is_told_lost_once)
 	cr_expect_eq(await_event(fd), PAXSHM_EVENT_RESUMED);
 	cr_expect_eq(next(), 0);
 
-	/* What is acquired anew can be lost anew. */
+	/* When the program acquires the lock again, a second loss is reported, too. */
 	cr_expect_eq(paxshm_lock_release(a), -ESTALE);
 	cr_expect_eq(paxshm_lock_acquire(a, NULL, NULL), 0);
 	testbed_down();

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* one_session: the fixture of suites that need one session with the testbed. */
+/* The fixture of suites that need one session with the testbed's agent. */
 #ifndef PAXSHM_TESTS_LIB_ONE_SESSION_H
 #define PAXSHM_TESTS_LIB_ONE_SESSION_H
 

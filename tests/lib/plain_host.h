@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * plain_host: a host's memory: tables, arena and one session, and no agent. What an agent and other sessions would
- * write, tests write. Host 1 is this one; session i is process 100 + i, program "prog-i".
+ * A fixture with a host's shared memory (tables, arena and one session) but no agent. Tests write what the agent and
+ * other sessions would. This host has id 1. Session i belongs to process 100 + i, whose program is "prog-i".
  */
 #ifndef PAXSHM_TESTS_LIB_PLAIN_HOST_H
 #define PAXSHM_TESTS_LIB_PLAIN_HOST_H
@@ -25,7 +25,7 @@
 #define PLAIN_SESSIONS 6u
 #define PLAIN_INCARNATION 7u
 #define PLAIN_GATE 3u
-#define PLAIN_OPENED 40u /* count of the gate at its opening */
+#define PLAIN_OPENED 40u /* the gate's count of acquisitions when it opens */
 
 struct plain_host {
 	struct paxshm_session session;
@@ -72,7 +72,7 @@ static inline struct plain_host *plain_host_new(void)
 	h->mine = 1;
 	h->session = (struct paxshm_session){
 		.mine = &h->mine,
-		.socket = eventfd(0, EFD_CLOEXEC), /* never hung up */
+		.socket = eventfd(0, EFD_CLOEXEC), /* this descriptor never reports a hang-up */
 		.tables_segment = tables,
 		.arena_segment = arena,
 		.rings_segment = rings,
@@ -98,12 +98,12 @@ static inline void plain_host_free(struct plain_host *h)
 	free(h);
 }
 
-/* Host `host` asks for "k" as a command of the log would: it gets it, or stands in its queue. */
+/* Applies a request of `host` for "k" to the lock table. The host gets the lock, or joins its queue. */
 static inline void plain_ask_as(struct plain_host *h, uint16_t host, uint8_t mode)
 {
 	struct lock_request q = { .host = host, .mode = mode, .incarnation = PLAIN_INCARNATION };
 
-	tables_host(h->tables, host)->incarnation = PLAIN_INCARNATION; /* who shares must be alive */
+	tables_host(h->tables, host)->incarnation = PLAIN_INCARNATION; /* only a live host can share a lock */
 	lock_table_acquire(h->tables, NULL, &q, "k", 1, &h->row);
 	cr_assert(h->row);
 }
@@ -113,7 +113,7 @@ static inline void plain_ask(struct plain_host *h, uint16_t host)
 	plain_ask_as(h, host, LOCK_MODE_EX);
 }
 
-/* Claim `i` on "k", of session `i`, as the agent shows it. */
+/* Publishes claim `i` of session `i` on "k", as the agent would. */
 static inline void plain_claim(struct plain_host *h, uint32_t i, unsigned shown, uint8_t mode, uint64_t since_ns)
 {
 	table_show_claim(h->tables, i, 1, i, shown, mode, claim_hash("k", 1), since_ns);
@@ -129,7 +129,7 @@ static inline struct gate_terms *plain_terms(struct plain_host *h)
 	return tables_terms(h->tables, PLAIN_GATE);
 }
 
-/* "k" is delegated to this host, and PLAIN_GATE is open for it. The first token is 501. */
+/* Delegates "k" to this host, and opens PLAIN_GATE for it. The first token is 501. */
 static inline void plain_open(struct plain_host *h)
 {
 	plain_ask(h, 1);
@@ -152,7 +152,7 @@ static inline void plain_open(struct plain_host *h)
 	plain_gate(h)->since = 2;
 }
 
-/* This host gives it back, and asks again for those who stand at its gate. Somebody else has asked for it before. */
+/* This host releases "k" to a host that waits already, and requests it again for the waiters at its gate. */
 static inline void plain_give_back(struct plain_host *h)
 {
 	struct lock_release release = { .delegation = plain_terms(h)->delegation };
@@ -172,7 +172,7 @@ static inline uint32_t plain_take(struct plain_host *h, uint32_t slot, uint64_t 
 	return count;
 }
 
-/* The first record of the session joins the line. */
+/* Adds the session's first record to the gate's wait queue. */
 static inline struct gate_place plain_join(struct plain_host *h, uint32_t slot, uint64_t since_ns)
 {
 	struct gate_place place = { .gate = PLAIN_GATE,

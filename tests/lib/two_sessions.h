@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* two_sessions: two sessions of one host with the testbed, and the lock "k" that both want. */
+/* A fixture with two sessions on the testbed's host alpha, which contend for the lock "k". */
 #ifndef PAXSHM_TESTS_LIB_TWO_SESSIONS_H
 #define PAXSHM_TESTS_LIB_TWO_SESSIONS_H
 
@@ -32,7 +32,7 @@ static inline paxshm_lock_handle *handle(paxshm_session *s)
 	return l;
 }
 
-/* Acquired once and released: the host has it, and its gate is free. */
+/* Acquires and releases "k" once, so that it is an idle lock of this host. Returns the handle. */
 static inline paxshm_lock_handle *warm(paxshm_session *s)
 {
 	paxshm_lock_handle *l = handle(s);
@@ -50,7 +50,7 @@ static inline struct gate *gate(void)
 	return &testbed.view.gates[number];
 }
 
-/* The host has given "k" away, and its gate serves the idle lock "j" now. Returns that gate. */
+/* Moves "k" to the other host, and reuses its gate for the idle lock "j". Returns that gate. */
 static inline struct gate *move_gate(void)
 {
 	uint32_t number = testbed_gate("k");

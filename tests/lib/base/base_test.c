@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* base: the reader and the writer keep their bounds; the hash is stable, because it goes over the wire. */
+/* Tests of base.h: the reader and the writer stay within their buffers, and the hash function never changes. */
 #include "lib/base/base.h"
 
 #include <criterion/criterion.h>
@@ -37,7 +37,7 @@ Test(base, a_writer_never_writes_past_its_end_and_stays_bad)
 	put_u16(&w, 0);
 	cr_assert_not(w.ok);
 	cr_assert_eq(w.len, 2);
-	put_u8(&w, 0); /* this one would fit */
+	put_u8(&w, 0); /* this byte would fit, but the writer has failed already */
 	cr_assert_not(w.ok);
 	cr_assert_eq(w.len, 2);
 	cr_assert_eq(bytes[2], 9);
@@ -63,7 +63,7 @@ Test(base, a_length_near_the_largest_is_refused_and_does_not_wrap)
 	unsigned char bytes[8] = { 0 };
 	struct reader r = reader_on(bytes, sizeof(bytes));
 	struct writer w = writer_on(bytes, sizeof(bytes));
-	volatile size_t largest = SIZE_MAX; /* or the compiler warns of what is tried here */
+	volatile size_t largest = SIZE_MAX; /* volatile, or the compiler warns of this size */
 
 	get_u8(&r);
 	cr_assert_null(get_bytes(&r, largest));
@@ -92,7 +92,7 @@ Test(base, bytes_are_answered_in_place)
 	cr_assert_eq(get_u8(&r), 'e');
 }
 
-/* Hosts compare tables by it: who changes the function changes the protocol. */
+/* Hosts compare their tables by this hash, so a change of the function would change the protocol. */
 Test(base, the_hash_is_what_it_always_was)
 {
 	cr_assert_eq(hash_mix(1), 0xe8bc15092a6ed3b9ull);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* print: what is escaped, what stays, and where a string is cut. */
+/* Tests of print(): which bytes it escapes, which it leaves alone, and where it truncates a string. */
 #define _GNU_SOURCE
 #include "lib/base/print.h"
 
@@ -35,7 +35,7 @@ Test(print, utf8_stays_without_a_locale)
 	cr_assert_str_eq(shown(path), path);
 }
 
-/* For every first and second byte; the further bytes only have to continue the character. */
+/* The test tries all pairs of first and second bytes. The third and fourth are valid continuation bytes. */
 Test(print, nothing_stays_that_iconv_does_not_take_for_utf8)
 {
 	iconv_t to_utf16 = iconv_open("UTF-16LE", "UTF-8");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * undo: after death at any save, and at any moment of the putting back, the memory is as it was at
- * the last commit, byte for byte.
+ * Tests of the undo log. The writer may die at any save, or during the rollback. A rollback then restores the memory
+ * of the last commit, byte for byte.
  */
 #include "lib/base/undo.h"
 
@@ -12,7 +12,7 @@
 #define WORDS 64u
 #define LOG_WORDS 256u
 
-struct odd { /* fields that share words */
+struct odd { /* several of these fields share one word of the log */
 	uint32_t a, b;
 	uint16_t c, d;
 	uint8_t e[5];
@@ -49,14 +49,14 @@ static bool as_before(void)
 static void change(void)
 {
 	SET(&undo, memory.first[0], 1);
-	SET(&undo, memory.first[0], 2); /* the same word twice: the oldest value counts */
+	SET(&undo, memory.first[0], 2); /* a rollback must restore the oldest value of this word */
 	SET(&undo, memory.second[7].e[4], 9);
 	SET(&undo, memory.second[3].b, 11);
 	SET(&undo, memory.second[3].a, 12);
 	SET_RELEASE(&undo, memory.second[3].d, 13);
 	undo_save(&undo, &memory.first[10], 50 * 8);
 	memset(&memory.first[10], 0xee, 50 * 8);
-	undo_save(&undo, (char *)&memory.first[8] + 3, 7); /* across two words */
+	undo_save(&undo, (char *)&memory.first[8] + 3, 7); /* these bytes span two words */
 	memset((char *)&memory.first[8] + 3, 0xdd, 7);
 	SET(&undo, memory.first[WORDS - 1], 0);
 }
@@ -90,7 +90,7 @@ Test(undo, death_at_any_save_is_taken_back_byte_for_byte)
 		cr_assert_eq(undo.log->used, 0);
 	}
 	cr_assert_eq(save, 9);
-	cr_assert(undo_rollback(&undo)); /* died just before the commit */
+	cr_assert(undo_rollback(&undo)); /* the writer died just before its commit */
 	cr_assert(as_before());
 }
 
@@ -128,8 +128,8 @@ Test(undo, only_the_last_transaction_is_taken_back)
 	cr_assert_eq(memory.first[3], 33);
 }
 
-/* The log's records stay where they are while it is read from its end: a rollback that dies before
- * it shortens the log does that record again. */
+/* A rollback reads the records from the end, and shortens the log after each. If it dies between those two steps,
+ * the next rollback applies that record again, which must do no harm. */
 Test(undo, putting_back_may_itself_be_interrupted_anywhere)
 {
 	init();
@@ -144,7 +144,7 @@ Test(undo, putting_back_may_itself_be_interrupted_anywhere)
 		init();
 		change();
 		undo_rollback(&undo);
-		undo.log->used = ends[i]; /* as if death came after record i and before its end was noted */
+		undo.log->used = ends[i]; /* the rollback applied record i, and died before it shortened the log */
 		undo_rollback(&undo);
 		cr_assert(as_before());
 	}
@@ -228,7 +228,7 @@ Test(undo, who_writes_memory_down_hears_of_a_change_before_it)
 	undo.before_context = &heard;
 	SET(&undo, memory.first[3], 1);
 	cr_assert_eq(heard, 1);
-	undo.log = NULL; /* also where nothing is logged */
+	undo.log = NULL; /* the hook also runs without a log */
 	memory.first[3] = hash_mix(3);
 	SET(&undo, memory.first[3], 2);
 	cr_assert_eq(heard, 2);

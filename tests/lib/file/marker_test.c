@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* marker: what other callers may do between the looks of one that has no lock. file_test.c tests the rest. */
+/* A caller checks without a lock whether an output is finished. These tests let another caller act between the
+ * system calls of that check. tests/lib/locks/file_test.c tests the rest of marker.c. */
 #define _GNU_SOURCE
 #include "lib/file/marker.h"
 
@@ -16,7 +17,7 @@ static char folder[] = "/tmp/paxshm-marker-test-XXXXXX";
 static struct marker worker, looker;
 static void (*after_the_record)(void);
 
-/* This replaces the C library's. A look refreshes FILE alone after it has found no record. */
+/* Replaces statx(2) to run a step of the test. The check calls it on the output after it has found no record. */
 int statx(int directory, const char *path, int flags, unsigned mask, struct statx *ret)
 {
 	void (*step)(void) = after_the_record;
@@ -30,7 +31,7 @@ int statx(int directory, const char *path, int flags, unsigned mask, struct stat
 
 static void (*after_the_link)(void);
 
-/* So does this. */
+/* Replaces readlink(2) to run a step of the test after the link "out" has been read. */
 ssize_t readlink(const char *path, char *ret, size_t size)
 {
 	ssize_t len = syscall(SYS_readlinkat, AT_FDCWD, path, ret, size);
@@ -60,7 +61,7 @@ static void stop(void)
 
 TestSuite(marker, .init = start, .fini = stop, .timeout = 60);
 
-/* The old file stays, so that a new one gets another inode number. */
+/* The file is renamed and not deleted, so that a new output gets another inode number. */
 static void remove_output(void)
 {
 	cr_assert_eq(rename("out", "old"), 0);

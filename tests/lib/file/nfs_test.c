@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* nfs: what these calls leave untouched, and how they tell the version. tests/nfs shows their effect on real NFS. */
+/* Tests of nfs.c without NFS: it keeps the caller's locks, and detects the version. tests/nfs uses real NFS. */
 #define _GNU_SOURCE
 #include "lib/file/nfs.h"
 
@@ -75,7 +75,7 @@ static void remove_file(void)
 
 TestSuite(nfs, .init = create, .fini = remove_file, .timeout = 60);
 
-/* ---- the pages ---- */
+/* ---- dropping cached pages ---- */
 
 static void lock_file(void)
 {
@@ -134,7 +134,7 @@ static bool drops_without_child(void)
 	return drops == 1 && !children && first_free_descriptor() == free_before;
 }
 
-/* A child's exit would write back all open files. */
+/* nfs_drop_pages() avoids a child process where it can, because a child's exit writes back all open files. */
 Test(nfs, one_thread_without_posix_locks_needs_no_child)
 {
 	cr_assert_eq(flock(file, LOCK_EX), 0);
@@ -154,7 +154,7 @@ Test(nfs, one_thread_keeps_its_posix_lock)
 	cr_expect(holds_in_one_thread(keeps_own_lock));
 }
 
-/* The kernel lists the POSIX lock after those of the open file description. */
+/* The POSIX lock must be found behind 199 open file description locks, which the kernel lists first. */
 Test(nfs, also_if_the_descriptor_has_many_other_locks)
 {
 	for (off_t at = 2; at < 400; at += 2)
@@ -229,7 +229,7 @@ Test(nfs, a_descriptor_of_the_program_is_not_taken_for_the_kept_one)
 	cr_expect_eq(fcntl(file, F_GETFL) & (O_APPEND | O_DIRECT), O_APPEND);
 }
 
-/* The open of a FIFO would wake its writer. */
+/* nfs_drop_pages() must not open a FIFO, because that would wake the FIFO's writer. */
 Test(nfs, only_a_regular_file_is_opened)
 {
 	cr_assert(unlink(path) == 0 && mkfifo(path, 0600) == 0);
@@ -237,9 +237,9 @@ Test(nfs, only_a_regular_file_is_opened)
 	cr_expect_eq(drops, 0);
 }
 
-/* ---- the version ---- */
+/* ---- detecting the NFS version ---- */
 
-/* /proc stands for the mount, because its device has the major number 0 everywhere. Another mount has version 4. */
+/* Fakes a mount table in which /proc has this type and another mount is NFS 4. Like NFS, /proc has major number 0. */
 static enum nfs_version version_if_mounted_as(const char *type)
 {
 	struct stat attributes;

@@ -19,7 +19,7 @@
 
 TestSuite(batch_job, .timeout = 60);
 
-/* `text`: "NAME=VALUE NAME=VALUE ...". */
+/* Sets the environment variables in `text`, which has the form "NAME=VALUE NAME=VALUE ...". */
 static void add_variables(const char *text)
 {
 	char copy[512], *rest = copy;
@@ -39,7 +39,7 @@ static void set_variables(const char *text)
 	add_variables(text);
 }
 
-/* "ID NAME [array] [nodes]" */
+/* Describes the batch job that the library detects, as "ID NAME [array] [nodes]". */
 static const char *job(void)
 {
 	static char text[128];
@@ -89,7 +89,7 @@ Test(batch_job, each_system_names_its_job)
 	}
 }
 
-/* Returns a descriptor of the file that the variable names. */
+/* Creates a file in memory, puts its path into the environment variable, and returns its descriptor. */
 static int name_file(const char *variable, const char *scheme)
 {
 	int file = memfd_create(variable, 0);
@@ -178,7 +178,7 @@ Test(batch_job, only_its_own_tasks_get_the_name_that_slurm_has_for_a_node)
 	}
 }
 
-/* What paxctl job relies on, also in a row that is added later. */
+/* Each row of schedulers[], also a future one, must have the fields that paxctl job relies on. */
 Test(batch_job, each_row_of_the_table_is_complete)
 {
 	for (const struct scheduler *s = schedulers; s->is_present; s++) {
@@ -197,7 +197,7 @@ Test(batch_job, each_row_of_the_table_is_complete)
 	}
 }
 
-/* Starts what Slurm would have started with the present variables. It ends when *ret_input is closed. */
+/* Starts a stand-in for a Slurm job's first process, in the present environment. It exits when *ret_input is closed. */
 static pid_t start_first_process(const char *name, int *ret_input)
 {
 	posix_spawn_file_actions_t files;

@@ -15,7 +15,7 @@ static char top[] = "/tmp/job agents.XXXXXX", id[16];
 static void start(void)
 {
 	cr_assert(mkdtemp(top) && chdir(top) == 0);
-	snprintf(id, sizeof(id), "%s", strchr(top, '.') + 1); /* no other test has it */
+	snprintf(id, sizeof(id), "%s", strchr(top, '.') + 1); /* a job id that no other test uses */
 }
 
 static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *walk)
@@ -37,7 +37,7 @@ struct agent {
 	int fd;
 };
 
-/* `rest` follows the id in its label. */
+/* Creates the directory and the listening socket of a job's agent. Its label is the job's id followed by `rest`. */
 static struct agent listen_as(const char *rest)
 {
 	static unsigned serial;

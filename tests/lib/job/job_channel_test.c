@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* job_channel: bytes become lines, and an agent's line is read as it was written. */
+/* Tests of the channel to a job's agent: it splits bytes into lines, and parses each line that an agent writes. */
 #include "lib/job/job_channel.h"
 
 #include <criterion/criterion.h>

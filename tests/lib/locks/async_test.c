@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* async: each -EINPROGRESS gets one event, the descriptor is readable for it, and no grant is left behind. */
+/* Tests of asynchronous acquires: each -EINPROGRESS leads to one event on the descriptor, and no grant is leaked. */
 #define _GNU_SOURCE
 #include <sys/wait.h>
 #include <unistd.h>
@@ -18,7 +18,7 @@ static void reopen(uint32_t agent_timeout_ms)
 	session = testbed_open(agent_timeout_ms);
 }
 
-/* The agent has granted it, and the program has not looked. */
+/* Returns a handle whose lock the agent has granted, and whose event the program has not read yet. */
 static paxshm_lock_handle *granted_unseen(const char *key)
 {
 	paxshm_lock_handle *l = begin(session, key);
@@ -137,7 +137,7 @@ Test(async, more_requests_than_the_ring_holds_wait_in_the_library_in_order)
 		all[i] = begin_with(session, "k", HOW(.mode = PAXSHM_PR));
 	cr_expect_eq(acquire_async(handle_of(session, "k"), HOW(0)), -ENOSPC);
 	cr_expect_eq(paxshm_lock_cancel(all[100]), 0);
-	expect_outcome(session, all[100], -ECANCELED); /* it was never sent, and needs no agent */
+	expect_outcome(session, all[100], -ECANCELED); /* this request was never sent, so no agent is needed */
 	cr_expect(atom_load_relaxed(&session->rings->watch) & RING_WATCH_ROOM);
 	testbed_pause(false);
 	for (unsigned i = 0; i < PAXSHM_CALLS_MAX; i++)
@@ -226,7 +226,7 @@ Test(async, an_acquire_that_must_not_block_ends_when_the_agent_hangs)
 {
 	reopen(20);
 	testbed_pause(true);
-	atom_store_relaxed(&testbed.tables->clock_ns, 1); /* its last step was long ago */
+	atom_store_relaxed(&testbed.tables->clock_ns, 1); /* the agent seems to have stopped long ago */
 	begin(session, "patient");
 	expect_outcome(session, begin_with(session, "k", HOW(.flags = PAXSHM_NOWAIT)), -ENOTCONN);
 	expect_no_event(session);

@@ -50,7 +50,7 @@ Test(holder, owner_of_this_host_is_not_known_without_quorum)
 	cr_assert_eq(who.host_id, 0);
 }
 
-/* The agent may be dead, and say nothing. */
+/* paxshm_holder() does not answer from tables that are older than a lease, because the agent may have died. */
 Test(holder, tables_older_than_a_host_lease_are_not_told_from)
 {
 	uint64_t now_ns = sys_now_ns();
@@ -66,7 +66,7 @@ Test(holder, tables_older_than_a_host_lease_are_not_told_from)
 	cr_expect_eq(ask(0), 0);
 }
 
-/* The clocks are asked once a second, and what they are compared with each time. */
+/* The library compares its clocks only once a second, but must check the tables' age and the lease at each call. */
 Test(holder, second_look_in_a_second_hears_of_what_has_ended)
 {
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
@@ -88,8 +88,8 @@ Test(holder, second_look_in_a_second_hears_of_what_has_ended)
 	cr_expect_eq(ask(0), -ENETUNREACH, "no quorum");
 }
 
-/* CLOCK_MONOTONIC stands still while the machine is suspended, and so would the age of the tables. */
-Test(holder, trap_12_tables_are_old_when_the_lease_has_ended_in_a_suspended_machine)
+/* CLOCK_MONOTONIC stops while the machine is suspended, so that clock alone would make old tables look fresh. */
+Test(holder, tables_are_old_when_the_lease_has_ended_in_a_suspended_machine)
 {
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
 	testbed_lease(NS_PER_S * 3600);
@@ -98,7 +98,7 @@ Test(holder, trap_12_tables_are_old_when_the_lease_has_ended_in_a_suspended_mach
 	cr_expect_eq(ask(0), -ENETUNREACH);
 }
 
-/* While it was asked, the agent died and the tables grew old. */
+/* The agent stops answering, and the lease ends while the call waits. The call then reports a missing quorum. */
 Test(holder, silence_is_no_quorum_when_the_tables_are_old)
 {
 	testbed_hold("k");
@@ -163,7 +163,7 @@ Test(holder, silent_agent_is_not_waited_for_for_ever)
 	session->agent_timeout_ns = 20 * NS_PER_MS;
 	cr_assert_eq(ask(0), -ENOTCONN);
 	session->agent_timeout_ns = 10 * NS_PER_S;
-	/* The answer that comes in the end disturbs nobody, and the call's place is free again. */
+	/* The late answer to the abandoned call must not disturb the next call, and must free its call slot. */
 	testbed_pause(false);
 	testbed_until(&testbed.cancels, 1);
 	cr_assert_eq(ask(0), 0);

@@ -56,7 +56,7 @@ Test(holders, who_shares_it_here_comes_oldest_first_and_then_the_other_hosts)
 Test(holders, of_hosts_elsewhere_only_the_host_is_known)
 {
 	plain_ask_as(host, 2, LOCK_MODE_PR);
-	plain_claim(host, 2, CLAIM_SHOWN_SHARES, LOCK_MODE_PR, 20); /* on its way out: the host has given it back */
+	plain_claim(host, 2, CLAIM_SHOWN_SHARES, LOCK_MODE_PR, 20); /* a stale claim: this host has released the lock */
 	cr_assert_eq(ask(8), 1);
 	cr_expect_str_eq(holders[0].host, "host2");
 	cr_expect_eq(holders[0].pid, 0);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* local_lock: what a host has, its sessions take and pass on at the gate; what does not count goes back to the
- * agent. */
+/* Tests of locks that are delegated to this host. Its sessions acquire them and pass them on at the gate. A session
+ * that finds an acquisition invalid returns the gate to the agent. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -66,7 +66,7 @@ static struct gate_terms *terms(void)
 	return tables_terms(testbed.tables, testbed_gate("k"));
 }
 
-/* The record that sleeps at the gate; 0: none. */
+/* Returns the number of a gate record whose waiter sleeps, or 0 if there is none. */
 static uint32_t sleeper(void)
 {
 	for (uint32_t i = 1; i <= testbed.view.n_records; i++)
@@ -142,7 +142,7 @@ Test(local_lock, who_waits_in_the_line_is_handed_the_lock_while_the_agent_is_awa
 	cr_expect_eq(TESTBED_SAW(acquires), 1);
 }
 
-/* ---- not waiting, not for ever ---- */
+/* ---- PAXSHM_NOWAIT and deadlines ---- */
 
 Test(local_lock, nowait_names_the_owner_from_memory)
 {
@@ -160,7 +160,7 @@ Test(local_lock, nowait_names_the_owner_from_memory)
 	cr_expect_eq(TESTBED_SAW(acquires), 1);
 }
 
-/* They have left the line at that time: the record that they left. */
+/* Lets a wait of session `theirs` time out, and pretends that it did so at `when_ns`. Returns its gate record. */
 static uint32_t they_left(paxshm_lock_handle *l, uint64_t when_ns)
 {
 	cr_expect_eq(acquire_as(l, 0, 0, 0, 20, NULL), -ETIMEDOUT);
@@ -229,7 +229,7 @@ Test(local_lock, a_place_that_is_left_does_not_get_the_lock)
 	cr_expect_eq(acquire_as(l, PAXSHM_NOWAIT, 0, 0, 0, NULL), 0);
 }
 
-/* Far more rounds than the suite has seconds: sleepers look by themselves once a second only. */
+/* A sleeping waiter also polls once a second. Without the wake-up, 100 rounds would exceed the suite's time limit. */
 Test(local_lock, cancel_wakes_who_sleeps_in_a_line)
 {
 	struct waiter w = { 0 };
@@ -315,7 +315,7 @@ Test(local_lock, who_is_not_to_wait_without_quorum_leaves_the_line_when_the_leas
 	cr_expect_eq(waiter_end(&w), -ENETUNREACH);
 }
 
-/* The agent has the gate, for another host perhaps: that is no lost quorum, and who came first stays the first. */
+/* A waiter with PAXSHM_RETURN must stay in the queue while the agent has the gate, because the quorum is not lost. */
 Test(local_lock, who_is_not_to_wait_without_quorum_keeps_its_place_as_long_as_there_is_one)
 {
 	struct waiter w = { .no_quorum = PAXSHM_RETURN };
@@ -328,7 +328,7 @@ Test(local_lock, who_is_not_to_wait_without_quorum_keeps_its_place_as_long_as_th
 	testbed_close_gate("k");
 	cr_assert_eq(paxshm_lock_release(l), 0);
 	cr_assert_eq(gate_owner(atom_load_acquire(&gate()->word)), GATE_AGENT);
-	usleep(1200 * 1000); /* it looks round each second */
+	usleep(1200 * 1000); /* long enough for the waiter's poll, once a second */
 	cr_expect_neq(sleeper(), 0);
 	testbed_pause(false);
 	cr_expect_eq(waiter_end(&w), 0);
@@ -337,7 +337,7 @@ Test(local_lock, who_is_not_to_wait_without_quorum_keeps_its_place_as_long_as_th
 
 /* ---- a grant for which nobody waits any more ---- */
 
-/* The agent was silent for too long; now it has granted it to a call that was given up. */
+/* Returns a session whose acquire gave up on a paused agent. The agent has granted that request since. */
 static paxshm_session *granted_late(paxshm_lock_handle **ret)
 {
 	paxshm_session *s = testbed_open(50);
@@ -385,7 +385,7 @@ Test(local_lock, nor_does_he_when_the_answer_is_seen_later_than_the_gate, .timeo
 	cr_expect_eq(paxshm_close(s), 0);
 }
 
-/* ---- what does not count ---- */
+/* ---- invalid acquisitions ---- */
 
 Test(local_lock, an_acquisition_without_a_lease_goes_back_to_the_agent)
 {
@@ -413,8 +413,8 @@ Test(local_lock, a_hand_over_without_a_lease_goes_back_to_the_agent)
 	cr_expect_eq(waiter_end(&w), 0);
 }
 
-/* What a session has to tell finds no room, and nobody reads. */
-static void crowd(paxshm_session *s)
+/* Fills the session's request ring, so that the session can send nothing while the agent is paused. */
+static void fill_ring(paxshm_session *s)
 {
 	struct ring_request request = { .op = REQUEST_GATE, .call = CALL_NONE, .gate = testbed_gate("k") };
 
@@ -428,7 +428,7 @@ Test(local_lock, what_does_not_count_is_given_back_within_the_deadline_when_ther
 	paxshm_lock_handle *l = warm(s);
 
 	testbed_pause(true);
-	crowd(s);
+	fill_ring(s);
 	testbed_lease(0);
 	cr_expect_eq(acquire_as(l, 0, 0, 0, 20, NULL), -ETIMEDOUT);
 	cr_expect_eq(gate_owner(atom_load_acquire(&gate()->word)), GATE_AGENT);
@@ -438,7 +438,7 @@ Test(local_lock, what_does_not_count_is_given_back_within_the_deadline_when_ther
 	paxshm_lock_handle *other;
 	cr_assert_eq(paxshm_lock_ref(s, "j", 1, &other), 0);
 	cr_expect_eq(acquire(other), 0);
-	testbed_until(&testbed.gates, RING_REQUESTS + 1); /* the next call told it */
+	testbed_until(&testbed.gates, RING_REQUESTS + 1); /* that acquire also sent the pending request */
 	cr_expect_eq(acquire(l), 0);
 	cr_expect_eq(paxshm_close(s), 0);
 }
@@ -656,7 +656,7 @@ Test(local_lock, a_shared_grant_without_a_lease_goes_back_by_its_claim)
 	cr_expect_eq(acquire_as(handle(theirs), PAXSHM_NOWAIT, 0, 0, 0, NULL), 0);
 }
 
-/* ---- looking ---- */
+/* ---- queries ---- */
 
 Test(local_lock, a_lock_that_the_host_keeps_is_nobodys)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lock_by_key: what a thread remembers of its locks takes no room that the C library keeps for variables of threads.
- * Programs that load the library late, as Python, MPI and plug-ins do, may have used it up.
+ * The library must need no static thread-local storage. Python, MPI and programs with plug-ins load it with
+ * dlopen(3), when other libraries may have used that storage up.
  */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
@@ -41,7 +41,7 @@ static void remove_dir(void)
 
 TestSuite(lock_by_key, .init = make_dir, .fini = remove_dir, .timeout = 60);
 
-/* Loads libraries that each take so many bytes, until no more are to be had. How many. */
+/* Loads libraries with `bytes` of static thread-local storage each until dlopen(3) fails. Returns their number. */
 static unsigned take_room(unsigned bytes)
 {
 	unsigned taken = 0;
@@ -63,7 +63,7 @@ static unsigned take_room(unsigned bytes)
 	return taken;
 }
 
-/* The library beside this suite. */
+/* Loads the libpaxshm.so of this suite's build directory. */
 static void *load(void)
 {
 	char path[4096];

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lock_many: all or none, one key at a time, in one order. */
+/* Tests of acquiring several locks: a call gets all or none, and takes them one by one in the order of their keys. */
 #include "lib/session/session.h"
 #include "tests/lib/async_events.h"
 #include "tests/lib/one_session.h"
 #include "tests/path_key.h"
 
-enum { B, AB, A, N }; /* not in the order of their keys */
+enum { B, AB, A, N }; /* the indexes are deliberately not in the order of the keys */
 
 static paxshm_lock_handle *locks[N];
 static struct paxshm_grant grants[N];
@@ -117,7 +117,7 @@ Test(lock_many, the_fatal_handler_finds_nothing_held)
 	cr_expect_eq(result, -ENETUNREACH);
 }
 
-/* A key that is given twice is refused, but its handle is made and takes the place of another one in the cache. */
+/* Evicts all handles from the cache. A call that names a key twice is refused, but still caches a handle for it. */
 static void displace_cached_handles(paxshm_session *s, int rc, const char *message, void *context)
 {
 	(void)rc, (void)message, (void)context;
@@ -128,7 +128,7 @@ static void displace_cached_handles(paxshm_session *s, int rc, const char *messa
 	}
 }
 
-/* The address sanitizer sees a use of the freed handle. */
+/* This test needs the address sanitizer, which reports it if the failed call uses its handle after the eviction. */
 Test(lock_many, the_fatal_handler_may_displace_the_handle_of_the_call_that_failed)
 {
 	struct path_key key = path_key(0);

@@ -191,7 +191,7 @@ Test(waiters, nobody)
 	cr_expect_eq(waiters[0].who.host_id, 0);
 }
 
-/* A process gone mad has made a ring of the line, or let it point outside. */
+/* A faulty process can make the wait queue circular, or point it out of bounds. The listing must still end. */
 Test(waiters, line_that_makes_no_sense_ends)
 {
 	plain_open(host);
@@ -208,7 +208,7 @@ Test(waiters, line_that_makes_no_sense_ends)
 	cr_assert_eq(ask(8), 1);
 }
 
-/* A queue that is just being changed is not believed. */
+/* paxshm_waiters() returns -EAGAIN while the agent changes the tables, and survives a torn read of the queue. */
 Test(waiters, queue_is_read_between_two_slots)
 {
 	plain_ask(host, 2);
@@ -216,7 +216,7 @@ Test(waiters, queue_is_read_between_two_slots)
 	host->tables->changing = 1;
 	cr_expect_eq(ask(8), -EAGAIN);
 	host->tables->changing = 2;
-	tables_row(host->tables, host->row)->queue_head = UINT32_MAX; /* torn */
+	tables_row(host->tables, host->row)->queue_head = UINT32_MAX; /* an index that a torn read could yield */
 	cr_expect_eq(ask(8), 0);
 	atom_store_release(&host->tables->ready, 0u);
 	cr_expect_eq(ask(8), -ENETUNREACH);

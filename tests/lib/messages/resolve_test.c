@@ -17,7 +17,6 @@ static struct paxshm_who resolve(const char *address, int expected)
 	return who;
 }
 
-/* PARITY 8, 13 */
 Test(resolve, locks_names_and_processes)
 {
 	char address[64];

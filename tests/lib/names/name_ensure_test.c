@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* name_ensure: with a script in place of paxctl, which writes down how it was called and says what the test has put
- * there. */
+/* Tests of paxshm_ensure(). A script replaces paxctl: it records its arguments, and reports the result that the test
+ * has chosen. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -87,7 +87,7 @@ static void say(int32_t word)
 	put("say", &word, sizeof(word), 0600);
 }
 
-/* The program is there when paxctl says so. */
+/* Waits until the fake paxctl is called, registers the name "n" on host beta, and lets the script report success. */
 static void *serve(void *context)
 {
 	(void)context;
@@ -98,7 +98,6 @@ static void *serve(void *context)
 	return NULL;
 }
 
-/* PARITY 9, 13, 17, 24 */
 Test(name_ensure, starts_what_does_not_run_and_answers_who_it_is)
 {
 	static char *envp[] = { "COLOUR=red", "PATH=/usr/bin:/bin", NULL };
@@ -172,7 +171,7 @@ Test(name_ensure, wait_ends_by_deadline_and_cancel)
 	cr_assert_eq(pthread_create(&thread, NULL, cancel, NULL), 0);
 	cr_expect_eq(paxshm_ensure(ours, &n, 0, &who), -ECANCELED);
 	pthread_join(thread, NULL);
-	say(0); /* the scripts end */
+	say(0); /* this lets the waiting scripts exit */
 }
 
 Test(name_ensure, without_a_child_nothing_is_started)
@@ -184,8 +183,8 @@ Test(name_ensure, without_a_child_nothing_is_started)
 	cr_expect(!is_there("called"));
 }
 
-/* PARITY 11: a minder stands by here while the program runs on another host. */
-Test(name_ensure, permanent_name_has_a_minder_on_each_host_that_asked)
+/* For a permanent name that runs on another host, paxshm_ensure() starts one stand-by on this host. */
+Test(name_ensure, permanent_name_has_a_stand_by_on_each_host_that_asked)
 {
 	struct paxshm_child child = { .size = sizeof(child), .argv = argv, .restart = PAXSHM_PERMANENT };
 	struct paxshm_name n = name_of("n", &child);
@@ -205,7 +204,6 @@ Test(name_ensure, permanent_name_has_a_minder_on_each_host_that_asked)
 	cr_expect(!is_there("called"), "the user is the one that the agent sees");
 }
 
-/* PARITY 23 */
 Test(name_ensure, many_are_started_at_once)
 {
 	struct paxshm_child child = { .size = sizeof(child), .argv = argv };

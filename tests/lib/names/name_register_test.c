@@ -18,7 +18,6 @@ static struct paxshm_name_info find(const char *key, int expected)
 	return info;
 }
 
-/* PARITY 19, 20 */
 Test(name_register, one_process_has_the_name_until_it_gives_it_back)
 {
 	cr_expect_eq(paxshm_register(ours, "n", 1), 0);
@@ -54,7 +53,7 @@ Test(name_register, takes_one_request_where_the_name_is_free)
 	cr_expect_str_eq(info.address, "beta:7000");
 }
 
-/* As the session's row said when it was opened. */
+/* A name carries the start time of the calling process, also after the session has adopted another process. */
 Test(name_register, says_when_this_process_began)
 {
 	struct session_row *row = tables_session(testbed.tables, 1);
@@ -130,7 +129,7 @@ Test(name_register, publish_is_about_the_last_name_that_was_registered)
 	cr_expect_eq(paxshm_publish(ours, "y"), -ESRCH);
 }
 
-/* Its minder has the name in another session, and said who the program is. */
+/* A guard holds the name in another session, and has reported the program's pid. The program may still publish. */
 Test(name_register, started_program_is_known_by_its_environment)
 {
 	struct paxshm_name_report report = PAXSHM_INIT(report);

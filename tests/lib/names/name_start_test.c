@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* name_start: which paxctl is run, and that nothing of the caller goes with it. What it is told: name_ensure_test.c. */
+/* Tests of which paxctl the library runs, and that it inherits no state. name_ensure_test.c tests its arguments. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -17,7 +17,7 @@ TestSuite(name_start, .init = start, .fini = stop, .timeout = 30);
 
 static char folder[] = "/tmp/paxshm-start-XXXXXX", file[64];
 
-/* A script that says that all went well if `test` does. */
+/* Writes a fake paxctl, which reports success if the shell command `test` succeeds. */
 static void write_paxctl(const char *test)
 {
 	char text[512];
@@ -56,7 +56,7 @@ Test(name_start, paxctl_is_found_in_path)
 	cr_expect_eq(run(), 0);
 }
 
-/* The pipe for paxctl's report would be its standard input and output. */
+/* The pipe for paxctl's report must not get descriptors 0 and 1. If no others are free, the start fails. */
 Test(name_start, only_standard_descriptors_are_free)
 {
 	struct rlimit before;
@@ -78,8 +78,8 @@ Test(name_start, only_standard_descriptors_are_free)
 	cr_expect_eq(rc, -EMFILE);
 }
 
-/* A signal that the caller ignores or blocks would not end the program either. A shell blocks them itself while it
- * waits, so its children look. */
+/* The program must not inherit ignored or blocked signals, or they could not terminate it. The script checks that
+ * through grep, because a shell blocks signals itself while it waits. */
 Test(name_start, signals_and_input_are_those_of_a_new_program)
 {
 	sigset_t all;

@@ -9,8 +9,8 @@
 
 TestSuite(name_stop, .init = start, .fini = stop, .timeout = 30);
 
-/* As a minder does: sleeps until there is an event. */
-static void *minder(void *context)
+/* Plays a name's guard, which sleeps until it is asked to stop. */
+static void *guard(void *context)
 {
 	struct paxshm_event event = PAXSHM_INIT(event);
 	struct pollfd p = { .fd = paxshm_fd(theirs), .events = POLLIN };
@@ -47,7 +47,7 @@ Test(name_stop, holder_is_told_and_the_call_waits_until_it_has_ended)
 	pthread_t thread;
 	void *rc;
 
-	cr_assert_eq(pthread_create(&thread, NULL, minder, run()), 0);
+	cr_assert_eq(pthread_create(&thread, NULL, guard, run()), 0);
 	cr_expect_eq(paxshm_stop(ours, "n", 1, 0, 0), 0);
 	cr_expect_eq(paxshm_alive(ours, "n", 1), 0);
 	pthread_join(thread, &rc);
@@ -89,8 +89,8 @@ Test(name_stop, nobody_to_stop)
 	cr_expect_eq(paxshm_stop(ours, "n", 1, 2, 0), -EINVAL);
 }
 
-/* The answer to paxshm_adopt() comes through the same socket as the word that wakes a minder. */
-Test(name_stop, a_minder_that_adopts_a_process_meanwhile_is_woken_all_the_same)
+/* The answer to paxshm_adopt() uses the same socket as the guard's wake-up, and must not swallow that wake-up. */
+Test(name_stop, a_guard_that_adopts_a_process_meanwhile_is_woken_all_the_same)
 {
 	struct paxshm_event event = PAXSHM_INIT(event);
 	struct pollfd p = { .fd = paxshm_fd(theirs), .events = POLLIN };
@@ -107,7 +107,7 @@ Test(name_stop, a_minder_that_adopts_a_process_meanwhile_is_woken_all_the_same)
 	close(self);
 }
 
-/* The next event of their session about a name that is to be stopped: its flags; -1: none. */
+/* Returns the flags of the next PAXSHM_EVENT_WANTED of session `theirs`, or -1 if there is none. */
 static int wanted(void)
 {
 	struct paxshm_event event = PAXSHM_INIT(event);

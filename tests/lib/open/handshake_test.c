@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* handshake: what a program is told that has too little left for a session; and that its attempts cost the others none. */
+/* Tests of a program that lacks the descriptors or the memory for a session: it learns why, and uses up no slot. */
 #include "tests/tools/paxshmd/keeper_rig.h"
 
 #include <fcntl.h>
@@ -70,7 +70,7 @@ Test(handshake, out_of_descriptors)
 	cr_assert_eq(paxshm_close(watch), 0);
 }
 
-#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__) /* whose shadows need more than any limit */
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__) /* their shadow memory exceeds any limit */
 static unsigned long mapped(void)
 {
 	unsigned long pages = 0;

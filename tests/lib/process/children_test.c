@@ -25,7 +25,7 @@ static void see(pid_t child, void *context)
 	seen->sum += child;
 }
 
-/* It lives until this process closes the socket, at the latest. */
+/* Starts a child, which exits when this process closes their socket. */
 static pid_t start_child(void)
 {
 	int fd;
@@ -67,7 +67,7 @@ Test(children, a_signal_reaches_children_and_no_grandchild)
 	if (child == 0) {
 		grandchild = fork_child(FORK_SURVIVES);
 		if (grandchild) {
-			signal(SIGUSR1, SIG_IGN); /* else its death would make the grandchild a child */
+			signal(SIGUSR1, SIG_IGN); /* if the child died, the test would adopt the grandchild */
 			(void)!write(fd, &grandchild, sizeof(grandchild));
 		}
 		_exit((int)read(fd, &(char){ 0 }, 1));

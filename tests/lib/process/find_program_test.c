@@ -46,7 +46,7 @@ Test(find_program, a_variable_without_a_slash_names_a_file_in_path_or_here)
 	cr_assert_str_eq(find_own_program("paxctl", NULL, room), "./sh");
 }
 
-/* This suite's own file plays the program that was installed beside it. */
+/* The suite's own executable plays a program that is installed in the same directory. */
 Test(find_program, an_installed_program_comes_before_path)
 {
 	char own[PATH_MAX];

@@ -54,7 +54,7 @@ Test(spawn, descriptors_get_their_numbers)
 
 Test(spawn, descriptor_3_may_have_its_number_already)
 {
-	int saved = dup(3); /* it may be the test runner's */
+	int saved = dup(3); /* the test runner may be using descriptor 3 */
 
 	cr_assert_eq(dup3(STDERR_FILENO, 3, O_CLOEXEC), 3);
 	bool has_it = succeeds((struct spawn){ .fd3 = 3, .closes_others = true }, "[ -e /proc/self/fd/3 ]");

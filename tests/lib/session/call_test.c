@@ -33,7 +33,7 @@ struct acquirer {
 	pthread_t thread;
 	paxshm_lock_handle *lock;
 	uint64_t ms;
-	bool release; /* as soon as it has it */
+	bool release; /* the thread releases the lock as soon as it has it */
 	int rc;
 };
 
@@ -71,7 +71,7 @@ static int acquirer_end(struct acquirer *a)
 
 #define FOREVER UINT64_MAX
 
-/* No call is under way, and none that was given up has left anything. */
+/* Asserts that the session has no call in progress, and that abandoned calls have left nothing behind. */
 static void assert_settled(paxshm_session *s)
 {
 	pthread_mutex_lock(&s->mutex);
@@ -93,7 +93,7 @@ Test(call, waiter_sleeps_until_the_grant)
 	testbed_hold("k");
 	acquirer_start(&a, session, "k", FOREVER);
 	testbed_until_waiting("k", 1);
-	/* It gives up spinning and says so in the bell. */
+	/* The waiter stops spinning, and sets the lowest bit of its futex word before it sleeps. */
 	while (!(atom_load_acquire(&testbed.sessions[1].rings->bell[0]) & 1))
 		usleep(500);
 	testbed_free("k");
@@ -214,7 +214,7 @@ Test(call, grant_that_came_before_the_deadlines_cancel_counts)
 
 /* ---- an agent that is silent ---- */
 
-/* Leaves the session with one acquire of "k" given up, its request and its cancel in the ring. */
+/* Returns a session that has abandoned an acquire of "k". The request and its cancellation are still in the ring. */
 static paxshm_session *given_up(paxshm_lock_handle **ret_owned)
 {
 	paxshm_session *s = testbed_open(20);
@@ -236,7 +236,7 @@ Test(call, silent_agent_ends_a_withdrawn_acquire_as_not_connected)
 	paxshm_close(s);
 }
 
-/* As the agent does with each step. */
+/* Sets the time of the agent's last step, by which the library judges whether the agent still runs. */
 static void step_at(uint64_t ns)
 {
 	atom_store_relaxed(&testbed.tables->clock_ns, ns);
@@ -348,7 +348,7 @@ Test(call, late_grant_of_a_given_up_acquire_is_released)
 	paxshm_lock_handle *owned;
 	paxshm_session *s = given_up(&owned);
 
-	testbed_pause(false); /* "k" is free: granted before its cancel is read */
+	testbed_pause(false); /* the agent grants the free "k" before it reads the cancellation */
 	testbed_until(&testbed.cancels, 1);
 	cr_expect_eq(testbed_owner("k"), 2);
 	cr_expect_eq(paxshm_lock_release(owned), 0, "by itself it neither hands in nor waits");
@@ -392,10 +392,10 @@ Test(call, deadline_passes_while_the_ring_is_full)
 		cr_expect_eq(acquirer_end(&a[i]), -ECANCELED);
 }
 
-/* A session whose ring was full when a deadline passed: the acquire of "j" in slot CROWD is given up and
- * its CANCEL not sent; the others wait for "k". */
-enum { CROWD = RING_REQUESTS - CLOSE_PLACES - 1 };
-static struct acquirer crowd[CROWD];
+/* given_up_unsent() returns a session whose ring was full when a deadline passed. Its acquire of "j" in call slot
+ * BLOCKED is abandoned, but the cancellation is not sent. The calls in the lower slots wait for "k". */
+enum { BLOCKED = RING_REQUESTS - CLOSE_PLACES - 1 };
+static struct acquirer blocked[BLOCKED];
 
 static paxshm_session *given_up_unsent(void)
 {
@@ -404,20 +404,20 @@ static paxshm_session *given_up_unsent(void)
 	testbed_hold("k");
 	testbed_hold("j");
 	testbed_pause(true);
-	for (int i = 0; i < CROWD; i++)
-		acquirer_start(&crowd[i], s, "k", FOREVER);
-	while (atom_load_acquire(&testbed.sessions[2].rings->request_tail) < CROWD)
+	for (int i = 0; i < BLOCKED; i++)
+		acquirer_start(&blocked[i], s, "k", FOREVER);
+	while (atom_load_acquire(&testbed.sessions[2].rings->request_tail) < BLOCKED)
 		usleep(500);
 	cr_assert_eq(acquire_within(handle(s, "j"), 10), -ENOTCONN);
 	s->agent_timeout_ns = 10 * NS_PER_S;
 	return s;
 }
 
-static void crowd_end(paxshm_session *s)
+static void blocked_end(paxshm_session *s)
 {
 	paxshm_cancel(s);
-	for (int i = 0; i < CROWD; i++)
-		acquirer_end(&crowd[i]);
+	for (int i = 0; i < BLOCKED; i++)
+		acquirer_end(&blocked[i]);
 }
 
 Test(call, cancel_that_found_no_room_is_sent_later)
@@ -425,13 +425,13 @@ Test(call, cancel_that_found_no_room_is_sent_later)
 	paxshm_session *s = given_up_unsent();
 
 	testbed_pause(false);
-	testbed_until_waiting("k", CROWD);
-	(void)acquire_within(handle(s, "any"), FOREVER); /* any call pays what is owed, and may be answered in time */
+	testbed_until_waiting("k", BLOCKED);
+	(void)acquire_within(handle(s, "any"), FOREVER); /* any call sends the pending cancellation; it may time out */
 	testbed_until(&testbed.cancels, 1);
-	cr_expect_eq(TESTBED_SAW(last_cancel.cancelled_call), CROWD);
+	cr_expect_eq(TESTBED_SAW(last_cancel.cancelled_call), BLOCKED);
 	cr_expect_eq(TESTBED_SAW(last_cancel.reason), -ETIMEDOUT);
 	cr_expect_eq(acquire_within(handle(s, "next"), FOREVER), 0);
-	crowd_end(s);
+	blocked_end(s);
 	assert_settled(s);
 	paxshm_close(s);
 }
@@ -440,16 +440,16 @@ Test(call, late_grant_makes_an_unsent_cancel_needless)
 {
 	paxshm_session *s = given_up_unsent();
 
-	testbed_free("j"); /* it is granted as soon as it is asked for */
+	testbed_free("j"); /* the agent will grant "j" as soon as it reads the request */
 	testbed_pause(false);
-	testbed_until_waiting("k", CROWD);
-	crowd_end(s); /* hands in and waits: takes the grant, gives it back */
+	testbed_until_waiting("k", BLOCKED);
+	blocked_end(s); /* these calls find the abandoned grant, and release it */
 	cr_expect_eq(testbed_owner("j"), 0);
 	assert_settled(s);
 	paxshm_close(s);
 }
 
-/* ---- nonsense ---- */
+/* ---- invalid answers ---- */
 
 Test(call, answers_that_nobody_asked_for_are_passed_over)
 {
@@ -482,7 +482,7 @@ Test(call, bell_without_an_answer_is_slept_over)
 
 /* ---- closing ---- */
 
-/* Abandons questions to a paused agent until the call slots or the ring are used up. */
+/* Abandons `n` calls to a paused agent, to use up the call slots or the ring. */
 static void abandon_calls(paxshm_session *s, unsigned n)
 {
 	struct ring_request request = { .op = REQUEST_LEAD, .host = BETA };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* descriptor: the library leaves a number alone that has become the program's. */
+/* Tests of programs that close or reuse the library's descriptors. The library must then leave those numbers alone. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <fcntl.h>
@@ -69,7 +69,7 @@ Test(descriptor, a_socket_of_the_program_is_not_written_read_or_closed)
 Test(descriptor, locks_are_reported_lost_and_are_released_by_close)
 {
 	struct paxshm_event event;
-	/* the testbed reads the rings only after a doorbell, which needs the socket */
+	/* The test keeps a copy of the socket, because the testbed reads the rings only after a doorbell on it. */
 	int kept = dup(session->socket);
 
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
@@ -81,7 +81,7 @@ Test(descriptor, locks_are_reported_lost_and_are_released_by_close)
 	cr_expect_eq(paxshm_unlock(session, "k"), -ESTALE);
 	cr_expect_neq(testbed_owner("k"), 0);
 	cr_expect_eq(paxshm_close(session), 0);
-	cr_assert_eq(write(kept, &(char){ SOCKET_RING }, 1), 1); /* the real agent wakes by itself */
+	cr_assert_eq(write(kept, &(char){ SOCKET_RING }, 1), 1); /* a real agent would need no doorbell */
 	testbed_until(&testbed.closes, 1);
 	cr_expect_eq(testbed_owner("k"), 0);
 }
@@ -131,7 +131,7 @@ Test(descriptor, none_takes_the_number_of_a_closed_standard_stream)
 	replace(STDIN_FILENO, pair[0]);
 	cr_expect_gt(descriptor_above_stdio(STDIN_FILENO), STDERR_FILENO);
 	cr_expect_not(is_open(STDIN_FILENO));
-	session = open_with_all_descriptors(); /* its socket is the first descriptor that is made */
+	session = open_with_all_descriptors(); /* the session's socket would get descriptor 0 */
 	cr_expect_gt(session->socket, STDERR_FILENO);
 	cr_expect_eq(paxshm_lock(session, "k"), 0);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease: what a program that asks is told of its host's lease. The agent never helps. */
+/* Tests of what the library's calls report about the host's lease. They check it without the agent. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -13,7 +13,7 @@
 #include "tests/lib/one_session.h"
 #include "tests/shm/step.h"
 
-#define LIFE testbed.incarnation
+#define INCARNATION testbed.incarnation
 
 TestSuite(lease, .init = start_session, .fini = stop_session, .timeout = 60);
 
@@ -41,8 +41,8 @@ Test(lease, nobody_else_can_own_it_until_the_deadline)
 	cr_expect_eq(paxshm_lock_check(l), 0, "renewed: it was ours all the time");
 }
 
-/* Suspended for an hour: CLOCK_MONOTONIC has not moved, and stands an hour further behind CLOCK_REALTIME. */
-Test(lease, trap_12_the_clock_goes_on_while_the_machine_is_suspended)
+/* The machine is suspended for an hour. CLOCK_MONOTONIC does not advance, but the lease must end all the same. */
+Test(lease, the_clock_goes_on_while_the_machine_is_suspended)
 {
 	paxshm_lock_handle *l = acquired("k");
 
@@ -61,12 +61,12 @@ Test(lease, trap_12_the_clock_goes_on_while_the_machine_is_suspended)
 	cr_expect_eq(paxshm_lock_check(l), 0);
 }
 
-/* Near the end the exact clock decides, and the margin is a quarter of the lease. */
+/* In the last quarter of a lease, the library must read the exact CLOCK_BOOTTIME and not the coarse clocks. */
 Test(lease, the_margin_is_a_quarter_of_the_lease_and_within_it_the_exact_clock_is_asked)
 {
 	paxshm_lock_handle *l = acquired("k");
 
-	testbed_lease(600 * NS_PER_S); /* of an hour */
+	testbed_lease(600 * NS_PER_S); /* ten minutes are left of a lease of an hour */
 	cr_expect_eq(paxshm_lock_check(l), 0);
 	cr_expect_eq(paxshm_lock_release(l), 0);
 	cr_expect_eq(paxshm_lock_acquire(l, NULL, NULL), 0);
@@ -76,8 +76,8 @@ Test(lease, the_margin_is_a_quarter_of_the_lease_and_within_it_the_exact_clock_i
 	cr_expect_eq(paxshm_lock_check(l), 0, "no more within it");
 }
 
-/* Each word as the agent stores it, one by one, from a life to the next and into its own suspension. */
-Test(lease, trap_30_a_lease_of_the_next_life_revives_nothing)
+/* The test repeats the agent's stores one by one, from one incarnation to the next. The old lock must stay invalid. */
+Test(lease, a_lease_of_the_next_life_revives_nothing)
 {
 	uint64_t *deadline_ns = &testbed.tables->deadline_ns, *incarnation = &testbed.tables->incarnation;
 	paxshm_lock_handle *l = acquired("k");
@@ -90,7 +90,7 @@ Test(lease, trap_30_a_lease_of_the_next_life_revives_nothing)
 	cr_expect_eq(paxshm_lock_check(l), -ENETUNREACH);
 	atom_store_release(incarnation, 0ull);
 	cr_expect_eq(paxshm_lock_check(l), -ESTALE);
-	atom_store_release(incarnation, LIFE + 1);
+	atom_store_release(incarnation, INCARNATION + 1);
 	cr_expect_eq(paxshm_lock_check(l), -ESTALE);
 	testbed_lease(3600 * NS_PER_S);
 	cr_expect_eq(paxshm_lock_check(l), -ESTALE);
@@ -106,13 +106,13 @@ Test(lease, trap_30_a_lease_of_the_next_life_revives_nothing)
 static unsigned long switch_at;
 static int looked;
 
-static void look_at_life(void)
+static void check_incarnation(void)
 {
-	looked = lease_state(session, LIFE);
+	looked = lease_state(session, INCARNATION);
 }
 
-/* The agent's stores, all of them between two instructions of whoever looks. */
-static void begin_next_life(unsigned long n)
+/* Begins the next incarnation at instruction `switch_at` of a lease check: all the agent's stores happen there. */
+static void begin_next_incarnation(unsigned long n)
 {
 	if (n != switch_at)
 		return;
@@ -120,22 +120,22 @@ static void begin_next_life(unsigned long n)
 	atom_store_release(&testbed.tables->deadline_boot_ns, 0ull);
 	atom_store_release(&testbed.tables->deadline_ns, 0ull);
 	atom_store_release(&testbed.tables->incarnation, 0ull);
-	atom_store_release(&testbed.tables->incarnation, LIFE + 1);
+	atom_store_release(&testbed.tables->incarnation, INCARNATION + 1);
 	atom_store_release(&testbed.tables->deadline_boot_ns, NEVER);
 	atom_store_release(&testbed.tables->deadline_ns, NEVER);
 }
 
-/* A life that was suspended before the look began has no lease at any time of it. */
-Test(lease, trap_30_wherever_the_next_life_begins_within_a_look)
+/* A check of a suspended incarnation must fail, at whichever of its instructions the next incarnation begins. */
+Test(lease, wherever_the_next_life_begins_within_a_look)
 {
 	bool within = true, unreachable = false, stale = false;
 
-	look_at_life();
+	check_incarnation();
 	for (switch_at = 0; within; switch_at++) {
-		atom_store_release(&testbed.tables->incarnation, LIFE);
+		atom_store_release(&testbed.tables->incarnation, INCARNATION);
 		testbed_lease(0);
-		step_through(look_at_life, begin_next_life);
-		within = atom_load_acquire(&testbed.tables->incarnation) != LIFE;
+		step_through(check_incarnation, begin_next_incarnation);
+		within = atom_load_acquire(&testbed.tables->incarnation) != INCARNATION;
 		cr_assert_neq(looked, 0, "at instruction %lu", switch_at);
 		unreachable |= looked == -ENETUNREACH;
 		stale |= looked == -ESTALE;
@@ -183,7 +183,7 @@ static bool caller_sleeps(void)
 	return id && process_stat(id, &stat) && stat.state == 'S';
 }
 
-/* Returns when the call sleeps, or has returned. */
+/* Starts `call` in a thread, and waits until the call sleeps or has returned. */
 static void call_in_thread(int (*call)(void))
 {
 	memset(&caller, 0, sizeof(caller));
@@ -315,7 +315,7 @@ Test(lease, a_release_waits_for_hosts_that_continue_more_than_a_lease_later)
 	held = acquired("k");
 	call_after_pause(release);
 	testbed_cut_off();
-	usleep(20000); /* the release sees that */
+	usleep(20000); /* the release gets time to notice the lost quorum */
 	testbed_lease(NEVER);
 	cr_expect_eq(result_of_call(), 0);
 }
@@ -330,15 +330,15 @@ Test(lease, after_a_wait_in_vain_no_call_waits_for_the_same_lease)
 	cr_expect_eq(release(), -ENETUNREACH);
 	session->pause_patience_ns = NEVER;
 	cr_expect_eq(release(), -ENETUNREACH);
-	testbed_lease(1); /* it is renewed, and ends in another pause */
+	testbed_lease(1); /* the lease is renewed, and ends in another pause */
 	call_in_thread(release);
 	testbed_lease(NEVER);
 	cr_expect_eq(result_of_call(), 0);
 }
 
-/* ---- in a pool, which has stalled ---- */
+/* ---- in a pool that has stalled ---- */
 
-#define LONG_NS (1000000000 * NS_PER_S) /* the testbed's lease has ended when the machine booted */
+#define LONG_NS (1000000000 * NS_PER_S) /* a patience that outlasts the uptime: the testbed's lease ends at boot */
 
 static void call_in_stall(int (*call)(void), uint64_t patience_ns)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* obstacle: paxshm_obstacle() names what keeps a session from getting locks. */
+/* Tests of paxshm_obstacle(), which names what keeps a session from getting locks. */
 #include <criterion/criterion.h>
 #include <unistd.h>
 

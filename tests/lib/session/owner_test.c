@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* owner: row, gate, session row; and paxshm_look(), paxshm_next_lock() and paxshm_holder(), which tell what it
- * finds. */
+/* Tests of how the library finds a lock's holder from the lock table, the gate and the session table, and of
+ * paxshm_look(), paxshm_next_lock() and paxshm_holder(), which report it. */
 #include <pthread.h>
 
 #include "lib/session/owner.h"
@@ -104,7 +104,7 @@ Test(owner, look_counts_who_waits_here_whichever_host_has_the_lock)
 	plain_open(host);
 	plain_take(host, 2, 1);
 	plain_claim(host, 3, CLAIM_SHOWN_WAITS, LOCK_MODE_PR, 1);
-	cr_assert_eq(gate_close(&host->gates, PLAIN_GATE), GATE_WAITS); /* the agent wants it for that claim */
+	cr_assert_eq(gate_close(&host->gates, PLAIN_GATE), GATE_WAITS); /* the agent wants the gate for that claim */
 	look();
 	cr_expect_eq(info.waiters, 1, "through the agent");
 	plain_join(host, 4, 1);
@@ -134,7 +134,7 @@ Test(owner, lock_that_is_wanted_back_says_so)
 	cr_expect_eq(info.owner.pid, 102);
 }
 
-/* The agent has the gate: it has just closed it, or is about to open it. */
+/* The agent owns a gate that it has just closed or is about to open. Only the host is then reported as the holder. */
 Test(owner, gate_of_the_agent_tells_of_no_process)
 {
 	plain_open(host);
@@ -149,7 +149,7 @@ Test(owner, gate_of_the_agent_tells_of_no_process)
 	cr_expect_eq(info.flags, PAXSHM_RECALLED);
 }
 
-/* The release is proposed: the row says still that the lock is ours, the terms not any more. */
+/* The host has proposed a release: the lock table still names this host, but the gate's terms no longer match. */
 Test(owner, terms_of_another_delegation_are_not_the_rows)
 {
 	plain_open(host);
@@ -228,7 +228,7 @@ Test(owner, name_of_a_program_ends)
 
 static bool enough;
 
-/* Session 2 ends and begins again between any two acquisitions, each time as another process. */
+/* Acquires and releases the gate in a loop as session 2, which belongs to another process each time. */
 static void *come_and_go(void *with)
 {
 	struct session_row *row = tables_session(host->tables, 2);
@@ -248,7 +248,7 @@ static bool who_is_torn(void)
 
 Test(owner, process_belongs_to_the_acquisition_that_was_seen)
 {
-	/* A busy machine may run the two by turns for long, and then nothing changes under a look. */
+	/* On a busy machine the two threads may seldom run at once, so the test allows 20 s more to see a race. */
 	uint64_t until_ns = sys_now_ns() + NS_PER_S, timeout_ns = until_ns + 20 * NS_PER_S;
 	unsigned known = 0, told = 0, moved = 0, torn = 0;
 	pthread_t thread;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* duplicate_host: a clone does not take the link of a running host, and a rebooted host gets its own. */
+/* Tests of two hosts with one id: a clone cannot take over a running host's link, but a rebooted host gets a link. */
 #include <unistd.h>
 
 #include "tests/net/link_node.h"
@@ -8,7 +8,7 @@
 
 static uint64_t registered_nonce;
 static unsigned probes;
-static int first; /* the linked host, a bare socket; node_b is the newcomer with the same id */
+static int first; /* the socket that plays the linked host; node_b is a newcomer with the same id */
 
 static bool is_registered(void *context, const struct wire_hello *hello)
 {
@@ -24,7 +24,7 @@ static void probe(void *context, uint16_t host)
 	cr_expect_eq(links_send(n->links, host, a_frame, make_frame(8, 1)), 0);
 }
 
-/* The clock of node_a stands still, so a contest ends by time only when the test says so. */
+/* The clock of node_a is stopped, so the contest of the two hosts times out only when a test advances it. */
 static void begin(void)
 {
 	node_a.config.is_registered = is_registered;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* framing: encrypted links carry frames. */
+/* Tests of frames on encrypted links. */
 #define _GNU_SOURCE
 #include <sys/socket.h>
 #include <unistd.h>

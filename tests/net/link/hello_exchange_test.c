@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hello_exchange: hosts whose settings differ say which, to each other and in both logs. */
+/* Tests of hosts with different cluster settings: they exchange those settings, and both report the differences. */
 #define _GNU_SOURCE
 #include <unistd.h>
 
@@ -19,7 +19,7 @@ Test(hello_exchange, all_that_differs_is_named_and_nothing_else)
 	char text[512], little[16];
 
 	cr_expect_eq(link_settings_differ(&settings, &other, text, sizeof(text)), LINK_SETTINGS_DIFFER, "nothing that can be named");
-	other.agreed = 0; /* is no setting */
+	other.agreed = 0; /* this field and the next are not settings, and must not be named */
 	other.serves = false;
 	other.voters[2] = 4;
 	other.leader_lease_ns = 300 * NS_PER_MS;
@@ -72,7 +72,7 @@ EACH_ENGINE(a_host_that_is_not_known_is_told_what_differs_too)
 	end_nodes();
 }
 
-/* It reads our hello and closes, or its own is all that it says. */
+/* The peer sends a hello but not its settings. In round 0 it then closes the connection; in round 1 it stays silent. */
 EACH_ENGINE(an_agent_that_cannot_say_what_differs_is_refused_all_the_same)
 {
 	struct wire_hello hello = good_hello();

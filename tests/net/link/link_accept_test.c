@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* link_accept: however many connect and say nothing, or little, a host that says who it is gets in. */
+/* Tests of accepting: a host with a valid hello gets its link, however many other connections are silent or slow. */
 #define _GNU_SOURCE
 #include <poll.h>
 #include <sys/resource.h>
@@ -60,7 +60,7 @@ EACH_ENGINE(who_says_nothing_is_not_even_accepted)
 	end_nodes();
 }
 
-/* They have time to say more before they must make room; meanwhile nobody else gets in. */
+/* Stalled connections fill all pending slots. They keep them for `patience_ms`; then a valid host gets its link. */
 static void expect_room(const char *word, size_t len, unsigned patience_ms)
 {
 	struct wire_hello hello = good_hello();
@@ -135,9 +135,9 @@ EACH_ENGINE(a_crowd_of_hosts_gets_in)
 	end_nodes();
 }
 
-/* ---- a crowd of handshakes ---- */
+/* ---- many handshakes at once ---- */
 
-/* A host that makes one handshake, as slowly as the test likes. */
+/* A host that makes one TLS handshake, at the pace that the test sets. */
 struct caller {
 	int fd;
 	uint16_t host;
@@ -179,7 +179,7 @@ static void caller_finish(struct caller *c)
 	tls_context_close(c->context);
 }
 
-/* More hosts than places. The voter's first turn takes two seconds; then ten hosts a second finish. */
+/* More hosts connect than there are pending slots. The voter first pauses for 2 s; then ten hosts a second finish. */
 Test(link_accept, each_host_of_a_slow_crowd_needs_one_handshake)
 {
 	enum { HOSTS = LINK_PENDING_MAX + 20 };
@@ -210,7 +210,7 @@ Test(link_accept, each_host_of_a_slow_crowd_needs_one_handshake)
 	end_nodes();
 }
 
-/* Host 2 has dialled host 1, whose agent does not get to its listener. */
+/* Host 2 dials host 1, whose agent is too busy to accept the connection. */
 static void dial_busy_host(int engine)
 {
 	give_key(&node_a, 'k', false);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* link_dial: two hosts find each other whichever of them can connect, and keep one connection when both do. */
+/* Tests of dialling: two hosts link if either can reach the other, and keep one connection if both connect. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -11,8 +11,8 @@
 
 #define EACH_ENGINE(test) EACH_ENGINE_OF(link_dial, test)
 
-/* b dials a, as ever, and a knocks at b's. */
-static void prepare_knocking(uint32_t first_reverse_ms)
+/* node_b dials node_a as usual, and node_a makes reverse connections to node_b. */
+static void prepare_reverse(uint32_t first_reverse_ms)
 {
 	prepare_both();
 	set_address(&node_a.peers[0], &node_b.address);
@@ -35,7 +35,7 @@ static bool both_up(void)
 	return links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1);
 }
 
-/* ---- when ---- */
+/* ---- when a host dials ---- */
 
 Test(link_dial, who_only_knocks_is_patient)
 {
@@ -75,7 +75,7 @@ Test(link_dial, who_is_eager_knocks_as_soon_as_another_dials)
 	cr_expect_eq(d.at_ns, 1000 + NS_PER_S, "the other side dials after all");
 }
 
-/* A voter that was away for long connects, gets its vote back at once, and connects anew to say so. */
+/* A short link resets the back-off: a voter that returns gets its vote back, and reconnects at once to say so. */
 Test(link_dial, who_was_there_for_a_moment_is_dialled_soon)
 {
 	struct link_peer peer = { .dial = true, .addresses = { { .v4 = { .sin_family = AF_INET } } } };
@@ -102,15 +102,15 @@ Test(link_dial, nobody_is_dialled_who_is_nowhere_or_dials_us)
 	cr_expect_eq(d.at_ns, NEVER);
 }
 
-/* ---- who connects ---- */
+/* ---- which host connects ---- */
 
 EACH_ENGINE(who_waits_in_vain_connects_itself)
 {
 	struct sockaddr_in closed;
 
-	prepare_knocking(0);
+	prepare_reverse(0);
 	bind_somewhere(&closed);
-	set_address(&node_b.peers[0], &closed); /* it cannot reach us */
+	set_address(&node_b.peers[0], &closed); /* node_b cannot reach node_a */
 	begin_both(*engine);
 	TURN_NODES_UNTIL(both_up());
 	cr_expect_eq(count_unusual(&node_a), 0);
@@ -121,7 +121,7 @@ EACH_ENGINE(who_waits_in_vain_connects_itself)
 
 EACH_ENGINE(who_is_connected_to_does_not_knock)
 {
-	prepare_knocking(200);
+	prepare_reverse(200);
 	begin_both(*engine);
 	TURN_NODES_UNTIL(both_up());
 	node_a.skew_ns = 10 * NS_PER_S;
@@ -130,14 +130,14 @@ EACH_ENGINE(who_is_connected_to_does_not_knock)
 	end_nodes();
 }
 
-/* Whichever hello is read first: both keep the same connection, and nobody is told of the other one. */
+/* Whichever hello is read first, both hosts keep the same connection, and neither reports the other connection. */
 EACH_ENGINE(connections_that_cross_become_one)
 {
 	for (unsigned turn = 0; turn < 40; turn++) {
 		node_a.n_told = node_b.n_told = 0;
-		prepare_knocking(0);
+		prepare_reverse(0);
 		begin_both(*engine);
-		/* One side runs ahead, further each time. */
+		/* One host runs ahead of the other, by more steps in each round. */
 		for (unsigned i = 0; i < turn % 8; i++)
 			turn_node(turn & 8 ? &node_a : &node_b, 0);
 		TURN_NODES_UNTIL(both_up());
@@ -152,10 +152,10 @@ EACH_ENGINE(connections_that_cross_become_one)
 	}
 }
 
-/* Neither dials, so each takes the other's connection and closes its own. Both clocks go in step. */
+/* Both hosts connect in reverse at the same instant, so each accepts the other's connection and closes its own. */
 Test(link_dial, eager_knocks_that_cross_do_not_cross_again)
 {
-	prepare_knocking(0);
+	prepare_reverse(0);
 	node_b.peers[0].dial = false;
 	node_a.peers[0].eager = node_b.peers[0].eager = node_b.peers[0].reverse = true;
 	begin_both(EPOLL);
@@ -171,7 +171,7 @@ Test(link_dial, eager_knocks_that_cross_do_not_cross_again)
 	end_nodes();
 }
 
-/* The other side dials too, and we refuse that. Answers our connection, whose hello it has read. */
+/* node_a and its peer dial each other, and node_a refuses the peer. Returns the peer's end of node_a's connection. */
 static int refuse_each_other(int listener)
 {
 	struct wire_hello hello = good_hello();
@@ -185,7 +185,7 @@ static int refuse_each_other(int listener)
 	return ours;
 }
 
-/* One file makes an observer a voter, the other one does not yet. The clock stands still between the steps. */
+/* Both hosts dial, as when only one's configuration has made an observer a voter. The test advances the clock. */
 Test(link_dial, of_two_that_dial_and_refuse_each_other_the_smaller_id_goes_first_each_time)
 {
 	struct wire_hello refusal = good_hello();
@@ -223,7 +223,7 @@ Test(link_dial, and_the_other_one_waits_for_that)
 
 EACH_ENGINE(knocks_in_vain_are_no_news_and_go_on)
 {
-	prepare_knocking(0);
+	prepare_reverse(0);
 	bind_somewhere(&node_a.peers[0].addresses[0].v4);
 	begin_node(&node_a, *engine);
 	for (unsigned i = 1; i <= 3; i++) {
@@ -235,13 +235,13 @@ EACH_ENGINE(knocks_in_vain_are_no_news_and_go_on)
 	end_nodes();
 }
 
-/* An agent that knows no knocking refuses who it dials itself, and says a line in its log each time. */
+/* An older agent refuses a reverse connection, and logs a line each time. So node_a must not try again soon. */
 EACH_ENGINE(an_agent_that_knows_no_knocking_is_let_alone)
 {
 	struct wire_hello hello = good_hello();
 	int fd;
 
-	prepare_knocking(0);
+	prepare_reverse(0);
 	begin_node(&node_a, *engine);
 	turn_node(&node_a, 1);
 	fd = accept(node_b.config.listen_fd, NULL, NULL);
@@ -257,7 +257,7 @@ EACH_ENGINE(an_agent_that_knows_no_knocking_is_let_alone)
 	cr_assert_eq(fcntl(node_b.config.listen_fd, F_SETFL, O_NONBLOCK), 0);
 	cr_expect_lt(accept(node_b.config.listen_fd, NULL, NULL), 0, "for a while");
 
-	/* It connects to us as ever. */
+	/* The older agent can still dial node_a as usual. */
 	fd = connect_bare(&node_a);
 	hello.to = 1;
 	write_hello(fd, &hello);
@@ -265,7 +265,7 @@ EACH_ENGINE(an_agent_that_knows_no_knocking_is_let_alone)
 	end_nodes();
 }
 
-/* ---- where to ---- */
+/* ---- which address a host dials ---- */
 
 EACH_ENGINE(all_addresses_of_a_host_are_tried)
 {
@@ -280,7 +280,7 @@ EACH_ENGINE(all_addresses_of_a_host_are_tried)
 	TURN_NODES_UNTIL(both_up());
 	cr_expect_eq(count_told(&node_b, LINK_REFUSED), 2);
 
-	/* The one that was good is the first to be tried again. */
+	/* After a lost link, node_b first tries the address that worked. */
 	links_drop(node_a.links, 2, "for a test");
 	TURN_NODES_UNTIL(count_told(&node_b, LINK_UP) == 2);
 	cr_expect_eq(count_told(&node_b, LINK_REFUSED), 2);
@@ -292,7 +292,7 @@ EACH_ENGINE(a_host_that_moved_is_found)
 	union address addresses[ADDRESSES_MAX] = { 0 };
 
 	prepare_both();
-	memset(node_b.peers[0].addresses, 0, sizeof(node_b.peers[0].addresses)); /* nobody knows yet where it is */
+	memset(node_b.peers[0].addresses, 0, sizeof(node_b.peers[0].addresses)); /* no address is known yet */
 	begin_both(*engine);
 	settle_nodes();
 	cr_expect_eq(links_tick(node_b.links, node_now_ns(&node_b)), NEVER);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* link_encryption: links of hosts with a key are encrypted, and a host that does not fit is told what to do. */
+/* Tests of encryption: hosts with a key link through TLS, and a refusal because of a key says what to do. */
 #define _GNU_SOURCE
 #include <openssl/ssl.h>
 #include <poll.h>
@@ -21,7 +21,7 @@ static unsigned count_unusual(const struct node *n)
 	return found;
 }
 
-/* ---- who does not fit ---- */
+/* ---- hosts that are refused ---- */
 
 EACH_ENGINE(both_sides_say_that_the_keys_differ)
 {
@@ -54,7 +54,7 @@ EACH_ENGINE(a_host_without_a_key_that_is_dialled_is_told_to_get_it)
 	give_key(&node_b, 'k', false);
 	begin_both(*engine);
 	TURN_NODES_UNTIL(count_told(&node_b, LINK_REFUSED));
-	EXPECT_REASON(&node_b, LINK_REFUSED, "closed the connection"); /* as one that is just killed does */
+	EXPECT_REASON(&node_b, LINK_REFUSED, "closed the connection"); /* at first this looks like a killed peer */
 	TURN_NODES_UNTIL(count_told(&node_b, LINK_REFUSED) > 1);
 	EXPECT_REASON(&node_a, LINK_REFUSED, "copy the peer's key file to this host");
 	EXPECT_REASON(&node_b, LINK_REFUSED, "copy this host's key file there");
@@ -110,7 +110,7 @@ EACH_ENGINE(a_handshake_that_stops_half_way_ends)
 
 	give_key(&node_a, 'k', false);
 	begin_node(&node_a, *engine);
-	for (ssize_t part = len; part > 0; part -= len / 2) { /* all of it, and some */
+	for (ssize_t part = len; part > 0; part -= len / 2) { /* send the whole hello, then parts of it */
 		fd = connect_bare(&node_a);
 		write_all(fd, hello, (size_t)part);
 		for (int i = 0; i < 4; i++)
@@ -148,7 +148,7 @@ static int offer_key(SSL *tls, const EVP_MD *digest, const unsigned char **ret_i
 	       SSL_SESSION_set_protocol_version(*ret, TLS1_3_VERSION);
 }
 
-/* A post-quantum key share makes a first record of 1,518 bytes. Names of protocols do the same with every version. */
+/* A post-quantum key share makes the first TLS record 1,518 bytes long. The test gets there with protocol names. */
 Test(link_encryption, a_long_first_record_is_accepted)
 {
 	static const size_t paddings[] = { 1520, 14000 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* link_peers: who is not in the configuration is asked for each time, and links like any other. */
+/* Tests of hosts that the configuration does not list: a callback admits each connection, which then links as usual. */
 #include "tests/net/link_node.h"
 
 #define EACH_ENGINE(test) EACH_ENGINE_OF(link_peers, test)
@@ -66,7 +66,7 @@ Test(link_peers, a_host_that_is_sought_becomes_a_guest)
 	node_b.peers[0].dial = false;
 	node_a.config.n_peers = 0;
 	node_a.config.admits = admits;
-	node_a.still_ns = NS_PER_S; /* it waits for nothing */
+	node_a.still_ns = NS_PER_S; /* the clock is stopped, so the link must need no timer */
 	welcome = true;
 	begin_both(EPOLL);
 	settle_nodes();
@@ -83,7 +83,7 @@ static bool admits_any(void *context, uint16_t host)
 	return host;
 }
 
-/* Neither is among the other's peers, as two observers. */
+/* Starts two hosts that do not list each other as peers, like two observers, and returns their addresses. */
 static void begin_apart(union address ret_a[ADDRESSES_MAX], union address ret_b[ADDRESSES_MAX])
 {
 	prepare_both();
@@ -135,7 +135,7 @@ Test(link_peers, who_stops_knocking_waits)
 	links_drop(node_b.links, 1, "for the test");
 	links_stop_reverse_connect(node_b.links, 1);
 	TURN_NODES_UNTIL(count_told(&node_b, LINK_DOWN));
-	for (int i = 0; i < 1000; i++) { /* it would knock after a second */
+	for (int i = 0; i < 1000; i++) { /* node_b would otherwise reconnect after a second */
 		turn_node(&node_a, 1);
 		turn_node(&node_b, 1);
 	}

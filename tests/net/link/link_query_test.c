@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* link_query: with open membership, the key is enough to get an answer and to link. Nothing less is. */
+/* Tests of open membership: a host with the key gets an answer to its query and a link, and others get neither. */
 #include "net/link/link_query.h"
 
 #include <errno.h>
@@ -70,7 +70,7 @@ static int ask_node_a(void)
 	return result;
 }
 
-/* Node b listens, and never accepts. */
+/* The first address is that of node_b, which listens but never accepts. */
 Test(link_query, a_silent_address_does_not_keep_the_answer_away)
 {
 	addresses[1] = addresses[0];

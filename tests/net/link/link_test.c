@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* link: links come up, carry whole frames in order, and end with a reason. */
+/* Tests of links: they come up, carry whole frames in order, and report why they end. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -15,7 +15,7 @@
 
 #define EACH_ENGINE(test) EACH_ENGINE_OF(link, test)
 
-/* ---- up ---- */
+/* ---- links that are up ---- */
 
 Test(link, configurations_that_cannot_be_are_refused)
 {
@@ -40,7 +40,7 @@ EACH_ENGINE(both_sides_come_up_and_learn_each_others_hello)
 	prepare_both();
 	node_b.config.hello.nonce = 99;
 	node_b.config.hello.votes = false;
-	node_b.config.hello.history = 5; /* the other has none yet */
+	node_b.config.hello.history = 5; /* node_a has no history yet */
 	begin_both(*engine);
 	cr_expect_not(links_is_up(node_a.links, 2));
 	cr_expect_not(links_is_up(node_a.links, 9));
@@ -184,14 +184,14 @@ EACH_ENGINE(what_is_queued_while_a_send_is_under_way_follows)
 	int few = 64 * 1024, fd;
 
 	prepare_node(&node_a, 1);
-	setsockopt(node_a.config.listen_fd, SOL_SOCKET, SO_SNDBUF, &few, sizeof(few)); /* inherited */
+	setsockopt(node_a.config.listen_fd, SOL_SOCKET, SO_SNDBUF, &few, sizeof(few)); /* accepted sockets inherit it */
 	begin_node(&node_a, *engine);
 	fd = connect_bare(&node_a);
 	write_hello(fd, &hello);
 	read_hello(fd);
 	for (int i = 0; i < FRAMES; i++)
 		cr_assert_eq(links_send(node_a.links, 2, a_frame, len), 0);
-	turn_node(&node_a, 2); /* more than the sockets take */
+	turn_node(&node_a, 2); /* the frames exceed the sockets' buffers */
 	cr_assert_eq(links_send(node_a.links, 2, a_frame, WIRE_HEADER), 0);
 	turn_node(&node_a, 2);
 	while (got < FRAMES * len + WIRE_HEADER && loop_now_ns() < until_ns) {
@@ -243,7 +243,7 @@ EACH_ENGINE(hello_and_frames_may_come_all_in_one)
 	for (int i = 0; i < 20; i++, len += whole)
 		memcpy(bytes + len, a_frame, whole);
 	fd = connect_bare(&node_a);
-	write_all(fd, bytes, len + whole / 2 - whole); /* the last one is cut */
+	write_all(fd, bytes, len + whole / 2 - whole); /* the last frame is incomplete */
 	TURN_NODES_UNTIL(count_told(&node_a, LINK_FRAME) == 19);
 	settle_nodes();
 	cr_expect_eq(count_told(&node_a, LINK_FRAME), 19);
@@ -289,7 +289,7 @@ EACH_ENGINE(a_new_hello_is_said_by_later_connections)
 	end_nodes();
 }
 
-/* The other side would take us for what we were, for as long as the link lasts. */
+/* A host that loses its vote after its hello must reconnect, or its peer would still count it as a voter. */
 EACH_ENGINE(who_said_hello_before_it_lost_its_vote_connects_again)
 {
 	struct wire_hello changed, answer = good_hello();
@@ -318,7 +318,7 @@ EACH_ENGINE(who_said_hello_before_it_lost_its_vote_connects_again)
 	loop_close(node_b.loop);
 }
 
-/* ---- down, and up again ---- */
+/* ---- links that go down and come back ---- */
 
 EACH_ENGINE(a_second_connection_replaces_the_first)
 {
@@ -356,15 +356,15 @@ EACH_ENGINE(a_lost_link_is_told_and_dialled_again_at_once)
 	uint64_t now_ns;
 
 	begin_linked(*engine);
-	node_b.skew_ns = NS_PER_S; /* it has stood for a while */
-	links_close(node_a.links); /* the agent ends... */
+	node_b.skew_ns = NS_PER_S; /* the link has been up for a second */
+	links_close(node_a.links); /* node_a's agent exits */
 	for (int i = 0; i < 1000 && !count_told(&node_b, LINK_DOWN); i++)
 		turn_node(&node_b, 2);
 	cr_expect_eq(last_told(&node_b, LINK_DOWN)->host, 1);
 	now_ns = node_now_ns(&node_b);
 	links_tick(node_b.links, now_ns);
 	cr_expect_gt(links_tick(node_b.links, now_ns), now_ns + NS_PER_S, "it is dialling: only the hello is waited for");
-	cr_assert_eq(links_open(&node_a.links, node_a.loop, &node_a.config, on_link, &node_a), 0); /* ...and another one takes over */
+	cr_assert_eq(links_open(&node_a.links, node_a.loop, &node_a.config, on_link, &node_a), 0); /* a new agent */
 	TURN_NODES_UNTIL(count_told(&node_b, LINK_UP) == 2 && count_told(&node_a, LINK_UP) == 2);
 	cr_expect_eq(count_told(&node_b, LINK_REFUSED), 0);
 	end_nodes();
@@ -415,7 +415,7 @@ EACH_ENGINE(pauses_between_dials_grow_to_a_second)
 
 EACH_ENGINE(a_full_backlog_closes_the_link_and_blocks_nobody)
 {
-	int rc, fd = begin_with_bare_peer(*engine); /* reads nothing */
+	int rc, fd = begin_with_bare_peer(*engine); /* this peer reads nothing */
 	size_t len = make_frame(64 * 1024, 1), queued = 0;
 
 	while ((rc = links_send(node_a.links, 2, a_frame, len)) == 0) {
@@ -480,7 +480,7 @@ EACH_ENGINE(dead_peers_are_noticed_by_the_kernel)
 	socklen_t len = sizeof(value);
 	struct sockaddr_in ours, theirs;
 
-	/* The accepted socket is the one whose other end is ours. */
+	/* Find node_a's accepted socket: its peer address is the address of the test's socket. */
 	for (int i = 3; i < 64 && found < 0; i++) {
 		socklen_t address_len = sizeof(ours);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* dead_starters: tasks leave no names of starters in a pool, and all else stays. TASKS=20000 measures a long life. */
+/* A pool's voter removes the names of dead starters, and no others. TASKS=20000 measures a long-lived pool. */
 #include "tests/tools/paxshmd/agent/replication/pool/pool_rig.h"
 
 #include "lib/convention/starter_name.h"
@@ -56,7 +56,7 @@ static void kill_program(struct host *h, uint32_t slot)
 	settle();
 }
 
-/* The guest is killed with its programs, and the next job gets its id as soon as the voter has ended it. */
+/* Kills the guest with its programs. When the voter has declared it down, the next job's agent starts with its id. */
 static void kill_job(void)
 {
 	cut_off(2);
@@ -82,7 +82,7 @@ static uint32_t start_starter(unsigned n)
 	return slot;
 }
 
-/* The voter removes nothing, as that of release 0.6.0. */
+/* Switches the voter's removal of dead starters on or off. A voter of release 0.6.0 removes none. */
 static void set_sweeping(bool sweeps)
 {
 	voter->agent->dead_starters_ns = sweeps ? 0 : NEVER;
@@ -201,7 +201,7 @@ static uint16_t holder_of_starter(void)
 	return table_value(names(), table_find(names(), STARTER, strlen(STARTER))).host;
 }
 
-/* The voter has been granted the name, and has not released it yet. */
+/* Runs the voter until it holds the dead starter's name in order to remove it, but has not released it yet. */
 static void begin_removal(void)
 {
 	set_sweeping(true);

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A host that skips a stop by a snapshot ends as one that applies it. Each story is played in both ways. */
+/* Each STORY runs twice: a host applies a name's stop from the log, or skips it by a snapshot. Both must end alike. */
 #define HOSTS 4
 #define NAME_KEY "/scratch/projects/climate/run-2041/services/results-database/primary"
 #include "tests/tools/paxshmd/names_rig.h"
 #include "shm/state/level.h"
 
 #define OTHER_KEY "/scratch/projects/climate/run-2041/output/checkpoints/ocean-model-state.nc"
-#define AWAY 4 /* an observer, which hears nothing for a while */
+#define AWAY 4 /* the id of an observer that is cut off for a while */
 #define NO_ANSWER 1
 
 static bool skips;
@@ -28,7 +28,7 @@ static bool is_for_away(const struct frame *f)
 	return f->to == AWAY;
 }
 
-/* The others move a lock between them more often than the log holds, if the host is to skip. */
+/* Reconnects host AWAY. If it must skip by a snapshot, the other hosts first overrun the log with lock traffic. */
 static void come_back(void)
 {
 	uint32_t sessions[] = { open_session(&hosts[2], 6), open_session(&hosts[3], 6) };
@@ -160,7 +160,7 @@ STORY(without_a_stop_that_one_takes_over)
 	cr_assert_eq(result_of(&waiter), 0);
 }
 
-/* Otherwise a stop from another host could find the name free, and miss that waiter. */
+/* The host requests the name for its waiter at once. Otherwise a stop could find the name free, and miss the waiter. */
 STORY(its_host_asks_for_the_name_without_waiting_for_the_release)
 {
 	struct program holder = runs(AWAY), waiter = waits(AWAY);
@@ -213,7 +213,7 @@ static void lease_ends(void)
 	cr_assert(tables_host(hosts[1].memory.tables, AWAY)->down);
 }
 
-/* What a guard finds that has queued again. */
+/* Reconnects host AWAY, lets a guard there wait for the name again, and returns the reason that it reads in the row. */
 static int32_t reason_after_return(void)
 {
 	struct name_seen seen;

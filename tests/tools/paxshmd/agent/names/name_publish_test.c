@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What is published of a name, and who may say it. */
+/* Tests of what the agent publishes about a name, and of which sessions may report it. */
 #include "tests/tools/paxshmd/names_rig.h"
 #include "tools/paxshmd/agent/core/agent_state.h"
 
-/* Host 1 has the name, by this session. */
+/* The session on host 1 that holds the name, and its grant. */
 static uint32_t holder;
 static struct ring_completion held;
 
@@ -112,7 +112,7 @@ Test(name_publish, nothing_of_it_outlives_its_holder)
 	cr_assert_str_eq(seen(2).address, "");
 }
 
-/* As a program that waits for the name from host 2 or has it on host 1 finds out. */
+/* Stops the name "k" from a new session on host 3, with the options `how`. */
 static void stop(uint32_t how)
 {
 	uint32_t other = open_session(&hosts[3], 5);
@@ -159,14 +159,14 @@ Test(name_publish, a_stop_in_a_snapshot_is_told)
 {
 	hold_name();
 	if (leader() == 1)
-		return; /* the seed says otherwise */
+		return; /* this test needs host 1 to be a follower */
 	uint32_t sessions[] = { open_session(&hosts[2], 6), open_session(&hosts[3], 6) };
 	uint64_t installed = agent_snapshots(hosts[1].agent).installed;
 
 	say(1, holder, &(struct name_report){ .state = NAME_READY });
 	hosts[1].up = false;
 	stop(0);
-	for (unsigned i = 0; i < 100; i++) /* hosts take a lock from each other: more than the log holds */
+	for (unsigned i = 0; i < 100; i++) /* these hand-offs overrun the log, which forces a snapshot */
 		acquire_and_release(&hosts[2 + i % 2], sessions[i % 2], "another");
 	hosts[1].up = true;
 	link_all(&hosts[1]);
@@ -251,7 +251,7 @@ Test(name_publish, nonsense_ends_the_session_and_no_other)
 	cr_assert_eq(say(1, holder, &(struct name_report){ .state = NAME_READY }).result, 0);
 }
 
-/* Its command is under way when its host loses everything. */
+/* The holder's report is still being replicated when its host is declared down. */
 Test(name_publish, of_a_host_that_is_declared_down_is_stale)
 {
 	hold_name();
@@ -261,7 +261,7 @@ Test(name_publish, of_a_host_that_is_declared_down_is_stale)
 	uint16_t was = leader();
 
 	if (was == 1)
-		return; /* the seed says otherwise */
+		return; /* this test needs host 1 to be a follower */
 	r.more = 1;
 	hosts[2].up = hosts[3].up = false;
 	cr_assert(ring_push_long(hosts[1].rings[holder], &r, &report, 64));
@@ -280,7 +280,7 @@ Test(name_publish, of_a_host_that_is_declared_down_is_stale)
 	cr_assert_eq(c.result, -ESTALE);
 }
 
-/* A program that is started anew for years. */
+/* Each start of the program uses one of the holder's tokens, so years of restarts can use them up. */
 Test(name_publish, when_the_tokens_of_a_holder_are_used_up_it_is_told_and_can_leave)
 {
 	hold_name();
@@ -301,7 +301,7 @@ Test(name_publish, when_the_tokens_of_a_holder_are_used_up_it_is_told_and_can_le
 	cr_assert_gt(held.token, last);
 }
 
-/* A host that was declared down has not yet come to this name. */
+/* The host has been declared down, but its agent has not yet cleaned up this name. */
 Test(name_publish, of_a_host_that_has_no_incarnation_is_stale_at_once)
 {
 	hold_name();
@@ -392,10 +392,10 @@ static void dies(uint16_t host, uint32_t slot)
 	step(&hosts[host], (struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = slot });
 }
 
-/* Two programs of a host that does not lead want the name, and the command that names the first is under way. */
+/* Two programs on a follower register the name. Returns that host while the first one's command is being replicated. */
 static uint16_t two_want_it(uint32_t ret[2])
 {
-	hold_name(); /* from now on the leader knows that names are in use, also after a restart */
+	hold_name(); /* the leader now knows that names are in use, also after a restart */
 	leave(1, holder, &held);
 	uint16_t host = leader() == 1 ? 2 : 1;
 
@@ -439,7 +439,7 @@ Test(name_publish, with_a_request_outlives_the_agent)
 	uint16_t host = two_want_it(slots);
 
 	restart(&hosts[host]);
-	pass(500); /* until the command is sent again */
+	pass(500); /* the restarted agent sends the command again in this time */
 	cr_assert(got(host, slots[0], &held));
 	cr_assert_eq(seen(3).row.pid, 500 + slots[0]);
 	cr_assert_eq(seen(3).row.token, held.token);

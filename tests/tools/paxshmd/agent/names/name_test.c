@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Names: one process in the whole cluster has each. */
+/* Tests of names in the agent: at most one process in the cluster holds each name. */
 #include "tests/tools/paxshmd/names_rig.h"
 
 Test(name, one_process_has_it_and_the_next_in_line_follows)
@@ -209,7 +209,7 @@ Test(name, a_full_table_refuses_and_says_what_to_raise)
 	cr_assert_eq(hosts[1].heard, 1);
 }
 
-/* It looks for a lock that had this gate before, and is stopped when it has just arrived. */
+/* A program arrives at a gate that served its lock earlier but serves a name now, and is stopped there. */
 Test(name, a_program_at_the_gate_of_a_name_does_not_make_its_host_want_it)
 {
 	ready(1, 64);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Waiting for a name to change. */
+/* Tests of watches, by which a program waits for a name to change. */
 #define SLOTS 16
 #include "tests/tools/paxshmd/names_rig.h"
 
@@ -65,7 +65,7 @@ Test(name_watch, what_changed_before_the_request_came_is_told_at_once)
 	cr_assert(got(1, a, &c));
 	saw = version(3);
 	leave(1, a, &c);
-	want_name(1, a, 0, 0); /* the same row, and as much was published */
+	want_name(1, a, 0, 0); /* the new holder reuses the row, and publishes as often as the old one */
 	cr_assert(got(1, a, &c));
 	watch(3, w, 0, saw);
 	cr_assert(told(3, w));
@@ -98,7 +98,7 @@ Test(name_watch, who_was_cut_off_is_told_what_changed_meanwhile)
 	hosts[cut].up = false;
 	want_name(host, a, 0, 0);
 	cr_assert(got(host, a, &(struct ring_completion){ 0 }));
-	for (unsigned i = 0; i < 200; i++) { /* more than the log holds: a snapshot follows */
+	for (unsigned i = 0; i < 200; i++) { /* these reports overrun the log, which forces a snapshot */
 		say(host, a, &(struct name_report){ .state = NAME_STARTING });
 		pass(5);
 	}
@@ -109,7 +109,7 @@ Test(name_watch, who_was_cut_off_is_told_what_changed_meanwhile)
 	cr_assert(told(cut, w));
 }
 
-/* Answers a session of a host that has room for no other key, because it keeps locks that nobody uses. */
+/* Fills a host with idle locks until it has no room for another key. Returns the session that used them. */
 static uint32_t fill_with_idle_locks(void)
 {
 	struct ring_completion owned[16];
