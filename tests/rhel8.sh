@@ -72,8 +72,7 @@ says '^glibc 2.28 3.6'
 status 0 paxctl job -- sh -ec '. ./tour.sh; for _ in 1 2; do ./first & ./append & ./count & ./python count.py & done; wait'
 [ "$(cat count.txt) $(wc -l <results.txt)" = '4 4' ] || fail "not four updates of each file: $(cat count.txt results.txt out)"
 
-# Spaces need libconfuse, so the agents come from $BUILD. paxctl must refuse to resize a space in use, and list the
-# holder.
+# Spaces need libconfuse, so the agents come from $BUILD. paxctl must refuse the resize, and list the holder.
 status 1 "$BUILD/paxcluster" run -n 1 --spaces 1 -- \
 	sh -c 'export PAXSHM_SOCKET=$PAXSHM_SOCKET_1; "$0" --space user lock key -- "$0" spaces resize "user-$(id -u)" 128' \
 	"$out/usr/bin/paxctl"

@@ -1,7 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# docs/examples as its README prints it, as an ordinary user's jobs on three Slurm nodes.
+# Runs the examples in docs/examples as their README prints them, as an ordinary user's jobs on three Slurm nodes.
 # shellcheck disable=SC2016
 . tests/examples/nodes.sh
 page=docs/examples/README.md
@@ -19,7 +18,7 @@ results() {
 	user sbatch --wait -N 3 results.sh "$@"
 	user python3 complete.py
 
-	# Only through the lock can the program learn of a holder's death, and it must leave that news to the next.
+	# A holder dies. The program must fail on the owner-died flag, and leave that flag set for the next holder.
 	rm -f results.h5
 	user paxctl job -- sh -c 'python3 -c "$0" && ! "$@" && ! "$@" && [ ! -e results.h5 ]' \
 		'import os, paxshm; lock = paxshm.Lock(paxshm.file_key("results.h5")); lock.acquire(); os._exit(0)' "$@"
@@ -38,7 +37,7 @@ else
 	not_tried 'the HDF5 examples (h5fc or h5py is missing: scripts/deps recipes)'
 fi
 
-# This sort goes on only when a second task waits for the lock, or has begun to sort as well.
+# This mock sort continues only when a second task waits for the lock, or has wrongly begun to sort too.
 cat >bin/sort <<'END'
 #!/bin/sh
 echo >>sorts

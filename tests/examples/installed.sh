@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-#
-# Read by the tests of the languages. They run on a cluster of three hosts, and build their programs against an
-# installation, as users do.
+# Helpers for the tests of the language bindings. Those tests run on a cluster of three hosts, and build their programs
+# against an installation, as users do.
 # shellcheck shell=sh disable=SC2154
 
 . tests/common.sh
@@ -13,7 +12,7 @@ export PKG_CONFIG_PATH="$PAXCLUSTER_DIR/usr/lib/pkgconfig" LD_LIBRARY_PATH="$PAX
 . tests/cluster/rigs/expect.sh
 flags=$(pkg-config --cflags --libs paxshm)
 
-# has_python WHAT: whether $PYTHON can use the package that `make python` has built.
+# has_python WHAT: succeeds if $PYTHON and the package of `make python` exist. Otherwise it reports WHAT as not tried.
 has_python() {
 	export PYTHON="${PYTHON:-python3}" PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
 	has_programs "$1" "$PYTHON" || return 1
@@ -38,7 +37,7 @@ waits_for_lock() {
 	wait $waiter || fail "$*: $(cat waiter.out)"
 }
 
-# joins_a_pool PROGRAM: with the arguments POOL KEY it leaves the cluster of this test, and so does its child.
+# joins_a_pool PROGRAM: `PROGRAM POOL KEY` and its child must use that pool instead of the test's cluster.
 joins_a_pool() {
 	pool_key=/scratch/projects/climate/ensemble-0042/member-017/restart/atmosphere.nc
 	paxctl serve --interface lo "$work/pool" 2>server.out &
@@ -62,7 +61,7 @@ shares_out_pieces() {
 		fail "$1: $(cat pieces.near pieces.far)"
 }
 
-# hands_out_tickets PROGRAM: a server on host 1 answers clients on host 2, of which the first is early.
+# hands_out_tickets PROGRAM: a server on host 1 must answer two clients on host 2. The first starts before the server.
 hands_out_tickets() {
 	PAXSHM_SOCKET=$two timeout 60 "$1" >tickets.out 2>&1 &
 	client=$!

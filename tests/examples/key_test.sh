@@ -1,13 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# A key is its bytes: one key that is not ASCII is the same lock in the shell, C, C++, Fortran and Python. So is the
-# key of a file. Also docs/examples/first.c, the only example that needs no further package.
+# Tests that one non-ASCII key names the same lock in the shell, C, C++, Fortran and Python, and that the key of a file
+# does too. It also runs docs/examples/first.c, the only example that needs no further package.
 # shellcheck disable=SC2086
 . tests/examples/installed.sh
 CXX=${CXX:-g++} FC=${FC:-gfortran}
 key='Größe/结果 🔒.h5'
-# A link that dangles, to a path that is too long to be its own key.
+# A dangling symbolic link, whose target is too long to be used as a key unchanged.
 ln -s "$(printf %0200d 0)/$key" link
 file_key=$(paxctl lock --file link -- printenv PAXSHM_KEY)
 

@@ -9,7 +9,7 @@ if [ -n "${MPICH:-}" ]; then
 	tool=$MPICH/bin/%s visible=$MPICH
 	settings="LD_LIBRARY_PATH=$MPICH/lib MPICH_CXX=g++ MPICH_FC=${FC:-gfortran}"
 	settings="$settings MPIR_CVAR_CH4_NETMOD=ofi FI_PROVIDER=tcp"
-else # all nodes share a few processors, so a rank that spins must give way
+else # the nodes share few cores, so a rank that polls must yield
 	needs MPI mpifort.openmpi
 	tool=%s.openmpi
 	settings='OMPI_MCA_mpi_yield_when_idle=1 OMPI_MCA_hwloc_base_binding_policy=none OMPI_MCA_pml=ob1'
@@ -26,7 +26,7 @@ job() {
 	user sbatch --wait --nodes=3 --ntasks=6 --wrap "$1"
 }
 
-# printed N PATTERN
+# printed N PATTERN: checks that exactly N lines of the output match.
 printed() {
 	[ "$(grep -c "$2" out)" = "$1" ] || fail "not $1 times \"$2\": $(cat out)"
 }
@@ -36,7 +36,7 @@ for file in ranks.f90 'Build it with MPI'; do recipe "$file"; done
 job 'sh -e "Build it with MPI"'
 printed 3 '^one rank at a time'
 
-# The same with integers for communicators. Each rank keeps the lock for a while, and fails if another is inside.
+# The same program with `use mpi`, whose communicators are integers. A rank fails if another holds the lock with it.
 sed "s/use mpi_f08/use mpi/; s/^  print .*/&; call execute_command_line('mkdir in \&\& sleep 0.2 \&\& rmdir in')/" \
 	ranks.f90 >older.f90
 user sh -ec 'mpifort -std=f2008 -Wall -Wextra -Werror -c usr/include/paxshm.f90 usr/include/paxshm_mpi.f90

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-#
-# Read by the tests that run as an ordinary user on the three Slurm nodes of tests/jobs/nodes. paxshm is installed in
-# the user's home, which is the present folder. $visible may name a further folder for the nodes. The test
-# ends with `exit $bad`.
+# Helpers for tests that run as an ordinary user on the three Slurm nodes of tests/jobs/nodes. paxshm is installed in
+# the user's home, which is the current directory. $visible may name another directory that the nodes must see. The test
+# must end with `exit $bad`.
 # shellcheck shell=sh disable=SC2016,SC2034
 
 . tests/common.sh
@@ -15,7 +14,7 @@ fi
 make -s install-files BUILD="$BUILD" PREFIX="$NODES_HOME/usr" DESTDIR= || exit 1
 cd "$NODES_HOME" && mkdir bin || exit 1
 
-# user COMMAND...: must succeed. Its output and that of its jobs go to the file "out".
+# user COMMAND...: runs the command as the user; it must succeed. The file "out" gets its output and that of its jobs.
 user() {
 	rm -f slurm-*.out
 	as-user sh -c 'PATH=$HOME/bin:$PATH; PKG_CONFIG_PATH=$HOME/usr/lib/pkgconfig exec timeout 180 "$@"' \

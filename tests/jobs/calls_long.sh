@@ -114,12 +114,12 @@ kill_server() {
 	pid=$(pgrep -u nobody -f '^[^ ]*python3 server.py') && kill -KILL "$pid" && echo 'killed server' >>events
 }
 
-# The keeper starts the agent again. A job has its voter on the first node.
+# Kills the voter's agent, which runs on the job's first node. The keeper restarts it.
 kill_voter_of_job() {
 	on-node 1 sh -c 'kill -KILL "$(pgrep -n -u nobody -x paxshmd)"' && echo 'killed voter' >>events
 }
 
-# The whole task dies, and another one takes the voter over.
+# Kills the whole task that runs the voter, so that another task must take the voter over.
 kill_voter_of_pool() {
 	local owner job
 	owner=$(pgrep -o -x pool-owner) && job=$(job_of "$owner") && grep -q "^begins $job\\." events || return
@@ -129,7 +129,7 @@ kill_voter_of_pool() {
 	echo 'killed voter' >>events
 }
 
-# storm RANKS KILL_VOTER SUBMISSION: every third fault hits the voter, three times at most.
+# storm RANKS KILL_VOTER SUBMISSION: injects faults until the job ends. Every third hits the voter, at most three times.
 storm() {
 	local faults=0
 	write_programs

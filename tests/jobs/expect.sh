@@ -1,15 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-#
-# Read by the tests of paxctl job: what is expected of a command.
+# Assertions on the exit status and output of commands, for the tests of paxctl job.
 # shellcheck shell=bash
 
 . tests/common.sh
-unset PAXSHM_NO_STARTER # of tests/run
+unset PAXSHM_NO_STARTER # tests/run sets it
 
-# The test may itself run in a job, which paxctl must not see.
+# Removes the variables of a batch job in which the test itself may run, so that paxctl does not see them.
 leave_job() { unset "${!SLURM@}" "${!PBS_@}" "${!LSB_@}" "${!FLUX_@}" "${!PAXSHM_@}" "${!OMPI_@}" "${!PMI_@}"; }
 
-# status EXPECTED COMMAND...: the exit status of a command, whose output is then in the file "out".
+# status EXPECTED COMMAND...: runs the command and checks its exit status. The file "out" gets its output.
 status() {
 	local expected=$1 rc
 	shift
@@ -26,7 +25,7 @@ says_only() { # says_only TEXT
 	[ "$(cat out)" = "$1" ] || fail "does not say \"$1\" and nothing else: $(cat out)"
 }
 
-# refused PATTERN COMMAND...: there is no cluster, and the last line, paxctl's only one, says why.
+# refused PATTERN COMMAND...: paxctl job must exit with 125, and its only message must come last and match.
 refused() {
 	local pattern=$1
 	shift

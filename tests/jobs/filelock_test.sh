@@ -1,8 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
-#
-# paxctl job --filelock on three Slurm nodes, each of which has a file system of its own in the folder "locks". So
-# flock(2) succeeds on all nodes at once, as on GPFS. The Python has the package filelock, but not paxshm.
+# Tests paxctl job --filelock on three Slurm nodes. Each has a separate file system at "locks", so flock(2) succeeds on
+# all nodes at once, as on GPFS. The Python interpreter has the package filelock, but not paxshm.
 # shellcheck disable=SC2016
 set -u
 
@@ -52,7 +51,7 @@ cat >submitted.sh <<'END'
 /usr/bin/python3 -c 'import filelock; print(filelock.FileLock("locks/a.lock").acquire().lock.is_locked)'
 END
 
-# One job for all, because Slurm takes seconds to start and to end each.
+# One job runs all steps, because Slurm takes seconds to start and end a job.
 cat >steps.sh <<'END'
 #!/bin/sh
 #SBATCH --nodes=3 --ntasks-per-node=2

@@ -15,11 +15,11 @@
 
 #include "lib/paxshm.h"
 
-#define USES 10u /* so that the agent keeps the lock */
+#define USES 10u /* enough uses that the agent keeps the idle lock */
 
 static pid_t frozen;
 
-/* The priority puts it behind the destructors of the static library. */
+/* Stops the agent at exit. The priority makes this run after the destructors of the static library. */
 static __attribute__((destructor(101))) void freeze_agent(void)
 {
 	if (frozen && kill(frozen, SIGSTOP) == 0)

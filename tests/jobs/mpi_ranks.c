@@ -30,7 +30,7 @@ static void add_one(paxshm_session *s)
 	int fd = open("sum", O_RDWR | O_CREAT, 0644);
 
 	check(read(fd, text, sizeof(text) - 1) < 0 ? -errno : 0);
-	usleep(2000); /* without the lock, another rank would come between */
+	usleep(2000); /* without the lock, another rank's update would be lost here */
 	lseek(fd, 0, SEEK_SET);
 	dprintf(fd, "%ld\n", strtol(text, NULL, 10) + 1);
 	close(fd);

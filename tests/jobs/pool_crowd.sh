@@ -26,7 +26,7 @@ after_timeout() {
 	exit 1
 }
 
-# grants HOST SINCE: a new job gets a lock.
+# grants HOST SINCE: checks that a new job gets a lock, and prints how long that took after the event SINCE.
 grants() {
 	began=$(now)
 	rm -f "$work/granted"
@@ -35,7 +35,7 @@ grants() {
 	echo "$began $(now)" | awk -v since="$2" '{ printf "a new job had a lock %.1f s after %s\n", $2 - $1, since }'
 }
 
-# keep_locks WHEN: a new job finds each holder's lock held. An attempt that gets no answer in time is repeated.
+# keep_locks WHEN: checks from a new job that every holder still has its lock. An attempt that times out is repeated.
 keep_locks() {
 	said=$(task head crowd paxctl job -- timeout "$patience" sh -c 'for i in $(seq "$0"); do
 		until paxctl lock -n "piece.$i" -- echo "piece.$i is free" 2>/dev/null || [ $? = 1 ]; do sleep 0.1; done
@@ -43,7 +43,7 @@ keep_locks() {
 	[ -z "$said" ] || fail "$1, holders have lost their locks: $said"
 }
 
-# Waits until the pool is calm, so that each fault is counted by itself.
+# Waits until the pool has recovered, so that the files created for each fault are counted separately.
 settles() {
 	until_true 'the signs of life are removed' has_no_signs
 	keep_locks 'after the fault'
@@ -85,7 +85,7 @@ rm "$SERVER/stalled"
 grants head "a stall of $STALL_SECONDS s"
 settles
 
-# A holder probably runs the voter. A new server cannot reach it and asks for it, which cuts all holders off.
+# The voter probably runs on n2 with the holders. A new server on "head" takes it over, which cuts all holders off.
 ip link set n2 nomaster
 serve head crowd
 until_true 'the server has the voter' has_voter_on crowd head

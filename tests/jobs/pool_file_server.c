@@ -35,7 +35,7 @@
 enum call { READ, CHANGE, CREATE };
 
 struct queue {
-	uint64_t thread_us[THREADS], directory_us[DIRECTORIES]; /* when each is free again */
+	uint64_t thread_us[THREADS], directory_us[DIRECTORIES]; /* when each becomes free */
 	char creating[2 * PATH_MAX];                            /* the path of the latest creation */
 };
 
@@ -68,7 +68,7 @@ static unsigned directory_of(const char *path)
 	return hash % DIRECTORIES;
 }
 
-/* Adds a call to the queue, and returns when it will be complete. If callers create the same file at once, the later
+/* Queues a call, and returns the time at which it completes. If several callers create the same file at once, the later
  * ones wait for the directory's lock and then only read. */
 static uint64_t enqueue(struct queue *q, const char *path, enum call *call)
 {
@@ -122,8 +122,8 @@ static void await_server(const char *path, enum call call)
 	}
 }
 
-/* Waits for the server if it has the file `name` in `directory`. The removal of a missing file and the creation of an
- * existing one change nothing, so they cost only a read. */
+/* Delays a call if its file is on the simulated server. The removal of a missing file and the creation of an existing
+ * one change nothing, so they cost only a read. */
 static void serve(int directory, const char *name, enum call call)
 {
 	const char *files = getenv("SERVER_FILES");

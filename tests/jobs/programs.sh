@@ -8,7 +8,7 @@
 set -u
 
 . tests/jobs/expect.sh
-# No program can reach a network, and all end with the test.
+# The test runs in namespaces, so that no program can reach a network or outlive the test.
 needs 'recipes for other programs' ip python3
 in_namespaces 'recipes for other programs' -mnp --fork --kill-child --mount-proc
 ip link set lo up || exit 1
@@ -29,7 +29,7 @@ has_ended() { ! kill -0 "$1" 2>/dev/null; }
 has_lines() { [ "$(wc -l <"$2")" -ge "$1" ]; } # has_lines COUNT FILE
 has_waiters() { [ "$(paxctl why --file "$2" | grep -c '^ *waits ')" = "$1" ]; } # has_waiters COUNT PATH
 
-# queue COUNT PATH COMMAND...: so many processes wait for the lock of PATH. COMMAND succeeds if one has passed instead.
+# queue COUNT PATH COMMAND...: waits until COUNT processes wait for PATH's lock. COMMAND detects one that got past it.
 queue() {
 	await queued_or_passed "$@"
 	! "${@:3}" || fail "a second program runs while the first has $2"
@@ -59,7 +59,7 @@ optuna_outlasts_a_killed_worker() {
 		await has_ended "$worker" || return
 		wait "$worker" || fail 'a worker has failed'
 	done
-	# Trial 0 is the victim's. The workers and the journal agree on the others.
+	# Trial 0 belongs to the killed worker. The other workers and the journal must agree on the remaining trials.
 	[ "$(sed -n 's/.* Trial \([0-9]*\) finished.*/\1/p' [123].out | sort -n)" = "$(seq 60)" ] ||
 		fail 'the workers have not finished each trial once'
 	status 0 python3 "$top/tests/jobs/optuna_study.py" list
@@ -80,7 +80,7 @@ data_loader_takes_locks() {
 
 # ---- conda and micromamba ----
 
-# The only package of this channel has a script that keeps its installation from ending until there is a file "go".
+# Creates a conda channel with one package, whose post-link script blocks until the file "go" exists.
 make_channel() {
 	local index='"name": "tiny", "version": "1", "build": "0", "build_number": 0, "depends": [], "subdir": "noarch"'
 	local archive=channel/noarch/tiny-1-0.tar.bz2
@@ -103,7 +103,7 @@ installs_take_turns() { # installs_take_turns PROGRAM
 	make_channel
 	recipe environment.sh
 	sed -i "s/-- conda /-- $1 /" environment.sh
-	# Their own locks are off, as they are in effect between nodes whose file locks are local.
+	# The installers' own locks are turned off, to simulate nodes whose file locks do not exclude each other.
 	printf '%s\n' "channels: [file://$PWD/channel]" 'no_lock: true' 'use_lockfiles: false' >.condarc
 	mkdir first second
 	echo tiny | tee first/requirements.txt >second/requirements.txt
@@ -129,7 +129,7 @@ micromamba_takes_turns() { installs_take_turns micromamba; }
 
 # ---- Snakemake ----
 
-# Its rule writes half of the result, and the rest when there is a file "go". "rules" has the pid of each attempt.
+# The workflow's rule writes half of its result, and the rest once the file "go" exists. "rules" lists its pids.
 make_workflow() {
 	recipe workflow.sh
 	: >rules
@@ -143,7 +143,7 @@ make_workflow() {
 	END
 }
 
-# killed_in_its_rule COMMAND...: only Snakemake gets SIGKILL, as at a memory limit.
+# killed_in_its_rule COMMAND...: runs Snakemake, and kills only that process during its rule, as a memory limit would.
 killed_in_its_rule() {
 	"$@" >killed.out 2>&1 &
 	await has_lines 1 rules || return

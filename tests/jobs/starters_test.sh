@@ -1,8 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
-#
-# Who runs a starter, and what ends with it: paxcluster, paxshmd, paxctl job and paxctl serve on the loopback interface.
-# Root runs the cases as an ordinary user, after those that need root.
+# Tests which of paxcluster, paxshmd, paxctl job and paxctl serve run a starter, and which programs end with it. If root
+# runs this test, it runs the cases that need root, and then the others as an ordinary user.
 # shellcheck disable=SC2016,SC2317
 set -u
 . tests/jobs/expect.sh
@@ -41,7 +40,7 @@ if [ -z "${work:-}" ] || [ "$0" != "$work/tests/jobs/starters_test.sh" ]; then
 	exit $bad
 fi
 
-# What a case has started inherits this variable.
+# Lists the processes that a case has left. They are recognised by an inherited variable.
 leftovers() { grep -lsxzF "mark=$work" /proc/[0-9]*/environ; }
 is_tidy() { [ -z "$(leftovers)" ]; }
 after_case() { patience=10 await is_tidy || leftovers | cut -d / -f 3 | xargs ps -f; }
@@ -85,7 +84,7 @@ paxcluster_moves_a_permanent_name() {
 	is_tidy || fail 'paxcluster stop has left processes'
 }
 
-# The name of a starter that still ran would make the cluster wait for the host's lease.
+# If the host's starter kept running, its name would make the cluster wait for the host's lease of ten minutes.
 a_stopped_host_leaves_at_once() {
 	eval "$("${marked[@]}" paxcluster start -n 1 --observers 1 --config host_lease_ms=600000)" || return
 	await sh -c "[ \$($count_starters) = 2 ]"
@@ -117,7 +116,7 @@ says_once_that_paxctl_is_missing() {
 
 # ---- jobs ----
 
-# Each node has a folder in place of a /tmp of its own.
+# This launcher gives each node a directory that stands for its own /tmp.
 program "$work/own/launcher" <<'END'
 node=$1 && shift
 mkdir -p "$work/$node" && mkfifo "$work/$node/in.$$"
@@ -126,7 +125,7 @@ sed -u "s|^folder /tmp|folder $work/$node|" <&3 >"$work/$node/in.$$" &
 exec "$@" <"$work/$node/in.$$" 3<&-
 END
 
-# begin_job LABEL HOSTS [OPTION...]: it lasts until the file LABEL.end exists.
+# begin_job LABEL HOSTS [OPTION...]: starts a job that runs until the file LABEL.end exists.
 begin_job() {
 	local label=$1 hosts=$2
 	shift 2
@@ -136,7 +135,7 @@ begin_job() {
 	await test -s "$label.socket"
 }
 
-# inside LABEL COMMAND...: on the first node of that job.
+# inside LABEL COMMAND...: runs the command with the agent of that job's first node.
 inside() { [ -s "$1.socket" ] && PAXSHM_SOCKET=$(cat "$1.socket") "${@:2}"; }
 
 ends_a_program_that_ignores_sigterm() {
@@ -146,15 +145,15 @@ ends_a_program_that_ignores_sigterm() {
 	await test -e running
 	touch a.end && wait $!
 	is_tidy || fail 'the job has left processes'
-	rm -f "/tmp/paxshm-$(id -u)"/*.deaf.$$.out # its guard was killed
+	rm -f "/tmp/paxshm-$(id -u)"/*.deaf.$$.out # the killed guard could not remove it
 }
 
-# No starter has started it.
+# The program is started by paxctl ensure itself, not by a starter.
 a_permanent_name_ends_with_the_job() {
 	status 0 "${marked[@]}" paxctl job --tmpdir "$work" -- paxctl ensure --restart --output output s -- service
 }
 
-# The coordinator is killed, so the agents wait for the job's programs. The name is another job's.
+# The coordinator is killed, so the agents wait for the job's programs. A stand-by for another job's name is not one.
 stand_bys_do_not_keep_a_job_alive() {
 	"${marked[@]}" paxctl serve --interface lo --tmpdir "$work" pool 2>served.log &
 	local server=$! coordinator
@@ -188,7 +187,7 @@ stand_bys_do_not_keep_a_job_alive() {
 	kill $server && wait
 }
 
-# Its environment does not show that it is a program of the job.
+# The program has an empty environment, so no variable shows that it belongs to the job.
 a_started_program_keeps_a_job_alive() {
 	begin_job a a1,a2
 	status 0 inside a paxctl ensure --host a2 --output output last -- env -i PATH="$PATH" sh -c '

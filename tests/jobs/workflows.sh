@@ -1,8 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
-#
-# A pool from Apptainer, Snakemake and cwltool, in jobs of Slurm: each either shares the pool or is refused with the
-# remedy. The lines of docs/examples run as they are printed. Apptainer may be one of conda-forge, first in PATH.
+# Tests a pool from Apptainer, Snakemake and cwltool under Slurm. Each must share the pool, or be refused with the
+# remedy. The commands of docs/examples run as printed. An Apptainer from conda-forge works if it is first in PATH.
 # shellcheck disable=SC2016,SC2034,SC2317
 set -u
 
@@ -43,12 +42,12 @@ outputs: {status: stdout}
 stdout: status
 END
 chown -R nobody "$NODES_HOME"
-# The home is in memory, where a job creates no pool. Through FUSE it passes for a shared file system.
+# A job creates no pool in this home, which is a tmpfs. A FUSE mount over it makes it look like a shared file system.
 for n in 1 2 3; do
 	on-node $n bindfs -o attr_timeout=0,entry_timeout=0,negative_timeout=0 "$NODES_HOME" "$NODES_HOME" || exit 1
 done
 
-# The image takes its programs from the host.
+# Runs a command line as the user. The container image gets its programs from the host's /usr.
 typed() {
 	as-user env PATH="$NODES_HOME/.local/bin:$APPTAINER:/usr/bin" APPTAINER_BIND=/usr:/usr:ro timeout 300 bash -ec "$1"
 }

@@ -12,7 +12,7 @@ URL = "http://127.0.0.1:9090"  # in the test's own network
 
 
 def ask(expression: str, unix_time: int = 0) -> list[tuple[dict[str, str], float]]:
-    """The labels and the value of each series, now or at that time."""
+    """Return the labels and the value of each series, now or at the given time."""
     query = urllib.parse.urlencode({"query": expression, "time": unix_time or ""})
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     with direct.open(f"{URL}/api/v1/query?{query}", timeout=30) as answer:

@@ -39,9 +39,9 @@ def wait_quantile(q: float) -> Between:
 
 
 FIVE_WAITS, ONE_WAIT = events(8, 10), events(0.4, 0.7)  # -w 2 and -w 0.7 include the program's start
-COLD = Between(30e-6, 3)  # only spaces have cold acquires in the range, so without them there is no value
+COLD = Between(30e-6, 3)  # only spaces have cold acquires in this range
 
-# Panel, legend of the query, and its value; or the value of each series, by the label in the legend.
+# By panel and legend: the expected value, or the value of each series by the label in its legend.
 EXPECTED = {
     "Hosts serving": {"Hosts serving": 4},
     "Hosts not serving": {"Hosts not serving": 0},
@@ -76,7 +76,7 @@ EXPECTED = {
     "Upgrades and restarts": {"hosts with an older paxshmd": 0, "agent restarts in 10 minutes": 1},
     "Spaces": {"all": 3, "not settled": 3, "limit": 300},
     "Fullest spaces": {"{{space}}": {"user-1": 3 / 1024, "user-2": 65 / 512, "user-3": 0}},
-    "Busiest spaces": {  # the locks that are held count if the space was sampled before they were granted
+    "Busiest spaces": {  # held locks count only if the space was sampled before their grant
         "{{space}}": {"user-1": events(2, 2 + 2), "user-2": events(33, 33 + 2), "user-3": events(40, 40 + 1)},
     },
     "Spaces that wait most": {"{{space}}": {"user-1": FIVE_WAITS, "user-2": ONE_WAIT}},
@@ -84,13 +84,13 @@ EXPECTED = {
 
 
 def queries() -> list[tuple[str, str, str]]:
-    """Panel, legend and expression."""
+    """Return the panel, legend and expression of each query."""
     panels = json.loads(BOARD.read_text(encoding="utf-8"))["panels"]
     return [(p["title"], t["legendFormat"], t["expr"]) for p in panels for t in p["targets"]]
 
 
 def shown(legend: str, expression: str, seconds: int, end: int = 0) -> dict[str, float]:
-    """The series that Grafana draws, by their legends."""
+    """Return the series that Grafana would draw, by their legends."""
     expression = re.sub(r"\$__(rate_interval|range)", f"{seconds}s", expression).replace("$cluster", "physics")
     answer = ask(expression, end)
     series = {re.sub(r"{{(\w+)}}", lambda m: labels[m[1]], legend): value for labels, value in answer}
@@ -120,7 +120,7 @@ def wrong(begin: int) -> list[str]:
         by_label = expected if isinstance(expected, dict) else {"": expected}
         want = {re.sub(r"{{\w+}}", label, legend): value for label, value in by_label.items()}
         have = shown(legend, expression, seconds, end)
-        if "wait most" in title:  # topk() fills its places with any of those that did not wait
+        if "wait most" in title:  # topk() pads its result with series that did not wait
             have = {name: value for name, value in have.items() if value}
         if have.keys() != want.keys() or not all(fits(have[name], want[name], seconds) for name in want):
             faults.append(f"{title}, over {seconds} s: {have}, not {want}")

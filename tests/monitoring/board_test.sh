@@ -14,19 +14,19 @@ fi
 . tests/monitoring/servers.sh
 
 config=/etc/paxshm/paxshmd.conf
-key=/scratch/projects/climate/ensembles/2026/member-017/restart/checkpoint # takes one cell
+key=/scratch/projects/climate/ensembles/2026/member-017/restart/checkpoint # fits in one cell
 
-# as UID HOST ARGUMENT…: paxctl, run by that user.
+# as UID HOST ARGUMENT…: runs paxctl as that user on that host.
 as() {
 	uid=$1 host=$2
 	shift 2
 	on "$host" setpriv --reuid "$uid" --regid "$uid" --clear-groups "$work/bin/paxctl" "$@"
 }
-# holds UID HOST KEY: until `let_go UID.HOST`.
+# holds UID HOST KEY: makes the user hold the lock until `let_go UID.HOST`.
 holds() { hold "$1.$2" as "$1" "$2" lock -w 60 "$3" 2>/dev/null; }
 busy() { ! as "$@" -- true 2>/dev/null || fail "a lock was free: $*"; }
 has() { until_true "Prometheus has $1" ask "$1"; }
-# The file of each host has been replaced and scraped since now.
+# Waits until every host has written a new metrics file, and Prometheus has scraped it.
 scraped() { has "min(paxshm_metrics_time_seconds) > $(($(date +%s) + 1))"; }
 pid_of() { sed -n "s/^ *\"$1\": \([0-9]*\).*/\1/p" | head -n 1; }
 
@@ -59,7 +59,7 @@ scraped
 
 # ---- users at work ----
 
-# 5 cold acquires. They keep the spaces running on these nodes.
+# Five cold acquires. These held locks also keep the spaces running on the nodes.
 holds 1 node0001 $key
 holds 1 node0002 $key.other
 holds 2 node0002 $key
@@ -88,12 +88,12 @@ busy 2 node0001 lock -n $key
 busy 2 node0001 lock -n $key
 wait $waiting
 
-# ---- what makes a plain sum fall ----
+# ---- events that would make a simple sum of counters decrease ----
 
 let_go 3.node0001
 has 'absent(paxshm_space_up{instance="node0001", space="user-3"})'
 
-# Its keeper is stopped, too, or it would replace the agent.
+# Make the agent of a space hang. Its keeper is stopped too, or it would replace the agent.
 agent=$(on node0002 paxctl --space user-2 spaces --json | pid_of agent_pid)
 keeper=$(awk '$1 == "PPid:" { print $2 }' "/proc/$agent/status")
 kill -STOP "$keeper" "$agent"

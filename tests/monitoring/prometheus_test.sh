@@ -18,7 +18,7 @@ active() { ask "ALERTS{alertname=\"Paxshm$1\"}"; }
 provoked() { until_true "Paxshm$1 becomes active" active "$1" && echo "Paxshm$1" >>"$work/provoked"; }
 healthy() { ask 'sum(paxshm_serving) == 6' && ! ask ALERTS; }
 named() { until_true "the board says: $1" board names "$1"; }
-# in_era ERA GENERATION: of root's space, as the rules have recorded it.
+# in_era ERA GENERATION: waits until the recording rules show root's space in that era and generation.
 in_era() {
 	until_true "the space is in era $1 and generation $2" \
 		ask "space:paxshm_space_era:max{space='user-0'} == $1 and space:paxshm_space_generation:max == $2"
@@ -43,7 +43,7 @@ for n in 1 2 3 4 5 6; do
 	END
 done
 
-# These rules would need an hour, and five minutes.
+# Shorten the rules that would otherwise take an hour or five minutes to fire.
 sed 's/offset 1h/offset 20s/; s/\[1h\]/[20s]/; s/> 300$/> 15/' tools/monitoring/alerts.yml >"$work/alerts.yml"
 start_prometheus alerts.yml
 provoked MetricsAbsent
@@ -86,7 +86,7 @@ for n in $(seq 60); do
 done
 provoked SpaceNearlyFull
 
-# Its keeper is stopped, too, or it would replace the agent.
+# Make the agent of a space hang. Its keeper is stopped too, or it would replace the agent.
 agent=$(on h5 paxctl --space team status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p')
 keeper=$(awk '$1 == "PPid:" { print $2 }' "/proc/$agent/status")
 kill -STOP "$keeper" "$agent"
@@ -102,7 +102,7 @@ sed -i 's/closed = yes //' "$work/h5$config" && on h5 systemctl reload paxshmd
 on h2 paxctl --space user lock -w 60 first -- true
 provoked SpacesRunningOut
 
-# The administrator's own eras raise no alert.
+# A new era that the administrator causes by a resize or removal must raise no alert.
 in_era 0 1
 on h2 paxctl spaces resize --force user-0 128 >/dev/null || fail 'the space is not resized'
 in_era 1 2
@@ -111,7 +111,7 @@ on h2 paxctl --space user lock -w 60 first -- true
 in_era 2 4
 ask 'absent(count_over_time(ALERTS{alertname="PaxshmSpaceNewEra"}[1h]) > 5)' || fail 'an alert was active for over 5 s'
 
-# A majority of the voters loses the state of one space, and that of the site stays.
+# A majority of the voters loses the state of one space, while the site's own state survives.
 for name in h1 h2 h3; do
 	agent=$(on $name paxctl --space user status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p')
 	keepers="${keepers:-} $(awk '$1 == "PPid:" { print $2 }' "/proc/$agent/status")"

@@ -1,16 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-#
-# Read after tests/cluster/rigs/hosts.sh: a node_exporter and the timer's command for each host, and a Prometheus.
+# Helpers that start a Prometheus, and a node_exporter and the metrics timer for each host. Source hosts.sh first.
 # shellcheck shell=sh disable=SC2154
 
 exporter=$(command -v prometheus-node-exporter || command -v node_exporter) || exit 1
-ip link set lo up # of this test's own network, so its ports are free
+ip link set lo up # the test has its own network namespace, so fixed ports are free
 export PYTHONDONTWRITEBYTECODE=1
 
 ask() { python3 "$top/tests/monitoring/ask.py" "$@"; }
 board() { python3 "$top/tests/monitoring/board.py" "$@"; }
 
-# start_prometheus RULES: it calls each host by its name.
+# start_prometheus RULES: starts the exporters, and a Prometheus that labels each with its host's name.
 start_prometheus() {
 	port=9100 targets=
 	for name in $hosts; do
@@ -30,7 +29,7 @@ start_prometheus() {
 		--web.listen-address=127.0.0.1:9090 2>"$work/prometheus.log" &
 }
 
-# The command of the unit, twice a second, unless the host has a file `paused`.
+# Simulates the systemd timer: runs the unit's command twice a second on each host that has no file `paused`.
 start_timers() {
 	command=$(sed -n 's|^ExecStart=@BINDIR@/||p' "$top/tools/monitoring/paxshm-metrics.service.in")
 	for name in $hosts; do

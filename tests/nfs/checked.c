@@ -33,7 +33,7 @@ int main(int argc, char **argv)
 	puts("line");
 	nfs_drop_pages("data");
 	pthread_mutex_unlock(&hold);
-	/* ThreadSanitizer forbids a new thread in what it takes for a forked child. */
+	/* Creating a thread fails if ThreadSanitizer has mistaken this process for a forked child. */
 	return pthread_create(&after, NULL, await_main, NULL) || pthread_join(after, NULL) ||
 	       (has_thread && pthread_join(before, NULL));
 }

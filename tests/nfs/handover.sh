@@ -22,7 +22,7 @@ turn=/run/nodes/job/turn # a FIFO outside NFS
 
 exclusive() { paxctl lock --file "$1" -- sh -c "$2"; }
 shared() { paxctl lock --shared --file "$1" -- sh -c "$2"; }
-# The control: it waits for the same lock, but the process that holds it is on the first node.
+# The control: a process on node1 waits for the lock, so nothing refreshes this node's cache.
 elsewhere() { paxctl exec --host node1 -- paxctl lock --file "$PWD/$1" -- true && sh -c "$2"; }
 
 holder() {

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-#
-# Jobs on real NFS, in a virtual machine: README.md.
+# Targets that run jobs on real NFS in a virtual machine. See README.md in this directory.
 
 .PHONY: nfs
 nfs: all python wheel ## special: the manual's samples and files' locks on real NFS, in a virtual machine; needs qemu

@@ -112,7 +112,7 @@ class AppendBesideIdleWriter(Access):
 
 
 class OpenAppend(Access):
-    """The line is still unsent when the hold ends."""
+    """Appends through a descriptor that stays open, so the line is still unflushed when the lock is released."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -133,7 +133,7 @@ class OpenBufferedAppend(Access):
 
 
 class OpenTruncate(Access):
-    """The file becomes empty, and then longer than before."""
+    """Truncates the file to zero, and rewrites it with one more line."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -213,7 +213,7 @@ class Mapped(Rewrite):
 
 
 class MappedBesideThread(Mapped):
-    """In a process with threads, a child refreshes the file."""
+    """Keeps a second thread running, so that the library refreshes the file in a child process."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -383,7 +383,7 @@ class WriteAndReadMapped(WriteAndRead):
 
 
 class Once(Access):
-    """In each pair of turns, both ranks ask for the same short work. Both turns are right if it runs once."""
+    """In each pair of turns, both ranks request the same work through once(). Both turns are right if it runs once."""
 
     def turn(self, number: int) -> None:
         marker, work = Path(f"done.{number // 2}"), Path(f"ran.{number // 2}.{rank}").touch
@@ -403,7 +403,7 @@ class Once(Access):
         return 2 * sum(works.count(work) == 1 for work in works)
 
 
-# ---- holds ----
+# ---- ways to hold a lock ----
 
 @contextlib.contextmanager
 def flocked(path: Path, mode: int = fcntl.LOCK_EX) -> Iterator[int]:
@@ -436,7 +436,7 @@ def lock_file(body: Body) -> None:
 
 
 def name(body: Body) -> None:
-    """flock needs a file that stays, but paxshm can lock a name that comes and goes."""
+    """Lock a path that may be missing. flock needs a separate lock file for that, but paxshm does not."""
     (lock_file if uses_flock else exclusive)(body)
 
 
@@ -531,9 +531,9 @@ def program(*words: str, is_killed: bool = False) -> Hold:
 
 # ---- the table ----
 
-FEW = 4  # turns suffice where a fault does not depend on time
-SOME = 8  # turns are needed where a node's first refreshes work, and later ones may not
-MANY = 60  # turns are needed where two of them must fall into one tick of the server's clock
+FEW = 4  # turns: enough if a fault does not depend on timing
+SOME = 8  # turns: needed if a node's first refreshes work, but later ones may not
+MANY = 60  # turns: needed if two of them must fall into one tick of the server's clock
 
 
 class Row(NamedTuple):
@@ -590,7 +590,7 @@ def directory(column: str, row: Row) -> Path:
 
 
 def take_turns(row: Row, access: Access, baton: Channel) -> None:
-    """A rank passes the baton as soon as it has the lock, so the other one waits for it and has the next turn."""
+    """Run this rank's turns. It signals the other rank once it has the lock, so that rank waits and goes next."""
     def body() -> None:
         if number + 1 < row.turns:
             baton.post()

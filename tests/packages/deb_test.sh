@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# The Debian packages: lintian has nothing to say, they contain all that make install does, the first example runs, and they
-# leave nothing when purged. service_test.sh tests their service.
+# Tests the Debian packages: they pass lintian, contain all files of make install, run the first example, and leave
+# nothing when purged. service_test.sh tests their service.
 set -u
 
 . tests/packages/machine.sh

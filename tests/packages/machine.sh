@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-#
-# Read by the tests of packages: the machine of tests/cluster/rigs/systemd.sh, switched on, with a copy of this machine's list of
-# packages, the users alice and bob, and $BUILD/dist as /var/dist. It cannot see the checkout, and this machine is not changed.
+# Helpers for the tests of packages. They boot the container of tests/cluster/rigs/systemd.sh with a copy of this
+# machine's package database, the users alice and bob, and $BUILD/dist as /var/dist. It cannot see the checkout.
 # shellcheck shell=sh disable=SC2034
 
 for_packages=yes
@@ -14,7 +13,7 @@ mkdir -m 1777 "$work/var/tmp"
 rmdir "$work/etc/paxshm"
 find "$BUILD/dist" -maxdepth 1 -type f -exec cp -t "$work/var/dist" {} +
 cp -a /etc/ld.so.conf /etc/ld.so.conf.d /etc/login.defs /etc/lmod /etc/manpath.config "$work/etc" 2>/dev/null
-# Without what refers to this machine's users and caches.
+# Copy the package database, without the files that refer to this machine's users and caches.
 cp -a /var/lib/dpkg "$work/var/lib" 2>/dev/null && rm -f "$work/var/lib/dpkg/statoverride" "$work/var/lib/dpkg/triggers/File"
 echo '127.0.0.1 localhost apple' >"$work/etc/hosts"
 uid=1000
@@ -36,22 +35,22 @@ give_up() {
 	exit 1
 }
 
-# step WHAT COMMAND…: the test ends if it fails. What it has printed is in $work/said.
+# step WHAT COMMAND…: runs the command, and ends the test if it fails. $work/said gets its output.
 step() {
 	what=$1
 	shift
 	"$@" >"$work/said" 2>&1 || give_up "$what:"
 }
 
-# says PATTERN: the last step has printed it.
+# says PATTERN: checks that the output of the last step matches the pattern.
 says() {
 	grep -q -- "$1" "$work/said" || give_up "$what: \"$1\" is not in:"
 }
 
 cp tests/packages/example/* "$work/var/example"
 
-# example_runs PREFIX PROGRAMS SETUP: after the shell command SETUP, alice builds the installed first example with pkg-config, and so
-# many programs with CMake. Each appends one line under a lock, in a job.
+# example_runs PREFIX PROGRAMS SETUP: alice runs the shell command SETUP, and builds the first example with pkg-config
+# and PROGRAMS examples with CMake. Each must append one line under a lock, in a job.
 example_runs() {
 	step 'the example, with pkg-config' as alice "$3
 		rm -f results.txt; cp $1/share/doc/paxshm/examples/first.c .
@@ -71,7 +70,7 @@ with paxshm.Lock(\"key\"): print(paxshm.__file__, \"_paxshm_filelock\" in sys.mo
 	says '^/usr/lib.*/paxshm/__init__.py True$'
 }
 
-# has_all_files LIBDIR: whatever make install puts down is installed. The packages compress manuals, and move documents.
+# has_all_files LIBDIR: checks that the packages have every file of make install, even if compressed or moved.
 has_all_files() {
 	step 'make install' make -s -o all install BUILD="$BUILD" PREFIX=/usr LIBDIR="$1" PYTHON= DESTDIR="$work/var/stage"
 	step 'files of make install are in no package' inside sh -c 'cd /var/stage; status=0
@@ -86,4 +85,4 @@ has_all_files() {
 
 power_on
 inside chmod 1777 /tmp
-inside rm -f /usr/sbin/policy-rc.d # of a container's image, where it keeps packages from restarting services
+inside rm -f /usr/sbin/policy-rc.d # container images have it, to keep packages from restarting services

@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# The RPM packages, installed by rpm with their scriptlets: they contain all that make install does, the first example runs, and
-# the service runs under its account and keeps a lock through an upgrade. On Debian this says nothing about their dependencies.
+# Tests the RPM packages with their scriptlets: they contain all files of make install, the first example runs, and the
+# service runs under its account and keeps a lock through an upgrade. On Debian, their dependencies are not tested.
 set -u
 
 . tests/packages/machine.sh
@@ -25,7 +24,7 @@ as alice 'exec paxctl lock --grace 0 results -- sh -c "until [ -e /run/free ]; d
 holder=$!
 until_true 'alice holds a lock' inside paxctl holder results
 
-# The scriptlets of an upgrade, which rpm does not run for the same version.
+# Run the scriptlets of an upgrade by hand, because rpm does not run them for the same version.
 step 'an upgrade' inside sh -c "$install && rpm -q --qf '%{POSTUN}' paxshmd | sh -s 1"
 [ "$(inside systemctl show -P MainPID paxshmd)" != "$was" ] || fail 'an upgrade does not restart the service'
 inside touch /run/free

@@ -13,7 +13,7 @@ old_programs='all build/paxbench'
 
 logged() { inside journalctl -o cat -u paxshmd | grep -- "$1"; }
 keeper() { inside systemctl show -P MainPID paxshmd; }
-# of_service FIELD: that line of /proc/PID/status, once if keeper and agent agree.
+# of_service FIELD: prints that field of /proc/PID/status for the keeper and the agent, only once if they agree.
 of_service() {
 	inside sh -c 'for pid in $1 $(pgrep -P $1); do sed -n "s/^$2:.//p" /proc/$pid/status; done' - "$(keeper)" "$1" | cut -f 1 | uniq
 }
@@ -82,7 +82,7 @@ step 'root checks the configuration' inside paxshmd --check --config /etc/paxshm
 
 # ---- programs of other users ----
 
-# serves_users WHEN
+# serves_users WHEN: checks that the service works for alice and bob. WHEN labels the messages.
 serves_users() {
 	step "$1: a lock" as alice 'paxctl lock -w 30 mine -- paxctl holder --json mine'
 	says '"program": "paxctl"'
@@ -139,7 +139,7 @@ wait $holder || fail 'the holder has lost its lock'
 wait $server || fail 'the program has lost its name'
 wait $waiter || fail 'the waiter got no lock'
 
-# ---- a power cut: the mark keeps --bootstrap from founding, and the era file lets tokens rise ----
+# ---- a power cut: the founding mark prevents a second bootstrap, and the era file keeps tokens rising ----
 
 last=$(token) era=$(cksum <"$work/var/lib/paxshm/era.physics.1")
 power_off
@@ -149,7 +149,7 @@ step 'the cluster comes back' as alice 'paxctl lock -w 120 rising -- true'
 [ "$(token)" -gt "$last" ] || fail 'a token has not risen'
 ! logged event=cluster.founding || fail 'apple has founded a second cluster'
 [ "$(cksum <"$work/var/lib/paxshm/era.physics.1")" != "$era" ] || fail 'the era file of the earlier release is not continued'
-# This keeper has made its descriptor store itself.
+# After the reboot, the packaged keeper has created the descriptor store itself. Check the size of its buffer.
 inside ss -xm | grep -q 'tb134217728' || fail 'the descriptor store has no room for all sessions'
 
 step 'the packages are purged' inside dpkg --purge paxshm-tools paxshmd libpaxshm0

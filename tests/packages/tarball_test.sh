@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# A user builds the tarball on a login node that has a compiler, make and OpenSSL, and no other library, pkg-config or git. The
-# first example then runs by each way to find the installation: pkg-config, CMake and Lmod, and after it was moved.
+# Builds the tarball as a user on a login node that has only a compiler, make and OpenSSL. The first example must then
+# run with each way to find the installation (pkg-config, CMake, Lmod), and after the installation was moved.
 # shellcheck disable=SC2016
 set -u
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ten times the capacity passes through what the package keeps for keys, threads, tasks and loops."""
+"""Tests that the caches for keys, threads, tasks and loops stay bounded under ten times their capacity."""
 
 import asyncio
 import contextlib
@@ -62,7 +62,7 @@ class Capacity(TestCase):
 
     def test_a_thread_keeps_the_handles_of_its_latest_keys(self):
         def use(key):
-            """Return how many objects of Python that takes. A new handle needs two more than one that was kept."""
+            """Return how many blocks Python allocates for the lock. A new handle needs two more than a cached one."""
             before = sys.getallocatedblocks()
             with paxshm.Lock(key):
                 return sys.getallocatedblocks() - before

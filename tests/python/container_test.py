@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A Python program that is pid 1 and user 4321 in namespaces of its own."""
+"""Tests a Python program that runs as in a container: as pid 1 and user 4321 in its own namespaces."""
 
 import os
 import subprocess

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Errors that carry the library's reason, on clusters that these tests may break."""
+"""Tests that exceptions carry the library's reason. Each test starts a cluster that it may break."""
 
 import errno
 import os
@@ -10,7 +10,7 @@ from pathlib import Path
 import paxshm
 from support import PATIENCE, TestCase, wait_until
 
-# end() leaves `block` under a hail of signals. Another thread creates KEY.seen when it has run during that.
+# The peer's end() leaves `block` while signals keep arriving. Another thread creates KEY.seen if it runs meanwhile.
 BLOCK = """import asyncio, threading, time
 
 class Task:
@@ -117,7 +117,7 @@ loop.run_until_complete(asyncio.sleep(0))""")
         self.assertRaises(paxshm.LockLost, peer.run, "loop.run_until_complete(lock.__aexit__())")
 
         def has_closed_its_sessions():
-            """The kernel closes the sockets of a killed agent one by one, and a new one waits for all sessions."""
+            """A killed agent's sockets close one by one, and the next agent waits until all old sessions have ended."""
             self.assertRaises(paxshm.NoAgent, peer.run, "loop.run_until_complete(lock.__aenter__())")
             with open(f"/proc/{peer.pid}/maps") as maps:
                 return "agent.sock.lock" not in maps.read()
@@ -138,7 +138,7 @@ loop.run_until_complete(asyncio.sleep(0))""")
         self.signal_hosts(signal.SIGSTOP)
         try:
             self.await_suspension(witness)
-            witness.run("import warnings; warnings.simplefilter('ignore'); del lock")  # which waits for nothing
+            witness.run("import warnings; warnings.simplefilter('ignore'); del lock")  # must not block
             for peer in peers.values():
                 peer.start("end()")
             wait_until(lambda: all(os.path.exists(f"{folder}/{name}.seen") for name in peers))

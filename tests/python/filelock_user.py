@@ -44,7 +44,7 @@ def in_thread(function):
 
 
 class Counted(filelock.FileLock):
-    """As in virtualenv, whose `with` blocks rely on these methods."""
+    """A subclass like virtualenv's, whose `with` blocks rely on calls of these overridden methods."""
 
     def __init__(self, name):
         super().__init__(os.path.join(sys.argv[1], name))

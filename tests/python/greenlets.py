@@ -10,7 +10,7 @@ import paxshm
 
 package, key = sys.argv[1:]
 lock = paxshm.Lock(key, 60)
-with lock:  # before paxshm can know of greenlets
+with lock:  # before the monkey patching
     pass
 if package == "gevent":
     importlib.import_module("gevent.monkey").patch_all()
@@ -21,7 +21,7 @@ warnings.simplefilter("error", RuntimeWarning)
 
 
 def count(local_lock):
-    """Return the sum that five threads reach, and their warnings."""
+    """Let five threads increment a sum under the lock. Return the sum and their warnings."""
     total, told = [0], []
 
     def add():

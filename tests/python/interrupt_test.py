@@ -50,7 +50,7 @@ class Interrupts(TestCase):
         self.delays = itertools.cycle(range(50, 250, 3))
 
     def interrupt(self, number, frame):
-        """The code of asyncio does not survive a KeyboardInterrupt, so the timer then tries again."""
+        """Raise KeyboardInterrupt, or rearm the timer if asyncio's code is running, which would not survive it."""
         while frame.f_globals is not globals() or frame.f_code.co_name in ("interrupt", "start_timer"):
             if frame.f_globals["__name__"].startswith("asyncio"):
                 return self.start_timer()
@@ -144,7 +144,7 @@ class Interrupts(TestCase):
 
 
 class OtherExceptions(TestCase):
-    """Only an acquisition that the program never saw is released for it."""
+    """An exception releases a lock only if the program never saw the acquisition succeed."""
 
     def test_an_acquire_outlasts_an_exception_that_drops_its_result(self):
         lock, semaphore = paxshm.Lock(self.key), paxshm.Semaphore(self.key + "-permits", 1)

@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# flake8 for the Python source and its tests, and mypy --strict for the source and for a typed user of it.
-# The extension has no format with #.
+# Runs flake8 on the Python source and its tests, and mypy --strict on the source and on a typed user of it.
+# It also checks that the C extension uses no "#" in a format, which would tie the wheel to one Python.
 set -eu
 
 flake8 --max-line-length 120 --filename '*.py,*.pyi' --per-file-ignores '*.pyi:E301,E704' \

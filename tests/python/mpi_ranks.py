@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the two ranks of mpi_test.py do. The arguments are the name of a function and its arguments."""
+"""The program of the two ranks in mpi_test.py. Its arguments name one of the functions here, and its arguments."""
 
 import contextlib
 import errno
@@ -70,7 +70,7 @@ def fail():
 
 
 def leave(how, leaver):
-    """One rank leaves with each kind of lock. The other needs them, and the agent that rank 0 has started."""
+    """One rank leaves while it holds each kind of lock. The other still needs those locks, and rank 0's agent."""
     global held
     path = os.path.abspath("datasets/climate-reanalysis/1979-2024/cache")
     with paxshm.mpi_open(world):

@@ -41,7 +41,7 @@ class MPI(TestCase):
         self.assertIn("its MPI rank exits", done.stdout)
 
     def test_the_others_finish_after_an_exception(self):
-        """In the second case it is that of close(), because a lock is held."""
+        """In the second case close() raises the exception, because a lock is still held."""
         for how, leaver, error in ("1 / 0", "1", "ZeroDivisionError"), ("None", "0", "still held"):
             done = self.mpirun("-n", "2", "python3", RANK[-1], "leave", how, leaver)
             self.assertEqual((done.stdout.count("finished\n"), done.returncode), (1, 1), done.stdout)

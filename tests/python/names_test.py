@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Names and messages."""
+"""Tests names and messages from Python."""
 
 import errno
 import os

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""once(). failure_test.py has the lost lock, and interrupt_test.py has Ctrl-C."""
+"""Tests once(). failure_test.py covers a lost lock, and interrupt_test.py covers Ctrl-C."""
 
 import os
 import subprocess

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Row 25, beside the rows of tests/cluster/locks/parity_test.c: the same locks from a second language."""
+"""Tests that Python and the command line use the same locks. tests/cluster/locks/parity_test.c covers C."""
 
 import subprocess
 
@@ -8,7 +8,7 @@ from support import PATIENCE, TestCase, on_host
 
 
 class Parity(TestCase):
-    def test_row_25_python_and_the_command_line_share_a_lock(self):
+    def test_python_and_the_command_line_share_a_lock(self):
         self.key = "größe-25".encode()
         with paxshm.Lock("größe-25") as lock:
             self.assert_held()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Row 22: a program runs under the starter of another host."""
+"""Tests that a program can be started under the starter of another host."""
 
 import errno
 import json
@@ -18,14 +18,14 @@ def children(host: str) -> List[str]:
 
 class Placement(TestCase):
     def setUp(self) -> None:
-        """An ordinary user's keeper has a starter of its own; then this one only waits for the name."""
+        """Start a starter on host 2. If the keeper already runs one, as it does for ordinary users, this one waits."""
         super().setUp()
         starter = subprocess.Popen(["paxctl", "starter"], env=on_host(2), stderr=subprocess.DEVNULL)
         self.addCleanup(starter.wait)
         self.addCleanup(starter.kill)
         wait_until(lambda: paxshm.lookup(f"paxshm.starter/{os.geteuid()}/host2"))
 
-    def test_row_22_a_program_is_a_child_of_the_host_that_the_caller_chose(self) -> None:
+    def test_a_program_is_a_child_of_the_host_that_the_caller_chose(self) -> None:
         with self.assertRaises(paxshm.Error) as refusal:
             paxshm.ensure(self.key, ["sleep", "1000"], PATIENCE, host="nowhere")
         self.assertEqual(refusal.exception.errno, errno.EHOSTUNREACH)

@@ -13,7 +13,7 @@ from support import PATIENCE, TestCase, wait_until, waiters
 # The child runs `in_child()`, which may end the with block that its parent has begun, and exits with its result.
 FORK = """
 import sys, threading, warnings
-warnings.simplefilter("ignore", DeprecationWarning)  # of fork() with threads
+warnings.simplefilter("ignore", DeprecationWarning)  # about fork() with threads
 
 def is_refused():
     try:

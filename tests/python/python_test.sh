@@ -27,7 +27,7 @@ fi
 if [ -z "${IN_NAMESPACES:-}" ] && $alone true 2>/dev/null; then
 	IN_NAMESPACES=1 exec $alone "$0" "$@"
 elif [ -n "${IN_NAMESPACES:-}" ]; then
-	output=/tmp/paxshm-$(id -u) # of programs that ensure() starts
+	output=/tmp/paxshm-$(id -u) # where programs that ensure() starts write their output
 	mkdir -p "$output"
 	ip link set lo up && mount -t tmpfs tmpfs /run && mount -t tmpfs -o mode=700 tmpfs "$output" || exit 1
 fi

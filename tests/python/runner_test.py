@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Greenlets, tasks and an executor's calls that share a thread do not enter a lock together in silence."""
+"""Tests the warning when greenlets, tasks or an executor's calls share a thread, and so enter one lock together."""
 
 import asyncio
 import os
@@ -63,7 +63,7 @@ class Tasks(Strict):
 
 
 class Executors(Strict):
-    """asyncio.to_thread() and run_in_executor() submit to such an executor."""
+    """A thread pool reuses its thread for unrelated calls, as under asyncio.to_thread() and run_in_executor()."""
 
     def setUp(self):
         super().setUp()

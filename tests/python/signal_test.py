@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ctrl-C ends every wait. A handler that returns does not."""
+"""Tests that Ctrl-C ends every wait, and that a wait continues after a signal handler that returns."""
 
 import os
 import select
@@ -39,7 +39,7 @@ class Signals(TestCase):
                           "try: lock.acquire(timeout=0.3)\nfinally: signal.setitimer(signal.ITIMER_REAL, 0)")
 
     def peer_with_handler(self):
-        """Return a peer, and a function that returns when the peer's handler has run."""
+        """Return a peer, and a function that signals the peer and waits until its handler has run."""
         path = os.path.join(self.folder(), "handled")
         os.mkfifo(path)
         handled = os.open(path, os.O_RDWR)
@@ -90,7 +90,7 @@ class Signals(TestCase):
         self.assert_interrupted(peer)
 
     def test_a_signal_that_interrupts_no_sleep_ends_every_wait(self):
-        """Such is one that comes between two sleeps, or to another thread. The waits run side by side."""
+        """Such a signal arrives between two sleeps, or in another thread. The waits run concurrently."""
         name = self.key
         paxshm.register(name)
         self.addCleanup(paxshm.unregister, name)
@@ -109,7 +109,7 @@ class Signals(TestCase):
             for peer, (_, wait) in zip(peers, waits):
                 with self.subTest(wait):
                     self.assertRaises(KeyboardInterrupt, peer.result)
-            paxshm.receive(PATIENCE)  # the call
+            paxshm.receive(PATIENCE)  # discards the message of the interrupted call
 
     def test_asyncio_gets_a_signal_that_came_during_a_wait(self):
         peer = self.peer(1)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the suites share. They run below paxcluster, and this process uses the agent of host 1."""
+"""Helpers for the Python suites. The suites run under paxcluster, and this process uses the agent of host 1."""
 
 import functools
 import itertools
@@ -22,7 +22,7 @@ from typing import Any, Callable, Dict, List, Optional, Sequence
 PATIENCE = 60  # seconds until a test gives up waiting
 HERE = os.path.dirname(os.path.abspath(__file__))
 TOP = os.path.dirname(os.path.dirname(HERE))
-# Two ranks on any machine, also as root, which look for no network.
+# These let Open MPI run two ranks on any machine, also as root, without a network.
 OPEN_MPI = {"OMPI_ALLOW_RUN_AS_ROOT": "1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM": "1", "OMPI_MCA_pml": "ob1",
             "OMPI_MCA_btl": "self,vader", "OMPI_MCA_rmaps_base_oversubscribe": "1", "OMPI_MCA_mpi_yield_when_idle": "1"}
 
@@ -45,7 +45,7 @@ def wait_until(condition: Callable[[], Any]) -> None:
 
 
 def sleeps_in_futex(task: int) -> bool:
-    """A signal interrupts a wait only while the thread sleeps."""
+    """Return whether the thread sleeps in futex(2). Only then does a signal interrupt its wait."""
     with open(f"/proc/{task}/stat") as stat, open(f"/proc/{task}/wchan") as wchan:
         return stat.read().rsplit(")", 1)[1].split()[0] == "S" and wchan.read().startswith(("futex", "__futex", "0"))
 
@@ -122,7 +122,7 @@ class Peer:
 class TestCase(unittest.TestCase):
     def setUp(self) -> None:
         serial = next(_serials)
-        # 60 to 180 bytes: the key of a value has at most 192, and tests append to this one.
+        # The key has 60 to 180 bytes, so that tests can append to it: a value's key may have at most 192.
         self.key = "/scratch/climate/" + "d" * (36 + 37 * serial % 119) + f"/key-{serial}"
 
     def peer(self, host: int = 2, environment: Optional[Dict[str, str]] = None,
@@ -142,7 +142,7 @@ class TestCase(unittest.TestCase):
         return tempfile.mkdtemp(dir=os.environ["PAXCLUSTER_DIR"])
 
     def shared_folder(self) -> str:
-        """Return a folder that other nodes might see. As a rule it is below /tmp, so only its file system tells."""
+        """Return a directory that paxshm treats as shared between nodes. It is a FUSE mount if possible."""
         if not os.environ.get("IN_NAMESPACES"):
             self.not_tried("lock files that are not local (unshare is not allowed here)")
         folder = os.path.realpath(self.folder())
@@ -168,7 +168,7 @@ class TestCase(unittest.TestCase):
         return dict(kept, XDG_RUNTIME_DIR=folder, PATH=os.pathsep.join([folder, *installed, kept["PATH"]]))
 
     def python_with(self, package: str) -> str:
-        """Return a Python that has the package. That of the system will do, unless paxshm is installed."""
+        """Return a Python that has the package. /usr/bin/python3 qualifies only when the build tree is tested."""
         for python in [sys.executable, "/usr/bin/python3"] if os.environ["PYTHONPATH"] else [sys.executable]:
             if has_package(python, package):
                 return python
@@ -182,7 +182,7 @@ class TestCase(unittest.TestCase):
         return dict(self.without_agent(python), TMPDIR=self.folder(), **OPEN_MPI)
 
     def assert_free(self, free: bool = True) -> None:
-        """Ask for the lock from a shell on host 3."""
+        """Check, with paxctl on host 3, that the lock is free (or held)."""
         wait = ["-w", str(PATIENCE)] if free else ["-n"]
         done = subprocess.run(["paxctl", "lock", *wait, self.key, "--", "true"], env=on_host(3), stderr=subprocess.PIPE)
         self.assertEqual(done.returncode, 0 if free else 1, done.stderr)

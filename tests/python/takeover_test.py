@@ -17,7 +17,7 @@ NO_FLOCK = "#include <errno.h>\nint flock(int fd, int how) { errno = ENOSYS; ret
 PROGRAM = """import asyncio, inspect, filelock, warnings
 warnings.filterwarnings("ignore", "flock not supported")
 loop = asyncio.new_event_loop()
-original = getattr(filelock, "_unix", filelock).UnixFileLock  # as a program has it that imported it before join()
+original = getattr(filelock, "_unix", filelock).UnixFileLock  # the class as imported before join()
 
 def finish(result):
     return loop.run_until_complete(result) if inspect.isawaitable(result) else result
@@ -205,7 +205,7 @@ class Turns(WithFilelock):
         self.assert_free()
 
     def test_a_waiter_that_cannot_take_its_turn_blocks_nobody(self):
-        """Its loop or its cancel_check waits for the same file."""
+        """The waiter's own event loop or cancel_check blocks on the same lock file."""
         peer = self.program(filelock_pythons()[0])
         peer.run("""from support import wait_until, waiters
 calls = []

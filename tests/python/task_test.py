@@ -61,7 +61,7 @@ class Tasks(TestCase):
             async with paxshm.MultiLock(keys):
                 tasks = [self.loop.create_task(hold(paxshm.Lock(key))) for key in keys]
                 await asyncio.sleep(0)
-                await hold(paxshm.Lock(self.key))  # the holder of all that they wait for is not kept out
+                await hold(paxshm.Lock(self.key))  # the waiting tasks must not block the holder
                 self.assertFalse(any(task.done() for task in tasks))
             await asyncio.gather(*tasks)
 
@@ -120,7 +120,7 @@ class Tasks(TestCase):
         self.assertTrue(tasks[0].cancelled() and tasks[1].cancelled())
 
     def test_a_cancel_at_any_turn_after_the_grant_leaks_nothing_and_hides_no_death(self):
-        for turns in range(2):  # after the first, the loop has taken the event and the task has not run
+        for turns in range(2):  # after one turn the loop has the grant, but the task has not run
             peer = self.holding_peer()
             task = self.start_waiting(paxshm.Lock(self.key))
             peer.kill()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the holder of a Lock can do: read and write its value, and convert it. Counters."""
+"""Tests counters, and what the holder of a Lock can do: read and write its value, and convert its mode."""
 
 import asyncio
 import errno

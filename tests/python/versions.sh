@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# One wheel serves every Python, whichever has built it. The oldest and the newest Python each build one. All suites
-# run against it in the other, and those of messages and Ctrl-C in the versions between. PYTHONS lists the
+# Tests that a wheel works in every Python, whichever built it. The oldest and the newest Python each build one. All
+# suites run against it in the other, and the suites of messages and Ctrl-C in the versions between. PYTHONS lists the
 # interpreters; the default is those of PATH and of pyenv.
 set -eu
 

@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# The MPI jobs of docs/recipes.md: one publishes its port under a name, on one host; the other finds it, on another host. With
-# Open MPI, and with the MPICH that is installed below the folder $MPICH, for that of Debian 12 cannot open a port.
+# Tests the MPI recipe of docs/recipes.md: one job publishes its port under a name, and a job on another host finds it.
+# It runs with Open MPI, and with the MPICH in $MPICH, because Debian 12's MPICH cannot open a port.
 . tests/recipes/recipe.sh
 
 for file in solver.c viewer.c switchboard connected; do recipe $file; done
@@ -29,7 +28,7 @@ fi
 needs 'two MPI jobs with Open MPI' mpicc.openmpi mpirun.openmpi ompi-server
 ln -s "$(command -v mpirun.openmpi)" mpirun
 
-# It refuses root, more ranks than cores, and networks that are loopback, unless told otherwise.
+# Without these settings, Open MPI refuses root, more ranks than cores, and loopback networks.
 export OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1 OMPI_MCA_rmaps_base_oversubscribe=1 \
 	OMPI_MCA_oob_tcp_if_include=lo OMPI_MCA_btl_tcp_if_include=lo
 two_jobs 'Open MPI' mpicc.openmpi connected

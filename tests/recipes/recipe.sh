@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-#
-# Read by the tests of docs/recipes.md, each of which runs what stands there: on three hosts, in namespaces where every
-# port is free, because their network has nothing but loopback.
+# Setup for the tests that run the recipes of docs/recipes.md as printed. They get three hosts, in a network namespace
+# that has only loopback, so that every port is free.
 # shellcheck shell=sh
 
 . tests/common.sh
@@ -15,7 +14,7 @@ alone)
 	hostname localhost
 	ip link set lo up
 	ip address add 127.0.0.2/8 dev lo # resolvers find no address for a machine that has only 127.0.0.1
-	output=/tmp/paxshm-$(id -u) # of programs that are started on first use
+	output=/tmp/paxshm-$(id -u) # where programs that start on first use write their output
 	mkdir -p "$output"
 	mount -t tmpfs -o mode=700 tmpfs "$output"
 	exec "$BUILD/paxcluster" run -- "$0" inside

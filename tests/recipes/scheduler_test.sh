@@ -1,15 +1,14 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# The scheduler of docs/recipes.md: its unit's ExecStart= runs on three hosts. One of them has the scheduler, another one takes over,
-# and after `paxctl stop` each unit ends with the status after which systemd does not start it again.
+# Tests the scheduler recipe of docs/recipes.md by running its unit's ExecStart= on three hosts. One runs the scheduler,
+# and another takes over. After `paxctl stop`, each exits with the status that keeps systemd from restarting it.
 . tests/recipes/recipe.sh
 
 needs 'a scheduler' python3 bash
 for file in counter count scheduler.service; do recipe $file; done
 setting() { sed -n "s/^$1=//p" scheduler.service; }
 
-# start HOST: what systemd does there.
+# start HOST: runs the unit's command with that host's agent, as systemd would.
 start() {
 	eval "PAXSHM_SOCKET=\$PAXSHM_SOCKET_$1"
 	sh -c "exec $(setting ExecStart)" 2>"unit.$1" &

@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# The scheduler of docs/recipes.md under a real systemd. The machine is the host apple; banana is a copy of both units with
-# another socket.
+# Tests the scheduler recipe of docs/recipes.md under a real systemd. The container is the host apple. The host banana
+# is a copy of both units with another socket.
 set -u
 
 . tests/cluster/rigs/systemd.sh

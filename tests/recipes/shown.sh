@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-#
-# Read by the tests of docs/recipes.md, which have $top and fail().
+# Extracts samples from the manual, so that tests run them as printed. The test must define $top and fail().
 # shellcheck shell=sh disable=SC2154
 
-# recipe NAME: the file NAME as $page (default: docs/recipes.md) shows it, below a line with **NAME**.
+# recipe NAME: writes the block that follows **NAME** in $page (default: docs/recipes.md) to the file NAME.
 recipe() {
 	awk -v name="**$1**" '
 		index($0, name) { found = 1; next }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * few_ids: makes a paxshmd whose voter has only $FEW_IDS ids, all of them those of a crowded pool, and two spare ones.
- * Unlike the offers of reserve_ids.c, that outlasts a change of voter. Used by: pool_full_test.sh.
+ * few_ids: linked into a test build of paxshmd, it limits the voter to $FEW_IDS host ids from the range of a crowded
+ * pool, plus two spare ids. Unlike the reservations of reserve_ids.c, this limit survives a change of voter.
  */
 #include <stdlib.h>
 

@@ -1,13 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# The lock of a killed `paxctl lock` outlasts the programs of its cancelled job. Unless a case says otherwise, the lease
-# is longer than any wait here. All cases run at once; CASE=NAME runs one.
+# Tests that the lock of a killed `paxctl lock` stays held until all programs of its cancelled job have ended. Most
+# cases use a lease that is longer than any of their waits. All cases run at once; CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
-# start POOL LEASE: the jobs POOL-old and POOL-next. The first has a rank that runs until its file is removed.
+# start POOL LEASE: starts the jobs POOL-old and POOL-next. The first has a rank that runs until its file is removed.
 start() {
 	serve n1 "$1" --lease "$2" && says "n1.$1" serving
 	job n2 "$1" "$1-old"
@@ -27,7 +26,7 @@ kill_holder() {
 	kill -s STOP "$holder" "$guard" && kill -s KILL "$holder" "$guard" "$owner"
 }
 
-# inherits LABEL KEY: that job gets the lock, with the owner-died flag.
+# inherits LABEL KEY: checks that the job gets the lock with the owner-died flag.
 inherits() {
 	inside "$1" paxctl lock -w 60 "$2" -- sh -c '[ -n "$PAXSHM_OWNER_DIED" ]' || fail "$1 does not inherit $2"
 }

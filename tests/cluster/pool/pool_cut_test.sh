@@ -8,7 +8,7 @@
 . tests/cluster/pool/pool.sh
 unset PAXSHM_QUIET
 
-# begin POOL NODE: the job "POOL" runs on that node, and the job "POOL.other" beside the voter.
+# begin POOL NODE: starts a pool, the job "POOL" on that node, and the job "POOL.other" on the voter's node.
 begin() {
 	pool=$1 node=$2
 	serve login "$pool" --lease 6
@@ -23,7 +23,7 @@ signs() { ls "$HOME/.paxshm/$pool"/data.*/alive.*; }
 has_no_signs() { ! signs; }
 is_free() { inside "$pool.other" paxctl lock -n "$@" -- true 2>/dev/null; }
 
-# A holder that is killed now keeps its lock for a lease, which began later than that of the job that is cut off.
+# Waits until the lease of the cut-off job has surely ended: twice it kills a holder, and waits until its lock is free.
 outlast_lease() {
 	for round in 1 2; do
 		job login "$pool" "$pool.clock$round"
@@ -34,7 +34,7 @@ outlast_lease() {
 	done
 }
 
-# keeps POOL NODE 'OPTIONS OF THE HOLDER' 'OPTIONS OF ANOTHER'
+# keeps POOL NODE 'HOLDER OPTIONS' 'WAITER OPTIONS': a holder that is cut off must keep its lock beyond its lease.
 # shellcheck disable=SC2086
 keeps() {
 	begin "$1" "$2"
@@ -75,7 +75,7 @@ a_lock_is_freed_when_its_command_is_killed_during_the_cut() {
 	until_true 'the signs of life are removed' has_no_signs
 }
 
-# unlocks POOL NODE COMMAND…: that program unlocks when it reads a line, after its lease has ended.
+# unlocks POOL NODE COMMAND…: COMMAND holds the lock until it reads a line, which is sent after its lease has ended.
 unlocks() {
 	begin "$1" "$2"
 	shift 2

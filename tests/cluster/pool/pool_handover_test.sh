@@ -1,15 +1,14 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# A pool on this machine's loopback. The job that runs its voter goes in one way after another, while a command of
-# another job holds a lock and asks for nothing. This needs no namespaces, so `make check` can run it anywhere.
+# Tests the hand-over of a pool's voter on loopback. The voter's job goes away in several ways, while a command of
+# another job holds a lock and makes no requests. The test needs no namespaces, so `make check` can run it anywhere.
 # shellcheck disable=SC2016
 . tests/common.sh
 make_work
 export PATH="$BUILD:$PATH" PAXSHM_QUIET=1
 unset PAXSHM_SOCKET PAXSHM_SPACE PAXSHM_CLUSTER PAXSHM_JOB PAXSHM_JOIN PAXSHM_NO_STARTER SLURM_JOB_ID
 
-# job LABEL COMMAND...
+# job LABEL COMMAND...: runs the command as a job whose processes can be found by the label.
 job() {
 	label=$1
 	shift
@@ -18,13 +17,13 @@ job() {
 
 processes() { grep -lsxzF "POOL_TEST_JOB=$work/$1" /proc/[0-9]*/environ | cut -d/ -f3; }
 
-# signal_job LABEL SIGNAL: to all its processes, as a scheduler sends it.
+# signal_job LABEL SIGNAL: sends the signal to all processes of the job, as a scheduler does.
 signal_job() { processes "$1" | xargs kill -s "$2" 2>/dev/null; }
 
 voters() { find "$PAXSHM_POOL" -name 'roster.*' | wc -l; }
 has_more_voters_than() { [ "$(voters)" -gt "$1" ]; }
 
-# shows_roles LABEL: each process of the job that has the voter has the command line that design.md gives it.
+# shows_roles LABEL: checks that the processes of the voter's job have the titles that docs/design.md lists.
 shows_roles() {
 	titles=$(processes "$1" | xargs -I{} ps -o args= -p {} | sed 's/ *$//')
 	for title in ': keeper' ' --agent' ': starter-guard' ': pool-owner' ': voter keeper' ' --agent voter'; do

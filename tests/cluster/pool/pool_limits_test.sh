@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# Pools in directories that are not theirs alone or have odd rules, and jobs at their limits. All cases run at once;
-# CASE=NAME runs one.
+# Tests pools in shared directories and on file systems with quirks, and jobs that hit resource limits. All cases run at
+# once; CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
@@ -57,27 +56,27 @@ END
 
 export PAXSHM_QUIET=1 PAXSHM_JOB_TIMEOUT=30
 
-# quirk NAME: later commands find it in $pool, which does not exist yet.
+# quirk NAME: gives later commands a file system with that quirk, and sets $pool to a new path on it.
 quirk() {
 	pool=$work/$1/pool
 	export LD_PRELOAD="$work/quirks.so" QUIRK="$1" ODD="$work/$1"
 }
 
-# The second job takes the voter over.
+# keeps_a_value POOL: one job stores a value, and a second job, which takes the voter over, must read it.
 keeps_a_value() {
 	task n1 "$1" paxctl job --timeout 30 -- paxctl value next 5 || fail "no pool is created in $1"
 	[ "$(task n1 "$1" paxctl job --timeout 30 -- paxctl count next)" = 5 ] || fail "the value in $1 is lost"
 	[ -z "$(find "$1" "$1"/roster.* -prune -perm /077)" ] || fail "others can read the key: $(ls -la "$1")"
 }
 
-# lock_fails STATUS PATTERN POOL [WRAPPER…]
+# lock_fails STATUS PATTERN POOL [WRAPPER…]: paxctl lock must fail with that status and message.
 lock_fails() {
 	expected=$1 words=$2 where=$3
 	shift 3
 	refuses "$expected" "$words" n1 env PAXSHM_POOL="$where" "$@" setsid -w paxctl lock key -- true
 }
 
-# job_fails PATTERN [WRAPPER…]: the lines before the last one are the agent's log.
+# job_fails PATTERN [WRAPPER…]: the last line of paxctl job must match. Earlier lines are the agent's log.
 job_fails() {
 	words=$1
 	shift
@@ -137,14 +136,14 @@ root_is_refused_the_pool_of_another_user() {
 
 # ---- limits ----
 
-# A sanitizer reserves terabytes.
+# A build with a sanitizer reserves terabytes of address space, so it cannot run under a limit.
 can_limit_memory() {
 	prlimit --as=150000000 paxctl --version >/dev/null 2>&1 && return
 	not_tried 'limits of memory (this build needs more)'
 	return 1
 }
 
-# The shared memory fits, but the agent's own does not.
+# The limits are large enough for the shared memory, but not for the agent's private memory.
 too_little_memory_is_named() {
 	can_limit_memory || return 0
 	lock_fails 69 'Cannot allocate memory.*ulimit -v' space prlimit --as=130000000

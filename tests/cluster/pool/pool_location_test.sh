@@ -1,13 +1,13 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# One name means one pool: where a program must not create one, and which variables it obeys. CASE=NAME runs one case.
+# Tests that a pool's name always means the same pool: a program must not create one in a directory that other nodes
+# cannot see, and must reject a mistyped PAXSHM_POOL. CASE=NAME runs one case.
 # shellcheck disable=SC2016,SC2086,SC2154,SC2317
 . tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
 lock='paxctl lock k -- true'
-mount --bind "$work" "$work" # this machine may be a container, on whose root mount jobs create no pool
+mount --bind "$work" "$work" # jobs create no pool on a container's root mount, which $work may be on
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12
 
@@ -25,7 +25,7 @@ END
 ${CC:-cc} -D_GNU_SOURCE -shared -fPIC -o "$work/nfs.so" "$work/nfs.c" || exit 1
 shared="LD_PRELOAD=$work/nfs.so ASAN_OPTIONS=verify_asan_link_order=0"
 
-# declines PATTERN VARIABLE=VALUE… COMMAND…: on n1, in a session of its own, and so with an agent of its own.
+# declines PATTERN VARIABLE=VALUE… COMMAND…: the command must exit with 69. It runs on n1 with an agent of its own.
 declines() {
 	reason=$1
 	shift
@@ -84,7 +84,7 @@ a_word_means_the_pool_in_the_home_of_the_account() {
 	works HOME="$work/task" $shared SLURM_JOB_ID=7 PAXSHM_POOL=word $lock
 }
 
-# check_image MOUNT: that command mounts a new overlay over an image, whose pool was last run on n2.
+# check_image MOUNT: tests a container image with a pool that last ran on n2. MOUNT mounts an overlay over the image.
 check_image() {
 	root=$work/$name/root
 	mkdir -p "$root" "$work/$name/image"

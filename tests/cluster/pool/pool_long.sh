@@ -12,7 +12,7 @@ JOINS=${JOINS:-1200} AT_ONCE=${AT_ONCE:-100} VANISH_AT_ONCE=30
 voter_agent() { pgrep -P "$(pgrep -x -P "$(owner_pid "$1")" paxshmd)"; }
 descriptors() { find "/proc/$1/fd" -mindepth 1 | wc -l; }
 has_descriptors() { [ "$(descriptors "$1")" -le "$2" ]; }
-# What is allocated. What is resident rises for thousands of jobs, while the agent touches more of its fixed tables.
+# Prints the allocated memory. The resident size is no measure: it grows as the agent touches its fixed tables.
 memory_kb() { awk '$1 == "VmData:" { print $2 }' "/proc/$1/status"; }
 logged() { cat "$HOME"/.paxshm/many/log.* | wc -l; }
 id_of() { inside "$1" paxctl status | sed -n 's/^host .*(id \([0-9]*\)).*/\1/p'; }
@@ -50,10 +50,10 @@ ids_are_used_again() {
 	[ "$(du -sk "$HOME"/.paxshm/many/data.* | cut -f 1)" -lt 3500 ] || fail "the journal grows: $(ls -l "$(journal many)")"
 }
 
-# Besides paxctl serve.
+# Succeeds if this job is the pool's only member besides paxctl serve.
 is_only_job() { [ "$(inside "$1" paxctl status | grep -c ' observer  ')" = 2 ]; }
 
-# Each job holds a lock when it ends: its processes are killed, or its network goes. Both kinds are more than all ids.
+# Jobs that hold a lock are killed, or lose their network. Each of these happens to more jobs than there are ids.
 ids_of_jobs_that_vanish_are_used_again() {
 	serve h1 vanish --lease 1 --locks 1024
 	says h1.vanish serving
@@ -87,7 +87,7 @@ ids_of_jobs_that_vanish_are_used_again() {
 has_files() { [ "$(find "$1" -type f | wc -l)" = "$2" ]; }
 holds_no_lock() { inside "$1" paxctl ls >"$work/$1/shown" && ! grep -q "^lost.*$work/held" "$work/$1/shown"; }
 
-# Each job has the voter in its turn, and they are many more than the rosters that are kept.
+# 200 jobs run the voter in turn, which is far more than the number of rosters that a pool keeps.
 voters_leave_nothing_behind() {
 	task n1 turns paxctl job -- paxctl value next 0 2>/dev/null
 	for round in $(seq 0 199); do
@@ -139,7 +139,7 @@ a_suspended_job_joins_again_if_its_id_was_given_away() {
 	stop h1.taken
 }
 
-# As Lustre without the mount option flock, for all files in the home directory.
+# The preloaded library makes flock(2) fail in the home directory, as Lustre does without its mount option flock.
 a_restart_needs_no_flock() {
 	${CC:-cc} -shared -fPIC -x c -o "$work/no_flock.so" - <<'END' || exit 1
 #include <errno.h>
@@ -165,7 +165,7 @@ END
 	unset LD_PRELOAD
 }
 
-# Guests are in no file: a relay learns from the leader where the hosts of its group listen.
+# No configuration lists the guests, so a relay must learn their addresses from the leader.
 guests_are_fed_through_relays() {
 	serve h1 relays --locks 1024
 	says h1.relays serving

@@ -1,13 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# What paxctl does while a pool renews no lease. Each case has a pool with one job, and all cases run at once. CASE=NAME
-# runs one.
+# Tests how paxctl pauses or terminates its command while a pool renews no lease. Each case has a pool with one job. All
+# cases run at once; CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
-# begin POOL: the job of that pool, in which the rest of the case runs.
+# begin POOL: creates the pool and one job, whose agent the rest of the case uses.
 begin() {
 	pool=$1
 	serve n1 "$pool" --lease 4
@@ -18,19 +17,19 @@ begin() {
 	export PAXSHM_SOCKET
 }
 
-# stall STOP|CONT: the processes that use the directory stand still, as in a file system that hangs.
+# stall STOP|CONT: stops or continues the processes that use the pool's directory, to simulate a hung file system.
 stall() { kill -s "$1" "$(ps -o ppid= -p "$(owner_pid "$pool")" | xargs)" "$(owner_pid "$pool")"; }
 
-# start LABEL PAXCTL ARGUMENT…: as hold, with the messages in $work/LABEL.said.
+# start LABEL PAXCTL ARGUMENT…: like hold, but saves paxctl's messages in $work/LABEL.said.
 start() { hold "$@" 2>"$work/$1.said"; }
 has_said() { grep -q -- "$2" "$work/$1.said"; }
-# SIGSTOP stays pending for a shell that waits in vfork(2).
+# A pending SIGSTOP also counts, because it stays pending while a shell waits in vfork(2).
 is_stopped() { grep -qE '^(State:.T|ShdPnd:.*[4-7c-f]....$)' "/proc/$(cat "$work/hold.$1.owner")/status"; }
 is_paused() { has_said "$1" 'paused for up to 5 minutes' && is_stopped "$1"; }
 has_no_lease() { paxctl status | grep -q '^lease *ENDED'; }
 fail_voter() { echo 'the disk is full' | tr '\n' '\0' >"${PAXSHM_SOCKET%/*}/voter-failure"; }
 
-# exits LABEL STATUS [PATTERN]
+# exits LABEL STATUS [PATTERN]: waits for that paxctl, and checks its exit status and its messages.
 exits() {
 	wait "$(cat "$work/hold.$1.holder")" 2>/dev/null
 	status=$?
@@ -74,7 +73,7 @@ some_commands_are_terminated() {
 	start cancelled paxctl lock cancelled
 	start finished paxctl lock finished
 	mkfifo "$work/full" && exec 3<>"$work/full" && dd if=/dev/zero of="$work/full" oflag=nonblock 2>/dev/null
-	hold mute paxctl lock mute 2>&3 # its line about the pause blocks
+	hold mute paxctl lock mute 2>&3 # its message about the pause blocks on the full pipe
 	mute=$holder
 	start warned paxctl lock warned -- sh -c 'shift; trap "echo warned >&2" TERM; "$@" & while :; do wait; done' sh
 	kill "$holder"

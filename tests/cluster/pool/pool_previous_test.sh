@@ -1,7 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# The jobs of the previous release and of this version share a pool, and each takes the voter over from the other.
+# Tests that jobs of the previous release and of this one share a pool, and take the voter over from each other.
 # `make pool-long` also runs this with 0.4.0, whose jobs can still join.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/old_release.sh
@@ -10,7 +9,7 @@
 
 new_path=$PATH
 
-# job_of RELEASE HOST LABEL
+# job_of RELEASE HOST LABEL: starts a job of that release ("new" or "old") that holds a lock.
 job_of() {
 	[ "$1" = new ] || PATH=$old/build:$PATH
 	job "$2" both "$3"

@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# Pools, on hosts that share a home directory. Each case has a pool of its own, and mostly waits, so all cases run at
-# once. CASE=NAME runs one.
+# The main tests of pools, on hosts that share a home directory. Each case has its own pool and mostly waits, so all
+# cases run at once. CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
@@ -49,7 +48,7 @@ the_commands_of_one_task_share_one_agent() {
 		fail "the agents of one task: $(sort "$work/agents" | uniq -c)"
 }
 
-# Nobody ends these programs but the end of their job. A stand-by of that job must not start, and one of another job must.
+# Only the end of their job terminates these programs. A stand-by of that job must not start, but another job's must.
 names_end_with_their_job() {
 	job h1 ending stays
 	task n1 ending paxctl job -- sh -ec 'paxctl ensure plain -- sleep 600
@@ -70,7 +69,7 @@ names_end_with_their_job() {
 	[ ! -e "$work/stays/started" ] || fail 'a stand-by has started its program after the end of its job'
 	until_true 'the stand-by of another job takes over' runs_on stays shared h1
 
-	# This program needs longer than an agent without names may take to leave. An overloaded machine may need more tries.
+	# The program needs longer to end than an agent without names may take to leave. Load may cause retries.
 	for try in 1 2 3 failed; do
 		task n1 ending paxctl job -- paxctl ensure -a --grace 1.5 "slow.$try" -- \
 			sh -c 'trap "" TERM && paxctl publish here && sleep 600' >/dev/null
@@ -80,10 +79,10 @@ names_end_with_their_job() {
 	end_job stays
 }
 
-# runs_on LABEL NAME HOST
+# runs_on LABEL NAME HOST: succeeds if the job sees the named program on that host.
 runs_on() { inside "$1" paxctl lookup "$2" | grep -q "$3"; }
 
-# The first job has the voter. A command holds a lock while that job goes in one way after another.
+# A command holds a lock while the job that runs the voter goes away, in five different ways.
 locks_outlast_the_job_that_has_the_voter() {
 	next=0
 	for way in ends is_killed is_frozen hangs loses_its_node; do
@@ -96,12 +95,12 @@ locks_outlast_the_job_that_has_the_voter() {
 		ends) end_job ends ;;
 		is_killed) signal_job is_killed KILL ;;
 		is_frozen) signal_job is_frozen STOP ;;
-		hangs) kill -STOP "$(pgrep -P "$(pgrep -x -P "$(owner_pid moves)" paxshmd)")" ;; # only the agent: its owner goes on
+		hangs) kill -STOP "$(pgrep -P "$(pgrep -x -P "$(owner_pid moves)" paxshmd)")" ;; # only the agent
 		loses_its_node) ip link set lost down && signal_job loses_its_node KILL ;;
 		esac
 		[ "$(inside "holds.$way" paxctl count -w 60 next)" = $next ] || fail "$way: the counter is not at $next"
 		next=$((next + 1))
-		[ $way != hangs ] || end_job hangs # which may have started the next voter, too
+		[ $way != hangs ] || end_job hangs # that job may have started the next voter, too
 		until_true "$way: the holder's job has the voter" has_voter_on moves n1
 		is_taken "$way" task n2 moves paxctl job -- paxctl lock -n "$KEY"
 		if [ $way = is_frozen ]; then
@@ -115,7 +114,7 @@ locks_outlast_the_job_that_has_the_voter() {
 	done
 }
 
-# Its agent runs on, and its guests go on asking it. Kills do not show whether it heeds its limit.
+# The voter's agent keeps running and getting requests, but must stop at the limit that its owner last granted.
 a_voter_whose_owner_is_stopped_gives_no_number() {
 	job n1 limit former
 	job n2 limit latter
@@ -138,7 +137,7 @@ a_voter_whose_owner_is_stopped_gives_no_number() {
 	end_job latter
 }
 
-# The only job's owner stands still, as in a file system that hangs, for longer than a lease.
+# The pool's owner is stopped for longer than a lease, as if its file system hung.
 a_command_can_wait_for_the_lease() {
 	serve h1 stalls --lease $LEASE
 	says h1.stalls 'with a lease below 30 s, jobs may lose their locks'
@@ -167,7 +166,7 @@ a_faulty_journal_is_never_a_new_start() {
 	inside counts paxctl value next 0
 	before_counts=$(wc -c <"$file")
 	inside counts sh -c 'for i in 1 2 3; do paxctl count next; done' >/dev/null
-	await_owner_round damaged # the voter has a grant to read
+	await_owner_round damaged # so that the voter has a grant from its owner to read
 	end_job counts
 	cp "$file" "$work/journal"
 	refused() {
@@ -247,7 +246,7 @@ jobs_share_locks_and_know_each_other_by_name() {
 	on n1 paxctl job --join names -- true || fail "a job does not continue the pool"
 }
 
-# An NFS client forgets that the folder was absent only when it is made to ask its server about the parent.
+# An NFS client caches that the pool's directory is missing, until it is forced to ask the server about the parent.
 a_job_that_comes_before_the_server_asks_the_file_server_again() {
 	strace -o /dev/null true 2>/dev/null || return 0
 	mkdir -p "$HOME/.paxshm"
@@ -270,7 +269,7 @@ servers_follow_each_other() {
 	stop "$second.twice"
 }
 
-# The old owner stands still, as in a home directory that hangs, while its agent and its job run.
+# The old owner is stopped, as if the home directory hung, while its agent and its job keep running.
 a_voter_that_does_not_read_the_roster_renews_no_lease() {
 	serve h1 hangs --lease $LEASE
 	says h1.hangs serving
@@ -331,7 +330,7 @@ a_voter_behind_a_partition_is_not_replaced() {
 	ends h1.parted 1
 }
 
-# The old lease is so long that no server here can finish the wait for it.
+# The old lease is 600 s, so every server here is stopped while it still waits for that lease to end.
 an_interrupted_force_still_waits() {
 	serve h1 forced --lease 600
 	says h1.forced serving
@@ -353,7 +352,7 @@ an_interrupted_force_still_waits() {
 	stop h1.forced
 }
 
-# The first address of "split" is one that no other host reaches, and that answers nothing.
+# The first address of the host "split" is unreachable from the other hosts, and drops all packets.
 a_job_uses_the_address_that_it_reaches() {
 	serve split reach
 	says split.reach serving

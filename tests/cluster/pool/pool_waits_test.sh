@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-#
-# What a program says while it waits in a pool, and what paxctl shows of such a wait. Each case has a pool with jobs that
-# have only the variable, and all cases run at once. CASE=NAME runs one.
+# Tests the messages of a program that waits in a pool, and what paxctl shows about the wait. Each case has its own
+# pool, whose jobs set only PAXSHM_POOL. All cases run at once; CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
@@ -38,7 +37,7 @@ if ! python3 -c 'import paxshm' 2>/dev/null; then
 	python_forms=
 fi
 
-# begin POOL: the pool of this case. It exists before a job uses it, because no job creates one on a local disk.
+# begin POOL: starts a server for this case's pool. A batch job would refuse to create a pool on a local disk.
 begin() {
 	pool=$1 here=$work/$1
 	mkdir "$here"
@@ -58,7 +57,7 @@ shows() { pattern=$1 && shift && on_login paxctl "$@" | grep -q -- "$pattern"; }
 is_published() { until_true "job $2 is published" on "$1" paxctl --job "$2" why "paxshm.starter/0/$1 job"; }
 is_silent() { [ -z "$(messages "$here/$1")" ] || fail "job $1 is not silent: $(cat "$here/$1")"; }
 
-# tells ID PATTERN: that job prints this line and no other.
+# tells ID PATTERN: waits until the job prints why it waits. That must be its only message, and match the pattern.
 tells() {
 	until_true "job $1 says why it waits" messages "$here/$1"
 	[ "$(messages "$here/$1" | wc -l)" = 1 ] && grep -qx -- "paxshm: $2" "$here/$1" ||
@@ -66,7 +65,7 @@ tells() {
 }
 tells_of_88() { tells "$1" "job 88 on n1 does not answer; if it has ended, its $2 is free in [12]\?[0-9] s"; }
 
-# The next voter has never been linked to that job.
+# The killed holder ran the voter, so the next voter has never had a link to it.
 a_killed_holder_that_was_the_voter_is_named() {
 	begin voter
 	stop login.voter
@@ -93,7 +92,7 @@ a_killed_holder_that_was_the_voter_is_named() {
 	is_silent c
 }
 
-# A wait for another holder, which is dead, serves as the clock: it begins later, and prints after as long.
+# A second wait, for a dead holder, is the clock: it begins later, so once it has printed, the first one was due too.
 a_holder_is_named_only_when_it_has_died() {
 	begin later
 	submit n1 86 paxctl lock k -- sleep 600
@@ -122,7 +121,7 @@ a_voter_that_does_not_answer_is_told() {
 	stop login.stalls
 	job n1 stalls only
 	inside only hold local paxctl lock local 2>/dev/null
-	# The processes that use the directory stand still, as in a file system that hangs.
+	# Stop the processes that use the pool's directory, as if its file system hung.
 	kill -s STOP "$(ps -o ppid= -p "$(owner_pid stalls)" | xargs)" "$(owner_pid stalls)"
 	until_true 'the voter grants no lock' is_refused
 	inside only paxctl lock k -- true 2>"$here/1" &

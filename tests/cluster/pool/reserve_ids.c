@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * reserve_ids FOLDER END ID [ID]: asks a pool for every host id below END but the IDs, as a thousand jobs would,
- * and starts no agent. Used by: pool_long.sh.
+ * reserve_ids FOLDER END ID [ID]: reserves every host id below END in a pool, except the given IDs. It simulates a
+ * thousand joining jobs without starting an agent.
  */
 #include <sys/wait.h>
 #include <unistd.h>

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-#
-# A program of each kind, as its author would build it. first.c is the installed example.
+# Builds an example in each language, as a user of the installed package would. first.c is the installed example.
 cmake_minimum_required(VERSION 3.19)
 project(first C CXX)
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hostlist: the names of a list, in their order, and what is no list. */
+/* Tests the expansion of Slurm host lists: the names, their order, and the rejection of malformed lists. */
 #include "tools/common/hostlist.h"
 
 #include <criterion/criterion.h>
@@ -30,7 +30,7 @@ static void expect_error(const char *list, const char *part)
 	cr_expect(strstr(why, part), "%s: %s", list, why);
 }
 
-/* As `scontrol show hostnames` prints them. */
+/* The expected names are those that `scontrol show hostnames` prints. */
 Test(hostlist, expands_as_slurm_does)
 {
 	expect("alpha", "alpha");

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* name_service: this host's root, and a group whose entry is large. */
+/* Tests lookups of users and groups: the local root, and a group whose entry needs a large buffer. */
 #include "tools/common/name_service.h"
 
 #include <criterion/criterion.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* script: a command of a test, and what it wrote. For the suites of child, guard and front. */
+/* Runs a shell script as paxctl's command and captures its output, for the suites child, guard and foreground. */
 #ifndef PAXSHM_TESTS_TOOLS_PAXCTL_SCRIPT_H
 #define PAXSHM_TESTS_TOOLS_PAXCTL_SCRIPT_H
 
@@ -10,11 +10,11 @@
 
 #include "tools/paxctl/supervise/child.h"
 
-/* What the command writes there shows that it ran; the end of file, that all who might have run are gone. */
+/* The command's output pipe. Output shows that the command ran, and end of file that all its processes have exited. */
 static int ran[2];
 static sigset_t usual_mask;
 
-/* As in the guard: a signal may come at any time and hit nobody. */
+/* Blocks all signals, as the guard does, and creates the output pipe. */
 static inline void script_setup(void)
 {
 	sigset_t all;
@@ -24,7 +24,7 @@ static inline void script_setup(void)
 	cr_assert_eq(pipe(ran), 0);
 }
 
-/* sh -c SCRIPT, with `ran` as its standard output. */
+/* Forks `sh -c SCRIPT` with the pipe `ran` as its standard output. */
 static inline int script_start_in(struct child *c, const char *script, pid_t group, const sigset_t *mask)
 {
 	char line[512], *argv[] = { "sh", "-c", line, NULL };
@@ -38,7 +38,7 @@ static inline int script_start(struct child *c, const char *script)
 	return script_start_in(c, script, getpgrp(), &usual_mask);
 }
 
-/* All that the command wrote, once every process that could write is gone. */
+/* Returns the command's whole output, after all its processes have exited. */
 static inline const char *script_written(void)
 {
 	static char text[256];
@@ -52,7 +52,7 @@ static inline const char *script_written(void)
 	return text;
 }
 
-/* Until the command says that it stands. */
+/* Waits until the command has printed "ready". */
 static inline void script_await(void)
 {
 	char line[6];

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* served_names: names in the memory that served.h serves, as the commands of their hosts would write them. */
+/* Writes names into the tables of the mock agent (served.h), as the replicated commands of their hosts would. */
 #ifndef PAXSHM_TESTS_TOOLS_PAXCTL_SERVED_NAMES_H
 #define PAXSHM_TESTS_TOOLS_PAXCTL_SERVED_NAMES_H
 
 #include "shm/state/name_table.h"
 #include "tests/tools/paxctl/served.h"
 
-/* `host` has the name `key`, or waits for it, and nothing is published yet. */
+/* Makes `host` acquire the name `key`, or wait for it. Nothing is published yet. */
 static inline void name_ask(struct served *f, const char *key, uint16_t host)
 {
 	struct lock_request q = { .host = host, .mode = LOCK_MODE_EX, .incarnation = PLAIN_INCARNATION };
@@ -17,8 +17,7 @@ static inline void name_ask(struct served *f, const char *key, uint16_t host)
 	cr_assert(row);
 }
 
-/* Publishes what `report` says of the name that `host` has; delegation and token follow from that. Answers the
- * token. */
+/* Publishes `report` for a name that `host` holds, with the name's delegation and token. Returns the token. */
 static inline uint64_t name_say(struct served *f, const char *key, uint16_t host, struct name_row report,
 				const char *address)
 {
@@ -34,7 +33,7 @@ static inline uint64_t name_say(struct served *f, const char *key, uint16_t host
 	return report.token;
 }
 
-/* This very process is the program, on this host. */
+/* Returns a report that names the test's own process as the program. */
 static inline struct name_row name_of_ours(uint8_t state)
 {
 	struct name_row row = { .pid = (uint32_t)getpid(), .uid = getuid(), .state = state };

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * agent_rig: one or three agents over plain memory, wired to each other without loss, with sessions
- * whose rings are plain memory too; time passes when the test says so. For the suites of the agent, and
- * through tests/lib/testbed.h for those of the library; everything is static. The random cluster is tests/sim.
+ * agent_rig: a test cluster of real agents in one process. The links lose nothing by default, the sessions' rings are
+ * ordinary memory, and the test advances the clock. The agent's suites use it directly, and the library's through
+ * tests/lib/testbed.h. Everything is static. tests/sim has the cluster with random faults.
  */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_AGENT_RIG_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_AGENT_RIG_H
@@ -28,7 +28,7 @@
 
 struct frame {
 	uint16_t from, to;
-	struct frame *next; /* while it is held */
+	struct frame *next; /* the next held frame on this link */
 	size_t len;
 	unsigned char bytes[];
 };
@@ -40,18 +40,18 @@ struct host {
 	struct session_rings *rings[SLOTS + 1];
 	bool up, relinks;
 	bool closed[SLOTS + 1], banned[SLOTS + 1];
-	unsigned wakes, fatals, lines, heard; /* lines: logged; heard: of them, with `listen_for` in it */
-	/* peers; programs told to look into shared memory, and at a name that is to be stopped */
+	unsigned wakes, fatals, lines, heard; /* log lines: all, and those that contain `listen_for` */
+	/* The numbers of refused peers, of ACTION_LOOK and of ACTION_STOP. */
 	unsigned refused, looks, stops;
 	unsigned message_wakes;
-	unsigned link_attempts, wanted_links; /* ACTION_LINK: all so far; bits by host, of those not carried out */
-	unsigned links, unwanted_links;       /* bits by host: links that stand; ACTION_UNLINK, not carried out */
-	unsigned tidy_turns;                  /* after which it had long work left */
-	struct agent_era_file record;         /* on its disk */
-	bool writes;                          /* it has been given something to write: `written` */
+	unsigned link_attempts, wanted_links; /* ACTION_LINK: their number; the pending ones, a bit per host */
+	unsigned links, unwanted_links;       /* a bit per host: open links; pending ACTION_UNLINKs */
+	unsigned tidy_turns;                  /* turns that left clean-up work for later */
+	struct agent_era_file record;         /* the era file on this host's disk */
+	bool writes;                          /* a disk write is pending; `written` is its completion event */
 	struct agent_event written;
 	struct voter_list written_voters;
-	struct frame *held[HOSTS + 1]; /* [to], the oldest first */
+	struct frame *held[HOSTS + 1]; /* held frames by receiver, oldest first */
 };
 
 static struct host hosts[HOSTS + 1];
@@ -59,26 +59,26 @@ static unsigned n_hosts;
 static struct frame *queue[65536];
 static unsigned queue_first, queue_end;
 static uint64_t now_ns = NS_PER_S;
-/* of a copy of the tables; 0: as usual */
+/* The claims of each host, and the size of a part of a snapshot (0: the default). */
 static uint32_t n_claims __attribute__((unused)) = 64, n_bite __attribute__((unused));
 static const char *listen_for __attribute__((unused));
-static unsigned n_voters __attribute__((unused));       /* the hosts behind them only learn; 0: all vote */
-static uint64_t clock_gap_ns __attribute__((unused));   /* of the calendar: no lease depends on it */
-static unsigned founders __attribute__((unused)) = ~0u; /* bits by host */
+static unsigned n_voters __attribute__((unused));       /* hosts with higher ids are observers; 0: all vote */
+static uint64_t clock_gap_ns __attribute__((unused));   /* offset of the wall clock; no lease depends on it */
+static unsigned founders __attribute__((unused)) = ~0u; /* hosts that may bootstrap, a bit each */
 static uint64_t host_lease_ns __attribute__((unused)) = NS_PER_S;
-static bool voters_change __attribute__((unused)); /* who gets what is sent to voters: those who vote now */
-static bool keeps_records __attribute__((unused)); /* voters have a disk … */
-static int disk_error __attribute__((unused));     /* … which works; else why not */
-static uint32_t n_range __attribute__((unused));   /* tokens of a delegation; 0: as usual */
-static uint64_t keep_ns __attribute__((unused));   /* 0: a lock that nobody uses is given back at once */
+static bool voters_change __attribute__((unused)); /* frames for voters go to the current voters, not the first ones */
+static bool keeps_records __attribute__((unused)); /* voters keep an era file */
+static int disk_error __attribute__((unused));     /* the result of each write of an era file */
+static uint32_t n_range __attribute__((unused));   /* tokens per delegation; 0: the default */
+static uint64_t keep_ns __attribute__((unused));   /* how long a host keeps an idle lock; 0: not at all */
 static uint32_t n_log_slots __attribute__((unused)) = 64, n_relay_group __attribute__((unused));
 static uint32_t n_window __attribute__((unused)) = 8;
-static bool holds_frames __attribute__((unused));             /* else a link sends held frames at once, as it may */
-static bool observers_link_on_demand __attribute__((unused)); /* else all hosts are linked from the start */
-static unsigned firewall __attribute__((unused));             /* bits by host: no link to it is made on demand */
-static bool (*is_lost)(const struct frame *f) __attribute__((unused)); /* NULL: nothing is */
-static uint64_t suspended_ns __attribute__((unused));                  /* how far CLOCK_MONOTONIC is behind now_ns */
-/* May change a new host's configuration, and give it tables and an arena. */
+static bool holds_frames __attribute__((unused));                      /* false: held frames are sent at once */
+static bool observers_link_on_demand __attribute__((unused));          /* false: all hosts are linked from the start */
+static unsigned firewall __attribute__((unused));                      /* a bit per host that refuses links on demand */
+static bool (*is_lost)(const struct frame *f) __attribute__((unused)); /* selects frames to drop; NULL: none */
+static uint64_t suspended_ns __attribute__((unused));                  /* the lag of CLOCK_MONOTONIC behind now_ns */
+/* Optional hooks of a test. prepare_host may change a new host's configuration, and supply its tables and arena. */
 static void (*prepare_host)(struct host *h) __attribute__((unused));
 static void (*before_actions)(struct host *h) __attribute__((unused));
 static void (*on_action)(struct host *h, const struct agent_action *x) __attribute__((unused));
@@ -180,7 +180,7 @@ static inline struct agent_actions step(struct host *h, struct agent_event e)
 	return actions;
 }
 
-/* The host receives a frame between agents with this body. */
+/* Delivers an agent-to-agent frame with this body to the host. */
 static inline void give_frame(struct host *h, uint16_t from, const void *body, size_t len)
 {
 	static unsigned char frame[WIRE_FRAME_MAX];
@@ -198,7 +198,7 @@ static inline void lose_links(uint16_t host)
 			step(&hosts[i], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = host });
 }
 
-/* The host's next agent begins a new state, as after a reboot. */
+/* Erases the host's memory, so that its next agent starts with new state, as after a reboot. */
 static inline void erase_memory(struct host *h)
 {
 	memset(h->memory.private, 0, agent_private_size(&h->config.limits));
@@ -312,7 +312,7 @@ static inline void make_cluster(unsigned n, uint32_t rows)
 		link_all(&hosts[i]);
 }
 
-/* For a test that makes several clusters, one after the other. Before the first one it does nothing. */
+/* Frees the cluster, if there is one, so that a test can create another. */
 static inline void free_cluster(void)
 {
 	for (uint16_t i = 1; i <= n_hosts; i++) {
@@ -359,7 +359,7 @@ static inline void write_record(struct host *h)
 	step(h, h->written);
 }
 
-/* Everything that can happen at this instant happens. */
+/* Runs the agents and delivers their frames until nothing is left to do. The clock does not advance. */
 static inline void settle(void)
 {
 	static unsigned n_settled;
@@ -381,7 +381,7 @@ static inline void settle(void)
 	}
 	cr_assert(!more, "it never comes to rest");
 	if (++n_settled > 1000 && n_settled % 31)
-		return; /* the checks read whole tables, which would take most of a long test's time */
+		return; /* skip most checks in long tests, because they read whole tables */
 	for (uint16_t i = 1; i <= n_hosts; i++) {
 		const char *wrong = hosts[i].up ? agent_check(hosts[i].agent) : NULL;
 		cr_assert(!wrong, "host %u: %s", i, wrong);
@@ -410,7 +410,7 @@ static inline uint32_t open_session_of(struct host *h, struct session_identity i
 	uint32_t slot = agent_free_slot(h->agent);
 
 	cr_assert_neq(slot, 0);
-	free(h->rings[slot]); /* of an ended session */
+	free(h->rings[slot]); /* left by an earlier session in this slot */
 	h->rings[slot] = calloc(1, MESSAGE_SEGMENT);
 	h->closed[slot] = false;
 	step(h, (struct agent_event){ .kind = AGENT_SESSION_OPEN,
@@ -440,7 +440,7 @@ static inline struct ring_request wish(uint32_t op, uint32_t call, const char *k
 	return r;
 }
 
-/* An empty message to the holder of a lock, as the library posts it. Its outcome appears in the place. */
+/* Posts an empty message to a lock's holder, as the library does. Returns the mailbox entry that gets the outcome. */
 static inline const struct message_place *post_to_holder(struct host *h, uint32_t slot, const char *key)
 {
 	struct ring_request r = wish(REQUEST_MESSAGE, CALL_NONE, key, 0);
@@ -483,7 +483,7 @@ static inline void tell(struct host *h, uint32_t slot, uint32_t gate)
 	request(h, slot, (struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .gate = gate });
 }
 
-/* As a program lets go, without the agent but where it must hear of it. False: it was not its own any more. */
+/* Releases a lock as the library does, and tells the agent only if needed. Returns false if the lock was lost. */
 static inline bool let_go(struct host *h, uint32_t slot, const struct ring_completion *c)
 {
 	struct gate_view v = gates_of(h);
@@ -512,7 +512,7 @@ static inline void acquire_and_release(struct host *h, uint32_t slot, const char
 	release(h, slot, &c);
 }
 
-/* As a program takes a lock that its host keeps: 0, and the acquisition; or false: it is not free. */
+/* Acquires an idle lock as the library does, without the agent. Returns false if the lock is not free. */
 static inline bool take(struct host *h, uint32_t slot, uint32_t gate, struct ring_completion *ret)
 {
 	bool died = false;
@@ -527,7 +527,7 @@ static inline bool take(struct host *h, uint32_t slot, uint32_t gate, struct rin
 	return true;
 }
 
-/* The session that owns a gate, 0: none. */
+/* Returns the session that holds a gate, or 0. */
 static inline uint32_t gate_owner_of(const struct host *h, uint32_t gate)
 {
 	uint32_t owner = gate_owner(gates_of(h).gates[gate].word);

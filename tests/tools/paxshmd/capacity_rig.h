@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* capacity_rig: three voters and three observers with small tables, whose programs use absolute paths as keys. */
+/* capacity_rig: a test cluster of three voters and three observers with small tables. Its keys are absolute paths. */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_CAPACITY_RIG_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_CAPACITY_RIG_H
 
@@ -23,7 +23,7 @@ static inline struct path path_of(unsigned number, unsigned len)
 	return p;
 }
 
-/* Idle locks stay for longer than any test lasts. */
+/* Creates a cluster whose table has `rows` entries. Its hosts keep idle locks for longer than any test runs. */
 static inline void make_room_cluster(uint32_t rows)
 {
 	free_cluster();
@@ -45,7 +45,7 @@ static inline const struct agreed *agreed(void)
 	return &hosts[1].memory.tables->agreed;
 }
 
-/* Time passes until the next answer is there. */
+/* Advances the clock until the session has an answer, and returns the answer. */
 static inline struct ring_completion await_answer(struct host *h, uint32_t slot)
 {
 	struct ring_completion c = { .result = 1 };
@@ -73,7 +73,7 @@ static inline void kill_program(struct host *h, uint32_t slot)
 	settle();
 }
 
-/* The host is declared down, and returns in a new incarnation. */
+/* Stops the host until it is declared down, and then lets it return in a new incarnation. */
 static inline void lose_host(struct host *h)
 {
 	uint64_t incarnation = h->memory.tables->incarnation;

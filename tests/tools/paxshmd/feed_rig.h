@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* feed_rig: three voters and nine observers of agent_rig.h, a load for the leader, and counts for each link. */
+/* feed_rig: a test cluster (agent_rig.h) of three voters and nine observers, with a load and per-link frame counts. */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_FEED_RIG_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_FEED_RIG_H
 
@@ -9,11 +9,11 @@
 
 #define FIRST_OBSERVER 4
 #define LOG_SLOTS 256
-#define ROUND_SLOTS (LOG_SLOTS / 4) /* begin a round without a pause */
+#define ROUND_SLOTS (LOG_SLOTS / 4) /* so many unsent slots start a round of the feed early */
 
 static unsigned slots_sent[HOSTS + 1][HOSTS + 1], chunks_sent[HOSTS + 1][HOSTS + 1], fetches[HOSTS + 1];
-static bool is_cut[HOSTS + 1][HOSTS + 1]; /* from, to: frames are lost, and neither host notices */
-static bool is_slow[HOSTS + 1];           /* frames to it wait in `held` */
+static bool is_cut[HOSTS + 1][HOSTS + 1]; /* [from][to]: frames are dropped, and neither host notices */
+static bool is_slow[HOSTS + 1];           /* frames to this host are delayed in `held` */
 static struct frame *held[65536];
 static unsigned n_held;
 static uint32_t sessions[HOSTS + 1];
@@ -42,7 +42,7 @@ static inline void forget_counts(void)
 	memset(fetches, 0, sizeof(fetches));
 }
 
-/* No host is slow any more. */
+/* Delivers the delayed frames, and stops delaying new ones. */
 static inline void deliver_held(void)
 {
 	memset(is_slow, 0, sizeof(is_slow));
@@ -62,14 +62,14 @@ static inline bool lags(uint16_t host)
 	return applied(host) < applied(leader());
 }
 
-/* As settle(), with the further turns that a round takes. No time passes. */
+/* Like settle(), but with enough turns for the leader to feed all observers. The clock does not advance. */
 static inline void finish_round(void)
 {
 	for (unsigned i = 0; i < HOSTS; i++)
 		settle();
 }
 
-/* Two slots for each pair, which concern no other host. */
+/* Acquires and releases an uncontended lock `n` times on this host. Each pair takes two slots of the log. */
 static inline void pairs_at(uint16_t host, unsigned n)
 {
 	while (n--)
@@ -77,7 +77,7 @@ static inline void pairs_at(uint16_t host, unsigned n)
 	finish_round();
 }
 
-/* The rounds that need no pause are used up, and all hosts are up to date. The next round is a pause away. */
+/* Uses up the feed's burst of unpaced rounds, and lets all hosts catch up. The next round then follows a full pause. */
 static inline void use_up_rounds(void)
 {
 	for (unsigned i = 0; i < 2 * ROUND_SLOTS && !lags(HOSTS); i++)
@@ -107,7 +107,7 @@ static inline uint16_t relay_of(uint16_t host)
 	return agent_relay_of(hosts[leader()].agent, host);
 }
 
-/* Some rounds, in which relays link to their hosts and say so. */
+/* Runs `n` rounds of the feed, in which the relays link to their observers and report that to the leader. */
 static inline void rounds(unsigned n)
 {
 	while (n--) {
@@ -116,7 +116,7 @@ static inline void rounds(unsigned n)
 	}
 }
 
-/* Host 5 feeds 6 to 8, and host 9 feeds 10 to 12. */
+/* Creates a cluster in which host 5 relays to hosts 6 to 8, and host 9 to hosts 10 to 12. */
 static inline void ready_with_relays(void)
 {
 	ready_with_observers(4);
@@ -131,7 +131,7 @@ static inline void unlink_hosts(uint16_t x, uint16_t y)
 	step(&hosts[y], (struct agent_event){ .kind = AGENT_LINK_DOWN, .from = x });
 }
 
-/* Returns its result; 1: the call still waits. No time passes. */
+/* Returns the result of the host's pending call, or 1 if it still waits. The clock does not advance. */
 static inline int result_at(uint16_t host, struct ring_completion *ret)
 {
 	finish_round();

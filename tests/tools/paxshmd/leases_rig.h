@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* leases_rig: what the suites about leases do with the agents of agent_rig.h. */
+/* leases_rig: helpers for the tests of leases, on the cluster of agent_rig.h. */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_LEASES_RIG_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_LEASES_RIG_H
 
@@ -8,13 +8,13 @@
 #define LEASE_MS (host_lease_ns / NS_PER_MS)
 #define PATH "/scratch/projects/climate/run-2041/output/checkpoints/ocean-model-state.nc"
 
-/* By what clocks may differ that somebody sets right. */
+/* Returns the bound on the drift between the hosts' clocks that the agents assume. */
 static inline uint32_t drift(void)
 {
 	return drift_bound(hosts[1].config.drift_ppm);
 }
 
-/* How much of a lease its host trusts. */
+/* Returns the part of a lease that its host relies on, after the allowance for drift. */
 static inline uint64_t trusted(void)
 {
 	return paxos_less_drift(host_lease_ns, drift());
@@ -34,7 +34,7 @@ static inline uint16_t other_than(uint16_t a, uint16_t b)
 	return i;
 }
 
-/* Its process is gone, or stands still; nobody else hears of that. */
+/* Stops the host's agent without closing its links, so that the other hosts do not notice. */
 static inline void freeze(uint16_t host)
 {
 	hosts[host].up = false;
@@ -53,7 +53,7 @@ static inline void want(uint16_t host, uint32_t slot, const char *key)
 	settle();
 }
 
-/* Milliseconds until there is an answer. */
+/* Advances the clock until the request is granted. Returns the milliseconds that this took. */
 static inline uint64_t passes_until_granted(uint16_t host, uint32_t slot, uint64_t at_most)
 {
 	struct ring_completion c;

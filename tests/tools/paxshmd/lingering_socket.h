@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lingering_socket: a descriptor whose last close(2) waits for an hour. */
+/* Creates a socket whose last close(2) blocks for an hour, to test that the agent does not wait for it. */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_LINGERING_SOCKET_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_LINGERING_SOCKET_H
 
@@ -10,7 +10,7 @@
 
 #include "shm/sys.h"
 
-/* A TCP socket with data that its peer never reads. The peer lasts as long as this process. */
+/* Returns a TCP socket with SO_LINGER and data that its peer never reads. The peer is never closed. */
 static inline int lingering_socket(void)
 {
 	static const char data[4096];
@@ -33,7 +33,7 @@ static inline int lingering_socket(void)
 	return fd;
 }
 
-/* Sends one in a message of `len` bytes, 0 or 1, and keeps no reference. The receiver must not read meanwhile. */
+/* Passes a lingering socket in a message of `len` bytes, and closes it. The receiver must not read meanwhile. */
 static inline void send_lingering_socket(int connection, size_t len)
 {
 	int fd = lingering_socket();

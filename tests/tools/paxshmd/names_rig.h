@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* names_rig: what the suites about names do with the agents of agent_rig.h. There is one name, NAME_KEY. */
+/* names_rig: helpers for the tests of names, on the cluster of agent_rig.h. They all use one name, NAME_KEY. */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_NAMES_RIG_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_NAMES_RIG_H
 
@@ -36,7 +36,7 @@ static inline void leave(uint16_t host, uint32_t slot, const struct ring_complet
 	settle();
 }
 
-/* Which session of the host has the name, as programs find it without looking through all claims; 0: none. */
+/* Returns the host's session that holds the name, or 0. It hides the claims, to test the direct lookup. */
 static inline uint32_t holder_seen(uint16_t host)
 {
 	struct tables *t = hosts[host].memory.tables;
@@ -63,7 +63,7 @@ static inline void request_with(uint16_t host, uint32_t slot, struct ring_reques
 	arena_announce(hosts[host].memory.arena, hosts[host].memory.tables, slot);
 }
 
-/* Reports with an address, and answers what came of it. */
+/* Sends a report that has an address, and returns the agent's answer. */
 static inline struct ring_completion say_address(uint16_t host, uint32_t slot, struct name_report report,
 						 const char *address)
 {
@@ -81,7 +81,7 @@ static inline struct ring_completion say(uint16_t host, uint32_t slot, const str
 	return say_address(host, slot, *report, "");
 }
 
-/* What programs of a host see. */
+/* Returns the name's entry as the programs of this host see it. */
 static inline struct name_seen seen(uint16_t host)
 {
 	struct name_seen s = { 0 };
@@ -90,7 +90,7 @@ static inline struct name_seen seen(uint16_t host)
 	return s;
 }
 
-/* Another agent goes on with the same memory. */
+/* Restarts the host's agent on the same memory. */
 static inline void restart(struct host *h)
 {
 	agent_free(h->agent);

@@ -15,7 +15,7 @@ static struct contender {
 	struct ring_completion grant;
 } contenders[3];
 
-/* One message delay: each host takes its turns, and then the frames that are under way arrive. */
+/* Simulates one message delay: each host runs until it is idle, and then the frames in flight arrive. */
 static inline void hop(void)
 {
 	for (uint16_t i = 1; i <= n_hosts; i++)
@@ -67,7 +67,7 @@ static inline struct lock_value lock_on(const struct host *h)
 	return v;
 }
 
-/* The first contender holds the lock, and so many others wait for it in their order. */
+/* Creates the cluster. The first contender holds the lock, and the next `waiters` contenders queue for it in order. */
 static inline void observers_contend(unsigned waiters)
 {
 	n_voters = 3;

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* own_dir: a folder for each test of a suite, gone when the test has ended. For .init and .fini; one suite a
- * program. */
+/* Gives each test a temporary directory, through Criterion's .init and .fini. Only one suite in a file can use it. */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_OWN_DIR_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_OWN_DIR_H
 

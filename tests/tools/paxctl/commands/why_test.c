@@ -45,7 +45,7 @@ Test(why, owner_waiters_and_where_to_look)
 	served_says(said, "waits    host host3\n");
 	served_says(said, "given    to this host\n");
 	served_says(said, "lease    of this host: without end");
-	/* It sleeps in read(), or is on its way there. */
+	/* The holder is this process. Its state may be "sleeps" or "runs", so only the last letter is checked. */
 	snprintf(text, sizeof(text), "s: ps -o pid,stat,etime,args -p %d\n", getpid());
 	served_says(said, text);
 }
@@ -68,7 +68,7 @@ Test(why, stopped_owner_is_named_as_the_reason)
 	waitpid(child, NULL, WUNTRACED);
 	served_says(why(NULL), "is stopped: kill -CONT");
 	served_says(why("--json"), "\"owner_state\": \"T\"");
-	row->start++; /* the pid is another's now */
+	row->start++; /* another process has reused the pid */
 	served_says(why(NULL), "has ended");
 	kill(child, SIGKILL);
 	waitpid(child, NULL, 0);
@@ -150,7 +150,7 @@ Test(why, lock_that_another_host_wants_back_says_so)
 	served_says(why("--json"), "\"recalled\": true");
 }
 
-/* Whoever wants to share it, and whoever finds no place at the gate, waits through the agent. */
+/* Readers, and waiters that find the gate's queue full, wait through the agent. That closes the gate, too. */
 Test(why, lock_that_the_agent_wants_for_this_hosts_programs_is_not_given_back)
 {
 	plain_open(host);
@@ -173,7 +173,7 @@ Test(why, free_and_remembered_locks)
 	served_says(why("--json"), "\"owner_died\": true");
 }
 
-/* A program may call itself anything. */
+/* A program chooses its own name, which may contain escape sequences. */
 Test(why, name_of_a_program_harms_no_terminal)
 {
 	plain_open(host);

@@ -99,7 +99,7 @@ Test(escape, json_escapes_all_control_characters_of_a_key_that_is_not_utf8)
 	json_decref(text);
 }
 
-/* One in ISO 8859-1, which few machines have ready. */
+/* Compiles and selects an ISO 8859-1 locale, because few machines have one installed. */
 static bool set_latin_locale(void)
 {
 	char dir[] = "/tmp/latin-XXXXXX", make[128], clean[32];
@@ -108,7 +108,7 @@ static bool set_latin_locale(void)
 	snprintf(make, sizeof(make), "localedef -i en_US -f ISO-8859-1 %s/latin >%s/said 2>&1", dir, dir);
 	snprintf(clean, sizeof(clean), "rm -r %s", dir);
 	setenv("LOCPATH", dir, 1);
-	bool set = system(make) != -1 && setlocale(LC_CTYPE, "latin"); /* its status tells of warnings, too */
+	bool set = system(make) != -1 && setlocale(LC_CTYPE, "latin"); /* localedef also fails for warnings */
 	cr_assert_eq(system(clean), 0);
 	return set;
 }

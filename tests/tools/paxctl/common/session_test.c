@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* session: commands that show the tables of a voter first let it catch up. */
+/* Tests that commands which show a voter's tables first wait for that voter to catch up. */
 #include <criterion/criterion.h>
 #include <fcntl.h>
 #include <unistd.h>

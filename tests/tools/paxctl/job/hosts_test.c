@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hosts: lists and host files as people and batch systems write them. */
+/* Tests the parsing of host lists and host files, in the formats that users and batch systems write. */
 #include "tools/paxctl/job/hosts.h"
 
 #include <criterion/criterion.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* report: sums over nodes, and the busiest keys. */
+/* Tests the report at the end of a job: its sums over the nodes, and its list of the busiest keys. */
 #include "tools/paxctl/job/report.h"
 
 #include <criterion/criterion.h>

@@ -29,7 +29,7 @@ Test(backoff, who_lives_for_long_is_forgiven)
 	cr_assert_eq(backoff_count(255, 420000), 0, "seven minutes are enough, whatever was before");
 }
 
-/* The most starts from now until `left_ms` are over: each program dies at once or after a minute, whatever is worse. */
+/* Returns the largest possible number of starts within `left_ms`, if each program dies at once or after a minute. */
 static unsigned most_starts(unsigned failures, int64_t left_ms)
 {
 	if (left_ms <= 0)

@@ -10,7 +10,7 @@ TestSuite(pause, .timeout = 30);
 static struct pause p;
 static uint64_t now_ms = 1000;
 
-/* Sleeps as planned, and then for `late_ms`. */
+/* Simulates the guard's next check, which comes `late_ms` after its planned time. */
 static void look(uint64_t late_ms, uint64_t end_ms, bool waits)
 {
 	now_ms = (p.look_ms ? pause_plan(&p, end_ms > now_ms ? end_ms : UINT64_MAX) : now_ms) + late_ms;

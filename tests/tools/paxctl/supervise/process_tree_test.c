@@ -11,7 +11,7 @@
 #include "lib/process/process_role.h"
 #include "tools/paxctl/supervise/process_tree.h"
 
-static int alive[2]; /* a process of a test ends when this pipe is closed */
+static int alive[2]; /* the processes of a test exit when this pipe is closed */
 
 static void setup(void)
 {
@@ -125,7 +125,7 @@ Test(process_tree, only_what_was_held_is_continued)
 	process_tree_kill();
 }
 
-/* As a shell that has just started a step. */
+/* A shell is in this state just after it has started a step. */
 Test(process_tree, a_process_is_stopped_while_it_waits_for_the_child_of_vfork)
 {
 	int told[2];

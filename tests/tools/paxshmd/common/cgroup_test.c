@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cgroup: the least that any group above leaves, in both hierarchies; over files that look like the kernel's. */
+/* Tests the reading of cgroup limits (v1 and v2) from mock files. The tightest limit of any ancestor must count. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/common/cgroup.h"
 
@@ -18,7 +18,7 @@ static struct cgroup_memory m;
 
 TestSuite(cgroup, .init = make_dir, .fini = remove_dir);
 
-/* A file below the test's folder, with the folders above it. %s in its text: the test's folder. */
+/* Creates a file and its parent directories under the test's directory. "@" in the text stands for that directory. */
 static void put(const char *name, const char *text)
 {
 	char path[300];
@@ -98,7 +98,7 @@ Test(cgroup, the_older_hierarchy_is_known_too)
 {
 	put("proc/cgroup", "9:cpuset:/docker/x\n4:hugetlb,memory:/docker/x/step\n0::/\n");
 	put("proc/mountinfo", "39 30 0:34 /docker/x @/cpu rw - cgroup cgroup rw,cpu\n" OLDER);
-	put("memory/step/memory.limit_in_bytes", "9223372036854771712\n"); /* none */
+	put("memory/step/memory.limit_in_bytes", "9223372036854771712\n"); /* no limit */
 	put("memory/step/memory.usage_in_bytes", "5\n");
 	put("memory/step/memory.oom_control", "oom_kill_disable 0\nunder_oom 0\noom_kill 2\n");
 	put("memory/memory.limit_in_bytes", "700000\n");
@@ -109,7 +109,7 @@ Test(cgroup, the_older_hierarchy_is_known_too)
 	cr_assert_eq(m.killed, 2);
 }
 
-/* `format`: the file's name, with %s for the kernel's release. */
+/* Creates the kernel's configuration file. `format` is its name, with %s for the kernel's release. */
 static void put_kernel_config(const char *format, const char *text)
 {
 	struct utsname kernel;

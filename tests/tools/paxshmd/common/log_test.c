@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* log: the form of a line, quoting, and the limit for each peer. */
+/* Tests the agent's log: the format of a line, quoting, and the rate limit for each peer. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/common/log.h"
 
@@ -14,7 +14,7 @@
 
 static int ends[2];
 
-/* What is written to standard error from here on is read back by `written`. */
+/* Redirects standard error into a pipe, from which written() reads. */
 static void catch_lines(void)
 {
 	cr_assert_eq(pipe(ends), 0);
@@ -31,7 +31,7 @@ static const char *written(void)
 	return text;
 }
 
-/* The same without the times, which must be there. */
+/* Like written(), but checks the timestamp of each line and removes it. */
 static const char *written_at_some_time(void)
 {
 	static const char form[] = "time=dddd-dd-ddTdd:dd:dd.dddZ ";
@@ -60,7 +60,7 @@ Test(log, a_line_is_pairs)
 	cr_assert_str_eq(written_at_some_time(), "level=warning part=agent event=test n=7 name=\"two words\"\n");
 }
 
-/* As systemd does for the stream that it connects to the journal. */
+/* Sets JOURNAL_STREAM, as systemd does for a stream that it connects to the journal. */
 static void name_stream(int fd)
 {
 	char text[64];

@@ -15,9 +15,9 @@
 
 TestSuite(priority, .timeout = 60, .init = make_dir, .fini = remove_dir);
 
-/* ---- who may what ---- */
+/* ---- privileges ---- */
 
-/* For this process and all that it starts: as an ordinary user has it. */
+/* Drops the right to raise the scheduling priority, for this process and its children. */
 static void lose_the_right(void)
 {
 	struct __user_cap_header_struct head = { .version = _LINUX_CAPABILITY_VERSION_3 };
@@ -35,7 +35,7 @@ static void lose_the_right(void)
 	cr_assert_eq(syscall(SYS_capset, &head, caps), 0);
 }
 
-/* As where a filter or a control group forbids real-time scheduling to who has the right. */
+/* Forbids real-time scheduling even to a privileged process, as a seccomp filter or a cgroup may. */
 static void forbid_realtime(void)
 {
 	struct sock_filter rules[] = {
@@ -58,7 +58,7 @@ static bool tried(bool realtime)
 	return end_of(pid) == 0;
 }
 
-/* What this machine allows to who runs the test: root in a container may have neither. */
+/* Skips the test unless real-time scheduling and negative nice values are allowed. Containers may forbid both. */
 static void need_the_right(void)
 {
 	if (tried(true) && tried(false))
@@ -72,7 +72,7 @@ static int nice_of(pid_t pid)
 	return getpriority(PRIO_PROCESS, (id_t)pid);
 }
 
-/* ---- what is asked for ---- */
+/* ---- requested priorities ---- */
 
 Test(priority, realtime_is_the_least_there_is)
 {
@@ -97,7 +97,7 @@ Test(priority, nice_is_an_ordinary_process)
 	cr_assert_eq(nice_of(0), -10);
 }
 
-/* An administrator may have chosen another one in the unit. */
+/* "normal" keeps the scheduling policy that an administrator may have set in the systemd unit. */
 Test(priority, normal_is_as_paxshmd_was_started)
 {
 	int nice_before = nice_of(0);
@@ -107,7 +107,7 @@ Test(priority, normal_is_as_paxshmd_was_started)
 	for (enum priority wanted = PRIORITY_NICE; wanted <= PRIORITY_NORMAL; wanted++) {
 		priority_of_keeper(PRIORITY_REALTIME);
 		cr_assert_eq(sched_getscheduler(0), SCHED_RR);
-		priority_of_keeper(wanted); /* read anew */
+		priority_of_keeper(wanted); /* as after a reload */
 		cr_assert_eq(sched_getscheduler(0), SCHED_BATCH);
 	}
 	cr_assert_eq(priority_ask(PRIORITY_NORMAL).had, PRIORITY_NORMAL);
@@ -129,7 +129,7 @@ Test(priority, who_has_no_right_gets_what_is_open_to_all)
 	cr_assert_eq(priority_step_aside(), 0);
 }
 
-/* The kernel says in sched_getattr(2) whether it has slices of one's own: since 6.12. */
+/* Linux 6.12 and later let a process choose its time slice. sched_getattr(2) shows whether this kernel does. */
 Test(priority, a_short_slice_is_open_to_all_where_the_kernel_has_it)
 {
 	struct {
@@ -147,7 +147,7 @@ Test(priority, a_short_slice_is_open_to_all_where_the_kernel_has_it)
 	cr_assert_eq(after.runtime_ns, before.runtime_ns ? PRIORITY_SLICE_NS : 0);
 }
 
-/* ---- stepping aside ---- */
+/* ---- yielding the real-time priority ---- */
 
 Test(priority, steps_aside_until_it_has_slept)
 {
@@ -162,8 +162,8 @@ Test(priority, steps_aside_until_it_has_slept)
 	}
 }
 
-/* The agent loses its core in the call that makes it an ordinary process, and is made a real-time process again before it comes back from there. Another
- * thread sees to that while it sleeps, and to what is left to chance otherwise: which of the two calls is the last. */
+/* Forces a race: the agent is preempted inside the call that drops its real-time priority, and the priority is restored
+ * before that call returns. A second thread waits for this, and decides which of the two changes comes last. */
 static struct {
 	pid_t agent;
 	bool ordinary_in_the_end;
@@ -227,7 +227,7 @@ static void ask_and_stand_in_for_the_call(bool ordinary_in_the_end)
 	cr_assert_eq(pthread_create(&other, NULL, end_calls, NULL), 0);
 	signal(SIGSYS, begin_call);
 	cr_assert_eq(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), 0);
-	/* For this thread alone. */
+	/* The filter applies only to this thread. */
 	cr_assert_eq(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &(struct sock_fprog){ .len = 4, .filter = rules }), 0);
 }
 
@@ -241,7 +241,7 @@ Test(priority, who_becomes_ordinary_behind_the_rescue_is_rescued_again)
 	}
 }
 
-/* It is busy, and never sleeps. */
+/* The agent stays busy and never sleeps. */
 Test(priority, who_is_rescued_on_its_way_steps_aside_again)
 {
 	ask_and_stand_in_for_the_call(false);
@@ -249,7 +249,7 @@ Test(priority, who_is_rescued_on_its_way_steps_aside_again)
 		priority_step_aside();
 }
 
-/* Two others with far more weight have its core all the time. */
+/* Pins this process to one core, and starts two busy processes of far higher priority on that core. */
 static void crowd_this_core(pid_t ret_pid[2])
 {
 	cpu_set_t one;
@@ -325,7 +325,7 @@ Test(priority, the_agent_has_what_its_line_says)
 	pid_t agent = wait_agent(&k);
 
 	cr_assert_eq(nice_of(agent), -10);
-	while (sched_getscheduler(agent) != SCHED_RR) /* unless it looks just now */
+	while (sched_getscheduler(agent) != SCHED_RR) /* the agent may have yielded for a moment */
 		usleep(1000);
 	cr_assert_eq(stop_keeper(&k), 0);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* supply: who would be killed for the memory that he takes is told before, and told which limit it is. */
+/* Tests the creation of shared segments. A size above the cgroup's limit is refused, with the name of that limit. */
 #include "tools/paxshmd/common/segments.h"
 
 #include <criterion/criterion.h>

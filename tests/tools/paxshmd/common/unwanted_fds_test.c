@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* unwanted_fds: each of these tests would wait for an hour if a lingering socket were released in the usual way. */
+/* Tests the disposal of descriptors that clients send. A plain close(2) of these sockets would block for an hour. */
 #include "tools/paxshmd/common/unwanted_fds.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* config_text: a configuration as people, their editors and full disks leave it: read as it is meant, or refused with
- * line and cause. */
+/* Tests configuration files with traces of editors, copy and paste, and full disks. Each must be read as intended, or
+ * refused with the line and the cause. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -26,7 +26,7 @@ static int read_bytes(const void *bytes, size_t len)
 	return rc;
 }
 
-/* It is read as the plain one: cluster "test", host "alpha" with id 1, and keep_ms = 7. */
+/* Expects that the text gives cluster "test", one host "alpha", and keep_ms = 7. */
 static void expect_plain(const char *text)
 {
 	cr_assert_eq(read_bytes(text, strlen(text)), 0, "%s: %s", text, why);
@@ -63,7 +63,7 @@ Test(config_text, files_as_editors_save_them_are_read)
 	expect_plain("cluster = \"test\"\r\nkeep_ms = 7 # short\r\nhost \"alpha\" {\r\n\tid\t=\t1\r\n\taddress = "
 		     "\"127.0.0.1:7001\"\r\n}\r\n");
 	expect_plain("cluster = \"test\" # one\rkeep_ms = 7\rhost \"alpha\" { id = 1 address = \"127.0.0.1:7001\" }\r");
-	expect_plain(CLUSTER KEEP "\xef\xbb\xbf" ALPHA); /* two files in one */
+	expect_plain(CLUSTER KEEP "\xef\xbb\xbf" ALPHA); /* a byte order mark in the middle, from concatenated files */
 	expect_plain(CLUSTER KEEP "host \"alpha\" { id = 1 address = \"127.0.0.1:7001\" }");
 }
 
@@ -91,7 +91,7 @@ Test(config_text, values_and_names_stay_as_they_are_written)
 	cr_expect_str_eq(config.hosts[0].name, "Alpha");
 }
 
-/* The parser would take each of these for whole. */
+/* libconfuse alone would accept each of these truncated files. */
 Test(config_text, what_is_not_closed_is_refused_where_it_begins)
 {
 	expect_refused(CLUSTER ALPHA "host \"beta\" {\n id = 2\n address = \"127.0.0.1:7002\"\n", 3,
@@ -112,8 +112,7 @@ Test(config_text, a_file_that_lost_its_middle_is_refused)
 	expect_refused(CLUSTER ALPHA " address = \"127.0.0.1:7002\"\n}\n", 4, "this } closes no section");
 }
 
-/* Every place at which the end can be lost: nothing is read that is not whole, unless what is left is whole in
- * itself. */
+/* Truncates the file at every byte. It must be refused unless the cut falls between complete sections. */
 Test(config_text, a_file_cut_anywhere_is_refused_or_has_only_whole_sections)
 {
 	static const char text[] = CLUSTER KEEP "host alpha { id = 1 address = 127.0.0.1:7001 }\nhost beta { id = 2 "
@@ -141,7 +140,7 @@ Test(config_text, what_is_no_text_is_refused)
 	expect_refused_bytes(swap, sizeof(swap) - 1, 2, "this line contains a NUL byte, so the file is not text");
 }
 
-/* Nobody sees why "alpha" is not "alpha". */
+/* With an invisible character, two names would differ although they look the same. */
 Test(config_text, what_nobody_sees_in_a_name_is_refused)
 {
 	expect_refused("cluster = \"test\u00a0\"\n" ALPHA, 1, "contains a non-breaking space; type it again");

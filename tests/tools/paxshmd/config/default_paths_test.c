@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* places: where a socket and the state lie when nobody has said so. */
+/* Tests the default paths of the socket and the state directory. */
 #include "tools/paxshmd/config/default_paths.h"
 
 #include <criterion/criterion.h>
@@ -13,7 +13,7 @@
 
 #include "tools/paxshmd/config/config.h"
 
-#define UID 65533 /* of nobody who has folders here */
+#define UID 65533 /* a user without directories on this machine */
 
 static struct config config;
 static char why[CONFIG_WHY];
@@ -62,7 +62,7 @@ Test(default_paths, what_the_clients_are_told_counts_for_the_agent)
 	cr_assert_neq(socket_place()[0], '\0', "an empty one says nothing");
 }
 
-/* What is wrong, by number; as somebody who is not root. */
+/* Checks the default paths of an ordinary user. Returns 0, or the number of the check that failed. */
 static int look_as_user(void)
 {
 	char expect[64], folder[] = "/tmp/paxshm-places-XXXXXX", place[80];
@@ -79,7 +79,7 @@ static int look_as_user(void)
 	    default_paths_temporary(place))
 		return 3;
 	rmdir(folder);
-	/* Now it names a folder of another machine; and then there is no such variable. */
+	/* XDG_RUNTIME_DIR names a missing directory, as if inherited from another machine. Then it is unset. */
 	snprintf(expect, sizeof(expect), "/run/user/%u", geteuid());
 	bool has_folder = !stat(expect, &st);
 	snprintf(expect, sizeof(expect), has_folder ? "/run/user/%u/paxshm/agent.sock" : "/tmp/paxshm-%u/agent.sock",

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* key_file: a key is created once and for its user alone; copies of it are read as people save them, and refused with
- * the cause when they are damaged or open to others. */
+/* Tests key files. A key is created once, and only its owner can read it. A copy is accepted however it was saved, but
+ * refused with the cause if it is damaged or readable by others. */
 #include "tools/paxshmd/config/key_file.h"
 
 #include <criterion/criterion.h>
@@ -160,7 +160,7 @@ Test(key_file, refuses_a_key_that_others_can_read_with_the_command_that_mends_it
 Test(key_file, refuses_a_key_of_another_user)
 {
 	if (geteuid() != 0)
-		return; /* only root can give files away */
+		return; /* only root can change a file's owner */
 	FILE *file = fopen(path, "we");
 
 	cr_assert(file);
@@ -170,7 +170,7 @@ Test(key_file, refuses_a_key_of_another_user)
 	cr_assert_eq(chown(path, 12345, 0), 0);
 	cr_assert_eq(key_file_read(path, &keys, why), -EPERM);
 	cr_assert(strstr(why, "belongs to user 12345") && strstr(why, "chown 0 "), "%s", why);
-	/* And that user's own paxshmd reads it. */
+	/* A paxshmd that runs as the file's owner accepts it. */
 	cr_assert_eq(chmod(dir, 0755), 0);
 	cr_assert_eq(seteuid(12345), 0);
 	int rc = key_file_read(path, &keys, why);

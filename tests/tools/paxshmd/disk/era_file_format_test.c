@@ -31,7 +31,7 @@ Test(era_file_format, comes_back_as_it_was_written)
 	cr_assert_eq(memcmp(&r, &some, sizeof(r)), 0);
 }
 
-/* Written by commit aee0f50: it has a hash of the voters, 7, where the later ones have the machine, 8. */
+/* Version 1 (commit aee0f50) has a hash of the voters, here 7, where later versions have the machine's id, here 8. */
 Test(era_file_format, of_version_1_is_read)
 {
 	unsigned char bytes[ERA_ENTRY_BYTES] = { 0 };

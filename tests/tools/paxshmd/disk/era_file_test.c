@@ -45,7 +45,7 @@ static int write_era(uint32_t era)
 
 static int sync_error;
 
-/* In the place of the C library's. */
+/* This replaces the function of the C library, so that a test can make it fail. */
 int fdatasync(int fd) /* NOLINT(readability-inconsistent-declaration-parameter-name) */
 {
 	errno = sync_error;
@@ -86,7 +86,7 @@ Test(era_file, of_another_host_or_cluster_counts_for_nobody)
 	cr_assert_eq(era_file_read(path, &other, &r), -EBADMSG);
 }
 
-/* One host is left of two in a file that was cut short. It must not begin a cluster of its own. */
+/* A truncated configuration lists only one of two voters. That host must not start a cluster of its own. */
 Test(era_file, has_the_voters_whatever_the_configuration_says_later)
 {
 	struct era_entry r;
@@ -125,7 +125,7 @@ Test(era_file, who_writes_at_the_same_time_is_refused)
 	cr_assert_eq(write_era(2), 0);
 }
 
-/* As on a full disk: the first write needs room, later ones do not. */
+/* RLIMIT_FSIZE simulates a full disk. Only the first write needs new space, because later ones overwrite. */
 Test(era_file, a_full_disk_leaves_no_file_and_does_not_hinder_later_writes)
 {
 	struct rlimit all, little = { .rlim_cur = 100 };
@@ -154,7 +154,7 @@ static uint64_t writes_on_disk(void)
 	return r.writes;
 }
 
-/* The kernel reports that once, and then takes the page for written. */
+/* Linux reports a failed sync only once, and then treats the page as clean. So the data must be written again. */
 Test(era_file, what_did_not_reach_the_disk_is_an_error_and_is_written_anew)
 {
 	cr_assert_eq(write_era(1), 0);

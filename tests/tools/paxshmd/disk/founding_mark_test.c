@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mark: who has founded is known by cluster and host, in folders that hosts share too, and whatever happens while it is
- * written. */
+/* Tests the founding mark. It identifies the cluster and the host that bootstrapped, also in a directory that hosts
+ * share, and whatever fails while it is written. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/disk/founding_mark.h"
 
@@ -27,7 +27,7 @@ static const char *in_dir(const char *name)
 
 TestSuite(founding_mark, .init = make_dir, .fini = remove_dir);
 
-/* A voter of a cluster whose state directory is the test's. */
+/* Returns the configuration of a voter that uses the test's state directory. */
 static const struct config *voter(const char *cluster, const char *host, uint16_t id)
 {
 	static struct config config;
@@ -120,7 +120,7 @@ Test(founding_mark, of_an_earlier_version_counts)
 	cr_assert_eq(marked(voter("q", "a", 1)), 0);
 }
 
-/* It made its promises as this voter, whatever it is called now. */
+/* The mark follows the host's id, because the voter made its Paxos promises under that id. */
 Test(founding_mark, counts_for_a_host_that_was_renamed)
 {
 	cr_assert_eq(make(voter("p", "b", 2)), 0);
@@ -145,7 +145,7 @@ Test(founding_mark, that_is_empty_or_cut_off_names_nobody)
 	cr_assert_eq(marked(voter("p", "a", 1)), 1);
 }
 
-/* One of before founds where there is no such file, whatever others there are. */
+/* Earlier releases look only for the file "founded", and would bootstrap again without it. */
 Test(founding_mark, always_leaves_the_name_that_earlier_versions_look_for)
 {
 	char made[PATH_MAX];
@@ -174,7 +174,7 @@ Test(founding_mark, hosts_that_race_get_one_each)
 
 			snprintf((char *)c->hosts[0].name, NAME_BYTES, "h%u", id);
 			close(start[1]);
-			(void)!read(start[0], &byte, 1); /* until all are there */
+			(void)!read(start[0], &byte, 1); /* wait until all children have started */
 			_exit(make(c) ? 1 : 0);
 		}
 	close(start[1]);
@@ -188,7 +188,7 @@ Test(founding_mark, hosts_that_race_get_one_each)
 
 Test(founding_mark, without_room_leaves_nothing_and_says_so)
 {
-	struct rlimit none = { 5, 5 }; /* as a full disk: some bytes fit */
+	struct rlimit none = { 5, 5 }; /* simulates a full disk: five bytes fit */
 
 	signal(SIGXFSZ, SIG_IGN);
 	cr_assert_eq(setrlimit(RLIMIT_FSIZE, &none), 0);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* journal_format: version 1 stays readable, a torn last batch is left out, and all other damage is refused. */
+/* Tests the journal's format: version 1 stays readable, a torn last batch is ignored, and other damage is refused. */
 #include "tools/paxshmd/disk/journal_format.h"
 
 #include <criterion/criterion.h>
@@ -7,14 +7,14 @@
 
 #define NUMBER 7u
 #define BATCHES 3u
-#define MAGIC_BYTES 16u /* then come the version and the release */
+#define MAGIC_BYTES 16u /* the version and the release follow the magic */
 
 static uint64_t words[128];
 static unsigned char *const file = (unsigned char *)words;
 static size_t ends[BATCHES + 1];
 static struct journal_reader reader;
 
-/* Batch n has the level n, and one slot of that number. */
+/* Writes BATCHES batches. Batch n has level n, and contains slot n. */
 static void write_file(void)
 {
 	for (uint32_t n = 1; n <= BATCHES; n++) {
@@ -31,7 +31,7 @@ static void write_file(void)
 
 TestSuite(journal_format, .init = write_file);
 
-/* The number of records, or an error. */
+/* Reads the first `len` bytes of the journal. Returns the number of records, or an error. */
 static int read_file(uint64_t number, size_t len)
 {
 	struct journal_record r;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* reactor: what an agent's process makes of a step that cannot be trusted. */
+/* Tests that the agent's process exits, without acting on its results, if a step has run on lost memory. */
 #define _GNU_SOURCE
 #include "tests/tools/paxshmd/keeper_rig.h"
 
@@ -8,9 +8,9 @@
 
 TestSuite(reactor, .init = make_dir, .fini = remove_dir, .timeout = 30);
 
-#define FIRST_PAGE 4096u /* the doorbells, and some gates */
+#define FIRST_PAGE 4096u /* contains the doorbells and the first gates */
 
-/* In the agent: all pages of its arena but the first are gone, and no memory is to be had for others. */
+/* The agent's handler of SIGUSR2: all pages of the arena but the first then raise SIGBUS, as if memory ran out. */
 static void lose_pages(int signal_number)
 {
 	unsigned long from, to;
@@ -25,7 +25,7 @@ static void lose_pages(int signal_number)
 	fclose(maps);
 }
 
-/* Before the agent begins: the rig's constructor has no priority, and comes later. */
+/* Installs the handler in the agent. The priority runs this before keeper_rig's constructor, which never returns. */
 __attribute__((constructor(101))) static void may_lose_pages(int argc, char **argv)
 {
 	if (argc == 2 && !strcmp(argv[1], "--agent"))
@@ -69,7 +69,7 @@ Test(reactor, nothing_is_done_that_follows_from_a_lost_page)
 		cr_assert_eq(answer.result, 0);
 	}
 	kill(agent, SIGUSR2);
-	/* The next gate is out of the first page; what comes behind it makes the agent log that the session is banned. */
+	/* The next gate lies beyond the first page. The invalid request after it would make the agent log a ban. */
 	ask_for(rings.at, 0, 1000);
 	cr_assert(ring_push(rings.at, &(struct ring_request){ .op = 4711, .call = 1 }));
 	announce(&c, arena.at, t);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* session_events: doorbells, adopted processes, and what is made of nonsense. */
+/* Tests what a client can send on its session's socket: doorbells, processes to adopt, and invalid messages. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/io/session_events.h"
 
@@ -12,7 +12,7 @@
 
 #include "shm/sys.h"
 
-static int ends[2]; /* the agent's, the client's */
+static int ends[2]; /* a socket pair: the agent's end, the client's end */
 
 static void make_pair(void)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* session_queue: what becomes of programs that come while all sessions are in use. */
+/* Tests what happens to programs that connect while all session slots are in use. */
 #include "tests/tools/paxshmd/keeper_rig.h"
 
 #include <pthread.h>
@@ -41,7 +41,7 @@ static void end(void)
 
 TestSuite(session_queue, .init = begin, .fini = end, .timeout = 60);
 
-/* ---- who waits ---- */
+/* ---- programs that wait for a session ---- */
 
 static unsigned served; /* programs that have a session */
 
@@ -134,7 +134,7 @@ Test(session_queue, who_waits_goes_on_waiting_when_the_agent_dies)
 	cr_assert_eq(paxshm_close(program.s), 0);
 }
 
-/* ---- who looks ---- */
+/* ---- read-only programs (PAXSHM_LOOK) ---- */
 
 Test(session_queue, who_looks_needs_no_session)
 {
@@ -163,7 +163,7 @@ Test(session_queue, who_looks_changes_nothing)
 	struct paxshm_who who = PAXSHM_INIT(who);
 	paxshm_session *s;
 
-	for (unsigned full = 0; full < 2; full++) { /* with a session of its own, and without */
+	for (unsigned full = 0; full < 2; full++) { /* first with a free session slot, then without */
 		if (!full)
 			cr_assert_eq(paxshm_close(in_use[0]), 0);
 		cr_assert_eq(open_as(PAXSHM_LOOK, 0, &s), 0);
@@ -174,7 +174,7 @@ Test(session_queue, who_looks_changes_nothing)
 		cr_expect_eq(paxshm_move_leader(s, 1), -EACCES);
 		cr_expect_eq(paxshm_cancel(s), 0);
 		cr_expect_eq(paxshm_holder(s, "k", 1, PAXSHM_LINEARIZABLE, &who), full ? -EACCES : -ESRCH);
-		if (full) /* not even by writing into the gates */
+		if (full) /* the client cannot make the gates writable either */
 			cr_expect_neq(mprotect(s->arena, 4096, PROT_READ | PROT_WRITE), 0);
 		cr_assert_eq(paxshm_close(s), 0);
 		if (!full)

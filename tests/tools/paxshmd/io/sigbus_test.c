@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Memory that loses its pages under the agent. */
+/* Tests the agent's handling of SIGBUS, which it gets when a page of shared memory cannot be allocated. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <signal.h>
@@ -8,10 +8,10 @@
 #include <unistd.h>
 #include "tools/paxshmd/io/sigbus.h"
 
-/* Two pages, of which the second is gone: as when no memory is to be had for it. */
-static char *crippled(void)
+/* Maps two pages and truncates the file to one, so that an access to the second raises SIGBUS. */
+static char *truncated_mapping(void)
 {
-	int fd = memfd_create("crippled", MFD_CLOEXEC);
+	int fd = memfd_create("truncated_mapping", MFD_CLOEXEC);
 
 	cr_assert_eq(ftruncate(fd, 2 * sysconf(_SC_PAGESIZE)), 0);
 	char *at = mmap(NULL, 2 * (size_t)sysconf(_SC_PAGESIZE), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
@@ -25,7 +25,7 @@ static char *crippled(void)
 Test(sigbus, an_access_goes_on_with_zeros_and_is_told)
 {
 	size_t page = (size_t)sysconf(_SC_PAGESIZE);
-	volatile char *arena = crippled(), *ring = crippled();
+	volatile char *arena = truncated_mapping(), *ring = truncated_mapping();
 	unsigned place = 99;
 
 	cr_assert_eq(sigbus_begin(), 0);
@@ -50,7 +50,7 @@ Test(sigbus, an_access_goes_on_with_zeros_and_is_told)
 Test(sigbus, elsewhere_it_means_what_it_always_did, .signal = SIGBUS)
 {
 	size_t page = (size_t)sysconf(_SC_PAGESIZE);
-	volatile char *guarded = crippled(), *other = crippled();
+	volatile char *guarded = truncated_mapping(), *other = truncated_mapping();
 
 	cr_assert_eq(sigbus_begin(), 0);
 	sigbus_area(3, (void *)guarded, 2 * page);

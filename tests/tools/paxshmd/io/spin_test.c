@@ -9,7 +9,7 @@ static struct spin with_credit(void)
 {
 	struct spin s = { .able = true };
 
-	spin_event(&s, 10 * US); /* a short sleep: looking would have found it */
+	spin_event(&s, 10 * US); /* the event came so soon that polling would have found it */
 	return s;
 }
 
@@ -81,7 +81,7 @@ Test(spin, rests_longer_and_longer_while_somebody_else_needs_the_core)
 	cr_assert_eq(last, SPIN_REST_MAX_NS);
 }
 
-/* A short piece of work of a neighbour, as another agent has now and then, is no reason to sleep for many rounds. */
+/* Another process takes the core briefly. Polling then pauses only for a time proportional to that. */
 Test(spin, rests_in_proportion)
 {
 	struct spin s = with_credit();
@@ -106,7 +106,7 @@ Test(spin, who_was_woken_on_this_core_gets_it)
 	cr_assert(spin_polls(&s, 3 * US, 8), "it has had it: it asks for more");
 }
 
-/* Sixteen programs leave many short gaps between their requests. */
+/* Busy programs leave many short gaps between their requests. Such a gap must not count as quiet. */
 Test(spin, it_is_quiet_only_when_programs_have_wanted_nothing_for_a_while)
 {
 	struct spin s = with_credit();

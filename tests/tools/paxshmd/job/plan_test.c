@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* plan: which network and which voters the nodes of a job choose. */
+/* Tests which network and which voters the nodes of a job choose. */
 #include "tools/paxshmd/job/plan.h"
 
 #include <criterion/criterion.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* restore: what a keeper takes over, from a store that the test has filled. Whole restarts are in
- * tests/cluster/daemon/restart_test.c. */
+/* Tests what a keeper restores from a descriptor store that the test has filled. tests/cluster/daemon/restart_test.c
+ * tests complete restarts. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/keeper/restore.h"
 
@@ -22,7 +22,7 @@
 TestSuite(restore, .init = make_dir, .fini = remove_dir, .timeout = 20);
 
 static struct config config;
-static struct state_fds left, taken; /* large */
+static struct state_fds left, taken; /* too large for the stack */
 static struct space_keepers spaces;
 static struct fdstore store;
 
@@ -31,7 +31,7 @@ static int some_fd(void)
 	return open("/dev/null", O_RDWR | O_CLOEXEC);
 }
 
-/* As a keeper leaves it that was started `starts` times in vain. */
+/* Fills the store as a keeper leaves it after `starts` failed starts. */
 static void fill_store(unsigned starts)
 {
 	char why[CONFIG_WHY];

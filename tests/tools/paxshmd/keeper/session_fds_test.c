@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* session_fds: ten times the sessions of a host pass through a real keeper, and leave no descriptor and no listed process. */
+/* Tests that a keeper leaks no descriptor and no entry of its process list while many sessions come and go. */
 #define _GNU_SOURCE
 #include "tests/tools/paxshmd/keeper_rig.h"
 
@@ -68,27 +68,27 @@ static void pass_sessions_through(enum ending ending)
 	for (unsigned i = 1; i <= 10 * config.sessions; i++) {
 		struct paxshm_options options = { .size = sizeof(options), .socket = config.socket };
 		paxshm_session *session = NULL;
-		int leash = -1;
+		int control = -1;
 		pid_t pid = 0;
 
 		if (ending == CLOSES)
 			cr_assert_eq(paxshm_open(&session, &options), 0);
 		else
-			pid = client_process(&leash);
-		await_descriptors(k.pid, before + 3); /* the keeper may learn of a session after its program */
+			pid = client_process(&control);
+		await_descriptors(k.pid, before + 3); /* the keeper may get them after the client has its welcome */
 		if (ending == CLOSES) {
 			paxshm_close(session);
 		} else if (ending == EXITS) {
-			let_go(pid, leash);
+			let_go(pid, control);
 		} else {
 			bool with_agent =
-				ending == IS_KILLED_WITH_THE_AGENT && i % 10 == 0; /* a fifth death ends the state */
+				ending == IS_KILLED_WITH_THE_AGENT && i % 10 == 0; /* five deaths reset the state */
 
 			if (with_agent)
 				kill(agent, SIGKILL);
 			kill(pid, SIGKILL);
 			end_of(pid);
-			close(leash);
+			close(control);
 			agent = with_agent ? wait_agent(&k) : agent;
 		}
 		await_descriptors(k.pid, before);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pulse: an agent that hangs is found and replaced; one that rests, or was stopped, is left alone. */
+/* Tests that the keeper replaces an agent that hangs, and leaves alone one that is idle or was stopped. */
 #define _GNU_SOURCE
 #include "tests/tools/paxshmd/keeper_rig.h"
 
@@ -9,7 +9,7 @@
 
 TestSuite(watchdog, .init = make_dir, .fini = remove_dir, .timeout = 60);
 
-/* ---- what a look says ---- */
+/* ---- the verdict of a check ---- */
 
 Test(watchdog, who_moves_goes_on)
 {
@@ -57,7 +57,7 @@ static bool held_up(struct watchdog *p, char state, unsigned user, unsigned syst
 	return watchdog_excused(p, &(struct process_stat){ .state = state, .user = user, .system = system });
 }
 
-/* On a host that is full it may stand in the run queue for seconds. */
+/* On an overloaded host, a runnable agent may wait for a core for seconds. */
 Test(watchdog, who_could_go_on_and_gets_no_core_does_not_hang)
 {
 	struct watchdog p = { 0 };
@@ -69,7 +69,7 @@ Test(watchdog, who_could_go_on_and_gets_no_core_does_not_hang)
 	cr_assert(held_up(&p, 'T', 5, 4));
 }
 
-/* ---- real ones ---- */
+/* ---- real agents ---- */
 
 static void hang(int signal_number)
 {
@@ -78,7 +78,7 @@ static void hang(int signal_number)
 		;
 }
 
-/* In the agent, before it begins: the rig's constructor has no priority, and comes later. */
+/* Installs the handler in the agent. The priority runs this before keeper_rig's constructor, which never returns. */
 __attribute__((constructor(101))) static void may_hang(int argc, char **argv)
 {
 	if (argc == 2 && !strcmp(argv[1], "--agent"))

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* folder: the next job removes the folders of killed jobs, and not that of a job that runs. */
+/* Tests that a new job removes the directories of killed jobs, but not that of a running job. */
 #include "tools/paxshmd/parent/directory.h"
 
 #include <criterion/criterion.h>
@@ -35,7 +35,7 @@ Test(directory, nothing_is_left_of_jobs_that_have_ended_or_were_killed)
 		int fd = start_job(number, path);
 
 		if (number % 10)
-			close(fd); /* as its death does */
+			close(fd); /* as if the job had been killed */
 		else
 			job_directory_remove(path, fd);
 	}

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* owner_file: its stamp shows a rename without a listing. `make nfs` freezes an owner within one. */
+/* Tests that the owner file's stamp reveals a rename without a listing. `make nfs` freezes an owner during a rename. */
 #include "tools/paxshmd/pool/owner_file.h"
 
 #include <criterion/criterion.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pool_log: however much an agent logs, two files of a bounded size remain. */
+/* Tests the rotation of a pool's log: however much an agent logs, only two files of bounded size remain. */
 #include "tools/paxshmd/pool/pool_log.h"
 
 #include <criterion/criterion.h>

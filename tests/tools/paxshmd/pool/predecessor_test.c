@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* predecessor: each of the three proofs, and what is no proof. */
+/* Tests the three proofs that a server of release 0.3.0 has ended (predecessor.h), and that nothing else counts. */
 #include "tools/paxshmd/pool/predecessor.h"
 
 #include <criterion/criterion.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* roster_file: of the writers that have read one generation, exactly one writes the next. */
+/* Tests that of several writers which have read the same generation of the roster, exactly one writes the next. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/pool/roster_file.h"
 

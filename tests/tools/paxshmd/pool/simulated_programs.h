@@ -12,24 +12,24 @@
 #define FAULTS_NS (300 * NS_PER_S)
 #define CALM_NS (60 * NS_PER_S)
 #define BLOCK_NS (120 * NS_PER_S)
-#define SLOW_CALL_NS (400 * NS_PER_MS) /* up to these, locks are granted */
+#define SLOW_CALL_NS (400 * NS_PER_MS) /* the slowest directory on which locks must be granted */
 #define SLOW_SYNC_NS (3 * NS_PER_S)
-#define QUICK_GRANT_NS (25 * NS_PER_S) /* after the last fault, on a fast directory */
+#define QUICK_GRANT_NS (25 * NS_PER_S) /* time limit of a grant after the last fault, on a fast directory */
 #define SLOW_GRANT_NS (75 * NS_PER_S)
 #define LOW_LEASE_NS (2500 * NS_PER_MS) /* with so little left, paxctl lock pauses or terminates its command */
 
 static struct program {
-	bool is_busy;  /* it releases its lock and asks again, for ever */
-	bool may_lose; /* its job was suspended for long */
+	bool is_busy;  /* it keeps releasing and requesting its lock */
+	bool may_lose; /* it may lose its lock, because its job was suspended for long */
 	uint32_t session;
-	uint64_t incarnation;                 /* in which it was first granted the lock */
+	uint64_t incarnation;                 /* of its host, when the lock was first granted */
 	uint64_t begun_ns, asked_ns, asks_ns; /* asked_ns 0: it waits for no grant */
 	unsigned grants;
 } programs[JOBS];
 
-static uint64_t disturbed_ns;  /* the last fault */
+static uint64_t disturbed_ns;  /* the time of the last fault */
 static uint64_t slowed_ns;     /* when the directory was last slow */
-static uint64_t least_left_ns; /* of the lease of any running holder */
+static uint64_t least_left_ns; /* the shortest remaining lease that a running holder has had */
 static unsigned grants;
 
 static inline struct program *program_of(const struct job *j)
@@ -81,7 +81,7 @@ static inline void run_program(struct job *j, struct program *p)
 
 static inline void check(struct job *j, struct program *p)
 {
-	/* Each job has a fixed id here, so it must wait if the voter that had freed this id was lost before its write. */
+	/* Jobs have fixed ids here. A job must wait for its id if the voter that freed it was lost before its write. */
 	if (!has_agent(j) && host_table_alive(tables_of(1), j->id))
 		p->asked_ns = now_ns;
 	uint64_t since_ns = MAX(p->asked_ns, disturbed_ns);
@@ -171,7 +171,7 @@ static inline void strike(struct job *j)
 
 #define EACH_SEED for (uint64_t seed = 1; seed <= 3; seed++)
 
-/* The first job has the voter, and all hold a lock. Their renewals are spread over the interval. */
+/* Starts `n` jobs that each hold a lock, with staggered renewals. Returns the first job, which runs the voter. */
 static inline struct job *begin_with(uint64_t seed, unsigned n, const enum pool_priority priorities[])
 {
 	begin(seed);

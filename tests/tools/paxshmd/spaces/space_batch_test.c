@@ -12,7 +12,7 @@ static void end(void)
 
 TestSuite(space_batch, .fini = end);
 
-/* Under a list that has only this voter. Returns the space's entry after that. */
+/* Merges one record into `all`, under a list that has only this voter. Returns the space's resulting entry. */
 static struct space_batch_entry add(struct space_record record, enum space_beginning beginning, uint16_t voter)
 {
 	struct space_batch *one = space_batch_new(1);

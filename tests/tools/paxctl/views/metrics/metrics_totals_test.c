@@ -41,7 +41,7 @@ static void add_waits(struct space_state *space, uint64_t n)
 	space->timings.wait.sum_us += n * 500000;
 }
 
-/* One run of the timer. Returns the count of waits that it prints; -1: none. */
+/* Simulates one periodic run of the metrics export. Returns the count of waits that it prints, or -1 if none. */
 static long long run(void)
 {
 	static const char series[] = "paxshm_spaces_wait_seconds_count{paxshm_cluster=\"c\",space=\"*\"} ";

@@ -60,7 +60,7 @@ Test(rates, count_goes_round)
 	cr_expect_float_eq(rate_of(lock_of(7, 10, 0, 0)).acquired, 10, 1e-9);
 }
 
-/* A session may write anything there. */
+/* Any session can overwrite the counters, which are in shared memory, so they may decrease. */
 Test(rates, count_that_fell_is_no_rate)
 {
 	saw(lock_of(7, 0, 10, 10));

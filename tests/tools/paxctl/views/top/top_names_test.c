@@ -38,7 +38,7 @@ Test(top_names, who_needs_somebody_stands_first)
 	served_says(served_run(command_top, "-d", "0.01", "--json", NULL), "\"reason\": \"exit status 1\"");
 }
 
-/* Of more names than fit, those that need nobody are left out. */
+/* If there are more names than fit on the screen, those that need no attention are left out. */
 Test(top_names, little_room)
 {
 	struct top_name two[2];

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* guest_frame: frames are read as they were written, and nothing else is taken for one. */
+/* Tests that the frames of guests survive encoding and decoding, and that malformed frames are rejected. */
 #include "tools/paxshmd/io/peers/guest_frame.h"
 
 #include <criterion/criterion.h>

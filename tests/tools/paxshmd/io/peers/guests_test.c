@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* guests: a frame that decodes, but makes no sense, gets no answer and renames no host. */
+/* Tests that a well-formed but meaningless frame of a guest gets no answer and renames no host. */
 #include "tools/paxshmd/io/peers/guests.h"
 
 #include "tests/tools/paxshmd/agent_rig.h"
@@ -22,7 +22,7 @@ static void set_up(void)
 
 TestSuite(guests, .init = set_up);
 
-/* `cut`: so many bytes are missing at the end. */
+/* Delivers a guest's frame without its last `cut` bytes. */
 static void receive(struct guest_frame m, size_t cut)
 {
 	guests_take_frame(&reactor, &(struct link_event){

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* host_ids: no id is offered twice while a host may use it, and every id comes back. */
+/* Tests the allocation of host ids to guests. No id is offered while a host may use it, and every id is reused. */
 #include "tools/paxshmd/io/peers/host_ids.h"
 
 #include <criterion/criterion.h>
@@ -36,7 +36,7 @@ Test(host_ids, high_ids_come_last_and_a_host_that_can_wait_gets_no_spare_one)
 	uint64_t ticket = 1;
 
 	used[1] = true;
-	host_ids_unlinked(&ids, 2, 1); /* even this one comes before them */
+	host_ids_unlinked(&ids, 2, 1); /* even an id that was just freed is preferred to a high one */
 	for (unsigned agents = 0; agents < 896; agents++)
 		cr_assert_lt(host_ids_offer(&ids, used, ticket++, agents % 2, 2), POOL_CROWDED_ID);
 	for (unsigned i = POOL_CROWDED_ID; i < HOST_ID_SPARE; i++) {

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* new_names: every name is passed on, and the messages for it do not grow with the square of the guests. */
+/* Tests that all guests learn each new host name, and that the number of messages does not grow quadratically. */
 #include "tools/paxshmd/io/peers/new_names.h"
 
 #include <criterion/criterion.h>
 
-/* A guest joins in each millisecond. A batch is one message to each guest that has joined. */
+/* Returns how many messages are sent if one guest joins each millisecond. A batch costs one message for each guest. */
 static unsigned messages_for(uint16_t guests)
 {
 	struct new_names names = { 0 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* split_brain: of sides with different lists of voters one at most gives locks, and the right one as far as
- * that can be told. */
+/* Tests partitions whose sides have different lists of voters. At most one side may grant locks, and it must be the
+ * legitimate one whenever that can be determined. */
 #include "tools/paxshmd/io/peers/split_brain.h"
 
 #include <criterion/criterion.h>
@@ -45,7 +45,7 @@ static void hear(struct split_brain *r, uint16_t host, struct cluster_settings t
 	split_brain_link_refused(r, host, &theirs);
 }
 
-/* ---- nobody else is there ---- */
+/* ---- without a rival side ---- */
 
 Test(split_brain, a_cluster_that_lives_goes_on_at_once)
 {
@@ -107,7 +107,7 @@ Test(split_brain, a_founder_alone_in_its_list_listens_for_a_moment)
 	cr_expect_eq(look(&r), GRANTS_ALLOWED);
 }
 
-/* ---- somebody is ---- */
+/* ---- with a rival side ---- */
 
 Test(split_brain, one_host_gives_way_to_several_whoever_came_first)
 {
@@ -122,7 +122,7 @@ Test(split_brain, one_host_gives_way_to_several_whoever_came_first)
 	cr_expect_eq(r.winner.host, 2);
 	cr_expect_eq(r.ours.agreed, 0, "so it stops nobody");
 	now_ns += 3600 * NS_PER_S;
-	hear(&r, 2, said(list(3, 1), 1, false)); /* its agent has started again */
+	hear(&r, 2, said(list(3, 1), 1, false)); /* host 2's agent has restarted */
 	cr_expect_eq(look(&r), GRANTS_REFUSED, "until it is resolved");
 	split_brain_link_up(&r, 2);
 	cr_expect_eq(look(&r), GRANTS_ALLOWED);
@@ -150,13 +150,13 @@ Test(split_brain, one_host_with_a_broken_file_stops_no_majority)
 
 	hear(&r, 1, said(list(1, 1), 1, true));
 	cr_expect_eq(look(&r), GRANTS_ALLOWED);
-	hear(&r, 1, said(list(7, 1), 7, true)); /* nor by what it claims */
+	hear(&r, 1, said(list(7, 1), 7, true)); /* nor does its claim of seven agreeing voters count */
 	cr_expect_eq(look(&r), GRANTS_ALLOWED);
 	for (uint16_t host = 20; host < 60; host++)
 		hear(&r, host, said(list(1, host), 1, true));
 	cr_expect_eq(look(&r), GRANTS_ALLOWED, "nor many that each have another one");
 
-	/* A cluster of one stays one beside a host that takes itself for one of three. */
+	/* A cluster of one voter keeps granting, although another host believes that there are three. */
 	r = start(list(1, 1), 1, lives);
 	hear(&r, 2, said(list(3, 1), 1, false));
 	cr_expect_eq(look(&r), GRANTS_ALLOWED);
@@ -186,7 +186,7 @@ Test(split_brain, founders_believe_one_host_that_tells_of_a_living_majority)
 	cr_expect_eq(look(&r), GRANTS_REFUSED);
 }
 
-/* Two sides that are alike in all else: exactly one stops, whatever their lists are. */
+/* Of two otherwise equal sides, exactly one stops granting, whatever their lists of voters are. */
 Test(split_brain, both_sides_decide_alike)
 {
 	for (uint16_t i = 1; i < 200; i++) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* voter_address: addresses are read as they were written, and nothing else is taken for one. */
+/* Tests that voters' addresses survive encoding and decoding, and that malformed frames are rejected. */
 #include "tools/paxshmd/io/peers/voter_address.h"
 
 #include <criterion/criterion.h>
@@ -59,7 +59,7 @@ Test(voter_address, what_is_cut_too_long_or_another_message_is_refused)
 	for (size_t n = WIRE_HEADER; n <= len + each; n++)
 		cr_assert_eq(voter_address_get(frame, n, &got), n >= first && n <= len && (n - first) % each == 0,
 			     "%zu bytes", n);
-	/* Type of the frame, kind, version of IP, port. */
+	/* A flipped bit in the frame type, the kind, the IP version or the port makes the frame invalid. */
 	for (const size_t *at = (const size_t[]){ WIRE_HEADER - 1, WIRE_HEADER, first, first + 1, 0 }; *at; at++) {
 		frame[*at] ^= 1;
 		cr_assert_not(voter_address_get(frame, len, &got), "byte %zu", *at);

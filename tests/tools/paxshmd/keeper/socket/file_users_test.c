@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* holders: who has a lock file is found, whether it is open or mapped. */
+/* Tests that the processes which use a lock file are found, whether they have it open or mapped. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/keeper/socket/file_users.h"
 
@@ -26,7 +26,7 @@ static int new_file(void)
 	return fd;
 }
 
-/* A process that has the file like that. */
+/* Starts a process that keeps the file open or mapped, as `how` says. */
 static pid_t holder(int fd, enum how how)
 {
 	int way[2];
@@ -69,7 +69,7 @@ Test(file_users, are_found_whether_the_file_is_open_or_mapped)
 	}
 }
 
-/* Of another user, say. */
+/* A process that cannot be inspected, such as another user's, is assumed to use the file. */
 Test(file_users, who_cannot_be_looked_at_counts)
 {
 	int fd = new_file(), status;

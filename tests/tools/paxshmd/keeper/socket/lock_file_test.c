@@ -29,7 +29,7 @@ static const char *in_dir(const char *name)
 
 TestSuite(lock_file, .init = make_dir, .fini = remove_dir);
 
-/* Another process does `act`; its answer, as an exit status. */
+/* Calls `act` in a child process, and returns its result. */
 static int elsewhere(int (*act)(void))
 {
 	int status;
@@ -105,7 +105,7 @@ Test(lock_file, a_lock_file_that_is_none_is_refused)
 	cr_assert(strstr(why, "--socket"));
 }
 
-/* Cleaners of temporary folders, and people, take it away while the agent serves. */
+/* A user or a cleaner of /tmp may remove the lock file while the agent runs. */
 Test(lock_file, who_serves_without_a_lock_file_is_found_all_the_same)
 {
 	int lock = lock_file_acquire(in_dir("s"), &last_nonce, why), listening = sockets_listen_programs(in_dir("s"), why);
@@ -145,7 +145,7 @@ Test(lock_file, the_lock_file_goes_when_the_next_keeper_needs_nothing_of_it)
 #define CONTENDERS 4
 #define TURNS 300
 
-/* 0: nobody else was ever there at the same time. */
+/* Acquires and releases the lock file TURNS times. Returns 0 if no other process ever held it at the same time. */
 static int come_and_go(void)
 {
 	int mine = 0, fd;
@@ -179,7 +179,7 @@ Test(lock_file, keepers_exclude_each_other_while_the_lock_file_comes_and_goes)
 	}
 }
 
-/* ---- lives ---- */
+/* ---- waiting for the clients of the previous agent state ---- */
 
 Test(lock_file, a_life_waits_for_the_last_process_of_the_older_one)
 {
@@ -190,7 +190,7 @@ Test(lock_file, a_life_waits_for_the_last_process_of_the_older_one)
 	cr_assert_eq(pipe(ready), 0);
 	cr_assert_eq(pipe(go), 0);
 	cr_assert_eq(lock_file_previous_ended(lock), 0);
-	int liveness = lock_file_begin_state(lock, false, why); /* it has no roll */
+	int liveness = lock_file_begin_state(lock, false, why); /* without a process list */
 	cr_assert_geq(liveness, 0, "%s", why);
 
 	pid_t client = fork();
@@ -209,7 +209,7 @@ Test(lock_file, a_life_waits_for_the_last_process_of_the_older_one)
 	close(go[0]);
 	cr_assert_eq(read(ready[0], &byte, 1), 1);
 	cr_assert_eq(byte, 1);
-	close(liveness); /* the keeper's and the agent's own end */
+	close(liveness); /* as when the keeper and the agent exit */
 	cr_assert_eq(lock_file_previous_ended(lock), -EAGAIN);
 	snprintf(expect, sizeof(expect), "%d", (int)client);
 	cr_assert_eq(lock_file_previous_processes(lock, pids, sizeof(pids)), 1);
@@ -220,7 +220,7 @@ Test(lock_file, a_life_waits_for_the_last_process_of_the_older_one)
 	cr_assert_geq(lock_file_begin_state(lock, true, why), 0);
 }
 
-/* A daemon that a locked command left behind inherited the descriptor, and no session lives by it. */
+/* A daemon that a command left behind has inherited the liveness descriptor, but it has no session. */
 Test(lock_file, a_life_does_not_wait_for_whoever_is_not_on_its_roll)
 {
 	int lock = lock_file_acquire(in_dir("s"), &last_nonce, why);
@@ -242,7 +242,7 @@ Test(lock_file, a_life_does_not_wait_for_whoever_is_not_on_its_roll)
 	cr_assert_eq(atoi(pids), getpid());
 }
 
-/* Who can read the nonce is on the machine of the memory that it names. */
+/* The nonce identifies the last agent state. A keeper that can read it runs on the machine that had that state. */
 Test(lock_file, the_last_memory_is_known_to_the_next_keeper)
 {
 	uint64_t nonce = 1;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* other_lock_files: a lock file that was removed still tells of its keeper, and of the commands on its process list. */
+/* Tests that the keeper and the listed commands of a lock file are still found after the file was removed. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/keeper/socket/other_lock_files.h"
 
@@ -39,7 +39,7 @@ static void begin(void)
 
 TestSuite(other_lock_files, .init = begin, .fini = remove_dir);
 
-/* A process that has the descriptors of the keeper, or the one that a command inherits. */
+/* Starts a process that keeps either the keeper's descriptors, or only the one that a command inherits. */
 static pid_t start_process(bool is_keeper)
 {
 	int own = handshake_open_liveness(liveness_fd), ready[2];

@@ -107,7 +107,7 @@ Test(sockets, a_port_in_use_is_told_with_its_line)
 		  "%s", why);
 }
 
-/* It may come later, as networks do when a machine starts. */
+/* The address may appear later, because networks come up late during a boot. */
 Test(sockets, an_address_that_is_not_up_is_left_to_the_agent)
 {
 	int listens = 1, fd;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the files of the simulated crowd share: crowd.c has the time, crowd_voter.c and crowd_jobs.c the processes. */
+/* Internals of the simulated pool. crowd.c schedules the actors, which are in crowd_voter.c and crowd_jobs.c. */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_POOL_CROWD_CROWD_INTERNAL_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_POOL_CROWD_CROWD_INTERNAL_H
 
@@ -15,9 +15,9 @@
 #define OPERATIONS(name, ...) static const enum file_operation name[] = { __VA_ARGS__, FILE_DONE }
 
 void crowd_schedule(unsigned actor, uint64_t at_ns);
-/* If that time has not come, the actor that runs continues then at the latest. */
+/* Returns whether this time has come. If not, it schedules the running actor to wake by then. */
 bool crowd_has_come(uint64_t at_ns);
-/* Begins the operations unless the call runs. Returns true when the last one is answered. */
+/* Starts the operations unless the call is in progress. Returns true once the last one has completed. */
 bool crowd_has_returned(struct crowd_call *c, const enum file_operation *operations);
 
 void crowd_append_journal(const struct journal_batch *b);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * file_server: a model of how long the calls to a pool's directory take when they queue at nfsd.
+ * file_server: a queueing model of the NFS server that stores a pool's directory.
  *
- * The server has eight threads, and serves operations in the order of their arrival. It holds a directory's lock until
- * a change is on disk. An operation that waits for that lock occupies a thread, so a crowd in one directory delays all.
+ * The server has eight threads, and serves operations in order of arrival. It holds a directory's lock until a change
+ * is on disk. An operation that waits for that lock occupies a thread, so one busy directory delays all operations.
  */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_POOL_CROWD_FILE_SERVER_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_POOL_CROWD_FILE_SERVER_H
@@ -32,7 +32,7 @@ struct file_server {
 	uint64_t threads_free_ns[FILE_SERVER_THREADS], directories_free_ns[FILE_CHANGE_POOL - FILE_LIST_POOL];
 };
 
-/* Returns when the client gets the answer. `now_ns` must not decrease from one call to the next. */
+/* Queues an operation, and returns the time at which it completes. `now_ns` must not decrease between calls. */
 uint64_t file_server_submit(struct file_server *s, enum file_operation operation, uint64_t now_ns);
 
 #endif

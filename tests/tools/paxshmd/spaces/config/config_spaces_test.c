@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* config_spaces: many entries, names of users and groups in them, and how they reach the agents. */
+/* Tests a configuration's `space` entries: many of them, names of users and groups, and delivery to the agents. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -21,7 +21,7 @@
 #define CLOSED 10000u
 #define NOBODY "paxshm-has-left" /* the name of no user and no group */
 
-static struct config site, other; /* large */
+static struct config site, other; /* too large for the stack */
 static char why[CONFIG_WHY], folder[] = "/tmp/paxshm-spaces-XXXXXX", key[PATH_MAX], path[PATH_MAX];
 
 static void make_key(void)
@@ -41,7 +41,7 @@ static void remove_files(void)
 
 TestSuite(config_spaces, .init = make_key, .fini = remove_files);
 
-/* The entries begin in line 2. */
+/* Opens the configuration file and writes its first line. The caller appends the entries. */
 static FILE *begin_file(void)
 {
 	FILE *file = fopen(path, "w");
@@ -165,7 +165,7 @@ Test(config_spaces, a_name_keeps_its_number_over_a_reload)
 	const char *entries = "space \"user-" NOBODY "\" { closed = yes }\nspace \"lab\" { gid = " NOBODY " }\n";
 
 	cr_assert_eq(read_entries(entries, &site), 0);
-	site.entries[0].gid = 2001; /* as they were resolved once */
+	site.entries[0].gid = 2001; /* ids that an earlier lookup has resolved */
 	site.entries[1].uid = 1234;
 	config_sort_spaces(&site);
 	cr_assert_eq(read_entries(entries, &other), 0);
@@ -196,7 +196,7 @@ Test(config_spaces, the_keeper_learns_a_name_later, .timeout = 30)
 
 Test(config_spaces, a_reload_says_what_gives_a_space_its_new_size)
 {
-	static struct config now, next; /* large */
+	static struct config now, next; /* too large for the stack */
 
 	cr_assert_eq(read_entries("", &site), 0);
 	space_configure(&now, &site, space_of_user(5));

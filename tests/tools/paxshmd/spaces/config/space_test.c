@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* space: names and ids, who may enter which space, and the configuration of its processes. */
+/* Tests the names and ids of spaces, the rules of access, and the configuration that a space's processes get. */
 #include "tools/paxshmd/spaces/config/space.h"
 
 #include <criterion/criterion.h>
@@ -10,7 +10,7 @@
 #include "lib/base/base.h"
 #include "tools/paxshmd/config/config_internal.h"
 
-static struct config site, derived; /* large */
+static struct config site, derived; /* too large for the stack */
 static char why[CONFIG_WHY];
 
 static const gid_t physicists[] = { 7, 2001 };
@@ -43,7 +43,7 @@ static void make_site(void)
 
 TestSuite(space, .init = make_site);
 
-/* The name of the space that the caller gets, or the reason. */
+/* Returns the name of the space that the caller is given, or the reason for the refusal. */
 static const char *choose(const struct space_caller *caller, const char *name, int expected)
 {
 	uint64_t space;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* accounts, with a directory service that hangs for some uids. */
+/* Tests the lookup of accounts, with a mock directory service that hangs for some uids. */
 #include "tools/paxshmd/spaces/io/accounts.h"
 
 #include <criterion/criterion.h>
@@ -15,9 +15,9 @@
 #define KNOWN 1000u
 #define UNKNOWN 2000u
 #define BROKEN 3000u
-#define HANGING 100000u /* and all above */
+#define HANGING 100000u /* lookups of this uid and all higher ones hang */
 
-static sem_t answers; /* one for each lookup that stops hanging */
+static sem_t answers; /* each post lets one hanging lookup return */
 static uint32_t lookups, hanging, most_hanging;
 
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name,readability-non-const-parameter): libc's */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* space_orders: a real agent gets orders that paxctl would not send. tests/cluster/spaces/spaces_orders_test.sh has the
- * rest. */
+/* Tests a real agent with orders for spaces that paxctl would never send. Valid orders are tested in
+ * tests/cluster/spaces/spaces_orders_test.sh. */
 #define _GNU_SOURCE
 #include "tests/tools/paxshmd/keeper_rig.h"
 #include "tools/common/space_order.h"
@@ -9,7 +9,7 @@ TestSuite(space_orders, .init = make_dir, .fini = remove_dir, .timeout = 30);
 
 static struct space_order_reply reply;
 
-/* Returns whether the agent has taken it for an order. */
+/* Sends the first `len` bytes of an order. Returns whether the agent recognised it as an order. */
 static bool give(const struct space_order *order, size_t len)
 {
 	int fd = dial();

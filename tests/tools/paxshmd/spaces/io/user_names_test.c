@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* user_names: a name becomes a uid without a wait, and a name service that hangs delays only who asks it. */
+/* Tests that user names are resolved without blocking: a name service that hangs delays only clients that need it. */
 #include "tools/paxshmd/spaces/io/user_names.h"
 
 #include <criterion/criterion.h>
@@ -18,7 +18,7 @@ static unsigned questions, is_up; /* atomic */
 
 TestSuite(user_names, .timeout = 60);
 
-/* The name service of this test: "u7" has the uid 7, and it answers for "slow…" only once `is_up`. */
+/* A mock name service: "u7" has uid 7, and a lookup of a name that begins with "slow" hangs until `is_up` is set. */
 int getpwnam_r(const char *name, struct passwd *resultbuf, char *buffer, size_t buflen, struct passwd **result)
 {
 	memset(buffer, 0, buflen);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* space_ledger: limits and answers, with three voters of which the first leads. Faults: tests/sim/spaces. */
+/* Tests the ledger's limits and answers on three voters, of which the first leads. tests/sim/spaces adds faults. */
 #include "tools/paxshmd/spaces/ledger/space_ledger.h"
 
 #include <criterion/criterion.h>
@@ -11,17 +11,17 @@
 #define LIMIT 4u
 #define LOCKS 4096u
 #define TOO_MANY_LOCKS 1000000u
-#define CLOSED 1000u /* spaces from this id on */
+#define CLOSED 1000u /* the id of the first closed space */
 #define TURN_NS NS_PER_MS
 
 static struct voter {
 	struct space_ledger ledger;
-	struct space_batch *written; /* and not yet answered */
+	struct space_batch *written; /* the records of its disk write in progress */
 	bool writes, has_no_era_files;
-	bool denies_ledger;             /* its frames are those of an observer */
+	bool denies_ledger;             /* its frames claim that it is an observer */
 	enum space_beginning beginning; /* of the last record that it wrote */
 	size_t bytes_received;
-	uint64_t lags; /* it follows a leader that is so many ballots earlier */
+	uint64_t lags; /* it follows a leader whose ballot is lower by this much */
 } voters[VOTERS + 1];
 
 static struct frame {
@@ -129,7 +129,7 @@ static void set_link(uint16_t a, uint16_t b, enum ledger_event_kind kind)
 	step(b, (struct ledger_event){ .kind = kind, .host = a });
 }
 
-/* The first voter has so many closed spaces on its disk. */
+/* Starts the three voters. The first has `closed` closed spaces on its disk. */
 static void start(uint32_t closed)
 {
 	for (uint16_t host = 1; host <= VOTERS; host++) {
@@ -176,7 +176,7 @@ static void start_site(void)
 	settle();
 }
 
-/* Voter 2 asks until the answer is another than SPACE_PENDING. */
+/* Repeats the question at voter 2 until the answer is no longer SPACE_PENDING. */
 static enum space_answer ask(struct space_question question)
 {
 	verdict.answer = SPACE_PENDING;
@@ -382,7 +382,7 @@ Test(space_ledger, a_voter_does_not_say_that_it_has_sent_all_while_it_writes_a_r
 	cr_assert(m.n == 1 && m.status.has_told_all);
 }
 
-/* A host without that hello has no spaces, and one without that flag is an observer. */
+/* A host that sends no hello does not support spaces. One whose ledger frame lacks the flag is an observer. */
 Test(space_ledger, a_new_link_begins_with_the_hello_and_then_the_ledger)
 {
 	const size_t flags_at = WIRE_HEADER + 1 + 3 * sizeof(uint64_t);
@@ -420,7 +420,7 @@ Test(space_ledger, a_voter_without_a_ledger_is_in_no_majority)
 	cr_assert_eq(space_ledger_record(&voters[1].ledger, 1).generation, 1);
 }
 
-/* Its link may also have stalled before the hello. */
+/* A voter that sends no hello may lack spaces, or its link may have stalled. So silence alone must not count. */
 Test(space_ledger, a_voter_without_spaces_does_not_hold_up_a_change_of_voters)
 {
 	struct space_ledger *ledger = &voters[1].ledger;
