@@ -75,13 +75,14 @@ uninstall-python:
 # The wheel has a build of its own, without the optional libraries that a compute node may lack.
 WHEEL_BUILD   := $(BUILD)/wheel
 WHEEL_WITHOUT ?= libconfuse jansson libsystemd liburing
+WHEEL_SETTINGS = BUILD=$(WHEEL_BUILD) WITH= WITHOUT='$(WHEEL_WITHOUT)' CFLAGS='$(filter-out -g,$(CFLAGS))'
 
 wheel: python-headers ## package: a Python wheel with paxctl and paxshmd; with MANYLINUX=1 for any Linux
 ifneq ($(MANYLINUX),)
 	+@tools/packaging/manylinux.sh $(BUILD)
 else
-	@$(MAKE) -s BUILD=$(WHEEL_BUILD) WITH= WITHOUT='$(WHEEL_WITHOUT)' CFLAGS='$(filter-out -g,$(CFLAGS))' \
-		$(addprefix $(WHEEL_BUILD)/,paxctl paxshmd) python
+	@$(MAKE) -s $(WHEEL_SETTINGS) $(WHEEL_BUILD)/packages
+	@$(MAKE) -s $(WHEEL_SETTINGS) $(addprefix $(WHEEL_BUILD)/,paxctl paxshmd) python
 	@'$(PYTHON)' -B lib/python/wheel_builder.py $(VERSION) $(WHEEL_BUILD) $(BUILD)/dist
 endif
 
