@@ -20,7 +20,7 @@ struct background {
 	const char *directory; /* where it runs; NULL: here */
 	uint64_t grace_ms;
 	bool restart;           /* if the name is taken, the guard waits for it; at most one per host, name and user */
-	const char *job;        /* the batch job in which stand-bys are recruited; NULL: none */
+	const char *job;        /* the batch job in which standbys are recruited; NULL: none */
 	bool is_by_starter;     /* a starter starts the program for a caller on its own host */
 	bool sends_environment; /* other hosts use this process's environment, not that of their starter */
 	int lifeline;           /* as in struct stand_by */

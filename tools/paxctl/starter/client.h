@@ -32,7 +32,7 @@ const char *starter_host_on_node(paxshm_session *s, const char *node, char ret[P
  * outside the caller's container does not. */
 bool starter_is_beside(paxshm_session *s, const struct paxshm_status *here, const char *job);
 
-/* Makes *reply the explanation why the starter on `host` provides no stand-by for a caller in another batch job, and
+/* Makes *reply the explanation why the starter on `host` provides no standby for a caller in another batch job, and
  * returns -EXDEV. */
 int starter_reply_other_job(struct starter_reply *reply, const char *host, const char *its_job,
 			    const char *callers_job);

@@ -14,7 +14,7 @@
 #define CALLS_MAX 8u        /* limit for one pass, because each of a thousand hosts might refuse */
 #define PAUSE_LOOKS_MAX 15u /* most passes that are skipped after refusals; the number doubles up to this */
 
-/* ---- the reason why a stand-by is missing ---- */
+/* ---- the reason why a standby is missing ---- */
 
 /* Builds the name under which the reason is published. It contains a hash of the key, because the key itself may
  * already have the maximum length. */
@@ -38,7 +38,7 @@ bool recruiter_find_note(paxshm_session *s, const struct paxshm_name_info *name,
 	return true;
 }
 
-/* Publishes `text` as the reason why a stand-by is missing; "" withdraws it. */
+/* Publishes `text` as the reason why a standby is missing; "" withdraws it. */
 static void set_note(struct recruiter *r, const char *text)
 {
 	char key[STARTER_NAME_BYTES], note[RECRUITER_NOTE_BYTES];
@@ -59,7 +59,7 @@ static void set_note(struct recruiter *r, const char *text)
 
 /* ---- one pass ---- */
 
-/* Reads the queue, and the token for which stand-bys are recruited. Returns false if the name is not certainly held,
+/* Reads the queue, and the token for which standbys are recruited. Returns false if the name is not certainly held,
  * nothing is published yet, or the program is being stopped. */
 static bool look(struct recruiter *r)
 {
@@ -96,7 +96,7 @@ static unsigned count_hosts(paxshm_session *s)
 struct pass {
 	unsigned waiting, calls;
 	bool was_refused;
-	struct starter_reply reason; /* why a stand-by is missing; a refusal overrides other reasons */
+	struct starter_reply reason; /* why a standby is missing; a refusal overrides other reasons */
 };
 
 static void ask(struct recruiter *r, struct pass *pass, const char *host)
@@ -124,7 +124,7 @@ static void consider(struct recruiter *r, struct pass *pass, uint32_t uid, const
 		starter_reply_other_job(&pass->reason, host, starter_job(&starter), job);
 }
 
-/* Asks the starters of other hosts for the missing stand-bys. Returns whether one of them has refused. */
+/* Asks the starters of other hosts for the missing standbys. Returns whether one of them has refused. */
 static bool recruit(struct recruiter *r)
 {
 	struct paxshm_status here = PAXSHM_INIT(here);
@@ -182,7 +182,7 @@ int recruiter_start(struct recruiter *r, paxshm_session *s, paxshm_lock_handle *
 	*r = (struct recruiter){ .s = s, .name = name, .request = *request };
 	r->request.kind = STARTER_STAND_BY;
 	(void)look(r); /* the name may be lost before the thread runs */
-	/* Each host begins its search at the next host after itself, which spreads the stand-bys of many names over the
+	/* Each host begins its search at the next host after itself, which spreads the standbys of many names over the
 	 * cluster. */
 	if (paxshm_status(s, 0, &here) == 0)
 		while (paxshm_next_host(s, &r->cursor, &host) == 1 && host.id != here.host_id)

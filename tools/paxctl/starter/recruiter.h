@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * recruiter: keeps two other hosts waiting for a permanent name. While a guard holds the name, this thread looks at
- * the queue once a second, and asks the starters of its batch job for the stand-bys that are missing.
+ * the queue once a second, and asks the starters of its batch job for the standbys that are missing.
  *
  * If no starter provides one, the recruiter publishes the reason for `paxctl why`, as the address of an unlisted name.
  */
@@ -33,7 +33,7 @@ int recruiter_start(struct recruiter *r, paxshm_session *s, paxshm_lock_handle *
 /* Ends the thread. Call it before the name is released. */
 void recruiter_stop(struct recruiter *r);
 
-/* Stores the published reason why this name lacks a stand-by. Returns false if there is none. */
+/* Stores the published reason why this name lacks a standby. Returns false if there is none. */
 bool recruiter_find_note(paxshm_session *s, const struct paxshm_name_info *name, char ret[RECRUITER_NOTE_BYTES]);
 
 #endif

@@ -29,7 +29,7 @@ struct starter_request {
 	const char *job;       /* the caller's batch job; NULL: none */
 	uint64_t restart;      /* 1: the name is permanent */
 	uint64_t grace_ms;
-	uint64_t token; /* STARTER_STAND_BY: the token of the running program that needs a stand-by */
+	uint64_t token; /* STARTER_STAND_BY: the token of the running program that needs a standby */
 	char **argv;
 	char **envp; /* NULL: the starter's environment */
 	struct inherited inherited;

@@ -25,7 +25,7 @@ struct run_caller {
 	int tell;
 	bool own_output; /* standard output is paxctl's own file, which is emptied for this program */
 	struct start_paths paths;
-	/* The template of the requests for stand-bys (recruiter.h), to which the guard adds key and command. It is set
+	/* The template of the requests for standbys (recruiter.h), to which the guard adds key and command. It is set
 	 * for a permanent name that paxctl ensure or a starter has started, and NULL otherwise. */
 	const struct starter_request *request;
 	int lifeline;           /* as in struct stand_by */

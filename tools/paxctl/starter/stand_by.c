@@ -80,7 +80,7 @@ static bool watch_program(struct stand_by *sb, uint32_t self)
 }
 
 /* Applies the rules of stand_by.h about an ended starter and a lost place. `is_settled` means that the name has had a
- * new holder since, so this guard's former stand-bys have had their chance to take over. */
+ * new holder since, so this guard's former standbys have had their chance to take over. */
 static bool must_leave(const struct stand_by *sb, bool is_settled)
 {
 	if (stand_by_starter_has_ended(sb))

@@ -8,8 +8,8 @@
  *     stop. Each start clears that, so the stop came after the program that the guard saw.
  *   - It was recruited, and when it is first queued, the program for which it was recruited has ended or is stopping.
  *   - It was recruited, has never had the name, and has lost its place because its host lost its lease.
- *   - It had the name, has lost the name or its place, and the host of one of its stand-bys has kept its lease. That
- *     stand-by has taken over: either the name runs and recruits anew, or it was stopped.
+ *   - It had the name, has lost the name or its place, and the host of one of its standbys has kept its lease. That
+ *     standby has taken over: either the name runs and recruits anew, or it was stopped.
  *
  * A guard that a starter has made also leaves when that starter has ended.
  *

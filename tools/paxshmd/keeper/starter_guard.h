@@ -2,15 +2,15 @@
 /*
  * starter_guard: the process that keeps `paxctl starter` running for the owner of a private cluster.
  *
- *   keeper, job or server  --fork-->  starter-guard  --exec-->  paxctl starter  -->  stand-bys and programs
+ *   keeper, job or server  --fork-->  starter-guard  --exec-->  paxctl starter  -->  standbys and programs
  *
  * The guard adopts all processes that the starter leaves behind (PR_SET_CHILD_SUBREAPER), and terminates them when the
- * guard's parent stops it or dies. A stand-by would otherwise wait for the next agent for ever. The guard ignores
+ * guard's parent stops it or dies. A standby would otherwise wait for the next agent for ever. The guard ignores
  * signals, which a batch system sends to all processes of a job, and sleeps until a child exits or its parent's socket
  * becomes readable.
  *
  * The guards of paxctl (tools/paxctl/supervise) cannot do this task: they end one program by a lease's deadline, and
- * spare exactly the stand-bys and background programs that this guard must end.
+ * spare exactly the standbys and background programs that this guard must end.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_STARTER_GUARD_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_STARTER_GUARD_H

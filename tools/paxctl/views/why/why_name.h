@@ -23,7 +23,7 @@ struct why_name {
 	uint64_t now_ns;
 	char state;                       /* of the process, when it is here; 0: not known */
 	char output[PATH_MAX];            /* where the program writes; "": not known */
-	char lacks[RECRUITER_NOTE_BYTES]; /* why a stand-by is missing; "": none is, or the reason is not known */
+	char lacks[RECRUITER_NOTE_BYTES]; /* why a standby is missing; "": none is, or the reason is not known */
 	bool exists;                      /* false: no host has the name or waits for it, and nothing else is filled */
 };
 
