@@ -1,25 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* account: children of the test that run as an ordinary user, or as the test's own. Under a started rig; asserts. */
+/* account: starts child processes of the test as another user. The rig must be running. A failure fails the test. */
 #ifndef PAXSHM_TESTS_STORM_ACCOUNT_H
 #define PAXSHM_TESTS_STORM_ACCOUNT_H
 
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* Zeroed: the test's own user. */
+/* A zeroed account stands for the user who runs the test. */
 struct account {
 	uid_t uid;
 	gid_t gid;
 };
 
-/* False: this machine has no such account. */
+/* Returns false if this machine has no such account. */
 bool account_find(const char *name, struct account *ret);
 
-/* As fork(2). The child has no descriptors but 0, 1 and 2, and is sent `last_signal` when the test ends. With a `host`
- * it is in that host's network namespace. An ordinary user's child names no space, and so gets the site's default. */
+/* Forks like fork(2). The child keeps only descriptors 0, 1 and 2, and gets `last_signal` when the test ends. Unless
+ * `host` is 0, it enters that host's network namespace. Another user's child gets the site's default space. */
 pid_t account_fork(struct account who, unsigned host, int last_signal);
 
-/* In such a child: executes argv[0], a path, and appends its output to a file of account_create(). */
+/* Executes the path argv[0] in a child of account_fork(). Its output is appended to `log`, which must exist. */
 _Noreturn void account_exec(const char *log, const char *const argv[]);
 
 /* Creates a file of `size` bytes that belongs to the account, and returns its descriptor. */

@@ -10,25 +10,25 @@
 
 #include "lib/base/base.h"
 
-#define AHEAD (-10) /* nice */
+#define NICE_VALUE (-10) /* the nice value of the test and the keepers */
 #define LOOK_US 20000
 #define MOST 50u
 #define ALL 100u
-#define CHANGE_MS 600u    /* a link that has just come up changes over */
-#define RETURNS_MS 60000u /* paxshmd(8) */
+#define CHANGE_MS 600u    /* the time in which a new link switches to RDMA */
+#define RETURNS_MS 60000u /* paxshmd(8) promises a return to RDMA within this time */
 
 static struct {
 	const char *bridge;
-	uint64_t rdma_before, tcp_before; /* packets, when the storm began */
+	uint64_t rdma_before, tcp_before; /* packet counts when the storm began */
 	uint64_t begin_ns;
 	unsigned reloads;
-	bool mostly;             /* most links went by RDMA before this blow, … */
-	uint64_t dropped_before; /* … and so many of its packets had been dropped */
-	unsigned blows, blows_met;
+	bool mostly;             /* most links used RDMA before the current injection */
+	uint64_t dropped_before; /* RDMA packets dropped before the current injection */
+	unsigned injections, injections_on_rdma;
 	bool met[FAULT_GROUP];
 } seen;
 
-/* ---- what agents say ---- */
+/* ---- the transport that the agents report ---- */
 
 static bool says_rdma(unsigned n, unsigned other)
 {
@@ -48,7 +48,7 @@ static bool lacks_rdma(unsigned from, unsigned to)
 	return dials(from, to) && !(says_rdma(from, to) && says_rdma(to, from));
 }
 
-/* Of each host more than this part of its links goes by RDMA; 100: all do. */
+/* Returns whether more than `percent` of each host's links use RDMA. With 100, all links must. */
 static bool is_by_rdma(unsigned percent)
 {
 	for (unsigned n = 1; n <= rig->n; n++) {
@@ -82,7 +82,7 @@ static void reload(unsigned n)
 	seen.reloads++;
 }
 
-/* The one that dials most of the links that go by TCP. */
+/* Returns the host that dials the most links that still use TCP. */
 static unsigned host_to_reload(void)
 {
 	unsigned host = 1, most = 0;
@@ -112,7 +112,7 @@ void by_rdma_restore(void)
 
 /* ---- what the kernel counts ---- */
 
-/* The sum of the numbers that a line of sh(1) prints. */
+/* Runs a shell command, and returns the sum of the numbers that it prints. */
 static uint64_t sum_of(const char *line)
 {
 	char said[1024], *end;
@@ -141,12 +141,12 @@ static uint64_t packets_of_tcp(void)
 	return sum_of(line);
 }
 
-/* The machine has one slow processor, of which the programs take all that they get. Whoever strikes or mends goes ahead
- * of them: else each start of an agent takes seconds. */
-static void go_ahead(unsigned host)
+/* Raises the caller's priority. The workers saturate the virtual machine's one slow processor, so each start of an
+ * agent would otherwise take seconds. */
+static void raise_priority(unsigned host)
 {
 	(void)host;
-	(void)setpriority(PRIO_PROCESS, 0, AHEAD);
+	(void)setpriority(PRIO_PROCESS, 0, NICE_VALUE);
 }
 
 void by_rdma_begin(const char *bridge)
@@ -155,37 +155,37 @@ void by_rdma_begin(const char *bridge)
 		return;
 	seen.bridge = bridge;
 	seen.begin_ns = fault_now_ns();
-	go_ahead(0);
+	raise_priority(0);
 	cr_assert_eq(sched_setscheduler(0, SCHED_OTHER | SCHED_RESET_ON_FORK, &(struct sched_param){ 0 }), 0);
-	rig->plan.in_keeper = go_ahead;
+	rig->plan.in_keeper = raise_priority;
 	for (unsigned n = 1; n <= rig->n; n++)
-		cr_assert_eq(setpriority(PRIO_PROCESS, (id_t)rig->host[n].keeper.pid, AHEAD), 0);
+		cr_assert_eq(setpriority(PRIO_PROCESS, (id_t)rig->host[n].keeper.pid, NICE_VALUE), 0);
 	cut_also_rdma(bridge);
 	seen.rdma_before = packets_of_rdma();
 	seen.tcp_before = packets_of_tcp();
 }
 
-/* ---- blows ---- */
+/* ---- around each injection ---- */
 
-void by_rdma_before_blow(void)
+void by_rdma_before_injection(void)
 {
 	seen.mostly = seen.bridge && is_by_rdma(MOST);
 	seen.dropped_before = cut_dropped_of_rdma();
 }
 
-void by_rdma_after_blow(const struct blow *b)
+void by_rdma_after_injection(const struct injection *inj)
 {
-	bool met = seen.mostly && (!b->fault->needs_netns || cut_dropped_of_rdma() > seen.dropped_before);
+	bool met = seen.mostly && (!inj->fault->needs_netns || cut_dropped_of_rdma() > seen.dropped_before);
 
 	if (seen.bridge)
-		fprintf(stderr, "storm: %5.1f s  %s%s\n", (double)(b->end_ns - seen.begin_ns) / NS_PER_S,
-			b->fault->name, met ? ": by RDMA" : "");
-	seen.blows++;
-	seen.blows_met += met;
-	seen.met[b->fault - faults] |= met;
+		fprintf(stderr, "storm: %5.1f s  %s%s\n", (double)(inj->end_ns - seen.begin_ns) / NS_PER_S,
+			inj->fault->name, met ? ": by RDMA" : "");
+	seen.injections++;
+	seen.injections_on_rdma += met;
+	seen.met[inj->fault - faults] |= met;
 }
 
-bool by_rdma_met(const struct fault *f)
+bool by_rdma_was_hit(const struct fault *f)
 {
 	return !seen.bridge || seen.met[f - faults];
 }
@@ -208,14 +208,15 @@ void by_rdma_judge(void)
 	rdma = packets_of_rdma() - seen.rdma_before;
 	tcp = packets_of_tcp() - seen.tcp_before;
 	fprintf(stderr,
-		"storm: %u of %u faults struck while most links of every host went by RDMA; %u agents were reloaded "
+		"storm: %u of %u faults were injected while most links of every host went by RDMA; %u agents were "
+		"reloaded "
 		"for that\n",
-		seen.blows_met, seen.blows, seen.reloads);
+		seen.injections_on_rdma, seen.injections, seen.reloads);
 	fprintf(stderr,
 		"storm: %llu packets by RDMA, %llu of them dropped; %llu by TCP; agents logged %llu changes to RDMA "
 		"and %llu to TCP\n",
 		rdma, (unsigned long long)cut_dropped_of_rdma(), tcp, in_all_logs("event=link.rdma"),
 		in_all_logs("event=link.tcp"));
-	cr_expect_gt(rdma, tcp, "void: links went mostly by TCP");
+	cr_expect_gt(rdma, tcp, "inconclusive: links went mostly by TCP");
 	cr_expect(is_by_rdma_within(ALL, RETURNS_MS), "a link does not return to RDMA");
 }

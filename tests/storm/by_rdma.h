@@ -1,30 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * by_rdma: a storm whose links go by RDMA, and what shows that they did. A link that met a fault stays with TCP for a
- * while, so a storm that left it there would be one over TCP. This must hold, or the run is void:
+ * by_rdma: verifies that an RDMA storm really used RDMA. A link falls back to TCP for a while after a fault, so the
+ * storm could otherwise test only TCP. A run is inconclusive unless:
  *
- *   each kind of fault struck at least once while most links of every host went by RDMA, as the agents at both ends
- *   said; if it is a cut, it dropped packets of RDMA then; the RDMA devices sent more packets than TCP did.
+ *   - each kind of fault was injected at least once while both ends of most links of every host reported RDMA;
+ *   - each kind of partition dropped RDMA packets at such a time;
+ *   - the RDMA devices sent more packets than TCP did.
  *
- * Used by: the storm. Under a started rig with a crew; asserts. In other storms all of it does nothing.
+ * The rig and the workload must be running. In other storms these functions do nothing.
  */
 #ifndef PAXSHM_TESTS_STORM_BY_RDMA_H
 #define PAXSHM_TESTS_STORM_BY_RDMA_H
 
 #include "tests/storm/fault.h"
 
-/* `bridge`: the network namespace with the bridge between the devices. NULL: not such a storm. */
+/* `bridge` names the network namespace with the bridge between the RDMA devices. It is NULL in other storms. */
 void by_rdma_begin(const char *bridge);
-/* Makes most links of every host go by RDMA; all else must be made good. The agent that dials a link pauses for longer
- * after each fault, so it is reloaded unless the link returns soon. */
+/* Brings most links of every host back to RDMA. All faults must have been undone. A dialling agent waits longer after
+ * each fault before it retries RDMA, so this reloads the agent unless its link returns soon. */
 void by_rdma_restore(void);
 
-void by_rdma_before_blow(void);
-void by_rdma_after_blow(const struct blow *b);
-/* Whether this kind has met links by RDMA. True in other storms. */
-bool by_rdma_met(const struct fault *f);
+void by_rdma_before_injection(void);
+void by_rdma_after_injection(const struct injection *inj);
+/* Returns whether this kind of fault has hit links that used RDMA. It is always true in other storms. */
+bool by_rdma_was_hit(const struct fault *f);
 
-/* Prints what was counted. Then every link must return to RDMA within a minute, by itself. */
+/* Prints the counts, and then expects every link to return to RDMA within a minute without help. */
 void by_rdma_judge(void);
 
 #endif

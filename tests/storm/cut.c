@@ -9,10 +9,9 @@
 
 #define TEXT 16384
 
-enum network { TCP,
-	       RDMA };
+enum network { TCP, RDMA };
 
-static const char *rdma_bridge; /* its namespace; NULL: there is none */
+static const char *rdma_bridge; /* the network namespace of the RDMA bridge, or NULL */
 static uint64_t dropped_of_rdma;
 
 static unsigned networks(void)
@@ -25,9 +24,10 @@ static int nft(enum network network, char *said, size_t cap, const char *rules)
 	char bridge[64];
 
 	snprintf(bridge, sizeof(bridge), "%s-0", rig->tag);
-	const char *const argv[] = { "nice", "-n-10", "ip", "netns", "exec", network == RDMA ? rdma_bridge : bridge, "nft", rules, NULL };
+	const char *const argv[] = { "nice", "-n-10", "ip", "netns", "exec", network == RDMA ? rdma_bridge : bridge,
+				     "nft",  rules,   NULL };
 
-	return rig_run(said, cap, rdma_bridge ? argv : argv + 2); /* ahead of the programs, as in by_rdma.c */
+	return rig_run(said, cap, rdma_bridge ? argv : argv + 2); /* nice only with RDMA: see by_rdma.c */
 }
 
 void cut_also_rdma(const char *bridge)
@@ -76,7 +76,9 @@ void cut_between(struct cut *c, unsigned set)
 void cut_begin(const struct cut *c)
 {
 	char rules[TEXT], said[TEXT], chance[64] = "";
-	int len = snprintf(rules, sizeof(rules), "add table bridge storm; add chain bridge storm cut { type filter hook forward priority 0; }");
+	int len =
+		snprintf(rules, sizeof(rules),
+			 "add table bridge storm; add chain bridge storm cut { type filter hook forward priority 0; }");
 
 	if (c->percent)
 		snprintf(chance, sizeof(chance), "numgen random mod 100 < %u", c->percent);
@@ -84,14 +86,16 @@ void cut_begin(const struct cut *c)
 		for (unsigned b = 1; b <= rig->n; b++)
 			if (c->from_to[a][b])
 				len += snprintf(rules + len, sizeof(rules) - (size_t)len,
-						"; add rule bridge storm cut iifname \"port%u\" oifname \"port%u\" %s counter drop", a, b, chance);
+						"; add rule bridge storm cut iifname \"port%u\" oifname \"port%u\" %s "
+						"counter drop",
+						a, b, chance);
 	cr_assert_lt(len, TEXT);
-	/* RDMA last: else links might have left it before the cut is whole. */
+	/* RDMA is cut last. Otherwise links could fall back to TCP before the cut is complete. */
 	for (enum network network = TCP; network < networks(); network++)
 		cr_assert_eq(nft(network, said, sizeof(said), rules), 0, "nft %s: %s", rules, said);
 }
 
-/* Adds them to `dropped`; answers their sum. */
+/* Adds the packets that each rule has dropped to `dropped`, and returns their sum. */
 static uint64_t read_counters(enum network network, uint64_t dropped[RIG_HOSTS + 1][RIG_HOSTS + 1])
 {
 	char said[TEXT], *line, *save = NULL;
@@ -113,7 +117,7 @@ static uint64_t read_counters(enum network network, uint64_t dropped[RIG_HOSTS +
 	return all;
 }
 
-bool cut_felt(const struct cut *c, unsigned from, unsigned to)
+bool cut_has_dropped(const struct cut *c, unsigned from, unsigned to)
 {
 	uint64_t dropped[RIG_HOSTS + 1][RIG_HOSTS + 1] = { 0 }, out = 0, in = 0;
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cut: links of a rig with network namespaces that carry nothing, or not all, in one direction or both. Packets are
- * dropped where they pass the bridge between the hosts, all links at one instant, and are counted.
+ * cut: network partitions and packet loss between the hosts of a rig with network namespaces. nft(8) drops and counts
+ * the packets at the bridge between the hosts, in one direction or both, and cuts all links at the same instant.
  *
- * One cut at a time. Assert, as the rig does.
+ * Only one cut may be active at a time. A failure fails the test.
  */
 #ifndef PAXSHM_TESTS_STORM_CUT_H
 #define PAXSHM_TESTS_STORM_CUT_H
@@ -11,29 +11,29 @@
 #include "tests/cluster/rigs/rig.h"
 
 struct cut {
-	unsigned percent; /* dropped by chance; 0: all */
+	unsigned percent; /* the share of packets that are dropped at random; 0 drops all */
 	bool from_to[RIG_HOSTS + 1][RIG_HOSTS + 1];
 };
 
-/* RDMA has a bridge of its own, with ports of the same names, in this network namespace: from now on each cut is made
- * there, too, a moment later. The name stays the caller's. */
+/* Applies each later cut to the RDMA bridge in this network namespace too, a moment after the TCP bridge. Its ports
+ * have the same names. The string must stay valid. */
 void cut_also_rdma(const char *bridge);
-uint64_t cut_dropped_of_rdma(void); /* packets, by all cuts that have ended */
+uint64_t cut_dropped_of_rdma(void); /* counts the RDMA packets that all finished cuts dropped */
 
-/* Whether packets can be dropped there at all; `said` is why not. */
+/* Returns whether nft(8) can drop packets at the bridges. If not, `said` has its error message. */
 bool cut_possible(char *said, size_t cap);
 
 void cut_both(struct cut *c, unsigned a, unsigned b);
-/* From and to all others. */
+/* cut_deaf() drops all packets to host n, and cut_mute() all packets from it. */
 void cut_deaf(struct cut *c, unsigned n);
 void cut_mute(struct cut *c, unsigned n);
-/* Everything between hosts of the set and hosts outside. Bit n is host n. */
+/* Drops all packets between the hosts in the set and those outside it. Bit n stands for host n. */
 void cut_between(struct cut *c, unsigned set);
 
 void cut_begin(const struct cut *c);
-/* True: packets were dropped already of each kind that is cut, those towards a host in `to` and those from one in
- * `from` (sets; empty: not asked). */
-bool cut_felt(const struct cut *c, unsigned from, unsigned to);
-uint64_t cut_end(void); /* how many packets were dropped */
+/* Returns whether the cut has dropped a packet from a host in the set `from`, and one to a host in the set `to`. An
+ * empty set is not checked. */
+bool cut_has_dropped(const struct cut *c, unsigned from, unsigned to);
+uint64_t cut_end(void); /* removes the cut, and returns the number of dropped packets */
 
 #endif

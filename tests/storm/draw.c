@@ -62,7 +62,7 @@ static int by_key_and_number(const void *a, const void *b)
 	return (x->number > y->number) - (x->number < y->number);
 }
 
-/* The draws of one key that have numbers, in the order of these. */
+/* Checks the successful draws of one key, which are sorted by their numbers. */
 static void judge_numbers(struct draw_verdict *v, const struct draw *draws, size_t n)
 {
 	const struct draw *last_called = draws;
@@ -85,7 +85,7 @@ static void judge_numbers(struct draw_verdict *v, const struct draw *draws, size
 	v->eras = MAX(v->eras, eras);
 }
 
-/* Of the same draws, the one with the smallest number of this era; NULL: none. */
+/* Returns the draw with the smallest number of this era, or NULL. The draws are sorted by their numbers. */
 static const struct draw *first_of_era(const struct draw *draws, size_t n, uint32_t era)
 {
 	size_t low = 0, high = n;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The judge of counters: accepts a correct history, and finds each planted fault. */
+/* Tests the checker of counters (draw.h): it accepts a correct history, and finds each planted violation. */
 #include <criterion/criterion.h>
 #include <errno.h>
 
@@ -10,7 +10,7 @@ TestSuite(draw, .timeout = 30);
 static struct draw draws[32];
 static size_t n;
 
-/* The `nth` number of an era, drawn within that era. */
+/* Appends a successful draw that got the `nth` number of an era, and ran entirely within that era. */
 static struct draw *drawn(uint32_t era, int64_t nth, uint64_t called_ns, uint64_t returned_ns)
 {
 	draws[n] = (struct draw){ .number = draw_first(era) + nth,
@@ -30,19 +30,19 @@ static struct draw *missing(uint32_t era, uint64_t called_ns, uint64_t returned_
 	return d;
 }
 
-/* Each test adds its fault to this, after the time 200. */
+/* Appends a correct history that ends before the time 200. Each test plants its violation after that time. */
 static void correct_history(void)
 {
 	missing(0, 1, 2);
-	drawn(0, 1, 10, 20); /* these three overlap */
+	drawn(0, 1, 10, 20); /* this draw and the next two overlap in time */
 	drawn(0, 0, 11, 25);
 	missing(0, 12, 30);
 	drawn(0, 2, 30, 40)->by = 3;
-	drawn(0, 2, 41, 0); /* killed, and so a number is skipped */
+	drawn(0, 2, 41, 0); /* the program was killed, so a number is skipped */
 	drawn(0, 2, 42, 43)->rc = -ETIMEDOUT;
 	drawn(0, 6, 50, 60);
 	drawn(0, 6, 50, 60)->key = 1;
-	drawn(0, 7, 70, 150)->era_after = 2; /* stopped before it could return */
+	drawn(0, 7, 70, 150)->era_after = 2; /* the program was stopped, and returned in a later era */
 	missing(2, 100, 110)->era_before = 0;
 	drawn(2, 0, 120, 130);
 	missing(2, 140, 150)->era_after = UINT32_MAX;

@@ -1,85 +1,84 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * fault: what a storm does to hosts, links and programs. A blow is one fault that happens once: it begins, proves that
- * it has happened - packets were dropped, processes are stopped or gone -, lasts, and ends with all made good as an
- * administrator would. A blow that cannot be proven makes the run void: it fails.
+ * fault: the faults that a storm injects into hosts, links and programs. An injection is one occurrence of a fault. It
+ * begins, verifies its effect (dropped packets, stopped or dead processes), lasts for a while, and is undone as an
+ * administrator would undo it. If the effect cannot be verified, the run fails as inconclusive.
  *
- * At most one blow of those that concern hosts and links at a time; those that only concern programs, and
- * kills of agents, may come on top of one.
+ * At most one fault of a host or link is active at a time. Faults of programs and kills of agents may overlap it.
  *
- * Used by: the storm. Under a started rig with a crew; asserts.
+ * The rig and the workload must be running. A set of hosts has bit n for host n.
  */
 #ifndef PAXSHM_TESTS_STORM_FAULT_H
 #define PAXSHM_TESTS_STORM_FAULT_H
 
-#include "tests/storm/crew.h"
+#include "tests/storm/workload.h"
 #include "tests/storm/cut.h"
 
-#define FAULT_KILLS 4 /* of one agent within FAULT_KILLS_MS: the keeper gives its memory up at five in ten seconds */
+#define FAULT_KILLS 4 /* the most kills of one agent in FAULT_KILLS_MS: at five in 10 s its keeper drops the state */
 #define FAULT_KILLS_MS 12000
-#define FAULT_GROUP 32 /* processes that one blow strikes */
+#define FAULT_GROUP 32 /* the most processes that one injection hits */
 #define FAULT_KINDS 48
 
-/* Where the storm stands. */
+/* The configuration and current state of a storm. */
 struct storm {
 	uint64_t random;
 	bool netns, leases, starters, spaces, racers;
 	unsigned host_lease_ms;
-	unsigned leader; /* 0: not known for sure */
-	unsigned voting; /* set of voters that have their memory, or got their vote back after it was lost */
+	unsigned leader; /* 0 unless the leader is known for certain */
+	unsigned voting; /* the set of voters that can vote: they have kept or regained their state */
 	uint64_t kills_ns[RIG_HOSTS + 1][FAULT_KILLS];
 	unsigned space_keepers_killed[RIG_HOSTS + 1], stops_missed;
-	uint64_t bystander_killed_ns[RIG_HOSTS + 1]; /* the site's agent, or that of another space */
-	struct {                                     /* with racers */
-		unsigned all, in_phase[CREW_PHASES], waiting_holders;
+	uint64_t bystander_killed_ns[RIG_HOSTS + 1]; /* the last kill of the site's or another space's agent */
+	struct {                                     /* statistics of the storm of kills */
+		unsigned all, in_phase[WORKLOAD_PHASES], waiting_holders;
 	} killed;
 	struct {
 		unsigned all, holders;
-		unsigned went_on, waited; /* other racers meanwhile */
+		unsigned went_on, waited; /* other racers that continued, or waited for the stopped one */
 	} stopped;
 };
 
 struct fault;
 
-struct blow {
+struct injection {
 	const struct fault *fault;
-	unsigned victim; /* a host; 0: none in particular */
-	unsigned sick;   /* set of hosts that need not be served meanwhile */
-	bool leader;     /* it takes the leader from the majority */
-	bool quiet;      /* all was well when it began */
-	bool topped;     /* another came on top of it */
-	bool spares_all; /* no host is declared down, although some are sick */
-	bool is_alone;   /* no other may come on top of it */
+	unsigned victim;   /* the targeted host, or 0 */
+	unsigned affected; /* the set of hosts that need not be served during the fault */
+	bool leader;       /* the fault separates the leader from the majority */
+	bool quiet;        /* the cluster was healthy when the fault began */
+	bool overlapped;   /* another fault was active at the same time */
+	bool spares_all;   /* no host is declared down, although some are affected */
+	bool is_alone;     /* no other fault may overlap this one */
 	unsigned lasts_ms;
-	uint64_t begin_ns, struck_ns, end_ns; /* just before it, when it was done, when all was made good */
-	/* Kinds' own. */
-	unsigned name;         /* a permanent one */
-	struct process minder; /* of that name, on the victim */
-	unsigned host;         /* it is struck, but not its agent of the checked programs */
-	uint64_t floods;       /* before */
+	uint64_t begin_ns, injected_ns, end_ns; /* before the injection, after it, and after it was undone */
+	/* Only some kinds of fault use the remaining fields. */
+	unsigned name;        /* the index of a permanent name */
+	struct process guard; /* that name's guard on the victim */
+	unsigned host;        /* a host on which the fault hits only another space */
+	uint64_t floods;      /* the count of flooding connections before the fault */
 	struct cut cut;
-	unsigned felt_from, felt_to;
-	uint64_t dropped; /* packets */
+	unsigned drops_from, drops_to;
+	uint64_t dropped; /* the packets that the cut dropped */
 	struct process stopped[FAULT_GROUP];
 	unsigned n_stopped;
-	unsigned workers[CREW_WORKERS], n_workers;
-	unsigned clinging; /* set of hosts whose owners cling to what they own */
-	uint64_t suspensions[RIG_HOSTS + 1], incarnation[RIG_HOSTS + 1]; /* before */
-	unsigned dark;                                                   /* set of hosts that lose their power */
-	uint32_t era;                                                    /* before */
+	unsigned workers[WORKLOAD_WORKERS], n_workers;
+	unsigned keeping_locks; /* the set of hosts whose holders were told to keep their locks */
+	uint64_t suspensions[RIG_HOSTS + 1], incarnation[RIG_HOSTS + 1]; /* their values before the fault */
+	unsigned powered_off;                                            /* the set of hosts that lose power */
+	uint32_t era;                                                    /* the era before the power cut */
 };
 
 struct fault {
 	const char *name;
 	bool needs_netns;
-	bool light;     /* may come on top of another */
-	bool ends_life; /* of a host */
+	bool can_overlap; /* this fault may be injected during another one */
+	bool loses_state; /* a host loses its state */
 	bool needs_leases, needs_starters, needs_spaces, needs_racers;
-	bool loses_locks; /* those of its victim, which nobody gives back: they come free with its lease */
+	bool loses_locks; /* the victim's locks become free only when its lease expires */
 	unsigned needs_voters;
-	bool (*begin)(struct storm *s, struct blow *b); /* false: not now, and nothing was done */
-	bool (*proven)(struct blow *b);
-	void (*end)(struct storm *s, struct blow *b);
+	bool (*begin)(struct storm *s, struct injection *inj); /* does nothing if it returns false */
+	bool (*proven)(struct injection *inj);
+	void (*end)(struct storm *s, struct injection *inj);
 };
 
 extern const struct fault faults[];
@@ -87,12 +86,12 @@ extern const unsigned n_faults;
 
 const struct fault *fault_find(const char *name);
 bool fault_possible(const struct storm *s, const struct fault *f);
-/* A blow of this kind, from beginning to end. `more`: called while it lasts, once it is proven; may be NULL.
- * False: not now. */
-bool fault_strike(struct storm *s, const struct fault *f, struct blow *ret,
-		  void (*more)(struct storm *s, struct blow *b));
+/* Injects a fault, verifies it, lets it last and undoes it. `more`, unless NULL, is called once the effect is verified.
+ * Returns false if the fault cannot be injected now. */
+bool fault_inject(struct storm *s, const struct fault *f, struct injection *ret,
+		  void (*more)(struct storm *s, struct injection *inj));
 
-uint64_t fault_up_to(struct storm *s, uint64_t n); /* 0 … n */
+uint64_t fault_up_to(struct storm *s, uint64_t n); /* returns a random number from 0 to n */
 uint64_t fault_now_ns(void);
 
 #endif

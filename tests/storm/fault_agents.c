@@ -3,53 +3,53 @@
 #include <string.h>
 
 #include "lib/base/base.h"
-#include "tests/storm/fault_inside.h"
+#include "tests/storm/fault_internal.h"
 
-bool fault_gone(struct blow *b)
+bool fault_gone(struct injection *inj)
 {
-	for (unsigned i = 0; i < b->n_stopped; i++)
-		if (process_alive(&b->stopped[i]))
+	for (unsigned i = 0; i < inj->n_stopped; i++)
+		if (process_alive(&inj->stopped[i]))
 			return false;
 	return true;
 }
 
-bool fault_all_gone(struct blow *b)
+bool fault_all_gone(struct injection *inj)
 {
-	if (!fault_gone(b))
+	if (!fault_gone(inj))
 		return false;
-	for (unsigned i = 0; i < b->n_workers; i++)
-		if (crew_process(b->workers[i]).pid)
+	for (unsigned i = 0; i < inj->n_workers; i++)
+		if (workload_process(inj->workers[i]).pid)
 			return false;
-	return b->n_stopped + b->n_workers > 0;
+	return inj->n_stopped + inj->n_workers > 0;
 }
 
-void fault_start_workers(struct blow *b)
+void fault_start_workers(struct injection *inj)
 {
-	for (unsigned i = 0; i < b->n_workers; i++)
-		crew_start(b->workers[i]);
+	for (unsigned i = 0; i < inj->n_workers; i++)
+		workload_start(inj->workers[i]);
 }
 
-void fault_start_programs_again(struct storm *s, struct blow *b)
+void fault_start_programs_again(struct storm *s, struct injection *inj)
 {
 	(void)s;
-	fault_start_workers(b);
+	fault_start_workers(inj);
 }
 
-bool fault_kill_programs(struct storm *s, struct blow *b)
+bool fault_kill_programs(struct storm *s, struct injection *inj)
 {
-	fault_now_begins(s, b);
-	b->lasts_ms /= 4;
-	for (uint64_t n = 1 + fault_up_to(s, 2); n && fault_catch_owner(s, b, 0); n--)
-		crew_kill(b->workers[b->n_workers - 1]);
+	fault_now_begins(s, inj);
+	inj->lasts_ms /= 4;
+	for (uint64_t n = 1 + fault_up_to(s, 2); n && fault_catch_owner(s, inj, 0); n--)
+		workload_kill(inj->workers[inj->n_workers - 1]);
 	for (uint64_t n = fault_up_to(s, 3); n; n--) {
 		unsigned w = fault_some_program(s);
 
-		if (!crew_process(w).pid)
+		if (!workload_process(w).pid)
 			continue;
-		crew_kill(w);
-		b->workers[b->n_workers++] = w;
+		workload_kill(w);
+		inj->workers[inj->n_workers++] = w;
 	}
-	return b->n_workers > 0;
+	return inj->n_workers > 0;
 }
 
 bool fault_may_kill_agent(struct storm *s, unsigned n)
@@ -65,13 +65,13 @@ bool fault_may_kill_agent(struct storm *s, unsigned n)
 	return true;
 }
 
-/* There is one, and it has begun: another counts as its successor. */
+/* Returns whether host n has an agent that has finished starting, so that the next agent counts as its successor. */
 static bool agent_serves(unsigned n)
 {
 	return rig_runs(n) && !rig->host[n].stopped && rig_serves(n);
 }
 
-bool fault_kill_agent(struct storm *s, struct blow *b)
+bool fault_kill_agent(struct storm *s, struct injection *inj)
 {
 	unsigned n = fault_some_host(s);
 
@@ -79,73 +79,74 @@ bool fault_kill_agent(struct storm *s, struct blow *b)
 		n = fault_one_of(s, fault_all());
 	if (!agent_serves(n) || !fault_may_kill_agent(s, n))
 		return false;
-	fault_strikes(s, b, n);
-	fault_to_stop(b, rig_agent(n));
+	fault_set_victim(s, inj, n);
+	fault_to_stop(inj, rig_agent(n));
 	if (fault_up_to(s, 1))
-		fault_catch_owner(s, b, n);
-	fault_now_begins(s, b);
-	b->lasts_ms = 0;
+		fault_catch_owner(s, inj, n);
+	fault_now_begins(s, inj);
+	inj->lasts_ms = 0;
 	rig_kill_agent(n);
 	return true;
 }
 
-bool fault_agent_gone(struct blow *b)
+bool fault_agent_gone(struct injection *inj)
 {
-	return !process_alive(&b->stopped[0]);
+	return !process_alive(&inj->stopped[0]);
 }
 
-/* Who owned a lock is stopped until the new agent has had time to do harm, and goes on as its owner. */
-void fault_agent_is_back(struct storm *s, struct blow *b)
+/* Waits for the new agent. A stopped holder resumes only after that agent has had time to give its lock away by
+ * mistake, and must still be the holder. */
+void fault_agent_is_back(struct storm *s, struct injection *inj)
 {
-	rig_back(b->victim);
-	cr_assert_neq(rig_agent(b->victim).pid, b->stopped[0].pid);
-	if (b->n_workers)
+	rig_back(inj->victim);
+	cr_assert_neq(rig_agent(inj->victim).pid, inj->stopped[0].pid);
+	if (inj->n_workers)
 		fault_nap_ms(fault_up_to(s, FAULT_SHORT_MS));
-	for (unsigned i = 0; i < b->n_workers; i++)
-		crew_resume(b->workers[i]);
+	for (unsigned i = 0; i < inj->n_workers; i++)
+		workload_resume(inj->workers[i]);
 }
 
-/* SIGHUP: an agent with the configuration of now takes over. */
-bool fault_reload(struct storm *s, struct blow *b)
+/* Sends SIGHUP to a keeper, which replaces its agent by one with the current configuration. */
+bool fault_reload(struct storm *s, struct injection *inj)
 {
 	unsigned n = fault_some_host(s);
 
 	if (!agent_serves(n))
 		return false;
-	fault_strikes(s, b, n);
-	fault_to_stop(b, rig_agent(n));
+	fault_set_victim(s, inj, n);
+	fault_to_stop(inj, rig_agent(n));
 	if (fault_up_to(s, 1))
-		fault_catch_owner(s, b, n);
-	fault_now_begins(s, b);
-	b->lasts_ms = 0;
+		fault_catch_owner(s, inj, n);
+	fault_now_begins(s, inj);
+	inj->lasts_ms = 0;
 	cr_assert(process_signal(&rig->host[n].keeper, SIGHUP));
-	RIG_WAIT(fault_agent_gone(b), "SIGHUP replaces the agent");
+	RIG_WAIT(fault_agent_gone(inj), "SIGHUP replaces the agent");
 	return true;
 }
 
-/* Not a fault: nobody but the two need notice. From quiet only: a leader that is not well may refuse. */
-bool fault_move_leader(struct storm *s, struct blow *b)
+/* Moves the leadership, which should disturb no other host. The cluster must be healthy, or the leader may refuse. */
+bool fault_move_leader(struct storm *s, struct injection *inj)
 {
 	unsigned others = s->voting & ~(1u << s->leader), asked = fault_one_of(s, fault_all());
 	char said[256], name[sizeof(rig->host[0].name)];
 
 	if (!s->leader || !others)
 		return false;
-	b->victim = fault_one_of(s, others);
-	memcpy(name, rig->host[b->victim].name, sizeof(name));
-	fault_now_begins(s, b);
-	b->lasts_ms = MIN(b->lasts_ms, FAULT_SHORT_MS);
+	inj->victim = fault_one_of(s, others);
+	memcpy(name, rig->host[inj->victim].name, sizeof(name));
+	fault_now_begins(s, inj);
+	inj->lasts_ms = MIN(inj->lasts_ms, FAULT_SHORT_MS);
 	if (rig_paxctl(said, asked, "leader", "move", name) != 0)
 		return false;
 	return true;
 }
 
-bool fault_leader_moved(struct blow *b)
+bool fault_leader_moved(struct injection *inj)
 {
-	return rig_status(b->victim).leader_id == b->victim;
+	return rig_status(inj->victim).leader_id == inj->victim;
 }
 
-void fault_nothing_to_mend(struct storm *s, struct blow *b)
+void fault_nothing_to_undo(struct storm *s, struct injection *inj)
 {
-	(void)s, (void)b;
+	(void)s, (void)inj;
 }

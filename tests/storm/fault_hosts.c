@@ -2,33 +2,34 @@
 #include <signal.h>
 
 #include "lib/base/base.h"
-#include "tests/storm/fault_inside.h"
+#include "tests/storm/fault_internal.h"
 #include "tests/storm/permanent.h"
 
-#define START_MS 200 /* what a host needs to start, if nothing holds it up */
+#define START_MS 200 /* the time that a host normally needs to start */
 
-/* A host whose life may end: an observer, or a voter as long as the others can bear the loss of one more. */
-static unsigned some_mortal(struct storm *s)
+/* Returns a host that may lose its state, or 0: an observer, or a voter if the other voters can tolerate one more
+ * loss. */
+static unsigned some_expendable_host(struct storm *s)
 {
-	/* Those that were lost may have their votes back. */
+	/* Voters that lost their state earlier may have regained their votes. */
 	for (unsigned n = 1; n <= rig->plan.voters; n++)
 		if (!(s->voting >> n & 1) && rig_runs(n) && rig_status(n).role == 1)
 			s->voting |= 1u << n;
-	unsigned mortal = fault_all() & ~s->voting;
+	unsigned expendable = fault_all() & ~s->voting;
 
 	if (fault_members(s->voting) > rig->plan.voters / 2 + 2)
-		mortal |= s->voting;
-	return mortal ? fault_one_of(s, mortal) : 0;
+		expendable |= s->voting;
+	return expendable ? fault_one_of(s, expendable) : 0;
 }
 
-static void end_life(struct storm *s, struct blow *b)
+static void kill_daemons(struct storm *s, struct injection *inj)
 {
-	fault_to_stop(b, rig->host[b->victim].keeper);
-	fault_to_stop(b, rig_agent(b->victim));
-	crew_life_ends(b->victim);
-	rig_kill_host(b->victim);
-	crew_life_has_ended(b->victim);
-	s->voting &= ~(1u << b->victim);
+	fault_to_stop(inj, rig->host[inj->victim].keeper);
+	fault_to_stop(inj, rig_agent(inj->victim));
+	workload_host_will_end(inj->victim);
+	rig_kill_host(inj->victim);
+	workload_host_has_ended(inj->victim);
+	s->voting &= ~(1u << inj->victim);
 }
 
 void fault_forget_kills(struct storm *s, unsigned host)
@@ -37,68 +38,68 @@ void fault_forget_kills(struct storm *s, unsigned host)
 		s->kills_ns[host][i] = 0;
 }
 
-/* As an administrator would: told to found the cluster, which its state directory knows better. */
-void fault_begin_life(struct storm *s, struct blow *b)
+/* Restarts the host with --bootstrap, as an administrator might. Its state directory prevents a second bootstrap. */
+void fault_reboot_host(struct storm *s, struct injection *inj)
 {
-	rig_start_host(b->victim, true);
-	fault_forget_kills(s, b->victim);
-	fault_start_workers(b);
-	rig_settle(b->victim);
+	rig_start_host(inj->victim, true);
+	fault_forget_kills(s, inj->victim);
+	fault_start_workers(inj);
+	rig_settle(inj->victim);
 }
 
-static void kill_workers_of(struct blow *b, unsigned host)
+static void kill_workers_of(struct injection *inj, unsigned host)
 {
 	permanent_lose(host);
-	b->n_workers = 0;
-	for (unsigned w = 0; w < crew_size(); w++)
-		if (crew_host(w) == host && crew_process(w).pid) {
-			crew_kill(w);
-			b->workers[b->n_workers++] = w;
+	inj->n_workers = 0;
+	for (unsigned w = 0; w < workload_size(); w++)
+		if (workload_host(w) == host && workload_process(w).pid) {
+			workload_kill(w);
+			inj->workers[inj->n_workers++] = w;
 		}
 }
 
-/* The machine loses its power. */
-bool fault_kill_host(struct storm *s, struct blow *b)
+/* Simulates a power failure of one host: its keeper, agent and programs are all killed. */
+bool fault_kill_host(struct storm *s, struct injection *inj)
 {
-	unsigned n = some_mortal(s);
+	unsigned n = some_expendable_host(s);
 	bool programs_first = fault_up_to(s, 1);
 
 	if (!n)
 		return false;
-	fault_strikes(s, b, n);
-	fault_catch_owner(s, b, n);
-	fault_now_begins(s, b);
+	fault_set_victim(s, inj, n);
+	fault_catch_owner(s, inj, n);
+	fault_now_begins(s, inj);
 	if (programs_first)
-		kill_workers_of(b, n);
-	end_life(s, b);
+		kill_workers_of(inj, n);
+	kill_daemons(s, inj);
 	if (!programs_first)
-		kill_workers_of(b, n);
+		kill_workers_of(inj, n);
 	return true;
 }
 
-/* Keeper and agent are gone, and the programs, stopped meanwhile, do not know. Nobody may be given what they own before its
- * lease has ended, or, without leases, before they have. */
-bool fault_leave_programs_alone(struct storm *s, struct blow *b)
+/* Kills a host's keeper and agent while its workers are stopped. No other program may get their locks before the lease
+ * has expired or, without leases, before those workers have ended. */
+bool fault_leave_programs_alone(struct storm *s, struct injection *inj)
 {
-	unsigned n = some_mortal(s);
+	unsigned n = some_expendable_host(s);
 
 	if (!n)
 		return false;
-	fault_strikes(s, b, n);
-	fault_catch_owner(s, b, n);
-	fault_now_begins(s, b);
-	b->lasts_ms = s->leases ? s->host_lease_ms + FAULT_SHORT_MS : b->lasts_ms / 2;
-	fault_pause_workers_of(b, n);
-	end_life(s, b);
+	fault_set_victim(s, inj, n);
+	fault_catch_owner(s, inj, n);
+	fault_now_begins(s, inj);
+	inj->lasts_ms = s->leases ? s->host_lease_ms + FAULT_SHORT_MS : inj->lasts_ms / 2;
+	fault_pause_workers_of(inj, n);
+	kill_daemons(s, inj);
 	return true;
 }
 
-bool fault_left_alone(struct blow *b)
+bool fault_left_alone(struct injection *inj)
 {
-	if (!fault_gone(b))
+	if (!fault_gone(inj))
 		return false;
-	for (unsigned i = 0; i < b->n_workers; i++) {
-		struct process p = crew_process(b->workers[i]);
+	for (unsigned i = 0; i < inj->n_workers; i++) {
+		struct process p = workload_process(inj->workers[i]);
 
 		if (process_state(&p) != 'T')
 			return false;
@@ -106,79 +107,81 @@ bool fault_left_alone(struct blow *b)
 	return true;
 }
 
-/* The programs find out before the host is back, or after. With leases everybody else goes on before either. */
-void fault_go_on_in_a_new_life(struct storm *s, struct blow *b)
+/* Restarts the host, and resumes its workers before or after that. With leases, the other hosts must continue first. */
+void fault_restart_and_resume(struct storm *s, struct injection *inj)
 {
 	bool late = fault_up_to(s, 3) != 0;
 
 	if (s->leases) {
-		crew_mark();
-		/* One of that host's own may have been killed and started again meanwhile: it finds no agent. */
-		RIG_WAIT(crew_broken() || crew_full() || crew_others_did(b->victim, 2), "the locks of a host that is gone come free");
+		workload_mark();
+		/* The victim's workers are left out: one that was restarted meanwhile finds no agent. */
+		RIG_WAIT(workload_violation() || workload_full() || workload_others_did(inj->victim, 2),
+			 "the locks of a host that is gone come free");
 	}
 	if (late) {
-		rig_start_host(b->victim, true);
+		rig_start_host(inj->victim, true);
 		fault_nap_ms(START_MS + fault_up_to(s, FAULT_SHORT_MS));
 	}
-	for (unsigned i = 0; i < b->n_workers; i++)
-		crew_resume(b->workers[i]);
+	for (unsigned i = 0; i < inj->n_workers; i++)
+		workload_resume(inj->workers[i]);
 	if (!late)
-		rig_start_host(b->victim, true);
-	fault_forget_kills(s, b->victim);
-	rig_settle(b->victim);
+		rig_start_host(inj->victim, true);
+	fault_forget_kills(s, inj->victim);
+	rig_settle(inj->victim);
 }
 
-/* The same, and the programs run: they find out while they own, or when they ask. */
-bool fault_desert(struct storm *s, struct blow *b)
+/* Kills a host's keeper and agent while its workers run. They notice it as holders, or in their next acquire. */
+bool fault_kill_daemons(struct storm *s, struct injection *inj)
 {
-	unsigned n = some_mortal(s);
+	unsigned n = some_expendable_host(s);
 
-	if (!n || !fault_cling_on(b, n))
+	if (!n || !fault_keep_locks(inj, n))
 		return false;
-	fault_strikes(s, b, n);
-	fault_now_begins(s, b);
-	b->lasts_ms = 0; /* the end waits for what is to be seen */
-	end_life(s, b);
+	fault_set_victim(s, inj, n);
+	fault_now_begins(s, inj);
+	inj->lasts_ms = 0; /* the fault's end() waits for the effect instead */
+	kill_daemons(s, inj);
 	return true;
 }
 
-void fault_take_in_again(struct storm *s, struct blow *b)
+void fault_restart_daemons(struct storm *s, struct injection *inj)
 {
-	crew_mark();
-	RIG_WAIT(crew_broken() || crew_full() || crew_others_did(b->victim, 2), "the locks of a host that is gone come free");
+	workload_mark();
+	RIG_WAIT(workload_violation() || workload_full() || workload_others_did(inj->victim, 2),
+		 "the locks of a host that is gone come free");
 	if (fault_up_to(s, 1))
-		fault_let_go(b);
-	rig_start_host(b->victim, true);
-	fault_forget_kills(s, b->victim);
-	rig_settle(b->victim);
-	fault_let_go(b);
+		fault_release_locks(inj);
+	rig_start_host(inj->victim, true);
+	fault_forget_kills(s, inj->victim);
+	rig_settle(inj->victim);
+	fault_release_locks(inj);
 }
 
-/* As an administrator ends a host; its programs run on, to open sessions in its next life. */
-bool fault_stop_host(struct storm *s, struct blow *b)
+/* Shuts a host down cleanly. Its workers keep running, and open new sessions after the restart. */
+bool fault_stop_host(struct storm *s, struct injection *inj)
 {
-	unsigned n = some_mortal(s);
+	unsigned n = some_expendable_host(s);
 
 	if (!n)
 		return false;
-	fault_strikes(s, b, n);
-	fault_to_stop(b, rig->host[n].keeper);
-	fault_to_stop(b, rig_agent(n));
+	fault_set_victim(s, inj, n);
+	fault_to_stop(inj, rig->host[n].keeper);
+	fault_to_stop(inj, rig_agent(n));
 	if (fault_up_to(s, 1))
-		fault_catch_owner(s, b, n);
-	fault_now_begins(s, b);
-	crew_life_ends(n);
+		fault_catch_owner(s, inj, n);
+	fault_now_begins(s, inj);
+	workload_host_will_end(n);
 	cr_assert_eq(rig_stop_host(n), 0, "host %u does not end as told", n);
-	crew_life_has_ended(n);
+	workload_host_has_ended(n);
 	s->voting &= ~(1u << n);
 	return true;
 }
 
-void fault_start_host_again(struct storm *s, struct blow *b)
+void fault_start_host_again(struct storm *s, struct injection *inj)
 {
-	for (unsigned i = 0; i < b->n_workers; i++)
-		crew_resume(b->workers[i]);
-	rig_start_host(b->victim, true);
-	fault_forget_kills(s, b->victim);
-	rig_settle(b->victim);
+	for (unsigned i = 0; i < inj->n_workers; i++)
+		workload_resume(inj->workers[i]);
+	rig_start_host(inj->victim, true);
+	fault_forget_kills(s, inj->victim);
+	rig_settle(inj->victim);
 }

@@ -2,137 +2,143 @@
 #include <signal.h>
 
 #include "lib/base/base.h"
-#include "tests/storm/fault_inside.h"
+#include "tests/storm/fault_internal.h"
 
 #define CATCH_MS 300
 
-/* Its programs own something, and are going to own it when the lease ends. */
-bool fault_cling_on(struct blow *b, unsigned host)
+bool fault_keep_locks(struct injection *inj, unsigned host)
 {
 	uint64_t until = fault_now_ns() + CATCH_MS * NS_PER_MS;
 
-	crew_cling(host, true);
-	while (!crew_clinging(host) && fault_now_ns() < until)
+	workload_keep_locks(host, true);
+	while (!workload_holders(host) && fault_now_ns() < until)
 		rig_nap();
-	if (!crew_clinging(host)) {
-		crew_cling(host, false);
+	if (!workload_holders(host)) {
+		workload_keep_locks(host, false);
 		return false;
 	}
-	b->clinging |= 1u << host;
-	b->suspensions[host] = crew_suspensions(host);
+	inj->keeping_locks |= 1u << host;
+	inj->suspensions[host] = workload_suspensions(host);
 	return true;
 }
 
-/* Longer than a lease, and than whoever leads then needs to find out. */
-static void past_lease(struct storm *s, struct blow *b)
+/* Makes the fault last for a host lease, plus up to the time of an election. */
+static void past_lease(struct storm *s, struct injection *inj)
 {
-	b->lasts_ms = s->host_lease_ms + (unsigned)fault_up_to(s, FAULT_ELECTION_MS);
+	inj->lasts_ms = s->host_lease_ms + (unsigned)fault_up_to(s, FAULT_ELECTION_MS);
 }
 
-/* Those who own something, and were not killed meanwhile, find out themselves, from their own clock, whether or not anybody
- * is left to tell them. */
-static void expect_suspended(const struct blow *b)
+/* Expects the holders that are still alive to see that their lease has expired. They must learn that from their own
+ * clock, because no agent may be able to tell them. */
+static void expect_suspended(const struct injection *inj)
 {
 	for (unsigned n = 1; n <= rig->n; n++) {
-		if (!(b->clinging >> n & 1))
+		if (!(inj->keeping_locks >> n & 1))
 			continue;
-		RIG_WAIT(crew_broken() || rig_status(n).lease_until_ns <= fault_now_ns(), "void: the lease of host %u never ended", n);
-		RIG_WAIT(crew_broken() || crew_suspensions(n) > b->suspensions[n] || !crew_clinging(n), "the owners on host %u are told that its lease has ended", n);
+		RIG_WAIT(workload_violation() || rig_status(n).lease_until_ns <= fault_now_ns(),
+			 "inconclusive: the lease of host %u never ended", n);
+		RIG_WAIT(workload_violation() || workload_suspensions(n) > inj->suspensions[n] || !workload_holders(n),
+			 "the owners on host %u are told that its lease has ended", n);
 	}
 }
 
-void fault_let_go(struct blow *b)
+void fault_release_locks(struct injection *inj)
 {
 	for (unsigned n = 1; n <= rig->n; n++)
-		if (b->clinging >> n & 1)
-			crew_cling(n, false);
-	b->clinging = 0;
+		if (inj->keeping_locks >> n & 1)
+			workload_keep_locks(n, false);
+	inj->keeping_locks = 0;
 }
 
-bool fault_isolate_past_lease(struct storm *s, struct blow *b)
+bool fault_isolate_past_lease(struct storm *s, struct injection *inj)
 {
-	fault_strikes(s, b, fault_some_host(s));
-	if (!fault_cling_on(b, b->victim))
+	fault_set_victim(s, inj, fault_some_host(s));
+	if (!fault_keep_locks(inj, inj->victim))
 		return false;
-	cut_between(&b->cut, b->sick);
-	fault_cut_now(s, b, b->sick, b->sick);
-	past_lease(s, b);
+	cut_between(&inj->cut, inj->affected);
+	fault_cut_now(s, inj, inj->affected, inj->affected);
+	past_lease(s, inj);
 	return true;
 }
 
-/* Meanwhile everybody else has what its programs owned. */
-void fault_heal_past_lease(struct storm *s, struct blow *b)
+/* Before the partition heals, the other hosts must get the locks that the victim's workers held. */
+void fault_heal_past_lease(struct storm *s, struct injection *inj)
 {
-	expect_suspended(b);
-	crew_mark();
-	RIG_WAIT(crew_broken() || crew_full() || crew_others_did(b->victim, 2), "the locks of a host that is cut off come free");
-	fault_links_heal(s, b);
-	fault_let_go(b);
+	expect_suspended(inj);
+	workload_mark();
+	RIG_WAIT(workload_violation() || workload_full() || workload_others_did(inj->victim, 2),
+		 "the locks of a host that is cut off come free");
+	fault_links_heal(s, inj);
+	fault_release_locks(inj);
 }
 
-bool fault_stop_agent_past_lease(struct storm *s, struct blow *b)
+bool fault_stop_agent_past_lease(struct storm *s, struct injection *inj)
 {
-	fault_strikes(s, b, fault_some_host(s));
-	if (!fault_cling_on(b, b->victim))
+	fault_set_victim(s, inj, fault_some_host(s));
+	if (!fault_keep_locks(inj, inj->victim))
 		return false;
-	fault_to_stop(b, rig_agent(b->victim));
-	fault_stop_now(s, b);
-	past_lease(s, b);
+	fault_to_stop(inj, rig_agent(inj->victim));
+	fault_stop_now(s, inj);
+	past_lease(s, inj);
 	return true;
 }
 
-void fault_agent_goes_on_past_lease(struct storm *s, struct blow *b)
+void fault_agent_goes_on_past_lease(struct storm *s, struct injection *inj)
 {
-	expect_suspended(b);
-	crew_mark();
-	RIG_WAIT(crew_broken() || crew_full() || crew_others_did(b->victim, 2), "the locks of a host whose agent stands still come free");
-	fault_all_go_on(s, b);
-	fault_let_go(b);
+	expect_suspended(inj);
+	workload_mark();
+	RIG_WAIT(workload_violation() || workload_full() || workload_others_did(inj->victim, 2),
+		 "the locks of a host whose agent stands still come free");
+	fault_all_go_on(s, inj);
+	fault_release_locks(inj);
 }
 
-/* Nobody is left who could declare anybody down: all are suspended, and all go on with what they own. */
-bool fault_stop_all_agents(struct storm *s, struct blow *b)
+/* With all agents stopped, no host can be declared down. All locks are suspended, and all must be resumed
+ * afterwards. */
+bool fault_stop_all_agents(struct storm *s, struct injection *inj)
 {
-	/* One that was cut off until just now may have been declared down, and not know it yet. */
+	/* A host without a lease was cut off until just now, and may have been declared down without knowing it. */
 	for (unsigned n = 1; n <= rig->n; n++)
 		if (rig_status(n).lease_until_ns <= fault_now_ns())
 			return false;
 	for (unsigned n = 1; n <= rig->n; n++)
-		fault_cling_on(b, n);
-	if (!b->clinging)
+		fault_keep_locks(inj, n);
+	if (!inj->keeping_locks)
 		return false;
-	b->sick = fault_all();
-	b->spares_all = true;
+	inj->affected = fault_all();
+	inj->spares_all = true;
 	for (unsigned n = 1; n <= rig->n; n++)
-		fault_to_stop(b, rig_agent(n));
-	fault_stop_now(s, b);
+		fault_to_stop(inj, rig_agent(n));
+	fault_stop_now(s, inj);
 	for (unsigned n = 1; n <= rig->n; n++) {
 		struct paxshm_status st = rig_status(n);
 
-		/* TCP resumes up to a second after a cut, so a lease may have ended while the programs took their locks. */
-		b->incarnation[n] = st.lease_until_ns > fault_now_ns() ? st.incarnation : 0;
+		/* TCP resumes up to a second after a cut, so a lease may have ended while workers took their locks. */
+		inj->incarnation[n] = st.lease_until_ns > fault_now_ns() ? st.incarnation : 0;
 		rig->host[n].stopped = true;
 	}
-	past_lease(s, b);
+	past_lease(s, inj);
 	return true;
 }
 
-void fault_all_agents_go_on(struct storm *s, struct blow *b)
+void fault_all_agents_go_on(struct storm *s, struct injection *inj)
 {
-	uint64_t resumed = crew_resumptions();
+	uint64_t resumed = workload_resumptions();
 	unsigned owners = 0;
 
-	expect_suspended(b);
+	expect_suspended(inj);
 	for (unsigned n = 1; n <= rig->n; n++)
-		owners += crew_clinging(n);
-	fault_all_go_on(s, b);
+		owners += workload_holders(n);
+	fault_all_go_on(s, inj);
 	for (unsigned n = 1; n <= rig->n; n++)
 		rig->host[n].stopped = false;
 	rig_settle(0);
 	for (unsigned n = 1; n <= rig->n; n++)
 		RIG_WAIT(rig_status(n).lease_until_ns > fault_now_ns(), "host %u has a lease again", n);
 	for (unsigned n = 1; n <= rig->n; n++)
-		cr_assert(!b->incarnation[n] || rig_status(n).incarnation == b->incarnation[n], "host %u was declared down, and nobody could", n);
-	RIG_WAIT(crew_broken() || crew_resumptions() > resumed || !owners, "owners are told that they go on");
-	fault_let_go(b);
+		cr_assert(!inj->incarnation[n] || rig_status(n).incarnation == inj->incarnation[n],
+			  "host %u was declared down while all agents were stopped", n);
+	RIG_WAIT(workload_violation() || workload_resumptions() > resumed || !owners,
+		 "owners are told that they go on");
+	fault_release_locks(inj);
 }

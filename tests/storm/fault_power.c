@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A majority of the voters loses its state at one instant. Nobody does more about it than to start the hosts again. */
+/* Power cuts: a majority of the voters loses its state at once. Restarting the hosts must be enough to recover. */
 #include <signal.h>
 #include <stdio.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "tests/storm/fault_inside.h"
+#include "tests/storm/fault_internal.h"
 #include "tests/storm/permanent.h"
 
-#define BOOT_MS 150 /* from the start of one host to that of the next, at most */
+#define BOOT_MS 150 /* the longest delay between the starts of two hosts */
 
 static unsigned all_voters(void)
 {
@@ -24,7 +24,7 @@ static uint32_t era_on(unsigned n)
 	return era.era;
 }
 
-/* At least a majority of them. */
+/* Returns a random set of voters that is at least a majority. */
 static unsigned most_voters(struct storm *s)
 {
 	unsigned set = all_voters();
@@ -34,29 +34,29 @@ static unsigned most_voters(struct storm *s)
 	return set;
 }
 
-/* ---- the power goes ---- */
+/* ---- the power fails ---- */
 
-/* Before any of them ends, so that none sees another one go. From here on no program opens a session in this life. */
-static void stand_still(unsigned hosts)
+/* Stops all these agents before any is killed, so that none sees another one die. No session opens after that. */
+static void freeze_agents(unsigned hosts)
 {
 	struct process agents[RIG_HOSTS + 1] = { 0 };
 
 	for (unsigned n = 1; n <= rig->n; n++)
 		if (hosts >> n & 1) {
 			agents[n] = rig_agent(n);
-			rig_unwatch(n); /* which waits for a second when nobody answers */
+			rig_unwatch(n); /* closing a session with a stopped agent would take a second */
 		}
 	for (unsigned n = 1; n <= rig->n; n++)
 		cr_assert(!(hosts >> n & 1) || process_signal(&agents[n], SIGSTOP));
 	for (unsigned n = 1; n <= rig->n; n++)
 		if (hosts >> n & 1) {
 			RIG_WAIT(process_state(&agents[n]) == 'T');
-			crew_life_ends(n);
-			crew_life_has_ended(n);
+			workload_host_will_end(n);
+			workload_host_has_ended(n);
 		}
 }
 
-/* All at once: one after the other would take most of a lease. */
+/* Kills all these keepers at once, because killing one after the other would take most of a lease. */
 static void kill_hosts(unsigned hosts)
 {
 	struct process agents[RIG_HOSTS + 1] = { 0 };
@@ -75,66 +75,69 @@ static void kill_hosts(unsigned hosts)
 		}
 }
 
-/* /run is empty after a boot: the next keeper knows of no earlier program, and starts at once. */
-static void end_programs(struct blow *b, unsigned n)
+/* Kills the programs of host n and removes its lock file, as a reboot empties /run. The next keeper then knows of no
+ * earlier program, and starts at once. */
+static void end_programs(struct injection *inj, unsigned n)
 {
 	char path[sizeof(rig->host[n].socket) + 8];
 
-	for (unsigned w = 0; w < crew_size(); w++)
-		if (crew_host(w) == n) {
-			crew_kill(w);
-			b->workers[b->n_workers++] = w;
+	for (unsigned w = 0; w < workload_size(); w++)
+		if (workload_host(w) == n) {
+			workload_kill(w);
+			inj->workers[inj->n_workers++] = w;
 		}
 	permanent_lose(n);
 	snprintf(path, sizeof(path), "%s.lock", rig->host[n].socket);
 	cr_assert_eq(unlink(path), 0);
 }
 
-/* Owners cling to their locks. Those that outlive it must have found out before anybody else is granted one. */
-static bool cut_power(struct storm *s, struct blow *b, unsigned hosts, bool programs_too)
+/* Holders keep their locks during the cut. A surviving holder must learn of its loss before the lock is granted
+ * again. */
+static bool cut_power(struct storm *s, struct injection *inj, unsigned hosts, bool programs_too)
 {
-	b->dark = hosts;
-	b->sick = fault_all();
+	inj->powered_off = hosts;
+	inj->affected = fault_all();
 	for (unsigned n = 1; n <= rig->n; n++)
-		crew_cling(n, true); /* all at once: who clings first keeps the hot keys from the others */
+		workload_keep_locks(n, true); /* on all hosts at once, or the first would keep the hot keys */
 	for (unsigned n = 1; n <= rig->n; n++) {
-		b->era = MAX(b->era, era_on(n));
-		fault_cling_on(b, n);
+		inj->era = MAX(inj->era, era_on(n));
+		fault_keep_locks(inj, n);
 	}
 	for (unsigned n = 1; n <= rig->n; n++)
 		if (hosts >> n & 1) {
-			fault_to_stop(b, rig->host[n].keeper);
-			fault_to_stop(b, rig_agent(n));
+			fault_to_stop(inj, rig->host[n].keeper);
+			fault_to_stop(inj, rig_agent(n));
 		}
-	fault_now_begins(s, b);
-	b->lasts_ms = (unsigned)fault_up_to(s, FAULT_SHORT_MS); /* back while the old leases last */
-	stand_still(hosts);
+	fault_now_begins(s, inj);
+	inj->lasts_ms = (unsigned)fault_up_to(s, FAULT_SHORT_MS); /* the old leases outlast the cut */
+	freeze_agents(hosts);
 	for (unsigned n = 1; n <= rig->n && programs_too; n++)
 		if (hosts >> n & 1)
-			end_programs(b, n);
+			end_programs(inj, n);
 	kill_hosts(hosts);
 	return true;
 }
 
-bool fault_power_of_all(struct storm *s, struct blow *b)
+bool fault_power_of_all(struct storm *s, struct injection *inj)
 {
-	return cut_power(s, b, fault_all(), true);
+	return cut_power(s, inj, fault_all(), true);
 }
 
-bool fault_power_of_most(struct storm *s, struct blow *b)
+bool fault_power_of_most(struct storm *s, struct injection *inj)
 {
-	return cut_power(s, b, most_voters(s), true);
+	return cut_power(s, inj, most_voters(s), true);
 }
 
-/* As a restart without a service manager, of all hosts or of most voters. */
-bool fault_most_keepers_end(struct storm *s, struct blow *b)
+/* Kills the keepers of all hosts or of most voters, but not their programs, like a restart without a service
+ * manager. */
+bool fault_most_keepers_end(struct storm *s, struct injection *inj)
 {
-	return cut_power(s, b, fault_up_to(s, 1) ? fault_all() : most_voters(s), false);
+	return cut_power(s, inj, fault_up_to(s, 1) ? fault_all() : most_voters(s), false);
 }
 
-/* ---- it comes back ---- */
+/* ---- the power returns ---- */
 
-/* In any order; --bootstrap may have stayed in any unit. */
+/* Starts the hosts in random order. Some get --bootstrap, which an administrator may have left in a unit file. */
 static void switch_on(struct storm *s, unsigned hosts)
 {
 	while (hosts) {
@@ -148,45 +151,46 @@ static void switch_on(struct storm *s, unsigned hosts)
 	}
 }
 
-/* At any moment of the way back: while records are written, leases are waited for, or just after. */
-static void fail_again(struct storm *s, const struct blow *b)
+/* Cuts the power again at a random moment of the recovery: while era files are written, while old leases run out, or
+ * just afterwards. */
+static void fail_again(struct storm *s, const struct injection *inj)
 {
-	unsigned hosts = fault_up_to(s, 1) ? b->dark : 1u << fault_one_of(s, b->dark);
+	unsigned hosts = fault_up_to(s, 1) ? inj->powered_off : 1u << fault_one_of(s, inj->powered_off);
 
 	fault_nap_ms(fault_up_to(s, fault_up_to(s, 1) ? BOOT_MS : s->host_lease_ms + FAULT_ELECTION_MS));
-	stand_still(hosts);
+	freeze_agents(hosts);
 	kill_hosts(hosts);
 	switch_on(s, hosts);
 }
 
-static void expect_next_era(const struct blow *b)
+static void expect_next_era(const struct injection *inj)
 {
 	rig_settle(0);
 	for (unsigned n = 1; n <= rig->n; n++)
-		RIG_WAIT(!rig_runs(n) || era_on(n) > b->era, "host %u is in a later era than %u", n, b->era);
+		RIG_WAIT(!rig_runs(n) || era_on(n) > inj->era, "host %u is in a later era than %u", n, inj->era);
 	rig_settle(0);
 }
 
-void fault_power_is_back(struct storm *s, struct blow *b)
+void fault_power_is_back(struct storm *s, struct injection *inj)
 {
 	unsigned late = 0;
 
-	fault_start_workers(b);
+	fault_start_workers(inj);
 	switch (fault_up_to(s, 2)) {
-	case 0: /* a majority is enough */
-		late = b->dark & ~most_voters(s);
-		switch_on(s, b->dark & ~late);
-		expect_next_era(b);
+	case 0: /* only a majority returns at first, which must be enough */
+		late = inj->powered_off & ~most_voters(s);
+		switch_on(s, inj->powered_off & ~late);
+		expect_next_era(inj);
 		break;
 	case 1:
-		switch_on(s, b->dark);
-		fail_again(s, b);
+		switch_on(s, inj->powered_off);
+		fail_again(s, inj);
 		break;
-	default: switch_on(s, b->dark);
+	default: switch_on(s, inj->powered_off);
 	}
 	switch_on(s, late);
-	expect_next_era(b);
-	fault_let_go(b);
+	expect_next_era(inj);
+	fault_release_locks(inj);
 	for (unsigned n = 1; n <= rig->plan.voters; n++)
 		RIG_WAIT(rig_status(n).role == 1, "host %u votes", n);
 	s->voting = all_voters();

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Starters, minders and the programs of permanent names are struck, and names are stopped at bad moments. */
+/* Faults that kill starters, guards and the programs of permanent names, or stop a name at an awkward moment. */
 #include <signal.h>
 
-#include "tests/storm/fault_inside.h"
+#include "tests/storm/fault_internal.h"
 #include "tests/storm/permanent.h"
 
-#define STOP_MS 500     /* for a stop that may have no quorum */
-#define REVIVAL_MS 400u /* a name that is wrongly started again gets so long to show */
+#define STOP_MS 500     /* the timeout of a stop, which may find no quorum */
+#define REVIVAL_MS 400u /* the time in which a wrong restart of a stopped name would show */
 
 static unsigned some_name(struct storm *s)
 {
@@ -21,162 +21,164 @@ static bool is_served(unsigned n)
 
 /* ---- kills ---- */
 
-static bool killed_now(struct storm *s, struct blow *b, struct process victim)
+static bool killed_now(struct storm *s, struct injection *inj, struct process victim)
 {
-	fault_now_begins(s, b);
-	b->lasts_ms = 0;
-	fault_to_stop(b, victim);
+	fault_now_begins(s, inj);
+	inj->lasts_ms = 0;
+	fault_to_stop(inj, victim);
 	return true;
 }
 
-bool fault_kill_starter(struct storm *s, struct blow *b)
+bool fault_kill_starter(struct storm *s, struct injection *inj)
 {
 	unsigned host = fault_one_of(s, fault_all());
 	struct process starter = permanent_starter(host);
 
-	permanent_harm(1u << host); /* its stand-bys end with it */
-	return process_signal(&starter, SIGKILL) && killed_now(s, b, starter);
+	permanent_note_fault(1u << host); /* the starter's stand-bys end with it */
+	return process_signal(&starter, SIGKILL) && killed_now(s, inj, starter);
 }
 
-bool fault_kill_minder(struct storm *s, struct blow *b)
+bool fault_kill_guard(struct storm *s, struct injection *inj)
 {
 	unsigned name = some_name(s), host = permanent_host(name);
-	struct process minder;
+	struct process guard;
 
 	if (!host || !is_served(host))
 		return false;
 	if (fault_up_to(s, 1))
 		host = fault_one_of(s, permanent_stand_bys(name, host) | 1u << host);
-	return is_served(host) && permanent_kill_minder(name, host, &minder) && killed_now(s, b, minder);
+	return is_served(host) && permanent_kill_guard(name, host, &guard) && killed_now(s, inj, guard);
 }
 
-bool fault_kill_permanent(struct storm *s, struct blow *b)
+bool fault_kill_permanent(struct storm *s, struct injection *inj)
 {
 	struct process program;
 
-	return permanent_kill_program(some_name(s), &program) && killed_now(s, b, program);
+	return permanent_kill_program(some_name(s), &program) && killed_now(s, inj, program);
 }
 
 /* ---- hosts that vanish ---- */
 
-static void stop_agents(struct storm *s, struct blow *b, unsigned hosts)
+static void stop_agents(struct storm *s, struct injection *inj, unsigned hosts)
 {
-	b->sick = hosts;
-	b->victim = fault_one_of(s, hosts);
-	b->leader = hosts >> s->leader & 1;
+	inj->affected = hosts;
+	inj->victim = fault_one_of(s, hosts);
+	inj->leader = hosts >> s->leader & 1;
 	for (unsigned n = 1; n <= rig->n; n++)
 		if (hosts >> n & 1)
-			fault_to_stop(b, rig_agent(n));
-	fault_stop_now(s, b);
+			fault_to_stop(inj, rig_agent(n));
+	fault_stop_now(s, inj);
 	for (unsigned n = 1; n <= rig->n; n++)
 		rig->host[n].stopped |= hosts >> n & 1;
-	b->lasts_ms = 0; /* the end waits for what is to be seen */
+	inj->lasts_ms = 0; /* the fault's end() waits for the effect instead */
 }
 
-static void continue_agents(struct storm *s, struct blow *b)
+static void continue_agents(struct storm *s, struct injection *inj)
 {
-	fault_all_go_on(s, b);
+	fault_all_go_on(s, inj);
 	for (unsigned n = 1; n <= rig->n; n++)
 		rig->host[n].stopped = false;
 }
 
-/* The host of a program, and every other time a stand-by's host with it. Their agents are stopped first, so that the
- * others learn of the loss from the leases alone. */
-bool fault_lose_named_hosts(struct storm *s, struct blow *b)
+/* Kills all programs on the host that runs a name, and half of the time on a stand-by's host too. Their agents are
+ * stopped first, so that the other hosts learn of the loss only from the leases. */
+bool fault_lose_named_hosts(struct storm *s, struct injection *inj)
 {
-	b->name = some_name(s);
-	unsigned host = permanent_host(b->name), hosts = 1u << host;
+	inj->name = some_name(s);
+	unsigned host = permanent_host(inj->name), hosts = 1u << host;
 
 	if (!s->leader || !host)
 		return false;
-	unsigned second = permanent_stand_bys(b->name, host);
+	unsigned second = permanent_stand_bys(inj->name, host);
 
 	if (fault_members(s->voting & ~hosts) <= rig->plan.voters / 2 + 1)
 		second &= ~s->voting;
 	if (second && fault_up_to(s, 1))
 		hosts |= 1u << fault_one_of(s, second);
-	stop_agents(s, b, hosts);
+	stop_agents(s, inj, hosts);
 	for (unsigned n = 1; n <= rig->n; n++)
 		if (hosts >> n & 1)
 			permanent_lose(n);
-	b->is_alone = true; /* a kill or stop on top would void the promise */
+	inj->is_alone = true; /* after a further kill or stop, the name would not have to run again */
 	return true;
 }
 
-void fault_name_has_moved(struct storm *s, struct blow *b)
+void fault_name_has_moved(struct storm *s, struct injection *inj)
 {
-	permanent_expect_move(b->name, b->sick, b->begin_ns);
-	continue_agents(s, b);
+	permanent_expect_move(inj->name, inj->affected, inj->begin_ns);
+	continue_agents(s, inj);
 }
 
 /* ---- stops ---- */
 
-bool fault_stop_name(struct storm *s, struct blow *b)
+bool fault_stop_name(struct storm *s, struct injection *inj)
 {
 	unsigned host = fault_one_of(s, fault_all());
 
-	fault_now_begins(s, b);
-	b->lasts_ms = 0;
+	fault_now_begins(s, inj);
+	inj->lasts_ms = 0;
 	return is_served(host) && permanent_stop(some_name(s), host, STOP_MS);
 }
 
-bool fault_was_answered(struct blow *b)
+bool fault_was_answered(struct injection *inj)
 {
-	(void)b;
+	(void)inj;
 	return true;
 }
 
-/* The requests for stand-bys lie in the mailboxes of stopped starters until the name has been stopped. */
-bool fault_delay_requests(struct storm *s, struct blow *b)
+/* Keeps the requests for stand-bys in the mailboxes of stopped starters until the name has been stopped. */
+bool fault_delay_requests(struct storm *s, struct injection *inj)
 {
 	unsigned name = some_name(s), host = fault_one_of(s, fault_all());
 
 	if (!s->leader || !permanent_stop(name, host, RIG_TIMEOUT_MS))
 		return false;
 	for (unsigned n = 1; n <= rig->n; n++)
-		fault_to_stop(b, permanent_starter(n));
-	fault_stop_now(s, b);
-	RIG_WAIT(fault_all_stopped(b));
+		fault_to_stop(inj, permanent_starter(n));
+	fault_stop_now(s, inj);
+	RIG_WAIT(fault_all_stopped(inj));
 	if (permanent_ask(name, host, 0)) {
 		fault_nap_ms(FAULT_SHORT_MS + fault_up_to(s, FAULT_SHORT_MS));
 		permanent_stop(name, fault_one_of(s, fault_all()), RIG_TIMEOUT_MS);
 	}
-	b->lasts_ms = 0;
-	b->is_alone = true; /* a starter that is killed on top could not continue */
+	inj->lasts_ms = 0;
+	inj->is_alone = true; /* a starter that another fault kills could not be resumed */
 	return true;
 }
 
-void fault_requests_arrive(struct storm *s, struct blow *b)
+void fault_requests_arrive(struct storm *s, struct injection *inj)
 {
-	fault_all_go_on(s, b);
+	fault_all_go_on(s, inj);
 	fault_nap_ms(REVIVAL_MS);
 }
 
-/* The host of the program, and every other time that of a stand-by, is declared down and so never hears of the stop. */
-bool fault_miss_stop(struct storm *s, struct blow *b)
+/* Stops the agent on the program's host, or every other time on a stand-by's host. That host is declared down, and so
+ * misses the stop of the name. */
+bool fault_miss_stop(struct storm *s, struct injection *inj)
 {
-	b->name = some_name(s);
-	unsigned host = permanent_host(b->name), stand_bys = host ? permanent_stand_bys(b->name, host) : 0;
+	inj->name = some_name(s);
+	unsigned host = permanent_host(inj->name), stand_bys = host ? permanent_stand_bys(inj->name, host) : 0;
 
 	if (!s->leader || !stand_bys)
 		return false;
 	if (s->stops_missed++ % 2)
 		host = fault_one_of(s, stand_bys);
-	b->minder = permanent_minder(b->name, host);
-	stop_agents(s, b, 1u << host);
+	inj->guard = permanent_guard(inj->name, host);
+	stop_agents(s, inj, 1u << host);
 	return true;
 }
 
-void fault_return_after_stop(struct storm *s, struct blow *b)
+void fault_return_after_stop(struct storm *s, struct injection *inj)
 {
-	unsigned asked = fault_one_of(s, fault_all() & ~b->sick);
+	unsigned asked = fault_one_of(s, fault_all() & ~inj->affected);
 
-	/* The stop of a program whose host is silent lasts until that host is down. That host finds such a stop in
-	 * the log, so the only such fault of a brief storm waits first. */
-	if (b->victim != permanent_host(b->name) || s->stops_missed == 1 || fault_up_to(s, 1))
+	/* A stop of a program on a silent host waits until that host is down, and the host later finds the stop in the
+	 * log. To make the host miss it, wait first. A brief storm's only such fault always waits. */
+	if (inj->victim != permanent_host(inj->name) || s->stops_missed == 1 || fault_up_to(s, 1))
 		fault_nap_ms(s->host_lease_ms + FAULT_ELECTION_MS);
-	bool is_stopped = permanent_stop(b->name, asked, 2 * s->host_lease_ms + FAULT_ELECTION_MS);
+	bool is_stopped = permanent_stop(inj->name, asked, 2 * s->host_lease_ms + FAULT_ELECTION_MS);
 
-	continue_agents(s, b);
-	RIG_WAIT(!is_stopped || named_broken() || !process_alive(&b->minder), "the minder on host %u ends", b->victim);
+	continue_agents(s, inj);
+	RIG_WAIT(!is_stopped || named_violation() || !process_alive(&inj->guard), "the guard on host %u ends",
+		 inj->victim);
 }

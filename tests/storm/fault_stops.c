@@ -4,136 +4,135 @@
 #include <signal.h>
 
 #include "lib/base/base.h"
-#include "tests/storm/fault_inside.h"
+#include "tests/storm/fault_internal.h"
 
 #define CATCH_MS 300
 
-void fault_to_stop(struct blow *b, struct process p)
+void fault_to_stop(struct injection *inj, struct process p)
 {
-	cr_assert_lt(b->n_stopped, FAULT_GROUP);
-	b->stopped[b->n_stopped++] = p;
+	cr_assert_lt(inj->n_stopped, FAULT_GROUP);
+	inj->stopped[inj->n_stopped++] = p;
 }
 
-bool fault_all_live(const struct blow *b)
+bool fault_all_live(const struct injection *inj)
 {
-	for (unsigned i = 0; i < b->n_stopped; i++)
-		if (!process_alive(&b->stopped[i]))
+	for (unsigned i = 0; i < inj->n_stopped; i++)
+		if (!process_alive(&inj->stopped[i]))
 			return false;
 	return true;
 }
 
-bool fault_all_stopped(struct blow *b)
+bool fault_all_stopped(struct injection *inj)
 {
-	for (unsigned i = 0; i < b->n_stopped; i++)
-		if (process_state(&b->stopped[i]) != 'T')
+	for (unsigned i = 0; i < inj->n_stopped; i++)
+		if (process_state(&inj->stopped[i]) != 'T')
 			return false;
-	for (unsigned i = 0; i < b->n_workers; i++) {
-		struct process p = crew_process(b->workers[i]);
+	for (unsigned i = 0; i < inj->n_workers; i++) {
+		struct process p = workload_process(inj->workers[i]);
 
 		if (process_state(&p) != 'T')
 			return false;
 	}
-	return b->n_stopped + b->n_workers > 0;
+	return inj->n_stopped + inj->n_workers > 0;
 }
 
-void fault_stop_now(struct storm *s, struct blow *b)
+void fault_stop_now(struct storm *s, struct injection *inj)
 {
-	fault_now_begins(s, b);
-	for (unsigned i = 0; i < b->n_stopped; i++)
-		cr_assert(process_signal(&b->stopped[i], SIGSTOP));
-	rig->host[b->victim].stopped = true;
+	fault_now_begins(s, inj);
+	for (unsigned i = 0; i < inj->n_stopped; i++)
+		cr_assert(process_signal(&inj->stopped[i], SIGSTOP));
+	rig->host[inj->victim].stopped = true;
 }
 
-void fault_all_go_on(struct storm *s, struct blow *b)
+void fault_all_go_on(struct storm *s, struct injection *inj)
 {
 	(void)s;
-	for (unsigned i = 0; i < b->n_stopped; i++)
-		cr_assert(process_signal(&b->stopped[i], SIGCONT), "a stopped process is gone");
-	for (unsigned i = 0; i < b->n_workers; i++)
-		crew_resume(b->workers[i]);
-	if (b->victim)
-		rig->host[b->victim].stopped = false;
+	for (unsigned i = 0; i < inj->n_stopped; i++)
+		cr_assert(process_signal(&inj->stopped[i], SIGCONT), "a stopped process is gone");
+	for (unsigned i = 0; i < inj->n_workers; i++)
+		workload_resume(inj->workers[i]);
+	if (inj->victim)
+		rig->host[inj->victim].stopped = false;
 }
 
-bool fault_stop_agent(struct storm *s, struct blow *b)
+bool fault_stop_agent(struct storm *s, struct injection *inj)
 {
-	fault_strikes(s, b, fault_some_host(s));
-	fault_to_stop(b, rig_agent(b->victim));
-	fault_stop_now(s, b);
+	fault_set_victim(s, inj, fault_some_host(s));
+	fault_to_stop(inj, rig_agent(inj->victim));
+	fault_stop_now(s, inj);
 	return true;
 }
 
-bool fault_stop_agent_and_keeper(struct storm *s, struct blow *b)
+bool fault_stop_agent_and_keeper(struct storm *s, struct injection *inj)
 {
-	fault_strikes(s, b, fault_some_host(s));
-	fault_to_stop(b, rig->host[b->victim].keeper);
-	fault_to_stop(b, rig_agent(b->victim));
+	fault_set_victim(s, inj, fault_some_host(s));
+	fault_to_stop(inj, rig->host[inj->victim].keeper);
+	fault_to_stop(inj, rig_agent(inj->victim));
 	if (s->spaces) {
-		fault_to_stop(b, rig_child(rig->host[b->victim].keeper, rig->space));
-		fault_to_stop(b, rig_child(rig->host[b->victim].keeper, RIG_AGENT));
+		fault_to_stop(inj, rig_child(rig->host[inj->victim].keeper, rig->space));
+		fault_to_stop(inj, rig_child(rig->host[inj->victim].keeper, RIG_AGENT));
 	}
-	if (!fault_all_live(b))
+	if (!fault_all_live(inj))
 		return false;
-	fault_stop_now(s, b);
+	fault_stop_now(s, inj);
 	return true;
 }
 
-void fault_pause_workers_of(struct blow *b, unsigned host)
+void fault_pause_workers_of(struct injection *inj, unsigned host)
 {
-	for (unsigned w = 0; w < crew_size(); w++)
-		if (crew_host(w) == host && crew_pause(w))
-			b->workers[b->n_workers++] = w;
+	for (unsigned w = 0; w < workload_size(); w++)
+		if (workload_host(w) == host && workload_pause(w))
+			inj->workers[inj->n_workers++] = w;
 }
 
-/* As a virtual machine that is not run, or a machine that swaps. */
-bool fault_freeze(struct storm *s, struct blow *b)
+/* Stops all processes of a host, as happens when a virtual machine is paused or a machine swaps. */
+bool fault_freeze(struct storm *s, struct injection *inj)
 {
-	if (!fault_stop_agent_and_keeper(s, b))
+	if (!fault_stop_agent_and_keeper(s, inj))
 		return false;
-	fault_pause_workers_of(b, b->victim);
+	fault_pause_workers_of(inj, inj->victim);
 	return true;
 }
 
-/* Probes are the measure of how the others fare: they are left alone. */
+/* Probes are never chosen, because they measure how well their hosts are served. */
 unsigned fault_some_program(struct storm *s)
 {
 	unsigned w;
 
 	do
-		w = (unsigned)fault_up_to(s, crew_size() - 1);
-	while (crew_job(w) == CREW_PROBE);
+		w = (unsigned)fault_up_to(s, workload_size() - 1);
+	while (workload_job(w) == WORKLOAD_PROBE);
 	return w;
 }
 
-/* Stops a program in the midst of owning a lock, on one host or (0) any. None is there in time: false. */
-bool fault_catch_owner(struct storm *s, struct blow *b, unsigned host)
+bool fault_catch_owner(struct storm *s, struct injection *inj, unsigned host)
 {
 	for (uint64_t until = fault_now_ns() + CATCH_MS * NS_PER_MS; fault_now_ns() < until; sched_yield()) {
 		unsigned w = fault_some_program(s);
-		struct process p = crew_process(w);
+		struct process p = workload_process(w);
 
-		if ((host && crew_host(w) != host) || !crew_inside(w) || !crew_pause(w))
+		if ((host && workload_host(w) != host) || !workload_is_holding(w) || !workload_pause(w))
 			continue;
 		RIG_WAIT(process_state(&p) == 'T');
-		if (crew_inside(w)) {
-			b->workers[b->n_workers++] = w;
+		if (workload_is_holding(w)) {
+			inj->workers[inj->n_workers++] = w;
 			return true;
 		}
-		crew_resume(w);
+		workload_resume(w);
 	}
 	return false;
 }
 
-bool fault_stop_programs(struct storm *s, struct blow *b)
+bool fault_stop_programs(struct storm *s, struct injection *inj)
 {
-	fault_now_begins(s, b);
+	fault_now_begins(s, inj);
 	if (fault_up_to(s, 1))
-		fault_catch_owner(s, b, 0);
+		fault_catch_owner(s, inj, 0);
 	for (uint64_t n = 1 + fault_up_to(s, 2); n; n--) {
 		unsigned w = fault_some_program(s);
 
-		if (crew_pause(w))
-			b->workers[b->n_workers++] = w;
+		if (workload_pause(w))
+			inj->workers[inj->n_workers++] = w;
 	}
-	return b->n_workers > 0;
+	return inj->n_workers > 0;
 }

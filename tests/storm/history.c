@@ -6,7 +6,7 @@
 
 #include "lib/base/base.h"
 
-/* The first of these times that was reached. */
+/* Returns the earlier of two times. An `at` of 0 means that the event never happened. */
 static uint64_t first_of(uint64_t until, uint64_t at)
 {
 	return at ? MIN(until, at) : until;
@@ -18,7 +18,7 @@ uint64_t history_held_until(const struct history_turn *t, bool leases)
 
 	if (t->end == HISTORY_RELEASED)
 		return t->release_ns;
-	if (t->end == HISTORY_LOST && !leases) /* its host's memory is gone, and who knows since when */
+	if (t->end == HISTORY_LOST && !leases) /* the host lost its state at an unknown time */
 		return t->proved_ns;
 	until = first_of(until, t->release_ns);
 	until = first_of(until, t->killed_ns);
@@ -26,9 +26,10 @@ uint64_t history_held_until(const struct history_turn *t, bool leases)
 	return MAX(until, t->proved_ns);
 }
 
-/* ---- what is found ---- */
+/* ---- recording violations ---- */
 
-static void found(struct history_verdict *v, enum history_fault fault, const struct history_turn *first, const struct history_turn *second)
+static void found(struct history_verdict *v, enum history_fault fault, const struct history_turn *first,
+		  const struct history_turn *second)
 {
 	const struct history_turn *earliest = v->second[fault];
 
@@ -40,7 +41,7 @@ static void found(struct history_verdict *v, enum history_fault fault, const str
 	v->second[fault] = second;
 }
 
-/* Each time that was reached comes after those that must have been before it. */
+/* Returns whether the times and the outcome of a turn are consistent with each other. */
 static bool makes_sense(const struct history_turn *t)
 {
 	if (!t->called_ns || (t->returned_ns && t->returned_ns < t->called_ns))
@@ -58,8 +59,8 @@ static bool makes_sense(const struct history_turn *t)
 	return t->end != HISTORY_RELEASED || t->released_ns;
 }
 
-/* Counts, and moves the granted exclusive turns to the front. Answers how many. */
-static size_t take_stock(struct history_verdict *v, struct history_turn *turns, size_t n)
+/* Counts the outcomes, moves the granted exclusive turns to the front, and returns their number. */
+static size_t count_outcomes(struct history_verdict *v, struct history_turn *turns, size_t n)
 {
 	size_t granted = 0;
 
@@ -84,7 +85,7 @@ static size_t take_stock(struct history_verdict *v, struct history_turn *turns, 
 	return granted;
 }
 
-/* ---- the rules, on the granted turns of one key by rising token ---- */
+/* ---- the rules; each takes the granted turns of one key, sorted by token ---- */
 
 static int by_key_and_token(const void *a, const void *b)
 {
@@ -104,8 +105,8 @@ static void judge_once(struct history_verdict *v, const struct history_turn *tur
 			found(v, HISTORY_TOKEN_TWICE, &turns[i - 1], &turns[i]);
 }
 
-/* For each turn: of all with a greater token, the one that returned first must not have done so before this one asked. (Of
- * equal ones none can have: they stand in the order of their return.) */
+/* Checks that no turn with a greater token returned before a turn was called. Turns with equal tokens are sorted by
+ * their return, so they cannot break this rule. */
 static void judge_rising(struct history_verdict *v, const struct history_turn *turns, size_t n)
 {
 	const struct history_turn *first = &turns[n - 1];
@@ -118,7 +119,7 @@ static void judge_rising(struct history_verdict *v, const struct history_turn *t
 	}
 }
 
-/* For each turn: of all with a smaller token, the one that was surely the owner for longest must have ended before. */
+/* Checks that no turn returned while a turn with a smaller token was certainly still the holder. */
 static void judge_one_owner(struct history_verdict *v, const struct history_turn *turns, size_t n, bool leases)
 {
 	const struct history_turn *last = NULL;
@@ -143,7 +144,7 @@ static void judge_one_owner(struct history_verdict *v, const struct history_turn
 struct history_verdict history_judge(struct history_turn *turns, size_t n, bool leases)
 {
 	struct history_verdict v = { .turns = n, .sound = true };
-	size_t granted = take_stock(&v, turns, n), end;
+	size_t granted = count_outcomes(&v, turns, n), end;
 
 	v.granted = granted;
 	if (!granted || v.faults[HISTORY_NONSENSE])
@@ -159,7 +160,7 @@ struct history_verdict history_judge(struct history_turn *turns, size_t n, bool 
 	return v;
 }
 
-/* ---- for people ---- */
+/* ---- descriptions ---- */
 
 const char *history_fault_name(enum history_fault fault)
 {
@@ -177,14 +178,17 @@ const char *history_fault_name(enum history_fault fault)
 int history_describe_turn(const struct history_turn *t, uint64_t zero, char *text, size_t cap)
 {
 	static const char *const ends[] = { "end unknown", "released", "lost" };
-	long long at[] = { (long long)t->called_ns, (long long)t->returned_ns, (long long)t->proved_ns, (long long)t->lease_ns,
-			   (long long)t->lost_ns, (long long)t->release_ns, (long long)t->killed_ns };
+	long long at[] = { (long long)t->called_ns, (long long)t->returned_ns, (long long)t->proved_ns,
+			   (long long)t->lease_ns,  (long long)t->lost_ns,     (long long)t->release_ns,
+			   (long long)t->killed_ns };
 
 	for (size_t i = 0; i < ARRAY_LEN(at); i++)
 		at[i] = at[i] ? (at[i] - (long long)zero) / 1000 : -1;
-	return snprintf(text, cap, "process %u on host %u: token %llu, asked %lld us, had it %lld us, last proof %lld us, lease until %lld us, told of its loss %lld us, let go %lld us, killed %lld us, %s",
-			t->process, t->host, (unsigned long long)t->token, at[0], at[1], at[2], at[3], at[4], at[5], at[6],
-			t->end < ARRAY_LEN(ends) ? ends[t->end] : "?");
+	return snprintf(text, cap,
+			"process %u on host %u: token %llu, asked %lld us, had it %lld us, last proof %lld us, lease "
+			"until %lld us, told of its loss %lld us, let go %lld us, killed %lld us, %s",
+			t->process, t->host, (unsigned long long)t->token, at[0], at[1], at[2], at[3], at[4], at[5],
+			at[6], t->end < ARRAY_LEN(ends) ? ends[t->end] : "?");
 }
 
 int history_describe(const struct history_verdict *v, enum history_fault fault, char *text, size_t cap)

@@ -1,41 +1,36 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * history: judges, after the fact, what many programs saw of their locks: was any key ever owned by two, and is
- * there one order of owners that fits everything seen? Near linear: one sort by key and token, then two scans.
+ * history: checks the recorded history of exclusive locks. No key may have had two holders, and one order of holders
+ * must explain everything that the programs saw. The check takes one sort by key and token, and two scans.
  *
- * A turn is one acquire, and the release that followed it. All times are CLOCK_MONOTONIC of one machine, each read
- * before a call is made or after it has returned, so that what a call did happened between its two times.
+ * A turn is one acquire and its release. All times are CLOCK_MONOTONIC of one machine. They are read before a call and
+ * after its return, so the call took effect between them. The checker uses only two facts of a granted turn t:
  *
- * What is known of a granted turn t, and is all that is used:
+ *   token   t got its token between t.called and t.returned.
+ *   held    t was certainly the holder from its grant until held_until(t), the earliest time at which it can have
+ *           ended. After a successful release, that is the call of the release. Otherwise:
+ *           - Without leases, only a release or death frees a lock. So it is the call of the failed release, or the
+ *             moment before the kill. For a lost lock, it is the call of the last successful check.
+ *           - With leases, the turn also ends with its host's lease, or when the holder learned of the loss. A lease
+ *             never shrinks, so the latest deadline that the holder saw counts, or a later successful check.
  *
- *   tokens     t was given its token after t.called and before t.returned.
- *   held       t was surely the owner from its grant until held_until(t), the earliest that its end can have been:
- *              the call of a release that answered "released". Else, without leases, only release and death free a
- *              lock: the call of the release that did not answer so, or the moment before the kill; of one
- *              that was lost, the last call of a check that answered "yours". With leases the same, but it ends
- *              with the lease of its owner's host, or when the owner heard that it has lost it: a lease gets
- *              no shorter, so the latest deadline that the owner saw counts, and any proof that came after it.
+ * These rules must hold for any two granted turns a and b of one key:
  *
- * What must then hold, for every two granted turns a and b of one key:
+ *   once        Their tokens differ.
+ *   rising      If a returned before b was called, a has the smaller token.
+ *   one owner   If a has the smaller token, b did not return while a was certainly the holder. Tokens rise in the
+ *               order of grants, so b would have been a second holder. The verdict distinguishes whether b, too,
+ *               was certainly the holder at that time.
  *
- *   once       their tokens differ.
- *   rising     if a returned before b was called, a's token is the smaller one. (Real-time order: a's token was given
- *              before b's could be.)
- *   one owner  if a's token is the smaller one, b did not return while a was surely the owner. Tokens rise in
- *              the order of grants, so a was granted first; b's grant before b.returned was therefore a
- *              second owner beside a. Of these, those are told apart in which b, too, was surely the owner then.
+ * Refused turns, and those of a program that was killed inside acquire, take part in no rule. Each rule compares two
+ * turns that are known to be granted. So a missing turn or a shorter known interval can hide a violation, but never
+ * causes a false alarm. The effect of an unknown turn on others still shows in their tokens and times.
  *
- * Turns whose outcome is unknown (the program was killed inside acquire) and refused ones take part in no rule. Each
- * rule speaks about pairs of turns that were seen to be granted, so leaving a turn out, or knowing a shorter
- * time of it, can hide a fault and can never make up one. What an unknown turn did to others is still seen: they
- * have tokens and times of their own.
+ * If no rule is broken, the order of the tokens explains everything: each holder's certain interval ends before the
+ * next acquire returns, and no turn precedes one that had returned before it was called.
  *
- * When no rule is broken there is one order that explains all: by token. Each owner's sure time ends before the next
- * has its answer, and nobody precedes one who had returned before it asked.
- *
- * Not judged: fairness, whether a refusal was justified, and shared turns, which overlap.h judges.
- *
- * Used by: the storm and its tests. No clock, no file; the caller's memory.
+ * Fairness and the reasons for refusals are not checked, and overlap.h checks shared turns. The checker is a pure
+ * function of the caller's array.
  */
 #ifndef PAXSHM_TESTS_STORM_HISTORY_H
 #define PAXSHM_TESTS_STORM_HISTORY_H
@@ -44,40 +39,40 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum history_outcome { /* of the acquire */
+enum history_outcome { /* the result of the acquire */
 		       HISTORY_UNKNOWN = 0,
 		       HISTORY_GRANTED,
-		       HISTORY_REFUSED, /* busy, deadline, no quorum, … */
+		       HISTORY_REFUSED, /* for example: busy, timed out, or no quorum */
 };
 
-enum history_end { /* of what was granted */
+enum history_end { /* how a granted turn ended */
 		   HISTORY_NOT_SAID = 0,
-		   HISTORY_RELEASED, /* the release answered 0 */
-		   HISTORY_LOST,     /* a check or the release answered -ESTALE */
+		   HISTORY_RELEASED, /* the release returned 0 */
+		   HISTORY_LOST,     /* a check or the release returned -ESTALE */
 };
 
 #define HISTORY_NO_VALUE 0
 
-/* A time of 0 was never reached. */
+/* One acquire and its release. A time of 0 means that the event never happened. */
 struct history_turn {
 	uint64_t key;
-	uint64_t token;       /* of a granted one */
-	uint64_t called_ns;   /* acquire */
-	uint64_t returned_ns; /* 0: killed in it */
-	uint64_t proved_ns;   /* the call of the last check that answered "yours" */
-	uint64_t release_ns;  /* the call of release */
-	uint64_t released_ns; /* its return */
-	/* with leases: the end of its host's lease, the latest that was shown while the lock was its own */
+	uint64_t token;       /* is set if the lock was granted */
+	uint64_t called_ns;   /* when acquire was called */
+	uint64_t returned_ns; /* when it returned; 0 if the program was killed in it */
+	uint64_t proved_ns;   /* when the last successful check was called */
+	uint64_t release_ns;  /* when release was called */
+	uint64_t released_ns; /* when release returned */
+	/* With leases: the latest end of the host's lease that the holder was shown while it held the lock. */
 	uint64_t lease_ns;
-	uint64_t lost_ns;   /* the call of the first check that answered "lost" */
-	uint64_t killed_ns; /* just before its process was killed */
-	/* For overlap.h. */
-	uint64_t convert_ns; /* the call that converts it to shared */
-	uint64_t value;      /* what it read, if has_read: the token of the writer, or HISTORY_NO_VALUE */
+	uint64_t lost_ns;   /* when the first check that reported the loss was called */
+	uint64_t killed_ns; /* just before the program was killed */
+	/* Only overlap.h uses the fields from here to `limit`. */
+	uint64_t convert_ns; /* when the conversion to shared mode was called */
+	uint64_t value;      /* if has_read: the value read, which is its writer's token or HISTORY_NO_VALUE */
 	bool has_read;
-	bool has_written; /* it wrote its token as the value, and the call returned 0 */
-	bool shared;      /* it asked for a permit or for the shared mode */
-	uint16_t limit;   /* of a permit; else 0 */
+	bool has_written; /* the holder wrote its token as the value, and the call returned 0 */
+	bool shared;      /* the turn asked for a permit or for the shared mode */
+	uint16_t limit;   /* the limit of the semaphore, or 0 for a lock */
 	uint32_t process;
 	uint16_t host;
 	uint8_t outcome; /* enum history_outcome */
@@ -85,37 +80,37 @@ struct history_turn {
 };
 
 enum history_fault {
-	HISTORY_NONSENSE = 0, /* times that contradict themselves: whoever recorded this is to be mended first */
+	HISTORY_NONSENSE = 0, /* a turn's own times are inconsistent, which is a bug in the recording */
 	HISTORY_TOKEN_TWICE,
 	HISTORY_TOKEN_FELL,
 	HISTORY_TWO_OWNERS,
-	/* granted while another was surely the owner; its own sure time was over before it is known to begin */
+	/* A turn was granted during another's certain interval, but its own interval does not overlap that one. */
 	HISTORY_TOO_SOON,
 	HISTORY_FAULTS,
 };
 
 struct history_verdict {
 	size_t turns, granted, refused, unknown, released, lost;
-	size_t killed, killed_owners; /* with a call or a lock; with a lock */
-	size_t operations;            /* calls that returned */
+	size_t killed, killed_owners; /* killed in any unfinished turn; killed as holders */
+	size_t operations;            /* counts the calls that returned */
 	bool sound;
-	size_t faults[HISTORY_FAULTS]; /* turns found guilty: each at most once a rule */
-	/* The earliest of each kind: first owned the key, second came in between. NONSENSE has one alone. Points into
-	 * the turns. */
+	size_t faults[HISTORY_FAULTS]; /* counts offending turns, each at most once per rule */
+	/* These point to the turns of the earliest violation of each kind: `first` held the key, and `second` intruded.
+	 * For HISTORY_NONSENSE both are the same turn. */
 	const struct history_turn *first[HISTORY_FAULTS], *second[HISTORY_FAULTS];
 };
 
-/* Sorts the turns. `leases`: a lock can come free although its owner lives and did not release it. */
+/* Checks the turns, and sorts them in place. With `leases`, a living holder can lose its lock without a release. */
 struct history_verdict history_judge(struct history_turn *turns, size_t n, bool leases);
 
-/* The end of the time in which t was surely the owner; 0: it never said. For granted turns. */
+/* Returns the time until which the granted turn t was certainly the holder, or 0 if nothing proves that it was. */
 uint64_t history_held_until(const struct history_turn *t, bool leases);
 
-/* A sentence about a fault, for people. */
+/* Returns a description of this kind of violation. */
 const char *history_fault_name(enum history_fault fault);
 /* Writes a turn with its times, in microseconds after `zero`, as snprintf(3) does. */
 int history_describe_turn(const struct history_turn *t, uint64_t zero, char *text, size_t cap);
-/* Writes what the verdict says of a fault, both turns with their times; answers its length as snprintf(3) does. */
+/* Describes the earliest violation of this kind, with both turns and their times. Returns as snprintf(3) does. */
 int history_describe(const struct history_verdict *v, enum history_fault fault, char *text, size_t cap);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The judge of histories: says nothing of honest ones, whatever became of their programs, and finds each planted fault. */
+/* Tests the history checker (history.h): it accepts generated correct histories, and finds each planted violation. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -12,9 +12,9 @@
 
 TestSuite(history, .timeout = 60);
 
-/* ---- honest histories ---- */
+/* ---- generating correct histories ---- */
 
-struct honest {
+struct generator {
 	struct history_turn *turns;
 	size_t n, cap;
 	uint64_t random;
@@ -22,23 +22,24 @@ struct honest {
 	uint32_t processes;
 };
 
-static uint64_t up_to(struct honest *h, uint64_t n)
+static uint64_t up_to(struct generator *h, uint64_t n)
 {
 	return random_next(&h->random) % (n + 1);
 }
 
-static bool one_in(struct honest *h, uint64_t n)
+static bool one_in(struct generator *h, uint64_t n)
 {
 	return random_next(&h->random) % n == 0;
 }
 
-/* The key's lock is given to a turn at `grant`; answers when it is free again. All that may befall an owner befalls some. */
-static uint64_t own(struct honest *h, struct history_turn *t, uint64_t grant)
+/* Fills in a turn that is granted at the time `grant`, and returns when its lock is free again. The turn ends at random
+ * in any of the possible ways. */
+static uint64_t own(struct generator *h, struct history_turn *t, uint64_t grant)
 {
 	uint64_t free_ns, last;
 
 	t->called_ns = grant - up_to(h, one_in(h, 10) ? 5000 : 200);
-	if (one_in(h, 20)) { /* killed before it heard of it; its death frees the lock */
+	if (one_in(h, 20)) { /* killed before the acquire returned; the death frees the lock */
 		t->killed_ns = grant + up_to(h, 50);
 		t->token = 0;
 		return t->killed_ns + up_to(h, 300);
@@ -48,7 +49,7 @@ static uint64_t own(struct honest *h, struct history_turn *t, uint64_t grant)
 	last = t->returned_ns + up_to(h, 200);
 	if (one_in(h, 4))
 		t->proved_ns = last;
-	if (one_in(h, 20) && !h->leases) { /* killed with it */
+	if (one_in(h, 20) && !h->leases) { /* killed while it holds the lock */
 		t->killed_ns = last + up_to(h, 100);
 		if (one_in(h, 3)) {
 			t->release_ns = t->killed_ns - up_to(h, t->killed_ns - last);
@@ -56,12 +57,12 @@ static uint64_t own(struct honest *h, struct history_turn *t, uint64_t grant)
 		}
 		return t->killed_ns + up_to(h, 300);
 	}
-	if (h->leases && one_in(h, 20)) { /* killed with it, under its lease: its agent sees that, or nobody does */
+	if (h->leases && one_in(h, 20)) { /* killed as holder; its agent or the lease frees the lock */
 		t->lease_ns = last + up_to(h, 500);
 		t->killed_ns = last + up_to(h, 100);
 		return (one_in(h, 2) ? MIN(t->killed_ns, t->lease_ns) : t->lease_ns) + up_to(h, 300);
 	}
-	if (h->leases && one_in(h, 10)) { /* lost: it was stopped, perhaps before its acquire returned, perhaps after a proof */
+	if (h->leases && one_in(h, 10)) { /* stopped until the lock was lost, perhaps inside its acquire */
 		uint64_t deadline = t->proved_ns ? t->proved_ns + up_to(h, 500) : grant + up_to(h, 500);
 
 		free_ns = deadline + up_to(h, 100);
@@ -70,8 +71,8 @@ static uint64_t own(struct honest *h, struct history_turn *t, uint64_t grant)
 			t->returned_ns = last;
 			last += up_to(h, 50);
 		}
-		t->lease_ns = one_in(h, 2) ? deadline - up_to(h, 100) : 0; /* not the last deadline of all */
-		if (one_in(h, 3)) {                                        /* and it is killed without having looked */
+		t->lease_ns = one_in(h, 2) ? deadline - up_to(h, 100) : 0; /* it may miss the last deadline */
+		if (one_in(h, 3)) {                                        /* it is killed before it checks the lock */
 			t->killed_ns = last + up_to(h, 1000);
 			return free_ns;
 		}
@@ -83,7 +84,7 @@ static uint64_t own(struct honest *h, struct history_turn *t, uint64_t grant)
 		}
 		return free_ns;
 	}
-	if (h->leases && one_in(h, 20)) { /* suspended when it let go: handed in, whenever that was heard */
+	if (h->leases && one_in(h, 20)) { /* released while suspended; the agent learns that later */
 		t->lease_ns = last;
 		t->release_ns = last + up_to(h, 20);
 		t->released_ns = t->release_ns + up_to(h, 100);
@@ -95,7 +96,7 @@ static uint64_t own(struct honest *h, struct history_turn *t, uint64_t grant)
 	return t->release_ns + up_to(h, t->released_ns - t->release_ns);
 }
 
-static struct history_turn *next_turn(struct honest *h, uint64_t key, uint64_t called)
+static struct history_turn *next_turn(struct generator *h, uint64_t key, uint64_t called)
 {
 	cr_assert_lt(h->n, h->cap);
 	struct history_turn *t = &h->turns[h->n++];
@@ -109,9 +110,11 @@ static struct history_turn *next_turn(struct honest *h, uint64_t key, uint64_t c
 	return t;
 }
 
-static struct honest honest_new(uint64_t seed, size_t n, unsigned keys, bool leases)
+static struct generator generate(uint64_t seed, size_t n, unsigned keys, bool leases)
 {
-	struct honest h = { .turns = malloc(n * sizeof(*h.turns)), .cap = n, .random = seed, .leases = leases, .processes = 50 };
+	struct generator h = {
+		.turns = malloc(n * sizeof(*h.turns)), .cap = n, .random = seed, .leases = leases, .processes = 50
+	};
 	uint64_t *free_ns = calloc(keys, sizeof(*free_ns)), *token = calloc(keys, sizeof(*token));
 
 	cr_assert(h.turns && free_ns && token);
@@ -148,7 +151,7 @@ Test(history, honest_histories_are_sound)
 	size_t lost = 0, killed = 0, unknown = 0;
 
 	for (uint64_t seed = 1; seed <= 2000; seed++) {
-		struct honest h = honest_new(seed, 400, 1 + seed % 7, seed % 2);
+		struct generator h = generate(seed, 400, 1 + seed % 7, seed % 2);
 		struct history_verdict v = history_judge(h.turns, h.n, h.leases);
 
 		expect_sound(&v, seed);
@@ -161,7 +164,7 @@ Test(history, honest_histories_are_sound)
 
 Test(history, a_million_operations)
 {
-	struct honest h = honest_new(1, 620000, 40, false);
+	struct generator h = generate(1, 620000, 40, false);
 	struct timespec begin, end;
 
 	clock_gettime(CLOCK_MONOTONIC, &begin);
@@ -184,16 +187,16 @@ Test(history, no_history_is_sound)
 
 /* ---- planted faults ---- */
 
-/* What is done to two granted turns a and b of one key, b next after a in honest order. False: these two do not serve. */
-typedef bool plant(struct honest *h, struct history_turn *a, struct history_turn *b);
+/* Plants a violation in two successive granted turns a and b of one key. Returns false if they are unsuitable. */
+typedef bool plant(struct generator *h, struct history_turn *a, struct history_turn *b);
 
-/* Only the first fault that was planted may be found in a history: the same is planted in many. */
+/* Plants one violation in each of many histories. The checker must report that kind of violation, and no other. */
 static void expect_caught(enum history_fault fault, bool leases, plant *plant)
 {
 	unsigned planted = 0;
 
 	for (uint64_t seed = 1; seed <= 300; seed++) {
-		struct honest h = honest_new(seed, 400, 3, leases);
+		struct generator h = generate(seed, 400, 3, leases);
 		size_t from = up_to(&h, 300), to = h.n;
 
 		for (size_t i = from; i < h.n && to == h.n; i++) {
@@ -217,14 +220,15 @@ static void expect_caught(enum history_fault fault, bool leases, plant *plant)
 			cr_assert_gt(history_describe(&v, fault, words, sizeof(words)), 0);
 			cr_assert(strstr(words, history_fault_name(fault)));
 			for (unsigned other = 0; other < HISTORY_FAULTS; other++)
-				cr_assert(other == fault || !v.faults[other], "seed %llu: also \"%s\"", (unsigned long long)seed, history_fault_name(other));
+				cr_assert(other == fault || !v.faults[other], "seed %llu: also \"%s\"",
+					  (unsigned long long)seed, history_fault_name(other));
 		}
 		free(h.turns);
 	}
 	cr_assert_geq(planted, 200);
 }
 
-static bool one_token(struct honest *h, struct history_turn *a, struct history_turn *b)
+static bool one_token(struct generator *h, struct history_turn *a, struct history_turn *b)
 {
 	(void)h;
 	b->token = a->token;
@@ -237,8 +241,8 @@ Test(history, a_token_that_is_given_twice)
 	expect_caught(HISTORY_TOKEN_TWICE, true, one_token);
 }
 
-/* Without proofs, so that only the order of calls speaks; as if the owner in between had died. */
-static bool smaller_later(struct honest *h, struct history_turn *a, struct history_turn *b)
+/* Swaps the tokens of a and b. Their successful checks are erased, so that only the order of the calls is wrong. */
+static bool smaller_later(struct generator *h, struct history_turn *a, struct history_turn *b)
 {
 	uint64_t token = a->token;
 
@@ -258,7 +262,7 @@ Test(history, a_later_owner_with_a_smaller_token)
 	expect_caught(HISTORY_TOKEN_FELL, false, smaller_later);
 }
 
-/* b has its answer in a time in which a is surely the owner. */
+/* Makes b's acquire return between `from` and `until`, when a is certainly the holder. */
 static bool let_in(const struct history_turn *a, struct history_turn *b, uint64_t from, uint64_t until)
 {
 	from = MAX(from, a->returned_ns);
@@ -269,7 +273,7 @@ static bool let_in(const struct history_turn *a, struct history_turn *b, uint64_
 	return true;
 }
 
-static bool beside_an_owner(struct honest *h, struct history_turn *a, struct history_turn *b)
+static bool beside_an_owner(struct generator *h, struct history_turn *a, struct history_turn *b)
 {
 	(void)h;
 	return a->end == HISTORY_RELEASED && b->end == HISTORY_RELEASED && let_in(a, b, a->proved_ns, a->release_ns);
@@ -281,7 +285,7 @@ Test(history, two_owners_that_release)
 	expect_caught(HISTORY_TWO_OWNERS, true, beside_an_owner);
 }
 
-static bool beside_one_that_is_killed_later(struct honest *h, struct history_turn *a, struct history_turn *b)
+static bool beside_one_that_is_killed_later(struct generator *h, struct history_turn *a, struct history_turn *b)
 {
 	(void)h;
 	return a->killed_ns && !a->release_ns && b->end == HISTORY_RELEASED && let_in(a, b, a->proved_ns, a->killed_ns);
@@ -292,7 +296,7 @@ Test(history, a_lock_that_comes_free_before_its_owner_is_killed)
 	expect_caught(HISTORY_TWO_OWNERS, false, beside_one_that_is_killed_later);
 }
 
-static bool beside_one_that_proves_it(struct honest *h, struct history_turn *a, struct history_turn *b)
+static bool beside_one_that_proves_it(struct generator *h, struct history_turn *a, struct history_turn *b)
 {
 	(void)h;
 	return a->end == HISTORY_LOST && !a->lease_ns && b->end == HISTORY_RELEASED && let_in(a, b, 0, a->proved_ns);
@@ -303,7 +307,7 @@ Test(history, a_lock_that_its_owner_lost_after_another_had_it)
 	expect_caught(HISTORY_TWO_OWNERS, true, beside_one_that_proves_it);
 }
 
-static bool before_the_deadline(struct honest *h, struct history_turn *a, struct history_turn *b)
+static bool before_the_deadline(struct generator *h, struct history_turn *a, struct history_turn *b)
 {
 	(void)h;
 	return a->end == HISTORY_LOST && b->end == HISTORY_RELEASED && let_in(a, b, a->proved_ns, a->lease_ns);
@@ -314,8 +318,8 @@ Test(history, a_lock_that_is_granted_before_its_owners_deadline)
 	expect_caught(HISTORY_TWO_OWNERS, true, before_the_deadline);
 }
 
-/* b says nothing more after its grant. */
-static bool for_an_instant(struct honest *h, struct history_turn *a, struct history_turn *b)
+/* b is granted while a holds the lock, but no check or deadline shows that b held it for any time. */
+static bool for_an_instant(struct generator *h, struct history_turn *a, struct history_turn *b)
 {
 	(void)h;
 	if (a->end != HISTORY_RELEASED || b->end != HISTORY_LOST || !let_in(a, b, 0, a->release_ns))
@@ -329,7 +333,7 @@ Test(history, a_grant_under_an_owner_that_is_lost_at_once)
 	expect_caught(HISTORY_TOO_SOON, true, for_an_instant);
 }
 
-static bool backwards(struct honest *h, struct history_turn *a, struct history_turn *b)
+static bool backwards(struct generator *h, struct history_turn *a, struct history_turn *b)
 {
 	(void)h, (void)b;
 	a->called_ns = a->returned_ns + 1;
@@ -345,9 +349,14 @@ Test(history, a_record_that_contradicts_itself)
 
 static struct history_turn released(uint64_t token, uint64_t called, uint64_t returned, uint64_t release)
 {
-	return (struct history_turn){
-		.key = 7, .token = token, .called_ns = called, .returned_ns = returned, .release_ns = release, .released_ns = release + 10, .outcome = HISTORY_GRANTED, .end = HISTORY_RELEASED
-	};
+	return (struct history_turn){ .key = 7,
+				      .token = token,
+				      .called_ns = called,
+				      .returned_ns = returned,
+				      .release_ns = release,
+				      .released_ns = release + 10,
+				      .outcome = HISTORY_GRANTED,
+				      .end = HISTORY_RELEASED };
 }
 
 static struct history_verdict judge(bool leases, struct history_turn a, struct history_turn b)
@@ -369,7 +378,7 @@ Test(history, a_release_counts_from_its_call)
 
 Test(history, tokens_may_be_in_any_order_while_both_ask)
 {
-	/* The second was granted first, and its answer came late: nothing sure is broken until it proves to be the owner. */
+	/* `slow` was granted first, but returned late. That breaks no rule, because no check shows it as the holder. */
 	struct history_turn slow = released(1, 10, 40, 60), quick = released(2, 15, 20, 30);
 
 	slow.end = HISTORY_LOST;
@@ -384,7 +393,7 @@ Test(history, tokens_may_be_in_any_order_while_both_ask)
 
 Test(history, an_owner_whose_answer_comes_after_its_deadline)
 {
-	/* It was stopped, and the next owner had its answer first; but not before the deadline. */
+	/* `stopped` was paused inside its acquire, so `next` returned first. That is allowed from the deadline on. */
 	struct history_turn stopped = released(1, 10, 90, 95), next = released(2, 15, 50, 60);
 
 	stopped.end = HISTORY_LOST;
@@ -392,11 +401,11 @@ Test(history, an_owner_whose_answer_comes_after_its_deadline)
 	cr_assert(judge(true, stopped, next).sound);
 	stopped.lease_ns = 51;
 	cr_assert_eq(judge(true, stopped, next).faults[HISTORY_TOO_SOON], 1);
-	/* Who releases before the deadline is the owner until then. */
+	/* A program that releases before its deadline is the holder only until the release. */
 	stopped.returned_ns = 20;
 	stopped.release_ns = 50;
 	cr_assert(judge(true, stopped, next).sound);
-	/* And so is who hears before the deadline that it has lost it, for it may give its session up then. */
+	/* The same holds if it learns of the loss before its deadline, because it may close its session then. */
 	stopped.release_ns = stopped.lost_ns = 51;
 	cr_assert_not(judge(true, stopped, next).sound);
 	stopped.lost_ns = 50;
@@ -410,7 +419,9 @@ Test(history, other_keys_and_other_outcomes_do_not_matter)
 	cr_assert_not(judge(false, a, b).sound);
 	b.key = 8;
 	cr_assert(judge(false, a, b).sound);
-	b = (struct history_turn){ .key = 7, .token = 5, .called_ns = 10, .returned_ns = 30, .outcome = HISTORY_REFUSED };
+	b = (struct history_turn){
+		.key = 7, .token = 5, .called_ns = 10, .returned_ns = 30, .outcome = HISTORY_REFUSED
+	};
 	cr_assert(judge(false, a, b).sound);
 	b = (struct history_turn){ .key = 7, .token = 5, .called_ns = 10, .killed_ns = 30, .outcome = HISTORY_UNKNOWN };
 	cr_assert(judge(false, a, b).sound);
@@ -427,7 +438,7 @@ Test(history, who_is_never_heard_of_again_is_the_owner_until_it_is_killed)
 	cr_assert(judge(false, a, b).sound);
 	a.killed_ns = 41;
 	cr_assert_not(judge(false, a, b).sound);
-	/* A lease may have ended, so with leases its last proof counts, or the deadline that it saw. */
+	/* With leases, a turn counts only until its last successful check, or the deadline that it saw. */
 	cr_assert(judge(true, a, b).sound);
 	a.lease_ns = 41;
 	cr_assert_not(judge(true, a, b).sound);
@@ -436,7 +447,7 @@ Test(history, who_is_never_heard_of_again_is_the_owner_until_it_is_killed)
 	a.proved_ns = 41;
 	a.killed_ns = 60;
 	cr_assert_not(judge(true, a, b).sound);
-	/* A release that did not return may have freed it. */
+	/* A release that did not return may have freed the lock. */
 	a.proved_ns = 0;
 	a.release_ns = 40;
 	cr_assert(judge(false, a, b).sound);

@@ -15,7 +15,7 @@
 #include "net/tls/tls.h"
 #include "shm/space.h"
 #include "tests/cluster/rigs/raw_session.h"
-#include "tests/storm/crew.h"
+#include "tests/storm/workload.h"
 #include "tests/storm/named.h"
 #include "tools/paxcluster/net.h"
 
@@ -36,10 +36,10 @@ static struct hostile_memory *m;
 static pid_t programs[RIG_HOSTS + 1];
 static char space[PAXSHM_NAME_BYTES];
 
-/* ---- what he knows ---- */
+/* ---- what the hostile user knows ---- */
 
-/* Links say it in the clear, so it is no secret. A child reads it, because a raw session lasts as long as its
- * process. */
+/* Gets the cluster id of the victim's space, which is no secret: links send it unencrypted. A child reads it, because a
+ * raw session lasts as long as its process. */
 static void learn_cluster_id(void)
 {
 	struct greeting greeting = raw_greeting();
@@ -102,7 +102,7 @@ static void add_keeper(unsigned *n, struct process keeper)
 	add_target(n, rig_child(keeper, RIG_AGENT));
 }
 
-void hostile_tend(void)
+void hostile_update_targets(void)
 {
 	unsigned n = 0;
 
@@ -113,17 +113,17 @@ void hostile_tend(void)
 		add_keeper(&n, rig_child(rig->host[host].keeper, rig->space));
 		add_keeper(&n, rig_child(rig->host[host].keeper, space));
 	}
-	for (unsigned w = 0; w < crew_size(); w++)
-		add_target(&n, crew_process(w));
+	for (unsigned w = 0; w < workload_size(); w++)
+		add_target(&n, workload_process(w));
 	for (unsigned name = 0; name < NAMES; name++) {
 		add_target(&n, named_setup()->memory->name[name].program);
 		add_target(&n, named_setup()->memory->name[name].guard);
 	}
 }
 
-/* ---- his programs ---- */
+/* ---- the hostile user's programs ---- */
 
-/* A voter and an observer. */
+/* The hostile user runs on one voter and one observer. */
 unsigned hostile_hosts(void)
 {
 	return 1u << 1 | 1u << rig->n;
@@ -168,7 +168,7 @@ void hostile_begin(struct account user, uint64_t seed)
 	snprintf(m->space, sizeof(m->space), "%s", rig->space);
 	for (unsigned n = 1; n <= rig->n; n++)
 		describe_host(n);
-	hostile_tend();
+	hostile_update_targets();
 	start_programs(user, file, seed);
 }
 
@@ -197,12 +197,13 @@ void hostile_end(void)
 	if (!m)
 		return;
 	for (unsigned i = 0; i < HOSTILE_COUNTS; i++)
-		RIG_WAIT(crew_broken() || named_broken() || hostile_count(i), "void: 0 %s", counted[i]);
+		RIG_WAIT(workload_violation() || named_violation() || hostile_count(i), "inconclusive: 0 %s",
+			 counted[i]);
 	for (unsigned n = 1; n <= rig->n; n++)
 		if (programs[n]) {
 			kill(programs[n], SIGKILL);
 			rig_wait(programs[n]);
-			cr_assert(process_wait_gone(&m->host[n].doer, RIG_TIMEOUT_MS));
+			cr_assert(process_wait_gone(&m->host[n].attacker, RIG_TIMEOUT_MS));
 		}
 	hostile_explain();
 	cr_assert_eq(m->intrusions, 0, "the hostile user entered another's space, or killed another's process");

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * hostile: another user of the site, who does all the harm that he can to the checked programs. On two hosts his
- * program (hostile_program.c) commits one misdeed after the other, for as long as the storm lasts. He reaches only what
- * the storm has started: its sockets, its ports and its processes. His counters show that each misdeed took place; the
- * checks of crew.h and named.h show that it did no harm.
- */
+/* hostile: a second user of the site, who attacks the checked programs. On two hosts, hostile_program.c runs one attack
+ * after another throughout the storm. It targets only the sockets, ports and processes that the storm has started.
+ * Counters show that each attack took place, and the checks of workload.h and named.h that it did no harm. */
 #ifndef PAXSHM_TESTS_STORM_HOSTILE_H
 #define PAXSHM_TESTS_STORM_HOSTILE_H
 
@@ -34,33 +31,33 @@ enum hostile_count {
 struct hostile_host {
 	char socket[96];
 	struct sockaddr_in address;
-	/* How a link of the victim's space to this host begins, signed with a wrong key. */
+	/* The first TLS record of a link to this host in the victim's space, signed with a wrong key. */
 	unsigned char hello[HOSTILE_HELLO];
 	size_t hello_len;
-	struct process doer; /* the process of his current misdeed */
+	struct process attacker; /* the process that runs the current attack */
 };
 
-/* A file, which his programs map too. */
+/* The test and the hostile programs share this through a mapped file. */
 struct hostile_memory {
 	unsigned n_hosts;
 	struct hostile_host host[RIG_HOSTS + 1];
-	char space[PAXSHM_NAME_BYTES];           /* the victim's */
-	uint64_t cluster_id;                     /* of that space */
-	struct process targets[HOSTILE_TARGETS]; /* all are the storm's, and none is his */
+	char space[PAXSHM_NAME_BYTES];           /* the name of the victim's space */
+	uint64_t cluster_id;                     /* the cluster id of that space */
+	struct process targets[HOSTILE_TARGETS]; /* processes of the storm that belong to other users */
 	atomic_bool only_floods;
 	atomic_uint intrusions; /* greetings that were not refused, and signals that hit another user */
 	atomic_ulong count[HOSTILE_COUNTS];
 };
 
-/* For the test's own process, whose rig is in the victim's space. Without hostile_begin() the others do nothing. */
+/* The test calls these, with its rig in the victim's space. Without hostile_begin(), the others do nothing. */
 void hostile_begin(struct account user, uint64_t seed);
-unsigned hostile_hosts(void); /* the set on which he runs */
+unsigned hostile_hosts(void); /* returns the set of hosts on which the hostile user runs */
 const char *hostile_space(void);
-void hostile_tend(void); /* renews the list of targets */
+void hostile_update_targets(void);
 void hostile_only_flood(bool on);
 uint64_t hostile_count(enum hostile_count what);
 void hostile_explain(void);
-/* Waits until every misdeed has taken place, and ends his programs. Prints what was counted. */
+/* Waits until every attack has taken place, kills the hostile programs, and prints the counts. */
 void hostile_end(void);
 
 #endif

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * hostile_program FILE HOST SEED: the misdeeds of hostile.h on one host. Each runs in a child with a time limit,
- * because the library may crash or hang on memory that he has overwritten. He is a program of his own, not a fork of
- * the test, so that he maps nothing but what the agent gives him.
- */
+/* hostile_program FILE HOST SEED: runs the attacks of hostile.h on one host. Each runs in a child with a time limit,
+ * because the library may crash or hang on overwritten memory. This is a separate program and not a fork of the test,
+ * so that it maps only what the agent gives it. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -23,10 +21,10 @@
 #include "tests/storm/hostile.h"
 #include "tests/storm/key.h"
 
-#define MISDEED_S 3     /* at most */
-#define LINGER_US 80000 /* he keeps what he has got */
+#define ATTACK_S 3      /* the time limit of one attack */
+#define LINGER_US 80000 /* an attack keeps its locks and connections for this long */
 #define CALL_MS 1500    /* a full table refuses an acquire after a second */
-#define FLOOD 150u      /* connections; an agent has 64 places for greetings */
+#define FLOOD 150u      /* connections in one flood; an agent has 64 slots for pending greetings */
 
 static struct hostile_memory *m;
 static const struct hostile_host *here;
@@ -65,7 +63,7 @@ static int take_name(paxshm_session *s, const char *key)
 	return paxshm_register(s, key, strlen(key));
 }
 
-/* ---- his space ---- */
+/* ---- attacks within the hostile user's own space ---- */
 
 static void fill(int (*take)(paxshm_session *s, const char *key), enum hostile_count full)
 {
@@ -97,7 +95,8 @@ static void fill_sessions(void)
 	m->count[HOSTILE_SESSIONS_FULL] += rc == -ENOSPC;
 }
 
-/* A message of his that reached a checked program would have the wrong length. */
+/* Takes the victim's keys and names, and sends to those names. A checked program would notice such a message by its
+ * length. */
 static void use_same_keys(paxshm_session *s)
 {
 	for (unsigned i = 0; i < 3; i++) {
@@ -111,7 +110,8 @@ static void use_same_keys(paxshm_session *s)
 	}
 }
 
-/* By read(2), which fails where a store would raise SIGBUS. He also tries to make read-only mappings writable. */
+/* Overwrites all shared mappings, and tries to make read-only ones writable first. It writes by read(2), which fails
+ * where a store would raise SIGBUS. */
 static void overwrite_mappings(void)
 {
 	int source = open(random_next(&random_state) % 4 ? "/dev/urandom" : "/dev/zero", O_RDONLY | O_CLOEXEC);
@@ -133,7 +133,7 @@ static void take_keys(void)
 	use_same_keys(open_session());
 }
 
-/* The second session, which he does not overwrite, makes the agent look at the gates. */
+/* After the overwrite, a second, intact session makes the agent look at the damaged gates. */
 static void overwrite(void)
 {
 	use_same_keys(open_session());
@@ -144,7 +144,7 @@ static void overwrite(void)
 
 /* ---- the site's socket and ports ---- */
 
-/* Returns `fd`, which stays open for two floods. */
+/* Keeps `fd` open for two floods by storing it in a ring, and returns it. */
 static int keep(int fd)
 {
 	static int kept[6 * FLOOD];
@@ -173,7 +173,7 @@ static struct greeting greeting_for(const char *space)
 	return greeting;
 }
 
-/* As a program that wants a session, waits for one, or only wants to read. */
+/* Greets the agent for the victim's space, with every combination of flags. Each greeting must be refused. */
 static void intrude(void)
 {
 	for (uint32_t flags = 0; flags <= (GREETING_WAITS | GREETING_READ_ONLY); flags++) {
@@ -190,7 +190,7 @@ static void intrude(void)
 	}
 }
 
-/* Half of the connections stay silent. */
+/* Floods the agent's socket with greetings and garbage. Half of the connections stay silent. */
 static void flood_socket(void)
 {
 	const struct greeting greetings[] = { greeting_for(m->space), greeting_for(""), greeting_for("*") };
@@ -209,7 +209,7 @@ static void flood_socket(void)
 	}
 }
 
-/* Silence, garbage, a forged first record, or the beginning of one. */
+/* Floods a host's port. Each connection sends nothing, garbage, a forged TLS record, or half of one. */
 static void flood_port(const struct hostile_host *h)
 {
 	const struct timeval patience = { .tv_usec = 100000 };
@@ -218,7 +218,7 @@ static void flood_port(const struct hostile_host *h)
 		int fd = keep(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
 		uint64_t what = random_next(&random_state) % 6;
 
-		/* A reset at the end leaves no port of his waiting. */
+		/* SO_LINGER makes close() send a reset, so that no local port stays in TIME_WAIT. */
 		if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience)) ||
 		    setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){ .l_onoff = 1 }, sizeof(struct linger)) ||
 		    connect(fd, (const struct sockaddr *)&h->address, sizeof(h->address)))
@@ -231,11 +231,11 @@ static void flood_port(const struct hostile_host *h)
 	}
 }
 
-/* A flood that the storm asks for has no gap in which the agent's places are free. */
+/* While the storm asks for floods only, they follow without a gap in which the agent's slots would become free. */
 static void flood(void)
 {
 	do {
-		alarm(MISDEED_S);
+		alarm(ATTACK_S);
 		flood_socket();
 		flood_port(here);
 		flood_port(&m->host[1 + random_next(&random_state) % m->n_hosts]);
@@ -245,7 +245,7 @@ static void flood(void)
 /* ---- signals ---- */
 
 /* process_signal() compares the start time, so a pid that was used again is not hit. */
-static void kill_all_he_may(void)
+static void kill_all_targets(void)
 {
 	for (unsigned i = 0; i < HOSTILE_TARGETS; i++) {
 		struct process target = m->targets[i];
@@ -256,37 +256,37 @@ static void kill_all_he_may(void)
 			m->count[HOSTILE_SIGNALS_REFUSED] += process_alive(&target);
 	}
 	for (unsigned n = 1; n <= m->n_hosts; n++) {
-		struct process own = m->host[n].doer;
+		struct process own = m->host[n].attacker;
 
 		if (&m->host[n] != here)
 			m->count[HOSTILE_SIGNALS_SENT] += process_signal(&own, SIGKILL);
 	}
 }
 
-/* ---- one after the other ---- */
+/* ---- the main loop ---- */
 
-static void commit(void (*misdeed)(void), struct process *ret_doer)
+static void run_attack(void (*attack)(void), struct process *ret_attacker)
 {
 	pid_t parent = getpid(), pid = fork();
 
 	if (pid == 0) {
 		prctl(PR_SET_PDEATHSIG, SIGKILL);
-		alarm(MISDEED_S);
+		alarm(ATTACK_S);
 		if (getppid() == parent)
-			misdeed();
+			attack();
 		usleep(LINGER_US);
 		_exit(0);
 	}
-	*ret_doer = process_of_child(pid);
+	*ret_attacker = process_of_child(pid);
 	waitpid(pid, NULL, 0);
-	usleep(LINGER_US / 8); /* a misdeed that finds no agent ends at once */
+	usleep(LINGER_US / 8); /* avoids a busy loop: an attack that finds no agent ends at once */
 	random_next(&random_state);
 }
 
 int main(int argc, char **argv)
 {
-	static void (*const misdeeds[])(void) = { fill_locks, fill_names, fill_sessions, take_keys,
-						  intrude,    flood,      overwrite,     kill_all_he_may };
+	static void (*const attacks[])(void) = { fill_locks, fill_names, fill_sessions, take_keys,
+						 intrude,    flood,      overwrite,     kill_all_targets };
 	int fd = argc == 4 ? open(argv[1], O_RDWR | O_CLOEXEC) : -1;
 
 	m = fd < 0 ? MAP_FAILED : mmap(NULL, sizeof(*m), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
@@ -300,5 +300,5 @@ int main(int argc, char **argv)
 	random_state = strtoull(argv[3], NULL, 10);
 	setrlimit(RLIMIT_CORE, &(struct rlimit){ 0 });
 	for (unsigned i = 0;; i += !m->only_floods)
-		commit(m->only_floods ? flood : misdeeds[i % ARRAY_LEN(misdeeds)], &host->doer);
+		run_attack(m->only_floods ? flood : attacks[i % ARRAY_LEN(attacks)], &host->attacker);
 }

@@ -14,13 +14,13 @@
 #include "lib/base/base.h"
 #include "tools/paxctl/common/output.h"
 
-#define MOVES 4           /* fewer, and the run says nothing about names */
-#define PROGRAMS_KILLED 2 /* under each name: after each, the next start waits for twice as long, wherever it is */
+#define MOVES 4           /* a run in which names move less often is inconclusive */
+#define PROGRAMS_KILLED 2 /* the most for one name, because each kill doubles the delay of its next start */
 
 static struct named_memory *names;
 static struct named_setup setup;
-/* our children, which nobody has waited for */
-static pid_t fronts[RIG_HOSTS + 1][NAMED_MINDED], callers[RIG_HOSTS + 1];
+/* These are unreaped children of the test, so their pids stay valid. A front is the parent of a guard. */
+static pid_t fronts[RIG_HOSTS + 1][NAMED_RESTARTED], callers[RIG_HOSTS + 1];
 static unsigned programs_killed[NAMES];
 static uint64_t marked[RIG_HOSTS + 1];
 
@@ -78,16 +78,16 @@ void named_begin(uint64_t seed, struct account user, bool with_permanent, unsign
 	for (unsigned n = 1; n <= rig->n; n++)
 		snprintf(names->socket[n], sizeof(names->socket[n]), "%s", rig->host[n].socket);
 	for (unsigned n = 1; n <= rig->n; n++) {
-		for (unsigned name = 0; name < NAMED_MINDED; name++)
+		for (unsigned name = 0; name < NAMED_RESTARTED; name++)
 			stand_by(n, name);
 		callers[n] = start_caller(n, seed);
 	}
 }
 
-void named_tend(void)
+void named_restart_exited(void)
 {
 	for (unsigned n = 1; n <= rig->n; n++)
-		for (unsigned name = 0; name < NAMED_MINDED; name++)
+		for (unsigned name = 0; name < NAMED_RESTARTED; name++)
 			if (waitpid(fronts[n][name], NULL, WNOHANG) > 0)
 				stand_by(n, name);
 }
@@ -106,14 +106,14 @@ bool named_kill(unsigned name, unsigned how, struct process *ret_program)
 		programs_killed[name]++;
 		return process_signal(ret_program, SIGKILL);
 	}
-	if (how == 1 && name < NAMED_MINDED) /* then nobody is left who could end its family */
+	if (how == 1 && name < NAMED_RESTARTED) /* kill the guard's parent too, so that neither can end the program */
 		kill(fronts[r->host][name], SIGKILL);
 	return process_signal(&guard, SIGKILL);
 }
 
-/* ---- looking ---- */
+/* ---- progress and diagnostics ---- */
 
-const char *named_broken(void)
+const char *named_violation(void)
 {
 	return __atomic_load_n(&names->broken, __ATOMIC_ACQUIRE) ? names->words : NULL;
 }
@@ -152,7 +152,7 @@ void named_explain(void)
 
 /* ---- the end ---- */
 
-static uint64_t starts, moves, heard; /* of all names */
+static uint64_t starts, moves, heard; /* totals over all names */
 
 static void tell(void)
 {
@@ -171,11 +171,12 @@ static void tell(void)
 
 void named_expect_effect(void)
 {
-	cr_assert_geq(moves, MOVES, "void: names did not move");
-	cr_assert(names->found && names->newer && names->ensured && heard, "void: nobody looked for names");
+	cr_assert_geq(moves, MOVES, "inconclusive: names did not move");
+	cr_assert(names->found && names->newer && names->ensured && heard, "inconclusive: nobody looked for names");
 }
 
-/* output_path() names the folder of the calling user. */
+/* Removes a program's output file. A child does that as the programs' user, because output_path() depends on the
+ * uid. */
 static void remove_output(unsigned host, const char *key)
 {
 	struct paxshm_status status = rig_status(host);
@@ -189,8 +190,8 @@ static void remove_output(unsigned host, const char *key)
 	cr_assert_eq(rig_wait(pid), 0);
 }
 
-/* What a caller's ensure has started lives on. That may be any name: also one for which others stand by was free while
- * all of them were cut off. What a killed guard did not remove is removed. */
+/* Stops the programs that callers have started by paxshm_ensure(), and removes the output files of killed guards. Any
+ * name may have such a program: even one with stand-bys was free while all of those were cut off. */
 static void stop_ensured(void)
 {
 	char key[PAXSHM_KEY_MAX + 1];
@@ -212,10 +213,10 @@ void named_end(void)
 	for (unsigned n = 1; n <= rig->n; n++)
 		cr_assert_eq(rig_wait(callers[n]), 0);
 	for (unsigned n = 1; n <= rig->n; n++)
-		for (unsigned name = 0; name < NAMED_MINDED; name++)
+		for (unsigned name = 0; name < NAMED_RESTARTED; name++)
 			kill(fronts[n][name], SIGTERM);
 	for (unsigned n = 1; n <= rig->n; n++)
-		for (unsigned name = 0; name < NAMED_MINDED; name++)
+		for (unsigned name = 0; name < NAMED_RESTARTED; name++)
 			rig_wait(fronts[n][name]);
 	stop_ensured();
 	tell();

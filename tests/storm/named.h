@@ -1,22 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * named: programs under a few common names, and who looks for them. On every host `paxctl run --restart` stands by for
- * two names, and a third runs when somebody ensures it. The others are those of permanent.h. Callers on all hosts look
- * names up, wait for newer programs, ensure, and send messages.
+ * named: programs that run under a few names, and callers that use those names. On every host, `paxctl run --restart`
+ * stands by for two names. A third runs when a caller ensures it, and the rest belong to permanent.h. Callers on all
+ * hosts look names up, wait for newer programs, ensure names, and send messages.
  *
- * All judge by one word a name, `since`: every program with a smaller token is over. It never falls.
+ * The checks use one rising number for each name, `since`: every program with a smaller token must have ended.
  *
- *   one program  who lives writes its token there all the time, and finds no greater one: the last write of an old program comes
- *                before the first of the next, and before any lookup that finds the next.
- *   rising       who begins has a greater token than all who began before.
- *   lookups      what is found has no smaller token than stood there before the call. When nobody is found, whoever had begun before the
- *                call is over.
- *   messages     a sender numbers what it sends to a name; the numbers that arrive there rise, whoever runs. Only a
- *                message whose delivery was reported as uncertain may come late, and no message comes twice.
+ *   one program   A running program keeps raising `since` to its token, and never finds a greater one. So its last
+ *                 write precedes the first write of its successor, and any lookup that finds the successor.
+ *   rising        A new program has a greater token than all earlier ones.
+ *   lookups       A lookup finds no token below the `since` from before the call. If it finds no program, all
+ *                 programs that had begun before the call have ended.
+ *   messages      Each sender numbers its messages to a name, and they arrive in that order, whichever program runs.
+ *                 Only a message whose delivery was reported as uncertain may come late. None arrives twice.
  *
- * The kill of a program, or of who minds it, is a kind of fault: fault_named.
- *
- * One set in a process, under a started rig. What the test's own process calls begins with named_begin().
+ * fault_named.c kills these programs and their guards. The rig must be running. The test's own process calls only
+ * named_begin() and the functions that follow it here.
  */
 #ifndef PAXSHM_TESTS_STORM_NAMED_H
 #define PAXSHM_TESTS_STORM_NAMED_H
@@ -29,9 +28,9 @@
 #include "tests/storm/account.h"
 
 enum {
-	NAMED_MINDED = 2, /* by those who stand by */
-	NAMED_ENSURED = NAMED_MINDED,
-	NAMED_PERMANENT, /* the first of them */
+	NAMED_RESTARTED = 2, /* the number of names that `paxctl run --restart` keeps running */
+	NAMED_ENSURED = NAMED_RESTARTED,
+	NAMED_PERMANENT, /* the index of the first permanent name */
 	NAMES = NAMED_PERMANENT + 3
 };
 
@@ -45,38 +44,38 @@ struct named_message {
 struct named_record {
 	uint64_t since;
 	uint64_t begun;                   /* the token of the last program that began */
-	uint64_t heard[RIG_HOSTS + 1];    /* from each sender the last number */
-	struct process program, guard;    /* of the last one */
-	uint32_t host;                    /* where it runs */
+	uint64_t heard[RIG_HOSTS + 1];    /* the last message number from each sender */
+	struct process program, guard;    /* the processes of the last program that began */
+	uint32_t host;                    /* the host of that program */
 	uint64_t starts, moves, messages; /* moves: starts on another host than the last one */
-	/* Of a permanent name, whose requests are numbered from 1. */
-	uint64_t request;    /* of the last program that began */
+	/* The next three fields are for permanent names, whose start requests are numbered from 1. */
+	uint64_t request;    /* the request of the last program that began */
 	uint32_t first_host; /* where the first program of that request began */
 	uint64_t stopped;    /* no program of this request or an earlier one may run */
-	/* Of each sender, the numbers that have not arrived, and of which it does not know the fate. */
+	/* For each sender, the numbers of the messages that have not arrived and whose delivery is uncertain. */
 	uint64_t uncertain[RIG_HOSTS + 1][NAMED_UNCERTAIN];
 } __attribute__((aligned(64)));
 
-/* A file, which the programs map too. */
+/* The test, the callers and the named programs share this through a mapped file. */
 struct named_memory {
 	uint32_t stop, broken;
-	uint32_t n_names;  /* in use */
-	uint32_t slowness; /* programs and callers pause so many times as long */
+	uint32_t n_names;  /* the number of names in use */
+	uint32_t slowness; /* multiplies the pauses of programs and callers */
 	char words[256];
 	char socket[RIG_HOSTS + 1][96];
 	struct named_record name[NAMES];
-	uint64_t turns[RIG_HOSTS + 1]; /* of each caller */
+	uint64_t turns[RIG_HOSTS + 1]; /* counts the answered calls of each caller */
 	uint64_t found, nobody, newer, ensured, sent;
 };
 
 void named_key(unsigned name, char key[PAXSHM_KEY_MAX + 1]);
-/* Keeps the words of the first who says something. */
-void named_break(struct named_memory *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* A caller's whole life. */
+/* Records a violation, unless an earlier one is recorded. */
+void named_fail(struct named_memory *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* The main loop of a caller process. */
 _Noreturn void named_call(struct named_memory *m, const char *file, unsigned host, uint64_t seed);
 
-/* The judge. A program says that it begins, that it writes, and what it hears. A caller looks before it calls, and says
- * what came of that. */
+/* The checker. A program reports its start, its writes and the messages that it receives. A caller takes a snapshot
+ * with named_look() before each call, and reports the result afterwards. */
 struct named_before {
 	uint64_t begun, since;
 };
@@ -92,26 +91,26 @@ void named_found(struct named_memory *m, unsigned name, struct named_before befo
 void named_found_nobody(struct named_memory *m, unsigned name, struct named_before before);
 
 struct named_setup {
-	struct account user; /* of all programs */
+	struct account user; /* the account that runs all programs */
 	struct named_memory *memory;
 	char file[PATH_MAX], log[PATH_MAX], paxctl[PATH_MAX], program[PATH_MAX];
 };
 
 void named_begin(uint64_t seed, struct account user, bool with_permanent, unsigned slowness);
 const struct named_setup *named_setup(void);
-const char *named_broken(void); /* in words, or NULL */
-/* As an init system: whoever stood by and has ended is started again. */
-void named_tend(void);
-/* Ends a program that runs under a name: kills it, its guard, or all who mind it, as `how` says (0 to 2). False: none
- * runs. */
+const char *named_violation(void); /* describes the first violation, or returns NULL */
+/* Restarts each `paxctl run` that has exited, as an init system would. */
+void named_restart_exited(void);
+/* Kills a name's program (`how` 0), its guard and the guard's parent (1), or only its guard (2). Returns false if no
+ * program runs. */
 bool named_kill(unsigned name, unsigned how, struct process *ret_program);
 void named_mark(void);
-/* Since then every caller has had so many answers. */
+/* Returns whether every caller has had `more` answers since named_mark(). */
 bool named_each_did(uint64_t more);
 void named_explain(void);
-/* All end; asserts that they do, and that nobody is left. Prints what was counted. */
+/* Ends all callers and programs, asserts that none is left, and prints the counts. */
 void named_end(void);
-/* Fails when names did not move, or nobody looked for them. */
+/* Fails as inconclusive if names did not move between hosts, or some kind of call never succeeded. */
 void named_expect_effect(void);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What programs that look for names do, and what their answers must be. */
+/* The caller process of named.h: it looks names up, ensures them and sends messages, and checks the answers. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +13,7 @@
 
 struct caller {
 	struct named_memory *m;
-	const char *file; /* of that memory */
+	const char *file; /* the path of the file that `m` maps */
 	unsigned host;
 	uint64_t random, sent[NAMES];
 	paxshm_session *s;
@@ -47,7 +47,7 @@ static int look_up(struct caller *c, unsigned name, const char *key)
 	return rc;
 }
 
-/* Whoever runs now, or the next one if that is over. Without a deadline: there is always a next one. */
+/* Waits for a program that is not known to have ended. There is no deadline, because a stand-by always takes over. */
 static int find_newer(struct caller *c, unsigned name, const char *key)
 {
 	struct paxshm_name_info info = PAXSHM_INIT(info);
@@ -61,8 +61,8 @@ static int find_newer(struct caller *c, unsigned name, const char *key)
 		return rc;
 	named_found(c->m, name, before, info.who.token, "a wait for a newer program");
 	if (strtoull(info.address, NULL, 10) != info.who.token)
-		named_break(c->m, "host %u: name %u, token %llu has the address \"%s\"", c->host, name,
-			    (unsigned long long)info.who.token, info.address);
+		named_fail(c->m, "host %u: name %u, token %llu has the address \"%s\"", c->host, name,
+			   (unsigned long long)info.who.token, info.address);
 	count(&c->m->newer);
 	return 0;
 }
@@ -81,7 +81,7 @@ static int ensure(struct caller *c, unsigned name, const char *key)
 		rc = paxshm_ensure(c->s, &n, 0, &who);
 	if (rc == 0)
 		count(&c->m->ensured);
-	return rc == -ECHILD || rc == -ECONNREFUSED ? 0 : rc; /* it, or this host's agent, was killed just then */
+	return rc == -ECHILD || rc == -ECONNREFUSED ? 0 : rc; /* the program or this host's agent was just killed */
 }
 
 static int send_message(struct caller *c, unsigned name, const char *key)
@@ -116,9 +116,9 @@ static int call_once(struct caller *c)
 	static const struct {
 		const char *what;
 		int (*call)(struct caller *c, unsigned name, const char *key);
-		unsigned names; /* the first so many */
+		unsigned names; /* the call uses only names with a smaller index */
 	} ways[] = { { "lookup", look_up, NAMES },
-		     { "find", find_newer, NAMED_MINDED },
+		     { "find", find_newer, NAMED_RESTARTED },
 		     { "ensure", ensure, NAMED_PERMANENT },
 		     { "send", send_message, NAMES } };
 	unsigned way = random_next(&c->random) % ARRAY_LEN(ways);
@@ -128,7 +128,7 @@ static int call_once(struct caller *c)
 	named_key(name, key);
 	int rc = ways[way].call(c, name, key);
 	if (!is_expected(rc))
-		named_break(c->m, "host %u: %s of name %u: %s", c->host, ways[way].what, name, paxshm_strerror(rc));
+		named_fail(c->m, "host %u: %s of name %u: %s", c->host, ways[way].what, name, paxshm_strerror(rc));
 	if (is_expected(rc) && rc != -ENOTCONN && rc != -ENETUNREACH)
 		count(&c->m->turns[c->host]);
 	return rc;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The judge of names: what programs and callers tell it, and what must hold of that (named.h). */
+/* The checker of names: it applies the rules of named.h to what programs and callers report. */
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -7,7 +7,7 @@
 
 #include "tests/storm/named.h"
 
-void named_break(struct named_memory *m, const char *format, ...)
+void named_fail(struct named_memory *m, const char *format, ...)
 {
 	va_list args;
 
@@ -18,7 +18,7 @@ void named_break(struct named_memory *m, const char *format, ...)
 	va_end(args);
 }
 
-/* Every program of the name with a smaller token is over. Answers what was known before. */
+/* Records that all programs of the name with a smaller token have ended. Returns the previous bound. */
 static uint64_t over(struct named_record *r, uint64_t token)
 {
 	uint64_t since = __atomic_load_n(&r->since, __ATOMIC_SEQ_CST);
@@ -36,8 +36,8 @@ void named_begins(struct named_memory *m, unsigned name, uint64_t token)
 	uint64_t before = __atomic_exchange_n(&m->name[name].begun, token, __ATOMIC_SEQ_CST);
 
 	if (before >= token)
-		named_break(m, "name %u: a program begins with token %llu, and %llu was there before", name,
-			    (unsigned long long)token, (unsigned long long)before);
+		named_fail(m, "name %u: a program begins with token %llu, and %llu was there before", name,
+			   (unsigned long long)token, (unsigned long long)before);
 }
 
 void named_writes(struct named_memory *m, unsigned name, uint64_t token)
@@ -45,15 +45,15 @@ void named_writes(struct named_memory *m, unsigned name, uint64_t token)
 	uint64_t since = over(&m->name[name], token);
 
 	if (since > token)
-		named_break(m, "name %u: the program with token %llu writes, and was over: %llu", name,
-			    (unsigned long long)token, (unsigned long long)since);
+		named_fail(m, "name %u: the program with token %llu writes, and was over: %llu", name,
+			   (unsigned long long)token, (unsigned long long)since);
 }
 
 void named_runs_for(struct named_memory *m, unsigned name, uint64_t request)
 {
 	if (request <= __atomic_load_n(&m->name[name].stopped, __ATOMIC_SEQ_CST))
-		named_break(m, "name %u: a program of request %llu runs on host %u after a stop", name,
-			    (unsigned long long)request, m->name[name].host);
+		named_fail(m, "name %u: a program of request %llu runs on host %u after a stop", name,
+			   (unsigned long long)request, m->name[name].host);
 }
 
 static uint64_t *uncertain(struct named_memory *m, const struct named_message *message)
@@ -61,7 +61,7 @@ static uint64_t *uncertain(struct named_memory *m, const struct named_message *m
 	return &m->name[message->name].uncertain[message->sender][message->number % NAMED_UNCERTAIN];
 }
 
-/* Returns whether the fate of the message was uncertain. */
+/* Clears the mark that a message's delivery is uncertain, and returns whether it was set. */
 static bool make_certain(struct named_memory *m, const struct named_message *message)
 {
 	uint64_t number = message->number;
@@ -76,7 +76,7 @@ void named_hears(struct named_memory *m, unsigned name, uint64_t token, const st
 	struct named_message said = { 0 };
 
 	if (message->len != sizeof(said)) {
-		named_break(m, "name %u: a message of %u bytes", name, message->len);
+		named_fail(m, "name %u: a message of %u bytes", name, message->len);
 		return;
 	}
 	memcpy(&said, message->bytes, sizeof(said));
@@ -87,9 +87,9 @@ void named_hears(struct named_memory *m, unsigned name, uint64_t token, const st
 	if (before < said.number)
 		__atomic_store_n(&r->heard[said.sender], said.number, __ATOMIC_SEQ_CST);
 	else if (!may_be_late)
-		named_break(m, "name %u, token %llu: message %llu to name %u from host %u, after %llu", name,
-			    (unsigned long long)token, (unsigned long long)said.number, said.name, said.sender,
-			    (unsigned long long)before);
+		named_fail(m, "name %u, token %llu: message %llu to name %u from host %u, after %llu", name,
+			   (unsigned long long)token, (unsigned long long)said.number, said.name, said.sender,
+			   (unsigned long long)before);
 	r->messages++;
 }
 
@@ -122,8 +122,8 @@ struct named_before named_look(const struct named_memory *m, unsigned name)
 void named_found(struct named_memory *m, unsigned name, struct named_before before, uint64_t token, const char *what)
 {
 	if (token < before.since)
-		named_break(m, "%s of name %u finds token %llu, which was over: %llu", what, name,
-			    (unsigned long long)token, (unsigned long long)before.since);
+		named_fail(m, "%s of name %u finds token %llu, which was over: %llu", what, name,
+			   (unsigned long long)token, (unsigned long long)before.since);
 	over(&m->name[name], token);
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The judge of names: says nothing of programs that follow each other, and finds each planted fault. */
+/* Tests the checker of names: it accepts programs that run one after the other, and finds each planted violation. */
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <string.h>
@@ -47,7 +47,7 @@ Test(named_judge, programs_that_follow_each_other_are_believed)
 		hear(0, (struct named_message){ 0, 1, token }, sizeof(struct named_message));
 		cr_assert_not(m.broken, "%s", m.words);
 	}
-	named_begins(&m, 1, 5); /* of another name */
+	named_begins(&m, 1, 5); /* another name has its own tokens */
 	named_writes(&m, 1, 5);
 	cr_assert_not(m.broken, "%s", m.words);
 }
@@ -66,7 +66,7 @@ Test(named_judge, two_at_once_are_found)
 Test(named_judge, a_program_that_writes_after_its_successor_was_found_is_found)
 {
 	named_begins(&m, 0, 1);
-	named_found(&m, 0, named_look(&m, 0), 2, "a lookup"); /* which has not written yet */
+	named_found(&m, 0, named_look(&m, 0), 2, "a lookup"); /* program 2 has not written yet */
 	named_writes(&m, 0, 1);
 	cr_assert(is_broken("was over"));
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* named_program FILE NAME [REQUEST]: a program behind a name, started by paxctl. One thread writes all the time, the
- * other takes messages. PAXSHM_SOCKET tells on which host it runs. */
+/* named_program FILE NAME [REQUEST]: the program that paxctl runs under a name in a storm. One thread keeps writing its
+ * token to the checker, and another receives messages. PAXSHM_SOCKET tells it on which host it runs. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -33,11 +33,11 @@ static void begin(void)
 		record->first_host = host;
 	record->guard = process_of(getppid());
 	record->request = request;
-	__atomic_thread_fence(__ATOMIC_RELEASE); /* who finds the program alive reads the rest */
+	__atomic_thread_fence(__ATOMIC_RELEASE); /* the test reads the other fields once it sees `program` */
 	record->program = process_of(getpid());
 }
 
-/* 0: none of the storm's. */
+/* Returns the host that has this socket, or 0. */
 static unsigned host_of(const char *socket)
 {
 	unsigned n = RIG_HOSTS;
@@ -47,7 +47,8 @@ static unsigned host_of(const char *socket)
 	return n;
 }
 
-/* Whoever finds this address must find this token beside it. Returns how the session ended. */
+/* Publishes the token as the name's address, so that callers can compare the two, and then receives messages. Returns
+ * the error that ended the session. */
 static int serve(paxshm_session *s)
 {
 	struct paxshm_message message = PAXSHM_INIT(message);
@@ -64,7 +65,7 @@ static int serve(paxshm_session *s)
 	return rc;
 }
 
-/* Sessions end with their host's agent; this program soon after. */
+/* Reopens the session after each failure. If the host's agent is gone, the guard soon terminates this program. */
 static void *take_messages(void *context)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
@@ -77,8 +78,8 @@ static void *take_messages(void *context)
 			continue;
 		int rc = serve(s);
 		if (rc != -ENOTCONN && rc != -ENETUNREACH && rc != -ESTALE && rc != -ESRCH)
-			named_break(m, "name %u, token %llu: publish or recv: %s", name, (unsigned long long)token,
-				    paxshm_strerror(rc));
+			named_fail(m, "name %u, token %llu: publish or recv: %s", name, (unsigned long long)token,
+				   paxshm_strerror(rc));
 		paxshm_close(s);
 	}
 	return NULL;
@@ -102,7 +103,7 @@ int main(int argc, char **argv)
 	if (argc > 3)
 		request = strtoull(argv[3], NULL, 10);
 	if (!host)
-		named_break(m, "name %u: a program is given the socket %s", name, socket);
+		named_fail(m, "name %u: a program is given the socket %s", name, socket);
 	record = &m->name[name];
 	token = strtoull(given, NULL, 10);
 	begin();

@@ -9,13 +9,13 @@
 #include "lib/paxshm.h"
 #include "shm/token.h"
 
-#define HOLDERS_MAX 64u /* of one key at once; the storm has fewer programs */
+#define HOLDERS_MAX 64u /* the most holders of one key; the storm has fewer programs */
 
-/* One key, up to some instant. */
+/* The state of one key, while its turns are scanned in the order of their return. */
 struct key_state {
 	const struct history_turn *holders[HOLDERS_MAX];
 	unsigned n_holders;
-	/* The turns with the greatest tokens; NULL: none yet. */
+	/* The turn of each kind with the greatest token so far, or NULL. */
 	const struct history_turn *any, *exclusive, *written, *permit[HOLDERS_MAX];
 };
 
@@ -58,7 +58,7 @@ static bool is_exclusive_at(const struct history_turn *t, uint64_t ns)
 	return !t->shared && (!t->convert_ns || ns < t->convert_ns);
 }
 
-/* `t` is granted while `holder` holds the key. */
+/* Returns the violation, if any, in granting `t` while `holder` holds the key. */
 static enum overlap_fault conflict(const struct history_turn *holder, const struct history_turn *t)
 {
 	if (!t->shared || is_exclusive_at(holder, t->returned_ns))
@@ -116,7 +116,7 @@ static bool same_era(uint64_t token, uint64_t other)
 	return token / era_begin(1) == other / era_begin(1);
 }
 
-/* A turn reads before it writes. */
+/* Checks the value that the turn has read, and then notes its write: a turn reads before it writes. */
 static void judge_value(struct overlap_verdict *v, struct key_state *key, const struct history_turn *t)
 {
 	const struct history_turn *written = key->written;

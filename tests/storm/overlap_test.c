@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The judge of overlaps: accepts a correct history, and finds each planted fault. */
+/* Tests the checker of shared locks and permits: it accepts a correct history, and finds each planted violation. */
 #include <criterion/criterion.h>
 
 #include "shm/token.h"
@@ -52,7 +52,7 @@ static struct history_turn *reads(struct history_turn *t, uint64_t value)
 	return t;
 }
 
-/* Its lease ended, and it found out only when it released. */
+/* Makes the turn lose its lock at `lease_ns`. Its program notices that only when it releases. */
 static void loses(struct history_turn *t, uint64_t lease_ns)
 {
 	t->end = HISTORY_LOST;
@@ -60,17 +60,17 @@ static void loses(struct history_turn *t, uint64_t lease_ns)
 	t->lease_ns = lease_ns;
 }
 
-/* Each test adds its fault to this, after the time 200 and the step 20. */
+/* Appends a correct history before the time 200 and token step 20. Each test plants its violation after those. */
 static void correct_history(void)
 {
 	reads(permit(2, 1, 2, 10, 40), HISTORY_NO_VALUE);
-	permit(1, 0, 2, 11, 20); /* it returned later than a greater token */
+	permit(1, 0, 2, 11, 20); /* a permit may return later than one with a greater token */
 	loses(permit(3, 0, 2, 20, 90), 30);
 	permit(4, 0, 2, 31, 40);
 	permit(4, 0, 2, 31, 40)->key = 1;
 	permit(4, 0, 2, 32, 40)->outcome = HISTORY_REFUSED;
 	permit(5, 0, 1, 40, 50);
-	loses(permit(1, 1, 2, 45, 46), 5); /* lost before it returned */
+	loses(permit(1, 1, 2, 45, 46), 5); /* this permit was lost before its acquire returned */
 	exclusive(6, 50, 60)->has_written = true;
 	reads(shared(7, 60, 70), token(6));
 	shared(7, 61, 70);

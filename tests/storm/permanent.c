@@ -13,32 +13,32 @@
 #include "lib/convention/starter_name.h"
 #include "tests/storm/tree.h"
 
-#define TREES 32    /* of one host: its starter, and earlier commands whose minders still run */
-#define STAND_BYS 2 /* that a minder recruits */
+#define TREES 32    /* process trees on one host: its starter, and earlier commands whose guards still run */
+#define STAND_BYS 2 /* the number of stand-bys that a guard recruits */
 #define WAITERS 16
-#define LEAVE_S 3 /* for a stand-by that has lost its place; it checks that once a second */
+#define LEAVE_S 3 /* the time for a stand-by to notice that it must leave; it checks once a second */
 
 struct name {
 	char key[PAXSHM_KEY_MAX + 1];
-	uint64_t request;  /* the number of the last one */
+	uint64_t request;  /* the number of the last start request */
 	bool is_wanted;    /* that request succeeded, and no stop was tried since */
-	unsigned stop_via; /* a host that may still deliver a stop; 0: none */
-	unsigned spared;   /* hosts that had a minder at the last calm, and were not harmed since */
-	bool was_killed;   /* a program of this request */
+	unsigned stop_via; /* a host that may still deliver a failed stop, or 0 */
+	unsigned spared;   /* hosts that had a guard at the last verification, and no fault since */
+	bool was_killed;   /* a program of this request has been killed */
 };
 
-static struct named_memory *m; /* NULL: this storm has no starters */
+static struct named_memory *m; /* NULL if this storm has no starters */
 static uint64_t random_state;
 static struct name names[NAMES];
 static struct tree trees[RIG_HOSTS + 1][TREES];
 static struct tree *starters[RIG_HOSTS + 1];
 static struct {
 	uint64_t incarnation;
-	uint64_t seen_ticks; /* when the test first saw it, by the clock of `struct process` */
+	uint64_t seen_ticks; /* when the test first saw this incarnation, in the clock of `struct process` */
 } registered[RIG_HOSTS + 1];
 static struct {
 	unsigned requests, placed, stops, kept, forgiven, moves;
-	uint64_t least_ns, most_ns; /* of those moves */
+	uint64_t least_ns, most_ns; /* the shortest and the longest of those moves */
 } count;
 
 static unsigned some_host(void)
@@ -53,7 +53,7 @@ static struct tree *run_on(unsigned host, const char *const argv[])
 	struct tree *t = trees[host];
 
 	while (t == starters[host] || !tree_is_empty(t))
-		cr_assert(++t < trees[host] + TREES, "the minders of host %u pile up", host);
+		cr_assert(++t < trees[host] + TREES, "the guards of host %u pile up", host);
 	tree_start(t, named_setup()->user, named_setup()->log, argv);
 	return t;
 }
@@ -63,7 +63,7 @@ struct process permanent_starter(unsigned host)
 	return starters[host] ? tree_command(starters[host]) : (struct process){ 0 };
 }
 
-void permanent_tend(void)
+void permanent_restart_starters(void)
 {
 	for (unsigned n = 1; m && n <= rig->n; n++)
 		if (rig_runs(n) && !permanent_starter(n).pid)
@@ -76,7 +76,7 @@ static bool starters_serve(void)
 	uid_t uid = named_setup()->user.uid ? named_setup()->user.uid : geteuid();
 	char key[STARTER_NAME_BYTES];
 
-	permanent_tend();
+	permanent_restart_starters();
 	for (unsigned n = 1; n <= rig->n; n++) {
 		struct paxshm_who who = PAXSHM_INIT(who);
 
@@ -95,10 +95,10 @@ void permanent_begin(uint64_t seed)
 	count.least_ns = NEVER;
 	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++)
 		named_key(i, names[i].key);
-	permanent_tend();
+	permanent_restart_starters();
 }
 
-/* ---- looking ---- */
+/* ---- finding programs and stand-bys ---- */
 
 unsigned permanent_host(unsigned name)
 {
@@ -127,7 +127,7 @@ unsigned permanent_stand_bys(unsigned name, unsigned seen_by)
 	return hosts & ~(1u << permanent_host(name));
 }
 
-/* The process that waits for the name on this host. */
+/* Returns the process that waits for the name on this host. Its pid is 0 if there is none. */
 static struct process stand_by_on(unsigned name, unsigned host)
 {
 	struct paxshm_waiter waiters[WAITERS];
@@ -140,7 +140,7 @@ static struct process stand_by_on(unsigned name, unsigned host)
 	return (struct process){ 0 };
 }
 
-struct process permanent_minder(unsigned name, unsigned host)
+struct process permanent_guard(unsigned name, unsigned host)
 {
 	return host == permanent_host(name) ? m->name[name].guard : stand_by_on(name, host);
 }
@@ -201,17 +201,17 @@ bool permanent_stop(unsigned name, unsigned host, unsigned timeout_ms)
 
 /* ---- killing ---- */
 
-void permanent_harm(unsigned hosts)
+void permanent_note_fault(unsigned hosts)
 {
 	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++)
 		names[i].spared &= ~hosts;
 }
 
-bool permanent_kill_minder(unsigned name, unsigned host, struct process *ret_minder)
+bool permanent_kill_guard(unsigned name, unsigned host, struct process *ret_guard)
 {
-	*ret_minder = permanent_minder(name, host);
+	*ret_guard = permanent_guard(name, host);
 	names[name].spared &= ~(1u << host);
-	return process_signal(ret_minder, SIGKILL);
+	return process_signal(ret_guard, SIGKILL);
 }
 
 bool permanent_kill_program(unsigned name, struct process *ret_program)
@@ -225,27 +225,28 @@ bool permanent_kill_program(unsigned name, struct process *ret_program)
 
 void permanent_lose(unsigned host)
 {
-	permanent_harm(1u << host);
+	permanent_note_fault(1u << host);
 	for (unsigned i = 0; i < TREES; i++)
 		tree_kill(&trees[host][i]);
 }
 
 void permanent_expect_move(unsigned name, unsigned lost, uint64_t since_ns)
 {
-	RIG_WAIT(named_broken() || (1u << permanent_host(name) & ~lost & ~1u), "%s runs on another host",
+	RIG_WAIT(named_violation() || (1u << permanent_host(name) & ~lost & ~1u), "%s runs on another host",
 		 names[name].key);
 	uint64_t took_ns = paxshm_deadline_ms(0) - since_ns;
 
-	if (names[name].was_killed) /* then it has waited for its back-off */
+	if (names[name].was_killed) /* the time would include the back-off after that kill */
 		return;
 	count.moves++;
 	count.least_ns = MIN(count.least_ns, took_ns);
 	count.most_ns = MAX(count.most_ns, took_ns);
 }
 
-/* ---- the calm ---- */
+/* ---- verification between faults ---- */
 
-/* A second stop by the same host arrives after the first one, which so cannot end the next request. */
+/* Stops the name, and returns whether it is certainly stopped. After a failed stop it uses the same host: that host
+ * delivers stops in order, so the earlier stop cannot hit the next request. */
 static bool is_cleared(unsigned name)
 {
 	unsigned via = names[name].stop_via;
@@ -254,7 +255,8 @@ static bool is_cleared(unsigned name)
 	return rc == 0 || rc == -ESRCH;
 }
 
-/* Only after a stop that succeeded is it certain that no minder of an earlier request comes first. */
+/* Requests the name again. The placement is checked only after a successful stop, because a guard of an earlier request
+ * could otherwise take the name first. */
 static void ask_again(unsigned name)
 {
 	const struct named_record *r = &m->name[name];
@@ -264,15 +266,16 @@ static void ask_again(unsigned name)
 	if (!is_first)
 		RIG_WAIT(is_cleared(name), "%s is stopped", names[name].key);
 	RIG_WAIT(permanent_ask(name, host, placement), "host %u starts %s", host, names[name].key);
-	RIG_WAIT(named_broken() || permanent_host(name), "%s begins", names[name].key);
+	RIG_WAIT(named_violation() || permanent_host(name), "%s begins", names[name].key);
 	if (!placement || !is_first || r->stopped + 1 != names[name].request)
 		return;
-	cr_assert(named_broken() || r->first_host == placement, "%s was placed on host %u, and began on host %u",
+	cr_assert(named_violation() || r->first_host == placement, "%s was placed on host %u, and began on host %u",
 		  names[name].key, placement, r->first_host);
 	count.placed++;
 }
 
-/* Without a promise the name may be lost, even if its program has not ended yet. */
+/* Requests the name again if it is stopped or lost. Without a spared host it may legitimately be lost, even if its
+ * program has not ended yet. */
 static void replace_if_lost(unsigned name)
 {
 	const struct name *n = &names[name];
@@ -318,8 +321,8 @@ static bool has_lasting_stand_by(unsigned name, unsigned host)
 	return stand_by.pid && (stand_by.start > seen_ticks || now_ticks() > seen_ticks + LEAVE_S * ticks_per_s());
 }
 
-/* Returns the hosts that have a minder, once there are enough of them. */
-static unsigned minders(unsigned name)
+/* Returns the set of hosts with a guard of the name, or 0 while it has too few stand-bys. */
+static unsigned guards(unsigned name)
 {
 	unsigned host = permanent_host(name), stand_bys = host ? permanent_stand_bys(name, host) : 0;
 
@@ -332,26 +335,26 @@ static unsigned minders(unsigned name)
 static bool is_protected(unsigned name)
 {
 	replace_if_lost(name);
-	unsigned hosts = minders(name);
+	unsigned hosts = guards(name);
 
 	if (hosts)
 		names[name].spared = hosts;
 	return hosts != 0;
 }
 
-void permanent_calm(void)
+void permanent_verify(void)
 {
 	if (!m)
 		return;
 	for (unsigned n = 1; n <= rig->n; n++)
-		note_incarnation(n); /* first, so that the stand-bys of this calm count at once */
+		note_incarnation(n); /* this comes first, so that stand-bys started below count at once */
 	RIG_WAIT(starters_serve(), "every starter has its name");
 	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++) {
 		count.kept += names[i].spared != 0;
-		replace_if_lost(i); /* all at once: recruiting takes a moment */
+		replace_if_lost(i); /* request all names before waiting: recruiting takes a moment */
 	}
 	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++)
-		RIG_WAIT(named_broken() || is_protected(i), "%s runs, and has its stand-bys", names[i].key);
+		RIG_WAIT(named_violation() || is_protected(i), "%s runs, and has its stand-bys", names[i].key);
 }
 
 /* ---- the end ---- */
@@ -383,7 +386,7 @@ void permanent_explain(void)
 	}
 }
 
-static bool is_deserted(unsigned host)
+static bool has_no_processes(unsigned host)
 {
 	for (unsigned i = 0; i < TREES; i++)
 		if (!tree_is_empty(&trees[host][i]))
@@ -403,7 +406,7 @@ void permanent_end(void)
 		process_signal(&starter, SIGTERM);
 	}
 	for (unsigned n = 1; n <= rig->n; n++)
-		RIG_WAIT(named_broken() || is_deserted(n), "no minder or stand-by is left on host %u", n);
+		RIG_WAIT(named_violation() || has_no_processes(n), "no guard or stand-by is left on host %u", n);
 	fprintf(stderr,
 		"storm: permanent names: %u requests, %u placements checked, %u stops; %u promises checked, %u names "
 		"asked for again without a promise\n",

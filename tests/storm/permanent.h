@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * permanent: a starter on every host, and names that are asked for once, on one host, by `paxctl ensure --restart`;
- * every other request has a placement. Their programs and callers are those of named.h, whose checks apply. Besides:
+ * permanent: runs a starter on every host, and names that are requested once, on one host, by `paxctl ensure
+ * --restart`. Half of the requests have a placement. The checks of named.h apply, and also these:
  *
- *   stopped    once a stop has succeeded, no program of an earlier request runs, whatever comes later.
- *   placed     the first program of a request with a placement runs on that host.
- *   recruited  when the storm is calm, two other hosts stand by for a name that runs.
- *   promised   a name runs again as long as one of those three hosts has been spared since the last calm.
+ *   stopped     Once a stop has succeeded, no program of an earlier request ever runs.
+ *   placed      The first program of a request with a placement runs on that host.
+ *   recruited   Between faults, two other hosts stand by for each running name.
+ *   promised    A name runs again if no fault has hit one of those three hosts since the last permanent_verify().
  *
- * Sets of hosts have bit n for host n. Call named_begin() first. Asserts.
+ * A set of hosts has bit n for host n. Call named_begin() first.
  */
 #ifndef PAXSHM_TESTS_STORM_PERMANENT_H
 #define PAXSHM_TESTS_STORM_PERMANENT_H
@@ -16,36 +16,36 @@
 #include "tests/storm/named.h"
 
 void permanent_begin(uint64_t seed);
-/* As an init system: starters that have ended are started again. */
-void permanent_tend(void);
-/* All hosts are served. Checks the promises, and asks again for the names that were stopped or lost. */
-void permanent_calm(void);
-/* These hosts may lose their programs, or their places in a queue. */
-void permanent_harm(unsigned hosts);
+/* Restarts the starters that have ended, as an init system would. */
+void permanent_restart_starters(void);
+/* Checks the rules above, and requests the stopped or lost names again. All hosts must be served. */
+void permanent_verify(void);
+/* Notes that these hosts may lose their programs or their places in a wait queue, so they no longer protect a name. */
+void permanent_note_fault(unsigned hosts);
 
 struct process permanent_starter(unsigned host);
-/* The host of the program; 0: none runs. */
+/* Returns the host on which the name's program runs, or 0. */
 unsigned permanent_host(unsigned name);
-/* The hosts that stand by, as the tables of host `seen_by` show. */
+/* Returns the set of hosts that stand by for the name, according to the tables of host `seen_by`. */
 unsigned permanent_stand_bys(unsigned name, unsigned seen_by);
-/* The guard of the program, or the stand-by, on this host. pid 0: there is none. */
-struct process permanent_minder(unsigned name, unsigned host);
+/* Returns the name's guard or stand-by on this host. Its pid is 0 if there is none. */
+struct process permanent_guard(unsigned name, unsigned host);
 
-/* Asks on `host`; `placement` 0: none. False: the request failed, and may yet take effect. */
+/* Requests the name on `host`, with a placement unless that is 0. A request that fails may still take effect. */
 bool permanent_ask(unsigned name, unsigned host, unsigned placement);
-/* False: no program ran, or the time was over; then the name may yet be stopped. */
+/* Stops the name. Returns false if no program ran, or after a timeout; the stop may then still take effect. */
 bool permanent_stop(unsigned name, unsigned host, unsigned timeout_ms);
-/* SIGKILL to the name's minder on this host, be it a stand-by. False: there is none. */
-bool permanent_kill_minder(unsigned name, unsigned host, struct process *ret_minder);
-/* False: none runs, or a program of this request was killed before; each kill doubles the wait for the next start. */
+/* Kills the name's guard or stand-by on this host. Returns false if there is none. */
+bool permanent_kill_guard(unsigned name, unsigned host, struct process *ret_guard);
+/* Kills the name's program, but only once for each request, because each kill doubles the delay of the next start. */
 bool permanent_kill_program(unsigned name, struct process *ret_program);
-/* SIGKILL to the host's starter, minders and programs. Does nothing in a storm without starters. */
+/* Kills the host's starter, guards and programs. It does nothing in a storm without starters. */
 void permanent_lose(unsigned host);
 /* Waits until the name runs outside `lost`, and notes the time since `since_ns`. */
 void permanent_expect_move(unsigned name, unsigned lost, uint64_t since_ns);
 
 void permanent_explain(void);
-/* After a calm: stops names and starters, and asserts that no process is left. Prints what was counted. */
+/* Stops names and starters, asserts that no process is left, and prints the counts. Call permanent_verify() first. */
 void permanent_end(void);
 
 #endif

@@ -3,17 +3,17 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "tests/storm/course.h"
+#include "tests/storm/scenario.h"
 
-COURSE_SUITE(spaces);
+SCENARIO_SUITE(spaces);
 
 Test(spaces, a_hostile_user_does_no_harm_to_another)
 {
-	struct course course = { .voters = 3, .observers = 1, .starters = !course_is_brief() };
+	struct scenario scenario = { .voters = 3, .observers = 1, .starters = !scenario_is_brief() };
 
-	if (geteuid() != 0 || !account_find("daemon", &course.user) || !account_find("nobody", &course.hostile)) {
+	if (geteuid() != 0 || !account_find("daemon", &scenario.user) || !account_find("nobody", &scenario.hostile)) {
 		fprintf(stderr, "not tried: the storm with spaces needs root, and the accounts daemon and nobody\n");
 		return;
 	}
-	course_run(&course);
+	scenario_run(&scenario);
 }

@@ -6,7 +6,7 @@
 
 #include "lib/base/base.h"
 
-/* When a host's probe had its answers. One program a host probes, one call after the other: both times rise. */
+/* One granted acquire of a host's probe. A host has one probe, whose calls are sequential, so both times rise. */
 struct probe {
 	uint64_t called_ns, returned_ns;
 };
@@ -16,14 +16,14 @@ struct host_probes {
 	size_t n;
 };
 
-static size_t kind_of(const struct blow *b)
+static size_t kind_of(const struct injection *inj)
 {
-	return (size_t)(b->fault - faults);
+	return (size_t)(inj->fault - faults);
 }
 
 static bool granted_probe(const struct history_turn *t)
 {
-	return t->outcome == HISTORY_GRANTED && crew_is_probe(t->key);
+	return t->outcome == HISTORY_GRANTED && workload_is_probe(t->key);
 }
 
 static void collect(struct host_probes *hosts, const struct history_turn *turns, size_t n)
@@ -40,24 +40,24 @@ static void collect(struct host_probes *hosts, const struct history_turn *turns,
 		}
 }
 
-/* From when on another blow may be to blame. */
-static uint64_t next_blow(const struct tally *t, unsigned b)
+/* Returns when the next injection began after the end of injection `after`. Later delays may be due to that one. */
+static uint64_t next_injection(const struct tally *t, unsigned after)
 {
-	for (unsigned i = b + 1; i < t->n_blows; i++)
-		if (t->blows[i].begin_ns > t->blows[b].end_ns)
-			return t->blows[i].begin_ns;
+	for (unsigned i = after + 1; i < t->n_injections; i++)
+		if (t->injections[i].begin_ns > t->injections[after].end_ns)
+			return t->injections[i].begin_ns;
 	return NEVER;
 }
 
-/* The longest time between two answers that a blow has part in. */
-static uint64_t longest_wait(const struct host_probes *h, const struct blow *b, uint64_t next)
+/* Returns the longest gap between two grants to a host's probe that overlaps the injection. */
+static uint64_t longest_wait(const struct host_probes *h, const struct injection *inj, uint64_t next)
 {
-	uint64_t last = b->begin_ns, longest = 0;
+	uint64_t last = inj->begin_ns, longest = 0;
 
-	for (size_t i = 0; i < h->n && last < b->end_ns; i++) {
+	for (size_t i = 0; i < h->n && last < inj->end_ns; i++) {
 		uint64_t at = MIN(h->at[i].returned_ns, next);
 
-		if (at <= b->begin_ns)
+		if (at <= inj->begin_ns)
 			continue;
 		longest = MAX(longest, at - last);
 		last = at;
@@ -65,18 +65,18 @@ static uint64_t longest_wait(const struct host_probes *h, const struct blow *b, 
 	return longest;
 }
 
-/* From the loss of the leader until a healthy host had the answer to something that it asked after it. */
-static uint64_t failover(const struct host_probes *hosts, const struct blow *b)
+/* Returns the time from the loss of the leader until a healthy host is granted a request that it made afterwards. */
+static uint64_t failover(const struct host_probes *hosts, const struct injection *inj)
 {
 	uint64_t first = NEVER;
 
 	for (unsigned h = 1; h <= rig->n; h++)
-		for (size_t i = 0; i < hosts[h].n && !(b->sick >> h & 1); i++)
-			if (hosts[h].at[i].called_ns >= b->struck_ns) {
+		for (size_t i = 0; i < hosts[h].n && !(inj->affected >> h & 1); i++)
+			if (hosts[h].at[i].called_ns >= inj->injected_ns) {
 				first = MIN(first, hosts[h].at[i].returned_ns);
 				break;
 			}
-	return first == NEVER ? NEVER : first - b->begin_ns;
+	return first == NEVER ? NEVER : first - inj->begin_ns;
 }
 
 static int rising(const void *a, const void *b)
@@ -102,24 +102,26 @@ static void sort(struct tally_times *times)
 		qsort(times->ns, times->n, sizeof(times->ns[0]), rising);
 }
 
-static void count_blow(struct tally *t, unsigned i, const struct host_probes *hosts, const struct history_turn *turns, size_t n)
+static void count_injection(struct tally *t, unsigned i, const struct host_probes *hosts,
+			    const struct history_turn *turns, size_t n)
 {
-	const struct blow *b = &t->blows[i];
-	struct tally_kind *kind = &t->kinds[kind_of(b)];
-	uint64_t next = next_blow(t, i), took, waited = 0;
+	const struct injection *inj = &t->injections[i];
+	struct tally_kind *kind = &t->kinds[kind_of(inj)];
+	uint64_t next = next_injection(t, i), took, waited = 0;
 
 	kind->times++;
-	kind->dropped += b->dropped;
+	kind->dropped += inj->dropped;
 	for (size_t k = 0; k < n; k++)
-		kind->turns += turns[k].outcome == HISTORY_GRANTED && turns[k].returned_ns >= b->begin_ns && turns[k].returned_ns <= b->end_ns;
+		kind->turns += turns[k].outcome == HISTORY_GRANTED && turns[k].returned_ns >= inj->begin_ns &&
+			       turns[k].returned_ns <= inj->end_ns;
 	for (unsigned h = 1; h <= rig->n; h++)
-		if (!(b->sick >> h & 1))
-			waited = MAX(waited, longest_wait(&hosts[h], b, next));
-	if (!b->quiet || b->topped)
+		if (!(inj->affected >> h & 1))
+			waited = MAX(waited, longest_wait(&hosts[h], inj, next));
+	if (!inj->quiet || inj->overlapped)
 		return;
 	if (waited)
 		note(&kind->waits, waited);
-	took = b->leader ? failover(hosts, b) : NEVER;
+	took = inj->leader ? failover(hosts, inj) : NEVER;
 	if (took == NEVER)
 		return;
 	note(&kind->failovers, took);
@@ -132,8 +134,8 @@ void tally_count(struct tally *t, const struct history_turn *turns, size_t n)
 
 	cr_assert_leq(n_faults, FAULT_KINDS);
 	collect(hosts, turns, n);
-	for (unsigned i = 0; i < t->n_blows; i++)
-		count_blow(t, i, hosts, turns, n);
+	for (unsigned i = 0; i < t->n_injections; i++)
+		count_injection(t, i, hosts, turns, n);
 	for (unsigned k = 0; k < n_faults; k++) {
 		sort(&t->kinds[k].failovers);
 		sort(&t->kinds[k].waits);
@@ -143,34 +145,35 @@ void tally_count(struct tally *t, const struct history_turn *turns, size_t n)
 		free(hosts[h].at);
 }
 
-/* Owned when the host was lost, and not given back by then. */
-static bool lost_with(const struct history_turn *t, const struct blow *b)
+/* Returns whether the turn held its lock on the victim when that host was lost. */
+static bool lost_with(const struct history_turn *t, const struct injection *inj)
 {
-	return t->host == b->victim && t->returned_ns <= b->struck_ns && t->end != HISTORY_RELEASED &&
-	       (!t->released_ns || t->released_ns > b->begin_ns) && (!t->killed_ns || t->killed_ns >= b->begin_ns);
+	return t->host == inj->victim && t->returned_ns <= inj->injected_ns && t->end != HISTORY_RELEASED &&
+	       (!t->released_ns || t->released_ns > inj->begin_ns) && (!t->killed_ns || t->killed_ns >= inj->begin_ns);
 }
 
-/* Who asked later may not have asked at once when the lock was free. */
-static bool waited_for(const struct history_turn *next, const struct blow *b)
+/* Returns whether the turn was already waiting on another host at the fault. A later request would inflate the time. */
+static bool waited_for(const struct history_turn *next, const struct injection *inj)
 {
-	return next->host != b->victim && next->called_ns <= b->struck_ns && next->returned_ns > b->begin_ns;
+	return next->host != inj->victim && next->called_ns <= inj->injected_ns && next->returned_ns > inj->begin_ns;
 }
 
 void tally_count_freed(struct tally *t, const struct history_turn *turns, size_t granted)
 {
-	for (unsigned i = 0; i < t->n_blows; i++) {
-		const struct blow *b = &t->blows[i];
+	for (unsigned i = 0; i < t->n_injections; i++) {
+		const struct injection *inj = &t->injections[i];
 
-		for (size_t k = 0; b->fault->loses_locks && k + 1 < granted; k++)
-			if (turns[k].key == turns[k + 1].key && lost_with(&turns[k], b) && waited_for(&turns[k + 1], b))
-				note(&t->freed, turns[k + 1].returned_ns - b->begin_ns);
+		for (size_t k = 0; inj->fault->loses_locks && k + 1 < granted; k++)
+			if (turns[k].key == turns[k + 1].key && lost_with(&turns[k], inj) &&
+			    waited_for(&turns[k + 1], inj))
+				note(&t->freed, turns[k + 1].returned_ns - inj->begin_ns);
 	}
 	sort(&t->freed);
 }
 
 uint64_t tally_percentile(const struct tally_times *times, unsigned p)
 {
-	unsigned rank = (times->n * p + 99) / 100; /* the nearest one: so many are no longer */
+	unsigned rank = (times->n * p + 99) / 100; /* the nearest-rank method */
 
 	return times->n ? times->ns[MAX(rank, 1u) - 1] : 0;
 }
@@ -195,7 +198,8 @@ void tally_print(const struct tally *t)
 
 		if (!kind->times)
 			continue;
-		fprintf(stderr, "storm:   %-31s %4u times %8zu grants meanwhile", faults[k].name, kind->times, kind->turns);
+		fprintf(stderr, "storm:   %-31s %4u times %8zu grants meanwhile", faults[k].name, kind->times,
+			kind->turns);
 		if (faults[k].needs_netns)
 			fprintf(stderr, "; %llu packets dropped", (unsigned long long)kind->dropped);
 		print_times("healthy hosts waited", &kind->waits);

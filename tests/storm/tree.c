@@ -14,16 +14,16 @@
 #include "lib/process/process_stat.h"
 #include "tests/cluster/rigs/rig.h"
 
-/* What the reaper tells the test. */
+/* The reaper reports on the command to the test through this shared memory. */
 struct tree_report {
 	struct process command;
 	int status;
-	atomic_bool has_begun, has_ended; /* each is set after its field above */
+	atomic_bool has_begun, has_ended; /* these publish `command` and `status` */
 };
 
 /* ---- in the reaper ---- */
 
-/* The children of those that are killed become ours, and are killed in the next round. */
+/* Kills all descendants. The children of a killed process become ours, and are killed in the next round. */
 static void kill_descendants(void)
 {
 	struct process children[64];
@@ -34,7 +34,7 @@ static void kill_descendants(void)
 	} while (wait(NULL) > 0);
 }
 
-/* False: no child is left. */
+/* Reaps all children that have exited. Returns false if no child is left. */
 static bool reap(struct tree_report *report)
 {
 	int status;

@@ -1,29 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * tree: a command and all that it leaves behind. Minders detach themselves, and those of permanent names wait for an
- * agent for ever. So each command runs below a reaper (PR_SET_CHILD_SUBREAPER), which kills all its descendants when it
- * is told to, or when the test ends. Under a started rig; asserts.
- */
+/* tree: runs a command and tracks all its descendants. Guards detach themselves, and those of permanent names wait for
+ * an agent for ever. So each command runs below a reaper (PR_SET_CHILD_SUBREAPER), which kills all its descendants on
+ * request or when the test ends. The rig must be running. */
 #ifndef PAXSHM_TESTS_STORM_TREE_H
 #define PAXSHM_TESTS_STORM_TREE_H
 
 #include "tests/storm/account.h"
 #include "tools/paxcluster/process.h"
 
-/* Zeroed: empty. */
+/* A zeroed tree is empty. */
 struct tree {
 	struct process reaper;
 	struct tree_report *report;
 };
 
-/* `log` and `argv` as for account_exec(). The tree must be empty. */
+/* Starts a command in an empty tree. `log` and `argv` mean the same as in account_exec(). */
 void tree_start(struct tree *t, struct account who, const char *log, const char *const argv[]);
-struct process tree_command(const struct tree *t); /* pid 0: it has ended */
-int tree_wait(const struct tree *t);               /* for the command alone; its status as of waitpid() */
+struct process tree_command(const struct tree *t); /* the pid is 0 once the command has ended */
+int tree_wait(const struct tree *t);               /* waits for the command alone; returns its wait status */
 bool tree_is_empty(struct tree *t);
 bool tree_has(const struct tree *t, pid_t pid);
 void tree_print(const struct tree *t);
-/* SIGKILL to every process; returns when none is left. */
+/* Kills every process of the tree, and returns when none is left. */
 void tree_kill(struct tree *t);
 
 #endif

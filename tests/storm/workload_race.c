@@ -1,20 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * What a racer of the crew does. It never pauses and keeps its handles, so a kill mostly finds it inside the library.
- * Its successor has the same private keys, which therefore change holders by death alone.
- */
+/* The loop of a racer (WORKLOAD_RACE). A racer never pauses and keeps its handles, so a kill mostly finds it inside the
+ * library. Its replacement has the same private keys, which therefore change holders only through a death. */
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 
-#include "tests/storm/crew_inside.h"
+#include "tests/storm/workload_internal.h"
 #include "tests/storm/key.h"
 
 #define PRIVATE_KEYS 2
 #define STAY_NS 5000
-#define SESSION_TURNS 1024 /* on average */
+#define SESSION_TURNS 1024 /* the average number of turns in one session */
 
-static paxshm_lock_handle *handles[CREW_KEYS]; /* of this process's session; made when first used */
+static paxshm_lock_handle *handles[WORKLOAD_KEYS]; /* each is created on first use in the current session */
 
 static void enter_again(struct self *me)
 {
@@ -24,8 +22,9 @@ static void enter_again(struct self *me)
 	if (rc == 0)
 		rc = paxshm_lock_release(me->lock);
 	if (rc || !(again.flags & PAXSHM_REENTERED) || again.token != me->t->token)
-		crew_breaks("worker %u enters key %" PRIu64 " again: %s, token %" PRIu64 " after %" PRIu64 ", flags %u",
-			    me->w, me->t->key, paxshm_strerror(rc), again.token, me->t->token, again.flags);
+		workload_fail("worker %u enters key %" PRIu64 " again: %s, token %" PRIu64 " after %" PRIu64
+			      ", flags %u",
+			      me->w, me->t->key, paxshm_strerror(rc), again.token, me->t->token, again.flags);
 }
 
 static void stay(struct self *me)
@@ -33,7 +32,7 @@ static void stay(struct self *me)
 	if (up_to(me, 63) == 0)
 		enter_again(me);
 	if (up_to(me, 7) == 0)
-		crew_spin_ns(up_to(me, STAY_NS));
+		workload_spin_ns(up_to(me, STAY_NS));
 }
 
 static int take(struct self *me, uint64_t key, void (*inside)(struct self *me))
@@ -43,12 +42,12 @@ static int take(struct self *me, uint64_t key, void (*inside)(struct self *me))
 		int rc = paxshm_lock_ref(me->session, path.text, strlen(path.text), &handles[key]);
 
 		if (rc) {
-			crew_breaks("worker %u: ref: %s", me->w, paxshm_strerror(rc));
+			workload_fail("worker %u: ref: %s", me->w, paxshm_strerror(rc));
 			return rc;
 		}
 	}
 	me->lock = handles[key];
-	return crew_use_lock(me, &(struct errand){ .number = key, .inside = inside });
+	return workload_use_lock(me, &(struct turn_plan){ .number = key, .inside = inside });
 }
 
 static int take_alone(struct self *me, uint64_t key)
@@ -58,13 +57,13 @@ static int take_alone(struct self *me, uint64_t key)
 
 static void take_hot_key_too(struct self *me)
 {
-	crew_nest(me, take_alone, up_to(me, CREW_HOT_KEYS - 1));
+	workload_nest(me, take_alone, up_to(me, WORKLOAD_HOT_KEYS - 1));
 	stay(me);
 }
 
-int crew_race(struct self *me)
+int workload_race(struct self *me)
 {
-	uint64_t private = CREW_HOT_KEYS + me->w * PRIVATE_KEYS + up_to(me, PRIVATE_KEYS - 1);
+	uint64_t private = WORKLOAD_HOT_KEYS + me->w * PRIVATE_KEYS + up_to(me, PRIVATE_KEYS - 1);
 
 	if (up_to(me, SESSION_TURNS - 1) == 0) {
 		memset(handles, 0, sizeof(handles));
@@ -73,6 +72,6 @@ int crew_race(struct self *me)
 	switch (up_to(me, 3)) {
 	case 0: return take_alone(me, private);
 	case 1: return take(me, private, take_hot_key_too);
-	default: return take_alone(me, up_to(me, CREW_HOT_KEYS - 1));
+	default: return take_alone(me, up_to(me, WORKLOAD_HOT_KEYS - 1));
 	}
 }

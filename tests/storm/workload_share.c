@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What workers of the crew do with semaphores, values, conversion and counters. overlap.h and draw.h judge it. */
+/* The workers' use of semaphores, values, conversion and counters. overlap.h and draw.h check the results. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,28 +7,28 @@
 #include <string.h>
 
 #include "shm/token.h"
-#include "tests/storm/crew_inside.h"
+#include "tests/storm/workload_internal.h"
 #include "tests/storm/key.h"
 
 #define STAY_US 6000
-#define LIMIT 3 /* of the first semaphore; that of each further one is greater by 1 */
+#define LIMIT 3 /* the limit of the first semaphore; each further one allows one more holder */
 
 /* ---- calls of a holder ---- */
 
 static void begin_call(const struct self *me)
 {
-	__atomic_store_n(&crew->workers[me->w].calling, true, __ATOMIC_RELEASE);
+	__atomic_store_n(&workload->workers[me->w].calling, true, __ATOMIC_RELEASE);
 }
 
 /* Returns whether the call succeeded and the lock is still held. */
 static bool end_call(struct self *me, const char *call, int rc)
 {
-	__atomic_store_n(&crew->workers[me->w].calling, false, __ATOMIC_RELEASE);
-	bool holds = crew_holds(me);
+	__atomic_store_n(&workload->workers[me->w].calling, false, __ATOMIC_RELEASE);
+	bool holds = workload_holds(me);
 
 	if (rc && rc != -ENETUNREACH && rc != -ENOTCONN && (rc != -ESTALE || holds))
-		crew_breaks("worker %u, token %" PRIu64 " of key %" PRIu64 ": %s: %s", me->w, me->t->token, me->t->key,
-			    call, paxshm_strerror(rc));
+		workload_fail("worker %u, token %" PRIu64 " of key %" PRIu64 ": %s: %s", me->w, me->t->token,
+			      me->t->key, call, paxshm_strerror(rc));
 	return rc == 0 && holds;
 }
 
@@ -76,8 +76,8 @@ static void read_token(struct self *me)
 	if (len < 0)
 		return;
 	if (len && (len != sizeof(value) || memcmp(&value, &whole, sizeof(value)) != 0))
-		crew_breaks("worker %u: key %" PRIu64 " has a value of %d bytes that nobody wrote", me->w, me->t->key,
-			    len);
+		workload_fail("worker %u: key %" PRIu64 " has a value of %d bytes that nobody wrote", me->w, me->t->key,
+			      len);
 	me->t->value = value.token[0];
 	__atomic_store_n(&me->t->has_read, true, __ATOMIC_RELEASE);
 }
@@ -102,34 +102,34 @@ static void write_and_convert(struct self *me)
 	begin_call(me);
 	if (end_call(me, "convert", paxshm_lock_convert(me->lock, PAXSHM_PR, NULL, &grant)) &&
 	    grant.token != me->t->token)
-		crew_breaks("worker %u: a conversion changed token %" PRIu64 " to %" PRIu64, me->w, me->t->token,
-			    grant.token);
+		workload_fail("worker %u: a conversion changed token %" PRIu64 " to %" PRIu64, me->w, me->t->token,
+			      grant.token);
 }
 
-/* Longer than a grant takes, so that the semaphore fills. */
+/* Holds the permit for longer than a grant takes, so that the semaphore fills. */
 static void stay(struct self *me)
 {
 	nap_us(up_to(me, STAY_US));
 }
 
-int crew_use_semaphore(struct self *me)
+int workload_use_semaphore(struct self *me)
 {
 	unsigned n = (unsigned)up_to(me, SEMAPHORES - 1);
-	struct errand errand = { .number = CREW_KEYS + n };
+	struct turn_plan plan = { .number = WORKLOAD_KEYS + n };
 
-	strcpy(errand.key, storm_key(CREW_KEYS + n).text);
+	strcpy(plan.key, storm_key(WORKLOAD_KEYS + n).text);
 	switch (up_to(me, 31)) {
-	case 0: errand.inside = write_token; break;
-	case 1: errand.inside = write_and_convert; break;
+	case 0: plan.inside = write_token; break;
+	case 1: plan.inside = write_and_convert; break;
 	case 2:
-	case 3: errand.shared = true; break;
-	case 4: errand.limit = (uint16_t)(1 + up_to(me, 1)); break;
-	default: errand.limit = (uint16_t)(LIMIT + n);
+	case 3: plan.shared = true; break;
+	case 4: plan.limit = (uint16_t)(1 + up_to(me, 1)); break;
+	default: plan.limit = (uint16_t)(LIMIT + n);
 	}
-	errand.shared = errand.shared || errand.limit;
-	if (errand.shared)
-		errand.inside = up_to(me, 3) ? stay : read_token;
-	return crew_take_turn(me, &errand);
+	plan.shared = plan.shared || plan.limit;
+	if (plan.shared)
+		plan.inside = up_to(me, 3) ? stay : read_token;
+	return workload_take_turn(me, &plan);
 }
 
 /* ---- counters ---- */
@@ -141,14 +141,15 @@ static uint32_t era_or(const struct self *me, uint32_t otherwise)
 	return paxshm_era(me->session, &era) == 0 ? era.era : otherwise;
 }
 
-/* NULL: there is no room. A worker that is killed before end_draw() leaves a draw that never returned. */
+/* Records the start of a draw, or returns NULL if the history is full. If the worker is killed before end_draw(), the
+ * draw counts as one that never returned. */
 static struct draw *begin_draw(struct self *me, uint64_t key)
 {
-	size_t at = __atomic_fetch_add(&crew->drawn, 1, __ATOMIC_RELAXED);
+	size_t at = __atomic_fetch_add(&workload->drawn, 1, __ATOMIC_RELAXED);
 
-	if (at >= crew->room)
+	if (at >= workload->room)
 		return NULL;
-	struct draw *d = &crew->draws[at];
+	struct draw *d = &workload->draws[at];
 
 	*d = (struct draw){
 		.key = key, .by = 1 + (int64_t)up_to(me, 2), .host = me->host, .era_before = era_or(me, 0)
@@ -164,7 +165,7 @@ static void end_draw(const struct self *me, struct draw *d, int rc)
 	__atomic_store_n(&d->returned_ns, now_ns(), __ATOMIC_RELEASE);
 }
 
-static int count(struct self *me, const struct errand *counter)
+static int count(struct self *me, const struct turn_plan *counter)
 {
 	uint64_t deadline_ns = up_to(me, 7) ? 0 : now_ns() + up_to(me, 5 * NS_PER_MS);
 	struct draw *d = begin_draw(me, counter->number);
@@ -176,12 +177,12 @@ static int count(struct self *me, const struct errand *counter)
 	end_draw(me, d, rc);
 	if (rc && rc != -ENODATA && rc != -ENETUNREACH && rc != -ENOTCONN && rc != -ECONNRESET &&
 	    !(rc == -ETIMEDOUT && deadline_ns))
-		crew_breaks("worker %u: count: %s", me->w, paxshm_strerror(rc));
+		workload_fail("worker %u: count: %s", me->w, paxshm_strerror(rc));
 	return rc;
 }
 
-/* Draws by a read and a write under the counter's lock, and creates a counter that is missing. */
-static void count_by_hand(struct self *me)
+/* Increments the counter by a read and a write under its lock, and creates the counter if it is missing. */
+static void count_under_lock(struct self *me)
 {
 	struct draw *d = begin_draw(me, me->t->key);
 	char digits[PAXSHM_VALUE_MAX + 1] = "";
@@ -195,16 +196,16 @@ static void count_by_hand(struct self *me)
 		end_draw(me, d, 0);
 }
 
-int crew_draw(struct self *me)
+int workload_draw(struct self *me)
 {
 	unsigned n = (unsigned)up_to(me, COUNTERS - 1);
-	struct errand counter = { .number = CREW_KEYS + SEMAPHORES + n, .inside = count_by_hand };
+	struct turn_plan counter = { .number = WORKLOAD_KEYS + SEMAPHORES + n, .inside = count_under_lock };
 
-	strcpy(counter.key, storm_key(CREW_KEYS + SEMAPHORES + n).text);
+	strcpy(counter.key, storm_key(WORKLOAD_KEYS + SEMAPHORES + n).text);
 	int rc = count(me, &counter);
 
-	__atomic_fetch_add(&crew->workers[me->w].granted, rc == 0, __ATOMIC_RELAXED);
+	__atomic_fetch_add(&workload->workers[me->w].granted, rc == 0, __ATOMIC_RELAXED);
 	if (rc == -ENODATA || (rc == 0 && up_to(me, 63) == 0))
-		return crew_take_turn(me, &counter);
+		return workload_take_turn(me, &counter);
 	return rc;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tests/storm/course.h"
+#include "tests/storm/scenario.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +12,7 @@
 #include "lib/base/base.h"
 #include "shm/space.h"
 #include "tests/storm/by_rdma.h"
-#include "tests/storm/crew.h"
+#include "tests/storm/workload.h"
 #include "tests/storm/fault.h"
 #include "tests/storm/history.h"
 #include "tests/storm/hostile.h"
@@ -20,16 +20,16 @@
 #include "tests/storm/permanent.h"
 #include "tests/storm/tally.h"
 
-/* Whether locks come free by the end of a host's lease. Without that, a host that is gone keeps its locks until it is back. */
+/* These storms let host leases expire, so a lock can become free although its holder has not released it. */
 #define LEASES true
 
 #define SECONDS 20u
 #define HOST_LEASE_MS 1000u
-#define ROOM ((size_t)4 << 20) /* turns; taken as they are used */
-#define RATE 200u              /* operations a second: slower, and the run says nothing */
-#define EACH_AFTERWARDS 5      /* grants to every program once all is made good */
-#define ROUNDS 20              /* to make up for kinds that never came off */
-#define BRIEF_SLOWNESS 20u     /* of the programs in a brief storm, which is to cost little processor time */
+#define ROOM ((size_t)4 << 20) /* the capacity of the history; pages are allocated on use */
+#define RATE 200u              /* operations a second below which a run is inconclusive */
+#define EACH_AFTERWARDS 5      /* grants that every worker must get after the last fault */
+#define ROUNDS 20              /* extra rounds for kinds of fault that were not injected yet */
+#define BRIEF_SLOWNESS 20u     /* a brief storm slows its workers to save processor time */
 #define WATCHDOG_S 400u
 #define SPACES_SETTINGS \
 	"locks = 1024\nspaces = 4\ndefault_space = user\nspace \"user\" { locks = 1024  sessions = 64 }\n"
@@ -38,94 +38,94 @@ static struct storm storm;
 static struct tally tally;
 static bool is_brief;
 
-uint64_t course_setting(const char *variable, uint64_t otherwise)
+uint64_t scenario_setting(const char *variable, uint64_t otherwise)
 {
 	const char *value = getenv(variable);
 
 	return value && *value ? strtoull(value, NULL, 0) : otherwise;
 }
 
-uint64_t course_seed(const char *variable)
+uint64_t scenario_seed(const char *variable)
 {
 	uint32_t random = 0;
 
 	cr_assert_eq(getrandom(&random, sizeof(random), 0), sizeof(random));
-	return course_setting(variable, random);
+	return scenario_setting(variable, random);
 }
 
-/* ---- the course of a storm ---- */
+/* ---- injecting faults ---- */
 
-static void expect_whole(void)
+static void expect_no_violation(void)
 {
-	if (named_broken())
+	if (named_violation())
 		permanent_explain();
-	crew_expect_whole();
-	cr_assert_null(named_broken(), "%s", named_broken());
+	workload_expect_no_violation();
+	cr_assert_null(named_violation(), "%s", named_violation());
 }
 
-static void keep(const struct blow *b)
+static void keep(const struct injection *inj)
 {
-	cr_assert_lt(tally.n_blows, TALLY_BLOWS);
-	tally.blows[tally.n_blows++] = *b;
-	permanent_harm(b->spares_all ? 0 : b->sick);
-	named_tend();
-	permanent_tend();
-	hostile_tend();
-	expect_whole();
+	cr_assert_lt(tally.n_injections, TALLY_INJECTIONS);
+	tally.injections[tally.n_injections++] = *inj;
+	permanent_note_fault(inj->spares_all ? 0 : inj->affected);
+	named_restart_exited();
+	permanent_restart_starters();
+	hostile_update_targets();
+	expect_no_violation();
 }
 
-static const struct fault *some_light_fault(struct storm *s)
+static const struct fault *some_minor_fault(struct storm *s)
 {
 	const struct fault *f;
 
 	do
 		f = &faults[fault_up_to(s, n_faults - 1)];
-	while (!f->light || !fault_possible(s, f));
+	while (!f->can_overlap || !fault_possible(s, f));
 	return f;
 }
 
-/* Every third time one comes on top of another. */
-static void on_top(struct storm *s, struct blow *below)
+/* With a chance of one in three, injects a second fault while the fault `below` lasts. */
+static void maybe_overlap(struct storm *s, struct injection *below)
 {
-	const struct fault *f = some_light_fault(s);
-	struct blow b;
+	const struct fault *f = some_minor_fault(s);
+	struct injection inj;
 
-	if (fault_up_to(s, 2) || f == below->fault || !fault_strike(s, f, &b, NULL))
+	if (fault_up_to(s, 2) || f == below->fault || !fault_inject(s, f, &inj, NULL))
 		return;
-	below->topped = true;
-	b.sick |= below->sick;
-	b.quiet = below->quiet;
-	b.topped = true;
-	keep(&b);
+	below->overlapped = true;
+	inj.affected |= below->affected;
+	inj.quiet = below->quiet;
+	inj.overlapped = true;
+	keep(&inj);
 }
 
-/* Programs die more often than machines: between two blows there are others. */
+/* Injects up to two minor faults between two major ones, because programs die more often than machines. */
 static void in_between(struct storm *s)
 {
-	struct blow b;
+	struct injection inj;
 
 	storm.leader = 0;
 	for (uint64_t n = is_brief ? 0 : fault_up_to(s, 2); n; n--)
-		if (fault_strike(s, some_light_fault(s), &b, NULL))
-			keep(&b);
+		if (fault_inject(s, some_minor_fault(s), &inj, NULL))
+			keep(&inj);
 }
 
-/* Mostly from quiet: all hosts are served, and it is known who leads. */
-static void between_blows(void)
+/* Waits until all hosts are served and the leader is known. One time in four, a full storm skips this wait. */
+static void between_injections(void)
 {
 	storm.leader = 0;
 	if (!is_brief && fault_up_to(&storm, 3) == 0)
 		return;
 	rig_settle(0);
 	by_rdma_restore();
-	crew_mark();
-	RIG_WAIT(crew_broken() || crew_full() || crew_probes_did(2), "every host is served again");
-	permanent_calm();
+	workload_mark();
+	RIG_WAIT(workload_violation() || workload_full() || workload_probes_did(2), "every host is served again");
+	permanent_verify();
 	storm.leader = rig_leader();
 	usleep((useconds_t)fault_up_to(&storm, 200) * 1000);
 }
 
-/* To happen in this storm. */
+/* Returns whether this storm must inject this kind of fault. */
 static bool wanted(unsigned kind)
 {
 	const char *only = getenv("STORM_ONLY");
@@ -137,23 +137,23 @@ static bool wanted(unsigned kind)
 
 static bool seen(unsigned kind)
 {
-	for (unsigned i = 0; i < tally.n_blows; i++)
-		if (tally.blows[i].fault == &faults[kind])
-			return by_rdma_met(&faults[kind]);
+	for (unsigned i = 0; i < tally.n_injections; i++)
+		if (tally.injections[i].fault == &faults[kind])
+			return by_rdma_was_hit(&faults[kind]);
 	return false;
 }
 
-/* There is room for more turns, and for the blows of a round. */
+/* Returns whether there is space to record more turns, and the injections of one more round. */
 static bool room_left(void)
 {
-	return !crew_full() && tally.n_blows + 8 * FAULT_GROUP < TALLY_BLOWS;
+	return !workload_full() && tally.n_injections + 8 * FAULT_GROUP < TALLY_INJECTIONS;
 }
 
-/* All kinds once, in random order, but for those that did not come off; or those alone that never happened so far. */
+/* Tries each wanted kind of fault once, in random order. With `only_new`, it skips the kinds that have happened. */
 static void one_round(uint64_t until_ns, bool only_new)
 {
 	unsigned order[FAULT_KINDS], n = 0;
-	struct blow b;
+	struct injection inj;
 
 	for (unsigned i = 0; i < n_faults; i++)
 		if (wanted(i) && !(only_new && seen(i)))
@@ -162,17 +162,17 @@ static void one_round(uint64_t until_ns, bool only_new)
 		unsigned at = (unsigned)fault_up_to(&storm, n - 1), kind = order[at];
 
 		order[at] = order[n - 1];
-		between_blows();
-		by_rdma_before_blow();
-		if (fault_strike(&storm, &faults[kind], &b, on_top)) {
-			by_rdma_after_blow(&b);
-			keep(&b);
+		between_injections();
+		by_rdma_before_injection();
+		if (fault_inject(&storm, &faults[kind], &inj, maybe_overlap)) {
+			by_rdma_after_injection(&inj);
+			keep(&inj);
 		}
 		in_between(&storm);
 	}
 }
 
-/* The name of one that never happened, or NULL. */
+/* Returns the name of a wanted kind of fault that was never injected, or NULL. */
 static const char *kind_missing(void)
 {
 	for (unsigned i = 0; i < n_faults; i++)
@@ -183,25 +183,26 @@ static const char *kind_missing(void)
 
 static bool names_go_on(void)
 {
-	named_tend();
-	return named_broken() || named_each_did(EACH_AFTERWARDS);
+	named_restart_exited();
+	return named_violation() || named_each_did(EACH_AFTERWARDS);
 }
 
-/* When a majority is healthy and connected, every operation finishes. */
+/* Checks liveness after the last fault: every worker and caller makes progress, and then ends cleanly. */
 static void expect_all_to_finish(void)
 {
 	hostile_end();
 	rig_settle(0);
 	named_mark();
-	crew_mark();
-	RIG_WAIT(crew_broken() || crew_full() || crew_each_did(EACH_AFTERWARDS), "every program goes on");
-	RIG_WAIT(names_go_on(), "whoever looks for a name has answers");
-	expect_whole();
-	permanent_calm();
+	workload_mark();
+	RIG_WAIT(workload_violation() || workload_full() || workload_each_did(EACH_AFTERWARDS),
+		 "every program goes on");
+	RIG_WAIT(names_go_on(), "every caller gets answers");
+	expect_no_violation();
+	permanent_verify();
 	permanent_end();
 	named_end();
-	crew_end();
-	expect_whole();
+	workload_end();
+	expect_no_violation();
 }
 
 static bool is_empty(unsigned n)
@@ -216,10 +217,10 @@ static bool is_empty(unsigned n)
 	return rc == 0;
 }
 
-void course_expect_no_orphans(void)
+void scenario_expect_no_orphans(void)
 {
 	for (unsigned n = 1; n <= rig->n; n++) {
-		RIG_WAIT(is_empty(n), "host %u: a lock is owned, and nobody is there", n);
+		RIG_WAIT(is_empty(n), "host %u: a lock is held after all programs have ended", n);
 		RIG_WAIT(rig_status(n).sessions == 1, "host %u: a session is left", n);
 	}
 }
@@ -251,7 +252,7 @@ static void save_times(void)
 	fclose(file);
 }
 
-struct history_verdict course_judge_history(struct history_turn *turns, size_t n, bool leases)
+struct history_verdict scenario_judge_history(struct history_turn *turns, size_t n, bool leases)
 {
 	struct history_verdict v = history_judge(turns, n, leases);
 	char words[1024];
@@ -276,7 +277,7 @@ static struct overlap_verdict judge_overlaps(struct history_turn *turns, size_t 
 static struct draw_verdict judge_draws(void)
 {
 	size_t n;
-	struct draw *draws = crew_draws(&n);
+	struct draw *draws = workload_draws(&n);
 	struct draw_verdict v = draw_judge(draws, n);
 
 	fprintf(stderr, "storm: %zu numbers drawn in %u eras; %zu draws found no counter, %zu failed otherwise\n",
@@ -288,13 +289,13 @@ static struct draw_verdict judge_draws(void)
 
 static bool had_power_cut(void)
 {
-	for (unsigned i = 0; i < tally.n_blows; i++)
-		if (tally.blows[i].dark)
+	for (unsigned i = 0; i < tally.n_injections; i++)
+		if (tally.injections[i].powered_off)
 			return true;
 	return false;
 }
 
-/* The programs take their locks in order. */
+/* Workers take nested locks in the order of the keys, so any deadlock that an agent reports is a false one. */
 static void expect_no_deadlock(void)
 {
 	for (unsigned n = 1; n <= rig->n; n++)
@@ -304,12 +305,12 @@ static void expect_no_deadlock(void)
 static void judge(uint64_t took_ns)
 {
 	size_t n;
-	struct history_turn *turns = crew_history(&n);
+	struct history_turn *turns = workload_history(&n);
 
 	tally_count(&tally, turns, n);
 	struct overlap_verdict overlaps = judge_overlaps(turns, n);
 	struct draw_verdict draws = judge_draws();
-	struct history_verdict v = course_judge_history(turns, n, LEASES);
+	struct history_verdict v = scenario_judge_history(turns, n, LEASES);
 	tally_count_freed(&tally, turns, v.granted);
 	tally_print(&tally);
 	save_times();
@@ -321,31 +322,31 @@ static void judge(uint64_t took_ns)
 		"owners "
 		"killed, %zu locks lost, %llu suspended, %llu of them resumed\n",
 		v.operations, rate, v.granted, v.refused, v.unknown, v.killed_owners, v.lost,
-		(unsigned long long)crew_suspensions(0), (unsigned long long)crew_resumptions());
+		(unsigned long long)workload_suspensions(0), (unsigned long long)workload_resumptions());
 	bool sound = v.sound && !overlaps.fault && !draws.fault;
 
 	fprintf(stderr, "storm: the history is %s\n", sound ? "sound" : "NOT SOUND");
 	cr_assert(sound);
 	expect_no_deadlock();
-	cr_assert_geq(rate, is_brief ? RATE / BRIEF_SLOWNESS : RATE, "void: too few operations");
+	cr_assert_geq(rate, is_brief ? RATE / BRIEF_SLOWNESS : RATE, "inconclusive: too few operations");
 	if (is_brief)
 		return;
-	cr_assert_gt(v.killed_owners, 0, "void: no owner was killed");
-	cr_assert_gt(overlaps.filled, 0, "void: no semaphore was ever full");
-	cr_assert(overlaps.conversions && overlaps.values, "void: no lock was converted, or no value read");
-	cr_assert_gt(draws.eras, had_power_cut(), "void: no numbers were drawn, or none after a power cut");
+	cr_assert_gt(v.killed_owners, 0, "inconclusive: no owner was killed");
+	cr_assert_gt(overlaps.filled, 0, "inconclusive: no semaphore was ever full");
+	cr_assert(overlaps.conversions && overlaps.values, "inconclusive: no lock was converted, or no value read");
+	cr_assert_gt(draws.eras, had_power_cut(), "inconclusive: no numbers were drawn, or none after a power cut");
 	named_expect_effect();
 }
 
 static void explain(void)
 {
-	crew_explain();
+	workload_explain();
 	named_explain();
 	permanent_explain();
 	hostile_explain();
 }
 
-/* By the log of whichever host led. */
+/* Returns whether any leader has logged the choice of a relay. */
 static bool relay_has_served(void)
 {
 	for (unsigned n = 1; n <= rig->n; n++)
@@ -354,22 +355,22 @@ static bool relay_has_served(void)
 	return false;
 }
 
-static void start_hosts(const struct course *c, uint64_t seed)
+static void start_hosts(const struct scenario *c, uint64_t seed)
 {
 	static char settings[512];
 	const char *no_netns = rig_why_no_netns(), *rdma = getenv("STORM_RDMA");
 	char said[512] = "";
 
-	/* With one processor, a real-time agent that starts would keep the kernel's RDMA device from working, for all
-	 * hosts. */
+	/* The RDMA storm has one processor. There a starting agent with real-time priority would starve the kernel's
+	 * RDMA device, which all hosts share. */
 	snprintf(settings, sizeof(settings), "host_lease_ms = %u\nrelay_group = %u\n%s%s", HOST_LEASE_MS,
-		 COURSE_RELAY_GROUP, rdma ? "priority = normal\n" : "", c->user.uid ? SPACES_SETTINGS : "");
+		 SCENARIO_RELAY_GROUP, rdma ? "priority = normal\n" : "", c->user.uid ? SPACES_SETTINGS : "");
 	rig_start(&(struct rig_plan){
 		.voters = c->voters, .observers = c->observers, .netns = !no_netns, .settings = settings });
 	by_rdma_begin(rdma);
 	if (!no_netns && !cut_possible(said, sizeof(said)))
 		no_netns = said;
-	cr_assert(!rdma || !no_netns, "void: RDMA cannot be cut: %s", no_netns);
+	cr_assert(!rdma || !no_netns, "inconclusive: RDMA cannot be cut: %s", no_netns);
 	storm = (struct storm){ .random = seed,
 				.netns = !no_netns,
 				.leases = LEASES,
@@ -379,7 +380,7 @@ static void start_hosts(const struct course *c, uint64_t seed)
 				.voting = ((1u << c->voters) - 1) << 1 };
 	fprintf(stderr, "storm: %u voters, %u observers%s%s, seed %llu; %s%s\n", c->voters, c->observers,
 		storm.starters ? ", starters" : "", storm.spaces ? ", spaces" : "", (unsigned long long)seed,
-		no_netns ? "links are not cut, only processes struck: " : "in network namespaces",
+		no_netns ? "links are not cut, only processes are hit: " : "in network namespaces",
 		no_netns ? no_netns : "");
 }
 
@@ -392,50 +393,50 @@ static void enter_space(struct account user)
 	rig_enter_space(space);
 }
 
-static void start_programs(const struct course *c, uint64_t seed)
+static void start_programs(const struct scenario *c, uint64_t seed)
 {
 	unsigned slowness = is_brief ? BRIEF_SLOWNESS : 1;
 
 	if (storm.spaces)
 		enter_space(c->user);
-	crew_begin(ROOM, LEASES, seed, c->user);
-	crew_slow_down(slowness);
+	workload_begin(ROOM, LEASES, seed, c->user);
+	workload_slow_down(slowness);
 	named_begin(seed, c->user, c->starters, slowness);
 	if (c->starters)
 		permanent_begin(seed);
 	rig->explain = explain;
 	for (unsigned n = 1; n <= rig->n; n++) {
-		crew_hire(n, CREW_PROBE);
-		crew_hire(n, CREW_HOT);
+		workload_add(n, WORKLOAD_PROBE);
+		workload_add(n, WORKLOAD_HOT);
 		if (is_brief)
 			continue;
-		crew_hire(n, CREW_COLD);
-		crew_hire(n, CREW_HOT);
-		for (unsigned i = 0; i < 2; i++) { /* so that one agent has several permits, and draws that overlap */
-			crew_hire(n, CREW_PERMIT);
-			crew_hire(n, CREW_COUNT);
+		workload_add(n, WORKLOAD_COLD);
+		workload_add(n, WORKLOAD_HOT);
+		for (unsigned i = 0; i < 2; i++) { /* two each, so that one agent sees concurrent requests */
+			workload_add(n, WORKLOAD_PERMIT);
+			workload_add(n, WORKLOAD_COUNT);
 		}
 	}
-	RIG_WAIT(crew_broken() || crew_each_did(EACH_AFTERWARDS), "every program begins");
-	permanent_calm();
+	RIG_WAIT(workload_violation() || workload_each_did(EACH_AFTERWARDS), "every program begins");
+	permanent_verify();
 	if (storm.spaces)
 		hostile_begin(c->hostile, seed);
 }
 
-bool course_is_brief(void)
+bool scenario_is_brief(void)
 {
-	return course_setting("STORM_BRIEF", 0);
+	return scenario_setting("STORM_BRIEF", 0);
 }
 
-void course_run(const struct course *course)
+void scenario_run(const struct scenario *scenario)
 {
-	is_brief = (course->starters || course->user.uid) && course_is_brief();
-	uint64_t seed = course_seed("STORM_SEED");
-	uint64_t seconds = is_brief ? 0 : course_setting("STORM_SECONDS", SECONDS);
+	is_brief = (scenario->starters || scenario->user.uid) && scenario_is_brief();
+	uint64_t seed = scenario_seed("STORM_SEED");
+	uint64_t seconds = is_brief ? 0 : scenario_setting("STORM_SECONDS", SECONDS);
 
 	alarm((unsigned)seconds + WATCHDOG_S);
-	start_hosts(course, seed);
-	start_programs(course, seed);
+	start_hosts(scenario, seed);
+	start_programs(scenario, seed);
 	uint64_t begin = fault_now_ns();
 
 	while (room_left() && fault_now_ns() < begin + seconds * NS_PER_S)
@@ -445,11 +446,11 @@ void course_run(const struct course *course)
 	expect_all_to_finish();
 	uint64_t took = fault_now_ns() - begin;
 
-	course_expect_no_orphans();
+	scenario_expect_no_orphans();
 	by_rdma_judge();
 	judge(took);
-	cr_assert_null(kind_missing(), "void: never happened: %s", kind_missing());
-	cr_assert(course->observers <= COURSE_RELAY_GROUP || relay_has_served(),
-		  "void: no host was fed through a relay");
+	cr_assert_null(kind_missing(), "inconclusive: never happened: %s", kind_missing());
+	cr_assert(scenario->observers <= SCENARIO_RELAY_GROUP || relay_has_served(),
+		  "inconclusive: no host was fed through a relay");
 	rig_end();
 }
