@@ -60,7 +60,7 @@ static struct frame *queue[65536];
 static unsigned queue_first, queue_end;
 static uint64_t now_ns = NS_PER_S;
 /* The claims of each host, and the size of a part of a snapshot (0: the default). */
-static uint32_t n_claims __attribute__((unused)) = 64, n_bite __attribute__((unused));
+static uint32_t n_claims __attribute__((unused)) = 64, n_snapshot_part __attribute__((unused));
 static const char *listen_for __attribute__((unused));
 static unsigned n_voters __attribute__((unused));       /* hosts with higher ids are observers; 0: all vote */
 static uint64_t clock_gap_ns __attribute__((unused));   /* offset of the wall clock; no lease depends on it */
@@ -295,7 +295,7 @@ static inline void make_cluster(unsigned n, uint32_t rows)
 		h->config.keep_ns = keep_ns;
 		h->config.range = n_range;
 		h->config.ask_ns = NS_PER_S;
-		h->config.snapshot_part = n_bite;
+		h->config.snapshot_part = n_snapshot_part;
 		h->config.relay_group = n_relay_group;
 		h->config.seed = 7 + i;
 		h->config.nonce = 100 + i;
@@ -432,7 +432,7 @@ static inline void request(struct host *h, uint32_t slot, struct ring_request r)
 	arena_announce(h->memory.arena, h->memory.tables, slot);
 }
 
-static inline struct ring_request wish(uint32_t op, uint32_t call, const char *key, uint32_t flags)
+static inline struct ring_request make_request(uint32_t op, uint32_t call, const char *key, uint32_t flags)
 {
 	struct ring_request r = { .op = op, .call = call, .flags = flags, .mode = 5, .key_len = (uint8_t)strlen(key) };
 
@@ -443,7 +443,7 @@ static inline struct ring_request wish(uint32_t op, uint32_t call, const char *k
 /* Posts an empty message to a lock's holder, as the library does. Returns the mailbox entry that gets the outcome. */
 static inline const struct message_place *post_to_holder(struct host *h, uint32_t slot, const char *key)
 {
-	struct ring_request r = wish(REQUEST_MESSAGE, CALL_NONE, key, 0);
+	struct ring_request r = make_request(REQUEST_MESSAGE, CALL_NONE, key, 0);
 	struct mailbox *box = mailbox_behind(h->rings[slot], MESSAGE_SEGMENT);
 	static uint64_t number;
 	struct message_request m = { .to = MESSAGE_TO_HOLDER, .call = message_call(h->config.self, slot, 0, ++number) };
@@ -466,7 +466,7 @@ static inline struct ring_completion acquire(struct host *h, uint32_t slot, cons
 {
 	struct ring_completion c = { .result = 1 };
 
-	request(h, slot, wish(REQUEST_ACQUIRE, 0, key, 0));
+	request(h, slot, make_request(REQUEST_ACQUIRE, 0, key, 0));
 	settle();
 	cr_assert(answered(h, slot, &c), "no grant");
 	cr_assert_eq(c.result, 0);

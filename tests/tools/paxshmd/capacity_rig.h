@@ -60,7 +60,7 @@ static inline struct ring_completion await_answer(struct host *h, uint32_t slot)
 
 static inline struct ring_completion await_lock(struct host *h, uint32_t slot, struct path key)
 {
-	request(h, slot, wish(REQUEST_ACQUIRE, 0, key.text, 0));
+	request(h, slot, make_request(REQUEST_ACQUIRE, 0, key.text, 0));
 	struct ring_completion c = await_answer(h, slot);
 
 	cr_assert_eq(c.result, 0, "%s: %d", key.text, c.result);
@@ -94,7 +94,7 @@ static inline int write_value(struct host *h, struct path key, const char *text)
 {
 	uint32_t slot = open_session(h, 99);
 	struct ring_completion held = await_lock(h, slot, key), c;
-	struct ring_request r = wish(REQUEST_SET_VALUE, 0, key.text, 0);
+	struct ring_request r = make_request(REQUEST_SET_VALUE, 0, key.text, 0);
 
 	r.mode = 0;
 	r.gate_count = held.count;

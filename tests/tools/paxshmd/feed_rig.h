@@ -150,7 +150,7 @@ static inline void move_leader(void)
 
 static inline void ask(uint16_t host, uint32_t op, const char *key, uint32_t flags)
 {
-	request(&hosts[host], sessions[host], wish(op, 0, key, flags));
+	request(&hosts[host], sessions[host], make_request(op, 0, key, flags));
 	finish_round();
 }
 

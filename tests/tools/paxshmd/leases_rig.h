@@ -49,7 +49,7 @@ static inline void thaw(uint16_t host)
 
 static inline void want(uint16_t host, uint32_t slot, const char *key)
 {
-	request(&hosts[host], slot, wish(REQUEST_ACQUIRE, 1, key, 0));
+	request(&hosts[host], slot, make_request(REQUEST_ACQUIRE, 1, key, 0));
 	settle();
 }
 

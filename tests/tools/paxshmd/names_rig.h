@@ -17,7 +17,7 @@ static inline struct names *names_of(uint16_t host)
 
 static inline void want_name(uint16_t host, uint32_t slot, uint32_t call, uint32_t flags)
 {
-	request(&hosts[host], slot, wish(REQUEST_ACQUIRE, call, NAME_KEY, flags | REQUEST_NAME));
+	request(&hosts[host], slot, make_request(REQUEST_ACQUIRE, call, NAME_KEY, flags | REQUEST_NAME));
 	settle();
 }
 
@@ -69,7 +69,7 @@ static inline struct ring_completion say_address(uint16_t host, uint32_t slot, s
 {
 	struct ring_completion c = { .result = 1 };
 
-	request_with(host, slot, wish(REQUEST_REPORT, 100, NAME_KEY, 0), report, address);
+	request_with(host, slot, make_request(REQUEST_REPORT, 100, NAME_KEY, 0), report, address);
 	settle();
 	cr_assert(answered(&hosts[host], slot, &c), "the report is not answered");
 	cr_assert_eq(c.call, 100);

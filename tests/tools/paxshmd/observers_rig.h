@@ -33,7 +33,7 @@ static inline void hop(void)
 
 static inline void asks(struct contender *c)
 {
-	request(c->host, c->session, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(c->host, c->session, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 }
 
 static inline void releases(struct contender *c)

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The agent's step: leaders that change, agents that die at every change they make, memory that is lost. */
+/* Tests the agent's step function under changes of leader, crashes at every change of state, and lost memory. */
 #define HOSTS 4
 #include "tests/tools/paxshmd/agent_rig.h"
 
-Test(agent, trap_2_a_lost_answer_through_another_leader_grants_once)
+Test(agent, a_lost_answer_through_another_leader_grants_once)
 {
 	ready(3, 64);
 	uint16_t old = leader(), asker = old == 1 ? 2 : 1;
 	uint32_t s = open_session(&hosts[asker], 5);
 	struct ring_completion c, twice;
 
-	/* The leader proposes, and is gone before anybody hears of it. */
-	request(&hosts[asker], s, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	/* The leader proposes the command, and dies before any other host receives the proposal. */
+	request(&hosts[asker], s, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	step(&hosts[asker], (struct agent_event){ .kind = AGENT_TURN });
 	deliver_all();
 	step(&hosts[old], (struct agent_event){ .kind = AGENT_TURN });
@@ -41,7 +41,7 @@ static void die_here(void *context)
 		longjmp(death, 1);
 }
 
-/* Runs `steps` turns of host h with death at the n-th change; false: there were fewer changes. */
+/* Runs one turn, and kills and restarts the agent at its nth change of state. Returns false if it made fewer. */
 static bool turn_with_death(struct host *h, int n)
 {
 	struct undo *u = agent_undo(h->agent);
@@ -59,7 +59,7 @@ static bool turn_with_death(struct host *h, int n)
 	return true;
 }
 
-Test(agent, trap_9_death_at_every_change_loses_no_grant_and_no_release, .timeout = 60)
+Test(agent, death_at_every_change_loses_no_grant_and_no_release, .timeout = 60)
 {
 	ready(1, 64);
 	struct host *h = &hosts[1];
@@ -70,8 +70,8 @@ Test(agent, trap_9_death_at_every_change_loses_no_grant_and_no_release, .timeout
 		struct ring_completion c, d, none;
 		bool died;
 
-		request(h, a, wish(REQUEST_ACQUIRE, 0, "k", 0));
-		request(h, b, wish(REQUEST_ACQUIRE, 1, "k", 0));
+		request(h, a, make_request(REQUEST_ACQUIRE, 0, "k", 0));
+		request(h, b, make_request(REQUEST_ACQUIRE, 1, "k", 0));
 		died = turn_with_death(h, n);
 		pass(500);
 		cr_assert(answered(h, a, &c), "death at change %d: the first waiter is answered", n);
@@ -95,7 +95,7 @@ Test(agent, trap_9_death_at_every_change_loses_no_grant_and_no_release, .timeout
 	}
 }
 
-/* ---- what a program sees when it is told ---- */
+/* ---- what a program sees when it gets an answer ---- */
 
 static uint64_t applied_before;
 static bool told, told_too_early;
@@ -118,23 +118,23 @@ Test(agent, a_grant_is_told_when_the_tables_show_the_slot_it_stands_in)
 	struct undo *u = agent_undo(h->agent);
 
 	cr_assert_eq(a, 1);
-	/* both in one slot, so that something is left to save behind the first grant */
-	request(h, a, wish(REQUEST_ACQUIRE, 0, "k", 0));
-	request(h, b, wish(REQUEST_ACQUIRE, 0, "l", 0));
+	/* Both requests share one slot, so that the transaction continues after the first grant. */
+	request(h, a, make_request(REQUEST_ACQUIRE, 0, "k", 0));
+	request(h, b, make_request(REQUEST_ACQUIRE, 0, "l", 0));
 	applied_before = h->memory.tables->agreed.applied;
 	u->probe = look_whether_told;
 	u->probe_context = h;
 	settle();
 	u->probe = NULL;
 	cr_assert_eq(h->memory.tables->agreed.applied, applied_before + 1);
-	request(h, b, wish(REQUEST_ACQUIRE, 1, "m", 0)); /* a change after which the probe surely looks */
+	request(h, b, make_request(REQUEST_ACQUIRE, 1, "m", 0)); /* makes the probe run at least once more */
 	u->probe = look_whether_told;
 	settle();
 	cr_assert(told);
 	cr_assert(!told_too_early);
 }
 
-Test(agent, trap_32_a_restarted_agent_takes_a_new_ballot_and_new_numbers)
+Test(agent, a_restarted_agent_takes_a_new_ballot_and_new_numbers)
 {
 	ready(3, 64);
 	struct host *h = &hosts[leader()];
@@ -173,7 +173,7 @@ Test(agent, a_host_that_lost_its_memory_registers_anew_and_frees_what_it_held)
 	start_agent(h);
 	link_all(h);
 	cr_assert_eq(h->memory.tables->role, HOST_OBSERVER, "it does not vote");
-	request(&hosts[1], t, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(&hosts[1], t, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	pass(1500);
 	cr_assert_gt(h->memory.tables->incarnation, incarnation);
 	cr_assert(answered(&hosts[1], t, &c));
@@ -203,9 +203,9 @@ Test(agent, a_voter_founded_anew_beside_a_living_cluster_has_no_vote_there)
 	cr_assert_eq(refused_by_first(&hello), 0, "who has lost its memory may learn");
 }
 
-/* ---- settings that all must share ---- */
+/* ---- settings that all hosts must share ---- */
 
-Test(agent, trap_38_hosts_with_other_leases_are_told_apart_and_so_is_their_own_memory)
+Test(agent, hosts_with_other_leases_are_told_apart_and_so_is_their_own_memory)
 {
 	ready(1, 64);
 	struct host *h = &hosts[1];
@@ -232,8 +232,8 @@ Test(agent, trap_38_hosts_with_other_leases_are_told_apart_and_so_is_their_own_m
 	}
 }
 
-/* Hosts are updated one after the other: a new one says of the default settings what the first build said that others
- * may still run. */
+/* During a rolling upgrade, old and new builds must compute the same hash of the default settings, or they cannot
+ * link. */
 Test(agent, hosts_of_an_earlier_build_with_the_same_settings_are_linked_with)
 {
 	host_lease_ns = 10 * NS_PER_S;
@@ -249,7 +249,7 @@ static bool is_its_learn(const struct frame *f)
 	       f->bytes[WIRE_HEADER] == PAXOS_LEARN;
 }
 
-/* The leader, or the voter behind it, whichever comes first: nothing depends on one of them. */
+/* An observer learns its grant from the leader or from the next voter, so either one's message may be lost. */
 Test(agent, an_observer_hears_of_its_grant_from_two_voters)
 {
 	uint32_t s;

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* jobs: an agent answers a question about a job, and ignores malformed questions and answers. */
+/* Tests that an agent answers a query about a process's batch job, and ignores malformed queries and answers. */
 #include "tests/tools/paxshmd/agent_rig.h"
 #include "tools/paxshmd/agent/internal.h"
 
 #define PID 41u
-#define NUMBER 7u /* of the question */
+#define NUMBER 7u /* the query's number */
 
 static unsigned char body[256];
 
@@ -43,7 +43,7 @@ static size_t make_answer(uint8_t error)
 	return w.len;
 }
 
-/* Gives host 2 so many bytes of `body`, and returns how many frames it sends in reply. */
+/* Delivers the first `len` bytes of `body` to host 2. Returns how many frames it sends in reply. */
 static unsigned give(size_t len)
 {
 	give_frame(&hosts[2], 1, body, len);
@@ -53,7 +53,7 @@ static unsigned give(size_t len)
 	return sent;
 }
 
-/* Makes a host wait for the answer to the question that the frames of this suite name. */
+/* Gives the host a pending query with the number that this suite's frames use. Returns where its answer will be. */
 static const struct job_answer *await_answer(uint16_t host)
 {
 	struct job_query *query = hosts[host].agent->jobs.queries;
@@ -109,7 +109,7 @@ Test(jobs, only_a_well_formed_answer_is_kept)
 	}
 }
 
-/* As one turn of paxshm_job() on host 1. */
+/* Sends one request as paxshm_job() does on host 1, and returns its result. */
 static int ask(uint32_t slot, uint16_t host, uint64_t number)
 {
 	struct ring_request r = { .op = REQUEST_ASK_JOB, .host = host, .question = number, .more = 1 };

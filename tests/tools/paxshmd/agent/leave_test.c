@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A host that stops leaves nothing behind that others would have to wait for, unless its programs still own it. */
+/* Tests a host that shuts down: other hosts need not wait for its lease, unless its programs still hold locks. */
 #include "tests/tools/paxshmd/agent_rig.h"
 
 static struct host *leaves, *other, *third;
@@ -13,7 +13,7 @@ static void begin(bool leader_leaves)
 	third = &hosts[other->config.self % 3 + 1];
 }
 
-/* As the reactor says it; answers whether it may go. */
+/* Tells the agent to leave, as the reactor does, for up to `ms`. Returns whether it has left. */
 static bool leave_for(uint64_t ms)
 {
 	bool left = false;
@@ -31,7 +31,7 @@ static bool leave_for(uint64_t ms)
 
 static void want(struct host *h, uint32_t slot, const char *key)
 {
-	request(h, slot, wish(REQUEST_ACQUIRE, 0, key, 0));
+	request(h, slot, make_request(REQUEST_ACQUIRE, 0, key, 0));
 	settle();
 }
 
@@ -102,7 +102,7 @@ Test(leave, a_program_that_ends_meanwhile_gives_its_lock_back)
 	gets_it(third, next, true);
 }
 
-/* As in tools/paxshmd/agent/internal.h. */
+/* The kind of the frame by which a host says that it has left. */
 enum { LEFT = 16 };
 
 static bool is_left(const struct frame *f)
@@ -114,7 +114,7 @@ static bool is_left(const struct frame *f)
 	       bytes[0] == LEFT;
 }
 
-/* Its word is lost, and before it says it again the cluster grants what its programs had waited for. */
+/* The host's LEFT frame is lost. Before it repeats the frame, the cluster grants a lock for which it had waited. */
 Test(leave, a_lock_that_is_granted_too_late_goes_on_to_the_next)
 {
 	begin(false);
@@ -136,7 +136,7 @@ Test(leave, a_lock_that_is_granted_too_late_goes_on_to_the_next)
 	cr_assert_eq(c.result, 0);
 }
 
-/* Whatever a program finds in memory after that, it does not count. */
+/* After a host has left, its programs must find no valid lease in shared memory. */
 Test(leave, a_host_that_said_so_trusts_nothing_any_more)
 {
 	begin(false);
@@ -150,7 +150,7 @@ Test(leave, a_host_that_said_so_trusts_nothing_any_more)
 
 /* ---- a host that may come back with its state ---- */
 
-/* As the reactor says it. Then the host is silent for `ms`. */
+/* Tells the agent to pause, as the reactor does. The host is then silent for `ms`. */
 static void pause_for(uint64_t ms)
 {
 	bool may = false;

@@ -49,7 +49,7 @@ static inline void ask_for_lock(struct job *j, struct program *p)
 	char key[16];
 
 	snprintf(key, sizeof(key), "key %u", j->id);
-	request(&hosts[j->id], p->session, wish(REQUEST_ACQUIRE, 0, key, 0));
+	request(&hosts[j->id], p->session, make_request(REQUEST_ACQUIRE, 0, key, 0));
 	p->asked_ns = now_ns;
 	p->asks_ns = NEVER;
 	j->wake_ns = 0;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* capacity: ten times its capacity passes through each table, by every way of ending, and no request is refused. */
+/* Tests that no table leaks entries: ten times its capacity is used and freed in every way, and nothing is refused. */
 #include "tests/tools/paxshmd/capacity_rig.h"
 
 #define ROWS 96u
@@ -12,7 +12,7 @@ enum ending { RELEASED, HOLDER_KILLED, HOLDER_LOST, TIMED_OUT, CANCELLED, WAITER
 /* The requests of one program. */
 struct batch {
 	enum use use;
-	bool long_keys; /* they fill the cells; otherwise the rows */
+	bool long_keys; /* true: the keys exhaust the cells; false: the rows */
 	unsigned first_key;
 	struct host *host;
 	uint32_t slot;
@@ -36,7 +36,8 @@ static void ask_for_all(struct batch *b, struct host *h)
 	b->host = h;
 	b->slot = open_session(h, 1);
 	for (unsigned i = 0; i < size_of(b); i++) {
-		struct ring_request r = wish(REQUEST_ACQUIRE, i, key_of(b, i).text, b->use == NAME ? REQUEST_NAME : 0);
+		struct ring_request r =
+			make_request(REQUEST_ACQUIRE, i, key_of(b, i).text, b->use == NAME ? REQUEST_NAME : 0);
 
 		if (b->use == SHARED || b->use == PERMIT)
 			r.mode = LOCK_MODE_PR;
@@ -122,7 +123,7 @@ static struct host *observer_of(unsigned round)
 	return &hosts[FIRST_OBSERVER + round % (HOSTS - FIRST_OBSERVER + 1)];
 }
 
-/* Long keys fill the cells with the idle locks of several hosts. Short ones all pass through the claims of one. */
+/* Long keys rotate among the hosts, to fill the cells with idle locks. Short keys all use the claims of one host. */
 static struct host *host_for(const struct batch *b, unsigned round)
 {
 	return observer_of(b->long_keys ? round : 0);
@@ -138,7 +139,7 @@ static void pass_holders(struct batch *b, enum ending ending)
 	}
 }
 
-/* One program holds the keys all the time. */
+/* Lets batches of requests wait and then end, while another program holds all their keys. */
 static void pass_waiters(struct batch *b, enum ending ending)
 {
 	struct batch holder = { .use = b->use == NAME ? NAME : EXCLUSIVE, .long_keys = b->long_keys };
@@ -256,7 +257,7 @@ Test(capacity, a_request_that_times_out_at_a_full_table_is_told_that_it_is_full)
 	for (unsigned i = 0; i < CELLS; i++)
 		await_lock(h, slot, path_of(i, 100));
 	for (unsigned ms = 10; ms < 1000; ms += 500) {
-		request(h, slot, wish(REQUEST_ACQUIRE, 0, path_of(CELLS + ms, 100).text, 0));
+		request(h, slot, make_request(REQUEST_ACQUIRE, 0, path_of(CELLS + ms, 100).text, 0));
 		pass(ms);
 		request(h, slot, time_out);
 		cr_expect_eq(await_answer(h, slot).result, ms > 10 ? -ENOSPC : -ETIMEDOUT);

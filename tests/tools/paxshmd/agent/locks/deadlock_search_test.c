@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* deadlock_search: which cycles the agents report, to whom, and what they do with malformed input. */
+/* Tests which deadlock cycles the agents report, to which sessions, and how they handle malformed input. */
 #include "lib/convention/enclosing.h"
 #include "tests/path_key.h"
 #include "tests/tools/paxshmd/agent_rig.h"
@@ -19,7 +19,7 @@ struct program {
 static struct program holds(uint16_t host, const char *key, uint8_t mode)
 {
 	struct program p = { .h = &hosts[host], .slot = open_session(&hosts[host], 100u + host) };
-	struct ring_request r = wish(REQUEST_ACQUIRE, 0, key, 0);
+	struct ring_request r = make_request(REQUEST_ACQUIRE, 0, key, 0);
 
 	r.mode = mode;
 	request(p.h, p.slot, r);
@@ -48,7 +48,7 @@ static void reports(struct program *p)
 
 static void begins_to_wait(struct program *p, const char *key, uint8_t mode)
 {
-	p->edge = wish(REQUEST_EDGE, CALL_NONE, key, 0);
+	p->edge = make_request(REQUEST_EDGE, CALL_NONE, key, 0);
 	p->edge.mode = mode;
 	p->h->rings[p->slot]->waits[0] = ++p->report.number;
 }
@@ -80,11 +80,11 @@ static void start(void)
 	ready(3, 64);
 }
 
-/* As paxshm_deadlock(), for the first piece. */
+/* Asks for the key's cycle as paxshm_deadlock() does, and returns the result of the first request. */
 static int members_seen_from(uint16_t host, const char *key)
 {
 	static uint64_t questions;
-	struct ring_request r = wish(REQUEST_DEADLOCK, 0, key, 0);
+	struct ring_request r = make_request(REQUEST_DEADLOCK, 0, key, 0);
 	struct ring_completion c = { .result = -EAGAIN };
 	uint32_t slot = open_session(&hosts[host], 7);
 
@@ -191,7 +191,7 @@ Test(deadlock_search, a_report_counts_only_for_the_acquisition_and_the_session_t
 
 static struct program *first, *second;
 
-/* When the second host is asked, the first wait has been seen. It ends, and only then the second one begins. */
+/* A frame hook: when the search reaches host 2, the first wait ends and then the second begins. They never coexist. */
 static bool changes_under_way(const struct frame *f)
 {
 	const unsigned char *body;
@@ -265,7 +265,7 @@ Test(deadlock_search, the_log_shows_where_two_paths_differ)
 	cr_expect_eq(lines(), 1);
 }
 
-/* Each wait starts a search, which lasts until its time is over if the host that it asks is lost. */
+/* Each wait starts a search, which stays open until its timeout because the host that it queries is lost. */
 Test(deadlock_search, the_waits_of_dead_sessions_leave_room_for_a_cycle)
 {
 	uint16_t here = leader(), lost = here == 3 ? 2 : 3;
@@ -292,10 +292,10 @@ Test(deadlock_search, the_waits_of_dead_sessions_leave_room_for_a_cycle)
 	cr_expect_eq(lines(), 1);
 }
 
-/* As paxshm_deadlock() for a cycle of one member, as far as key->len goes. Returns the last answer. */
+/* Reads a cycle of one member piece by piece, as paxshm_deadlock() does. Returns the result of the last request. */
 static int read_cycle(uint32_t slot, const struct path_key *key, uint64_t question)
 {
-	struct ring_request r = wish(REQUEST_DEADLOCK, 0, key->text, 0);
+	struct ring_request r = make_request(REQUEST_DEADLOCK, 0, key->text, 0);
 	struct ring_completion c = { .result = 1 };
 
 	r.question = question;
@@ -364,7 +364,7 @@ static bool keeps_frames(const struct frame *f)
 	return body[0] == MSG_EDGE_ANSWER;
 }
 
-/* Returns how many frames the host sends in reply. */
+/* Delivers a frame with this body to the host. Returns how many frames it sends in reply. */
 static unsigned give(uint16_t host, const unsigned char *body, size_t len)
 {
 	unsigned before = queue_end;

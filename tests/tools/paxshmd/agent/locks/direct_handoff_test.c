@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A lock goes straight to the next host in line, ahead of the log. */
+/* Tests the direct hand-off, in which a released lock goes to the next host before the log confirms the release. */
 #include "shm/state/level.h"
 #include "tests/tools/paxshmd/observers_rig.h"
 #include "tools/paxshmd/frames.h"
 
-/* Of three hosts one leads; one has the lock "k", and the other waits for it. */
+/* The three hosts: `has` holds the lock "k", `waits` waits for it, and `leads` is the leader. */
 static struct host *has, *waits;
 static uint16_t leads;
 static uint32_t owner, waiter;
 static struct ring_completion held;
 
-/* What the owner's host says to the leader: its commands, and its renewals too. */
+/* Selects all frames from the holder's host to the leader: its commands and its lease renewals. */
 static bool to_leader(const struct frame *f)
 {
 	return f->from == has->config.self && f->to == leads;
@@ -18,9 +18,9 @@ static bool to_leader(const struct frame *f)
 
 static bool commands_only(const struct frame *f)
 {
-	static const unsigned char word = 1; /* COMMANDS: docs/protocol.md */
+	static const unsigned char kind = 1; /* COMMANDS: docs/protocol.md */
 
-	return to_leader(f) && wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == word;
+	return to_leader(f) && wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == kind;
 }
 
 static bool between_them(const struct frame *f)
@@ -37,11 +37,11 @@ static void one_waits_for_the_other(void)
 	owner = open_session(has, 1);
 	waiter = open_session(waits, 2);
 	held = acquire(has, owner, "k");
-	request(waits, waiter, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(waits, waiter, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
 }
 
-/* The owner lets go, and so much is lost: what the other one gets. */
+/* Releases the lock while the frames that `lost` selects are dropped. Returns the waiter's grant. */
 static struct ring_completion passed_on(bool (*lost)(const struct frame *f))
 {
 	struct ring_completion c = { .result = 1 };
@@ -70,7 +70,7 @@ Test(direct_handoff, the_next_in_line_has_it_before_the_log_says_so)
 	c = passed_on(to_leader);
 	cr_assert_eq(owner_by_the_tables(waits), has->config.self);
 	is_lost = NULL;
-	pass(200); /* it is sent again */
+	pass(200); /* the lost command is sent again */
 	cr_assert_eq(owner_by_the_tables(waits), waits->config.self);
 	cr_assert_eq(gate_owner_of(waits, c.gate), waiter, "it goes on with what it has");
 	release(waits, waiter, &c);
@@ -94,7 +94,7 @@ Test(direct_handoff, it_goes_no_further_before_the_log_says_so)
 	struct host *third = &hosts[leads];
 	uint32_t late = open_session(third, 3);
 
-	request(third, late, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(third, late, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
 	c = passed_on(to_leader);
 	release(waits, waiter, &c);
@@ -113,7 +113,7 @@ Test(direct_handoff, who_had_it_ahead_of_the_log_and_ended_is_not_forgotten)
 	one_waits_for_the_other();
 	c = passed_on(commands_only);
 	waits->up = false;
-	pass(3000); /* it is declared down, and the release has not been heard of yet */
+	pass(3000); /* the host is declared down before the release reaches the log */
 	is_lost = NULL;
 	pass(200);
 	next = acquire(has, owner, "k");
@@ -139,7 +139,7 @@ Test(direct_handoff, a_late_word_gives_nothing)
 	cr_assert(answered(waits, waiter, &c));
 	release(waits, waiter, &c);
 	held = acquire(has, owner, "k");
-	request(waits, waiter, wish(REQUEST_ACQUIRE, 1, "k", 0));
+	request(waits, waiter, make_request(REQUEST_ACQUIRE, 1, "k", 0));
 	settle();
 	queue[queue_end++] = late;
 	settle();
@@ -164,13 +164,13 @@ Test(direct_handoff, who_wants_it_no_more_heeds_no_word)
 	cr_assert_eq(held.flags, 0);
 }
 
-/* Asked on this host, by its tables another has the lock, or itself. */
+/* Checks that a query on this host names the new holder, whichever holder the host's own tables show. */
 static void names_the_owner(struct host *h, const struct ring_completion *c)
 {
 	uint32_t slot = open_session(h, 7);
 	struct ring_completion told;
 
-	request(h, slot, wish(REQUEST_HOLDER, 1, "k", 0));
+	request(h, slot, make_request(REQUEST_HOLDER, 1, "k", 0));
 	pass(20);
 	cr_assert(answered(h, slot, &told));
 	cr_assert_eq(told.result, 0);
@@ -196,7 +196,7 @@ Test(direct_handoff, nobody_is_told_in_a_life_that_is_over)
 
 	one_waits_for_the_other();
 	waits->up = false;
-	pass(3000); /* declared down; its place in the line stays */
+	pass(3000); /* the host is declared down, but stays in the wait queue */
 	release(has, owner, &held);
 	next = acquire(has, owner, "k");
 	cr_assert_eq(next.flags, 0, "nobody has died with it");
@@ -206,12 +206,12 @@ Test(direct_handoff, nobody_is_told_in_a_life_that_is_over)
 static struct frame *heard;
 static bool cut_off;
 
-/* What the owner's host commands is lost, and what the next one says to the leader while that is cut off; the word between the two is kept. */
-static bool keeps_the_word(const struct frame *f)
+/* Drops the holder's commands, and all frames of the waiter's host while it is cut off. Saves a copy of the HANDOFF. */
+static bool saves_the_handoff(const struct frame *f)
 {
-	static const unsigned char word = 11; /* PASS */
+	static const unsigned char kind = 11; /* HANDOFF */
 
-	if (between_them(f) && wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == word && !heard) {
+	if (between_them(f) && wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == kind && !heard) {
 		heard = malloc(sizeof(*heard) + f->len);
 		memcpy(heard, f, sizeof(*heard) + f->len);
 	}
@@ -225,16 +225,16 @@ Test(direct_handoff, a_word_is_for_one_life_of_a_host)
 	one_waits_for_the_other();
 	uint64_t life = waits->memory.tables->incarnation;
 
-	c = passed_on(keeps_the_word);
+	c = passed_on(saves_the_handoff);
 	cr_assert(heard);
 	cut_off = true;
-	pass(2000); /* its life ends, with the lock */
+	pass(2000); /* the host's incarnation ends, and with it the lock */
 	cut_off = false;
 	pass(1500);
 	cr_assert_neq(waits->memory.tables->incarnation, life);
 	cr_assert_neq(waits->memory.tables->incarnation, 0);
 	uint32_t late = open_session(waits, 3);
-	request(waits, late, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(waits, late, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
 	queue[queue_end++] = heard;
 	settle();
@@ -276,7 +276,7 @@ Test(direct_handoff, the_log_grants_the_lock_when_a_routed_frame_is_lost)
 	cr_assert_eq(hops_until_granted(&contenders[1]), 3);
 }
 
-/* Its ACCEPTs are lost with it. */
+/* Selects all Paxos frames, so that the leader's ACCEPTs are lost before it dies. */
 static bool is_paxos(const struct frame *f)
 {
 	return wire_type_of(f->bytes) == WIRE_PAXOS;

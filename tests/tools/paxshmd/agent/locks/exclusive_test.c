@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Gates: a lock that is delegated to a host is opened to its sessions, kept, and got back. */
+/* Tests exclusive locks at their gates: the agent opens a delegated lock to sessions, keeps it idle, and revokes it. */
 #define _GNU_SOURCE /* step.h: register names */
 #include "tests/tools/paxshmd/agent_rig.h"
 
@@ -65,8 +65,8 @@ Test(exclusive, another_host_gets_what_is_only_kept)
 	cr_assert_gt(c.token, kept.token);
 	cr_assert_not(take(&hosts[1], a, kept.gate, &again));
 	cr_assert_eq(hosts[1].memory.tables->revocations, 1);
-	/* Behind an owner it waits for him, and no longer. */
-	request(&hosts[1], a, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	/* If the lock is in use, the other host waits only until its holder releases it. */
+	request(&hosts[1], a, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
 	cr_assert_not(answered(&hosts[1], a, &again));
 	release(&hosts[2], b, &c);
@@ -80,14 +80,14 @@ Test(exclusive, a_try_of_another_host_gets_what_is_only_kept_and_not_what_is_own
 	uint32_t a = open_session(&hosts[1], 71), b = open_session(&hosts[2], 2);
 	struct ring_completion c = acquire(&hosts[1], a, "k"), answer;
 
-	request(&hosts[2], b, wish(REQUEST_ACQUIRE, 0, "k", REQUEST_TRY));
+	request(&hosts[2], b, make_request(REQUEST_ACQUIRE, 0, "k", REQUEST_TRY));
 	pass(100);
 	cr_assert(answered(&hosts[2], b, &answer));
 	cr_assert_eq(answer.result, -EBUSY);
 	cr_assert_eq(answer.holder_pid, 71);
 	cr_assert_eq(answer.holder_token, c.token);
 	release(&hosts[1], a, &c);
-	request(&hosts[2], b, wish(REQUEST_ACQUIRE, 0, "k", REQUEST_TRY));
+	request(&hosts[2], b, make_request(REQUEST_ACQUIRE, 0, "k", REQUEST_TRY));
 	pass(100);
 	cr_assert(answered(&hosts[2], b, &answer));
 	cr_assert_eq(answer.result, 0);
@@ -103,7 +103,7 @@ Test(exclusive, nobody_holds_what_is_only_kept)
 	for (int i = 1; i <= 3; i++) {
 		uint32_t s = open_session(&hosts[i], 5);
 
-		request(&hosts[i], s, wish(REQUEST_HOLDER, 0, "k", REQUEST_LINEARIZABLE));
+		request(&hosts[i], s, make_request(REQUEST_HOLDER, 0, "k", REQUEST_LINEARIZABLE));
 		pass(100);
 		cr_assert(answered(&hosts[i], s, &answer), "host %d", i);
 		cr_assert_eq(answer.result, -ESRCH);
@@ -124,7 +124,7 @@ Test(exclusive, a_lock_that_is_mostly_taken_away_is_given_back_at_once)
 		release(h, s[1 + turn % 2], &c);
 	}
 	cr_assert_eq(rows_used(), 0, "nobody keeps it any more");
-	/* Until it is used again by the same. */
+	/* The lock is kept idle again once one host has used it several times in a row. */
 	for (int turn = 0; turn < 3; turn++) {
 		c = acquire(&hosts[1], s[1], "k");
 		release(&hosts[1], s[1], &c);
@@ -132,7 +132,7 @@ Test(exclusive, a_lock_that_is_mostly_taken_away_is_given_back_at_once)
 	cr_assert_eq(rows_used(), 1);
 }
 
-/* As many locks as a ring has room for requests: how many were acquired. */
+/* Requests as many locks as fit into a ring at once. Returns how many were granted. */
 static uint32_t acquire_many(struct host *h, uint32_t s, uint32_t from, struct ring_completion got[RING_REQUESTS])
 {
 	uint32_t done = 0;
@@ -140,7 +140,7 @@ static uint32_t acquire_many(struct host *h, uint32_t s, uint32_t from, struct r
 
 	for (uint32_t call = 0; call < RING_REQUESTS; call++) {
 		snprintf(key, sizeof(key), "key %u", from + call);
-		request(h, s, wish(REQUEST_ACQUIRE, call, key, 0));
+		request(h, s, make_request(REQUEST_ACQUIRE, call, key, 0));
 	}
 	for (int turn = 0; turn < 3; turn++)
 		step(h, (struct agent_event){ .kind = AGENT_TURN });
@@ -207,13 +207,13 @@ Test(exclusive, who_finds_no_room_again_and_again_does_not_make_the_agent_look_a
 	uint32_t s = open_session(h, 1), done = 0;
 	while (done < LOCKS)
 		done += acquire_many(h, s, done, &held[done]);
-	/* The sweep goes round and finds nothing; then a lock that is far from it becomes idle. */
-	request(h, s, wish(REQUEST_ACQUIRE, 0, "another", 0));
+	/* The eviction sweep finds no idle lock. Then a lock far from the sweep's position becomes idle. */
+	request(h, s, make_request(REQUEST_ACQUIRE, 0, "another", 0));
 	step(h, (struct agent_event){ .kind = AGENT_TURN });
 	cr_assert(answered(h, s, &c));
 	cr_assert_eq(c.result, -ENOSPC);
 	cr_assert(let_go(h, s, &held[LOCKS / 2]));
-	request(h, s, wish(REQUEST_ACQUIRE, 0, "another", 0));
+	request(h, s, make_request(REQUEST_ACQUIRE, 0, "another", 0));
 	struct agent_actions actions = step(h, (struct agent_event){ .kind = AGENT_TURN });
 	cr_assert_eq(h->rings[s]->request_head + 1, h->rings[s]->request_tail, "the request waits in its ring");
 	cr_assert_leq(actions.wake_at_ns, now_ns + NS_PER_MS);
@@ -221,7 +221,7 @@ Test(exclusive, who_finds_no_room_again_and_again_does_not_make_the_agent_look_a
 	cr_assert(answered(h, s, &c));
 	cr_assert_eq(c.result, 0, "%d", c.result);
 
-	request(h, s, wish(REQUEST_ACQUIRE, 0, "one too many", 0));
+	request(h, s, make_request(REQUEST_ACQUIRE, 0, "one too many", 0));
 	pass(20);
 	cr_assert(answered(h, s, &c));
 	cr_assert_eq(c.result, -ENOSPC);
@@ -236,12 +236,12 @@ Test(exclusive, kept_locks_give_way_when_the_cluster_has_no_room_for_another)
 	for (char key[2] = "a"; key[0] <= 'f'; key[0]++)
 		acquire_and_release(&hosts[1], a, key);
 	for (char key[2] = "A"; key[0] <= 'H'; key[0]++) {
-		request(&hosts[2], b, wish(REQUEST_ACQUIRE, 0, key, 0));
+		request(&hosts[2], b, make_request(REQUEST_ACQUIRE, 0, key, 0));
 		pass(400);
 		cr_assert(answered(&hosts[2], b, &c));
 		cr_assert_eq(c.result, 0, "%s: %d", key, c.result);
 	}
-	request(&hosts[2], b, wish(REQUEST_ACQUIRE, 0, "I", 0));
+	request(&hosts[2], b, make_request(REQUEST_ACQUIRE, 0, "I", 0));
 	pass(2000);
 	cr_assert(answered(&hosts[2], b, &c));
 	cr_assert_eq(c.result, -ENOSPC, "all are owned");
@@ -257,12 +257,12 @@ Test(exclusive, who_stands_in_line_is_asked_for_and_gets_it)
 	cr_assert_not(has_come(&hosts[1], &second));
 	release(&hosts[1], a, &c);
 	cr_assert(has_come(&hosts[1], &second), "handed on");
-	/* Now it is elsewhere, and somebody comes to the closed gate. */
+	/* Now another host holds the lock, and a session arrives at the closed gate. */
 	release(&hosts[1], b, &(struct ring_completion){ .gate = c.gate, .count = second.count });
 	theirs = acquire(&hosts[2], far, "k");
-	request(&hosts[1], a, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(&hosts[1], a, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
-	c.gate = 1; /* the line is a new one, and the first place that is free */
+	c.gate = 1; /* the host lock is new, and gets the first free gate */
 	struct gate_place third = stand(&hosts[1], b, c.gate);
 	request(&hosts[1], a, (struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = 0, .reason = -ETIMEDOUT });
 	settle();
@@ -275,14 +275,14 @@ Test(exclusive, who_stands_in_line_is_asked_for_and_gets_it)
 
 Test(exclusive, who_stands_at_a_gate_that_has_become_another_keys_is_sent_away)
 {
-	ready(1, 64); /* keeps nothing */
+	ready(1, 64); /* this host keeps no idle locks */
 	struct host *h = &hosts[1];
 	uint32_t a = open_session(h, 1), b = open_session(h, 2);
 	struct ring_completion c = acquire(h, a, "k");
 	struct gate_view v = gates_of(h);
 
 	release(h, a, &c);
-	struct gate_place p = stand(h, b, c.gate); /* by what it remembers */
+	struct gate_place p = stand(h, b, c.gate); /* at the gate that the key had before */
 	settle();
 	cr_assert_eq(gate_look(&v, &p, false), GATE_ARRIVE);
 	cr_assert_neq(tables_terms(h->memory.tables, c.gate)->serial, c.serial);
@@ -339,8 +339,8 @@ Test(exclusive, who_dies_before_it_says_that_it_let_go_keeps_no_other_host_waiti
 	struct gate_pass p = { .gate = held.gate, .slot = a, .count = held.count };
 	enum gate_next next;
 
-	request(&hosts[2], b, wish(REQUEST_ACQUIRE, 0, "k", 0));
-	pass(5000); /* the agent looks seldom by now */
+	request(&hosts[2], b, make_request(REQUEST_ACQUIRE, 0, "k", 0));
+	pass(5000); /* by now the agent rechecks the gate only rarely */
 	cr_assert_not(answered(&hosts[2], b, &c));
 	while ((next = gate_release(&v, &p, now_ns)) == GATE_AGAIN)
 		;
@@ -382,16 +382,16 @@ Test(exclusive, a_choice_that_a_killed_agent_left_half_made_is_void_when_the_loc
 
 	cr_assert_eq(gate_look(&v, &third, true), GATE_SLEEP);
 	now_ns += NS_PER_MS;
-	request(&hosts[2], far, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(&hosts[2], far, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
 	cr_assert(let_go(h, a, &held));
 	cr_assert(has_come(h, &second));
 	cr_assert_eq(gate_decline(&v, held.gate, b, second.count), GATE_TELL);
-	/* There is time yet: the agent opens the gate to the third, and is killed before it has swapped the word. */
+	/* The lock need not go back yet. The agent picks the third waiter, and dies before it swaps the word. */
 	struct gate_pass opening = gate_agent_pass(&v, held.gate);
 	cr_assert_eq(gate_open(&v, &opening), GATE_WAKE);
 	agent_free(h->agent);
-	now_ns += 20 * NS_PER_MS; /* its successor finds that there is none left */
+	now_ns += 20 * NS_PER_MS; /* for the next agent, the lock is due to go back */
 	start_agent(h);
 	link_all(h);
 	pass(100);
@@ -419,10 +419,10 @@ Test(exclusive, for_many_that_die_together_those_they_may_have_chosen_are_looked
 	cr_assert_eq(r->bell, 1);
 }
 
-/* The core that repairs is one on which programs want to run: the agent says that it may be given away between two bites. */
+/* Programs need the core on which the agent repairs. So it works in batches, and offers to yield between them. */
 Test(exclusive, the_locks_of_the_dead_are_repaired_a_bite_a_turn)
 {
-	const uint32_t bite = 128;
+	const uint32_t batch = 128;
 	struct ring_completion got[RING_REQUESTS];
 
 	n_claims = 2048;
@@ -437,12 +437,12 @@ Test(exclusive, the_locks_of_the_dead_are_repaired_a_bite_a_turn)
 	cr_assert(step(h, (struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = dead }).tidies);
 	for (; !h->closed[dead]; turns++) {
 		actions = step(h, (struct agent_event){ .kind = AGENT_TURN });
-		cr_assert_leq(h->memory.tables->repairs - repaired, bite);
+		cr_assert_leq(h->memory.tables->repairs - repaired, batch);
 		cr_assert(h->closed[dead] || (actions.again && actions.tidies));
 		repaired = (uint32_t)h->memory.tables->repairs;
 	}
 	cr_assert_eq(repaired, locks);
-	cr_assert_geq(turns, locks / bite);
+	cr_assert_geq(turns, locks / batch);
 	cr_assert_not(actions.tidies);
 }
 
@@ -470,8 +470,8 @@ Test(exclusive, words_written_over_are_put_right)
 	struct ring_completion c = acquire(h, s, "k"), other = acquire(h, s, "l");
 	struct gate_view v = gates_of(h);
 
-	v.gates[c.gate].word = gate_word(~0u, 0xffff, 4000, 0xf);    /* an owner that is no session, a place that is none */
-	v.gates[other.gate].word = gate_word(3, 0xfffe, 0xfff, 0x1); /* the agent's, with a line of nonsense */
+	v.gates[c.gate].word = gate_word(~0u, 0xffff, 4000, 0xf);    /* an invalid holder and queue position */
+	v.gates[other.gate].word = gate_word(3, 0xfffe, 0xfff, 0x1); /* held by the agent, with an invalid queue */
 	tell(h, s, c.gate);
 	tell(h, s, other.gate);
 	settle();
@@ -491,14 +491,14 @@ Test(exclusive, a_damaged_queue_is_cut_before_a_request_gets_the_lock)
 	uint32_t s = open_session(h, 1);
 	struct ring_completion c = acquire(h, s, "k");
 
-	request(h, open_session(h, 2), wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(h, open_session(h, 2), make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
 	gates_of(h).records[stand(h, open_session(h, 3), c.gate).record].older = UINT64_MAX;
 	release(h, s, &c);
 	cr_assert_eq(gate_top(gates_of(h).gates[c.gate].word), 0);
 }
 
-/* The successor of an agent looks at every gate in one step, so this would end one after the other. */
+/* A restarted agent checks all gates in one step. If that killed it, every following agent would die too. */
 Test(exclusive, who_writes_over_every_gate_of_a_large_host_does_not_end_its_agent)
 {
 	n_claims = 150000;
@@ -520,45 +520,45 @@ Test(exclusive, who_writes_over_every_gate_of_a_large_host_does_not_end_its_agen
 	cr_assert_not(h->fatals);
 }
 
-/* ---- a program that writes the same words all the time ---- */
+/* ---- a faulty program that keeps overwriting a gate ---- */
 
 static struct {
 	void (*write)(unsigned long n);
 	struct gate_view view;
 	uint32_t gate, record, slot, count;
 	bool endless;
-} mad;
+} faulty;
 
 static void counts_on_free(unsigned long n)
 {
-	mad.view.gates[mad.gate].word = gate_word((uint32_t)n, 0, 0, 0);
+	faulty.view.gates[faulty.gate].word = gate_word((uint32_t)n, 0, 0, 0);
 }
 
 static void counts_on_closed(unsigned long n)
 {
-	mad.view.gates[mad.gate].word = gate_word((uint32_t)n, 0, GATE_AGENT, 0);
+	faulty.view.gates[faulty.gate].word = gate_word((uint32_t)n, 0, GATE_AGENT, 0);
 }
 
 static void owned_by_nobody(unsigned long n)
 {
 	(void)n;
-	mad.view.gates[mad.gate].word = gate_word(7, 0, 4000, 0);
+	faulty.view.gates[faulty.gate].word = gate_word(7, 0, 4000, 0);
 }
 
 static void moves_the_line(unsigned long n)
 {
-	mad.view.records[mad.record].state = (n & 0xffffffu) << 36 | (uint64_t)GATE_RECORD_SLEEP << 32;
-	mad.view.records[mad.record].gate = mad.gate;
-	mad.view.gates[mad.gate].head = 0;
-	mad.view.gates[mad.gate].word = gate_word(7, mad.record, GATE_AGENT, 0);
+	faulty.view.records[faulty.record].state = (n & 0xffffffu) << 36 | (uint64_t)GATE_RECORD_SLEEP << 32;
+	faulty.view.records[faulty.record].gate = faulty.gate;
+	faulty.view.gates[faulty.gate].head = 0;
+	faulty.view.gates[faulty.gate].word = gate_word(7, faulty.record, GATE_AGENT, 0);
 }
 
-/* One instruction of the agent's, one of the program's. */
+/* Runs after each instruction of the single-stepped agent, and makes one write of the faulty program. */
 static void write_again(unsigned long n)
 {
-	mad.write(n);
-	mad.endless = n > 500000;
-	if (mad.endless)
+	faulty.write(n);
+	faulty.endless = n > 500000;
+	if (faulty.endless)
 		step_end();
 }
 
@@ -569,7 +569,7 @@ static void one_turn(void)
 	agent_step(hosts[1].agent, &e);
 }
 
-#ifdef __SANITIZE_ADDRESS__ /* its own instructions would be counted */
+#ifdef __SANITIZE_ADDRESS__ /* the sanitizer's instructions would be counted */
 #define COUNTS_STEPS 0
 #else
 #define COUNTS_STEPS STEP_WORKS
@@ -583,18 +583,18 @@ static void is_not_waited_for(void (*write)(unsigned long n))
 	struct ring_completion c = acquire(h, a, "k");
 
 	release(h, a, &c);
-	mad.gate = c.gate;
-	mad.record = waiter_of(h, b);
-	mad.view = gates_of(h);
-	mad.write = write;
+	faulty.gate = c.gate;
+	faulty.record = waiter_of(h, b);
+	faulty.view = gates_of(h);
+	faulty.write = write;
 	write(7);
-	request(h, a, wish(REQUEST_ACQUIRE, 1, "k", 0));
+	request(h, a, make_request(REQUEST_ACQUIRE, 1, "k", 0));
 	tell(h, a, c.gate);
 	if (!COUNTS_STEPS)
 		return;
 	step_through(one_turn, write_again);
-	cr_assert_not(mad.endless);
-	mad.view.records[mad.record].state = 0;
+	cr_assert_not(faulty.endless);
+	faulty.view.records[faulty.record].state = 0;
 	pass(2000);
 	cr_assert(answered(h, a, &c), "and when it is over all goes on");
 	cr_assert_eq(c.result, 0);
@@ -631,7 +631,7 @@ Test(exclusive, a_suspended_host_opens_nothing_until_it_is_renewed)
 
 	hosts[2].up = hosts[3].up = false;
 	pass(1500);
-	/* What it acquired does not count: it gives it to the agent. */
+	/* The lease has expired, so the session's acquisition is void, and it hands the gate to the agent. */
 	cr_assert_eq(gate_decline(&v, c.gate, a, c.count), GATE_TELL);
 	tell(&hosts[1], a, c.gate);
 	pass(500);
@@ -648,11 +648,11 @@ Test(exclusive, who_waited_when_the_machine_was_put_to_sleep_is_no_younger_for_i
 	uint32_t a = open_session(h, 1), b = open_session(h, 2), late = open_session(h, 3);
 	struct ring_completion held = acquire(h, a, "k"), c;
 
-	request(h, b, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(h, b, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
 	now_ns += NS_PER_MS;
 	struct gate_place p = stand(h, late, held.gate);
-	const uint64_t slept_ns = 3600 * NS_PER_S; /* longer than it had run */
+	const uint64_t slept_ns = 3600 * NS_PER_S; /* longer than the host's uptime */
 	now_ns += slept_ns;
 	cr_assert(let_go(h, a, &held));
 	for (int turn = 0; turn < 10; turn++)
@@ -662,17 +662,17 @@ Test(exclusive, who_waited_when_the_machine_was_put_to_sleep_is_no_younger_for_i
 	cr_assert_not(has_come(h, &p));
 }
 
-/* Others come to the gate while it is swept: what was read of its word has changed, again and again, and then no more. */
+/* Simulates programs that arrive during the agent's sweep: the gate's word changes for a while, and then stays. */
 static void changes_for_a_while(unsigned long n)
 {
-	mad.view.gates[mad.gate].word = gate_word(mad.count, 0, mad.slot, n & 1 ? GATE_DIED : 0);
+	faulty.view.gates[faulty.gate].word = gate_word(faulty.count, 0, faulty.slot, n & 1 ? GATE_DIED : 0);
 	if (n > 40000)
 		step_end();
 }
 
 static void session_goes(void)
 {
-	agent_step(hosts[1].agent, &(struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = mad.slot, .now_ns = now_ns });
+	agent_step(hosts[1].agent, &(struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = faulty.slot, .now_ns = now_ns });
 	one_turn();
 }
 
@@ -683,10 +683,10 @@ Test(exclusive, a_gate_that_changes_while_it_is_swept_is_not_left_to_the_dead)
 	uint32_t dead = open_session(h, 1), heir = open_session(h, 2);
 	struct ring_completion first = acquire(h, dead, "a"), second = acquire(h, dead, "b"), c;
 
-	mad.view = gates_of(h);
-	mad.gate = first.gate;
-	mad.slot = dead;
-	mad.count = first.count;
+	faulty.view = gates_of(h);
+	faulty.gate = first.gate;
+	faulty.slot = dead;
+	faulty.count = first.count;
 	if (!STEP_WORKS)
 		return;
 	step_through(session_goes, changes_for_a_while);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Lines and claims: who on a host owns, or waits for, which lock. */
+/* Tests a host's records of locks and requests: which of its sessions hold, or wait for, each lock. */
 #include "tests/tools/paxshmd/agent_rig.h"
 
 #include "shm/gate/gate_read.h"
@@ -32,7 +32,7 @@ Test(host_lock, three_hosts_take_turns_first_come_first_served)
 	for (int i = 1; i <= 3; i++)
 		slot[i] = open_session(&hosts[i], 10u * i);
 	for (int i = 1; i <= 3; i++) {
-		request(&hosts[i], slot[i], wish(REQUEST_ACQUIRE, 3, "k", 0));
+		request(&hosts[i], slot[i], make_request(REQUEST_ACQUIRE, 3, "k", 0));
 		settle();
 	}
 	for (int i = 1; i <= 3; i++) {
@@ -49,19 +49,19 @@ Test(host_lock, three_hosts_take_turns_first_come_first_served)
 	cr_assert_eq(hosts[1].memory.tables->agreed.rows_used, 0);
 }
 
-Test(host_lock, trap_8_a_cancelled_or_dead_waiter_does_not_swallow_the_grant)
+Test(host_lock, a_cancelled_or_dead_waiter_does_not_swallow_the_grant)
 {
 	ready(3, 64);
 	uint32_t owner = open_session(&hosts[1], 1), gone = open_session(&hosts[2], 2),
 		 late = open_session(&hosts[2], 3), last = open_session(&hosts[3], 4);
 	struct ring_completion held = acquire(&hosts[1], owner, "k"), c;
 
-	request(&hosts[2], gone, wish(REQUEST_ACQUIRE, 0, "k", 0));
-	request(&hosts[2], late, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(&hosts[2], gone, make_request(REQUEST_ACQUIRE, 0, "k", 0));
+	request(&hosts[2], late, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
-	request(&hosts[3], last, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(&hosts[3], last, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
-	/* Release, death and time-out at one instant, in whichever order they are met. */
+	/* A release, a waiter's death and another's timeout happen at once. The agents may handle them in any order. */
 	let_go(&hosts[1], owner, &held);
 	request(&hosts[2], late,
 		(struct ring_request){
@@ -84,13 +84,13 @@ Test(host_lock, the_next_owner_is_told_that_the_last_one_died)
 	struct ring_completion c;
 
 	acquire(&hosts[1], a, "k");
-	request(&hosts[2], b, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(&hosts[2], b, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
 	step(&hosts[1], (struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = a });
 	settle();
 	cr_assert(answered(&hosts[2], b, &c));
 	cr_assert_eq(c.flags, COMPLETION_DIED);
-	/* Also when nobody waited. */
+	/* The next holder also gets the flag if it was not yet waiting when the holder died. */
 	step(&hosts[2], (struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = b });
 	settle();
 	c = acquire(&hosts[3], later, "k");
@@ -110,10 +110,10 @@ Test(host_lock, waiting_hosts_get_the_lock_after_handover_max_local_turns)
 	for (int i = 0; i < 3; i++)
 		here[i] = open_session(&hosts[1], 1u + i);
 	for (int i = 0; i < 3; i++) {
-		request(&hosts[1], here[i], wish(REQUEST_ACQUIRE, 0, "k", 0));
+		request(&hosts[1], here[i], make_request(REQUEST_ACQUIRE, 0, "k", 0));
 		settle();
 	}
-	request(&hosts[2], there, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(&hosts[2], there, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
 	while (!answered(&hosts[2], there, &other)) {
 		bool any = false;
@@ -124,7 +124,7 @@ Test(host_lock, waiting_hosts_get_the_lock_after_handover_max_local_turns)
 			any = true;
 			turns++;
 			release(&hosts[1], here[i], &c);
-			request(&hosts[1], here[i], wish(REQUEST_ACQUIRE, 0, "k", 0));
+			request(&hosts[1], here[i], make_request(REQUEST_ACQUIRE, 0, "k", 0));
 			settle();
 		}
 		cr_assert(any, "somebody owns it");
@@ -141,10 +141,10 @@ Test(host_lock, after_handover_ms_only_the_first_owner_hands_the_lock_to_a_local
 	uint32_t there = open_session(&hosts[2], 9);
 	struct ring_completion c = acquire(h, here[0], "k");
 
-	request(h, here[1], wish(REQUEST_ACQUIRE, 0, "k", 0));
-	request(h, here[2], wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(h, here[1], make_request(REQUEST_ACQUIRE, 0, "k", 0));
+	request(h, here[2], make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	pass(5);
-	request(&hosts[2], there, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(&hosts[2], there, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	pass(50);
 	release(h, here[0], &c);
 	cr_assert(answered(h, here[1], &c));
@@ -161,9 +161,9 @@ Test(host_lock, a_grant_says_whether_another_writer_waits_through_the_agent)
 	ready(3, 64);
 	uint32_t a = open_session(h, 1), b = open_session(h, 2);
 
-	request(h, b, wish(REQUEST_ACQUIRE, 0, key, 0));
+	request(h, b, make_request(REQUEST_ACQUIRE, 0, key, 0));
 	step(h, (struct agent_event){ .kind = AGENT_TURN });
-	request(h, a, wish(REQUEST_ACQUIRE, 0, key, 0));
+	request(h, a, make_request(REQUEST_ACQUIRE, 0, key, 0));
 	step(h, (struct agent_event){ .kind = AGENT_TURN });
 	settle();
 	cr_assert(answered(h, b, &c));
@@ -182,7 +182,7 @@ Test(host_lock, a_full_table_refuses_alike_everywhere)
 
 	for (; key[0] < 'e'; key[0]++)
 		acquire(&hosts[2], s, key);
-	request(&hosts[2], s, wish(REQUEST_ACQUIRE, 0, "e", 0));
+	request(&hosts[2], s, make_request(REQUEST_ACQUIRE, 0, "e", 0));
 	settle();
 	cr_assert(answered(&hosts[2], s, &c));
 	cr_assert_eq(c.result, -ENOSPC);
@@ -196,8 +196,8 @@ Test(host_lock, no_quorum_is_told_to_those_who_asked_for_it)
 	struct ring_completion c;
 
 	hosts[2].up = hosts[3].up = false;
-	request(&hosts[1], s, wish(REQUEST_ACQUIRE, 0, "k", REQUEST_RETURN));
-	request(&hosts[1], patient, wish(REQUEST_ACQUIRE, 0, "other", 0));
+	request(&hosts[1], s, make_request(REQUEST_ACQUIRE, 0, "k", REQUEST_RETURN));
+	request(&hosts[1], patient, make_request(REQUEST_ACQUIRE, 0, "other", 0));
 	pass(700);
 	cr_assert(!answered(&hosts[1], s, &c), "never during an election");
 	pass(1500);
@@ -220,8 +220,8 @@ Test(host_lock, waiters_that_are_handed_over_without_a_quorum_are_told_too)
 	unsigned turns = 0;
 
 	for (uint32_t call = 1; call <= 8; call++)
-		request(h, s, wish(REQUEST_ACQUIRE, call, "k", REQUEST_RETURN));
-	request(&hosts[1], t, wish(REQUEST_ACQUIRE, 0, "k", 0));
+		request(h, s, make_request(REQUEST_ACQUIRE, call, "k", REQUEST_RETURN));
+	request(&hosts[1], t, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
 	hosts[1].up = hosts[3].up = false;
 	pass(2000);
@@ -237,21 +237,21 @@ Test(host_lock, waiters_that_are_handed_over_without_a_quorum_are_told_too)
 	cr_assert_eq(turns, 8, "each of them");
 }
 
-/* ---- what is bounded, whoever asks ---- */
+/* ---- limits that hold under any load ---- */
 
-/* Fills every call of every session of h with a wish for one key; nothing is answered meanwhile. */
+/* Makes every session of the host use all its calls to request one key. No frame is delivered meanwhile. */
 static void crowd(struct host *h, const char *key, uint32_t flags)
 {
 	for (uint32_t slot = 1; slot <= SLOTS; slot++)
 		open_session(h, slot);
 	for (uint32_t call = 0; call < RING_CALLS; call++) {
 		for (uint32_t slot = 1; slot <= SLOTS; slot++)
-			request(h, slot, wish(REQUEST_ACQUIRE, call, key, flags));
+			request(h, slot, make_request(REQUEST_ACQUIRE, call, key, flags));
 		step(h, (struct agent_event){ .kind = AGENT_TURN });
 	}
 }
 
-/* How many of the crowd were answered with this. */
+/* Takes the answers of all sessions, and returns how many have this result. */
 static unsigned count_answers(struct host *h, int result)
 {
 	unsigned n = 0;
@@ -320,7 +320,7 @@ Test(host_lock, for_who_stands_at_the_gate_of_a_lock_without_room_the_cluster_is
 	struct gate_place p = { .gate = 1, .slot = b, .record = (b - 1) * h->memory.tables->records_each + 1 };
 	struct gate_view v = gates_of(h);
 
-	request(h, a, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(h, a, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	step(h, (struct agent_event){ .kind = AGENT_TURN });
 	cr_assert_eq(gate_arrive(&v, &p, now_ns), GATE_TELL);
 	tell(h, b, p.gate);
@@ -332,7 +332,7 @@ Test(host_lock, for_who_stands_at_the_gate_of_a_lock_without_room_the_cluster_is
 	cr_assert_eq(gate_owner_of(h, p.gate), b);
 }
 
-/* For people: a lock leads to the line in which programs of this host wait for it, whichever host has it. */
+/* For paxctl: a lock's entry must lead to the gate at which local programs wait, whichever host holds the lock. */
 Test(host_lock, the_row_names_this_hosts_gate_until_another_lock_has_that)
 {
 	keep_ns = 60 * NS_PER_S;
@@ -346,9 +346,9 @@ Test(host_lock, the_row_names_this_hosts_gate_until_another_lock_has_that)
 	struct gate_view v = gates_of(one);
 
 	cr_assert_eq(table_read_own_gate(one->memory.tables, "k", 1), (int)first.gate);
-	request(two, c, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(two, c, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
-	now_ns += NS_PER_MS; /* he came after that host */
+	now_ns += NS_PER_MS; /* the local waiter arrives after host 2 */
 	cr_assert_eq(gate_arrive(&v, &p, now_ns), GATE_WAITS);
 	release(one, a, &first);
 	cr_assert(answered(two, c, &second));
@@ -362,7 +362,7 @@ Test(host_lock, the_row_names_this_hosts_gate_until_another_lock_has_that)
 	cr_assert_eq(table_read_own_gate(one->memory.tables, "other", 5), (int)third.gate);
 }
 
-/* For people: else the rates of a lock that hosts fight over could not be told. */
+/* paxctl top needs these counts to continue, or it could not show the rates of a lock that moves between hosts. */
 Test(host_lock, counts_of_a_lock_that_comes_and_goes_go_on)
 {
 	keep_ns = 60 * NS_PER_S;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* settle_queue: a host with many locks looks at all of them only when it has to, and never at all in one turn. */
+/* Tests that a host with many locks scans them only when it must, and spreads a scan over several turns. */
 #include "tests/tools/paxshmd/agent_rig.h"
 #include "tools/paxshmd/agent/internal.h"
 
@@ -36,7 +36,7 @@ Test(settle_queue, a_host_that_resumes_goes_through_its_locks_in_many_turns)
 	host_1_holds_many();
 	uint32_t waiter = open_session(&hosts[1], 42);
 
-	request(&hosts[1], waiter, wish(REQUEST_ACQUIRE, 0, "k640", 0));
+	request(&hosts[1], waiter, make_request(REQUEST_ACQUIRE, 0, "k640", 0));
 	set_up(2, false);
 	set_up(3, false);
 	pass(1100);
@@ -70,7 +70,7 @@ Test(settle_queue, held_locks_for_which_nobody_waits_are_not_polled)
 {
 	host_1_holds_many();
 	cr_assert_eq(hosts[1].agent->recheck.count, 0);
-	request(&hosts[2], open_session(&hosts[2], 42), wish(REQUEST_ACQUIRE, 0, "k640", 0));
+	request(&hosts[2], open_session(&hosts[2], 42), make_request(REQUEST_ACQUIRE, 0, "k640", 0));
 	pass(100);
 	cr_assert_eq(hosts[1].agent->recheck.count, 1);
 }

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared: a lock that many sessions of many hosts have at once. */
+/* Tests shared locks, which many sessions of many hosts hold at once. */
 #include "tests/tools/paxshmd/agent_rig.h"
 
 static void want(uint16_t host, uint32_t slot, uint32_t call, uint8_t mode, uint32_t flags)
 {
-	struct ring_request r = wish(REQUEST_ACQUIRE, call, "k", flags);
+	struct ring_request r = make_request(REQUEST_ACQUIRE, call, "k", flags);
 
 	r.mode = mode;
 	request(&hosts[host], slot, r);
@@ -127,7 +127,7 @@ Test(shared, a_try_is_answered_at_once)
 	cr_assert_eq(d.result, -EBUSY);
 	want(2, b, 0, LOCK_MODE_PR, REQUEST_TRY);
 	cr_assert(got(2, b, &d));
-	request(&hosts[3], open_session(&hosts[3], 3), wish(REQUEST_HOLDER, 0, "k", 0));
+	request(&hosts[3], open_session(&hosts[3], 3), make_request(REQUEST_HOLDER, 0, "k", 0));
 	pass(100);
 	cr_assert(answered(&hosts[3], 1, &d));
 	cr_assert_eq(d.result, 0);
@@ -137,8 +137,10 @@ Test(shared, a_try_is_answered_at_once)
 Test(shared, a_try_to_have_it_alone_stands_in_nobodys_way)
 {
 	ready(3, 64);
-	struct ring_request one = wish(REQUEST_ACQUIRE, 0, "k", 0), alone = wish(REQUEST_ACQUIRE, 1, "k", REQUEST_TRY);
-	struct ring_request two = wish(REQUEST_ACQUIRE, 2, "k", 0), three = wish(REQUEST_ACQUIRE, 3, "k", REQUEST_TRY);
+	struct ring_request one = make_request(REQUEST_ACQUIRE, 0, "k", 0),
+			    alone = make_request(REQUEST_ACQUIRE, 1, "k", REQUEST_TRY);
+	struct ring_request two = make_request(REQUEST_ACQUIRE, 2, "k", 0),
+			    three = make_request(REQUEST_ACQUIRE, 3, "k", REQUEST_TRY);
 	uint32_t a = open_session(&hosts[1], 71);
 	struct ring_completion c;
 
@@ -155,7 +157,7 @@ Test(shared, a_try_to_have_it_alone_stands_in_nobodys_way)
 	}
 }
 
-/* The frame that one host has sent to another is taken out of the network; NULL: there is none. */
+/* Removes the first frame in flight between these hosts, and returns it, or NULL. */
 static struct frame *caught(uint16_t from, uint16_t to)
 {
 	for (unsigned i = queue_first; i < queue_end; i++) {
@@ -190,9 +192,9 @@ Test(shared, who_does_not_share_it_cannot_say_so_for_who_is_left)
 	want(2, unused, 0, LOCK_MODE_PR, 0);
 	cr_assert(got(2, unused, &c));
 	leave(2, unused, &c);
-	for (unsigned i = 0; i < 4 && !question; i++) { /* another host is asked first each heartbeat */
+	for (unsigned i = 0; i < 4 && !question; i++) { /* the host that is asked first rotates */
 		pass(20);
-		request(&hosts[1], asker, wish(REQUEST_HOLDER, i, "k", 0));
+		request(&hosts[1], asker, make_request(REQUEST_HOLDER, i, "k", 0));
 		step(&hosts[1], (struct agent_event){ .kind = AGENT_TURN });
 		question = caught(1, 2);
 	}
@@ -200,7 +202,7 @@ Test(shared, who_does_not_share_it_cannot_say_so_for_who_is_left)
 	hand_in(question);
 	late = caught(2, 1);
 	cr_assert(late);
-	settle(); /* meanwhile it has given it back */
+	settle(); /* meanwhile host 2 releases its idle lock */
 	while (answered(&hosts[1], asker, &answer))
 		cr_assert_eq(answer.holder_pid, 3);
 	hand_in(late);
@@ -210,7 +212,7 @@ Test(shared, who_does_not_share_it_cannot_say_so_for_who_is_left)
 	cr_assert_eq(answer.holder_pid, 3);
 }
 
-/* a shares on host 1, somebody waits to have it alone on another host, and b waits on host 1 behind him. */
+/* Reader a holds the lock on host 1, a writer on another host waits, and reader b on host 1 waits behind it. */
 static void wait_behind(uint16_t other, uint32_t *ret_a, uint32_t *ret_b, uint32_t *ret_alone)
 {
 	struct ring_completion c;
@@ -300,20 +302,20 @@ Test(shared, nobody_is_said_to_share_only_when_nobody_does)
 	}
 	leave(1, s[1], &c[1]);
 	leave(2, s[2], &c[2]);
-	for (unsigned i = 0; i < 20; i++) { /* another host is asked first each time */
-		request(&hosts[1], asker, wish(REQUEST_HOLDER, 0, "k", i % 2 ? REQUEST_LINEARIZABLE : 0));
+	for (unsigned i = 0; i < 20; i++) { /* the host that is asked first rotates */
+		request(&hosts[1], asker, make_request(REQUEST_HOLDER, 0, "k", i % 2 ? REQUEST_LINEARIZABLE : 0));
 		pass(60);
 		cr_assert(answered(&hosts[1], asker, &answer), "question %u", i);
 		cr_assert_eq(answer.result, 0, "question %u: %d", i, answer.result);
 		cr_assert_eq(answer.holder_pid, 3, "question %u", i);
-		if (i == 9) { /* those two have given it back when they were asked: they have it once more */
+		if (i == 9) { /* the queries made the hosts release their idle locks, so host 2 takes it again */
 			want(2, s[2], 0, LOCK_MODE_PR, 0);
 			cr_assert(got(2, s[2], &c[2]));
 			leave(2, s[2], &c[2]);
 		}
 	}
 	leave(3, s[3], &c[3]);
-	request(&hosts[1], asker, wish(REQUEST_HOLDER, 0, "k", REQUEST_LINEARIZABLE));
+	request(&hosts[1], asker, make_request(REQUEST_HOLDER, 0, "k", REQUEST_LINEARIZABLE));
 	pass(60);
 	cr_assert(answered(&hosts[1], asker, &answer));
 	cr_assert_eq(answer.result, -ESRCH);
@@ -364,12 +366,12 @@ Test(shared, what_is_kept_and_not_shared_gives_way_when_there_is_no_room_to_wait
 	uint32_t s[4];
 
 	keep_ns = 100 * NS_PER_S;
-	ready(3, 8); /* entries for as many */
+	ready(3, 8); /* a table of eight entries */
 	for (uint16_t host = 1; host <= 3; host++)
 		s[host] = open_session(&hosts[host], host);
 	for (unsigned i = 0; i < 8; i++) {
 		uint16_t host = (uint16_t)(1 + i % 3);
-		struct ring_request r = wish(REQUEST_ACQUIRE, 0, keys[i / 3], 0);
+		struct ring_request r = make_request(REQUEST_ACQUIRE, 0, keys[i / 3], 0);
 
 		r.mode = LOCK_MODE_PR;
 		request(&hosts[host], s[host], r);
@@ -379,7 +381,7 @@ Test(shared, what_is_kept_and_not_shared_gives_way_when_there_is_no_room_to_wait
 	}
 	struct ring_completion owned = acquire(&hosts[2], s[2], "k");
 
-	request(&hosts[1], s[1], wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(&hosts[1], s[1], make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	pass(100);
 	release(&hosts[2], s[2], &owned);
 	pass(100);
@@ -398,7 +400,7 @@ Test(shared, a_mode_that_is_not_built_yet_is_refused)
 	cr_assert_eq(acquire(&hosts[1], s, "k").result, 0);
 }
 
-/* How many claims on "k" a program of the host is shown, and the oldest of them. */
+/* Returns how many claims of this kind on "k" the host's programs can see. `ret` gets the oldest. */
 static uint32_t shown(uint16_t host, enum claim_shown what, struct claim_seen *ret)
 {
 	return table_read_claims(hosts[host].memory.tables, "k", 1, what, ret, 1);
@@ -461,8 +463,8 @@ Test(shared, a_new_agent_shows_claims_anew)
 	want(1, a, 0, LOCK_MODE_PR, 0);
 	cr_assert(got(1, a, &c));
 	want(1, w, 0, LOCK_MODE_EX, 0);
-	/* As a predecessor leaves it that dies in a transaction which it does not commit, between a row and the
-	 * count. */
+	/* Leave the claims as an agent does that dies in an uncommitted transaction, after it has written a row but
+	 * before it updates the count. */
 	table_show_claim(t, 1, 99, w, CLAIM_SHOWN_WAITS, LOCK_MODE_EX, 7, 1);
 	table_show_claim(t, 9, 99, w, CLAIM_SHOWN_WAITS, LOCK_MODE_EX, claim_hash("k", 1), 1);
 	t->claims_shown = 0;
@@ -475,8 +477,8 @@ Test(shared, a_new_agent_shows_claims_anew)
 	cr_assert_eq(seen.slot, w);
 }
 
-/* A release names a claim; one that was given back, or another session's, it does not end. */
-Test(shared, trap_7_a_release_ends_only_the_claim_that_it_names)
+/* A release names its claim. It must have no effect if that claim has ended or belongs to another session. */
+Test(shared, a_release_ends_only_the_claim_that_it_names)
 {
 	ready(1, 64);
 	struct ring_completion old, c;

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tally: what the agent itself does at a gate never counts as a program's acquire. */
+/* Tests the count of acquires: the agent's own operations on a gate must never count as a program's acquire. */
 #include "tests/tools/paxshmd/agent_rig.h"
 
 static struct host *const host = &hosts[1];
 static uint32_t counted;
-static struct gate_pass holder; /* releases when the agent next reports acquires; gate 0: nobody does */
+static struct gate_pass holder; /* releases in the next call of count(); gate 0: none */
 
 static void release_holder(void)
 {
@@ -15,7 +15,7 @@ static void release_holder(void)
 	holder.gate = 0;
 }
 
-/* The agent has just read the gate's word, and a program may run before it reads the word again. */
+/* Called between two of the agent's reads of the gate's word. A program's release is injected here. */
 static void count(void *context, const void *key, uint32_t len, uint32_t acquires)
 {
 	(void)context, (void)key, (void)len;
@@ -36,7 +36,7 @@ static void start_counting(void)
 	ready(3, 64);
 }
 
-/* One acquire through the agent, and a second that the agent has not seen. */
+/* Acquires the lock through the agent, releases it, and acquires it again without the agent. */
 static struct ring_completion acquire_twice(uint32_t slot)
 {
 	struct ring_completion c = acquire(host, slot, "k");
@@ -66,7 +66,7 @@ Test(tally, a_release_while_the_agent_takes_the_gate_back_is_no_acquire)
 	struct gate_place place = stand(host, second, c.gate);
 
 	now_ns += NS_PER_MS;
-	request(&hosts[2], remote, wish(REQUEST_ACQUIRE, 0, "k", 0));
+	request(&hosts[2], remote, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
 	cr_assert(let_go(host, first, &c));
 	cr_assert(has_come(host, &place));

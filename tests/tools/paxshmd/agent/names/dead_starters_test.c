@@ -36,7 +36,7 @@ static uint32_t names_used(void)
 
 static void take_name(struct host *h, uint32_t slot, const char *key)
 {
-	request(h, slot, wish(REQUEST_ACQUIRE, 0, key, REQUEST_NAME));
+	request(h, slot, make_request(REQUEST_ACQUIRE, 0, key, REQUEST_NAME));
 	settle();
 	cr_assert(answered(h, slot, &grant), "no grant of %s", key);
 	cr_assert_eq(grant.result, 0);
@@ -101,7 +101,7 @@ static void leave_dead_starter(void)
 
 static void stop(const char *key)
 {
-	struct ring_request r = wish(REQUEST_STOP, 0, key, 0), report = wish(REQUEST_REPORT, 1, key, 0);
+	struct ring_request r = make_request(REQUEST_STOP, 0, key, 0), report = make_request(REQUEST_REPORT, 1, key, 0);
 	uint32_t slot = start_program(guest, key), stopper = open_session(other, 8);
 
 	report.mode = r.mode = 0;
@@ -216,7 +216,7 @@ Test(dead_starters, a_new_starter_gets_a_name_that_is_being_removed_with_a_highe
 	uint64_t token = grant.token;
 	uint32_t slot = open_session(other, 8);
 
-	request(other, slot, wish(REQUEST_ACQUIRE, 0, STARTER, REQUEST_NAME));
+	request(other, slot, make_request(REQUEST_ACQUIRE, 0, STARTER, REQUEST_NAME));
 	step(other, (struct agent_event){ .kind = AGENT_TURN });
 	begin_removal();
 	deliver_all();

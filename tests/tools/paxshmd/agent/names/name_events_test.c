@@ -64,7 +64,7 @@ static struct program asks(uint16_t host, struct ring_request r)
 
 static struct program waits(uint16_t host)
 {
-	return asks(host, wish(REQUEST_ACQUIRE, 0, NAME_KEY, REQUEST_NAME));
+	return asks(host, make_request(REQUEST_ACQUIRE, 0, NAME_KEY, REQUEST_NAME));
 }
 
 static void starts(struct program *p)
@@ -88,7 +88,7 @@ static void ends(const struct program *p)
 
 static struct program stops(uint16_t host, uint32_t flags)
 {
-	struct ring_request r = wish(REQUEST_STOP, 0, NAME_KEY, 0);
+	struct ring_request r = make_request(REQUEST_STOP, 0, NAME_KEY, 0);
 
 	r.mode = 0;
 	r.options = flags;
@@ -263,7 +263,7 @@ STORY(a_start_that_the_stop_has_overtaken_is_refused)
 
 	is_lost = is_for_away;
 	stop(0);
-	request_with(AWAY, holder.slot, wish(REQUEST_REPORT, 1, NAME_KEY, 0),
+	request_with(AWAY, holder.slot, make_request(REQUEST_REPORT, 1, NAME_KEY, 0),
 		     (struct name_report){ .state = NAME_STARTING }, "");
 	settle();
 	come_back();

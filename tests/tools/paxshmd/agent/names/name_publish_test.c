@@ -116,7 +116,7 @@ Test(name_publish, nothing_of_it_outlives_its_holder)
 static void stop(uint32_t how)
 {
 	uint32_t other = open_session(&hosts[3], 5);
-	struct ring_request r = wish(REQUEST_STOP, 1, "k", 0);
+	struct ring_request r = make_request(REQUEST_STOP, 1, "k", 0);
 	struct ring_completion c;
 
 	r.options = how;
@@ -204,12 +204,12 @@ Test(name_publish, only_its_user_and_root_may_stop_it)
 	for (unsigned i = 0; i < 2; i++) {
 		uint32_t s = open_as(2, users[i]);
 
-		request(&hosts[2], s, wish(REQUEST_STOP, 1, "k", 0));
+		request(&hosts[2], s, make_request(REQUEST_STOP, 1, "k", 0));
 		settle();
 		cr_assert(answered(&hosts[2], s, &c));
 		cr_assert_eq(c.result, i ? 0 : -EPERM);
 	}
-	request(&hosts[2], 1, wish(REQUEST_STOP, 1, "nobody", 0));
+	request(&hosts[2], 1, make_request(REQUEST_STOP, 1, "nobody", 0));
 	settle();
 	cr_assert(answered(&hosts[2], 1, &c));
 	cr_assert_eq(c.result, -ESRCH);
@@ -239,7 +239,7 @@ Test(name_publish, nonsense_ends_the_session_and_no_other)
 	hold_name();
 	for (unsigned i = 0; i < 3; i++) {
 		uint32_t s = open_session(&hosts[1], 5 + i);
-		struct ring_request r = wish(REQUEST_REPORT, 1, "k", 0);
+		struct ring_request r = make_request(REQUEST_REPORT, 1, "k", 0);
 
 		r.more = 1;
 		r.mode = 0;
@@ -256,7 +256,7 @@ Test(name_publish, of_a_host_that_is_declared_down_is_stale)
 {
 	hold_name();
 	struct name_report report = { .state = NAME_READY };
-	struct ring_request r = wish(REQUEST_REPORT, 3, "k", 0);
+	struct ring_request r = make_request(REQUEST_REPORT, 3, "k", 0);
 	struct ring_completion c;
 	uint16_t was = leader();
 
@@ -307,7 +307,7 @@ Test(name_publish, of_a_host_that_has_no_incarnation_is_stale_at_once)
 	hold_name();
 	struct agent_state_header *p = hosts[1].memory.private;
 	struct name_report report = { .state = NAME_STARTING };
-	struct ring_request r = wish(REQUEST_REPORT, 3, "k", 0), stop = wish(REQUEST_STOP, 4, "k", 0);
+	struct ring_request r = make_request(REQUEST_REPORT, 3, "k", 0), stop = make_request(REQUEST_STOP, 4, "k", 0);
 	struct ring_completion c;
 
 	r.more = ring_slots(offsetof(struct name_report, address));
@@ -326,7 +326,7 @@ Test(name_publish, of_a_host_that_has_no_incarnation_is_stale_at_once)
 
 static void register_name(uint16_t host, uint32_t slot, uint32_t flags)
 {
-	request_with(host, slot, wish(REQUEST_ACQUIRE, 0, "k", flags | REQUEST_NAME),
+	request_with(host, slot, make_request(REQUEST_ACQUIRE, 0, "k", flags | REQUEST_NAME),
 		     (struct name_report){ .state = NAME_READY, .pid = 500 + slot }, "here");
 }
 
@@ -475,7 +475,7 @@ Test(name_publish, a_change_of_process_does_not_overwrite_an_address_that_is_und
 	hold_name();
 	uint64_t token = say(1, holder, &(struct name_report){ .state = NAME_STARTING, .pid = 500, .start = 9 }).token;
 
-	request_with(1, holder, wish(REQUEST_REPORT, 101, "k", 0),
+	request_with(1, holder, make_request(REQUEST_REPORT, 101, "k", 0),
 		     (struct name_report){ .state = NAME_READY, .token = token }, "here");
 	cr_assert_eq(
 		say(1, holder, &(struct name_report){ .state = NAME_STARTING, .token = token, .pid = 501, .start = 10 })

@@ -201,7 +201,7 @@ Test(name, a_full_table_refuses_and_says_what_to_raise)
 	const char *const keys[] = { "a", "b", "c" };
 
 	for (uint32_t i = 0; i < 3; i++) {
-		request(&hosts[1], a, wish(REQUEST_ACQUIRE, i, keys[i], REQUEST_NAME));
+		request(&hosts[1], a, make_request(REQUEST_ACQUIRE, i, keys[i], REQUEST_NAME));
 		settle();
 		cr_assert(answered(&hosts[1], a, &c));
 		cr_assert_eq(c.result, i < 2 ? 0 : -ENOSPC);

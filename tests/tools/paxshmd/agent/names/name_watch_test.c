@@ -12,7 +12,7 @@ static uint64_t version(uint16_t host)
 
 static void watch(uint16_t host, uint32_t slot, uint32_t call, uint64_t saw)
 {
-	struct ring_request r = wish(REQUEST_WATCH, call, "k", 0);
+	struct ring_request r = make_request(REQUEST_WATCH, call, "k", 0);
 
 	r.mode = 0;
 	r.version = saw;
@@ -141,7 +141,7 @@ Test(name_watch, idle_locks_make_room_for_who_stops_a_name)
 	uint32_t s = fill_with_idle_locks();
 	struct ring_completion c;
 
-	request(&hosts[1], s, wish(REQUEST_STOP, 1, "nobody", 0));
+	request(&hosts[1], s, make_request(REQUEST_STOP, 1, "nobody", 0));
 	settle();
 	cr_assert(answered(&hosts[1], s, &c));
 	cr_assert_eq(c.result, -ESRCH);
@@ -159,7 +159,7 @@ Test(name_watch, a_crowd_is_told_over_several_turns)
 		for (uint32_t call = 0; call < 200; call++)
 			watch(1, crowd[s], call, 0);
 	}
-	request(&hosts[1], a, wish(REQUEST_ACQUIRE, 0, "k", REQUEST_NAME));
+	request(&hosts[1], a, make_request(REQUEST_ACQUIRE, 0, "k", REQUEST_NAME));
 	unsigned turns = 0, all = 0;
 	while (step(&hosts[1], (struct agent_event){ .kind = AGENT_TURN }).again)
 		turns++;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* commands: the registration of a host. */
+/* Tests the commands by which a host registers. */
 #include "tests/tools/paxshmd/agent_rig.h"
 
 #include "tests/path_key.h"
@@ -33,7 +33,7 @@ static void start_blank(struct host *h)
 	link_all(h);
 }
 
-/* It reads the log in parts, and asks to register before it has come to its last incarnation. */
+/* The observer reads the log in parts, and asks to register before it has read about its previous incarnation. */
 Test(commands, an_observer_that_returns_registers_without_a_timeout)
 {
 	struct host *observer = &hosts[2];

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* held_frames: how many frames a pair takes, and that no call waits for a held one. Time passes only where a test says
- * so, so a call that is answered has waited for no timer. */
+/* Tests the batching of frames: how many frames an acquire and its release take, and that no call waits for a held
+ * frame. The clock advances only where a test says so, so an answered call has waited for no timer. */
 #define HOSTS 9
 #include "tests/tools/paxshmd/agent_rig.h"
 #include "shm/state/level.h"
@@ -12,11 +12,11 @@
 
 static const unsigned voter_counts[] = { 3, 5, 7 };
 static uint32_t sessions[HOSTS + 1];
-static uint16_t observer, stopped; /* `stopped` takes no step */
-static struct frame *unread[4096]; /* by that host */
+static uint16_t observer, stopped; /* the host `stopped` takes no step */
+static struct frame *unread[4096]; /* frames that wait for that host */
 static unsigned n_unread;
 static uint64_t hop_ns;
-static unsigned writes; /* all frames of one hop on one link count as one, as they share a system call */
+static unsigned writes; /* system calls: all frames of one hop on one link count as one */
 
 static uint16_t follower(unsigned behind_leader)
 {
@@ -30,7 +30,7 @@ static void take_turns(uint16_t host)
 		;
 }
 
-/* One message delay. False: no frame was under way. */
+/* Simulates one message delay. Returns false if no frame was in flight. */
 static bool hop(void)
 {
 	bool is_used[HOSTS + 1][HOSTS + 1] = { 0 };
@@ -80,7 +80,7 @@ static void begin(unsigned voters)
 
 static void ask(uint16_t host, uint32_t op, const char *key, uint32_t flags)
 {
-	request(&hosts[host], sessions[host], wish(op, 0, key, flags));
+	request(&hosts[host], sessions[host], make_request(op, 0, key, flags));
 }
 
 static unsigned hops_until_answered(uint16_t host, struct ring_completion *ret)
@@ -103,7 +103,7 @@ static unsigned hops_to_acquire(uint16_t host, const char *key, struct ring_comp
 	return hops;
 }
 
-/* The RELEASE is issued in a turn of its own. Returns the hops of the acquire. */
+/* Acquires and releases a new key, with the RELEASE in a separate turn. Returns the message delays of the acquire. */
 static unsigned pair(uint16_t host)
 {
 	static unsigned n;
@@ -128,7 +128,7 @@ static void expect_pairs(uint16_t host, unsigned hops, unsigned frames)
 		cr_assert_leq(pair(host), hops, "pair %u on host %u of %u voters", i, host, n_voters);
 	unsigned ms = PAIRS * hops * HOP_NS / NS_PER_MS + 1;
 
-	/* Each millisecond all links are pushed, followers answer, and observers get a round. */
+	/* Each millisecond, all links are flushed, followers answer, and the observers are fed. */
 	cr_expect_leq(writes, PAIRS * frames + ms * (2 * n_voters + 1), "%u frames for host %u of %u voters", writes,
 		      host, n_voters);
 }
@@ -183,7 +183,7 @@ Test(held_frames, held_answers_do_not_fill_the_window)
 		cr_assert_leq(pair(observer), 4);
 }
 
-/* Each host in turn has the lock, idle or with a RELEASE that is held, and each other one asks for it. */
+/* The lock moves between every pair of hosts, while it is idle and while its RELEASE is still held back. */
 Test(held_frames, a_lock_moves_between_any_two_hosts)
 {
 	struct ring_completion c;
@@ -314,7 +314,7 @@ static void continue_stopped(void)
 	come_to_rest();
 }
 
-/* Returns how many of them waited for the timer. */
+/* Runs `n` pairs of acquire and release. Returns how many acquires had to wait for a timer. */
 static unsigned slow_pairs(uint16_t host, unsigned n)
 {
 	unsigned slow = 0;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a planned change of the leader means for the lease of a lost host. */
+/* Tests how a planned change of leader affects the lease of a lost host. */
 #define HOSTS 4
 #include "tests/tools/paxshmd/leases_rig.h"
 #include "tools/paxshmd/agent/core/agent_state.h"
@@ -13,7 +13,7 @@ static void move_leader(uint16_t from)
 	cr_assert_neq(tables(from)->leader, from);
 }
 
-/* Host 4 has the lock and is lost; host 1 waits. Returns the waiter's session. */
+/* Host 4 acquires the lock and is frozen, and host 1 waits for the lock. Returns the waiter's session. */
 static uint32_t lose_the_holder(void)
 {
 	n_voters = n_voters ? n_voters : 3;
@@ -40,13 +40,13 @@ Test(leader_transfer, a_leader_that_hands_over_passes_on_what_is_left_of_each_le
 	cr_assert_leq(now_ns - asked, host_lease_ns + 100 * NS_PER_MS);
 }
 
-/* As for a reload. */
+/* Restarts the agent cleanly, as a reload does. `overwrites_inbox` damages the leases that it has saved. */
 static void replace_agent(struct host *h, bool overwrites_inbox)
 {
 	struct agent_state_header *p = h->memory.private;
 
 	step(h, (struct agent_event){ .kind = AGENT_END });
-	while (queue_end > queue_first) /* its links close */
+	while (queue_end > queue_first) /* its links close, so frames in flight are lost */
 		free(queue[--queue_end]);
 	if (overwrites_inbox)
 		((unsigned char *)p)[p->inbox_at + p->leases_len - 1] ^= 1;
@@ -114,7 +114,7 @@ Test(leader_transfer, the_next_leader_needs_nothing_that_follows_the_move)
 	passes_until_granted(1, waiter, LEASE_MS / 2);
 }
 
-static struct frame *held_back; /* the first LEASES */
+static struct frame *held_back; /* the first LEASES frame */
 
 static bool holds_back_leases(const struct frame *f)
 {
@@ -127,7 +127,7 @@ static bool holds_back_leases(const struct frame *f)
 	return true;
 }
 
-/* To all voters but its sender; without so many of its last bytes. */
+/* Delivers the delayed frame, without its last `cut` bytes, to all voters but its sender. */
 static void deliver_held_back(size_t cut)
 {
 	for (uint16_t host = 1; host <= 3; host++)
@@ -146,7 +146,7 @@ Test(leader_transfer, without_the_remaining_leases_the_next_leader_waits_a_whole
 	step(&hosts[from], (struct agent_event){ .kind = AGENT_PAUSE });
 	for (unsigned i = queue_first; i < queue_end; i++)
 		holds_back_leases(queue[i]);
-	deliver_held_back(1); /* a frame that is cut short counts as none */
+	deliver_held_back(1); /* a truncated frame must be ignored */
 	pass(5);
 	cr_assert_neq(leader(), from);
 	cr_assert_geq(passes_until_granted(1, waiter, 2 * LEASE_MS), LEASE_MS);
@@ -167,7 +167,7 @@ Test(leader_transfer, remaining_leases_are_void_when_another_leader_has_renewed_
 	uint64_t deadline = tables(4)->deadline_boot_ns;
 
 	deliver_held_back(0);
-	freeze(first); /* so that the third voter is next */
+	freeze(first); /* so that the third voter leads next */
 	pass(200);
 	step(&hosts[second], (struct agent_event){ .kind = AGENT_PAUSE });
 	pass(5);

@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Until when a host may trust its delegations; as leader, which hosts are alive. */
+/* Tests leases: how long a host may trust its locks, and when the leader declares a host down. */
 #include "shm/state/host_table.h"
 #include "tests/tools/paxshmd/leases_rig.h"
 #include "tools/paxshmd/frames.h"
 
-/* As in tools/paxshmd/agent/internal.h: the words that these tests say themselves. */
+/* The kinds of the frames that these tests forge. */
 enum { RENEW = 6, RENEWED = 7, INDEXED = 9 };
 
-/* Two numbers that follow a word, as an agent says them; the third may be left out (0). */
-static void say(uint16_t to, uint16_t from, uint8_t word, uint64_t x, uint64_t y, uint64_t z)
+/* Delivers a forged frame of this kind with two or three numbers. `z` is left out if it is 0. */
+static void say(uint16_t to, uint16_t from, uint8_t kind, uint64_t x, uint64_t y, uint64_t z)
 {
 	unsigned char body[64];
 	struct writer w = writer_on(body, sizeof(body));
 
-	put_u8(&w, word);
+	put_u8(&w, kind);
 	put_u64(&w, x);
 	put_u64(&w, y);
 	if (z)
@@ -30,7 +30,7 @@ static void restart(uint16_t host)
 	settle();
 }
 
-/* The same machine begins with fresh memory; programs' sessions went with the old one. */
+/* Restarts the host with empty memory, and so without its programs' sessions. */
 static void begin_anew(uint16_t host, uint64_t heir_of)
 {
 	struct host *h = &hosts[host];
@@ -116,7 +116,7 @@ Test(leases, a_host_that_was_declared_down_lapses_and_registers_anew)
 	struct ring_completion owner = acquire(&hosts[silent], a, "k"), again;
 	uint64_t life = tables(silent)->incarnation;
 
-	want(silent, w, "k"); /* behind the owner, in the same line */
+	want(silent, w, "k"); /* waits behind the holder, on the same host */
 	want(lead, b, "k");
 	freeze(silent);
 	passes_until_granted(lead, b, 2 * LEASE_MS);
@@ -132,7 +132,7 @@ Test(leases, a_host_that_was_declared_down_lapses_and_registers_anew)
 	equal_tables();
 }
 
-/* At each commit of the steps in which it learns of its end and puts that right. */
+/* These kill the agent at any commit of the steps in which it learns that its incarnation has ended, and cleans up. */
 static jmp_buf death;
 static unsigned commits_left;
 
@@ -214,7 +214,7 @@ Test(leases, a_new_leader_waits_a_whole_host_lease_and_no_longer)
 	want(third, b, "k");
 	freeze(silent);
 	pass(LEASE_MS * 8 / 10);
-	restart(lead); /* and may lead at once */
+	restart(lead); /* it may become the leader again at once */
 	pass(50);
 	cr_assert_neq(leader(), 0);
 	began = now_ns;
@@ -223,7 +223,7 @@ Test(leases, a_new_leader_waits_a_whole_host_lease_and_no_longer)
 	cr_assert_leq(now_ns - began, host_lease_ns + 60 * NS_PER_MS);
 }
 
-/* Whether `waited` on a clock as fast as may be is longer than `trust` on one as slow. */
+/* Returns whether `waited`, on the fastest allowed clock, lasts at least as long as `trust` on the slowest. */
 static bool outlasts(uint64_t waited, uint64_t trust)
 {
 	return waited / 1000000 * (1000000 - drift()) >= trust / 1000000 * (1000000 + drift());
@@ -258,7 +258,7 @@ Test(leases, only_the_registered_life_is_renewed)
 	say(host, lead, RENEWED, life - 1, now_ns, 1);
 	say(host, lead, RENEWED, life + 1, now_ns, 1);
 	cr_assert_eq(tables(host)->deadline_boot_ns, deadline);
-	say(host, lead, RENEWED, life, now_ns + NS_PER_S, 1); /* a time that it cannot have said */
+	say(host, lead, RENEWED, life, now_ns + NS_PER_S, 1); /* echoes a time in the future */
 	cr_assert_eq(tables(host)->deadline_boot_ns, deadline);
 	say(host, lead, RENEWED, life, now_ns, 1);
 	cr_assert_eq(tables(host)->deadline_boot_ns, now_ns + trusted());
@@ -282,7 +282,7 @@ Test(leases, an_old_answer_does_not_shorten_a_lease)
 	cr_assert_eq(tables(host)->deadline_boot_ns, now_ns + trusted());
 }
 
-/* On a host that is its cluster's only voter it has no end; the last word of it is stored last. */
+/* An only voter's lease never ends. A kill after the first word of that deadline is stored leaves the others unset. */
 Test(leases, what_a_killed_agent_half_published_its_successor_publishes_whole)
 {
 	ready(1, 64);
@@ -306,14 +306,14 @@ Test(leases, a_leader_without_its_own_lease_renews_nothing)
 	uint64_t life = tables(host)->incarnation;
 	unsigned before = queue_end;
 
-	now_ns += 300 * NS_PER_MS; /* it stood still so long */
+	now_ns += 300 * NS_PER_MS; /* the leader was paused for this long */
 	say(lead, host, RENEW, life, now_ns, 0);
 	for (unsigned i = before; i < queue_end; i++)
 		cr_assert(wire_type_of(queue[i]->bytes) != WIRE_AGENT || queue[i]->to != host, "it renewed");
 }
 
-/* What its observers had asked meanwhile it has not heard: the only voter is deposed by nobody, and must not take its own
- * silence for theirs. */
+/* A paused leader has not received its observers' renewals. As the only voter it stays the leader, and must not mistake
+ * its own pause for their silence. */
 Test(leases, a_leader_that_stood_still_declares_nobody_down_for_it)
 {
 	n_voters = 1;
@@ -363,7 +363,7 @@ Test(leases, a_life_that_is_no_heir_waits_until_the_last_one_has_ended)
 	want(lead, b, "k");
 	deadline = tables(host)->deadline_boot_ns;
 	listen_for = "event=registration.waits";
-	begin_anew(host, hosts[host].config.nonce + 1); /* which it only guessed */
+	begin_anew(host, hosts[host].config.nonce + 1); /* with a wrong guess of the earlier nonce */
 	passes_until_granted(lead, b, 2 * LEASE_MS);
 	cr_assert_geq(now_ns, deadline);
 	pass(200);
@@ -394,7 +394,7 @@ Test(leases, a_sweep_is_not_proposed_again_while_it_is_under_way)
 
 Test(leases, what_an_ended_life_held_is_freed_in_bites)
 {
-	unsigned n = 200; /* three times what one command frees */
+	unsigned n = 200; /* three times as many locks as one command frees */
 	char key[16];
 
 	n_claims = 256;
@@ -436,8 +436,8 @@ Test(leases, the_tables_say_how_fresh_they_are)
 	cr_assert_leq(tables(1)->fresh_as_of_ns, before + 200 * NS_PER_MS, "nobody can have told it anything");
 }
 
-/* A leader names the highest slot that it has sent. When it dies, that slot may never be: the next leader begins
- * behind what it finds, and if nobody wants a lock, nothing follows. */
+/* A renewal names the highest slot that the leader has proposed. If the leader dies, that slot may never be chosen: the
+ * next leader continues from the slots that it finds, and an idle cluster adds none. */
 Test(leases, tables_grow_fresh_although_a_slot_that_a_dead_leader_named_never_comes)
 {
 	ready(3, 64);
@@ -457,8 +457,8 @@ Test(leases, who_asks_how_far_the_log_is_asks_the_next_leader_again)
 	uint32_t a = open_session(&hosts[host], 41);
 	struct ring_completion c;
 
-	request(&hosts[host], a, wish(REQUEST_HOLDER, 5, "k", REQUEST_LINEARIZABLE));
-	freeze(lead); /* its answer comes, and nothing else of it */
+	request(&hosts[host], a, make_request(REQUEST_HOLDER, 5, "k", REQUEST_LINEARIZABLE));
+	freeze(lead); /* only the forged answer below arrives */
 	settle();
 	step(&hosts[host], (struct agent_event){ .kind = AGENT_TIME });
 	say(host, lead, INDEXED, 1, tables(host)->agreed.applied + 50, 0);
@@ -469,7 +469,7 @@ Test(leases, who_asks_how_far_the_log_is_asks_the_next_leader_again)
 
 static uint16_t leads;
 
-/* The leader is heard, and what it proposes is not. */
+/* Selects the leader's ACCEPTs, so that its heartbeats arrive but its proposals do not. */
 static bool is_proposal(const struct frame *f)
 {
 	return f->from == leads && wire_type_of(f->bytes) == WIRE_PAXOS && f->bytes[WIRE_HEADER] == PAXOS_ACCEPT;
@@ -489,12 +489,12 @@ Test(leases, a_dead_host_is_taken_from_ahead_of_what_others_have_wanted_for_long
 	uint32_t s = open_session(h, 1);
 
 	acquire(dead, open_session(dead, 2), "k");
-	request(h, s, wish(REQUEST_ACQUIRE, last, "k", 0));
+	request(h, s, make_request(REQUEST_ACQUIRE, last, "k", 0));
 	settle();
 	is_lost = is_proposal;
 	for (uint32_t i = 0; i < crowd; i++) {
 		snprintf(key, sizeof(key), "%0*u", (int)sizeof(key) - 1, i);
-		request(h, s, wish(REQUEST_ACQUIRE, i, key, 0));
+		request(h, s, make_request(REQUEST_ACQUIRE, i, key, 0));
 		settle();
 	}
 	dead->up = false;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* obstacle: which requests a host refuses that hears a leader and cannot serve. */
+/* Tests which requests a host refuses when it hears from a leader but cannot grant locks. */
 #include "tests/tools/paxshmd/agent_rig.h"
 
 #include "shm/table/table_names.h"
@@ -8,7 +8,7 @@
 #define LEASE_MS 1000ull
 #define WAITS 1
 
-/* By call number. */
+/* The flags of the four kinds of request, by call number. */
 static const uint32_t flags_of[] = { REQUEST_TRY | REQUEST_RETURN, REQUEST_RETURN, REQUEST_TRY, 0 };
 
 static struct host *host;
@@ -28,13 +28,14 @@ static void ask_in_every_way(void)
 {
 	slot = open_session(host, 1);
 	for (uint32_t call = 0; call < ARRAY_LEN(flags_of); call++) {
-		request(host, slot, wish(REQUEST_ACQUIRE, call, (char[]){ (char)('a' + call), 0 }, flags_of[call]));
+		request(host, slot,
+			make_request(REQUEST_ACQUIRE, call, (char[]){ (char)('a' + call), 0 }, flags_of[call]));
 		results[call] = WAITS;
 	}
 	settle();
 }
 
-/* The first `refused` ways were refused, and the others wait. */
+/* Expects that the first `refused` kinds of request were refused, that the others wait, and this published obstacle. */
 static void expect(unsigned refused, enum obstacle obstacle)
 {
 	struct ring_completion c;
@@ -52,7 +53,7 @@ static void expect_recovery(void)
 	pass(3 * LEASE_MS);
 	cr_expect_eq(tables_names(host->memory.tables)->obstacle, OBSTACLE_NONE);
 	slot = open_session(host, 2);
-	request(host, slot, wish(REQUEST_ACQUIRE, 0, "later", REQUEST_TRY | REQUEST_RETURN));
+	request(host, slot, make_request(REQUEST_ACQUIRE, 0, "later", REQUEST_TRY | REQUEST_RETURN));
 	settle();
 	struct ring_completion c = { .result = WAITS };
 
@@ -101,7 +102,7 @@ Test(obstacle, a_clone_refuses_all_requests_that_must_not_wait)
 	expect(0, OBSTACLE_NO_LEASE);
 	step(host, (struct agent_event){ .kind = AGENT_ID_IN_USE });
 	expect(3, OBSTACLE_ID_IN_USE);
-	link_all(host); /* the original has gone */
+	link_all(host); /* the other host with this id has gone */
 	expect_recovery();
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* All hosts are paused together, as when a scheduler suspends a job. */
+/* Tests a pause of all hosts at once, as when a scheduler suspends a job. */
 #include "tests/tools/paxshmd/leases_rig.h"
 
-/* The followers have read a last heartbeat only now, and have promised the leader a lease for it. */
+/* After the pause the followers read an old heartbeat, and so promise the leader a new lease. */
 Test(quorum, all_hosts_have_their_leases_again_as_soon_as_they_resume)
 {
 	ready(3, 64);
@@ -24,7 +24,7 @@ Test(quorum, so_have_the_observers_of_an_only_voter)
 {
 	n_voters = 1;
 	ready(3, 64);
-	for (unsigned pauses = 0; pauses < 2; pauses++) { /* the next heartbeat may happen to be one for them */
+	for (unsigned pauses = 0; pauses < 2; pauses++) { /* twice: one heartbeat could succeed by chance */
 		now_ns += 30 * host_lease_ns;
 		pass(5);
 		for (uint16_t host = 2; host <= 3; host++)
@@ -38,7 +38,7 @@ Test(quorum, a_pause_of_all_hosts_is_no_loss_of_the_quorum)
 	uint32_t a = open_session(&hosts[1], 41), b = open_session(&hosts[2], 42);
 	struct ring_completion owner = acquire(&hosts[1], a, PATH);
 
-	request(&hosts[2], b, wish(REQUEST_ACQUIRE, 1, PATH, REQUEST_RETURN));
+	request(&hosts[2], b, make_request(REQUEST_ACQUIRE, 1, PATH, REQUEST_RETURN));
 	settle();
 	now_ns += 30 * host_lease_ns;
 	pass(2 * LEASE_MS);

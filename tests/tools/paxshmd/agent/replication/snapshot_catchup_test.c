@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What is chosen behind a copy of the tables while it comes. */
+/* Tests how a host catches up with the slots that are chosen while it receives a snapshot. */
 #include "tests/tools/paxshmd/agent_rig.h"
 
 static uint16_t away;
@@ -8,7 +8,7 @@ static void leave_behind(void)
 {
 	uint32_t s;
 
-	n_bite = 64;
+	n_snapshot_part = 64;
 	n_claims = 200;
 	ready(3, 64);
 	away = leader() == 3 ? 2 : 3;
@@ -30,7 +30,7 @@ static void come_back(void)
 	link_all(&hosts[away]);
 }
 
-/* The log keeps 64 slots; several times as many are chosen before the copy stands. */
+/* Keeps the log busy until the snapshot is installed. Returns the number of new slots; the log keeps only 64. */
 static uint64_t go_on_until_it_stands(void)
 {
 	uint32_t s = open_session(&hosts[1], 6);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A copy of the tables for this host. */
+/* Tests how a host receives and installs a snapshot of the tables. */
 #include "tests/shm/snapshot/at_once.h"
 #include "tests/tools/paxshmd/agent_rig.h"
 
@@ -10,12 +10,12 @@
 
 static uint16_t away;
 
-/* A cluster that has gone on so far without one host that its log cannot bring it up to date. */
+/* Advances the cluster without the host `away`, until that host needs a snapshot. `locks` locks stay held. */
 static void leave_behind(unsigned locks)
 {
 	uint32_t s;
 
-	n_bite = 64;
+	n_snapshot_part = 64;
 	n_claims = 200;
 	ready(3, 64);
 	away = leader() == 3 ? 2 : 3;
@@ -69,7 +69,7 @@ Test(snapshot_receive, a_host_out_of_the_log_gets_a_copy_and_the_tail)
 	come_back();
 	pass(1000);
 	equal_tables();
-	request(&hosts[away], t, wish(REQUEST_ACQUIRE, 0, "held", REQUEST_TRY));
+	request(&hosts[away], t, make_request(REQUEST_ACQUIRE, 0, "held", REQUEST_TRY));
 	pass(100);
 	cr_assert(answered(&hosts[away], t, &c));
 	cr_assert_eq(c.result, -EBUSY);
@@ -94,7 +94,7 @@ Test(snapshot_receive, it_is_installed_in_several_turns_and_readers_are_kept_awa
 	cr_assert_eq(copies(away).installed, 1);
 }
 
-/* A message of the leader's to the host that installs. */
+/* Delivers a Paxos message to the host, as if the leader had sent it. */
 static void paxos_message(struct host *h, uint16_t from, const struct paxos_message *m)
 {
 	unsigned char bytes[4096];
@@ -128,7 +128,7 @@ Test(snapshot_receive, heartbeats_are_answered_and_promises_made_meanwhile)
 	cr_assert_eq(h->memory.tables->agreed.applied, installing);
 }
 
-/* A host that holds a lock, and is left behind. */
+/* Lets the host `away` acquire the key, and then fall so far behind that it needs a snapshot. Returns its session. */
 static uint32_t leave_an_owner_behind(const char *key)
 {
 	uint32_t s, t;
@@ -139,7 +139,7 @@ static uint32_t leave_an_owner_behind(const char *key)
 	t = open_session(&hosts[away], 6);
 	acquire(&hosts[away], t, key);
 	if (is_lost) {
-		request(&hosts[away], t, wish(REQUEST_HOLDER, 1, "held1", 0));
+		request(&hosts[away], t, make_request(REQUEST_HOLDER, 1, "held1", 0));
 		pass(5);
 	}
 	hosts[away].up = false;
@@ -156,9 +156,9 @@ Test(snapshot_receive, requests_wait_for_the_end_and_are_answered_then)
 	uint32_t t = leave_an_owner_behind("held here");
 	struct ring_completion c;
 
-	/* this host alone could answer it */
-	request(&hosts[away], t, wish(REQUEST_ACQUIRE, 1, "held here", REQUEST_TRY));
-	request(&hosts[away], t, wish(REQUEST_ACQUIRE, 2, "mine", 0));
+	/* Even the first request must wait for the snapshot, although this host could answer it alone. */
+	request(&hosts[away], t, make_request(REQUEST_ACQUIRE, 1, "held here", REQUEST_TRY));
+	request(&hosts[away], t, make_request(REQUEST_ACQUIRE, 2, "mine", 0));
 	while (not_ready()) {
 		cr_assert(!answered(&hosts[away], t, &c));
 		pass(5);
@@ -177,7 +177,7 @@ Test(snapshot_receive, a_session_that_ends_meanwhile_is_seen_to_afterwards)
 	struct ring_completion c;
 	uint32_t s, taken, t = leave_an_owner_behind("dies with it");
 
-	/* its last words */
+	/* The session leaves one more request in its ring, and ends while the snapshot is being installed. */
 	request(&hosts[away], t,
 		(struct ring_request){ .op = REQUEST_RELEASE, .call = CALL_NONE, .claim = 1ull << 40 });
 	taken = hosts[away].rings[t]->request_head;
@@ -188,7 +188,7 @@ Test(snapshot_receive, a_session_that_ends_meanwhile_is_seen_to_afterwards)
 	cr_assert(!agent_has_session(hosts[away].agent, t));
 	cr_assert(hosts[away].closed[t]);
 	s = open_session(&hosts[1], 8);
-	request(&hosts[1], s, wish(REQUEST_ACQUIRE, 0, "dies with it", 0));
+	request(&hosts[1], s, make_request(REQUEST_ACQUIRE, 0, "dies with it", 0));
 	pass(100);
 	cr_assert(answered(&hosts[1], s, &c));
 	cr_assert_eq(c.result, 0);
@@ -250,7 +250,7 @@ Test(snapshot_receive, a_successor_that_answers_a_query_before_it_has_taken_over
 	cr_assert(!not_ready());
 }
 
-/* What host h says it has of a copy; 1: nothing was said. */
+/* Returns how many bytes of the snapshot the host has acknowledged in its frames in flight, or 1 if it sent none. */
 static uint64_t said_have(struct host *h)
 {
 	uint64_t have = 1;
@@ -270,7 +270,7 @@ static uint64_t said_have(struct host *h)
 	return have;
 }
 
-/* Host h is sent n of `len` bytes, from `offset` on, as of the copy of the tables at `slot`. */
+/* Sends the host `n` bytes at `offset` of the snapshot of `slot`, whose total length is `len`. */
 static void send_chunk(struct host *h, uint16_t from, uint64_t slot, uint64_t len, uint64_t offset, const void *copy,
 		       uint64_t n)
 {
@@ -304,7 +304,7 @@ Test(snapshot_receive, a_copy_of_another_slot_than_it_was_sent_for_is_refused)
 	uint64_t n;
 	unsigned char *old = copy_of(h, &n);
 
-	for (int i = 0; i < 100; i++) /* what came after it has left the log */
+	for (int i = 0; i < 100; i++) /* the slots after the snapshot leave the log */
 		release(&hosts[1], s, &(struct ring_completion[]){ acquire(&hosts[1], s, "k") }[0]);
 	send_chunk(h, 1, h->memory.tables->agreed.applied + 1, n, 0, old, n);
 	pass(100);
@@ -386,7 +386,7 @@ Test(snapshot_receive, a_second_giver_is_told_so_while_the_first_goes_on)
 	cr_assert_eq(said_have(h), NOT_WANTED);
 	send_chunk(h, 1, slot, n, 100, copy + 100, 100);
 	cr_assert_eq(said_have(h), 200);
-	/* But not for ever. */
+	/* The host gives up on a sender that stays silent, and then accepts the other one. */
 	now_ns += 2 * NS_PER_S;
 	step(h, (struct agent_event){ .kind = AGENT_TURN });
 	send_chunk(h, away ^ 1, slot, n, 0, copy, 100);
@@ -415,7 +415,7 @@ Test(snapshot_receive, two_copies_one_after_the_other)
 	pass_until(not_ready);
 	while (not_ready())
 		pass(5);
-	hosts[away].up = false; /* before it could use what it has */
+	hosts[away].up = false; /* before it has installed the snapshot */
 	s = open_session(&hosts[1], 7);
 	for (unsigned i = 0; i < 100; i++)
 		release(&hosts[1], s, &(struct ring_completion[]){ acquire(&hosts[1], s, "k") }[0]);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Copies of the tables for hosts that fell out of the log. */
+/* Tests how a host sends snapshots of the tables to hosts that the log can no longer bring up to date. */
 #include "tests/shm/snapshot/at_once.h"
 #include "tests/tools/paxshmd/agent_rig.h"
 #include "tools/paxshmd/agent/internal.h"
@@ -9,7 +9,7 @@
 #define NOT_WANTED UINT64_MAX
 #define AHEAD 4
 
-static struct host *giver = &hosts[1];
+static struct host *sender = &hosts[1];
 static uint32_t held_by;
 static struct ring_completion held[40];
 
@@ -18,22 +18,22 @@ struct chunk {
 	uint64_t slot, len, offset, n;
 };
 
-/* Locks are held, and the log has left its beginning. Nothing is delivered from here on but what a test hands in. */
-static void a_giver(void)
+/* Creates a sender that holds locks and has trimmed its log. From then on, only the test delivers frames. */
+static void start_sender(void)
 {
 	uint32_t s;
 
-	n_bite = 256;
+	n_snapshot_part = 256;
 	n_claims = 200;
 	ready(3, 64);
-	held_by = s = open_session(giver, 5);
+	held_by = s = open_session(sender, 5);
 	for (unsigned i = 0; i < 100; i++)
-		acquire_and_release(giver, s, "k");
+		acquire_and_release(sender, s, "k");
 	for (unsigned i = 0; i < 40; i++) {
 		char key[16];
 
 		snprintf(key, sizeof(key), "held%u", i);
-		held[i] = acquire(giver, s, key);
+		held[i] = acquire(sender, s, key);
 	}
 }
 
@@ -44,7 +44,7 @@ static void forget_frames(void)
 	queue_first = queue_end = 0;
 }
 
-/* The chunks of this step, and no other frames. */
+/* Decodes the snapshot chunks among the frames in flight into `ret`, and returns their number. */
 static unsigned chunks(struct chunk *ret, unsigned max)
 {
 	unsigned n = 0;
@@ -70,7 +70,7 @@ static unsigned chunks(struct chunk *ret, unsigned max)
 
 static unsigned turn(struct chunk *ret, unsigned max)
 {
-	step(giver, (struct agent_event){ .kind = AGENT_TURN });
+	step(sender, (struct agent_event){ .kind = AGENT_TURN });
 	return chunks(ret, max);
 }
 
@@ -80,7 +80,7 @@ static void asks(uint16_t host)
 	unsigned char bytes[512];
 	int n = wire_put_paxos(bytes, sizeof(bytes), &fetch);
 
-	step(giver, (struct agent_event){ .kind = AGENT_FRAME, .from = host, .bytes = bytes, .len = (size_t)n });
+	step(sender, (struct agent_event){ .kind = AGENT_FRAME, .from = host, .bytes = bytes, .len = (size_t)n });
 }
 
 static void has(uint16_t host, uint64_t slot, uint64_t have)
@@ -91,7 +91,7 @@ static void has(uint16_t host, uint64_t slot, uint64_t have)
 	put_u8(&w, MSG_SNAPSHOT_HAVE);
 	put_u64(&w, slot);
 	put_u64(&w, have);
-	give_frame(giver, host, body, w.len);
+	give_frame(sender, host, body, w.len);
 }
 
 Test(snapshot_send, a_bite_a_turn_and_no_more_than_a_few_ahead)
@@ -100,7 +100,7 @@ Test(snapshot_send, a_bite_a_turn_and_no_more_than_a_few_ahead)
 	uint64_t at = 0;
 	unsigned turns = 0;
 
-	a_giver();
+	start_sender();
 	asks(2);
 	forget_frames();
 	for (; turns < 20; turns++, now_ns += NS_PER_MS) {
@@ -123,21 +123,21 @@ Test(snapshot_send, a_bite_a_turn_and_no_more_than_a_few_ahead)
 }
 
 /* agent_new() gives only a pool's voter the room for its guests' answers, so this function adds it. */
-static void a_giver_with_a_journal(void)
+static void start_sender_with_a_journal(void)
 {
 	static struct answer answers[HOSTS_MAX * ANSWERS];
 
-	a_giver();
-	giver->agent->config.has_journal = true;
-	giver->agent->answers = answers;
+	start_sender();
+	sender->agent->config.has_journal = true;
+	sender->agent->answers = answers;
 }
 
-/* Each of its turns may wait for the disk. */
+/* Each turn of a pool's voter may wait for the disk, so one chunk per turn would be too slow. */
 Test(snapshot_send, the_voter_of_a_pool_sends_many_chunks_in_one_turn)
 {
 	struct chunk c[64];
 
-	a_giver_with_a_journal();
+	start_sender_with_a_journal();
 	asks(2);
 	forget_frames();
 	unsigned n = turn(c, ARRAY_LEN(c));
@@ -150,8 +150,8 @@ Test(snapshot_send, the_voter_of_a_pool_waits_for_an_acknowledgement_before_the_
 {
 	struct chunk c[256];
 
-	a_giver_with_a_journal();
-	giver->agent->config.snapshot_part = 32;
+	start_sender_with_a_journal();
+	sender->agent->config.snapshot_part = 32;
 	asks(2);
 	forget_frames();
 	unsigned n = turn(c, ARRAY_LEN(c));
@@ -167,7 +167,7 @@ Test(snapshot_send, it_is_paced)
 {
 	struct chunk c[8];
 
-	a_giver();
+	start_sender();
 	asks(2);
 	forget_frames();
 	cr_assert_eq(turn(c, 8), 1);
@@ -176,7 +176,7 @@ Test(snapshot_send, it_is_paced)
 	cr_assert_eq(turn(c, 8), 1);
 }
 
-/* Takes all that is sent; answers how long it took. */
+/* Receives and acknowledges a whole snapshot as this host. Returns how long that took. */
 static uint64_t take_all(uint16_t host, uint64_t *ret_slot)
 {
 	uint64_t begun = now_ns, have = 0;
@@ -202,7 +202,7 @@ Test(snapshot_send, who_got_it_too_late_gets_the_next_one_faster)
 {
 	uint64_t slot, took, first;
 
-	a_giver();
+	start_sender();
 	asks(2);
 	first = took = take_all(2, &slot);
 	for (unsigned repeats = 1; repeats <= 5; repeats++) {
@@ -213,7 +213,7 @@ Test(snapshot_send, who_got_it_too_late_gets_the_next_one_faster)
 		cr_assert_lt(took, before);
 	}
 	cr_assert_lt(took, first / 10);
-	/* Another host's is another matter. */
+	/* The faster pace applies only to host 2. Another host starts at the normal pace. */
 	asks(3);
 	cr_assert_gt(take_all(3, &slot), first / 2);
 }
@@ -223,12 +223,12 @@ Test(snapshot_send, one_at_a_time_and_the_others_in_turn)
 	struct chunk c[8];
 	uint64_t slot;
 
-	a_giver();
+	start_sender();
 	asks(2);
 	asks(3);
 	forget_frames();
 	take_all(2, &slot);
-	asks(2); /* again, and before 3 was served */
+	asks(2); /* host 2 asks again before host 3 was served */
 	forget_frames();
 	take_all(3, &slot);
 	now_ns += NS_PER_MS;
@@ -240,7 +240,7 @@ Test(snapshot_send, who_does_not_want_it_is_sent_no_more)
 {
 	struct chunk c[8];
 
-	a_giver();
+	start_sender();
 	asks(2);
 	asks(3);
 	forget_frames();
@@ -258,7 +258,7 @@ Test(snapshot_send, who_stopped_asking_is_not_served)
 	struct chunk c[8];
 	uint64_t slot;
 
-	a_giver();
+	start_sender();
 	asks(2);
 	asks(3);
 	forget_frames();
@@ -272,7 +272,7 @@ Test(snapshot_send, what_was_lost_is_sent_again)
 	struct chunk c[8];
 	uint64_t slot, first;
 
-	a_giver();
+	start_sender();
 	asks(2);
 	forget_frames();
 	cr_assert_eq(turn(c, 8), 1);
@@ -281,12 +281,12 @@ Test(snapshot_send, what_was_lost_is_sent_again)
 	now_ns += NS_PER_MS;
 	cr_assert_eq(turn(c, 8), 1);
 	has(2, slot, first);
-	has(2, slot, first); /* what came behind it did not arrive */
+	has(2, slot, first); /* a duplicate acknowledgement: the next chunk was lost */
 	forget_frames();
 	now_ns += NS_PER_MS;
 	cr_assert_eq(turn(c, 8), 1);
 	cr_assert_eq(c[0].offset, first);
-	/* Nor does anything come back: it tries once more, and gives up in the end. */
+	/* The receiver stays silent. The sender retries once more, and finally gives up. */
 	now_ns += 200 * NS_PER_MS;
 	cr_assert_eq(turn(c, 8), 1);
 	cr_assert_eq(c[0].offset, first);
@@ -299,7 +299,7 @@ Test(snapshot_send, acknowledgements_that_make_no_sense_are_ignored)
 	struct chunk c[8];
 	uint64_t slot, first;
 
-	a_giver();
+	start_sender();
 	asks(2);
 	forget_frames();
 	cr_assert_eq(turn(c, 8), 1);
@@ -322,9 +322,9 @@ Test(snapshot_send, what_changes_meanwhile_is_sent_as_it_was)
 	struct tables *t, *theirs;
 	uint32_t s;
 
-	a_giver();
-	t = giver->memory.tables;
-	s = open_session(giver, 6);
+	start_sender();
+	t = sender->memory.tables;
+	s = open_session(sender, 6);
 	asks(2);
 	forget_frames();
 	hash = tables_hash(t);
@@ -332,7 +332,7 @@ Test(snapshot_send, what_changes_meanwhile_is_sent_as_it_was)
 	for (unsigned i = 0; have < len; i++, now_ns += NS_PER_MS) {
 		char key[16];
 
-		step(giver, (struct agent_event){ .kind = AGENT_TURN });
+		step(sender, (struct agent_event){ .kind = AGENT_TURN });
 		for (unsigned f = queue_first; f < queue_end; f++) {
 			const unsigned char *body;
 			size_t n;
@@ -349,21 +349,21 @@ Test(snapshot_send, what_changes_meanwhile_is_sent_as_it_was)
 			n = reader_left(&r);
 			memcpy(copy + have, get_bytes(&r, n), n);
 			have += n;
-			queue[f]->to = 0; /* host 2 itself is in no need of it */
+			queue[f]->to = 0; /* the real host 2 must not get the chunk */
 		}
 		has(2, applied, have);
 		snprintf(key, sizeof(key), "new%u", i);
-		release(giver, held_by, &held[39 - i % 40]);
-		acquire(giver, s, key);
+		release(sender, held_by, &held[39 - i % 40]);
+		acquire(sender, s, key);
 		cr_assert_neq(tables_hash(t), hash);
 		queue_first = queue_end = 0;
 	}
-	theirs = calloc(1, agent_tables_size(&giver->config.limits));
-	tables_format(theirs, &giver->config.limits.capacity, "test", 2);
+	theirs = calloc(1, agent_tables_size(&sender->config.limits));
+	tables_format(theirs, &sender->config.limits.capacity, "test", 2);
 	cr_assert_null(snapshot_verify(theirs, copy, len));
 	snapshot_install(theirs, copy, len);
 	cr_assert_eq(tables_hash(theirs), hash);
-	cr_assert_gt(agent_snapshots(giver->agent).early, 0);
+	cr_assert_gt(agent_snapshots(sender->agent).early, 0);
 	free(copy);
 	free(theirs);
 }

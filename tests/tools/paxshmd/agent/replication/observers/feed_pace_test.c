@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* feed_pace: the leader waits for most of its observers, but not for a few, and not for ever. */
+/* Tests the feed's flow control: the leader waits if most observers lag, but not for a few, and not for ever. */
 #include "tests/tools/paxshmd/feed_rig.h"
 
 static struct ring_completion grant;
 
-/* Returns how many pairs the leader gets through while no time passes. If it is fewer, an acquire still waits. */
+/* Runs up to `most` pairs of acquire and release while the clock stands still. Returns how many completed. */
 static unsigned pairs_without_waiting(unsigned most)
 {
 	uint16_t host = leader();
 
 	for (unsigned n = 0; n < most; n++) {
-		request(&hosts[host], sessions[host], wish(REQUEST_ACQUIRE, 0, "load", 0));
+		request(&hosts[host], sessions[host], make_request(REQUEST_ACQUIRE, 0, "load", 0));
 		settle();
 		if (!answered(&hosts[host], sessions[host], &grant))
 			return n;

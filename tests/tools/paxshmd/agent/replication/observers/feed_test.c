@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* feed: which observers get a slot at once, and when the others get it. Time passes only where a test says so. */
+/* Tests which observers get a slot at once, and when the others get it. Only the tests advance the clock. */
 #include "lib/convention/starter_name.h"
 #include "shm/state/host_table.h"
 #include "shm/state/level.h"
@@ -24,7 +24,7 @@ Test(feed, under_load_unconcerned_hosts_get_the_slots_after_a_pause)
 	pairs_at(4, 10);
 	cr_assert_not(lags(4));
 	cr_assert_eq(slots_sent[leader()][5], 0);
-	pass(10); /* a millisecond for each observer */
+	pass(10); /* the pause between rounds is 1 ms for each observer */
 	finish_round();
 	equal_tables();
 	cr_assert_eq(slots_sent[leader()][5], 20);
@@ -98,12 +98,12 @@ Test(feed, the_next_holder_and_the_first_waiter_hear_of_a_grant_at_once)
 	cr_assert(lags(7));
 }
 
-/* No direct hand-off tells them. */
+/* Readers get no direct hand-off, so the feed must send them the slot of their grant at once. */
 Test(feed, readers_hear_of_their_grant_at_once)
 {
 	ready_under_load();
 	struct ring_completion c = acquire(&hosts[4], sessions[4], "k");
-	struct ring_request read = wish(REQUEST_ACQUIRE, 0, "k", 0);
+	struct ring_request read = make_request(REQUEST_ACQUIRE, 0, "k", 0);
 
 	read.mode = LOCK_MODE_PR;
 	for (uint16_t host = 5; host <= 6; host++) {
@@ -194,7 +194,7 @@ Test(feed, a_host_that_asks_the_former_holder_gets_the_slots_that_it_lacks)
 	cr_assert_not(lags(5));
 }
 
-/* As the library does it, once. Returns the result. */
+/* Sends one message to the lock's holder, as the library does, and returns its result. */
 static int send_to_holder(uint16_t host, const char *key)
 {
 	const struct message_place *place = post_to_holder(&hosts[host], sessions[host], key);

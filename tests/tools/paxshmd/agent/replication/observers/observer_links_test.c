@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* observer_links: observers that often hand a lock to each other get a link, within a budget, and close it again. */
+/* Tests that observers which often hand a lock to each other open a direct link, within a budget, and close it. */
 #define HOSTS 24
 #include "tests/tools/paxshmd/agent_rig.h"
 #include "tools/paxshmd/frames.h"
 
 #define FIRST_OBSERVER 4
 #define VOTER_BITS 0xeu
-#define OFTEN 16       /* hand-offs in a period */
+#define OFTEN 16       /* hand-offs in one period that justify a link */
 #define PERIOD_MS 2000 /* two host leases */
 
 enum { A = FIRST_OBSERVER, B };
@@ -16,7 +16,7 @@ static const char key[] = "/scratch/project-4711/climate/ensemble-03/output/2031
 static uint32_t sessions[HOSTS + 1];
 static uint16_t holder;
 static struct ring_completion grant;
-static unsigned sent[256]; /* by observers, for each kind */
+static unsigned sent[256]; /* frames that observers have sent, by kind */
 static int lost_kind;
 
 static bool count_frame(const struct frame *f)
@@ -27,7 +27,7 @@ static bool count_frame(const struct frame *f)
 	return f->bytes[WIRE_HEADER] == lost_kind;
 }
 
-/* Host A holds the lock. */
+/* Creates three voters and these observers. The observer A holds the lock. */
 static void begin(unsigned observers)
 {
 	n_voters = 3;
@@ -44,7 +44,7 @@ static void hand_to(uint16_t next)
 {
 	uint64_t token = grant.token;
 
-	request(&hosts[next], sessions[next], wish(REQUEST_ACQUIRE, 0, key, 0));
+	request(&hosts[next], sessions[next], make_request(REQUEST_ACQUIRE, 0, key, 0));
 	settle();
 	release(&hosts[holder], sessions[holder], &grant);
 	cr_assert(answered(&hosts[next], sessions[next], &grant));
@@ -53,7 +53,7 @@ static void hand_to(uint16_t next)
 	holder = next;
 }
 
-/* Host A, which holds the lock, and the other host each hand it off so often. */
+/* Hands the lock from host A to the other host and back, `times` times. */
 static void take_turns(uint16_t other, unsigned times)
 {
 	while (times--) {
@@ -197,7 +197,7 @@ static struct agent_actions receive_frame(uint16_t link, const unsigned char *bo
 	return agent_step(hosts[A].agent, &e);
 }
 
-/* Hosts beyond those of the rig ask A for a link. Returns to how many A connects; no link comes of it. */
+/* Forges requests for a link to A from all unused host ids. Returns how many connections A attempts. */
 static unsigned strangers_ask(void)
 {
 	unsigned attempts = 0;
@@ -276,7 +276,7 @@ Test(observer_links, no_host_connects_without_an_answer)
 
 /* ---- the feed ---- */
 
-/* A and B are linked before the leader has reason to choose relays: host 7 is still away. */
+/* A and B link for hand-offs before the leader chooses relays, which it does only when host 7 returns. */
 Test(observer_links, a_relay_takes_a_handoff_link_over_for_good)
 {
 	n_relay_group = 3;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* answers: two guests count while answers are lost, links close, guests are ended early and the voter changes. */
+/* Tests the counters of two guests while answers are lost, links close, guests are removed and the voter changes. */
 #include "tests/tools/paxshmd/agent/replication/pool/pool_rig.h"
 
-#define AT_ONCE 24u /* more than the voter keeps */
+#define AT_ONCE 24u /* more requests than the voter keeps answers for */
 
 static uint64_t dice;
 static unsigned deaf, under_way[HOSTS + 1], drawn;
@@ -52,7 +52,7 @@ static void create_counter(struct host *h)
 	pass(50);
 }
 
-/* The guest may miss the answers to what it has sent. Meanwhile the other guest counts, and the voter may change. */
+/* Disconnects a guest, which may miss answers. Meanwhile the other guest counts, and the voter may change. */
 static void be_away(uint16_t away, uint16_t other)
 {
 	deaf = below(2) << away;

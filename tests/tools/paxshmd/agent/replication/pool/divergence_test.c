@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* divergence: a guest that has applied slots which the journal has lost is found out, and no other guest is. */
+/* Tests that a guest which has applied slots that the journal has lost is detected, and that no other guest is. */
 #include "tests/tools/paxshmd/agent/replication/pool/pool_rig.h"
 
 static struct host *const witness = &hosts[2], *const other = &hosts[3];
@@ -19,7 +19,7 @@ static void save_journal(void)
 	saved_size = batch.offset;
 }
 
-/* The voter leads before its first link, as a real one does. */
+/* Starts the next voter from the journal. Like a real one, it becomes the leader before it accepts links. */
 static void next_voter(void)
 {
 	cr_assert_eq(read_in_new_voter(), 0);
@@ -49,7 +49,7 @@ static void restart(struct host *h)
 	start_agent(h);
 }
 
-/* Each key takes one slot. */
+/* Acquires `n` new keys, each of which takes one slot of the log. */
 static void take_keys(struct host *h, unsigned n)
 {
 	static unsigned number;
@@ -72,7 +72,7 @@ static void choose_until(uint64_t slot)
 	}
 }
 
-/* Only the witness sees the last `n` slots of the journal, and is then suspended. Then these slots are lost. */
+/* Adds `n` slots that only the witness sees. The witness is then cut off, and the next voter starts without them. */
 static void lose_slots(unsigned n)
 {
 	cut_off(3);
@@ -313,7 +313,7 @@ Test(divergence, the_voter_learns_nothing_from_an_old_guest_that_is_ahead)
 	cr_assert_eq(tables(1)->agreed.applied, applied);
 }
 
-/* An old voter ignores HISTORY. */
+/* Selects HISTORY frames. Dropping them simulates a voter of 0.4.0, which ignores them. */
 static bool is_comparison(const struct frame *f)
 {
 	struct reader fields;

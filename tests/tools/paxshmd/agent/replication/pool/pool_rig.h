@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pool_rig: a pool in the agent rig. Host 1 is the voter, and its journal is an array; the others are guests. */
+/* pool_rig: a pool on the cluster of agent_rig.h. Host 1 is the voter, with a journal in memory. Others are guests. */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_AGENT_REPLICATION_POOL_POOL_RIG_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_AGENT_REPLICATION_POOL_POOL_RIG_H
 
@@ -57,7 +57,7 @@ static inline void cut_off(uint16_t host)
 	hosts[host].up = false;
 }
 
-/* The voter vanishes, and one with new state reads the file. */
+/* Replaces the voter by one with empty memory, which reads the journal. Returns the result of that read. */
 static inline int read_in_new_voter(void)
 {
 	const struct agent_limits *l = &voter->config.limits;

@@ -4,7 +4,7 @@
 
 #include "tools/paxshmd/agent/replication/replication.h"
 
-/* Three voters with a disk each, of which these were started with --bootstrap, and an observer. */
+/* Creates three voters with disks and one observer. `founding` has a bit for each host that got --bootstrap. */
 static void begin_with(unsigned founding)
 {
 	keeps_records = true;
@@ -62,7 +62,7 @@ Test(bootstrap, waits_for_every_voter)
 	cr_assert_eq(votes(), 3);
 }
 
-/* A host that this cluster knows, and whose tables have a history. */
+/* Links the host to an observer that has survived from an earlier cluster, and reports that cluster's history. */
 static void link_survivor(uint16_t to)
 {
 	struct wire_hello hello = agent_hello(hosts[4].agent);
@@ -91,7 +91,7 @@ Test(bootstrap, is_not_for_hosts_that_meet_one_of_a_living_cluster)
 	}
 }
 
-/* Two of three machines lost their disks, and the option stands in the unit of each. */
+/* Two of three machines have lost their disks, and each has --bootstrap in its systemd unit. */
 Test(bootstrap, without_a_voter_waits_for_leases_that_it_may_have_given)
 {
 	begin_with(~0u);
@@ -155,7 +155,7 @@ Test(bootstrap, a_founder_gives_way_to_the_cluster_that_knows_another_state_of_i
 	uint64_t history = hosts[1].memory.tables->agreed.history;
 
 	lose_memory(3);
-	start(3); /* its disk is new, too */
+	start(3); /* with a new disk, too */
 	cr_assert(agent_paxos(hosts[3].agent)->config.votes);
 	settle();
 	cr_assert_eq(votes(), 2);
@@ -170,7 +170,7 @@ static bool is_paxos(const struct frame *f)
 	return wire_type_of(f->bytes) == WIRE_PAXOS;
 }
 
-/* Its record would name the first era, and its next state could vote in this one again. */
+/* The blank voter's era file would name the first era, so after a restart it could vote in this era again. */
 Test(bootstrap, a_blank_voter_does_not_join_those_who_vote_in_a_later_era)
 {
 	is_lost = is_paxos;
@@ -208,7 +208,7 @@ static void start_seeded(uint16_t id)
 	start(id);
 }
 
-/* Voter 1, which would stand first, is away. */
+/* Bootstraps a space on voters 2 and 3. Voter 1, which would be the first candidate for leader, is down. */
 static void found_space(void)
 {
 	begin_with(0);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* current_voters: a list counts as known to a host only when its ledger of spaces has followed. */
+/* Tests that a host confirms a new list of voters only after its ledger of spaces has adopted that list. */
 #define HOSTS 5
 #include "tests/tools/paxshmd/agent_rig.h"
 
@@ -16,7 +16,7 @@ static void reload_with_voter(uint16_t id, uint16_t voter)
 	settle();
 }
 
-/* Host 2 replaces the only voter, and one of the two has its ledger only for the list before. */
+/* Replaces the only voter by host 2, while the ledger of the host `lags` still has the old list. */
 static void replace_while_ledger_lags(uint16_t lags)
 {
 	const struct voter_list first = { .n = 1, .voters = { 1 } }, both = { .n = 2, .voters = { 1, 2 } };

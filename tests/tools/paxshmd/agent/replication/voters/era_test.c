@@ -4,7 +4,7 @@
 
 #include "tools/paxshmd/agent/replication/replication.h"
 
-/* Three voters with a disk each, and an observer. */
+/* Creates three voters, each with a disk, and one observer. */
 static void begin(void)
 {
 	keeps_records = true;
@@ -12,7 +12,7 @@ static void begin(void)
 	ready(4, 16);
 }
 
-/* Its programs have ended with it. */
+/* Stops the host and erases its memory, as a power cut does. Its era file survives. */
 static void lose_memory(uint16_t id)
 {
 	struct host *h = &hosts[id];
@@ -53,7 +53,7 @@ Test(era, all_voters_come_back_when_all_have_lost_their_state)
 		lose_memory(id);
 	for (uint16_t id = 1; id <= 4; id++)
 		start(id);
-	pass(1100); /* the leases of before have 1.2 s */
+	pass(1100); /* the leases of the previous era last 1.2 s */
 	for (uint16_t id = 1; id <= 3; id++)
 		cr_assert(!votes(id));
 	pass(1500);
@@ -72,7 +72,7 @@ Test(era, who_waits_goes_on_waiting_and_who_had_a_lock_has_lost_it)
 	struct ring_completion c = acquire(&hosts[4], owner, "key"), later = { .result = 1 };
 	uint64_t incarnation = hosts[4].memory.tables->incarnation;
 
-	request(&hosts[4], waits, wish(REQUEST_ACQUIRE, 0, "key", 0));
+	request(&hosts[4], waits, make_request(REQUEST_ACQUIRE, 0, "key", 0));
 	settle();
 	for (uint16_t id = 1; id <= 3; id++)
 		lose_memory(id);
@@ -106,7 +106,7 @@ Test(era, one_that_lost_its_state_and_one_that_has_it_go_on_when_the_third_is_go
 	lose_memory(1);
 	start(1);
 	pass(900);
-	cr_assert(votes(2)); /* the third one may come back with its state */
+	cr_assert(votes(2)); /* host 2 waits, because host 3 may return with its state */
 	for (int i = 0; i < 400 && votes(2); i++)
 		pass(5);
 	pass(1100);
@@ -125,7 +125,7 @@ Test(era, nothing_begins_anew_when_one_voter_of_three_has_lost_its_state)
 	cr_assert_eq(era(1), 0);
 }
 
-/* A machine without a battery begins in 1970, until somebody tells it the time. */
+/* A machine without a clock battery boots in 1970, and its wall clock jumps when it is set. */
 Test(era, a_clock_that_jumps_at_boot_is_no_matter)
 {
 	const uint64_t year_ns = 365 * 86400 * NS_PER_S;
@@ -165,8 +165,7 @@ Test(era, each_loss_begins_another_one)
 	}
 }
 
-/* The third one has a disk that cannot be read. The first one votes, and connects anew to say so, before the second one
- * may. */
+/* Voter 3 cannot read its disk. Voter 1 starts to vote, and reconnects to announce that, before voter 2 may vote. */
 Test(era, who_votes_first_waits_for_one_that_has_not_heard_of_its_era)
 {
 	lose_memory(1);
@@ -201,7 +200,7 @@ Test(era, no_voter_votes_before_its_disk_knows)
 	for (uint16_t id = 1; id <= 3; id++)
 		cr_assert(!votes(id));
 	disk_error = 0;
-	pass(5000); /* it is tried again after a while */
+	pass(5000); /* the write is retried after a while */
 	for (uint16_t id = 1; id <= 3; id++)
 		cr_assert(votes(id));
 }
@@ -219,7 +218,7 @@ Test(era, voters_without_a_record_begin_nothing)
 		cr_assert(!votes(id));
 }
 
-/* Its next state may read the record, and count on nobody having voted since. */
+/* After a later restart the voter might read the old era file, and wrongly conclude that it has not voted since. */
 Test(era, a_voter_whose_record_cannot_be_read_votes_when_it_is_written_anew)
 {
 	disk_error = -EIO;
@@ -234,7 +233,7 @@ Test(era, a_voter_whose_record_cannot_be_read_votes_when_it_is_written_anew)
 	cr_assert(votes(3));
 }
 
-static unsigned char said[64]; /* by host 2: an ERA frame, whole */
+static unsigned char said[64]; /* a complete ERA frame that host 2 has sent */
 static size_t said_len;
 
 static bool is_heard(const struct frame *f)
@@ -257,7 +256,7 @@ static void claim_ready(uint32_t era)
 	settle();
 }
 
-/* Three hosts that each took over what the others were ready for last would change places for ever. */
+/* If each host adopted the era that another had announced last, three hosts could swap eras for ever. */
 Test(era, who_is_ready_for_an_era_goes_back_to_no_earlier_one)
 {
 	for (uint16_t id = 1; id <= 3; id++)
@@ -268,7 +267,7 @@ Test(era, who_is_ready_for_an_era_goes_back_to_no_earlier_one)
 	pass(100);
 	cr_assert_gt(said_len, 0);
 	claim_ready(3);
-	claim_ready(2); /* a frame that was under way when host 2 heard of the later era */
+	claim_ready(2); /* a delayed frame from before host 2 learned of era 3 */
 	pass(3000);
 	cr_assert(votes(1) && votes(2));
 	cr_assert_eq(era(1), 3);
@@ -280,7 +279,7 @@ static bool is_took_part(const struct frame *f)
 	return wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == MSG_STALE_ERA_FILE;
 }
 
-/* The state before had no vote in this era, but it was registered. */
+/* Before it lost its memory, the host was registered in this era, although it had no vote. */
 Test(era, a_leader_ends_the_incarnation_of_an_earlier_state_of_its_own_host)
 {
 	for (uint16_t id = 1; id <= 3; id++)
@@ -305,7 +304,7 @@ Test(era, a_leader_ends_the_incarnation_of_an_earlier_state_of_its_own_host)
 	cr_assert_neq(hosts[3].memory.tables->incarnation, 0);
 }
 
-/* If the list of voters changes meanwhile, nobody links to a host that votes and names no history. */
+/* If the list of voters changed meanwhile, no host would link to a voter whose hello has no history. */
 Test(era, who_is_cut_off_before_it_has_the_tables_of_its_era_gives_up_its_vote)
 {
 	for (uint16_t id = 1; id <= 3; id++)
@@ -322,7 +321,7 @@ Test(era, who_is_cut_off_before_it_has_the_tables_of_its_era_gives_up_its_vote)
 	cr_assert(!votes(1));
 }
 
-/* Its vote is of the era before. */
+/* The voter's vote belongs to the previous era. It may vote in the new one only after it has written its era file. */
 Test(era, a_voter_that_hears_of_a_later_era_votes_there_when_its_disk_knows)
 {
 	hosts[3].up = false;
@@ -343,7 +342,7 @@ Test(era, a_voter_that_hears_of_a_later_era_votes_there_when_its_disk_knows)
 	cr_assert(votes(3));
 }
 
-/* It connects anew to say that it votes. The time without a leader before that was that of the era before. */
+/* The voter reconnects to announce its vote. The time without a leader in the previous era must not count. */
 Test(era, who_has_just_begun_one_keeps_its_vote_when_its_links_go_down)
 {
 	for (uint16_t id = 1; id <= 3; id++)
@@ -360,7 +359,7 @@ Test(era, who_has_just_begun_one_keeps_its_vote_when_its_links_go_down)
 	cr_assert(votes(1));
 }
 
-/* With the third voter it may have begun any number of eras of which the first one knows nothing. */
+/* Before it lost its disk, voter 2 may have begun later eras with voter 3, of which voter 1 knows nothing. */
 Test(era, a_voter_with_a_new_disk_makes_no_majority_for_one)
 {
 	for (uint16_t id = 1; id <= 3; id++)
@@ -382,7 +381,7 @@ static bool tells_the_third_of_eras(const struct frame *f)
 	       (f->bytes[WIRE_HEADER] == MSG_ERA || f->bytes[WIRE_HEADER] == MSG_VOTE_GIVEN);
 }
 
-/* Its disk was slow, and another era has begun meanwhile. */
+/* The voter regains its vote, but its disk is so slow that another era begins before the era file is written. */
 Test(era, a_vote_that_was_given_back_in_the_one_before_counts_for_nothing)
 {
 	disk_error = -ENOSPC;
@@ -407,7 +406,7 @@ Test(era, a_vote_that_was_given_back_in_the_one_before_counts_for_nothing)
 	cr_assert(!votes(3));
 }
 
-/* It has learnt a value of a later era, and still waits for its leader. Its record does not know that era. */
+/* The voter has seen a ballot of a later era, which its era file lacks, and still follows the leader of this era. */
 Test(era, a_voter_that_knows_of_a_later_era_takes_no_vote_from_the_leader_of_this_one)
 {
 	for (uint16_t id = 1; id <= 3; id++)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* grants_paused: a host that may not give locks gives none, renews nobody's lease, and loses nothing for it. */
+/* Tests a host whose grants are paused: it grants no lock and renews no lease, but loses none of its state. */
 #include "tests/tools/paxshmd/agent_rig.h"
 
 static void grants_paused(uint16_t host, enum grants_paused how)
@@ -12,10 +12,10 @@ static struct tables *tables(uint16_t host)
 	return hosts[host].memory.tables;
 }
 
-/* Whether a request is answered within two leases. */
+/* Requests the lock, and returns whether the request is answered within two leases. */
 static bool is_granted(uint16_t host, uint32_t slot, const char *key, struct ring_completion *ret)
 {
-	request(&hosts[host], slot, wish(REQUEST_ACQUIRE, 1, key, 0));
+	request(&hosts[host], slot, make_request(REQUEST_ACQUIRE, 1, key, 0));
 	settle();
 	pass(2 * host_lease_ns / NS_PER_MS);
 	return answered(&hosts[host], slot, ret);
@@ -24,30 +24,30 @@ static bool is_granted(uint16_t host, uint32_t slot, const char *key, struct rin
 Test(grants_paused, a_leader_stops_its_whole_group_and_goes_on_with_all_that_it_had)
 {
 	struct ring_completion c, mine;
-	uint16_t boss, other;
+	uint16_t lead, other;
 	uint32_t slot, far;
 	uint64_t lives[4];
 
 	ready(3, 64);
-	boss = leader();
-	other = boss % 3 + 1;
-	slot = open_session(&hosts[boss], 1);
+	lead = leader();
+	other = lead % 3 + 1;
+	slot = open_session(&hosts[lead], 1);
 	far = open_session(&hosts[other], 2);
-	mine = acquire(&hosts[boss], slot, "k");
+	mine = acquire(&hosts[lead], slot, "k");
 	for (uint16_t i = 1; i <= 3; i++)
 		lives[i] = tables(i)->incarnation;
 
-	grants_paused(boss, GRANTS_REFUSED);
-	cr_expect_eq(tables(boss)->deadline_ns, 0, "at once");
-	cr_expect_eq(tables(boss)->deadline_boot_ns, 0);
-	cr_expect_eq(tables(boss)->quorum, 0);
+	grants_paused(lead, GRANTS_REFUSED);
+	cr_expect_eq(tables(lead)->deadline_ns, 0, "at once");
+	cr_expect_eq(tables(lead)->deadline_boot_ns, 0);
+	cr_expect_eq(tables(lead)->quorum, 0);
 	pass(2 * host_lease_ns / NS_PER_MS);
 	cr_expect_leq(tables(other)->deadline_boot_ns, now_ns, "nobody is renewed");
 	cr_expect_not(is_granted(other, far, "other", &c));
-	cr_expect_eq(tables(boss)->deadline_ns, 0);
-	cr_expect_eq(tables(boss)->quorum, 0);
+	cr_expect_eq(tables(lead)->deadline_ns, 0);
+	cr_expect_eq(tables(lead)->quorum, 0);
 
-	grants_paused(boss, GRANTS_ALLOWED);
+	grants_paused(lead, GRANTS_ALLOWED);
 	pass(host_lease_ns / NS_PER_MS);
 	for (uint16_t i = 1; i <= 3; i++) {
 		cr_expect_eq(tables(i)->incarnation, lives[i], "nobody was declared down meanwhile");
@@ -55,8 +55,8 @@ Test(grants_paused, a_leader_stops_its_whole_group_and_goes_on_with_all_that_it_
 		cr_expect_gt(tables(i)->deadline_boot_ns, now_ns);
 	}
 	cr_expect(answered(&hosts[other], far, &c));
-	cr_expect_eq(gate_owner_of(&hosts[boss], mine.gate), slot);
-	release(&hosts[boss], slot, &mine);
+	cr_expect_eq(gate_owner_of(&hosts[lead], mine.gate), slot);
+	release(&hosts[lead], slot, &mine);
 }
 
 static bool is_accept(const struct frame *f)
@@ -68,26 +68,26 @@ static bool is_accept(const struct frame *f)
 	       m.kind == PAXOS_ACCEPT;
 }
 
-/* That it is down may still be chosen, and then its locks go to others. */
+/* The proposed HOST_DOWN may still be chosen, and would then give the host's locks to others. */
 Test(grants_paused, whom_the_leader_had_proposed_to_be_down_it_does_not_renew_afterwards)
 {
-	uint16_t boss, silent;
+	uint16_t lead, silent;
 
 	ready(3, 64);
-	boss = leader();
-	silent = boss % 3 + 1;
+	lead = leader();
+	silent = lead % 3 + 1;
 	hosts[silent].up = false;
 	is_lost = is_accept;
 	listen_for = "event=host-down";
 	pass(2 * host_lease_ns / NS_PER_MS);
-	cr_assert_eq(hosts[boss].heard, 1);
-	cr_assert_not(tables_host(tables(boss), silent)->down, "it is not chosen yet");
+	cr_assert_eq(hosts[lead].heard, 1);
+	cr_assert_not(tables_host(tables(lead), silent)->down, "it is not chosen yet");
 
-	grants_paused(boss, GRANTS_REFUSED);
-	grants_paused(boss, GRANTS_ALLOWED);
+	grants_paused(lead, GRANTS_REFUSED);
+	grants_paused(lead, GRANTS_ALLOWED);
 	hosts[silent].up = true;
 	pass(host_lease_ns / NS_PER_MS / 2);
-	cr_assert_eq(leader(), boss);
+	cr_assert_eq(leader(), lead);
 	cr_expect_leq(tables(silent)->deadline_boot_ns, now_ns, "it trusts what others may be granted now");
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* vote: a voter that lost its memory gets its vote back, when nothing rests any more on what it forgot. */
+/* Tests that a voter which has lost its memory regains its vote once nothing depends on the promises that it forgot. */
 #define HOSTS 5
 #include "tests/tools/paxshmd/agent_rig.h"
 
@@ -14,7 +14,7 @@ static uint16_t a_follower(uint16_t not_this)
 	return host;
 }
 
-/* Agent and keeper end, and begin anew. */
+/* Restarts the host with empty memory, as when its agent and keeper have both died. */
 static void lose_memory(uint16_t host)
 {
 	static uint64_t nonce = 1000;
@@ -60,7 +60,7 @@ Test(rejoin, lost_voter_votes_again_and_the_next_one_may_be_lost)
 		cr_assert(votes(lost), "round %u", round);
 		cr_assert_eq(hosts[lost].memory.tables->role, HOST_VOTER);
 		cr_assert_eq(agent_hello(hosts[lost].agent).votes, 1);
-		/* It is half of the majority now. */
+		/* With another voter frozen, no lock can be granted without the rejoined voter. */
 		freeze(other);
 		uint32_t s = open_session(&hosts[lost], 10 + round);
 		c = acquire(&hosts[lost], s, "k");
@@ -82,7 +82,7 @@ Test(rejoin, leader_that_lost_its_memory_votes_again)
 	equal_tables();
 }
 
-/* The missing one may be a candidate who has a promise of the lost one. */
+/* The missing voter may be a candidate that holds a promise which the restarted voter has forgotten. */
 Test(rejoin, not_while_another_voter_is_missing)
 {
 	ready(5, 64);
@@ -122,7 +122,7 @@ static bool is_its_vote(const struct frame *f)
 	       wire_get_agent(f->bytes, f->len, &bytes, &len) == 0 && bytes[0] == MSG_VOTE_GIVEN;
 }
 
-/* Heartbeats come, and nothing of what is chosen. */
+/* Selects the Paxos messages that carry log entries to the restarted voter. Heartbeats still arrive. */
 static bool is_news(const struct frame *f)
 {
 	struct paxos_entry entries[PAXOS_WINDOW_MAX];
@@ -156,7 +156,7 @@ Test(rejoin, who_misses_the_quorum_is_told_of_lost_votes)
 {
 	ready(3, 64);
 	for (uint16_t i = 1; i <= 3; i++)
-		/* as its links say */
+		/* Set the roles that host 1 would learn from its links. */
 		tables_host(hosts[1].memory.tables, i)->role = i == 3 ? HOST_VOTELESS : HOST_VOTER;
 	freeze(2);
 	freeze(3);

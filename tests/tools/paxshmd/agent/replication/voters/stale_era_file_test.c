@@ -28,7 +28,7 @@ static bool votes(uint16_t id)
 	return agent_paxos(hosts[id].agent)->config.votes;
 }
 
-/* All have lost their state once, and so has the third one now. */
+/* Lets all voters begin era 1. Then voter 3 loses its memory again, and finds `era_on_disk` in its era file. */
 static void restart_third(uint32_t era_on_disk)
 {
 	keeps_records = true;

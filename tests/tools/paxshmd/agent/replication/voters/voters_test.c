@@ -5,7 +5,7 @@
 #include "shm/state/command.h"
 #include "tools/paxshmd/agent/replication/replication.h"
 
-/* Voters 1 .. n of five hosts, each with a disk. */
+/* Creates five hosts with disks, of which the first `n` are voters. */
 static void begin_with(unsigned n)
 {
 	keeps_records = voters_change = true;
@@ -24,7 +24,7 @@ static void restart(uint16_t id)
 	settle();
 }
 
-/* As a reload does it: a new agent over the same state. */
+/* Gives the host a new list of voters, and restarts its agent on the same state, as a reload does. */
 static void configure(uint16_t id, unsigned n, const uint16_t *voters)
 {
 	struct agent_config *c = &hosts[id].config;
@@ -130,7 +130,8 @@ Test(voters, one_configuration_that_differs_stops_the_change_and_nothing_else)
 	all_have(LIST(1, 2, 3, 4, 5));
 }
 
-/* Host 5 is registered and away. A file that lists it may be about to reach it; a job of a pool is in no file. */
+/* Changes the voters while the registered host 5 is down. If configurations list it (`listed_as`), it may be about to
+ * get a new one. A pool's job is in no configuration. */
 static void change_without_host_5(enum host_role listed_as)
 {
 	begin_with(1);
@@ -155,7 +156,7 @@ Test(voters, a_change_does_not_wait_for_a_host_that_is_not_listed)
 	all_have(LIST(1, 2, 3));
 }
 
-/* Else a majority of the first list could come back from a power cut, and know of none of them. */
+/* Otherwise a majority of the first list could return from a power cut without knowing of any change. */
 Test(voters, a_step_waits_until_a_majority_has_the_last_one_on_disk)
 {
 	begin_with(5);
@@ -168,7 +169,7 @@ Test(voters, a_step_waits_until_a_majority_has_the_last_one_on_disk)
 	all_have(LIST(1, 2, 3));
 }
 
-/* The lease of an only voter has no end: it would keep its locks for ever. */
+/* An only voter's lease never ends. If it kept that lease among other voters, it could keep its locks for ever. */
 Test(voters, an_only_voter_has_a_lease_with_an_end_as_soon_as_it_is_not_the_only_one)
 {
 	begin_with(1);
@@ -205,14 +206,14 @@ Test(voters, after_a_power_cut_the_list_is_the_changed_one_whatever_the_configur
 	cr_assert_eq(hosts[1].memory.tables->agreed.era, 1);
 }
 
-/* Its next state has no part in the vote that the change gave to the one before. */
+/* After the power cut, the new voter must not reuse the vote that the change of the list gave it. */
 Test(voters, a_new_one_that_loses_its_state_gets_its_vote_back_as_others_do)
 {
 	begin_with(3);
 	configure_all(LIST(1, 2, 3, 4, 5));
 	pass(3000);
 	lose_power(5);
-	hosts[5].config.record.exists = false; /* nor its disk */
+	hosts[5].config.record.exists = false; /* it has lost its disk, too */
 	lose_power(3);
 	back(5);
 	pass(2000);
@@ -224,7 +225,7 @@ Test(voters, a_new_one_that_loses_its_state_gets_its_vote_back_as_others_do)
 
 static uint16_t dying;
 
-/* The power of host `dying` is cut when another one knows of a change of the list. */
+/* Drops all frames to and from the host `dying`, as soon as another host knows of a change of the list. */
 static bool after_the_change(const struct frame *f)
 {
 	if (f->to != dying && f->from != dying)
@@ -235,7 +236,7 @@ static bool after_the_change(const struct frame *f)
 	return false;
 }
 
-/* Then the new voter has not heard of it. Of four, three are needed. */
+/* The list then has four voters, so a majority needs the new voter, which does not know that it is one. */
 Test(voters, the_leader_dies_before_the_new_voter_knows_of_its_vote)
 {
 	begin_with(3);
@@ -253,8 +254,8 @@ Test(voters, the_leader_dies_before_the_new_voter_knows_of_its_vote)
 	cr_expect_eq(hosts[other].memory.tables->agreed.era, 0, "all locks were lost");
 }
 
-/* It was restarted without its state: it is here and knows the list, but cannot vote until its former incarnation has
- * ended. */
+/* The voter has restarted without its state. It is connected and knows the list, but cannot vote until its former
+ * incarnation has ended. */
 Test(voters, who_has_lost_its_vote_does_not_count_for_the_next_list)
 {
 	uint16_t first, other;
@@ -290,26 +291,26 @@ static bool renews_lease_after_the_change(const struct frame *f)
 	return is_paxos(f, PAXOS_BEAT_ACK) && agent_current_voters(hosts[f->to].agent).version;
 }
 
-/* Two lists further on, a majority could elect another leader without any of those who promised this lease. */
+/* After two more changes, a majority could elect a new leader without any voter that promised the current lease. */
 Test(voters, a_step_waits_until_the_lease_of_the_leader_rests_on_the_last_one)
 {
 	begin_with(5);
-	uint16_t first = leader(), wish[3] = { first <= 3 ? 1 : 3, first <= 3 ? 2 : 4, first <= 3 ? 3 : 5 };
+	uint16_t first = leader(), desired[3] = { first <= 3 ? 1 : 3, first <= 3 ? 2 : 4, first <= 3 ? 3 : 5 };
 
 	for (uint16_t id = 1; id <= 5; id++)
 		hosts[id].config.heartbeat_ns = 5 * NS_PER_MS; /* time for several steps within a lease */
 	is_lost = renews_lease_after_the_change;
-	configure_all(3, wish);
+	configure_all(3, desired);
 	pass(2000);
 	for (uint16_t id = 1; id <= 5; id++)
 		cr_assert_eq(agent_current_voters(hosts[id].agent).n, 4);
 	is_lost = NULL;
 	pass(3000);
-	all_have(3, wish);
+	all_have(3, desired);
 }
 
-/* A leader that gets no answer proposes again, and perhaps for another host: the two lists have no majority in
- * common. */
+/* A leader that gets no answer may propose a different change of the same list. The two results need not have
+ * intersecting majorities. */
 Test(voters, of_two_changes_of_one_list_the_first_counts)
 {
 	struct command c = { .kind = COMMAND_VOTERS, .host = 1, .voters = { .n = 2, .voters = { 1, 2 } } };
@@ -327,7 +328,7 @@ static bool keeps_the_first_one_ignorant(const struct frame *f)
 	return (f->to == 1 && is_message(f, MSG_VOTERS)) || (f->from != 1 && is_paxos(f, PAXOS_PREVOTE));
 }
 
-/* With one more voter it would have a majority of its list, and the three others one of theirs. */
+/* With one more voter, the candidate would have a majority of its old list, and the other three one of the new list. */
 Test(voters, in_a_new_era_nobody_helps_a_candidate_that_knows_an_earlier_list)
 {
 	begin_with(3);
@@ -346,7 +347,7 @@ Test(voters, in_a_new_era_nobody_helps_a_candidate_that_knows_an_earlier_list)
 	cr_assert_eq(agent_paxos(hosts[1].agent)->elections, 0);
 }
 
-/* It was restarted without its state, and is to be a voter at once. */
+/* The host has just restarted without its state, and so is not yet registered when it is configured as a voter. */
 Test(voters, a_new_one_is_added_when_it_is_registered)
 {
 	host_lease_ns = 3 * NS_PER_S;
@@ -361,7 +362,7 @@ Test(voters, a_new_one_is_added_when_it_is_registered)
 	cr_assert_eq(hosts[1].memory.tables->agreed.era, 0, "all locks were lost");
 }
 
-/* Its machine was replaced, and it is to be an observer: paxshmd keeps no record for it. */
+/* The voter's machine was replaced and configured as an observer, so paxshmd keeps no era file for it. */
 Test(voters, one_that_keeps_no_record_does_not_get_its_vote_back)
 {
 	begin_with(3);
@@ -377,7 +378,7 @@ Test(voters, one_that_keeps_no_record_does_not_get_its_vote_back)
 	all_have(LIST(1, 2, 4));
 }
 
-/* It could never write one, and is to be an observer now. */
+/* The leader has never been able to write an era file, and the new configuration makes it an observer. */
 Test(voters, a_leader_that_keeps_no_record_has_none_written_and_is_removed_first)
 {
 	begin_with(3);
@@ -391,7 +392,7 @@ Test(voters, a_leader_that_keeps_no_record_has_none_written_and_is_removed_first
 	cr_assert(!hosts[first].record.exists);
 }
 
-/* The only one that can tell it was no voter when the image was made. */
+/* The host's disk is restored from an old image. Only hosts that were no voters then can tell it the current list. */
 Test(voters, one_with_an_old_record_is_told_by_a_voter_that_it_does_not_know)
 {
 	begin_with(3);
@@ -440,8 +441,8 @@ static bool misses_the_last_change(const struct frame *f)
 	       (f->from == stays && (is_paxos(f, PAXOS_PREVOTE) || is_paxos(f, PAXOS_FETCH)));
 }
 
-/* Of two voters, `stays` proposes to remove the other one. That one leads next, finds the proposal, and has it chosen.
- * Answers its id. */
+/* Of two voters, `stays` proposes to remove the other. That voter becomes the leader, finds the proposal, and gets it
+ * chosen. Returns the removed voter's id. */
 static uint16_t leader_removes_itself(void)
 {
 	struct voter_list two;
@@ -487,7 +488,7 @@ Test(voters, one_that_missed_that_it_is_the_only_one_learns_it_from_any_observer
 	expect_only_voter_leads(0);
 }
 
-/* The removed host has the list from an observer, and is no voter by it. */
+/* The removed host learns the new list from an observer, and so knows that it is no voter. */
 Test(voters, one_that_missed_a_change_that_no_log_has_any_more_begins_an_era)
 {
 	uint16_t removed = leader_removes_itself();
@@ -520,7 +521,7 @@ Test(voters, a_changed_list_that_no_voter_of_a_new_era_knows_is_replaced)
 	all_have(LIST(1, 2, 3));
 }
 
-/* Machines without disks, after a power cut. Slots of the earlier cluster mean nothing in the new one. */
+/* Diskless machines bootstrap again after a power cut. The earlier cluster's slot numbers then mean nothing. */
 Test(voters, a_cluster_that_is_founded_anew_inherits_no_version_of_the_list)
 {
 	begin_with(3);
@@ -553,12 +554,12 @@ static bool keeps_one_behind(const struct frame *f)
 	return f->to == behind && (wire_type_of(f->bytes) == WIRE_PAXOS || is_message(f, MSG_VOTERS));
 }
 
-/* The list changes without one voter, and those slots leave the logs. */
+/* Changes the list while the voter `behind` is cut off, and advances the log until that voter needs a snapshot. */
 static void leave_one_behind(void)
 {
 	uint32_t slot;
 
-	n_bite = 64;
+	n_snapshot_part = 64;
 	begin_with(3);
 	behind = leader() == 3 ? 2 : 3;
 	is_lost = keeps_one_behind;
@@ -580,7 +581,7 @@ static bool loses_one_list(const struct frame *f)
 	return true;
 }
 
-/* It would know all of the log, and count majorities of an earlier list. */
+/* Otherwise the host would be up to date with the log, but count majorities of an outdated list. */
 Test(voters, a_snapshot_without_its_list_is_not_installed)
 {
 	leave_one_behind();
@@ -589,7 +590,7 @@ Test(voters, a_snapshot_without_its_list_is_not_installed)
 	all_have(LIST(1, 2, 3, 4, 5));
 }
 
-/* Before each part of the snapshot, host 5 begins to send one of another slot. */
+/* A frame hook: before each chunk of the snapshot, host 5 announces a snapshot of another slot. */
 static bool adds_a_second_sender(const struct frame *f)
 {
 	struct voter_list list = agent_current_voters(hosts[5].agent);
@@ -646,7 +647,7 @@ static bool hides_the_change(const struct frame *f)
 	       wire_type_of(f->bytes) == WIRE_PAXOS;
 }
 
-/* The first step towards five voters, of which observers hear only the list. Answers who was added. */
+/* Adds one voter, but hides the log entry of that change from it. Returns the new voter's id. */
 static uint16_t add_one_unawares(unsigned n)
 {
 	struct voter_list list;
@@ -662,7 +663,7 @@ static uint16_t add_one_unawares(unsigned n)
 	return list.voters[n];
 }
 
-/* Of two voters both are needed. */
+/* The list has two voters, so the new era needs both. */
 Test(voters, a_new_one_that_never_got_its_vote_helps_to_begin_an_era)
 {
 	add_one_unawares(1);
