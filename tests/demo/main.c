@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * make demo: eight programs on three hosts take turns on one lock to add to a number in a file; one is
- * killed while it owns the lock, then the leading agent. Then a host dies, and the name that it had moves to
- * another one. Tells a person what happened; exits non-zero when anything happened that must not. Runs under
- * `paxcluster run`, which starts the agents and takes all away.
- */
+/* make demo: eight programs on three hosts increment a counter in a file under one lock. The demo kills one program
+ * while it holds the lock, and then the leader's agent. Then it kills a host, whose name moves to another host. It
+ * prints what happens, and fails if a guarantee is violated. It runs under `paxcluster run`. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <locale.h>
@@ -24,7 +21,7 @@
 #include "tests/demo/record.h"
 #include "tests/demo/story.h"
 
-#define VICTIM 3u /* which program is killed */
+#define VICTIM 3u /* the index of the program that is killed */
 #define PHASE_MS 1500
 #define PHASE_TURNS (TURNS_MAX / 8)
 #define ALONE 2000
@@ -35,7 +32,7 @@ static pid_t pids[PROGRAMS];
 static uint64_t began_ns;
 static bool failed;
 
-/* ---- telling ---- */
+/* ---- output ---- */
 
 void tell(const char *format, ...)
 {
@@ -64,7 +61,7 @@ static void nap_ms(unsigned ms)
 	usleep(ms * 1000);
 }
 
-/* False: not in time. */
+/* Waits until the word has at least this value. Returns false after TIMEOUT_MS. */
 static bool await(const uint32_t *word, uint32_t at_least)
 {
 	uint64_t deadline = now_ns() + TIMEOUT_MS * 1000000ull;
@@ -77,7 +74,7 @@ static bool await(const uint32_t *word, uint32_t at_least)
 	return true;
 }
 
-/* A fast machine ends a phase early, so that the record has room for the turns of all phases. */
+/* Lets the programs run for one phase. A fast machine ends it early, so that the record has room for all phases. */
 static void take_turns(void)
 {
 	uint64_t end_ns = now_ns() + PHASE_MS * 1000000ull;
@@ -87,7 +84,7 @@ static void take_turns(void)
 		nap_ms(1);
 }
 
-/* The first turn granted after a point in time, on one host or (0) on any; waits for it. NULL: none in time. */
+/* Waits for the first turn that is granted after `ns` on this host (0: on any). Returns NULL after TIMEOUT_MS. */
 static const struct turn *first_turn_after(uint64_t ns, unsigned host)
 {
 	uint64_t deadline = now_ns() + TIMEOUT_MS * 1000000ull;
@@ -107,7 +104,7 @@ static double ms_since(const struct turn *turn, uint64_t ns)
 	return turn ? (double)(turn->granted_ns - ns) / 1e6 : -1;
 }
 
-/* ---- the story ---- */
+/* ---- the scenario ---- */
 
 const char *socket_of(unsigned host)
 {
@@ -153,7 +150,7 @@ static double kill_program(void)
 	return ms_since(next, killed_ns);
 }
 
-/* What an agent says of itself and its cluster. */
+/* Gets the status of a host. Returns false if its agent does not answer. */
 static bool ask(unsigned host, struct paxshm_status *ret)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
@@ -168,7 +165,7 @@ static bool ask(unsigned host, struct paxshm_status *ret)
 	return ok;
 }
 
-/* The leading host; 0: none in time. */
+/* Waits for a leader and returns its id, or 0 after TIMEOUT_MS. */
 static unsigned find_leader(void)
 {
 	uint64_t deadline = now_ns() + TIMEOUT_MS * 1000000ull;
@@ -184,7 +181,7 @@ static unsigned find_leader(void)
 	return 0;
 }
 
-/* Answers when, and which. */
+/* Kills the leader's agent. Returns the time of the kill, and the leader's id in *ret_host. */
 static uint64_t kill_leader(unsigned *ret_host)
 {
 	struct paxshm_status before, after;
@@ -205,7 +202,7 @@ static uint64_t kill_leader(unsigned *ret_host)
 	return killed_ns;
 }
 
-/* The longest time without a grant, on one host or (0) on all, of those that end after ns. */
+/* Returns the longest gap between two grants on this host (0: on any) that ends after `ns`. */
 static double longest_pause_ms(uint64_t ns, unsigned host)
 {
 	uint64_t longest = 0, last = 0;
@@ -245,7 +242,7 @@ static int by_size(const void *a, const void *b)
 	return x < y ? -1 : x > y;
 }
 
-/* What takes less than a microsecond is told to the nanosecond. */
+/* Prints microseconds, with three decimals below 1 us. */
 static void print_us(uint64_t ns)
 {
 	printf(" %8.*f", ns < 1000 ? 3 : 1, (double)ns / 1e3);
@@ -262,7 +259,7 @@ static void print_row(const char *what, uint64_t *ns, size_t n)
 	printf(" %8zu\n", n);
 }
 
-/* Turns that passed within a host, or from host to host. */
+/* Prints the latency of hand-offs within a host, or of those between hosts. */
 static void print_passes(const char *what, bool same_host, uint64_t *ns)
 {
 	size_t n = 0;
@@ -275,7 +272,7 @@ static void print_passes(const char *what, bool same_host, uint64_t *ns)
 	print_row(what, ns, n);
 }
 
-/* lock and unlock with nobody else about. */
+/* Measures and prints the latency of an uncontended lock and unlock. */
 static void print_alone(const char *what, unsigned host, uint64_t *ns)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A name: a program on each host wants to be the scheduler, one is, and others find it. */
+/* The demo of names: a program on each host asks for the name "scheduler". One gets it, and other programs find it. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +16,7 @@
 
 static pid_t candidates[1 + HOSTS];
 
-/* All that a program does to be found. */
+/* Waits for the name and publishes an address. A program needs no more than this to be found. */
 static int candidate_main(const char *socket, const char *address)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
@@ -65,7 +65,7 @@ static bool find_from(unsigned host, uint64_t newer, struct paxshm_name_info *re
 	return rc == 0;
 }
 
-/* 0 and less would mean more than one process. */
+/* Refuses a pid of 0 or less, with which kill() would signal a whole group of processes. */
 static void kill_one(pid_t pid)
 {
 	must(pid > 0, "there is a process to be killed");
@@ -96,7 +96,7 @@ static pid_t agent_of(unsigned host)
 	return rc < 0 ? 0 : (pid_t)status.agent_pid;
 }
 
-/* All that runs there, the keeper first, so that nobody can report a death. */
+/* Kills all processes of a host. The keeper dies first, so that it cannot report the other deaths. */
 static void kill_host(unsigned host)
 {
 	pid_t agent = agent_of(host);

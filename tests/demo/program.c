@@ -21,7 +21,7 @@ uint64_t now_ns(void)
 	return (uint64_t)ts.tv_sec * 1000000000u + (uint64_t)ts.tv_nsec;
 }
 
-/* Reads a number, adds one, writes it: wrong as soon as two do it at once. */
+/* Increments the number in the file. Without the lock, concurrent calls would lose updates. */
 static int add_one(int fd)
 {
 	char text[32] = "";
@@ -60,7 +60,7 @@ int program_main(unsigned program, unsigned host, const char *socket, const char
 	struct paxshm_acquire how = PAXSHM_INIT(how);
 	paxshm_session *s;
 	paxshm_lock_handle *lock;
-	/* To show that the demo sees it: a program that takes another lock than the rest. */
+	/* With PAXSHM_DEMO_CHEAT, program 0 takes another lock than the rest, to show that the demo detects that. */
 	bool cheats = program == 0 && getenv("PAXSHM_DEMO_CHEAT");
 	const char *key = cheats ? KEY_DIRECTORY "cheat.txt" : LOCK_KEY;
 	int fd = open(counter, O_RDWR);
@@ -77,7 +77,7 @@ int program_main(unsigned program, unsigned host, const char *socket, const char
 		if (rc < 0)
 			break;
 
-		/* Only one of us is here, on whichever host. */
+		/* The critical section: only one program of all hosts may be here. */
 		if (r->inside && !(grant.flags & PAXSHM_OWNER_DIED))
 			r->overlaps++;
 		r->inside = 1 + program;
@@ -96,7 +96,7 @@ int program_main(unsigned program, unsigned host, const char *socket, const char
 
 		int released = paxshm_lock_release(lock);
 		rc = rc ? rc : released;
-		if (cheats) /* it has that one to itself, and would take a thousand turns while the others take one */
+		if (cheats) /* its lock is uncontended, so it would take a thousand turns for each of the others' */
 			usleep(100);
 	}
 	if (rc != 0)

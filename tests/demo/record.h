@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * record: what the programs of the demo tell each other and the story-teller, in a mapped file. All but
- * the words marked "driver" is written by the owner of the lock alone, so nothing here is atomic for its
- * own sake: if two owners wrote at once, that is what the demo is looking for.
+ * record: the mapped file through which the demo's programs and its driver (main.c) communicate. Only the lock's holder
+ * writes it, except for the fields marked "driver". The fields are deliberately not atomic, because concurrent holders
+ * are what the demo looks for.
  */
 #ifndef PAXSHM_TESTS_DEMO_RECORD_H
 #define PAXSHM_TESTS_DEMO_RECORD_H
@@ -21,15 +21,15 @@ struct turn {
 };
 
 struct record {
-	uint32_t stop;   /* driver: end after this turn */
-	uint32_t die;    /* driver: the victim shall wait for its end when it next owns the lock */
-	uint32_t dying;  /* the victim: I own it and wait */
+	uint32_t stop;   /* driver: the programs must exit after this turn */
+	uint32_t die;    /* driver: 1 + the program that must wait for SIGKILL when it next holds the lock */
+	uint32_t dying;  /* that program now holds the lock and waits */
 	uint32_t inside; /* 1 + program that is in the critical section, 0: nobody */
 	uint64_t last_token, first_token;
 	uint64_t released_ns;
 	uint32_t last_host;
-	/* What must not happen. */
-	uint32_t overlaps;  /* somebody was inside already */
+	/* Violations, which must stay 0. */
+	uint32_t overlaps;  /* two programs were in the critical section at once */
 	uint32_t backwards; /* a token did not rise */
 	uint32_t turns;
 	uint32_t own_turns[PROGRAMS]; /* each program's count, written by it alone */
@@ -38,8 +38,7 @@ struct record {
 
 uint64_t now_ns(void);
 
-/* One of the programs: takes turns until it is told to stop. Its exit status: 0, 1: an answer of the library
- * was none that may come. */
+/* Runs one program, which takes turns until `stop` is set. Returns 0, or 1 if a call has failed. */
 int program_main(unsigned program, unsigned host, const char *socket, const char *counter, struct record *record);
 
 #endif

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * story: what the parts of the demo share: one line for each thing that happened, and one for each that must not.
- */
+/* story: what the parts of the demo share. tell() prints an event, and must() prints and records a violated check. */
 #ifndef PAXSHM_TESTS_DEMO_STORY_H
 #define PAXSHM_TESTS_DEMO_STORY_H
 

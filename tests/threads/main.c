@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * threads: many threads of one program in all calls of the library at once, against a real agent.
- * Under ThreadSanitizer it shows races that no suite can (Criterion does not start there), and in
- * any build that threads exclude each other: the counters are plain integers.
- *
- *	make SAN=thread threads
- */
+/* threads: many threads of one program call the library at once, with a real agent. Under ThreadSanitizer (`make
+ * SAN=thread threads`) it finds races that the suites cannot, because Criterion does not start there. The counters are
+ * plain integers, so such a run also shows that the locks exclude threads from each other. */
 #include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -22,7 +18,7 @@ static paxshm_session *session;
 
 static const char *const keys[] = { FOLDER "ice.nc", FOLDER "ocean/daily/temperature.nc",
 				    FOLDER "again" FOLDER "and-again" FOLDER "land.nc" };
-static unsigned long counter[3]; /* counter[i] under the lock keys[i] */
+static unsigned long counter[3]; /* the lock keys[i] protects counter[i] */
 static int failures;
 
 static void must(const char *what, int rc)
@@ -58,7 +54,7 @@ static void by_handle(unsigned k)
 	must("unref", paxshm_lock_unref(l));
 }
 
-/* Those that may end without the lock. */
+/* Acquires with PAXSHM_NOWAIT or a deadline of 1 ms, so the call may fail. */
 static void in_a_hurry(unsigned k, unsigned turn)
 {
 	struct paxshm_acquire how = PAXSHM_INIT(how);

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * What bad input gets: a clear error, or a closed connection and one line in the log. The agent goes on, and nobody
- * else's lock is touched: a lock is owned throughout each of these tests, and seen to be the same after it.
- */
+/* Bad input from programs gets a clear error, or a closed connection and one line in the log. The agent keeps running,
+ * and other programs' locks are unaffected: each test holds a lock throughout (precious.h). */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -32,7 +30,7 @@
 
 RIG_SUITE(badinput);
 
-/* The limit also applies to the descriptors that the user has in flight, and other tests have up to 1,500 of those. */
+/* The limit of open files. It also counts the user's descriptors in flight, of which other tests have up to 1,500. */
 #define FILES ((rlim_t)2048)
 #define SESSIONS 1024u
 
@@ -65,14 +63,14 @@ Test(badinput, descriptors_that_are_used_up)
 	cr_assert(strstr(paxshm_open_reason(), "LimitNOFILE"), "%s", paxshm_open_reason());
 	cr_assert_gt(rig_log_count(1, "event=session.refused"), 0);
 
-	/* Who is in, stays in and is served; the agent may even die. */
+	/* Existing sessions are still served, even after a restart of the agent. */
 	cr_assert_eq(paxshm_lock(s[0], "k"), 0);
 	rig_kill_agent(1);
 	rig_back(1);
 	rig_settle(0);
 	cr_assert_eq(paxshm_unlock(s[0], "k"), 0);
 	expect_untouched();
-	/* Room comes back. */
+	/* New sessions are accepted again when others have closed. */
 	for (unsigned i = 0; i < n / 2; i++)
 		cr_assert_eq(paxshm_close(s[i]), 0);
 	RIG_WAIT(paxshm_open(&s[0], &options) == 0, "%s", paxshm_open_reason());
@@ -83,9 +81,9 @@ Test(badinput, descriptors_that_are_used_up)
 	end();
 }
 
-/* ---- memory that is used up ---- */
+/* ---- exhausted memory ---- */
 
-/* The agent of host n may map this many bytes more; 0: as many as it likes. */
+/* Limits the address space of host n's agent to its current size plus `bytes`. 0 removes the limit. */
 static void leave_memory(unsigned n, unsigned long bytes)
 {
 	pid_t agent = rig_agent(n).pid;
@@ -113,7 +111,7 @@ Test(badinput, memory_that_is_used_up)
 	int rc;
 
 	options.socket = rig->host[1].socket;
-	rig_status(1); /* the rig's own session stands */
+	rig_status(1); /* opens the rig's own session before the limit is set */
 	leave_memory(1, 1);
 	rc = paxshm_open(&refused, &options);
 	cr_assert_eq(rc, -ENOMEM, "%s (%s)", paxshm_strerror(rc), paxshm_open_reason());
@@ -124,7 +122,7 @@ Test(badinput, memory_that_is_used_up)
 	cr_assert(rig_exited(rig_paxctl(said, 1, "lock", "k", "--", "true"), 69));
 	cr_assert(strstr(said, "cannot open another session"), "%s", said);
 
-	/* Who is in is served as before, here and elsewhere. */
+	/* The existing session is still served, and so are the other hosts. */
 	cr_assert_eq(paxshm_lock(s, "k"), 0);
 	cr_assert(rig_exited(rig_paxctl(said, 2, "lock", "-n", "k", "--", "true"), 1));
 	cr_assert_eq(paxshm_unlock(s, "k"), 0);
@@ -139,9 +137,9 @@ Test(badinput, memory_that_is_used_up)
 	end();
 }
 
-/* ---- tables that are full ---- */
+/* ---- full tables ---- */
 
-/* Acquires keys until no room is left; how many. */
+/* Acquires new keys until a call fails or `max` are held. Returns the number of keys held. */
 static unsigned fill(paxshm_session *s, const char *name, unsigned max, int *ret_rc)
 {
 	char key[64];
@@ -163,7 +161,7 @@ Test(badinput, a_full_lock_table)
 
 	cr_assert_eq(fill(s, "fill", 99, &rc), 15);
 	cr_assert_eq(rc, -ENOSPC);
-	/* It is full for everybody alike, and the locks that are there still change owners. */
+	/* The table is full for every host, but requests for the locks in it are still answered. */
 	cr_assert_eq(paxshm_lock(t, "another"), -ENOSPC);
 	cr_assert(rig_exited(rig_paxctl(said, 2, "lock", "another", "--", "true"), 71));
 	cr_assert(strstr(said, "raise \"locks\""), "%s", said);
@@ -175,7 +173,7 @@ Test(badinput, a_full_lock_table)
 	cr_assert_eq(rc, 0);
 	cr_assert_eq(paxshm_close(s), 0);
 
-	/* Locks whose owners died are remembered while there is room, and give it up. */
+	/* Entries that only record a dead owner are evicted when new locks need the room. */
 	struct client *p = client_new(1);
 	char key[32];
 	for (unsigned i = 0; i < 14; i++) {
@@ -208,7 +206,7 @@ Test(badinput, more_claims_and_sessions_than_a_host_has_room_for)
 	cr_assert_eq(paxshm_unlock(s, "fill 0"), 0);
 	cr_assert_eq(paxshm_lock(s, "again"), 0);
 	cr_assert_eq(paxshm_unlock(s, "again"), 0);
-	/* A question takes a place too; this release may still be on its way. */
+	/* A query needs a claim too, and the last release may not have freed one yet. So retry. */
 	RIG_WAIT(paxshm_holder(rig_watch(1), "precious", 8, PAXSHM_LINEARIZABLE, &who) == 0);
 	expect_untouched();
 
@@ -247,27 +245,27 @@ Test(badinput, keys_that_are_none)
 	end();
 }
 
-/* ---- programs that do not belong here ---- */
+/* ---- programs of another version or cluster ---- */
 
 Test(badinput, a_library_of_another_layout_version)
 {
 	begin(&(struct rig_plan){ .voters = 1 }, 1);
 	struct {
 		struct greeting greeting;
-		char more[256]; /* a later layout may say more */
+		char more[256]; /* a later version may have a longer greeting */
 	} later = { .greeting = raw_greeting() };
 	struct welcome w;
 
 	for (size_t len = sizeof(later.greeting) - 8; len <= sizeof(later); len += 8) {
-		int door = stranger_knock(1);
+		int fd = stranger_connect(1);
 
 		later.greeting.version = LAYOUT_VERSION + 1;
-		cr_assert(stranger_greet(door, &later, len, &w));
+		cr_assert(stranger_greet(fd, &later, len, &w));
 		cr_assert_eq(w.result, -EPROTO);
 		cr_assert_eq(w.version, LAYOUT_VERSION);
 		cr_assert(strstr(w.reason, "install the same version of both"), "%s", w.reason);
-		stranger_expect_end(door);
-		close(door);
+		stranger_expect_end(fd);
+		close(fd);
 	}
 	cr_assert_gt(rig_log_count(1, "event=session.refused"), 0);
 	end();
@@ -313,42 +311,42 @@ Test(badinput, strangers_at_the_door)
 	unsigned char noise[4096];
 	uint64_t random = 7;
 	struct welcome w;
-	int door, silent = stranger_knock(1);
+	int fd, silent = stranger_connect(1);
 
 	for (size_t i = 0; i < sizeof(noise); i++)
 		noise[i] = (unsigned char)random_next(&random);
 	for (size_t len = 1; len <= sizeof(noise); len *= 2) {
-		door = stranger_knock(1);
-		cr_assert(stranger_greet(door, noise, len, &w));
+		fd = stranger_connect(1);
+		cr_assert(stranger_greet(fd, noise, len, &w));
 		cr_assert_eq(w.result, -EPROTO);
-		stranger_expect_end(door);
-		close(door);
+		stranger_expect_end(fd);
+		close(fd);
 	}
-	/* Cut short, too long, names without an end. */
+	/* These greetings are invalid: one has an unterminated name, and one is too short. */
 	memset(bad.cluster, 'x', sizeof(bad.cluster));
-	door = stranger_knock(1);
-	cr_assert(stranger_greet(door, &bad, sizeof(bad), &w));
+	fd = stranger_connect(1);
+	cr_assert(stranger_greet(fd, &bad, sizeof(bad), &w));
 	cr_assert_eq(w.result, -EPROTO);
-	close(door);
-	door = stranger_knock(1);
-	cr_assert(stranger_greet(door, &good, sizeof(good) - 1, &w));
+	close(fd);
+	fd = stranger_connect(1);
+	cr_assert(stranger_greet(fd, &good, sizeof(good) - 1, &w));
 	cr_assert_eq(w.result, -EPROTO);
-	close(door);
-	/* Gone before, and right after, the greeting. */
+	close(fd);
+	/* Clients disconnect before their greeting, or right after it. */
 	for (unsigned i = 0; i < 20; i++) {
-		door = stranger_knock(1);
+		fd = stranger_connect(1);
 		if (i % 2)
-			cr_assert_eq(send(door, &good, sizeof(good), MSG_NOSIGNAL), sizeof(good));
-		close(door);
+			cr_assert_eq(send(fd, &good, sizeof(good), MSG_NOSIGNAL), sizeof(good));
+		close(fd);
 	}
-	/* Who says nothing is shown out after a while. */
+	/* The agent closes a connection that sends no greeting in time. */
 	stranger_expect_end(silent);
 	close(silent);
 	cr_assert_eq(rig_log_count(1, "the program sent no handshake in time"), 1);
 	end();
 }
 
-/* Children that misbehave in their session, one after the other; none of them asserts. */
+/* Runs `how` in a child and waits for its end. `how` must not assert. */
 static void misbehave(void (*how)(const char *socket, uint64_t seed), const char *socket, uint64_t seed)
 {
 	pid_t pid = rig_fork();
@@ -371,24 +369,24 @@ static void leave_in_mid_request(const char *socket, uint64_t stage)
 	if (!raw_open(&s, socket))
 		_exit(1);
 	if (stage == 0)
-		return; /* nothing asked */
+		return; /* before any request */
 	ring_push(s.rings, &wait);
 	ring_push(s.rings, &take);
 	ring_push(s.rings, &ask);
 	if (stage == 1)
-		return; /* asked, and nobody told */
+		return; /* the requests are in the ring, but not announced */
 	if (stage == 2)
-		close(s.socket); /* the bit is set, the bell cannot ring */
+		close(s.socket); /* the announcement sets the pending bit, but cannot wake the agent */
 	raw_announce(&s);
 	if (stage == 3)
-		return; /* under way */
+		return; /* the agent is handling the requests */
 	if (stage == 4)
 		ring_push(s.rings, &close_it), raw_announce(&s);
 	if (stage == 5)
 		s.rings->completion_head = 77;
 	if (stage > 5)
 		for (uint64_t until = sys_now_ns() + stage * NS_PER_MS; sys_now_ns() < until;)
-			sched_yield(); /* granted, or just being granted */
+			sched_yield(); /* the lock is granted by now, or about to be */
 	kill(getpid(), SIGKILL);
 }
 
@@ -404,7 +402,7 @@ Test(badinput, a_client_that_leaves_in_mid_request)
 	RIG_WAIT(rig_status(1).sessions == sessions, "all of them are over");
 	RIG_WAIT(rig_holder(2, "left").host_id == 0, "and have nothing");
 	expect_untouched();
-	/* None of them stands in the queue. */
+	/* No dead client is left in the wait queue, so the live waiter gets the lock. */
 	cr_assert_eq(client_unlock(precious.owner, "precious"), 0);
 	cr_assert_eq(client_answer(waiter).rc, 0);
 	cr_assert_eq(client_unlock(waiter, "precious"), 0);
@@ -437,7 +435,7 @@ Test(badinput, a_socket_that_is_closed_ends_no_session)
 static const struct nonsense {
 	const char *what;
 	struct ring_request request;
-	uint32_t tail; /* not 0: the end of the ring is moved by so much instead */
+	uint32_t tail; /* if not 0, no request is pushed and the ring's tail is advanced by this much */
 } nonsense[] = {
 	{ "no such request", { .op = 99, .call = 1 }, 0 },
 	{ "request 0", { .op = 0, .call = 1 }, 0 },
@@ -459,7 +457,7 @@ static const struct nonsense {
 	{ "an end before the beginning", { 0 }, UINT32_MAX },
 };
 
-/* Owns a lock, then writes nonsense; 2: was not banned. */
+/* Acquires a lock, then corrupts its ring. Exits with 0 if the agent bans the session, and with 2 otherwise. */
 static void write_nonsense(const char *socket, uint64_t which)
 {
 	struct ring_request take = raw_request(REQUEST_ACQUIRE, 0, "banned");
@@ -479,7 +477,7 @@ static void write_nonsense(const char *socket, uint64_t which)
 	else
 		ring_push(s.rings, &n->request);
 	raw_announce(&s);
-	/* Its socket is closed, and its session marked. What it owned is its own until it ends. */
+	/* The agent closes the socket and marks the session. The process keeps its lock until it exits. */
 	while (recv(s.socket, &byte, 1, 0) > 0)
 		;
 	_exit(atom_load_acquire(&s.rings->closed) == EPROTO && answer.result == 0 ? 0 : 2);
@@ -518,7 +516,7 @@ Test(badinput, sessions_are_opened_after_the_header_of_the_arena_was_overwritten
 	end();
 }
 
-/* Writes over all that it can reach. */
+/* Sends random requests, and overwrites random parts of the session's writable shared memory. */
 static void poke(const char *socket, uint64_t seed)
 {
 	uint64_t random = seed * 7919 + 1;
@@ -546,7 +544,7 @@ static void poke(const char *socket, uint64_t seed)
 		case 4: s.rings->bell[where / 8 % RING_CALLS] = (uint32_t)what; break;
 		case 5: s.rings->requests[where / 8 % RING_REQUESTS].op = (uint32_t)what; break;
 		}
-		/* Bits of sessions that are others', or nobody's. */
+		/* Set the pending bits of other sessions and of unused slots. */
 		atom_or_seq_cst(&s.arena->pending[where % ARRAY_LEN(s.arena->pending)], what);
 		raw_announce(&s);
 		if (what % 64 == 0)

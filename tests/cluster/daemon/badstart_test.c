@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What bad input gets, before an agent serves: configuration, ports, sockets, memory. */
+/* Errors at the start of paxshmd: a wrong configuration, a port or socket in use, and too little memory. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -66,13 +66,13 @@ Test(badstart, a_configuration_that_cannot_be_read_or_is_wrong)
 	end();
 }
 
-/* ---- starting where another is ---- */
+/* ---- a port or socket that is in use ---- */
 
 Test(badstart, a_port_in_use)
 {
 	begin(&(struct rig_plan){ .voters = 3 }, 1);
 	char port[16], text[512];
-	int fd = stranger_dial(1); /* and a connection to the one that listens harms nothing */
+	int fd = stranger_dial(1); /* an open connection to the running agent changes nothing */
 
 	snprintf(port, sizeof(port), ":%u", rig->host[1].port);
 	snprintf(text, sizeof(text), "cluster = \"c\"\nhost \"h1\" { id = 1 address = \"127.0.0.1:%u\" }\n",
@@ -85,7 +85,7 @@ Test(badstart, a_port_in_use)
 	end();
 }
 
-/* As when the kernel has not closed that of the killed agent yet. */
+/* The test holds the port for 200 ms, as the kernel may do after the previous agent was killed. */
 Test(badstart, a_restart_waits_a_moment_for_its_port)
 {
 	struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
@@ -138,7 +138,7 @@ Test(badstart, a_stale_socket_file_is_replaced)
 	make_stale_socket(rig->host[1].socket);
 	rig_start_host(1, true);
 	rig_settle(1);
-	/* A kill leaves one too. */
+	/* A killed paxshmd also leaves a stale socket file. */
 	rig_kill_host(1);
 	cr_assert_eq(access(rig->host[1].socket, F_OK), 0);
 	rig_start_host(1, true);
@@ -165,7 +165,7 @@ Test(badstart, a_file_in_the_sockets_place_is_left_alone)
 	end();
 }
 
-/* ---- want of memory, and of descriptors ---- */
+/* ---- too little memory ---- */
 
 static void little_address_space(unsigned n)
 {
@@ -183,11 +183,11 @@ Test(badstart, memory_that_is_not_to_be_had)
 	char text[512];
 
 	begin(&(struct rig_plan){ .voters = 1, .observers = 1 }, 1);
-	cr_assert_eq(rig_stop_host(2), 0); /* for its reserved port */
+	cr_assert_eq(rig_stop_host(2), 0); /* frees its reserved port for this test */
 	snprintf(text, sizeof(text), "cluster = \"c\"\nlocks = %u\nhost \"h1\" { id = 1 address = \"127.0.0.1:%u\" }\n",
 		 TABLE_ROWS_MAX, rig->host[2].port);
 	write_file(rig_path("huge.conf"), text);
-	if (sys_memory_available() < tables_size(&most)) /* or this machine would be filled */
+	if (sys_memory_available() < tables_size(&most)) /* otherwise the start would fill this machine's memory */
 		expect_no_start(rig_path("huge.conf"), "h1", rig_path("huge.sock"), 1, "bytes of memory",
 				"lower locks");
 	end();
@@ -202,7 +202,7 @@ Test(badstart, a_host_without_memory_says_so_at_its_start)
 	RIG_WAIT(!rig_runs(1));
 	cr_assert_eq(rig_log_count(1, "lower locks"), 1);
 	cr_assert_neq(access(rig->host[1].socket, F_OK), 0);
-	/* It founded nothing, so it still may. */
+	/* The failed start has left no founding mark, so --bootstrap still works. */
 	rig->plan.in_keeper = NULL;
 	rig_start_host(1, true);
 	rig_settle(1);
@@ -266,7 +266,7 @@ Test(badstart, what_a_careless_parent_hands_on_harms_nobody)
 	cr_assert_eq(blocked_by(rig_agent(1).pid), 0);
 	cr_assert_eq(prlimit(rig_agent(1).pid, RLIMIT_CPU, NULL, &limit), 0);
 	cr_assert_eq(limit.rlim_cur, limit.rlim_max, "nor would the agent be killed for its work of weeks");
-	/* The keeper waits for its agent, and knows how it ended. */
+	/* Although its parent ignored SIGCHLD, the keeper reaps its agent and logs the signal. */
 	rig_kill_agent(1);
 	rig_back(1);
 	cr_assert_eq(rig_log_count(1, "event=agent.died"), 1);

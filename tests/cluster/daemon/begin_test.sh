@@ -1,14 +1,14 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Our programs do not mind who started them: cron, daemons and `<&-` leave standard descriptors closed, and exec passes on that
-# a parent ignores SIGCHLD. Either went wrong far away from here: files on descriptor 0, children that nobody could wait for.
+# The programs work with closed standard descriptors, as cron, daemons and `<&-` leave them, and with an inherited,
+# ignored SIGCHLD. Otherwise a file would be opened as descriptor 0, and wait() would find no children.
 set -u
 
 . tests/common.sh
 in_cluster -n 1
 
-# ---- what a program makes of it, before anything else ----
+# ---- each program repairs its descriptors and SIGCHLD at its start ----
 
 is_program() { [ "$(readlink "/proc/$1/exe")" = "$BUILD/$2" ]; }
 has_descriptors() {
@@ -21,14 +21,14 @@ waits_for_children() { # bit 16 of the ignored signals is SIGCHLD, 17
 	[ -n "$ignored" ] && [ $((0x$ignored >> 16 & 1)) = 0 ]
 }
 
-# begins PROGRAM ARGUMENT…: which runs until it is told to end.
+# begins PROGRAM ARGUMENT…: starts a long-running program in that state, checks that it repairs both, and ends it.
 begins() {
 	(trap '' CHLD && exec "$@" <&- >&- 2>&-) &
 	pid=$!
 	eventually is_program $pid "$1" || fail "$1 does not run"
 	eventually has_descriptors $pid || fail "$1 has no standard descriptors: $(ls -l /proc/$pid/fd)"
 	eventually waits_for_children $pid || fail "$1 ignores SIGCHLD, as its parent does"
-	[ $bad = 0 ] && kill $pid || kill -9 $pid # one that ignores SIGCHLD may never end
+	[ $bad = 0 ] && kill $pid || kill -9 $pid # a program that ignores SIGCHLD may hang
 	wait $pid
 }
 
@@ -37,9 +37,9 @@ begins paxctl lock key -- sleep 60
 begins paxcluster run -n 1 -- sleep 60
 begins paxbench local --seconds 60
 
-# ---- what people saw ----
+# ---- the symptoms that users would see ----
 
-# ends_with WHAT EXPECTED COMMAND…: with SIGCHLD ignored, and within a time that only a program that hangs needs.
+# ends_with WHAT EXPECTED COMMAND…: runs the command with SIGCHLD ignored, and checks its exit status.
 ends_with() {
 	what=$1 expected=$2
 	shift 2
@@ -59,7 +59,7 @@ ends_with 'SIGCHLD ignored: paxctl lock' 3 paxctl lock key -- sh -c 'exit 3'
 ends_with 'SIGCHLD ignored: the lock is free again' 0 paxctl lock -n key -- true
 ends_with 'SIGCHLD ignored: paxcluster run' 4 paxcluster run -n 1 -- sh -c 'exit 4'
 
-# As nsenter(1) starts it in a container: its process group has no number there.
+# paxctl works if its process group belongs to another PID namespace, as when nsenter(1) starts it in a container.
 if may_unshare 'a process group of another pid namespace' -p --fork --mount-proc; then
 	# shellcheck disable=SC2016
 	said=$(unshare_as_root -p --fork --kill-child --mount-proc paxcluster run -n 1 -- sh -c 'paxctl lock --socket "$PAXSHM_SOCKET_1" key -- env')

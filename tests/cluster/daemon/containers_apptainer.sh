@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# An ordinary user's programs in Apptainer, and an agent outside. The image is an empty directory with the host's /usr.
+# Runs the checks of containers.sh in Apptainer, as an ordinary user. The image is empty but for the host's /usr.
 # shellcheck disable=SC2086,SC2119,SC2154
 set -u
 
@@ -19,7 +19,7 @@ for folder in bin sbin lib lib64; do
 done
 ln -s "${PAXSHM_SOCKET##*/}" "${PAXSHM_SOCKET%/*}/agent.sock" 2>/dev/null
 
-# As paxshm(7) says: the socket's folder is bound to the usual place, and no variable names it.
+# As paxshm(7) advises, the socket's directory is bound to /run/paxshm, and PAXSHM_SOCKET is not set.
 apptainer="env -u PAXSHM_SOCKET apptainer --silent exec --bind /usr:/usr:ro,$BUILD,${PAXSHM_SOCKET%/*}:/run/paxshm
 	--env PATH=$BUILD:/usr/bin --pwd $work"
 

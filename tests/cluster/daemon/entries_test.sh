@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxshmd --check warns of entries that cannot have their evident effect. The accounts exist only in a mount namespace.
+# paxshmd --check warns of `space` entries that do not do what they seem to. The accounts exist only in a namespace.
 set -u
 . tests/jobs/expect.sh
 [ "$(id -u)" = 0 ] || skip 'entries for accounts (not root)'

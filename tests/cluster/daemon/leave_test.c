@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A host is stopped at the same moment as the command that owned a lock there: nobody waits for its lease. */
+/* A host is stopped just as a command that holds a lock there ends. Other hosts get the lock without waiting for the
+ * host's lease. */
 #define _GNU_SOURCE
 #include <signal.h>
 #include <stdio.h>

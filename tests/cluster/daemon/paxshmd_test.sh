@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxshmd as people start it: on a full disk, without a session of their own, from a terminal. In namespaces of its own, so
-# that neither ports nor folders are anybody else's.
+# paxshmd starts in awkward settings: a full disk, a shared state directory, a small control group, a terminal, cron.
+# The test has its own namespaces, so its ports and directories are private.
 set -u
 
 . tests/common.sh
@@ -20,7 +20,7 @@ end() { # end PID WHAT
 	wait "$1" || fail "$2: it did not end in peace"
 }
 
-# ---- the first start of a cluster on a full disk: nothing is founded, and later everything ----
+# ---- a bootstrap on a full disk fails without effect, and succeeds when there is space ----
 
 found() { exec paxshmd --config "$work/conf" --host a --bootstrap --state "$state"; } # replaces its shell
 
@@ -45,10 +45,10 @@ keeper=$!
 eventually grep -q "event=voter.memory_lost text=.*$state/founded" "$work/log3" || fail 'a voter that lost its memory founds again'
 end $keeper 'without memory'
 
-# ---- hosts of one cluster, and then another cluster, share a state directory, as in a home that is mounted everywhere ----
+# ---- the hosts of two clusters share one state directory, as in a home that is mounted everywhere ----
 
 mkdir "$work/home"
-voters() { # voters CLUSTER PORT…: all start at the same time, and their cluster has a quorum
+voters() { # voters CLUSTER PORT…: starts one voter for each port at once, and checks the quorum
 	cluster=$1 id=0 keepers=
 	shift
 	echo "cluster = $cluster" >"$work/$cluster"
@@ -70,7 +70,7 @@ voters q 7404
 for keeper in $first $keepers; do end "$keeper" 'a shared state directory'; done
 [ "$(cat "$work"/home/founded* | grep -c ^cluster=)" = 4 ] || fail "each host has its mark: $(ls "$work/home")"
 
-# ---- a control group that leaves less than the segments take; its files are put over the kernel's ----
+# ---- a control group with too little memory for the segments, imitated by a tmpfs over the kernel's files ----
 
 groups=$(awk '/ - cgroup2 / { print $5; exit }' /proc/self/mountinfo)
 if [ -n "$groups" ] && mount -t tmpfs groups "$groups"; then
@@ -82,9 +82,9 @@ if [ -n "$groups" ] && mount -t tmpfs groups "$groups"; then
 	umount "$groups"
 fi
 
-# ---- a kernel with RT_GROUP_SCHED under cgroup v2; its files are put over the kernel's ----
+# ---- a kernel with RT_GROUP_SCHED under cgroup v2, imitated by mounts over the kernel's files ----
 
-# on_such_a_kernel ARGUMENT…: paxshmd, which replaces its shell and keeps the pid.
+# on_such_a_kernel ARGUMENT…: executes paxshmd on the imitated kernel. It replaces the shell and keeps its pid.
 on_such_a_kernel() {
 	# shellcheck disable=SC2016
 	exec unshare -m sh -c 'mount -t tmpfs boot /boot && echo CONFIG_RT_GROUP_SCHED=y >"/boot/config-$(uname -r)" &&
@@ -100,7 +100,7 @@ if [ -d /boot ]; then
 	(on_such_a_kernel --config "$work/realtime" --host a --state "$state" --check) | grep '^priority' && fail 'it overrides the setting'
 fi
 
-# ---- a cluster of one, where clients are told to look, from a terminal that stops whoever writes from the background ----
+# ---- paxshmd --single as a background job of a terminal with tostop, which stops a job that writes to it ----
 
 cat >"$work/terminal" <<END
 stty tostop
@@ -114,7 +114,7 @@ timeout 60 script -qec "sh $work/terminal" /dev/null >"$work/log5" </dev/null
 [ -e "$work/mine" ] || fail 'an agent that logs to a terminal stands still'
 [ -z "$(ls "$work" | grep agent)" ] || fail "it leaves something behind: $(ls "$work")"
 
-# ---- a user without XDG_RUNTIME_DIR, as under cron; /tmp is ours alone ----
+# ---- a user without XDG_RUNTIME_DIR, as under cron; the test mounts a private /tmp ----
 
 mount -t tmpfs programs /mnt && mkdir /mnt/build && mount --bind "$BUILD" /mnt/build && mkdir /mnt/work && mount --bind "$work" /mnt/work &&
 	mount -t tmpfs tmp /tmp || exit 1

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A restart of the service, as package upgrades do it, costs no program anything. */
+/* Programs keep their locks, names and waits while the service restarts, as it does in a package upgrade. */
 #define _GNU_SOURCE
 #include <signal.h>
 #include <stdio.h>
@@ -39,7 +39,7 @@ Test(restart, programs_hold_and_wait_for_locks_and_names_meanwhile)
 	}
 	for (unsigned n = 1; n <= 3; n++) {
 		waits[n] = client_new(n);
-		client_queue(waits[n], keys[n % 3 + 1]); /* for one of another host */
+		client_queue(waits[n], keys[n % 3 + 1]); /* waits for a lock that the next host holds */
 	}
 	rig_spawn(-1, -1,
 		  (const char *const[]){ "paxctl", "run", "--socket", rig->host[1].socket, "program", "--", "sleep",
@@ -71,7 +71,7 @@ Test(restart, programs_hold_and_wait_for_locks_and_names_meanwhile)
 	rig_end();
 }
 
-/* Only the observer connects, and only the previous keeper knew where to. */
+/* The observer must open this link, and after its restart only the stored state has the leader's address. */
 Test(restart, a_leader_that_is_missing_in_the_new_file_is_still_connected_to)
 {
 	struct client *owner;
@@ -111,7 +111,7 @@ Test(restart, what_is_kept_grows_with_living_sessions_only)
 		cr_assert_eq(paxshm_close(rig_open(1)), 0);
 		most = MAX(most, service_manager_bytes(1));
 	}
-	/* Some 800 bytes for each message, and three messages for each session. */
+	/* Without pruning, the store would hold three messages of about 800 bytes for each of the 200 sessions. */
 	cr_assert_lt(most, 200 * 3 * 800 / 2, "%u bytes", most);
 	service_manager_crash(1);
 	rig_settle(1);
@@ -120,7 +120,7 @@ Test(restart, what_is_kept_grows_with_living_sessions_only)
 	rig_end();
 }
 
-#define MANY 400u /* with three descriptors each: more than the usual limit of 1,024 */
+#define MANY 400u /* sessions; at three descriptors each they exceed the usual limit of 1,024 */
 
 static paxshm_session *many[MANY];
 
@@ -147,11 +147,11 @@ Test(restart, many_sessions_are_kept_but_are_not_in_flight_while_the_keeper_runs
 	}
 	cr_assert_eq(paxshm_unlock(many[MANY - 1], "last"), 0);
 
-	/* With few sessions the keeper may be killed again. */
+	/* With few sessions the keeper uses the store again, so its sessions survive a SIGKILL. */
 	for (unsigned i = 1; i < MANY; i++)
 		cr_assert_eq(paxshm_close(many[i]), 0);
 	RIG_WAIT(service_manager_descriptors(1) > 0, "the store is used again");
-	/* once it is handled, the state before it is written in full */
+	/* When the keeper has handled this SIGHUP, it has finished writing the earlier state to the store. */
 	cr_assert_eq(kill(rig->host[1].keeper.pid, SIGHUP), 0);
 	rig_log_wait(1, "event=config.reloaded");
 	service_manager_crash(1);
@@ -168,7 +168,7 @@ Test(restart, a_keeper_that_is_killed_with_many_sessions_leaves_no_stale_state)
 	rig_log_wait(1, "event=store.deferred");
 	rig_unwatch(1);
 	rig_kill_host(1);
-	for (unsigned i = 0; i < MANY; i++) /* else the next keeper might wait for the lease of their host */
+	for (unsigned i = 0; i < MANY; i++) /* else the next keeper might wait for the host's lease */
 		paxshm_close(many[i]);
 	service_manager_start(1, false);
 	rig_log_wait(1, "event=state.refused sessions=0 reason=\"the previous keeper was killed while it had too many "
@@ -186,7 +186,7 @@ Test(restart, after_a_stop_nobody_waits_for_locks_that_no_program_held)
 	start(RIG_LONG_LEASE "keep_ms = 100000\n");
 	unsigned n = rig_leader(), other = n % 3 + 1;
 
-	/* The host keeps both locks when these programs have ended. */
+	/* Both locks stay delegated to the host as idle locks after these programs have exited. */
 	cr_assert_eq(rig_paxctl(said, n, "lock", "idle", "--", "true"), 0, "%s", said);
 	struct client *p = client_new(n);
 
@@ -196,13 +196,13 @@ Test(restart, after_a_stop_nobody_waits_for_locks_that_no_program_held)
 	service_manager_stop(n);
 	cr_assert_eq(rig_paxctl(said, other, "lock", "-w", "30", "idle", "--", "true"), 0, "%s", said);
 	cr_assert_eq(rig_paxctl(said, other, "lock", "-w", "30", "released", "--", "true"), 0, "%s", said);
-	service_manager_start(n, false); /* over new state */
+	service_manager_start(n, false); /* the store is empty, so the state is new */
 	rig_settle(n);
 	cr_assert_eq(rig_log_count(n, "event=state.continues"), 0);
 	rig_end();
 }
 
-/* ---- what does not fit ---- */
+/* ---- a stored state that does not fit the new configuration ---- */
 
 Test(restart, a_changed_configuration_that_the_old_state_does_not_fit_ends_it)
 {
@@ -218,7 +218,7 @@ Test(restart, a_changed_configuration_that_the_old_state_does_not_fit_ends_it)
 	rig_log_wait(2, "event=state.refused sessions=0 reason=\"the configuration has changed: sessions\"");
 	rig_settle(2);
 	RIG_WAIT(rig_status(2).role == 1, "it votes again");
-	service_manager_restart(2); /* the new state is kept as the old one was */
+	service_manager_restart(2); /* the new state survives a restart */
 	rig_settle(2);
 	cr_assert_eq(rig_log_count(2, "event=state.continues"), 1);
 	rig_end();
@@ -226,7 +226,7 @@ Test(restart, a_changed_configuration_that_the_old_state_does_not_fit_ends_it)
 
 /* ---- how long programs wait ---- */
 
-/* Printed, not judged. STOPWATCH=N: for so many restarts of each kind. */
+/* The times are printed, not asserted. STOPWATCH=N measures N restarts of each kind. */
 Test(restart, a_waiting_program_goes_on_and_the_time_is_shown)
 {
 	const char *turns = getenv("STOPWATCH");

@@ -1,7 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A batch system sends its warning to every process of a job. It ends no process of paxshmd or paxcluster, and reaches the command.
+# A batch system sends its warning signal to every process of a job. The signal must end no process of paxshmd or
+# paxcluster, and must reach paxcluster's command.
 set -u
 
 . tests/common.sh
@@ -31,6 +32,6 @@ kill -s QUIT "$janitor"
 until_true 'the keeper does not log the signal' grep -q "event=signal.ignored signal=.* pid=$$" "$log"
 [ "$(cut -d ' ' -f 3 "/proc/$janitor/stat")" != Z ] || fail 'the janitor has ended'
 
-# paxshmd(8) upgrades an agent this way.
+# SIGTERM must still end the agent, because paxshmd(8) upgrades an agent this way.
 kill "$agent"
 until_true 'SIGTERM does not end the agent' grep -q 'event=agent.died' "$log"

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# An agent whose socket, lock file or directory is removed, and a user who starts `paxshmd --single` twice. Each case has
-# namespaces of its own, with an empty /tmp and /run, and all run at once. CASE=NAME runs one.
+# An agent's socket, lock file or directory is removed, or a user starts `paxshmd --single` twice. All cases run at
+# once, each in its own namespaces with an empty /tmp and /run. CASE=NAME runs one.
 # shellcheck disable=SC2015,SC2016,SC2086,SC2317
 set -u
 
@@ -35,7 +35,7 @@ RUN=/run/user/4321 SPARE=/tmp/paxshm-4321
 
 after_failure() { tail -n 20 ./*.log; exit 1; }
 
-# start LABEL [OPTION…]: an agent, whose keeper is $keeper.
+# start LABEL [OPTION…]: starts `paxshmd --single` with the log LABEL.log, and sets $keeper to its pid.
 start() {
 	label=$1
 	shift
@@ -47,7 +47,7 @@ says() { until_true "$1 says $2" grep -q -- "$2" "$1.log"; }
 serve() { start "$@" && says "$1" event=agent.serves; }
 stop() { kill "$keeper" && wait "$keeper" || fail "the keeper did not end in peace"; }
 
-# A second agent is refused because of $keeper.
+# Checks that a second paxshmd refuses to start, and names $keeper as the reason.
 refused() {
 	timeout 20 paxshmd --single 2>refused.log
 	[ $? = 1 ] && grep -q "another paxshmd (pid $keeper)" refused.log || fail "a second agent was not refused"
@@ -89,7 +89,7 @@ another_session_starts_no_second_agent() {
 	paxctl --socket /mnt/given.sock lock -n "$KEY" -- true || fail "an agent with --socket is not independent"
 }
 
-# outlasts COMMAND…: a suspended program outlasts its keeper and the command, and the next keeper waits for it.
+# outlasts COMMAND…: stops a program, kills its keeper, runs the command. The next keeper must wait for the program.
 outlasts() {
 	serve killed
 	paxctl recv &
@@ -145,7 +145,7 @@ a_given_socket_is_put_back() {
 	kill -0 $holder || fail "the holder has ended"
 }
 
-# A keeper in another mount namespace does not see the first one.
+# The second keeper runs in another mount namespace, where it cannot detect the first one.
 a_socket_is_not_taken_from_another_keeper() {
 	export PAXSHM_SOCKET=/mnt/sock
 	serve first && hold key paxctl lock "$KEY"

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The unit, as it is installed, under a real systemd: started, restarted, reloaded, killed, stopped, and after a power cut. The machine
-# is the host apple; banana and cherry are copies of the unit with other sockets. Programs hold locks and wait meanwhile.
+# The installed unit under a real systemd is started, restarted, reloaded, killed and stopped, and loses power, while
+# programs hold locks and wait. The container is the host apple; banana and cherry are copies of the unit.
 set -u
 
 . tests/cluster/rigs/systemd.sh
@@ -28,7 +28,7 @@ has_logged() { [ "$(logged "$1")" -ge "${2:-1}" ]; }
 # shellcheck disable=SC2016
 token() { banana paxctl lock -w 30 "$1" -- sh -c 'echo "$PAXSHM_TOKEN"'; }
 
-# type PART: what OPERATION in paxshmd(8) prints there.
+# type PART: runs the commands that the section OPERATION of paxshmd(8) prints under that heading.
 type() {
 	awk -v part=".B $1" '$0 == part { on = 1 } on && /^\.fi/ { exit } code { gsub(/\\-/, "-"); print } on && /^\.nf/ { code = 1 }' docs/paxshmd.8 >"$work/var/typed"
 	[ -s "$work/var/typed" ] && inside timeout 30 sh -e /var/typed >"$work/said" 2>&1 || fail "$1: $(cat "$work/said")"
@@ -46,7 +46,7 @@ until_true 'the journal has the log, with priorities' inside sh -c 'journalctl -
 
 # ---- one program holds a lock, one waits for a lock of banana, one runs under a name ----
 
-# With their usual grace they would be told to end after a second without an agent, for this lease is short.
+# The commands use --grace 0, because the default would end them after one second without an agent at this lease.
 hold='until [ -e /run/free ]; do sleep 0.1; done'
 inside paxctl lock --grace 0 mine -- sh -c "$hold" &
 holder=$!
@@ -65,7 +65,7 @@ holders() { { banana paxctl holder --json mine && banana paxctl lookup --json jo
 before=$(holders)
 [ "$(echo "$before" | wc -l)" = 4 ] || fail "holders are not shown: $before"
 
-# nothing_is_lost BY_WHAT
+# nothing_is_lost EVENT: after the event, the holders and tokens are unchanged, and all three programs still run.
 nothing_is_lost() {
 	until_true "$1: all vote" inside paxctl status --settled
 	[ "$(holders)" = "$before" ] || fail "$1: $(holders), and before: $before"
@@ -76,7 +76,7 @@ nothing_is_lost() {
 type Upgrade
 nothing_is_lost 'a restart'
 
-# As a package upgrade does it, of paxshm and of systemd.
+# Upgrade paxshm and systemd as their packages do.
 inside sh -c 'cp /usr/local/sbin/paxshmd /usr/local/sbin/new && mv /usr/local/sbin/new /usr/local/sbin/paxshmd'
 inside systemctl daemon-reload && inside systemctl daemon-reexec && inside systemctl try-restart paxshmd || fail 'an upgrade fails'
 nothing_is_lost 'an upgrade'
@@ -108,7 +108,7 @@ wait $job || fail 'the program has lost its name'
 wait $waiter || fail 'the waiter got no lock'
 inside rm /run/free
 
-# ---- how long programs wait: STOPWATCH=N prints it for so many restarts of each kind ----
+# ---- STOPWATCH=N prints how long programs wait, for N restarts of each kind ----
 
 if [ "${STOPWATCH:-0}" -gt 0 ]; then
 	# shellcheck disable=SC2086
@@ -139,7 +139,7 @@ inside systemctl start paxshmd || fail 'it does not start again'
 until_true 'it votes again' inside paxctl status --settled
 [ "$(logged event=state.continues)" = "$continued" ] || fail 'sessions have outlasted a stop'
 
-# ---- a power cut: nothing is typed ----
+# ---- after a power cut, the cluster recovers without an administrator ----
 
 last=$(token k)
 power_off

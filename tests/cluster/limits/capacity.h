@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* capacity: what the suites share that pass ten times its capacity through each bounded resource. */
+/* capacity: helpers for the leak tests, which use each bounded resource ten times as often as it has entries. */
 #ifndef PAXSHM_TESTS_CLUSTER_LIMITS_CAPACITY_H
 #define PAXSHM_TESTS_CLUSTER_LIMITS_CAPACITY_H
 
@@ -14,11 +14,11 @@
 
 #define TIMES 10u
 
-/* So that a busy machine loses no lease. */
+/* The lease is long, so that it does not expire on a busy machine. */
 #define LONG_LEASES "host_lease_ms = 30000\n"
 
-/* Runs `work` in a new process with a session on the host. Returns when that is done; the process stays until
- * program_kill(). `work` must not assert, and returns whether it has succeeded. */
+/* Runs `work` in a new process with a session on the host, and waits until `work` has returned. The process lives on
+ * until program_kill(). `work` returns whether it has succeeded, and must not assert. */
 static inline pid_t program_start(unsigned host, bool (*work)(paxshm_session *s))
 {
 	struct paxshm_options options = { .size = sizeof(options),

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * What a session needs for its calls, its handles and its messages is given back, however they end: ten times the
- * capacity passes through each. An agent has room for few more requests than one session can make, so a request that
- * stays behind there makes a later one fail.
- */
+/* Calls, handles and messages leak nothing, however they end. Each test uses a resource ten times as often as it has
+ * entries. An agent has room for only a few more requests than one session can make, so a leaked request makes a later
+ * one fail. */
 #define _GNU_SOURCE
 #include <pthread.h>
 #include <stdlib.h>
@@ -44,7 +42,8 @@ static void end(void)
 	rig_end();
 }
 
-/* A call that was given up keeps its slot until the agent's answer is taken, which any later call does. */
+/* Returns whether the session uses no call slot. An abandoned call keeps its slot until a later call collects the
+ * agent's answer, so this function collects the answers first. */
 static bool is_idle(paxshm_session *s)
 {
 	uint64_t used = s->messaging.box->used | s->async.count | s->calls.owed | s->calls.unanswered;
@@ -82,12 +81,13 @@ static bool lock_keys(paxshm_session *s)
 static void unlock_keys_from(paxshm_session *s, unsigned first)
 {
 	for (unsigned i = first; i < first + KEYS; i++)
-		cr_assert_neq(paxshm_unlock(s, path_key(i).text), -EINVAL); /* a test may have cut the host off */
+		/* -ESTALE: the host was cut off */
+		cr_assert_neq(paxshm_unlock(s, path_key(i).text), -EINVAL);
 }
 
 /* ---- asynchronous acquires ---- */
 
-/* Takes all call slots: for exclusive locks, shared ones and permits in turn. Does not assert. */
+/* Fills all call slots with acquires of exclusive locks, shared locks and permits in turn. Does not assert. */
 static bool begin_all(paxshm_session *s, unsigned first, struct paxshm_acquire how, paxshm_lock_handle *ret[KEYS])
 {
 	for (unsigned i = 0; i < KEYS; i++) {
@@ -120,7 +120,7 @@ static void end_all(paxshm_session *s, int rc)
 	}
 }
 
-/* Acquires for which the request ring has no room are sent while the program looks for events. */
+/* Sends the acquires that did not fit into the request ring. The library does that in paxshm_next_event(). */
 static bool send_all(paxshm_session *s)
 {
 	struct paxshm_event event = PAXSHM_INIT(event);
@@ -192,11 +192,11 @@ Test(capacity_calls, acquires_that_are_granted_after_a_release_or_a_death)
 	end();
 }
 
-/* ---- calls that a thread waits for ---- */
+/* ---- blocking calls ---- */
 
 struct caller {
 	const char *name;
-	int (*call)(unsigned key, uint64_t deadline_ns); /* key: below THREADS */
+	int (*call)(unsigned key, uint64_t deadline_ns); /* key is less than THREADS */
 	unsigned capacity;
 };
 
@@ -218,7 +218,7 @@ static int acquire_shared(unsigned key, uint64_t deadline_ns)
 	return acquire_in(PAXSHM_PR, key, deadline_ns);
 }
 
-/* The first key is free, and has to be released when the second one fails. */
+/* Acquires two keys. The first is free, and the library must release it if the second fails. */
 static int acquire_two(unsigned key, uint64_t deadline_ns)
 {
 	struct paxshm_acquire how = { .size = sizeof(how), .mode = PAXSHM_PR, .deadline_ns = deadline_ns };
@@ -295,7 +295,7 @@ static int ask_deadlock(unsigned key, uint64_t deadline_ns)
 
 static struct workers {
 	const struct caller *caller;
-	unsigned calls_each, timeout_ms; /* 0: none */
+	unsigned calls_each, timeout_ms; /* timeout_ms 0: no deadline */
 	int expected;
 	unsigned started, finished; /* atomic */
 	pthread_t threads[THREADS];
@@ -308,14 +308,14 @@ static void *worker_main(void *unused)
 	for (unsigned i = 0; i < workers.calls_each; i++) {
 		int rc = workers.caller->call(key, workers.timeout_ms ? paxshm_deadline_ms(workers.timeout_ms) : 0);
 
-		if (rc != workers.expected) /* an assertion that holds costs Criterion a system call */
+		if (rc != workers.expected) /* not cr_expect(), which costs a system call even on success */
 			cr_expect_fail("%s: %d, not %d", workers.caller->name, rc, workers.expected);
 	}
 	atom_add_seq_cst(&workers.finished, 1u);
 	return unused;
 }
 
-/* The threads together make so many calls, each of which must return `expected`. */
+/* Starts threads that together make `calls` calls, each of which must return `expected`. */
 static void workers_start(const struct caller *caller, unsigned calls, int expected)
 {
 	workers = (struct workers){ .caller = caller,
@@ -396,7 +396,7 @@ Test(capacity_calls, waits_that_time_out_are_cancelled_or_succeed)
 	end();
 }
 
-/* After a while the agent names the silent host alone. */
+/* If the holder's host is silent, the agent soon answers with the host alone. Count that like a cancelled call. */
 static int ask_silent_holder(unsigned key, uint64_t deadline_ns)
 {
 	int rc = ask_holder(key, deadline_ns);
@@ -404,7 +404,7 @@ static int ask_silent_holder(unsigned key, uint64_t deadline_ns)
 	return rc ? rc : -ECANCELED;
 }
 
-/* As RING_CALLS threads that watch names and ask for holders. Fails if the agent has no room for one of them. */
+/* Fills the ring with watches of names and queries for holders. Returns false if the agent has no room for one. */
 static bool watch_and_ask(paxshm_session *s)
 {
 	struct ring_completion answer;
@@ -523,7 +523,7 @@ Test(capacity_calls, message_calls_that_are_answered_or_given_up)
 
 		workers_start(&calls, THREADS, -ETIMEDOUT);
 		workers_join();
-		cr_assert_eq(paxshm_send(near, far_address, "", 0), 0); /* it arrives behind the calls */
+		cr_assert_eq(paxshm_send(near, far_address, "", 0), 0); /* it arrives after all the calls */
 		receive_all(far, NULL);
 		expect_nothing_held(near);
 	}
@@ -551,7 +551,7 @@ Test(capacity_calls, message_calls_whose_receiver_dies)
 	end();
 }
 
-/* Half of the messages stay, so the mailbox never begins anew at its start. */
+/* Half of the messages stay unread, so the mailbox never becomes empty and resets to its start. */
 Test(capacity_calls, a_mailbox_that_is_never_empty_keeps_its_room)
 {
 	static const char bytes[MESSAGE_BYTES];
@@ -574,7 +574,7 @@ Test(capacity_calls, a_mailbox_that_is_never_empty_keeps_its_room)
 
 /* ---- the loss of a host ---- */
 
-/* Each host waits for all that the other one holds. Host 2 is first cut off for longer than its lease, and then ends. */
+/* Each host waits for all of the other's locks. Host 2 is stopped for longer than its lease, and then killed. */
 Test(capacity_calls, calls_to_and_from_a_host_that_is_lost)
 {
 	paxshm_lock_handle *handles[KEYS];

@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Whoever is refused for want of room learns which limit was reached, how much is in use, and which setting raises it: the person
-# at the terminal, and the administrator who reads the log.
+# If a table is full, both paxctl's message and the agent's log name the limit, its use, and the setting that raises it.
 set -u
 
 . tests/common.sh

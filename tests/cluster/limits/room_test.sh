@@ -1,13 +1,13 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A host whose sessions are all in use: jobs wait for one, as for a lock, and whoever looks around is let in.
+# If all sessions of a host are in use, `paxctl lock` waits for a session, and read-only commands still work.
 set -u
 
 . tests/common.sh
 in_cluster -n 1 --config sessions=4
 
-# Each ends when the file go is there.
+# Four commands occupy all sessions until the file "go" exists.
 for i in 1 2 3 4; do
 	paxctl lock "key $i" -- sh -c "touch runs.$i; until [ -e go ]; do sleep 0.05; done" &
 done

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Deadlocks with real agents. `make deadlocks-long` also runs the last test, and prints the times. */
+/* Detection of deadlocks, with real agents. `make deadlocks-long` also runs the last test, and prints the times. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <pthread.h>
@@ -34,7 +34,7 @@ static unsigned lines(const char *text)
 	return n;
 }
 
-/* ---- a ring of threads: each holds a key, and then waits for that of the next ---- */
+/* ---- a ring of threads: each holds a key, and then waits for the next thread's key ---- */
 
 struct member {
 	paxshm_session *s;
@@ -65,7 +65,7 @@ static void *hold_and_wait(void *arg)
 	return NULL;
 }
 
-/* Returns when the cycle closes. */
+/* Starts the threads and waits until all hold their keys. Returns the time, at which the cycle begins to close. */
 static uint64_t ring_begin(struct member *ring, unsigned n)
 {
 	static pthread_barrier_t all_hold;
@@ -134,7 +134,7 @@ Test(deadlock, every_host_shows_a_cycle_across_voters_and_observers_and_all_keep
 	cr_expect(strstr(out, "cycle    deadlock of 3 waits") && strstr(out, "on h1 holds k0 and waits for k1"), "%s",
 		  out);
 
-	rig_kill_agent(5); /* it has logged the cycle */
+	rig_kill_agent(5); /* the agent that has logged the cycle */
 	rig_back(5);
 	RIG_WAIT(paxshm_deadlock(rig_watch(2), "k0", 2, 0, NULL, 0) == 3, "the new agent knows of the wait");
 	cr_expect_eq(lines(EVENT), 1);
@@ -147,7 +147,7 @@ Test(deadlock, every_host_shows_a_cycle_across_voters_and_observers_and_all_keep
 	rig_end();
 }
 
-/* Neighbours on one host wait at the gate, the others through their agents. */
+/* Members whose neighbour is on the same host wait at the gate. The others wait through their agents. */
 Test(deadlock, one_of_the_members_that_ask_gets_EDEADLK)
 {
 	struct member ring[16] = { 0 };
@@ -220,7 +220,7 @@ static int acquire_counted(struct worker *w, const char *key, bool holds_one)
 	return rc;
 }
 
-/* The threads of one session hold and wait for all keys at once, so the sessions do form cycles. */
+/* Each thread locks in order, so no thread deadlocks. Yet the sessions, which several threads share, do form cycles. */
 static void *take_in_order(void *arg)
 {
 	static const char *const keys[ORDERED_KEYS] = { "0", "1", "2", "3", "4", "5", "6", "7" };
@@ -246,7 +246,7 @@ Test(deadlock, programs_that_take_locks_in_order_are_in_none, .timeout = 86400)
 	struct worker workers[ORDERED_THREADS];
 	paxshm_session *sessions[8];
 
-	if (!seconds) /* it needs many waits of over a second */
+	if (!seconds) /* only in the long run: the test needs many waits of over a second */
 		return;
 	rig_start(&(struct rig_plan){ .observers = 1, .settings = RIG_LONG_LEASE });
 	for (unsigned i = 0; i < ARRAY_LEN(sessions); i++)

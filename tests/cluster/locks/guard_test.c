@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What runs under paxctl lock has ended before another host gets the lock, whoever is dead or stopped by then; and as long as the lease is
- * renewed, nobody's death or stop ends it. */
+/* A command under `paxctl lock` ends before another host gets the lock, whichever processes are killed or stopped.
+ * While the lease is renewed, killing or stopping paxctl does not end the command. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -23,28 +23,28 @@ RIG_SUITE(guard);
 #define LEASE_MS 2000
 #define SETTINGS "host_lease_ms = 2000\n"
 
-/* All that commands wrote, each when it happened. */
-static int diary;
+/* All commands append their output to this file, so it shows the order of their writes. */
+static int output;
 
 static void begin(const struct rig_plan *plan)
 {
 	rig_start(plan);
-	diary = open(rig_path("diary"), O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-	cr_assert_geq(diary, 0);
+	output = open(rig_path("output"), O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+	cr_assert_geq(output, 0);
 }
 
 static off_t written(void)
 {
 	struct stat st;
 
-	cr_assert_eq(fstat(diary, &st), 0);
+	cr_assert_eq(fstat(output, &st), 0);
 	return st.st_size;
 }
 
 static bool has(const char *word)
 {
 	static char text[1 << 20];
-	ssize_t n = pread(diary, text, sizeof(text) - 1, 0);
+	ssize_t n = pread(output, text, sizeof(text) - 1, 0);
 
 	text[n > 0 ? n : 0] = '\0';
 	return strstr(text, word);
@@ -52,13 +52,13 @@ static bool has(const char *word)
 
 static pid_t command(unsigned n, const char *script)
 {
-	return rig_spawn(-1, diary, (const char *const[]){ "paxctl", "lock", "--socket", rig->host[n].socket, "k", "--", "sh", "-c", script, NULL });
+	return rig_spawn(-1, output, (const char *const[]){ "paxctl", "lock", "--socket", rig->host[n].socket, "k", "--", "sh", "-c", script, NULL });
 }
 
-/* It writes all the time, as does a process that it started, and heeds no request to end. */
+/* A command that ignores SIGTERM and writes all the time, as does its child. */
 #define STUBBORN "trap '' TERM; (for i in $(seq 6000); do echo child; sleep 0.01; done) & for i in $(seq 6000); do echo runs; sleep 0.01; done"
 
-/* What the next owner finds: nobody writes beside it. */
+/* The next holder's command. Any line between or after its two lines comes from a former holder. */
 #define NEXT "echo next; sleep 0.5; echo end"
 
 static void check_next(pid_t next)
@@ -69,14 +69,14 @@ static void check_next(pid_t next)
 	int status = rig_wait(next);
 	cr_assert(rig_exited(status, 0));
 	size = written();
-	cr_assert_eq(pread(diary, text, 9, size - 9), 9);
+	cr_assert_eq(pread(output, text, 9, size - 9), 9);
 	cr_assert_str_eq(text, "next\nend\n", "somebody wrote beside the next owner");
 }
 
-/* ---- who may be dead or stopped ---- */
+/* ---- killed and stopped processes ---- */
 
-/* All processes below one, itself first. */
-static unsigned family(pid_t of, struct process *ret, unsigned max)
+/* Lists a process and then all its descendants. Returns their number. */
+static unsigned list_tree(pid_t of, struct process *ret, unsigned max)
 {
 	unsigned n = 1;
 
@@ -94,15 +94,15 @@ static void signal_all(const struct process *p, unsigned n, int sig)
 
 enum { KILL_PAXCTL = 1,
        STOP_PAXCTL = 2,
-       STOP_JOB = 4, /* paxctl and all below it, as a batch system does that suspends a job */
+       STOP_JOB = 4, /* paxctl and its descendants, as when a batch system suspends a job */
        STOP_AGENT = 8,
        STOP_HOST = 16, /* agent and keeper */
        KILL_HOST = 32 };
 
-static void strike(pid_t ctl, unsigned n, unsigned what)
+static void inject(pid_t ctl, unsigned n, unsigned what)
 {
 	struct process job[16];
-	unsigned jobs = family(ctl, job, ARRAY_LEN(job));
+	unsigned jobs = list_tree(ctl, job, ARRAY_LEN(job));
 
 	if (what & STOP_JOB)
 		signal_all(job, jobs, SIGSTOP);
@@ -128,7 +128,7 @@ static void ends_in_time(unsigned what)
 	pid_t next = command(other, NEXT);
 	RIG_WAIT(rig_waiting(other, "k") == 1);
 	rig_unwatch(n);
-	strike(ctl, n, what);
+	inject(ctl, n, what);
 	check_next(next);
 	if (what & STOP_HOST)
 		rig_signal_host(n, SIGCONT);
@@ -160,7 +160,7 @@ Test(guard, a_job_that_is_stopped_altogether_ends_with_the_lease)
 	ends_in_time(STOP_JOB | STOP_HOST);
 }
 
-/* A tracer keeps the guard from running, as a file system that hangs would. */
+/* The test stops the guard with ptrace, to imitate a guard that hangs in a file system. */
 Test(guard, a_command_whose_guard_hangs_ends_with_the_lease)
 {
 	struct process guard;
@@ -192,7 +192,7 @@ Test(guard, the_descendants_of_a_command_end_with_a_killed_guard)
 	pid_t ctl = command(1, "setsid sleep 60 & echo runs; wait");
 
 	RIG_WAIT(has("runs"));
-	cr_assert_eq(family(ctl, job, ARRAY_LEN(job)), 4, "paxctl, its guard, the command and its child");
+	cr_assert_eq(list_tree(ctl, job, ARRAY_LEN(job)), 4, "paxctl, its guard, the command and its child");
 	process_signal(&job[1], SIGKILL);
 	rig_wait(ctl);
 	cr_assert_not(process_alive(&job[3]));
@@ -201,7 +201,7 @@ Test(guard, the_descendants_of_a_command_end_with_a_killed_guard)
 
 /* ---- a lease that is nearly over ---- */
 
-/* A lease may be too short for a command and its grace, although the lock is still granted. */
+/* The lock is granted when the rest of the lease is shorter than a command's grace time. */
 Test(guard, no_command_starts_until_the_lease_is_renewed)
 {
 	begin(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 4000\n" });
@@ -209,7 +209,7 @@ Test(guard, no_command_starts_until_the_lease_is_renewed)
 	struct client *holder = client_new(n);
 
 	cr_assert_eq(client_lock(holder, "k").rc, 0);
-	pid_t hasty = rig_spawn(-1, diary, (const char *const[]){ "paxctl", "lock", "--socket", rig->host[n].socket, "-w", "3", "k", "echo", "runs", NULL });
+	pid_t hasty = rig_spawn(-1, output, (const char *const[]){ "paxctl", "lock", "--socket", rig->host[n].socket, "-w", "3", "k", "echo", "runs", NULL });
 	RIG_WAIT(rig_waiters(n, "k") == 1);
 	pid_t ctl = command(n, "echo runs after $PAXSHM_OWNER_DIED death");
 	RIG_WAIT(rig_waiters(n, "k") == 2);
@@ -227,9 +227,9 @@ Test(guard, no_command_starts_until_the_lease_is_renewed)
 	rig_end();
 }
 
-/* ---- nothing changes while the lease is renewed ---- */
+/* ---- while the lease is renewed, the command keeps its lock ---- */
 
-/* More than a lease passes. */
+/* Waits until a whole lease after the end of host n's current lease. */
 static void outlast_lease(unsigned n)
 {
 	uint64_t until_ns = rig_status(n).lease_until_ns + (uint64_t)LEASE_MS * 1000000;
@@ -237,7 +237,7 @@ static void outlast_lease(unsigned n)
 	RIG_WAIT(paxshm_deadline_ms(0) > until_ns);
 }
 
-/* A command that says "went on" and ends when it is let go. */
+/* Starts a command under the lock that blocks until let_go(), and then prints "went on". */
 static pid_t patient(unsigned n)
 {
 	char script[256];
@@ -258,7 +258,8 @@ static void let_go(void)
 	RIG_WAIT(has("went on"));
 }
 
-/* Whether another host gets the lock: it is held (1), or, on a busy machine, nothing was heard of the others for a moment (75). */
+/* Returns whether host n gets the lock. It may fail because the lock is held (1), or on a busy machine because it has
+ * no quorum for a moment (75). */
 static bool gets_lock(unsigned n, const char *wait)
 {
 	char said[512];
@@ -290,7 +291,7 @@ Test(guard, a_job_that_is_stopped_for_longer_than_a_lease_goes_on)
 	begin(&(struct rig_plan){ .voters = 3, .settings = SETTINGS });
 	unsigned n = rig_follower(0), other = rig_leader();
 	pid_t ctl = patient(n);
-	unsigned jobs = family(ctl, job, ARRAY_LEN(job));
+	unsigned jobs = list_tree(ctl, job, ARRAY_LEN(job));
 
 	cr_assert_geq(jobs, 3, "paxctl, its guard and the command");
 	signal_all(job, jobs, SIGSTOP);
@@ -302,7 +303,7 @@ Test(guard, a_job_that_is_stopped_for_longer_than_a_lease_goes_on)
 	rig_end();
 }
 
-/* As by Ctrl-Z, or by a scheduler that signals the process group: the guard runs on, and notices no pause. */
+/* Only paxctl and the command are stopped, as by Ctrl-Z or a signal to the process group. The guard keeps running. */
 Test(guard, a_stopped_job_is_not_continued_when_its_lease_ends)
 {
 	struct process job[16];
@@ -311,7 +312,7 @@ Test(guard, a_stopped_job_is_not_continued_when_its_lease_ends)
 	unsigned n = rig_leader();
 	pid_t ctl = patient(n);
 
-	cr_assert_eq(family(ctl, job, ARRAY_LEN(job)), 3, "paxctl, its guard and the command");
+	cr_assert_eq(list_tree(ctl, job, ARRAY_LEN(job)), 3, "paxctl, its guard and the command");
 	job[1] = job[2];
 	signal_all(job, 2, SIGSTOP);
 	for (unsigned host = 1; host <= 3; host++)
@@ -336,7 +337,7 @@ Test(guard, the_script_that_called_paxctl_goes_on)
 
 	snprintf(script, sizeof(script), "sleep 60 & %s lock --socket %s k -- sh -c \"echo stands; trap '' TERM; sleep 60\"; echo exit $?; kill $!", rig_program("paxctl"),
 		 rig->host[n].socket);
-	pid_t caller = rig_spawn(-1, diary, (const char *const[]){ "sh", "-c", script, NULL });
+	pid_t caller = rig_spawn(-1, output, (const char *const[]){ "sh", "-c", script, NULL });
 	RIG_WAIT(has("stands"));
 	rig_signal_agent(n, SIGSTOP);
 	cr_assert_eq(rig_wait(caller), 0, "its other child was there to be killed");
@@ -358,7 +359,7 @@ Test(guard, a_daemon_that_a_command_left_keeps_no_agent_waiting)
 	cr_assert(process_alive(&daemon));
 	rig_kill_host(1);
 	snprintf(said, sizeof(said), "%s/founded", rig->host[1].state);
-	cr_assert_eq(unlink(said), 0); /* founded anew, it serves only when nobody can own a lock of before */
+	cr_assert_eq(unlink(said), 0); /* a new bootstrap waits until no old program can hold a lock */
 	rig_start_host(1, true);
 	rig_settle(1);
 	cr_assert(process_signal(&daemon, SIGKILL), "it was there all the time");

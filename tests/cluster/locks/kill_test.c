@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Deaths: of programs that own or wait, of agents, of whole hosts, at any moment. Nothing is lost, nothing is given twice. */
+/* Holders, waiters, agents and whole hosts are killed. No lock is lost, and none has two holders. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -25,7 +25,7 @@ static void three_hosts(void)
 	rig_start(&(struct rig_plan){ .voters = 3 });
 }
 
-/* Waits until host n has noticed every death of a program on it so far. */
+/* Waits until host n has noticed all earlier deaths of its programs: it kills one more, and waits for its lock. */
 static void let_notice_deaths(unsigned n)
 {
 	struct client *p = client_new(n);
@@ -44,7 +44,7 @@ Test(kill, a_killed_owner_is_followed_by_one_who_is_told)
 	uint64_t token = 0;
 
 	for (unsigned turn = 0; turn < 9; turn++) {
-		/* Owner and next on the same host, and on two. */
+		/* The turns cover a next holder on the same host, and on another. */
 		struct client *owner = client_new(1 + turn % 3), *next = client_new(1 + (turn + turn / 3) % 3);
 		struct answer a = client_lock(owner, "k");
 
@@ -117,10 +117,10 @@ Test(kill, killed_waiters_leave_the_queue)
 	client_queue(last, "k");
 	for (unsigned i = 0; i < 6; i++)
 		client_kill(waiters[i]);
-	/* Whose death is not noticed yet may still be given the lock, and then dies with it. */
+	/* Until its death is noticed, a waiter could still get the lock, and the next would see PAXSHM_OWNER_DIED. */
 	for (unsigned n = 1; n <= 3; n++)
 		let_notice_deaths(n);
-	/* Host 3's wish is taken back, host 2 still has one. */
+	/* Host 3 has withdrawn its request. Host 2 still waits, for `last`. */
 	RIG_WAIT(rig_waiting(1, "k") == 1);
 	cr_assert_not(client_answered(last));
 	cr_assert_eq(client_check(owner, "k"), 0);
@@ -190,7 +190,7 @@ Test(kill, a_forked_child_may_not_use_its_parents_session)
 	cr_assert_eq(client_lock(p, "k").rc, 0);
 	client_begin(p, DO_FORK_USE, "k");
 	cr_assert_eq(client_answer(p).rc, -EPERM);
-	/* The parent's is unharmed, also by the end of that child. */
+	/* The parent still holds its lock after the child's calls and exit. */
 	cr_assert_eq(client_check(p, "k"), 0);
 	cr_assert_eq(client_try(other, "k").rc, -EBUSY);
 	cr_assert_eq(client_unlock(p, "k"), 0);
@@ -201,7 +201,7 @@ Test(kill, a_forked_child_may_not_use_its_parents_session)
 
 /* ---- paxctl ---- */
 
-/* The owner has its command's name before it becomes that command: until then it ends with paxctl. */
+/* Returns whether the holder has executed cat(1). Its name shows before that, while it would still die with paxctl. */
 static bool runs_cat(unsigned n)
 {
 	char path[64], line[16] = "";
@@ -215,7 +215,7 @@ static bool runs_cat(unsigned n)
 	return !strcmp(line, "cat");
 }
 
-/* "paxctl lock k" around a command that ends when *ret_in is closed; waits until it runs. */
+/* Starts `paxctl lock k -- cat` and waits until cat runs. Closing *ret_in ends it. */
 static pid_t lock_around_cat(unsigned n, int *ret_in)
 {
 	int in[2];
@@ -229,7 +229,7 @@ static pid_t lock_around_cat(unsigned n, int *ret_in)
 	return ctl;
 }
 
-/* It, and not paxctl, is who owns the lock for everybody who looks. */
+/* Returns the process that is shown as the holder. That is the command, not paxctl. */
 static struct process command_on(unsigned n)
 {
 	struct paxshm_who who = rig_holder(n, "k");
@@ -254,7 +254,7 @@ Test(kill, a_killed_paxctl_frees_nothing_while_its_command_runs)
 	cr_assert_eq(client_try(here, "k").rc, -EBUSY);
 	cr_assert_not(client_answered(there));
 
-	/* Nor when the agent dies too: its successor knows both processes. */
+	/* The lock also stays held if the agent is killed, because the next agent knows both processes. */
 	rig_kill_agent(1);
 	rig_back(1);
 	let_notice_deaths(1);
@@ -290,7 +290,7 @@ Test(kill, the_lock_of_paxctl_ends_with_its_command)
 
 /* ---- agents ---- */
 
-/* Four programs that add to a counter, on all hosts, and one lock that is held and waited for throughout. */
+/* Background load: four workers increment a counter, and one lock has a holder and two waiters throughout. */
 struct load {
 	struct counter *counter;
 	struct client *owner, *near, *far;
@@ -346,7 +346,7 @@ static void killed_under_load(bool leader)
 		if (leader && rig_leader() != victim)
 			victim = rig_leader(), sessions = rig_status(victim).sessions;
 		rig_kill_agent(victim);
-		/* What needs no agent goes on meanwhile. */
+		/* A check needs no agent, so it succeeds during the restart. */
 		cr_assert_eq(client_check(l.owner, "held"), 0);
 		rig_back(victim);
 		counter_wait(l.counter, 5, 1);
@@ -417,15 +417,15 @@ Test(kill, programs_come_and_go_while_their_agent_dies)
 
 /* ---- hosts ---- */
 
-/* A call that needs the agent finds out; until then nobody else can own what it owns. */
+/* The session has ended: a call that needs the agent fails, and from then on the lock "k" counts as lost. */
 static void expect_session_over(struct client *p)
 {
 	cr_assert_eq(client_lock(p, "of a session that is over").rc, -ENOTCONN);
 	cr_assert_eq(client_check(p, "k"), -ESTALE);
 }
 
-/* Its life goes on without its programs' locks. It has lost its memory, and has its vote back when all the others are there: then one of those
- * may be missing. */
+/* Checks a voter that has restarted without its state. It serves programs, and votes again once it reaches both other
+ * voters. After that, the cluster survives the loss of one of those. */
 static void expect_new_life(unsigned victim, unsigned other, unsigned third)
 {
 	struct client *again = client_new(victim);
@@ -444,7 +444,7 @@ static void expect_new_life(unsigned victim, unsigned other, unsigned third)
 	client_free(again);
 }
 
-/* While another voter is missing, it may not vote; every host shows it. */
+/* A voter that has lost its state must not vote while another voter is missing, and `paxctl status` must show that. */
 static void expect_no_vote(unsigned victim, unsigned other)
 {
 	char said[4096];
@@ -458,7 +458,7 @@ static void expect_no_vote(unsigned victim, unsigned other)
 	cr_assert_eq(rig_log_count(victim, "event=voter.votes_again"), 0);
 }
 
-/* Keeper and agent of a host die while `old` on it owns "k" and lives on, and `waits` elsewhere wants it. */
+/* A host's keeper and agent are killed. Its client `old` holds "k" and survives, and a client on another host waits. */
 static void host_dies(bool leader)
 {
 	three_hosts();
@@ -475,7 +475,7 @@ static void host_dies(bool leader)
 	cr_assert_eq(client_unlock(busy, "m"), 0);
 	expect_session_over(old);
 
-	/* It comes back while its old programs live: they are named, and their lease ends what they own. */
+	/* The host restarts while `old` still runs. It logs that pid, and the lock is freed when the lease expires. */
 	rig_start_host(victim, true);
 	snprintf(pid, sizeof(pid), "pids=%d ", (int)old->process.pid);
 	b = client_answer(waits);
@@ -501,7 +501,7 @@ Test(kill, a_leader_that_dies_loses_its_locks_with_its_lease)
 	host_dies(true);
 }
 
-/* The heir knows that nobody of the old life is left: it need not wait for a lease, here of ten minutes. */
+/* The new keeper sees that no old program is left, so it need not wait for the lease, which is ten minutes here. */
 Test(kill, a_host_that_is_back_without_its_programs_frees_their_locks_at_once)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 600000\n" });
@@ -542,7 +542,7 @@ Test(kill, a_host_that_is_stopped_loses_its_programs_locks_with_its_lease)
 	rig_end();
 }
 
-/* As at an upgrade of all machines. */
+/* A rolling restart, as in an upgrade of all machines. */
 Test(kill, all_voters_are_restarted_one_after_the_other)
 {
 	three_hosts();
@@ -562,7 +562,7 @@ Test(kill, all_voters_are_restarted_one_after_the_other)
 
 Test(kill, five_crashes_in_ten_seconds_begin_a_new_life)
 {
-	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 5000\n" }); /* longer than four restarts take */
+	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 5000\n" }); /* outlasts four restarts */
 	unsigned victim = rig_follower(0), other = victim % 3 + 1;
 	struct client *old = client_new(victim), *waits = client_new(other), *busy = client_new(other);
 	struct answer a = client_lock(old, "k"), b;
@@ -576,7 +576,7 @@ Test(kill, five_crashes_in_ten_seconds_begin_a_new_life)
 	}
 	cr_assert_eq(client_check(old, "k"), 0, "four are borne");
 	cr_assert_eq(rig_log_count(victim, "event=life.ended"), 0);
-	rig_unwatch(victim); /* our own session is of the old life too */
+	rig_unwatch(victim); /* the rig's session belongs to the old incarnation too */
 	rig_kill_agent(victim);
 	rig->critical_expected = true;
 	rig_log_wait(victim, "event=life.ended");

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the holder of a lock sees of leases, and how leaders change, on real agents. */
+/* What a lock's holder sees when its lease expires or the leader changes, with real agents. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -16,20 +16,20 @@
 
 RIG_SUITE(lease);
 
-/* Commands leave one word after the other, each when it happened; the owner that comes behind them, its own. */
-struct diary {
+/* A file to which all commands append their output, so that it shows the order of their writes. */
+struct output {
 	int file;
 };
 
-static struct diary diary_new(void)
+static struct output output_new(void)
 {
-	struct diary d = { .file = open(rig_path("diary"), O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600) };
+	struct output d = { .file = open(rig_path("output"), O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600) };
 
 	cr_assert_geq(d.file, 0);
 	return d;
 }
 
-static const char *diary_read(const struct diary *d)
+static const char *output_read(const struct output *d)
 {
 	static char text[512];
 	ssize_t n = pread(d->file, text, sizeof(text) - 1, 0);
@@ -38,34 +38,34 @@ static const char *diary_read(const struct diary *d)
 	return text;
 }
 
-/* paxctl lock on host n, whose command is this script. */
-static pid_t command(unsigned n, const char *key, const char *script, const struct diary *d)
+/* Starts `paxctl lock KEY -- sh -c SCRIPT` on host n, with its output in the file. */
+static pid_t command(unsigned n, const char *key, const char *script, const struct output *d)
 {
 	return rig_spawn(-1, d->file,
 			 (const char *const[]){ "paxctl", "lock", "--socket", rig->host[n].socket, key, "--", "sh",
 						"-c", script, NULL });
 }
 
-/* It bows out when it is told to; or it does not. */
+/* Both commands print "told" on SIGTERM. OBEYS then exits, and IGNORES keeps running. */
 #define OBEYS "trap 'echo told; exit 0' TERM; echo runs; while :; do sleep 0.01; done"
 #define IGNORES "trap 'echo told' TERM; echo runs; while :; do sleep 0.01; done"
 
 static void agent_stops_under(const char *script)
 {
-	/* half of it is the command's grace */
+	/* The command's grace time is half of this lease. */
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 4000\n" });
 	unsigned n = rig_follower(0), other = rig_leader();
-	struct diary d = diary_new();
+	struct output d = output_new();
 	pid_t ctl = command(n, "k", script, &d);
 
-	RIG_WAIT(strcmp(diary_read(&d), "runs\n") == 0);
-	/* The next owner writes what it finds: whoever is gone writes nothing behind that. */
+	RIG_WAIT(strcmp(output_read(&d), "runs\n") == 0);
+	/* The old command must have ended before the next holder writes, so "next" must be the last line. */
 	pid_t next = command(other, "k", "echo next", &d);
 	RIG_WAIT(rig_waiting(other, "k") == 1);
-	rig_signal_agent(n, SIGSTOP); /* it can warn nobody */
+	rig_signal_agent(n, SIGSTOP); /* a stopped agent cannot warn the command */
 	cr_assert(rig_exited(rig_wait(next), 0));
-	cr_assert_str_eq(diary_read(&d), "runs\ntold\npaxctl: k: the command was terminated because this host was cut "
-					 "off from the cluster and about to lose the lock\nnext\n");
+	cr_assert_str_eq(output_read(&d), "runs\ntold\npaxctl: k: the command was terminated because this host was cut "
+					  "off from the cluster and about to lose the lock\nnext\n");
 	rig_signal_agent(n, SIGCONT);
 	cr_assert(rig_exited(rig_wait(ctl), 70), "the lock was lost");
 	rig_end();
@@ -84,18 +84,18 @@ Test(lease, a_command_that_does_not_obey_is_killed_before_its_lock_is_anothers)
 Test(lease, a_command_rides_out_every_change_of_leader)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 10000\n" });
-	struct diary d = diary_new();
+	struct output d = output_new();
 	pid_t ctl = command(rig_follower(0), "k", "echo runs; while :; do sleep 0.01; done", &d);
 	char said[256];
 
-	RIG_WAIT(strcmp(diary_read(&d), "runs\n") == 0);
+	RIG_WAIT(strcmp(output_read(&d), "runs\n") == 0);
 	for (unsigned turn = 0; turn < 2; turn++) {
 		unsigned old = rig_leader();
 
 		rig_kill_agent(old);
 		rig_back(old);
 		rig_signal_agent(old = rig_leader(), SIGSTOP);
-		unsigned next = old % 3 + 1; /* whoever leads now, it answers */
+		unsigned next = old % 3 + 1; /* any running host can name the new leader */
 		RIG_WAIT(rig_status(next).leader_id && rig_status(next).leader_id != old);
 		rig_signal_agent(old, SIGCONT);
 		rig_settle(0);
@@ -103,8 +103,8 @@ Test(lease, a_command_rides_out_every_change_of_leader)
 
 		RIG_WAIT(rig_paxctl(said, 1, "leader", "move", follower) == 0, "%s", said);
 	}
-	cr_assert_str_eq(diary_read(&d), "runs\n");
-	kill(ctl, SIGTERM); /* passed on: it is the command's end, not the lock's */
+	cr_assert_str_eq(output_read(&d), "runs\n");
+	kill(ctl, SIGTERM); /* paxctl passes the signal on to the command */
 	int status = rig_wait(ctl);
 	cr_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM);
 	rig_end();
@@ -171,7 +171,7 @@ static int next_event(paxshm_session *s)
 	return rc == 1 ? (int)e.kind : rc;
 }
 
-/* The next event that poll() brings. */
+/* Waits in poll() for the session's next event, and returns its kind. */
 static int await_event(paxshm_session *s)
 {
 	struct pollfd p = { .fd = paxshm_fd(s), .events = POLLIN };
@@ -188,12 +188,12 @@ Test(lease, a_program_is_told_of_all_that_happens_to_its_locks)
 	rig_start(&(struct rig_plan){ .voters = 3 });
 	unsigned n = rig_follower(0), other = rig_leader();
 	paxshm_session *s = rig_open(n);
-	struct client *heir = client_new(other);
+	struct client *next = client_new(other);
 
 	cr_assert_eq(paxshm_lock(s, "k"), 0);
 	cr_assert_eq(next_event(s), 0);
 
-	/* All agents stand still, longer than a lease: nobody is left who could declare anybody down. */
+	/* Stop all agents for longer than a lease. None can declare another down, so the lock is only suspended. */
 	for (unsigned i = 1; i <= 3; i++)
 		rig_signal_agent(i, SIGSTOP);
 	cr_assert_eq(await_event(s), PAXSHM_EVENT_SUSPENDED);
@@ -204,16 +204,16 @@ Test(lease, a_program_is_told_of_all_that_happens_to_its_locks)
 	cr_assert_eq(await_event(s), PAXSHM_EVENT_RESUMED);
 	cr_assert_eq(paxshm_token(s, "k", &token), 0);
 
-	/* Only this one does: it is declared down, and its lock is another's. */
+	/* Stop only the holder's agent. Its host is declared down, and another host gets the lock. */
 	rig_signal_agent(n, SIGSTOP);
-	cr_assert_eq(client_lock(heir, "k").rc, 0);
+	cr_assert_eq(client_lock(next, "k").rc, 0);
 	cr_assert_eq(await_event(s), PAXSHM_EVENT_SUSPENDED);
 	rig_signal_agent(n, SIGCONT);
 	cr_assert_eq(await_event(s), PAXSHM_EVENT_LOST);
 	cr_assert_eq(await_event(s), PAXSHM_EVENT_RESUMED);
 	cr_assert_eq(next_event(s), 0);
 	cr_assert_eq(paxshm_unlock(s, "k"), -ESTALE);
-	cr_assert_eq(client_unlock(heir, "k"), 0);
+	cr_assert_eq(client_unlock(next, "k"), 0);
 	cr_assert_eq(paxshm_lock(s, "k"), 0, "the session goes on in its host's new life");
 
 	rig_unwatch(n);
@@ -221,7 +221,7 @@ Test(lease, a_program_is_told_of_all_that_happens_to_its_locks)
 	cr_assert_eq(await_event(s), PAXSHM_EVENT_LOST);
 	cr_assert_eq(next_event(s), -ENOTCONN);
 	paxshm_close(s);
-	client_free(heir);
+	client_free(next);
 	rig_end();
 }
 
@@ -259,7 +259,7 @@ Test(lease, who_only_ever_asks_for_its_lock_hears_that_the_keeper_is_gone)
 	rig_end();
 }
 
-/* The next reload always comes before a whole lease has passed. */
+/* The leader reloads twice in each lease. A reload must not restart the wait for the lost host's lease. */
 Test(lease, reloads_of_the_leader_do_not_keep_a_lost_hosts_lock)
 {
 	const char *key = "/scratch/projects/climate/run-2041/output/checkpoints/ocean-model-state.nc";

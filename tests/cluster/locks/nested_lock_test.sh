@@ -1,7 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Nested paxctl lock: why shows a possible deadlock on every host, the log has it, and no command ends because of it.
+# Nested `paxctl lock` commands form cycles. `paxctl why` and the log show each as a possible deadlock, and no command
+# is terminated for it.
 # shellcheck disable=SC2016,SC2153,SC2317
 set -u
 
@@ -34,7 +35,7 @@ start "$one" a --also unrelated -- sh -c "$crossed" a b
 start "$two" --shared b -- sh -c "$crossed" b a
 start "$two" outer -- paxctl lock middle -- paxctl lock outer -- true
 start "$one" -j 1 single -- paxctl lock -j 1 single -- true
-# This inner command waits, too, but not for a lock that encloses it. It also meets items that it cannot read.
+# This inner command waits for a lock of a cycle without being in it. Its PAXSHM_ENCLOSING also has malformed items.
 start "$one" first -- sh -c 'until [ -e a ]; do sleep 0.05; done
 	PAXSHM_ENCLOSING="2:x 1: 1:g:1  $PAXSHM_ENCLOSING " exec paxctl lock a -- true'
 

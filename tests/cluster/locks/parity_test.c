@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What users may rely on first of all, in rows with numbers: each from C and from the command line. Rows 9 to 24 are about names: most of
- * them stand in names_test.c and ensure_test.c, and from the command line in names_test.sh, ensure_test.sh and message_test.sh. */
+/* The basic guarantees of a lock, which paxshm shares with the Elixir library Paxtor, from C and from paxctl. Those of
+ * names are in ../names and ../messages. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -27,7 +27,7 @@ static void three_hosts(void)
 	rig_start(&(struct rig_plan){ .voters = 3 });
 }
 
-/* Leaves host n alone: all other agents stop, and n knows it. */
+/* Takes the quorum from host n: stops all other agents, and waits until host n has noticed. */
 static void leave_alone(unsigned n)
 {
 	for (unsigned i = 1; i <= rig->n; i++)
@@ -79,9 +79,9 @@ static void expect_holder(const struct paxshm_who *who, const struct client *p)
 	cr_assert_neq(who->session, 0);
 }
 
-/* ---- row 1: lock(key) blocks until the caller owns the key, cluster-wide ---- */
+/* ---- a lock call blocks until the caller holds the key, in the whole cluster ---- */
 
-Test(parity, row_1_lock_waits_until_the_key_is_owned)
+Test(parity, lock_waits_until_the_key_is_owned)
 {
 	three_hosts();
 	struct client *a = client_new(1), *b = client_new(2), *c = client_new(1);
@@ -113,7 +113,7 @@ Test(parity, row_1_lock_waits_until_the_key_is_owned)
 	rig_end();
 }
 
-Test(parity, row_1_the_two_line_form)
+Test(parity, lock_and_unlock_by_key)
 {
 	three_hosts();
 	paxshm_session *s = rig_open(2);
@@ -134,7 +134,7 @@ Test(parity, row_1_the_two_line_form)
 	rig_end();
 }
 
-Test(parity, row_1_locks_of_other_keys_do_not_wait)
+Test(parity, locks_of_other_keys_do_not_wait)
 {
 	three_hosts();
 	struct client *a = client_new(1), *b = client_new(2);
@@ -146,7 +146,7 @@ Test(parity, row_1_locks_of_other_keys_do_not_wait)
 	rig_end();
 }
 
-Test(parity, row_1_from_the_command_line)
+Test(parity, lock_waits_from_the_command_line)
 {
 	three_hosts();
 	struct client *p = client_new(1);
@@ -168,7 +168,7 @@ Test(parity, row_1_from_the_command_line)
 	cr_assert_gt(token, held.grant.token);
 	close(out);
 
-	/* It ends as the command does, and the lock with it. */
+	/* paxctl ends with its command's exit status or signal, and releases the lock. */
 	cr_assert(rig_exited(rig_paxctl(said, 3, "lock", "k", "--", "sh", "-c", "exit 7"), 7));
 	status = rig_paxctl(said, 3, "lock", "k", "--", "sh", "-c", "kill -TERM $$");
 	cr_assert(died_of(status, SIGTERM));
@@ -178,9 +178,9 @@ Test(parity, row_1_from_the_command_line)
 	rig_end();
 }
 
-/* ---- row 2: lock(key, block: false) says who has it ---- */
+/* ---- PAXSHM_NOWAIT fails at once and names the holder ---- */
 
-Test(parity, row_2_a_try_answers_with_the_holder)
+Test(parity, a_try_answers_with_the_holder)
 {
 	three_hosts();
 	struct client *holder = client_new(1), *here = client_new(1), *there = client_new(2);
@@ -203,7 +203,7 @@ Test(parity, row_2_a_try_answers_with_the_holder)
 	rig_end();
 }
 
-Test(parity, row_2_a_try_behind_waiters_does_not_wait)
+Test(parity, a_try_behind_waiters_does_not_wait)
 {
 	three_hosts();
 	struct client *holder = client_new(1), *waiter = client_new(2), *third = client_new(3);
@@ -222,7 +222,7 @@ Test(parity, row_2_a_try_behind_waiters_does_not_wait)
 	rig_end();
 }
 
-Test(parity, row_2_from_the_command_line)
+Test(parity, a_try_from_the_command_line)
 {
 	three_hosts();
 	struct client *p = client_new(1);
@@ -242,9 +242,9 @@ Test(parity, row_2_from_the_command_line)
 	rig_end();
 }
 
-/* ---- row 3: no_quorum: :retry waits as long as it takes ---- */
+/* ---- without a quorum, PAXSHM_RETRY keeps waiting ---- */
 
-Test(parity, row_3_retry_waits_for_a_majority)
+Test(parity, retry_waits_for_a_majority)
 {
 	three_hosts();
 	struct client *p = client_new(1);
@@ -254,7 +254,7 @@ Test(parity, row_3_retry_waits_for_a_majority)
 	leave_alone(1);
 	client_queue(p, "k");
 	pid_t ctl = paxctl_lock(1, "other", &out);
-	/* Twice as long as it takes to know that there is none. */
+	/* Both must keep waiting for two leases, which is twice as long as a host needs to notice a lost quorum. */
 	uint64_t until = paxshm_deadline_ms(2 * RIG_LEASE_MS);
 	while (paxshm_deadline_ms(0) < until) {
 		cr_assert_not(client_answered(p));
@@ -270,7 +270,7 @@ Test(parity, row_3_retry_waits_for_a_majority)
 	rig_end();
 }
 
-Test(parity, row_3_a_deadline_and_a_cancel_end_the_wait)
+Test(parity, a_deadline_and_a_cancel_end_the_wait)
 {
 	three_hosts();
 	struct client *p = client_new(1);
@@ -282,16 +282,16 @@ Test(parity, row_3_a_deadline_and_a_cancel_end_the_wait)
 	o.cancel = true;
 	cr_assert_eq(client_do(p, &o).rc, -ECANCELED);
 	let_all_go_on();
-	/* What was given up is nobody's. */
+	/* The abandoned requests leave no holder behind. */
 	struct client *q = client_new(2);
 	cr_assert_eq(client_lock(q, "k").rc, 0);
 	client_free(p), client_free(q);
 	rig_end();
 }
 
-/* ---- row 4: no_quorum: :fail crashes the caller ---- */
+/* ---- without a quorum, PAXSHM_FAIL aborts the caller ---- */
 
-Test(parity, row_4_fail_aborts_with_a_line_on_standard_error)
+Test(parity, fail_aborts_with_a_line_on_standard_error)
 {
 	three_hosts();
 	struct order o = { .op = DO_LOCK, .key = "k", .no_quorum = PAXSHM_FAIL };
@@ -318,14 +318,14 @@ Test(parity, row_4_fail_aborts_with_a_line_on_standard_error)
 	rig_end();
 }
 
-Test(parity, row_4_fail_calls_the_handler_of_the_program)
+Test(parity, fail_calls_the_handler_of_the_program)
 {
 	three_hosts();
 	struct client *p = client_new(1);
 	struct order o = { .op = DO_LOCK, .key = "k", .no_quorum = PAXSHM_FAIL, .custom_handler = true };
 	struct answer a;
 
-	/* Its session is opened while the agent can answer. */
+	/* The client opens its session at its first order, so send one while there is a quorum. */
 	cr_assert_eq(client_do(p, &(struct order){ .op = DO_CHECK, .key = "k", .custom_handler = true }).rc, -ESTALE);
 	leave_alone(1);
 	a = client_do(p, &o);
@@ -343,9 +343,9 @@ Test(parity, row_4_fail_calls_the_handler_of_the_program)
 	rig_end();
 }
 
-/* ---- row 5: no_quorum: :return answers so ---- */
+/* ---- without a quorum, PAXSHM_RETURN returns an error ---- */
 
-Test(parity, row_5_return_answers_that_there_is_no_quorum)
+Test(parity, return_answers_that_there_is_no_quorum)
 {
 	three_hosts();
 	struct client *p = client_new(1);
@@ -365,7 +365,7 @@ Test(parity, row_5_return_answers_that_there_is_no_quorum)
 	rig_end();
 }
 
-Test(parity, row_5_also_for_calls_that_wait_already)
+Test(parity, return_also_ends_calls_that_wait_already)
 {
 	three_hosts();
 	struct client *holder = client_new(2), *here = client_new(1), *waiter = client_new(1), *alone = client_new(1);
@@ -379,7 +379,7 @@ Test(parity, row_5_also_for_calls_that_wait_already)
 	leave_alone(1);
 	cr_assert_eq(client_answer(waiter).rc, -ENETUNREACH);
 
-	/* What this host has may be given to others any time: it passes nothing on among its own. */
+	/* The cluster may grant "l" elsewhere at any time, so this host must not hand it to a local waiter. */
 	strcpy(o.key, "l");
 	cr_assert_eq(client_check(here, "l"), -ENETUNREACH);
 	client_send(alone, &o);
@@ -387,16 +387,16 @@ Test(parity, row_5_also_for_calls_that_wait_already)
 	cr_assert_eq(client_answer(alone).rc, -ENETUNREACH);
 	let_all_go_on();
 
-	/* Its wish was taken back with it: the next owner is somebody else. */
+	/* The failed call has withdrawn its request, so the lock does not go to host 1. */
 	cr_assert_eq(client_unlock(holder, "k"), 0);
 	cr_assert_eq(client_lock(holder, "k").rc, 0);
 	client_free(holder), client_free(here), client_free(waiter), client_free(alone);
 	rig_end();
 }
 
-/* ---- row 6: the owner asking again is answered at once ---- */
+/* ---- locks are reentrant ---- */
 
-Test(parity, row_6_reentrant_and_counted)
+Test(parity, locks_are_reentrant_and_counted)
 {
 	three_hosts();
 	struct client *a = client_new(1), *b = client_new(2), *c = client_new(1);
@@ -423,7 +423,7 @@ Test(parity, row_6_reentrant_and_counted)
 	rig_end();
 }
 
-Test(parity, row_6_another_process_is_another_owner)
+Test(parity, another_process_is_another_owner)
 {
 	three_hosts();
 	char said[512], inner[512];
@@ -434,13 +434,13 @@ Test(parity, row_6_another_process_is_another_owner)
 	cr_assert(rig_exited(rig_paxctl(said, 1, "lock", "-n", "k", "--", "true"), 1));
 	client_free(p);
 
-	/* As with flock(1), a command that locks what it was started under is a program of its own. */
+	/* As with flock(1), a command does not inherit the right to reenter the lock that it runs under. */
 	snprintf(inner, sizeof(inner), "%s lock -n -E 9 --socket %s k -- true", rig_program("paxctl"), rig->host[1].socket);
 	cr_assert(rig_exited(rig_paxctl(said, 1, "lock", "k", "--", "sh", "-c", inner), 9));
 	rig_end();
 }
 
-/* ---- row 7: the lock ends with its owner, and one waiter gets it ---- */
+/* ---- a lock is freed when its holder ends, and one waiter gets it ---- */
 
 enum ending { RELEASES,
 	      CLOSES,
@@ -483,7 +483,7 @@ static void one_waiter_gets_it(enum ending ending)
 	RIG_WAIT(rig_holder(3, "k").host_id == 0);
 }
 
-Test(parity, row_7_released_closed_exited_or_crashed)
+Test(parity, one_waiter_follows_a_release_close_exit_or_crash)
 {
 	three_hosts();
 	one_waiter_gets_it(RELEASES);
@@ -493,7 +493,7 @@ Test(parity, row_7_released_closed_exited_or_crashed)
 	rig_end();
 }
 
-Test(parity, row_7_from_the_command_line)
+Test(parity, the_lock_of_a_command_goes_to_a_waiter)
 {
 	three_hosts();
 	struct client *p = client_new(2);
@@ -513,9 +513,9 @@ Test(parity, row_7_from_the_command_line)
 	rig_end();
 }
 
-/* ---- row 8: who owns a lock ---- */
+/* ---- every host can name a lock's holder ---- */
 
-Test(parity, row_8_every_host_knows_the_process_that_owns_a_lock)
+Test(parity, every_host_knows_the_process_that_owns_a_lock)
 {
 	three_hosts();
 	struct client *p = client_new(2);
@@ -523,7 +523,7 @@ Test(parity, row_8_every_host_knows_the_process_that_owns_a_lock)
 	struct answer a = client_lock(p, "k");
 
 	cr_assert_eq(a.rc, 0);
-	rig_barrier(); /* without the flag, each host's own tables answer */
+	rig_barrier(); /* without PAXSHM_LINEARIZABLE, each host answers from its own tables */
 	for (unsigned n = 1; n <= 3; n++) {
 		struct paxshm_who seen = PAXSHM_INIT(seen);
 
@@ -552,7 +552,7 @@ Test(parity, row_8_every_host_knows_the_process_that_owns_a_lock)
 	rig_end();
 }
 
-/* ---- row 21: a message to whoever is behind a name, which starts it if nobody is ---- */
+/* ---- a call to a name starts its program if none runs ---- */
 
 static void expect_answer(unsigned host, const struct paxshm_name *to, const char *text, const char *expected)
 {
@@ -563,7 +563,7 @@ static void expect_answer(unsigned host, const struct paxshm_name *to, const cha
 	cr_assert_eq(memcmp(reply.bytes, expected, reply.len), 0, "%.*s", (int)reply.len, (const char *)reply.bytes);
 }
 
-Test(parity, row_21_a_call_to_a_name_starts_it)
+Test(parity, a_call_to_a_name_starts_it)
 {
 	char *server[] = { (char *)rig_program("paxctl"), "recv", "--", "tr", "a-z", "A-Z", NULL };
 	struct paxshm_child child = { .size = sizeof(child), .argv = server };
@@ -587,15 +587,15 @@ Test(parity, row_21_a_call_to_a_name_starts_it)
 	rig_end();
 }
 
-/* ---- row 26: a majority is needed, and suffices ---- */
+/* ---- a majority of the voters is necessary and sufficient ---- */
 
-Test(parity, row_26_two_of_three_suffice_one_alone_waits)
+Test(parity, two_of_three_suffice_one_alone_waits)
 {
 	three_hosts();
 	unsigned leader = rig_leader(), other = rig_follower(0), alone = 6 - leader - other;
 	struct client *p = client_new(alone), *q = client_new(other), *r = client_new(alone);
 
-	/* Without the leader the other two agree on a new one. */
+	/* When the leader is stopped, the other two voters elect a new one. */
 	cr_assert_eq(client_lock(r, "before").rc, 0);
 	rig_signal_agent(leader, SIGSTOP);
 	cr_assert_eq(client_lock(p, "k").rc, 0);
@@ -609,7 +609,7 @@ Test(parity, row_26_two_of_three_suffice_one_alone_waits)
 	struct order o = { .op = DO_HOLDER, .key = "k" };
 	cr_assert_eq(client_do(r, &o).rc, -ENETUNREACH, "it cannot know");
 	cr_assert_not(client_answered(p));
-	/* The tables may be too old to be told from a little before the lease ends. */
+	/* Queries fail a little before the lease expires, so the check may still succeed for a moment. */
 	RIG_WAIT(client_check(r, "before") == -ENETUNREACH, "what it had, it may have no more");
 
 	let_all_go_on();

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A job is suspended for longer than a lease, by SIGSTOP and by the freezer. Every kind of guarded command stands still
-# until its host knows whether it has kept its locks, and then continues or is killed.
+# A job is suspended for longer than a lease, by SIGSTOP and by the freezer. Every kind of guarded command stays stopped
+# until its host knows whether it has kept its locks. Then the command continues or is killed.
 # shellcheck disable=SC2013,SC2016,SC2046,SC2153,SC2317
 set -u
 
@@ -52,9 +52,9 @@ clean() {
 trap clean EXIT
 trap 'exit 1' INT TERM
 
-# ---- its commands ----
+# ---- the job's commands ----
 
-# writer KIND: counts in the file KIND.count until the file "go" exists. A script leaves that to a child.
+# writer KIND: appends lines to the file KIND.count until the file "go" exists. ./script runs it as a child.
 cat >writer <<'END'
 #!/bin/bash
 echo $$ >"$1.pid"
@@ -66,7 +66,7 @@ printf '#!/bin/sh\n./writer "$1"\nexit\n' >script
 chmod +x writer script
 mkfifo idle
 
-start() { # start KIND COMMAND...: leaves its status in KIND.status
+start() { # start KIND COMMAND...: runs it in the background; its exit status goes to KIND.status
 	kind=$1 kinds="$kinds $1"
 	shift
 	(env JOB="$work" "$@" >/dev/null 2>"$kind.err"; echo $? >"$kind.status") &
@@ -109,9 +109,9 @@ for style in $styles; do
 	[ "$style" != stop ] || start_all
 	suspend_all job
 	suspend_all agents
-	sleep 0.2 # for a write that had begun
+	sleep 0.2 # lets a write that has begun finish
 	forget_counts
-	sleep 3.4 # the lease
+	sleep 3.4 # lets the lease expire
 	[ -z "$(find . -name '*.count' -size +0)" ] || fail "$style: continued while suspended: $(wc -l ./*.count)"
 	resume_all job
 	each 'is held without a lease' is_held
@@ -135,7 +135,8 @@ each 'runs' has_counted 1
 suspend_all job
 suspend_all agents
 status 'the next holder' 0 paxctl --socket "$PAXSHM_SOCKET_3" lock -w 30 "$key" -- true
-# It ends before its host knows of the loss, but after the lease: a stopped guard continues itself before that ends.
+# This command ends after its lease, but before its host knows of the loss, and must be reported as lost too. Its guard
+# is running by now, because a timer continues a stopped guard.
 kill -KILL "$(cat ended.pid)"
 resume_all job
 kinds='lock several nested run ensure register remote ended'

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Readers in shared memory beside the library of 0.2.0, which asks the agent, and through a takeover from the agent of
-# the previous release and back.
+# Shared locks that are taken in shared memory work beside the library of 0.2.0, which asks the agent for them. They
+# also survive an upgrade from the agent of the previous release, and a downgrade.
 # shellcheck disable=SC2016,SC2153,SC2317
 set -u
 
@@ -26,7 +26,7 @@ mkfifo go
 
 logged() { [ "$(grep -c "$1" "$log")" -ge "$2" ]; }
 
-# take_over PROGRAM: the agent is killed, and its keeper starts this one.
+# take_over PROGRAM: installs PROGRAM as paxshmd and kills the agent, so that the keeper starts PROGRAM in its place.
 take_over() {
 	cp "$1" "$PAXSHMD.new" && mv "$PAXSHMD.new" "$PAXSHMD"
 	served=$(grep -c event=agent.serves "$log")
@@ -34,7 +34,7 @@ take_over() {
 	until_true 'the next agent' logged event=agent.serves $((served + 1))
 }
 
-# holds PAXCTL: until let_go.
+# holds PAXCTL: holds the lock in shared mode with that paxctl, until let_go.
 holds() {
 	rm -f held
 	"$1" lock -s "$key" -- sh -c 'touch held; cat go' 2>holder.err &

@@ -8,7 +8,7 @@ set -u
 . tests/common.sh
 in_cluster --config host_lease_ms=2000
 
-# script: starts a process that stands for a script, and sets $script.
+# script: starts a process that plays the script which holds the lock, and sets $script to its pid.
 script() {
 	sleep 600 &
 	script=$!

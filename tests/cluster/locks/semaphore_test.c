@@ -47,7 +47,7 @@ static struct paxshm_lock_info look(paxshm_session *s)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
 
-	(void)paxshm_look(s, "gpu", 3, &info); /* a key without an entry leaves it empty */
+	(void)paxshm_look(s, "gpu", 3, &info); /* if the key has no entry, info stays empty */
 	return info;
 }
 
@@ -85,7 +85,7 @@ static void a_waiter_shows_its_limit(paxshm_session *s)
 	struct paxshm_waiter waiters[3] = { PAXSHM_INIT(waiters[0]) };
 	paxshm_lock_handle *l = waiter_of(s, 7);
 
-	/* The cluster may still list this host for an earlier wait, with the limit of that one. */
+	/* The table may still list this host with the limit of its earlier wait, so wait for the new limit. */
 	RIG_WAIT(paxshm_waiters(s, "gpu", 3, waiters, 3) == 2 && waiters[1].limit == 7);
 	cr_expect(waiters[0].limit == 7 && waiters[0].who.pid == (uint32_t)getpid());
 	cr_expect(waiters[1].who.pid == 0);

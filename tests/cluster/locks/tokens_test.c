@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What holds of the tokens of holders that do not exclude each other: Fencing tokens in paxshm(7). */
+/* The order of the tokens of shared locks and permits, as "Fencing tokens" in paxshm(7) describes it. */
 #define _GNU_SOURCE
 #include <signal.h>
 
@@ -36,7 +36,7 @@ static paxshm_lock_handle *semaphore_of(paxshm_session *s)
 	return l;
 }
 
-/* Each host numbers its readers from a range of its own, so their tokens rise and fall. */
+/* Each host takes its readers' tokens from its own range, so the tokens of readers do not rise in order. */
 Test(tokens, those_of_readers_differ_and_lie_between_those_of_writers)
 {
 	uint64_t tokens[6];
@@ -69,7 +69,7 @@ Test(tokens, readers_get_more_while_one_of_them_stays)
 	paxshm_lock_handle *stays = handle_of(s, KEY), *visits = handle_of(s, KEY);
 	uint64_t last = acquire(stays, PAXSHM_PR);
 
-	for (unsigned n = 0; n < 70000; n++) { /* a delegation begins with 65,536 */
+	for (unsigned n = 0; n < 70000; n++) { /* a delegation begins with 65,536 tokens */
 		uint64_t token = visit(visits, PAXSHM_PR);
 
 		if (token <= last)
@@ -83,7 +83,7 @@ Test(tokens, readers_get_more_while_one_of_them_stays)
 	rig_end();
 }
 
-/* A slow host gives out its permit after a later one, with the other number, has come and gone. */
+/* A stopped host delivers its permit late, after the other permit has been granted again and released. */
 Test(tokens, those_of_permits_rise_for_each_number)
 {
 	rig_start(&(struct rig_plan){ .observers = 1, .settings = RIG_LONG_LEASE });

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Calls that return an error and take effect all the same: Calls that end early in paxshm(7). */
+/* Calls that return an error but may still take effect, as "Calls that end early" in paxshm(7) describes them. */
 #define _GNU_SOURCE
 #include <pthread.h>
 #include <signal.h>
@@ -23,7 +23,7 @@ static void on_alarm(int signal)
 		paxshm_cancel(to_cancel);
 }
 
-/* Until end_waits(0), a wait of the session ends with `rc`. -ENOTCONN needs nothing but a silent agent. */
+/* Makes the session's waits end with `rc`, until end_waits(s, 0). For -ENOTCONN, a stopped agent is enough. */
 static void end_waits(paxshm_session *s, int rc)
 {
 	struct timeval every = { .tv_usec = rc == -ECANCELED || rc == -EINTR ? 5000 : 0 };
@@ -66,7 +66,7 @@ static char value_of(paxshm_lock_handle *l)
 	return value;
 }
 
-static void write_in_vain(paxshm_session *s, paxshm_lock_handle *l, char value, int rc)
+static void write_fails(paxshm_session *s, paxshm_lock_handle *l, char value, int rc)
 {
 	end_waits(s, rc);
 	cr_assert_eq(paxshm_lock_set_value(l, &value, 1), rc);
@@ -84,7 +84,7 @@ Test(uncertain, the_next_read_shows_a_write_that_has_failed)
 
 		cr_assert_eq(paxshm_lock_set_value(l, "-", 1), 0);
 		rig_signal_agent(SLOW, SIGSTOP);
-		write_in_vain(s, l, 'w', errors[i]);
+		write_fails(s, l, 'w', errors[i]);
 		rig_signal_agent(SLOW, SIGCONT);
 		cr_expect_eq(value_of(l), 'w', "after %d", errors[i]);
 		paxshm_close(s);
@@ -105,7 +105,7 @@ static void signal_voters(int signal)
 		rig_signal_agent(n, signal);
 }
 
-/* The lock passes on in shared memory, while the write waits in the ring, or for the voters. */
+/* The next holder gets the lock in shared memory while the write is pending: first in the ring, then at the voters. */
 Test(uncertain, a_write_that_has_failed_does_not_change_what_the_next_holder_has_read)
 {
 	start();
@@ -114,7 +114,7 @@ Test(uncertain, a_write_that_has_failed_does_not_change_what_the_next_holder_has
 
 	cr_assert_eq(paxshm_lock_set_value(l, "-", 1), 0);
 	rig_signal_agent(SLOW, SIGSTOP);
-	write_in_vain(s, l, 'r', -ECANCELED);
+	write_fails(s, l, 'r', -ECANCELED);
 	cr_assert_eq(paxshm_lock_release(l), 0);
 	paxshm_lock_handle *after = held(next);
 
@@ -127,7 +127,7 @@ Test(uncertain, a_write_that_has_failed_does_not_change_what_the_next_holder_has
 	signal_voters(SIGSTOP);
 	uint64_t requests = rig_requests(SLOW);
 
-	write_in_vain(s, l, 'v', -ECANCELED);
+	write_fails(s, l, 'v', -ECANCELED);
 	expect_read_to_wait(s, l);
 	RIG_WAIT(rig_requests(SLOW) == requests + 2, "the agent has finished with the first");
 	cr_assert_eq(paxshm_lock_release(l), 0);

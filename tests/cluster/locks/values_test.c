@@ -135,7 +135,7 @@ Test(values, holders_read_and_each_mistake_has_its_error)
 	rig_end();
 }
 
-/* ---- many at once ---- */
+/* ---- many threads increment one counter ---- */
 
 #define DRAWERS 8u
 #define NUMBERS 2000
@@ -156,7 +156,7 @@ static void *draw_all(void *session)
 	}
 }
 
-/* Returns the counter, which must stand still while the lock is held. */
+/* Returns the counter's value, and checks that it does not change while the lock is held. */
 static long look_under_lock(paxshm_session *s, const struct paxshm_acquire *how)
 {
 	paxshm_lock_handle *l = acquired(s, "next", how);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Messages from C, with real agents: to names that are started by them, as events, and until a mailbox is full. */
+/* Messages from C, with real agents: to names that start on demand, as events, and to a full mailbox. */
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -12,7 +12,7 @@
 
 RIG_SUITE(messaging);
 
-static paxshm_session *on[3]; /* [host] */
+static paxshm_session *on[3]; /* one session for each host, indexed from 1 */
 
 static void two_hosts(void)
 {
@@ -29,7 +29,7 @@ static void end(void)
 	rig_end();
 }
 
-/* Asks for mail, as a program does that will come back for it. */
+/* Opens the session's mailbox: a session accepts messages only after its first paxshm_recv(). */
 static void receive_from_now_on(paxshm_session *s)
 {
 	struct paxshm_message none = PAXSHM_INIT(none);
@@ -37,14 +37,14 @@ static void receive_from_now_on(paxshm_session *s)
 	cr_assert_eq(paxshm_recv(s, &none, 1), -ETIMEDOUT);
 }
 
-/* Of this process, whose session on host 2 gets its mail. */
+/* Writes the address of this process on host 2. */
 static void own_address(char address[static 64])
 {
 	snprintf(address, 64, "pid:%s/%d", rig->host[2].name, (int)getpid());
 }
 
-/* Row 21: a server that answers each message in capitals, started by the first one. */
-Test(message, row_21_message_starts_the_name_that_it_is_for)
+/* The first message starts the server, which answers each message in capitals. */
+Test(message, message_starts_the_name_that_it_is_for)
 {
 	struct paxshm_child child = { .size = sizeof(child),
 				      .argv = (char *[]){ (char *)rig_program("paxctl"), "recv", "--", "tr", "a-z",
@@ -145,7 +145,7 @@ Test(message, a_call_by_name_with_a_deadline_waits_while_the_mailbox_is_full)
 	end();
 }
 
-/* They have no link: the leader passes their messages on. */
+/* Observers have no link to each other, so the leader forwards their messages. */
 Test(message, a_call_between_observers_ends_when_the_receivers_host_dies)
 {
 	struct paxshm_message m = PAXSHM_INIT(m);
@@ -170,7 +170,7 @@ Test(message, a_call_between_observers_ends_when_the_receivers_host_dies)
 
 #define MANY 1000u
 
-/* Of all lengths: empty ones, some of which fill a batch, and the longest, which fits into none. */
+/* Returns the length of message i. Some are empty, some nearly fill a batch, and the longest fit into no batch. */
 static size_t length_of(size_t i)
 {
 	if (i % 97 == 96)

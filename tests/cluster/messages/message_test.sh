@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Messages from the shell, against real agents: to the holder of a lock, to a name and to a process, on this host and on
-# another; and what is said when nobody answers. "row N" is a property that paxshm has in common with its model.
+# Messages from the shell, with real agents: to a lock's holder, to a name and to a process, on the same host and on
+# another. The test also checks the errors when no receiver answers.
 set -u
 
 . tests/common.sh
@@ -16,11 +16,11 @@ answers() { [ "$(paxctl call -w 5 "$1" "$2")" = "$3" ]; }
 
 on "$two" paxctl lock shout -- paxctl recv -- tr a-z A-Z 2>server.log &
 servers="$servers $!"
-until_true 'row 21: a call to the holder of a lock of another host' answers lock:shout hello HELLO
+until_true 'a call to the holder of a lock of another host' answers lock:shout hello HELLO
 PAXSHM_SOCKET=$two
-answers lock:shout 'from its own host' 'FROM ITS OWN HOST' || fail 'row 21: a call on the same host'
+answers lock:shout 'from its own host' 'FROM ITS OWN HOST' || fail 'a call on the same host'
 PAXSHM_SOCKET=$one
-status 'row 21: send' 0 paxctl send lock:shout hello
+status 'send' 0 paxctl send lock:shout hello
 [ ! -s out ] || fail "send says: $(cat out)"
 status 'send --json' 0 paxctl send --json lock:shout hello
 says 'send --json' '"delivered": true'
@@ -34,14 +34,14 @@ grep -q '"text": "HELLO"' reply.json || fail "call --json: $(cat reply.json)"
 
 paxctl recv -w 20 >received &
 receiver=$!
-until_true 'row 21: a program under a name' paxctl register --pid $receiver inbox
-until_true 'row 21: a message to a name' on "$two" paxctl send inbox 'to whoever is behind it'
+until_true 'a program under a name' paxctl register --pid $receiver inbox
+until_true 'a message to a name' on "$two" paxctl send inbox 'to whoever is behind it'
 wait $receiver
 [ "$(cat received)" = 'to whoever is behind it' ] || fail "received: $(cat received)"
 
 answer=$(paxctl call -w 20 started hello -- "$BUILD/paxctl" recv -w 20 -- tr a-z A-Z)
-[ "$answer" = HELLO ] || fail "row 21: a call to a name that is not started: $answer"
-[ "$(on "$two" paxctl call -w 20 started again)" = AGAIN ] || fail 'row 21: it goes on'
+[ "$answer" = HELLO ] || fail "a call to a name that is not started: $answer"
+[ "$(on "$two" paxctl call -w 20 started again)" = AGAIN ] || fail 'the started program answers again'
 status 'the started program ends' 0 paxctl stop started
 
 # ---- bytes arrive unchanged, or the call fails ----
@@ -97,7 +97,7 @@ says 'a sender of the same host is known without encryption' "^here: $(id -u)\.$
 says 'a sender behind a plain link is not known' '"text": "here: \.'
 says 'nor is the user of its reply' '"uid": null'
 
-# ---- nobody answers ----
+# ---- no receiver, or no answer ----
 
 status 'nobody is there' 1 paxctl send lock:nobody x
 says 'nobody is there' '^paxctl: lock:nobody: no receiver'
@@ -121,7 +121,7 @@ says 'no answer in time' 'the receiver may have received the message'
 status 'no answer in time from another host' 70 on "$two" paxctl call -w 0.2 lock:deaf x
 kill $deaf && touch awake
 
-# The file for the command's input takes only a part of the message.
+# Under `ulimit -f`, the message does not fit into the temporary file that is the command's input.
 paxctl lock limited -- sh -c 'ulimit -f 1 && exec paxctl recv -- cat' 2>limited.log &
 limited=$!
 until_true 'the limited program receives' paxctl call lock:limited x
@@ -130,13 +130,13 @@ grep -q 'cannot be started: File too large' limited.log || fail "the limited pro
 status 'the limited program goes on' 0 paxctl call -w 20 lock:limited x
 kill $limited
 
-# The command ends its server in the middle of the call.
+# The command kills its server in the middle of the call.
 for caller in "$one" "$two"; do
 	# shellcheck disable=SC2016
 	paxctl lock dying -- paxctl recv -- sh -c 'kill -9 $PPID' 2>dying.log &
 	dying=$!
 	rc=1
-	while [ $rc = 1 ]; do # it has no session yet
+	while [ $rc = 1 ]; do # exit status 1: the server does not receive yet
 		on "$caller" paxctl call -w 10 lock:dying x >out 2>err
 		rc=$?
 	done

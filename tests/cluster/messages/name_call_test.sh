@@ -11,7 +11,7 @@ in_cluster --config host_lease_ms=2000
 lines() { wc -l <"$1" | xargs; }
 output_of() { sed -n 's/.*its output there: //p' err; }
 
-# fails_twice NAME END REASON: the server runs for a moment, as one does that loads its libraries.
+# fails_twice NAME END REASON: a server runs briefly and ends with the command END. The call must fail after two starts.
 fails_twice() {
 	rm -f starts
 	status "$2" 71 paxctl call "$1" x -- sh -c "echo start >>starts; echo traceback; sleep 0.3; $2"
@@ -49,7 +49,7 @@ a_server_that_is_killed_at_each_start_fails_the_call() {
 	rm -f "$(output_of)"
 }
 
-# Each server answers one call, and leaves the others in its mailbox.
+# Each server answers one call and exits, with the other calls unread in its mailbox.
 unread_calls_go_to_the_next_server_once() {
 	callers=
 	for i in 1 2 3 4 5 6 7 8; do

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Names that are started when they are used, from C, with real agents and the real paxctl. Rows are those of PARITY. */
+/* paxshm_ensure() starts a name's program on first use. These tests use real agents and the real paxctl. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <limits.h>
@@ -15,7 +15,7 @@
 
 RIG_SUITE(ensure);
 
-static paxshm_session *on[4]; /* [host] */
+static paxshm_session *on[4]; /* one session for each host, indexed from 1 */
 static char *sleeper[] = { "sleep", "1000", NULL };
 
 static void three_hosts(void)
@@ -55,7 +55,7 @@ static void stop(unsigned host, const char *key)
 	cr_expect_eq(rc, 0, "%s on host %u: %s", key, host, paxshm_strerror(rc));
 }
 
-Test(ensure, rows_9_10_13_16_17_18_24_use_starts_what_does_not_run)
+Test(ensure, use_starts_what_does_not_run)
 {
 	struct paxshm_child child = { .size = sizeof(child), .argv = sleeper };
 	struct paxshm_who first, again, later;
@@ -79,7 +79,7 @@ Test(ensure, rows_9_10_13_16_17_18_24_use_starts_what_does_not_run)
 	end();
 }
 
-Test(ensure, row_17_failed_start_says_what_failed)
+Test(ensure, failed_start_says_what_failed)
 {
 	struct {
 		char *program;
@@ -106,8 +106,8 @@ Test(ensure, row_17_failed_start_says_what_failed)
 	end();
 }
 
-/* Its environment names no agent, the session's socket is given from this folder, and the program runs in another
- * one. */
+/* The program must find the agent although PAXSHM_SOCKET is unset, the caller's socket path is relative, and the
+ * program runs in another directory. */
 Test(ensure, started_program_finds_the_agent_of_its_starter)
 {
 	struct paxshm_child child = { .size = sizeof(child), .cwd = "/" };
@@ -180,7 +180,7 @@ Test(ensure, many_callers_start_one_program)
 	end();
 }
 
-Test(ensure, row_23_many_names_at_once)
+Test(ensure, many_names_at_once)
 {
 	struct paxshm_child child = { .size = sizeof(child), .argv = sleeper };
 	struct paxshm_name names[6];
@@ -197,14 +197,14 @@ Test(ensure, row_23_many_names_at_once)
 	cr_expect_eq(paxshm_start_children(on[1], names, 6, paxshm_deadline_ms(RIG_TIMEOUT_MS)), 6);
 	while (paxshm_children(on[1], &cursor, &who) == 1)
 		children++;
-	cr_expect_eq(children, 6, "row 22");
+	cr_expect_eq(children, 6, "paxshm_children() lists them all");
 	for (unsigned i = 0; i < 6; i++)
 		stop(1, (const char *)names[i].key);
 	end();
 }
 
-/* Row 12: what a later caller asks for about restarts changes nothing about a program that runs. */
-Test(ensure, rows_11_12_permanent_name_moves_when_its_host_dies)
+/* The test also checks that a later caller's restart policy does not change that of the running program. */
+Test(ensure, permanent_name_moves_when_its_host_dies)
 {
 	struct paxshm_child child = { .size = sizeof(child), .argv = sleeper, .restart = PAXSHM_PERMANENT };
 	struct paxshm_child once = { .size = sizeof(once), .argv = sleeper, .restart = PAXSHM_TEMPORARY };
@@ -228,8 +228,8 @@ Test(ensure, rows_11_12_permanent_name_moves_when_its_host_dies)
 	rig_kill_host(dies);
 	RIG_WAIT(paxshm_lookup(on[lives], "n", 1, 0, &again) == 0 && again.host_id == lives,
 		 "the stand-by that waited has the name");
-	/* The one on the host that died outlives its agent, and waits in line as soon as there is another: only so can
-	 * it be stopped. */
+	/* The guard on the killed host has outlived its agent, and queues again when the host returns. paxshm_stop()
+	 * can end it only then. */
 	rig_start_host(dies, false);
 	rig_settle(dies);
 	RIG_WAIT(paxshm_name_waiters(on[lives], "n", 1, NULL, 0) == 1);
@@ -254,8 +254,8 @@ static void await_address(unsigned host, uint64_t newer, struct paxshm_name_info
 	cr_assert_eq(paxshm_find(on[host], "n", 1, &how, ret), 0);
 }
 
-/* The given environment does not name the job, and has the socket of the caller's host. */
-Test(ensure, row_11_placed_name_moves_to_a_host_where_nobody_asked)
+/* The name must move although child.envp lacks the job's id, and names the socket of the caller's host. */
+Test(ensure, placed_name_moves_to_a_host_where_nobody_asked)
 {
 	char paxctl[PATH_MAX], socket[128];
 	char *argv[] = { "/bin/sh", "-c", "\"$0\" publish \"$COLOUR $PWD\"; exec sleep 1000", paxctl, NULL };
@@ -291,7 +291,7 @@ Test(ensure, row_11_placed_name_moves_to_a_host_where_nobody_asked)
 	end();
 }
 
-/* The command has often exited before the call looks for it. */
+/* The command has often exited before paxshm_ensure() looks for it, and only its daemon is left. */
 Test(ensure, a_daemon_that_forks_twice_is_found)
 {
 	struct paxshm_child child = { .size = sizeof(child),

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxctl run and ensure against real agents: what paxctl-names(1) says, and the traps of programs that are started
-# when they are needed. "row N" is a property that paxshm has in common with its model.
+# `paxctl run` and `paxctl ensure` with real agents: what paxctl-names(1) says, and programs that fork daemons, fail at
+# once, or lose their agent.
 # shellcheck disable=SC2317
 set -u
 
@@ -15,7 +15,7 @@ is_free() { paxctl lookup --json "$1" | grep -q '"owner": null'; }
 waits_for() { paxctl ls | awk -v name="$1" '$NF == name && $3 > 0 { found = 1 } END { exit !found }'; }
 lines() { wc -l 2>/dev/null <"$1" || echo 0; }
 
-# ---- run: a program's end is paxctl's ----
+# ---- paxctl run ends as its program does ----
 
 run_ends_as_its_program() {
 	status 'exit status is exact' 42 paxctl run job -- sh -c 'exit 42'
@@ -41,16 +41,16 @@ run_ends_as_its_program() {
 	! grep -q 'put a name' err || fail "a name that is a program, too: $(cat err)"
 }
 
-# ---- one in the cluster; others stand by ----
+# ---- one program runs in the cluster, and the others stand by ----
 
 others_stand_by() {
 	paxctl run server -- sh -c 'until [ -e go ]; do sleep 0.01; done' &
 	first=$!
 	until_true 'it runs' runs server
 	pid=$(paxctl lookup --json server | sed -n 's/.*"pid": \([0-9]*\),/\1/p')
-	status 'row 16: -n' 1 on "$two" paxctl run -n -E 1 server -- touch wrong
-	says 'row 16: -n' "held by pid $pid on host1"
-	status 'row 10: -w' 9 on "$two" paxctl run -w 0.1 -E 9 server -- touch wrong
+	status 'run -n' 1 on "$two" paxctl run -n -E 1 server -- touch wrong
+	says 'run -n' "held by pid $pid on host1"
+	status 'run -w' 9 on "$two" paxctl run -w 0.1 -E 9 server -- touch wrong
 	PAXSHM_SOCKET=$two paxctl run server -- sh -c 'touch took_over; exit 3' &
 	second=$!
 	PAXSHM_SOCKET=$one
@@ -58,10 +58,10 @@ others_stand_by() {
 	touch go
 	wait $first || fail 'the first one ended well'
 	wait $second
-	[ $? = 3 ] && [ -e took_over ] && [ ! -e wrong ] || fail 'row 11: the next in line takes over'
+	[ $? = 3 ] && [ -e took_over ] && [ ! -e wrong ] || fail 'the next in line takes over'
 }
 
-# ---- trap 3: whom it leaves behind ----
+# ---- a program forks a daemon and exits: the name stays taken until the daemon has ended ----
 
 a_daemon_keeps_the_name() {
 	paxctl run family -- \
@@ -69,13 +69,13 @@ a_daemon_keeps_the_name() {
 	front=$!
 	until_true 'it leaves a daemon' test -e left
 	daemon=$(cat daemon)
-	until_true 'trap 8: why names who keeps the name' sh -c "paxctl why family | grep -q 'pid $daemon '"
-	status 'trap 3: the name is taken until its daemon is dead' 1 on "$two" paxctl run -w 0.5 family -- touch wrong
+	until_true 'why names who keeps the name' sh -c "paxctl why family | grep -q 'pid $daemon '"
+	status 'the name is taken until its daemon is dead' 1 on "$two" paxctl run -w 0.5 family -- touch wrong
 	PAXSHM_SOCKET=$one
 	touch home
 	wait $front
-	[ $? = 0 ] && [ ! -e wrong ] || fail 'trap 3: and then it ends as the program did'
-	status 'trap 3: the name is free' 0 on "$two" paxctl run -w 10 family -- true
+	[ $? = 0 ] && [ ! -e wrong ] || fail 'after its daemon, paxctl ends as the program did'
+	status 'the name is free' 0 on "$two" paxctl run -w 10 family -- true
 	PAXSHM_SOCKET=$one
 
 	status 'one that puts itself in the background' 0 paxctl ensure -a daemon -- \
@@ -89,7 +89,7 @@ a_daemon_keeps_the_name() {
 	status 'and stopped' 1 paxctl alive daemon
 }
 
-# ---- paxctl alone is killed ----
+# ---- paxctl is killed, but its program is not ----
 
 paxctl_is_killed() {
 	paxctl run --restart orphan -- \
@@ -126,7 +126,7 @@ stop_ends_all() {
 	[ $? = 79 ] && [ ! -e wrong ] || fail 'and so have those that stood by'
 }
 
-# ---- trap 7: one that dies at once, on all hosts ----
+# ---- a program that always fails at once is restarted with growing delays, although all hosts stand by ----
 
 programs_fail_at_once() {
 	for socket in "$one" "$two" "$three"; do
@@ -137,7 +137,7 @@ programs_fail_at_once() {
 	PAXSHM_SOCKET=$one
 	until_true 'it fails' grep -q 'exit status 4; started again in 1 s' sick.err
 
-	# ---- trap 6, meanwhile: many ask for one that cannot start ----
+	# ---- meanwhile, 60 callers ask for another failing program: few starts, and all get the reason ----
 
 	n=0
 	while [ $n -lt 60 ]; do
@@ -147,16 +147,16 @@ programs_fail_at_once() {
 		n=$((n + 1))
 	done
 	wait $asked
-	[ "$(cat exit.* | sort -u)" = 1 ] || fail "trap 6: exit statuses: $(cat exit.* | sort | uniq -c)"
+	[ "$(cat exit.* | sort -u)" = 1 ] || fail "60 callers: exit statuses: $(cat exit.* | sort | uniq -c)"
 	[ "$(cat said.* | grep -c 'sh: exit status 3')" = 60 ] ||
-		fail "trap 6: all learn the reason: $(cat said.* | sort | uniq -c)"
-	[ "$(lines broken.starts)" -le 4 ] || fail "trap 6: $(lines broken.starts) starts"
+		fail "all learn the reason: $(cat said.* | sort | uniq -c)"
+	[ "$(lines broken.starts)" -le 4 ] || fail "60 callers: $(lines broken.starts) starts"
 
-	[ "$(lines starts)" -le 5 ] || fail "trap 7: $(lines starts) starts in a few seconds"
-	# between two starts
-	until_true 'trap 7: people are told why' sh -c 'paxctl lookup sick 2>&1 | grep -q "exit status 4"'
+	[ "$(lines starts)" -le 5 ] || fail "$(lines starts) starts in a few seconds"
+	# lookup shows the reason only between two starts, so retry.
+	until_true 'lookup shows the reason' sh -c 'paxctl lookup sick 2>&1 | grep -q "exit status 4"'
 	touch cure
-	status 'trap 7: it recovers by itself' 0 paxctl lookup -w 30 sick
+	status 'it recovers by itself' 0 paxctl lookup -w 30 sick
 	status 'stop' 0 paxctl stop sick
 	wait $sick
 }
@@ -164,30 +164,30 @@ programs_fail_at_once() {
 # ---- ensure ----
 
 ensure_starts_a_program() {
-	status 'row 17: an error says what failed' 127 paxctl ensure none -- ./nothing
-	says 'row 17: an error says what failed' \
+	status 'an error says what failed' 127 paxctl ensure none -- ./nothing
+	says 'an error says what failed' \
 		'^paxctl: none: ./nothing: it cannot be started: No such file or directory$'
-	status 'row 17: not executable' 126 paxctl ensure none -- /etc/passwd
-	says 'row 17: not executable' 'Permission denied'
+	status 'not executable' 126 paxctl ensure none -- /etc/passwd
+	says 'not executable' 'Permission denied'
 	status 'JSON of a program that does not run' 127 paxctl ensure --json none -- ./nothing
 	says 'JSON of a program that does not run' '"reason": "it cannot be started: No such file'
-	# It may be seen before it has ended.
-	until_true 'row 17: so does one that ends at once' \
+	# ensure succeeds if it sees the program before it has exited, so retry.
+	until_true 'ensure says why a program has ended at once' \
 		sh -c 'paxctl ensure "quick$$" -- false 2>&1 | grep -q "false: exit status 1; its output: "'
 	until_true 'and nobody is promised another start' \
 		sh -c 'paxctl ensure quick -- false; paxctl lookup quick 2>&1 | grep -q "does not run: exit status 1\$"'
 	status 'a folder that is not there' 71 paxctl ensure --output ./nowhere/log none -- true
 	says 'a folder that is not there' 'cannot write to ./nowhere/log: No such file'
 	serve='echo "I serve"; sleep 0.2; paxctl publish "tcp://here:1"; exec sleep 1000'
-	status 'row 9: a name starts nothing by itself' 1 paxctl lookup collector
-	address=$(paxctl ensure -a collector -- sh -c "$serve") # which returns: nothing of ours is open there
-	[ "$address" = tcp://here:1 ] || fail "row 13: ensure -a: $address"
+	status 'a name starts nothing by itself' 1 paxctl lookup collector
+	address=$(paxctl ensure -a collector -- sh -c "$serve") # returns only if the program has not inherited the pipe
+	[ "$address" = tcp://here:1 ] || fail "ensure -a: $address"
 	[ "$(on "$two" paxctl ensure -a collector -- touch wrong)" = tcp://here:1 ] && [ ! -e wrong ] ||
-		fail 'row 13: it runs already'
+		fail 'it runs already'
 	[ "$(on "$two" paxctl lookup -a collector)" = tcp://here:1 ] && paxctl alive collector ||
-		fail 'row 18: it is found as any name is'
-	status 'row 24: the same answer' 0 paxctl ensure --json collector -- touch wrong
-	says 'row 24: the same answer' '"address": "tcp://here:1"'
+		fail 'it is found as any name is'
+	status 'the same answer' 0 paxctl ensure --json collector -- touch wrong
+	says 'the same answer' '"address": "tcp://here:1"'
 	pid=$(sed -n 's/.*"pid": \([0-9]*\),/\1/p' out)
 	[ "$(readlink "/proc/$pid/fd/0")" = /dev/null ] || fail 'it reads /dev/null'
 	[ "$(ls "/proc/$pid/fd" | wc -l)" = 3 ] || fail "descriptors of the caller are open: $(ls -l "/proc/$pid/fd")"
@@ -196,8 +196,8 @@ ensure_starts_a_program() {
 	paxctl why collector | grep -qF "$output" || fail 'why tells where its output is'
 	status 'stop' 0 paxctl stop collector
 	rm -f "$output"
-	# The file is cut to 16 MiB whenever it is found above 32, perhaps while the program still writes: the rest is
-	# added to that.
+	# The output file is truncated to 16 MiB whenever it is found above 32 MiB. The program may still be writing
+	# then, so the final size can be up to 32 MiB.
 	status 'talkative' 0 paxctl ensure talkative -- sh -c 'head -c 40000000 /dev/zero; echo last; exec sleep 1000'
 	output=$(paxctl why talkative | sed -n 's/^  output   //p')
 	is_short() { [ "$(du -k "$output" | cut -f 1)" -le 32768 ] && [ "$(tail -c 5 "$output")" = last ]; }
@@ -215,33 +215,33 @@ ensure_starts_a_program() {
 		asked="$asked $!"
 	done
 	wait $asked
-	[ "$(paxctl children | grep -c ' many[1-4]$')" = 4 ] || fail "row 23: many at once: $(cat many.*)"
+	[ "$(paxctl children | grep -c ' many[1-4]$')" = 4 ] || fail "many at once: $(cat many.*)"
 	for n in 1 2 3 4; do
 		status 'stop' 0 paxctl stop "many$n"
 	done
 }
 
-# ---- permanent: each host where somebody asked for it stands by, once ----
+# ---- a permanent name gets one stand-by on each host where a caller asked for it ----
 
 a_permanent_name_moves() {
 	for socket in "$one" "$two" "$two"; do
-		status 'row 11: ensure --restart' 0 on "$socket" paxctl ensure --restart permanent -- sleep 1000
-		says 'row 11: ensure --restart' '^host1 '
+		status 'ensure --restart' 0 on "$socket" paxctl ensure --restart permanent -- sleep 1000
+		says 'ensure --restart' '^host1 '
 	done
-	status 'row 12: --restart is that of the first' 0 paxctl ensure permanent -- touch wrong
-	until_true 'row 11: another host stands by' waits_for permanent
+	status '--restart is that of the first' 0 paxctl ensure permanent -- touch wrong
+	until_true 'another host stands by' waits_for permanent
 	[ "$(paxctl ls --waiters | grep -c 'waits: host2 .* paxctl')" = 1 ] ||
-		fail "row 11: once: $(paxctl ls --waiters)"
+		fail "not one stand-by on host2: $(paxctl ls --waiters)"
 	pid_of() { paxctl lookup "$1" | awk 'NR == 2 { print $2 }'; }
 	killed=$(pid_of permanent)
 	kill -9 "$killed"
 	runs_anew() { pid=$(pid_of "$1") && [ "$pid" -gt 0 ] && [ "$pid" != "$killed" ]; }
-	until_true 'row 11: it is started again' runs_anew permanent
+	until_true 'it is started again' runs_anew permanent
 	status 'why' 0 paxctl why permanent
 	says 'why: how the one before ended' 'failed   1 in a row, the last: killed by signal 9'
-	status 'row 11: the next one takes over' 0 paxctl stop --next permanent
-	until_true 'row 11: on the other host' is_on permanent host2
-	until_true 'row 11: and the first one stands by' waits_for permanent
+	status 'the next one takes over' 0 paxctl stop --next permanent
+	until_true 'on the other host' is_on permanent host2
+	until_true 'and the first one stands by' waits_for permanent
 	status 'stop' 0 paxctl stop permanent
 	status 'stop: nobody takes over' 1 paxctl lookup -w 0.3 permanent
 	status 'one without others in line' 0 paxctl ensure --restart alone -- sleep 1000
@@ -251,7 +251,7 @@ a_permanent_name_moves() {
 	status 'stop' 0 paxctl stop alone
 }
 
-# ---- paxshmd is started anew, without its memory ----
+# ---- paxshmd restarts without its state ----
 
 the_agent_loses_its_state() {
 	PAXSHM_SOCKET=$three

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A command of paxctl exec under a lock or a name has its token, and does not outlive it. Host 4 is an observer, which is
-# lost at the end.
+# A command of `paxctl exec` under a lock or a name gets the token, and does not outlive the lock or name. Host 4 is an
+# observer, which the test kills at the end.
 # shellcheck disable=SC2016,SC2153,SC2317
 set -u
 
@@ -16,7 +16,7 @@ starter=$!
 trap 'kill $starter; wait' EXIT
 until_true 'the starter' paxctl alive "paxshm.starter/$(id -u)/host2"
 
-# stubborn NAME: notes SIGTERM, and goes on.
+# stubborn NAME: a command that records each SIGTERM in NAME.told, and keeps running until NAME.go exists.
 cat >stubborn <<'END'
 #!/bin/sh
 trap 'echo told >>"$1.told"' TERM
@@ -41,13 +41,13 @@ kill -KILL $!
 until_true 'the command ends with a killed caller' is_gone killed
 [ ! -e killed.told ] || fail 'the command had a grace time after its lock'
 
-# The caller cannot renew the deadline, but its host keeps the lock.
+# A stopped caller cannot renew its remote command's deadline, although its host keeps the lock.
 paxctl lock "$key.stopped" -- sh -c 'echo $$ >caller.pid; exec paxctl exec --host host2 ./stubborn stopped' &
 stopped=$!
 runs stopped
 kill -STOP "$(cat caller.pid)"
 
-# The callers die with their host, and nobody tells the proxies.
+# The callers die with their host, so the proxies that run their commands on host 2 get no notice.
 callers=
 for guard in lock run; do
 	PAXSHM_SOCKET=$PAXSHM_SOCKET_4 paxctl $guard "$key" -- paxctl exec --host host2 ./stubborn $guard 2>/dev/null &

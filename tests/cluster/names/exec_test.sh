@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxctl-exec(1), sentence by sentence, against real agents. Hosts 4 and 5 are observers, which are lost at the end.
+# Checks each statement of paxctl-exec(1) with real agents. Hosts 4 and 5 are observers, which the last case kills.
 # shellcheck disable=SC2016,SC2153,SC2317,SC3045
 set -u
 
@@ -23,7 +23,7 @@ there() { paxctl exec --host host2 "$@"; }
 is_gone() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
 none_is_left() { ! paxctl ls | grep -q paxshm.exec/; }
 
-# ends_with WHAT STATUS PID: a caller in the background, which writes to out and err
+# ends_with WHAT STATUS PID: waits for a caller in the background, and checks its exit status.
 ends_with() {
 	until_true "$1: the caller ends" is_gone "$3" || kill -KILL "$3"
 	wait "$3" 2>/dev/null
@@ -31,7 +31,7 @@ ends_with() {
 	[ $rc = "$2" ] || fail "$1: exit $rc, not $2: $(cat out err)"
 }
 
-# A command with a descendant that has left its session and ignores SIGTERM if there is a second argument.
+# tree NAME [stubborn]: a command with a descendant in another session. With "stubborn", that one ignores SIGTERM.
 cat >tree <<'END'
 #!/bin/sh
 trap 'echo cleaning; echo cleaned >"$1.cleaned"; exit 3' TERM
@@ -43,17 +43,17 @@ before_case() { cp "$work/tree" .; }
 tree_runs() { until_true "$1: the command runs" test -s "$1.pid"; }
 tree_ends() { until_true "$1: the process tree ends" is_gone "$(cat "$1.pid")"; }
 
-for n in 2 3 4; do # an ordinary user's cluster has starters of its own
+for n in 2 3 4; do # under an ordinary user, each keeper has already started a starter
 	paxctl stop "$(starter_of $n)" >/dev/null 2>&1
 done
 start_starter 2
 starter2=$starter
 start_starter 4
 
-# ---- where it runs, and what comes back ----
+# ---- the command's host, environment, output and exit status ----
 
 runs_the_command() {
-	status 'row 22: output and exit status' 7 there -- \
+	status 'output and exit status' 7 there -- \
 		sh -c 'echo "$WHERE $PWD ${PAXSHM_NAME-}"; echo oops >&2; exit 7'
 	[ "$(cat out)/$(cat err)" = "there $PWD /oops" ] ||
 		fail "the starter's environment, our directory: $(cat out err)"
@@ -80,9 +80,9 @@ runs_the_command() {
 		status 'a caller in a container' 7 unshare -rpf --mount-proc paxctl exec --host host2 sh -c 'exit 7'
 	fi
 
-	status 'row 22: ensure --host' 0 paxctl ensure --host host2 placed -- sleep 600
-	status 'row 22: a child of that host' 0 paxctl children --host host2
-	says 'row 22: a child of that host' '^host2 .* placed$'
+	status 'ensure --host' 0 paxctl ensure --host host2 placed -- sleep 600
+	status 'a child of that host' 0 paxctl children --host host2
+	says 'a child of that host' '^host2 .* placed$'
 	status 'a name that a command starts' 0 there paxctl ensure left -- sleep 600
 	for name in placed left; do
 		status "$name runs on" 0 paxctl stop $name
@@ -111,8 +111,8 @@ copies_streams() {
 	says 'output that cannot be written' 'cannot write its output here'
 	status 'input that cannot be read' 71 there cat <.
 
-	# The reader takes a part, and the rest after both agents were killed. The writer must wait meanwhile.
-	# They are observers, because the election of a leader would use up much of the short lease.
+	# The reader pauses while both agents are killed, and the writer must wait for it. Both hosts are observers,
+	# because the election of a leader would use up much of the short lease.
 	paxctl --socket "$PAXSHM_SOCKET_5" exec --host host4 -- sh -c 'cat; : >written' <bytes | {
 		dd bs=1000 count=100 iflag=fullblock 2>/dev/null
 		for n in 4 5; do
@@ -158,8 +158,8 @@ passes_signals_on() {
 ends_the_command() {
 	paxctl exec --host host2 ./tree killed stubborn >out 2>err &
 	tree_runs killed
-	status 'row 22: children --host' 0 paxctl children --host host2
-	says 'row 22: children --host' " paxshm.exec/host1/$!\\."
+	status 'children --host' 0 paxctl children --host host2
+	says 'children --host' " paxshm.exec/host1/$!\\."
 	kill -KILL $!
 	tree_ends killed
 	[ -s killed.cleaned ] || fail 'the command could not clean up'
@@ -225,7 +225,7 @@ refuses_wrong_requests() {
 	fi
 }
 
-# ---- lost hosts: their programs stand still, so only the lease can tell ----
+# ---- lost hosts: their processes send no notice, so only the expiry of the lease reveals the loss ----
 
 hosts_are_lost() {
 	paxctl --socket "$PAXSHM_SOCKET_5" exec --host host2 ./tree caller >caller.out 2>&1 &

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * Names when one thing happens very often: their program is killed, cannot start, or is asked for by many at once;
- * their agent is killed. `make cluster` has small numbers; `make names-long` (NAMES_LONG=1) the large ones, in ten
- * minutes.
- */
+/* Stress tests of names: the program is killed again and again, cannot start, or is requested by many callers at once,
+ * or its agent is killed. `make cluster` runs them with small numbers, and `make names-long` (NAMES_LONG=1) with large
+ * ones, in ten minutes. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -30,7 +28,7 @@ static unsigned how_many(unsigned quick, unsigned in_a_long_run)
 	return getenv("NAMES_LONG") ? in_a_long_run : quick;
 }
 
-/* A process that has a session with host n, and ends with what `work` returns. */
+/* Forks a process that opens a session on host n, and exits with the result of `work`. */
 static pid_t start(unsigned n, int (*work)(paxshm_session *s, void *with), void *with)
 {
 	pid_t pid = rig_fork();
@@ -55,7 +53,7 @@ static struct paxshm_who program_after(unsigned n, uint64_t token)
 	return info.who;
 }
 
-/* Each start has added one byte to this file. */
+/* Counts the program's starts, each of which appends one byte to the file "starts". */
 static unsigned starts(void)
 {
 	struct stat st;
@@ -65,7 +63,7 @@ static unsigned starts(void)
 
 /* ---- a program that is killed ---- */
 
-/* Answers each call with its token. */
+/* A server that waits for the name, and answers each call with its own token. */
 static int serve(paxshm_session *s, void *with)
 {
 	struct paxshm_message m = PAXSHM_INIT(m);
@@ -80,7 +78,7 @@ static int serve(paxshm_session *s, void *with)
 }
 
 struct watcher {                  /* shared with the test */
-	uint64_t token, answered; /* the highest that it has seen; the last that has answered a call */
+	uint64_t token, answered; /* the highest token seen; the token of the last reply */
 	uint64_t fell_to;         /* a token that came after a higher one */
 	uint32_t ends;
 };
@@ -124,7 +122,7 @@ static bool all_were_answered(const struct watcher *watchers, uint64_t token)
 	return true;
 }
 
-Test(name_stress, trap_5_tokens_never_fall_while_the_program_is_killed_again_and_again)
+Test(name_stress, tokens_never_fall_while_the_program_is_killed_again_and_again)
 {
 	struct watcher *watchers =
 		mmap(NULL, (HOSTS + 1) * sizeof(*watchers), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -144,7 +142,7 @@ Test(name_stress, trap_5_tokens_never_fall_while_the_program_is_killed_again_and
 		who = program_after(i % HOSTS + 1, who.token);
 		moves += who.host_id != before;
 		cr_assert_eq(who.pid, (uint32_t)server[who.host_id], "a dead program was found");
-		if (i % 10 == 0) /* the others die sooner */
+		if (i % 10 == 0) /* the other programs are killed without this wait */
 			RIG_WAIT(all_were_answered(watchers, who.token));
 		kill(server[who.host_id], SIGKILL);
 		cr_assert_eq(rig_wait(server[who.host_id]), SIGKILL);
@@ -167,10 +165,10 @@ Test(name_stress, trap_5_tokens_never_fall_while_the_program_is_killed_again_and
 
 struct together {
 	const struct paxshm_name *name;
-	int go[2]; /* a pipe: all begin when it is closed */
+	int go[2]; /* a pipe; the callers start together when the test closes it */
 };
 
-/* Ends with the errno. */
+/* Waits for the start signal, calls paxshm_ensure(), and returns the errno. */
 static int ensure_together(paxshm_session *s, void *with)
 {
 	const struct together *t = with;
@@ -191,7 +189,7 @@ static unsigned sessions(void)
 	return n_sessions;
 }
 
-/* The pauses after failed starts double from 1 s. */
+/* Returns how many starts fit into this time, since the delay after a failed start doubles from 1 s. */
 static unsigned starts_allowed_in(uint64_t ns)
 {
 	unsigned n = 1;
@@ -201,7 +199,7 @@ static unsigned starts_allowed_in(uint64_t ns)
 	return n;
 }
 
-Test(name_stress, trap_6_many_callers_are_told_one_reason_for_one_failed_start)
+Test(name_stress, many_callers_are_told_one_reason_for_one_failed_start)
 {
 	struct paxshm_child child = { .size = sizeof(child), .argv = (char *[]){ "/nowhere/server", NULL } };
 	unsigned n_callers = how_many(60, 1000);
@@ -233,8 +231,8 @@ Test(name_stress, trap_6_many_callers_are_told_one_reason_for_one_failed_start)
 	rig_end();
 }
 
-/* The pauses double from 1 s to a minute, on whichever host it is started. */
-Test(name_stress, trap_7_a_program_that_dies_at_once_on_all_hosts_is_started_rarely)
+/* The delay between starts doubles from 1 s to a minute, even if the program moves between hosts. */
+Test(name_stress, a_program_that_dies_at_once_on_all_hosts_is_started_rarely)
 {
 	unsigned seconds = how_many(0, 600);
 	pid_t fronts[HOSTS + 1];
@@ -263,28 +261,28 @@ Test(name_stress, trap_7_a_program_that_dies_at_once_on_all_hosts_is_started_rar
 	rig_end();
 }
 
-/* ---- while the lease is renewed, nothing ends it ---- */
+/* ---- a program keeps running while its host's lease is renewed ---- */
 
 #define KILLS_AT_ONCE 4u /* after five deaths within ten seconds the keeper begins a new agent state */
 #define KILLS_REST_S 11u
 
-Test(name_stress, trap_9_the_program_prints_on_while_agents_are_killed)
+Test(name_stress, the_program_prints_on_while_agents_are_killed)
 {
 	char said[64];
 
-	/* no agent is gone for half of it */
+	/* The lease is so long that no restart of the agent takes half of it. */
 	rig_start(&(struct rig_plan){ .voters = HOSTS, .settings = "host_lease_ms = 10000\n" });
 	unsigned n = rig_follower(0);
-	int diary = open(rig_path("diary"), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+	int output = open(rig_path("output"), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
 	const char *script =
 		"i=0; trap 'echo last $i; exit 5' USR1; while :; do i=$((i + 1)); echo $i; sleep 0.005; done";
-	pid_t front = rig_spawn(-1, diary,
+	pid_t front = rig_spawn(-1, output,
 				(const char *const[]){ "paxctl", "run", "--socket", rig->host[n].socket, NAME, "--",
 						       "sh", "-c", script, NULL });
 	uint32_t pid = program_after(n, 0).pid;
 
 	/* The name is found before its command is executed, and until then paxctl ignores SIGUSR1. */
-	RIG_WAIT(lseek(diary, 0, SEEK_END) > 0);
+	RIG_WAIT(lseek(output, 0, SEEK_END) > 0);
 	for (unsigned i = 0, kills = how_many(KILLS_AT_ONCE, 100); i < kills; i++) {
 		if (i && i % KILLS_AT_ONCE == 0)
 			sleep(KILLS_REST_S);
@@ -298,8 +296,8 @@ Test(name_stress, trap_9_the_program_prints_on_while_agents_are_killed)
 	cr_assert(rig_exited(status, 5), "%x", (unsigned)status);
 	cr_assert_eq(rig_run(said, sizeof(said),
 			     (const char *const[]){ "awk", "/last/ { exit $2 != n } $1 != ++n { exit 2 }",
-						    rig_path("diary"), NULL }),
+						    rig_path("output"), NULL }),
 		     0, "a line is missing");
-	close(diary);
+	close(output);
 	rig_end();
 }

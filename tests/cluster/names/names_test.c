@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Names as users of C rely on them, with real agents. Rows are those of PARITY; names on the command line: parity of
- * paxctl. */
+/* The C interface of names, with real agents. names_test.sh tests the same from the shell. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <pthread.h>
@@ -14,7 +13,7 @@
 
 RIG_SUITE(names);
 
-static paxshm_session *on[4]; /* [host] */
+static paxshm_session *on[4]; /* one session for each host, indexed from 1 */
 
 static void three_hosts(void)
 {
@@ -36,7 +35,7 @@ static int lookup(unsigned n, const char *key, struct paxshm_who *ret)
 	return paxshm_lookup(on[n], key, strlen(key), PAXSHM_LINEARIZABLE, ret);
 }
 
-/* A program of host n that has the name until it is killed. */
+/* Forks a program on host n that holds the name until it is killed. */
 static pid_t named_program(unsigned n, const char *key, const char *address)
 {
 	int ready[2];
@@ -67,7 +66,7 @@ static void end_program(pid_t pid)
 	waitpid(pid, NULL, 0);
 }
 
-Test(names, rows_14_15_lookup_and_alive_never_start_and_a_crash_frees_the_name)
+Test(names, lookup_and_alive_never_start_and_a_crash_frees_the_name)
 {
 	struct paxshm_who who;
 
@@ -90,7 +89,7 @@ Test(names, rows_14_15_lookup_and_alive_never_start_and_a_crash_frees_the_name)
 	end();
 }
 
-Test(names, rows_19_20_register_answers_who_was_first)
+Test(names, register_answers_who_was_first)
 {
 	struct paxshm_who who;
 
@@ -110,7 +109,7 @@ Test(names, rows_19_20_register_answers_who_was_first)
 	end();
 }
 
-Test(names, rows_8_13_addresses_stand_for_processes)
+Test(names, addresses_stand_for_processes)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
 	char address[64];
@@ -151,7 +150,7 @@ static void *find_ready(void *context)
 	return NULL;
 }
 
-/* Trap 10, and 5: who found a dead program waits for the next. */
+/* From the second round on, the callers pass the dead program's token as `newer`, and so wait for its successor. */
 Test(names, who_looks_before_the_server_is_ready_gets_its_address_on_every_host)
 {
 	struct finder f[12];
@@ -181,7 +180,7 @@ Test(names, who_looks_before_the_server_is_ready_gets_its_address_on_every_host)
 	end();
 }
 
-/* The last one in line is on a host that dies. */
+/* The host of the name's holder is killed, and a program that waits on another host gets the name. */
 Test(names, next_in_line_takes_over_when_a_host_dies)
 {
 	struct paxshm_who who;
@@ -232,7 +231,7 @@ Test(names, stop_reaches_the_program_on_another_host_and_waits_for_its_end)
 	end();
 }
 
-/* Two thirds of the voters are stopped: nobody may answer from old tables. */
+/* With two of three voters stopped, the third host must not answer from its stale tables. */
 Test(names, without_a_quorum_nothing_is_told)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Row 22 from C: a program runs under the starter of another host. exec_test.sh has the same from the shell. */
+/* From C, a caller starts a program under the starter of another host. exec_test.sh tests the same from the shell. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <signal.h>
@@ -12,7 +12,7 @@
 
 RIG_SUITE(placement);
 
-/* An ordinary user's keeper has a starter of its own; then this one only waits for the name. */
+/* Starts a starter on the host. An ordinary user's keeper has already started one, and then this one only stands by. */
 static pid_t start_starter(unsigned host, paxshm_session *caller)
 {
 	pid_t pid =
@@ -35,7 +35,7 @@ static int ensure_on(paxshm_session *s, const char *host, struct paxshm_who *ret
 	return paxshm_ensure(s, &name, paxshm_deadline_ms(RIG_TIMEOUT_MS), ret);
 }
 
-/* The pid of the host's first child; 0: it has none. */
+/* Returns the pid of the first program that paxshm_children() lists on the session's host, or 0. */
 static uint32_t first_child(paxshm_session *s)
 {
 	struct paxshm_who child = PAXSHM_INIT(child);
@@ -44,7 +44,7 @@ static uint32_t first_child(paxshm_session *s)
 	return paxshm_children(s, &cursor, &child) == 1 ? child.pid : 0;
 }
 
-Test(placement, row_22_a_program_is_a_child_of_the_host_that_the_caller_chose)
+Test(placement, a_program_is_a_child_of_the_host_that_the_caller_chose)
 {
 	struct paxshm_who program, again;
 

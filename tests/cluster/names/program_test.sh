@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# SUPERVISION in paxctl(1), against real agents: wrappers, masters with workers and daemons under a lock or a name;
-# the paths of a restart; the warning signals of batch systems.
+# Checks SUPERVISION in paxctl(1) with real agents: wrappers, masters with workers, and daemons under a lock or a name;
+# the paths of a restart; and the warning signals of batch systems.
 # shellcheck disable=SC2016,SC2317
 set -u
 
@@ -23,17 +23,17 @@ answers() { [ "$(paxctl call -w 10 "$1" hello)" = HELLO ]; }
 parent_of() { sed 's/.*) . //; s/ .*//' "/proc/$1/stat"; }
 stop() { status "stop $1" 0 paxctl stop -w 10 "$1"; }
 
-# Both write their pid to a file, and end with the cluster at the latest.
+# `worker FILE` and `stubborn FILE` write their pid to FILE. They exit when FILE.end exists or the cluster has ended.
 script await 'until [ -e "$1" ] || [ ! -d "$PAXCLUSTER_DIR" ]; do sleep 0.01; done'
 script worker 'echo $$ >"$1.new"; mv "$1.new" "$1"; exec ./await "$1.end"'
 script stubborn 'trap "" TERM; exec ./worker "$1"'
 script server 'env -i PATH="$PATH" PAXSHM_SOCKET="$PAXSHM_SOCKET" paxctl recv -- tr a-z A-Z' 'exit 0'
 before_case() { cp "$work/await" "$work/worker" "$work/stubborn" "$work/server" .; }
 
-# ---- a lock is free when the whole program has ended ----
+# ---- a lock is freed only when the whole process tree has ended ----
 
 a_lock_outlasts_the_process_tree() {
-	# ends_all WHAT SIGNAL WHOM OPTION SCRIPT: the next holder finds the worker dead.
+	# ends_all WHAT SIGNAL PIDFILE OPTION SCRIPT: after the signal, the next holder must find the worker dead.
 	ends_all() {
 		rm -f step
 		paxctl lock "$4" --grace 0.1 k -- sh -c "echo \$\$ >command; $5" 2>/dev/null &
@@ -77,7 +77,7 @@ a_named_program_crashes() {
 	is_dead failed || fail 'the worker of a failed command lives'
 }
 
-# ---- what ensure and register start belongs to its own name ----
+# ---- a program that a command starts with ensure, or registers, outlives that command ----
 
 started_programs_outlive_their_caller() {
 	./worker outsider &
@@ -144,7 +144,7 @@ messages_reach_a_descendant() {
 	for name in behind detached outer own enclosed; do stop $name; done
 }
 
-# ---- each start resolves its paths ----
+# ---- each restart resolves the directory and the output file again ----
 
 each_start_resolves_its_paths() {
 	deploy() { mkdir "$1" && script "$1/serve" "echo $2" "exec $work/await never"; }
@@ -180,7 +180,7 @@ stop_follows_stop_next() {
 	done
 }
 
-# ---- warnings of a batch system ----
+# ---- a batch system's warning signals end no process of paxctl ----
 
 warnings_end_nothing() {
 	warn() { for signal in USR1 USR2; do kill -$signal "$@"; done; }
@@ -226,7 +226,7 @@ warnings_end_nothing() {
 	stop fragile
 }
 
-# ---- a report that gets no answer does not delay SIGKILL ----
+# ---- the guard kills a failed program's workers even while it cannot report the failure to the cluster ----
 
 sigkill_needs_no_quorum() {
 	paxctl run --grace 0.1 alone -- sh -c './stubborn alone & ./await cut; exit 7' &

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A program under a name and its whole family have ended before another host starts its own, whoever is dead or stopped
- * by then. */
+/* A name's process tree ends before another host starts the program, whichever processes are killed or stopped. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <poll.h>
@@ -19,7 +18,7 @@ RIG_SUITE(run);
 
 #define SETTINGS "host_lease_ms = 2000\n"
 
-/* Its output goes to `out`; -1: nowhere. */
+/* Starts `paxctl run NAME -- sh -c SCRIPT` on host n. Its output goes to `out`, or with -1 to /dev/null. */
 static pid_t run(unsigned n, int out, const char *name, const char *script)
 {
 	return rig_spawn(-1, out,
@@ -27,14 +26,14 @@ static pid_t run(unsigned n, int out, const char *name, const char *script)
 						"-c", script, NULL });
 }
 
-static bool has(const char *diary, const char *word)
+static bool has(const char *output, const char *word)
 {
 	char said[256];
 
-	return rig_run(said, sizeof(said), (const char *const[]){ "grep", "-q", word, rig_path(diary), NULL }) == 0;
+	return rig_run(said, sizeof(said), (const char *const[]){ "grep", "-q", word, rig_path(output), NULL }) == 0;
 }
 
-/* Whether a program runs under a name, and which, as host n sees it. */
+/* Returns the pid of the name's program as host n sees it, or 0 if none runs. */
 static uint32_t program(unsigned n, const char *name)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
@@ -49,17 +48,17 @@ static bool waits(unsigned n, const char *name)
 	return paxshm_name_waiters(rig_watch(n), name, strlen(name), &waiter, 1) > 0;
 }
 
-/* ---- at most one, whoever is dead or stopped ---- */
+/* ---- at most one program runs, whichever processes are killed or stopped ---- */
 
 enum { FRONT = 1, GUARD = 2, PROGRAM = 4 };
 
-/* What happens to the processes of each name before their host, agent and keeper, is stopped for longer than a
- * lease. */
-static const struct strike {
+/* The signal that each name's processes get while their host's agent and keeper are stopped for longer than a lease.
+ * FRONT is the paxctl process that the test has started. */
+static const struct fault {
 	const char *name;
 	int sig;
 	unsigned whom;
-} strikes[] = {
+} faults[] = {
 	{ "guard-killed", SIGKILL, GUARD },
 	{ "front-killed", SIGKILL, FRONT },
 	{ "both-stopped", SIGSTOP, FRONT | GUARD },
@@ -67,22 +66,22 @@ static const struct strike {
 	{ "untouched", 0, 0 },
 };
 
-/* Three write all the time and heed no request to end: the program, which has closed all that it could, a child of it,
- * and a worker in a session of its own. */
-static pid_t start_stubborn(unsigned n, const char *diary)
+/* Starts three processes that ignore SIGTERM and write all the time: the program, which has closed its standard
+ * descriptors, its child, and a worker in its own session. */
+static pid_t start_stubborn(unsigned n, const char *output)
 {
 	char script[512];
-	const char *path = rig_path(diary);
+	const char *path = rig_path(output);
 
 	snprintf(script, sizeof(script),
 		 "trap '' TERM; write() { while :; do echo $1 >>%s; sleep 0.02; done; }; write child & "
 		 "setsid sh -c 'trap \"\" TERM; while :; do echo worker >>%s; sleep 0.02; done' & exec <&- >&- 2>&-; "
 		 "write program",
 		 path, path);
-	return run(n, -1, diary, script);
+	return run(n, -1, output, script);
 }
 
-static void strike(const struct strike *s, pid_t front)
+static void inject(const struct fault *s, pid_t front)
 {
 	struct process guard, program;
 
@@ -96,53 +95,53 @@ static void strike(const struct strike *s, pid_t front)
 		process_signal(&guard, s->sig);
 }
 
-/* Whoever wrote beside the next program did so between its two lines. */
-static void check_diary(const char *diary)
+/* The next program's two lines must be the last in the file. Any other line there comes from the old program. */
+static void check_output(const char *output)
 {
 	char said[256], script[256];
 
-	snprintf(script, sizeof(script), "tail -n 2 %s | tr '\\n' ' '", rig_path(diary));
+	snprintf(script, sizeof(script), "tail -n 2 %s | tr '\\n' ' '", rig_path(output));
 	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "sh", "-c", script, NULL }), 0);
-	cr_assert_str_eq(said, "next end ", "%s: somebody wrote beside the next program", diary);
+	cr_assert_str_eq(said, "next end ", "%s: somebody wrote beside the next program", output);
 }
 
-Test(run, traps_1_and_2_the_old_program_has_ended_before_the_next_one_starts)
+Test(run, the_old_program_has_ended_before_the_next_one_starts)
 {
-	pid_t old[ARRAY_LEN(strikes)], next[ARRAY_LEN(strikes)];
+	pid_t old[ARRAY_LEN(faults)], next[ARRAY_LEN(faults)];
 	char script[256];
 
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = SETTINGS });
 	unsigned n = rig_follower(0), other = rig_leader();
-	for (unsigned i = 0; i < ARRAY_LEN(strikes); i++)
-		old[i] = start_stubborn(n, strikes[i].name);
-	for (unsigned i = 0; i < ARRAY_LEN(strikes); i++) {
-		const char *name = strikes[i].name;
+	for (unsigned i = 0; i < ARRAY_LEN(faults); i++)
+		old[i] = start_stubborn(n, faults[i].name);
+	for (unsigned i = 0; i < ARRAY_LEN(faults); i++) {
+		const char *name = faults[i].name;
 
 		RIG_WAIT(has(name, "program") && has(name, "child") && has(name, "worker"));
 		snprintf(script, sizeof(script), "echo next >>%s; sleep 0.3; echo end >>%s", rig_path(name),
 			 rig_path(name));
 		next[i] = run(other, -1, name, script);
 	}
-	for (unsigned i = 0; i < ARRAY_LEN(strikes); i++)
-		RIG_WAIT(waits(other, strikes[i].name));
+	for (unsigned i = 0; i < ARRAY_LEN(faults); i++)
+		RIG_WAIT(waits(other, faults[i].name));
 	rig_unwatch(n);
 	rig_signal_host(n, SIGSTOP);
-	for (unsigned i = 0; i < ARRAY_LEN(strikes); i++)
-		strike(&strikes[i], old[i]);
-	for (unsigned i = 0; i < ARRAY_LEN(strikes); i++) {
+	for (unsigned i = 0; i < ARRAY_LEN(faults); i++)
+		inject(&faults[i], old[i]);
+	for (unsigned i = 0; i < ARRAY_LEN(faults); i++) {
 		cr_assert_eq(rig_wait(next[i]), 0);
-		check_diary(strikes[i].name);
+		check_output(faults[i].name);
 	}
 	rig_signal_host(n, SIGCONT);
-	for (unsigned i = 0; i < ARRAY_LEN(strikes); i++) {
+	for (unsigned i = 0; i < ARRAY_LEN(faults); i++) {
 		kill(old[i], SIGCONT);
 		rig_wait(old[i]);
-		check_diary(strikes[i].name);
+		check_output(faults[i].name);
 	}
 	rig_end();
 }
 
-/* Else a host that is cut off now and then would keep its names from running for a minute. */
+/* If that counted as a failure, a host that is cut off repeatedly would delay its names' restarts by up to a minute. */
 Test(run, a_program_that_ended_with_its_hosts_lease_has_not_failed)
 {
 	struct paxshm_name_info info = PAXSHM_INIT(info);
@@ -166,9 +165,9 @@ Test(run, a_program_that_ended_with_its_hosts_lease_has_not_failed)
 	rig_end();
 }
 
-/* ---- nothing survives its guard ---- */
+/* ---- no process survives its guard ---- */
 
-/* Whoever of the family is alive has the other end of the pipe. */
+/* Returns whether the whole process tree has ended. Each of its processes has the pipe's write end open. */
 static bool all_gone(int end)
 {
 	struct pollfd p = { .fd = end };
@@ -176,7 +175,7 @@ static bool all_gone(int end)
 	return poll(&p, 1, 0) == 1 && p.revents & POLLHUP;
 }
 
-Test(run, trap_4_nothing_survives_a_guard_that_is_killed_at_any_moment)
+Test(run, nothing_survives_a_guard_that_is_killed_at_any_moment)
 {
 	struct process guard;
 	int ends[2];
@@ -189,7 +188,7 @@ Test(run, trap_4_nothing_survives_a_guard_that_is_killed_at_any_moment)
 		close(ends[1]);
 		while (process_children(front, &guard, 1) == 0)
 			;
-		usleep(i * 400); /* from before it asks for the name until the program runs */
+		usleep(i * 400); /* covers the time from before the request for the name until the program runs */
 		process_signal(&guard, SIGKILL);
 		rig_wait(front);
 		cr_assert(all_gone(ends[0]), "%u: somebody lives on", i);
@@ -198,7 +197,7 @@ Test(run, trap_4_nothing_survives_a_guard_that_is_killed_at_any_moment)
 	rig_end();
 }
 
-Test(run, trap_4_nor_does_a_program_with_the_rights_of_another_group)
+Test(run, a_setgid_program_does_not_survive_its_guard)
 {
 	char said[512], line[512];
 	struct process guard;
@@ -218,7 +217,7 @@ Test(run, trap_4_nor_does_a_program_with_the_rights_of_another_group)
 	close(ends[1]);
 	RIG_WAIT(program(1, "k"));
 	cr_assert_eq(process_children(front, &guard, 1), 1);
-	kill(front, SIGSTOP); /* so the kernel alone can end it */
+	kill(front, SIGSTOP); /* with paxctl stopped, only the kernel can end the program */
 	process_signal(&guard, SIGKILL);
 	struct process survivor = process_of((pid_t)program(1, "k"));
 	cr_assert(process_wait_gone(&survivor, RIG_TIMEOUT_MS));
@@ -228,10 +227,10 @@ Test(run, trap_4_nor_does_a_program_with_the_rights_of_another_group)
 	rig_end();
 }
 
-/* ---- one that cannot end ---- */
+/* ---- a process that cannot end ---- */
 
-/* A dead process whose tracer does not look after it stays, as does one that hangs in the kernel. */
-Test(run, trap_8_the_name_is_taken_as_long_as_a_process_cannot_end)
+/* A killed process stays until its tracer reaps it, which imitates a process that hangs in the kernel. */
+Test(run, the_name_is_taken_as_long_as_a_process_cannot_end)
 {
 	char said[512];
 

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxctl starter against real agents: programs on other hosts, stand-bys of permanent names, and who may ask for them.
-# Hosts 4 and 5 are observers. "row N" is a property that paxshm has in common with its model.
+# `paxctl starter` with real agents: programs on other hosts, stand-bys of permanent names, and which callers a starter
+# serves. Hosts 4 and 5 are observers.
 # shellcheck disable=SC2317
 set -u
 
@@ -14,7 +14,7 @@ unset SLURM_JOB_ID PBS_JOBID LSB_JOBID FLUX_JOB_ID
 has_starter() { paxctl starter --list | grep -q "^host$1 "; }
 has_no_starter() { ! has_starter "$1"; }
 starter_of() { paxctl starter --list | awk -v host="host$1" '$1 == host { print $2 }'; }
-begin_starter() { # HOST [VARIABLE=VALUE…]. Each host has a folder of programs of its own.
+begin_starter() { # begin_starter HOST [VARIABLE=VALUE…]: each host has its own directory in PATH
 	host=$1
 	shift
 	mkdir -p "$work/bin$host"
@@ -50,7 +50,7 @@ finds_later_starters() {
 	status 'the own host needs no starter' 0 paxctl ensure --restart --host host1 early -- sleep 1000
 	explain 'why: no starters' early 'nowhere: .*paxctl starter on another host$'
 
-	# A stand-by that a caller has made outlasts that caller's -w: it is checked below. No starter is in this job.
+	# The stand-by on host 2 must outlast its caller's -w (checked below). Job 99 has no starter to replace it.
 	status 'patient' 0 env SLURM_JOB_ID=99 paxctl ensure --restart patient -- sleep 1000
 	status 'patient' 0 at 2 env SLURM_JOB_ID=99 paxctl ensure --restart -w 3 patient -- sleep 1000
 	sleep 4 &
@@ -117,7 +117,7 @@ places_a_program() {
 	status 'stop' 0 paxctl stop crowd
 }
 
-# ---- requests that it cannot read ----
+# ---- requests that the starter cannot read ----
 
 refuses_unreadable_requests() {
 	needs_starter 2
@@ -195,7 +195,7 @@ ignores_a_late_request() {
 	stand_by="version=1\\0kind=stand-by\\0key=late\\0directory=$work\\0restart=1\\0token=$token"
 	stand_by="$stand_by\\0arg=touch\\0arg=wrong\\0"
 	late() { request "$stand_by"; }
-	is_refused() { late | grep -qx -- -116; } # ESTALE; a guard of the earlier request may be there at first
+	is_refused() { late | grep -qx -- -116; } # -ESTALE; the earlier request's guard may answer first
 	until_true 'late: the name is free' is_refused
 	status 'late: another program' 0 paxctl run -w 10 late -- sh -c 'printf "$0" | paxctl call "$1" -' \
 		"$stand_by" "name:$starters/host2"
@@ -276,11 +276,11 @@ refuses_other_users() {
 	says 'links without encryption' 'cannot tell who sent the request'
 }
 
-# ---- row 11: hosts are lost ----
+# ---- a permanent name moves when its host is lost ----
 
 hosts_are_lost() {
 	needs_starter 2
-	# An election may take longer than these short leases.
+	# Make host 1 the leader, because an election after the loss of a leader could outlast these short leases.
 	leads() { paxctl leader move host1; [ "$(paxcluster leader "$PAXCLUSTER_DIR")" = 1 ]; }
 	until_true 'host1 leads' leads
 	begin_starter 3 MARK=$$.3
@@ -288,7 +288,7 @@ hosts_are_lost() {
 	begin_starter 5 MARK=$$.5
 	begin_starter 1
 
-	# A lease that runs low ends the program. No host is declared down, so its guard keeps the name.
+	# When the lease runs low, the guard ends the program. No host is declared down, so the guard keeps the name.
 	status 'pause' 0 at 2 paxctl ensure --restart paused -- sh -c "$record"
 	explain 'pause: stand-bys' paused 'to host3, then to host4$'
 	program=$(at 2 paxctl lookup paused | awk 'NR == 2 { print $2 }')
@@ -300,25 +300,25 @@ hosts_are_lost() {
 	status 'stop' 0 paxctl stop paused
 	until_true 'host1 leads' leads
 
-	status 'row 11' 0 at 3 env MARK=$$.0 paxctl ensure --restart db -- sh -c "$record"
-	explain 'row 11: stand-bys' db 'to host4, then to host5$'
+	status 'a permanent name' 0 at 3 env MARK=$$.0 paxctl ensure --restart db -- sh -c "$record"
+	explain 'stand-bys' db 'to host4, then to host5$'
 	paxcluster kill --keeper "$PAXCLUSTER_DIR" 5
-	explain 'row 11: a lost stand-by is replaced' db 'to host4, then to host1$'
+	explain 'a lost stand-by is replaced' db 'to host4, then to host1$'
 	until_true 'the starter and its stand-by end with their agent' no_guards $$.5
 	paxcluster kill --keeper "$PAXCLUSTER_DIR" 3
-	until_true 'row 11: it runs on another host' is_on db host4
-	explain 'row 11: that host recruits' db 'to host1, then to host2$'
+	until_true 'it runs on another host' is_on db host4
+	explain 'that host recruits' db 'to host1, then to host2$'
 	status 'stop' 0 paxctl stop db
-	# A guard that queues while its host reads the log would see the stop there.
+	# Keep the old guard stopped until its host has caught up. Otherwise it could learn of the stop from the log.
 	old_guards=$(guards $$.0)
 	signal STOP "$old_guards"
 	paxcluster restart "$PAXCLUSTER_DIR" 3 >/dev/null || fail restart
 	status 'the lost host is back' 0 at 3 paxctl lock back -- true
 	signal CONT "$old_guards"
 	until_true 'the guard of the lost host leaves' no_guards $$.0
-	[ "$(tr '\n' ' ' <db.starts)" = 'caller host4 ' ] || fail "row 11: starts: $(cat db.starts)"
+	[ "$(tr '\n' ' ' <db.starts)" = 'caller host4 ' ] || fail "the starts of db: $(cat db.starts)"
 
-	# ---- a stand-by that has lost its place may have missed a stop, so it leaves ----
+	# ---- a stand-by that was cut off may have missed a stop, so it exits ----
 
 	for name in missed kept; do
 		status 'cut off' 0 at 2 paxctl ensure --restart $name -- sh -c "$record"

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Names are stopped while hosts of their guards are away for longer than a lease. Host 2 is frozen, and host 3 loses its
+# `paxctl stop` also reaches guards whose hosts are away for longer than a lease: host 2 is frozen, and host 3 loses its
 # agent state. When they return, only the name that was not stopped runs again.
 # shellcheck disable=SC2016,SC2317
 set -u
@@ -13,7 +13,7 @@ unset SLURM_JOB_ID PBS_JOBID LSB_JOBID FLUX_JOB_ID
 P=/scratch/projects/climate/run-2041/services/results-database
 record='echo >>"${PAXSHM_NAME##*/}.starts"; exec sleep 1000'
 
-# After a failure, guards would wait for the next agent for ever.
+# Kill the guards at the end, because after a failed check they would wait for the next agent for ever.
 export STARTED_BY=$$
 end_guards() { unset STARTED_BY && grep -lsxz "STARTED_BY=$$" /proc/[0-9]*/environ | cut -d / -f 3 | xargs -r kill -KILL 2>/dev/null; }
 trap end_guards EXIT
@@ -24,7 +24,7 @@ is_free() { ! paxctl ls | grep -q "/$1\$"; }
 has_waiter() { paxctl lookup --json "$P/$1" | grep -q '"waiting_hosts": 1'; }
 ensured_has_left() { ! grep -qsxz "MARK=$$" /proc/[0-9]*/environ; }
 
-# guard HOST NAME: its exit status will be in NAME.HOST.
+# guard HOST NAME: starts `paxctl run --restart` in the background. Its exit status goes to the file NAME.HOST.
 guard() {
 	{
 		at "$1" paxctl run --restart "$P/$2" -- sh -c "$record" 2>>guards.err
@@ -46,7 +46,7 @@ signal_host2() {
 	done
 }
 
-# leaves HOST NAME STARTS
+# leaves HOST NAME STARTS: the guard must exit as stopped (79), and the program must have had STARTS starts.
 leaves() {
 	until_true "$2: the guard of host$1 leaves" grep -qx 79 "$2.$1"
 	has_starts "$2" "$3" || fail "$2: started again"

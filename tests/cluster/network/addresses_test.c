@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Hosts whose address comes late, or moves: they are found, and paxshmd neither ends nor keeps quiet about it. */
+/* A host's address comes up late, or its name gets a new address. paxshmd logs that, keeps running, and connects. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <sched.h>
@@ -15,7 +15,7 @@
 
 RIG_SUITE(addresses);
 
-/* Host 1 is the voter, host 2 the observer that connects to it. Its address becomes `instead` of 127.0.0.1. */
+/* Prepares a voter (host 1) with the address `instead`, and an observer (host 2) that connects to it. */
 static void begin_with_address(void (*in_keeper)(unsigned n), const char *instead)
 {
 	static char text[4096], changed[4096];
@@ -35,7 +35,7 @@ static void begin_with_address(void (*in_keeper)(unsigned n), const char *instea
 
 /* ---- an address that comes late ---- */
 
-/* As a machine whose network is not up. (Where not even the loopback is, the kernel lets anybody bind anything.) */
+/* Gives host 1 a network with only the loopback. Without even that, the kernel would allow a bind to any address. */
 static void without_network(unsigned n)
 {
 	if (n == 1 && (unshare(CLONE_NEWNET) || system("ip link set lo up")))
@@ -69,7 +69,7 @@ Test(addresses, an_address_that_is_not_up_yet_is_waited_for)
 	in_network_of(1, "ip address add 10.99.0.1/32 dev lo");
 	rig_log_wait(1, "event=address.listens address=10.99.0.1:");
 	rig_settle(1);
-	/* The socket is the keeper's: the next agent need not wait for it. */
+	/* The keeper keeps the listening socket, so the next agent does not wait for the address again. */
 	rig_kill_agent(1);
 	rig_back(1);
 	rig_settle(1);
@@ -78,7 +78,7 @@ Test(addresses, an_address_that_is_not_up_yet_is_waited_for)
 	rig_end();
 }
 
-/* ---- a name that leads elsewhere ---- */
+/* ---- a host name that resolves to a new address ---- */
 
 static void write_hosts(unsigned n, const char *text)
 {
@@ -103,7 +103,7 @@ Test(addresses, a_host_is_found_where_its_name_leads_now)
 		cr_skip_test("an /etc/hosts of one's own needs root");
 	begin_with_address(with_own_names, "voter.test");
 	write_hosts(1, "127.0.0.3 voter.test\n::1 voter.test\n");
-	write_hosts(2, "127.0.0.2 voter.test\n"); /* of last week */
+	write_hosts(2, "127.0.0.2 voter.test\n"); /* an outdated address */
 	rig_start_host(1, true);
 	rig_settle(1);
 	rig_start_host(2, false);
@@ -112,10 +112,10 @@ Test(addresses, a_host_is_found_where_its_name_leads_now)
 	rig_log_wait(2, "event=address.changed host=h1 name=voter.test:");
 	rig_settle(2);
 
-	/* And this host listens where the others look for it. */
+	/* Host 1 also listens at the new address when its own name changes. */
 	write_hosts(1, "127.0.0.4 voter.test\n");
 	write_hosts(2, "127.0.0.4 voter.test\n");
-	rig_kill_agent(2); /* a link that was lost is reason to look */
+	rig_kill_agent(2); /* a lost link makes the hosts resolve their names again */
 	RIG_WAIT(rig_log_count(1, "event=address.listens address=127.0.0.4:") == 1, "host 1 follows its name");
 	rig_end();
 }

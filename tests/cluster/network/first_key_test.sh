@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A cluster without a key, with insecure = yes, gets a key and then loses that line, host by host, as paxshmd(8)
-# describes. No host is cut off, and the holder of a lock keeps it.
+# A cluster with `insecure = yes` gets a key and then drops that setting, host by host, as paxshmd(8) describes. No host
+# is cut off, and the holder of a lock keeps it.
 set -u
 
 . tests/cluster/rigs/hosts.sh
@@ -16,7 +16,7 @@ for name in apple banana cherry; do
 	start $name paxshmd --config /etc/paxshm/paxshmd.conf --bootstrap
 done
 
-# links HOST SEALED: all votes are there, both links of this host are up, and so many of them are sealed.
+# links HOST SEALED: succeeds if all three hosts vote, both links of HOST are up, and SEALED of them are encrypted.
 links() {
 	on "$1" paxctl status --json | awk -v wanted="$2" '
 		/"votes": true/ { votes++ } /"linked": true/ { linked++ } /"sealed": true/ { sealed++ }
@@ -26,7 +26,7 @@ for name in $hosts; do
 	until_true "$name serves" links $name 0
 done
 
-# reload HOST: and waits until the next agent serves.
+# reload HOST: reloads its paxshmd, and waits until the log confirms that.
 reload() {
 	before=$(grep -c event=config.reloaded "$work/$1/log")
 	on "$1" systemctl reload paxshmd

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Observers that take turns with a lock get a link, and close it when they are done. Where no link can be made, they
-# take their turns all the same, and no host logs anything about it.
+# Observers that take turns with a lock open a direct link, and close it when they are done. If a firewall blocks the
+# link, they still take their turns, and no host logs anything about it.
 # shellcheck disable=SC2317
 set -u
 
@@ -41,7 +41,7 @@ is_linked() { on "$1" ss -Htn state established dst "10.0.0.$2" | grep -q .; }
 is_not_linked() { ! is_linked "$@"; }
 has_changed_hands() { [ "$(uniq "$work/turns" | wc -l)" -ge 200 ]; }
 
-# take_turns HOST HOST CONDITION…: until that holds.
+# take_turns HOST HOST CONDITION…: programs on both hosts take turns with the lock until the condition holds.
 take_turns() {
 	rm -f "$work/done" "$work/turns"
 	on "$1" turns $key "$work/done" >>"$work/turns" &
@@ -60,7 +60,7 @@ take_turns elder fig is_linked elder 6
 until_true 'banana leads' on cherry paxctl leader move banana
 take_turns elder damson is_linked elder 4
 
-on grape ip neighbour replace 10.0.0.8 lladdr 02:00:00:00:00:01 dev eth0 || exit 1 # drops packets without a word
+on grape ip neighbour replace 10.0.0.8 lladdr 02:00:00:00:00:01 dev eth0 || exit 1 # drops packets silently
 take_turns grape hazel has_changed_hands
 is_linked grape 8 && fail 'a link through a firewall'
 

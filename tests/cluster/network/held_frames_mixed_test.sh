@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Hosts that hold frames work beside a voter and an observer of the previous release, under each voter as the leader.
-# They go on while a follower is stopped, and when the leader is killed in the middle of the work.
+# Agents hold back frames that no host waits for. This must work beside a voter and an observer of the previous release:
+# under each leader, while a follower is stopped, and when the leader is killed under load.
 # shellcheck disable=SC2086,SC2317
 set -u
 
@@ -80,7 +80,7 @@ for leader in apple cherry banana; do
 	move 6 $all || fail "under $leader"
 done
 
-# Banana asks cherry first, and cherry tells the observers.
+# Stop cherry, which is the follower that the leader banana asks first, and which feeds the observers.
 others=$(sockets apple banana damson elder) cherry=$(status cherry agent_pid)
 kill -STOP "$cherry"
 move 6 $others || fail 'while a follower is stopped'

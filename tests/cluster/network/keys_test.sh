@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A cluster as docs/admin.md shows it: its hosts get a key, a configuration without another word about security, and work. Then
-# the key is replaced as paxshmd(8) tells, while programs hold locks.
+# The example cluster of docs/admin.md works as printed, with encrypted links. Then its key is replaced as paxshmd(8)
+# describes, while programs hold locks.
 set -u
 
 . tests/cluster/rigs/hosts.sh
@@ -46,7 +46,7 @@ on damson paxctl lock -w 10 nightly-backup -- true || fail 'a lock on the observ
 names=$(for name in $hosts; do on $name paxshmd --config /etc/paxshm/paxshmd.conf --check | grep '^key'; done | sort -u)
 [ "$(echo "$names" | wc -l)" = 1 ] && grep -q "^# Key ${names##* } " "$work/apple/etc/paxshm/key" || fail "one key has several names: $names"
 
-# ---- another user's paxshmd goes without this key, and says so where it needs one ----
+# ---- another user's paxshmd cannot read this key: it runs without one, or says so if it needs one ----
 
 if setpriv --reuid=1 --regid=1 --clear-groups "$BUILD/paxshmd" --version >/dev/null 2>&1; then
 	as_user() { on banana setpriv --reuid=1 --regid=1 --clear-groups "$BUILD/paxshmd" --check --state /tmp --config "/etc/paxshm/$1" 2>&1; }
@@ -55,7 +55,7 @@ if setpriv --reuid=1 --regid=1 --clear-groups "$BUILD/paxshmd" --version >/dev/n
 	as_user own.conf | grep -q '^key none: this user may not read' || fail "a user's own cluster: $(as_user own.conf)"
 fi
 
-# ---- a key that others can read: nothing changes, and the log has the remedy ----
+# ---- a reload refuses a key that others can read, and logs the remedy ----
 
 on apple chmod 644 /etc/paxshm/key
 on apple systemctl reload paxshmd
@@ -63,7 +63,7 @@ until_true 'apple refuses a key that others can read' grep -q 'event=config.refu
 sealed_links apple 3 || fail 'a refused key cost a link'
 on apple chmod 400 /etc/paxshm/key
 
-# ---- another key ----
+# ---- the key is replaced ----
 
 for name in apple damson; do
 	on $name paxctl lock "of-$name" -- sh -c ": >$work/$name/runs; exec sleep infinity" &

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Partitions: each agent in a network namespace of its own, and packets dropped on the way. Needs root, ip(8) and nft(8). */
+/* Network partitions: each agent has its own network namespace, in which nft(8) drops packets. Needs root and ip(8). */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <stdio.h>
@@ -33,7 +33,7 @@ static void nft(unsigned n, const char *rules)
 	cr_assert_eq(status, 0, "nft %s: %s", rules, said);
 }
 
-/* Host n hears nothing, or is not heard, or both. */
+/* Drops the incoming packets of host n if `deaf` is set, and its outgoing packets if `mute` is set. */
 static void cut_off(unsigned n, bool deaf, bool mute)
 {
 	nft(n, "add table inet cut; add chain inet cut in { type filter hook input priority 0; }; "
@@ -49,7 +49,7 @@ static void heal(unsigned n)
 	nft(n, "delete table inet cut");
 }
 
-/* The one that is cut off waits or says so, the others go on; then all is as before. */
+/* Cuts one host off and reconnects it. Meanwhile its calls wait or fail, and the majority keeps granting locks. */
 static void partition(unsigned minority, bool deaf, bool mute)
 {
 	unsigned a = minority % 3 + 1, b = a % 3 + 1;
@@ -63,7 +63,7 @@ static void partition(unsigned minority, bool deaf, bool mute)
 	cr_assert_eq(before.rc, 0);
 	cut_off(minority, deaf, mute);
 
-	/* The majority goes on, with a new leader if need be; what the minority had is given on when its lease has ended. */
+	/* The majority continues, perhaps with a new leader, and frees the cut-off host's lock after its lease. */
 	cr_assert_eq(client_unlock(one, "k"), 0);
 	after = client_lock(two, "k");
 	cr_assert_eq(after.rc, 0);

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Relays beside a voter and an observer of the previous release, under leaders of both versions, and with an observer
-# that the others cannot reach. Programs on all observers take turns in each of these states.
+# Relays work beside a voter and an observer of the previous release, under leaders of both versions, and with a
+# firewall between two observers. In each of these states, programs on all observers take turns with a lock.
 # shellcheck disable=SC2016,SC2086,SC2317
 set -u
 
@@ -32,7 +32,7 @@ for name in $hosts; do
 	until_true "$name serves" on "$name" paxctl status --settled
 done
 
-# take_turns STATE
+# take_turns STATE: programs on all four observers increment a counter under one lock. No update may be lost.
 take_turns() {
 	echo 0 >"$work/count"
 	programs=
@@ -47,7 +47,7 @@ take_turns() {
 	[ "$(cat "$work/count")" = 20 ] || fail "$1: the count is $(cat "$work/count")"
 }
 
-# has_relay LEADER: after one more slot. Each key is new, so the lock goes through the log.
+# has_relay LEADER: adds a slot to the log by locking a new key, and checks that the leader has chosen a relay.
 has_relay() {
 	on "$1" paxctl lock -w 20 "key$(date +%s%N)" -- true && grep -q 'event=relay.chosen host=[56]' "$work/$1/log"
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Observers that get the log in batches and through a relay: programs and paxctl still find a lock that is new. */
+/* Observers get the log late, in batches and through a relay. Programs and paxctl there must still see a new lock. */
 #include <errno.h>
 #include <stdio.h>
 
@@ -8,12 +8,12 @@
 
 RIG_SUITE(observers);
 
-#define HOLDER 5 /* two hosts that host 4 feeds */
+#define HOLDER 5 /* host 4 relays the log to HOLDER and OTHER */
 #define OTHER 6
 
 static paxshm_session *on[RIG_HOSTS + 1];
 
-/* Uses up the rounds that need no pause. */
+/* Makes so many changes that the leader stops sending each to the observers at once, and begins to batch them. */
 static void load(void)
 {
 	static unsigned n;
@@ -64,8 +64,9 @@ Test(observers, a_message_reaches_a_holder_right_after_its_grant)
 	end();
 }
 
-/* A process takes longer to start than so small a cluster holds slots back. So this counts the request that would bring
- * them: nothing else that these commands do for a free lock asks the agent more than `paxctl leader` does. */
+/* Stale tables cannot be observed here, because starting paxctl takes longer than this small cluster delays a slot. So
+ * the test counts requests: each command must make more than `paxctl leader`, and for a free lock only the catch-up can
+ * be the extra one. */
 Test(observers, paxctl_brings_the_tables_up_to_date_before_it_shows_locks)
 {
 	static const char *const commands[][2] = { { "holder", "free" }, { "why", "free" }, { "ls", NULL } };

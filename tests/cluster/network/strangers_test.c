@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who has no business at an agent's port keeps nobody from it who has. */
+/* Connections from strangers to an agent's port must not keep the cluster's real hosts from connecting. */
 #include <errno.h>
 #include <malloc.h>
 #include <sys/socket.h>
@@ -20,7 +20,7 @@
 RIG_SUITE(strangers);
 
 #define CROWD 1000u
-#define SOON_NS (8 * NS_PER_S) /* on a busy machine. What the crowd costs is counted in turns below */
+#define SOON_NS (8 * NS_PER_S) /* generous; the tests below count turns of the loop instead */
 
 static bool is_linked(unsigned n, unsigned to)
 {
@@ -33,7 +33,7 @@ static bool is_linked(unsigned n, unsigned to)
 	return false;
 }
 
-/* Kills the agent of host n. The next one is linked to the other host soon, whoever else is at the port. */
+/* Kills the agent of host n, and checks that the next agent links to the other host within SOON_NS. */
 static void expect_back(unsigned n)
 {
 	unsigned other = 3 - n;
@@ -45,7 +45,7 @@ static void expect_back(unsigned n)
 		cr_assert_lt(sys_now_ns(), until_ns, "the agent of h%u is kept from h%u", n, other);
 }
 
-/* Programs of both hosts share a lock meanwhile. */
+/* With a crowd at host 1's port, both agents must reconnect after a kill, while programs on both hosts use a lock. */
 static void expect_no_effect(const char *what, const char *says)
 {
 	struct counter *work = counter_new(what);
@@ -63,16 +63,16 @@ static void expect_no_effect(const char *what, const char *says)
 
 Test(strangers, a_thousand_connections_keep_no_host_out)
 {
-	/* Only the observer connects: nobody helps it by knocking from the other side. */
+	/* Only the observer opens this link, so it cannot bypass the crowd by a connection in the other direction. */
 	rig_start(&(struct rig_plan){ .voters = 1, .observers = 1 });
 	expect_no_effect("silent", "");
 	expect_no_effect("half a handshake", "\x16\x03");
 	rig_end();
 }
 
-/* ---- who is refused, and what is said about it ---- */
+/* ---- refused peers, and their log lines ---- */
 
-/* Starts a host whose configuration has another line for the key. */
+/* Starts host n with `key_line` in place of the configuration's line for the key. */
 static void start_with(unsigned n, const char *key_line)
 {
 	char command[256], said[256];
@@ -80,14 +80,14 @@ static void start_with(unsigned n, const char *key_line)
 	snprintf(command, sizeof(command), "sed -i 's|^key = .*|%s|' %s", key_line, rig_path("cluster.conf"));
 	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "sh", "-c", command, NULL }), 0, "%s", said);
 	rig_start_host(n, true);
-	rig_log_wait(n, "event=agent.serves"); /* it has read that */
+	rig_log_wait(n, "event=agent.serves"); /* by now it has read the configuration */
 }
 
 static int say(const char *text, size_t len)
 {
 	int fd = stranger_dial(1);
 
-	stranger_say(fd, text, len);
+	stranger_send(fd, text, len);
 	return fd;
 }
 
@@ -112,7 +112,7 @@ Test(strangers, who_is_refused_has_one_clear_line_in_each_log)
 	rig_start_host(1, true);
 	rig_start_host(4, true);
 	rig_settle(0);
-	/* either may have connected before the other one was ready */
+	/* Count only later refusals, because either host may have connected before the other was ready. */
 	voter_before = rig_log_count(1, "event=link.refused");
 	observer_before = rig_log_count(4, "event=link.refused");
 	half = say("\x16\x03\x01", 3);
@@ -126,7 +126,7 @@ Test(strangers, who_is_refused_has_one_clear_line_in_each_log)
 		stranger_expect_end(browser);
 		close(browser);
 	}
-	stranger_expect_end(half); /* meanwhile the other two have tried many times */
+	stranger_expect_end(half); /* by now hosts 2 and 3 have retried many times */
 	close(half);
 	for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
 		rig_log_wait(lines[i].host, lines[i].says);
@@ -142,9 +142,9 @@ Test(strangers, who_is_refused_has_one_clear_line_in_each_log)
 /* ---- many hosts at once ---- */
 
 #define OBSERVERS 1000u
-#define SEALED 4u               /* one of so many: the others only spare this test the time for their handshakes */
-#define TURN_NS (NS_PER_MS / 2) /* time passes by turns: how fast this machine is does not matter */
-#define TURNS_MAX 3000u         /* a turn of the leader takes one of them in; a second in vain is 2,000 */
+#define SEALED 4u               /* every fourth observer uses TLS; the others save the time of a handshake */
+#define TURN_NS (NS_PER_MS / 2) /* simulated time for each turn, so the machine's speed does not matter */
+#define TURNS_MAX 3000u         /* the leader accepts one observer a turn; one second is 2,000 turns */
 
 struct end {
 	struct loop *loop;
@@ -199,7 +199,7 @@ static void close_end(struct end *e)
 
 static struct end leader, observers[OBSERVERS];
 
-/* They were linked to an agent that was killed, and try again and again. */
+/* The observers are already retrying their connections when the leader starts, as after a kill of its agent. */
 Test(strangers, a_thousand_observers_come_to_a_restarted_leader_at_once)
 {
 	static struct link_peer peers[OBSERVERS];
@@ -225,8 +225,8 @@ Test(strangers, a_thousand_observers_come_to_a_restarted_leader_at_once)
 	close(fd);
 }
 
-/* Opened again when closed. */
-static void stand_about(int *fd, const struct sockaddr_in *at, const char *says)
+/* Keeps one of the crowd's connections open: reconnects if the leader has closed it. */
+static void keep_open(int *fd, const struct sockaddr_in *at, const char *says)
 {
 	char byte;
 
@@ -235,10 +235,10 @@ static void stand_about(int *fd, const struct sockaddr_in *at, const char *says)
 	if (*fd >= 0)
 		close(*fd);
 	*fd = connect_to(at);
-	stranger_say(*fd, says, strlen(says));
+	stranger_send(*fd, says, strlen(says));
 }
 
-/* An agent that begins again is one more behind all of them. */
+/* An observer connects behind a thousand idle connections, and must be linked within a second of simulated time. */
 static void expect_linked_within_a_second(const char *says)
 {
 	struct link_peer observer = { .host = 2 }, to = { .host = 1, .dial = true };
@@ -249,8 +249,8 @@ static void expect_linked_within_a_second(const char *says)
 	memset(crowd, -1, sizeof(crowd));
 	for (unsigned turns = 0; turns < CROWD || !leader.up; turns++, now_ns += TURN_NS) {
 		for (unsigned i = turns % 16; i < CROWD; i += 16)
-			stand_about(&crowd[i], &to.addresses[0].v4, says);
-		if (turns == CROWD) { /* the first have been closed, and are there again */
+			keep_open(&crowd[i], &to.addresses[0].v4, says);
+		if (turns == CROWD) { /* by now the first connections have been closed and reopened */
 			open_end(&observers[0], 2, true, -1, &to, 1);
 			begun_ns = now_ns;
 		}
@@ -273,7 +273,7 @@ Test(strangers, a_host_waits_less_than_a_second_behind_a_crowd)
 	expect_linked_within_a_second("\x16\x03");
 }
 
-/* They have heard a host begin a handshake, and repeat it: who cannot end it costs more than others. */
+/* The crowd replays a real host's first TLS message, because a half-finished handshake takes the most memory. */
 Test(strangers, a_crowd_takes_no_more_memory_than_it_may)
 {
 	struct link_peer peer = { .host = 2 };
@@ -293,7 +293,7 @@ Test(strangers, a_crowd_takes_no_more_memory_than_it_may)
 	before = mallinfo2().uordblks;
 	for (unsigned i = 0; i < LINK_PENDING_MAX; i++) {
 		fds[i] = connect_to(&address);
-		stranger_say(fds[i], first.bytes, first.len);
+		stranger_send(fds[i], first.bytes, first.len);
 		for (unsigned turns = 0; recv(fds[i], &byte, 1, MSG_DONTWAIT) != 1; turns++) {
 			cr_assert_lt(turns, 1000, "it answers");
 			turn(&leader);

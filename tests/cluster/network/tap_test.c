@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Somebody stands between two hosts, reads what they say, and spoils it. */
+/* A proxy between two hosts (rigs/tap.h) reads and corrupts their traffic. TLS must defeat both. */
 #include "tests/cluster/rigs/tap.h"
 
 #include <arpa/inet.h>
@@ -15,17 +15,17 @@
 
 RIG_SUITE(tap);
 
-/* ---- what was sent, and what came ---- */
+/* ---- links without agents: the frames sent and received ---- */
 
 #define FRAMES_MAX 65536u
-#define ROUNDS 300u      /* seeds: of links alone, */
-#define AGENT_ROUNDS 10u /* of agents */
+#define ROUNDS 300u      /* seeds for links without agents */
+#define AGENT_ROUNDS 10u /* seeds for real agents */
 
 struct flow {
 	struct node *from, *to;
 	uint64_t hash[FRAMES_MAX];
-	unsigned sent, next; /* the frame that comes next in this connection */
-	bool fresh;          /* the connection: frames may have been lost before it */
+	unsigned sent, next; /* `next` is the index of the frame that must arrive next */
+	bool fresh;          /* the connection is new, so earlier frames may have been lost */
 	unsigned came, wrong;
 };
 
@@ -66,7 +66,7 @@ static void take(struct flow *f)
 	f->to->n_told = 0;
 }
 
-/* Both sides talk. While there is no link their time flies: who waits in vain for a greeting gives up soon. */
+/* Each side sends a frame. While the link is down their clocks run fast, so that a stuck handshake times out soon. */
 static void talk(struct tap *r)
 {
 	bool up = links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1);
@@ -88,7 +88,7 @@ static void talk(struct tap *r)
 		cr_assert(holds); \
 	} while (0)
 
-/* Frames that are sent from now on arrive. */
+/* Waits until a newly sent frame has arrived in each direction. */
 static void expect_link(struct tap *r)
 {
 	unsigned sent[2] = { flows[0].sent, flows[1].sent };
@@ -111,15 +111,15 @@ static struct tap *begin_taped(const struct tls_keys *keys)
 	return r;
 }
 
-/* Half of them meet the greeting of a new connection. */
-static void spoil_once(struct tap *r, enum tap_fault fault, uint64_t seed)
+/* Injects one fault. With an odd seed, it hits the handshake of a new connection. */
+static void inject_once(struct tap *r, enum tap_fault fault, uint64_t seed)
 {
 	bool fresh = seed % 2;
 
-	tap_spoil(r, fault, seed, fresh);
+	tap_inject(r, fault, seed, fresh);
 	if (fresh)
 		links_drop(node_b.links, 1, "the test wants another one");
-	TALK_UNTIL(r, tap_has_spoilt(r));
+	TALK_UNTIL(r, tap_has_injected(r));
 }
 
 static void expect_nothing_wrong(void)
@@ -127,7 +127,7 @@ static void expect_nothing_wrong(void)
 	cr_expect_eq(flows[0].wrong + flows[1].wrong, 0, "frames came that were not sent, or in another order");
 }
 
-/* On plain links he can do as he likes: these tests would see it on others, too. */
+/* The control: without TLS the faults do deliver wrong frames, which shows that these tests can detect them. */
 Test(tap, who_stands_between_plain_links_changes_them)
 {
 	struct tap *r = begin_taped(&(struct tls_keys){ 0 });
@@ -141,7 +141,7 @@ Test(tap, who_stands_between_plain_links_changes_them)
 		unsigned wrong = flows[0].wrong + flows[1].wrong, after = wrong;
 
 		for (uint64_t seed = 0; after == wrong && seed < 100; seed += 2) {
-			spoil_once(r, fault, seed);
+			inject_once(r, fault, seed);
 			for (unsigned i = 0; i < 20; i++)
 				talk(r);
 			after = flows[0].wrong + flows[1].wrong;
@@ -161,7 +161,7 @@ Test(tap, a_sealed_link_takes_nothing_that_was_not_sent_and_comes_back)
 	for (uint64_t seed = 0; seed < ROUNDS; seed++) {
 		enum tap_fault fault = TAP_FLIP + seed % (TAP_FAULTS - TAP_FLIP);
 
-		spoil_once(r, fault, seed / 5);
+		inject_once(r, fault, seed / 5);
 		expect_link(r);
 		cr_assert_eq(flows[0].wrong + flows[1].wrong, 0, "seed %u: fault %d", (unsigned)seed, fault);
 	}
@@ -180,8 +180,8 @@ static bool can_make_namespaces(void)
 	return geteuid() == 0 && rig_run(said, sizeof(said), (const char *const[]){ "ip", "netns", "list", NULL }) == 0;
 }
 
-/* An observer that reaches its voter through the tap. Where it can be, each agent is in a network namespace of its
- * own, and this process, with the tap, moves into the observer's. */
+/* Starts an observer that reaches its voter through the tap. If possible, each agent gets its own network namespace,
+ * and this process with the tap moves into the observer's. */
 static struct tap *start_taped(bool plain)
 {
 	struct sockaddr_in voter = { .sin_family = AF_INET };
@@ -226,7 +226,7 @@ Test(tap, who_stands_between_plain_agents_reads_the_names_of_locks)
 	end_taped(r);
 }
 
-/* Programs of both hosts go on, whatever happens between them. */
+/* Programs on both hosts must keep taking turns through every fault. */
 Test(tap, who_stands_between_agents_reads_nothing_and_changes_nothing)
 {
 	struct tap *r = start_taped(false);
@@ -238,8 +238,8 @@ Test(tap, who_stands_between_agents_reads_nothing_and_changes_nothing)
 		counter_work(c, w, 1 + w);
 	for (uint64_t seed = 0; seed < AGENT_ROUNDS; seed++) {
 		counter_wait(c, 1, 1);
-		tap_spoil(r, TAP_FLIP + seed % (TAP_FAULTS - TAP_FLIP), seed, false);
-		RIG_WAIT(tap_has_spoilt(r));
+		tap_inject(r, TAP_FLIP + seed % (TAP_FAULTS - TAP_FLIP), seed, false);
+		RIG_WAIT(tap_has_injected(r));
 	}
 	counter_wait(c, 10, 1);
 	counter_check(c);

@@ -34,8 +34,8 @@ bool barrier_is_quiet(paxshm_session *const sessions[], unsigned n, uint64_t *re
 	return true;
 }
 
-/* The agent may give the first answer in the step that takes earlier requests and ends closed sessions, before it has
- * published their commands. The second answer comes from a later step. */
+/* Asks each host twice. The first answer may come from the agent's step that also takes earlier requests and ends
+ * closed sessions, before it has published their commands. The second answer comes from a later step. */
 static int pass(paxshm_session *const sessions[], unsigned n, uint64_t *ret_slot)
 {
 	for (unsigned i = 0; i < 2 * n; i++) {
@@ -47,7 +47,7 @@ static int pass(paxshm_session *const sessions[], unsigned n, uint64_t *ret_slot
 	return barrier_is_quiet(sessions, n, ret_slot) ? 0 : -EAGAIN;
 }
 
-/* A host may answer the last slot with a command that the first pass reads too early to see. */
+/* Two passes must find the same slot, because the first can miss a command that a host issues in reaction to it. */
 int barrier_try(paxshm_session *const sessions[], unsigned n)
 {
 	uint64_t first = 0, second = 0;

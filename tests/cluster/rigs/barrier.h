@@ -16,13 +16,13 @@
 
 #include "lib/paxshm.h"
 
-/* One round trip with the agent, after which its tables are no older than the call. 0, or as paxshm_lookup(). */
+/* Brings the host's tables up to date with one round trip to its agent. Returns 0, or an error of paxshm_lookup(). */
 int barrier_catch_up(paxshm_session *s);
 
-/* Whether none of these hosts shows a command in flight and all show the same slot. Reads shared memory only. */
+/* Returns whether these hosts all show the same slot and no command in flight. Reads only shared memory. */
 bool barrier_is_quiet(paxshm_session *const sessions[], unsigned n, uint64_t *ret_slot);
 
-/* One attempt, with a session of each host. 0: passed; -EAGAIN: the hosts are still busy; or as paxshm_lookup(). */
+/* Tries the barrier once, with a session of each host. Returns 0, -EAGAIN if they are busy, or another error. */
 int barrier_try(paxshm_session *const sessions[], unsigned n);
 
 #endif

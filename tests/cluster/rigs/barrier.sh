@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The barrier of barrier.h, for scripts that have read tests/common.sh. expect.sh reads this file.
+# The barrier of barrier.h, for scripts that have sourced tests/common.sh.
 # shellcheck shell=sh
 
 # barrier [SOCKET...]: waits until none of these hosts has a command in flight and all have applied the same slot; the

@@ -8,7 +8,7 @@
 
 RIG_SUITE(barrier);
 
-/* No lease ends while an agent is stopped. */
+/* The lease is long, so that it does not expire while a test has stopped an agent. */
 static void start(void)
 {
 	rig_start(&(struct rig_plan){ .observers = 1, .settings = RIG_LONG_LEASE });
@@ -32,7 +32,7 @@ Test(barrier, does_not_pass_while_a_command_is_in_flight)
 	rig_signal_agent(2, SIGSTOP);
 	rig_signal_agent(3, SIGSTOP);
 	client_queue(waiter, "k");
-	/* A single host has no other slot to differ from, so only its command counts. */
+	/* With only one host to check, the slots cannot differ. So only the command in flight can fail the check. */
 	RIG_WAIT(!barrier_is_quiet(&one, 1, &slot), "the acquire is in flight");
 	cr_expect_neq(barrier_try(&one, 1), 0);
 	cr_expect_eq(rig_waiting_stale(1, "k"), 0);

@@ -19,7 +19,7 @@
 
 #define KEYS 32
 
-/* ---- in the client's process: nothing here asserts, it answers ---- */
+/* ---- the client's process, which returns errors to the test and never asserts ---- */
 
 static struct {
 	int orders;
@@ -70,7 +70,7 @@ static int handle_of(const char *key, paxshm_lock_handle **ret)
 
 static void *cancel(void *context)
 {
-	/* It ends calls that wait: until there is one, again. */
+	/* paxshm_cancel() affects only calls that already wait, so repeat it until the acquire has returned. */
 	while (!__atomic_load_n((bool *)context, __ATOMIC_ACQUIRE)) {
 		paxshm_cancel(self.session);
 		usleep(2000);
@@ -118,8 +118,8 @@ static int use_in_child(paxshm_lock_handle *l, const char *key)
 	return -WEXITSTATUS(status);
 }
 
-/* The descriptors of the session would be closed by exec: keep them all. The child ends when its standard input
- * does, which is the test's end of our orders. */
+/* Forks a child that keeps the session's descriptors across exec. The child is cat(1) and reads the client's socket, so
+ * it exits when the test closes the other end. */
 static int fork_and_exec(struct answer *ret)
 {
 	pid_t pid = fork();
@@ -184,7 +184,7 @@ static _Noreturn void client_main(const char *socket)
 	_exit(0);
 }
 
-/* ---- in the test's process ---- */
+/* ---- the test's process ---- */
 
 struct client *client_new_err(unsigned host, int err_fd)
 {
@@ -295,7 +295,7 @@ void client_queue(struct client *p, const char *key)
 	uint32_t stand = rig_waiters(p->host, key);
 
 	client_begin(p, DO_LOCK, key);
-	/* At the gate, or with the agent. */
+	/* The request shows either in the agent's count of requests, or as a waiter at the lock's gate. */
 	RIG_WAIT(rig_requests(p->host) > before || rig_waiters(p->host, key) > stand, "it waits on host %u", p->host);
 }
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client: a program with a session of its own, in a process of its own, that does what the test tells it. It can
- * be killed at any time, and ends with the test.
+ * client: a child process with its own session, which makes the library calls that the test orders. The test may kill
+ * it at any time, and it exits with the test.
  *
- *   struct client *p = client_new(1);                        on host 1
- *   cr_assert_eq(client_lock(p, "k").rc, 0);                 waits for the answer
- *   client_begin(q, DO_LOCK, "k"); … client_answer(q)        does not
+ *   struct client *p = client_new(1);                     starts a client on host 1
+ *   cr_assert_eq(client_lock(p, "k").rc, 0);              makes a call and waits for its result
+ *   client_begin(q, DO_LOCK, "k"); … client_answer(q)     starts a call and collects its result later
  *
- * One order at a time: the answer is taken before the next is given.
+ * A client executes one order at a time: collect the answer before you send the next order.
  */
 #ifndef PAXSHM_TESTS_CLUSTER_RIGS_CLIENT_H
 #define PAXSHM_TESTS_CLUSTER_RIGS_CLIENT_H
@@ -20,18 +20,18 @@
 struct client {
 	unsigned host;
 	struct process process;
-	int orders; /* our end */
+	int orders; /* the test's end of the socket pair */
 	bool busy;
 };
 
 enum client_op {
-	DO_LOCK = 1, /* by handle, with what the order says */
+	DO_LOCK = 1, /* acquires the key with the order's flags and deadline */
 	DO_UNLOCK,
 	DO_CHECK,
 	DO_HOLDER,
 	DO_CLOSE,
-	DO_FORK_USE,  /* a forked child uses the session: rc is the worst that it was answered to each call */
-	DO_FORK_EXEC, /* a child that inherits every descriptor and lives on as another program: who.pid */
+	DO_FORK_USE,  /* a forked child uses the session; rc is -EPERM if all its calls were refused */
+	DO_FORK_EXEC, /* forks and executes a child that inherits every descriptor; returns its pid in who.pid */
 };
 
 struct order {
@@ -39,8 +39,8 @@ struct order {
 	char key[PAXSHM_KEY_MAX + 1];
 	uint32_t flags, no_quorum;
 	uint64_t wait_ms;    /* 0: no deadline */
-	bool cancel;         /* LOCK: a thread of its own calls paxshm_cancel() while it waits */
-	bool custom_handler; /* FAIL comes to a handler of the program's own: answered with handled */
+	bool cancel;         /* DO_LOCK: a second thread calls paxshm_cancel() during the wait */
+	bool custom_handler; /* PAXSHM_FAIL calls a handler that counts in answer.handled, and does not abort */
 };
 
 struct answer {
@@ -51,12 +51,12 @@ struct answer {
 };
 
 struct client *client_new(unsigned host);
-/* One that inherits this process's standard error in err_fd (-1: as it is). */
+/* Like client_new(), but the client's standard error goes to err_fd. With -1 it is inherited. */
 struct client *client_new_err(unsigned host, int err_fd);
 
 void client_send(struct client *p, const struct order *order);
-bool client_answered(struct client *p);        /* an answer is there to be taken */
-struct answer client_answer(struct client *p); /* waits for it */
+bool client_answered(struct client *p);        /* whether the answer has arrived */
+struct answer client_answer(struct client *p); /* waits for the answer */
 struct answer client_do(struct client *p, const struct order *order);
 
 void client_begin(struct client *p, enum client_op op, const char *key);
@@ -65,11 +65,11 @@ struct answer client_try(struct client *p, const char *key);
 int client_unlock(struct client *p, const char *key);
 int client_check(struct client *p, const char *key);
 
-/* Gives DO_LOCK and waits until its host's agent has taken the request in. */
+/* Sends DO_LOCK, and returns when the client is waiting for the lock. */
 void client_queue(struct client *p, const char *key);
 
-void client_kill(struct client *p); /* kill -9, whatever it is doing */
-/* Lets it close its session and end, or kills it when an order is under way; frees it. */
+void client_kill(struct client *p); /* sends SIGKILL and waits until the process is gone */
+/* Makes the client close its session and exit, or kills it if it is executing an order. Then frees p. */
 void client_free(struct client *p);
 
 #endif

@@ -17,39 +17,39 @@
 #include "tests/cluster/rigs/rig.h"
 #include "tests/path_key.h"
 
-/* The file. One write of it is not torn by a kill: it is copied into one page. */
+/* The contents of the counter's file. They fit into one page, so a kill cannot tear a write. */
 struct record {
 	uint64_t count, token, by[COUNTER_WORKERS];
-	uint32_t inside, worker; /* pid; 0: nobody */
+	uint32_t inside, worker; /* pid and index of the worker in the critical section; pid 0: none */
 };
 
 struct worker {
 	pid_t pid;
 	unsigned host;
-	uint64_t mine; /* what it knows to have added */
+	uint64_t mine; /* the increments that this worker knows it has made */
 };
 
 struct counter { /* shared by test and workers */
 	char path[128], key[PAXSHM_KEY_MAX + 1];
 	struct worker workers[COUNTER_WORKERS];
-	struct record seen; /* as of the last turn, for the test */
+	struct record seen; /* a copy of the file after the last turn */
 	uint64_t deaths_told;
 	unsigned stop, broken;
-	char words[256]; /* what is broken */
+	char problem[256]; /* describes the first violation */
 };
 
 /* ---- in a worker ---- */
 
-static void breaks(struct counter *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static void violation(struct counter *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-static void breaks(struct counter *c, const char *format, ...)
+static void violation(struct counter *c, const char *format, ...)
 {
 	va_list args;
 
 	if (__atomic_fetch_add(&c->broken, 1, __ATOMIC_ACQ_REL))
 		return;
 	va_start(args, format);
-	vsnprintf(c->words, sizeof(c->words), format, args);
+	vsnprintf(c->problem, sizeof(c->problem), format, args);
 	va_end(args);
 }
 
@@ -64,31 +64,31 @@ static void take_turn(struct counter *c, unsigned w, int file, const struct paxs
 	bool died = grant->flags & PAXSHM_OWNER_DIED;
 
 	if (pread(file, &r, sizeof(r), 0) < 0)
-		breaks(c, "the file cannot be read");
+		violation(c, "the file cannot be read");
 	if (r.inside && !died)
-		breaks(c, "worker %u (token %llu) met worker %u (token %llu) inside", w, (unsigned long long)grant->token,
+		violation(c, "worker %u (token %llu) met worker %u (token %llu) inside", w, (unsigned long long)grant->token,
 		       r.worker, (unsigned long long)r.token);
 	if (grant->token <= r.token)
-		breaks(c, "worker %u: token %llu after %llu", w, (unsigned long long)grant->token, (unsigned long long)r.token);
+		violation(c, "worker %u: token %llu after %llu", w, (unsigned long long)grant->token, (unsigned long long)r.token);
 	if (r.by[w] < c->workers[w].mine)
-		breaks(c, "worker %u: of %llu turns %llu are left", w, (unsigned long long)c->workers[w].mine,
+		violation(c, "worker %u: of %llu turns %llu are left", w, (unsigned long long)c->workers[w].mine,
 		       (unsigned long long)r.by[w]);
-	c->deaths_told += died; /* under the lock */
+	c->deaths_told += died; /* the lock protects this counter */
 
 	r.inside = (uint32_t)getpid();
 	r.worker = w;
 	r.token = grant->token;
 	c->seen = r;
 	if (pwrite(file, &r, sizeof(r), 0) != sizeof(r))
-		breaks(c, "the file cannot be written");
+		violation(c, "the file cannot be written");
 	sched_yield();
 	if (pread(file, &again, sizeof(again), 0) != sizeof(again) || memcmp(&again, &r, sizeof(r)))
-		breaks(c, "the file changed under worker %u: worker %u is there too", w, again.worker);
+		violation(c, "the file changed under worker %u: worker %u is there too", w, again.worker);
 	r.count++;
 	r.by[w]++;
 	r.inside = 0;
 	if (pwrite(file, &r, sizeof(r), 0) != sizeof(r))
-		breaks(c, "the file cannot be written");
+		violation(c, "the file cannot be written");
 	c->workers[w].mine = r.by[w];
 	c->seen = r;
 }
@@ -103,7 +103,7 @@ static _Noreturn void work(struct counter *c, unsigned w, const char *socket)
 	options.socket = socket;
 	rc = paxshm_open(&s, &options);
 	if (rc) {
-		breaks(c, "worker %u: open: %s (%s)", w, paxshm_strerror(rc), paxshm_open_reason());
+		violation(c, "worker %u: open: %s (%s)", w, paxshm_strerror(rc), paxshm_open_reason());
 		_exit(1);
 	}
 	rc = paxshm_lock_ref(s, c->key, strlen(c->key), &l);
@@ -119,10 +119,10 @@ static _Noreturn void work(struct counter *c, unsigned w, const char *socket)
 			rc = paxshm_lock_release(l);
 	}
 	if (rc)
-		breaks(c, "worker %u: %s", w, paxshm_strerror(rc));
+		violation(c, "worker %u: %s", w, paxshm_strerror(rc));
 	rc = paxshm_close(s);
 	if (rc)
-		breaks(c, "worker %u: close: %s", w, paxshm_strerror(rc));
+		violation(c, "worker %u: close: %s", w, paxshm_strerror(rc));
 	_exit(0);
 }
 
@@ -194,7 +194,7 @@ void counter_wait(struct counter *c, uint64_t n, int each)
 	for (unsigned w = 0; w < COUNTER_WORKERS; w++)
 		before[w] = counter_turns_of(c, w);
 	RIG_WAIT(moved(c, before, n, each), "%llu more turns", (unsigned long long)n);
-	cr_assert_not(broken(c), "%s", c->words);
+	cr_assert_not(broken(c), "%s", c->problem);
 }
 
 void counter_check(struct counter *c)
@@ -209,12 +209,12 @@ void counter_check(struct counter *c)
 			rig_wait(c->workers[w].pid);
 			c->workers[w].pid = 0;
 		}
-	cr_assert_not(broken(c), "%s", c->words);
+	cr_assert_not(broken(c), "%s", c->problem);
 	cr_assert_eq(pread(file, &r, sizeof(r), 0), sizeof(r));
 	close(file);
 	cr_assert_eq(r.inside, 0);
 	for (unsigned w = 0; w < COUNTER_WORKERS; w++) {
-		/* Who was killed between writing and noting has one more in the file. */
+		/* The file has one more if the worker was killed between writing it and updating `mine`. */
 		cr_assert(r.by[w] == c->workers[w].mine || r.by[w] == c->workers[w].mine + 1);
 		sum += r.by[w];
 	}

@@ -17,7 +17,7 @@
 #include "tests/cluster/rigs/rig.h"
 
 #define EVENTS 256
-#define PAUSE_MS 5 /* when nobody listens, or no port is left */
+#define PAUSE_MS 5 /* the delay before a retry if connect() has failed */
 
 struct crowd {
 	struct sockaddr_in address;
@@ -27,7 +27,7 @@ struct crowd {
 	uint64_t opened;
 };
 
-/* Closing resets: a port is free again at once. */
+/* Opens one connection. SO_LINGER makes close() reset it, so that its port is free again at once. */
 static int open_one(struct crowd *c, int events)
 {
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -45,7 +45,7 @@ static int open_one(struct crowd *c, int events)
 	return 0;
 }
 
-/* When it is connected. False: the connection has ended. */
+/* Handles an event: sends the bytes once the connection is established. Otherwise closes it and returns false. */
 static bool speak(const struct crowd *c, int events, const struct epoll_event *event)
 {
 	struct epoll_event wait = { .events = EPOLLIN | EPOLLRDHUP, .data = event->data };
@@ -57,7 +57,7 @@ static bool speak(const struct crowd *c, int events, const struct epoll_event *e
 	return false;
 }
 
-static _Noreturn void stand_about(struct crowd *c, pid_t parent)
+static _Noreturn void keep_open(struct crowd *c, pid_t parent)
 {
 	int events = epoll_create1(EPOLL_CLOEXEC);
 	struct epoll_event ended[EVENTS];
@@ -88,7 +88,7 @@ struct crowd *crowd_new(unsigned host, unsigned connections, const char *says)
 	fflush(NULL);
 	pid = fork();
 	if (pid == 0)
-		stand_about(c, parent);
+		keep_open(c, parent);
 	cr_assert(pid > 0);
 	c->pid = pid;
 	RIG_WAIT(crowd_opened(c) >= connections, "all of the crowd are there");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * crowd: a process with many connections to the port of one of the rig's hosts. On each it says the same few bytes, or
- * none, and then nothing more. What is closed it opens again at once.
+ * crowd: a process that keeps many idle connections open to the TCP port of one host. On each it sends the bytes
+ * `says`, if any, and then nothing. It reopens at once every connection that the host closes.
  */
 #ifndef PAXSHM_TESTS_CLUSTER_RIGS_CROWD_H
 #define PAXSHM_TESTS_CLUSTER_RIGS_CROWD_H
@@ -12,6 +12,6 @@ struct crowd;
 
 struct crowd *crowd_new(unsigned host, unsigned connections, const char *says);
 void crowd_free(struct crowd *c);
-uint64_t crowd_opened(const struct crowd *c); /* so far, those that were opened again included */
+uint64_t crowd_opened(const struct crowd *c); /* the number of connections opened so far, including reopened ones */
 
 #endif

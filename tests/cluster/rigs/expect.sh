@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read by tests that paxcluster runs with their agents: a folder to work in, sockets of two hosts, and what is expected of a
-# command. The test ends with `exit $bad` or with run_cases.
+# The fixture of scripts that run under paxcluster: a work directory, the sockets of two hosts, and checks of a
+# command's exit status and output. The test ends with `exit $bad` or with run_cases.
 # shellcheck shell=sh disable=SC2034
 
 . tests/common.sh
@@ -12,7 +12,7 @@ one=$PAXSHM_SOCKET_1 two=${PAXSHM_SOCKET_2-}
 export PAXSHM_SOCKET="$one"
 after_case() { PAXSHM_SOCKET=$one; } # each case begins on host 1
 
-# status WHAT EXPECTED COMMAND…: the exit status of a command; what it said lies in out and err.
+# status WHAT EXPECTED COMMAND…: checks the command's exit status. Its output is saved in the files out and err.
 status() {
 	what=$1 expected=$2
 	shift 2
@@ -21,21 +21,21 @@ status() {
 	[ $rc = "$expected" ] || fail "$what: exit $rc, not $expected: $(cat out err)"
 }
 
-# says WHAT PATTERN: what the last command said.
+# says WHAT PATTERN: the output of the last `status` command must match the pattern.
 says() {
 	grep -qE -- "$2" out err || fail "$1: does not say \"$2\": $(cat out err)"
 }
 
-# lacks WHAT PATTERN: what it did not say.
+# lacks WHAT PATTERN: the output of the last `status` command must not match the pattern.
 lacks() { ! grep -qE -- "$2" out err || fail "$1: says \"$2\": $(cat out err)"; }
 
-# field NAME <JSON: the first value of that name.
+# field NAME <JSON: prints the value of the first field with that name.
 field() { sed -n "s/.*\"$1\": *\"\{0,1\}\([^\",}]*\).*/\1/p" | head -n 1; }
 
 host_of() { paxctl lookup "$1" | awk 'NR == 2 { print $1 }'; } # host_of NAME
 is_on() { [ "$(host_of "$1")" = "$2" ]; }                       # is_on NAME HOST
 
-# at NUMBER COMMAND…: on that host.
+# at NUMBER COMMAND…: runs the command on the host with that number.
 at() { (eval "PAXSHM_SOCKET=\$PAXSHM_SOCKET_$1" && shift && exec "$@"); }
 
 on() { # on SOCKET COMMAND…
@@ -45,8 +45,8 @@ on() { # on SOCKET COMMAND…
 	"$@"
 }
 
-# Hosts 2 and 3 stand still, and host 1 has no quorum.
-pause() { # pause SIGNAL: agents first, so that no keeper sees a death
+# pause STOP stops hosts 2 and 3, so that host 1 has no quorum. pause CONT resumes them.
+pause() { # each agent gets the signal before its keeper
 	for n in 2 3; do
 		eval "keeper=\$PAXCLUSTER_PID_$n"
 		for pid in $(cat /proc/[0-9]*/stat 2>/dev/null | sed 's/(.*)/-/' | awk -v p="$keeper" '$4 == p { print $1 }') "$keeper"; do

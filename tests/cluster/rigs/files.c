@@ -7,7 +7,7 @@
 
 #include "tests/cluster/rigs/rig.h"
 
-static char whole[8192]; /* the file that the rig has written */
+static char whole[8192]; /* the original configuration, as the rig wrote it */
 
 static void read_whole(void)
 {
@@ -56,7 +56,7 @@ void files_reload(unsigned n)
 	reload(n, "event=config.reloaded");
 }
 
-void files_reload_in_vain(unsigned n)
+void files_reload_refused(unsigned n)
 {
 	reload(n, "event=config.refused");
 }

@@ -3,12 +3,12 @@
 #ifndef PAXSHM_TESTS_CLUSTER_RIGS_FILES_H
 #define PAXSHM_TESTS_CLUSTER_RIGS_FILES_H
 
-/* What the file says from now on of each host, from h1: v(oter), o(bserver), or - for: it is not there. */
+/* Rewrites the configuration. `roles` has one letter for each host, from h1: v (voter), o (observer) or - (absent). */
 void files_store(const char *roles);
 
-/* Host n reads it. Waits until that is done. */
+/* Sends SIGHUP to host n, and waits until it has reloaded the configuration. */
 void files_reload(unsigned n);
-/* The same, and it must refuse it. */
-void files_reload_in_vain(unsigned n);
+/* Sends SIGHUP to host n, and waits until it has refused the configuration. */
+void files_reload_refused(unsigned n);
 
 #endif

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read by tests that need whole machines: hosts on a network of their own, each with a name, /etc, /run and /var/lib of its own.
-# All of it lies in namespaces, where it ends with the test, whatever happens. The test ends with `exit $bad`.
+# The fixture of tests that need whole machines: hosts on a private network, each with its own name, /etc, /run and
+# /var/lib. They exist only in namespaces, which always end with the test. The test ends with `exit $bad`.
 # shellcheck shell=sh disable=SC2034,SC2154
 
 . tests/common.sh
@@ -19,14 +19,14 @@ after_timeout() {
 	exit 1
 }
 
-# on HOST COMMAND…
+# on HOST COMMAND…: runs the command in the host's namespaces.
 on() {
 	pid=$(cat "$work/$1/pid")
 	shift
 	nsenter -t "$pid" -m -n -u -- "$@"
 }
 
-# add_host NAME ADDRESS
+# add_host NAME ADDRESS: creates the host's namespaces, and connects the host to the bridge.
 add_host() {
 	mkdir -p "$work/$1/etc/paxshm"
 	for file in passwd group nsswitch.conf ld.so.cache ssl; do
@@ -46,26 +46,28 @@ add_host() {
 	hosts="$hosts $1"
 }
 
-# start HOST COMMAND…: its paxshmd.
+# start HOST COMMAND…: starts the host's paxshmd in the background, and saves the keeper's pid.
 start() {
 	started=$1
 	shift
-	nsenter -t "$(cat "$work/$started/pid")" -m -n -u -- "$@" 2>>"$work/$started/log" & # which becomes it
+	# Nsenter execs, so $! is the keeper.
+	nsenter -t "$(cat "$work/$started/pid")" -m -n -u -- "$@" 2>>"$work/$started/log" &
 	echo $! >"$work/$started/keeper"
 }
 
-# cut_power HOST...: its paxshmd is killed. The kernel closes the sockets of an io_uring some time after its process has ended.
+# cut_power HOST...: kills each host's paxshmd, and waits until its port is closed. The kernel closes the sockets of an
+# io_uring some time after its process has exited.
 cut_power() {
 	for cut; do kill -9 "$(cat "$work/$cut/keeper")"; done
 	for cut; do until_true "$cut closes its port" has_no_port "$cut"; done
 }
 has_no_port() { [ -z "$(on "$1" ss -Hltn)" ]; }
 
-# What manuals tell people to type, for these hosts.
+# Stand-ins for systemctl and scp, so that tests can run the manuals' commands as printed.
 sed -n 's|^ExecStart=@SBINDIR@/||p' tools/paxshmd/paxshmd.service.in >"$work/unit"
 echo '#!/bin/sh' >"$work/bin/systemctl"
 cat >>"$work/bin/systemctl" <<'END'
-# What the unit does, without systemd: for the host that calls it.
+# Starts, stops and reloads the calling host's paxshmd as the unit would, but without systemd.
 here=$work/$(hostname)
 stop() {
 	kill "$(cat "$here/keeper")"
@@ -78,7 +80,7 @@ start() {
 	[ ! -e /etc/default/paxshmd ] || . /etc/default/paxshmd
 	eval "exec $(cat "$work/unit")" 2>>"$here/log" >/dev/null </dev/null &
 	echo $! >"$here/keeper"
-	while [ "$(grep -c event=agent.serves "$here/log")" = "$serves" ]; do sleep 0.02; done # Type=notify
+	while [ "$(grep -c event=agent.serves "$here/log")" = "$serves" ]; do sleep 0.02; done # as Type=notify
 }
 case $* in
 'reload paxshmd') kill -HUP "$(cat "$here/keeper")" ;;
@@ -92,7 +94,8 @@ END
 printf '%s\n' '#!/bin/sh' 'to=${3#root@}' '[ "$1" = -p ] && cp -p "$2" "$work/${to%%:*}/${to#*:/}"' >"$work/bin/scp"
 chmod +x "$work"/bin/*
 
-# printed FILE BEGIN END: the indented lines of a Markdown or manual page between a line with BEGIN and the next one with END.
+# printed FILE BEGIN END: prints the code examples of a Markdown or manual page that are between a line with BEGIN and
+# the next line with END.
 printed() {
 	case $1 in
 	*.md) awk -v begin="$2" -v end="$3" 'index($0, begin) { on = 1; next } on && index($0, end) { exit } on && /^    / { print substr($0, 5) }' "$top/$1" ;;
@@ -101,7 +104,7 @@ printed() {
 	esac
 }
 
-# sealed_links HOST NUMBER: it has so many sealed links, and no plain one.
+# sealed_links HOST NUMBER: succeeds if the host has that many encrypted links, and no unencrypted one.
 sealed_links() {
 	on "$1" paxctl status --json | awk -v wanted="$2" '
 		/"linked": true/ { linked++ }

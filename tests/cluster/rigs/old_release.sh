@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read by tests that run an earlier release beside this version. Builds $old_programs of $old_commit, from the history
-# of this repository, into "$old/build". The default is the previous release.
+# The fixture of tests that run an earlier release beside this version. It builds $old_programs of $old_commit (by
+# default the previous release) from this repository's history, into "$old/build".
 # shellcheck shell=sh disable=SC2034
 
 . tests/common.sh
@@ -21,6 +21,6 @@ build_old() {
 if [ "${1:-}" != inside ]; then
 	git cat-file -e "$old_commit:Makefile" 2>/dev/null ||
 		skip "hosts of an earlier version (commit $old_commit is not in this copy of the repository)"
-	exec 9>"$old.lock" && flock 9 && build_old || exit 1 # two tests may want it at once
+	exec 9>"$old.lock" && flock 9 && build_old || exit 1 # two tests may build it at once
 	exec 9>&-
 fi

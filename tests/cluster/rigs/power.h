@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* power: what suites do that take the power from the three voters of a rig, and look at what comes back. Everything is
- * static. */
+/* power: helpers for suites that cut the power of a rig's three voters, and check how the cluster recovers. */
 #ifndef PAXSHM_TESTS_CLUSTER_RIGS_POWER_H
 #define PAXSHM_TESTS_CLUSTER_RIGS_POWER_H
 
@@ -18,7 +17,7 @@ static inline struct paxshm_era era_on(unsigned n)
 	return era;
 }
 
-/* Static. */
+/* Returns the path of host n's era file, in a static buffer. */
 static inline const char *record_of(unsigned n)
 {
 	static char path[192];
@@ -34,7 +33,7 @@ static inline void expect_all_vote(void)
 		RIG_WAIT(rig_status(n).role == 1 && era_on(n).record > 0, "host %u votes, and has a record", n);
 }
 
-/* Host n gets the lock, with a token above that of the last call. */
+/* Acquires and releases a lock on host n. Its token must exceed that of the previous call. */
 static inline void expect_higher_token(unsigned n)
 {
 	static uint64_t token;
@@ -49,7 +48,7 @@ static inline void expect_higher_token(unsigned n)
 
 static inline void power_off_host(unsigned n)
 {
-	rig_unwatch(n); /* which waits for a second when nobody answers */
+	rig_unwatch(n); /* first, because closing the session takes a second once the agent is dead */
 	rig_kill_host(n);
 }
 

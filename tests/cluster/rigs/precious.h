@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * precious: a lock that is held through whatever a test does to the agents, and checked at its end.
- * For the suites of bad input; everything is static.
+ * precious: helpers for the suites of bad input. begin() acquires the lock "precious", and end() checks that nothing
+ * that the test did to the agents has affected it.
  */
 #ifndef PAXSHM_TESTS_CLUSTER_RIGS_PRECIOUS_H
 #define PAXSHM_TESTS_CLUSTER_RIGS_PRECIOUS_H
@@ -12,8 +12,6 @@
 
 #include "tests/cluster/rigs/client.h"
 #include "tests/cluster/rigs/rig.h"
-
-/* ---- the lock that nobody may touch ---- */
 
 static struct {
 	struct client *owner;
@@ -62,7 +60,7 @@ static inline void write_file(const char *path, const char *text)
 	cr_assert_eq(fclose(file), 0);
 }
 
-/* Runs a paxshmd that must not start; what it says, with the words that it must say. */
+/* Runs a paxshmd that must refuse to start. It must exit with `code` and print both `words` and `more`. */
 static inline void expect_no_start(const char *config, const char *host, const char *socket, int code,
 				   const char *words, const char *more)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The rig's waits for hosts whose tables are behind. */
+/* The rig's functions that wait until the hosts' tables have caught up. */
 #include "tests/cluster/rigs/barrier.h"
 #include "tests/cluster/rigs/rig.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The processes of a rig's host, which on a site with spaces has several keepers and agents. */
+/* The rig's functions for spaces. With spaces, a host has several keepers and agents, which these tell apart. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,7 +19,7 @@ unsigned rig_children(pid_t parent, struct process *ret, unsigned max)
 		return process_children(parent, ret, max);
 	text[fread(text, 1, sizeof(text) - 1, file)] = '\0';
 	fclose(file);
-	/* A pid that was cut off has no space behind it. */
+	/* Ignore a last pid that the buffer has truncated: no blank follows it. */
 	for (long pid; n < max && (pid = strtol(at, &at, 10)) > 0 && *at == ' '; n += ret[n].pid != 0)
 		ret[n] = process_of((pid_t)pid);
 	return n;

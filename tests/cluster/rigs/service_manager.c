@@ -57,7 +57,7 @@ void service_manager_prepare(unsigned n)
 	setenv("LISTEN_PID", number, 1);
 }
 
-/* ---- what is kept ---- */
+/* ---- the descriptor store ---- */
 
 static void drop(struct service *s, unsigned i)
 {
@@ -88,7 +88,8 @@ static void handle_notice(struct service *s, const char *text, int *fds, unsigne
 	}
 }
 
-/* systemd does it at once; here it is enough to have done it before anybody can tell. */
+/* Handles the pending notifications, and drops stored descriptors that have hung up. systemd does both at once, but it
+ * is enough to do them before the store is used. */
 static void collect(struct service *s)
 {
 	char text[1024];

@@ -13,15 +13,15 @@
 #include <stdbool.h>
 
 void service_manager_open(void);
-void service_manager_prepare(unsigned n); /* in the new process */
+void service_manager_prepare(unsigned n); /* sets the environment in the new keeper's process */
 
 void service_manager_start(unsigned n, bool bootstrap);
-void service_manager_restart(unsigned n); /* SIGTERM, and a new start when it has ended */
-void service_manager_crash(unsigned n);   /* kill -9, and a new start */
-void service_manager_stop(unsigned n);    /* SIGTERM, and what was kept is closed */
+void service_manager_restart(unsigned n); /* sends SIGTERM, waits for the exit, and starts the service again */
+void service_manager_crash(unsigned n);   /* sends SIGKILL, and starts the service again */
+void service_manager_stop(unsigned n);    /* sends SIGTERM, and empties the store */
 
-unsigned service_manager_bytes(unsigned n); /* of kernel memory that wait in the sockets that are kept */
-/* In flight in those sockets. Skips the test before Linux 5.6, which does not tell. */
+unsigned service_manager_bytes(unsigned n); /* the kernel memory that is queued in the stored sockets */
+/* Counts the descriptors in flight in the stored sockets. Skips the test before Linux 5.6, which does not show them. */
 unsigned service_manager_descriptors(unsigned n);
 
 #endif

@@ -15,7 +15,7 @@
 #define FOLDER "/scratch/projects/climate/ensemble-0041/member-017/output/"
 
 #define TIMEOUT_MS 30000
-#define ROUNDS 10 /* then it has gone on */
+#define ROUNDS 10 /* a lap ends when the program has completed this many more acquires */
 
 static int take_turn(paxshm_session *s, const char *key)
 {

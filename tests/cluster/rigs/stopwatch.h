@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * stopwatch: a program that acquires and releases all the time, and keeps the longest time that this took. Tests print
- * such times and do not judge them: they depend on the machine, and on what else it does. Each acquire has a new key,
- * because a warm lock would not wait for the agent.
+ * stopwatch: a process that acquires and releases locks in a loop, and records the longest time that this took. Tests
+ * print such times but do not assert on them, because they depend on the machine and its load. Each acquire has a new
+ * key, because a warm lock would not wait for the agent.
  *
- * Needs the library alone, so stopwatch_main.c is a program of its own.
+ * The code needs only the library, so stopwatch_main.c can make it a program for scripts.
  */
 #ifndef PAXSHM_TESTS_CLUSTER_RIGS_STOPWATCH_H
 #define PAXSHM_TESTS_CLUSTER_RIGS_STOPWATCH_H
@@ -17,10 +17,10 @@ struct stopwatch {
 	uint64_t rounds, slowest_ns;
 };
 
-/* In a child, which ends with its parent. `socket` NULL: the default. Returns NULL if it cannot be started. */
+/* Starts the loop in a child, which dies with its parent. A NULL socket is the default one. Returns NULL on failure. */
 struct stopwatch *stopwatch_start(const char *socket);
-/* Waits until the program has gone on. The longest acquire and release since the last call, in microseconds; -1: a call
- * failed, or has not returned for half a minute. */
+/* Waits until the loop has made progress. Returns the longest acquire and release since the last call, in microseconds,
+ * or -1 if a call has failed or has not returned for 30 seconds. */
 int stopwatch_lap_us(struct stopwatch *w);
 void stopwatch_stop(struct stopwatch *w);
 

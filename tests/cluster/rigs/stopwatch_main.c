@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* stopwatch COMMAND…: runs each with sh(1), and prints in one line how long a program of this host waited at most
- * meanwhile, in us. */
+/* stopwatch COMMAND…: runs each command with sh(1). For each, it prints the longest time that an acquire on this host
+ * took meanwhile, in microseconds. */
 #include <stdio.h>
 #include <stdlib.h>
 

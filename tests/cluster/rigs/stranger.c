@@ -22,7 +22,7 @@
 
 /* ---- at the UNIX socket ---- */
 
-int stranger_knock(unsigned n)
+int stranger_connect(unsigned n)
 {
 	int fd = raw_connect(rig->host[n].socket);
 
@@ -30,16 +30,16 @@ int stranger_knock(unsigned n)
 	return fd;
 }
 
-bool stranger_greet(int door, const void *bytes, size_t len, struct welcome *ret)
+bool stranger_greet(int fd, const void *bytes, size_t len, struct welcome *ret)
 {
-	struct pollfd p = { .fd = door, .events = POLLIN };
+	struct pollfd p = { .fd = fd, .events = POLLIN };
 	int fds[4];
 	unsigned n = 0;
 
-	if (send(door, bytes, len, MSG_NOSIGNAL) < 0)
+	if (send(fd, bytes, len, MSG_NOSIGNAL) < 0)
 		return false;
-	cr_assert_eq(poll(&p, 1, RIG_TIMEOUT_MS), 1, "nobody answers at the door");
-	ssize_t got = sys_recv_fds(door, ret, sizeof(*ret), fds, 4, &n, 0);
+	cr_assert_eq(poll(&p, 1, RIG_TIMEOUT_MS), 1, "the agent does not answer");
+	ssize_t got = sys_recv_fds(fd, ret, sizeof(*ret), fds, 4, &n, 0);
 	while (n)
 		close(fds[--n]);
 	return got == sizeof(*ret);
@@ -75,9 +75,9 @@ int stranger_dial(unsigned n)
 	return fd;
 }
 
-void stranger_say(int fd, const void *bytes, size_t len)
+void stranger_send(int fd, const void *bytes, size_t len)
 {
-	/* It may be closed while we speak. */
+	/* A failed send is no error: the agent may close the connection at any point. */
 	while (len) {
 		ssize_t n = send(fd, bytes, len, MSG_NOSIGNAL);
 
@@ -88,15 +88,15 @@ void stranger_say(int fd, const void *bytes, size_t len)
 	}
 }
 
-void stranger_say_hello(int fd, const struct wire_hello *hello)
+void stranger_send_hello(int fd, const struct wire_hello *hello)
 {
 	unsigned char frame[WIRE_HELLO_SIZE];
 
 	cr_assert_eq(wire_put_hello(frame, sizeof(frame), hello), WIRE_HELLO_SIZE);
-	stranger_say(fd, frame, sizeof(frame));
+	stranger_send(fd, frame, sizeof(frame));
 }
 
-size_t stranger_hear(int fd, void *frame, size_t cap)
+size_t stranger_receive(int fd, void *frame, size_t cap)
 {
 	struct pollfd p = { .fd = fd, .events = POLLIN };
 	size_t len = 0;
@@ -117,15 +117,15 @@ size_t stranger_hear(int fd, void *frame, size_t cap)
 	}
 }
 
-struct wire_hello stranger_learn(unsigned n)
+struct wire_hello stranger_get_hello(unsigned n)
 {
 	struct wire_hello ours = { .cluster_id = 1, .from = 1, .to = (uint16_t)n }, theirs;
 	unsigned char frame[256];
 	int fd = stranger_dial(n);
 	size_t len;
 
-	stranger_say_hello(fd, &ours);
-	len = stranger_hear(fd, frame, sizeof(frame));
+	stranger_send_hello(fd, &ours);
+	len = stranger_receive(fd, frame, sizeof(frame));
 	cr_assert_gt(len, 0);
 	cr_assert_eq(wire_get_hello(frame, len, &theirs), 0);
 	cr_assert_eq(theirs.from, n);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * stranger: whoever is not a well-behaved libpaxshm or paxshmd: raw connections to a host's UNIX socket and to
- * its TCP port, that say whatever the test likes.
+ * stranger: raw connections to a host's UNIX socket and TCP port. Through them a test sends what a correct libpaxshm or
+ * paxshmd never would.
  */
 #ifndef PAXSHM_TESTS_CLUSTER_RIGS_STRANGER_H
 #define PAXSHM_TESTS_CLUSTER_RIGS_STRANGER_H
@@ -14,20 +14,20 @@
 
 /* ---- at the UNIX socket ---- */
 
-int stranger_knock(unsigned n); /* a connection */
-/* Sends a message and takes the welcome that comes back. False: the connection was closed without one. */
-bool stranger_greet(int door, const void *bytes, size_t len, struct welcome *ret);
+int stranger_connect(unsigned n); /* connects to host n and returns the descriptor */
+/* Sends the bytes as a greeting and receives the agent's welcome. Returns false if the agent closes instead. */
+bool stranger_greet(int fd, const void *bytes, size_t len, struct welcome *ret);
 /* Waits until the other side closes. */
 void stranger_expect_end(int fd);
 
 /* ---- at the TCP port ---- */
 
 int stranger_dial(unsigned n);
-/* What host n says of itself; learnt from its refusal of another cluster. */
-struct wire_hello stranger_learn(unsigned n);
-void stranger_say(int fd, const void *bytes, size_t len);
-void stranger_say_hello(int fd, const struct wire_hello *hello);
-/* Reads until a whole frame is there; its length, 0: closed instead. */
-size_t stranger_hear(int fd, void *frame, size_t cap);
+/* Returns host n's hello frame. It greets the host in the name of another cluster, and reads the refusal. */
+struct wire_hello stranger_get_hello(unsigned n);
+void stranger_send(int fd, const void *bytes, size_t len);
+void stranger_send_hello(int fd, const struct wire_hello *hello);
+/* Reads one whole frame. Returns its length, or 0 if the connection was closed. */
+size_t stranger_receive(int fd, void *frame, size_t cap);
 
 #endif

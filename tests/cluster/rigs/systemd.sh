@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read by tests that need a real systemd: a machine in namespaces of its own, with systemd as its first process. Of this machine it
-# has /usr, which it cannot write, and one new control group. It knows the units that the test gives it, and the journal's.
-# Its /etc and /var outlast a power cut. The test ends with `exit $bad`.
-#
-# With for_packages=yes the machine has real user ids, and its writes to /usr go to an overlay.
+# The fixture of tests that need a real systemd: a container with systemd as its first process. It shares this machine's
+# /usr read-only, and has one new control group. Its only units are the test's and the journal's. Its /etc and /var
+# survive a power cut. The test ends with `exit $bad`.
+# With for_packages=yes the container has real user ids, and its writes to /usr go to an overlay.
 # shellcheck shell=sh disable=SC2034
 
-# As the first process of the machine: its files, and then systemd.
+# This branch runs as the container's first process: it mounts the file systems and executes systemd.
 if [ "${1:-}" = boot ]; then
 	set -e
 	work=$2 root=$2/root
@@ -62,7 +61,7 @@ group=$groups$(sed -n 's/^0:://p' /proc/self/cgroup)/paxshm-test-$$
 mkdir "$group" 2>/dev/null || no_systemd 'no control group can be made'
 work=$(mktemp -d)
 
-# inside COMMAND…
+# inside COMMAND…: runs the command in the container.
 inside() {
 	nsenter -t "$first" -a env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "$@"
 }
@@ -80,7 +79,7 @@ power_on() {
 	until_true 'the machine boots' has_booted
 }
 
-# All its processes end with the first.
+# Cuts the container's power: killing its first process kills all others.
 power_off() {
 	[ -z "$machine" ] || kill -9 "$machine"
 	machine=

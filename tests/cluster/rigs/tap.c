@@ -18,12 +18,12 @@
 
 #define PAIRS 8u
 #define PIECE 4096u
-#define GREETING_BYTES 400u /* each side says about as much before a link is up */
+#define GREETING_BYTES 400u /* about as many bytes as each side sends in a link's handshake */
 
 /* One direction of a connection. */
 struct way {
 	unsigned char bytes[3 * PIECE], held[PIECE];
-	size_t at, len, n_held; /* to be written: [at, len); held back behind what comes next */
+	size_t at, len, n_held; /* bytes[at, len) are still to be sent; n_held bytes are delayed by TAP_REORDER */
 	uint64_t passed;
 };
 
@@ -39,9 +39,9 @@ struct tap {
 	uint64_t connections;
 	struct pair pair[PAIRS];
 
-	uint32_t fault; /* enum tap_fault: still to come */
-	uint32_t spoilt;
-	uint64_t random, spoil_behind; /* so many bytes of that way, in a connection of at least this number */
+	uint32_t fault; /* the pending enum tap_fault */
+	uint32_t injected;
+	uint64_t random, inject_after; /* the fault hits after this many bytes in direction of_way */
 	uint64_t of_connection;
 	unsigned of_way;
 
@@ -83,7 +83,7 @@ static void hang_up(struct pair *p)
 
 void tap_free(struct tap *r)
 {
-	if (r->pid > 0) { /* the sockets are that process's */
+	if (r->pid > 0) { /* the child process owns the sockets */
 		kill(r->pid, SIGKILL);
 		waitpid(r->pid, NULL, 0);
 	} else {
@@ -94,21 +94,21 @@ void tap_free(struct tap *r)
 	munmap(r, sizeof(*r));
 }
 
-/* ---- what is spoilt ---- */
+/* ---- injecting faults ---- */
 
-void tap_spoil(struct tap *r, enum tap_fault fault, uint64_t seed, bool fresh)
+void tap_inject(struct tap *r, enum tap_fault fault, uint64_t seed, bool fresh)
 {
 	r->random = seed;
 	r->of_way = (unsigned)(random_next(&r->random) % 2);
 	r->of_connection = fresh ? r->connections + 1 : 0;
-	r->spoil_behind = fresh ? random_next(&r->random) % GREETING_BYTES : 0;
-	r->spoilt = false;
+	r->inject_after = fresh ? random_next(&r->random) % GREETING_BYTES : 0;
+	r->injected = false;
 	atom_store_release(&r->fault, (uint32_t)fault);
 }
 
-bool tap_has_spoilt(const struct tap *r)
+bool tap_has_injected(const struct tap *r)
 {
-	return atom_load_acquire(&r->spoilt);
+	return atom_load_acquire(&r->injected);
 }
 
 static void append(struct way *w, const unsigned char *bytes, size_t len)
@@ -119,8 +119,8 @@ static void append(struct way *w, const unsigned char *bytes, size_t len)
 	w->len += len;
 }
 
-/* False: the connection ends here. */
-static bool spoil(struct tap *r, struct way *w, unsigned char *bytes, size_t len)
+/* Copies the bytes to the output with the pending fault applied. Returns false if the connection must be cut. */
+static bool inject(struct tap *r, struct way *w, unsigned char *bytes, size_t len)
 {
 	bool whole = random_next(&r->random) % 2;
 	size_t from = whole ? 0 : random_next(&r->random) % len;
@@ -128,7 +128,7 @@ static bool spoil(struct tap *r, struct way *w, unsigned char *bytes, size_t len
 	enum tap_fault fault = r->fault;
 
 	atom_store_release(&r->fault, (uint32_t)TAP_NONE);
-	atom_store_release(&r->spoilt, true);
+	atom_store_release(&r->injected, true);
 	if (fault == TAP_FLIP)
 		bytes[random_next(&r->random) % len] ^= (unsigned char)(1u << random_next(&r->random) % 8);
 	append(w, bytes, from);
@@ -146,7 +146,7 @@ static bool spoil(struct tap *r, struct way *w, unsigned char *bytes, size_t len
 	return true;
 }
 
-/* ---- what passes ---- */
+/* ---- forwarding ---- */
 
 static void record(struct tap *r, const unsigned char *bytes, size_t len)
 {
@@ -170,10 +170,10 @@ uint64_t tap_passed(const struct tap *r)
 static bool is_meant(const struct tap *r, const struct way *w, unsigned way, size_t len)
 {
 	return atom_load_acquire(&r->fault) && r->of_way == way && r->connections >= r->of_connection &&
-	       w->passed + len > r->spoil_behind;
+	       w->passed + len > r->inject_after;
 }
 
-/* Reads only when all was written: what one side does not take, the other feels. */
+/* Forwards one direction. It reads only after it has written everything, so the sender feels back-pressure. */
 static bool pass(struct tap *r, struct pair *p, unsigned way)
 {
 	struct way *w = &p->way[way];
@@ -189,7 +189,7 @@ static bool pass(struct tap *r, struct pair *p, unsigned way)
 		bool meant = is_meant(r, w, way, (size_t)n), goes_on = true;
 		w->passed += (size_t)n;
 		if (meant) {
-			goes_on = spoil(r, w, bytes, (size_t)n);
+			goes_on = inject(r, w, bytes, (size_t)n);
 		} else {
 			append(w, bytes, (size_t)n);
 			append(w, w->held, w->n_held);

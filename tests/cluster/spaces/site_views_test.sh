@@ -36,7 +36,7 @@ esac
 . tests/cluster/rigs/expect.sh
 chmod 1777 .
 three=${PAXSHM_SOCKET_3-}
-PATH=$BUILD:/usr/bin:/bin # root's may have folders that others cannot enter
+PATH=$BUILD:/usr/bin:/bin # root's PATH may have directories that other users cannot enter
 key=/scratch/projects/climate/run-2031/output/checkpoints/results.lock
 
 user1="user-1\\($(id -un 1)\\)" user2="user-2\\($(id -un 2)\\)"
@@ -44,7 +44,7 @@ user1="user-1\\($(id -un 1)\\)" user2="user-2\\($(id -un 2)\\)"
 A() { setpriv --reuid 1 --regid 1 --groups 4321 "$@"; }
 B() { setpriv --reuid 2 --regid 2 --clear-groups "$@"; }
 C() { setpriv --reuid 3 --regid 3 --clear-groups "$@"; }
-is() { # is WHAT EXPRESSION: true of the JSON `j` that the last command has printed
+is() { # is WHAT EXPRESSION: the Python expression must be true of `j`, the last command's JSON
 	python3 -c 'import json, sys; j = json.load(open("out")); sys.exit(not eval(sys.argv[1]))' "$2" ||
 		fail "$1: not $2: $(head -c 2000 out)"
 }
@@ -142,7 +142,7 @@ if command -v bash >/dev/null; then
 	[ "$offered" = "$key.idle 1000" ] || fail "completion offers: $offered"
 fi
 
-# ---- a directory service that never answers ----
+# ---- a directory service (NSS) that never answers ----
 
 ${CC:-cc} -shared -fPIC -o slow.so -x c - <<'END' || exit 1
 #include <fcntl.h>
@@ -209,7 +209,7 @@ says 'a space that never ran on a host' '^host2 .* idle '
 says 'a space that runs there' '^host3 .* sealed '
 says 'a host that never ran' '^node001 .* DOWN '
 
-# The space stops on host2 although top looks at it.
+# An unused space must stop on host2, although `paxctl top` keeps reading it.
 status 'B uses host2' 0 B paxctl --socket "$two" lock $key.two -- true
 paxctl --socket "$two" top -A -n 1000 -d 0.3 >/dev/null 2>&1 &
 until_true 'the space stops' is_idle_on_two user-2
@@ -227,7 +227,7 @@ until_true 'lost hosts are DOWN in a space' shows '^observers DOWN host\[2-3\],'
 status 'the agent of a space' 0 paxctl --space user-2 spaces --json
 agent=$(sed -n 's/.*"agent_pid": \([0-9]*\).*/\1/p' out)
 keeper=$(awk '$1 == "PPid:" { print $2 }' "/proc/$agent/status")
-kill -STOP "$keeper" "$agent" # the keeper would replace the agent
+kill -STOP "$keeper" "$agent" # a running keeper would replace the agent
 timeout 9 paxctl why -A $key.none >why 2>&1 &
 why=$!
 timeout 9 paxctl top -A -d 0.01 >top 2>&1 &

@@ -34,7 +34,7 @@ space \"$space\" { gid = 0 locks = 100 }"
 done
 start_mixed 'apple elder' 'elder fig'
 
-# A space is named after its leader and the host that asks first.
+# Each space is named after the site's leader at its creation, and the host that uses it first.
 for space in apple-apple apple-banana apple-fig banana-apple banana-elder banana-fig; do
 	until_true "${space%-*} leads" leads "${space%-*}"
 	last=0

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Looking founds nothing: paxctl and Python answer in a space that does not exist as they do in an empty one.
+# Read-only commands do not create a space. In a missing space, paxctl and Python answer as they do in an empty one.
 # shellcheck disable=SC2086
 set -u
 
@@ -28,7 +28,7 @@ if ! python3 -c 'import paxshm' 2>/dev/null; then
 	python=true
 fi
 
-# Without the name of the space, and without numbers.
+# Saves a command's output and exit status in SPACE.out. The space's name and all numbers are masked for comparison.
 look() { # look SPACE COMMAND...
 	space=$1
 	shift
@@ -60,7 +60,7 @@ says 'the text of status' '^health +OK: .* this space does not exist yet$'
 status 'the last place is still free' 0 paxctl --space last lock $key -- true
 status 'and then a full site has no such space, either' 1 paxctl --space absent holder $key
 
-# The new era of a resized space opens in a minute. A command that does not wait is told so long before.
+# A resized space opens its new era only after the lease of a minute. `lock -n` must fail long before that.
 status 'a resize' 0 paxctl spaces resize -f last 100
 status 'no wait for the era' 75 timeout 30 paxctl --socket "$one" --space last lock -n $key -- true
 says 'no wait for the era' 'begins a new era'

@@ -18,7 +18,7 @@ fi
 
 . tests/cluster/rigs/expect.sh
 
-# change HOW HOST: `restart` or `reload`. The first question about a new space races with the hellos of the new links.
+# change restart|reload HOST: switches the host's version, and at once uses a new space, which races with the new links.
 change() {
 	"$1" "$2"
 	token "$2" user-2 >/dev/null || fail "a new space after the $1 of host $2"
@@ -27,7 +27,7 @@ change() {
 	status "a removal after the $1 of host $2" 0 at "$2" paxctl spaces remove user-2
 }
 
-# under LEADER HOST LOCKS
+# under LEADER HOST LOCKS: while LEADER leads, HOST creates a space, resizes one to LOCKS, and removes one.
 under() {
 	until_true "host $1 leads" leads "$1"
 	token "$2" user-3 >/dev/null || fail "a new space under host $1"

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxctl spaces for the administrator: 10,000 closed entries, users by name, and what remove and resize say, do and
-# refuse. admin_test.sh follows the same commands with a voter away, and tries one without a majority.
+# `paxctl spaces` for the administrator: users by name, what remove and resize say, do and refuse, and 10,000 closed
+# entries. admin_test.sh runs the same commands with a voter away, and one without a majority.
 # shellcheck disable=SC2016,SC2153
 set -u
 
@@ -101,7 +101,7 @@ second=$(token) || fail 'no lock after the resize'
 until_true 'the new size' lists '^  lab .* [0-9]+/128 '
 status 'the counter is lost' 66 paxctl --space lab value $key.runs
 
-# ---- locks that are idle on another host, one of them shared, are no programs ----
+# ---- idle locks on other hosts, exclusive or shared, do not prevent a removal ----
 
 until_true 'host 2 has a quorum in the new era' paxctl --socket "$two" --space lab status
 status 'remove' 0 paxctl --socket "$two" spaces remove lab
@@ -113,7 +113,7 @@ says 'how to close it' "space \"user-$(id -u)\" \\{ closed = yes \\}"
 
 # ---- closed entries ----
 
-sleep 2 & # a leader lease and a host lease, and time for the space's processes to end
+sleep 2 & # covers a leader lease, a host lease, and the end of the space's processes
 leases=$!
 seq -f 'space "user-%.0f" { closed = yes }' 100001 110000 >>"$PAXCLUSTER_DIR/cluster.conf"
 kill -HUP "$PAXCLUSTER_PID_1"
@@ -123,7 +123,7 @@ status 'all of them' 0 paxctl spaces
 status 'a closed space' 69 paxctl --space user-105000 lock $key -- true
 says 'a closed space' 'is closed'
 
-# ---- the leases of a space count from its removal ----
+# ---- the wait for a removed space's leases begins at its removal, not at its next use ----
 
 wait $leases
 paxctl --space lab lock -n $key -- true 2>/dev/null

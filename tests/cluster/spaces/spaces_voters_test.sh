@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Voters are rebooted, and then all replaced, by the steps of paxshmd(8), while nobody uses a space. paxctl status must
-# wait for that space, too: it loses no state, and its tokens still rise.
+# Voters are rebooted and then all replaced, as paxshmd(8) describes, while a space is unused. `paxctl status` must wait
+# for that space too, so that the space loses no state and its tokens still rise.
 # shellcheck disable=SC2016
 set -u
 
@@ -36,7 +36,7 @@ says 'the example' '^ +space team: '
 kill -CONT "$agent" "$keeper"
 until_true 'the space settles again' at 1 paxctl status --settled
 
-# ---- all voters are replaced, and the space is late ----
+# ---- all voters are replaced, while the space hangs and so lags behind the site ----
 
 agent=$(agent_of_space 3) && keeper=$(keeper_of "$agent") && kill -STOP "$keeper" "$agent"
 sed -i '/host[123]"/s/"voter"/"observer"/; /host[456]"/s/"observer"/"voter"/' "$config"

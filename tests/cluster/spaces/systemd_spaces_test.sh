@@ -56,7 +56,7 @@ for pid in $(inside pgrep -f '^paxshmd --'); do
 		fail "a process has more rights than the account: $(inside grep -E '^(Uid|Cap)' "/proc/$pid/status")"
 done
 
-# nothing_is_lost BY_WHAT
+# nothing_is_lost EVENT: after the event, both users still hold their locks, and can take new ones.
 nothing_is_lost() {
 	until_true "$1: all spaces settle" inside paxctl status --settled
 	until_true "$1: the holders stay" holders_are_as_before
@@ -68,7 +68,7 @@ nothing_is_lost() {
 inside systemctl restart paxshmd banana || fail 'a restart fails'
 nothing_is_lost 'a restart'
 
-# With a new program, and with capacities that are for new spaces only.
+# Reload with a new program file, and with capacities that apply only to new spaces.
 echo 'space "user" { locks = 8192  sessions = 1024 }' >>"$conf"
 inside sh -c 'cp /usr/local/sbin/paxshmd /usr/local/sbin/new && mv /usr/local/sbin/new /usr/local/sbin/paxshmd'
 inside systemctl reload paxshmd banana || fail 'a reload fails'

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# docs/admin.md, typed as printed, on its three voters and the first of its thousand nodes. Each fault of Troubleshooting
-# is provoked, and each line that the page quotes must have been printed; "…" stands for any text.
+# Runs the commands of docs/admin.md as printed, on its three voters and the first of its thousand nodes. It provokes
+# each fault of Troubleshooting, and must see each line that the page quotes; "…" stands for any text.
 set -u
 
 . tests/cluster/rigs/hosts.sh
@@ -10,13 +10,13 @@ set -u
 config=/etc/paxshm/paxshmd.conf
 page=docs/admin.md
 
-# type HOST BEGIN END: the commands that the page prints between these words.
+# type HOST BEGIN END: runs on the host the commands that the page prints between these two texts.
 type() {
 	printed $page "$2" "$3" >"$work/typed"
 	[ -s "$work/typed" ] && on "$1" timeout 60 sh -e "$work/typed" >"$work/said" 2>&1 || fail "$2: $(cat "$work/said")"
 }
 
-# see HOST COMMAND…: keeps what the user sees.
+# see HOST COMMAND…: runs the command, and collects its output for the comparison with the page.
 see() { on "$@" >>"$work/seen" 2>&1; }
 shows() { on "$1" paxctl status | tee -a "$work/seen" | grep -q "$2"; }
 times_out() { on vote2 paxctl lock -w 0.2 site-check -- true 2>&1 | tee -a "$work/seen" | grep -q 'held by pid'; }
@@ -38,7 +38,7 @@ printed $page 'Write `' 'Copy that file' >"$work/vote1$config"
 on vote1 paxshmd --config $config --check >"$work/said" 2>&1 || fail "the configuration: $(head "$work/said")"
 grep -q '^host node1000: id 1010, 10.0.4.250:7411, observer' "$work/said" || fail 'the configuration lacks node1000'
 
-# Small limits and a short lease, so that the faults are quick.
+# Use small limits and a short lease, so that the faults occur quickly.
 sed 's/^locks = .*/locks = 8/; s/^spaces = .*/spaces = 2/' "$work/vote1$config" >"$work/conf"
 printf '%s\n' 'sessions = 12' 'host_lease_ms = 3000' 'space "user-alice" { locks = 4 }' \
 	'space "user-gone" { closed = yes }' >>"$work/conf"
@@ -119,7 +119,7 @@ on vote2 systemctl reload paxshmd
 until_true 'the refused reload is shown' shows vote2 '^config .*refused'
 cp "$work/applied" "$work/vote2$config" && on vote2 systemctl reload paxshmd
 
-# Each program runs inside the one before: more programs than sessions, then more keys than locks.
+# Nested `paxctl lock` commands first use up the sessions, and then the locks.
 # shellcheck disable=SC2046
 see vote2 $(yes 'paxctl lock -w 30 -s shared --' | head -n 12) paxctl lock -w 0.2 -s shared -- true
 # shellcheck disable=SC2046
@@ -131,7 +131,7 @@ shows vote1 '^voters  *DOWN vote3$' || fail 'the status does not name the missin
 
 # ---- spaces, while that voter is away ----
 
-# token HOST USER: of a lock in that user's space, which root may enter.
+# token HOST USER: prints the token of a lock in that user's space, which root may enter.
 token() { on "$1" paxctl --space "user-$2" lock -w 20 /scratch/results/of/the/last/campaign/that/has/been/run/on/this/site -- printenv PAXSHM_TOKEN; }
 places() { on "$1" paxctl spaces | awk '$1 ~ /^user-/ && $4 ~ /yes|closed/ { printf "%s %s ", $3, $4 }'; }
 has_places() { [ "$(places "$1")" = "$2" ]; }
@@ -162,7 +162,7 @@ until_true 'the voter learns what it has missed' has_places vote3 'alice yes car
 on vote3 paxctl --space user-alice spaces | grep -q '/65536 ' || fail 'alice has no more room'
 until_true 'a name is resolved without a reload' has_places vote2 'alice yes carol yes bob closed gone closed '
 
-# ---- what the page quotes ----
+# ---- each line that the page quotes must have been printed ----
 
 cat "$work/node0001/log" >>"$work/seen"
 printed $page '## Troubleshooting' '## end of the page' >"$work/quoted"

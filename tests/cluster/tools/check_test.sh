@@ -89,7 +89,8 @@ int flock(int fd, int how)
 END
 ${CC:-cc} -w -std=gnu11 -U_FORTIFY_SOURCE -shared -fPIC -o faults.so faults.c -ldl || exit 1
 
-# The second node has a directory in place of a /tmp of its own. Both nodes have the faults "flock" and "absent".
+# The launcher gives the second node its own directory in place of /tmp. Only that node gets the fault, except for
+# "flock" and "absent", which both get.
 program launcher <<'END'
 node=$1 && shift
 export LD_PRELOAD=$work/faults.so
@@ -101,7 +102,7 @@ sed -u "s|^folder $PWD/n1|folder $PWD/$node|" <&3 >$node.in &
 exec "$@" <$node.in 3<&-
 END
 
-# start FAULT [OPTION]: a check of FAULT/data in the background. Its pid: ${pid[FAULT]}.
+# start FAULT [OPTION]: starts `paxctl check` on FAULT/data in the background, and sets ${pid[FAULT]}.
 declare -A pid
 start() {
 	mkdir -p "$1"/{n1,n2,data} && echo mine >"$1/data/probe.0"
@@ -110,7 +111,7 @@ start() {
 	pid[$1]=$!
 }
 
-# ends FAULT STATUS [FINDING...]: these are the findings that are not ok. The check has left nothing.
+# ends FAULT STATUS [FINDING...]: the check must exit with STATUS, report only these problems, and leave no file.
 ends() {
 	test_case=$1
 	wait "${pid[$1]}" 2>/dev/null
@@ -139,7 +140,7 @@ for fault in speed sync; do
 	says 'this affects only pools'
 done
 
-# This check hangs beside a file that it has not made. Its clean-up takes seconds to give up.
+# The check "hang" is stuck beside a file that it did not create. Kill it now, because its clean-up takes seconds.
 await compgen -G 'hang/data/*/precious'
 kill "${pid[hang]}"
 

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The demo passes and leaves nothing behind; and it fails when one program takes another lock than the rest.
+# The demo passes and leaves no files behind. It fails if one of its programs takes another lock than the rest.
 set -u
 
 . tests/common.sh

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Text of users reaches no terminal raw, from any program; data for scripts stays as it is.
+# No program prints a user's text to a terminal without escaping it. Data for scripts is printed unchanged.
 set -u
 
 . tests/common.sh
@@ -44,13 +44,13 @@ shows "$shown" paxcluster "$odd"
 shows "$shown" paxcluster status "$odd"
 shows "$shown" paxbench "$odd"
 
-# getopt() prints these by itself, and its lines cannot be told from those of the option.
+# getopt() prints these errors itself. A newline in the option looks like one of its own, so it is not escaped.
 for program in paxctl 'paxctl lock' 'paxctl serve' paxshmd paxcluster paxbench; do
 	# shellcheck disable=SC2086
 	shows 'é\x1b[2J\xc2\x9b' $program "--$odd"
 done
 
-# A key is escaped by its own rule, which needs a locale, and only once.
+# Keys have their own rule of escaping, which depends on the locale. They must not be escaped twice.
 shows 'a\\b\xc3\xa9\x1b[2J' paxctl holder "$key/a\\b$odd"
 shows "a\\\\b$shown" env LC_ALL=C.UTF-8 paxctl holder "$key/a\\b$odd"
 

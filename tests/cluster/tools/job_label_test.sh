@@ -74,7 +74,7 @@ PAXSHM_SOCKET=$PAXSHM_SOCKET_4
 comes_to_show '; job 4711, rank 8 holder' why far
 shows 'JOB' top -d 0.01 && fail 'top has a column for jobs where no holder has one'
 
-# ---- the agent of host 2 is replaced, and then stands still ----
+# ---- the agent of host 2 is restarted, and then stopped ----
 
 PAXSHM_SOCKET=$one
 agent_of_two() { paxctl --socket "$two" status --json | sed -n 's/.*"agent_pid": \([0-9]*\).*/\1/p'; }

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxctl metrics at a site with spaces: totals that never fall, and a ratio that is high whenever a space refuses.
-# `make monitoring` checks the board with a real Prometheus.
+# `paxctl metrics` at a site with spaces: the totals never fall, and the use ratio is high whenever a space refuses a
+# request. `make monitoring` checks the dashboard with a real Prometheus.
 set -u
 
 . tests/common.sh
@@ -13,9 +13,9 @@ in_cluster -n 1 --observers 1 --spaces 5 --config space_idle_ms=1000 \
 
 started=
 trap 'kill $started 2>/dev/null; wait' EXIT
-key=$(printf '/scratch/%0150d' 0) # takes two cells
+key=$(printf '/scratch/%0150d' 0) # long enough to take two cells of the table
 
-# value METRIC SPACE: after one more run of the timer's command.
+# value METRIC SPACE: runs the timer's command once more, and prints the metric's value.
 value() {
 	paxctl metrics --output paxshm.prom 2>/dev/null
 	sed -n "s/^paxshm_$1{[^,]*,space=\"$2\"} //p" paxshm.prom
@@ -60,7 +60,7 @@ expect_totals 'the site did not answer once' 3 1
 rm paxshm.prom
 expect_totals 'the file was lost' 0 0
 
-# ---- spaces that refuse ----
+# ---- the use ratio of spaces that are full ----
 
 PAXSHM_SOCKET=$one
 for n in $(seq 12); do

@@ -19,7 +19,7 @@ until_true 'the next run is scheduled' inside sh -c 'systemctl show paxshm-metri
 
 inside paxshmd --single 2>/dev/null &
 until_true 'the agent serves' inside paxctl status
-chmod 555 "$work/var/other" # as if it were another account's
+chmod 555 "$work/var/other" # imitates another account's directory
 echo PAXSHM_METRICS_FILE=/var/other/paxshm.prom >"$work/etc/default/paxshm-metrics"
 inside systemctl start paxshm-metrics || fail 'the service fails'
 until_true 'the file in another directory has the metrics' grep '^paxshm_serving{.*} 1' "$work/var/other/paxshm.prom"

@@ -1,12 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# OPERATION of paxshmd(8), typed as printed, on hosts with files of their own.
+# Runs the commands of the section OPERATION in paxshmd(8) as printed, on hosts that have their own /etc and /var/lib.
 set -u
 
 . tests/cluster/rigs/hosts.sh
 
-# With a pager's own line it fills a terminal of 80 columns and 24 lines at most.
+# The section must fit on a terminal of 80 columns and 24 lines, one of which is the pager's prompt.
 lines=$(groff -man -Tascii -rLL=78n -P-cbou docs/paxshmd.8 | awk '/^[A-Z]/ { on = $0 == "OPERATION" } on { n++; if (NF) last = n } END { print last + 0 }')
 [ "$lines" -gt 0 ] && [ "$lines" -le 23 ] || fail "OPERATION has $lines lines"
 
@@ -17,21 +17,21 @@ for name in apple banana cherry damson; do
 done
 { printed docs/admin.md '**A cluster** needs' 'Start the agent' | grep -v '^paxshmd' && echo 'host_lease_ms = 2000'; } >"$work/conf"
 
-# give_files HOST: key and configuration, as on all others.
+# give_files HOST: installs the cluster's key and configuration on the host.
 give_files() {
 	mkdir -p "$work/$1/etc/default"
 	cp -p "$work/key" "$work/$1/etc/paxshm/key"
 	cp "$work/conf" "$work/$1/etc/paxshm/paxshmd.conf"
 }
 
-# type HOST PART: what the manual prints in this part of OPERATION.
+# type HOST PART: runs on the host the commands that OPERATION prints under this heading.
 type() {
 	printed docs/paxshmd.8 ".B $2" .TP >"$work/typed"
 	case $(wc -l <"$work/typed") in 1 | 2 | 3) ;; *) fail "$2 is not one to three lines: $(cat "$work/typed")" ;; esac
 	on "$1" timeout 30 sh -e "$work/typed" >"$work/said" 2>&1 || fail "$2 on $1: $(cat "$work/said")"
 }
 
-# all_vote [NUMBER]: all voters vote, as each host sees it, and each has a quorum.
+# all_vote [NUMBER]: succeeds if each host has a quorum and sees NUMBER voters vote (by default 3).
 all_vote() {
 	for name in $hosts; do
 		on "$name" paxctl status --json >"$work/status" && [ "$(grep -c '"votes": true' "$work/status")" = "${1:-3}" ] || return 1
@@ -46,7 +46,7 @@ token() { on "$1" setsid -w paxctl lock -w 30 k -- sh -c 'echo "$PAXSHM_TOKEN"';
 for name in $hosts; do
 	give_files "$name"
 done
-type banana Start # with the option in /etc/default/paxshmd
+type banana Start # writes --bootstrap to /etc/default/paxshmd
 sed -i 1d "$work/typed"
 for name in apple cherry damson; do
 	on $name sh -e "$work/typed" || fail "Start on $name"
@@ -63,9 +63,9 @@ for name in apple banana cherry damson; do
 	until_true "$name is back" all_vote
 done
 
-# ---- another voter, and the first one again ----
+# ---- an observer replaces a voter, and then they change back ----
 
-# swap VOTER OBSERVER: they change roles.
+# swap VOTER OBSERVER: exchanges the roles of the two hosts.
 swap() {
 	sed -i "/$1/s/ *}/  role = \"observer\" }/; /$2/s/ *role = \"observer\"//" "$work/conf"
 	for name in damson banana apple cherry; do
@@ -79,7 +79,7 @@ votes() { on "$1" paxctl status | grep -q "^host .* voter, incarnation"; }
 swap banana damson
 swap damson banana
 
-# ---- a new host: five voters; and it is removed again. A program holds a lock meanwhile ----
+# ---- a new host makes five voters, and is removed again, while a program holds a lock ----
 
 # shellcheck disable=SC2016
 on apple setsid -w paxctl lock held -- sh -c 'until [ -e "$work/free" ]; do sleep 0.1; done' &
@@ -101,7 +101,7 @@ cp "$work/three" "$work/conf"
 hosts=$others
 for name in $hosts; do
 	give_files "$name"
-	type "$name" Add # which reloads
+	type "$name" Add # these commands reload paxshmd
 done
 type damson Remove
 on elder systemctl stop paxshmd
@@ -116,7 +116,7 @@ on cherry sh -c 'rm -rf /var/lib/paxshm /run/paxshm'
 type cherry Replace
 until_true 'the new cherry votes' all_vote
 
-# ---- a power cut: everything ends at once, and starts as it does at each boot. The disks are full, and one file is spoilt ----
+# ---- a power cut of all hosts, which then boot with full disks and one corrupt era file ----
 
 second=$(token apple)
 for name in $hosts; do

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxcluster as paxcluster(1) tells of it: what a shell gets from start, what is said when it does not work, and that nothing
-# is left behind, however it ends.
+# Checks paxcluster(1): the variables that `start` prints for a shell, the error messages, and that a cluster leaves
+# nothing behind, however it ends.
 set -u
 
 . tests/common.sh
@@ -14,7 +14,7 @@ said=$work/said
 
 after_failure() { sed 's/^/    /' "$said"; }
 
-# status WHAT EXPECTED PATTERN COMMAND…: exit status, and what is said on standard error.
+# status WHAT EXPECTED PATTERN COMMAND…: checks the command's exit status and its standard error.
 status() {
 	what=$1 expected=$2 pattern=$3
 	shift 3
@@ -28,7 +28,7 @@ left_nothing() { [ -z "$(ls -A "$TMPDIR")" ] || fail "$1 left behind: $(ls -A "$
 
 paxcluster=$BUILD/paxcluster
 
-# ---- what a shell gets ----
+# ---- the variables that start prints ----
 
 lines=$($paxcluster start -n 1 --observers=1) || fail 'start'
 echo "$lines" >"$said"
@@ -38,7 +38,7 @@ for name in PAXCLUSTER_DIR PAXCLUSTER_HOSTS PAXSHM_SOCKET_1 PAXCLUSTER_PID_1 PAX
 done
 eval "$lines"
 
-# links WHAT EXPECTED: how host 1 is linked with host 2.
+# links WHAT EXPECTED: checks whether the link from host 1 to host 2 is "sealed" or "plain".
 links() {
 	PAXSHM_SOCKET=$PAXSHM_SOCKET_1 "$BUILD/paxctl" status >"$said"
 	[ "$(awk '$1 == "host2" { print $4 }' "$said")" = "$2" ] || fail "$1: its links are not $2"
@@ -58,7 +58,7 @@ case $(printf '%s\n' "$said_name" | grep '^cluster ') in 'cluster   my "own" \on
 
 status 'a directory with characters that the configuration quotes' 0 '' $paxcluster run -n 1 --config LOCKS=64 --dir="$TMPDIR"/'a"b\n${c}' -- true
 
-# ---- what is said when it does not work ----
+# ---- error messages ----
 
 status 'a ~ that the shell left' 64 'has not expanded' $paxcluster start --dir='~/cluster'
 status 'a ~ that the shell left to paxshmd' 1 'has not expanded' "$BUILD/paxshmd" --single --check --socket='~/agent.sock'
@@ -77,7 +77,7 @@ status 'a long name' 1 'too long.* 107 bytes; choose a shorter one' $paxcluster 
 status 'nobody hears where it is' 1 'cannot write to standard output: No space left' sh -c "$paxcluster start -n 1 >/dev/full"
 left_nothing 'what failed'
 
-# in_namespace COMMAND: as root of a machine without a network, which has a small disk at /mnt.
+# in_namespace COMMAND: runs it as root of namespaces without a network, and with a small disk at /mnt.
 in_namespace() { unshare -rmn sh -c "mount -t tmpfs -o size=64k t /mnt; $1"; }
 if may_unshare 'a full disk, no loopback' -rmn; then
 	full='ip link set lo up; cat /dev/zero >/mnt/full 2>/dev/null; export TMPDIR=/mnt'
@@ -89,7 +89,7 @@ if may_unshare 'a full disk, no loopback' -rmn; then
 	status 'no loopback' 1 'ip link set lo up' in_namespace "$paxcluster run -- true"
 fi
 
-# ---- a voter that has lost its memory ----
+# ---- a voter that has lost its state ----
 
 lines=$($paxcluster start) || fail 'start'
 eval "$lines"

@@ -1,18 +1,17 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxctl and paxcluster against real agents: what paxctl(1) says, sentence by sentence. "row N" is a
-# property that paxshm has in common with its model.
+# Checks each statement of paxctl(1) with real agents, which paxcluster runs.
 # shellcheck disable=SC2317
 set -u
 
 . tests/common.sh
 if [ "${1:-}" != inside ]; then
-	# SIGTSTP stops nobody in an orphaned process group, as this may be without a shell that controls jobs. timeout
-	# begins another group.
+	# SIGTSTP has no effect in an orphaned process group, which this may be without a job-control shell. So
+	# timeout(1) starts a new group.
 	read -r _ _ _ _ group session terminal _ </proc/$$/stat
 	[ "$terminal" != 0 ] && [ "$group" != "$session" ] && begin= || begin='timeout 0'
-	# handover_max: by default a local waiter may pass another host that asked up to a clock tick before it.
+	# handover_max=0: by default, a local waiter may pass a host that asked up to a clock tick before it.
 	exec "$BUILD/paxcluster" run --config host_lease_ms=2000 --config handover_max=0 -- $begin "$0" inside
 fi
 
@@ -22,12 +21,12 @@ is_free() { ! paxctl holder "$1"; }
 state_of() { sed 's/.*) \(.\).*/\1/' "/proc/$1/stat" 2>/dev/null; }
 is_state() { [ "$(state_of "$1")" = "$2" ]; }
 waits_for() { paxctl ls | awk -v key="$1" '$4 == key && $3 > 0 { found = 1 } END { exit !found }'; }
-short() { ! grep -v 0000 "$1" | grep -qE '.{81}'; } # but for the longest key, which is kept
+short() { ! grep -v 0000 "$1" | grep -qE '.{81}'; } # 80 columns; ignores the line of the longest key
 
-# ---- the command runs under the lock, and its end is paxctl's ----
+# ---- the command runs under the lock, and paxctl ends as the command does ----
 
 runs_the_command() {
-	status 'row 1: CMD runs' 0 paxctl lock key -- true
+	status 'CMD runs' 0 paxctl lock key -- true
 	status 'exit status is exact' 42 paxctl lock key -- sh -c 'exit 42'
 	status 'exit status 255' 255 paxctl lock key sh -c 'exit 255'
 	status 'not there' 127 paxctl lock key -- ./nothing
@@ -48,7 +47,7 @@ runs_the_command() {
 	says 'a guard is no "paxctl" to pkill -f' '^lock-guard *$'
 }
 
-# ---- as people write it for flock(1) ----
+# ---- the options of flock(1) ----
 
 takes_the_options_of_flock() {
 	status '-c' 5 paxctl lock key -c 'echo "$PAXSHM_KEY" is ours; exit 5'
@@ -103,19 +102,19 @@ takes_several_locks() {
 	status '--also: a death' 0 paxctl lock -w 30 in --also out -c 'test "$PAXSHM_OWNER_DIED" = 1'
 }
 
-# ---- held by another ----
+# ---- a lock that another process holds ----
 
 names_another_holder() {
 	hold busy paxctl lock busy
 	for socket in "$one" "$two"; do
-		status 'row 2: -n' 1 on "$socket" paxctl lock -n busy -- touch wrong
-		says 'row 2: -n names the holder' "held by pid $owner on host1"
+		status 'lock -n' 1 on "$socket" paxctl lock -n busy -- touch wrong
+		says '-n names the holder' "held by pid $owner on host1"
 		status '-E' 9 on "$socket" paxctl lock -n -E 9 busy -- touch wrong
 		status '-w' 1 on "$socket" paxctl lock -w 0.1 busy -- touch wrong
 		says '-w names the holder too' "timed out: held by pid $owner on host1"
 		status '-w 0 is -n' 1 on "$socket" paxctl lock -w 0 busy -- touch wrong
-		status 'row 8: holder' 0 on "$socket" paxctl holder busy
-		says 'row 8: holder' "^host1 +$owner "
+		status 'holder' 0 on "$socket" paxctl holder busy
+		says 'holder' "^host1 +$owner "
 		status 'linearizable holder' 0 on "$socket" paxctl holder -l busy
 		says 'linearizable holder' "^host1 +$owner "
 	done
@@ -167,7 +166,7 @@ survives_sigkill() {
 	status 'kill -9 of paxctl frees nothing while CMD runs' 1 paxctl lock -w 0.3 killed -- true
 	kill -0 "$command" || fail 'CMD ended with paxctl'
 	kill -9 "$command"
-	status 'row 7: with CMD the lock goes' 0 paxctl lock -w 10 killed -- sh -c 'echo "died=$PAXSHM_OWNER_DIED"'
+	status 'with CMD the lock goes' 0 paxctl lock -w 10 killed -- sh -c 'echo "died=$PAXSHM_OWNER_DIED"'
 	says 'the next owner learns that the last one died' '^died=1$'
 	status 'only the next' 0 paxctl lock killed -- sh -c 'echo "died=$PAXSHM_OWNER_DIED"'
 	says 'only the next' '^died=$'
@@ -206,10 +205,10 @@ passes_signals_on() {
 	status 'and ends as ever' 0 paxctl lock -n stopped -- true
 }
 
-# ---- who is stopped while he waits keeps nobody out ----
+# ---- a stopped waiter does not block the waiters behind it ----
 
 skips_a_stopped_waiter() {
-	for how in TSTP STOP 'STOP setsid' 'STOP setsid nohup'; do # setsid: in an orphaned process group
+	for how in TSTP STOP 'STOP setsid' 'STOP setsid nohup'; do # setsid orphans the process group
 		signal=${how%% *}
 		rm -f has_it
 		hold turn paxctl lock turn
@@ -251,8 +250,7 @@ refuses_wrong_usage() {
 	says 'another cluster' 'other'
 	[ ! -e wrong ] || fail 'CMD ran without an agent'
 
-	# Whoever runs a program with another user's rights does not choose its agent. (Only root can try it, where
-	# files may lend rights.)
+	# A set-user-ID program must ignore PAXSHM_SOCKET. Only root can test that, on a file system without nosuid.
 	lend() { cp "$1" "$2" && chown 65534 "$2" && chmod 4755 "$2"; }
 	if [ "$(id -u)" = 0 ] && lend "$(command -v id)" lent_id 2>/dev/null && [ "$(./lent_id -u)" = 65534 ]; then
 		lend "$BUILD/paxctl" lent
@@ -263,7 +261,7 @@ refuses_wrong_usage() {
 	fi
 }
 
-# ---- looking around ----
+# ---- ls, status, holder and why ----
 
 shows_locks() {
 	odd=$(printf 'odd\\\033[31m\377')
@@ -326,7 +324,7 @@ shows_locks() {
 		rc=$?
 		[ $rc = 71 ] && [ "$(grep -c 'cannot write' err)" = 1 ] ||
 			fail "$command on a full disk: exit $rc: $(cat err)"
-		# a pipe that nobody reads any more
+		# A pipe whose reader has exited must cause no message.
 		(trap '' PIPE && exec 3<>left 4>left 3<&- && paxctl $command >&4 2>err)
 		[ ! -s err ] || fail "$command to a reader who has left: $(cat err)"
 	done
@@ -335,7 +333,7 @@ shows_locks() {
 	wait $odd_holder
 }
 
-# ---- who waits, and why ----
+# ---- ls, why and top show the waiters ----
 
 shows_waiters() {
 	hold wanted paxctl lock wanted
@@ -408,7 +406,7 @@ shows_waiters() {
 	touch go.top
 	wait $hot
 
-	# Tables are alike at equal index.
+	# Both hosts must have equal tables at the same slot.
 	hash_of() { PAXSHM_SOCKET=$1 paxctl status --hash --json | grep -E '"(state_hash|applied)"'; }
 	alike() { [ "$(hash_of "$one")" = "$(hash_of "$two")" ]; }
 	until_true 'equal tables' alike
@@ -427,24 +425,24 @@ survives_a_killed_agent() {
 	status 'new locks go on' 0 paxctl lock -w 10 kept -- true
 }
 
-# ---- no quorum: hosts 2 and 3 stand still ----
+# ---- no quorum: hosts 2 and 3 are stopped ----
 
 has_no_quorum() {
-	status 'row 26: a majority is enough' 0 paxctl lock key -- true
+	status 'a majority is enough' 0 paxctl lock key -- true
 	pause STOP
-	# With less grace than usual: CMD is told to end so long before the lease does, which is short here.
+	# Use a short grace time: a command starts only if more than that is left of the lease, which is short here.
 	status 'a lock that the host keeps needs no majority, as long as the lease lasts' 0 \
 		paxctl lock --grace 0.05 --no-quorum=return key -- true
 	paxctl lock --no-quorum=retry retried -- touch retried &
 	waiter=$!
-	status 'row 5: return' 75 paxctl lock --no-quorum=return unknown -- touch wrong
-	says 'row 5: return' 'no quorum'
+	status '--no-quorum=return' 75 paxctl lock --no-quorum=return unknown -- touch wrong
+	says '--no-quorum=return' 'no quorum'
 	status '-n does not wait for a quorum either' 75 timeout 20 paxctl lock -n -E 0 unknown -- touch wrong
 	says '-n does not wait for a quorum either' 'no quorum'
 	status '-w without a quorum is no conflict' 75 paxctl lock -w 0.5 -E 0 unknown -- touch wrong
 	says '-w without a quorum is no conflict' 'timed out: no quorum'
 	(paxctl lock --no-quorum=fail unknown -- touch wrong) >out 2>err
-	[ $? = 134 ] || fail 'row 4: fail ends by SIGABRT'
+	[ $? = 134 ] || fail '--no-quorum=fail ends by SIGABRT'
 	status 'status without a quorum' 75 paxctl status
 	head -n 1 out | grep -q '^health    FAILED: .*no quorum' ||
 		fail "status without a quorum begins: $(head -n 1 out)"
@@ -452,9 +450,9 @@ has_no_quorum() {
 	says 'ls without a quorum' ' key$'
 	[ "$(grep -c 'no quorum' err)" = 1 ] || fail "ls without a quorum says: $(cat err)"
 	[ ! -e wrong ] || fail 'CMD ran without a quorum'
-	[ ! -e retried ] && kill -0 $waiter || fail 'row 3: retry did not wait'
+	[ ! -e retried ] && kill -0 $waiter || fail '--no-quorum=retry did not wait'
 	pause CONT
-	wait $waiter && [ -e retried ] || fail 'row 3: retry gets the lock when the quorum is back'
+	wait $waiter && [ -e retried ] || fail '--no-quorum=retry gets the lock when the quorum is back'
 }
 
 run_cases runs_the_command takes_the_options_of_flock takes_several_locks names_another_holder shares_a_lock \

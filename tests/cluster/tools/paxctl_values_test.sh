@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxctl-value(1) against real agents, sentence by sentence.
+# Checks each statement of paxctl-value(1) with real agents.
 # shellcheck disable=SC2016,SC2153
 set -u
 
@@ -100,7 +100,7 @@ refuses 64 'would wait for' lock n -c true --then-shared 'paxctl count n'
 refuses 64 'would wait for' lock -j 2 n -- paxctl value n
 refuses 64 'would wait for' lock n -- paxctl --socket "$two" value n
 refuses 64 'would wait for' lock other --also n -- paxctl lock third -- paxctl value n
-# A background process outlasts the lock, but keeps its environment.
+# A background process outlives the lock but keeps its variables. Its count must not be refused as nested.
 prints '' lock next -c '(until [ -e released ]; do sleep 0.05; done; paxctl count next >late 2>&1) >/dev/null 2>&1 &'
 touch released
 until_true 'a count after the lock' grep -qx 1003 late
@@ -130,7 +130,7 @@ prints '' value full.0 2
 prints '' value --delete full.0
 prints '' value "full.$n" 1
 
-prints '' value n 0 # this host keeps the lock, so the write itself waits
+prints '' value n 0 # the lock is now idle on this host, so only the write itself will wait
 pause STOP
 refuses 75 'timed out: .*may have been changed' value -w 0.2 n 1
 refuses 75 'timed out: no quorum' count -w 0.2 absent

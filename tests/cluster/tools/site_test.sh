@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# What an administrator's tools say when a configuration is not in force, a host has another one, or no lock can be granted.
+# What the administrator's tools report if a configuration is not in effect or differs, or if no lock can be granted.
 # shellcheck disable=SC2317,SC2154
 set -u
 
@@ -81,7 +81,7 @@ a_key_is_rotated_while_a_restart_is_pending() {
 }
 
 the_host_with_other_voters_is_named() {
-	for odd in 4 3 2; do # an observer, and voters of which at most one leads
+	for odd in 4 3 2; do # an observer, and two voters of which at least one is a follower
 		sed -i '/"host1"/s/voter/observer/; /"host4"/s/observer/voter/' "$conf"
 		status "reload $odd" 0 reload $odd
 		until_true "the leader names host $odd" leader_names $odd

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One --bootstrap on any voter founds a cluster, and founds nothing where one lives. */
+/* --bootstrap on any one voter creates a cluster, but never a second one beside a cluster that is running. */
 #define _GNU_SOURCE
 #include <stdio.h>
 #include <string.h>
@@ -18,7 +18,7 @@ static void expect_all_vote(void)
 		RIG_WAIT(rig_status(n).role == 1, "host %u votes", n);
 }
 
-/* Its token. */
+/* Acquires and releases a lock on host n, and returns its token. */
 static uint64_t lock_once(unsigned n)
 {
 	struct client *p = client_new(n);
@@ -60,7 +60,7 @@ Test(bootstrap, a_founder_that_was_restarted_before_the_others_came_founds_all_t
 	rig_end();
 }
 
-/* The version before records left marks alone. */
+/* Versions before the era file left only the founding mark on disk. The test imitates that. */
 Test(bootstrap, voters_that_have_marks_and_no_records_come_back_after_a_power_cut)
 {
 	uint64_t token;
@@ -82,7 +82,7 @@ Test(bootstrap, voters_that_have_marks_and_no_records_come_back_after_a_power_cu
 	rig_end();
 }
 
-/* As after the replacement of a machine whose unit has the option. */
+/* The test imitates a replaced machine whose unit still has --bootstrap. */
 Test(bootstrap, with_a_new_disk_beside_the_living_cluster_it_founds_nothing)
 {
 	struct client *owner;
@@ -100,7 +100,7 @@ Test(bootstrap, with_a_new_disk_beside_the_living_cluster_it_founds_nothing)
 	rig_start_host(1, true);
 	expect_all_vote();
 	cr_assert_eq(rig_status(1).history, history);
-	rig_log_wait(1, "event=voter.votes_again"); /* the others gave it */
+	rig_log_wait(1, "event=voter.votes_again"); /* it got its vote from the other voters */
 	cr_assert_eq(client_check(owner, "k"), 0);
 	client_free(owner);
 	rig_end();
@@ -108,7 +108,7 @@ Test(bootstrap, with_a_new_disk_beside_the_living_cluster_it_founds_nothing)
 
 /* ---- three new machines ---- */
 
-/* Hosts 4, 5 and 6 have a file in which they are the voters; the hosts that serve are there, too. */
+/* Rewrites the configuration so that hosts 4, 5 and 6 are the voters, and the running hosts are observers. */
 static void write_new_list(void)
 {
 	char said[512];
@@ -134,16 +134,16 @@ Test(bootstrap, three_new_machines_with_a_new_list_found_no_second_cluster)
 
 	write_new_list();
 	for (unsigned n = 4; n <= 6; n++)
-		rig_start_host(n, n == 5); /* somebody left it in a unit */
+		rig_start_host(n, n == 5); /* as if --bootstrap had been left in a unit */
 	for (unsigned n = 4; n <= 6; n++)
 		rig_log_wait(n, "event=agent.serves");
 	other = client_new(4);
 	client_begin(other, DO_LOCK, "k");
-	for (int i = 0; i < 2000; i++) /* they would have begun after a second */
+	for (int i = 0; i < 2000; i++) /* a second cluster would have begun after a second */
 		rig_nap();
 	cr_assert_not(client_answered(other), "two owners");
 	cr_assert_eq(client_check(owner, "k"), 0, "the cluster serves on");
-	for (unsigned n = 4; n <= 6; n++) { /* who does not vote may have joined the cluster that serves */
+	for (unsigned n = 4; n <= 6; n++) { /* a new host may have joined the running cluster without a vote */
 		uint64_t history = rig_status(n).history;
 
 		cr_assert(!history || history == rig_status(1).history, "a second cluster");
@@ -156,7 +156,8 @@ Test(bootstrap, three_new_machines_with_a_new_list_found_no_second_cluster)
 	rig_end();
 }
 
-/* The old hosts do not know the new ones, and the new file names only one of them: an observer. */
+/* Starts three new voters, `founders` of them with --bootstrap. The running cluster does not know them, and their
+ * configuration names only one of its hosts, an observer. */
 static void start_beside_an_observer(unsigned founders)
 {
 	struct client *owner;
@@ -177,9 +178,9 @@ static void start_beside_an_observer(unsigned founders)
 	for (unsigned n = 5; n <= 7; n++)
 		rig_log_wait(n, "event=agent.serves");
 	rig_log_wait(5, "event=voters.refused");
-	for (unsigned n = 5; n < 5 + founders; n++) /* the next agent finds the observer again */
+	for (unsigned n = 5; n < 5 + founders; n++) /* the next agent must find the observer again */
 		files_reload(n);
-	/* Longer than any of them waits before it would begin. */
+	/* No lock may be granted for 3.5 s, which is longer than any new voter waits before a bootstrap. */
 	for (uint64_t until = paxshm_deadline_ms(3500); paxshm_deadline_ms(0) < until; rig_nap())
 		cr_assert_neq(rig_paxctl(said, 7, "lock", "-w", "0.5", "k", "--", "true"), 0, "two owners");
 	cr_assert_eq(client_check(owner, "k"), 0, "the cluster serves on");
@@ -200,7 +201,8 @@ Test(bootstrap, not_even_if_all_of_them_have_the_option)
 	start_beside_an_observer(3);
 }
 
-/* It may be the one that knows a cluster, and be restarted just now. A slow machine cannot make this fail. */
+/* The observer may be restarting, and be the only host that knows of a running cluster. The check is a lower bound on
+ * time, so a slow machine cannot fail it. */
 Test(bootstrap, founders_give_an_observer_that_refuses_connections_time_to_answer)
 {
 	uint64_t not_before = paxshm_deadline_ms(3000);

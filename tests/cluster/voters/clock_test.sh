@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Machines that boot in 1970, or years ahead, and whose clocks are then set: links are sealed, the cluster comes back, and nobody
-# loses a lock. The clock of this machine stays as it is: paxshmd is given another time of day by LD_PRELOAD.
+# Machines boot in 1970 or in 2099, and their clocks are set later. Links are still encrypted, the cluster recovers, and
+# no lock is lost. LD_PRELOAD gives paxshmd the false time, so this machine's clock is not changed.
 set -u
 
 . tests/cluster/rigs/hosts.sh
@@ -49,7 +49,7 @@ int gettimeofday(struct timeval *ret, void *zone)
 }
 END
 
-# set_clock HOST DATE
+# set_clock HOST DATE: sets the time of day that the host's paxshmd sees.
 set_clock() {
 	echo $(($(date -d "$2" +%s) - $(date +%s))) >"$work/$1/etc/clock-new"
 	mv "$work/$1/etc/clock-new" "$work/$1/etc/clock-ahead"
@@ -72,7 +72,7 @@ done
 until_true 'the cluster begins' all_settled
 before=$(token apple)
 
-# ---- a power cut; no clock is right at the boot, and one is set while the old leases are waited for ----
+# ---- a power cut; all clocks are wrong at boot, and one is set while the voters wait for the old leases ----
 
 # shellcheck disable=SC2086
 cut_power $hosts

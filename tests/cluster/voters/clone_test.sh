@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A second machine runs with the id of an observer: calls that must not wait are told why, and the original keeps its link.
+# A second machine runs with an observer's id. Its calls fail with that reason, and the original keeps its link.
 set -u
 
 . tests/common.sh

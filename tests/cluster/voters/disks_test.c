@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Disks that fail, hang, are full or read-only: no lock waits for one, and a cluster needs a majority of them to begin
- * anew. */
+/* Disks that fail, hang, are full or are read-only. No lock waits for a disk, but a new era needs working disks on a
+ * majority of the voters. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -22,7 +22,7 @@ static void start(void (*in_keeper)(unsigned n))
 	expect_higher_token(1);
 }
 
-/* For twice as long as the cluster takes to begin anew. */
+/* Checks that the client gets no lock for twice as long as the cluster needs to begin a new era. */
 static void expect_no_grant(struct client *p)
 {
 	client_begin(p, DO_LOCK, "other");
@@ -50,7 +50,7 @@ Test(disks, no_lock_waits_for_a_disk)
 			cr_assert_eq(client_unlock(p, key.text), 0);
 		}
 		client_free(p);
-		rig_kill_agent(rig_leader()); /* nor does an election */
+		rig_kill_agent(rig_leader()); /* an election does not wait for a disk either */
 		rig_settle(0);
 	}
 	expect_higher_token(2);
@@ -83,8 +83,8 @@ Test(disks, so_does_one_whose_disk_hangs)
 	cut_power_with_one(BAD_DISK_HANGS, "era file not written yet");
 }
 
-/* The writer is a child of the agent, and outlives it. Host 3 is dialled by the others, which must notice
- * that its links have ended. */
+/* The process that writes the era file is a child of the agent, and outlives it here. The other hosts open the links to
+ * host 3, so they must notice that those have closed. */
 Test(disks, a_writer_that_hangs_keeps_no_link_of_a_dead_agent_open)
 {
 	unsigned calls;
@@ -137,7 +137,7 @@ static void own_mounts(void)
 		_exit(126);
 }
 
-/* Among the mounts of that host. */
+/* Remounts host n's state directory in that host's mount namespace. */
 static void remount(unsigned n, const char *options)
 {
 	char said[512], pid[16];
@@ -161,7 +161,7 @@ static void mount_read_only(unsigned n)
 		_exit(126);
 }
 
-/* As file systems are mounted when their check fails. */
+/* A machine mounts a file system read-only if its check fails at boot. */
 Test(disks, all_are_read_only_after_a_power_cut_until_somebody_mends_them)
 {
 	if (geteuid())
@@ -193,7 +193,7 @@ static void mount_full(unsigned n)
 		_exit(126);
 }
 
-/* A record that exists needs no room: operation_test.sh cuts the power of full disks. */
+/* Only a new era file needs free space. operation_test.sh cuts the power of full disks that already have one. */
 Test(disks, a_new_machine_whose_disk_is_full_says_so_and_writes_its_record_when_there_is_room)
 {
 	if (geteuid())

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* All voters lose their state at once, as in a power cut, and nobody does anything about it. */
+/* All voters lose their state at once, as in a power cut. The cluster must recover without an administrator. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 
 RIG_SUITE(era);
 
-/* Host 4 keeps running. */
+/* Kills and restarts the three voters. The observer, if there is one, keeps running. */
 static void cut_power_of_voters(bool bootstrap)
 {
 	for (unsigned n = 1; n <= 3; n++) {
@@ -40,7 +40,7 @@ Test(era, after_a_power_cut_the_cluster_comes_back_by_itself)
 		cr_assert_gt(token_of(&had), token);
 		client_begin(waits, DO_LOCK, "k");
 		RIG_WAIT(rig_waiters(4, "k") == 1);
-		cut_power_of_voters(era == 2); /* --bootstrap founds nothing where the cluster was founded */
+		cut_power_of_voters(era == 2); /* --bootstrap has no effect on a voter with a founding mark */
 		got = client_answer(waits);
 		cr_assert_eq(got.rc, 0, "who waits goes on waiting: %d", got.rc);
 		cr_assert_gt(token_of(&got), token_of(&had));
@@ -58,7 +58,7 @@ Test(era, after_a_power_cut_the_cluster_comes_back_by_itself)
 	rig_end();
 }
 
-/* Somebody updates them all at once. The third one keeps its state, and says meanwhile what is missing. */
+/* As in a careless upgrade, two voters restart together. The third keeps its state, and reports the lost quorum. */
 Test(era, two_of_three_voters_are_restarted_in_the_same_second)
 {
 	char said[4096];
@@ -114,7 +114,7 @@ Test(era, the_whole_cluster_is_restarted_ten_times_in_a_row)
 	rig_end();
 }
 
-/* As in a home directory that is mounted everywhere. */
+/* The hosts share one state directory, as in a home directory that is mounted everywhere. */
 Test(era, hosts_that_share_a_state_directory_come_back)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .idle = true });
@@ -127,14 +127,14 @@ Test(era, hosts_that_share_a_state_directory_come_back)
 	rig_end();
 }
 
-/* One voter has its state still, and another one is gone for good. */
+/* Host 1 restarts without its state, host 2 stays away, and host 3 has kept its state. */
 Test(era, a_voter_is_gone_for_good_when_another_one_is_restarted)
 {
 	struct paxshm_era era = PAXSHM_INIT(era);
 	struct client *p;
 
 	rig_start(&(struct rig_plan){ .voters = 3 });
-	for (unsigned n = 1; n <= 3; n++) /* one that lost its state before would wait for all the others */
+	for (unsigned n = 1; n <= 3; n++) /* without an era file, a voter would wait for all the others */
 		RIG_WAIT(paxshm_era(rig_watch(n), &era) == 0 && era.record > 0, "host %u writes its record", n);
 	for (unsigned n = 1; n <= 2; n++) {
 		rig_unwatch(n);

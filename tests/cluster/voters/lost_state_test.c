@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Voters that have lost their state, whatever is on their disks: nobody votes twice, and no lock has two owners. */
+/* Voters that have lost their state, whatever is on their disks: no voter votes twice, and no lock has two holders. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -18,7 +18,7 @@
 
 RIG_SUITE(lost_state);
 
-/* The one file of a host's state directory whose name begins so; "": there is none. */
+/* Returns the path of the one file in host n's state directory whose name has this prefix, or "" if there is none. */
 static const char *in_state(unsigned n, const char *begins)
 {
 	static char path[256];
@@ -84,7 +84,7 @@ static void next_era(struct era_entry *r)
 	r->era++;
 }
 
-/* It had been ready for an era that did not begin. */
+/* The voter had prepared for a new era, which then did not begin. */
 Test(lost_state, a_voter_whose_record_is_an_era_ahead_gets_its_vote_back)
 {
 	rig_start(&(struct rig_plan){ .voters = 3 });
@@ -96,7 +96,7 @@ Test(lost_state, a_voter_whose_record_is_an_era_ahead_gets_its_vote_back)
 	rig_end();
 }
 
-/* Of before the last power cut. */
+/* The disk is restored from a copy that was made before the last power cut. */
 Test(lost_state, a_voter_with_an_old_copy_of_its_disk_does_not_vote_twice)
 {
 	char said[512], copy[128];
@@ -125,7 +125,7 @@ Test(lost_state, a_voter_with_an_old_copy_of_its_disk_does_not_vote_twice)
 	rig_end();
 }
 
-/* ---- a disk that takes nothing ---- */
+/* ---- read-only disks ---- */
 
 static bool is_read_only;
 
@@ -168,7 +168,7 @@ Test(lost_state, so_are_those_that_have_no_record_either)
 
 /* ---- the only voter ---- */
 
-/* Its lease has no end, so a program that lives on owns its lock until it ends. */
+/* A single voter's lease never expires. So after a restart it must wait until its old programs have ended. */
 static void outlive(bool killed, bool bootstrap)
 {
 	struct client *owner = client_new(1), *next;
@@ -200,7 +200,7 @@ Test(lost_state, the_only_voter_waits_for_programs_that_outlive_it)
 	rig_end();
 }
 
-/* ---- founded again ---- */
+/* ---- a second bootstrap ---- */
 
 Test(lost_state, a_cluster_that_is_founded_again_has_another_history)
 {
@@ -226,7 +226,7 @@ static void host_3_votes_no_more(struct era_entry *r)
 	r->voters.version = 20;
 }
 
-/* Host 3 was taken out of service. Only host 1 has that on disk, and needs host 2. */
+/* Host 3 was removed from the voters, but only host 1 has that on disk. Hosts 1 and 2 must recover together. */
 Test(lost_state, the_power_is_cut_while_the_list_of_voters_changes)
 {
 	rig_start(&(struct rig_plan){ .voters = 3 });

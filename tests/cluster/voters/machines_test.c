@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What machines find on their disks when they boot: their own record, a torn one, that of another machine, or nothing
- * at all. */
+/* Voters boot with a torn era file, with that of another host or machine, with a new machine id, or without a disk. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -16,11 +15,11 @@
 
 RIG_SUITE(machines);
 
-#define LONG_LEASE_S 60 /* longer than a test waits for anything */
+#define LONG_LEASE_S 60 /* longer than any wait of a test */
 
-/* ---- records that were spoilt ---- */
+/* ---- damaged era files ---- */
 
-/* The power went in the middle of the next write. */
+/* Writes half of the next entry into host n's era file, as a power cut in the middle of a write would. */
 static void tear_record(unsigned n)
 {
 	unsigned char bytes[ERA_FILE_SIZE];
@@ -57,8 +56,7 @@ Test(machines, the_records_of_all_voters_are_torn)
 	rig_end();
 }
 
-/* Somebody has copied the wrong file. It is not believed, and is replaced by one that is good for the next power
- * cut. */
+/* Host 1 has a copy of host 2's era file. It must ignore the file, and write one that works at the next power cut. */
 Test(machines, a_voter_has_the_record_of_another_one)
 {
 	char said[512], theirs[192];
@@ -84,10 +82,10 @@ Test(machines, a_voter_has_the_record_of_another_one)
 	rig_end();
 }
 
-/* ---- boots, and the names of machines ---- */
+/* ---- boot ids and machine ids ---- */
 
 static struct {
-	unsigned boot, system, board; /* what the next keeper reads as the id of each */
+	unsigned boot, system, board; /* the ids that the next keeper will read */
 	bool is_diskless;
 } machine = { 1, 1, 1, false };
 
@@ -149,7 +147,7 @@ Test(machines, that_have_run_for_a_lease_since_their_boot_wait_for_none)
 	rig_end();
 }
 
-/* The machines that wrote them may have voted until a moment ago. */
+/* Boots the disks under other machine ids. The old machines may have just voted, so a whole lease must pass. */
 static void move_disks(unsigned *id)
 {
 	uint64_t leases_end;
@@ -218,7 +216,7 @@ Test(machines, without_disks_say_what_that_means_and_are_rebooted_one_by_one)
 		cr_assert_eq(rig_log_count(n, "event=record.in_memory"), 1);
 		expect_in_status(n, "era file in memory: a reboot removes it");
 		power_off_host(n);
-		boot_diskless(n, n == 1); /* it has stayed in the image of one */
+		boot_diskless(n, n == 1); /* as if --bootstrap had been left in one host's boot image */
 		expect_all_vote();
 		expect_higher_token(n);
 	}
@@ -227,7 +225,7 @@ Test(machines, without_disks_say_what_that_means_and_are_rebooted_one_by_one)
 	rig_end();
 }
 
-/* Tokens begin again there, so not beside a host that knows the earlier ones. */
+/* The new cluster's tokens start again from the beginning, so it must wait while a host knows the old tokens. */
 Test(machines, without_disks_found_another_cluster_after_a_power_cut)
 {
 	machine.is_diskless = true;

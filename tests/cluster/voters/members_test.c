@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The list of hosts changes while programs hold locks: one file is edited, and each host reads it. */
+/* Hosts are added and removed while programs hold locks: the configuration is edited, and each host reloads it. */
 #define _GNU_SOURCE
 #include <stdlib.h>
 #include <string.h>
@@ -13,9 +13,9 @@
 
 RIG_SUITE(members);
 
-#define REST_US 200000 /* for which a program is timed after each step */
+#define REST_US 200000 /* how long the stopwatch runs after each step */
 
-/* For twice as long as a host may be silent, it keeps the lock. */
+/* Checks that the client keeps its lock for two leases. */
 static void keeps(struct client *owner, const char *key)
 {
 	for (uint64_t until = paxshm_deadline_ms(2 * RIG_LEASE_MS); paxshm_deadline_ms(0) < until; rig_nap())
@@ -48,7 +48,7 @@ Test(members, a_host_that_is_missing_in_the_file_stays_until_it_stops)
 	cr_assert(rig_exited(rig_paxctl(said, 1, "status"), 0), "%s", said);
 	cr_assert(strstr(said, "not in the file"), "%s", said);
 
-	/* A voter that begins with that file, and knows nothing else. */
+	/* Restart a voter, so that it knows only the new configuration. The unlisted host must still keep its lock. */
 	rig_unwatch(2);
 	cr_assert_eq(rig_stop_host(2), 0);
 	rig_start_host(2, false);
@@ -60,7 +60,7 @@ Test(members, a_host_that_is_missing_in_the_file_stays_until_it_stops)
 	cr_assert_eq(rig_stop_host(4), 0);
 	RIG_WAIT(!shows(1, 4) && !shows(2, 4), "it is gone");
 
-	/* It does not come back with its old file. */
+	/* Once it has stopped, the removed host is refused, although its own configuration still lists it. */
 	files_store("vvvo");
 	rig_start_host(4, false);
 	rig_log_wait(1, "the peer's host id is not in this host's configuration");
@@ -70,7 +70,7 @@ Test(members, a_host_that_is_missing_in_the_file_stays_until_it_stops)
 
 /* ---- voters ---- */
 
-/* The list in force, as host n logged it last: "1,2,3". */
+/* Waits until each host in `roles` has logged this list of current voters, such as "1,2,3". */
 static void wait_for_voters(const char *roles, const char *list)
 {
 	char event[64];
@@ -89,7 +89,7 @@ static void reload_all(const char *roles)
 			files_reload(n);
 }
 
-/* A program takes the lock again and again: each time it gets a higher token. */
+/* Acquires and releases a lock, and checks that its token is higher than the last one. */
 static void take(struct client *p, uint64_t *token)
 {
 	struct answer a = client_lock(p, "busy");
@@ -133,7 +133,7 @@ Test(members, three_voters_become_five_and_three_again)
 		RIG_WAIT(rig_paxctl(said, n, "status", "--settled") == 0, "host %u misses no vote, its own included",
 			 n);
 
-	/* The old voters are not needed any more. */
+	/* The cluster keeps working when a former voter stops. */
 	client_free(takers[0]);
 	rig_unwatch(2);
 	cr_assert_eq(rig_stop_host(2), 0);
@@ -219,7 +219,7 @@ Test(members, a_host_that_comes_back_with_an_old_file_follows_the_others)
 	rig_end();
 }
 
-/* ---- the leader is taken out of the file, which it cannot read then ---- */
+/* ---- the leader is removed from the configuration, and so cannot reload it ---- */
 
 static void let_lead(const char *name)
 {
@@ -228,7 +228,7 @@ static void let_lead(const char *name)
 	RIG_WAIT(rig_paxctl(said, 1, "leader", "move", name) == 0, "%s", said);
 }
 
-/* The hosts that were removed still run, with their old file. */
+/* Waits until no listed host shows a pending change of voters. The removed hosts still run with their old file. */
 static void expect_no_next(const char *roles)
 {
 	char said[8192];
@@ -238,7 +238,7 @@ static void expect_no_next(const char *roles)
 			 "host %u: %s", n, said);
 }
 
-/* No election comes in between, also on a busy machine. */
+/* Long leases, so that no election interferes, even on a busy machine. */
 #define UNLISTED "leader_lease_ms = 1000\nhost_lease_ms = 10000\n"
 
 Test(members, a_leader_that_is_removed_makes_way)
@@ -287,14 +287,14 @@ Test(members, a_leader_whose_file_ends_behind_itself_removes_nobody)
 
 /* ---- the host that reads the file first keeps its link to the leader ---- */
 
-/* A lease is no longer than LINK_REVERSE_AFTER_MS here: a host that waits so long for its link is suspended. */
+/* The lease is no longer than LINK_REVERSE_AFTER_MS, so waiting for a reverse connection would suspend the host. */
 static void reload_first(const char *roles, unsigned reloaded, const char *leader)
 {
 	begin(&(struct rig_plan){ .voters = 3, .observers = 2 }, reloaded);
 	let_lead(leader);
 	files_store(roles);
 	files_reload(reloaded);
-	files_reload(reloaded); /* by now the file of before does not name the missing host either */
+	files_reload(reloaded); /* now the previous configuration lacks the missing host too */
 	keeps(precious.owner, "precious");
 	end();
 }
@@ -331,12 +331,12 @@ Test(members, a_voter_that_was_declared_down_and_is_missing_in_the_file_still_ma
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1 });
 	rig_unwatch(4);
-	cr_assert_eq(rig_stop_host(4), 0); /* nobody tells host 1 of the others */
+	cr_assert_eq(rig_stop_host(4), 0); /* so that host 1 cannot learn of the others from it */
 	let_lead("h1");
 	rig_signal_agent(3, SIGSTOP);
 	RIG_WAIT(rig_log_count(1, "event=host-down host=3") || rig_log_count(2, "event=host-down host=3"));
 	p = client_new(1);
-	take(p, &(uint64_t){ 0 }); /* by then that is agreed on */
+	take(p, &(uint64_t){ 0 }); /* by now the host-down has been committed */
 	rig_unwatch(2);
 	rig_kill_host(2);
 	files_store("vv-v");
@@ -347,7 +347,7 @@ Test(members, a_voter_that_was_declared_down_and_is_missing_in_the_file_still_ma
 	rig_end();
 }
 
-/* It waits for the voters to connect, and they wait for it. */
+/* By its old file the host expects the voters to connect to it, while they expect it to connect to them. */
 Test(members, a_former_voter_with_an_old_file_connects_again_at_once)
 {
 	struct client *owner;
@@ -373,7 +373,7 @@ Test(members, a_former_voter_with_an_old_file_connects_again_at_once)
 	rig_end();
 }
 
-/* ---- a new machine leads, and the file of a host does not name it ---- */
+/* ---- a new machine leads, which some hosts' configurations do not name ---- */
 
 static void begin_without_h5(void)
 {
@@ -427,7 +427,7 @@ Test(members, so_does_an_observer_that_comes_back_with_an_old_file)
 
 /* ---- how long cold acquires pause ---- */
 
-/* Host 5 reads the file last: then the change begins. */
+/* Prints the longest acquire at rest, during reloads, and during a change of voters, which host 5's reload starts. */
 static void time_change(struct stopwatch *w, const char *roles, const char *list)
 {
 	char event[64];
@@ -456,7 +456,7 @@ static void time_change(struct stopwatch *w, const char *roles, const char *list
 	       rest, reloads, change, list, leader);
 }
 
-/* Printed, not judged. STOPWATCH=N: each change so many times. */
+/* The times are printed, not asserted. STOPWATCH=N measures each change N times. */
 Test(members, cold_acquires_go_on_and_their_pause_is_shown)
 {
 	const char *turns = getenv("STOPWATCH");

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a host says of its quorum, through the public interface: paxshm_status(), paxctl status and its exit status. */
+/* What a host reports about its quorum: in paxshm_status(), and in the output and exit status of `paxctl status`. */
 #define _GNU_SOURCE
 #include <signal.h>
 #include <string.h>
@@ -18,7 +18,7 @@ static bool says(unsigned n, int status, const char *text, const char *json)
 	return rig_exited(rc, status) && WEXITSTATUS(json_rc) == status && strstr(said, text) && strstr(as_json, json);
 }
 
-/* A host lease that the test does not wait for. */
+/* The host lease outlasts the test, so the host must report the lost quorum while its lease is still valid. */
 Test(quorum, without_a_majority_nobody_says_that_there_is_one_until_the_lease_ends)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 60000\n" });
@@ -54,7 +54,7 @@ static void pause_all_for_a_lease(const struct client *waiter)
 	cr_assert_eq(kill(waiter->process.pid, SIGCONT), 0);
 }
 
-/* As when a scheduler suspends a job. */
+/* All agents and the waiter are stopped together, as when a scheduler suspends a job. */
 Test(quorum, a_pause_of_all_hosts_costs_no_lock_and_fails_no_call)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1, .settings = "host_lease_ms = 2000\n" });
@@ -74,7 +74,7 @@ Test(quorum, a_pause_of_all_hosts_costs_no_lock_and_fails_no_call)
 	rig_end();
 }
 
-/* paxshmd(8) tells administrators to wait for this before they restart the next one. */
+/* paxshmd(8) tells administrators to wait for this status before they restart the next voter. */
 Test(quorum, a_voter_that_votes_again_says_so_itself)
 {
 	rig_start(&(struct rig_plan){ .voters = 3 });

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What every host must have alike: tables at equal index, on every kind of host and loop, and after having been away. */
+/* All hosts have equal tables at the same slot: voters and observers, with either event loop, and after an absence. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <signal.h>
@@ -17,13 +17,13 @@
 
 RIG_SUITE(tables);
 
-/* That a host keeps: who misses more needs a copy of the tables. */
+/* Returns how many slots a host's log keeps. A host that has missed more needs a snapshot. */
 static uint64_t log_slots(void)
 {
 	return agent_limits_for(1024).log_slots;
 }
 
-/* ---- a sampler: hashes of all hosts by index, while they change ---- */
+/* ---- a sampler, which compares the hashes of the hosts' tables by slot while they change ---- */
 
 #define SEEN 4096
 
@@ -31,7 +31,7 @@ static struct {
 	uint64_t applied, hash;
 	unsigned host;
 } seen[SEEN];
-static unsigned coincidences; /* two hosts were seen at one index */
+static unsigned coincidences; /* how often two hosts were sampled at the same slot */
 
 static void sample(void)
 {
@@ -39,7 +39,7 @@ static void sample(void)
 		struct paxshm_status s = PAXSHM_INIT(s);
 
 		if (!rig_runs(n) || rig->host[n].stopped || paxshm_status(rig_watch(n), PAXSHM_STATUS_HASH, &s))
-			continue; /* -EAGAIN: they changed meanwhile */
+			continue; /* -EAGAIN: the tables changed during the hash */
 		unsigned i = s.applied % SEEN;
 		if (seen[i].applied == s.applied && seen[i].host != n) {
 			cr_assert_eq(seen[i].hash, s.state_hash, "at slot %llu hosts %u and %u differ",
@@ -58,7 +58,7 @@ static bool sampled_enough(unsigned n)
 	return coincidences >= n;
 }
 
-/* Programs on every host add to two counters while tables are compared; then all rests. */
+/* Compares the tables while programs on every host increment two counters, and again when they have stopped. */
 static void compare_under_load(unsigned n_samples)
 {
 	struct counter *a = counter_new("a"), *b = counter_new("b");
@@ -75,7 +75,7 @@ static void compare_under_load(unsigned n_samples)
 
 /* ---- every kind of loop ---- */
 
-/* Ends the test, and says so, where there is none. */
+/* Skips the test if this machine has no io_uring. */
 static void needs_io_uring(void)
 {
 	rig_start(&(struct rig_plan){ .voters = 1, .loop = { "io_uring" }, .idle = true });
@@ -157,7 +157,7 @@ Test(tables, five_voters_bear_two_that_stop)
 	counter_wait(c, 3, 1);
 	rig_signal_agent(leader, SIGSTOP);
 	rig_signal_agent(second, SIGSTOP);
-	/* Whoever has the lock on a stopped host keeps it; the others agree on other locks. */
+	/* A stopped host may hold the counter's lock, so the other three show their progress with another lock. */
 	struct client *p = client_new(rig_follower(0));
 	for (unsigned turn = 0; turn < 20; turn++) {
 		cr_assert_eq(client_lock(p, "k").rc, 0);
@@ -187,7 +187,7 @@ Test(tables, observers_take_locks_and_are_no_majority)
 	second = client_answer(b);
 	cr_assert_eq(second.rc, 0);
 	cr_assert_gt(second.grant.token, first.grant.token);
-	/* An owner on an observer is found from everywhere, over the leader if need be. */
+	/* Every host can name a holder on an observer. Other observers ask it through the leader. */
 	for (unsigned n = 1; n <= 5; n++)
 		cr_assert_eq(rig_holder(n, "k").pid, (uint32_t)b->process.pid);
 	cr_assert_eq(client_try(a, "k").grant.holder.pid, (uint32_t)b->process.pid);
@@ -196,7 +196,7 @@ Test(tables, observers_take_locks_and_are_no_majority)
 	cr_assert_eq(third.rc, 0);
 	cr_assert(third.grant.flags & PAXSHM_OWNER_DIED);
 
-	/* An observer's agent dies, and the leader's: nothing is lost. */
+	/* The agents of an observer and of the leader are killed, and no lock is lost. */
 	cr_assert_eq(client_lock(a, "l").rc, 0);
 	rig_kill_agent(4);
 	rig_kill_agent(rig_leader());
@@ -228,14 +228,14 @@ Test(tables, are_equal_under_load_with_observers)
 
 Test(tables, keys_of_every_length_are_the_same_everywhere)
 {
-	rig_start(&(struct rig_plan){ .voters = 3, .settings = "locks = 4096\n" }); /* with room for so many long ones */
+	rig_start(&(struct rig_plan){ .voters = 3, .settings = "locks = 4096\n" }); /* room for 255 long keys */
 	paxshm_session *s = rig_open(1);
 	unsigned char key[PAXSHM_KEY_MAX];
 	paxshm_lock_handle *l[PAXSHM_KEY_MAX + 1];
 
 	for (size_t len = 1; len <= sizeof(key); len++) {
 		for (size_t i = 0; i < len; i++)
-			key[i] = (unsigned char)(i ? i * 7 + len : len); /* NUL and newline too */
+			key[i] = (unsigned char)(i ? i * 7 + len : len); /* includes NUL and newline */
 		cr_assert_eq(paxshm_lock_ref(s, key, len, &l[len]), 0);
 		cr_assert_eq(paxshm_lock_acquire(l[len], NULL, NULL), 0);
 	}
@@ -318,7 +318,7 @@ static void churn(unsigned n, uint64_t slots)
 {
 	paxshm_session *s = rig_open(n);
 	uint64_t until = rig_status(n).applied + slots;
-	static unsigned i; /* a key that the host has had may still be kept there */
+	static unsigned i; /* never reuse a key, which may still be idle on the host */
 
 	for (; rig_status(n).applied < until; i++) {
 		struct path_key key = path_key(i);
@@ -331,7 +331,8 @@ static void churn(unsigned n, uint64_t slots)
 
 Test(tables, a_host_that_slept_through_the_log_gets_a_copy)
 {
-	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 60000\n" }); /* it sleeps, and is not given up */
+	/* it is not declared down */
+	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 60000\n" });
 	unsigned sleeper = rig_follower(0), awake = rig_leader();
 	struct client *owner = client_new(sleeper), *waiter = client_new(sleeper), *other = client_new(awake), *died = client_new(awake);
 	char down[32];
@@ -344,7 +345,7 @@ Test(tables, a_host_that_slept_through_the_log_gets_a_copy)
 	RIG_WAIT(rig_waiting(sleeper, "owned") == 1);
 	cr_assert_eq(client_lock(died, "died").rc, 0);
 	rig_signal_agent(sleeper, SIGSTOP);
-	/* What it may still find in its connection must not be enough: until that is given up. */
+	/* Make changes until the leader drops the link, or the host could catch up from its socket's buffer. */
 	snprintf(down, sizeof(down), "event=link.down peer=h%u", sleeper);
 	while (!rig_log_count(awake, down))
 		churn(awake, log_slots() / 4);
@@ -354,7 +355,7 @@ Test(tables, a_host_that_slept_through_the_log_gets_a_copy)
 	rig_log_wait(sleeper, "event=snapshot-installed");
 	rig_same_tables();
 
-	/* Its own locks, waits and owners are as before. */
+	/* After the snapshot, the host's holders and waiters are unchanged. */
 	cr_assert_eq(client_check(owner, "owned"), 0);
 	cr_assert_eq(rig_holder(awake, "owned").pid, (uint32_t)owner->process.pid);
 	cr_assert_not(client_answered(waiter));
@@ -390,7 +391,7 @@ Test(tables, a_host_that_comes_late_gets_a_copy)
 	cr_assert_eq(client_unlock(owner, "owned"), 0);
 	cr_assert_eq(client_answer(late).rc, 0);
 
-	/* So does a voter with fresh memory. */
+	/* A voter that restarts without its state gets a snapshot too. */
 	churn(2, log_slots() + log_slots() / 4);
 	unsigned fresh = rig_follower(1);
 	rig_kill_host(fresh);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Hosts with different lists of voters: never two owners, whoever came first, and the ones with the broken file
- * stop. */
+/* Hosts have different lists of voters. Whichever starts first, no lock has two holders, and the host with the broken
+ * configuration grants none. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <glob.h>
@@ -18,8 +18,8 @@ RIG_SUITE(voters);
 
 static char whole[4096];
 
-/* Host 1 is started from a copy of the configuration that lost its end, right behind its own entry: it has only itself
- * to ask. Waits until it has logged `event`. */
+/* Starts host 1 with a configuration that is truncated after its own entry, so that it is its only voter. Waits until
+ * it has logged `event`. */
 static void start_with_cut_file(bool bootstrap, const char *event)
 {
 	char cut[sizeof(whole)], *beyond;
@@ -30,7 +30,7 @@ static void start_with_cut_file(bool bootstrap, const char *event)
 	*beyond = '\0';
 	write_file(rig_path("cluster.conf"), cut);
 	rig_start_host(1, bootstrap);
-	rig_log_wait(1, event); /* it has read it */
+	rig_log_wait(1, event); /* by now it has read the file */
 	write_file(rig_path("cluster.conf"), whole);
 }
 
@@ -45,7 +45,7 @@ static void begin_idle(const char *settings)
 	fclose(file);
 }
 
-/* With the right file it comes in again, when it has forgotten the cluster that it had founded. */
+/* Removes host 1's state directory, restarts it with the right configuration, and checks that it votes again. */
 static void end_repaired(void)
 {
 	char said[512];
@@ -99,7 +99,7 @@ Test(voters, a_lone_founder_beside_a_living_cluster_gives_no_lock)
 		  "%s", said);
 	rig_unwatch(1);
 
-	/* An agent that starts again over the same memory does not forget. */
+	/* The refusal must also hold after a restart of the agent. */
 	rig_kill_agent(1);
 	RIG_WAIT(rig_log_count(1, "event=voters.refused") == 2, "the next agent of host 1 hears it, too");
 	cr_assert_not(client_answered(other));
@@ -150,7 +150,8 @@ static void remove_record(void)
 	globfree(&found);
 }
 
-/* Alone in its list, it is a majority of voters that have lost their state. */
+/* Restarts host 1 with the truncated file, by which it alone is a majority that has lost its state. It must not begin a
+ * new era. */
 static void restart_with_cut_file(bool has_record, const char *event)
 {
 	struct client *other;
@@ -166,7 +167,7 @@ static void restart_with_cut_file(bool has_record, const char *event)
 	start_with_cut_file(false, event);
 	other = client_new(1);
 	client_begin(other, DO_LOCK, "k");
-	sleep(2); /* it would have begun by then: the leases of before are over in 1.2 s */
+	sleep(2); /* a new era would have begun by then, because the old leases expire in 1.2 s */
 	if (client_answered(other))
 		cr_assert_eq(rig_status(1).history, rig_status(2).history, "the others have let it in");
 	cr_assert_eq(rig_log_count(1, "event=era.begins"), 0);
@@ -182,7 +183,7 @@ static void restart_with_cut_file(bool has_record, const char *event)
 
 Test(voters, a_restarted_voter_whose_file_was_cut_short_does_not_begin_anew)
 {
-	restart_with_cut_file(true, "event=voter.without_memory"); /* its record has all voters */
+	restart_with_cut_file(true, "event=voter.without_memory"); /* its era file lists all voters */
 }
 
 Test(voters, nor_does_one_that_an_earlier_paxshmd_left_without_a_record)
@@ -190,7 +191,7 @@ Test(voters, nor_does_one_that_an_earlier_paxshmd_left_without_a_record)
 	restart_with_cut_file(false, "event=voter.without_memory");
 }
 
-/* In that file host 1 is the only voter, and all others observe. */
+/* Starts host 1 with a configuration in which it is the only voter, and all others are observers. */
 static void start_as_only_voter(void)
 {
 	char wrong[sizeof(whole) + 64], *to = wrong;
@@ -206,7 +207,7 @@ static void start_as_only_voter(void)
 	write_file(rig_path("cluster.conf"), whole);
 }
 
-/* They have lost their state, but not their records. The lease is longer than it takes to connect. */
+/* Hosts 2 and 3 lose their state, but not their era files. The lease is longer than they need to connect. */
 Test(voters, a_lone_founder_does_not_win_over_voters_that_come_back_from_a_power_cut)
 {
 	begin_idle("host_lease_ms = 4000\n");
