@@ -130,12 +130,11 @@ Test(voters, one_configuration_that_differs_stops_the_change_and_nothing_else)
 	all_have(LIST(1, 2, 3, 4, 5));
 }
 
-/* Changes the voters while the registered host 5 is down. If configurations list it (`listed_as`), it may be about to
- * get a new one. A pool's job is in no configuration. */
+/* Changes the voters while host 5 is down. A listed host may be about to get the new file; a pool's job gets none. */
 static void change_without_host_5(enum host_role listed_as)
 {
 	begin_with(1);
-	configure_all(LIST(2)); /* until a list has changed once, the leader must hear the level of each host */
+	configure_all(LIST(2)); /* a first change, while all hosts are up */
 	pass(3000);
 	lose_power(5);
 	for (uint16_t id = 1; id <= 4; id++)
