@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The mutant that is alive in this process: PAXSHM_MUTANT=NAME. See mutant.h. */
+/* Reads from PAXSHM_MUTANT which mutant is switched on in this process (mutant.h). */
 #include <stdlib.h>
 
 #include "tests/mutants/mutant.h"

@@ -7,7 +7,7 @@
 #define PAXSHM_TESTS_MUTANTS_MUTANT_H
 
 #if defined(PAXSHM_MUTANTS) && !defined(MUTANT_ALIVE)
-extern const char *paxshm_mutant; /* tests/mutants/mutant.c: from the environment */
+extern const char *paxshm_mutant; /* mutant.c reads it from the environment */
 #define MUTANT_ALIVE paxshm_mutant
 #endif
 

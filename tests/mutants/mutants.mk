@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The mutants: a copy of the product with every hook of tests/mutants/edits, and the tests that must find each.
+# Builds a copy of the product with every hook of tests/mutants/edits, and runs the tests that must find the mutants.
 
 MUTATED         := $(BUILD)/mutated
 MUTATED_SRC     := $(LIB_SRC) $(SHM_SRC) $(NET_SRC) $(PAXSHMD_SRC) $(PAXCTL_SRC)
@@ -26,7 +26,7 @@ endif
 
 MUTANT_BUILD ?= build-mutant
 MAKE_MUTANTS  = $(MAKE) -s BUILD=$(MUTANT_BUILD) MUTANTS=1
-FINDERS = $(sort $(shell awk -F '|' -v only=' $(ONLY) ' '/^[A-Z]/ && (only == "  " || index(only, " " $$1 " ")) { print $$3 }' \
+FINDERS = $(sort $(shell awk -F '|' -v only=' $(ONLY) ' '/^[A-Z]/ && (only == "  " || index(only, " " $$1 " ")) { print $$2 }' \
 	tests/mutants/list))
 
 .PHONY: mutants-built mutants storm-mutants random-mutants
@@ -37,7 +37,7 @@ mutants-built:
 mutants: mutants-built ## long: a test must find each planted mistake: ONLY="APPLY_TWICE NO_REPROPOSAL"
 	@BUILD=$(MUTANT_BUILD) TEST_JOBS=$(JOBS) tests/mutants/run $(ONLY)
 
-storm-mutants: ## long: the storm's judges must find mistakes in real agents
+storm-mutants: ## long: the storm's checks must find mistakes in real agents
 	+@$(MAKE_MUTANTS) $(MUTANT_BUILD)/tests/storm/storm_test
 	@BUILD=$(MUTANT_BUILD) tests/storm/mutants $(ONLY)
 

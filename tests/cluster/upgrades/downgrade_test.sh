@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Under a real systemd, a voter goes from the previous release to this version and back, by restarts and by reloads.
+# Under a real systemd, a voter is upgraded from the previous release and downgraded again, by restarts and by reloads.
 # Programs keep their locks in the site's tables and in a space.
 set -u
 . tests/cluster/rigs/old_release.sh

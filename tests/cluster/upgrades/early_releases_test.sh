@@ -44,7 +44,7 @@ until_true 'the cluster serves' on apple paxctl status --settled
 logged() { grep -q "$1.*install th.* version.* there" "$work/apple/log"; }
 stop() { kill "$(cat "$work/$1/keeper")" && wait "$(cat "$work/$1/keeper")"; }
 
-# is_refused BUILD OBSERVER: apple connects to the voter cherry, and the observer to apple.
+# is_refused BUILD OBSERVER: runs BUILD on cherry, which apple connects to, and on OBSERVER, which connects to apple.
 is_refused() {
 	stop cherry
 	truncate -s 0 "$work/apple/log" "$work/cherry/log"

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A cluster of the previous release with encrypted links is upgraded host by host, and one host goes back and forth.
-# Locks of other hosts stay with their holders, programs take turns all the time, and names work between both versions.
+# A cluster of the previous release with encrypted links is upgraded host by host, and one host is downgraded again.
+# Meanwhile the other hosts keep their locks, programs keep acquiring a lock in turn, and names work on both versions.
 set -u
 
 . tests/cluster/rigs/old_release.sh
@@ -27,7 +27,7 @@ for name in $hosts; do
 	until_true "$name serves" settled "$name"
 done
 
-# install HOST PROGRAM: as an upgrade does it, with a restart of the service.
+# install HOST PROGRAM: restarts the host with that paxshmd, and checks that it serves again.
 install() {
 	kill "$(cat "$work/$1/keeper")" && wait "$(cat "$work/$1/keeper")"
 	start "$1" "$2" --config $config
@@ -37,7 +37,7 @@ install() {
 	on "$1" paxctl lock -w 20 free -- true || fail "$1 gets no lock after the restart"
 }
 
-# The observer is upgraded last. Until then its program has a lock, and another one takes turns with one on each voter.
+# The observer damson is upgraded last. Until then it holds one lock, and increments a counter under another in a loop.
 # shellcheck disable=SC2016
 on damson paxctl lock held -- sh -c ': >"$work/runs"; until [ -e "$work/free" ]; do sleep 0.1; done' &
 holder=$!
@@ -66,7 +66,7 @@ for name in apple damson; do
 		fail "a program of a batch job fails on $name"
 done
 grep -q 'job 7' "$work/why.apple" || fail "the upgraded host does not show the job: $(cat "$work/why.apple")"
-on apple paxctl ls | grep -q ' held$' || fail 'ls fails to list a lock of a host of the release before'
+on apple paxctl ls | grep -q ' held$' || fail 'ls fails to list a lock of a host of the previous release'
 
 : >"$work/done"
 wait $turns
@@ -80,8 +80,8 @@ wait $holder || fail 'the holder on damson was ended'
 install damson paxshmd
 on damson paxctl run job -- true || fail 'names cannot be used when all hosts are upgraded'
 
-# A host can still go back.
+# A host can be downgraded even after all hosts were upgraded.
 install banana "$old/build/paxshmd"
-on banana paxctl run job -- true || fail 'a host that went back cannot use a name'
+on banana paxctl run job -- true || fail 'a downgraded host cannot use a name'
 grep event=peer.bad "$work"/*/log && fail 'a host of the previous release was refused'
 exit $bad

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The program's file is replaced while keepers run: the next agent is started from the new one if that can take over, and nothing is lost. */
+/* A keeper starts its next agent from a newly installed paxshmd if that one can take over. No lock is lost. */
 #define _GNU_SOURCE
 #include <signal.h>
 #include <stdio.h>
@@ -13,8 +13,7 @@
 
 RIG_SUITE(upgrade);
 
-
-/* Where the rig's keepers lie from now on. */
+/* Makes the rig start its keepers from a path in the test's directory, and returns that path. */
 static const char *place_of_program(void)
 {
 	static char path[160];
@@ -23,7 +22,7 @@ static const char *place_of_program(void)
 	return rig->plan.program = path;
 }
 
-/* As package managers do: another file under the same name. NULL: none. */
+/* Replaces `path` by a new file, as a package manager does. If `from` is NULL, it only removes the file. */
 static void install(const char *path, const char *from)
 {
 	char said[256];
@@ -45,7 +44,7 @@ static void install_script(const char *path, const char *text)
 	cr_assert_eq(chmod(path, 0755), 0);
 }
 
-/* Whether the agent of host n was started from the file that now lies there. */
+/* Returns whether the agent of host n was started from the file that is now at `path`. */
 static bool runs_from(unsigned n, const char *path)
 {
 	char exe[64];
@@ -85,11 +84,11 @@ Test(upgrade, a_new_program_takes_over_and_is_given_up_before_memory_is)
 	for (unsigned turn = 0; turn < 4; turn++) {
 		rig_kill_agent(1);
 		rig_back(1);
-		cr_assert_eq(paxshm_close(rig_open(1)), 0); /* whoever is let in is served */
+		cr_assert_eq(paxshm_close(rig_open(1)), 0); /* the new agent serves sessions */
 		cr_assert(runs_from(1, path));
 	}
 	cr_assert_eq(rig_log_count(1, "event=agent.foreign"), 0);
-	rig_kill_agent(1); /* the fifth death in ten seconds */
+	rig_kill_agent(1); /* After five deaths in ten seconds, the keeper returns to its own program. */
 	rig_back(1);
 	cr_assert_not(runs_from(1, path));
 	cr_assert_eq(rig_log_count(1, "event=agent.foreign"), 1);
@@ -98,7 +97,7 @@ Test(upgrade, a_new_program_takes_over_and_is_given_up_before_memory_is)
 	rig_end();
 }
 
-/* What an agent of another build answers to a keeper, and files that are none. */
+/* Two scripts exit as an incompatible agent does, and the third file is not a program. */
 Test(upgrade, a_new_program_that_cannot_take_over_ends_nothing)
 {
 	static const char *const scripts[] = { "#!/bin/sh\nexit 3\n", "#!/bin/sh\nexit 4\n", "half a fi" };
@@ -123,8 +122,8 @@ Test(upgrade, a_new_program_that_cannot_take_over_ends_nothing)
 		if (i)
 			rig_kill_agent(n);
 		else
-			process_signal(&rig->host[n].keeper, SIGHUP); /* another agent, without a death */
-		rig->host[n].deaths++;                                /* of what was started from the new file */
+			process_signal(&rig->host[n].keeper, SIGHUP); /* a reload also starts a new agent */
+		rig->host[n].deaths++;                                /* the process from the new file exits */
 		rig_log_wait(n, "event=agent.foreign");
 		rig_back(n);
 		cr_assert_str_eq(name_of_agent(n), "paxshmd");
