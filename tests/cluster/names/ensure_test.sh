@@ -281,10 +281,5 @@ the_agent_loses_its_state() {
 	wait $again $waiter
 }
 
-after_last_case() {
-	cluster=$(paxctl status --json | sed -n 's/.*"cluster": "\(.*\)",/\1/p')
-	[ -z "$cluster" ] || rm -f "/tmp/paxshm-$(id -u)/$cluster".*
-}
-
 run_cases run_ends_as_its_program others_stand_by a_daemon_keeps_the_name paxctl_is_killed stop_ends_all \
 	programs_fail_at_once ensure_starts_a_program a_permanent_name_moves the_agent_loses_its_state

@@ -344,8 +344,6 @@ after_last_case() {
 	has_no_starter 2 || end_starter 2
 	wait
 	[ -z "$(find "$work" -name wrong)" ] || fail 'a command ran that should not have'
-	cluster=$(paxctl status --json | sed -n 's/.*"cluster": "\(.*\)",/\1/p')
-	[ -z "$cluster" ] || rm -f "/tmp/paxshm-$(id -u)/$cluster".*
 }
 
 run_cases finds_later_starters places_a_program refuses_unreadable_requests stays_within_the_job \

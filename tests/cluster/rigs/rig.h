@@ -75,6 +75,7 @@ const char *rig_why_no_netns(void); /* NULL if network namespaces are available.
 void rig_start(const struct rig_plan *plan);
 void rig_end(void);
 void rig_fini(void);
+void rig_remove_outputs(void); /* those that failed programs with a name have left in /tmp */
 
 /* ---- waiting ---- */
 

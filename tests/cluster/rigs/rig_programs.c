@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Children and sessions of a test, and the programs that a rig needs from the machine. */
+#include <glob.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/prctl.h>
@@ -51,4 +53,16 @@ const char *rig_why_no_netns(void)
 	if (!succeeds((const char *const[]){ "nft", "--version", NULL }))
 		return "no nft(8)";
 	return NULL;
+}
+
+void rig_remove_outputs(void)
+{
+	char pattern[PATH_MAX];
+	glob_t found = { 0 };
+
+	snprintf(pattern, sizeof(pattern), "/tmp/paxshm-%u/%s.*", (unsigned)geteuid(), rig->cluster);
+	if (glob(pattern, 0, NULL, &found) == 0)
+		for (char **path = found.gl_pathv; *path; path++)
+			unlink(*path);
+	globfree(&found);
 }

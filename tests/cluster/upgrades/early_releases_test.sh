@@ -15,7 +15,9 @@ second=$old/build old_commit=90e24a91
 . tests/cluster/rigs/old_release.sh
 third=$old/build old_commit=128645f6
 . tests/cluster/rigs/old_release.sh
-fourth=$old/build old_commit=
+fourth=$old/build old_commit=5a553ec8
+. tests/cluster/rigs/old_release.sh
+fifth=$old/build old_commit=
 . tests/cluster/rigs/old_release.sh
 . tests/cluster/rigs/hosts.sh
 
@@ -72,7 +74,8 @@ until_true 'cherry joins once it is upgraded' on apple paxctl status --settled
 until_true 'a lock has a value' on apple paxctl value valued 7
 
 # An old paxctl contains the old library.
-for paxctl in "$first/paxctl" "$last/paxctl" "$second/paxctl" "$third/paxctl" "$fourth/paxctl" "$old/build/paxctl"; do
+for build in "$first" "$last" "$second" "$third" "$fourth" "$fifth" "$old/build"; do
+	paxctl=$build/paxctl
 	on apple "$paxctl" lock -w 20 held -- sh -c '! paxctl lock -n held -- true 2>/dev/null' ||
 		fail "$paxctl does not hold a lock"
 	on banana "$paxctl" lock -w 20 held -- true || fail "$paxctl does not release a lock"

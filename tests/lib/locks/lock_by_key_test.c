@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "lib/paxshm.h"
+#include "tests/skip.h"
 
 static char dir[] = "/tmp/paxshm-dlopen-XXXXXX";
 
@@ -49,7 +50,7 @@ static unsigned take_room(unsigned bytes)
 	if (run("cd %s && echo 'static __thread char room[%u]; char *take_%u(void) { return room; }' >%u.c && "
 		"${CC:-cc} -shared -fPIC -ftls-model=initial-exec -o %u.so %u.c 2>/dev/null",
 		dir, bytes, bytes, bytes, bytes, bytes))
-		cr_skip_test("there is no compiler here");
+		SKIP_AFTER(remove_dir, "there is no compiler here");
 	for (;; taken++) {
 		char path[64];
 
@@ -75,7 +76,7 @@ static void *load(void)
 	cr_assert(end);
 	strcpy(end, "/libpaxshm.so");
 	if (access(path, R_OK))
-		cr_skip_test("the shared library was not built");
+		SKIP_AFTER(remove_dir, "the shared library was not built");
 	return dlopen(path, RTLD_NOW | RTLD_LOCAL);
 }
 
@@ -100,7 +101,7 @@ static void *use(void *context)
 Test(lock_by_key, needs_no_room_that_others_may_have_used_up)
 {
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-	cr_skip_test("a sanitizer has thread variables of its own");
+	SKIP_AFTER(remove_dir, "a sanitizer has thread variables of its own");
 #endif
 	pthread_t thread;
 	void *right;

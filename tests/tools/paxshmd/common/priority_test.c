@@ -11,6 +11,7 @@
 #include <stddef.h>
 
 #include "shm/atom.h"
+#include "tests/skip.h"
 #include "tests/tools/paxshmd/keeper_rig.h"
 
 TestSuite(priority, .timeout = 60, .init = make_dir, .fini = remove_dir);
@@ -54,7 +55,8 @@ static bool tried(bool realtime)
 	pid_t pid = fork();
 
 	if (pid == 0)
-		_exit(realtime ? sched_setscheduler(0, SCHED_RR, &(struct sched_param){ 1 }) != 0 : setpriority(PRIO_PROCESS, 0, -10) != 0);
+		_exit(realtime ? sched_setscheduler(0, SCHED_RR, &(struct sched_param){ 1 }) != 0
+			       : setpriority(PRIO_PROCESS, 0, -10) != 0);
 	return end_of(pid) == 0;
 }
 
@@ -63,8 +65,7 @@ static void need_the_right(void)
 {
 	if (tried(true) && tried(false))
 		return;
-	remove_dir(); /* Criterion calls no .fini after a skip */
-	cr_skip_test("real-time scheduling or a negative nice value is not allowed here");
+	SKIP_AFTER(remove_dir, "real-time scheduling or a negative nice value is not allowed here");
 }
 
 static int nice_of(pid_t pid)
