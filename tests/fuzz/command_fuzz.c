@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * command_fuzz: the input is read as a value of the log, and as a snapshot (once as it is, once with
- * its hash put right). A command that decodes encodes to the same bytes; a snapshot that verifies can
- * be installed, written and verified again; and on what was installed every command can be applied.
+ * command_fuzz: decodes the input as a log value, and as a snapshot (unchanged, and again with corrected hashes). A
+ * decoded command must encode to the same bytes. A snapshot that passes verification must survive being installed,
+ * written and verified again, and any command must be applicable to the installed tables.
  */
 #include "lib/base/base.h"
 #include "shm/state/apply.h"
@@ -26,7 +26,7 @@ static struct tables *empty_tables(void)
 	return t;
 }
 
-/* All that a liar can do is to let a key stand twice. */
+/* Whether the tables are consistent. The only damage that a forged snapshot may cause is a duplicate key. */
 static bool sound(const struct tables *t)
 {
 	const char *wrong = table_check(t);
@@ -35,7 +35,7 @@ static bool sound(const struct tables *t)
 	return !wrong;
 }
 
-/* Makes the command the next one of its host, so that it gets somewhere. */
+/* Gives the command its host's incarnation and next number, so that it is not ignored, and applies it. */
 static void apply(struct tables *t, struct command *c, uint64_t slot)
 {
 	const struct host_row *h = tables_host(t, c->host), *swept = c->names ? tables_host(&tables_names(t)->table, c->host) : h;
@@ -73,7 +73,7 @@ static void read_commands(struct tables *t, const uint8_t *bytes, size_t len)
 	ASSERT(!r.ok);
 }
 
-/* True when it was taken and makes sense. */
+/* Returns true if the snapshot was installed and the resulting tables are consistent. */
 static bool read_snapshot(struct tables *t, const uint8_t *bytes, size_t len)
 {
 	static uint64_t again[BYTES_MAX / 4];
@@ -97,7 +97,7 @@ static void rehash(unsigned char *part, uint64_t hash_at)
 	put_u64(&w, snapshot_hash_on(SNAPSHOT_MAGIC, part, &hashed, hash_at, hash_at));
 }
 
-/* Of each part, if it says where they are. */
+/* Recomputes the hash of each part of the snapshot, if its headers are valid enough to locate them. */
 static void put_hashes_right(const struct tables *t, unsigned char *bytes, size_t len)
 {
 	struct snapshot_parts parts;
@@ -120,7 +120,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 	read_commands(t, bytes, len);
 	read_snapshot(empty_tables(), bytes, len);
 
-	/* Its length in the first two bytes, the snapshot, then commands. */
+	/* The third reading of the input: two bytes of length, a snapshot of that length, and then commands. */
 	if (len < 2)
 		return 0;
 	split = (size_t)bytes[0] | (size_t)bytes[1] << 8;

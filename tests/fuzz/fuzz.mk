@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The decoders under libFuzzer. clang compiles them once more, with what they need.
+# Runs the decoders under libFuzzer. clang compiles their sources again, with sanitizers and coverage.
 
 FUZZ_SRC     := $(wildcard tests/fuzz/*_fuzz.c)
 FUZZ_BUILD   ?= build-fuzz

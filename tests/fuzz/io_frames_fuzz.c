@@ -19,7 +19,7 @@ static struct space_ledger ledger;
 static struct space_frame frame_in, frame_out;
 static struct space_batch *written;
 
-/* ---- the ledger's surroundings ---- */
+/* ---- the ledger's callbacks ---- */
 
 static uint32_t configured_locks(void *context, uint64_t space)
 {
@@ -72,7 +72,7 @@ static void answer_writes(void)
 	written->n = 0;
 }
 
-/* Clearing megabytes for each input would leave no time for fuzzing. */
+/* Clears only the used parts of the ledger: clearing its megabytes for each input would leave no time for fuzzing. */
 static void clear_ledger(void)
 {
 	const size_t table = offsetof(struct space_ledger, table), behind = table + sizeof(ledger.table);
@@ -127,7 +127,7 @@ static void take_frame(uint16_t from, const unsigned char *frame, size_t len)
 		again_len = guest_frame_put(again, &guest);
 	} else if (space_frame_get(frame, len, &frame_in)) {
 		again_len = space_frame_put(again, &frame_in);
-		if (frame_in.status.list == 1) /* a hash that no fuzzer would guess */
+		if (frame_in.status.list == 1) /* 1 stands for the right hash, which no fuzzer would guess */
 			frame_in.status.list = ledger.list;
 		step((struct ledger_event){ .kind = LEDGER_FRAME, .host = from, .frame = &frame_in });
 		answer_writes();
@@ -146,7 +146,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 		uint16_t from = 2 + get_u8(&r) % PEERS;
 		size_t body_len = get_u8(&r);
 		const unsigned char *body = get_bytes(&r, body_len);
-		unsigned char *frame = malloc(WIRE_HEADER + body_len); /* no longer, so that a read behind it shows */
+		unsigned char *frame = malloc(WIRE_HEADER + body_len); /* exact size, so that ASan sees an overrun */
 
 		ASSERT(frame);
 		if (r.ok && wire_put_agent(frame, WIRE_HEADER + body_len, body, body_len) > 0)

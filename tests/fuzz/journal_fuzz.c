@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* journal_fuzz: the input is a pool's journal. No fuzzer finds a checksum, so it is read again as the records of a valid
- * batch, and as what follows one. All records must lie inside the file. */
+/* journal_fuzz: decodes the input as a pool's journal; all records must lie inside the file. A fuzzer cannot guess
+ * checksums, so the input is also used as the records of a valid batch, and as the bytes after one. */
 #include "tools/paxshmd/disk/journal_format.h"
 
 #define INPUT_MAX 4096u
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 
-/* From a copy of exactly this size, so that the sanitizer sees each byte too many. */
+/* Reads all records from a heap copy of exactly `len` bytes, so that the sanitizer sees any overrun. */
 static int read_all(const void *bytes, size_t len)
 {
 	unsigned char *file = malloc(len + !len);

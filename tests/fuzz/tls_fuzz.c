@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tls_fuzz: what is read before anybody has proved that he has the key, and the file that the key comes from. The
- * input is taken as each of these in turn: the first record of a stranger, who never gets in; what it says of itself;
- * a key file, which is read as one key or two, or refused in words that show nothing of it.
+ * tls_fuzz: fuzzes what an agent parses before a peer has proved that it has the key, and the key file. The input
+ * serves as a peer's first TLS record, which must never complete a handshake; as a PSK identity; and as a key file,
+ * which must yield one or two keys, or an error message that reveals none of its content.
  */
 #define _GNU_SOURCE
 #include <ctype.h>
@@ -19,8 +19,8 @@
 
 #define HEADER 5u
 #define SERVER_HELLO 2
-#define ANSWER_MAX 4096u /* bytes that a stranger gets at most */
-#define SECRET 12        /* hexadecimal digits in a row: the pid and a number of digits are shorter */
+#define ANSWER_MAX 4096u /* the most bytes that an unauthenticated peer may get */
+#define SECRET 12        /* this many hex digits in a row count as a leak; pids and counts are shorter */
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 
@@ -31,7 +31,7 @@ static void read_length(const uint8_t *bytes, size_t len)
 	for (size_t n = 0; n <= MIN(len, HEADER + 1); n++) {
 		int length = tls_hello_length(bytes, n);
 
-		ASSERT(!known || length == known); /* what follows changes nothing */
+		ASSERT(!known || length == known); /* further bytes do not change a known length */
 		ASSERT(length <= (int)TLS_HELLO_MAX);
 		ASSERT(length || n < HEADER);
 		known = length;
@@ -49,7 +49,7 @@ static void read_identity(const uint8_t *bytes, size_t len)
 	ASSERT(len == sizeof(again) && !memcmp(bytes, again, len));
 }
 
-/* As a stranger, or as whoever answers when a host is dialled. */
+/* Feeds the input to a TLS handshake: as the server's answer if `dials`, and otherwise as a client's hello. */
 static void shake_hands(const uint8_t *bytes, size_t len, bool dials)
 {
 	static const struct tls_keys keys = { .n = 1, .key = { "a key for the fuzzer" } };
@@ -106,7 +106,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 	read_length(bytes, len);
 	read_identity(bytes, len);
 	read_key_file(bytes, len);
-	/* OpenSSL sees nothing that does not begin as a record. */
+	/* As in a real link, OpenSSL gets only input that starts with a valid record header. */
 	if (tls_hello_length(bytes, len) > 0)
 		shake_hands(bytes, len, len > HEADER && bytes[HEADER] == SERVER_HELLO);
 	return 0;

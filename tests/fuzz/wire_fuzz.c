@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * wire_fuzz: the input is a stream from a stranger. It is cut into frames as a link does it; each
- * goes to every reader. What a reader takes, its writer must give back byte for byte: one meaning,
- * one encoding.
+ * wire_fuzz: treats the input as a byte stream from an untrusted peer. It is split into frames as a link does, and each
+ * frame goes to every decoder. At most one decoder may accept a frame, and the result must encode to the same bytes, so
+ * that each message has exactly one encoding.
  */
 #include "lib/base/base.h"
 #include "net/wire.h"
@@ -22,8 +22,8 @@ static void same(const uint8_t *frame, size_t len, int written)
 static void read_frame(const uint8_t *frame, size_t len)
 {
 	struct wire_hello hello;
-	struct cluster_settings terms;
-	struct rdma_endpoint card;
+	struct cluster_settings settings;
+	struct rdma_endpoint endpoint;
 	struct paxos_message message;
 	struct paxos_entry entries[PAXOS_WINDOW_MAX];
 	const unsigned char *payload;
@@ -34,12 +34,12 @@ static void read_frame(const uint8_t *frame, size_t len)
 		same(frame, len, wire_put_hello(again, sizeof(again), &hello));
 		readers++;
 	}
-	if (wire_get_settings(frame, len, &terms) == 0) {
-		same(frame, len, wire_put_settings(again, sizeof(again), &terms));
+	if (wire_get_settings(frame, len, &settings) == 0) {
+		same(frame, len, wire_put_settings(again, sizeof(again), &settings));
 		readers++;
 	}
-	if (wire_get_endpoint(frame, len, &card) == 0) {
-		same(frame, len, wire_put_endpoint(again, sizeof(again), &card));
+	if (wire_get_endpoint(frame, len, &endpoint) == 0) {
+		same(frame, len, wire_put_endpoint(again, sizeof(again), &endpoint));
 		readers++;
 	}
 	if (wire_get_paxos(frame, len, &message, entries, VALUE_MAX) == 0) {
@@ -55,7 +55,7 @@ static void read_frame(const uint8_t *frame, size_t len)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-	/* The readers also meet bytes that no link would pass on. */
+	/* First give the decoders the unsplit input, which a link would not pass on. */
 	read_frame(bytes, len >= WIRE_HEADER ? len : 0);
 	while (len) {
 		int whole = wire_frame_length(bytes, len);

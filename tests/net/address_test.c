@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* address: addresses as people read them, and as name servers turn them round. */
+/* address: tests how addresses are printed and compared, also as lists that a name server returns in any order. */
 #include "net/address.h"
 
 #include <arpa/inet.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fake_verbs: see fake_verbs.h. It knows what links use, and refuses all else. */
+/* fake_verbs: see fake_verbs.h. It implements only the calls that links use, and fails the test on other uses. */
 #include "tests/net/fake_verbs.h"
 
 #if __has_include(<infiniband/verbs.h>)
@@ -13,7 +13,7 @@
 
 struct fake_verbs fake_verbs;
 
-#define QUEUE 16384u /* completions */
+#define QUEUE 16384u /* capacity of a completion queue */
 #define WORK 64u
 
 struct cq {
@@ -24,7 +24,7 @@ struct cq {
 	unsigned unacknowledged;
 };
 
-struct received { /* where to */
+struct received { /* a posted receive buffer */
 	uint64_t id;
 	void *at;
 	uint32_t len;
@@ -36,7 +36,7 @@ struct qp {
 	uint32_t peer;
 	struct received to[WORK];
 	uint64_t posted, used;
-	struct { /* what waits until the other side receives */
+	struct { /* sends that wait for the peer to post a receive buffer */
 		uint64_t id;
 		uint32_t len;
 		unsigned char bytes[VERBS_MESSAGE];
@@ -134,7 +134,7 @@ static void fail(struct qp *q)
 			 &(struct ibv_wc){ .wr_id = q->to[q->used % WORK].id, .status = IBV_WC_WR_FLUSH_ERR });
 }
 
-/* All that waits and for which the other side has a buffer. */
+/* Delivers the waiting sends for which the peer has posted a buffer, unless the path is cut. */
 static void move(struct qp *q)
 {
 	struct qp *peer = peer_of(q);
@@ -381,7 +381,7 @@ void fake_verbs_port_down(void)
 		}
 }
 
-/* ---- pairs ---- */
+/* ---- queue pairs ---- */
 
 #undef ibv_reg_mr
 static struct ibv_mr *reg_mr(struct ibv_pd *pd, void *at, size_t len, int access)
@@ -390,7 +390,7 @@ static struct ibv_mr *reg_mr(struct ibv_pd *pd, void *at, size_t len, int access
 	struct ibv_mr *mr = fake_verbs.no_memory ? NULL : calloc(1, sizeof(*mr));
 
 	(void)access;
-	ASSERT(fake_verbs.fork_safe); /* the agent forks */
+	ASSERT(fake_verbs.fork_safe); /* the agent forks, so it must call ibv_fork_init() first */
 	if (!mr)
 		return NULL;
 	*mr = (struct ibv_mr){ .pd = pd, .addr = at, .length = len };

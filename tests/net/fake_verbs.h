@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * fake_verbs: a libibverbs whose device exists in this process only, has the address 127.0.0.1 and reaches itself. Its
- * way can be cut: then what is sent is never heard of again, not even as an error, as with a real card for seconds.
+ * fake_verbs: an in-process replacement for libibverbs, with one loopback device at 127.0.0.1. A test can cut the path:
+ * sends then get no completion, not even an error, which is how a real adapter behaves for several seconds.
  */
 #ifndef PAXSHM_TESTS_NET_FAKE_VERBS_H
 #define PAXSHM_TESTS_NET_FAKE_VERBS_H
@@ -11,20 +11,20 @@
 
 struct fake_verbs {
 	uint64_t cut_after; /* messages that still get through; UINT64_MAX: all */
-	bool report;        /* what is cut fails, and its sender is told */
-	bool acks_lost;     /* the last message that gets through arrives, but its sender does not hear of that */
-	bool no_memory;     /* nothing can be pinned */
-	bool removed;       /* somebody waits until nobody has the device open: no event tells that */
+	bool report;        /* a send on the cut path completes with an error */
+	bool acks_lost;     /* the last message before the cut arrives, but its send never completes */
+	bool no_memory;     /* ibv_reg_mr() fails */
+	bool removed;       /* the device is being removed, which no event announces */
 	bool fork_safe;     /* ibv_fork_init() was called in time */
-	uint64_t messages;  /* that got through */
-	uint64_t pinned;    /* bytes */
-	uint64_t most;      /* by one host, ever */
-	unsigned devices;   /* that are open */
-	unsigned opened;    /* so often */
+	uint64_t messages;  /* messages that were delivered */
+	uint64_t pinned;    /* bytes that are registered now */
+	uint64_t most;      /* the peak of `pinned` for one open device */
+	unsigned devices;   /* devices that are open now */
+	unsigned opened;    /* how often a device was opened */
 	unsigned rings;
 	unsigned events_read;
 
-	bool infiniband;  /* the address is that of its second port, which has: */
+	bool infiniband;  /* the address belongs to InfiniBand port 2, which the next fields describe */
 	bool needs_route; /* IBV_QPF_GRH_REQUIRED */
 	uint16_t lid, partition, keys[4];
 	unsigned ipoib_asked;
@@ -32,12 +32,12 @@ struct fake_verbs {
 		uint8_t port, gid_index;
 		uint16_t lid, key_index;
 		bool routed;
-	} path; /* of the last pair */
+	} path; /* the attributes of the last queue pair that was connected */
 };
 
 extern struct fake_verbs fake_verbs;
 
-void fake_verbs_use(void); /* from now on in this process */
+void fake_verbs_use(void); /* makes this process use the fake, and resets its state */
 void fake_verbs_port_down(void);
 void fake_verbs_remove(bool removed);
 

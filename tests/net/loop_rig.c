@@ -20,21 +20,21 @@ struct loop *open_engine(int engine)
 	return l;
 }
 
-/* ---- what came ---- */
+/* ---- recorded events ---- */
 
-struct loop_event came[CAME_MAX];
-unsigned n_came;
-unsigned char bytes_came[16 << 20];
+struct loop_event events[EVENTS_MAX];
+unsigned n_events;
+unsigned char received_bytes[16 << 20];
 size_t n_bytes;
 
 void record_event(void *context, const struct loop_event *event)
 {
 	(void)context;
-	cr_assert_lt(n_came, ARRAY_LEN(came));
-	came[n_came++] = *event;
+	cr_assert_lt(n_events, ARRAY_LEN(events));
+	events[n_events++] = *event;
 	if (event->kind == LOOP_RECEIVED && event->result > 0) {
-		cr_assert_leq(n_bytes + (size_t)event->result, sizeof(bytes_came));
-		memcpy(bytes_came + n_bytes, event->bytes, (size_t)event->result);
+		cr_assert_leq(n_bytes + (size_t)event->result, sizeof(received_bytes));
+		memcpy(received_bytes + n_bytes, event->bytes, (size_t)event->result);
 		n_bytes += (size_t)event->result;
 	}
 }
@@ -43,16 +43,16 @@ unsigned count_events(enum loop_event_kind kind, uint64_t tag)
 {
 	unsigned n = 0;
 
-	for (unsigned i = 0; i < n_came; i++)
-		n += came[i].kind == kind && came[i].tag == tag;
+	for (unsigned i = 0; i < n_events; i++)
+		n += events[i].kind == kind && events[i].tag == tag;
 	return n;
 }
 
 const struct loop_event *last_event(enum loop_event_kind kind, uint64_t tag)
 {
-	for (unsigned i = n_came; i-- > 0;)
-		if (came[i].kind == kind && came[i].tag == tag)
-			return &came[i];
+	for (unsigned i = n_events; i-- > 0;)
+		if (events[i].kind == kind && events[i].tag == tag)
+			return &events[i];
 	cr_assert_fail("no event of kind %d for tag %llu", kind, (unsigned long long)tag);
 	return NULL;
 }

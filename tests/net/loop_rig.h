@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * loop_rig: what the tests of loops and links share: an engine of each kind, a record of what came, and sockets.
- */
+/* loop_rig: helpers for the tests of loops and links: each kind of engine, a record of events, and sockets. */
 #ifndef PAXSHM_TESTS_NET_LOOP_RIG_H
 #define PAXSHM_TESTS_NET_LOOP_RIG_H
 
@@ -11,9 +9,9 @@
 
 #include "net/loop/loop_engine.h"
 
-#define EPOLL LOOP_FLAVOURS /* beside the flavours of io_uring */
+#define EPOLL LOOP_FLAVOURS /* an engine number after the flavours of io_uring */
 
-/* A test that runs once with each; the engine is *engine. */
+/* Defines a test that runs once for each engine. Its body finds the engine in *engine. */
 #define EACH_ENGINE_OF(suite, test) \
 	ParameterizedTestParameters(suite, test) \
 	{ \
@@ -25,19 +23,19 @@
 /* Skips the test where io_uring is forbidden. */
 struct loop *open_engine(int engine);
 
-/* ---- what came ---- */
+/* ---- recorded events ---- */
 
-#define CAME_MAX 4096
-extern struct loop_event came[CAME_MAX];
-extern unsigned n_came;
-extern unsigned char bytes_came[16 << 20];
+#define EVENTS_MAX 4096
+extern struct loop_event events[EVENTS_MAX];
+extern unsigned n_events;
+extern unsigned char received_bytes[16 << 20];
 extern size_t n_bytes;
 
 loop_handler record_event;
 unsigned count_events(enum loop_event_kind kind, uint64_t tag);
 const struct loop_event *last_event(enum loop_event_kind kind, uint64_t tag);
 
-/* Turns until it holds; what should come in milliseconds gets many. */
+/* Runs the loop until the condition holds. The limit of 10 s is generous, because the machine may be busy. */
 #define TURN_LOOP_UNTIL(l, holds) \
 	do { \
 		uint64_t until_ns = loop_now_ns() + 10000000000ull; \
@@ -46,13 +44,13 @@ const struct loop_event *last_event(enum loop_event_kind kind, uint64_t tag);
 		cr_assert(holds); \
 	} while (0)
 
-/* What is under way, if anything, has come after this. */
+/* Runs a few short turns, so that pending operations are submitted and their events arrive. */
 void settle_loop(struct loop *l);
 
 /* ---- sockets ---- */
 
 void make_pair(int pair[2]);
-/* A port that refuses connections. That of a closed socket would not do: another test may get it. */
+/* Binds a port without listening, so it refuses connections. Another test could take the port of a closed socket. */
 int bind_somewhere(struct sockaddr_in *ret);
 int listen_somewhere(struct sockaddr_in *ret);
 int connect_to(const struct sockaddr_in *address); /* blocking */

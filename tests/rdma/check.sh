@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read by inside.sh and jobs.sh, which end with `exit "$wrong"`.
+# Helpers that inside.sh and jobs.sh source. Those scripts end with `exit "$wrong"`, the count of failed checks.
 # shellcheck shell=sh
 wrong=0
 
 now_ms() { read -r up _ </proc/uptime; echo "${up%.*}${up#*.}0"; }
 began_ms=$(now_ms)
 
-check() { # TEXT COMMAND...: whether it succeeds
+check() { # TEXT COMMAND...: runs the command, and prints "ok" or "WRONG" with the text
 	text=$1
 	shift
 	if "$@"; then

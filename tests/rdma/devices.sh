@@ -1,21 +1,21 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# devices.sh: begins the virtual machine of vm.sh: RDMA devices rxe1, rxe2 ... on interfaces r1, r2 ... with the addresses that
-# paxcluster --netns gives its hosts. The other end of rN is portN of a bridge in the network namespace `rdma`: there
-# the way of host N can be cut.
+# devices.sh: sets up the virtual machine of vm.sh. It creates the RDMA devices rxe1, rxe2 ... on the interfaces r1, r2
+# ..., with the addresses that paxcluster --netns gives its hosts. The other end of rN is portN of a bridge in the
+# network namespace `rdma`, where tests can cut host N off.
 set -eu
 
 mount -t proc proc /proc
 mount -t sysfs sys /sys
 mount -t devtmpfs dev /dev
-mkdir -p /dev/pts /dev/shm /dev/char # the last is udev's: libibverbs may wait for a device to appear there
+mkdir -p /dev/pts /dev/shm /dev/char # libibverbs may wait for udev to create a device in /dev/char
 mount -t devpts pts /dev/pts
 for at in /dev/shm /tmp /run; do mount -t tmpfs tmp $at; done
 for module in crc32_generic crc32c_generic veth bridge ib_uverbs rdma_rxe; do modprobe $module; done
 
-# rdma_rxe uses the first network namespace only (Linux 6.1), and that one gives packets for an address of its own to lo. So what
-# comes from 10.77.0.N leaves by rN, and the table `local` is asked only then.
+# rdma_rxe works only in the initial network namespace (Linux 6.1), which would route packets between its own addresses
+# through lo. These settings, and rules ahead of the table `local`, make packets from 10.77.0.N leave through rN.
 for of in all default; do
 	for value in accept_local=1 rp_filter=0 arp_ignore=1 arp_announce=2; do
 		echo ${value#*=} >/proc/sys/net/ipv4/conf/$of/${value%=*}
@@ -25,15 +25,15 @@ done
 all=$(seq "$HOSTS")
 hardware() { echo "02:00:00:00:00:0$1"; }
 
-# On real hosts TCP goes the same way, so the kernel knows the others' hardware addresses when a queue pair is connected. Here
-# TCP has a network of its own.
+# Prints static ARP entries. On real hosts, TCP over the same interface has resolved the peer's hardware address before
+# a queue pair connects; here TCP has its own network.
 neighbours() {
 	for other in $all; do
 		[ "$1" = "$other" ] || echo "neighbour replace 10.77.0.$other lladdr $(hardware "$other") dev r$1 nud permanent"
 	done
 }
 
-# One program for all: to start one takes a while here.
+# One `ip -batch` runs all commands, because starting a process is slow in this machine.
 {
 	cat <<-END
 		link set lo up

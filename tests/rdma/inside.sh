@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# inside.sh: runs in the virtual machine that tests/rdma/vm.sh starts: five hosts with an RDMA device each, rxeN, and TCP by
-# another network. Says a line for each thing that holds, and fails if one does not.
+# inside.sh: tests faults of RDMA links, in the virtual machine of vm.sh. Each of up to five hosts has an RDMA device,
+# rxeN; TCP uses another network. The script prints a line for each check, and fails if one fails.
 # shellcheck disable=SC2317 # check() calls the functions
 set -u
 # shellcheck source=tests/rdma/check.sh
@@ -10,14 +10,14 @@ set -u
 
 socket() { eval "echo \$PAXSHM_SOCKET_$1"; }
 
-# How many ends of links go by this: rdma, sealed (TCP) or DOWN.
+# ends KIND: counts the link ends, over all hosts, that paxctl status shows as rdma, sealed (TCP) or DOWN.
 ends() {
 	for h in $(seq "$PAXCLUSTER_HOSTS"); do
 		PAXSHM_SOCKET=$(socket "$h") paxctl status
 	done | awk -v kind="$1" '$4 == kind { n++ } END { print n + 0 }'
 }
 
-# Waits until there are so many: SECONDS NUMBER KIND
+# until_ends SECONDS NUMBER KIND: waits until at least NUMBER link ends are of this kind.
 until_ends() {
 	deadline=$(($(now_ms) + $1 * 1000))
 	while [ "$(ends "$3")" -lt "$2" ]; do
@@ -40,7 +40,7 @@ lock_everywhere() {
 	done
 }
 
-# Programs take a lock in turn on hosts 1 to 4 while COMMAND runs: no wait is longer than 500 ms.
+# no_long_wait COMMAND...: while it runs, hosts 1 to 4 take a lock in turn. Fails if a wait exceeds 500 ms.
 no_long_wait() {
 	rm -f /tmp/enough
 	longest_wait 60 /tmp/enough "$(socket 1)" "$(socket 2)" "$(socket 3)" "$(socket 4)" >/tmp/waits &
@@ -58,11 +58,11 @@ no_long_wait() {
 lose_all() { tc -n rdma qdisc add dev port2 root netem loss 100% && tc qdisc add dev r2 root netem loss 100% && sleep 1; }
 mend() { tc -n rdma qdisc del dev port2 root && tc qdisc del dev r2 root; }
 pull_cable() { ip -n rdma link set port3 down && sleep 1; }
-# The kernel waits until no agent has it open.
+# The removal blocks until every agent has closed the device.
 remove_device() { timeout 5 rdma link delete rxe4 && sleep 1; }
 kill_agent() { paxcluster kill "$PAXCLUSTER_DIR" 3 && sleep 1; }
 
-# Three voters and two observers, which have no link between them.
+# The cluster has three voters and two observers. The observers have no link to each other, so there are 9 links.
 faults() {
 	check 'all 18 ends of links go by RDMA' until_ends 20 18 rdma
 	check 'frames of a lock are packets of the device' grows
@@ -82,7 +82,7 @@ faults() {
 
 locks_known() { PAXSHM_SOCKET=$(socket "$1") paxctl status | awk '$1 == "capacity" { print $3 }'; }
 
-# Host 2 begins anew, and lacks all of them: at least 10 MB, in packets of 1 KiB.
+# Restarts host 2 with empty tables. It must get all locks by RDMA: at least 10 MB, in packets of 1 KiB.
 snapshot() {
 	before=$(sent 1)
 	paxcluster restart "$PAXCLUSTER_DIR" 2 >/dev/null || return 1
@@ -108,7 +108,7 @@ hold_many() {
 
 said() { grep -c "event=link.tcp.*$1" "$PAXCLUSTER_DIR/2/log"; }
 
-# The next agent of host 2 lacks something. It says what, and is not held up by it.
+# Restarts the agent of host 2, which lacks a prerequisite of RDMA. It must log WORDS once, and work over TCP.
 goes_without() { # WORDS
 	paxcluster kill "$PAXCLUSTER_DIR" 2 || return 1
 	deadline=$(($(now_ms) + 3000))
@@ -140,7 +140,7 @@ snapshots() {
 	touch /tmp/enough
 }
 
-cluster() { # PART OPTION...: runs that part of this file in a cluster of its own, to which modes and limits apply
+cluster() { # PART OPTION...: runs PART in a new cluster, without root's right to ignore file modes and memlock
 	part=$1
 	shift
 	setpriv --bounding-set=-dac_override,-ipc_lock paxcluster run --netns "$@" -- inside.sh "$part"

@@ -42,7 +42,7 @@ within() { # SECONDS COMMAND...
 	done
 }
 
-# start NAME NODE COMMAND: COMMAND stays in the background until `finish NAME`. It sets the link "socket" to its agent.
+# start NAME NODE COMMAND: runs COMMAND until `finish NAME`. COMMAND must link "socket" to its agent's socket.
 start() {
 	mkdir "$HOME/$1"
 	(cd "$HOME/$1" && exec on "$2" "$3") &
@@ -56,7 +56,7 @@ finish() { touch "$HOME/$1/go" && wait "$(cat "$HOME/$1/pid")"; }
 
 ask() { on "$2" "paxctl --socket $(readlink "$HOME/$1/socket") $3"; } # NAME NODE WORDS
 
-# has_links NAME NODE PATTERN: that agent's links to voters, written as "n2=rdma n3=sealed".
+# has_links NAME NODE PATTERN: whether that agent's links to voters match a pattern like "n2=rdma n3=sealed".
 has_links() {
 	links=$(ask "$1" "$2" status | awk '$3 == "voter" && $4 != "here" { printf "%s%s=%s", n++ ? " " : "", $1, $4 }')
 	echo "$links" | grep -qx "$3"
@@ -73,7 +73,7 @@ uses() {
 	if [ "$(sent "${3#n}")" -gt "$before" ]; then [ "$1" = rdma ]; else [ "$1" = tcp ]; fi
 }
 
-# all_use rdma|tcp NAME: all three nodes of a job are voters.
+# all_use rdma|tcp NAME: checks the transport between the three nodes of a job, which are all voters.
 all_use() {
 	[ "$1" = rdma ] && link=rdma || link=sealed
 	uses "$1" "$2" n1 "n2=$link n3=$link" && uses "$1" "$2" n3 "n1=$link n2=$link"
@@ -98,9 +98,9 @@ job() {
 	check 'it ends' finish low
 }
 
-# Only rank 0 gets the variable.
+# In the second run only rank 0 gets PAXSHM_JOB_RDMA=no, which must apply to all nodes.
 mpi() {
-	export PMIX_MCA_pcompress_base_silence_warning=1 # its component is not in this machine
+	export PMIX_MCA_pcompress_base_silence_warning=1 # the machine lacks PMIx's compression plug-in
 	mpirun='orterun --allow-run-as-root --mca plm_rsh_agent on --mca mpi_yield_when_idle 1 --bind-to none'
 	others='-n 2 --host n2,n3 mpi_ranks hold'
 	check 'three ranks call paxshm_mpi_open()' start mpi n1 "$mpirun -n 1 --host n1 mpi_ranks hold : $others"

@@ -1,10 +1,10 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# latency.sh: runs in the virtual machine of vm.sh: the round trip of 200 bytes over a link by RDMA (paxbench link), beside twice
-# what ib_send_lat says of as many bytes between the same two devices. They take turns. Each figure is the median of the rounds;
-# "at best" compares the quickest round of each, for a real machine whose speed changes.
-# It judges nothing. Two sides that spin need a processor each.
+# latency.sh: runs in the virtual machine of vm.sh. It measures the round trip of 200 bytes over an RDMA link (paxbench
+# link) and with ib_send_lat, between the same two devices, in alternating rounds. Each figure is the median of the
+# rounds; "at best" compares the fastest round of each, because the real machine's speed varies. The script checks no
+# limit. It measures spinning only with two processors, because each side needs one.
 set -eu
 
 far_core=$(($(nproc) - 1))
@@ -23,7 +23,7 @@ on_far() { exec ip netns exec far taskset -c "$far_core" "$@"; }
 on_near() { ip netns exec near taskset -c 0 "$@"; }
 until_it_listens() { until ip netns exec far netstat -ltn | grep -q ":$1 "; do sleep 0.1; done; }
 
-# Twice its median, in us: it says half a round trip.
+# Prints twice the median of ib_send_lat, in us, because that tool reports half a round trip.
 perftest() { # OPTION...
 	set -- ib_send_lat --gid-index=1 --size=200 --iters=2000 --port=7501 --CPU-freq "$@"
 	on_far "$@" --ib-dev=rxe1 >/dev/null 2>&1 &
@@ -42,7 +42,7 @@ link() {
 
 p50() { sed -n "s/.*\"metric\":\"$1\",\"unit\":\"us\",\"p50\":\([0-9.]*\),.*/\1/p" /tmp/link | grep .; }
 
-# One line: ib_send_lat; then the link and its ratio to that, plain and sealed.
+# Appends a line: the time of ib_send_lat, then the link's time and its ratio to that, unencrypted and encrypted.
 note() { # FILE SUFFIX-OF-ROWS IB_SEND_LAT
 	plain=$(p50 "rdma, plain$2")
 	sealed=$(p50 "rdma, sealed$2")

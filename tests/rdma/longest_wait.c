@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * longest_wait SECONDS FILE SOCKET...: takes one lock in turn on each of these hosts, and says how long the longest
- * wait was. It ends early when FILE is there.
+ * longest_wait SECONDS FILE SOCKET...: acquires and releases one lock on each of these hosts in turn, until SECONDS
+ * have passed or FILE exists. It prints the longest wait in ms, and the number of acquisitions.
  */
 #include <stdint.h>
 #include <stdio.h>
@@ -55,7 +55,7 @@ int main(int argc, char **argv)
 		rc = paxshm_unlock(s[i], "rdma");
 		if (rc)
 			return failed("paxshm_unlock", rc);
-		usleep(10000); /* the virtual machine has one processor */
+		usleep(10000); /* leave time to the agents: the machine has one processor */
 	}
 	printf("%llu %llu\n", (unsigned long long)(longest / 1000), (unsigned long long)locks);
 	return 0;

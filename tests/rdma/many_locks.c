@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * many_locks SOCKET N FILE: holds so many locks until FILE is there, and says so. It asks for many at once, for which
- * libpaxshm would need as many threads: the virtual machine is slow.
+ * many_locks SOCKET N FILE: acquires N locks, prints a line, and holds them until FILE exists. The virtual machine is
+ * slow, so it pipelines requests through the ring; libpaxshm would need a thread for each.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +13,7 @@
 
 #define EXCLUSIVE 5
 
-/* Asks for the next lock by a call that is free. */
+/* Pushes the request for lock `number`, with the unused call number `call`. */
 static bool ask(const struct raw_session *s, uint32_t call, unsigned long number)
 {
 	struct ring_request r = { .op = REQUEST_ACQUIRE, .call = call, .mode = EXCLUSIVE };

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * slow_card: with LD_PRELOAD, queue pairs notice after 4 s that nothing gets through, as those of real cards do. Those
- * of rdma_rxe would notice after a tenth of a second.
+ * slow_card: an LD_PRELOAD library that makes queue pairs report a dead path only after 4 s, as real adapters do. With
+ * rdma_rxe they would report it after a tenth of a second.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <infiniband/verbs.h>
 #include <string.h>
 
-#define HALF_A_SECOND 17 /* 4.096 us x 2^17; and 6 tries more */
+#define HALF_A_SECOND 17 /* a timeout of 4.096 us x 2^17, which is retried 6 times */
 
 static __typeof__(ibv_modify_qp) *modify;
 
@@ -19,7 +19,7 @@ static int modify_slowly(struct ibv_qp *qp, struct ibv_qp_attr *attr, int mask)
 	return modify(qp, attr, mask);
 }
 
-/* paxshmd looks up each function of libibverbs by its name. */
+/* paxshmd loads libibverbs with dlsym(), so this library must intercept that to replace ibv_modify_qp(). */
 void *dlsym(void *restrict so, const char *restrict name)
 {
 	static void *(*real)(void *, const char *);

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# vm.sh faults|storm|latency [PROGRAM...]: links by RDMA, with the kernel's own RDMA device (rdma_rxe), in a virtual machine:
-# neither hardware, nor root, nor KVM is needed. README.md beside this file says what runs there. Says why and ends well where
-# qemu or Debian's kernel packages are missing.
+# vm.sh faults|storm|latency [PROGRAM...]: tests RDMA links with the kernel's software device (rdma_rxe) in a virtual
+# machine, so it needs no hardware, root or KVM. README.md says what runs there. If qemu or Debian's kernel packages are
+# missing, the script says so and succeeds.
 #
 # INSIDE: a command to run there instead; it finds each PROGRAM in its PATH.
-# BUILD: what is tested. The machine's files are in $BUILD-rdma.
-# CPUS=1: the machine's time passes by its instructions, and waiting takes none, so time limits hold however busy this
-# host is. CPUS=2: real time.
+# BUILD: the build directory to test. The machine's files are in $BUILD-rdma.
+# CPUS=1: the machine's clock counts instructions and skips idle time, so time limits hold however busy this host is.
+# CPUS=2: real time.
 set -euo pipefail
 here=$(realpath "$(dirname "$0")")
 . "$here/../vm.sh"
@@ -38,7 +38,7 @@ installed() { # PROGRAM
 	with_libraries "$file" bin
 }
 
-# busybox's shell would take its own ip, which knows too little.
+# Use dash as the shell: busybox's would run its built-in ip, which lacks features that the tests need.
 for program in dash ip tc rdma "$@"; do installed "$program"; done
 ln -sf dash root/bin/sh
 with_libraries "$driver" lib
@@ -56,7 +56,7 @@ cp "$here/devices.sh" root/bin
 # shellcheck disable=SC2086
 ${CC:-cc} -O2 -shared -fPIC -o root/lib/slow_card.so "$here/slow_card.c" -ldl
 
-# Open MPI for TCP, without the components that would load large libraries.
+# Installs Open MPI with TCP only, without the components that would load large libraries.
 open_mpi() {
 	needs mpicc.openmpi:libopenmpi-dev orterun:openmpi-bin
 	local used='allocator|bml|btl_(self|tcp)|coll_(basic|libnbc|self)|errmgr|ess|filem|grpcomm|iof|odls_default|oob|plm_rsh'
@@ -72,7 +72,7 @@ open_mpi() {
 	cp --parents -rL "$(ompi_info --path pkgdatadir --parsable | cut -d : -f 3)" root # its error messages
 }
 
-# ---- what runs there: each sets the number of hosts, the command, and which of its lines are shown ----
+# ---- the modes: each sets the number of hosts, the command, and which lines of its output are shown ----
 
 faults() {
 	hosts=5 command='inside.sh && jobs.sh' shown='^  (ok|WRONG|     )'
@@ -84,7 +84,7 @@ faults() {
 	for program in setpriv prlimit; do installed $program; done
 	cp "$here"/{check,inside,jobs}.sh root/bin
 	open_mpi
-	# The commands that the manual shows.
+	# Extract the example commands of the section RDMA in paxshmd(8), which inside.sh runs.
 	awk '/^\.SH/ { here = $2 == "RDMA" } /^\.fi/ { shown = 0 } here && shown { gsub(/\\-/, "-"); print } /^\.nf/ { shown = 1 }' \
 		"$here/../../docs/paxshmd.8" >root/bin/manual.sh
 }
@@ -119,7 +119,7 @@ ${INSIDE:-$command}
 echo "ended with \$?"
 poweroff -f
 INIT
-# Not packed, and without what only a debugger reads: the machine is slow.
+# Strip debug information, so that the uncompressed image loads quickly in the slow machine.
 find root/bin root/lib/libpaxshm.so.0 -type f \( -name '*pax*' -o -name '*_*' \) ! -name '*.sh' -exec strip --strip-debug {} +
 
 # ---- the machine ----

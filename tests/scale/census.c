@@ -13,9 +13,8 @@
 #include "tests/scale/fleet.h"
 
 #define PATIENCE_NS (60 * NS_PER_S)
-#define IDLE_S 10u /* a host lease, so every periodic message is in it */
-#define WARM_UP_NS \
-	(200 * NS_PER_MS) /* then batches leave as fast as they fill, and the count needs no end of its own */
+#define IDLE_S 10u                   /* one host lease, so that every periodic message is counted */
+#define WARM_UP_NS (200 * NS_PER_MS) /* afterwards batches leave as fast as they fill, so no final drain is needed */
 
 /* ---- counting ---- */
 
@@ -45,7 +44,7 @@ static struct costs counted(const struct fleet *f, double units)
 	return c;
 }
 
-/* ---- the start ---- */
+/* ---- starting the cluster ---- */
 
 static void run_until(struct fleet *f, uint64_t end_ns)
 {
@@ -96,14 +95,14 @@ static void start_hosts(struct fleet *f)
 	await_equal_tables(f, f->n_hosts);
 }
 
-/* ---- pairs ---- */
+/* ---- pairs of an acquire and a release ---- */
 
 struct program {
 	struct fleet *fleet;
 	uint16_t host;
 	uint32_t slot;
 	struct session_rings *rings;
-	unsigned keys; /* used so far */
+	unsigned keys; /* how many keys it has used */
 };
 
 static struct program program_open(struct fleet *f, uint16_t host)
@@ -158,7 +157,7 @@ static void release(const struct program *p, const struct ring_completion *c)
 	ask_agent(p, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .gate = c->gate });
 }
 
-/* Returns their number. */
+/* Acquires and releases fresh keys for `for_ns`. Returns the number of pairs. */
 static unsigned run_pairs(struct program *p, uint64_t for_ns)
 {
 	uint64_t end_ns = p->fleet->now_ns + for_ns;
@@ -174,7 +173,7 @@ static unsigned run_pairs(struct program *p, uint64_t for_ns)
 
 /* ---- starters ---- */
 
-/* As in a job: each observer registers a name, within a second. */
+/* Lets each observer register a starter's name, spread over one second, as at the start of a job. */
 static void register_starters(struct fleet *f, struct program programs[HOSTS_MAX])
 {
 	unsigned observers = f->n_hosts - FLEET_VOTERS;

@@ -1,27 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * census: what a fleet of hosts sends for its start, when it is idle, and for locks. The counts are the same in each run.
- *
- * Used by: main, census_test.
+ * census: counts what a simulated cluster sends at its start, when idle, and for locks. The counts are deterministic.
  */
 #ifndef PAXSHM_TESTS_SCALE_CENSUS_H
 #define PAXSHM_TESTS_SCALE_CENSUS_H
 
 struct cost {
-	double messages, bytes; /* sent */
-	double received;        /* messages */
+	double messages, bytes; /* messages and bytes sent */
+	double received;        /* messages received */
 };
 
 struct costs {
 	struct cost leader;
-	struct cost other; /* the most of any other host, for each figure by itself */
+	struct cost other; /* the maximum over all other hosts, separately for each figure */
 	struct cost all;
 };
 
 struct census {
 	/* The observers start one by one within a second. Counted until all are registered and have equal tables. */
 	struct costs start;
-	struct costs idle; /* in a second */
+	struct costs idle; /* per second */
 	/* A program on the last host acquires and releases one fresh key after the other. Heartbeats and renewals of
 	 * that time are included. */
 	struct costs pair;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* census: what grows with the number of hosts, at sizes that take a moment. `make census` has a thousand. */
+/* census: tests how traffic grows with the number of hosts, at small sizes. `make census` runs a thousand hosts. */
 #include <criterion/criterion.h>
 
 #include "tests/scale/census.h"

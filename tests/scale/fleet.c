@@ -9,21 +9,21 @@
 #include "lib/base/base.h"
 #include "tools/paxshmd/config/config.h"
 
-#define BESIDE_LOG_BYTES (1u << 20) /* an agent allocates far more, but touches less than this */
-#define TURNS_MAX 16u               /* in a row, as in the reactor */
+#define BESIDE_LOG_BYTES (1u << 20) /* memory that an agent touches apart from its log, at most */
+#define TURNS_MAX 16u               /* consecutive turns of a host, as in the real event loop */
 
 /* One direction of a link. */
 struct fleet_link {
 	uint64_t sent_ns, changed_ns;
-	struct delivery *held; /* the oldest first */
+	struct delivery *held; /* frames that are held back, oldest first */
 	bool is_up;
-	bool votes; /* the other end, by its hello */
+	bool votes; /* the peer's hello said that it votes */
 };
 
 struct delivery {
 	struct delivery *next;
 	uint16_t from, to;
-	size_t len; /* 0: no frame; `from` connects */
+	size_t len; /* 0: this is no frame, but a connection attempt of `from` */
 	unsigned char bytes[];
 };
 
@@ -36,10 +36,10 @@ static void *zeroed(size_t size)
 	return memory;
 }
 
-/* The log has as many slots as in a job, because the leader's batches depend on that. It is most of the memory. */
+/* Returns small limits. Only the log is as long as in a job, because the leader's batches depend on it. */
 static struct agent_limits small_limits(void)
 {
-	struct agent_limits l = agent_limits_for(HOSTS_MAX); /* a name for each host */
+	struct agent_limits l = agent_limits_for(HOSTS_MAX); /* room for one name per host */
 
 	l.sessions = 2;
 	l.requests = 64;
@@ -60,7 +60,7 @@ struct fleet *fleet_new(unsigned n_hosts)
 	struct fleet *f = zeroed(sizeof(*f));
 
 	ASSERT(n_hosts > FLEET_VOTERS && n_hosts < HOSTS_MAX);
-	/* Only the pages that are touched may take memory. */
+	/* Use mmap without huge pages, so that only the pages that are touched take memory. */
 	mallopt(M_MMAP_THRESHOLD, 16 * 1024);
 	prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
 	f->n_hosts = n_hosts;
@@ -136,7 +136,7 @@ static void push(struct fleet *f, uint16_t from, uint16_t to)
 	}
 }
 
-/* ACTION_SEND or ACTION_PUSH. */
+/* Performs an ACTION_SEND or ACTION_PUSH for one receiver. */
 static void send_to(struct fleet *f, uint16_t from, uint16_t to, const struct agent_action *a)
 {
 	struct fleet_link *l = link_of(f, from, to);
@@ -161,7 +161,7 @@ static void send_frame(struct fleet *f, uint16_t from, const struct agent_action
 			send_to(f, from, to, a);
 }
 
-/* A link that stands is broken first. */
+/* Connects two hosts. If they have a link already, both first see it go down. */
 static void connect_hosts(struct fleet *f, uint16_t a, uint16_t b)
 {
 	const uint16_t ends[2] = { a, b };
@@ -186,7 +186,7 @@ static void connect_hosts(struct fleet *f, uint16_t a, uint16_t b)
 	}
 }
 
-/* What was under way on a link is lost when that is made anew. Two hosts that connect to each other get one link. */
+/* Drops deliveries on a link that was replaced in this tick. So two hosts that dial each other get only one link. */
 static void deliver(struct fleet *f, const struct delivery *d)
 {
 	if (link_of(f, d->from, d->to)->changed_ns == f->now_ns || !f->hosts[d->to].agent)
@@ -231,7 +231,7 @@ void fleet_step(struct fleet *f, uint16_t host, struct agent_event event)
 	h->is_due = event.kind != AGENT_TURN || actions.again;
 }
 
-/* The default settings, but an idle lock is released at once: so each acquire is followed by its release. */
+/* Returns the default settings, except that idle locks are released at once: each acquire then costs a release too. */
 static struct agent_config config_of(uint16_t host)
 {
 	static struct config defaults;

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * fleet: up to 1,023 agents with small tables in one process, on a network without faults that counts what they send.
+ * fleet: runs up to 1,023 real agents with small tables in one process, on a faultless network that counts their
+ * traffic.
  *
  * Time passes in ticks of FLEET_HOP_NS. A frame arrives one tick after it was sent. A host takes a turn only when the
- * reactor would: after an event, or when its timer is due. Steps take no time. Whatever fails ends the process.
- *
- * Used by: census.
+ * real event loop would: after an event, or when its timer is due. Steps take no time. Any failure exits the process.
  */
 #ifndef PAXSHM_TESTS_SCALE_FLEET_H
 #define PAXSHM_TESTS_SCALE_FLEET_H
@@ -13,12 +12,12 @@
 #include "tools/paxshmd/agent.h"
 
 #define FLEET_VOTERS 3u             /* hosts 1 to 3; the others are observers */
-#define FLEET_HOP_NS (40 * 1000ull) /* an observer's acquire then takes as long as between real hosts */
+#define FLEET_HOP_NS (40 * 1000ull) /* chosen so that an observer's acquire takes as long as on real hosts */
 
 /* A message is all frames for one peer from one turn: the links write these with one system call. */
 struct traffic {
-	uint64_t messages, bytes; /* sent; the frames' bytes, without those of TLS and TCP */
-	uint64_t received;        /* messages */
+	uint64_t messages, bytes; /* sent; bytes of frames, without TLS and TCP overhead */
+	uint64_t received;        /* messages received */
 };
 
 struct fleet_host {
@@ -34,10 +33,10 @@ struct fleet {
 	struct fleet_host hosts[HOSTS_MAX]; /* [1 .. n_hosts] */
 	uint64_t now_ns;
 	struct fleet_link *links;
-	struct delivery *first, **last; /* for the next tick */
+	struct delivery *first, **last; /* the deliveries of the next tick */
 };
 
-/* The memory that so many hosts take at most. */
+/* Returns an upper bound of the memory that `n_hosts` hosts need. */
 uint64_t fleet_bytes(unsigned n_hosts);
 
 struct fleet *fleet_new(unsigned n_hosts);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* build/census HOSTS...: what clusters of these sizes send, side by side. README.md explains the figures. */
+/* build/census HOSTS...: prints the traffic of clusters of these sizes side by side. README.md explains the figures. */
 #include <err.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 #include "tests/scale/fleet.h"
 
 #define SIZES_MAX 8
-#define PAIRS_MS 600u /* observers get a heartbeat every 300 ms */
+#define PAIRS_MS 600u /* two periods of the observers' heartbeat, which comes every 300 ms */
 #define MB 1e6
 
 static const struct figure {

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The counting harness: README.md.
+# Builds and runs the program that counts the traffic of large clusters: see README.md.
 
 $(BUILD)/census: $(call objects,$(addprefix tests/scale/,main.c census.c fleet.c)) $(BUILD)/all.a
 	$(call link,$^ $(PAXSHMD_LIBS) $(PAXCTL_LIBS) -lm)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* loop: the same contract from epoll and from each flavour of io_uring. */
+/* loop: tests that the event loop behaves the same with epoll and with each flavour of io_uring. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -53,14 +53,14 @@ EACH_ENGINE(a_turn_waits_until_its_deadline_and_no_longer)
 	cr_assert_eq(loop_turn(l, deadline_ns, record_event, NULL), 0);
 	cr_expect_geq(loop_now_ns(), deadline_ns);
 	cr_assert_eq(loop_turn(l, 0, record_event, NULL), 0);
-	cr_assert_eq(loop_turn(l, deadline_ns, record_event, NULL), 0); /* past */
-	cr_expect_eq(n_came, 0);
+	cr_assert_eq(loop_turn(l, deadline_ns, record_event, NULL), 0); /* the deadline has passed */
+	cr_expect_eq(n_events, 0);
 	cr_expect_eq(loop_counts(l).enters, 3, "an idle turn is one system call");
 	loop_close(l);
 }
 
-/* Returns the system calls of so many turns with a near deadline, which an event ends at once; 0: the deadline passed
- * meanwhile. */
+/* Runs `turns` turns, each of which an event ends before the deadline. Returns the number of system calls, or 0 if the
+ * deadline passed meanwhile. */
 static uint64_t enters_of_busy_turns(struct loop *l, unsigned turns, uint64_t deadline_ns)
 {
 	uint64_t before = loop_counts(l).enters;
@@ -84,11 +84,11 @@ EACH_ENGINE(one_timer_serves_all_turns_until_a_near_deadline_and_is_no_event)
 		enters = enters_of_busy_turns(l, 3, deadline_ns);
 		cr_expect(!enters || enters == 3 + 1, "%llu", (unsigned long long)enters);
 		loop_forget(l, fd);
-		n_came = 0;
+		n_events = 0;
 		for (unsigned i = 0; i < 10; i++, deadline_ns += NS_PER_MS)
 			while (loop_now_ns() < deadline_ns)
 				cr_assert_eq(loop_turn(l, deadline_ns, record_event, NULL), 0);
-		cr_expect_eq(n_came, 0);
+		cr_expect_eq(n_events, 0);
 		cr_expect_lt(loop_counts(l).turns, 50, "an expired timer is read");
 		loop_close(l);
 		close(fd);
@@ -108,10 +108,10 @@ EACH_ENGINE(a_turn_without_deadline_ends_with_the_first_event)
 
 struct written {
 	int to;
-	uint64_t at_ns; /* 0: not yet */
+	uint64_t at_ns; /* time of the write; 0: not yet */
 };
 
-/* The first event makes more come for the second. */
+/* On the first event, writes one more byte to the second socket. */
 static void write_once(void *context, const struct loop_event *event)
 {
 	struct written *w = context;
@@ -135,17 +135,18 @@ EACH_ENGINE(an_event_bears_a_time_at_which_it_had_happened)
 		cr_assert_eq(loop_receive(l, pair[i][0], (uint64_t)i), 0);
 	}
 	for (int turn = 0; turn < 2; turn++) {
-		n_came = 0;
+		n_events = 0;
 		before_ns = loop_now_ns();
 		for (int i = 0; i < 2; i++)
 			cr_assert_eq(write(pair[i][1], "x", 1), 1);
 		written = (struct written){ .to = pair[1][1] };
 		for (n_bytes = 0; n_bytes < 3;)
 			cr_assert_eq(loop_turn(l, before_ns + 10 * NS_PER_S, write_once, &written), 0);
-		for (unsigned i = 0; i < n_came; i++) {
-			cr_expect_geq(came[i].now_ns, before_ns, "not that of an earlier turn");
-			cr_expect_leq(came[i].now_ns, loop_now_ns());
-			cr_expect(i == 0 || came[i].result < 2 || came[i].now_ns >= written.at_ns, "engine %d: it holds what came later", *engine);
+		for (unsigned i = 0; i < n_events; i++) {
+			cr_expect_geq(events[i].now_ns, before_ns, "not that of an earlier turn");
+			cr_expect_leq(events[i].now_ns, loop_now_ns());
+			cr_expect(i == 0 || events[i].result < 2 || events[i].now_ns >= written.at_ns,
+				  "engine %d: it holds what came later", *engine);
 		}
 	}
 	loop_close(l);
@@ -177,7 +178,7 @@ EACH_ENGINE(starting_makes_no_system_call)
 	loop_forget(l, pair[0]);
 	cr_expect_eq(loop_counts(l).enters, 0);
 	settle_loop(l);
-	cr_expect_eq(n_came, 0);
+	cr_expect_eq(n_events, 0);
 	cr_expect_lt(read(pair[1], (char[1]){ 0 }, 1), 0);
 	loop_close(l);
 }
@@ -209,7 +210,7 @@ EACH_ENGINE(connects_accepts_sends_and_receives)
 
 	cr_assert_eq(loop_accept(l, listener, 1), 0);
 	cr_assert_eq(loop_connect(l, fd, (struct sockaddr *)&address, sizeof(address), 2), 0);
-	memset(&address, 0xff, sizeof(address)); /* it was copied */
+	memset(&address, 0xff, sizeof(address)); /* the loop must have copied it */
 	TURN_LOOP_UNTIL(l, count_events(LOOP_ACCEPTED, 1) && count_events(LOOP_CONNECTED, 2));
 	cr_expect_eq(last_event(LOOP_CONNECTED, 2)->result, 0);
 	accepted = last_event(LOOP_ACCEPTED, 1)->result;
@@ -218,13 +219,13 @@ EACH_ENGINE(connects_accepts_sends_and_receives)
 	cr_expect(fcntl(accepted, F_GETFD) & FD_CLOEXEC);
 
 	cr_assert_eq(loop_receive(l, accepted, 3), 0);
-	settle_loop(l); /* waits for bytes that are not there yet */
+	settle_loop(l); /* the receive now waits for bytes */
 	cr_assert_eq(loop_send(l, fd, "hello", 5, 4), 0);
 	TURN_LOOP_UNTIL(l, count_events(LOOP_RECEIVED, 3) && count_events(LOOP_SENT, 4));
 	cr_expect_eq(last_event(LOOP_SENT, 4)->result, 5);
 	cr_expect_eq(last_event(LOOP_SENT, 4)->fd, fd);
 	cr_expect_eq(n_bytes, 5);
-	cr_expect_arr_eq(bytes_came, "hello", 5);
+	cr_expect_arr_eq(received_bytes, "hello", 5);
 	loop_close(l);
 }
 
@@ -256,7 +257,7 @@ EACH_ENGINE(accept_goes_on)
 	loop_close(l);
 }
 
-/* As the ring of a killed agent does, until the kernel has taken it apart. */
+/* The io_uring of a killed agent keeps waiting for the listener like this, until the kernel has torn it down. */
 EACH_ENGINE(another_loop_that_waits_for_the_same_listener_takes_no_wake_up_away)
 {
 	struct loop *dead = open_engine(*engine), *l = open_engine(*engine);
@@ -264,7 +265,7 @@ EACH_ENGINE(another_loop_that_waits_for_the_same_listener_takes_no_wake_up_away)
 	int listener = listen_somewhere(&address);
 
 	cr_assert_eq(loop_accept(dead, listener, 9), 0);
-	settle_loop(dead); /* it waits, and takes no turn any more */
+	settle_loop(dead); /* its accept is pending, and it never runs again */
 	cr_assert_eq(loop_accept(l, listener, 1), 0);
 	settle_loop(l);
 	for (unsigned i = 1; i <= 3; i++) {
@@ -287,7 +288,7 @@ EACH_ENGINE(accept_pauses_when_descriptors_are_used_up)
 	client = connect_to(&address);
 	getrlimit(RLIMIT_NOFILE, &before);
 	few = (struct rlimit){ (rlim_t)client + 1, before.rlim_max };
-	for (int fd = 0; fd < client; fd++) /* no hole below */
+	for (int fd = 0; fd < client; fd++) /* occupy all lower descriptor numbers */
 		if (fcntl(fd, F_GETFD) < 0)
 			dup2(client, fd);
 	cr_assert_eq(setrlimit(RLIMIT_NOFILE, &few), 0);
@@ -313,10 +314,10 @@ EACH_ENGINE(the_end_of_a_stream_ends_the_watch)
 	cr_assert_eq(write(pair[1], "bye", 3), 3);
 	close(pair[1]);
 	TURN_LOOP_UNTIL(l, count_events(LOOP_RECEIVED, 1) == 2);
-	cr_expect_eq(came[0].result, 3);
-	cr_expect_eq(came[1].result, 0);
+	cr_expect_eq(events[0].result, 3);
+	cr_expect_eq(events[1].result, 0);
 	settle_loop(l);
-	cr_expect_eq(n_came, 2);
+	cr_expect_eq(n_events, 2);
 	cr_expect_eq(loop_receive(l, pair[0], 2), 0, "it has ended by itself");
 	loop_close(l);
 }
@@ -334,7 +335,7 @@ EACH_ENGINE(a_reset_connection_is_told_both_ways)
 	TURN_LOOP_UNTIL(l, count_events(LOOP_RECEIVED, 1));
 	cr_expect_eq(last_event(LOOP_RECEIVED, 1)->result, -ECONNRESET);
 	cr_assert_eq(loop_send(l, fd, "x", 1, 2), 0);
-	TURN_LOOP_UNTIL(l, count_events(LOOP_SENT, 2)); /* and no SIGPIPE */
+	TURN_LOOP_UNTIL(l, count_events(LOOP_SENT, 2)); /* this must not raise SIGPIPE */
 	cr_expect_eq(last_event(LOOP_SENT, 2)->result, -EPIPE);
 	loop_close(l);
 }
@@ -355,18 +356,18 @@ EACH_ENGINE(large_sends_both_ways_at_once_arrive_whole)
 	}
 	while (got[0] < LEN || got[1] < LEN || !count_events(LOOP_SENT, 10) || !count_events(LOOP_SENT, 11)) {
 		n_bytes = 0;
-		seen = n_came;
+		seen = n_events;
 		cr_assert_eq(loop_turn(l, loop_now_ns() + 10 * NS_PER_S, record_event, NULL), 0);
-		cr_assert_gt(n_came, seen, "nothing comes any more");
-		for (size_t at = 0; seen < n_came; seen++) {
-			uint64_t i = came[seen].tag;
+		cr_assert_gt(n_events, seen, "nothing comes any more");
+		for (size_t at = 0; seen < n_events; seen++) {
+			uint64_t i = events[seen].tag;
 
-			if (came[seen].kind != LOOP_RECEIVED)
+			if (events[seen].kind != LOOP_RECEIVED)
 				continue;
-			cr_assert_gt(came[seen].result, 0);
-			memcpy(in[i] + got[i], bytes_came + at, (size_t)came[seen].result);
-			got[i] += (size_t)came[seen].result;
-			at += (size_t)came[seen].result;
+			cr_assert_gt(events[seen].result, 0);
+			memcpy(in[i] + got[i], received_bytes + at, (size_t)events[seen].result);
+			got[i] += (size_t)events[seen].result;
+			at += (size_t)events[seen].result;
 		}
 	}
 	for (int i = 0; i < 2; i++) {
@@ -401,11 +402,11 @@ EACH_ENGINE(more_bytes_at_once_than_buffers_all_arrive)
 		cr_assert_eq(write(pairs[i][1], bytes, EACH), EACH);
 	}
 	TURN_LOOP_UNTIL(l, n_bytes == (size_t)PAIRS * EACH);
-	for (unsigned i = 0; i < n_came; i++) {
-		cr_assert_gt(came[i].result, 0);
-		cr_assert_eq(bytes_came[at], came[i].tag);
-		got[came[i].tag] += (size_t)came[i].result;
-		at += (size_t)came[i].result;
+	for (unsigned i = 0; i < n_events; i++) {
+		cr_assert_gt(events[i].result, 0);
+		cr_assert_eq(received_bytes[at], events[i].tag);
+		got[events[i].tag] += (size_t)events[i].result;
+		at += (size_t)events[i].result;
 	}
 	for (unsigned i = 0; i < PAIRS; i++)
 		cr_expect_eq(got[i], EACH);
@@ -424,15 +425,15 @@ EACH_ENGINE(poll_reports_in_each_turn_while_it_is_readable)
 
 	cr_assert_eq(loop_poll(l, fd, 1), 0);
 	settle_loop(l);
-	cr_expect_eq(n_came, 0);
+	cr_expect_eq(n_events, 0);
 	cr_assert_eq(write(fd, &value, 8), 8);
-	TURN_LOOP_UNTIL(l, count_events(LOOP_READABLE, 1) == 3); /* nobody reads it */
+	TURN_LOOP_UNTIL(l, count_events(LOOP_READABLE, 1) == 3); /* it is reported until it is read */
 	cr_assert_eq(read(fd, &value, 8), 8);
 	settle_loop(l);
-	cr_expect_leq(n_came, 4, "one report may have been under way");
-	n_came = 0;
+	cr_expect_leq(n_events, 4, "one report may have been under way");
+	n_events = 0;
 	settle_loop(l);
-	cr_expect_eq(n_came, 0);
+	cr_expect_eq(n_events, 0);
 	cr_assert_eq(write(fd, &value, 8), 8);
 	TURN_LOOP_UNTIL(l, count_events(LOOP_READABLE, 1));
 	cr_expect_eq(last_event(LOOP_READABLE, 1)->result, 0);
@@ -452,7 +453,7 @@ EACH_ENGINE(poll_reports_a_hang_up)
 	loop_close(l);
 }
 
-/* ---- forgetting ---- */
+/* ---- loop_forget() ---- */
 
 EACH_ENGINE(a_forgotten_receive_is_silent_even_when_bytes_were_there)
 {
@@ -466,10 +467,10 @@ EACH_ENGINE(a_forgotten_receive_is_silent_even_when_bytes_were_there)
 	cr_assert_eq(write(pair[1], "x", 1), 1);
 	loop_forget(l, pair[0]);
 	settle_loop(l);
-	cr_expect_eq(n_came, 0);
+	cr_expect_eq(n_events, 0);
 	cr_assert_eq(write(pair[1], "y", 1), 1);
 	settle_loop(l);
-	cr_expect_eq(n_came, 0);
+	cr_expect_eq(n_events, 0);
 	cr_expect_eq(read(pair[0], &byte, 1), 1, "nobody takes the bytes of a forgotten descriptor");
 	loop_close(l);
 }
@@ -491,7 +492,7 @@ EACH_ENGINE(a_forgotten_descriptor_may_be_watched_again)
 	loop_close(l);
 }
 
-/* As a handler does that sees the end of a connection. */
+/* Forgets and closes the descriptor, as a real handler does at the end of a connection. */
 static void close_at_end(void *context, const struct loop_event *event)
 {
 	record_event(NULL, event);
@@ -511,7 +512,7 @@ EACH_ENGINE(a_forgotten_descriptor_costs_no_turns_though_its_file_lives_on)
 	cr_assert_eq(loop_receive(l, pair[0], 1), 0);
 	settle_loop(l);
 	close(pair[1]);
-	while (!n_came)
+	while (!n_events)
 		cr_assert_eq(loop_turn(l, loop_now_ns() + NS_PER_S, close_at_end, l), 0);
 	settle_loop(l);
 	deadline_ns = loop_now_ns() + 20 * NS_PER_MS;
@@ -532,17 +533,17 @@ EACH_ENGINE(a_forgotten_send_no_longer_reads_its_bytes)
 	memset(bytes, 'a', LEN);
 	cr_assert_eq(loop_send(l, pair[0], bytes, LEN, 1), 0);
 	settle_loop(l);
-	cr_expect_eq(n_came, 0, "more than the socket takes");
-	cr_assert_gt(read(pair[1], got, sizeof(got)), 0); /* there is room: a send that goes on would */
+	cr_expect_eq(n_events, 0, "more than the socket takes");
+	cr_assert_gt(read(pair[1], got, sizeof(got)), 0); /* makes room, which a live send would use */
 	loop_forget(l, pair[0]);
 	memset(bytes, 'b', LEN);
 	settle_loop(l);
-	cr_expect_eq(n_came, 0);
+	cr_expect_eq(n_events, 0);
 	while ((n = read(pair[1], got, sizeof(got))) > 0) {
 		cr_assert_null(memchr(got, 'b', (size_t)n));
 		cr_assert_eq(loop_turn(l, 0, record_event, NULL), 0);
 	}
-	cr_expect_eq(n_came, 0);
+	cr_expect_eq(n_events, 0);
 	cr_expect_eq(loop_send(l, pair[0], "c", 1, 2), 0, "the descriptor may be used again");
 	TURN_LOOP_UNTIL(l, count_events(LOOP_SENT, 2));
 	loop_close(l);
@@ -597,12 +598,12 @@ EACH_ENGINE(a_number_used_again_hears_nothing_of_its_past)
 	}
 	cr_assert_eq(loop_receive(l, number, 2), 0);
 	settle_loop(l);
-	cr_expect_eq(n_came, 0);
+	cr_expect_eq(n_events, 0);
 	cr_assert_eq(write(new[1], "new", 3), 3);
-	TURN_LOOP_UNTIL(l, n_came);
-	cr_expect_eq(n_came, 1);
-	cr_expect_eq(came[0].tag, 2);
-	cr_expect_arr_eq(bytes_came, "new", 3);
+	TURN_LOOP_UNTIL(l, n_events);
+	cr_expect_eq(n_events, 1);
+	cr_expect_eq(events[0].tag, 2);
+	cr_expect_arr_eq(received_bytes, "new", 3);
 	loop_close(l);
 }
 
@@ -645,11 +646,11 @@ EACH_ENGINE(a_handler_may_replace_a_descriptor_whose_result_is_there)
 	for (int i = 0; i < 5; i++)
 		cr_assert_eq(loop_turn(l, loop_now_ns() + 5 * NS_PER_MS, replace_other, &r), 0);
 	cr_assert_geq(r.replaced, 0);
-	cr_expect_eq(n_came, 1, "the other one was forgotten before its event was handed out");
+	cr_expect_eq(n_events, 1, "the other one was forgotten before its event was handed out");
 	cr_assert_eq(write(fresh[1], "new", 3), 3);
-	TURN_LOOP_UNTIL(l, n_came == 2);
-	cr_expect_eq(came[1].tag, 99);
-	cr_expect_eq(came[1].fd, r.replaced);
+	TURN_LOOP_UNTIL(l, n_events == 2);
+	cr_expect_eq(events[1].tag, 99);
+	cr_expect_eq(events[1].fd, r.replaced);
 	loop_close(l);
 }
 
@@ -666,12 +667,12 @@ EACH_ENGINE(a_connection_for_a_forgotten_listener_is_not_kept)
 	loop_forget(l, listener);
 	close(listener);
 	settle_loop(l);
-	cr_expect_eq(n_came, 0);
+	cr_expect_eq(n_events, 0);
 	cr_expect_leq(recv(client, &byte, 1, 0), 0, "it is closed, whoever had taken it");
 	loop_close(l);
 }
 
-/* A handler forgets its own descriptor and starts anew under another tag. */
+/* A handler that forgets its own descriptor, and then watches it again under another tag. */
 static void begin_anew(void *context, const struct loop_event *event)
 {
 	struct loop *l = context;
@@ -690,10 +691,10 @@ EACH_ENGINE(a_handler_may_forget_and_start_its_own_descriptor)
 	cr_assert_eq(loop_receive(l, pair[0], 0), 0);
 	for (unsigned i = 0; i < 20; i++) {
 		cr_assert_eq(write(pair[1], "x", 1), 1);
-		while (n_came == i)
+		while (n_events == i)
 			cr_assert_eq(loop_turn(l, loop_now_ns() + NS_PER_S, begin_anew, l), 0);
-		cr_assert_eq(n_came, i + 1);
-		cr_assert_eq(came[i].tag, i);
+		cr_assert_eq(n_events, i + 1);
+		cr_assert_eq(events[i].tag, i);
 	}
 	loop_close(l);
 }

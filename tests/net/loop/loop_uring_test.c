@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* loop_uring: when it is taken, what is said when it is not, and what a turn costs. */
+/* loop_uring: tests when io_uring is chosen, the reason for a fallback to epoll, and the system calls per turn. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <linux/filter.h>

@@ -16,7 +16,7 @@ static bool would_promise(struct core *c, uint16_t asker, uint64_t ballot, uint6
 	return answer->message.would_promise;
 }
 
-/* ---- would you? ---- */
+/* ---- pre-votes ---- */
 
 Test(acceptor, prevote_is_yes_to_a_higher_ballot_that_knows_enough)
 {
@@ -247,7 +247,7 @@ Test(acceptor, a_lease_of_one_life_gets_no_shorter)
 	struct core *c = host(1, 3);
 
 	core_hear(c, 3, BEAT(BALLOT(2, 3), 0));
-	c->config.leader_lease_ns = 3 * CORE_HEARTBEAT; /* configured anew */
+	c->config.leader_lease_ns = 3 * CORE_HEARTBEAT; /* the lease is configured shorter */
 	core_restart(c, false);
 	core_hear(c, 3, BEAT(BALLOT(2, 3), 0));
 	c->now += CORE_LEASE - 1;
@@ -259,7 +259,7 @@ Test(acceptor, a_newer_leaders_lease_takes_the_older_ones_place)
 	struct core *c = host(1, 3);
 
 	core_hear(c, 3, BEAT(BALLOT(2, 3), 0));
-	core_hear(c, 2, BEAT(BALLOT(6, 2), 0)); /* elected by others */
+	core_hear(c, 2, BEAT(BALLOT(6, 2), 0)); /* other voters have elected host 2 */
 	cr_assert_not(promises(c, 3, BALLOT(7, 3)));
 	cr_assert(promises(c, 2, BALLOT(7, 2)));
 }
@@ -295,7 +295,7 @@ Test(acceptor, a_leaders_own_acceptor_stands_by_it)
 	cr_assert_not(would_promise(c, 2, BALLOT(50, 2), 9));
 	cr_assert_not(promises(c, 2, BALLOT(50, 2)));
 	cr_assert_eq(c->p.role, PAXOS_LEADING);
-	c->now += CORE_LEASE - CORE_HEARTBEAT; /* its lease has ended by now, its promise has not */
+	c->now += CORE_LEASE - CORE_HEARTBEAT; /* now its leader lease has ended, but not its own promise */
 	cr_assert_not(promises(c, 2, BALLOT(50, 2)));
 	cr_assert_eq(c->p.role, PAXOS_FOLLOWER);
 	c->now += 1;
@@ -366,7 +366,7 @@ Test(acceptor, a_slot_known_to_be_chosen_is_answered_and_not_changed)
 	cr_assert_not_null(core_said(c, PAXOS_ACCEPTED, 0));
 }
 
-/* A stale leader may hold another value for a slot that we know by other ways. */
+/* A stale leader may propose another value for a slot that this host has already learned from a newer one. */
 Test(acceptor, a_learnt_slot_is_no_acceptance_in_an_older_ballot)
 {
 	struct core *c = host(1, 3);

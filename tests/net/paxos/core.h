@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * core: one Paxos core on a table, for tests: its memory and undo log, what it said last, and short
- * words for what others say to it. Everything it changed is committed after each step.
+ * core: a test fixture around one Paxos core, with its memory, its undo log and the messages of its last step, and
+ * macros that build incoming messages. Each step is committed.
  */
 #ifndef PAXSHM_TESTS_NET_PAXOS_CORE_H
 #define PAXSHM_TESTS_NET_PAXOS_CORE_H
@@ -11,7 +11,7 @@
 #define CORE_HEARTBEAT (10 * NS_PER_MS)
 #define CORE_LEASE (50 * NS_PER_MS)
 #define CORE_DRIFT 1000u                                        /* ppm */
-#define CORE_OWN_LEASE paxos_less_drift(CORE_LEASE, CORE_DRIFT) /* of a leader, from its heartbeat's send */
+#define CORE_OWN_LEASE paxos_less_drift(CORE_LEASE, CORE_DRIFT) /* a leader's lease, from sending a heartbeat */
 
 struct core {
 	struct paxos_config config;
@@ -21,36 +21,36 @@ struct core {
 	void *scratch;
 	struct undo undo;
 	struct undo_log *log;
-	struct paxos_update out; /* of the last step */
+	struct paxos_update out; /* the output of the last step */
 	uint64_t now;
 };
 
-/* Host `self` of voters 1 .. n_voters; a host above these observes. Window 4, 8 slots, 32 bytes; a host's nonce is
- * its number. */
+/* Configures host `self` with the voters 1 to n_voters; a higher id is an observer. The window has 4 slots, the log 8,
+ * and a value 32 bytes. The nonce is the host's id. */
 struct paxos_config core_config(uint16_t self, uint32_t n_voters);
 
-void core_start(struct core *c, const struct paxos_config *config, uint64_t now); /* over fresh memory */
-void core_restart(struct core *c, bool was_leader); /* a new process over the same memory; rolls back first */
+void core_start(struct core *c, const struct paxos_config *config, uint64_t now); /* with fresh memory */
+void core_restart(struct core *c, bool was_leader); /* rolls back, and starts over the same memory */
 void core_release(struct core *c);
 
-void core_step(struct core *c, const struct paxos_event *event); /* and commits */
-void core_wait(struct core *c, uint64_t ns);                     /* so much time passes, then TIME */
+void core_step(struct core *c, const struct paxos_event *event); /* runs a step and commits it */
+void core_wait(struct core *c, uint64_t ns);                     /* advances the clock; sends PAXOS_EVENT_TIME */
 void core_hear(struct core *c, uint16_t from, struct paxos_message m);
 void core_propose(struct core *c, const char *text);
 void core_peer_up(struct core *c, uint16_t host);
 void core_installed(struct core *c, uint64_t slot);
 void core_hand_over(struct core *c, uint16_t to);
 
-/* The nth message of this kind said in the last step; NULL: there is none. */
+/* Returns the nth message of this kind that the last step sent, or NULL. */
 const struct paxos_send *core_said(const struct core *c, enum paxos_message_kind kind, unsigned nth);
 unsigned core_times_said(const struct core *c, enum paxos_message_kind kind);
 
-/* Through asking and preparing to LEADING, with the help of the next voters; none had accepted anything. */
+/* Makes the core win an election, with pre-votes and empty promises from the first other voters. */
 void core_win(struct core *c);
-/* The same, LEADS chosen and the first heartbeat answered. */
+/* Like core_win(), and then gets its LEADS entry chosen and its first heartbeat acknowledged. */
 void core_lead(struct core *c);
 
-/* What stands in a slot, as text; "-" when nothing does. In a static buffer. */
+/* Returns the value of a slot as text in a static buffer, or "-" if the log does not have the slot. */
 const char *core_text(const struct core *c, uint64_t slot);
 
 #define BALLOT(election, host) ((uint64_t)(election) << 16 | (host))
@@ -60,7 +60,7 @@ const char *core_text(const struct core *c, uint64_t slot);
 		.slot = (at), .ballot = (of), .kind = PAXOS_COMMANDS, .len = sizeof(text) - 1, \
 		.bytes = (const unsigned char *)(text) \
 	}
-/* What others say. The nonce of a leader or candidate is the number of its host. */
+/* Incoming messages. The nonce of a leader or candidate is its host id. */
 #define PREVOTE(b, known) \
 	(struct paxos_message) \
 	{ \

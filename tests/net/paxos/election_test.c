@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* election: how a ballot is won and lost, and what a new leader proposes first. */
+/* election: tests how a candidate wins or loses a ballot, and what a new leader proposes first. */
 #include <criterion/criterion.h>
 #include <errno.h>
 
 #include "tests/net/paxos/one_host.h"
 
-/* There were ballots before: up to election 9. */
+/* Returns a host that has already seen a ballot of election 9. */
 static struct core *late_host(uint16_t self, uint32_t n_voters)
 {
 	struct core *c = host(self, n_voters);
@@ -30,7 +30,7 @@ static void start_preparing(struct core *c)
 	cr_assert_eq(c->p.role, PAXOS_PREPARING);
 }
 
-/* ---- when ---- */
+/* ---- when an election starts ---- */
 
 Test(election, a_follower_waits_one_to_one_and_a_half_leases)
 {
@@ -70,7 +70,7 @@ Test(election, a_heard_leader_puts_it_off)
 	cr_assert_eq(c->p.leader, 0);
 }
 
-/* It may hear nobody, and go on saying such things. */
+/* A leader that receives nothing may keep sending such messages, so they must not delay an election. */
 Test(election, what_a_leader_says_beside_its_heartbeats_does_not_put_it_off)
 {
 	struct paxos_message news = BEAT(BALLOT(3, 2), 0);
@@ -115,7 +115,7 @@ Test(election, its_own_lease_promise_to_another_life_binds_it)
 
 	core_hear(c, 2, BEAT(BALLOT(3, 2), 0));
 	uint64_t until = c->now + CORE_LEASE;
-	core_restart(c, true); /* which would stand at once */
+	core_restart(c, true); /* a former leader would start an election at once */
 	core_wait(c, 0);
 	cr_assert_eq(c->p.role, PAXOS_FOLLOWER);
 	cr_assert_eq(c->out.n_sends, 0);
@@ -158,7 +158,7 @@ Test(election, a_single_voter_leads_at_once)
 	cr_assert_eq(c->memory->chosen, 2);
 }
 
-/* ---- asking ---- */
+/* ---- pre-votes ---- */
 
 Test(election, asking_tells_the_voters_ballot_and_knowledge_and_promises_nothing)
 {
@@ -202,7 +202,7 @@ Test(election, who_knows_less_fetches_and_asks_again_soon)
 	cr_assert_not_null(core_said(c, PAXOS_PREVOTE, 0));
 }
 
-/* It is refused because it lacks this slot, and the answer to its FETCH brings it. */
+/* The candidate's pre-vote is refused because it lacks `slot`. The answer to its FETCH then brings that slot. */
 static void catch_up_while_asking(struct core *c, uint64_t slot)
 {
 	struct paxos_message learn = LEARN(BALLOT(1, 2), slot, "a", slot);
@@ -238,7 +238,7 @@ Test(election, a_ballot_too_low_is_raised_soon)
 	cr_assert_eq(core_said(c, PAXOS_PREVOTE, 0)->message.ballot, BALLOT(31, 1));
 }
 
-/* It hears nobody; the lease that is in the way may be about to run out. */
+/* The candidate hears no leader, so the lease that made the voter refuse may be about to expire. */
 Test(election, told_no_for_a_lease_it_asks_again_within_a_quarter)
 {
 	struct core *c = host(1, 3);
@@ -319,15 +319,15 @@ Test(election, a_ballot_met_while_asking_is_passed_over)
 	core_hear(c, 2, BEAT(BALLOT(2, 2), 1));
 	start_asking(c);
 	uint64_t asked = c->p.ballot;
-	core_hear(c, 5, PREPARE(BALLOT(40, 5), 0)); /* refused: it knows less than we do */
+	core_hear(c, 5, PREPARE(BALLOT(40, 5), 0)); /* is refused: host 5 lacks a chosen slot */
 	core_hear(c, 3, PREVOTED(asked));
 	core_hear(c, 4, PREVOTED(asked));
 	cr_assert_eq(c->p.role, PAXOS_PREPARING);
 	cr_assert_eq(c->p.ballot, BALLOT(41, 1));
 }
 
-/* Row 13: a delayed promise for ballot b counted for b+1; a duplicate counted twice. */
-Test(election, trap_13_a_promise_of_an_older_ballot_is_not_counted)
+/* A delayed promise for an earlier ballot must not count for the current one. */
+Test(election, a_promise_of_an_older_ballot_is_not_counted)
 {
 	struct core *c = host(1, 3);
 
@@ -342,7 +342,7 @@ Test(election, trap_13_a_promise_of_an_older_ballot_is_not_counted)
 	cr_assert_eq(c->p.role, PAXOS_LEADING);
 }
 
-Test(election, trap_13_a_promise_said_twice_is_counted_once)
+Test(election, a_promise_said_twice_is_counted_once)
 {
 	struct core *c = host(1, 5);
 
@@ -458,8 +458,8 @@ Test(election, the_order_of_promises_does_not_matter)
 	cr_assert_str_eq(core_text(c, 1), "higher");
 }
 
-/* Row 15: values of an old ballot counted as chosen; serving before gaps are proposed again. */
-Test(election, trap_15_gaps_are_filled_and_leads_comes_behind)
+/* A new leader must propose old values again in its own ballot, and fill the gaps, before it serves requests. */
+Test(election, gaps_are_filled_and_leads_comes_behind)
 {
 	struct core *c = late_host(1, 3);
 
@@ -474,7 +474,7 @@ Test(election, trap_15_gaps_are_filled_and_leads_comes_behind)
 	cr_assert_eq(c->memory->chosen, 0, "nothing found is chosen before this ballot's majority");
 }
 
-Test(election, trap_15_nothing_is_served_before_leads_is_chosen)
+Test(election, nothing_is_served_before_leads_is_chosen)
 {
 	struct core *c = late_host(1, 3);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* leader: proposals under way, heartbeats, and the end of office. */
+/* leader: tests a leader's proposals, heartbeats and lease, and when it steps down. */
 #include <criterion/criterion.h>
 
 #include "tests/net/paxos/core.h"
@@ -89,7 +89,7 @@ Test(leader, one_of_three_voters_that_did_not_learn_early_is_notified)
 	struct core *c = leader_of(3);
 
 	core_propose(c, "a");
-	for (uint16_t host = 2; host <= 3; host++) { /* the answer of host 3 is not needed for the choice */
+	for (uint16_t host = 2; host <= 3; host++) { /* host 3 answers after the value is chosen */
 		core_hear(c, host, ACCEPTED(c->p.ballot, 2));
 		expect_commit_notification(c, host);
 	}
@@ -128,17 +128,17 @@ Test(leader, proposes_no_further_than_the_window)
 	cr_assert(paxos_can_propose(&c->p));
 }
 
-/* Row 14: the ballot changes while an acceptance is under way: it must not acknowledge. */
-Test(leader, trap_14_an_acceptance_of_a_lost_ballot_chooses_nothing)
+/* An acceptance that is still in flight when the ballot changes must not count towards a choice. */
+Test(leader, an_acceptance_of_a_lost_ballot_chooses_nothing)
 {
 	struct core *c = leader_of(3);
 	uint64_t old = c->p.ballot;
 
 	core_propose(c, "a");
-	core_hear(c, 3, BEAT(BALLOT(old >> 16, 3) + (1 << 16), 0)); /* another leads */
+	core_hear(c, 3, BEAT(BALLOT(old >> 16, 3) + (1 << 16), 0)); /* host 3 takes over */
 	core_hear(c, 2, ACCEPTED(old, 2));
 	cr_assert_eq(c->memory->chosen, 1);
-	core_win(c); /* and leads again, with the same value in the same slot */
+	core_win(c); /* host 1 leads again, and proposes the same value in the same slot */
 	cr_assert_str_eq(core_text(c, 2), "a");
 	core_hear(c, 2, ACCEPTED(old, 2));
 	cr_assert_eq(c->memory->chosen, 1);
@@ -146,7 +146,7 @@ Test(leader, trap_14_an_acceptance_of_a_lost_ballot_chooses_nothing)
 	cr_assert_eq(c->memory->chosen, 2);
 }
 
-Test(leader, trap_14_heartbeats_of_a_lost_ballot_keep_nobody_in_office)
+Test(leader, heartbeats_of_a_lost_ballot_keep_nobody_in_office)
 {
 	struct core *c = leader_of(3);
 	uint64_t old = c->p.ballot, end;
@@ -182,7 +182,7 @@ Test(leader, beats_to_voters_and_each_fifteenth_time_to_all)
 	cr_assert_eq(to_all, 10, "of every other one, which is looked at");
 }
 
-/* Heartbeats sent in `n` times their usual distance, and answered. */
+/* Advances by `n` heartbeat intervals, and acknowledges each heartbeat. Returns how many were sent. */
 static unsigned beats_in(struct core *c, unsigned n)
 {
 	unsigned beats = 0;
@@ -282,7 +282,7 @@ Test(leader, a_voter_that_comes_up_gets_what_it_may_have_missed)
 	cr_assert_null(core_said(c, PAXOS_ACCEPT, 0), "an observer hears of choices only");
 }
 
-/* ---- the end of office ---- */
+/* ---- stepping down ---- */
 
 Test(leader, a_higher_ballot_in_an_answer_deposes)
 {
@@ -344,7 +344,7 @@ Test(leader, without_a_majority_it_ends_after_a_lease)
 	for (unsigned i = 0; i < 100 && c->p.role == PAXOS_LEADING; i++) {
 		core_wait(c, CORE_HEARTBEAT);
 		if (c->p.role == PAXOS_LEADING)
-			core_hear(c, 2, BEAT_ACK(c->p.ballot, c->now)); /* with us two of five */
+			core_hear(c, 2, BEAT_ACK(c->p.ballot, c->now)); /* with the leader, only two of five */
 	}
 	cr_assert_eq(c->now, heard + CORE_LEASE);
 	cr_assert_eq(c->p.leader, 0);
@@ -364,7 +364,7 @@ Test(leader, that_was_never_answered_ends_after_a_lease)
 
 /* ---- the lease ---- */
 
-/* A leader in office whose lease counts from `ret_sent`. */
+/* Returns an established leader whose lease counts from *ret_sent. */
 static struct core *leased(uint32_t n_voters, uint64_t *ret_sent)
 {
 	struct core *c = leader_of(n_voters);
@@ -402,7 +402,7 @@ Test(leader, its_lease_is_the_voters_less_drift)
 	cr_assert_not(paxos_has_lease(&c->p, sent + CORE_OWN_LEASE));
 }
 
-/* Its heartbeats within so long; nobody answers. */
+/* Returns how many heartbeats the leader sends within `ns` when no voter answers. */
 static unsigned beats_within(struct core *c, uint64_t ns)
 {
 	unsigned n = 0;
@@ -454,7 +454,7 @@ Test(leader, that_stood_still_speaks_before_it_waits_for_answers)
 	struct core *c = leased(3, &sent);
 
 	c->now = sent + CORE_OWN_LEASE - 1;
-	core_peer_up(c, 9); /* what one observer hears is no question to the voters */
+	core_peer_up(c, 9); /* a heartbeat to an observer does not replace the one to the voters */
 	cr_assert_eq(core_times_said(c, PAXOS_BEAT), 2);
 	cr_assert_eq(core_said(c, PAXOS_BEAT, 1)->to, PAXOS_TO_VOTERS);
 }
@@ -467,8 +467,8 @@ Test(leader, a_lone_voter_is_answered_by_nobody_and_goes_on)
 	cr_assert(paxos_can_propose(&c->p));
 }
 
-/* Row 12: lease counted from the reply instead of the request: delay replies by one lease. */
-Test(leader, trap_12_a_lease_counts_from_the_send_of_the_heartbeat)
+/* The lease must count from the heartbeat and not from its answer, which is delayed here by almost a lease. */
+Test(leader, a_lease_counts_from_the_send_of_the_heartbeat)
 {
 	uint64_t sent;
 	struct core *c = leased(3, &sent);
@@ -482,7 +482,7 @@ Test(leader, trap_12_a_lease_counts_from_the_send_of_the_heartbeat)
 	cr_assert_not(paxos_has_lease(&c->p, second + CORE_OWN_LEASE));
 }
 
-Test(leader, trap_12_an_answer_as_late_as_the_lease_is_worth_nothing)
+Test(leader, an_answer_as_late_as_the_lease_is_worth_nothing)
 {
 	struct paxos_config config = core_config(1, 3);
 
@@ -516,7 +516,7 @@ Test(leader, an_answer_to_what_was_not_sent_yet_is_not_heard)
 Test(leader, a_lease_counts_from_the_latest_heartbeat_that_a_majority_answered)
 {
 	uint64_t sent;
-	struct core *c = leased(5, &sent); /* 2 and 3 answered the first */
+	struct core *c = leased(5, &sent); /* hosts 2 and 3 answered the first heartbeat */
 
 	core_wait(c, CORE_HEARTBEAT);
 	core_hear(c, 4, BEAT_ACK(c->p.ballot, c->now));
@@ -527,8 +527,8 @@ Test(leader, a_lease_counts_from_the_latest_heartbeat_that_a_majority_answered)
 	cr_assert_not(paxos_has_lease(&c->p, sent + CORE_HEARTBEAT + CORE_OWN_LEASE));
 }
 
-/* Row 5: the leader is stopped past its lease: when it continues, its first grant or read is refused. */
-Test(leader, trap_5_past_its_lease_it_is_none_before_it_handles_anything)
+/* A leader that was stopped until its lease had ended must step down before it handles its next event. */
+Test(leader, past_its_lease_it_is_none_before_it_handles_anything)
 {
 	uint64_t sent, ballot;
 	struct core *c = leased(3, &sent);
@@ -546,7 +546,7 @@ Test(leader, trap_5_past_its_lease_it_is_none_before_it_handles_anything)
 	cr_assert_not(paxos_has_lease(&c->p, sent));
 }
 
-Test(leader, trap_5_no_answer_that_waited_meanwhile_renews_its_lease)
+Test(leader, no_answer_that_waited_meanwhile_renews_its_lease)
 {
 	uint64_t sent;
 	struct core *c = leased(3, &sent);
@@ -575,7 +575,7 @@ Test(leader, its_next_office_begins_without_a_lease)
 Test(leader, answers_in_an_older_ballot_of_its_own_give_no_lease)
 {
 	uint64_t sent;
-	struct core *c = leased(5, &sent); /* 2 and 3 answered */
+	struct core *c = leased(5, &sent); /* hosts 2 and 3 have answered */
 
 	core_hear(c, 4, REFUSED(c->p.ballot, BALLOT(50, 4), 0));
 	for (uint16_t id = 2; id <= 3; id++)
@@ -632,7 +632,7 @@ Test(leader, a_leads_proposed_again_names_the_ballot_that_it_began)
 	cr_assert_eq(get_u64(&r), c->p.ballot);
 }
 
-/* As adjtimex(2) lets the kernel do it: a tenth by the tick, 500 ppm by the frequency, 500 by adjtime(3). */
+/* adjtimex(2) can slew a clock by 10 % through the tick, 500 ppm through the frequency, and 500 through adjtime(3). */
 Test(leader, a_clock_is_reckoned_with_that_is_wrong_of_itself_and_slewed_as_fast_as_the_kernel_can)
 {
 	static const uint32_t own[] = { 0, 1, 999, 1000, 1001, 50000, DRIFT_OWN_MAX_PPM };
@@ -646,7 +646,7 @@ Test(leader, a_clock_is_reckoned_with_that_is_wrong_of_itself_and_slewed_as_fast
 	}
 }
 
-/* A lease of one clock that is as fast as it may be, seen by one that is as slow. */
+/* A duration on the fastest allowed clock is converted to what the slowest allowed clock shows meanwhile. */
 Test(leader, drift_is_reckoned_from_the_fastest_clock_to_the_slowest)
 {
 	static const uint64_t times[] = { 6, 999, 50500000, 200 * NS_PER_MS, 10 * NS_PER_S, 3600 * NS_PER_S };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* leader_transfer: a leader gives its office to a voter of its choice. */
+/* leader_transfer: tests how a leader hands leadership over to a voter of its choice. */
 #include <criterion/criterion.h>
 #include <errno.h>
 
@@ -13,7 +13,7 @@ static struct core *leader_of(uint32_t n_voters)
 	return c;
 }
 
-/* Host 1, which has promised its lease to host 2. */
+/* Returns host 1 as a follower that has promised a lease to host 2. */
 static struct core *follower_of(uint32_t n_voters)
 {
 	struct core *c = host(1, n_voters);
@@ -66,7 +66,7 @@ Test(leader_transfer, takes_back_the_promise_of_the_own_acceptor)
 
 	cr_assert_not(would_promise(c, 2));
 	core_hand_over(c, 2);
-	core_restart(c, false); /* durably */
+	core_restart(c, false); /* the change must survive a restart */
 	cr_assert(would_promise(c, 2));
 	core_hear(c, 2, PREPARE(BALLOT(90, 2), 1));
 	cr_assert_not_null(core_said(c, PAXOS_PROMISE, 0));
@@ -85,7 +85,7 @@ Test(leader_transfer, who_gave_the_office_away_stands_no_sooner_than_a_lease_lat
 
 Test(leader_transfer, is_refused_when_the_other_cannot_lead)
 {
-	struct core *c = leader_of(5); /* 2 and 3 have answered */
+	struct core *c = leader_of(5); /* hosts 2 and 3 have answered a heartbeat */
 
 	cr_assert_eq(paxos_may_hand_over(&c->p, 2, c->now), 0);
 	cr_assert_eq(paxos_may_hand_over(&c->p, 1, c->now), -EINVAL, "itself");
@@ -146,7 +146,7 @@ Test(leader_transfer, a_successor_that_lacks_choices_fetches_them_first)
 {
 	struct core *c = follower_of(3);
 
-	core_hear(c, 2, BEAT(BALLOT(3, 2), 1)); /* it has just asked */
+	core_hear(c, 2, BEAT(BALLOT(3, 2), 1)); /* this makes host 1 send a FETCH just before */
 	core_hear(c, 2, MOVE(BALLOT(3, 2), 2, 1));
 	cr_assert_eq(c->p.role, PAXOS_FOLLOWER);
 	cr_assert_eq(core_said(c, PAXOS_FETCH, 0)->to, 2, "and asks now");
@@ -222,7 +222,7 @@ Test(leader_transfer, the_successors_prepare_passes_the_move_on)
 	cr_assert_not(core_said(c, PAXOS_PREPARE, 0)->message.after_hand_over, "but not in a later candidacy");
 }
 
-/* ---- the others ---- */
+/* ---- the other voters ---- */
 
 Test(leader_transfer, the_others_drop_their_promise)
 {
@@ -233,7 +233,7 @@ Test(leader_transfer, the_others_drop_their_promise)
 	cr_assert_eq(c->out.n_sends, 0);
 	cr_assert_eq(c->p.leader, 0);
 	cr_assert(c->out.leader_changed);
-	core_restart(c, false); /* durably */
+	core_restart(c, false); /* the change must survive a restart */
 	cr_assert(would_promise(c, 3));
 }
 
@@ -276,7 +276,7 @@ Test(leader_transfer, a_prepare_that_passes_the_move_on_is_as_good_as_the_move)
 	cr_assert_null(core_said(c, PAXOS_PROMISE, 0), "without the flag it says nothing");
 }
 
-/* Host 2 leads again, in a higher ballot of the same nonce: its lease rests on this promise. */
+/* Host 2 leads again in a higher ballot, and its lease relies on this promise. A late MOVE must not revoke it. */
 Test(leader_transfer, a_promise_in_a_later_ballot_is_not_dropped)
 {
 	struct core *c = follower_of(3);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* learner: how a host finds out what was chosen, and how it teaches others. */
+/* learner: tests how a host learns which values were chosen, and how it sends them to other hosts. */
 #include <criterion/criterion.h>
 
 #include "tests/net/paxos/one_host.h"
 
-/* ---- early ---- */
+/* ---- early learning: with three voters, the leader's acceptance and one more are a majority ---- */
 
 Test(learner, a_voter_of_three_learns_by_accepting)
 {
@@ -34,7 +34,7 @@ Test(learner, a_voter_that_lacks_slots_learns_nothing_by_accepting)
 	cr_assert_eq(c->memory->chosen, 2, "nobody has said that slot 3 is chosen");
 }
 
-/* The slots before are learnt with the very message that brings the next one: the list is still the old one in that step. */
+/* Here the ACCEPT of slot 3 also says that slots 1 and 2 are chosen. During that step the voter list is still old. */
 Test(learner, nor_does_one_that_learns_of_them_in_the_same_step)
 {
 	struct core *c = host(3, 3);
@@ -42,7 +42,7 @@ Test(learner, nor_does_one_that_learns_of_them_in_the_same_step)
 			     second = ACCEPT(BALLOT(1, 1), 2, "host 5 votes");
 	struct paxos_message third = ACCEPT(BALLOT(1, 1), 3, "accepted by 1 and 3");
 
-	first.leader_accepted = second.leader_accepted = false; /* or found in a former ballot */
+	first.leader_accepted = second.leader_accepted = false; /* so the host cannot learn these two early */
 	core_hear(c, 1, first);
 	core_hear(c, 1, second);
 	third.chosen = 2;
@@ -50,8 +50,8 @@ Test(learner, nor_does_one_that_learns_of_them_in_the_same_step)
 	cr_assert_eq(c->memory->chosen, 2, "nobody has said that slot 3 is chosen");
 }
 
-/* Row 34: early learning with the wrong voter list, or before the leader's acceptance is durable. */
-Test(learner, trap_34_a_voter_of_five_does_not_learn_by_accepting)
+/* Early learning is safe only if the leader and this voter are a majority, and the leader has durably accepted. */
+Test(learner, a_voter_of_five_does_not_learn_by_accepting)
 {
 	struct core *c = host(1, 5);
 
@@ -60,7 +60,7 @@ Test(learner, trap_34_a_voter_of_five_does_not_learn_by_accepting)
 	cr_assert_eq(c->memory->chosen, 0);
 }
 
-Test(learner, trap_34_nothing_is_learnt_early_unless_the_leader_has_accepted)
+Test(learner, nothing_is_learnt_early_unless_the_leader_has_accepted)
 {
 	struct core *c = host(1, 3);
 	struct paxos_message m = ACCEPT(BALLOT(5, 2), 1, "a");
@@ -71,7 +71,7 @@ Test(learner, trap_34_nothing_is_learnt_early_unless_the_leader_has_accepted)
 	cr_assert_eq(c->memory->chosen, 0);
 }
 
-Test(learner, trap_34_an_acceptance_of_an_older_ballot_teaches_nothing)
+Test(learner, an_acceptance_of_an_older_ballot_teaches_nothing)
 {
 	struct core *c = host(1, 3);
 
@@ -80,7 +80,7 @@ Test(learner, trap_34_an_acceptance_of_an_older_ballot_teaches_nothing)
 	cr_assert_eq(c->memory->chosen, 0);
 }
 
-/* ---- by what the leader says about "chosen" ---- */
+/* ---- learning from the leader's chosen index ---- */
 
 Test(learner, the_leaders_chosen_marks_what_was_accepted_in_its_ballot)
 {
@@ -97,8 +97,8 @@ Test(learner, the_leaders_chosen_marks_what_was_accepted_in_its_ballot)
 	cr_assert_null(core_said(c, PAXOS_FETCH, 0));
 }
 
-/* Row 15 once more: accepted in ballot 5, chosen by ballot 6 - it may be another value. */
-Test(learner, trap_15_a_value_of_another_ballot_is_fetched_and_not_believed)
+/* The host accepted a value in ballot 5, but ballot 6 chose the slot, possibly with another value. */
+Test(learner, a_value_of_another_ballot_is_fetched_and_not_believed)
 {
 	struct core *c = host(1, 5);
 
@@ -112,7 +112,7 @@ Test(learner, trap_15_a_value_of_another_ballot_is_fetched_and_not_believed)
 	cr_assert_str_eq(core_text(c, 1), "new");
 }
 
-/* ---- by being taught ---- */
+/* ---- learning from LEARN messages ---- */
 
 Test(learner, an_observer_learns_and_follows)
 {
@@ -176,7 +176,7 @@ Test(learner, its_own_later_acceptance_of_the_value_stays)
 
 /* ---- fetching ---- */
 
-/* It was removed from the list, and no leader reaches it. */
+/* Host 4 was removed from the voters without learning of that, and no leader reaches it. */
 Test(learner, a_candidate_that_is_no_voter_is_taught_what_it_lacks)
 {
 	struct core *c = host(1, 3);
@@ -219,7 +219,7 @@ Test(learner, fetches_on_at_once_when_an_answer_has_helped)
 	cr_assert_null(core_said(c, PAXOS_FETCH, 0), "this one did not help");
 }
 
-/* The feed had brought the last slot of the answer before. */
+/* The observer already has the last slot of the answer, from the leader's feed. */
 Test(learner, fetches_on_at_once_when_an_earlier_part_of_the_answer_has_helped)
 {
 	struct core *c = host(4, 3);

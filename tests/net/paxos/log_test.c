@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* log: the surviving memory - what stays, what leaves, and that a step is undone whole. */
+/* log: tests Paxos' persistent memory: which slots stay in the log, and that an interrupted step is undone entirely. */
 #include <criterion/criterion.h>
 #include <setjmp.h>
 
@@ -12,7 +12,7 @@ Test(log, base_moves_only_when_its_place_is_wanted)
 {
 	struct core *c = host(1, 1);
 
-	core_lead(c); /* slot 1 */
+	core_lead(c); /* LEADS takes slot 1 */
 	for (unsigned slot = 2; slot <= 8; slot++)
 		core_propose(c, "x");
 	cr_assert_eq(c->memory->chosen, 8);
@@ -94,7 +94,7 @@ static void count_down(void *context)
 		longjmp(death, 1);
 }
 
-/* Dies at the nth change of this step; false: the step has fewer. Else the memory must be as before. */
+/* Crashes the step at its nth change, and checks the rollback. Returns false if the step has fewer changes. */
 static bool dies_cleanly(struct core *c, const struct paxos_event *event, int nth)
 {
 	void *before = malloc(c->memory_size);
@@ -120,7 +120,7 @@ Test(log, death_at_any_change_of_an_acceptance_leaves_no_trace)
 	struct paxos_event event = { .kind = PAXOS_EVENT_MESSAGE, .from = 2, .message = &m };
 	int n = 1;
 
-	for (uint64_t slot = 1; slot < 10; slot++) /* the ring is full: the next overwrites slot 2 */
+	for (uint64_t slot = 1; slot < 10; slot++) /* fill the ring: slot 10 overwrites slot 2 */
 		core_hear(c, 2, ACCEPT(BALLOT(3, 2), slot, "an old value"));
 	event.now_ns = c->now;
 	while (dies_cleanly(c, &event, n))
@@ -128,7 +128,7 @@ Test(log, death_at_any_change_of_an_acceptance_leaves_no_trace)
 	cr_assert_gt(n, 4, "promise, base, value, slot, flag and chosen are changes of their own");
 }
 
-/* A value's length decides where it stands: neither place knows of the other's. */
+/* Short and long values are stored in different areas, so a reused slot must not show the other area's old value. */
 Test(log, short_and_long_values_take_each_others_places)
 {
 	static unsigned char text[2][PAXOS_FEW + 1];
@@ -140,7 +140,7 @@ Test(log, short_and_long_values_take_each_others_places)
 	core_start(c, &config, NS_PER_S);
 	memset(text[0], 's', sizeof(text[0]));
 	memset(text[1], 'l', sizeof(text[1]));
-	for (uint64_t slot = 1; slot <= 16; slot++) { /* the second lap: each place by the other kind */
+	for (uint64_t slot = 1; slot <= 16; slot++) { /* in the second lap, short and long are swapped */
 		unsigned kind = (slot + (slot > 8)) % 2;
 		struct paxos_entry e = { .slot = slot,
 					 .ballot = BALLOT(3, 2),
@@ -172,7 +172,7 @@ Test(log, death_at_any_change_of_an_election_leaves_no_trace)
 	cr_assert_gt(n, 2);
 }
 
-/* The caller sizes its log by this; the log asserts that it is never too small. */
+/* Callers size the undo log with paxos_undo_size(). The log asserts that it does not overflow. */
 Test(log, undo_has_room_for_the_largest_step)
 {
 	struct core *c = host(1, 3);
@@ -185,7 +185,7 @@ Test(log, undo_has_room_for_the_largest_step)
 	config.log_slots = 2 * PAXOS_WINDOW_MAX;
 	config.value_max = sizeof(value);
 	core_start(c, &config, NS_PER_S);
-	for (uint64_t slot = 1; slot <= 128; slot++) { /* so that each place is taken, and base moves */
+	for (uint64_t slot = 1; slot <= 128; slot++) { /* fill the log, so that new slots move its base */
 		struct paxos_message m = ACCEPT(BALLOT(2, 2), slot, "");
 
 		core_hear(c, 2, m);

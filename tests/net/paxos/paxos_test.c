@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* paxos: what the step tells its caller, and what it refuses to hear from peers; then how soon several cores elect a
- * leader, and whether it stays. */
+/* paxos: tests what a step returns to its caller, and which messages it ignores. Then, with several cores, it tests how
+ * soon a leader is elected and that the leader stays. */
 #include <criterion/criterion.h>
 
 #include "tests/net/paxos/core.h"
@@ -15,7 +15,7 @@ static struct core *voter_of_three(void)
 	return &core;
 }
 
-/* Nothing but time went by. */
+/* Asserts that the last message had no effect on the core. */
 static void assert_unmoved(const struct core *c, uint64_t promised, const char *what)
 {
 	cr_assert_eq(c->memory->promised, promised, "%s", what);
@@ -170,8 +170,8 @@ Test(paxos, a_change_of_leader_or_of_its_ballot_is_told_once)
 	cr_assert_eq(c->p.leader, 0);
 }
 
-/* Row 32: a restarted agent uses its old ballot again, with other values. */
-Test(paxos, trap_32_a_new_life_never_leads_in_an_old_ballot)
+/* A restarted agent must not reuse its old ballot, in which it could propose other values for the same slots. */
+Test(paxos, a_new_life_never_leads_in_an_old_ballot)
 {
 	struct core *c = voter_of_three();
 	uint64_t ballot;
@@ -206,18 +206,18 @@ Test(paxos, who_has_left_answers_nobody_and_never_stands)
 
 /* ---- several cores ---- */
 
-/* Their links are cut in a fixed pattern, and nothing else goes wrong. tests/sim checks safety under all faults. */
+/* These tests only cut links, in a fixed pattern. tests/sim checks safety under all faults. */
 
 #define VOTERS_MAX 7u
 #define SEEDS 100u
 #define LATENCY_NS (CORE_LEASE / 200)
-#define CHANGES_MAX 2u /* of the leader, when the leader itself has bad links */
+#define CHANGES_MAX 2u /* leader changes that are allowed if the leader has bad links */
 
 static struct core cores[VOTERS_MAX + 1]; /* by host id */
 static uint16_t n_voters;
-static bool is_cut[VOTERS_MAX + 1][VOTERS_MAX + 1]; /* from, to */
+static bool is_cut[VOTERS_MAX + 1][VOTERS_MAX + 1]; /* [from][to] */
 static uint64_t now_ns, dice;
-static uint64_t last_ballot; /* in which a host has led */
+static uint64_t last_ballot; /* the highest ballot in which a host has led */
 static unsigned changes;     /* how often that ballot has risen */
 
 static struct packet {
@@ -241,7 +241,7 @@ static void post(uint16_t from, uint16_t to, const struct paxos_message *m)
 	}
 }
 
-/* Sends what the last step of this host has said. */
+/* Queues the messages of this host's last step on the links that are not cut, and counts a new leader. */
 static void stepped(uint16_t from)
 {
 	const struct core *c = &cores[from];
@@ -257,7 +257,7 @@ static void stepped(uint16_t from)
 	}
 }
 
-/* One message delay passes. */
+/* Advances time by one message delay, delivers the queued messages, and runs the timers that are due. */
 static void tick(void)
 {
 	now_ns += LATENCY_NS;
@@ -298,7 +298,7 @@ static unsigned below(unsigned n)
 	return (unsigned)(random_next(&dice) % n);
 }
 
-/* Returns the leader of a new cluster, at any moment between two heartbeats. */
+/* Starts a cluster, and runs it to a random moment between two heartbeats. Returns its leader. */
 static uint16_t start(uint16_t voters, uint64_t seed)
 {
 	n_voters = voters;
@@ -320,7 +320,7 @@ static uint16_t start(uint16_t voters, uint64_t seed)
 	return leader();
 }
 
-/* Thirty leases pass, with proposals. Returns the leader at their end. */
+/* Runs for thirty leases, with proposals. Returns the leader at the end. */
 static uint16_t watch(void)
 {
 	for (unsigned i = 0; i < 90; i++) {
@@ -350,7 +350,7 @@ static uint16_t other_than(uint16_t host)
 
 /* ---- a leader is elected soon ---- */
 
-/* The leader hears nothing any more. The bounds are in tenths of a lease: for 99 of 100 elections, and for all. */
+/* Cuts the links to the leader, and times the failover. In tenths of a lease, `usual` bounds 99 %, `most` all. */
 static void expect_failover(uint16_t voters, bool is_heard, uint64_t usual, uint64_t most)
 {
 	unsigned slow = 0;
@@ -394,7 +394,7 @@ Test(paxos, a_leader_that_hands_over_is_followed_by_the_voter_of_its_choice)
 	}
 }
 
-/* ---- and stays ---- */
+/* ---- the leader stays ---- */
 
 Test(paxos, the_only_voter_that_reaches_the_others_is_elected_once)
 {

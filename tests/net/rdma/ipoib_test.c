@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ipoib: the port and partition behind an address, among interfaces as getifaddrs(3) lists them. */
+/* ipoib: tests finding the InfiniBand port and partition of an IP address in a fake result of getifaddrs(3). */
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
 #include <net/if_arp.h>

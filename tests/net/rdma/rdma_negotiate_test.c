@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rdma_negotiate: which links go by RDMA, and what is said of the others. The device is a fake one. */
+/* rdma_negotiate: tests which links get RDMA, and which reason is reported for the others. It uses fake_verbs. */
 #include <unistd.h>
 
 #include "lib/base/base.h"
@@ -10,7 +10,7 @@
 
 #if __has_include(<infiniband/verbs.h>)
 
-#define HOSTS 201u /* with the leader, which is the first, and another voter, the last */
+#define HOSTS 201u /* the first is the leader, the last another voter, the rest observers */
 #define PINNED_MAX (64u << 20)
 #define PAIR (512u << 10)
 #define TURN_NS (NS_PER_MS / 10)
@@ -19,7 +19,7 @@
 struct end {
 	struct loop *loop;
 	struct links *links;
-	unsigned rdma, tcp; /* so many links, as it was told */
+	unsigned rdma, tcp; /* LINK_TRANSPORT events of each kind */
 };
 
 static struct end ends[HOSTS];
@@ -64,7 +64,7 @@ static void close_ends(unsigned n)
 	cr_expect_eq(fake_verbs.pinned, 0);
 }
 
-/* Until each of these hosts knows by what its link to the leader goes. */
+/* Runs until the hosts from `from` up to `to` know whether their link to the leader uses RDMA or TCP. */
 static void settle(unsigned from, unsigned to)
 {
 	unsigned known = 0;
@@ -114,8 +114,8 @@ static size_t answer_nothing(void *context, const unsigned char *frame, size_t l
 	return 0;
 }
 
-/* Hosts that the first one does not list connect to it, each when the one before has its transport. Returns how many
- * of them use RDMA. */
+/* Connects unlisted hosts to the first one, each after the previous one has chosen its transport. Returns how many of
+ * them use RDMA. */
 static unsigned link_one_by_one(struct link_config first, unsigned hosts)
 {
 	struct link_peer peer = { .host = 1, .dial = true };
@@ -152,20 +152,20 @@ Test(rdma_negotiate, a_relay_has_rdma_for_its_group_and_its_hand_offs)
 	cr_expect_lt(by_rdma, 70);
 }
 
-/* The kernel still hands out what came before a connection was reset, but does not say any more who sent it. */
+/* After a reset, the kernel still delivers the data received before it, but no longer tells the peer's address. */
 Test(rdma_negotiate, a_host_that_ends_behind_its_offer_is_not_said_to_have_another_address)
 {
 	fake_verbs_use();
 	prepare_both();
 	node_a.config.rdma = node_b.config.rdma = LINK_RDMA_AUTO;
 	node_a.config.keys.n = node_b.config.keys.n = 1;
-	begin_both(EPOLL); /* a ring would read what the test leaves unread */
+	begin_both(EPOLL); /* io_uring would read the bytes that must stay unread */
 	for (unsigned turns = 0; !fake_verbs.devices; turns++) {
 		cr_assert_lt(turns, TURNS_MAX);
 		turn_node(&node_a, 1);
 		turn_node(&node_b, 1);
 	}
-	/* Its card is sent, and not read yet. A socket that is closed with unread bytes resets its connection. */
+	/* B has sent its RDMA endpoint, which A has not read. B now closes with unread bytes, which causes a reset. */
 	cr_assert_eq(links_send(node_a.links, 2, a_frame, make_frame(8, 1)), 0);
 	links_flush(node_a.links);
 	links_close(node_b.links);

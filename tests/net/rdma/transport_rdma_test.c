@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* transport_rdma: links change over to RDMA and back, and no frame is lost, doubled or late. The device is a fake
- * one. */
+/* transport_rdma: tests that links switch to RDMA and back without losing, duplicating or delaying a frame. It uses
+ * fake_verbs. */
 #include <unistd.h>
 
 #include "lib/base/base.h"
@@ -45,7 +45,7 @@ static size_t length_of(unsigned i)
 	return i % 50 == 49 ? 300000 : i % 7 * 700;
 }
 
-/* A frame each way, if the links are up. */
+/* Sends one frame in each direction, if the link is up. */
 static void send_both(void)
 {
 	struct node *nodes[] = { &node_a, &node_b };
@@ -59,7 +59,7 @@ static void send_both(void)
 	}
 }
 
-/* Whether `to` was told of all that was sent, once and in order. */
+/* Asserts that `to` has received every frame that was sent, once and in order. */
 static void expect_all(const struct node *to, unsigned from, const char *when)
 {
 	unsigned n = 0;
@@ -84,7 +84,7 @@ static unsigned frames(const struct node *n)
 	return count_told(n, LINK_FRAME);
 }
 
-/* Time in which nothing happens passes faster. */
+/* Runs one turn of both nodes, and advances their clocks by an extra millisecond to save real time. */
 static void turn_both(void)
 {
 	turn_node(&node_a, 0);
@@ -99,7 +99,7 @@ static void finish(void)
 		turn_both();
 }
 
-/* ---- what must hold ---- */
+/* ---- tests ---- */
 
 Test(transport_rdma, a_link_goes_by_rdma_soon_after_it_is_up)
 {
@@ -119,8 +119,8 @@ Test(transport_rdma, a_link_goes_by_rdma_soon_after_it_is_up)
 	cr_expect_eq(fake_verbs.pinned, 0);
 }
 
-/* The agent acts on frames in the turn that follows them, and nothing else would end its sleep: the bell is silent
- * about what came before it was armed. */
+/* If links_tick() finds a frame, it must ask for another turn at once, in which the agent handles the frame. Nothing
+ * else would wake it: the completion channel does not report what arrived before it was armed. */
 Test(transport_rdma, nobody_sleeps_on_a_frame_that_a_tick_has_found)
 {
 	uint64_t now_ns;
@@ -176,7 +176,7 @@ Test(transport_rdma, who_polls_is_handed_a_frame_without_a_turn_of_the_loop)
 	end_nodes();
 }
 
-/* Wherever the way is cut: the link goes on by TCP. It may end only if that happens while the two sides change over. */
+/* Cuts RDMA after n messages. The link must continue over TCP; it may go down only if the cut hits the switch. */
 static void cut_after(unsigned n, bool report, bool acks_lost)
 {
 	char when[80];
@@ -228,7 +228,7 @@ Test(transport_rdma, a_link_returns_to_rdma_within_a_minute_of_mending)
 	change_over();
 	fake_verbs.cut_after = 0;
 	send_both();
-	pass(30000); /* it tries again, and again */
+	pass(30000); /* the link retries RDMA several times in vain */
 	cr_expect_eq(ways(&node_b, true), 1);
 	fake_verbs.cut_after = UINT64_MAX;
 	pass(60000);
@@ -243,7 +243,7 @@ Test(transport_rdma, a_link_returns_to_rdma_within_a_minute_of_mending)
 	end_nodes();
 }
 
-/* 200 ms is what a lock may lose by it. */
+/* 200 ms is the longest delay that such a failure may add to a lock operation. */
 Test(transport_rdma, a_way_that_is_cut_in_silence_is_left_within_200_ms)
 {
 	begin_with_rdma();
@@ -272,7 +272,7 @@ Test(transport_rdma, a_port_that_is_down_is_left_at_once)
 	end_nodes();
 }
 
-/* Some drivers keep who removes a device waiting until nobody uses it, and tell nobody. */
+/* Some drivers block the removal of a device until all users have closed it, and send them no event. */
 Test(transport_rdma, a_device_that_is_removed_is_closed_and_used_again_when_it_is_back)
 {
 	begin_with_rdma();
@@ -344,7 +344,7 @@ Test(transport_rdma, a_host_that_wants_no_rdma_gets_none)
 	end_nodes();
 }
 
-/* To an agent that cannot be sealed goes no frame that it does not know. */
+/* An unencrypted link may lead to an old agent, which must not get RDMA frames that it does not know. */
 Test(transport_rdma, a_plain_link_stays_with_tcp)
 {
 	fake_verbs_use();

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* verbs_port: links go by the port that has their address, over Ethernet and InfiniBand. The device is a fake one. */
+/* verbs_port: tests that a link uses the RDMA port that has its address, over Ethernet and InfiniBand (fake_verbs). */
 #include "tests/net/fake_verbs.h"
 #include "tests/net/link_node.h"
 
@@ -17,7 +17,7 @@ static void use_infiniband(void)
 	fake_verbs.keys[2] = 0x8012;
 }
 
-/* Whether a link goes by RDMA. */
+/* Connects two nodes, and returns whether their link uses RDMA. */
 static bool link_both(void)
 {
 	bool rdma;
@@ -76,7 +76,7 @@ Test(verbs_port, a_port_outside_the_partition_is_not_used)
 	cr_expect_not(link_both());
 }
 
-static const char *why_not(bool infiniband, struct rdma_endpoint card, uint32_t host)
+static const char *why_not(bool infiniband, struct rdma_endpoint endpoint, uint32_t host)
 {
 	union address own = { .v4 = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) } }, other = own;
 	struct verbs_pair *pair;
@@ -90,13 +90,13 @@ static const char *why_not(bool infiniband, struct rdma_endpoint card, uint32_t 
 	cr_assert_eq(verbs_open(&device, &own, 1, &why), 0);
 	cr_assert_eq(pair_open(&pair, device, &own, 0, &ours, &why), 0);
 	cr_expect_eq(ours.lid, infiniband ? 17 : 0);
-	why = pair_cannot_reach(pair, &card, &other);
+	why = pair_cannot_reach(pair, &endpoint, &other);
 	pair_close(pair);
 	verbs_close(device);
 	return why;
 }
 
-/* In another fabric the same LID is somebody else's. */
+/* In another fabric, the same LID belongs to a different port. */
 Test(verbs_port, nothing_is_sent_to_a_port_of_another_network)
 {
 	const struct rdma_endpoint near = { .lid = 4, .gid = { 0xfe, 0x80, [15] = 7 } },

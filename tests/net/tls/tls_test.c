@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tls: two sides with one key come up and read what the other wrote; nobody else does. */
+/* tls: tests that two sides with the same key connect and exchange data, and that any other peer is refused. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -16,8 +16,8 @@
 
 struct side {
 	struct tls_context *tls_context;
-	struct tls_connection *seal;
-	struct stream_buffer out; /* on its way to the other side */
+	struct tls_connection *conn;
+	struct stream_buffer out; /* bytes on their way to the other side */
 	unsigned char got[1 << 20];
 	size_t n_got;
 	int error;
@@ -34,7 +34,7 @@ static struct tls_keys keys_of(const char *names)
 	return keys;
 }
 
-static void open_sealer(struct side *side, const char *keys, uint64_t cluster, uint16_t self)
+static void open_context(struct side *side, const char *keys, uint64_t cluster, uint16_t self)
 {
 	struct tls_keys k = keys_of(keys);
 
@@ -43,20 +43,20 @@ static void open_sealer(struct side *side, const char *keys, uint64_t cluster, u
 
 static void begin(void)
 {
-	cr_assert(dialling.seal = tls_dial(dialling.tls_context, 2, TLS_SHA256));
-	cr_assert(answering.seal = tls_accept(answering.tls_context));
+	cr_assert(dialling.conn = tls_dial(dialling.tls_context, 2, TLS_SHA256));
+	cr_assert(answering.conn = tls_accept(answering.tls_context));
 }
 
 static void begin_with(const char *dials, const char *answers)
 {
-	open_sealer(&dialling, dials, CLUSTER, 1);
-	open_sealer(&answering, answers, CLUSTER, 2);
+	open_context(&dialling, dials, CLUSTER, 1);
+	open_context(&answering, answers, CLUSTER, 2);
 	begin();
 }
 
 static void end_side(struct side *side)
 {
-	tls_destroy(side->seal);
+	tls_destroy(side->conn);
 	tls_context_close(side->tls_context);
 	stream_release(&side->out);
 	*side = (struct side){ 0 };
@@ -68,7 +68,7 @@ static void end(void)
 	end_side(&answering);
 }
 
-/* Hands bytes to a side, `step` at a time, and keeps what it reads. */
+/* Feeds bytes to a side in pieces of `step`, and collects the plaintext that it reads. */
 static void give(struct side *to, const unsigned char *bytes, size_t len, size_t step)
 {
 	int n = 0;
@@ -78,8 +78,8 @@ static void give(struct side *to, const unsigned char *bytes, size_t len, size_t
 
 		if (to->error)
 			return;
-		tls_take(to->seal, bytes, piece);
-		while ((n = tls_read(to->seal, to->got + to->n_got, sizeof(to->got) - to->n_got, &to->out)) > 0)
+		tls_take(to->conn, bytes, piece);
+		while ((n = tls_read(to->conn, to->got + to->n_got, sizeof(to->got) - to->n_got, &to->out)) > 0)
 			to->n_got += (size_t)n;
 		to->error = n;
 		bytes += piece;
@@ -106,19 +106,19 @@ static void shake_hands(size_t step)
 }
 
 #define EXPECT_REASON(side, words) \
-	cr_expect(strstr(tls_reason((side)->seal), words), "\"%s\" is not in the reason: %s", words, \
-		  tls_reason((side)->seal))
+	cr_expect(strstr(tls_reason((side)->conn), words), "\"%s\" is not in the reason: %s", words, \
+		  tls_reason((side)->conn))
 
-/* ---- who has the key ---- */
+/* ---- keys and identities ---- */
 
 Test(tls, both_sides_come_up_and_know_each_other)
 {
 	begin_with("a", "a");
-	cr_expect_eq(tls_peer(answering.seal), 0);
+	cr_expect_eq(tls_peer(answering.conn), 0);
 	shake_hands(SIZE_MAX);
-	cr_expect(tls_is_up(dialling.seal) && tls_is_up(answering.seal));
-	cr_expect_eq(tls_peer(dialling.seal), 2);
-	cr_expect_eq(tls_peer(answering.seal), 1);
+	cr_expect(tls_is_up(dialling.conn) && tls_is_up(answering.conn));
+	cr_expect_eq(tls_peer(dialling.conn), 2);
+	cr_expect_eq(tls_peer(answering.conn), 1);
 	end();
 }
 
@@ -133,8 +133,8 @@ Test(tls, what_is_written_is_read_in_order_and_cannot_be_seen)
 	begin_with("a", "a");
 	shake_hands(1); /* byte by byte */
 	for (size_t len = 1; at + len <= sizeof(sent); at += len, len = len * 3 / 2 + 1) {
-		cr_assert_eq(tls_write(dialling.seal, sent + at, len, &dialling.out), 0);
-		cr_assert_eq(tls_write(answering.seal, sent + at, len, &answering.out), 0);
+		cr_assert_eq(tls_write(dialling.conn, sent + at, len, &dialling.out), 0);
+		cr_assert_eq(tls_write(answering.conn, sent + at, len, &answering.out), 0);
 		cr_expect_null(memmem(dialling.out.bytes, dialling.out.len, sent + at, MAX(len, 8u)));
 		if (len % 2)
 			pass(&dialling, &answering, len * 2 / 3 + 1);
@@ -162,8 +162,8 @@ Test(tls, the_first_key_dials_and_both_are_accepted)
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		begin_with(cases[i].dials, cases[i].answers);
 		shake_hands(SIZE_MAX);
-		cr_expect_eq(tls_is_up(dialling.seal), cases[i].fits, "%s dials %s", cases[i].dials, cases[i].answers);
-		cr_expect_eq(tls_is_up(answering.seal), cases[i].fits, "%s dials %s", cases[i].dials, cases[i].answers);
+		cr_expect_eq(tls_is_up(dialling.conn), cases[i].fits, "%s dials %s", cases[i].dials, cases[i].answers);
+		cr_expect_eq(tls_is_up(answering.conn), cases[i].fits, "%s dials %s", cases[i].dials, cases[i].answers);
 		end();
 	}
 }
@@ -186,16 +186,16 @@ Test(tls, both_sides_say_that_the_keys_differ)
 
 Test(tls, another_cluster_and_another_host_are_refused_and_both_sides_say_so)
 {
-	open_sealer(&dialling, "a", CLUSTER + 1, 1);
-	open_sealer(&answering, "a", CLUSTER, 2);
+	open_context(&dialling, "a", CLUSTER + 1, 1);
+	open_context(&answering, "a", CLUSTER, 2);
 	begin();
 	shake_hands(SIZE_MAX);
 	EXPECT_REASON(&dialling, "another cluster");
 	EXPECT_REASON(&answering, "another cluster");
 	end();
 
-	open_sealer(&dialling, "a", CLUSTER, 1);
-	open_sealer(&answering, "a", CLUSTER, 3); /* host 2 was dialled */
+	open_context(&dialling, "a", CLUSTER, 1);
+	open_context(&answering, "a", CLUSTER, 3); /* host 2 was dialled */
 	begin();
 	shake_hands(SIZE_MAX);
 	EXPECT_REASON(&dialling, "another host answers");
@@ -214,7 +214,7 @@ Test(tls, there_must_be_a_key)
 	tls_destroy(NULL);
 }
 
-/* ---- who has not ---- */
+/* ---- peers without the key ---- */
 
 /* A TLS server with a certificate of its own, and no key of ours. */
 static SSL *server_with_a_certificate(SSL_CTX *context)
@@ -248,8 +248,8 @@ Test(tls, a_server_with_a_certificate_and_no_key_is_refused)
 	unsigned char answer[8192];
 	int n;
 
-	open_sealer(&dialling, "a", CLUSTER, 1);
-	cr_assert(dialling.seal = tls_dial(dialling.tls_context, 2, TLS_SHA256));
+	open_context(&dialling, "a", CLUSTER, 1);
+	cr_assert(dialling.conn = tls_dial(dialling.tls_context, 2, TLS_SHA256));
 	give(&dialling, NULL, 0, 1);
 	BIO_write(SSL_get_rbio(tls), dialling.out.bytes, (int)dialling.out.len);
 	SSL_do_handshake(tls);
@@ -257,7 +257,7 @@ Test(tls, a_server_with_a_certificate_and_no_key_is_refused)
 	cr_assert_gt(n, 300, "it answers with its certificate");
 	give(&dialling, answer, (size_t)n, SIZE_MAX);
 	cr_expect_eq(dialling.error, -EPROTO);
-	cr_expect_not(tls_is_up(dialling.seal));
+	cr_expect_not(tls_is_up(dialling.conn));
 	EXPECT_REASON(&dialling, "does not have this host's key");
 	SSL_free(tls);
 	SSL_CTX_free(context);
@@ -268,16 +268,16 @@ Test(tls, who_does_not_speak_tls_is_told_from_who_does)
 {
 	begin_with("a", "a");
 	give(&dialling, NULL, 0, 1);
-	cr_expect_not(tls_was_answered(dialling.seal));
+	cr_expect_not(tls_was_answered(dialling.conn));
 	give(&dialling, (const unsigned char *)"HTTP/1.1 400 Bad Request\r\n", 26, SIZE_MAX);
 	cr_expect_eq(dialling.error, -EPROTO);
-	cr_expect_not(tls_was_answered(dialling.seal));
+	cr_expect_not(tls_was_answered(dialling.conn));
 	EXPECT_REASON(&dialling, "does not use TLS");
 	end();
 
 	begin_with("a", "b");
 	shake_hands(SIZE_MAX);
-	cr_expect(tls_was_answered(dialling.seal));
+	cr_expect(tls_was_answered(dialling.conn));
 	end();
 }
 
@@ -290,13 +290,13 @@ Test(tls, what_is_played_back_does_not_come_up)
 	stream_append(&first, dialling.out.bytes, dialling.out.len);
 	pass(&dialling, &answering, SIZE_MAX);
 	pass(&answering, &dialling, SIZE_MAX);
-	cr_assert_eq(tls_write(dialling.seal, "lock", 4, &dialling.out), 0);
+	cr_assert_eq(tls_write(dialling.conn, "lock", 4, &dialling.out), 0);
 	stream_append(&second, dialling.out.bytes, dialling.out.len);
 	pass(&dialling, &answering, SIZE_MAX);
 	cr_assert_eq(answering.n_got, 4);
 
-	tls_destroy(answering.seal);
-	answering.seal = tls_accept(answering.tls_context);
+	tls_destroy(answering.conn);
+	answering.conn = tls_accept(answering.tls_context);
 	give(&answering, first.bytes, first.len, SIZE_MAX);
 	cr_expect_eq(answering.error, 0);
 	give(&answering, second.bytes, second.len, SIZE_MAX);
@@ -309,12 +309,12 @@ Test(tls, what_is_played_back_does_not_come_up)
 
 Test(tls, what_comes_back_to_its_sender_does_not_come_up)
 {
-	open_sealer(&dialling, "a", CLUSTER, 1);
-	open_sealer(&answering, "a", CLUSTER, 1); /* the dialling host itself */
+	open_context(&dialling, "a", CLUSTER, 1);
+	open_context(&answering, "a", CLUSTER, 1); /* the answering side is the dialling host itself */
 	begin();
 	shake_hands(SIZE_MAX);
-	cr_expect_not(tls_is_up(dialling.seal));
-	cr_expect_not(tls_is_up(answering.seal));
+	cr_expect_not(tls_is_up(dialling.conn));
+	cr_expect_not(tls_is_up(answering.conn));
 	end();
 }
 
@@ -323,7 +323,7 @@ Test(tls, what_comes_back_to_its_sender_does_not_come_up)
 static time_t clock_wrong_by;
 static unsigned clock_reads;
 
-/* OpenSSL asks this one, too: sessions have an age, and end. */
+/* Replaces time() for OpenSSL too, which reads the clock to expire sessions. */
 __attribute__((visibility("default"))) time_t time(time_t *ret)
 {
 	struct timespec now;
@@ -335,7 +335,7 @@ __attribute__((visibility("default"))) time_t time(time_t *ret)
 	return now.tv_sec + clock_wrong_by;
 }
 
-/* From version 3.2 on it asks this one. */
+/* OpenSSL 3.2 and later read the clock through gettimeofday(). */
 __attribute__((visibility("default"))) int gettimeofday(struct timeval *restrict ret, void *restrict zone)
 {
 	(void)zone;
@@ -364,19 +364,19 @@ Test(tls, a_clock_that_is_wrong_by_years_changes_nothing)
 		pass(&answering, &dialling, SIZE_MAX);
 		clock_wrong_by = cases[i].answers * year;
 		pass(&dialling, &answering, SIZE_MAX);
-		cr_expect(tls_is_up(dialling.seal) && tls_is_up(answering.seal), "case %zu", i);
+		cr_expect(tls_is_up(dialling.conn) && tls_is_up(answering.conn), "case %zu", i);
 		cr_expect_gt(clock_reads, 0, "OpenSSL has looked at this clock");
 		clock_wrong_by = cases[i].later * year;
-		cr_assert_eq(tls_write(answering.seal, "still here", 10, &answering.out), 0);
+		cr_assert_eq(tls_write(answering.conn, "still here", 10, &answering.out), 0);
 		pass(&answering, &dialling, SIZE_MAX);
 		cr_expect_eq(dialling.n_got, 10);
 		end();
 	}
 }
 
-/* ---- on the way ---- */
+/* ---- records that are damaged in transit ---- */
 
-/* Three records; what does not come as it was sent is read up to there and no further. */
+/* Sends three records that `spoil` damages. Returns how many bytes the receiver reads; those must be intact. */
 static size_t read_after(void (*spoil)(struct stream_buffer *records, size_t at), size_t at)
 {
 	size_t read;
@@ -384,7 +384,7 @@ static size_t read_after(void (*spoil)(struct stream_buffer *records, size_t at)
 	begin_with("a", "a");
 	shake_hands(SIZE_MAX);
 	for (int i = 0; i < 3; i++)
-		cr_assert_eq(tls_write(dialling.seal, "0123456789", 10, &dialling.out), 0);
+		cr_assert_eq(tls_write(dialling.conn, "0123456789", 10, &dialling.out), 0);
 	spoil(&dialling.out, at);
 	pass(&dialling, &answering, SIZE_MAX);
 	if (answering.error)
@@ -433,7 +433,7 @@ Test(tls, a_link_that_lives_long_changes_its_keys)
 	begin_with("a", "a");
 	shake_hands(SIZE_MAX);
 	for (unsigned i = 0; i < 200000; i++) {
-		cr_assert_eq(tls_write(dialling.seal, "x", 1, &dialling.out), 0);
+		cr_assert_eq(tls_write(dialling.conn, "x", 1, &dialling.out), 0);
 		if (i == 0)
 			len = dialling.out.len;
 		longer += dialling.out.len > len;
@@ -445,7 +445,7 @@ Test(tls, a_link_that_lives_long_changes_its_keys)
 	end();
 }
 
-/* ---- before OpenSSL looks ---- */
+/* ---- record headers ---- */
 
 Test(tls, the_first_record_of_a_dialling_side_is_known_by_its_header)
 {
@@ -478,7 +478,7 @@ Test(tls, records_behind_the_handshake_have_the_full_size)
 
 	begin_with("a", "a");
 	shake_hands(SIZE_MAX);
-	cr_assert_eq(tls_write(dialling.seal, content, sizeof(content), &dialling.out), 0);
+	cr_assert_eq(tls_write(dialling.conn, content, sizeof(content), &dialling.out), 0);
 	cr_expect_eq(dialling.out.len, 5 + sizeof(content) + 1 + 16);
 	end();
 }
