@@ -69,7 +69,8 @@ open_mpi() {
 	for file in "$components"/*.so; do
 		[[ ! $file =~ /mca_($used) ]] || with_libraries "$file" "$components"
 	done
-	cp --parents -rL "$(ompi_info --path pkgdatadir --parsable | cut -d : -f 3)" root # its error messages
+	# The texts of Open MPI's error messages.
+	cp --parents -rL "$(ompi_info --path pkgdatadir --parsable | cut -d : -f 3)" root
 }
 
 # ---- the modes: each sets the number of hosts, the command, and which lines of its output are shown ----

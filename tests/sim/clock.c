@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Each host's own clocks. Its agent and its programs read these and no other. Within the plan's bound a
- * clock may run fast or slow, and change its rate at any moment; that is what leases must stand. So must they stand a
- * host that is suspended: CLOCK_MONOTONIC stands then, CLOCK_BOOTTIME, by which leases are counted, goes on. A
- * clock that jumps is beyond the bound: until every lease of that time is over, only tokens are asked to be right.
+ * The simulated clocks of each host; its agent and its programs read no others. Leases must tolerate a clock that
+ * drifts within the plan's bound and changes its rate at any moment. They must also tolerate a suspended host, where
+ * CLOCK_MONOTONIC stops while CLOCK_BOOTTIME, which leases use, continues. A jump exceeds the bound: until all leases
+ * of that time have ended, the checks that rely on time are skipped. Tokens must be right even then.
  */
 #include "tests/sim/sim.h"
 
@@ -21,10 +21,10 @@ uint64_t host_clock(const struct sim *s, const struct host *h)
 
 uint64_t host_mono_clock(const struct sim *s, const struct host *h)
 {
-	return h->clock.mono_ns + (h->clock.stands ? 0 : passed(s, &h->clock));
+	return h->clock.mono_ns + (h->clock.is_suspended ? 0 : passed(s, &h->clock));
 }
 
-/* CLOCK_REALTIME does not stand when the host is suspended. */
+/* Returns CLOCK_REALTIME - CLOCK_MONOTONIC. The gap grows while the host is suspended. */
 uint64_t host_clock_gap(const struct sim *s, const struct host *h)
 {
 	return 1000000000 * SECOND + host_clock(s, h) - host_mono_clock(s, h);
@@ -41,16 +41,21 @@ uint64_t clock_when(const struct sim *s, const struct host *h, uint64_t local_ns
 	return c->since_ns + ((local_ns - c->boot_ns) * MILLION + (uint64_t)(MILLION + c->ppm) - 1) / (uint64_t)(MILLION + c->ppm);
 }
 
-/* From now on at another rate. */
-static void set_rate(struct sim *s, struct host *h, int64_t ppm, bool stands)
+/* Changes the rate of the host's clocks from now on, without changing their current values. */
+static void set_rate(struct sim *s, struct host *h, int64_t ppm, bool is_suspended)
 {
 	uint64_t boot = host_clock(s, h), mono = host_mono_clock(s, h);
 
-	h->clock = (struct clock){ .since_ns = s->now_ns, .mono_ns = mono, .boot_ns = boot, .ppm = ppm, .stands = stands, .stood_ns = h->clock.stood_ns };
-	host_wake(s, h, 0); /* what it waits for comes at another time */
+	h->clock = (struct clock){ .since_ns = s->now_ns,
+				   .mono_ns = mono,
+				   .boot_ns = boot,
+				   .ppm = ppm,
+				   .is_suspended = is_suspended,
+				   .suspended_at_ns = h->clock.suspended_at_ns };
+	host_wake(s, h, 0); /* the agent's timer now expires at another simulated time */
 }
 
-/* The ends of the range are where proofs fail. */
+/* Picks a drift rate. Half of the picks are exactly at the bound, where mistakes in lease arithmetic show. */
 static int64_t some_rate(struct sim *s)
 {
 	int64_t bound = s->plan.drift_ppm;
@@ -74,10 +79,10 @@ void clock_drift(struct sim *s, struct host *h)
 	if (ppm)
 		sim_mark(s, MARK_CLOCK_DRIFT);
 	trace(s, "host %u: its clock runs %d millionths fast", h->id, (int)ppm);
-	set_rate(s, h, ppm, h->clock.stands);
+	set_rate(s, h, ppm, h->clock.is_suspended);
 }
 
-/* Every lease that was given by a clock we cannot trust ends first. */
+/* Suspends the checks that rely on time until every lease that the clock jump could affect has ended. */
 static void distrust(struct sim *s, uint64_t for_ns)
 {
 	uint64_t leases = 2 * s->plan.host_lease_ns + 4 * s->plan.leader_lease_ns;
@@ -89,7 +94,7 @@ void clock_leap(struct sim *s, struct host *h)
 {
 	uint64_t by = sim_about(s, ONE_OF(s, s->plan.leader_lease_ns, s->plan.host_lease_ns));
 
-	if (h->clock.stands)
+	if (h->clock.is_suspended)
 		return;
 	if (sim_chance(s, 1, 3)) {
 		distrust(s, by);
@@ -103,7 +108,7 @@ void clock_leap(struct sim *s, struct host *h)
 	trace(s, "host %u: is suspended for %.6f s", h->id, (double)by / 1e9);
 	sim_mark(s, MARK_HOST_SUSPENDED);
 	set_rate(s, h, h->clock.ppm, true);
-	h->clock.stood_ns = h->clock.mono_ns;
+	h->clock.suspended_at_ns = h->clock.mono_ns;
 	h->frozen_until = MAX(h->frozen_until, s->now_ns + by);
 	h->paused_until = MAX(h->paused_until, h->frozen_until);
 	sim_at(s, h->frozen_until, (struct event){ .kind = EVENT_RESUME, .a = h->id });
@@ -111,6 +116,6 @@ void clock_leap(struct sim *s, struct host *h)
 
 void clock_resume(struct sim *s, struct host *h)
 {
-	if (h->clock.stands)
+	if (h->clock.is_suspended)
 		set_rate(s, h, h->clock.ppm, false);
 }

@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * desired_voters: the configurations of the hosts are given another list of voters, host after host, while all else
- * goes wrong. Any hosts may become voters, also none of those before. Some hosts get an earlier list instead, or one
- * that has lost its end.
+ * desired_voters: changes the list of voters in the hosts' configurations, one host after another, during other faults.
+ * The new list can contain any hosts, and need not overlap the old one. Some hosts get an earlier or a truncated list.
  *
- * What the rest of the simulator says of majorities is about a list that never changes; here only what must be in any
- * case is checked: one value for a slot, one leader lease at a time, one owner of a lock, tokens that rise. And when
- * all is quiet, every host must have the list that was wished last.
+ * The checks that count majorities assume a fixed list, and are skipped in these runs. The others remain: one value per
+ * slot, one leader lease at a time, one holder per lock, and rising tokens. At the end, every host must use the list
+ * that was configured last.
  */
 #include "tests/sim/sim.h"
 
-/* As a reload does it: another agent over the same memory. False: it has that list. */
-static bool configure(struct sim *s, struct host *h, const struct wish_file *f)
+/* Gives the host this list, and restarts its agent as a reload does. Returns false if it had the list already. */
+static bool configure(struct sim *s, struct host *h, const struct voter_config *f)
 {
 	if (h->config.n_voters == f->n && !memcmp(h->config.voters, f->voters, sizeof(f->voters)))
 		return false;
@@ -22,26 +21,27 @@ static bool configure(struct sim *s, struct host *h, const struct wish_file *f)
 	return true;
 }
 
-void wishes_init(struct sim *s)
+void desired_init(struct sim *s)
 {
-	while (s->wished.now.n < s->plan.voters) {
-		s->wished.now.voters[s->wished.now.n] = (uint16_t)(s->wished.now.n + 1);
-		s->wished.now.n++;
+	while (s->desired.now.n < s->plan.voters) {
+		s->desired.now.voters[s->desired.now.n] = (uint16_t)(s->desired.now.n + 1);
+		s->desired.now.n++;
 	}
 }
 
-void wishes_tell(struct sim *s, struct host *h)
+void desired_configure(struct sim *s, struct host *h)
 {
-	if (configure(s, h, &s->wished.now))
+	if (configure(s, h, &s->desired.now))
 		trace(s, "host %u: its configuration has the new list of voters", h->id);
 }
 
-/* A file with an even number of voters is refused. */
-void wishes_other_file(struct sim *s, struct host *h)
+/* Gives the host an earlier or a truncated list. The length stays odd, because paxshmd refuses an even one. */
+void desired_misconfigure(struct sim *s, struct host *h)
 {
-	const struct wished *w = &s->wished;
+	const struct desired *w = &s->desired;
 	bool is_stale = w->n_earlier && sim_chance(s, 1, 2);
-	struct wish_file f = is_stale ? w->earlier[sim_pick(s, 0, MIN(w->n_earlier, WISHES_KEPT) - 1)] : w->now;
+	struct voter_config f =
+		is_stale ? w->earlier[sim_pick(s, 0, MIN(w->n_earlier, VOTER_CONFIGS_KEPT) - 1)] : w->now;
 
 	if (!disks_know_history(s) || (!is_stale && f.n == 1))
 		return;
@@ -56,31 +56,32 @@ void wishes_other_file(struct sim *s, struct host *h)
 	sim_mark(s, is_stale ? MARK_FILE_STALE : MARK_FILE_SHORT);
 }
 
-void wishes_make(struct sim *s)
+void desired_pick(struct sim *s)
 {
 	unsigned n = (unsigned)MIN(ONE_OF(s, 1, 3, 3, 3, 5), (s->n_hosts - 1) | 1);
 	uint32_t left = n, mask = 0;
 
-	s->wished.earlier[s->wished.n_earlier++ % WISHES_KEPT] = s->wished.now;
-	s->wished.now = (struct wish_file){ 0 };
+	s->desired.earlier[s->desired.n_earlier++ % VOTER_CONFIGS_KEPT] = s->desired.now;
+	s->desired.now = (struct voter_config){ 0 };
 	for (unsigned id = 1; id <= s->n_hosts; id++)
 		if (sim_chance(s, left, s->n_hosts - id + 1u)) {
-			s->wished.now.voters[s->wished.now.n++] = id;
+			s->desired.now.voters[s->desired.now.n++] = id;
 			mask |= 1u << id;
 			left--;
 		}
-	sim_mark(s, MARK_WISHED);
-	trace(s, "%u other voters are wished: %x", n, mask);
+	sim_mark(s, MARK_VOTERS_CONFIGURED);
+	trace(s, "%u other voters are configured: %x", n, mask);
 }
 
-bool wishes_fulfilled(const struct sim *s, char *why, size_t cap)
+bool desired_is_current(const struct sim *s, char *why, size_t cap)
 {
 	for (unsigned id = 1; id <= s->n_hosts; id++) {
 		struct voter_list list = agent_current_voters(s->host[id].agent);
 
-		if (list.n != s->wished.now.n || memcmp(list.voters, s->wished.now.voters, sizeof(list.voters)) != 0) {
+		if (list.n != s->desired.now.n ||
+		    memcmp(list.voters, s->desired.now.voters, sizeof(list.voters)) != 0) {
 			snprintf(why, cap,
-				 "host %u has another list of voters than was wished: %u of them, version %llx", id,
+				 "host %u has another list of voters than was configured: %u of them, version %llx", id,
 				 list.n, (unsigned long long)list.version);
 			return false;
 		}

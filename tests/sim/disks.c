@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * disks: each host's state directory, with the founding mark and the record, as keeper and scribe use it. Writes are
- * slow, fail, or end with the machine. Disks are lost, and old images of them are put back.
+ * disks: simulates each host's state directory, which holds the founding mark and the era file. Writes can be slow,
+ * fail, or be interrupted by a power cut. Disks can be lost, or be replaced by an old image.
  *
- * The faults stay within what docs/design.md promises ("Corner cases"): may_forget_eras() and may_lose() say what that is.
+ * may_forget_eras() and may_lose() limit the faults to those that paxshm tolerates ("Corner cases" in docs/design.md).
  */
 #include "tests/sim/sim.h"
 
@@ -36,7 +36,7 @@ static struct voter_list latest_list(const struct sim *s)
 		voter_list_toggle(&latest, (uint16_t)id);
 	for (unsigned id = 1; id <= s->n_hosts; id++) {
 		const struct host *h = &s->host[id];
-		const struct voter_list *l = state_of(h) ? &state_of(h)->voters : &h->disk.record.voters;
+		const struct voter_list *l = state_of(h) ? &state_of(h)->voters : &h->disk.era_file.voters;
 
 		if (l->version > latest.version)
 			latest = *l;
@@ -55,10 +55,10 @@ static uint32_t latest_era(const struct sim *s)
 
 /* ---- reading ---- */
 
-/* As the site's keeper does. A power cut behind the seed leaves a voter that has it and founds nothing. */
+/* Writes the initial era file of a space, as the keeper does. Sometimes a power cut prevents the bootstrap after it. */
 static void seed(struct sim *s, struct host *h)
 {
-	struct agent_era_file *r = &h->disk.record;
+	struct agent_era_file *r = &h->disk.era_file;
 
 	*r = (struct agent_era_file){ .exists = true, .is_current = true, .history = SEEDED_HISTORY };
 	for (unsigned id = 1; id <= s->plan.voters; id++)
@@ -76,23 +76,23 @@ void disk_init(struct sim *s, struct host *h)
 		seed(s, h);
 }
 
-/* The site lets a voter found a space only under the list with which the others did. */
+/* Voters of a space may start late, but only if the list never changes: a site bootstraps all with the same list. */
 uint64_t disk_first_start_ns(struct sim *s, const struct host *h)
 {
-	bool is_late = s->plan.is_space && h->voter && !s->plan.wish_ns && sim_chance(s, 1, 3);
+	bool is_late = s->plan.is_space && h->voter && !s->plan.voters_ns && sim_chance(s, 1, 3);
 
 	return sim_pick(s, 0, is_late ? s->plan.duration_ns : 200 * MS);
 }
 
 void disk_read(struct sim *s, struct host *h, bool fresh)
 {
-	struct agent_era_file *r = &h->disk.record;
+	struct agent_era_file *r = &h->disk.era_file;
 
 	if (fresh) {
 		h->config.bootstrap = h->disk.bootstrap && !r->is_marked && is_desired(h);
-		h->disk.bootstrap = h->id == s->plan.founder; /* there it stays in the unit */
+		h->disk.bootstrap = h->id == s->plan.founder; /* only the founder's unit keeps --bootstrap */
 		r->is_marked |= h->config.bootstrap;
-		if (h->config.bootstrap && h->lives)
+		if (h->config.bootstrap && h->starts)
 			sim_mark(s, MARK_FOUNDS_AGAIN);
 		h->config.is_known_new = s->plan.is_space && h->config.bootstrap;
 		if (h->config.is_known_new && s->disks.history)
@@ -113,14 +113,14 @@ static bool majority_keeps_history(const struct sim *s)
 	unsigned n = 0;
 
 	for (uint32_t i = 0; i < l.n; i++)
-		n += s->disks.history && s->host[l.voters[i]].disk.record.history == s->disks.history;
+		n += s->disks.history && s->host[l.voters[i]].disk.era_file.history == s->disks.history;
 	return 2 * n > l.n;
 }
 
-/* As era_file_write(): a later era stays, and a later list. */
+/* Stores the pending write. Like era_file_write(), it never lowers the era or the version of the list. */
 static void store(struct sim *s, struct disk *d)
 {
-	struct agent_era_file *r = &d->record, before = *r;
+	struct agent_era_file *r = &d->era_file, before = *r;
 
 	r->exists = r->is_marked = r->is_current = true;
 	r->is_hidden = false;
@@ -128,27 +128,27 @@ static void store(struct sim *s, struct disk *d)
 	r->history = d->written.history;
 	if (d->written.voters.version >= r->voters.version)
 		r->voters = d->written.voters;
-	r->voters.added = 0; /* is not stored */
+	r->voters.added = 0; /* the file format lacks this field */
 	s->disks.version = MAX(s->disks.version, r->voters.version);
 	s->disks.history_is_kept |= majority_keeps_history(s);
 	if (before.exists && (before.era != r->era || before.voters.version != r->voters.version))
 		d->image[d->n_images++ % DISK_IMAGES] = before;
 }
 
-/* 0 or -errno. */
+/* Completes the pending write, which may fail. Returns 0 or -errno. */
 static int finish_write(struct sim *s, struct disk *d)
 {
 	d->writes = false;
-	if (sim_smooth(s) || (s->now_ns >= d->fails_until && !sim_chance(s, 1, 10))) {
+	if (faults_over(s) || (s->now_ns >= d->fails_until && !sim_chance(s, 1, 10))) {
 		store(s, d);
 		d->failures = 0;
 		return 0;
 	}
 	d->failures++;
-	sim_mark(s, MARK_RECORD_FAILED);
+	sim_mark(s, MARK_ERA_FILE_FAILED);
 	if (sim_chance(s, 3, 4))
 		return -ENOSPC;
-	sim_mark(s, MARK_RECORD_FAILED_STORED);
+	sim_mark(s, MARK_ERA_FILE_FAILED_STORED);
 	store(s, d);
 	return -EIO;
 }
@@ -156,19 +156,19 @@ static int finish_write(struct sim *s, struct disk *d)
 void disk_write(struct sim *s, struct host *h, const struct agent_action *a)
 {
 	struct disk *d = &h->disk;
-	uint64_t takes_ns = sim_about(s, sim_smooth(s) ? MS : ONE_OF(s, 100 * US, 10 * MS, 300 * MS));
+	uint64_t takes_ns = sim_about(s, faults_over(s) ? MS : ONE_OF(s, 100 * US, 10 * MS, 300 * MS));
 
-	CHECK(s, h->config.record.kept, "host %u writes a record, and keeps none", h->id);
-	CHECK(s, !d->writes || d->writer != h->lives, "host %u writes two records at once", h->id);
-	if (d->writes) /* the child of the agent before */
+	CHECK(s, h->config.record.kept, "host %u writes an era file, and keeps none", h->id);
+	CHECK(s, !d->writes || d->writer != h->starts, "host %u writes two era files at once", h->id);
+	if (d->writes) /* a write that the previous agent started is still pending */
 		finish_write(s, d);
-	trace(s, "host %u: writes its record: era %u, list %llx", h->id, a->era,
+	trace(s, "host %u: writes its era file: era %u, list %llx", h->id, a->era,
 	      (unsigned long long)a->voters->version);
 	if (state_of(h)->votes && a->era > era_of(agent_paxos(h->agent)->memory->promised))
 		s->disks.reserved_era = MAX(s->disks.reserved_era, a->era);
 	d->written = (struct agent_era_file){ .era = a->era, .history = a->history, .voters = *a->voters };
 	d->writes = true;
-	d->writer = h->lives;
+	d->writer = h->starts;
 	d->done_ns = s->now_ns + takes_ns;
 	sim_at(s, d->done_ns, (struct event){ .kind = EVENT_DISK, .a = h->id, .number = ++d->n_writes });
 }
@@ -176,25 +176,25 @@ void disk_write(struct sim *s, struct host *h, const struct agent_action *a)
 void disk_written(struct sim *s, struct host *h, uint64_t number)
 {
 	struct disk *d = &h->disk;
-	struct parcel *p;
+	struct packet *p;
 	int error;
 
 	if (!d->writes || number != d->n_writes)
 		return;
 	error = finish_write(s, d);
-	trace(s, "host %u: its record is %s", h->id, error ? "not written" : "written");
-	if (!h->agent || d->writer != h->lives) {
-		sim_mark(s, MARK_RECORD_UNANSWERED);
+	trace(s, "host %u: its era file is %s", h->id, error ? "not written" : "written");
+	if (!h->agent || d->writer != h->starts) {
+		sim_mark(s, MARK_ERA_FILE_UNANSWERED);
 		return;
 	}
 	p = malloc(sizeof(*p) + sizeof(error));
 	ASSERT(p);
-	*p = (struct parcel){ .kind = PARCEL_RECORDED, .connection = d->written.history, .len = d->written.era };
+	*p = (struct packet){ .kind = PACKET_RECORDED, .connection = d->written.history, .len = d->written.era };
 	memcpy(p->bytes, &error, sizeof(error));
 	host_receive(s, h, p);
 }
 
-/* With the machine, or only with paxshmd. */
+/* Updates the disk when the host loses its agent state, by a power cut or because only paxshmd has ended. */
 void disk_state_lost(struct sim *s, struct host *h)
 {
 	struct disk *d = &h->disk;
@@ -202,18 +202,18 @@ void disk_state_lost(struct sim *s, struct host *h)
 	if (d->writes) {
 		bool arrives = sim_chance(s, 1, 2);
 
-		sim_mark(s, arrives ? MARK_RECORD_CUT_STORED : MARK_RECORD_CUT);
+		sim_mark(s, arrives ? MARK_ERA_FILE_CUT_STORED : MARK_ERA_FILE_CUT);
 		if (arrives)
 			store(s, d);
 	}
 	d->writes = false;
 	d->failures = 0;
 	d->voted_before = d->voted;
-	s->disks.founder_is_lost |= d->record.is_marked && !d->record.exists;
-	if (d->record.is_current && sim_chance(s, 1, 3))
+	s->disks.founder_is_lost |= d->era_file.is_marked && !d->era_file.exists;
+	if (d->era_file.is_current && sim_chance(s, 1, 3))
 		return;
-	d->record.is_current = false;
-	d->record.gone_ns = host_clock(s, h);
+	d->era_file.is_current = false;
+	d->era_file.gone_ns = host_clock(s, h);
 }
 
 void disk_fail(struct sim *s, struct host *h)
@@ -222,7 +222,7 @@ void disk_fail(struct sim *s, struct host *h)
 	trace(s, "host %u: its disk cannot be written until %.6f", h->id, (double)h->disk.fails_until / 1e9);
 }
 
-/* The agent waits for a second, and twice as long after each further failure. */
+/* An agent retries a failed write after a second, and doubles the delay after each further failure. */
 uint64_t disks_retry_ns(const struct sim *s)
 {
 	uint64_t done_ns = s->now_ns;
@@ -242,8 +242,8 @@ void disk_check_vote(struct sim *s, struct host *h)
 {
 	uint32_t era = era_of(agent_paxos(h->agent)->memory->promised);
 
-	CHECK(s, !era || !h->config.record.kept || h->disk.record.era >= era,
-	      "host %u votes in era %u, and its disk knows of era %u", h->id, era, h->disk.record.era);
+	CHECK(s, !era || !h->config.record.kept || h->disk.era_file.era >= era,
+	      "host %u votes in era %u, and its disk knows of era %u", h->id, era, h->disk.era_file.era);
 	h->disk.voted = MAX(h->disk.voted, era + 1);
 }
 
@@ -256,7 +256,7 @@ void disk_check_own_vote(struct sim *s, const struct host *h)
 	      h->disk.voted_before - 1);
 }
 
-/* Votes of its earlier states ended when its host was removed from the list. */
+/* Forgets the earlier votes of a newly added voter: they stopped counting when its host was removed from the list. */
 void disks_voter_added(struct sim *s, uint64_t nonce)
 {
 	for (unsigned id = 1; id <= s->n_hosts; id++)
@@ -267,12 +267,12 @@ void disks_voter_added(struct sim *s, uint64_t nonce)
 static bool some_disk_has(const struct sim *s, uint64_t history)
 {
 	for (unsigned id = 1; id <= s->n_hosts; id++)
-		if (s->host[id].disk.record.history == history)
+		if (s->host[id].disk.era_file.history == history)
 			return true;
 	return false;
 }
 
-/* A voter that had written a forgotten founding, and missed the next one, may bring it back. */
+/* Checks that the history id stays the same. A voter that stored an abandoned bootstrap may bring its id back. */
 void disks_founded(struct sim *s, uint64_t history)
 {
 	CHECK(s, !s->plan.is_space || history == SEEDED_HISTORY,
@@ -292,16 +292,16 @@ bool disk_is_left_over(const struct sim *s, const struct host *h)
 	       h->memory.tables->agreed.history != s->disks.history;
 }
 
-/* With another list of voters, too, it is refused in each of its states. */
+/* Removes an era file of an abandoned bootstrap. If its list differs too, the host is refused after every restart. */
 void disk_remove_left_over(struct sim *s, struct host *h)
 {
-	struct agent_era_file *r = &h->disk.record;
+	struct agent_era_file *r = &h->disk.era_file;
 
 	if (!s->disks.founding_is_forgotten || !r->history || r->history == s->disks.history ||
 	    h->memory.tables->agreed.history || !sim_leader(s))
 		return;
 	host_lose_memory(s, h);
-	trace(s, "host %u: its record is of a forgotten founding, and is removed", h->id);
+	trace(s, "host %u: its era file is of a forgotten founding, and is removed", h->id);
 	*r = (struct agent_era_file){ .is_marked = true };
 	s->disks.some_lost = true;
 }
@@ -313,7 +313,7 @@ bool disk_founds_apart(const struct sim *s, const struct host *h)
 
 bool disk_knows_votes(const struct host *h)
 {
-	return state_of(h) ? state_of(h)->era_voted != NEVER : h->disk.record.exists;
+	return state_of(h) ? state_of(h)->era_voted != NEVER : h->disk.era_file.exists;
 }
 
 bool disks_know_history(const struct sim *s)
@@ -321,7 +321,7 @@ bool disks_know_history(const struct sim *s)
 	unsigned n = 0;
 
 	for (unsigned id = 1; id <= s->n_hosts; id++) {
-		const struct agent_era_file *r = &s->host[id].disk.record;
+		const struct agent_era_file *r = &s->host[id].disk.era_file;
 
 		if (r->exists && !r->history)
 			return false;
@@ -330,7 +330,7 @@ bool disks_know_history(const struct sim *s)
 	return s->disks.some_lost || s->disks.version || 2 * n > s->plan.voters;
 }
 
-/* ---- too few are left ---- */
+/* ---- too few voters have an era file ---- */
 
 static bool majority_knows_votes(const struct sim *s, const struct host *but)
 {
@@ -347,21 +347,21 @@ bool disks_too_few(const struct sim *s)
 	return (s->disks.some_lost || s->disks.founder_is_lost) && !majority_knows_votes(s, NULL);
 }
 
-bool disks_wait_for_person(struct sim *s)
+bool disks_need_admin(struct sim *s)
 {
 	if (sim_leader(s) || !disks_too_few(s)) {
-		s->disks.stands_ns = 0;
+		s->disks.stalled_ns = 0;
 		return false;
 	}
-	if (!s->disks.stands_ns)
-		s->disks.stands_ns = s->now_ns;
-	/* blank voters would have joined a founder, too */
-	return s->now_ns - s->disks.stands_ns > sim_era_ns(s) + 3 * SECOND;
+	if (!s->disks.stalled_ns)
+		s->disks.stalled_ns = s->now_ns;
+	/* The wait is long enough for a new era, and for voters with empty disks to join a bootstrap. */
+	return s->now_ns - s->disks.stalled_ns > sim_era_ns(s) + 3 * SECOND;
 }
 
-/* ---- disks that forget ---- */
+/* ---- lost disks and old images ---- */
 
-/* Every voter that has its vote in one of the eras from `first` on knows that h was there, if h voted there. */
+/* Whether all other voters of the eras from `first` to the last one in which `h` voted know that `h` was registered. */
 static bool voters_remember(const struct sim *s, const struct host *h, uint32_t first)
 {
 	for (unsigned id = 1; id <= s->n_hosts; id++) {
@@ -377,14 +377,14 @@ static bool voters_remember(const struct sim *s, const struct host *h, uint32_t 
 	return true;
 }
 
-/* It could help to begin the latest era once more, or one whose tokens were reserved, or one with an earlier list. */
+/* Whether the host's era or list is outdated: it could help to repeat a used or reserved era, or an old list. */
 static bool is_behind(const struct sim *s, const struct host *h)
 {
-	const struct agent_era_file *r = &h->disk.record;
+	const struct agent_era_file *r = &h->disk.era_file;
 	const struct agent_state_header *p = state_of(h);
 	uint32_t era = MAX(latest_era(s), s->disks.reserved_era);
 
-	/* it is about to write a record of the first era */
+	/* A founder without an era file is about to write one for the first era. */
 	if (h->id == s->plan.founder && !r->exists && !r->is_hidden)
 		return true;
 	if (p && p->era_voted != NEVER && (p->era_voted < era || p->voters.version < s->disks.version))
@@ -401,20 +401,20 @@ static bool is_minority_behind(const struct sim *s, const struct host *h, const 
 	return 2 * n <= l->n || voter_list_place(l, h->id) < 0;
 }
 
-/* Whether others make good what this disk would forget: every majority has a voter whose record is right. */
+/* Whether it is safe to put `image` on this disk: every majority must keep a voter whose era file is up to date. */
 static bool may_forget_eras(const struct sim *s, const struct host *h, const struct agent_era_file *image)
 {
 	for (unsigned id = 1; id <= s->n_hosts; id++) {
 		const struct host *other = &s->host[id];
 
-		if (!is_minority_behind(s, h, &other->disk.record.voters) ||
+		if (!is_minority_behind(s, h, &other->disk.era_file.voters) ||
 		    (state_of(other) && !is_minority_behind(s, h, &state_of(other)->voters)))
 			return false;
 	}
 	return is_minority_behind(s, h, &image->voters) && voters_remember(s, h, image->era + 1);
 }
 
-/* On links that keep the order of frames: the voters tell it before all else. */
+/* Restores an old disk image. That is safe only on ordered links, where the voters' warning is the first frame. */
 bool disk_put_back(struct sim *s, struct host *h)
 {
 	struct disk *d = &h->disk;
@@ -431,30 +431,30 @@ bool disk_put_back(struct sim *s, struct host *h)
 	sim_mark(s, MARK_DISK_OLD);
 	if (image.era + 1 < d->voted)
 		sim_mark(s, MARK_DISK_OLD_ERA);
-	if (image.voters.version < d->record.voters.version)
+	if (image.voters.version < d->era_file.voters.version)
 		sim_mark(s, MARK_DISK_OLD_LIST);
-	d->record = image;
-	d->record.is_current = false;
-	d->record.gone_ns = host_clock(s, h);
+	d->era_file = image;
+	d->era_file.is_current = false;
+	d->era_file.gone_ns = host_clock(s, h);
 	return true;
 }
 
-static bool another_has_record(const struct sim *s, const struct host *h)
+static bool another_has_era_file(const struct sim *s, const struct host *h)
 {
 	struct voter_list voters = latest_list(s);
 
 	for (unsigned id = 1; id <= s->plan.voters; id++)
-		if (id != h->id && voter_list_place(&voters, (uint16_t)id) >= 0 && s->host[id].disk.record.exists &&
-		    s->host[id].disk.record.history)
+		if (id != h->id && voter_list_place(&voters, (uint16_t)id) >= 0 && s->host[id].disk.era_file.exists &&
+		    s->host[id].disk.era_file.history)
 			return true;
 	return false;
 }
 
-/* A mark without a record counts as --bootstrap (bootstrap.c). */
+/* Whether a voter would bootstrap. A founding mark without an era file counts as --bootstrap (bootstrap.c). */
 static bool somebody_would_found(const struct sim *s)
 {
 	for (unsigned id = 1; id <= s->plan.voters; id++) {
-		const struct agent_era_file *r = &s->host[id].disk.record;
+		const struct agent_era_file *r = &s->host[id].disk.era_file;
 
 		if (r->is_marked && !r->exists && !r->is_hidden)
 			return true;
@@ -462,8 +462,8 @@ static bool somebody_would_found(const struct sim *s)
 	return s->plan.founder;
 }
 
-/* Beside --bootstrap one record must be left, or the cluster is founded anew, as it should be. A founder writes a
- * record of the first era: that is an old one. */
+/* Whether this disk may be lost. If a voter would bootstrap, another era file must remain, or a second cluster is
+ * rightly created. A founder then writes an era file of the first era, so the rules for old images apply to it. */
 static bool may_lose(const struct sim *s, const struct host *h)
 {
 	struct agent_era_file first = { .voters = latest_list(s) };
@@ -471,22 +471,22 @@ static bool may_lose(const struct sim *s, const struct host *h)
 	if (!disks_know_history(s) || (!s->plan.loses_most_disks && !majority_knows_votes(s, h)))
 		return false;
 	return !somebody_would_found(s) ||
-	       (another_has_record(s, h) &&
+	       (another_has_era_file(s, h) &&
 		(h->id != s->plan.founder || (voters_remember(s, h, 0) && may_forget_eras(s, h, &first))));
 }
 
 bool disk_lose(struct sim *s, struct host *h)
 {
-	bool is_unreadable = h->disk.record.exists && sim_chance(s, 1, 4);
+	bool is_unreadable = h->disk.era_file.exists && sim_chance(s, 1, 4);
 
 	if (!may_lose(s, h))
 		return false;
 	host_lose_memory(s, h);
-	trace(s, "host %u: %s", h->id, is_unreadable ? "its record cannot be read any more" : "has a new disk");
-	if (h->disk.record.exists)
-		sim_mark(s, is_unreadable ? MARK_RECORD_UNREADABLE : MARK_DISK_LOST);
-	h->disk.record = (struct agent_era_file){ .is_hidden = is_unreadable, .is_marked = is_unreadable };
-	h->disk.bootstrap &= !s->plan.is_space; /* its register is lost, too */
+	trace(s, "host %u: %s", h->id, is_unreadable ? "its era file cannot be read any more" : "has a new disk");
+	if (h->disk.era_file.exists)
+		sim_mark(s, is_unreadable ? MARK_ERA_FILE_UNREADABLE : MARK_DISK_LOST);
+	h->disk.era_file = (struct agent_era_file){ .is_hidden = is_unreadable, .is_marked = is_unreadable };
+	h->disk.bootstrap &= !s->plan.is_space; /* the site's ledger of spaces is lost with the disk */
 	s->disks.some_lost = true;
 	return true;
 }

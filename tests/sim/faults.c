@@ -1,35 +1,37 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What goes wrong, and when. */
+/* Fault injection: the single faults, their random schedule, and their repair when the fault stage ends. */
 #include "tests/sim/sim.h"
 
-enum { FAULT_RESET,
-       FAULT_PARTITION,
-       FAULT_DEPOSE,
-       FAULT_CLOG,
-       FAULT_PAUSE,
-       FAULT_FREEZE,
-       FAULT_SLOW,
-       FAULT_CRASH,
-       FAULT_LOSE_MEMORY,
-       FAULT_POWER,
-       FAULT_DISK_FAILS,
-       FAULT_LOSE_DISK,
-       FAULT_OLD_DISK,
-       FAULT_WISH,
-       FAULT_OTHER_FILE,
-       FAULT_LEAVE,
-       FAULT_MOVE,
-       FAULT_WITHHOLD,
-       FAULT_KILL,
-       FAULT_STOP,
-       FAULT_NONSENSE,
-       FAULT_DRIFT,
-       FAULT_JUMP,
-       FAULT_TEAR,
-       FAULT_RELAY,
-       FAULT_FORWARDER,
-       FAULT_MISS_STOP,
-       N_FAULTS };
+enum {
+	FAULT_RESET,
+	FAULT_PARTITION,
+	FAULT_DEPOSE,
+	FAULT_CLOG,
+	FAULT_PAUSE,
+	FAULT_FREEZE,
+	FAULT_SLOW,
+	FAULT_CRASH,
+	FAULT_LOSE_MEMORY,
+	FAULT_POWER,
+	FAULT_DISK_FAILS,
+	FAULT_LOSE_DISK,
+	FAULT_OLD_DISK,
+	FAULT_NEW_VOTERS,
+	FAULT_OTHER_FILE,
+	FAULT_LEAVE,
+	FAULT_MOVE,
+	FAULT_WITHHOLD,
+	FAULT_KILL,
+	FAULT_STOP,
+	FAULT_NONSENSE,
+	FAULT_DRIFT,
+	FAULT_JUMP,
+	FAULT_TEAR,
+	FAULT_RELAY,
+	FAULT_FORWARDER,
+	FAULT_MISS_STOP,
+	N_FAULTS
+};
 
 /* ---- single faults ---- */
 
@@ -48,25 +50,26 @@ static void happen_crash(struct sim *s)
 	unsigned times = sim_chance(s, 1, 12) ? s->n_hosts : 1;
 
 	for (; times; times--, h = &s->host[h->id % s->n_hosts + 1]) {
-		if (!h->agent || h->doom != DOOM_NONE)
+		if (!h->agent || h->crash != CRASH_NONE)
 			continue;
-		h->doom = (enum doom)sim_pick(s, DOOM_NONE, DOOM_ACTION);
-		h->doom_after = sim_pick(s, 0, sim_chance(s, 1, 2) ? 10 : 150);
-		if (h->doom != DOOM_NONE)
+		h->crash = (enum crash_point)sim_pick(s, CRASH_NONE, CRASH_AT_ACTION);
+		h->crash_after = sim_pick(s, 0, sim_chance(s, 1, 2) ? 10 : 150);
+		if (h->crash != CRASH_NONE)
 			continue;
 		sim_mark(s, MARK_CRASH_BETWEEN);
 		host_die(s, h, sim_about(s, sim_chance(s, 1, 4) ? 500 * MS : 20 * MS));
 	}
 }
 
-/* A majority keeps its memory: this is about those who join it again. Whoever leaves loses it, too. */
+/* Whether the host may lose its memory. This fault tests rejoining, so with a fixed list a majority must keep its
+ * votes. A host that is shutting down is about to lose its memory, and does not count. */
 static bool may_forget(const struct sim *s, const struct host *h)
 {
 	unsigned votes = 0;
 
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		votes += s->host[id].votes && !s->host[id].leave_until;
-	return s->reference.history && (!h->votes || s->plan.wish_ns || 2 * (votes - 1) > s->plan.voters);
+	return s->reference.history && (!h->votes || s->plan.voters_ns || 2 * (votes - 1) > s->plan.voters);
 }
 
 static void happen_lose_memory(struct sim *s, struct host *h)
@@ -75,7 +78,7 @@ static void happen_lose_memory(struct sim *s, struct host *h)
 		host_lose_memory(s, h);
 }
 
-/* Any hosts at once, often all. */
+/* Cuts the power of several hosts at once; in half of the cases, of all hosts. */
 static void happen_power(struct sim *s)
 {
 	bool all = sim_chance(s, 1, 2);
@@ -85,7 +88,7 @@ static void happen_power(struct sim *s)
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		if (all || sim_chance(s, 2, 3))
 			host_lose_memory(s, &s->host[id]);
-	for (uint16_t id = 1; id <= s->n_hosts; id++) { /* some come back with something else */
+	for (uint16_t id = 1; id <= s->n_hosts; id++) { /* some return with another disk or configuration */
 		struct host *h = &s->host[id];
 
 		if (h->agent)
@@ -95,11 +98,11 @@ static void happen_power(struct sim *s)
 		else if (s->plan.lose_disk_ns && sim_chance(s, 1, 6) && disk_lose(s, h))
 			sim_mark(s, MARK_POWER_LOST_DISK);
 		if (s->plan.other_file_ns && sim_chance(s, 1, 3))
-			wishes_other_file(s, h);
+			desired_misconfigure(s, h);
 	}
 }
 
-/* What is under way is lost, and then any hosts lose their power. */
+/* Resets all connections, which loses frames in flight, and then cuts the power. */
 static void happen_tear(struct sim *s)
 {
 	sim_mark(s, MARK_POWER_IN_CHANGE);
@@ -109,21 +112,22 @@ static void happen_tear(struct sim *s)
 	happen_power(s);
 }
 
-/* One host after the other; now and then the next list comes before all have this one. */
-static void happen_wish(struct sim *s, uint16_t host)
+/* With host 0, picks a new list of voters and schedules its delivery to each host. Deliveries of lists may overlap. */
+static void happen_new_voters(struct sim *s, uint16_t host)
 {
 	if (host) {
-		wishes_tell(s, &s->host[host]);
+		desired_configure(s, &s->host[host]);
 		return;
 	}
-	if (!disks_know_history(s)) /* voters found their cluster with one list */
+	if (!disks_know_history(s)) /* all voters must bootstrap with the same list */
 		return;
-	wishes_make(s);
+	desired_pick(s);
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
-		sim_at(s, s->now_ns + sim_about(s, ONE_OF(s, 10 * MS, 200 * MS)), (struct event){ .kind = EVENT_FAULT, .what = FAULT_WISH, .a = id });
+		sim_at(s, s->now_ns + sim_about(s, ONE_OF(s, 10 * MS, 200 * MS)),
+		       (struct event){ .kind = EVENT_FAULT, .what = FAULT_NEW_VOTERS, .a = id });
 }
 
-/* paxshmd is told to stop. Its programs go on, with what its agent has published last. */
+/* Starts a clean shutdown of paxshmd. The host's programs continue with the state that the agent published last. */
 static void happen_leave(struct sim *s)
 {
 	struct host *h = some_host(s);
@@ -135,7 +139,7 @@ static void happen_leave(struct sim *s)
 	host_wake(s, h, 0);
 }
 
-/* Hosts with another list of voters come, and go. */
+/* Pauses or resumes a host's grants, as when peers with another list of voters appear and disappear. */
 static void happen_withhold(struct sim *s)
 {
 	struct host *h = some_host(s);
@@ -158,7 +162,7 @@ static void happen_reset(struct sim *s)
 {
 	uint16_t a = (uint16_t)sim_pick(s, 1, s->n_hosts), b = (uint16_t)sim_pick(s, 1, s->n_hosts);
 
-	if (a == b || !s->wiring[MIN(a, b)][MAX(a, b)].stands)
+	if (a == b || !s->link_state[MIN(a, b)][MAX(a, b)].is_up)
 		return;
 	trace(s, "the connection of %u and %u is reset", a, b);
 	sim_mark(s, MARK_LINK_RESET);
@@ -178,7 +182,7 @@ static void happen_pause(struct sim *s)
 		sim_mark(s, MARK_AGENT_PAUSED_LEASE);
 }
 
-/* The agent and all programs of the host: a machine that stands still, with a clock that does not. */
+/* Stops the agent and all programs of a host for a while. The host's clocks keep running. */
 static void happen_freeze(struct sim *s)
 {
 	struct host *h = some_host(s);
@@ -198,7 +202,7 @@ static void happen_slow(struct sim *s)
 		sim_mark(s, MARK_FRAME_LATE);
 }
 
-/* A relay dies, stalls, or loses one host of its group. Each of these ends again. */
+/* Kills a relay, stalls it, or resets its link to one host of its group. Each of these faults is temporary. */
 static void happen_relay(struct sim *s)
 {
 	uint16_t leader = sim_leader(s), host = (uint16_t)sim_pick(s, 1, s->n_hosts), relay = 0;
@@ -226,55 +230,43 @@ static void happen_relay(struct sim *s)
  * never propose the RELEASE. */
 static void happen_forwarder(struct sim *s, struct host *h)
 {
-	if (!h->agent || h->doom != DOOM_NONE)
+	if (!h->agent || h->crash != CRASH_NONE)
 		return;
 	if (s->plan.crash_ns && sim_chance(s, 1, 2)) {
 		sim_mark(s, MARK_FORWARDER_DIED);
-		h->doom = DOOM_ACTION;
-		h->doom_after = sim_pick(s, 0, 2);
+		h->crash = CRASH_AT_ACTION;
+		h->crash_after = sim_pick(s, 0, 2);
 	} else if (s->plan.pause_ns) {
 		sim_mark(s, MARK_FORWARDER_STALLED);
 		h->paused_until = MAX(h->paused_until, s->now_ns + sim_about(s, 2 * s->plan.leader_lease_ns));
 	}
 }
 
-/* One host is away for less than a lease, and the others often choose more than the log holds. */
+/* Kills an agent for less than a lease. The others often overrun the log meanwhile, so it needs a snapshot. */
 static void happen_miss_stop(struct sim *s, struct host *h)
 {
 	if (h->agent && !h->leading && sim_all_alive(s))
 		host_die(s, h, sim_pick(s, 2, 5) * s->plan.host_lease_ns / 8);
 }
 
-/* ---- when ---- */
+/* ---- the schedule ---- */
 
 static uint64_t mean_of(const struct sim *s, uint8_t what)
 {
 	const struct plan *p = &s->plan;
 	const uint64_t means[N_FAULTS] = {
-		[FAULT_RESET] = p->reset_ns,
-		[FAULT_PARTITION] = p->partition_ns,
-		[FAULT_DEPOSE] = p->depose_ns,
-		[FAULT_CLOG] = p->clog_ns,
-		[FAULT_FREEZE] = p->freeze_ns,
-		[FAULT_STOP] = p->stop_ns,
-		[FAULT_DRIFT] = p->drift_ns,
-		[FAULT_JUMP] = p->jump_ns,
-		[FAULT_PAUSE] = p->pause_ns,
-		[FAULT_SLOW] = p->slow_ns,
-		[FAULT_CRASH] = p->crash_ns,
-		[FAULT_LOSE_MEMORY] = p->lose_memory_ns,
-		[FAULT_POWER] = p->power_ns,
-		[FAULT_DISK_FAILS] = p->disk_fails_ns,
-		[FAULT_LOSE_DISK] = p->lose_disk_ns,
-		[FAULT_OLD_DISK] = p->old_disk_ns,
-		[FAULT_WISH] = p->wish_ns,
-		[FAULT_OTHER_FILE] = p->other_file_ns,
-		[FAULT_LEAVE] = p->leave_ns,
-		[FAULT_MOVE] = p->move_ns,
-		[FAULT_WITHHOLD] = p->withhold_ns,
-		[FAULT_KILL] = p->kill_ns,
-		[FAULT_NONSENSE] = p->nonsense_ns,
-		[FAULT_RELAY] = p->relay_fault_ns,
+		[FAULT_RESET] = p->reset_ns,         [FAULT_PARTITION] = p->partition_ns,
+		[FAULT_DEPOSE] = p->depose_ns,       [FAULT_CLOG] = p->clog_ns,
+		[FAULT_FREEZE] = p->freeze_ns,       [FAULT_STOP] = p->stop_ns,
+		[FAULT_DRIFT] = p->drift_ns,         [FAULT_JUMP] = p->jump_ns,
+		[FAULT_PAUSE] = p->pause_ns,         [FAULT_SLOW] = p->slow_ns,
+		[FAULT_CRASH] = p->crash_ns,         [FAULT_LOSE_MEMORY] = p->lose_memory_ns,
+		[FAULT_POWER] = p->power_ns,         [FAULT_DISK_FAILS] = p->disk_fails_ns,
+		[FAULT_LOSE_DISK] = p->lose_disk_ns, [FAULT_OLD_DISK] = p->old_disk_ns,
+		[FAULT_NEW_VOTERS] = p->voters_ns,   [FAULT_OTHER_FILE] = p->other_file_ns,
+		[FAULT_LEAVE] = p->leave_ns,         [FAULT_MOVE] = p->move_ns,
+		[FAULT_WITHHOLD] = p->withhold_ns,   [FAULT_KILL] = p->kill_ns,
+		[FAULT_NONSENSE] = p->nonsense_ns,   [FAULT_RELAY] = p->relay_fault_ns,
 	};
 
 	return means[what];
@@ -292,8 +284,8 @@ void faults_start(struct sim *s)
 		next_fault(s, what);
 }
 
-/* A lock has come to a host while its last owner's word of it is held up on the way to the leader: a life that ends now
- * ends before the cluster knows of the lock. */
+/* Is called after a direct hand-off. If the sender cannot reach the leader, the receiver loses its memory now, so that
+ * its incarnation ends before the cluster knows that it had the lock. */
 void fault_passed_ahead(struct sim *s, uint16_t from, uint16_t to)
 {
 	uint16_t leader = sim_leader(s);
@@ -312,17 +304,17 @@ void fault_handoff_routed(struct sim *s, uint16_t through)
 		sim_at(s, s->now_ns + sim_pick(s, 0, s->plan.latency_ns), fault);
 }
 
-/* A program has asked to stop this name. Chance alone seldom takes a waiter's host away at that moment. */
+/* Makes a waiter's host miss the stop of this name. Random faults would rarely hit that moment. */
 void fault_stop_asked(struct sim *s, const struct agreed_name *n)
 {
 	if (n->n_queue && n->published.delegation)
 		sim_at(s, s->now_ns, (struct event){ .kind = EVENT_FAULT, .what = FAULT_MISS_STOP, .a = n->queue[sim_pick(s, 0, n->n_queue - 1)].host });
 }
 
-/* A list of voters was agreed on. Few know it so far, and fewer have it on disk: chance alone seldom hits that moment. */
+/* Sometimes cuts the power just after a list of voters is chosen, while few disks have it. Random faults rarely do. */
 void fault_change_chosen(struct sim *s)
 {
-	if (s->plan.power_ns && s->plan.wish_ns && sim_chance(s, 1, 6))
+	if (s->plan.power_ns && s->plan.voters_ns && sim_chance(s, 1, 6))
 		sim_at(s, s->now_ns + sim_pick(s, 0, ONE_OF(s, 1, 4) * s->plan.latency_ns), (struct event){ .kind = EVENT_FAULT, .what = FAULT_TEAR });
 }
 
@@ -330,8 +322,8 @@ void fault_happen(struct sim *s, uint8_t what, uint16_t host)
 {
 	struct client *c;
 
-	/* Programs die as long as any do something; the rest breaks in its own time only. */
-	if (sim_healing(s) || (sim_smooth(s) && what != FAULT_KILL && what != FAULT_DRIFT))
+	/* Kills and clock drift go on while programs start calls. All other faults end with the fault stage. */
+	if (sim_healing(s) || (faults_over(s) && what != FAULT_KILL && what != FAULT_DRIFT))
 		return;
 	switch (what) {
 	case FAULT_RESET:
@@ -385,12 +377,8 @@ void fault_happen(struct sim *s, uint8_t what, uint16_t host)
 	case FAULT_OLD_DISK:
 		disk_put_back(s, some_host(s));
 		break;
-	case FAULT_OTHER_FILE:
-		wishes_other_file(s, some_host(s));
-		break;
-	case FAULT_WISH:
-		happen_wish(s, host);
-		break;
+	case FAULT_OTHER_FILE: desired_misconfigure(s, some_host(s)); break;
+	case FAULT_NEW_VOTERS: happen_new_voters(s, host); break;
 	case FAULT_LEAVE:
 		happen_leave(s);
 		break;
@@ -426,7 +414,7 @@ void fault_happen(struct sim *s, uint8_t what, uint16_t host)
 		next_fault(s, what);
 }
 
-/* Everything works from now on. Links begin anew, so that what was lost is made good. */
+/* Repairs all faults. It also resets every link, so that agents resend the frames that were lost. */
 void faults_heal(struct sim *s)
 {
 	partitions_end(s);
@@ -435,7 +423,7 @@ void faults_heal(struct sim *s)
 
 		clock_resume(s, h);
 		h->grants_paused = GRANTS_ALLOWED;
-		wishes_tell(s, h);
+		desired_configure(s, h);
 		if (h->leave_until)
 			host_lose_memory(s, h);
 		if (!h->agent)
@@ -443,7 +431,7 @@ void faults_heal(struct sim *s)
 		h->paused_until = h->frozen_until = 0;
 		h->run_at = NEVER;
 		host_wake(s, h, 0);
-		h->doom = DOOM_NONE;
+		h->crash = CRASH_NONE;
 		for (uint16_t b = 1; b <= s->n_hosts; b++)
 			s->pipe[a][b].slow_ns = 0;
 	}
@@ -452,7 +440,7 @@ void faults_heal(struct sim *s)
 			network_reset(s, a, b);
 	for (struct client *c = s->client; c < s->client + SIM_CLIENTS; c++) {
 		c->stopped_until = 0;
-		/* Beside one that wrote over the gates, any may wait for ever for what it owns without knowing. */
+		/* Where gates were overwritten, any program may own a gate without knowing it, and wait forever. */
 		if ((c->nonsense || s->host[c->host].scribbled) && (c->state == CLIENT_OPEN || c->state == CLIENT_OPENING))
 			client_kill(s, c);
 	}

@@ -26,7 +26,7 @@ struct agent_snapshots agent_snapshots(const struct agent *a)
 	};
 }
 
-/* ---- whether the state is consistent ---- */
+/* ---- consistency of the agent state ---- */
 
 static const char *check_request(const struct agent *a, uint32_t i)
 {
@@ -41,7 +41,7 @@ static const char *check_request(const struct agent *a, uint32_t i)
 	return NULL;
 }
 
-/* What programs see of it. */
+/* Checks the row in shared memory through which programs see this request. */
 static const char *check_request_row(const struct agent *a, uint32_t i)
 {
 	const struct request *r = &a->state.requests[i];
@@ -50,7 +50,7 @@ static const char *check_request_row(const struct agent *a, uint32_t i)
 	unsigned shown = waits ? CLAIM_SHOWN_WAITS : shares ? CLAIM_SHOWN_SHARES : 0;
 
 	if (!a->rebuilt)
-		return NULL; /* it is the previous agent's */
+		return NULL; /* the row is still the one that the previous agent wrote */
 	if (!shown)
 		return row->word ? "a request that is shown and neither waits nor shares" : NULL;
 	if (r->op == REQUEST_PERMIT)
@@ -60,7 +60,7 @@ static const char *check_request_row(const struct agent *a, uint32_t i)
 	return NULL;
 }
 
-/* Newest first, each with a delegation of its own. */
+/* Checks that the host's permits are listed newest first, and that each has its own delegation. */
 static const char *check_permits(const struct agent *a, const struct host_lock *l)
 {
 	uint64_t newer = l->delegation + (l->state != HOST_LOCK_PERMITTED);
@@ -119,7 +119,7 @@ static const char *check_host_lock(const struct agent *a, uint32_t i)
 	return NULL;
 }
 
-/* A row leads to the gate of its own lock, where programs find its waiters and its counters. */
+/* Checks that a table row points to the gate of its own lock, where programs find the waiters and counters. */
 static const char *check_row(const struct agent *a, uint32_t row)
 {
 	uint8_t key[KEY_MAX];

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What must hold of the leases of hosts, beside safety (oracle.c): no program gets a lock that it must give up at once,
- * a pause of the whole cluster costs nothing, and a planned change of the leader adds nothing to a lost host's lease.
+ * Checks of host leases other than safety (oracle.c): no lock is granted on a lease that is nearly over, no host loses
+ * its locks when the whole cluster is paused, and a planned change of leader does not extend a lost host's lease.
  */
 #include "tests/sim/sim.h"
 
-#define MOVES 4u /* of the leader, in a host lease */
+#define MOVES 4u /* leader changes per host lease */
 
 /* ---- grants ---- */
 
@@ -16,7 +16,7 @@ bool leases_may_grant(const struct sim *s, const struct host *h)
 	return host_clock(s, h) + trusted_ns / 2 < h->memory.tables->deadline_boot_ns;
 }
 
-/* A successor shows what its predecessor granted: the library looks at the lease. */
+/* A restarted agent is exempt: it publishes its predecessor's grants, and the library checks the lease itself. */
 void leases_check_grant(struct sim *s, const struct host *h)
 {
 	CHECK(s, oracle_is_new(h) || leases_may_grant(s, h),
@@ -27,18 +27,18 @@ static bool is_linked_to_voters(const struct sim *s, const struct host *h)
 {
 	for (unsigned id = 1; id <= s->n_hosts; id++)
 		if (id != h->id && s->host[id].votes &&
-		    !(h->up[id] && s->wiring[MIN(id, h->id)][MAX(id, h->id)].stands))
+		    !(h->up[id] && s->link_state[MIN(id, h->id)][MAX(id, h->id)].is_up))
 			return false;
 	return true;
 }
 
-/* A voter that gets its vote back connects again. */
+/* Such a voter will reconnect when it gets its vote back, which disturbs the cluster. */
 static bool is_rejoining(const struct host *h)
 {
 	return h->voter && !h->votes;
 }
 
-/* Elections succeed at the first attempt, and no host needs long for a renewal. */
+/* Whether the cluster is so healthy that elections succeed at the first attempt and leases are renewed quickly. */
 static bool is_calm(const struct sim *s)
 {
 	for (unsigned id = 1; id <= s->n_hosts; id++)
@@ -95,7 +95,7 @@ bool leases_pause_is_over(struct sim *s)
 		CHECK(s, leases_may_grant(s, &s->host[id]),
 		      "all hosts resumed %.3f s ago, and host %u has no new lease",
 		      (double)(s->now_ns - s->leases.thawed_ns) / 1e9, id);
-	if (s->now_ns < by_ns + 2 * s->plan.host_lease_ns) /* a leader may yet declare a host down for it */
+	if (s->now_ns < by_ns + 2 * s->plan.host_lease_ns) /* a leader could still declare a host down */
 		return false;
 	s->leases.thawed_ns = 0;
 	return true;
@@ -113,7 +113,7 @@ void leases_move_leader(struct sim *s)
 	host_wake(s, &s->host[leader], 0);
 }
 
-/* Any host but the leader, if the others can still elect one. */
+/* Stops a random host other than the leader forever, provided that the rest can still elect a leader. */
 void leases_lose_host(struct sim *s)
 {
 	uint16_t lost = (uint16_t)sim_pick(s, 1, s->n_hosts);
@@ -129,7 +129,7 @@ void leases_lose_host(struct sim *s)
 	s->host[lost].paused_until = NEVER;
 	s->leases.lost = lost;
 	s->leases.lost_ns = s->now_ns;
-	s->leases.move_ns = s->now_ns + 2 * s->plan.leader_lease_ns; /* before that, the lost host could be chosen */
+	s->leases.move_ns = s->now_ns + 2 * s->plan.leader_lease_ns; /* earlier, the lost host could be chosen */
 }
 
 bool leases_lost_host_is_down(struct sim *s)

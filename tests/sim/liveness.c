@@ -1,30 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * At some moment a majority of the voters is healthy and hears each other; every other host is broken for
- * good, each in its own way. Whoever is healthy must go on: after a time to settle nobody is told that there
- * is no quorum, leaders stay, sessions of the dead end, and when programs begin nothing more, every call
- * of theirs is answered.
+ * The liveness stage. A majority of the voters is healthy and connected, and the other hosts are permanently broken in
+ * various ways. The healthy hosts must make progress: after a settling time none reports a lost quorum, the leader is
+ * stable, sessions of dead programs end, and every call is answered once programs start no new ones.
  *
- *     begin            settled             quiet                    still                     over
- *       | a new leader    | programs go on    | some share locks still, | each call is answered   |
- *       |                 |                   | who waits to have one   |                         |
- *       |                 |                   | alone gets it           |                         |
+ *     begin            settled             quiet                      still                     over
+ *       | a new leader    | programs go on    | only shared calls start;  | each call is answered   |
+ *       |                 |                   | exclusive waiters must    |                         |
+ *       |                 |                   | not starve                |                         |
  */
 #include "tests/sim/sim.h"
 
-#define ROUNDS 20u                                   /* elections' time, to settle */
-#define COPY_NS (25 * s->plan.heartbeat_ns + SECOND) /* a host that takes a copy and falls silent keeps others waiting for so long */
-#define LIVE_NS (1500 * MS)                          /* so long programs go on then */
-#define ANSWER_NS (20 * SECOND)                      /* by then every call is answered: lines of programs that hold their lock a while */
-#define SESSION_NS (2 * SECOND)                      /* by then a dead program's session is over */
-#define SLACK_NS (300 * MS)                          /* connections begin anew when it breaks, and clocks drift */
-#define OFFICES_MAX 1u                               /* leaders that may begin after the time to settle */
+#define ROUNDS 20u /* the settling time, in leader leases */
+/* How long a host that falls silent during a snapshot delays the others. */
+#define COPY_NS (25 * s->plan.heartbeat_ns + SECOND)
+#define LIVE_NS (1500 * MS)     /* how long programs keep starting calls after the settling time */
+#define ANSWER_NS (20 * SECOND) /* limit for answering all calls, which may queue behind slow holders */
+#define SESSION_NS (2 * SECOND) /* limit for ending the session of a dead program */
+#define SLACK_NS (300 * MS)     /* allowance for reconnecting at the start of the stage, and for clock drift */
+#define NEW_LEADERS_MAX 1u      /* new leaders that are allowed after the settling time */
 
-/* ---- who is healthy ---- */
+/* ---- choosing the healthy hosts ---- */
 
 static bool healthy(const struct sim *s, uint16_t id) { return s->host[id].broken == HEALTHY; }
 
-/* One that founds beside the cluster is about to lose its vote. */
+/* A voter that has bootstrapped apart from the cluster does not count: it is about to lose its vote. */
 static bool has_vote(const struct host *h) { return h->votes && disk_knows_votes(h); }
 
 static unsigned voters_with_memory(const struct sim *s)
@@ -41,7 +41,7 @@ static enum broken some_way(struct sim *s)
 	return (enum broken)sim_pick(s, BROKEN_CRASHED, BROKEN_BEHIND - 1);
 }
 
-/* All but a majority, in one way each or all in one. */
+/* Chooses the hosts to break, sparing a majority. Each gets its own fault, or all reach only one healthy voter. */
 static void choose(struct sim *s)
 {
 	unsigned left = voters_with_memory(s), needed = s->plan.voters / 2 + 1;
@@ -59,7 +59,7 @@ static void choose(struct sim *s)
 	}
 }
 
-/* ---- breaking them ---- */
+/* ---- breaking the other hosts ---- */
 
 static uint16_t some_healthy(struct sim *s)
 {
@@ -122,11 +122,11 @@ void liveness_begin(struct sim *s)
 {
 	uint16_t middle;
 
-	faults_heal(s); /* first everything works; what is broken below is all that is */
+	faults_heal(s); /* the faults that are injected below must be the only ones */
 	s->live_since = s->now_ns;
 	s->live_settled = s->now_ns + ROUNDS * s->plan.leader_lease_ns + COPY_NS;
 	s->live_still = NEVER;
-	s->live_offices = 0;
+	s->live_leaderships = 0;
 	sim_mark(s, MARK_LIVENESS);
 	if (voters_with_memory(s) < s->plan.voters / 2 + 1)
 		s->live_settled += sim_era_ns(s) + disks_retry_ns(s);
@@ -156,7 +156,7 @@ void liveness_end(struct sim *s)
 	}
 }
 
-/* ---- what must be ---- */
+/* ---- checks ---- */
 
 uint64_t sim_era_ns(const struct sim *s)
 {
@@ -165,13 +165,13 @@ uint64_t sim_era_ns(const struct sim *s)
 
 uint64_t sim_host_death_ns(const struct sim *s)
 {
-	uint64_t lease_ns = s->plan.host_lease_ns; /* by a clock that may be the slowest */
+	uint64_t lease_ns = s->plan.host_lease_ns; /* the host measures it with a clock that may be slow */
 
 	lease_ns += lease_ns / 1000000 * 2 * (uint64_t)s->plan.drift_ppm;
 	return lease_ns + 2 * s->plan.leader_lease_ns + SLACK_NS;
 }
 
-/* Behind a bridge the leader may be, rightly; who does not reach it cannot go on. */
+/* The leader may validly be a host that only one healthy voter reaches. The others then cannot make progress. */
 static bool reaches_leader(const struct sim *s, uint16_t id)
 {
 	uint16_t leader = sim_leader(s);
@@ -181,20 +181,20 @@ static bool reaches_leader(const struct sim *s, uint16_t id)
 
 bool liveness_settled(const struct sim *s, const struct host *h)
 {
-	/* Observers hear every fifteenth heartbeat; a host lease shorter than that is theirs to complain of. */
+	/* Observers are exempt: they get only every 15th heartbeat, which may be too rare for a short host lease. */
 	return s->stage == STAGE_LIVENESS && s->now_ns >= s->live_settled && healthy(s, h->id) && h->voter && reaches_leader(s, h->id);
 }
 
-static void check_offices(struct sim *s)
+static void check_leaderships(struct sim *s)
 {
-	if (!s->live_offices && s->now_ns >= s->live_settled)
-		s->live_offices = s->offices;
-	CHECK(s, !s->live_offices || s->offices - s->live_offices <= OFFICES_MAX,
-	      "leaders do not stay: %u began since the cluster had %.3f s to settle", (unsigned)(s->offices - s->live_offices),
-	      (double)(s->live_settled - s->live_since) / 1e9);
+	if (!s->live_leaderships && s->now_ns >= s->live_settled)
+		s->live_leaderships = s->leaderships;
+	CHECK(s, !s->live_leaderships || s->leaderships - s->live_leaderships <= NEW_LEADERS_MAX,
+	      "leaders do not stay: %u began since the cluster had %.3f s to settle",
+	      (unsigned)(s->leaderships - s->live_leaderships), (double)(s->live_settled - s->live_since) / 1e9);
 }
 
-/* Whoever died frees what it had: a program by its agent … */
+/* Checks that the agent of a healthy host ends the session of a dead program in time. */
 static void check_dead(struct sim *s)
 {
 	char text[2048];
@@ -208,7 +208,7 @@ static void check_dead(struct sim *s)
 	}
 }
 
-/* … a host by the end of its lease. */
+/* Whether the host can never renew its lease, so that the cluster must take its locks back. */
 static bool lost_for_good(const struct sim *s, uint16_t id)
 {
 	const struct host *h = &s->host[id];
@@ -226,11 +226,12 @@ static uint16_t lost_owner(const struct sim *s, const struct key *k)
 	return 0;
 }
 
-/* Each leader waits a whole host lease anew, once a majority has followed it; one of them may need a copy of the tables for that. A
- * host keeps many locks that nobody uses; they are swept a bite a command. */
+/* Checks that lost hosts lose their locks in time. Each new leader waits a full host lease once a majority follows it,
+ * which may first need a snapshot. A host's idle locks are then swept in small batches, one per command. */
 static bool dead_hosts_have_nothing(struct sim *s)
 {
-	uint64_t by_ns = MAX(s->live_since, s->office_ns) + COPY_NS + sim_host_death_ns(s) + s->plan.limits.capacity.rows * 4 * MS;
+	uint64_t by_ns = MAX(s->live_since, s->elected_ns) + COPY_NS + sim_host_death_ns(s) +
+			 s->plan.limits.capacity.rows * 4 * MS;
 
 	for (const struct key *k = s->key + 1; k <= s->key + s->n_keys; k++) {
 		if (!lost_owner(s, k))
@@ -242,8 +243,8 @@ static bool dead_hosts_have_nothing(struct sim *s)
 	return true;
 }
 
-/* Who shares a lock takes a place to wait as long as he does. Where these are few, who wants it alone may find none for good, and is
- * told so; who stands at a gate goes on asking. */
+/* Whether the table has enough wait entries for all hosts. Each shared holder occupies one, so with too few an
+ * exclusive request may never get one: it is refused, or retries forever at its gate. */
 static bool all_can_queue(const struct sim *s)
 {
 	return s->plan.limits.capacity.waits >= (s->n_hosts + (s->plan.p_permit ? SIM_LIMIT_MAX : 0)) * MIN(s->n_keys, s->plan.limits.capacity.rows);
@@ -274,7 +275,7 @@ bool liveness_look(struct sim *s)
 	const struct client *busy = NULL;
 	char text[2048];
 
-	check_offices(s);
+	check_leaderships(s);
 	if (s->now_ns >= s->live_settled)
 		check_dead(s);
 	if (s->now_ns < s->live_quiet)
@@ -285,7 +286,7 @@ bool liveness_look(struct sim *s)
 			busy = &s->client[i];
 	if (!busy && s->now_ns < s->live_still)
 		s->live_still = s->now_ns;
-	uint64_t limit_ns = ANSWER_NS + s->plan.hold_ns * s->plan.clients * s->plan.threads; /* all may wait for one lock */
+	uint64_t limit_ns = ANSWER_NS + s->plan.hold_ns * s->plan.clients * s->plan.threads; /* all may want one lock */
 
 	if (busy && s->now_ns - (s->live_still == NEVER ? s->live_quiet : s->live_still) > limit_ns) {
 		client_describe(s, busy, text, sizeof(text));

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What must hold of Paxos after every step: read from the acceptors' memory, and from what they say. A
- * value counts as chosen when a majority of the voters was seen to have accepted it in one ballot.
+ * Checks the safety of Paxos after every step, from the acceptors' memory and from the frames that they send. A value
+ * counts as chosen when a majority of the voters was seen to accept it in one ballot.
  */
 #include "tests/sim/sim.h"
 
 typedef unsigned long long ull;
 
-/* ---- the log: one value a slot ---- */
+/* ---- the log: one value per slot ---- */
 
 struct log_entry *log_at(struct sim *s, uint64_t slot)
 {
@@ -38,7 +38,7 @@ static struct accepted *accepted_in(struct log_entry *e, uint64_t ballot)
 	return &e->accepted[e->n_accepted++];
 }
 
-/* In one ballot there is one value for a slot, whoever accepts it. */
+/* Records an acceptance, and checks that all hosts accept the same value for one slot in one ballot. */
 static void note_accepted(struct sim *s, const struct host *h, struct log_entry *e, const struct paxos_slot *slot,
 			  uint64_t hash)
 {
@@ -57,12 +57,12 @@ static void note_accepted(struct sim *s, const struct host *h, struct log_entry 
 		}
 }
 
-/* Some ballot's value was accepted by a majority of the voters: only then is it chosen. */
+/* Whether a majority of the voters has accepted this value in one ballot. Only then may it count as chosen. */
 static bool majority_accepted(const struct sim *s, const struct log_entry *e, uint64_t hash)
 {
 	for (unsigned i = 0; i < e->n_accepted; i++)
 		if (e->accepted[i].hash == hash &&
-		    (s->plan.wish_ns || 2 * (unsigned)__builtin_popcount(e->accepted[i].voters) > s->plan.voters))
+		    (s->plan.voters_ns || 2 * (unsigned)__builtin_popcount(e->accepted[i].voters) > s->plan.voters))
 			return true;
 	return false;
 }
@@ -93,7 +93,7 @@ static void note_chosen(struct sim *s, const struct host *h, struct log_entry *e
 
 void log_apply(struct sim *s)
 {
-	/* What is still chosen in an earlier era counts for nobody who has a lease. */
+	/* The reference skips to the newest era: what an earlier era still chooses affects no host with a lease. */
 	if (s->era > s->reference.applied / era_begin(1))
 		reference_begin(s, s->era);
 	for (;;) {
@@ -108,7 +108,7 @@ void log_apply(struct sim *s)
 	}
 }
 
-/* A host may have been told of a later list. With an earlier one it would count majorities that are none. */
+/* Checks that the host's voter list is not older than its applied slots say. It would count false majorities. */
 void log_check_voters(struct sim *s, const struct host *h)
 {
 	const struct tables *t = h->memory.tables;
@@ -125,7 +125,7 @@ static void look_into_log(struct sim *s, struct host *h)
 
 	for (uint32_t i = 0; i < m->log_slots; i++) {
 		const struct paxos_slot *slot = &m->slots[i];
-		bool there = slot->index > m->base; /* else it has left the log */
+		bool there = slot->index > m->base; /* otherwise the slot was trimmed from the log */
 		bool chosen = there && (slot->chosen || slot->index <= m->chosen);
 		struct seen_slot *seen = &h->slot[i];
 		const unsigned char *bytes;
@@ -148,15 +148,15 @@ static void look_into_log(struct sim *s, struct host *h)
 
 /* ---- Paxos ---- */
 
-/* "If the proposer receives a response … from a majority of acceptors" - whose promises still stand. Who has
- * lost its memory never accepts anything again, and so keeps whatever it had promised. */
+/* Checks that a majority of the voters has promised the new leader's ballot. A voter that has lost its memory counts
+ * too: it accepts nothing, and so it keeps any promise that it made. */
 static void check_election(struct sim *s, const struct host *h, uint64_t ballot)
 {
 	unsigned promised = 0;
 
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		promised += s->host[id].voter && (!s->host[id].votes || s->host[id].promised >= ballot);
-	CHECK(s, 2 * promised > s->plan.voters || s->plan.wish_ns,
+	CHECK(s, 2 * promised > s->plan.voters || s->plan.voters_ns,
 	      "host %u leads with ballot %llx, which %u of %u voters have promised", h->id, (ull)ballot, promised,
 	      s->plan.voters);
 }
@@ -175,7 +175,7 @@ static bool is_deserted(const struct sim *s, const struct host *leader)
 	return 2 * deserters > p->config.n_voters;
 }
 
-/* One leader at a time, by each one's own clock. */
+/* Checks that at most one host has a leader lease, each by its own clock. */
 static void check_leases(struct sim *s, const struct host *h)
 {
 	if (!paxos_has_lease(agent_paxos(h->agent), host_clock(s, h)) || !sim_trusted(s))
@@ -199,8 +199,8 @@ void log_look_at_leader(struct sim *s, struct host *h)
 	if (p->role == PAXOS_LEADING || p->role == PAXOS_PREPARING) {
 		CHECK(s, h->votes, "host %u %s and has no vote", h->id, leads ? "leads" : "prepares");
 		CHECK(s, paxos_ballot_host(p->ballot) == h->id, "host %u uses ballot %llx", h->id, (ull)p->ballot);
-		CHECK(s, p->ballot > h->ballot_before,
-		      "host %u uses ballot %llx again, after an earlier life of it had", h->id, (ull)p->ballot);
+		CHECK(s, p->ballot > h->ballot_before, "host %u uses ballot %llx again, after an earlier agent had",
+		      h->id, (ull)p->ballot);
 		CHECK(s, p->ballot >= h->ballot_now, "host %u falls back to ballot %llx", h->id, (ull)p->ballot);
 	}
 	if (p->role == PAXOS_PREPARING && p->ballot > h->ballot_now) {
@@ -214,11 +214,11 @@ void log_look_at_leader(struct sim *s, struct host *h)
 	if (leads && (!h->leading || p->ballot != h->ballot_led)) {
 		trace(s, "host %u leads with ballot %llx", h->id, (ull)p->ballot);
 		check_election(s, h, p->ballot);
-		s->offices++;
-		s->office_ns = s->now_ns;
+		s->leaderships++;
+		s->elected_ns = s->now_ns;
 		if (s->last_leader && s->last_leader != h->id)
 			sim_mark(s, MARK_LEADER_CHANGED);
-		else if (s->last_leader == h->id && h->lives > 1)
+		else if (s->last_leader == h->id && h->starts > 1)
 			sim_mark(s, MARK_SUCCESSOR_LED);
 		s->last_leader = h->id;
 		for (uint16_t id = 1; id <= s->n_hosts; id++)
@@ -245,7 +245,7 @@ void log_look(struct sim *s, struct host *h)
 	h->chosen = m->chosen;
 }
 
-/* ---- what it says ---- */
+/* ---- frames that a host sends ---- */
 
 static bool has_accepted(const struct host *h, const struct log_entry *e, uint64_t ballot, uint64_t *ret_hash)
 {
@@ -257,7 +257,7 @@ static bool has_accepted(const struct host *h, const struct log_entry *e, uint64
 	return false;
 }
 
-/* "Accepted" is the truth, or the slot is chosen and the ballot proposes just that value. */
+/* The host must have accepted the value, unless the slot is already chosen with the value of this ballot. */
 static void check_said_accepted(struct sim *s, const struct host *h, uint64_t slot, uint64_t ballot)
 {
 	const struct log_entry *e = log_at(s, slot);
@@ -267,7 +267,7 @@ static void check_said_accepted(struct sim *s, const struct host *h, uint64_t sl
 	      "host %u says that it accepted slot %llu in ballot %llx", h->id, (ull)slot, (ull)ballot);
 }
 
-/* Nothing leaves a host that its memory does not bear out. */
+/* Checks that the sender's memory supports everything that a Paxos frame states. */
 void log_check_said(struct sim *s, const struct host *h, const void *frame, size_t len)
 {
 	const struct paxos_memory *memory = agent_paxos(h->agent)->memory;

@@ -20,19 +20,19 @@ struct log_entry {
 	uint8_t kind;
 	uint32_t len;
 	uint64_t hash;
-	unsigned char *bytes; /* until the reference has applied it */
-	uint64_t state_hash;  /* of tables at this index */
-	uint64_t applied_ns;  /* world time at which a leader first had it applied; 0: none has */
-	uint64_t voters;      /* as in the reference, at this index */
+	unsigned char *bytes; /* the value, kept until the reference has applied it */
+	uint64_t state_hash;  /* hash of the tables at this index */
+	uint64_t applied_ns;  /* the simulated time at which a leader first applied it; 0: none has */
+	uint64_t voters;      /* the reference's version of the voter list at this index */
 	unsigned n_accepted;
-	struct accepted *accepted; /* ballot by ballot */
+	struct accepted *accepted; /* one entry per ballot */
 };
 
-struct log_entry *log_at(struct sim *s, uint64_t slot); /* valid until the next call */
-void log_look(struct sim *s, struct host *h);           /* into an acceptor's memory */
+struct log_entry *log_at(struct sim *s, uint64_t slot); /* the result is valid until the next call */
+void log_look(struct sim *s, struct host *h);           /* checks the host's acceptor state */
 void log_look_at_leader(struct sim *s, struct host *h);
 void log_check_voters(struct sim *s, const struct host *h);
-void log_apply(struct sim *s); /* what is known to be chosen, to the reference */
+void log_apply(struct sim *s); /* applies the newly chosen slots to the reference */
 void log_check_said(struct sim *s, const struct host *h, const void *frame, size_t len);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sim: one seed with its trace, or a campaign of many. A campaign runs its seeds in worker
- * processes, so that a seed that aborts or never ends is one failed seed and not the end of it.
+ * The simulator's command line: runs one seed with its trace, or a campaign of many seeds. A campaign uses worker
+ * processes, so that a seed that aborts or hangs counts as one failure and does not end the campaign.
  */
 #include <argp.h>
 #include <inttypes.h>
@@ -16,46 +16,48 @@
 #include "tests/sim/sim.h"
 
 #define WORKERS_MAX 16u
-#define SEED_SECONDS 120u  /* of processor time: a seed that takes more goes in circles */
-#define FULL_CAMPAIGN 500u /* seeds after which every required mark must have been met */
+#define SEED_SECONDS 120u  /* processor time after which a seed counts as hung */
+#define FULL_CAMPAIGN 500u /* a campaign of this many seeds must reach every required mark */
 #define FAILURES_MAX 10u
 #define TWICE_EVERY 32u
 
 static struct settings {
 	struct options options;
 	bool one;
-	uint64_t first, seeds; /* seeds 0: as long as there is time */
+	uint64_t first, seeds; /* the first seed and the count; count 0: no limit */
 	unsigned seconds;      /* 0: no limit */
 	unsigned jobs;
-	unsigned failures; /* so many, and it is enough */
-	uint64_t least;    /* fewer seeds prove nothing */
+	unsigned failures; /* the campaign stops after this many failed seeds */
+	uint64_t least;    /* the campaign fails if it runs fewer seeds */
 } settings = { .first = 1, .failures = FAILURES_MAX };
 
-static struct sim world; /* large, and used again by each seed */
+static struct sim world; /* static because it is large; each seed reuses it */
 
 /* ---- settings ---- */
 
-enum { KEY_SEED = 's',
-       KEY_TRACE = 't',
-       KEY_JOBS = 'j',
-       KEY_SEEDS = 256,
-       KEY_SECONDS,
-       KEY_HOSTS,
-       KEY_WISHES,
-       KEY_RELAYS,
-       KEY_DISKS,
-       KEY_FAILURES,
-       KEY_LEAST,
-       KEY_FROM };
+enum {
+	KEY_SEED = 's',
+	KEY_TRACE = 't',
+	KEY_JOBS = 'j',
+	KEY_SEEDS = 256,
+	KEY_SECONDS,
+	KEY_HOSTS,
+	KEY_NEW_VOTERS,
+	KEY_RELAYS,
+	KEY_DISKS,
+	KEY_FAILURES,
+	KEY_LEAST,
+	KEY_FROM
+};
 
 static const struct argp_option argp_options[] = {
 	{ "seed", KEY_SEED, "N", 0, "Play this one seed", 0 },
 	{ "trace", KEY_TRACE, NULL, 0, "Show what happens, one line an event", 0 },
 	{ "seeds", KEY_SEEDS, "COUNT", 0, "Play so many seeds", 0 },
-	{ "seconds", KEY_SECONDS, "N", 0, "Play seeds for so long (60 when nothing else is said, 0: until stopped)", 0 },
+	{ "seconds", KEY_SECONDS, "N", 0, "Play seeds for so long (default 60; 0: until stopped)", 0 },
 	{ "from", KEY_FROM, "N", 0, "Begin with this seed (1; 0: a random one)", 0 },
 	{ "hosts", KEY_HOSTS, "N", 0, "So many voters: 1, 3, 5 or 7 (the seed decides)", 0 },
-	{ "wishes", KEY_WISHES, NULL, 0, "Change the list of voters in every seed", 0 },
+	{ "new-voters", KEY_NEW_VOTERS, NULL, 0, "Change the list of voters in every seed", 0 },
 	{ "relays", KEY_RELAYS, NULL, 0, "Feed observers through relays in every seed", 0 },
 	{ "disks", KEY_DISKS, NULL, 0, "Cut the power, lose disks and put old ones back in every seed", 0 },
 	{ "failures", KEY_FAILURES, "N", 0, "Stop after so many failed seeds (10)", 0 },
@@ -81,7 +83,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case KEY_SECONDS: settings.seconds = (unsigned)n; break;
 	case KEY_FROM: settings.first = n; break;
 	case KEY_LEAST: settings.least = n; break;
-	case KEY_WISHES: settings.options.wishes = true; break;
+	case KEY_NEW_VOTERS: settings.options.new_voters = true; break;
 	case KEY_RELAYS: settings.options.relays = true; break;
 	case KEY_DISKS: settings.options.disks = true; break;
 	case KEY_FAILURES: settings.failures = (unsigned)n; break;
@@ -104,9 +106,9 @@ static void say_replay(uint64_t seed)
 
 	if (o->hosts)
 		snprintf(hosts, sizeof(hosts), " --hosts %u", o->hosts);
-	if (o->hosts || o->wishes || o->disks || o->relays)
+	if (o->hosts || o->new_voters || o->disks || o->relays)
 		fprintf(stderr, "replay: build/sim --seed %" PRIu64 "%s%s%s%s --trace\n", seed, hosts,
-			o->wishes ? " --wishes" : "", o->disks ? " --disks" : "", o->relays ? " --relays" : "");
+			o->new_voters ? " --new-voters" : "", o->disks ? " --disks" : "", o->relays ? " --relays" : "");
 	else
 		fprintf(stderr, "replay: make sim SEED=%" PRIu64 "\n", seed);
 }
@@ -151,8 +153,8 @@ static int one_seed(void)
 /* ---- a campaign ---- */
 
 struct board {         /* shared with the workers */
-	uint64_t next; /* seed to be taken; atomic */
-	uint64_t last; /* the one behind the last */
+	uint64_t next; /* the next seed to run; atomic */
+	uint64_t last; /* one past the last seed */
 	uint64_t stop; /* atomic */
 	struct {
 		uint64_t seed;
@@ -177,8 +179,8 @@ static uint64_t now_s(void)
 	return (uint64_t)t.tv_sec;
 }
 
-/* Now and then the same seed twice: what differs then reads memory that nobody wrote, a clock, or
- * what another seed left behind, and no failure could be replayed. */
+/* Runs a seed. Some seeds run twice to check determinism: a difference means that the code depends on uninitialized
+ * memory, a real clock or an earlier seed, and that failures could not be replayed. */
 static void play(const struct options *options, struct tally *tally)
 {
 	static struct tally ignored;
@@ -227,7 +229,7 @@ static void say_why(uint64_t seed, int status)
 	say_replay(seed);
 }
 
-/* Collects one worker that ended; true when it left a failed seed. */
+/* Reaps one worker that has exited, if any. Returns true if its seed failed. */
 static bool collect(struct board *b, unsigned *running)
 {
 	int status;
@@ -282,7 +284,7 @@ static unsigned print_marks(const struct tally *sum, const char *title, unsigned
 static int report(const struct board *b, uint64_t began, unsigned failed)
 {
 	struct tally sum = add_up(b);
-	bool full = sum.seeds >= FULL_CAMPAIGN && !settings.options.hosts && !settings.options.wishes &&
+	bool full = sum.seeds >= FULL_CAMPAIGN && !settings.options.hosts && !settings.options.new_voters &&
 		    !settings.options.disks && !settings.options.relays;
 	unsigned missing;
 
@@ -332,7 +334,7 @@ int main(int argc, char **argv)
 	const struct argp argp = { argp_options, parse, NULL, "Plays clusters of the shipping agent, by seed", NULL, NULL, NULL };
 	bool limited;
 
-	/* Agents come and go by the thousand: most of their large buffers is never touched, and need not be cleared. */
+	/* Use mmap for the agents' large buffers, so that calloc() need not clear pages that are never touched. */
 	mallopt(M_MMAP_THRESHOLD, 256 << 10);
 	mallopt(M_TRIM_THRESHOLD, 1 << 30);
 	settings.seconds = UINT32_MAX;

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Programs that send, call, receive and reply, as libpaxshm does it: through their rings and mailboxes, asleep at their
- * bells. */
+/* Simulated programs that send, call, receive and reply as libpaxshm does: through their rings and mailboxes, sleeping
+ * on the futexes there. */
 #include "tests/sim/messages.h"
 
 #include <errno.h>
 
-#define PAUSE_NS (3 * MS) /* from one program's turn to the next, about */
+#define PAUSE_NS (3 * MS) /* mean time between two turns of programs */
 
-void mail_start(struct sim *s)
+void messages_start(struct sim *s)
 {
 	if (s->options.seed % 3 || s->plan.datagrams)
 		return;
@@ -16,38 +16,39 @@ void mail_start(struct sim *s)
 	sim_at(s, 50 * MS, (struct event){ .kind = EVENT_MESSAGE });
 }
 
-void mail_end(struct sim *s)
+void messages_end(struct sim *s)
 {
 	if (!s->messaging)
 		return;
 	for (unsigned i = 0; i < SIM_CLIENTS; i++)
-		free(s->messaging->mailer[i].box);
+		free(s->messaging->messenger[i].box);
 	free(s->messaging->message);
 	free(s->messaging);
 }
 
-struct mailbox *mail_box(struct sim *s, const struct client *c)
+struct mailbox *messages_mailbox(struct sim *s, const struct client *c)
 {
 	if (!s->messaging)
 		return NULL;
-	struct mailer *m = mailer_of(s, c);
+	struct messenger *m = messenger_of(s, c);
 	struct mailbox *box = m->box ? m->box : aligned_alloc(64, sizeof(*box));
 
 	ASSERT(box);
 	if (m->id == c->id)
 		return box;
-	mail_given_up(s, m);
+	messages_given_up(s, m);
 	memset(box, 0, offsetof(struct mailbox, storage));
-	*m = (struct mailer){ .id = c->id, .box = box, .lazy = sim_chance(s, 1, 8) };
+	*m = (struct messenger){ .id = c->id, .box = box, .lazy = sim_chance(s, 1, 8) };
 	return box;
 }
 
-void mail_woken(struct sim *s, const struct host *h, uint32_t slot, uint32_t place)
+void messages_woken(struct sim *s, const struct host *h, uint32_t slot, uint32_t place)
 {
-	CHECK(s, s->messaging && h->session[slot], "host %u wakes slot %u for mail, where no mailbox is", h->id, slot);
-	struct mailer *m = mailer_of(s, h->session[slot]);
+	CHECK(s, s->messaging && h->session[slot], "host %u wakes slot %u for a message, where no mailbox is", h->id,
+	      slot);
+	struct messenger *m = messenger_of(s, h->session[slot]);
 
-	m->letter_told |= place == MESSAGE_CALLS;
+	m->message_told |= place == MESSAGE_CALLS;
 	m->answer_told |= m->n && place == message_call_place(m->call);
 }
 
@@ -64,7 +65,7 @@ static bool push(struct sim *s, struct client *c, struct ring_request *r, const 
 
 /* ---- receiving ---- */
 
-static void reply(struct sim *s, struct client *c, struct mailer *m)
+static void reply(struct sim *s, struct client *c, struct messenger *m)
 {
 	const uint32_t text[] = { m->owes, c->id };
 	struct message_request request = { .to = MESSAGE_TO_CALLER, .call = m->owed_call, .len = sizeof(text) };
@@ -74,20 +75,20 @@ static void reply(struct sim *s, struct client *c, struct mailer *m)
 		m->owes = 0;
 }
 
-/* Up to a call, which it answers in a later turn. */
-static void receive(struct sim *s, struct client *c, struct mailer *m)
+/* Empties the mailbox, but stops at the first call. The program replies to that in a later turn. */
+static void receive(struct sim *s, struct client *c, struct messenger *m)
 {
 	struct stored_message stored;
 
 	m->box->bell.sleepers = 0;
 	while (!m->owes && mailbox_take(m->box, &stored)) {
-		uint32_t number = mail_taken(s, c, &stored);
+		uint32_t number = messages_taken(s, c, &stored);
 
 		m->owes = stored.call ? number : 0;
 		m->owed_call = stored.call;
 	}
 	m->box->bell.sleepers = !m->owes;
-	m->letter_told = false;
+	m->message_told = false;
 }
 
 /* ---- sending ---- */
@@ -105,7 +106,7 @@ static struct client *some_program(struct sim *s)
 
 static uint32_t message_new(struct sim *s, const struct client *from, uint32_t to)
 {
-	struct sim_mail *messaging = s->messaging;
+	struct sim_messages *messaging = s->messaging;
 
 	if (++messaging->n >= messaging->cap) {
 		messaging->cap = MAX(2 * messaging->cap, 1024u);
@@ -116,13 +117,13 @@ static uint32_t message_new(struct sim *s, const struct client *from, uint32_t t
 	return messaging->n;
 }
 
-/* Returns the id of the program that is meant; 0: whoever holds a lock. */
+/* Picks the receiver. Returns its program id, or 0 if the message goes to the holder of a lock. */
 static uint32_t address(struct sim *s, struct ring_request *r, struct message_request *ret)
 {
 	const struct client *to = some_program(s);
 
-	/* rather a full mailbox, or an observer */
-	for (unsigned i = 0; i < 2 && !mailer_of(s, to)->lazy && s->host[to->host].voter; i++)
+	/* Prefer a receiver whose mailbox tends to be full, or one on an observer. */
+	for (unsigned i = 0; i < 2 && !messenger_of(s, to)->lazy && s->host[to->host].voter; i++)
 		to = some_program(s);
 	if (sim_chance(s, 1, 4)) {
 		ret->to = MESSAGE_TO_HOLDER;
@@ -136,16 +137,16 @@ static uint32_t address(struct sim *s, struct ring_request *r, struct message_re
 	return to->id;
 }
 
-/* Right behind a message, and before the agent has noted that it has taken its request. */
+/* Sometimes crashes the agent just after it has handled a message, but before it has committed the ring's position. */
 static void agent_may_die(struct sim *s, struct host *h)
 {
-	if (s->plan.crash_ns && !sim_smooth(s) && h->agent && h->doom == DOOM_NONE && sim_chance(s, 1, 500)) {
-		h->doom = DOOM_SAVE;
-		h->doom_after = 0;
+	if (s->plan.crash_ns && !faults_over(s) && h->agent && h->crash == CRASH_NONE && sim_chance(s, 1, 500)) {
+		h->crash = CRASH_AT_SAVE;
+		h->crash_after = 0;
 	}
 }
 
-static void send(struct sim *s, struct client *c, struct mailer *m)
+static void send(struct sim *s, struct client *c, struct messenger *m)
 {
 	uint64_t kind = sim_pick(s, 0, 3), place = sim_pick(s, 0, 2), number = s->messaging->n + 1ull;
 	struct message_request request = { .call = message_call(c->host, c->slot, (uint32_t)place, number),
@@ -177,7 +178,7 @@ static void send(struct sim *s, struct client *c, struct mailer *m)
 	trace(s, "program %u sends messages %u to %u%s to program %u", c->id, m->first, m->first + n - 1,
 	      m->wants_reply ? ", a call," : "", to);
 	if (!push(s, c, &r, &request))
-		mail_given_up(s, m);
+		messages_given_up(s, m);
 	agent_may_die(s, &s->host[c->host]);
 }
 
@@ -185,28 +186,28 @@ static void send(struct sim *s, struct client *c, struct mailer *m)
 
 static void take_turn(struct sim *s, struct client *c)
 {
-	struct mailer *m = mailer_of(s, c);
+	struct messenger *m = messenger_of(s, c);
 
 	m->box->receives = 1;
 	if (m->owes && sim_chance(s, 1, m->lazy ? 20 : 2))
 		reply(s, c, m);
 	if (!m->lazy || sim_chance(s, 1, 100))
 		receive(s, c, m);
-	if (m->n && message_state(mailer_place(m)->word) == MESSAGE_ANSWERED)
-		mail_answered(s, c, mailer_place(m)->result);
+	if (m->n && message_state(messenger_place(m)->word) == MESSAGE_ANSWERED)
+		messages_answered(s, c, messenger_place(m)->result);
 	else if (m->n && s->now_ns >= m->deadline_ns)
-		mail_given_up(s, m);
+		messages_given_up(s, m);
 	if (!m->n)
 		send(s, c, m);
 }
 
-void mail_happen(struct sim *s)
+void messages_happen(struct sim *s)
 {
 	struct client *c = some_program(s);
 
-	if (c && mailer_is_sane(c) && !client_stands(s, c))
+	if (c && messenger_is_sane(c) && !client_paused(s, c))
 		take_turn(s, c);
-	mail_check_waits(s);
+	messages_check_waits(s);
 	if (!sim_healing(s))
 		sim_at(s, s->now_ns + sim_about(s, PAUSE_NS), (struct event){ .kind = EVENT_MESSAGE });
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * messages: programs that send each other messages (messages.c), and what must hold of those (messages_oracle.c). Each
- * program has one more thread for that. A third of the seeds has mail, if its links are streams: messages rely on what
- * link.h promises.
+ * messages: programs that send each other messages (messages.c), and the checks of those (messages_oracle.c). Each
+ * program has an extra thread for that. A third of the seeds sends messages, unless their links lose or reorder single
+ * frames: messages rely on the ordered delivery that link.h promises.
  */
 #ifndef PAXSHM_TESTS_SIM_MESSAGES_H
 #define PAXSHM_TESTS_SIM_MESSAGES_H
@@ -12,69 +12,69 @@
 
 enum fate { FATE_OPEN, FATE_DELIVERED, FATE_REFUSED, FATE_PERHAPS };
 
-struct message {           /* its bytes are its number */
-	uint32_t from, to; /* programs' ids; to 0: the holder of a lock */
-	uint32_t taken_by; /* 0: nobody */
-	uint16_t via;      /* as its place said last */
+struct message {           /* a message's payload is its index */
+	uint32_t from, to; /* program ids; to 0: the holder of a lock */
+	uint32_t taken_by; /* the program that received it; 0: none */
+	uint16_t via;      /* the host through which it was last routed */
 	uint8_t fate;      /* enum fate: what its sender was told */
 };
 
-struct mailer {
-	uint32_t id; /* of its program */
+struct messenger {
+	uint32_t id; /* the program's id */
 	struct mailbox *box;
-	bool lazy; /* it takes letters rarely */
+	bool lazy; /* it rarely empties its mailbox */
 
-	/* what it has under way */
-	uint32_t first, n; /* messages; n 0: none */
+	/* The send that is in progress. */
+	uint32_t first, n; /* its first message and their count; n 0: there is none */
 	uint64_t call, deadline_ns;
 	bool wants_reply, answer_told;
-	unsigned lost_looks; /* in a row, that found nothing which could end the wait */
+	unsigned lost_looks; /* consecutive checks that found no way for an answer to come */
 
-	/* what it has received */
-	bool letter_told;
-	uint32_t owes; /* the message that it has still to reply to, and its call */
+	/* The receiving side. */
+	bool message_told;
+	uint32_t owes; /* the message to which it must still reply; 0: none */
 	uint64_t owed_call;
-	uint32_t last[SIM_CLIENTS]; /* [sender]: the last message of that place's program */
+	uint32_t last[SIM_CLIENTS]; /* [index in sim.client]: the last message received from there */
 };
 
-struct sim_mail {
-	struct mailer mailer[SIM_CLIENTS]; /* as sim.client */
-	struct message *message;           /* [1 .. n] */
+struct sim_messages {
+	struct messenger messenger[SIM_CLIENTS]; /* indexed like sim.client */
+	struct message *message;                 /* [1 .. n] */
 	uint32_t n, cap;
 	uint64_t look_ns;
 };
 
-static inline struct mailer *mailer_of(const struct sim *s, const struct client *c)
+static inline struct messenger *messenger_of(const struct sim *s, const struct client *c)
 {
-	return &s->messaging->mailer[c - s->client];
+	return &s->messaging->messenger[c - s->client];
 }
 
-static inline struct message_place *mailer_place(const struct mailer *m)
+static inline struct message_place *messenger_place(const struct messenger *m)
 {
 	return &m->box->places[message_call_place(m->call)];
 }
 
-/* It runs, and does what libpaxshm would. */
-static inline bool mailer_is_sane(const struct client *c)
+/* Whether the program is running and follows libpaxshm's protocol. */
+static inline bool messenger_is_sane(const struct client *c)
 {
 	return c->state == CLIENT_OPEN && c->kept && !c->nonsense && !c->closing && !c->prober;
 }
 
-/* ---- messages.c; all of them do nothing in a seed without mail ---- */
+/* ---- messages.c; these do nothing in a seed without messages ---- */
 
-void mail_start(struct sim *s);
-void mail_happen(struct sim *s);
-struct mailbox *mail_box(struct sim *s, const struct client *c);
-void mail_woken(struct sim *s, const struct host *h, uint32_t slot, uint32_t place);
-void mail_end(struct sim *s);
+void messages_start(struct sim *s);
+void messages_happen(struct sim *s);
+struct mailbox *messages_mailbox(struct sim *s, const struct client *c);
+void messages_woken(struct sim *s, const struct host *h, uint32_t slot, uint32_t place);
+void messages_end(struct sim *s);
 
 /* ---- messages_oracle.c ---- */
 
-/* which message it is */
-uint32_t mail_taken(struct sim *s, const struct client *by, const struct stored_message *stored);
-void mail_answered(struct sim *s, const struct client *c, int result);
-void mail_given_up(struct sim *s, struct mailer *m);
-void mail_check_asleep(struct sim *s, const struct host *h);
-void mail_check_waits(struct sim *s);
+/* Checks a message that a program has received. Returns its index. */
+uint32_t messages_taken(struct sim *s, const struct client *by, const struct stored_message *stored);
+void messages_answered(struct sim *s, const struct client *c, int result);
+void messages_given_up(struct sim *s, struct messenger *m);
+void messages_check_asleep(struct sim *s, const struct host *h);
+void messages_check_waits(struct sim *s);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What must hold of messages: each arrives at most once, where it was meant to, and behind the earlier ones of its
- * sender; what the sender is told is true; nobody sleeps beside a letter or an answer; and nobody waits for an answer
- * that cannot come.
+ * Checks of messages: each arrives at most once, at the right receiver, and after its sender's earlier ones. The result
+ * that the sender gets is true. No program stays asleep when a message or an answer is there, and none waits for an
+ * answer that cannot come.
  */
 #include "tests/sim/messages.h"
 
@@ -39,19 +39,19 @@ static bool is_in_mailbox(const struct mailbox *box, uint32_t number)
 
 /* ---- receivers ---- */
 
-static void note_way(struct sim *s, const struct mailer *m)
+static void note_way(struct sim *s, const struct messenger *m)
 {
 	for (uint32_t i = 0; i < m->n; i++)
-		s->messaging->message[m->first + i].via = (uint16_t)mailer_place(m)->via;
+		s->messaging->message[m->first + i].via = (uint16_t)messenger_place(m)->via;
 }
 
-/* paxshm_send(3) allows one thing: what was perhaps delivered comes behind a message that went another way. */
+/* paxshm_send(3) allows one reordering: a message with an unknown outcome may follow a later one on another route. */
 static void check_order(struct sim *s, const struct client *by, const struct client *from, uint32_t number)
 {
-	uint32_t *last = &mailer_of(s, by)->last[from - s->client];
+	uint32_t *last = &messenger_of(s, by)->last[from - s->client];
 	const struct message *message = s->messaging->message;
 
-	note_way(s, mailer_of(s, from));
+	note_way(s, messenger_of(s, from));
 	if (*last > number && message[*last].from == from->id)
 		CHECK(s, message[number].fate == FATE_PERHAPS && message[number].via != message[*last].via,
 		      "program %u gets message %u of program %u behind %u", by->id, number, from->id, *last);
@@ -59,7 +59,7 @@ static void check_order(struct sim *s, const struct client *by, const struct cli
 		*last = number;
 }
 
-uint32_t mail_taken(struct sim *s, const struct client *by, const struct stored_message *stored)
+uint32_t messages_taken(struct sim *s, const struct client *by, const struct stored_message *stored)
 {
 	uint32_t number = number_in(stored->bytes);
 
@@ -90,18 +90,18 @@ static void tell_fate(struct sim *s, uint32_t number, enum fate fate)
 	m->fate = (uint8_t)fate;
 	CHECK(s, fate != FATE_REFUSED || !m->taken_by, "message %u has arrived, and its sender is told that it has not",
 	      number);
-	CHECK(s, fate != FATE_DELIVERED || m->taken_by || !to || is_in_mailbox(mailer_of(s, to)->box, number),
+	CHECK(s, fate != FATE_DELIVERED || m->taken_by || !to || is_in_mailbox(messenger_of(s, to)->box, number),
 	      "message %u is not in its mailbox, and its sender is told that it is", number);
 }
 
-static void place_free(struct sim *s, struct mailer *m)
+static void place_free(struct sim *s, struct messenger *m)
 {
 	note_way(s, m);
-	mailer_place(m)->word = m->box->used = 0;
+	messenger_place(m)->word = m->box->used = 0;
 	m->n = 0;
 }
 
-void mail_given_up(struct sim *s, struct mailer *m)
+void messages_given_up(struct sim *s, struct messenger *m)
 {
 	for (uint32_t i = 0; i < m->n; i++)
 		tell_fate(s, m->first + i, FATE_PERHAPS);
@@ -109,7 +109,7 @@ void mail_given_up(struct sim *s, struct mailer *m)
 		place_free(s, m);
 }
 
-static void check_reply(struct sim *s, const struct mailer *m)
+static void check_reply(struct sim *s, const struct messenger *m)
 {
 	const struct stored_message *reply = &m->box->replies[message_call_place(m->call)];
 
@@ -120,10 +120,10 @@ static void check_reply(struct sim *s, const struct mailer *m)
 	sim_mark(s, MARK_MESSAGE_REPLIED);
 }
 
-void mail_answered(struct sim *s, const struct client *c, int result)
+void messages_answered(struct sim *s, const struct client *c, int result)
 {
-	struct mailer *m = mailer_of(s, c);
-	const struct message_place *p = mailer_place(m);
+	struct messenger *m = messenger_of(s, c);
+	const struct message_place *p = messenger_place(m);
 	uint32_t delivered = result ? p->delivered : m->n;
 	bool perhaps = result == -EPIPE || result == -ETIMEDOUT;
 
@@ -147,64 +147,64 @@ void mail_answered(struct sim *s, const struct client *c, int result)
 
 /* ---- sleepers ---- */
 
-void mail_check_asleep(struct sim *s, const struct host *h)
+void messages_check_asleep(struct sim *s, const struct host *h)
 {
 	for (uint32_t slot = 1; s->messaging && slot <= SIM_SLOTS; slot++) {
 		const struct client *c = h->session[slot];
 
-		if (!c || !mailer_is_sane(c))
+		if (!c || !messenger_is_sane(c))
 			continue;
-		const struct mailer *m = mailer_of(s, c);
+		const struct messenger *m = messenger_of(s, c);
 
-		CHECK(s, !m->box->bell.sleepers || !mailbox_waiting(m->box) || m->letter_told,
-		      "host %u sleeps, and so does program %u beside a letter", h->id, c->id);
-		CHECK(s, !m->n || message_state(mailer_place(m)->word) != MESSAGE_ANSWERED || m->answer_told,
-		      "host %u sleeps, and so does program %u beside an answer", h->id, c->id);
+		CHECK(s, !m->box->bell.sleepers || !mailbox_waiting(m->box) || m->message_told,
+		      "host %u sleeps, and so does program %u although it has a message", h->id, c->id);
+		CHECK(s, !m->n || message_state(messenger_place(m)->word) != MESSAGE_ANSWERED || m->answer_told,
+		      "host %u sleeps, and so does program %u although it has an answer", h->id, c->id);
 	}
 }
 
-static bool any_concerns_mail(const struct parcel *p)
+static bool any_concerns_messages(const struct packet *p)
 {
 	const unsigned char *bytes;
 	size_t len;
 
 	for (; p; p = p->next)
-		if (p->kind != PARCEL_FRAME ||
+		if (p->kind != PACKET_FRAME ||
 		    (wire_type_of(p->bytes) == WIRE_AGENT && wire_get_agent(p->bytes, p->len, &bytes, &len) == 0 &&
 		     bytes[0] >= MSG_MESSAGE))
 			return true;
 	return false;
 }
 
-/* Nothing is on its way to this host, or waits for its agent, from which an answer could follow. */
+/* Whether nothing that could produce an answer is on its way to this host or waits for its agent. */
 static bool is_at_rest(const struct sim *s, uint16_t id)
 {
 	const struct host *h = &s->host[id];
 
 	for (uint16_t from = 1; from <= s->n_hosts; from++)
-		if (any_concerns_mail(s->pipe[from][id].head))
+		if (any_concerns_messages(s->pipe[from][id].head))
 			return false;
-	return !h->agent || (h->asleep && h->paused_until <= s->now_ns && !any_concerns_mail(h->inbox));
+	return !h->agent || (h->asleep && h->paused_until <= s->now_ns && !any_concerns_messages(h->inbox));
 }
 
-/* A program has the call, or had it and its agent has not ended its session yet. */
+/* Whether a receiver can still cause an answer: it has the call, or it took the call and its session is ending. */
 static bool is_with_receiver(struct sim *s, uint32_t number)
 {
 	for (const struct client *c = s->client; c < s->client + SIM_CLIENTS; c++) {
-		const struct mailer *m = mailer_of(s, c);
+		const struct messenger *m = messenger_of(s, c);
 
 		if (c->state == CLIENT_FREE || !c->kept || m->id != c->id)
 			continue;
 		if (m->owes == number || is_in_mailbox(m->box, number) ||
-		    (s->messaging->message[number].taken_by == c->id && !mailer_is_sane(c)))
+		    (s->messaging->message[number].taken_by == c->id && !messenger_is_sane(c)))
 			return true;
 	}
 	return false;
 }
 
-static bool waits_in_vain(struct sim *s, const struct client *c, const struct mailer *m)
+static bool waits_in_vain(struct sim *s, const struct client *c, const struct messenger *m)
 {
-	const struct message_place *p = mailer_place(m);
+	const struct message_place *p = messenger_place(m);
 
 	if (message_state(p->word) == MESSAGE_ANSWERED || !s->host[c->host].agent || !is_at_rest(s, c->host))
 		return false;
@@ -213,15 +213,15 @@ static bool waits_in_vain(struct sim *s, const struct client *c, const struct ma
 	return !m->wants_reply || !is_with_receiver(s, m->first);
 }
 
-void mail_check_waits(struct sim *s)
+void messages_check_waits(struct sim *s)
 {
 	if (s->now_ns < s->messaging->look_ns)
 		return;
 	s->messaging->look_ns = s->now_ns + LOOK_NS;
 	for (const struct client *c = s->client; c < s->client + SIM_CLIENTS; c++) {
-		struct mailer *m = mailer_of(s, c);
+		struct messenger *m = messenger_of(s, c);
 
-		if (!mailer_is_sane(c) || !m->n)
+		if (!messenger_is_sane(c) || !m->n)
 			continue;
 		m->lost_looks = waits_in_vain(s, c, m) ? m->lost_looks + 1 : 0;
 		CHECK(s, m->lost_looks < LOST_LOOKS, "program %u waits for an answer to message %u that cannot come",

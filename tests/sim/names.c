@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Programs that have names, publish what they do, wait for others' names to change, and stop them; and what must hold:
- * one program at most is behind a name, its tokens rise with each start, what is published belongs to a delegation,
- * nobody sleeps through a change, and a stop refuses the waiters of a host also if that skips it by a snapshot.
+ * Simulated programs that acquire names, publish their state, watch names and stop them, with these checks: a name has
+ * at most one holder, its token rises with each start, published data belongs to a delegation, no watcher misses a
+ * change, and a stop refuses a host's waiters even if that host skips the stop through a snapshot.
  */
 #include "tests/sim/sim.h"
 
@@ -20,7 +20,7 @@ static uint32_t key_of(const struct thread *t, char ret[8])
 	return (uint32_t)snprintf(ret, 8, "name-%u", t->naming.name);
 }
 
-/* By what programs of that host see. False: nothing just now. */
+/* Reads the name's version as a program on this host would. Returns false if the table is unreadable at the moment. */
 static bool version_at(const struct host *h, const struct thread *t, uint64_t *ret)
 {
 	struct name_seen seen;
@@ -45,7 +45,7 @@ void names_begin(struct sim *s, struct client *c, struct thread *t)
 	t->naming.registers = t->naming.step == NAMING_WAITS && sim_chance(s, 1, 2);
 	t->naming.pid = (c->id + 1) * 64 + (uint32_t)(t - c->thread);
 	t->flags = t->naming.step == NAMING_WAITS && sim_chance(s, s->plan.p_try, 1000) ? REQUEST_TRY : 0;
-	if (t->naming.step == NAMING_WAITS && sim_chance(s, 1, 2)) /* a stand-by is patient */
+	if (t->naming.step == NAMING_WAITS && sim_chance(s, 1, 2)) /* a stand-by waits longer */
 		timeout_ns += s->plan.host_lease_ns;
 	t->deadline_ns = t->naming.step == NAMING_STOPS ? NEVER : s->now_ns + MIN(timeout_ns, 10 * SECOND);
 	if (t->naming.step == NAMING_WATCHES && !version_at(&s->host[c->host], t, &t->naming.saw))
@@ -53,7 +53,7 @@ void names_begin(struct sim *s, struct client *c, struct thread *t)
 	client_asks_name(s, c, t);
 }
 
-/* Its request, with what belongs to it. */
+/* Builds the request for the thread's current step, and the report that follows it in the ring, if any. */
 struct ring_request names_request(struct sim *s, const struct thread *t, struct name_report *ret_report)
 {
 	static const uint32_t ops[] = { REQUEST_ACQUIRE, REQUEST_REPORT, REQUEST_RELEASE, REQUEST_WATCH, REQUEST_STOP };
@@ -113,9 +113,9 @@ void names_answered(struct sim *s, struct client *c, struct thread *t)
 	client_later(s, c, t, MIN(sim_about(s, s->plan.hold_ns), SECOND));
 }
 
-/* ---- what must hold ---- */
+/* ---- checks ---- */
 
-/* Who has got a name finds himself behind it, or nobody. */
+/* Checks that the process published under a new holder's token, if there is one, is that holder. */
 static void check_published(struct sim *s, const struct host *h, const struct client *c, const struct thread *t,
 			    uint64_t token)
 {
@@ -146,10 +146,10 @@ static void owned(struct sim *s, struct client *c, struct thread *t, const struc
 
 /* ---- stops ---- */
 
-/* The log has the ACQUIRE of this host lock, or a program of its host has had the name under the stopped delegation. */
+/* Whether the stop affects this host lock: its ACQUIRE is in the log, or its host has used the stopped delegation. */
 static bool is_met(const struct sim *s, const struct agreed_name *n, const struct host *h, const struct host_lock *l)
 {
-	uint64_t incarnation = gates_left(h).header->incarnation;
+	uint64_t incarnation = state_view_of(h).header->incarnation;
 
 	if (!incarnation || reference_alive(s, h->id) != incarnation)
 		return false;
@@ -161,16 +161,16 @@ static bool is_met(const struct sim *s, const struct agreed_name *n, const struc
 	return false;
 }
 
-/* NULL: its agent has not read its request yet, or has answered it. */
+/* Returns the host lock at which the thread waits; NULL if the agent has not read the request, or has answered it. */
 static const struct host_lock *waits_at(const struct host *h, const struct client *c, const struct thread *t)
 {
-	struct left left = gates_left(h);
-	const struct request *r = &left.claims[left.sessions[c->slot].call_request[t->call]];
+	struct state_view view = state_view_of(h);
+	const struct request *r = &view.claims[view.sessions[c->slot].call_request[t->call]];
 
-	return r != left.claims && r->state == REQUEST_WAITING ? &left.lines[r->lock] : NULL;
+	return r != view.claims && r->state == REQUEST_WAITING ? &view.locks[r->lock] : NULL;
 }
 
-/* A killed agent may have left a transaction that its successor undoes. */
+/* Whether the agent state has no open transaction. A killed agent may leave one, which its successor rolls back. */
 static bool is_committed(const struct host *h)
 {
 	const struct agent_state_header *p = h->memory.private;
@@ -194,7 +194,7 @@ void names_stopped(struct sim *s, const struct agreed_name *n)
 			if (!l || !is_met(s, n, h, l))
 				continue;
 			t->naming.stopped_in = reference_alive(s, h->id);
-			t->naming.installed = h->agent ? h->copies.installed : 0;
+			t->naming.installed = h->agent ? h->snapshots.installed : 0;
 		}
 	}
 }
@@ -205,7 +205,7 @@ static void check_stopped(struct sim *s, const struct host *h, const struct clie
 	CHECK(s, answer->result || answer->incarnation != t->naming.stopped_in,
 	      "program %u of host %u waited for name-%u when that was stopped, and gets it", c->id, h->id,
 	      t->naming.name);
-	if (answer->result == -ESHUTDOWN && h->copies.installed != t->naming.installed)
+	if (answer->result == -ESHUTDOWN && h->snapshots.installed != t->naming.installed)
 		sim_mark(s, MARK_STOP_IN_SNAPSHOT);
 	t->naming.stopped_in = 0;
 }
@@ -221,7 +221,7 @@ void names_told(struct sim *s, const struct host *h, struct client *c, struct th
 
 	if (t->naming.stopped_in)
 		check_stopped(s, h, c, t, answer);
-	if (answer->result || c->closing) /* it has given up all names, and does not look */
+	if (answer->result || c->closing) /* a closing program has released all names and ignores answers */
 		return;
 	if (t->naming.step == NAMING_WATCHES && version_at(h, t, &now))
 		CHECK(s, now != t->naming.saw || !now, "program %u is told of a change of name-%u, and there is none",
@@ -229,7 +229,7 @@ void names_told(struct sim *s, const struct host *h, struct client *c, struct th
 	if (t->naming.step > NAMING_REPORTS)
 		return;
 	if (t->naming.step == NAMING_REPORTS && named(s, t)->owner != c)
-		return; /* its host was cut off, and learns late that this was published before it lost the name */
+		return; /* its host was cut off, and the answer arrives after the program has lost the name */
 	CHECK(s, answer->token >= named(s, t)->token + starts, "name-%u: token %llu follows %llu", t->naming.name,
 	      (unsigned long long)answer->token, (unsigned long long)named(s, t)->token);
 	named(s, t)->token = answer->token;
@@ -269,7 +269,7 @@ void names_check(struct sim *s, const struct host *h)
 	}
 }
 
-/* A report or a stop that no command has room for. */
+/* Whether the program's next request is a report or a stop that must wait because the command queue is full. */
 bool names_wait_for_room(const struct host *h, const struct client *c)
 {
 	const struct agent_state_header *p = h->memory.private;

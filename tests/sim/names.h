@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* names: programs that have names, and what must hold of them (names.c); the agreed state of names, as the reference
- * has it (reference_names.c). */
+/* names: programs that use names, with their checks (names.c), and the reference model of the name table
+ * (reference_names.c). */
 #ifndef PAXSHM_TESTS_SIM_NAMES_H
 #define PAXSHM_TESTS_SIM_NAMES_H
 
@@ -13,57 +13,57 @@ struct client;
 struct thread;
 
 #define SIM_NAMES 3u
-#define SIM_NAME_HOSTS 8u /* more than there are */
+#define SIM_NAME_HOSTS 8u /* more than SIM_HOSTS */
 
-struct naming { /* what a thread does with a name */
+struct naming { /* the state of a thread that uses a name */
 	enum { NAMING_WAITS, NAMING_REPORTS, NAMING_LEAVES, NAMING_WATCHES, NAMING_STOPS } step;
 	uint8_t name, reports;
-	bool registers; /* its request brings a report */
-	uint32_t pid;   /* in its reports: no other thread's */
+	bool registers; /* its acquire request includes a report */
+	uint32_t pid;   /* the pid in its reports, unique for each thread */
 	uint64_t claim, saw;
-	uint64_t stopped_in; /* a stop for all has met it in this incarnation of its host; 0: none has */
-	uint64_t installed;  /* snapshots of that host's agent until then */
+	uint64_t stopped_in; /* the host's incarnation in which a stop for all found it waiting; 0: none did */
+	uint64_t installed;  /* how many snapshots the host's agent had installed by then */
 };
 
-struct named { /* who is behind a name, as programs were told */
+struct named { /* the holder of a name, according to the answers that programs got */
 	struct client *owner;
 	struct thread *thread;
 	uint64_t incarnation, token;
-	uint64_t agreed_token; /* the highest that was ever published */
+	uint64_t agreed_token; /* the highest token that was ever published */
 };
 
 struct agreed_name {
-	uint32_t row; /* 0: nobody has it or died with it */
+	uint32_t row; /* 0: the name is not in the table */
 	uint64_t delegation, incarnation, base;
 	uint16_t host;
 	bool died;
-	uint64_t died_order; /* without a delegation: rises with each death */
+	uint64_t died_order; /* orders the names without a holder by the time of their release */
 	unsigned n_queue;
 	struct name_waiter {
 		uint16_t host;
 		uint64_t incarnation;
 	} queue[SIM_NAME_HOSTS];
-	struct name_row published; /* but for seq and address */
+	struct name_row published; /* `seq` and `address` are not used */
 };
 
 struct sim_names {
 	struct named named[SIM_NAMES];
-	/* The reference. */
+	/* The reference model. */
 	uint64_t token_floor, delegations, died_order;
 	uint32_t waits, rows_high, n_free, free[SIM_NAMES]; /* as in struct reference */
 	uint32_t sweep[SIM_NAME_HOSTS]; /* [host]: the row that its next SWEEP begins with; 0: none is due */
-	bool others;                    /* commands came of names that are not these */
+	bool others;                    /* the log has commands for names that this model does not track */
 	struct agreed_name at[SIM_NAMES];
 };
 
 void names_begin(struct sim *s, struct client *c, struct thread *t);
 struct ring_request names_request(struct sim *s, const struct thread *t, struct name_report *ret_report);
 void names_pushed(struct sim *s, struct client *c, struct thread *t);
-void names_answered(struct sim *s, struct client *c, struct thread *t); /* the program has read it; */
-/* it can */
+void names_answered(struct sim *s, struct client *c, struct thread *t); /* the program has read the answer */
+/* Checks an answer at the moment when the agent publishes it. */
 void names_told(struct sim *s, const struct host *h, struct client *c, struct thread *t,
 		const struct ring_completion *answer);
-void names_stopped(struct sim *s, const struct agreed_name *n); /* for all; before its queue is emptied */
+void names_stopped(struct sim *s, const struct agreed_name *n); /* a stop for all, before it empties the queue */
 void names_ended(struct sim *s, const struct client *c);
 void names_check(struct sim *s, const struct host *h);
 void names_check_asleep(struct sim *s, const struct host *h);

@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Links between hosts. A link behaves as link.h promises: whole frames, in order, while a connection
- * stands; when it breaks, everything from some point on is lost and each side learns of it in its
- * own time. With datagrams, single frames are lost, doubled and overtaken as well.
+ * Simulated links between hosts. As link.h promises, a connection delivers whole frames in order. When it breaks, all
+ * frames after some point are lost, and each side notices at a different time. If the plan has `datagrams`, single
+ * frames are also lost, duplicated and reordered.
  */
 #include "tests/sim/sim.h"
 
 #include "net/link/hello_check.h"
 
-#define CONNECT_NS (20 * MS) /* between attempts, about */
+#define CONNECT_NS (20 * MS) /* mean time between connection attempts */
 
-static struct wiring *wiring_of(struct sim *s, uint16_t a, uint16_t b)
+static struct link_state *link_state_of(struct sim *s, uint16_t a, uint16_t b)
 {
-	return &s->wiring[MIN(a, b)][MAX(a, b)];
+	return &s->link_state[MIN(a, b)][MAX(a, b)];
 }
 
 static void pump_at(struct sim *s, uint16_t from, uint16_t to, uint64_t at)
@@ -25,12 +25,12 @@ static void pump_at(struct sim *s, uint16_t from, uint16_t to, uint64_t at)
 	sim_at(s, at, (struct event){ .kind = EVENT_PUMP, .a = from, .b = to });
 }
 
-static struct parcel *parcel_new(uint8_t kind, uint16_t from, uint64_t connection, const void *bytes, size_t len)
+static struct packet *packet_new(uint8_t kind, uint16_t from, uint64_t connection, const void *bytes, size_t len)
 {
-	struct parcel *p = malloc(sizeof(*p) + len);
+	struct packet *p = malloc(sizeof(*p) + len);
 
 	ASSERT(p);
-	*p = (struct parcel){ .kind = kind, .from = from, .connection = connection, .len = (uint32_t)len };
+	*p = (struct packet){ .kind = kind, .from = from, .connection = connection, .len = (uint32_t)len };
 	if (len)
 		memcpy(p->bytes, bytes, len);
 	return p;
@@ -43,14 +43,14 @@ static uint64_t travel_ns(struct sim *s, const struct pipe *pipe)
 	return sim_chance(s, 1, 500) ? t + 10 * sim_about(s, s->plan.jitter_ns) : t;
 }
 
-/* In order of arrival. Parcels that keep their place arrive no earlier than those before. */
-static void post(struct sim *s, uint16_t to, struct parcel *p, uint64_t more_ns, bool keep_place)
+/* Inserts a packet into the pipe, which is sorted by arrival time. With `keep_place` it overtakes no ordered packet. */
+static void post(struct sim *s, uint16_t to, struct packet *p, uint64_t more_ns, bool keep_place)
 {
 	struct pipe *pipe = &s->pipe[p->from][to];
-	struct parcel **at = &pipe->head;
+	struct packet **at = &pipe->head;
 	uint64_t takes = travel_ns(s, pipe);
 
-	if (sim_smooth(s)) /* well below an election's time */
+	if (faults_over(s)) /* after the faults, delays stay well below the election timeout */
 		takes = MIN(takes, s->plan.heartbeat_ns / 2);
 	p->at = s->now_ns + takes + more_ns;
 	if (keep_place) {
@@ -73,10 +73,10 @@ static void post(struct sim *s, uint16_t to, struct parcel *p, uint64_t more_ns,
 
 static void post_frame(struct sim *s, uint16_t from, uint16_t to, uint64_t connection, const void *bytes, size_t len)
 {
-	bool rough = s->plan.datagrams && !sim_smooth(s);
+	bool rough = s->plan.datagrams && !faults_over(s);
 	bool late = rough && sim_chance(s, s->plan.late, 1000000);
 	bool overtaken = late || (rough && sim_chance(s, s->plan.overtake, 1000000));
-	struct parcel *p = parcel_new(PARCEL_FRAME, from, connection, bytes, len);
+	struct packet *p = packet_new(PACKET_FRAME, from, connection, bytes, len);
 
 	if (late)
 		sim_mark(s, MARK_FRAME_LATE);
@@ -87,13 +87,13 @@ static void post_frame(struct sim *s, uint16_t from, uint16_t to, uint64_t conne
 
 static void transmit(struct sim *s, const struct host *from, uint16_t to, const void *bytes, size_t len)
 {
-	struct wiring *w = wiring_of(s, from->id, to);
-	bool rough = s->plan.datagrams && !sim_smooth(s);
+	struct link_state *w = link_state_of(s, from->id, to);
+	bool rough = s->plan.datagrams && !faults_over(s);
 
 	trace_frame(s, "->", from->id, to, bytes, len);
 	s->history = hash_bytes(s->history ^ s->now_ns, bytes, len);
-	if (!w->stands || w->connection != from->up[to])
-		return; /* the other side has closed already, this one does not know yet */
+	if (!w->is_up || w->connection != from->up[to])
+		return; /* the connection is closed, but the sender has not noticed yet */
 	if (rough && sim_chance(s, s->plan.lose, 1000000)) {
 		sim_mark(s, MARK_FRAME_LOST);
 		held_disturb(s);
@@ -108,7 +108,7 @@ static void transmit(struct sim *s, const struct host *from, uint16_t to, const 
 
 void network_forget_held(struct sim *s, uint16_t from, uint16_t to)
 {
-	struct parcel *p;
+	struct packet *p;
 
 	while ((p = s->pipe[from][to].held)) {
 		s->pipe[from][to].held = p->next;
@@ -118,7 +118,7 @@ void network_forget_held(struct sim *s, uint16_t from, uint16_t to)
 
 void network_push(struct sim *s, const struct host *from, uint16_t to)
 {
-	for (const struct parcel *p = s->pipe[from->id][to].held; p; p = p->next) {
+	for (const struct packet *p = s->pipe[from->id][to].held; p; p = p->next) {
 		if (host_clock(s, from) > p->at)
 			sim_mark(s, MARK_FRAME_HELD);
 		transmit(s, from, to, p->bytes, p->len);
@@ -126,10 +126,10 @@ void network_push(struct sim *s, const struct host *from, uint16_t to)
 	network_forget_held(s, from->id, to);
 }
 
-/* What reactor and link do with ACTION_SEND to one host. */
+/* Handles ACTION_SEND for one receiver, as the real event loop and link do: it sends the frame or holds it back. */
 void network_send(struct sim *s, struct host *from, uint16_t to, const void *bytes, size_t len, bool is_held)
 {
-	struct parcel **end = &s->pipe[from->id][to].held;
+	struct packet **end = &s->pipe[from->id][to].held;
 
 	if (!from->up[to])
 		return;
@@ -142,7 +142,7 @@ void network_send(struct sim *s, struct host *from, uint16_t to, const void *byt
 	trace_frame(s, "holds", from->id, to, bytes, len);
 	while (*end)
 		end = &(*end)->next;
-	*end = parcel_new(PARCEL_FRAME, from->id, from->up[to], bytes, len);
+	*end = packet_new(PACKET_FRAME, from->id, from->up[to], bytes, len);
 	(*end)->at = host_clock(s, from);
 }
 
@@ -151,7 +151,7 @@ void network_pump(struct sim *s, uint16_t from, uint16_t to)
 	struct pipe *pipe = &s->pipe[from][to];
 
 	while (pipe->head && pipe->head->at <= s->now_ns && !pipe->blocked) {
-		struct parcel *p = pipe->head;
+		struct packet *p = pipe->head;
 
 		pipe->head = p->next;
 		if (!pipe->head)
@@ -183,17 +183,17 @@ static void try_once(struct sim *s, uint16_t a, uint16_t b)
 	       (struct event){ .kind = EVENT_CONNECT, .a = MIN(a, b), .b = MAX(a, b) });
 }
 
-/* Two hosts that can never be voters connect only when one of them asks. */
+/* Schedules a connection attempt. Two hosts that can never be voters connect only when one of them asks. */
 static void try_later(struct sim *s, uint16_t a, uint16_t b)
 {
-	if (s->plan.wish_ns || MIN(a, b) <= s->plan.voters)
+	if (s->plan.voters_ns || MIN(a, b) <= s->plan.voters)
 		try_once(s, a, b);
 }
 
 void network_ask_for_link(struct sim *s, uint16_t from, uint16_t to)
 {
 	CHECK(s, to && to <= s->n_hosts && to != from, "host %u asks for a link to host %u", from, to);
-	if (!s->plan.firewall && !s->plan.wish_ns)
+	if (!s->plan.firewall && !s->plan.voters_ns)
 		try_once(s, from, to);
 }
 
@@ -211,13 +211,13 @@ static void say_hello(struct sim *s, uint16_t from, uint16_t to, uint64_t connec
 
 	CHECK(s, hello.from == from, "host %u says hello as %u", from, hello.from);
 	hello.to = to;
-	wiring_of(s, from, to)->said_votes[from > to] = hello.votes;
+	link_state_of(s, from, to)->said_votes[from > to] = hello.votes;
 	len = wire_put_hello(s->frame, sizeof(s->frame), &hello);
 	CHECK(s, len > 0, "a hello does not encode: %d", len);
-	post(s, to, parcel_new(PARCEL_HELLO, from, connection, s->frame, (size_t)len), 0, true);
+	post(s, to, packet_new(PACKET_HELLO, from, connection, s->frame, (size_t)len), 0, true);
 }
 
-/* As hello_exchange.c decides it of a host with another list of voters. */
+/* Whether `h` accepts a link from `other`, whose list of voters may differ. The rule is that of hello_exchange.c. */
 static bool admits(const struct host *h, const struct host *other)
 {
 	struct wire_hello ours = agent_hello(h->agent), theirs = agent_hello(other->agent);
@@ -230,10 +230,10 @@ static bool admits(const struct host *h, const struct host *other)
 
 void network_connect(struct sim *s, uint16_t a, uint16_t b)
 {
-	struct wiring *w = wiring_of(s, a, b);
+	struct link_state *w = link_state_of(s, a, b);
 	const struct host *ha = &s->host[a], *hb = &s->host[b];
 
-	if (w->stands)
+	if (w->is_up)
 		return;
 	if (!ha->agent || !hb->agent || ha->paused_until > s->now_ns || hb->paused_until > s->now_ns ||
 	    s->pipe[a][b].blocked || s->pipe[b][a].blocked) {
@@ -245,23 +245,23 @@ void network_connect(struct sim *s, uint16_t a, uint16_t b)
 		try_later(s, a, b);
 		return;
 	}
-	w->stands = true;
+	w->is_up = true;
 	w->connection++;
 	say_hello(s, a, b, w->connection);
 	say_hello(s, b, a, w->connection);
 }
 
-/* Cuts off what is behind a random point, and closes. */
+/* Closes one direction of a connection, and drops the packets after a random point. */
 static void cut(struct sim *s, uint16_t from, uint16_t to, uint64_t connection)
 {
 	struct pipe *pipe = &s->pipe[from][to];
-	struct parcel **at = &pipe->head, *gone, *last = NULL;
+	struct packet **at = &pipe->head, *gone, *last = NULL;
 	unsigned n = 0, keep;
 
 	for (gone = pipe->head; gone; gone = gone->next)
 		n++;
 	keep = (unsigned)sim_pick(s, 0, n);
-	/* What an older connection left stays: its end must be seen. */
+	/* Keep the packets of older connections, because the receiver must see their ends. */
 	while (*at && (keep || (*at)->connection != connection)) {
 		keep -= keep ? 1 : 0;
 		last = *at;
@@ -273,16 +273,16 @@ static void cut(struct sim *s, uint16_t from, uint16_t to, uint64_t connection)
 	}
 	pipe->tail = last;
 	pipe->last_at = last ? MAX(last->at, s->now_ns) : s->now_ns;
-	post(s, to, parcel_new(PARCEL_END, from, connection, NULL, 0), 0, true);
+	post(s, to, packet_new(PACKET_END, from, connection, NULL, 0), 0, true);
 }
 
 void network_reset(struct sim *s, uint16_t a, uint16_t b)
 {
-	struct wiring *w = wiring_of(s, a, b);
+	struct link_state *w = link_state_of(s, a, b);
 
-	if (!w->stands)
+	if (!w->is_up)
 		return;
-	w->stands = false;
+	w->is_up = false;
 	cut(s, a, b, w->connection);
 	cut(s, b, a, w->connection);
 	try_later(s, a, b);
@@ -293,13 +293,13 @@ void network_close(struct sim *s, struct host *h, uint16_t other)
 {
 	network_reset(s, h->id, other);
 	if (h->up[other] && s->pipe[other][h->id].blocked)
-		host_receive(s, h, parcel_new(PARCEL_END, other, h->up[other], NULL, 0));
+		host_receive(s, h, packet_new(PACKET_END, other, h->up[other], NULL, 0));
 }
 
-/* As hello_exchange.c does it when a link is up. */
+/* Reconnects if the host's vote has changed since its hello, as hello_exchange.c does when a link comes up. */
 void network_reset_if_vote_changed(struct sim *s, const struct host *h, uint16_t other)
 {
-	const struct wiring *w = wiring_of(s, h->id, other);
+	const struct link_state *w = link_state_of(s, h->id, other);
 
 	if (w->connection == h->up[other] && w->said_votes[h->id > other] != agent_hello(h->agent).votes)
 		network_reset(s, h->id, other);
@@ -307,7 +307,7 @@ void network_reset_if_vote_changed(struct sim *s, const struct host *h, uint16_t
 
 static void empty(struct pipe *pipe)
 {
-	struct parcel *p;
+	struct packet *p;
 
 	while ((p = pipe->head)) {
 		pipe->head = p->next;
@@ -316,22 +316,22 @@ static void empty(struct pipe *pipe)
 	pipe->tail = NULL;
 }
 
-/* What it sent arrives still, and then the end of its connections; what it held or was sent is lost. */
+/* Frames that the dead agent has sent still arrive, followed by the close. Held frames and incoming ones are lost. */
 void network_host_died(struct sim *s, struct host *h)
 {
 	held_disturb(s);
 	for (uint16_t other = 1; other <= s->n_hosts; other++) {
-		struct wiring *w = wiring_of(s, h->id, other);
+		struct link_state *w = link_state_of(s, h->id, other);
 
 		if (other == h->id)
 			continue;
 		empty(&s->pipe[other][h->id]);
 		network_forget_held(s, h->id, other);
 		h->up[other] = 0;
-		if (!w->stands)
+		if (!w->is_up)
 			continue;
-		w->stands = false;
-		post(s, other, parcel_new(PARCEL_END, h->id, w->connection, NULL, 0), 0, true);
+		w->is_up = false;
+		post(s, other, packet_new(PACKET_END, h->id, w->connection, NULL, 0), 0, true);
 		try_later(s, h->id, other);
 	}
 }

@@ -11,38 +11,38 @@ struct sim;
 struct host;
 struct client;
 
-enum parcel_kind { PARCEL_HELLO, PARCEL_FRAME, PARCEL_END, PARCEL_OPEN, PARCEL_GONE, PARCEL_RECORDED };
+enum packet_kind { PACKET_HELLO, PACKET_FRAME, PACKET_END, PACKET_OPEN, PACKET_GONE, PACKET_RECORDED };
 
-struct parcel { /* something under way to a host, or in its inbox */
-	struct parcel *next;
+struct packet { /* an event on its way to a host, or in its inbox */
+	struct packet *next;
 	uint64_t at;         /* when it arrives */
-	uint64_t connection; /* it belongs to; of OPEN and GONE the program's id */
+	uint64_t connection; /* the connection's number; for PACKET_OPEN and PACKET_GONE the program's id */
 	uint8_t kind;
 	uint16_t from;
-	struct client *client; /* OPEN, GONE */
+	struct client *client; /* for PACKET_OPEN and PACKET_GONE */
 	uint32_t len;
 	unsigned char bytes[];
 };
 
 struct pipe { /* one direction of a link */
-	struct parcel *head, *tail;
-	struct parcel *held; /* in the sender's queue, the oldest first; `at` is since when, by the sender's clock */
-	uint64_t last_at;    /* of the youngest parcel that keeps its place */
-	unsigned blocked;    /* partitions that stand in the way */
-	uint64_t slow_ns;    /* more delay, for a while */
+	struct packet *head, *tail;
+	struct packet *held; /* held frames, oldest first; their `at` is when they were queued, by the sender's clock */
+	uint64_t last_at;    /* arrival time of the last packet that is delivered in order */
+	unsigned blocked;    /* how many partitions block this direction */
+	uint64_t slow_ns;    /* temporary extra delay */
 	uint64_t pump_at;
 };
 
-struct wiring {              /* both directions */
-	uint64_t connection; /* number of the present or last one */
-	bool stands;
-	bool said_votes[2]; /* in their hellos; [1]: the host with the greater id */
+struct link_state {          /* the state that both directions of a link share */
+	uint64_t connection; /* number of the current or last connection */
+	bool is_up;
+	bool said_votes[2]; /* `votes` in each side's hello; [1]: the host with the greater id */
 };
 
 void network_start(struct sim *s);
 void network_send(struct sim *s, struct host *from, uint16_t to, const void *bytes, size_t len, bool is_held);
 void network_push(struct sim *s, const struct host *from, uint16_t to);
-void network_forget_held(struct sim *s, uint16_t from, uint16_t to); /* the sender's link has ended */
+void network_forget_held(struct sim *s, uint16_t from, uint16_t to); /* drops held frames when the link ends */
 void network_pump(struct sim *s, uint16_t from, uint16_t to);
 void network_ask_for_link(struct sim *s, uint16_t from, uint16_t to);
 void network_connect(struct sim *s, uint16_t a, uint16_t b);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Programs that write nonsense into what they can write: their ring, their bells, the arena's bits. The
- * agent may ban them or make the best of it; nobody else may suffer.
+ * Simulated programs that write garbage into the shared memory that they can write: their rings and futexes, and the
+ * arena with its gates. The agent may ban such a program or tolerate it, but must keep serving the others.
  */
 #include "tests/sim/sim.h"
 
@@ -18,7 +18,7 @@ static struct ring_request odd_request(struct sim *s, const struct client *c)
 		bytes[i] = (unsigned char)sim_pick(s, 0, 255);
 	if (sim_chance(s, 1, 4))
 		return r;
-	/* Right in most fields. */
+	/* Otherwise most fields get plausible values, so that the request passes the first checks. */
 	r.op = (uint32_t)sim_pick(s, REQUEST_ACQUIRE, REQUEST_GATE);
 	r.flags = sim_chance(s, 1, 8) ? (uint32_t)sim_pick(s, 0, 9) : 0;
 	r.call = sim_chance(s, 1, 8) ? CALL_NONE : (uint32_t)sim_pick(s, 0, RING_CALLS);
@@ -33,7 +33,7 @@ static struct ring_request odd_request(struct sim *s, const struct client *c)
 	return r;
 }
 
-/* A word that is right in most of its parts. */
+/* Returns the gate word with one field changed, or sometimes a completely random word. */
 static uint64_t odd_word(struct sim *s, const struct gate_view *v, uint64_t word)
 {
 	uint32_t count = gate_count(word), top = gate_top(word), owner = gate_owner(word), flags = gate_flags(word);
@@ -55,7 +55,7 @@ static void scribble_record(struct sim *s, const struct gate_view *v, uint32_t n
 
 	switch (sim_pick(s, 0, 4)) {
 	case 0: r->state = random_next(&s->random); break;
-	case 1: /* another state, perhaps of a count that is near */
+	case 1: /* a random state, with a count near that of its gate */
 		r->gate = (uint32_t)sim_pick(s, 0, n_gates + 1);
 		r->state = (r->state & ~0xfffffffffull) | sim_pick(s, 0, 9) << 32 |
 			   (uint32_t)(gate_count(v->gates[MIN(r->gate, n_gates)].word) + sim_pick(s, 0, 2));
@@ -64,7 +64,7 @@ static void scribble_record(struct sim *s, const struct gate_view *v, uint32_t n
 		r->older = sim_chance(s, 1, 2) ? random_next(&s->random)
 					       : (r->state >> 36) << 32 | sim_pick(s, 0, v->n_records + 1);
 		break;
-	case 3: /* a line that goes round */ r->older = (r->state >> 36) << 32 | (uint32_t)(r - v->records); break;
+	case 3: /* a cycle in the wait queue */ r->older = (r->state >> 36) << 32 | (uint32_t)(r - v->records); break;
 	default:
 		r->newer = r->since_ns = random_next(&s->random);
 		r->bell++;
@@ -72,7 +72,7 @@ static void scribble_record(struct sim *s, const struct gate_view *v, uint32_t n
 	}
 }
 
-/* What stands at the host's gates is not believed any more: see oracle_taint(). */
+/* Overwrites random gates and wait records. The checks then ignore this host's grants: see oracle_taint(). */
 static void scribble_gates(struct sim *s, struct host *h)
 {
 	struct gate_view v = arena_view(h->memory.arena, h->memory.tables);

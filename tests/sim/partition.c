@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Which hosts hear which. A blocked direction keeps what was sent and delivers it when it opens again,
- * as a stream does; so what healing brings is old news in a burst.
+ * Network partitions. A blocked direction keeps what was sent and delivers it when it opens again, as TCP does. So
+ * healing brings a burst of outdated frames.
  */
 #include "tests/sim/sim.h"
 
@@ -28,18 +28,18 @@ static void block_both(struct sim *s, struct partition *p, uint16_t a, uint16_t 
 	partition_block(s, p, b, a);
 }
 
-/* ---- places: an event names one, and which use of it it means ---- */
+/* ---- an event identifies a partition by its index and generation ---- */
 
 static uint64_t number_of(const struct sim *s, const struct partition *p)
 {
-	return (uint64_t)p->life << 8 | (uint64_t)(p - s->partition);
+	return (uint64_t)p->generation << 8 | (uint64_t)(p - s->partition);
 }
 
 static struct partition *of_number(struct sim *s, uint64_t number)
 {
 	struct partition *p = &s->partition[number & 0xff];
 
-	return p->stands && p->life == number >> 8 ? p : NULL;
+	return p->is_active && p->generation == number >> 8 ? p : NULL;
 }
 
 static struct partition *partition_new(struct sim *s, uint64_t for_ns)
@@ -47,20 +47,20 @@ static struct partition *partition_new(struct sim *s, uint64_t for_ns)
 	unsigned which = 0;
 	struct partition *p;
 
-	while (which < PLACES && s->partition[which].stands)
+	while (which < PLACES && s->partition[which].is_active)
 		which++;
 	if (which == PLACES || s->n_hosts < 2)
 		return NULL;
 	trace(s, "partition %u", which);
 	p = &s->partition[which];
-	p->stands = true;
+	p->is_active = true;
 	p->swizzle = false;
-	p->life++;
+	p->generation++;
 	sim_at(s, s->now_ns + for_ns, (struct event){ .kind = EVENT_HEAL, .number = number_of(s, p) });
 	return p;
 }
 
-/* ---- the end of one ---- */
+/* ---- healing ---- */
 
 static bool any_blocked(const struct sim *s, const struct partition *p)
 {
@@ -73,13 +73,13 @@ static bool any_blocked(const struct sim *s, const struct partition *p)
 
 static void look_whether_healed(struct sim *s, struct partition *p)
 {
-	p->stands = any_blocked(s, p);
-	if (!p->stands)
+	p->is_active = any_blocked(s, p);
+	if (!p->is_active)
 		trace(s, "partition %u is healed", (unsigned)(p - s->partition));
 }
 
-/* One direction after the other, so that what was held back on one way comes when the others have gone on; now
- * and then at once. */
+/* Heals most directions at separate random times, so that their backlog arrives after the other hosts have moved on.
+ * The remaining directions heal immediately. */
 static void heal_all(struct sim *s, struct partition *p)
 {
 	uint64_t span = (p->swizzle ? 16 : 4) * s->plan.leader_lease_ns;
@@ -116,7 +116,7 @@ void partitions_end(struct sim *s)
 		for (uint16_t a = 1; a <= s->n_hosts; a++)
 			for (uint16_t b = 1; b <= s->n_hosts; b++)
 				partition_unblock(s, p, a, b);
-		p->stands = false;
+		p->is_active = false;
 	}
 }
 
@@ -136,7 +136,7 @@ static void split(struct sim *s, struct partition *p)
 	separate(s, p, random_next(&s->random), 0);
 }
 
-/* A majority of the voters goes on together; the rest is cut from it, and from each other. */
+/* A majority of the voters stays connected. Every other host is isolated. */
 static void majority(struct sim *s, struct partition *p)
 {
 	unsigned first = (unsigned)sim_pick(s, 0, s->plan.voters - 1), n = s->plan.voters / 2 + 1;
@@ -151,14 +151,14 @@ static void majority(struct sim *s, struct partition *p)
 				partition_block(s, p, a, b);
 }
 
-/* Everybody sees the bridge; the others see their own half only. */
+/* Splits the hosts into two groups, but one host, the bridge, still reaches both. */
 static void bridge(struct sim *s, struct partition *p)
 {
 	sim_mark(s, MARK_PARTITION_BRIDGE);
 	separate(s, p, random_next(&s->random), (uint16_t)sim_pick(s, 1, s->n_hosts));
 }
 
-/* Each voter hears its two neighbours. */
+/* Each voter reaches only its two neighbours in a ring. */
 static void ring(struct sim *s, struct partition *p)
 {
 	unsigned n = s->plan.voters;
@@ -193,7 +193,7 @@ static void isolate_leader(struct sim *s, struct partition *p, bool deaf, bool m
 	isolate(s, p, leader ? leader : (uint16_t)sim_pick(s, 1, s->n_hosts), deaf, mute);
 }
 
-/* Links stop one by one, in any order; they heal in another. */
+/* Cuts links one by one in random order. They later heal in another order. */
 static void swizzle(struct sim *s, struct partition *p)
 {
 	sim_mark(s, MARK_PARTITION_SWIZZLE);
@@ -215,7 +215,7 @@ void partition_cut(struct sim *s, uint64_t number, uint16_t a, uint16_t b)
 	block_both(s, p, a, b);
 }
 
-/* ---- what happens ---- */
+/* ---- entry points ---- */
 
 void partition_depose(struct sim *s)
 {

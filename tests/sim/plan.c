@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a seed decides about the cluster, its programs, and how often what goes wrong. */
+/* Derives the parameters of a run from its seed: the cluster, the programs, and the rate of each fault. */
 #include "tests/sim/sim.h"
 
-#define CHRONYD_PPM 83333u /* maxslewrate */
+#define CHRONYD_PPM 83333u /* chronyd's default maxslewrate */
 
 uint64_t sim_one_of(struct sim *s, const uint64_t *from, size_t n)
 {
@@ -31,7 +31,8 @@ static void plan_cluster(struct sim *s)
 	p->limits.window = (uint32_t)ONE_OF(s, 2, 4, 8, 16, 32);
 	p->limits.log_slots = p->limits.window * (uint32_t)ONE_OF(s, 2, 2, 4);
 	p->limits.value_max = (uint32_t)ONE_OF(s, 312, 320, 1024, 4096);
-	if (p->voters == 1) { /* it may choose many slots in one step: the oracle must see them all */
+	/* A single voter can choose many slots in one step, and the log must keep all for the checks. */
+	if (p->voters == 1) {
 		p->limits.log_slots = SIM_LOG_SLOTS;
 		p->limits.value_max = 4096;
 	}
@@ -78,14 +79,14 @@ static void plan_programs(struct sim *s)
 	p->p_name = (uint32_t)ONE_OF(s, 0, 0, 50, 300, 800);
 }
 
-/* Leaders come and go, with messages of many ballots under way: delays near the election timeout, short
- * partitions, values always in flight. */
+/* A scenario of frequent elections with frames of many ballots in flight: delays near the election timeout, short
+ * partitions, and a steady stream of proposals. */
 static void plan_elections(struct sim *s)
 {
 	struct plan *p = &s->plan;
 
 	if (!s->options.hosts && sim_chance(s, 1, 2))
-		p->voters = 5; /* in smaller lists two halves of different ballots make no majority */
+		p->voters = 5; /* with fewer voters, acceptances of two ballots cannot add up to a false majority */
 	if (sim_chance(s, 1, 2)) {
 		p->datagrams = true;
 		p->late = p->twice = 20000;
@@ -112,7 +113,7 @@ static void plan_elections(struct sim *s)
 	p->limits.capacity.waits = 100;
 }
 
-/* One host and one lock: the tokens of a delegation run out. */
+/* A scenario with one lock and all programs on one host, so that a delegation runs out of tokens. */
 static void plan_one_host(struct sim *s)
 {
 	struct plan *p = &s->plan;
@@ -126,7 +127,7 @@ static void plan_one_host(struct sim *s)
 	p->clients = MAX(p->clients, 6);
 }
 
-/* Many on every host want one lock: each host passes it on among its own for as long as it may. */
+/* A scenario in which many threads on every host want one lock, so that local hand-overs reach their limit. */
 static void plan_crowd(struct sim *s)
 {
 	struct plan *p = &s->plan;
@@ -140,9 +141,9 @@ static void plan_crowd(struct sim *s)
 	p->p_try = p->p_deadline = p->p_close = p->p_share = p->p_name = 0;
 }
 
-/* One host and one lock, and the host has one life after the other: programs that were stopped meanwhile find the lock
- * free. */
-static void plan_lives(struct sim *s)
+/* A scenario with one lock on one host, whose lease ends repeatedly. Delayed programs then find the gate free in a new
+ * incarnation. */
+static void plan_incarnations(struct sim *s)
 {
 	struct plan *p = &s->plan;
 
@@ -160,7 +161,7 @@ static void plan_lives(struct sim *s)
 	p->lose_memory_ns = 0;
 }
 
-/* Many keys whose owners die: tables that do not fit into one frame, sweeps of several bites. */
+/* A scenario with many keys whose holders die, so that snapshots need several frames and sweeps several commands. */
 static void plan_large_tables(struct sim *s)
 {
 	struct plan *p = &s->plan;
@@ -179,7 +180,7 @@ static void plan_large_tables(struct sim *s)
 	p->threads = SIM_THREADS;
 	p->nonsense_ns = 0;
 	p->p_close = 0;
-	p->p_share = MIN(p->p_share, 100); /* each asks the cluster twice, and keys are many */
+	p->p_share = MIN(p->p_share, 100); /* a shared lock costs two commands, too many with so many keys */
 }
 
 static void plan_faults(struct sim *s)
@@ -206,14 +207,14 @@ static void plan_clocks(struct sim *s)
 	struct plan *p = &s->plan;
 
 	p->told_ppm = (uint32_t)ONE_OF(s, 0, 1000, 1000, 1000, DRIFT_OWN_MAX_PPM);
-	/* Clocks that nobody sets right, chronyd at its usual pace, and all that leases must stand. */
+	/* The true drift: none, that of a free-running clock, of chronyd's slewing, or the most that leases allow. */
 	p->drift_ppm = (int64_t)ONE_OF(s, 0, MIN(p->told_ppm, 500u), CHRONYD_PPM, drift_bound(p->told_ppm),
 				       drift_bound(p->told_ppm));
 	p->drift_ns = p->drift_ppm ? ONE_OF(s, 0, 200 * MS, 2 * SECOND) : 0;
 	p->jump_ns = sim_chance(s, 1, 5) ? ONE_OF(s, 500 * MS, 2 * SECOND) : 0;
 }
 
-/* Little is done, for long, and what breaks stays broken for longer than a lease: what time decides. */
+/* A scenario for timeouts: a long run with few calls, and with faults that outlast a lease. */
 static void plan_slow(struct sim *s)
 {
 	struct plan *p = &s->plan;
@@ -236,7 +237,7 @@ static void plan_slow(struct sim *s)
 	p->nonsense_ns = 0;
 }
 
-/* Agents that are told to stop, to hand leadership over, or to give no locks. */
+/* Plans power cuts, clean shutdowns, leader hand-overs and pauses of grants. */
 static void plan_ends(struct sim *s)
 {
 	struct plan *p = &s->plan;
@@ -247,22 +248,22 @@ static void plan_ends(struct sim *s)
 	p->withhold_ns = sim_chance(s, 1, 6) ? ONE_OF(s, 50 * MS, 300 * MS, 2 * SECOND) : 0;
 }
 
-/* Any host may become a voter. */
-static void plan_wishes(struct sim *s)
+/* Plans changes of the list of voters. Any host may become a voter. */
+static void plan_new_voters(struct sim *s)
 {
 	struct plan *p = &s->plan;
 
-	p->wish_ns = ONE_OF(s, 300 * MS, 1 * SECOND, 3 * SECOND);
-	p->voters = MIN(p->voters, 5u); /* some hosts must be left to join */
+	p->voters_ns = ONE_OF(s, 300 * MS, 1 * SECOND, 3 * SECOND);
+	p->voters = MIN(p->voters, 5u); /* some hosts must remain that can become voters */
 	p->home = (uint16_t)MIN(p->home, p->voters);
 	if (!p->relay_group)
 		p->observers = (unsigned)sim_pick(s, 1, MIN(4u, SIM_HOSTS - p->voters));
 	p->duration_ns = MAX(p->duration_ns, 4 * SECOND);
 	p->liveness = false;
-	p->limits.log_slots = SIM_LOG_SLOTS; /* as in plan_cluster(): one voter may be left */
+	p->limits.log_slots = SIM_LOG_SLOTS; /* as in plan_cluster(): the list may shrink to one voter */
 }
 
-/* Eras follow each other, so that there is something that a disk can forget. */
+/* Plans disk faults, with frequent power cuts. Those start new eras, which an old or lost disk then does not know. */
 static void plan_disks(struct sim *s)
 {
 	struct plan *p = &s->plan;
@@ -275,7 +276,7 @@ static void plan_disks(struct sim *s)
 	p->lose_disk_ns = ONE_OF(s, 0, 1 * SECOND, 3 * SECOND);
 	p->old_disk_ns = ONE_OF(s, 0, 200 * MS, 1 * SECOND);
 	p->loses_most_disks = sim_chance(s, 1, 4);
-	if (p->wish_ns) {
+	if (p->voters_ns) {
 		p->other_file_ns = ONE_OF(s, 0, 500 * MS, 2 * SECOND);
 	} else if (sim_chance(s, 1, 2)) {
 		p->founder = (uint16_t)sim_pick(s, 1, p->voters);
@@ -283,7 +284,7 @@ static void plan_disks(struct sim *s)
 	}
 }
 
-/* As many observers as fit, in groups of two or three. A log of a few slots leaves a relay no time to answer. */
+/* Plans as many observers as fit, in groups of two or three, and a log long enough for a relay to answer. */
 static void plan_relays(struct sim *s)
 {
 	struct plan *p = &s->plan;
@@ -310,7 +311,7 @@ void plan_make(struct sim *s)
 	else if (sim_chance(s, 1, 30))
 		plan_large_tables(s);
 	else if (sim_chance(s, 1, 20))
-		plan_lives(s);
+		plan_incarnations(s);
 	else if (sim_chance(s, 1, 3))
 		plan_slow(s);
 	else if (sim_chance(s, 1, 2))
@@ -319,19 +320,19 @@ void plan_make(struct sim *s)
 		plan_crowd(s);
 	if (s->options.relays || hash_mix(s->options.seed) % 5 == 1)
 		plan_relays(s);
-	if (s->plan.key_style == KEYS_PATHS && sim_chance(s, 2, 3)) /* as in a job: the rows run short first */
+	if (s->plan.key_style == KEYS_PATHS && sim_chance(s, 2, 3)) /* as in a job, rows run out before key cells */
 		s->plan.limits.capacity.cells = KEY_CELLS * s->plan.limits.capacity.rows;
 	plan_ends(s);
 	permits_plan(s);
-	/* draws nothing: the other seeds stay as they are */
-	if (s->options.wishes || (!s->options.hosts && hash_mix(s->options.seed) % 6 == 0))
-		plan_wishes(s);
-	if (s->options.disks || sim_chance(s, 1, s->plan.wish_ns ? 2 : 5))
+	/* A hash of the seed decides, not a random draw, so that the other seeds are not affected. */
+	if (s->options.new_voters || (!s->options.hosts && hash_mix(s->options.seed) % 6 == 0))
+		plan_new_voters(s);
+	if (s->options.disks || sim_chance(s, 1, s->plan.voters_ns ? 2 : 5))
 		plan_disks(s);
 	s->plan.is_space = !s->plan.founder && hash_mix(s->options.seed ^ 0x5eed) % 4 == 0;
 	values_plan(s);
 	refills_plan(s);
-	/* A lease counts from when the heartbeat was sent: with less than this nobody could lead at all. */
+	/* A leader lease counts from the sending of a heartbeat. With a shorter one, no leader could keep its lease. */
 	s->plan.leader_lease_ns =
 		MAX(s->plan.leader_lease_ns, 3 * s->plan.heartbeat_ns + 2 * (s->plan.latency_ns + s->plan.jitter_ns));
 	s->plan.host_lease_ns = MAX(s->plan.host_lease_ns, 4 * s->plan.leader_lease_ns);

@@ -18,10 +18,10 @@ static struct gate_view view_of(const struct sim *s, const struct client *c)
 	return gates_view(&s->host[c->host]);
 }
 
-/* Now and then the next step comes after the agent has closed the gate, or has opened it again. */
+/* Schedules the next step. Sometimes it comes so late that the agent has closed or reopened the gate meanwhile. */
 static void next(struct sim *s, struct client *c, struct thread *t, enum step step)
 {
-	bool lags = !sim_smooth(s) && sim_chance(s, 1, 8);
+	bool lags = !faults_over(s) && sim_chance(s, 1, 8);
 
 	t->sharing.step = (uint8_t)step;
 	if (s->plan.kill_ns && !sim_healing(s) && sim_chance(s, 1, 300)) {
@@ -41,7 +41,7 @@ bool readers_acquire(struct sim *s, struct client *c, struct thread *t)
 {
 	int gate = gate_of_key(s, c, t);
 
-	/* A third of the programs have an older library. */
+	/* A third of the programs model an older library, which always asks the agent. */
 	if (t->sharing.limit || gate <= 0 || c->id % 3 == 0)
 		return false;
 	t->state = THREAD_JOINS;
@@ -166,12 +166,12 @@ void readers_thread(struct sim *s, struct client *c, struct thread *t)
 	}
 }
 
-/* ---- what must hold ---- */
+/* ---- checks ---- */
 
-void readers_check_holder(struct sim *s, const struct host *h, const struct left *left, const struct client *c,
+void readers_check_holder(struct sim *s, const struct host *h, const struct state_view *view, const struct client *c,
 			  const struct thread *t)
 {
-	const struct host_lock *l = &left->lines[t->gate];
+	const struct host_lock *l = &view->locks[t->gate];
 	struct gate_view v = gates_view(h);
 	struct share_reader at = { 0 };
 	bool found = false;
@@ -183,12 +183,12 @@ void readers_check_holder(struct sim *s, const struct host *h, const struct left
 	      trace_key(&s->key[t->key]));
 }
 
-void readers_check_left(struct sim *s, const struct host *h, const struct left *left)
+void readers_check_state(struct sim *s, const struct host *h, const struct state_view *view)
 {
 	struct gate_view v = gates_view(h);
 
-	for (uint32_t i = 1; i <= left->header->locks_high; i++) {
-		const struct host_lock *l = &left->lines[i];
+	for (uint32_t i = 1; i <= view->header->locks_high; i++) {
+		const struct host_lock *l = &view->locks[i];
 
 		CHECK(s,
 		      !(v.gates[i].share & SHARE_OPEN) ||

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What the tables show to the programs of their host: an index that never falls, a holder that never comes
- * back, a freshness that is true, and a deadline for no life that is over.
+ * Checks what programs can read in their host's tables: the delegation of a lock never goes back, fresh_as_of is true,
+ * an ended incarnation shows no lease, and a healthy host reports no lost quorum.
  */
 #include "tests/sim/sim.h"
 
@@ -12,7 +12,7 @@
 
 typedef unsigned long long ull;
 
-/* World time at which the host's clock showed this, at the latest. Its rate may have changed since. */
+/* Returns a lower bound of the simulated time at which the host's clock showed `local_ns`, allowing for drift. */
 static uint64_t world_of(const struct sim *s, const struct host *h, uint64_t local_ns)
 {
 	uint64_t age = host_mono_clock(s, h) - local_ns;
@@ -34,15 +34,15 @@ static void note_leader(struct sim *s, const struct host *h)
 	}
 }
 
-/* The tables hold all that a leader had applied when the clock showed `fresh_as_of`: so the first slot that they
- * lack was applied later. */
+/* The tables must hold all that any leader had applied at `fresh_as_of`. So the first slot that they lack must have
+ * been applied later. */
 static void check_fresh(struct sim *s, const struct host *h)
 {
 	const struct tables *t = h->memory.tables;
 	uint64_t fresh = atom_load_acquire(&t->fresh_as_of_ns), clock = host_mono_clock(s, h), applied = t->agreed.applied;
 	const struct log_entry *next;
 
-	if (!fresh || !t->ready || fresh <= h->clock.stood_ns)
+	if (!fresh || !t->ready || fresh <= h->clock.suspended_at_ns)
 		return;
 	CHECK(s, fresh <= clock, "host %u says that its tables are as of a time to come", h->id);
 	if (fresh < h->fresh && sim_trusted(s))
@@ -53,19 +53,20 @@ static void check_fresh(struct sim *s, const struct host *h)
 	      (ull)applied, (double)(clock - fresh) / 1e9, (ull)applied + 1, (double)(s->now_ns - next->applied_ns) / 1e9);
 }
 
-/* A life that the cluster has ended has no lease any more. */
+/* Checks that a host shows no valid lease while its grants are paused, or after its incarnation has ended. */
 static void check_deadline(struct sim *s, const struct host *h)
 {
-	uint64_t life = atom_load_acquire(&h->memory.tables->incarnation);
+	uint64_t incarnation = atom_load_acquire(&h->memory.tables->incarnation);
 
 	CHECK(s, !h->withheld || !atom_load_acquire(&h->memory.tables->deadline_boot_ns), "host %u may give no locks, and shows a lease", h->id);
-	if (!life || life == reference_alive(s, h->id) || life > s->reference.applied || !sim_trusted(s))
+	if (!incarnation || incarnation == reference_alive(s, h->id) || incarnation > s->reference.applied ||
+	    !sim_trusted(s))
 		return;
 	CHECK(s, host_clock(s, h) >= atom_load_acquire(&h->memory.tables->deadline_boot_ns),
-	      "host %u shows a lease for its life of slot %llu, which is over", h->id, (ull)life);
+	      "host %u shows a lease for its incarnation of slot %llu, which is over", h->id, (ull)incarnation);
 }
 
-/* People are told that there is no quorum when there is none, and not because its leader changes. */
+/* Checks that a host of a healthy majority does not report a lost quorum, not even during a change of leader. */
 static void check_quorum(struct sim *s, const struct host *h)
 {
 	CHECK(s, atom_load_acquire(&h->memory.tables->quorum) != QUORUM_LEADERLESS || !liveness_settled(s, h),
@@ -87,7 +88,7 @@ void reads_after_step(struct sim *s, struct host *h)
 		h->follows_predecessor = false;
 }
 
-/* A transaction that its agent left unfinished is not looked at: its successor takes it back, and makes it again. */
+/* Reads a lock's delegation as a program does. It skips a dead agent, whose open transaction will be rolled back. */
 void reads_holder(struct sim *s, struct host *h, uint32_t key)
 {
 	struct key *k = &s->key[key];

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The agreed state of names, written a second time from what name_table.h promises: who has each name, who waits for
- * it, and what is published. There is always room for as many names as programs use here. Each host that reaches the
- * same index is compared with it.
+ * The reference model of names: an independent implementation of name_table.h, with each name's holder, waiters and
+ * published data. It does not model a full table, because programs use few names. Each host that reaches the same index
+ * is compared with it.
  */
 #include "tests/sim/sim.h"
 
@@ -10,7 +10,7 @@
 
 #include <errno.h>
 
-/* ---- who has it ---- */
+/* ---- holders and waiters ---- */
 
 static void grant(struct sim *s, struct agreed_name *n, struct name_waiter to, bool died)
 {
@@ -74,7 +74,7 @@ static void acquire(struct sim *s, struct agreed_name *n, const struct command *
 	n->queue[n->n_queue++] = w;
 }
 
-/* The next living host has it, and nothing of the last holder is published any more but why its starts failed. */
+/* Passes the name to the next live waiter. Of the published data, only the reason and count of failures remain. */
 static void end_delegation(struct sim *s, struct agreed_name *n, uint64_t used, bool died)
 {
 	n->base += used;
@@ -94,7 +94,7 @@ static void end_delegation(struct sim *s, struct agreed_name *n, uint64_t used, 
 		row_drop(s, n);
 }
 
-/* No token that was published is given again, whatever the host says. */
+/* A published token counts as used, even if the RELEASE reports fewer used tokens. */
 static void release(struct sim *s, struct agreed_name *n, const struct command *c)
 {
 	uint64_t published = n->published.token ? n->published.token - n->base + 1 : 0;
@@ -112,7 +112,7 @@ static void cancel(struct sim *s, struct agreed_name *n, uint16_t host)
 		queue_cut(s, n, at);
 }
 
-/* One sweep sees all names that there are here. */
+/* One SWEEP command covers the whole table, because the simulator has so few names. */
 static void sweep(struct sim *s, const struct command *c)
 {
 	if (s->names.sweep[c->host] != c->row || !c->row)
@@ -148,7 +148,7 @@ static void expire_waiters(struct sim *s, uint32_t row)
 				queue_cut(s, n, i);
 }
 
-/* ---- what is published ---- */
+/* ---- published data ---- */
 
 static bool stops(const struct agreed_name *n)
 {
@@ -271,7 +271,7 @@ static void compare_name(struct sim *s, const struct host *h, unsigned i)
 	w = n->delegation ? tables_row(&all->table, row)->queue_head : 0;
 	for (unsigned q = 0; q < n->n_queue; q++, w = tables_wait(&all->table, w)->next)
 		SAME("a waiting host", tables_wait(&all->table, w)->host, n->queue[q].host);
-	published.seq = published.address = 0; /* each host's own */
+	published.seq = published.address = 0; /* these two fields differ between hosts */
 	CHECK(s, memcmp(&published, &n->published, sizeof(published)) == 0,
 	      "host %u at slot %llu: of name-%u it is published: pid %u, token %llu, state %u; and should be: %u, "
 	      "%llu, %u",
@@ -283,7 +283,7 @@ void reference_names_compare(struct sim *s, const struct host *h)
 {
 	const struct agreed *a = &tables_names(h->memory.tables)->table.agreed;
 
-	if (s->names.others) /* a suite has names of its own */
+	if (s->names.others) /* a suite has used names that this model does not track */
 		return;
 	SAME("the token floor", a->token_floor, s->names.token_floor);
 	SAME("the count of delegations", a->delegations, s->names.delegations);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The second implementation of the agreed state against the first, on commands of every kind, whatever agents propose today. */
+/* Compares the reference model with the real tables on random commands, even of kinds that no agent sends. */
 #include <criterion/criterion.h>
 
 #include "tests/shm/state/state.h"
@@ -20,7 +20,7 @@ static void up(void)
 	sim->tally = &tally;
 	sim->n_hosts = HOSTS;
 	sim->plan.limits.capacity = room;
-	sim->untrusted_until = NEVER; /* no clocks, no leases: nothing is said about them here */
+	sim->untrusted_until = NEVER; /* this suite has no clocks, so the checks of leases are off */
 	state_init(&s, room.rows, room.cells, room.waits);
 	sim->host[1].id = 1;
 	sim->host[1].memory.tables = s.tables;

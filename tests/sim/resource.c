@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What a lock protects. A program looks whether the lock is still its own, as the library does, and then
- * writes with its token; between the two it may be stopped, and what it wrote may be under way for long. The
- * resource takes no write with a token older than one that it has seen.
+ * The resource that a lock protects. A program checks its lock as the library does, and then writes with its fencing
+ * token. The write may be delayed for long, as if the program were stopped in between. The resource refuses a write
+ * whose token is lower than one that it has seen.
  */
 #include "tests/sim/sim.h"
 
@@ -21,18 +21,18 @@ int program_check(const struct sim *s, const struct client *c, uint64_t incarnat
 	return deadline_ns == NEVER || host_clock(s, h) < deadline_ns ? 0 : -ENETUNREACH;
 }
 
-/* A while, most of them short; some longer than any lease. */
+/* Returns the delay of an access. Most are short, but a few are longer than any lease. */
 static uint64_t flight_ns(struct sim *s)
 {
 	uint64_t t = sim_pick(s, 0, 200 * US);
 
-	if (sim_smooth(s) || !sim_chance(s, 1, 40))
+	if (faults_over(s) || !sim_chance(s, 1, 40))
 		return t;
 	sim_mark(s, MARK_WRITE_LATE);
 	return t + sim_about(s, ONE_OF(s, 2 * MS, s->plan.leader_lease_ns, s->plan.host_lease_ns));
 }
 
-/* A program of some host has written over its gate, and what comes of that is not over. */
+/* Whether this lock's gate was overwritten on any host, and the checks have not resumed yet. */
 static bool is_tainted(const struct sim *s, const struct key *k)
 {
 	bool any = false;
@@ -47,9 +47,14 @@ static void send(struct sim *s, const struct client *c, const struct thread *t)
 	uint32_t at = s->next_write++ % SIM_WRITES;
 	struct write *w = &s->write[at];
 
-	if (w->flies)
-		return; /* too many: this one is lost */
-	*w = (struct write){ .flies = true, .reads = t->sharing.wants, .key = t->key, .client = c->id, .token = t->token, .tainted = is_tainted(s, &s->key[t->key]) };
+	if (w->in_flight)
+		return; /* too many accesses are in flight, so this one is lost */
+	*w = (struct write){ .in_flight = true,
+			     .reads = t->sharing.wants,
+			     .key = t->key,
+			     .client = c->id,
+			     .token = t->token,
+			     .tainted = is_tainted(s, &s->key[t->key]) };
 	sim_at(s, s->now_ns + flight_ns(s), (struct event){ .kind = EVENT_WRITE, .number = at });
 }
 
@@ -59,7 +64,7 @@ bool resource_use(struct sim *s, struct client *c, struct thread *t)
 
 	if (rc == -ENETUNREACH) {
 		sim_mark(s, MARK_LOCK_SUSPENDED);
-		return true; /* it waits for what becomes of it */
+		return true; /* the holder waits until the lease is renewed or the lock is lost */
 	}
 	if (rc == -ESTALE) {
 		trace(s, "program %u of host %u finds that %s is lost", c->id, c->host, trace_key(&s->key[t->key]));
@@ -76,13 +81,14 @@ bool resource_use(struct sim *s, struct client *c, struct thread *t)
 	return true;
 }
 
-/* Who shares the lock looks, and is shown nothing when somebody has written since with a younger token. What he was shown
- * stays true: no older write is taken afterwards. */
+/* Handles the read of a shared holder. It is refused if a write with a higher token came first. After an accepted read,
+ * the resource refuses writes with lower tokens, so the data that was read stays valid. */
 static void looked_at(struct sim *s, struct key *k, const struct write *w)
 {
 	if (w->token < k->resource_token) {
 		sim_mark(s, MARK_READ_REFUSED);
-		CHECK(s, !sharing_has_token(s, k, w->token), "who shares %s looks with token %llu and is refused: %llu was seen", trace_key(k),
+		CHECK(s, !sharing_has_token(s, k, w->token),
+		      "a shared holder of %s reads with token %llu and is refused: %llu was seen", trace_key(k),
 		      (unsigned long long)w->token, (unsigned long long)k->resource_token);
 		return;
 	}
@@ -95,9 +101,9 @@ void resource_arrived(struct sim *s, struct write *w)
 {
 	struct key *k = &s->key[w->key];
 
-	w->flies = false;
+	w->in_flight = false;
 	if (w->tainted || is_tainted(s, k))
-		return; /* what was written under tokens of that host proves nothing */
+		return; /* tokens from an overwritten gate cannot be checked */
 	if (w->reads) {
 		looked_at(s, k, w);
 		return;

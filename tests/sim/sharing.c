@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Programs that share a lock: what lib/locks/lock.c does for PAXSHM_PR. */
+/* Simulates how lib/locks/lock.c acquires and releases a shared lock (PAXSHM_PR) through the agent. */
 #include "tests/sim/sim.h"
 
 void sharing_asks(struct sim *s, struct client *c, struct thread *t)
@@ -9,7 +9,7 @@ void sharing_asks(struct sim *s, struct client *c, struct thread *t)
 	t->sharing.asked_ns = host_clock(s, h);
 	t->sharing.asked_mono_ns = host_mono_clock(s, h);
 	if (t->state == THREAD_WAITS)
-		t->sharing.note = NULL; /* it may have left one behind with a lock that it lost */
+		t->sharing.note = NULL; /* a note may remain from a lock that the thread lost */
 	if (t->sharing.wants)
 		sim_mark(s, MARK_SHARE_ASKED);
 }
@@ -27,7 +27,7 @@ void sharing_release(struct sim *s, struct client *c, struct thread *t)
 		client_later(s, c, t, sim_pick(s, 0, 2 * US));
 }
 
-/* A program may be killed before the ring has the release, or before the agent knows of it. */
+/* Randomly kills the program during a release: before it pushes the request, or before it notifies the agent. */
 static bool killed(struct sim *s, struct client *c)
 {
 	if (!s->plan.kill_ns || sim_healing(s) || !sim_chance(s, 1, 300))
@@ -60,7 +60,7 @@ void sharing_leave(struct sim *s, struct client *c, struct thread *t)
 		return;
 	}
 	trace_request(s, c, &r);
-	/* What was released is another's by now, or nobody's: a second release of it must do nothing. */
+	/* Sometimes release twice. The claim is free or reused by then, so the agent must ignore the second release. */
 	if (!t->again && sim_chance(s, 1, 50)) {
 		sim_mark(s, MARK_SHARE_RELEASED_TWICE);
 		t->again = true;

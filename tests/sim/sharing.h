@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sharing: programs that ask for a lock in shared mode, as libpaxshm does it: by their agent, or without it (readers.c);
- * and what must hold of those who share (sharing_oracle.c).
+ * sharing: programs that acquire shared locks as libpaxshm does, through the agent or without it (readers.c), and the
+ * checks of shared holders (sharing_oracle.c).
  *
- *   WAITS --granted--> HOLDS --> LEAVES (its release goes into the ring; nothing is awaited) --> IDLE
+ *   WAITS --granted--> HOLDS --> LEAVES (pushes its release, and awaits no answer) --> IDLE
  *
- * A thread shares a lock from the moment its agent's answer can be seen until it lets go, its agent was told of its
- * death, or its host's life has ended.
- *
- * Used by: the simulator.
+ * A thread counts as a shared holder from the moment the grant is visible until it releases, its agent learns of its
+ * death, or its host's incarnation ends.
  */
 #ifndef PAXSHM_TESTS_SIM_SHARING_H
 #define PAXSHM_TESTS_SIM_SHARING_H
@@ -23,24 +21,24 @@ struct host;
 struct client;
 struct thread;
 struct key;
-struct left;
+struct state_view;
 struct share;
 
-struct sharing {    /* of a thread */
+struct sharing {    /* a thread's state for shared locks */
 	bool wants; /* its call is for shared mode */
 	bool shares;
-	uint16_t limit; /* it is for a permit of a semaphore */
+	uint16_t limit; /* the semaphore's limit; 0: the call is not for a permit */
 	uint64_t claim;
-	uint64_t incarnation;             /* of its host, under which it was granted */
-	uint64_t at_ns;                   /* since when it shares, world time */
+	uint64_t incarnation;             /* the host's incarnation at the time of the grant */
+	uint64_t at_ns;                   /* the simulated time of the grant */
 	uint64_t asked_ns, asked_mono_ns; /* when it asked, by its host's clocks */
-	/* readers.c */
+	/* The state of an acquisition without the agent (readers.c). */
 	uint8_t step;
 	struct share_note *note; /* NULL: it has none */
 	struct share_offer offer;
 };
 
-struct shared_on { /* of a key, by host: what was told last */
+struct shared_on { /* the last shared grant of one key on one host */
 	uint64_t delegation, token;
 };
 
@@ -53,48 +51,48 @@ struct shared_told {
 
 /* ---- sharing.c: programs ---- */
 
-void sharing_asks(struct sim *s, struct client *c, struct thread *t);    /* its request was pushed */
-void sharing_release(struct sim *s, struct client *c, struct thread *t); /* lets go */
-void sharing_leave(struct sim *s, struct client *c, struct thread *t);   /* the next step of it */
+void sharing_asks(struct sim *s, struct client *c, struct thread *t);    /* notes that a request was pushed */
+void sharing_release(struct sim *s, struct client *c, struct thread *t); /* starts a release */
+void sharing_leave(struct sim *s, struct client *c, struct thread *t);   /* runs the next step of a release */
 
 /* ---- readers.c: without the agent ---- */
 
-bool readers_acquire(struct sim *s, struct client *c, struct thread *t); /* false: it asks the agent */
+bool readers_acquire(struct sim *s, struct client *c, struct thread *t); /* false: the thread must ask the agent */
 void readers_release(struct sim *s, struct client *c, struct thread *t);
-void readers_rest(struct sim *s, struct client *c, struct thread *t);   /* or shares the lock again at once */
-void readers_thread(struct sim *s, struct client *c, struct thread *t); /* the next step of either */
+void readers_rest(struct sim *s, struct client *c, struct thread *t);   /* idles, or acquires again at once */
+void readers_thread(struct sim *s, struct client *c, struct thread *t); /* runs the thread's next step */
 
-void readers_check_holder(struct sim *s, const struct host *h, const struct left *left, const struct client *c,
+void readers_check_holder(struct sim *s, const struct host *h, const struct state_view *view, const struct client *c,
 			  const struct thread *t);
-void readers_check_left(struct sim *s, const struct host *h, const struct left *left);
-bool readers_will_report(const struct sim *s, const struct host *h, uint32_t gate); /* so the agent may sleep */
+void readers_check_state(struct sim *s, const struct host *h, const struct state_view *view);
+bool readers_will_report(const struct sim *s, const struct host *h, uint32_t gate);
 
 /* ---- converting.c: from exclusive to shared ---- */
 
-bool converting_begins(struct sim *s, struct client *c, struct thread *t); /* now and then, in place of a release */
+bool converting_begins(struct sim *s, struct client *c, struct thread *t); /* sometimes, instead of a release */
 struct ring_request converting_request(const struct sim *s, const struct thread *t);
 void converting_told(struct sim *s, struct client *c, struct thread *t, const struct ring_completion *answer);
-void converting_answered(struct sim *s, struct client *c, struct thread *t); /* the thread has taken the answer */
-bool converting_is_unanswered(const struct thread *t);                       /* or refused */
-void converting_taint(struct sim *s, const struct host *h);                  /* an overwritten gate protects nobody */
+void converting_answered(struct sim *s, struct client *c, struct thread *t); /* the thread has read the answer */
+bool converting_is_unanswered(const struct thread *t);                       /* also true after a refusal */
+void converting_taint(struct sim *s, const struct host *h); /* drops the unanswered conversions of a tainted host */
 
-/* ---- sharing_oracle.c: what must hold ---- */
+/* ---- sharing_oracle.c: checks ---- */
 
 void sharing_granted(struct sim *s, const struct host *h, struct client *c, struct thread *t,
 		     const struct ring_completion *answer);
-/* Host `h` lets somebody have it alone. */
+/* Checks an exclusive grant of host `h` against the shared holders and their tokens. */
 void sharing_alone(struct sim *s, const struct host *h, struct key *k, uint64_t incarnation, uint64_t token);
-/* The reference takes from a host's life what it had of a shared lock, or one permit. */
+/* Is called when the reference ends a host's shared delegation or one of its permits. */
 void sharing_ended(struct sim *s, struct key *k, const struct share *share);
 void sharing_host_down(struct sim *s, uint16_t host);
-void sharing_drop(struct sim *s, struct client *c, struct thread *t); /* it shares no more, whyever */
-void sharing_check_left(struct sim *s, const struct host *h, const struct left *left);
+void sharing_drop(struct sim *s, struct client *c, struct thread *t); /* the thread stops counting as a holder */
+void sharing_check_state(struct sim *s, const struct host *h, const struct state_view *view);
 void sharing_check_asleep(struct sim *s, const struct host *h);
-/* An answer names one who shares; or nobody. */
+/* Check an answer that names a shared holder, and one that says that the lock has no holder. */
 void sharing_named(struct sim *s, const struct key *k, const struct ring_completion *answer);
 void sharing_nobody(struct sim *s, const struct key *k, uint64_t since_ns);
 bool sharing_has_token(const struct sim *s, const struct key *k, uint64_t token);
-void sharing_survives(struct sim *s, const struct host *h); /* a successor has taken the memory over */
+void sharing_survives(struct sim *s, const struct host *h); /* counts the holders that outlive an agent's restart */
 void sharing_end(struct sim *s);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What must hold of the tables: alike wherever they stand at the same index, whole, and as the reference says. */
+/* Checks of the tables: they are consistent, equal on all hosts at the same index, and equal to the reference model. */
 #include "tests/sim/sim.h"
 
 #include "shm/state/lock_table.h"
@@ -24,15 +24,15 @@ static void check_tables(struct sim *s, struct host *h)
 	const char *wrong = NULL;
 
 	if (((const struct agent_state_header *)h->memory.private)->installing)
-		return; /* the predecessor died in it, and this one has not begun yet */
+		return; /* the previous agent died while it installed a snapshot, and this one has not redone that */
 	CHECK(s, a->applied >= h->applied, "host %u had applied %llu slots and now %llu", h->id, (ull)h->applied, (ull)a->applied);
 	CHECK(s, a->applied <= h->chosen, "host %u has applied slot %llu, and knows %llu to be chosen", h->id, (ull)a->applied, (ull)h->chosen);
-	/* With empty tables an era begins, before anything is chosen in it. */
+	/* A new era starts with empty tables at an index that was never chosen, so that index is skipped. */
 	if (a->applied != h->applied && a->applied_part == 0 && a->applied != era_begin(a->era)) {
 		CHECK(s, a->applied <= s->reference.applied, "host %u has applied slot %llu, which nobody knows to be chosen", h->id, (ull)a->applied);
 		if (a->applied == s->reference.applied)
 			reference_compare(s, h, sim_chance(s, 1, 30));
-		if (a->applied % 4 == 0 || s->plan.limits.capacity.rows <= 60) /* a copy may stand at any index */
+		if (a->applied % 4 == 0 || s->plan.limits.capacity.rows <= 60) /* large tables are only sampled */
 			check_same_hash(s, h);
 	}
 	h->applied = a->applied;
@@ -44,37 +44,37 @@ static void check_tables(struct sim *s, struct host *h)
 	CHECK(s, !wrong, "host %u: the agent's memory does not hold together: %s", h->id, wrong);
 }
 
-/* What came as a copy is what others have at the same index, as a whole. */
-static void check_copies(struct sim *s, struct host *h)
+/* Checks that an installed snapshot is consistent, and equals the tables of other hosts at the same index. */
+static void check_snapshots(struct sim *s, struct host *h)
 {
-	const struct agent_snapshots old = h->copies, new = agent_snapshots(h->agent);
+	const struct agent_snapshots old = h->snapshots, new = agent_snapshots(h->agent);
 	const char *wrong;
 
-	h->copies = new;
+	h->snapshots = new;
 	if (new.early > old.early)
 		sim_mark(s, MARK_SNAPSHOT_WHILE_CHANGING);
 	if (new.learnt > old.learnt)
 		sim_mark(s, MARK_SNAPSHOT_TAIL);
-	if (new.begun > old.begun && old.begun > old.installed + old.refused + h->copies_unused) {
-		h->copies_unused++;
+	if (new.begun > old.begun && old.begun > old.installed + old.refused + h->snapshots_unused) {
+		h->snapshots_unused++;
 		sim_mark(s, MARK_SNAPSHOT_UNUSED);
 	}
-	CHECK(s, new.refused == old.refused, "host %u refuses a copy of the tables", h->id);
+	CHECK(s, new.refused == old.refused, "host %u refuses a snapshot", h->id);
 	if (new.installed == old.installed)
 		return;
 	sim_mark(s, MARK_SNAPSHOT_INSTALLED);
-	if (new.parts > h->copied_bites + 1)
-		sim_mark(s, MARK_SNAPSHOT_IN_BITES);
-	h->copied_bites = new.parts;
-	if (h->copied_at_ns && s->now_ns - h->copied_at_ns < SECOND)
+	if (new.parts > h->snapshot_parts + 1)
+		sim_mark(s, MARK_SNAPSHOT_IN_PARTS);
+	h->snapshot_parts = new.parts;
+	if (h->installed_ns && s->now_ns - h->installed_ns < SECOND)
 		sim_mark(s, MARK_SNAPSHOT_AGAIN);
-	h->copied_at_ns = s->now_ns;
+	h->installed_ns = s->now_ns;
 	wrong = table_check(h->memory.tables);
-	CHECK(s, !wrong, "host %u, by a copy: the tables do not hold together: %s", h->id, wrong);
+	CHECK(s, !wrong, "host %u, after a snapshot: the tables do not hold together: %s", h->id, wrong);
 	check_same_hash(s, h);
 }
 
-/* ---- a host's own records, after it has applied the log or has skipped any part of it ---- */
+/* ---- a host's own locks and requests agree with its tables, also after a snapshot ---- */
 
 static bool is_queued(const struct tables *t, uint32_t row, uint16_t host, uint64_t incarnation)
 {
@@ -85,7 +85,7 @@ static bool is_queued(const struct tables *t, uint32_t row, uint16_t host, uint6
 	return at != 0;
 }
 
-/* All commands about its key are applied. */
+/* Compares a host lock with the tables. The caller ensures that all commands about its key are applied. */
 static void check_host_lock(struct sim *s, const struct host *h, const struct host_lock *l, uint64_t incarnation)
 {
 	const struct tables *t = l->name ? &tables_names(h->memory.tables)->table : h->memory.tables;
@@ -103,16 +103,16 @@ static void check_host_lock(struct sim *s, const struct host *h, const struct ho
 
 void tables_check_asleep(struct sim *s, const struct host *h)
 {
-	struct left left = gates_left(h);
-	const struct agent_state_header *p = left.header;
+	struct state_view view = state_view_of(h);
+	const struct agent_state_header *p = view.header;
 
-	if (!p->incarnation || (h->checked_installs == h->copies.installed && !sim_chance(s, 1, 50)))
+	if (!p->incarnation || (h->checked_installs == h->snapshots.installed && !sim_chance(s, 1, 50)))
 		return;
-	s->host[h->id].checked_installs = h->copies.installed;
-	for (const struct host_lock *l = left.lines + 1; l <= left.lines + p->locks_high; l++)
+	s->host[h->id].checked_installs = h->snapshots.installed;
+	for (const struct host_lock *l = view.locks + 1; l <= view.locks + p->locks_high; l++)
 		if (l->key_len && (l->number ? l->number < p->first_number : p->first_number == p->next_number))
 			check_host_lock(s, h, l, p->incarnation);
-	for (const struct request *r = left.claims + 1; r <= left.claims + p->requests_high; r++)
+	for (const struct request *r = view.claims + 1; r <= view.claims + p->requests_high; r++)
 		CHECK(s, r->state != REQUEST_REPORTING || r->number >= p->first_number,
 		      "host %u has not answered the call of command %llu, which is applied", h->id, (ull)r->number);
 }
@@ -150,5 +150,5 @@ void tables_end(struct sim *s)
 void tables_after_step(struct sim *s, struct host *h)
 {
 	check_tables(s, h);
-	check_copies(s, h);
+	check_snapshots(s, h);
 }

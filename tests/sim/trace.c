@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What happened, one line an event, for a person who follows one seed. */
+/* Prints the trace of a seed, one line per event, and describes hosts and programs when a check fails. */
 #include <stdarg.h>
 
 #include "tests/sim/sim.h"
@@ -91,7 +91,7 @@ static void say_era(char *out, size_t cap, struct reader r)
 	snprintf(out, cap, ": %s, %u", states[state < ARRAY_LEN(states) ? state : 0], get_u32(&r));
 }
 
-/* What each host knows of eras and voters, when a check has failed. */
+/* Prints what each host knows of eras and voters, when a check has failed. */
 void trace_hosts(struct sim *s)
 {
 	for (unsigned id = 1; id <= s->n_hosts; id++) {
@@ -106,8 +106,9 @@ void trace_hosts(struct sim *s)
 		      "list %llx, history %llx",
 		      id, p->votes ? "votes" : "no vote", (ull)h->promised, (ull)h->applied, (int)p->era_voted,
 		      (ull)p->voters.version, p->voters_guessed ? " (guessed)" : "", voters,
-		      h->config.record.kept ? "" : " (not kept)", h->disk.record.exists ? (int)h->disk.record.era : -1,
-		      (ull)h->disk.record.voters.version, (ull)h->disk.record.history);
+		      h->config.record.kept ? "" : " (not kept)",
+		      h->disk.era_file.exists ? (int)h->disk.era_file.era : -1, (ull)h->disk.era_file.voters.version,
+		      (ull)h->disk.era_file.history);
 	}
 }
 
@@ -165,46 +166,47 @@ void trace_request(struct sim *s, const struct client *c, const struct ring_requ
 	      r->op == REQUEST_ACQUIRE && r->mode == LOCK_MODE_PR ? ", shared" : "", r->options);
 }
 
-/* What the agent's memory says about a call: claim, line, and which of its commands are under way. */
+/* Describes a call as the agent state has it: the request, its host lock, and the pending commands. */
 static size_t describe_claim(const struct sim *s, const struct client *c, const struct thread *t, char *ret, size_t cap)
 {
 	static const char *const claim_states[] = { "free", "waiting", "given", "owner", "asking" };
-	static const char *const line_states[] = { "idle", "tried", "asked", "cancelling", "ours" };
+	static const char *const lock_states[] = { "idle", "tried", "asked", "cancelling", "ours" };
 	const unsigned char *base = s->host[c->host].memory.private;
 	const struct agent_state_header *p = s->host[c->host].memory.private;
 	const struct session_record *record = (const struct session_record *)(base + p->sessions_at) + c->slot;
 	const struct request *claim = (const struct request *)(base + p->requests_at) + record->call_request[t->call];
-	const struct host_lock *line = (const struct host_lock *)(base + p->locks_at) + claim->lock;
+	const struct host_lock *lock = (const struct host_lock *)(base + p->locks_at) + claim->lock;
 
 	if (!c->kept || !t->pushed || !record->call_request[t->call])
 		return 0;
-	return (size_t)snprintf(ret, cap,
-				" <claim %u %s, stage %u, number %llu; line %u %s, queued %u, given %u, number %llu; "
-				"commands %llu .. %llu>",
-				record->call_request[t->call], claim_states[claim->state % 5], claim->stage,
-				(unsigned long long)claim->number, claim->lock, line_states[line->state % 5],
-				line->queued, line->granting, (unsigned long long)line->number,
-				(unsigned long long)p->first_number, (unsigned long long)p->next_number - 1);
+	return (size_t)snprintf(
+		ret, cap,
+		" <claim %u %s, stage %u, number %llu; host lock %u %s, queued %u, given %u, number %llu; "
+		"commands %llu .. %llu>",
+		record->call_request[t->call], claim_states[claim->state % 5], claim->stage,
+		(unsigned long long)claim->number, claim->lock, lock_states[lock->state % 5], lock->queued,
+		lock->granting, (unsigned long long)lock->number, (unsigned long long)p->first_number,
+		(unsigned long long)p->next_number - 1);
 }
 
-/* Where it stands at a gate. */
+/* Describes the gate at which the thread is, and its wait record. */
 static size_t describe_gate(const struct sim *s, const struct client *c, const struct thread *t, char *ret, size_t cap)
 {
 	const struct host *h = &s->host[c->host];
 	struct gate_view v = gates_view(h);
 	uint64_t word = v.gates[t->gate].word, state = v.records[t->place.record].state;
 	const struct agent_state_header *p = h->memory.private;
-	const struct host_lock *line = (const struct host_lock *)((const unsigned char *)p + p->locks_at) + t->gate;
+	const struct host_lock *lock = (const struct host_lock *)((const unsigned char *)p + p->locks_at) + t->gate;
 
 	return (size_t)snprintf(ret, cap,
 				" <step %u, gate %u: count %u, top %u, owner %u, flags %u; record %u: gen %u, state "
-				"%u, count %u; line state %u>",
+				"%u, count %u; lock state %u>",
 				t->step, t->gate, gate_count(word), gate_top(word), gate_owner(word), gate_flags(word),
 				t->place.record, (unsigned)(state >> 36), gate_record_state(state), (uint32_t)state,
-				line->state);
+				lock->state);
 }
 
-/* What keeps its session from ending. */
+/* Describes the requests and wait records that can keep the program's session from ending. */
 static size_t describe_session(const struct sim *s, const struct client *c, char *ret, size_t cap)
 {
 	const struct host *h = &s->host[c->host];

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What a death in the middle of a transaction must leave: the memory of the last commit. While an agent is
- * watched, its surviving memory is copied at each commit; before the next commit (and at its death) the
- * undo log is played back over a second copy, which must then equal the first. So a change that was
- * not saved is found whether or not the death happens to hit it.
+ * Checks the undo log: a crash inside a transaction must roll back to the last commit. While an agent is watched, its
+ * persistent memory is copied at each commit. Before the next commit, and at a crash, the undo log is applied to a
+ * second copy, which must then equal the first. So a change that was not logged is found even if no crash hits it.
  */
 #include "tests/sim/sim.h"
 
 #include <stddef.h>
 
-/* Left out: the log itself, the inbox (its bytes count only once `installing` is committed), commands
- * outside [first, next), lines never used, and the words of the tables that stand for themselves. */
+/* The compared ranges omit the undo log itself, the snapshot inbox (valid only once `installing` is committed),
+ * commands outside [first, next), unused host locks, and the words of the tables that are written outside
+ * transactions. */
 #define RANGES_MAX 64u
 
 struct range {
@@ -25,7 +25,7 @@ struct watch {
 	bool compare;
 };
 
-static struct watch watch; /* one step at a time */
+static struct watch watch; /* one is enough, because only one agent steps at a time */
 
 static void add(const void *at, size_t len)
 {
@@ -40,7 +40,7 @@ static void add_private(const struct agent_state_header *p)
 	uint64_t commands = MIN(p->next_number - p->first_number, (uint64_t)RANGES_MAX / 2);
 
 	add(base, sizeof(*p));
-	add(base + p->paxos_at, p->locks_at - p->paxos_at); /* Paxos, sessions, claims */
+	add(base + p->paxos_at, p->locks_at - p->paxos_at); /* Paxos, sessions and requests */
 	add(base + p->locks_at, (p->locks_high + 1) * sizeof(struct host_lock));
 	add(base + p->buckets_at, p->n_buckets * sizeof(uint32_t));
 	for (uint64_t n = 0; n < commands; n++)
@@ -70,7 +70,7 @@ static void take_shadow(struct sim *s, const struct host *h)
 	watch.n = 0;
 	watch.len = 0;
 	add_private(h->memory.private);
-	/* A copy being installed is not undone: a successor installs it again. */
+	/* The installation of a snapshot is not rolled back: the next agent repeats it. */
 	if (!((const struct agent_state_header *)h->memory.private)->installing)
 		add_tables(h->memory.tables);
 	if (watch.len > s->shadow_cap) {
@@ -82,7 +82,7 @@ static void take_shadow(struct sim *s, const struct host *h)
 	copy_ranges(s->shadow);
 }
 
-/* One old word into the copy, if it is of a range. */
+/* Restores one word of the undo log in the copy, if its address lies in a watched range. */
 static void put_back(unsigned char *copy, const unsigned char *address, uint64_t word)
 {
 	for (unsigned i = 0; i < watch.n; i++) {
@@ -120,8 +120,9 @@ static const char *name_of(const struct host *h, const unsigned char *at, uint64
 		uint64_t at;
 		const char *name;
 	} parts[] = {
-		{ 0, "the private header" },    { p->paxos_at, "Paxos' memory" }, { p->sessions_at, "sessions" },
-		{ p->requests_at, "claims" },   { p->locks_at, "lines" },         { p->buckets_at, "line buckets" },
+		{ 0, "the private header" },    { p->paxos_at, "Paxos' memory" },
+		{ p->sessions_at, "sessions" }, { p->requests_at, "claims" },
+		{ p->locks_at, "host locks" },  { p->buckets_at, "buckets of host locks" },
 		{ p->commands_at, "commands" },
 	};
 	const char *name = "?";
@@ -162,22 +163,22 @@ static void compare(struct sim *s, struct host *h)
 	}
 }
 
-/* Lines and sessions as the last commit left them, and the gates as they are. */
-static void check_left(struct sim *s, const struct host *h)
+/* Checks the current gates against the host locks and sessions of the last commit, as a crash now would leave them. */
+static void check_committed(struct sim *s, const struct host *h)
 {
 	const struct agent_state_header *p = (const struct agent_state_header *)s->copy;
-	const struct range *paxos = &watch.range[1], *lines = &watch.range[2];
-	struct left left = {
+	const struct range *paxos = &watch.range[1], *locks = &watch.range[2];
+	struct state_view view = {
 		.header = p,
 		.sessions = (const struct session_record *)(s->copy + paxos->place + (p->sessions_at - p->paxos_at)),
 		.claims = (const struct request *)(s->copy + paxos->place + (p->requests_at - p->paxos_at)),
-		.lines = (const struct host_lock *)(s->copy + lines->place),
+		.locks = (const struct host_lock *)(s->copy + locks->place),
 	};
 
-	gates_check_left(s, h, &left);
+	gates_check_state(s, h, &view);
 }
 
-/* ---- probes ---- */
+/* ---- hooks in the undo log ---- */
 
 static struct sim *watching;
 
@@ -185,8 +186,8 @@ static void after_save(void *context)
 {
 	struct host *h = context;
 
-	if (h->doom == DOOM_SAVE && h->doom_after-- == 0)
-		longjmp(h->grave, 1);
+	if (h->crash == CRASH_AT_SAVE && h->crash_after-- == 0)
+		longjmp(h->crash_jump, 1);
 }
 
 static void around_commit(void *context, bool done)
@@ -195,16 +196,16 @@ static void around_commit(void *context, bool done)
 
 	if (watch.compare && !done) {
 		compare(watching, h);
-		check_left(watching, h);
+		check_committed(watching, h);
 	}
 	if (watch.compare && done) {
-		struct left left = gates_left(h);
+		struct state_view view = state_view_of(h);
 
-		gates_check_left(watching, h, &left);
+		gates_check_state(watching, h, &view);
 		take_shadow(watching, h);
 	}
-	if (done && h->doom == DOOM_COMMIT && h->doom_after-- == 0)
-		longjmp(h->grave, 1);
+	if (done && h->crash == CRASH_AT_COMMIT && h->crash_after-- == 0)
+		longjmp(h->crash_jump, 1);
 }
 
 void undo_watch(struct sim *s, struct host *h, bool compares)
@@ -229,7 +230,7 @@ void undo_unwatch(struct host *h)
 	watch.compare = false;
 }
 
-/* A successor may die, too, while it rolls back: some records are gone then, one perhaps in part. */
+/* Simulates a crash during the rollback itself: some records are undone, and the last of them only in part. */
 static void roll_back_partly(struct sim *s, const struct undo *u)
 {
 	struct undo_log *log = u->log;

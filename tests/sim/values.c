@@ -1,26 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A read returns the last agreed write of the era. Nothing changes a value that a holder has read, unless that holder
- * writes. A count takes effect once if it succeeds, and not at all if it fails for a reason that says so; no number is
- * given twice. Beside hosts without values none of their commands is in the log. After erasing, nothing is left.
+ * Checks of values and counters. A read returns the last agreed write of the era. A value that a holder has read
+ * changes only if that holder writes. An addition takes effect once if it succeeds, and not at all if it definitely
+ * fails. No number is returned twice. After erasing, no value remains.
  */
 #include "tests/sim/sim.h"
 
 #include <errno.h>
 
-/* One seed of four. With fewer cells, a value would keep a long key out of the table for good. */
+/* Enables values in one seed of four, if the table has enough cells: otherwise a value could lock out a long key. */
 void values_plan(struct sim *s)
 {
 	uint64_t dice = hash_mix(s->options.seed ^ 0x7a1e);
 
 	s->values.on = dice % 4 == 0 && s->plan.limits.capacity.cells >= 12;
-	if (s->values.on) { /* holders follow each other closely, and have a thread to spare */
+	if (s->values.on) { /* holders must follow each other closely, and have a spare thread */
 		s->plan.threads = SIM_THREADS;
 		s->plan.hot_keys = MIN(s->plan.hot_keys, SIM_VALUES);
 		s->plan.p_share = MIN(s->plan.p_share, 200u);
 	}
 	if (s->values.on && dice / 32 % 4)
-		s->plan.nonsense_ns = 0; /* after which reads prove nothing */
+		s->plan.nonsense_ns = 0; /* reads cannot be checked after a corruption */
 }
 
 static bool may_have_value(const struct sim *s, uint32_t key)
@@ -59,7 +59,7 @@ bool values_count_begins(struct sim *s, struct client *c, struct thread *t)
 	return true;
 }
 
-/* Mostly a number that no counter has reached. */
+/* Picks the text of a write: mostly a number that no counter has reached; else a non-number, INT64_MAX or nothing. */
 static void choose_text(struct sim *s, char ret[VALUE_MAX + 1])
 {
 	uint64_t what = sim_pick(s, 0, 19);
@@ -150,9 +150,9 @@ void values_answered(struct sim *s, struct client *c, struct thread *t)
 		t->timer = 0;
 }
 
-/* ---- what programs are told ---- */
+/* ---- answers that programs get ---- */
 
-/* As the library's check after a read would find, unless a clock or a gate has been tampered with. */
+/* Whether the thread still holds the lock with this token. It is false if a clock or a gate cannot be trusted. */
 static bool still_holds(const struct sim *s, const struct client *c, const struct thread *t, uint64_t token)
 {
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
@@ -188,7 +188,7 @@ static void read_told(struct sim *s, struct client *c, const struct thread *t, c
 static void write_told(struct sim *s, const struct client *c, const struct thread *t, int result)
 {
 	bool may_write =
-		holder_holds(s, c, t) && !c->thread[t->valuing.holder].sharing.wants; /* it may have converted */
+		holder_holds(s, c, t) && !c->thread[t->valuing.holder].sharing.wants; /* a converted holder may not */
 
 	CHECK(s, !result || result == -EAGAIN || (result == -ESTALE && !may_write), "a write is answered with %d",
 	      result);
@@ -299,7 +299,7 @@ void values_apply(struct sim *s, struct key *k, const struct command *c)
 	const struct lock *l = &k->lock;
 	bool is_holders = l->mode == LOCK_MODE_EX && l->host == c->host && l->delegation == c->value.delegation;
 
-	if (k - s->key > SIM_VALUES) /* a program that writes nonsense has counted */
+	if (k - s->key > SIM_VALUES) /* only a corrupting program uses counters on other keys */
 		return;
 	if (c->kind == COMMAND_VALUE && is_holders)
 		apply_write(s, k, c, s->values.text[k - s->key]);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* values: programs that read and write values and draw numbers, the reference's values, and what must hold. */
+/* values: programs that read and write values and increment counters, with the reference model and the checks. */
 #ifndef PAXSHM_TESTS_SIM_VALUES_H
 #define PAXSHM_TESTS_SIM_VALUES_H
 
@@ -12,28 +12,28 @@ struct client;
 struct thread;
 struct key;
 
-#define SIM_VALUES 2u /* the first keys may have one */
+#define SIM_VALUES 2u /* only the first keys may have a value */
 
 struct valuing {
 	/* A thread in THREAD_VALUE makes one call. It reads and writes for another thread of its program, which holds
 	 * the lock and goes on meanwhile: so a lock is also released while a call is under way. */
 	uint32_t op;    /* enum request_op */
-	uint8_t holder; /* that thread, */
-	uint64_t token; /* and its acquisition */
+	uint8_t holder; /* the index of the holding thread */
+	uint64_t token; /* the token of its acquisition */
 	uint32_t count;
-	char text[VALUE_MAX + 1]; /* of a write */
-	int64_t by, before;       /* of a count: no other adds as much; what the reference found */
-	bool applied;             /* by the reference */
-	/* Of a holder: the token of the acquisition under which it has read the value, and not written since. */
+	char text[VALUE_MAX + 1]; /* the value to write */
+	int64_t by, before;       /* for an addition: its unique addend; the reference's previous value */
+	bool applied;             /* the reference has applied the call */
+	/* For a holder: the token under which it has read the value without writing since; 0: it has not. */
 	uint64_t read_under;
-	unsigned read_key; /* and of which key: two keys may have equal tokens */
+	unsigned read_key; /* the key of that read, because two keys may have equal tokens */
 };
 
 struct sim_values {
 	bool on;
 	int64_t calls;
-	char text[SIM_VALUES + 1][VALUE_MAX + 1]; /* [key]: the reference's; "": none */
-	int64_t drawn[64];                        /* the last numbers that programs were told */
+	char text[SIM_VALUES + 1][VALUE_MAX + 1]; /* [key]: the reference's value; "": none */
+	int64_t drawn[64];                        /* the last counter values that programs got */
 	unsigned n_drawn;
 };
 
@@ -41,8 +41,8 @@ void values_plan(struct sim *s);
 
 /* ---- programs ---- */
 
-bool values_count_begins(struct sim *s, struct client *c, struct thread *t); /* false: it does something else */
-/* `t` holds a lock. True: a call about its value is under way, for which `t` will wait a moment. */
+bool values_count_begins(struct sim *s, struct client *c, struct thread *t); /* false: no addition was started */
+/* Sometimes starts a call about the value of the lock that `t` holds. Returns true if `t` should wait for it. */
 bool values_use(struct sim *s, struct client *c, struct thread *t);
 struct ring_request values_request(struct sim *s, const struct thread *t);
 void values_answered(struct sim *s, struct client *c, struct thread *t);
@@ -51,7 +51,7 @@ void values_told(struct sim *s, struct client *c, struct thread *t, const struct
 /* ---- the reference ---- */
 
 const char *values_of(const struct sim *s, const struct key *k); /* "": it has none */
-uint32_t values_unheld(const struct sim *s);                     /* rows that are kept for a value */
+uint32_t values_unheld(const struct sim *s);                     /* counts the rows that exist only for a value */
 void values_apply(struct sim *s, struct key *k, const struct command *c);
 void values_compare(struct sim *s, const struct host *h, const struct key *k, uint32_t row);
 void values_end(struct sim *s);

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The queue of events, and the course of one run: faults, healing, closing, probing, moving, the end. */
+/* The event queue, and the stages of one run: faults, liveness, healing, closing, probing, last and moving. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <unistd.h>
 
 #include "tests/sim/messages.h"
 
-#define HEAL_LIMIT (60 * SECOND) /* by then every waiting call must be answered */
+#define HEAL_LIMIT (60 * SECOND) /* limit for answering all pending calls */
 #define CLOSE_LIMIT (20 * SECOND)
 #define PROBE_LIMIT (40 * SECOND)
 #define LAST_LIMIT (20 * SECOND)
-#define EVENTS_MAX 20000000ull /* of one run: more means that somebody goes in circles */
+#define EVENTS_MAX 20000000ull /* a run with more events counts as a livelock */
 
 _Noreturn void sim_fail(struct sim *s, const char *format, ...)
 {
@@ -32,7 +32,7 @@ void sim_mark(struct sim *s, enum mark mark)
 	s->tally->mark[mark]++;
 }
 
-/* ---- chance ---- */
+/* ---- random numbers ---- */
 
 uint64_t sim_pick(struct sim *s, uint64_t low, uint64_t high)
 {
@@ -53,7 +53,7 @@ uint64_t sim_about(struct sim *s, uint64_t mean)
 	return sim_chance(s, 1, 8) ? 3 * t : t;
 }
 
-/* ---- the queue: a binary heap, the older event first among equals ---- */
+/* ---- the event queue: a binary heap; events with equal times run in the order of their creation ---- */
 
 static bool before(const struct event *a, const struct event *b)
 {
@@ -93,7 +93,7 @@ static struct event take_event(struct sim *s)
 	return first;
 }
 
-/* ---- the course of a run ---- */
+/* ---- the stages of a run ---- */
 
 static void enter(struct sim *s, enum stage stage)
 {
@@ -120,20 +120,20 @@ static bool all_closed(const struct sim *s)
 	return true;
 }
 
-/* An agent that keeps nothing does not look for what others have written over. */
-static uint32_t lines_left(const struct sim *s, const struct host *h)
+/* Counts the host locks in use. An agent that keeps no idle locks never scans overwritten gates, so it is exempt. */
+static uint32_t host_locks_left(const struct sim *s, const struct host *h)
 {
-	return h->scribbled && !s->plan.keep_ns ? 0 : gates_left(h).header->locks_used;
+	return h->scribbled && !s->plan.keep_ns ? 0 : state_view_of(h).header->locks_used;
 }
 
-/* Every host has applied the same slots, nothing is delegated to anybody, and nobody waits. */
+/* Whether every host has applied all slots, no lock is delegated, and no host waits. Otherwise `why` says why not. */
 static bool tables_empty(struct sim *s, char *why, size_t cap)
 {
 	if (!sim_all_alive(s)) {
 		snprintf(why, cap, "a host that was restarted is not back");
 		return false;
 	}
-	if (!wishes_fulfilled(s, why, cap))
+	if (!desired_is_current(s, why, cap))
 		return false;
 	for (uint16_t id = 1; id <= s->n_hosts; id++) {
 		const struct tables *t = s->host[id].memory.tables;
@@ -143,7 +143,7 @@ static bool tables_empty(struct sim *s, char *why, size_t cap)
 				 s->reference.applied);
 			return false;
 		}
-		/* An agent that keeps nothing does not look for what others have written over: until another host wants it. */
+		/* Without idle locks, an agent finds an overwritten gate only when another host wants its lock. */
 		if (!(s->nonsense && !s->plan.keep_ns) && (t->agreed.rows_used != t->agreed.died_count + values_unheld(s) || t->agreed.waits_used)) {
 			snprintf(why, cap, "host %u has %u rows (%u of them only remember a death) and %u waits", id,
 				 t->agreed.rows_used, t->agreed.died_count, t->agreed.waits_used);
@@ -153,9 +153,9 @@ static bool tables_empty(struct sim *s, char *why, size_t cap)
 			snprintf(why, cap, "host %u counts %u sessions", id, t->sessions);
 			return false;
 		}
-		/* The line of a lock goes a turn after its row. */
-		if (lines_left(s, &s->host[id])) {
-			snprintf(why, cap, "host %u has %u lines", id, lines_left(s, &s->host[id]));
+		/* A host lock is freed one turn after its row, so it is checked separately. */
+		if (host_locks_left(s, &s->host[id])) {
+			snprintf(why, cap, "host %u has %u host locks", id, host_locks_left(s, &s->host[id]));
 			return false;
 		}
 	}
@@ -237,7 +237,7 @@ static void stage_last(struct sim *s)
 		sim_fail(s, "at the end something stayed: %s", why);
 }
 
-/* What a person does with a host that all others refuse. */
+/* Acts as the administrator, who restarts or wipes a host that all other hosts refuse. */
 static void restart_if_refused(struct sim *s, struct host *h)
 {
 	bool is_noticed = s->stage > STAGE_LIVENESS && s->now_ns - s->stage_since_ns > 5 * SECOND;
@@ -256,8 +256,8 @@ static void stage_look(struct sim *s)
 {
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		restart_if_refused(s, &s->host[id]);
-	if (s->stage > STAGE_LIVENESS && disks_wait_for_person(s)) {
-		sim_mark(s, MARK_WAITS_FOR_PERSON);
+	if (s->stage > STAGE_LIVENESS && disks_need_admin(s)) {
+		sim_mark(s, MARK_NEEDS_ADMIN);
 		enter(s, STAGE_DONE);
 	}
 	switch (s->stage) {
@@ -325,7 +325,7 @@ static void happen(struct sim *s, const struct event *e)
 		c = &s->client[e->a];
 		if (c->state != CLIENT_OPEN || c->thread[e->b].timer != e->number)
 			break;
-		if (client_stands(s, c))
+		if (client_paused(s, c))
 			clients_deferred(s, c, &c->thread[e->b]);
 		else
 			client_thread(s, c, &c->thread[e->b]);
@@ -357,9 +357,7 @@ static void happen(struct sim *s, const struct event *e)
 	case EVENT_DISK:
 		disk_written(s, &s->host[e->a], e->number);
 		break;
-	case EVENT_MESSAGE:
-		mail_happen(s);
-		break;
+	case EVENT_MESSAGE: messages_happen(s); break;
 	case EVENT_NESTING:
 		deadlocks_happen(s);
 		break;
@@ -374,7 +372,7 @@ static void tidy(struct sim *s)
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		host_end(&s->host[id]);
 	network_drop(s);
-	mail_end(s);
+	messages_end(s);
 	for (unsigned i = 0; i < SIM_CLIENTS; i++)
 		free(s->client[i].rings);
 	for (struct era_log *log = s->log; log < s->log + SIM_ERAS; log++) {
@@ -401,10 +399,10 @@ uint64_t sim_run(struct sim *s, const struct options *options, struct tally *tal
 		host_init(s, id);
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		sim_at(s, disk_first_start_ns(s, &s->host[id]), (struct event){ .kind = EVENT_START, .a = id });
-	wishes_init(s);
+	desired_init(s);
 	network_start(s);
 	clients_start(s);
-	mail_start(s);
+	messages_start(s);
 	deadlocks_start(s);
 	faults_start(s);
 	stage_look(s);
@@ -412,7 +410,7 @@ uint64_t sim_run(struct sim *s, const struct options *options, struct tally *tal
 		struct event e = take_event(s);
 
 		ASSERT(e.at >= s->now_ns);
-		CHECK(s, n < EVENTS_MAX, "more than %llu events: somebody goes in circles", EVENTS_MAX);
+		CHECK(s, n < EVENTS_MAX, "more than %llu events: the run is in a livelock", EVENTS_MAX);
 		s->now_ns = e.at;
 		happen(s, &e);
 	}

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* acceptor: what a voter promises, accepts and refuses. */
+/* acceptor: tests what a voter promises, accepts and refuses. */
 #include <criterion/criterion.h>
 
 #include "tests/net/paxos/one_host.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* checks: what must hold whatever fails. */
+/* checks: the invariants of spaces, which must hold under all faults. README.md lists them. */
 #include <inttypes.h>
 #include <stdarg.h>
 
@@ -112,11 +112,10 @@ void check_verdict(const struct space_verdict *v)
 		p->removed_generation = p->done_generation;
 }
 
-/* A voter that is complete for the current list knows every space in which its vote has counted. */
+/* Checks that a voter whose ledger is complete for the current list knows every space in which its vote has counted. */
 void check_complete(const struct host *h)
 {
-	if (!h->ledger || !h->ledger->list || h->ledger->complete_for != h->ledger->list ||
-	    h->in_force != site.in_force)
+	if (!h->ledger || !h->ledger->list || h->ledger->complete_for != h->ledger->list || h->current != site.current)
 		return;
 	EACH_SPACE(space)
 		if (has(site.past[space].voters, h) && !space_ledger_record(h->ledger, space).generation &&
@@ -135,7 +134,7 @@ static void check_host(const struct host *h, const struct space_record *agreed)
 {
 	const struct instance *instance = &h->instances[agreed->space];
 	struct space_record own = keeper_record(h, agreed->space);
-	bool is_voter = has(site.in_force, h);
+	bool is_voter = has(site.current, h);
 
 	if (is_voter && !is_same(&own, agreed))
 		fail("the ledgers of host %u and the leader differ for space %" PRIu64, h->id, agreed->space);
@@ -158,8 +157,8 @@ void check_converged(void)
 		EACH_HOST(h) {
 			struct space_record known = space_ledger_record(h->ledger, space);
 
-			/* An observer may run a record that was lost with a disk, until the space is idle there. */
-			if (has(site.in_force, h) || !space_record_is_newer(&known, &agreed))
+			/* An observer may still run a record that was lost with a disk, until the space is idle. */
+			if (has(site.current, h) || !space_record_is_newer(&known, &agreed))
 				check_host(h, &agreed);
 		}
 	}

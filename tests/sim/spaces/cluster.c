@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cluster: a space's own cluster, reduced to votes, eras and lists of voters. Each move is atomic, and follows the
- * rules of agent/replication, which the main simulator runs. They are safe if what the ledger tells a voter is true.
+ * cluster: a model of a space's own cluster, reduced to votes, eras and lists of voters. Each move is atomic and
+ * follows the rules of agent/replication, which the main simulator tests. Those are safe if the ledger tells voters the
+ * truth.
  */
 #include <inttypes.h>
 
@@ -29,7 +30,7 @@ void instance_stop(struct host *h, uint64_t space)
 	h->instances[space] = (struct instance){ 0 };
 }
 
-/* Links do not know generations, but refuse another size. */
+/* Returns the hosts whose instance of the space can link with this one. Links compare sizes, but not generations. */
 static host_set linked_with(const struct host *h, uint64_t space)
 {
 	host_set linked = 0;
@@ -102,7 +103,7 @@ static void grant(struct host *leader, uint64_t space, host_set voting, struct l
 	check_grant(space, (uint64_t)era << 32 | slot, generation);
 }
 
-/* era.c: it has never voted in this era. Or rejoin.c: all voters confirm that they count on none of its votes. */
+/* Lets `h` vote if it has never voted in this era (era.c), or if all voters are linked and clear it (rejoin.c). */
 static void give_vote(const struct host *leader, struct host *h, uint64_t space, host_set linked)
 {
 	const struct instance *instance = &leader->instances[space];
@@ -119,7 +120,7 @@ static void give_vote(const struct host *leader, struct host *h, uint64_t space,
 	vote(h, space, instance->vote, instance->slot, instance->list);
 }
 
-/* voters.c: towards the list that the configurations have, one voter at a time. */
+/* Moves the list of voters towards the configured one, by one voter at a time, as voters.c does. */
 static void change_list(struct host *leader, uint64_t space, host_set voting, host_set linked)
 {
 	const struct instance *instance = &leader->instances[space];
@@ -150,9 +151,9 @@ static void lead(struct host *leader, uint64_t space, host_set voting, host_set 
 		change_list(leader, space, voting, linked);
 }
 
-/* ---- without one ---- */
+/* ---- without a leader ---- */
 
-/* bootstrap.c: blank voters join when all are linked, and the space has never granted a lock. */
+/* As in bootstrap.c, a voter without an era file joins if all voters are linked and the space has never granted. */
 static void join_founding(struct host *h, uint64_t space, host_set linked)
 {
 	const struct instance *instance = &h->instances[space];

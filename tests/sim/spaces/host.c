@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* host: the site's agent around the real ledger, its links, and the site's elections. */
+/* host: a model of the site's agent, with its links and elections, which drives the real ledger. */
 #include <inttypes.h>
 
 #include "tests/sim/spaces/site.h"
 
 #define SITE_HISTORY 0x51735173u
 
-/* ---- the ledger's surroundings ---- */
+/* ---- the ledger's callbacks ---- */
 
 static uint32_t configured_locks(void *context, uint64_t space)
 {
@@ -55,7 +55,7 @@ static void step(struct host *h, struct ledger_event event)
 	h->tick_ns = space_ledger_step(h->ledger, &event);
 }
 
-/* Only a question makes a leader make a record. */
+/* Steps the ledger, and checks any new generation that results. A leader creates one only in answer to a question. */
 static void step_with_question(struct host *h, struct ledger_event event, uint64_t space)
 {
 	struct space_record before = space_ledger_record(h->ledger, space);
@@ -66,13 +66,13 @@ static void step_with_question(struct host *h, struct ledger_event event, uint64
 		return;
 	trace("leader %u replaces generation %u of space %" PRIu64, h->id, before.generation, space);
 	check_replaced(&before);
-	EACH_OF(voter, h->in_force)
+	EACH_OF(voter, h->current)
 		marks[MARK_FOUNDED_BY_MAJORITY] += !before.generation && !voter->is_up;
 }
 
 static void tick(struct host *h)
 {
-	const struct ledger_site view = { .voters = voters_of(h->in_force),
+	const struct ledger_site view = { .voters = voters_of(h->current),
 					  .history = h->knows_history ? SITE_HISTORY : 0,
 					  .ballot = h->ballot,
 					  .leader = h->leader };
@@ -134,7 +134,7 @@ static void end_agent(struct host *h)
 
 void host_boot(struct host *h)
 {
-	trace("host %u boots: voters %x, in force %x", h->id, h->configured, h->in_force);
+	trace("host %u boots: voters %x, in force %x", h->id, h->configured, h->current);
 	h->is_up = true;
 	keeper_boot(h);
 	start_agent(h);
@@ -184,7 +184,7 @@ void host_connect(struct host *a, struct host *b)
 	step(b, (struct ledger_event){ .kind = LEDGER_LINK_UP, .host = a->id });
 }
 
-/* Any frame may come twice. Records are lost only with their link. */
+/* Delivers the next frame. With faults any frame may be duplicated, but only questions and verdicts are dropped. */
 void host_receive(struct host *h, const struct host *from, bool is_faulty)
 {
 	static struct space_frame m;
@@ -217,7 +217,7 @@ void host_follow(struct host *h)
 		return;
 	h->leader = site.leader;
 	h->ballot = site.ballot;
-	h->in_force = site.in_force;
+	h->current = site.current;
 	h->knows_history = true;
 	tick(h);
 	EACH_OF(peer, site.connected[h->id])
@@ -227,35 +227,35 @@ void host_follow(struct host *h)
 		site.known |= set_of(h);
 }
 
-/* The leader before goes on believing that it leads, as if there were no leases. */
+/* Elects `h` if it reaches a majority. The previous leader still believes that it leads, as if there were no leases. */
 void host_stand(struct host *h)
 {
-	if (!h->is_up || !has(site.in_force, h) || !is_majority(reach_of(h), site.in_force))
+	if (!h->is_up || !has(site.current, h) || !is_majority(reach_of(h), site.current))
 		return;
 	site.leader = h->id;
 	site.ballot++;
 	site.known = 0;
 	trace("host %u leads in ballot %" PRIx64, h->id, site.ballot);
-	EACH_OF(voter, reach_of(h) & site.in_force)
+	EACH_OF(voter, reach_of(h) & site.current)
 		host_follow(voter);
 }
 
-/* One step, as in voters.c. */
+/* Adds or removes one voter of the site, under the conditions of voters.c. */
 void host_change_voters(void)
 {
 	struct host *leader = &site.hosts[site.leader];
-	host_set next = next_list(site.in_force, site.desired), reach = reach_of(leader);
+	host_set next = next_list(site.current, site.desired), reach = reach_of(leader);
 
-	if (!site.leader || next == site.in_force || !is_majority(reach & site.known, site.in_force) ||
-	    !is_majority(reach, next) || next & ~site.in_force & ~reach)
+	if (!site.leader || next == site.current || !is_majority(reach & site.known, site.current) ||
+	    !is_majority(reach, next) || next & ~site.current & ~reach)
 		return;
-	EACH_OF(voter, reach & (next | site.in_force))
+	EACH_OF(voter, reach & (next | site.current))
 		if (voter->configured != site.desired)
 			return;
 	trace("the current voters are %x", next);
 	marks[MARK_NEW_LIST]++;
-	reach &= next | site.in_force;
-	site.in_force = next;
+	reach &= next | site.current;
+	site.current = next;
 	site.known = 0;
 	EACH_OF(voter, reach)
 		host_follow(voter);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* keeper: what spaces/space_batch.h promises, one write to the disk in each step. */
+/* keeper: a model of the keeper's side of spaces/space_batch.h. Each step makes one write to the disk. */
 #include <inttypes.h>
 
 #include "tests/sim/spaces/site.h"
@@ -79,11 +79,11 @@ static void add(struct batch *b, const struct space_batch_entry *e)
 
 void keeper_take(struct host *h, const struct ledger_action *write)
 {
-	if (h->wanted.voters != h->in_force)
+	if (h->wanted.voters != h->current)
 		EACH_SPACE(space)
 			h->wanted.at[space].beginning = SPACE_AS_IT_IS;
 	h->wanted.is_used = true;
-	h->wanted.voters = h->in_force;
+	h->wanted.voters = h->current;
 	h->wanted.complete_for = write->complete_for;
 	for (uint32_t i = 0; i < write->n; i++) {
 		const struct space_record *record = &write->entries[i].record;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* network: the frames under way. What was sent before a link broke may still arrive, until the receiver notices. */
+/* network: the frames in flight. Frames sent before a link broke may still arrive until the receiver notices. */
 #include "tests/sim/spaces/site.h"
 
 struct voter_list voters_of(host_set set)

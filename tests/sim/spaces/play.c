@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* play: one seed. First come the faults; then all is repaired, and the site must work. */
+/* play: runs one seed. The first part makes random moves with faults; after a repair, the site must work. */
 #include <inttypes.h>
 
 #include "tests/sim/spaces/site.h"
 
 #define STEPS 30000u
-#define ROUNDS_MAX 200u /* for what must happen when nothing fails */
+#define ROUNDS_MAX 200u /* limit for an operation to finish when nothing fails */
 
 static struct play {
-	uint32_t spaces;                 /* programs use the first so many; never the last one */
-	struct host *absent;             /* it is not repaired; NULL: none */
-	struct space_question orders[2]; /* of two administrators */
+	uint32_t spaces;                 /* programs use the spaces 1 to `spaces`, and never the last one */
+	struct host *absent;             /* a host that repair() skips; NULL: none */
+	struct space_question orders[2]; /* the pending requests of two administrators */
 	host_set first_list;
-	bool has_lost_voter; /* or its disk, and the site has not settled since */
-	bool replaces_all;   /* or perhaps all its voters */
+	bool has_lost_voter; /* a voter or its disk was lost, and the site has not settled since */
+	bool replaces_all;   /* the pending change may replace all voters */
 } now;
 
 static uint64_t pick_space(void)
@@ -21,7 +21,7 @@ static uint64_t pick_space(void)
 	return pick(4) ? now.spaces : 1 + pick(now.spaces);
 }
 
-/* ---- work ---- */
+/* ---- normal operation ---- */
 
 static void receive(struct host *h)
 {
@@ -47,7 +47,7 @@ static void run_space(struct host *h)
 
 static void elect_if_needed(struct host *h)
 {
-	if (!site.leader || !is_majority(reach_of(&site.hosts[site.leader]), site.in_force))
+	if (!site.leader || !is_majority(reach_of(&site.hosts[site.leader]), site.current))
 		host_stand(h);
 	host_follow(h);
 	host_change_voters();
@@ -79,7 +79,7 @@ static void repeat_order(struct host *h)
 {
 	const struct space_question *order = &now.orders[pick(2)];
 
-	if (order->space && !now.replaces_all) /* "Corner cases" in docs/design.md */
+	if (order->space && !now.replaces_all) /* not supported then: "Corner cases" in docs/design.md */
 		host_ask(h, order);
 }
 
@@ -99,7 +99,7 @@ static void end_idle_space(struct host *h)
 {
 	uint64_t space = pick_space();
 
-	if (!has(h->configured | h->in_force, h) && !h->disk.files[space].has_era_file)
+	if (!has(h->configured | h->current, h) && !h->disk.files[space].has_era_file)
 		instance_stop(h, space);
 }
 
@@ -117,23 +117,23 @@ static bool has_one_size(uint64_t space)
 {
 	uint32_t sizes = 0;
 
-	EACH_OF(h, site.in_force)
+	EACH_OF(h, site.current)
 		if (keeper_record(h, space).generation && !keeper_record(h, space).ballot)
 			sizes |= 1u << keeper_record(h, space).locks;
 	return __builtin_popcount(sizes) <= 1;
 }
 
-/* What paxshmd(8) has an administrator wait for before the next voter is replaced: all voters are complete, and each
- * space that has granted a lock has all of them, or is removed for good. */
+/* Whether the next voter may be replaced, by the rule in paxshmd(8): all voters are complete, and each space that has
+ * granted a lock either has all of them as voters or is finally removed. */
 static bool is_settled(void)
 {
-	if (site.in_force != site.desired)
+	if (site.current != site.desired)
 		return false;
 	EACH_SPACE(space)
 		if (!has_one_size(space))
 			return false;
-	EACH_OF(h, site.in_force) {
-		if (h->configured != site.desired || h->in_force != site.in_force || !h->is_up)
+	EACH_OF(h, site.current) {
+		if (h->configured != site.desired || h->current != site.current || !h->is_up)
 			return false;
 		if (!h->ledger->list || h->disk.ledger.complete_for != h->ledger->list)
 			return false;
@@ -141,7 +141,7 @@ static bool is_settled(void)
 			const struct space_files *files = &h->disk.files[space];
 
 			if (site.past[space].grants && keeper_record(h, space).ballot != SPACE_BALLOT_FINAL &&
-			    (!files->has_era_file || files->list.voters != site.in_force))
+			    (!files->has_era_file || files->list.voters != site.current))
 				return false;
 		}
 	}
@@ -154,7 +154,7 @@ static void note_if_settled(void)
 		now.has_lost_voter = now.replaces_all = false;
 }
 
-/* One at a time: what a majority has, another voter has, too. */
+/* Only one voter is lost at a time, so that another voter still has each record that a majority had. */
 static bool may_lose_a_voter(void)
 {
 	note_if_settled();
@@ -165,17 +165,17 @@ static void replace_voter(struct host *out)
 {
 	struct host *in = pick_host();
 
-	for (unsigned tries = 0; tries < HOSTS && !has(now.first_list & ~site.in_force, in); tries++)
-		in = pick_host(); /* mostly back to the first list */
-	if (!has(site.in_force, out) || has(site.in_force, in) || !may_lose_a_voter())
+	for (unsigned tries = 0; tries < HOSTS && !has(now.first_list & ~site.current, in); tries++)
+		in = pick_host(); /* prefer a host of the initial list */
+	if (!has(site.current, out) || has(site.current, in) || !may_lose_a_voter())
 		return;
 	now.has_lost_voter = true;
-	now.replaces_all = site.in_force == set_of(out);
+	now.replaces_all = site.current == set_of(out);
 	site.desired ^= set_of(out) | set_of(in);
 	trace("the administrator wants the voters %x", site.desired);
 }
 
-/* Any list of one or three, which may have no voter in common with the present one. */
+/* Configures a random list of one or three voters, which need not overlap the current one. */
 static void replace_voters(struct host *h)
 {
 	host_set list = set_of(h);
@@ -222,7 +222,7 @@ static void cut_all_power(struct host *h)
 			host_power_off(each);
 }
 
-/* Where it hurts: a host that has just learned of a record. */
+/* Isolates or powers off a host at the worst moment: while it writes a record, or just afterwards. */
 static void strike_writer(struct host *h)
 {
 	if (!h->writing.is_used && !h->answer.is_used)
@@ -235,14 +235,14 @@ static void strike_writer(struct host *h)
 
 static void lose_disk(struct host *h)
 {
-	if (!may_lose_a_voter() || site.in_force == (site.in_force & -site.in_force))
+	if (!may_lose_a_voter() || site.current == (site.current & -site.current))
 		return;
 	host_power_off(h);
 	trace("host %u gets a new disk", h->id);
 	marks[MARK_NEW_DISK]++;
-	now.has_lost_voter = has(site.in_force, h);
+	now.has_lost_voter = has(site.current, h);
 	h->disk = (struct disk){ 0 };
-	h->in_force = h->configured;
+	h->current = h->configured;
 	h->knows_history = false;
 }
 
@@ -258,14 +258,14 @@ static void repair(struct host *h)
 		host_boot(h);
 }
 
-/* The voter that has missed everything returns, and one that knows it goes away. The third may fail just then. */
+/* Brings the absent voter back, and takes an up-to-date one away. A third voter may lose its disk at that moment. */
 static void take_turns(struct host *h)
 {
 	struct host *returns = now.absent, *third = pick_host();
 
-	while (!has(site.in_force, h))
+	while (!has(site.current, h))
 		h = pick_host();
-	while (!has(site.in_force, third))
+	while (!has(site.current, third))
 		third = pick_host();
 	if (h == returns)
 		return;
@@ -322,7 +322,7 @@ static void calm_down(void)
 static const struct move {
 	void (*make)(struct host *h);
 	uint32_t weight;
-	bool is_optional; /* some seeds do without it */
+	bool is_optional; /* some seeds omit this move */
 } moves[] = {
 	{ receive, 2000, false },
 	{ keeper_step, 1000, false },
@@ -352,13 +352,13 @@ static const struct move {
 	{ examine_leader, 100, false },
 };
 
-/* As release 0.2.0 has left it: some voters have its files, perhaps with different sizes, and none has a record. */
+/* Stores a space as release 0.2.0 did: some voters have its files, perhaps with different sizes, but no record. */
 static void store_unrecorded(uint64_t space)
 {
-	EACH_OF(h, site.in_force) {
+	EACH_OF(h, site.current) {
 		const struct space_record record = { .space = space, .generation = 1, .locks = h->configured_locks };
 
-		site.connected[h->id] = site.in_force & ~set_of(h);
+		site.connected[h->id] = site.current & ~set_of(h);
 		if (pick(4)) {
 			instance_start(h, &record, true);
 			instance_step(h, space);
@@ -378,14 +378,14 @@ static void begin(uint64_t seed, bool traces)
 	bool has_unrecorded, sizes_differ;
 
 	site = (struct site){ .seed = seed, .random = seed, .traces = traces };
-	site.in_force = site.desired = (2u << sizes[pick(ARRAY_LEN(sizes))]) - 2;
-	now = (struct play){ .first_list = site.in_force };
+	site.current = site.desired = (2u << sizes[pick(ARRAY_LEN(sizes))]) - 2;
+	now = (struct play){ .first_list = site.current };
 	has_unrecorded = !pick(4);
 	sizes_differ = !pick(3);
-	now.has_lost_voter = has_unrecorded && sizes_differ; /* no loss until the site has settled */
+	now.has_lost_voter = has_unrecorded && sizes_differ; /* no voter may be lost until the site has settled */
 	EACH_HOST(h) {
 		h->id = (uint16_t)(h - site.hosts);
-		h->configured = h->in_force = site.in_force;
+		h->configured = h->current = site.current;
 		h->configured_locks = sizes_differ ? 1 + pick(2) : 1;
 	}
 	EACH_SPACE(space)
@@ -395,7 +395,7 @@ static void begin(uint64_t seed, bool traces)
 		host_boot(h);
 }
 
-/* Often the next space is founded in a healthy site, from which one voter is absent. */
+/* Lets programs use one more space. Often the site is repaired first, and then one voter is taken away. */
 static void add_space(void)
 {
 	if (pick(4))
@@ -449,7 +449,7 @@ static void must_change(uint64_t space, uint32_t locks)
 	};
 	struct host *h = a_running_host();
 
-	order.generation -= !record.locks; /* a removal that was begun is finished */
+	order.generation -= !record.locks; /* if the space is removed, repeat that request so that it finishes */
 	site.verdict.answer = SPACE_UNANSWERED;
 	for (unsigned i = 0;
 	     record.generation && (site.verdict.answer != SPACE_DONE || site.verdict.question.space != space); i++) {
@@ -475,12 +475,12 @@ static void must_grant(uint64_t space)
 
 static void lose_minority(void)
 {
-	host_set left = site.in_force;
+	host_set left = site.current;
 
 	for (unsigned tries = 0; tries < HOSTS; tries++) {
 		struct host *h = pick_host();
 
-		if (has(left, h) && is_majority(left & ~set_of(h), site.in_force)) {
+		if (has(left, h) && is_majority(left & ~set_of(h), site.current)) {
 			left &= ~set_of(h);
 			host_power_off(h);
 		}
@@ -491,7 +491,7 @@ static void lose_minority(void)
 static void repair_all(void)
 {
 	calm_down();
-	site.now_ns += 10 * NS_PER_S; /* observers report */
+	site.now_ns += 10 * NS_PER_S; /* long enough for the observers to report their spaces */
 	settle();
 	check_converged();
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* site: the simulated hosts of one seed. README.md has the model; calls go from the last section to the first. */
+/* site: the state of the simulated site, which README.md describes. Each file calls only those declared above it. */
 #ifndef PAXSHM_TESTS_SIM_SPACES_SITE_H
 #define PAXSHM_TESTS_SIM_SPACES_SITE_H
 
@@ -34,9 +34,9 @@ struct space_files {
 /* A space on one host, in memory. */
 struct instance {
 	uint32_t generation, locks; /* generation 0: it does not run */
-	bool founds;                /* it has yet to write its mark */
-	uint32_t vote;              /* the era, or NO_VOTE */
-	uint32_t slot;              /* the last one that it knows */
+	bool founds;                /* it will bootstrap, and has not written its founding mark yet */
+	uint32_t vote;              /* the era in which it votes, or NO_VOTE */
+	uint32_t slot;              /* the last slot that it knows */
 	struct list list;
 };
 
@@ -61,12 +61,12 @@ struct host {
 	bool is_up;
 	host_set configured;
 	uint32_t configured_locks;
-	unsigned side; /* of a partition */
+	unsigned side; /* its side of a network partition */
 
 	/* The site's agent. */
 	struct space_ledger *ledger; /* NULL: the host is off */
 	uint64_t tick_ns;
-	host_set in_force, links;
+	host_set current, links;
 	bool knows_history;
 	uint64_t ballot;
 	uint16_t leader;
@@ -74,7 +74,7 @@ struct host {
 
 	/* The keeper. */
 	struct batch wanted, writing, answer;
-	uint64_t seeded; /* spaces up to this one, of `writing` */
+	uint64_t seeded; /* the last space of `writing` whose files have been written */
 	bool disk_hangs;
 	struct instance instances[SPACES + 1];
 
@@ -87,13 +87,13 @@ struct host {
 /* What has happened to a space, for the checks. */
 struct past {
 	uint64_t token;
-	host_set voters; /* in any era */
+	host_set voters; /* hosts that have voted in any era */
 	uint32_t grants, decided_generation, done_generation, removed_generation;
 	struct decided {
 		bool is_known;
 		uint32_t locks;
 	} generations[256];
-	bool has_voted[HOSTS + 1][256]; /* [host][era]: and another voter has counted on that */
+	bool has_voted[HOSTS + 1][256]; /* [host][era]: its vote has counted towards a grant */
 };
 
 #define MARKS(X) \
@@ -117,14 +117,14 @@ extern struct site {
 	bool traces;
 	struct host hosts[HOSTS + 1];
 	host_set connected[HOSTS + 1];
-	host_set in_force, desired;
-	host_set known; /* these have confirmed the current voters to the leader */
+	host_set current, desired;
+	host_set known; /* hosts that have confirmed the current voters to the leader */
 	uint64_t ballot;
 	uint16_t leader;
 	struct past past[SPACES + 1];
 	struct space_verdict verdict; /* the last one that any host got */
 } site;
-extern uint64_t marks[MARKS_END]; /* of all seeds */
+extern uint64_t marks[MARKS_END]; /* summed over all seeds */
 
 static inline uint32_t pick(uint32_t n)
 {
@@ -156,7 +156,7 @@ static inline host_set reach_of(const struct host *h)
 	return site.connected[h->id] | set_of(h);
 }
 
-/* One voter is added, or else one is removed. */
+/* Returns the next list on the way to `desired`: it adds one missing voter, or else removes one. */
 static inline host_set next_list(host_set now, host_set desired)
 {
 	host_set differ = desired & ~now ? desired & ~now : now & ~desired;
@@ -171,7 +171,7 @@ _Noreturn void fail(const char *format, ...) __attribute__((format(printf, 1, 2)
 void check_new_vote(const struct host *h, uint64_t space, uint32_t era);
 void check_seed(const struct host *h, const struct space_record *record, bool founds);
 void check_grant(uint64_t space, uint64_t token, uint32_t generation);
-void check_replaced(const struct space_record *before); /* a leader has made its successor */
+void check_replaced(const struct space_record *before); /* a leader has created the next generation */
 void check_verdict(const struct space_verdict *v);
 void check_leader_knows(const struct space_record *record);
 void check_complete(const struct host *h);
@@ -185,13 +185,13 @@ void instance_step(struct host *h, uint64_t space);
 
 /* ---- keeper.c ---- */
 
-struct space_record keeper_record(const struct host *h, uint64_t space); /* on disk */
+struct space_record keeper_record(const struct host *h, uint64_t space); /* the record on the host's disk */
 void keeper_boot(struct host *h);
 void keeper_reload(struct host *h);
 void keeper_take(struct host *h, const struct ledger_action *write);
 void keeper_start(struct host *h, const struct space_record *record);
 void keeper_step(struct host *h);
-/* IPC_LEDGER, or IPC_RECORDED; valid until the next call. NULL: there is no answer. */
+/* These return IPC_LEDGER and IPC_RECORDED, valid until the next call. NULL: no answer is pending. */
 const struct space_batch *keeper_ledger(struct host *h);
 const struct space_batch *keeper_answer(struct host *h);
 
@@ -199,7 +199,7 @@ const struct space_batch *keeper_answer(struct host *h);
 
 struct voter_list voters_of(host_set set);
 void network_send(const struct host *from, uint16_t to, const void *bytes, size_t len);
-void network_cut(const struct host *a, const struct host *b); /* each notices later */
+void network_cut(const struct host *a, const struct host *b); /* each side notices later */
 
 /* ---- host.c ---- */
 
@@ -207,11 +207,11 @@ void host_boot(struct host *h);
 void host_power_off(struct host *h);
 void host_restart_agent(struct host *h);
 void host_ask(struct host *h, const struct space_question *question);
-void host_step(struct host *h); /* its keeper's answer, and time */
+void host_step(struct host *h); /* passes the keeper's answer and the time to the ledger */
 void host_connect(struct host *a, struct host *b);
 void host_notice_cut(struct host *h, const struct host *peer);
 void host_receive(struct host *h, const struct host *from, bool is_faulty);
-void host_stand(struct host *h); /* for leader of the site */
+void host_stand(struct host *h); /* tries to become the site's leader */
 void host_follow(struct host *h);
 void host_change_voters(void);
 
