@@ -180,13 +180,6 @@ int starter_request_decode(char *bytes, size_t len, struct starter_request *ret)
 	return r.rc ? r.rc : is_complete(ret) ? 0 : -EBADMSG;
 }
 
-void starter_request_release(struct starter_request *request)
-{
-	free(request->argv);
-	free(request->envp);
-	*request = (struct starter_request){ 0 };
-}
-
 /* ---- replies: the result in decimal, a newline, and the bytes ---- */
 
 size_t starter_reply_encode(const struct starter_reply *reply, char ret[PAXSHM_MESSAGE_MAX])

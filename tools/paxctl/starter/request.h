@@ -46,10 +46,9 @@ struct starter_reply {
 /* Returns the length, or -E2BIG. */
 int starter_request_encode(const struct starter_request *request, char ret[PAXSHM_MESSAGE_MAX]);
 
-/* The strings of *ret point into `bytes`; release it also after a failure. Returns 0, -EBADMSG, -ENOMEM, or
- * -EPROTONOSUPPORT for an unknown version or kind. */
+/* The strings of *ret point into `bytes`; the caller frees `argv` and `envp`, also after a failure. Returns 0,
+ * -EBADMSG, -ENOMEM, or -EPROTONOSUPPORT for an unknown version or kind. */
 int starter_request_decode(char *bytes, size_t len, struct starter_request *ret);
-void starter_request_release(struct starter_request *request);
 
 /* Returns the length. */
 size_t starter_reply_encode(const struct starter_reply *reply, char ret[PAXSHM_MESSAGE_MAX]);

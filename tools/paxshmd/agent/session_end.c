@@ -32,7 +32,7 @@ static void drop_request(struct agent *a, uint32_t i, bool died)
 		permit_holder_leaves(a, i);
 	request_unlink(a, i);
 	request_free(a, i);
-	settle_lock(a, lock);
+	settle_or_queue(a, lock);
 	agent_commit(a);
 }
 

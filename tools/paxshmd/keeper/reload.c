@@ -38,9 +38,7 @@ int reload_keeper(pid_t keeper, const struct config *c, char *why)
 	if (!c)
 		return -EINVAL;
 	if (!reports)
-		return because(why, -ENOENT,
-			       "no paxshmd reports its configuration at %s; a new socket needs a restart, "
-			       "and so does a keeper of release 0.3.0",
+		return because(why, -ENOENT, "no paxshmd reports its configuration at %s; a new socket needs a restart",
 			       c->socket);
 	for (unsigned i = 0; i < LOOKS && config_state_read(c->socket, &now) && kill(keeper, 0) == 0; i++) {
 		if (now.reloads != before.reloads)

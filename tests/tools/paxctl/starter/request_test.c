@@ -11,6 +11,12 @@ TestSuite(request, .timeout = 30);
 
 static char bytes[PAXSHM_MESSAGE_MAX];
 
+static void free_lists(struct starter_request *request)
+{
+	free(request->argv);
+	free(request->envp);
+}
+
 static int decode(const char *text, size_t len)
 {
 	struct starter_request request;
@@ -18,7 +24,7 @@ static int decode(const char *text, size_t len)
 	memcpy(bytes, text, len);
 	int rc = starter_request_decode(bytes, len, &request);
 
-	starter_request_release(&request);
+	free_lists(&request);
 	return rc;
 }
 
@@ -45,7 +51,7 @@ Test(request, has_the_documented_format)
 	cr_expect_str_eq(got.argv[2], "env=x");
 	cr_expect_null(got.argv[3]);
 	cr_expect(got.envp && !got.envp[0], "an empty environment is not the starter's");
-	starter_request_release(&got);
+	free_lists(&got);
 }
 
 Test(request, may_fill_a_message_to_the_last_byte)
@@ -73,11 +79,11 @@ Test(request, carries_what_is_inherited_if_there_is_room)
 	sent.inherited = (struct inherited){ 1, 027, 5, UINT64_MAX, 4096 };
 	cr_assert_eq(starter_request_decode(bytes, (size_t)starter_request_encode(&sent, bytes), &got), 0);
 	cr_expect_arr_eq(&got.inherited, &sent.inherited, sizeof(sent.inherited));
-	starter_request_release(&got);
+	free_lists(&got);
 	memset(word, 'x', room - sizeof("has_umask=1"));
 	cr_assert_eq(starter_request_decode(bytes, (size_t)starter_request_encode(&sent, bytes), &got), 0);
 	cr_expect_eq(got.inherited.has_umask, 0, "all or nothing: a missing umask reads as 0");
-	starter_request_release(&got);
+	free_lists(&got);
 }
 
 Test(request, is_refused_unless_it_is_complete_and_known)

@@ -27,7 +27,7 @@ static bool remove_if_starter(struct agent *a, uint32_t row)
 	    host_lock_find(a, true, key, len) || !(i = host_lock_new(a, true, key, len)))
 		return false;
 	settle_acquire(a, i, &(struct command){ .kind = COMMAND_ACQUIRE });
-	settle_lock_now(a, i);
+	settle_and_commit(a, i);
 	return true;
 }
 

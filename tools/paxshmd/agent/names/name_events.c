@@ -20,7 +20,7 @@ static void swept(struct agent *a, uint32_t row)
 		uint32_t len = table_key(&a->names->table, row, key), i = len ? host_lock_find(a, true, key, len) : 0;
 
 		if (i && host_lock_of(a, i)->watches)
-			settle_lock(a, i);
+			settle_or_queue(a, i);
 	}
 }
 
@@ -63,7 +63,7 @@ void names_changed(struct agent *a, const struct command *c, enum lock_outcome o
 		stopped(a, l, c->flags);
 	if (l->releasing && c->host == a->config.self && c->number == l->release_number)
 		CHANGE(l->releasing, 0);
-	settle_lock(a, i);
+	settle_or_queue(a, i);
 }
 
 /* Stops all names of this host locally. A STOP command would not do, because it either dismisses the waiters of other
@@ -82,7 +82,7 @@ void names_stop_own(struct agent *a)
 		if (is_first)
 			wake_holder(a, l);
 		refuse_waiters(a, l);
-		settle_lock(a, i);
+		settle_or_queue(a, i);
 		agent_commit(a);
 	}
 }

@@ -68,7 +68,7 @@ void name_request_watch(struct agent *a, uint32_t slot, const struct ring_reques
 		return;
 	}
 	request_watch(a, i, REQUEST_WATCHING, r->version);
-	settle_lock(a, a->state.requests[i].lock);
+	settle_or_queue(a, a->state.requests[i].lock);
 }
 
 void name_request_stop(struct agent *a, uint32_t slot, const struct ring_request *r)

@@ -58,8 +58,8 @@ void name_note_message(struct agent *a, uint32_t holder, bool is_received);
 int name_report(struct agent *a, uint32_t slot, const struct ring_request *q, const struct name_report *report);
 int name_stop(struct agent *a, uint32_t slot, const struct ring_request *q);
 /* Issues an ACQUIRE that also publishes the request's report, so that both take effect in one command if the name is
- * free. Call it before settle_lock(). If this host cannot ask the cluster now, or is asking for another request, the
- * report is dropped, and the program repeats it once it has the name. */
+ * free. Call it before settle_or_queue(). If this host cannot ask the cluster now, or is asking for another request,
+ * the report is dropped, and the program repeats it once it has the name. */
 void name_acquire(struct agent *a, uint32_t request, const struct name_report *report);
 /* Answers the request whose REPORT or STOP was applied. */
 void name_command_applied(struct agent *a, const struct command *c, enum lock_outcome outcome);

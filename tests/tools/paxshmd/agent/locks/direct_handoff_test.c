@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the direct hand-off, in which a released lock goes to the next host before the log confirms the release. */
-#include "shm/state/level.h"
 #include "tests/tools/paxshmd/observers_rig.h"
 #include "tools/paxshmd/frames.h"
 
@@ -153,7 +152,8 @@ Test(direct_handoff, who_wants_it_no_more_heeds_no_word)
 	one_waits_for_the_other();
 	is_lost = to_leader;
 	request(waits, waiter,
-		(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = 0, .reason = -ETIMEDOUT });
+		(struct ring_request){
+			.op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = 0, .reason = -ETIMEDOUT });
 	step(waits, (struct agent_event){ .kind = AGENT_TURN });
 	release(has, owner, &held);
 	cr_assert(answered(waits, waiter, &c));
@@ -248,7 +248,6 @@ Test(direct_handoff, a_word_is_for_one_life_of_a_host)
 }
 
 /* ---- between observers ---- */
-
 
 static bool is_routed(const struct frame *f)
 {

@@ -3,7 +3,6 @@
 #define HOSTS 4
 #define NAME_KEY "/scratch/projects/climate/run-2041/services/results-database/primary"
 #include "tests/tools/paxshmd/names_rig.h"
-#include "shm/state/level.h"
 
 #define OTHER_KEY "/scratch/projects/climate/run-2041/output/checkpoints/ocean-model-state.nc"
 #define AWAY 4 /* the id of an observer that is cut off for a while */

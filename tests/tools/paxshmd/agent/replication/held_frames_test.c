@@ -3,7 +3,6 @@
  * frame. The clock advances only where a test says so, so an answered call has waited for no timer. */
 #define HOSTS 9
 #include "tests/tools/paxshmd/agent_rig.h"
-#include "shm/state/level.h"
 #include "shm/table/table.h"
 
 #define KEY "/scratch/climate/run-2041/output/restart/ocean/temperature/level-07/tile-0193.nc"

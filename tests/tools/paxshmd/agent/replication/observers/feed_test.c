@@ -2,7 +2,6 @@
 /* Tests which observers get a slot at once, and when the others get it. Only the tests advance the clock. */
 #include "lib/convention/starter_name.h"
 #include "shm/state/host_table.h"
-#include "shm/state/level.h"
 #include "tests/tools/paxshmd/feed_rig.h"
 
 static void ready_under_load(void)
