@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The public header, the shared and the static library and the manual name the same
-# calls: nothing more, nothing less. The library needs libc alone, and has none of the agent's state machine and snapshots.
+# Checks that the public header, both libraries and the manual have exactly the same functions. The library must need
+# only libc, and must not contain the agent's state machine or snapshot code.
 set -eu
 BUILD=${BUILD:-build}
 [ -n "$(ls lib/*.c 2>/dev/null)" ] || exit 0

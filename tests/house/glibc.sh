@@ -1,12 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# No program calls a function that came after glibc 2.28. This takes a moment on any machine; only tests/rhel8.sh, which
-# really builds with that glibc, also finds a missing declaration.
+# Checks that no program calls a function that is newer than glibc 2.28. This is quick and works on any machine, but
+# only tests/rhel8.sh, which builds with that glibc, also finds a missing declaration.
 set -eu
 BUILD=${BUILD:-build}
 
-# Older than their versions say: these got a new one without a new meaning. strerrordesc_np: shm/sys.c goes without it.
+# These functions exist in 2.28, although they got a newer symbol version. strerrordesc_np is optional in shm/sys.c.
 older='__libc_start_main dlopen dlclose dlsym dladdr fstat fstat64 fstatat fstatat64 lstat lstat64 stat stat64 mknod exp exp2 log log2 pow
 pthread_.* sem_.* timer_.* strerrordesc_np'
 

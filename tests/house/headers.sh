@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Each header compiles alone; the public one also as C11 without extensions and as C++.
+# Checks that each header compiles alone, and that the public one also compiles as strict C11 and as C++.
 set -u
 
 bad=0

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Calls go one way: the source files of a program have no cycle of calls, except for the groups named here.
+# Checks that the source files of a program have no cycle of calls, except within the groups named below.
 set -eu
 BUILD=${BUILD:-build}
 
@@ -16,7 +16,7 @@ for folders in 'lib shm' 'tools/paxshmd net shm' tools/paxctl tools/paxcluster b
 	objects=$(find $folders -name '*.c' | while read -r source; do [ ! -e "$BUILD/${source%.c}.o" ] || echo "${source%.c}.o"; done)
 	[ -n "$objects" ] || continue
 	found=yes
-	# A line each: "caller called". nm writes "FILE:[ADDRESS] TYPE NAME".
+	# Each line of $calls is "calling-file called-file". nm writes "FILE:[ADDRESS] TYPE NAME".
 	# shellcheck disable=SC2086
 	calls=$(cd "$BUILD" && nm -A $objects | awk -F '[: ]+' -v groups="$groups" '
 		BEGIN { n = split(groups, group, " ") }

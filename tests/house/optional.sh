@@ -1,8 +1,11 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# A login node: an ordinary user has a compiler, make and OpenSSL, and no other library, pkg-config or git. All is built and
-# installed, make says what is missing, each missing part is refused with one line, and locks work.
+# Simulates a login node with a compiler, make and OpenSSL, but no other library, pkg-config or git. Everything must
+# build and install, make must say what is missing, each missing feature must fail with one line, and locks must work.
+#
+# Headers with an #error simulate the missing ones. Only paxctl and the stand-ins are compiled; the other objects come
+# from $BUILD. tests/packages/tarball_test.sh builds everything from scratch.
 #
 # Headers that stop the compiler stand for the missing ones. Only paxctl and the stand-ins are compiled, the rest is from $BUILD;
 # tests/packages/tarball_test.sh builds all from nothing.
@@ -40,7 +43,7 @@ hide() {
 	done
 }
 
-# Which files may include the header of an optional library. paxctl has a stand-in for jansson.h.
+# Only these files may include the header of an optional library. paxctl has a stand-in for jansson.h.
 grep -rlE '#include <(confuse|liburing|systemd/|infiniband/|rdma/|jansson)' lib shm net tools bench | sort |
 	grep -vE '^(net/loop/loop_uring.c|net/rdma/verbs_|tools/paxshmd/config/config.c|tools/paxshmd/keeper/systemd.c|tools/paxctl/)' \
 		>"$work/said" && fail 'these files need an optional library:'
@@ -77,7 +80,7 @@ refused 69 'built without libconfuse' "$bin/paxbench" warm --cluster 3
 ! "$bin/paxshmd" --single --loop io_uring --socket "$work/agent.sock" >"$work/said" 2>&1 || fail 'io_uring works without liburing:'
 grep -q 'event=loop.unavailable .*built without io_uring' "$work/said" || fail 'the agent does not say why it has no io_uring, but:'
 
-# The socket of a service manager that means another process is no obstacle.
+# The agent must start although NOTIFY_SOCKET is set, if systemd has set it for another process.
 NOTIFY_SOCKET=$work/notify SYSTEMD_EXEC_PID=1 "$bin/paxshmd" --single --socket "$work/agent.sock" 2>"$work/log" &
 agent=$!
 export PAXSHM_SOCKET="$work/agent.sock"
@@ -89,7 +92,7 @@ done
 [ "$(grep -c results "$work/said")" -ge 2 ] || fail 'why and ls do not show the lock:'
 env -u PAXSHM_SOCKET -u SLURM_JOB_ID "$bin/paxctl" job -- "$bin/paxctl" lock -w 30 results -- true >"$work/said" 2>&1 || fail 'no lock in a job:'
 
-# A library that is too old counts as missing; one can be left out, and one can be insisted on.
+# A library that is too old counts as missing. WITHOUT= leaves a library out, and WITH= requires it.
 printf 'Name: liburing\nDescription: stand-in\nVersion: 2.1\nLibs: -lold-uring\n' >"$work/pc/liburing.pc"
 PKG_CONFIG_PATH=$work/pc build tools WITHOUT='libconfuse jansson libsystemd libibverbs' >"$work/said" 2>&1 || fail 'WITHOUT:'
 [ "$(grep -c '^Built without' "$work/said")" = 5 ] || fail 'WITHOUT, and liburing 2.1:'

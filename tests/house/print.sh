@@ -1,18 +1,18 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Text reaches people through lib/base/print.h and tools/common/usage.h alone, which escape what a terminal obeys.
+# Checks that all text for people goes through lib/base/print.h or tools/common/usage.h, which escape control bytes.
 set -u
 
-# These write files and streams that programs read, each in the quoting of its format, but not by name to standard output or error.
+# These files write formats for programs, with their own quoting. They may use stdio, but not name stdout or stderr.
 formats='bench/harness/plot.c bench/harness/report.c bench/peers/comparison.c bench/peers/mpi.c bench/peers/picture.c bench/peers/redis.c
 tools/paxcluster/cluster.c tools/paxcluster/launch.c tools/paxcluster/process.c
 tools/paxctl/job/coordinator.c tools/paxctl/job/environment.c tools/paxctl/job/launcher.c tools/paxctl/job/slurm.c
 tools/paxctl/views/metrics/prometheus.c
 tools/common/config_state.c tools/paxshmd/spaces/disk/space_size.c tools/paxshmd/io/busiest_keys.c
 tools/paxshmd/pool/roster.c'
-# The two modules themselves; ASSERT and mpi_ranks.c, which print no text of users and link nothing of ours; the log, which
-# writes what print_into() gave it; the lines of a job's agent, which paxctl reads and prints.
+# Not checked: the two modules themselves; ASSERT and mpi_ranks.c, which print no user's text and link nothing of ours;
+# the log, which writes the output of print_into(); and the lines of a job's agent, which paxctl reads and prints.
 exempt='lib/base/print.c tools/common/usage.c lib/base/base.h bench/peers/mpi_ranks.c tools/paxshmd/common/log.c tools/paxshmd/job/channel.c'
 
 bad=0

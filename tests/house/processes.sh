@@ -1,10 +1,11 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Only lib/process forks, spawns and executes. The library does not fork at all: other threads of its program may hold any lock.
+# Checks that only lib/process forks, spawns and executes. The library must not fork at all, because other threads of
+# its program may hold any mutex.
 set -u
 
-# FILE:CALL, and why the toolbox does not serve.
+# The exceptions: FILE:CALL, and why lib/process does not serve there.
 excepted=$(sed 's/ .*//' <<'END'
 tools/paxshmd/keeper/agent_process.c:execv  a damaged paxshmd must fail, and execvp() would give it to a shell
 tools/paxctl/job/launcher.c:popen           reads one line of any length from a fixed command

@@ -1,11 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# What x86 does not need and no test on it can miss: on Arm and POWER a change begins with a barrier, and a turn of a spin waits.
+# Checks instructions that x86 does not need, so that no test there can miss them. On Arm and POWER, atom_change_begin()
+# must contain a barrier, and atom_pause() an instruction that takes time.
 set -eu
 
 bad=0
-# A new agent may round the counter up to even by a store of its own.
+# The only direct store that is allowed is that of a new agent, which rounds the counter to an even number.
 if grep -rnE 'atom_(store|add)_[a-z_]*\(&[^,]*changing,' lib shm tools | grep -v '& ~1ull'; then
 	echo 'write "changing" with atom_change_begin() and atom_change_end()'
 	bad=1

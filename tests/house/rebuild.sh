@@ -1,9 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The upgrade tests build earlier releases below the build directory. Their dependency files name the same objects as
-# ours, and other headers: make must not read them. It must still read its own.
-# Also tests how many jobs make runs, and what it builds for the demo.
+# Tests the Makefile. The upgrade tests build earlier releases below the build directory, whose dependency files name
+# our objects with other headers. make must ignore those files, and still read its own. Also tests how many jobs make
+# runs, and what it builds for the demo.
 set -u
 . tests/common.sh
 make_work

@@ -70,7 +70,7 @@ class Manual(unittest.TestCase):
         self.assertEqual(errors, [])
 
     def open(self, page: str, width_px: int = DESKTOP_PX) -> None:
-        # A window cannot be as narrow as a phone.
+        # The width is emulated, because a real window cannot be as narrow as a phone.
         self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
                                      {"width": width_px, "height": 900, "deviceScaleFactor": 1, "mobile": False})
         self.browser.get(self.origin + page)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sys: how long a process spins. Time is simulated and counts turns, so the scheduler has no influence. */
+/* Tests how long sys_spin_while() spins. Time is simulated by counting turns, so the scheduler has no influence. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <sched.h>
@@ -29,7 +29,7 @@ static bool finds_answer_after(unsigned turns)
 	return sys_spin_while(&answer, 0, 100000);
 }
 
-/* Launchers bind each rank to one core, and it waits for ranks on other cores. */
+/* Launchers bind each rank to one core. Spinning still pays then, because the rank waits for other cores. */
 Test(busy_wait, a_process_that_is_bound_to_one_core_of_several_spins)
 {
 	cpu_set_t one;

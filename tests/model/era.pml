@@ -1,29 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * era: three voters lose their memory, and begin another era (tools/paxshmd/agent/replication/voters/era.c). tests/model/era_test.sh searches it.
+ * era: a Promela model of three voters that lose their state and begin a new era
+ * (tools/paxshmd/agent/replication/voters/era.c). tests/model/era_test.sh searches it.
  *
- * Anybody may try to begin an era at any time: safety must not rest on who believes that a majority is lost. What is said may come late. Paxos within
- * an era is taken for granted (net/paxos, tests/sim); the question here is whether a host has a lease when another one is given its lock in a later era.
- * So leases are the longest that can be: a leader renews its own and a host's for as long as a majority votes in its era. A tick is a leader lease.
+ * Any voter may try to begin an era at any time, because safety must not depend on the belief that a majority is lost.
+ * Messages may be late. The model assumes that Paxos is correct within an era (net/paxos, tests/sim). It checks that no
+ * host still has a lease when a later era grants its lock to another host. So leases are as long as possible: a leader
+ * renews its own and a host's as long as a majority votes in its era. One tick is one leader lease.
  */
 #ifndef MUTANT
 #define MUTANT 0
 #endif
 #ifndef LOSSES
-#define LOSSES 4 /* memories that are lost */
+#define LOSSES 4 /* how often a voter may lose its state */
 #endif
-#define ERAS 3 /* 1: the first one, in which all vote at first */
+#define ERAS 3 /* all voters start in era 1 */
 #define LEADER_LEASE 1
 #define HOST_LEASE 2
 #define WAIT (MUTANT == 2 -> HOST_LEASE : LEADER_LEASE + HOST_LEASE)
 
-byte record[3]; /* on disk: a memory of this voter may have voted up to this era */
-byte voted[3];  /* what its present memory knows of that: the record as it was when this memory began, and its own votes */
-byte votes[3];  /* its present memory votes in this era; 0: in none */
-byte gone[3];   /* since it voted in an era before the next one in which it will: ticks, up to WAIT */
-byte did[3];    /* a bit for each era: some memory of it voted there */
+byte record[3]; /* the era file: this voter may have voted up to this era */
+byte voted[3];  /* the last era it knows of: the era file at its last start, or its own later vote */
+byte votes[3];  /* the era in which the voter votes now; 0: none */
+byte gone[3];   /* ticks since the voter stopped voting, up to WAIT */
+byte did[3];    /* a bit for each era in which the voter has ever voted */
 byte losses;
-byte leader_left[4], host_left[4]; /* [era]: leases */
+byte leader_left[4], host_left[4]; /* [era]: the ticks left of each lease */
 byte begun;                        /* a bit for each era: it had a leader */
 
 #define IS_LED(e) ((votes[0] == e) + (votes[1] == e) + (votes[2] == e) >= 2)
@@ -42,7 +44,7 @@ inline settle()
 	assert((host_left[1] > 0) + (host_left[2] > 0) + (host_left[3] > 0) <= 1)
 }
 
-/* It must be the only memory of this voter that does. */
+/* Voter v begins to vote in era e. It must not have voted there before a loss of its state. */
 inline vote(v, e)
 {
 	assert(!(did[v] >> e & 1));
@@ -67,7 +69,8 @@ inline leave(v)
 	:: d_step { votes[v] -> leave(v); settle() } \
 	ERA(v, 2) \
 	ERA(v, 3)
-/* Ready: recorded. Then it votes when its wait is over; or at once when it has heard a leader of that era, however late. */
+/* A voter first writes the new era to its era file. It votes when its wait is over, or as soon as it has heard from a
+ * leader of that era, however late. */
 #define ERA(v, e) \
 	:: d_step { !votes[v] && record[v] < e -> record[v] = e; settle() } \
 	:: d_step { !votes[v] && KNOWS(v) < e && (record[v] >= e || MUTANT == 4) && (gone[v] >= WAIT || (begun >> e & 1)) -> vote(v, e); settle() }

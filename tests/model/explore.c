@@ -8,7 +8,7 @@
 #include "lib/base/base.h"
 
 #define DEPTH 8192u
-#define PLACES (1u << 17) /* to begin with: 2 MB */
+#define PLACES (1u << 17) /* the hash table's first size: 2 MB */
 #define DONE UINT32_MAX   /* `low` of a state whose component is known */
 
 struct seen {
@@ -21,13 +21,13 @@ struct frame {
 	struct world_move moves[WORLD_MOVES];
 	uint32_t n, next;
 	uint32_t place; /* in `seen` */
-	bool exit;      /* a way leads out of its component */
+	bool exit;      /* a move leads out of this state's component */
 };
 
 static struct seen *seen;
 static uint64_t places;
 static struct frame *frames;
-static uint32_t *component, n_component; /* states whose component is not known yet, in the order they were met */
+static uint32_t *component, n_component; /* a stack of the states whose component is not known yet */
 
 static struct seen *seen_at(uint64_t hash)
 {
@@ -38,13 +38,13 @@ static struct seen *seen_at(uint64_t hash)
 	return &seen[i];
 }
 
-/* Touched here and there: small pages would cost as much time as the states do. */
+/* Asks for huge pages: access is random, so small pages would cost as much time as computing the states. */
 static void *memory(size_t bytes)
 {
 	void *at = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 
 	ASSERT(at != MAP_FAILED);
-	(void)madvise(at, bytes, MADV_HUGEPAGE); /* where there are any */
+	(void)madvise(at, bytes, MADV_HUGEPAGE); /* fails without harm if there are none */
 	return at;
 }
 
@@ -69,7 +69,7 @@ static uint32_t moved(const struct seen *old, uint32_t place)
 	return (uint32_t)(seen_at(old[place].hash) - seen);
 }
 
-/* Most worlds are small: they are to stay in the processor's caches. */
+/* Enlarges the hash table. It starts small, so that it fits into the processor's caches for most models. */
 static void make_room(unsigned depth)
 {
 	struct seen *old = seen;
@@ -108,7 +108,7 @@ static void component_end(uint32_t place)
 	} while (at != place);
 }
 
-/* All that follows from the state on top is known. */
+/* Finishes the state on top of the stack, whose successors are all explored. Returns what is wrong, or NULL. */
 static const char *pop(struct explored *e, unsigned depth)
 {
 	struct frame *f = &frames[depth];
@@ -124,7 +124,7 @@ static const char *pop(struct explored *e, unsigned depth)
 	}
 	if (s->low == s->index) {
 		if (f->n && !f->exit)
-			return "a circle that nothing leads out of";
+			return "a cycle of states without an exit";
 		component_end(f->place);
 		if (above)
 			above->exit = true;
@@ -136,7 +136,7 @@ static const char *pop(struct explored *e, unsigned depth)
 	return NULL;
 }
 
-/* One move from the state on top: true: to a state that is new. */
+/* Makes the next move from the state on top of the stack. Returns true if that leads to a new state. */
 static bool advance(struct explored *e, unsigned depth, uint32_t *index)
 {
 	struct frame *f = &frames[depth];

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * explore: every state that a world can come to, each once (Tarjan's search for strongly connected components). Beside
- * what must hold in every state it finds where nothing can happen any more, and circles that nothing leads out of.
- * States are told apart by hashes of 64 bits: of 10^7 states two have the same with a chance of 3 in 10^6.
+ * explore: an explicit-state model checker. It visits each reachable state of a model (a "world") once, and checks the
+ * invariants there. It also finds deadlocks, and livelocks: cycles of states without an exit (by Tarjan's search for
+ * strongly connected components).
+ * States are identified by 64-bit hashes. Among 10^7 states, the chance of a collision is 3 in 10^6.
  */
 #ifndef PAXSHM_TESTS_MODEL_EXPLORE_H
 #define PAXSHM_TESTS_MODEL_EXPLORE_H
@@ -14,11 +15,11 @@
 struct explored {
 	uint64_t states, moves, ends;
 	unsigned deepest;
-	const char *wrong; /* NULL: all promises are kept */
+	const char *wrong; /* the violated invariant, or NULL */
 	bool whole;        /* false: there are more states than `most` */
 };
 
-/* `trace`: where a failure is told step by step, or NULL. */
+/* Explores up to `most` states. Prints the moves that lead to a failure to `trace`, a FILE, unless that is NULL. */
 struct explored explore(const struct world_bounds *bounds, uint64_t most, void *trace);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * gate_hooked: each access to a shared word goes through hook(). Included before anything that defines such accesses,
- * by gate_hooked.c, which has the steps that ship compiled once more, and by gate_world.c. So these two have gate.c's
- * functions in them: no test may need them and the shipping objects at the same time.
+ * gate_hooked: redefines the atomic operations, so that each access to a shared word calls hook(). Include it before
+ * any header that uses them. gate_hooked.c compiles the gate's real code this way, so a test that links it must not
+ * also link the product's objects of the gate.
  */
 #ifndef PAXSHM_TESTS_MODEL_GATE_HOOKED_H
 #define PAXSHM_TESTS_MODEL_GATE_HOOKED_H
@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Before mutant.h: the model switches mutants on by itself. */
+/* The model selects mutants itself. This must be defined before mutant.h is included. */
 #define MUTANT_ALIVE world_bounds.mutant
 
 #include "lib/base/base.h"
@@ -23,7 +23,7 @@ enum hook_op {
 	HOOK_LOAD,
 	HOOK_STORE,
 	HOOK_CAS,
-	HOOK_TRY, /* the same; answers what stood there */
+	HOOK_TRY, /* like HOOK_CAS, but returns the previous value */
 	HOOK_ADD
 };
 
@@ -66,12 +66,12 @@ extern struct world_bounds world_bounds;
 
 #define GATE_TRIES 1u
 
-/* The step that is being made. */
+/* The state of the step that is being executed. */
 struct hook_run {
 	struct world_actor *actor;
-	unsigned at;  /* answers taken from the actor's log */
+	unsigned at;  /* how many results were replayed from the actor's log */
 	bool stepped; /* the new operation was carried out */
-	jmp_buf stop; /* where the next one leads to */
+	jmp_buf stop; /* hook() jumps here when the call reaches a second new operation */
 };
 
 extern struct hook_run hook_run;

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A pool's owner file, journals and limit (tools/paxshmd/pool/README.md). Each job has an owner and a voter, which take
- * steps in any order and with any delay: that covers frozen and killed processes, and late writes.
+ * A Promela model of a pool's owner file, journals and limit (tools/paxshmd/pool/README.md). Each job has an owner
+ * process and a voter. They take steps in any order and with any delay, which covers frozen and killed processes, and
+ * late writes.
  *
- * `age` is the time since a rename was called, `watched` that since a name was seen. Both stop at
- * NOTICE. The voters count; no number may be announced twice, and a voter may speak
- * only while its job is the owner.
+ * `age` is the time since the owner called rename(), and `watched` the time since it saw the file's name. Both stop at
+ * NOTICE. The voters announce consecutive slots. No slot may be announced twice, and a voter may announce one only
+ * while its job owns the pool.
  *
- * MUTANT 1: the voter ignores its limit. 2: it checks the limit before the sync. 3: it speaks before the owner file
- * names its journal. 4: the limit counts from the return of the rename. 5: the owner frees the pool before its voter has
- * exited.
+ * MUTANT 1: the voter ignores its limit. 2: it checks the limit before the sync. 3: it announces a slot before the
+ * owner file names its journal. 4: the limit counts from the return of the rename. 5: the owner frees the pool before
+ * its voter has exited.
  */
 #define JOBS 2
 #define NOTICE 2
@@ -18,7 +19,7 @@
 #define FREE JOBS
 
 byte owner = FREE, count = 1, named = 1; /* the owner file */
-byte journal[COUNTS + 1];                /* the last slot of each */
+byte journal[COUNTS + 1];                /* the last slot of each journal */
 byte announced;
 
 byte age[JOBS], limit_age[JOBS] = NOTICE, watched[JOBS];
@@ -48,8 +49,8 @@ active [JOBS] proctype job_owner()
 	}
 	watched[self] == NOTICE;
 end:	do
-	:: atomic { seen < COUNTS -> age[self] = 0 } /* the call */
-	   atomic { /* it takes effect */
+	:: atomic { seen < COUNTS -> age[self] = 0 } /* the owner calls rename() */
+	   atomic { /* the rename takes effect */
 		if
 		:: count == seen ->
 			count++; seen++; owner = self;
@@ -58,7 +59,7 @@ end:	do
 		:: else -> goto lost
 		fi
 	   }
-	   atomic { /* the grant */
+	   atomic { /* the owner grants its voter a new limit */
 		limit_age[self] = (MUTANT == 4 -> 0 : age[self]);
 		granted_count[self] = seen;
 		granted_journal[self] = base

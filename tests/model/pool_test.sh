@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# pool.pml under spin: the search is whole and finds no error; each planted mistake is found.
+# Searches pool.pml with spin. The search must be complete and find no error, and each mutant must be found.
 # shellcheck disable=SC2034
 set -eu
 model=pool.pml hash_bits=24

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Read by the tests that search $model with spin. They may set $cflags for the verifier, and $hash_bits for its table.
+# Functions that search the Promela file $model with spin. A test may set $cflags for the verifier, and $hash_bits for
+# the size of its hash table.
 # shellcheck shell=sh disable=SC2086,SC2154
 
 command -v spin >/dev/null || { echo 'spin is missing: scripts/deps test'; exit 1; }

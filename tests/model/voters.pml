@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * voters: the list of voters changes by one voter at a time, while hosts lose their memory and begin other eras (agent/replication/voters/voters.c, era.c).
- * tests/model/voters_test.sh searches it.
+ * voters: a Promela model in which the list of voters changes by one voter at a time, while hosts lose their state and
+ * begin new eras (agent/replication/voters/voters.c, era.c). tests/model/voters_test.sh searches it.
  *
- * Paxos with one list is taken for granted (net/paxos, tests/sim), and so are the waits for leases (era.pml). The question here is whether all who could
- * lead at one time depend on a common voter, whatever they know of the list. So a host leads whenever it could.
+ * The model assumes that Paxos is correct for one list (net/paxos, tests/sim), and so are the waits for leases
+ * (era.pml). It checks that any two hosts that could lead at the same time depend on a common voter, whichever lists
+ * they know. So in the model a host leads whenever it could.
  *
- * A version of the list is the place in the log where it was agreed on: era << 3 | count. An era begins with the list that its first leader knows, which
- * that one has agreed on anew before it changes anything.
+ * The version of a list is the position in the log at which it was agreed: era << 3 | count. An era begins with the
+ * list that its first leader knows. That leader has the list agreed again before it changes it.
  *
- * A host learns a list together with its place in the log, from any host and by a snapshot, too; a voter only in its own era. It may give up its vote at
- * any time. The vote that comes with a change is for the era of that change. A new voter that never got it may begin the next era, as it would with
- * another memory. Not modelled: disks that are lost, and votes that the leader gives back (rejoin.c).
+ * A host learns a list with its version from any host, also by a snapshot; a voter does so only within its own era. A
+ * voter may give up its vote at any time. The vote that comes with a change is valid for the era of that change. A new
+ * voter that never got this vote may begin the next era, as if it had lost its state. Not modelled: lost disks, and
+ * votes that the leader restores (rejoin.c).
  */
 #ifndef MUTANT
 #define MUTANT 0
@@ -23,7 +25,7 @@
 #define FIRST 7 /* the first list, a bit for each host */
 #endif
 #ifndef LOSSES
-#define LOSSES 2 /* memories that are lost */
+#define LOSSES 2 /* how often a host may lose its state */
 #endif
 #ifndef CHANGES
 #define CHANGES 2
@@ -48,14 +50,17 @@
 #endif
 #define BASE(e) ((e) << 3)
 
-/* On disk. */
+/* Each host's era file. */
 byte r_era[HOSTS], r_version[HOSTS], r_list[HOSTS];
-/* In memory: the era in which it votes, 0: none; the last one in which it or an earlier memory may have voted; the list that it knows. */
+/* Each host's state: the era in which it votes (0: none), the last era in which it may ever have voted, and the list
+ * that it knows, with its version. */
 byte votes[HOSTS], voted[HOSTS], version[HOSTS], list[HOSTS];
-/* A bit for each era: this memory voted there, or an earlier one since this host was last added to the list. */
+/* A bit for each era in which the host has voted. `does`: with its current state; `did`: with a state that it has lost
+ * since it was last added to the list. */
 byte does[HOSTS], did[HOSTS];
 bit elected[HOSTS]; /* it has won an election in its era, and may still be followed */
-/* The log of each era: its last list, and the host whose present memory got a vote with that; HOSTS: none. */
+/* For each era: the last agreed version and list, and the host that got a vote by that change (HOSTS: none, or it has
+ * lost its state since). */
 byte agreed[4], agreed_list[4], added[4];
 byte losses, changes;
 byte i, j, k, here, there, both, led;
@@ -64,14 +69,15 @@ byte i, j, k, here, there, both, led;
 #define COUNT(m) (((m) & 1) + ((m) >> 1 & 1) + ((m) >> 2 & 1) + ((m) >> 3 & 1))
 #define MAJORITY(l) (COUNT(l) / 2 + 1)
 #define LACKS(n, m) ((n) > COUNT(m) -> (n) - COUNT(m) : 0)
-#define IS_NEW(h) (version[h] < BASE(votes[h])) /* its era has not agreed on a list yet, as far as it knows */
+#define IS_NEW(h) (version[h] < BASE(votes[h])) /* h knows no list that was agreed in its own era */
 
-/* Who would help host h: to an election only who knows no later list; to go on also who knows a later one of an earlier era. */
+/* Whether voter m supports host h. In an election, m must know no later list than h. Once h is elected, m may also know
+ * a later list of an earlier era. */
 #define HELPS(h, m) (votes[m] == votes[h] && (list[h] >> (m) & 1) && (version[m] <= version[h] || MUTANT == 1 || (elected[h] && IS_NEW(m))))
 #define HELPERS(h) ((HELPS(h, 0) -> 1 : 0) | (HELPS(h, 1) -> 2 : 0) THIRD(| (HELPS(h, 2) -> 4 : 0)) FOURTH(| (HELPS(h, 3) -> 8 : 0)))
 #define LEADS(h) (votes[h] && (list[h] >> (h) & 1) && COUNT(HELPERS(h)) >= MAJORITY(list[h]))
 
-/* Any two who could lead depend on a common voter; in different eras, that is impossible. */
+/* Asserts that any two hosts that could lead are in the same era, and depend on a common voter. */
 inline settle()
 {
 	i = 0;
@@ -102,7 +108,7 @@ inline settle()
 	i = 0; j = 0; here = 0; there = 0; both = 0
 }
 
-/* No memory votes where an earlier one did. */
+/* Host h begins to vote in era e. It must not have voted there with a state that it has lost. */
 inline vote(h, e)
 {
 	assert(!(did[h] >> e & 1));
@@ -129,7 +135,7 @@ inline lose(h)
 	od
 }
 
-/* What the log of era e says reaches host h. */
+/* Host h applies the last list of era e. */
 inline apply(h, e)
 {
 	version[h] = agreed[e]; list[h] = agreed_list[e];
@@ -155,7 +161,7 @@ inline change(h, e, x)
 
 #define MAY_CHANGE(h, e) (changes < CHANGES && votes[h] == e && elected[h] && version[h] == agreed[e] && agreed[e] > BASE(e) && (KNOWN(h, e) >= MAJORITY(list[h]) || MUTANT == 4))
 
-/* No leader proposes to remove itself, but it may find such a proposal of the leader before. */
+/* A leader may remove itself here: it never proposes that, but it may inherit the proposal from its predecessor. */
 #define CHANGE(h, e, x) \
 	:: d_step { list[h] != BIT(x) && MAY_CHANGE(h, e) && ((list[h] >> x & 1) || (r_era[x] >= e && !votes[x])) -> change(h, e, x); settle() }
 
@@ -166,7 +172,7 @@ inline change(h, e, x)
 	:: d_step { (votes[h] == e || (!votes[h] && voted[h] <= e)) && agreed[e] > version[h] -> apply(h, e); settle() } \
 	CHANGE(h, e, 0) CHANGE(h, e, 1) THIRD(CHANGE(h, e, 2)) FOURTH(CHANGE(h, e, 3))
 
-/* A host without a leader takes over the later list that another one knows; one that votes, only if that is of an earlier era. */
+/* A host without a leader adopts a later list from host g. A voter does so only if that list is of an earlier era. */
 #define TELL(h, g) \
 	:: d_step { h != g && version[g] > version[h] && (!votes[h] || (IS_NEW(h) && !elected[h] && version[g] < BASE(votes[h]))) -> \
 		version[h] = version[g]; list[h] = list[g]; settle() }

@@ -1,7 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# voters.pml under spin: each search is whole and finds no error; each planted mistake is found. MODEL_LONG=1 adds four hosts.
+# Searches voters.pml with spin. Each search must be complete and find no error, and each mutant must be found.
+# MODEL_LONG=1 adds a search with four hosts.
 # shellcheck disable=SC2034
 set -eu
 model=voters.pml cflags=-DCOLLAPSE

@@ -19,7 +19,7 @@ struct gate_space {
 	uint16_t slots[GATE_SPACE_RECORDS + 1];
 };
 
-/* Shared with children; gate 1 is free at count 10, gate 2 the agent's. */
+/* Creates the gates in memory that child processes share. Gate 1 is free at count 10; the agent owns gate 2. */
 static inline struct gate_space *gate_space_new(void)
 {
 	struct gate_space *s = mmap(NULL, sizeof(*s), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* interrupt: a signal ends whatever wait, in a session that was opened so, and no other. */
+/* Tests that a signal ends any wait of a session that was opened as interruptible, and of no other session. */
 #define _GNU_SOURCE
 #include "shm/interrupt.h"
 
@@ -10,7 +10,7 @@
 
 #include "tests/lib/testbed.h"
 
-#define RING_US 20000 /* again and again: one that comes before the sleep ends nothing */
+#define RING_US 20000 /* the signal repeats, because one that comes before the sleep ends no wait */
 
 static paxshm_session *session;
 
@@ -26,7 +26,7 @@ static void ring_every(long us)
 	cr_assert_eq(setitimer(ITIMER_REAL, &every, NULL), 0);
 }
 
-/* The signal is this thread's alone. */
+/* Starts the testbed with SIGALRM blocked, so that only this thread receives the signal. */
 static void start(void)
 {
 	struct sigaction act = { .sa_handler = on_alarm, .sa_flags = SA_RESTART };

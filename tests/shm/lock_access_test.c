@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lock_access: which requests fit together, and what the tables and their snapshots make of permits. */
+/* Tests which requests are compatible, and how the tables and their snapshots keep a semaphore's permits. */
 #include <criterion/criterion.h>
 
 #include "shm/state/level.h"
@@ -141,7 +141,7 @@ Test(lock_access, tables_and_snapshots_with_wrong_permits_are_refused)
 		static uint64_t bytes[1 << 16];
 
 		*older = right;
-		older->base = (uint64_t[]){ right.base, 1, 3, right.base }[i]; /* right, twice, above the limit */
+		older->base = (uint64_t[]){ right.base, 1, 3, right.base }[i]; /* valid, duplicate, over the limit */
 		older->delegation += i == 3;
 		cr_expect_eq(!table_check(s.tables), i == 0, "case %u", i);
 		cr_expect_eq(!snapshot_verify(s.tables, bytes, snapshot_write(s.tables, bytes, sizeof(bytes))), i == 0);

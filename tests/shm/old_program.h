@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * old_program: stands for programs linked with an older libpaxshm, which offer each other a gate before the other has
- * asked. Today's agent and programs must serve them: shm/gate/gate_offer.h has the states of word and record.
+ * old_program: the steps of programs linked with an older libpaxshm, which offer each other a gate before the other has
+ * asked. Today's agent and programs must work with them: shm/gate/gate_offer.h describes the states.
  *
- * `stands` of a place here: its record says that its thread has accepted an offer.
+ * Here `stands` in struct gate_place means that the thread's record expects an offer, or has accepted one.
  */
 #ifndef PAXSHM_TESTS_SHM_OLD_PROGRAM_H
 #define PAXSHM_TESTS_SHM_OLD_PROGRAM_H
@@ -11,13 +11,13 @@
 #include "shm/gate/gate_offer.h"
 #include "shm/gate/gate_words.h"
 
-/* The record to which the gate is offered; 0: it is not. */
+/* Returns the record to which the gate is offered, or 0. */
 static inline uint32_t old_heir(uint64_t word)
 {
 	return gate_flags(word) & GATE_OFFERED ? gate_top(word) : 0;
 }
 
-/* The gate's word as whoever only reads it understands it. */
+/* Returns the plain word that a reader sees, without resolving an offer. */
 static inline uint64_t old_read(const struct gate_view *v, uint32_t gate)
 {
 	uint64_t word = atom_load_acquire(&v->gates[gate].word);
@@ -25,8 +25,8 @@ static inline uint64_t old_read(const struct gate_view *v, uint32_t gate)
 	return gate_flags(word) & GATE_OFFERED ? gate_offer_read(v, gate, word) : word;
 }
 
-/* Ends the acquisition (slot, count) and offers the gate to `heir`. `mine`: the record with which this acquisition was
- * accepted, 0: none. */
+/* Ends the acquisition (slot, count), and offers the gate to the record `heir`. `mine` is the record that accepted this
+ * acquisition as an offer, or 0. */
 static inline bool old_offer(const struct gate_view *v, struct gate *g, uint32_t slot, uint32_t count, uint32_t mine,
 			     uint32_t heir)
 {
@@ -38,7 +38,7 @@ static inline bool old_offer(const struct gate_view *v, struct gate *g, uint32_t
 				gate_word(count + 1, heir, to, GATE_OFFERED));
 }
 
-/* An accepted acquisition has ended, other than by old_offer(). false: again. */
+/* Frees the record after an accepted acquisition has ended other than by old_offer(). Returns false for a retry. */
 static inline bool old_expect_over(const struct gate_view *v, uint32_t record)
 {
 	struct gate_record *r = &v->records[record];
@@ -71,7 +71,7 @@ static inline bool old_expect(const struct gate_view *v, struct gate_place *p, u
 	return p->stands;
 }
 
-/* MINE; SPIN: not yet; AGAIN; DONE: nobody is there who would offer it. */
+/* Looks for the offer. Returns MINE, SPIN (not yet), AGAIN, or DONE (no offer will come: call old_expect_end()). */
 static inline enum gate_next old_expect_look(const struct gate_view *v, struct gate_place *p)
 {
 	uint64_t word = atom_load_seq_cst(&v->gates[p->gate].word);
@@ -91,7 +91,7 @@ static inline enum gate_next old_expect_look(const struct gate_view *v, struct g
 	return GATE_MINE;
 }
 
-/* Expects nothing more. ARRIVE: it owns nothing; MINE: it was offered before; AGAIN, LOST. */
+/* Stops expecting an offer. Returns ARRIVE (the thread owns nothing), MINE (the offer came first), AGAIN or LOST. */
 static inline enum gate_next old_expect_end(const struct gate_view *v, struct gate_place *p)
 {
 	struct gate_record *r = &v->records[p->record];
@@ -112,7 +112,7 @@ static inline enum gate_next old_expect_end(const struct gate_view *v, struct ga
 	return given ? GATE_MINE : GATE_ARRIVE;
 }
 
-/* As gate_arrive(), with a record that may still say what it expected last. */
+/* Like gate_arrive(), but first frees a record that still expects an offer. */
 static inline enum gate_next old_arrive(const struct gate_view *v, struct gate_place *p, uint64_t now_ns)
 {
 	if (!p->taken && gate_record_state(atom_load_acquire(&v->records[p->record].state)) == GATE_RECORD_EXPECTS) {

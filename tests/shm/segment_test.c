@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* segment: sealed, of one size, there as a whole, and read-only where it was handed out so. */
+/* Tests shared segments: their size is sealed, all their pages are present, and a read-only one cannot be written. */
 #define _GNU_SOURCE
 #include "shm/segment.h"
 
@@ -113,7 +113,7 @@ Test(segment, no_descriptor_left_is_said)
 	none.rlim_cur = 0;
 	setrlimit(RLIMIT_NOFILE, &none);
 	rc = segment_create(&s, "test", SIZE);
-	setrlimit(RLIMIT_NOFILE, &usual); /* the test's own report needs some */
+	setrlimit(RLIMIT_NOFILE, &usual); /* Criterion needs descriptors for its report */
 	cr_assert_eq(rc, -EMFILE);
 	cr_assert_eq(s.fd, -1);
 }
@@ -130,7 +130,7 @@ Test(segment, one_that_came_as_a_descriptor_shows_the_same_memory)
 	segment_release(&a);
 }
 
-/* AddressSanitizer has memory of its own beside ours, whose pages would be counted, too. */
+/* Counts page faults. The sanitizer is off here, because the faults of its shadow memory would be counted too. */
 __attribute__((no_sanitize("address"))) static long faults_of_writing(struct segment *s)
 {
 	struct rusage before, after;
@@ -147,14 +147,14 @@ Test(segment, once_it_was_touched_a_write_waits_for_no_page)
 	const uint64_t pages = 300, size = pages * 4096 - 5;
 	struct segment touched = SEGMENT_NONE, other = SEGMENT_NONE;
 	uint64_t at = 0;
-	unsigned bites = 0;
+	unsigned calls = 0;
 
 	cr_assert_eq(segment_create(&touched, "test", size), 0);
 	cr_assert_eq(segment_create(&other, "test", size), 0);
 	while (segment_touch(&touched, &at))
-		bites++;
+		calls++;
 	cr_assert_eq(at, size);
-	cr_assert_gt(bites, 1, "the agent has other things to do in between");
+	cr_assert_gt(calls, 1, "the agent has other things to do in between");
 	cr_assert_geq(faults_of_writing(&other), (long)pages / 16, "a fault may bring some pages around it");
 	cr_assert_lt(faults_of_writing(&touched), (long)pages / 16);
 	segment_release(&touched);
@@ -195,7 +195,7 @@ Test(segment, through_a_readonly_descriptor_it_can_be_read_and_never_mapped_or_m
 	cr_assert_str_eq(r.at, "hello");
 	cr_assert_eq(mprotect(r.at, r.size, PROT_READ | PROT_WRITE), -1);
 	cr_assert_eq(write(fd, "x", 1), -1);
-	strcpy(s.at, "later"); /* and it is the same memory, not a copy */
+	strcpy(s.at, "later"); /* the reader must see this: it maps the same memory */
 	cr_assert_str_eq(r.at, "later");
 	segment_release(&r);
 	segment_release(&s);

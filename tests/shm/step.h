@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * step: runs a function one instruction at a time and looks in after each, in the same process: the
- * processor's trap flag raises SIGTRAP, and the handler is the onlooker. What another process would
- * find if this one were stopped or killed at that instruction is what the onlooker finds.
+ * step: single-steps a function within this process, and calls an observer after each instruction. The processor's trap
+ * flag raises SIGTRAP, and the handler calls the observer. So the observer sees what another process would see if this
+ * one were stopped or killed at that instruction.
  *
- * The function should have run once before, so that the dynamic linker has nothing left to do, and
- * makes no system call. One step costs some 20 microseconds. The onlooker must not assert (it runs in a signal
- * handler): it notes what it saw, and the test asserts afterwards.
+ * Run the function once before, so that the dynamic linker has resolved its calls. It must make no system call. One
+ * step costs some 20 microseconds. The observer runs in a signal handler, so it must not assert: it records what it
+ * saw, and the test asserts afterwards.
  */
 #ifndef PAXSHM_TESTS_SHM_STEP_H
 #define PAXSHM_TESTS_SHM_STEP_H
 
 #ifndef _GNU_SOURCE
-#define _GNU_SOURCE /* register names; whoever includes this after a system header defines it first */
+#define _GNU_SOURCE /* for register names; a file that includes a system header first must define it itself */
 #endif
 #include <signal.h>
 #include <stdbool.h>
@@ -34,15 +34,15 @@
 #define STEP_UNDER_ASAN 1
 #endif
 
-/* For onlookers that fork: look in at every so many instructions. AddressSanitizer makes more of
- * them out of the same code, and forks cost much there. */
+/* Observers that fork do so only at every STEP_STRIDE-th instruction. Under AddressSanitizer the same code has more
+ * instructions, and forks are slow. */
 #ifdef STEP_UNDER_ASAN
 #define STEP_STRIDE 13u
 #else
 #define STEP_STRIDE 1u
 #endif
 
-/* ThreadSanitizer puts signals off, so there is nothing to see. */
+/* ThreadSanitizer defers signals, so stepping does not work under it. */
 #if defined(__x86_64__) && !defined(STEP_UNDER_TSAN)
 #define STEP_WORKS 1
 #else
@@ -75,13 +75,13 @@ static void step_trapped(int signal, siginfo_t *info, void *context)
 #endif
 }
 
-/* For the onlooker: run on at full speed from here. */
+/* The observer calls this to let the function finish at full speed. */
 static inline void step_end(void)
 {
 	step_state.on = false;
 }
 
-/* Runs `run` and calls look(0), look(1), … : how many instructions it took (and a few around it). */
+/* Runs `run`, and calls look(n) after its n-th instruction. Returns their number, with a few around the call. */
 static inline unsigned long step_through(void (*run)(void), void (*look)(unsigned long n))
 {
 	struct sigaction act = { .sa_sigaction = step_trapped, .sa_flags = SA_SIGINFO };
@@ -90,11 +90,11 @@ static inline unsigned long step_through(void (*run)(void), void (*look)(unsigne
 	step_state.n = 0;
 	step_state.look = look;
 	step_state.on = true;
-	raise(SIGTRAP);                          /* the handler sets the flag from here on … */
-	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* what the onlooker wrote is read afterwards */
+	raise(SIGTRAP);                          /* the handler sets the trap flag */
+	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* orders accesses with the observer's */
 	run();
 	__atomic_signal_fence(__ATOMIC_SEQ_CST);
-	step_state.on = false; /* … and takes it away at the next instruction */
+	step_state.on = false; /* the handler clears the flag at the next instruction */
 	__atomic_signal_fence(__ATOMIC_SEQ_CST);
 	return step_state.n;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sys: sleeping and waking across processes, spinning that ends, descriptors that never leak. */
+/* Tests sleeping and waking across processes, that spinning ends, and that descriptors never leak. */
 #define _GNU_SOURCE
 #include "shm/sys.h"
 
@@ -67,7 +67,7 @@ Test(sys, a_wait_ends_at_its_deadline_and_not_before)
 
 	cr_assert_eq(sys_futex_wait(&word, 1, deadline), -ETIMEDOUT);
 	cr_assert_geq(sys_now_ns(), deadline);
-	cr_assert_eq(sys_futex_wait(&word, 1, 0), -ETIMEDOUT); /* long past */
+	cr_assert_eq(sys_futex_wait(&word, 1, 0), -ETIMEDOUT); /* a deadline in the past */
 }
 
 Test(sys, a_wake_reaches_a_sleeper_in_another_process_who_maps_the_word_readonly, .timeout = 60)
@@ -136,7 +136,7 @@ Test(sys, a_signal_ends_a_wait_as_look_again, .timeout = 60)
 	}
 	while (!atom_load_acquire(&words[1]))
 		sched_yield();
-	while (waitpid(pid, &status, WNOHANG) == 0) { /* it may not be asleep yet: signal again */
+	while (waitpid(pid, &status, WNOHANG) == 0) { /* the child may not be asleep yet, so signal again */
 		kill(pid, SIGUSR1);
 		sched_yield();
 	}
@@ -151,11 +151,11 @@ Test(sys, a_spin_sees_a_changed_word_and_gives_up_on_one_that_stays)
 
 	cr_assert(sys_spin_while(&word, 4, 0));
 	cr_assert_not(sys_spin_while(&word, 5, 0));
-	for (unsigned i = 0; i < 50; i++) /* ever shorter */
+	for (unsigned i = 0; i < 50; i++) /* each failure shortens the next spin */
 		cr_assert_not(sys_spin_while(&word, 5, 10000));
 }
 
-/* Leaves the first of the cores that this process may run on. */
+/* Binds this process to the first of the cores that it may run on. */
 static void stay_on_one_core(void)
 {
 	cpu_set_t set;
@@ -321,8 +321,8 @@ Test(sys, bytes_and_descriptors_come_over_together_closed_on_exec)
 	}
 }
 
-/* Sends `len` bytes with n descriptors to a receiver with room for `cap` and `max`: what it answers.
- * Checks that nothing leaked and, on failure, that outputs stayed. */
+/* Sends `len` bytes and n descriptors to a receiver that takes `cap` bytes and `max` descriptors, and returns the
+ * receiver's result. Checks that no descriptor leaked, and that a failure left the outputs unchanged. */
 static ssize_t deliver(size_t len, unsigned n, size_t cap, unsigned max)
 {
 	int ends[2], fds[SYS_FDS_MAX], got[SYS_FDS_MAX] = { -7 }, before;
@@ -355,7 +355,7 @@ Test(sys, a_message_cut_short_is_refused_and_leaks_nothing)
 Test(sys, more_descriptors_than_wanted_are_refused_and_leak_nothing)
 {
 	cr_assert_eq(deliver(1, 1, 8, 0), -EBADMSG);
-	cr_assert_eq(deliver(1, 2, 8, 1), -EBADMSG); /* two fit into the padding of one */
+	cr_assert_eq(deliver(1, 2, 8, 1), -EBADMSG); /* a buffer for one descriptor holds two, by its padding */
 	cr_assert_eq(deliver(1, 4, 8, 3), -EBADMSG);
 	cr_assert_eq(deliver(1, SYS_FDS_MAX, 8, 1), -EBADMSG);
 	cr_assert_eq(deliver(1, 3, 8, 3), 1);

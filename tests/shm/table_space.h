@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * table_space: a small table with its undo log, keys that meet in one bucket, and values that tell
- * whether they are whole. For the suites of table; everything is static.
+ * table_space: the fixture of the table's suites: a small table with its undo log, keys that collide in one bucket, and
+ * values that show a torn read.
  */
 #ifndef PAXSHM_TESTS_SHM_TABLE_SPACE_H
 #define PAXSHM_TESTS_SHM_TABLE_SPACE_H
@@ -17,7 +17,7 @@
 #include "tests/shm/table/table_check.h"
 
 #define ROWS 8u
-#define BUCKETS 2u /* with that many rows: seven of one bucket find room there, the last one in the other */
+#define BUCKETS 2u /* of ROWS rows for one bucket, seven fit into it, and the last overflows */
 #define LOG_WORDS 8192u
 
 static const struct table_capacity small
@@ -27,7 +27,7 @@ struct space { /* one set of tables with its undo log, in memory that survives a
 	struct tables *t;
 	struct undo_log *log;
 	struct undo undo;
-	uint64_t used_bytes; /* of the tables, before the host rows: what these tests change */
+	uint64_t used_bytes; /* the part of the tables that these tests change: all before the host rows */
 };
 
 static inline void *memory(size_t bytes, int sharing)
@@ -62,7 +62,7 @@ static inline struct space space_new(void)
 	return space_new_in(MAP_SHARED);
 }
 
-/* The n-th key of a bucket; `len` 0: a short one. */
+/* key_in_bucket() returns the n-th key that hashes to a bucket. `len` 0 selects a short key. */
 struct key {
 	char bytes[KEY_MAX + 1];
 	uint32_t len;
@@ -84,7 +84,7 @@ static inline struct key key_in_bucket(uint32_t bucket, unsigned n, uint32_t len
 	}
 }
 
-/* The slot that names a row. */
+/* Returns the bucket slot that points to a row. */
 static inline uint64_t *slot_to(const struct tables *t, uint32_t row)
 {
 	for (uint32_t i = 0; i < t->n_buckets * BUCKET_SLOTS; i++) {
@@ -112,7 +112,7 @@ static inline int look_up(const struct tables *t, const struct key *k, struct lo
 	return table_read(t, k->bytes, k->len, ret);
 }
 
-/* A value of which every field follows from n, so that a torn one shows. */
+/* Returns a value whose fields are all derived from n, so that a torn read shows. */
 static inline struct lock_value value_of(uint64_t n)
 {
 	return (struct lock_value){

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The segment of doorbells, gates and places to wait. */
+/* Tests the arena: the shared segment that holds the doorbells, the gates and the waiters' records. */
 #include <criterion/criterion.h>
 #include <stdlib.h>
 #include "shm/gate/arena.h"
@@ -42,7 +42,7 @@ Test(arena, every_gate_begins_in_the_agents_hands_and_every_place_is_free)
 		cr_assert_eq(gate_record_state(v.records[i].state), GATE_RECORD_FREE);
 		cr_assert_eq(v.slots[i], 0);
 	}
-	/* The arrays lie behind one another, and within. */
+	/* The arrays must follow one another, and end within the segment. */
 	cr_assert_geq((char *)v.gates, (char *)(a + 1));
 	cr_assert_geq((char *)v.records, (char *)(v.gates + GATES + 1));
 	cr_assert_leq((char *)(v.records + v.n_records + 1), (char *)a + arena_size(t->n_gates, t->n_records));
@@ -88,7 +88,7 @@ Test(arena, verify_refuses_what_does_not_go_with_the_tables)
 	free(t);
 }
 
-/* 64 numbers of gates put the end of the records at every place of a page. */
+/* With 1 to 64 gates, the records end at every possible offset within a page. */
 Test(arena, the_histograms_fit_behind_the_records_and_the_header_has_the_size_of_earlier_builds)
 {
 	struct tables *t = tables_with_gates();

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* gate_offer: what is offered belongs to one who is there, and to nobody else. */
+/* Tests the offers of old programs: an offered gate belongs to its recipient only if that has accepted it. */
 #include "shm/gate/gate_offer.h"
 
 #include <criterion/criterion.h>
@@ -77,7 +77,7 @@ Test(gate_offer, two_hand_it_to_each_other)
 	cr_assert_not(old_offer(&view, &space->gates[1], 1, back.count, 1, 0), "nobody's record");
 }
 
-/* It is expected later, or earlier, than it was offered. */
+/* The recipient guesses a count that is too low or too high. It must correct its guess, and get the gate. */
 Test(gate_offer, at_whatever_count_it_is_expected)
 {
 	static const uint32_t guesses[] = { 9, 10, 12, 13, UINT32_MAX };
@@ -121,7 +121,7 @@ Test(gate_offer, who_comes_waits_behind_one_who_took_it)
 	cr_assert_eq(gate_look(&view, &third, false), GATE_MINE);
 }
 
-/* It was doubted before it was taken, and the doubter has gone. */
+/* Another process has frozen the offer before it was accepted, and stopped there. The recipient resolves it. */
 Test(gate_offer, who_expects_it_ends_anothers_doubt)
 {
 	struct gate_place p = gate_space_place(2);
@@ -164,7 +164,7 @@ Test(gate_offer, the_agent_closes_it_when_nobody_is_there)
 	cr_assert_eq(word(), gate_word(12, 0, 2, GATE_CLOSING));
 }
 
-/* Session 2 dies. true: the agent has the gate, and the next owner is to be told. */
+/* Cleans up after the death of session 2. Returns whether the next owner will be told of a death. */
 static bool death_is_told(void)
 {
 	uint32_t gate, at = 1, swept = 0;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* gate_read: what is told of a gate was so at some instant, also while others take it, hand it on and leave. */
+/* Tests reading a gate: the result was true at some instant, also while other threads acquire and release it. */
 #include "shm/gate/gate_read.h"
 
 #include <criterion/criterion.h>
@@ -128,7 +128,7 @@ Test(gate_read, line_is_told_oldest_first)
 	cr_expect_eq(sleepers[2].slot, 4, "the oldest are told");
 	cr_expect_eq(gate_read_queue(&view, 1, NULL, 0, &waiting), 0);
 	cr_expect_eq(waiting, 4);
-	release(1, 11); /* chosen, and the owner, though not awake yet */
+	release(1, 11); /* the first waiter now owns the gate, although it has not woken yet */
 	cr_assert_eq(gate_read_queue(&view, 1, sleepers, 8, &waiting), 3);
 	cr_expect_eq(sleepers[0].slot, 3);
 }
@@ -149,15 +149,15 @@ Test(gate_read, who_has_left_does_not_stand)
 	cr_expect_eq(gate_read_queue(&view, 1, sleepers, 8, &waiting), 0);
 }
 
-/* ---- while it moves ---- */
+/* ---- reading while other threads use the gate ---- */
 
 #define ROUNDS 300u
 
-/* Takes the gate or waits for it, and says its own slot beside each acquisition's count. */
+/* Each thread stores its slot here, under the count of its acquisition. */
 static uint32_t owner_at[4 * ROUNDS + 16]; /* [count - 11] */
-static uint32_t is_watched; /* the reader has seen an owner and a waiter: else all could be over before it runs */
+static uint32_t is_watched;                /* the threads hold back until the reader has seen an owner and a waiter */
 
-static void *player(void *with)
+static void *contender(void *with)
 {
 	uint32_t slot = (uint32_t)(uintptr_t)with;
 
@@ -175,7 +175,7 @@ static void *player(void *with)
 		}
 		atom_store_release(&owner_at[p.count - 11], slot);
 		do
-			sched_yield(); /* the others come, and are seen */
+			sched_yield(); /* lets the other threads queue up, and the reader see them */
 		while (!atom_load_relaxed(&is_watched));
 		release(slot, p.count);
 	}
@@ -188,7 +188,7 @@ Test(gate_read, what_is_told_was_so_while_others_play, .timeout = 60)
 	uint32_t waiting, told = 0, stood = 0, most = 0;
 
 	for (uintptr_t i = 0; i < 3; i++)
-		cr_assert_eq(pthread_create(&threads[i], NULL, player, (void *)(i + 1)), 0);
+		cr_assert_eq(pthread_create(&threads[i], NULL, contender, (void *)(i + 1)), 0);
 	while (atom_load_acquire(&owner_at[3 * ROUNDS - 1]) == 0) {
 		uint32_t n = gate_read_queue(&view, 1, sleepers, GATE_SPACE_RECORDS, &waiting);
 
@@ -196,7 +196,7 @@ Test(gate_read, what_is_told_was_so_while_others_play, .timeout = 60)
 		most = MAX(most, n);
 		for (uint32_t i = 0; i < n; i++) {
 			cr_assert(sleepers[i].slot >= 1 && sleepers[i].slot <= 3);
-			cr_assert_eq(sleepers[i].since_ns, sleepers[i].slot, "of one player");
+			cr_assert_eq(sleepers[i].since_ns, sleepers[i].slot, "of one contender");
 			for (uint32_t j = 0; j < i; j++)
 				cr_assert_neq(sleepers[i].record, sleepers[j].record, "nobody stands twice");
 			stood += gate_still_waits(&view, &sleepers[i]);

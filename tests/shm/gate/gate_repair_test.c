@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* gate_repair: after a death, a lapse or nonsense the line goes on; whatever is done twice is as good as done once. */
+/* Tests that a gate's queue goes on after a death, an expired lease or corruption, and that repairs can be repeated. */
 #include "shm/gate/gate_repair.h"
 
 #include <criterion/criterion.h>
@@ -8,7 +8,7 @@
 
 TestSuite(gate_repair, .init = setup);
 
-/* (slot, count) chooses whoever waits longest and is stopped before the swap. */
+/* The owner (slot, count) chooses the oldest waiter, and is stopped before its swap. */
 static void chooses(uint32_t slot, uint32_t count)
 {
 	struct gate_pass pass = gate_space_pass(slot, count);
@@ -52,7 +52,7 @@ Test(gate_repair, a_dead_owners_gate_is_handed_on_and_the_next_is_told)
 	cr_assert_eq(p2.count, 13);
 }
 
-/* Its record is out of the line, or in it; either way nobody is handed anything by the word. */
+/* gate_hand() must fail once the dead waiter's record is retired. If it came first, the sweep recovers the gate. */
 Test(gate_repair, who_died_watching_is_handed_nothing)
 {
 	struct gate_place p = gate_space_place(2);
@@ -74,7 +74,7 @@ Test(gate_repair, who_died_watching_is_handed_nothing)
 	cr_assert_eq(gate_reclaim_record(&view, 2), GATE_DONE);
 }
 
-/* He cannot tell from the word alone, when others have had the gate since. */
+/* The word alone does not tell the waiter that its acquisition is void, so the agent marks its record. */
 Test(gate_repair, who_was_handed_the_gate_by_the_word_learns_that_it_has_lapsed)
 {
 	struct gate_place p = gate_space_place(2);
@@ -91,7 +91,7 @@ Test(gate_repair, who_was_handed_the_gate_by_the_word_learns_that_it_has_lapsed)
 	cr_assert_eq(gate_look(&view, &p, true), GATE_ARRIVE);
 }
 
-/* The mark of a lapse that was not his takes nobody out of the line. */
+/* The expired acquisition is that of another thread of the session, so the waiter must keep its place. */
 Test(gate_repair, who_watches_while_his_session_lapses_stays_in_the_line)
 {
 	struct gate_place p = gate_space_place(2);
@@ -135,7 +135,7 @@ Test(gate_repair, who_ends_in_order_leaves_his_gate_and_no_death)
 	cr_assert_not(p2.died);
 }
 
-/* The grant may have come too late for whoever wanted it: so the next one hears of the death. */
+/* The grant may have come too late for the program to see it, so the next owner must be told of the earlier death. */
 Test(gate_repair, who_ends_in_order_without_a_release_takes_no_news_with_him)
 {
 	uint32_t at = 1;
@@ -157,11 +157,11 @@ Test(gate_repair, a_dead_waiter_is_passed_over_and_then_forgotten)
 	take(1);
 	comes(2);
 	comes(3);
-	cr_assert_eq(gate_reclaim_record(&view, 2), GATE_WAITS); /* not buried */
+	cr_assert_eq(gate_reclaim_record(&view, 2), GATE_WAITS); /* not retired yet */
 	cr_assert_eq(gate_retire_record(&view, 2, 2, &gate), GATE_DONE);
 	cr_assert_eq(gate_retire_record(&view, 2, 2, &gate), GATE_DONE);
 	cr_assert_eq(state_of(2), GATE_RECORD_GONE);
-	cr_assert_eq(gate_reclaim_record(&view, 2), GATE_WAITS); /* in the line */
+	cr_assert_eq(gate_reclaim_record(&view, 2), GATE_WAITS); /* still in the queue */
 	cr_assert_eq(gate_release(&view, &pass, 0), GATE_WAKE);
 	cr_assert_eq(pass.record, 3);
 	cr_assert_eq(gate_reclaim_record(&view, 2), GATE_DONE);
@@ -193,7 +193,7 @@ Test(gate_repair, who_dies_when_chosen_gives_the_gate_to_the_agent)
 	cr_assert_eq(gate_retire_record(&view, 2, 2, &gate), GATE_DONE);
 	open_to(3);
 	cr_assert_eq(gate_look(&view, &p3, true), GATE_MINE);
-	cr_assert_not(p3.died); /* whoever died had not been inside */
+	cr_assert_not(p3.died); /* the dead session never held the lock */
 }
 
 Test(gate_repair, who_dies_before_he_took_up_his_grant_leaves_the_line_first)
@@ -238,7 +238,7 @@ Test(gate_repair, burying_makes_nothing_of_nonsense)
 	cr_assert_eq(gate_retire_record(&view, 3, 3, &gate), GATE_DONE);
 }
 
-/* ---- lapses ---- */
+/* ---- expired leases ---- */
 
 Test(gate_repair, a_lapsed_owner_owns_nothing)
 {
@@ -272,7 +272,7 @@ Test(gate_repair, a_lapsed_grant_is_waited_for_again)
 	gate_release(&view, &pass, 0);
 	gate_release(&view, &pass, 0);
 	cr_assert_eq(gate_expire_record(&view, 2, 1, 12), GATE_WAKE);
-	cr_assert_eq(gate_expire_record(&view, 2, 1, 12), GATE_WAKE); /* by another agent: it may not have been woken */
+	cr_assert_eq(gate_expire_record(&view, 2, 1, 12), GATE_WAKE); /* a new agent must wake the thread again */
 	cr_assert_eq(gate_expire(&view, 1, 2, 12), GATE_DONE);
 	cr_assert_eq(gate_look(&view, &p2, true), GATE_ARRIVE);
 	cr_assert_eq(gate_arrive(&view, &p2, 1), GATE_TELL);
@@ -306,7 +306,7 @@ Test(gate_repair, a_lapse_voids_an_older_choice_of_the_agent)
 	cr_assert_eq(gate_owner(word()), GATE_AGENT);
 }
 
-/* ---- mending ---- */
+/* ---- broken queues ---- */
 
 Test(gate_repair, mending_sends_everybody_to_the_end_of_a_new_line)
 {
@@ -315,14 +315,14 @@ Test(gate_repair, mending_sends_everybody_to_the_end_of_a_new_line)
 	take(1);
 	struct gate_place p2 = comes(2), p3 = comes(3), p4 = comes(4);
 	cr_assert_eq(gate_cancel(&view, &p4), GATE_LEFT);
-	cr_assert_eq(gate_repair_queue(&view, 1, &count), GATE_LOST); /* not the agent's */
+	cr_assert_eq(gate_repair_queue(&view, 1, &count), GATE_LOST); /* the agent does not own the gate */
 	sweep(1);
 	space->records[2].older = 3;
 	cr_assert_eq(gate_repair_queue(&view, 1, &count), GATE_DONE);
 	cr_assert_eq(count, 13);
 	cr_assert_eq(word(), gate_word(13, 0, GATE_AGENT, GATE_DIED));
 
-	/* One comes while the records are gone through: it stands in the new line already. */
+	/* A session arrives during the repair of the records. It is in the new queue already. */
 	struct gate_place p5 = gate_space_place(5);
 	cr_assert_eq(gate_arrive(&view, &p5, 1), GATE_TELL);
 	for (uint32_t i = 1; i <= GATE_SPACE_RECORDS; i++)

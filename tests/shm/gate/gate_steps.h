@@ -31,7 +31,7 @@ static inline uint32_t gen_of(unsigned record)
 	return (uint32_t)(space->records[record].state >> 36);
 }
 
-/* Session `slot` comes to the taken gate, and sleeps. */
+/* Session `slot` arrives at the gate, which has an owner, and sleeps in its queue. */
 static inline struct gate_place comes(uint32_t slot)
 {
 	struct gate_place p = gate_space_place(slot);
@@ -52,7 +52,7 @@ static inline void hands(uint32_t slot, uint32_t count, uint32_t to)
 	cr_assert_eq(gate_release(&view, &pass, 0), GATE_WAKE);
 	cr_assert_eq(pass.record, to);
 	cr_assert_eq(space->records[to].bell, bell + 1);
-	cr_assert_eq(gate_owner(word()), slot); /* until the sleeper is awake */
+	cr_assert_eq(gate_owner(word()), slot); /* the releaser owns the gate until it has woken the waiter */
 	cr_assert_eq(gate_release(&view, &pass, 0), GATE_DONE);
 	cr_assert_eq(gate_owner(word()), to);
 	cr_assert_eq(gate_count(word()), count + 1);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* gate: one owner, first come first served, nothing lost when somebody leaves, comes again, or never comes back. */
+/* Tests the gate: it has one owner, serves waiters in order, and loses none when others cancel or come back. */
 #include "shm/gate/gate.h"
 
 #include <criterion/criterion.h>
@@ -46,7 +46,7 @@ Test(gate, who_arrives_at_a_free_gate_takes_it)
 	cr_assert_eq(state_of(3), GATE_RECORD_FREE);
 }
 
-/* Alone in the line, and awake: looks at the word. */
+/* Session `slot` arrives as the only waiter, so it stays awake and watches the word. */
 static struct gate_place watches(uint32_t slot)
 {
 	struct gate_place p = gate_space_place(slot);
@@ -68,7 +68,7 @@ Test(gate, who_watches_is_handed_the_gate_by_the_word_alone)
 	cr_assert(gate_hand(&view, &space->gates[1], 1, 11));
 	cr_assert_eq(word(), gate_word(12, 0, 2, 0));
 	is_mine(&p, 12);
-	cr_assert_not(gate_hand(&view, &space->gates[1], 2, 12)); /* to nobody */
+	cr_assert_not(gate_hand(&view, &space->gates[1], 2, 12)); /* there is no waiter */
 }
 
 Test(gate, who_sleeps_or_has_somebody_behind_him_watches_no_more)
@@ -152,7 +152,7 @@ Test(gate, the_chosen_one_helps_himself_when_the_releaser_does_not_come)
 	cr_assert_eq(gate_release(&view, &pass, 0), GATE_WAKE);
 	is_mine(&p2, 12);
 	cr_assert_eq(word(), gate_word(12, 3, 2, 0));
-	cr_assert_eq(gate_release(&view, &pass, 0), GATE_DONE); /* the releaser comes at last */
+	cr_assert_eq(gate_release(&view, &pass, 0), GATE_DONE); /* the releaser continues only now */
 	cr_assert_eq(word(), gate_word(12, 3, 2, 0));
 	hands(2, 12, 3);
 }
@@ -181,7 +181,7 @@ Test(gate, when_all_have_left_the_gate_is_free)
 	cr_assert_eq(word(), gate_word(11, 0, 0, 0));
 	cr_assert_eq(state_of(2), GATE_RECORD_OUT);
 	cr_assert_eq(state_of(3), GATE_RECORD_OUT);
-	cr_assert_eq((uint32_t)space->gates[1].head, 3); /* known when the second went, not walked to */
+	cr_assert_eq((uint32_t)space->gates[1].head, 3); /* the hint was set when record 2 left the queue */
 	take(4);
 	comes(2); /* usable again: the count has moved */
 }
@@ -242,13 +242,13 @@ Test(gate, a_record_that_is_gone_is_busy_as_long_as_it_stands_in_the_line)
 	comes(2);
 	comes(3);
 	space->records[2].state = (uint64_t)GATE_RECORD_GONE << 32 | 11;
-	/* Who marked it has died. Whatever the count is now, the line is as it was. */
+	/* The process that marked the record GONE has died. The record stays in the queue at any later count. */
 	for (uint32_t count = 11; count < 16; count++) {
 		space->gates[1].word = gate_word(count, 3, GATE_AGENT, GATE_DIED);
 		cr_assert_eq(gate_arrive(&view, &p, 1), GATE_BUSY);
 		cr_assert_eq(gate_arrive(&view, &elsewhere, 1), GATE_BUSY);
 	}
-	space->gates[1].word = gate_word(16, 2, GATE_AGENT, 0); /* on top, too */
+	space->gates[1].word = gate_word(16, 2, GATE_AGENT, 0); /* the record is on top of the queue */
 	cr_assert_eq(gate_arrive(&view, &p, 1), GATE_BUSY);
 	space->gates[1].word = gate_word(17, 0, 3, 0);
 	cr_assert_eq(gate_arrive(&view, &p, 1), GATE_WAITS);
@@ -301,7 +301,7 @@ static enum gate_next release_while_closing(uint32_t stop_at, uint64_t remote_si
 
 	setup();
 	take(1);
-	comes(2); /* since 102 */
+	comes(2); /* waits since the time 102 */
 	closing(stop_at, remote_since_ns, stop_ns);
 	cr_assert_eq(gate_close(&view, 1), GATE_WAITS);
 	return gate_release(&view, &pass, 1000);
@@ -312,7 +312,7 @@ Test(gate, a_closing_gate_passes_on_within_its_bounds_only)
 	cr_assert_eq(release_while_closing(12, 102, 1001), GATE_WAKE);
 	cr_assert_eq(release_while_closing(11, 102, 1001), GATE_TELL);
 	cr_assert_eq(gate_owner(word()), GATE_AGENT);
-	cr_assert_eq(gate_top(word()), 2); /* they go on waiting */
+	cr_assert_eq(gate_top(word()), 2); /* the waiter stays in the queue */
 	cr_assert_eq(release_while_closing(12, 101, 1001), GATE_TELL);
 	cr_assert_eq(release_while_closing(12, 102, 1000), GATE_TELL);
 }
@@ -382,7 +382,7 @@ Test(gate, closing_voids_a_choice_of_before)
 	gate_arrive(&view, &p, 1);
 	open = gate_agent_pass(&view, 2);
 	gate_open(&view, &open);
-	/* It was awake, so it was handed the gate; as if the agent had died before that: */
+	/* The waiter was awake, so it got the gate. Reset the word, as if the agent had died before its swap. */
 	space->gates[2].word = gate_word(0, 3, GATE_AGENT, 0);
 	cr_assert_eq(gate_close(&view, 2), GATE_DONE);
 	cr_assert_eq(gate_look(&view, &p, true), GATE_SLEEP);
@@ -402,7 +402,7 @@ Test(gate, a_delegation_begins_with_the_death_that_its_row_tells_and_no_other)
 	uint32_t count;
 	bool died = true;
 
-	space->gates[1].word = gate_word(20, 0, GATE_AGENT, GATE_DIED); /* of the key before */
+	space->gates[1].word = gate_word(20, 0, GATE_AGENT, GATE_DIED); /* the flag is left from the previous key */
 	cr_assert_eq(begins(false), 21);
 	cr_assert_eq(word(), gate_word(21, 0, GATE_AGENT, 0));
 	struct gate_pass open = gate_agent_pass(&view, 1);
@@ -425,7 +425,7 @@ Test(gate, a_delegation_that_begins_keeps_the_line_and_voids_a_choice_of_before)
 	struct gate_place p2 = comes(2);
 	cr_assert_eq(gate_decline(&view, 1, 1, 11), GATE_TELL);
 	struct gate_pass open = gate_agent_pass(&view, 1);
-	cr_assert_eq(gate_open(&view, &open), GATE_WAKE); /* and no further */
+	cr_assert_eq(gate_open(&view, &open), GATE_WAKE); /* the agent dies after this call */
 	cr_assert_eq(begins(false), 13);
 	cr_assert_eq(begins(false), 14); /* by a new agent */
 	cr_assert_eq(gate_look(&view, &p2, true), GATE_SLEEP);
@@ -474,7 +474,7 @@ Test(gate, died_is_told_to_who_is_handed_the_agents_gate)
 	cr_assert(p.died);
 }
 
-/* ---- given and declined ---- */
+/* ---- gate_give() and gate_decline() ---- */
 
 static bool is_given(uint32_t count, uint32_t slot, enum gate_next expected)
 {
@@ -505,9 +505,9 @@ Test(gate, giving_may_be_said_again_until_the_acquisition_has_ended)
 	cr_assert(is_given(5, 4, GATE_DONE));
 	cr_assert(is_given(5, 4, GATE_DONE));
 	cr_assert_eq(space->gates[2].word, gate_word(6, 0, 4, GATE_DIED));
-	is_given(5, 3, GATE_LOST); /* and only to the same */
+	is_given(5, 3, GATE_LOST); /* a grant can be repeated only to the same session */
 	cr_assert_eq(gate_close(&view, 2), GATE_WAITS);
-	cr_assert(is_given(5, 4, GATE_DONE)); /* its owner is the same while it closes */
+	cr_assert(is_given(5, 4, GATE_DONE)); /* closing has not changed the owner */
 	cr_assert_eq(space->gates[2].word, gate_word(6, 0, 4, GATE_DIED | GATE_CLOSING));
 	cr_assert_eq(gate_release(&view, &pass, 0), GATE_TELL);
 	is_given(5, 4, GATE_LOST);
@@ -521,8 +521,8 @@ Test(gate, nothing_is_given_after_the_gate_was_closed_again)
 	cr_assert_eq(space->gates[2].word, gate_word(1, 0, GATE_AGENT, 0));
 }
 
-/* Another thread of the session was chosen by an agent that died before it handed over. Both would be told that the
- * gate is theirs; after gate_close() one is. */
+/* An agent chooses one thread of a session, and dies before its swap. The next agent grants the gate to another thread
+ * of that session. gate_close() voids the choice; otherwise both threads would own the gate. */
 Test(gate, who_was_chosen_before_the_closing_has_no_part_in_what_is_given_to_his_session)
 {
 	struct gate_place p = { .gate = 2, .slot = 7, .record = 8 };
@@ -573,7 +573,7 @@ Test(gate, declining_a_closing_gate_gives_it_to_the_agent)
 	cr_assert_eq(gate_decline(&view, 1, 3, 11), GATE_LOST);
 }
 
-/* ---- nonsense ---- */
+/* ---- corrupt queues ---- */
 
 static void release_meets_nonsense(void)
 {
@@ -603,7 +603,7 @@ Test(gate, a_line_that_makes_no_sense_is_left_to_the_agent)
 	release_meets_nonsense();
 
 	line_of_three();
-	space->records[2].older = 4; /* a circle */
+	space->records[2].older = 4; /* a cycle */
 	release_meets_nonsense();
 
 	line_of_three();
@@ -611,11 +611,11 @@ Test(gate, a_line_that_makes_no_sense_is_left_to_the_agent)
 	release_meets_nonsense();
 
 	line_of_three();
-	space->records[2].state = 0; /* free, and in the line */
+	space->records[2].state = 0; /* a free record in the queue */
 	release_meets_nonsense();
 
 	line_of_three();
-	space->slots[2] = 0; /* nobody's record */
+	space->slots[2] = 0; /* a record of no session */
 	release_meets_nonsense();
 	space->slots[2] = GATE_AGENT;
 	struct gate_pass pass = gate_agent_pass(&view, 1);

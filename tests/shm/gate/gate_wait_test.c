@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* gate_wait: threads and processes that wait are woken, in order; a wait ends when it is to end. */
+/* Tests that waiting threads and processes are woken in order, and that a wait ends when it should. */
 #include "shm/gate/gate_wait.h"
 
 #include <criterion/criterion.h>
@@ -108,7 +108,7 @@ Test(gate_wait, who_comes_to_the_agents_gate_is_told_to_tell_it)
 	cr_assert_eq(p.count, 1);
 }
 
-/* Who comes alone looks at the word before he sleeps; a hand-over there needs neither bell nor wake. */
+/* A single waiter watches the word before it sleeps. Meanwhile it can get the gate without a wake-up. */
 Test(gate_wait, who_looks_at_the_word_is_handed_the_gate_by_it)
 {
 	struct waiter w = { .wait_limit = patient, .slot = 2 };
@@ -119,7 +119,7 @@ Test(gate_wait, who_looks_at_the_word_is_handed_the_gate_by_it)
 		while (!gate_top(atom_load_acquire(&space->gates[1].word)))
 			;
 		handed = gate_hand(&view, &space->gates[1], 1, count);
-		if (!handed) /* it slept already */
+		if (!handed) /* the waiter has gone to sleep already */
 			cr_assert_eq(gate_pass_on(&view, 1, 1, count), 0);
 		pthread_join(w.thread, NULL);
 		cr_assert_eq(w.rc, 0);
@@ -143,7 +143,7 @@ Test(gate_wait, the_gate_is_handed_by_its_word_to_who_looks_at_it_alone)
 	cr_assert(gate_hand(&view, &space->gates[1], 1, count));
 	cr_assert_eq(gate_look(&view, &p, false), GATE_MINE);
 	cr_assert(gate_free(&space->gates[1], 2, p.count));
-	/* A record that is none. */
+	/* The word names a record that does not exist. */
 	space->gates[1].word = gate_word(7, 0xffff, 1, GATE_WATCHED);
 	cr_assert_not(gate_hand(&view, &space->gates[1], 1, 7));
 }
@@ -163,7 +163,7 @@ Test(gate_wait, a_busy_record_and_a_dead_session_are_told_apart)
 	uint32_t gate;
 
 	take(1);
-	space->records[2].state = (uint64_t)GATE_RECORD_WAIT << 32; /* another thread's */
+	space->records[2].state = (uint64_t)GATE_RECORD_WAIT << 32; /* another thread uses the record */
 	cr_assert_eq(gate_wait(&view, &p, &patient), -EBUSY);
 	cr_assert_eq(gate_retire_record(&view, 2, 2, &gate), GATE_DONE);
 	p.stands = true;
@@ -185,7 +185,7 @@ static void child_main(uint32_t slot, uint64_t *shared)
 			while (rc == GATE_WAIT_LOOK);
 		if (rc)
 			_exit(1);
-		shared[0]++; /* plain: the gate excludes */
+		shared[0]++; /* not atomic: the gate protects it */
 		if (!gate_free(&space->gates[1], slot, p.count) && !gate_hand(&view, &space->gates[1], slot, p.count) &&
 		    gate_pass_on(&view, 1, slot, p.count))
 			_exit(2);
@@ -195,7 +195,7 @@ static void child_main(uint32_t slot, uint64_t *shared)
 
 Test(gate_wait, processes_exclude_each_other)
 {
-	uint64_t *shared = &space->gates[2].noted; /* of a gate that nobody uses */
+	uint64_t *shared = &space->gates[2].noted; /* borrowed from an unused gate */
 	pid_t pid[CHILDREN];
 
 	for (uint32_t i = 0; i < CHILDREN; i++) {

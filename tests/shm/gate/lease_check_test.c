@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease_check: what is past, doubtful or of another life is not trusted; the exact clock decides near the end. */
+/* Tests that a lease is not trusted if it has expired, is uncertain, or is of another incarnation. Near its end, the
+ * exact clock decides. */
 #include "shm/gate/lease_check.h"
 
 #include <criterion/criterion.h>
@@ -29,7 +30,7 @@ Test(lease_check, clocks_that_have_moved_apart_are_not_trusted)
 	cr_assert_eq(lease_judge(100 * S, gap, MARGIN, 50 * S, 57 * S + LEASE_GAP_NS + 1), LEASE_ASK_BOOT);
 	cr_assert_eq(lease_judge(100 * S, gap, MARGIN, 50 * S, 57 * S - LEASE_GAP_NS), LEASE_VALID);
 	cr_assert_eq(lease_judge(100 * S, gap, MARGIN, 50 * S, 57 * S - LEASE_GAP_NS - 1), LEASE_ASK_BOOT);
-	/* CLOCK_REALTIME may stand before CLOCK_MONOTONIC. */
+	/* CLOCK_REALTIME may be behind CLOCK_MONOTONIC. */
 	cr_assert_eq(lease_judge(100 * S, -(40 * S), MARGIN, 50 * S, 10 * S), LEASE_VALID);
 }
 
@@ -65,7 +66,7 @@ Test(lease_check, after_a_suspension_the_clock_that_counted_on_decides)
 {
 	struct tables t = renewed(100 * S);
 
-	/* Suspended for 200 s: CLOCK_MONOTONIC has not noticed. */
+	/* The host was suspended for 200 s, which CLOCK_MONOTONIC does not count. */
 	t.clock_gap_ns -= 200 * S;
 	t.deadline_boot_ns -= 200 * S;
 	cr_assert_eq(lease_check(&t, 5, MARGIN), -ENETUNREACH);
@@ -96,8 +97,7 @@ Test(lease_check, far_from_the_deadline_seconds_are_enough_and_what_hides_in_one
 	cr_assert_not(lease_is_far(0, 0, MARGIN, 1, 0));
 }
 
-/* In every second before that one nothing is hidden that lease_is_far() would have taken off; in the second itself
- * something may be. */
+/* The check by whole seconds must accept a second only if the lease, less the margin, outlasts all of that second. */
 Test(lease_check, a_glance_is_enough_until_a_second_that_was_published)
 {
 	struct tables t = { .incarnation = 5, .host_lease_ns = 4 * MARGIN };
@@ -135,7 +135,7 @@ Test(lease_check, clocks_that_do_not_agree_are_asked_each_time)
 	struct tables t = renewed(100 * S);
 	uint64_t agreed = 0;
 
-	t.clock_gap_ns -= 200 * S; /* the clock was set: the lease stands by the exact one */
+	t.clock_gap_ns -= 200 * S; /* the wall clock was set; by the exact clock the lease is still valid */
 	cr_assert_eq(lease_check_clocks(&t, 5, MARGIN, &agreed), 0);
 	cr_assert_eq(agreed, 0);
 	t.deadline_boot_ns = sys_boot_ns() - 1;

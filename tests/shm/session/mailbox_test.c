@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mailbox: letters come out whole and in order, a full mailbox says so, and nobody can fill it for others. */
+/* Tests that messages arrive whole and in order, that a full mailbox refuses more, and that no user can fill it
+ * alone. */
 #include "shm/session/mailbox.h"
 
 #include <criterion/criterion.h>
@@ -17,7 +18,7 @@ static struct mailbox *mailbox_new(void)
 	return m;
 }
 
-/* A letter whose bytes all follow from its number. Returns where it is, or -errno. */
+/* Puts a message whose bytes are derived from `number`. Returns its position, or -errno. */
 static int put(struct mailbox *m, uint32_t number, uint32_t len, uint32_t uid)
 {
 	static struct stored_message l;
@@ -81,7 +82,7 @@ Test(mailbox, the_longest_letters_of_one_user_wait_and_one_more_is_refused)
 	struct mailbox *m = mailbox_new();
 
 	for (uint32_t i = 0; i < MAILBOX_EACH_USER; i++)
-		cr_assert_geq(put(m, i, MESSAGE_BYTES, 1), 0, "letter %u", i);
+		cr_assert_geq(put(m, i, MESSAGE_BYTES, 1), 0, "message %u", i);
 	cr_assert_eq(put(m, 0, 1, 1), -EAGAIN);
 	take(m, 0, MESSAGE_BYTES);
 	cr_assert_geq(put(m, MAILBOX_EACH_USER, 1, 1), 0);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ring: what a session asks comes over whole and in order; nonsense is refused; one bell, one sleeper. */
+/* Tests a session's rings: entries arrive whole and in order, and invalid ones are refused. */
 #include "shm/session/ring.h"
 
 #include <criterion/criterion.h>
@@ -26,7 +26,7 @@ static struct ring_request acquire_request(uint32_t call)
 	return (struct ring_request){ .op = REQUEST_ACQUIRE, .call = call, .mode = 5, .key_len = 1, .key = "k" };
 }
 
-/* ---- making and recognising ---- */
+/* ---- creating and verifying rings ---- */
 
 Test(ring, formatted_rings_are_verified)
 {
@@ -126,7 +126,7 @@ Test(ring, a_tail_out_of_range_is_refused_and_nothing_copied)
 		r->request_tail = nonsense[i];
 		cr_assert_eq(ring_peek(r, 10, &got), -EPROTO);
 	}
-	r->request_head = 12345; /* the agent goes by its own */
+	r->request_head = 12345; /* the agent must use its own copy of the head */
 	r->request_tail = 10;
 	cr_assert_eq(ring_peek(r, 10, &got), 0);
 	cr_assert_eq(got.op, 99);
@@ -224,7 +224,7 @@ Test(ring, a_completion_is_seen_only_after_it_was_published)
 Test(ring, there_is_room_for_a_completion_of_every_call)
 {
 	struct session_rings *r = rings_new();
-	uint32_t from = UINT32_MAX - 7; /* wraps on the way */
+	uint32_t from = UINT32_MAX - 7; /* the index wraps around during the test */
 
 	r->completion_head = r->completion_tail = from;
 	for (uint32_t i = 0; i < RING_CALLS; i++) {
@@ -259,7 +259,7 @@ Test(ring, a_bell_of_no_call_is_an_error_of_the_program, .signal = SIGABRT)
 	ring_bell(rings_new(), RING_CALLS);
 }
 
-/* ---- both at once ---- */
+/* ---- requests and completions together ---- */
 
 #define MANY 20000u
 
@@ -322,7 +322,7 @@ Test(ring, a_long_request_comes_over_whole_or_not_at_all)
 
 	long_one.more = ring_slots(sizeof(bytes));
 	cr_assert_eq(long_one.more, 4);
-	for (unsigned round = 0; round < 40; round++) { /* also over the ring's end */
+	for (unsigned round = 0; round < 40; round++) { /* enough to wrap around the ring's end */
 		memset(bytes, (int)round, sizeof(bytes));
 		cr_assert(ring_push_long(r, &long_one, bytes, sizeof(bytes)));
 		cr_assert_eq(ring_peek(r, head, &copy), 1);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* session_row: a reader never mixes two processes, however often the row changes. */
+/* Tests that a reader of a session's row never mixes the fields of two processes, however often the row changes. */
 #include "shm/session/session_row.h"
 
 #include <criterion/criterion.h>
@@ -23,7 +23,7 @@ static struct session_row process(uint32_t i)
 static void *change(void *with)
 {
 	for (uint32_t i = 2; !atom_load_relaxed(&enough); i++) {
-		struct session_row now = process(i / 16); /* often only the same again */
+		struct session_row now = process(i / 16); /* most writes repeat the same process */
 
 		session_row_write(&row, &now);
 	}

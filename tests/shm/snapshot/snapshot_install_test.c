@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* snapshot, installed in bites: nothing may be used before the end, and who dies before it begins again. */
+/* Tests installing a snapshot in steps: the tables are unusable until the end, and a new agent can start again. */
 #include <criterion/criterion.h>
 #include <errno.h>
 
@@ -64,34 +64,34 @@ Test(snapshot_install, readers_are_kept_away_until_the_end)
 Test(snapshot_install, a_bite_is_bounded)
 {
 	struct snapshot_install i;
-	unsigned bites = 1;
+	unsigned calls = 1;
 
 	snapshot_install_begin(&i, to.tables, bytes, len);
 	while (!snapshot_install_more(&i, 10))
-		bites++;
-	cr_assert_geq(bites, (2 * from.tables->agreed.rows_high + from.tables->agreed.cells_high) / 10);
+		calls++;
+	cr_assert_geq(calls, (2 * from.tables->agreed.rows_high + from.tables->agreed.cells_high) / 10);
 	check_equal();
 }
 
 Test(snapshot_install, left_after_any_bite_and_begun_again_it_is_whole)
 {
-	unsigned bites = 0;
+	unsigned calls = 0;
 	bool done;
 
 	do {
 		struct snapshot_install i;
 
-		fill(&to, bites, 50);
+		fill(&to, calls, 50);
 		snapshot_install_begin(&i, to.tables, bytes, len);
 		done = false;
-		for (unsigned n = 0; n < bites && !done; n++)
+		for (unsigned n = 0; n < calls && !done; n++)
 			done = snapshot_install_more(&i, 7);
-		/* Its successor knows nothing of how far it came. */
+		/* The agent dies here. Its successor does not know how far the installation got. */
 		snapshot_install(to.tables, bytes, len);
 		check_equal();
-		bites++;
+		calls++;
 	} while (!done);
-	cr_assert_gt(bites, 10);
+	cr_assert_gt(calls, 10);
 }
 
 Test(snapshot_install, rows_beyond_the_new_ones_are_free)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* snapshot_names: names go over with what is published of them, or the snapshot is refused. */
+/* Tests that a snapshot carries the names with their published data, or is refused. */
 #include <criterion/criterion.h>
 #include <errno.h>
 
@@ -33,7 +33,7 @@ static void take(void)
 	cr_assert_eq(len, snapshot_size(from.tables));
 }
 
-/* Names in every state, long addresses, and free cells between them. */
+/* Sets up names in every state, with long addresses and free cells between them. */
 static void up(void)
 {
 	const struct names *n;
@@ -65,7 +65,7 @@ static struct snapshot_parts parts(void)
 	return ret;
 }
 
-/* ---- it is whole ---- */
+/* ---- complete copies ---- */
 
 Test(snapshot_names, without_a_name_the_bytes_are_those_of_the_locks)
 {
@@ -145,7 +145,7 @@ Test(snapshot_names, names_that_stood_there_before_are_gone)
 	state_release(&empty);
 }
 
-/* ---- in bites, while the names go on ---- */
+/* ---- writing in steps, while the names change ---- */
 
 Test(snapshot_names, it_is_of_the_index_at_which_it_began)
 {
@@ -175,7 +175,7 @@ Test(snapshot_names, it_is_of_the_index_at_which_it_began)
 
 Test(snapshot_names, left_after_any_bite_and_begun_again_it_is_whole)
 {
-	unsigned bites = 0;
+	unsigned calls = 0;
 	bool done;
 
 	do {
@@ -184,7 +184,7 @@ Test(snapshot_names, left_after_any_bite_and_begun_again_it_is_whole)
 
 		snapshot_install_begin(&i, to.tables, bytes, len);
 		done = false;
-		for (unsigned n = 0; n < bites && !done; n++) {
+		for (unsigned n = 0; n < calls && !done; n++) {
 			cr_assert_eq(name_table_read(tables_names(to.tables), "x", 1, &seen, true), -ENETUNREACH);
 			done = snapshot_install_more(&i, 7);
 		}
@@ -192,9 +192,9 @@ Test(snapshot_names, left_after_any_bite_and_begun_again_it_is_whole)
 		to.tables->ready = 1;
 		state_check(&to);
 		cr_assert_eq(tables_hash(to.tables), tables_hash(from.tables));
-		bites++;
+		calls++;
 	} while (!done);
-	cr_assert_gt(bites, 10);
+	cr_assert_gt(calls, 10);
 }
 
 /* ---- refusals ---- */
@@ -218,7 +218,7 @@ Test(snapshot_names, cut_short_or_too_long_it_is_refused)
 	cr_assert_not_null(snapshot_verify(to.tables, bytes, len + 1));
 }
 
-/* Makes the hash of the published part right again. */
+/* Recomputes the hash of the published part. */
 static void rehash(void)
 {
 	struct snapshot_parts p = parts();
@@ -229,15 +229,15 @@ static void rehash(void)
 	put_u64(&w, snapshot_hash_on(SNAPSHOT_MAGIC, at, &hashed, hash_at, hash_at));
 }
 
-/* A liar: changes what is published, and the hash with it. `at`: in that part. */
-static void lie(uint64_t at, uint64_t value, size_t size, const char *what)
+/* Forges a value at offset `at` of the published part, with a matching hash. The snapshot must be refused. */
+static void forge(uint64_t at, uint64_t value, size_t size, const char *what)
 {
 	unsigned char kept[8], *to_change = bytes + (parts().published.bytes - bytes) + at;
 	struct writer w = writer_on(to_change, size);
 
 	memcpy(kept, to_change, size);
 	put_uint(&w, value, size);
-	cr_assert_neq(memcmp(kept, to_change, size), 0, "%s: the lie is the truth", what);
+	cr_assert_neq(memcmp(kept, to_change, size), 0, "%s: the value is unchanged", what);
 	rehash();
 	cr_assert_not_null(snapshot_verify(to.tables, bytes, len), "%s", what);
 	memcpy(to_change, kept, size);
@@ -245,7 +245,7 @@ static void lie(uint64_t at, uint64_t value, size_t size, const char *what)
 	cr_assert_null(snapshot_verify(to.tables, bytes, len));
 }
 
-/* A liar in the head of the names' table: the log is counted in that of the locks alone. */
+/* Only the lock table counts the log's slots, so a forged count in the header of the name table must be refused. */
 Test(snapshot_names, names_count_no_slots_of_their_own)
 {
 	static const uint64_t applied_at = HEAD_BYTES;
@@ -320,18 +320,18 @@ Test(snapshot_names, what_is_published_must_fit_its_name)
 	uint64_t nobody = p.published.extent.rows_at + (uint64_t)(silent - 1) * PUBLISHED_BYTES;
 	uint64_t cell = p.published.extent.addresses_at + (uint64_t)(row.address - 1) * ADDRESS_BYTES;
 
-	lie(at, row.delegation + 1, 8, "by another delegation");
-	lie(at + ROW_TOKEN, 0, 8, "without a token");
-	lie(at + ROW_TOKEN, row.token + LOCK_RANGE, 8, "a token beyond the range");
-	lie(at + ROW_ADDRESS, p.published.extent.addresses + 1, 4, "an address out of range");
-	lie(at + ROW_ADDRESS, 0, 4, "a length without an address");
-	lie(at + ROW_LEN, ADDRESS_MAX + 1, 2, "an address too long");
-	lie(at + ROW_LEN, 0, 2, "an address without a length");
-	lie(at + ROW_STATE, 0, 1, "no state");
-	lie(at + ROW_STATE, NAME_STOPPING_NEXT + 1, 1, "an unknown state");
-	lie(nobody + ROW_STATE, NAME_READY, 1, "ready without a holder");
-	lie(cell, shown + 1, 4, "a cell of another name");
-	lie(cell, 0, 4, "a cell of nobody");
-	lie(cell + 4, row.address, 4, "an address that leads back to itself");
-	lie(4, p.published.used + 1, 4, "more addresses in use");
+	forge(at, row.delegation + 1, 8, "by another delegation");
+	forge(at + ROW_TOKEN, 0, 8, "without a token");
+	forge(at + ROW_TOKEN, row.token + LOCK_RANGE, 8, "a token beyond the range");
+	forge(at + ROW_ADDRESS, p.published.extent.addresses + 1, 4, "an address out of range");
+	forge(at + ROW_ADDRESS, 0, 4, "a length without an address");
+	forge(at + ROW_LEN, ADDRESS_MAX + 1, 2, "an address too long");
+	forge(at + ROW_LEN, 0, 2, "an address without a length");
+	forge(at + ROW_STATE, 0, 1, "no state");
+	forge(at + ROW_STATE, NAME_STOPPING_NEXT + 1, 1, "an unknown state");
+	forge(nobody + ROW_STATE, NAME_READY, 1, "ready without a holder");
+	forge(cell, shown + 1, 4, "a cell of another name");
+	forge(cell, 0, 4, "a cell of nobody");
+	forge(cell + 4, row.address, 4, "an address that leads back to itself");
+	forge(4, p.published.used + 1, 4, "more addresses in use");
 }

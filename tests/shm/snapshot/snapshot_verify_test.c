@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* snapshot, looked at in bites: the verdict is that of all at once, and never comes early. What is refused: snapshot_test. */
+/* Tests verifying a snapshot in steps: the verdict is the same as in one call, and never comes early. snapshot_test.c
+ * tests what is refused. */
 #include <criterion/criterion.h>
 
 #include "shm/snapshot/snapshot_records.h"
@@ -32,7 +33,7 @@ static void down(void)
 
 TestSuite(snapshot_verify, .init = up, .fini = down);
 
-static const char *in_bites(uint32_t records, unsigned *ret_bites)
+static const char *in_steps(uint32_t records, unsigned *ret_bites)
 {
 	struct snapshot_check c;
 
@@ -45,28 +46,28 @@ static const char *in_bites(uint32_t records, unsigned *ret_bites)
 
 Test(snapshot_verify, in_bites_of_any_size_it_is_good)
 {
-	unsigned bites, before = UINT32_MAX;
+	unsigned calls, before = UINT32_MAX;
 
 	for (uint32_t records = 1; records < 3000; records *= 3) {
-		cr_assert_null(in_bites(records, &bites));
-		cr_assert_leq(bites, before);
-		before = bites;
+		cr_assert_null(in_steps(records, &calls));
+		cr_assert_leq(calls, before);
+		before = calls;
 	}
 }
 
 Test(snapshot_verify, a_bite_is_bounded)
 {
-	unsigned bites;
+	unsigned calls;
 
-	cr_assert_null(in_bites(8, &bites));
-	cr_assert_geq(bites, (from.tables->agreed.rows_high + from.tables->agreed.cells_high - from.tables->agreed.cells_used) / 8);
+	cr_assert_null(in_steps(8, &calls));
+	cr_assert_geq(calls, (from.tables->agreed.rows_high + from.tables->agreed.cells_high - from.tables->agreed.cells_used) / 8);
 }
 
 Test(snapshot_verify, the_verdict_of_bites_is_that_of_all_at_once)
 {
 	uint64_t chance = 3;
 	unsigned char *kept = malloc(len);
-	unsigned bites, bad = 0, good = 0;
+	unsigned calls, bad = 0, good = 0;
 
 	memcpy(kept, bytes, len);
 	for (unsigned i = 0; i < 5000; i++) {
@@ -77,8 +78,8 @@ Test(snapshot_verify, the_verdict_of_bites_is_that_of_all_at_once)
 		bytes[random_next(&chance) % len] = (unsigned char)(random_next(&chance) % 16);
 		put_u64(&w, snapshot_hash_on(SNAPSHOT_MAGIC, bytes, &hashed, len - HASH_BYTES, len - HASH_BYTES));
 		whole = snapshot_verify(from.tables, bytes, len);
-		parts = in_bites(1 + (uint32_t)(random_next(&chance) % 50), &bites);
-		cr_assert_eq(whole, parts, "%s, and in bites: %s", whole, parts);
+		parts = in_steps(1 + (uint32_t)(random_next(&chance) % 50), &calls);
+		cr_assert_eq(whole, parts, "%s, and in calls: %s", whole, parts);
 		bad += whole != NULL;
 		good += whole == NULL;
 		memcpy(bytes, kept, len);
@@ -91,11 +92,11 @@ Test(snapshot_verify, the_verdict_of_bites_is_that_of_all_at_once)
 Test(snapshot_verify, a_queue_of_more_than_all_hosts_is_refused)
 {
 	struct state many;
-	unsigned char *liar;
+	unsigned char *forged;
 	uint64_t n;
 	uint32_t waiting = HOSTS_MAX - 1, row = 0;
 
-	/* One held lock, for which every host waits, and one of them twice. */
+	/* Every host waits for one held lock, which is valid. Then one host waits twice, which is not. */
 	state_init(&many, 4, 4, 2000);
 	state_up(&many, 1);
 	struct command c = state_command_on(&many, COMMAND_ACQUIRE, 1, state_key(1));
@@ -111,25 +112,25 @@ Test(snapshot_verify, a_queue_of_more_than_all_hosts_is_refused)
 	struct lock_value value = table_value(many.tables, row);
 	value.waiting = (uint16_t)waiting;
 	table_set(many.tables, NULL, row, &value);
-	liar = malloc(snapshot_room(many.tables));
-	n = snapshot_write(many.tables, liar, snapshot_room(many.tables));
-	cr_assert_null(snapshot_verify(many.tables, liar, n), "a thousand hosts could bring that about");
+	forged = malloc(snapshot_room(many.tables));
+	n = snapshot_write(many.tables, forged, snapshot_room(many.tables));
+	cr_assert_null(snapshot_verify(many.tables, forged, n), "a thousand hosts could bring that about");
 	tables_wait(many.tables, waiting)->host = 1;
-	snapshot_write(many.tables, liar, snapshot_room(many.tables));
-	cr_assert_str_eq(snapshot_verify(many.tables, liar, n), "a host twice in a row");
+	snapshot_write(many.tables, forged, snapshot_room(many.tables));
+	cr_assert_str_eq(snapshot_verify(many.tables, forged, n), "a host twice in a row");
 	tables_wait(many.tables, waiting)->host = (uint16_t)waiting;
 
-	/* One more. */
-	free(liar);
+	/* A queue with one more waiter than there can be hosts. */
+	free(forged);
 	value.waiting = HOSTS_MAX;
 	table_set(many.tables, NULL, row, &value);
 	many.tables->agreed.waits_high = many.tables->agreed.waits_used = HOSTS_MAX;
 	tables_wait(many.tables, waiting)->next = HOSTS_MAX;
 	*tables_wait(many.tables, HOSTS_MAX) = (struct table_wait){ .incarnation = 2, .host = 2, .mode = LOCK_MODE_EX };
 	tables_row(many.tables, row)->queue_tail = HOSTS_MAX;
-	liar = malloc(snapshot_room(many.tables));
-	n = snapshot_write(many.tables, liar, snapshot_room(many.tables));
-	cr_assert_str_eq(snapshot_verify(many.tables, liar, n), "more waiting than there are entries");
-	free(liar);
+	forged = malloc(snapshot_room(many.tables));
+	n = snapshot_write(many.tables, forged, snapshot_room(many.tables));
+	cr_assert_str_eq(snapshot_verify(many.tables, forged, n), "more waiting than there are entries");
+	free(forged);
 	state_release(&many);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* snapshot, made in bites while the tables go on: it is of the index at which it began. */
+/* Tests writing a snapshot in steps while the tables change: it must show them as they were when it began. */
 #include <criterion/criterion.h>
 #include <setjmp.h>
 
@@ -21,7 +21,7 @@ static void change(unsigned commands)
 	}
 }
 
-/* Tables in which every list has something, written at once; and a copy in bites that begins now. */
+/* Fills the tables, writes a snapshot in one call for comparison, and begins one that is written in steps. */
 static void begin(uint64_t seed)
 {
 	const struct agreed *a = &from.tables->agreed;
@@ -163,7 +163,7 @@ static void change_until_death(unsigned saves)
 	from.undo.probe = NULL;
 }
 
-/* A transaction that is not committed: what stands in the copy is what stood before it. */
+/* The snapshot must contain the values from before a transaction that was rolled back. */
 Test(snapshot_write, a_transaction_that_is_taken_back_leaves_no_trace)
 {
 	for (uint64_t seed = 1; seed <= 200; seed++) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* apply: each command once, the same everywhere, and whole or not at all. */
+/* Tests that each command is applied once, with the same result on every host, and completely or not at all. */
 #include <criterion/criterion.h>
 #include <setjmp.h>
 
@@ -47,7 +47,7 @@ static struct effects release(uint16_t host, struct state_key key, uint8_t flags
 	return state_apply(&s, &c);
 }
 
-/* The next rows; of whom nothing is left to sweep stays so. */
+/* Applies a SWEEP of the host's next rows. It changes nothing if the host is swept already. */
 static struct effects sweep(uint16_t host)
 {
 	struct command c = state_command(&s, COMMAND_SWEEP, host);
@@ -59,7 +59,7 @@ static bool swept(uint16_t host) { return tables_host(s.tables, host)->sweep == 
 
 #define A state_key(0)
 
-/* ---- numbers ---- */
+/* ---- command numbers ---- */
 
 Test(apply, a_command_takes_effect_once)
 {
@@ -200,7 +200,7 @@ Test(apply, a_host_is_declared_down_once)
 	cr_assert_eq(state_apply(&s, &c).applied, APPLIED_REPEATED);
 }
 
-Test(apply, trap_29_a_host_down_behind_a_later_leader_is_void)
+Test(apply, a_host_down_behind_a_later_leader_is_void)
 {
 	struct command c;
 
@@ -342,7 +342,7 @@ Test(apply, one_sweep_frees_so_many)
 	cr_assert_eq(s.tables->agreed.died_count, 2 * SWEEP_FREES);
 }
 
-/* An older leader's, proposed again by the next, does not sweep the rows behind it a second time. */
+/* A new leader may propose its predecessor's SWEEP again. That copy must not sweep further rows. */
 Test(apply, a_sweep_that_comes_twice_sweeps_once)
 {
 	struct command c;
@@ -375,7 +375,7 @@ Test(apply, one_sweep_looks_at_so_many)
 	cr_assert_eq(s.tables->agreed.died_count, 1);
 }
 
-/* Host 1 held `frees` locks; every host waited for the last two of them, and is a new life now. */
+/* Host 1 holds `frees` locks, and all other hosts wait for the last two. Then every host gets a new incarnation. */
 static void worst_sweep(unsigned frees)
 {
 	big(4096, 4 * HOSTS_MAX);
@@ -416,8 +416,9 @@ Test(apply, no_command_takes_more_undo_than_is_said)
 {
 	struct state_key keys[SWEEP_FREES];
 
-	/* Shares, each the only one of its row, whose key takes three cells and found its bucket full, and for which one waited
-	 * who is gone. One entry before SWEEP_WAITS is reached comes a queue that every host has left. */
+	/* The worst case for the undo log. Each swept lock has one sharer, a key of three cells that overflowed its
+	 * bucket, and a dead waiter. One entry before SWEEP_WAITS is reached, the sweep meets a queue of all hosts, all
+	 * dead. */
 	big_with(4096, 3 * SWEEP_FREES, 4 * HOSTS_MAX);
 	for (uint16_t host = 5; host < HOSTS_MAX; host++)
 		state_up(&s, host);
@@ -444,7 +445,7 @@ Test(apply, no_command_takes_more_undo_than_is_said)
 	cr_assert_gt(s.words, APPLY_UNDO_WORDS - APPLY_UNDO_WORDS / 16, "and the number is no guess");
 }
 
-/* The same number of entries, each given the lock: it takes less. */
+/* Granting a lock to as many waiters as the worst sweep removes must also fit into the undo log. */
 Test(apply, all_hosts_that_wait_to_share_are_let_in_by_one_command)
 {
 	struct effects effects;
@@ -469,7 +470,8 @@ Test(apply, all_hosts_that_wait_to_share_are_let_in_by_one_command)
 	cr_assert_leq(s.words, APPLY_UNDO_WORDS);
 }
 
-/* Host 1 shares, all others wait to share behind one that wants to write, and that one's host dies: its sweep lets them in. */
+/* Host 1 shares a lock, host 2 waits to write, and all others wait behind it to share. The sweep of host 2 grants the
+ * lock to them all. */
 Test(apply, a_sweep_that_lets_all_hosts_in_keeps_to_the_undo_log)
 {
 	struct effects effects;
@@ -494,11 +496,11 @@ Test(apply, a_sweep_that_lets_all_hosts_in_keeps_to_the_undo_log)
 		cr_assert_eq(state_value(&s, state_key_cells(i, 0)).holders, HOSTS_MAX - 2);
 }
 
-/* ---- the same everywhere ---- */
+/* ---- determinism ---- */
 
 struct death {
 	jmp_buf here;
-	uint64_t left; /* saves until then */
+	uint64_t left; /* saves to the undo log until the simulated death */
 };
 
 static void count_down(void *context)
@@ -509,7 +511,7 @@ static void count_down(void *context)
 		longjmp(death->here, 1);
 }
 
-/* Applies a command that dies after its n-th save, for each n, until it survives. */
+/* Applies a command repeatedly, with a simulated death after the n-th save to the undo log, until it completes. */
 static unsigned apply_with_deaths(struct state *victim, const struct command *c, uint64_t before)
 {
 	volatile unsigned deaths = 0;
@@ -561,7 +563,7 @@ Test(apply, equal_commands_make_equal_tables_whatever_happens_in_between)
 			c.refill.delegation = delegation;
 			c.refill.count = LOCK_SHARED_RANGE + i;
 		}
-		if (i % 100 == 50) { /* a leader begins; some of the ballots are older than its */
+		if (i % 100 == 50) { /* a new leader begins, sometimes with an outdated ballot */
 			uint64_t ballot = i / 50 - i % 3;
 
 			state_leads(&s, ballot);
@@ -573,7 +575,7 @@ Test(apply, equal_commands_make_equal_tables_whatever_happens_in_between)
 		hash = tables_hash(s.tables);
 		changed_kind[c.kind] |= hash != before;
 
-		if (i % 1000 == 500) { /* fell out of the log: a copy instead */
+		if (i % 1000 == 500) { /* as if this replica had fallen behind the log, it gets a snapshot */
 			state_copy(&copied, &s);
 			cr_assert_eq(tables_hash(copied.tables), hash);
 		} else {

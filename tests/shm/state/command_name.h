@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* command_name: the kinds of commands in words, for traces and failed checks. */
+/* command_name: the names of the kinds of commands, for traces and failed checks. */
 #ifndef PAXSHM_TESTS_SHM_STATE_COMMAND_NAME_H
 #define PAXSHM_TESTS_SHM_STATE_COMMAND_NAME_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* command: what is encoded is decoded; every other run of bytes is refused. */
+/* Tests that each encoded command is decoded unchanged, and that all other bytes are refused. */
 #include <criterion/criterion.h>
 
 #include "shm/state/command.h"
@@ -90,7 +90,7 @@ static struct command a_command(uint8_t kind)
 	return c;
 }
 
-/* The same about a name, where there is such a thing. */
+/* Like a_command(), but for the name table, if the kind exists there. */
 static struct command a_command_of_names(uint8_t kind)
 {
 	struct command c = a_command(kind);
@@ -108,7 +108,7 @@ static bool has_names(uint8_t kind)
 	return kind != COMMAND_FOUND && kind != COMMAND_HOST_UP && kind != COMMAND_HOST_DOWN;
 }
 
-/* An address is compared by what it says, not by where it stands. */
+/* Compares two commands. Addresses are compared by content, not by pointer. */
 static void assert_same(const struct command *a, const struct command *b)
 {
 	struct command c = *b;
@@ -141,7 +141,7 @@ static void refused(const unsigned char *bytes, size_t len, const char *what)
 	cr_assert_eq(memcmp(&c, &untouched, sizeof(c)), 0, "%s", what);
 }
 
-/* The bytes of a command with one byte, or `size` of them, replaced. */
+/* Replaces `size` bytes of an encoded command at offset `at`. Decoding must then fail. */
 static void refused_with(uint8_t kind, size_t at, uint64_t value, size_t size, const char *what)
 {
 	unsigned char bytes[COMMAND_BYTES_MAX];
@@ -422,7 +422,7 @@ Test(command, a_host_numbers_what_it_wants_for_itself)
 			     "%s", command_name(kind));
 }
 
-/* A peer may say what it wants, and that it lives: nothing else. */
+/* A peer may send only its own requests and its own registration. All other commands come from the leader. */
 Test(command, of_the_cluster_and_of_other_hosts_only_the_leader_speaks)
 {
 	for (uint8_t kind = COMMAND_FOUND; kind <= COMMAND_STOP; kind++)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* host_table: one life of a host at a time, and each of its commands once. */
+/* Tests that a host has one incarnation at a time, and that each of its commands is applied once. */
 #include <criterion/criterion.h>
 
 #include "tests/shm/state/state.h"
@@ -11,7 +11,7 @@ static void down(void) { state_release(&s); }
 
 TestSuite(host_table, .init = up, .fini = down);
 
-/* A life that knows of no older one. */
+/* Registers an incarnation that does not know its predecessor's nonce. */
 static bool host_up(uint16_t host, uint64_t nonce, uint64_t expected, uint64_t slot)
 {
 	bool ok = host_table_up(s.tables, &s.undo, host, nonce, expected, 0, slot);
@@ -64,9 +64,9 @@ Test(host_table, a_first_life_has_nothing_to_sweep_and_a_second_has)
 	cr_assert_eq(h->sweep, 1);
 }
 
-/* ---- which life ends ---- */
+/* ---- which incarnation ends ---- */
 
-Test(host_table, trap_35_joining_ends_no_life_that_may_still_run)
+Test(host_table, joining_ends_no_life_that_may_still_run)
 {
 	cr_assert(host_up(3, 77, 0, 10));
 	cr_assert_not(host_up(3, 78, 10, 11));
@@ -128,7 +128,7 @@ Test(host_table, a_life_is_declared_down_once_and_by_its_incarnation)
 	cr_assert_eq(h->sweep, HOST_SWEPT);
 	cr_assert(host_down(3, 10, 0));
 	cr_assert_eq(h->sweep, 1);
-	h->sweep = 3; /* so far it was swept */
+	h->sweep = 3; /* the sweep has reached row 3 */
 	cr_assert_not(host_down(3, 10, 0));
 	cr_assert_eq(h->sweep, 3, "which does not begin anew");
 }
@@ -141,8 +141,8 @@ Test(host_table, a_life_that_was_replaced_cannot_be_declared_down)
 	cr_assert_eq(host_table_alive(s.tables, 3), 11);
 }
 
-/* A accepts host-down alone, B leads without it and renews the lease, B dies, A proposes it again. */
-Test(host_table, trap_29_what_a_leader_declared_is_void_behind_a_later_leader)
+/* Only leader A accepts its HOST_DOWN. B leads without it, renews the host's lease, and dies. A proposes it again. */
+Test(host_table, what_a_leader_declared_is_void_behind_a_later_leader)
 {
 	cr_assert(host_up(3, 77, 0, 10));
 	state_leads(&s, 0x20001);
@@ -150,13 +150,13 @@ Test(host_table, trap_29_what_a_leader_declared_is_void_behind_a_later_leader)
 	cr_assert_not(host_down(3, 10, 0x20001));
 	cr_assert_eq(host_table_alive(s.tables, 3), 10);
 	cr_assert_eq(tables_host(s.tables, 3)->sweep, HOST_SWEPT);
-	state_leads(&s, 0x20001); /* the older one's, proposed again by the later */
+	state_leads(&s, 0x20001); /* the later leader proposes the earlier one's LEADS again */
 	cr_assert_not(host_down(3, 10, 0x20001));
 	cr_assert_not(host_down(3, 10, 0x30001));
 	cr_assert(host_down(3, 10, 0x30002));
 }
 
-/* What the first life left and was not swept yet is still swept when the second has come. */
+/* The sweep of a host's first incarnation must continue after the second has registered. */
 Test(host_table, a_new_life_leaves_a_sweep_where_it_is)
 {
 	struct host_row *h = tables_host(s.tables, 3);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lock_queue: whose turn it is, when some want to share a lock and others want it for themselves. */
+/* Tests the order in which hosts get a lock when shared and exclusive requests are mixed. */
 #include <criterion/criterion.h>
 
 #include "tests/shm/state/state.h"
@@ -50,7 +50,7 @@ static enum lock_outcome acquire(uint16_t host, struct state_key key, uint8_t mo
 	return acquire_how(host, key, mode, false);
 }
 
-/* Zeros: nothing. */
+/* Returns what the host holds of the lock, or zeros. */
 static struct lock_hold hold(uint16_t host, struct state_key key)
 {
 	struct lock_hold h = { 0 };
@@ -433,7 +433,7 @@ Test(lock_queue, that_one_who_shared_has_died_is_not_told)
 	cr_assert_not(hold(2, A).died);
 }
 
-/* ---- room ---- */
+/* ---- full tables ---- */
 
 Test(lock_queue, without_entries_nobody_can_share)
 {
@@ -465,9 +465,9 @@ struct place {
 	uint64_t life;
 };
 
-/* What a lock is, without rows, entries, floors and lists. */
+/* A reference model of one lock, without the table's rows, entries, floors and lists. */
 struct model {
-	uint64_t highest; /* token that may have been given */
+	uint64_t highest; /* the highest token that may have been granted */
 	bool died;
 	unsigned holding, waiting;
 	struct place holder[HOSTS + 1], queue[HOSTS + 1];
@@ -501,7 +501,7 @@ static void model_grant(struct model *m, struct state_key key, struct place p)
 	m->holder[m->holding++] = p;
 }
 
-/* True when anybody was given it. */
+/* Grants the lock to the waiters that can have it now. Returns whether there were any. */
 static bool model_serve(struct model *m, struct state_key key)
 {
 	bool any = false;
@@ -538,7 +538,7 @@ static void model_acquire(struct model *m, struct state_key key, uint16_t host, 
 	}
 	if (outcome == LOCK_FULL)
 		return;
-	m->died &= !new_row; /* it was forgotten for want of room */
+	m->died &= !new_row; /* a full table has dropped the owner-died flag */
 	if (q < m->waiting)
 		drop(m->queue, &m->waiting, q);
 	else if (h < m->holding && m->holder[h].mode == PR)
@@ -590,7 +590,7 @@ static void model_cancel(struct model *m, struct state_key key, uint16_t host)
 	model_serve(m, key);
 }
 
-/* All that the tables say of a lock is what the model says. */
+/* Asserts that the tables and the model agree on the lock. */
 static void compare(const struct model *m, struct state_key key)
 {
 	struct lock_value v = state_value(&s, key);
@@ -608,7 +608,8 @@ static void compare(const struct model *m, struct state_key key)
 		cr_assert_eq(tables_wait(s.tables, w)->host, m->queue[i].host);
 		cr_assert_eq(tables_wait(s.tables, w)->mode, m->queue[i].mode);
 	}
-	/* Nobody waits who could have it: the sweep of a dead one's host would come by. */
+	/* A live waiter at the head of a shared lock's queue must be a writer. A dead one stays until its host is
+	 * swept. */
 	if (shared && m->waiting && m->queue[0].life == life[m->queue[0].host])
 		cr_assert_eq(m->queue[0].mode, EX);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lock_table: one host holds a lock, the others wait in their order, and tokens only rise. */
+/* Tests that one host holds a lock, that the others wait in order, and that tokens only rise. */
 #include <criterion/criterion.h>
 
 #include "tests/shm/state/state.h"
@@ -340,12 +340,12 @@ Test(lock_table, remembered_deaths_give_way_oldest_first)
 		acquire(1, state_key(2 * i + 1));
 		release(1, state_key(2 * i + 1), 10 * (i + 1), true);
 	}
-	/* Out of the middle and back: the list must stay whole. */
+	/* Take a row out of the middle of the died list, and put it back. The list must stay intact. */
 	acquire(1, state_key(3));
 	release(1, state_key(3), 1, true);
 	cr_assert_eq(s.tables->agreed.died_count, 4);
 
-	cr_assert_eq(acquire(2, B), LOCK_GRANTED); /* the oldest itself */
+	cr_assert_eq(acquire(2, B), LOCK_GRANTED); /* B is the oldest row of the died list */
 	cr_assert_eq(acquire(2, state_key_cells(9, 0)), LOCK_GRANTED);
 	cr_assert_eq(state_value(&s, state_key(5)).base, 0, "the oldest but one is gone");
 	cr_assert_neq(state_value(&s, state_key(7)).base, 0);
@@ -396,7 +396,7 @@ Test(lock_table, full_of_holders_no_death_is_forgotten_for_cells)
 	cr_assert_eq(s.tables->agreed.died_count, 1);
 }
 
-/* ---- cancel and lapse ---- */
+/* ---- cancelled waits and ended incarnations ---- */
 
 Test(lock_table, who_cancels_waits_no_more)
 {
@@ -420,10 +420,10 @@ Test(lock_table, there_is_nothing_to_cancel_for_who_does_not_wait)
 	release(1, A, 1, true);
 	acquire(1, B);
 	release(1, B, 1, true);
-	cr_assert_eq(cancel(2, B), LOCK_IGNORED); /* its links are those of the died list */
+	cr_assert_eq(cancel(2, B), LOCK_IGNORED); /* B's queue links now belong to the died list */
 }
 
-/* Host 1 gives it back after one use, and has told host 2, in its present life or in one that is over by now, to go on. */
+/* Host 1 releases the lock with a direct hand-off to host 2. With `ended`, that incarnation of host 2 is over. */
 static struct lock_value passed_on(bool ended)
 {
 	struct lock_release r = { .used = 1, .next = 2, .next_incarnation = life[2] };
@@ -502,9 +502,9 @@ Test(lock_table, a_row_that_is_free_does_not_lapse)
 
 #define KEYS 12u
 
-/* What a lock is, without rows, cells, floors and lists. */
+/* A reference model of one lock, without the table's rows, cells, floors and lists. */
 struct model {
-	uint64_t highest; /* token ever given */
+	uint64_t highest; /* the highest token ever granted */
 	uint16_t holder, queue[8];
 	uint64_t lives[8], holder_life;
 	unsigned waiting;
@@ -592,7 +592,7 @@ static void model_down(uint16_t host)
 	life[host] = 0;
 }
 
-/* One step; true when the memory of another lock's death gave way. */
+/* Makes one random step. Returns true if the table dropped the owner-died flag of another lock. */
 static bool model_step(struct model *model, uint64_t *random)
 {
 	uint32_t died = s.tables->agreed.died_count;

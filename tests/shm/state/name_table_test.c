@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* name_table: what a holder publishes is his alone, ends with his delegation, and its tokens rise. */
+/* Tests that only a name's holder can publish, that its data ends with its delegation, and that tokens rise. */
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <setjmp.h>
@@ -177,7 +177,7 @@ Test(name_table, failures_are_remembered_with_a_death_and_not_under_another_name
 	cr_assert_eq(seen(B).row.failures, 0);
 }
 
-/* ---- what comes with the request for the name ---- */
+/* ---- data that is published with the request for the name ---- */
 
 static enum lock_outcome acquire_and_publish(uint16_t host, struct state_key key, const char *address)
 {
@@ -372,13 +372,13 @@ Test(name_table, where_there_never_was_a_name_nothing_is_to_be_swept)
 
 /* ---- a dead writer ---- */
 
-static jmp_buf grave;
+static jmp_buf after_death;
 
-/* After the first save, that of the command's number. */
+/* Simulates the writer's death at a save to the undo log. The first save is that of the command's number. */
 static void die(void *saves)
 {
 	if ((*(unsigned *)saves)++)
-		longjmp(grave, 1);
+		longjmp(after_death, 1);
 }
 
 Test(name_table, who_waits_is_read_again_when_a_successor_has_come)
@@ -394,7 +394,7 @@ Test(name_table, who_waits_is_read_again_when_a_successor_has_come)
 	c = command(COMMAND_ACQUIRE, 3, A);
 	s.undo.probe = die;
 	s.undo.probe_context = &saves;
-	if (setjmp(grave) == 0)
+	if (setjmp(after_death) == 0)
 		apply_command(s.tables, &s.undo, &c, s.slot + 1, &effects);
 	s.undo.probe = NULL;
 	cr_assert_eq(table_read_queue(&n->table, A.bytes, A.len, waiters, 2), -EAGAIN,
@@ -408,10 +408,10 @@ Test(name_table, who_waits_is_read_again_when_a_successor_has_come)
 
 #define KEYS 12u
 
-struct model { /* what is published of a name, without rows, cells and seqs */
+struct model { /* a reference model of a name's published data, without rows, cells and seqs */
 	struct name_row row;
 	char address[ADDRESS_MAX + 1];
-	uint64_t highest; /* token ever published */
+	uint64_t highest; /* the highest token ever published */
 };
 
 static void model_report(struct model *m, const struct command *c, const struct lock_value *v,

@@ -118,7 +118,7 @@ static void random_release(const struct state *s, uint64_t *random, struct state
 	c->release.delegation = v.delegation + (random_next(random) % 16 == 0);
 	c->release.used = (uint32_t)(random_next(random) % (LOCK_RANGE + 1));
 	c->flags = random_next(random) % 4 ? 0 : COMMAND_DIED;
-	if (random_next(random) % 2) { /* the next in line, or an older life of it */
+	if (random_next(random) % 2) { /* hand off to the first waiter, or to an earlier incarnation of it */
 		uint32_t head = v.waiting ? tables_row(s->tables, table_find(s->tables, key.bytes, key.len))->queue_head : 0;
 
 		c->release.next = head ? tables_wait(s->tables, head)->host : 0;
@@ -159,7 +159,7 @@ struct command state_random(const struct state *s, uint64_t *random, unsigned ho
 	} else if (dice < 95) {
 		c = state_command(s, COMMAND_HOST_DOWN, host);
 		c.ballot -= random_next(random) % 2;
-	} else { /* late, ahead, or of another life */
+	} else { /* a command that is late, early, or of another incarnation */
 		c = state_command_on(s, COMMAND_ACQUIRE, host, key);
 		c.number += random_next(random) % 3;
 		c.incarnation -= random_next(random) % 2;
@@ -179,7 +179,7 @@ struct command state_random_permit(const struct state *s, uint64_t *random, unsi
 	return c;
 }
 
-/* Mostly what its holder may say now. */
+/* Fills in a random report on a name. Most are valid for its current holder. */
 static void random_report(const struct state *s, uint64_t *random, struct state_key key, struct command *c)
 {
 	static unsigned char text[ADDRESS_MAX + 64];

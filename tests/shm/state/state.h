@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * state: tables with an undo log, and short words for what the tests of shm/state do to them. Each
- * of them is one committed transaction.
+ * state: the fixture of the suites of shm/state: tables with an undo log, and functions that change them. Each function
+ * commits one transaction.
  */
 #ifndef PAXSHM_TESTS_SHM_STATE_STATE_H
 #define PAXSHM_TESTS_SHM_STATE_STATE_H
@@ -21,7 +21,7 @@ void state_init(struct state *s, uint32_t rows, uint32_t cells, uint32_t waits);
 void state_release(struct state *s);
 void state_commit(struct state *s);
 
-/* Keys that differ in length and in use of cells: 0 .. */
+/* state_key(i) returns the i-th test key. The keys differ in their length, and in the cells that they need. */
 struct state_key {
 	uint8_t len;
 	uint8_t bytes[KEY_MAX];
@@ -31,42 +31,42 @@ struct state_key state_key(unsigned i);
 /* A key that takes so many cells. */
 struct state_key state_key_cells(unsigned i, unsigned cells);
 
-/* A new life of the host, the heir of the one that was: its incarnation. */
+/* Registers a new incarnation of the host as the successor of its previous one, and returns it. */
 uint64_t state_up(struct state *s, uint16_t host);
 
-/* The host's life is declared down by the present leader. */
+/* The current leader declares the host's incarnation down. */
 void state_down(struct state *s, uint16_t host);
 
 /* A leader begins in this ballot. */
 void state_leads(struct state *s, uint64_t ballot);
 
-/* The host's next command, its fields yet to be filled in. */
+/* Returns the host's next command. The caller fills in the other fields. */
 struct command state_command(const struct state *s, uint8_t kind, uint16_t host);
 struct command state_command_on(const struct state *s, uint8_t kind, uint16_t host, struct state_key key);
 
-/* Any command: most would take effect, some are repeated, late, or about what is not there. */
+/* Returns a random command. Most take effect; some are repeated, late, or name something that does not exist. */
 struct command state_random(const struct state *s, uint64_t *random, unsigned hosts, unsigned keys);
 
-/* The same, where most ACQUIRE commands ask for a permit, and most of those agree on the limit of their key. */
+/* Like state_random(), but most ACQUIRE commands ask for a permit, and most of those agree on the key's limit. */
 struct command state_random_permit(const struct state *s, uint64_t *random, unsigned hosts, unsigned keys);
 
-/* The same about names: any of the kinds that there are of them. */
+/* Like state_random(), for the commands of the name table. */
 struct command state_random_name(const struct state *s, uint64_t *random, unsigned hosts, unsigned keys);
 
-/* Applies at the next slot. */
+/* Applies the command at the next slot. */
 struct effects state_apply(struct state *s, const struct command *c);
 
-/* The shown value of a key; zeros when it has no row. */
+/* Returns the current value of a lock, or zeros if it has no row. */
 struct lock_value state_value(const struct state *s, struct state_key key);
 
-/* The row of a name, or 0; and what is shown of it. */
+/* Return the row of a name (0: none), and its current value. */
 uint32_t state_name_row(const struct state *s, struct state_key key);
 struct lock_value state_name_value(const struct state *s, struct state_key key);
 
-/* Asserts that the tables hold together. */
+/* Asserts that the tables are consistent. */
 void state_check(const struct state *s);
 
-/* Whether b's agreed part becomes a's, by a snapshot. */
+/* Copies the replicated part of a's tables to b, through a snapshot. */
 void state_copy(struct state *b, const struct state *a);
 
 #endif

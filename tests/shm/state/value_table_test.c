@@ -53,7 +53,7 @@ static void release(struct state_key key, uint8_t flags)
 	cr_assert_eq(state_apply(&s, &c).outcome, LOCK_FREED);
 }
 
-/* Through its bytes, as a host gets it. */
+/* Encodes and decodes the command before it applies it, as happens between hosts. */
 static struct effects apply(const struct command *c)
 {
 	unsigned char bytes[COMMAND_BYTES_MAX];

@@ -3,28 +3,28 @@
 #include "shm/table/table_rows.h"
 #include "shm/table/table_slots.h"
 
-/* Counts indices and adds up their hashes: two sets with the same census are the same set, but for
- * odds of 2^-64. So no marks are needed to see that used and free ones are 1 .. high, each once. */
-struct census {
+/* The number of indices in a set, and the sum of their hashes. Two sets with the same checksum are equal, but for odds
+ * of 2^-64. This shows without marks that the used and the free indices together are 1 .. high, each once. */
+struct checksum {
 	uint64_t n, sum;
 };
 
-static void census_add(struct census *c, uint32_t i)
+static void checksum_add(struct checksum *c, uint32_t i)
 {
 	c->n++;
 	c->sum += hash_mix(i);
 }
 
-static bool census_complete(const struct census *c, uint32_t high)
+static bool checksum_complete(const struct checksum *c, uint32_t high)
 {
-	struct census all = { 0 };
+	struct checksum all = { 0 };
 
 	for (uint32_t i = 1; i <= high; i++)
-		census_add(&all, i);
+		checksum_add(&all, i);
 	return c->n == all.n && c->sum == all.sum;
 }
 
-static const char *check_row(const struct tables *t, uint32_t i, struct census *cells)
+static const char *check_row(const struct tables *t, uint32_t i, struct checksum *cells)
 {
 	const struct table_row *row = tables_row(t, i);
 
@@ -36,14 +36,14 @@ static const char *check_row(const struct tables *t, uint32_t i, struct census *
 		if (needed != (row->cell[c] != 0) || row->cell[c] > t->agreed.cells_high)
 			return "a row's cells do not fit its key";
 		if (needed)
-			census_add(cells, row->cell[c]);
+			checksum_add(cells, row->cell[c]);
 	}
 	const struct value_cell *value = table_value_cell(t, i);
 
 	return value && (value->len == 0 || value->len > VALUE_MAX) ? "a value of a wrong length" : NULL;
 }
 
-/* Two rows with one key? The second one would never be found. */
+/* Returns whether another row has the same key. A lookup would never find the second one. */
 static bool key_comes_again(const struct tables *t, uint32_t i)
 {
 	unsigned char key[KEY_MAX];
@@ -52,7 +52,7 @@ static bool key_comes_again(const struct tables *t, uint32_t i)
 	return table_find(t, key, len) != i;
 }
 
-static const char *check_slots(const struct tables *t, struct census *rows, struct census *cells)
+static const char *check_slots(const struct tables *t, struct checksum *rows, struct checksum *cells)
 {
 	for (uint32_t b = 0; b < t->n_buckets; b++) {
 		for (uint32_t s = 0; s < BUCKET_SLOTS; s++) {
@@ -66,7 +66,7 @@ static const char *check_slots(const struct tables *t, struct census *rows, stru
 			const char *wrong = check_row(t, i, cells);
 			if (wrong)
 				return wrong;
-			census_add(rows, i);
+			checksum_add(rows, i);
 		}
 	}
 	return rows->n == t->agreed.rows_used ? NULL : "the slots do not lead to all rows in use";
@@ -86,31 +86,31 @@ static const char *check_keys(const struct tables *t)
 	return in_use == t->agreed.rows_used ? NULL : "the number of rows in use is wrong";
 }
 
-static const char *check_free_rows(const struct tables *t, struct census *rows)
+static const char *check_free_rows(const struct tables *t, struct checksum *rows)
 {
 	for (uint32_t i = t->agreed.rows_free; i; i = tables_row(t, i)->next) {
 		if (i > t->agreed.rows_high || rows->n >= t->agreed.rows_high)
 			return "the free list of rows leads astray";
 		if (tables_row(t, i)->key_len)
 			return "a free row has a key";
-		census_add(rows, i);
+		checksum_add(rows, i);
 	}
-	return census_complete(rows, t->agreed.rows_high) ? NULL : "rows are lost or in use twice";
+	return checksum_complete(rows, t->agreed.rows_high) ? NULL : "rows are lost or in use twice";
 }
 
-static const char *check_free_cells(const struct tables *t, struct census *cells)
+static const char *check_free_cells(const struct tables *t, struct checksum *cells)
 {
 	if (cells->n != t->agreed.cells_used)
 		return "the number of cells in use is wrong";
 	for (uint32_t i = t->agreed.cells_free; i; i = (uint32_t)*tables_cell(t, i)) {
 		if (i > t->agreed.cells_high || cells->n >= t->agreed.cells_high)
 			return "the free list of cells leads astray";
-		census_add(cells, i);
+		checksum_add(cells, i);
 	}
-	return census_complete(cells, t->agreed.cells_high) ? NULL : "cells are lost or in use twice";
+	return checksum_complete(cells, t->agreed.cells_high) ? NULL : "cells are lost or in use twice";
 }
 
-/* The hosts of one row. */
+/* The set of hosts that were seen in one row's lists. */
 struct seen {
 	uint64_t hosts[HOSTS_MAX / 64];
 };
@@ -125,7 +125,7 @@ static bool seen_again(struct seen *seen, uint16_t host)
 }
 
 static const char *check_queue(const struct tables *t, const struct table_row *row, uint32_t waiting,
-			       struct census *waits, struct seen *seen)
+			       struct checksum *waits, struct seen *seen)
 {
 	uint32_t n = 0, last = 0;
 
@@ -136,7 +136,7 @@ static const char *check_queue(const struct tables *t, const struct table_row *r
 			return "who waits has a delegation";
 		if (seen_again(seen, tables_wait(t, i)->host))
 			return "a host stands twice in a row";
-		census_add(waits, i);
+		checksum_add(waits, i);
 		n++;
 	}
 	if (last != row->queue_tail)
@@ -144,7 +144,7 @@ static const char *check_queue(const struct tables *t, const struct table_row *r
 	return n == waiting ? NULL : "a queue has another length than its row says";
 }
 
-/* A host may have many, and may wait for more. */
+/* Checks a semaphore's permits. Unlike with a lock, a host may hold several, and wait for more. */
 static const char *check_permits(const struct tables *t, const struct lock_value *v)
 {
 	struct permit_set set = { 0 };
@@ -160,7 +160,7 @@ static const char *check_permits(const struct tables *t, const struct lock_value
 	return NULL;
 }
 
-static const char *check_holders(const struct tables *t, const struct lock_value *v, struct census *waits,
+static const char *check_holders(const struct tables *t, const struct lock_value *v, struct checksum *waits,
 				 struct seen *seen)
 {
 	uint32_t n = 0;
@@ -175,7 +175,7 @@ static const char *check_holders(const struct tables *t, const struct lock_value
 			return "a holder's tokens are still to be given";
 		if (!lock_value_limit(v) && seen_again(seen, tables_wait(t, i)->host))
 			return "a host stands twice in a row";
-		census_add(waits, i);
+		checksum_add(waits, i);
 		n++;
 	}
 	if (n != v->holders)
@@ -192,7 +192,7 @@ static bool on_died_list(const struct tables *t, uint32_t row)
 	return value.delegation == 0 && (value.flags & LOCK_DIED) && !table_value_cell(t, row);
 }
 
-static const char *check_queues(const struct tables *t, struct census *waits)
+static const char *check_queues(const struct tables *t, struct checksum *waits)
 {
 	uint32_t died = 0;
 
@@ -218,16 +218,16 @@ static const char *check_queues(const struct tables *t, struct census *waits)
 	return died == t->agreed.died_count ? NULL : "the number of died rows is wrong";
 }
 
-static const char *check_free_waits(const struct tables *t, struct census *waits)
+static const char *check_free_waits(const struct tables *t, struct checksum *waits)
 {
 	if (waits->n != t->agreed.waits_used)
 		return "the number of waits in use is wrong";
 	for (uint32_t i = t->agreed.waits_free; i; i = tables_wait(t, i)->next) {
 		if (i > t->agreed.waits_high || waits->n >= t->agreed.waits_high)
 			return "the free list of waits leads astray";
-		census_add(waits, i);
+		checksum_add(waits, i);
 	}
-	return census_complete(waits, t->agreed.waits_high) ? NULL : "waits are lost or in use twice";
+	return checksum_complete(waits, t->agreed.waits_high) ? NULL : "waits are lost or in use twice";
 }
 
 static const char *check_died(const struct tables *t)
@@ -249,20 +249,20 @@ static const char *check_died(const struct tables *t)
 
 /* ---- what is published of names ---- */
 
-static const char *check_address(const struct names *n, const struct name_row *row, struct census *cells)
+static const char *check_address(const struct names *n, const struct name_row *row, struct checksum *cells)
 {
 	uint64_t at = row->address;
 
 	for (uint32_t len = 0; len < row->address_len; len += ADDRESS_CELL_BYTES) {
 		if (!at || at > n->addresses_high)
 			return "an address leads astray";
-		census_add(cells, (uint32_t)at);
+		checksum_add(cells, (uint32_t)at);
 		at = names_address(n, (uint32_t)at)->next;
 	}
 	return at ? "an address does not end where it should" : NULL;
 }
 
-/* It belongs to the present delegation of its name. */
+/* Checks that a name's published data belongs to its current delegation. */
 static const char *check_published_row(const struct names *n, uint32_t i)
 {
 	const struct name_row *row = names_published(n, i);
@@ -279,7 +279,7 @@ static const char *check_published_row(const struct names *n, uint32_t i)
 
 static const char *check_published(const struct names *n)
 {
-	struct census cells = { 0 };
+	struct checksum cells = { 0 };
 	const char *wrong = NULL;
 
 	for (uint32_t i = 1; i <= n->table.agreed.rows_high && !wrong; i++) {
@@ -294,9 +294,9 @@ static const char *check_published(const struct names *n)
 	for (uint64_t i = n->addresses_free; i; i = names_address(n, (uint32_t)i)->next) {
 		if (i > n->addresses_high || cells.n >= n->addresses_high)
 			return "the free list of addresses leads astray";
-		census_add(&cells, (uint32_t)i);
+		checksum_add(&cells, (uint32_t)i);
 	}
-	return census_complete(&cells, n->addresses_high) ? NULL : "addresses are lost or in use twice";
+	return checksum_complete(&cells, n->addresses_high) ? NULL : "addresses are lost or in use twice";
 }
 
 static const char *check_names(const struct names *n)
@@ -309,7 +309,7 @@ static const char *check_names(const struct names *n)
 const char *table_check(const struct tables *t)
 {
 	const struct agreed *a = &t->agreed;
-	struct census rows = { 0 }, cells = { 0 }, waits = { 0 };
+	struct checksum rows = { 0 }, cells = { 0 }, waits = { 0 };
 	const char *wrong;
 
 	if (a->rows_high > t->n_rows || a->cells_high > t->n_cells || a->waits_high > t->n_waits)

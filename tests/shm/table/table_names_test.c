@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* table_names: whoever reads a name sees one instant of it, whatever becomes of the writer. */
+/* Tests that a reader of a name gets a consistent value, wherever the writer stops or dies. */
 #define _GNU_SOURCE /* step.h: register names */
 #include "tests/shm/table_space.h"
 
@@ -28,7 +28,7 @@ static void up(void)
 
 TestSuite(table_names, .init = up);
 
-/* ---- a name of which every field follows from `i`, so that a mixed one shows ---- */
+/* ---- test names, whose fields are all derived from `i`, so that a torn read shows ---- */
 
 static uint32_t address_of(uint32_t i, char ret[ADDRESS_MAX + 1])
 {
@@ -195,13 +195,13 @@ Test(table_names, each_change_makes_another_version)
 	cr_assert_eq(name_version(&(const struct lock_value){ 0 }, &seen.row), 0);
 }
 
-/* ---- the writer stopped at any instruction: its reader waits, or sees the name as it was or is ---- */
+/* ---- the writer stops at any instruction: a reader must wait, or see the old or the new name ---- */
 
 static struct {
 	void (*write)(void);
 	unsigned whole, busy;
 	bool bad;
-} onlooker;
+} observer;
 
 static void look_on(unsigned long step)
 {
@@ -209,9 +209,9 @@ static void look_on(unsigned long step)
 	int rc = look(&seen);
 
 	(void)step;
-	onlooker.whole += rc == 1;
-	onlooker.busy += rc == -EAGAIN;
-	onlooker.bad |= rc == 1 ? seen.row.state && !is_whole(&seen) : rc != -EAGAIN && rc != 0;
+	observer.whole += rc == 1;
+	observer.busy += rc == -EAGAIN;
+	observer.bad |= rc == 1 ? seen.row.state && !is_whole(&seen) : rc != -EAGAIN && rc != 0;
 }
 
 static void publish_another(void)
@@ -234,11 +234,11 @@ static void play_writer(void (*write)(void))
 	publish(NULL, 13);
 	write(); /* once, for the dynamic linker */
 	cr_assert(table_recover(s.t, &s.undo));
-	memset(&onlooker, 0, sizeof(onlooker));
+	memset(&observer, 0, sizeof(observer));
 	step_through(write, look_on);
-	cr_assert_not(onlooker.bad);
-	cr_assert_gt(onlooker.whole, 50);
-	cr_assert_gt(onlooker.busy, 50, "it was looked at while it changed");
+	cr_assert_not(observer.bad);
+	cr_assert_gt(observer.whole, 50);
+	cr_assert_gt(observer.busy, 50, "it was looked at while it changed");
 }
 
 Test(table_names, a_reader_beside_a_stopped_writer_sees_all_of_a_name_or_waits, .timeout = 120)
@@ -251,7 +251,7 @@ Test(table_names, what_a_holder_published_is_never_seen_as_the_next_ones, .timeo
 	play_writer(hand_over);
 }
 
-/* ---- the reader stopped at any instruction, while the writer goes on in a copy of the memory ---- */
+/* ---- the reader stops at any instruction, while the writer continues in a copy of the memory ---- */
 
 static struct {
 	void (*meanwhile)(void);
@@ -328,7 +328,7 @@ Test(table_names, a_reader_never_mixes_two_holders, .timeout = 120)
 	play_reader(next_holder);
 }
 
-/* The successor takes back what the writer left, and publishes something else: the same seq, another name. */
+/* A new agent rolls back the dead writer's change, and publishes other data under the same sequence number. */
 static void recover_and_publish(void)
 {
 	table_recover(s.t, &s.undo);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The short way from a name to its process, also while the name changes hands at any of its instructions. */
+/* Tests the fast lookup from a name to its process, also when the name changes its holder at any instruction. */
 #define _GNU_SOURCE /* step.h: register names */
 #include "shm/table/table_process.h"
 #include "tests/shm/table_space.h"
@@ -16,7 +16,7 @@ static struct {
 	struct space s;
 	struct names *n;
 	void (*meanwhile)(void);
-	unsigned long at; /* the instruction behind which that happens */
+	unsigned long at; /* the instruction after which `meanwhile` runs */
 	bool found;
 	struct name_process is;
 } stage;
@@ -39,7 +39,7 @@ static void acquire(const char *key, uint32_t len, uint16_t host)
 	name_table_acquire(stage.n, NULL, &q, key, len, &row);
 }
 
-/* All that is told of the process follows from its pid. */
+/* Publishes a process whose fields are all derived from its pid, so that a torn read shows. */
 static void publish(const char *key, uint32_t len, uint32_t pid, enum name_state state)
 {
 	struct lock_value v = table_value(&stage.n->table, table_find(&stage.n->table, key, len));
@@ -113,7 +113,7 @@ Test(table_process, nothing_is_found_while_things_are_put_right)
 	cr_expect_not(stage.found, "its writer stands still");
 }
 
-/* ---- while it looks ---- */
+/* ---- changes during a lookup ---- */
 
 static void act(unsigned long n)
 {
@@ -127,8 +127,8 @@ static bool is_whole(void)
 	       stage.is.host == (stage.is.pid == MOVED ? 2 : 1) && stage.is.incarnation == stage.is.host;
 }
 
-/* Whoever is told had this name, at one instant. A load and its use are several instructions, so not each needs a
- * look. */
+/* Runs `meanwhile` at many points of a lookup in turn. The process that is found must have held the name at some
+ * instant. A load and its use take several instructions, so it is enough to try every few. */
 static void play(void (*meanwhile)(void))
 {
 	unsigned long n = 1, found = 0;
@@ -173,7 +173,7 @@ Test(table_process, nor_are_two_processes_of_one_holder)
 	play(another_process_is_published);
 }
 
-/* The row shows one of two values in turn. */
+/* A row alternates between two copies of its value. After two writes, the reader's copy is the current one again. */
 static void delegation_ends_and_begins(void)
 {
 	uint32_t row = table_find(&stage.n->table, KEY);

@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Prints calls upwards and writes to another room's members: see rooms.sh. Reads, in this order: symbols (nm -A), headers, the structure,
-# sources.
+# Prints the agent's calls to a higher module, and its writes to another module's members: see modules.sh. The input is,
+# in this order: the symbols (nm -A), headers, the definition of struct agent, and the sources.
 
-function room_of(file) {
+function module_of(file) {
 	sub(".*tools/paxshmd/agent/", "", file)
 	sub(/^names\//, "locks/", file) # a name is a kind of host lock
 	return file ~ /\// ? substr(file, 1, index(file, "/") - 1) : "agent"
 }
 
-# What follows an expression like a->b.c[d]->e, which begins at i.
+# Returns the rest of the line after the expression that begins at i, such as a->b.c[d]->e.
 function behind(line, i,    c, depth) {
 	for (; i <= length(line); i++) {
 		c = substr(line, i, 1)
@@ -21,7 +21,7 @@ function behind(line, i,    c, depth) {
 	return substr(line, i)
 }
 
-# Whoever is given an address may write there, unless it is const for him.
+# Taking a member's address counts as a write, unless this returns true: the address goes to a const pointer.
 function reads_address(before) {
 	if (before ~ /return &$/) return head ~ /^const /
 	if (before ~ /= &$/) return before ~ /^[\t ]*const /
@@ -33,13 +33,13 @@ function writes(before, after) {
 	return before ~ /(^|[^&])&$/ && !reads_address(before)
 }
 
-BEGIN { floor["core"] = 1; floor["replication"] = 2; floor["locks"] = 3; floor["messages"] = 4; floor["agent"] = 5 }
+BEGIN { layer["core"] = 1; layer["replication"] = 2; layer["locks"] = 3; layer["messages"] = 4; layer["agent"] = 5 }
 
 reading == "symbols" {
 	file = $1
 	sub(/\.o:.*/, ".c", file)
 	sub("^" build "/", "", file)
-	if ($(NF - 1) != "U") home[$NF] = room_of(file)
+	if ($(NF - 1) != "U") home[$NF] = module_of(file)
 	else calls[file " " $NF]
 	next
 }
@@ -59,20 +59,21 @@ reading == "structure" {
 
 /^[a-z].*\(/ { head = $0 }
 {
-	room = room_of(FILENAME)
+	module = module_of(FILENAME)
 	sub(/\/\*.*/, "")
 	for (at = 1; match(substr($0, at), /(^|[^a-z_>.])a->[a-z_]+/); at = start + 3) {
 		start = at + RSTART - 1 + index(substr($0, at + RSTART - 1), "a->") - 1
 		member = substr($0, start + 3, at + RSTART + RLENGTH - 1 - start - 3)
-		if (member in owner && owner[member] != room && writes(substr($0, 1, start - 1), behind($0, start)))
-			print FILENAME ":" FNR ": " room " writes " member " of " owner[member]
+		if (member in owner && owner[member] != module && writes(substr($0, 1, start - 1), behind($0, start)))
+			print FILENAME ":" FNR ": " module " writes " member " of " owner[member]
 	}
 }
 
 END {
 	for (call in calls) {
 		split(call, part, " ")
-		room = room_of(part[1])
-		if (part[2] in home && floor[home[part[2]]] > floor[room]) print part[1] ": " room " calls " part[2] "() of " home[part[2]]
+		module = module_of(part[1])
+		if (part[2] in home && layer[home[part[2]]] > layer[module])
+			print part[1] ": " module " calls " part[2] "() of " home[part[2]]
 	}
 }

@@ -1,13 +1,13 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Which file may include which. Includes are written from the root. lib/base and lib/process are open to all. shm and net
-# include nothing else, and meet in tools/paxshmd alone. lib includes shm. The tools and the benchmark also share
-# lib/convention, lib/file, lib/job and tools/common. But for paxshmd, they are programs like any user's and include the
-# public header, which includes none of ours; link_end of the benchmark plays one end of a link and includes net.
+# Checks which file may include which. Includes are written from the root. Every file may include lib/base and
+# lib/process. shm and net include nothing else, and only tools/paxshmd includes both. lib includes shm. The tools and
+# the benchmark also share lib/convention, lib/file, lib/job and tools/common. Except for paxshmd, they use the public
+# header as any program does, and that header includes none of ours. The benchmark's link_end also includes net.
 set -eu
 
-# place FILE: sets $place. Each directory of spaces has the rules of the layer that it extends.
+# place FILE: sets $place to the path whose rules apply. A directory of spaces has those of the layer that it extends.
 place() {
 	case $1 in
 	spaces/io/* | spaces/ledger/*) place=io/$1 ;;
@@ -18,7 +18,7 @@ place() {
 	esac
 }
 
-# paxshmd_may FILE INCLUDED: the same inside tools/paxshmd, whose name is left out. agent.h is all that others see of the agent.
+# paxshmd_may FILE INCLUDED: like may(), for paths below tools/paxshmd. Other modules see the agent only by agent.h.
 paxshmd_may() {
 	case $2 in agent.h | frames.h | probe.h | shm/*) return 0 ;; esac
 	place "$1" && set -- "$place" "$2"
@@ -43,7 +43,7 @@ paxshmd_may() {
 	return 1
 }
 
-# may FILE INCLUDED: both as paths from the top.
+# may FILE INCLUDED: succeeds if FILE may include INCLUDED. Both are paths from the root.
 may() {
 	case $1 in lib/paxshm.h) return 1 ;; esac
 	case $2 in lib/base/* | lib/process/*) return 0 ;; esac
@@ -69,7 +69,7 @@ may() {
 	return 1
 }
 
-# A line each: the file, and what it includes.
+# Prints one line for each include: the file, and the included path.
 included() {
 	find lib shm net tools bench tests -name '*.[ch]' -exec grep -H '^[[:space:]]*#[[:space:]]*include[[:space:]]*"' {} + |
 		sed 's/^\([^:]*\):[^"]*"\([^"]*\)".*/\1 \2/'
