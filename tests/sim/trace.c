@@ -232,9 +232,9 @@ static size_t describe_session(const struct sim *s, const struct client *c, char
 void client_describe(const struct sim *s, const struct client *c, char *ret, size_t cap)
 {
 	static const char *const client_states[] = { "free", "opening", "open", "closed", "dead" };
-	static const char *const thread_states[] = { "idle",     "waits",        "at the gate", "holds",
-						     "releases", "converts",     "leaves",      "asks",
-						     "names",    "uses a value", "closes" };
+	static const char *const thread_states[] = { "idle",     "waits",    "at the gate",  "holds",
+						     "releases", "converts", "joins",        "leaves",
+						     "asks",     "names",    "uses a value", "closes" };
 	size_t n =
 		(size_t)snprintf(ret, cap, "program %u on host %u, session %u, %s%s%s:", c->id, c->host, c->slot,
 				 client_states[c->state], c->closing ? ", closing" : "", c->kept ? "" : ", not kept");
