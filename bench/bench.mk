@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Measurements: README.md.
+# The targets that run benchmarks; README.md describes them.
 
 BENCH_FLAGS ?= --cluster 3 --pin
 

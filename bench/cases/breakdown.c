@@ -17,7 +17,7 @@ struct sums {
 	uint64_t n, leg_ns[LEGS];
 };
 
-/* A grant that did not pass everywhere (the leader changed under it, say) is left out. */
+/* Adds the time of each step. It skips a grant with missing or unordered stamps, as after a change of leader. */
 static void add(struct worker *w, uint64_t start_ns, const struct paxshm_grant *grant, uint64_t end_ns)
 {
 	const uint64_t *stamp_ns = grant->stamp_ns,
@@ -32,7 +32,7 @@ static void add(struct worker *w, uint64_t start_ns, const struct paxshm_grant *
 	sums->n++;
 }
 
-static void tell(struct bench *b, const char *name, const struct sums *sums)
+static void report(struct bench *b, const char *name, const struct sums *sums)
 {
 	double n = (double)sums->n, whole = 0;
 	char metric[40];
@@ -46,21 +46,21 @@ static void tell(struct bench *b, const char *name, const struct sums *sums)
 	}
 }
 
-void breakdown(struct bench *b, enum part part, const char *name)
+void breakdown(struct bench *b, enum role role, const char *name)
 {
-	struct quorum_with with = { .cluster = &b->cluster, .part = part, .host = -1, .stamped = add };
-	struct crew_plan plan = quorum_plan(name, &with);
+	struct quorum_with with = { .cluster = &b->cluster, .role = role, .host = -1, .stamped = add };
+	struct group_plan plan = quorum_plan(name, &with);
 
 	plan.rate = b->rate;
 	plan.shared_bytes = sizeof(struct sums);
 	struct series *s = series_new(&plan);
 	series_measure(&s, 1, b->seconds, "breakdown");
-	const struct sums *sums = s->errors ? NULL : worker_shared(crew_worker(&s->crew, 0));
+	const struct sums *sums = s->errors ? NULL : worker_shared(group_worker(&s->group, 0));
 	if (!sums)
 		report_failure(&b->report, "breakdown", name, "us", s->why);
 	else if (!sums->n)
 		report_failure(&b->report, "breakdown", name, "us", "no acquire passed every probe");
 	else
-		tell(b, name, sums);
+		report(b, name, sums);
 	series_free(s);
 }

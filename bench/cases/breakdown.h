@@ -1,17 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * breakdown: where the time of an acquire goes, by the very loop that quorum measures. The agent of the asking host
- * stamps those requests that ask for it (PAXSHM_STAMPS); the legs between the stamps, as means, add up to the whole.
- *
- * Used by: quorum.
- */
+/* breakdown: splits the time of an acquire into steps, in the loop that the case quorum measures. The local agent
+ * stamps each request that asks for it (PAXSHM_STAMPS). The mean times between the stamps add up to the total. */
 #ifndef PAXSHM_BENCH_CASES_BREAKDOWN_H
 #define PAXSHM_BENCH_CASES_BREAKDOWN_H
 
 #include "bench/harness/case.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 
-/* Rows "breakdown" for a host that plays `part` now, called `name`. */
-void breakdown(struct bench *b, enum part part, const char *name);
+/* Reports the rows "breakdown" for a host with this role. Their names begin with `name`. */
+void breakdown(struct bench *b, enum role role, const char *name);
 
 #endif

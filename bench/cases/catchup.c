@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * catchup: what a host that receives a snapshot costs the others. An observer's agent is killed until its keeper
- * discards the state. No session with the observer may stay open: its next incarnation waits until all sessions of
- * this one have ended.
- */
+/* catchup: measures how much a host that receives a snapshot slows the others. An observer's agent is killed until its
+ * keeper discards the state. No session with the observer may stay open, because its next incarnation waits until all
+ * sessions of this one have ended. */
 #include <stdio.h>
 
 #include "bench/harness/case.h"
@@ -14,24 +12,24 @@
 
 #define TURN_NS (100 * NS_PER_MS)
 #define TIMEOUT_NS (60 * NS_PER_S)
-#define NEAR 256u /* slots behind the leader: a moment's work */
+#define NEAR 256u /* a host that is within so many slots of the leader has caught up */
 
 struct race {
 	const struct bench_cluster *cluster;
-	int leader, behind; /* hosts */
+	int leader, behind; /* indices of hosts */
 	struct series *quiet, *busy, *copies;
 };
 
-/* Its memory is gone after this. On a busy machine the deaths may come too slowly for its keeper to give up: so it
- * is killed until it has. */
-static bool lose_memory(struct race *r)
+/* Kills the observer's agent until its keeper discards the state. The number of kills is not fixed, because on a busy
+ * machine they may come too slowly for the keeper to give up. */
+static bool lose_state(struct race *r)
 {
 	uint64_t begun = now_ns();
 	struct paxshm_status st;
 	pid_t last = 0;
 
 	for (; now_ns() - begun < TIMEOUT_NS; sleep_ns(NS_PER_MS)) {
-		if (!member_status(r->cluster->socket[r->behind], &st) || (pid_t)st.agent_pid == last)
+		if (!client_status(r->cluster->socket[r->behind], &st) || (pid_t)st.agent_pid == last)
 			continue;
 		if (last && st.agent_starts == 1)
 			return true;
@@ -45,15 +43,15 @@ static bool has_caught_up(const struct race *r)
 {
 	struct paxshm_status leader, behind;
 
-	return member_status(r->cluster->socket[r->leader], &leader) &&
-	       member_status(r->cluster->socket[r->behind], &behind) && behind.applied + NEAR >= leader.applied;
+	return client_status(r->cluster->socket[r->leader], &leader) &&
+	       client_status(r->cluster->socket[r->behind], &behind) && behind.applied + NEAR >= leader.applied;
 }
 
 static void fall_behind(struct race *r, unsigned n)
 {
 	uint64_t begun;
 
-	if (!lose_memory(r)) {
+	if (!lose_state(r)) {
 		series_fail(r->busy, "the observer did not lose its state");
 		return;
 	}
@@ -62,7 +60,7 @@ static void fall_behind(struct race *r, unsigned n)
 		if (now_ns() - begun > TIMEOUT_NS)
 			series_fail(r->busy, "the observer did not catch up");
 	if (!r->busy->errors)
-		series_saw(r->copies, 0, now_ns() - begun);
+		series_record(r->copies, 0, now_ns() - begun);
 }
 
 static void measure(struct bench *b, struct race *r)
@@ -80,21 +78,21 @@ static void measure(struct bench *b, struct race *r)
 		fall_behind(r, n);
 	}
 	progress_end();
-	if (r->busy->errors) /* the copy that was not seen to its end */
+	if (r->busy->errors) /* then the transfer of the snapshot was not timed to its end */
 		series_fail(r->copies, r->busy->why);
-	struct beside beside = { .name = "nobody is behind", .part = { r->quiet } };
+	struct baseline baseline = { .name = "nobody is behind", .part = { r->quiet } };
 	snprintf(metric, sizeof(metric), "%u locks sent", b->keys);
-	report_latency(&b->report, "catchup", metric, "us", r->busy, &beside);
+	report_latency(&b->report, "catchup", metric, "us", r->busy, &baseline);
 	report_latency(&b->report, "catchup", "caught up", "ms", r->copies, NULL);
 }
 
 static void race(struct bench *b)
 {
 	struct race r = { .cluster = &b->cluster,
-			  .leader = member_host(&b->cluster, PART_LEADER),
-			  .behind = member_host(&b->cluster, PART_OBSERVER) };
-	struct quorum_with with = { .cluster = &b->cluster, .part = PART_LEADER, .host = r.leader };
-	struct crew_plan plan = quorum_plan("acquire", &with);
+			  .leader = client_host(&b->cluster, ROLE_LEADER),
+			  .behind = client_host(&b->cluster, ROLE_OBSERVER) };
+	struct quorum_with with = { .cluster = &b->cluster, .role = ROLE_LEADER, .host = r.leader };
+	struct group_plan plan = quorum_plan("acquire", &with);
 
 	if (r.leader < 0 || r.behind < 0) {
 		report_failure(&b->report, "catchup", "acquire", "us", "there is no leader, or no observer");
@@ -124,7 +122,7 @@ static int run(struct bench *b)
 		race(b);
 	else
 		report_failure(&b->report, "catchup", "fill", "s", fill.why);
-	/* The cluster first: what its tables are full of need not be given back one by one. */
+	/* The cluster stops first, so that the workers need not release their locks one by one. */
 	bench_cluster_stop(&b->cluster);
 	fill_end(&fill);
 	return 0;

@@ -1,16 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * contended: two processes of one host compete for one lock that each holds for 50 ns; paxbench(1) says how the
- * order of grants is measured. A process that is preempted between drawing its number and its request is overtaken
- * at any lock, as often as the other one gets round. So it counts how many were overtaken, not how often; the
- * ticket lock, fair by nature, shows this race alone.
- */
+/* contended: two processes of one host compete for one lock, which each holds for 50 ns. paxbench(1) says how the order
+ * of grants is measured. A process that is preempted between taking its sequence number and its request is overtaken in
+ * any lock, and many times. So the case counts the overtaken requests, not how often each was overtaken. The ticket
+ * lock is fair by design, so its count shows this race alone. */
 #include <math.h>
 #include <pthread.h>
 
 #include "bench/harness/case.h"
 #include "bench/harness/baseline.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/sync.h"
 #include "bench/harness/ticket.h"
 
@@ -23,38 +21,38 @@ enum kind { KIND_OURS, KIND_TICKET, KIND_MUTEX, KIND_ARRAY };
 struct contended_with {
 	const struct bench_cluster *cluster;
 	enum kind kind;
-	bool order;      /* numbers are drawn */
-	unsigned rounds; /* of work in the critical section */
+	bool order;      /* requests take sequence numbers, to measure the order of grants */
+	unsigned rounds; /* iterations of compute() in the critical section */
 };
 
 struct contended_shared {
 	struct ticket ticket;
 	_Alignas(64) pthread_mutex_t mutex;
-	/* The owner's. */
-	_Alignas(64) uint32_t inside; /* index + 1 */
+	/* Only the holder writes the next three fields. */
+	_Alignas(64) uint32_t inside; /* 1 + the holder's index */
 	uint64_t work;
-	uint64_t overtaken[CROWD]; /* while it waits for its present grant */
-	/* Order. */
+	uint64_t overtaken[CROWD]; /* how often each waiter's current request has been overtaken */
+	/* These fields measure the order of grants. */
 	_Alignas(64) uint64_t drawn;
 	struct {
-		_Alignas(64) uint64_t number; /* that it waits with; NO_TURN: it does not */
+		_Alignas(64) uint64_t number; /* the sequence number of the worker's request, or NO_TURN */
 	} waits[CROWD];
 };
 
-/* Of one process. */
+/* The state of one worker. */
 struct contended {
-	paxshm_lock_handle *lock; /* the others: NULL */
+	paxshm_lock_handle *lock; /* NULL unless paxshm is measured */
 	struct paxshm_acquire how;
-	uint32_t number; /* the ticket's */
+	uint32_t number; /* the current ticket, in a ticket lock */
 };
 
-/* ---- a piece of work that takes as long as was asked for ---- */
+/* ---- a computation of calibrated length ---- */
 
-static uint64_t labour(uint64_t x, unsigned rounds)
+static uint64_t compute(uint64_t x, unsigned rounds)
 {
 	for (unsigned i = 0; i < rounds; i++) {
 		x = x * 0xd6e8feb86659fd93ull + 1;
-		__asm__ volatile("" : "+r"(x)); /* one after the other, whatever the compiler knows of such series */
+		__asm__ volatile("" : "+r"(x)); /* keeps the compiler from collapsing the loop */
 	}
 	return x;
 }
@@ -66,7 +64,7 @@ static unsigned rounds_for(unsigned ns)
 
 	for (unsigned i = 0; i < 5; i++) {
 		uint64_t start = now_ns();
-		x = labour(x, many);
+		x = compute(x, many);
 		least = MIN(least, now_ns() - start);
 	}
 	*(volatile uint64_t *)&x = x;
@@ -84,13 +82,13 @@ static void contended_begin(struct worker *w, const void *with)
 	if (c->kind == KIND_MUTEX && w->index == 0)
 		baseline_mutex_init(w, &shared->mutex);
 	if (c->kind == KIND_OURS)
-		member_open_lock(w, c->cluster, -1, PART_HOME, KEY_DIRECTORY "contended/one");
+		client_open_lock(w, c->cluster, -1, ROLE_HOME, KEY_DIRECTORY "contended/one");
 }
 
 static inline bool take(struct worker *w, struct contended *own, struct contended_shared *shared, enum kind kind)
 {
 	if (kind == KIND_OURS)
-		return member_acquire_as(w, own->lock, &own->how);
+		return client_acquire_as(w, own->lock, &own->how);
 	if (kind == KIND_MUTEX)
 		return pthread_mutex_lock(&shared->mutex) == 0;
 	own->number = ticket_lock(&shared->ticket, kind == KIND_ARRAY ? TICKET_PLACES : TICKET_ONE);
@@ -100,15 +98,15 @@ static inline bool take(struct worker *w, struct contended *own, struct contende
 static inline bool give(struct worker *w, struct contended *own, struct contended_shared *shared, enum kind kind)
 {
 	if (kind == KIND_OURS)
-		return member_release(w, own->lock);
+		return client_release(w, own->lock);
 	if (kind == KIND_MUTEX)
 		return pthread_mutex_unlock(&shared->mutex) == 0;
 	ticket_unlock(&shared->ticket, kind == KIND_ARRAY ? TICKET_PLACES : TICKET_ONE, own->number);
 	return true;
 }
 
-/* Called with the lock. Counts each waiter with a smaller number as overtaken, and records how often this worker
- * was. */
+/* Runs under the lock. It counts each waiter with a smaller number as overtaken, and records how often this worker's
+ * request was overtaken. */
 static void look_at_order(struct worker *w, struct contended_shared *shared, uint64_t mine)
 {
 	for (unsigned i = 0; i < CROWD; i++)
@@ -135,7 +133,7 @@ static bool once(struct worker *w, const struct contended_with *c, struct conten
 	store_relaxed(&shared->inside, w->index + 1);
 	if (c->order)
 		look_at_order(w, shared, mine);
-	shared->work = labour(shared->work, c->rounds);
+	shared->work = compute(shared->work, c->rounds);
 	if (load_relaxed(&shared->inside) != w->index + 1) {
 		worker_fail(w, "process %u owned the lock at the same time", load_relaxed(&shared->inside) - 1);
 		return false;
@@ -146,44 +144,44 @@ static bool once(struct worker *w, const struct contended_with *c, struct conten
 static void contended_turn(struct worker *w, const void *with)
 {
 	const struct contended_with *c = with;
-	struct contended own = { .lock = member_lock(w) };
+	struct contended own = { .lock = client_lock(w) };
 	bool ok = !w->errors;
 
 	while (ok && worker_goes_on(w)) {
-		own.how = member_options();
+		own.how = client_options();
 		for (unsigned i = 0; ok && i < BASELINE_PAIRS && worker_goes_on(w); i++) {
 			ok = once(w, c, &own, worker_shared(w));
 			w->done += ok;
 		}
 	}
-	member_look(w);
+	client_check_agents(w);
 }
 
 /* ---- the case ---- */
 
-/* How many of a million grants came after one that was asked for later. */
+/* Returns how many of a million grants were overtaken by a later request. */
 static double overtaken_in_1m(struct series *s)
 {
 	double overtaken = 0, grants = 0;
 
-	for (unsigned i = 0; s->crew.shared && i < CROWD; i++) {
-		overtaken += (double)crew_worker(&s->crew, i)->state[0];
-		grants += (double)crew_worker(&s->crew, i)->state[1];
+	for (unsigned i = 0; s->group.shared && i < CROWD; i++) {
+		overtaken += (double)group_worker(&s->group, i)->state[0];
+		grants += (double)group_worker(&s->group, i)->state[1];
 	}
 	return grants > 0 ? overtaken / grants * 1e6 : NAN;
 }
 
 static void report_order(struct bench *b, const char *metric, struct series *s, struct series *ticket)
 {
-	struct drawn drawn = { .value = overtaken_in_1m(s),
-			       .n = series_done(s),
-			       .limit_name = "fair ticket lock",
-			       .limit = overtaken_in_1m(ticket),
-			       .from = { s, ticket } };
-	report_drawn(&b->report, "contended", metric, "in 1M", &drawn);
+	struct derived derived = { .value = overtaken_in_1m(s),
+				   .n = series_done(s),
+				   .limit_name = "fair ticket lock",
+				   .limit = overtaken_in_1m(ticket),
+				   .from = { s, ticket } };
+	report_derived(&b->report, "contended", metric, "in 1M", &derived);
 }
 
-/* One kind after the other: how fast, then in which order. */
+/* The first four series measure the rate of each kind of lock, and the others the order of its grants. */
 enum { OURS, TICKET, MUTEX, ARRAY, OURS_ORDER, TICKET_ORDER, MUTEX_ORDER, ALL };
 
 static int run(struct bench *b)
@@ -209,19 +207,19 @@ static int run(struct bench *b)
 		with[i] = (struct contended_with){
 			.cluster = &b->cluster, .kind = runs[i].kind, .order = runs[i].order, .rounds = rounds
 		};
-		all[i] = series_new(&(struct crew_plan){ .name = runs[i].name,
-							 .n = CROWD,
-							 .begin = contended_begin,
-							 .turn = contended_turn,
-							 .end = member_end,
-							 .with = &with[i],
-							 .shared_bytes = sizeof(struct contended_shared) });
+		all[i] = series_new(&(struct group_plan){ .name = runs[i].name,
+							  .n = CROWD,
+							  .begin = contended_begin,
+							  .turn = contended_turn,
+							  .end = client_end,
+							  .with = &with[i],
+							  .shared_bytes = sizeof(struct contended_shared) });
 	}
 	series_measure(all, ALL, b->seconds, "contended");
-	struct beside ticket = { .name = "fair ticket lock", .part = { all[TICKET] } };
-	struct beside array = { .name = "fair array lock", .part = { all[ARRAY] } };
-	struct beside mutex = { .name = "robust mutex, unfair", .part = { all[MUTEX] } };
-	struct beside by_nature = { .name = "fair ticket lock", .part = { all[TICKET_ORDER] } };
+	struct baseline ticket = { .name = "fair ticket lock", .part = { all[TICKET] } };
+	struct baseline array = { .name = "fair array lock", .part = { all[ARRAY] } };
+	struct baseline mutex = { .name = "robust mutex, unfair", .part = { all[MUTEX] } };
+	struct baseline by_nature = { .name = "fair ticket lock", .part = { all[TICKET_ORDER] } };
 	report_rate(&b->report, "contended", "two processes", all[OURS], &ticket);
 	report_rate(&b->report, "contended", "for information", all[OURS], &array);
 	report_rate(&b->report, "contended", "for information", all[OURS], &mutex);

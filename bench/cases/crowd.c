@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * crowd: acquires as in quorum while far more processes than cores take turns on other locks: an agent that waits
- * for a core delays them. The scheduler prefers the measured process where it may, because its own wait for a core
- * is not the subject.
- */
+/* crowd: measures the acquires of the case quorum while far more processes than cores contend for other locks. An agent
+ * that waits for a core delays those acquires. The measured process gets a higher priority if it may, because its own
+ * wait for a core is not the subject. */
 #include <stdio.h>
 
 #include "bench/harness/case.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/progress.h"
 #include "bench/cases/quorum.h"
 #include "bench/harness/sync.h"
@@ -27,35 +25,35 @@ static void crowd_begin(struct worker *w, const void *with)
 	char key[KEY_BYTES];
 
 	snprintf(key, sizeof(key), KEY_DIRECTORY "crowd/%u", w->index % LOCKS);
-	member_open_lock(w, c, 0, PART_ANY, key);
+	client_open_lock(w, c, 0, ROLE_ANY, key);
 }
 
 static void crowd_turn(struct worker *w, const void *with)
 {
-	paxshm_lock_handle *lock = member_lock(w);
+	paxshm_lock_handle *lock = client_lock(w);
 	bool ok = lock;
 
 	(void)with;
 	while (ok && worker_goes_on(w)) {
-		ok = member_acquire(w, lock) && member_release(w, lock);
+		ok = client_acquire(w, lock) && client_release(w, lock);
 		w->done += ok;
 	}
 }
 
-static void turn_beside(struct crew *crowd, struct series *s, unsigned round, uint64_t ns)
+static void turn_beside(struct worker_group *crowd, struct series *s, unsigned round, uint64_t ns)
 {
 	char why[WORKER_WHY];
 	uint64_t took = 0;
 
-	crew_go(crowd);
+	group_go(crowd);
 	series_turn(s, round, ns);
-	if (crew_halt(crowd, &took) < 0)
+	if (group_halt(crowd, &took) < 0)
 		series_fail(s, "a background process died or hung");
-	else if (crew_errors(crowd, why))
+	else if (group_errors(crowd, why))
 		series_fail(s, why);
 }
 
-static void measure(struct scene *scene, struct crew *crowd, double seconds)
+static void measure(struct scene *scene, struct worker_group *crowd, double seconds)
 {
 	uint64_t ns = (uint64_t)(seconds * (double)NS_PER_S / ROUNDS);
 
@@ -70,8 +68,8 @@ static void measure(struct scene *scene, struct crew *crowd, double seconds)
 
 static void report(struct bench *b, const struct scene *scene)
 {
-	struct beside quiet = { .name = "nobody else runs", .part = { scene->quiet } };
-	struct drawn slowest = {
+	struct baseline quiet = { .name = "nobody else runs", .part = { scene->quiet } };
+	struct derived slowest = {
 		.n = series_done(scene->full), .limit_name = "500 ms", .limit = LIMIT_MS, .from = { scene->full }
 	};
 	char metric[40];
@@ -80,30 +78,30 @@ static void report(struct bench *b, const struct scene *scene)
 		slowest.value = MAX(slowest.value, series_quantile(scene->full, r, 1) / ps_in("ms"));
 	snprintf(metric, sizeof(metric), "beside %u programs", CROWD);
 	report_latency(&b->report, "crowd", metric, "us", scene->full, &quiet);
-	report_drawn(&b->report, "crowd", "the slowest", "ms", &slowest);
+	report_derived(&b->report, "crowd", "the slowest", "ms", &slowest);
 }
 
 static int run(struct bench *b)
 {
-	struct scene scene = { .with = { .cluster = &b->cluster, .part = PART_ANY, .first = true } };
-	struct crew_plan many = { .name = "crowd",
-				  .n = CROWD,
-				  .begin = crowd_begin,
-				  .turn = crowd_turn,
-				  .end = member_end,
-				  .with = &b->cluster };
-	struct crew_plan asks = quorum_plan("acquire", &scene.with);
-	struct crew crowd = { .shared = NULL };
+	struct scene scene = { .with = { .cluster = &b->cluster, .role = ROLE_ANY, .first = true } };
+	struct group_plan many = { .name = "crowd",
+				   .n = CROWD,
+				   .begin = crowd_begin,
+				   .turn = crowd_turn,
+				   .end = client_end,
+				   .with = &b->cluster };
+	struct group_plan asks = quorum_plan("acquire", &scene.with);
+	struct worker_group crowd = { .shared = NULL };
 
 	progress("crowd", "starting its programs");
 	scene.quiet = series_new(&asks);
 	scene.full = series_new(&asks);
-	if (crew_start(&crowd, &many) < 0)
+	if (group_start(&crowd, &many) < 0)
 		series_fail(scene.full, "its processes did not start");
 	else
 		measure(&scene, &crowd, b->seconds);
 	report(b, &scene);
-	crew_stop(&crowd);
+	group_stop(&crowd);
 	series_free(scene.quiet);
 	series_free(scene.full);
 	return 0;

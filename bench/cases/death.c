@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * death: an agent is killed; how long until another host knows that their link has ended. The limit is the same for a
- * process that has nothing but a connection. Each round has a new cluster: a keeper does not put up with many deaths.
- */
+/* death: measures the time from the kill of an agent until another host sees their link end. The baseline kills a
+ * process that has only a TCP connection. Each round has a new cluster, because a keeper tolerates few deaths. */
 #include <netinet/in.h>
 #include <sched.h>
 #include <signal.h>
@@ -11,20 +9,20 @@
 #include <sys/wait.h>
 
 #include "bench/harness/case.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
 #include "lib/process/fork.h"
 
-#define REST_NS (50 * NS_PER_MS) /* then all are asleep */
+#define REST_NS (50 * NS_PER_MS) /* after this pause all processes are asleep */
 #define LOOK_NS 20000u
-#define TIMEOUT_NS (MEMBER_TIMEOUT_MS * NS_PER_MS)
+#define TIMEOUT_NS (CLIENT_TIMEOUT_MS * NS_PER_MS)
 
-/* ---- the watch ---- */
+/* ---- timing a kill ---- */
 
 typedef bool has_ended(const void *connection);
 
-/* Agents are real-time processes: with few cores an ordinary one would look only when they all are done. */
+/* Gives paxbench a priority above the real-time agents. With few cores it would otherwise poll only after them. */
 static bool rank_above_agents(bool above)
 {
 	return sched_setscheduler(0, above ? SCHED_FIFO : SCHED_OTHER,
@@ -40,16 +38,16 @@ static void kill_and_watch(pid_t victim, has_ended *ended, const void *connectio
 	while (!(seen = ended(connection)) && now_ns() < start + NS_PER_S)
 		sleep_ns(LOOK_NS);
 	if (seen)
-		series_saw(s, round, now_ns() - start);
+		series_record(s, round, now_ns() - start);
 	else
-		bench_left_out(
+		bench_skipped(
 			"death", "one kill",
 			"no disconnect was seen within a second: perhaps paxbench had no core until the link was back");
 	if (above)
 		rank_above_agents(false);
 }
 
-/* ---- an agent ---- */
+/* ---- killing an agent ---- */
 
 struct link {
 	paxshm_session *from;
@@ -71,7 +69,7 @@ static void kill_agent(const struct bench_cluster *c, unsigned victim, struct se
 	struct link l;
 
 	options.socket = c->socket[(victim + 1) % c->voters];
-	if (!member_status(c->socket[victim], &st) || paxshm_open(&l.from, &options) < 0) {
+	if (!client_status(c->socket[victim], &st) || paxshm_open(&l.from, &options) < 0) {
 		series_fail(s, paxshm_open_reason());
 		return;
 	}
@@ -86,7 +84,7 @@ static void kill_agent(const struct bench_cluster *c, unsigned victim, struct se
 	paxshm_close(l.from);
 }
 
-/* ---- any process ---- */
+/* ---- the baseline: killing a plain process ---- */
 
 static pid_t start_dialler(int listener)
 {
@@ -136,7 +134,7 @@ static void kill_process(struct series *s, unsigned round)
 static int run(struct bench *b)
 {
 	struct series *agent = series_new(NULL), *process = series_new(NULL);
-	struct beside beside = { .name = "any process killed", .part = { process } };
+	struct baseline baseline = { .name = "any process killed", .part = { process } };
 	int rc = 0;
 
 	for (unsigned r = 0; rc == 0 && r < ROUNDS; r++) {
@@ -148,7 +146,7 @@ static int run(struct bench *b)
 		}
 	}
 	if (rc == 0)
-		report_latency(&b->report, "death", "noticed", "us", agent, &beside);
+		report_latency(&b->report, "death", "noticed", "us", agent, &baseline);
 	series_free(agent);
 	series_free(process);
 	return rc;

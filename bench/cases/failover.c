@@ -1,21 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * failover: the leader is killed; how long until another host is granted a lock. Killing the agent alone lets its
- * keeper restart it with the same state; killing both looks to the others like the loss of the host. Each round has
- * a new cluster.
- */
+/* failover: measures the time from the kill of the leader until another host is granted a lock. If only the agent is
+ * killed, its keeper restarts it with the same state. Killing both looks like the loss of the host. Each round has a
+ * new cluster. */
 #define _GNU_SOURCE
 #include <stdio.h>
 
 #include "bench/harness/case.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
 #include "lib/process/spawn.h"
 
-#define SETTLE_MS 10000u /* for a cluster to have one leader, and to serve */
+#define SETTLE_MS 10000u /* the time for a cluster to elect a leader and grant a lock */
 #define ELECTION_MS 200u
-#define ROUND 0u /* samples are few: they all go into one */
+#define ROUND 0u /* there are few samples, so all go into one round */
 
 static int acquire(paxshm_session *s)
 {
@@ -36,7 +34,7 @@ static int acquire(paxshm_session *s)
 	return rc;
 }
 
-/* Everybody names the same leader. Its place in the cluster, its agent in *ret_agent; -1: no. */
+/* Waits until all hosts name the same leader. Returns its index and sets *ret_agent, or returns -1. */
 static int settled(const struct bench_cluster *c, pid_t *ret_agent)
 {
 	uint64_t give_up = now_ns() + SETTLE_MS * NS_PER_MS;
@@ -46,7 +44,7 @@ static int settled(const struct bench_cluster *c, pid_t *ret_agent)
 		unsigned agree = 0, leader = 0;
 		int at = -1;
 		for (unsigned i = 0; i < c->n; i++) {
-			if (!member_status(c->socket[i], &st) || !st.leader_id)
+			if (!client_status(c->socket[i], &st) || !st.leader_id)
 				break;
 			agree += i == 0 || st.leader_id == leader;
 			leader = st.leader_id;
@@ -84,18 +82,18 @@ static void kill_leader(const struct bench_cluster *c, struct series *s, bool ke
 	else if (rc < 0 || (rc = acquire(asks)) < 0)
 		series_fail(s, paxshm_strerror(rc));
 	else
-		series_saw(s, ROUND, now_ns() - start);
+		series_record(s, ROUND, now_ns() - start);
 	paxshm_close(asks);
 }
 
-/* What any program costs that is started, runs and ends. */
+/* The baseline: times the start and exit of a trivial program. */
 static void start_program(struct series *s)
 {
 	uint64_t start = now_ns();
 	pid_t pid = spawn(&(struct spawn){ .argv = (const char *[]){ "true", NULL } });
 
 	if (pid > 0 && wait_for_child(pid) >= 0)
-		series_saw(s, ROUND, now_ns() - start);
+		series_record(s, ROUND, now_ns() - start);
 }
 
 static int run(struct bench *b)
@@ -116,13 +114,13 @@ static int run(struct bench *b)
 		}
 	}
 	if (rc == 0) {
-		series_saw(election, ROUND, ELECTION_MS * NS_PER_MS);
-		struct beside start = { .name = "a program's start", .part = { program } };
-		struct beside silence = { .name = "leader_lease_ms", .part = { election } };
+		series_record(election, ROUND, ELECTION_MS * NS_PER_MS);
+		struct baseline start = { .name = "a program's start", .part = { program } };
+		struct baseline silence = { .name = "leader_lease_ms", .part = { election } };
 		report_latency(&b->report, "failover", "agent killed", "ms", agent, &start);
 		report_latency(&b->report, "failover", "host lost", "ms", host, &silence);
 	}
-	bench_cluster_stop(&b->cluster); /* what is left of it is of no use to others */
+	bench_cluster_stop(&b->cluster); /* the cluster has lost a host, so no other case can use it */
 	series_free(agent);
 	series_free(host);
 	series_free(program);

@@ -1,37 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * fairness: how many others get a lock between a process's request and its grant; paxbench(1) has the bound. The
- * bound in parts: each waiting host may pass the lock on locally handover_max times after the acquisition during
- * which it heard of the other hosts, and then gives it to the host that waits longest; in the process's own host,
- * the local queue comes first.
- */
+/* fairness: counts how many other processes get a lock between a process's request and its grant. paxbench(1) states
+ * the bound, which has two parts. Each waiting host may pass the lock on locally handover_max times after it learns of
+ * the other hosts, and then hands it to the host that has waited longest. On the process's own host, the local wait
+ * queue comes first. */
 #include <math.h>
 #include <stdio.h>
 
 #include "bench/harness/case.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/sync.h"
 
-#define HANDOVER_MAX 64u /* of the agents, unless they were told otherwise */
+#define HANDOVER_MAX 64u /* the agents' default for handover_max */
 
 struct fairness_shared {
-	_Alignas(64) uint64_t turns; /* the owner's; others only read it */
-	uint32_t inside;             /* index + 1 */
-	uint32_t here;               /* how often somebody has begun a turn */
+	_Alignas(64) uint64_t turns; /* counts the grants; only the holder writes it */
+	uint32_t inside;             /* 1 + the holder's index */
+	uint32_t here;               /* counts the arrivals at the barrier in assemble() */
 };
 
 static void fairness_begin(struct worker *w, const void *with)
 {
 	const struct bench_cluster *c = with;
 
-	member_open_lock(w, c, (int)(w->index % c->n), PART_ANY, KEY_DIRECTORY "fairness/hot");
+	client_open_lock(w, c, (int)(w->index % c->n), ROLE_ANY, KEY_DIRECTORY "fairness/hot");
 }
 
 static bool wait_once(struct worker *w, paxshm_lock_handle *lock, struct fairness_shared *shared)
 {
 	uint64_t before = load_acquire(&shared->turns);
 
-	if (!member_acquire(w, lock))
+	if (!client_acquire(w, lock))
 		return false;
 	uint32_t other = swap_acq_rel(&shared->inside, w->index + 1);
 	if (other)
@@ -40,10 +38,10 @@ static bool wait_once(struct worker *w, paxshm_lock_handle *lock, struct fairnes
 	store_release(&shared->turns, shared->turns + 1);
 	store_release(&shared->inside, 0u);
 	w->done++;
-	return member_release(w, lock) && !other;
+	return client_release(w, lock) && !other;
 }
 
-/* Waits for all workers: one that began alone would have thousands of turns before the others arrive. */
+/* A barrier for all workers. One that began alone would get thousands of grants before the others arrive. */
 static void assemble(struct worker *w, struct fairness_shared *shared)
 {
 	uint32_t here = add_acq_rel(&shared->here, 1u), all = (here / w->n + 1) * w->n;
@@ -54,14 +52,14 @@ static void assemble(struct worker *w, struct fairness_shared *shared)
 
 static void fairness_turn(struct worker *w, const void *with)
 {
-	paxshm_lock_handle *lock = member_lock(w);
+	paxshm_lock_handle *lock = client_lock(w);
 	bool ok = lock;
 
 	(void)with;
 	assemble(w, worker_shared(w));
 	while (ok && worker_goes_on(w))
 		ok = wait_once(w, lock, worker_shared(w));
-	member_look(w);
+	client_check_agents(w);
 }
 
 static unsigned bound(unsigned processes, unsigned hosts)
@@ -74,13 +72,13 @@ static unsigned bound(unsigned processes, unsigned hosts)
 
 static int run(struct bench *b)
 {
-	struct crew_plan plan = { .name = "waits",
-				  .n = b->processes,
-				  .begin = fairness_begin,
-				  .turn = fairness_turn,
-				  .end = member_end,
-				  .with = &b->cluster,
-				  .shared_bytes = sizeof(struct fairness_shared) };
+	struct group_plan plan = { .name = "waits",
+				   .n = b->processes,
+				   .begin = fairness_begin,
+				   .turn = fairness_turn,
+				   .end = client_end,
+				   .with = &b->cluster,
+				   .shared_bytes = sizeof(struct fairness_shared) };
 	struct series *s = series_new(&plan);
 	char metric[40], limit[48];
 	unsigned most = bound(b->processes, b->cluster.n);
@@ -95,12 +93,12 @@ static int run(struct bench *b)
 	snprintf(metric, sizeof(metric), "%u on %u host%s", b->processes, b->cluster.n, b->cluster.n == 1 ? "" : "s");
 	snprintf(limit, sizeof(limit), "%u x hosts + line", HANDOVER_MAX + 1);
 	report_latency(&b->report, "fairness", metric, "turns", s, NULL);
-	struct drawn longest = {
+	struct derived longest = {
 		.value = series_median(s, 0.999), .n = n, .limit_name = limit, .limit = most, .from = { s }
 	};
-	struct drawn beyond = { .value = n ? (double)above / (double)n * 1e6 : NAN, .n = n, .from = { s } };
-	report_drawn(&b->report, "fairness", "most turns, p99.9", "turns", &longest);
-	report_drawn(&b->report, "fairness", "above the bound", "in 1M", &beyond);
+	struct derived beyond = { .value = n ? (double)above / (double)n * 1e6 : NAN, .n = n, .from = { s } };
+	report_derived(&b->report, "fairness", "most turns, p99.9", "turns", &longest);
+	report_derived(&b->report, "fairness", "above the bound", "in 1M", &beyond);
 	report_rate(&b->report, "fairness", "turns", s, NULL);
 	series_free(s);
 	return 0;

@@ -1,28 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * flood: some processes send 100,000 messages a second to one, and another one asks the same agent for locks: how much
- * longer does it wait for them? Senders sleep for a millisecond, then send what has become due: four of them with
- * paxshm_send_many(); or 64 with paxshm_send(), which costs a sleep and a wake-up for each message where there are
- * fewer cores than senders.
- */
+/* flood: measures how much a flood of 100,000 messages a second delays acquires at the same agent. Each sender sleeps
+ * for a millisecond, and then sends the messages that are due. Either four senders use paxshm_send_many(), or 64 use
+ * paxshm_send(), which costs a sleep and a wake-up for each message if there are fewer cores than senders. */
 #include "bench/cases/flood.h"
 
 #include <stdio.h>
 
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/cases/quorum.h"
 #include "bench/harness/sync.h"
 
 #define BYTES 64u
-#define RATE 100000.0 /* messages a second, of all senders */
-#define AHEAD 1.05    /* they try so much more: what is due when a turn ends is not sent */
+#define RATE 100000.0 /* messages a second of all senders together */
+#define AHEAD 1.05    /* senders aim higher, because messages that are due at a turn's end are not sent */
 #define AT_ONCE 64u
-#define RECEIVED 2u       /* in the receiver's state: how many it has taken */
+#define RECEIVED 2u       /* the index in the receiver's state[] that counts its messages */
 #define TICK_NS NS_PER_MS /* a sender that is ahead, or finds the mailbox full, sleeps so long */
-#define LOOK_MS 1u        /* how often the receiver looks whether the turn is over */
+#define LOOK_MS 1u        /* how often the receiver checks whether the turn is over */
 
 enum {
-	ACQUIRES, /* the one that is timed */
+	ACQUIRES, /* the index of the worker that is timed */
 	RECEIVES,
 	SENDS
 };
@@ -43,10 +40,10 @@ static void flood_begin(struct worker *w, const void *with)
 		quorum_plan("", f->acquire).begin(w, f->acquire);
 		return;
 	}
-	member_open_lock(w, f->acquire->cluster, -1, f->acquire->part, f->key);
-	if (w->index == RECEIVES && member_lock(w)) {
-		member_acquire(w, member_lock(w));
-		paxshm_recv(((struct member *)w->own)->home, &none, 1);
+	client_open_lock(w, f->acquire->cluster, -1, f->acquire->role, f->key);
+	if (w->index == RECEIVES && client_lock(w)) {
+		client_acquire(w, client_lock(w));
+		paxshm_recv(((struct client *)w->own)->home, &none, 1);
 	}
 }
 
@@ -95,20 +92,20 @@ static void send_all(struct worker *w, const struct flood *f, paxshm_session *se
 static void flood_turn(struct worker *w, const void *with)
 {
 	const struct flood *f = with;
-	const struct member *member = w->own;
+	const struct client *client = w->own;
 
 	if (w->index == ACQUIRES)
 		quorum_plan("", f->acquire).turn(w, f->acquire);
-	else if (member && member->home && w->index == RECEIVES)
-		receive_all(w, member->home);
-	else if (member && member->home)
-		send_all(w, f, member->home);
+	else if (client && client->home && w->index == RECEIVES)
+		receive_all(w, client->home);
+	else if (client && client->home)
+		send_all(w, f, client->home);
 }
 
 static void report(struct bench *b, const struct flood *f, struct series *busy, struct series *alone)
 {
-	struct beside quiet = { .name = "without messages", .part = { alone } };
-	uint64_t ns = 0, received = busy->crew.shared ? crew_worker(&busy->crew, RECEIVES)->state[RECEIVED] : 0;
+	struct baseline quiet = { .name = "without messages", .part = { alone } };
+	uint64_t ns = 0, received = busy->group.shared ? group_worker(&busy->group, RECEIVES)->state[RECEIVED] : 0;
 	char metric[40];
 
 	for (unsigned i = 0; i < ROUNDS; i++)
@@ -121,20 +118,20 @@ static void report(struct bench *b, const struct flood *f, struct series *busy, 
 
 void flood_measure(struct bench *b)
 {
-	const struct quorum_with acquire = { .cluster = &b->cluster, .part = PART_HOME, .host = -1 };
+	const struct quorum_with acquire = { .cluster = &b->cluster, .role = ROLE_HOME, .host = -1 };
 	const struct flood floods[] = {
 		{ "batches, 4 to one", "message/batches", 4, true, &acquire },
 		{ "singles, 64 to one", "message/singles", 64, false, &acquire },
 	};
-	struct crew_plan alone = quorum_plan("acquire", &acquire);
+	struct group_plan alone = quorum_plan("acquire", &acquire);
 
 	for (const struct flood *f = floods; f < floods + ARRAY_LEN(floods); f++) {
-		struct crew_plan plan = { .name = f->name,
-					  .n = SENDS + f->senders,
-					  .begin = flood_begin,
-					  .turn = flood_turn,
-					  .end = member_end,
-					  .with = f };
+		struct group_plan plan = { .name = f->name,
+					   .n = SENDS + f->senders,
+					   .begin = flood_begin,
+					   .turn = flood_turn,
+					   .end = client_end,
+					   .with = f };
 		struct series *all[] = { series_new(&alone), series_new(&plan) };
 
 		series_measure(all, ARRAY_LEN(all), b->seconds, "message");

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* flood: locks beside many messages: a part of the case `message`. */
+/* flood: the part of the case `message` that measures acquires during a flood of messages. */
 #ifndef PAXSHM_BENCH_CASES_FLOOD_H
 #define PAXSHM_BENCH_CASES_FLOOD_H
 

@@ -1,20 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * handoff: two processes pass one lock to and fro; measured from just before the release until the other one runs.
- * Waking a core that has slept costs more than anything else here, so beside the floors stand limits that sleep and
- * hold as long as the case does. On two hosts that limit wakes four processes, where a hand-over wakes three: both
- * agents and the next holder.
- */
+/* handoff: two processes pass one lock back and forth. It measures the time from just before a release until the other
+ * process runs. Waking a sleeping core costs more than anything else here, so besides the floors there are baselines
+ * that sleep as long as the case does. Between two hosts that baseline wakes four processes, while a hand-off wakes
+ * three: both agents and the next holder. */
 #include <sched.h>
 
 #include "bench/harness/case.h"
 #include "bench/harness/floor.h"
 #include "bench/harness/baseline.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/sync.h"
 
-#define HOLD_NEAR_NS (2 * NS_PER_US) /* until who said that it asks stands in the line */
-#define HOLD_NS (500 * NS_PER_US)    /* ... and sleeps */
+#define HOLD_NEAR_NS (2 * NS_PER_US) /* the time for the other worker to join the wait queue */
+#define HOLD_NS (500 * NS_PER_US)    /* the time for it to join the queue and fall asleep */
 #define HOLD_REMOTE_NS (2 * NS_PER_MS)
 #define LOOK_NS (100 * NS_PER_US)
 
@@ -22,14 +20,14 @@ struct handoff_with {
 	const struct bench_cluster *cluster;
 	const char *key;
 	bool remote;      /* worker 1 is on another voter's host */
-	const int *hosts; /* or each worker is on this observer */
-	uint64_t hold_ns; /* once the other asks; 0: HOLD_NEAR_NS, awake */
+	const int *hosts; /* unless NULL, the observer on which each worker runs */
+	uint64_t hold_ns; /* how long to sleep once the other worker asks; 0: spin for HOLD_NEAR_NS */
 };
 
 struct handoff_shared {
-	uint32_t asks[2];     /* this worker is about to acquire, or waits */
-	uint32_t counts;      /* the releaser knew that the other waits */
-	uint64_t released_at; /* these two are the owner's */
+	uint32_t asks[2];     /* set while that worker is about to acquire, or waits */
+	uint32_t counts;      /* the releaser knew that the other worker was waiting */
+	uint64_t released_at; /* only the holder writes this and `counts` */
 };
 
 static void handoff_begin(struct worker *w, const void *with)
@@ -37,11 +35,11 @@ static void handoff_begin(struct worker *w, const void *with)
 	const struct handoff_with *h = with;
 
 	if (h->hosts)
-		member_open_lock(w, h->cluster, h->hosts[w->index], PART_OBSERVER, h->key);
+		client_open_lock(w, h->cluster, h->hosts[w->index], ROLE_OBSERVER, h->key);
 	else
-		member_open_lock(w, h->cluster, -1, h->remote && w->index == 1 ? PART_VOTER : PART_HOME, h->key);
+		client_open_lock(w, h->cluster, -1, h->remote && w->index == 1 ? ROLE_VOTER : ROLE_HOME, h->key);
 	if (h->remote)
-		member_stay(w);
+		client_pin(w);
 }
 
 static void stay_awake(uint64_t ns)
@@ -52,7 +50,7 @@ static void stay_awake(uint64_t ns)
 		;
 }
 
-/* With the lock: until the other waits for it. */
+/* Keeps the lock until the other worker has had time to start waiting for it. */
 static void hold(struct worker *w, struct handoff_shared *s, uint64_t ns)
 {
 	bool asked;
@@ -74,40 +72,40 @@ static void handoff_turn(struct worker *w, const void *with)
 {
 	const struct handoff_with *h = with;
 	struct handoff_shared *s = worker_shared(w);
-	paxshm_lock_handle *lock = member_lock(w);
+	paxshm_lock_handle *lock = client_lock(w);
 	bool ok = lock;
 
 	while (ok && worker_goes_on(w)) {
 		uint64_t asked = now_ns();
 
 		store_release(&s->asks[w->index], 1u);
-		ok = member_acquire(w, lock);
+		ok = client_acquire(w, lock);
 		uint64_t now = now_ns();
 		store_release(&s->asks[w->index], 0u);
 		if (!ok)
 			break;
-		/* Released before we asked: nothing was handed over. */
+		/* A release from before our request was no hand-off, and is not recorded. */
 		if (s->counts && s->released_at > asked)
-			worker_saw(w, s->released_at, now);
+			worker_record(w, s->released_at, now);
 		hold(w, s, h->hold_ns);
 		s->released_at = now_ns();
-		ok = member_release(w, lock);
+		ok = client_release(w, lock);
 	}
-	member_look(w);
+	client_check_agents(w);
 }
 
-static struct crew_plan handoff_plan(const struct handoff_with *with, const char *name)
+static struct group_plan handoff_plan(const struct handoff_with *with, const char *name)
 {
-	return (struct crew_plan){ .name = name,
-				   .n = 2,
-				   .begin = handoff_begin,
-				   .turn = handoff_turn,
-				   .end = member_end,
-				   .with = with,
-				   .shared_bytes = sizeof(struct handoff_shared) };
+	return (struct group_plan){ .name = name,
+				    .n = 2,
+				    .begin = handoff_begin,
+				    .turn = handoff_turn,
+				    .end = client_end,
+				    .with = with,
+				    .shared_bytes = sizeof(struct handoff_shared) };
 }
 
-/* What is measured together; from TCP on, with another host. */
+/* The series that are measured together. Those from TCP on need a second host. */
 enum { MEMORY, WAKE, TICKET, NEAR, SLEPT, TCP, TCP_RESTED, FUTEX_RESTED, OTHER, OBSERVERS, ALL, ONE_HOST = TCP };
 
 static int run(struct bench *b)
@@ -117,8 +115,8 @@ static int run(struct bench *b)
 
 	if (rc < 0)
 		return rc;
-	observers[0] = member_next_host(&b->cluster, PART_OBSERVER, -1);
-	observers[1] = member_next_host(&b->cluster, PART_OBSERVER, observers[0]);
+	observers[0] = client_next_host(&b->cluster, ROLE_OBSERVER, -1);
+	observers[1] = client_next_host(&b->cluster, ROLE_OBSERVER, observers[0]);
 	struct handoff_with near = { .cluster = &b->cluster, .key = KEY_DIRECTORY "handoff/near" };
 	struct handoff_with slept = { .cluster = &b->cluster, .key = KEY_DIRECTORY "handoff/same", .hold_ns = HOLD_NS };
 	struct handoff_with other = {
@@ -128,36 +126,36 @@ static int run(struct bench *b)
 					 .key = KEY_DIRECTORY "handoff/observers",
 					 .hosts = observers,
 					 .hold_ns = HOLD_REMOTE_NS };
-	struct crew_plan plans[ALL] = {
+	struct group_plan plans[ALL] = {
 		[MEMORY] = floor_memory(),
 		[WAKE] = baseline_wake(),
 		[TICKET] = baseline_ticket(2),
 		[NEAR] = handoff_plan(&near, "same host"),
 		[SLEPT] = handoff_plan(&slept, "same host, slept"),
 		[TCP] = floor_tcp(),
-		[TCP_RESTED] = baseline_rested(baseline_tcp(PLACE_AS_SAID), "tcp, rested", &rest),
+		[TCP_RESTED] = baseline_rested(baseline_tcp(PLACE_DEFAULT), "tcp, rested", &rest),
 		[FUTEX_RESTED] = baseline_rested(baseline_futex(PLACE_ONE), "futex, rested", &rest),
 		[OTHER] = handoff_plan(&other, "other host"),
 		[OBSERVERS] = handoff_plan(&observed, "between observers"),
 	};
 	struct series *all[ALL] = { 0 };
-	bool two = member_host(&b->cluster, PART_LEADER) >= 0 && member_host(&b->cluster, PART_VOTER) >= 0;
+	bool two = client_host(&b->cluster, ROLE_LEADER) >= 0 && client_host(&b->cluster, ROLE_VOTER) >= 0;
 	unsigned n = !two ? ONE_HOST : observers[1] < 0 ? OBSERVERS : ALL;
 
 	if (!two)
-		bench_left_out("handoff", "other host", "the leader and another voter are not both on this machine");
+		bench_skipped("handoff", "other host", "the leader and another voter are not both on this machine");
 	if (n < ALL)
-		bench_left_out("handoff", "between observers", "it needs two voters and two observers on this machine");
+		bench_skipped("handoff", "between observers", "it needs two voters and two observers on this machine");
 	for (unsigned i = 0; i < n; i++)
 		all[i] = series_new(&plans[i]);
 	series_measure(all, n, b->seconds, "handoff");
-	struct beside half = { .name = "polling memory / 2", .part = { all[MEMORY] }, .weight = { 0.5 } };
-	struct beside ticket = { .name = "fair futex lock", .part = { all[TICKET] } };
-	struct beside wire = { .name = "polling tcp/2 + memory",
-			       .part = { all[TCP], all[MEMORY] },
-			       .weight = { 0.5, 1 } };
-	struct beside rested = { .name = "tcp + futex, rested", .part = { all[TCP_RESTED], all[FUTEX_RESTED] } };
-	struct beside voters = { .name = "between voters", .part = { all[OTHER] } };
+	struct baseline half = { .name = "polling memory / 2", .part = { all[MEMORY] }, .weight = { 0.5 } };
+	struct baseline ticket = { .name = "fair futex lock", .part = { all[TICKET] } };
+	struct baseline wire = { .name = "polling tcp/2 + memory",
+				 .part = { all[TCP], all[MEMORY] },
+				 .weight = { 0.5, 1 } };
+	struct baseline rested = { .name = "tcp + futex, rested", .part = { all[TCP_RESTED], all[FUTEX_RESTED] } };
+	struct baseline voters = { .name = "between voters", .part = { all[OTHER] } };
 	report_latency(&b->report, "handoff", "same host", "us", all[NEAR], &half);
 	report_latency(&b->report, "handoff", "same host, slept", "us", all[SLEPT], &ticket);
 	if (two) {

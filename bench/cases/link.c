@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * link: a frame to another host and back, over each kind of link that there is: what agents pay for it, without
- * agents. With --to the far end is `paxbench --listen` on another host, else a process on another core.
- *
- * A kind of link is a row of kinds[].
- */
+/* link: measures the round trip of a frame over each kind of link in kinds[], with the agents' code but without agents.
+ * With --to the far end is `paxbench --listen` on another host. Otherwise it is a process on another core. */
 #include <signal.h>
 #include <stdio.h>
 #include <sys/prctl.h>
@@ -21,17 +17,17 @@
 
 #define NONE UINT32_MAX
 
-/* `beside`: the row that it is compared with. */
+/* `baseline` is the index of the kind with which this one is compared. */
 static const struct kind {
 	const char *name;
 	struct link_end_plan plan;
-	unsigned beside;
+	unsigned baseline;
 } kinds[] = {
 	{ "tcp, plain", { .number = 0 }, NONE },
 	{ "tcp, sealed", { .number = 1, .encrypted = true }, 0 },
 	{ "tcp, plain, awake", { .number = 2, .awake = true }, NONE },
 	{ "tcp, sealed, awake", { .number = 3, .awake = true, .encrypted = true }, 2 },
-	/* Where both hosts can: goes_by_rdma(). */
+	/* These are measured only if both hosts have RDMA: see goes_by_rdma(). */
 	{ "rdma, sealed", { .number = 4, .encrypted = true, .rdma = true }, 1 },
 	{ "rdma, sealed, awake", { .number = 5, .awake = true, .encrypted = true, .rdma = true }, 3 },
 	{ "rdma, plain", { .number = 6, .rdma = true }, 0 },
@@ -44,7 +40,7 @@ struct link_with {
 	const struct kind *kind;
 };
 
-/* ---- who asks ---- */
+/* ---- the near end ---- */
 
 static void link_begin(struct worker *w, const void *with)
 {
@@ -64,7 +60,7 @@ static void link_turn(struct worker *w, const void *with)
 		uint64_t start = now_ns();
 
 		if (link_end_ask(w->own))
-			worker_saw(w, start, now_ns());
+			worker_record(w, start, now_ns());
 		else
 			worker_fail(w, "%s", link_end_why(w->own));
 	}
@@ -106,7 +102,7 @@ int link_listen(const char *where)
 				    strerror(-fds[i]));
 			return fds[i];
 		}
-		(void)getsockname(fds[i], &all[i].any, &len); /* the port, where the kernel chose it */
+		(void)getsockname(fds[i], &all[i].any, &len); /* gets the port if the kernel chose it */
 		print_error("paxbench: answers at %s until it is stopped\n", address_text(&all[i], text));
 	}
 	if (n == 0)
@@ -115,7 +111,7 @@ int link_listen(const char *where)
 	return -EIO;
 }
 
-/* On the second core, as another host's agent never shares ours. */
+/* Starts the far end on the second core, because another host's agent never shares a core with ours. */
 static pid_t start_far_end(union address *ret)
 {
 	pid_t pid;
@@ -138,7 +134,7 @@ static pid_t start_far_end(union address *ret)
 	return pid;
 }
 
-/* ---- both ---- */
+/* ---- the case ---- */
 
 static bool goes_by_rdma(const union address *to)
 {
@@ -147,7 +143,7 @@ static bool goes_by_rdma(const union address *to)
 	bool does = e && link_end_ask(e);
 
 	if (!does)
-		bench_left_out("link", "rdma", e ? link_end_why(e) : "no memory");
+		bench_skipped("link", "rdma", e ? link_end_why(e) : "no memory");
 	link_end_free(e);
 	return does;
 }
@@ -155,21 +151,21 @@ static bool goes_by_rdma(const union address *to)
 static void measure(struct bench *b, const union address *to, bool local)
 {
 	unsigned n_kinds = ARRAY_LEN(kinds) - (goes_by_rdma(to) ? 0 : KINDS_OF_RDMA);
-	/* by whether the ends stay awake */
-	struct crew_plan tcp[] = { [false] = baseline_tcp(PLACE_TWO), [true] = floor_tcp() };
+	/* The baselines, indexed by whether the ends stay awake. */
+	struct group_plan tcp[] = { [false] = baseline_tcp(PLACE_TWO), [true] = floor_tcp() };
 	struct link_with with[ARRAY_LEN(kinds)];
 	struct series *all[ARRAY_LEN(kinds) + ARRAY_LEN(tcp)];
 	unsigned n = 0;
 
 	for (; n < n_kinds; n++) {
 		with[n] = (struct link_with){ .to = to, .kind = &kinds[n] };
-		struct crew_plan plan = { .name = kinds[n].name,
-					  .n = 1,
-					  .place = PLACE_TWO,
-					  .begin = link_begin,
-					  .turn = link_turn,
-					  .end = link_stop,
-					  .with = &with[n] };
+		struct group_plan plan = { .name = kinds[n].name,
+					   .n = 1,
+					   .place = PLACE_TWO,
+					   .begin = link_begin,
+					   .turn = link_turn,
+					   .end = link_stop,
+					   .with = &with[n] };
 		all[n] = series_new(&plan);
 	}
 	for (unsigned i = 0; local && i < ARRAY_LEN(tcp); i++)
@@ -177,12 +173,12 @@ static void measure(struct bench *b, const union address *to, bool local)
 	series_measure(all, n, b->seconds, "link");
 	for (unsigned i = 0; i < n_kinds; i++) {
 		bool awake = kinds[i].plan.awake;
-		struct beside other = { .name = awake ? tcp[true].name : "tcp ping-pong",
-					.part = { local ? all[n_kinds + awake] : NULL } };
+		struct baseline other = { .name = awake ? tcp[true].name : "tcp ping-pong",
+					  .part = { local ? all[n_kinds + awake] : NULL } };
 
-		if (kinds[i].beside != NONE)
-			other = (struct beside){ .name = kinds[kinds[i].beside].name,
-						 .part = { all[kinds[i].beside] } };
+		if (kinds[i].baseline != NONE)
+			other = (struct baseline){ .name = kinds[kinds[i].baseline].name,
+						   .part = { all[kinds[i].baseline] } };
 		report_latency(&b->report, "link", kinds[i].name, "us", all[i], &other);
 	}
 	for (unsigned i = 0; i < n; i++)

@@ -8,7 +8,7 @@
 #include "lib/base/print.h"
 #include "net/link/link.h"
 
-#define FAR 1u /* host ids: the far end's; those that ask come behind it */
+#define FAR 1u /* the host id of the far end; near ends take the following ids */
 #define ASKERS 64u
 #define FRAME 200u
 #define TIMEOUT_NS (10 * NS_PER_S)
@@ -18,9 +18,9 @@ struct link_end {
 	struct loop *loop;
 	struct links *links;
 	bool is_far, encrypted, awake, broken;
-	bool rdma, has_rdma;  /* wanted; it goes by it now */
-	uint64_t came;        /* frames */
-	uint64_t awake_until; /* of the far end */
+	bool rdma, has_rdma;  /* RDMA is wanted; the link uses it now */
+	uint64_t came;        /* counts the frames received */
+	uint64_t awake_until; /* the far end polls until this time */
 	char why[256];
 	unsigned char frame[FRAME];
 	size_t frame_len;
@@ -53,7 +53,7 @@ unsigned link_end_addresses(const char *text, bool passive, union address ret[AD
 	return n;
 }
 
-/* ---- a turn, as an agent's ---- */
+/* ---- one iteration of the event loop, as in an agent ---- */
 
 static void on_link(void *context, const struct link_event *event)
 {
@@ -90,7 +90,7 @@ static bool turn(struct link_end *e, uint64_t until_ns)
 
 	links_flush(e->links);
 	if (!e->is_far && e->came != came)
-		return true; /* by RDMA: the round trip ends here, as one by TCP does with its event */
+		return true; /* the reply came by RDMA in links_tick(), which ends the round trip */
 	came = e->came;
 	if (loop_turn(e->loop, polls ? 0 : links_sleep(e->links, MIN(next, until_ns)), on_loop, e))
 		return false;
@@ -143,7 +143,7 @@ void link_end_answer(const int *fds, unsigned n)
 	link_end_free(e);
 }
 
-/* ---- who asks ---- */
+/* ---- the near end ---- */
 
 struct link_end *link_end_new(const union address to[ADDRESSES_MAX], const struct link_end_plan *plan)
 {

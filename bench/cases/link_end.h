@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * link_end: one end of a link between two hosts, without an agent: the agents' own code for links and for waiting, so
- * that what is measured is what they use. One end asks, the far one sends each frame back. Both also do so when they
- * stay awake all the time.
+ * link_end: one end of a link between two hosts. It runs the agents' own link and event loop code without an agent. The
+ * near end sends frames, and the far end echoes them. Both ends can either sleep or poll while they wait.
  *
  * Links are encrypted with a fixed, public key: it costs as much as a secret one, and needs no file.
- *
- * Used by: link.
  */
 #ifndef PAXSHM_BENCH_CASES_LINK_END_H
 #define PAXSHM_BENCH_CASES_LINK_END_H
@@ -19,26 +16,25 @@
 struct link_end;
 
 struct link_end_plan {
-	uint16_t number; /* from 0: of those that ask the same far end, each has another one */
+	uint16_t number; /* from 0; must differ among the near ends of one far end */
 	bool encrypted;
 	bool awake; /* neither end sleeps while it waits */
-	bool rdma;  /* encrypted, too */
+	bool rdma;  /* the link must use RDMA */
 };
 
-/* "HOST:PORT", "[ADDRESS]:PORT"; `passive`: also "PORT", and where to listen. How many addresses of ret, or 0 and a
- * line on standard error. */
+/* Resolves "HOST:PORT" or "[ADDRESS]:PORT". With `passive` it also accepts "PORT", and gives addresses to listen at.
+ * Returns their number, or prints an error and returns 0. */
 unsigned link_end_addresses(const char *text, bool passive, union address ret[ADDRESSES_MAX]);
 
-/* Answers at these sockets, which listen, until the process is ended. Only returns when it cannot, with a line on
- * standard error. */
+/* Runs the far end on these listening sockets for ever. It returns only after printing an error. */
 void link_end_answer(const int *fds, unsigned n);
 
-/* NULL: no memory. */
+/* Creates a near end. Returns NULL on failure. */
 struct link_end *link_end_new(const union address to[ADDRESSES_MAX], const struct link_end_plan *plan);
-/* A frame of 200 bytes there and back; connects first where there is no link. False: nobody answered for ten seconds,
- * or the link broke. */
+/* Sends a frame of 200 bytes and waits for its echo, after connecting if necessary. Returns false if the link breaks,
+ * or no answer comes for ten seconds. */
 bool link_end_ask(struct link_end *e);
-const char *link_end_why(const struct link_end *e); /* what happened last */
-void link_end_free(struct link_end *e);             /* NULL is fine */
+const char *link_end_why(const struct link_end *e); /* describes the last failure of the link */
+void link_end_free(struct link_end *e);             /* accepts NULL */
 
 #endif

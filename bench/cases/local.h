@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * local: the process that acquires and releases a lock which nobody else requests.
- *
- * Used by: the cases local and spaces.
- */
+/* local: the worker that acquires and releases an uncontended lock. */
 #ifndef PAXSHM_BENCH_CASES_LOCAL_H
 #define PAXSHM_BENCH_CASES_LOCAL_H
 
@@ -12,10 +8,10 @@
 
 struct local_with {
 	const struct bench_cluster *cluster;
-	bool deadline; /* each acquire has one */
+	bool deadline; /* each acquire gets a deadline */
 };
 
-/* A crew of one; `with` must stay. */
-struct crew_plan local_plan(const char *name, const struct local_with *with);
+/* Returns the plan of a group with one worker. `with` must outlive the group. */
+struct group_plan local_plan(const char *name, const struct local_with *with);
 
 #endif

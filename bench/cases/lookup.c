@@ -1,19 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * lookup: who holds a lock, read from this host's shared memory. The limit is two dependent loads: where the row
- * is, and the row.
- */
+/* lookup: measures paxshm_holder(), which reads a lock's holder from this host's shared memory. The baseline is two
+ * dependent loads: one for the position of the entry, and one for the entry. */
 #include <stdio.h>
 #include <string.h>
 
 #include "bench/harness/case.h"
 #include "bench/harness/fill.h"
 #include "bench/harness/baseline.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
 
-#define MIDDLE_KEY 4u /* has about the mean length */
+#define MIDDLE_KEY 4u /* this key has about the mean length */
 #define COUNTED 1000u /* lookups whose system calls are counted */
 
 struct lookup_with {
@@ -31,8 +29,8 @@ static void lookup_begin(struct worker *w, const void *with)
 {
 	const struct lookup_with *l = with;
 
-	member_open(w, l->cluster, 0);
-	w->state[0] = 1; /* seed */
+	client_open(w, l->cluster, 0);
+	w->state[0] = 1; /* seeds the random choice of keys */
 }
 
 static bool look_batch(struct worker *w, paxshm_session *s, const struct batch *batch)
@@ -48,14 +46,14 @@ static bool look_batch(struct worker *w, paxshm_session *s, const struct batch *
 		worker_fail(w, "holder: %s", paxshm_strerror(rc));
 		return false;
 	}
-	baseline_saw_batch(w, end - start, BASELINE_BATCH);
+	baseline_record_batch(w, end - start, BASELINE_BATCH);
 	return true;
 }
 
 static void lookup_turn(struct worker *w, const void *with)
 {
 	const struct lookup_with *l = with;
-	paxshm_session *s = member_find(w, PART_ANY);
+	paxshm_session *s = client_find(w, ROLE_ANY);
 	struct batch batch;
 	unsigned hot = MIN(MIDDLE_KEY, l->keys - 1);
 	bool ok = s;
@@ -66,22 +64,22 @@ static void lookup_turn(struct worker *w, const void *with)
 						l->random ? (unsigned)(random_next(&w->state[0]) % l->keys) : hot);
 		ok = look_batch(w, s, &batch);
 	}
-	member_look(w);
+	client_check_agents(w);
 }
 
 static void measure(struct bench *b, unsigned keys, bool random, double bytes_a_lock, const char *name)
 {
 	struct lookup_with with = { .cluster = &b->cluster, .keys = keys, .random = random };
 	size_t bytes = random ? (size_t)(bytes_a_lock * keys) : 0;
-	struct crew_plan loads = baseline_loads(&bytes);
-	struct crew_plan plan = {
-		.name = name, .n = 1, .begin = lookup_begin, .turn = lookup_turn, .end = member_end, .with = &with
+	struct group_plan loads = baseline_loads(&bytes);
+	struct group_plan plan = {
+		.name = name, .n = 1, .begin = lookup_begin, .turn = lookup_turn, .end = client_end, .with = &with
 	};
 	struct series *all[2] = { series_new(&loads), series_new(&plan) };
 
 	series_measure(all, 2, b->seconds, "lookup");
-	struct beside beside = { .name = "2 dependent loads", .part = { all[0] } };
-	report_latency(&b->report, "lookup", name, "ns", all[1], &beside);
+	struct baseline baseline = { .name = "2 dependent loads", .part = { all[0] } };
+	report_latency(&b->report, "lookup", name, "ns", all[1], &baseline);
 	series_free(all[0]);
 	series_free(all[1]);
 }
@@ -139,13 +137,13 @@ static int look_among(struct bench *b, unsigned keys, double bytes_a_lock)
 	return 0;
 }
 
-/* Each number of keys in a table of that size, when the agents are our own. What a lock takes there the largest
- * tells: what it has beside locks is nothing to it. */
+/* With --cluster, each number of keys gets a table of that size. The bytes per lock are taken from the largest table,
+ * in which the fixed overhead is negligible. */
 static int run(struct bench *b)
 {
 	unsigned sizes[] = { 1, MIN(1000u, b->keys), b->keys };
 	int rc = bench_need_table(b, b->keys, b->keys);
-	double bytes = rc < 0 ? 0 : member_bytes_a_lock(b->cluster.socket[0], MEMBER_TABLES);
+	double bytes = rc < 0 ? 0 : client_bytes_a_lock(b->cluster.socket[0], CLIENT_TABLES);
 
 	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(sizes); i++)
 		if (i == 0 || sizes[i] > sizes[i - 1])

@@ -1,20 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * message: 64 bytes to another process and back: paxshm_call() to the holder of a lock, which replies. On one host it
- * stands beside the alternative, a UNIX socket. Between two hosts it stands beside a floor: TCP, and shared memory at
- * each end. Many messages at once are measured in flood.c.
- */
+/* message: measures a round trip of 64 bytes: paxshm_call() to the holder of a lock, which replies. On one host the
+ * baseline is a UNIX socket. Between two hosts it is a floor: TCP, and shared memory at each end. flood.c measures many
+ * messages at once. */
 #include <stdio.h>
 
 #include "bench/harness/case.h"
 #include "bench/cases/flood.h"
 #include "bench/harness/floor.h"
 #include "bench/harness/baseline.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/sync.h"
 
 #define BYTES 64u
-#define LAST 1u /* bytes of the last message of a turn */
+#define LAST 1u /* a message of this length ends the turn */
 
 struct message_with {
 	const struct bench_cluster *cluster;
@@ -25,16 +23,16 @@ struct message_with {
 /* Worker 0 calls; worker 1 holds the lock and replies. */
 static void message_begin(struct worker *w, const void *with)
 {
-	const struct message_with *m = with;
+	const struct message_with *cl = with;
 	struct paxshm_message none = PAXSHM_INIT(none);
 
-	member_open_lock(w, m->cluster, -1, m->remote && w->index == 1 ? PART_VOTER : PART_HOME, m->key);
-	if (w->index == 1 && member_lock(w)) {
-		member_acquire(w, member_lock(w));
-		paxshm_recv(((struct member *)w->own)->home, &none, 1); /* enables delivery to this session */
+	client_open_lock(w, cl->cluster, -1, cl->remote && w->index == 1 ? ROLE_VOTER : ROLE_HOME, cl->key);
+	if (w->index == 1 && client_lock(w)) {
+		client_acquire(w, client_lock(w));
+		paxshm_recv(((struct client *)w->own)->home, &none, 1); /* enables delivery to this session */
 	}
-	if (m->remote)
-		member_stay(w);
+	if (cl->remote)
+		client_pin(w);
 }
 
 static void answer(struct worker *w, paxshm_session *session)
@@ -43,7 +41,7 @@ static void answer(struct worker *w, paxshm_session *session)
 	int rc;
 
 	do {
-		rc = paxshm_recv(session, &message, paxshm_deadline_ms(MEMBER_TIMEOUT_MS));
+		rc = paxshm_recv(session, &message, paxshm_deadline_ms(CLIENT_TIMEOUT_MS));
 		if (rc == 0)
 			rc = paxshm_reply(session, &message, message.bytes, message.len);
 	} while (rc == 0 && message.len != LAST);
@@ -58,7 +56,7 @@ static bool ask(struct worker *w, paxshm_session *session, const char *key, size
 	char address[sizeof("lock:") + KEY_BYTES];
 
 	snprintf(address, sizeof(address), "lock:%s", key);
-	int rc = paxshm_call(session, address, bytes, len, paxshm_deadline_ms(MEMBER_TIMEOUT_MS), &reply);
+	int rc = paxshm_call(session, address, bytes, len, paxshm_deadline_ms(CLIENT_TIMEOUT_MS), &reply);
 	if (rc)
 		worker_fail(w, "a call: %s", paxshm_strerror(rc));
 	return rc == 0;
@@ -66,62 +64,62 @@ static bool ask(struct worker *w, paxshm_session *session, const char *key, size
 
 static void message_turn(struct worker *w, const void *with)
 {
-	const struct message_with *m = with;
-	const struct member *member = w->own;
-	bool ok = member && member->home;
+	const struct message_with *cl = with;
+	const struct client *client = w->own;
+	bool ok = client && client->home;
 
 	if (ok && w->index == 1) {
-		answer(w, member->home);
+		answer(w, client->home);
 		return;
 	}
 	while (ok && worker_goes_on(w)) {
 		uint64_t start = worker_start_ns(w);
 
-		ok = ask(w, member->home, m->key, BYTES);
+		ok = ask(w, client->home, cl->key, BYTES);
 		if (ok)
-			worker_saw(w, start, now_ns());
+			worker_record(w, start, now_ns());
 	}
 	if (ok)
-		ask(w, member->home, m->key, LAST);
-	member_look(w);
+		ask(w, client->home, cl->key, LAST);
+	client_check_agents(w);
 }
 
-static struct crew_plan message_plan(const struct message_with *with, const char *name)
+static struct group_plan message_plan(const struct message_with *with, const char *name)
 {
-	return (struct crew_plan){
-		.name = name, .n = 2, .begin = message_begin, .turn = message_turn, .end = member_end, .with = with
+	return (struct group_plan){
+		.name = name, .n = 2, .begin = message_begin, .turn = message_turn, .end = client_end, .with = with
 	};
 }
 
 /* ---- the case ---- */
 
-/* What is measured together; from TCP on, with another host. */
+/* The series that are measured together. Those from TCP on need a second host. */
 enum { UNIX, NEAR, TCP, MEMORY, OTHER, ALL, ONE_HOST = TCP };
 
 static int run(struct bench *b)
 {
 	struct message_with near = { .cluster = &b->cluster, .key = KEY_DIRECTORY "message/near" };
 	struct message_with other = { .cluster = &b->cluster, .key = KEY_DIRECTORY "message/other", .remote = true };
-	struct crew_plan plans[ALL] = {
-		[UNIX] = baseline_unix(PLACE_AS_SAID),
+	struct group_plan plans[ALL] = {
+		[UNIX] = baseline_unix(PLACE_DEFAULT),
 		[NEAR] = message_plan(&near, "same host"),
 		[TCP] = floor_tcp(),
 		[MEMORY] = floor_memory(),
 		[OTHER] = message_plan(&other, "other host"),
 	};
 	struct series *all[ALL] = { 0 };
-	bool two = member_host(&b->cluster, PART_LEADER) >= 0 && member_host(&b->cluster, PART_VOTER) >= 0;
+	bool two = client_host(&b->cluster, ROLE_LEADER) >= 0 && client_host(&b->cluster, ROLE_VOTER) >= 0;
 	unsigned n = two ? ALL : ONE_HOST;
 
 	if (!two)
-		bench_left_out("message", "other host", "the leader and another voter are not both on this machine");
+		bench_skipped("message", "other host", "the leader and another voter are not both on this machine");
 	for (unsigned i = 0; i < n; i++)
 		all[i] = series_new(&plans[i]);
 	series_measure(all, n, b->seconds, "message");
-	struct beside local = { .name = "unix socket ping-pong", .part = { all[UNIX] } };
-	struct beside wire = { .name = "polling tcp + 2 memory",
-			       .part = { all[TCP], all[MEMORY] },
-			       .weight = { 1, 2 } };
+	struct baseline local = { .name = "unix socket ping-pong", .part = { all[UNIX] } };
+	struct baseline wire = { .name = "polling tcp + 2 memory",
+				 .part = { all[TCP], all[MEMORY] },
+				 .weight = { 1, 2 } };
 	report_latency(&b->report, "message", "same host", "us", all[NEAR], &local);
 	if (two)
 		report_latency(&b->report, "message", "other host", "us", all[OTHER], &wire);

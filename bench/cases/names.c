@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * names: what a name costs beside a lock. Reading who is behind one is a lookup among as many locks; a name is
- * registered, and then published, in the time of an acquire on which the cluster must agree. Programs that run under
- * names are measured in programs.c.
- */
+/* names: compares the cost of names with that of locks. A lookup of a name is compared with a lookup among as many
+ * locks. Registering and publishing are compared with an acquire that needs consensus. programs.c measures programs
+ * that run under names. */
 #include <stdio.h>
 #include <string.h>
 
@@ -11,14 +9,14 @@
 #include "bench/harness/baseline.h"
 #include "bench/harness/case.h"
 #include "bench/harness/fill.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
 #include "lib/process/process_stat.h"
 
 #define NAMES_MAX 30000u /* the largest table of names has 32,768 cells for long keys */
 #define COUNTED 1000u    /* lookups whose system calls are counted */
-#define REGISTERED 64u   /* before they are given back */
+#define REGISTERED 64u   /* the number of names that a worker registers before it releases them */
 #define REST_MS 50u
 
 /* ---- reading ---- */
@@ -44,7 +42,7 @@ static int ensure(paxshm_session *s, const struct paxshm_name *n, struct paxshm_
 	return paxshm_ensure(s, n, 0, ret);
 }
 
-/* The least that tells whether a process lives, and is the one that is meant. */
+/* The baseline of ensure: the cheapest check that a process is alive and is still the same one. */
 static int check_lives(paxshm_session *s, const struct paxshm_name *n, struct paxshm_who *ret)
 {
 	struct process_stat stat;
@@ -59,8 +57,8 @@ static void look_begin(struct worker *w, const void *with)
 {
 	const struct look_with *l = with;
 
-	member_open(w, l->cluster, 0);
-	w->state[0] = 1; /* seed */
+	client_open(w, l->cluster, 0);
+	w->state[0] = 1; /* seeds the random choice of keys */
 }
 
 static void name_of(struct paxshm_name *ret, unsigned i)
@@ -74,7 +72,7 @@ static void name_of(struct paxshm_name *ret, unsigned i)
 static void look_turn(struct worker *w, const void *with)
 {
 	const struct look_with *l = with;
-	paxshm_session *s = member_find(w, PART_ANY);
+	paxshm_session *s = client_find(w, ROLE_ANY);
 	struct paxshm_who who = PAXSHM_INIT(who);
 	struct paxshm_name names[BASELINE_BATCH];
 	int rc = 0;
@@ -87,11 +85,11 @@ static void look_turn(struct worker *w, const void *with)
 			rc = l->look(s, &names[i], &who);
 		uint64_t end = now_ns();
 		if (rc == 0)
-			baseline_saw_batch(w, end - start, BASELINE_BATCH);
+			baseline_record_batch(w, end - start, BASELINE_BATCH);
 		else
 			worker_fail(w, "lookup: %s", paxshm_strerror(rc));
 	}
-	member_look(w);
+	client_check_agents(w);
 }
 
 enum { HOLDER, LOOKUP, LIVES, ENSURE, LOOKS };
@@ -101,7 +99,7 @@ static void measure_looks(struct bench *b, unsigned keys)
 	struct look_with with[LOOKS] = {
 		[HOLDER].look = holder, [LOOKUP].look = lookup, [LIVES].look = check_lives, [ENSURE].look = ensure
 	};
-	struct crew_plan plan = { .name = "look", .n = 1, .begin = look_begin, .turn = look_turn, .end = member_end };
+	struct group_plan plan = { .name = "look", .n = 1, .begin = look_begin, .turn = look_turn, .end = client_end };
 	struct series *all[LOOKS];
 	char metric[40];
 
@@ -112,8 +110,8 @@ static void measure_looks(struct bench *b, unsigned keys)
 		all[i] = series_new(&plan);
 	}
 	series_measure(all, LOOKS, b->seconds, "names");
-	struct beside lock = { .name = "holder of a lock", .part = { all[HOLDER] } };
-	struct beside living = { .name = "the same + is it alive", .part = { all[HOLDER], all[LIVES] } };
+	struct baseline lock = { .name = "holder of a lock", .part = { all[HOLDER] } };
+	struct baseline living = { .name = "the same + is it alive", .part = { all[HOLDER], all[LIVES] } };
 	snprintf(metric, sizeof(metric), "%u names, lookup", keys);
 	report_latency(&b->report, "names", metric, "ns", all[LOOKUP], &lock);
 	snprintf(metric, sizeof(metric), "%u names, ensure", keys);
@@ -143,13 +141,13 @@ static void look_for_count(void *session)
 	name_of(&name, 0);
 	for (unsigned i = 0; i < COUNTED; i++)
 		if (lookup(session, &name, &who))
-			_exit(1); /* the count fails */
+			_exit(1); /* this makes calls_count() fail */
 }
 
-/* Among as many locks and as many names, each held. */
+/* Measures lookups in a table with `keys` held locks and as many registered names. */
 static int look_among(struct bench *b, unsigned keys)
 {
-	struct fill locks, names = { .crew.shared = NULL };
+	struct fill locks, names = { .group.shared = NULL };
 	int rc = bench_need_table(b, keys, 2 * keys);
 
 	if (rc < 0)
@@ -173,16 +171,13 @@ static int look_among(struct bench *b, unsigned keys)
 
 /* ---- registering ---- */
 
-/*
- * All three are timed in the same way: a fresh key each time, and the next round of the cluster begins when the last
- * one has ended. While the second voter's answer to the last round is still under way, the leader has to read it within
- * the next one: what is asked a moment later takes less time. So `quorum`, which does more between two acquires, is no
- * measure for these.
- */
+/* All three operations are timed alike: each uses a new key, and begins as soon as the previous one has ended. The
+ * leader then still has to read the second voter's answer to the previous round, which makes a round slower. The case
+ * quorum does more work between two acquires, so it cannot serve as the baseline. */
 enum timed {
 	ACQUIRE,
 	REGISTER,
-	PUBLISH, /* what was registered just before */
+	PUBLISH, /* publishes the name that was just registered */
 	TIMED
 };
 
@@ -195,8 +190,8 @@ static void register_begin(struct worker *w, const void *with)
 {
 	const struct register_with *r = with;
 
-	if (member_open_at(w, r->cluster, -1, PART_HOME, 1))
-		member_alone(w);
+	if (client_open_at(w, r->cluster, -1, ROLE_HOME, 1))
+		client_pin_alone(w);
 }
 
 static int take(paxshm_session *s, enum timed timed, const char *key)
@@ -211,46 +206,46 @@ static int give_back(paxshm_session *s, enum timed timed, const char *key)
 
 static bool take_one(struct worker *w, enum timed timed, char ret_key[KEY_BYTES])
 {
-	const struct member *m = w->own;
+	const struct client *cl = w->own;
 
-	member_fresh_key(w, "names", ret_key);
+	client_fresh_key(w, "names", ret_key);
 	uint64_t start = now_ns();
-	int rc = take(m->home, timed, ret_key);
+	int rc = take(cl->home, timed, ret_key);
 	if (rc == 0 && timed == PUBLISH) {
 		start = now_ns();
-		rc = paxshm_publish(m->home, "127.0.0.1:7000");
+		rc = paxshm_publish(cl->home, "127.0.0.1:7000");
 	}
 	if (rc == 0)
-		worker_saw(w, start, now_ns());
+		worker_record(w, start, now_ns());
 	else
 		worker_fail(w, "register, publish: %s", paxshm_strerror(rc));
 	return rc == 0;
 }
 
-/* As in quorum, nothing is given back while the clock runs, and the applied index proves that there were rounds. */
+/* As in the case quorum, releases are not timed, and the applied index proves that each operation took a round. */
 static void register_turn(struct worker *w, const void *with)
 {
 	enum timed timed = ((const struct register_with *)with)->timed;
-	const struct member *m = w->own;
+	const struct client *cl = w->own;
 	char keys[REGISTERED][KEY_BYTES];
-	bool ok = m && m->home;
+	bool ok = cl && cl->home;
 
 	while (ok && worker_goes_on(w)) {
-		uint64_t before = member_applied(w, m->home);
+		uint64_t before = client_applied(w, cl->home);
 		unsigned n = 0;
 
 		while (n < REGISTERED && ok && worker_goes_on(w)) {
 			ok = take_one(w, timed, keys[n]);
 			n += ok;
 		}
-		if (ok && member_applied(w, m->home) < before + (timed == PUBLISH ? 2 * n : n))
+		if (ok && client_applied(w, cl->home) < before + (timed == PUBLISH ? 2 * n : n))
 			worker_fail(w, "not every operation took a round of consensus");
 		while (n-- > 0)
-			if (give_back(m->home, timed, keys[n]))
+			if (give_back(cl->home, timed, keys[n]))
 				worker_fail(w, "a name or lock was lost");
-		member_rest(w, m->home, REST_MS);
+		client_await_idle(w, cl->home, REST_MS);
 	}
-	member_look(w);
+	client_check_agents(w);
 }
 
 static void measure_registering(struct bench *b)
@@ -263,16 +258,16 @@ static void measure_registering(struct bench *b)
 
 	for (unsigned i = 0; i < TIMED; i++) {
 		with[i] = (struct register_with){ .cluster = &b->cluster, .timed = i };
-		struct crew_plan plan = { .name = names[i],
-					  .n = 1,
-					  .begin = register_begin,
-					  .turn = register_turn,
-					  .end = member_end,
-					  .with = &with[i] };
+		struct group_plan plan = { .name = names[i],
+					   .n = 1,
+					   .begin = register_begin,
+					   .turn = register_turn,
+					   .end = client_end,
+					   .with = &with[i] };
 		all[i] = series_new(&plan);
 	}
 	series_measure(all, TIMED, b->seconds, "names");
-	struct beside lock = { .name = "acquire with a round", .part = { all[ACQUIRE] } };
+	struct baseline lock = { .name = "acquire with a round", .part = { all[ACQUIRE] } };
 	for (unsigned i = REGISTER; i < TIMED; i++)
 		report_latency(&b->report, "names", all[i]->name, "us", all[i], &lock);
 	for (unsigned i = 0; i < TIMED; i++)

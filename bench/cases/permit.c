@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * permit: time to get a permit of a semaphore, beside an exclusive lock that the cluster must grant. The process of the
- * case quorum measures both. It takes permits of new keys, and of one key whose list of holders grows.
- */
+/* permit: measures the time to get a permit of a semaphore, beside an exclusive lock that the cluster must grant. It
+ * uses the worker of the case quorum, with new keys, and with one key whose list of holders grows. */
 #include <stdio.h>
 
 #include "bench/cases/quorum.h"
@@ -10,31 +8,31 @@
 
 enum { EXCLUSIVE, NEW_KEYS, ONE_KEY, WAYS };
 
-static void measure(struct bench *b, enum part part, const char *part_name)
+static void measure(struct bench *b, enum role role, const char *role_name)
 {
 	struct quorum_with with[WAYS];
 	struct series *all[WAYS];
 	char one_key[40];
 
-	if (member_host(&b->cluster, part) < 0) {
-		bench_left_out("permit", part_name, "no agent on this machine has that role");
+	if (client_host(&b->cluster, role) < 0) {
+		bench_skipped("permit", role_name, "no agent on this machine has that role");
 		return;
 	}
-	snprintf(one_key, sizeof(one_key), "%s, one key", part_name);
-	const char *const names[WAYS] = { "cold exclusive", part_name, one_key };
+	snprintf(one_key, sizeof(one_key), "%s, one key", role_name);
+	const char *const names[WAYS] = { "cold exclusive", role_name, one_key };
 
 	for (unsigned way = 0; way < WAYS; way++) {
 		with[way] = (struct quorum_with){ .cluster = &b->cluster,
-						  .part = part,
+						  .role = role,
 						  .host = -1,
 						  .limit = way == EXCLUSIVE ? 0 : PAXSHM_PERMITS_MAX,
 						  .same_key = way == ONE_KEY };
-		struct crew_plan plan = quorum_plan(names[way], &with[way]);
+		struct group_plan plan = quorum_plan(names[way], &with[way]);
 
 		all[way] = series_new(&plan);
 	}
 	series_measure(all, WAYS, b->seconds, "permit");
-	struct beside exclusive = { .name = names[EXCLUSIVE], .part = { all[EXCLUSIVE] } };
+	struct baseline exclusive = { .name = names[EXCLUSIVE], .part = { all[EXCLUSIVE] } };
 
 	for (unsigned way = NEW_KEYS; way < WAYS; way++)
 		report_latency(&b->report, "permit", names[way], "us", all[way], &exclusive);
@@ -44,13 +42,13 @@ static void measure(struct bench *b, enum part part, const char *part_name)
 
 static int run(struct bench *b)
 {
-	measure(b, PART_LEADER, "leader");
-	measure(b, PART_VOTER, "voter");
-	/* As in quorum, the observer runs only while it is measured. */
+	measure(b, ROLE_LEADER, "leader");
+	measure(b, ROLE_VOTER, "voter");
+	/* As in the case quorum, the observer runs only while it is measured. */
 	int rc = b->voters ? bench_need(b, 1, "") : 0;
 
 	if (rc == 0)
-		measure(b, PART_OBSERVER, "observer");
+		measure(b, ROLE_OBSERVER, "observer");
 	return rc;
 }
 

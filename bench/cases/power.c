@@ -1,16 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * power: all hosts lose their power at once, and come back. How long until the first lock is granted, from when a
- * majority of the agents runs again. Until the leases of before have ended no lock may be granted: what is left of
- * them, and two seconds, is the limit. Each round has a new cluster.
- */
+/* power: kills all hosts at once and restarts them. It measures the time from the return of a majority until the first
+ * grant. No lock may be granted before the old leases have ended, so the baseline is their remainder plus two seconds.
+ * Each round has a new cluster. */
 #define _GNU_SOURCE
 #include <libgen.h>
 #include <stdio.h>
 #include <sys/wait.h>
 
 #include "bench/harness/case.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/process.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
@@ -19,9 +17,9 @@
 #define TIMES 3u
 #define HOST_LEASE_MS 1000u
 #define LEADER_LEASE_MS 200u
-#define MORE_MS 2000u /* than the leases, at most */
+#define MORE_MS 2000u /* the time that recovery may take beyond the leases */
 #define TIMEOUT_MS 60000u
-#define ROUND 0u /* samples are few: they all go into one */
+#define ROUND 0u /* there are few samples, so all go into one round */
 
 static bool cut(const struct bench_cluster *c)
 {
@@ -29,23 +27,23 @@ static bool cut(const struct bench_cluster *c)
 	bool all = true;
 
 	for (unsigned i = 0; i < c->n; i++)
-		all &= member_status(c->socket[i], &st) && bench_cluster_kill(c, i, (pid_t)st.agent_pid, true);
+		all &= client_status(c->socket[i], &st) && bench_cluster_kill(c, i, (pid_t)st.agent_pid, true);
 	return all;
 }
 
-/* `paxcluster restart`: the host's agent answers when it ends. */
+/* Starts `paxcluster restart`, which exits once the host's agent answers. */
 static pid_t start_host(const struct bench_cluster *c, unsigned i)
 {
 	char path[BENCH_SOCKET], number[12];
 
-	snprintf(path, sizeof(path), "%s", c->socket[i]); /* DIR/N/agent.sock */
+	snprintf(path, sizeof(path), "%s", c->socket[i]); /* the path is DIR/N/agent.sock */
 	snprintf(number, sizeof(number), "%u", i + 1);
 	const char *const argv[] = { "paxcluster", "restart", dirname(dirname(path)), number, NULL };
 
 	return spawn(&(struct spawn){ .file = process_tool("paxcluster"), .argv = argv, .out = FD_NULL });
 }
 
-/* When a majority ran; 0: a host did not start. */
+/* Restarts all hosts. Returns the time at which a majority was running, or 0 if a host did not start. */
 static uint64_t power_on(const struct bench_cluster *c)
 {
 	pid_t starts[BENCH_HOSTS];
@@ -96,8 +94,8 @@ static void one_round(const struct bench_cluster *c, struct series *locks, struc
 		series_fail(locks, paxshm_strerror(rc));
 		return;
 	}
-	series_saw(locks, ROUND, now_ns() - back_ns);
-	series_saw(limit, ROUND, MAX(leases_ns, back_ns) - back_ns + MORE_MS * NS_PER_MS);
+	series_record(locks, ROUND, now_ns() - back_ns);
+	series_record(limit, ROUND, MAX(leases_ns, back_ns) - back_ns + MORE_MS * NS_PER_MS);
 }
 
 static int run(struct bench *b)
@@ -113,10 +111,10 @@ static int run(struct bench *b)
 		if (rc == 0)
 			one_round(&b->cluster, locks, limit);
 	}
-	struct beside beside = { .name = "old leases + 2 s", .part = { limit } };
+	struct baseline baseline = { .name = "old leases + 2 s", .part = { limit } };
 	if (rc == 0)
-		report_latency(&b->report, "power", "back to first lock", "ms", locks, &beside);
-	bench_cluster_stop(&b->cluster); /* paxcluster has started other keepers than it was told of */
+		report_latency(&b->report, "power", "back to first lock", "ms", locks, &baseline);
+	bench_cluster_stop(&b->cluster); /* the restarts have made the recorded pids of the keepers stale */
 	series_free(locks);
 	series_free(limit);
 	return rc;

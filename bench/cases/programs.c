@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * Each program is started by `paxctl run`, one after the other, and says when it runs. What stays with it are two
- * processes of paxctl: the foreground process, and below it the guard, whose child the program is. All end with
- * paxbench.
- */
+/* `paxctl run` starts the programs one after the other, and each prints a line once it runs. Each has two processes of
+ * paxctl: the foreground process, and its child, the guard, which is the program's parent. All end with paxbench. */
 #define _GNU_SOURCE
 #include "bench/cases/programs.h"
 
@@ -14,7 +11,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/process.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
@@ -22,12 +19,12 @@
 #include "lib/process/process_stat.h"
 
 #define PROGRAMS_MAX 1000u
-#define PLAIN_EVERY 8u /* so many are started for one without a name */
-#define ROUND 0u       /* samples are few: they all go into one */
+#define PLAIN_EVERY 8u /* one program without a name is started for so many named ones */
+#define ROUND 0u       /* there are few samples, so all go into one round */
 #define SETTLE_MS 500u
-#define SETTLE_EACH_MS 20u /* the agent reads again what new programs are called, less and less often */
+#define SETTLE_EACH_MS 20u /* the agent rereads new programs' process names, at growing intervals */
 
-/* Tells that it runs, and waits. */
+/* The program prints a line to show that it runs, and then sleeps. */
 #define PROGRAM (char *)"sh", (char *)"-c", (char *)"echo; exec sleep 1000000"
 
 struct program {
@@ -38,7 +35,7 @@ struct programs {
 	const char *socket;
 	paxshm_session *session;
 	pid_t agent;
-	int told[2]; /* a pipe: the output of them all */
+	int told[2]; /* a pipe for the output of all programs */
 	unsigned n, wanted;
 	struct program all[PROGRAMS_MAX];
 	struct series *named, *plain;
@@ -48,14 +45,14 @@ struct programs {
 
 static _Noreturn void become(const struct programs *p, char *const argv[])
 {
-	setsid(); /* Ctrl-C is for paxbench */
+	setsid(); /* Ctrl-C must reach only paxbench */
 	fork_set_stdio(FD_NULL, p->told[1], STDERR_FILENO);
 	if (*p->socket)
 		setenv("PAXSHM_SOCKET", p->socket, 1);
 	exec_command("paxbench", argv);
 }
 
-/* Until it runs. Its pid; 0: it does not, and `s` has the reason. */
+/* Starts a program and records the time until it runs. Returns its pid, or 0 with an error in `s`. */
 static pid_t start(const struct programs *p, char *const argv[], struct series *s)
 {
 	struct pollfd told = { .fd = p->told[0], .events = POLLIN };
@@ -65,8 +62,8 @@ static pid_t start(const struct programs *p, char *const argv[], struct series *
 
 	if (pid == 0)
 		become(p, argv);
-	if (pid > 0 && poll(&told, 1, MEMBER_TIMEOUT_MS) == 1 && read(told.fd, &line, 1) == 1) {
-		series_saw(s, ROUND, now_ns() - begun);
+	if (pid > 0 && poll(&told, 1, CLIENT_TIMEOUT_MS) == 1 && read(told.fd, &line, 1) == 1) {
+		series_record(s, ROUND, now_ns() - begun);
 		return pid;
 	}
 	series_fail(s, "a program did not start");
@@ -128,12 +125,12 @@ static void end_all(struct programs *p)
 {
 	progress("names", "terminating programs");
 	for (unsigned i = 0; i < p->n; i++)
-		kill(p->all[i].foreground, SIGTERM); /* not reaped yet: the pid is still its own */
+		kill(p->all[i].foreground, SIGTERM); /* the pid is valid until it is reaped */
 	for (unsigned i = 0; i < p->n; i++)
 		waitpid(p->all[i].foreground, NULL, 0);
 }
 
-/* ---- what they take ---- */
+/* ---- memory and processor time ---- */
 
 static double memory(const struct programs *p)
 {
@@ -154,7 +151,7 @@ static uint64_t guards_ns(const struct programs *p)
 	return ns;
 }
 
-/* Processor time that agent and guards take in a second in which nothing happens, us. */
+/* The processor time that the agent and the guards use while idle, in microseconds per second. */
 struct idle {
 	double agent, guards;
 };
@@ -176,11 +173,11 @@ static struct idle idle(const struct programs *p, double seconds)
 	return (struct idle){ median(agent, ROUNDS), median(guards, ROUNDS) };
 }
 
-/* ---- the whole ---- */
+/* ---- the measurement ---- */
 
 static void measure(struct bench *b, struct programs *p)
 {
-	struct beside plain = { .name = "without a name", .part = { p->plain } };
+	struct baseline plain = { .name = "without a name", .part = { p->plain } };
 	char metric[40];
 
 	double agent_bytes = process_bytes(p->agent, "status", "VmRSS");

@@ -1,18 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * programs: a thousand programs under names on one host: how long each takes to start, the memory of what guards it,
- * and what all of them cost while nothing happens.
- *
- * Used by: names.
- */
+/* programs: runs a thousand programs under names on one host. It measures the time to start each, the memory of its
+ * guard, and the processor time that all of them use while idle. */
 #ifndef PAXSHM_BENCH_CASES_PROGRAMS_H
 #define PAXSHM_BENCH_CASES_PROGRAMS_H
 
 #include "bench/harness/case.h"
 
-#define PROGRAMS_SETTINGS "sessions=1100" /* each has one, and paxbench a few */
+#define PROGRAMS_SETTINGS "sessions=1100" /* one for each program, and a few for paxbench */
 
-/* 0, or -errno as of struct bench_case. */
+/* Returns 0 or -errno, like run() of struct bench_case. */
 int programs_measure(struct bench *b);
 
 #endif

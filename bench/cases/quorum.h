@@ -1,29 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * quorum: the process that acquires locks on which the cluster must agree, for whoever measures it.
- *
- * Used by: breakdown, the cases quorum, repair, crowd, catchup, names, message, permit, sealed and spaces.
- */
+/* quorum: the worker that acquires locks which need consensus. Many cases use it. */
 #ifndef PAXSHM_BENCH_CASES_QUORUM_H
 #define PAXSHM_BENCH_CASES_QUORUM_H
 
 #include "bench/harness/cluster.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 
-#define QUORUM_HELD 256u /* acquired before they are released */
+#define QUORUM_HELD 256u /* the number of locks that the worker acquires before it releases them */
 
 struct quorum_with {
 	const struct bench_cluster *cluster;
-	enum part part; /* whom it asks */
-	int host;       /* the one host that it knows; -1: all */
-	bool first;     /* the scheduler prefers it, where this user may ask for that */
-	uint32_t limit; /* it takes permits of semaphores with this limit; 0: exclusive locks */
-	bool same_key;  /* all its permits are of one semaphore, whose limit must be at least QUORUM_HELD */
-	/* Called in the worker for each grant, which its agent stamps then (PAXSHM_STAMPS); NULL: it does not. */
+	enum role role; /* the role of the host that the worker asks */
+	int host;       /* the only host with which it opens a session, or -1 for all */
+	bool first;     /* the worker raises its scheduling priority, if this user may */
+	uint32_t limit; /* the worker takes permits of semaphores with this limit; 0: exclusive locks */
+	bool same_key;  /* all permits come from one semaphore, whose limit must be at least QUORUM_HELD */
+	/* Unless this is NULL, the worker asks for time stamps (PAXSHM_STAMPS) and calls it for each grant. */
 	void (*stamped)(struct worker *w, uint64_t start_ns, const struct paxshm_grant *grant, uint64_t end_ns);
 };
 
-/* A crew of one; `with` must stay. */
-struct crew_plan quorum_plan(const char *name, const struct quorum_with *with);
+/* Returns the plan of a group with one worker. `with` must outlive the group. */
+struct group_plan quorum_plan(const char *name, const struct quorum_with *with);
 
 #endif

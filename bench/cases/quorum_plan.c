@@ -5,11 +5,11 @@
 #include <sys/resource.h>
 
 #include "bench/cases/quorum.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/sync.h"
 
 #define REST_MS 50u
-#define ELECTION_MS 2000u /* so long nobody may lead */
+#define ELECTION_MS 2000u /* the cluster may lack a leader for this long */
 
 static void quorum_begin(struct worker *w, const void *with)
 {
@@ -17,7 +17,7 @@ static void quorum_begin(struct worker *w, const void *with)
 
 	if (q->first && sched_setscheduler(0, SCHED_RR, &(struct sched_param){ .sched_priority = 1 }))
 		setpriority(PRIO_PROCESS, 0, -20);
-	member_open(w, q->cluster, q->host);
+	client_open(w, q->cluster, q->host);
 }
 
 static bool next_handle(struct worker *w, const struct quorum_with *q, paxshm_session *s, paxshm_lock_handle **ret_lock)
@@ -25,9 +25,9 @@ static bool next_handle(struct worker *w, const struct quorum_with *q, paxshm_se
 	static char key[KEY_BYTES];
 
 	if (!q->same_key || !key[0])
-		member_fresh_key(w, "quorum", key);
+		client_fresh_key(w, "quorum", key);
 	if (!q->limit)
-		return member_ref(w, s, key, ret_lock) == 0;
+		return client_ref(w, s, key, ret_lock) == 0;
 	int rc = paxshm_semaphore_ref(s, key, strlen(key), q->limit, ret_lock);
 
 	if (rc < 0)
@@ -41,9 +41,9 @@ static bool acquire_one(struct worker *w, const struct quorum_with *q, paxshm_se
 
 	if (!next_handle(w, q, s, ret_lock))
 		return false;
-	uint64_t before = member_applied(w, s);
+	uint64_t before = client_applied(w, s);
 	uint64_t start = worker_start_ns(w);
-	struct paxshm_acquire how = member_options();
+	struct paxshm_acquire how = client_options();
 	how.flags = q->stamped ? PAXSHM_STAMPS : 0;
 	int rc = paxshm_lock_acquire(*ret_lock, &how, &grant);
 	uint64_t end = now_ns();
@@ -52,23 +52,23 @@ static bool acquire_one(struct worker *w, const struct quorum_with *q, paxshm_se
 		paxshm_lock_unref(*ret_lock);
 		return false;
 	}
-	if (member_applied(w, s) <= before)
+	if (client_applied(w, s) <= before)
 		worker_fail(w, "an acquire was granted without a round: the applied index stayed at %llu",
 			    (unsigned long long)before);
-	worker_saw(w, start, end);
+	worker_record(w, start, end);
 	if (q->stamped)
 		q->stamped(w, start, &grant, end);
 	return true;
 }
 
-/* A moment may be between two leaders. */
-static paxshm_session *await_part(struct worker *w, enum part part)
+/* Returns a session with a host of this role. It waits a while, because an election may be under way. */
+static paxshm_session *await_role(struct worker *w, enum role role)
 {
-	paxshm_session *s = member_find(w, part);
+	paxshm_session *s = client_find(w, role);
 
 	for (unsigned ms = 0; !s && w->own && ms < ELECTION_MS; ms += 10) {
 		sleep_ns(10 * NS_PER_MS);
-		s = member_find(w, part);
+		s = client_find(w, role);
 	}
 	return s;
 }
@@ -76,18 +76,18 @@ static paxshm_session *await_part(struct worker *w, enum part part)
 static void quorum_turn(struct worker *w, const void *with)
 {
 	const struct quorum_with *q = with;
-	struct member *m = w->own;
-	paxshm_session *s = await_part(w, q->part);
+	struct client *cl = w->own;
+	paxshm_session *s = await_role(w, q->role);
 	paxshm_lock_handle *held[QUORUM_HELD];
 	uint64_t errors = w->errors;
 
 	if (!s) {
-		if (m)
+		if (cl)
 			worker_fail(w, "no host has this role now");
 		return;
 	}
-	m->home = s;
-	member_alone(w);
+	cl->home = s;
+	client_pin_alone(w);
 	while (w->errors == errors && worker_goes_on(w)) {
 		unsigned n = 0;
 
@@ -95,18 +95,18 @@ static void quorum_turn(struct worker *w, const void *with)
 			n++;
 		uint64_t from = now_ns();
 		for (unsigned i = 0; i < n; i++)
-			if (member_release(w, held[i]))
+			if (client_release(w, held[i]))
 				paxshm_lock_unref(held[i]);
-		member_rest(w, s, REST_MS);
-		if (w->interval_ns) /* releasing all at once, and resting, was not the system's doing */
+		client_await_idle(w, s, REST_MS);
+		if (w->interval_ns) /* the open loop's schedule pauses for the untimed releases */
 			w->next_start_ns += now_ns() - from;
 	}
-	member_look(w);
+	client_check_agents(w);
 }
 
-struct crew_plan quorum_plan(const char *name, const struct quorum_with *with)
+struct group_plan quorum_plan(const char *name, const struct quorum_with *with)
 {
-	return (struct crew_plan){
-		.name = name, .n = 1, .begin = quorum_begin, .turn = quorum_turn, .end = member_end, .with = with
+	return (struct group_plan){
+		.name = name, .n = 1, .begin = quorum_begin, .turn = quorum_turn, .end = client_end, .with = with
 	};
 }

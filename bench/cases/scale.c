@@ -1,15 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * scale: what a lock costs as the observers become more. One program on the last observer acquires and releases fresh
- * keys. The smallest cluster is the baseline: it keeps running, and takes turns with each larger one.
- */
+/* scale: measures how the cost of a lock grows with the number of observers. One program on the last observer acquires
+ * and releases new keys. The smallest cluster is the baseline, and alternates with each larger one. */
 #include <errno.h>
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "bench/harness/case.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/process.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
@@ -17,8 +15,8 @@
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 
-/* Small tables; each release goes to the cluster at once; all traffic is where the kernel counts it; and the leader
- * stays in office although hundreds of agents compete for its core. */
+/* These settings make the tables small, send each release to the cluster at once, and keep all traffic on TCP, where
+ * the kernel counts it. The long lease keeps the leader although hundreds of agents compete for its core. */
 #define SETTINGS "claims=256 sessions=16 keep_ms=0 rdma=no leader_lease_ms=1000"
 
 #define DRAIN_NS (100 * NS_PER_MS) /* by then the leader has sent what it held back for batches */
@@ -30,7 +28,7 @@ static const unsigned sizes[] = { 8, 32, 128, BENCH_OBSERVERS };
 
 enum cost { COST_TIME, COST_MESSAGES, COST_BYTES, COSTS };
 
-/* One cluster, its program, and what the leader spent on a pair in each round. */
+/* One cluster, its worker, and the leader's cost of an acquire and release in each round. */
 struct side {
 	const struct bench_cluster *cluster;
 	char name[24];
@@ -44,8 +42,8 @@ static void pairs_begin(struct worker *w, const void *with)
 {
 	const struct bench_cluster *c = with;
 
-	if (member_open_at(w, c, (int)c->n - 1, PART_ANY, 1))
-		member_stay(w);
+	if (client_open_at(w, c, (int)c->n - 1, ROLE_ANY, 1))
+		client_pin(w);
 }
 
 static bool one_pair(struct worker *w, paxshm_session *s)
@@ -53,28 +51,28 @@ static bool one_pair(struct worker *w, paxshm_session *s)
 	char key[KEY_BYTES];
 	paxshm_lock_handle *lock;
 
-	member_fresh_key(w, "s", key);
-	if (member_ref(w, s, key, &lock) < 0)
+	client_fresh_key(w, "s", key);
+	if (client_ref(w, s, key, &lock) < 0)
 		return false;
 	uint64_t start_ns = worker_start_ns(w);
-	bool ok = member_acquire(w, lock);
+	bool ok = client_acquire(w, lock);
 	if (ok)
-		worker_saw(w, start_ns, now_ns());
-	ok = ok && member_release(w, lock);
+		worker_record(w, start_ns, now_ns());
+	ok = ok && client_release(w, lock);
 	paxshm_lock_unref(lock);
 	return ok;
 }
 
 static void pairs_turn(struct worker *w, const void *with)
 {
-	const struct member *m = w->own;
+	const struct client *cl = w->own;
 
 	(void)with;
-	if (!m || !m->home)
+	if (!cl || !cl->home)
 		return;
-	while (worker_goes_on(w) && one_pair(w, m->home))
+	while (worker_goes_on(w) && one_pair(w, cl->home))
 		;
-	member_look(w);
+	client_check_agents(w);
 }
 
 /* ---- the leader ---- */
@@ -85,14 +83,14 @@ struct sample {
 	struct tcp_sent sent;
 };
 
-/* Asks the last observer who leads, because a session would cost the leader time. False: the side has failed. */
+/* Samples the leader's counters. It asks an observer who leads, because a session would cost the leader time. */
 static bool take_sample(struct side *s, const pid_t *voters, struct sample *ret)
 {
 	const struct bench_cluster *c = s->cluster;
 	struct paxshm_status st;
 	char why[WORKER_WHY];
 
-	if (!member_status(c->socket[c->n - 1], &st) || !st.leader_id || st.leader_id > c->voters) {
+	if (!client_status(c->socket[c->n - 1], &st) || !st.leader_id || st.leader_id > c->voters) {
 		series_fail(s->acquires, "the cluster has no leader");
 		return false;
 	}
@@ -111,7 +109,7 @@ static void find_agents(const struct bench_cluster *c, unsigned n, pid_t *ret)
 	struct paxshm_status st;
 
 	for (unsigned i = 0; i < n; i++)
-		ret[i] = member_status(c->socket[i], &st) ? (pid_t)st.agent_pid : -1;
+		ret[i] = client_status(c->socket[i], &st) ? (pid_t)st.agent_pid : -1;
 }
 
 static void measure_round(struct side *s, unsigned round, uint64_t ns)
@@ -141,8 +139,7 @@ static void measure_round(struct side *s, unsigned round, uint64_t ns)
 
 /* ---- one size ---- */
 
-/* New agents map their memory, and observers connect to each other. That is over when all together take less than a
- * quarter of a core. */
+/* Waits until all agents together use under a quarter of a core. New agents first map memory and connect links. */
 static void await_rest(const struct bench_cluster *c)
 {
 	pid_t agents[BENCH_HOSTS];
@@ -163,8 +160,8 @@ static void await_rest(const struct bench_cluster *c)
 
 static void side_begin(struct side *s, const struct bench_cluster *c, uint64_t warm_up_ns)
 {
-	struct crew_plan plan = {
-		.name = s->name, .n = 1, .begin = pairs_begin, .turn = pairs_turn, .end = member_end, .with = c
+	struct group_plan plan = {
+		.name = s->name, .n = 1, .begin = pairs_begin, .turn = pairs_turn, .end = client_end, .with = c
 	};
 	uint64_t took_ns;
 
@@ -173,7 +170,7 @@ static void side_begin(struct side *s, const struct bench_cluster *c, uint64_t w
 	s->acquires = series_new(&plan);
 	if (s->acquires->errors)
 		return;
-	if (crew_turn(&s->acquires->crew, warm_up_ns, &took_ns) < 0)
+	if (group_turn(&s->acquires->group, warm_up_ns, &took_ns) < 0)
 		series_fail(s->acquires, "the program died or hung");
 	await_rest(c);
 }
@@ -183,24 +180,24 @@ static void report(struct bench *b, const struct side *s, const struct side *bas
 	static const struct {
 		const char *name, *unit;
 	} costs[COSTS] = { { "leader's time", "us" }, { "messages", "a pair" }, { "bytes", "a pair" } };
-	struct beside beside = { .name = base ? base->name : NULL, .part = { base ? base->acquires : NULL } };
+	struct baseline baseline = { .name = base ? base->name : NULL, .part = { base ? base->acquires : NULL } };
 	char metric[40];
 
 	snprintf(metric, sizeof(metric), "%u: acquire", s->cluster->observers);
-	report_latency(&b->report, "scale", metric, "us", s->acquires, &beside);
+	report_latency(&b->report, "scale", metric, "us", s->acquires, &baseline);
 	for (enum cost cost = 0; cost < COSTS; cost++) {
-		struct drawn drawn = { .value = median(s->costs[cost], ROUNDS),
-				       .n = series_done(s->acquires),
-				       .limit_name = beside.name,
-				       .limit = base ? median(base->costs[cost], ROUNDS) : NAN,
-				       .from = { s->acquires, beside.part[0] } };
+		struct derived derived = { .value = median(s->costs[cost], ROUNDS),
+					   .n = series_done(s->acquires),
+					   .limit_name = baseline.name,
+					   .limit = base ? median(base->costs[cost], ROUNDS) : NAN,
+					   .from = { s->acquires, baseline.part[0] } };
 
 		snprintf(metric, sizeof(metric), "%u: %s", s->cluster->observers, costs[cost].name);
-		report_drawn(&b->report, "scale", metric, costs[cost].unit, &drawn);
+		report_derived(&b->report, "scale", metric, costs[cost].unit, &derived);
 	}
 }
 
-/* `smallest`: NULL, or the baseline. */
+/* Measures the cluster `c`, with `smallest` as its baseline unless that is NULL. */
 static void measure(struct bench *b, const struct bench_cluster *c, const struct bench_cluster *smallest)
 {
 	uint64_t ns = (uint64_t)(b->seconds * (double)NS_PER_S / ROUNDS);
@@ -228,7 +225,8 @@ static void add_if_segment(void *context, const struct stat *file)
 		*(double *)context += (double)file->st_size;
 }
 
-/* Of keeper and agent: their own pages, and the whole of the segments that the keeper holds. 0: not known, said. */
+/* Returns the memory of one keeper and agent: their private pages and the full size of the shared segments. Returns 0
+ * after printing an error. */
 static double measure_one_agent(const char *settings)
 {
 	struct bench_cluster one = { .hold = -1 };
@@ -248,7 +246,7 @@ static double measure_one_agent(const char *settings)
 	return bytes;
 }
 
-/* False: a failed row says so. */
+/* Returns whether the agents fit into half of the free memory. If not, it reports a failed row. */
 static bool has_memory(struct bench *b, unsigned observers, double agent_bytes)
 {
 	double needed = (b->voters + observers) * agent_bytes, free_bytes = process_free_bytes();
@@ -285,7 +283,7 @@ static int run(struct bench *b)
 	char settings[sizeof(b->cluster.settings)];
 
 	if (!b->voters) {
-		bench_left_out("scale", "all of it", "it needs agents of its own (--cluster 3)");
+		bench_skipped("scale", "all of it", "it needs agents of its own (--cluster 3)");
 		return 0;
 	}
 	bench_cluster_stop(&b->cluster);

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * table: time and memory for many locks, and for as many others that replace them. The first stay delegated
- * to their host when they are released, so it must evict one for each new lock. Bytes are what the tables grow by with
- * each entry, without the room for a short key; of agents that were running already, all that there are for each entry.
- * The limit is measured before and after a fill, which cannot be interrupted.
+ * table: measures the time and memory to acquire many locks, and then as many others. The first ones stay delegated to
+ * their host after their release, so each new lock evicts one.
+ *
+ * The bytes of a lock are the tables' growth per entry, without the room for a short key. For agents that were already
+ * running, they are the tables' size per entry. A fill cannot be interrupted, so its baseline is measured before and
+ * after it.
  */
 #include <math.h>
 #include <stdio.h>
@@ -12,23 +14,23 @@
 #include "bench/harness/case.h"
 #include "bench/harness/fill.h"
 #include "bench/harness/baseline.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/process.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
 
 #define BYTES_BESIDE_KEY 256.0
 #define LIMIT_S 0.5
-#define KEY_ROOM 64.0 /* in a row: paxshmd.conf(5) */
+#define KEY_ROOM 64.0 /* the bytes for a key in each entry: see paxshmd.conf(5) */
 
-/* A futex ping-pong around a fill: the rounds before it, and those after it. */
+/* The baseline's times in the rounds before a fill, followed by those after it. */
 struct around {
 	double us[2 * ROUNDS];
 };
 
 static void measure_limit(double ret_us[ROUNDS])
 {
-	struct crew_plan plan = baseline_futex(PLACE_AS_SAID);
+	struct group_plan plan = baseline_futex(PLACE_DEFAULT);
 	struct series *futex = series_new(&plan);
 
 	series_measure(&futex, 1, LIMIT_S, "table");
@@ -46,7 +48,7 @@ static void report_fill(struct bench *b, struct around *limit, const char *what,
 	report_value(&b->report, "table", metric, "us", (double)ns / 1e3 / keys, keys, "futex ping-pong",
 		     median(limit->us, 2 * ROUNDS));
 	report_value(&b->report, "table", what, "s", (double)ns / 1e9, 1, NULL, NAN);
-	memmove(limit->us, limit->us + ROUNDS, sizeof(limit->us) / 2); /* after this one is before the next */
+	memmove(limit->us, limit->us + ROUNDS, sizeof(limit->us) / 2); /* these rounds also precede the next fill */
 }
 
 static void report_bytes(struct bench *b, const char *what, double bytes)
@@ -55,8 +57,8 @@ static void report_bytes(struct bench *b, const char *what, double bytes)
 		report_value(&b->report, "table", what, "B", bytes - KEY_ROOM, b->keys, "256 bytes", BYTES_BESIDE_KEY);
 }
 
-/* What the tables grow by with each lock: two sizes are compared, because there is room for names and hosts in any
- * table. */
+/* Reports the tables' growth per lock. It compares two sizes, because every table has fixed room for names and
+ * hosts. */
 static int measure_bytes(struct bench *b, bool owned, const char *what)
 {
 	unsigned few = b->keys / 2 + 1, locks[2] = { 0 };
@@ -64,12 +66,12 @@ static int measure_bytes(struct bench *b, bool owned, const char *what)
 	int rc = bench_need_table(b, few, owned ? KEY_LOCKS * few : 0);
 
 	if (rc == 0)
-		bytes[0] = member_bytes(b->cluster.socket[0], MEMBER_TABLES, &locks[0]);
+		bytes[0] = client_bytes(b->cluster.socket[0], CLIENT_TABLES, &locks[0]);
 	if (rc == 0)
 		rc = bench_need_table(b, b->keys, owned ? KEY_LOCKS * b->keys : 0);
 	if (rc < 0)
 		return rc;
-	bytes[1] = member_bytes(b->cluster.socket[0], MEMBER_TABLES, &locks[1]);
+	bytes[1] = client_bytes(b->cluster.socket[0], CLIENT_TABLES, &locks[1]);
 	if (bytes[0] <= 0 || bytes[1] <= bytes[0] || locks[1] <= locks[0])
 		return 0;
 	double each = (bytes[1] - bytes[0]) / (locks[1] - locks[0]);
@@ -104,7 +106,7 @@ static void fill_twice(struct bench *b, struct around *limit, const struct paxsh
 		return;
 	}
 	report_fill(b, limit, "fill", fill.took_ns, b->keys);
-	double arena = member_bytes_a_lock(b->cluster.socket[0], MEMBER_ARENA),
+	double arena = client_bytes_a_lock(b->cluster.socket[0], CLIENT_ARENA),
 	       after = process_bytes((pid_t)st->agent_pid, "status", "VmRSS");
 	if (arena > 0)
 		report_value(&b->report, "table", "gates, each", "B", arena, b->keys, NULL, NAN);
@@ -130,7 +132,7 @@ static int run(struct bench *b)
 	if (rc <= 0)
 		return rc;
 	if (!b->voters)
-		report_bytes(b, "beside key, as found", member_bytes_a_lock(b->cluster.socket[0], MEMBER_TABLES));
+		report_bytes(b, "beside key, as found", client_bytes_a_lock(b->cluster.socket[0], CLIENT_TABLES));
 	struct around limit;
 	measure_limit(limit.us);
 	fill_twice(b, &limit, &st);

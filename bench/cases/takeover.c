@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * takeover: the host of a permanent name is killed. How long until the program runs on another host, where nobody has
- * asked for it. The limit is the host's lease and one second. Each round has a new cluster.
- */
+/* takeover: kills the host of a permanent name, and measures the time until a stand-by runs the program on another
+ * host. The baseline is the host's lease plus one second. Each round has a new cluster. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <signal.h>
@@ -12,22 +10,22 @@
 #include <unistd.h>
 
 #include "bench/harness/case.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/process.h"
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
 #include "lib/convention/starter_name.h"
 #include "lib/process/spawn.h"
 
-#define TIMES 3u             /* for a follower, and as often for the leader */
-#define HOSTS 3u             /* that get a starter */
+#define TIMES 3u             /* the number of kills of a follower, and also of the leader */
+#define HOSTS 3u             /* the number of hosts that get a starter */
 #define HOST_LEASE_MS 10000u /* the default */
-#define MORE_MS 1000u        /* than the lease, at most */
+#define MORE_MS 1000u        /* the time that a takeover may take beyond the lease */
 #define TIMEOUT_MS 60000u
-#define ROUND 0u /* samples are few: they all go into one */
+#define ROUND 0u /* there are few samples, so all go into one round */
 #define KEY KEY_DIRECTORY "takeover"
 
-/* If the keeper runs a starter already, this one waits behind it. */
+/* Starts `paxctl starter`. If the keeper already runs a starter, the new one waits behind it. */
 static pid_t spawn_starter(const char *socket)
 {
 	const char *const argv[] = { "paxctl", "--socket", socket, "starter", NULL };
@@ -76,7 +74,7 @@ static int lose_host(const struct bench_cluster *c, unsigned lost, struct series
 	paxshm_session *s;
 
 	options.socket = c->socket[(lost + 1) % HOSTS];
-	int rc = member_status(c->socket[lost], &st) ? paxshm_open(&s, &options) : -ENOTCONN;
+	int rc = client_status(c->socket[lost], &st) ? paxshm_open(&s, &options) : -ENOTCONN;
 	if (rc < 0)
 		return rc;
 	rc = start_program(s, st.host, &first);
@@ -85,7 +83,7 @@ static int lose_host(const struct bench_cluster *c, unsigned lost, struct series
 	if (rc == 0)
 		rc = bench_cluster_kill(c, lost, (pid_t)st.agent_pid, true) ? await_name(s, KEY, first.token) : -ESRCH;
 	if (rc == 0)
-		series_saw(times, ROUND, now_ns() - begin_ns);
+		series_record(times, ROUND, now_ns() - begin_ns);
 	(void)!paxshm_stop(s, KEY, strlen(KEY), 0, paxshm_deadline_ms(TIMEOUT_MS));
 	paxshm_close(s);
 	return rc;
@@ -100,7 +98,7 @@ static void one_round(const struct bench_cluster *c, bool of_leader, struct seri
 	for (unsigned i = 0; i < HOSTS; i++)
 		starters[i] = spawn_starter(c->socket[i]);
 	for (unsigned i = 0; i < HOSTS; i++)
-		if (member_status(c->socket[i], &st) && (st.host_id == st.leader_id) == of_leader) {
+		if (client_status(c->socket[i], &st) && (st.host_id == st.leader_id) == of_leader) {
 			rc = lose_host(c, i, times);
 			break;
 		}
@@ -118,17 +116,17 @@ static int measure(struct bench *b, bool of_leader)
 	int rc = 0;
 
 	snprintf(settings, sizeof(settings), "host_lease_ms=%u", HOST_LEASE_MS);
-	series_saw(limit, ROUND, (HOST_LEASE_MS + MORE_MS) * NS_PER_MS);
+	series_record(limit, ROUND, (HOST_LEASE_MS + MORE_MS) * NS_PER_MS);
 	for (unsigned r = 0; rc == 0 && r < TIMES; r++) {
 		progress("takeover", "the host of a permanent name is killed");
 		rc = bench_need_fresh(b, settings);
 		if (rc == 0)
 			one_round(&b->cluster, of_leader, times);
 	}
-	struct beside beside = { .name = "host lease + 1 s", .part = { limit } };
+	struct baseline baseline = { .name = "host lease + 1 s", .part = { limit } };
 	if (rc == 0)
 		report_latency(&b->report, "takeover", of_leader ? "leader lost" : "follower lost", "ms", times,
-			       &beside);
+			       &baseline);
 	bench_cluster_stop(&b->cluster);
 	series_free(times);
 	series_free(limit);

@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * throughput: how many pairs of acquire and release many processes complete per second, spread over the voters or
- * all on the leader's host. The limit is the same crowd on a cluster of one, which does everything except agree.
- */
+/* throughput: measures how many pairs of acquire and release many processes complete per second, spread over the voters
+ * or all on the leader's host. The baseline is the same load on a cluster of one, which needs no consensus. */
 #include <stdio.h>
 
 #include "bench/cases/throughput.h"
 #include "bench/harness/baseline.h"
-#include "bench/harness/member.h"
+#include "bench/harness/client.h"
 #include "bench/harness/sync.h"
 #include "lib/base/print.h"
 
-/* Voters in turn; a host that only learns takes nobody. */
+/* Assigns workers to the voters round-robin. Observers get none. */
 static int host_for(const struct crowd *crowd, unsigned index)
 {
 	unsigned voters[BENCH_HOSTS], n = 0;
@@ -19,7 +17,7 @@ static int host_for(const struct crowd *crowd, unsigned index)
 
 	ASSERT(crowd->cluster->n > 0);
 	for (unsigned i = 0; i < crowd->cluster->n; i++)
-		if (member_status(crowd->cluster->socket[i], &st) && st.role == 1)
+		if (client_status(crowd->cluster->socket[i], &st) && st.role == 1)
 			voters[n++] = i;
 	return (int)(n ? voters[index % n] : index % crowd->cluster->n);
 }
@@ -27,11 +25,11 @@ static int host_for(const struct crowd *crowd, unsigned index)
 static void crowd_begin(struct worker *w, const void *with)
 {
 	const struct crowd *crowd = with;
-	int host = crowd->spread == SPREAD_LEADER ? member_host(crowd->cluster, PART_HOME) : host_for(crowd, w->index);
+	int host = crowd->spread == SPREAD_LEADER ? client_host(crowd->cluster, ROLE_HOME) : host_for(crowd, w->index);
 	char key[KEY_BYTES];
 
-	member_fresh_key(w, "throughput", key);
-	member_open_lock(w, crowd->cluster, host, PART_ANY,
+	client_fresh_key(w, "throughput", key);
+	client_open_lock(w, crowd->cluster, host, ROLE_ANY,
 			 crowd->keys == KEYS_HOT ? KEY_DIRECTORY "throughput/hot" : key);
 }
 
@@ -39,64 +37,64 @@ static bool pair(struct worker *w, paxshm_lock_handle *lock)
 {
 	uint64_t start = worker_start_ns(w);
 
-	if (!member_acquire(w, lock) || !member_release(w, lock))
+	if (!client_acquire(w, lock) || !client_release(w, lock))
 		return false;
-	worker_saw(w, start, now_ns());
+	worker_record(w, start, now_ns());
 	return true;
 }
 
-/* The same, and nobody else may be inside. A figure of a lock that excludes nobody is worth nothing. */
+/* Like pair(), but also checks mutual exclusion, because the speed of a broken lock means nothing. */
 static bool hot_pair(struct worker *w, paxshm_lock_handle *lock)
 {
 	uint32_t *inside = worker_shared(w);
 	uint64_t start = worker_start_ns(w);
 
-	if (!member_acquire(w, lock))
+	if (!client_acquire(w, lock))
 		return false;
 	uint32_t other = swap_acq_rel(inside, w->index + 1);
 	if (other)
 		worker_fail(w, "process %u owned the lock at the same time", other - 1);
 	store_release(inside, 0u);
-	if (!member_release(w, lock))
+	if (!client_release(w, lock))
 		return false;
-	worker_saw(w, start, now_ns());
+	worker_record(w, start, now_ns());
 	return !other;
 }
 
 static bool fresh_pair(struct worker *w)
 {
-	const struct member *m = w->own;
+	const struct client *cl = w->own;
 	paxshm_lock_handle *lock;
 	char key[KEY_BYTES];
 
-	member_fresh_key(w, "throughput", key);
-	if (member_ref(w, m->home, key, &lock) < 0)
+	client_fresh_key(w, "throughput", key);
+	if (client_ref(w, cl->home, key, &lock) < 0)
 		return false;
 	bool ok = pair(w, lock);
 	paxshm_lock_unref(lock);
 	return ok;
 }
 
-/* Reading the clock would cost more than a pair; unless each is to start at its time. */
+/* Times a batch of pairs, because the clock costs more than a pair. An open loop must still time each one. */
 static bool own_pairs(struct worker *w, paxshm_lock_handle *lock)
 {
-	struct paxshm_acquire how = member_options();
+	struct paxshm_acquire how = client_options();
 	bool ok = true;
 
 	if (w->interval_ns)
 		return pair(w, lock);
 	uint64_t start = now_ns();
 	for (unsigned i = 0; ok && i < BASELINE_PAIRS; i++)
-		ok = member_acquire_as(w, lock, &how) && member_release(w, lock);
+		ok = client_acquire_as(w, lock, &how) && client_release(w, lock);
 	if (ok)
-		baseline_saw_batch(w, now_ns() - start, BASELINE_PAIRS);
+		baseline_record_batch(w, now_ns() - start, BASELINE_PAIRS);
 	return ok;
 }
 
 static void crowd_turn(struct worker *w, const void *with)
 {
 	const struct crowd *crowd = with;
-	paxshm_lock_handle *lock = member_lock(w);
+	paxshm_lock_handle *lock = client_lock(w);
 	bool ok = lock;
 
 	while (ok && worker_goes_on(w))
@@ -105,23 +103,23 @@ static void crowd_turn(struct worker *w, const void *with)
 		case KEYS_OWN: ok = own_pairs(w, lock); break;
 		case KEYS_HOT: ok = hot_pair(w, lock); break;
 		}
-	member_look(w);
+	client_check_agents(w);
 }
 
 struct series *crowd_series(const struct bench *b, const struct crowd *crowd, const char *name)
 {
-	struct crew_plan plan = { .name = name,
-				  .n = b->processes,
-				  .begin = crowd_begin,
-				  .turn = crowd_turn,
-				  .end = member_end,
-				  .with = crowd,
-				  .shared_bytes = sizeof(uint32_t),
-				  .rate = b->rate };
+	struct group_plan plan = { .name = name,
+				   .n = b->processes,
+				   .begin = crowd_begin,
+				   .turn = crowd_turn,
+				   .end = client_end,
+				   .with = crowd,
+				   .shared_bytes = sizeof(uint32_t),
+				   .rate = b->rate };
 	return series_new(&plan);
 }
 
-/* One crowd on the cluster, and its twin on a cluster of one. */
+/* Measures one load on the cluster, with the same load on a cluster of one as its baseline. */
 static void measure(struct bench *b, const struct bench_cluster *one, const char *name, enum spread spread,
 		    enum keys keys)
 {
@@ -133,10 +131,10 @@ static void measure(struct bench *b, const struct bench_cluster *one, const char
 	if (one->n)
 		all[1] = crowd_series(b, &theirs, "cluster of one");
 	series_measure(all, all[1] ? 2 : 1, b->seconds, "throughput");
-	struct beside beside = { .name = "cluster of one", .part = { all[1] } };
-	report_rate(&b->report, "throughput", name, all[0], &beside);
+	struct baseline baseline = { .name = "cluster of one", .part = { all[1] } };
+	report_rate(&b->report, "throughput", name, all[0], &baseline);
 	snprintf(metric, sizeof(metric), "%s, pair", name);
-	report_latency(&b->report, "throughput", metric, keys == KEYS_OWN ? "ns" : "us", all[0], &beside);
+	report_latency(&b->report, "throughput", metric, keys == KEYS_OWN ? "ns" : "us", all[0], &baseline);
 	series_free(all[0]);
 	series_free(all[1]);
 }
@@ -148,7 +146,7 @@ static int run(struct bench *b)
 	if (bench_cluster_start(&one, 1, 0, "", false) < 0)
 		print_error("paxbench: throughput: measured without its limit, because paxcluster is missing\n");
 	if (!b->voters)
-		bench_left_out("throughput", "one host", "needs agents of its own (--cluster)");
+		bench_skipped("throughput", "one host", "needs agents of its own (--cluster)");
 	measure(b, &one, "distinct keys", SPREAD_VOTERS, KEYS_FRESH);
 	if (b->voters)
 		measure(b, &one, "one host", SPREAD_LEADER, KEYS_FRESH);

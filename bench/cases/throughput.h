@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * throughput: a crowd of processes that acquire and release locks, for whoever measures it.
- *
- * Used by: the cases throughput and sealed.
- */
+/* throughput: a group of many workers that acquire and release locks. */
 #ifndef PAXSHM_BENCH_CASES_THROUGHPUT_H
 #define PAXSHM_BENCH_CASES_THROUGHPUT_H
 
@@ -19,7 +15,7 @@ struct crowd {
 	enum keys keys;
 };
 
-/* As many processes as --processes says; `crowd` must stay. */
+/* Starts as many workers as --processes says. `crowd` must outlive the series. */
 struct series *crowd_series(const struct bench *b, const struct crowd *crowd, const char *name);
 
 #endif

@@ -19,10 +19,10 @@ static void rest(const void *rest_ns)
 		sleep_ns(*(const uint64_t *)rest_ns);
 }
 
-/* ---- TCP, and UNIX sockets: worker 0 asks, worker 1 answers ---- */
+/* ---- TCP and UNIX sockets: worker 0 sends a byte, and worker 1 echoes it ---- */
 
 struct socket_shared {
-	uint32_t listens; /* futex: 0 until worker 1 does */
+	uint32_t listens; /* a futex: 0 until worker 1 listens */
 	socklen_t len;
 	union {
 		struct sockaddr any;
@@ -33,7 +33,7 @@ struct socket_shared {
 
 enum { TCP_PING = 'p', TCP_END = 'e' };
 
-/* The kernel chooses a free port, or a name for a UNIX socket. */
+/* Listens at a port or UNIX socket name that the kernel chooses, and returns the accepted connection, or -1. */
 static int socket_listen(struct socket_shared *shared, sa_family_t family)
 {
 	int listener = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -126,36 +126,36 @@ static void tcp_turn(struct worker *w, const void *with)
 		uint64_t start = now_ns();
 		if (!tcp_ask(fd, TCP_PING))
 			break;
-		worker_saw(w, start, now_ns());
+		worker_record(w, start, now_ns());
 	}
 	if (!tcp_ask(fd, TCP_END))
 		worker_fail(w, "a socket: the other end is gone");
 }
 
-struct crew_plan baseline_tcp(enum place place)
+struct group_plan baseline_tcp(enum place place)
 {
-	return (struct crew_plan){ .name = place == PLACE_TWO ? "tcp, two cores" : "tcp ping-pong",
-				   .n = 2,
-				   .place = place,
-				   .begin = tcp_begin,
-				   .turn = tcp_turn,
-				   .shared_bytes = sizeof(struct socket_shared) };
+	return (struct group_plan){ .name = place == PLACE_TWO ? "tcp, two cores" : "tcp ping-pong",
+				    .n = 2,
+				    .place = place,
+				    .begin = tcp_begin,
+				    .turn = tcp_turn,
+				    .shared_bytes = sizeof(struct socket_shared) };
 }
 
-struct crew_plan baseline_unix(enum place place)
+struct group_plan baseline_unix(enum place place)
 {
-	return (struct crew_plan){ .name = "unix socket ping-pong",
-				   .n = 2,
-				   .place = place,
-				   .begin = unix_begin,
-				   .turn = tcp_turn,
-				   .shared_bytes = sizeof(struct socket_shared) };
+	return (struct group_plan){ .name = "unix socket ping-pong",
+				    .n = 2,
+				    .place = place,
+				    .begin = unix_begin,
+				    .turn = tcp_turn,
+				    .shared_bytes = sizeof(struct socket_shared) };
 }
 
-/* ---- futex: the same with two words in shared memory ---- */
+/* ---- futex: a ping-pong through two words in shared memory ---- */
 
 struct futex_shared {
-	_Alignas(LINE) uint32_t ask; /* rises by 2 with each; bit 0: the last of this turn */
+	_Alignas(LINE) uint32_t ask; /* rises by 2 with each round trip; bit 0 marks the turn's last */
 	_Alignas(LINE) uint32_t answer;
 };
 
@@ -201,37 +201,37 @@ static void futex_turn(struct worker *w, const void *with)
 		hand(&s->ask, ((answered | 1) + 1) | last);
 		wait_changed(&s->answer, answered);
 		if (!last)
-			worker_saw(w, start, now_ns());
+			worker_record(w, start, now_ns());
 	}
 }
 
-struct crew_plan baseline_futex(enum place place)
+struct group_plan baseline_futex(enum place place)
 {
-	return (struct crew_plan){ .name = place == PLACE_TWO ? "futex, two cores" : "futex ping-pong",
-				   .n = 2,
-				   .place = place,
-				   .turn = futex_turn,
-				   .shared_bytes = sizeof(struct futex_shared) };
+	return (struct group_plan){ .name = place == PLACE_TWO ? "futex, two cores" : "futex ping-pong",
+				    .n = 2,
+				    .place = place,
+				    .turn = futex_turn,
+				    .shared_bytes = sizeof(struct futex_shared) };
 }
 
-struct crew_plan baseline_rested(struct crew_plan plan, const char *name, const uint64_t *rest_ns)
+struct group_plan baseline_rested(struct group_plan plan, const char *name, const uint64_t *rest_ns)
 {
 	plan.name = name;
 	plan.with = rest_ns;
 	return plan;
 }
 
-/* ---- wake: worker 0 wakes worker 1, which has slept a while ---- */
+/* ---- wake: worker 0 wakes worker 1, which has slept for a while ---- */
 
 struct wake_shared {
 	_Alignas(LINE) uint32_t word; /* rises with each wake-up */
 	uint32_t over;
 	_Alignas(LINE) uint64_t woken_at;
-	uint32_t asleep; /* worker 1 is about to sleep on this value of word; futex */
-	uint32_t counts; /* the last wake-up met a sleeper */
+	uint32_t asleep; /* a futex: worker 1 is about to sleep on this value of `word` */
+	uint32_t counts; /* 1: the wake-up found a sleeper, and counts; 2: it found none */
 };
 
-#define WAKE_REST_NS (200 * NS_PER_US) /* until who said that it is about to sleep does */
+#define WAKE_REST_NS (200 * NS_PER_US) /* the time for worker 1 to fall asleep after it has announced that */
 
 static void wake_sleep(struct worker *w, struct wake_shared *s)
 {
@@ -242,7 +242,7 @@ static void wake_sleep(struct worker *w, struct wake_shared *s)
 		uint64_t now = now_ns();
 		wait_changed(&s->counts, 0);
 		if (s->counts == 1 && !s->over)
-			worker_saw(w, s->woken_at, now);
+			worker_record(w, s->woken_at, now);
 		store_release(&s->counts, 0u);
 	} while (!load_acquire(&s->over));
 }
@@ -257,7 +257,7 @@ static void wake_turn(struct worker *w, const void *with)
 		return;
 	}
 	store_release(&s->over, 0u);
-	/* Until the sleeper speaks of this very value, it is not yet back from the last wake-up. */
+	/* Each pass waits until worker 1 announces the current value, which shows that it has finished the last one. */
 	for (bool last = false; !last;) {
 		uint32_t word = s->word, asleep;
 		while ((asleep = load_acquire(&s->asleep)) != word)
@@ -282,13 +282,13 @@ static void wake_begin(struct worker *w, const void *with)
 		s->asleep = UINT32_MAX;
 }
 
-struct crew_plan baseline_wake(void)
+struct group_plan baseline_wake(void)
 {
-	return (struct crew_plan){ .name = "futex wake",
-				   .n = 2,
-				   .begin = wake_begin,
-				   .turn = wake_turn,
-				   .shared_bytes = sizeof(struct wake_shared) };
+	return (struct group_plan){ .name = "futex wake",
+				    .n = 2,
+				    .begin = wake_begin,
+				    .turn = wake_turn,
+				    .shared_bytes = sizeof(struct wake_shared) };
 }
 
 /* ---- mutex ---- */
@@ -312,7 +312,7 @@ static void mutex_begin(struct worker *w, const void *with)
 	baseline_mutex_init(w, worker_shared(w));
 }
 
-void baseline_saw_batch(struct worker *w, uint64_t ns, unsigned batch)
+void baseline_record_batch(struct worker *w, uint64_t ns, unsigned batch)
 {
 	histogram_add(&w->seen, ns * PS_PER_NS / batch);
 	w->done += batch;
@@ -329,17 +329,17 @@ static void mutex_turn(struct worker *w, const void *with)
 			pthread_mutex_lock(mutex);
 			pthread_mutex_unlock(mutex);
 		}
-		baseline_saw_batch(w, now_ns() - start, BASELINE_PAIRS);
+		baseline_record_batch(w, now_ns() - start, BASELINE_PAIRS);
 	}
 }
 
-struct crew_plan baseline_mutex(void)
+struct group_plan baseline_mutex(void)
 {
-	return (struct crew_plan){ .name = "robust mutex",
-				   .n = 1,
-				   .begin = mutex_begin,
-				   .turn = mutex_turn,
-				   .shared_bytes = sizeof(pthread_mutex_t) };
+	return (struct group_plan){ .name = "robust mutex",
+				    .n = 1,
+				    .begin = mutex_begin,
+				    .turn = mutex_turn,
+				    .shared_bytes = sizeof(pthread_mutex_t) };
 }
 
 /* ---- ticket: each waiter sleeps on its own word, and is woken alone ---- */
@@ -348,11 +348,11 @@ struct ticket_shared {
 	_Alignas(LINE) uint32_t drawn;
 	_Alignas(LINE) uint64_t released_at;
 	struct {
-		_Alignas(LINE) uint32_t turn; /* the ticket that may go; futex */
+		_Alignas(LINE) uint32_t turn; /* a futex: the ticket whose turn it is */
 	} place[WORKERS_MAX];
 };
 
-#define TICKET_HOLD_NS (200 * NS_PER_US) /* long enough that the next has come and sleeps */
+#define TICKET_HOLD_NS (200 * NS_PER_US) /* long enough for the next waiter to arrive and fall asleep */
 
 static void ticket_turn(struct worker *w, const void *with)
 {
@@ -368,7 +368,7 @@ static void ticket_turn(struct worker *w, const void *with)
 			futex_wait(mine, turn);
 		uint64_t now = now_ns();
 		if (slept)
-			worker_saw(w, s->released_at, now);
+			worker_record(w, s->released_at, now);
 		sleep_ns(TICKET_HOLD_NS);
 		uint32_t *next = &s->place[(ticket + 1) % WORKERS_MAX].turn;
 		s->released_at = now_ns();
@@ -376,7 +376,7 @@ static void ticket_turn(struct worker *w, const void *with)
 	}
 }
 
-/* Places before the first ticket hold a value that is not theirs. */
+/* Marks all slots but the first with a value that matches no early ticket, so that only ticket 0 may enter. */
 static void ticket_begin(struct worker *w, const void *with)
 {
 	struct ticket_shared *s = worker_shared(w);
@@ -386,17 +386,17 @@ static void ticket_begin(struct worker *w, const void *with)
 		s->place[i].turn = UINT32_MAX;
 }
 
-struct crew_plan baseline_ticket(unsigned processes)
+struct group_plan baseline_ticket(unsigned processes)
 {
 	ASSERT(processes < WORKERS_MAX);
-	return (struct crew_plan){ .name = "ticket lock",
-				   .n = processes,
-				   .begin = ticket_begin,
-				   .turn = ticket_turn,
-				   .shared_bytes = sizeof(struct ticket_shared) };
+	return (struct group_plan){ .name = "ticket lock",
+				    .n = processes,
+				    .begin = ticket_begin,
+				    .turn = ticket_turn,
+				    .shared_bytes = sizeof(struct ticket_shared) };
 }
 
-/* ---- loads ---- */
+/* ---- dependent loads from memory ---- */
 
 /* Sattolo's shuffle: a permutation that is one single cycle. */
 void baseline_cycle(uint32_t *next, uint32_t n, uint64_t seed)
@@ -410,7 +410,7 @@ void baseline_cycle(uint32_t *next, uint32_t n, uint64_t seed)
 	}
 }
 
-/* A table of lines, the first word of each naming the line to load next. */
+/* Builds a table of cache lines for pointer chasing: the first word of each line is the offset of the next. */
 static void loads_begin(struct worker *w, const void *with)
 {
 	size_t bytes = MAX(*(const size_t *)with, 2 * (size_t)LINE);
@@ -445,14 +445,14 @@ static void loads_turn(struct worker *w, const void *with)
 		uint64_t start = now_ns();
 		for (unsigned i = 0; i < 2 * BASELINE_BATCH; i++)
 			at = *(const volatile uint64_t *)(table + at);
-		baseline_saw_batch(w, now_ns() - start, BASELINE_BATCH);
+		baseline_record_batch(w, now_ns() - start, BASELINE_BATCH);
 	}
 	w->state[0] = at;
 }
 
-struct crew_plan baseline_loads(const size_t *bytes)
+struct group_plan baseline_loads(const size_t *bytes)
 {
-	return (struct crew_plan){
+	return (struct group_plan){
 		.name = "2 random loads", .n = 1, .begin = loads_begin, .turn = loads_turn, .with = bytes
 	};
 }

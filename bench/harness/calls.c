@@ -14,7 +14,7 @@
 
 #include "lib/process/fork.h"
 
-/* Where the traced process is: in memory that its tracer reads after each stop. */
+/* The traced process stores its phase in shared memory, and the tracer reads it after each stop. */
 enum { BEFORE, COUNTED, AFTER };
 
 static _Noreturn void traced(void *(*prepare)(const void *), void (*work)(void *), const void *with,
@@ -32,7 +32,7 @@ static _Noreturn void traced(void *(*prepare)(const void *), void (*work)(void *
 	_exit(0);
 }
 
-/* Stops while the work is done. A system call has two, an instruction one. */
+/* Counts the ptrace stops during work(): two for each system call, or one for each instruction. */
 static long count(pid_t pid, int request, const volatile int *phase, long most)
 {
 	int status, stop = request == PTRACE_SYSCALL ? SIGTRAP | 0x80 : SIGTRAP;
@@ -62,14 +62,14 @@ static long run_traced(void *(*prepare)(const void *with), void (*work)(void *pr
 	if (pid == 0)
 		traced(prepare, work, with, phase);
 	if (pid > 0 && waitpid(pid, &status, 0) == pid) {
-		if (!WIFSTOPPED(status)) /* it ended, and is reaped */
+		if (!WIFSTOPPED(status)) /* the child has exited, and is reaped */
 			n = WIFEXITED(status) && WEXITSTATUS(status) == 2 ? -EPERM : -ECHILD;
 		else if (ptrace(PTRACE_SETOPTIONS, pid, NULL,
 				(void *)(uintptr_t)(PTRACE_O_TRACESYSGOOD | PTRACE_O_EXITKILL)) < 0)
 			n = -EPERM;
 		else
 			n = count(pid, request, phase, most);
-		if (n != -ECHILD) /* else it has ended, and its pid may be another's */
+		if (n != -ECHILD) /* after -ECHILD the pid may belong to another process */
 			kill(pid, SIGKILL);
 		waitpid(pid, NULL, 0);
 	}

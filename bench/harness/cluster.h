@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cluster: the agents that are measured. With --cluster they are paxbench's own, started and ended
- * with paxcluster, in the shape that each case asks for. Otherwise they are those it finds: all that
- * PAXCLUSTER_HOSTS and PAXSHM_SOCKET_n name, else the one that any program would find.
+ * cluster: the agents that paxbench measures. With --cluster it starts and stops its own through paxcluster, in the
+ * shape that each case asks for. Otherwise it uses running agents: those that PAXCLUSTER_HOSTS and PAXSHM_SOCKET_n
+ * name, or else the default agent.
  *
- * Own agents end with paxbench, however that ends: their paxcluster runs until a pipe from here is
- * closed.
- *
- * Used by: main, the cases.
+ * Started agents end with paxbench, however that ends: paxcluster runs only until a pipe from paxbench closes.
  */
 #ifndef PAXSHM_BENCH_HARNESS_CLUSTER_H
 #define PAXSHM_BENCH_HARNESS_CLUSTER_H
@@ -21,36 +18,36 @@
 
 struct bench_cluster {
 	bool own;
-	unsigned voters, observers; /* own: as started */
+	unsigned voters, observers; /* is known only for a cluster that paxbench started */
 	char settings[256];
-	const char *space;                      /* of the workers' sessions; NULL: as any program chooses it */
-	unsigned n;                             /* hosts whose agents can be asked */
-	char socket[BENCH_HOSTS][BENCH_SOCKET]; /* "": as any program finds it */
-	pid_t keeper[BENCH_HOSTS];              /* own */
-	int place[BENCH_HOSTS];                 /* own, with --pin: 1 + the core that the host has; 0: any */
-	pid_t pid;                              /* of paxcluster; 0: not started */
-	int hold;                               /* the pipe */
+	const char *space;                      /* the space of the workers' sessions; NULL: the default */
+	unsigned n;                             /* the number of hosts whose agents paxbench can reach */
+	char socket[BENCH_HOSTS][BENCH_SOCKET]; /* "" means the default socket */
+	pid_t keeper[BENCH_HOSTS];              /* only in a started cluster */
+	int place[BENCH_HOSTS];                 /* with --pin: 1 + each host's core; else 0 */
+	pid_t pid;                              /* the pid of paxcluster, or 0 */
+	int hold;                               /* the pipe that keeps paxcluster running */
 };
 
-/* The one that is there. 0, or -errno and a line on standard error when no agent answers. */
+/* Finds the running agents. Returns 0, or prints an error and returns -errno if one does not answer. */
 int bench_cluster_find(struct bench_cluster *c);
 
-/* Own agents in this shape; `settings`: "key=value key=value". Those that run already are kept when
- * they fit and `fresh` is not asked for. 0, or -errno and a line on standard error. */
+/* Starts agents with `settings` ("key=value key=value"). Unless `fresh` is set, it keeps a cluster that was started
+ * with the same shape and settings. Returns 0, or prints an error and returns -errno. */
 int bench_cluster_start(struct bench_cluster *c, unsigned voters, unsigned observers, const char *settings, bool fresh);
-void bench_cluster_stop(struct bench_cluster *c); /* a found one goes on */
+void bench_cluster_stop(struct bench_cluster *c); /* leaves agents alone that paxbench did not start */
 
-/* Whether this is the agent of own host i. */
+/* Returns whether `agent` is the agent of host i in a cluster that paxbench started. */
 bool bench_cluster_owns(const struct bench_cluster *c, unsigned i, pid_t agent);
 
-/* SIGKILL to the agent of own host i, and to its keeper. false: they are not what was started here. */
+/* Kills the agent of host i, and optionally its keeper. Returns false if paxbench did not start them. */
 bool bench_cluster_kill(const struct bench_cluster *c, unsigned i, pid_t agent, bool keeper_too);
 
-/* --pin: the leader's host on the first core, the other hosts by turns on the rest: so a round of the cluster goes
- * from core to core, as it goes from host to host where there are any. With `space`, it pins that space's agents. */
+/* For --pin: puts the leader's host on the first core, and distributes the other hosts over the cores. A consensus
+ * round then crosses cores, as it would cross hosts. With c->space, it pins that space's agents. */
 void bench_cluster_pin(struct bench_cluster *c);
 
-/* Lets the agents that own keepers start from now on begin with all cores. An agent that begins with one never polls. */
+/* Unpins the keepers, so that new agents start with all cores. An agent that starts with one core never polls. */
 void bench_cluster_unpin_keepers(const struct bench_cluster *c);
 
 #endif

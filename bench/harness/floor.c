@@ -9,18 +9,18 @@
 
 #define APART 256u /* processors fetch neighbouring cache lines together */
 
-/* Set before the crew is forked, because a pinned process sees one core only. */
+/* This is set before the workers are forked, because a pinned process sees only one core. */
 static bool shares_core;
 
-/* On a single core the other process must get its turn. */
+/* Yields between polls on a single core, so that the other process can run. */
 static void poll_again(void)
 {
 	if (shares_core)
 		sched_yield();
 }
 
-static struct crew_plan polling(struct crew_plan plan, const char *name,
-				void (*turn)(struct worker *w, const void *with))
+static struct group_plan polling(struct group_plan plan, const char *name,
+				 void (*turn)(struct worker *w, const void *with))
 {
 	shares_core = worker_cores() < 2;
 	plan.name = name;
@@ -30,7 +30,7 @@ static struct crew_plan polling(struct crew_plan plan, const char *name,
 	return plan;
 }
 
-/* ---- TCP: worker 0 asks, worker 1 answers; the byte says whether the turn is over ---- */
+/* ---- TCP: worker 0 sends a byte, and worker 1 echoes it; a byte of 1 ends the turn ---- */
 
 static bool send_byte(int fd, char byte)
 {
@@ -52,7 +52,7 @@ static bool tcp_ask(struct worker *w, int fd, char *ret_over)
 
 	if (!send_byte(fd, (char)!worker_goes_on(w)) || !receive_byte(fd, ret_over))
 		return false;
-	worker_saw(w, start, now_ns());
+	worker_record(w, start, now_ns());
 	return true;
 }
 
@@ -69,7 +69,7 @@ static void tcp_turn(struct worker *w, const void *with)
 		worker_fail(w, "a socket: the other end is gone");
 }
 
-struct crew_plan floor_tcp(void)
+struct group_plan floor_tcp(void)
 {
 	return polling(baseline_tcp(PLACE_TWO), "polling tcp", tcp_turn);
 }
@@ -77,7 +77,7 @@ struct crew_plan floor_tcp(void)
 /* ---- shared memory ---- */
 
 struct memory_shared {
-	uint64_t ask; /* rises with each round trip; odd: the turn is over */
+	uint64_t ask; /* rises with each round trip; an odd value ends the turn */
 	unsigned char gap[APART];
 	uint64_t answer;
 };
@@ -118,13 +118,13 @@ static void memory_turn(struct worker *w, const void *with)
 
 		for (unsigned i = 0; i < BASELINE_BATCH; i++)
 			memory_ask(s, false);
-		baseline_saw_batch(w, now_ns() - start, BASELINE_BATCH);
+		baseline_record_batch(w, now_ns() - start, BASELINE_BATCH);
 	}
 	memory_ask(s, true);
 }
 
-struct crew_plan floor_memory(void)
+struct group_plan floor_memory(void)
 {
-	return polling((struct crew_plan){ .shared_bytes = sizeof(struct memory_shared) }, "polling memory",
+	return polling((struct group_plan){ .shared_bytes = sizeof(struct memory_shared) }, "polling memory",
 		       memory_turn);
 }

@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * floor: round trips between two cores that no program with the same means can beat. Both processes poll, so no wake-up
- * is part of a floor, and it repeats where the cost of a wake-up changes from day to day.
- *
- * Used by: the cases, tests.
- */
+/* floor: lower bounds for a round trip between two cores, by TCP and by shared memory. Both processes poll, so a floor
+ * contains no wake-up. It is therefore reproducible, although the cost of a wake-up varies from day to day. */
 #ifndef PAXSHM_BENCH_HARNESS_FLOOR_H
 #define PAXSHM_BENCH_HARNESS_FLOOR_H
 
 #include "bench/harness/worker.h"
 
-struct crew_plan floor_tcp(void);    /* one byte over TCP on the loopback, and back */
-struct crew_plan floor_memory(void); /* one cache line of shared memory each way */
+struct group_plan floor_tcp(void);    /* one byte over TCP on the loopback, and back */
+struct group_plan floor_memory(void); /* one cache line of shared memory each way */
 
 #endif

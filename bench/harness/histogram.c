@@ -7,8 +7,8 @@
 
 _Static_assert(sizeof(struct histogram) % 8 == 0, "lies in shared memory");
 
-/* Below FINE, a value is its own bucket. Above, the leading bit chooses a power of two, and the
- * FINE_BITS bits behind it one of its buckets. */
+/* Below HISTOGRAM_FINE, a value is its own bucket. Above, the leading bit selects a power of two, and the next
+ * HISTOGRAM_FINE_BITS bits select one of its buckets. */
 unsigned histogram_bucket(uint64_t value)
 {
 	if (value < HISTOGRAM_FINE)
@@ -56,7 +56,7 @@ void histogram_merge(struct histogram *into, const struct histogram *from)
 		into->count[i] += from->count[i];
 }
 
-/* The value whose rank is q*n, rounded up: the smallest that at least the share q does not exceed. */
+/* Uses the nearest rank: q * n, rounded up. */
 uint64_t histogram_quantile(const struct histogram *h, double q)
 {
 	if (h->n == 0)

@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * histogram: how often each duration was seen. Log-linear: every power of two is cut into 128 equal
- * buckets, so a quantile is off by at most 1/256 of itself (HISTOGRAM_ERROR), whatever its size;
- * values below 128, count, least and greatest are exact. Fixed size, no pointers: it may lie in
- * memory that processes share. Histograms of one kind are merged by adding them.
+ * histogram: a log-linear histogram of durations. Each power of two has 128 equal buckets, so a quantile's relative
+ * error is at most 1/256 (HISTOGRAM_ERROR). Values below 128, the count, the minimum and the maximum are exact. It has
+ * a fixed size and no pointers, so it may lie in shared memory.
  *
- * Values are picoseconds wherever paxbench uses it: a lookup takes less than 100 ns, a failover
- * seconds. What is greater than HISTOGRAM_TOP is counted in the last bucket.
- *
- * Used by: all of bench, and tests. Pure: no system call, clock or allocation.
+ * paxbench stores picoseconds, because a lookup takes under 100 ns and a failover takes seconds. Values above
+ * HISTOGRAM_TOP go into the last bucket. The code makes no system call, reads no clock and allocates nothing.
  */
 #ifndef PAXSHM_BENCH_HARNESS_HISTOGRAM_H
 #define PAXSHM_BENCH_HARNESS_HISTOGRAM_H
@@ -22,7 +19,7 @@
 #define HISTOGRAM_BUCKETS ((HISTOGRAM_TOP_BITS - HISTOGRAM_FINE_BITS + 1) * HISTOGRAM_FINE)
 #define HISTOGRAM_ERROR (0.5 / HISTOGRAM_FINE)
 
-/* All zero: empty. */
+/* A zeroed histogram is empty. */
 struct histogram {
 	uint64_t n;
 	uint64_t least, greatest; /* meaningless while n is 0 */
@@ -33,10 +30,10 @@ void histogram_clear(struct histogram *h);
 void histogram_add(struct histogram *h, uint64_t value);
 void histogram_merge(struct histogram *into, const struct histogram *from);
 
-/* The value that the share q (0 to 1) of all values does not exceed; 0 when there is none. */
+/* Returns the q-quantile, for q from 0 to 1, or 0 if the histogram is empty. */
 uint64_t histogram_quantile(const struct histogram *h, double q);
 
-/* For tests and curves: the bucket of a value, and the middle of a bucket. */
+/* These return the bucket of a value, and the value in the middle of a bucket. */
 unsigned histogram_bucket(uint64_t value);
 uint64_t histogram_middle(unsigned bucket);
 

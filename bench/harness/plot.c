@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * plot: pictures of a report, drawn by gnuplot: for each case the latency at each share of its
- * operations (the axis stretches towards the slowest ones), and for all rows their ratios.
- */
+/* plot: draws a report with gnuplot: the latency by percentile for each case, and a bar chart of all ratios. */
 #include <errno.h>
 #include <math.h>
 #include <signal.h>
@@ -15,12 +12,12 @@
 #include "lib/base/print.h"
 #include "lib/process/find_program.h"
 
-#define STEPS 120u /* points of a curve */
+#define STEPS 120u /* the number of points on a curve */
 
-/* Without what would end a string of gnuplot's or mean something in it. */
+/* Returns a copy of the text without the characters that are special in a gnuplot string. */
 static const char *plain(const char *text)
 {
-	static char out[8][200]; /* so many may be used in one call */
+	static char out[8][200]; /* rotating buffers, so that one printf can use several results */
 	static unsigned turn;
 	char *at = out[turn++ % ARRAY_LEN(out)];
 	size_t n = 0;
@@ -31,7 +28,7 @@ static const char *plain(const char *text)
 	return at;
 }
 
-/* One operation in so many is slower than this point of a curve. */
+/* Returns the x value of a point: one in x operations is slower than the latency there. */
 static double beyond(unsigned step)
 {
 	return pow(10, 5.0 * step / STEPS);
@@ -51,8 +48,7 @@ static unsigned points(const struct row *row)
 	return n;
 }
 
-/* The axis is logarithmic: a curve that never leaves 0 has no place on it, and gnuplot gives up on a picture of
- * such. */
+/* Returns whether the row can be drawn. The axis is logarithmic, and gnuplot fails on curves that are all 0. */
 static bool has_curve(const struct row *row)
 {
 	unsigned n = points(row);
@@ -78,7 +74,7 @@ static void put_begin(FILE *out, const char *dir, const char *name, const struct
 	fprintf(out, "set grid\nset rmargin 6\n");
 }
 
-/* The case's rows; of the limits only their lines' height, as rows of their own. */
+/* Draws a curve for each of the case's rows in this unit, and a horizontal line for its baseline. */
 static void plot_case(FILE *out, const struct report *r, const char *dir, const char *bench, const char *unit)
 {
 	unsigned curves[ROWS_MAX], n = 0;
@@ -130,7 +126,8 @@ static void plot_ratios(FILE *out, const struct report *r, const char *dir)
 	      out);
 }
 
-/* The rows of scale are named "OBSERVERS: FIGURE". Those of the smallest cluster have no baseline. */
+/* Draws how the costs in the case scale grow with the observers. Its rows are named "OBSERVERS: FIGURE", and only those
+ * of the smallest cluster have no baseline. */
 static void plot_growth(FILE *out, const struct report *r, const char *dir)
 {
 	const char *figures[ROWS_MAX];
@@ -166,7 +163,7 @@ static bool is_earlier(const struct report *r, unsigned row)
 	return false;
 }
 
-/* What the case's first curve is measured in; "": it has none. */
+/* Returns the unit of the case's first curve, or "" if it has none. */
 static const char *unit_of(const struct report *r, const char *bench)
 {
 	for (unsigned i = 0; i < r->n; i++)
@@ -193,7 +190,7 @@ int report_plot(const struct report *r, const char *dir)
 		print_error("paxbench: cannot start gnuplot: %s\n", strerror(-rc));
 		return rc;
 	}
-	void (*before)(int) = signal(SIGPIPE, SIG_IGN); /* it ends at its first error, and does not read the rest */
+	void (*before)(int) = signal(SIGPIPE, SIG_IGN); /* gnuplot exits at its first error */
 	for (unsigned i = 0; i < r->n; i++)
 		if (!is_earlier(r, i))
 			plot_case(out, r, dir, r->rows[i].bench, unit_of(r, r->rows[i].bench));

@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * process: what other processes take, as the kernel tells; and where the tools are that paxbench starts.
- *
- * Used by: cluster, programs, scale, table, tcp_sent.
- */
+/* process: reads the resource use of other processes from the kernel, and finds the tools that paxbench starts. */
 #ifndef PAXSHM_BENCH_HARNESS_PROCESS_H
 #define PAXSHM_BENCH_HARNESS_PROCESS_H
 
@@ -11,19 +7,19 @@
 #include <sys/stat.h>
 #include <sys/types.h>
 
-/* What to execute for a tool of paxshm (find_own_program()). Valid until the next call. */
+/* Returns the path of a paxshm tool (see find_own_program()). It is valid until the next call. */
 const char *process_tool(const char *name);
 
-/* What /proc/PID/FILE tells in kB behind "KEY:". Bytes; 0: not known. */
+/* Returns the size after "KEY:" in /proc/PID/FILE, in bytes, or 0 if that is unknown. */
 double process_bytes(pid_t pid, const char *file, const char *key);
 
-/* Memory that the machine has available, but no more than this process's control groups (version 2) allow. */
+/* Returns the available memory of the machine, but no more than this process's control groups (version 2) allow. */
 double process_free_bytes(void);
 
-/* Calls `visit` for each file that it has open. 0, or -errno. */
+/* Calls `visit` for each open file of the process. Returns 0 or -errno. */
 int process_each_file(pid_t pid, void (*visit)(void *context, const struct stat *file), void *context);
 
-/* Processor time that all its threads have taken; 0: not known. */
+/* Returns the processor time of all threads of the process, or 0 if that is unknown. */
 uint64_t process_cpu_ns(pid_t pid);
 
 #endif

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * summary: five figures of a run: the path in plain words, its p50, what it is compared with, and the ratio.
- * Each comparison is with a floor (floor.h) or with a real alternative. What was not measured has no line.
- */
+/* summary: a table of five main figures: the operation, its p50, its baseline and the ratio. Each baseline is a floor
+ * (floor.h) or a real alternative. An operation that was not measured has no line. */
 #include <math.h>
 #include <string.h>
 
@@ -12,9 +10,9 @@
 #include "lib/base/print.h"
 
 struct line {
-	const char *bench, *metric; /* of the row */
+	const char *bench, *metric; /* identify the row in the report */
 	const char *path;
-	const char *limit; /* NULL: the row has no limit that is a floor or an alternative */
+	const char *limit; /* NULL if the row's baseline is neither a floor nor an alternative */
 };
 
 static const struct line lines[] = {
@@ -57,7 +55,7 @@ static void put_line(FILE *out, const struct line *line, const struct row *row)
 		print_to(out, " | - |\n");
 }
 
-void report_tell_summary(const struct report *r, FILE *out)
+void report_print_summary(const struct report *r, FILE *out)
 {
 	const struct report_header *h = &r->header;
 

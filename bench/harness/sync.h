@@ -1,10 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * sync: clock, futex and atomics as the benchmark uses them: what any program could write, so that
- * the limits owe nothing to the library they are held against.
- *
- * Used by: all of bench.
- */
+/* sync: the benchmark's own clock, futex and atomics, so that the baselines use no code of the measured library. */
 #ifndef PAXSHM_BENCH_HARNESS_SYNC_H
 #define PAXSHM_BENCH_HARNESS_SYNC_H
 
@@ -47,7 +42,7 @@ static inline void sleep_until_ns(uint64_t at)
 		;
 }
 
-/* Sleeps while *word holds `value`, `ns` at most; between processes. */
+/* Sleeps while *word equals `value`, for at most `ns`. The futex works between processes. */
 static inline void futex_wait_ns(uint32_t *word, uint32_t value, uint64_t ns)
 {
 	struct timespec most = timespec_of(ns);
@@ -55,13 +50,13 @@ static inline void futex_wait_ns(uint32_t *word, uint32_t value, uint64_t ns)
 	syscall(SYS_futex, word, FUTEX_WAIT, value, &most, NULL, 0);
 }
 
-/* ... a second at most. */
+/* Like futex_wait_ns(), with a limit of one second. */
 static inline void futex_wait(uint32_t *word, uint32_t value)
 {
 	futex_wait_ns(word, value, NS_PER_S);
 }
 
-/* How many were woken. */
+/* Wakes up to n waiters, and returns how many it woke. */
 static inline long futex_wake(uint32_t *word, int n)
 {
 	return syscall(SYS_futex, word, FUTEX_WAKE, n, NULL, NULL, 0);

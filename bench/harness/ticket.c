@@ -5,7 +5,7 @@
 #include <sched.h>
 #include <unistd.h>
 
-/* As sys_spin_while() of shm/sys.c; but it never rests from spinning, not even when the core comes back late. */
+/* The spinning copies sys_spin_while() of shm/sys.c, except that it never pauses after getting its core back late. */
 #define FEW_CORES 4
 #define TURNS_BEFORE_YIELD 64u
 #define SPIN_LEAST 32u
@@ -65,8 +65,8 @@ static bool spin_while(const uint32_t *word, uint32_t value)
 	return false;
 }
 
-/* Where the linker happens to put these two decides between 2 and 3.5 million turns a second. At the beginning of a
- * line of memory they are fast. */
+/* The alignment of the next two functions decides between 2 and 3.5 million acquisitions a second. They are fast at the
+ * start of a cache line, so that is fixed here and not left to the linker. */
 #define STEADY __attribute__((aligned(64)))
 
 STEADY uint32_t ticket_lock(struct ticket *t, uint32_t places)
@@ -77,7 +77,7 @@ STEADY uint32_t ticket_lock(struct ticket *t, uint32_t places)
 	while (((seen = load_acquire(word)) & ~1u) != turn) {
 		if (!(seen & 1) && spin_while(word, seen))
 			continue;
-		/* The holder finds the bit when it writes the next turn into this place. */
+		/* Set bit 0 before sleeping. The holder sees it when it writes the next ticket, and wakes us. */
 		if ((seen & 1) ||
 		    __atomic_compare_exchange_n(word, &seen, seen | 1, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
 			futex_wait(word, seen | 1);
@@ -89,7 +89,7 @@ STEADY void ticket_unlock(struct ticket *t, uint32_t places, uint32_t number)
 {
 	uint32_t *next = &t->place[(number + 1) & (places - 1)].word;
 
-	/* Where each has a place of his own only one sleeps here; else all look whose turn it is. */
+	/* Wake all sleepers: in the array lock there is at most one, and in the ticket lock each checks its ticket. */
 	if (swap_acq_rel(next, (number + 1) << 1) & 1)
 		futex_wake(next, INT32_MAX);
 }

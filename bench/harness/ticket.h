@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * ticket: fair locks between processes, the plainest there are: a process draws a number and waits for its turn, first
- * spinning, then asleep. They know no death, no lease, no cancellation and no token: that is what they are a limit for.
+ * ticket: the simplest fair locks between processes. A process takes a ticket and waits for its turn, first spinning
+ * and then asleep. They serve as a baseline because they handle no deaths, leases, cancellation or tokens.
  *
- *   TICKET_ONE     a ticket lock: all look at one word, whose turn it is (Mellor-Crummey and Scott 1991, section 2.2)
- *   TICKET_PLACES  an array lock: each looks at a line of its own (the same, section 2.3)
+ *   TICKET_ONE      a ticket lock: all waiters watch one word (Mellor-Crummey and Scott 1991, section 2.2)
+ *   TICKET_PLACES   an array lock: each waiter watches its own cache line (the same paper, section 2.3)
  *
- * It spins exactly as the library does, in the same number of turns, and gives its core away as often.
- *
- * Used by: contended, tests.
+ * They spin for as many iterations as libpaxshm does, and yield the core as often.
  */
 #ifndef PAXSHM_BENCH_HARNESS_TICKET_H
 #define PAXSHM_BENCH_HARNESS_TICKET_H
@@ -16,18 +14,18 @@
 #include "bench/harness/sync.h"
 
 #define TICKET_ONE 1u
-#define TICKET_PLACES 64u /* a power of two; more than there are processes */
-#define TICKET_SPIN 2048u /* turns at most: as in shm/gate/gate_wait.c */
+#define TICKET_PLACES 64u /* a power of two above the number of processes */
+#define TICKET_SPIN 2048u /* the most iterations of a spin, as in shm/gate/gate_wait.c */
 
-/* All zero: free. */
+/* A zeroed lock is free. */
 struct ticket {
 	_Alignas(64) uint32_t drawn;
 	struct {
-		_Alignas(64) uint32_t word; /* whose turn it is: ticket << 1; bit 0: somebody sleeps; futex */
+		_Alignas(64) uint32_t word; /* a futex: the current ticket << 1; bit 0 is set if a waiter sleeps */
 	} place[TICKET_PLACES];
 };
 
-/* The number to be handed to ticket_unlock(). `places`: TICKET_ONE or TICKET_PLACES, for all who use it. */
+/* Returns the ticket for ticket_unlock(). All users pass the same `places`: TICKET_ONE or TICKET_PLACES. */
 uint32_t ticket_lock(struct ticket *t, uint32_t places);
 void ticket_unlock(struct ticket *t, uint32_t places, uint32_t number);
 

@@ -17,25 +17,25 @@
 #include "lib/base/print.h"
 #include "lib/process/fork.h"
 
-#define STOP_TIMEOUT_NS (30 * NS_PER_S)   /* a call of the library answers before that */
-#define READY_TIMEOUT_NS (600 * NS_PER_S) /* some fill a table first */
-/* open loop: to catch up after a turn's end; a call of the library may last as long */
+#define STOP_TIMEOUT_NS (30 * NS_PER_S)   /* any call of the library returns within this time */
+#define READY_TIMEOUT_NS (600 * NS_PER_S) /* some workers fill a table before they are ready */
+/* In an open loop, a worker gets this long to catch up after a turn's end. One library call may last as long. */
 #define LATE_TIMEOUT_NS (10 * NS_PER_S)
-#define SPIN_BEFORE_NS (60 * NS_PER_US) /* open loop: no timer is more exact than this */
+#define SPIN_BEFORE_NS (60 * NS_PER_US) /* an open loop spins for this last part: timers are not that exact */
 
-bool crew_pins;
+bool pin_workers;
 
-struct crew_shared {
-	uint32_t turn;    /* rises with each turn; futex */
-	uint32_t runs;    /* 1: the turn goes on; futex */
-	uint32_t settled; /* workers that are ready, or have ended the turn; futex */
-	uint32_t ends;    /* 1: no more turns */
-	uint64_t over_ns; /* when the turn was told to end */
-	size_t extra_at;  /* of worker_shared() */
+struct group_shared {
+	uint32_t turn;    /* a futex that rises with each turn */
+	uint32_t runs;    /* a futex: 1 while the turn lasts */
+	uint32_t settled; /* a futex: counts the workers that are ready, or have finished the turn */
+	uint32_t ends;    /* 1 tells the workers to exit */
+	uint64_t over_ns; /* when paxbench ended the turn */
+	size_t extra_at;  /* the offset of the memory that worker_shared() returns */
 	_Alignas(64) struct worker workers[];
 };
 
-struct worker *crew_worker(struct crew *c, unsigned i)
+struct worker *group_worker(struct worker_group *c, unsigned i)
 {
 	ASSERT(i < c->plan.n);
 	return &c->shared->workers[i];
@@ -46,7 +46,7 @@ void *worker_shared(const struct worker *w)
 	return (char *)w->shared + w->shared->extra_at;
 }
 
-/* After the turn's end: is an operation due that has not been started? */
+/* Returns whether an operation is still due after the turn's end. A worker that stays behind for too long fails. */
 static bool is_late(struct worker *w, uint64_t now)
 {
 	if (now < w->next_start_ns)
@@ -86,7 +86,7 @@ uint64_t worker_start_ns(struct worker *w)
 	return due;
 }
 
-void worker_saw(struct worker *w, uint64_t start_ns, uint64_t end_ns)
+void worker_record(struct worker *w, uint64_t start_ns, uint64_t end_ns)
 {
 	histogram_add(&w->seen, (end_ns - start_ns) * PS_PER_NS);
 	w->done++;
@@ -105,7 +105,7 @@ void worker_fail(struct worker *w, const char *format, ...)
 
 /* ---- the worker's process ---- */
 
-/* Those that paxbench itself may use; a worker that is pinned may use one. */
+/* The cores that paxbench may use. They are cached, because a pinned worker sees only one. */
 static cpu_set_t cores;
 
 int worker_cores(void)
@@ -133,17 +133,17 @@ void worker_pin(pid_t pid, int core)
 
 void worker_unpin(pid_t pid)
 {
-	worker_cores(); /* reads `cores` */
+	worker_cores(); /* initializes `cores` */
 	sched_setaffinity(pid, sizeof(cores), &cores);
 }
 
-static void settle(struct crew_shared *shared)
+static void settle(struct group_shared *shared)
 {
 	add_acq_rel(&shared->settled, 1u);
 	futex_wake(&shared->settled, 1);
 }
 
-/* The schedule goes on where it stood when the last turn was left. */
+/* Starts the open loop's schedule, or shifts it by the pause since the last turn. */
 static void resume_schedule(struct worker *w, double rate)
 {
 	uint64_t now = now_ns();
@@ -155,14 +155,14 @@ static void resume_schedule(struct worker *w, double rate)
 		w->next_start_ns += now - w->left_ns;
 }
 
-static _Noreturn void work(const struct crew_plan *plan, struct worker *w)
+static _Noreturn void work(const struct group_plan *plan, struct worker *w)
 {
-	struct crew_shared *shared = w->shared;
+	struct group_shared *shared = w->shared;
 	uint32_t turn = 0;
 
 	prctl(PR_SET_TIMERSLACK, 1ul);
 	signal(SIGPIPE, SIG_IGN);
-	if (crew_pins || plan->place == PLACE_TWO)
+	if (pin_workers || plan->place == PLACE_TWO)
 		worker_pin(0, plan->place == PLACE_ONE ? 0 : (int)w->index);
 	if (plan->begin)
 		plan->begin(w, plan->with);
@@ -185,28 +185,28 @@ static _Noreturn void work(const struct crew_plan *plan, struct worker *w)
 
 /* ---- paxbench's side ---- */
 
-static void kill_all(struct crew *c)
+static void kill_all(struct worker_group *c)
 {
 	for (unsigned i = 0; i < c->plan.n; i++) {
 		if (c->pids[i] <= 0)
 			continue;
-		kill(c->pids[i], SIGKILL); /* not reaped yet: the pid is still its own */
+		kill(c->pids[i], SIGKILL); /* the pid is valid until it is reaped */
 		waitpid(c->pids[i], NULL, 0);
 		c->pids[i] = 0;
 	}
 }
 
-static void drop(struct crew *c)
+static void drop(struct worker_group *c)
 {
 	kill_all(c);
 	if (!c->shared)
 		return;
-	c->errors = crew_errors(c, c->why);
+	c->errors = group_errors(c, c->why);
 	munmap(c->shared, c->bytes);
 	c->shared = NULL;
 }
 
-static bool one_died(struct crew *c)
+static bool one_died(struct worker_group *c)
 {
 	for (unsigned i = 0; i < c->plan.n; i++) {
 		if (c->pids[i] > 0 && waitpid(c->pids[i], NULL, WNOHANG) == c->pids[i]) {
@@ -217,8 +217,8 @@ static bool one_died(struct crew *c)
 	return false;
 }
 
-/* Waits until all have settled. */
-static int wait_settled(struct crew *c, uint64_t timeout_ns)
+/* Waits until all workers are ready, or have finished their turn. */
+static int wait_settled(struct worker_group *c, uint64_t timeout_ns)
 {
 	uint64_t begun = now_ns();
 	uint32_t settled;
@@ -233,19 +233,19 @@ static int wait_settled(struct crew *c, uint64_t timeout_ns)
 			print_error("paxbench: %s: a worker process hangs\n", c->plan.name);
 			return -ETIMEDOUT;
 		}
-		if (waited_ns > NS_PER_S) /* a turn is short, and the caller has printed its name */
+		if (waited_ns > NS_PER_S) /* in a shorter wait the caller's progress line stays */
 			progress(c->plan.name, "running");
 		futex_wait(&c->shared->settled, settled);
 	}
 	return 0;
 }
 
-int crew_start(struct crew *c, const struct crew_plan *plan)
+int group_start(struct worker_group *c, const struct group_plan *plan)
 {
-	size_t extra_at = align_up(sizeof(struct crew_shared) + plan->n * sizeof(struct worker), 64);
+	size_t extra_at = align_up(sizeof(struct group_shared) + plan->n * sizeof(struct worker), 64);
 
 	ASSERT(plan->n > 0 && plan->n <= WORKERS_MAX);
-	*c = (struct crew){ .plan = *plan, .bytes = align_up(extra_at + plan->shared_bytes, 64) };
+	*c = (struct worker_group){ .plan = *plan, .bytes = align_up(extra_at + plan->shared_bytes, 64) };
 	c->shared = mmap(NULL, c->bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (c->shared == MAP_FAILED) {
 		c->shared = NULL;
@@ -275,19 +275,19 @@ int crew_start(struct crew *c, const struct crew_plan *plan)
 	return rc;
 }
 
-static void next_turn(struct crew *c)
+static void next_turn(struct worker_group *c)
 {
 	store_release(&c->shared->settled, 0u);
 	add_acq_rel(&c->shared->turn, 1u);
 	futex_wake(&c->shared->turn, INT32_MAX);
 }
 
-void crew_go(struct crew *c)
+void group_go(struct worker_group *c)
 {
 	if (!c->shared)
 		return;
 	for (unsigned i = 0; i < c->plan.n; i++) {
-		struct worker *w = crew_worker(c, i);
+		struct worker *w = group_worker(c, i);
 		w->done = 0;
 		histogram_clear(&w->seen);
 	}
@@ -296,7 +296,7 @@ void crew_go(struct crew *c)
 	next_turn(c);
 }
 
-int crew_finish(struct crew *c, uint64_t *ret_ns)
+int group_finish(struct worker_group *c, uint64_t *ret_ns)
 {
 	if (!c->shared)
 		return -ECHILD;
@@ -308,30 +308,30 @@ int crew_finish(struct crew *c, uint64_t *ret_ns)
 	return rc;
 }
 
-int crew_halt(struct crew *c, uint64_t *ret_ns)
+int group_halt(struct worker_group *c, uint64_t *ret_ns)
 {
 	if (c->shared) {
 		c->shared->over_ns = now_ns();
 		store_release(&c->shared->runs, 0u);
 		futex_wake(&c->shared->runs, INT32_MAX);
 	}
-	return crew_finish(c, ret_ns);
+	return group_finish(c, ret_ns);
 }
 
-int crew_turn(struct crew *c, uint64_t ns, uint64_t *ret_ns)
+int group_turn(struct worker_group *c, uint64_t ns, uint64_t *ret_ns)
 {
-	crew_go(c);
+	group_go(c);
 	if (c->shared)
 		sleep_until_ns(c->begun_ns + ns);
-	return crew_halt(c, ret_ns);
+	return group_halt(c, ret_ns);
 }
 
-void crew_kill(struct crew *c)
+void group_kill(struct worker_group *c)
 {
 	drop(c);
 }
 
-void crew_stop(struct crew *c)
+void group_stop(struct worker_group *c)
 {
 	if (!c->shared)
 		return;
@@ -348,7 +348,7 @@ void crew_stop(struct crew *c)
 	drop(c);
 }
 
-uint64_t crew_errors(struct crew *c, char why[WORKER_WHY])
+uint64_t group_errors(struct worker_group *c, char why[WORKER_WHY])
 {
 	uint64_t errors = 0;
 
@@ -357,7 +357,7 @@ uint64_t crew_errors(struct crew *c, char why[WORKER_WHY])
 	if (!c->shared)
 		return c->errors;
 	for (unsigned i = 0; i < c->plan.n; i++) {
-		const struct worker *w = crew_worker(c, i);
+		const struct worker *w = group_worker(c, i);
 		if (w->errors && !errors)
 			memcpy(why, w->why, WORKER_WHY);
 		errors += w->errors;

@@ -1,17 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * worker: processes that do one thing over and over, in turns, and count how long it took.
+ * worker: groups of processes that repeat one operation and record how long it takes.
  *
- * A crew is a few processes that are forked once, get ready, and then sleep. crew_turn() lets them
- * work for a while and puts them to sleep again, so that what is measured and the limit beside it can
- * take turns many times within a second. They end when their crew is stopped, and when paxbench dies.
+ * A group's workers are forked once, prepare themselves, and sleep. group_turn() lets them work for one turn, a short
+ * time slice, and puts them to sleep again. So an operation and its baseline can alternate many times a second. Workers
+ * exit when their group is stopped, or when paxbench dies.
  *
- *	crew_start -> [begin] ready -> crew_turn -> [turn] asleep -> crew_turn … -> crew_stop -> [end]
+ *   group_start -> [begin] ready -> group_turn -> [turn] asleep -> group_turn … -> group_stop -> [end]
  *
- * A turn of theirs is a loop `while (worker_goes_on(w))`. What cannot be measured is said with
- * worker_fail(), after which the function returns.
- *
- * Used by: limit, series, and the cases.
+ * A plan's turn() is a loop `while (worker_goes_on(w))`. After an error it calls worker_fail() and returns.
  */
 #ifndef PAXSHM_BENCH_HARNESS_WORKER_H
 #define PAXSHM_BENCH_HARNESS_WORKER_H
@@ -26,87 +23,86 @@
 #define WORKERS_MAX 256u
 #define WORKER_WHY 160u
 
-struct crew_shared;
+struct group_shared;
 
-/* In memory that paxbench and the worker share. The worker writes it during a turn, paxbench reads
- * and clears it between turns. */
+/* This lies in shared memory. The worker writes it during a turn, and paxbench reads and clears it between turns. */
 struct worker {
-	unsigned index, n;      /* which of how many */
-	uint64_t done;          /* operations of this turn */
-	uint64_t errors;        /* since the crew was started */
-	char why[WORKER_WHY];   /* the first of them */
-	uint64_t next_start_ns; /* open loop: when the next operation is meant to start */
-	uint64_t interval_ns;   /* 0: closed loop */
-	uint64_t left_ns;       /* open loop: when the last turn was left; between turns its schedule stands still */
-	bool gave_up;           /* open loop: its rate was not reached, and is not tried again */
-	uint64_t state[4];      /* the plan's own, zero at first */
-	void *own;              /* the plan's own, in the worker's private memory */
-	struct crew_shared *shared;
-	struct histogram seen; /* picoseconds, of this turn */
+	unsigned index, n;      /* the worker's index, and the size of its group */
+	uint64_t done;          /* counts the operations of this turn */
+	uint64_t errors;        /* counts the errors since the group was started */
+	char why[WORKER_WHY];   /* the message of the first error */
+	uint64_t next_start_ns; /* open loop: when the next operation is due */
+	uint64_t interval_ns;   /* the time between two operations; 0 in a closed loop */
+	uint64_t left_ns;       /* open loop: the end of the last turn; the schedule pauses between turns */
+	bool gave_up;           /* open loop: the worker missed its rate, and does no more work */
+	uint64_t state[4];      /* for the plan's callbacks; initially zero */
+	void *own;              /* for the plan's callbacks; points into the worker's private memory */
+	struct group_shared *shared;
+	struct histogram seen; /* the samples of this turn, in picoseconds */
 };
 
-/* On which cores a crew runs. */
+/* On which cores a group runs. */
 enum place {
-	PLACE_AS_SAID, /* where the scheduler likes; with --pin worker i on core i */
-	PLACE_ONE,     /* all on one core, if --pin was said */
-	PLACE_TWO,     /* worker i on core i, whatever was said */
+	PLACE_DEFAULT, /* the scheduler decides; with --pin, worker i runs on core i */
+	PLACE_ONE,     /* with --pin, all workers run on one core */
+	PLACE_TWO,     /* worker i runs on core i, even without --pin */
 };
 
-struct crew_plan {
+struct group_plan {
 	const char *name;
 	unsigned n;
-	void (*begin)(struct worker *w, const void *with); /* once, before the first turn; may be NULL */
-	void (*turn)(struct worker *w, const void *with);  /* NULL: crew_turn() and crew_go() are not called */
+	void (*begin)(struct worker *w, const void *with); /* runs once before the first turn; may be NULL */
+	void (*turn)(struct worker *w, const void *with);  /* may be NULL if the group gets no turns */
 	void (*end)(struct worker *w, const void *with);   /* may be NULL */
-	const void *with;                                  /* handed to them */
-	size_t shared_bytes;                               /* for worker_shared(), zero at first */
-	double rate;                                       /* operations a second of the whole crew; 0: closed loop */
+	const void *with;                                  /* the argument of these three callbacks */
+	size_t shared_bytes;                               /* the size of worker_shared(), which is initially zero */
+	double rate;                                       /* operations a second of the whole group; 0: closed loop */
 	enum place place;
 };
 
-struct crew {
-	struct crew_plan plan;
-	struct crew_shared *shared; /* NULL: not started */
+struct worker_group {
+	struct group_plan plan;
+	struct group_shared *shared; /* NULL unless the workers are running */
 	size_t bytes;
-	uint64_t begun_ns; /* the last turn */
-	uint64_t errors;   /* of a crew that is gone */
+	uint64_t begun_ns; /* when the last turn began */
+	uint64_t errors;   /* the error count, saved when the workers are gone */
 	char why[WORKER_WHY];
 	pid_t pids[WORKERS_MAX];
 };
 
-extern bool crew_pins; /* --pin */
+extern bool pin_workers; /* whether --pin was given */
 
-/* How many cores there are for paxbench, and: pid (0: the caller) stays on the core-th of them, counted round. */
+/* worker_cores() counts paxbench's cores. worker_pin() pins pid (0: the caller) to number `core`, modulo that. */
 int worker_cores(void);
 void worker_pin(pid_t pid, int core);
 
 /* Gives the process all cores of paxbench again. */
 void worker_unpin(pid_t pid);
 
-/* Forks the workers and waits until all are ready. 0, or -errno and a line on standard error. */
-int crew_start(struct crew *c, const struct crew_plan *plan);
+/* Forks the workers and waits until all are ready. Returns 0, or prints an error and returns -errno. */
+int group_start(struct worker_group *c, const struct group_plan *plan);
 
-/* Lets them work for `ns`. *ret_ns: how long it was until all had stopped. 0, or -errno when one
- * died or did not stop: the crew is gone then. */
-int crew_turn(struct crew *c, uint64_t ns, uint64_t *ret_ns);
+/* Lets the workers work for `ns`. *ret_ns gets the time until all had stopped. Returns -errno if a worker died or did
+ * not stop; all workers are then killed. */
+int group_turn(struct worker_group *c, uint64_t ns, uint64_t *ret_ns);
 
-/* The same in two parts, so that something else can happen meanwhile. */
-void crew_go(struct crew *c);
-int crew_halt(struct crew *c, uint64_t *ret_ns);
+/* These do group_turn() in two steps, so that the caller can act during the turn. */
+void group_go(struct worker_group *c);
+int group_halt(struct worker_group *c, uint64_t *ret_ns);
 
-/* Waits until all have ended the turn by themselves: for turns that do so. As crew_turn(). */
-int crew_finish(struct crew *c, uint64_t *ret_ns);
+/* Like group_halt(), but waits until the workers end the turn by themselves. */
+int group_finish(struct worker_group *c, uint64_t *ret_ns);
 
-/* kill -9 of all of them; the crew is gone. */
-void crew_kill(struct crew *c);
+/* Kills all workers with SIGKILL. */
+void group_kill(struct worker_group *c);
 
-/* Ends them. Also of a crew that was never started or is gone. */
-void crew_stop(struct crew *c);
+/* Tells the workers to exit, and waits for them. It accepts a group that was never started, or is gone. */
+void group_stop(struct worker_group *c);
 
-struct worker *crew_worker(struct crew *c, unsigned i);
+struct worker *group_worker(struct worker_group *c, unsigned i);
 
-/* How many its workers said, and the first; also when it is gone. */
-uint64_t crew_errors(struct crew *c, char why[WORKER_WHY]);
+/* Returns the number of the workers' errors, and copies the first message. It works even after they are gone. */
+uint64_t group_errors(struct worker_group *c, char why[WORKER_WHY]);
 
 /* ---- in a worker ---- */
 
@@ -115,13 +111,13 @@ uint64_t crew_errors(struct crew *c, char why[WORKER_WHY]);
  * that cannot catch up fails. */
 bool worker_goes_on(struct worker *w);
 
-/* Closed loop: now. Open loop: waits until the next operation is meant to start, and answers when
- * that was - in the past, when the one before took too long: what a late operation costs those
- * behind it counts (coordinated omission). */
+/* Returns the start time of the next operation. In a closed loop that is now. An open loop waits until the operation is
+ * due, and returns that time. It lies in the past if the previous operation was slow, so that the delay counts (no
+ * coordinated omission). */
 uint64_t worker_start_ns(struct worker *w);
 
-/* One operation that began at worker_start_ns() has ended at now_ns. */
-void worker_saw(struct worker *w, uint64_t start_ns, uint64_t end_ns);
+/* Records one operation. `start_ns` comes from worker_start_ns(). */
+void worker_record(struct worker *w, uint64_t start_ns, uint64_t end_ns);
 
 void worker_fail(struct worker *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

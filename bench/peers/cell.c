@@ -8,11 +8,11 @@
 #include "bench/peers/death.h"
 #include "bench/peers/placement.h"
 
-#define REST_NS (5 * NS_PER_MS) /* after a turn: releases and replication that are under way must not hit the next */
+#define REST_NS (5 * NS_PER_MS) /* a pause after each turn, so that pending replication cannot hit the next */
 #define PREPARE_TURN_NS (20 * NS_PER_MS)
 #define PREPARE_TIMEOUT_NS (60 * NS_PER_S)
-#define CHECK_HOLDERS 16u               /* the check sees the lock change hands so often */
-#define CHECK_HOLD_NS (500 * NS_PER_US) /* its holders sleep, so a lock that excludes nobody fails at once */
+#define CHECK_HOLDERS 16u               /* the check of exclusion waits for so many changes of holder */
+#define CHECK_HOLD_NS (500 * NS_PER_US) /* holders sleep in the check, so that a broken lock fails at once */
 
 /* ---- in a worker ---- */
 
@@ -46,7 +46,7 @@ static void program_turn(struct worker *w, const void *with)
 	const struct cell *c = with;
 	enum step step;
 
-	/* At least once: on a busy machine a short turn can be over before this process runs. */
+	/* Do at least one step: on a busy machine a short turn can end before this process runs. */
 	do
 		step = c->pattern->figure == FIGURE_BATCHES ? fresh_batch(w, c->peer) : program_step(&program, w);
 	while (step == STEP_DONE && worker_goes_on(w));
@@ -60,13 +60,13 @@ static void program_turn(struct worker *w, const void *with)
 
 void cell_begin(struct cell *c)
 {
-	struct crew_plan plan = { .name = c->peer->name,
-				  .n = c->programs,
-				  .begin = program_begin,
-				  .turn = program_turn,
-				  .end = c->peer->close,
-				  .with = c,
-				  .shared_bytes = c->pattern->keys * sizeof(struct exclusion) };
+	struct group_plan plan = { .name = c->peer->name,
+				   .n = c->programs,
+				   .begin = program_begin,
+				   .turn = program_turn,
+				   .end = c->peer->close,
+				   .with = c,
+				   .shared_bytes = c->pattern->keys * sizeof(struct exclusion) };
 
 	if (c->pattern->figure == FIGURE_DEATH) {
 		c->series = death_series(c);
@@ -76,7 +76,7 @@ void cell_begin(struct cell *c)
 	} else {
 		c->series = series_new(&plan);
 		c->pids = c->programs;
-		memcpy(c->pid, c->series->crew.pids, c->pids * sizeof(c->pid[0]));
+		memcpy(c->pid, c->series->group.pids, c->pids * sizeof(c->pid[0]));
 	}
 }
 
@@ -133,7 +133,7 @@ struct series *cell_end(struct cell *c)
 {
 	if (c->peer->end)
 		c->peer->end(c);
-	crew_stop(&c->series->crew);
+	group_stop(&c->series->group);
 	return c->series;
 }
 

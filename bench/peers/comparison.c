@@ -9,7 +9,7 @@
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 
-#define FIGURE_COLUMNS 7 /* "35.2 us" */
+#define FIGURE_COLUMNS 7 /* the width of a figure such as "35.2 us" */
 
 const struct peer *const peers[PEERS] = {
 	[VOTERS] = &peer_voters,
@@ -71,7 +71,7 @@ double comparison_figure(const struct comparison *c, enum placement placement, u
 	return works[work].unit ? row->p50 * ps_in(row->unit) / ps_in("s") : row->p50;
 }
 
-/* Three significant digits, and the unit that keeps them below 1,000. Each unit is 1,000 of the one before. */
+/* Formats a value with three significant digits, in the unit that keeps it below 1,000. Units rise by 1,000. */
 static struct text scaled(double value, const char *const *units, size_t n)
 {
 	struct text t;
@@ -97,7 +97,7 @@ static struct text duration(double seconds)
 	return scaled(seconds * (double)NS_PER_S, units, ARRAY_LEN(units));
 }
 
-/* A value of the row, which may be NULL. */
+/* Formats the row's p50 or p99. The row may be NULL. */
 static struct text row_text(const struct row *row, bool is_p99)
 {
 	double value = !row ? NAN : is_p99 ? row->p99 : row->p50;
@@ -115,7 +115,7 @@ struct text comparison_text(unsigned work, double figure)
 	return works[work].unit ? duration(figure) : number(figure);
 }
 
-/* What a figure of this work is: "time", "pairs/s" or "turns/s". */
+/* Returns the kind of this workload's figure: "time", "pairs/s" or "turns/s". */
 static const char *comparison_unit(unsigned work)
 {
 	if (works[work].unit)
@@ -211,7 +211,7 @@ static bool has_ratios(const struct comparison *c)
 	return false;
 }
 
-/* A table of Markdown that also reads well as text. */
+/* Prints the ratios as a Markdown table that also reads well as text. */
 static void put_ratios(const struct comparison *c, const char *mark, FILE *out)
 {
 	print_to(out, "%s| %-20s | %-17s | %-13s | %6s | %6s |\n", mark, "paxshm", "divided by", "placement", "ratio",
@@ -277,7 +277,7 @@ static bool was_measured(const struct comparison *c, unsigned work)
 	return false;
 }
 
-/* Why the peer has empty cells. Works with the same reason share a line. */
+/* Prints why the peer has empty cells. Workloads with the same reason share a line. */
 static void put_obstacles(const struct comparison *c, unsigned peer, const char *mark, FILE *out)
 {
 	const char *why[WORKS];
@@ -393,7 +393,7 @@ static void put_markdown_table(const struct comparison *c, enum placement placem
 		if (comparison_shows(c, i))
 			print_to(out, "--:|");
 	print_to(out, "\n");
-	for (unsigned work = 0; work < WORKS; work++) /* those that do not depend on the processor come first */
+	for (unsigned work = 0; work < WORKS; work++) /* workloads that wait for the wire come first */
 		if (has_work(c, placement, work) && works[work].waits_for_wire)
 			put_markdown_work(c, placement, work, out);
 	for (unsigned work = 0; work < WORKS; work++)

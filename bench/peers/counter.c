@@ -12,14 +12,14 @@
 #include "bench/peers/server.h"
 #include "lib/base/base.h"
 
-#define RATE_MAX 1e7 /* numbers a second for which the check has room */
-#define SPARE_S 10   /* turns last longer than planned */
+#define RATE_MAX 1e7 /* the highest rate that the bitmap of used numbers allows for */
+#define SPARE_S 10   /* extra seconds in that bitmap, because turns overrun */
 
 enum { VOTERS, OBSERVERS, REDIS, COUNTERS };
 
 static const struct peer *const peers[COUNTERS] = { &peer_voters, &peer_observers, &peer_redis_replicated };
 
-/* `ready`: those that have started. */
+/* Measures the peers that have started, which `ready` marks. */
 static void measure(struct bench *b, const bool ready[COUNTERS])
 {
 	struct series *of[COUNTERS] = { NULL }, *all[COUNTERS];
@@ -32,7 +32,7 @@ static void measure(struct bench *b, const bool ready[COUNTERS])
 			all[n++] = of[i] = drawing_series(&drawings[i]);
 	}
 	series_measure(all, n, b->seconds, "counter");
-	struct beside redis = { .name = peers[REDIS]->name, .part = { of[REDIS] } };
+	struct baseline redis = { .name = peers[REDIS]->name, .part = { of[REDIS] } };
 
 	for (unsigned i = 0; i < REDIS; i++)
 		if (of[i])
@@ -49,7 +49,7 @@ static int run(struct bench *b)
 		b->report.lost = true;
 		return 0;
 	}
-	if (!b->report.told_header)
+	if (!b->report.has_header)
 		strcpy(b->report.header.agents, PEER_AGENTS);
 	for (unsigned i = 0; i < COUNTERS; i++) {
 		struct peer_status status = { 0 };

@@ -9,10 +9,10 @@
 
 enum { HOLDER_HOST, WAITER_HOST };
 
-/* In the memory of the waiter's crew. */
+/* This lies in the shared memory of the waiter's group. */
 struct times {
-	uint64_t granted_ns;           /* by the waiter */
-	uint64_t allowed_ns, spent_ns; /* by paxbench: of all turns so far */
+	uint64_t granted_ns;           /* the waiter writes this */
+	uint64_t allowed_ns, spent_ns; /* the time budget of all turns so far, and the time used */
 };
 
 /* ---- in a worker ---- */
@@ -54,39 +54,39 @@ static void waiter_turn(struct worker *w, const void *with)
 
 struct series *death_series(struct cell *c)
 {
-	return series_new(&(struct crew_plan){ .name = c->peer->name,
-					       .n = 1,
-					       .begin = waiter_begin,
-					       .turn = waiter_turn,
-					       .end = c->peer->close,
-					       .with = c,
-					       .shared_bytes = sizeof(struct times) });
+	return series_new(&(struct group_plan){ .name = c->peer->name,
+						.n = 1,
+						.begin = waiter_begin,
+						.turn = waiter_turn,
+						.end = c->peer->close,
+						.with = c,
+						.shared_bytes = sizeof(struct times) });
 }
 
 static struct times *times_of(struct series *s)
 {
-	return worker_shared(crew_worker(&s->crew, 0));
+	return worker_shared(group_worker(&s->group, 0));
 }
 
-/* The holder has requested the lock after `begun_ns`. */
+/* Lets the waiter ask, kills the holder, and records the delay. The holder requested the lock after `begun_ns`. */
 static void kill_holder(struct series *s, unsigned round, pid_t holder, uint64_t begun_ns)
 {
 	uint64_t took_ns = 0;
 
-	crew_go(&s->crew);
+	group_go(&s->group);
 	sleep_ns(ARRIVAL_NS);
 	uint64_t killed_ns = now_ns();
 
-	kill(holder, SIGKILL); /* not reaped yet: the pid is still its own */
-	int rc = crew_finish(&s->crew, &took_ns);
+	kill(holder, SIGKILL); /* the pid is valid until it is reaped */
+	int rc = group_finish(&s->group, &took_ns);
 
 	if (!series_take(s, round, rc, took_ns))
 		return;
 	uint64_t granted_ns = times_of(s)->granted_ns;
 
-	/* On a machine that stalls, a lock may expire before the kill. That is no error, and no figure. */
+	/* If the machine stalls, the lock may expire before the kill. That is no error, but gives no sample. */
 	if (granted_ns > killed_ns)
-		series_saw(s, round, granted_ns - killed_ns);
+		series_record(s, round, granted_ns - killed_ns);
 	else if (granted_ns - begun_ns < PEER_LEASE_S * NS_PER_S)
 		series_fail(s, EXCLUSION_BROKEN);
 }
@@ -94,13 +94,13 @@ static void kill_holder(struct series *s, unsigned round, pid_t holder, uint64_t
 static void one_death(struct cell *c, unsigned round, uint64_t begun_ns)
 {
 	struct series *holder =
-		series_new(&(struct crew_plan){ .name = c->peer->name, .n = 1, .begin = holder_begin, .with = c });
+		series_new(&(struct group_plan){ .name = c->peer->name, .n = 1, .begin = holder_begin, .with = c });
 
 	if (holder->errors)
 		series_fail(c->series, holder->why);
 	else
-		kill_holder(c->series, round, holder->crew.pids[0], begun_ns);
-	crew_kill(&holder->crew);
+		kill_holder(c->series, round, holder->group.pids[0], begun_ns);
+	group_kill(&holder->group);
 	series_free(holder);
 }
 
@@ -113,7 +113,7 @@ void death_turn(struct cell *c, unsigned round, uint64_t ns)
 		uint64_t begun_ns = now_ns();
 
 		one_death(c, round, begun_ns);
-		if (c->series->errors) /* the crew and its memory may be gone */
+		if (c->series->errors) /* the waiter's group and its memory may be gone */
 			return;
 		times->spent_ns += now_ns() - begun_ns;
 	}

@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * death: the time from SIGKILL to a holder until a program on another host, which has waited, holds the lock.
- *
- * Used by: cell.
- */
+/* death: measures the time from SIGKILL to a holder until a waiting program on another host holds the lock. */
 #ifndef PAXSHM_BENCH_PEERS_DEATH_H
 #define PAXSHM_BENCH_PEERS_DEATH_H
 
@@ -12,7 +8,7 @@
 /* Starts the program that waits. */
 struct series *death_series(struct cell *c);
 
-/* Starts and kills holders for `ns`. Where a death takes longer, the cell skips turns until it is within its time. */
+/* Starts and kills holders for `ns`. If one death takes longer, later turns are skipped to make up for it. */
 void death_turn(struct cell *c, unsigned round, uint64_t ns);
 
 #endif

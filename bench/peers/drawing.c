@@ -39,14 +39,14 @@ static void program_turn(struct worker *w, const void *with)
 {
 	const struct drawing *d = with;
 
-	/* At least once: on a busy machine a short turn can be over before this process runs. */
+	/* Draw at least once: on a busy machine a short turn can end before this process runs. */
 	do {
 		uint64_t start = now_ns();
 		int64_t number;
 
 		if (!d->peer->draw(w, &number) || !mark(w, d, number))
 			break;
-		worker_saw(w, start, now_ns());
+		worker_record(w, start, now_ns());
 	} while (worker_goes_on(w));
 	if (d->peer->after_turn)
 		d->peer->after_turn(w);
@@ -54,13 +54,13 @@ static void program_turn(struct worker *w, const void *with)
 
 struct series *drawing_series(const struct drawing *d)
 {
-	struct crew_plan plan = { .name = d->peer->name,
-				  .n = d->programs,
-				  .begin = program_begin,
-				  .turn = program_turn,
-				  .end = d->peer->close,
-				  .with = d,
-				  .shared_bytes = ((size_t)d->numbers / WORD_BITS + 1) * sizeof(uint32_t) };
+	struct group_plan plan = { .name = d->peer->name,
+				   .n = d->programs,
+				   .begin = program_begin,
+				   .turn = program_turn,
+				   .end = d->peer->close,
+				   .with = d,
+				   .shared_bytes = ((size_t)d->numbers / WORD_BITS + 1) * sizeof(uint32_t) };
 
 	return series_new(&plan);
 }

@@ -2,8 +2,6 @@
 /*
  * drawing: programs that draw numbers from a peer's counter as fast as they can. Each number is marked in memory that
  * they share, so a number that is given twice is an error of their series.
- *
- * Used by: counter, tests.
  */
 #ifndef PAXSHM_BENCH_PEERS_DRAWING_H
 #define PAXSHM_BENCH_PEERS_DRAWING_H
@@ -13,7 +11,7 @@
 struct drawing {
 	const struct peer *peer;
 	unsigned programs;
-	int64_t numbers; /* a number must be below this */
+	int64_t numbers; /* every number drawn must be below this */
 };
 
 /* Starts the programs. `d` must live until series_free(). */

@@ -22,14 +22,14 @@ enum { LOCK_NAME = 1, LOCK_LEASE = 2, LOCKED_KEY = 2, RELEASE_KEY = 1 };
 struct client {
 	struct grpc *grpc;
 	uint64_t lease;
-	bool fresh;        /* its keys */
+	bool fresh;        /* the workload uses fresh keys */
 	struct proto held; /* the key that a release deletes */
-	const char *why;   /* of the last failure */
+	const char *why;   /* describes the last failure */
 };
 
 static struct server members[PEER_HOSTS];
 static unsigned client_port[PEER_HOSTS], leader;
-static struct client client; /* in a worker */
+static struct client client; /* each worker process has its own */
 
 /* ---- calls ---- */
 
@@ -51,7 +51,7 @@ static bool grant_lease(struct client *c, unsigned seconds)
 	return true;
 }
 
-/* 1: the key was created; 0: it exists; -1: the call has failed. */
+/* Creates the key unless it exists. Returns 1 if it did, 0 if the key exists, and -1 if the call failed. */
 static int create_key(struct client *c, const char *key)
 {
 	struct proto absent = { 0 }, put = { 0 }, operation = { 0 }, request = { 0 }, answer;
@@ -85,7 +85,7 @@ static void launch_members(void)
 		snprintf(all + strlen(all), sizeof(all) - strlen(all), "%setcd-%u=http://127.0.0.1:%u", i ? "," : "", i,
 			 peer_port[i]);
 	}
-	/* Without the environment, in which ETCD_… may point to a real cluster. */
+	/* `env -i` clears the environment, in which ETCD_… variables may point to a real cluster. */
 	for (unsigned i = 0; i < PEER_HOSTS; i++) {
 		snprintf(name, sizeof(name), "etcd-%u", i);
 		server_start(&members[i], name,
@@ -97,7 +97,7 @@ static void launch_members(void)
 	}
 }
 
-/* Whether member i knows a leader. Sets `leader` if it is the leader itself. */
+/* Returns whether member i knows a leader. Sets `leader` if it is the leader itself. */
 static bool is_led(unsigned i)
 {
 	struct client c = { .grpc = grpc_open(client_port[i]) };
@@ -113,7 +113,7 @@ static bool is_led(unsigned i)
 	return id != 0;
 }
 
-/* The common check of exclusion uses the lock service, and so does not cover the transaction. */
+/* Checks that the transaction refuses a held key. cell_check() covers only the lock service. */
 static void check_transaction(struct peer_status *status)
 {
 	struct client c = { .grpc = grpc_open(client_port[leader]) };

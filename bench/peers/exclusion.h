@@ -2,8 +2,6 @@
 /*
  * exclusion: the critical section under one key, in memory that all its programs share. It detects a writer beside
  * another holder, and tells whether the lock has changed hands.
- *
- * Used by: program, tests.
  */
 #ifndef PAXSHM_BENCH_PEERS_EXCLUSION_H
 #define PAXSHM_BENCH_PEERS_EXCLUSION_H
@@ -15,11 +13,11 @@
 #define EXCLUSION_BROKEN "two programs held the lock at the same time"
 #define EXCLUSION_READER 1u
 #define EXCLUSION_WRITER 0x10000u
-#define EXCLUSION_SLEEP_NS (100 * NS_PER_US) /* a holder sleeps for so long or longer, and computes for less */
+#define EXCLUSION_SLEEP_NS (100 * NS_PER_US) /* a holder sleeps for a hold time of at least this, and otherwise spins */
 
 struct exclusion {
 	_Alignas(64) uint32_t inside; /* the sum of EXCLUSION_READER and EXCLUSION_WRITER of all holders */
-	uint32_t last;                /* 1 + the program that was there last */
+	uint32_t last;                /* 1 + the index of the program that held the lock last */
 	uint64_t released_ns;         /* when that program began its release, if hand-offs are timed */
 };
 
@@ -34,7 +32,7 @@ static inline void exclusion_hold(uint64_t ns)
 			;
 }
 
-/* Called with the lock. */
+/* Runs the critical section. The caller must hold the lock. */
 static inline enum visit exclusion_visit(struct exclusion *e, unsigned program, bool shared, uint64_t hold_ns)
 {
 	uint32_t own = shared ? EXCLUSION_READER : EXCLUSION_WRITER;

@@ -9,7 +9,7 @@
 
 #include "bench/peers/server.h"
 
-/* In a worker. The files of a pattern's keys stay open; the file of a fresh key is made and removed with each pair. */
+/* Each worker keeps the files of a pattern's keys open. A fresh key's file is created and removed with each pair. */
 static int files[PROGRAM_KEYS];
 static bool fresh;
 
@@ -26,7 +26,7 @@ static bool checked(struct worker *w, const char *call, int rc)
 	return rc >= 0;
 }
 
-/* In the private directory, which spares flock the walk along the path. */
+/* Returns the key's file name relative to the private directory, which spares flock the walk along a long path. */
 static const char *file_of(const struct lock *lock)
 {
 	return lock->key + PEER_KEY - PEER_FILE;
@@ -38,7 +38,7 @@ static bool open_file(struct worker *w, const struct lock *lock)
 	return checked(w, "open", files[lock->number]);
 }
 
-/* The usual soft limit is 1,024 files. */
+/* Raises the limit of open files, whose usual soft value of 1,024 is too low. */
 static void allow_many_files(void)
 {
 	struct rlimit limit;

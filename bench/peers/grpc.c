@@ -49,7 +49,7 @@ static bool get_varint(const struct proto *m, size_t *at, uint64_t *ret)
 	return false;
 }
 
-/* Returns the number with this tag, or the length of the bytes, which then begin at *at. */
+/* Finds the field with the tag `wanted`. Returns its number, or the length of its bytes, which then begin at *at. */
 static uint64_t find(const struct proto *m, uint64_t wanted, size_t *at)
 {
 	uint64_t tag, value;
@@ -126,7 +126,7 @@ const char *grpc_call(struct grpc *g, const char *method, const struct proto *re
 #define POINTER(function) __typeof__(nghttp2_##function) *(function);
 #define SYMBOL(function) { "nghttp2_" #function, (void *)&nghttp2.function },
 
-#define PREFIX 5u /* before each message: whether it is compressed, and its length in four bytes */
+#define PREFIX 5u /* a message's prefix: one byte for compression, and four for its length */
 
 static struct {
 	FUNCTIONS(POINTER)

@@ -18,7 +18,7 @@
 #define TURN_TIMEOUT_NS (30 * NS_PER_S)
 #define PACKAGES "openmpi-bin libopenmpi-dev"
 
-/* The text of the ranks' program, after the headers that it includes and the files that it calls. */
+/* Embeds the source of the ranks' program, preceded by the headers that it includes and the files that it calls. */
 __asm__(".pushsection .rodata\n"
 	".globl mpi_ranks_text\n"
 	".hidden mpi_ranks_text\n"
@@ -39,7 +39,7 @@ __asm__(".pushsection .rodata\n"
 	".popsection");
 extern const char mpi_ranks_text[];
 
-/* One cell at a time has ranks. */
+/* Only one cell at a time runs MPI ranks, so this state can be global. */
 static struct server mpirun;
 static struct board *board;
 static size_t board_bytes;
@@ -121,7 +121,7 @@ static bool share_cores(unsigned ranks)
 	return ranks > placement_cores();
 }
 
-/* The ranks stay on this host, also inside a batch job. They poll, and yield only if they must share cores. */
+/* Starts the ranks on this host, even inside a batch job. They poll, and yield only if they must share cores. */
 static void launch(unsigned ranks)
 {
 	server_start(&mpirun, "mpirun",
@@ -151,7 +151,7 @@ static void begin(struct cell *c)
 	for (unsigned rank = 0; rank < ranks; rank++) {
 		pid_t pid = board->rank[rank].pid;
 
-		/* Ranks that poll on one core wait for each other's time slices, so they are bound also without --pin. */
+		/* Ranks that poll on one core wait for each other's time slices, so pin them even without --pin. */
 		if (!share_cores(ranks))
 			worker_pin(pid, (int)rank);
 		placement_put(pid, rank ? peer_core(rank - 1) : 0);
@@ -203,7 +203,7 @@ static void turn(struct cell *c, unsigned n, uint64_t ns)
 	}
 }
 
-/* An orderly end lets Open MPI remove its files. Ranks that are left die with mpirun. */
+/* Lets the ranks exit cleanly, so that Open MPI removes its files. Ranks that are left die with mpirun. */
 static void end(struct cell *c)
 {
 	uint64_t give_up = now_ns() + TURN_TIMEOUT_NS;

@@ -83,7 +83,7 @@ static void work(struct board *board, struct worker *w)
 	while (load_relaxed(&board->runs));
 }
 
-/* Reports that this rank rests, and sleeps until the next turn. false: there is none. */
+/* Reports that this rank is ready, and sleeps until the next turn. Returns false if the rank must exit. */
 static bool await_turn(struct board *board)
 {
 	uint32_t turn = load_acquire(&board->turn);
@@ -100,7 +100,7 @@ int main(int argc, char **argv)
 	int rank, ranks;
 
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	prctl(PR_SET_TIMERSLACK, 1ul); /* as in a worker */
+	prctl(PR_SET_TIMERSLACK, 1ul); /* the same timer slack as in paxbench's workers */
 	struct board *board = map_board();
 
 	MPI_Init(&argc, &argv);

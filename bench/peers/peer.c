@@ -35,7 +35,7 @@ bool peer_open(const struct peer *peer, struct worker *w, struct program *p)
 void peer_report_absence(struct bench *b, const char *bench, const struct peer *peer, const struct peer_status *status)
 {
 	if (status->state == PEER_MISSING)
-		bench_left_out(bench, peer->name, status->why);
+		bench_skipped(bench, peer->name, status->why);
 	else if (status->state == PEER_FAILED)
 		report_failure(&b->report, bench, peer->name, "us", status->why);
 }

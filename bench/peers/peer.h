@@ -2,8 +2,6 @@
 /*
  * peer: a lock service that `paxbench peers` and `counter` measure, paxshm included. A peer starts its servers and
  * offers acquire and release. The loops that call and time them are the same for all peers (program.h).
- *
- * Used by: all of bench/peers, tests.
  */
 #ifndef PAXSHM_BENCH_PEERS_PEER_H
 #define PAXSHM_BENCH_PEERS_PEER_H
@@ -12,28 +10,28 @@
 #include "bench/peers/program.h"
 
 #define PEER_SERVERS (5 + PEER_HOSTS) /* five voters and their observers */
-#define PEER_BATCH 128u               /* acquires that one program has in flight */
+#define PEER_BATCH 128u               /* the number of acquires that one program has in flight */
 #define PEER_COUNTER_KEY KEY_DIRECTORY "the-counter-from-which-all-programs-draw"
-#define PEER_AGENTS "own, on this machine; 3 voters unless a row says otherwise" /* for the header */
-#define PEER_TIMEOUT_S 10                                                        /* for an answer of a server */
-#define PEER_LEASE_S 1u /* of a holder that will be killed, where only the end of a lease frees its lock */
+#define PEER_AGENTS "own, on this machine; 3 voters unless a row says otherwise" /* for the report's header */
+#define PEER_TIMEOUT_S 10                                                        /* for a server's answer */
+#define PEER_LEASE_S 1u /* the lease of a holder that will be killed, for peers that free locks only at expiry */
 
 enum peer_state {
 	PEER_READY,
-	PEER_MISSING, /* something is not installed: no error */
+	PEER_MISSING, /* the peer is not installed, which is no error */
 	PEER_FAILED,
 	PEER_NOT_CHOSEN
 };
 
-/* What start() reports. */
+/* The result of a peer's start(). */
 struct peer_status {
 	enum peer_state state;
 	char version[32];
-	char why[WORKER_WHY]; /* unless it is ready */
-	pid_t leader;         /* the server that decides; 0: there is none */
+	char why[WORKER_WHY]; /* why the peer is not ready */
+	pid_t leader;         /* the server that decides on grants, or 0 */
 	unsigned servers;
 	pid_t pid[PEER_SERVERS];
-	int core[PEER_SERVERS]; /* with --pin */
+	int core[PEER_SERVERS]; /* each server's core under --pin */
 };
 
 struct peer_batch {
@@ -43,34 +41,34 @@ struct peer_batch {
 struct cell;
 
 struct peer {
-	const char *id, *name;     /* on the command line; in rows */
-	bool replicates, encrypts; /* as it is measured */
-	bool baseline;             /* only for the works in which one program keeps one lock */
+	const char *id, *name;     /* its name on the command line, and in rows */
+	bool replicates, encrypts; /* its properties in the measured configuration */
+	bool baseline;             /* it runs only the workloads in which one program reuses one lock */
 	bool on_request;           /* it is measured only if --peer names it */
 	const char *after_death;   /* what becomes of a lock whose holder dies */
-	unsigned keeps;            /* released locks that a host keeps before it must evict one for each new key */
+	unsigned keeps;            /* how many released locks a host keeps before each new key evicts one */
 
-	/* Why it cannot do the works that need these; NULL: it can. */
+	/* Each is the reason why the peer lacks that feature, or NULL if it has the feature. */
 	struct {
 		const char *fresh_keys, *batches, *shared, *recovery;
 	} lacks;
 
-	/* In paxbench. servers_end() ends the processes of server_start(), so few peers need stop(). */
+	/* These run in paxbench. servers_end() kills the processes of server_start(), so few peers need stop(). */
 	void (*start)(const struct bench *b, struct peer_status *status);
 	void (*stop)(void);
 
-	/* In a worker, which has one connection. false: worker_fail() was called. */
+	/* These run in a worker, which has one connection. They return false after calling worker_fail(). */
 	bool (*open)(struct worker *w, const struct program *p); /* may be NULL */
 	struct lock_calls calls;
-	bool (*pairs)(struct worker *w, const struct peer_batch *batch); /* unless it lacks batches */
+	bool (*pairs)(struct worker *w, const struct peer_batch *batch); /* is needed unless lacks.batches is set */
 	void (*after_turn)(struct worker *w);                            /* may be NULL */
 	void (*close)(struct worker *w, const void *with);               /* may be NULL */
 
 	/* For the case counter, on PEER_COUNTER_KEY. draw() adds 1, and returns the number before that. */
-	bool (*zero)(struct worker *w); /* NULL: the counter begins at 0 by itself */
+	bool (*zero)(struct worker *w); /* resets the counter; NULL if it begins at 0 by itself */
 	bool (*draw)(struct worker *w, int64_t *ret_number);
 
-	/* Instead of workers, for a peer whose programs paxbench cannot fork. These fill the cell's series. */
+	/* These replace the workers for a peer whose programs paxbench cannot fork. They fill the cell's series. */
 	void (*begin)(struct cell *c);
 	void (*turn)(struct cell *c, unsigned round, uint64_t ns);
 	void (*end)(struct cell *c);
@@ -89,23 +87,23 @@ static inline int peer_core(unsigned i)
 /* Adds a process of the peer to those that are placed, and whose frames are counted. */
 void peer_add_server(struct peer_status *status, pid_t pid, int core);
 
-/* In a worker: completes a program whose pattern and host are set, and connects it. false: worker_fail() was called. */
+/* Initializes and connects a worker's program, whose pattern and host are set. On failure it calls worker_fail(). */
 bool peer_open(const struct peer *peer, struct worker *w, struct program *p);
 
-/* Says why a peer that is not ready has no rows in this case. */
+/* Reports why a peer that is not ready has no rows in this case. */
 void peer_report_absence(struct bench *b, const char *bench, const struct peer *peer, const struct peer_status *status);
 
-/* Sets the state, and why it is not PEER_READY. Returns false. */
+/* Sets the peer's state and the reason for it. Always returns false. */
 bool peer_unavailable(struct peer_status *status, enum peer_state state, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 
-/* A function of a client library, and where its address belongs. */
+/* A function of a client library, and the pointer that receives its address. */
 struct peer_symbol {
 	const char *name;
 	void *pointer;
 };
 
-/* Opens a client library at run time, so that paxbench starts without it. false: it is missing, as *status says. */
+/* Opens a client library at run time, so that paxbench starts without it. On failure *status has the reason. */
 bool peer_load(const char *soname, const char *package, const struct peer_symbol *symbols, size_t n,
 	       struct peer_status *status);
 

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * peers: paxshm beside Redis, etcd, MPI and flock(2), as far as they are installed. For each placement and work, all
- * peers and the floor take turns, so that the ratios between them are those of one run.
- */
+/* peers: compares paxshm with Redis, etcd, MPI and flock(2), as far as they are installed. For each placement and
+ * workload, all peers and the floor alternate, so that their ratios come from the same run. */
 #include "bench/peers/peers.h"
 
 #include <math.h>
@@ -18,7 +16,7 @@
 
 #define TURN_S 0.1
 
-/* The comparisons that matter most. Each is made in all placements of its work. */
+/* The comparisons that matter most. Each is made in all placements of its workload. */
 static const struct ratio {
 	unsigned work, ours, theirs;
 	const char *metric;
@@ -40,15 +38,15 @@ static const struct ratio {
 	{ WORK_HANDOFF, SINGLE, OBSERVERS, "hand-off, one voter" },
 };
 
-/* One work on all peers, in one placement. */
+/* One workload on all peers, in one placement. */
 struct column {
 	enum placement placement;
 	unsigned work;
-	struct cell cell[PEERS]; /* without a series: not measured */
-	struct series *floor;    /* NULL: it has none */
+	struct cell cell[PEERS]; /* a cell without a series is not measured */
+	struct series *floor;    /* NULL if the workload has no floor */
 };
 
-/* The rows of ratios wait here until all works of a placement are done. */
+/* The rows of ratios are kept here until all workloads of a placement are done. */
 struct ratio_rows {
 	struct row row[ARRAY_LEN(ratios)];
 	unsigned n;
@@ -89,7 +87,7 @@ static bool uses_agents(const struct bench *b)
 	return false;
 }
 
-/* A pair of work and placement that the user names is run even if it is not a usual one. */
+/* If the user names both a workload and a placement, that pair is run even if it is not a default one. */
 static bool is_chosen(const struct bench *b, enum placement placement, unsigned work)
 {
 	return admits(b->chosen.works, work) && admits(b->chosen.placements, placement) &&
@@ -106,7 +104,7 @@ static bool uses_placement(const struct bench *b, enum placement placement)
 
 /* ---- measuring ---- */
 
-/* A table explains its empty cells, but a work that no peer does has no table. */
+/* Prints why no peer runs this workload. It has no table then, which would otherwise explain the empty cells. */
 static void explain_if_empty(const struct column *col, const struct comparison *c)
 {
 	const struct work *work = &works[col->work];
@@ -118,13 +116,13 @@ static void explain_if_empty(const struct column *col, const struct comparison *
 		if (c->status[i].state == PEER_READY)
 			why = "none of these peers can do it: choose others with --peer";
 	}
-	bench_left_out("peers", work->pattern.name, why);
+	bench_skipped("peers", work->pattern.name, why);
 }
 
 static void column_begin(struct column *col, const struct comparison *c, unsigned processes)
 {
 	const struct work *work = &works[col->work];
-	struct crew_plan round_trip = floor_tcp();
+	struct group_plan round_trip = floor_tcp();
 
 	for (unsigned i = 0; i < PEERS; i++) {
 		if (c->status[i].state != PEER_READY || work_obstacle(work, peers[i]))
@@ -138,7 +136,7 @@ static void column_begin(struct column *col, const struct comparison *c, unsigne
 		cell_begin(&col->cell[i]);
 	}
 	explain_if_empty(col, c);
-	/* Requests that overlap can share a packet, and others need none, so the other works have no floor. */
+	/* Only these workloads have a floor. In the others, requests share a packet or need none. */
 	if (col->placement == PLACEMENT_FREE && (col->work == WORK_COLD || col->work == WORK_HOT))
 		col->floor = series_new(&round_trip);
 }
@@ -182,19 +180,19 @@ static void column_end(struct column *col)
 /* ---- reporting ---- */
 
 static struct row row_of(const struct column *col, const char *table, const char *metric, unsigned peer,
-			 const struct beside *beside)
+			 const struct baseline *baseline)
 {
 	struct text bench = comparison_bench(col->placement, table);
 	const char *unit = works[col->work].unit;
 	const struct series *s = col->cell[peer].series;
 
-	return unit ? row_latency(bench.is, metric, unit, s, beside) : row_rate(bench.is, metric, s, beside);
+	return unit ? row_latency(bench.is, metric, unit, s, baseline) : row_rate(bench.is, metric, s, baseline);
 }
 
 static void report_figures(struct column *col, struct report *r)
 {
-	struct beside floor = { .name = col->work == WORK_HOT ? "polling tcp, one way" : "polling tcp",
-				.part = { col->floor } };
+	struct baseline floor = { .name = col->work == WORK_HOT ? "polling tcp, one way" : "polling tcp",
+				  .part = { col->floor } };
 
 	/* A lock can change hosts with one message, which is half a round trip. */
 	for (unsigned round = 0; col->floor && col->work == WORK_HOT && round < ROUNDS; round++)
@@ -225,7 +223,8 @@ static void report_costs(const struct column *col, struct report *r)
 	}
 }
 
-/* Changes of holder alone would hide both how much an unfair lock does, and how long it starves a program. */
+/* Reports pairs a second and the longest wait. Changes of holder alone would hide an unfair lock's speed and
+ * starvation. */
 static void report_pairs_and_waits(const struct column *col, struct report *r)
 {
 	for (const struct cell *c = col->cell; c < col->cell + PEERS; c++) {
@@ -246,8 +245,8 @@ static void report_pairs_and_waits(const struct column *col, struct report *r)
 static void keep_ratios(const struct column *col, struct ratio_rows *rows)
 {
 	for (const struct ratio *ratio = ratios; ratio < ratios + ARRAY_LEN(ratios); ratio++) {
-		struct beside theirs = { .name = peers[ratio->theirs]->name,
-					 .part = { col->cell[ratio->theirs].series } };
+		struct baseline theirs = { .name = peers[ratio->theirs]->name,
+					   .part = { col->cell[ratio->theirs].series } };
 
 		if (ratio->work == col->work && col->cell[ratio->ours].series && theirs.part[0])
 			rows->row[rows->n++] = row_of(col, COMPARISON_RATIOS, ratio->metric, ratio->ours, &theirs);
@@ -265,7 +264,7 @@ static void open_wire(const struct bench *b, struct comparison *c)
 	else if (wire_open(c->no_wire))
 		c->no_wire[0] = '\0';
 	if (c->no_wire[0])
-		bench_left_out("peers", "wire", c->no_wire);
+		bench_skipped("peers", "wire", c->no_wire);
 }
 
 static void start_peers(struct bench *b, struct comparison *c)
@@ -324,7 +323,7 @@ static int run(struct bench *b)
 		r->lost = true;
 		return 0;
 	}
-	if (!r->told_header) {
+	if (!r->has_header) {
 		strcpy(r->header.agents, uses_agents(b) ? PEER_AGENTS : "none");
 		snprintf(r->header.keys, sizeof(r->header.keys), "absolute paths of %zu bytes", PEER_KEY);
 	}

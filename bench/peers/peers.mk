@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxbench peers. Of the client libraries the headers are enough: paxbench opens the libraries itself, when it needs them.
+# Builds `paxbench peers`. Only the headers of the client libraries are needed: paxbench loads them at run time.
 
 PEERS_FOUND  := $(call exists,hiredis) $(call exists,libnghttp2)
 PEERS_CFLAGS := $(if $(filter hiredis,$(PEERS_FOUND)),-DHAVE_HIREDIS) $(if $(filter libnghttp2,$(PEERS_FOUND)),-DHAVE_LIBNGHTTP2) \
 	$(if $(strip $(PEERS_FOUND)),$(call packages,--cflags,$(PEERS_FOUND)))
 PEERS_CLIENTS := $(BUILD)/bench/peers/redis $(BUILD)/bench/peers/grpc
 
-# Rewritten only when it says something new, so that a library which is installed later takes effect.
+# This file is rewritten only when the flags change, so that a library which is installed later causes a rebuild.
 $(BUILD)/bench/peers/flags: force
 	@mkdir -p $(@D)
 	@echo '$(PEERS_CFLAGS)' | cmp -s - $@ || echo '$(PEERS_CFLAGS)' >$@
@@ -16,7 +16,7 @@ $(PEERS_CLIENTS:=.o): $(BUILD)/bench/peers/flags
 $(PEERS_CLIENTS:=.o): BASE_CFLAGS += $(PEERS_CFLAGS)
 $(PEERS_CLIENTS:=.lint-$(LINT_NODES)): LINT_CFLAGS += $(PEERS_CFLAGS)
 
-# mpi.o carries the text of these files and of their headers.
+# mpi.o embeds the source of these files and of their headers.
 $(BUILD)/bench/peers/mpi.o: bench/peers/mpi_ranks.c bench/peers/program.c bench/harness/histogram.c
 
 BENCH_PEERS_FLAGS ?= --seconds 1.5 --pin

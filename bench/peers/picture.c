@@ -6,7 +6,7 @@
 
 #include "lib/base/print.h"
 
-#define LABEL_ROOM 0.24 /* of a panel's scale, right of the greatest figure */
+#define LABEL_ROOM 0.24 /* the share of a panel's axis that stays free for the labels */
 
 enum { COLOUR_PAXSHM = 0x0b62c4, COLOUR_PEER = 0x59616a };
 
@@ -23,7 +23,7 @@ struct range {
 	double least, greatest;
 };
 
-/* It begins at a power of ten. `greatest` is 0 if nothing was measured. */
+/* Returns the range of a panel's axis, which begins at a power of ten. `greatest` is 0 if nothing was measured. */
 static struct range range_of(const struct comparison *c, unsigned work)
 {
 	struct range range = { INFINITY, 0 };
@@ -56,7 +56,7 @@ static void put_scale(unsigned work, struct range range, FILE *out)
 	fputs(")\n", out);
 }
 
-/* Points, because the length of a bar means nothing on a logarithmic scale. Each peer has the same line in all panels. */
+/* Writes a point for each peer: bars mean nothing on a logarithmic scale. A peer has the same line in all panels. */
 static unsigned put_points(const struct comparison *c, unsigned work, struct range range, FILE *out)
 {
 	unsigned lines = 0;
@@ -95,7 +95,7 @@ static void put_panel(const struct comparison *c, const struct panel *panel, FIL
 		range.least, range.least);
 }
 
-/* The picture has its own white ground, so it reads the same on a dark page. */
+/* The picture has its own white background, so that it is legible on a dark page. */
 static void put_picture(const struct comparison *c, const char *dir, FILE *out)
 {
 	fputs("set terminal svg size 900,820 font 'sans-serif,13' noenhanced dynamic background rgb 'white'\n"

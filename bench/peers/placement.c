@@ -16,7 +16,7 @@
 const char *const placement_names[PLACEMENTS] = { "free", "busy", "one-core", "wire" };
 
 static enum placement current;
-static struct crew spinners;
+static struct worker_group spinners;
 
 static bool is_on_one_core(void)
 {
@@ -33,7 +33,7 @@ static void *compute(void *core)
 	return NULL;
 }
 
-/* It yields because SCHED_IDLE makes way at once only within its own group of the scheduler. */
+/* Keeps a core awake at idle priority. It yields, because SCHED_IDLE gives way at once only within its own group. */
 static void *spin(void *core)
 {
 	worker_pin(0, (int)(intptr_t)core);
@@ -77,16 +77,16 @@ unsigned placement_cores(void)
 
 	if (is_on_one_core())
 		return 1;
-	return crew_pins ? MIN(cores, PEER_HOSTS) : cores;
+	return pin_workers ? MIN(cores, PEER_HOSTS) : cores;
 }
 
 int placement_begin(enum placement placement, uint64_t delay_ns)
 {
-	static const struct crew_plan plan = { .name = "spinners", .n = 1, .begin = start_spinning };
+	static const struct group_plan plan = { .name = "spinners", .n = 1, .begin = start_spinning };
 
 	current = placement;
-	worker_cores(); /* before a process is pinned and sees only one */
-	int rc = crew_start(&spinners, &plan);
+	worker_cores(); /* caches the cores before a pinned process sees only one */
+	int rc = group_start(&spinners, &plan);
 
 	if (rc == 0 && placement == PLACEMENT_WIRE)
 		rc = wire_start(delay_ns, WIRE_CORE);
@@ -99,7 +99,7 @@ void placement_end(void)
 {
 	if (current == PLACEMENT_WIRE)
 		wire_stop();
-	crew_kill(&spinners);
+	group_kill(&spinners);
 	current = PLACEMENT_FREE;
 }
 
@@ -108,7 +108,7 @@ void placement_put(pid_t pid, int core)
 	char path[32];
 
 	snprintf(path, sizeof(path), "/proc/%d/task", (int)pid);
-	DIR *threads = crew_pins || is_on_one_core() ? opendir(path) : NULL;
+	DIR *threads = pin_workers || is_on_one_core() ? opendir(path) : NULL;
 
 	if (!threads)
 		return;

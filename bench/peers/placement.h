@@ -8,8 +8,6 @@
  *	wire       the same, and the second core delays all packets (wire.h), which shows the critical path
  *
  * Their cores are kept awake meanwhile: waking a halted core of a virtual machine takes from 10 us to milliseconds.
- *
- * Used by: peers, counter, cell, death, drawing, mpi, tests.
  */
 #ifndef PAXSHM_BENCH_PEERS_PLACEMENT_H
 #define PAXSHM_BENCH_PEERS_PLACEMENT_H
@@ -20,16 +18,16 @@ enum placement { PLACEMENT_FREE, PLACEMENT_BUSY, PLACEMENT_ONE_CORE, PLACEMENT_W
 
 extern const char *const placement_names[PLACEMENTS];
 
-/* A process that was put on one core stays there, so placements must come in this order. PLACEMENT_WIRE needs wire_open().
- * 0, or -errno and a line on standard error. */
+/* Call this in the order of the enum, because a process that was pinned to one core stays there. PLACEMENT_WIRE needs
+ * wire_open(). Returns 0, or prints an error and returns -errno. */
 int placement_begin(enum placement placement, uint64_t delay_ns);
 void placement_end(void);
 
-/* Moves all threads of the process to where it belongs. `core` is its core under --pin. */
+/* Pins all threads of the process as the current placement demands. `core` is its core under --pin. */
 void placement_put(pid_t pid, int core);
 void placement_put_servers(const struct peer_status *status);
 
-/* How many cores the processes of a peer have together. */
+/* Returns how many cores the processes of a peer have together. */
 unsigned placement_cores(void);
 
 #endif

@@ -27,7 +27,7 @@ void program_init(struct program *p, const struct worker *w)
 	name_key(p->locks, unique, 0);
 }
 
-/* Counts in place, because formatting a key costs a tenth of a pipelined pair. */
+/* Increments the key's digits in place, because formatting a key costs a tenth of a pipelined pair. */
 static const struct lock *next_fresh(struct lock *lock)
 {
 	for (char *digit = lock->key + PEER_KEY - 1; ++*digit > '9'; digit--)
@@ -40,7 +40,7 @@ static unsigned random_below(struct program *p, unsigned n)
 	return (unsigned)rand_r(&p->seed) % n;
 }
 
-/* Key k is of the share of host k % PEER_HOSTS. */
+/* Chooses a key, mostly from the host's own share. Key k belongs to host k % PEER_HOSTS. */
 static unsigned choose_number(struct program *p)
 {
 	unsigned keys = p->pattern->keys, host = p->host;
@@ -62,7 +62,7 @@ const struct lock *program_choose(struct program *p)
 	return lock;
 }
 
-static void saw(struct worker *w, uint64_t ns, unsigned operations)
+static void record(struct worker *w, uint64_t ns, unsigned operations)
 {
 	histogram_add(&w->seen, ns * PS_PER_NS / operations);
 	w->done += operations;
@@ -74,7 +74,7 @@ static bool time_pairs(const struct lock_calls *calls, struct worker *w, const s
 
 	if (calls->repeat ? !calls->repeat(w, lock) : !calls->acquire(w, lock) || !calls->release(w, lock))
 		return false;
-	saw(w, now_ns() - start, calls->repeat ? PROGRAM_REPEATS : 1);
+	record(w, now_ns() - start, calls->repeat ? PROGRAM_REPEATS : 1);
 	return true;
 }
 
@@ -84,18 +84,18 @@ static bool fresh_pair(const struct lock_calls *calls, struct worker *w, const s
 
 	if (!calls->acquire(w, lock))
 		return false;
-	saw(w, now_ns() - start, 1);
+	record(w, now_ns() - start, 1);
 	return calls->release(w, lock);
 }
 
-/* Called with the lock, which the program has requested at `asked_ns`. */
+/* Runs the critical section, and records a hand-off if the program waited, since `asked_ns`, for another's release. */
 static enum visit time_handoff(struct program *p, struct worker *w, struct exclusion *section, uint64_t asked_ns)
 {
 	uint64_t granted_ns = now_ns(), released_ns = load_acquire(&section->released_ns);
 	enum visit visit = exclusion_visit(section, w->index, false, p->pattern->hold_ns);
 
 	if (visit == VISIT_NEW_HOLDER && asked_ns < released_ns)
-		saw(w, granted_ns - released_ns, 1);
+		record(w, granted_ns - released_ns, 1);
 	store_release(&section->released_ns, now_ns());
 	return visit;
 }

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * program: what one program of a work does: which lock it takes next, how long it holds it, and what is timed or
- * counted. All peers run this code. The ranks of MPI do so too, so it calls nothing of paxbench but the histogram.
- *
- * Used by: all of bench/peers, tests.
- */
+/* program: one program of a workload: which lock it takes next, how long it holds it, and what is timed or counted. All
+ * peers run this code. That includes the MPI ranks, so it calls nothing of paxbench but the histogram. */
 #ifndef PAXSHM_BENCH_PEERS_PROGRAM_H
 #define PAXSHM_BENCH_PEERS_PROGRAM_H
 
@@ -13,43 +9,43 @@
 #include "bench/peers/exclusion.h"
 
 #define PEER_HOSTS 3u /* programs are spread over so many hosts, and replicated services have so many servers */
-#define PEER_FILE 40u /* bytes of a key behind KEY_DIRECTORY */
+#define PEER_FILE 40u /* the bytes of a key after KEY_DIRECTORY */
 #define PEER_KEY (sizeof(KEY_DIRECTORY) - 1 + PEER_FILE) /* bytes of a key without its NUL */
 
-#define PROGRAM_KEYS 1000u      /* at most */
-#define PROGRAM_OWN_PERCENT 90u /* of its acquires take a key of its host's share */
-#define PROGRAM_REPEATS 256u    /* pairs of one call of repeat() */
+#define PROGRAM_KEYS 1000u      /* the most keys of a pattern */
+#define PROGRAM_OWN_PERCENT 90u /* the share of acquires that take a key of the program's own host */
+#define PROGRAM_REPEATS 256u    /* the pairs in one call of repeat() */
 
 enum figure {
 	FIGURE_ACQUIRE, /* the time of an acquire */
 	FIGURE_PAIR,    /* the time of an acquire and its release */
 	FIGURE_HANDOFF, /* the time from a release until another program, which has waited, holds the lock */
 	FIGURE_DEATH,   /* the same from a holder's death (death.h) */
-	FIGURE_PAIRS,   /* pairs a second */
+	FIGURE_PAIRS,   /* pairs of acquire and release a second */
 	FIGURE_BATCHES, /* pairs a second, of which many are in flight (cell.c) */
-	FIGURE_TURNS /* changes of holder a second, which starving others does not raise; and the wait of each acquire */
+	FIGURE_TURNS    /* changes of holder a second, which starvation cannot inflate; and each acquire's wait */
 };
 
-/* It has no pointers, because the ranks of MPI read it from a file. */
+/* The access pattern of a workload. It has no pointers, because the MPI ranks read it from a file. */
 struct pattern {
-	char name[12]; /* part of its keys */
+	char name[12]; /* the workload's name, which is part of its keys */
 	enum figure figure;
-	unsigned keys;           /* 0: each acquire takes a key that was never used */
-	unsigned shared_percent; /* of the acquires */
+	unsigned keys;           /* 0 means that each acquire takes a fresh key, which was never used */
+	unsigned shared_percent; /* the share of acquires in shared mode */
 	uint64_t hold_ns;
 };
 
 struct lock {
 	char key[PEER_KEY + 1];
-	unsigned number; /* among the keys of the pattern; 0 for a fresh key */
+	unsigned number; /* the key's index in the pattern; 0 for a fresh key */
 	bool shared;
 };
 
-/* false: worker_fail() was called. */
+/* A peer's lock operations. They return false after calling worker_fail(). */
 struct lock_calls {
 	bool (*acquire)(struct worker *w, const struct lock *lock);
 	bool (*release)(struct worker *w, const struct lock *lock);
-	/* PROGRAM_REPEATS pairs, for a lock that costs no more than these calls and the clock. May be NULL. */
+	/* Does PROGRAM_REPEATS pairs in one call, for a lock as cheap as these calls and the clock. May be NULL. */
 	bool (*repeat)(struct worker *w, const struct lock *lock);
 };
 
@@ -58,7 +54,7 @@ struct program {
 	const struct lock_calls *calls;
 	struct exclusion *sections; /* one for each key */
 	unsigned host;              /* below PEER_HOSTS */
-	bool doomed;                /* it will be killed while it holds its lock */
+	bool doomed;                /* the program will be killed while it holds its lock */
 
 	/* Set by program_init(). */
 	unsigned seed;

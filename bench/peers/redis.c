@@ -69,10 +69,10 @@ struct redis {
 struct client {
 	redisContext *context;
 	bool replicated;
-	bool fresh, has_readers; /* of its pattern */
+	bool fresh, has_readers; /* properties of the program's pattern */
 	char name[24], expiry_ms[12];
 	char release_sha[SHA_BYTES], read_sha[SHA_BYTES];
-	char text[SHA_BYTES]; /* of the last reply that was a string */
+	char text[SHA_BYTES]; /* the last reply that was a string */
 	char why[WORKER_WHY];
 	bool holds_batch;
 	struct peer_batch batch;
@@ -83,8 +83,8 @@ static struct {
 } hiredis;
 
 static struct redis alone, queue, replicated[PEER_HOSTS]; /* the primary is the first */
-static char password[17];                                 /* other users of this host can reach the ports */
-static struct client client;                              /* in a worker */
+static char password[17];                                 /* keeps other users of this host off the ports */
+static struct client client;                              /* each worker process has its own */
 
 /* ---- commands ---- */
 
@@ -116,7 +116,7 @@ static long long reply(struct client *c)
 	return value;
 }
 
-/* Takes a reply that must be positive. `otherwise` says what 0 means. */
+/* Reads a reply, and returns whether it is positive. `otherwise` is the error message for 0. */
 static bool confirmed(struct client *c, const char *otherwise)
 {
 	long long value = reply(c);
@@ -151,7 +151,7 @@ static bool is_installed(struct peer_status *status)
 	       server_version("redis-server", status);
 }
 
-/* The password is in a file, because other users can read a command line. */
+/* Writes redis.conf with a random password. On a command line, other users could read it. */
 static bool write_configuration(struct peer_status *status)
 {
 	unsigned long long secret;
@@ -283,7 +283,7 @@ static bool replica_has_it(void)
 	return !client.replicated || confirmed(&client, "no replica acknowledged the write");
 }
 
-/* Valid until the next call. */
+/* Returns the name of the lock's set of readers. It is valid until the next call. */
 static const char *readers_of(const struct lock *lock)
 {
 	static char key[PEER_KEY + sizeof(".readers")];
@@ -293,7 +293,7 @@ static const char *readers_of(const struct lock *lock)
 	return key;
 }
 
-/* 1: granted; 0: taken; -1: an error. A writer also learns in *ret_readers whether it must wait for readers. */
+/* Returns 1 if granted, 0 if the lock is taken, and -1 on error. *ret_readers tells a writer to wait for readers. */
 static long long try_acquire(const struct lock *lock, long long *ret_readers)
 {
 	bool asks = client.has_readers && !lock->shared;
@@ -337,7 +337,7 @@ static bool release(struct worker *w, const struct lock *lock)
 	return checked(w, confirmed(&client, "a lock was gone before its release"));
 }
 
-/* One write and one wait: a single DEL releases the batch before, and the SETs of this batch follow it. */
+/* Pipelines a batch in one round trip: a single DEL releases the previous batch, and this batch's SETs follow. */
 static bool pairs(struct worker *w, const struct peer_batch *batch)
 {
 	const char *del[1 + PEER_BATCH] = { "DEL" };

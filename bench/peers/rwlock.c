@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rwlock: a process-shared pthread rwlock as a peer: the baseline of a lock that the host has. */
+/* rwlock: a process-shared pthread rwlock as a peer. It is the baseline for a lock that is already on the host. */
 #include <pthread.h>
 #include <string.h>
 #include <sys/mman.h>

@@ -28,7 +28,7 @@ static int remover_input;
 
 /* ---- the directory ---- */
 
-/* In memory if possible, because paxshm does not wait for a disk either. */
+/* Prefers a directory in memory, which is fair to the servers: paxshm does not wait for a disk either. */
 static const char *parent_directory(void)
 {
 	const char *chosen = getenv("TMPDIR");
@@ -135,7 +135,7 @@ static _Noreturn void become_server(const struct server *s, const char *command)
 {
 	int out = open(log_path(s), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 
-	setsid(); /* like an agent: the scheduler may share a core by sessions */
+	setsid(); /* its own session, like an agent: the scheduler may divide a core by sessions */
 	setenv("TMPDIR", directory, 1);
 	if (chdir(directory) == 0 && fork_set_stdio(FD_NULL, out, out))
 		(void)exec_program("/bin/sh", (const char *[]){ "sh", "-c", command, NULL });
@@ -185,7 +185,7 @@ bool server_runs(struct server *s)
 void server_kill(struct server *s)
 {
 	if (s->pid)
-		kill(s->pid, SIGKILL); /* not reaped yet: the pid is still its own */
+		kill(s->pid, SIGKILL); /* the pid is valid until it is reaped */
 	reap(s, 0);
 }
 
@@ -196,7 +196,7 @@ bool server_said(const struct server *s, const char *word, char ret[WORKER_WHY])
 	bool found = false;
 
 	while (log && !(word && found) && fgets(line, sizeof(line), log)) {
-		/* Skips empty lines, and the rules that some programs draw around a message. */
+		/* Skips empty lines, and the lines of dashes or stars that some programs put around a message. */
 		if (word ? !strstr(line, word) : line[strspn(line, "-* \n")] == '\0')
 			continue;
 		snprintf(ret, WORKER_WHY, "%.*s", (int)strcspn(line, "\n"), line);

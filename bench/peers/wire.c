@@ -18,9 +18,9 @@
 
 #define DEVICE "wire"
 #define DEVICE_SETTINGS "/proc/sys/net/ipv4/conf/" DEVICE "/"
-#define TABLE 100     /* of routes: empty, or with the route into the device */
-#define MTU 65535u    /* as on the loopback interface */
-#define PACKETS 1024u /* on the wire at once; more wait in the kernel */
+#define TABLE 100     /* a routing table: it is empty, or has the route into the device */
+#define MTU 65535u    /* the same as on the loopback interface */
+#define PACKETS 1024u /* the most packets in the delay queue; more wait in the kernel */
 
 static int tun = -1;
 
@@ -154,7 +154,7 @@ static bool make_devices(void)
 	       write_file(DEVICE_SETTINGS "route_localnet", "1") && write_file(DEVICE_SETTINGS "accept_local", "1");
 }
 
-/* Returns NULL, or what has failed. */
+/* Sets up the namespace, device and routes. Returns NULL, or the step that failed. */
 static const char *set_up(void)
 {
 	if (!enter_namespace())
@@ -176,17 +176,17 @@ static void set_up_in_worker(struct worker *w, const void *with)
 		worker_fail(w, "cannot %s: %s", failed, strerror(errno));
 }
 
-/* There is no way back from a namespace that turns out to be useless, so another process tries first. */
+/* A child tries the set-up first, because paxbench could not leave a namespace that turns out to be useless. */
 bool wire_open(char ret_why[WORKER_WHY])
 {
-	struct crew trial;
+	struct worker_group trial;
 
 	snprintf(ret_why, WORKER_WHY, "cannot start a process");
 	bool works =
-		crew_start(&trial, &(struct crew_plan){ .name = "wire", .n = 1, .begin = set_up_in_worker }) == 0 &&
-		!crew_errors(&trial, ret_why);
+		group_start(&trial, &(struct group_plan){ .name = "wire", .n = 1, .begin = set_up_in_worker }) == 0 &&
+		!group_errors(&trial, ret_why);
 
-	crew_stop(&trial);
+	group_stop(&trial);
 	const char *failed = works ? set_up() : NULL;
 
 	if (failed)
@@ -202,7 +202,7 @@ struct packet {
 	unsigned char bytes[MTU];
 };
 
-static struct crew delayer;
+static struct worker_group delayer;
 static uint64_t delay;
 
 static bool take(struct packet *p)
@@ -222,7 +222,8 @@ static void deliver(struct worker *w, const struct packet *p)
 		worker_fail(w, "%s", strerror(errno));
 }
 
-/* The scheduler may share time by sessions. A delayer in that of the programs would take from their share. */
+/* The delayer gets its own session. The scheduler may divide time by sessions, and it must not use the programs'
+ * share. */
 static void leave_session(struct worker *w, const void *with)
 {
 	(void)w, (void)with;
@@ -237,7 +238,7 @@ static void delay_packets(struct worker *w, const void *with)
 	(void)with;
 	for (bool goes_on = true; goes_on || head != tail;) {
 		goes_on = worker_goes_on(w);
-		if (head == tail) /* the first places are in the cache */
+		if (head == tail) /* restart at the front of the queue, which is in the cache */
 			head = tail = 0;
 		while (tail - head < PACKETS && take(&queue[tail % PACKETS]))
 			tail++;
@@ -248,19 +249,19 @@ static void delay_packets(struct worker *w, const void *with)
 
 int wire_start(uint64_t delay_ns, int core)
 {
-	static const struct crew_plan plan = { .name = "wire",
-					       .n = 1,
-					       .begin = leave_session,
-					       .turn = delay_packets,
-					       .shared_bytes = PACKETS * sizeof(struct packet) };
+	static const struct group_plan plan = { .name = "wire",
+						.n = 1,
+						.begin = leave_session,
+						.turn = delay_packets,
+						.shared_bytes = PACKETS * sizeof(struct packet) };
 
 	delay = delay_ns;
-	int rc = crew_start(&delayer, &plan);
+	int rc = group_start(&delayer, &plan);
 
 	if (rc < 0)
 		return rc;
 	worker_pin(delayer.pids[0], core);
-	crew_go(&delayer);
+	group_go(&delayer);
 	if (change_route(RTM_NEWROUTE))
 		return 0;
 	rc = -errno;
@@ -274,8 +275,8 @@ void wire_stop(void)
 	uint64_t took_ns;
 
 	change_route(RTM_DELROUTE);
-	crew_halt(&delayer, &took_ns);
-	crew_stop(&delayer);
-	if (crew_errors(&delayer, why))
+	group_halt(&delayer, &took_ns);
+	group_stop(&delayer);
+	if (group_errors(&delayer, why))
 		print_error("paxbench: wire: packets were lost: %s\n", why);
 }

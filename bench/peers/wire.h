@@ -6,18 +6,16 @@
  * writes each packet back after the delay. No program knows of it, so it delays all links alike, also those that are
  * open already, and those to addresses that a program learns at run time. It needs no privilege where users may make
  * namespaces and open /dev/net/tun.
- *
- * Used by: placement, peers, tests.
  */
 #ifndef PAXSHM_BENCH_PEERS_WIRE_H
 #define PAXSHM_BENCH_PEERS_WIRE_H
 
 #include "bench/harness/worker.h"
 
-/* Leaves the machine's network for good; call it before any server starts. false: nothing has changed. */
+/* Leaves the machine's network for good. Call it before any server starts. If it returns false, nothing has changed. */
 bool wire_open(char ret_why[WORKER_WHY]);
 
-/* Delays packets until wire_stop(). The delayer polls on this core. 0, or -errno and a line on standard error. */
+/* Delays packets until wire_stop(), by polling on this core. Returns 0, or prints an error and returns -errno. */
 int wire_start(uint64_t delay_ns, int core);
 void wire_stop(void);
 

@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * work: what `paxbench peers` gives to all peers.
- *
- * Used by: peers, cell, comparison, picture, tests.
- */
+/* work: the workloads that `paxbench peers` runs on all peers. */
 #ifndef PAXSHM_BENCH_PEERS_WORK_H
 #define PAXSHM_BENCH_PEERS_WORK_H
 
@@ -26,18 +22,18 @@ enum {
 };
 
 struct work {
-	struct pattern pattern; /* its name is that of --work */
+	struct pattern pattern; /* pattern.name is the name for --work */
 	const char *title;
-	const char *unit;    /* of its rows; NULL: a rate */
-	unsigned programs;   /* 0: as --processes says */
-	unsigned placements; /* bit i: it is measured in placement i, unless the command line says otherwise */
-	bool waits_for_wire; /* on the wire, its figure is mostly that delay; the others depend on the processor */
-	bool frames;         /* they are counted */
+	const char *unit;    /* the unit of its rows; NULL for a rate */
+	unsigned programs;   /* the number of programs; 0 takes it from --processes */
+	unsigned placements; /* bit i is set if it runs in placement i by default */
+	bool waits_for_wire; /* on the wire its figure is mostly that delay; other workloads depend on the processor */
+	bool frames;         /* whether its frames are counted */
 };
 
 extern const struct work works[WORKS];
 
-/* Why the peer cannot do this work; NULL: it can. */
+/* Returns why the peer cannot run this workload, or NULL if it can. */
 const char *work_obstacle(const struct work *work, const struct peer *peer);
 
 #endif

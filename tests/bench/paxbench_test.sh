@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxbench against real agents: every case brings its rows, in every form; what cannot be measured
-# is said, and changes the exit status. Nothing here looks at how fast anything is.
+# Tests paxbench against real agents: every case prints its rows, in every format. A failed measurement is reported, and
+# changes the exit status. No test checks a speed.
 set -u
 
 . tests/common.sh
@@ -13,7 +13,7 @@ cd "$work" || exit 1
 
 after_failure() { sed 's/^/    /' out err 2>/dev/null | tail -n 30; }
 
-# status WHAT EXPECTED COMMAND…: what it said lies in out and err.
+# status WHAT EXPECTED COMMAND…: runs the command into the files out and err, and checks its exit status.
 status() {
 	what=$1 expected=$2
 	shift 2
@@ -22,7 +22,7 @@ status() {
 	[ $rc = "$expected" ] || fail "$what: exit $rc, not $expected"
 }
 
-# What takes long runs beside the rest, in a folder of its own: begin FOLDER COMMAND…, and later: ended WHAT EXPECTED FOLDER
+# begin DIR COMMAND… starts a slow command in the background, in DIR. ended WHAT EXPECTED DIR waits and checks it.
 begin() {
 	folder=$1
 	shift
@@ -45,7 +45,7 @@ says() { grep -q -- "$2" "$1" || fail "$what: $1 does not say \"$2\""; }
 unset PAXSHM_SOCKET PAXCLUSTER_HOSTS
 quick='--seconds 0.1 --keys 50 --processes 4 --observers 1'
 
-# ---- what is asked for ----
+# ---- the command line ----
 
 status 'list' 0 paxbench --list
 for case in quorum permit local contended handoff fairness lookup throughput warm table repair crowd message names link sealed death failover power; do says out "^$case "; done
@@ -69,11 +69,11 @@ for form in --json --csv; do
 done
 status 'a lost list' 73 sh -c 'paxbench --list >/dev/full'
 
-# ---- what takes long, looked at further down ----
+# ---- slow commands, whose results are checked further down ----
 
 # shellcheck disable=SC2086
 begin rate paxcluster run -n 1 -- paxbench quorum $quick --rate 1e7 --json --pin
-# An agent is killed in the midst, and started again: every row that was drawn from what was measured then says so.
+# An agent is killed and restarted during a measurement. Every row from that measurement must report an error.
 cat >killing <<'END'
 paxbench "$1" --seconds 3 --processes 4 --keys 50 --json &
 until paxctl ls --socket "$PAXSHM_SOCKET_1" | grep -q "$1/"; do sleep 0.1; done
@@ -101,7 +101,7 @@ status 'nowhere to listen' 1 paxbench --listen=192.0.2.1:0
 says err 'cannot listen at 192.0.2.1:0'
 status 'nobody to link with' 69 paxbench link --to=nowhere
 
-# ---- all of it ----
+# ---- paxbench all ----
 
 # shellcheck disable=SC2086
 status 'all' 0 paxbench all --cluster 3 $quick --save saved --json
@@ -125,7 +125,7 @@ done
 says out '"contended","metric":"two processes","unit":"1/s".*"limit_name":"fair ticket lock"'
 says out '"contended","metric":"overtaken","unit":"turns"'
 says out '"contended","metric":"out of order","unit":"in 1M"'
-says out '"fairness","metric":"most turns, p99.9".*"limit_name":"65 x hosts + line","limit":196,' # 65 x 3, and one of four processes has company
+says out '"fairness","metric":"most turns, p99.9".*"limit_name":"65 x hosts + line","limit":196,' # 65 x 3 hosts + 1
 for row in '50 locks, hot' '50 locks, random'; do says out "\"warm\",\"metric\":\"$row\""; done
 grep -q '"metric":"50 locks, a pair","unit":"instr."' out || grep -q 'instructions are not counted' err || fail 'all: no instructions'
 for row in 'last of 50' 'all 50' 'quorum meanwhile'; do says out "\"repair\",\"metric\":\"$row\""; done
@@ -137,7 +137,7 @@ says out '"table","metric":"fill anew"'
 for row in elsewhere owned; do says out "\"table\",\"metric\":\"beside key, $row\",\"unit\":\"B\".*\"limit\":256,"; done
 [ -s saved/paxbench.md ] && [ -s saved/paxbench.csv ] && diff -q out saved/paxbench.json >/dev/null || fail 'all: not saved as printed'
 
-# A table that is put between the two lines of a page, again and again, changes nothing else.
+# scripts/fill-in puts a table between a page's two markers. It must be idempotent, and change nothing else.
 outside() { sed '/^<!-- make bench-peers writes/,/ to here -->$/d' "$1"; }
 cp "$figures" page.md
 status 'filling in' 0 "$fill_in" page.md saved/summary.md
@@ -190,7 +190,7 @@ if command -v script >/dev/null; then
 	says out 'quorum: round 4 of 5, '
 fi
 
-# ---- pictures, where they can be drawn and where not ----
+# ---- --plot, with and without gnuplot ----
 
 # shellcheck disable=SC2086
 status 'no gnuplot' 0 env PATH="$BUILD:/nowhere" paxbench local --cluster 1 $quick --plot drawn
@@ -203,7 +203,7 @@ if command -v gnuplot >/dev/null; then
 	for name in local ratios; do grep -q '</svg>' drawn/$name.svg || fail "gnuplot: no drawn/$name.svg"; done
 fi
 
-# ---- agents that are there ----
+# ---- agents that are already running ----
 
 # shellcheck disable=SC2086
 status 'found agents' 0 paxcluster run --observers=1 -- paxbench quorum handoff $quick --json
@@ -216,7 +216,7 @@ says err 'quorum: skipped "observer": no observer is on this machine'
 says err 'handoff: skipped "other host": the leader and another voter are not both on this machine'
 says err 'throughput: skipped "one host": '
 
-# What any program finds is the agent of its own host, which mostly does not lead.
+# Without PAXCLUSTER_HOSTS, paxbench sees only the local agent. These cases must work even if that is not the leader.
 cat >each <<'END'
 for i in 1 2 3; do
 	eval "PAXSHM_SOCKET=\$PAXSHM_SOCKET_$i"
@@ -243,7 +243,7 @@ says out '"errors":[0-9]*,"error":".*died during the measurement'
 ended 'an agent that dies, and one series with many rows' 1 killed-fairness
 [ "$(grep -c '^{"bench":"fairness".*died during the measurement' out)" = 4 ] || fail 'an agent that dies: a row of fairness hides it'
 
-# Nothing is left when paxbench is killed.
+# No agent may be left when paxbench is killed.
 TMPDIR=$work paxbench throughput --cluster 3 --seconds 30 >out 2>err &
 sleep 1
 kill -9 $!

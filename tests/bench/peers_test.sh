@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxbench peers and counter against the real peers that are installed (scripts/deps peers): each brings its rows, one that is missing
-# or broken is named, and nothing is left behind. Nothing here looks at how fast anything is.
+# Tests paxbench peers and counter against the installed peers (scripts/deps peers). Each peer gets its rows, a missing
+# or broken one is named, and nothing is left behind. No test checks a speed.
 set -u
 
 # Open MPI listens on all addresses, so the test has a network of its own where that is allowed.
@@ -23,7 +23,7 @@ after_failure() { sed 's/^/    /' out err | tail -n 30; }
 
 says() { grep -q -- "$2" "$1" || fail "$1 does not say \"$2\""; }
 
-# Servers and ranks run in the private folder, and all other processes in this one.
+# Succeeds if no file or process is left. Servers and ranks run below tmp, and all other processes in $work.
 is_clean() {
 	[ -z "$(ls tmp)$(find /proc/[0-9]*/cwd -maxdepth 0 -lname "$work/tmp/*" 2>/dev/null)" ] &&
 		! find /proc/[0-9]*/cwd -maxdepth 0 -lname "$work" -printf '%h/comm\n' 2>/dev/null | xargs -r grep -qs '^pax'
@@ -40,20 +40,20 @@ measured() {
 	says saved/peers.md "^| .*| $peer |"
 }
 
-# ratio METRIC PEER [-PLACEMENT]
+# ratio METRIC PEER [-PLACEMENT]: the output and the saved table have this ratio of paxshm to the peer.
 ratio() {
 	says out "^{\"bench\":\"peers-ratios${3:-}\",\"metric\":\"$1\",.*\"limit_name\":\"$2\",\"limit\":[^,]*,\"ratio\":[0-9].*\"spread\":[0-9]"
 	says saved/peers-ratios.md "^| $1  *| $2  *| ${3:+${3#-}}"
 }
 
-# unable PEER WORK…
+# unable PEER WORK…: the peer has no row for these workloads.
 unable() {
 	peer=$1
 	shift
 	for row in "$@"; do ! grep -q "^{\"bench\":\"peers-$row\",\"metric\":\"$peer\"" out || fail "$peer has a row $row"; done
 }
 
-# ---- all that are installed ----
+# ---- all installed peers ----
 
 # shellcheck disable=SC2086
 "$BUILD/paxbench" peers $quick --json --save saved --plot saved >out 2>err || fail "exit $?"
@@ -88,7 +88,7 @@ if command -v redis-server >/dev/null && pkg-config --exists hiredis; then
 	done
 	measured 'Redis, queue' again ranks keys hot
 	unable 'Redis, queue' shared catalogue death cold
-	# A pair is two requests and their answers.
+	# An acquire and its release are two requests and two answers, so four frames.
 	says out '"peers-cold-frames","metric":"Redis","unit":"frames","p50":4[.,]'
 	ratio 'ranks, observers' 'Redis, queue'
 	ratio 'cold, voter' Redis -one-core
@@ -126,7 +126,7 @@ else
 	not_tried 'the picture of paxbench peers (no gnuplot)'
 fi
 
-# ---- runs side by side ----
+# ---- bench/agree ----
 
 run_with() { echo "{\"bench\":\"peers-ratios\",\"metric\":\"cold, voter\",\"p50\":9,\"ratio\":$1,\"ratio_p99\":7}" >"$1.json"; }
 run_with 2 && run_with 2.3 && run_with 2.5
@@ -137,7 +137,7 @@ says out ' 25 % !$'
 "$agree" saved/paxbench.json saved/paxbench.json >out 2>err
 says out '^cold-frames  *paxshm, voters .* 0 %$'
 
-# ---- a choice ----
+# ---- choosing workloads, placements and peers ----
 
 "$BUILD/paxbench" peers --seconds 0.01 --work catalogue --placement one-core --peer flock,rwlock --json >out 2>err ||
 	fail "a choice: exit $?"
@@ -145,7 +145,7 @@ says out '^cold-frames  *paxshm, voters .* 0 %$'
 	fail 'a choice: other rows than the chosen one'
 "$BUILD/paxbench" peers --seconds 0.01 --work cold --placement free --peer rwlock >out 2>err
 says err 'skipped "cold": none of these peers can do it'
-# Five voters are measured only on request. A pair sends a frame to two followers, and gets their answers.
+# Five voters are measured only on request. Each pair sends a frame to two followers and gets their answers.
 "$BUILD/paxbench" peers --seconds 0.05 --keys 50 --work cold --placement one-core --peer observers,five --json \
 	--save saved >out 2>err || fail "five voters: exit $?"
 ratio 'cold, five voters' 'paxshm, observers' -one-core
@@ -164,7 +164,7 @@ for hosts in voters observers; do
 	[ -z "$redis" ] || says out "\"paxshm, $hosts\".*\"limit_name\":\"Redis, replicated\",\"limit\":[^,]*,\"ratio\":[0-9]"
 done
 
-# ---- none is installed, but for a Redis that does not start ----
+# ---- no peer is installed, except a Redis that fails to start ----
 
 cat >bin/redis-server <<'END'
 #!/bin/sh
@@ -189,7 +189,7 @@ left_nothing 'a failed start'
 
 # ---- Ctrl-C while spinners and the wire run ----
 
-# A shell starts background commands with SIGINT ignored.
+# env restores SIGINT, which a shell ignores in background commands.
 env --default-signal=INT "$BUILD/paxbench" peers --seconds 0.5 --keys 50 --peer voters,flock --work ranks,keys,cold,hot \
 	--placement "$([ -n "$wire" ] && echo wire || echo free)" >out 2>err &
 until grep -q '^peers-ranks' out || ! kill -0 $!; do sleep 0.05; done

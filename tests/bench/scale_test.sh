@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxbench scale against real agents: its rows, its picture, and what it refuses. Nothing here looks at times.
+# Tests paxbench scale against real agents: its rows, its picture, and what it refuses. No test checks a speed.
 set -u
 
 . tests/common.sh
@@ -11,19 +11,19 @@ cd "$work" || exit 1
 
 after_failure() { sed 's/^/    /' out err; }
 
-# at_least METRIC NUMBER
+# at_least METRIC NUMBER: the row exists, and its p50 is at least NUMBER.
 at_least() {
 	sed -n "s/.*\"metric\":\"$1\",\"unit\":\"[^\"]*\",\"p50\":\([0-9][^,]*\),.*/\1/p" out |
 		awk -v least="$2" '$1 >= least { ok = 1 } END { exit !ok }' || fail "\"$1\" is missing, or less than $2"
 }
 
 paxbench scale --cluster 3 --observers 9 --seconds 0.1 --json --plot drawn >out 2>err || fail "exit $?"
-at_least 'memory of an agent' 16 # its log alone
+at_least 'memory of an agent' 16 # the log alone takes 16 MB
 for observers in 8 9; do
 	at_least "$observers: acquire" 1
 	at_least "$observers: leader's time" 1
-	at_least "$observers: messages" 1                # to the voter that tells the program's host; the others are held
-	at_least "$observers: bytes" $((observers * 24)) # each host learns the key
+	at_least "$observers: messages" 1                # one goes out at once; the others are batched
+	at_least "$observers: bytes" $((observers * 24)) # each observer must learn the key
 done
 [ "$(grep -c '"metric":"9: .*"limit_name":"8 observers","limit":[0-9].*"ratio":[0-9]' out)" = 4 ] || fail 'ratios'
 if command -v gnuplot >/dev/null; then

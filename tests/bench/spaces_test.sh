@@ -1,8 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# paxbench spaces against real agents: its rows, and the cores with which a space's agents begin. Nothing here looks at
-# times.
+# Tests paxbench spaces against real agents: its rows, and the cores with which a space's agents start.
 set -u
 
 . tests/common.sh
@@ -13,7 +12,7 @@ export TMPDIR="$work"
 
 after_failure() { sed 's/^/    /' out err; }
 
-# paxbench creates a space for each account, so it sees only one.
+# paxbench creates a space for each account, so the test shows it only one account.
 echo 'root:x:0:0::/:' >passwd
 if ! unshare -rm mount --bind passwd /etc/passwd 2>/dev/null; then
 	not_tried 'paxbench spaces, which needs a mount namespace'

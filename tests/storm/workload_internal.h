@@ -28,7 +28,7 @@ struct workload_worker {
 };
 
 struct workload_resource {
-	uint64_t word;         /* the greatest token << 1 | inside */
+	uint64_t word;         /* the greatest token << 1; bit 0: its writer is in the critical section */
 	struct process writer; /* the latest writer; it is recorded only without leases */
 	uint64_t deaths_reported, deaths;
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* That each limit measures, turn after turn, and stops when told to; never how fast it is. */
+/* Tests that each baseline yields samples in turn after turn, and stops on request. No test checks a speed. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,34 +9,34 @@
 #include "bench/harness/baseline.h"
 #include "lib/base/base.h"
 
-/* Three turns of a plan: each sees something, and nothing fails. */
-static void measures(struct crew_plan plan)
+/* Runs three turns of a plan. Each must yield samples, and no worker may fail. */
+static void measures(struct group_plan plan)
 {
-	struct crew crew;
+	struct worker_group group;
 	char why[WORKER_WHY] = "";
 	uint64_t took;
 
-	cr_assert_eq(crew_start(&crew, &plan), 0);
+	cr_assert_eq(group_start(&group, &plan), 0);
 	for (unsigned turn = 0; turn < 3; turn++) {
 		uint64_t seen = 0, done = 0;
-		/* On a busy machine nobody may have got a turn yet: until somebody has. */
+		/* On a busy machine no worker may get to run in a short turn, so repeat until there is a sample. */
 		for (unsigned again = 0; !seen && again < 100; again++) {
-			cr_assert_eq(crew_turn(&crew, 20 * NS_PER_MS, &took), 0, "%s", plan.name);
+			cr_assert_eq(group_turn(&group, 20 * NS_PER_MS, &took), 0, "%s", plan.name);
 			for (unsigned i = 0; i < plan.n; i++) {
-				seen += crew_worker(&crew, i)->seen.n;
-				done += crew_worker(&crew, i)->done;
+				seen += group_worker(&group, i)->seen.n;
+				done += group_worker(&group, i)->done;
 			}
 		}
 		cr_assert(seen > 0 && done >= seen, "%s", plan.name);
 		cr_assert(took >= 20 * NS_PER_MS);
 	}
-	cr_assert_eq(crew_errors(&crew, why), 0, "%s: %s", plan.name, why);
-	crew_stop(&crew);
+	cr_assert_eq(group_errors(&group, why), 0, "%s: %s", plan.name, why);
+	group_stop(&group);
 }
 
 Test(baseline, tcp_measures)
 {
-	measures(baseline_tcp(PLACE_AS_SAID));
+	measures(baseline_tcp(PLACE_DEFAULT));
 }
 Test(baseline, tcp_measures_between_two_cores)
 {
@@ -52,11 +52,11 @@ Test(baseline, the_floor_of_shared_memory_measures)
 }
 Test(baseline, unix_measures)
 {
-	measures(baseline_unix(PLACE_AS_SAID));
+	measures(baseline_unix(PLACE_DEFAULT));
 }
 Test(baseline, futex_measures)
 {
-	measures(baseline_futex(PLACE_AS_SAID));
+	measures(baseline_futex(PLACE_DEFAULT));
 }
 Test(baseline, futex_measures_between_two_cores)
 {
@@ -66,7 +66,7 @@ Test(baseline, tcp_and_futex_measure_after_a_rest)
 {
 	static const uint64_t rest = NS_PER_MS;
 
-	measures(baseline_rested(baseline_tcp(PLACE_AS_SAID), "tcp, rested", &rest));
+	measures(baseline_rested(baseline_tcp(PLACE_DEFAULT), "tcp, rested", &rest));
 	measures(baseline_rested(baseline_futex(PLACE_ONE), "futex, rested", &rest));
 }
 
@@ -74,7 +74,7 @@ Test(baseline, a_batch_counts_each_and_is_seen_once)
 {
 	static struct worker w;
 
-	baseline_saw_batch(&w, 64, 16);
+	baseline_record_batch(&w, 64, 16);
 	cr_assert_eq(w.done, 16);
 	cr_assert_eq(w.seen.n, 1);
 	cr_assert_eq(w.seen.greatest, 4000);

@@ -6,9 +6,18 @@
 
 #include "bench/harness/calls.h"
 
-static void *ready(const void *with) { return (void *)with; }
-static void *not_ready(const void *with) { return (void)with, NULL; }
-static void none(void *n) { *(volatile int *)n += 1; }
+static void *ready(const void *with)
+{
+	return (void *)with;
+}
+static void *not_ready(const void *with)
+{
+	return (void)with, NULL;
+}
+static void none(void *n)
+{
+	*(volatile int *)n += 1;
+}
 
 static void some(void *n)
 {
@@ -16,7 +25,7 @@ static void some(void *n)
 		syscall(SYS_getuid);
 }
 
-/* Where a process may not trace another, nothing can be counted. */
+/* Expects `work` to make so many system calls. The test is skipped where ptrace is forbidden. */
 static void counts(void (*work)(void *), int n, long expected)
 {
 	long calls = calls_count(ready, work, &n);
@@ -26,8 +35,14 @@ static void counts(void (*work)(void *), int n, long expected)
 	cr_assert_eq(calls, expected);
 }
 
-Test(calls, code_without_a_system_call_counts_none) { counts(none, 1, 0); }
-Test(calls, every_system_call_counts) { counts(some, 17, 17); }
+Test(calls, code_without_a_system_call_counts_none)
+{
+	counts(none, 1, 0);
+}
+Test(calls, every_system_call_counts)
+{
+	counts(some, 17, 17);
+}
 
 static void add_up(void *n)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* key: the lengths of keys, and the room that the cases reckon for them. */
+/* Tests the lengths of generated keys, and that a table sized with KEY_LOCKS holds them. */
 #include "bench/harness/key.h"
 
 #include <criterion/criterion.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What gnuplot is told, by a stand-in that keeps it. */
+/* Tests the commands that plot.c sends to gnuplot, with a fake gnuplot that saves its input. */
 #include <criterion/criterion.h>
 #include <math.h>
 #include <stdio.h>
@@ -86,7 +86,7 @@ Test(plot, turns_are_drawn_as_they_are_and_times_in_their_unit)
 Test(plot, gnuplot_that_fails_is_an_error_and_does_not_end_the_program)
 {
 	set_up("exit 1");
-	for (unsigned i = 0; i < ROWS_MAX; i++) /* more than a pipe takes */
+	for (unsigned i = 0; i < ROWS_MAX; i++) /* these rows overflow the pipe's buffer */
 		add("quorum", "voter", "us", 5000000);
 	cr_assert_lt(report_plot(&report, dir), 0);
 	tear_down();

@@ -15,7 +15,7 @@
 static char *text;
 static size_t text_len;
 
-/* In place of the text before. */
+/* Opens a stream that writes to `text`, and frees the previous text. */
 static FILE *open_text(void)
 {
 	free(text);
@@ -40,12 +40,12 @@ static struct row example(void)
 			     .ratio_p99 = 49.1 };
 }
 
-/* What a row looks like. */
+/* Returns the row as it is printed in this form. */
 static const char *told(const struct row *row, enum report_form form)
 {
 	FILE *out = open_text();
 
-	report_tell_row(row, form, out, true);
+	report_print_row(row, form, out, true);
 	fclose(out);
 	return text;
 }
@@ -127,7 +127,7 @@ Test(report, csv_has_as_many_fields_as_its_heading)
 	unsigned commas[2] = { 0 };
 
 	strcpy(row.limit_name, "plain");
-	report_tell_header(&h, REPORT_CSV, out);
+	report_print_header(&h, REPORT_CSV, out);
 	fclose(out);
 	for (const char *c = strstr(text, "\nbench,") + 1; *c; c++)
 		commas[0] += *c == ',';
@@ -159,7 +159,7 @@ Test(report, the_header_names_machine_kernel_clock_pinning_loop_and_agents_in_ev
 	cr_assert(h.machine[0] && h.kernel[0] && h.clock[0]);
 	for (enum report_form form = REPORT_TABLE; form <= REPORT_MARKDOWN; form++) {
 		FILE *out = open_text();
-		report_tell_header(&h, form, out);
+		report_print_header(&h, form, out);
 		fclose(out);
 		cr_assert(strstr(text, h.kernel) && strstr(text, h.clock) && strstr(text, "PINNED") &&
 			  strstr(text, "OPEN") && strstr(text, "URING"));
@@ -171,7 +171,7 @@ Test(report, the_header_names_machine_kernel_clock_pinning_loop_and_agents_in_ev
 
 /* ---- from rounds to rows ---- */
 
-/* What a test has made ends with its process. */
+/* These tests free nothing, because each runs in its own process. */
 static struct report r;
 
 static struct series *series_of(uint64_t ps, unsigned n)
@@ -220,13 +220,13 @@ Test(report, a_ratio_is_the_median_of_the_ratios_of_the_rounds)
 	r = quiet();
 	struct series *s = series_of(10000000, 100), *limit = series_of(5000000, 100);
 
-	/* In two rounds the limit was disturbed; the ratio is that of the three others. */
+	/* Disturb the baseline in two rounds. The ratio must be that of the other three. */
 	histogram_clear(&limit->round[0].seen);
 	histogram_add(&limit->round[0].seen, 900000000000);
 	histogram_clear(&limit->round[4].seen);
 	histogram_add(&limit->round[4].seen, 1);
-	struct beside beside = { .name = "limit", .part = { limit } };
-	report_latency(&r, "b", "m", "us", s, &beside);
+	struct baseline baseline = { .name = "limit", .part = { limit } };
+	report_latency(&r, "b", "m", "us", s, &baseline);
 	cr_assert_float_eq(r.rows[0].ratio, 2, 4 * HISTOGRAM_ERROR);
 }
 
@@ -239,7 +239,7 @@ Test(report, the_spread_is_the_range_of_the_ratios_of_the_rounds_divided_by_thei
 		s->round[i] = (struct round){ .done = done[i], .ns = 1000 };
 		limit->round[i] = (struct round){ .done = 100, .ns = 1000 };
 	}
-	struct row row = row_rate("b", "m", s, &(struct beside){ .name = "limit", .part = { limit } });
+	struct row row = row_rate("b", "m", s, &(struct baseline){ .name = "limit", .part = { limit } });
 
 	cr_assert_float_eq(row.ratio, 2, 1e-9);
 	cr_assert_float_eq(row.spread, 0.3, 1e-9);
@@ -250,11 +250,11 @@ Test(report, the_spread_is_the_range_of_the_ratios_of_the_rounds_divided_by_thei
 Test(report, a_limit_of_parts_is_their_weighted_sum)
 {
 	r = quiet();
-	struct beside beside = { .name = "a/2 + b",
-				 .part = { series_of(4000000, 10), series_of(1000000, 10) },
-				 .weight = { 0.5, 1 } };
+	struct baseline baseline = { .name = "a/2 + b",
+				     .part = { series_of(4000000, 10), series_of(1000000, 10) },
+				     .weight = { 0.5, 1 } };
 
-	report_latency(&r, "b", "m", "us", series_of(30000000, 10), &beside);
+	report_latency(&r, "b", "m", "us", series_of(30000000, 10), &baseline);
 	cr_assert_float_eq(r.rows[0].limit, 9, 9 * HISTOGRAM_ERROR);
 	cr_assert_float_eq(r.rows[0].ratio, 10, 40 * HISTOGRAM_ERROR);
 }
@@ -262,9 +262,9 @@ Test(report, a_limit_of_parts_is_their_weighted_sum)
 Test(report, a_rate_is_what_was_done_by_the_time_it_took)
 {
 	r = quiet();
-	struct beside beside = { .name = "limit", .part = { series_of(1, 400) } };
+	struct baseline baseline = { .name = "limit", .part = { series_of(1, 400) } };
 
-	report_rate(&r, "b", "m", series_of(1, 100), &beside);
+	report_rate(&r, "b", "m", series_of(1, 100), &baseline);
 	cr_assert_float_eq(r.rows[0].p50, 300, 1e-9);
 	cr_assert_float_eq(r.rows[0].max, 500, 1e-9);
 	cr_assert_float_eq(r.rows[0].ratio, 0.25, 1e-9);
@@ -283,11 +283,11 @@ Test(report, errors_of_the_limit_are_errors_of_the_row)
 {
 	r = quiet();
 	struct series *limit = series_of(1, 1);
-	struct beside beside = { .name = "limit", .part = { limit } };
+	struct baseline baseline = { .name = "limit", .part = { limit } };
 
 	limit->errors = 3;
 	strcpy(limit->why, "gone");
-	report_latency(&r, "b", "m", "us", series_of(1, 1), &beside);
+	report_latency(&r, "b", "m", "us", series_of(1, 1), &baseline);
 	cr_assert_eq(r.rows[0].errors, 3);
 	cr_assert_str_eq(r.rows[0].why, "gone");
 	cr_assert_eq(r.errors, 3);
@@ -297,14 +297,14 @@ Test(report, errors_of_those_that_a_number_was_drawn_from_are_errors_of_the_row)
 {
 	r = quiet();
 	struct series *s = series_of(1, 1), *limit = series_of(1, 1);
-	struct drawn drawn = { .value = 3, .n = 1, .from = { s, limit } };
+	struct derived derived = { .value = 3, .n = 1, .from = { s, limit } };
 
-	report_drawn(&r, "b", "m", "in 1M", &drawn);
+	report_derived(&r, "b", "m", "in 1M", &derived);
 	cr_assert_eq(r.rows[0].errors, 0);
 	s->errors = 1;
 	strcpy(s->why, "gone");
 	limit->errors = 2;
-	report_drawn(&r, "b", "m", "in 1M", &drawn);
+	report_derived(&r, "b", "m", "in 1M", &derived);
 	cr_assert_eq(r.rows[1].errors, 3);
 	cr_assert_str_eq(r.rows[1].why, "gone");
 }
@@ -351,7 +351,7 @@ Test(report, a_file_that_takes_nothing_is_an_error)
 	r = quiet();
 	struct row row = example();
 
-	/* More than one buffer: the last piece could be written, and those before were lost. */
+	/* Fill more than one buffer, so that writes fail before fclose() too. */
 	for (unsigned i = 0; i < ROWS_MAX; i++)
 		report_add(&r, &row);
 	cr_assert(mkdtemp(dir));

@@ -10,7 +10,7 @@
 
 static struct series s;
 
-/* A stall that met the last round alone: 100 of 500 values. */
+/* Simulates a stall that hits only the last round, which has 100 of the 500 samples. */
 static void stall_in_one_round(void)
 {
 	for (unsigned r = 0; r < ROUNDS; r++)
@@ -27,7 +27,7 @@ Test(series, a_closed_loop_has_quantiles_of_each_round)
 
 Test(series, an_open_loop_has_quantiles_of_all_rounds_so_that_no_median_drops_a_stall)
 {
-	s.crew.plan.rate = 1000;
+	s.group.plan.rate = 1000;
 	stall_in_one_round();
 	for (unsigned r = 0; r < ROUNDS; r++) {
 		cr_assert_eq(series_quantile(&s, r, 0.5), 10);
@@ -51,7 +51,7 @@ static void fail(struct worker *w, const void *with)
 
 static void fails_once(const void *with, uint64_t errors)
 {
-	struct crew_plan plan = { .name = "fail", .n = 1, .turn = fail, .with = with };
+	struct group_plan plan = { .name = "fail", .n = 1, .turn = fail, .with = with };
 	struct series *one = series_new(&plan);
 
 	cr_assert_not(series_turn(one, 0, NS_PER_MS));
@@ -61,5 +61,11 @@ static void fails_once(const void *with, uint64_t errors)
 	series_free(one);
 }
 
-Test(series, tells_why_a_worker_failed) { fails_once(NULL, 1); }
-Test(series, tells_why_a_worker_failed_also_when_it_died_of_it) { fails_once("dies", 2); }
+Test(series, tells_why_a_worker_failed)
+{
+	fails_once(NULL, 1);
+}
+Test(series, tells_why_a_worker_failed_also_when_it_died_of_it)
+{
+	fails_once("dies", 2);
+}

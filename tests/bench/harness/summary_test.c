@@ -31,7 +31,7 @@ static void says(const char *line)
 	size_t len;
 	FILE *out = open_memstream(&text, &len);
 
-	report_tell_summary(&report, out);
+	report_print_summary(&report, out);
 	fclose(out);
 	cr_assert(strstr(text, line), "no \"%s\" in:\n%s", line, text);
 	free(text);

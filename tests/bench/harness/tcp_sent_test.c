@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tcp_sent: the counts are those of what a process has written, and of no other process. */
+/* Tests that tcp_sent_by() counts the segments and bytes of the given process, and of no other. */
 #include <criterion/criterion.h>
 #include <unistd.h>
 

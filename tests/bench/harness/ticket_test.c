@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* That the fair locks exclude, lose no wake-up, and are fair. */
+/* Tests that the ticket lock and the array lock exclude, lose no wake-up, and grant in order. */
 #include <criterion/criterion.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -12,7 +12,7 @@
 
 struct shared {
 	struct ticket ticket;
-	uint32_t inside, last; /* the owner's */
+	uint32_t inside, last; /* only the holder writes these */
 	uint64_t grants, overlaps, backwards;
 };
 
@@ -59,10 +59,22 @@ static void crowd(uint32_t places, uint64_t hold_ns)
 	munmap(s, sizeof(*s));
 }
 
-Test(ticket, one_at_a_time_in_the_order_of_their_numbers) { crowd(TICKET_ONE, 0); }
-Test(ticket, the_same_with_a_place_for_each) { crowd(TICKET_PLACES, 0); }
-Test(ticket, who_sleeps_is_woken) { crowd(TICKET_ONE, NS_PER_MS); }
-Test(ticket, who_sleeps_at_his_own_place_is_woken) { crowd(TICKET_PLACES, NS_PER_MS); }
+Test(ticket, one_at_a_time_in_the_order_of_their_numbers)
+{
+	crowd(TICKET_ONE, 0);
+}
+Test(ticket, the_same_with_a_place_for_each)
+{
+	crowd(TICKET_PLACES, 0);
+}
+Test(ticket, who_sleeps_is_woken)
+{
+	crowd(TICKET_ONE, NS_PER_MS);
+}
+Test(ticket, who_sleeps_at_his_own_place_is_woken)
+{
+	crowd(TICKET_PLACES, NS_PER_MS);
+}
 
 Test(ticket, numbers_may_go_round)
 {

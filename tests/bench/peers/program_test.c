@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* program: the works take the locks that their names promise. */
+/* Tests that each workload takes the keys and lock modes that its name promises. */
 #include <criterion/criterion.h>
 
 #include "bench/peers/work.h"
@@ -16,7 +16,7 @@ static bool grant(struct worker *w, const struct lock *lock)
 	return true;
 }
 
-/* Another program releases the lock while this one waits. */
+/* Simulates another program that releases the lock while this one waits. */
 static bool grant_after_another(struct worker *w, const struct lock *lock)
 {
 	uint64_t asked_ns = now_ns();

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wire: every packet crosses it, and none early. Load can only make a packet later, and that is never an error here. */
+/* Tests that the wire delays every packet by at least its delay. Load can only add to that, so it causes no failure. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
