@@ -209,8 +209,7 @@ void by_rdma_judge(void)
 	tcp = packets_of_tcp() - seen.tcp_before;
 	fprintf(stderr,
 		"storm: %u of %u faults were injected while most links of every host went by RDMA; %u agents were "
-		"reloaded "
-		"for that\n",
+		"reloaded for that\n",
 		seen.injections_on_rdma, seen.injections, seen.reloads);
 	fprintf(stderr,
 		"storm: %llu packets by RDMA, %llu of them dropped; %llu by TCP; agents logged %llu changes to RDMA "
