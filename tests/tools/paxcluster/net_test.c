@@ -18,12 +18,12 @@ Test(net, free_ports_differ_and_can_be_listened_on)
 		int fd = socket(AF_INET, SOCK_STREAM, 0);
 
 		cr_assert_lt(ports[i], 32768, "the kernel gives those to connections");
-		cr_assert_eq(bind(fd, (struct sockaddr *)&address, sizeof(address)), 0); /* fails for a duplicate */
+		cr_assert_eq(bind(fd, (struct sockaddr *)&address, sizeof(address)), 0); /* fails if a port repeats */
 		cr_assert_eq(listen(fd, 1), 0);
 	}
 }
 
-/* Without the reservation, two clusters that start at the same time would both find the port free. */
+/* A chosen port must stay reserved. Otherwise two clusters that start at the same time would both find it free. */
 Test(net, a_free_port_is_not_given_to_another_cluster)
 {
 	uint16_t port;

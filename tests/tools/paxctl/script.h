@@ -52,7 +52,6 @@ static inline const char *script_written(void)
 	return text;
 }
 
-/* Waits until the command has printed "ready". */
 static inline void script_await(void)
 {
 	char line[6];

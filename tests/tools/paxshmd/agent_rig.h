@@ -28,7 +28,7 @@
 
 struct frame {
 	uint16_t from, to;
-	struct frame *next; /* the next held frame on this link */
+	struct frame *next; /* the next frame that is held back on this link */
 	size_t len;
 	unsigned char bytes[];
 };
@@ -40,18 +40,18 @@ struct host {
 	struct session_rings *rings[SLOTS + 1];
 	bool up, relinks;
 	bool closed[SLOTS + 1], banned[SLOTS + 1];
-	unsigned wakes, fatals, lines, heard; /* log lines: all, and those that contain `listen_for` */
+	unsigned wakes, fatals, lines, heard; /* `lines` counts log lines, `heard` those with `listen_for` */
 	/* The numbers of refused peers, of ACTION_LOOK and of ACTION_STOP. */
 	unsigned refused, looks, stops;
 	unsigned message_wakes;
-	unsigned link_attempts, wanted_links; /* ACTION_LINK: their number; the pending ones, a bit per host */
+	unsigned link_attempts, wanted_links; /* a count of ACTION_LINK; a bit per host that is still to link */
 	unsigned links, unwanted_links;       /* a bit per host: open links; pending ACTION_UNLINKs */
 	unsigned tidy_turns;                  /* turns that left clean-up work for later */
 	struct agent_era_file record;         /* the era file on this host's disk */
 	bool writes;                          /* a disk write is pending; `written` is its completion event */
 	struct agent_event written;
 	struct voter_list written_voters;
-	struct frame *held[HOSTS + 1]; /* held frames by receiver, oldest first */
+	struct frame *held[HOSTS + 1]; /* frames that are held back for batching, by receiver, oldest first */
 };
 
 static struct host hosts[HOSTS + 1];
@@ -59,12 +59,12 @@ static unsigned n_hosts;
 static struct frame *queue[65536];
 static unsigned queue_first, queue_end;
 static uint64_t now_ns = NS_PER_S;
-/* The claims of each host, and the size of a part of a snapshot (0: the default). */
+/* How many claims each host has room for, and the size of a part of a snapshot (0: the default). */
 static uint32_t n_claims __attribute__((unused)) = 64, n_snapshot_part __attribute__((unused));
 static const char *listen_for __attribute__((unused));
 static unsigned n_voters __attribute__((unused));       /* hosts with higher ids are observers; 0: all vote */
 static uint64_t clock_gap_ns __attribute__((unused));   /* offset of the wall clock; no lease depends on it */
-static unsigned founders __attribute__((unused)) = ~0u; /* hosts that may bootstrap, a bit each */
+static unsigned founders __attribute__((unused)) = ~0u; /* a bit per host that may bootstrap */
 static uint64_t host_lease_ns __attribute__((unused)) = NS_PER_S;
 static bool voters_change __attribute__((unused)); /* frames for voters go to the current voters, not the first ones */
 static bool keeps_records __attribute__((unused)); /* voters keep an era file */
@@ -73,9 +73,9 @@ static uint32_t n_range __attribute__((unused));   /* tokens per delegation; 0: 
 static uint64_t keep_ns __attribute__((unused));   /* how long a host keeps an idle lock; 0: not at all */
 static uint32_t n_log_slots __attribute__((unused)) = 64, n_relay_group __attribute__((unused));
 static uint32_t n_window __attribute__((unused)) = 8;
-static bool holds_frames __attribute__((unused));                      /* false: held frames are sent at once */
-static bool observers_link_on_demand __attribute__((unused));          /* false: all hosts are linked from the start */
-static unsigned firewall __attribute__((unused));                      /* a bit per host that refuses links on demand */
+static bool holds_frames __attribute__((unused));             /* false: frames are not held back for batching */
+static bool observers_link_on_demand __attribute__((unused)); /* false: all hosts are linked from the start */
+static unsigned firewall __attribute__((unused));             /* a bit per host that refuses observers' direct links */
 static bool (*is_lost)(const struct frame *f) __attribute__((unused)); /* selects frames to drop; NULL: none */
 static uint64_t suspended_ns __attribute__((unused));                  /* the lag of CLOCK_MONOTONIC behind now_ns */
 /* Optional hooks of a test. prepare_host may change a new host's configuration, and supply its tables and arena. */
@@ -190,7 +190,7 @@ static inline void give_frame(struct host *h, uint16_t from, const void *body, s
 	step(h, (struct agent_event){ .kind = AGENT_FRAME, .from = from, .bytes = frame, .len = (size_t)whole });
 }
 
-/* The other hosts that are up lose their links to this one. */
+/* Closes the links of all running hosts to this one. */
 static inline void lose_links(uint16_t host)
 {
 	for (uint16_t i = 1; i <= n_hosts; i++)
@@ -381,7 +381,7 @@ static inline void settle(void)
 	}
 	cr_assert(!more, "it never comes to rest");
 	if (++n_settled > 1000 && n_settled % 31)
-		return; /* skip most checks in long tests, because they read whole tables */
+		return; /* in long tests, run the slow agent_check() only now and then */
 	for (uint16_t i = 1; i <= n_hosts; i++) {
 		const char *wrong = hosts[i].up ? agent_check(hosts[i].agent) : NULL;
 		cr_assert(!wrong, "host %u: %s", i, wrong);
@@ -410,7 +410,7 @@ static inline uint32_t open_session_of(struct host *h, struct session_identity i
 	uint32_t slot = agent_free_slot(h->agent);
 
 	cr_assert_neq(slot, 0);
-	free(h->rings[slot]); /* left by an earlier session in this slot */
+	free(h->rings[slot]); /* frees the rings of an earlier session in this slot */
 	h->rings[slot] = calloc(1, MESSAGE_SEGMENT);
 	h->closed[slot] = false;
 	step(h, (struct agent_event){ .kind = AGENT_SESSION_OPEN,

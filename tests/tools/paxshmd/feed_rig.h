@@ -9,7 +9,7 @@
 
 #define FIRST_OBSERVER 4
 #define LOG_SLOTS 256
-#define ROUND_SLOTS (LOG_SLOTS / 4) /* so many unsent slots start a round of the feed early */
+#define ROUND_SLOTS (LOG_SLOTS / 4) /* the feed sends early once this many slots are unsent */
 
 static unsigned slots_sent[HOSTS + 1][HOSTS + 1], chunks_sent[HOSTS + 1][HOSTS + 1], fetches[HOSTS + 1];
 static bool is_cut[HOSTS + 1][HOSTS + 1]; /* [from][to]: frames are dropped, and neither host notices */
@@ -77,7 +77,7 @@ static inline void pairs_at(uint16_t host, unsigned n)
 	finish_round();
 }
 
-/* Uses up the feed's burst of unpaced rounds, and lets all hosts catch up. The next round then follows a full pause. */
+/* Uses up the rounds that the feed may send without a pause, and lets all hosts catch up. */
 static inline void use_up_rounds(void)
 {
 	for (unsigned i = 0; i < 2 * ROUND_SLOTS && !lags(HOSTS); i++)

@@ -36,7 +36,7 @@ static inline void leave(uint16_t host, uint32_t slot, const struct ring_complet
 	settle();
 }
 
-/* Returns the host's session that holds the name, or 0. It hides the claims, to test the direct lookup. */
+/* Returns the session that holds the name on this host, or 0. It hides the list of claims, to rule out a scan. */
 static inline uint32_t holder_seen(uint16_t host)
 {
 	struct tables *t = hosts[host].memory.tables;
@@ -49,7 +49,6 @@ static inline uint32_t holder_seen(uint16_t host)
 	return found ? claim.slot : 0;
 }
 
-/* Sends a request with a report. */
 static inline void request_with(uint16_t host, uint32_t slot, struct ring_request r, struct name_report report,
 				const char *address)
 {

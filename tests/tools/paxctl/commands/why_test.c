@@ -150,7 +150,7 @@ Test(why, lock_that_another_host_wants_back_says_so)
 	served_says(why("--json"), "\"recalled\": true");
 }
 
-/* Readers, and waiters that find the gate's queue full, wait through the agent. That closes the gate, too. */
+/* The agent also closes a gate for local waiters. `paxctl why` must not report that as a release to another host. */
 Test(why, lock_that_the_agent_wants_for_this_hosts_programs_is_not_given_back)
 {
 	plain_open(host);

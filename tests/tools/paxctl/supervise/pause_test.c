@@ -33,7 +33,7 @@ Test(pause, one_that_ends_long_before_the_deadline_excuses_it)
 
 	look(0, end_ms, false);
 	look(3000, end_ms, false);
-	look(0, end_ms + 1000, false); /* the answer to a request from before the pause */
+	look(0, end_ms + 1000, false); /* a late renewal, which was requested before the pause */
 	cr_assert(pause_excuses(&p));
 	look(0, now_ms + LEASE_MS, false);
 	cr_assert_not(pause_excuses(&p), "a renewal after the pause ends the excuse");

@@ -125,7 +125,7 @@ Test(process_tree, only_what_was_held_is_continued)
 	process_tree_kill();
 }
 
-/* A shell is in this state just after it has started a step. */
+/* A parent that is blocked in vfork(2), as a shell is while it starts a command, must count as stopped. */
 Test(process_tree, a_process_is_stopped_while_it_waits_for_the_child_of_vfork)
 {
 	int told[2];

@@ -118,7 +118,7 @@ Test(agent, a_grant_is_told_when_the_tables_show_the_slot_it_stands_in)
 	struct undo *u = agent_undo(h->agent);
 
 	cr_assert_eq(a, 1);
-	/* Both requests share one slot, so that the transaction continues after the first grant. */
+	/* Send two requests for the same log slot, so that the agent's transaction continues after the first grant. */
 	request(h, a, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	request(h, b, make_request(REQUEST_ACQUIRE, 0, "l", 0));
 	applied_before = h->memory.tables->agreed.applied;
@@ -127,7 +127,7 @@ Test(agent, a_grant_is_told_when_the_tables_show_the_slot_it_stands_in)
 	settle();
 	u->probe = NULL;
 	cr_assert_eq(h->memory.tables->agreed.applied, applied_before + 1);
-	request(h, b, make_request(REQUEST_ACQUIRE, 1, "m", 0)); /* makes the probe run at least once more */
+	request(h, b, make_request(REQUEST_ACQUIRE, 1, "m", 0)); /* makes look_whether_told() run again */
 	u->probe = look_whether_told;
 	settle();
 	cr_assert(told);
@@ -241,7 +241,7 @@ Test(agent, hosts_of_an_earlier_build_with_the_same_settings_are_linked_with)
 	cr_assert_eq(agent_hello(hosts[1].agent).voters_id, 0xf0ddbc604616dd92);
 }
 
-static uint16_t silent; /* the voter whose LEARN does not reach host 4 */
+static uint16_t silent; /* the voter whose commit notification (LEARN) does not reach host 4 */
 
 static bool is_its_learn(const struct frame *f)
 {

@@ -13,10 +13,10 @@ static struct writer begin(enum agent_frame_kind kind, uint16_t origin)
 	struct writer w = writer_on(body, sizeof(body));
 
 	put_u8(&w, (uint8_t)kind);
-	put_u8(&w, 2);  /* hops */
-	put_u16(&w, 2); /* to */
+	put_u8(&w, 2);  /* the hop count */
+	put_u16(&w, 2); /* the destination host */
 	put_u16(&w, origin);
-	put_u32(&w, 1); /* slot */
+	put_u32(&w, 1); /* the session slot */
 	put_u64(&w, NUMBER);
 	return w;
 }

@@ -102,7 +102,7 @@ Test(leave, a_program_that_ends_meanwhile_gives_its_lock_back)
 	gets_it(third, next, true);
 }
 
-/* The kind of the frame by which a host says that it has left. */
+/* The frame kind by which a host announces that it has shut down. */
 enum { LEFT = 16 };
 
 static bool is_left(const struct frame *f)

@@ -98,7 +98,7 @@ Test(cgroup, the_older_hierarchy_is_known_too)
 {
 	put("proc/cgroup", "9:cpuset:/docker/x\n4:hugetlb,memory:/docker/x/step\n0::/\n");
 	put("proc/mountinfo", "39 30 0:34 /docker/x @/cpu rw - cgroup cgroup rw,cpu\n" OLDER);
-	put("memory/step/memory.limit_in_bytes", "9223372036854771712\n"); /* no limit */
+	put("memory/step/memory.limit_in_bytes", "9223372036854771712\n"); /* this value means "no limit" */
 	put("memory/step/memory.usage_in_bytes", "5\n");
 	put("memory/step/memory.oom_control", "oom_kill_disable 0\nunder_oom 0\noom_kill 2\n");
 	put("memory/memory.limit_in_bytes", "700000\n");

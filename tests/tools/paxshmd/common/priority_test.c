@@ -108,7 +108,7 @@ Test(priority, normal_is_as_paxshmd_was_started)
 	for (enum priority wanted = PRIORITY_NICE; wanted <= PRIORITY_NORMAL; wanted++) {
 		priority_of_keeper(PRIORITY_REALTIME);
 		cr_assert_eq(sched_getscheduler(0), SCHED_RR);
-		priority_of_keeper(wanted); /* as after a reload */
+		priority_of_keeper(wanted); /* lower the priority again, as a reload may */
 		cr_assert_eq(sched_getscheduler(0), SCHED_BATCH);
 	}
 	cr_assert_eq(priority_ask(PRIORITY_NORMAL).had, PRIORITY_NORMAL);
@@ -228,7 +228,6 @@ static void ask_and_stand_in_for_the_call(bool ordinary_in_the_end)
 	cr_assert_eq(pthread_create(&other, NULL, end_calls, NULL), 0);
 	signal(SIGSYS, begin_call);
 	cr_assert_eq(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), 0);
-	/* The filter applies only to this thread. */
 	cr_assert_eq(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &(struct sock_fprog){ .len = 4, .filter = rules }), 0);
 }
 
@@ -242,7 +241,7 @@ Test(priority, who_becomes_ordinary_behind_the_rescue_is_rescued_again)
 	}
 }
 
-/* The agent stays busy and never sleeps. */
+/* The agent never sleeps. It must drop its real-time priority again each time that the priority is restored. */
 Test(priority, who_is_rescued_on_its_way_steps_aside_again)
 {
 	ask_and_stand_in_for_the_call(false);

@@ -91,7 +91,7 @@ static int look_as_user(void)
 		return 5;
 	config_single(&config);
 	strcpy(config.socket, "/s");
-	return default_paths_fill(&config, why) || config.state[0] ? 6 : 0; /* a cluster of one has no state */
+	return default_paths_fill(&config, why) || config.state[0] ? 6 : 0; /* a single host needs no state directory */
 }
 
 Test(default_paths, of_a_user_are_his_own)

@@ -160,7 +160,7 @@ Test(key_file, refuses_a_key_that_others_can_read_with_the_command_that_mends_it
 Test(key_file, refuses_a_key_of_another_user)
 {
 	if (geteuid() != 0)
-		return; /* only root can change a file's owner */
+		return; /* skip the rest, because only root can change a file's owner */
 	FILE *file = fopen(path, "we");
 
 	cr_assert(file);

@@ -31,7 +31,7 @@ Test(era_file_format, comes_back_as_it_was_written)
 	cr_assert_eq(memcmp(&r, &some, sizeof(r)), 0);
 }
 
-/* Version 1 (commit aee0f50) has a hash of the voters, here 7, where later versions have the machine's id, here 8. */
+/* Format version 1 stores a hash of the voters (value 7) where later versions store the machine's id (value 8). */
 Test(era_file_format, of_version_1_is_read)
 {
 	unsigned char bytes[ERA_ENTRY_BYTES] = { 0 };

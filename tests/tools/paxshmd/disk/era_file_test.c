@@ -45,7 +45,7 @@ static int write_era(uint32_t era)
 
 static int sync_error;
 
-/* This replaces the function of the C library, so that a test can make it fail. */
+/* Replaces fdatasync(2), so that a test can make it fail. */
 int fdatasync(int fd) /* NOLINT(readability-inconsistent-declaration-parameter-name) */
 {
 	errno = sync_error;

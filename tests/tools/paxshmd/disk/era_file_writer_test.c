@@ -65,7 +65,7 @@ Test(era_file_writer, nothing_has_voted_since_the_machine_was_started_if_the_rec
 	r = era_file_writer_begin(&era_file_writer, &config, true, 100);
 	cr_assert_eq(r.gone_ns, 100, "the file may come from another machine");
 	if (!era_file_writer.record.machine)
-		return; /* this machine has no machine id */
+		return; /* skip: this machine has no machine id */
 	era_file_writer.record.boot++;
 	cr_assert_eq(write_now(3, 77), 0);
 	r = era_file_writer_begin(&era_file_writer, &config, true, 100);
@@ -75,7 +75,7 @@ Test(era_file_writer, nothing_has_voted_since_the_machine_was_started_if_the_rec
 Test(era_file_writer, what_cannot_be_read_is_not_taken_for_no_record)
 {
 	cr_assert_not(era_file_writer_begin(&era_file_writer, &config, true, 100).is_hidden);
-	cr_assert_eq(mkdir(era_file_writer.path, 0700), 0); /* a directory, because root could read any file */
+	cr_assert_eq(mkdir(era_file_writer.path, 0700), 0); /* makes the file unreadable, even for root */
 	for (int is_new = 0; is_new < 2; is_new++) {
 		struct agent_era_file r = era_file_writer_begin(&era_file_writer, &config, is_new, 100);
 

@@ -120,7 +120,7 @@ Test(founding_mark, of_an_earlier_version_counts)
 	cr_assert_eq(marked(voter("q", "a", 1)), 0);
 }
 
-/* The mark follows the host's id, because the voter made its Paxos promises under that id. */
+/* The founding mark must depend on the host's id, not on its name: the voter made its Paxos promises under that id. */
 Test(founding_mark, counts_for_a_host_that_was_renamed)
 {
 	cr_assert_eq(make(voter("p", "b", 2)), 0);

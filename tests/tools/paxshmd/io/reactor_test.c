@@ -8,7 +8,7 @@
 
 TestSuite(reactor, .init = make_dir, .fini = remove_dir, .timeout = 30);
 
-#define FIRST_PAGE 4096u /* contains the doorbells and the first gates */
+#define FIRST_PAGE 4096u /* the arena's first page, with the sessions' wake-up flags and the first gates */
 
 /* The agent's handler of SIGUSR2: all pages of the arena but the first then raise SIGBUS, as if memory ran out. */
 static void lose_pages(int signal_number)
@@ -25,7 +25,7 @@ static void lose_pages(int signal_number)
 	fclose(maps);
 }
 
-/* Installs the handler in the agent. The priority runs this before keeper_rig's constructor, which never returns. */
+/* Installs lose_pages() in the agent. Priority 101 runs this before keeper_rig's constructor, which never returns. */
 __attribute__((constructor(101))) static void may_lose_pages(int argc, char **argv)
 {
 	if (argc == 2 && !strcmp(argv[1], "--agent"))
@@ -69,7 +69,7 @@ Test(reactor, nothing_is_done_that_follows_from_a_lost_page)
 		cr_assert_eq(answer.result, 0);
 	}
 	kill(agent, SIGUSR2);
-	/* The next gate lies beyond the first page. The invalid request after it would make the agent log a ban. */
+	/* Request a lock whose gate is on a lost page. The agent must exit without acting on the next request. */
 	ask_for(rings.at, 0, 1000);
 	cr_assert(ring_push(rings.at, &(struct ring_request){ .op = 4711, .call = 1 }));
 	announce(&c, arena.at, t);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests what a client can send on its session's socket: doorbells, processes to adopt, and invalid messages. */
+/* Tests what a client can send on its session's socket: wake-ups, processes to adopt, and invalid messages. */
 #define _GNU_SOURCE
 #include "tools/paxshmd/io/session_events.h"
 

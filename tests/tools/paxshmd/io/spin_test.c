@@ -81,7 +81,7 @@ Test(spin, rests_longer_and_longer_while_somebody_else_needs_the_core)
 	cr_assert_eq(last, SPIN_REST_MAX_NS);
 }
 
-/* Another process takes the core briefly. Polling then pauses only for a time proportional to that. */
+/* When another process takes the core, the agent stops busy-polling for a time proportional to that interruption. */
 Test(spin, rests_in_proportion)
 {
 	struct spin s = with_credit();

@@ -22,7 +22,7 @@
 TestSuite(restore, .init = make_dir, .fini = remove_dir, .timeout = 20);
 
 static struct config config;
-static struct state_fds left, taken; /* too large for the stack */
+static struct state_fds left, taken; /* static, because they are too large for the stack */
 static struct space_keepers spaces;
 static struct fdstore store;
 
@@ -31,7 +31,7 @@ static int some_fd(void)
 	return open("/dev/null", O_RDWR | O_CLOEXEC);
 }
 
-/* Fills the store as a keeper leaves it after `starts` failed starts. */
+/* Fills systemd's descriptor store as a keeper leaves it after `starts` failed starts. */
 static void fill_store(unsigned starts)
 {
 	char why[CONFIG_WHY];

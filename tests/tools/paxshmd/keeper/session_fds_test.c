@@ -75,14 +75,14 @@ static void pass_sessions_through(enum ending ending)
 			cr_assert_eq(paxshm_open(&session, &options), 0);
 		else
 			pid = client_process(&control);
-		await_descriptors(k.pid, before + 3); /* the keeper may get them after the client has its welcome */
+		await_descriptors(k.pid, before + 3); /* the keeper may get the session's descriptors late */
 		if (ending == CLOSES) {
 			paxshm_close(session);
 		} else if (ending == EXITS) {
 			let_go(pid, control);
 		} else {
 			bool with_agent =
-				ending == IS_KILLED_WITH_THE_AGENT && i % 10 == 0; /* five deaths reset the state */
+				ending == IS_KILLED_WITH_THE_AGENT && i % 10 == 0; /* 5 deaths reset the state */
 
 			if (with_agent)
 				kill(agent, SIGKILL);

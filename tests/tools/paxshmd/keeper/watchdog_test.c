@@ -41,7 +41,7 @@ Test(watchdog, who_is_stopped_does_not_hang_and_has_all_looks_left_afterwards)
 	cr_assert(watchdog_check(&p, 7, false));
 }
 
-/* The agent hangs just before it would renew the lease, and just after a check. */
+/* Checks the worst case for all leases: the agent hangs just after a watchdog check, and just before a renewal. */
 Test(watchdog, the_next_agent_has_half_a_second_before_any_guard_acts)
 {
 	for (uint64_t lease_ms = 10000; lease_ms <= 600000; lease_ms += 10000) {
@@ -78,7 +78,7 @@ static void hang(int signal_number)
 		;
 }
 
-/* Installs the handler in the agent. The priority runs this before keeper_rig's constructor, which never returns. */
+/* Installs hang() in the agent. Priority 101 runs this before keeper_rig's constructor, which never returns. */
 __attribute__((constructor(101))) static void may_hang(int argc, char **argv)
 {
 	if (argc == 2 && !strcmp(argv[1], "--agent"))
@@ -105,7 +105,7 @@ Test(watchdog, an_agent_that_hangs_is_replaced_and_sessions_stay)
 Test(watchdog, an_agent_that_has_nothing_to_do_or_is_stopped_is_left_alone)
 {
 	config.host_lease_ms = WATCHDOG_LEASE_PART * WATCHDOG_LEAST_MS * 5 / 4;
-	be_a_cluster(); /* nobody has bootstrapped it, so the observer has no lease to renew */
+	be_a_cluster(); /* a cluster that is never bootstrapped, so the observer has no lease to renew */
 	config.hosts[1] = config.hosts[0];
 	config.hosts[1].id++;
 	config.hosts[1].name[0]++;

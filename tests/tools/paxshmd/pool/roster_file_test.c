@@ -195,7 +195,7 @@ static void kill_a_writer_in_its_write(void)
 	cr_assert(WIFSIGNALED(status));
 }
 
-/* A server that was removed while it was cut off may create its state directory again. */
+/* Old files must be removed, also a state directory that a cut-off server creates again after its removal. */
 Test(roster_file, the_folder_does_not_grow_with_the_servers_and_writers_that_have_ended)
 {
 	struct roster before, next = first;

@@ -12,18 +12,18 @@
 #define FAULTS_NS (300 * NS_PER_S)
 #define CALM_NS (60 * NS_PER_S)
 #define BLOCK_NS (120 * NS_PER_S)
-#define SLOW_CALL_NS (400 * NS_PER_MS) /* the slowest directory on which locks must be granted */
+#define SLOW_CALL_NS (400 * NS_PER_MS) /* the slowest file operations at which locks must still be granted */
 #define SLOW_SYNC_NS (3 * NS_PER_S)
 #define QUICK_GRANT_NS (25 * NS_PER_S) /* time limit of a grant after the last fault, on a fast directory */
 #define SLOW_GRANT_NS (75 * NS_PER_S)
-#define LOW_LEASE_NS (2500 * NS_PER_MS) /* with so little left, paxctl lock pauses or terminates its command */
+#define LOW_LEASE_NS (2500 * NS_PER_MS) /* with less lease left, paxctl lock pauses or terminates its command */
 
 static struct program {
 	bool is_busy;  /* it keeps releasing and requesting its lock */
 	bool may_lose; /* it may lose its lock, because its job was suspended for long */
 	uint32_t session;
-	uint64_t incarnation;                 /* of its host, when the lock was first granted */
-	uint64_t begun_ns, asked_ns, asks_ns; /* asked_ns 0: it waits for no grant */
+	uint64_t incarnation;                 /* its host's incarnation when the lock was first granted */
+	uint64_t begun_ns, asked_ns, asks_ns; /* asked_ns is 0 while no request is pending */
 	unsigned grants;
 } programs[JOBS];
 
@@ -81,7 +81,7 @@ static inline void run_program(struct job *j, struct program *p)
 
 static inline void check(struct job *j, struct program *p)
 {
-	/* Jobs have fixed ids here. A job must wait for its id if the voter that freed it was lost before its write. */
+	/* Restart the timeout while the job waits for its fixed host id, which the voter still counts as in use. */
 	if (!has_agent(j) && host_table_alive(tables_of(1), j->id))
 		p->asked_ns = now_ns;
 	uint64_t since_ns = MAX(p->asked_ns, disturbed_ns);

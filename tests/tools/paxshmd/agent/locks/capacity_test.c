@@ -4,15 +4,15 @@
 
 #define ROWS 96u
 #define CELLS (ROWS / 4)
-#define ROUNDS 40u /* each takes a quarter of the rows, or at least a quarter of the cells */
+#define ROUNDS 40u /* each round fills a quarter of the lock table, or of its storage for long keys */
 
 enum use { EXCLUSIVE, SHARED, PERMIT, NAME, USES };
 enum ending { RELEASED, HOLDER_KILLED, HOLDER_LOST, TIMED_OUT, CANCELLED, WAITER_KILLED, WAITER_LOST };
 
-/* The requests of one program. */
+/* A batch of requests that one program makes. */
 struct batch {
 	enum use use;
-	bool long_keys; /* true: the keys exhaust the cells; false: the rows */
+	bool long_keys; /* true: the keys exhaust the storage for long keys; false: the table's rows */
 	unsigned first_key;
 	struct host *host;
 	uint32_t slot;
@@ -123,7 +123,7 @@ static struct host *observer_of(unsigned round)
 	return &hosts[FIRST_OBSERVER + round % (HOSTS - FIRST_OBSERVER + 1)];
 }
 
-/* Long keys rotate among the hosts, to fill the cells with idle locks. Short keys all use the claims of one host. */
+/* Chooses the host for a round. Long keys rotate, so that idle locks pile up; short keys all load one host. */
 static struct host *host_for(const struct batch *b, unsigned round)
 {
 	return observer_of(b->long_keys ? round : 0);

@@ -265,7 +265,7 @@ Test(deadlock_search, the_log_shows_where_two_paths_differ)
 	cr_expect_eq(lines(), 1);
 }
 
-/* Each wait starts a search, which stays open until its timeout because the host that it queries is lost. */
+/* The holder's host is lost, so each wait's deadlock search stays open. Those of dead sessions must be dropped. */
 Test(deadlock_search, the_waits_of_dead_sessions_leave_room_for_a_cycle)
 {
 	uint16_t here = leader(), lost = here == 3 ? 2 : 3;

@@ -17,7 +17,7 @@ static bool to_leader(const struct frame *f)
 
 static bool commands_only(const struct frame *f)
 {
-	static const unsigned char kind = 1; /* COMMANDS: docs/protocol.md */
+	static const unsigned char kind = 1; /* the frame kind COMMANDS of docs/protocol.md */
 
 	return to_leader(f) && wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == kind;
 }
@@ -112,7 +112,7 @@ Test(direct_handoff, who_had_it_ahead_of_the_log_and_ended_is_not_forgotten)
 	one_waits_for_the_other();
 	c = passed_on(commands_only);
 	waits->up = false;
-	pass(3000); /* the host is declared down before the release reaches the log */
+	pass(3000); /* the waiter's host is declared down before the release reaches the log */
 	is_lost = NULL;
 	pass(200);
 	next = acquire(has, owner, "k");
@@ -196,7 +196,7 @@ Test(direct_handoff, nobody_is_told_in_a_life_that_is_over)
 
 	one_waits_for_the_other();
 	waits->up = false;
-	pass(3000); /* the host is declared down, but stays in the wait queue */
+	pass(3000); /* the waiter's host is declared down, but stays in the wait queue */
 	release(has, owner, &held);
 	next = acquire(has, owner, "k");
 	cr_assert_eq(next.flags, 0, "nobody has died with it");
@@ -209,7 +209,7 @@ static bool cut_off;
 /* Drops the holder's commands, and all frames of the waiter's host while it is cut off. Saves a copy of the HANDOFF. */
 static bool saves_the_handoff(const struct frame *f)
 {
-	static const unsigned char kind = 11; /* HANDOFF */
+	static const unsigned char kind = 11; /* the frame kind HANDOFF of docs/protocol.md */
 
 	if (between_them(f) && wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == kind && !heard) {
 		heard = malloc(sizeof(*heard) + f->len);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests exclusive locks at their gates: the agent opens a delegated lock to sessions, keeps it idle, and revokes it. */
-#define _GNU_SOURCE /* step.h: register names */
+#define _GNU_SOURCE /* for the register names in step.h */
 #include "tests/tools/paxshmd/agent_rig.h"
 
 #include "tests/shm/step.h"
@@ -207,7 +207,7 @@ Test(exclusive, who_finds_no_room_again_and_again_does_not_make_the_agent_look_a
 	uint32_t s = open_session(h, 1), done = 0;
 	while (done < LOCKS)
 		done += acquire_many(h, s, done, &held[done]);
-	/* The eviction sweep finds no idle lock. Then a lock far from the sweep's position becomes idle. */
+	/* The first request fails, because no idle lock can be evicted. After one release, the second must wait. */
 	request(h, s, make_request(REQUEST_ACQUIRE, 0, "another", 0));
 	step(h, (struct agent_event){ .kind = AGENT_TURN });
 	cr_assert(answered(h, s, &c));
@@ -262,7 +262,7 @@ Test(exclusive, who_stands_in_line_is_asked_for_and_gets_it)
 	theirs = acquire(&hosts[2], far, "k");
 	request(&hosts[1], a, make_request(REQUEST_ACQUIRE, 0, "k", 0));
 	settle();
-	c.gate = 1; /* the host lock is new, and gets the first free gate */
+	c.gate = 1; /* the key has a new host lock, which takes the first free gate */
 	struct gate_place third = stand(&hosts[1], b, c.gate);
 	request(&hosts[1], a, (struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .cancelled_call = 0, .reason = -ETIMEDOUT });
 	settle();
@@ -275,14 +275,14 @@ Test(exclusive, who_stands_in_line_is_asked_for_and_gets_it)
 
 Test(exclusive, who_stands_at_a_gate_that_has_become_another_keys_is_sent_away)
 {
-	ready(1, 64); /* this host keeps no idle locks */
+	ready(1, 64); /* a cluster of one host that keeps no idle locks */
 	struct host *h = &hosts[1];
 	uint32_t a = open_session(h, 1), b = open_session(h, 2);
 	struct ring_completion c = acquire(h, a, "k");
 	struct gate_view v = gates_of(h);
 
 	release(h, a, &c);
-	struct gate_place p = stand(h, b, c.gate); /* at the gate that the key had before */
+	struct gate_place p = stand(h, b, c.gate); /* queues at the key's former gate */
 	settle();
 	cr_assert_eq(gate_look(&v, &p, false), GATE_ARRIVE);
 	cr_assert_neq(tables_terms(h->memory.tables, c.gate)->serial, c.serial);
@@ -391,7 +391,7 @@ Test(exclusive, a_choice_that_a_killed_agent_left_half_made_is_void_when_the_loc
 	struct gate_pass opening = gate_agent_pass(&v, held.gate);
 	cr_assert_eq(gate_open(&v, &opening), GATE_WAKE);
 	agent_free(h->agent);
-	now_ns += 20 * NS_PER_MS; /* for the next agent, the lock is due to go back */
+	now_ns += 20 * NS_PER_MS; /* by the restart, the lock is due to go to the other host */
 	start_agent(h);
 	link_all(h);
 	pass(100);
@@ -419,7 +419,7 @@ Test(exclusive, for_many_that_die_together_those_they_may_have_chosen_are_looked
 	cr_assert_eq(r->bell, 1);
 }
 
-/* Programs need the core on which the agent repairs. So it works in batches, and offers to yield between them. */
+/* The agent must clean up after dead holders in batches, and yield between them, because programs need its core. */
 Test(exclusive, the_locks_of_the_dead_are_repaired_a_bite_a_turn)
 {
 	const uint32_t batch = 128;
@@ -569,7 +569,7 @@ static void one_turn(void)
 	agent_step(hosts[1].agent, &e);
 }
 
-#ifdef __SANITIZE_ADDRESS__ /* the sanitizer's instructions would be counted */
+#ifdef __SANITIZE_ADDRESS__ /* skipped under ASan, whose instructions would be counted too */
 #define COUNTS_STEPS 0
 #else
 #define COUNTS_STEPS STEP_WORKS
@@ -631,7 +631,7 @@ Test(exclusive, a_suspended_host_opens_nothing_until_it_is_renewed)
 
 	hosts[2].up = hosts[3].up = false;
 	pass(1500);
-	/* The lease has expired, so the session's acquisition is void, and it hands the gate to the agent. */
+	/* Act as a session whose lease has expired: it declines its acquisition, and hands the gate to the agent. */
 	cr_assert_eq(gate_decline(&v, c.gate, a, c.count), GATE_TELL);
 	tell(&hosts[1], a, c.gate);
 	pass(500);

@@ -90,7 +90,7 @@ Test(host_lock, the_next_owner_is_told_that_the_last_one_died)
 	settle();
 	cr_assert(answered(&hosts[2], b, &c));
 	cr_assert_eq(c.flags, COMPLETION_DIED);
-	/* The next holder also gets the flag if it was not yet waiting when the holder died. */
+	/* The next holder must get the owner-died flag even if it was not yet waiting when the holder died. */
 	step(&hosts[2], (struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = b });
 	settle();
 	c = acquire(&hosts[3], later, "k");
@@ -362,7 +362,7 @@ Test(host_lock, the_row_names_this_hosts_gate_until_another_lock_has_that)
 	cr_assert_eq(table_read_own_gate(one->memory.tables, "other", 5), (int)third.gate);
 }
 
-/* paxctl top needs these counts to continue, or it could not show the rates of a lock that moves between hosts. */
+/* A lock's counters must survive its moves between hosts, because paxctl top computes rates from them. */
 Test(host_lock, counts_of_a_lock_that_comes_and_goes_go_on)
 {
 	keep_ns = 60 * NS_PER_S;

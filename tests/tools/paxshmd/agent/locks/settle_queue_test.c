@@ -65,7 +65,7 @@ Test(settle_queue, hosts_and_leaders_that_come_and_go_make_it_look_at_none)
 	cr_expect_eq(hosts[1].tidy_turns, 0);
 }
 
-/* This host keeps no idle locks, so it closes the gate of each held lock, as a pool's agent does. */
+/* The agent must poll a held lock's gate only while another host waits for the lock. */
 Test(settle_queue, held_locks_for_which_nobody_waits_are_not_polled)
 {
 	host_1_holds_many();

@@ -192,7 +192,7 @@ Test(shared, who_does_not_share_it_cannot_say_so_for_who_is_left)
 	want(2, unused, 0, LOCK_MODE_PR, 0);
 	cr_assert(got(2, unused, &c));
 	leave(2, unused, &c);
-	for (unsigned i = 0; i < 4 && !question; i++) { /* the host that is asked first rotates */
+	for (unsigned i = 0; i < 4 && !question; i++) { /* repeat, because the hosts are queried in rotation */
 		pass(20);
 		request(&hosts[1], asker, make_request(REQUEST_HOLDER, i, "k", 0));
 		step(&hosts[1], (struct agent_event){ .kind = AGENT_TURN });
@@ -302,13 +302,13 @@ Test(shared, nobody_is_said_to_share_only_when_nobody_does)
 	}
 	leave(1, s[1], &c[1]);
 	leave(2, s[2], &c[2]);
-	for (unsigned i = 0; i < 20; i++) { /* the host that is asked first rotates */
+	for (unsigned i = 0; i < 20; i++) { /* repeat, because the hosts are queried in rotation */
 		request(&hosts[1], asker, make_request(REQUEST_HOLDER, 0, "k", i % 2 ? REQUEST_LINEARIZABLE : 0));
 		pass(60);
 		cr_assert(answered(&hosts[1], asker, &answer), "question %u", i);
 		cr_assert_eq(answer.result, 0, "question %u: %d", i, answer.result);
 		cr_assert_eq(answer.holder_pid, 3, "question %u", i);
-		if (i == 9) { /* the queries made the hosts release their idle locks, so host 2 takes it again */
+		if (i == 9) { /* the queries have ended the idle locks, so let host 2 share the lock again */
 			want(2, s[2], 0, LOCK_MODE_PR, 0);
 			cr_assert(got(2, s[2], &c[2]));
 			leave(2, s[2], &c[2]);
@@ -463,8 +463,8 @@ Test(shared, a_new_agent_shows_claims_anew)
 	want(1, a, 0, LOCK_MODE_PR, 0);
 	cr_assert(got(1, a, &c));
 	want(1, w, 0, LOCK_MODE_EX, 0);
-	/* Leave the claims as an agent does that dies in an uncommitted transaction, after it has written a row but
-	 * before it updates the count. */
+	/* Simulate an agent that died in a transaction, after it had published two claims but before it counted
+	 * them. */
 	table_show_claim(t, 1, 99, w, CLAIM_SHOWN_WAITS, LOCK_MODE_EX, 7, 1);
 	table_show_claim(t, 9, 99, w, CLAIM_SHOWN_WAITS, LOCK_MODE_EX, claim_hash("k", 1), 1);
 	t->claims_shown = 0;

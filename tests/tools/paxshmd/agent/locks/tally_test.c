@@ -4,7 +4,7 @@
 
 static struct host *const host = &hosts[1];
 static uint32_t counted;
-static struct gate_pass holder; /* releases in the next call of count(); gate 0: none */
+static struct gate_pass holder; /* the session that releases in the next count(), unless its gate is 0 */
 
 static void release_holder(void)
 {

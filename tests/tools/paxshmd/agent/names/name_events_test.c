@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Each STORY runs twice: a host applies a name's stop from the log, or skips it by a snapshot. Both must end alike. */
+/* Tests the stop of a name. Each STORY runs twice: a host learns the stop from the log, or from a snapshot. */
 #define HOSTS 4
 #define NAME_KEY "/scratch/projects/climate/run-2041/services/results-database/primary"
 #include "tests/tools/paxshmd/names_rig.h"
@@ -159,7 +159,7 @@ STORY(without_a_stop_that_one_takes_over)
 	cr_assert_eq(result_of(&waiter), 0);
 }
 
-/* The host requests the name for its waiter at once. Otherwise a stop could find the name free, and miss the waiter. */
+/* The holder's host must request the name again at once for its waiter, or a stop could miss that waiter. */
 STORY(its_host_asks_for_the_name_without_waiting_for_the_release)
 {
 	struct program holder = runs(AWAY), waiter = waits(AWAY);
@@ -212,7 +212,7 @@ static void lease_ends(void)
 	cr_assert(tables_host(hosts[1].memory.tables, AWAY)->down);
 }
 
-/* Reconnects host AWAY, lets a guard there wait for the name again, and returns the reason that it reads in the row. */
+/* Reconnects host AWAY, and acquires the name there again. Returns the end reason that the name's entry then shows. */
 static int32_t reason_after_return(void)
 {
 	struct name_seen seen;

@@ -395,7 +395,7 @@ static void dies(uint16_t host, uint32_t slot)
 /* Two programs on a follower register the name. Returns that host while the first one's command is being replicated. */
 static uint16_t two_want_it(uint32_t ret[2])
 {
-	hold_name(); /* the leader now knows that names are in use, also after a restart */
+	hold_name(); /* use a name once, so that the leader knows that names are in use */
 	leave(1, holder, &held);
 	uint16_t host = leader() == 1 ? 2 : 1;
 

@@ -209,7 +209,7 @@ Test(name, a_full_table_refuses_and_says_what_to_raise)
 	cr_assert_eq(hosts[1].heard, 1);
 }
 
-/* A program arrives at a gate that served its lock earlier but serves a name now, and is stopped there. */
+/* A program queues at a gate that once served its lock, but serves a name now. The host must not request the name. */
 Test(name, a_program_at_the_gate_of_a_name_does_not_make_its_host_want_it)
 {
 	ready(1, 64);

@@ -11,11 +11,11 @@
 
 static const unsigned voter_counts[] = { 3, 5, 7 };
 static uint32_t sessions[HOSTS + 1];
-static uint16_t observer, stopped; /* the host `stopped` takes no step */
-static struct frame *unread[4096]; /* frames that wait for that host */
+static uint16_t observer, stopped; /* the agent of host `stopped` does not run */
+static struct frame *unread[4096]; /* frames that wait for host `stopped` */
 static unsigned n_unread;
 static uint64_t hop_ns;
-static unsigned writes; /* system calls: all frames of one hop on one link count as one */
+static unsigned writes; /* simulated write(2) calls: one per link and message delay */
 
 static uint16_t follower(unsigned behind_leader)
 {
@@ -127,7 +127,7 @@ static void expect_pairs(uint16_t host, unsigned hops, unsigned frames)
 		cr_assert_leq(pair(host), hops, "pair %u on host %u of %u voters", i, host, n_voters);
 	unsigned ms = PAIRS * hops * HOP_NS / NS_PER_MS + 1;
 
-	/* Each millisecond, all links are flushed, followers answer, and the observers are fed. */
+	/* Beyond each pair's frames, allow for the periodic ones of each millisecond: flushes, answers, the feed. */
 	cr_expect_leq(writes, PAIRS * frames + ms * (2 * n_voters + 1), "%u frames for host %u of %u voters", writes,
 		      host, n_voters);
 }

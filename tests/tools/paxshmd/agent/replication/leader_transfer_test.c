@@ -167,7 +167,7 @@ Test(leader_transfer, remaining_leases_are_void_when_another_leader_has_renewed_
 	uint64_t deadline = tables(4)->deadline_boot_ns;
 
 	deliver_held_back(0);
-	freeze(first); /* so that the third voter leads next */
+	freeze(first); /* freeze the first leader, so that the third voter leads next */
 	pass(200);
 	step(&hosts[second], (struct agent_event){ .kind = AGENT_PAUSE });
 	pass(5);

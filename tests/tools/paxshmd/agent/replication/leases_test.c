@@ -116,7 +116,7 @@ Test(leases, a_host_that_was_declared_down_lapses_and_registers_anew)
 	struct ring_completion owner = acquire(&hosts[silent], a, "k"), again;
 	uint64_t life = tables(silent)->incarnation;
 
-	want(silent, w, "k"); /* waits behind the holder, on the same host */
+	want(silent, w, "k"); /* a second session waits on the holder's host */
 	want(lead, b, "k");
 	freeze(silent);
 	passes_until_granted(lead, b, 2 * LEASE_MS);
@@ -132,7 +132,7 @@ Test(leases, a_host_that_was_declared_down_lapses_and_registers_anew)
 	equal_tables();
 }
 
-/* These kill the agent at any commit of the steps in which it learns that its incarnation has ended, and cleans up. */
+/* The following helpers kill the agent at any commit of its clean-up after its incarnation has ended. */
 static jmp_buf death;
 static unsigned commits_left;
 
@@ -214,7 +214,7 @@ Test(leases, a_new_leader_waits_a_whole_host_lease_and_no_longer)
 	want(third, b, "k");
 	freeze(silent);
 	pass(LEASE_MS * 8 / 10);
-	restart(lead); /* it may become the leader again at once */
+	restart(lead); /* the restarted leader may be elected again at once */
 	pass(50);
 	cr_assert_neq(leader(), 0);
 	began = now_ns;
@@ -258,7 +258,7 @@ Test(leases, only_the_registered_life_is_renewed)
 	say(host, lead, RENEWED, life - 1, now_ns, 1);
 	say(host, lead, RENEWED, life + 1, now_ns, 1);
 	cr_assert_eq(tables(host)->deadline_boot_ns, deadline);
-	say(host, lead, RENEWED, life, now_ns + NS_PER_S, 1); /* echoes a time in the future */
+	say(host, lead, RENEWED, life, now_ns + NS_PER_S, 1); /* a renewal dated in the future must be ignored */
 	cr_assert_eq(tables(host)->deadline_boot_ns, deadline);
 	say(host, lead, RENEWED, life, now_ns, 1);
 	cr_assert_eq(tables(host)->deadline_boot_ns, now_ns + trusted());
@@ -282,7 +282,7 @@ Test(leases, an_old_answer_does_not_shorten_a_lease)
 	cr_assert_eq(tables(host)->deadline_boot_ns, now_ns + trusted());
 }
 
-/* An only voter's lease never ends. A kill after the first word of that deadline is stored leaves the others unset. */
+/* An agent is killed after it has published only one of its lease's deadlines. The next agent must publish the rest. */
 Test(leases, what_a_killed_agent_half_published_its_successor_publishes_whole)
 {
 	ready(1, 64);
@@ -363,7 +363,7 @@ Test(leases, a_life_that_is_no_heir_waits_until_the_last_one_has_ended)
 	want(lead, b, "k");
 	deadline = tables(host)->deadline_boot_ns;
 	listen_for = "event=registration.waits";
-	begin_anew(host, hosts[host].config.nonce + 1); /* with a wrong guess of the earlier nonce */
+	begin_anew(host, hosts[host].config.nonce + 1); /* its guess of its predecessor's nonce is wrong */
 	passes_until_granted(lead, b, 2 * LEASE_MS);
 	cr_assert_geq(now_ns, deadline);
 	pass(200);
@@ -394,7 +394,7 @@ Test(leases, a_sweep_is_not_proposed_again_while_it_is_under_way)
 
 Test(leases, what_an_ended_life_held_is_freed_in_bites)
 {
-	unsigned n = 200; /* three times as many locks as one command frees */
+	unsigned n = 200; /* three times as many locks as one SWEEP command frees */
 	char key[16];
 
 	n_claims = 256;
@@ -458,7 +458,7 @@ Test(leases, who_asks_how_far_the_log_is_asks_the_next_leader_again)
 	struct ring_completion c;
 
 	request(&hosts[host], a, make_request(REQUEST_HOLDER, 5, "k", REQUEST_LINEARIZABLE));
-	freeze(lead); /* only the forged answer below arrives */
+	freeze(lead); /* freeze the leader, so that only the forged answer below arrives */
 	settle();
 	step(&hosts[host], (struct agent_event){ .kind = AGENT_TIME });
 	say(host, lead, INDEXED, 1, tables(host)->agreed.applied + 50, 0);

@@ -35,7 +35,7 @@ static void ask_in_every_way(void)
 	settle();
 }
 
-/* Expects that the first `refused` kinds of request were refused, that the others wait, and this published obstacle. */
+/* Expects that the first `refused` requests were refused, that the rest wait, and that the host reports `obstacle`. */
 static void expect(unsigned refused, enum obstacle obstacle)
 {
 	struct ring_completion c;
@@ -102,7 +102,7 @@ Test(obstacle, a_clone_refuses_all_requests_that_must_not_wait)
 	expect(0, OBSTACLE_NO_LEASE);
 	step(host, (struct agent_event){ .kind = AGENT_ID_IN_USE });
 	expect(3, OBSTACLE_ID_IN_USE);
-	link_all(host); /* the other host with this id has gone */
+	link_all(host); /* reconnect, as when the other host with this id has gone */
 	expect_recovery();
 }
 

@@ -2,7 +2,7 @@
 /* Tests a pause of all hosts at once, as when a scheduler suspends a job. */
 #include "tests/tools/paxshmd/leases_rig.h"
 
-/* After the pause the followers read an old heartbeat, and so promise the leader a new lease. */
+/* The followers read a heartbeat from before the pause. All leases must be renewed within one more heartbeat. */
 Test(quorum, all_hosts_have_their_leases_again_as_soon_as_they_resume)
 {
 	ready(3, 64);
@@ -15,7 +15,7 @@ Test(quorum, all_hosts_have_their_leases_again_as_soon_as_they_resume)
 	}
 	now_ns += 30 * host_lease_ns;
 	deliver_all();
-	pass(25); /* a heartbeat */
+	pass(25); /* one heartbeat interval */
 	for (uint16_t host = 1; host <= 3; host++)
 		cr_assert_gt(tables(host)->deadline_boot_ns, now_ns + trusted() / 2, "host %u", host);
 }
@@ -24,7 +24,7 @@ Test(quorum, so_have_the_observers_of_an_only_voter)
 {
 	n_voters = 1;
 	ready(3, 64);
-	for (unsigned pauses = 0; pauses < 2; pauses++) { /* twice: one heartbeat could succeed by chance */
+	for (unsigned pauses = 0; pauses < 2; pauses++) { /* twice, because one round could pass by chance */
 		now_ns += 30 * host_lease_ns;
 		pass(5);
 		for (uint16_t host = 2; host <= 3; host++)

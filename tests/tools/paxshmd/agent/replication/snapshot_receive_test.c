@@ -233,7 +233,7 @@ static bool is_holder_answer(const struct frame *f)
 	       body[0] == MSG_HOLDER_ANSWER;
 }
 
-/* agent_check() compares the requests with what the agent counts. */
+/* The restarted agent must count the pending query once. agent_check() verifies that count. */
 Test(snapshot_receive, a_successor_that_answers_a_query_before_it_has_taken_over_counts_it_once)
 {
 	struct ring_completion c;
@@ -304,7 +304,7 @@ Test(snapshot_receive, a_copy_of_another_slot_than_it_was_sent_for_is_refused)
 	uint64_t n;
 	unsigned char *old = copy_of(h, &n);
 
-	for (int i = 0; i < 100; i++) /* the slots after the snapshot leave the log */
+	for (int i = 0; i < 100; i++) /* advance the log until it drops the slots after this snapshot */
 		release(&hosts[1], s, &(struct ring_completion[]){ acquire(&hosts[1], s, "k") }[0]);
 	send_chunk(h, 1, h->memory.tables->agreed.applied + 1, n, 0, old, n);
 	pass(100);
@@ -415,7 +415,7 @@ Test(snapshot_receive, two_copies_one_after_the_other)
 	pass_until(not_ready);
 	while (not_ready())
 		pass(5);
-	hosts[away].up = false; /* before it has installed the snapshot */
+	hosts[away].up = false; /* cut the host off again before it has installed the snapshot */
 	s = open_session(&hosts[1], 7);
 	for (unsigned i = 0; i < 100; i++)
 		release(&hosts[1], s, &(struct ring_completion[]){ acquire(&hosts[1], s, "k") }[0]);

@@ -213,7 +213,7 @@ Test(snapshot_send, who_got_it_too_late_gets_the_next_one_faster)
 		cr_assert_lt(took, before);
 	}
 	cr_assert_lt(took, first / 10);
-	/* The faster pace applies only to host 2. Another host starts at the normal pace. */
+	/* Host 3 must start at the normal pace of chunks, not at the faster one that host 2 has reached. */
 	asks(3);
 	cr_assert_gt(take_all(3, &slot), first / 2);
 }

@@ -47,7 +47,7 @@ static unsigned count_named(const char *name)
 
 Test(guests, only_a_whole_query_with_a_name_is_answered)
 {
-	reactor.tables->leader = 0; /* the answer is then "this voter does not lead" */
+	reactor.tables->leader = 0; /* without a leader, a valid query gets a short refusal */
 	cr_expect(answers((struct guest_frame){ .kind = MSG_ID_WANTED, .name = "n" }, 0));
 	cr_expect_not(answers((struct guest_frame){ .kind = MSG_ID_WANTED, .name = "n" }, 1));
 	cr_expect_not(answers((struct guest_frame){ .kind = MSG_ID_WANTED }, 0));

@@ -36,7 +36,7 @@ Test(host_ids, high_ids_come_last_and_a_host_that_can_wait_gets_no_spare_one)
 	uint64_t ticket = 1;
 
 	used[1] = true;
-	host_ids_unlinked(&ids, 2, 1); /* even an id that was just freed is preferred to a high one */
+	host_ids_unlinked(&ids, 2, 1); /* frees id 2, which must be offered before any high id */
 	for (unsigned agents = 0; agents < 896; agents++)
 		cr_assert_lt(host_ids_offer(&ids, used, ticket++, agents % 2, 2), POOL_CROWDED_ID);
 	for (unsigned i = POOL_CROWDED_ID; i < HOST_ID_SPARE; i++) {

@@ -150,7 +150,7 @@ Test(split_brain, one_host_with_a_broken_file_stops_no_majority)
 
 	hear(&r, 1, said(list(1, 1), 1, true));
 	cr_expect_eq(look(&r), GRANTS_ALLOWED);
-	hear(&r, 1, said(list(7, 1), 7, true)); /* nor does its claim of seven agreeing voters count */
+	hear(&r, 1, said(list(7, 1), 7, true)); /* host 1 now claims seven voters, which must not count */
 	cr_expect_eq(look(&r), GRANTS_ALLOWED);
 	for (uint16_t host = 20; host < 60; host++)
 		hear(&r, host, said(list(1, host), 1, true));

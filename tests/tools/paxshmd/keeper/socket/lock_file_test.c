@@ -190,7 +190,7 @@ Test(lock_file, a_life_waits_for_the_last_process_of_the_older_one)
 	cr_assert_eq(pipe(ready), 0);
 	cr_assert_eq(pipe(go), 0);
 	cr_assert_eq(lock_file_previous_ended(lock), 0);
-	int liveness = lock_file_begin_state(lock, false, why); /* without a process list */
+	int liveness = lock_file_begin_state(lock, false, why); /* starts an agent state that has no process list */
 	cr_assert_geq(liveness, 0, "%s", why);
 
 	pid_t client = fork();
@@ -242,7 +242,7 @@ Test(lock_file, a_life_does_not_wait_for_whoever_is_not_on_its_roll)
 	cr_assert_eq(atoi(pids), getpid());
 }
 
-/* The nonce identifies the last agent state. A keeper that can read it runs on the machine that had that state. */
+/* The lock file stores the nonce of the last agent state, so the next keeper knows that this machine had that state. */
 Test(lock_file, the_last_memory_is_known_to_the_next_keeper)
 {
 	uint64_t nonce = 1;

@@ -9,7 +9,7 @@
 
 #define RENEWAL_NS (CROWD_LEASE_NS / LEASE_RENEWALS)
 #define HEARTBEAT_NS (CROWD_LEASE_NS / 50)
-#define ACTORS 1024u /* the jobs, and the voter */
+#define ACTORS 1024u /* the most actors that the simulation schedules: the jobs and the voter */
 #define VOTER (ACTORS - 1)
 
 #define OPERATIONS(name, ...) static const enum file_operation name[] = { __VA_ARGS__, FILE_DONE }

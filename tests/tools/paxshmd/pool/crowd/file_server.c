@@ -20,7 +20,7 @@ uint64_t file_server_submit(struct file_server *s, enum file_operation operation
 		at_ns = MAX(at_ns, *directory_ns);
 	}
 	*thread_ns = at_ns + mean_ns * 3 / 4 + random_next(&s->random) % (mean_ns / 2);
-	if (operation >= FILE_CHANGE_POOL) /* a listing takes the directory's lock in shared mode */
+	if (operation >= FILE_CHANGE_POOL) /* only a change holds the directory's lock exclusively */
 		*directory_ns = *thread_ns;
 	return *thread_ns + ROUND_TRIP_NS;
 }

@@ -21,7 +21,7 @@
 #define CLOSED 10000u
 #define NOBODY "paxshm-has-left" /* the name of no user and no group */
 
-static struct config site, other; /* too large for the stack */
+static struct config site, other; /* static, because they are too large for the stack */
 static char why[CONFIG_WHY], folder[] = "/tmp/paxshm-spaces-XXXXXX", key[PATH_MAX], path[PATH_MAX];
 
 static void make_key(void)
@@ -41,7 +41,6 @@ static void remove_files(void)
 
 TestSuite(config_spaces, .init = make_key, .fini = remove_files);
 
-/* Opens the configuration file and writes its first line. The caller appends the entries. */
 static FILE *begin_file(void)
 {
 	FILE *file = fopen(path, "w");
@@ -196,7 +195,7 @@ Test(config_spaces, the_keeper_learns_a_name_later, .timeout = 30)
 
 Test(config_spaces, a_reload_says_what_gives_a_space_its_new_size)
 {
-	static struct config now, next; /* too large for the stack */
+	static struct config now, next; /* static, because they are too large for the stack */
 
 	cr_assert_eq(read_entries("", &site), 0);
 	space_configure(&now, &site, space_of_user(5));

@@ -10,7 +10,7 @@
 #include "lib/base/base.h"
 #include "tools/paxshmd/config/config_internal.h"
 
-static struct config site, derived; /* too large for the stack */
+static struct config site, derived; /* static, because they are too large for the stack */
 static char why[CONFIG_WHY];
 
 static const gid_t physicists[] = { 7, 2001 };

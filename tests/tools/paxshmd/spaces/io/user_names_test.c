@@ -14,7 +14,7 @@
 #include "tools/paxshmd/config/config.h"
 
 static char space[NAME_BYTES], why[CONFIG_WHY];
-static unsigned questions, is_up; /* atomic */
+static unsigned questions, is_up; /* both are accessed atomically */
 
 TestSuite(user_names, .timeout = 60);
 

@@ -19,7 +19,7 @@ static struct voter {
 	struct space_batch *written; /* the records of its disk write in progress */
 	bool writes, has_no_era_files;
 	bool denies_ledger;             /* its frames claim that it is an observer */
-	enum space_beginning beginning; /* of the last record that it wrote */
+	enum space_beginning beginning; /* the field `beginning` of the last record that it wrote */
 	size_t bytes_received;
 	uint64_t lags; /* it follows a leader whose ballot is lower by this much */
 } voters[VOTERS + 1];
@@ -382,7 +382,7 @@ Test(space_ledger, a_voter_does_not_say_that_it_has_sent_all_while_it_writes_a_r
 	cr_assert(m.n == 1 && m.status.has_told_all);
 }
 
-/* A host that sends no hello does not support spaces. One whose ledger frame lacks the flag is an observer. */
+/* A voter sends its ledger only after the peer's hello frame, because a peer without one does not support spaces. */
 Test(space_ledger, a_new_link_begins_with_the_hello_and_then_the_ledger)
 {
 	const size_t flags_at = WIRE_HEADER + 1 + 3 * sizeof(uint64_t);
@@ -420,7 +420,7 @@ Test(space_ledger, a_voter_without_a_ledger_is_in_no_majority)
 	cr_assert_eq(space_ledger_record(&voters[1].ledger, 1).generation, 1);
 }
 
-/* A voter that sends no hello may lack spaces, or its link may have stalled. So silence alone must not count. */
+/* A voter without a hello frame counts as lacking spaces only once other frames arrive: its link may have stalled. */
 Test(space_ledger, a_voter_without_spaces_does_not_hold_up_a_change_of_voters)
 {
 	struct space_ledger *ledger = &voters[1].ledger;

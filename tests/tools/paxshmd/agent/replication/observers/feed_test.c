@@ -23,7 +23,7 @@ Test(feed, under_load_unconcerned_hosts_get_the_slots_after_a_pause)
 	pairs_at(4, 10);
 	cr_assert_not(lags(4));
 	cr_assert_eq(slots_sent[leader()][5], 0);
-	pass(10); /* the pause between rounds is 1 ms for each observer */
+	pass(10); /* wait for the feed's next round: it pauses 1 ms per observer */
 	finish_round();
 	equal_tables();
 	cr_assert_eq(slots_sent[leader()][5], 20);
@@ -157,7 +157,7 @@ Test(feed, the_end_of_a_host_with_a_name_reaches_all_hosts_at_once)
 	for (unsigned ms = 0; host_table_alive(hosts[leader()].memory.tables, 4); ms++) {
 		cr_assert_lt(ms, 60000);
 		now_ns += NS_PER_MS;
-		pairs_at(leader(), 1); /* the rounds stay paced */
+		pairs_at(leader(), 1); /* keep up the load, so that the feed stays rate-limited */
 	}
 	cr_assert_not(host_table_alive(hosts[5].memory.tables, 4));
 }

@@ -276,7 +276,7 @@ Test(observer_links, no_host_connects_without_an_answer)
 
 /* ---- the feed ---- */
 
-/* A and B link for hand-offs before the leader chooses relays, which it does only when host 7 returns. */
+/* Observers A and B link for hand-offs. When host 7 returns, the leader chooses a relay, which must reuse that link. */
 Test(observer_links, a_relay_takes_a_handoff_link_over_for_good)
 {
 	n_relay_group = 3;

@@ -68,7 +68,7 @@ static void be_away(uint16_t away, uint16_t other)
 			change_voter();
 		if (!under_way[other])
 			count(other, 1 + below(AT_ONCE));
-		pass(n == 1 && !below(3) ? 1100 : 20); /* the voter ends a guest a second after its link has closed */
+		pass(n == 1 && !below(3) ? 1100 : 20); /* 1.1 s makes the voter remove the disconnected guest */
 		take_numbers(other);
 	}
 	deaf = 0;
@@ -88,7 +88,7 @@ static void start(void)
 
 TestSuite(answers, .init = start);
 
-/* The second voter's journal begins with a snapshot, so the third one has none of these slots. */
+/* The second voter's journal begins with a snapshot, so the third voter lacks the log slots of the guest's counts. */
 Test(answers, more_counts_than_the_voter_keeps_outlast_two_changes_of_voter)
 {
 	deaf = 1u << 2;
@@ -111,7 +111,7 @@ Test(answers, an_answer_to_a_command_that_was_never_issued_is_ignored)
 
 	put_u8(&w, MSG_ANSWERS);
 	put_u64(&w, hosts[2].memory.tables->incarnation);
-	put_u64(&w, 256 * (tables_host(tables(2), 2)->last_number + 1)); /* the next number, without an error */
+	put_u64(&w, 256 * (tables_host(tables(2), 2)->last_number + 1)); /* the next command number; error byte 0 */
 	put_u64(&w, 7);
 	give_frame(&hosts[2], 1, body, w.len);
 	count(2, 1);

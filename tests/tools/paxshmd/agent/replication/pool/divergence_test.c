@@ -254,7 +254,7 @@ Test(divergence, lost_slots_that_a_guest_has_stored_beyond_a_gap_are_never_appli
 	pass(100);
 	is_lost = NULL;
 	cut_off(3);
-	n_hosts = 2; /* host 3 was lost with the voter */
+	n_hosts = 2; /* leave out host 3, which was lost together with the voter */
 	next_voter_with_saved_journal();
 	assert_unharmed(incarnation);
 	n_hosts = 3;

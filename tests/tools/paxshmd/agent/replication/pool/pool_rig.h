@@ -13,7 +13,7 @@
 
 static struct host *const voter = &hosts[1];
 static uint64_t file[1 << 18];
-static struct journal_batch batch; /* its offset is the size of the file */
+static struct journal_batch batch; /* the batch being written; its offset is the journal's size */
 static unsigned snapshots;
 static bool is_writing = true;
 

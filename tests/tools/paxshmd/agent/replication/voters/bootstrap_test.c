@@ -155,7 +155,7 @@ Test(bootstrap, a_founder_gives_way_to_the_cluster_that_knows_another_state_of_i
 	uint64_t history = hosts[1].memory.tables->agreed.history;
 
 	lose_memory(3);
-	start(3); /* with a new disk, too */
+	start(3); /* host 3 has lost its disk, too */
 	cr_assert(agent_paxos(hosts[3].agent)->config.votes);
 	settle();
 	cr_assert_eq(votes(), 2);
@@ -170,7 +170,7 @@ static bool is_paxos(const struct frame *f)
 	return wire_type_of(f->bytes) == WIRE_PAXOS;
 }
 
-/* The blank voter's era file would name the first era, so after a restart it could vote in this era again. */
+/* A voter with a new disk must not vote in a later era: its era file would name the first, so it could vote twice. */
 Test(bootstrap, a_blank_voter_does_not_join_those_who_vote_in_a_later_era)
 {
 	is_lost = is_paxos;

@@ -53,7 +53,7 @@ Test(era, all_voters_come_back_when_all_have_lost_their_state)
 		lose_memory(id);
 	for (uint16_t id = 1; id <= 4; id++)
 		start(id);
-	pass(1100); /* the leases of the previous era last 1.2 s */
+	pass(1100); /* no voter may vote yet: the leases of the previous era last 1.2 s */
 	for (uint16_t id = 1; id <= 3; id++)
 		cr_assert(!votes(id));
 	pass(1500);
@@ -106,7 +106,7 @@ Test(era, one_that_lost_its_state_and_one_that_has_it_go_on_when_the_third_is_go
 	lose_memory(1);
 	start(1);
 	pass(900);
-	cr_assert(votes(2)); /* host 2 waits, because host 3 may return with its state */
+	cr_assert(votes(2)); /* host 2 stays in the old era, because host 3 may return with its state */
 	for (int i = 0; i < 400 && votes(2); i++)
 		pass(5);
 	pass(1100);
@@ -218,7 +218,7 @@ Test(era, voters_without_a_record_begin_nothing)
 		cr_assert(!votes(id));
 }
 
-/* After a later restart the voter might read the old era file, and wrongly conclude that it has not voted since. */
+/* A voter must rewrite an unreadable era file before it votes. The old one could later hide that it has voted. */
 Test(era, a_voter_whose_record_cannot_be_read_votes_when_it_is_written_anew)
 {
 	disk_error = -EIO;
@@ -304,7 +304,7 @@ Test(era, a_leader_ends_the_incarnation_of_an_earlier_state_of_its_own_host)
 	cr_assert_neq(hosts[3].memory.tables->incarnation, 0);
 }
 
-/* If the list of voters changed meanwhile, no host would link to a voter whose hello has no history. */
+/* A voter without tables announces no history id. It must stop voting: after a voter change, none would link to it. */
 Test(era, who_is_cut_off_before_it_has_the_tables_of_its_era_gives_up_its_vote)
 {
 	for (uint16_t id = 1; id <= 3; id++)
@@ -342,7 +342,7 @@ Test(era, a_voter_that_hears_of_a_later_era_votes_there_when_its_disk_knows)
 	cr_assert(votes(3));
 }
 
-/* The voter reconnects to announce its vote. The time without a leader in the previous era must not count. */
+/* A new era's voter reconnects to announce its vote. Its leaderless time in the old era must not cost it that vote. */
 Test(era, who_has_just_begun_one_keeps_its_vote_when_its_links_go_down)
 {
 	for (uint16_t id = 1; id <= 3; id++)

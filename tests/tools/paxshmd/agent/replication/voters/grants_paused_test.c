@@ -68,7 +68,7 @@ static bool is_accept(const struct frame *f)
 	       m.kind == PAXOS_ACCEPT;
 }
 
-/* The proposed HOST_DOWN may still be chosen, and would then give the host's locks to others. */
+/* The leader must not renew a host after proposing its HOST_DOWN, which may still be chosen and free its locks. */
 Test(grants_paused, whom_the_leader_had_proposed_to_be_down_it_does_not_renew_afterwards)
 {
 	uint16_t lead, silent;

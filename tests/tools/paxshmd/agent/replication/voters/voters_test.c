@@ -130,7 +130,7 @@ Test(voters, one_configuration_that_differs_stops_the_change_and_nothing_else)
 	all_have(LIST(1, 2, 3, 4, 5));
 }
 
-/* Changes the voters while host 5 is down. A listed host may be about to get the new file; a pool's job gets none. */
+/* Changes the voters while host 5 is down. `listed_as` tells whether it is a configured host or a pool's guest. */
 static void change_without_host_5(enum host_role listed_as)
 {
 	begin_with(1);
@@ -155,7 +155,7 @@ Test(voters, a_change_does_not_wait_for_a_host_that_is_not_listed)
 	all_have(LIST(1, 2, 3));
 }
 
-/* Otherwise a majority of the first list could return from a power cut without knowing of any change. */
+/* Each change of voters waits until the previous one is on a majority's disks. Otherwise a power cut could erase it. */
 Test(voters, a_step_waits_until_a_majority_has_the_last_one_on_disk)
 {
 	begin_with(5);
@@ -297,7 +297,7 @@ Test(voters, a_step_waits_until_the_lease_of_the_leader_rests_on_the_last_one)
 	uint16_t first = leader(), desired[3] = { first <= 3 ? 1 : 3, first <= 3 ? 2 : 4, first <= 3 ? 3 : 5 };
 
 	for (uint16_t id = 1; id <= 5; id++)
-		hosts[id].config.heartbeat_ns = 5 * NS_PER_MS; /* time for several steps within a lease */
+		hosts[id].config.heartbeat_ns = 5 * NS_PER_MS; /* allows several voter changes within a lease */
 	is_lost = renews_lease_after_the_change;
 	configure_all(3, desired);
 	pass(2000);
@@ -327,7 +327,7 @@ static bool keeps_the_first_one_ignorant(const struct frame *f)
 	return (f->to == 1 && is_message(f, MSG_VOTERS)) || (f->from != 1 && is_paxos(f, PAXOS_PREVOTE));
 }
 
-/* With one more voter, the candidate would have a majority of its old list, and the other three one of the new list. */
+/* Host 1 restarts with an outdated list of three voters. One more vote would elect it beside the new list's leader. */
 Test(voters, in_a_new_era_nobody_helps_a_candidate_that_knows_an_earlier_list)
 {
 	begin_with(3);
@@ -580,7 +580,7 @@ static bool loses_one_list(const struct frame *f)
 	return true;
 }
 
-/* Otherwise the host would be up to date with the log, but count majorities of an outdated list. */
+/* A snapshot must come with its list of voters, or the host would count majorities of an outdated list. */
 Test(voters, a_snapshot_without_its_list_is_not_installed)
 {
 	leave_one_behind();
@@ -662,7 +662,7 @@ static uint16_t add_one_unawares(unsigned n)
 	return list.voters[n];
 }
 
-/* The list has two voters, so the new era needs both. */
+/* The only voter loses power just after it has added a second, which does not know. The new era needs both. */
 Test(voters, a_new_one_that_never_got_its_vote_helps_to_begin_an_era)
 {
 	add_one_unawares(1);
