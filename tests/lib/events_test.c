@@ -217,7 +217,7 @@ Test(events, the_descriptors_end_with_the_session)
 	cr_assert_geq(paxshm_fd(s), 0);
 	paxshm_close(s);
 	testbed_until(&testbed.closes, 1);
-	while (testbed_count_fds() > fds) /* the testbed closes its end of the socket later */
+	while (testbed_count_fds() > fds) /* wait until the in-process agent has closed its socket */
 		usleep(500);
 }
 

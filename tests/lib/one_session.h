@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The fixture of suites that need one session with the testbed's agent. */
+/* The fixture of suites that need one session with an in-process agent (testbed.h). */
 #ifndef PAXSHM_TESTS_LIB_ONE_SESSION_H
 #define PAXSHM_TESTS_LIB_ONE_SESSION_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A fixture with two sessions on the testbed's host alpha, which contend for the lock "k". */
+/* A fixture with two sessions of one in-process agent (testbed.h), which contend for the lock "k". */
 #ifndef PAXSHM_TESTS_LIB_TWO_SESSIONS_H
 #define PAXSHM_TESTS_LIB_TWO_SESSIONS_H
 
@@ -8,7 +8,7 @@
 #include "lib/session/session.h"
 #include "tests/lib/testbed.h"
 
-static paxshm_session *ours, *theirs; /* slots 1 and 2 */
+static paxshm_session *ours, *theirs; /* in session slots 1 and 2 */
 
 static void start(void)
 {

@@ -10,7 +10,7 @@
 
 #include "tests/lib/testbed.h"
 
-#define RING_US 20000 /* the signal repeats, because one that comes before the sleep ends no wait */
+#define RING_US 20000 /* the signal's period: it repeats, because it may come before the wait has begun */
 
 static paxshm_session *session;
 
@@ -26,7 +26,7 @@ static void ring_every(long us)
 	cr_assert_eq(setitimer(ITIMER_REAL, &every, NULL), 0);
 }
 
-/* Starts the testbed with SIGALRM blocked, so that only this thread receives the signal. */
+/* Starts the in-process agent with SIGALRM blocked, so that only the test's thread receives the signal. */
 static void start(void)
 {
 	struct sigaction act = { .sa_handler = on_alarm, .sa_flags = SA_RESTART };

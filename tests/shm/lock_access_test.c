@@ -68,7 +68,7 @@ Test(lock_access, a_command_with_an_invalid_limit_does_not_decode)
 	}
 }
 
-/* Each step is a transaction, in an undo log of APPLY_UNDO_WORDS. */
+/* Every command on the largest possible semaphore must fit into an undo log of APPLY_UNDO_WORDS words. */
 Test(lock_access, the_largest_semaphore_is_copied_and_swept_to_as_many_hosts)
 {
 	struct state s, copy;
@@ -141,7 +141,7 @@ Test(lock_access, tables_and_snapshots_with_wrong_permits_are_refused)
 		static uint64_t bytes[1 << 16];
 
 		*older = right;
-		older->base = (uint64_t[]){ right.base, 1, 3, right.base }[i]; /* valid, duplicate, over the limit */
+		older->base = (uint64_t[]){ right.base, 1, 3, right.base }[i]; /* only case 0 is valid */
 		older->delegation += i == 3;
 		cr_expect_eq(!table_check(s.tables), i == 0, "case %u", i);
 		cr_expect_eq(!snapshot_verify(s.tables, bytes, snapshot_write(s.tables, bytes, sizeof(bytes))), i == 0);

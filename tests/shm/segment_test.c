@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SIZE 20000u /* no multiple of a page */
+#define SIZE 20000u /* deliberately not a multiple of the page size */
 
 static struct segment made(void)
 {
@@ -231,7 +231,7 @@ static bool child_sees(const struct segment *s)
 	int status;
 
 	if (pid == 0)
-		_exit(mincore(s->at, 1, &in_core) == 0); /* ENOMEM: nothing is mapped there */
+		_exit(mincore(s->at, 1, &in_core) == 0); /* mincore() fails if the child lacks the mapping */
 	cr_assert_eq(waitpid(pid, &status, 0), pid);
 	return WEXITSTATUS(status) == 1;
 }

@@ -12,7 +12,7 @@
 #define PAXSHM_TESTS_SHM_STEP_H
 
 #ifndef _GNU_SOURCE
-#define _GNU_SOURCE /* for register names; a file that includes a system header first must define it itself */
+#define _GNU_SOURCE /* declares the names of registers; define it yourself if you include system headers first */
 #endif
 #include <signal.h>
 #include <stdbool.h>
@@ -53,7 +53,7 @@
 
 static struct {
 	volatile bool on;
-	unsigned long n; /* instructions so far */
+	unsigned long n; /* the instructions executed so far */
 	void (*look)(unsigned long n);
 } step_state;
 
@@ -91,7 +91,7 @@ static inline unsigned long step_through(void (*run)(void), void (*look)(unsigne
 	step_state.look = look;
 	step_state.on = true;
 	raise(SIGTRAP);                          /* the handler sets the trap flag */
-	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* orders accesses with the observer's */
+	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* orders memory accesses with those of the signal handler */
 	run();
 	__atomic_signal_fence(__ATOMIC_SEQ_CST);
 	step_state.on = false; /* the handler clears the flag at the next instruction */

@@ -83,7 +83,7 @@ Test(sys, a_wake_reaches_a_sleeper_in_another_process_who_maps_the_word_readonly
 	if (pid == 0) {
 		const uint32_t *word = mmap(NULL, 4096, PROT_READ, MAP_SHARED, fd, 0);
 
-		/* The value never changes: only a wake ends this. */
+		/* The futex word never changes, so only a wake-up can end this wait. */
 		_exit(sys_futex_wait(word, 0, NEVER) != 0);
 	}
 	while ((woken = sys_futex_wake(writable, 1)) == 0)
@@ -151,7 +151,7 @@ Test(sys, a_spin_sees_a_changed_word_and_gives_up_on_one_that_stays)
 
 	cr_assert(sys_spin_while(&word, 4, 0));
 	cr_assert_not(sys_spin_while(&word, 5, 0));
-	for (unsigned i = 0; i < 50; i++) /* each failure shortens the next spin */
+	for (unsigned i = 0; i < 50; i++) /* repeat, because each failed spin shortens the next */
 		cr_assert_not(sys_spin_while(&word, 5, 10000));
 }
 
@@ -355,7 +355,7 @@ Test(sys, a_message_cut_short_is_refused_and_leaks_nothing)
 Test(sys, more_descriptors_than_wanted_are_refused_and_leak_nothing)
 {
 	cr_assert_eq(deliver(1, 1, 8, 0), -EBADMSG);
-	cr_assert_eq(deliver(1, 2, 8, 1), -EBADMSG); /* a buffer for one descriptor holds two, by its padding */
+	cr_assert_eq(deliver(1, 2, 8, 1), -EBADMSG); /* refused although the control buffer's padding fits both */
 	cr_assert_eq(deliver(1, 4, 8, 3), -EBADMSG);
 	cr_assert_eq(deliver(1, SYS_FDS_MAX, 8, 1), -EBADMSG);
 	cr_assert_eq(deliver(1, 3, 8, 3), 1);

@@ -17,7 +17,7 @@
 #include "tests/shm/table/table_check.h"
 
 #define ROWS 8u
-#define BUCKETS 2u /* of ROWS rows for one bucket, seven fit into it, and the last overflows */
+#define BUCKETS 2u /* hash buckets of seven rows each, so ROWS colliding keys overflow one */
 #define LOG_WORDS 8192u
 
 static const struct table_capacity small
@@ -43,7 +43,7 @@ static inline void *shared_memory(size_t bytes)
 	return memory(bytes, MAP_SHARED);
 }
 
-/* `sharing`: MAP_SHARED with children, or MAP_PRIVATE: each child gets its own copy. */
+/* Creates the tables. `sharing` is MAP_SHARED to share them with children, or MAP_PRIVATE to give each a copy. */
 static inline struct space space_new_in(int sharing)
 {
 	struct space s = { .t = memory(tables_size(&small), sharing) };

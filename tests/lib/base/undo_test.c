@@ -228,7 +228,7 @@ Test(undo, who_writes_memory_down_hears_of_a_change_before_it)
 	undo.before_context = &heard;
 	SET(&undo, memory.first[3], 1);
 	cr_assert_eq(heard, 1);
-	undo.log = NULL; /* the hook also runs without a log */
+	undo.log = NULL; /* the hook `before` must also run without an undo log */
 	memory.first[3] = hash_mix(3);
 	SET(&undo, memory.first[3], 2);
 	cr_assert_eq(heard, 2);

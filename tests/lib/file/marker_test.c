@@ -17,7 +17,7 @@ static char folder[] = "/tmp/paxshm-marker-test-XXXXXX";
 static struct marker worker, looker;
 static void (*after_the_record)(void);
 
-/* Replaces statx(2) to run a step of the test. The check calls it on the output after it has found no record. */
+/* Replaces statx(2) to run the hook `after_the_record` between the search for a record and the look at the output. */
 int statx(int directory, const char *path, int flags, unsigned mask, struct statx *ret)
 {
 	void (*step)(void) = after_the_record;
@@ -31,7 +31,7 @@ int statx(int directory, const char *path, int flags, unsigned mask, struct stat
 
 static void (*after_the_link)(void);
 
-/* Replaces readlink(2) to run a step of the test after the link "out" has been read. */
+/* Replaces readlink(2) to run the hook `after_the_link` once the link "out" has been read. */
 ssize_t readlink(const char *path, char *ret, size_t size)
 {
 	ssize_t len = syscall(SYS_readlinkat, AT_FDCWD, path, ret, size);

@@ -137,7 +137,7 @@ Test(async, more_requests_than_the_ring_holds_wait_in_the_library_in_order)
 		all[i] = begin_with(session, "k", HOW(.mode = PAXSHM_PR));
 	cr_expect_eq(acquire_async(handle_of(session, "k"), HOW(0)), -ENOSPC);
 	cr_expect_eq(paxshm_lock_cancel(all[100]), 0);
-	expect_outcome(session, all[100], -ECANCELED); /* this request was never sent, so no agent is needed */
+	expect_outcome(session, all[100], -ECANCELED); /* works while the agent is paused: it was never sent */
 	cr_expect(atom_load_relaxed(&session->rings->watch) & RING_WATCH_ROOM);
 	testbed_pause(false);
 	for (unsigned i = 0; i < PAXSHM_CALLS_MAX; i++)

@@ -163,7 +163,7 @@ Test(holder, silent_agent_is_not_waited_for_for_ever)
 	session->agent_timeout_ns = 20 * NS_PER_MS;
 	cr_assert_eq(ask(0), -ENOTCONN);
 	session->agent_timeout_ns = 10 * NS_PER_S;
-	/* The late answer to the abandoned call must not disturb the next call, and must free its call slot. */
+	/* Resume the agent. Its late answer must free the timed-out call's slot, and must not disturb the next call. */
 	testbed_pause(false);
 	testbed_until(&testbed.cancels, 1);
 	cr_assert_eq(ask(0), 0);

@@ -30,7 +30,6 @@ static int acquire_as(paxshm_lock_handle *l, uint32_t flags, uint32_t mode, uint
 	return paxshm_lock_acquire(l, &how, grant);
 }
 
-/* An acquire in a thread of its own. */
 struct waiter {
 	pthread_t thread;
 	paxshm_lock_handle *lock;
@@ -66,7 +65,7 @@ static struct gate_terms *terms(void)
 	return tables_terms(testbed.tables, testbed_gate("k"));
 }
 
-/* Returns the number of a gate record whose waiter sleeps, or 0 if there is none. */
+/* Returns the index of an entry in a gate's wait queue whose thread sleeps, or 0 if there is none. */
 static uint32_t sleeper(void)
 {
 	for (uint32_t i = 1; i <= testbed.view.n_records; i++)
@@ -315,7 +314,7 @@ Test(local_lock, who_is_not_to_wait_without_quorum_leaves_the_line_when_the_leas
 	cr_expect_eq(waiter_end(&w), -ENETUNREACH);
 }
 
-/* A waiter with PAXSHM_RETURN must stay in the queue while the agent has the gate, because the quorum is not lost. */
+/* A waiter that gives up without a quorum (PAXSHM_RETURN) must keep waiting if the agent has merely closed the gate. */
 Test(local_lock, who_is_not_to_wait_without_quorum_keeps_its_place_as_long_as_there_is_one)
 {
 	struct waiter w = { .no_quorum = PAXSHM_RETURN };
@@ -438,7 +437,7 @@ Test(local_lock, what_does_not_count_is_given_back_within_the_deadline_when_ther
 	paxshm_lock_handle *other;
 	cr_assert_eq(paxshm_lock_ref(s, "j", 1, &other), 0);
 	cr_expect_eq(acquire(other), 0);
-	testbed_until(&testbed.gates, RING_REQUESTS + 1); /* that acquire also sent the pending request */
+	testbed_until(&testbed.gates, RING_REQUESTS + 1); /* the acquire of "j" has also sent the unsent request */
 	cr_expect_eq(acquire(l), 0);
 	cr_expect_eq(paxshm_close(s), 0);
 }
@@ -534,7 +533,7 @@ Test(local_lock, what_the_gate_says_is_not_ours_is_lost)
 
 	cr_assert_eq(acquire(l), 0);
 	now = *terms();
-	testbed_session_dies(1); /* as if this session had ended */
+	testbed_session_dies(1); /* the agent cleans up as if this session had ended */
 	cr_assert_eq(now.serial, terms()->serial);
 	cr_expect_eq(paxshm_lock_check(l), -ESTALE);
 	cr_expect_eq(acquire(l), -ESTALE);

@@ -117,7 +117,7 @@ Test(lock_many, the_fatal_handler_finds_nothing_held)
 	cr_expect_eq(result, -ENETUNREACH);
 }
 
-/* Evicts all handles from the cache. A call that names a key twice is refused, but still caches a handle for it. */
+/* Evicts all of the session's cached handles by 1,000 calls that name a key twice: each fails, but caches a handle. */
 static void displace_cached_handles(paxshm_session *s, int rc, const char *message, void *context)
 {
 	(void)rc, (void)message, (void)context;
@@ -128,7 +128,7 @@ static void displace_cached_handles(paxshm_session *s, int rc, const char *messa
 	}
 }
 
-/* This test needs the address sanitizer, which reports it if the failed call uses its handle after the eviction. */
+/* Relies on AddressSanitizer to report it if the failed call still uses a handle that its fatal handler has evicted. */
 Test(lock_many, the_fatal_handler_may_displace_the_handle_of_the_call_that_failed)
 {
 	struct path_key key = path_key(0);

@@ -97,7 +97,7 @@ Test(timing, readers_do_not_wait_for_each_other_and_a_writer_waits_for_them)
 	warm(ours);
 	cr_assert_eq(acquire(handle(ours), PAXSHM_PR, 0, 0), 0);
 	expect_counts(2, 0);
-	cr_assert_eq(acquire(handle(theirs), PAXSHM_PR, 0, 0), 0); /* without the agent */
+	cr_assert_eq(acquire(handle(theirs), PAXSHM_PR, 0, 0), 0); /* a second reader does not ask the agent */
 	expect_counts(2, 0);
 	cr_assert_eq(acquire(handle(theirs), PAXSHM_EX, 0, 20), -ETIMEDOUT);
 	expect_counts(2, 1);

@@ -171,7 +171,7 @@ Test(name_ensure, wait_ends_by_deadline_and_cancel)
 	cr_assert_eq(pthread_create(&thread, NULL, cancel, NULL), 0);
 	cr_expect_eq(paxshm_ensure(ours, &n, 0, &who), -ECANCELED);
 	pthread_join(thread, NULL);
-	say(0); /* this lets the waiting scripts exit */
+	say(0); /* lets the fake paxctl scripts exit */
 }
 
 Test(name_ensure, without_a_child_nothing_is_started)
@@ -183,7 +183,7 @@ Test(name_ensure, without_a_child_nothing_is_started)
 	cr_expect(!is_there("called"));
 }
 
-/* For a permanent name that runs on another host, paxshm_ensure() starts one stand-by on this host. */
+/* For a permanent name that runs on another host, paxshm_ensure() starts one standby on this host. */
 Test(name_ensure, permanent_name_has_a_stand_by_on_each_host_that_asked)
 {
 	struct paxshm_child child = { .size = sizeof(child), .argv = argv, .restart = PAXSHM_PERMANENT };
@@ -199,7 +199,7 @@ Test(name_ensure, permanent_name_has_a_stand_by_on_each_host_that_asked)
 	table_show_claim(testbed.tables, 1, 1, 2, CLAIM_SHOWN_WAITS, LOCK_MODE_EX, name_claim_hash("n", 1), 1);
 	cr_expect_eq(paxshm_ensure(ours, &n, 0, &who), 0);
 	cr_expect(!is_there("called"), "one for each host, name and user");
-	tables_session(testbed.tables, 2)->uid = ours->self.uid = geteuid() + 1; /* as in a user namespace */
+	tables_session(testbed.tables, 2)->uid = ours->self.uid = geteuid() + 1; /* simulates a user namespace */
 	cr_expect_eq(paxshm_ensure(ours, &n, 0, &who), 0);
 	cr_expect(!is_there("called"), "the user is the one that the agent sees");
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests of a program that lacks the descriptors or the memory for a session: it learns why, and uses up no slot. */
+/* Tests of a program that lacks descriptors or memory for a session: it learns why, and occupies no session slot. */
 #include "tests/tools/paxshmd/keeper_rig.h"
 
 #include <fcntl.h>
@@ -70,7 +70,7 @@ Test(handshake, out_of_descriptors)
 	cr_assert_eq(paxshm_close(watch), 0);
 }
 
-#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__) /* their shadow memory exceeds any limit */
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__) /* sanitizers exceed any memory limit */
 static unsigned long mapped(void)
 {
 	unsigned long pages = 0;

@@ -67,7 +67,7 @@ Test(children, a_signal_reaches_children_and_no_grandchild)
 	if (child == 0) {
 		grandchild = fork_child(FORK_SURVIVES);
 		if (grandchild) {
-			signal(SIGUSR1, SIG_IGN); /* if the child died, the test would adopt the grandchild */
+			signal(SIGUSR1, SIG_IGN); /* stay alive, or the test would adopt the grandchild */
 			(void)!write(fd, &grandchild, sizeof(grandchild));
 		}
 		_exit((int)read(fd, &(char){ 0 }, 1));

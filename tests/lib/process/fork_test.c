@@ -80,7 +80,7 @@ Test(fork, each_process_has_only_its_own_end_of_the_socket)
 	cr_assert_eq(wait_for_child(pid), 0);
 }
 
-/* Each of the descriptors 0 to 7 becomes a file whose offset is that number plus 10. */
+/* Opens a file on each of the descriptors 0 to 7, and seeks to the descriptor's number plus 10 to identify it later. */
 static void number_files(void)
 {
 	for (int fd = 0; fd < 8; fd++)

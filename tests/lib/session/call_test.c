@@ -28,7 +28,6 @@ static int acquire_within(paxshm_lock_handle *l, uint64_t ms)
 	return paxshm_lock_acquire(l, &how, NULL);
 }
 
-/* One acquire in a thread of its own. */
 struct acquirer {
 	pthread_t thread;
 	paxshm_lock_handle *lock;
@@ -214,7 +213,7 @@ Test(call, grant_that_came_before_the_deadlines_cancel_counts)
 
 /* ---- an agent that is silent ---- */
 
-/* Returns a session that has abandoned an acquire of "k". The request and its cancellation are still in the ring. */
+/* Returns a session that has abandoned an acquire of "k". The agent has read neither the request nor its cancel. */
 static paxshm_session *given_up(paxshm_lock_handle **ret_owned)
 {
 	paxshm_session *s = testbed_open(20);
@@ -392,8 +391,8 @@ Test(call, deadline_passes_while_the_ring_is_full)
 		cr_expect_eq(acquirer_end(&a[i]), -ECANCELED);
 }
 
-/* given_up_unsent() returns a session whose ring was full when a deadline passed. Its acquire of "j" in call slot
- * BLOCKED is abandoned, but the cancellation is not sent. The calls in the lower slots wait for "k". */
+/* given_up_unsent() returns a session whose request ring was full when an acquire of "j" timed out, so that the
+ * cancellation is still unsent. That acquire has call slot BLOCKED. The calls in the lower slots wait for "k". */
 enum { BLOCKED = RING_REQUESTS - CLOSE_PLACES - 1 };
 static struct acquirer blocked[BLOCKED];
 
@@ -443,7 +442,7 @@ Test(call, late_grant_makes_an_unsent_cancel_needless)
 	testbed_free("j"); /* the agent will grant "j" as soon as it reads the request */
 	testbed_pause(false);
 	testbed_until_waiting("k", BLOCKED);
-	blocked_end(s); /* these calls find the abandoned grant, and release it */
+	blocked_end(s); /* as the waiting calls end, they find the abandoned grant of "j" and release it */
 	cr_expect_eq(testbed_owner("j"), 0);
 	assert_settled(s);
 	paxshm_close(s);
@@ -482,7 +481,7 @@ Test(call, bell_without_an_answer_is_slept_over)
 
 /* ---- closing ---- */
 
-/* Abandons `n` calls to a paused agent, to use up the call slots or the ring. */
+/* Abandons `n` calls to a paused agent, to use up the session's call slots or its request ring. */
 static void abandon_calls(paxshm_session *s, unsigned n)
 {
 	struct ring_request request = { .op = REQUEST_LEAD, .host = BETA };
@@ -501,7 +500,7 @@ Test(call, close_releases_locks_while_all_slots_are_in_use)
 	testbed_pause(true);
 	for (unsigned i = 0; i < RING_CALLS; i++) {
 		abandon_calls(s, 1);
-		testbed_lock(); /* the agent takes the request, and does not answer */
+		testbed_lock(); /* blocks the in-process agent, so that the request gets no answer */
 		ring_publish_head(rings, ++testbed.sessions[s->slot].head);
 		testbed_unlock();
 	}

@@ -69,7 +69,7 @@ Test(descriptor, a_socket_of_the_program_is_not_written_read_or_closed)
 Test(descriptor, locks_are_reported_lost_and_are_released_by_close)
 {
 	struct paxshm_event event;
-	/* The test keeps a copy of the socket, because the testbed reads the rings only after a doorbell on it. */
+	/* Keep a copy of the session's socket, to wake the in-process agent after the library has lost the original. */
 	int kept = dup(session->socket);
 
 	cr_assert_eq(paxshm_lock(session, "k"), 0);
@@ -81,7 +81,7 @@ Test(descriptor, locks_are_reported_lost_and_are_released_by_close)
 	cr_expect_eq(paxshm_unlock(session, "k"), -ESTALE);
 	cr_expect_neq(testbed_owner("k"), 0);
 	cr_expect_eq(paxshm_close(session), 0);
-	cr_assert_eq(write(kept, &(char){ SOCKET_RING }, 1), 1); /* a real agent would need no doorbell */
+	cr_assert_eq(write(kept, &(char){ SOCKET_RING }, 1), 1); /* wake the in-process agent, which does not poll */
 	testbed_until(&testbed.closes, 1);
 	cr_expect_eq(testbed_owner("k"), 0);
 }
@@ -131,7 +131,7 @@ Test(descriptor, none_takes_the_number_of_a_closed_standard_stream)
 	replace(STDIN_FILENO, pair[0]);
 	cr_expect_gt(descriptor_above_stdio(STDIN_FILENO), STDERR_FILENO);
 	cr_expect_not(is_open(STDIN_FILENO));
-	session = open_with_all_descriptors(); /* the session's socket would get descriptor 0 */
+	session = open_with_all_descriptors(); /* descriptor 0 is free, but the socket must not take it */
 	cr_expect_gt(session->socket, STDERR_FILENO);
 	cr_expect_eq(paxshm_lock(session, "k"), 0);
 }

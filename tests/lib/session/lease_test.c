@@ -315,7 +315,7 @@ Test(lease, a_release_waits_for_hosts_that_continue_more_than_a_lease_later)
 	held = acquired("k");
 	call_after_pause(release);
 	testbed_cut_off();
-	usleep(20000); /* the release gets time to notice the lost quorum */
+	usleep(20000); /* give the releasing thread time to notice the lost quorum */
 	testbed_lease(NEVER);
 	cr_expect_eq(result_of_call(), 0);
 }
@@ -330,7 +330,7 @@ Test(lease, after_a_wait_in_vain_no_call_waits_for_the_same_lease)
 	cr_expect_eq(release(), -ENETUNREACH);
 	session->pause_patience_ns = NEVER;
 	cr_expect_eq(release(), -ENETUNREACH);
-	testbed_lease(1); /* the lease is renewed, and ends in another pause */
+	testbed_lease(1); /* simulates a renewed lease that expires again at once */
 	call_in_thread(release);
 	testbed_lease(NEVER);
 	cr_expect_eq(result_of_call(), 0);
@@ -338,7 +338,7 @@ Test(lease, after_a_wait_in_vain_no_call_waits_for_the_same_lease)
 
 /* ---- in a pool that has stalled ---- */
 
-#define LONG_NS (1000000000 * NS_PER_S) /* a patience that outlasts the uptime: the testbed's lease ends at boot */
+#define LONG_NS (1000000000 * NS_PER_S) /* a time limit above any uptime: the expired test lease ended at boot */
 
 static void call_in_stall(int (*call)(void), uint64_t patience_ns)
 {

@@ -104,7 +104,7 @@ Test(owner, look_counts_who_waits_here_whichever_host_has_the_lock)
 	plain_open(host);
 	plain_take(host, 2, 1);
 	plain_claim(host, 3, CLAIM_SHOWN_WAITS, LOCK_MODE_PR, 1);
-	cr_assert_eq(gate_close(&host->gates, PLAIN_GATE), GATE_WAITS); /* the agent wants the gate for that claim */
+	cr_assert_eq(gate_close(&host->gates, PLAIN_GATE), GATE_WAITS); /* as the agent does for that waiter */
 	look();
 	cr_expect_eq(info.waiters, 1, "through the agent");
 	plain_join(host, 4, 1);
@@ -149,7 +149,7 @@ Test(owner, gate_of_the_agent_tells_of_no_process)
 	cr_expect_eq(info.flags, PAXSHM_RECALLED);
 }
 
-/* The host has proposed a release: the lock table still names this host, but the gate's terms no longer match. */
+/* Simulates a release in progress: the lock table still names this host, but the gate has another delegation number. */
 Test(owner, terms_of_another_delegation_are_not_the_rows)
 {
 	plain_open(host);

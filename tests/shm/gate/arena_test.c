@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests the arena: the shared segment that holds the doorbells, the gates and the waiters' records. */
+/* Tests the arena: the shared segment that holds the gates, their waiters' records and the sessions' wake-up flags. */
 #include <criterion/criterion.h>
 #include <stdlib.h>
 #include "shm/gate/arena.h"

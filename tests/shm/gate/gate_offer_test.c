@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests the offers of old programs: an offered gate belongs to its recipient only if that has accepted it. */
+/* Tests how older libraries offer a gate to the next session. The recipient owns it only once it has accepted. */
 #include "shm/gate/gate_offer.h"
 
 #include <criterion/criterion.h>
@@ -31,7 +31,7 @@ static enum gate_state state_of(unsigned record)
 	return gate_record_state(space->records[record].state);
 }
 
-/* Session 1 has had the gate, at count 11, and offers it to 2. */
+/* Makes session 1 acquire the gate, as acquisition number 11, and offer it to session 2. */
 static void is_offered(void)
 {
 	uint32_t count;
@@ -77,7 +77,7 @@ Test(gate_offer, two_hand_it_to_each_other)
 	cr_assert_not(old_offer(&view, &space->gates[1], 1, back.count, 1, 0), "nobody's record");
 }
 
-/* The recipient guesses a count that is too low or too high. It must correct its guess, and get the gate. */
+/* The recipient expects the offer at a wrong acquisition count. It must correct that count, and get the gate. */
 Test(gate_offer, at_whatever_count_it_is_expected)
 {
 	static const uint32_t guesses[] = { 9, 10, 12, 13, UINT32_MAX };

@@ -153,9 +153,9 @@ Test(gate_read, who_has_left_does_not_stand)
 
 #define ROUNDS 300u
 
-/* Each thread stores its slot here, under the count of its acquisition. */
-static uint32_t owner_at[4 * ROUNDS + 16]; /* [count - 11] */
-static uint32_t is_watched;                /* the threads hold back until the reader has seen an owner and a waiter */
+/* Records which session made each acquisition of the gate. */
+static uint32_t owner_at[4 * ROUNDS + 16]; /* indexed by the gate's acquisition count - 11 */
+static uint32_t is_watched; /* set once the reader has seen an owner and a waiter; the threads wait for it */
 
 static void *contender(void *with)
 {

@@ -8,7 +8,7 @@
 
 TestSuite(gate_repair, .init = setup);
 
-/* The owner (slot, count) chooses the oldest waiter, and is stopped before its swap. */
+/* Begins a release by session `slot`: it chooses the oldest waiter, but does not yet update the gate's word. */
 static void chooses(uint32_t slot, uint32_t count)
 {
 	struct gate_pass pass = gate_space_pass(slot, count);
@@ -52,7 +52,7 @@ Test(gate_repair, a_dead_owners_gate_is_handed_on_and_the_next_is_told)
 	cr_assert_eq(p2.count, 13);
 }
 
-/* gate_hand() must fail once the dead waiter's record is retired. If it came first, the sweep recovers the gate. */
+/* gate_hand() must fail once the dead waiter's record is retired. After an earlier one, gate_sweep() frees the gate. */
 Test(gate_repair, who_died_watching_is_handed_nothing)
 {
 	struct gate_place p = gate_space_place(2);
@@ -74,7 +74,7 @@ Test(gate_repair, who_died_watching_is_handed_nothing)
 	cr_assert_eq(gate_reclaim_record(&view, 2), GATE_DONE);
 }
 
-/* The word alone does not tell the waiter that its acquisition is void, so the agent marks its record. */
+/* A waiter got the gate while it spun, and its lease then expired. The agent must tell it so through its record. */
 Test(gate_repair, who_was_handed_the_gate_by_the_word_learns_that_it_has_lapsed)
 {
 	struct gate_place p = gate_space_place(2);
@@ -135,7 +135,7 @@ Test(gate_repair, who_ends_in_order_leaves_his_gate_and_no_death)
 	cr_assert_not(p2.died);
 }
 
-/* The grant may have come too late for the program to see it, so the next owner must be told of the earlier death. */
+/* A session closes without having seen its grant. The owner-died flag of that grant must go to the next owner. */
 Test(gate_repair, who_ends_in_order_without_a_release_takes_no_news_with_him)
 {
 	uint32_t at = 1;
@@ -157,11 +157,11 @@ Test(gate_repair, a_dead_waiter_is_passed_over_and_then_forgotten)
 	take(1);
 	comes(2);
 	comes(3);
-	cr_assert_eq(gate_reclaim_record(&view, 2), GATE_WAITS); /* not retired yet */
+	cr_assert_eq(gate_reclaim_record(&view, 2), GATE_WAITS); /* record 2 is not retired yet */
 	cr_assert_eq(gate_retire_record(&view, 2, 2, &gate), GATE_DONE);
 	cr_assert_eq(gate_retire_record(&view, 2, 2, &gate), GATE_DONE);
 	cr_assert_eq(state_of(2), GATE_RECORD_GONE);
-	cr_assert_eq(gate_reclaim_record(&view, 2), GATE_WAITS); /* still in the queue */
+	cr_assert_eq(gate_reclaim_record(&view, 2), GATE_WAITS); /* record 2 is still in the wait queue */
 	cr_assert_eq(gate_release(&view, &pass, 0), GATE_WAKE);
 	cr_assert_eq(pass.record, 3);
 	cr_assert_eq(gate_reclaim_record(&view, 2), GATE_DONE);
@@ -234,7 +234,7 @@ Test(gate_repair, burying_makes_nothing_of_nonsense)
 	cr_assert_eq(gate_retire_record(&view, 2, 2, &gate), GATE_DONE);
 	cr_assert_eq(state_of(2), GATE_RECORD_GONE);
 	cr_assert_eq(gate_reclaim_record(&view, 2), GATE_DONE);
-	space->records[3].state = (uint64_t)15 << 32; /* no such state */
+	space->records[3].state = (uint64_t)15 << 32; /* an invalid state */
 	cr_assert_eq(gate_retire_record(&view, 3, 3, &gate), GATE_DONE);
 }
 
@@ -272,7 +272,7 @@ Test(gate_repair, a_lapsed_grant_is_waited_for_again)
 	gate_release(&view, &pass, 0);
 	gate_release(&view, &pass, 0);
 	cr_assert_eq(gate_expire_record(&view, 2, 1, 12), GATE_WAKE);
-	cr_assert_eq(gate_expire_record(&view, 2, 1, 12), GATE_WAKE); /* a new agent must wake the thread again */
+	cr_assert_eq(gate_expire_record(&view, 2, 1, 12), GATE_WAKE); /* a restarted agent wakes it again */
 	cr_assert_eq(gate_expire(&view, 1, 2, 12), GATE_DONE);
 	cr_assert_eq(gate_look(&view, &p2, true), GATE_ARRIVE);
 	cr_assert_eq(gate_arrive(&view, &p2, 1), GATE_TELL);
@@ -315,7 +315,7 @@ Test(gate_repair, mending_sends_everybody_to_the_end_of_a_new_line)
 	take(1);
 	struct gate_place p2 = comes(2), p3 = comes(3), p4 = comes(4);
 	cr_assert_eq(gate_cancel(&view, &p4), GATE_LEFT);
-	cr_assert_eq(gate_repair_queue(&view, 1, &count), GATE_LOST); /* the agent does not own the gate */
+	cr_assert_eq(gate_repair_queue(&view, 1, &count), GATE_LOST); /* refused: the agent is not the owner */
 	sweep(1);
 	space->records[2].older = 3;
 	cr_assert_eq(gate_repair_queue(&view, 1, &count), GATE_DONE);

@@ -43,7 +43,7 @@ static inline struct gate_place comes(uint32_t slot)
 	return p;
 }
 
-/* (slot, count) hands the gate to the session `to`. */
+/* Makes session `slot`, which made acquisition number `count`, hand the gate to session `to`. */
 static inline void hands(uint32_t slot, uint32_t count, uint32_t to)
 {
 	struct gate_pass pass = gate_space_pass(slot, count);

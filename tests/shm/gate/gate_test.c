@@ -46,7 +46,7 @@ Test(gate, who_arrives_at_a_free_gate_takes_it)
 	cr_assert_eq(state_of(3), GATE_RECORD_FREE);
 }
 
-/* Session `slot` arrives as the only waiter, so it stays awake and watches the word. */
+/* Makes session `slot` the gate's only waiter, which spins on the gate's word and does not sleep. */
 static struct gate_place watches(uint32_t slot)
 {
 	struct gate_place p = gate_space_place(slot);
@@ -181,9 +181,9 @@ Test(gate, when_all_have_left_the_gate_is_free)
 	cr_assert_eq(word(), gate_word(11, 0, 0, 0));
 	cr_assert_eq(state_of(2), GATE_RECORD_OUT);
 	cr_assert_eq(state_of(3), GATE_RECORD_OUT);
-	cr_assert_eq((uint32_t)space->gates[1].head, 3); /* the hint was set when record 2 left the queue */
+	cr_assert_eq((uint32_t)space->gates[1].head, 3); /* `head` moved on when record 2 left the queue */
 	take(4);
-	comes(2); /* usable again: the count has moved */
+	comes(2); /* record 2 can queue again, because the acquisition count has changed */
 }
 
 Test(gate, who_leaves_and_comes_back_stands_where_he_stood)
@@ -248,7 +248,7 @@ Test(gate, a_record_that_is_gone_is_busy_as_long_as_it_stands_in_the_line)
 		cr_assert_eq(gate_arrive(&view, &p, 1), GATE_BUSY);
 		cr_assert_eq(gate_arrive(&view, &elsewhere, 1), GATE_BUSY);
 	}
-	space->gates[1].word = gate_word(16, 2, GATE_AGENT, 0); /* the record is on top of the queue */
+	space->gates[1].word = gate_word(16, 2, GATE_AGENT, 0); /* record 2 is the newest entry of the queue */
 	cr_assert_eq(gate_arrive(&view, &p, 1), GATE_BUSY);
 	space->gates[1].word = gate_word(17, 0, 3, 0);
 	cr_assert_eq(gate_arrive(&view, &p, 1), GATE_WAITS);
@@ -301,7 +301,7 @@ static enum gate_next release_while_closing(uint32_t stop_at, uint64_t remote_si
 
 	setup();
 	take(1);
-	comes(2); /* waits since the time 102 */
+	comes(2); /* session 2 waits from time 102 on */
 	closing(stop_at, remote_since_ns, stop_ns);
 	cr_assert_eq(gate_close(&view, 1), GATE_WAITS);
 	return gate_release(&view, &pass, 1000);
@@ -382,7 +382,7 @@ Test(gate, closing_voids_a_choice_of_before)
 	gate_arrive(&view, &p, 1);
 	open = gate_agent_pass(&view, 2);
 	gate_open(&view, &open);
-	/* The waiter was awake, so it got the gate. Reset the word, as if the agent had died before its swap. */
+	/* The spinning waiter got the gate. Undo that, as if the agent had died before it updated the gate's word. */
 	space->gates[2].word = gate_word(0, 3, GATE_AGENT, 0);
 	cr_assert_eq(gate_close(&view, 2), GATE_DONE);
 	cr_assert_eq(gate_look(&view, &p, true), GATE_SLEEP);
@@ -427,7 +427,7 @@ Test(gate, a_delegation_that_begins_keeps_the_line_and_voids_a_choice_of_before)
 	struct gate_pass open = gate_agent_pass(&view, 1);
 	cr_assert_eq(gate_open(&view, &open), GATE_WAKE); /* the agent dies after this call */
 	cr_assert_eq(begins(false), 13);
-	cr_assert_eq(begins(false), 14); /* by a new agent */
+	cr_assert_eq(begins(false), 14); /* a restarted agent repeats the call */
 	cr_assert_eq(gate_look(&view, &p2, true), GATE_SLEEP);
 	cr_assert_eq(word(), gate_word(14, 2, GATE_AGENT, 0));
 	cr_assert_eq(gate_open(&view, &open), GATE_DONE);
@@ -599,11 +599,11 @@ static void line_of_three(void)
 Test(gate, a_line_that_makes_no_sense_is_left_to_the_agent)
 {
 	line_of_three();
-	space->records[3].older = 9; /* no such record */
+	space->records[3].older = 9; /* links to a record that does not exist */
 	release_meets_nonsense();
 
 	line_of_three();
-	space->records[2].older = 4; /* a cycle */
+	space->records[2].older = 4; /* makes the queue circular */
 	release_meets_nonsense();
 
 	line_of_three();
@@ -611,11 +611,11 @@ Test(gate, a_line_that_makes_no_sense_is_left_to_the_agent)
 	release_meets_nonsense();
 
 	line_of_three();
-	space->records[2].state = 0; /* a free record in the queue */
+	space->records[2].state = 0; /* marks a queued record as free */
 	release_meets_nonsense();
 
 	line_of_three();
-	space->slots[2] = 0; /* a record of no session */
+	space->slots[2] = 0; /* leaves record 2 without a session */
 	release_meets_nonsense();
 	space->slots[2] = GATE_AGENT;
 	struct gate_pass pass = gate_agent_pass(&view, 1);

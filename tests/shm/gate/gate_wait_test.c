@@ -119,7 +119,7 @@ Test(gate_wait, who_looks_at_the_word_is_handed_the_gate_by_it)
 		while (!gate_top(atom_load_acquire(&space->gates[1].word)))
 			;
 		handed = gate_hand(&view, &space->gates[1], 1, count);
-		if (!handed) /* the waiter has gone to sleep already */
+		if (!handed) /* the waiter no longer spins, so release the gate with a wake-up */
 			cr_assert_eq(gate_pass_on(&view, 1, 1, count), 0);
 		pthread_join(w.thread, NULL);
 		cr_assert_eq(w.rc, 0);
@@ -143,7 +143,7 @@ Test(gate_wait, the_gate_is_handed_by_its_word_to_who_looks_at_it_alone)
 	cr_assert(gate_hand(&view, &space->gates[1], 1, count));
 	cr_assert_eq(gate_look(&view, &p, false), GATE_MINE);
 	cr_assert(gate_free(&space->gates[1], 2, p.count));
-	/* The word names a record that does not exist. */
+	/* Corrupt the gate's word, so that its queue begins with a record that does not exist. */
 	space->gates[1].word = gate_word(7, 0xffff, 1, GATE_WATCHED);
 	cr_assert_not(gate_hand(&view, &space->gates[1], 1, 7));
 }
@@ -195,7 +195,7 @@ static void child_main(uint32_t slot, uint64_t *shared)
 
 Test(gate_wait, processes_exclude_each_other)
 {
-	uint64_t *shared = &space->gates[2].noted; /* borrowed from an unused gate */
+	uint64_t *shared = &space->gates[2].noted; /* a counter in shared memory, in an unused gate */
 	pid_t pid[CHILDREN];
 
 	for (uint32_t i = 0; i < CHILDREN; i++) {

@@ -70,7 +70,7 @@ Test(lease_check, after_a_suspension_the_clock_that_counted_on_decides)
 	t.clock_gap_ns -= 200 * S;
 	t.deadline_boot_ns -= 200 * S;
 	cr_assert_eq(lease_check(&t, 5, MARGIN), -ENETUNREACH);
-	/* The clock was set, and nothing else happened. */
+	/* Simulate a wall clock that was set, without a suspension. */
 	t = renewed(100 * S);
 	t.clock_gap_ns -= 200 * S;
 	cr_assert_eq(lease_check(&t, 5, MARGIN), 0);
@@ -97,7 +97,7 @@ Test(lease_check, far_from_the_deadline_seconds_are_enough_and_what_hides_in_one
 	cr_assert_not(lease_is_far(0, 0, MARGIN, 1, 0));
 }
 
-/* The check by whole seconds must accept a second only if the lease, less the margin, outlasts all of that second. */
+/* lease_valid_by_second() must accept a second only if the lease, less its safety margin, outlasts all of it. */
 Test(lease_check, a_glance_is_enough_until_a_second_that_was_published)
 {
 	struct tables t = { .incarnation = 5, .host_lease_ns = 4 * MARGIN };

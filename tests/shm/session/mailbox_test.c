@@ -100,7 +100,7 @@ Test(mailbox, users_who_send_all_they_may_leave_room_for_another)
 	free(m);
 }
 
-/* The agent reads these words, and the program can write them. */
+/* A program can overwrite its mailbox's counters, which the agent reads. Random values must do no harm. */
 Test(mailbox, nonsense_in_a_mailbox_makes_it_full_at_worst)
 {
 	struct mailbox *m = mailbox_new();

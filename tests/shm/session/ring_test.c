@@ -93,7 +93,7 @@ Test(ring, a_full_ring_takes_nothing_until_the_agent_took_some)
 	}
 	cr_assert_not(ring_push(r, &q));
 	cr_assert_eq(ring_peek(r, 0, &got), 1);
-	cr_assert_eq(got.offset, 0); /* not overwritten */
+	cr_assert_eq(got.offset, 0); /* the refused push has not overwritten the oldest request */
 	ring_publish_head(r, 1);
 	cr_assert(ring_push(r, &q));
 	cr_assert_not(ring_push(r, &q));
@@ -126,7 +126,7 @@ Test(ring, a_tail_out_of_range_is_refused_and_nothing_copied)
 		r->request_tail = nonsense[i];
 		cr_assert_eq(ring_peek(r, 10, &got), -EPROTO);
 	}
-	r->request_head = 12345; /* the agent must use its own copy of the head */
+	r->request_head = 12345; /* corrupt the shared head: the agent must use its own copy */
 	r->request_tail = 10;
 	cr_assert_eq(ring_peek(r, 10, &got), 0);
 	cr_assert_eq(got.op, 99);

@@ -17,7 +17,7 @@ static inline uint64_t snapshot_room(const struct tables *t)
 	return snapshot_extent_room(&e);
 }
 
-/* Returns the length. */
+/* Writes a snapshot of the tables to `memory`, and returns its length. */
 static inline uint64_t snapshot_write(const struct tables *t, void *memory, uint64_t cap)
 {
 	struct snapshot_copy c;
@@ -28,7 +28,7 @@ static inline uint64_t snapshot_write(const struct tables *t, void *memory, uint
 	return c.extent.len;
 }
 
-/* Returns NULL, or what is wrong. */
+/* Verifies a snapshot. Returns NULL if it is valid, or a description of the fault. */
 static inline const char *snapshot_verify(const struct tables *t, const void *bytes, uint64_t len)
 {
 	struct snapshot_check c;

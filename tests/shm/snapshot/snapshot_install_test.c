@@ -86,7 +86,7 @@ Test(snapshot_install, left_after_any_bite_and_begun_again_it_is_whole)
 		done = false;
 		for (unsigned n = 0; n < calls && !done; n++)
 			done = snapshot_install_more(&i, 7);
-		/* The agent dies here. Its successor does not know how far the installation got. */
+		/* Install from the start, as a restarted agent does: it does not know how far its predecessor got. */
 		snapshot_install(to.tables, bytes, len);
 		check_equal();
 		calls++;

@@ -218,7 +218,7 @@ Test(snapshot_names, cut_short_or_too_long_it_is_refused)
 	cr_assert_not_null(snapshot_verify(to.tables, bytes, len + 1));
 }
 
-/* Recomputes the hash of the published part. */
+/* Recomputes the hash of the snapshot's part with the names' published data. */
 static void rehash(void)
 {
 	struct snapshot_parts p = parts();

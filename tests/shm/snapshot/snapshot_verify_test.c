@@ -120,7 +120,7 @@ Test(snapshot_verify, a_queue_of_more_than_all_hosts_is_refused)
 	cr_assert_str_eq(snapshot_verify(many.tables, forged, n), "a host twice in a row");
 	tables_wait(many.tables, waiting)->host = (uint16_t)waiting;
 
-	/* A queue with one more waiter than there can be hosts. */
+	/* Forge a wait queue with one more waiter than there can be hosts. */
 	free(forged);
 	value.waiting = HOSTS_MAX;
 	table_set(many.tables, NULL, row, &value);

@@ -47,7 +47,7 @@ static struct effects release(uint16_t host, struct state_key key, uint8_t flags
 	return state_apply(&s, &c);
 }
 
-/* Applies a SWEEP of the host's next rows. It changes nothing if the host is swept already. */
+/* Applies one SWEEP command, which frees the next batch of the locks of the host's ended incarnations, if any. */
 static struct effects sweep(uint16_t host)
 {
 	struct command c = state_command(&s, COMMAND_SWEEP, host);
@@ -375,7 +375,7 @@ Test(apply, one_sweep_looks_at_so_many)
 	cr_assert_eq(s.tables->agreed.died_count, 1);
 }
 
-/* Host 1 holds `frees` locks, and all other hosts wait for the last two. Then every host gets a new incarnation. */
+/* Lets host 1 hold `frees` locks, and all other hosts wait for the last two. Then all hosts get new incarnations. */
 static void worst_sweep(unsigned frees)
 {
 	big(4096, 4 * HOSTS_MAX);
@@ -393,7 +393,7 @@ static void worst_sweep(unsigned frees)
 Test(apply, one_sweep_passes_over_so_many_of_the_dead)
 {
 	worst_sweep(8);
-	for (uint16_t host = 1; host < HOSTS_MAX; host++) /* a third queue, behind the two */
+	for (uint16_t host = 1; host < HOSTS_MAX; host++) /* all hosts queue for a third lock */
 		acquire(host, state_key_cells(100, 0));
 	sweep(1);
 	cr_assert_eq(s.tables->agreed.died_count, 8);

@@ -249,7 +249,7 @@ Test(command, asking_for_a_name_may_bring_a_report)
 	c.report.address = longest;
 	c.report.row.address_len = ADDRESS_MAX;
 	c.key_len = KEY_MAX;
-	encode(bytes, &c); /* it fits */
+	encode(bytes, &c); /* the longest key and address must fit */
 }
 
 Test(command, bytes_stand_in_the_documented_order)

@@ -141,7 +141,7 @@ Test(host_table, a_life_that_was_replaced_cannot_be_declared_down)
 	cr_assert_eq(host_table_alive(s.tables, 3), 11);
 }
 
-/* Only leader A accepts its HOST_DOWN. B leads without it, renews the host's lease, and dies. A proposes it again. */
+/* A HOST_DOWN that an old leader proposes again must be ignored: a later leader may have renewed the host's lease. */
 Test(host_table, what_a_leader_declared_is_void_behind_a_later_leader)
 {
 	cr_assert(host_up(3, 77, 0, 10));

@@ -9,7 +9,7 @@
 #define HOSTS 7u
 
 static struct state s;
-static uint64_t life[HOSTS + 1]; /* incarnations; 0: down */
+static uint64_t life[HOSTS + 1]; /* each host's incarnation; 0: the host is down */
 
 static void up(void)
 {
@@ -386,7 +386,7 @@ Test(lock_queue, a_hosts_own_view_is_over_with_its_share)
 {
 	struct lock_value v;
 
-	acquire(1, A, PR); /* the tables are host 1's */
+	acquire(1, A, PR); /* the tables under test are those of host 1 */
 	acquire(2, A, PR);
 	v = state_value(&s, A);
 	v.gate = 4711;
@@ -465,7 +465,7 @@ struct place {
 	uint64_t life;
 };
 
-/* A reference model of one lock, without the table's rows, entries, floors and lists. */
+/* A reference model of one lock: its holders and waiters, without the data structures of the real table. */
 struct model {
 	uint64_t highest; /* the highest token that may have been granted */
 	bool died;
@@ -590,7 +590,6 @@ static void model_cancel(struct model *m, struct state_key key, uint16_t host)
 	model_serve(m, key);
 }
 
-/* Asserts that the tables and the model agree on the lock. */
 static void compare(const struct model *m, struct state_key key)
 {
 	struct lock_value v = state_value(&s, key);

@@ -5,7 +5,7 @@
 #include "tests/shm/state/state.h"
 
 static struct state s;
-static uint64_t life[8]; /* incarnations of hosts 1 .. 7; 0: down */
+static uint64_t life[8]; /* the incarnations of hosts 1 to 7; 0: the host is down */
 
 static void up(void)
 {
@@ -340,12 +340,12 @@ Test(lock_table, remembered_deaths_give_way_oldest_first)
 		acquire(1, state_key(2 * i + 1));
 		release(1, state_key(2 * i + 1), 10 * (i + 1), true);
 	}
-	/* Take a row out of the middle of the died list, and put it back. The list must stay intact. */
+	/* Take a row out of the middle of the list of locks whose holder died, and put it back. */
 	acquire(1, state_key(3));
 	release(1, state_key(3), 1, true);
 	cr_assert_eq(s.tables->agreed.died_count, 4);
 
-	cr_assert_eq(acquire(2, B), LOCK_GRANTED); /* B is the oldest row of the died list */
+	cr_assert_eq(acquire(2, B), LOCK_GRANTED); /* of the locks whose holder died, B is the oldest */
 	cr_assert_eq(acquire(2, state_key_cells(9, 0)), LOCK_GRANTED);
 	cr_assert_eq(state_value(&s, state_key(5)).base, 0, "the oldest but one is gone");
 	cr_assert_neq(state_value(&s, state_key(7)).base, 0);
@@ -402,11 +402,11 @@ Test(lock_table, who_cancels_waits_no_more)
 {
 	for (uint16_t host = 1; host <= 4; host++)
 		acquire(host, A);
-	cr_assert_eq(cancel(3, A), LOCK_FREED); /* in the middle */
+	cr_assert_eq(cancel(3, A), LOCK_FREED); /* a waiter in the middle of the queue */
 	cr_assert_eq(state_value(&s, A).waiting, 2);
-	cr_assert_eq(cancel(4, A), LOCK_FREED); /* the last */
+	cr_assert_eq(cancel(4, A), LOCK_FREED); /* the last waiter */
 	acquire(5, A);
-	cr_assert_eq(cancel(2, A), LOCK_FREED); /* the first */
+	cr_assert_eq(cancel(2, A), LOCK_FREED); /* the first waiter */
 	release(1, A, 1, false);
 	cr_assert_eq(state_value(&s, A).host, 5);
 }
@@ -420,7 +420,7 @@ Test(lock_table, there_is_nothing_to_cancel_for_who_does_not_wait)
 	release(1, A, 1, true);
 	acquire(1, B);
 	release(1, B, 1, true);
-	cr_assert_eq(cancel(2, B), LOCK_IGNORED); /* B's queue links now belong to the died list */
+	cr_assert_eq(cancel(2, B), LOCK_IGNORED); /* B's holder died, so its queue links serve another list */
 }
 
 /* Host 1 releases the lock with a direct hand-off to host 2. With `ended`, that incarnation of host 2 is over. */
@@ -502,7 +502,7 @@ Test(lock_table, a_row_that_is_free_does_not_lapse)
 
 #define KEYS 12u
 
-/* A reference model of one lock, without the table's rows, cells, floors and lists. */
+/* A reference model of one lock: its holder and waiters, without the data structures of the real table. */
 struct model {
 	uint64_t highest; /* the highest token ever granted */
 	uint16_t holder, queue[8];

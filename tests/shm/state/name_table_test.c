@@ -15,7 +15,7 @@ static void up(void)
 	state_init(&s, 8, 8, 16);
 	n = tables_names(s.tables);
 	A = state_key(0);
-	B = state_key(4); /* a long one */
+	B = state_key(4); /* a long key */
 	for (uint16_t host = 1; host <= 4; host++)
 		state_up(&s, host);
 }
@@ -225,7 +225,7 @@ Test(name_table, without_room_for_an_address_nothing_changes)
 	acquire(1, A);
 	acquire(2, B);
 	cr_assert_eq(publish(1, A, longest), LOCK_PUBLISHED);
-	while (n->n_addresses - n->addresses_used > 1) /* each other name takes two cells */
+	while (n->n_addresses - n->addresses_used > 1) /* shrink the address storage to one free cell */
 		n->n_addresses--;
 	cr_assert_eq(publish(2, B, "short"), LOCK_PUBLISHED);
 	cr_assert_eq(publish(2, B, more), LOCK_FULL);
@@ -374,7 +374,7 @@ Test(name_table, where_there_never_was_a_name_nothing_is_to_be_swept)
 
 static jmp_buf after_death;
 
-/* Simulates the writer's death at a save to the undo log. The first save is that of the command's number. */
+/* Simulates the writer's death at its second save to the undo log. The first one only saves the command's number. */
 static void die(void *saves)
 {
 	if ((*(unsigned *)saves)++)
@@ -408,7 +408,7 @@ Test(name_table, who_waits_is_read_again_when_a_successor_has_come)
 
 #define KEYS 12u
 
-struct model { /* a reference model of a name's published data, without rows, cells and seqs */
+struct model { /* a reference model of a name's published data */
 	struct name_row row;
 	char address[ADDRESS_MAX + 1];
 	uint64_t highest; /* the highest token ever published */

@@ -13,8 +13,8 @@
 struct state {
 	struct tables *tables;
 	struct undo undo;
-	uint64_t slot;  /* of the last command */
-	uint64_t words; /* the most undo words that one transaction took */
+	uint64_t slot;  /* the log slot of the last command */
+	uint64_t words; /* the most words of the undo log that one transaction took */
 };
 
 void state_init(struct state *s, uint32_t rows, uint32_t cells, uint32_t waits);
@@ -28,16 +28,16 @@ struct state_key {
 };
 
 struct state_key state_key(unsigned i);
-/* A key that takes so many cells. */
+/* Returns the i-th test key that needs `cells` cells, the blocks in which a table stores long keys. */
 struct state_key state_key_cells(unsigned i, unsigned cells);
 
 /* Registers a new incarnation of the host as the successor of its previous one, and returns it. */
 uint64_t state_up(struct state *s, uint16_t host);
 
-/* The current leader declares the host's incarnation down. */
+/* Applies the command by which the current leader declares the host's incarnation down. */
 void state_down(struct state *s, uint16_t host);
 
-/* A leader begins in this ballot. */
+/* Applies the command by which a new leader announces its ballot. */
 void state_leads(struct state *s, uint64_t ballot);
 
 /* Returns the host's next command. The caller fills in the other fields. */
@@ -63,7 +63,6 @@ struct lock_value state_value(const struct state *s, struct state_key key);
 uint32_t state_name_row(const struct state *s, struct state_key key);
 struct lock_value state_name_value(const struct state *s, struct state_key key);
 
-/* Asserts that the tables are consistent. */
 void state_check(const struct state *s);
 
 /* Copies the replicated part of a's tables to b, through a snapshot. */

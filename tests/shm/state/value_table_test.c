@@ -292,7 +292,7 @@ Test(value_table, a_command_with_too_long_a_value_or_key_does_not_decode)
 
 			put_u8(&w, COMMAND_VALUE);
 			put_u16(&w, 1);
-			for (unsigned i = 0; i < 3; i++) /* incarnation, number, delegation */
+			for (unsigned i = 0; i < 3; i++) /* write the fields incarnation, number and delegation */
 				put_u64(&w, 1);
 			put_u8(&w, (uint8_t)value);
 			put_bytes(&w, filler, value);

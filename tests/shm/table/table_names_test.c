@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests that a reader of a name gets a consistent value, wherever the writer stops or dies. */
-#define _GNU_SOURCE /* step.h: register names */
+#define _GNU_SOURCE /* for the register names in step.h */
 #include "tests/shm/table_space.h"
 
 #include <setjmp.h>
@@ -185,7 +185,7 @@ Test(table_names, each_change_makes_another_version)
 		cr_assert_neq(versions[i], 0);
 		for (unsigned before = 0; before < i; before++)
 			cr_assert_neq(versions[i], versions[before]);
-		if (i == 2) { /* the row is free in between, and taken again */
+		if (i == 2) { /* once, free the name's row and acquire it again */
 			release(NULL);
 			acquire(NULL, 1);
 		} else {
@@ -232,7 +232,7 @@ static void play_writer(void (*write)(void))
 	acquire(NULL, 1);
 	acquire(NULL, 2);
 	publish(NULL, 13);
-	write(); /* once, for the dynamic linker */
+	write(); /* a first run resolves dynamic symbols, which must not be single-stepped */
 	cr_assert(table_recover(s.t, &s.undo));
 	memset(&observer, 0, sizeof(observer));
 	step_through(write, look_on);
@@ -293,7 +293,7 @@ static void play_reader(void (*meanwhile)(void))
 	if (!STEP_WORKS)
 		cr_skip_test("single steps need x86-64 and no ThreadSanitizer");
 	stage.meanwhile = meanwhile;
-	stage_read(); /* once, for the dynamic linker */
+	stage_read(); /* a first run resolves dynamic symbols, which must not be single-stepped */
 	steps = step_through(stage_read, stage_look);
 	if (stage.in_child)
 		_exit(!(stage.rc == 1 && is_whole(&stage.seen)));
@@ -303,7 +303,7 @@ static void play_reader(void (*meanwhile)(void))
 
 static void publish_twice(void)
 {
-	publish(NULL, 24); /* the cells change owners */
+	publish(NULL, 24); /* a new address, which moves to other storage cells */
 	publish(NULL, 5);
 }
 
@@ -339,7 +339,7 @@ Test(table_names, a_reader_is_not_fooled_by_a_seq_that_was_taken_back_and_given_
 {
 	acquire(NULL, 1);
 	publish(NULL, 4);
-	publish(&s.undo, 8); /* and here the writer died */
+	publish(&s.undo, 8); /* left uncommitted, as if the writer had died */
 	play_reader(recover_and_publish);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the fast lookup from a name to its process, also when the name changes its holder at any instruction. */
-#define _GNU_SOURCE /* step.h: register names */
+#define _GNU_SOURCE /* for the register names in step.h */
 #include "shm/table/table_process.h"
 #include "tests/shm/table_space.h"
 
@@ -140,7 +140,7 @@ static void play(void (*meanwhile)(void))
 		begin();
 		acquire(KEY, 1);
 		publish(KEY, 20, NAME_READY);
-		look(); /* once, for the dynamic linker */
+		look(); /* a first run resolves dynamic symbols, which must not be single-stepped */
 		stage.at = at;
 		n = step_through(look, act);
 		cr_assert(!stage.found || (is_whole() && stage.is.pid != 99), "behind instruction %lu of %lu: pid %u",
@@ -173,7 +173,7 @@ Test(table_process, nor_are_two_processes_of_one_holder)
 	play(another_process_is_published);
 }
 
-/* A row alternates between two copies of its value. After two writes, the reader's copy is the current one again. */
+/* Writes the row twice. It alternates between two copies of its value, so the reader's copy becomes current again. */
 static void delegation_ends_and_begins(void)
 {
 	uint32_t row = table_find(&stage.n->table, KEY);
