@@ -11,7 +11,7 @@ struct path_key {
 	size_t len;
 };
 
-/* Number 0 gives the shortest key, and 190 the longest. */
+/* Returns the key with this number. Number 0 gives the shortest key, and 190 the longest. */
 static inline struct path_key path_key(unsigned number)
 {
 	static const char folder[] = "/scratch/climate/";

@@ -16,7 +16,7 @@ skip() {
 	exit 0
 }
 
-needs() { # PROGRAM:PACKAGE...
+needs() { # needs PROGRAM:PACKAGE...
 	for tool; do
 		command -v "${tool%:*}" >/dev/null || skip "no ${tool%:*} (Debian: apt-get install ${tool#*:})"
 	done

@@ -120,7 +120,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 	read_commands(t, bytes, len);
 	read_snapshot(empty_tables(), bytes, len);
 
-	/* The third reading of the input: two bytes of length, a snapshot of that length, and then commands. */
+	/* Finally, read the input as two bytes of length, a snapshot of that length, and then commands. */
 	if (len < 2)
 		return 0;
 	split = (size_t)bytes[0] | (size_t)bytes[1] << 8;

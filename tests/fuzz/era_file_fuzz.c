@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 	struct era_entry r;
 	int place = era_file_newest(bytes, len, &r);
 
-	if (place < 0 || !r.voters.n) /* version 1 can be read, but not written */
+	if (place < 0 || !r.voters.n) /* skip invalid files, and format version 1, which cannot be written */
 		return 0;
 	era_file_encode(&r, again);
 	ASSERT(memcmp(bytes + (size_t)place * ERA_FILE_PLACE, again, ERA_ENTRY_BYTES) == 0);

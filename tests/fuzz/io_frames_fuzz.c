@@ -11,7 +11,7 @@
 #include "tools/paxshmd/io/peers/voter_address.h"
 #include "tools/paxshmd/spaces/ledger/space_ledger.h"
 
-#define PEERS 4u /* hosts 2 and 3 are voters, 4 and 5 observers */
+#define PEERS 4u /* the agent's peers: hosts 2 and 3 are voters, 4 and 5 observers */
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 
@@ -127,7 +127,7 @@ static void take_frame(uint16_t from, const unsigned char *frame, size_t len)
 		again_len = guest_frame_put(again, &guest);
 	} else if (space_frame_get(frame, len, &frame_in)) {
 		again_len = space_frame_put(again, &frame_in);
-		if (frame_in.status.list == 1) /* 1 stands for the right hash, which no fuzzer would guess */
+		if (frame_in.status.list == 1) /* put in the right hash of the voters, which no fuzzer would guess */
 			frame_in.status.list = ledger.list;
 		step((struct ledger_event){ .kind = LEDGER_FRAME, .host = from, .frame = &frame_in });
 		answer_writes();

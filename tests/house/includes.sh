@@ -7,7 +7,7 @@
 # header as any program does, and that header includes none of ours. The benchmark's link_end also includes net.
 set -eu
 
-# place FILE: sets $place to the path whose rules apply. A directory of spaces has those of the layer that it extends.
+# place FILE: sets $place to the path whose include rules apply to FILE. For example, spaces/disk has those of disk.
 place() {
 	case $1 in
 	spaces/io/* | spaces/ledger/*) place=io/$1 ;;

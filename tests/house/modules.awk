@@ -5,7 +5,7 @@
 
 function module_of(file) {
 	sub(".*tools/paxshmd/agent/", "", file)
-	sub(/^names\//, "locks/", file) # a name is a kind of host lock
+	sub(/^names\//, "locks/", file) # names/ and locks/ count as one module
 	return file ~ /\// ? substr(file, 1, index(file, "/") - 1) : "agent"
 }
 

@@ -11,7 +11,7 @@ top=tools/paxshmd/agent
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# create.c initializes all members, so it is exempt. Every module may change persistent state, under the undo log.
+# Leave out create.c, which initializes all members. The last line lets every module write the persistent state.
 sources=$(find $top -name '*.c' | sort)
 # shellcheck disable=SC2046,SC2086
 nm -A $(echo "$sources" | sed "s|^|$BUILD/|; s|c$|o|") >"$work/symbols"

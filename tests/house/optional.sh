@@ -6,9 +6,6 @@
 #
 # Headers with an #error simulate the missing ones. Only paxctl and the stand-ins are compiled; the other objects come
 # from $BUILD. tests/packages/tarball_test.sh builds everything from scratch.
-#
-# Headers that stop the compiler stand for the missing ones. Only paxctl and the stand-ins are compiled, the rest is from $BUILD;
-# tests/packages/tarball_test.sh builds all from nothing.
 set -eu
 . tests/common.sh
 [ -e "$BUILD/paxshmd" ] || exit 0

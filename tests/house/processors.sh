@@ -6,7 +6,7 @@
 set -eu
 
 bad=0
-# The only direct store that is allowed is that of a new agent, which rounds the counter to an even number.
+# Forbid direct stores to the counter `changing`, except the one by which a new agent rounds it to an even number.
 if grep -rnE 'atom_(store|add)_[a-z_]*\(&[^,]*changing,' lib shm tools | grep -v '& ~1ull'; then
 	echo 'write "changing" with atom_change_begin() and atom_change_end()'
 	bad=1

@@ -12,7 +12,7 @@ import warnings
 import paxshm
 from support import PATIENCE, TestCase
 
-HOLDERS_KEPT = 1024  # extension/claim.c
+HOLDERS_KEPT = 1024  # must match the constant in lib/python/extension/claim.c
 CALLS_MAX = 256
 TIMES = 10
 
@@ -124,7 +124,7 @@ class Capacity(TestCase):
                 thread.start()
                 thread.join()
             gc.collect()
-            # Python's own caches keep a varying number of attribute names.
+            # Clear Python's own caches, which keep a varying number of attribute names.
             (sys._clear_internal_caches if sys.version_info >= (3, 13) else sys._clear_type_cache)()
             return sys.getallocatedblocks(), len(os.listdir("/proc/self/fd"))
 

@@ -10,7 +10,7 @@ import paxshm
 
 package, key = sys.argv[1:]
 lock = paxshm.Lock(key, 60)
-with lock:  # before the monkey patching
+with lock:  # use the lock once before the monkey patching
     pass
 if package == "gevent":
     importlib.import_module("gevent.monkey").patch_all()
@@ -28,7 +28,7 @@ def count(local_lock):
         try:
             with local_lock, lock, paxshm.Lock(key):
                 before = total[0]
-                for _ in range(100):  # until the others have tried
+                for _ in range(100):  # yield until the other greenlets have tried to acquire
                     time.sleep(0)
                 total[0] = before + 1
         except RuntimeWarning as warning:

@@ -13,7 +13,7 @@ import warnings
 import paxshm
 from support import PATIENCE, TestCase
 
-INTERRUPTS = 300  # of each kind of block; the narrowest gap is hit by about one in fifty
+INTERRUPTS = 300  # per kind of `with` block; about one in fifty hits the narrowest race window
 
 
 def in_block(manager):
@@ -55,7 +55,7 @@ class Interrupts(TestCase):
             if frame.f_globals["__name__"].startswith("asyncio"):
                 return self.start_timer()
             frame = frame.f_back
-        signal.setitimer(signal.ITIMER_REAL, PATIENCE / 6)  # Python ignores the exception in a finalizer
+        signal.setitimer(signal.ITIMER_REAL, PATIENCE / 6)  # repeat the signal, in case a finalizer swallows this
         raise KeyboardInterrupt
 
     def start_timer(self):
@@ -71,7 +71,7 @@ class Interrupts(TestCase):
                 check()
 
     def assert_nothing_held(self):
-        with paxshm.MultiLock(self.keys, PATIENCE / 6) as locks:  # a release may still be on its way
+        with paxshm.MultiLock(self.keys, PATIENCE / 6) as locks:  # waits for releases that are still in progress
             pass
         self.assertEqual([lock.key for lock in locks if paxshm.holder(lock.key)], [])
 

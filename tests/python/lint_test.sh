@@ -9,9 +9,9 @@ flake8 --max-line-length 120 --filename '*.py,*.pyi' --per-file-ignores '*.pyi:E
 MYPYPATH=lib/python mypy --strict --cache-dir "${BUILD:-build}/mypy" \
 	lib/python/paxshm lib/python/wheel_builder.py bench/python_lock.py bench/pool_turns.py scripts/site_source.py tests/python/typed_use.py \
 	tests/mutants/draw.py
-# h5py has no annotations.
+# Ignore missing imports, because h5py has no type annotations.
 MYPYPATH=lib/python mypy --strict --cache-dir "${BUILD:-build}/mypy" --ignore-missing-imports tests/nfs/table.py
-# Only make test-html installs Selenium.
+# Ignore missing imports, because only make test-html installs Selenium.
 mypy --strict --cache-dir "${BUILD:-build}/mypy" --ignore-missing-imports --follow-imports skip tests/house/site_browser.py
 if grep -nE '"[^" ]*[syzuU]#[^"]*"' lib/python/extension/*.c; then
 	echo 'a format with # ties the wheel to the Python that has built it: see lib/python/extension/convert.h'

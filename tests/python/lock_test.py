@@ -19,7 +19,7 @@ from support import PATIENCE, TestCase, on_host, wait_until, waiters
 class Acquiring(TestCase):
     def test_with_holds_the_lock_until_the_block_ends(self):
         lock = paxshm.Lock(self.key)
-        for _ in range(2):  # cold, then warm
+        for _ in range(2):  # a cold acquire, then a warm one
             with lock as entered:
                 pass
         with self.assertRaises(ZeroDivisionError), lock as entered:

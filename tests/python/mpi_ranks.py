@@ -37,7 +37,7 @@ def share():
         lock.release(force=True)
         with lock:
             used = os.environ["PAXSHM_SOCKET"]
-        if not socket:  # a job that is submitted from here knows that these agents are not its own
+        if not socket:  # a batch job that is submitted from here must refuse to use these agents
             submitted = subprocess.run(["env", "SLURM_JOB_ID=4711", "paxctl", "ls"], stderr=subprocess.PIPE)
             check.assertIn(b"runs in job 4711, but its agent belongs to", submitted.stderr)
     session.close()

@@ -14,7 +14,7 @@ PAGE = Path(TOP, "docs/paxshm.7").read_text(encoding="utf-8")
 BINDING = re.search(r"\.SS Ctrl-C in a binding.*?\.EX\n(.*?)\.EE", PAGE, re.S)[1].replace("\\-", "-")
 LIBRARY = Path(TOP, os.environ.get("BUILD", "build"))
 
-# The second block stands for another task of the same thread.
+# Code that nests two blocks on one key. The inner block stands for another task of the same thread.
 TWO_TASKS = """
 import signal, sys
 signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -21,14 +21,14 @@ def run(code: str) -> Any:
 
 
 def main() -> None:
-    signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background job starts with it ignored
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell starts background jobs with SIGINT ignored
     while sys.stdin.buffer.peek(1):
         code = pickle.load(sys.stdin.buffer)
         try:
             answer = run(code), None
         except (Exception, KeyboardInterrupt) as error:
             answer = None, error
-        pickle.dump(answer, sys.stdout.buffer, protocol=4)  # the test may run in an older Python
+        pickle.dump(answer, sys.stdout.buffer, protocol=4)  # protocol 4 is readable by older Pythons too
         sys.stdout.flush()
 
 

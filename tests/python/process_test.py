@@ -10,7 +10,7 @@ from concurrent.futures import ProcessPoolExecutor
 import paxshm
 from support import PATIENCE, TestCase, wait_until, waiters
 
-# The child runs `in_child()`, which may end the with block that its parent has begun, and exits with its result.
+# Code that forks inside a `with` block. The child runs `in_child()`, which may end that block, and exits.
 FORK = """
 import sys, threading, warnings
 warnings.simplefilter("ignore", DeprecationWarning)  # about fork() with threads

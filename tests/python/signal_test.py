@@ -56,7 +56,7 @@ class Signals(TestCase):
         return peer, handle
 
     def test_ctrl_c_ends_an_acquire(self):
-        for host in 1, 2:  # the wait for a process of this host, and that for another host
+        for host in 1, 2:  # the holder is on the waiter's host, then on another
             holder, peer = self.holding_peer(host), self.peer(1)
             peer.start("with lock: pass")
             wait_until(lambda: peer.pid in waiters(self.key))

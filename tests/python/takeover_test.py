@@ -131,12 +131,12 @@ class WithoutFlock(WithFilelock):
                 with self.subTest(python=python, cls=cls):
                     self.use(self.shared)
                     self.hold(plain, "filelock.FileLock" if self.falls_back(job) else "filelock.SoftFileLock")
-                    # In some versions filelock's own class removes the holder's marker, also without paxshm.
+                    # Skip this check for versions whose own class removes the holder's marker file anyway.
                     if cls == "filelock.FileLock" or job.run("'created' in inspect.getsource(original)"):
                         self.assertFalse(self.gets(job, cls))
                     self.release(plain)
                     job.run(f"held = {cls}({self.key!r})")
-                    for _ in range(2):  # the object may have changed its class
+                    for _ in range(2):  # twice, because the first acquire may change the object's class
                         self.assertTrue(job.run("gets(held, 60)"))
                         self.assert_held()
                         self.assertEqual(int(Path(self.key).read_text().split()[0]), job.pid)

@@ -80,7 +80,7 @@ class Tasks(TestCase):
                 self.assertEqual((same, lock.is_locked, lock.lock_counter, lock.owner_died), (lock, True, 2, False))
                 self.assertEqual(lock.token, again.token)
                 await self.loop.create_task(other())
-                self.assertRaises(paxshm.Timeout, lock.acquire, blocking=False)  # the thread is another holder
+                self.assertRaises(paxshm.Timeout, lock.acquire, blocking=False)  # the task holds it, not its thread
                 self.assert_held()
             await other()
 
@@ -120,7 +120,7 @@ class Tasks(TestCase):
         self.assertTrue(tasks[0].cancelled() and tasks[1].cancelled())
 
     def test_a_cancel_at_any_turn_after_the_grant_leaks_nothing_and_hides_no_death(self):
-        for turns in range(2):  # after one turn the loop has the grant, but the task has not run
+        for turns in range(2):  # cancel after 0 or 1 turns of the event loop, before the task sees its grant
             peer = self.holding_peer()
             task = self.start_waiting(paxshm.Lock(self.key))
             peer.kill()

@@ -48,7 +48,7 @@ class Conversion(TestCase):
             peer.run("with paxshm.Lock(key, shared=True): pass")
             self.assert_held()
         self.assertRaises(RuntimeError, lock.downgrade)
-        with lock:  # exclusive again
+        with lock:  # the next acquire is exclusive again
             self.assertRaises(paxshm.Timeout, peer.run, "paxshm.Lock(key, 0, shared=True).acquire()")
 
     def test_a_task_writes_converts_and_reads(self):

@@ -22,7 +22,7 @@ if [ "$oldest" = "$newest" ]; then
 	skip 'wheels across versions of Python (name two or more in PYTHONS, with headers and ensurepip)'
 fi
 
-try() { # try BUILDER USER_OF_ALL_SUITES
+try() { # try BUILDER TESTER: one Python builds the wheel, and the other runs all suites on it
 	rm -rf "$work/build/dist" "$work/build/wheel/lib/python"
 	make -s wheel BUILD="$work/build" PYTHON="$1"
 	while read -r minor python; do
