@@ -30,7 +30,7 @@
 
 RIG_SUITE(badinput);
 
-/* The limit of open files. It also counts the user's descriptors in flight, of which other tests have up to 1,500. */
+/* The agent's RLIMIT_NOFILE. Descriptors in the user's UNIX sockets count against it: other tests send up to 1,500. */
 #define FILES ((rlim_t)2048)
 #define SESSIONS 1024u
 
@@ -111,7 +111,7 @@ Test(badinput, memory_that_is_used_up)
 	int rc;
 
 	options.socket = rig->host[1].socket;
-	rig_status(1); /* opens the rig's own session before the limit is set */
+	rig_status(1); /* opens the rig's own session before the agent's memory is limited */
 	leave_memory(1, 1);
 	rc = paxshm_open(&refused, &options);
 	cr_assert_eq(rc, -ENOMEM, "%s (%s)", paxshm_strerror(rc), paxshm_open_reason());
@@ -206,7 +206,7 @@ Test(badinput, more_claims_and_sessions_than_a_host_has_room_for)
 	cr_assert_eq(paxshm_unlock(s, "fill 0"), 0);
 	cr_assert_eq(paxshm_lock(s, "again"), 0);
 	cr_assert_eq(paxshm_unlock(s, "again"), 0);
-	/* A query needs a claim too, and the last release may not have freed one yet. So retry. */
+	/* Retry this query: it needs a free claim in the agent, and the last unlock may not have freed one yet. */
 	RIG_WAIT(paxshm_holder(rig_watch(1), "precious", 8, PAXSHM_LINEARIZABLE, &who) == 0);
 	expect_untouched();
 
@@ -252,7 +252,7 @@ Test(badinput, a_library_of_another_layout_version)
 	begin(&(struct rig_plan){ .voters = 1 }, 1);
 	struct {
 		struct greeting greeting;
-		char more[256]; /* a later version may have a longer greeting */
+		char more[256]; /* a later version's greeting (its first message to the agent) may be longer */
 	} later = { .greeting = raw_greeting() };
 	struct welcome w;
 
@@ -322,7 +322,7 @@ Test(badinput, strangers_at_the_door)
 		stranger_expect_end(fd);
 		close(fd);
 	}
-	/* These greetings are invalid: one has an unterminated name, and one is too short. */
+	/* Send two invalid greetings to the agent: one has an unterminated cluster name, and one is too short. */
 	memset(bad.cluster, 'x', sizeof(bad.cluster));
 	fd = stranger_connect(1);
 	cr_assert(stranger_greet(fd, &bad, sizeof(bad), &w));
@@ -332,7 +332,7 @@ Test(badinput, strangers_at_the_door)
 	cr_assert(stranger_greet(fd, &good, sizeof(good) - 1, &w));
 	cr_assert_eq(w.result, -EPROTO);
 	close(fd);
-	/* Clients disconnect before their greeting, or right after it. */
+	/* Connect clients that disconnect before they send their greeting to the agent, or right after it. */
 	for (unsigned i = 0; i < 20; i++) {
 		fd = stranger_connect(1);
 		if (i % 2)
@@ -346,7 +346,7 @@ Test(badinput, strangers_at_the_door)
 	end();
 }
 
-/* Runs `how` in a child and waits for its end. `how` must not assert. */
+/* Runs the function `how` in a child process, and waits until the child ends. `how` must not assert. */
 static void misbehave(void (*how)(const char *socket, uint64_t seed), const char *socket, uint64_t seed)
 {
 	pid_t pid = rig_fork();
@@ -369,24 +369,24 @@ static void leave_in_mid_request(const char *socket, uint64_t stage)
 	if (!raw_open(&s, socket))
 		_exit(1);
 	if (stage == 0)
-		return; /* before any request */
+		return; /* exit before any request is sent */
 	ring_push(s.rings, &wait);
 	ring_push(s.rings, &take);
 	ring_push(s.rings, &ask);
 	if (stage == 1)
-		return; /* the requests are in the ring, but not announced */
+		return; /* exit with requests in the session's ring buffer, without notifying the agent */
 	if (stage == 2)
-		close(s.socket); /* the announcement sets the pending bit, but cannot wake the agent */
+		close(s.socket); /* so raw_announce() marks the session as pending, but cannot wake the agent */
 	raw_announce(&s);
 	if (stage == 3)
-		return; /* the agent is handling the requests */
+		return; /* exit while the agent is handling the requests */
 	if (stage == 4)
 		ring_push(s.rings, &close_it), raw_announce(&s);
 	if (stage == 5)
 		s.rings->completion_head = 77;
 	if (stage > 5)
 		for (uint64_t until = sys_now_ns() + stage * NS_PER_MS; sys_now_ns() < until;)
-			sched_yield(); /* the lock is granted by now, or about to be */
+			sched_yield(); /* give the agent time to grant the lock */
 	kill(getpid(), SIGKILL);
 }
 
@@ -435,7 +435,7 @@ Test(badinput, a_socket_that_is_closed_ends_no_session)
 static const struct nonsense {
 	const char *what;
 	struct ring_request request;
-	uint32_t tail; /* if not 0, no request is pushed and the ring's tail is advanced by this much */
+	uint32_t tail; /* if not 0, advance the request ring's tail by this much, and push no request */
 } nonsense[] = {
 	{ "no such request", { .op = 99, .call = 1 }, 0 },
 	{ "request 0", { .op = 0, .call = 1 }, 0 },
@@ -457,7 +457,7 @@ static const struct nonsense {
 	{ "an end before the beginning", { 0 }, UINT32_MAX },
 };
 
-/* Acquires a lock, then corrupts its ring. Exits with 0 if the agent bans the session, and with 2 otherwise. */
+/* Acquires a lock, then corrupts its request ring. Exits with 0 if the agent bans the session, and with 2 otherwise. */
 static void write_nonsense(const char *socket, uint64_t which)
 {
 	struct ring_request take = raw_request(REQUEST_ACQUIRE, 0, "banned");
@@ -477,7 +477,7 @@ static void write_nonsense(const char *socket, uint64_t which)
 	else
 		ring_push(s.rings, &n->request);
 	raw_announce(&s);
-	/* The agent closes the socket and marks the session. The process keeps its lock until it exits. */
+	/* Wait until the agent bans the session and closes its socket. The process keeps its lock until it exits. */
 	while (recv(s.socket, &byte, 1, 0) > 0)
 		;
 	_exit(atom_load_acquire(&s.rings->closed) == EPROTO && answer.result == 0 ? 0 : 2);
@@ -544,7 +544,7 @@ static void poke(const char *socket, uint64_t seed)
 		case 4: s.rings->bell[where / 8 % RING_CALLS] = (uint32_t)what; break;
 		case 5: s.rings->requests[where / 8 % RING_REQUESTS].op = (uint32_t)what; break;
 		}
-		/* Set the pending bits of other sessions and of unused slots. */
+		/* Mark other sessions and unused ones, at random, as having pending requests. */
 		atom_or_seq_cst(&s.arena->pending[where % ARRAY_LEN(s.arena->pending)], what);
 		raw_announce(&s);
 		if (what % 64 == 0)

@@ -72,7 +72,7 @@ Test(badstart, a_port_in_use)
 {
 	begin(&(struct rig_plan){ .voters = 3 }, 1);
 	char port[16], text[512];
-	int fd = stranger_dial(1); /* an open connection to the running agent changes nothing */
+	int fd = stranger_dial(1); /* an open connection to the port must not change the result */
 
 	snprintf(port, sizeof(port), ":%u", rig->host[1].port);
 	snprintf(text, sizeof(text), "cluster = \"c\"\nhost \"h1\" { id = 1 address = \"127.0.0.1:%u\" }\n",
@@ -85,7 +85,7 @@ Test(badstart, a_port_in_use)
 	end();
 }
 
-/* The test holds the port for 200 ms, as the kernel may do after the previous agent was killed. */
+/* The test occupies the agent's TCP port for 200 ms, as the kernel may do after the previous agent was killed. */
 Test(badstart, a_restart_waits_a_moment_for_its_port)
 {
 	struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
@@ -183,11 +183,11 @@ Test(badstart, memory_that_is_not_to_be_had)
 	char text[512];
 
 	begin(&(struct rig_plan){ .voters = 1, .observers = 1 }, 1);
-	cr_assert_eq(rig_stop_host(2), 0); /* frees its reserved port for this test */
+	cr_assert_eq(rig_stop_host(2), 0); /* frees host 2's TCP port for the configuration below */
 	snprintf(text, sizeof(text), "cluster = \"c\"\nlocks = %u\nhost \"h1\" { id = 1 address = \"127.0.0.1:%u\" }\n",
 		 TABLE_ROWS_MAX, rig->host[2].port);
 	write_file(rig_path("huge.conf"), text);
-	if (sys_memory_available() < tables_size(&most)) /* otherwise the start would fill this machine's memory */
+	if (sys_memory_available() < tables_size(&most)) /* skip if the tables fit: they would fill the memory */
 		expect_no_start(rig_path("huge.conf"), "h1", rig_path("huge.sock"), 1, "bytes of memory",
 				"lower locks");
 	end();
@@ -227,7 +227,6 @@ static void a_careless_parent(unsigned n)
 		close(fd);
 }
 
-/* The signals that a process blocks, as /proc says. */
 static unsigned long long blocked_by(pid_t pid)
 {
 	char path[40], line[128];

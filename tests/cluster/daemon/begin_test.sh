@@ -16,19 +16,19 @@ has_descriptors() {
 		[ "$(readlink "/proc/$1/fd/$fd")" = /dev/null ] || return 1
 	done
 }
-waits_for_children() { # bit 16 of the ignored signals is SIGCHLD, 17
+waits_for_children() { # tests bit 16 of the mask of ignored signals, which stands for SIGCHLD (17)
 	ignored=$(sed -n 's/^SigIgn:.*\(.....\)$/\1/p' "/proc/$1/status")
 	[ -n "$ignored" ] && [ $((0x$ignored >> 16 & 1)) = 0 ]
 }
 
-# begins PROGRAM ARGUMENT…: starts a long-running program in that state, checks that it repairs both, and ends it.
+# begins PROGRAM ARGUMENT…: starts it with closed standard descriptors and SIGCHLD ignored. It must repair both.
 begins() {
 	(trap '' CHLD && exec "$@" <&- >&- 2>&-) &
 	pid=$!
 	eventually is_program $pid "$1" || fail "$1 does not run"
 	eventually has_descriptors $pid || fail "$1 has no standard descriptors: $(ls -l /proc/$pid/fd)"
 	eventually waits_for_children $pid || fail "$1 ignores SIGCHLD, as its parent does"
-	[ $bad = 0 ] && kill $pid || kill -9 $pid # a program that ignores SIGCHLD may hang
+	[ $bad = 0 ] && kill $pid || kill -9 $pid # after a failure use SIGKILL, because the program may hang
 	wait $pid
 }
 

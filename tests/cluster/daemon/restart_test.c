@@ -71,7 +71,7 @@ Test(restart, programs_hold_and_wait_for_locks_and_names_meanwhile)
 	rig_end();
 }
 
-/* The observer must open this link, and after its restart only the stored state has the leader's address. */
+/* An observer restarts with a configuration that lacks the leader. It must connect to the address in its old state. */
 Test(restart, a_leader_that_is_missing_in_the_new_file_is_still_connected_to)
 {
 	struct client *owner;
@@ -111,7 +111,7 @@ Test(restart, what_is_kept_grows_with_living_sessions_only)
 		cr_assert_eq(paxshm_close(rig_open(1)), 0);
 		most = MAX(most, service_manager_bytes(1));
 	}
-	/* Without pruning, the store would hold three messages of about 800 bytes for each of the 200 sessions. */
+	/* Unless the keeper prunes systemd's descriptor store, it holds 3 messages of 800 bytes for each session. */
 	cr_assert_lt(most, 200 * 3 * 800 / 2, "%u bytes", most);
 	service_manager_crash(1);
 	rig_settle(1);
@@ -136,7 +136,7 @@ static void open_many(void)
 	cr_assert_eq(paxshm_lock(many[MANY - 1], "last"), 0);
 }
 
-/* The kernel counts descriptors in the store against every process of paxshmd's user. */
+/* The kernel counts descriptors in systemd's descriptor store against the limit of every process of paxshmd's user. */
 Test(restart, many_sessions_are_kept_but_are_not_in_flight_while_the_keeper_runs)
 {
 	open_many();
@@ -147,11 +147,11 @@ Test(restart, many_sessions_are_kept_but_are_not_in_flight_while_the_keeper_runs
 	}
 	cr_assert_eq(paxshm_unlock(many[MANY - 1], "last"), 0);
 
-	/* With few sessions the keeper uses the store again, so its sessions survive a SIGKILL. */
+	/* Close all sessions but one. The keeper then hands that one to systemd again, so it survives a SIGKILL. */
 	for (unsigned i = 1; i < MANY; i++)
 		cr_assert_eq(paxshm_close(many[i]), 0);
 	RIG_WAIT(service_manager_descriptors(1) > 0, "the store is used again");
-	/* When the keeper has handled this SIGHUP, it has finished writing the earlier state to the store. */
+	/* Wait for a reload: by then the keeper has finished writing its state to systemd's descriptor store. */
 	cr_assert_eq(kill(rig->host[1].keeper.pid, SIGHUP), 0);
 	rig_log_wait(1, "event=config.reloaded");
 	service_manager_crash(1);
@@ -168,7 +168,7 @@ Test(restart, a_keeper_that_is_killed_with_many_sessions_leaves_no_stale_state)
 	rig_log_wait(1, "event=store.deferred");
 	rig_unwatch(1);
 	rig_kill_host(1);
-	for (unsigned i = 0; i < MANY; i++) /* else the next keeper might wait for the host's lease */
+	for (unsigned i = 0; i < MANY; i++) /* close them, or the next keeper may wait for the host's lease */
 		paxshm_close(many[i]);
 	service_manager_start(1, false);
 	rig_log_wait(1, "event=state.refused sessions=0 reason=\"the previous keeper was killed while it had too many "
@@ -186,7 +186,7 @@ Test(restart, after_a_stop_nobody_waits_for_locks_that_no_program_held)
 	start(RIG_LONG_LEASE "keep_ms = 100000\n");
 	unsigned n = rig_leader(), other = n % 3 + 1;
 
-	/* Both locks stay delegated to the host as idle locks after these programs have exited. */
+	/* Use two locks and exit. Both stay delegated to host n as idle locks. */
 	cr_assert_eq(rig_paxctl(said, n, "lock", "idle", "--", "true"), 0, "%s", said);
 	struct client *p = client_new(n);
 
@@ -196,7 +196,7 @@ Test(restart, after_a_stop_nobody_waits_for_locks_that_no_program_held)
 	service_manager_stop(n);
 	cr_assert_eq(rig_paxctl(said, other, "lock", "-w", "30", "idle", "--", "true"), 0, "%s", said);
 	cr_assert_eq(rig_paxctl(said, other, "lock", "-w", "30", "released", "--", "true"), 0, "%s", said);
-	service_manager_start(n, false); /* the store is empty, so the state is new */
+	service_manager_start(n, false); /* the stop has emptied systemd's descriptor store: no state is left */
 	rig_settle(n);
 	cr_assert_eq(rig_log_count(n, "event=state.continues"), 0);
 	rig_end();
@@ -226,7 +226,7 @@ Test(restart, a_changed_configuration_that_the_old_state_does_not_fit_ends_it)
 
 /* ---- how long programs wait ---- */
 
-/* The times are printed, not asserted. STOPWATCH=N measures N restarts of each kind. */
+/* Prints, without asserting, how long a program waits in a restart. STOPWATCH=N measures N restarts of each kind. */
 Test(restart, a_waiting_program_goes_on_and_the_time_is_shown)
 {
 	const char *turns = getenv("STOPWATCH");

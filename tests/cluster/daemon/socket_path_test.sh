@@ -145,7 +145,7 @@ a_given_socket_is_put_back() {
 	kill -0 $holder || fail "the holder has ended"
 }
 
-# The second keeper runs in another mount namespace, where it cannot detect the first one.
+# Starts a second keeper in another mount namespace, where it cannot detect the first. It must not take the socket.
 a_socket_is_not_taken_from_another_keeper() {
 	export PAXSHM_SOCKET=/mnt/sock
 	serve first && hold key paxctl lock "$KEY"

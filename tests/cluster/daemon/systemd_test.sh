@@ -28,7 +28,7 @@ has_logged() { [ "$(logged "$1")" -ge "${2:-1}" ]; }
 # shellcheck disable=SC2016
 token() { banana paxctl lock -w 30 "$1" -- sh -c 'echo "$PAXSHM_TOKEN"'; }
 
-# type PART: runs the commands that the section OPERATION of paxshmd(8) prints under that heading.
+# type HEADING: runs the commands that the section OPERATION of paxshmd(8) prints under that heading.
 type() {
 	awk -v part=".B $1" '$0 == part { on = 1 } on && /^\.fi/ { exit } code { gsub(/\\-/, "-"); print } on && /^\.nf/ { code = 1 }' docs/paxshmd.8 >"$work/var/typed"
 	[ -s "$work/var/typed" ] && inside timeout 30 sh -e /var/typed >"$work/said" 2>&1 || fail "$1: $(cat "$work/said")"
@@ -46,14 +46,14 @@ until_true 'the journal has the log, with priorities' inside sh -c 'journalctl -
 
 # ---- one program holds a lock, one waits for a lock of banana, one runs under a name ----
 
-# The commands use --grace 0, because the default would end them after one second without an agent at this lease.
+# Use --grace 0: with this short lease, paxctl would otherwise end its command after one second without an agent.
 hold='until [ -e /run/free ]; do sleep 0.1; done'
 inside paxctl lock --grace 0 mine -- sh -c "$hold" &
 holder=$!
 banana paxctl lock --grace 0 theirs -- sh -c "$hold" &
 inside paxctl run --grace 0 job -- sh -c "$hold" &
 job=$!
-until_true 'apple holds a lock' inside sh -c 'paxctl why mine | grep -F "(sh)"' # until then, paxctl is the holder
+until_true 'apple holds a lock' inside sh -c 'paxctl why mine | grep -F "(sh)"' # at first paxctl holds it
 until_true 'banana holds a lock' inside paxctl holder theirs
 until_true 'a program has a name' inside paxctl lookup job
 until_true 'banana knows both' banana sh -c 'paxctl holder mine && paxctl lookup job'

@@ -14,7 +14,7 @@
 
 #define TIMES 10u
 
-/* The lease is long, so that it does not expire on a busy machine. */
+/* A host lease that is long enough not to expire on a busy machine. */
 #define LONG_LEASES "host_lease_ms = 30000\n"
 
 /* Runs `work` in a new process with a session on the host, and waits until `work` has returned. The process lives on

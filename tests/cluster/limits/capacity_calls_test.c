@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Calls, handles and messages leak nothing, however they end. Each test uses a resource ten times as often as it has
- * entries. An agent has room for only a few more requests than one session can make, so a leaked request makes a later
- * one fail. */
+/* Calls, handles and messages leak nothing, however they end. Each test uses a table (of call slots, for example) ten
+ * times as often as it has entries. The agent is configured for only a few more requests than one session can make, so
+ * a leaked request makes a later one fail. */
 #define _GNU_SOURCE
 #include <pthread.h>
 #include <stdlib.h>
@@ -17,7 +17,7 @@ RIG_SUITE(capacity_calls);
 #define KEYS RING_CALLS
 #define THREADS MESSAGE_CALLS
 
-static paxshm_session *near, *far; /* on hosts 1 and 2 */
+static paxshm_session *near, *far; /* sessions on hosts 1 and 2 */
 static char far_address[64];
 
 static bool receive(paxshm_session *s)
@@ -42,8 +42,8 @@ static void end(void)
 	rig_end();
 }
 
-/* Returns whether the session uses no call slot. An abandoned call keeps its slot until a later call collects the
- * agent's answer, so this function collects the answers first. */
+/* Returns whether the session has no call in progress. An abandoned call stays in the session's table of calls until
+ * the agent's answer is read, so this function first reads all answers. */
 static bool is_idle(paxshm_session *s)
 {
 	uint64_t used = s->messaging.box->used | s->async.count | s->calls.owed | s->calls.unanswered;
@@ -81,13 +81,13 @@ static bool lock_keys(paxshm_session *s)
 static void unlock_keys_from(paxshm_session *s, unsigned first)
 {
 	for (unsigned i = first; i < first + KEYS; i++)
-		/* -ESTALE: the host was cut off */
+		/* Accept -ESTALE, which the unlock returns if the host was cut off. */
 		cr_assert_neq(paxshm_unlock(s, path_key(i).text), -EINVAL);
 }
 
 /* ---- asynchronous acquires ---- */
 
-/* Fills all call slots with acquires of exclusive locks, shared locks and permits in turn. Does not assert. */
+/* Fills the session's table of calls with acquires of exclusive locks, shared locks and permits. Does not assert. */
 static bool begin_all(paxshm_session *s, unsigned first, struct paxshm_acquire how, paxshm_lock_handle *ret[KEYS])
 {
 	for (unsigned i = 0; i < KEYS; i++) {
@@ -120,7 +120,7 @@ static void end_all(paxshm_session *s, int rc)
 	}
 }
 
-/* Sends the acquires that did not fit into the request ring. The library does that in paxshm_next_event(). */
+/* Sends the acquires that did not fit into the session's request ring, by calling paxshm_next_event(). */
 static bool send_all(paxshm_session *s)
 {
 	struct paxshm_event event = PAXSHM_INIT(event);
@@ -295,7 +295,7 @@ static int ask_deadlock(unsigned key, uint64_t deadline_ns)
 
 static struct workers {
 	const struct caller *caller;
-	unsigned calls_each, timeout_ms; /* timeout_ms 0: no deadline */
+	unsigned calls_each, timeout_ms; /* calls per thread; the timeout of each call, or 0 for none */
 	int expected;
 	unsigned started, finished; /* atomic */
 	pthread_t threads[THREADS];
@@ -308,7 +308,7 @@ static void *worker_main(void *unused)
 	for (unsigned i = 0; i < workers.calls_each; i++) {
 		int rc = workers.caller->call(key, workers.timeout_ms ? paxshm_deadline_ms(workers.timeout_ms) : 0);
 
-		if (rc != workers.expected) /* not cr_expect(), which costs a system call even on success */
+		if (rc != workers.expected) /* avoids cr_expect(), which makes a system call even on success */
 			cr_expect_fail("%s: %d, not %d", workers.caller->name, rc, workers.expected);
 	}
 	atom_add_seq_cst(&workers.finished, 1u);
@@ -396,7 +396,8 @@ Test(capacity_calls, waits_that_time_out_are_cancelled_or_succeed)
 	end();
 }
 
-/* If the holder's host is silent, the agent soon answers with the host alone. Count that like a cancelled call. */
+/* Like ask_holder(), but returns -ECANCELED for a success: if the holder's host is silent, the agent soon answers by
+ * itself, and names only that host. */
 static int ask_silent_holder(unsigned key, uint64_t deadline_ns)
 {
 	int rc = ask_holder(key, deadline_ns);
@@ -404,7 +405,7 @@ static int ask_silent_holder(unsigned key, uint64_t deadline_ns)
 	return rc ? rc : -ECANCELED;
 }
 
-/* Fills the ring with watches of names and queries for holders. Returns false if the agent has no room for one. */
+/* Fills the session's request ring with name watches and holder queries. Returns false if the agent lacks room. */
 static bool watch_and_ask(paxshm_session *s)
 {
 	struct ring_completion answer;
@@ -523,7 +524,7 @@ Test(capacity_calls, message_calls_that_are_answered_or_given_up)
 
 		workers_start(&calls, THREADS, -ETIMEDOUT);
 		workers_join();
-		cr_assert_eq(paxshm_send(near, far_address, "", 0), 0); /* it arrives after all the calls */
+		cr_assert_eq(paxshm_send(near, far_address, "", 0), 0); /* marks the end: it arrives after the calls */
 		receive_all(far, NULL);
 		expect_nothing_held(near);
 	}

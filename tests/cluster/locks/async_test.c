@@ -36,7 +36,7 @@ Test(async, a_full_window_survives_the_deaths_of_agents)
 		struct paxshm_event event = next_outcome(s);
 
 		cr_assert_eq(event.kind, PAXSHM_EVENT_GRANTED, "%s", paxshm_strerror(-(int)event.grant.flags));
-		cr_assert_neq(paxshm_lock_release(event.lock), -EINVAL); /* a slow machine may lose the lease */
+		cr_assert_neq(paxshm_lock_release(event.lock), -EINVAL); /* allows -ESTALE if the lease expired */
 		cr_assert_eq(paxshm_lock_unref(event.lock), 0);
 		if (begun < TOTAL)
 			begin_numbered(s, begun++);
@@ -70,7 +70,7 @@ Test(async, a_grant_that_the_program_never_saw_hides_no_death)
 		  client_lock(dies, "many").rc == 0 && paxshm_lock(next, "z") == 0);
 	paxshm_lock_handle *l = begin(s, "cancel");
 
-	begin(closes, "close"); /* the events of one session come in any order */
+	begin(closes, "close"); /* use a second session, because events of one come in any order */
 	client_kill(dies);
 	RIG_WAIT(rig_holder(1, "cancel").host_id == 1 && rig_holder(1, "close").host_id == 1 &&
 		 rig_holder(1, "many").host_id == 0);

@@ -101,7 +101,7 @@ Test(convert, a_silent_agent_costs_the_lock_and_a_suspended_lease_does_not)
 	how.deadline_ns = paxshm_deadline_ms(10);
 	int rc = paxshm_lock_convert(l, PAXSHM_PR, &how, NULL);
 
-	if (rc != -ETIMEDOUT) { /* a timeout means that the test itself stalled for a whole lease */
+	if (rc != -ETIMEDOUT) { /* skip the checks if the test itself stalled for a whole lease */
 		cr_expect_eq(rc, -ENOTCONN);
 		cr_expect_eq(paxshm_lock_check(l), -ESTALE);
 	}

@@ -65,7 +65,7 @@ static void *hold_and_wait(void *arg)
 	return NULL;
 }
 
-/* Starts the threads and waits until all hold their keys. Returns the time, at which the cycle begins to close. */
+/* Starts the threads and waits until each holds its key. Returns the time at which their waits begin. */
 static uint64_t ring_begin(struct member *ring, unsigned n)
 {
 	static pthread_barrier_t all_hold;
@@ -147,7 +147,7 @@ Test(deadlock, every_host_shows_a_cycle_across_voters_and_observers_and_all_keep
 	rig_end();
 }
 
-/* Members whose neighbour is on the same host wait at the gate. The others wait through their agents. */
+/* A thread of the cycle waits at the lock's gate if the holder is on its host, and through its agent otherwise. */
 Test(deadlock, one_of_the_members_that_ask_gets_EDEADLK)
 {
 	struct member ring[16] = { 0 };
@@ -246,7 +246,7 @@ Test(deadlock, programs_that_take_locks_in_order_are_in_none, .timeout = 86400)
 	struct worker workers[ORDERED_THREADS];
 	paxshm_session *sessions[8];
 
-	if (!seconds) /* only in the long run: the test needs many waits of over a second */
+	if (!seconds) /* run only in `make deadlocks-long`: this needs many waits of over a second */
 		return;
 	rig_start(&(struct rig_plan){ .observers = 1, .settings = RIG_LONG_LEASE });
 	for (unsigned i = 0; i < ARRAY_LEN(sessions); i++)

@@ -58,7 +58,7 @@ static pid_t command(unsigned n, const char *script)
 /* A command that ignores SIGTERM and writes all the time, as does its child. */
 #define STUBBORN "trap '' TERM; (for i in $(seq 6000); do echo child; sleep 0.01; done) & for i in $(seq 6000); do echo runs; sleep 0.01; done"
 
-/* The next holder's command. Any line between or after its two lines comes from a former holder. */
+/* The command of the lock's next holder. Any output between or after its two lines comes from a former holder. */
 #define NEXT "echo next; sleep 0.5; echo end"
 
 static void check_next(pid_t next)
@@ -201,7 +201,7 @@ Test(guard, the_descendants_of_a_command_end_with_a_killed_guard)
 
 /* ---- a lease that is nearly over ---- */
 
-/* The lock is granted when the rest of the lease is shorter than a command's grace time. */
+/* paxctl gets the lock when less of the lease is left than its command would need to terminate (the grace time). */
 Test(guard, no_command_starts_until_the_lease_is_renewed)
 {
 	begin(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 4000\n" });
@@ -229,7 +229,7 @@ Test(guard, no_command_starts_until_the_lease_is_renewed)
 
 /* ---- while the lease is renewed, the command keeps its lock ---- */
 
-/* Waits until a whole lease after the end of host n's current lease. */
+/* Waits until host n's current lease has ended, and then for the length of one more lease. */
 static void outlast_lease(unsigned n)
 {
 	uint64_t until_ns = rig_status(n).lease_until_ns + (uint64_t)LEASE_MS * 1000000;
@@ -258,8 +258,8 @@ static void let_go(void)
 	RIG_WAIT(has("went on"));
 }
 
-/* Returns whether host n gets the lock. It may fail because the lock is held (1), or on a busy machine because it has
- * no quorum for a moment (75). */
+/* Returns whether `paxctl lock` on host n gets the lock. It may exit with 1 because the lock is held, or with 75
+ * because a busy machine has no quorum for a moment. */
 static bool gets_lock(unsigned n, const char *wait)
 {
 	char said[512];
@@ -359,7 +359,7 @@ Test(guard, a_daemon_that_a_command_left_keeps_no_agent_waiting)
 	cr_assert(process_alive(&daemon));
 	rig_kill_host(1);
 	snprintf(said, sizeof(said), "%s/founded", rig->host[1].state);
-	cr_assert_eq(unlink(said), 0); /* a new bootstrap waits until no old program can hold a lock */
+	cr_assert_eq(unlink(said), 0); /* remove the founding mark, so that the host bootstraps again */
 	rig_start_host(1, true);
 	rig_settle(1);
 	cr_assert(process_signal(&daemon, SIGKILL), "it was there all the time");

@@ -25,7 +25,7 @@ static void three_hosts(void)
 	rig_start(&(struct rig_plan){ .voters = 3 });
 }
 
-/* Waits until host n has noticed all earlier deaths of its programs: it kills one more, and waits for its lock. */
+/* Waits until host n has noticed all deaths of its programs so far: kills one more holder, and waits for its lock. */
 static void let_notice_deaths(unsigned n)
 {
 	struct client *p = client_new(n);
@@ -44,7 +44,7 @@ Test(kill, a_killed_owner_is_followed_by_one_who_is_told)
 	uint64_t token = 0;
 
 	for (unsigned turn = 0; turn < 9; turn++) {
-		/* The turns cover a next holder on the same host, and on another. */
+		/* Vary the hosts, so that the next holder is sometimes on the killed holder's host. */
 		struct client *owner = client_new(1 + turn % 3), *next = client_new(1 + (turn + turn / 3) % 3);
 		struct answer a = client_lock(owner, "k");
 
@@ -117,7 +117,8 @@ Test(kill, killed_waiters_leave_the_queue)
 	client_queue(last, "k");
 	for (unsigned i = 0; i < 6; i++)
 		client_kill(waiters[i]);
-	/* Until its death is noticed, a waiter could still get the lock, and the next would see PAXSHM_OWNER_DIED. */
+	/* Wait until the agents notice the deaths. Otherwise a dead waiter could get the lock, and the next holder
+	 * would see PAXSHM_OWNER_DIED. */
 	for (unsigned n = 1; n <= 3; n++)
 		let_notice_deaths(n);
 	/* Host 3 has withdrawn its request. Host 2 still waits, for `last`. */
@@ -190,7 +191,6 @@ Test(kill, a_forked_child_may_not_use_its_parents_session)
 	cr_assert_eq(client_lock(p, "k").rc, 0);
 	client_begin(p, DO_FORK_USE, "k");
 	cr_assert_eq(client_answer(p).rc, -EPERM);
-	/* The parent still holds its lock after the child's calls and exit. */
 	cr_assert_eq(client_check(p, "k"), 0);
 	cr_assert_eq(client_try(other, "k").rc, -EBUSY);
 	cr_assert_eq(client_unlock(p, "k"), 0);
@@ -201,7 +201,7 @@ Test(kill, a_forked_child_may_not_use_its_parents_session)
 
 /* ---- paxctl ---- */
 
-/* Returns whether the holder has executed cat(1). Its name shows before that, while it would still die with paxctl. */
+/* Returns whether the lock's holder has executed cat(1). Until then, it would die together with paxctl. */
 static bool runs_cat(unsigned n)
 {
 	char path[64], line[16] = "";
@@ -346,7 +346,7 @@ static void killed_under_load(bool leader)
 		if (leader && rig_leader() != victim)
 			victim = rig_leader(), sessions = rig_status(victim).sessions;
 		rig_kill_agent(victim);
-		/* A check needs no agent, so it succeeds during the restart. */
+		/* Checking a held lock needs no agent, so it succeeds while the agent restarts. */
 		cr_assert_eq(client_check(l.owner, "held"), 0);
 		rig_back(victim);
 		counter_wait(l.counter, 5, 1);
@@ -417,7 +417,7 @@ Test(kill, programs_come_and_go_while_their_agent_dies)
 
 /* ---- hosts ---- */
 
-/* The session has ended: a call that needs the agent fails, and from then on the lock "k" counts as lost. */
+/* Checks that the client's session has ended: a call that needs the agent fails, and then its lock "k" is lost. */
 static void expect_session_over(struct client *p)
 {
 	cr_assert_eq(client_lock(p, "of a session that is over").rc, -ENOTCONN);
@@ -475,7 +475,7 @@ static void host_dies(bool leader)
 	cr_assert_eq(client_unlock(busy, "m"), 0);
 	expect_session_over(old);
 
-	/* The host restarts while `old` still runs. It logs that pid, and the lock is freed when the lease expires. */
+	/* Restart the host while `old` still runs. It logs that pid, and the lock is freed when the lease expires. */
 	rig_start_host(victim, true);
 	snprintf(pid, sizeof(pid), "pids=%d ", (int)old->process.pid);
 	b = client_answer(waits);
@@ -562,7 +562,7 @@ Test(kill, all_voters_are_restarted_one_after_the_other)
 
 Test(kill, five_crashes_in_ten_seconds_begin_a_new_life)
 {
-	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 5000\n" }); /* outlasts four restarts */
+	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 5000\n" }); /* time for four restarts */
 	unsigned victim = rig_follower(0), other = victim % 3 + 1;
 	struct client *old = client_new(victim), *waits = client_new(other), *busy = client_new(other);
 	struct answer a = client_lock(old, "k"), b;
@@ -576,7 +576,7 @@ Test(kill, five_crashes_in_ten_seconds_begin_a_new_life)
 	}
 	cr_assert_eq(client_check(old, "k"), 0, "four are borne");
 	cr_assert_eq(rig_log_count(victim, "event=life.ended"), 0);
-	rig_unwatch(victim); /* the rig's session belongs to the old incarnation too */
+	rig_unwatch(victim); /* close the rig's own session, which would delay the next incarnation */
 	rig_kill_agent(victim);
 	rig->critical_expected = true;
 	rig_log_wait(victim, "event=life.ended");

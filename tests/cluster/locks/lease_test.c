@@ -52,7 +52,7 @@ static pid_t command(unsigned n, const char *key, const char *script, const stru
 
 static void agent_stops_under(const char *script)
 {
-	/* The command's grace time is half of this lease. */
+	/* With this lease, paxctl gives its command 2 s to terminate (the grace time). */
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 4000\n" });
 	unsigned n = rig_follower(0), other = rig_leader();
 	struct output d = output_new();
@@ -95,7 +95,7 @@ Test(lease, a_command_rides_out_every_change_of_leader)
 		rig_kill_agent(old);
 		rig_back(old);
 		rig_signal_agent(old = rig_leader(), SIGSTOP);
-		unsigned next = old % 3 + 1; /* any running host can name the new leader */
+		unsigned next = old % 3 + 1; /* ask a host that is not stopped for the new leader */
 		RIG_WAIT(rig_status(next).leader_id && rig_status(next).leader_id != old);
 		rig_signal_agent(old, SIGCONT);
 		rig_settle(0);
@@ -171,7 +171,6 @@ static int next_event(paxshm_session *s)
 	return rc == 1 ? (int)e.kind : rc;
 }
 
-/* Waits in poll() for the session's next event, and returns its kind. */
 static int await_event(paxshm_session *s)
 {
 	struct pollfd p = { .fd = paxshm_fd(s), .events = POLLIN };
@@ -259,7 +258,7 @@ Test(lease, who_only_ever_asks_for_its_lock_hears_that_the_keeper_is_gone)
 	rig_end();
 }
 
-/* The leader reloads twice in each lease. A reload must not restart the wait for the lost host's lease. */
+/* The leader reloads its configuration twice per lease. That must not restart its wait for a lost host's lease. */
 Test(lease, reloads_of_the_leader_do_not_keep_a_lost_hosts_lock)
 {
 	const char *key = "/scratch/projects/climate/run-2041/output/checkpoints/ocean-model-state.nc";

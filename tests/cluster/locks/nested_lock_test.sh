@@ -35,7 +35,7 @@ start "$one" a --also unrelated -- sh -c "$crossed" a b
 start "$two" --shared b -- sh -c "$crossed" b a
 start "$two" outer -- paxctl lock middle -- paxctl lock outer -- true
 start "$one" -j 1 single -- paxctl lock -j 1 single -- true
-# This inner command waits for a lock of a cycle without being in it. Its PAXSHM_ENCLOSING also has malformed items.
+# This inner command waits for a lock of a cycle, but is not in the cycle. Its PAXSHM_ENCLOSING has malformed items.
 start "$one" first -- sh -c 'until [ -e a ]; do sleep 0.05; done
 	PAXSHM_ENCLOSING="2:x 1: 1:g:1  $PAXSHM_ENCLOSING " exec paxctl lock a -- true'
 

@@ -254,7 +254,7 @@ Test(parity, retry_waits_for_a_majority)
 	leave_alone(1);
 	client_queue(p, "k");
 	pid_t ctl = paxctl_lock(1, "other", &out);
-	/* Both must keep waiting for two leases, which is twice as long as a host needs to notice a lost quorum. */
+	/* Both callers must keep waiting for two leases: twice the time that a host needs to notice a lost quorum. */
 	uint64_t until = paxshm_deadline_ms(2 * RIG_LEASE_MS);
 	while (paxshm_deadline_ms(0) < until) {
 		cr_assert_not(client_answered(p));
@@ -282,7 +282,6 @@ Test(parity, a_deadline_and_a_cancel_end_the_wait)
 	o.cancel = true;
 	cr_assert_eq(client_do(p, &o).rc, -ECANCELED);
 	let_all_go_on();
-	/* The abandoned requests leave no holder behind. */
 	struct client *q = client_new(2);
 	cr_assert_eq(client_lock(q, "k").rc, 0);
 	client_free(p), client_free(q);
@@ -325,7 +324,7 @@ Test(parity, fail_calls_the_handler_of_the_program)
 	struct order o = { .op = DO_LOCK, .key = "k", .no_quorum = PAXSHM_FAIL, .custom_handler = true };
 	struct answer a;
 
-	/* The client opens its session at its first order, so send one while there is a quorum. */
+	/* Make one call while there is still a quorum, because the client opens its session at its first call. */
 	cr_assert_eq(client_do(p, &(struct order){ .op = DO_CHECK, .key = "k", .custom_handler = true }).rc, -ESTALE);
 	leave_alone(1);
 	a = client_do(p, &o);
@@ -523,7 +522,7 @@ Test(parity, every_host_knows_the_process_that_owns_a_lock)
 	struct answer a = client_lock(p, "k");
 
 	cr_assert_eq(a.rc, 0);
-	rig_barrier(); /* without PAXSHM_LINEARIZABLE, each host answers from its own tables */
+	rig_barrier(); /* let all hosts catch up, because the queries below read only their own tables */
 	for (unsigned n = 1; n <= 3; n++) {
 		struct paxshm_who seen = PAXSHM_INIT(seen);
 
@@ -609,7 +608,7 @@ Test(parity, two_of_three_suffice_one_alone_waits)
 	struct order o = { .op = DO_HOLDER, .key = "k" };
 	cr_assert_eq(client_do(r, &o).rc, -ENETUNREACH, "it cannot know");
 	cr_assert_not(client_answered(p));
-	/* Queries fail a little before the lease expires, so the check may still succeed for a moment. */
+	/* Retry: the calls above fail a little before the lease expires, so this check may still succeed at first. */
 	RIG_WAIT(client_check(r, "before") == -ENETUNREACH, "what it had, it may have no more");
 
 	let_all_go_on();

@@ -135,8 +135,8 @@ each 'runs' has_counted 1
 suspend_all job
 suspend_all agents
 status 'the next holder' 0 paxctl --socket "$PAXSHM_SOCKET_3" lock -w 30 "$key" -- true
-# This command ends after its lease, but before its host knows of the loss, and must be reported as lost too. Its guard
-# is running by now, because a timer continues a stopped guard.
+# Kill the command "ended" after its lease, but before its host knows of the loss. It must be reported as lost too. Its
+# guard is running by now, because a timer continues a stopped guard.
 kill -KILL "$(cat ended.pid)"
 resume_all job
 kinds='lock several nested run ensure register remote ended'

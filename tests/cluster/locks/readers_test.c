@@ -25,7 +25,7 @@ static void start(void)
 	rig_start(&(struct rig_plan){ .settings = RIG_LONG_LEASE "keep_ms = 600000\nlocks = 8192\n" });
 }
 
-/* Returns a handle whose shared lock is delegated to the host. The agent has handled all of the session's requests. */
+/* Returns a handle of a shared lock that is already delegated to the host. No request of the session is pending. */
 static paxshm_lock_handle *warm_handle(paxshm_session *s, const char *name)
 {
 	paxshm_lock_handle *l = handle_of(s, name);
@@ -145,9 +145,9 @@ Test(readers, a_session_shares_ten_times_as_many_locks_as_it_has_notes)
 		handles[i] = warm_handle(s, path_key(i).text);
 		cr_assert_eq(paxshm_lock_acquire(handles[i], &shared, NULL), 0);
 	}
-	/* A NOWAIT acquire asks host 1 for the holder, and asks again if the answer is late. Host 1 gives up an idle
-	 * lock when it is asked about it. So before each release, wait for a query about another lock, which follows on
-	 * the same link. */
+	/* Before each release, query the lock "other", to flush the link to host 1. A NOWAIT acquire asks host 1 for
+	 * the holder, perhaps twice, and a question that arrived after the release would make host 1 give up the idle
+	 * lock. */
 	cr_assert_eq(paxshm_lock(s, "other"), 0);
 	for (unsigned i = 0; i < ARRAY_LEN(handles); i++) {
 		cr_assert_eq(paxshm_lock_with(writer, path_key(i).text, &try_exclusive, NULL), -EBUSY);
@@ -173,8 +173,8 @@ struct store {            /* what the lock protects */
 	uint64_t reads[8], faults;
 };
 
-/* Takes the shared lock in a loop. It counts a fault if `written` changes while it holds the lock, or if its token is
- * not above the last writer's and its own previous one. */
+/* Takes the shared lock in a loop. It counts a fault if store->written changes while it holds the lock, or if its token
+ * is not above both the last writer's token and its own previous token. */
 static void read_for_ever(unsigned host, struct store *store, unsigned me)
 {
 	struct paxshm_options options = { .size = sizeof(options), .socket = rig->host[host].socket };

@@ -85,7 +85,7 @@ static void a_waiter_shows_its_limit(paxshm_session *s)
 	struct paxshm_waiter waiters[3] = { PAXSHM_INIT(waiters[0]) };
 	paxshm_lock_handle *l = waiter_of(s, 7);
 
-	/* The table may still list this host with the limit of its earlier wait, so wait for the new limit. */
+	/* Wait until the second waiter shows the limit of 7 permits. At first it may show that of an earlier wait. */
 	RIG_WAIT(paxshm_waiters(s, "gpu", 3, waiters, 3) == 2 && waiters[1].limit == 7);
 	cr_expect(waiters[0].limit == 7 && waiters[0].who.pid == (uint32_t)getpid());
 	cr_expect(waiters[1].who.pid == 0);

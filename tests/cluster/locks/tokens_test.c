@@ -69,7 +69,7 @@ Test(tokens, readers_get_more_while_one_of_them_stays)
 	paxshm_lock_handle *stays = handle_of(s, KEY), *visits = handle_of(s, KEY);
 	uint64_t last = acquire(stays, PAXSHM_PR);
 
-	for (unsigned n = 0; n < 70000; n++) { /* a delegation begins with 65,536 tokens */
+	for (unsigned n = 0; n < 70000; n++) { /* more than the 65,536 tokens that a host gets at first */
 		uint64_t token = visit(visits, PAXSHM_PR);
 
 		if (token <= last)

@@ -23,7 +23,7 @@ static void on_alarm(int signal)
 		paxshm_cancel(to_cancel);
 }
 
-/* Makes the session's waits end with `rc`, until end_waits(s, 0). For -ENOTCONN, a stopped agent is enough. */
+/* Makes the session's waits fail with `rc`, until end_waits(s, 0). For -ENOTCONN, a stopped agent is enough. */
 static void end_waits(paxshm_session *s, int rc)
 {
 	struct timeval every = { .tv_usec = rc == -ECANCELED || rc == -EINTR ? 5000 : 0 };
@@ -105,7 +105,8 @@ static void signal_voters(int signal)
 		rig_signal_agent(n, signal);
 }
 
-/* The next holder gets the lock in shared memory while the write is pending: first in the ring, then at the voters. */
+/* The next holder on the same host gets the lock while the failed write is still pending. The write waits first in the
+ * session's request ring, and in the second part at the stopped voters. */
 Test(uncertain, a_write_that_has_failed_does_not_change_what_the_next_holder_has_read)
 {
 	start();

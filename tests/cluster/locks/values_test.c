@@ -156,7 +156,7 @@ static void *draw_all(void *session)
 	}
 }
 
-/* Returns the counter's value, and checks that it does not change while the lock is held. */
+/* Returns the counter's value, and checks that it does not change while this function holds the lock. */
 static long look_under_lock(paxshm_session *s, const struct paxshm_acquire *how)
 {
 	paxshm_lock_handle *l = acquired(s, "next", how);

@@ -12,7 +12,7 @@
 
 RIG_SUITE(messaging);
 
-static paxshm_session *on[3]; /* one session for each host, indexed from 1 */
+static paxshm_session *on[3]; /* on[n]: a session with host n */
 
 static void two_hosts(void)
 {
@@ -131,7 +131,7 @@ Test(message, a_call_by_name_with_a_deadline_waits_while_the_mailbox_is_full)
 	int rc = paxshm_name_call(on[1], &n, "x", 1, deadline, &m);
 
 	cr_expect(rc == -EAGAIN || rc == -ETIMEDOUT, "%d",
-		  rc); /* a busy agent may not refuse the last attempt in time */
+		  rc); /* a timeout is allowed: a busy agent may refuse the last attempt too late */
 	cr_expect_geq(paxshm_deadline_ms(0), deadline);
 	pid_t caller = rig_spawn(
 		-1, -1,
@@ -170,7 +170,7 @@ Test(message, a_call_between_observers_ends_when_the_receivers_host_dies)
 
 #define MANY 1000u
 
-/* Returns the length of message i. Some are empty, some nearly fill a batch, and the longest fit into no batch. */
+/* Returns the length of message i. Some are empty, some nearly fill a batch of messages, and some exceed a batch. */
 static size_t length_of(size_t i)
 {
 	if (i % 97 == 96)

@@ -130,13 +130,13 @@ grep -q 'cannot be started: File too large' limited.log || fail "the limited pro
 status 'the limited program goes on' 0 paxctl call -w 20 lock:limited x
 kill $limited
 
-# The command kills its server in the middle of the call.
+# The server's command kills the server (paxctl recv) in the middle of a call.
 for caller in "$one" "$two"; do
 	# shellcheck disable=SC2016
 	paxctl lock dying -- paxctl recv -- sh -c 'kill -9 $PPID' 2>dying.log &
 	dying=$!
 	rc=1
-	while [ $rc = 1 ]; do # exit status 1: the server does not receive yet
+	while [ $rc = 1 ]; do # retry while the server is not receiving yet (exit status 1)
 		on "$caller" paxctl call -w 10 lock:dying x >out 2>err
 		rc=$?
 	done

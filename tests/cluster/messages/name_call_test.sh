@@ -49,7 +49,7 @@ a_server_that_is_killed_at_each_start_fails_the_call() {
 	rm -f "$(output_of)"
 }
 
-# Each server answers one call and exits, with the other calls unread in its mailbox.
+# Each server answers one call and exits. The unread calls in its mailbox must go to the next server.
 unread_calls_go_to_the_next_server_once() {
 	callers=
 	for i in 1 2 3 4 5 6 7 8; do

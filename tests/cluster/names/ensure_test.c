@@ -15,7 +15,7 @@
 
 RIG_SUITE(ensure);
 
-static paxshm_session *on[4]; /* one session for each host, indexed from 1 */
+static paxshm_session *on[4]; /* on[n]: a session with host n */
 static char *sleeper[] = { "sleep", "1000", NULL };
 
 static void three_hosts(void)
@@ -228,8 +228,8 @@ Test(ensure, permanent_name_moves_when_its_host_dies)
 	rig_kill_host(dies);
 	RIG_WAIT(paxshm_lookup(on[lives], "n", 1, 0, &again) == 0 && again.host_id == lives,
 		 "the stand-by that waited has the name");
-	/* The guard on the killed host has outlived its agent, and queues again when the host returns. paxshm_stop()
-	 * can end it only then. */
+	/* Restart the killed host, and wait until its surviving guard waits for the name again. paxshm_stop() can end
+	 * that guard only then. */
 	rig_start_host(dies, false);
 	rig_settle(dies);
 	RIG_WAIT(paxshm_name_waiters(on[lives], "n", 1, NULL, 0) == 1);

@@ -153,7 +153,7 @@ programs_fail_at_once() {
 	[ "$(lines broken.starts)" -le 4 ] || fail "60 callers: $(lines broken.starts) starts"
 
 	[ "$(lines starts)" -le 5 ] || fail "$(lines starts) starts in a few seconds"
-	# lookup shows the reason only between two starts, so retry.
+	# Retry `paxctl lookup`, because it shows the reason of the failure only between two starts.
 	until_true 'lookup shows the reason' sh -c 'paxctl lookup sick 2>&1 | grep -q "exit status 4"'
 	touch cure
 	status 'it recovers by itself' 0 paxctl lookup -w 30 sick
@@ -171,7 +171,7 @@ ensure_starts_a_program() {
 	says 'not executable' 'Permission denied'
 	status 'JSON of a program that does not run' 127 paxctl ensure --json none -- ./nothing
 	says 'JSON of a program that does not run' '"reason": "it cannot be started: No such file'
-	# ensure succeeds if it sees the program before it has exited, so retry.
+	# Retry until `paxctl ensure` fails: it succeeds if it sees the program before that has exited.
 	until_true 'ensure says why a program has ended at once' \
 		sh -c 'paxctl ensure "quick$$" -- false 2>&1 | grep -q "false: exit status 1; its output: "'
 	until_true 'and nobody is promised another start' \
@@ -180,7 +180,7 @@ ensure_starts_a_program() {
 	says 'a folder that is not there' 'cannot write to ./nowhere/log: No such file'
 	serve='echo "I serve"; sleep 0.2; paxctl publish "tcp://here:1"; exec sleep 1000'
 	status 'a name starts nothing by itself' 1 paxctl lookup collector
-	address=$(paxctl ensure -a collector -- sh -c "$serve") # returns only if the program has not inherited the pipe
+	address=$(paxctl ensure -a collector -- sh -c "$serve") # would hang if the program inherited this pipe
 	[ "$address" = tcp://here:1 ] || fail "ensure -a: $address"
 	[ "$(on "$two" paxctl ensure -a collector -- touch wrong)" = tcp://here:1 ] && [ ! -e wrong ] ||
 		fail 'it runs already'
@@ -221,7 +221,7 @@ ensure_starts_a_program() {
 	done
 }
 
-# ---- a permanent name gets one stand-by on each host where a caller asked for it ----
+# ---- a permanent name gets one standby on each host where a caller asked for it ----
 
 a_permanent_name_moves() {
 	for socket in "$one" "$two" "$two"; do

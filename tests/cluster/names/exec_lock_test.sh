@@ -47,7 +47,7 @@ stopped=$!
 runs stopped
 kill -STOP "$(cat caller.pid)"
 
-# The callers die with their host, so the proxies that run their commands on host 2 get no notice.
+# Kill the callers with their host. The processes that run their commands on host 2 then get no notice.
 callers=
 for guard in lock run; do
 	PAXSHM_SOCKET=$PAXSHM_SOCKET_4 paxctl $guard "$key" -- paxctl exec --host host2 ./stubborn $guard 2>/dev/null &

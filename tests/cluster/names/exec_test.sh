@@ -43,7 +43,7 @@ before_case() { cp "$work/tree" .; }
 tree_runs() { until_true "$1: the command runs" test -s "$1.pid"; }
 tree_ends() { until_true "$1: the process tree ends" is_gone "$(cat "$1.pid")"; }
 
-for n in 2 3 4; do # under an ordinary user, each keeper has already started a starter
+for n in 2 3 4; do # end the starters that an ordinary user's keepers start by themselves
 	paxctl stop "$(starter_of $n)" >/dev/null 2>&1
 done
 start_starter 2

@@ -142,7 +142,7 @@ Test(name_stress, tokens_never_fall_while_the_program_is_killed_again_and_again)
 		who = program_after(i % HOSTS + 1, who.token);
 		moves += who.host_id != before;
 		cr_assert_eq(who.pid, (uint32_t)server[who.host_id], "a dead program was found");
-		if (i % 10 == 0) /* the other programs are killed without this wait */
+		if (i % 10 == 0) /* let only every tenth server answer all watchers before it is killed */
 			RIG_WAIT(all_were_answered(watchers, who.token));
 		kill(server[who.host_id], SIGKILL);
 		cr_assert_eq(rig_wait(server[who.host_id]), SIGKILL);
@@ -168,7 +168,7 @@ struct together {
 	int go[2]; /* a pipe; the callers start together when the test closes it */
 };
 
-/* Waits for the start signal, calls paxshm_ensure(), and returns the errno. */
+/* Waits until the test releases all callers, calls paxshm_ensure(), and returns the errno. */
 static int ensure_together(paxshm_session *s, void *with)
 {
 	const struct together *t = with;
@@ -189,7 +189,7 @@ static unsigned sessions(void)
 	return n_sessions;
 }
 
-/* Returns how many starts fit into this time, since the delay after a failed start doubles from 1 s. */
+/* Returns how many starts of a failing program fit into `ns`. The delay after a failed start doubles from 1 s. */
 static unsigned starts_allowed_in(uint64_t ns)
 {
 	unsigned n = 1;
@@ -220,7 +220,7 @@ Test(name_stress, many_callers_are_told_one_reason_for_one_failed_start)
 	for (unsigned i = 0; i < n_callers; i++) {
 		int status;
 
-		/* Not rig_wait(): a thousand callers may take longer on a busy machine, and each has a deadline. */
+		/* Wait without rig_wait()'s time limit: a thousand callers may need longer. Each has a deadline. */
 		cr_assert_eq(waitpid(callers[i], &status, 0), callers[i]);
 		cr_expect_eq(status, W_EXITCODE(ENOENT, 0), "%x", (unsigned)status);
 	}
@@ -263,7 +263,7 @@ Test(name_stress, a_program_that_dies_at_once_on_all_hosts_is_started_rarely)
 
 /* ---- a program keeps running while its host's lease is renewed ---- */
 
-#define KILLS_AT_ONCE 4u /* after five deaths within ten seconds the keeper begins a new agent state */
+#define KILLS_AT_ONCE 4u /* a fifth kill in ten seconds would make the keeper discard the agent state */
 #define KILLS_REST_S 11u
 
 Test(name_stress, the_program_prints_on_while_agents_are_killed)
@@ -281,7 +281,7 @@ Test(name_stress, the_program_prints_on_while_agents_are_killed)
 						       "sh", "-c", script, NULL });
 	uint32_t pid = program_after(n, 0).pid;
 
-	/* The name is found before its command is executed, and until then paxctl ignores SIGUSR1. */
+	/* Wait for the program's first output. Before the program is executed, its process would ignore SIGUSR1. */
 	RIG_WAIT(lseek(output, 0, SEEK_END) > 0);
 	for (unsigned i = 0, kills = how_many(KILLS_AT_ONCE, 100); i < kills; i++) {
 		if (i && i % KILLS_AT_ONCE == 0)

@@ -13,7 +13,7 @@
 
 RIG_SUITE(names);
 
-static paxshm_session *on[4]; /* one session for each host, indexed from 1 */
+static paxshm_session *on[4]; /* on[n]: a session with host n */
 
 static void three_hosts(void)
 {

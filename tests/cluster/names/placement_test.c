@@ -12,7 +12,7 @@
 
 RIG_SUITE(placement);
 
-/* Starts a starter on the host. An ordinary user's keeper has already started one, and then this one only stands by. */
+/* Starts a starter on the host. If the keeper has already started one (for an ordinary user), this one only waits. */
 static pid_t start_starter(unsigned host, paxshm_session *caller)
 {
 	pid_t pid =

@@ -141,7 +141,8 @@ Test(run, the_old_program_has_ended_before_the_next_one_starts)
 	rig_end();
 }
 
-/* If that counted as a failure, a host that is cut off repeatedly would delay its names' restarts by up to a minute. */
+/* A program that is killed because its host's lease expires must not count as failed. Otherwise repeated network faults
+ * would delay its restarts by up to a minute. */
 Test(run, a_program_that_ended_with_its_hosts_lease_has_not_failed)
 {
 	struct paxshm_name_info info = PAXSHM_INIT(info);
@@ -167,7 +168,7 @@ Test(run, a_program_that_ended_with_its_hosts_lease_has_not_failed)
 
 /* ---- no process survives its guard ---- */
 
-/* Returns whether the whole process tree has ended. Each of its processes has the pipe's write end open. */
+/* Returns whether the whole process tree has ended. `end` reads from a pipe that each of its processes has open. */
 static bool all_gone(int end)
 {
 	struct pollfd p = { .fd = end };
@@ -188,7 +189,7 @@ Test(run, nothing_survives_a_guard_that_is_killed_at_any_moment)
 		close(ends[1]);
 		while (process_children(front, &guard, 1) == 0)
 			;
-		usleep(i * 400); /* covers the time from before the request for the name until the program runs */
+		usleep(i * 400); /* vary the kill's time, from before the name is requested to the exec */
 		process_signal(&guard, SIGKILL);
 		rig_wait(front);
 		cr_assert(all_gone(ends[0]), "%u: somebody lives on", i);

@@ -24,7 +24,7 @@ umask 077
 
 for pair in "paxctl host2" "$old/build/paxctl host3" "$early host3"; do
 	caller=${pair% *} host=${pair##* } mask=0077
-	! has_early_releases || [ "$caller" != "$early" ] || mask=0027 # an early caller sends no umask
+	! has_early_releases || [ "$caller" != "$early" ] || mask=0027 # the paxctl of 0.2.0 sends no umask
 	until_true "the starter on $host" paxctl alive "paxshm.starter/$(id -u)/$host"
 	status "exec on $host" 7 "$caller" lock "$key" -- "$caller" exec --host "$host" sh -c 'umask; exit 7'
 	[ "$(cat out err)" = $mask ] || fail "$caller exec on $host: not the umask $mask alone: $(cat out err)"

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# `paxctl starter` with real agents: programs on other hosts, stand-bys of permanent names, and which callers a starter
+# `paxctl starter` with real agents: programs on other hosts, standbys of permanent names, and which callers a starter
 # serves. Hosts 4 and 5 are observers.
 # shellcheck disable=SC2317
 set -u
@@ -50,7 +50,7 @@ finds_later_starters() {
 	status 'the own host needs no starter' 0 paxctl ensure --restart --host host1 early -- sleep 1000
 	explain 'why: no starters' early 'nowhere: .*paxctl starter on another host$'
 
-	# The stand-by on host 2 must outlast its caller's -w (checked below). Job 99 has no starter to replace it.
+	# The standby on host 2 must outlast its caller's -w 3 (checked below). No starter of job 99 could replace it.
 	status 'patient' 0 env SLURM_JOB_ID=99 paxctl ensure --restart patient -- sleep 1000
 	status 'patient' 0 at 2 env SLURM_JOB_ID=99 paxctl ensure --restart -w 3 patient -- sleep 1000
 	sleep 4 &
@@ -127,7 +127,7 @@ refuses_unreadable_requests() {
 	says 'a later version' 'too old for this request'
 }
 
-# ---- stand-bys stay within the batch job ----
+# ---- standbys stay within the batch job ----
 
 stays_within_the_job() {
 	needs_starter 2
@@ -145,7 +145,7 @@ stays_within_the_job() {
 	end_starter 3
 }
 
-# starts_from WHERE WHAT [COMMAND…]: checks whose environment a server on host2 has, when the caller runs under COMMAND.
+# starts_from WHERE WHAT [COMMAND…]: checks whose environment a server on host2 gets. COMMAND wraps the caller.
 starts_from() {
 	where=$1 what=$2
 	shift 2
@@ -172,7 +172,7 @@ uses_the_own_starter() {
 	status 'by-starter: no command' 64 paxctl call --by-starter beside ''
 }
 
-# The command terminates its own server in the middle of the call.
+# The server's command terminates the server in the middle of a call. The call must still be answered.
 a_server_finishes_its_call() {
 	status 'SIGTERM in a call' 0 paxctl call -w 60 finishes '' -- paxctl recv -- sh -c 'kill $PPID; echo $PPID'
 	until_true 'SIGTERM in a call: the server ends' test ! -e "/proc/$(cat out)"
@@ -195,7 +195,7 @@ ignores_a_late_request() {
 	stand_by="version=1\\0kind=stand-by\\0key=late\\0directory=$work\\0restart=1\\0token=$token"
 	stand_by="$stand_by\\0arg=touch\\0arg=wrong\\0"
 	late() { request "$stand_by"; }
-	is_refused() { late | grep -qx -- -116; } # -ESTALE; the earlier request's guard may answer first
+	is_refused() { late | grep -qx -- -116; } # -116 is -ESTALE; an earlier guard may still answer instead
 	until_true 'late: the name is free' is_refused
 	status 'late: another program' 0 paxctl run -w 10 late -- sh -c 'printf "$0" | paxctl call "$1" -' \
 		"$stand_by" "name:$starters/host2"
@@ -288,7 +288,7 @@ hosts_are_lost() {
 	begin_starter 5 MARK=$$.5
 	begin_starter 1
 
-	# When the lease runs low, the guard ends the program. No host is declared down, so the guard keeps the name.
+	# Stop all voters until the guard ends its program. No host is declared down, so the guard keeps the name.
 	status 'pause' 0 at 2 paxctl ensure --restart paused -- sh -c "$record"
 	explain 'pause: stand-bys' paused 'to host3, then to host4$'
 	program=$(at 2 paxctl lookup paused | awk 'NR == 2 { print $2 }')
@@ -309,7 +309,7 @@ hosts_are_lost() {
 	until_true 'it runs on another host' is_on db host4
 	explain 'that host recruits' db 'to host1, then to host2$'
 	status 'stop' 0 paxctl stop db
-	# Keep the old guard stopped until its host has caught up. Otherwise it could learn of the stop from the log.
+	# Keep the old guard stopped until its host has caught up, so that it misses `paxctl stop` in the log.
 	old_guards=$(guards $$.0)
 	signal STOP "$old_guards"
 	paxcluster restart "$PAXCLUSTER_DIR" 3 >/dev/null || fail restart
@@ -318,7 +318,7 @@ hosts_are_lost() {
 	until_true 'the guard of the lost host leaves' no_guards $$.0
 	[ "$(tr '\n' ' ' <db.starts)" = 'caller host4 ' ] || fail "the starts of db: $(cat db.starts)"
 
-	# ---- a stand-by that was cut off may have missed a stop, so it exits ----
+	# ---- a standby that was cut off may have missed a `paxctl stop`, so it exits ----
 
 	for name in missed kept; do
 		status 'cut off' 0 at 2 paxctl ensure --restart $name -- sh -c "$record"

@@ -68,7 +68,7 @@ until_true 'the next holder runs' has_starts moved 2
 status 'a stop meets the next holder' 0 paxctl stop "$P/moved"
 status 'a stop misses a stand-by' 0 paxctl stop "$P/awaited"
 
-# A stop that finds no program is not remembered, so the test stops a placeholder.
+# Start a placeholder program to stop, because the cluster forgets a `paxctl stop` that finds no program.
 until_true 'a name is free' is_free free
 status 'a stop meets nobody' 1 paxctl stop "$P/free"
 status 'a placeholder' 0 paxctl ensure "$P/free" -- sleep 1000

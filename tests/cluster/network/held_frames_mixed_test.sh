@@ -92,7 +92,7 @@ before=$(status elder applied)
 move 100 $others &
 program=$!
 while [ "$(status elder applied)" = "$before" ] && kill -0 $program; do :; done
-kill -KILL $banana 2>/dev/null # the agent may have ended with its keeper
+kill -KILL $banana 2>/dev/null # the agent may already have ended with its keeper
 wait $program || fail 'when the leader is killed'
 
 grep event=peer.bad "$work"/*/log && fail 'a host was refused'

@@ -23,7 +23,6 @@ static void begin(void)
 	rig_start(&(struct rig_plan){ .voters = 3, .netns = true });
 }
 
-/* Runs nft(8) in the namespace of host n. */
 static void nft(unsigned n, const char *rules)
 {
 	char said[512], tag[64];

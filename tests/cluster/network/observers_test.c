@@ -13,7 +13,7 @@ RIG_SUITE(observers);
 
 static paxshm_session *on[RIG_HOSTS + 1];
 
-/* Makes so many changes that the leader stops sending each to the observers at once, and begins to batch them. */
+/* Makes so many changes to the tables that the leader begins to send them to the observers in batches. */
 static void load(void)
 {
 	static unsigned n;
@@ -64,9 +64,9 @@ Test(observers, a_message_reaches_a_holder_right_after_its_grant)
 	end();
 }
 
-/* Stale tables cannot be observed here, because starting paxctl takes longer than this small cluster delays a slot. So
- * the test counts requests: each command must make more than `paxctl leader`, and for a free lock only the catch-up can
- * be the extra one. */
+/* Checks by counting requests that paxctl catches up with the log: each command must make more requests than `paxctl
+ * leader`. Stale tables cannot be observed directly, because paxctl takes longer to start than an observer of this
+ * small cluster lags. */
 Test(observers, paxctl_brings_the_tables_up_to_date_before_it_shows_locks)
 {
 	static const char *const commands[][2] = { { "holder", "free" }, { "why", "free" }, { "ls", NULL } };

@@ -20,7 +20,7 @@
 RIG_SUITE(strangers);
 
 #define CROWD 1000u
-#define SOON_NS (8 * NS_PER_S) /* generous; the tests below count turns of the loop instead */
+#define SOON_NS (8 * NS_PER_S) /* a generous limit for a host to reconnect */
 
 static bool is_linked(unsigned n, unsigned to)
 {
@@ -45,7 +45,7 @@ static void expect_back(unsigned n)
 		cr_assert_lt(sys_now_ns(), until_ns, "the agent of h%u is kept from h%u", n, other);
 }
 
-/* With a crowd at host 1's port, both agents must reconnect after a kill, while programs on both hosts use a lock. */
+/* Floods host 1's port with idle connections. Both agents must reconnect after a kill, while programs use a lock. */
 static void expect_no_effect(const char *what, const char *says)
 {
 	struct counter *work = counter_new(what);
@@ -63,7 +63,7 @@ static void expect_no_effect(const char *what, const char *says)
 
 Test(strangers, a_thousand_connections_keep_no_host_out)
 {
-	/* Only the observer opens this link, so it cannot bypass the crowd by a connection in the other direction. */
+	/* Use an observer, because the voter never connects to it: the link must get past the idle connections. */
 	rig_start(&(struct rig_plan){ .voters = 1, .observers = 1 });
 	expect_no_effect("silent", "");
 	expect_no_effect("half a handshake", "\x16\x03");
@@ -80,7 +80,7 @@ static void start_with(unsigned n, const char *key_line)
 	snprintf(command, sizeof(command), "sed -i 's|^key = .*|%s|' %s", key_line, rig_path("cluster.conf"));
 	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "sh", "-c", command, NULL }), 0, "%s", said);
 	rig_start_host(n, true);
-	rig_log_wait(n, "event=agent.serves"); /* by now it has read the configuration */
+	rig_log_wait(n, "event=agent.serves"); /* wait until the host has read the edited configuration */
 }
 
 static int say(const char *text, size_t len)
@@ -143,8 +143,8 @@ Test(strangers, who_is_refused_has_one_clear_line_in_each_log)
 
 #define OBSERVERS 1000u
 #define SEALED 4u               /* every fourth observer uses TLS; the others save the time of a handshake */
-#define TURN_NS (NS_PER_MS / 2) /* simulated time for each turn, so the machine's speed does not matter */
-#define TURNS_MAX 3000u         /* the leader accepts one observer a turn; one second is 2,000 turns */
+#define TURN_NS (NS_PER_MS / 2) /* simulated time per turn of the event loop, whatever the machine's speed */
+#define TURNS_MAX 3000u         /* the limit of turns; the leader accepts one observer in each */
 
 struct end {
 	struct loop *loop;
@@ -225,7 +225,7 @@ Test(strangers, a_thousand_observers_come_to_a_restarted_leader_at_once)
 	close(fd);
 }
 
-/* Keeps one of the crowd's connections open: reconnects if the leader has closed it. */
+/* Keeps one idle connection to the leader open: reconnects if the leader has closed it. */
 static void keep_open(int *fd, const struct sockaddr_in *at, const char *says)
 {
 	char byte;
@@ -250,7 +250,7 @@ static void expect_linked_within_a_second(const char *says)
 	for (unsigned turns = 0; turns < CROWD || !leader.up; turns++, now_ns += TURN_NS) {
 		for (unsigned i = turns % 16; i < CROWD; i += 16)
 			keep_open(&crowd[i], &to.addresses[0].v4, says);
-		if (turns == CROWD) { /* by now the first connections have been closed and reopened */
+		if (turns == CROWD) { /* start the observer, now that the leader has closed some idle connections */
 			open_end(&observers[0], 2, true, -1, &to, 1);
 			begun_ns = now_ns;
 		}
@@ -273,7 +273,7 @@ Test(strangers, a_host_waits_less_than_a_second_behind_a_crowd)
 	expect_linked_within_a_second("\x16\x03");
 }
 
-/* The crowd replays a real host's first TLS message, because a half-finished handshake takes the most memory. */
+/* Many connections replay a real host's first TLS message, because a half-finished handshake takes the most memory. */
 Test(strangers, a_crowd_takes_no_more_memory_than_it_may)
 {
 	struct link_peer peer = { .host = 2 };

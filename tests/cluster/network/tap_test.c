@@ -18,8 +18,8 @@ RIG_SUITE(tap);
 /* ---- links without agents: the frames sent and received ---- */
 
 #define FRAMES_MAX 65536u
-#define ROUNDS 300u      /* seeds for links without agents */
-#define AGENT_ROUNDS 10u /* seeds for real agents */
+#define ROUNDS 300u      /* random seeds to try on links without agents */
+#define AGENT_ROUNDS 10u /* random seeds to try with real agents */
 
 struct flow {
 	struct node *from, *to;
@@ -66,7 +66,7 @@ static void take(struct flow *f)
 	f->to->n_told = 0;
 }
 
-/* Each side sends a frame. While the link is down their clocks run fast, so that a stuck handshake times out soon. */
+/* Sends a frame from each end of the link. While it is down their clocks run fast, to time out a stuck handshake. */
 static void talk(struct tap *r)
 {
 	bool up = links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1);
@@ -111,7 +111,7 @@ static struct tap *begin_taped(const struct tls_keys *keys)
 	return r;
 }
 
-/* Injects one fault. With an odd seed, it hits the handshake of a new connection. */
+/* Makes the proxy corrupt the traffic once. With an odd seed, it corrupts the handshake of a new connection. */
 static void inject_once(struct tap *r, enum tap_fault fault, uint64_t seed)
 {
 	bool fresh = seed % 2;
@@ -180,8 +180,8 @@ static bool can_make_namespaces(void)
 	return geteuid() == 0 && rig_run(said, sizeof(said), (const char *const[]){ "ip", "netns", "list", NULL }) == 0;
 }
 
-/* Starts an observer that reaches its voter through the tap. If possible, each agent gets its own network namespace,
- * and this process with the tap moves into the observer's. */
+/* Starts an observer that reaches its voter through the proxy. If possible, each agent gets its own network namespace,
+ * and this process, which runs the proxy, moves into the observer's. */
 static struct tap *start_taped(bool plain)
 {
 	struct sockaddr_in voter = { .sin_family = AF_INET };
@@ -226,7 +226,7 @@ Test(tap, who_stands_between_plain_agents_reads_the_names_of_locks)
 	end_taped(r);
 }
 
-/* Programs on both hosts must keep taking turns through every fault. */
+/* Programs on both hosts must keep taking turns with a lock, however the proxy corrupts their link. */
 Test(tap, who_stands_between_agents_reads_nothing_and_changes_nothing)
 {
 	struct tap *r = start_taped(false);

@@ -20,7 +20,7 @@ cancel() {
 	until_true "the agent of $1 has got SIGTERM" test -e "$(cat "$work/$1/socket").term"
 }
 
-# Kills the processes of the last `hold`, as a batch system does.
+# Kills the processes that the last call of `hold` has started, as a batch system does.
 kill_holder() {
 	guard=$(ps -o ppid= -p "$owner" | tr -d ' ')
 	kill -s STOP "$holder" "$guard" && kill -s KILL "$holder" "$guard" "$owner"
@@ -74,7 +74,7 @@ the_agent_waits_a_second_for_sigterm() {
 	[ $(($(date +%s%N) - killed_ns)) -ge 900000000 ] || fail 'the lock was free at once'
 }
 
-# The script leaves a launcher under another name, which ignores SIGTERM and runs until its file is removed.
+# The command leaves behind a mock srun, run through a link. It ignores SIGTERM, and runs until its file is removed.
 a_guard_waits_for_a_launcher_unless_grace_is_given() {
 	start step 600
 	cp /bin/sh "$work/srun" && ln -s srun "$work/launch"

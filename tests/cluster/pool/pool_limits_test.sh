@@ -6,7 +6,7 @@
 . tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
-# With this library, the file system below $ODD has the quirk $QUIRK.
+# Builds a preloaded library that gives the file system below $ODD the quirk $QUIRK.
 ${CC:-cc} -shared -fPIC -U_FORTIFY_SOURCE -x c -o "$work/quirks.so" - -ldl <<'END' || exit 1
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -136,14 +136,14 @@ root_is_refused_the_pool_of_another_user() {
 
 # ---- limits ----
 
-# A build with a sanitizer reserves terabytes of address space, so it cannot run under a limit.
+# Fails for a build with a sanitizer, which reserves terabytes of address space and so cannot run under a limit.
 can_limit_memory() {
 	prlimit --as=150000000 paxctl --version >/dev/null 2>&1 && return
 	not_tried 'limits of memory (this build needs more)'
 	return 1
 }
 
-# The limits are large enough for the shared memory, but not for the agent's private memory.
+# The memory limits are large enough for the shared memory, but not for the agent's private memory.
 too_little_memory_is_named() {
 	can_limit_memory || return 0
 	lock_fails 69 'Cannot allocate memory.*ulimit -v' space prlimit --as=130000000
@@ -156,7 +156,7 @@ a_smaller_size_is_advised_as_it_can_be_set() {
 	job_fails 'ulimit -v.*or lower --locks$' prlimit --as=60000000
 }
 
-# The limit does not bind root, so another user runs copies of the programs.
+# RLIMIT_NPROC does not apply to root, so another user runs copies of the programs.
 too_few_processes_are_named() {
 	on n1 install -D -t /run/bin "$BUILD/paxctl" "$BUILD/paxshmd"
 	set -- setpriv --reuid 61234

@@ -7,11 +7,11 @@
 . tests/cluster/pool/pool.sh
 
 lock='paxctl lock k -- true'
-mount --bind "$work" "$work" # jobs create no pool on a container's root mount, which $work may be on
+mount --bind "$work" "$work" # make $work a mount point: jobs create no pool on a container's root mount
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12
 
-# With the variables in $shared, every file system calls itself NFS, and a file /mounts replaces the list of mounts.
+# Builds a library, preloaded through $shared, that reports every file system as NFS and reads the mounts from /mounts.
 cat >"$work/nfs.c" <<'END'
 #include <stdio.h>
 #include <string.h>
@@ -95,7 +95,7 @@ check_image() {
 	set -- unshare -m sh -c "$contained" "$root"
 	declines 'only this container has' SLURM_JOB_ID=7 PAXSHM_POOL="$root/new" "$@" $lock
 	declines 'was last run on n2' SLURM_JOB_ID=7 PAXSHM_POOL="$root/built" "$@" $lock
-	works PAXSHM_POOL="$root/new" "$@" paxctl job -- $lock # as in plain Docker
+	works PAXSHM_POOL="$root/new" "$@" paxctl job -- $lock # outside a batch job it works, as in plain Docker
 }
 
 an_overlay_is_local() { check_image 'mount -t overlay overlay'; }

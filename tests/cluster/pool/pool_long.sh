@@ -34,7 +34,7 @@ ids_are_used_again() {
 	before=$(descriptors "$agent")
 	echo 0 >"$work/sum"
 	count "$AT_ONCE" "$AT_ONCE"
-	count "$JOINS" 8 # the voter allocates a few KiB for each id when that is first used
+	count "$JOINS" 8 # warm up: the voter allocates a few KiB at the first use of each host id
 	memory=$(memory_kb "$agent") begin=$(date +%s) lines=$(logged)
 	count "$JOINS" 8
 	echo "$JOINS jobs took $(($(date +%s) - begin)) s; the leader's heap grew from $memory to $(memory_kb "$agent") KiB"
@@ -165,7 +165,7 @@ END
 	unset LD_PRELOAD
 }
 
-# No configuration lists the guests, so a relay must learn their addresses from the leader.
+# A relay must learn the addresses of the guests that it feeds from the leader, because no configuration lists them.
 guests_are_fed_through_relays() {
 	serve h1 relays --locks 1024
 	says h1.relays serving
@@ -180,7 +180,7 @@ guests_are_fed_through_relays() {
 		for label in "a$i" "b$i"; do
 			inside "$label" paxctl lock -w 25 sum -- sh -c 'n=$(cat "$0"); echo $((n + 1)) >"$0"' "$work/sum"
 		done
-		end_job "a$i" # the first of them is the relay
+		end_job "a$i" # the first round ends the relay, job a1
 	done
 	[ "$(cat "$work/sum")" = 34 ] || fail "the sum is $(cat "$work/sum")"
 	for i in $(seq 17); do end_job "b$i"; done

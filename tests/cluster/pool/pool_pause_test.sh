@@ -20,10 +20,10 @@ begin() {
 # stall STOP|CONT: stops or continues the processes that use the pool's directory, to simulate a hung file system.
 stall() { kill -s "$1" "$(ps -o ppid= -p "$(owner_pid "$pool")" | xargs)" "$(owner_pid "$pool")"; }
 
-# start LABEL PAXCTL ARGUMENT…: like hold, but saves paxctl's messages in $work/LABEL.said.
+# start LABEL PAXCTL ARGUMENT…: like the function `hold`, but saves paxctl's messages in $work/LABEL.said.
 start() { hold "$@" 2>"$work/$1.said"; }
 has_said() { grep -q -- "$2" "$work/$1.said"; }
-# A pending SIGSTOP also counts, because it stays pending while a shell waits in vfork(2).
+# Succeeds if the command is stopped or has a pending SIGSTOP, which stays pending while a shell waits in vfork(2).
 is_stopped() { grep -qE '^(State:.T|ShdPnd:.*[4-7c-f]....$)' "/proc/$(cat "$work/hold.$1.owner")/status"; }
 is_paused() { has_said "$1" 'paused for up to 5 minutes' && is_stopped "$1"; }
 has_no_lease() { paxctl status | grep -q '^lease *ENDED'; }
@@ -69,11 +69,11 @@ some_commands_are_terminated() {
 	start over.unwilling paxctl lock over.unwilling -- paxctl lock --no-pause inner
 	start over.name paxctl lock over.name -- paxctl run inner
 	echo 'shift; trap "echo graceful >&2; exit" TERM; "$@" & wait' >"$work/aprun"
-	start script paxctl lock script -- sh "$work/aprun" # it is stopped before its name is read
+	start script paxctl lock script -- sh "$work/aprun" # a script that is named like Cray's launcher
 	start cancelled paxctl lock cancelled
 	start finished paxctl lock finished
 	mkfifo "$work/full" && exec 3<>"$work/full" && dd if=/dev/zero of="$work/full" oflag=nonblock 2>/dev/null
-	hold mute paxctl lock mute 2>&3 # its message about the pause blocks on the full pipe
+	hold mute paxctl lock mute 2>&3 # this paxctl blocks when it reports the pause to the full pipe
 	mute=$holder
 	start warned paxctl lock warned -- sh -c 'shift; trap "echo warned >&2" TERM; "$@" & while :; do wait; done' sh
 	kill "$holder"
@@ -121,13 +121,13 @@ a_failure_of_the_voter_ends_a_pause() {
 	exits later 70 'the disk is full'
 }
 
-# has_own_code PID: each page of code that the process has from the FUSE mount is a private copy.
+# has_own_code PID: succeeds if each page of code that the process has from the FUSE mount is a private copy.
 has_own_code() {
 	awk '/^[0-9a-f]*-/ { is_code = $2 ~ /x/ && /\/mounted\// } is_code && /^Size/ { size += $2 }
 		is_code && /^Anonymous/ { own += $2 } END { exit !size || own != size }' "/proc/$1/smaps"
 }
 
-# Each open of a file on this mount drops its pages, even locked ones.
+# Runs paxctl from a FUSE mount that then hangs. Each open of a file there drops its cached pages, even locked ones.
 a_guard_acts_while_its_own_file_system_hangs() {
 	mkdir "$work/installed" "$work/mounted" && cp "$BUILD/paxctl" "$work/installed"
 	cp "$(ldd "$BUILD/paxctl" | awk '/libc\.so/ { print $3 }')" "$work/installed"

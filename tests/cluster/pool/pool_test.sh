@@ -43,12 +43,12 @@ the_commands_of_one_task_share_one_agent() {
 		paxctl run server -- sh -c "paxctl publish here && paxctl status | grep ^agent"
 		sleep 600 & paxctl register --pid $! sleeper && paxctl status | grep ^agent && paxctl unregister sleeper; kill $!' \
 		"$work/pieces" >"$work/agents" 2>"$work/agents.err" || fail "a task fails: $(cat "$work/agents.err")"
-	# A new agent is started only after a gap of seconds, which an overloaded machine may cause.
+	# Allow five different agents: a new one starts only after a pause of seconds, as on an overloaded machine.
 	[ "$(grep -c . "$work/agents")" = 102 ] && [ "$(sort -u "$work/agents" | wc -l)" -le 5 ] ||
 		fail "the agents of one task: $(sort "$work/agents" | uniq -c)"
 }
 
-# Only the end of their job terminates these programs. A stand-by of that job must not start, but another job's must.
+# Named programs end with their job. A standby of that job must not start its program, but another job's must.
 names_end_with_their_job() {
 	job h1 ending stays
 	task n1 ending paxctl job -- sh -ec 'paxctl ensure plain -- sleep 600
@@ -69,7 +69,7 @@ names_end_with_their_job() {
 	[ ! -e "$work/stays/started" ] || fail 'a stand-by has started its program after the end of its job'
 	until_true 'the stand-by of another job takes over' runs_on stays shared h1
 
-	# The program needs longer to end than an agent without names may take to leave. Load may cause retries.
+	# The name must be free when its job ends, although the program ignores SIGTERM for 1.5 s. Retry under load.
 	for try in 1 2 3 failed; do
 		task n1 ending paxctl job -- paxctl ensure -a --grace 1.5 "slow.$try" -- \
 			sh -c 'trap "" TERM && paxctl publish here && sleep 600' >/dev/null
@@ -79,7 +79,6 @@ names_end_with_their_job() {
 	end_job stays
 }
 
-# runs_on LABEL NAME HOST: succeeds if the job sees the named program on that host.
 runs_on() { inside "$1" paxctl lookup "$2" | grep -q "$3"; }
 
 # A command holds a lock while the job that runs the voter goes away, in five different ways.
@@ -95,12 +94,12 @@ locks_outlast_the_job_that_has_the_voter() {
 		ends) end_job ends ;;
 		is_killed) signal_job is_killed KILL ;;
 		is_frozen) signal_job is_frozen STOP ;;
-		hangs) kill -STOP "$(pgrep -P "$(pgrep -x -P "$(owner_pid moves)" paxshmd)")" ;; # only the agent
+		hangs) kill -STOP "$(pgrep -P "$(pgrep -x -P "$(owner_pid moves)" paxshmd)")" ;; # the voter's agent
 		loses_its_node) ip link set lost down && signal_job loses_its_node KILL ;;
 		esac
 		[ "$(inside "holds.$way" paxctl count -w 60 next)" = $next ] || fail "$way: the counter is not at $next"
 		next=$((next + 1))
-		[ $way != hangs ] || end_job hangs # that job may have started the next voter, too
+		[ $way != hangs ] || end_job hangs # end the job, which may have started the next voter too
 		until_true "$way: the holder's job has the voter" has_voter_on moves n1
 		is_taken "$way" task n2 moves paxctl job -- paxctl lock -n "$KEY"
 		if [ $way = is_frozen ]; then
@@ -114,7 +113,7 @@ locks_outlast_the_job_that_has_the_voter() {
 	done
 }
 
-# The voter's agent keeps running and getting requests, but must stop at the limit that its owner last granted.
+# The pool's owner is stopped. The voter must then increment a counter only up to the limit that the owner last allowed.
 a_voter_whose_owner_is_stopped_gives_no_number() {
 	job n1 limit former
 	job n2 limit latter
@@ -151,7 +150,7 @@ a_command_can_wait_for_the_lease() {
 	kill -STOP "$(owner_pid stalls)"
 	wait "$holder"
 	[ $? = 70 ] || fail 'a command with --no-pause has outlasted the lease'
-	until_true 'the command is stopped' grep -qE '^(State:.T|ShdPnd:.*[4-7c-f]....$)' "/proc/$paused/status" # or in vfork(2)
+	until_true 'the command is stopped' grep -qE '^(State:.T|ShdPnd:.*[4-7c-f]....$)' "/proc/$paused/status"
 	kill "$cancelled"
 	wait "$cancelled" && fail 'a command that was cancelled during its pause has succeeded'
 	sleep $LEASE
@@ -166,7 +165,7 @@ a_faulty_journal_is_never_a_new_start() {
 	inside counts paxctl value next 0
 	before_counts=$(wc -c <"$file")
 	inside counts sh -c 'for i in 1 2 3; do paxctl count next; done' >/dev/null
-	await_owner_round damaged # so that the voter has a grant from its owner to read
+	await_owner_round damaged # wait until the owner has renewed the voter's permission to act
 	end_job counts
 	cp "$file" "$work/journal"
 	refused() {
@@ -294,7 +293,7 @@ a_server_stops_when_its_folder_is_restored() {
 	stop h1.restored
 	serve h1 restored
 	says h1.restored serving
-	await_owner_round restored # an owner that has not read its own roster yet would only write it again
+	await_owner_round restored # wait until the owner has read its roster, or it would just write it again
 	rm "$HOME/.paxshm/restored/roster.3"
 	ends h1.restored 1
 	says h1.restored 'has reverted to an earlier state'
@@ -330,7 +329,7 @@ a_voter_behind_a_partition_is_not_replaced() {
 	ends h1.parted 1
 }
 
-# The old lease is 600 s, so every server here is stopped while it still waits for that lease to end.
+# The pool's previous lease is 600 s, so each `paxctl serve` here is stopped while it still waits for that lease to end.
 an_interrupted_force_still_waits() {
 	serve h1 forced --lease 600
 	says h1.forced serving

@@ -92,7 +92,8 @@ a_killed_holder_that_was_the_voter_is_named() {
 	is_silent c
 }
 
-# A second wait, for a dead holder, is the clock: it begins later, so once it has printed, the first one was due too.
+# A second waiter, whose holder is dead, serves as a clock. It starts later, so its message shows that the first waiter
+# has had time to print one.
 a_holder_is_named_only_when_it_has_died() {
 	begin later
 	submit n1 86 paxctl lock k -- sleep 600
@@ -125,7 +126,7 @@ a_voter_that_does_not_answer_is_told() {
 	kill -s STOP "$(ps -o ppid= -p "$(owner_pid stalls)" | xargs)" "$(owner_pid stalls)"
 	until_true 'the voter grants no lock' is_refused
 	inside only paxctl lock k -- true 2>"$here/1" &
-	inside only paxctl lock local -- true 2>"$here/2" & # This one waits at the gate, without the agent.
+	inside only paxctl lock local -- true 2>"$here/2" & # waits at the gate, without the agent
 	for id in 1 2; do tells $id 'the pool has no voter that answers; .*'; done
 }
 

@@ -11,9 +11,9 @@
 #include "tools/paxshmd/pool/roster_file.h"
 
 #define ANSWER_MS 60000u
-#define WORKERS 32u /* the last id must be reserved long before the first reservation ends */
+#define WORKERS 32u /* parallel processes, so that all ids are reserved before the first reservation expires */
 
-/* The leader begins its search at an id that follows from the ticket: host_ids.c. */
+/* Returns a ticket (the random number in a request for a host id) for which the leader offers `id`: see host_ids.c. */
 static uint64_t ticket_for(unsigned id)
 {
 	uint64_t ticket = 1;
@@ -52,7 +52,7 @@ int main(int argc, char **argv)
 	for (unsigned i = 0; i < WORKERS && !failed; i++) {
 		pid_t pid = fork();
 
-		if (!pid) /* the voter has id 1 */
+		if (!pid) /* the workers begin at id 2, because the voter has id 1 */
 			_exit(reserve(argv[1], 2 + i, strtoul(argv[2], NULL, 10), argv + 3) != 0);
 		failed = pid < 0;
 	}

@@ -9,12 +9,12 @@
 #define PAXSHM_TESTS_CLUSTER_RIGS_BAD_DISK_H
 
 #define BAD_DISK_WORKS 0
-#define BAD_DISK_HANGS (-1) /* calls block until the next bad_disk_set() */
+#define BAD_DISK_HANGS (-1) /* syncs block until the next bad_disk_set() */
 
-/* Skips the test where the kernel cannot do this (before Linux 5.5). */
+/* Skips the test if the kernel cannot hand system calls to a process (before Linux 5.5). */
 void bad_disk_begin(void);
 void bad_disk_attach(unsigned n);
 void bad_disk_set(unsigned n, int how); /* `how` is one of the constants above, or an errno */
-unsigned bad_disk_calls(unsigned n);    /* the number of host n's calls so far */
+unsigned bad_disk_calls(unsigned n);    /* counts host n's fsync and fdatasync calls so far */
 
 #endif

@@ -34,8 +34,8 @@ bool barrier_is_quiet(paxshm_session *const sessions[], unsigned n, uint64_t *re
 	return true;
 }
 
-/* Asks each host twice. The first answer may come from the agent's step that also takes earlier requests and ends
- * closed sessions, before it has published their commands. The second answer comes from a later step. */
+/* Makes two round trips to each agent, and then checks that all hosts are quiet. An agent may send its first answer
+ * before it has published the commands for earlier requests and closed sessions. */
 static int pass(paxshm_session *const sessions[], unsigned n, uint64_t *ret_slot)
 {
 	for (unsigned i = 0; i < 2 * n; i++) {
@@ -47,7 +47,7 @@ static int pass(paxshm_session *const sessions[], unsigned n, uint64_t *ret_slot
 	return barrier_is_quiet(sessions, n, ret_slot) ? 0 : -EAGAIN;
 }
 
-/* Two passes must find the same slot, because the first can miss a command that a host issues in reaction to it. */
+/* Checks twice that the hosts are quiet at the same slot: the first check can miss a command that it has provoked. */
 int barrier_try(paxshm_session *const sessions[], unsigned n)
 {
 	uint64_t first = 0, second = 0;

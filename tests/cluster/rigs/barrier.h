@@ -22,7 +22,7 @@ int barrier_catch_up(paxshm_session *s);
 /* Returns whether these hosts all show the same slot and no command in flight. Reads only shared memory. */
 bool barrier_is_quiet(paxshm_session *const sessions[], unsigned n, uint64_t *ret_slot);
 
-/* Tries the barrier once, with a session of each host. Returns 0, -EAGAIN if they are busy, or another error. */
+/* Checks once that the hosts are idle and caught up. Returns 0, -EAGAIN if they are busy, or another error. */
 int barrier_try(paxshm_session *const sessions[], unsigned n);
 
 #endif

@@ -7,7 +7,7 @@
 #include "tests/cluster/rigs/barrier.h"
 
 #define SOCKETS_MAX 64u
-#define TIMEOUT_MS 60000 /* guards against a hang */
+#define TIMEOUT_MS 60000
 #define NAP_NS (2L * 1000 * 1000)
 
 static int open_session(const char *socket, uint64_t deadline_ns, paxshm_session **ret)

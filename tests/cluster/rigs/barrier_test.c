@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The barrier of the tests: it does not pass while a command is in flight, and afterwards all hosts show the result. */
+/* Tests barrier.h: the barrier does not pass while a command is in flight, and afterwards all hosts show the result. */
 #include <signal.h>
 
 #include "tests/cluster/rigs/barrier.h"
@@ -8,7 +8,7 @@
 
 RIG_SUITE(barrier);
 
-/* The lease is long, so that it does not expire while a test has stopped an agent. */
+/* Starts a cluster with a long lease, which does not expire while a test has stopped an agent. */
 static void start(void)
 {
 	rig_start(&(struct rig_plan){ .observers = 1, .settings = RIG_LONG_LEASE });
@@ -77,7 +77,7 @@ Test(barrier, does_not_pass_while_a_host_is_behind)
 	rig_barrier();
 	rig_signal_agent(4, SIGSTOP);
 	cr_assert_eq(client_lock(holder, "k").rc, 0);
-	rig_barrier(); /* leaves the stopped host out */
+	rig_barrier(); /* must not wait for the stopped host */
 	cr_expect_not(barrier_is_quiet(both, 2, &slot));
 	rig_signal_agent(4, SIGCONT);
 	rig_barrier();

@@ -97,7 +97,7 @@ static int lock(const struct order *o, paxshm_lock_handle *l, struct answer *ret
 	return rc;
 }
 
-/* In a forked child every call must answer -EPERM. */
+/* Uses the session in a forked child, where every call must return -EPERM. */
 static int use_in_child(paxshm_lock_handle *l, const char *key)
 {
 	pid_t pid = fork();
@@ -295,7 +295,7 @@ void client_queue(struct client *p, const char *key)
 	uint32_t stand = rig_waiters(p->host, key);
 
 	client_begin(p, DO_LOCK, key);
-	/* The request shows either in the agent's count of requests, or as a waiter at the lock's gate. */
+	/* Wait until the acquire shows in the agent's count of requests, or as a waiter at the lock's gate. */
 	RIG_WAIT(rig_requests(p->host) > before || rig_waiters(p->host, key) > stand, "it waits on host %u", p->host);
 }
 

@@ -40,7 +40,7 @@ struct order {
 	uint32_t flags, no_quorum;
 	uint64_t wait_ms;    /* 0: no deadline */
 	bool cancel;         /* DO_LOCK: a second thread calls paxshm_cancel() during the wait */
-	bool custom_handler; /* PAXSHM_FAIL calls a handler that counts in answer.handled, and does not abort */
+	bool custom_handler; /* with PAXSHM_FAIL, count failures in answer.handled instead of aborting */
 };
 
 struct answer {

@@ -32,7 +32,7 @@ struct worker {
 struct counter { /* shared by test and workers */
 	char path[128], key[PAXSHM_KEY_MAX + 1];
 	struct worker workers[COUNTER_WORKERS];
-	struct record seen; /* a copy of the file after the last turn */
+	struct record seen; /* a copy of the file, made after the last increment */
 	uint64_t deaths_told;
 	unsigned stop, broken;
 	char problem[256]; /* describes the first violation */
@@ -214,7 +214,7 @@ void counter_check(struct counter *c)
 	close(file);
 	cr_assert_eq(r.inside, 0);
 	for (unsigned w = 0; w < COUNTER_WORKERS; w++) {
-		/* The file has one more if the worker was killed between writing it and updating `mine`. */
+		/* The file counts one more increment than `mine` if the worker was killed between the two updates. */
 		cr_assert(r.by[w] == c->workers[w].mine || r.by[w] == c->workers[w].mine + 1);
 		sum += r.by[w];
 	}

@@ -26,9 +26,8 @@ struct counter *counter_new(const char *name);
 void counter_work(struct counter *c, unsigned w, unsigned host);
 uint64_t counter_turns(const struct counter *c);
 uint64_t counter_turns_of(const struct counter *c, unsigned w);
-/* Returns how many grants had PAXSHM_OWNER_DIED. */
 uint64_t counter_deaths_told(const struct counter *c);
-/* Waits until the workers have taken n more turns: in total, or each of them if `each` is set. */
+/* Waits until the workers have made n more increments: in total, or each of them if `each` is set. */
 void counter_wait(struct counter *c, uint64_t n, int each);
 /* Stops the workers, and asserts that they saw no violation and that the file's totals are right. */
 void counter_check(struct counter *c);

@@ -45,7 +45,7 @@ static int open_one(struct crowd *c, int events)
 	return 0;
 }
 
-/* Handles an event: sends the bytes once the connection is established. Otherwise closes it and returns false. */
+/* Handles an epoll event. Sends the bytes `says` if the connection is up; otherwise closes it and returns false. */
 static bool speak(const struct crowd *c, int events, const struct epoll_event *event)
 {
 	struct epoll_event wait = { .events = EPOLLIN | EPOLLRDHUP, .data = event->data };

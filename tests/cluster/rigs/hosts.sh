@@ -19,7 +19,6 @@ after_timeout() {
 	exit 1
 }
 
-# on HOST COMMAND…: runs the command in the host's namespaces.
 on() {
 	pid=$(cat "$work/$1/pid")
 	shift
@@ -50,7 +49,7 @@ add_host() {
 start() {
 	started=$1
 	shift
-	# Nsenter execs, so $! is the keeper.
+	# nsenter executes the command without a fork, so $! is the keeper's pid.
 	nsenter -t "$(cat "$work/$started/pid")" -m -n -u -- "$@" 2>>"$work/$started/log" &
 	echo $! >"$work/$started/keeper"
 }
@@ -80,7 +79,7 @@ start() {
 	[ ! -e /etc/default/paxshmd ] || . /etc/default/paxshmd
 	eval "exec $(cat "$work/unit")" 2>>"$here/log" >/dev/null </dev/null &
 	echo $! >"$here/keeper"
-	while [ "$(grep -c event=agent.serves "$here/log")" = "$serves" ]; do sleep 0.02; done # as Type=notify
+	while [ "$(grep -c event=agent.serves "$here/log")" = "$serves" ]; do sleep 0.02; done # as with Type=notify
 }
 case $* in
 'reload paxshmd') kill -HUP "$(cat "$here/keeper")" ;;

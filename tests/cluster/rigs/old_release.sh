@@ -21,6 +21,6 @@ build_old() {
 if [ "${1:-}" != inside ]; then
 	git cat-file -e "$old_commit:Makefile" 2>/dev/null ||
 		skip "hosts of an earlier version (commit $old_commit is not in this copy of the repository)"
-	exec 9>"$old.lock" && flock 9 && build_old || exit 1 # two tests may build it at once
+	exec 9>"$old.lock" && flock 9 && build_old || exit 1 # lock, because two tests may build it at once
 	exec 9>&-
 fi

@@ -48,7 +48,7 @@ static inline void expect_higher_token(unsigned n)
 
 static inline void power_off_host(unsigned n)
 {
-	rig_unwatch(n); /* first, because closing the session takes a second once the agent is dead */
+	rig_unwatch(n); /* before the kill, because closing a session takes a second once the agent is dead */
 	rig_kill_host(n);
 }
 

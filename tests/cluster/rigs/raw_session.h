@@ -22,7 +22,7 @@ struct raw_session {
 
 bool raw_open(struct raw_session *ret, const char *socket);
 bool raw_open_with(struct raw_session *ret, const char *socket, const struct greeting *g);
-/* Notifies the agent that the ring contains requests. */
+/* Notifies the agent that the session's request ring contains requests. */
 void raw_announce(struct raw_session *s);
 struct ring_request raw_request(enum request_op op, uint32_t call, const char *key);
 

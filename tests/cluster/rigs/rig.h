@@ -36,7 +36,7 @@
 struct rig_plan {
 	unsigned voters; /* 0 means 3 */
 	unsigned observers;
-	const char *settings;            /* lines for the configuration, "locks = 16\n" */
+	const char *settings;            /* more lines for the configuration, such as "locks = 16\n" */
 	const char *loop[RIG_HOSTS + 1]; /* [n]: the --loop option of host n; [0]: the default */
 	void (*in_keeper)(unsigned n);   /* called in the new process before it becomes host n's keeper */
 	const char *program;             /* the paxshmd for keepers that start from now on; NULL: this build's */
@@ -75,7 +75,7 @@ const char *rig_why_no_netns(void); /* NULL if network namespaces are available.
 void rig_start(const struct rig_plan *plan);
 void rig_end(void);
 void rig_fini(void);
-void rig_remove_outputs(void); /* those that failed programs with a name have left in /tmp */
+void rig_remove_outputs(void); /* removes the output files that this cluster's named programs have left in /tmp */
 
 /* ---- waiting ---- */
 
@@ -84,7 +84,6 @@ void rig_nap(void); /* the short sleep between two polls */
 /* Returns whether the deadline is still ahead. If it is not, it prints the state of all hosts. */
 bool rig_patient(uint64_t until_ns);
 
-/* Waits until a condition holds. */
 #define RIG_WAIT(condition, ...) \
 	for (uint64_t until_ = paxshm_deadline_ms(RIG_TIMEOUT_MS); !(condition); rig_nap()) \
 	cr_assert(rig_patient(until_), "never came true: " #condition " - " __VA_ARGS__)
@@ -101,7 +100,7 @@ bool rig_serves(unsigned n);
 /* Waits until rig_serves(n). */
 void rig_back(unsigned n);
 void rig_signal_agent(unsigned n, int signal); /* SIGSTOP, SIGCONT */
-void rig_signal_host(unsigned n, int signal);  /* the same for the agent and its keeper */
+void rig_signal_host(unsigned n, int signal);  /* the same, for both the agent and its keeper */
 /* Kills the keeper with SIGKILL, which also ends its agent. */
 void rig_kill_host(unsigned n);
 /* Sends SIGTERM to the keeper. Returns its exit status, or -1 if it had to be killed. */
@@ -113,7 +112,7 @@ unsigned rig_follower(unsigned not_this); /* a running voter that does not lead 
 
 /* Returns the rig's own session with host n, which it opens on first use. */
 paxshm_session *rig_watch(unsigned n);
-/* Closes that session. A host's next incarnation cannot begin until all sessions of the old one have ended. */
+/* Closes rig_watch()'s session. A host's next incarnation cannot begin until all sessions of the old one have ended. */
 void rig_unwatch(unsigned n);
 struct paxshm_status rig_status(unsigned n);
 /* Returns how many requests host n has received from its programs. A test waits for this count to rise to know that a
@@ -135,8 +134,8 @@ void rig_same_tables(void);
 
 /* ---- spaces (rig_space.c) ---- */
 
-/* From now on the test's sessions and commands use this space, and "the agent" of a host is this space's. The keeper
- * of a host stays the site's. Waits until the space has settled on all hosts. */
+/* Makes the test's sessions and commands use this space, and waits until it has settled on all hosts. Functions for a
+ * host's agent then act on this space's agent; those for its keeper still act on the site's keeper. */
 void rig_enter_space(const char *space);
 /* Waits until every voter has registered in the space. A majority creates a space, so some voters may be late. */
 void rig_space_wait(const char *space);

@@ -15,11 +15,11 @@ unsigned rig_children(pid_t parent, struct process *ret, unsigned max)
 	snprintf(path, sizeof(path), "/proc/%d/task/%d/children", (int)parent, (int)parent);
 	FILE *file = fopen(path, "re");
 
-	if (!file) /* a kernel without CONFIG_PROC_CHILDREN */
+	if (!file) /* fall back to scanning /proc on a kernel without CONFIG_PROC_CHILDREN */
 		return process_children(parent, ret, max);
 	text[fread(text, 1, sizeof(text) - 1, file)] = '\0';
 	fclose(file);
-	/* Ignore a last pid that the buffer has truncated: no blank follows it. */
+	/* Parse the pids. A last one without a blank after it was truncated by the buffer, and is ignored. */
 	for (long pid; n < max && (pid = strtol(at, &at, 10)) > 0 && *at == ' '; n += ret[n].pid != 0)
 		ret[n] = process_of((pid_t)pid);
 	return n;

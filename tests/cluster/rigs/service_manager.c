@@ -15,7 +15,7 @@
 #include "shm/sys.h"
 #include "tests/cluster/rigs/rig.h"
 
-#define KEPT_MAX 2u /* FileDescriptorStoreMax= of the unit */
+#define KEPT_MAX 2u /* as FileDescriptorStoreMax= in paxshmd's systemd unit */
 
 static struct service {
 	int notices;
@@ -57,7 +57,7 @@ void service_manager_prepare(unsigned n)
 	setenv("LISTEN_PID", number, 1);
 }
 
-/* ---- the descriptor store ---- */
+/* ---- the imitation of systemd's descriptor store ---- */
 
 static void drop(struct service *s, unsigned i)
 {
@@ -88,8 +88,8 @@ static void handle_notice(struct service *s, const char *text, int *fds, unsigne
 	}
 }
 
-/* Handles the pending notifications, and drops stored descriptors that have hung up. systemd does both at once, but it
- * is enough to do them before the store is used. */
+/* Handles the service's pending sd_notify() messages, and drops stored descriptors that have hung up. systemd does both
+ * at once, but it is enough to do them before the stored descriptors are used. */
 static void collect(struct service *s)
 {
 	char text[1024];
@@ -102,7 +102,7 @@ static void collect(struct service *s)
 		handle_notice(s, text, fds, n);
 	}
 	for (unsigned i = s->n; i--;) {
-		struct pollfd p = { .fd = s->fds[i] }; /* for POLLHUP and POLLERR */
+		struct pollfd p = { .fd = s->fds[i] }; /* no events: poll() reports only POLLHUP and POLLERR */
 
 		if (poll(&p, 1, 0) == 1)
 			drop(s, i);

@@ -18,7 +18,7 @@ void service_manager_prepare(unsigned n); /* sets the environment in the new kee
 void service_manager_start(unsigned n, bool bootstrap);
 void service_manager_restart(unsigned n); /* sends SIGTERM, waits for the exit, and starts the service again */
 void service_manager_crash(unsigned n);   /* sends SIGKILL, and starts the service again */
-void service_manager_stop(unsigned n);    /* sends SIGTERM, and empties the store */
+void service_manager_stop(unsigned n);    /* sends SIGTERM, and closes the stored descriptors */
 
 unsigned service_manager_bytes(unsigned n); /* the kernel memory that is queued in the stored sockets */
 /* Counts the descriptors in flight in the stored sockets. Skips the test before Linux 5.6, which does not show them. */

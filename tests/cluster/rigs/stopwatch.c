@@ -15,7 +15,7 @@
 #define FOLDER "/scratch/projects/climate/ensemble-0041/member-017/output/"
 
 #define TIMEOUT_MS 30000
-#define ROUNDS 10 /* a lap ends when the program has completed this many more acquires */
+#define ROUNDS 10 /* stopwatch_lap_us() waits for this many more acquires */
 
 static int take_turn(paxshm_session *s, const char *key)
 {

@@ -17,7 +17,7 @@ struct stopwatch {
 	uint64_t rounds, slowest_ns;
 };
 
-/* Starts the loop in a child, which dies with its parent. A NULL socket is the default one. Returns NULL on failure. */
+/* Starts the loop in a child that dies with its parent. `socket` is NULL for the default. Returns NULL on failure. */
 struct stopwatch *stopwatch_start(const char *socket);
 /* Waits until the loop has made progress. Returns the longest acquire and release since the last call, in microseconds,
  * or -1 if a call has failed or has not returned for 30 seconds. */

@@ -15,9 +15,8 @@
 /* ---- at the UNIX socket ---- */
 
 int stranger_connect(unsigned n); /* connects to host n and returns the descriptor */
-/* Sends the bytes as a greeting and receives the agent's welcome. Returns false if the agent closes instead. */
+/* Sends the bytes as a session's greeting, and receives the answer. Returns false if the agent closes instead. */
 bool stranger_greet(int fd, const void *bytes, size_t len, struct welcome *ret);
-/* Waits until the other side closes. */
 void stranger_expect_end(int fd);
 
 /* ---- at the TCP port ---- */

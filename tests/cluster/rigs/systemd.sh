@@ -61,12 +61,11 @@ group=$groups$(sed -n 's/^0:://p' /proc/self/cgroup)/paxshm-test-$$
 mkdir "$group" 2>/dev/null || no_systemd 'no control group can be made'
 work=$(mktemp -d)
 
-# inside COMMAND…: runs the command in the container.
 inside() {
 	nsenter -t "$first" -a env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "$@"
 }
 
-after_timeout() { exit 1; } # clean_up shows the machine's logs
+after_timeout() { exit 1; } # clean_up then prints the container's logs
 
 has_booted() {
 	first=$(pgrep -P "$machine") && [ "$(cat "/proc/$first/comm")" = systemd ] && inside systemctl is-active multi-user.target

@@ -28,7 +28,7 @@ struct way {
 };
 
 struct pair {
-	int fd[2]; /* -1: free */
+	int fd[2]; /* the two sockets; -1 if this entry is unused */
 	struct way way[2];
 };
 

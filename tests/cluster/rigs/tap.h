@@ -42,8 +42,7 @@ void tap_work(struct tap *r);
 void tap_inject(struct tap *r, enum tap_fault fault, uint64_t seed, bool fresh);
 bool tap_has_injected(const struct tap *r);
 
-/* Returns whether the recorded traffic contains these bytes. */
 bool tap_saw(const struct tap *r, const void *bytes, size_t len);
-uint64_t tap_passed(const struct tap *r); /* bytes so far, both ways */
+uint64_t tap_passed(const struct tap *r); /* counts the bytes forwarded so far, in both directions */
 
 #endif

@@ -227,7 +227,7 @@ until_true 'lost hosts are DOWN in a space' shows '^observers DOWN host\[2-3\],'
 status 'the agent of a space' 0 paxctl --space user-2 spaces --json
 agent=$(sed -n 's/.*"agent_pid": \([0-9]*\).*/\1/p' out)
 keeper=$(awk '$1 == "PPid:" { print $2 }' "/proc/$agent/status")
-kill -STOP "$keeper" "$agent" # a running keeper would replace the agent
+kill -STOP "$keeper" "$agent" # stop the keeper too, or it would replace the stopped agent
 timeout 9 paxctl why -A $key.none >why 2>&1 &
 why=$!
 timeout 9 paxctl top -A -d 0.01 >top 2>&1 &

@@ -135,7 +135,7 @@ Test(spaces_look, a_user_has_a_share_of_the_places_and_gets_them_back)
 	start();
 	for (unsigned i = 0; i < ARRAY_LEN(all); i++)
 		all[i] = enter(VOTER, PAXSHM_LOOK);
-	cr_assert(geteuid() || has_empty_tables(VOTER)); /* only root can read the maps of an agent with a key */
+	cr_assert(geteuid() || has_empty_tables(VOTER)); /* only root can read the agent's /proc/PID/maps */
 	cr_assert_eq(try_open(VOTER, PAXSHM_LOOK, paxshm_deadline_ms(200), &s), -ENETUNREACH);
 	cr_assert(strstr(paxshm_open_reason(), "too many programs"), "%s", paxshm_open_reason());
 	for (unsigned i = 0; i < ARRAY_LEN(all); i++)

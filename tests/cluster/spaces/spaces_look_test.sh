@@ -60,7 +60,7 @@ says 'the text of status' '^health +OK: .* this space does not exist yet$'
 status 'the last place is still free' 0 paxctl --space last lock $key -- true
 status 'and then a full site has no such space, either' 1 paxctl --space absent holder $key
 
-# A resized space opens its new era only after the lease of a minute. `lock -n` must fail long before that.
+# A resized space grants locks only after a lease, here a minute. `lock -n` must fail long before that.
 status 'a resize' 0 paxctl spaces resize -f last 100
 status 'no wait for the era' 75 timeout 30 paxctl --socket "$one" --space last lock -n $key -- true
 says 'no wait for the era' 'begins a new era'

@@ -113,7 +113,7 @@ says 'how to close it' "space \"user-$(id -u)\" \\{ closed = yes \\}"
 
 # ---- closed entries ----
 
-sleep 2 & # covers a leader lease, a host lease, and the end of the space's processes
+sleep 2 & # a timer for a leader lease, a host lease, and the exit of the space's processes
 leases=$!
 seq -f 'space "user-%.0f" { closed = yes }' 100001 110000 >>"$PAXCLUSTER_DIR/cluster.conf"
 kill -HUP "$PAXCLUSTER_PID_1"

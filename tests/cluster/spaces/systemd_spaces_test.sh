@@ -34,7 +34,7 @@ ben() { as 1002 paxctl --socket /run/paxshm/banana "$@"; }
 logged() { inside journalctl -o cat | grep -c -- "$1"; }
 has_logged() { [ "$(logged "$1")" -ge "$2" ]; }
 holders() { { ann holder --json k && ben holder --json k; } | grep -E '"(pid|token)"'; }
-sleeps_under_k() { "$1" why k | grep -F '(sleep)'; } # until its command runs, paxctl is the holder
+sleeps_under_k() { "$1" why k | grep -F '(sleep)'; } # at first paxctl holds it
 holders_are_as_before() { [ "$(holders)" = "$before" ]; }
 token() { ann lock -w 30 k -- sh -c 'echo "$PAXSHM_TOKEN"'; }
 

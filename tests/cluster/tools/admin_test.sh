@@ -10,13 +10,13 @@ set -u
 config=/etc/paxshm/paxshmd.conf
 page=docs/admin.md
 
-# type HOST BEGIN END: runs on the host the commands that the page prints between these two texts.
+# type HOST BEGIN END: runs on the host the commands that docs/admin.md prints between these two texts.
 type() {
 	printed $page "$2" "$3" >"$work/typed"
 	[ -s "$work/typed" ] && on "$1" timeout 60 sh -e "$work/typed" >"$work/said" 2>&1 || fail "$2: $(cat "$work/said")"
 }
 
-# see HOST COMMAND…: runs the command, and collects its output for the comparison with the page.
+# see HOST COMMAND…: runs the command, and collects its output for the comparison with docs/admin.md.
 see() { on "$@" >>"$work/seen" 2>&1; }
 shows() { on "$1" paxctl status | tee -a "$work/seen" | grep -q "$2"; }
 times_out() { on vote2 paxctl lock -w 0.2 site-check -- true 2>&1 | tee -a "$work/seen" | grep -q 'held by pid'; }
@@ -154,7 +154,7 @@ for name in $hosts; do
 done
 until_true 'the space of bob is closed' has_places vote2 'alice yes carol yes bob closed '
 see vote2 paxctl --space user-bob lock results -- true
-echo 'gone:x:61009:100::/:/bin/sh' >>"$work/vote2/etc/passwd" # as when a directory service returns
+echo 'gone:x:61009:100::/:/bin/sh' >>"$work/vote2/etc/passwd" # the account reappears, as after an LDAP outage
 
 on vote3 systemctl start paxshmd
 until_true 'the voter learns what it has missed' has_places vote3 'alice yes carol yes bob closed '
@@ -162,7 +162,7 @@ until_true 'the voter learns what it has missed' has_places vote3 'alice yes car
 on vote3 paxctl --space user-alice spaces | grep -q '/65536 ' || fail 'alice has no more room'
 until_true 'a name is resolved without a reload' has_places vote2 'alice yes carol yes bob closed gone closed '
 
-# ---- each line that the page quotes must have been printed ----
+# ---- each line that docs/admin.md quotes must have been printed ----
 
 cat "$work/node0001/log" >>"$work/seen"
 printed $page '## Troubleshooting' '## end of the page' >"$work/quoted"

@@ -140,7 +140,7 @@ for fault in speed sync; do
 	says 'this affects only pools'
 done
 
-# The check "hang" is stuck beside a file that it did not create. Kill it now, because its clean-up takes seconds.
+# The `paxctl check` with the fault "hang" is stuck beside another's file. Kill it early: its clean-up takes seconds.
 await compgen -G 'hang/data/*/precious'
 kill "${pid[hang]}"
 

@@ -13,9 +13,9 @@ in_cluster -n 1 --observers 1 --spaces 5 --config space_idle_ms=1000 \
 
 started=
 trap 'kill $started 2>/dev/null; wait' EXIT
-key=$(printf '/scratch/%0150d' 0) # long enough to take two cells of the table
+key=$(printf '/scratch/%0150d' 0) # long enough to take two cells of the lock table
 
-# value METRIC SPACE: runs the timer's command once more, and prints the metric's value.
+# value METRIC SPACE: runs the command of the metrics' systemd timer once more, and prints the metric's value.
 value() {
 	paxctl metrics --output paxshm.prom 2>/dev/null
 	sed -n "s/^paxshm_$1{[^,]*,space=\"$2\"} //p" paxshm.prom

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The timer of paxctl-metrics(1), as it is installed, under a real systemd.
+# Tests the systemd timer of paxctl-metrics(1), as it is installed, under a real systemd.
 set -u
 
 . tests/cluster/rigs/systemd.sh

@@ -6,7 +6,7 @@ set -u
 
 . tests/cluster/rigs/hosts.sh
 
-# The section must fit on a terminal of 80 columns and 24 lines, one of which is the pager's prompt.
+# OPERATION must fit on a terminal of 80 columns and 24 lines, one of which is the pager's prompt.
 lines=$(groff -man -Tascii -rLL=78n -P-cbou docs/paxshmd.8 | awk '/^[A-Z]/ { on = $0 == "OPERATION" } on { n++; if (NF) last = n } END { print last + 0 }')
 [ "$lines" -gt 0 ] && [ "$lines" -le 23 ] || fail "OPERATION has $lines lines"
 
@@ -17,14 +17,13 @@ for name in apple banana cherry damson; do
 done
 { printed docs/admin.md '**A cluster** needs' 'Start the agent' | grep -v '^paxshmd' && echo 'host_lease_ms = 2000'; } >"$work/conf"
 
-# give_files HOST: installs the cluster's key and configuration on the host.
 give_files() {
 	mkdir -p "$work/$1/etc/default"
 	cp -p "$work/key" "$work/$1/etc/paxshm/key"
 	cp "$work/conf" "$work/$1/etc/paxshm/paxshmd.conf"
 }
 
-# type HOST PART: runs on the host the commands that OPERATION prints under this heading.
+# type HOST HEADING: runs on the host the commands under this heading in the section OPERATION of paxshmd(8).
 type() {
 	printed docs/paxshmd.8 ".B $2" .TP >"$work/typed"
 	case $(wc -l <"$work/typed") in 1 | 2 | 3) ;; *) fail "$2 is not one to three lines: $(cat "$work/typed")" ;; esac

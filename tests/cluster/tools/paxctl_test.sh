@@ -11,7 +11,7 @@ if [ "${1:-}" != inside ]; then
 	# timeout(1) starts a new group.
 	read -r _ _ _ _ group session terminal _ </proc/$$/stat
 	[ "$terminal" != 0 ] && [ "$group" != "$session" ] && begin= || begin='timeout 0'
-	# handover_max=0: by default, a local waiter may pass a host that asked up to a clock tick before it.
+	# handover_max=0 keeps a strict order. By default, a local waiter may overtake a host that asked just before.
 	exec "$BUILD/paxcluster" run --config host_lease_ms=2000 --config handover_max=0 -- $begin "$0" inside
 fi
 
@@ -21,7 +21,7 @@ is_free() { ! paxctl holder "$1"; }
 state_of() { sed 's/.*) \(.\).*/\1/' "/proc/$1/stat" 2>/dev/null; }
 is_state() { [ "$(state_of "$1")" = "$2" ]; }
 waits_for() { paxctl ls | awk -v key="$1" '$4 == key && $3 > 0 { found = 1 } END { exit !found }'; }
-short() { ! grep -v 0000 "$1" | grep -qE '.{81}'; } # 80 columns; ignores the line of the longest key
+short() { ! grep -v 0000 "$1" | grep -qE '.{81}'; } # lines fit 80 columns, but for the longest key's
 
 # ---- the command runs under the lock, and paxctl ends as the command does ----
 

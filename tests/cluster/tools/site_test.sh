@@ -81,7 +81,7 @@ a_key_is_rotated_while_a_restart_is_pending() {
 }
 
 the_host_with_other_voters_is_named() {
-	for odd in 4 3 2; do # an observer, and two voters of which at least one is a follower
+	for odd in 4 3 2; do # misconfigure the observer, then two voters, of which at least one is a follower
 		sed -i '/"host1"/s/voter/observer/; /"host4"/s/observer/voter/' "$conf"
 		status "reload $odd" 0 reload $odd
 		until_true "the leader names host $odd" leader_names $odd

@@ -73,7 +73,7 @@ start cherry paxshmd --config $config
 until_true 'cherry joins once it is upgraded' on apple paxctl status --settled
 until_true 'a lock has a value' on apple paxctl value valued 7
 
-# An old paxctl contains the old library.
+# Each old paxctl is linked statically, so it tests the library of its release.
 for build in "$first" "$last" "$second" "$third" "$fourth" "$fifth" "$old/build"; do
 	paxctl=$build/paxctl
 	on apple "$paxctl" lock -w 20 held -- sh -c '! paxctl lock -n held -- true 2>/dev/null' ||

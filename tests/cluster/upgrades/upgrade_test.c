@@ -44,7 +44,6 @@ static void install_script(const char *path, const char *text)
 	cr_assert_eq(chmod(path, 0755), 0);
 }
 
-/* Returns whether the agent of host n was started from the file that is now at `path`. */
 static bool runs_from(unsigned n, const char *path)
 {
 	char exe[64];
@@ -88,7 +87,7 @@ Test(upgrade, a_new_program_takes_over_and_is_given_up_before_memory_is)
 		cr_assert(runs_from(1, path));
 	}
 	cr_assert_eq(rig_log_count(1, "event=agent.foreign"), 0);
-	rig_kill_agent(1); /* After five deaths in ten seconds, the keeper returns to its own program. */
+	rig_kill_agent(1); /* the fifth death in ten seconds makes the keeper return to its own executable */
 	rig_back(1);
 	cr_assert_not(runs_from(1, path));
 	cr_assert_eq(rig_log_count(1, "event=agent.foreign"), 1);
@@ -97,7 +96,7 @@ Test(upgrade, a_new_program_takes_over_and_is_given_up_before_memory_is)
 	rig_end();
 }
 
-/* Two scripts exit as an incompatible agent does, and the third file is not a program. */
+/* Installs bad files as paxshmd: two scripts that exit as an incompatible agent does, and one that is no program. */
 Test(upgrade, a_new_program_that_cannot_take_over_ends_nothing)
 {
 	static const char *const scripts[] = { "#!/bin/sh\nexit 3\n", "#!/bin/sh\nexit 4\n", "half a fi" };
@@ -123,11 +122,11 @@ Test(upgrade, a_new_program_that_cannot_take_over_ends_nothing)
 			rig_kill_agent(n);
 		else
 			process_signal(&rig->host[n].keeper, SIGHUP); /* a reload also starts a new agent */
-		rig->host[n].deaths++;                                /* the process from the new file exits */
+		rig->host[n].deaths++;                                /* the agent from the new file will exit */
 		rig_log_wait(n, "event=agent.foreign");
 		rig_back(n);
 		cr_assert_str_eq(name_of_agent(n), "paxshmd");
-		rig_kill_agent(n); /* the new file is not tried again */
+		rig_kill_agent(n); /* the keeper must not try the new file again */
 		rig_back(n);
 		cr_assert_eq(rig_log_count(n, "event=agent.foreign"), 1);
 		cr_assert_eq(client_check(owner[i], keys[i]), 0);

@@ -18,7 +18,6 @@ static void expect_all_vote(void)
 		RIG_WAIT(rig_status(n).role == 1, "host %u votes", n);
 }
 
-/* Acquires and releases a lock on host n, and returns its token. */
 static uint64_t lock_once(unsigned n)
 {
 	struct client *p = client_new(n);
@@ -100,7 +99,7 @@ Test(bootstrap, with_a_new_disk_beside_the_living_cluster_it_founds_nothing)
 	rig_start_host(1, true);
 	expect_all_vote();
 	cr_assert_eq(rig_status(1).history, history);
-	rig_log_wait(1, "event=voter.votes_again"); /* it got its vote from the other voters */
+	rig_log_wait(1, "event=voter.votes_again"); /* the other voters have let it vote again */
 	cr_assert_eq(client_check(owner, "k"), 0);
 	client_free(owner);
 	rig_end();
@@ -139,11 +138,11 @@ Test(bootstrap, three_new_machines_with_a_new_list_found_no_second_cluster)
 		rig_log_wait(n, "event=agent.serves");
 	other = client_new(4);
 	client_begin(other, DO_LOCK, "k");
-	for (int i = 0; i < 2000; i++) /* a second cluster would have begun after a second */
+	for (int i = 0; i < 2000; i++) /* wait longer than the second after which a second cluster would begin */
 		rig_nap();
 	cr_assert_not(client_answered(other), "two owners");
 	cr_assert_eq(client_check(owner, "k"), 0, "the cluster serves on");
-	for (unsigned n = 4; n <= 6; n++) { /* a new host may have joined the running cluster without a vote */
+	for (unsigned n = 4; n <= 6; n++) { /* each new host must have no cluster, or the running one */
 		uint64_t history = rig_status(n).history;
 
 		cr_assert(!history || history == rig_status(1).history, "a second cluster");
@@ -178,7 +177,7 @@ static void start_beside_an_observer(unsigned founders)
 	for (unsigned n = 5; n <= 7; n++)
 		rig_log_wait(n, "event=agent.serves");
 	rig_log_wait(5, "event=voters.refused");
-	for (unsigned n = 5; n < 5 + founders; n++) /* the next agent must find the observer again */
+	for (unsigned n = 5; n < 5 + founders; n++) /* reload: the new agent must find the observer again */
 		files_reload(n);
 	/* No lock may be granted for 3.5 s, which is longer than any new voter waits before a bootstrap. */
 	for (uint64_t until = paxshm_deadline_ms(3500); paxshm_deadline_ms(0) < until; rig_nap())
@@ -201,8 +200,8 @@ Test(bootstrap, not_even_if_all_of_them_have_the_option)
 	start_beside_an_observer(3);
 }
 
-/* The observer may be restarting, and be the only host that knows of a running cluster. The check is a lower bound on
- * time, so a slow machine cannot fail it. */
+/* New voters must wait 3 s for an observer that refuses connections: it may be restarting, and be the only host that
+ * knows of a running cluster. A slow machine cannot fail this lower bound. */
 Test(bootstrap, founders_give_an_observer_that_refuses_connections_time_to_answer)
 {
 	uint64_t not_before = paxshm_deadline_ms(3000);

@@ -49,7 +49,6 @@ int gettimeofday(struct timeval *ret, void *zone)
 }
 END
 
-# set_clock HOST DATE: sets the time of day that the host's paxshmd sees.
 set_clock() {
 	echo $(($(date -d "$2" +%s) - $(date +%s))) >"$work/$1/etc/clock-new"
 	mv "$work/$1/etc/clock-new" "$work/$1/etc/clock-ahead"

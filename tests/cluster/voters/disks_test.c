@@ -83,8 +83,8 @@ Test(disks, so_does_one_whose_disk_hangs)
 	cut_power_with_one(BAD_DISK_HANGS, "era file not written yet");
 }
 
-/* The process that writes the era file is a child of the agent, and outlives it here. The other hosts open the links to
- * host 3, so they must notice that those have closed. */
+/* The agent's child that writes the era file hangs, and outlives the agent. The other hosts, which open the links to
+ * host 3, must still notice that these links have closed. */
 Test(disks, a_writer_that_hangs_keeps_no_link_of_a_dead_agent_open)
 {
 	unsigned calls;
@@ -137,7 +137,6 @@ static void own_mounts(void)
 		_exit(126);
 }
 
-/* Remounts host n's state directory in that host's mount namespace. */
 static void remount(unsigned n, const char *options)
 {
 	char said[512], pid[16];
@@ -193,7 +192,7 @@ static void mount_full(unsigned n)
 		_exit(126);
 }
 
-/* Only a new era file needs free space. operation_test.sh cuts the power of full disks that already have one. */
+/* Only an era file's first write needs free space. operation_test.sh tests full disks that already have the file. */
 Test(disks, a_new_machine_whose_disk_is_full_says_so_and_writes_its_record_when_there_is_room)
 {
 	if (geteuid())

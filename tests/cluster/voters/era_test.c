@@ -134,7 +134,7 @@ Test(era, a_voter_is_gone_for_good_when_another_one_is_restarted)
 	struct client *p;
 
 	rig_start(&(struct rig_plan){ .voters = 3 });
-	for (unsigned n = 1; n <= 3; n++) /* without an era file, a voter would wait for all the others */
+	for (unsigned n = 1; n <= 3; n++) /* wait for the era files: without one, a voter waits for all others */
 		RIG_WAIT(paxshm_era(rig_watch(n), &era) == 0 && era.record > 0, "host %u writes its record", n);
 	for (unsigned n = 1; n <= 2; n++) {
 		rig_unwatch(n);

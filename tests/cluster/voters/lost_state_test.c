@@ -84,7 +84,7 @@ static void next_era(struct era_entry *r)
 	r->era++;
 }
 
-/* The voter had prepared for a new era, which then did not begin. */
+/* Host 1's era file names the next era, as if the voter had prepared for an era that then did not begin. */
 Test(lost_state, a_voter_whose_record_is_an_era_ahead_gets_its_vote_back)
 {
 	rig_start(&(struct rig_plan){ .voters = 3 });

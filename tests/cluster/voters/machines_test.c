@@ -85,7 +85,7 @@ Test(machines, a_voter_has_the_record_of_another_one)
 /* ---- boot ids and machine ids ---- */
 
 static struct {
-	unsigned boot, system, board; /* the ids that the next keeper will read */
+	unsigned boot, system, board; /* the boot id and machine ids that the next keeper will read */
 	bool is_diskless;
 } machine = { 1, 1, 1, false };
 
@@ -147,7 +147,8 @@ Test(machines, that_have_run_for_a_lease_since_their_boot_wait_for_none)
 	rig_end();
 }
 
-/* Boots the disks under other machine ids. The old machines may have just voted, so a whole lease must pass. */
+/* Reboots the voters with `*id` changed, as if their disks had moved to other machines. The old machines may have just
+ * voted, so the new era must wait for a whole lease. */
 static void move_disks(unsigned *id)
 {
 	uint64_t leases_end;
@@ -225,7 +226,8 @@ Test(machines, without_disks_say_what_that_means_and_are_rebooted_one_by_one)
 	rig_end();
 }
 
-/* The new cluster's tokens start again from the beginning, so it must wait while a host knows the old tokens. */
+/* A new cluster's fencing tokens start from the beginning, so its bootstrap must wait until the observer, which knows
+ * the old cluster, has restarted. */
 Test(machines, without_disks_found_another_cluster_after_a_power_cut)
 {
 	machine.is_diskless = true;

@@ -13,7 +13,7 @@
 
 RIG_SUITE(members);
 
-#define REST_US 200000 /* how long the stopwatch runs after each step */
+#define REST_US 200000 /* how long time_change() keeps measuring acquires in each of its phases */
 
 /* Checks that the client keeps its lock for two leases. */
 static void keeps(struct client *owner, const char *key)
@@ -89,7 +89,7 @@ static void reload_all(const char *roles)
 			files_reload(n);
 }
 
-/* Acquires and releases a lock, and checks that its token is higher than the last one. */
+/* Acquires and releases a lock, checks that its token is higher than *token, and stores it there. */
 static void take(struct client *p, uint64_t *token)
 {
 	struct answer a = client_lock(p, "busy");
@@ -133,7 +133,6 @@ Test(members, three_voters_become_five_and_three_again)
 		RIG_WAIT(rig_paxctl(said, n, "status", "--settled") == 0, "host %u misses no vote, its own included",
 			 n);
 
-	/* The cluster keeps working when a former voter stops. */
 	client_free(takers[0]);
 	rig_unwatch(2);
 	cr_assert_eq(rig_stop_host(2), 0);
@@ -287,14 +286,15 @@ Test(members, a_leader_whose_file_ends_behind_itself_removes_nobody)
 
 /* ---- the host that reads the file first keeps its link to the leader ---- */
 
-/* The lease is no longer than LINK_REVERSE_AFTER_MS, so waiting for a reverse connection would suspend the host. */
+/* Reloads one host before the others. It must keep its link to the leader, and so its lock: waiting for the leader to
+ * connect (LINK_REVERSE_AFTER_MS) would outlast its lease. */
 static void reload_first(const char *roles, unsigned reloaded, const char *leader)
 {
 	begin(&(struct rig_plan){ .voters = 3, .observers = 2 }, reloaded);
 	let_lead(leader);
 	files_store(roles);
 	files_reload(reloaded);
-	files_reload(reloaded); /* now the previous configuration lacks the missing host too */
+	files_reload(reloaded); /* twice, so that the host's previous configuration is the new one too */
 	keeps(precious.owner, "precious");
 	end();
 }
@@ -314,7 +314,7 @@ Test(members, an_observer_that_is_to_become_a_voter_does_not_wait_to_be_connecte
 	reload_first("vvvvv", 4, "h1");
 }
 
-/* Host 5 knows host 4 as an observer, and would never connect to it. */
+/* Host 5's old configuration lists the new leader, host 4, as an observer. So host 4 must open the link. */
 Test(members, a_new_voter_connects_to_an_observer_that_it_misses)
 {
 	begin(&(struct rig_plan){ .voters = 3, .observers = 2 }, 5);
@@ -331,12 +331,12 @@ Test(members, a_voter_that_was_declared_down_and_is_missing_in_the_file_still_ma
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1 });
 	rig_unwatch(4);
-	cr_assert_eq(rig_stop_host(4), 0); /* so that host 1 cannot learn of the others from it */
+	cr_assert_eq(rig_stop_host(4), 0); /* so that host 1 cannot learn of the other hosts from host 4 */
 	let_lead("h1");
 	rig_signal_agent(3, SIGSTOP);
 	RIG_WAIT(rig_log_count(1, "event=host-down host=3") || rig_log_count(2, "event=host-down host=3"));
 	p = client_new(1);
-	take(p, &(uint64_t){ 0 }); /* by now the host-down has been committed */
+	take(p, &(uint64_t){ 0 }); /* once this returns, the cluster has declared host 3 down */
 	rig_unwatch(2);
 	rig_kill_host(2);
 	files_store("vv-v");
@@ -347,7 +347,7 @@ Test(members, a_voter_that_was_declared_down_and_is_missing_in_the_file_still_ma
 	rig_end();
 }
 
-/* By its old file the host expects the voters to connect to it, while they expect it to connect to them. */
+/* By its old configuration the former voter waits for the voters to connect, while they wait for it to connect. */
 Test(members, a_former_voter_with_an_old_file_connects_again_at_once)
 {
 	struct client *owner;
@@ -456,7 +456,7 @@ static void time_change(struct stopwatch *w, const char *roles, const char *list
 	       rest, reloads, change, list, leader);
 }
 
-/* The times are printed, not asserted. STOPWATCH=N measures each change N times. */
+/* Prints how long acquires pause, without asserting it. STOPWATCH=N measures each change of voters N times. */
 Test(members, cold_acquires_go_on_and_their_pause_is_shown)
 {
 	const char *turns = getenv("STOPWATCH");

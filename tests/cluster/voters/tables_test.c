@@ -39,7 +39,7 @@ static void sample(void)
 		struct paxshm_status s = PAXSHM_INIT(s);
 
 		if (!rig_runs(n) || rig->host[n].stopped || paxshm_status(rig_watch(n), PAXSHM_STATUS_HASH, &s))
-			continue; /* -EAGAIN: the tables changed during the hash */
+			continue; /* also if the tables changed while they were hashed (-EAGAIN) */
 		unsigned i = s.applied % SEEN;
 		if (seen[i].applied == s.applied && seen[i].host != n) {
 			cr_assert_eq(seen[i].hash, s.state_hash, "at slot %llu hosts %u and %u differ",
@@ -75,7 +75,6 @@ static void compare_under_load(unsigned n_samples)
 
 /* ---- every kind of loop ---- */
 
-/* Skips the test if this machine has no io_uring. */
 static void needs_io_uring(void)
 {
 	rig_start(&(struct rig_plan){ .voters = 1, .loop = { "io_uring" }, .idle = true });
@@ -157,7 +156,7 @@ Test(tables, five_voters_bear_two_that_stop)
 	counter_wait(c, 3, 1);
 	rig_signal_agent(leader, SIGSTOP);
 	rig_signal_agent(second, SIGSTOP);
-	/* A stopped host may hold the counter's lock, so the other three show their progress with another lock. */
+	/* Show that the three running hosts work, with a new lock: a stopped host may hold the counter's. */
 	struct client *p = client_new(rig_follower(0));
 	for (unsigned turn = 0; turn < 20; turn++) {
 		cr_assert_eq(client_lock(p, "k").rc, 0);
@@ -331,7 +330,7 @@ static void churn(unsigned n, uint64_t slots)
 
 Test(tables, a_host_that_slept_through_the_log_gets_a_copy)
 {
-	/* it is not declared down */
+	/* Use a long lease, so that the stopped host is not declared down. */
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 60000\n" });
 	unsigned sleeper = rig_follower(0), awake = rig_leader();
 	struct client *owner = client_new(sleeper), *waiter = client_new(sleeper), *other = client_new(awake), *died = client_new(awake);
@@ -345,7 +344,7 @@ Test(tables, a_host_that_slept_through_the_log_gets_a_copy)
 	RIG_WAIT(rig_waiting(sleeper, "owned") == 1);
 	cr_assert_eq(client_lock(died, "died").rc, 0);
 	rig_signal_agent(sleeper, SIGSTOP);
-	/* Make changes until the leader drops the link, or the host could catch up from its socket's buffer. */
+	/* Change the tables until the leader drops the link, or the host could catch up from its socket's buffer. */
 	snprintf(down, sizeof(down), "event=link.down peer=h%u", sleeper);
 	while (!rig_log_count(awake, down))
 		churn(awake, log_slots() / 4);

@@ -30,7 +30,7 @@ static void start_with_cut_file(bool bootstrap, const char *event)
 	*beyond = '\0';
 	write_file(rig_path("cluster.conf"), cut);
 	rig_start_host(1, bootstrap);
-	rig_log_wait(1, event); /* by now it has read the file */
+	rig_log_wait(1, event); /* wait until the host has read the truncated file */
 	write_file(rig_path("cluster.conf"), whole);
 }
 
@@ -167,7 +167,7 @@ static void restart_with_cut_file(bool has_record, const char *event)
 	start_with_cut_file(false, event);
 	other = client_new(1);
 	client_begin(other, DO_LOCK, "k");
-	sleep(2); /* a new era would have begun by then, because the old leases expire in 1.2 s */
+	sleep(2); /* wait for a wrong new era, which would begin when the old leases expire in 1.2 s */
 	if (client_answered(other))
 		cr_assert_eq(rig_status(1).history, rig_status(2).history, "the others have let it in");
 	cr_assert_eq(rig_log_count(1, "event=era.begins"), 0);
