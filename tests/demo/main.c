@@ -74,7 +74,7 @@ static bool await(const uint32_t *word, uint32_t at_least)
 	return true;
 }
 
-/* Lets the programs run for one phase. A fast machine ends it early, so that the record has room for all phases. */
+/* Lets the programs run for one phase of the demo. A fast machine ends it early, so that the record cannot fill. */
 static void take_turns(void)
 {
 	uint64_t end_ns = now_ns() + PHASE_MS * 1000000ull;
@@ -84,7 +84,7 @@ static void take_turns(void)
 		nap_ms(1);
 }
 
-/* Waits for the first turn that is granted after `ns` on this host (0: on any). Returns NULL after TIMEOUT_MS. */
+/* Waits for the first grant of the lock after the time `ns` on `host` (0: on any). Returns NULL after TIMEOUT_MS. */
 static const struct turn *first_turn_after(uint64_t ns, unsigned host)
 {
 	uint64_t deadline = now_ns() + TIMEOUT_MS * 1000000ull;
@@ -150,7 +150,6 @@ static double kill_program(void)
 	return ms_since(next, killed_ns);
 }
 
-/* Gets the status of a host. Returns false if its agent does not answer. */
 static bool ask(unsigned host, struct paxshm_status *ret)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);

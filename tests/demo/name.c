@@ -46,7 +46,7 @@ static void start_candidate(unsigned host)
 	}
 }
 
-/* Waits for a scheduler with a greater token, as any program of that host would. */
+/* Waits on `host` until the name "scheduler" has a holder whose token is above `newer`. */
 static bool find_from(unsigned host, uint64_t newer, struct paxshm_name_info *ret_found)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);

@@ -96,7 +96,7 @@ int program_main(unsigned program, unsigned host, const char *socket, const char
 
 		int released = paxshm_lock_release(lock);
 		rc = rc ? rc : released;
-		if (cheats) /* its lock is uncontended, so it would take a thousand turns for each of the others' */
+		if (cheats) /* slow this program down: its own lock is uncontended, so it would take nearly all turns */
 			usleep(100);
 	}
 	if (rc != 0)

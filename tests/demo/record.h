@@ -16,15 +16,15 @@
 
 struct turn {
 	uint64_t granted_ns;
-	uint32_t passed_ns; /* from the last owner's release to this grant; 0: not known */
+	uint32_t passed_ns; /* the time from the previous holder's release to this grant; 0: not known */
 	uint8_t program, host, last_host, owner_died;
 };
 
 struct record {
 	uint32_t stop;   /* driver: the programs must exit after this turn */
-	uint32_t die;    /* driver: 1 + the program that must wait for SIGKILL when it next holds the lock */
+	uint32_t die;    /* driver: 1 + index of the program that must await SIGKILL under the lock */
 	uint32_t dying;  /* that program now holds the lock and waits */
-	uint32_t inside; /* 1 + program that is in the critical section, 0: nobody */
+	uint32_t inside; /* 1 + index of the program in the critical section; 0: none */
 	uint64_t last_token, first_token;
 	uint64_t released_ns;
 	uint32_t last_host;

@@ -18,7 +18,7 @@ RANDOM=$SEED patience=600
 
 typed() { as-user env PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1 timeout "$patience" bash -ec "$1"; }
 queue_is_empty() { [ -z "$(squeue -h)" ]; }
-status 0 typed 'PAXSHM_POOL=mine paxctl job -- true' # a batch job creates no pool in this home, which is in memory
+status 0 typed 'PAXSHM_POOL=mine paxctl job -- true' # create the pool here: a batch job refuses on a tmpfs
 
 run_recipe() { # run_recipe BLOCK
 	for block in writer.py compute.py "$1"; do recipe "$block"; done
@@ -34,7 +34,7 @@ recipe_in_a_job() { run_recipe job; }
 
 recipe_in_an_array() { run_recipe array; }
 
-# The nodes share one kernel, so flock shows whether two servers run at once.
+# Writes the test's programs. The nodes share one kernel, so flock shows whether two servers run at once.
 write_programs() {
 	install -m 666 /dev/null events
 	cat >server.py <<'END'
@@ -129,7 +129,7 @@ kill_voter_of_pool() {
 	echo 'killed voter' >>events
 }
 
-# storm RANKS KILL_VOTER SUBMISSION: injects faults until the job ends. Every third hits the voter, at most three times.
+# storm RANKS KILL_VOTER SUBMISSION: injects faults until the job ends. Every third fault hits the voter, up to 3 times.
 storm() {
 	local faults=0
 	write_programs

@@ -3,7 +3,7 @@
 # shellcheck shell=bash
 
 . tests/common.sh
-unset PAXSHM_NO_STARTER # tests/run sets it
+unset PAXSHM_NO_STARTER # tests/run sets this variable, but jobs need their starters
 
 # Removes the variables of a batch job in which the test itself may run, so that paxctl does not see them.
 leave_job() { unset "${!SLURM@}" "${!PBS_@}" "${!LSB_@}" "${!FLUX_@}" "${!PAXSHM_@}" "${!OMPI_@}" "${!PMI_@}"; }

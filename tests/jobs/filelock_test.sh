@@ -22,7 +22,7 @@ mkdir locks
 for n in 1 2 3; do on-node $n mount -t tmpfs tmpfs "$PWD/locks"; done
 for block in update.py update.sh; do recipe $block; done
 
-# Each rank tries once, and none releases before all have tried.
+# Each rank tries to get the lock once, and none releases it before all have tried.
 cat >overlap.py <<'END'
 import os, time, filelock
 os.makedirs(os.environ.get("LOCKS", "locks"), exist_ok=True)
@@ -60,7 +60,7 @@ SLURM_EXPORT_ENV=ALL sh update.sh
 export SLURM_NTASKS_PER_NODE=1 SLURM_NTASKS=3 SLURM_NPROCS=3
 sh overlap paxctl job --
 sh overlap paxctl job -- paxctl job --filelock --
-# Each node has its own /tmp. The submitted job runs after this one, and gets none of its agents.
+# Use a lock in each node's own /tmp. Then submit a job, which runs later and must not inherit this job's agents.
 paxctl job --filelock -- sh -c 'LOCKS=/tmp/locks SLURM_EXPORT_ENV=ALL sh overlap &&
 	sbatch --quiet --export=ALL -N 1 -n 1 --output=submitted submitted.sh'
 paxctl serve pool 2>/dev/null &

@@ -3,7 +3,7 @@
 # Tests of paxctl job that take too long for `make check-ci`, and its benchmark.
 
 JOBS_UNDER_SLURM := $(addprefix jobs-under-slurm-,20.11 22.05 24.11)
-# Cases of slurm_test.sh that depend on how Slurm finds the processes of a job.
+# These cases of slurm_test.sh depend on how Slurm tracks the processes of a job.
 BY_TREE := outlasts_warnings_and_scancel removes_the_folder_of_a_killed_job frees_the_locks_of_jobs_that_have_ended
 
 .PHONY: jobs-cancel jobs-calls jobs-scripts jobs-workflows jobs-programs check-file-systems pool-storm jobs-long jobs-schedulers $(JOBS_UNDER_SLURM) jobs-under-gridengine jobs-bench

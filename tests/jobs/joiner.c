@@ -15,7 +15,7 @@
 
 #include "lib/paxshm.h"
 
-#define USES 10u /* enough uses that the agent keeps the idle lock */
+#define USES 10u /* take the lock this often, so that the agent keeps it as an idle lock */
 
 static pid_t frozen;
 

@@ -75,7 +75,7 @@ echo "$HOLDERS holders, $SERVER_CHANGE_US us for a change, $SERVER_READ_US us fo
 
 signal_job first KILL 2>/dev/null
 grants head 'the voter was killed'
-sleep 35 # longer than a lease
+sleep 35 # wait for longer than a lease
 ! grep -q 'is paused' "$work"/holders/*.said || fail 'a change of voter has paused commands'
 settles
 

@@ -22,7 +22,7 @@ mkdir -m 777 "$NODES_HOME/cuts.$$" && cd "$NODES_HOME/cuts.$$" || exit 1
 pool=$PWD/pool patience=300
 flags=/run/nodes/cuts.$$
 mkdir -m 777 "$flags"
-# A batch job refuses to create a pool on a local disk.
+# Create the pool outside a batch job, which would refuse to create it on a local disk.
 [ "$(stat -f -c %T .)" = nfs ] || as-user env PAXSHM_POOL="$pool" paxctl job -- true
 
 program command <<END

@@ -35,7 +35,7 @@
 enum call { READ, CHANGE, CREATE };
 
 struct queue {
-	uint64_t thread_us[THREADS], directory_us[DIRECTORIES]; /* when each becomes free */
+	uint64_t thread_us[THREADS], directory_us[DIRECTORIES]; /* the time at which each becomes free */
 	char creating[2 * PATH_MAX];                            /* the path of the latest creation */
 };
 
@@ -162,7 +162,7 @@ int open(const char *path, int flags, ...)
 	return openat(AT_FDCWD, path, flags, mode);
 }
 
-/* A fortified program calls this if its flags are not constant. */
+/* Intercept __open_2, which a program built with _FORTIFY_SOURCE calls if the flags of open() are not constant. */
 int open_fortified(const char *path, int flags) __asm__("__open_2");
 int open_fortified(const char *path, int flags)
 {
@@ -181,7 +181,7 @@ int statx(int directory, const char *name, int flags, unsigned mask, struct stat
 	return NEXT(statx)(directory, name, flags, mask, ret);
 }
 
-/* A sync needs a thread, but no directory's lock. */
+/* Delays a sync like a call that needs one of the simulated server's threads, but no directory's lock. */
 int fsync(int fd)
 {
 	serve(fd, "", READ);

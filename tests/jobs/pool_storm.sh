@@ -22,18 +22,18 @@ if [ -z "${NODES_HOME:-}" ]; then
 fi
 mkdir -m 777 "$NODES_HOME/storm.$$" && cd "$NODES_HOME/storm.$$" && mkdir -m 777 shared || exit 1
 pool=$PWD/shared/pool patience=900 RANDOM=$SEED
-events=/run/nodes/storm.$$ # not in the home: NFS does not append atomically
+events=/run/nodes/storm.$$ # the log of events is outside the home, because NFS does not append atomically
 install -m 666 /dev/null "$events"
 
 if [ "$MOUNTS" = bindfs ]; then
 	for n in 1 2 3; do
 		on-node $n bindfs -o attr_timeout=3,entry_timeout=3,negative_timeout=3 "$disk" shared || exit 1
 	done
-elif [ "$(stat -f -c %T .)" != nfs ]; then # a batch job refuses to create a pool there
+elif [ "$(stat -f -c %T .)" != nfs ]; then # create the pool here: a batch job refuses on a local disk
 	as-user env PAXSHM_POOL="$pool" paxctl job -- true
 fi
 
-# A piece notes each of its steps, so that steps of two attempts would alternate.
+# A piece of work logs each of its steps, so that two overlapping attempts would show as interleaved lines.
 program piece <<END
 note() { echo "\$1 \$PAXSHM_TOKEN \$2" >>$events; }
 [ ! -e done/\$1 ] || note \$1 marked
@@ -43,7 +43,7 @@ note \$1 "number \$number"
 sleep 0.3
 note \$1 ends
 END
-# Each task does a few pieces. Many of those that it tries are in progress or done.
+# Each task of the array does a few pieces of work. Many of those that it tries are in progress or done.
 program task <<END
 first=\$(((SLURM_ARRAY_TASK_ID - 1) * $PIECES / $TASKS + 1))
 for i in \$(seq \$first \$((first + 2 * $PIECES / $TASKS))); do
@@ -66,20 +66,20 @@ queue_is_empty() { [ -z "$(squeue -h)" ]; }
 processes_of() { grep -lsxz "SLURM_JOB_ID=$1" /proc/[0-9]*/environ | cut -d/ -f3; }
 job_of() { tr '\0' '\n' <"/proc/$1/environ" | sed -n 's/^SLURM_JOB_ID=//p'; }
 
-# The job that has the voter, or any.
+# Chooses the job for the next fault: the one that runs the voter, or any other.
 choose_victim() {
 	local owner
 	owner=$(pgrep -o -x pool-owner) && ((RANDOM % 4)) && job_of "$owner" && return
 	running | awk -v n=$RANDOM '{ id[NR] = $1 } END { if (NR) print id[n % NR + 1] }'
 }
 
-# Every other fault waits until the job begins a piece: on a slow machine, it spends little of its time in them.
+# Cancels, kills or suspends the job. Every second call first waits until the job begins a piece of work.
 strike() { # strike JOB
 	((struck % 2)) || grep -q " begins $1\$" < <(timeout 10 tail -n 0 -f "$events")
 	echo "task $1 is struck" >>"$events"
 	# shellcheck disable=SC2046
 	case $((RANDOM % 3)) in
-	0) scancel "$(squeue -h -o '%A %i' | sed -n "s/^$1 //p")" ;; # it does not know a task by its own id
+	0) scancel "$(squeue -h -o '%A %i' | sed -n "s/^$1 //p")" ;; # scancel needs the form ARRAY_INDEX
 	1) kill -KILL $(processes_of "$1") ;;
 	2) scontrol suspend "$1" && { sleep $((RANDOM % 8 ? 6 : 40)) && scontrol resume "$1"; } & ;;
 	esac
@@ -120,7 +120,7 @@ for way in 'scontrol suspend' scancel 'scancel --full --signal=KILL'; do
 	! grep -q "^task $victim is struck" "$events" || fail "the job $victim still has the voter"
 	echo "task $victim is struck" >>"$events"
 	$way "$victim" || fail "no holder has the voter before $way"
-	sleep 35 # longer than a lease
+	sleep 35 # wait for longer than a lease
 done
 touch "$events.end"
 squeue -h -t S -o %A | xargs -r scancel

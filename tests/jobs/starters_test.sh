@@ -84,7 +84,7 @@ paxcluster_moves_a_permanent_name() {
 	is_tidy || fail 'paxcluster stop has left processes'
 }
 
-# If the host's starter kept running, its name would make the cluster wait for the host's lease of ten minutes.
+# Stopping a host must end its starter. Otherwise the starter's name would stay taken for the lease of ten minutes.
 a_stopped_host_leaves_at_once() {
 	eval "$("${marked[@]}" paxcluster start -n 1 --observers 1 --config host_lease_ms=600000)" || return
 	await sh -c "[ \$($count_starters) = 2 ]"
@@ -153,7 +153,7 @@ a_permanent_name_ends_with_the_job() {
 	status 0 "${marked[@]}" paxctl job --tmpdir "$work" -- paxctl ensure --restart --output output s -- service
 }
 
-# The coordinator is killed, so the agents wait for the job's programs. A stand-by for another job's name is not one.
+# When `paxctl job` is killed, its agents wait for the job's programs, but not for a standby of another job's name.
 stand_bys_do_not_keep_a_job_alive() {
 	"${marked[@]}" paxctl serve --interface lo --tmpdir "$work" pool 2>served.log &
 	local server=$! coordinator
@@ -170,7 +170,7 @@ stand_bys_do_not_keep_a_job_alive() {
 	says_only "$(sed s/c1/a2/ c.socket)"
 	touch c.end && wait $!
 
-	# Job b has a starter, and the name lacks a second stand-by.
+	# The name "service" lacks a second standby, but must not get one from the starter of job b.
 	status 0 inside a paxctl ensure --restart --host a2 --output output service -- service
 	await inside a waiting_for service 1
 	await inside a sh -c 'paxctl why service | grep "starter on b1 .*job"'

@@ -20,7 +20,7 @@ cd "$NODES_HOME" || exit 1
 install -D -t .local/bin /run/nodes/bin/{paxctl,paxshmd}
 rm /run/nodes/bin/{paxctl,paxshmd}
 mkdir project && cd project || exit 1
-# The image is a directory: to mount a file, the user would need access to /dev/fuse.
+# Build the container image as a directory, because the user would need /dev/fuse to mount an image file.
 echo 'Bootstrap: scratch' >../definition
 PATH=$APPTAINER:$PATH apptainer --silent build --sandbox image.sif ../definition || exit 1
 mkdir -p image.sif/usr && cp /etc/{passwd,group,ld.so.cache} image.sif/etc
@@ -42,7 +42,7 @@ outputs: {status: stdout}
 stdout: status
 END
 chown -R nobody "$NODES_HOME"
-# A job creates no pool in this home, which is a tmpfs. A FUSE mount over it makes it look like a shared file system.
+# Mount FUSE over the home to make it look like a shared file system, because a job creates no pool on its tmpfs.
 for n in 1 2 3; do
 	on-node $n bindfs -o attr_timeout=0,entry_timeout=0,negative_timeout=0 "$NODES_HOME" "$NODES_HOME" || exit 1
 done

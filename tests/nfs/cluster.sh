@@ -23,7 +23,7 @@ everywhere bash -c "$daemons"
 
 mkfs.ext4 -q /dev/ram0
 mkdir $export && mount /dev/ram0 $export && chown --reference="$NODES_HOME" $export
-# XFS V4 has no change counter, so even version 4.2 must rely on its time stamps.
+# Create an XFS V4, which has no change counter, so that even NFS 4.2 must rely on time stamps.
 mkfs.xfs -q -m crc=0 -K /dev/ram1 >/dev/null
 mkdir $export/xfs && mount /dev/ram1 $export/xfs
 mount -t nfsd nfsd /proc/fs/nfsd

@@ -7,8 +7,8 @@
 # shellcheck disable=SC2016
 set -eu
 
-# name | what exists | the locked path | the path that is read | the change | what is read after it
-# A removed file keeps a second link, because a handle that the server refuses would alert the client.
+# The columns: name | what exists | the locked path | the path that is read | the change | what is read after it. A
+# removed file keeps a second link, because a stale NFS handle would reveal the change to the client.
 changes='created||f|f|echo new >f|new
 created-with-parents||a/b/f|a/b/f|mkdir -p a/b && echo new >a/b/f|new
 created-beside||f.lock|f|echo new >f|new

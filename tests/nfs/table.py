@@ -58,7 +58,7 @@ class Channel:
         self.wait()
 
 
-# run() sets these.
+# run() sets these global variables.
 rank = 0
 uses_flock = False
 barrier: Channel
@@ -241,7 +241,7 @@ class RenameNeighbour(Access):
     def turn(self, number: int) -> None:
         if Path(f"count.{number}").exists() and not Path(f"count.{number + 1}").exists():
             Path(f"count.{number}").rename(f"count.{number + 1}")
-        Path(f"count.{number + 2}").exists()  # The client now remembers that the next turn's name is absent.
+        Path(f"count.{number + 2}").exists()  # The NFS client now caches that the next turn's file is absent.
 
     @staticmethod
     def right_turns() -> int:
@@ -531,9 +531,9 @@ def program(*words: str, is_killed: bool = False) -> Hold:
 
 # ---- the table ----
 
-FEW = 4  # turns: enough if a fault does not depend on timing
-SOME = 8  # turns: needed if a node's first refreshes work, but later ones may not
-MANY = 60  # turns: needed if two of them must fall into one tick of the server's clock
+FEW = 4  # turns with the lock: enough if a fault does not depend on timing
+SOME = 8  # turns: needed if a node refreshes its NFS cache at first, but may fail to later
+MANY = 60  # turns: needed if two of them must fall into one tick of the NFS server's clock
 
 
 class Row(NamedTuple):

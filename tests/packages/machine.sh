@@ -24,7 +24,6 @@ for user in alice bob; do
 	install -d -o $uid -g $uid "$work/var/$user"
 done
 
-# as USER SCRIPT: runs it in the user's home.
 as() {
 	inside setpriv --reuid "$1" --regid "$1" --clear-groups env HOME="/var/$1" USER="$1" PATH=/usr/local/bin:/usr/bin:/bin \
 		sh -ec "cd; $2"
@@ -42,7 +41,6 @@ step() {
 	"$@" >"$work/said" 2>&1 || give_up "$what:"
 }
 
-# says PATTERN: checks that the output of the last step matches the pattern.
 says() {
 	grep -q -- "$1" "$work/said" || give_up "$what: \"$1\" is not in:"
 }
@@ -85,4 +83,4 @@ has_all_files() {
 
 power_on
 inside chmod 1777 /tmp
-inside rm -f /usr/sbin/policy-rc.d # container images have it, to keep packages from restarting services
+inside rm -f /usr/sbin/policy-rc.d # container images have this file, to keep packages from restarting services

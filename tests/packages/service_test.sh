@@ -53,7 +53,7 @@ until_true 'apple has its era file' ls "$work/var/lib/paxshm/era.physics.1"
 hold='until [ -e /run/free ]; do sleep 0.1; done'
 as alice "exec paxctl lock --grace 0 results -- sh -c '$hold'" &
 holder=$!
-until_true 'alice holds a lock' inside sh -c 'paxctl why results | grep -F "(sh)"' # until then, paxctl is the holder
+until_true 'alice holds a lock' inside sh -c 'paxctl why results | grep -F "(sh)"' # at first paxctl holds it
 as bob "exec paxctl run --grace 0 server -- sh -c '$hold'" &
 server=$!
 until_true 'bob has a name' inside paxctl lookup server
@@ -149,7 +149,7 @@ step 'the cluster comes back' as alice 'paxctl lock -w 120 rising -- true'
 [ "$(token)" -gt "$last" ] || fail 'a token has not risen'
 ! logged event=cluster.founding || fail 'apple has founded a second cluster'
 [ "$(cksum <"$work/var/lib/paxshm/era.physics.1")" != "$era" ] || fail 'the era file of the earlier release is not continued'
-# After the reboot, the packaged keeper has created the descriptor store itself. Check the size of its buffer.
+# After the reboot, the packaged keeper has created its socket for systemd's descriptor store. Check its buffer size.
 inside ss -xm | grep -q 'tb134217728' || fail 'the descriptor store has no room for all sessions'
 
 step 'the packages are purged' inside dpkg --purge paxshm-tools paxshmd libpaxshm0

@@ -7,7 +7,7 @@ wrong=0
 now_ms() { read -r up _ </proc/uptime; echo "${up%.*}${up#*.}0"; }
 began_ms=$(now_ms)
 
-check() { # TEXT COMMAND...: runs the command, and prints "ok" or "WRONG" with the text
+check() { # check TEXT COMMAND...: runs the command, and prints "ok" or "WRONG" with the text
 	text=$1
 	shift
 	if "$@"; then

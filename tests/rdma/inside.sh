@@ -58,7 +58,7 @@ no_long_wait() {
 lose_all() { tc -n rdma qdisc add dev port2 root netem loss 100% && tc qdisc add dev r2 root netem loss 100% && sleep 1; }
 mend() { tc -n rdma qdisc del dev port2 root && tc qdisc del dev r2 root; }
 pull_cable() { ip -n rdma link set port3 down && sleep 1; }
-# The removal blocks until every agent has closed the device.
+# Removes host 4's RDMA device. That blocks until every agent has closed the device.
 remove_device() { timeout 5 rdma link delete rxe4 && sleep 1; }
 kill_agent() { paxcluster kill "$PAXCLUSTER_DIR" 3 && sleep 1; }
 
@@ -109,7 +109,7 @@ hold_many() {
 said() { grep -c "event=link.tcp.*$1" "$PAXCLUSTER_DIR/2/log"; }
 
 # Restarts the agent of host 2, which lacks a prerequisite of RDMA. It must log WORDS once, and work over TCP.
-goes_without() { # WORDS
+goes_without() { # goes_without WORDS
 	paxcluster kill "$PAXCLUSTER_DIR" 2 || return 1
 	deadline=$(($(now_ms) + 3000))
 	until [ "$(said "$1")" != 0 ]; do
@@ -140,7 +140,7 @@ snapshots() {
 	touch /tmp/enough
 }
 
-cluster() { # PART OPTION...: runs PART in a new cluster, without root's right to ignore file modes and memlock
+cluster() { # cluster PART OPTION...: runs PART in a new cluster, where file modes and memlock also bind root
 	part=$1
 	shift
 	setpriv --bounding-set=-dac_override,-ipc_lock paxcluster run --netns "$@" -- inside.sh "$part"

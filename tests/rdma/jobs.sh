@@ -33,7 +33,7 @@ make_nodes() {
 	until [ "$(ip -n switch -details link show master bridge0 | grep -c 'state forwarding')" = 3 ]; do sleep 0.2; done
 }
 
-within() { # SECONDS COMMAND...
+within() { # within SECONDS COMMAND...: retries the command until it succeeds
 	deadline=$(($(now_ms) + $1 * 1000))
 	shift
 	until "$@"; do
@@ -54,7 +54,7 @@ STAY='sh -c "ln -s \${PAXSHM_SOCKET:-\$PWD/*/agent.sock} socket; until [ -e go ]
 
 finish() { touch "$HOME/$1/go" && wait "$(cat "$HOME/$1/pid")"; }
 
-ask() { on "$2" "paxctl --socket $(readlink "$HOME/$1/socket") $3"; } # NAME NODE WORDS
+ask() { on "$2" "paxctl --socket $(readlink "$HOME/$1/socket") $3"; } # ask NAME NODE WORDS
 
 # has_links NAME NODE PATTERN: whether that agent's links to voters match a pattern like "n2=rdma n3=sealed".
 has_links() {
@@ -66,7 +66,7 @@ await_links() { within 30 has_links "$@" || { echo "        $2 has: $links" && f
 
 # uses rdma|tcp NAME NODE PATTERN: the status shows these links, and the node's device agrees when a lock is taken.
 uses() {
-	[ "$1" = rdma ] || sleep 3 # a link begins with TCP, and changes within a second
+	[ "$1" = rdma ] || sleep 3 # wait, because a link begins with TCP and may change to RDMA within a second
 	await_links "$2" "$3" "$4" || return 1
 	before=$(sent "${3#n}")
 	ask "$2" "$3" "lock -w 20 key.$(now_ms) -- true" || return 1
@@ -79,7 +79,7 @@ all_use() {
 	uses "$1" "$2" n1 "n2=$link n3=$link" && uses "$1" "$2" n3 "n1=$link n2=$link"
 }
 
-pins() { # NAME NODE KIB
+pins() { # pins NAME NODE KIB: succeeds if that agent has pinned this much memory
 	grep -q "^VmPin:[^0-9]*$3 kB" "/proc/$(ask "$1" "$2" status | awk '$1 == "agent" { print $3 + 0 }')/status"
 }
 
@@ -136,7 +136,7 @@ pool() {
 	check 'the fourth ends' finish fourth
 }
 
-# serve_by rdma|tcp LINK [OPTION]: the job always allows RDMA, so the server decides.
+# serve_by rdma|tcp LINK [OPTION]: starts `paxctl serve` with OPTION. A job that allows RDMA must get that transport.
 serve_by() {
 	on n1 "exec paxctl serve served.$1 ${3:-}" 2>"/tmp/serve.$1.log" &
 	server=$!

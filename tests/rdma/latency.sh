@@ -8,9 +8,9 @@
 set -eu
 
 far_core=$(($(nproc) - 1))
-rounds=$((far_core ? 15 : 1)) # with one processor the clock counts instructions, and all rounds are alike
+rounds=$((far_core ? 15 : 1)) # one round is enough on one processor, whose clock counts instructions
 
-# TCP has a network of its own, with the addresses of the devices.
+# Create a separate network for TCP, with the same addresses as the RDMA devices.
 ip -batch - <<END
 netns add far
 netns add near
@@ -24,7 +24,7 @@ on_near() { ip netns exec near taskset -c 0 "$@"; }
 until_it_listens() { until ip netns exec far netstat -ltn | grep -q ":$1 "; do sleep 0.1; done; }
 
 # Prints twice the median of ib_send_lat, in us, because that tool reports half a round trip.
-perftest() { # OPTION...
+perftest() { # perftest OPTION...
 	set -- ib_send_lat --gid-index=1 --size=200 --iters=2000 --port=7501 --CPU-freq "$@"
 	on_far "$@" --ib-dev=rxe1 >/dev/null 2>&1 &
 	until_it_listens 7501
@@ -43,7 +43,7 @@ link() {
 p50() { sed -n "s/.*\"metric\":\"$1\",\"unit\":\"us\",\"p50\":\([0-9.]*\),.*/\1/p" /tmp/link | grep .; }
 
 # Appends a line: the time of ib_send_lat, then the link's time and its ratio to that, unencrypted and encrypted.
-note() { # FILE SUFFIX-OF-ROWS IB_SEND_LAT
+note() { # note FILE SUFFIX-OF-ROWS IB_SEND_LAT
 	plain=$(p50 "rdma, plain$2")
 	sealed=$(p50 "rdma, sealed$2")
 	awk "BEGIN { print $3, $plain, $plain / $3, $sealed, $sealed / $3 }" >>"/tmp/$1"
@@ -54,7 +54,7 @@ median() { column "$@" | sed -n "$(((rounds + 1) / 2))p"; }
 
 least() { column "$@" | head -n 1; }
 
-say() { # FILE KIND ITS-COLUMN
+say() { # say FILE KIND COLUMN: prints one row of the results
 	printf '  %-17s %8.1f %18.1f %7.2f  (%.2f to %.2f) %9.2f\n' "$1, $2" "$(median "$1" "$3")" "$(median "$1" 1)" "$(median "$1" $(($3 + 1)))" \
 		"$(least "$1" $(($3 + 1)))" "$(column "$1" $(($3 + 1)) | tail -n 1)" "$(awk "BEGIN { print $(least "$1" "$3") / $(least "$1" 1) }")"
 }

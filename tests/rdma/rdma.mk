@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Links by RDMA, in a virtual machine: README.md.
+# Targets that test RDMA links in a virtual machine. See README.md in this directory.
 
 .PHONY: rdma rdma-storm rdma-bench
 VM := CC='$(CC)' BUILD=$(BUILD) tests/rdma/vm.sh

@@ -25,14 +25,14 @@ driver=$(find /usr/lib -name 'librxe-*.so' 2>/dev/null | head -n 1)
 prepare_guest crc32_generic crc32c_generic ib_uverbs rdma_rxe veth bridge sch_netem nf_tables nft_meta_bridge nft_numgen
 mkdir -p root/etc/libibverbs.d
 
-with_libraries() { # FILE TO
+with_libraries() { # with_libraries FILE DIR: copies the file to root/DIR, and its libraries below root
 	cp -L "$1" "root/$2"
 	ldd "$1" 2>/dev/null | grep -o '/[^ ]*' | while read -r library; do
 		[ -e "root$library" ] || cp --parents -L "$library" root
 	done || true
 }
 
-installed() { # PROGRAM
+installed() { # installed PROGRAM: copies a program from PATH, with its libraries
 	file=$(command -v "$1") || skip "no program $1"
 	rm -f "root/bin/$(basename "$1")"
 	with_libraries "$file" bin
@@ -47,7 +47,7 @@ cp -L "$driver" "root$driver"
 cp /etc/libibverbs.d/rxe.driver root/etc/libibverbs.d
 with_libraries "$(ldconfig -p | awk '/libibverbs.so.1 / { print $NF; exit }')" lib
 
-built() { # PROGRAM TO
+built() { # built PROGRAM [DIR]: copies a program from $BUILD, with its libraries
 	LD_LIBRARY_PATH=$BUILD with_libraries "$BUILD/$1" "${2:-bin}"
 }
 for program in paxshmd paxctl paxcluster paxbench; do built $program; done
@@ -69,7 +69,7 @@ open_mpi() {
 	for file in "$components"/*.so; do
 		[[ ! $file =~ /mca_($used) ]] || with_libraries "$file" "$components"
 	done
-	# The texts of Open MPI's error messages.
+	# Copy the texts of Open MPI's error messages.
 	cp --parents -rL "$(ompi_info --path pkgdatadir --parsable | cut -d : -f 3)" root
 }
 
