@@ -17,7 +17,7 @@ struct sums {
 	uint64_t n, leg_ns[LEGS];
 };
 
-/* Adds the time of each step. It skips a grant with missing or unordered stamps, as after a change of leader. */
+/* Sums the times between an acquire's stamps. It skips missing or unordered stamps, as after a change of leader. */
 static void add(struct worker *w, uint64_t start_ns, const struct paxshm_grant *grant, uint64_t end_ns)
 {
 	const uint64_t *stamp_ns = grant->stamp_ns,

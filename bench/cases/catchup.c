@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* catchup: measures how much a host that receives a snapshot slows the others. An observer's agent is killed until its
- * keeper discards the state. No session with the observer may stay open, because its next incarnation waits until all
- * sessions of this one have ended. */
+/* catchup: measures how much a host that receives a snapshot slows the others. It kills an observer's agent until the
+ * keeper discards the agent state. No session may stay open there, because the observer's next incarnation would
+ * wait. */
 #include <stdio.h>
 
 #include "bench/harness/case.h"
@@ -78,7 +78,7 @@ static void measure(struct bench *b, struct race *r)
 		fall_behind(r, n);
 	}
 	progress_end();
-	if (r->busy->errors) /* then the transfer of the snapshot was not timed to its end */
+	if (r->busy->errors) /* a failed acquire cuts the timing of the snapshot short, so fail that too */
 		series_fail(r->copies, r->busy->why);
 	struct baseline baseline = { .name = "nobody is behind", .part = { r->quiet } };
 	snprintf(metric, sizeof(metric), "%u locks sent", b->keys);
@@ -122,7 +122,7 @@ static int run(struct bench *b)
 		race(b);
 	else
 		report_failure(&b->report, "catchup", "fill", "s", fill.why);
-	/* The cluster stops first, so that the workers need not release their locks one by one. */
+	/* Stop the cluster first, so that the workers that filled its table need not release each lock. */
 	bench_cluster_stop(&b->cluster);
 	fill_end(&fill);
 	return 0;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* contended: two processes of one host compete for one lock, which each holds for 50 ns. paxbench(1) says how the order
- * of grants is measured. A process that is preempted between taking its sequence number and its request is overtaken in
- * any lock, and many times. So the case counts the overtaken requests, not how often each was overtaken. The ticket
- * lock is fair by design, so its count shows this race alone. */
+/* contended: two processes of one host compete for one lock, which each holds for 50 ns. To measure the order of
+ * grants, each request first takes a sequence number. A process that is preempted right after that is overtaken many
+ * times, in any lock. So the case counts each overtaken request only once. A ticket lock (ticket.h) is measured too: it
+ * is fair by design, so its count shows the effect of preemption alone. */
 #include <math.h>
 #include <pthread.h>
 
@@ -39,7 +39,6 @@ struct contended_shared {
 	} waits[CROWD];
 };
 
-/* The state of one worker. */
 struct contended {
 	paxshm_lock_handle *lock; /* NULL unless paxshm is measured */
 	struct paxshm_acquire how;
@@ -105,8 +104,8 @@ static inline bool give(struct worker *w, struct contended *own, struct contende
 	return true;
 }
 
-/* Runs under the lock. It counts each waiter with a smaller number as overtaken, and records how often this worker's
- * request was overtaken. */
+/* Counts each waiter with a smaller sequence number than `mine` as overtaken, and records how often this worker's own
+ * request was overtaken. The caller holds the lock. */
 static void look_at_order(struct worker *w, struct contended_shared *shared, uint64_t mine)
 {
 	for (unsigned i = 0; i < CROWD; i++)
@@ -181,7 +180,7 @@ static void report_order(struct bench *b, const char *metric, struct series *s, 
 	report_derived(&b->report, "contended", metric, "in 1M", &derived);
 }
 
-/* The first four series measure the rate of each kind of lock, and the others the order of its grants. */
+/* Indices of the measurements: four for the rate of each kind of lock, then three for the order of grants. */
 enum { OURS, TICKET, MUTEX, ARRAY, OURS_ORDER, TICKET_ORDER, MUTEX_ORDER, ALL };
 
 static int run(struct bench *b)

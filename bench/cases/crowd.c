@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* crowd: measures the acquires of the case quorum while far more processes than cores contend for other locks. An agent
- * that waits for a core delays those acquires. The measured process gets a higher priority if it may, because its own
- * wait for a core is not the subject. */
+/* crowd: measures acquires that need consensus, while far more processes than cores contend for other locks. It shows
+ * how long the agents wait for a core. The measured process raises its priority if it may, to exclude its own wait. */
 #include <stdio.h>
 
 #include "bench/harness/case.h"

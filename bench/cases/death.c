@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* death: measures the time from the kill of an agent until another host sees their link end. The baseline kills a
+/* death: measures the time from the kill of an agent until another host sees the link break. The baseline kills a
  * process that has only a TCP connection. Each round has a new cluster, because a keeper tolerates few deaths. */
 #include <netinet/in.h>
 #include <sched.h>
@@ -14,7 +14,7 @@
 #include "bench/harness/sync.h"
 #include "lib/process/fork.h"
 
-#define REST_NS (50 * NS_PER_MS) /* after this pause all processes are asleep */
+#define REST_NS (50 * NS_PER_MS) /* a pause that lets all processes fall asleep */
 #define LOOK_NS 20000u
 #define TIMEOUT_NS (CLIENT_TIMEOUT_MS * NS_PER_MS)
 
@@ -22,7 +22,7 @@
 
 typedef bool has_ended(const void *connection);
 
-/* Gives paxbench a priority above the real-time agents. With few cores it would otherwise poll only after them. */
+/* Raises paxbench above the agents' real-time priority, or undoes that. Otherwise they could delay its polling. */
 static bool rank_above_agents(bool above)
 {
 	return sched_setscheduler(0, above ? SCHED_FIFO : SCHED_OTHER,

@@ -13,7 +13,7 @@
 
 #define SETTLE_MS 10000u /* the time for a cluster to elect a leader and grant a lock */
 #define ELECTION_MS 200u
-#define ROUND 0u /* there are few samples, so all go into one round */
+#define ROUND 0u /* all samples are recorded in this round, because there are few */
 
 static int acquire(paxshm_session *s)
 {
@@ -86,7 +86,7 @@ static void kill_leader(const struct bench_cluster *c, struct series *s, bool ke
 	paxshm_close(asks);
 }
 
-/* The baseline: times the start and exit of a trivial program. */
+/* Times the start and exit of a trivial program, as the baseline. */
 static void start_program(struct series *s)
 {
 	uint64_t start = now_ns();

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fairness: counts how many other processes get a lock between a process's request and its grant. paxbench(1) states
- * the bound, which has two parts. Each waiting host may pass the lock on locally handover_max times after it learns of
- * the other hosts, and then hands it to the host that has waited longest. On the process's own host, the local wait
- * queue comes first. */
+/* fairness: counts how often other processes get a lock between a process's request and its grant. paxbench(1) states
+ * the upper bound, which has two parts. Each other waiting host may pass the lock among its own processes handover_max
+ * times, before it yields to the host that has waited longest. Then earlier waiters on the process's own host go
+ * first. */
 #include <math.h>
 #include <stdio.h>
 
@@ -41,7 +41,7 @@ static bool wait_once(struct worker *w, paxshm_lock_handle *lock, struct fairnes
 	return client_release(w, lock) && !other;
 }
 
-/* A barrier for all workers. One that began alone would get thousands of grants before the others arrive. */
+/* Waits until all workers have arrived. A worker that began alone would get thousands of uncontended grants. */
 static void assemble(struct worker *w, struct fairness_shared *shared)
 {
 	uint32_t here = add_acq_rel(&shared->here, 1u), all = (here / w->n + 1) * w->n;

@@ -12,11 +12,11 @@
 
 #define BYTES 64u
 #define RATE 100000.0 /* messages a second of all senders together */
-#define AHEAD 1.05    /* senders aim higher, because messages that are due at a turn's end are not sent */
+#define AHEAD 1.05    /* senders exceed RATE by this factor, to make up for messages that stay unsent */
 #define AT_ONCE 64u
 #define RECEIVED 2u       /* the index in the receiver's state[] that counts its messages */
 #define TICK_NS NS_PER_MS /* a sender that is ahead, or finds the mailbox full, sleeps so long */
-#define LOOK_MS 1u        /* how often the receiver checks whether the turn is over */
+#define LOOK_MS 1u        /* how often the receiver checks whether to stop */
 
 enum {
 	ACQUIRES, /* the index of the worker that is timed */

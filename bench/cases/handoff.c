@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* handoff: two processes pass one lock back and forth. It measures the time from just before a release until the other
- * process runs. Waking a sleeping core costs more than anything else here, so besides the floors there are baselines
- * that sleep as long as the case does. Between two hosts that baseline wakes four processes, while a hand-off wakes
- * three: both agents and the next holder. */
+ * process runs. Waking a sleeping core is the greatest cost, so some baselines sleep as long as the lock's waiter does.
+ * Between two hosts, such a baseline wakes four processes. A hand-off wakes only three: both agents and the next
+ * holder. */
 #include <sched.h>
 
 #include "bench/harness/case.h"
@@ -12,7 +12,7 @@
 #include "bench/harness/sync.h"
 
 #define HOLD_NEAR_NS (2 * NS_PER_US) /* the time for the other worker to join the wait queue */
-#define HOLD_NS (500 * NS_PER_US)    /* the time for it to join the queue and fall asleep */
+#define HOLD_NS (500 * NS_PER_US)    /* the time for the other worker to queue and fall asleep */
 #define HOLD_REMOTE_NS (2 * NS_PER_MS)
 #define LOOK_NS (100 * NS_PER_US)
 
@@ -21,7 +21,7 @@ struct handoff_with {
 	const char *key;
 	bool remote;      /* worker 1 is on another voter's host */
 	const int *hosts; /* unless NULL, the observer on which each worker runs */
-	uint64_t hold_ns; /* how long to sleep once the other worker asks; 0: spin for HOLD_NEAR_NS */
+	uint64_t hold_ns; /* sleep this long once the other worker waits; 0: spin for HOLD_NEAR_NS */
 };
 
 struct handoff_shared {
@@ -84,7 +84,7 @@ static void handoff_turn(struct worker *w, const void *with)
 		store_release(&s->asks[w->index], 0u);
 		if (!ok)
 			break;
-		/* A release from before our request was no hand-off, and is not recorded. */
+		/* Record a hand-off only if the other worker released the lock after our request. */
 		if (s->counts && s->released_at > asked)
 			worker_record(w, s->released_at, now);
 		hold(w, s, h->hold_ns);
@@ -105,7 +105,7 @@ static struct group_plan handoff_plan(const struct handoff_with *with, const cha
 				    .shared_bytes = sizeof(struct handoff_shared) };
 }
 
-/* The series that are measured together. Those from TCP on need a second host. */
+/* Indices of the measurements, which run alternately. TCP and the later ones need a second host. */
 enum { MEMORY, WAKE, TICKET, NEAR, SLEPT, TCP, TCP_RESTED, FUTEX_RESTED, OTHER, OBSERVERS, ALL, ONE_HOST = TCP };
 
 static int run(struct bench *b)

@@ -17,7 +17,7 @@
 
 #define NONE UINT32_MAX
 
-/* `baseline` is the index of the kind with which this one is compared. */
+/* The kinds of link that are measured. Each is compared with the kind at the index `baseline`. */
 static const struct kind {
 	const char *name;
 	struct link_end_plan plan;
@@ -27,7 +27,7 @@ static const struct kind {
 	{ "tcp, sealed", { .number = 1, .encrypted = true }, 0 },
 	{ "tcp, plain, awake", { .number = 2, .awake = true }, NONE },
 	{ "tcp, sealed, awake", { .number = 3, .awake = true, .encrypted = true }, 2 },
-	/* These are measured only if both hosts have RDMA: see goes_by_rdma(). */
+	/* The RDMA links are measured only if both hosts have RDMA: see goes_by_rdma(). */
 	{ "rdma, sealed", { .number = 4, .encrypted = true, .rdma = true }, 1 },
 	{ "rdma, sealed, awake", { .number = 5, .awake = true, .encrypted = true, .rdma = true }, 3 },
 	{ "rdma, plain", { .number = 6, .rdma = true }, 0 },
@@ -111,7 +111,7 @@ int link_listen(const char *where)
 	return -EIO;
 }
 
-/* Starts the far end on the second core, because another host's agent never shares a core with ours. */
+/* Forks the process that echoes frames. It runs on the second core, as two real hosts never share a core. */
 static pid_t start_far_end(union address *ret)
 {
 	pid_t pid;
@@ -151,7 +151,7 @@ static bool goes_by_rdma(const union address *to)
 static void measure(struct bench *b, const union address *to, bool local)
 {
 	unsigned n_kinds = ARRAY_LEN(kinds) - (goes_by_rdma(to) ? 0 : KINDS_OF_RDMA);
-	/* The baselines, indexed by whether the ends stay awake. */
+	/* The plain TCP baselines: [false] for link ends that sleep, and [true] for ends that poll. */
 	struct group_plan tcp[] = { [false] = baseline_tcp(PLACE_TWO), [true] = floor_tcp() };
 	struct link_with with[ARRAY_LEN(kinds)];
 	struct series *all[ARRAY_LEN(kinds) + ARRAY_LEN(tcp)];

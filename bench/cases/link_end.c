@@ -8,7 +8,7 @@
 #include "lib/base/print.h"
 #include "net/link/link.h"
 
-#define FAR 1u /* the host id of the far end; near ends take the following ids */
+#define FAR 1u /* the host id of the echoing end; the sending ends take the next ids */
 #define ASKERS 64u
 #define FRAME 200u
 #define TIMEOUT_NS (10 * NS_PER_S)
@@ -90,7 +90,7 @@ static bool turn(struct link_end *e, uint64_t until_ns)
 
 	links_flush(e->links);
 	if (!e->is_far && e->came != came)
-		return true; /* the reply came by RDMA in links_tick(), which ends the round trip */
+		return true; /* links_tick() has received the reply by RDMA, so do not wait */
 	came = e->came;
 	if (loop_turn(e->loop, polls ? 0 : links_sleep(e->links, MIN(next, until_ns)), on_loop, e))
 		return false;

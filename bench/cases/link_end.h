@@ -16,7 +16,7 @@
 struct link_end;
 
 struct link_end_plan {
-	uint16_t number; /* from 0; must differ among the near ends of one far end */
+	uint16_t number; /* identifies this sender, from 0; must be unique at its far end */
 	bool encrypted;
 	bool awake; /* neither end sleeps while it waits */
 	bool rdma;  /* the link must use RDMA */
@@ -26,10 +26,10 @@ struct link_end_plan {
  * Returns their number, or prints an error and returns 0. */
 unsigned link_end_addresses(const char *text, bool passive, union address ret[ADDRESSES_MAX]);
 
-/* Runs the far end on these listening sockets for ever. It returns only after printing an error. */
+/* Accepts links on these listening sockets, and echoes their frames. It returns only after printing an error. */
 void link_end_answer(const int *fds, unsigned n);
 
-/* Creates a near end. Returns NULL on failure. */
+/* Creates the sending end of a link to `to`. Returns NULL on failure. */
 struct link_end *link_end_new(const union address to[ADDRESSES_MAX], const struct link_end_plan *plan);
 /* Sends a frame of 200 bytes and waits for its echo, after connecting if necessary. Returns false if the link breaks,
  * or no answer comes for ten seconds. */

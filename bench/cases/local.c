@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* local: one process acquires and releases an uncontended lock that is delegated to its host. The series with and
- * without a deadline share that lock, which is free whenever a turn begins. */
+/* local: one process acquires and releases an uncontended lock that is delegated to its host. It is measured with and
+ * without a deadline. Both measurements use the same lock, but never at the same time. */
 #include "bench/cases/local.h"
 
 #include "bench/harness/case.h"
@@ -10,7 +10,7 @@
 
 #define COUNT_KEY KEY_DIRECTORY "local/count"
 
-#define COUNTED 1000u /* pairs whose system calls are counted */
+#define COUNTED 1000u /* the acquire-release pairs whose system calls are counted */
 
 static void local_begin(struct worker *w, const void *with)
 {
@@ -33,7 +33,7 @@ static void local_turn(struct worker *w, const void *with)
 		for (unsigned i = 0; i < BASELINE_PAIRS; i++)
 			wrong |= paxshm_lock_acquire(lock, how, NULL) | paxshm_lock_release(lock);
 		uint64_t end = now_ns();
-		if (wrong) { /* the results were merged, so repeat once to get the error */
+		if (wrong) { /* the error codes were ORed together, so repeat one pair to get a message */
 			if (client_acquire_as(w, lock, &options) && client_release(w, lock))
 				worker_fail(w, "an acquire or a release failed, and the next one did not");
 			break;
@@ -49,8 +49,6 @@ struct group_plan local_plan(const char *name, const struct local_with *with)
 		.name = name, .n = 1, .begin = local_begin, .turn = local_turn, .end = client_end, .with = with
 	};
 }
-
-/* ---- system calls ---- */
 
 /* Opens a session and acquires the lock once, so that the counted acquires are warm. */
 static void *open_for_count(const void *with)

@@ -11,7 +11,7 @@ struct local_with {
 	bool deadline; /* each acquire gets a deadline */
 };
 
-/* Returns the plan of a group with one worker. `with` must outlive the group. */
+/* Returns the plan for group_start() that runs one such worker. `with` must outlive the worker. */
 struct group_plan local_plan(const char *name, const struct local_with *with);
 
 #endif

@@ -11,7 +11,7 @@
 #include "bench/harness/progress.h"
 #include "bench/harness/sync.h"
 
-#define MIDDLE_KEY 4u /* this key has about the mean length */
+#define MIDDLE_KEY 4u /* the number of a key that has about the mean length */
 #define COUNTED 1000u /* lookups whose system calls are counted */
 
 struct lookup_with {
@@ -84,8 +84,6 @@ static void measure(struct bench *b, unsigned keys, bool random, double bytes_a_
 	series_free(all[1]);
 }
 
-/* ---- system calls ---- */
-
 static void *open_for_count(const void *with)
 {
 	const struct bench *b = with;
@@ -108,8 +106,6 @@ static void look_for_count(void *session)
 	for (unsigned i = 0; i < COUNTED; i++)
 		(void)paxshm_holder(session, key, len, 0, &who);
 }
-
-/* ---- the case ---- */
 
 static int look_among(struct bench *b, unsigned keys, double bytes_a_lock)
 {
@@ -137,8 +133,8 @@ static int look_among(struct bench *b, unsigned keys, double bytes_a_lock)
 	return 0;
 }
 
-/* With --cluster, each number of keys gets a table of that size. The bytes per lock are taken from the largest table,
- * in which the fixed overhead is negligible. */
+/* Measures lookups among 1, 1,000 and --keys locks. With --cluster, each run gets a lock table of that size. The bytes
+ * per lock are taken from the largest table, in which the fixed overhead is negligible. */
 static int run(struct bench *b)
 {
 	unsigned sizes[] = { 1, MIN(1000u, b->keys), b->keys };

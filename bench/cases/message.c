@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* message: measures a round trip of 64 bytes: paxshm_call() to the holder of a lock, which replies. On one host the
- * baseline is a UNIX socket. Between two hosts it is a floor: TCP, and shared memory at each end. flood.c measures many
- * messages at once. */
+ * baseline is a UNIX socket. Between two hosts it is the least possible time: TCP, plus shared memory at each end.
+ * flood.c measures many messages at once. */
 #include <stdio.h>
 
 #include "bench/harness/case.h"
@@ -12,7 +12,7 @@
 #include "bench/harness/sync.h"
 
 #define BYTES 64u
-#define LAST 1u /* a message of this length ends the turn */
+#define LAST 1u /* a message of this length tells the receiver to stop */
 
 struct message_with {
 	const struct bench_cluster *cluster;
@@ -93,7 +93,7 @@ static struct group_plan message_plan(const struct message_with *with, const cha
 
 /* ---- the case ---- */
 
-/* The series that are measured together. Those from TCP on need a second host. */
+/* Indices of the measurements, which run alternately. TCP and the later ones need a second host. */
 enum { UNIX, NEAR, TCP, MEMORY, OTHER, ALL, ONE_HOST = TCP };
 
 static int run(struct bench *b)

@@ -42,7 +42,7 @@ static int ensure(paxshm_session *s, const struct paxshm_name *n, struct paxshm_
 	return paxshm_ensure(s, n, 0, ret);
 }
 
-/* The baseline of ensure: the cheapest check that a process is alive and is still the same one. */
+/* Checks in the cheapest way that a process is alive and still the same one. This is paxshm_ensure()'s baseline. */
 static int check_lives(paxshm_session *s, const struct paxshm_name *n, struct paxshm_who *ret)
 {
 	struct process_stat stat;
@@ -171,9 +171,9 @@ static int look_among(struct bench *b, unsigned keys)
 
 /* ---- registering ---- */
 
-/* All three operations are timed alike: each uses a new key, and begins as soon as the previous one has ended. The
- * leader then still has to read the second voter's answer to the previous round, which makes a round slower. The case
- * quorum does more work between two acquires, so it cannot serve as the baseline. */
+/* The operations that are timed. Each uses a new key, and begins as soon as the previous one has ended. That slows it,
+ * because the leader still has to read a late answer to the previous consensus round. `paxbench quorum` does more work
+ * between two acquires, so its figure cannot serve as the baseline. */
 enum timed {
 	ACQUIRE,
 	REGISTER,
@@ -222,7 +222,7 @@ static bool take_one(struct worker *w, enum timed timed, char ret_key[KEY_BYTES]
 	return rc == 0;
 }
 
-/* As in the case quorum, releases are not timed, and the applied index proves that each operation took a round. */
+/* Times one kind of operation, without the releases. The host's applied log index proves that each needed consensus. */
 static void register_turn(struct worker *w, const void *with)
 {
 	enum timed timed = ((const struct register_with *)with)->timed;

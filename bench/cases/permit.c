@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* permit: measures the time to get a permit of a semaphore, beside an exclusive lock that the cluster must grant. It
- * uses the worker of the case quorum, with new keys, and with one key whose list of holders grows. */
+/* permit: compares the time to get a semaphore's permit with that of an exclusive lock that the cluster must grant. It
+ * runs the worker of quorum.h, once with new keys, and once with one key whose list of holders grows. */
 #include <stdio.h>
 
 #include "bench/cases/quorum.h"
@@ -44,7 +44,7 @@ static int run(struct bench *b)
 {
 	measure(b, ROLE_LEADER, "leader");
 	measure(b, ROLE_VOTER, "voter");
-	/* As in the case quorum, the observer runs only while it is measured. */
+	/* Start an observer only now, because it would add load to the measurements above. */
 	int rc = b->voters ? bench_need(b, 1, "") : 0;
 
 	if (rc == 0)

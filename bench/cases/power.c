@@ -19,7 +19,7 @@
 #define LEADER_LEASE_MS 200u
 #define MORE_MS 2000u /* the time that recovery may take beyond the leases */
 #define TIMEOUT_MS 60000u
-#define ROUND 0u /* there are few samples, so all go into one round */
+#define ROUND 0u /* all samples are recorded in this round, because there are few */
 
 static bool cut(const struct bench_cluster *c)
 {
@@ -114,7 +114,7 @@ static int run(struct bench *b)
 	struct baseline baseline = { .name = "old leases + 2 s", .part = { limit } };
 	if (rc == 0)
 		report_latency(&b->report, "power", "back to first lock", "ms", locks, &baseline);
-	bench_cluster_stop(&b->cluster); /* the restarts have made the recorded pids of the keepers stale */
+	bench_cluster_stop(&b->cluster); /* no other case can use it: the keepers have new pids */
 	series_free(locks);
 	series_free(limit);
 	return rc;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* `paxctl run` starts the programs one after the other, and each prints a line once it runs. Each has two processes of
- * paxctl: the foreground process, and its child, the guard, which is the program's parent. All end with paxbench. */
+/* Measures programs that run under names (programs.h). `paxctl run` starts them one after the other. Each program has
+ * two paxctl processes: one in the foreground, and its child, the guard. All end with paxbench. */
 #define _GNU_SOURCE
 #include "bench/cases/programs.h"
 
@@ -20,11 +20,10 @@
 
 #define PROGRAMS_MAX 1000u
 #define PLAIN_EVERY 8u /* one program without a name is started for so many named ones */
-#define ROUND 0u       /* there are few samples, so all go into one round */
+#define ROUND 0u       /* all samples are recorded in this round, because there are few */
 #define SETTLE_MS 500u
-#define SETTLE_EACH_MS 20u /* the agent rereads new programs' process names, at growing intervals */
+#define SETTLE_EACH_MS 20u /* extra wait per program: the agent rereads new process names for a while */
 
-/* The program prints a line to show that it runs, and then sleeps. */
 #define PROGRAM (char *)"sh", (char *)"-c", (char *)"echo; exec sleep 1000000"
 
 struct program {

@@ -6,9 +6,9 @@
 
 #include "bench/harness/case.h"
 
-#define PROGRAMS_SETTINGS "sessions=1100" /* one for each program, and a few for paxbench */
+#define PROGRAMS_SETTINGS "sessions=1100" /* one session for each program, and a few for paxbench */
 
-/* Returns 0 or -errno, like run() of struct bench_case. */
+/* Runs the measurement, and reports its rows. Returns 0, or prints an error and returns -errno. */
 int programs_measure(struct bench *b);
 
 #endif

@@ -29,7 +29,7 @@ static const char *const nobody[] = { [ROLE_LEADER] = "no agent on this machine 
 				      [ROLE_VOTER] = "no other voter is on this machine",
 				      [ROLE_OBSERVER] = "no observer is on this machine" };
 
-/* Measures each of these roles that some host has, together with the baselines. */
+/* Measures acquires on a host of each given role, and the baselines. A role that no host has is skipped. */
 static void measure(struct bench *b, const enum role *roles, unsigned n_roles, bool reports_limits)
 {
 	struct group_plan limits[LIMITS] = { floor_tcp(),
@@ -87,7 +87,7 @@ static int run(struct bench *b)
 		measure(b, roles, 3, true);
 		return 0;
 	}
-	/* An observer adds load to this machine, so it runs only while it is measured. */
+	/* Start an observer only now, because it would add load to the voters' measurement. */
 	measure(b, roles, 2, true);
 	int rc = bench_need(b, 1, "");
 	if (rc == 0)

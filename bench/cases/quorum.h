@@ -11,7 +11,7 @@
 struct quorum_with {
 	const struct bench_cluster *cluster;
 	enum role role; /* the role of the host that the worker asks */
-	int host;       /* the only host with which it opens a session, or -1 for all */
+	int host;       /* the worker opens a session only with this host; -1: with all */
 	bool first;     /* the worker raises its scheduling priority, if this user may */
 	uint32_t limit; /* the worker takes permits of semaphores with this limit; 0: exclusive locks */
 	bool same_key;  /* all permits come from one semaphore, whose limit must be at least QUORUM_HELD */
@@ -19,7 +19,7 @@ struct quorum_with {
 	void (*stamped)(struct worker *w, uint64_t start_ns, const struct paxshm_grant *grant, uint64_t end_ns);
 };
 
-/* Returns the plan of a group with one worker. `with` must outlive the group. */
+/* Returns the plan for group_start() that runs one such worker. `with` must outlive the worker. */
 struct group_plan quorum_plan(const char *name, const struct quorum_with *with);
 
 #endif

@@ -98,7 +98,7 @@ static void quorum_turn(struct worker *w, const void *with)
 			if (client_release(w, held[i]))
 				paxshm_lock_unref(held[i]);
 		client_await_idle(w, s, REST_MS);
-		if (w->interval_ns) /* the open loop's schedule pauses for the untimed releases */
+		if (w->interval_ns) /* with --rate, postpone the next acquire by the time of the releases */
 			w->next_start_ns += now_ns() - from;
 	}
 	client_check_agents(w);

@@ -87,7 +87,7 @@ static void kill_holder(struct scenario *a, unsigned round, struct worker_group 
 	group_go(&a->busy->group);
 	uint64_t killed_at = now_ns();
 	group_kill(holder);
-	wait_for(&shared->last_at); /* now all locks are free, and the waiter needs no agent for the rest */
+	wait_for(&shared->last_at); /* all locks are free once the last is granted: stop timing other acquires */
 	int rc = group_halt(&a->busy->group, &took);
 	series_take(a->busy, round, rc, took);
 	bool all = wait_for(&shared->all_at);

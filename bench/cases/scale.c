@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* scale: measures how the cost of a lock grows with the number of observers. One program on the last observer acquires
- * and releases new keys. The smallest cluster is the baseline, and alternates with each larger one. */
+ * and releases new keys. Each larger cluster is measured alternately with the smallest one, which is the baseline. */
 #include <errno.h>
 #include <math.h>
 #include <stdio.h>
@@ -19,7 +19,7 @@
  * the kernel counts it. The long lease keeps the leader although hundreds of agents compete for its core. */
 #define SETTINGS "claims=256 sessions=16 keep_ms=0 rdma=no leader_lease_ms=1000"
 
-#define DRAIN_NS (100 * NS_PER_MS) /* by then the leader has sent what it held back for batches */
+#define DRAIN_NS (100 * NS_PER_MS) /* the time for the leader to send the slots that it has batched */
 #define REST_LOOK_NS (200 * NS_PER_MS)
 #define REST_LOOKS_MAX 150u
 #define MB 1e6
@@ -83,7 +83,7 @@ struct sample {
 	struct tcp_sent sent;
 };
 
-/* Samples the leader's counters. It asks an observer who leads, because a session would cost the leader time. */
+/* Samples the leader's counters. It asks an observer which host leads, to spare the leader a session. */
 static bool take_sample(struct side *s, const pid_t *voters, struct sample *ret)
 {
 	const struct bench_cluster *c = s->cluster;
@@ -139,7 +139,7 @@ static void measure_round(struct side *s, unsigned round, uint64_t ns)
 
 /* ---- one size ---- */
 
-/* Waits until all agents together use under a quarter of a core. New agents first map memory and connect links. */
+/* Waits until the agents have finished starting: until together they use less than a quarter of a core. */
 static void await_rest(const struct bench_cluster *c)
 {
 	pid_t agents[BENCH_HOSTS];

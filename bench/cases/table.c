@@ -23,7 +23,7 @@
 #define LIMIT_S 0.5
 #define KEY_ROOM 64.0 /* the bytes for a key in each entry: see paxshmd.conf(5) */
 
-/* The baseline's times in the rounds before a fill, followed by those after it. */
+/* The baseline's time in each round before the table is filled, followed by each round after that. */
 struct around {
 	double us[2 * ROUNDS];
 };
@@ -48,7 +48,7 @@ static void report_fill(struct bench *b, struct around *limit, const char *what,
 	report_value(&b->report, "table", metric, "us", (double)ns / 1e3 / keys, keys, "futex ping-pong",
 		     median(limit->us, 2 * ROUNDS));
 	report_value(&b->report, "table", what, "s", (double)ns / 1e9, 1, NULL, NAN);
-	memmove(limit->us, limit->us + ROUNDS, sizeof(limit->us) / 2); /* these rounds also precede the next fill */
+	memmove(limit->us, limit->us + ROUNDS, sizeof(limit->us) / 2); /* reuse as "before" for the next fill */
 }
 
 static void report_bytes(struct bench *b, const char *what, double bytes)
@@ -57,7 +57,7 @@ static void report_bytes(struct bench *b, const char *what, double bytes)
 		report_value(&b->report, "table", what, "B", bytes - KEY_ROOM, b->keys, "256 bytes", BYTES_BESIDE_KEY);
 }
 
-/* Reports the tables' growth per lock. It compares two sizes, because every table has fixed room for names and
+/* Reports the bytes that the tables need per lock. It subtracts two table sizes, to cancel the fixed room for names and
  * hosts. */
 static int measure_bytes(struct bench *b, bool owned, const char *what)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* takeover: kills the host of a permanent name, and measures the time until a stand-by runs the program on another
- * host. The baseline is the host's lease plus one second. Each round has a new cluster. */
+/* takeover: kills the host that runs a program under `paxctl ensure --restart`, and measures the time until a standby
+ * runs it on another host. The baseline is the host's lease plus one second. Each round has a new cluster. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <signal.h>
@@ -19,10 +19,10 @@
 
 #define TIMES 3u             /* the number of kills of a follower, and also of the leader */
 #define HOSTS 3u             /* the number of hosts that get a starter */
-#define HOST_LEASE_MS 10000u /* the default */
+#define HOST_LEASE_MS 10000u /* the default of host_lease_ms */
 #define MORE_MS 1000u        /* the time that a takeover may take beyond the lease */
 #define TIMEOUT_MS 60000u
-#define ROUND 0u /* there are few samples, so all go into one round */
+#define ROUND 0u /* all samples are recorded in this round, because there are few */
 #define KEY KEY_DIRECTORY "takeover"
 
 /* Starts `paxctl starter`. If the keeper already runs a starter, the new one waits behind it. */
@@ -43,7 +43,7 @@ static int await_name(paxshm_session *s, const char *key, uint64_t newer)
 	return paxshm_find(s, key, strlen(key), &how, &found);
 }
 
-/* Starts the program on `host`, and waits until two other hosts stand by. */
+/* Starts the program on `host`, and waits until it has standbys on two other hosts. */
 static int start_program(paxshm_session *s, const char *host, struct paxshm_who *ret)
 {
 	static char *const argv[] = { (char *)"sleep", (char *)"600", NULL };

@@ -75,7 +75,7 @@ static bool fresh_pair(struct worker *w)
 	return ok;
 }
 
-/* Times a batch of pairs, because the clock costs more than a pair. An open loop must still time each one. */
+/* Times a batch of acquire-release pairs, as reading the clock costs more than a pair. With --rate it times each. */
 static bool own_pairs(struct worker *w, paxshm_lock_handle *lock)
 {
 	struct paxshm_acquire how = client_options();

@@ -15,7 +15,7 @@ struct crowd {
 	enum keys keys;
 };
 
-/* Starts as many workers as --processes says. `crowd` must outlive the series. */
+/* Starts as many workers as --processes says, and returns their series of samples. `crowd` must outlive that. */
 struct series *crowd_series(const struct bench *b, const struct crowd *crowd, const char *name);
 
 #endif

@@ -155,7 +155,7 @@ struct group_plan baseline_unix(enum place place)
 /* ---- futex: a ping-pong through two words in shared memory ---- */
 
 struct futex_shared {
-	_Alignas(LINE) uint32_t ask; /* rises by 2 with each round trip; bit 0 marks the turn's last */
+	_Alignas(LINE) uint32_t ask; /* rises by 2 with each round trip; bit 0 tells worker 1 to stop */
 	_Alignas(LINE) uint32_t answer;
 };
 
@@ -231,7 +231,7 @@ struct wake_shared {
 	uint32_t counts; /* 1: the wake-up found a sleeper, and counts; 2: it found none */
 };
 
-#define WAKE_REST_NS (200 * NS_PER_US) /* the time for worker 1 to fall asleep after it has announced that */
+#define WAKE_REST_NS (200 * NS_PER_US) /* the time for worker 1 to fall asleep after it sets `asleep` */
 
 static void wake_sleep(struct worker *w, struct wake_shared *s)
 {
@@ -257,7 +257,7 @@ static void wake_turn(struct worker *w, const void *with)
 		return;
 	}
 	store_release(&s->over, 0u);
-	/* Each pass waits until worker 1 announces the current value, which shows that it has finished the last one. */
+	/* Before each wake-up, wait until worker 1 has stored the current `word` in `asleep`. */
 	for (bool last = false; !last;) {
 		uint32_t word = s->word, asleep;
 		while ((asleep = load_acquire(&s->asleep)) != word)
@@ -376,7 +376,7 @@ static void ticket_turn(struct worker *w, const void *with)
 	}
 }
 
-/* Marks all slots but the first with a value that matches no early ticket, so that only ticket 0 may enter. */
+/* Initializes the ticket lock so that only ticket 0 may enter: all other slots get an unused ticket number. */
 static void ticket_begin(struct worker *w, const void *with)
 {
 	struct ticket_shared *s = worker_shared(w);
@@ -398,7 +398,7 @@ struct group_plan baseline_ticket(unsigned processes)
 
 /* ---- dependent loads from memory ---- */
 
-/* Sattolo's shuffle: a permutation that is one single cycle. */
+/* Uses Sattolo's shuffle, which yields a permutation with a single cycle. */
 void baseline_cycle(uint32_t *next, uint32_t n, uint64_t seed)
 {
 	for (uint32_t i = 0; i < n; i++)

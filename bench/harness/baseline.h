@@ -27,7 +27,7 @@ struct group_plan baseline_futex(enum place place);
 /* Returns the connected socket of a worker of baseline_tcp() or baseline_unix(), or -1. */
 int baseline_socket(const struct worker *w);
 
-/* Makes a TCP or futex plan sleep for *rest_ns before each round trip. `rest_ns` must outlive the worker group. */
+/* Returns `plan`, a TCP or futex baseline, with a sleep of *rest_ns before each round trip. The pointer is kept. */
 struct group_plan baseline_rested(struct group_plan plan, const char *name, const uint64_t *rest_ns);
 
 struct group_plan baseline_wake(void);
@@ -35,12 +35,11 @@ struct group_plan baseline_mutex(void);
 void baseline_mutex_init(struct worker *w, pthread_mutex_t *mutex); /* makes it robust and process-shared */
 struct group_plan baseline_ticket(unsigned processes);
 
-/* *bytes is the size of the table, which lies in shared memory as paxshm's tables do. It must outlive the group. */
+/* Returns the baseline of two dependent loads in a shared-memory table of *bytes bytes. The pointer is kept. */
 struct group_plan baseline_loads(const size_t *bytes);
 
-/* Reading the clock costs as much as an operation of under a microsecond, so BASELINE_BATCH of those are timed
- * together. A pair of acquire and release takes under 20 ns, and needs the larger BASELINE_PAIRS: otherwise the clock's
- * share would pull the ratio of two locks towards 1. */
+/* How many fast operations are timed together, because reading the clock would distort a single one. BASELINE_BATCH is
+ * for operations of under a microsecond. BASELINE_PAIRS is for an acquire and release, which take under 20 ns. */
 #define BASELINE_BATCH 16u
 #define BASELINE_PAIRS 256u
 

@@ -7,8 +7,8 @@
  * if it fails. Errors: -EPERM if this process may not trace, -ECHILD if the child did not finish. */
 long calls_count(void *(*prepare)(const void *with), void (*work)(void *prepared), const void *with);
 
-/* Counts user-mode instructions in the same way, including a few of the counting itself. Single-stepping does at most
- * 100,000 a second, so it returns -ETIMEDOUT beyond `most`. */
+/* Like calls_count(), but counts user-mode instructions, including a few of its own. Single-stepping is slow (100,000 a
+ * second at most), so it gives up with -ETIMEDOUT after `most` instructions. */
 long calls_steps(void *(*prepare)(const void *with), void (*work)(void *prepared), const void *with, long most);
 
 #endif

@@ -147,7 +147,7 @@ int client_host(const struct bench_cluster *c, enum role role)
 	bool led = false;
 	int host = look_for(c, role, &led);
 
-	while (host < 0 && !led && now_ns() < until_ns) { /* a busy machine may lack a leader for a moment */
+	while (host < 0 && !led && now_ns() < until_ns) { /* retry while no leader is elected */
 		usleep(20000);
 		host = look_for(c, role, &led);
 	}
@@ -264,7 +264,7 @@ void client_fresh_key(struct worker *w, const char *bench, char ret_key[KEY_BYTE
 {
 	char name[49];
 
-	if (!w->state[1]) /* pids are reused, but pid and start time together are unique */
+	if (!w->state[1]) /* set a start time once, to keep keys unique when a pid is reused */
 		w->state[1] = clock_ns(CLOCK_REALTIME);
 	snprintf(name, sizeof(name), "%.10s/%llx.%x/%llu", bench, (unsigned long long)w->state[1], (unsigned)getpid(),
 		 (unsigned long long)w->state[0]);

@@ -18,15 +18,15 @@ enum role {
 	ROLE_LEADER,
 	ROLE_VOTER, /* a voter that is not the leader */
 	ROLE_OBSERVER,
-	/* The leader if paxbench can reach it, or else any host. It is for cases that need just one host. */
+	/* The leader if paxbench can reach it, or else any host. Benchmarks that need just one host use this. */
 	ROLE_HOME
 };
 
-/* A worker keeps this in its field `own`. */
+/* The sessions and lock handles of one worker, to which w->own points. */
 struct client {
 	paxshm_session *session[BENCH_HOSTS]; /* NULL for a host without a session */
 	uint64_t agent_starts[BENCH_HOSTS];
-	int place[BENCH_HOSTS]; /* copied from struct bench_cluster */
+	int place[BENCH_HOSTS]; /* each host's core, as in struct bench_cluster */
 	unsigned n;
 	paxshm_session *home;      /* the session that the worker uses, or NULL before one is chosen */
 	paxshm_lock_handle **lock; /* the worker's handles in that session */
@@ -39,7 +39,7 @@ int client_host(const struct bench_cluster *c, enum role role);
 /* Returns the index of the next host with this role after the index `after`, or -1. */
 int client_next_host(const struct bench_cluster *c, enum role role, int after);
 
-/* Opens a session with one host, or with all (-1), and sets w->own. On failure it calls worker_fail(). */
+/* Opens a session with the given host, or with all hosts if that is -1. Sets w->own, or calls worker_fail(). */
 bool client_open(struct worker *w, const struct bench_cluster *c, int host_or_minus_1);
 
 /* Like client_open(). It also chooses a session with this role as `home`, and allocates `locks` handles. */
@@ -71,13 +71,13 @@ void client_check_agents(struct worker *w);
 int client_ref(struct worker *w, paxshm_session *s, const char *key, paxshm_lock_handle **ret_handle);
 bool client_acquire(struct worker *w, paxshm_lock_handle *lock);
 
-/* Returns options with a deadline. A tight loop reuses them, so that it does not read the clock for each acquire. */
+/* Returns acquire options with a deadline. A tight loop should reuse them, to avoid reading the clock each time. */
 struct paxshm_acquire client_options(void);
 bool client_acquire_as(struct worker *w, paxshm_lock_handle *lock, const struct paxshm_acquire *how);
 bool client_release(struct worker *w, paxshm_lock_handle *lock);
 
-/* Writes a key that no run has ever used. A used key would not do: its host keeps the delegation, and acquires it again
- * without consensus. This uses the worker's state[0] and state[1]. */
+/* Writes a key that no run has ever used, so that acquiring it needs consensus. A used key may still be delegated to
+ * its host. This function uses the worker's state[0] and state[1]. */
 void client_fresh_key(struct worker *w, const char *bench, char ret_key[KEY_BYTES]);
 
 uint64_t client_applied(struct worker *w, paxshm_session *s); /* the host's applied index; UINT64_MAX on failure */
@@ -94,10 +94,10 @@ enum client_segment {
 	CLIENT_ARENA,  /* the largest that it maps writable */
 };
 
-/* Returns the size of the segment divided by the table's capacity in locks, or 0 if that is unknown. */
+/* Returns the size of this shared-memory segment per entry of the lock table, or 0 if that is unknown. */
 double client_bytes_a_lock(const char *socket, enum client_segment segment);
 
-/* Returns the size of the segment, or 0 if that is unknown. *ret_locks gets the table's capacity. */
+/* Returns the size of this shared-memory segment, or 0 if unknown. *ret_locks gets the lock table's capacity. */
 double client_bytes(const char *socket, enum client_segment segment, unsigned *ret_locks);
 
 /* Returns "io_uring", "epoll" or "engine unknown", according to the agent's descriptors in /proc. */

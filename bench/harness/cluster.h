@@ -18,12 +18,12 @@
 
 struct bench_cluster {
 	bool own;
-	unsigned voters, observers; /* is known only for a cluster that paxbench started */
+	unsigned voters, observers; /* set only if paxbench started the cluster */
 	char settings[256];
 	const char *space;                      /* the space of the workers' sessions; NULL: the default */
 	unsigned n;                             /* the number of hosts whose agents paxbench can reach */
 	char socket[BENCH_HOSTS][BENCH_SOCKET]; /* "" means the default socket */
-	pid_t keeper[BENCH_HOSTS];              /* only in a started cluster */
+	pid_t keeper[BENCH_HOSTS];              /* the keepers' pids, if paxbench started them */
 	int place[BENCH_HOSTS];                 /* with --pin: 1 + each host's core; else 0 */
 	pid_t pid;                              /* the pid of paxcluster, or 0 */
 	int hold;                               /* the pipe that keeps paxcluster running */

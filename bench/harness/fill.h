@@ -7,7 +7,7 @@
 #include "bench/harness/key.h"
 #include "bench/harness/worker.h"
 
-/* The workers of a group divide the keys with the numbers from ≤ i < to among them. */
+/* The keys that a group of workers acquires: they divide the key numbers from ≤ i < to among them. */
 struct fill_keys {
 	const struct bench_cluster *cluster;
 	unsigned from, to;

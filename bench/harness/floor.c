@@ -7,9 +7,9 @@
 #include "bench/harness/baseline.h"
 #include "bench/harness/sync.h"
 
-#define APART 256u /* processors fetch neighbouring cache lines together */
+#define APART 256u /* the gap in bytes between shared words: processors prefetch adjacent cache lines */
 
-/* This is set before the workers are forked, because a pinned process sees only one core. */
+/* Whether paxbench has only one core. It is set before the workers are forked and pinned. */
 static bool shares_core;
 
 /* Yields between polls on a single core, so that the other process can run. */
@@ -30,7 +30,7 @@ static struct group_plan polling(struct group_plan plan, const char *name,
 	return plan;
 }
 
-/* ---- TCP: worker 0 sends a byte, and worker 1 echoes it; a byte of 1 ends the turn ---- */
+/* ---- TCP: worker 0 sends a byte, and worker 1 echoes it; a byte of 1 tells it to stop ---- */
 
 static bool send_byte(int fd, char byte)
 {
@@ -77,7 +77,7 @@ struct group_plan floor_tcp(void)
 /* ---- shared memory ---- */
 
 struct memory_shared {
-	uint64_t ask; /* rises with each round trip; an odd value ends the turn */
+	uint64_t ask; /* rises with each round trip; an odd value tells worker 1 to stop */
 	unsigned char gap[APART];
 	uint64_t answer;
 };

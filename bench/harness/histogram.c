@@ -56,7 +56,7 @@ void histogram_merge(struct histogram *into, const struct histogram *from)
 		into->count[i] += from->count[i];
 }
 
-/* Uses the nearest rank: q * n, rounded up. */
+/* Returns the sample whose rank is q * n, rounded up. */
 uint64_t histogram_quantile(const struct histogram *h, double q)
 {
 	if (h->n == 0)

@@ -5,7 +5,7 @@
 
 size_t key_path(char ret[KEY_BYTES], uint64_t n, const char *name)
 {
-	/* These lengths need 0, 0, 0, 1, 1, 1, 2 and 3 cells for long keys, so n keys never need more than n cells. */
+	/* Key lengths. They take 0, 0, 0, 1, 1, 1, 2 and 3 of the lock table's cells for long keys: one on average. */
 	static const uint8_t lengths[] = { 60, 62, 64, 90, 110, 128, 180, 250 };
 	static const char directories[] =
 		KEY_DIRECTORY "output" KEY_DIRECTORY "restart" KEY_DIRECTORY "ocean" KEY_DIRECTORY;

@@ -28,7 +28,7 @@ static const char *plain(const char *text)
 	return at;
 }
 
-/* Returns the x value of a point: one in x operations is slower than the latency there. */
+/* Returns the x value of point number `step` on a latency curve. There, one in x operations is slower than y. */
 static double beyond(unsigned step)
 {
 	return pow(10, 5.0 * step / STEPS);
@@ -126,8 +126,8 @@ static void plot_ratios(FILE *out, const struct report *r, const char *dir)
 	      out);
 }
 
-/* Draws how the costs in the case scale grow with the observers. Its rows are named "OBSERVERS: FIGURE", and only those
- * of the smallest cluster have no baseline. */
+/* Draws how the costs in `paxbench scale` grow with the observers. Its rows are named "OBSERVERS: FIGURE", and only
+ * those of the smallest cluster have no baseline. */
 static void plot_growth(FILE *out, const struct report *r, const char *dir)
 {
 	const char *figures[ROWS_MAX];
@@ -190,7 +190,7 @@ int report_plot(const struct report *r, const char *dir)
 		print_error("paxbench: cannot start gnuplot: %s\n", strerror(-rc));
 		return rc;
 	}
-	void (*before)(int) = signal(SIGPIPE, SIG_IGN); /* gnuplot exits at its first error */
+	void (*before)(int) = signal(SIGPIPE, SIG_IGN); /* survive if gnuplot exits early on an error */
 	for (unsigned i = 0; i < r->n; i++)
 		if (!is_earlier(r, i))
 			plot_case(out, r, dir, r->rows[i].bench, unit_of(r, r->rows[i].bench));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* summary: a table of five main figures: the operation, its p50, its baseline and the ratio. Each baseline is a floor
- * (floor.h) or a real alternative. An operation that was not measured has no line. */
+/* summary: prints a table of five main results: the operation, its p50, its baseline and the ratio. Each baseline is a
+ * lower bound (floor.h) or a real alternative. An operation that was not measured has no line. */
 #include <math.h>
 #include <string.h>
 
@@ -10,9 +10,9 @@
 #include "lib/base/print.h"
 
 struct line {
-	const char *bench, *metric; /* identify the row in the report */
+	const char *bench, *metric; /* the name of the report's row with this result */
 	const char *path;
-	const char *limit; /* NULL if the row's baseline is neither a floor nor an alternative */
+	const char *limit; /* the baseline's name; NULL unless it is a lower bound or an alternative */
 };
 
 static const struct line lines[] = {

@@ -5,7 +5,7 @@
 #include <sched.h>
 #include <unistd.h>
 
-/* The spinning copies sys_spin_while() of shm/sys.c, except that it never pauses after getting its core back late. */
+/* Waiters spin like sys_spin_while() of shm/sys.c, but never suspend spinning after a slow sched_yield(). */
 #define FEW_CORES 4
 #define TURNS_BEFORE_YIELD 64u
 #define SPIN_LEAST 32u
@@ -22,7 +22,7 @@ static void pause_turn(void)
 #endif
 }
 
-/* Whether the holder can run on another core while this process spins. */
+/* Returns whether the holder can run on another core while this process spins. */
 static bool others_run(void)
 {
 	static long online;
@@ -65,8 +65,8 @@ static bool spin_while(const uint32_t *word, uint32_t value)
 	return false;
 }
 
-/* The alignment of the next two functions decides between 2 and 3.5 million acquisitions a second. They are fast at the
- * start of a cache line, so that is fixed here and not left to the linker. */
+/* Aligns ticket_lock() and ticket_unlock() to a cache line. Left to the linker, their speed varies from build to build
+ * between 2 and 3.5 million acquisitions a second. */
 #define STEADY __attribute__((aligned(64)))
 
 STEADY uint32_t ticket_lock(struct ticket *t, uint32_t places)

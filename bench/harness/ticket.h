@@ -25,7 +25,7 @@ struct ticket {
 	} place[TICKET_PLACES];
 };
 
-/* Returns the ticket for ticket_unlock(). All users pass the same `places`: TICKET_ONE or TICKET_PLACES. */
+/* Acquires the lock, and returns the number for ticket_unlock(). `places` is always TICKET_ONE or TICKET_PLACES. */
 uint32_t ticket_lock(struct ticket *t, uint32_t places);
 void ticket_unlock(struct ticket *t, uint32_t places, uint32_t number);
 

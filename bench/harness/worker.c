@@ -17,11 +17,11 @@
 #include "lib/base/print.h"
 #include "lib/process/fork.h"
 
-#define STOP_TIMEOUT_NS (30 * NS_PER_S)   /* any call of the library returns within this time */
+#define STOP_TIMEOUT_NS (30 * NS_PER_S)   /* the wait for workers to stop; longer than any library call */
 #define READY_TIMEOUT_NS (600 * NS_PER_S) /* some workers fill a table before they are ready */
-/* In an open loop, a worker gets this long to catch up after a turn's end. One library call may last as long. */
+/* With --rate, a worker gets this long to finish overdue operations after its turn. One library call may need that. */
 #define LATE_TIMEOUT_NS (10 * NS_PER_S)
-#define SPIN_BEFORE_NS (60 * NS_PER_US) /* an open loop spins for this last part: timers are not that exact */
+#define SPIN_BEFORE_NS (60 * NS_PER_US) /* with --rate, spin this long before an operation: timers are inexact */
 
 bool pin_workers;
 
@@ -46,7 +46,7 @@ void *worker_shared(const struct worker *w)
 	return (char *)w->shared + w->shared->extra_at;
 }
 
-/* Returns whether an operation is still due after the turn's end. A worker that stays behind for too long fails. */
+/* Returns whether an operation that --rate scheduled is overdue at the turn's end. It fails a worker that lags long. */
 static bool is_late(struct worker *w, uint64_t now)
 {
 	if (now < w->next_start_ns)
@@ -143,7 +143,7 @@ static void settle(struct group_shared *shared)
 	futex_wake(&shared->settled, 1);
 }
 
-/* Starts the open loop's schedule, or shifts it by the pause since the last turn. */
+/* Starts the schedule of operations for --rate, or postpones it by the worker's pause since its last turn. */
 static void resume_schedule(struct worker *w, double rate)
 {
 	uint64_t now = now_ns();
@@ -233,7 +233,7 @@ static int wait_settled(struct worker_group *c, uint64_t timeout_ns)
 			print_error("paxbench: %s: a worker process hangs\n", c->plan.name);
 			return -ETIMEDOUT;
 		}
-		if (waited_ns > NS_PER_S) /* in a shorter wait the caller's progress line stays */
+		if (waited_ns > NS_PER_S) /* show progress only for a long wait */
 			progress(c->plan.name, "running");
 		futex_wait(&c->shared->settled, settled);
 	}

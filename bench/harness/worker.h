@@ -25,23 +25,22 @@
 
 struct group_shared;
 
-/* This lies in shared memory. The worker writes it during a turn, and paxbench reads and clears it between turns. */
+/* One worker's state, in shared memory. The worker writes it while it runs; paxbench reads and clears it in between. */
 struct worker {
 	unsigned index, n;      /* the worker's index, and the size of its group */
 	uint64_t done;          /* counts the operations of this turn */
 	uint64_t errors;        /* counts the errors since the group was started */
 	char why[WORKER_WHY];   /* the message of the first error */
-	uint64_t next_start_ns; /* open loop: when the next operation is due */
-	uint64_t interval_ns;   /* the time between two operations; 0 in a closed loop */
-	uint64_t left_ns;       /* open loop: the end of the last turn; the schedule pauses between turns */
-	bool gave_up;           /* open loop: the worker missed its rate, and does no more work */
+	uint64_t next_start_ns; /* with --rate: when the next operation is due */
+	uint64_t interval_ns;   /* the time between two operations; 0 without --rate */
+	uint64_t left_ns;       /* with --rate: when the last turn ended and the schedule paused */
+	bool gave_up;           /* with --rate: the worker fell behind, and does no more work */
 	uint64_t state[4];      /* for the plan's callbacks; initially zero */
 	void *own;              /* for the plan's callbacks; points into the worker's private memory */
 	struct group_shared *shared;
 	struct histogram seen; /* the samples of this turn, in picoseconds */
 };
 
-/* On which cores a group runs. */
 enum place {
 	PLACE_DEFAULT, /* the scheduler decides; with --pin, worker i runs on core i */
 	PLACE_ONE,     /* with --pin, all workers run on one core */
@@ -56,7 +55,7 @@ struct group_plan {
 	void (*end)(struct worker *w, const void *with);   /* may be NULL */
 	const void *with;                                  /* the argument of these three callbacks */
 	size_t shared_bytes;                               /* the size of worker_shared(), which is initially zero */
-	double rate;                                       /* operations a second of the whole group; 0: closed loop */
+	double rate;                                       /* operations a second of the whole group; 0: no limit */
 	enum place place;
 };
 
@@ -72,7 +71,7 @@ struct worker_group {
 
 extern bool pin_workers; /* whether --pin was given */
 
-/* worker_cores() counts paxbench's cores. worker_pin() pins pid (0: the caller) to number `core`, modulo that. */
+/* worker_cores() counts the usable cores. worker_pin() pins `pid` (0: the caller) to `core` modulo that count. */
 int worker_cores(void);
 void worker_pin(pid_t pid, int core);
 
@@ -93,7 +92,6 @@ int group_halt(struct worker_group *c, uint64_t *ret_ns);
 /* Like group_halt(), but waits until the workers end the turn by themselves. */
 int group_finish(struct worker_group *c, uint64_t *ret_ns);
 
-/* Kills all workers with SIGKILL. */
 void group_kill(struct worker_group *c);
 
 /* Tells the workers to exit, and waits for them. It accepts a group that was never started, or is gone. */
@@ -106,14 +104,14 @@ uint64_t group_errors(struct worker_group *c, char why[WORKER_WHY]);
 
 /* ---- in a worker ---- */
 
-/* Returns false when this turn is over. In an open loop it waits until an operation is about to be due. It then goes on
- * after the turn's end until none is due, because the operations that a slow one delayed are part of its cost. A worker
- * that cannot catch up fails. */
+/* Returns false when the worker's time slice (turn) is over. With --rate it first waits until an operation is almost
+ * due. It also returns true after the turn's end while operations are overdue, so that a stall's whole cost is
+ * measured. A worker that cannot catch up fails. */
 bool worker_goes_on(struct worker *w);
 
-/* Returns the start time of the next operation. In a closed loop that is now. An open loop waits until the operation is
- * due, and returns that time. It lies in the past if the previous operation was slow, so that the delay counts (no
- * coordinated omission). */
+/* Returns the time from which the next operation is measured. Without --rate that is now. With --rate it waits until
+ * the operation is due, and returns the due time. So a delay by a slow earlier operation counts (no coordinated
+ * omission). */
 uint64_t worker_start_ns(struct worker *w);
 
 /* Records one operation. `start_ns` comes from worker_start_ns(). */

@@ -8,11 +8,11 @@
 #include "bench/peers/death.h"
 #include "bench/peers/placement.h"
 
-#define REST_NS (5 * NS_PER_MS) /* a pause after each turn, so that pending replication cannot hit the next */
+#define REST_NS (5 * NS_PER_MS) /* a pause that lets replication finish before the next measurement */
 #define PREPARE_TURN_NS (20 * NS_PER_MS)
 #define PREPARE_TIMEOUT_NS (60 * NS_PER_S)
-#define CHECK_HOLDERS 16u               /* the check of exclusion waits for so many changes of holder */
-#define CHECK_HOLD_NS (500 * NS_PER_US) /* holders sleep in the check, so that a broken lock fails at once */
+#define CHECK_HOLDERS 16u               /* cell_check() waits for so many changes of holder */
+#define CHECK_HOLD_NS (500 * NS_PER_US) /* holders sleep so long in cell_check(), to expose overlaps */
 
 /* ---- in a worker ---- */
 
@@ -46,7 +46,7 @@ static void program_turn(struct worker *w, const void *with)
 	const struct cell *c = with;
 	enum step step;
 
-	/* Do at least one step: on a busy machine a short turn can end before this process runs. */
+	/* Work at least once: on a busy machine the time slice can end before this process runs. */
 	do
 		step = c->pattern->figure == FIGURE_BATCHES ? fresh_batch(w, c->peer) : program_step(&program, w);
 	while (step == STEP_DONE && worker_goes_on(w));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cell: one workload on one peer, which is one cell of the result table. It starts the programs, gives them turns, and
- * counts their frames. */
+/* cell: measures one workload on one lock service (peer), which is one cell of the result table. It starts the
+ * programs, runs them in short time slices (turns), and counts the frames that they send. */
 #ifndef PAXSHM_BENCH_PEERS_CELL_H
 #define PAXSHM_BENCH_PEERS_CELL_H
 
@@ -10,7 +10,7 @@ struct cell {
 	const struct peer *peer;
 	const struct pattern *pattern;
 	unsigned programs;
-	const struct peer_status *servers; /* their frames count with the programs'; NULL: no frames are counted */
+	const struct peer_status *servers; /* servers whose frames are counted too; NULL: count none */
 	pid_t leader;                      /* the server whose processor time is measured, or 0 */
 
 	struct series *series;      /* cell_begin() sets this; it also collects the errors */
@@ -26,16 +26,16 @@ void cell_begin(struct cell *c);
 /* Lets the programs work for `ns`, and adds the result to this round. Returns false if the series has errors. */
 bool cell_turn(struct cell *c, unsigned round, uint64_t ns);
 
-/* Runs a turn that is not recorded, in which connections open and locks move to where they are used. */
+/* Runs the programs for `ns` without recording, so that connections open and locks move to where they are used. */
 void cell_warm_up(struct cell *c, uint64_t ns);
 
 /* Ends the programs. Returns the series, which the caller frees. */
 struct series *cell_end(struct cell *c);
 
-/* Checks that the peer's lock excludes, also between readers and writers. On failure *status has the reason. */
+/* Checks that the service's lock gives mutual exclusion, also between readers and writers. Sets *status on failure. */
 bool cell_check(const struct peer *peer, struct peer_status *status);
 
-/* Fills each host's cache of released locks with at most `keys` fresh keys. On failure *status has the reason. */
+/* Uses up to `keys` new keys per host, so that later new keys cause evictions. Sets *status on failure. */
 bool cell_fill(const struct peer *peer, unsigned keys, struct peer_status *status);
 
 #endif

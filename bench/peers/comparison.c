@@ -277,7 +277,7 @@ static bool was_measured(const struct comparison *c, unsigned work)
 	return false;
 }
 
-/* Prints why the peer has empty cells. Workloads with the same reason share a line. */
+/* Prints why a lock service did not run some workloads. Workloads with the same reason share a line. */
 static void put_obstacles(const struct comparison *c, unsigned peer, const char *mark, FILE *out)
 {
 	const char *why[WORKS];
@@ -393,7 +393,7 @@ static void put_markdown_table(const struct comparison *c, enum placement placem
 		if (comparison_shows(c, i))
 			print_to(out, "--:|");
 	print_to(out, "\n");
-	for (unsigned work = 0; work < WORKS; work++) /* workloads that wait for the wire come first */
+	for (unsigned work = 0; work < WORKS; work++) /* list first the workloads bound by packet delay */
 		if (has_work(c, placement, work) && works[work].waits_for_wire)
 			put_markdown_work(c, placement, work, out);
 	for (unsigned work = 0; work < WORKS; work++)

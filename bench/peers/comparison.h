@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* comparison: formats the rows of `paxbench peers` as tables. Each placement has one, with a line for each workload and
- * a column for each peer. Further tables show the ratios with their spread, and what each peer cannot do. */
+/* comparison: formats the results of `paxbench peers`. Each placement (placement.h) gets a table, with a line per
+ * workload and a column per lock service. Further tables show the ratios, and what each service cannot do. */
 #ifndef PAXSHM_BENCH_PEERS_COMPARISON_H
 #define PAXSHM_BENCH_PEERS_COMPARISON_H
 
@@ -21,7 +21,7 @@ struct comparison {
 	const struct report *report; /* contains the measured rows */
 	struct peer_status status[PEERS];
 	uint64_t delay_ns;
-	char no_wire[WORKER_WHY]; /* why the placement "wire" was skipped, or "" */
+	char no_wire[WORKER_WHY]; /* why the runs with delayed packets were skipped, or "" */
 };
 
 struct text {
@@ -35,19 +35,19 @@ enum detail { DETAIL_PAIRS, DETAIL_WAIT, DETAIL_LEADER, DETAIL_FRAMES, DETAILS }
 struct text comparison_bench(enum placement placement, const char *table);
 struct text comparison_detail(enum placement placement, unsigned work, enum detail detail);
 
-/* Returns whether the peer appears in the Markdown table and the picture. */
+/* Returns whether this lock service appears in the Markdown table and the chart. */
 bool comparison_shows(const struct comparison *c, unsigned peer);
 
 /* Returns a figure in seconds or in operations a second: 0 if it was not measured, and NAN after errors. */
 double comparison_figure(const struct comparison *c, enum placement placement, unsigned work, unsigned peer);
 
-/* Formats such a figure with three significant digits: "35.2 us", "22.1k". */
+/* Formats a result of comparison_figure() with three significant digits: "35.2 us", "22.1k". */
 struct text comparison_text(unsigned work, double figure);
 
 /* Returns a copy of the text without the characters that are special in a string of JSON or gnuplot. */
 struct text comparison_plain(const char *text);
 
-/* Appends the tables to the rows of the report, in the report's form. */
+/* Prints the comparison tables after the report's rows, in the report's output format. */
 void comparison_print(const struct comparison *c, struct report *r);
 
 /* Writes peers.md (for docs/performance.md) and peers-ratios.md. Returns 0, or prints an error and returns -errno. */

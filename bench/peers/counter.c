@@ -12,14 +12,14 @@
 #include "bench/peers/server.h"
 #include "lib/base/base.h"
 
-#define RATE_MAX 1e7 /* the highest rate that the bitmap of used numbers allows for */
-#define SPARE_S 10   /* extra seconds in that bitmap, because turns overrun */
+#define RATE_MAX 1e7 /* the most numbers a second for which the bitmap of used numbers has room */
+#define SPARE_S 10   /* extra seconds of room in that bitmap, because runs last longer than planned */
 
 enum { VOTERS, OBSERVERS, REDIS, COUNTERS };
 
 static const struct peer *const peers[COUNTERS] = { &peer_voters, &peer_observers, &peer_redis_replicated };
 
-/* Measures the peers that have started, which `ready` marks. */
+/* Measures the counter of each service i for which ready[i] is set. */
 static void measure(struct bench *b, const bool ready[COUNTERS])
 {
 	struct series *of[COUNTERS] = { NULL }, *all[COUNTERS];

@@ -5,13 +5,13 @@
 
 #include "bench/peers/placement.h"
 
-#define ARRIVAL_NS (5 * NS_PER_MS) /* the waiter's request reaches the holder's host in that time */
+#define ARRIVAL_NS (5 * NS_PER_MS) /* the time for the waiter's request to reach the holder's host */
 
 enum { HOLDER_HOST, WAITER_HOST };
 
-/* This lies in the shared memory of the waiter's group. */
+/* The times that paxbench and the waiting program share. */
 struct times {
-	uint64_t granted_ns;           /* the waiter writes this */
+	uint64_t granted_ns;           /* when the waiter got the lock */
 	uint64_t allowed_ns, spent_ns; /* the time budget of all turns so far, and the time used */
 };
 
@@ -68,7 +68,7 @@ static struct times *times_of(struct series *s)
 	return worker_shared(group_worker(&s->group, 0));
 }
 
-/* Lets the waiter ask, kills the holder, and records the delay. The holder requested the lock after `begun_ns`. */
+/* Kills the holder while the waiter waits, and records the time to the grant. The holder asked after `begun_ns`. */
 static void kill_holder(struct series *s, unsigned round, pid_t holder, uint64_t begun_ns)
 {
 	uint64_t took_ns = 0;
@@ -84,7 +84,7 @@ static void kill_holder(struct series *s, unsigned round, pid_t holder, uint64_t
 		return;
 	uint64_t granted_ns = times_of(s)->granted_ns;
 
-	/* If the machine stalls, the lock may expire before the kill. That is no error, but gives no sample. */
+	/* Record only a grant after the kill. An earlier one is no error if the holder's lease ran out in a stall. */
 	if (granted_ns > killed_ns)
 		series_record(s, round, granted_ns - killed_ns);
 	else if (granted_ns - begun_ns < PEER_LEASE_S * NS_PER_S)

@@ -8,7 +8,7 @@
 /* Starts the program that waits. */
 struct series *death_series(struct cell *c);
 
-/* Starts and kills holders for `ns`. If one death takes longer, later turns are skipped to make up for it. */
+/* Repeatedly starts and kills a holder for `ns`. If one death takes longer, later calls skip work to make up for it. */
 void death_turn(struct cell *c, unsigned round, uint64_t ns);
 
 #endif

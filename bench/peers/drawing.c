@@ -39,7 +39,7 @@ static void program_turn(struct worker *w, const void *with)
 {
 	const struct drawing *d = with;
 
-	/* Draw at least once: on a busy machine a short turn can end before this process runs. */
+	/* Take at least one number: on a busy machine the time slice can end before this process runs. */
 	do {
 		uint64_t start = now_ns();
 		int64_t number;

@@ -14,7 +14,7 @@ struct drawing {
 	int64_t numbers; /* every number drawn must be below this */
 };
 
-/* Starts the programs. `d` must live until series_free(). */
+/* Starts the programs that use the counter, and returns their series of samples. `d` must live until series_free(). */
 struct series *drawing_series(const struct drawing *d);
 
 #endif

@@ -10,7 +10,7 @@
 #include "bench/peers/grpc.h"
 #include "bench/peers/server.h"
 
-#define LEASE_S 1000000u /* outlasts any run, so that nobody has to renew it */
+#define LEASE_S 1000000u /* the programs' etcd lease, which is so long that it needs no renewal */
 
 /* Numbers of fields and values in etcd's API, version 3. */
 enum { ANSWER_HEADER = 1, HEADER_MEMBER = 2, STATUS_LEADER = 4 };
@@ -39,7 +39,7 @@ static bool call(struct client *c, const char *method, const struct proto *reque
 	return !c->why;
 }
 
-/* etcd prolongs a lease that is shorter than its election timeout allows: to 2 s by default. */
+/* Gets an etcd lease. etcd raises `seconds` to a minimum that its election timeout sets: 2 s by default. */
 static bool grant_lease(struct client *c, unsigned seconds)
 {
 	struct proto request = { 0 }, answer;
@@ -113,7 +113,7 @@ static bool is_led(unsigned i)
 	return id != 0;
 }
 
-/* Checks that the transaction refuses a held key. cell_check() covers only the lock service. */
+/* Checks that create_key() refuses a key that is held. cell_check() tests only etcd's lock service. */
 static void check_transaction(struct peer_status *status)
 {
 	struct client c = { .grpc = grpc_open(client_port[leader]) };

@@ -13,7 +13,7 @@
 #define EXCLUSION_BROKEN "two programs held the lock at the same time"
 #define EXCLUSION_READER 1u
 #define EXCLUSION_WRITER 0x10000u
-#define EXCLUSION_SLEEP_NS (100 * NS_PER_US) /* a holder sleeps for a hold time of at least this, and otherwise spins */
+#define EXCLUSION_SLEEP_NS (100 * NS_PER_US) /* a holder spins for shorter hold times, and sleeps for longer ones */
 
 struct exclusion {
 	_Alignas(64) uint32_t inside; /* the sum of EXCLUSION_READER and EXCLUSION_WRITER of all holders */

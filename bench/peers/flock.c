@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* flock: flock(2) as a peer, with a file for each key. Its locks never leave this host, so it can beat the floor. */
+/* flock: flock(2) as a compared lock service, with a file for each key. It is local, so it can beat a round trip. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 
 #include "bench/peers/server.h"
 
-/* Each worker keeps the files of a pattern's keys open. A fresh key's file is created and removed with each pair. */
+/* The open files of the workload's fixed keys. A fresh key's file is instead created and removed for each acquire. */
 static int files[PROGRAM_KEYS];
 static bool fresh;
 

@@ -156,7 +156,7 @@ static ssize_t on_send(nghttp2_session *session, int32_t stream, uint8_t *to, si
 	uint32_t length = htonl((uint32_t)request->length);
 
 	(void)session, (void)stream, (void)source;
-	if (room < PREFIX + request->length) /* the server reopens its window long before this */
+	if (room < PREFIX + request->length) /* never expected: HTTP/2's flow-control window stays large */
 		return NGHTTP2_ERR_CALLBACK_FAILURE;
 	to[0] = 0;
 	memcpy(to + 1, &length, sizeof(length));

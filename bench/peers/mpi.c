@@ -39,7 +39,7 @@ __asm__(".pushsection .rodata\n"
 	".popsection");
 extern const char mpi_ranks_text[];
 
-/* Only one cell at a time runs MPI ranks, so this state can be global. */
+/* The running mpirun, and the memory shared with its ranks. They are global, because only one runs at a time. */
 static struct server mpirun;
 static struct board *board;
 static size_t board_bytes;
@@ -151,7 +151,7 @@ static void begin(struct cell *c)
 	for (unsigned rank = 0; rank < ranks; rank++) {
 		pid_t pid = board->rank[rank].pid;
 
-		/* Ranks that poll on one core wait for each other's time slices, so pin them even without --pin. */
+		/* Pin each rank even without --pin, because ranks that poll on the same core would delay each other. */
 		if (!share_cores(ranks))
 			worker_pin(pid, (int)rank);
 		placement_put(pid, rank ? peer_core(rank - 1) : 0);

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * mpi_board: the file through which paxbench gives turns to the ranks of mpi_ranks.c. The ranks write their results
- * during a turn, and paxbench reads them between turns. The locks themselves go through MPI.
- */
+/* mpi_board: the layout of a mapped file through which paxbench starts and pauses the MPI ranks of mpi_ranks.c. The
+ * ranks write their results there, and paxbench reads them during the pauses. The locks themselves go through MPI. */
 #ifndef PAXSHM_BENCH_PEERS_MPI_BOARD_H
 #define PAXSHM_BENCH_PEERS_MPI_BOARD_H
 
@@ -12,7 +10,7 @@
 
 struct rank_result {
 	_Alignas(64) int32_t pid;
-	struct worker worker; /* its errors count the overlaps of holders */
+	struct worker worker; /* the rank's samples; an error means that two ranks held a lock */
 };
 
 struct board {

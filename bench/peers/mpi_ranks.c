@@ -42,8 +42,8 @@ static MPI_Win window_of(const struct worker *w, const struct lock *lock)
 	return windows[program.pattern->keys ? lock->number : w->index];
 }
 
-/* MPI_Win_lock() may return before the lock is held. A read that has completed proves that it is. MPI_Win_flush() after
- * MPI_Get() is slower, and with MPI_Win_flush_local() Open MPI 4.1 goes on while another rank holds the lock. */
+/* Locks the key's MPI window, and reads from it: MPI_Win_lock() may return early, and only a completed read proves the
+ * lock. MPI_Win_flush() would be slower, and Open MPI 4.1 returns from MPI_Win_flush_local() without the lock. */
 static bool acquire(struct worker *w, const struct lock *lock)
 {
 	MPI_Win window = window_of(w, lock);
@@ -73,7 +73,7 @@ static void begin_program(struct board *board, struct worker *w, unsigned index)
 	program_init(&program, w);
 }
 
-/* An error of MPI ends the job, so a step can fail only by an overlap. */
+/* Acquires and releases locks until the turn ends. MPI errors abort the job, so the only failure is a second holder. */
 static void work(struct board *board, struct worker *w)
 {
 	w->done = 0;
@@ -83,7 +83,7 @@ static void work(struct board *board, struct worker *w)
 	while (load_relaxed(&board->runs));
 }
 
-/* Reports that this rank is ready, and sleeps until the next turn. Returns false if the rank must exit. */
+/* Reports that this rank is ready, and sleeps until paxbench starts it again. Returns false if the rank must exit. */
 static bool await_turn(struct board *board)
 {
 	uint32_t turn = load_acquire(&board->turn);
@@ -120,7 +120,7 @@ int main(int argc, char **argv)
 	while (await_turn(board)) {
 		if (rank != SERVER)
 			work(board, w);
-		MPI_Barrier(MPI_COMM_WORLD); /* the server makes progress here */
+		MPI_Barrier(MPI_COMM_WORLD); /* rank 0 serves the others' lock requests while it waits here */
 	}
 	for (int i = 0; i < n; i++)
 		MPI_Win_free(&windows[i]);

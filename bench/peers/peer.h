@@ -23,7 +23,7 @@ enum peer_state {
 	PEER_NOT_CHOSEN
 };
 
-/* The result of a peer's start(). */
+/* Whether a lock service has started, and which processes it has. Its start() fills this in. */
 struct peer_status {
 	enum peer_state state;
 	char version[32];
@@ -43,7 +43,7 @@ struct cell;
 struct peer {
 	const char *id, *name;     /* its name on the command line, and in rows */
 	bool replicates, encrypts; /* its properties in the measured configuration */
-	bool baseline;             /* it runs only the workloads in which one program reuses one lock */
+	bool baseline;             /* it runs only workloads in which one program reuses one lock */
 	bool on_request;           /* it is measured only if --peer names it */
 	const char *after_death;   /* what becomes of a lock whose holder dies */
 	unsigned keeps;            /* how many released locks a host keeps before each new key evicts one */
@@ -53,7 +53,7 @@ struct peer {
 		const char *fresh_keys, *batches, *shared, *recovery;
 	} lacks;
 
-	/* These run in paxbench. servers_end() kills the processes of server_start(), so few peers need stop(). */
+	/* These start and stop the servers. stop() may be NULL, because servers_end() kills those of server_start(). */
 	void (*start)(const struct bench *b, struct peer_status *status);
 	void (*stop)(void);
 
@@ -64,11 +64,11 @@ struct peer {
 	void (*after_turn)(struct worker *w);                            /* may be NULL */
 	void (*close)(struct worker *w, const void *with);               /* may be NULL */
 
-	/* For the case counter, on PEER_COUNTER_KEY. draw() adds 1, and returns the number before that. */
+	/* `paxbench counter` calls these on PEER_COUNTER_KEY. draw() adds 1, and returns the previous number. */
 	bool (*zero)(struct worker *w); /* resets the counter; NULL if it begins at 0 by itself */
 	bool (*draw)(struct worker *w, int64_t *ret_number);
 
-	/* These replace the workers for a peer whose programs paxbench cannot fork. They fill the cell's series. */
+	/* A service that starts its own programs, as MPI does, has these instead of workers. They fill c->series. */
 	void (*begin)(struct cell *c);
 	void (*turn)(struct cell *c, unsigned round, uint64_t ns);
 	void (*end)(struct cell *c);
@@ -77,20 +77,20 @@ struct peer {
 extern const struct peer peer_voters, peer_observers, peer_single, peer_five, peer_redis, peer_redis_replicated,
 	peer_redis_queue, peer_etcd, peer_mpi, peer_flock, peer_rwlock;
 
-/* With --pin, the server that decides has core 0 and the other servers have cores 1 and 2. Program i has this core, so
- * the first program is on another core than the server that decides. */
+/* Returns the core of program i under --pin. The leading server has core 0, and the others have cores 1 and 2. So the
+ * first program does not share the leader's core. */
 static inline int peer_core(unsigned i)
 {
 	return (int)((i + 1) % PEER_HOSTS);
 }
 
-/* Adds a process of the peer to those that are placed, and whose frames are counted. */
+/* Registers a server process, so that paxbench pins it and counts its frames. */
 void peer_add_server(struct peer_status *status, pid_t pid, int core);
 
-/* Initializes and connects a worker's program, whose pattern and host are set. On failure it calls worker_fail(). */
+/* Initializes a program and connects it to the service. Set p->pattern and p->host first. May call worker_fail(). */
 bool peer_open(const struct peer *peer, struct worker *w, struct program *p);
 
-/* Reports why a peer that is not ready has no rows in this case. */
+/* Reports why a lock service that could not start has no results. */
 void peer_report_absence(struct bench *b, const char *bench, const struct peer *peer, const struct peer_status *status);
 
 /* Sets the peer's state and the reason for it. Always returns false. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* peers: compares paxshm with Redis, etcd, MPI and flock(2), as far as they are installed. For each placement and
- * workload, all peers and the floor alternate, so that their ratios come from the same run. */
+/* peers: compares paxshm with Redis, etcd, MPI and flock(2), as far as they are installed. For each workload, these
+ * services and a bare TCP round trip (the floor) are measured alternately, so that all ratios come from one run. */
 #include "bench/peers/peers.h"
 
 #include <math.h>
@@ -16,7 +16,7 @@
 
 #define TURN_S 0.1
 
-/* The comparisons that matter most. Each is made in all placements of its workload. */
+/* The main comparisons of paxshm (`ours`) with another service (`theirs`) on one workload. */
 static const struct ratio {
 	unsigned work, ours, theirs;
 	const char *metric;
@@ -38,12 +38,12 @@ static const struct ratio {
 	{ WORK_HANDOFF, SINGLE, OBSERVERS, "hand-off, one voter" },
 };
 
-/* One workload on all peers, in one placement. */
+/* The measurements of one workload on all lock services, in one placement (placement.h). */
 struct column {
 	enum placement placement;
 	unsigned work;
 	struct cell cell[PEERS]; /* a cell without a series is not measured */
-	struct series *floor;    /* NULL if the workload has no floor */
+	struct series *floor;    /* a bare round trip as lower bound, or NULL */
 };
 
 /* The rows of ratios are kept here until all workloads of a placement are done. */
@@ -87,7 +87,7 @@ static bool uses_agents(const struct bench *b)
 	return false;
 }
 
-/* If the user names both a workload and a placement, that pair is run even if it is not a default one. */
+/* Returns whether to run this workload in this placement. Naming both in options also selects a non-default pair. */
 static bool is_chosen(const struct bench *b, enum placement placement, unsigned work)
 {
 	return admits(b->chosen.works, work) && admits(b->chosen.placements, placement) &&
@@ -104,7 +104,7 @@ static bool uses_placement(const struct bench *b, enum placement placement)
 
 /* ---- measuring ---- */
 
-/* Prints why no peer runs this workload. It has no table then, which would otherwise explain the empty cells. */
+/* Prints the reasons if no service can run this workload, because no table will then show them. */
 static void explain_if_empty(const struct column *col, const struct comparison *c)
 {
 	const struct work *work = &works[col->work];
@@ -136,7 +136,7 @@ static void column_begin(struct column *col, const struct comparison *c, unsigne
 		cell_begin(&col->cell[i]);
 	}
 	explain_if_empty(col, c);
-	/* Only these workloads have a floor. In the others, requests share a packet or need none. */
+	/* A round trip is a lower bound only for these two workloads. Others batch their requests, or send none. */
 	if (col->placement == PLACEMENT_FREE && (col->work == WORK_COLD || col->work == WORK_HOT))
 		col->floor = series_new(&round_trip);
 }
@@ -194,7 +194,7 @@ static void report_figures(struct column *col, struct report *r)
 	struct baseline floor = { .name = col->work == WORK_HOT ? "polling tcp, one way" : "polling tcp",
 				  .part = { col->floor } };
 
-	/* A lock can change hosts with one message, which is half a round trip. */
+	/* Double the lower bound's rate: a lock can change hosts with one message, which is half a round trip. */
 	for (unsigned round = 0; col->floor && col->work == WORK_HOT && round < ROUNDS; round++)
 		col->floor->round[round].done *= 2;
 	for (unsigned i = 0; i < PEERS; i++) {
@@ -223,8 +223,8 @@ static void report_costs(const struct column *col, struct report *r)
 	}
 }
 
-/* Reports pairs a second and the longest wait. Changes of holder alone would hide an unfair lock's speed and
- * starvation. */
+/* Reports acquires a second and the longest wait. These show an unfair lock's speed and its starvation, which the main
+ * figure, changes of holder a second, hides. */
 static void report_pairs_and_waits(const struct column *col, struct report *r)
 {
 	for (const struct cell *c = col->cell; c < col->cell + PEERS; c++) {

@@ -7,7 +7,7 @@ PEERS_CFLAGS := $(if $(filter hiredis,$(PEERS_FOUND)),-DHAVE_HIREDIS) $(if $(fil
 	$(if $(strip $(PEERS_FOUND)),$(call packages,--cflags,$(PEERS_FOUND)))
 PEERS_CLIENTS := $(BUILD)/bench/peers/redis $(BUILD)/bench/peers/grpc
 
-# This file is rewritten only when the flags change, so that a library which is installed later causes a rebuild.
+# Records the compiler flags, and changes only when they do. So installing a client library later causes a rebuild.
 $(BUILD)/bench/peers/flags: force
 	@mkdir -p $(@D)
 	@echo '$(PEERS_CFLAGS)' | cmp -s - $@ || echo '$(PEERS_CFLAGS)' >$@

@@ -56,7 +56,7 @@ static void put_scale(unsigned work, struct range range, FILE *out)
 	fputs(")\n", out);
 }
 
-/* Writes a point for each peer: bars mean nothing on a logarithmic scale. A peer has the same line in all panels. */
+/* Writes a point for each lock service, on the same line in all panels. Bars would mislead on a logarithmic scale. */
 static unsigned put_points(const struct comparison *c, unsigned work, struct range range, FILE *out)
 {
 	unsigned lines = 0;
@@ -95,7 +95,7 @@ static void put_panel(const struct comparison *c, const struct panel *panel, FIL
 		range.least, range.least);
 }
 
-/* The picture has its own white background, so that it is legible on a dark page. */
+/* Writes the gnuplot commands for the chart. It gets a white background, so that it is legible on a dark page. */
 static void put_picture(const struct comparison *c, const char *dir, FILE *out)
 {
 	fputs("set terminal svg size 900,820 font 'sans-serif,13' noenhanced dynamic background rgb 'white'\n"
@@ -122,7 +122,7 @@ int picture_draw(const struct comparison *c, const char *dir)
 	int status = -1;
 
 	if (out) {
-		void (*before)(int) = signal(SIGPIPE, SIG_IGN); /* gnuplot ends at its first error */
+		void (*before)(int) = signal(SIGPIPE, SIG_IGN); /* survive if gnuplot exits early on an error */
 
 		put_picture(c, dir, out);
 		status = pclose(out);

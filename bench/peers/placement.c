@@ -33,7 +33,7 @@ static void *compute(void *core)
 	return NULL;
 }
 
-/* Keeps a core awake at idle priority. It yields, because SCHED_IDLE gives way at once only within its own group. */
+/* Spins at idle priority to keep a core awake. It yields, as SCHED_IDLE gives way only in its scheduler group. */
 static void *spin(void *core)
 {
 	worker_pin(0, (int)(intptr_t)core);
@@ -43,8 +43,8 @@ static void *spin(void *core)
 	return NULL;
 }
 
-/* Where each session is a group of the scheduler (autogroup, sched(7)), the spinners would take as much time as an
- * agent. So they get a group of the least weight. The kernel allows ten such changes a second. */
+/* Gives this process a scheduler group of the least weight (autogroup, sched(7)). Otherwise its spinning threads would
+ * get as much processor time as an agent. The kernel allows ten such changes a second. */
 static void take_least_weight(void)
 {
 	int fd = setsid() < 0 ? -1 : open("/proc/self/autogroup", O_WRONLY | O_CLOEXEC);
@@ -85,7 +85,7 @@ int placement_begin(enum placement placement, uint64_t delay_ns)
 	static const struct group_plan plan = { .name = "spinners", .n = 1, .begin = start_spinning };
 
 	current = placement;
-	worker_cores(); /* caches the cores before a pinned process sees only one */
+	worker_cores(); /* record the usable cores before any pinning hides them */
 	int rc = group_start(&spinners, &plan);
 
 	if (rc == 0 && placement == PLACEMENT_WIRE)

@@ -18,8 +18,8 @@ enum placement { PLACEMENT_FREE, PLACEMENT_BUSY, PLACEMENT_ONE_CORE, PLACEMENT_W
 
 extern const char *const placement_names[PLACEMENTS];
 
-/* Call this in the order of the enum, because a process that was pinned to one core stays there. PLACEMENT_WIRE needs
- * wire_open(). Returns 0, or prints an error and returns -errno. */
+/* Switches to a placement. Use them in the order of the enum, because a process that was pinned to one core stays
+ * there. PLACEMENT_WIRE needs wire_open(). Returns 0, or prints an error and returns -errno. */
 int placement_begin(enum placement placement, uint64_t delay_ns);
 void placement_end(void);
 
@@ -27,7 +27,7 @@ void placement_end(void);
 void placement_put(pid_t pid, int core);
 void placement_put_servers(const struct peer_status *status);
 
-/* Returns how many cores the processes of a peer have together. */
+/* Returns how many cores the servers and programs may use in the current placement. */
 unsigned placement_cores(void);
 
 #endif

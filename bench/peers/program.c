@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Fills the rest of the key with `number` and its leading zeros. */
+/* Writes a key of fixed length: the directory, `name`, and `number` padded with zeros. */
 static void name_key(struct lock *lock, const char *name, unsigned number)
 {
 	int length = snprintf(lock->key, sizeof(lock->key), KEY_DIRECTORY "%s.", name);
@@ -27,7 +27,7 @@ void program_init(struct program *p, const struct worker *w)
 	name_key(p->locks, unique, 0);
 }
 
-/* Increments the key's digits in place, because formatting a key costs a tenth of a pipelined pair. */
+/* Makes the next unused key by incrementing its digits. Formatting it would add a tenth to a batched acquire. */
 static const struct lock *next_fresh(struct lock *lock)
 {
 	for (char *digit = lock->key + PEER_KEY - 1; ++*digit > '9'; digit--)
@@ -40,7 +40,7 @@ static unsigned random_below(struct program *p, unsigned n)
 	return (unsigned)rand_r(&p->seed) % n;
 }
 
-/* Chooses a key, mostly from the host's own share. Key k belongs to host k % PEER_HOSTS. */
+/* Chooses a key's index, mostly among the keys of the program's own host. Key k belongs to host k % PEER_HOSTS. */
 static unsigned choose_number(struct program *p)
 {
 	unsigned keys = p->pattern->keys, host = p->host;
@@ -88,7 +88,7 @@ static bool fresh_pair(const struct lock_calls *calls, struct worker *w, const s
 	return calls->release(w, lock);
 }
 
-/* Runs the critical section, and records a hand-off if the program waited, since `asked_ns`, for another's release. */
+/* Runs the critical section. If another program released the lock after `asked_ns`, it records the hand-off's time. */
 static enum visit time_handoff(struct program *p, struct worker *w, struct exclusion *section, uint64_t asked_ns)
 {
 	uint64_t granted_ns = now_ns(), released_ns = load_acquire(&section->released_ns);

@@ -12,9 +12,9 @@
 #define PEER_FILE 40u /* the bytes of a key after KEY_DIRECTORY */
 #define PEER_KEY (sizeof(KEY_DIRECTORY) - 1 + PEER_FILE) /* bytes of a key without its NUL */
 
-#define PROGRAM_KEYS 1000u      /* the most keys of a pattern */
+#define PROGRAM_KEYS 1000u      /* the most fixed keys of a workload */
 #define PROGRAM_OWN_PERCENT 90u /* the share of acquires that take a key of the program's own host */
-#define PROGRAM_REPEATS 256u    /* the pairs in one call of repeat() */
+#define PROGRAM_REPEATS 256u    /* the acquire-release pairs in one call of repeat() */
 
 enum figure {
 	FIGURE_ACQUIRE, /* the time of an acquire */
@@ -23,7 +23,7 @@ enum figure {
 	FIGURE_DEATH,   /* the same from a holder's death (death.h) */
 	FIGURE_PAIRS,   /* pairs of acquire and release a second */
 	FIGURE_BATCHES, /* pairs a second, of which many are in flight (cell.c) */
-	FIGURE_TURNS    /* changes of holder a second, which starvation cannot inflate; and each acquire's wait */
+	FIGURE_TURNS    /* changes of holder a second, and the wait of each acquire */
 };
 
 /* The access pattern of a workload. It has no pointers, because the MPI ranks read it from a file. */
@@ -45,7 +45,7 @@ struct lock {
 struct lock_calls {
 	bool (*acquire)(struct worker *w, const struct lock *lock);
 	bool (*release)(struct worker *w, const struct lock *lock);
-	/* Does PROGRAM_REPEATS pairs in one call, for a lock as cheap as these calls and the clock. May be NULL. */
+	/* Acquires and releases PROGRAM_REPEATS times, for locks so fast that indirect calls matter. May be NULL. */
 	bool (*repeat)(struct worker *w, const struct lock *lock);
 };
 
@@ -56,7 +56,7 @@ struct program {
 	unsigned host;              /* below PEER_HOSTS */
 	bool doomed;                /* the program will be killed while it holds its lock */
 
-	/* Set by program_init(). */
+	/* program_init() sets the remaining fields. */
 	unsigned seed;
 	struct lock locks[PROGRAM_KEYS];
 };

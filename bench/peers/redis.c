@@ -69,7 +69,7 @@ struct redis {
 struct client {
 	redisContext *context;
 	bool replicated;
-	bool fresh, has_readers; /* properties of the program's pattern */
+	bool fresh, has_readers; /* whether the workload uses new keys, and shared locks */
 	char name[24], expiry_ms[12];
 	char release_sha[SHA_BYTES], read_sha[SHA_BYTES];
 	char text[SHA_BYTES]; /* the last reply that was a string */
@@ -83,7 +83,7 @@ static struct {
 } hiredis;
 
 static struct redis alone, queue, replicated[PEER_HOSTS]; /* the primary is the first */
-static char password[17];                                 /* keeps other users of this host off the ports */
+static char password[17];                                 /* protects the Redis servers from other users of this host */
 static struct client client;                              /* each worker process has its own */
 
 /* ---- commands ---- */
@@ -116,7 +116,7 @@ static long long reply(struct client *c)
 	return value;
 }
 
-/* Reads a reply, and returns whether it is positive. `otherwise` is the error message for 0. */
+/* Reads a reply, and returns whether it is positive. If it is 0, `otherwise` becomes the client's error message. */
 static bool confirmed(struct client *c, const char *otherwise)
 {
 	long long value = reply(c);
@@ -151,7 +151,7 @@ static bool is_installed(struct peer_status *status)
 	       server_version("redis-server", status);
 }
 
-/* Writes redis.conf with a random password. On a command line, other users could read it. */
+/* Writes redis.conf with a random password, which other users could read if it were on the command line. */
 static bool write_configuration(struct peer_status *status)
 {
 	unsigned long long secret;
@@ -293,7 +293,7 @@ static const char *readers_of(const struct lock *lock)
 	return key;
 }
 
-/* Returns 1 if granted, 0 if the lock is taken, and -1 on error. *ret_readers tells a writer to wait for readers. */
+/* Returns 1 if granted, 0 if the lock is taken, and -1 on error. *ret_readers is 1 if a writer must await readers. */
 static long long try_acquire(const struct lock *lock, long long *ret_readers)
 {
 	bool asks = client.has_readers && !lock->shared;
@@ -378,7 +378,7 @@ static bool release_token(struct worker *w, const struct lock *lock)
 	return checked(w, confirmed(&client, "the queue refused the token"));
 }
 
-/* The first program gives each key exactly one token. */
+/* Connects to Redis. The first program also resets each key's list to one element: popping it acquires the lock. */
 static bool open_queue(struct worker *w, const struct program *p)
 {
 	bool ok = checked(w, connect_to(&client, &queue));

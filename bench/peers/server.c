@@ -28,7 +28,7 @@ static int remover_input;
 
 /* ---- the directory ---- */
 
-/* Prefers a directory in memory, which is fair to the servers: paxshm does not wait for a disk either. */
+/* Chooses where the servers keep their files. It prefers memory, for fairness: paxshm waits for no disk either. */
 static const char *parent_directory(void)
 {
 	const char *chosen = getenv("TMPDIR");
@@ -41,7 +41,7 @@ static const char *parent_directory(void)
 	return fits && !(fs.f_flag & ST_NOEXEC) && access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp";
 }
 
-/* Removes the directory when its input ends. The second attempt is for files that a dying server has just made. */
+/* Runs a shell that removes the servers' directory when `input` closes. It tries twice: dying servers add files. */
 static _Noreturn void become_remover(int input)
 {
 	static const char script[] = "read -r end; command -p rm -rf \"$1\" 2>/dev/null || "
@@ -73,7 +73,7 @@ int servers_begin(void)
 
 	snprintf(pattern, sizeof(pattern), "%s/paxbench.XXXXXX", parent);
 	sigfillset(&all);
-	sigprocmask(SIG_BLOCK, &all, &before); /* Ctrl-C must wait until the directory has its remover */
+	sigprocmask(SIG_BLOCK, &all, &before); /* block Ctrl-C until the clean-up process runs */
 	int rc = mkdtemp(pattern) && realpath(pattern, directory) ? start_remover() : -errno;
 
 	if (rc < 0) {
@@ -103,7 +103,7 @@ const char *server_path(const char *name)
 	return path;
 }
 
-/* The socket stays bound without listening, so the kernel gives its port to no other program meanwhile. */
+/* Reserves a port by keeping a socket bound to it, without listening. The kernel then gives it to no other program. */
 unsigned server_port(void)
 {
 	struct sockaddr_in address = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
@@ -135,7 +135,7 @@ static _Noreturn void become_server(const struct server *s, const char *command)
 {
 	int out = open(log_path(s), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 
-	setsid(); /* its own session, like an agent: the scheduler may divide a core by sessions */
+	setsid(); /* like an agent, get a session: the scheduler may share out a core by sessions */
 	setenv("TMPDIR", directory, 1);
 	if (chdir(directory) == 0 && fork_set_stdio(FD_NULL, out, out))
 		(void)exec_program("/bin/sh", (const char *[]){ "sh", "-c", command, NULL });

@@ -18,7 +18,7 @@
 
 #define DEVICE "wire"
 #define DEVICE_SETTINGS "/proc/sys/net/ipv4/conf/" DEVICE "/"
-#define TABLE 100     /* a routing table: it is empty, or has the route into the device */
+#define TABLE 100     /* the routing table that sends packets into the TUN device while they are delayed */
 #define MTU 65535u    /* the same as on the loopback interface */
 #define PACKETS 1024u /* the most packets in the delay queue; more wait in the kernel */
 
@@ -83,12 +83,12 @@ static bool change_rule(uint16_t type, uint32_t priority, uint8_t table)
 
 	r.rule = (struct fib_rule_hdr){ .family = AF_INET, .table = table, .action = FR_ACT_TO_TBL };
 	put_number(&r, FRA_PRIORITY, priority);
-	if (table == TABLE) /* only for packets that a program sends, not for those that come out of the device */
+	if (table == TABLE) /* match only what programs send, not what returns from the TUN device */
 		put(&r, FRA_IIFNAME, "lo", sizeof("lo"));
 	return ask_kernel(&r);
 }
 
-/* Puts TABLE before the table of local addresses, which otherwise comes first. */
+/* Makes the kernel consult the routing table TABLE before that of local addresses, which otherwise comes first. */
 static bool order_tables(void)
 {
 	return change_rule(RTM_NEWRULE, 1, TABLE) && change_rule(RTM_NEWRULE, 2, RT_TABLE_LOCAL) &&
@@ -123,7 +123,7 @@ static bool write_file(const char *path, const char *text)
 	return written;
 }
 
-/* In a user namespace the ids stay the same, so the programs that paxbench starts gain no privilege. */
+/* Enters a new network namespace. A user namespace, if needed, keeps the ids, so that no child gains privilege. */
 static bool enter_namespace(void)
 {
 	char users[32], groups[32];
@@ -176,7 +176,7 @@ static void set_up_in_worker(struct worker *w, const void *with)
 		worker_fail(w, "cannot %s: %s", failed, strerror(errno));
 }
 
-/* A child tries the set-up first, because paxbench could not leave a namespace that turns out to be useless. */
+/* Tries the set-up in a child first, because paxbench could not leave a namespace that turns out to be useless. */
 bool wire_open(char ret_why[WORKER_WHY])
 {
 	struct worker_group trial;
@@ -222,8 +222,8 @@ static void deliver(struct worker *w, const struct packet *p)
 		worker_fail(w, "%s", strerror(errno));
 }
 
-/* The delayer gets its own session. The scheduler may divide time by sessions, and it must not use the programs'
- * share. */
+/* Moves the process that delays packets into a new session. The scheduler may divide time by sessions, and this process
+ * must not use the measured programs' share. */
 static void leave_session(struct worker *w, const void *with)
 {
 	(void)w, (void)with;
@@ -238,7 +238,7 @@ static void delay_packets(struct worker *w, const void *with)
 	(void)with;
 	for (bool goes_on = true; goes_on || head != tail;) {
 		goes_on = worker_goes_on(w);
-		if (head == tail) /* restart at the front of the queue, which is in the cache */
+		if (head == tail) /* the queue is empty: reuse its first slots, which are in the cache */
 			head = tail = 0;
 		while (tail - head < PACKETS && take(&queue[tail % PACKETS]))
 			tail++;

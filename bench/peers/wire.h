@@ -12,7 +12,7 @@
 
 #include "bench/harness/worker.h"
 
-/* Leaves the machine's network for good. Call it before any server starts. If it returns false, nothing has changed. */
+/* Moves paxbench into a new network namespace for good, before any server starts. On failure nothing has changed. */
 bool wire_open(char ret_why[WORKER_WHY]);
 
 /* Delays packets until wire_stop(), by polling on this core. Returns 0, or prints an error and returns -errno. */

@@ -27,7 +27,7 @@ struct work {
 	const char *unit;    /* the unit of its rows; NULL for a rate */
 	unsigned programs;   /* the number of programs; 0 takes it from --processes */
 	unsigned placements; /* bit i is set if it runs in placement i by default */
-	bool waits_for_wire; /* on the wire its figure is mostly that delay; other workloads depend on the processor */
+	bool waits_for_wire; /* packet delay (wire.h), not the processor, dominates its result */
 	bool frames;         /* whether its frames are counted */
 };
 

@@ -73,7 +73,7 @@ status 'a lost list' 73 sh -c 'paxbench --list >/dev/full'
 
 # shellcheck disable=SC2086
 begin rate paxcluster run -n 1 -- paxbench quorum $quick --rate 1e7 --json --pin
-# An agent is killed and restarted during a measurement. Every row from that measurement must report an error.
+# Kills an agent during a measurement; its keeper restarts it. Every row of that measurement must report an error.
 cat >killing <<'END'
 paxbench "$1" --seconds 3 --processes 4 --keys 50 --json &
 until paxctl ls --socket "$PAXSHM_SOCKET_1" | grep -q "$1/"; do sleep 0.1; done
@@ -243,7 +243,7 @@ says out '"errors":[0-9]*,"error":".*died during the measurement'
 ended 'an agent that dies, and one series with many rows' 1 killed-fairness
 [ "$(grep -c '^{"bench":"fairness".*died during the measurement' out)" = 4 ] || fail 'an agent that dies: a row of fairness hides it'
 
-# No agent may be left when paxbench is killed.
+# Kill paxbench: none of its agents may be left.
 TMPDIR=$work paxbench throughput --cluster 3 --seconds 30 >out 2>err &
 sleep 1
 kill -9 $!

@@ -5,7 +5,7 @@
 # or broken one is named, and nothing is left behind. No test checks a speed.
 set -u
 
-# Open MPI listens on all addresses, so the test has a network of its own where that is allowed.
+# Rerun the test in a new network namespace if that is allowed, because Open MPI listens on all addresses.
 if [ "${1:-}" != inside ] && unshare -rn ip link set lo up 2>/dev/null; then
 	exec unshare -rn sh -c 'ip link set lo up && exec "$0" inside' "$0"
 fi
@@ -31,7 +31,7 @@ is_clean() {
 
 left_nothing() { eventually is_clean || fail "$1: files or processes are left: $(ls tmp)"; }
 
-# measured PEER WORK…: each row has a figure above 0, and the peer is in the table.
+# measured PEER WORK…: expects a result above 0 for this lock service in each workload, and the service in the table.
 measured() {
 	peer=$1
 	shift
@@ -40,13 +40,13 @@ measured() {
 	says saved/peers.md "^| .*| $peer |"
 }
 
-# ratio METRIC PEER [-PLACEMENT]: the output and the saved table have this ratio of paxshm to the peer.
+# ratio METRIC PEER [-PLACEMENT]: expects this ratio of paxshm to another service in the output and the saved table.
 ratio() {
 	says out "^{\"bench\":\"peers-ratios${3:-}\",\"metric\":\"$1\",.*\"limit_name\":\"$2\",\"limit\":[^,]*,\"ratio\":[0-9].*\"spread\":[0-9]"
 	says saved/peers-ratios.md "^| $1  *| $2  *| ${3:+${3#-}}"
 }
 
-# unable PEER WORK…: the peer has no row for these workloads.
+# unable PEER WORK…: expects no result for this lock service in these workloads.
 unable() {
 	peer=$1
 	shift
@@ -145,7 +145,7 @@ says out '^cold-frames  *paxshm, voters .* 0 %$'
 	fail 'a choice: other rows than the chosen one'
 "$BUILD/paxbench" peers --seconds 0.01 --work cold --placement free --peer rwlock >out 2>err
 says err 'skipped "cold": none of these peers can do it'
-# Five voters are measured only on request. Each pair sends a frame to two followers and gets their answers.
+# Five voters are measured only on request. A grant then needs two followers, so expect at least six frames.
 "$BUILD/paxbench" peers --seconds 0.05 --keys 50 --work cold --placement one-core --peer observers,five --json \
 	--save saved >out 2>err || fail "five voters: exit $?"
 ratio 'cold, five voters' 'paxshm, observers' -one-core
@@ -187,7 +187,7 @@ says out '^  no flight: a call takes one lock, and waits for it$'
 says out '^pinning  *hosts spread over the cores'
 left_nothing 'a failed start'
 
-# ---- Ctrl-C while spinners and the wire run ----
+# ---- Ctrl-C while the helpers run that keep cores awake and delay packets ----
 
 # env restores SIGINT, which a shell ignores in background commands.
 env --default-signal=INT "$BUILD/paxbench" peers --seconds 0.5 --keys 50 --peer voters,flock --work ranks,keys,cold,hot \

@@ -11,18 +11,18 @@ cd "$work" || exit 1
 
 after_failure() { sed 's/^/    /' out err; }
 
-# at_least METRIC NUMBER: the row exists, and its p50 is at least NUMBER.
+# at_least METRIC NUMBER: expects a row for METRIC in the output, with a p50 of at least NUMBER.
 at_least() {
 	sed -n "s/.*\"metric\":\"$1\",\"unit\":\"[^\"]*\",\"p50\":\([0-9][^,]*\),.*/\1/p" out |
 		awk -v least="$2" '$1 >= least { ok = 1 } END { exit !ok }' || fail "\"$1\" is missing, or less than $2"
 }
 
 paxbench scale --cluster 3 --observers 9 --seconds 0.1 --json --plot drawn >out 2>err || fail "exit $?"
-at_least 'memory of an agent' 16 # the log alone takes 16 MB
+at_least 'memory of an agent' 16 # in MB; the Paxos log alone takes 16
 for observers in 8 9; do
 	at_least "$observers: acquire" 1
 	at_least "$observers: leader's time" 1
-	at_least "$observers: messages" 1                # one goes out at once; the others are batched
+	at_least "$observers: messages" 1                # at least one per acquire; the leader batches the others
 	at_least "$observers: bytes" $((observers * 24)) # each observer must learn the key
 done
 [ "$(grep -c '"metric":"9: .*"limit_name":"8 observers","limit":[0-9].*"ratio":[0-9]' out)" = 4 ] || fail 'ratios'

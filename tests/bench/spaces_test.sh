@@ -12,7 +12,7 @@ export TMPDIR="$work"
 
 after_failure() { sed 's/^/    /' out err; }
 
-# paxbench creates a space for each account, so the test shows it only one account.
+# Show paxbench a passwd file with one account, because it creates a space for each account.
 echo 'root:x:0:0::/:' >passwd
 if ! unshare -rm mount --bind passwd /etc/passwd 2>/dev/null; then
 	not_tried 'paxbench spaces, which needs a mount namespace'
@@ -34,7 +34,7 @@ for metric in 'warm pair' 'cold acquire, voter'; do
 		fail "no ratio for \"$metric\""
 done
 
-# An agent that begins with one core never polls, so only the four agents of the site may be pinned at that time.
+# With --pin, the site's four agents are pinned, but a new space's must not be: an agent with one core never polls.
 if [ "$(nproc)" -gt 1 ]; then
 	: >out
 	spaces --seconds 100 >out 2>err &

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests that each baseline yields samples in turn after turn, and stops on request. No test checks a speed. */
+/* Tests that each baseline yields samples whenever it is run, and stops on request. No test checks a speed. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "bench/harness/baseline.h"
 #include "lib/base/base.h"
 
-/* Runs three turns of a plan. Each must yield samples, and no worker may fail. */
+/* Runs a baseline's workers three times. Each run must yield samples, and no worker may fail. */
 static void measures(struct group_plan plan)
 {
 	struct worker_group group;

@@ -25,7 +25,7 @@ static void some(void *n)
 		syscall(SYS_getuid);
 }
 
-/* Expects `work` to make so many system calls. The test is skipped where ptrace is forbidden. */
+/* Expects `work` to make `expected` system calls. The test is skipped where ptrace is forbidden. */
 static void counts(void (*work)(void *), int n, long expected)
 {
 	long calls = calls_count(ready, work, &n);

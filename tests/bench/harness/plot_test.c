@@ -86,7 +86,7 @@ Test(plot, turns_are_drawn_as_they_are_and_times_in_their_unit)
 Test(plot, gnuplot_that_fails_is_an_error_and_does_not_end_the_program)
 {
 	set_up("exit 1");
-	for (unsigned i = 0; i < ROWS_MAX; i++) /* these rows overflow the pipe's buffer */
+	for (unsigned i = 0; i < ROWS_MAX; i++) /* add so many rows that the pipe to gnuplot fills */
 		add("quorum", "voter", "us", 5000000);
 	cr_assert_lt(report_plot(&report, dir), 0);
 	tear_down();

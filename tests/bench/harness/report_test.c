@@ -171,7 +171,7 @@ Test(report, the_header_names_machine_kernel_clock_pinning_loop_and_agents_in_ev
 
 /* ---- from rounds to rows ---- */
 
-/* These tests free nothing, because each runs in its own process. */
+/* The report under test. It is never freed, because each test runs in its own process. */
 static struct report r;
 
 static struct series *series_of(uint64_t ps, unsigned n)
@@ -220,7 +220,7 @@ Test(report, a_ratio_is_the_median_of_the_ratios_of_the_rounds)
 	r = quiet();
 	struct series *s = series_of(10000000, 100), *limit = series_of(5000000, 100);
 
-	/* Disturb the baseline in two rounds. The ratio must be that of the other three. */
+	/* Spoil the baseline in two of the five rounds. The reported ratio must be that of the other three. */
 	histogram_clear(&limit->round[0].seen);
 	histogram_add(&limit->round[0].seen, 900000000000);
 	histogram_clear(&limit->round[4].seen);
@@ -319,7 +319,7 @@ Test(report, a_series_that_saw_nothing_has_no_figures)
 	cr_assert_eq(r.rows[0].n, 0);
 }
 
-/* ---- folders ---- */
+/* ---- saving to a directory ---- */
 
 Test(report, saves_every_form_into_a_folder_that_it_makes)
 {

@@ -6,8 +6,6 @@
 #include "bench/harness/series.h"
 #include "lib/base/base.h"
 
-/* ---- reading rounds ---- */
-
 static struct series s;
 
 /* Simulates a stall that hits only the last round, which has 100 of the 500 samples. */
@@ -39,8 +37,6 @@ Test(series, who_saw_nothing_has_no_quantiles)
 {
 	cr_assert(isnan(series_quantile(&s, 0, 0.5)));
 }
-
-/* ---- turns ---- */
 
 static void fail(struct worker *w, const void *with)
 {

@@ -60,7 +60,7 @@ static void see_core(struct worker *w, const void *with)
 
 	(void)with;
 	worker_pin(0, 1);
-	worker_pin(0, (int)w->index); /* the index counts all cores, even after the first pin */
+	worker_pin(0, (int)w->index); /* the pin above must not hide the other cores from this one */
 	sched_getaffinity(0, sizeof(set), &set);
 	w->done = CPU_COUNT(&set);
 	for (unsigned i = 0; i < 64; i++)
@@ -166,8 +166,8 @@ Test(worker, a_group_of_which_one_died_is_gone)
 
 /* ---- open loop ---- */
 
-/* One operation is due each millisecond. The first takes 200 ms and the others no time, so each operation that was due
- * during the stall is late by the rest of it. */
+/* Stalls for 200 ms in the first operation, and takes no time in the others. One operation is due each millisecond, so
+ * each that was due during the stall starts late. */
 static void stall_once(struct worker *w, const void *with)
 {
 	(void)with;

@@ -37,7 +37,7 @@ static void begin(unsigned work, unsigned host)
 	program_init(&program, &worker);
 }
 
-/* Fresh keys of one program rise, so a key that does not rise may have been used. */
+/* A program's new keys are generated in ascending order, so checking that order proves that none repeats. */
 Test(program, no_fresh_key_comes_twice)
 {
 	struct lock last = { 0 };
@@ -103,8 +103,8 @@ Test(program, a_hand_off_counts_only_if_the_program_has_waited_for_another)
 {
 	begin(WORK_HANDOFF, 0);
 	sections[0] = (struct exclusion){ .last = 2, .released_ns = 1 };
-	cr_assert_eq(program_step(&program, &worker), STEP_DONE); /* the lock was free */
-	cr_assert_eq(program_step(&program, &worker), STEP_DONE); /* the same holder again */
+	cr_assert_eq(program_step(&program, &worker), STEP_DONE); /* no hand-off: the lock was free */
+	cr_assert_eq(program_step(&program, &worker), STEP_DONE); /* no hand-off: the same holder */
 	cr_assert_eq(worker.seen.n, 0);
 
 	program.calls = &(struct lock_calls){ .acquire = grant_after_another, .release = grant };

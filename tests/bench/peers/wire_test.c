@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests that the wire delays every packet by at least its delay. Load can only add to that, so it causes no failure. */
+/* Tests that wire.c delays every packet by at least the set time. Load only adds to that, so it causes no failure. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
@@ -25,7 +25,7 @@ static struct ends connect_ends(void)
 	return e;
 }
 
-/* Returns how long the byte took. */
+/* Sends one byte between two sockets, and returns how long it took. */
 static uint64_t send_byte(int from, int to)
 {
 	uint64_t sent_ns = now_ns();
