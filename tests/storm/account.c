@@ -25,8 +25,7 @@ bool account_find(const char *name, struct account *ret)
 	return entry != NULL;
 }
 
-/* Switches to the account. A change of user makes a process undumpable, so this undoes that: an ordinary program is
- * dumpable. */
+/* Switches to the account, and makes the process dumpable again like an ordinary program: setuid() clears that. */
 static bool become(struct account who)
 {
 	return setgroups(0, NULL) == 0 && setgid(who.gid) == 0 && setuid(who.uid) == 0 &&
@@ -46,7 +45,7 @@ pid_t account_fork(struct account who, unsigned host, int last_signal)
 	}
 	if ((host && rig->plan.netns && netns_enter(rig->tag, host)) || (who.uid && !become(who)))
 		_exit(126);
-	prctl(PR_SET_PDEATHSIG, last_signal); /* a change of user clears this setting, so it comes last */
+	prctl(PR_SET_PDEATHSIG, last_signal); /* set this last, because a change of user clears it */
 	if (getppid() != parent)
 		_exit(1);
 	compat_close_from(3);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* account: starts child processes of the test as another user. The rig must be running. A failure fails the test. */
+/* account: starts child processes of the test as another user. Call rig_start() first. A failure fails the test. */
 #ifndef PAXSHM_TESTS_STORM_ACCOUNT_H
 #define PAXSHM_TESTS_STORM_ACCOUNT_H
 
@@ -25,8 +25,8 @@ _Noreturn void account_exec(const char *log, const char *const argv[]);
 /* Creates a file of `size` bytes that belongs to the account, and returns its descriptor. */
 int account_create(struct account who, const char *path, size_t size);
 
-/* Fills `ret` with the path of a built program that the account may execute: other users get a copy in the rig's
- * directory, because the build may lie in a private one. */
+/* Fills `ret` with the path of a built program that the account may execute. Other users get a copy in the test
+ * cluster's directory, because the build directory may be private. */
 void account_program(struct account who, const char *name, char *ret, size_t cap);
 
 #endif

@@ -22,8 +22,8 @@ static struct {
 	uint64_t rdma_before, tcp_before; /* packet counts when the storm began */
 	uint64_t begin_ns;
 	unsigned reloads;
-	bool mostly;             /* most links used RDMA before the current injection */
-	uint64_t dropped_before; /* RDMA packets dropped before the current injection */
+	bool mostly;             /* most links used RDMA before the current fault */
+	uint64_t dropped_before; /* RDMA packets dropped before the current fault */
 	unsigned injections, injections_on_rdma;
 	bool met[FAULT_GROUP];
 } seen;
@@ -37,7 +37,7 @@ static bool says_rdma(unsigned n, unsigned other)
 	return link > 0 && link & PAXSHM_LINK_RDMA;
 }
 
-/* An observer dials the voters, and a voter those with greater ids. */
+/* Returns whether `from` opens the link to `to`. Observers connect to voters, and voters to those with greater ids. */
 static bool dials(unsigned from, unsigned to)
 {
 	return to <= rig->plan.voters && (from < to || from > rig->plan.voters);
@@ -82,7 +82,7 @@ static void reload(unsigned n)
 	seen.reloads++;
 }
 
-/* Returns the host that dials the most links that still use TCP. */
+/* Returns the host that has opened the most links that still use TCP. */
 static unsigned host_to_reload(void)
 {
 	unsigned host = 1, most = 0;
@@ -165,7 +165,7 @@ void by_rdma_begin(const char *bridge)
 	seen.tcp_before = packets_of_tcp();
 }
 
-/* ---- around each injection ---- */
+/* ---- around each fault ---- */
 
 void by_rdma_before_injection(void)
 {

@@ -27,7 +27,7 @@ static int nft(enum network network, char *said, size_t cap, const char *rules)
 	const char *const argv[] = { "nice", "-n-10", "ip", "netns", "exec", network == RDMA ? rdma_bridge : bridge,
 				     "nft",  rules,   NULL };
 
-	return rig_run(said, cap, rdma_bridge ? argv : argv + 2); /* nice only with RDMA: see by_rdma.c */
+	return rig_run(said, cap, rdma_bridge ? argv : argv + 2); /* without RDMA, skip "nice -n-10" */
 }
 
 void cut_also_rdma(const char *bridge)
@@ -90,7 +90,7 @@ void cut_begin(const struct cut *c)
 						"counter drop",
 						a, b, chance);
 	cr_assert_lt(len, TEXT);
-	/* RDMA is cut last. Otherwise links could fall back to TCP before the cut is complete. */
+	/* Cut TCP before RDMA. Otherwise links could fall back to TCP before the cut is complete. */
 	for (enum network network = TCP; network < networks(); network++)
 		cr_assert_eq(nft(network, said, sizeof(said), rules), 0, "nft %s: %s", rules, said);
 }

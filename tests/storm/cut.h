@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cut: network partitions and packet loss between the hosts of a rig with network namespaces. nft(8) drops and counts
+ * cut: network partitions and packet loss between hosts in separate network namespaces. nft(8) drops and counts
  * the packets at the bridge between the hosts, in one direction or both, and cuts all links at the same instant.
  *
  * Only one cut may be active at a time. A failure fails the test.
@@ -15,8 +15,8 @@ struct cut {
 	bool from_to[RIG_HOSTS + 1][RIG_HOSTS + 1];
 };
 
-/* Applies each later cut to the RDMA bridge in this network namespace too, a moment after the TCP bridge. Its ports
- * have the same names. The string must stay valid. */
+/* Makes later cuts drop RDMA packets too, a moment after TCP packets. `bridge` names the network namespace of the RDMA
+ * bridge, and must stay valid. Both bridges must use the same port names. */
 void cut_also_rdma(const char *bridge);
 uint64_t cut_dropped_of_rdma(void); /* counts the RDMA packets that all finished cuts dropped */
 
@@ -34,6 +34,6 @@ void cut_begin(const struct cut *c);
 /* Returns whether the cut has dropped a packet from a host in the set `from`, and one to a host in the set `to`. An
  * empty set is not checked. */
 bool cut_has_dropped(const struct cut *c, unsigned from, unsigned to);
-uint64_t cut_end(void); /* removes the cut, and returns the number of dropped packets */
+uint64_t cut_end(void); /* heals the partition, and returns the number of dropped packets */
 
 #endif

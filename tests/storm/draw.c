@@ -50,7 +50,7 @@ static int64_t era_of(const struct draw *d)
 	return d->number / DRAW_ERA_NUMBERS - 1;
 }
 
-/* Within a key, the draws without a number come last. */
+/* Orders the calls to counters by key, and then by the number that they got. Those without a number come last. */
 static int by_key_and_number(const void *a, const void *b)
 {
 	const struct draw *x = a, *y = b;
@@ -62,7 +62,7 @@ static int by_key_and_number(const void *a, const void *b)
 	return (x->number > y->number) - (x->number < y->number);
 }
 
-/* Checks the successful draws of one key, which are sorted by their numbers. */
+/* Checks the numbers that one counter gave out. `draws` has its successful calls, sorted by number. */
 static void judge_numbers(struct draw_verdict *v, const struct draw *draws, size_t n)
 {
 	const struct draw *last_called = draws;
@@ -85,7 +85,7 @@ static void judge_numbers(struct draw_verdict *v, const struct draw *draws, size
 	v->eras = MAX(v->eras, eras);
 }
 
-/* Returns the draw with the smallest number of this era, or NULL. The draws are sorted by their numbers. */
+/* Returns the call that got the smallest number in this era, or NULL. `draws` is sorted by number. */
 static const struct draw *first_of_era(const struct draw *draws, size_t n, uint32_t era)
 {
 	size_t low = 0, high = n;

@@ -37,7 +37,7 @@ enum draw_fault { DRAW_NONE = 0, DRAW_TWICE, DRAW_FELL, DRAW_NOT_CREATED, DRAW_O
 
 struct draw_verdict {
 	enum draw_fault fault; /* the first violation that was found */
-	char text[512];        /* describes that violation and its draws */
+	char text[512];        /* describes that violation and the calls involved */
 	size_t numbers, missing, failed;
 	unsigned eras; /* the most eras in which any one counter gave numbers */
 };

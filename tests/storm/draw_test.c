@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests the checker of counters (draw.h): it accepts a correct history, and finds each planted violation. */
+/* Tests the checker of counters (draw.h): it accepts a correct list of calls, and finds each planted violation. */
 #include <criterion/criterion.h>
 #include <errno.h>
 
@@ -10,7 +10,7 @@ TestSuite(draw, .timeout = 30);
 static struct draw draws[32];
 static size_t n;
 
-/* Appends a successful draw that got the `nth` number of an era, and ran entirely within that era. */
+/* Appends a counter call that got the `nth` number of an era, and ran entirely within that era. */
 static struct draw *drawn(uint32_t era, int64_t nth, uint64_t called_ns, uint64_t returned_ns)
 {
 	draws[n] = (struct draw){ .number = draw_first(era) + nth,
@@ -30,11 +30,11 @@ static struct draw *missing(uint32_t era, uint64_t called_ns, uint64_t returned_
 	return d;
 }
 
-/* Appends a correct history that ends before the time 200. Each test plants its violation after that time. */
+/* Appends correct counter calls that end before the time 200. Each test plants its violation after that time. */
 static void correct_history(void)
 {
 	missing(0, 1, 2);
-	drawn(0, 1, 10, 20); /* this draw and the next two overlap in time */
+	drawn(0, 1, 10, 20); /* this call and the next two overlap in time */
 	drawn(0, 0, 11, 25);
 	missing(0, 12, 30);
 	drawn(0, 2, 30, 40)->by = 3;

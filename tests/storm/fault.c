@@ -78,8 +78,8 @@ unsigned fault_some_host(struct storm *s)
 	return relay && which == 2 ? relay : any;
 }
 
-/* Chooses the fault's duration. Most are short, but one that hits the leader lasts long enough for an election. With
- * leases, one in four outlasts a host lease. */
+/* Chooses the fault's duration. Most are short, but a fault that hits the leader lasts long enough for an election. In
+ * a storm that lets leases expire, one in four outlasts a host's lease. */
 static void choose_time(struct storm *s, struct injection *inj)
 {
 	inj->lasts_ms = (unsigned)fault_up_to(s, fault_up_to(s, 1) ? FAULT_SHORT_MS : LONG_MS);

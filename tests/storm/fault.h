@@ -6,7 +6,7 @@
  *
  * At most one fault of a host or link is active at a time. Faults of programs and kills of agents may overlap it.
  *
- * The rig and the workload must be running. A set of hosts has bit n for host n.
+ * Call rig_start() and workload_begin() first. A set of hosts has bit n for host n.
  */
 #ifndef PAXSHM_TESTS_STORM_FAULT_H
 #define PAXSHM_TESTS_STORM_FAULT_H
@@ -14,9 +14,9 @@
 #include "tests/storm/workload.h"
 #include "tests/storm/cut.h"
 
-#define FAULT_KILLS 4 /* the most kills of one agent in FAULT_KILLS_MS: at five in 10 s its keeper drops the state */
+#define FAULT_KILLS 4 /* the most kills of one agent in FAULT_KILLS_MS; five in 10 s would lose its state */
 #define FAULT_KILLS_MS 12000
-#define FAULT_GROUP 32 /* the most processes that one injection hits */
+#define FAULT_GROUP 32 /* the most processes that one fault hits */
 #define FAULT_KINDS 48
 
 /* The configuration and current state of a storm. */
@@ -29,12 +29,12 @@ struct storm {
 	uint64_t kills_ns[RIG_HOSTS + 1][FAULT_KILLS];
 	unsigned space_keepers_killed[RIG_HOSTS + 1], stops_missed;
 	uint64_t bystander_killed_ns[RIG_HOSTS + 1]; /* the last kill of the site's or another space's agent */
-	struct {                                     /* statistics of the storm of kills */
+	struct {                                     /* what the kills hit, for the report of kills_test.c */
 		unsigned all, in_phase[WORKLOAD_PHASES], waiting_holders;
 	} killed;
 	struct {
 		unsigned all, holders;
-		unsigned went_on, waited; /* other racers that continued, or waited for the stopped one */
+		unsigned went_on, waited; /* workers that continued, or waited, while another was stopped */
 	} stopped;
 };
 
@@ -43,7 +43,7 @@ struct fault;
 struct injection {
 	const struct fault *fault;
 	unsigned victim;   /* the targeted host, or 0 */
-	unsigned affected; /* the set of hosts that need not be served during the fault */
+	unsigned affected; /* the set of hosts that may get no grants during the fault */
 	bool leader;       /* the fault separates the leader from the majority */
 	bool quiet;        /* the cluster was healthy when the fault began */
 	bool overlapped;   /* another fault was active at the same time */
@@ -52,8 +52,8 @@ struct injection {
 	unsigned lasts_ms;
 	uint64_t begin_ns, injected_ns, end_ns; /* before the injection, after it, and after it was undone */
 	/* Only some kinds of fault use the remaining fields. */
-	unsigned name;        /* the index of a permanent name */
-	struct process guard; /* that name's guard on the victim */
+	unsigned name;        /* the index of the targeted name (permanent.h) */
+	struct process guard; /* that name's guard on the targeted host */
 	unsigned host;        /* a host on which the fault hits only another space */
 	uint64_t floods;      /* the count of flooding connections before the fault */
 	struct cut cut;
@@ -76,7 +76,7 @@ struct fault {
 	bool needs_leases, needs_starters, needs_spaces, needs_racers;
 	bool loses_locks; /* the victim's locks become free only when its lease expires */
 	unsigned needs_voters;
-	bool (*begin)(struct storm *s, struct injection *inj); /* does nothing if it returns false */
+	bool (*begin)(struct storm *s, struct injection *inj); /* injects the fault, or returns false */
 	bool (*proven)(struct injection *inj);
 	void (*end)(struct storm *s, struct injection *inj);
 };
@@ -86,8 +86,8 @@ extern const unsigned n_faults;
 
 const struct fault *fault_find(const char *name);
 bool fault_possible(const struct storm *s, const struct fault *f);
-/* Injects a fault, verifies it, lets it last and undoes it. `more`, unless NULL, is called once the effect is verified.
- * Returns false if the fault cannot be injected now. */
+/* Injects a fault, verifies its effect, lets it last and undoes it. If `more` is not NULL, it is called once the effect
+ * is verified. Returns false if the fault cannot be injected now. */
 bool fault_inject(struct storm *s, const struct fault *f, struct injection *ret,
 		  void (*more)(struct storm *s, struct injection *inj));
 

@@ -65,7 +65,7 @@ bool fault_may_kill_agent(struct storm *s, unsigned n)
 	return true;
 }
 
-/* Returns whether host n has an agent that has finished starting, so that the next agent counts as its successor. */
+/* Returns whether host n has an agent that has finished starting and is not stopped. */
 static bool agent_serves(unsigned n)
 {
 	return rig_runs(n) && !rig->host[n].stopped && rig_serves(n);
@@ -94,8 +94,8 @@ bool fault_agent_gone(struct injection *inj)
 	return !process_alive(&inj->stopped[0]);
 }
 
-/* Waits for the new agent. A stopped holder resumes only after that agent has had time to give its lock away by
- * mistake, and must still be the holder. */
+/* Waits for the new agent, and resumes the holders that were stopped. It pauses first, so that an agent that wrongly
+ * gives their locks away has time to do so. */
 void fault_agent_is_back(struct storm *s, struct injection *inj)
 {
 	rig_back(inj->victim);
@@ -124,7 +124,7 @@ bool fault_reload(struct storm *s, struct injection *inj)
 	return true;
 }
 
-/* Moves the leadership, which should disturb no other host. The cluster must be healthy, or the leader may refuse. */
+/* Moves the leadership to another voter, which should disturb no host. An unhealthy cluster may refuse that. */
 bool fault_move_leader(struct storm *s, struct injection *inj)
 {
 	unsigned others = s->voting & ~(1u << s->leader), asked = fault_one_of(s, fault_all());

@@ -11,7 +11,7 @@
  * loss. */
 static unsigned some_expendable_host(struct storm *s)
 {
-	/* Voters that lost their state earlier may have regained their votes. */
+	/* Update the set of voters that can vote: those that lost their state earlier may have recovered. */
 	for (unsigned n = 1; n <= rig->plan.voters; n++)
 		if (!(s->voting >> n & 1) && rig_runs(n) && rig_status(n).role == 1)
 			s->voting |= 1u << n;
@@ -77,8 +77,8 @@ bool fault_kill_host(struct storm *s, struct injection *inj)
 	return true;
 }
 
-/* Kills a host's keeper and agent while its workers are stopped. No other program may get their locks before the lease
- * has expired or, without leases, before those workers have ended. */
+/* Kills a host's keeper and agent while its workers are stopped. No other program may get those workers' locks before
+ * the host's lease has expired or, in a storm without leases, before the workers have ended. */
 bool fault_leave_programs_alone(struct storm *s, struct injection *inj)
 {
 	unsigned n = some_expendable_host(s);
@@ -107,14 +107,14 @@ bool fault_left_alone(struct injection *inj)
 	return true;
 }
 
-/* Restarts the host, and resumes its workers before or after that. With leases, the other hosts must continue first. */
+/* Restarts the host, and resumes its workers before or after that. With leases, other hosts must get locks first. */
 void fault_restart_and_resume(struct storm *s, struct injection *inj)
 {
 	bool late = fault_up_to(s, 3) != 0;
 
 	if (s->leases) {
 		workload_mark();
-		/* The victim's workers are left out: one that was restarted meanwhile finds no agent. */
+		/* Wait for grants on the other hosts only: a restarted worker on the killed host finds no agent. */
 		RIG_WAIT(workload_violation() || workload_full() || workload_others_did(inj->victim, 2),
 			 "the locks of a host that is gone come free");
 	}
@@ -139,7 +139,7 @@ bool fault_kill_daemons(struct storm *s, struct injection *inj)
 		return false;
 	fault_set_victim(s, inj, n);
 	fault_now_begins(s, inj);
-	inj->lasts_ms = 0; /* the fault's end() waits for the effect instead */
+	inj->lasts_ms = 0; /* no fixed duration: the fault's end() waits for the effect */
 	kill_daemons(s, inj);
 	return true;
 }

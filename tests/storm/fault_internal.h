@@ -20,7 +20,7 @@ unsigned fault_all(void); /* returns the set of all hosts */
 unsigned fault_members(unsigned set);
 unsigned fault_one_of(struct storm *s, unsigned set); /* returns a random member of a non-empty set */
 unsigned fault_some_host(struct storm *s);            /* chooses the leader half of the time */
-/* Records the victim of an injection, and whether it is the leader. The victim need not be served. */
+/* Records the host that a fault targets, and whether it is the leader. That host may get no grants meanwhile. */
 void fault_set_victim(struct storm *s, struct injection *inj, unsigned victim);
 void fault_now_begins(struct storm *s, struct injection *inj); /* records the start, and chooses a duration */
 
@@ -31,8 +31,8 @@ fault_begin fault_isolate, fault_deafen, fault_mute, fault_part_leader_and_one, 
 fault_proof fault_links_dropped;
 fault_end fault_links_heal;
 
-/* Applies inj->cut. It counts as effective once packets from a host in `drops_from`, and to one in `drops_to`, are
- * lost. */
+/* Starts dropping the packets that inj->cut selects. The fault counts as effective once it has dropped a packet from a
+ * host in `drops_from`, and one to a host in `drops_to`. */
 bool fault_cut_now(struct storm *s, struct injection *inj, unsigned drops_from, unsigned drops_to);
 
 /* ---- processes that stop ---- */
@@ -45,7 +45,7 @@ void fault_to_stop(struct injection *inj, struct process p);
 bool fault_all_live(const struct injection *inj); /* whether all processes in inj->stopped are alive */
 void fault_stop_now(struct storm *s, struct injection *inj);
 void fault_pause_workers_of(struct injection *inj, unsigned host);
-unsigned fault_some_program(struct storm *s); /* returns a random worker that is not a probe */
+unsigned fault_some_program(struct storm *s); /* returns a random worker, but no WORKLOAD_PROBE */
 /* Stops a worker while it holds a lock, on `host` (0: any host). Returns false if it finds none in time. */
 bool fault_catch_owner(struct storm *s, struct injection *inj, unsigned host);
 
@@ -65,10 +65,10 @@ fault_proof fault_gone, fault_all_gone, fault_agent_gone, fault_leader_moved;
 fault_end fault_start_programs_again, fault_agent_is_back, fault_nothing_to_undo;
 
 void fault_start_workers(struct injection *inj);
-/* Returns whether the agent can be killed again without its keeper dropping the state. If so, it counts the kill. */
+/* Returns whether host n's agent can be killed again without losing the agent state. If so, it counts the kill. */
 bool fault_may_kill_agent(struct storm *s, unsigned n);
 
-/* ---- racers that are killed at any instruction ---- */
+/* ---- workers that are killed at any instruction ---- */
 
 fault_begin fault_kill_racers, fault_stop_racer;
 fault_end fault_others_race_on;
@@ -85,7 +85,7 @@ fault_begin fault_kill_starter, fault_kill_guard, fault_kill_permanent, fault_lo
 fault_proof fault_was_answered;
 fault_end fault_name_has_moved, fault_requests_arrive, fault_return_after_stop;
 
-/* ---- around a space ---- */
+/* ---- a site with spaces ---- */
 
 fault_begin fault_kill_site_agent, fault_kill_hostile_agent, fault_stop_site_agents, fault_stop_hostile_space,
 	fault_kill_space_keeper, fault_flood;
@@ -99,7 +99,7 @@ fault_begin fault_kill_host, fault_leave_programs_alone, fault_kill_daemons, fau
 fault_proof fault_left_alone;
 fault_end fault_reboot_host, fault_restart_and_resume, fault_restart_daemons, fault_start_host_again;
 
-void fault_forget_kills(struct storm *s, unsigned host); /* a new keeper counts its agent's deaths from 0 */
+void fault_forget_kills(struct storm *s, unsigned host); /* resets the count of agent kills for a new keeper */
 
 /* ---- a majority that loses its state ---- */
 

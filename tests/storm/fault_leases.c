@@ -61,7 +61,7 @@ bool fault_isolate_past_lease(struct storm *s, struct injection *inj)
 	return true;
 }
 
-/* Before the partition heals, the other hosts must get the locks that the victim's workers held. */
+/* Heals the partition, but only after other hosts have got the locks that the isolated host's workers held. */
 void fault_heal_past_lease(struct storm *s, struct injection *inj)
 {
 	expect_suspended(inj);
@@ -93,11 +93,10 @@ void fault_agent_goes_on_past_lease(struct storm *s, struct injection *inj)
 	fault_release_locks(inj);
 }
 
-/* With all agents stopped, no host can be declared down. All locks are suspended, and all must be resumed
- * afterwards. */
+/* Stops all agents, so that no host can be declared down. All locks are suspended, and must be resumed afterwards. */
 bool fault_stop_all_agents(struct storm *s, struct injection *inj)
 {
-	/* A host without a lease was cut off until just now, and may have been declared down without knowing it. */
+	/* Skip this fault if a host has no lease: it may have been declared down without knowing it. */
 	for (unsigned n = 1; n <= rig->n; n++)
 		if (rig_status(n).lease_until_ns <= fault_now_ns())
 			return false;
@@ -113,7 +112,7 @@ bool fault_stop_all_agents(struct storm *s, struct injection *inj)
 	for (unsigned n = 1; n <= rig->n; n++) {
 		struct paxshm_status st = rig_status(n);
 
-		/* TCP resumes up to a second after a cut, so a lease may have ended while workers took their locks. */
+		/* Note the incarnation only if the lease still runs: TCP may stall for 1 s after a partition. */
 		inj->incarnation[n] = st.lease_until_ns > fault_now_ns() ? st.incarnation : 0;
 		rig->host[n].stopped = true;
 	}

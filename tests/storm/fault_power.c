@@ -36,7 +36,7 @@ static unsigned most_voters(struct storm *s)
 
 /* ---- the power fails ---- */
 
-/* Stops all these agents before any is killed, so that none sees another one die. No session opens after that. */
+/* Stops the agents of these hosts, so that none sees another one die, or opens another session. */
 static void freeze_agents(unsigned hosts)
 {
 	struct process agents[RIG_HOSTS + 1] = { 0 };
@@ -44,7 +44,7 @@ static void freeze_agents(unsigned hosts)
 	for (unsigned n = 1; n <= rig->n; n++)
 		if (hosts >> n & 1) {
 			agents[n] = rig_agent(n);
-			rig_unwatch(n); /* closing a session with a stopped agent would take a second */
+			rig_unwatch(n); /* close the test's session now: with a stopped agent that takes 1 s */
 		}
 	for (unsigned n = 1; n <= rig->n; n++)
 		cr_assert(!(hosts >> n & 1) || process_signal(&agents[n], SIGSTOP));
@@ -56,7 +56,7 @@ static void freeze_agents(unsigned hosts)
 		}
 }
 
-/* Kills all these keepers at once, because killing one after the other would take most of a lease. */
+/* Kills the keepers of these hosts all at once, because killing one after the other would take most of a lease. */
 static void kill_hosts(unsigned hosts)
 {
 	struct process agents[RIG_HOSTS + 1] = { 0 };
@@ -91,14 +91,13 @@ static void end_programs(struct injection *inj, unsigned n)
 	cr_assert_eq(unlink(path), 0);
 }
 
-/* Holders keep their locks during the cut. A surviving holder must learn of its loss before the lock is granted
- * again. */
+/* Kills these hosts while their workers hold locks. A surviving holder must learn of its loss before the next grant. */
 static bool cut_power(struct storm *s, struct injection *inj, unsigned hosts, bool programs_too)
 {
 	inj->powered_off = hosts;
 	inj->affected = fault_all();
 	for (unsigned n = 1; n <= rig->n; n++)
-		workload_keep_locks(n, true); /* on all hosts at once, or the first would keep the hot keys */
+		workload_keep_locks(n, true); /* tell all hosts first, so that no host takes all contended keys */
 	for (unsigned n = 1; n <= rig->n; n++) {
 		inj->era = MAX(inj->era, era_on(n));
 		fault_keep_locks(inj, n);
@@ -109,7 +108,7 @@ static bool cut_power(struct storm *s, struct injection *inj, unsigned hosts, bo
 			fault_to_stop(inj, rig_agent(n));
 		}
 	fault_now_begins(s, inj);
-	inj->lasts_ms = (unsigned)fault_up_to(s, FAULT_SHORT_MS); /* the old leases outlast the cut */
+	inj->lasts_ms = (unsigned)fault_up_to(s, FAULT_SHORT_MS); /* shorter than the old leases */
 	freeze_agents(hosts);
 	for (unsigned n = 1; n <= rig->n && programs_too; n++)
 		if (hosts >> n & 1)
@@ -128,7 +127,7 @@ bool fault_power_of_most(struct storm *s, struct injection *inj)
 	return cut_power(s, inj, most_voters(s), true);
 }
 
-/* Kills the keepers of all hosts or of most voters, but not their programs, like a restart without a service
+/* Kills the keepers of all hosts or of most voters. Their programs survive, as in a restart without a service
  * manager. */
 bool fault_most_keepers_end(struct storm *s, struct injection *inj)
 {

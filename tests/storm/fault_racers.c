@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Faults that kill or stop racers (WORKLOAD_RACE) at any instruction. All workers must be racers. */
+/* Faults that kill or stop racers at any instruction. Racers (WORKLOAD_RACE) are workers that never pause. */
 #include <sched.h>
 
 #include "lib/base/base.h"
 #include "tests/storm/fault_internal.h"
 
-#define BURST 4 /* the most racers that die before the first is replaced */
+#define BURST 4 /* the most workers that are killed before the first is replaced */
 #define CATCH_NS (3 * NS_PER_MS)
 #define STOP_MS 20
-#define GOING_ON 3 /* grants that prove that a racer goes on: two may have been under way */
+#define GOING_ON 3 /* a worker has made progress after so many grants; two may have begun before the fault */
 #define NOBODY WORKLOAD_WORKERS
 
 /* ---- choosing victims ---- */
 
-/* Returns a racer, preferably one that has asked for a lock. Otherwise many would die before they have a session. */
+/* Returns a random worker, preferably one that has asked for a lock. Otherwise many would die without a session. */
 static unsigned some_racer(struct storm *s)
 {
 	unsigned w = fault_some_program(s), tries = fault_up_to(s, 7) ? 4 * workload_size() : 0;
@@ -23,7 +23,7 @@ static unsigned some_racer(struct storm *s)
 	return w;
 }
 
-/* Polls for a racer that enters the phase, or returns NOBODY. Such a racer is running, so a kill hits it mid-call. */
+/* Polls for a worker that just enters `phase`, or returns NOBODY. A kill then hits that worker in mid-call. */
 static unsigned caught_entering(enum workload_phase phase)
 {
 	bool was[WORKLOAD_WORKERS] = { false };
@@ -47,8 +47,8 @@ static void keep_locks_everywhere(bool on)
 		workload_keep_locks(n, on);
 }
 
-/* Returns a holder of a hot key, or NOBODY. Most holders would release before a signal arrives, so this tells all to
- * keep their locks. The caller must switch that off again. */
+/* Returns a worker that holds a contended key, or NOBODY. It switches workload_keep_locks() on, because most holders
+ * would release before a signal arrives. The caller must switch that off again. */
 static unsigned caught_holding(struct storm *s)
 {
 	uint64_t key = fault_up_to(s, WORKLOAD_HOT_KEYS - 1);
@@ -104,7 +104,7 @@ static void reap(struct storm *s, unsigned w)
 	s->killed.waiting_holders += state.phase == WORKLOAD_WAITING && state.nested;
 }
 
-/* Kills up to BURST racers. It skips a stopped racer, which belongs to another injection. */
+/* Kills up to BURST workers. It skips a worker that another fault has stopped. */
 bool fault_kill_racers(struct storm *s, struct injection *inj)
 {
 	bool killed[WORKLOAD_WORKERS] = { false };
@@ -139,8 +139,7 @@ bool fault_stop_racer(struct storm *s, struct injection *inj)
 	return inj->n_workers > 0;
 }
 
-/* Returns whether racer w waits for the stopped racer's lock. An outer lock is private, so only the inner one
- * counts. */
+/* Returns whether worker w waits for the lock that the stopped worker is acquiring, holding or releasing. */
 static bool waits_for(unsigned w, struct workload_state stopped)
 {
 	struct workload_state state = workload_state(w);
@@ -149,7 +148,7 @@ static bool waits_for(unsigned w, struct workload_state stopped)
 	       stopped.phase != WORKLOAD_IDLE;
 }
 
-/* Returns whether every other racer has made progress or waits for the stopped one. If so, it counts both groups. */
+/* Returns whether every other worker has made progress or waits for the stopped one. If so, it counts both groups. */
 static bool others_went_on(struct storm *s, struct workload_state stopped)
 {
 	unsigned waiting = 0;
@@ -166,7 +165,7 @@ static bool others_went_on(struct storm *s, struct workload_state stopped)
 	return true;
 }
 
-/* Expects the other racers to make progress, and then resumes the stopped racer or kills it. */
+/* Expects the other workers to make progress, and then resumes the stopped worker or kills it. */
 void fault_others_race_on(struct storm *s, struct injection *inj)
 {
 	unsigned w = inj->workers[0];

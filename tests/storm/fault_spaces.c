@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Faults around a space: they hit the site's agents, the space's keepers, and the hostile user's space. The rig works
- * in the space of the checked programs, so the faults of the other files hit that space's agents. */
+/* Faults for a site with spaces. They hit the site's own agents, the keepers of the checked programs' space, and the
+ * hostile user's space (hostile.h). The faults of the other files hit the agents of the checked programs' space. */
 #include <signal.h>
 
 #include "lib/base/base.h"
 #include "tests/storm/fault_internal.h"
 #include "tests/storm/hostile.h"
 
-#define KEEPER_KILLS 4 /* the most on one host, because each kill doubles the delay of the next start */
+#define KEEPER_KILLS 4 /* the most kills of a space's keeper on one host: each doubles its restart delay */
 #define KILL_EVERY_NS (FAULT_KILLS_MS / FAULT_KILLS * NS_PER_MS)
 
 static struct process site_agent(unsigned n)
@@ -57,8 +57,8 @@ static bool kill_bystander(struct storm *s, struct injection *inj, unsigned n, s
 	return true;
 }
 
-/* Waits until the keeper has logged its agent's death. The rig counts those lines, and the next fault may kill the
- * keeper. */
+/* Waits until the keeper has logged its agent's death, before another fault can kill it. The test counts those
+ * lines. */
 void fault_death_is_logged(struct storm *s, struct injection *inj)
 {
 	(void)s;
@@ -86,7 +86,7 @@ bool fault_stop_site_agents(struct storm *s, struct injection *inj)
 		fault_to_stop(inj, site_agent(n));
 	if (!s->leader || !fault_all_live(inj))
 		return false;
-	inj->is_alone = true; /* no killed program or agent could reconnect */
+	inj->is_alone = true; /* allow no second fault: a killed program or agent could not reconnect */
 	fault_stop_now(s, inj);
 	return true;
 }
@@ -97,7 +97,7 @@ void fault_site_agents_go_on(struct storm *s, struct injection *inj)
 	fault_all_go_on(s, inj);
 }
 
-/* Stops the hostile user's space on one host. He keeps connecting, and the site's agent cannot pass him on. */
+/* Stops the hostile user's space on one host. That user's new connections then reach only the site's agent. */
 bool fault_stop_hostile_space(struct storm *s, struct injection *inj)
 {
 	inj->host = fault_one_of(s, hostile_hosts());
@@ -150,7 +150,8 @@ void fault_space_is_back(struct storm *s, struct injection *inj)
 	RIG_WAIT(inj->victim > rig->plan.voters || rig_status(inj->victim).role == 1, "host %u votes", inj->victim);
 }
 
-/* Starts a flood, during which the agent will be killed. Its successor's links must pass the flooded site's agents. */
+/* Makes the hostile user flood a host with connections. fault_come_through_flood() then kills that host's agent, whose
+ * successor must reconnect despite the flood. */
 bool fault_flood(struct storm *s, struct injection *inj)
 {
 	if (!s->leader)

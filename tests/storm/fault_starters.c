@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Faults that kill starters, guards and the programs of permanent names, or stop a name at an awkward moment. */
+/* Faults that kill starters, guards and programs of `paxctl ensure --restart`, or stop a name at an awkward moment. */
 #include <signal.h>
 
 #include "tests/storm/fault_internal.h"
 #include "tests/storm/permanent.h"
 
-#define STOP_MS 500     /* the timeout of a stop, which may find no quorum */
-#define REVIVAL_MS 400u /* the time in which a wrong restart of a stopped name would show */
+#define STOP_MS 500     /* the timeout for stopping a name, which may find no quorum */
+#define REVIVAL_MS 400u /* how long to watch a stopped name for a wrong restart */
 
 static unsigned some_name(struct storm *s)
 {
@@ -34,7 +34,7 @@ bool fault_kill_starter(struct storm *s, struct injection *inj)
 	unsigned host = fault_one_of(s, fault_all());
 	struct process starter = permanent_starter(host);
 
-	permanent_note_fault(1u << host); /* the starter's stand-bys end with it */
+	permanent_note_fault(1u << host); /* the starter's standbys end with it */
 	return process_signal(&starter, SIGKILL) && killed_now(s, inj, starter);
 }
 
@@ -70,7 +70,7 @@ static void stop_agents(struct storm *s, struct injection *inj, unsigned hosts)
 	fault_stop_now(s, inj);
 	for (unsigned n = 1; n <= rig->n; n++)
 		rig->host[n].stopped |= hosts >> n & 1;
-	inj->lasts_ms = 0; /* the fault's end() waits for the effect instead */
+	inj->lasts_ms = 0; /* no fixed duration: the fault's end() waits for the effect */
 }
 
 static void continue_agents(struct storm *s, struct injection *inj)
@@ -80,7 +80,7 @@ static void continue_agents(struct storm *s, struct injection *inj)
 		rig->host[n].stopped = false;
 }
 
-/* Kills all programs on the host that runs a name, and half of the time on a stand-by's host too. Their agents are
+/* Kills all programs on the host that runs a name, and half of the time on a standby's host too. Their agents are
  * stopped first, so that the other hosts learn of the loss only from the leases. */
 bool fault_lose_named_hosts(struct storm *s, struct injection *inj)
 {
@@ -99,7 +99,7 @@ bool fault_lose_named_hosts(struct storm *s, struct injection *inj)
 	for (unsigned n = 1; n <= rig->n; n++)
 		if (hosts >> n & 1)
 			permanent_lose(n);
-	inj->is_alone = true; /* after a further kill or stop, the name would not have to run again */
+	inj->is_alone = true; /* allow no second fault, which could legitimately end the name */
 	return true;
 }
 
@@ -126,7 +126,7 @@ bool fault_was_answered(struct injection *inj)
 	return true;
 }
 
-/* Keeps the requests for stand-bys in the mailboxes of stopped starters until the name has been stopped. */
+/* Stops starters, so that requests for standbys wait in their mailboxes until the name itself has been stopped. */
 bool fault_delay_requests(struct storm *s, struct injection *inj)
 {
 	unsigned name = some_name(s), host = fault_one_of(s, fault_all());
@@ -142,7 +142,7 @@ bool fault_delay_requests(struct storm *s, struct injection *inj)
 		permanent_stop(name, fault_one_of(s, fault_all()), RIG_TIMEOUT_MS);
 	}
 	inj->lasts_ms = 0;
-	inj->is_alone = true; /* a starter that another fault kills could not be resumed */
+	inj->is_alone = true; /* allow no second fault, which could kill a stopped starter */
 	return true;
 }
 
@@ -152,8 +152,8 @@ void fault_requests_arrive(struct storm *s, struct injection *inj)
 	fault_nap_ms(REVIVAL_MS);
 }
 
-/* Stops the agent on the program's host, or every other time on a stand-by's host. That host is declared down, and so
- * misses the stop of the name. */
+/* Freezes the agent on the host of a name's program or, every other time, of a standby. That host is declared down, and
+ * so does not learn that the name is stopped meanwhile. */
 bool fault_miss_stop(struct storm *s, struct injection *inj)
 {
 	inj->name = some_name(s);
@@ -172,8 +172,8 @@ void fault_return_after_stop(struct storm *s, struct injection *inj)
 {
 	unsigned asked = fault_one_of(s, fault_all() & ~inj->affected);
 
-	/* A stop of a program on a silent host waits until that host is down, and the host later finds the stop in the
-	 * log. To make the host miss it, wait first. A brief storm's only such fault always waits. */
+	/* Usually wait until the frozen host is declared down before stopping the name. Otherwise that host would later
+	 * find the stop in the log. The first such fault always waits, because a brief storm has only one. */
 	if (inj->victim != permanent_host(inj->name) || s->stops_missed == 1 || fault_up_to(s, 1))
 		fault_nap_ms(s->host_lease_ms + FAULT_ELECTION_MS);
 	bool is_stopped = permanent_stop(inj->name, asked, 2 * s->host_lease_ms + FAULT_ELECTION_MS);

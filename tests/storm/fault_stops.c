@@ -94,7 +94,7 @@ bool fault_freeze(struct storm *s, struct injection *inj)
 	return true;
 }
 
-/* Probes are never chosen, because they measure how well their hosts are served. */
+/* Returns a random worker, but no WORKLOAD_PROBE: those must keep running to measure their hosts' waits. */
 unsigned fault_some_program(struct storm *s)
 {
 	unsigned w;

@@ -18,7 +18,7 @@ uint64_t history_held_until(const struct history_turn *t, bool leases)
 
 	if (t->end == HISTORY_RELEASED)
 		return t->release_ns;
-	if (t->end == HISTORY_LOST && !leases) /* the host lost its state at an unknown time */
+	if (t->end == HISTORY_LOST && !leases) /* the time of the loss is unknown, so use the last check */
 		return t->proved_ns;
 	until = first_of(until, t->release_ns);
 	until = first_of(until, t->killed_ns);
@@ -41,7 +41,7 @@ static void found(struct history_verdict *v, enum history_fault fault, const str
 	v->second[fault] = second;
 }
 
-/* Returns whether the times and the outcome of a turn are consistent with each other. */
+/* Returns whether the recorded times and the outcome of one acquire and release are consistent with each other. */
 static bool makes_sense(const struct history_turn *t)
 {
 	if (!t->called_ns || (t->returned_ns && t->returned_ns < t->called_ns))
@@ -59,7 +59,7 @@ static bool makes_sense(const struct history_turn *t)
 	return t->end != HISTORY_RELEASED || t->released_ns;
 }
 
-/* Counts the outcomes, moves the granted exclusive turns to the front, and returns their number. */
+/* Counts the outcomes of all acquires, moves the granted exclusive ones to the front, and returns their number. */
 static size_t count_outcomes(struct history_verdict *v, struct history_turn *turns, size_t n)
 {
 	size_t granted = 0;
@@ -85,7 +85,7 @@ static size_t count_outcomes(struct history_verdict *v, struct history_turn *tur
 	return granted;
 }
 
-/* ---- the rules; each takes the granted turns of one key, sorted by token ---- */
+/* ---- the rules; each takes the grants of one key, sorted by token ---- */
 
 static int by_key_and_token(const void *a, const void *b)
 {
@@ -105,8 +105,8 @@ static void judge_once(struct history_verdict *v, const struct history_turn *tur
 			found(v, HISTORY_TOKEN_TWICE, &turns[i - 1], &turns[i]);
 }
 
-/* Checks that no turn with a greater token returned before a turn was called. Turns with equal tokens are sorted by
- * their return, so they cannot break this rule. */
+/* Checks that tokens rise: an acquire that began after another had returned must not have a smaller token. Equal tokens
+ * are sorted by their time of return, so they cannot break this rule. */
 static void judge_rising(struct history_verdict *v, const struct history_turn *turns, size_t n)
 {
 	const struct history_turn *first = &turns[n - 1];
@@ -119,7 +119,7 @@ static void judge_rising(struct history_verdict *v, const struct history_turn *t
 	}
 }
 
-/* Checks that no turn returned while a turn with a smaller token was certainly still the holder. */
+/* Checks that no acquire returned while a program with a smaller token was certainly still the holder. */
 static void judge_one_owner(struct history_verdict *v, const struct history_turn *turns, size_t n, bool leases)
 {
 	const struct history_turn *last = NULL;

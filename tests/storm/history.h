@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * history: checks the recorded history of exclusive locks. No key may have had two holders, and one order of holders
+ * history: checks the recorded acquires of exclusive locks. No key may have had two holders, and one order of holders
  * must explain everything that the programs saw. The check takes one sort by key and token, and two scans.
  *
  * A turn is one acquire and its release. All times are CLOCK_MONOTONIC of one machine. They are read before a call and
@@ -45,7 +45,7 @@ enum history_outcome { /* the result of the acquire */
 		       HISTORY_REFUSED, /* for example: busy, timed out, or no quorum */
 };
 
-enum history_end { /* how a granted turn ended */
+enum history_end { /* how a granted lock was given up */
 		   HISTORY_NOT_SAID = 0,
 		   HISTORY_RELEASED, /* the release returned 0 */
 		   HISTORY_LOST,     /* a check or the release returned -ESTALE */
@@ -53,25 +53,25 @@ enum history_end { /* how a granted turn ended */
 
 #define HISTORY_NO_VALUE 0
 
-/* One acquire and its release. A time of 0 means that the event never happened. */
+/* A turn: one acquire and its release. A time of 0 means that the event never happened. */
 struct history_turn {
 	uint64_t key;
 	uint64_t token;       /* is set if the lock was granted */
 	uint64_t called_ns;   /* when acquire was called */
 	uint64_t returned_ns; /* when it returned; 0 if the program was killed in it */
-	uint64_t proved_ns;   /* when the last successful check was called */
+	uint64_t proved_ns;   /* when the last successful paxshm_lock_check() began */
 	uint64_t release_ns;  /* when release was called */
 	uint64_t released_ns; /* when release returned */
-	/* With leases: the latest end of the host's lease that the holder was shown while it held the lock. */
+	/* The latest end of the host's lease that the holder saw while it held the lock; 0 without leases. */
 	uint64_t lease_ns;
 	uint64_t lost_ns;   /* when the first check that reported the loss was called */
 	uint64_t killed_ns; /* just before the program was killed */
-	/* Only overlap.h uses the fields from here to `limit`. */
+	/* Only the checker of shared locks and permits (overlap.h) uses the fields from here to `limit`. */
 	uint64_t convert_ns; /* when the conversion to shared mode was called */
-	uint64_t value;      /* if has_read: the value read, which is its writer's token or HISTORY_NO_VALUE */
+	uint64_t value;      /* if has_read: the lock's value (its writer's token), or HISTORY_NO_VALUE */
 	bool has_read;
 	bool has_written; /* the holder wrote its token as the value, and the call returned 0 */
-	bool shared;      /* the turn asked for a permit or for the shared mode */
+	bool shared;      /* the acquire asked for a permit or for the shared mode */
 	uint16_t limit;   /* the limit of the semaphore, or 0 for a lock */
 	uint32_t process;
 	uint16_t host;
@@ -80,37 +80,36 @@ struct history_turn {
 };
 
 enum history_fault {
-	HISTORY_NONSENSE = 0, /* a turn's own times are inconsistent, which is a bug in the recording */
+	HISTORY_NONSENSE = 0, /* a record's own times contradict each other: a bug in the test */
 	HISTORY_TOKEN_TWICE,
 	HISTORY_TOKEN_FELL,
 	HISTORY_TWO_OWNERS,
-	/* A turn was granted during another's certain interval, but its own interval does not overlap that one. */
+	/* A lock was granted while another program certainly held it, but nothing proves that both held it at once. */
 	HISTORY_TOO_SOON,
 	HISTORY_FAULTS,
 };
 
 struct history_verdict {
 	size_t turns, granted, refused, unknown, released, lost;
-	size_t killed, killed_owners; /* killed in any unfinished turn; killed as holders */
+	size_t killed, killed_owners; /* programs killed between acquire and release; those that held the lock */
 	size_t operations;            /* counts the calls that returned */
 	bool sound;
-	size_t faults[HISTORY_FAULTS]; /* counts offending turns, each at most once per rule */
-	/* These point to the turns of the earliest violation of each kind: `first` held the key, and `second` intruded.
-	 * For HISTORY_NONSENSE both are the same turn. */
+	size_t faults[HISTORY_FAULTS]; /* counts the violations of each kind, at most one per acquire */
+	/* The two acquires in the earliest violation of each kind: `first` held the key, and `second` intruded. For
+	 * HISTORY_NONSENSE both are the same. */
 	const struct history_turn *first[HISTORY_FAULTS], *second[HISTORY_FAULTS];
 };
 
-/* Checks the turns, and sorts them in place. With `leases`, a living holder can lose its lock without a release. */
+/* Checks the recorded acquires, and sorts them in place. With `leases`, a living holder can lose its lock. */
 struct history_verdict history_judge(struct history_turn *turns, size_t n, bool leases);
 
-/* Returns the time until which the granted turn t was certainly the holder, or 0 if nothing proves that it was. */
+/* Returns the time until which t's program certainly held the lock, or 0 if nothing proves that it did. */
 uint64_t history_held_until(const struct history_turn *t, bool leases);
 
-/* Returns a description of this kind of violation. */
 const char *history_fault_name(enum history_fault fault);
-/* Writes a turn with its times, in microseconds after `zero`, as snprintf(3) does. */
+/* Formats one acquire and release with its times, in microseconds after `zero`. Returns as snprintf(3) does. */
 int history_describe_turn(const struct history_turn *t, uint64_t zero, char *text, size_t cap);
-/* Describes the earliest violation of this kind, with both turns and their times. Returns as snprintf(3) does. */
+/* Describes the earliest violation of this kind, with both acquires and their times. Returns as snprintf(3) does. */
 int history_describe(const struct history_verdict *v, enum history_fault fault, char *text, size_t cap);
 
 #endif

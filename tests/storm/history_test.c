@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests the history checker (history.h): it accepts generated correct histories, and finds each planted violation. */
+/* Tests the checker of locks (history.h): it accepts generated correct runs, and finds each planted violation. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -12,7 +12,7 @@
 
 TestSuite(history, .timeout = 60);
 
-/* ---- generating correct histories ---- */
+/* ---- generating correct runs ---- */
 
 struct generator {
 	struct history_turn *turns;
@@ -32,14 +32,14 @@ static bool one_in(struct generator *h, uint64_t n)
 	return random_next(&h->random) % n == 0;
 }
 
-/* Fills in a turn that is granted at the time `grant`, and returns when its lock is free again. The turn ends at random
- * in any of the possible ways. */
+/* Fills in the record of an acquire that is granted at the time `grant`. It chooses at random how the holder gives the
+ * lock up, and returns when the lock is free again. */
 static uint64_t own(struct generator *h, struct history_turn *t, uint64_t grant)
 {
 	uint64_t free_ns, last;
 
 	t->called_ns = grant - up_to(h, one_in(h, 10) ? 5000 : 200);
-	if (one_in(h, 20)) { /* killed before the acquire returned; the death frees the lock */
+	if (one_in(h, 20)) { /* the program dies inside its acquire, which frees the lock */
 		t->killed_ns = grant + up_to(h, 50);
 		t->token = 0;
 		return t->killed_ns + up_to(h, 300);
@@ -49,7 +49,7 @@ static uint64_t own(struct generator *h, struct history_turn *t, uint64_t grant)
 	last = t->returned_ns + up_to(h, 200);
 	if (one_in(h, 4))
 		t->proved_ns = last;
-	if (one_in(h, 20) && !h->leases) { /* killed while it holds the lock */
+	if (one_in(h, 20) && !h->leases) { /* the program dies while it holds the lock */
 		t->killed_ns = last + up_to(h, 100);
 		if (one_in(h, 3)) {
 			t->release_ns = t->killed_ns - up_to(h, t->killed_ns - last);
@@ -57,12 +57,12 @@ static uint64_t own(struct generator *h, struct history_turn *t, uint64_t grant)
 		}
 		return t->killed_ns + up_to(h, 300);
 	}
-	if (h->leases && one_in(h, 20)) { /* killed as holder; its agent or the lease frees the lock */
+	if (h->leases && one_in(h, 20)) { /* the holder dies; its agent or the lease frees the lock */
 		t->lease_ns = last + up_to(h, 500);
 		t->killed_ns = last + up_to(h, 100);
 		return (one_in(h, 2) ? MIN(t->killed_ns, t->lease_ns) : t->lease_ns) + up_to(h, 300);
 	}
-	if (h->leases && one_in(h, 10)) { /* stopped until the lock was lost, perhaps inside its acquire */
+	if (h->leases && one_in(h, 10)) { /* the program is paused until its lease has expired */
 		uint64_t deadline = t->proved_ns ? t->proved_ns + up_to(h, 500) : grant + up_to(h, 500);
 
 		free_ns = deadline + up_to(h, 100);
@@ -71,8 +71,8 @@ static uint64_t own(struct generator *h, struct history_turn *t, uint64_t grant)
 			t->returned_ns = last;
 			last += up_to(h, 50);
 		}
-		t->lease_ns = one_in(h, 2) ? deadline - up_to(h, 100) : 0; /* it may miss the last deadline */
-		if (one_in(h, 3)) {                                        /* it is killed before it checks the lock */
+		t->lease_ns = one_in(h, 2) ? deadline - up_to(h, 100) : 0; /* the lease end it saw */
+		if (one_in(h, 3)) {                                        /* it dies before it notices the loss */
 			t->killed_ns = last + up_to(h, 1000);
 			return free_ns;
 		}
@@ -84,7 +84,7 @@ static uint64_t own(struct generator *h, struct history_turn *t, uint64_t grant)
 		}
 		return free_ns;
 	}
-	if (h->leases && one_in(h, 20)) { /* released while suspended; the agent learns that later */
+	if (h->leases && one_in(h, 20)) { /* the holder releases a suspended lock */
 		t->lease_ns = last;
 		t->release_ns = last + up_to(h, 20);
 		t->released_ns = t->release_ns + up_to(h, 100);
@@ -187,10 +187,10 @@ Test(history, no_history_is_sound)
 
 /* ---- planted faults ---- */
 
-/* Plants a violation in two successive granted turns a and b of one key. Returns false if they are unsuitable. */
+/* Plants a violation in two successive grants a and b of one key. Returns false if they are unsuitable. */
 typedef bool plant(struct generator *h, struct history_turn *a, struct history_turn *b);
 
-/* Plants one violation in each of many histories. The checker must report that kind of violation, and no other. */
+/* Plants one violation in each of many generated runs. The checker must report that kind of violation, and no other. */
 static void expect_caught(enum history_fault fault, bool leases, plant *plant)
 {
 	unsigned planted = 0;
@@ -241,7 +241,7 @@ Test(history, a_token_that_is_given_twice)
 	expect_caught(HISTORY_TOKEN_TWICE, true, one_token);
 }
 
-/* Swaps the tokens of a and b. Their successful checks are erased, so that only the order of the calls is wrong. */
+/* Swaps the tokens of the grants a and b. It erases their proofs of holding, so that only the token order is wrong. */
 static bool smaller_later(struct generator *h, struct history_turn *a, struct history_turn *b)
 {
 	uint64_t token = a->token;
@@ -318,7 +318,7 @@ Test(history, a_lock_that_is_granted_before_its_owners_deadline)
 	expect_caught(HISTORY_TWO_OWNERS, true, before_the_deadline);
 }
 
-/* b is granted while a holds the lock, but no check or deadline shows that b held it for any time. */
+/* Grants the lock to b while a holds it, but leaves no proof that b held it for any time. */
 static bool for_an_instant(struct generator *h, struct history_turn *a, struct history_turn *b)
 {
 	(void)h;
@@ -378,7 +378,7 @@ Test(history, a_release_counts_from_its_call)
 
 Test(history, tokens_may_be_in_any_order_while_both_ask)
 {
-	/* `slow` was granted first, but returned late. That breaks no rule, because no check shows it as the holder. */
+	/* `slow` was granted first, but returned late. That is allowed: nothing proves that it held the lock. */
 	struct history_turn slow = released(1, 10, 40, 60), quick = released(2, 15, 20, 30);
 
 	slow.end = HISTORY_LOST;
@@ -393,7 +393,7 @@ Test(history, tokens_may_be_in_any_order_while_both_ask)
 
 Test(history, an_owner_whose_answer_comes_after_its_deadline)
 {
-	/* `stopped` was paused inside its acquire, so `next` returned first. That is allowed from the deadline on. */
+	/* `stopped` was paused in its acquire, so `next` returned first. That is allowed after the lease's end. */
 	struct history_turn stopped = released(1, 10, 90, 95), next = released(2, 15, 50, 60);
 
 	stopped.end = HISTORY_LOST;
@@ -401,11 +401,11 @@ Test(history, an_owner_whose_answer_comes_after_its_deadline)
 	cr_assert(judge(true, stopped, next).sound);
 	stopped.lease_ns = 51;
 	cr_assert_eq(judge(true, stopped, next).faults[HISTORY_TOO_SOON], 1);
-	/* A program that releases before its deadline is the holder only until the release. */
+	/* A program that releases before its lease ends counts as the holder only until the release. */
 	stopped.returned_ns = 20;
 	stopped.release_ns = 50;
 	cr_assert(judge(true, stopped, next).sound);
-	/* The same holds if it learns of the loss before its deadline, because it may close its session then. */
+	/* A program that learns of its lock's loss counts as the holder only until then: it may close its session. */
 	stopped.release_ns = stopped.lost_ns = 51;
 	cr_assert_not(judge(true, stopped, next).sound);
 	stopped.lost_ns = 50;
@@ -438,7 +438,7 @@ Test(history, who_is_never_heard_of_again_is_the_owner_until_it_is_killed)
 	cr_assert(judge(false, a, b).sound);
 	a.killed_ns = 41;
 	cr_assert_not(judge(false, a, b).sound);
-	/* With leases, a turn counts only until its last successful check, or the deadline that it saw. */
+	/* With leases, a program counts as the holder only until its last successful check, or the lease end it saw. */
 	cr_assert(judge(true, a, b).sound);
 	a.lease_ns = 41;
 	cr_assert_not(judge(true, a, b).sound);

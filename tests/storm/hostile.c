@@ -38,8 +38,8 @@ static char space[PAXSHM_NAME_BYTES];
 
 /* ---- what the hostile user knows ---- */
 
-/* Gets the cluster id of the victim's space, which is no secret: links send it unencrypted. A child reads it, because a
- * raw session lasts as long as its process. */
+/* Gets the cluster id of the attacked space, which is no secret: links send it unencrypted. A child process reads it,
+ * because a session that bypasses the library lasts as long as its process. */
 static void learn_cluster_id(void)
 {
 	struct greeting greeting = raw_greeting();

@@ -31,7 +31,7 @@ enum hostile_count {
 struct hostile_host {
 	char socket[96];
 	struct sockaddr_in address;
-	/* The first TLS record of a link to this host in the victim's space, signed with a wrong key. */
+	/* The first TLS record of a link to this host in the attacked space, signed with a wrong key. */
 	unsigned char hello[HOSTILE_HELLO];
 	size_t hello_len;
 	struct process attacker; /* the process that runs the current attack */
@@ -41,15 +41,15 @@ struct hostile_host {
 struct hostile_memory {
 	unsigned n_hosts;
 	struct hostile_host host[RIG_HOSTS + 1];
-	char space[PAXSHM_NAME_BYTES];           /* the name of the victim's space */
+	char space[PAXSHM_NAME_BYTES];           /* the name of the attacked space */
 	uint64_t cluster_id;                     /* the cluster id of that space */
 	struct process targets[HOSTILE_TARGETS]; /* processes of the storm that belong to other users */
 	atomic_bool only_floods;
-	atomic_uint intrusions; /* greetings that were not refused, and signals that hit another user */
+	atomic_uint intrusions; /* counts successful attacks: accepted greetings, and delivered signals */
 	atomic_ulong count[HOSTILE_COUNTS];
 };
 
-/* The test calls these, with its rig in the victim's space. Without hostile_begin(), the others do nothing. */
+/* The test calls these while it uses the attacked space. Without hostile_begin(), the others do nothing. */
 void hostile_begin(struct account user, uint64_t seed);
 unsigned hostile_hosts(void); /* returns the set of hosts on which the hostile user runs */
 const char *hostile_space(void);

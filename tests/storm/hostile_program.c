@@ -23,7 +23,7 @@
 
 #define ATTACK_S 3      /* the time limit of one attack */
 #define LINGER_US 80000 /* an attack keeps its locks and connections for this long */
-#define CALL_MS 1500    /* a full table refuses an acquire after a second */
+#define CALL_MS 1500    /* the timeout of a call; a full lock table refuses an acquire after a second */
 #define FLOOD 150u      /* connections in one flood; an agent has 64 slots for pending greetings */
 
 static struct hostile_memory *m;
@@ -95,8 +95,8 @@ static void fill_sessions(void)
 	m->count[HOSTILE_SESSIONS_FULL] += rc == -ENOSPC;
 }
 
-/* Takes the victim's keys and names, and sends to those names. A checked program would notice such a message by its
- * length. */
+/* Takes the same keys and names as the checked programs, and sends messages to those names. If one reached a checked
+ * program, its length would give it away. */
 static void use_same_keys(paxshm_session *s)
 {
 	for (unsigned i = 0; i < 3; i++) {
@@ -133,7 +133,7 @@ static void take_keys(void)
 	use_same_keys(open_session());
 }
 
-/* After the overwrite, a second, intact session makes the agent look at the damaged gates. */
+/* Overwrites the shared memory, and then uses the same keys in a new session, so that the agent reads the damage. */
 static void overwrite(void)
 {
 	use_same_keys(open_session());
@@ -144,7 +144,7 @@ static void overwrite(void)
 
 /* ---- the site's socket and ports ---- */
 
-/* Keeps `fd` open for two floods by storing it in a ring, and returns it. */
+/* Returns `fd`, and keeps it open for the length of two floods. It closes the oldest kept descriptor instead. */
 static int keep(int fd)
 {
 	static int kept[6 * FLOOD];
@@ -173,7 +173,7 @@ static struct greeting greeting_for(const char *space)
 	return greeting;
 }
 
-/* Greets the agent for the victim's space, with every combination of flags. Each greeting must be refused. */
+/* Asks the agent for a session in the attacked space, with every combination of flags. Each must be refused. */
 static void intrude(void)
 {
 	for (uint32_t flags = 0; flags <= (GREETING_WAITS | GREETING_READ_ONLY); flags++) {
@@ -231,7 +231,7 @@ static void flood_port(const struct hostile_host *h)
 	}
 }
 
-/* While the storm asks for floods only, they follow without a gap in which the agent's slots would become free. */
+/* Floods the socket and ports. While `only_floods` is set it repeats at once, so that the agent gets no break. */
 static void flood(void)
 {
 	do {
@@ -244,7 +244,7 @@ static void flood(void)
 
 /* ---- signals ---- */
 
-/* process_signal() compares the start time, so a pid that was used again is not hit. */
+/* Sends SIGKILL to the storm's listed processes. process_signal() compares start times, so a reused pid is not hit. */
 static void kill_all_targets(void)
 {
 	for (unsigned i = 0; i < HOSTILE_TARGETS; i++) {

@@ -5,8 +5,8 @@
 
 #include "tests/path_key.h"
 
-/* The factor 100 gives the first three keys different numbers of table cells. It also keeps the keys of semaphores and
- * counters short enough to leave space for a value. */
+/* Returns key number `number`. The factor 100 gives the first three keys different lengths in the lock table's cells.
+ * It also keeps the keys of semaphores and counters short enough to leave space for a value. */
 static inline struct path_key storm_key(unsigned number)
 {
 	return path_key(100 * number);

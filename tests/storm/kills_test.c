@@ -22,11 +22,11 @@ SCENARIO_SUITE(kills);
 #define KILLS 2000u
 #define HOSTS 3u
 #define RACERS 16u
-#define SETTINGS "host_lease_ms = 10000\nsessions = 64\n" /* with so few sessions, leaked ones show soon */
-#define ROOM ((size_t)4 << 20)                            /* the capacity of the history, in turns */
+#define SETTINGS "host_lease_ms = 10000\nsessions = 64\n" /* few sessions, so that a leak soon uses them up */
+#define ROOM ((size_t)4 << 20)                            /* the most acquires that can be recorded */
 #define BATCH_KILLS 500u
 #define BATCH_TURNS (ROOM / 8)
-#define WARM_UP 20 /* grants to every racer before the first kill of a batch */
+#define WARM_UP 20 /* grants to every worker before the first kill of a batch */
 #define WATCHDOG_S 120
 
 static struct storm storm = { .racers = true };
@@ -43,7 +43,7 @@ static void expect_no_violation(void)
 
 /* ---- injecting faults ---- */
 
-/* Each injection gets its own seed, so the count of random numbers that one uses does not affect the next. */
+/* Injects one fault with a seed of its own, so that its use of random numbers does not affect the next fault. */
 static bool inject(const char *kind, void (*meanwhile)(struct storm *s, struct injection *inj))
 {
 	struct injection inj;
@@ -62,7 +62,7 @@ static void kill_some(struct storm *s, struct injection *inj)
 		inject("racers killed", NULL);
 }
 
-/* Kills racers while an agent is stopped, and then ends the agent's stop at once. */
+/* Kills some workers while an agent is stopped, and then lets the agent continue at once. */
 static void kill_some_briefly(struct storm *s, struct injection *inj)
 {
 	kill_some(s, inj);
@@ -97,7 +97,7 @@ static void next_injections(void)
 		agent_kills += inject("agent killed", kill_until_agent_serves);
 }
 
-/* ---- batches: each has its own workers and history, so memory does not limit the length of a storm ---- */
+/* ---- batches: each has new workers and records, so memory does not limit the length of a storm ---- */
 
 static void begin_batch(enum workload_job job, unsigned workers, uint64_t grants_each)
 {
@@ -108,7 +108,7 @@ static void begin_batch(enum workload_job job, unsigned workers, uint64_t grants
 	expect_no_violation();
 }
 
-/* Ends the workers and checks their history. A waiter that the agent has forgotten would fail the wait here. */
+/* Ends the workers and checks their recorded acquires. It times out if an agent has forgotten a waiter. */
 static void end_batch(void)
 {
 	size_t n;

@@ -14,17 +14,15 @@
 #include "lib/base/base.h"
 #include "tools/paxctl/common/output.h"
 
-#define MOVES 4           /* a run in which names move less often is inconclusive */
-#define PROGRAMS_KILLED 2 /* the most for one name, because each kill doubles the delay of its next start */
+#define MOVES 4           /* the run fails as inconclusive if names change hosts fewer times */
+#define PROGRAMS_KILLED 2 /* the most kills of one name's program: each doubles its restart delay */
 
 static struct named_memory *names;
 static struct named_setup setup;
-/* These are unreaped children of the test, so their pids stay valid. A front is the parent of a guard. */
+/* The pids of each host's `paxctl run` processes and of its caller. They stay valid, as the test reaps them. */
 static pid_t fronts[RIG_HOSTS + 1][NAMED_RESTARTED], callers[RIG_HOSTS + 1];
 static unsigned programs_killed[NAMES];
 static uint64_t marked[RIG_HOSTS + 1];
-
-/* ---- starting ---- */
 
 static void stand_by(unsigned host, unsigned name)
 {
@@ -92,8 +90,6 @@ void named_restart_exited(void)
 				stand_by(n, name);
 }
 
-/* ---- killing ---- */
-
 bool named_kill(unsigned name, unsigned how, struct process *ret_program)
 {
 	const struct named_record *r = &names->name[name];
@@ -110,8 +106,6 @@ bool named_kill(unsigned name, unsigned how, struct process *ret_program)
 		kill(fronts[r->host][name], SIGKILL);
 	return process_signal(&guard, SIGKILL);
 }
-
-/* ---- progress and diagnostics ---- */
 
 const char *named_violation(void)
 {
@@ -150,8 +144,6 @@ void named_explain(void)
 			(unsigned long long)(names->turns[n] - marked[n]));
 }
 
-/* ---- the end ---- */
-
 static uint64_t starts, moves, heard; /* totals over all names */
 
 static void tell(void)
@@ -175,8 +167,7 @@ void named_expect_effect(void)
 	cr_assert(names->found && names->newer && names->ensured && heard, "inconclusive: nobody looked for names");
 }
 
-/* Removes a program's output file. A child does that as the programs' user, because output_path() depends on the
- * uid. */
+/* Removes a program's output file, in a child that runs as the program's user: the path depends on the uid. */
 static void remove_output(unsigned host, const char *key)
 {
 	struct paxshm_status status = rig_status(host);
@@ -190,8 +181,8 @@ static void remove_output(unsigned host, const char *key)
 	cr_assert_eq(rig_wait(pid), 0);
 }
 
-/* Stops the programs that callers have started by paxshm_ensure(), and removes the output files of killed guards. Any
- * name may have such a program: even one with stand-bys was free while all of those were cut off. */
+/* Stops the programs that paxshm_ensure() has started, and removes the output files of killed guards. It tries every
+ * name, because even a name with standbys may have been free while those were cut off. */
 static void stop_ensured(void)
 {
 	char key[PAXSHM_KEY_MAX + 1];

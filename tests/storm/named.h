@@ -39,7 +39,7 @@ struct named_message {
 	uint64_t number;
 };
 
-#define NAMED_UNCERTAIN 1024 /* more messages than a caller sends to one name during a fault */
+#define NAMED_UNCERTAIN 1024 /* slots for messages of uncertain delivery; more than one fault can cause */
 
 struct named_record {
 	uint64_t since;
@@ -48,7 +48,7 @@ struct named_record {
 	struct process program, guard;    /* the processes of the last program that began */
 	uint32_t host;                    /* the host of that program */
 	uint64_t starts, moves, messages; /* moves: starts on another host than the last one */
-	/* The next three fields are for permanent names, whose start requests are numbered from 1. */
+	/* The next three fields are for the names of permanent.h, whose start requests are numbered from 1. */
 	uint64_t request;    /* the request of the last program that began */
 	uint32_t first_host; /* where the first program of that request began */
 	uint64_t stopped;    /* no program of this request or an earlier one may run */
@@ -64,18 +64,18 @@ struct named_memory {
 	char words[256];
 	char socket[RIG_HOSTS + 1][96];
 	struct named_record name[NAMES];
-	uint64_t turns[RIG_HOSTS + 1]; /* counts the answered calls of each caller */
+	uint64_t turns[RIG_HOSTS + 1]; /* counts the answered calls of each host's caller */
 	uint64_t found, nobody, newer, ensured, sent;
 };
 
 void named_key(unsigned name, char key[PAXSHM_KEY_MAX + 1]);
-/* Records a violation, unless an earlier one is recorded. */
+/* Records a violation of the rules above, unless an earlier one is recorded. */
 void named_fail(struct named_memory *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* The main loop of a caller process. */
+/* Runs a caller: a process that keeps looking names up, ensuring them and sending messages to them. */
 _Noreturn void named_call(struct named_memory *m, const char *file, unsigned host, uint64_t seed);
 
-/* The checker. A program reports its start, its writes and the messages that it receives. A caller takes a snapshot
- * with named_look() before each call, and reports the result afterwards. */
+/* The checker (named_judge.c). A named program reports its start, its writes and the messages that it receives. A
+ * caller saves the name's state here with named_look() before each call, and reports the result afterwards. */
 struct named_before {
 	uint64_t begun, since;
 };
@@ -105,7 +105,7 @@ void named_restart_exited(void);
  * program runs. */
 bool named_kill(unsigned name, unsigned how, struct process *ret_program);
 void named_mark(void);
-/* Returns whether every caller has had `more` answers since named_mark(). */
+/* Returns whether each host's caller has completed `more` calls since named_mark(). */
 bool named_each_did(uint64_t more);
 void named_explain(void);
 /* Ends all callers and programs, asserts that none is left, and prints the counts. */

@@ -47,7 +47,7 @@ static int look_up(struct caller *c, unsigned name, const char *key)
 	return rc;
 }
 
-/* Waits for a program that is not known to have ended. There is no deadline, because a stand-by always takes over. */
+/* Waits until the name has a program that is not known to have ended. It needs no deadline: a standby takes over. */
 static int find_newer(struct caller *c, unsigned name, const char *key)
 {
 	struct paxshm_name_info info = PAXSHM_INIT(info);
@@ -81,7 +81,7 @@ static int ensure(struct caller *c, unsigned name, const char *key)
 		rc = paxshm_ensure(c->s, &n, 0, &who);
 	if (rc == 0)
 		count(&c->m->ensured);
-	return rc == -ECHILD || rc == -ECONNREFUSED ? 0 : rc; /* the program or this host's agent was just killed */
+	return rc == -ECHILD || rc == -ECONNREFUSED ? 0 : rc; /* no error: the program or the agent was killed */
 }
 
 static int send_message(struct caller *c, unsigned name, const char *key)

@@ -18,7 +18,7 @@ void named_fail(struct named_memory *m, const char *format, ...)
 	va_end(args);
 }
 
-/* Records that all programs of the name with a smaller token have ended. Returns the previous bound. */
+/* Records that the name's programs with tokens below `token` have ended. Returns the previous such limit. */
 static uint64_t over(struct named_record *r, uint64_t token)
 {
 	uint64_t since = __atomic_load_n(&r->since, __ATOMIC_SEQ_CST);

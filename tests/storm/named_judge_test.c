@@ -66,7 +66,7 @@ Test(named_judge, two_at_once_are_found)
 Test(named_judge, a_program_that_writes_after_its_successor_was_found_is_found)
 {
 	named_begins(&m, 0, 1);
-	named_found(&m, 0, named_look(&m, 0), 2, "a lookup"); /* program 2 has not written yet */
+	named_found(&m, 0, named_look(&m, 0), 2, "a lookup"); /* finds the successor, token 2 */
 	named_writes(&m, 0, 1);
 	cr_assert(is_broken("was over"));
 }

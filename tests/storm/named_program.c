@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* named_program FILE NAME [REQUEST]: the program that paxctl runs under a name in a storm. One thread keeps writing its
- * token to the checker, and another receives messages. PAXSHM_SOCKET tells it on which host it runs. */
+/* named_program FILE NAME [REQUEST]: the program that paxctl runs under a name in a storm. One thread keeps reporting
+ * its token to the checker (named.h), and another receives messages. PAXSHM_SOCKET tells it on which host it runs. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -33,7 +33,7 @@ static void begin(void)
 		record->first_host = host;
 	record->guard = process_of(getppid());
 	record->request = request;
-	__atomic_thread_fence(__ATOMIC_RELEASE); /* the test reads the other fields once it sees `program` */
+	__atomic_thread_fence(__ATOMIC_RELEASE); /* publish the other fields before `program` */
 	record->program = process_of(getpid());
 }
 
@@ -65,7 +65,7 @@ static int serve(paxshm_session *s)
 	return rc;
 }
 
-/* Reopens the session after each failure. If the host's agent is gone, the guard soon terminates this program. */
+/* Receives messages, and reopens the session after each failure. If the agent is gone, the guard ends this program. */
 static void *take_messages(void *context)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);

@@ -11,11 +11,11 @@
 
 #define HOLDERS_MAX 64u /* the most holders of one key; the storm has fewer programs */
 
-/* The state of one key, while its turns are scanned in the order of their return. */
+/* The holders of one key, while its acquires are scanned in the order of their return. */
 struct key_state {
 	const struct history_turn *holders[HOLDERS_MAX];
 	unsigned n_holders;
-	/* The turn of each kind with the greatest token so far, or NULL. */
+	/* The acquire of each kind with the greatest token so far, or NULL. */
 	const struct history_turn *any, *exclusive, *written, *permit[HOLDERS_MAX];
 };
 
@@ -116,7 +116,7 @@ static bool same_era(uint64_t token, uint64_t other)
 	return token / era_begin(1) == other / era_begin(1);
 }
 
-/* Checks the value that the turn has read, and then notes its write: a turn reads before it writes. */
+/* Checks the value that holder `t` has read, and then notes its write: a holder reads before it writes. */
 static void judge_value(struct overlap_verdict *v, struct key_state *key, const struct history_turn *t)
 {
 	const struct history_turn *written = key->written;

@@ -33,12 +33,12 @@ enum overlap_fault {
 
 struct overlap_verdict {
 	enum overlap_fault fault; /* the first violation that was found */
-	char text[1024];          /* describes that violation and its turns */
+	char text[1024];          /* describes that violation and the acquires involved */
 	size_t permits, filled;   /* filled: permits that brought their semaphore to its limit */
 	size_t conversions, values;
 };
 
-/* Checks the turns, and sorts them in place. `leases` means the same as in history_judge(). */
+/* Checks the recorded acquires, and sorts them in place. With `leases`, a living holder can lose its lock. */
 struct overlap_verdict overlap_judge(struct history_turn *turns, size_t n, bool leases);
 
 #endif

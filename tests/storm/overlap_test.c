@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests the checker of shared locks and permits: it accepts a correct history, and finds each planted violation. */
+/* Tests the checker of shared locks and permits: it accepts a correct run, and finds each planted violation. */
 #include <criterion/criterion.h>
 
 #include "shm/token.h"
@@ -10,7 +10,7 @@ TestSuite(overlap, .timeout = 30);
 static struct history_turn turns[32];
 static size_t n;
 
-/* Tokens are in steps of 1024, so that they can carry the number of a permit. */
+/* Returns the `step`-th token. Tokens are multiples of 1024, so that their low bits can carry a permit's number. */
 static uint64_t token(uint64_t step)
 {
 	return step * 1024;
@@ -52,7 +52,7 @@ static struct history_turn *reads(struct history_turn *t, uint64_t value)
 	return t;
 }
 
-/* Makes the turn lose its lock at `lease_ns`. Its program notices that only when it releases. */
+/* Marks the lock of `t` as lost at `lease_ns`. Its program notices that only when it releases. */
 static void loses(struct history_turn *t, uint64_t lease_ns)
 {
 	t->end = HISTORY_LOST;
@@ -60,11 +60,11 @@ static void loses(struct history_turn *t, uint64_t lease_ns)
 	t->lease_ns = lease_ns;
 }
 
-/* Appends a correct history before the time 200 and token step 20. Each test plants its violation after those. */
+/* Appends correct acquires with times below 200 and tokens below token(20). Each test plants its violation later. */
 static void correct_history(void)
 {
 	reads(permit(2, 1, 2, 10, 40), HISTORY_NO_VALUE);
-	permit(1, 0, 2, 11, 20); /* a permit may return later than one with a greater token */
+	permit(1, 0, 2, 11, 20); /* overlaps the permit above, although its token is smaller */
 	loses(permit(3, 0, 2, 20, 90), 30);
 	permit(4, 0, 2, 31, 40);
 	permit(4, 0, 2, 31, 40)->key = 1;
@@ -74,7 +74,7 @@ static void correct_history(void)
 	exclusive(6, 50, 60)->has_written = true;
 	reads(shared(7, 60, 70), token(6));
 	shared(7, 61, 70);
-	exclusive(8, 70, 80); /* its write took effect, but was not acknowledged */
+	exclusive(8, 70, 80); /* never acknowledged as a writer, but the next holder reads its value */
 	struct history_turn *converted = reads(exclusive(9, 80, 100), token(8));
 
 	converted->has_written = true;

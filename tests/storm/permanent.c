@@ -13,17 +13,17 @@
 #include "lib/convention/starter_name.h"
 #include "tests/storm/tree.h"
 
-#define TREES 32    /* process trees on one host: its starter, and earlier commands whose guards still run */
-#define STAND_BYS 2 /* the number of stand-bys that a guard recruits */
+#define TREES 32    /* the most commands per host: its starter, and earlier ones whose guards still run */
+#define STAND_BYS 2 /* the number of standbys that a guard recruits */
 #define WAITERS 16
-#define LEAVE_S 3 /* the time for a stand-by to notice that it must leave; it checks once a second */
+#define LEAVE_S 3 /* the time for a standby to notice that it must leave; it checks once a second */
 
 struct name {
 	char key[PAXSHM_KEY_MAX + 1];
-	uint64_t request;  /* the number of the last start request */
+	uint64_t request;  /* the number of the last request to start the name */
 	bool is_wanted;    /* that request succeeded, and no stop was tried since */
-	unsigned stop_via; /* a host that may still deliver a failed stop, or 0 */
-	unsigned spared;   /* hosts that had a guard at the last verification, and no fault since */
+	unsigned stop_via; /* a host whose request to stop the name failed but may still arrive, or 0 */
+	unsigned spared;   /* hosts with a guard at the last permanent_verify(), and no fault since */
 	bool was_killed;   /* a program of this request has been killed */
 };
 
@@ -34,11 +34,11 @@ static struct tree trees[RIG_HOSTS + 1][TREES];
 static struct tree *starters[RIG_HOSTS + 1];
 static struct {
 	uint64_t incarnation;
-	uint64_t seen_ticks; /* when the test first saw this incarnation, in the clock of `struct process` */
+	uint64_t seen_ticks; /* when the test first saw this incarnation, in clock ticks since boot */
 } registered[RIG_HOSTS + 1];
 static struct {
 	unsigned requests, placed, stops, kept, forgiven, moves;
-	uint64_t least_ns, most_ns; /* the shortest and the longest of those moves */
+	uint64_t least_ns, most_ns; /* the shortest and longest time that a name took to move */
 } count;
 
 static unsigned some_host(void)
@@ -98,7 +98,7 @@ void permanent_begin(uint64_t seed)
 	permanent_restart_starters();
 }
 
-/* ---- finding programs and stand-bys ---- */
+/* ---- finding programs and standbys ---- */
 
 unsigned permanent_host(unsigned name)
 {
@@ -236,7 +236,7 @@ void permanent_expect_move(unsigned name, unsigned lost, uint64_t since_ns)
 		 names[name].key);
 	uint64_t took_ns = paxshm_deadline_ms(0) - since_ns;
 
-	if (names[name].was_killed) /* the time would include the back-off after that kill */
+	if (names[name].was_killed) /* skip the statistics: a killed program restarts with a delay */
 		return;
 	count.moves++;
 	count.least_ns = MIN(count.least_ns, took_ns);
@@ -245,8 +245,8 @@ void permanent_expect_move(unsigned name, unsigned lost, uint64_t since_ns)
 
 /* ---- verification between faults ---- */
 
-/* Stops the name, and returns whether it is certainly stopped. After a failed stop it uses the same host: that host
- * delivers stops in order, so the earlier stop cannot hit the next request. */
+/* Stops the name, and returns whether it is certainly stopped. It repeats a failed stop through the same host, which
+ * delivers stops in order. So the failed stop cannot arrive late and end the next program. */
 static bool is_cleared(unsigned name)
 {
 	unsigned via = names[name].stop_via;
@@ -255,8 +255,8 @@ static bool is_cleared(unsigned name)
 	return rc == 0 || rc == -ESRCH;
 }
 
-/* Requests the name again. The placement is checked only after a successful stop, because a guard of an earlier request
- * could otherwise take the name first. */
+/* Starts the name again, half of the time on a chosen host. It checks that choice only if the name was stopped before,
+ * because a guard of an earlier request could otherwise take the name first. */
 static void ask_again(unsigned name)
 {
 	const struct named_record *r = &m->name[name];
@@ -274,8 +274,7 @@ static void ask_again(unsigned name)
 	count.placed++;
 }
 
-/* Requests the name again if it is stopped or lost. Without a spared host it may legitimately be lost, even if its
- * program has not ended yet. */
+/* Starts the name again if it is stopped, or if faults have hit all hosts of its guards and it no longer runs. */
 static void replace_if_lost(unsigned name)
 {
 	const struct name *n = &names[name];
@@ -308,9 +307,9 @@ static void note_incarnation(unsigned host)
 	registered[host].incarnation = incarnation;
 }
 
-/* A host that was declared down queues its waiters again when it registers. Its stand-bys may have missed a stop, so
- * most of them leave at their next check, and refuse the name until then (tools/paxctl/starter/stand_by.h). A stand-by
- * that is older than its host's incarnation therefore protects a name only if it has stayed. */
+/* Returns whether the host has a standby that will stay. After its host was declared down, a standby may have missed a
+ * stop, so it usually leaves at its next check (tools/paxctl/starter/stand_by.h). A standby that is older than its
+ * host's incarnation therefore counts only after LEAVE_S seconds. */
 static bool has_lasting_stand_by(unsigned name, unsigned host)
 {
 	struct process stand_by = stand_by_on(name, host);
@@ -321,7 +320,7 @@ static bool has_lasting_stand_by(unsigned name, unsigned host)
 	return stand_by.pid && (stand_by.start > seen_ticks || now_ticks() > seen_ticks + LEAVE_S * ticks_per_s());
 }
 
-/* Returns the set of hosts with a guard of the name, or 0 while it has too few stand-bys. */
+/* Returns the set of hosts with a guard of the name, or 0 while it has too few standbys. */
 static unsigned guards(unsigned name)
 {
 	unsigned host = permanent_host(name), stand_bys = host ? permanent_stand_bys(name, host) : 0;
@@ -347,11 +346,11 @@ void permanent_verify(void)
 	if (!m)
 		return;
 	for (unsigned n = 1; n <= rig->n; n++)
-		note_incarnation(n); /* this comes first, so that stand-bys started below count at once */
+		note_incarnation(n); /* do this first, so that standbys started below count as new */
 	RIG_WAIT(starters_serve(), "every starter has its name");
 	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++) {
 		count.kept += names[i].spared != 0;
-		replace_if_lost(i); /* request all names before waiting: recruiting takes a moment */
+		replace_if_lost(i); /* start all names before waiting for their standbys */
 	}
 	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++)
 		RIG_WAIT(named_violation() || is_protected(i), "%s runs, and has its stand-bys", names[i].key);

@@ -20,28 +20,28 @@ void permanent_begin(uint64_t seed);
 void permanent_restart_starters(void);
 /* Checks the rules above, and requests the stopped or lost names again. All hosts must be served. */
 void permanent_verify(void);
-/* Notes that these hosts may lose their programs or their places in a wait queue, so they no longer protect a name. */
+/* Notes that a fault may end these hosts' programs and standbys, so that no name has to survive on them. */
 void permanent_note_fault(unsigned hosts);
 
 struct process permanent_starter(unsigned host);
 /* Returns the host on which the name's program runs, or 0. */
 unsigned permanent_host(unsigned name);
-/* Returns the set of hosts that stand by for the name, according to the tables of host `seen_by`. */
+/* Returns the set of hosts with a standby for the name, according to the tables of host `seen_by`. */
 unsigned permanent_stand_bys(unsigned name, unsigned seen_by);
-/* Returns the name's guard or stand-by on this host. Its pid is 0 if there is none. */
+/* Returns the name's guard or standby on this host. Its pid is 0 if there is none. */
 struct process permanent_guard(unsigned name, unsigned host);
 
-/* Requests the name on `host`, with a placement unless that is 0. A request that fails may still take effect. */
+/* Asks `host` to start the name on host `placement` (0: anywhere). A failed request may still take effect. */
 bool permanent_ask(unsigned name, unsigned host, unsigned placement);
 /* Stops the name. Returns false if no program ran, or after a timeout; the stop may then still take effect. */
 bool permanent_stop(unsigned name, unsigned host, unsigned timeout_ms);
-/* Kills the name's guard or stand-by on this host. Returns false if there is none. */
+/* Kills the name's guard or standby on this host. Returns false if there is none. */
 bool permanent_kill_guard(unsigned name, unsigned host, struct process *ret_guard);
 /* Kills the name's program, but only once for each request, because each kill doubles the delay of the next start. */
 bool permanent_kill_program(unsigned name, struct process *ret_program);
 /* Kills the host's starter, guards and programs. It does nothing in a storm without starters. */
 void permanent_lose(unsigned host);
-/* Waits until the name runs outside `lost`, and notes the time since `since_ns`. */
+/* Waits until the name runs on a host outside the set `lost`, and records the time since `since_ns`. */
 void permanent_expect_move(unsigned name, unsigned lost, uint64_t since_ns);
 
 void permanent_explain(void);

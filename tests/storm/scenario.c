@@ -25,11 +25,11 @@
 
 #define SECONDS 20u
 #define HOST_LEASE_MS 1000u
-#define ROOM ((size_t)4 << 20) /* the capacity of the history; pages are allocated on use */
+#define ROOM ((size_t)4 << 20) /* the most acquires that can be recorded; pages are allocated on use */
 #define RATE 200u              /* operations a second below which a run is inconclusive */
 #define EACH_AFTERWARDS 5      /* grants that every worker must get after the last fault */
-#define ROUNDS 20              /* extra rounds for kinds of fault that were not injected yet */
-#define BRIEF_SLOWNESS 20u     /* a brief storm slows its workers to save processor time */
+#define ROUNDS 20              /* the most extra passes over the kinds of fault that have not happened yet */
+#define BRIEF_SLOWNESS 20u     /* STORM_BRIEF multiplies the workers' pauses by this, to save processor time */
 #define WATCHDOG_S 400u
 #define SPACES_SETTINGS \
 	"locks = 1024\nspaces = 4\ndefault_space = user\nspace \"user\" { locks = 1024  sessions = 64 }\n"
@@ -110,7 +110,7 @@ static void in_between(struct storm *s)
 			keep(&inj);
 }
 
-/* Waits until all hosts are served and the leader is known. One time in four, a full storm skips this wait. */
+/* Waits until all hosts get grants and the leader is known. Without STORM_BRIEF, it skips one wait in four. */
 static void between_injections(void)
 {
 	storm.leader = 0;
@@ -143,7 +143,7 @@ static bool seen(unsigned kind)
 	return false;
 }
 
-/* Returns whether there is space to record more turns, and the injections of one more round. */
+/* Returns whether there is space to record more acquires, and one more round of faults. */
 static bool room_left(void)
 {
 	return !workload_full() && tally.n_injections + 8 * FAULT_GROUP < TALLY_INJECTIONS;
@@ -295,7 +295,7 @@ static bool had_power_cut(void)
 	return false;
 }
 
-/* Workers take nested locks in the order of the keys, so any deadlock that an agent reports is a false one. */
+/* Expects no deadlock in the agents' logs. Workers take nested locks in the order of the keys, so none can be real. */
 static void expect_no_deadlock(void)
 {
 	for (unsigned n = 1; n <= rig->n; n++)
@@ -361,8 +361,8 @@ static void start_hosts(const struct scenario *c, uint64_t seed)
 	const char *no_netns = rig_why_no_netns(), *rdma = getenv("STORM_RDMA");
 	char said[512] = "";
 
-	/* The RDMA storm has one processor. There a starting agent with real-time priority would starve the kernel's
-	 * RDMA device, which all hosts share. */
+	/* With RDMA, run the agents at normal priority. That storm's virtual machine has one processor, and a starting
+	 * real-time agent would starve the kernel's RDMA device, which all hosts share. */
 	snprintf(settings, sizeof(settings), "host_lease_ms = %u\nrelay_group = %u\n%s%s", HOST_LEASE_MS,
 		 SCENARIO_RELAY_GROUP, rdma ? "priority = normal\n" : "", c->user.uid ? SPACES_SETTINGS : "");
 	rig_start(&(struct rig_plan){
@@ -412,7 +412,7 @@ static void start_programs(const struct scenario *c, uint64_t seed)
 			continue;
 		workload_add(n, WORKLOAD_COLD);
 		workload_add(n, WORKLOAD_HOT);
-		for (unsigned i = 0; i < 2; i++) { /* two each, so that one agent sees concurrent requests */
+		for (unsigned i = 0; i < 2; i++) { /* add two of each, so that an agent sees concurrent requests */
 			workload_add(n, WORKLOAD_PERMIT);
 			workload_add(n, WORKLOAD_COUNT);
 		}

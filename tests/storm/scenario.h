@@ -19,16 +19,16 @@
 #include "tests/storm/account.h"
 #include "tests/storm/history.h"
 
-/* The suite has no Criterion timeout, because a storm's duration is a setting. Waits have deadlines, and alarm(2) ends
- * a test that hangs anyway. */
+/* Declares a Criterion suite without a timeout, because a storm's duration is a setting. Waits have deadlines, and
+ * alarm(2) ends a test that hangs anyway. */
 #define SCENARIO_SUITE(name) TestSuite(name, .fini = rig_fini)
 
-#define SCENARIO_RELAY_GROUP 3u /* with more observers than this, one of hosts 4 to 6 relays to the other two */
+#define SCENARIO_RELAY_GROUP 3u /* the setting relay_group: with four observers, one relays to two others */
 
 struct scenario {
 	unsigned voters, observers;
 	bool starters; /* every host runs a starter: see permanent.h */
-	/* Setting both gives the site spaces. The checked programs run as `user`, and `hostile` attacks them. */
+	/* If both are set, the site has spaces. The checked programs run as `user`, and `hostile` attacks them. */
 	struct account user, hostile;
 };
 
@@ -39,7 +39,7 @@ void scenario_run(const struct scenario *scenario);
 
 uint64_t scenario_setting(const char *variable, uint64_t otherwise);
 uint64_t scenario_seed(const char *variable); /* returns a random seed if the variable is not set */
-/* Checks the history of turns, and prints each violation. */
+/* Checks the recorded acquires of exclusive locks (history.h), and prints each violation. */
 struct history_verdict scenario_judge_history(struct history_turn *turns, size_t n, bool leases);
 /* Asserts that no lock is held or awaited and no session is left. All workers must have ended. */
 void scenario_expect_no_orphans(void);

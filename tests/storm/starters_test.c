@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The storm with a starter on every host, and permanent names (permanent.h). */
+/* The storm with a starter on every host, and programs that `paxctl ensure --restart` keeps running (permanent.h). */
 #include "tests/storm/scenario.h"
 
 SCENARIO_SUITE(starters);

@@ -6,7 +6,7 @@
 
 SCENARIO_SUITE(storm);
 
-/* The virtual machine of the RDMA storm has one processor, which is too little for seven hosts. */
+/* With RDMA this storm has fewer than seven hosts, because it then runs in a virtual machine with one processor. */
 Test(storm, three_voters_and_observers_with_a_relay)
 {
 	scenario_run(

@@ -6,7 +6,7 @@
 
 #include "lib/base/base.h"
 
-/* One granted acquire of a host's probe. A host has one probe, whose calls are sequential, so both times rise. */
+/* One grant to a host's probe: the worker that acquires only new keys, one after the other (WORKLOAD_PROBE). */
 struct probe {
 	uint64_t called_ns, returned_ns;
 };
@@ -40,7 +40,7 @@ static void collect(struct host_probes *hosts, const struct history_turn *turns,
 		}
 }
 
-/* Returns when the next injection began after the end of injection `after`. Later delays may be due to that one. */
+/* Returns when the next fault began after fault number `after` had ended. Later delays may be due to the next one. */
 static uint64_t next_injection(const struct tally *t, unsigned after)
 {
 	for (unsigned i = after + 1; i < t->n_injections; i++)
@@ -49,7 +49,7 @@ static uint64_t next_injection(const struct tally *t, unsigned after)
 	return NEVER;
 }
 
-/* Returns the longest gap between two grants to a host's probe that overlaps the injection. */
+/* Returns the longest gap between two grants of new keys on one host, among the gaps that overlap the fault. */
 static uint64_t longest_wait(const struct host_probes *h, const struct injection *inj, uint64_t next)
 {
 	uint64_t last = inj->begin_ns, longest = 0;
@@ -145,14 +145,14 @@ void tally_count(struct tally *t, const struct history_turn *turns, size_t n)
 		free(hosts[h].at);
 }
 
-/* Returns whether the turn held its lock on the victim when that host was lost. */
+/* Returns whether the lock of `t` was held on the fault's target host when that host was lost. */
 static bool lost_with(const struct history_turn *t, const struct injection *inj)
 {
 	return t->host == inj->victim && t->returned_ns <= inj->injected_ns && t->end != HISTORY_RELEASED &&
 	       (!t->released_ns || t->released_ns > inj->begin_ns) && (!t->killed_ns || t->killed_ns >= inj->begin_ns);
 }
 
-/* Returns whether the turn was already waiting on another host at the fault. A later request would inflate the time. */
+/* Returns whether `next` was already waiting on another host at the fault. A later request would inflate the time. */
 static bool waited_for(const struct history_turn *next, const struct injection *inj)
 {
 	return next->host != inj->victim && next->called_ns <= inj->injected_ns && next->returned_ns > inj->begin_ns;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tally: measures from the history how faults affected the healthy hosts: the grants during each fault, the longest
- * wait for a grant, and the time from the loss of a leader to the next grant. */
+/* tally: computes from the recorded acquires how faults affected the healthy hosts: the grants during each fault, the
+ * longest wait for a grant, and the time from the loss of a leader to the next grant. */
 #ifndef PAXSHM_TESTS_STORM_TALLY_H
 #define PAXSHM_TESTS_STORM_TALLY_H
 
@@ -9,7 +9,7 @@
 
 #define TALLY_INJECTIONS 4096
 
-/* A list of durations, which is sorted after counting. */
+/* A list of durations, which tally_count() sorts. */
 struct tally_times {
 	uint64_t *ns;
 	unsigned n, room;
@@ -19,8 +19,7 @@ struct tally_kind {
 	unsigned times, quiet;
 	size_t turns;     /* the locks that were granted during such faults */
 	uint64_t dropped; /* the packets that they dropped */
-	/* The failover time and the longest wait of a healthy host, for each single fault that hit a healthy
-	 * cluster. */
+	/* The failover time and the longest wait of a healthy host, for each lone fault in a healthy cluster. */
 	struct tally_times failovers, waits;
 };
 
@@ -32,9 +31,9 @@ struct tally {
 	struct tally_times freed;             /* from the loss of a host until a waiter got one of its locks */
 };
 
-/* Computes the statistics from the unsorted result of workload_history(). A probe's grant counts as a decision. */
+/* Computes the statistics from the unsorted result of workload_history(). */
 void tally_count(struct tally *t, const struct history_turn *turns, size_t n);
-/* Measures how soon the locks of a lost host went to their waiters. The turns must be sorted by history_judge(). */
+/* Measures how soon the locks of a lost host went to their waiters. Sort `turns` with history_judge() first. */
 void tally_count_freed(struct tally *t, const struct history_turn *turns, size_t granted);
 /* Returns the p-th percentile (0 to 100), or 0 for an empty list. */
 uint64_t tally_percentile(const struct tally_times *times, unsigned p);

@@ -14,11 +14,11 @@
 #include "lib/process/process_stat.h"
 #include "tests/cluster/rigs/rig.h"
 
-/* The reaper reports on the command to the test through this shared memory. */
+/* The command's pid and exit status, which its reaper process (tree.h) shares with the test. */
 struct tree_report {
 	struct process command;
 	int status;
-	atomic_bool has_begun, has_ended; /* these publish `command` and `status` */
+	atomic_bool has_begun, has_ended; /* set once `command` and `status`, respectively, are valid */
 };
 
 /* ---- in the reaper ---- */
@@ -56,7 +56,7 @@ static _Noreturn void be_reaper(struct tree_report *report, const char *log, con
 	sigaddset(&awaited, SIGTERM);
 	sigaddset(&awaited, SIGCHLD);
 	sigprocmask(SIG_BLOCK, &awaited, &before);
-	setsid(); /* a signal to the test's process group would leave the descendants behind */
+	setsid(); /* leave the test's process group, to survive its signals and clean up */
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	pid_t pid = fork();
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* tree: runs a command and tracks all its descendants. Guards detach themselves, and those of permanent names wait for
  * an agent for ever. So each command runs below a reaper (PR_SET_CHILD_SUBREAPER), which kills all its descendants on
- * request or when the test ends. The rig must be running. */
+ * request or when the test ends. Call rig_start() first. */
 #ifndef PAXSHM_TESTS_STORM_TREE_H
 #define PAXSHM_TESTS_STORM_TREE_H
 

@@ -88,7 +88,7 @@ void workload_start(unsigned w)
 	cr_assert_eq(worker->process.pid, 0);
 	worker->turn = worker->outer = 0;
 	worker->calling = false;
-	worker->number++; /* the killed predecessor may have requested this key already */
+	worker->number++; /* skip a key that the killed worker may have requested already */
 	pid = account_fork(workload->user, 0, SIGKILL);
 	if (pid == 0)
 		workload_work(w, seed);
@@ -134,8 +134,8 @@ bool workload_is_holding(unsigned w)
 	return workload_state(w).phase == WORKLOAD_HOLDING;
 }
 
-/* Plain kill(2) is safe, because the worker is our child and keeps its pid until workload_reap(). process_signal()
- * would be too slow to hit the worker in a chosen phase. */
+/* Sends SIGKILL by plain kill(2): process_signal() is too slow to hit the worker in a chosen phase. That is safe,
+ * because the worker is our child and keeps its pid until workload_reap(). */
 void workload_send_kill(unsigned w)
 {
 	struct workload_worker *worker = &workload->workers[w];
@@ -145,7 +145,7 @@ void workload_send_kill(unsigned w)
 	cr_assert_eq(kill(worker->process.pid, SIGKILL), 0);
 }
 
-/* Records the kill in a turn that was still in progress. */
+/* Records the time of the kill in `t`, if that acquire or its release was unfinished. */
 static void note_death(struct history_turn *t, uint64_t killed_ns)
 {
 	if (t->killed_ns || (t->returned_ns && t->outcome == HISTORY_REFUSED) || t->end != HISTORY_NOT_SAID)
@@ -336,7 +336,7 @@ size_t workload_turns(void)
 void workload_renew(void)
 {
 	memset(workload->turns, 0,
-	       workload_turns() * sizeof(*workload->turns)); /* a worker may die before it fills in its turn */
+	       workload_turns() * sizeof(*workload->turns)); /* a killed worker may not fill in its record */
 	workload->n = 0;
 	workload->used = 0;
 	workload->stop = false;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The loop of a racer (WORKLOAD_RACE). A racer never pauses and keeps its handles, so a kill mostly finds it inside the
- * library. Its replacement has the same private keys, which therefore change holders only through a death. */
+/* The loop of a worker that locks without a pause (WORKLOAD_RACE). It keeps its handles, so a kill mostly finds it
+ * inside the library. Its replacement has the same private keys, so those change holders only through a death. */
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 
 #define PRIVATE_KEYS 2
 #define STAY_NS 5000
-#define SESSION_TURNS 1024 /* the average number of turns in one session */
+#define SESSION_TURNS 1024 /* the average number of acquires before the worker opens a new session */
 
 static paxshm_lock_handle *handles[WORKLOAD_KEYS]; /* each is created on first use in the current session */
 

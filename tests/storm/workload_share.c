@@ -20,7 +20,7 @@ static void begin_call(const struct self *me)
 	__atomic_store_n(&workload->workers[me->w].calling, true, __ATOMIC_RELEASE);
 }
 
-/* Returns whether the call succeeded and the lock is still held. */
+/* Ends a call that the worker made as a holder. Returns whether it succeeded and the lock is still held. */
 static bool end_call(struct self *me, const char *call, int rc)
 {
 	__atomic_store_n(&workload->workers[me->w].calling, false, __ATOMIC_RELEASE);
@@ -32,7 +32,7 @@ static bool end_call(struct self *me, const char *call, int rc)
 	return rc == 0 && holds;
 }
 
-/* Returns the length of the value, 0 if there is none, or -1 if that is not known. */
+/* Reads the held lock's value. Returns its length, 0 if there is none, or -1 if the call failed or the lock is lost. */
 static int get_value(struct self *me, void *value, size_t cap)
 {
 	size_t len = 0;
@@ -53,7 +53,7 @@ static bool set_value(struct self *me, const void *value, size_t len)
 
 /* ---- semaphores ---- */
 
-/* A value is its writer's token, repeated to the greatest length, so that a torn write shows. */
+/* A lock's value: its writer's token, repeated to the greatest length, so that a torn write shows. */
 struct token_value {
 	uint64_t token[PAXSHM_VALUE_MAX / sizeof(uint64_t)];
 };
@@ -141,8 +141,8 @@ static uint32_t era_or(const struct self *me, uint32_t otherwise)
 	return paxshm_era(me->session, &era) == 0 ? era.era : otherwise;
 }
 
-/* Records the start of a draw, or returns NULL if the history is full. If the worker is killed before end_draw(), the
- * draw counts as one that never returned. */
+/* Records the start of a counter call, or returns NULL if there is no room. If the worker is killed before end_draw(),
+ * the call counts as one that never returned. */
 static struct draw *begin_draw(struct self *me, uint64_t key)
 {
 	size_t at = __atomic_fetch_add(&workload->drawn, 1, __ATOMIC_RELAXED);

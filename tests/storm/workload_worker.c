@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A worker process of the workload: its session, its main loop, and its turns on locks. */
+/* A worker process of the storm: its session, its main loop, and its acquires and releases. */
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 #include "tests/storm/key.h"
 
 #define AGENT_TIMEOUT_MS 3000
-#define STUCK_NS (15 * NS_PER_S) /* a turn takes milliseconds, so such a wait means a forgotten waiter */
+#define STUCK_NS (15 * NS_PER_S) /* an acquire that takes this long means a forgotten waiter */
 
 static const struct workload_worker *this_worker;
 
@@ -38,7 +38,7 @@ static bool host_has_not_ended(const struct self *me)
 	       __atomic_load_n(&workload->host_ends[me->host], __ATOMIC_ACQUIRE) == me->host_ends;
 }
 
-/* Checks that a lock may be lost or suspended now: its host has lost its state, or the lease has expired. */
+/* Fails unless this worker's lock may be lost or suspended now: its host lost its state, or its lease expired. */
 static void expect_loss(struct self *me, const char *what)
 {
 	uint64_t now = now_ns();
@@ -56,8 +56,8 @@ static uint64_t deadline(struct self *me)
 	return workload->leases && paxshm_status(me->session, 0, &status) == 0 ? status.lease_until_ns : 0;
 }
 
-/* Allocates the record of a turn, and fills it in before publishing it, because workload_reap() may read it at any
- * time. Returns false if the history is full. */
+/* Allocates the record of an acquire, and fills it in before publishing it, because workload_reap() may read it at any
+ * time. Returns false if there is no room. */
 static bool begin_turn(struct self *me, const struct turn_plan *plan)
 {
 	size_t at = __atomic_fetch_add(&workload->used, 1, __ATOMIC_RELAXED);
@@ -75,14 +75,14 @@ static bool begin_turn(struct self *me, const struct turn_plan *plan)
 	return true;
 }
 
-/* A lease deadline is recorded only if a successful check follows it. That proves that it belongs to the incarnation in
- * which the lock was granted. */
+/* Checks the lock, and waits while it is suspended. It records the lease's end only if a successful check follows,
+ * which proves that this lease belongs to the incarnation in which the lock was granted. */
 bool workload_holds(struct self *me)
 {
 	bool waited = false;
 
 	for (;;) {
-		uint64_t shown = waited ? 0 : deadline(me), called = now_ns(); /* once suspended, only check */
+		uint64_t shown = waited ? 0 : deadline(me), called = now_ns(); /* 0 after a suspension */
 		int rc = paxshm_lock_check(me->lock);
 
 		if (rc == 0) {
@@ -110,25 +110,25 @@ bool workload_holds(struct self *me)
 	}
 }
 
-/* An era begins with empty tables, so the death of an earlier era's holder cannot be reported. */
+/* Returns whether two tokens come from the same era. Only then can the earlier holder's death be reported. */
 static bool same_era(uint64_t token, uint64_t other)
 {
 	return token / era_begin(1) == other / era_begin(1);
 }
 
-/* Records this worker as the resource's writer. Without leases, a writer that never left must be dead: a killed process
- * stays the holder until its last instruction. */
+/* Records this worker as the latest writer of the protected resource. If the previous writer is still in the critical
+ * section, it must be dead: without leases, a process stays the holder until its last instruction. */
 static void replace_writer(struct self *me, bool is_inside)
 {
 	char state = is_inside ? process_state(&me->resource->writer) : 0;
 
-	if (state && state != 'X') /* X: its parent is reaping it */
+	if (state && state != 'X') /* state X is a dead process that is being reaped */
 		workload_fail("worker %u owns key %llu, and process %d is inside, in state %c", me->w,
 			      (unsigned long long)me->t->key, (int)me->resource->writer.pid, state);
 	me->resource->writer = me->process;
 }
 
-/* Enters the critical section by writing the token to the resource. Returns false if the resource refuses it. */
+/* Enters the critical section by writing the token to the key's resource. Returns false if the token is stale. */
 static bool enter(struct self *me, const struct paxshm_grant *grant)
 {
 	uint64_t seen = __atomic_load_n(&me->resource->word, __ATOMIC_ACQUIRE);
@@ -208,7 +208,7 @@ static void release(struct self *me)
 		workload_fail("worker %u: release: %s", me->w, paxshm_strerror(rc));
 	if (rc == -ESTALE && !t->lost_ns)
 		t->lost_ns = t->release_ns;
-	if (rc != -ENETUNREACH) /* the release of a suspended lock has an unknown outcome */
+	if (rc != -ENETUNREACH) /* record no outcome for a suspended lock: it is unknown */
 		t->end = rc ? HISTORY_LOST : HISTORY_RELEASED;
 }
 
@@ -346,7 +346,7 @@ static bool open_session(struct self *me)
 	int rc;
 
 	options.socket = rig->host[me->host].socket;
-	if (workload->leases) { /* the storm of kills has no leases, and uses the default options */
+	if (workload->leases) { /* kills_test.c has no leases, and keeps the default options */
 		options.flags = PAXSHM_DEADLOCKS;
 		options.agent_timeout_ms = AGENT_TIMEOUT_MS;
 	}
@@ -374,7 +374,7 @@ static bool session_over(struct self *me)
 	return true;
 }
 
-/* Takes turns until the workload stops or the worker needs a new session. */
+/* Acquires and releases locks until the workload stops or the worker needs a new session. */
 static void work(struct self *me)
 {
 	while (!stopping()) {
