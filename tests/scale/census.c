@@ -13,10 +13,8 @@
 #include "tests/scale/fleet.h"
 
 #define PATIENCE_NS (60 * NS_PER_S)
-#define IDLE_S 10u                   /* one host lease, so that every periodic message is counted */
-#define WARM_UP_NS (200 * NS_PER_MS) /* afterwards batches leave as fast as they fill, so no final drain is needed */
-
-/* ---- counting ---- */
+#define IDLE_S 10u                   /* measure an idle cluster for one host lease, to count every periodic message */
+#define WARM_UP_NS (200 * NS_PER_MS) /* run locks this long before counting, to reach a steady state */
 
 static void count_anew(struct fleet *f)
 {
@@ -52,7 +50,7 @@ static void run_until(struct fleet *f, uint64_t end_ns)
 		fleet_tick(f);
 }
 
-/* The first of the hosts 1 to `last` that is not registered, or has applied other slots than host 1; 0: none. */
+/* Returns the first of the hosts 1 to `last` that is unregistered, or has applied other slots than host 1; 0: none. */
 static unsigned first_behind(const struct fleet *f, unsigned last)
 {
 	for (unsigned host = 1; host <= last; host++) {
@@ -157,7 +155,7 @@ static void release(const struct program *p, const struct ring_completion *c)
 	ask_agent(p, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .gate = c->gate });
 }
 
-/* Acquires and releases fresh keys for `for_ns`. Returns the number of pairs. */
+/* Acquires and releases fresh keys for `for_ns`. Returns how many. */
 static unsigned run_pairs(struct program *p, uint64_t for_ns)
 {
 	uint64_t end_ns = p->fleet->now_ns + for_ns;
@@ -171,7 +169,7 @@ static unsigned run_pairs(struct program *p, uint64_t for_ns)
 	return pairs;
 }
 
-/* ---- starters ---- */
+/* ---- registering the names of starters ---- */
 
 /* Lets each observer register a starter's name, spread over one second, as at the start of a job. */
 static void register_starters(struct fleet *f, struct program programs[HOSTS_MAX])

@@ -17,17 +17,17 @@ struct costs {
 };
 
 struct census {
-	/* The observers start one by one within a second. Counted until all are registered and have equal tables. */
+	/* Traffic while the observers start within a second, until all are registered and have equal tables. */
 	struct costs start;
-	struct costs idle; /* per second */
-	/* A program on the last host acquires and releases one fresh key after the other. Heartbeats and renewals of
-	 * that time are included. */
+	struct costs idle; /* traffic of an idle cluster, per second */
+	/* Traffic per acquire and release of a fresh key, by a program on the last host. It includes the heartbeats and
+	 * lease renewals of that time. */
 	struct costs pair;
-	struct costs starters; /* each observer registers a starter's name, within a second */
+	struct costs starters; /* traffic when each observer registers a starter's name within a second */
 	double start_ms, pairs_per_s;
 };
 
-/* Counts pairs for `pairs_ms` of simulated time. Ends the process if an acquire fails, or the hosts' tables differ. */
+/* Measures a cluster of `n_hosts`, acquiring locks for `pairs_ms` of simulated time. Exits on any failure. */
 struct census census_take(unsigned n_hosts, unsigned pairs_ms);
 
 #endif

@@ -10,7 +10,7 @@
 #include "tools/paxshmd/config/config.h"
 
 #define BESIDE_LOG_BYTES (1u << 20) /* memory that an agent touches apart from its log, at most */
-#define TURNS_MAX 16u               /* consecutive turns of a host, as in the real event loop */
+#define TURNS_MAX 16u               /* most event loop iterations of a host in one tick, as in the real loop */
 
 /* One direction of a link. */
 struct fleet_link {
@@ -23,7 +23,7 @@ struct fleet_link {
 struct delivery {
 	struct delivery *next;
 	uint16_t from, to;
-	size_t len; /* 0: this is no frame, but a connection attempt of `from` */
+	size_t len; /* 0: not a frame, but a connection attempt by `from` */
 	unsigned char bytes[];
 };
 
@@ -36,7 +36,7 @@ static void *zeroed(size_t size)
 	return memory;
 }
 
-/* Returns small limits. Only the log is as long as in a job, because the leader's batches depend on it. */
+/* Returns small limits for an agent. Only the log is as long as in a job, because the leader's batches depend on it. */
 static struct agent_limits small_limits(void)
 {
 	struct agent_limits l = agent_limits_for(HOSTS_MAX); /* room for one name per host */
@@ -44,7 +44,7 @@ static struct agent_limits small_limits(void)
 	l.sessions = 2;
 	l.requests = 64;
 	l.log_slots = 1024;
-	l.value_max = 1408; /* the longest command fits */
+	l.value_max = 1408; /* just enough for the longest command */
 	return l;
 }
 
@@ -186,7 +186,7 @@ static void connect_hosts(struct fleet *f, uint16_t a, uint16_t b)
 	}
 }
 
-/* Drops deliveries on a link that was replaced in this tick. So two hosts that dial each other get only one link. */
+/* Delivers `d`, unless its link changed in this tick. So two hosts that dial each other get only one link. */
 static void deliver(struct fleet *f, const struct delivery *d)
 {
 	if (link_of(f, d->from, d->to)->changed_ns == f->now_ns || !f->hosts[d->to].agent)

@@ -14,7 +14,7 @@
 #define FLEET_VOTERS 3u             /* hosts 1 to 3; the others are observers */
 #define FLEET_HOP_NS (40 * 1000ull) /* chosen so that an observer's acquire takes as long as on real hosts */
 
-/* A message is all frames for one peer from one turn: the links write these with one system call. */
+/* A host's traffic. A "message" is all frames for one peer from one event loop iteration: one system call. */
 struct traffic {
 	uint64_t messages, bytes; /* sent; bytes of frames, without TLS and TCP overhead */
 	uint64_t received;        /* messages received */
@@ -24,7 +24,7 @@ struct fleet_host {
 	struct agent *agent; /* NULL: not started */
 	struct agent_segments segments;
 	uint64_t wake_at_ns;
-	bool is_due; /* it takes a turn in this tick */
+	bool is_due; /* its event loop runs in this tick */
 	struct traffic traffic;
 };
 
@@ -42,7 +42,7 @@ uint64_t fleet_bytes(unsigned n_hosts);
 struct fleet *fleet_new(unsigned n_hosts);
 void fleet_free(struct fleet *f);
 
-/* Starts a host, which connects to the voters that run. */
+/* Starts a host, which connects to all running voters. */
 void fleet_start(struct fleet *f, uint16_t host);
 void fleet_step(struct fleet *f, uint16_t host, struct agent_event event);
 void fleet_tick(struct fleet *f);

@@ -11,7 +11,7 @@
 #include "tests/scale/fleet.h"
 
 #define SIZES_MAX 8
-#define PAIRS_MS 600u /* two periods of the observers' heartbeat, which comes every 300 ms */
+#define PAIRS_MS 600u /* two periods of the heartbeat that observers get every 300 ms */
 #define MB 1e6
 
 static const struct figure {

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The simulated clocks of each host; its agent and its programs read no others. Leases must tolerate a clock that
- * drifts within the plan's bound and changes its rate at any moment. They must also tolerate a suspended host, where
- * CLOCK_MONOTONIC stops while CLOCK_BOOTTIME, which leases use, continues. A jump exceeds the bound: until all leases
- * of that time have ended, the checks that rely on time are skipped. Tokens must be right even then.
+ * drifts within the run's drift bound and changes its rate at any moment. They must also tolerate a suspended host,
+ * where CLOCK_MONOTONIC stops while CLOCK_BOOTTIME, which leases use, continues. A jump exceeds the bound: until all
+ * leases of that time have ended, the checks that rely on time are skipped. Tokens must be right even then.
  */
 #include "tests/sim/sim.h"
 
@@ -52,10 +52,10 @@ static void set_rate(struct sim *s, struct host *h, int64_t ppm, bool is_suspend
 				   .ppm = ppm,
 				   .is_suspended = is_suspended,
 				   .suspended_at_ns = h->clock.suspended_at_ns };
-	host_wake(s, h, 0); /* the agent's timer now expires at another simulated time */
+	host_wake(s, h, 0); /* reschedule the agent's timer for the new rate */
 }
 
-/* Picks a drift rate. Half of the picks are exactly at the bound, where mistakes in lease arithmetic show. */
+/* Picks a clock's drift rate. Half of the picks are the largest allowed, which exposes mistakes in lease arithmetic. */
 static int64_t some_rate(struct sim *s)
 {
 	int64_t bound = s->plan.drift_ppm;

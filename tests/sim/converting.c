@@ -2,8 +2,9 @@
 /*
  * Programs that convert an exclusive lock to a shared one, as lib/locks/convert.c does.
  *
- * No writer may come between the two modes. So a thread counts as a shared holder from the moment at which it ceases to
- * be the owner, before its request is even in the ring, and sharing_oracle.c refuses every exclusive grant from then on.
+ * * No writer may come between the two modes. So a thread counts as a shared holder from the moment at which it ceases
+ * to be the exclusive holder, even before it sends its request, and sharing_oracle.c refuses every exclusive grant from
+ * then on.
  */
 #include "tests/sim/sim.h"
 

@@ -9,7 +9,7 @@
  */
 #include "tests/sim/sim.h"
 
-/* Gives the host this list, and restarts its agent as a reload does. Returns false if it had the list already. */
+/* Configures the voters `f` on the host, and restarts its agent as a reload does. Returns false if nothing changed. */
 static bool configure(struct sim *s, struct host *h, const struct voter_config *f)
 {
 	if (h->config.n_voters == f->n && !memcmp(h->config.voters, f->voters, sizeof(f->voters)))
@@ -35,7 +35,7 @@ void desired_configure(struct sim *s, struct host *h)
 		trace(s, "host %u: its configuration has the new list of voters", h->id);
 }
 
-/* Gives the host an earlier or a truncated list. The length stays odd, because paxshmd refuses an even one. */
+/* Configures an earlier or a truncated list of voters on the host. Its length stays odd, as paxshmd requires. */
 void desired_misconfigure(struct sim *s, struct host *h)
 {
 	const struct desired *w = &s->desired;

@@ -53,7 +53,7 @@ static uint32_t latest_era(const struct sim *s)
 	return voted - 1;
 }
 
-/* ---- reading ---- */
+/* ---- what a starting agent reads from its disk ---- */
 
 /* Writes the initial era file of a space, as the keeper does. Sometimes a power cut prevents the bootstrap after it. */
 static void seed(struct sim *s, struct host *h)
@@ -76,7 +76,7 @@ void disk_init(struct sim *s, struct host *h)
 		seed(s, h);
 }
 
-/* Voters of a space may start late, but only if the list never changes: a site bootstraps all with the same list. */
+/* Returns the delay of a host's first start. A space's voters may start late, but only if their list never changes. */
 uint64_t disk_first_start_ns(struct sim *s, const struct host *h)
 {
 	bool is_late = s->plan.is_space && h->voter && !s->plan.voters_ns && sim_chance(s, 1, 3);
@@ -90,7 +90,7 @@ void disk_read(struct sim *s, struct host *h, bool fresh)
 
 	if (fresh) {
 		h->config.bootstrap = h->disk.bootstrap && !r->is_marked && is_desired(h);
-		h->disk.bootstrap = h->id == s->plan.founder; /* only the founder's unit keeps --bootstrap */
+		h->disk.bootstrap = h->id == s->plan.founder; /* later starts have --bootstrap on this one host only */
 		r->is_marked |= h->config.bootstrap;
 		if (h->config.bootstrap && h->starts)
 			sim_mark(s, MARK_FOUNDS_AGAIN);
@@ -105,7 +105,7 @@ void disk_read(struct sim *s, struct host *h, bool fresh)
 		h->config.record.gone_ns = r->is_marked ? host_clock(s, h) : 0;
 }
 
-/* ---- writing ---- */
+/* ---- writing era files ---- */
 
 static bool majority_keeps_history(const struct sim *s)
 {
@@ -117,7 +117,7 @@ static bool majority_keeps_history(const struct sim *s)
 	return 2 * n > l.n;
 }
 
-/* Stores the pending write. Like era_file_write(), it never lowers the era or the version of the list. */
+/* Stores the pending era file. Like era_file_write(), it never lowers the era or the voter list's version. */
 static void store(struct sim *s, struct disk *d)
 {
 	struct agent_era_file *r = &d->era_file, before = *r;
@@ -128,14 +128,14 @@ static void store(struct sim *s, struct disk *d)
 	r->history = d->written.history;
 	if (d->written.voters.version >= r->voters.version)
 		r->voters = d->written.voters;
-	r->voters.added = 0; /* the file format lacks this field */
+	r->voters.added = 0; /* a real era file does not store `added` */
 	s->disks.version = MAX(s->disks.version, r->voters.version);
 	s->disks.history_is_kept |= majority_keeps_history(s);
 	if (before.exists && (before.era != r->era || before.voters.version != r->voters.version))
 		d->image[d->n_images++ % DISK_IMAGES] = before;
 }
 
-/* Completes the pending write, which may fail. Returns 0 or -errno. */
+/* Completes the pending write of an era file, which may fail. Returns 0 or -errno. */
 static int finish_write(struct sim *s, struct disk *d)
 {
 	d->writes = false;
@@ -160,7 +160,7 @@ void disk_write(struct sim *s, struct host *h, const struct agent_action *a)
 
 	CHECK(s, h->config.record.kept, "host %u writes an era file, and keeps none", h->id);
 	CHECK(s, !d->writes || d->writer != h->starts, "host %u writes two era files at once", h->id);
-	if (d->writes) /* a write that the previous agent started is still pending */
+	if (d->writes) /* first complete a write that the previous agent left pending */
 		finish_write(s, d);
 	trace(s, "host %u: writes its era file: era %u, list %llx", h->id, a->era,
 	      (unsigned long long)a->voters->version);
@@ -222,7 +222,7 @@ void disk_fail(struct sim *s, struct host *h)
 	trace(s, "host %u: its disk cannot be written until %.6f", h->id, (double)h->disk.fails_until / 1e9);
 }
 
-/* An agent retries a failed write after a second, and doubles the delay after each further failure. */
+/* Returns the time until all disks are written. An agent retries a failed write after 1 s, then doubles the delay. */
 uint64_t disks_retry_ns(const struct sim *s)
 {
 	uint64_t done_ns = s->now_ns;
@@ -236,7 +236,7 @@ uint64_t disks_retry_ns(const struct sim *s)
 	return done_ns - s->now_ns + (failures ? MIN(SECOND << MIN(failures - 1, 6u), 60 * SECOND) : 0);
 }
 
-/* ---- votes ---- */
+/* ---- checks of a host's votes against its disk ---- */
 
 void disk_check_vote(struct sim *s, struct host *h)
 {
@@ -272,7 +272,7 @@ static bool some_disk_has(const struct sim *s, uint64_t history)
 	return false;
 }
 
-/* Checks that the history id stays the same. A voter that stored an abandoned bootstrap may bring its id back. */
+/* Checks that a new era keeps the cluster's history id. The id may change only around an abandoned bootstrap. */
 void disks_founded(struct sim *s, uint64_t history)
 {
 	CHECK(s, !s->plan.is_space || history == SEEDED_HISTORY,
@@ -292,7 +292,7 @@ bool disk_is_left_over(const struct sim *s, const struct host *h)
 	       h->memory.tables->agreed.history != s->disks.history;
 }
 
-/* Removes an era file of an abandoned bootstrap. If its list differs too, the host is refused after every restart. */
+/* Removes the era file that an abandoned bootstrap left on a host that cannot join the cluster because of it. */
 void disk_remove_left_over(struct sim *s, struct host *h)
 {
 	struct agent_era_file *r = &h->disk.era_file;
@@ -355,13 +355,13 @@ bool disks_need_admin(struct sim *s)
 	}
 	if (!s->disks.stalled_ns)
 		s->disks.stalled_ns = s->now_ns;
-	/* The wait is long enough for a new era, and for voters with empty disks to join a bootstrap. */
+	/* Give up only after a new era could have begun, and voters with empty disks could have joined a bootstrap. */
 	return s->now_ns - s->disks.stalled_ns > sim_era_ns(s) + 3 * SECOND;
 }
 
 /* ---- lost disks and old images ---- */
 
-/* Whether all other voters of the eras from `first` to the last one in which `h` voted know that `h` was registered. */
+/* Whether every other voter of an era from `first` to the last in which `h` voted has `h` registered in its tables. */
 static bool voters_remember(const struct sim *s, const struct host *h, uint32_t first)
 {
 	for (unsigned id = 1; id <= s->n_hosts; id++) {
@@ -377,14 +377,14 @@ static bool voters_remember(const struct sim *s, const struct host *h, uint32_t 
 	return true;
 }
 
-/* Whether the host's era or list is outdated: it could help to repeat a used or reserved era, or an old list. */
+/* Whether the host knows only an outdated era or list of voters, and so could help to begin an era twice. */
 static bool is_behind(const struct sim *s, const struct host *h)
 {
 	const struct agent_era_file *r = &h->disk.era_file;
 	const struct agent_state_header *p = state_of(h);
 	uint32_t era = MAX(latest_era(s), s->disks.reserved_era);
 
-	/* A founder without an era file is about to write one for the first era. */
+	/* A host with --bootstrap and no era file counts as outdated: it will write one for the first era. */
 	if (h->id == s->plan.founder && !r->exists && !r->is_hidden)
 		return true;
 	if (p && p->era_voted != NEVER && (p->era_voted < era || p->voters.version < s->disks.version))
@@ -414,7 +414,8 @@ static bool may_forget_eras(const struct sim *s, const struct host *h, const str
 	return is_minority_behind(s, h, &image->voters) && voters_remember(s, h, image->era + 1);
 }
 
-/* Restores an old disk image. That is safe only on ordered links, where the voters' warning is the first frame. */
+/* Restores an old image of the host's disk. Returns false if paxshm need not survive that now, as on links that lose or
+ * reorder frames: the host relies on a warning from the other voters in the first frame of each link. */
 bool disk_put_back(struct sim *s, struct host *h)
 {
 	struct disk *d = &h->disk;
@@ -450,7 +451,7 @@ static bool another_has_era_file(const struct sim *s, const struct host *h)
 	return false;
 }
 
-/* Whether a voter would bootstrap. A founding mark without an era file counts as --bootstrap (bootstrap.c). */
+/* Whether a voter would bootstrap the cluster: it has --bootstrap, or a founding mark but no era file (bootstrap.c). */
 static bool somebody_would_found(const struct sim *s)
 {
 	for (unsigned id = 1; id <= s->plan.voters; id++) {
@@ -462,8 +463,8 @@ static bool somebody_would_found(const struct sim *s)
 	return s->plan.founder;
 }
 
-/* Whether this disk may be lost. If a voter would bootstrap, another era file must remain, or a second cluster is
- * rightly created. A founder then writes an era file of the first era, so the rules for old images apply to it. */
+/* Whether paxshm must survive the loss of this disk. If a voter would bootstrap, another era file must remain, or a
+ * second cluster results. A host with --bootstrap rewrites a first-era file, so it counts as an old disk image. */
 static bool may_lose(const struct sim *s, const struct host *h)
 {
 	struct agent_era_file first = { .voters = latest_list(s) };
@@ -486,7 +487,7 @@ bool disk_lose(struct sim *s, struct host *h)
 	if (h->disk.era_file.exists)
 		sim_mark(s, is_unreadable ? MARK_ERA_FILE_UNREADABLE : MARK_DISK_LOST);
 	h->disk.era_file = (struct agent_era_file){ .is_hidden = is_unreadable, .is_marked = is_unreadable };
-	h->disk.bootstrap &= !s->plan.is_space; /* the site's ledger of spaces is lost with the disk */
+	h->disk.bootstrap &= !s->plan.is_space; /* a space bootstraps only by its ledger, which is lost too */
 	s->disks.some_lost = true;
 	return true;
 }

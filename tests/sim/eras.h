@@ -12,7 +12,7 @@ struct sim;
 struct host;
 struct log_entry;
 
-struct era_log { /* indexed by slot - era_begin() */
+struct era_log { /* the Paxos log of one era, indexed by slot - era_begin() */
 	struct log_entry *entry;
 	uint64_t n, cap;
 };
@@ -23,19 +23,19 @@ struct era_log { /* indexed by slot - era_begin() */
 
 struct disk {
 	struct agent_era_file era_file;           /* what the host reads at its next start */
-	struct agent_era_file image[DISK_IMAGES]; /* earlier era files: [n % DISK_IMAGES] */
+	struct agent_era_file image[DISK_IMAGES]; /* earlier era files; file n is at n % DISK_IMAGES */
 	unsigned n_images;
 	bool bootstrap;       /* paxshmd is started with --bootstrap */
-	uint64_t fails_until; /* until then the disk is full or read-only */
+	uint64_t fails_until; /* the disk is full or read-only until this time */
 	unsigned failures;    /* consecutive failed writes */
 
 	bool writes; /* a write of `written` is in progress */
 	struct agent_era_file written;
 	uint64_t done_ns;
-	uint64_t n_writes, writer; /* number of the last write; `starts` of the agent that awaits its result */
+	uint64_t n_writes, writer; /* number of the last write; `host.starts` of the agent that made it */
 
 	/* For the checks: 1 + the last era in which this host voted; 0: it never voted. */
-	uint32_t voted, voted_before; /* voted_before: the same, up to the last loss of its agent state */
+	uint32_t voted, voted_before; /* voted_before: `voted` when the host last lost its agent state */
 };
 
 struct disks {
@@ -47,8 +47,8 @@ struct disks {
 	uint32_t reserved_era; /* the latest era whose tokens a voter has begun to reserve */
 
 	uint64_t history;           /* the history id with which the last era began */
-	bool history_is_kept;       /* a majority of the voters has had that id on disk */
-	bool founding_is_forgotten; /* an earlier bootstrap, with another id, was abandoned */
+	bool history_is_kept;       /* a majority of the voters has had `history` on disk */
+	bool founding_is_forgotten; /* an earlier bootstrap, with another history id, was abandoned */
 };
 
 void disk_init(struct sim *s, struct host *h);
@@ -58,21 +58,21 @@ void disk_write(struct sim *s, struct host *h, const struct agent_action *a);
 void disk_written(struct sim *s, struct host *h, uint64_t number); /* completes write `number`, or fails it */
 void disk_state_lost(struct sim *s, struct host *h);
 
-/* Faults. The last two also erase the host's memory; they return false if paxshm need not tolerate the fault now. */
+/* Disk faults. disk_lose() and disk_put_back() also erase the host's memory, or return false if they skip the fault. */
 void disk_fail(struct sim *s, struct host *h);
 bool disk_lose(struct sim *s, struct host *h);
 bool disk_put_back(struct sim *s, struct host *h);
 
-void disk_check_vote(struct sim *s, struct host *h);           /* the host has become able to vote in this step */
-void disk_check_own_vote(struct sim *s, const struct host *h); /* the same, without the help of a leader */
-void disks_voter_added(struct sim *s, uint64_t nonce);         /* a new list adds the voter with this nonce */
+void disk_check_vote(struct sim *s, struct host *h);           /* is called when a host becomes able to vote */
+void disk_check_own_vote(struct sim *s, const struct host *h); /* the same, if no leader gave it the vote */
+void disks_voter_added(struct sim *s, uint64_t nonce);         /* a new list of voters adds the host with this nonce */
 void disks_founded(struct sim *s, uint64_t history);           /* checks the history id of a new era */
-/* Whether the host has bootstrapped on its own: it missed the real bootstrap, and the list has changed since. */
+/* Whether the host has bootstrapped a cluster of its own: it missed the real bootstrap and a change of voters. */
 bool disk_founds_apart(const struct sim *s, const struct host *h);
 /* Whether the host's tables belong to a bootstrap that the voters have abandoned. */
 bool disk_is_left_over(const struct sim *s, const struct host *h);
-void disk_remove_left_over(struct sim *s, struct host *h); /* removes the era file of such a bootstrap */
-bool disk_knows_votes(const struct host *h);               /* it knows in which eras it may have voted */
+void disk_remove_left_over(struct sim *s, struct host *h); /* removes the era file of an abandoned bootstrap */
+bool disk_knows_votes(const struct host *h);               /* the host knows in which eras it may have voted */
 bool disks_know_history(const struct sim *s);              /* the bootstrap has finished and is on the disks */
 bool disks_too_few(const struct sim *s);                   /* too few voters have an era file to begin an era */
 bool disks_need_admin(struct sim *s);                      /* that has lasted so long that an administrator must act */
@@ -89,14 +89,14 @@ struct voter_config { /* the voters in one host's configuration */
 
 struct desired {
 	struct voter_config now;                         /* the newest list, which all hosts have or will get */
-	struct voter_config earlier[VOTER_CONFIGS_KEPT]; /* [n % VOTER_CONFIGS_KEPT] */
+	struct voter_config earlier[VOTER_CONFIGS_KEPT]; /* earlier lists; list n is at n % VOTER_CONFIGS_KEPT */
 	unsigned n_earlier;
 };
 
 void desired_init(struct sim *s);
-void desired_pick(struct sim *s);                                    /* picks a new list */
-void desired_configure(struct sim *s, struct host *h);               /* gives the host the newest list */
-void desired_misconfigure(struct sim *s, struct host *h);            /* gives it an earlier or truncated one */
-bool desired_is_current(const struct sim *s, char *why, size_t cap); /* all hosts use the newest list */
+void desired_pick(struct sim *s);                                    /* picks a new list of voters */
+void desired_configure(struct sim *s, struct host *h);               /* gives the host the newest list of voters */
+void desired_misconfigure(struct sim *s, struct host *h);            /* gives the host an earlier or truncated list */
+bool desired_is_current(const struct sim *s, char *why, size_t cap); /* all hosts use the newest list of voters */
 
 #endif

@@ -33,8 +33,6 @@ enum {
 	N_FAULTS
 };
 
-/* ---- single faults ---- */
-
 static struct host *some_host(struct sim *s)
 {
 	uint16_t leader = sim_leader(s);
@@ -61,8 +59,8 @@ static void happen_crash(struct sim *s)
 	}
 }
 
-/* Whether the host may lose its memory. This fault tests rejoining, so with a fixed list a majority must keep its
- * votes. A host that is shutting down is about to lose its memory, and does not count. */
+/* Whether the host may lose its memory now: unless the voters change in this run, a majority must keep its votes. A
+ * host that is shutting down is about to lose its memory, and does not count towards that majority. */
 static bool may_forget(const struct sim *s, const struct host *h)
 {
 	unsigned votes = 0;
@@ -88,7 +86,7 @@ static void happen_power(struct sim *s)
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
 		if (all || sim_chance(s, 2, 3))
 			host_lose_memory(s, &s->host[id]);
-	for (uint16_t id = 1; id <= s->n_hosts; id++) { /* some return with another disk or configuration */
+	for (uint16_t id = 1; id <= s->n_hosts; id++) { /* give some of the dead hosts another disk or configuration */
 		struct host *h = &s->host[id];
 
 		if (h->agent)
@@ -112,14 +110,14 @@ static void happen_tear(struct sim *s)
 	happen_power(s);
 }
 
-/* With host 0, picks a new list of voters and schedules its delivery to each host. Deliveries of lists may overlap. */
+/* Gives `host` the newest list of voters. If `host` is 0, picks a new list and schedules its delivery to each host. */
 static void happen_new_voters(struct sim *s, uint16_t host)
 {
 	if (host) {
 		desired_configure(s, &s->host[host]);
 		return;
 	}
-	if (!disks_know_history(s)) /* all voters must bootstrap with the same list */
+	if (!disks_know_history(s)) /* change no voters until the bootstrap has finished */
 		return;
 	desired_pick(s);
 	for (uint16_t id = 1; id <= s->n_hosts; id++)
@@ -226,8 +224,8 @@ static void happen_relay(struct sim *s)
 		network_reset(s, relay, host);
 }
 
-/* The voter through which a hand-off goes stalls, or dies at one of its next actions: it may forward the hand-off and
- * never propose the RELEASE. */
+/* Stalls the voter that forwards a direct hand-off, or crashes it at one of its next actions. It may then forward the
+ * hand-off but never propose the RELEASE command that confirms it. */
 static void happen_forwarder(struct sim *s, struct host *h)
 {
 	if (!h->agent || h->crash != CRASH_NONE)
@@ -242,7 +240,7 @@ static void happen_forwarder(struct sim *s, struct host *h)
 	}
 }
 
-/* Kills an agent for less than a lease. The others often overrun the log meanwhile, so it needs a snapshot. */
+/* Kills an agent for less than a lease. Often the others trim their logs meanwhile, so that it needs a snapshot. */
 static void happen_miss_stop(struct sim *s, struct host *h)
 {
 	if (h->agent && !h->leading && sim_all_alive(s))
@@ -304,14 +302,14 @@ void fault_handoff_routed(struct sim *s, uint16_t through)
 		sim_at(s, s->now_ns + sim_pick(s, 0, s->plan.latency_ns), fault);
 }
 
-/* Makes a waiter's host miss the stop of this name. Random faults would rarely hit that moment. */
+/* Kills the agent of a host that waits for this name, so that it misses the request to stop the name's program. */
 void fault_stop_asked(struct sim *s, const struct agreed_name *n)
 {
 	if (n->n_queue && n->published.delegation)
 		sim_at(s, s->now_ns, (struct event){ .kind = EVENT_FAULT, .what = FAULT_MISS_STOP, .a = n->queue[sim_pick(s, 0, n->n_queue - 1)].host });
 }
 
-/* Sometimes cuts the power just after a list of voters is chosen, while few disks have it. Random faults rarely do. */
+/* Sometimes cuts the power just after a new list of voters is chosen, while few disks have that list. */
 void fault_change_chosen(struct sim *s)
 {
 	if (s->plan.power_ns && s->plan.voters_ns && sim_chance(s, 1, 6))
@@ -322,7 +320,7 @@ void fault_happen(struct sim *s, uint8_t what, uint16_t host)
 {
 	struct client *c;
 
-	/* Kills and clock drift go on while programs start calls. All other faults end with the fault stage. */
+	/* After the fault stage, inject only program kills and clock drift, and only while programs start calls. */
 	if (sim_healing(s) || (faults_over(s) && what != FAULT_KILL && what != FAULT_DRIFT))
 		return;
 	switch (what) {
@@ -440,7 +438,7 @@ void faults_heal(struct sim *s)
 			network_reset(s, a, b);
 	for (struct client *c = s->client; c < s->client + SIM_CLIENTS; c++) {
 		c->stopped_until = 0;
-		/* Where gates were overwritten, any program may own a gate without knowing it, and wait forever. */
+		/* Kill corrupting programs, and all on a host with overwritten gates: those may wait forever. */
 		if ((c->nonsense || s->host[c->host].scribbled) && (c->state == CLIENT_OPEN || c->state == CLIENT_OPENING))
 			client_kill(s, c);
 	}

@@ -6,13 +6,13 @@
 #include "tests/sim/network.h"
 
 struct sim_held {
-	uint64_t ballot; /* all hosts were up to date under this ballot, and no frame was lost since; else 0 */
+	uint64_t ballot; /* the ballot in which all hosts were up to date; 0: a frame may have been lost since */
 	uint64_t read_index[SIM_HOSTS + 1]; /* [host]: the slot for which its last linearizable read must wait */
 };
 
 void held_note_frame(struct sim *s, uint16_t to, const void *bytes, size_t len);
 void held_disturb(struct sim *s); /* notes a fault that can leave a host behind, and pauses the check */
-void held_check_bound(struct sim *s, const struct host *h); /* is called after the actions of a step */
-void held_check_rest(struct sim *s);                        /* is called when an agent goes to sleep */
+void held_check_bound(struct sim *s, const struct host *h); /* fails if `h` has held a frame for over 1 ms */
+void held_check_rest(struct sim *s);                        /* fails if an idle cluster waits for a held frame */
 
 #endif

@@ -41,7 +41,7 @@ static const char *check_request(const struct agent *a, uint32_t i)
 	return NULL;
 }
 
-/* Checks the row in shared memory through which programs see this request. */
+/* Checks the entry in shared memory that shows request `i` to programs. */
 static const char *check_request_row(const struct agent *a, uint32_t i)
 {
 	const struct request *r = &a->state.requests[i];
@@ -50,7 +50,7 @@ static const char *check_request_row(const struct agent *a, uint32_t i)
 	unsigned shown = waits ? CLAIM_SHOWN_WAITS : shares ? CLAIM_SHOWN_SHARES : 0;
 
 	if (!a->rebuilt)
-		return NULL; /* the row is still the one that the previous agent wrote */
+		return NULL; /* nothing to check: the restarted agent has not rewritten the row yet */
 	if (!shown)
 		return row->word ? "a request that is shown and neither waits nor shares" : NULL;
 	if (r->op == REQUEST_PERMIT)

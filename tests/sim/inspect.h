@@ -6,16 +6,16 @@
 #include "tools/paxshmd/agent.h"
 
 struct agent_snapshots {  /* counters since the agent started */
-	uint64_t sent;    /* snapshots that it began to send */
-	uint64_t early;   /* records that were copied early because the original was about to change */
-	uint64_t begun;   /* snapshots that it began to receive */
+	uint64_t sent;    /* snapshots that the agent began to send */
+	uint64_t early;   /* records that were copied into a snapshot early, because they were about to change */
+	uint64_t begun;   /* snapshots that the agent began to receive */
 	uint64_t refused; /* snapshots that failed verification */
 	uint64_t installed;
 	uint64_t parts;  /* parts installed, summed over all snapshots */
 	uint64_t learnt; /* slots that were chosen while a snapshot was received */
 };
 
-/* The relay that feeds `host` for this leader; 0: none. */
+/* Returns the relay through which the leader `a` feeds `host`; 0: none. */
 uint16_t agent_relay_of(const struct agent *a, uint16_t host);
 struct undo *agent_undo(struct agent *a);
 struct agent_snapshots agent_snapshots(const struct agent *a);

@@ -16,7 +16,7 @@ bool leases_may_grant(const struct sim *s, const struct host *h)
 	return host_clock(s, h) + trusted_ns / 2 < h->memory.tables->deadline_boot_ns;
 }
 
-/* A restarted agent is exempt: it publishes its predecessor's grants, and the library checks the lease itself. */
+/* Checks that a host grants only in the first half of its lease. A restarted agent may publish earlier grants later. */
 void leases_check_grant(struct sim *s, const struct host *h)
 {
 	CHECK(s, oracle_is_new(h) || leases_may_grant(s, h),
@@ -32,7 +32,7 @@ static bool is_linked_to_voters(const struct sim *s, const struct host *h)
 	return true;
 }
 
-/* Such a voter will reconnect when it gets its vote back, which disturbs the cluster. */
+/* Whether `h` is a voter that has lost its vote. It will reconnect when it gets it back, which may delay elections. */
 static bool is_rejoining(const struct host *h)
 {
 	return h->voter && !h->votes;
@@ -95,7 +95,7 @@ bool leases_pause_is_over(struct sim *s)
 		CHECK(s, leases_may_grant(s, &s->host[id]),
 		      "all hosts resumed %.3f s ago, and host %u has no new lease",
 		      (double)(s->now_ns - s->leases.thawed_ns) / 1e9, id);
-	if (s->now_ns < by_ns + 2 * s->plan.host_lease_ns) /* a leader could still declare a host down */
+	if (s->now_ns < by_ns + 2 * s->plan.host_lease_ns) /* wait while a host could still be declared down */
 		return false;
 	s->leases.thawed_ns = 0;
 	return true;
@@ -129,7 +129,7 @@ void leases_lose_host(struct sim *s)
 	s->host[lost].paused_until = NEVER;
 	s->leases.lost = lost;
 	s->leases.lost_ns = s->now_ns;
-	s->leases.move_ns = s->now_ns + 2 * s->plan.leader_lease_ns; /* earlier, the lost host could be chosen */
+	s->leases.move_ns = s->now_ns + 2 * s->plan.leader_lease_ns; /* by then the lost host cannot become leader */
 }
 
 bool leases_lost_host_is_down(struct sim *s)

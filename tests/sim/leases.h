@@ -15,19 +15,19 @@ struct sim_leases {
 	uint64_t lost_ns, move_ns;
 };
 
-bool leases_may_grant(const struct sim *s, const struct host *h); /* over half of its lease is left, by its clock */
+bool leases_may_grant(const struct sim *s, const struct host *h); /* over half of the host's lease is left */
 void leases_check_grant(struct sim *s, const struct host *h);
-void leases_check_refusal(struct sim *s, const struct host *h); /* the host has answered "no quorum" */
+void leases_check_refusal(struct sim *s, const struct host *h); /* is called when `h` answers "no quorum" */
 void leases_check_down(struct sim *s, uint16_t host);
 
 void leases_move_leader(struct sim *s);
 
-/* The pause of all hosts, in the probing stage. */
+/* Pausing all hosts at once, in STAGE_PROBING. */
 void leases_pause_all(struct sim *s);
 void leases_freeze(struct sim *s, struct host *h, uint64_t until_ns);
 bool leases_pause_is_over(struct sim *s);
 
-/* The loss of a host, in the moving stage. */
+/* Losing one host while leadership is handed over repeatedly, in STAGE_MOVING. */
 void leases_lose_host(struct sim *s);
 bool leases_lost_host_is_down(struct sim *s);
 

@@ -11,20 +11,20 @@
  */
 #include "tests/sim/sim.h"
 
-#define ROUNDS 20u /* the settling time, in leader leases */
-/* How long a host that falls silent during a snapshot delays the others. */
+#define ROUNDS 20u /* how long the cluster may take to recover, in leader leases */
+/* How long a host that falls silent while it receives a snapshot can delay the other hosts. */
 #define COPY_NS (25 * s->plan.heartbeat_ns + SECOND)
-#define LIVE_NS (1500 * MS)     /* how long programs keep starting calls after the settling time */
+#define LIVE_NS (1500 * MS)     /* how long programs keep starting calls after the recovery */
 #define ANSWER_NS (20 * SECOND) /* limit for answering all calls, which may queue behind slow holders */
 #define SESSION_NS (2 * SECOND) /* limit for ending the session of a dead program */
 #define SLACK_NS (300 * MS)     /* allowance for reconnecting at the start of the stage, and for clock drift */
-#define NEW_LEADERS_MAX 1u      /* new leaders that are allowed after the settling time */
+#define NEW_LEADERS_MAX 1u      /* how many new leaders are allowed after the recovery */
 
 /* ---- choosing the healthy hosts ---- */
 
 static bool healthy(const struct sim *s, uint16_t id) { return s->host[id].broken == HEALTHY; }
 
-/* A voter that has bootstrapped apart from the cluster does not count: it is about to lose its vote. */
+/* Whether the host can vote. One that has bootstrapped a cluster of its own does not count: it will lose its vote. */
 static bool has_vote(const struct host *h) { return h->votes && disk_knows_votes(h); }
 
 static unsigned voters_with_memory(const struct sim *s)
@@ -41,7 +41,7 @@ static enum broken some_way(struct sim *s)
 	return (enum broken)sim_pick(s, BROKEN_CRASHED, BROKEN_BEHIND - 1);
 }
 
-/* Chooses the hosts to break, sparing a majority. Each gets its own fault, or all reach only one healthy voter. */
+/* Chooses hosts to break, sparing a majority. Each gets its own fault, or all reach only one healthy voter. */
 static void choose(struct sim *s)
 {
 	unsigned left = voters_with_memory(s), needed = s->plan.voters / 2 + 1;
@@ -122,7 +122,7 @@ void liveness_begin(struct sim *s)
 {
 	uint16_t middle;
 
-	faults_heal(s); /* the faults that are injected below must be the only ones */
+	faults_heal(s); /* repair all earlier faults before hosts are broken below */
 	s->live_since = s->now_ns;
 	s->live_settled = s->now_ns + ROUNDS * s->plan.leader_lease_ns + COPY_NS;
 	s->live_still = NEVER;
@@ -156,7 +156,7 @@ void liveness_end(struct sim *s)
 	}
 }
 
-/* ---- checks ---- */
+/* ---- checks that the healthy hosts make progress ---- */
 
 uint64_t sim_era_ns(const struct sim *s)
 {
@@ -165,13 +165,13 @@ uint64_t sim_era_ns(const struct sim *s)
 
 uint64_t sim_host_death_ns(const struct sim *s)
 {
-	uint64_t lease_ns = s->plan.host_lease_ns; /* the host measures it with a clock that may be slow */
+	uint64_t lease_ns = s->plan.host_lease_ns; /* plus the drift of a slow clock, below */
 
 	lease_ns += lease_ns / 1000000 * 2 * (uint64_t)s->plan.drift_ppm;
 	return lease_ns + 2 * s->plan.leader_lease_ns + SLACK_NS;
 }
 
-/* The leader may validly be a host that only one healthy voter reaches. The others then cannot make progress. */
+/* Whether the host reaches the leader. If not, it need not make progress: a half-connected host may validly lead. */
 static bool reaches_leader(const struct sim *s, uint16_t id)
 {
 	uint16_t leader = sim_leader(s);
@@ -181,7 +181,7 @@ static bool reaches_leader(const struct sim *s, uint16_t id)
 
 bool liveness_settled(const struct sim *s, const struct host *h)
 {
-	/* Observers are exempt: they get only every 15th heartbeat, which may be too rare for a short host lease. */
+	/* Only voters count: observers get every 15th heartbeat, which may be too rare for a short host lease. */
 	return s->stage == STAGE_LIVENESS && s->now_ns >= s->live_settled && healthy(s, h->id) && h->voter && reaches_leader(s, h->id);
 }
 
@@ -226,8 +226,8 @@ static uint16_t lost_owner(const struct sim *s, const struct key *k)
 	return 0;
 }
 
-/* Checks that lost hosts lose their locks in time. Each new leader waits a full host lease once a majority follows it,
- * which may first need a snapshot. A host's idle locks are then swept in small batches, one per command. */
+/* Checks that lost hosts lose their locks in time. The limit allows for a snapshot to a majority, a full host lease
+ * after the last election, and the commands that free a host's idle locks in small batches. */
 static bool dead_hosts_have_nothing(struct sim *s)
 {
 	uint64_t by_ns = MAX(s->live_since, s->elected_ns) + COPY_NS + sim_host_death_ns(s) +
@@ -243,8 +243,8 @@ static bool dead_hosts_have_nothing(struct sim *s)
 	return true;
 }
 
-/* Whether the table has enough wait entries for all hosts. Each shared holder occupies one, so with too few an
- * exclusive request may never get one: it is refused, or retries forever at its gate. */
+/* Whether the lock table has enough wait entries for all hosts. Each shared holder occupies one, so with too few an
+ * exclusive request may be refused, or retry forever at its gate. */
 static bool all_can_queue(const struct sim *s)
 {
 	return s->plan.limits.capacity.waits >= (s->n_hosts + (s->plan.p_permit ? SIM_LIMIT_MAX : 0)) * MIN(s->n_keys, s->plan.limits.capacity.rows);
@@ -286,7 +286,8 @@ bool liveness_look(struct sim *s)
 			busy = &s->client[i];
 	if (!busy && s->now_ns < s->live_still)
 		s->live_still = s->now_ns;
-	uint64_t limit_ns = ANSWER_NS + s->plan.hold_ns * s->plan.clients * s->plan.threads; /* all may want one lock */
+	/* Extend the time limit for the case that all threads hold one lock in turn. */
+	uint64_t limit_ns = ANSWER_NS + s->plan.hold_ns * s->plan.clients * s->plan.threads;
 
 	if (busy && s->now_ns - (s->live_still == NEVER ? s->live_quiet : s->live_still) > limit_ns) {
 		client_describe(s, busy, text, sizeof(text));

@@ -93,7 +93,7 @@ static void note_chosen(struct sim *s, const struct host *h, struct log_entry *e
 
 void log_apply(struct sim *s)
 {
-	/* The reference skips to the newest era: what an earlier era still chooses affects no host with a lease. */
+	/* Move the reference model to the newest era. Later choices of an earlier era affect no host with a lease. */
 	if (s->era > s->reference.applied / era_begin(1))
 		reference_begin(s, s->era);
 	for (;;) {
@@ -108,7 +108,7 @@ void log_apply(struct sim *s)
 	}
 }
 
-/* Checks that the host's voter list is not older than its applied slots say. It would count false majorities. */
+/* Checks that the host's list of voters is as new as its applied slots. Otherwise it would count false majorities. */
 void log_check_voters(struct sim *s, const struct host *h)
 {
 	const struct tables *t = h->memory.tables;
@@ -125,7 +125,7 @@ static void look_into_log(struct sim *s, struct host *h)
 
 	for (uint32_t i = 0; i < m->log_slots; i++) {
 		const struct paxos_slot *slot = &m->slots[i];
-		bool there = slot->index > m->base; /* otherwise the slot was trimmed from the log */
+		bool there = slot->index > m->base; /* false: the slot was trimmed from the log */
 		bool chosen = there && (slot->chosen || slot->index <= m->chosen);
 		struct seen_slot *seen = &h->slot[i];
 		const unsigned char *bytes;
@@ -257,7 +257,7 @@ static bool has_accepted(const struct host *h, const struct log_entry *e, uint64
 	return false;
 }
 
-/* The host must have accepted the value, unless the slot is already chosen with the value of this ballot. */
+/* Checks an acceptance that `h` reports: it must be true, unless the slot is already chosen with the same value. */
 static void check_said_accepted(struct sim *s, const struct host *h, uint64_t slot, uint64_t ballot)
 {
 	const struct log_entry *e = log_at(s, slot);
@@ -267,7 +267,7 @@ static void check_said_accepted(struct sim *s, const struct host *h, uint64_t sl
 	      "host %u says that it accepted slot %llu in ballot %llx", h->id, (ull)slot, (ull)ballot);
 }
 
-/* Checks that the sender's memory supports everything that a Paxos frame states. */
+/* Checks that each promise, acceptance or choice that a Paxos frame reports is in its sender's memory. */
 void log_check_said(struct sim *s, const struct host *h, const void *frame, size_t len)
 {
 	const struct paxos_memory *memory = agent_paxos(h->agent)->memory;

@@ -20,19 +20,19 @@ struct log_entry {
 	uint8_t kind;
 	uint32_t len;
 	uint64_t hash;
-	unsigned char *bytes; /* the value, kept until the reference has applied it */
-	uint64_t state_hash;  /* hash of the tables at this index */
-	uint64_t applied_ns;  /* the simulated time at which a leader first applied it; 0: none has */
-	uint64_t voters;      /* the reference's version of the voter list at this index */
+	unsigned char *bytes; /* the slot's value, until the reference model has applied it */
+	uint64_t state_hash;  /* hash of the tables after this slot */
+	uint64_t applied_ns;  /* the simulated time at which a leader first applied the slot; 0: none has */
+	uint64_t voters;      /* the version of the list of voters after this slot */
 	unsigned n_accepted;
-	struct accepted *accepted; /* one entry per ballot */
+	struct accepted *accepted; /* who accepted the slot: one entry per ballot */
 };
 
 struct log_entry *log_at(struct sim *s, uint64_t slot); /* the result is valid until the next call */
 void log_look(struct sim *s, struct host *h);           /* checks the host's acceptor state */
 void log_look_at_leader(struct sim *s, struct host *h);
 void log_check_voters(struct sim *s, const struct host *h);
-void log_apply(struct sim *s); /* applies the newly chosen slots to the reference */
+void log_apply(struct sim *s); /* applies newly chosen slots to the reference model */
 void log_check_said(struct sim *s, const struct host *h, const void *frame, size_t len);
 
 #endif

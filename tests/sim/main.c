@@ -17,7 +17,7 @@
 
 #define WORKERS_MAX 16u
 #define SEED_SECONDS 120u  /* processor time after which a seed counts as hung */
-#define FULL_CAMPAIGN 500u /* a campaign of this many seeds must reach every required mark */
+#define FULL_CAMPAIGN 500u /* with this many seeds, each required coverage counter must be nonzero */
 #define FAILURES_MAX 10u
 #define TWICE_EVERY 32u
 
@@ -152,10 +152,10 @@ static int one_seed(void)
 
 /* ---- a campaign ---- */
 
-struct board {         /* shared with the workers */
+struct board {         /* a campaign's progress, in memory shared with the worker processes */
 	uint64_t next; /* the next seed to run; atomic */
 	uint64_t last; /* one past the last seed */
-	uint64_t stop; /* atomic */
+	uint64_t stop; /* nonzero: the workers must stop; atomic */
 	struct {
 		uint64_t seed;
 		pid_t pid;

@@ -5,7 +5,7 @@
 
 #include <errno.h>
 
-#define PAUSE_NS (3 * MS) /* mean time between two turns of programs */
+#define PAUSE_NS (3 * MS) /* mean time between two messaging actions of programs */
 
 void messages_start(struct sim *s)
 {
@@ -75,7 +75,7 @@ static void reply(struct sim *s, struct client *c, struct messenger *m)
 		m->owes = 0;
 }
 
-/* Empties the mailbox, but stops at the first call. The program replies to that in a later turn. */
+/* Reads messages from the program's mailbox up to the first one that awaits a reply. The program replies later. */
 static void receive(struct sim *s, struct client *c, struct messenger *m)
 {
 	struct stored_message stored;
@@ -137,7 +137,7 @@ static uint32_t address(struct sim *s, struct ring_request *r, struct message_re
 	return to->id;
 }
 
-/* Sometimes crashes the agent just after it has handled a message, but before it has committed the ring's position. */
+/* Sometimes crashes the agent after it has handled a message, but before it has committed its request ring position. */
 static void agent_may_die(struct sim *s, struct host *h)
 {
 	if (s->plan.crash_ns && !faults_over(s) && h->agent && h->crash == CRASH_NONE && sim_chance(s, 1, 500)) {
@@ -182,7 +182,7 @@ static void send(struct sim *s, struct client *c, struct messenger *m)
 	agent_may_die(s, &s->host[c->host]);
 }
 
-/* ---- a turn ---- */
+/* ---- one messaging action of a program ---- */
 
 static void take_turn(struct sim *s, struct client *c)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * messages: programs that send each other messages (messages.c), and the checks of those (messages_oracle.c). Each
- * program has an extra thread for that. A third of the seeds sends messages, unless their links lose or reorder single
- * frames: messages rely on the ordered delivery that link.h promises.
+ * program has an extra thread for messages. A third of the seeds sends messages, unless their links lose or reorder
+ * single frames: messages rely on the ordered delivery that link.h promises.
  */
 #ifndef PAXSHM_TESTS_SIM_MESSAGES_H
 #define PAXSHM_TESTS_SIM_MESSAGES_H
@@ -12,8 +12,8 @@
 
 enum fate { FATE_OPEN, FATE_DELIVERED, FATE_REFUSED, FATE_PERHAPS };
 
-struct message {           /* a message's payload is its index */
-	uint32_t from, to; /* program ids; to 0: the holder of a lock */
+struct message {           /* what the checks know of one message; its payload is its index */
+	uint32_t from, to; /* program ids; `to` is 0 for a message to the holder of a lock */
 	uint32_t taken_by; /* the program that received it; 0: none */
 	uint16_t via;      /* the host through which it was last routed */
 	uint8_t fate;      /* enum fate: what its sender was told */
@@ -22,24 +22,24 @@ struct message {           /* a message's payload is its index */
 struct messenger {
 	uint32_t id; /* the program's id */
 	struct mailbox *box;
-	bool lazy; /* it rarely empties its mailbox */
+	bool lazy; /* the program rarely empties its mailbox */
 
 	/* The send that is in progress. */
-	uint32_t first, n; /* its first message and their count; n 0: there is none */
+	uint32_t first, n; /* index of its first message, and their count; n 0: no send is in progress */
 	uint64_t call, deadline_ns;
 	bool wants_reply, answer_told;
-	unsigned lost_looks; /* consecutive checks that found no way for an answer to come */
+	unsigned lost_looks; /* consecutive checks that found that no answer can come any more */
 
 	/* The receiving side. */
 	bool message_told;
 	uint32_t owes; /* the message to which it must still reply; 0: none */
 	uint64_t owed_call;
-	uint32_t last[SIM_CLIENTS]; /* [index in sim.client]: the last message received from there */
+	uint32_t last[SIM_CLIENTS]; /* [sender's index in sim.client]: the last message from that sender */
 };
 
 struct sim_messages {
 	struct messenger messenger[SIM_CLIENTS]; /* indexed like sim.client */
-	struct message *message;                 /* [1 .. n] */
+	struct message *message;                 /* all messages of the run, at indexes 1 to n */
 	uint32_t n, cap;
 	uint64_t look_ns;
 };

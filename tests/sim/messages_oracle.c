@@ -37,7 +37,7 @@ static bool is_in_mailbox(const struct mailbox *box, uint32_t number)
 	return false;
 }
 
-/* ---- receivers ---- */
+/* ---- checks of received messages ---- */
 
 static void note_way(struct sim *s, const struct messenger *m)
 {
@@ -45,7 +45,7 @@ static void note_way(struct sim *s, const struct messenger *m)
 		s->messaging->message[m->first + i].via = (uint16_t)messenger_place(m)->via;
 }
 
-/* paxshm_send(3) allows one reordering: a message with an unknown outcome may follow a later one on another route. */
+/* Checks that a sender's messages arrive in order. A message with an unknown outcome may come late on another route. */
 static void check_order(struct sim *s, const struct client *by, const struct client *from, uint32_t number)
 {
 	uint32_t *last = &messenger_of(s, by)->last[from - s->client];
@@ -80,7 +80,7 @@ uint32_t messages_taken(struct sim *s, const struct client *by, const struct sto
 	return number;
 }
 
-/* ---- senders ---- */
+/* ---- checks of the results that senders get ---- */
 
 static void tell_fate(struct sim *s, uint32_t number, enum fate fate)
 {
@@ -145,7 +145,7 @@ void messages_answered(struct sim *s, const struct client *c, int result)
 	place_free(s, m);
 }
 
-/* ---- sleepers ---- */
+/* ---- no program sleeps through a message or an answer ---- */
 
 void messages_check_asleep(struct sim *s, const struct host *h)
 {
@@ -176,7 +176,7 @@ static bool any_concerns_messages(const struct packet *p)
 	return false;
 }
 
-/* Whether nothing that could produce an answer is on its way to this host or waits for its agent. */
+/* Whether no event that could answer a program's send is on its way to this host or waits for its agent. */
 static bool is_at_rest(const struct sim *s, uint16_t id)
 {
 	const struct host *h = &s->host[id];
@@ -187,7 +187,7 @@ static bool is_at_rest(const struct sim *s, uint16_t id)
 	return !h->agent || (h->asleep && h->paused_until <= s->now_ns && !any_concerns_messages(h->inbox));
 }
 
-/* Whether a receiver can still cause an answer: it has the call, or it took the call and its session is ending. */
+/* Whether message `number` can still be answered: a receiver has it, or has taken it and its session is ending. */
 static bool is_with_receiver(struct sim *s, uint32_t number)
 {
 	for (const struct client *c = s->client; c < s->client + SIM_CLIENTS; c++) {

@@ -2,7 +2,7 @@
 /*
  * Simulated programs that acquire names, publish their state, watch names and stop them, with these checks: a name has
  * at most one holder, its token rises with each start, published data belongs to a delegation, no watcher misses a
- * change, and a stop refuses a host's waiters even if that host skips the stop through a snapshot.
+ * change, and stopping a name refuses its waiters, even on a host that catches up by a snapshot.
  */
 #include "tests/sim/sim.h"
 
@@ -32,8 +32,6 @@ static bool version_at(const struct host *h, const struct thread *t, uint64_t *r
 	return rc >= 0;
 }
 
-/* ---- programs ---- */
-
 void names_begin(struct sim *s, struct client *c, struct thread *t)
 {
 	uint64_t what = sim_pick(s, 0, 19), timeout_ns = sim_about(s, 4 * s->plan.hold_ns + 20 * MS);
@@ -45,7 +43,7 @@ void names_begin(struct sim *s, struct client *c, struct thread *t)
 	t->naming.registers = t->naming.step == NAMING_WAITS && sim_chance(s, 1, 2);
 	t->naming.pid = (c->id + 1) * 64 + (uint32_t)(t - c->thread);
 	t->flags = t->naming.step == NAMING_WAITS && sim_chance(s, s->plan.p_try, 1000) ? REQUEST_TRY : 0;
-	if (t->naming.step == NAMING_WAITS && sim_chance(s, 1, 2)) /* a stand-by waits longer */
+	if (t->naming.step == NAMING_WAITS && sim_chance(s, 1, 2)) /* wait longer, as a standby does */
 		timeout_ns += s->plan.host_lease_ns;
 	t->deadline_ns = t->naming.step == NAMING_STOPS ? NEVER : s->now_ns + MIN(timeout_ns, 10 * SECOND);
 	if (t->naming.step == NAMING_WATCHES && !version_at(&s->host[c->host], t, &t->naming.saw))
@@ -53,7 +51,7 @@ void names_begin(struct sim *s, struct client *c, struct thread *t)
 	client_asks_name(s, c, t);
 }
 
-/* Builds the request for the thread's current step, and the report that follows it in the ring, if any. */
+/* Builds the request for the thread's next operation on its name. *ret_report gets the state to publish, if any. */
 struct ring_request names_request(struct sim *s, const struct thread *t, struct name_report *ret_report)
 {
 	static const uint32_t ops[] = { REQUEST_ACQUIRE, REQUEST_REPORT, REQUEST_RELEASE, REQUEST_WATCH, REQUEST_STOP };
@@ -144,9 +142,9 @@ static void owned(struct sim *s, struct client *c, struct thread *t, const struc
 	sim_mark(s, MARK_NAME_OWNED);
 }
 
-/* ---- stops ---- */
+/* ---- requests to stop a name's program ---- */
 
-/* Whether the stop affects this host lock: its ACQUIRE is in the log, or its host has used the stopped delegation. */
+/* Whether stopping name `n` affects `l`: its ACQUIRE is in the log, or its host has used the stopped delegation. */
 static bool is_met(const struct sim *s, const struct agreed_name *n, const struct host *h, const struct host_lock *l)
 {
 	uint64_t incarnation = state_view_of(h).header->incarnation;
@@ -221,7 +219,7 @@ void names_told(struct sim *s, const struct host *h, struct client *c, struct th
 
 	if (t->naming.stopped_in)
 		check_stopped(s, h, c, t, answer);
-	if (answer->result || c->closing) /* a closing program has released all names and ignores answers */
+	if (answer->result || c->closing) /* skip errors, and closing programs: those have released all names */
 		return;
 	if (t->naming.step == NAMING_WATCHES && version_at(h, t, &now))
 		CHECK(s, now != t->naming.saw || !now, "program %u is told of a change of name-%u, and there is none",
@@ -229,7 +227,7 @@ void names_told(struct sim *s, const struct host *h, struct client *c, struct th
 	if (t->naming.step > NAMING_REPORTS)
 		return;
 	if (t->naming.step == NAMING_REPORTS && named(s, t)->owner != c)
-		return; /* its host was cut off, and the answer arrives after the program has lost the name */
+		return; /* ignore a late answer: the program has lost the name meanwhile */
 	CHECK(s, answer->token >= named(s, t)->token + starts, "name-%u: token %llu follows %llu", t->naming.name,
 	      (unsigned long long)answer->token, (unsigned long long)named(s, t)->token);
 	named(s, t)->token = answer->token;
@@ -269,7 +267,7 @@ void names_check(struct sim *s, const struct host *h)
 	}
 }
 
-/* Whether the program's next request is a report or a stop that must wait because the command queue is full. */
+/* Whether the program's next request publishes or stops a name, and must wait as the command queue is full. */
 bool names_wait_for_room(const struct host *h, const struct client *c)
 {
 	const struct agent_state_header *p = h->memory.private;

@@ -18,10 +18,10 @@ struct thread;
 struct naming { /* the state of a thread that uses a name */
 	enum { NAMING_WAITS, NAMING_REPORTS, NAMING_LEAVES, NAMING_WATCHES, NAMING_STOPS } step;
 	uint8_t name, reports;
-	bool registers; /* its acquire request includes a report */
-	uint32_t pid;   /* the pid in its reports, unique for each thread */
+	bool registers; /* its acquire request also publishes a state */
+	uint32_t pid;   /* the pid that it publishes, unique for each thread */
 	uint64_t claim, saw;
-	uint64_t stopped_in; /* the host's incarnation in which a stop for all found it waiting; 0: none did */
+	uint64_t stopped_in; /* the host's incarnation in which the name was stopped while it waited; 0: never */
 	uint64_t installed;  /* how many snapshots the host's agent had installed by then */
 };
 
@@ -37,7 +37,7 @@ struct agreed_name {
 	uint64_t delegation, incarnation, base;
 	uint16_t host;
 	bool died;
-	uint64_t died_order; /* orders the names without a holder by the time of their release */
+	uint64_t died_order; /* orders the names without a holder by when they were released */
 	unsigned n_queue;
 	struct name_waiter {
 		uint16_t host;
@@ -48,10 +48,10 @@ struct agreed_name {
 
 struct sim_names {
 	struct named named[SIM_NAMES];
-	/* The reference model. */
+	/* The reference model of the name table. */
 	uint64_t token_floor, delegations, died_order;
 	uint32_t waits, rows_high, n_free, free[SIM_NAMES]; /* as in struct reference */
-	uint32_t sweep[SIM_NAME_HOSTS]; /* [host]: the row that its next SWEEP begins with; 0: none is due */
+	uint32_t sweep[SIM_NAME_HOSTS]; /* [host]: the first row of the next SWEEP of its names; 0: none is due */
 	bool others;                    /* the log has commands for names that this model does not track */
 	struct agreed_name at[SIM_NAMES];
 };
@@ -63,7 +63,7 @@ void names_answered(struct sim *s, struct client *c, struct thread *t); /* the p
 /* Checks an answer at the moment when the agent publishes it. */
 void names_told(struct sim *s, const struct host *h, struct client *c, struct thread *t,
 		const struct ring_completion *answer);
-void names_stopped(struct sim *s, const struct agreed_name *n); /* a stop for all, before it empties the queue */
+void names_stopped(struct sim *s, const struct agreed_name *n); /* is called before a stop refuses the waiters */
 void names_ended(struct sim *s, const struct client *c);
 void names_check(struct sim *s, const struct host *h);
 void names_check_asleep(struct sim *s, const struct host *h);

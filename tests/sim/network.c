@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Simulated links between hosts. As link.h promises, a connection delivers whole frames in order. When it breaks, all
- * frames after some point are lost, and each side notices at a different time. If the plan has `datagrams`, single
+ * frames after some point are lost, and each side notices at a different time. In a run with `plan.datagrams`, single
  * frames are also lost, duplicated and reordered.
  */
 #include "tests/sim/sim.h"
@@ -43,14 +43,14 @@ static uint64_t travel_ns(struct sim *s, const struct pipe *pipe)
 	return sim_chance(s, 1, 500) ? t + 10 * sim_about(s, s->plan.jitter_ns) : t;
 }
 
-/* Inserts a packet into the pipe, which is sorted by arrival time. With `keep_place` it overtakes no ordered packet. */
+/* Queues a packet for host `to`, by arrival time. With `keep_place`, it overtakes no earlier in-order packet. */
 static void post(struct sim *s, uint16_t to, struct packet *p, uint64_t more_ns, bool keep_place)
 {
 	struct pipe *pipe = &s->pipe[p->from][to];
 	struct packet **at = &pipe->head;
 	uint64_t takes = travel_ns(s, pipe);
 
-	if (faults_over(s)) /* after the faults, delays stay well below the election timeout */
+	if (faults_over(s)) /* after the faults, keep delays well below the election timeout */
 		takes = MIN(takes, s->plan.heartbeat_ns / 2);
 	p->at = s->now_ns + takes + more_ns;
 	if (keep_place) {
@@ -93,7 +93,7 @@ static void transmit(struct sim *s, const struct host *from, uint16_t to, const 
 	trace_frame(s, "->", from->id, to, bytes, len);
 	s->history = hash_bytes(s->history ^ s->now_ns, bytes, len);
 	if (!w->is_up || w->connection != from->up[to])
-		return; /* the connection is closed, but the sender has not noticed yet */
+		return; /* drop the frame: the connection is closed, though the sender has not noticed */
 	if (rough && sim_chance(s, s->plan.lose, 1000000)) {
 		sim_mark(s, MARK_FRAME_LOST);
 		held_disturb(s);
@@ -183,7 +183,7 @@ static void try_once(struct sim *s, uint16_t a, uint16_t b)
 	       (struct event){ .kind = EVENT_CONNECT, .a = MIN(a, b), .b = MAX(a, b) });
 }
 
-/* Schedules a connection attempt. Two hosts that can never be voters connect only when one of them asks. */
+/* Schedules a connection attempt, except between two permanent observers: those connect only when an agent asks. */
 static void try_later(struct sim *s, uint16_t a, uint16_t b)
 {
 	if (s->plan.voters_ns || MIN(a, b) <= s->plan.voters)
@@ -288,7 +288,7 @@ void network_reset(struct sim *s, uint16_t a, uint16_t b)
 	try_later(s, a, b);
 }
 
-/* The host sees the end of a link that it has closed, even if nothing arrives from the peer. */
+/* Closes the link from `h` to `other`. Host `h` gets the link-down event even if nothing arrives from its peer. */
 void network_close(struct sim *s, struct host *h, uint16_t other)
 {
 	network_reset(s, h->id, other);
@@ -316,7 +316,7 @@ static void empty(struct pipe *pipe)
 	pipe->tail = NULL;
 }
 
-/* Frames that the dead agent has sent still arrive, followed by the close. Held frames and incoming ones are lost. */
+/* Closes a dead agent's links. Frames that it has sent still arrive; held-back and incoming frames are lost. */
 void network_host_died(struct sim *s, struct host *h)
 {
 	held_disturb(s);

@@ -16,7 +16,7 @@ enum packet_kind { PACKET_HELLO, PACKET_FRAME, PACKET_END, PACKET_OPEN, PACKET_G
 struct packet { /* an event on its way to a host, or in its inbox */
 	struct packet *next;
 	uint64_t at;         /* when it arrives */
-	uint64_t connection; /* the connection's number; for PACKET_OPEN and PACKET_GONE the program's id */
+	uint64_t connection; /* number of its connection; for PACKET_OPEN and PACKET_GONE, the program's id */
 	uint8_t kind;
 	uint16_t from;
 	struct client *client; /* for PACKET_OPEN and PACKET_GONE */
@@ -26,7 +26,7 @@ struct packet { /* an event on its way to a host, or in its inbox */
 
 struct pipe { /* one direction of a link */
 	struct packet *head, *tail;
-	struct packet *held; /* held frames, oldest first; their `at` is when they were queued, by the sender's clock */
+	struct packet *held; /* frames held back for batching, oldest first; `at` is the sender's time of queueing */
 	uint64_t last_at;    /* arrival time of the last packet that is delivered in order */
 	unsigned blocked;    /* how many partitions block this direction */
 	uint64_t slow_ns;    /* temporary extra delay */
@@ -36,7 +36,7 @@ struct pipe { /* one direction of a link */
 struct link_state {          /* the state that both directions of a link share */
 	uint64_t connection; /* number of the current or last connection */
 	bool is_up;
-	bool said_votes[2]; /* `votes` in each side's hello; [1]: the host with the greater id */
+	bool said_votes[2]; /* whether each side's hello said that it votes; [1]: the host with the greater id */
 };
 
 void network_start(struct sim *s);

@@ -18,7 +18,7 @@ static struct ring_request odd_request(struct sim *s, const struct client *c)
 		bytes[i] = (unsigned char)sim_pick(s, 0, 255);
 	if (sim_chance(s, 1, 4))
 		return r;
-	/* Otherwise most fields get plausible values, so that the request passes the first checks. */
+	/* Give most fields plausible values, so that the request passes the agent's first checks. */
 	r.op = (uint32_t)sim_pick(s, REQUEST_ACQUIRE, REQUEST_GATE);
 	r.flags = sim_chance(s, 1, 8) ? (uint32_t)sim_pick(s, 0, 9) : 0;
 	r.call = sim_chance(s, 1, 8) ? CALL_NONE : (uint32_t)sim_pick(s, 0, RING_CALLS);
@@ -55,7 +55,7 @@ static void scribble_record(struct sim *s, const struct gate_view *v, uint32_t n
 
 	switch (sim_pick(s, 0, 4)) {
 	case 0: r->state = random_next(&s->random); break;
-	case 1: /* a random state, with a count near that of its gate */
+	case 1: /* give the wait record a random state, with a count near that of its gate */
 		r->gate = (uint32_t)sim_pick(s, 0, n_gates + 1);
 		r->state = (r->state & ~0xfffffffffull) | sim_pick(s, 0, 9) << 32 |
 			   (uint32_t)(gate_count(v->gates[MIN(r->gate, n_gates)].word) + sim_pick(s, 0, 2));

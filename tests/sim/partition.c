@@ -78,8 +78,8 @@ static void look_whether_healed(struct sim *s, struct partition *p)
 		trace(s, "partition %u is healed", (unsigned)(p - s->partition));
 }
 
-/* Heals most directions at separate random times, so that their backlog arrives after the other hosts have moved on.
- * The remaining directions heal immediately. */
+/* Heals a partition. Most directions open at separate random times, so that their queued frames arrive outdated. The
+ * remaining directions open immediately. */
 static void heal_all(struct sim *s, struct partition *p)
 {
 	uint64_t span = (p->swizzle ? 16 : 4) * s->plan.leader_lease_ns;
@@ -92,7 +92,7 @@ static void heal_all(struct sim *s, struct partition *p)
 			else
 				partition_unblock(s, p, a, b);
 		}
-	p->swizzle = false; /* no more links are cut */
+	p->swizzle = false; /* cut no more links */
 }
 
 void partition_heal(struct sim *s, uint64_t number, uint16_t from, uint16_t to)
@@ -120,7 +120,7 @@ void partitions_end(struct sim *s)
 	}
 }
 
-/* ---- kinds ---- */
+/* ---- kinds of partitions ---- */
 
 static void separate(struct sim *s, struct partition *p, uint64_t side, uint16_t middle)
 {
@@ -136,7 +136,7 @@ static void split(struct sim *s, struct partition *p)
 	separate(s, p, random_next(&s->random), 0);
 }
 
-/* A majority of the voters stays connected. Every other host is isolated. */
+/* Keeps a majority of the voters connected, and isolates every other host. */
 static void majority(struct sim *s, struct partition *p)
 {
 	unsigned first = (unsigned)sim_pick(s, 0, s->plan.voters - 1), n = s->plan.voters / 2 + 1;
@@ -158,7 +158,7 @@ static void bridge(struct sim *s, struct partition *p)
 	separate(s, p, random_next(&s->random), (uint16_t)sim_pick(s, 1, s->n_hosts));
 }
 
-/* Each voter reaches only its two neighbours in a ring. */
+/* Arranges the voters in a circle, in which each reaches only its two neighbours. */
 static void ring(struct sim *s, struct partition *p)
 {
 	unsigned n = s->plan.voters;
@@ -215,7 +215,7 @@ void partition_cut(struct sim *s, uint64_t number, uint16_t a, uint16_t b)
 	block_both(s, p, a, b);
 }
 
-/* ---- entry points ---- */
+/* ---- starting and ending partitions ---- */
 
 void partition_depose(struct sim *s)
 {

@@ -31,7 +31,7 @@ static void plan_cluster(struct sim *s)
 	p->limits.window = (uint32_t)ONE_OF(s, 2, 4, 8, 16, 32);
 	p->limits.log_slots = p->limits.window * (uint32_t)ONE_OF(s, 2, 2, 4);
 	p->limits.value_max = (uint32_t)ONE_OF(s, 312, 320, 1024, 4096);
-	/* A single voter can choose many slots in one step, and the log must keep all for the checks. */
+	/* Use a long log: a single voter can choose many slots in one step, and the checks must see them all. */
 	if (p->voters == 1) {
 		p->limits.log_slots = SIM_LOG_SLOTS;
 		p->limits.value_max = 4096;
@@ -86,7 +86,7 @@ static void plan_elections(struct sim *s)
 	struct plan *p = &s->plan;
 
 	if (!s->options.hosts && sim_chance(s, 1, 2))
-		p->voters = 5; /* with fewer voters, acceptances of two ballots cannot add up to a false majority */
+		p->voters = 5; /* only with five can acceptances of two ballots add up to a false majority */
 	if (sim_chance(s, 1, 2)) {
 		p->datagrams = true;
 		p->late = p->twice = 20000;
@@ -127,7 +127,7 @@ static void plan_one_host(struct sim *s)
 	p->clients = MAX(p->clients, 6);
 }
 
-/* A scenario in which many threads on every host want one lock, so that local hand-overs reach their limit. */
+/* A scenario in which many threads on every host want one lock, so that hosts reach their limit of local hand-overs. */
 static void plan_crowd(struct sim *s)
 {
 	struct plan *p = &s->plan;
@@ -161,7 +161,7 @@ static void plan_incarnations(struct sim *s)
 	p->lose_memory_ns = 0;
 }
 
-/* A scenario with many keys whose holders die, so that snapshots need several frames and sweeps several commands. */
+/* A scenario with many keys whose holders die: a snapshot needs several frames, and a clean-up several commands. */
 static void plan_large_tables(struct sim *s)
 {
 	struct plan *p = &s->plan;
@@ -180,7 +180,7 @@ static void plan_large_tables(struct sim *s)
 	p->threads = SIM_THREADS;
 	p->nonsense_ns = 0;
 	p->p_close = 0;
-	p->p_share = MIN(p->p_share, 100); /* a shared lock costs two commands, too many with so many keys */
+	p->p_share = MIN(p->p_share, 100); /* use few shared locks: each costs two commands */
 }
 
 static void plan_faults(struct sim *s)
@@ -207,7 +207,7 @@ static void plan_clocks(struct sim *s)
 	struct plan *p = &s->plan;
 
 	p->told_ppm = (uint32_t)ONE_OF(s, 0, 1000, 1000, 1000, DRIFT_OWN_MAX_PPM);
-	/* The true drift: none, that of a free-running clock, of chronyd's slewing, or the most that leases allow. */
+	/* Pick the real drift: none, a free-running clock's, chronyd's slew rate, or the most that leases allow. */
 	p->drift_ppm = (int64_t)ONE_OF(s, 0, MIN(p->told_ppm, 500u), CHRONYD_PPM, drift_bound(p->told_ppm),
 				       drift_bound(p->told_ppm));
 	p->drift_ns = p->drift_ppm ? ONE_OF(s, 0, 200 * MS, 2 * SECOND) : 0;
@@ -254,16 +254,16 @@ static void plan_new_voters(struct sim *s)
 	struct plan *p = &s->plan;
 
 	p->voters_ns = ONE_OF(s, 300 * MS, 1 * SECOND, 3 * SECOND);
-	p->voters = MIN(p->voters, 5u); /* some hosts must remain that can become voters */
+	p->voters = MIN(p->voters, 5u); /* leave some observers that can become voters */
 	p->home = (uint16_t)MIN(p->home, p->voters);
 	if (!p->relay_group)
 		p->observers = (unsigned)sim_pick(s, 1, MIN(4u, SIM_HOSTS - p->voters));
 	p->duration_ns = MAX(p->duration_ns, 4 * SECOND);
 	p->liveness = false;
-	p->limits.log_slots = SIM_LOG_SLOTS; /* as in plan_cluster(): the list may shrink to one voter */
+	p->limits.log_slots = SIM_LOG_SLOTS; /* a long log for the checks, as the list may shrink to one voter */
 }
 
-/* Plans disk faults, with frequent power cuts. Those start new eras, which an old or lost disk then does not know. */
+/* Plans disk faults and frequent power cuts. The cuts start new eras, which an old or lost disk then does not know. */
 static void plan_disks(struct sim *s)
 {
 	struct plan *p = &s->plan;
@@ -284,7 +284,7 @@ static void plan_disks(struct sim *s)
 	}
 }
 
-/* Plans as many observers as fit, in groups of two or three, and a log long enough for a relay to answer. */
+/* Plans as many observers as fit, one relay for two or three of them, and a log long enough for a relay to answer. */
 static void plan_relays(struct sim *s)
 {
 	struct plan *p = &s->plan;
@@ -320,11 +320,11 @@ void plan_make(struct sim *s)
 		plan_crowd(s);
 	if (s->options.relays || hash_mix(s->options.seed) % 5 == 1)
 		plan_relays(s);
-	if (s->plan.key_style == KEYS_PATHS && sim_chance(s, 2, 3)) /* as in a job, rows run out before key cells */
+	if (s->plan.key_style == KEYS_PATHS && sim_chance(s, 2, 3)) /* as in a job, each row fits a long key */
 		s->plan.limits.capacity.cells = KEY_CELLS * s->plan.limits.capacity.rows;
 	plan_ends(s);
 	permits_plan(s);
-	/* A hash of the seed decides, not a random draw, so that the other seeds are not affected. */
+	/* Change the voters in one seed of six. A hash picks those seeds, so that no random number is used up. */
 	if (s->options.new_voters || (!s->options.hosts && hash_mix(s->options.seed) % 6 == 0))
 		plan_new_voters(s);
 	if (s->options.disks || sim_chance(s, 1, s->plan.voters_ns ? 2 : 5))
@@ -332,7 +332,7 @@ void plan_make(struct sim *s)
 	s->plan.is_space = !s->plan.founder && hash_mix(s->options.seed ^ 0x5eed) % 4 == 0;
 	values_plan(s);
 	refills_plan(s);
-	/* A leader lease counts from the sending of a heartbeat. With a shorter one, no leader could keep its lease. */
+	/* Make the leader lease outlast three heartbeats and a round trip, or no leader could keep it. */
 	s->plan.leader_lease_ns =
 		MAX(s->plan.leader_lease_ns, 3 * s->plan.heartbeat_ns + 2 * (s->plan.latency_ns + s->plan.jitter_ns));
 	s->plan.host_lease_ns = MAX(s->plan.host_lease_ns, 4 * s->plan.leader_lease_ns);

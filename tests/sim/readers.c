@@ -18,7 +18,7 @@ static struct gate_view view_of(const struct sim *s, const struct client *c)
 	return gates_view(&s->host[c->host]);
 }
 
-/* Schedules the next step. Sometimes it comes so late that the agent has closed or reopened the gate meanwhile. */
+/* Schedules the thread's next step, sometimes so late that the agent has closed or reopened the gate meanwhile. */
 static void next(struct sim *s, struct client *c, struct thread *t, enum step step)
 {
 	bool lags = !faults_over(s) && sim_chance(s, 1, 8);
@@ -41,7 +41,7 @@ bool readers_acquire(struct sim *s, struct client *c, struct thread *t)
 {
 	int gate = gate_of_key(s, c, t);
 
-	/* A third of the programs model an older library, which always asks the agent. */
+	/* Ask the agent for a permit, without a known gate, and in every third program, as an old library does. */
 	if (t->sharing.limit || gate <= 0 || c->id % 3 == 0)
 		return false;
 	t->state = THREAD_JOINS;
@@ -73,7 +73,7 @@ void readers_rest(struct sim *s, struct client *c, struct thread *t)
 	}
 }
 
-/* ---- steps ---- */
+/* ---- the steps of a shared acquisition and release ---- */
 
 static void end(struct sim *s, struct client *c, struct thread *t)
 {

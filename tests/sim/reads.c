@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Checks what programs can read in their host's tables: the delegation of a lock never goes back, fresh_as_of is true,
- * an ended incarnation shows no lease, and a healthy host reports no lost quorum.
+ * Checks what programs can read in their host's tables: the delegation of a lock never goes back, the tables are as
+ * fresh as `fresh_as_of_ns` says, an ended incarnation shows no lease, and a healthy host reports no lost quorum.
  */
 #include "tests/sim/sim.h"
 
@@ -34,8 +34,8 @@ static void note_leader(struct sim *s, const struct host *h)
 	}
 }
 
-/* The tables must hold all that any leader had applied at `fresh_as_of`. So the first slot that they lack must have
- * been applied later. */
+/* Checks that the host's tables are as fresh as they claim: no leader may have applied the first slot that they lack
+ * before `fresh_as_of_ns`. */
 static void check_fresh(struct sim *s, const struct host *h)
 {
 	const struct tables *t = h->memory.tables;
@@ -88,7 +88,7 @@ void reads_after_step(struct sim *s, struct host *h)
 		h->follows_predecessor = false;
 }
 
-/* Reads a lock's delegation as a program does. It skips a dead agent, whose open transaction will be rolled back. */
+/* Reads a lock's delegation from the host's tables as a program does, unless a dead agent has left them uncommitted. */
 void reads_holder(struct sim *s, struct host *h, uint32_t key)
 {
 	struct key *k = &s->key[key];

@@ -94,7 +94,7 @@ static void end_delegation(struct sim *s, struct agreed_name *n, uint64_t used, 
 		row_drop(s, n);
 }
 
-/* A published token counts as used, even if the RELEASE reports fewer used tokens. */
+/* Applies the RELEASE of a name. A published token counts as used, even if the command reports fewer used tokens. */
 static void release(struct sim *s, struct agreed_name *n, const struct command *c)
 {
 	uint64_t published = n->published.token ? n->published.token - n->base + 1 : 0;
@@ -112,7 +112,7 @@ static void cancel(struct sim *s, struct agreed_name *n, uint16_t host)
 		queue_cut(s, n, at);
 }
 
-/* One SWEEP command covers the whole table, because the simulator has so few names. */
+/* Applies a SWEEP command, which frees a dead host's names. The simulator has so few that one command frees all. */
 static void sweep(struct sim *s, const struct command *c)
 {
 	if (s->names.sweep[c->host] != c->row || !c->row)
@@ -187,7 +187,7 @@ static void stop(struct sim *s, struct agreed_name *n, const struct command *c)
 	n->published.state = c->flags & COMMAND_NEXT ? NAME_STOPPING_NEXT : NAME_STOPPING;
 }
 
-/* ---- commands ---- */
+/* ---- applying the commands of the log ---- */
 
 static struct agreed_name *name_of(struct sim *s, const struct command *c)
 {
@@ -243,7 +243,7 @@ void reference_names_apply(struct sim *s, const struct command *c)
 	}
 }
 
-/* ---- comparing ---- */
+/* ---- comparing a host's name table with this model ---- */
 
 #define SAME(what, a, b) \
 	CHECK(s, (a) == (b), "host %u at slot %llu: %s of names is %llu and should be %llu", h->id, \
@@ -271,7 +271,7 @@ static void compare_name(struct sim *s, const struct host *h, unsigned i)
 	w = n->delegation ? tables_row(&all->table, row)->queue_head : 0;
 	for (unsigned q = 0; q < n->n_queue; q++, w = tables_wait(&all->table, w)->next)
 		SAME("a waiting host", tables_wait(&all->table, w)->host, n->queue[q].host);
-	published.seq = published.address = 0; /* these two fields differ between hosts */
+	published.seq = published.address = 0; /* ignore the two fields that differ between hosts */
 	CHECK(s, memcmp(&published, &n->published, sizeof(published)) == 0,
 	      "host %u at slot %llu: of name-%u it is published: pid %u, token %llu, state %u; and should be: %u, "
 	      "%llu, %u",
@@ -283,7 +283,7 @@ void reference_names_compare(struct sim *s, const struct host *h)
 {
 	const struct agreed *a = &tables_names(h->memory.tables)->table.agreed;
 
-	if (s->names.others) /* a suite has used names that this model does not track */
+	if (s->names.others) /* skip the rest: the table has names that this model does not track */
 		return;
 	SAME("the token floor", a->token_floor, s->names.token_floor);
 	SAME("the count of delegations", a->delegations, s->names.delegations);

@@ -21,7 +21,7 @@ int program_check(const struct sim *s, const struct client *c, uint64_t incarnat
 	return deadline_ns == NEVER || host_clock(s, h) < deadline_ns ? 0 : -ENETUNREACH;
 }
 
-/* Returns the delay of an access. Most are short, but a few are longer than any lease. */
+/* Returns how long a write or read takes to reach the resource. Most are quick, but a few outlast any lease. */
 static uint64_t flight_ns(struct sim *s)
 {
 	uint64_t t = sim_pick(s, 0, 200 * US);
@@ -48,7 +48,7 @@ static void send(struct sim *s, const struct client *c, const struct thread *t)
 	struct write *w = &s->write[at];
 
 	if (w->in_flight)
-		return; /* too many accesses are in flight, so this one is lost */
+		return; /* drop this access: too many are in flight */
 	*w = (struct write){ .in_flight = true,
 			     .reads = t->sharing.wants,
 			     .key = t->key,

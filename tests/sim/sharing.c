@@ -9,7 +9,7 @@ void sharing_asks(struct sim *s, struct client *c, struct thread *t)
 	t->sharing.asked_ns = host_clock(s, h);
 	t->sharing.asked_mono_ns = host_mono_clock(s, h);
 	if (t->state == THREAD_WAITS)
-		t->sharing.note = NULL; /* a note may remain from a lock that the thread lost */
+		t->sharing.note = NULL; /* forget a reader's record left from a lost lock */
 	if (t->sharing.wants)
 		sim_mark(s, MARK_SHARE_ASKED);
 }

@@ -31,10 +31,10 @@ struct sharing {    /* a thread's state for shared locks */
 	uint64_t claim;
 	uint64_t incarnation;             /* the host's incarnation at the time of the grant */
 	uint64_t at_ns;                   /* the simulated time of the grant */
-	uint64_t asked_ns, asked_mono_ns; /* when it asked, by its host's clocks */
+	uint64_t asked_ns, asked_mono_ns; /* when the thread asked for the lock, by its host's two clocks */
 	/* The state of an acquisition without the agent (readers.c). */
 	uint8_t step;
-	struct share_note *note; /* NULL: it has none */
+	struct share_note *note; /* its record as a reader in shared memory; NULL: none */
 	struct share_offer offer;
 };
 
@@ -69,12 +69,12 @@ bool readers_will_report(const struct sim *s, const struct host *h, uint32_t gat
 
 /* ---- converting.c: from exclusive to shared ---- */
 
-bool converting_begins(struct sim *s, struct client *c, struct thread *t); /* sometimes, instead of a release */
+bool converting_begins(struct sim *s, struct client *c, struct thread *t); /* sometimes converts instead of releasing */
 struct ring_request converting_request(const struct sim *s, const struct thread *t);
 void converting_told(struct sim *s, struct client *c, struct thread *t, const struct ring_completion *answer);
 void converting_answered(struct sim *s, struct client *c, struct thread *t); /* the thread has read the answer */
 bool converting_is_unanswered(const struct thread *t);                       /* also true after a refusal */
-void converting_taint(struct sim *s, const struct host *h); /* drops the unanswered conversions of a tainted host */
+void converting_taint(struct sim *s, const struct host *h); /* drops the host's unanswered conversions */
 
 /* ---- sharing_oracle.c: checks ---- */
 
@@ -82,13 +82,13 @@ void sharing_granted(struct sim *s, const struct host *h, struct client *c, stru
 		     const struct ring_completion *answer);
 /* Checks an exclusive grant of host `h` against the shared holders and their tokens. */
 void sharing_alone(struct sim *s, const struct host *h, struct key *k, uint64_t incarnation, uint64_t token);
-/* Is called when the reference ends a host's shared delegation or one of its permits. */
+/* Is called when the reference model ends a host's shared delegation or one of its permits. */
 void sharing_ended(struct sim *s, struct key *k, const struct share *share);
 void sharing_host_down(struct sim *s, uint16_t host);
 void sharing_drop(struct sim *s, struct client *c, struct thread *t); /* the thread stops counting as a holder */
 void sharing_check_state(struct sim *s, const struct host *h, const struct state_view *view);
 void sharing_check_asleep(struct sim *s, const struct host *h);
-/* Check an answer that names a shared holder, and one that says that the lock has no holder. */
+/* sharing_named() checks an answer that names a shared holder; sharing_nobody() one that reports no holder. */
 void sharing_named(struct sim *s, const struct key *k, const struct ring_completion *answer);
 void sharing_nobody(struct sim *s, const struct key *k, uint64_t since_ns);
 bool sharing_has_token(const struct sim *s, const struct key *k, uint64_t token);

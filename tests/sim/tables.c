@@ -24,10 +24,10 @@ static void check_tables(struct sim *s, struct host *h)
 	const char *wrong = NULL;
 
 	if (((const struct agent_state_header *)h->memory.private)->installing)
-		return; /* the previous agent died while it installed a snapshot, and this one has not redone that */
+		return; /* check nothing until this agent has redone a snapshot installation that a crash interrupted */
 	CHECK(s, a->applied >= h->applied, "host %u had applied %llu slots and now %llu", h->id, (ull)h->applied, (ull)a->applied);
 	CHECK(s, a->applied <= h->chosen, "host %u has applied slot %llu, and knows %llu to be chosen", h->id, (ull)a->applied, (ull)h->chosen);
-	/* A new era starts with empty tables at an index that was never chosen, so that index is skipped. */
+	/* Check a newly applied slot, except the index at which an era begins: no value was chosen for that one. */
 	if (a->applied != h->applied && a->applied_part == 0 && a->applied != era_begin(a->era)) {
 		CHECK(s, a->applied <= s->reference.applied, "host %u has applied slot %llu, which nobody knows to be chosen", h->id, (ull)a->applied);
 		if (a->applied == s->reference.applied)

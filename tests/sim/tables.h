@@ -11,14 +11,14 @@ struct host;
 /* ---- tables.c ---- */
 
 void tables_after_step(struct sim *s, struct host *h);
-void tables_check_asleep(struct sim *s, const struct host *h); /* compares its host locks with its tables */
+void tables_check_asleep(struct sim *s, const struct host *h); /* compares the host's locks with its tables */
 void tables_same_everywhere(struct sim *s);                    /* all hosts must have applied the same slots */
 void tables_end(struct sim *s);                                /* all programs must have closed their sessions */
 
 /* ---- reads.c ---- */
 
 void reads_after_step(struct sim *s, struct host *h);
-void reads_holder(struct sim *s, struct host *h, uint32_t key); /* a program reads the tables */
-void reads_forget(struct sim *s, struct host *h);               /* the host has lost its memory */
+void reads_holder(struct sim *s, struct host *h, uint32_t key); /* checks what a program reads of a lock */
+void reads_forget(struct sim *s, struct host *h);               /* is called when the host loses its memory */
 
 #endif

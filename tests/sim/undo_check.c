@@ -8,9 +8,8 @@
 
 #include <stddef.h>
 
-/* The compared ranges omit the undo log itself, the snapshot inbox (valid only once `installing` is committed),
- * commands outside [first, next), unused host locks, and the words of the tables that are written outside
- * transactions. */
+/* A range of memory that is compared. The ranges omit the undo log itself, the buffer for incoming snapshots, unused
+ * commands and host locks, and the words of the tables that are written outside transactions. */
 #define RANGES_MAX 64u
 
 struct range {
@@ -25,7 +24,7 @@ struct watch {
 	bool compare;
 };
 
-static struct watch watch; /* one is enough, because only one agent steps at a time */
+static struct watch watch; /* one suffices, because only one agent runs at a time */
 
 static void add(const void *at, size_t len)
 {
@@ -70,7 +69,7 @@ static void take_shadow(struct sim *s, const struct host *h)
 	watch.n = 0;
 	watch.len = 0;
 	add_private(h->memory.private);
-	/* The installation of a snapshot is not rolled back: the next agent repeats it. */
+	/* Leave out the tables while a snapshot is installed: the next agent repeats that, with no rollback. */
 	if (!((const struct agent_state_header *)h->memory.private)->installing)
 		add_tables(h->memory.tables);
 	if (watch.len > s->shadow_cap) {

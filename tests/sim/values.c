@@ -8,19 +8,19 @@
 
 #include <errno.h>
 
-/* Enables values in one seed of four, if the table has enough cells: otherwise a value could lock out a long key. */
+/* Enables values in one seed of four, if the lock table has enough cells for them and for long keys. */
 void values_plan(struct sim *s)
 {
 	uint64_t dice = hash_mix(s->options.seed ^ 0x7a1e);
 
 	s->values.on = dice % 4 == 0 && s->plan.limits.capacity.cells >= 12;
-	if (s->values.on) { /* holders must follow each other closely, and have a spare thread */
+	if (s->values.on) { /* make programs contend for the keys with values, with spare threads */
 		s->plan.threads = SIM_THREADS;
 		s->plan.hot_keys = MIN(s->plan.hot_keys, SIM_VALUES);
 		s->plan.p_share = MIN(s->plan.p_share, 200u);
 	}
 	if (s->values.on && dice / 32 % 4)
-		s->plan.nonsense_ns = 0; /* reads cannot be checked after a corruption */
+		s->plan.nonsense_ns = 0; /* mostly no corrupting programs: they make reads uncheckable */
 }
 
 static bool may_have_value(const struct sim *s, uint32_t key)
@@ -32,8 +32,6 @@ const char *values_of(const struct sim *s, const struct key *k)
 {
 	return k - s->key <= SIM_VALUES ? s->values.text[k - s->key] : "";
 }
-
-/* ---- programs ---- */
 
 static void call(struct sim *s, struct client *c, struct thread *t, uint32_t key)
 {
@@ -90,7 +88,7 @@ static struct thread *idle_thread(struct client *c)
 	return NULL;
 }
 
-/* The programs that probe all locks at the end erase the values. */
+/* Whether a holder makes a call about its lock's value. In the probing stage it does so to erase the value. */
 static bool wants_to_call(struct sim *s, const struct client *c, const struct thread *t)
 {
 	if (c->prober)
@@ -188,7 +186,7 @@ static void read_told(struct sim *s, struct client *c, const struct thread *t, c
 static void write_told(struct sim *s, const struct client *c, const struct thread *t, int result)
 {
 	bool may_write =
-		holder_holds(s, c, t) && !c->thread[t->valuing.holder].sharing.wants; /* a converted holder may not */
+		holder_holds(s, c, t) && !c->thread[t->valuing.holder].sharing.wants; /* only in exclusive mode */
 
 	CHECK(s, !result || result == -EAGAIN || (result == -ESTALE && !may_write), "a write is answered with %d",
 	      result);
@@ -237,7 +235,7 @@ void values_told(struct sim *s, struct client *c, struct thread *t, const struct
 		count_told(s, t, answer);
 }
 
-/* ---- the reference ---- */
+/* ---- the reference model of values ---- */
 
 static bool is_call_of(const struct thread *t, const struct command *c)
 {
@@ -299,7 +297,7 @@ void values_apply(struct sim *s, struct key *k, const struct command *c)
 	const struct lock *l = &k->lock;
 	bool is_holders = l->mode == LOCK_MODE_EX && l->host == c->host && l->delegation == c->value.delegation;
 
-	if (k - s->key > SIM_VALUES) /* only a corrupting program uses counters on other keys */
+	if (k - s->key > SIM_VALUES) /* ignore other keys: only a corrupting program uses their counters */
 		return;
 	if (c->kind == COMMAND_VALUE && is_holders)
 		apply_write(s, k, c, s->values.text[k - s->key]);

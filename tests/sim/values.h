@@ -12,19 +12,19 @@ struct client;
 struct thread;
 struct key;
 
-#define SIM_VALUES 2u /* only the first keys may have a value */
+#define SIM_VALUES 2u /* only so many keys, the first ones, may have a value */
 
 struct valuing {
-	/* A thread in THREAD_VALUE makes one call. It reads and writes for another thread of its program, which holds
-	 * the lock and goes on meanwhile: so a lock is also released while a call is under way. */
+	/* A thread in THREAD_VALUE reads or writes a value for another thread of its program, which holds the lock. The
+	 * holder keeps running meanwhile, so it may release the lock during the call. */
 	uint32_t op;    /* enum request_op */
 	uint8_t holder; /* the index of the holding thread */
-	uint64_t token; /* the token of its acquisition */
+	uint64_t token; /* the fencing token of that thread's lock */
 	uint32_t count;
 	char text[VALUE_MAX + 1]; /* the value to write */
-	int64_t by, before;       /* for an addition: its unique addend; the reference's previous value */
-	bool applied;             /* the reference has applied the call */
-	/* For a holder: the token under which it has read the value without writing since; 0: it has not. */
+	int64_t by, before;       /* for an addition: its unique addend; the counter's previous value */
+	bool applied;             /* the reference model has applied the call */
+	/* For a holder: the token with which it last read the value; 0: it has not read it, or has written it since. */
 	uint64_t read_under;
 	unsigned read_key; /* the key of that read, because two keys may have equal tokens */
 };
@@ -32,7 +32,7 @@ struct valuing {
 struct sim_values {
 	bool on;
 	int64_t calls;
-	char text[SIM_VALUES + 1][VALUE_MAX + 1]; /* [key]: the reference's value; "": none */
+	char text[SIM_VALUES + 1][VALUE_MAX + 1]; /* [key]: the value in the reference model; "": none */
 	int64_t drawn[64];                        /* the last counter values that programs got */
 	unsigned n_drawn;
 };
@@ -48,10 +48,10 @@ struct ring_request values_request(struct sim *s, const struct thread *t);
 void values_answered(struct sim *s, struct client *c, struct thread *t);
 void values_told(struct sim *s, struct client *c, struct thread *t, const struct ring_completion *answer);
 
-/* ---- the reference ---- */
+/* ---- the reference model ---- */
 
-const char *values_of(const struct sim *s, const struct key *k); /* "": it has none */
-uint32_t values_unheld(const struct sim *s);                     /* counts the rows that exist only for a value */
+const char *values_of(const struct sim *s, const struct key *k); /* "": the key has no value */
+uint32_t values_unheld(const struct sim *s);                     /* counts the table rows that exist only for a value */
 void values_apply(struct sim *s, struct key *k, const struct command *c);
 void values_compare(struct sim *s, const struct host *h, const struct key *k, uint32_t row);
 void values_end(struct sim *s);

@@ -32,8 +32,6 @@ void sim_mark(struct sim *s, enum mark mark)
 	s->tally->mark[mark]++;
 }
 
-/* ---- random numbers ---- */
-
 uint64_t sim_pick(struct sim *s, uint64_t low, uint64_t high)
 {
 	return low + random_next(&s->random) % (high - low + 1);
@@ -120,7 +118,7 @@ static bool all_closed(const struct sim *s)
 	return true;
 }
 
-/* Counts the host locks in use. An agent that keeps no idle locks never scans overwritten gates, so it is exempt. */
+/* Returns how many host locks `h` uses. With overwritten gates and no idle locks they may stay, so it returns 0. */
 static uint32_t host_locks_left(const struct sim *s, const struct host *h)
 {
 	return h->scribbled && !s->plan.keep_ns ? 0 : state_view_of(h).header->locks_used;
@@ -143,7 +141,7 @@ static bool tables_empty(struct sim *s, char *why, size_t cap)
 				 s->reference.applied);
 			return false;
 		}
-		/* Without idle locks, an agent finds an overwritten gate only when another host wants its lock. */
+		/* Check for leftover rows. Without idle locks, agents may miss an overwritten gate and its row. */
 		if (!(s->nonsense && !s->plan.keep_ns) && (t->agreed.rows_used != t->agreed.died_count + values_unheld(s) || t->agreed.waits_used)) {
 			snprintf(why, cap, "host %u has %u rows (%u of them only remember a death) and %u waits", id,
 				 t->agreed.rows_used, t->agreed.died_count, t->agreed.waits_used);
@@ -153,7 +151,7 @@ static bool tables_empty(struct sim *s, char *why, size_t cap)
 			snprintf(why, cap, "host %u counts %u sessions", id, t->sessions);
 			return false;
 		}
-		/* A host lock is freed one turn after its row, so it is checked separately. */
+		/* Check the host locks too: each is freed one loop iteration after its table row. */
 		if (host_locks_left(s, &s->host[id])) {
 			snprintf(why, cap, "host %u has %u host locks", id, host_locks_left(s, &s->host[id]));
 			return false;

@@ -112,7 +112,7 @@ void check_verdict(const struct space_verdict *v)
 		p->removed_generation = p->done_generation;
 }
 
-/* Checks that a voter whose ledger is complete for the current list knows every space in which its vote has counted. */
+/* Checks that a voter whose ledger claims to be complete has a record of every space in which its vote has counted. */
 void check_complete(const struct host *h)
 {
 	if (!h->ledger || !h->ledger->list || h->ledger->complete_for != h->ledger->list || h->current != site.current)
@@ -123,7 +123,7 @@ void check_complete(const struct host *h)
 			fail("host %u is complete, and does not know space %" PRIu64, h->id, space);
 }
 
-/* Voters of release 0.2.0 may have given a space different sizes. */
+/* Whether two records of a space agree. Sizes may differ without a ballot, as release 0.2.0 left them. */
 static bool is_same(const struct space_record *a, const struct space_record *b)
 {
 	return a->generation == b->generation && a->ballot == b->ballot && a->era == b->era &&
@@ -157,7 +157,7 @@ void check_converged(void)
 		EACH_HOST(h) {
 			struct space_record known = space_ledger_record(h->ledger, space);
 
-			/* An observer may still run a record that was lost with a disk, until the space is idle. */
+			/* Skip an observer whose newer record the voters lost with a disk: it stays until idle. */
 			if (has(site.current, h) || !space_record_is_newer(&known, &agreed))
 				check_host(h, &agreed);
 		}

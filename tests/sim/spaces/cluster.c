@@ -30,7 +30,7 @@ void instance_stop(struct host *h, uint64_t space)
 	h->instances[space] = (struct instance){ 0 };
 }
 
-/* Returns the hosts whose instance of the space can link with this one. Links compare sizes, but not generations. */
+/* Returns the hosts whose agent for `space` can link with that of `h`. Links compare sizes, but not generations. */
 static host_set linked_with(const struct host *h, uint64_t space)
 {
 	host_set linked = 0;
@@ -103,7 +103,7 @@ static void grant(struct host *leader, uint64_t space, host_set voting, struct l
 	check_grant(space, (uint64_t)era << 32 | slot, generation);
 }
 
-/* Lets `h` vote if it has never voted in this era (era.c), or if all voters are linked and clear it (rejoin.c). */
+/* Lets `h` vote if it has never voted in this era (era.c), or if all voters are linked and agree to that (rejoin.c). */
 static void give_vote(const struct host *leader, struct host *h, uint64_t space, host_set linked)
 {
 	const struct instance *instance = &leader->instances[space];
@@ -153,7 +153,7 @@ static void lead(struct host *leader, uint64_t space, host_set voting, host_set 
 
 /* ---- without a leader ---- */
 
-/* As in bootstrap.c, a voter without an era file joins if all voters are linked and the space has never granted. */
+/* Lets a voter without an era file join a bootstrap, if all voters are linked and no lock was ever granted. */
 static void join_founding(struct host *h, uint64_t space, host_set linked)
 {
 	const struct instance *instance = &h->instances[space];

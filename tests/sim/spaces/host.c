@@ -55,7 +55,7 @@ static void step(struct host *h, struct ledger_event event)
 	h->tick_ns = space_ledger_step(h->ledger, &event);
 }
 
-/* Steps the ledger, and checks any new generation that results. A leader creates one only in answer to a question. */
+/* Passes an event to the ledger. If that makes a leader create a new generation of `space`, checks the change. */
 static void step_with_question(struct host *h, struct ledger_event event, uint64_t space)
 {
 	struct space_record before = space_ledger_record(h->ledger, space);
@@ -96,7 +96,7 @@ void host_step(struct host *h)
 		tick(h);
 }
 
-/* ---- processes ---- */
+/* ---- starting and ending a host's processes ---- */
 
 static void start_agent(struct host *h)
 {
@@ -184,7 +184,7 @@ void host_connect(struct host *a, struct host *b)
 	step(b, (struct ledger_event){ .kind = LEDGER_LINK_UP, .host = a->id });
 }
 
-/* Delivers the next frame. With faults any frame may be duplicated, but only questions and verdicts are dropped. */
+/* Delivers the next frame from `from`. With faults any frame may come twice; only requests and answers get lost. */
 void host_receive(struct host *h, const struct host *from, bool is_faulty)
 {
 	static struct space_frame m;

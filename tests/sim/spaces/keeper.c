@@ -65,7 +65,7 @@ void keeper_reload(struct host *h)
 		keeper_start(h, &h->disk.ledger.at[space].record);
 }
 
-/* ---- from the agent ---- */
+/* ---- messages from the agent to the keeper ---- */
 
 static void add(struct batch *b, const struct space_batch_entry *e)
 {
@@ -168,7 +168,7 @@ void keeper_step(struct host *h)
 	}
 }
 
-/* ---- to the agent ---- */
+/* ---- messages from the keeper to the agent ---- */
 
 static const struct space_batch *message_of(const struct host *h, const struct batch *records)
 {

@@ -8,7 +8,7 @@
 
 #include "tests/sim/spaces/site.h"
 
-#define FULL_CAMPAIGN 100u /* a campaign of this many seeds must reach every mark */
+#define FULL_CAMPAIGN 100u /* with this many seeds, each coverage counter must be nonzero */
 
 static uint64_t first = 1, seeds = 1000;
 static bool traces;
@@ -57,7 +57,7 @@ int main(int argc, char **argv)
 	};
 
 	argp_parse(&(struct argp){ .options = options, .parser = take_option }, argc, argv, 0, NULL, NULL);
-	mallopt(M_MMAP_THRESHOLD, 1 << 20); /* otherwise calloc() would clear megabytes for each agent */
+	mallopt(M_MMAP_THRESHOLD, 1 << 20); /* use mmap, so that calloc() need not clear megabytes per agent */
 	sigaction(SIGABRT, &(struct sigaction){ .sa_handler = say_seed, .sa_flags = SA_RESETHAND }, NULL);
 	if (traces)
 		seeds = 1;

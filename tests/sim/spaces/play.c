@@ -5,7 +5,7 @@
 #include "tests/sim/spaces/site.h"
 
 #define STEPS 30000u
-#define ROUNDS_MAX 200u /* limit for an operation to finish when nothing fails */
+#define ROUNDS_MAX 200u /* how many rounds an operation may take when nothing fails */
 
 static struct play {
 	uint32_t spaces;                 /* programs use the spaces 1 to `spaces`, and never the last one */
@@ -13,7 +13,7 @@ static struct play {
 	struct space_question orders[2]; /* the pending requests of two administrators */
 	host_set first_list;
 	bool has_lost_voter; /* a voter or its disk was lost, and the site has not settled since */
-	bool replaces_all;   /* the pending change may replace all voters */
+	bool replaces_all;   /* the pending change of voters may replace all of them */
 } now;
 
 static uint64_t pick_space(void)
@@ -79,7 +79,7 @@ static void repeat_order(struct host *h)
 {
 	const struct space_question *order = &now.orders[pick(2)];
 
-	if (order->space && !now.replaces_all) /* not supported then: "Corner cases" in docs/design.md */
+	if (order->space && !now.replaces_all) /* paxshm supports no resize or removal while all voters are replaced */
 		host_ask(h, order);
 }
 
@@ -112,7 +112,7 @@ static void reload(struct host *h)
 	host_restart_agent(h);
 }
 
-/* A space whose stored sizes differ cannot follow a change of voters until it is resized. */
+/* Whether all stored sizes of the space agree. Otherwise it cannot follow a change of voters until it is resized. */
 static bool has_one_size(uint64_t space)
 {
 	uint32_t sizes = 0;
@@ -123,8 +123,8 @@ static bool has_one_size(uint64_t space)
 	return __builtin_popcount(sizes) <= 1;
 }
 
-/* Whether the next voter may be replaced, by the rule in paxshmd(8): all voters are complete, and each space that has
- * granted a lock either has all of them as voters or is finally removed. */
+/* Whether the next voter may be replaced, by the rule in paxshmd(8): all voters have complete ledgers, and each space
+ * that has granted a lock either has all of them as voters or is finally removed. */
 static bool is_settled(void)
 {
 	if (site.current != site.desired)
@@ -154,7 +154,7 @@ static void note_if_settled(void)
 		now.has_lost_voter = now.replaces_all = false;
 }
 
-/* Only one voter is lost at a time, so that another voter still has each record that a majority had. */
+/* Whether a voter or its disk may be lost now. Only one is lost at a time, so that each agreed record survives. */
 static bool may_lose_a_voter(void)
 {
 	note_if_settled();
@@ -166,7 +166,7 @@ static void replace_voter(struct host *out)
 	struct host *in = pick_host();
 
 	for (unsigned tries = 0; tries < HOSTS && !has(now.first_list & ~site.current, in); tries++)
-		in = pick_host(); /* prefer a host of the initial list */
+		in = pick_host(); /* prefer one of the site's first voters */
 	if (!has(site.current, out) || has(site.current, in) || !may_lose_a_voter())
 		return;
 	now.has_lost_voter = true;
@@ -222,7 +222,7 @@ static void cut_all_power(struct host *h)
 			host_power_off(each);
 }
 
-/* Isolates or powers off a host at the worst moment: while it writes a record, or just afterwards. */
+/* Isolates or powers off a host at the worst moment: while it writes a space's record to disk, or just afterwards. */
 static void strike_writer(struct host *h)
 {
 	if (!h->writing.is_used && !h->answer.is_used)
@@ -258,7 +258,7 @@ static void repair(struct host *h)
 		host_boot(h);
 }
 
-/* Brings the absent voter back, and takes an up-to-date one away. A third voter may lose its disk at that moment. */
+/* Brings back the voter that was away, and takes an up-to-date one away. A third voter may lose its disk meanwhile. */
 static void take_turns(struct host *h)
 {
 	struct host *returns = now.absent, *third = pick_host();
@@ -317,7 +317,7 @@ static void calm_down(void)
 	note_if_settled();
 }
 
-/* ---- the first part ---- */
+/* ---- the first part of a run: random moves with faults ---- */
 
 static const struct move {
 	void (*make)(struct host *h);
@@ -382,7 +382,7 @@ static void begin(uint64_t seed, bool traces)
 	now = (struct play){ .first_list = site.current };
 	has_unrecorded = !pick(4);
 	sizes_differ = !pick(3);
-	now.has_lost_voter = has_unrecorded && sizes_differ; /* no voter may be lost until the site has settled */
+	now.has_lost_voter = has_unrecorded && sizes_differ; /* if so, lose no voter until the site has settled */
 	EACH_HOST(h) {
 		h->id = (uint16_t)(h - site.hosts);
 		h->configured = h->current = site.current;
@@ -430,7 +430,7 @@ static void play_faults(void)
 	}
 }
 
-/* ---- the second part ---- */
+/* ---- the second part of a run: the repaired site must work ---- */
 
 static struct host *a_running_host(void)
 {
@@ -449,7 +449,7 @@ static void must_change(uint64_t space, uint32_t locks)
 	};
 	struct host *h = a_running_host();
 
-	order.generation -= !record.locks; /* if the space is removed, repeat that request so that it finishes */
+	order.generation -= !record.locks; /* for a removed space, repeat the removal so that it finishes */
 	site.verdict.answer = SPACE_UNANSWERED;
 	for (unsigned i = 0;
 	     record.generation && (site.verdict.answer != SPACE_DONE || site.verdict.question.space != space); i++) {

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* site: the state of the simulated site, which README.md describes. Each file calls only those declared above it. */
+/* site: the state of the simulated site (README.md). Each C file calls only those that are listed before it here. */
 #ifndef PAXSHM_TESTS_SIM_SPACES_SITE_H
 #define PAXSHM_TESTS_SIM_SPACES_SITE_H
 
 #include "lib/base/base.h"
 #include "tools/paxshmd/spaces/ledger/space_ledger.h"
 
-#define HOSTS 7u  /* ids from 1 */
-#define SPACES 8u /* ids from 1 */
+#define HOSTS 7u  /* host ids are 1 .. HOSTS */
+#define SPACES 8u /* space ids are 1 .. SPACES */
 #define QUEUE 48u
 #define NO_VOTE UINT32_MAX
 
@@ -31,9 +31,9 @@ struct space_files {
 	struct list list;
 };
 
-/* A space on one host, in memory. */
+/* The in-memory state of a space's agent on one host. */
 struct instance {
-	uint32_t generation, locks; /* generation 0: it does not run */
+	uint32_t generation, locks; /* generation 0: the space does not run on this host */
 	bool founds;                /* it will bootstrap, and has not written its founding mark yet */
 	uint32_t vote;              /* the era in which it votes, or NO_VOTE */
 	uint32_t slot;              /* the last slot that it knows */
@@ -44,7 +44,7 @@ struct batch {
 	bool is_used;
 	uint64_t complete_for;
 	host_set voters;
-	struct space_batch_entry at[SPACES + 1]; /* by space; generation 0: none */
+	struct space_batch_entry at[SPACES + 1]; /* indexed by space; generation 0: no entry */
 };
 
 struct queue {
@@ -74,7 +74,7 @@ struct host {
 
 	/* The keeper. */
 	struct batch wanted, writing, answer;
-	uint64_t seeded; /* the last space of `writing` whose files have been written */
+	uint64_t seeded; /* the last space in `writing` whose files are on disk */
 	bool disk_hangs;
 	struct instance instances[SPACES + 1];
 
@@ -93,7 +93,7 @@ struct past {
 		bool is_known;
 		uint32_t locks;
 	} generations[256];
-	bool has_voted[HOSTS + 1][256]; /* [host][era]: its vote has counted towards a grant */
+	bool has_voted[HOSTS + 1][256]; /* [host][era]: that host's vote has counted towards a grant */
 };
 
 #define MARKS(X) \
@@ -122,9 +122,9 @@ extern struct site {
 	uint64_t ballot;
 	uint16_t leader;
 	struct past past[SPACES + 1];
-	struct space_verdict verdict; /* the last one that any host got */
+	struct space_verdict verdict; /* the last answer that any host got to a request about a space */
 } site;
-extern uint64_t marks[MARKS_END]; /* summed over all seeds */
+extern uint64_t marks[MARKS_END]; /* coverage counters, summed over all seeds */
 
 static inline uint32_t pick(uint32_t n)
 {
@@ -156,7 +156,7 @@ static inline host_set reach_of(const struct host *h)
 	return site.connected[h->id] | set_of(h);
 }
 
-/* Returns the next list on the way to `desired`: it adds one missing voter, or else removes one. */
+/* Returns the next set of voters on the way from `now` to `desired`: it adds one missing voter, or else removes one. */
 static inline host_set next_list(host_set now, host_set desired)
 {
 	host_set differ = desired & ~now ? desired & ~now : now & ~desired;
@@ -171,7 +171,7 @@ _Noreturn void fail(const char *format, ...) __attribute__((format(printf, 1, 2)
 void check_new_vote(const struct host *h, uint64_t space, uint32_t era);
 void check_seed(const struct host *h, const struct space_record *record, bool founds);
 void check_grant(uint64_t space, uint64_t token, uint32_t generation);
-void check_replaced(const struct space_record *before); /* a leader has created the next generation */
+void check_replaced(const struct space_record *before); /* is called when a leader creates a new generation */
 void check_verdict(const struct space_verdict *v);
 void check_leader_knows(const struct space_record *record);
 void check_complete(const struct host *h);
@@ -191,7 +191,7 @@ void keeper_reload(struct host *h);
 void keeper_take(struct host *h, const struct ledger_action *write);
 void keeper_start(struct host *h, const struct space_record *record);
 void keeper_step(struct host *h);
-/* These return IPC_LEDGER and IPC_RECORDED, valid until the next call. NULL: no answer is pending. */
+/* Return the keeper's IPC_LEDGER or IPC_RECORDED message, valid until the next call; NULL if none is pending. */
 const struct space_batch *keeper_ledger(struct host *h);
 const struct space_batch *keeper_answer(struct host *h);
 
@@ -199,7 +199,7 @@ const struct space_batch *keeper_answer(struct host *h);
 
 struct voter_list voters_of(host_set set);
 void network_send(const struct host *from, uint16_t to, const void *bytes, size_t len);
-void network_cut(const struct host *a, const struct host *b); /* each side notices later */
+void network_cut(const struct host *a, const struct host *b); /* breaks a link; each host notices later */
 
 /* ---- host.c ---- */
 
