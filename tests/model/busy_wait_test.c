@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests how long sys_spin_while() spins. Time is simulated by counting turns, so the scheduler has no influence. */
+/* Tests how long sys_spin_while() spins. Time is simulated by counting iterations, so scheduling has no influence. */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
 #include <sched.h>
@@ -19,7 +19,7 @@ static void turn(void)
 #define atom_pause() turn()
 #define sched_yield() turn()
 #define clock_ns(clock) 0
-#define sysconf(name) 64L /* the cores of the machine */
+#define sysconf(name) 64L /* simulate a machine with 64 cores */
 #include "shm/sys.c"      /* NOLINT(bugprone-suspicious-include): compiled for simulated time */
 
 static bool finds_answer_after(unsigned turns)

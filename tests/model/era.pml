@@ -19,14 +19,14 @@
 #define HOST_LEASE 2
 #define WAIT (MUTANT == 2 -> HOST_LEASE : LEADER_LEASE + HOST_LEASE)
 
-byte record[3]; /* the era file: this voter may have voted up to this era */
-byte voted[3];  /* the last era it knows of: the era file at its last start, or its own later vote */
+byte record[3]; /* [voter]: its era file, the last era in which it may have voted */
+byte voted[3];  /* [voter]: the last era it knows of, from its era file at its start or a later vote */
 byte votes[3];  /* the era in which the voter votes now; 0: none */
 byte gone[3];   /* ticks since the voter stopped voting, up to WAIT */
 byte did[3];    /* a bit for each era in which the voter has ever voted */
 byte losses;
-byte leader_left[4], host_left[4]; /* [era]: the ticks left of each lease */
-byte begun;                        /* a bit for each era: it had a leader */
+byte leader_left[4], host_left[4]; /* [era]: the ticks left of the leader's lease, and of a host's */
+byte begun;                        /* bit e: era e has had a leader */
 
 #define IS_LED(e) ((votes[0] == e) + (votes[1] == e) + (votes[2] == e) >= 2)
 
@@ -59,7 +59,7 @@ inline leave(v)
 	votes[v] = 0
 }
 
-/* A leader may renew a host at the last moment of its own lease. */
+/* Ages the leases of era e by one tick. A host's lease is renewed for as long as the leader's lasts. */
 #define AGE(e) host_left[e] = (leader_left[e] -> HOST_LEASE : (host_left[e] -> host_left[e] - 1 : 0)); leader_left[e] = (leader_left[e] -> leader_left[e] - 1 : 0)
 #define GROW(v) gone[v] = (!votes[v] && gone[v] < WAIT -> gone[v] + 1 : gone[v])
 #define KNOWS(v) (MUTANT == 1 -> voted[v] - 1 : voted[v])
@@ -69,8 +69,8 @@ inline leave(v)
 	:: d_step { votes[v] -> leave(v); settle() } \
 	ERA(v, 2) \
 	ERA(v, 3)
-/* A voter first writes the new era to its era file. It votes when its wait is over, or as soon as it has heard from a
- * leader of that era, however late. */
+/* The moves of voter v into era e. It first writes e to its era file. It votes after WAIT ticks, or as soon as it has
+ * heard from a leader of that era, however late. */
 #define ERA(v, e) \
 	:: d_step { !votes[v] && record[v] < e -> record[v] = e; settle() } \
 	:: d_step { !votes[v] && KNOWS(v) < e && (record[v] >= e || MUTANT == 4) && (gone[v] >= WAIT || (begun >> e & 1)) -> vote(v, e); settle() }

@@ -8,11 +8,11 @@
 #include "lib/base/base.h"
 
 #define DEPTH 8192u
-#define PLACES (1u << 17) /* the hash table's first size: 2 MB */
-#define DONE UINT32_MAX   /* `low` of a state whose component is known */
+#define PLACES (1u << 17) /* initial entries of the hash table of seen states: 2 MB */
+#define DONE UINT32_MAX   /* `low` of a state whose strongly connected component is complete */
 
 struct seen {
-	uint64_t hash; /* 0: free */
+	uint64_t hash; /* 0: the entry is free */
 	uint32_t index, low;
 };
 
@@ -20,14 +20,14 @@ struct frame {
 	struct world world;
 	struct world_move moves[WORLD_MOVES];
 	uint32_t n, next;
-	uint32_t place; /* in `seen` */
-	bool exit;      /* a move leads out of this state's component */
+	uint32_t place; /* this state's index in `seen` */
+	bool exit;      /* a move leaves this state's strongly connected component */
 };
 
 static struct seen *seen;
 static uint64_t places;
 static struct frame *frames;
-static uint32_t *component, n_component; /* a stack of the states whose component is not known yet */
+static uint32_t *component, n_component; /* Tarjan's stack: the states whose component is not complete yet */
 
 static struct seen *seen_at(uint64_t hash)
 {
@@ -38,13 +38,13 @@ static struct seen *seen_at(uint64_t hash)
 	return &seen[i];
 }
 
-/* Asks for huge pages: access is random, so small pages would cost as much time as computing the states. */
+/* Allocates memory in huge pages: with random access, small pages would cost as much time as computing the states. */
 static void *memory(size_t bytes)
 {
 	void *at = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 
 	ASSERT(at != MAP_FAILED);
-	(void)madvise(at, bytes, MADV_HUGEPAGE); /* fails without harm if there are none */
+	(void)madvise(at, bytes, MADV_HUGEPAGE); /* fails harmlessly without huge pages */
 	return at;
 }
 
@@ -69,7 +69,7 @@ static uint32_t moved(const struct seen *old, uint32_t place)
 	return (uint32_t)(seen_at(old[place].hash) - seen);
 }
 
-/* Enlarges the hash table. It starts small, so that it fits into the processor's caches for most models. */
+/* Enlarges the hash table of seen states. It starts small, so that for most models it fits into the CPU's caches. */
 static void make_room(unsigned depth)
 {
 	struct seen *old = seen;
@@ -108,7 +108,7 @@ static void component_end(uint32_t place)
 	} while (at != place);
 }
 
-/* Finishes the state on top of the stack, whose successors are all explored. Returns what is wrong, or NULL. */
+/* Finishes the state on top of the search stack, whose successors are all explored. Returns what is wrong, or NULL. */
 static const char *pop(struct explored *e, unsigned depth)
 {
 	struct frame *f = &frames[depth];
@@ -129,14 +129,14 @@ static const char *pop(struct explored *e, unsigned depth)
 		if (above)
 			above->exit = true;
 	} else {
-		ASSERT(above); /* the first state is the root of its component */
+		ASSERT(above); /* the initial state never gets here: it is the root of its component */
 		seen[above->place].low = MIN(seen[above->place].low, s->low);
 		above->exit = above->exit || f->exit;
 	}
 	return NULL;
 }
 
-/* Makes the next move from the state on top of the stack. Returns true if that leads to a new state. */
+/* Makes the next move from the state on top of the search stack. Returns true if that leads to a new state. */
 static bool advance(struct explored *e, unsigned depth, uint32_t *index)
 {
 	struct frame *f = &frames[depth];

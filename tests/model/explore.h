@@ -8,7 +8,7 @@
 #ifndef PAXSHM_TESTS_MODEL_EXPLORE_H
 #define PAXSHM_TESTS_MODEL_EXPLORE_H
 
-#ifndef WORLD_MOVES /* else a test has declared a world of its own, and compiles explore.c with it */
+#ifndef WORLD_MOVES /* a test with a model of its own defines this, and includes explore.c */
 #include "tests/model/gate_world.h"
 #endif
 
@@ -16,7 +16,7 @@ struct explored {
 	uint64_t states, moves, ends;
 	unsigned deepest;
 	const char *wrong; /* the violated invariant, or NULL */
-	bool whole;        /* false: there are more states than `most` */
+	bool whole;        /* false: the search stopped at its limit of states */
 };
 
 /* Explores up to `most` states. Prints the moves that lead to a failure to `trace`, a FILE, unless that is NULL. */

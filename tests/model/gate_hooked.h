@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The model selects mutants itself. This must be defined before mutant.h is included. */
+/* Lets each search select a mutant (a planted bug) at run time. This must be defined before mutant.h is included. */
 #define MUTANT_ALIVE world_bounds.mutant
 
 #include "lib/base/base.h"
@@ -66,11 +66,11 @@ extern struct world_bounds world_bounds;
 
 #define GATE_TRIES 1u
 
-/* The state of the step that is being executed. */
+/* The state of the model's current step: one actor reruns its call of the gate's code. */
 struct hook_run {
 	struct world_actor *actor;
-	unsigned at;  /* how many results were replayed from the actor's log */
-	bool stepped; /* the new operation was carried out */
+	unsigned at;  /* how many earlier atomic operations were replayed from the actor's log */
+	bool stepped; /* this step's one new atomic operation is done */
 	jmp_buf stop; /* hook() jumps here when the call reaches a second new operation */
 };
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A Promela model of a pool's owner file, journals and limit (tools/paxshmd/pool/README.md). Each job has an owner
- * process and a voter. They take steps in any order and with any delay, which covers frozen and killed processes, and
- * late writes.
+ * A Promela model of pool ownership (tools/paxshmd/pool/README.md). Each job has a voter, and an owner process that
+ * renames the owner file to extend the voter's "limit": the time until which it may send. They take steps in any order
+ * and with any delay, which covers frozen and killed processes, and late writes.
  *
  * `age` is the time since the owner called rename(), and `watched` the time since it saw the file's name. Both stop at
  * NOTICE. The voters announce consecutive slots. No slot may be announced twice, and a voter may announce one only
@@ -14,11 +14,11 @@
  */
 #define JOBS 2
 #define NOTICE 2
-#define COUNTS 6 /* renames */
+#define COUNTS 6 /* bound of the renames of the owner file */
 #define SLOTS 3
 #define FREE JOBS
 
-byte owner = FREE, count = 1, named = 1; /* the owner file */
+byte owner = FREE, count = 1, named = 1; /* the owner file: owning job, count of renames, current journal */
 byte journal[COUNTS + 1];                /* the last slot of each journal */
 byte announced;
 
@@ -43,7 +43,7 @@ active [JOBS] proctype job_owner()
 {
 	byte self = _pid - 1, seen, base;
 
-	atomic { /* an outdated listing has a lower count, and its rename fails */
+	atomic { /* list the directory; if the count is outdated, the rename fails */
 		seen = count;
 		watched[self] = (owner == FREE -> NOTICE : 0)
 	}
@@ -59,7 +59,7 @@ end:	do
 		:: else -> goto lost
 		fi
 	   }
-	   atomic { /* the owner grants its voter a new limit */
+	   atomic { /* the owner extends the time limit of its voter */
 		limit_age[self] = (MUTANT == 4 -> 0 : age[self]);
 		granted_count[self] = seen;
 		granted_journal[self] = base

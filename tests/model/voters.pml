@@ -22,7 +22,7 @@
 #define HOSTS 4
 #endif
 #ifndef FIRST
-#define FIRST 7 /* the first list, a bit for each host */
+#define FIRST 7 /* the initial voters, a bit for each host */
 #endif
 #ifndef LOSSES
 #define LOSSES 2 /* how often a host may lose its state */
@@ -58,7 +58,7 @@ byte votes[HOSTS], voted[HOSTS], version[HOSTS], list[HOSTS];
 /* A bit for each era in which the host has voted. `does`: with its current state; `did`: with a state that it has lost
  * since it was last added to the list. */
 byte does[HOSTS], did[HOSTS];
-bit elected[HOSTS]; /* it has won an election in its era, and may still be followed */
+bit elected[HOSTS]; /* [host]: it has won an election in its era, and may still be followed */
 /* For each era: the last agreed version and list, and the host that got a vote by that change (HOSTS: none, or it has
  * lost its state since). */
 byte agreed[4], agreed_list[4], added[4];
@@ -135,7 +135,7 @@ inline lose(h)
 	od
 }
 
-/* Host h applies the last list of era e. */
+/* Host h adopts the last agreed list of voters of era e. */
 inline apply(h, e)
 {
 	version[h] = agreed[e]; list[h] = agreed_list[e];
@@ -161,7 +161,7 @@ inline change(h, e, x)
 
 #define MAY_CHANGE(h, e) (changes < CHANGES && votes[h] == e && elected[h] && version[h] == agreed[e] && agreed[e] > BASE(e) && (KNOWN(h, e) >= MAJORITY(list[h]) || MUTANT == 4))
 
-/* A leader may remove itself here: it never proposes that, but it may inherit the proposal from its predecessor. */
+/* Leader h of era e adds or removes voter x. It may remove itself, as it can inherit such a proposal. */
 #define CHANGE(h, e, x) \
 	:: d_step { list[h] != BIT(x) && MAY_CHANGE(h, e) && ((list[h] >> x & 1) || (r_era[x] >= e && !votes[x])) -> change(h, e, x); settle() }
 
@@ -172,7 +172,7 @@ inline change(h, e, x)
 	:: d_step { (votes[h] == e || (!votes[h] && voted[h] <= e)) && agreed[e] > version[h] -> apply(h, e); settle() } \
 	CHANGE(h, e, 0) CHANGE(h, e, 1) THIRD(CHANGE(h, e, 2)) FOURTH(CHANGE(h, e, 3))
 
-/* A host without a leader adopts a later list from host g. A voter does so only if that list is of an earlier era. */
+/* Host h, which has no leader, adopts a later list of voters from g. A voter adopts only lists of an earlier era. */
 #define TELL(h, g) \
 	:: d_step { h != g && version[g] > version[h] && (!votes[h] || (IS_NEW(h) && !elected[h] && version[g] < BASE(votes[h]))) -> \
 		version[h] = version[g]; list[h] = list[g]; settle() }
