@@ -56,8 +56,6 @@ struct context {
 static struct qp *qps[1024];
 static struct context *contexts[512];
 
-/* ---- completions ---- */
-
 static void complete(struct ibv_cq *to, const struct ibv_wc *wc)
 {
 	struct cq *cq = (struct cq *)to;
@@ -134,7 +132,7 @@ static void fail(struct qp *q)
 			 &(struct ibv_wc){ .wr_id = q->to[q->used % WORK].id, .status = IBV_WC_WR_FLUSH_ERR });
 }
 
-/* Delivers the waiting sends for which the peer has posted a buffer, unless the path is cut. */
+/* Delivers the waiting sends for which the peer has posted a buffer, unless the test has cut the connection. */
 static void move(struct qp *q)
 {
 	struct qp *peer = peer_of(q);

@@ -10,8 +10,8 @@
 #include <stdint.h>
 
 struct fake_verbs {
-	uint64_t cut_after; /* messages that still get through; UINT64_MAX: all */
-	bool report;        /* a send on the cut path completes with an error */
+	uint64_t cut_after; /* how many more messages get through before the cut; UINT64_MAX: all */
+	bool report;        /* after the cut, a send completes with an error */
 	bool acks_lost;     /* the last message before the cut arrives, but its send never completes */
 	bool no_memory;     /* ibv_reg_mr() fails */
 	bool removed;       /* the device is being removed, which no event announces */
@@ -24,8 +24,8 @@ struct fake_verbs {
 	unsigned rings;
 	unsigned events_read;
 
-	bool infiniband;  /* the address belongs to InfiniBand port 2, which the next fields describe */
-	bool needs_route; /* IBV_QPF_GRH_REQUIRED */
+	bool infiniband;  /* the device's address belongs to InfiniBand port 2, which the next fields describe */
+	bool needs_route; /* the port has the flag IBV_QPF_GRH_REQUIRED */
 	uint16_t lid, partition, keys[4];
 	unsigned ipoib_asked;
 	struct {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * link_node: a node is a loop with links and a record of what they told; two of them make a network. A bare
- * socket can play a peer that does what no agent would. Time is the test's own where it matters: `skew_ns` is
- * added to the clock that the links see.
+ * link_node: a fixture for tests of links. A node is an event loop with real links and a record of their events. A
+ * plain socket can play a peer that misbehaves. Tests control the clock that the links see by `skew_ns` and `still_ns`.
  */
 #ifndef PAXSHM_TESTS_NET_LINK_NODE_H
 #define PAXSHM_TESTS_NET_LINK_NODE_H
@@ -18,7 +17,7 @@ struct told {
 	struct wire_hello hello;
 	struct cluster_settings settings;
 	size_t len;
-	uint64_t hash; /* of the frame */
+	uint64_t hash; /* hash of a received frame */
 };
 
 struct node {
@@ -28,17 +27,17 @@ struct node {
 	struct link_peer peers[2];
 	struct sockaddr_in address;
 	uint64_t skew_ns;
-	uint64_t still_ns; /* not 0: what the clock says, for good */
+	uint64_t still_ns; /* if nonzero, the node's clock stands still at this time */
 	unsigned n_told;
 	struct told told[4096];
-	const char *drop_at_frame; /* the handler drops the link at the next frame, for this reason */
+	const char *drop_at_frame; /* if set, on_link() drops the link at the next frame, with this reason */
 };
 
-extern struct node node_a, node_b; /* hosts 1 and 2; b dials a */
+extern struct node node_a, node_b; /* hosts 1 and 2; node_b dials node_a */
 
-/* ---- their life ---- */
+/* ---- starting, running and ending nodes ---- */
 
-/* Fills in a configuration, which a test may spoil before begin_node(). */
+/* Fills in a node's configuration, which a test may change before begin_node(). */
 void prepare_node(struct node *n, uint16_t host);
 void give_key(struct node *n, char key, bool insecure);
 void set_address(struct link_peer *peer, const struct sockaddr_in *address);
@@ -49,7 +48,7 @@ void begin_both(int engine);
 void begin_linked(int engine);
 void end_nodes(void);
 
-/* A turn as the reactor makes it. */
+/* turn_node() runs one iteration of the node's event loop, as the agent does, at the time node_now_ns(). */
 uint64_t node_now_ns(const struct node *n);
 void turn_node(struct node *n, uint64_t wait_ms);
 
@@ -64,12 +63,12 @@ void turn_node(struct node *n, uint64_t wait_ms);
 		cr_assert(holds); \
 	} while (0)
 
-/* What is under way, if anything, has come after this. */
+/* Runs a few event loop iterations of both nodes, so that anything in flight arrives. */
 void settle_nodes(void);
 
-/* ---- what they told ---- */
+/* ---- the recorded events of a node's links ---- */
 
-link_handler on_link; /* its context is the node */
+link_handler on_link; /* records an event; its context is the struct node */
 unsigned count_told(const struct node *n, enum link_event_kind kind);
 const struct told *last_told(const struct node *n, enum link_event_kind kind);
 
@@ -84,16 +83,16 @@ struct wire_hello good_hello(void);
 void write_all(int fd, const void *bytes, size_t len);
 void write_hello(int fd, const struct wire_hello *hello);
 
-/* The hello that node_a answers, while it turns. */
+/* Runs node_a until its hello arrives on `fd`, and returns that. */
 struct wire_hello read_hello(int fd);
 
 bool is_closed(int fd);
-void skip_terms(int fd); /* that stand behind the hello that refuses us */
+void skip_terms(int fd); /* reads the settings frame that follows a refusing hello */
 
-/* node_a alone, and host 2 as a bare socket that is up. */
+/* Starts node_a alone, and links a plain socket to it as host 2. Returns that socket. */
 int begin_with_bare_peer(int engine);
 
-/* An agent's frame in a_frame, with `len` bytes that `seed` decides; answers its length. */
+/* make_frame() fills a_frame with an agent frame of `len` bytes derived from `seed`, and returns its total length. */
 extern unsigned char a_frame[WIRE_FRAME_MAX];
 size_t make_frame(size_t len, uint64_t seed);
 

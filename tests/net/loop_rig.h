@@ -9,9 +9,9 @@
 
 #include "net/loop/loop_engine.h"
 
-#define EPOLL LOOP_FLAVOURS /* an engine number after the flavours of io_uring */
+#define EPOLL LOOP_FLAVOURS /* the engine number of epoll; lower numbers are flavours of io_uring */
 
-/* Defines a test that runs once for each engine. Its body finds the engine in *engine. */
+/* Defines a test that runs with epoll and with each flavour of io_uring. Its body finds that choice in *engine. */
 #define EACH_ENGINE_OF(suite, test) \
 	ParameterizedTestParameters(suite, test) \
 	{ \
@@ -20,7 +20,7 @@
 	} \
 	ParameterizedTest(int *engine, suite, test)
 
-/* Skips the test where io_uring is forbidden. */
+/* Opens an event loop with this engine. Skips the test if it needs io_uring and that is forbidden. */
 struct loop *open_engine(int engine);
 
 /* ---- recorded events ---- */
@@ -44,15 +44,15 @@ const struct loop_event *last_event(enum loop_event_kind kind, uint64_t tag);
 		cr_assert(holds); \
 	} while (0)
 
-/* Runs a few short turns, so that pending operations are submitted and their events arrive. */
+/* Runs a few short loop iterations, so that pending operations are submitted and their events arrive. */
 void settle_loop(struct loop *l);
 
 /* ---- sockets ---- */
 
 void make_pair(int pair[2]);
-/* Binds a port without listening, so it refuses connections. Another test could take the port of a closed socket. */
+/* Binds a free port without listening, so that it refuses connections and no other test can take it. */
 int bind_somewhere(struct sockaddr_in *ret);
 int listen_somewhere(struct sockaddr_in *ret);
-int connect_to(const struct sockaddr_in *address); /* blocking */
+int connect_to(const struct sockaddr_in *address); /* returns a socket after a blocking connect() */
 
 #endif

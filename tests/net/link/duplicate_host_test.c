@@ -24,7 +24,7 @@ static void probe(void *context, uint16_t host)
 	cr_expect_eq(links_send(n->links, host, a_frame, make_frame(8, 1)), 0);
 }
 
-/* The clock of node_a is stopped, so the contest of the two hosts times out only when a test advances it. */
+/* Links node_a to a socket that plays host 2, then starts node_b with the same id. Both clocks are stopped. */
 static void begin(void)
 {
 	node_a.config.is_registered = is_registered;

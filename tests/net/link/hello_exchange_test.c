@@ -19,7 +19,7 @@ Test(hello_exchange, all_that_differs_is_named_and_nothing_else)
 	char text[512], little[16];
 
 	cr_expect_eq(link_settings_differ(&settings, &other, text, sizeof(text)), LINK_SETTINGS_DIFFER, "nothing that can be named");
-	other.agreed = 0; /* this field and the next are not settings, and must not be named */
+	other.agreed = 0; /* `agreed` and `serves` are not settings, so the text must not name them */
 	other.serves = false;
 	other.voters[2] = 4;
 	other.leader_lease_ns = 300 * NS_PER_MS;

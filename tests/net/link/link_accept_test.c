@@ -60,7 +60,7 @@ EACH_ENGINE(who_says_nothing_is_not_even_accepted)
 	end_nodes();
 }
 
-/* Stalled connections fill all pending slots. They keep them for `patience_ms`; then a valid host gets its link. */
+/* Fills all places for pending handshakes with stalled connections. After `patience_ms` a valid host must link. */
 static void expect_room(const char *word, size_t len, unsigned patience_ms)
 {
 	struct wire_hello hello = good_hello();
@@ -179,7 +179,7 @@ static void caller_finish(struct caller *c)
 	tls_context_close(c->context);
 }
 
-/* More hosts connect than there are pending slots. The voter first pauses for 2 s; then ten hosts a second finish. */
+/* More hosts connect than node_a can keep pending. It pauses for 2 s; then ten hosts a second finish a handshake. */
 Test(link_accept, each_host_of_a_slow_crowd_needs_one_handshake)
 {
 	enum { HOSTS = LINK_PENDING_MAX + 20 };

@@ -11,7 +11,7 @@
 
 #define EACH_ENGINE(test) EACH_ENGINE_OF(link_dial, test)
 
-/* node_b dials node_a as usual, and node_a makes reverse connections to node_b. */
+/* Lets node_b dial node_a as usual, and node_a dial back ("in reverse") if it has no link after `first_reverse_ms`. */
 static void prepare_reverse(uint32_t first_reverse_ms)
 {
 	prepare_both();
@@ -75,7 +75,7 @@ Test(link_dial, who_is_eager_knocks_as_soon_as_another_dials)
 	cr_expect_eq(d.at_ns, 1000 + NS_PER_S, "the other side dials after all");
 }
 
-/* A short link resets the back-off: a voter that returns gets its vote back, and reconnects at once to say so. */
+/* Even a short-lived link resets the back-off, because a voter that gets its vote back reconnects at once. */
 Test(link_dial, who_was_there_for_a_moment_is_dialled_soon)
 {
 	struct link_peer peer = { .dial = true, .addresses = { { .v4 = { .sin_family = AF_INET } } } };
@@ -137,7 +137,7 @@ EACH_ENGINE(connections_that_cross_become_one)
 		node_a.n_told = node_b.n_told = 0;
 		prepare_reverse(0);
 		begin_both(*engine);
-		/* One host runs ahead of the other, by more steps in each round. */
+		/* Run one host ahead of the other, by a different number of loop iterations each time. */
 		for (unsigned i = 0; i < turn % 8; i++)
 			turn_node(turn & 8 ? &node_a : &node_b, 0);
 		TURN_NODES_UNTIL(both_up());
@@ -152,7 +152,7 @@ EACH_ENGINE(connections_that_cross_become_one)
 	}
 }
 
-/* Both hosts connect in reverse at the same instant, so each accepts the other's connection and closes its own. */
+/* Both hosts dial at the same instant, so each accepts the other's connection and closes its own. */
 Test(link_dial, eager_knocks_that_cross_do_not_cross_again)
 {
 	prepare_reverse(0);
@@ -185,7 +185,7 @@ static int refuse_each_other(int listener)
 	return ours;
 }
 
-/* Both hosts dial, as when only one's configuration has made an observer a voter. The test advances the clock. */
+/* Both hosts dial, as when one host's configuration lists a voter that is an observer in the other's. */
 Test(link_dial, of_two_that_dial_and_refuse_each_other_the_smaller_id_goes_first_each_time)
 {
 	struct wire_hello refusal = good_hello();
@@ -235,7 +235,7 @@ EACH_ENGINE(knocks_in_vain_are_no_news_and_go_on)
 	end_nodes();
 }
 
-/* An older agent refuses a reverse connection, and logs a line each time. So node_a must not try again soon. */
+/* An older agent refuses and logs connections from a host that it should dial. So node_a must not retry soon. */
 EACH_ENGINE(an_agent_that_knows_no_knocking_is_let_alone)
 {
 	struct wire_hello hello = good_hello();

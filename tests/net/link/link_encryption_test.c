@@ -54,7 +54,7 @@ EACH_ENGINE(a_host_without_a_key_that_is_dialled_is_told_to_get_it)
 	give_key(&node_b, 'k', false);
 	begin_both(*engine);
 	TURN_NODES_UNTIL(count_told(&node_b, LINK_REFUSED));
-	EXPECT_REASON(&node_b, LINK_REFUSED, "closed the connection"); /* at first this looks like a killed peer */
+	EXPECT_REASON(&node_b, LINK_REFUSED, "closed the connection"); /* the first refusal looks like a killed peer */
 	TURN_NODES_UNTIL(count_told(&node_b, LINK_REFUSED) > 1);
 	EXPECT_REASON(&node_a, LINK_REFUSED, "copy the peer's key file to this host");
 	EXPECT_REASON(&node_b, LINK_REFUSED, "copy this host's key file there");
@@ -148,7 +148,7 @@ static int offer_key(SSL *tls, const EVP_MD *digest, const unsigned char **ret_i
 	       SSL_SESSION_set_protocol_version(*ret, TLS1_3_VERSION);
 }
 
-/* A post-quantum key share makes the first TLS record 1,518 bytes long. The test gets there with protocol names. */
+/* A post-quantum key share makes the first TLS record 1,518 bytes long. The test pads it with protocol names. */
 Test(link_encryption, a_long_first_record_is_accepted)
 {
 	static const size_t paddings[] = { 1520, 14000 };
@@ -183,7 +183,7 @@ Test(link_encryption, a_long_first_record_is_accepted)
 
 /* ---- with hosts that have no key ---- */
 
-/* Closes the next connection that reaches node_a's port, as an agent does that is being killed. */
+/* Closes the next connection that reaches node_a's port, as a dying agent would. */
 static void drop_next_connection(void)
 {
 	struct pollfd port = { .fd = node_a.config.listen_fd, .events = POLLIN };

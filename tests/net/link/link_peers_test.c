@@ -66,7 +66,7 @@ Test(link_peers, a_host_that_is_sought_becomes_a_guest)
 	node_b.peers[0].dial = false;
 	node_a.config.n_peers = 0;
 	node_a.config.admits = admits;
-	node_a.still_ns = NS_PER_S; /* the clock is stopped, so the link must need no timer */
+	node_a.still_ns = NS_PER_S; /* stop the clock: the link must come up without a timer */
 	welcome = true;
 	begin_both(EPOLL);
 	settle_nodes();
@@ -135,7 +135,7 @@ Test(link_peers, who_stops_knocking_waits)
 	links_drop(node_b.links, 1, "for the test");
 	links_stop_reverse_connect(node_b.links, 1);
 	TURN_NODES_UNTIL(count_told(&node_b, LINK_DOWN));
-	for (int i = 0; i < 1000; i++) { /* node_b would otherwise reconnect after a second */
+	for (int i = 0; i < 1000; i++) { /* run for longer than node_b's reconnect delay of a second */
 		turn_node(&node_a, 1);
 		turn_node(&node_b, 1);
 	}

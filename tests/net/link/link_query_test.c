@@ -70,7 +70,7 @@ static int ask_node_a(void)
 	return result;
 }
 
-/* The first address is that of node_b, which listens but never accepts. */
+/* The query first tries the address of node_b, which listens but never accepts. */
 Test(link_query, a_silent_address_does_not_keep_the_answer_away)
 {
 	addresses[1] = addresses[0];

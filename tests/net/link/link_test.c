@@ -40,7 +40,7 @@ EACH_ENGINE(both_sides_come_up_and_learn_each_others_hello)
 	prepare_both();
 	node_b.config.hello.nonce = 99;
 	node_b.config.hello.votes = false;
-	node_b.config.hello.history = 5; /* node_a has no history yet */
+	node_b.config.hello.history = 5; /* only node_b knows the cluster's history id */
 	begin_both(*engine);
 	cr_expect_not(links_is_up(node_a.links, 2));
 	cr_expect_not(links_is_up(node_a.links, 9));
@@ -191,7 +191,7 @@ EACH_ENGINE(what_is_queued_while_a_send_is_under_way_follows)
 	read_hello(fd);
 	for (int i = 0; i < FRAMES; i++)
 		cr_assert_eq(links_send(node_a.links, 2, a_frame, len), 0);
-	turn_node(&node_a, 2); /* the frames exceed the sockets' buffers */
+	turn_node(&node_a, 2); /* sends only a part: the frames exceed the sockets' buffers */
 	cr_assert_eq(links_send(node_a.links, 2, a_frame, WIRE_HEADER), 0);
 	turn_node(&node_a, 2);
 	while (got < FRAMES * len + WIRE_HEADER && loop_now_ns() < until_ns) {
@@ -356,7 +356,7 @@ EACH_ENGINE(a_lost_link_is_told_and_dialled_again_at_once)
 	uint64_t now_ns;
 
 	begin_linked(*engine);
-	node_b.skew_ns = NS_PER_S; /* the link has been up for a second */
+	node_b.skew_ns = NS_PER_S; /* advance node_b's clock, so that the link is a second old */
 	links_close(node_a.links); /* node_a's agent exits */
 	for (int i = 0; i < 1000 && !count_told(&node_b, LINK_DOWN); i++)
 		turn_node(&node_b, 2);

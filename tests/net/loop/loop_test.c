@@ -43,7 +43,7 @@ EACH_ENGINE(opening_without_descriptors_left_is_an_error)
 	cr_expect_null(l);
 }
 
-/* ---- turns ---- */
+/* ---- loop_turn(): one iteration of the loop ---- */
 
 EACH_ENGINE(a_turn_waits_until_its_deadline_and_no_longer)
 {
@@ -59,8 +59,8 @@ EACH_ENGINE(a_turn_waits_until_its_deadline_and_no_longer)
 	loop_close(l);
 }
 
-/* Runs `turns` turns, each of which an event ends before the deadline. Returns the number of system calls, or 0 if the
- * deadline passed meanwhile. */
+/* Calls loop_turn() `turns` times, each with an event ready. Returns the number of system calls, or 0 if the deadline
+ * passed meanwhile. */
 static uint64_t enters_of_busy_turns(struct loop *l, unsigned turns, uint64_t deadline_ns)
 {
 	uint64_t before = loop_counts(l).enters;
@@ -210,7 +210,7 @@ EACH_ENGINE(connects_accepts_sends_and_receives)
 
 	cr_assert_eq(loop_accept(l, listener, 1), 0);
 	cr_assert_eq(loop_connect(l, fd, (struct sockaddr *)&address, sizeof(address), 2), 0);
-	memset(&address, 0xff, sizeof(address)); /* the loop must have copied it */
+	memset(&address, 0xff, sizeof(address)); /* loop_connect() must have copied the address */
 	TURN_LOOP_UNTIL(l, count_events(LOOP_ACCEPTED, 1) && count_events(LOOP_CONNECTED, 2));
 	cr_expect_eq(last_event(LOOP_CONNECTED, 2)->result, 0);
 	accepted = last_event(LOOP_ACCEPTED, 1)->result;
@@ -257,7 +257,7 @@ EACH_ENGINE(accept_goes_on)
 	loop_close(l);
 }
 
-/* The io_uring of a killed agent keeps waiting for the listener like this, until the kernel has torn it down. */
+/* Loop `dead` models the io_uring of a killed agent, which waits on the listener until the kernel has torn it down. */
 EACH_ENGINE(another_loop_that_waits_for_the_same_listener_takes_no_wake_up_away)
 {
 	struct loop *dead = open_engine(*engine), *l = open_engine(*engine);
@@ -265,7 +265,7 @@ EACH_ENGINE(another_loop_that_waits_for_the_same_listener_takes_no_wake_up_away)
 	int listener = listen_somewhere(&address);
 
 	cr_assert_eq(loop_accept(dead, listener, 9), 0);
-	settle_loop(dead); /* its accept is pending, and it never runs again */
+	settle_loop(dead); /* submits this loop's accept; the loop never runs again */
 	cr_assert_eq(loop_accept(l, listener, 1), 0);
 	settle_loop(l);
 	for (unsigned i = 1; i <= 3; i++) {
@@ -427,7 +427,7 @@ EACH_ENGINE(poll_reports_in_each_turn_while_it_is_readable)
 	settle_loop(l);
 	cr_expect_eq(n_events, 0);
 	cr_assert_eq(write(fd, &value, 8), 8);
-	TURN_LOOP_UNTIL(l, count_events(LOOP_READABLE, 1) == 3); /* it is reported until it is read */
+	TURN_LOOP_UNTIL(l, count_events(LOOP_READABLE, 1) == 3); /* the descriptor is reported until it is read */
 	cr_assert_eq(read(fd, &value, 8), 8);
 	settle_loop(l);
 	cr_expect_leq(n_events, 4, "one report may have been under way");
@@ -534,7 +534,7 @@ EACH_ENGINE(a_forgotten_send_no_longer_reads_its_bytes)
 	cr_assert_eq(loop_send(l, pair[0], bytes, LEN, 1), 0);
 	settle_loop(l);
 	cr_expect_eq(n_events, 0, "more than the socket takes");
-	cr_assert_gt(read(pair[1], got, sizeof(got)), 0); /* makes room, which a live send would use */
+	cr_assert_gt(read(pair[1], got, sizeof(got)), 0); /* makes room, in case the send was not cancelled */
 	loop_forget(l, pair[0]);
 	memset(bytes, 'b', LEN);
 	settle_loop(l);
@@ -607,7 +607,7 @@ EACH_ENGINE(a_number_used_again_hears_nothing_of_its_past)
 	loop_close(l);
 }
 
-/* Two descriptors are ready in one turn; the handler of the first replaces the second. */
+/* Two descriptors are ready in one loop iteration; the handler of the first replaces the second. */
 struct replacement {
 	struct loop *loop;
 	int numbers[2], fresh, replaced;

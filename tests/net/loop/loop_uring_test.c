@@ -87,7 +87,7 @@ Test(loop_uring, auto_takes_io_uring_where_it_works)
 	loop_close(l);
 }
 
-/* ---- turns ---- */
+/* ---- system calls per loop iteration ---- */
 
 Test(loop_uring, io_uring_makes_one_system_call_a_turn)
 {

@@ -148,7 +148,7 @@ Test(acceptor, a_promise_ends_following_the_older_leader)
 	cr_assert_eq(core_said(c, PAXOS_REFUSED, 0)->message.promised, BALLOT(5, 2));
 }
 
-/* ---- the lease ---- */
+/* ---- the lease that a voter promises its leader ---- */
 
 static bool promises(struct core *c, uint16_t asker, uint64_t ballot)
 {
@@ -247,7 +247,7 @@ Test(acceptor, a_lease_of_one_life_gets_no_shorter)
 	struct core *c = host(1, 3);
 
 	core_hear(c, 3, BEAT(BALLOT(2, 3), 0));
-	c->config.leader_lease_ns = 3 * CORE_HEARTBEAT; /* the lease is configured shorter */
+	c->config.leader_lease_ns = 3 * CORE_HEARTBEAT; /* restart with a shorter leader lease */
 	core_restart(c, false);
 	core_hear(c, 3, BEAT(BALLOT(2, 3), 0));
 	c->now += CORE_LEASE - 1;
@@ -295,7 +295,7 @@ Test(acceptor, a_leaders_own_acceptor_stands_by_it)
 	cr_assert_not(would_promise(c, 2, BALLOT(50, 2), 9));
 	cr_assert_not(promises(c, 2, BALLOT(50, 2)));
 	cr_assert_eq(c->p.role, PAXOS_LEADING);
-	c->now += CORE_LEASE - CORE_HEARTBEAT; /* now its leader lease has ended, but not its own promise */
+	c->now += CORE_LEASE - CORE_HEARTBEAT; /* its lease as leader has ended, but as a voter it is still bound */
 	cr_assert_not(promises(c, 2, BALLOT(50, 2)));
 	cr_assert_eq(c->p.role, PAXOS_FOLLOWER);
 	c->now += 1;

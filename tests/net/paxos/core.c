@@ -114,7 +114,7 @@ unsigned core_times_said(const struct core *c, enum paxos_message_kind kind)
 	return n;
 }
 
-/* Delivers `m` from the first other voters, as many as form a majority with this host. */
+/* Delivers `m` from just enough other voters to form a majority with this host. */
 static void let_others_say(struct core *c, struct paxos_message m)
 {
 	unsigned left = c->config.n_voters / 2;

@@ -11,7 +11,7 @@
 #define CORE_HEARTBEAT (10 * NS_PER_MS)
 #define CORE_LEASE (50 * NS_PER_MS)
 #define CORE_DRIFT 1000u                                        /* ppm */
-#define CORE_OWN_LEASE paxos_less_drift(CORE_LEASE, CORE_DRIFT) /* a leader's lease, from sending a heartbeat */
+#define CORE_OWN_LEASE paxos_less_drift(CORE_LEASE, CORE_DRIFT) /* a leader's lease, less clock drift */
 
 struct core {
 	struct paxos_config config;
@@ -25,12 +25,12 @@ struct core {
 	uint64_t now;
 };
 
-/* Configures host `self` with the voters 1 to n_voters; a higher id is an observer. The window has 4 slots, the log 8,
- * and a value 32 bytes. The nonce is the host's id. */
+/* Configures host `self` with the voters 1 to n_voters; a higher id is an observer. At most 4 slots are in flight, the
+ * log has 8, and a value up to 32 bytes. The nonce is the host's id. */
 struct paxos_config core_config(uint16_t self, uint32_t n_voters);
 
-void core_start(struct core *c, const struct paxos_config *config, uint64_t now); /* with fresh memory */
-void core_restart(struct core *c, bool was_leader); /* rolls back, and starts over the same memory */
+void core_start(struct core *c, const struct paxos_config *config, uint64_t now); /* starts with fresh memory */
+void core_restart(struct core *c, bool was_leader); /* restarts over the same memory, after a rollback */
 void core_release(struct core *c);
 
 void core_step(struct core *c, const struct paxos_event *event); /* runs a step and commits it */
@@ -47,7 +47,7 @@ unsigned core_times_said(const struct core *c, enum paxos_message_kind kind);
 
 /* Makes the core win an election, with pre-votes and empty promises from the first other voters. */
 void core_win(struct core *c);
-/* Like core_win(), and then gets its LEADS entry chosen and its first heartbeat acknowledged. */
+/* Like core_win(), and then gets the leader's first log entry (LEADS) chosen and its first heartbeat acknowledged. */
 void core_lead(struct core *c);
 
 /* Returns the value of a slot as text in a static buffer, or "-" if the log does not have the slot. */

@@ -70,7 +70,7 @@ Test(election, a_heard_leader_puts_it_off)
 	cr_assert_eq(c->p.leader, 0);
 }
 
-/* A leader that receives nothing may keep sending such messages, so they must not delay an election. */
+/* ACCEPTs and commit notifications must not delay an election: a leader that receives nothing may keep sending them. */
 Test(election, what_a_leader_says_beside_its_heartbeats_does_not_put_it_off)
 {
 	struct paxos_message news = BEAT(BALLOT(3, 2), 0);
@@ -115,7 +115,7 @@ Test(election, its_own_lease_promise_to_another_life_binds_it)
 
 	core_hear(c, 2, BEAT(BALLOT(3, 2), 0));
 	uint64_t until = c->now + CORE_LEASE;
-	core_restart(c, true); /* a former leader would start an election at once */
+	core_restart(c, true); /* restart as a former leader, which would otherwise start an election at once */
 	core_wait(c, 0);
 	cr_assert_eq(c->p.role, PAXOS_FOLLOWER);
 	cr_assert_eq(c->out.n_sends, 0);
@@ -202,7 +202,7 @@ Test(election, who_knows_less_fetches_and_asks_again_soon)
 	cr_assert_not_null(core_said(c, PAXOS_PREVOTE, 0));
 }
 
-/* The candidate's pre-vote is refused because it lacks `slot`. The answer to its FETCH then brings that slot. */
+/* Refuses the candidate's pre-vote because it lacks `slot`, and then answers its FETCH with that slot. */
 static void catch_up_while_asking(struct core *c, uint64_t slot)
 {
 	struct paxos_message learn = LEARN(BALLOT(1, 2), slot, "a", slot);
@@ -238,7 +238,7 @@ Test(election, a_ballot_too_low_is_raised_soon)
 	cr_assert_eq(core_said(c, PAXOS_PREVOTE, 0)->message.ballot, BALLOT(31, 1));
 }
 
-/* The candidate hears no leader, so the lease that made the voter refuse may be about to expire. */
+/* A voter refuses a pre-vote because of a leader's lease. That may soon expire, so the candidate retries early. */
 Test(election, told_no_for_a_lease_it_asks_again_within_a_quarter)
 {
 	struct core *c = host(1, 3);
@@ -319,7 +319,7 @@ Test(election, a_ballot_met_while_asking_is_passed_over)
 	core_hear(c, 2, BEAT(BALLOT(2, 2), 1));
 	start_asking(c);
 	uint64_t asked = c->p.ballot;
-	core_hear(c, 5, PREPARE(BALLOT(40, 5), 0)); /* is refused: host 5 lacks a chosen slot */
+	core_hear(c, 5, PREPARE(BALLOT(40, 5), 0)); /* this PREPARE is refused: host 5 lacks a chosen slot */
 	core_hear(c, 3, PREVOTED(asked));
 	core_hear(c, 4, PREVOTED(asked));
 	cr_assert_eq(c->p.role, PAXOS_PREPARING);

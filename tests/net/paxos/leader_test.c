@@ -344,7 +344,7 @@ Test(leader, without_a_majority_it_ends_after_a_lease)
 	for (unsigned i = 0; i < 100 && c->p.role == PAXOS_LEADING; i++) {
 		core_wait(c, CORE_HEARTBEAT);
 		if (c->p.role == PAXOS_LEADING)
-			core_hear(c, 2, BEAT_ACK(c->p.ballot, c->now)); /* with the leader, only two of five */
+			core_hear(c, 2, BEAT_ACK(c->p.ballot, c->now)); /* with the leader, only two of five voters */
 	}
 	cr_assert_eq(c->now, heard + CORE_LEASE);
 	cr_assert_eq(c->p.leader, 0);
@@ -454,7 +454,7 @@ Test(leader, that_stood_still_speaks_before_it_waits_for_answers)
 	struct core *c = leased(3, &sent);
 
 	c->now = sent + CORE_OWN_LEASE - 1;
-	core_peer_up(c, 9); /* a heartbeat to an observer does not replace the one to the voters */
+	core_peer_up(c, 9); /* an observer connects; the voters must still get their heartbeat */
 	cr_assert_eq(core_times_said(c, PAXOS_BEAT), 2);
 	cr_assert_eq(core_said(c, PAXOS_BEAT, 1)->to, PAXOS_TO_VOTERS);
 }
@@ -632,7 +632,7 @@ Test(leader, a_leads_proposed_again_names_the_ballot_that_it_began)
 	cr_assert_eq(get_u64(&r), c->p.ballot);
 }
 
-/* adjtimex(2) can slew a clock by 10 % through the tick, 500 ppm through the frequency, and 500 through adjtime(3). */
+/* adjtimex(2) can slew a clock by 10 % through its tick, 500 ppm through its frequency, and 500 for adjtime(3). */
 Test(leader, a_clock_is_reckoned_with_that_is_wrong_of_itself_and_slewed_as_fast_as_the_kernel_can)
 {
 	static const uint32_t own[] = { 0, 1, 999, 1000, 1001, 50000, DRIFT_OWN_MAX_PPM };

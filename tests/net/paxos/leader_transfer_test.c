@@ -28,7 +28,7 @@ static bool would_promise(struct core *c, uint16_t asker)
 	return core_said(c, PAXOS_PREVOTED, 0)->message.would_promise;
 }
 
-/* ---- the leader ---- */
+/* ---- the leader that hands over ---- */
 
 Test(leader_transfer, ends_the_office_and_says_move)
 {
@@ -66,7 +66,7 @@ Test(leader_transfer, takes_back_the_promise_of_the_own_acceptor)
 
 	cr_assert_not(would_promise(c, 2));
 	core_hand_over(c, 2);
-	core_restart(c, false); /* the change must survive a restart */
+	core_restart(c, false); /* the hand-over must survive a restart */
 	cr_assert(would_promise(c, 2));
 	core_hear(c, 2, PREPARE(BALLOT(90, 2), 1));
 	cr_assert_not_null(core_said(c, PAXOS_PROMISE, 0));
@@ -146,7 +146,7 @@ Test(leader_transfer, a_successor_that_lacks_choices_fetches_them_first)
 {
 	struct core *c = follower_of(3);
 
-	core_hear(c, 2, BEAT(BALLOT(3, 2), 1)); /* this makes host 1 send a FETCH just before */
+	core_hear(c, 2, BEAT(BALLOT(3, 2), 1)); /* host 1 has thus just sent a FETCH when the MOVE comes */
 	core_hear(c, 2, MOVE(BALLOT(3, 2), 2, 1));
 	cr_assert_eq(c->p.role, PAXOS_FOLLOWER);
 	cr_assert_eq(core_said(c, PAXOS_FETCH, 0)->to, 2, "and asks now");
@@ -233,7 +233,7 @@ Test(leader_transfer, the_others_drop_their_promise)
 	cr_assert_eq(c->out.n_sends, 0);
 	cr_assert_eq(c->p.leader, 0);
 	cr_assert(c->out.leader_changed);
-	core_restart(c, false); /* the change must survive a restart */
+	core_restart(c, false); /* the promise must stay dropped after a restart */
 	cr_assert(would_promise(c, 3));
 }
 
@@ -276,7 +276,7 @@ Test(leader_transfer, a_prepare_that_passes_the_move_on_is_as_good_as_the_move)
 	cr_assert_null(core_said(c, PAXOS_PROMISE, 0), "without the flag it says nothing");
 }
 
-/* Host 2 leads again in a higher ballot, and its lease relies on this promise. A late MOVE must not revoke it. */
+/* Host 2 leads again in a higher ballot, and relies on host 1's promise. A late hand-over must not revoke that. */
 Test(leader_transfer, a_promise_in_a_later_ballot_is_not_dropped)
 {
 	struct core *c = follower_of(3);

@@ -21,8 +21,8 @@ Test(learner, a_voter_of_three_learns_by_accepting)
 	cr_assert_eq(c->memory->chosen, 3);
 }
 
-/* Slots 1 and 2 made voters of hosts 4 and 5, and were lost with a link. Slot 3 needs three of five acceptances: hosts 2, 4 and 5 may
- * yet choose another value there. */
+/* This voter has missed slots 1 and 2, which made hosts 4 and 5 voters. So slot 3 needs three of five acceptances, and
+ * hosts 2, 4 and 5 may yet choose another value there. */
 Test(learner, a_voter_that_lacks_slots_learns_nothing_by_accepting)
 {
 	struct core *c = host(3, 3);
@@ -34,7 +34,7 @@ Test(learner, a_voter_that_lacks_slots_learns_nothing_by_accepting)
 	cr_assert_eq(c->memory->chosen, 2, "nobody has said that slot 3 is chosen");
 }
 
-/* Here the ACCEPT of slot 3 also says that slots 1 and 2 are chosen. During that step the voter list is still old. */
+/* The ACCEPT of slot 3 also says that slots 1 and 2, which add voters, are chosen. The host has not applied them. */
 Test(learner, nor_does_one_that_learns_of_them_in_the_same_step)
 {
 	struct core *c = host(3, 3);
@@ -42,7 +42,7 @@ Test(learner, nor_does_one_that_learns_of_them_in_the_same_step)
 			     second = ACCEPT(BALLOT(1, 1), 2, "host 5 votes");
 	struct paxos_message third = ACCEPT(BALLOT(1, 1), 3, "accepted by 1 and 3");
 
-	first.leader_accepted = second.leader_accepted = false; /* so the host cannot learn these two early */
+	first.leader_accepted = second.leader_accepted = false; /* so accepting does not prove these two chosen */
 	core_hear(c, 1, first);
 	core_hear(c, 1, second);
 	third.chosen = 2;
@@ -50,7 +50,7 @@ Test(learner, nor_does_one_that_learns_of_them_in_the_same_step)
 	cr_assert_eq(c->memory->chosen, 2, "nobody has said that slot 3 is chosen");
 }
 
-/* Early learning is safe only if the leader and this voter are a majority, and the leader has durably accepted. */
+/* Accepting a value proves it chosen only if the leader has durably accepted it too, and the two are a majority. */
 Test(learner, a_voter_of_five_does_not_learn_by_accepting)
 {
 	struct core *c = host(1, 5);
@@ -176,7 +176,7 @@ Test(learner, its_own_later_acceptance_of_the_value_stays)
 
 /* ---- fetching ---- */
 
-/* Host 4 was removed from the voters without learning of that, and no leader reaches it. */
+/* Host 4 was removed from the voters, but does not know that, and no leader reaches it. */
 Test(learner, a_candidate_that_is_no_voter_is_taught_what_it_lacks)
 {
 	struct core *c = host(1, 3);
@@ -219,7 +219,7 @@ Test(learner, fetches_on_at_once_when_an_answer_has_helped)
 	cr_assert_null(core_said(c, PAXOS_FETCH, 0), "this one did not help");
 }
 
-/* The observer already has the last slot of the answer, from the leader's feed. */
+/* An observer gets slots 1 and 2 in answer to a FETCH. It already had slot 2, but must still fetch slot 3 at once. */
 Test(learner, fetches_on_at_once_when_an_earlier_part_of_the_answer_has_helped)
 {
 	struct core *c = host(4, 3);
@@ -233,7 +233,7 @@ Test(learner, fetches_on_at_once_when_an_earlier_part_of_the_answer_has_helped)
 	cr_assert_eq(core_said(c, PAXOS_FETCH, 0)->message.slot, 3);
 }
 
-/* Host 5 is a relay that never answers. */
+/* The observer gets slot 2 from host 5, a relay that never answers. It must fetch slot 1 from the leader, host 2. */
 Test(learner, an_observer_asks_the_leader_again_until_it_has_all_slots_that_it_has_heard_of)
 {
 	struct core *c = host(4, 3);

@@ -12,7 +12,7 @@ Test(log, base_moves_only_when_its_place_is_wanted)
 {
 	struct core *c = host(1, 1);
 
-	core_lead(c); /* LEADS takes slot 1 */
+	core_lead(c); /* the leader's first entry takes slot 1 */
 	for (unsigned slot = 2; slot <= 8; slot++)
 		core_propose(c, "x");
 	cr_assert_eq(c->memory->chosen, 8);
@@ -94,7 +94,7 @@ static void count_down(void *context)
 		longjmp(death, 1);
 }
 
-/* Crashes the step at its nth change, and checks the rollback. Returns false if the step has fewer changes. */
+/* Crashes a Paxos step at its nth write to memory, and checks the rollback. Returns false if it makes fewer writes. */
 static bool dies_cleanly(struct core *c, const struct paxos_event *event, int nth)
 {
 	void *before = malloc(c->memory_size);
@@ -120,7 +120,7 @@ Test(log, death_at_any_change_of_an_acceptance_leaves_no_trace)
 	struct paxos_event event = { .kind = PAXOS_EVENT_MESSAGE, .from = 2, .message = &m };
 	int n = 1;
 
-	for (uint64_t slot = 1; slot < 10; slot++) /* fill the ring: slot 10 overwrites slot 2 */
+	for (uint64_t slot = 1; slot < 10; slot++) /* fill the circular log, so that slot 10 overwrites slot 2 */
 		core_hear(c, 2, ACCEPT(BALLOT(3, 2), slot, "an old value"));
 	event.now_ns = c->now;
 	while (dies_cleanly(c, &event, n))
@@ -140,7 +140,7 @@ Test(log, short_and_long_values_take_each_others_places)
 	core_start(c, &config, NS_PER_S);
 	memset(text[0], 's', sizeof(text[0]));
 	memset(text[1], 'l', sizeof(text[1]));
-	for (uint64_t slot = 1; slot <= 16; slot++) { /* in the second lap, short and long are swapped */
+	for (uint64_t slot = 1; slot <= 16; slot++) { /* slots 9 to 16 reuse the entries, with short and long swapped */
 		unsigned kind = (slot + (slot > 8)) % 2;
 		struct paxos_entry e = { .slot = slot,
 					 .ballot = BALLOT(3, 2),
@@ -172,7 +172,7 @@ Test(log, death_at_any_change_of_an_election_leaves_no_trace)
 	cr_assert_gt(n, 2);
 }
 
-/* Callers size the undo log with paxos_undo_size(). The log asserts that it does not overflow. */
+/* An undo log of paxos_undo_size() must suffice: an overflow would fail an assertion. */
 Test(log, undo_has_room_for_the_largest_step)
 {
 	struct core *c = host(1, 3);
@@ -185,7 +185,7 @@ Test(log, undo_has_room_for_the_largest_step)
 	config.log_slots = 2 * PAXOS_WINDOW_MAX;
 	config.value_max = sizeof(value);
 	core_start(c, &config, NS_PER_S);
-	for (uint64_t slot = 1; slot <= 128; slot++) { /* fill the log, so that new slots move its base */
+	for (uint64_t slot = 1; slot <= 128; slot++) { /* fill the log, so that new slots push out old ones */
 		struct paxos_message m = ACCEPT(BALLOT(2, 2), slot, "");
 
 		core_hear(c, 2, m);

@@ -206,7 +206,7 @@ Test(paxos, who_has_left_answers_nobody_and_never_stands)
 
 /* ---- several cores ---- */
 
-/* These tests only cut links, in a fixed pattern. tests/sim checks safety under all faults. */
+/* These tests only cut links, in fixed patterns. The simulator (tests/sim) checks safety under all faults. */
 
 #define VOTERS_MAX 7u
 #define SEEDS 100u
@@ -218,7 +218,7 @@ static uint16_t n_voters;
 static bool is_cut[VOTERS_MAX + 1][VOTERS_MAX + 1]; /* [from][to] */
 static uint64_t now_ns, dice;
 static uint64_t last_ballot; /* the highest ballot in which a host has led */
-static unsigned changes;     /* how often that ballot has risen */
+static unsigned changes;     /* how often `last_ballot` has risen */
 
 static struct packet {
 	uint16_t from, to;
@@ -277,7 +277,7 @@ static void tick(void)
 	}
 }
 
-/* The host that can propose under its lease; 0: none. */
+/* Returns the host that leads with a valid lease and can propose; 0: none. */
 static uint16_t leader(void)
 {
 	for (uint16_t host = 1; host <= n_voters; host++)
@@ -309,7 +309,7 @@ static uint16_t start(uint16_t voters, uint64_t seed)
 	for (uint16_t host = 1; host <= voters; host++) {
 		struct paxos_config config = core_config(host, voters);
 
-		config.log_slots = 128; /* no host needs a snapshot */
+		config.log_slots = 128; /* so long that no host needs a snapshot */
 		config.seed = random_next(&dice);
 		core_release(&cores[host]);
 		core_start(&cores[host], &config, now_ns);
@@ -350,7 +350,8 @@ static uint16_t other_than(uint16_t host)
 
 /* ---- a leader is elected soon ---- */
 
-/* Cuts the links to the leader, and times the failover. In tenths of a lease, `usual` bounds 99 %, `most` all. */
+/* Cuts the leader off, and times the failover over many seeds. In tenths of a lease, 99 % of the failovers may take at
+ * most `usual`, and all at most `most`. */
 static void expect_failover(uint16_t voters, bool is_heard, uint64_t usual, uint64_t most)
 {
 	unsigned slow = 0;

@@ -10,7 +10,7 @@
 
 #if __has_include(<infiniband/verbs.h>)
 
-#define HOSTS 201u /* the first is the leader, the last another voter, the rest observers */
+#define HOSTS 201u /* the first host is the leader, the last another voter, the rest are observers */
 #define PINNED_MAX (64u << 20)
 #define PAIR (512u << 10)
 #define TURN_NS (NS_PER_MS / 10)
@@ -19,7 +19,7 @@
 struct end {
 	struct loop *loop;
 	struct links *links;
-	unsigned rdma, tcp; /* LINK_TRANSPORT events of each kind */
+	unsigned rdma, tcp; /* how many of its links reported RDMA, and how many TCP */
 };
 
 static struct end ends[HOSTS];
@@ -114,8 +114,7 @@ static size_t answer_nothing(void *context, const unsigned char *frame, size_t l
 	return 0;
 }
 
-/* Connects unlisted hosts to the first one, each after the previous one has chosen its transport. Returns how many of
- * them use RDMA. */
+/* Connects hosts that no configuration lists to the first host, one after another. Returns how many links use RDMA. */
 static unsigned link_one_by_one(struct link_config first, unsigned hosts)
 {
 	struct link_peer peer = { .host = 1, .dial = true };
@@ -141,7 +140,7 @@ Test(rdma_negotiate, the_voter_of_a_pool_has_rdma_for_120_guests_that_join_one_b
 	cr_expect_leq(fake_verbs.most, PINNED_MAX);
 }
 
-/* A guest of a pool lists only the voter. Its queues are smaller than the voter's. */
+/* The relay is a guest of a pool: it lists only the voter as a peer, and has smaller RDMA queues than the voter. */
 Test(rdma_negotiate, a_relay_has_rdma_for_its_group_and_its_hand_offs)
 {
 	const struct link_peer voter = { .host = HOSTS };
@@ -152,20 +151,20 @@ Test(rdma_negotiate, a_relay_has_rdma_for_its_group_and_its_hand_offs)
 	cr_expect_lt(by_rdma, 70);
 }
 
-/* After a reset, the kernel still delivers the data received before it, but no longer tells the peer's address. */
+/* After a TCP reset, the kernel still delivers the data received before it, but no longer tells the peer's address. */
 Test(rdma_negotiate, a_host_that_ends_behind_its_offer_is_not_said_to_have_another_address)
 {
 	fake_verbs_use();
 	prepare_both();
 	node_a.config.rdma = node_b.config.rdma = LINK_RDMA_AUTO;
 	node_a.config.keys.n = node_b.config.keys.n = 1;
-	begin_both(EPOLL); /* io_uring would read the bytes that must stay unread */
+	begin_both(EPOLL); /* not io_uring, which would read bytes that must stay unread */
 	for (unsigned turns = 0; !fake_verbs.devices; turns++) {
 		cr_assert_lt(turns, TURNS_MAX);
 		turn_node(&node_a, 1);
 		turn_node(&node_b, 1);
 	}
-	/* B has sent its RDMA endpoint, which A has not read. B now closes with unread bytes, which causes a reset. */
+	/* node_a has not yet read node_b's RDMA endpoint. Close node_b with unread bytes, to cause a TCP reset. */
 	cr_assert_eq(links_send(node_a.links, 2, a_frame, make_frame(8, 1)), 0);
 	links_flush(node_a.links);
 	links_close(node_b.links);

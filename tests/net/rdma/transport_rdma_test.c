@@ -35,8 +35,6 @@ static void change_over(void)
 	TURN_NODES_UNTIL(ways(&node_a, true) && ways(&node_b, true));
 }
 
-/* ---- traffic ---- */
-
 static uint64_t sent_hashes[2][MANY];
 static unsigned n_sent[2];
 
@@ -84,7 +82,7 @@ static unsigned frames(const struct node *n)
 	return count_told(n, LINK_FRAME);
 }
 
-/* Runs one turn of both nodes, and advances their clocks by an extra millisecond to save real time. */
+/* Runs one loop iteration of both nodes, and advances their clocks by an extra millisecond to save real time. */
 static void turn_both(void)
 {
 	turn_node(&node_a, 0);
@@ -119,8 +117,8 @@ Test(transport_rdma, a_link_goes_by_rdma_soon_after_it_is_up)
 	cr_expect_eq(fake_verbs.pinned, 0);
 }
 
-/* If links_tick() finds a frame, it must ask for another turn at once, in which the agent handles the frame. Nothing
- * else would wake it: the completion channel does not report what arrived before it was armed. */
+/* If links_tick() finds a frame, it must keep the event loop from sleeping, so that the agent handles the frame.
+ * Nothing else would wake it: the completion channel does not report what arrived before it was armed. */
 Test(transport_rdma, nobody_sleeps_on_a_frame_that_a_tick_has_found)
 {
 	uint64_t now_ns;
@@ -176,7 +174,7 @@ Test(transport_rdma, who_polls_is_handed_a_frame_without_a_turn_of_the_loop)
 	end_nodes();
 }
 
-/* Cuts RDMA after n messages. The link must continue over TCP; it may go down only if the cut hits the switch. */
+/* Cuts RDMA after n messages. The link must continue over TCP; it may go down only if it was just switching to RDMA. */
 static void cut_after(unsigned n, bool report, bool acks_lost)
 {
 	char when[80];
@@ -243,7 +241,7 @@ Test(transport_rdma, a_link_returns_to_rdma_within_a_minute_of_mending)
 	end_nodes();
 }
 
-/* 200 ms is the longest delay that such a failure may add to a lock operation. */
+/* A silent failure of RDMA may delay a lock operation by at most 200 ms. */
 Test(transport_rdma, a_way_that_is_cut_in_silence_is_left_within_200_ms)
 {
 	begin_with_rdma();

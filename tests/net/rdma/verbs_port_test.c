@@ -96,7 +96,7 @@ static const char *why_not(bool infiniband, struct rdma_endpoint endpoint, uint3
 	return why;
 }
 
-/* In another fabric, the same LID belongs to a different port. */
+/* The peer is in another InfiniBand fabric, where the same local address (LID) belongs to a different port. */
 Test(verbs_port, nothing_is_sent_to_a_port_of_another_network)
 {
 	const struct rdma_endpoint near = { .lid = 4, .gid = { 0xfe, 0x80, [15] = 7 } },

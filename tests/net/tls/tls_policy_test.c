@@ -79,8 +79,8 @@ static int note_groups(SSL *server, int *alert, void *ret)
 	return SSL_CLIENT_HELLO_ERROR;
 }
 
-/* What a link offers under a policy of these groups, as numbers of RFC 8446, 4.2.7: 23 to 25 are P-256, P-384 and
- * P-521, and 29 is X25519. */
+/* Returns the key exchange groups that a link offers if the system permits `groups`. They are numbered as in RFC 8446,
+ * 4.2.7: 23 to 25 are P-256, P-384 and P-521, and 29 is X25519. */
 static const char *offered(const char *groups)
 {
 	static char numbers[GROUPS_MAX * sizeof("65535 ")];

@@ -131,7 +131,7 @@ Test(tls, what_is_written_is_read_in_order_and_cannot_be_seen)
 	for (size_t i = 0; i < sizeof(sent); i++)
 		sent[i] = (unsigned char)random_next(&seed);
 	begin_with("a", "a");
-	shake_hands(1); /* byte by byte */
+	shake_hands(1); /* deliver the handshake byte by byte */
 	for (size_t len = 1; at + len <= sizeof(sent); at += len, len = len * 3 / 2 + 1) {
 		cr_assert_eq(tls_write(dialling.conn, sent + at, len, &dialling.out), 0);
 		cr_assert_eq(tls_write(answering.conn, sent + at, len, &answering.out), 0);
@@ -195,7 +195,7 @@ Test(tls, another_cluster_and_another_host_are_refused_and_both_sides_say_so)
 	end();
 
 	open_context(&dialling, "a", CLUSTER, 1);
-	open_context(&answering, "a", CLUSTER, 3); /* host 2 was dialled */
+	open_context(&answering, "a", CLUSTER, 3); /* host 3 answers, but host 2 was dialled */
 	begin();
 	shake_hands(SIZE_MAX);
 	EXPECT_REASON(&dialling, "another host answers");
@@ -216,7 +216,7 @@ Test(tls, there_must_be_a_key)
 
 /* ---- peers without the key ---- */
 
-/* A TLS server with a certificate of its own, and no key of ours. */
+/* Returns a TLS server that has its own certificate, but not the cluster's key. */
 static SSL *server_with_a_certificate(SSL_CTX *context)
 {
 	EVP_PKEY_CTX *generator = EVP_PKEY_CTX_new_id(EVP_PKEY_ED25519, NULL);
