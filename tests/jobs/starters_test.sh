@@ -174,7 +174,7 @@ stand_bys_do_not_keep_a_job_alive() {
 	status 0 inside a paxctl ensure --restart --host a2 --output output service -- service
 	await inside a waiting_for service 1
 	await inside a sh -c 'paxctl why service | grep "starter on b1 .*job"'
-	inside a waiting_for service 1 >/dev/null || fail 'a stand-by was recruited in another job'
+	inside a waiting_for service 1 >/dev/null || fail 'a standby was recruited in another job'
 
 	status 0 inside b "${marked[@]}" paxctl ensure --restart --output output service -- service
 	await inside a waiting_for service 2

@@ -156,7 +156,7 @@ const struct fault faults[] = {
 	  .proven = fault_gone, .end = fault_power_is_back },
 	{ "starter killed", .needs_starters = true, .can_overlap = true, .begin = fault_kill_starter,
 	  .proven = fault_gone, .end = fault_restart_names },
-	{ "guard or stand-by killed", .needs_starters = true, .can_overlap = true, .begin = fault_kill_guard,
+	{ "guard or standby killed", .needs_starters = true, .can_overlap = true, .begin = fault_kill_guard,
 	  .proven = fault_gone, .end = fault_nothing_to_undo },
 	{ "permanent program killed", .needs_starters = true, .can_overlap = true, .begin = fault_kill_permanent,
 	  .proven = fault_gone, .end = fault_nothing_to_undo },

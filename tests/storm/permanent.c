@@ -353,7 +353,7 @@ void permanent_verify(void)
 		replace_if_lost(i); /* start all names before waiting for their standbys */
 	}
 	for (unsigned i = NAMED_PERMANENT; i < NAMES; i++)
-		RIG_WAIT(named_violation() || is_protected(i), "%s runs, and has its stand-bys", names[i].key);
+		RIG_WAIT(named_violation() || is_protected(i), "%s runs, and has its standbys", names[i].key);
 }
 
 /* ---- the end ---- */
@@ -405,7 +405,7 @@ void permanent_end(void)
 		process_signal(&starter, SIGTERM);
 	}
 	for (unsigned n = 1; n <= rig->n; n++)
-		RIG_WAIT(named_violation() || has_no_processes(n), "no guard or stand-by is left on host %u", n);
+		RIG_WAIT(named_violation() || has_no_processes(n), "no guard or standby is left on host %u", n);
 	fprintf(stderr,
 		"storm: permanent names: %u requests, %u placements checked, %u stops; %u promises checked, %u names "
 		"asked for again without a promise\n",

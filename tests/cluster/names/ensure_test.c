@@ -227,7 +227,7 @@ Test(ensure, permanent_name_moves_when_its_host_dies)
 	on[dies] = NULL;
 	rig_kill_host(dies);
 	RIG_WAIT(paxshm_lookup(on[lives], "n", 1, 0, &again) == 0 && again.host_id == lives,
-		 "the stand-by that waited has the name");
+		 "the standby that waited has the name");
 	/* Restart the killed host, and wait until its surviving guard waits for the name again. paxshm_stop() can end
 	 * that guard only then. */
 	rig_start_host(dies, false);

@@ -231,7 +231,7 @@ a_permanent_name_moves() {
 	status '--restart is that of the first' 0 paxctl ensure permanent -- touch wrong
 	until_true 'another host stands by' waits_for permanent
 	[ "$(paxctl ls --waiters | grep -c 'waits: host2 .* paxctl')" = 1 ] ||
-		fail "not one stand-by on host2: $(paxctl ls --waiters)"
+		fail "not one standby on host2: $(paxctl ls --waiters)"
 	pid_of() { paxctl lookup "$1" | awk 'NR == 2 { print $2 }'; }
 	killed=$(pid_of permanent)
 	kill -9 "$killed"

@@ -61,12 +61,12 @@ finds_later_starters() {
 	begin_starter 2
 	explain 'a later starter' early 'to host2$'
 	begin_starter 3
-	explain 'two stand-bys' early 'to host2, then to host3$'
+	explain 'two standbys' early 'to host2, then to host3$'
 	status 'why --json' 0 paxctl why --json early
 	tr -d ' \n' <out | grep -q '"moves_to":\["host2","host3"\],"lacks_stand_by":null' ||
 		fail "why --json: $(cat out)"
 	end_starter 3
-	explain 'a stand-by ends with its starter' early 'to host2$'
+	explain 'a standby ends with its starter' early 'to host2$'
 	status 'stop' 0 paxctl stop early
 	for command in ls children 'top -n 1'; do
 		# shellcheck disable=SC2086
@@ -102,7 +102,7 @@ places_a_program() {
 	long=$(printf '%5000s' '')
 	status 'too long' 126 paxctl ensure --host host2 placed -- sh -c "$long"
 	says 'too long' 'exceed the 4096 bytes'
-	status 'too long for stand-bys' 0 paxctl ensure --restart long -- sh -c "exec sleep 1000$long"
+	status 'too long for standbys' 0 paxctl ensure --restart long -- sh -c "exec sleep 1000$long"
 	explain 'why: too long' long 'nowhere: .*exceed the 4096 bytes'
 	status 'stop' 0 paxctl stop long
 	callers=
@@ -223,7 +223,7 @@ skips_a_host_without_the_program() {
 	status 'stop' 0 paxctl stop picky
 	status 'private' 0 sh -c 'umask 077 && exec paxctl ensure --restart --host host2 private -- \
 		sh -c "umask >\$WHERE.umask; exec sleep 1000"'
-	explain 'private: two stand-bys' private 'to host3, then to host4$'
+	explain 'private: two standbys' private 'to host3, then to host4$'
 	status 'stop --next' 0 paxctl stop --next private
 	until_true 'private: host 3 runs it' test -s host3.umask
 	[ "$(cat host2.umask host3.umask | xargs)" = '0077 0077' ] ||
@@ -259,8 +259,8 @@ refuses_other_users() {
 		status "another user's starter" 71 paxctl ensure --host host3 secret -- touch wrong
 		says "another user's starter" \
 			'held by pid [0-9]+ of user 65534 on host3, which is not your starter; nothing was sent'
-		status "no stand-by there" 0 paxctl ensure --restart secret -- sleep 1000
-		explain "no stand-by there" secret 'to host2; no further: .*not your starter'
+		status "no standby there" 0 paxctl ensure --restart secret -- sleep 1000
+		explain "no standby there" secret 'to host2; no further: .*not your starter'
 		paxctl ls | grep -q "$starters/host3" || fail "another user's starter is not listed"
 		[ ! -s overheard ] || fail "another user was sent a request: $(cat overheard)"
 		status 'stop' 0 paxctl stop secret
@@ -290,7 +290,7 @@ hosts_are_lost() {
 
 	# Stop all voters until the guard ends its program. No host is declared down, so the guard keeps the name.
 	status 'pause' 0 at 2 paxctl ensure --restart paused -- sh -c "$record"
-	explain 'pause: stand-bys' paused 'to host3, then to host4$'
+	explain 'pause: standbys' paused 'to host3, then to host4$'
 	program=$(at 2 paxctl lookup paused | awk 'NR == 2 { print $2 }')
 	for voter in 1 2 3; do signal_host $voter STOP; done
 	until_true 'pause: the program is ended' test ! -e "/proc/$program"
@@ -301,10 +301,10 @@ hosts_are_lost() {
 	until_true 'host1 leads' leads
 
 	status 'a permanent name' 0 at 3 env MARK=$$.0 paxctl ensure --restart db -- sh -c "$record"
-	explain 'stand-bys' db 'to host4, then to host5$'
+	explain 'standbys' db 'to host4, then to host5$'
 	paxcluster kill --keeper "$PAXCLUSTER_DIR" 5
-	explain 'a lost stand-by is replaced' db 'to host4, then to host1$'
-	until_true 'the starter and its stand-by end with their agent' no_guards $$.5
+	explain 'a lost standby is replaced' db 'to host4, then to host1$'
+	until_true 'the starter and its standby end with their agent' no_guards $$.5
 	paxcluster kill --keeper "$PAXCLUSTER_DIR" 3
 	until_true 'it runs on another host' is_on db host4
 	explain 'that host recruits' db 'to host1, then to host2$'
@@ -322,7 +322,7 @@ hosts_are_lost() {
 
 	for name in missed kept; do
 		status 'cut off' 0 at 2 paxctl ensure --restart $name -- sh -c "$record"
-		explain 'cut off: stand-bys' $name 'to host4, then to host1$'
+		explain 'cut off: standbys' $name 'to host4, then to host1$'
 	done
 	starter=$(starter_of 4) old_guards=$(guards $$.4)
 	signal_host 4 STOP
@@ -331,7 +331,7 @@ hosts_are_lost() {
 	signal_host 4 CONT
 	until_true 'cut off: the starter takes its name again' has_starter 4
 	only_starter_is_left() { [ "$(guards $$.4 | grep -xF "$old_guards")" = "$starter" ]; }
-	until_true 'cut off: the stand-bys leave' only_starter_is_left
+	until_true 'cut off: the standbys leave' only_starter_is_left
 	explain 'cut off: a new one is recruited' kept 'to host1, then to host4$'
 	status 'stop' 0 paxctl stop kept
 	[ "$(cat missed.starts)" = caller ] || fail "cut off: started again: $(cat missed.starts)"

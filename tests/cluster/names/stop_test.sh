@@ -66,7 +66,7 @@ status 'a stop meets the lost holder' 0 paxctl stop "$P/held"
 wait $stopper || fail 'a second stop meets it'
 until_true 'the next holder runs' has_starts moved 2
 status 'a stop meets the next holder' 0 paxctl stop "$P/moved"
-status 'a stop misses a stand-by' 0 paxctl stop "$P/awaited"
+status 'a stop misses a standby' 0 paxctl stop "$P/awaited"
 
 # Start a placeholder program to stop, because the cluster forgets a `paxctl stop` that finds no program.
 until_true 'a name is free' is_free free

@@ -66,8 +66,8 @@ names_end_with_their_job() {
 		inside stays paxctl run -n $key -- true || fail "the name $key outlasts its job"
 	done
 	kill "$(cat "$work/stays/spared")" || fail 'a program that was registered without --kill is terminated'
-	[ ! -e "$work/stays/started" ] || fail 'a stand-by has started its program after the end of its job'
-	until_true 'the stand-by of another job takes over' runs_on stays shared h1
+	[ ! -e "$work/stays/started" ] || fail 'a standby has started its program after the end of its job'
+	until_true 'the standby of another job takes over' runs_on stays shared h1
 
 	# The name must be free when its job ends, although the program ignores SIGTERM for 1.5 s. Retry under load.
 	for try in 1 2 3 failed; do
