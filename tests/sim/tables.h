@@ -12,8 +12,8 @@ struct host;
 
 void tables_after_step(struct sim *s, struct host *h);
 void tables_check_asleep(struct sim *s, const struct host *h); /* compares the host's locks with its tables */
-void tables_same_everywhere(struct sim *s);                    /* all hosts must have applied the same slots */
-void tables_end(struct sim *s);                                /* all programs must have closed their sessions */
+void tables_same_everywhere(struct sim *s);                    /* checks that all hosts have equal tables */
+void tables_end(struct sim *s);                                /* the last checks, once all sessions are closed */
 
 /* ---- reads.c ---- */
 

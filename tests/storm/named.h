@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * named: programs that run under a few names, and callers that use those names. On every host, `paxctl run --restart`
- * stands by for two names. A third runs when a caller ensures it, and the rest belong to permanent.h. Callers on all
- * hosts look names up, wait for newer programs, ensure names, and send messages.
+ * stands by for two names. A third name starts on demand, by paxshm_ensure(); permanent.h uses the other names. Callers
+ * on all hosts look names up, wait for newer programs, start programs on demand, and send messages.
  *
  * The checks use one rising number for each name, `since`: every program with a smaller token must have ended.
  *

@@ -18,7 +18,7 @@ fi
 
 . tests/cluster/rigs/expect.sh
 
-# change restart|reload HOST: switches the host's version, and at once uses a new space, which races with the new links.
+# change restart|reload HOST: switches the host's version, and creates a space there while that host still reconnects.
 change() {
 	"$1" "$2"
 	token "$2" user-2 >/dev/null || fail "a new space after the $1 of host $2"
