@@ -44,7 +44,8 @@ a_kill_from_outside_is_no_failed_start() {
 }
 
 a_server_that_is_killed_at_each_start_fails_the_call() {
-	status 'a server that lacks memory' 71 paxctl call greedy x -- sh -c 'sleep 0.3; kill -KILL $$'
+	status 'a server that lacks memory' 71 paxctl call greedy x -- sh -c 'echo >>starts; sleep 0.3; kill -KILL $$'
+	[ "$(lines starts)" = 5 ] || fail "a server that lacks memory was started $(lines starts) times"
 	says 'a server that lacks memory' 'before it received a message: killed by signal 9'
 	rm -f "$(output_of)"
 }

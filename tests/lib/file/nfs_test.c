@@ -23,7 +23,7 @@
 static char path[] = "/tmp/paxshm-nfs-test.XXXXXX";
 static int file;
 
-static bool has_no_children, is_nfs;
+static bool has_no_children, is_nfs, stat_fails, fopen_fails;
 static unsigned drops, children;
 static void (*during_drop)(void);
 static char mounts[256];
@@ -55,10 +55,18 @@ int statfs(const char *name, struct statfs *ret)
 	return 0;
 }
 
+int stat(const char *name, struct stat *ret)
+{
+	errno = ENOMEM;
+	return stat_fails ? -1 : fstatat(AT_FDCWD, name, ret, 0);
+}
+
 FILE *fopen(const char *name, const char *mode)
 {
 	FILE *(*real)(const char *, const char *) = dlsym(RTLD_NEXT, "fopen");
 
+	if (fopen_fails)
+		return NULL;
 	return *mounts && strstr(name, "mountinfo") ? fmemopen(mounts, strlen(mounts), "r") : real(name, mode);
 }
 
@@ -259,6 +267,20 @@ Test(nfs, version_3)
 Test(nfs, version_4)
 {
 	cr_expect_eq(version_if_mounted_as("nfs4"), NFS_4);
+}
+
+Test(nfs, without_a_mount_table_version_3_is_assumed)
+{
+	fopen_fails = true;
+	cr_expect_eq(version_if_mounted_as("nfs4"), NFS_3);
+	fopen_fails = false;
+}
+
+Test(nfs, the_search_for_an_existing_directory_ends_at_the_root)
+{
+	stat_fails = true;
+	cr_expect_eq(nfs_version_of("/a/b"), NFS_NONE);
+	stat_fails = false;
 }
 
 Test(nfs, another_file_system)

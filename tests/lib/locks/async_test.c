@@ -176,6 +176,19 @@ Test(async, a_grant_waits_for_the_lease_unless_the_caller_said_otherwise)
 	expect_outcome(session, l, 0);
 }
 
+Test(async, a_cancel_wakes_the_program_at_once_while_its_grant_waits_for_the_lease)
+{
+	testbed_lease(0);
+	paxshm_lock_handle *l = granted_unseen("k");
+
+	cr_expect_eq(next_event(session).kind, PAXSHM_EVENT_SUSPENDED);
+	expect_no_event(session);
+	cr_expect_eq(paxshm_lock_cancel(l), 0);
+	cr_expect_eq(session->async.timer_ns, 1);
+	expect_outcome(session, l, -ECANCELED);
+	cr_expect_eq(testbed_owner("k"), 0);
+}
+
 Test(async, a_grant_of_an_ended_incarnation_is_requested_again)
 {
 	paxshm_lock_handle *l = granted_unseen("k");
@@ -231,6 +244,17 @@ Test(async, an_acquire_that_must_not_block_ends_when_the_agent_hangs)
 	expect_outcome(session, begin_with(session, "k", HOW(.flags = PAXSHM_NOWAIT)), -ENOTCONN);
 	expect_no_event(session);
 	testbed_pause(false);
+}
+
+Test(async, a_probe_of_the_agent_postpones_the_next_probe)
+{
+	uint64_t before_ns = paxshm_deadline_ms(0);
+
+	testbed_hold("k");
+	begin(session, "k");
+	session->async.probe_ns = 1;
+	expect_no_event(session);
+	cr_expect_geq(session->async.probe_ns, before_ns + NS_PER_S, "or each call would wake the agent");
 }
 
 Test(async, the_end_of_the_session_refuses_each_acquire_once)

@@ -59,3 +59,10 @@ Test(name_read, tables_that_are_being_installed_tell_nothing)
 	atom_store_release(&testbed.tables->ready, 0u);
 	cr_expect_eq(name_read(ours, "n", 1, &seen, false), -ENETUNREACH);
 }
+
+Test(name_read, a_name_is_not_reported_dead_while_its_table_is_being_rolled_back)
+{
+	testbed_name_hold("n", 77, "");
+	tables_names(testbed.tables)->table.recoveries |= 1;
+	cr_expect_eq(paxshm_alive(ours, "n", 1), -EAGAIN);
+}

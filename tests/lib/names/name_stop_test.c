@@ -5,6 +5,7 @@
 #include <poll.h>
 
 #include "lib/base/compat.h"
+#include "shm/state/name_table.h"
 #include "tests/lib/two_sessions.h"
 
 TestSuite(name_stop, .init = start, .fini = stop, .timeout = 30);
@@ -81,6 +82,28 @@ Test(name_stop, all_who_wait_in_line_are_meant_or_the_next_takes_over)
 	cr_expect_eq(paxshm_stop(ours, "n", 1, 0, paxshm_deadline_ms(30)), -ETIMEDOUT);
 	pthread_join(thread, &rc);
 	cr_expect_eq((intptr_t)rc, -ESHUTDOWN);
+}
+
+/* When the stopping call begins to wait, the name passes to a new holder, which is being stopped as well. */
+static bool replace_holder(uint32_t slot, struct ring_request *r)
+{
+	uint32_t row;
+
+	(void)slot;
+	if (r->op == REQUEST_WATCH) {
+		testbed.intercept = NULL;
+		testbed_name_free("n");
+		testbed_name_hold("n", 78, "");
+		name_table_stop(tables_names(testbed.tables), NULL, "n", 1, 0, true, &row);
+	}
+	return false;
+}
+
+Test(name_stop, the_call_does_not_wait_for_the_end_of_a_later_holder)
+{
+	testbed_name_hold("n", 77, "");
+	TESTBED_SET(intercept, replace_holder);
+	cr_expect_eq(paxshm_stop(ours, "n", 1, PAXSHM_STOP_NEXT, paxshm_deadline_ms(20000)), 0);
 }
 
 Test(name_stop, nobody_to_stop)

@@ -250,6 +250,28 @@ Test(link_accept, the_wait_for_a_busy_host_ends)
 	end_nodes();
 }
 
+Test(link_accept, a_busy_host_that_connects_in_reverse_need_not_wait_for_the_dialled_connection)
+{
+	struct sockaddr_in address;
+	int silent = listen_somewhere(&address);
+
+	prepare_both();
+	set_address(&node_b.peers[0], &address);
+	set_address(&node_a.peers[0], &node_b.address);
+	node_a.peers[0].reverse = true;
+	give_key(&node_a, 'k', false);
+	give_key(&node_b, 'k', false);
+	node_b.still_ns = loop_now_ns();
+	begin_both(EPOLL);
+	while (poll(&(struct pollfd){ .fd = silent, .events = POLLIN }, 1, 1) == 0)
+		turn_node(&node_b, 0);
+	let_dialler_wait(LINK_HELLO_MS + 500);
+	EXPECT_REASON(&node_b, LINK_REFUSED, "keeps waiting");
+	TURN_NODES_UNTIL(links_is_up(node_a.links, 2) && links_is_up(node_b.links, 1));
+	close(silent);
+	end_nodes();
+}
+
 Test(link_accept, a_silent_address_does_not_delay_the_next_one)
 {
 	prepare_both();

@@ -3,6 +3,7 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <netinet/tcp.h>
 #include <sys/resource.h>
 #include <signal.h>
@@ -31,6 +32,12 @@ Test(link, configurations_that_cannot_be_are_refused)
 	node_a.config.n_peers = 2;
 	cr_expect_eq(links_open(&ls, node_a.loop, &node_a.config, on_link, &node_a), -EINVAL, "twice");
 	cr_expect_eq(ls, untouched);
+#if __GLIBC_PREREQ(2, 33)
+	size_t allocated = mallinfo2().uordblks + mallinfo2().hblkhd;
+
+	cr_expect_eq(links_open(&ls, node_a.loop, &node_a.config, on_link, &node_a), -EINVAL);
+	cr_expect_lt(mallinfo2().uordblks + mallinfo2().hblkhd, allocated + 16384, "a failure frees the large arrays");
+#endif
 	links_close(NULL);
 	loop_close(node_a.loop);
 }

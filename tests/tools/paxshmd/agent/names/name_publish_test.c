@@ -2,6 +2,7 @@
 /* Tests of what the agent publishes about a name, and of which sessions may report it. */
 #include "tests/tools/paxshmd/names_rig.h"
 #include "tools/paxshmd/agent/core/agent_state.h"
+#include "tools/paxshmd/agent/internal.h"
 
 /* The session on host 1 that holds the name, and its grant. */
 static uint32_t holder;
@@ -143,6 +144,14 @@ Test(name_publish, a_stopped_program_and_all_in_line_are_told)
 	want_name(2, waiter, 0, 0);
 	leave(1, holder, &held);
 	cr_assert(got(2, waiter, &c), "who came later may have it");
+}
+
+Test(name_publish, no_program_starts_on_a_jobs_host_that_leaves)
+{
+	hold_name();
+	hosts[1].agent->config.may_be_killed = true;
+	step(&hosts[1], (struct agent_event){ .kind = AGENT_LEAVE });
+	cr_assert_eq(say(1, holder, &(struct name_report){ .state = NAME_STARTING }).result, -ESHUTDOWN);
 }
 
 Test(name_publish, a_stop_outlives_the_agent_that_would_have_told_it)

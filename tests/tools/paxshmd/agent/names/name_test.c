@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests of names in the agent: at most one process in the cluster holds each name. */
 #include "tests/tools/paxshmd/names_rig.h"
+#include "tools/paxshmd/agent/internal.h"
 
 Test(name, one_process_has_it_and_the_next_in_line_follows)
 {
@@ -225,4 +226,36 @@ Test(name, a_program_at_the_gate_of_a_name_does_not_make_its_host_want_it)
 	tell(h, lost, p.gate);
 	leave(1, a, &c);
 	cr_assert_eq(names_of(1)->table.agreed.delegations, 1, "nobody wanted it, and this host asked for it");
+}
+
+static bool always_runs_under(void *context, uint32_t slot, uint64_t opened, uint32_t holder)
+{
+	(void)context, (void)slot, (void)opened, (void)holder;
+	return true;
+}
+
+/* An older library addresses a name's published process without the key. A descendant of that process may receive. */
+Test(name, a_message_without_the_key_finds_the_holder_by_its_pid_and_start_time)
+{
+	ready(1, 64);
+	struct host *h = &hosts[1];
+	uint32_t sender = open_session(h, 11);
+
+	open_session(h, 22);
+	struct mailbox *descendant = mailbox_behind(h->rings[open_session(h, 33)], MESSAGE_SEGMENT);
+	struct ring_request r = { .op = REQUEST_MESSAGE, .call = CALL_NONE, .more = ring_slots(MESSAGE_REQUEST_HEAD) };
+
+	h->agent->config.runs_under = always_runs_under;
+	descendant->receives = 1;
+	for (unsigned right = 0; right <= 1; right++) {
+		struct message_request m = { .to = MESSAGE_TO_PROCESS, .host = 1, .pid = 22, .start = 219 + right };
+
+		m.call = message_call(1, sender, 0, 1 + right);
+		mailbox_behind(h->rings[sender], MESSAGE_SEGMENT)->places[0].word =
+			message_word(1 + right, MESSAGE_POSTED);
+		cr_assert(ring_push_long(h->rings[sender], &r, &m, MESSAGE_REQUEST_HEAD));
+		arena_announce(h->memory.arena, h->memory.tables, sender);
+		settle();
+		cr_expect_eq(mailbox_waiting(descendant), right);
+	}
 }
