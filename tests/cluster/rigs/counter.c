@@ -66,13 +66,14 @@ static void take_turn(struct counter *c, unsigned w, int file, const struct paxs
 	if (pread(file, &r, sizeof(r), 0) < 0)
 		violation(c, "the file cannot be read");
 	if (r.inside && !died)
-		violation(c, "worker %u (token %llu) met worker %u (token %llu) inside", w, (unsigned long long)grant->token,
-		       r.worker, (unsigned long long)r.token);
+		violation(c, "worker %u (token %llu) met worker %u (token %llu) inside", w,
+			  (unsigned long long)grant->token, r.worker, (unsigned long long)r.token);
 	if (grant->token <= r.token)
-		violation(c, "worker %u: token %llu after %llu", w, (unsigned long long)grant->token, (unsigned long long)r.token);
+		violation(c, "worker %u: token %llu after %llu", w, (unsigned long long)grant->token,
+			  (unsigned long long)r.token);
 	if (r.by[w] < c->workers[w].mine)
 		violation(c, "worker %u: of %llu turns %llu are left", w, (unsigned long long)c->workers[w].mine,
-		       (unsigned long long)r.by[w]);
+			  (unsigned long long)r.by[w]);
 	c->deaths_told += died; /* the lock protects this counter */
 
 	r.inside = (uint32_t)getpid();
@@ -150,15 +151,6 @@ void counter_work(struct counter *c, unsigned w, unsigned host)
 	}
 	c->workers[w].pid = pid;
 	c->workers[w].host = host;
-}
-
-uint64_t counter_turns(const struct counter *c)
-{
-	uint64_t turns = 0;
-
-	for (unsigned w = 0; w < COUNTER_WORKERS; w++)
-		turns += counter_turns_of(c, w);
-	return turns;
 }
 
 uint64_t counter_turns_of(const struct counter *c, unsigned w)

@@ -24,7 +24,6 @@ struct counter;
 struct counter *counter_new(const char *name);
 /* Starts worker w (counted from 0) on a host, or restarts it after it was killed. */
 void counter_work(struct counter *c, unsigned w, unsigned host);
-uint64_t counter_turns(const struct counter *c);
 uint64_t counter_turns_of(const struct counter *c, unsigned w);
 uint64_t counter_deaths_told(const struct counter *c);
 /* Waits until the workers have made n more increments: in total, or each of them if `each` is set. */

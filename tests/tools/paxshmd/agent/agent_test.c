@@ -165,11 +165,7 @@ Test(agent, a_host_that_lost_its_memory_registers_anew_and_frees_what_it_held)
 
 	acquire(h, s, "k");
 	agent_free(h->agent);
-	memset(h->memory.private, 0, agent_private_size(&h->config.limits));
-	memset(h->memory.tables, 0, agent_tables_size(&h->config.limits));
-	memset(h->memory.arena, 0, agent_arena_size(&h->config.limits));
-	h->config.bootstrap = false;
-	h->config.nonce = 999;
+	erase_memory(h);
 	start_agent(h);
 	link_all(h);
 	cr_assert_eq(h->memory.tables->role, HOST_OBSERVER, "it does not vote");

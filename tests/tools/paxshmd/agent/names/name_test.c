@@ -3,14 +3,22 @@
 #include "tests/tools/paxshmd/names_rig.h"
 #include "tools/paxshmd/agent/internal.h"
 
+/* Requests the name, and asserts that the session gets it at once. Returns the grant. */
+static struct ring_completion hold_name(uint16_t host, uint32_t slot)
+{
+	struct ring_completion c;
+
+	want_name(host, slot, 0, 0);
+	cr_assert(got(host, slot, &c));
+	return c;
+}
+
 Test(name, one_process_has_it_and_the_next_in_line_follows)
 {
 	ready(3, 64);
 	uint32_t a = open_session(&hosts[1], 1), b = open_session(&hosts[2], 2), c = open_session(&hosts[2], 3);
-	struct ring_completion first, second, third;
+	struct ring_completion first = hold_name(1, a), second, third;
 
-	want_name(1, a, 0, 0);
-	cr_assert(got(1, a, &first));
 	want_name(2, b, 0, 0);
 	now_ns += NS_PER_MS;
 	want_name(2, c, 0, 0);
@@ -31,10 +39,8 @@ Test(name, a_lock_with_the_same_key_is_another_thing)
 {
 	ready(3, 64);
 	uint32_t a = open_session(&hosts[1], 1), b = open_session(&hosts[1], 2);
-	struct ring_completion name, lock;
+	struct ring_completion name = hold_name(1, a), lock;
 
-	want_name(1, a, 0, 0);
-	cr_assert(got(1, a, &name));
 	lock = acquire(&hosts[1], b, "k");
 	cr_assert_neq(lock.gate, 0);
 	release(&hosts[1], b, &lock);
@@ -46,10 +52,8 @@ Test(name, hosts_take_turns)
 	keep_ns = 10 * NS_PER_S;
 	ready(3, 64);
 	uint32_t a = open_session(&hosts[1], 1), b = open_session(&hosts[1], 2), c = open_session(&hosts[3], 3);
-	struct ring_completion first, other;
+	struct ring_completion first = hold_name(1, a), other;
 
-	want_name(1, a, 0, 0);
-	cr_assert(got(1, a, &first));
 	want_name(3, c, 0, 0);
 	now_ns += NS_PER_MS;
 	want_name(1, b, 0, 0);
@@ -64,10 +68,8 @@ Test(name, who_only_tries_is_told_which_program_has_it)
 {
 	ready(3, 64);
 	uint32_t a = open_session(&hosts[1], 71), b = open_session(&hosts[2], 2);
-	struct ring_completion c, d;
+	struct ring_completion c = hold_name(1, a), d;
 
-	want_name(1, a, 0, 0);
-	cr_assert(got(1, a, &c));
 	want_name(2, b, 0, REQUEST_TRY);
 	cr_assert(answered(&hosts[2], b, &d));
 	cr_assert_eq(d.result, -EBUSY);
@@ -91,10 +93,8 @@ Test(name, the_next_is_told_that_its_holder_died)
 {
 	ready(3, 64);
 	uint32_t a = open_session(&hosts[1], 1), b = open_session(&hosts[2], 2), c = open_session(&hosts[3], 3);
-	struct ring_completion got_it;
+	struct ring_completion got_it = hold_name(1, a);
 
-	want_name(1, a, 0, 0);
-	cr_assert(got(1, a, &got_it));
 	want_name(2, b, 0, 0);
 	step(&hosts[1], (struct agent_event){ .kind = AGENT_SESSION_GONE, .slot = a });
 	settle();
@@ -110,10 +110,8 @@ Test(name, who_waits_may_give_up)
 {
 	ready(3, 64);
 	uint32_t a = open_session(&hosts[1], 1), b = open_session(&hosts[2], 2);
-	struct ring_completion c, d;
+	struct ring_completion c = hold_name(1, a), d;
 
-	want_name(1, a, 0, 0);
-	cr_assert(got(1, a, &c));
 	want_name(2, b, 0, 0);
 	request(&hosts[2], b,
 		(struct ring_request){
@@ -129,10 +127,8 @@ Test(name, its_holder_outlives_the_agent)
 {
 	ready(3, 64);
 	uint32_t a = open_session(&hosts[1], 1), b = open_session(&hosts[2], 2);
-	struct ring_completion c, d;
+	struct ring_completion c = hold_name(1, a), d;
 
-	want_name(1, a, 0, 0);
-	cr_assert(got(1, a, &c));
 	want_name(2, b, 0, 0);
 	restart(&hosts[1]);
 	cr_assert_not(got(2, b, &d));
@@ -150,8 +146,7 @@ Test(name, programs_find_its_holder_at_once)
 
 	acquire(&hosts[1], other, "k");
 	cr_assert_eq(holder_seen(1), 0);
-	want_name(1, a, 0, 0);
-	cr_assert(got(1, a, &c));
+	c = hold_name(1, a);
 	want_name(1, b, 0, 0);
 	cr_assert_eq(holder_seen(1), a);
 	cr_assert_eq(holder_seen(2), 0, "of its host alone");
@@ -167,10 +162,8 @@ Test(name, of_a_host_that_is_cut_off_goes_to_another)
 	ready(3, 64);
 	uint16_t lost = leader() == 1 ? 2 : 1, other = 3;
 	uint32_t a = open_session(&hosts[lost], 1), b = open_session(&hosts[other], 2);
-	struct ring_completion c, d;
+	struct ring_completion c = hold_name(lost, a), d;
 
-	want_name(lost, a, 0, 0);
-	cr_assert(got(lost, a, &c));
 	say(lost, a, &(struct name_report){ .state = NAME_STARTING });
 	want_name(other, b, 0, 0);
 	hosts[lost].up = false;
@@ -218,10 +211,8 @@ Test(name, a_program_at_the_gate_of_a_name_does_not_make_its_host_want_it)
 	uint32_t a = open_session(h, 1), lost = open_session(h, 2);
 	struct gate_place p = { .gate = 1, .slot = lost, .record = (lost - 1) * h->memory.tables->records_each + 1 };
 	struct gate_view v = gates_of(h);
-	struct ring_completion c;
+	struct ring_completion c = hold_name(1, a);
 
-	want_name(1, a, 0, 0);
-	cr_assert(got(1, a, &c));
 	cr_assert_eq(gate_arrive(&v, &p, now_ns), GATE_TELL);
 	tell(h, lost, p.gate);
 	leave(1, a, &c);

@@ -77,11 +77,7 @@ static void reboot(void)
 {
 	lose_links(host->config.self);
 	agent_free(host->agent);
-	memset(host->memory.private, 0, agent_private_size(&host->config.limits));
-	memset(host->memory.tables, 0, agent_tables_size(&host->config.limits));
-	memset(host->memory.arena, 0, agent_arena_size(&host->config.limits));
-	host->config.bootstrap = false;
-	host->config.nonce += 1000;
+	erase_memory(host);
 	start_agent(host);
 }
 

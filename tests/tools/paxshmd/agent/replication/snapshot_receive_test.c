@@ -10,6 +10,13 @@
 
 static uint16_t away;
 
+/* Lets a session of host 1 fill more slots than the log keeps. */
+static void overrun_log(uint32_t s)
+{
+	for (unsigned i = 0; i < 100; i++)
+		acquire_and_release(&hosts[1], s, "k");
+}
+
 /* Advances the cluster without the host `away`, until that host needs a snapshot. `locks` locks stay held. */
 static void leave_behind(unsigned locks)
 {
@@ -21,8 +28,7 @@ static void leave_behind(unsigned locks)
 	away = leader() == 3 ? 2 : 3;
 	hosts[away].up = false;
 	s = open_session(&hosts[1], 5);
-	for (unsigned i = 0; i < 100; i++)
-		release(&hosts[1], s, &(struct ring_completion[]){ acquire(&hosts[1], s, "k") }[0]);
+	overrun_log(s);
 	for (unsigned i = 0; i < locks; i++) {
 		char key[100];
 
@@ -62,10 +68,7 @@ Test(snapshot_receive, a_host_out_of_the_log_gets_a_copy_and_the_tail)
 	struct ring_completion c, held = acquire(&hosts[1], s, "held");
 
 	hosts[away].up = false;
-	for (int i = 0; i < 100; i++) {
-		c = acquire(&hosts[1], s, "k");
-		release(&hosts[1], s, &c);
-	}
+	overrun_log(s);
 	come_back();
 	pass(1000);
 	equal_tables();
@@ -131,7 +134,7 @@ Test(snapshot_receive, heartbeats_are_answered_and_promises_made_meanwhile)
 /* Lets the host `away` acquire the key, and then fall so far behind that it needs a snapshot. Returns its session. */
 static uint32_t leave_an_owner_behind(const char *key)
 {
-	uint32_t s, t;
+	uint32_t t;
 
 	leave_behind(40);
 	come_back();
@@ -143,9 +146,7 @@ static uint32_t leave_an_owner_behind(const char *key)
 		pass(5);
 	}
 	hosts[away].up = false;
-	s = open_session(&hosts[1], 7);
-	for (unsigned i = 0; i < 100; i++)
-		release(&hosts[1], s, &(struct ring_completion[]){ acquire(&hosts[1], s, "k") }[0]);
+	overrun_log(open_session(&hosts[1], 7));
 	come_back();
 	pass_until(not_ready);
 	return t;
@@ -304,28 +305,30 @@ Test(snapshot_receive, a_copy_of_another_slot_than_it_was_sent_for_is_refused)
 	uint64_t n;
 	unsigned char *old = copy_of(h, &n);
 
-	for (int i = 0; i < 100; i++) /* advance the log until it drops the slots after this snapshot */
-		release(&hosts[1], s, &(struct ring_completion[]){ acquire(&hosts[1], s, "k") }[0]);
+	overrun_log(s); /* the log drops the slots after this snapshot */
 	send_chunk(h, 1, h->memory.tables->agreed.applied + 1, n, 0, old, n);
 	pass(100);
 	cr_assert_eq(copies(h->config.self).refused, 1);
-	release(&hosts[1], s, &(struct ring_completion[]){ acquire(&hosts[1], s, "k") }[0]);
+	acquire_and_release(&hosts[1], s, "k");
 	pass(100);
 	equal_tables();
 	free(old);
 }
 
+/* Returns a running host that needs a snapshot. The test itself sends the chunks. */
+static struct host *lagging_host(void)
+{
+	leave_behind(10);
+	hosts[away].up = true;
+	return &hosts[away];
+}
+
 Test(snapshot_receive, nothing_of_a_copy_that_is_not_good_is_ever_seen)
 {
-	struct host *h;
-	unsigned char *liar;
-	uint64_t n, hash;
+	struct host *h = lagging_host();
+	uint64_t n, hash = tables_hash(h->memory.tables);
+	unsigned char *liar = copy_of(&hosts[1], &n);
 
-	leave_behind(10);
-	h = &hosts[away];
-	liar = copy_of(&hosts[1], &n);
-	h->up = true;
-	hash = tables_hash(h->memory.tables);
 	for (unsigned bad = 0; bad < 40; bad++) {
 		uint64_t at = n / 40 * bad;
 
@@ -346,15 +349,10 @@ Test(snapshot_receive, nothing_of_a_copy_that_is_not_good_is_ever_seen)
 
 Test(snapshot_receive, a_chunk_that_does_not_fit_is_ignored)
 {
-	struct host *h;
-	unsigned char *copy;
-	uint64_t n, slot;
+	struct host *h = lagging_host();
+	uint64_t n, slot = hosts[1].memory.tables->agreed.applied;
+	unsigned char *copy = copy_of(&hosts[1], &n);
 
-	leave_behind(10);
-	h = &hosts[away];
-	h->up = true;
-	copy = copy_of(&hosts[1], &n);
-	slot = hosts[1].memory.tables->agreed.applied;
 	queue_first = queue_end = 0;
 	send_chunk(h, 1, slot, 1ull << 40, 0, copy, 100);
 	send_chunk(h, 1, slot, n, n + 1, copy, 100);
@@ -372,15 +370,10 @@ Test(snapshot_receive, a_chunk_that_does_not_fit_is_ignored)
 
 Test(snapshot_receive, a_second_giver_is_told_so_while_the_first_goes_on)
 {
-	struct host *h;
-	unsigned char *copy;
-	uint64_t n, slot;
+	struct host *h = lagging_host();
+	uint64_t n, slot = hosts[1].memory.tables->agreed.applied;
+	unsigned char *copy = copy_of(&hosts[1], &n);
 
-	leave_behind(10);
-	h = &hosts[away];
-	h->up = true;
-	copy = copy_of(&hosts[1], &n);
-	slot = hosts[1].memory.tables->agreed.applied;
 	send_chunk(h, 1, slot, n, 0, copy, 100);
 	send_chunk(h, away ^ 1, slot, n, 0, copy, 100);
 	cr_assert_eq(said_have(h), NOT_WANTED);
@@ -408,17 +401,13 @@ Test(snapshot_receive, what_is_older_than_what_stands_here_is_not_wanted)
 
 Test(snapshot_receive, two_copies_one_after_the_other)
 {
-	uint32_t s;
-
 	leave_behind(10);
 	come_back();
 	pass_until(not_ready);
 	while (not_ready())
 		pass(5);
 	hosts[away].up = false; /* cut the host off again before it has installed the snapshot */
-	s = open_session(&hosts[1], 7);
-	for (unsigned i = 0; i < 100; i++)
-		release(&hosts[1], s, &(struct ring_completion[]){ acquire(&hosts[1], s, "k") }[0]);
+	overrun_log(open_session(&hosts[1], 7));
 	come_back();
 	pass(2000);
 	cr_assert_eq(copies(away).installed, 2);

@@ -53,8 +53,8 @@ static unsigned chunks(struct chunk *ret, unsigned max)
 		const unsigned char *body;
 		size_t len;
 
-		if (wire_type_of(queue[i]->bytes) != WIRE_AGENT || wire_get_agent(queue[i]->bytes, queue[i]->len, &body, &len) < 0 ||
-		    body[0] != MSG_SNAPSHOT_CHUNK)
+		if (wire_type_of(queue[i]->bytes) != WIRE_AGENT ||
+		    wire_get_agent(queue[i]->bytes, queue[i]->len, &body, &len) < 0 || body[0] != MSG_SNAPSHOT_CHUNK)
 			continue;
 		struct reader r = reader_on(body + 1, len - 1);
 
@@ -74,6 +74,7 @@ static unsigned turn(struct chunk *ret, unsigned max)
 	return chunks(ret, max);
 }
 
+/* Lets the host ask for entries that the log no longer has, and drops the frames in flight. */
 static void asks(uint16_t host)
 {
 	struct paxos_message fetch = { .kind = PAXOS_FETCH, .slot = 1 };
@@ -81,6 +82,7 @@ static void asks(uint16_t host)
 	int n = wire_put_paxos(bytes, sizeof(bytes), &fetch);
 
 	step(sender, (struct agent_event){ .kind = AGENT_FRAME, .from = host, .bytes = bytes, .len = (size_t)n });
+	forget_frames();
 }
 
 static void has(uint16_t host, uint64_t slot, uint64_t have)
@@ -102,7 +104,6 @@ Test(snapshot_send, a_bite_a_turn_and_no_more_than_a_few_ahead)
 
 	start_sender();
 	asks(2);
-	forget_frames();
 	for (; turns < 20; turns++, now_ns += NS_PER_MS) {
 		unsigned n = turn(c, 8);
 
@@ -139,7 +140,6 @@ Test(snapshot_send, the_voter_of_a_pool_sends_many_chunks_in_one_turn)
 
 	start_sender_with_a_journal();
 	asks(2);
-	forget_frames();
 	unsigned n = turn(c, ARRAY_LEN(c));
 
 	cr_assert_gt(n, 2 * AHEAD);
@@ -153,7 +153,6 @@ Test(snapshot_send, the_voter_of_a_pool_waits_for_an_acknowledgement_before_the_
 	start_sender_with_a_journal();
 	sender->agent->config.snapshot_part = 32;
 	asks(2);
-	forget_frames();
 	unsigned n = turn(c, ARRAY_LEN(c));
 
 	cr_assert_gt(n, AHEAD);
@@ -169,7 +168,6 @@ Test(snapshot_send, it_is_paced)
 
 	start_sender();
 	asks(2);
-	forget_frames();
 	cr_assert_eq(turn(c, 8), 1);
 	cr_assert_eq(turn(c, 8), 0, "two bites at one time");
 	now_ns += SNAPSHOT_PACE_NS;
@@ -226,10 +224,8 @@ Test(snapshot_send, one_at_a_time_and_the_others_in_turn)
 	start_sender();
 	asks(2);
 	asks(3);
-	forget_frames();
 	take_all(2, &slot);
 	asks(2); /* host 2 asks again before host 3 was served */
-	forget_frames();
 	take_all(3, &slot);
 	now_ns += NS_PER_MS;
 	cr_assert_eq(turn(c, 8), 1);
@@ -243,7 +239,6 @@ Test(snapshot_send, who_does_not_want_it_is_sent_no_more)
 	start_sender();
 	asks(2);
 	asks(3);
-	forget_frames();
 	cr_assert_eq(turn(c, 8), 1);
 	cr_assert_eq(c[0].to, 2);
 	has(2, c[0].slot, NOT_WANTED);
@@ -261,7 +256,6 @@ Test(snapshot_send, who_stopped_asking_is_not_served)
 	start_sender();
 	asks(2);
 	asks(3);
-	forget_frames();
 	take_all(2, &slot);
 	now_ns += 2 * NS_PER_S;
 	cr_assert_eq(turn(c, 8), 0);
@@ -274,7 +268,6 @@ Test(snapshot_send, what_was_lost_is_sent_again)
 
 	start_sender();
 	asks(2);
-	forget_frames();
 	cr_assert_eq(turn(c, 8), 1);
 	slot = c[0].slot;
 	first = c[0].n;
@@ -301,7 +294,6 @@ Test(snapshot_send, acknowledgements_that_make_no_sense_are_ignored)
 
 	start_sender();
 	asks(2);
-	forget_frames();
 	cr_assert_eq(turn(c, 8), 1);
 	slot = c[0].slot;
 	first = c[0].n;
@@ -326,7 +318,6 @@ Test(snapshot_send, what_changes_meanwhile_is_sent_as_it_was)
 	t = sender->memory.tables;
 	s = open_session(sender, 6);
 	asks(2);
-	forget_frames();
 	hash = tables_hash(t);
 	applied = t->agreed.applied;
 	for (unsigned i = 0; have < len; i++, now_ns += NS_PER_MS) {
@@ -337,7 +328,8 @@ Test(snapshot_send, what_changes_meanwhile_is_sent_as_it_was)
 			const unsigned char *body;
 			size_t n;
 
-			if (queue[f]->to != 2 || wire_get_agent(queue[f]->bytes, queue[f]->len, &body, &n) < 0 || body[0] != MSG_SNAPSHOT_CHUNK)
+			if (queue[f]->to != 2 || wire_get_agent(queue[f]->bytes, queue[f]->len, &body, &n) < 0 ||
+			    body[0] != MSG_SNAPSHOT_CHUNK)
 				continue;
 			struct reader r = reader_on(body + 1, n - 1);
 

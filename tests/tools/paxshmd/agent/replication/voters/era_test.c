@@ -1,16 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define HOSTS 4
-#include "tests/tools/paxshmd/agent_rig.h"
+#include "tests/tools/paxshmd/agent/replication/voters/era_rig.h"
 
 #include "tools/paxshmd/agent/replication/replication.h"
-
-/* Creates three voters, each with a disk, and one observer. */
-static void begin(void)
-{
-	keeps_records = true;
-	n_voters = 3;
-	ready(4, 16);
-}
 
 /* Stops the host and erases its memory, as a power cut does. Its era file survives. */
 static void lose_memory(uint16_t id)
@@ -27,23 +19,12 @@ static void lose_memory(uint16_t id)
 	h->config.record.gone_ns = now_ns;
 }
 
-static void start(uint16_t id)
-{
-	start_agent(&hosts[id]);
-	link_all(&hosts[id]);
-}
-
-static bool votes(uint16_t id)
-{
-	return agent_paxos(hosts[id].agent)->config.votes;
-}
-
 static uint64_t era(uint16_t id)
 {
 	return hosts[id].memory.tables->agreed.era;
 }
 
-TestSuite(era, .init = begin);
+TestSuite(era, .init = make_cluster_with_disks);
 
 Test(era, all_voters_come_back_when_all_have_lost_their_state)
 {

@@ -1,32 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define HOSTS 4
-#include "tests/tools/paxshmd/agent_rig.h"
+#include "tests/tools/paxshmd/agent/replication/voters/era_rig.h"
 
 static const struct era_view *view(uint16_t id)
 {
 	return &tables_names(hosts[id].memory.tables)->era;
 }
 
-static void lose_memory(uint16_t id)
-{
-	struct host *h = &hosts[id];
-
-	agent_free(h->agent);
-	h->up = false;
-	erase_memory(h);
-	h->config.record = h->record;
-	h->config.record.kept = true;
-	h->config.record.gone_ns = now_ns;
-}
-
-static void begin(void)
-{
-	keeps_records = true;
-	n_voters = 3;
-	ready(4, 16);
-}
-
-TestSuite(era_view, .init = begin);
+TestSuite(era_view, .init = make_cluster_with_disks);
 
 Test(era_view, programs_see_the_record_and_since_when)
 {
@@ -44,11 +25,9 @@ Test(era_view, while_leases_run_out_programs_see_when_the_next_one_opens)
 
 	disk_error = -ENOSPC;
 	for (uint16_t id = 1; id <= 4; id++)
-		lose_memory(id);
-	for (uint16_t id = 1; id <= 4; id++) {
-		start_agent(&hosts[id]);
-		link_all(&hosts[id]);
-	}
+		power_off(id);
+	for (uint16_t id = 1; id <= 4; id++)
+		start(id);
 	pass(100);
 	cr_expect_eq(view(1)->record, -ENOSPC);
 	cr_expect_eq(view(1)->opens_ns, lost_ns + hosts[1].config.leader_lease_ns + hosts[1].config.host_lease_ns);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests that a voter which has lost its memory regains its vote once nothing depends on the promises that it forgot. */
 #define HOSTS 5
-#include "tests/tools/paxshmd/agent_rig.h"
+#include "tests/tools/paxshmd/agent/replication/voters/era_rig.h"
 
 #include "tools/paxshmd/agent/internal.h"
 
@@ -17,22 +17,11 @@ static uint16_t a_follower(uint16_t not_this)
 /* Restarts the host with empty memory, as when its agent and keeper have both died. */
 static void lose_memory(uint16_t host)
 {
-	static uint64_t nonce = 1000;
 	struct host *h = &hosts[host];
 
 	agent_free(h->agent);
-	memset(h->memory.private, 0, agent_private_size(&h->config.limits));
-	memset(h->memory.tables, 0, agent_tables_size(&h->config.limits));
-	memset(h->memory.arena, 0, agent_arena_size(&h->config.limits));
-	h->config.bootstrap = false;
-	h->config.nonce = nonce++;
-	start_agent(h);
-	link_all(h);
-}
-
-static bool votes(uint16_t host)
-{
-	return agent_paxos(hosts[host].agent)->config.votes;
+	erase_memory(h);
+	start(host);
 }
 
 static void freeze(uint16_t host)

@@ -1,31 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define HOSTS 3
-#include "tests/tools/paxshmd/agent_rig.h"
+#include "tests/tools/paxshmd/agent/replication/voters/era_rig.h"
 
 #include "tools/paxshmd/agent/replication/replication.h"
 
 static void lose_memory(uint16_t id)
 {
-	struct host *h = &hosts[id];
-
-	agent_free(h->agent);
-	h->up = false;
-	erase_memory(h);
+	power_off(id);
 	lose_links(id);
-	h->config.record = h->record;
-	h->config.record.kept = true;
-	h->config.record.gone_ns = now_ns;
-}
-
-static void start(uint16_t id)
-{
-	start_agent(&hosts[id]);
-	link_all(&hosts[id]);
-}
-
-static bool votes(uint16_t id)
-{
-	return agent_paxos(hosts[id].agent)->config.votes;
 }
 
 /* Lets all voters begin era 1. Then voter 3 loses its memory again, and finds `era_on_disk` in its era file. */
