@@ -82,7 +82,8 @@ void names_stop_own(struct agent *a)
 		if (is_first)
 			wake_holder(a, l);
 		refuse_waiters(a, l);
-		settle_or_queue(a, i);
+		if (l->head) /* this function is called in each turn, and a queued lock keeps the agent awake */
+			settle_or_queue(a, i);
 		agent_commit(a);
 	}
 }

@@ -151,6 +151,8 @@ Test(name_publish, no_program_starts_on_a_jobs_host_that_leaves)
 	hold_name();
 	hosts[1].agent->config.may_be_killed = true;
 	step(&hosts[1], (struct agent_event){ .kind = AGENT_LEAVE });
+	settle();
+	cr_assert_not(step(&hosts[1], (struct agent_event){ .kind = AGENT_LEAVE }).again, "the agent spins meanwhile");
 	cr_assert_eq(say(1, holder, &(struct name_report){ .state = NAME_STARTING }).result, -ESHUTDOWN);
 }
 
