@@ -16,6 +16,7 @@
 #define SLOW_SYNC_NS (3 * NS_PER_S)
 #define QUICK_GRANT_NS (25 * NS_PER_S) /* time limit of a grant after the last fault, on a fast directory */
 #define SLOW_GRANT_NS (75 * NS_PER_S)
+#define JOIN_REST_NS (30 * NS_PER_S)
 #define LOW_LEASE_NS (2500 * NS_PER_MS) /* with less lease left, paxctl lock pauses or terminates its command */
 
 static struct program {
@@ -83,7 +84,10 @@ static inline void check(struct job *j, struct program *p)
 {
 	/* Restart the timeout while the job waits for its fixed host id, which the voter still counts as in use. */
 	if (!has_agent(j) && host_table_alive(tables_of(1), j->id))
-		p->asked_ns = now_ns;
+		p->asked_ns = MAX(p->asked_ns, now_ns);
+	/* A joining job rests after a read that a fault has delayed, so its timeout begins after that rest. */
+	if (!has_agent(j) && j->m.task == MEMBERSHIP_READ && j->m.stepped_ns <= MIN(disturbed_ns, now_ns - NS_PER_S))
+		p->asked_ns = now_ns + JOIN_REST_NS;
 	uint64_t since_ns = MAX(p->asked_ns, disturbed_ns);
 
 	if (p->may_lose)
