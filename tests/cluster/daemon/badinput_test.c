@@ -22,7 +22,7 @@
 #include "shm/session/ring.h"
 #include "shm/sys.h"
 #include "shm/table/table.h"
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/counter.h"
 #include "tests/cluster/rigs/precious.h"
 #include "tests/cluster/rigs/rig.h"
@@ -174,16 +174,16 @@ Test(badinput, a_full_lock_table)
 	cr_assert_eq(paxshm_close(s), 0);
 
 	/* Entries that only record a dead owner are evicted when new locks need the room. */
-	struct client *p = client_new(1);
+	struct remote *p = remote_new(1);
 	char key[32];
 	for (unsigned i = 0; i < 14; i++) {
 		snprintf(key, sizeof(key), "died %u", i);
-		RIG_WAIT((rc = client_lock(p, key).rc) != -ENOSPC);
+		RIG_WAIT((rc = remote_lock(p, key).rc) != -ENOSPC);
 		cr_assert_eq(rc, 0);
 	}
-	client_kill(p);
+	remote_kill(p);
 	RIG_WAIT(rig_holder(2, "died 13").host_id == 0);
-	client_free(p);
+	remote_free(p);
 	s = rig_open(3);
 	cr_assert_eq(fill(s, "new", 14, &rc), 14, "%s", paxshm_strerror(rc));
 	cr_assert_eq(paxshm_close(s), 0);
@@ -202,7 +202,7 @@ Test(badinput, more_claims_and_sessions_than_a_host_has_room_for)
 
 	cr_assert_eq(fill(s, "fill", 99, &rc), 7);
 	cr_assert_eq(rc, -ENOSPC);
-	cr_assert_eq(client_check(precious.owner, "precious"), 0);
+	cr_assert_eq(remote_check(precious.owner, "precious"), 0);
 	cr_assert_eq(paxshm_unlock(s, "fill 0"), 0);
 	cr_assert_eq(paxshm_lock(s, "again"), 0);
 	cr_assert_eq(paxshm_unlock(s, "again"), 0);
@@ -393,22 +393,22 @@ static void leave_in_mid_request(const char *socket, uint64_t stage)
 Test(badinput, a_client_that_leaves_in_mid_request)
 {
 	begin(&(struct rig_plan){ .voters = 3 }, 1);
-	struct client *waiter = client_new(2);
+	struct remote *waiter = remote_new(2);
 	unsigned sessions = rig_status(1).sessions;
 
-	client_queue(waiter, "precious");
+	remote_queue(waiter, "precious");
 	for (uint64_t stage = 0; stage < 12; stage++)
 		misbehave(leave_in_mid_request, rig->host[1].socket, stage);
 	RIG_WAIT(rig_status(1).sessions == sessions, "all of them are over");
 	RIG_WAIT(rig_holder(2, "left").host_id == 0, "and have nothing");
 	expect_untouched();
 	/* No dead client is left in the wait queue, so the live waiter gets the lock. */
-	cr_assert_eq(client_unlock(precious.owner, "precious"), 0);
-	cr_assert_eq(client_answer(waiter).rc, 0);
-	cr_assert_eq(client_unlock(waiter, "precious"), 0);
-	precious.grant = client_lock(precious.owner, "precious");
+	cr_assert_eq(remote_unlock(precious.owner, "precious"), 0);
+	cr_assert_eq(remote_answer(waiter).rc, 0);
+	cr_assert_eq(remote_unlock(waiter, "precious"), 0);
+	precious.grant = remote_lock(precious.owner, "precious");
 	cr_assert_eq(precious.grant.rc, 0);
-	client_free(waiter);
+	remote_free(waiter);
 	end();
 }
 
@@ -418,7 +418,7 @@ Test(badinput, a_socket_that_is_closed_ends_no_session)
 	struct ring_request take = raw_request(REQUEST_ACQUIRE, 0, "k");
 	struct ring_completion answer;
 	struct raw_session s;
-	struct client *p = client_new(1);
+	struct remote *p = remote_new(1);
 
 	cr_assert(raw_open(&s, rig->host[1].socket));
 	cr_assert(ring_push(s.rings, &take));
@@ -426,9 +426,9 @@ Test(badinput, a_socket_that_is_closed_ends_no_session)
 	RIG_WAIT(ring_take(s.rings, &answer));
 	cr_assert_eq(answer.result, 0);
 	close(s.socket);
-	cr_assert_eq(client_try(p, "other").rc, 0);
-	cr_assert_eq(client_try(p, "k").rc, -EBUSY, "its process lives");
-	client_free(p);
+	cr_assert_eq(remote_try(p, "other").rc, 0);
+	cr_assert_eq(remote_try(p, "k").rc, -EBUSY, "its process lives");
+	remote_free(p);
 	end();
 }
 

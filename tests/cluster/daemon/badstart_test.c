@@ -23,7 +23,7 @@
 #include "shm/session/ring.h"
 #include "shm/sys.h"
 #include "shm/table/table.h"
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/counter.h"
 #include "tests/cluster/rigs/precious.h"
 #include "tests/cluster/rigs/rig.h"

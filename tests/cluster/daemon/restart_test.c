@@ -7,7 +7,7 @@
 #include <sys/resource.h>
 
 #include "lib/base/base.h"
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/files.h"
 #include "tests/cluster/rigs/rig.h"
 #include "tests/cluster/rigs/service_manager.h"
@@ -29,17 +29,17 @@ static const char *const keys[] = { NULL, "one", "two", "three" };
 
 Test(restart, programs_hold_and_wait_for_locks_and_names_meanwhile)
 {
-	struct client *owner[4], *waits[4];
+	struct remote *owner[4], *waits[4];
 	char said[4096];
 
 	start(RIG_LONG_LEASE);
 	for (unsigned n = 1; n <= 3; n++) {
-		owner[n] = client_new(n);
-		cr_assert_eq(client_lock(owner[n], keys[n]).rc, 0);
+		owner[n] = remote_new(n);
+		cr_assert_eq(remote_lock(owner[n], keys[n]).rc, 0);
 	}
 	for (unsigned n = 1; n <= 3; n++) {
-		waits[n] = client_new(n);
-		client_queue(waits[n], keys[n % 3 + 1]); /* waits for a lock that the next host holds */
+		waits[n] = remote_new(n);
+		remote_queue(waits[n], keys[n % 3 + 1]); /* waits for a lock that the next host holds */
 	}
 	rig_spawn(-1, -1,
 		  (const char *const[]){ "paxctl", "run", "--socket", rig->host[1].socket, "program", "--", "sleep",
@@ -57,24 +57,24 @@ Test(restart, programs_hold_and_wait_for_locks_and_names_meanwhile)
 		cr_assert_eq(rig_status(n).role, 1, "it votes");
 		cr_assert_eq(rig_log_count(n, "event=state.refused"), 0);
 		for (unsigned i = 1; i <= 3; i++) {
-			cr_assert_eq(client_check(owner[i], keys[i]), 0, "turn %u", turn);
-			cr_assert_not(client_answered(waits[i]), "two owners");
+			cr_assert_eq(remote_check(owner[i], keys[i]), 0, "turn %u", turn);
+			cr_assert_not(remote_answered(waits[i]), "two owners");
 		}
 	}
 	cr_assert_eq(rig_paxctl(said, 2, "lookup", "program"), 0, "%s", said);
 	for (unsigned n = 1; n <= 3; n++)
-		cr_assert_eq(client_unlock(owner[n], keys[n]), 0);
+		cr_assert_eq(remote_unlock(owner[n], keys[n]), 0);
 	for (unsigned n = 1; n <= 3; n++)
-		cr_assert_eq(client_answer(waits[n]).rc, 0);
+		cr_assert_eq(remote_answer(waits[n]).rc, 0);
 	for (unsigned n = 1; n <= 3; n++)
-		client_free(owner[n]), client_free(waits[n]);
+		remote_free(owner[n]), remote_free(waits[n]);
 	rig_end();
 }
 
 /* An observer restarts with a configuration that lacks the leader. It must connect to the address in its old state. */
 Test(restart, a_leader_that_is_missing_in_the_new_file_is_still_connected_to)
 {
-	struct client *owner;
+	struct remote *owner;
 	char said[512];
 
 	rig_start(&(struct rig_plan){ .voters = 3,
@@ -87,13 +87,13 @@ Test(restart, a_leader_that_is_missing_in_the_new_file_is_still_connected_to)
 		service_manager_start(n, n <= 3);
 	rig_settle(0);
 	RIG_WAIT(rig_paxctl(said, 1, "leader", "move", "h3") == 0, "%s", said);
-	owner = client_new(5);
-	cr_assert_eq(client_lock(owner, "k").rc, 0);
+	owner = remote_new(5);
+	cr_assert_eq(remote_lock(owner, "k").rc, 0);
 	files_store("vv-vo");
 	service_manager_restart(5);
 	rig_log_wait(5, "event=host.unlisted peer=h3");
-	cr_assert_eq(client_check(owner, "k"), 0);
-	client_free(owner);
+	cr_assert_eq(remote_check(owner, "k"), 0);
+	remote_free(owner);
 	rig_end();
 }
 
@@ -101,12 +101,12 @@ Test(restart, a_leader_that_is_missing_in_the_new_file_is_still_connected_to)
 
 Test(restart, what_is_kept_grows_with_living_sessions_only)
 {
-	struct client *owner;
+	struct remote *owner;
 	unsigned most = 0;
 
 	start(RIG_LONG_LEASE);
-	owner = client_new(1);
-	cr_assert_eq(client_lock(owner, "k").rc, 0);
+	owner = remote_new(1);
+	cr_assert_eq(remote_lock(owner, "k").rc, 0);
 	for (unsigned i = 0; i < 200; i++) {
 		cr_assert_eq(paxshm_close(rig_open(1)), 0);
 		most = MAX(most, service_manager_bytes(1));
@@ -115,8 +115,8 @@ Test(restart, what_is_kept_grows_with_living_sessions_only)
 	cr_assert_lt(most, 200 * 3 * 800 / 2, "%u bytes", most);
 	service_manager_crash(1);
 	rig_settle(1);
-	cr_assert_eq(client_check(owner, "k"), 0);
-	client_free(owner);
+	cr_assert_eq(remote_check(owner, "k"), 0);
+	remote_free(owner);
 	rig_end();
 }
 
@@ -188,11 +188,11 @@ Test(restart, after_a_stop_nobody_waits_for_locks_that_no_program_held)
 
 	/* Use two locks and exit. Both stay delegated to host n as idle locks. */
 	cr_assert_eq(rig_paxctl(said, n, "lock", "idle", "--", "true"), 0, "%s", said);
-	struct client *p = client_new(n);
+	struct remote *p = remote_new(n);
 
-	cr_assert_eq(client_lock(p, "released").rc, 0);
-	cr_assert_eq(client_unlock(p, "released"), 0);
-	client_free(p);
+	cr_assert_eq(remote_lock(p, "released").rc, 0);
+	cr_assert_eq(remote_unlock(p, "released"), 0);
+	remote_free(p);
 	service_manager_stop(n);
 	cr_assert_eq(rig_paxctl(said, other, "lock", "-w", "30", "idle", "--", "true"), 0, "%s", said);
 	cr_assert_eq(rig_paxctl(said, other, "lock", "-w", "30", "released", "--", "true"), 0, "%s", said);

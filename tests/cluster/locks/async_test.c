@@ -9,7 +9,7 @@
 
 #include "shm/gate/arena.h"
 #include "shm/table/table.h"
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/raw_session.h"
 #include "tests/cluster/rigs/rig.h"
 #include "tests/lib/async_events.h"
@@ -64,14 +64,14 @@ Test(async, a_grant_that_the_program_never_saw_hides_no_death)
 
 	rig_start(&(struct rig_plan){ 0 });
 	paxshm_session *s = rig_open(1), *closes = rig_open(1), *next = rig_open(3);
-	struct client *dies = client_new(2);
+	struct remote *dies = remote_new(2);
 
-	cr_assert(client_lock(dies, "cancel").rc == 0 && client_lock(dies, "close").rc == 0 &&
-		  client_lock(dies, "many").rc == 0 && paxshm_lock(next, "z") == 0);
+	cr_assert(remote_lock(dies, "cancel").rc == 0 && remote_lock(dies, "close").rc == 0 &&
+		  remote_lock(dies, "many").rc == 0 && paxshm_lock(next, "z") == 0);
 	paxshm_lock_handle *l = begin(s, "cancel");
 
 	begin(closes, "close"); /* use a second session, because events of one come in any order */
-	client_kill(dies);
+	remote_kill(dies);
 	RIG_WAIT(rig_holder(1, "cancel").host_id == 1 && rig_holder(1, "close").host_id == 1 &&
 		 rig_holder(1, "many").host_id == 0);
 	cr_expect_eq(paxshm_lock_cancel(l), 0);
@@ -86,7 +86,7 @@ Test(async, a_grant_that_the_program_never_saw_hides_no_death)
 	paxshm_close(closes);
 	expect_death_reported(next, "close");
 	paxshm_close(next);
-	client_free(dies);
+	remote_free(dies);
 	rig_end();
 }
 

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/rig.h"
 #include "tools/paxctl/supervise/process_tree.h"
 
@@ -206,9 +206,9 @@ Test(guard, no_command_starts_until_the_lease_is_renewed)
 {
 	begin(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 4000\n" });
 	unsigned n = rig_leader(), others[] = { n % 3 + 1, (n + 1) % 3 + 1 };
-	struct client *holder = client_new(n);
+	struct remote *holder = remote_new(n);
 
-	cr_assert_eq(client_lock(holder, "k").rc, 0);
+	cr_assert_eq(remote_lock(holder, "k").rc, 0);
 	pid_t hasty = rig_spawn(-1, output, (const char *const[]){ "paxctl", "lock", "--socket", rig->host[n].socket, "-w", "3", "k", "echo", "runs", NULL });
 	RIG_WAIT(rig_waiters(n, "k") == 1);
 	pid_t ctl = command(n, "echo runs after $PAXSHM_OWNER_DIED death");
@@ -216,14 +216,14 @@ Test(guard, no_command_starts_until_the_lease_is_renewed)
 	for (unsigned i = 0; i < ARRAY_LEN(others); i++)
 		rig_signal_agent(others[i], SIGSTOP);
 	RIG_WAIT(rig_status(n).lease_until_ns < paxshm_deadline_ms(2200), "the grace time and the margin");
-	client_kill(holder);
+	remote_kill(holder);
 	cr_assert_eq(rig_wait(hasty), W_EXITCODE(75, 0));
 	cr_assert_not(has("runs"));
 	for (unsigned i = 0; i < ARRAY_LEN(others); i++)
 		rig_signal_agent(others[i], SIGCONT);
 	cr_assert_eq(rig_wait(ctl), 0);
 	cr_assert(has("runs after 1 death"));
-	client_free(holder);
+	remote_free(holder);
 	rig_end();
 }
 

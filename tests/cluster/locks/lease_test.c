@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/counter.h"
 #include "tests/cluster/rigs/rig.h"
 
@@ -114,10 +114,10 @@ Test(lease, the_leader_moves_and_nobody_notices)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1 });
 	struct counter *c = counter_new("moves");
-	struct client *owner = client_new(1);
+	struct remote *owner = remote_new(1);
 	char said[512], name[8], expected[16];
 
-	cr_assert_eq(client_lock(owner, "mine").rc, 0);
+	cr_assert_eq(remote_lock(owner, "mine").rc, 0);
 	for (unsigned w = 0; w < 4; w++)
 		counter_work(c, w, 1 + w);
 	for (unsigned turn = 0; turn < 6; turn++) {
@@ -130,7 +130,7 @@ Test(lease, the_leader_moves_and_nobody_notices)
 		snprintf(expected, sizeof(expected), "h%u\n", to);
 		cr_assert(rig_exited(rig_paxctl(said, to, "leader"), 0));
 		cr_assert_str_eq(said, expected);
-		cr_assert_eq(client_check(owner, "mine"), 0);
+		cr_assert_eq(remote_check(owner, "mine"), 0);
 	}
 	cr_assert(rig_exited(rig_paxctl(said, 1, "leader", "move", "h4"), 64), "an observer");
 	cr_assert(strstr(said, "not a voter"), "%s", said);
@@ -142,7 +142,7 @@ Test(lease, the_leader_moves_and_nobody_notices)
 		 rig_exited(rig_paxctl(said, rig_leader(), "leader", "move", rig->host[down].name), 75));
 	rig_signal_agent(down, SIGCONT);
 	counter_check(c);
-	client_free(owner);
+	remote_free(owner);
 	rig_end();
 }
 
@@ -150,14 +150,14 @@ Test(lease, a_leader_that_is_stopped_in_order_hands_over_first)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = "leader_lease_ms = 2000\nhost_lease_ms = 8000\n" });
 	unsigned old = rig_leader(), next = old % 3 + 1;
-	struct client *p = client_new(next);
+	struct remote *p = remote_new(next);
 
 	cr_assert_eq(rig_stop_host(old), 0);
 	cr_assert_eq(rig_log_count(old, "event=leader.moves"), 1);
-	cr_assert_eq(client_lock(p, "k").rc, 0);
-	cr_assert_eq(client_unlock(p, "k"), 0);
+	cr_assert_eq(remote_lock(p, "k").rc, 0);
+	cr_assert_eq(remote_unlock(p, "k"), 0);
 	cr_assert_eq(rig_log_count(next, "event=no-quorum"), 0);
-	client_free(p);
+	remote_free(p);
 	rig_end();
 }
 
@@ -187,7 +187,7 @@ Test(lease, a_program_is_told_of_all_that_happens_to_its_locks)
 	rig_start(&(struct rig_plan){ .voters = 3 });
 	unsigned n = rig_follower(0), other = rig_leader();
 	paxshm_session *s = rig_open(n);
-	struct client *next = client_new(other);
+	struct remote *next = remote_new(other);
 
 	cr_assert_eq(paxshm_lock(s, "k"), 0);
 	cr_assert_eq(next_event(s), 0);
@@ -205,14 +205,14 @@ Test(lease, a_program_is_told_of_all_that_happens_to_its_locks)
 
 	/* Stop only the holder's agent. Its host is declared down, and another host gets the lock. */
 	rig_signal_agent(n, SIGSTOP);
-	cr_assert_eq(client_lock(next, "k").rc, 0);
+	cr_assert_eq(remote_lock(next, "k").rc, 0);
 	cr_assert_eq(await_event(s), PAXSHM_EVENT_SUSPENDED);
 	rig_signal_agent(n, SIGCONT);
 	cr_assert_eq(await_event(s), PAXSHM_EVENT_LOST);
 	cr_assert_eq(await_event(s), PAXSHM_EVENT_RESUMED);
 	cr_assert_eq(next_event(s), 0);
 	cr_assert_eq(paxshm_unlock(s, "k"), -ESTALE);
-	cr_assert_eq(client_unlock(next, "k"), 0);
+	cr_assert_eq(remote_unlock(next, "k"), 0);
 	cr_assert_eq(paxshm_lock(s, "k"), 0, "the session goes on in its host's new life");
 
 	rig_unwatch(n);
@@ -220,24 +220,24 @@ Test(lease, a_program_is_told_of_all_that_happens_to_its_locks)
 	cr_assert_eq(await_event(s), PAXSHM_EVENT_LOST);
 	cr_assert_eq(next_event(s), -ENOTCONN);
 	paxshm_close(s);
-	client_free(next);
+	remote_free(next);
 	rig_end();
 }
 
 Test(lease, an_unlock_after_a_pause_of_all_hosts_succeeds)
 {
 	rig_start(&(struct rig_plan){ .voters = 3 });
-	struct client *holder = client_new(1);
+	struct remote *holder = remote_new(1);
 
-	cr_assert_eq(client_lock(holder, "k").rc, 0);
+	cr_assert_eq(remote_lock(holder, "k").rc, 0);
 	for (unsigned i = 1; i <= 3; i++)
 		rig_signal_agent(i, SIGSTOP);
-	RIG_WAIT(client_check(holder, "k") == -ENETUNREACH);
-	client_begin(holder, DO_UNLOCK, "k");
+	RIG_WAIT(remote_check(holder, "k") == -ENETUNREACH);
+	remote_begin(holder, DO_UNLOCK, "k");
 	for (unsigned i = 1; i <= 3; i++)
 		rig_signal_agent(i, SIGCONT);
-	cr_assert_eq(client_answer(holder).rc, 0);
-	client_free(holder);
+	cr_assert_eq(remote_answer(holder).rc, 0);
+	remote_free(holder);
 	rig_end();
 }
 
@@ -264,12 +264,12 @@ Test(lease, reloads_of_the_leader_do_not_keep_a_lost_hosts_lock)
 	const char *key = "/scratch/projects/climate/run-2041/output/checkpoints/ocean-model-state.nc";
 
 	rig_start(&(struct rig_plan){ .voters = 1, .observers = 1 });
-	struct client *holder = client_new(2), *waiter = client_new(1);
+	struct remote *holder = remote_new(2), *waiter = remote_new(1);
 
-	cr_assert_eq(client_lock(holder, key).rc, 0);
-	client_queue(waiter, key);
+	cr_assert_eq(remote_lock(holder, key).rc, 0);
+	remote_queue(waiter, key);
 	rig_signal_agent(2, SIGSTOP);
-	for (unsigned reloads = 1; !client_answered(waiter); reloads++) {
+	for (unsigned reloads = 1; !remote_answered(waiter); reloads++) {
 		uint64_t at_ns = paxshm_deadline_ms(RIG_LEASE_MS / 2);
 
 		cr_assert_lt(reloads, 30);
@@ -277,10 +277,10 @@ Test(lease, reloads_of_the_leader_do_not_keep_a_lost_hosts_lock)
 		cr_assert_eq(kill(rig->host[1].keeper.pid, SIGHUP), 0);
 		RIG_WAIT(rig_log_count(1, "event=agent.serves") > reloads, "the next agent serves");
 	}
-	cr_assert_eq(client_answer(waiter).rc, 0);
+	cr_assert_eq(remote_answer(waiter).rc, 0);
 	rig_signal_agent(2, SIGCONT);
-	client_free(holder);
-	client_free(waiter);
+	remote_free(holder);
+	remote_free(waiter);
 	rig_settle(0);
 	rig_end();
 }

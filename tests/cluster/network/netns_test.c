@@ -7,7 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/counter.h"
 #include "tests/cluster/rigs/rig.h"
 #include "tools/paxcluster/net.h"
@@ -52,49 +52,49 @@ static void heal(unsigned n)
 static void partition(unsigned minority, bool deaf, bool mute)
 {
 	unsigned a = minority % 3 + 1, b = a % 3 + 1;
-	struct client *inside = client_new(minority), *waits = client_new(minority), *asks = client_new(minority),
-		      *one = client_new(a), *two = client_new(b);
+	struct remote *inside = remote_new(minority), *waits = remote_new(minority), *asks = remote_new(minority),
+		      *one = remote_new(a), *two = remote_new(b);
 	struct order no_quorum = { .op = DO_LOCK, .key = "asked", .no_quorum = PAXSHM_RETURN };
 	struct answer before, after, third;
 
-	cr_assert_eq(client_lock(inside, "mine").rc, 0);
-	before = client_lock(one, "k");
+	cr_assert_eq(remote_lock(inside, "mine").rc, 0);
+	before = remote_lock(one, "k");
 	cr_assert_eq(before.rc, 0);
 	cut_off(minority, deaf, mute);
 
 	/* The majority continues, perhaps with a new leader, and frees the cut-off host's lock after its lease. */
-	cr_assert_eq(client_unlock(one, "k"), 0);
-	after = client_lock(two, "k");
+	cr_assert_eq(remote_unlock(one, "k"), 0);
+	after = remote_lock(two, "k");
 	cr_assert_eq(after.rc, 0);
 	cr_assert_gt(after.grant.token, before.grant.token);
-	client_queue(one, "mine");
+	remote_queue(one, "mine");
 	RIG_WAIT(!rig_status(minority).quorum);
-	RIG_WAIT(client_check(inside, "mine") != 0);
+	RIG_WAIT(remote_check(inside, "mine") != 0);
 	cr_assert(rig_status(a).quorum);
-	cr_assert_eq(client_do(asks, &no_quorum).rc, -ENETUNREACH);
-	client_queue(waits, "k");
-	cr_assert_not(client_answered(waits));
-	third = client_answer(one);
+	cr_assert_eq(remote_do(asks, &no_quorum).rc, -ENETUNREACH);
+	remote_queue(waits, "k");
+	cr_assert_not(remote_answered(waits));
+	third = remote_answer(one);
 	cr_assert_eq(third.rc, 0);
 	cr_assert(third.grant.flags & PAXSHM_OWNER_DIED);
-	int known = client_check(inside, "mine");
+	int known = remote_check(inside, "mine");
 	cr_assert(known == -ENETUNREACH || (!deaf && known == -ESTALE), "%d: who still hears may have heard that it is lost", known);
-	cr_assert_eq(client_unlock(two, "k"), 0);
-	after = client_lock(two, "k");
+	cr_assert_eq(remote_unlock(two, "k"), 0);
+	after = remote_lock(two, "k");
 	cr_assert_eq(after.rc, 0);
 
 	heal(minority);
 	rig_settle(0);
-	RIG_WAIT(client_check(inside, "mine") == -ESTALE);
-	cr_assert_eq(client_unlock(inside, "mine"), -ESTALE);
-	cr_assert_eq(client_unlock(one, "mine"), 0);
+	RIG_WAIT(remote_check(inside, "mine") == -ESTALE);
+	cr_assert_eq(remote_unlock(inside, "mine"), -ESTALE);
+	cr_assert_eq(remote_unlock(one, "mine"), 0);
 	RIG_WAIT(rig_waiting(b, "k") == 1);
-	cr_assert_eq(client_unlock(two, "k"), 0);
-	third = client_answer(waits);
+	cr_assert_eq(remote_unlock(two, "k"), 0);
+	third = remote_answer(waits);
 	cr_assert_eq(third.rc, 0);
 	cr_assert_gt(third.grant.token, after.grant.token);
-	cr_assert_eq(client_do(asks, &no_quorum).rc, 0);
-	client_free(inside), client_free(waits), client_free(asks), client_free(one), client_free(two);
+	cr_assert_eq(remote_do(asks, &no_quorum).rc, 0);
+	remote_free(inside), remote_free(waits), remote_free(asks), remote_free(one), remote_free(two);
 	rig_same_tables();
 }
 

@@ -3,7 +3,7 @@
 #include <signal.h>
 
 #include "tests/cluster/rigs/barrier.h"
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/rig.h"
 
 RIG_SUITE(barrier);
@@ -23,15 +23,15 @@ static void expect_waiting_everywhere(uint32_t hosts)
 Test(barrier, does_not_pass_while_a_command_is_in_flight)
 {
 	start();
-	struct client *holder = client_new(2), *waiter = client_new(1);
+	struct remote *holder = remote_new(2), *waiter = remote_new(1);
 	paxshm_session *one = rig_watch(1);
 	uint64_t slot;
 
-	cr_assert_eq(client_lock(holder, "k").rc, 0);
+	cr_assert_eq(remote_lock(holder, "k").rc, 0);
 	rig_barrier();
 	rig_signal_agent(2, SIGSTOP);
 	rig_signal_agent(3, SIGSTOP);
-	client_queue(waiter, "k");
+	remote_queue(waiter, "k");
 	/* With only one host to check, the slots cannot differ. So only the command in flight can fail the check. */
 	RIG_WAIT(!barrier_is_quiet(&one, 1, &slot), "the acquire is in flight");
 	cr_expect_neq(barrier_try(&one, 1), 0);
@@ -41,47 +41,47 @@ Test(barrier, does_not_pass_while_a_command_is_in_flight)
 	rig_signal_agent(3, SIGCONT);
 	rig_barrier();
 	expect_waiting_everywhere(1);
-	client_free(waiter);
-	client_free(holder);
+	remote_free(waiter);
+	remote_free(holder);
 	rig_end();
 }
 
 Test(barrier, covers_requests_and_deaths_that_came_before_it)
 {
 	start();
-	struct client *holder = client_new(2);
+	struct remote *holder = remote_new(2);
 
-	cr_assert_eq(client_lock(holder, "k").rc, 0);
+	cr_assert_eq(remote_lock(holder, "k").rc, 0);
 	for (unsigned turn = 0; turn < 12; turn++) {
-		struct client *waiter = client_new((unsigned[]){ 1, 3, 4 }[turn % 3]);
+		struct remote *waiter = remote_new((unsigned[]){ 1, 3, 4 }[turn % 3]);
 
-		client_queue(waiter, "k");
+		remote_queue(waiter, "k");
 		rig_barrier();
 		expect_waiting_everywhere(1);
-		client_kill(waiter);
+		remote_kill(waiter);
 		rig_barrier();
 		expect_waiting_everywhere(0);
-		client_free(waiter);
+		remote_free(waiter);
 	}
-	client_free(holder);
+	remote_free(holder);
 	rig_end();
 }
 
 Test(barrier, does_not_pass_while_a_host_is_behind)
 {
 	start();
-	struct client *holder = client_new(1);
+	struct remote *holder = remote_new(1);
 	paxshm_session *both[] = { rig_watch(1), rig_watch(4) };
 	uint64_t slot;
 
 	rig_barrier();
 	rig_signal_agent(4, SIGSTOP);
-	cr_assert_eq(client_lock(holder, "k").rc, 0);
+	cr_assert_eq(remote_lock(holder, "k").rc, 0);
 	rig_barrier(); /* must not wait for the stopped host */
 	cr_expect_not(barrier_is_quiet(both, 2, &slot));
 	rig_signal_agent(4, SIGCONT);
 	rig_barrier();
 	cr_expect_eq(rig_status(4).locks, 1);
-	client_free(holder);
+	remote_free(holder);
 	rig_end();
 }

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/rig.h"
 
 static inline struct paxshm_era era_on(unsigned n)
@@ -37,13 +37,13 @@ static inline void expect_all_vote(void)
 static inline void expect_higher_token(unsigned n)
 {
 	static uint64_t token;
-	struct client *p = client_new(n);
-	struct answer a = client_lock(p, "k");
+	struct remote *p = remote_new(n);
+	struct answer a = remote_lock(p, "k");
 
 	cr_assert_eq(a.rc, 0);
 	cr_assert_gt(a.grant.token, token);
 	token = a.grant.token;
-	client_free(p);
+	remote_free(p);
 }
 
 static inline void power_off_host(unsigned n)

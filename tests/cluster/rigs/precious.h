@@ -10,19 +10,19 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/rig.h"
 
 static struct {
-	struct client *owner;
+	struct remote *owner;
 	struct answer grant;
 } precious;
 
 static inline void begin(const struct rig_plan *plan, unsigned n)
 {
 	rig_start(plan);
-	precious.owner = client_new(n);
-	precious.grant = client_lock(precious.owner, "precious");
+	precious.owner = remote_new(n);
+	precious.grant = remote_lock(precious.owner, "precious");
 	cr_assert_eq(precious.grant.rc, 0);
 }
 
@@ -37,17 +37,17 @@ static inline void expect_untouched(void)
 		cr_assert_eq(who.pid, (uint32_t)precious.owner->process.pid);
 		cr_assert_eq(who.token, precious.grant.grant.token);
 	}
-	cr_assert_eq(client_check(precious.owner, "precious"), 0);
+	cr_assert_eq(remote_check(precious.owner, "precious"), 0);
 }
 
 static inline void end(void)
 {
 	expect_untouched();
-	cr_assert_eq(client_unlock(precious.owner, "precious"), 0);
-	struct answer a = client_lock(precious.owner, "precious");
+	cr_assert_eq(remote_unlock(precious.owner, "precious"), 0);
+	struct answer a = remote_lock(precious.owner, "precious");
 	cr_assert_eq(a.rc, 0);
 	cr_assert_gt(a.grant.token, precious.grant.grant.token);
-	client_free(precious.owner);
+	remote_free(precious.owner);
 	rig_end();
 }
 

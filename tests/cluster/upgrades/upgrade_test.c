@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/rig.h"
 
 RIG_SUITE(upgrade);
@@ -71,13 +71,13 @@ Test(upgrade, a_new_program_takes_over_and_is_given_up_before_memory_is)
 {
 	rig_start(&(struct rig_plan){ .voters = 1, .settings = RIG_LONG_LEASE, .idle = true });
 	const char *path = place_of_program();
-	struct client *owner;
+	struct remote *owner;
 
 	install(path, rig_program("paxshmd"));
 	rig_start_host(1, true);
 	rig_settle(1);
-	owner = client_new(1);
-	cr_assert_eq(client_lock(owner, "k").rc, 0);
+	owner = remote_new(1);
+	cr_assert_eq(remote_lock(owner, "k").rc, 0);
 	install(path, rig_program("paxshmd"));
 	cr_assert_not(runs_from(1, path));
 	for (unsigned turn = 0; turn < 4; turn++) {
@@ -91,8 +91,8 @@ Test(upgrade, a_new_program_takes_over_and_is_given_up_before_memory_is)
 	rig_back(1);
 	cr_assert_not(runs_from(1, path));
 	cr_assert_eq(rig_log_count(1, "event=agent.foreign"), 1);
-	cr_assert_eq(client_check(owner, "k"), 0);
-	client_free(owner);
+	cr_assert_eq(remote_check(owner, "k"), 0);
+	remote_free(owner);
 	rig_end();
 }
 
@@ -100,7 +100,7 @@ Test(upgrade, a_new_program_takes_over_and_is_given_up_before_memory_is)
 Test(upgrade, a_new_program_that_cannot_take_over_ends_nothing)
 {
 	static const char *const scripts[] = { "#!/bin/sh\nexit 3\n", "#!/bin/sh\nexit 4\n", "half a fi" };
-	struct client *owner[ARRAY_LEN(scripts)];
+	struct remote *owner[ARRAY_LEN(scripts)];
 	static const char *const keys[] = { "a", "b", "c" };
 
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = RIG_LONG_LEASE, .idle = true });
@@ -111,8 +111,8 @@ Test(upgrade, a_new_program_that_cannot_take_over_ends_nothing)
 		rig_start_host(n, true);
 	rig_settle(0);
 	for (unsigned i = 0; i < 3; i++) {
-		owner[i] = client_new(i + 1);
-		cr_assert_eq(client_lock(owner[i], keys[i]).rc, 0);
+		owner[i] = remote_new(i + 1);
+		cr_assert_eq(remote_lock(owner[i], keys[i]).rc, 0);
 	}
 	for (unsigned i = 0; i < 3; i++) {
 		unsigned n = i + 1;
@@ -129,10 +129,10 @@ Test(upgrade, a_new_program_that_cannot_take_over_ends_nothing)
 		rig_kill_agent(n); /* the keeper must not try the new file again */
 		rig_back(n);
 		cr_assert_eq(rig_log_count(n, "event=agent.foreign"), 1);
-		cr_assert_eq(client_check(owner[i], keys[i]), 0);
+		cr_assert_eq(remote_check(owner[i], keys[i]), 0);
 		cr_assert_eq(rig_status(n).role, 1, "it votes");
 	}
 	for (unsigned i = 0; i < 3; i++)
-		client_free(owner[i]);
+		remote_free(owner[i]);
 	rig_end();
 }

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/files.h"
 #include "tests/cluster/rigs/precious.h"
 #include "tests/cluster/rigs/rig.h"
@@ -20,11 +20,11 @@ static void expect_all_vote(void)
 
 static uint64_t lock_once(unsigned n)
 {
-	struct client *p = client_new(n);
-	struct answer a = client_lock(p, "k");
+	struct remote *p = remote_new(n);
+	struct answer a = remote_lock(p, "k");
 
 	cr_assert_eq(a.rc, 0);
-	client_free(p);
+	remote_free(p);
 	return a.grant.token;
 }
 
@@ -84,14 +84,14 @@ Test(bootstrap, voters_that_have_marks_and_no_records_come_back_after_a_power_cu
 /* The test imitates a replaced machine whose unit still has --bootstrap. */
 Test(bootstrap, with_a_new_disk_beside_the_living_cluster_it_founds_nothing)
 {
-	struct client *owner;
+	struct remote *owner;
 	char said[512];
 	uint64_t history;
 
 	rig_start(&(struct rig_plan){ .voters = 3 });
 	history = rig_status(2).history;
-	owner = client_new(2);
-	cr_assert_eq(client_lock(owner, "k").rc, 0);
+	owner = remote_new(2);
+	cr_assert_eq(remote_lock(owner, "k").rc, 0);
 	rig_unwatch(1);
 	rig_kill_host(1);
 	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "rm", "-r", rig->host[1].state, NULL }), 0,
@@ -100,8 +100,8 @@ Test(bootstrap, with_a_new_disk_beside_the_living_cluster_it_founds_nothing)
 	expect_all_vote();
 	cr_assert_eq(rig_status(1).history, history);
 	rig_log_wait(1, "event=voter.votes_again"); /* the other voters have let it vote again */
-	cr_assert_eq(client_check(owner, "k"), 0);
-	client_free(owner);
+	cr_assert_eq(remote_check(owner, "k"), 0);
+	remote_free(owner);
 	rig_end();
 }
 
@@ -122,34 +122,34 @@ static void write_new_list(void)
 
 Test(bootstrap, three_new_machines_with_a_new_list_found_no_second_cluster)
 {
-	struct client *owner, *other;
+	struct remote *owner, *other;
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 3, .idle = true });
 	for (unsigned n = 1; n <= 3; n++)
 		rig_start_host(n, n == 1);
 	expect_all_vote();
-	owner = client_new(2);
-	cr_assert_eq(client_lock(owner, "k").rc, 0);
+	owner = remote_new(2);
+	cr_assert_eq(remote_lock(owner, "k").rc, 0);
 
 	write_new_list();
 	for (unsigned n = 4; n <= 6; n++)
 		rig_start_host(n, n == 5); /* as if --bootstrap had been left in a unit */
 	for (unsigned n = 4; n <= 6; n++)
 		rig_log_wait(n, "event=agent.serves");
-	other = client_new(4);
-	client_begin(other, DO_LOCK, "k");
+	other = remote_new(4);
+	remote_begin(other, DO_LOCK, "k");
 	for (int i = 0; i < 2000; i++) /* wait longer than the second after which a second cluster would begin */
 		rig_nap();
-	cr_assert_not(client_answered(other), "two owners");
-	cr_assert_eq(client_check(owner, "k"), 0, "the cluster serves on");
+	cr_assert_not(remote_answered(other), "two owners");
+	cr_assert_eq(remote_check(owner, "k"), 0, "the cluster serves on");
 	for (unsigned n = 4; n <= 6; n++) { /* each new host must have no cluster, or the running one */
 		uint64_t history = rig_status(n).history;
 
 		cr_assert(!history || history == rig_status(1).history, "a second cluster");
 	}
-	client_kill(other);
-	client_free(other);
-	client_free(owner);
+	remote_kill(other);
+	remote_free(other);
+	remote_free(owner);
 	for (unsigned n = 4; n <= 6; n++)
 		cr_assert_eq(rig_stop_host(n), 0);
 	rig_end();
@@ -159,7 +159,7 @@ Test(bootstrap, three_new_machines_with_a_new_list_found_no_second_cluster)
  * configuration names only one of its hosts, an observer. */
 static void start_beside_an_observer(unsigned founders)
 {
-	struct client *owner;
+	struct remote *owner;
 	char said[512];
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 4, .idle = true });
@@ -168,8 +168,8 @@ static void start_beside_an_observer(unsigned founders)
 		rig_start_host(n, n <= 3);
 	for (unsigned n = 1; n <= 4; n++)
 		rig_settle(n);
-	owner = client_new(4);
-	cr_assert_eq(client_lock(owner, "k").rc, 0);
+	owner = remote_new(4);
+	cr_assert_eq(remote_lock(owner, "k").rc, 0);
 
 	files_store("---ovvv");
 	for (unsigned n = 5; n <= 7; n++)
@@ -182,9 +182,9 @@ static void start_beside_an_observer(unsigned founders)
 	/* No lock may be granted for 3.5 s, which is longer than any new voter waits before a bootstrap. */
 	for (uint64_t until = paxshm_deadline_ms(3500); paxshm_deadline_ms(0) < until; rig_nap())
 		cr_assert_neq(rig_paxctl(said, 7, "lock", "-w", "0.5", "k", "--", "true"), 0, "two owners");
-	cr_assert_eq(client_check(owner, "k"), 0, "the cluster serves on");
+	cr_assert_eq(remote_check(owner, "k"), 0, "the cluster serves on");
 	cr_assert_eq(rig_log_count(7, "a second hello"), 0);
-	client_free(owner);
+	remote_free(owner);
 	for (unsigned n = 5; n <= 7; n++)
 		cr_assert_eq(rig_stop_host(n), 0);
 	rig_end();

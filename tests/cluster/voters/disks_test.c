@@ -23,11 +23,11 @@ static void start(void (*in_keeper)(unsigned n))
 }
 
 /* Checks that the client gets no lock for twice as long as the cluster needs to begin a new era. */
-static void expect_no_grant(struct client *p)
+static void expect_no_grant(struct remote *p)
 {
-	client_begin(p, DO_LOCK, "other");
+	remote_begin(p, DO_LOCK, "other");
 	for (uint64_t until = paxshm_deadline_ms(2 * RIG_LEASE_MS + 400); paxshm_deadline_ms(0) < until; rig_nap())
-		cr_assert_not(client_answered(p), "granted by voters that could vote there again");
+		cr_assert_not(remote_answered(p), "granted by voters that could vote there again");
 }
 
 /* ---- failing and hanging ---- */
@@ -41,15 +41,15 @@ Test(disks, no_lock_waits_for_a_disk)
 		bad_disk_set(n, BAD_DISK_HANGS);
 	}
 	for (unsigned n = 1; n <= 3; n++) {
-		struct client *p = client_new(n);
+		struct remote *p = remote_new(n);
 
 		for (unsigned i = 0; i < 30; i++) {
 			struct path_key key = path_key(6 * i);
 
-			cr_assert_eq(client_lock(p, key.text).rc, 0);
-			cr_assert_eq(client_unlock(p, key.text), 0);
+			cr_assert_eq(remote_lock(p, key.text).rc, 0);
+			cr_assert_eq(remote_unlock(p, key.text), 0);
 		}
-		client_free(p);
+		remote_free(p);
 		rig_kill_agent(rig_leader()); /* an election does not wait for a disk either */
 		rig_settle(0);
 	}
@@ -106,7 +106,7 @@ Test(disks, a_writer_that_hangs_keeps_no_link_of_a_dead_agent_open)
 
 Test(disks, while_most_of_them_fail_nothing_begins_anew)
 {
-	struct client *p;
+	struct remote *p;
 
 	bad_disk_begin();
 	start(bad_disk_attach);
@@ -118,11 +118,11 @@ Test(disks, while_most_of_them_fail_nothing_begins_anew)
 		expect_in_status(n, "era file NOT WRITTEN: Input/output error");
 	cr_assert_gt(rig_log_count(1, "event=record.failed"), 0);
 	expect_in_status(3, "quorum    NO");
-	p = client_new(3);
+	p = remote_new(3);
 	expect_no_grant(p);
 	bad_disk_set(2, BAD_DISK_WORKS);
-	cr_assert_eq(client_answer(p).rc, 0);
-	client_free(p);
+	cr_assert_eq(remote_answer(p).rc, 0);
+	remote_free(p);
 	expect_higher_token(3);
 	rig_end();
 }

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/rig.h"
 
 RIG_SUITE(era);
@@ -32,24 +32,24 @@ Test(era, after_a_power_cut_the_cluster_comes_back_by_itself)
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1 });
 	for (unsigned era = 1; era <= 3; era++) {
-		struct client *owner = client_new(4), *waits = client_new(4);
-		struct answer had = client_lock(owner, "k"), got;
+		struct remote *owner = remote_new(4), *waits = remote_new(4);
+		struct answer had = remote_lock(owner, "k"), got;
 		char event[64];
 
 		cr_assert_eq(had.rc, 0);
 		cr_assert_gt(token_of(&had), token);
-		client_begin(waits, DO_LOCK, "k");
+		remote_begin(waits, DO_LOCK, "k");
 		RIG_WAIT(rig_waiters(4, "k") == 1);
 		cut_power_of_voters(era == 2); /* --bootstrap has no effect on a voter with a founding mark */
-		got = client_answer(waits);
+		got = remote_answer(waits);
 		cr_assert_eq(got.rc, 0, "who waits goes on waiting: %d", got.rc);
 		cr_assert_gt(token_of(&got), token_of(&had));
-		cr_assert_eq(client_check(owner, "k"), -ESTALE, "who had it has lost it");
+		cr_assert_eq(remote_check(owner, "k"), -ESTALE, "who had it has lost it");
 		token = token_of(&got);
 		snprintf(event, sizeof(event), "event=locks.lost era=%u", era);
 		cr_assert_eq(rig_log_count(4, event), 1);
-		client_free(owner);
-		client_free(waits);
+		remote_free(owner);
+		remote_free(waits);
 		rig_settle(0);
 		for (unsigned n = 1; n <= 3; n++)
 			RIG_WAIT(rig_status(n).role == 1, "host %u votes", n);
@@ -64,10 +64,10 @@ Test(era, two_of_three_voters_are_restarted_in_the_same_second)
 	char said[4096];
 
 	rig_start(&(struct rig_plan){ .voters = 3 });
-	struct client *owner = client_new(3), *waits = client_new(3);
+	struct remote *owner = remote_new(3), *waits = remote_new(3);
 
-	cr_assert_eq(client_lock(owner, "k").rc, 0);
-	client_begin(waits, DO_LOCK, "k");
+	cr_assert_eq(remote_lock(owner, "k").rc, 0);
+	remote_begin(waits, DO_LOCK, "k");
 	RIG_WAIT(rig_waiters(3, "k") == 1);
 	for (unsigned n = 1; n <= 2; n++) {
 		rig_unwatch(n);
@@ -76,15 +76,15 @@ Test(era, two_of_three_voters_are_restarted_in_the_same_second)
 	RIG_WAIT(WEXITSTATUS(rig_paxctl(said, 3, "status")) == 75, "%s", said);
 	for (unsigned n = 1; n <= 2; n++)
 		rig_start_host(n, false);
-	cr_assert_eq(client_answer(waits).rc, 0, "who waits goes on waiting");
-	cr_assert_eq(client_check(owner, "k"), -ESTALE);
+	cr_assert_eq(remote_answer(waits).rc, 0, "who waits goes on waiting");
+	cr_assert_eq(remote_check(owner, "k"), -ESTALE);
 	rig_settle(0);
 	for (unsigned n = 1; n <= 3; n++)
 		RIG_WAIT(rig_status(n).role == 1, "host %u votes", n);
 	cr_assert_eq(WEXITSTATUS(rig_paxctl(said, 3, "status")), 0, "%s", said);
 	cr_assert(strstr(said, "era       1"), "%s", said);
-	client_free(owner);
-	client_free(waits);
+	remote_free(owner);
+	remote_free(waits);
 	rig_end();
 }
 
@@ -95,13 +95,13 @@ static void restart_all(unsigned times)
 	uint64_t token = 0;
 
 	for (unsigned i = 0; i < times; i++) {
-		struct client *p = client_new(1 + i % 3);
-		struct answer a = client_lock(p, "k");
+		struct remote *p = remote_new(1 + i % 3);
+		struct answer a = remote_lock(p, "k");
 
 		cr_assert_eq(a.rc, 0);
 		cr_assert_gt(token_of(&a), token);
 		token = token_of(&a);
-		client_free(p);
+		remote_free(p);
 		cut_power_of_voters(false);
 		rig_settle(0);
 	}
@@ -131,7 +131,7 @@ Test(era, hosts_that_share_a_state_directory_come_back)
 Test(era, a_voter_is_gone_for_good_when_another_one_is_restarted)
 {
 	struct paxshm_era era = PAXSHM_INIT(era);
-	struct client *p;
+	struct remote *p;
 
 	rig_start(&(struct rig_plan){ .voters = 3 });
 	for (unsigned n = 1; n <= 3; n++) /* wait for the era files: without one, a voter waits for all others */
@@ -141,9 +141,9 @@ Test(era, a_voter_is_gone_for_good_when_another_one_is_restarted)
 		rig_kill_host(n);
 	}
 	rig_start_host(1, false);
-	p = client_new(3);
-	cr_assert_eq(client_lock(p, "k").rc, 0);
-	client_free(p);
+	p = remote_new(3);
+	cr_assert_eq(remote_lock(p, "k").rc, 0);
+	remote_free(p);
 	rig_start_host(2, false);
 	rig_settle(0);
 	RIG_WAIT(rig_status(2).role == 1, "it votes when it is replaced after all");

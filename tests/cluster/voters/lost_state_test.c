@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/power.h"
 #include "tests/cluster/rigs/rig.h"
 #include "tools/paxshmd/disk/era_file_format.h"
@@ -171,8 +171,8 @@ Test(lost_state, so_are_those_that_have_no_record_either)
 /* A single voter's lease never expires. So after a restart it must wait until its old programs have ended. */
 static void outlive(bool killed, bool bootstrap)
 {
-	struct client *owner = client_new(1), *next;
-	struct answer had = client_lock(owner, "k"), got;
+	struct remote *owner = remote_new(1), *next;
+	struct answer had = remote_lock(owner, "k"), got;
 	unsigned waits = rig_log_count(1, "this host starts when they have ended");
 
 	cr_assert_eq(had.rc, 0);
@@ -182,14 +182,14 @@ static void outlive(bool killed, bool bootstrap)
 		cr_assert_eq(rig_stop_host(1), 0);
 	rig_start_host(1, bootstrap);
 	RIG_WAIT(rig_log_count(1, "this host starts when they have ended") == waits + 1, "it waits for the program");
-	client_kill(owner);
-	client_free(owner);
+	remote_kill(owner);
+	remote_free(owner);
 	rig_settle(1);
-	next = client_new(1);
-	got = client_lock(next, "k");
+	next = remote_new(1);
+	got = remote_lock(next, "k");
 	cr_assert_eq(got.rc, 0);
 	cr_assert_gt(got.grant.token, had.grant.token);
-	client_free(next);
+	remote_free(next);
 }
 
 Test(lost_state, the_only_voter_waits_for_programs_that_outlive_it)

@@ -207,12 +207,12 @@ static void boot_diskless(unsigned n, bool bootstrap)
 
 Test(machines, without_disks_say_what_that_means_and_are_rebooted_one_by_one)
 {
-	struct client *owner;
+	struct remote *owner;
 
 	machine.is_diskless = true;
 	start_machines(NULL, 1);
-	owner = client_new(4);
-	cr_assert_eq(client_lock(owner, "held").rc, 0);
+	owner = remote_new(4);
+	cr_assert_eq(remote_lock(owner, "held").rc, 0);
 	for (unsigned n = 1; n <= 3; n++) {
 		cr_assert_eq(rig_log_count(n, "event=record.in_memory"), 1);
 		expect_in_status(n, "era file in memory: a reboot removes it");
@@ -221,8 +221,8 @@ Test(machines, without_disks_say_what_that_means_and_are_rebooted_one_by_one)
 		expect_all_vote();
 		expect_higher_token(n);
 	}
-	cr_assert_eq(client_check(owner, "held"), 0);
-	client_free(owner);
+	cr_assert_eq(remote_check(owner, "held"), 0);
+	remote_free(owner);
 	rig_end();
 }
 

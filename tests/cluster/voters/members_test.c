@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/files.h"
 #include "tests/cluster/rigs/precious.h"
 #include "tests/cluster/rigs/rig.h"
@@ -16,10 +16,10 @@ RIG_SUITE(members);
 #define REST_US 200000 /* how long time_change() keeps measuring acquires in each of its phases */
 
 /* Checks that the client keeps its lock for two leases. */
-static void keeps(struct client *owner, const char *key)
+static void keeps(struct remote *owner, const char *key)
 {
 	for (uint64_t until = paxshm_deadline_ms(2 * RIG_LEASE_MS); paxshm_deadline_ms(0) < until; rig_nap())
-		cr_assert_eq(client_check(owner, key), 0);
+		cr_assert_eq(remote_check(owner, key), 0);
 }
 
 static bool shows(unsigned from, unsigned host)
@@ -34,12 +34,12 @@ static bool shows(unsigned from, unsigned host)
 
 Test(members, a_host_that_is_missing_in_the_file_stays_until_it_stops)
 {
-	struct client *owner;
+	struct remote *owner;
 	char said[8192];
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1 });
-	owner = client_new(4);
-	cr_assert_eq(client_lock(owner, "k").rc, 0);
+	owner = remote_new(4);
+	cr_assert_eq(remote_lock(owner, "k").rc, 0);
 	files_store("vvv-");
 	for (unsigned n = 1; n <= 3; n++)
 		files_reload(n);
@@ -56,7 +56,7 @@ Test(members, a_host_that_is_missing_in_the_file_stays_until_it_stops)
 	rig_log_wait(2, "event=host.unlisted");
 	keeps(owner, "k");
 
-	client_free(owner);
+	remote_free(owner);
 	cr_assert_eq(rig_stop_host(4), 0);
 	RIG_WAIT(!shows(1, 4) && !shows(2, 4), "it is gone");
 
@@ -90,17 +90,17 @@ static void reload_all(const char *roles)
 }
 
 /* Acquires and releases a lock, checks that its token is higher than *token, and stores it there. */
-static void take(struct client *p, uint64_t *token)
+static void take(struct remote *p, uint64_t *token)
 {
-	struct answer a = client_lock(p, "busy");
+	struct answer a = remote_lock(p, "busy");
 
 	cr_assert_eq(a.rc, 0);
 	cr_assert_gt(a.grant.token, *token);
 	*token = a.grant.token;
-	cr_assert_eq(client_unlock(p, "busy"), 0);
+	cr_assert_eq(remote_unlock(p, "busy"), 0);
 }
 
-static void change(const char *roles, const char *order, struct client *const takers[2], uint64_t *token)
+static void change(const char *roles, const char *order, struct remote *const takers[2], uint64_t *token)
 {
 	files_store(roles);
 	for (; *order; order++) {
@@ -112,15 +112,15 @@ static void change(const char *roles, const char *order, struct client *const ta
 
 Test(members, three_voters_become_five_and_three_again)
 {
-	struct client *owner, *takers[2];
+	struct remote *owner, *takers[2];
 	uint64_t token = 0;
 	char said[512];
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 2 });
-	owner = client_new(1);
-	takers[0] = client_new(2);
-	takers[1] = client_new(5);
-	cr_assert_eq(client_lock(owner, "k").rc, 0);
+	owner = remote_new(1);
+	takers[0] = remote_new(2);
+	takers[1] = remote_new(5);
+	cr_assert_eq(remote_lock(owner, "k").rc, 0);
 	change("vvvvv", "41532", takers, &token);
 	wait_for_voters("vvvvv", "1,2,3,4,5");
 	take(takers[0], &token);
@@ -133,12 +133,12 @@ Test(members, three_voters_become_five_and_three_again)
 		RIG_WAIT(rig_paxctl(said, n, "status", "--settled") == 0, "host %u misses no vote, its own included",
 			 n);
 
-	client_free(takers[0]);
+	remote_free(takers[0]);
 	rig_unwatch(2);
 	cr_assert_eq(rig_stop_host(2), 0);
 	take(takers[1], &token);
-	client_free(takers[1]);
-	client_free(owner);
+	remote_free(takers[1]);
+	remote_free(owner);
 	rig_end();
 }
 
@@ -160,7 +160,7 @@ Test(members, one_file_that_was_not_copied_stops_the_change_and_not_the_cluster)
 	}
 	RIG_WAIT(rig_paxctl(said, 1, "status") == 0 && strstr(said, "; of the 5 voters in the file 3 have a vote\n"),
 		 "%s", said);
-	take(client_new(2), &(uint64_t){ 0 });
+	take(remote_new(2), &(uint64_t){ 0 });
 	rig_run(said, sizeof(said),
 		(const char *const[]){ "paxshmd", "--config", rig_path("cluster.conf"), "--host", "h2", "--state",
 				       rig->host[2].state, "--check", NULL });
@@ -174,15 +174,15 @@ Test(members, one_file_that_was_not_copied_stops_the_change_and_not_the_cluster)
 
 Test(members, another_machine_replaces_a_voter_that_is_gone)
 {
-	struct client *owner;
+	struct remote *owner;
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1, .idle = true });
 	files_store("vvv-");
 	for (unsigned n = 1; n <= 3; n++)
 		rig_start_host(n, true);
 	rig_settle(0);
-	owner = client_new(1);
-	cr_assert_eq(client_lock(owner, "k").rc, 0);
+	owner = remote_new(1);
+	cr_assert_eq(remote_lock(owner, "k").rc, 0);
 	rig_kill_host(3);
 	files_store("vv-v");
 	rig_start_host(4, false);
@@ -190,13 +190,13 @@ Test(members, another_machine_replaces_a_voter_that_is_gone)
 	files_reload(2);
 	wait_for_voters("vv-v", "1,2,4");
 	keeps(owner, "k");
-	client_free(owner);
+	remote_free(owner);
 	rig_end();
 }
 
 Test(members, a_host_that_comes_back_with_an_old_file_follows_the_others)
 {
-	struct client *p;
+	struct remote *p;
 	char said[8192];
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 2 });
@@ -207,11 +207,11 @@ Test(members, a_host_that_comes_back_with_an_old_file_follows_the_others)
 	files_store("vvvoo");
 	rig_start_host(3, false);
 	rig_settle(3);
-	p = client_new(3);
+	p = remote_new(3);
 	take(p, &(uint64_t){ 0 });
 	RIG_WAIT(rig_paxctl(said, 3, "status") == 0 && strstr(said, "next      voters h1 h2 h3; waits for h"), "%s",
 		 said);
-	client_free(p);
+	remote_free(p);
 	files_store("vvvvv");
 	files_reload(3);
 	RIG_WAIT(rig_status(3).role == 1, "it votes");
@@ -327,7 +327,7 @@ Test(members, a_new_voter_connects_to_an_observer_that_it_misses)
 
 Test(members, a_voter_that_was_declared_down_and_is_missing_in_the_file_still_makes_a_majority)
 {
-	struct client *p;
+	struct remote *p;
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1 });
 	rig_unwatch(4);
@@ -335,22 +335,22 @@ Test(members, a_voter_that_was_declared_down_and_is_missing_in_the_file_still_ma
 	let_lead("h1");
 	rig_signal_agent(3, SIGSTOP);
 	RIG_WAIT(rig_log_count(1, "event=host-down host=3") || rig_log_count(2, "event=host-down host=3"));
-	p = client_new(1);
+	p = remote_new(1);
 	take(p, &(uint64_t){ 0 }); /* once this returns, the cluster has declared host 3 down */
 	rig_unwatch(2);
 	rig_kill_host(2);
 	files_store("vv-v");
 	files_reload(1);
 	rig_signal_agent(3, SIGCONT);
-	cr_assert_eq(client_lock(p, "cold").rc, 0);
-	client_free(p);
+	cr_assert_eq(remote_lock(p, "cold").rc, 0);
+	remote_free(p);
 	rig_end();
 }
 
 /* By its old configuration the former voter waits for the voters to connect, while they wait for it to connect. */
 Test(members, a_former_voter_with_an_old_file_connects_again_at_once)
 {
-	struct client *owner;
+	struct remote *owner;
 
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1 });
 	reload_all("vvov");
@@ -360,8 +360,8 @@ Test(members, a_former_voter_with_an_old_file_connects_again_at_once)
 	files_store("vvvo");
 	rig_start_host(3, false);
 	rig_settle(3);
-	owner = client_new(3);
-	cr_assert_eq(client_lock(owner, "k").rc, 0);
+	owner = remote_new(3);
+	cr_assert_eq(remote_lock(owner, "k").rc, 0);
 	files_store("vvov");
 	for (unsigned n = 1; n <= 4; n += 3) {
 		let_lead(rig->host[n].name);
@@ -369,7 +369,7 @@ Test(members, a_former_voter_with_an_old_file_connects_again_at_once)
 		let_lead(rig->host[n].name);
 		keeps(owner, "k");
 	}
-	client_free(owner);
+	remote_free(owner);
 	rig_end();
 }
 
@@ -396,18 +396,18 @@ static void let_h5_lead(const char *roles)
 
 Test(members, hosts_that_were_removed_find_a_leader_that_never_knew_them)
 {
-	struct client *voter, *observer;
+	struct remote *voter, *observer;
 
 	begin_without_h5();
-	voter = client_new(3);
-	observer = client_new(4);
-	cr_assert_eq(client_lock(voter, "v").rc, 0);
-	cr_assert_eq(client_lock(observer, "o").rc, 0);
+	voter = remote_new(3);
+	observer = remote_new(4);
+	cr_assert_eq(remote_lock(voter, "v").rc, 0);
+	cr_assert_eq(remote_lock(observer, "o").rc, 0);
 	let_h5_lead("vv--v");
 	keeps(voter, "v");
-	cr_assert_eq(client_check(observer, "o"), 0);
-	client_free(voter);
-	client_free(observer);
+	cr_assert_eq(remote_check(observer, "o"), 0);
+	remote_free(voter);
+	remote_free(observer);
 	rig_end();
 }
 

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/rig.h"
 
 RIG_SUITE(quorum);
@@ -40,7 +40,7 @@ Test(quorum, without_a_majority_nobody_says_that_there_is_one_until_the_lease_en
 
 #define PATH "/scratch/projects/climate/run-2041/output/checkpoints/ocean-model-state.nc"
 
-static void pause_all_for_a_lease(const struct client *waiter)
+static void pause_all_for_a_lease(const struct remote *waiter)
 {
 	uint64_t until_ns;
 
@@ -58,19 +58,19 @@ static void pause_all_for_a_lease(const struct client *waiter)
 Test(quorum, a_pause_of_all_hosts_costs_no_lock_and_fails_no_call)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 1, .settings = "host_lease_ms = 2000\n" });
-	struct client *holder = client_new(4), *waiter = client_new(1);
+	struct remote *holder = remote_new(4), *waiter = remote_new(1);
 
-	cr_assert_eq(client_lock(holder, PATH).rc, 0);
-	client_send(waiter, &(struct order){ .op = DO_LOCK, .key = PATH, .no_quorum = PAXSHM_RETURN });
+	cr_assert_eq(remote_lock(holder, PATH).rc, 0);
+	remote_send(waiter, &(struct order){ .op = DO_LOCK, .key = PATH, .no_quorum = PAXSHM_RETURN });
 	RIG_WAIT(rig_waiting(1, PATH) == 1, "its host is queued");
 	pause_all_for_a_lease(waiter);
-	RIG_WAIT(client_check(holder, PATH) == 0, "the holder has kept its lock");
-	cr_assert_eq(client_unlock(holder, PATH), 0);
-	cr_assert_eq(client_answer(waiter).rc, 0);
+	RIG_WAIT(remote_check(holder, PATH) == 0, "the holder has kept its lock");
+	cr_assert_eq(remote_unlock(holder, PATH), 0);
+	cr_assert_eq(remote_answer(waiter).rc, 0);
 	for (unsigned n = 1; n <= rig->n; n++)
 		cr_assert_eq(rig_log_count(n, "event=host-down"), 0);
-	client_free(holder);
-	client_free(waiter);
+	remote_free(holder);
+	remote_free(waiter);
 	rig_end();
 }
 

@@ -9,7 +9,7 @@
 
 #include "lib/base/base.h"
 #include "lib/session/session.h"
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/counter.h"
 #include "tests/cluster/rigs/rig.h"
 #include "tests/path_key.h"
@@ -133,15 +133,15 @@ Test(tables, are_equal_under_load_on_mixed_loops)
 Test(tables, a_cluster_of_one_needs_nobody)
 {
 	rig_start(&(struct rig_plan){ .voters = 1 });
-	struct client *a = client_new(1), *b = client_new(1);
+	struct remote *a = remote_new(1), *b = remote_new(1);
 
-	cr_assert_eq(client_lock(a, "k").rc, 0);
-	client_queue(b, "k");
+	cr_assert_eq(remote_lock(a, "k").rc, 0);
+	remote_queue(b, "k");
 	rig_kill_agent(1);
 	rig_back(1);
-	cr_assert_eq(client_unlock(a, "k"), 0);
-	cr_assert_eq(client_answer(b).rc, 0);
-	client_free(a), client_free(b);
+	cr_assert_eq(remote_unlock(a, "k"), 0);
+	cr_assert_eq(remote_answer(b).rc, 0);
+	remote_free(a), remote_free(b);
 	rig_end();
 }
 
@@ -157,62 +157,62 @@ Test(tables, five_voters_bear_two_that_stop)
 	rig_signal_agent(leader, SIGSTOP);
 	rig_signal_agent(second, SIGSTOP);
 	/* Show that the three running hosts work, with a new lock: a stopped host may hold the counter's. */
-	struct client *p = client_new(rig_follower(0));
+	struct remote *p = remote_new(rig_follower(0));
 	for (unsigned turn = 0; turn < 20; turn++) {
-		cr_assert_eq(client_lock(p, "k").rc, 0);
-		cr_assert_eq(client_unlock(p, "k"), 0);
+		cr_assert_eq(remote_lock(p, "k").rc, 0);
+		cr_assert_eq(remote_unlock(p, "k"), 0);
 	}
 	rig_signal_agent(leader, SIGCONT);
 	rig_signal_agent(second, SIGCONT);
 	counter_wait(c, 3, 1);
 	counter_check(c);
-	client_free(p);
+	remote_free(p);
 	rig_end();
 }
 
 Test(tables, observers_take_locks_and_are_no_majority)
 {
 	rig_start(&(struct rig_plan){ .voters = 3, .observers = 2 });
-	struct client *a = client_new(4), *b = client_new(5), *c = client_new(1);
-	struct answer first = client_lock(a, "k"), second, third;
+	struct remote *a = remote_new(4), *b = remote_new(5), *c = remote_new(1);
+	struct answer first = remote_lock(a, "k"), second, third;
 
 	cr_assert_eq(rig_status(4).role, 2);
 	cr_assert_eq(first.rc, 0);
-	client_queue(b, "k");
+	remote_queue(b, "k");
 	RIG_WAIT(rig_waiting(4, "k") == 1);
-	client_queue(c, "k");
+	remote_queue(c, "k");
 	RIG_WAIT(rig_waiting(4, "k") == 2);
-	cr_assert_eq(client_unlock(a, "k"), 0);
-	second = client_answer(b);
+	cr_assert_eq(remote_unlock(a, "k"), 0);
+	second = remote_answer(b);
 	cr_assert_eq(second.rc, 0);
 	cr_assert_gt(second.grant.token, first.grant.token);
 	/* Every host can name a holder on an observer. Other observers ask it through the leader. */
 	for (unsigned n = 1; n <= 5; n++)
 		cr_assert_eq(rig_holder(n, "k").pid, (uint32_t)b->process.pid);
-	cr_assert_eq(client_try(a, "k").grant.holder.pid, (uint32_t)b->process.pid);
-	client_kill(b);
-	third = client_answer(c);
+	cr_assert_eq(remote_try(a, "k").grant.holder.pid, (uint32_t)b->process.pid);
+	remote_kill(b);
+	third = remote_answer(c);
 	cr_assert_eq(third.rc, 0);
 	cr_assert(third.grant.flags & PAXSHM_OWNER_DIED);
 
 	/* The agents of an observer and of the leader are killed, and no lock is lost. */
-	cr_assert_eq(client_lock(a, "l").rc, 0);
+	cr_assert_eq(remote_lock(a, "l").rc, 0);
 	rig_kill_agent(4);
 	rig_kill_agent(rig_leader());
 	rig_back(4);
-	cr_assert_eq(client_check(a, "l"), 0);
-	cr_assert_eq(client_lock(a, "m").rc, 0);
+	cr_assert_eq(remote_check(a, "l"), 0);
+	cr_assert_eq(remote_lock(a, "m").rc, 0);
 
 	/* One voter and two observers are no majority. */
 	unsigned x = rig_leader(), y = rig_follower(0);
 	rig_signal_agent(x, SIGSTOP);
 	rig_signal_agent(y, SIGSTOP);
 	RIG_WAIT(!rig_status(4).quorum && !rig_status(5).quorum);
-	client_begin(a, DO_LOCK, "n");
+	remote_begin(a, DO_LOCK, "n");
 	rig_signal_agent(x, SIGCONT);
-	cr_assert_eq(client_answer(a).rc, 0, "two voters are");
+	cr_assert_eq(remote_answer(a).rc, 0, "two voters are");
 	rig_signal_agent(y, SIGCONT);
-	client_free(a), client_free(b), client_free(c);
+	remote_free(a), remote_free(b), remote_free(c);
 	rig_end();
 }
 
@@ -283,30 +283,30 @@ Test(tables, waiters_that_time_out_or_are_killed_leave_no_session_and_few_record
 	struct order waits = { .op = DO_LOCK, .key = "/scratch/projects/ocean/ensemble/member-017/output/daily/temperature.nc" };
 
 	rig_start(&(struct rig_plan){ .voters = 1, .settings = "sessions = 8\nkeep_ms = 100000\n" });
-	struct client *holder = client_new(1), *next = client_new(1);
+	struct remote *holder = remote_new(1), *next = remote_new(1);
 
-	cr_assert_eq(client_lock(holder, waits.key).rc, 0);
+	cr_assert_eq(remote_lock(holder, waits.key).rc, 0);
 	uint32_t sessions = rig_status(1).sessions;
 
 	for (unsigned i = 0; i < 10 * SESSIONS; i++) {
-		struct client *p = client_new(1);
+		struct remote *p = remote_new(1);
 
 		waits.wait_ms = i % 2 ? 0 : 2;
-		client_send(p, &waits);
+		remote_send(p, &waits);
 		if (waits.wait_ms)
-			cr_assert_eq(client_answer(p).rc, -ETIMEDOUT);
+			cr_assert_eq(remote_answer(p).rc, -ETIMEDOUT);
 		else
 			RIG_WAIT(paxshm_waiters(rig_watch(1), waits.key, strlen(waits.key), NULL, 0) == 1);
-		client_free(p);
+		remote_free(p);
 		RIG_WAIT(rig_status(1).sessions == sessions);
 	}
 	cr_expect_leq(records_in_use(rig_watch(1)), 1);
-	client_begin(next, DO_LOCK, waits.key);
-	cr_assert_eq(client_unlock(holder, waits.key), 0);
-	cr_assert_eq(client_answer(next).rc, 0);
+	remote_begin(next, DO_LOCK, waits.key);
+	cr_assert_eq(remote_unlock(holder, waits.key), 0);
+	cr_assert_eq(remote_answer(next).rc, 0);
 	cr_expect_eq(records_in_use(rig_watch(1)), 0);
-	client_free(next);
-	client_free(holder);
+	remote_free(next);
+	remote_free(holder);
 	rig_end();
 }
 
@@ -333,40 +333,40 @@ Test(tables, a_host_that_slept_through_the_log_gets_a_copy)
 	/* Use a long lease, so that the stopped host is not declared down. */
 	rig_start(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 60000\n" });
 	unsigned sleeper = rig_follower(0), awake = rig_leader();
-	struct client *owner = client_new(sleeper), *waiter = client_new(sleeper), *other = client_new(awake), *died = client_new(awake);
+	struct remote *owner = remote_new(sleeper), *waiter = remote_new(sleeper), *other = remote_new(awake), *died = remote_new(awake);
 	char down[32];
 
-	cr_assert_eq(client_lock(owner, "owned").rc, 0);
-	cr_assert_eq(client_lock(other, "other").rc, 0);
-	client_queue(waiter, "other");
+	cr_assert_eq(remote_lock(owner, "owned").rc, 0);
+	cr_assert_eq(remote_lock(other, "other").rc, 0);
+	remote_queue(waiter, "other");
 	RIG_WAIT(rig_waiting(awake, "other") == 1);
-	client_queue(other, "owned");
+	remote_queue(other, "owned");
 	RIG_WAIT(rig_waiting(sleeper, "owned") == 1);
-	cr_assert_eq(client_lock(died, "died").rc, 0);
+	cr_assert_eq(remote_lock(died, "died").rc, 0);
 	rig_signal_agent(sleeper, SIGSTOP);
 	/* Change the tables until the leader drops the link, or the host could catch up from its socket's buffer. */
 	snprintf(down, sizeof(down), "event=link.down peer=h%u", sleeper);
 	while (!rig_log_count(awake, down))
 		churn(awake, log_slots() / 4);
 	churn(awake, log_slots() + log_slots() / 4);
-	client_kill(died);
+	remote_kill(died);
 	rig_signal_agent(sleeper, SIGCONT);
 	rig_log_wait(sleeper, "event=snapshot-installed");
 	rig_same_tables();
 
 	/* After the snapshot, the host's holders and waiters are unchanged. */
-	cr_assert_eq(client_check(owner, "owned"), 0);
+	cr_assert_eq(remote_check(owner, "owned"), 0);
 	cr_assert_eq(rig_holder(awake, "owned").pid, (uint32_t)owner->process.pid);
-	cr_assert_not(client_answered(waiter));
-	cr_assert_not(client_answered(other));
-	cr_assert_eq(client_unlock(owner, "owned"), 0);
-	cr_assert_eq(client_answer(other).rc, 0);
-	cr_assert_eq(client_unlock(other, "other"), 0);
-	cr_assert_eq(client_answer(waiter).rc, 0);
-	struct answer a = client_lock(owner, "died");
+	cr_assert_not(remote_answered(waiter));
+	cr_assert_not(remote_answered(other));
+	cr_assert_eq(remote_unlock(owner, "owned"), 0);
+	cr_assert_eq(remote_answer(other).rc, 0);
+	cr_assert_eq(remote_unlock(other, "other"), 0);
+	cr_assert_eq(remote_answer(waiter).rc, 0);
+	struct answer a = remote_lock(owner, "died");
 	cr_assert_eq(a.rc, 0);
 	cr_assert(a.grant.flags & PAXSHM_OWNER_DIED);
-	client_free(owner), client_free(waiter), client_free(other), client_free(died);
+	remote_free(owner), remote_free(waiter), remote_free(other), remote_free(died);
 	rig_end();
 }
 
@@ -376,19 +376,19 @@ Test(tables, a_host_that_comes_late_gets_a_copy)
 	for (unsigned n = 1; n <= 3; n++)
 		rig_start_host(n, true);
 	rig_settle(0);
-	struct client *owner = client_new(1), *late;
+	struct remote *owner = remote_new(1), *late;
 
-	cr_assert_eq(client_lock(owner, "owned").rc, 0);
+	cr_assert_eq(remote_lock(owner, "owned").rc, 0);
 	churn(2, log_slots() + log_slots() / 4);
 	rig_start_host(4, false);
 	rig_settle(4);
 	cr_assert_eq(rig_log_count(4, "event=snapshot-installed"), 1);
 	rig_same_tables();
-	late = client_new(4);
-	cr_assert_eq(client_try(late, "owned").rc, -EBUSY);
-	client_queue(late, "owned");
-	cr_assert_eq(client_unlock(owner, "owned"), 0);
-	cr_assert_eq(client_answer(late).rc, 0);
+	late = remote_new(4);
+	cr_assert_eq(remote_try(late, "owned").rc, -EBUSY);
+	remote_queue(late, "owned");
+	cr_assert_eq(remote_unlock(owner, "owned"), 0);
+	cr_assert_eq(remote_answer(late).rc, 0);
 
 	/* A voter that restarts without its state gets a snapshot too. */
 	churn(2, log_slots() + log_slots() / 4);
@@ -397,6 +397,6 @@ Test(tables, a_host_that_comes_late_gets_a_copy)
 	rig_start_host(fresh, true);
 	rig_settle(fresh);
 	cr_assert_eq(rig_log_count(fresh, "event=snapshot-installed"), 1);
-	client_free(owner), client_free(late);
+	remote_free(owner), remote_free(late);
 	rig_end();
 }

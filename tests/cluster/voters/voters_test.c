@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/power.h"
 #include "tests/cluster/rigs/precious.h"
 #include "tests/cluster/rigs/rig.h"
@@ -75,19 +75,19 @@ Test(voters, a_file_without_its_last_brace_is_not_in_order)
 
 Test(voters, a_lone_founder_beside_a_living_cluster_gives_no_lock)
 {
-	struct client *owner, *other;
+	struct remote *owner, *other;
 	char said[4096];
 
 	begin_idle(NULL);
 	rig_start_host(2, true);
 	rig_start_host(3, true);
 	rig_settle(0);
-	owner = client_new(2);
-	cr_assert_eq(client_lock(owner, "k").rc, 0);
+	owner = remote_new(2);
+	cr_assert_eq(remote_lock(owner, "k").rc, 0);
 
 	start_with_cut_file(true, "event=cluster.founding");
-	other = client_new(1);
-	client_begin(other, DO_LOCK, "k");
+	other = remote_new(1);
+	remote_begin(other, DO_LOCK, "k");
 	rig_log_wait(1, "event=voters.refused");
 	rig_log_wait(1, "the peer's voters have the ids 1, 2, 3, this host's voters 1");
 	rig_log_wait(2, "the peer's voters have the ids 1, this host's voters 1, 2, 3");
@@ -102,39 +102,39 @@ Test(voters, a_lone_founder_beside_a_living_cluster_gives_no_lock)
 	/* The refusal must also hold after a restart of the agent. */
 	rig_kill_agent(1);
 	RIG_WAIT(rig_log_count(1, "event=voters.refused") == 2, "the next agent of host 1 hears it, too");
-	cr_assert_not(client_answered(other));
-	cr_assert_eq(client_check(owner, "k"), 0, "one host with a broken file stops nobody else");
+	cr_assert_not(remote_answered(other));
+	cr_assert_eq(remote_check(owner, "k"), 0, "one host with a broken file stops nobody else");
 	cr_assert_eq(rig_log_count(2, "event=voters.") + rig_log_count(3, "event=voters."), 0);
-	client_kill(other);
-	client_free(other);
-	client_free(owner);
+	remote_kill(other);
+	remote_free(other);
+	remote_free(owner);
 	end_repaired();
 }
 
 Test(voters, a_lone_founder_that_came_first_stops_before_the_others_begin)
 {
-	struct client *owner, *other;
+	struct remote *owner, *other;
 
 	begin_idle(NULL);
 	start_with_cut_file(true, "event=cluster.founding");
 	rig_settle(1);
-	owner = client_new(1);
-	cr_assert_eq(client_lock(owner, "k").rc, 0, "nobody contradicts");
+	owner = remote_new(1);
+	cr_assert_eq(remote_lock(owner, "k").rc, 0, "nobody contradicts");
 	rig_unwatch(1);
 
 	rig_start_host(2, true);
 	rig_start_host(3, true);
 	rig_log_wait(2, "event=agent.serves");
-	other = client_new(2);
-	client_begin(other, DO_LOCK, "k");
-	RIG_WAIT(client_answered(other), "the two others are the majority");
-	cr_assert_eq(client_check(owner, "k"), -ENETUNREACH, "two owners at once");
-	cr_assert_eq(client_answer(other).rc, 0);
+	other = remote_new(2);
+	remote_begin(other, DO_LOCK, "k");
+	RIG_WAIT(remote_answered(other), "the two others are the majority");
+	cr_assert_eq(remote_check(owner, "k"), -ENETUNREACH, "two owners at once");
+	cr_assert_eq(remote_answer(other).rc, 0);
 	rig_log_wait(1, "event=voters.refused");
-	cr_assert_eq(client_check(other, "k"), 0);
-	client_free(other);
-	client_kill(owner);
-	client_free(owner);
+	cr_assert_eq(remote_check(other, "k"), 0);
+	remote_free(other);
+	remote_kill(owner);
+	remote_free(owner);
 	end_repaired();
 }
 
@@ -154,7 +154,7 @@ static void remove_record(void)
  * new era. */
 static void restart_with_cut_file(bool has_record, const char *event)
 {
-	struct client *other;
+	struct remote *other;
 
 	begin_idle(NULL);
 	for (unsigned n = 1; n <= 3; n++)
@@ -165,15 +165,15 @@ static void restart_with_cut_file(bool has_record, const char *event)
 	if (!has_record)
 		remove_record();
 	start_with_cut_file(false, event);
-	other = client_new(1);
-	client_begin(other, DO_LOCK, "k");
+	other = remote_new(1);
+	remote_begin(other, DO_LOCK, "k");
 	sleep(2); /* wait for a wrong new era, which would begin when the old leases expire in 1.2 s */
-	if (client_answered(other))
+	if (remote_answered(other))
 		cr_assert_eq(rig_status(1).history, rig_status(2).history, "the others have let it in");
 	cr_assert_eq(rig_log_count(1, "event=era.begins"), 0);
 	rig_unwatch(1);
-	client_kill(other);
-	client_free(other);
+	remote_kill(other);
+	remote_free(other);
 	cr_assert_eq(rig_stop_host(1), 0);
 	rig_start_host(1, false);
 	rig_settle(0);

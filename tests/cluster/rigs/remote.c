@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tests/cluster/rigs/client.h"
+#include "tests/cluster/rigs/remote.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -186,9 +186,9 @@ static _Noreturn void client_main(const char *socket)
 
 /* ---- the test's process ---- */
 
-struct client *client_new_err(unsigned host, int err_fd)
+struct remote *remote_new_err(unsigned host, int err_fd)
 {
-	struct client *p = calloc(1, sizeof(*p));
+	struct remote *p = calloc(1, sizeof(*p));
 	int pair[2];
 
 	cr_assert(p);
@@ -210,19 +210,19 @@ struct client *client_new_err(unsigned host, int err_fd)
 	return p;
 }
 
-struct client *client_new(unsigned host)
+struct remote *remote_new(unsigned host)
 {
-	return client_new_err(host, -1);
+	return remote_new_err(host, -1);
 }
 
-void client_send(struct client *p, const struct order *order)
+void remote_send(struct remote *p, const struct order *order)
 {
 	cr_assert_not(p->busy);
 	cr_assert_eq(send(p->orders, order, sizeof(*order), MSG_NOSIGNAL), sizeof(*order));
 	p->busy = true;
 }
 
-bool client_answered(struct client *p)
+bool remote_answered(struct remote *p)
 {
 	struct pollfd fd = { .fd = p->orders, .events = POLLIN };
 
@@ -230,7 +230,7 @@ bool client_answered(struct client *p)
 	return poll(&fd, 1, 0) == 1;
 }
 
-struct answer client_answer(struct client *p)
+struct answer remote_answer(struct remote *p)
 {
 	struct pollfd fd = { .fd = p->orders, .events = POLLIN };
 	struct answer a;
@@ -242,13 +242,13 @@ struct answer client_answer(struct client *p)
 	return a;
 }
 
-struct answer client_do(struct client *p, const struct order *order)
+struct answer remote_do(struct remote *p, const struct order *order)
 {
-	client_send(p, order);
-	return client_answer(p);
+	remote_send(p, order);
+	return remote_answer(p);
 }
 
-static struct order order_for(enum client_op op, const char *key)
+static struct order order_for(enum remote_op op, const char *key)
 {
 	struct order o = { .op = op };
 
@@ -256,56 +256,56 @@ static struct order order_for(enum client_op op, const char *key)
 	return o;
 }
 
-void client_begin(struct client *p, enum client_op op, const char *key)
+void remote_begin(struct remote *p, enum remote_op op, const char *key)
 {
 	struct order o = order_for(op, key);
 
-	client_send(p, &o);
+	remote_send(p, &o);
 }
 
-struct answer client_lock(struct client *p, const char *key)
+struct answer remote_lock(struct remote *p, const char *key)
 {
-	client_begin(p, DO_LOCK, key);
-	return client_answer(p);
+	remote_begin(p, DO_LOCK, key);
+	return remote_answer(p);
 }
 
-struct answer client_try(struct client *p, const char *key)
+struct answer remote_try(struct remote *p, const char *key)
 {
 	struct order o = order_for(DO_LOCK, key);
 
 	o.flags = PAXSHM_NOWAIT;
-	return client_do(p, &o);
+	return remote_do(p, &o);
 }
 
-int client_unlock(struct client *p, const char *key)
+int remote_unlock(struct remote *p, const char *key)
 {
-	client_begin(p, DO_UNLOCK, key);
-	return client_answer(p).rc;
+	remote_begin(p, DO_UNLOCK, key);
+	return remote_answer(p).rc;
 }
 
-int client_check(struct client *p, const char *key)
+int remote_check(struct remote *p, const char *key)
 {
-	client_begin(p, DO_CHECK, key);
-	return client_answer(p).rc;
+	remote_begin(p, DO_CHECK, key);
+	return remote_answer(p).rc;
 }
 
-void client_queue(struct client *p, const char *key)
+void remote_queue(struct remote *p, const char *key)
 {
 	uint64_t before = rig_requests(p->host);
 	uint32_t stand = rig_waiters(p->host, key);
 
-	client_begin(p, DO_LOCK, key);
+	remote_begin(p, DO_LOCK, key);
 	/* Wait until the acquire shows in the agent's count of requests, or as a waiter at the lock's gate. */
 	RIG_WAIT(rig_requests(p->host) > before || rig_waiters(p->host, key) > stand, "it waits on host %u", p->host);
 }
 
-void client_kill(struct client *p)
+void remote_kill(struct remote *p)
 {
 	cr_assert(process_signal(&p->process, SIGKILL));
 	cr_assert(process_wait_gone(&p->process, RIG_TIMEOUT_MS));
 }
 
-void client_free(struct client *p)
+void remote_free(struct remote *p)
 {
 	close(p->orders);
 	if (p->busy)
