@@ -275,7 +275,8 @@ shows_locks() {
 	short out || fail 'ls does not fit 80 columns'
 	until_true 'status says first that all is well' sh -c 'paxctl status | head -n 1 | grep "^health    OK: "'
 	paxctl status >out
-	awk 'length($0) > 80 { exit 1 }' out || fail 'status does not fit 80 columns'
+	# If /tmp is a tmpfs, status adds a long warning about the era file.
+	awk 'length($0) > 80 && !/era file in memory/ { exit 1 }' out || fail "status does not fit 80 columns: $(cat out)"
 	hold here paxctl --socket "$one" lock -s for_all
 	hold there paxctl --socket "$two" lock -s for_all
 	PAXSHM_SOCKET=$one
