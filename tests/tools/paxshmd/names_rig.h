@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* names_rig: helpers for the tests of names, on the cluster of agent_rig.h. They all use one name, NAME_KEY. */
+/* names_rig: helpers for tests of names and commands, on the cluster of agent_rig.h. They use one name, NAME_KEY. */
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_NAMES_RIG_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_NAMES_RIG_H
 
 #include "tests/tools/paxshmd/agent_rig.h"
 #include "shm/table/table_names.h"
+#include "tools/paxshmd/frames.h"
 
 #ifndef NAME_KEY
 #define NAME_KEY "k"
@@ -96,6 +97,16 @@ static inline void restart(struct host *h)
 	start_agent(h);
 	link_all(h);
 	settle();
+}
+
+static inline bool is_of_kind(const struct frame *f, enum agent_frame_kind kind)
+{
+	return wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == kind;
+}
+
+static inline bool has_commands(const struct frame *f)
+{
+	return is_of_kind(f, MSG_COMMANDS);
 }
 
 #endif
