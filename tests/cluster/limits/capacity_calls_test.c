@@ -539,7 +539,7 @@ Test(capacity_calls, message_calls_whose_receiver_dies)
 		pid_t receiver = program_start(host, receive);
 
 		snprintf(far_address, sizeof(far_address), "pid:%s/%d", rig->host[host].name, (int)receiver);
-		workers_start(&calls, THREADS, -EPIPE);
+		workers_start(&calls, THREADS, -ESRCH); /* the receiver reads none of them */
 		RIG_WAIT(all_calls_are_under_way());
 		cr_assert_eq(paxshm_send(near, far_address, "", 0), -ENOSPC);
 		paxshm_session *behind = rig_open(1);
