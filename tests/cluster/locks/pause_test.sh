@@ -47,6 +47,7 @@ clean() {
 	resume_all agents
 	resume_all job
 	kill -KILL $(job) 2>/dev/null
+	remove_outputs
 	[ ! -d "$group" ] || until_true 'the control groups are removed' find "$group" -depth -type d -delete
 }
 trap clean EXIT

@@ -16,7 +16,7 @@ record='echo >>"${PAXSHM_NAME##*/}.starts"; exec sleep 1000'
 # Kill the guards at the end, because after a failed check they would wait for the next agent for ever.
 export STARTED_BY=$$
 end_guards() { unset STARTED_BY && grep -lsxz "STARTED_BY=$$" /proc/[0-9]*/environ | cut -d / -f 3 | xargs -r kill -KILL 2>/dev/null; }
-trap end_guards EXIT
+trap 'end_guards; remove_outputs' EXIT
 after_timeout() { exit 1; }
 
 has_starts() { [ "$(wc -l <"$1.starts")" = "$2" ]; }
