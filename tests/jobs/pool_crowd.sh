@@ -70,7 +70,7 @@ for i in $(seq "$HOLDERS"); do
 	[ $((i % 10)) != 0 ] || until_true "$i jobs have their locks" holds "$i"
 done
 until_true 'all jobs have their locks' holds "$HOLDERS"
-truncate -s 8192 "$SERVER/new" && mv "$SERVER/new" "$SERVER/queue"
+: >"$SERVER/queue"
 echo "$HOLDERS holders, $SERVER_CHANGE_US us for a change, $SERVER_READ_US us for a read"
 
 signal_job first KILL 2>/dev/null

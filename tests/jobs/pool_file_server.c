@@ -6,7 +6,7 @@
  *
  * Files in the directory $SERVER control it:
  *
- *   queue     Calls are slow only if this file exists. It must have 8192 bytes, which are zero at first.
+ *   queue     Calls are slow only if this file exists. It must be empty at first.
  *   stalled   No call returns while this file exists.
  *   created   The library appends the path of each new file to it.
  */
@@ -95,7 +95,7 @@ static uint64_t enqueue(struct queue *q, const char *path, enum call *call)
 
 static void await_server(const char *path, enum call call)
 {
-	struct queue q;
+	struct queue q = { 0 };
 	int fd;
 
 	while ((fd = open_control("stalled", O_RDONLY)) >= 0) {
@@ -106,7 +106,7 @@ static void await_server(const char *path, enum call call)
 		return;
 	while (flock(fd, LOCK_EX))
 		;
-	if (pread(fd, &q, sizeof(q), 0) != sizeof(q))
+	if (pread(fd, &q, sizeof(q), 0) < 0)
 		abort();
 	uint64_t end_us = enqueue(&q, path, &call);
 	struct timespec end = { (time_t)(end_us / 1000000), (long)(end_us % 1000000 * 1000) };
