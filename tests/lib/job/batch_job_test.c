@@ -236,6 +236,11 @@ Test(batch_job, only_a_launcher_of_this_job_makes_a_task)
 		{ script, STEP "FLUX_URI=x FLUX_TASK_RANK=5 FLUX_JOB_SIZE=6", "", -1, -1 },
 		{ task, STEP, "", 1, 3 },
 		{ task, STEP "SLURM_STEP_ID=4294967290", "", -1, -1 },
+		{ task, STEP "SLURM_STEP_ID=-6", "", -1, -1 },
+		{ task, STEP "SLURM_STEP_ID=-5", "", -1, -1 }, /* The script has called exec. */
+		{ task, "SLURM_JOB_ID=7 SLURM_PROCID=0 SLURM_STEP_ID=-5", "", -1, -1 },
+		{ task, STEP "SLURM_STEP_ID=-5", OMPI, 2, 4 },
+		{ task, STEP "SLURM_STEP_ID=5", "", 1, 3 },
 		{ task, STEP OMPI "PALS_RANKID=2", "", 1, 3 },
 		{ task, STEP, OMPI, 2, 4 },
 		{ task, STEP, "FLUX_URI=x", -1, -1 },
