@@ -2,7 +2,7 @@
 #
 # Tests of paxctl job that take too long for `make check-ci`, and its benchmark.
 
-JOBS_UNDER_SLURM := $(addprefix jobs-under-slurm-,20.11 22.05 24.11)
+JOBS_UNDER_SLURM := $(addprefix jobs-under-slurm-,20.11 22.05 24.11 26.05)
 # These cases of slurm_test.sh depend on how Slurm tracks the processes of a job.
 BY_TREE := outlasts_warnings_and_scancel removes_the_folder_of_a_killed_job frees_the_locks_of_jobs_that_have_ended
 
@@ -16,7 +16,7 @@ jobs-long: all ## special: paxctl job under Slurm with control groups; needs roo
 	@BUILD=$(BUILD) FROM_SOURCE=1 tests/jobs/manual_test.sh
 
 # Each scheduler has nodes of its own, so they can run side by side: make -j4 -k -O jobs-schedulers.
-jobs-schedulers: $(JOBS_UNDER_SLURM) jobs-under-gridengine ## special: the job tests under three versions of Slurm, and Grid Engine; needs root and a Debian mirror
+jobs-schedulers: $(JOBS_UNDER_SLURM) jobs-under-gridengine ## special: the job tests under four versions of Slurm, and Grid Engine; needs root and a Debian mirror
 
 $(JOBS_UNDER_SLURM): jobs-under-%: all
 	@echo '== $*'
