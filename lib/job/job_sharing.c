@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include "lib/job/job_sharing.h"
 
+#include <errno.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -22,6 +23,34 @@ const char *job_sharing_name_when_full(const char *socket, char ret[JOB_SHARING_
 	snprintf(ret, JOB_SHARING_NAME_BYTES, "paxshm-full-%llx",
 		 (unsigned long long)hash_bytes(0, socket, strlen(socket)));
 	return ret;
+}
+
+const char *job_sharing_name_of_kill(const char *socket, uint32_t slot, pid_t pid, char ret[JOB_SHARING_NAME_BYTES])
+{
+	snprintf(ret, JOB_SHARING_NAME_BYTES, "paxshm-kill-%llx-%u-%d",
+		 (unsigned long long)hash_bytes(0, socket, strlen(socket)), slot, (int)pid);
+	return ret;
+}
+
+int job_sharing_take(const char *name, const char *suffix)
+{
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	struct sockaddr_un address;
+	socklen_t len = job_sharing_address(name, suffix, &address);
+	int rc = fd < 0 || bind(fd, (struct sockaddr *)&address, len) ? -errno : fd;
+
+	if (rc < 0 && fd >= 0)
+		close(fd);
+	return rc;
+}
+
+bool job_sharing_is_taken(const char *name, const char *suffix)
+{
+	int fd = job_sharing_take(name, suffix);
+
+	if (fd >= 0)
+		close(fd);
+	return fd == -EADDRINUSE;
 }
 
 bool job_sharing_is_own(int connection)
