@@ -46,6 +46,7 @@ jobs-cancel: all ## special: a cancelled job keeps its lock until its ranks have
 pool-storm: all python ## special: an array of 200 tasks in a pool, with faults, also on mounts that cache, stall and fill up; holders that are cut off; a slow file server; needs root
 	@BUILD=$(BUILD) tests/jobs/pool_storm.sh
 	@BUILD=$(BUILD) MOUNTS=bindfs tests/jobs/pool_storm.sh
+	@BUILD=$(BUILD) tests/jobs/pool_burst.sh
 	@BUILD=$(BUILD) tests/jobs/pool_cuts.sh
 	@BUILD=$(BUILD) tests/jobs/pool_crowd.sh
 	@BUILD=$(BUILD) tests/cluster/pool/pool_cut_long.sh

@@ -94,7 +94,8 @@ each_kind_of_named_program_gets_one_sigterm() {
 		    print("runs", flush=True)
 		    time.sleep(600)
 	END
-	script 'paxctl run run -- "$python" count.py run >run &
+	ln -s "$BUILD/paxctl" "$here/link"
+	script './link run run -- "$python" count.py run >run &
 		paxctl ensure --restart --output ensure ensure -- "$python" count.py ensure >/dev/null
 		"$python" count.py kill >kill &
 		paxctl register --kill --pid $! kill >/dev/null
@@ -192,8 +193,9 @@ paxctl_job_names_a_holder_that_its_command_leaves() {
 		grep -q "process $(cat "$here/pid") still holds the lock k$mode" "$here/said" || fail "paxctl job: $(cat "$here/said")"
 		rm "$here/pid"
 	done
-	script 'PAXSHM_QUIET=1 paxctl job -- paxctl lock k -- true 2>said'
-	[ ! -s "$here/said" ] || fail "without a holder, paxctl job says: $(cat "$here/said")"
+	script 'PAXSHM_QUIET=1 paxctl job -- paxctl ensure -a server -- \
+		paxctl lock k -- sh -c "paxctl publish x; exec sleep 600" 2>said'
+	[ ! -s "$here/said" ] || fail "of a named program, which it stops, paxctl job says: $(cat "$here/said")"
 }
 
 set -- a_worker_keeps_the_lock_that_it_takes_as_the_script_exits named_programs_end_although_a_lock_is_held \
