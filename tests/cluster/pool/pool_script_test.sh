@@ -25,7 +25,7 @@ begin() {
 script() {
 	task n1 "$pool" env JOB="$pool" SLURM_JOB_ID=7 timeout --foreground "$patience" \
 		sh -ec 'cd "$here"; export SLURM_TASK_PID=$$; '"$1" >/dev/null ||
-		fail "the script exits with $?"
+		{ fail "the script exits with $?" && false; }
 }
 
 # python_script CODE: the same for a script in Python. Its code, and that of `worker(CODE)`, can use these functions.
@@ -70,6 +70,7 @@ wait_for("joined")'
 	is_taken 'the worker' other lock -n data
 	touch "$here/end"
 	appears released
+	other lock -w 20 data -- true || fail 'the release has reached no agent'
 	until_true 'the agent ends after the worker' has_ended
 }
 
