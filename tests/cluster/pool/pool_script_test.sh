@@ -54,7 +54,10 @@ END
 other() { task n2 "$pool" paxctl "$@"; }
 appears() { until_true "$1 appears" test -e "$here/$1"; }
 is_free() { other run -w 20 "$1" -- true || fail "the name $1 outlasts the script"; }
-has_ended() { ! grep -lsxz "JOB=$pool" /proc/[0-9]*/environ | grep -q .; }
+processes() { grep -lsxz "JOB=$pool" /proc/[0-9]*/environ | cut -d/ -f3; }
+has_ended() { [ -z "$(processes)" ]; }
+stop_agent() { agent=$(processes | xargs ps -o pid=,args= -p | awk '/--job/ { print $1 }') && kill -s STOP "$agent"; }
+has_requests() { on n1 ss -Hxlp | grep "?.*pid=$agent," | grep -q "LISTEN *$1 "; }
 
 # The agent terminates the service when the script exits. Only then does the worker take its lock.
 a_worker_keeps_the_lock_that_it_takes_as_the_script_exits() {
@@ -140,6 +143,19 @@ if not os.fork(): wait_for("end"), os._exit(0)'
 	is_free service
 }
 
+# The agent is stopped until the script and then another program have announced their exit.
+a_later_exit_does_not_let_the_script_go() {
+	begin later
+	python_script 'service("trap \"sleep 0.5; kill -0 $SLURM_TASK_PID && touch waited; exit\" TERM")
+worker("""paxshm.lookup("service"), touch("joined"), wait_for("second")""")
+wait_for("first")' &
+	appears joined && stop_agent
+	touch "$here/first" && until_true 'the script exits' has_requests 1
+	touch "$here/second" && until_true 'the worker exits' has_requests 2
+	kill -s CONT "$agent"
+	wait $! && [ -e "$here/waited" ] || fail 'the script has not waited for the end of its service'
+}
+
 # The agent is stopped until the script has asked why it waits.
 a_question_that_was_given_up_is_no_exit() {
 	begin late
@@ -147,8 +163,7 @@ a_question_that_was_given_up_is_no_exit() {
 	script 'paxctl ensure service -- sleep 600; echo $$ >pid; cat go
 		exec paxctl lock k -- paxctl alive service 2>said' &
 	appears pid
-	agent=$(grep -lsxz "JOB=$pool" /proc/[0-9]*/environ | cut -d/ -f3 | xargs ps -o pid=,args= -p | awk '/--job/ { print $1 }')
-	kill -s STOP "$agent" && : >"$here/go"
+	stop_agent && : >"$here/go"
 	until_true 'the script asks' grep -qs waiting "$here/said"
 	kill -s CONT "$agent"
 	wait $! && is_free service || fail "the script: $(cat "$here/said")"
@@ -204,7 +219,7 @@ set -- a_worker_keeps_the_lock_that_it_takes_as_the_script_exits named_programs_
 	a_script_that_has_registered_itself_is_not_terminated a_forked_child_does_not_hide_the_exit \
 	a_question_that_was_given_up_is_no_exit \
 	a_question_that_crosses_the_admission_is_no_exit a_question_of_the_agents_parent_is_no_exit \
-	unloading_the_library_is_no_exit paxctl_job_names_a_holder_that_its_command_leaves
+	a_later_exit_does_not_let_the_script_go unloading_the_library_is_no_exit paxctl_job_names_a_holder_that_its_command_leaves
 check_cases "$@"
 run_cases "$@"
 exit $bad
