@@ -14,3 +14,9 @@ spaces-bench: all ## measure: what a space costs; needs up to 6 GB
 	@{ echo 'root:x:0:0::/:'; seq 2001 2099 | sed 's|.*|user&:x:&:&::/:|'; } >$(BUILD)/spaces-passwd
 	@unshare $$([ "$$(id -u)" = 0 ] || echo -r) -m sh -c \
 		'mount --bind $(BUILD)/spaces-passwd /etc/passwd && exec $(BUILD)/paxbench spaces $(BENCH_FLAGS)'
+
+.PHONY: jobs-bench
+jobs-bench: all ## measure: start time, memory and noise of paxctl job; needs root
+	@BUILD=$(BUILD) bench/job 3
+	@BUILD=$(BUILD) bench/job 64 3
+	@BUILD=$(BUILD) bench/pool

@@ -18,10 +18,7 @@ function group(name, heading) {
 END {
 	group("first", "To begin with, make ...")
 	group("build", "More ways to build")
-	group("part", "Parts of make check-ci, in full")
-	group("long", "Before a release")
-	group("special", "Tests that need more than scripts/deps installs, or a machine of their own")
-	group("endless", "Tests that run until they are stopped")
+	group("test", "More tests; tests/list has all of them")
 	group("measure", "Measurements")
 	group("package", "Packages, into build/dist")
 	print "Settings: BUILD=folder WERROR=1 SAN=address,undefined SAN=thread OPENSSL_PREFIX=folder WITH=... WITHOUT=..."

@@ -1,9 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# rhel8.sh [build]: builds and installs paxshm with the compilers, glibc, OpenSSL and Python of RHEL 8, with warnings as
-# errors. Unless "build" is given, it then runs the manual's first samples in a job, all on that glibc, whose loader
-# refuses a program that needs a newer symbol.
+# Builds and installs paxshm with the compilers, glibc, OpenSSL and Python of RHEL 8, with warnings as errors. It then
+# runs the manual's first samples in a job, all on that glibc, whose loader refuses a program that needs a newer symbol.
 #
 # micromamba gets these tools from conda-forge. If it cannot, the test is not tried, or fails with RHEL8=required.
 # shellcheck disable=SC2016,SC2034,SC2046
@@ -44,7 +43,6 @@ build() {
 build all python 2> >(grep -v '^Built without lib\|^Built without jansson' >&2) && build install-files || exit 1
 # This machine's optional libraries need its newer glibc, so the code that calls them is compiled but not linked.
 build BUILD=build-rhel8/optional CPPFLAGS='-idirafter /usr/include' not-built || exit 1
-[ "${1:-}" != build ] || exit 0
 
 # ---- a job ----
 

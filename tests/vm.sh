@@ -12,7 +12,7 @@ BUILD=$(realpath "${BUILD:-build}")
 kernel=$BUILD-kernel
 
 skip() {
-	echo "not tried: $subject: $*"
+	printf '%s\n' "not tried: $subject: $*" 'the rest is skipped'
 	exit 0
 }
 

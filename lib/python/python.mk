@@ -14,7 +14,7 @@ PYTHON_PACKAGE := $(BUILD)/python/paxshm
 PYTHON_FILES   := $(patsubst lib/python/paxshm/%,$(PYTHON_PACKAGE)/%, \
 	$(shell find lib/python/paxshm -name '*.py' -o -name '*.pyi' -o -name py.typed))
 
-.PHONY: python python-headers wheel python-test python-install-test python-long python-bench
+.PHONY: python python-headers wheel python-bench
 
 python: $(PYTHON_PACKAGE)/_paxshm.abi3.so $(PYTHON_FILES) ## build: the Python package, for PYTHONPATH=build/python
 
@@ -90,17 +90,6 @@ endif
 
 $(filter $(BUILD)/lib/python/%,$(LINTED)): LINT_CFLAGS += $(PYTHON_CFLAGS)
 
-PYTHON_TEST_PROGRAMS := $(addprefix $(BUILD)/,paxctl paxshmd paxcluster)
-
-python-test: python $(PYTHON_TEST_PROGRAMS) ## part: the Python package with real agents; flake8 and mypy
-	@PYTHON='$(PYTHON)' TEST_TIMEOUT=300 $(RUN) tests/python/lint_test.sh tests/python/python_test.sh
-
-python-install-test: $(PYTHON_TEST_PROGRAMS) ## special: pip installs from git, an sdist and the wheel
-	@PYTHON='$(PYTHON)' TEST_TIMEOUT=1800 $(RUN) tests/python/install.sh
-
-python-long: $(PYTHON_TEST_PROGRAMS) ## special: the wheels of the oldest and the newest Python, in all others: PYTHONS=
-	@TEST_TIMEOUT=3600 $(RUN) tests/python/versions.sh
-
-python-bench: python $(PYTHON_TEST_PROGRAMS) ## measure: a warm paxshm.Lock beside threading.Lock
+python-bench: all python ## measure: a warm paxshm.Lock beside threading.Lock
 	@PYTHONPATH=$(BUILD)/python $(BUILD)/paxcluster run -- \
 		sh -c 'PAXSHM_SOCKET=$$PAXSHM_SOCKET_1 exec "$$0" -B bench/python_lock.py' '$(PYTHON)'

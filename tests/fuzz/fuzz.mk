@@ -27,10 +27,8 @@ $(FUZZERS): $(FUZZ_BUILD)/%: $(FUZZ_BUILD)/tests/fuzz/%.o $(FUZZ_BUILD)/all.a
 
 -include $(shell find $(FUZZ_BUILD) -name '*.d' 2>/dev/null)
 
-.PHONY: fuzz fuzz-built
-fuzz-built: $(FUZZERS)
-
-fuzz: $(addsuffix .run,$(FUZZERS)) ## part: the decoders under libFuzzer: FUZZ_SECONDS=600
+.PHONY: fuzz
+fuzz: $(addsuffix .run,$(FUZZERS)) ## test: the decoders under libFuzzer: FUZZ_SECONDS=600
 
 .PHONY: $(addsuffix .run,$(FUZZERS))
 $(addsuffix .run,$(FUZZERS)): %.run: %

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Searches voters.pml with spin. Each search must be complete and find no error, and each mutant must be found.
-# MODEL_LONG=1 adds a search with four hosts.
+# LONG=1 adds a search with four hosts.
 # shellcheck disable=SC2034
 set -eu
 model=voters.pml cflags=-DCOLLAPSE
@@ -14,4 +14,4 @@ planted -DMUTANT=1 -DHOSTS=3 -DFIRST=1 -DLOSSES=1 -DCHANGES=3
 for mutant in 2 3 4; do
 	planted -DMUTANT=$mutant -DHOSTS=2 -DFIRST=1 -DLOSSES=1 -DCHANGES=2
 done
-[ "${MODEL_LONG:-0}" = 0 ] || whole -DHOSTS=4 -DFIRST=7 -DLOSSES=1 -DCHANGES=1
+[ "${LONG:-0}" = 0 ] || whole -DHOSTS=4 -DFIRST=7 -DLOSSES=1 -DCHANGES=1

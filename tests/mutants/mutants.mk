@@ -29,19 +29,8 @@ MAKE_MUTANTS  = $(MAKE) -s BUILD=$(MUTANT_BUILD) MUTANTS=1
 FINDERS = $(sort $(shell awk -F '|' -v only=' $(ONLY) ' '/^[A-Z]/ && (only == "  " || index(only, " " $$1 " ")) { print $$2 }' \
 	tests/mutants/list))
 
-.PHONY: mutants-built mutants storm-mutants random-mutants
-mutants-built:
+.PHONY: mutants
+mutants: ## test: a test must find each planted mistake: ONLY="APPLY_TWICE NO_REPROPOSAL"
 	$(if $(FINDERS),,$(error tests/mutants/list has no $(ONLY)))
 	+@$(MAKE_MUTANTS) $(addprefix $(MUTANT_BUILD)/,$(filter-out %.sh,$(FINDERS))) $(if $(filter %.sh,$(FINDERS)),tools)
-
-mutants: mutants-built ## long: a test must find each planted mistake: ONLY="APPLY_TWICE NO_REPROPOSAL"
 	@BUILD=$(MUTANT_BUILD) TEST_JOBS=$(JOBS) tests/mutants/run $(ONLY)
-
-storm-mutants: ## long: the storm's checks must find mistakes in real agents
-	+@$(MAKE_MUTANTS) $(MUTANT_BUILD)/tests/storm/storm_test
-	@BUILD=$(MUTANT_BUILD) tests/storm/mutants $(ONLY)
-
-DRAW_SEED  ?= 1
-DRAW_COUNT ?= 40
-random-mutants: ## long: how many random mistakes the tests find: DRAW_SEED=1 DRAW_COUNT=40 DRAW_AREAS=names, or PATCHES=files
-	@tests/mutants/draw.py --seed $(DRAW_SEED) --count $(DRAW_COUNT) --areas '$(DRAW_AREAS)' build-random $(PATCHES)

@@ -17,9 +17,7 @@ fi
 # The modules mostly wait, so they run side by side, each with a cluster of its own.
 if [ $# = 0 ]; then
 	for module in tests/python/*_test.py; do set -- "$@" "$0 $(basename "$module" .py)"; done
-	said=$(TEST_JOBS=4 tests/run "$@") || bad=1
-	printf '%s\n' "$said" | sed 's/^ *not tried: /not tried: /' | awk '!/^not tried: / || !seen[$0]++'
-	exit $bad
+	TEST_JOBS=4 exec tests/run "$@"
 fi
 
 # In namespaces, mpirun listens only on loopback, and a program that looks for an agent finds none of this machine's.

@@ -4,7 +4,7 @@
 
 MONITORINGDIR ?= $(PREFIX)/share/paxshm/monitoring
 
-.PHONY: install-monitoring uninstall-monitoring monitoring
+.PHONY: install-monitoring uninstall-monitoring prometheus
 install-files: install-monitoring
 uninstall: uninstall-monitoring
 
@@ -22,11 +22,9 @@ uninstall-monitoring:
 # Debian's packages are unpacked, not installed: installing them would start two servers on this machine.
 PROMETHEUS := $(BUILD)/prometheus
 $(PROMETHEUS):
-	@command -v apt-get >/dev/null || { echo 'Put prometheus, promtool and node_exporter into PATH.' >&2; exit 1; }
 	rm -rf $@.new && mkdir -p $@.new
 	cd $@.new && apt-get -qq download prometheus prometheus-node-exporter
 	cd $@.new && for package in *.deb; do dpkg -x $$package . && rm $$package || exit 1; done
 	mv $@.new $@
 
-monitoring: $(addprefix $(BUILD)/,paxshmd paxctl) $(if $(shell command -v promtool),,$(PROMETHEUS)) ## special: the alert rules and the board, against a real Prometheus
-	@PATH="$$PATH:$(abspath $(PROMETHEUS))/usr/bin" BUILD=$(BUILD) TEST_TIMEOUT=600 tests/run $(wildcard tests/monitoring/*_test.sh)
+prometheus: $(if $(shell ! command -v promtool >/dev/null && command -v apt-get),$(PROMETHEUS))

@@ -2,7 +2,7 @@
 #
 # The tarball, the packages, and what CMake and Lmod read. The Makefile includes this file; docs/install.md describes it.
 
-.PHONY: dist deb rpm test-packages install-packaging uninstall-packaging install-account
+.PHONY: dist deb rpm install-packaging uninstall-packaging install-account
 
 # ---- part of make install ----
 
@@ -92,10 +92,3 @@ rpm: dist ## package: for RHEL 8 and 9
 	$(PACKAGE_ENV) rpmbuild -ba $(if $(wildcard /etc/debian_version),--nodeps --define '_dbpath $(RPM_BUILD)/db') \
 		--define '_topdir $(RPM_BUILD)' --define '_sourcedir $(abspath $(DIST))' $(DIST)/paxshm.spec
 	cp $(RPM_BUILD)/RPMS/*/*.rpm $(RPM_BUILD)/SRPMS/*.rpm $(DIST)
-
-PACKAGE_TESTS := $(or $(ONLY:%=tests/packages/%_test.sh),$(sort $(wildcard tests/packages/*_test.sh)))
-test-packages: all dist ## special: installs each package in a machine of namespaces; needs root; takes ONLY=
-	@scripts/deps packages
-	@$(if $(filter %/deb_test.sh %/service_test.sh,$(PACKAGE_TESTS)),$(MAKE) -s deb >$(DIST)/deb.log 2>&1 || { tail -n 40 $(DIST)/deb.log; exit 1; })
-	@$(if $(filter %/rpm_test.sh,$(PACKAGE_TESTS)),$(MAKE) -s rpm >$(DIST)/rpm.log 2>&1 || { tail -n 40 $(DIST)/rpm.log; exit 1; })
-	@TEST_JOBS=1 TEST_TIMEOUT=1800 $(RUN) $(PACKAGE_TESTS)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stress tests of names: the program is killed again and again, cannot start, or is requested by many callers at once,
- * or its agent is killed. `make cluster` runs them with small numbers, and `make names-long` (NAMES_LONG=1) with large
+ * or its agent is killed. `make cluster` runs them with small numbers, and `make names-long` (LONG=1) with large
  * ones, in ten minutes. */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -25,7 +25,7 @@ TestSuite(name_stress, .fini = rig_fini, .timeout = 900);
 
 static unsigned how_many(unsigned quick, unsigned in_a_long_run)
 {
-	return getenv("NAMES_LONG") ? in_a_long_run : quick;
+	return getenv("LONG") ? in_a_long_run : quick;
 }
 
 /* Forks a process that opens a session on host n, and exits with the result of `work`. */
