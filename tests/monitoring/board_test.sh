@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# `make monitoring`: the site of docs/admin.md, with three of its nodes. Users contend, spaces stop and hang, a voter is
+# Runs the site of docs/admin.md, with three of its nodes. Users contend, spaces stop and hang, a voter is
 # stopped and a node vanishes. Then every query of the board must give the value that board.py expects.
 # shellcheck disable=SC2016,SC2046,SC2086
 set -u

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# `make monitoring`: real agents, a node_exporter for each, and a Prometheus that scrapes them. No alert is active in a
+# Runs real agents, a node_exporter for each, and a Prometheus that scrapes them. No alert is active in a
 # healthy cluster, each becomes active when its fault is provoked, and the board then names the failing host.
 set -u
 

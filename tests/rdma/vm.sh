@@ -1,19 +1,17 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# vm.sh faults|storm|latency [PROGRAM...]: tests RDMA links with the kernel's software device (rdma_rxe) in a virtual
+# vm.sh faults|storm [PROGRAM...]: tests RDMA links with the kernel's software device (rdma_rxe) in a virtual
 # machine, so it needs no hardware, root or KVM. README.md says what runs there. If qemu or Debian's kernel packages are
 # missing, the script says so and succeeds.
 #
 # INSIDE: a command to run there instead; it finds each PROGRAM in its PATH.
 # BUILD: the build directory to test. The machine's files are in $BUILD-rdma.
-# CPUS=1: the machine's clock counts instructions and skips idle time, so time limits hold however busy this host is.
-# CPUS=2: real time.
 set -euo pipefail
 here=$(realpath "$(dirname "$0")")
 . "$here/../vm.sh"
 subject=RDMA work=$BUILD-rdma
-what=${1:?faults, storm or latency}
+what=${1:?faults or storm}
 shift
 
 needs ip:iproute2 rdma:iproute2
@@ -100,15 +98,9 @@ storm() {
 	built named_program
 }
 
-latency() {
-	hosts=2 command=latency.sh shown='^  '
-	installed ib_send_lat
-	cp "$here/latency.sh" root/bin
-}
-
 case $what in
-faults | storm | latency) "$what" ;;
-*) echo "vm.sh: $what: choose faults, storm or latency" >&2 && exit 64 ;;
+faults | storm) "$what" ;;
+*) echo "vm.sh: $what: choose faults or storm" >&2 && exit 64 ;;
 esac
 
 cat >root/init <<INIT
@@ -125,6 +117,5 @@ find root/bin root/lib/libpaxshm.so.0 -type f \( -name '*pax*' -o -name '*_*' \)
 
 # ---- the machine ----
 
-clock=(-accel 'tcg,thread=single' -icount 'shift=2,sleep=off')
-[ "${CPUS:-1}" = 1 ] || clock=(-accel 'tcg,thread=multi' -smp "$CPUS")
-boot_guest "$shown" "${clock[@]}"
+# The machine's clock counts instructions and skips idle time, so time limits hold however busy this host is.
+boot_guest "$shown" -accel 'tcg,thread=single' -icount 'shift=2,sleep=off'

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* threads: many threads of one program call the library at once, with a real agent. Under ThreadSanitizer (`make
- * SAN=thread threads`) it finds races that the suites cannot, because Criterion does not start there. The counters are
+ * test ONLY=threads`) it finds races that the suites cannot, because Criterion does not start there. The counters are
  * plain integers, so such a run also shows that the locks exclude threads from each other. */
 #include <errno.h>
 #include <pthread.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Detection of deadlocks, with real agents. `make deadlocks-long` also runs the last test, and prints the times. */
+/* Detection of deadlocks, with real agents. With DEADLOCKS_SECONDS, the last test runs too, and prints the times. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <pthread.h>
@@ -246,7 +246,7 @@ Test(deadlock, programs_that_take_locks_in_order_are_in_none, .timeout = 86400)
 	struct worker workers[ORDERED_THREADS];
 	paxshm_session *sessions[8];
 
-	if (!seconds) /* run only in `make deadlocks-long`: this needs many waits of over a second */
+	if (!seconds) /* This needs many waits of over a second, so only the long form runs it. */
 		return;
 	rig_start(&(struct rig_plan){ .observers = 1, .settings = RIG_LONG_LEASE });
 	for (unsigned i = 0; i < ARRAY_LEN(sessions); i++)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Stress tests of names: the program is killed again and again, cannot start, or is requested by many callers at once,
- * or its agent is killed. `make cluster` runs them with small numbers, and `make names-long` (LONG=1) with large
- * ones, in ten minutes. */
+ * or its agent is killed. They use small numbers, and with LONG=1 large ones, which take ten minutes. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The slow tests of pools, such as more jobs than host ids: `make pool-long`. CASE=NAME runs one case; JOINS and AT_ONCE
+# The slow tests of pools, such as more jobs than host ids. CASE=NAME runs one case; JOINS and AT_ONCE
 # set the number of jobs.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/hosts.sh

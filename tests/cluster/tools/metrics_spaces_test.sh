@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # `paxctl metrics` at a site with spaces: the totals never fall, and the use ratio is high whenever a space refuses a
-# request. `make monitoring` checks the dashboard with a real Prometheus.
+# request. tests/monitoring checks the dashboard with a real Prometheus.
 set -u
 
 . tests/common.sh
