@@ -242,7 +242,8 @@ Test(kills, sixteen_processes_on_three_agents)
 	unsigned kills = (unsigned)scenario_setting("KILLS", KILLS), descriptors_before[HOSTS + 1];
 
 	seed = scenario_seed("KILLS_SEED");
-	fprintf(stderr, "kills: the same choices again: make test ONLY=kills KILLS=%u KILLS_SEED=%" PRIu64 "\n", kills, seed);
+	fprintf(stderr, "kills: the same choices again: make test ONLY=kills KILLS=%u KILLS_SEED=%" PRIu64 "\n", kills,
+		seed);
 	alarm(WATCHDOG_S);
 	rig_start(&(struct rig_plan){ .voters = HOSTS, .settings = SETTINGS, .loop[HOSTS] = "epoll" });
 	for (unsigned n = 1; n <= HOSTS; n++)
