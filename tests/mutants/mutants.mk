@@ -25,7 +25,7 @@ $(call tests_of,$(STORM_SRC)): | $(BUILD)/paxshmd $(BUILD)/paxctl $(STORM_PROGRA
 endif
 
 MUTANT_BUILD ?= build-mutant
-MAKE_MUTANTS  = $(MAKE) -s BUILD=$(MUTANT_BUILD) MUTANTS=1
+MAKE_MUTANTS  = $(MAKE) -s BUILD=$(MUTANT_BUILD) MUTANTS=1 WERROR=
 FINDERS = $(sort $(shell awk -F '|' -v only=' $(ONLY) ' '/^[A-Z]/ && (only == "  " || index(only, " " $$1 " ")) { print $$2 }' \
 	tests/mutants/list))
 
