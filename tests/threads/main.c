@@ -4,6 +4,7 @@
  * plain integers, so such a run also shows that the locks exclude threads from each other. */
 #include <errno.h>
 #include <pthread.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +20,7 @@ static paxshm_session *session;
 static const char *const keys[] = { FOLDER "ice.nc", FOLDER "ocean/daily/temperature.nc",
 				    FOLDER "again" FOLDER "and-again" FOLDER "land.nc" };
 static unsigned long counter[3]; /* the lock keys[i] protects counter[i] */
+static unsigned long turns;      /* all increments of the counters, counted atomically */
 static int failures;
 
 static void must(const char *what, int rc)
@@ -29,13 +31,23 @@ static void must(const char *what, int rc)
 	__atomic_fetch_add(&failures, 1, __ATOMIC_RELAXED);
 }
 
+/* Yields between the read and the write, so that a second holder would lose an update. */
+static void count(unsigned k)
+{
+	unsigned long before = counter[k];
+
+	sched_yield();
+	counter[k] = before + 1;
+	__atomic_fetch_add(&turns, 1, __ATOMIC_RELAXED);
+}
+
 static void by_name(unsigned k)
 {
 	uint64_t token;
 
 	must("lock", paxshm_lock(session, keys[k]));
 	must("token", paxshm_token(session, keys[k], &token));
-	counter[k]++;
+	count(k);
 	must("unlock", paxshm_unlock(session, keys[k]));
 }
 
@@ -48,7 +60,7 @@ static void by_handle(unsigned k)
 	must("acquire", paxshm_lock_acquire(l, &how, NULL));
 	must("acquire again", paxshm_lock_acquire(l, &how, NULL));
 	must("check", paxshm_lock_check(l));
-	counter[k]++;
+	count(k);
 	must("release", paxshm_lock_release(l));
 	must("release", paxshm_lock_release(l));
 	must("unref", paxshm_lock_unref(l));
@@ -68,7 +80,7 @@ static void in_a_hurry(unsigned k, unsigned turn)
 	must("ref", paxshm_lock_ref(session, keys[k], strlen(keys[k]), &l));
 	rc = paxshm_lock_acquire(l, &how, NULL);
 	if (rc == 0) {
-		counter[k]++;
+		count(k);
 		must("release", paxshm_lock_release(l));
 	} else if (rc != -EBUSY && rc != -ETIMEDOUT && rc != -ECANCELED) {
 		must("acquire in a hurry", rc);
@@ -121,6 +133,9 @@ int main(void)
 	for (unsigned i = 0; i < THREADS; i++)
 		pthread_join(thread[i], NULL);
 	must("close", paxshm_close(session));
-	printf("threads: %lu turns inside, %d failures\n", counter[0] + counter[1] + counter[2], failures);
-	return failures != 0;
+
+	unsigned long sum = counter[0] + counter[1] + counter[2];
+
+	printf("threads: %lu of %lu turns counted, %d failures\n", sum, turns, failures);
+	return failures != 0 || sum != turns;
 }
