@@ -68,7 +68,7 @@ EXPECTED = {
                       "long_names": 0, "addresses": 0},
     },
     "Locks returned and lost": {"revoked": events(1), "evicted": events(40 - 28, 40), "holder died": events(1)},
-    "Shortest lease": {"time left": Between(1, 10)},
+    "Shortest lease": {"time left": Between(10, 60)},
     "Hosts in trouble": {"no quorum": 0, "suspended": 0},
     "Leader and era": {"leader": 2, "era": 0},
     "Links": {"{{transport}}": {"plain": 0, "sealed": 2 * (1 + 2 * 2), "rdma": 0}},

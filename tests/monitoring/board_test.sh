@@ -10,7 +10,6 @@ set -u
 if [ "${1:-}" != inside ] && [ "$(id -u)" != 0 ]; then
 	skip 'the board at a site with real users (needs root)'
 fi
-. tests/cluster/rigs/hosts.sh
 . tests/monitoring/servers.sh
 
 config=/etc/paxshm/paxshmd.conf
@@ -43,6 +42,8 @@ for name in $hosts; do
 	on "$name" ip route add 10.0.0.0/16 dev eth0
 	cp -p "$work/key" "$work/$name/etc/paxshm"
 	printed docs/admin.md 'Write `' 'Copy that file' >"$work/$name$config"
+	# The lease must outlast the hang of an agent below, and idle locks must outlast the test.
+	printf 'host_lease_ms = 60000\nkeep_ms = 3600000\n' >>"$work/$name$config"
 	printf 'space_idle_ms = 4000\nspace "user-3" { locks = 128 }\n' >>"$work/$name$config"
 	start "$name" paxshmd --config $config $([ "$name" != vote1 ] || echo --bootstrap)
 done
@@ -79,14 +80,14 @@ done
 
 waiting=
 for n in 1 2 3 4 5; do
-	busy 1 node0002 lock -w 2 $key &
+	as 1 node0002 lock -w 2 $key -- true 2>/dev/null &
 	waiting="$waiting $!"
 done
 busy 2 node0001 lock -w 0.7 $key
 busy 0 vote1 lock -w 0.7 $key
 busy 2 node0001 lock -n $key
 busy 2 node0001 lock -n $key
-wait $waiting
+for pid in $waiting; do ! wait $pid || fail 'a waiter got a held lock'; done
 
 # ---- events that would make a simple sum of counters decrease ----
 

@@ -5,11 +5,8 @@
 # healthy cluster, each becomes active when its fault is provoked, and the board then names the failing host.
 set -u
 
-if [ "${1:-}" != inside ]; then
-	promtool test rules tests/monitoring/alerts_test.yml || exit 1
-fi
-. tests/cluster/rigs/hosts.sh
 . tests/monitoring/servers.sh
+promtool test rules tests/monitoring/alerts_test.yml || exit 1
 
 config=/etc/paxshm/paxshmd.conf
 voters='h1 h2 h3 h4 h5'

@@ -1,8 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-# Helpers that start a Prometheus, and a node_exporter and the metrics timer for each host. Source hosts.sh first.
+# Helpers that start a Prometheus, and a node_exporter and the metrics timer for each host.
 # shellcheck shell=sh disable=SC2154
 
-exporter=$(command -v prometheus-node-exporter || command -v node_exporter) || exit 1
+. tests/common.sh
+PATH=$PATH:$BUILD/prometheus/usr/bin # where `make prometheus` unpacks Debian's packages
+exporter=$(command -v prometheus-node-exporter || echo node_exporter)
+needs 'alerts and the board' prometheus promtool "$exporter" python3
+
+. tests/cluster/rigs/hosts.sh
 ip link set lo up # the test has its own network namespace, so fixed ports are free
 export PYTHONDONTWRITEBYTECODE=1
 
@@ -20,8 +25,9 @@ start_prometheus() {
 		echo $! >"$work/$name/exporter"
 		targets="$targets{ targets: ['127.0.0.1:$port'], labels: { instance: $name } },"
 	done
+	# The interval also limits the duration of a scrape, so it must suffice on a busy machine.
 	cat >"$work/prometheus.yml" <<-END
-		global: { scrape_interval: 500ms, evaluation_interval: 1s }
+		global: { scrape_interval: 2s, evaluation_interval: 1s }
 		rule_files: [$1]
 		scrape_configs: [{ job_name: node, static_configs: [$targets] }]
 	END

@@ -20,11 +20,11 @@ uninstall-monitoring:
 		$(addprefix $(DESTDIR)$(UNITDIR)/paxshm-metrics.,service timer)
 
 # Debian's packages are unpacked, not installed: installing them would start two servers on this machine.
+# If the download fails, the tests that need them are skipped.
 PROMETHEUS := $(BUILD)/prometheus
 $(PROMETHEUS):
 	rm -rf $@.new && mkdir -p $@.new
-	cd $@.new && apt-get -qq download prometheus prometheus-node-exporter
-	cd $@.new && for package in *.deb; do dpkg -x $$package . && rm $$package || exit 1; done
-	mv $@.new $@
+	-cd $@.new && apt-get -qq download prometheus prometheus-node-exporter && \
+		for package in *.deb; do dpkg -x $$package . && rm $$package || exit 1; done && mv $(abspath $@.new $@)
 
 prometheus: $(if $(shell ! command -v promtool >/dev/null && command -v apt-get),$(PROMETHEUS))
