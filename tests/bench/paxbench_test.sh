@@ -185,7 +185,7 @@ sed -n 's/^{"bench":"breakdown","metric":"leader: .*"ratio":\([^,]*\),.*/\1/p' o
 
 # ---- on a terminal ----
 
-if command -v script >/dev/null; then
+if has_programs 'progress on a terminal' script; then
 	status 'progress' 0 script -qec 'paxcluster run -n 1 -- paxbench quorum --seconds 1 --pin' /dev/null </dev/null
 	says out 'quorum: round 4 of 5, '
 fi
@@ -197,7 +197,7 @@ status 'no gnuplot' 0 env PATH="$BUILD:/nowhere" paxbench local --cluster 1 $qui
 says err 'gnuplot is not installed'
 status 'no gnuplot is seen at once' 69 env PATH=/nowhere PAXSHM_SOCKET="$work/none.sock" "$BUILD/paxbench" local --plot drawn
 says err 'gnuplot is not installed'
-if command -v gnuplot >/dev/null; then
+if has_programs pictures gnuplot; then
 	# shellcheck disable=SC2086
 	status 'gnuplot' 0 paxbench local --cluster 1 $quick --plot drawn
 	for name in local ratios; do grep -q '</svg>' drawn/$name.svg || fail "gnuplot: no drawn/$name.svg"; done

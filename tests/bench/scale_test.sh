@@ -26,7 +26,7 @@ for observers in 8 9; do
 	at_least "$observers: bytes" $((observers * 24)) # each observer must learn the key
 done
 [ "$(grep -c '"metric":"9: .*"limit_name":"8 observers","limit":[0-9].*"ratio":[0-9]' out)" = 4 ] || fail 'ratios'
-if command -v gnuplot >/dev/null; then
+if has_programs 'the picture' gnuplot; then
 	grep -q "leader.*s time" drawn/scale-growth.svg || fail 'the picture'
 fi
 

@@ -14,10 +14,7 @@ after_failure() { sed 's/^/    /' out err; }
 
 # Show paxbench a passwd file with one account, because it creates a space for each account.
 echo 'root:x:0:0::/:' >passwd
-if ! unshare -rm mount --bind passwd /etc/passwd 2>/dev/null; then
-	not_tried 'paxbench spaces, which needs a mount namespace'
-	exit 0
-fi
+unshare -rm mount --bind passwd /etc/passwd 2>/dev/null || skip 'paxbench spaces (it needs a mount namespace)'
 spaces() { exec unshare -rm sh -c 'mount --bind passwd /etc/passwd && exec paxbench spaces --pin --json "$@"' sh "$@"; }
 
 # Prints the list of cores of each paxshmd below the process.

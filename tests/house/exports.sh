@@ -5,7 +5,6 @@
 # only libc, and must not contain the agent's state machine or snapshot code.
 set -eu
 BUILD=${BUILD:-build}
-[ -n "$(ls lib/*.c 2>/dev/null)" ] || exit 0
 
 header=$(sed 's|/\*.*\*/||' lib/paxshm.h | grep -v typedef | grep -oE '^[a-z].*\bpaxshm_[a-z_]+\(' | grep -oE 'paxshm_[a-z_]+\($' | tr -d '(' | sort)
 bad=0

@@ -8,7 +8,6 @@
 # from $BUILD. tests/packages/tarball_test.sh builds everything from scratch.
 set -eu
 . tests/common.sh
-[ -e "$BUILD/paxshmd" ] || exit 0
 
 work=$(mktemp -d)
 agent=

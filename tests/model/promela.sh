@@ -4,8 +4,8 @@
 # the size of its hash table.
 # shellcheck shell=sh disable=SC2086,SC2154
 
-command -v spin >/dev/null || { echo 'spin is missing: scripts/deps test'; exit 1; }
 . tests/common.sh
+needs 'the model' spin gcc
 make_work
 cd "$work" || exit 1
 

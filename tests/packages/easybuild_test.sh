@@ -6,6 +6,7 @@ set -eu
 
 . tests/common.sh
 needs 'the recipe for EasyBuild' eb
+[ -e /usr/share/lmod/lmod/init/bash ] || skip 'the recipe for EasyBuild (there is no Lmod here)'
 make_work
 cp "$BUILD"/dist/*.eb "$BUILD"/dist/*.tar.gz docs/examples/first.c "$work"
 cd "$work"

@@ -6,6 +6,7 @@
 set -u
 
 . tests/packages/machine.sh
+[ -e /usr/share/lmod/lmod/init/bash ] || skip 'the tarball (there is no Lmod here: scripts/deps packages)'
 
 step 'the machine becomes a login node' inside sh -ec 'cd /usr; mkdir put-aside
 	mv bin/pkg-config bin/pkgconf bin/git bin/gfortran include/openssl put-aside

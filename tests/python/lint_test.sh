@@ -3,6 +3,8 @@
 # Runs flake8 on the Python source and its tests, and mypy --strict on the source and on a typed user of it.
 # It also checks that the C extension uses no "#" in a format, which would tie the wheel to one Python.
 set -eu
+. tests/common.sh
+needs "Python's linters" flake8 mypy
 
 flake8 --max-line-length 120 --filename '*.py,*.pyi' --per-file-ignores '*.pyi:E301,E704' \
 	lib/python bench/python_lock.py bench/pool_turns.py scripts tests/coverage tests/house tests/nfs tests/python docs/examples

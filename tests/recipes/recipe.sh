@@ -6,7 +6,7 @@
 . tests/common.sh
 case ${1:-} in
 '')
-	may_unshare recipes -mnu || exit 0
+	may_unshare recipes -mnu || skip_rest
 	unshare_as_root -mnu "$0" alone
 	exit
 	;;

@@ -10,7 +10,8 @@ set -u
 needs 'the unit of a scheduler' /usr/bin/python3
 mkdir "$work/local/sbin" "$work/local/bin"
 cp "$BUILD/paxshmd" "$work/local/sbin" && cp "$BUILD/paxctl" "$work/local/bin" || exit 1
-(cd "$work/local/bin" && recipe counter && recipe count && cd "$units" && recipe scheduler.service && chmod -x scheduler.service)
+(cd "$work/local/bin" && recipe counter && recipe count && cd "$units" && recipe scheduler.service && chmod -x scheduler.service &&
+	exit $bad) || exit 1
 sed 's|@SBINDIR@|/usr/local/sbin|' tools/paxshmd/paxshmd.service.in >"$units/paxshmd.service"
 sed 's|--config [^ ]*|& --host banana --socket /run/paxshm/banana|' "$units/paxshmd.service" >"$units/banana.service"
 sed 's|paxshmd.service|banana.service|; s|^ExecStart=|Environment=PAXSHM_SOCKET=/run/paxshm/banana\n&|' "$units/scheduler.service" >"$units/second.service"

@@ -98,6 +98,8 @@ if [ -d /boot ]; then
 	(on_such_a_kernel --single --check) | grep -q '^priority nice: .*RT_GROUP_SCHED' || fail '--check does not explain the priority'
 	{ cat "$work/conf" && echo 'priority = realtime'; } >"$work/realtime"
 	(on_such_a_kernel --config "$work/realtime" --host a --state "$state" --check) | grep '^priority' && fail 'it overrides the setting'
+else
+	not_tried 'a kernel with RT_GROUP_SCHED (there is no /boot)'
 fi
 
 # ---- paxshmd --single as a background job of a terminal with tostop, which stops a job that writes to it ----

@@ -247,7 +247,7 @@ jobs_share_locks_and_know_each_other_by_name() {
 
 # An NFS client caches that the pool's directory is missing, until it is forced to ask the server about the parent.
 a_job_that_comes_before_the_server_asks_the_file_server_again() {
-	strace -o /dev/null true 2>/dev/null || return 0
+	strace -o /dev/null true 2>/dev/null || { not_tried 'cached lookups (strace does not work here)' && return; }
 	mkdir -p "$HOME/.paxshm"
 	refuses 125 'there is no pool in' n1 strace -f -s 999 -e trace=statx -o "$work/calls" paxctl job --join early -- true
 	[ "$(grep -c "\"$HOME/.paxshm\", AT_STATX_FORCE_SYNC" "$work/calls")" -ge 2 ] || fail "not at each try"

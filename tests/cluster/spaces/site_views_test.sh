@@ -135,7 +135,7 @@ done
 status 'the spaces after all this' 0 paxctl spaces
 says 'the space of root was not founded' '^  user-0 .* no$'
 
-if command -v bash >/dev/null; then
+if has_programs completion bash; then
 	offered=$(bash --norc -c '. "$0/tools/paxctl/completion.bash"
 		COMP_LINE="paxctl why -A $1.i" COMP_POINT=999 COMP_WORDS=(paxctl) COMP_CWORD=1
 		_paxctl && echo "${COMPREPLY[*]}" && _paxctl_hosts | wc -l' "$top" $key | xargs)

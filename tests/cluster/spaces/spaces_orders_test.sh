@@ -64,6 +64,8 @@ says 'its first lock' 'lower "locks" in its entry'
 if [ "$(id -u)" = 0 ] && cp "$BUILD/paxctl" . && chmod a+rx . paxctl; then
 	status 'an ordinary user' 71 setpriv --reuid 1 --regid 0 --clear-groups ./paxctl spaces remove -f user-0
 	says 'an ordinary user' 'only root and the account of paxshmd'
+else
+	not_tried 'an ordinary user (not root)'
 fi
 
 # ---- a space in use: a holder, a reader and a name on other hosts, a waiter and a counter here ----

@@ -127,6 +127,8 @@ if [ "$(id -u)" = 0 ] && ip netns list >/dev/null 2>&1; then
 	! is_there || fail 'stop --keep leaves its network namespaces'
 	[ -s "$PAXCLUSTER_DIR/1/log" ] || fail 'stop --keep: no log'
 	status 'stop' 0 '' $paxcluster stop "$PAXCLUSTER_DIR"
+else
+	not_tried '--netns (it needs root and ip)'
 fi
 left_nothing 'all'
 exit $bad

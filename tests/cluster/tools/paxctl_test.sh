@@ -258,6 +258,8 @@ refuses_wrong_usage() {
 		grep -F "$one" out err && fail 'a set-user-ID program obeyed PAXSHM_SOCKET'
 		[ "$(grep '^cluster ' out)" != "$(paxctl status | grep '^cluster ')" ] ||
 			fail 'a set-user-ID program is let in by PAXSHM_SOCKET'
+	else
+		not_tried 'a set-user-ID program (it needs root, and a mount without nosuid)'
 	fi
 }
 

@@ -38,7 +38,7 @@ static const char *socket_place(void)
 Test(default_paths, of_root_are_the_systems)
 {
 	if (geteuid() != 0)
-		return;
+		cr_skip_test("it needs root");
 	cr_assert_str_eq(socket_place(), "/run/paxshm/agent.sock");
 	cr_assert_str_eq(config.state, "/var/lib/paxshm");
 }

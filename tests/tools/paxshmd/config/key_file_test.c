@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "tests/skip.h"
 #include "tools/paxshmd/config/config.h"
 
 #define ONE "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
@@ -160,7 +161,7 @@ Test(key_file, refuses_a_key_that_others_can_read_with_the_command_that_mends_it
 Test(key_file, refuses_a_key_of_another_user)
 {
 	if (geteuid() != 0)
-		return; /* skip the rest, because only root can change a file's owner */
+		SKIP_AFTER(end, "only root can change a file's owner");
 	FILE *file = fopen(path, "we");
 
 	cr_assert(file);

@@ -75,7 +75,7 @@ Test(file_users, who_cannot_be_looked_at_counts)
 	int fd = new_file(), status;
 
 	if (geteuid() != 0)
-		return;
+		cr_skip_test("it needs root");
 	pid_t pid = fork();
 	if (pid == 0)
 		_exit(setuid(65533) || !file_users_has(fd, 1));
