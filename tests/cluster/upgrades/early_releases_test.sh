@@ -5,20 +5,13 @@
 # linked with the first and the last library of 0.1.0, or with a later one, work with this agent.
 set -u
 
-old_commit=d711be0
-. tests/cluster/rigs/old_release.sh
-first=$old/build old_commit=5bef4d2
-. tests/cluster/rigs/old_release.sh
-last=$old/build old_commit=5f304161
-. tests/cluster/rigs/old_release.sh
-second=$old/build old_commit=90e24a91
-. tests/cluster/rigs/old_release.sh
-third=$old/build old_commit=128645f6
-. tests/cluster/rigs/old_release.sh
-fourth=$old/build old_commit=5a553ec8
-. tests/cluster/rigs/old_release.sh
-fifth=$old/build old_commit=
-. tests/cluster/rigs/old_release.sh
+# These are the first and the last commit of 0.1.0, the releases 0.2.0 to 0.6.0, and the previous release.
+commits=
+for old_commit in d711be0 5bef4d2 5f304161 90e24a91 128645f6 5a553ec8 02e1b6db ''; do
+	. tests/cluster/rigs/old_release.sh
+	commits="$commits $old_commit"
+done
+last=$BUILD/5bef4d2/build second=$BUILD/5f304161/build third=$BUILD/90e24a91/build
 . tests/cluster/rigs/hosts.sh
 
 config=/etc/paxshm/paxshmd.conf
@@ -74,8 +67,8 @@ until_true 'cherry joins once it is upgraded' on apple paxctl status --settled
 until_true 'a lock has a value' on apple paxctl value valued 7
 
 # Each old paxctl is linked statically, so it tests the library of its release.
-for build in "$first" "$last" "$second" "$third" "$fourth" "$fifth" "$old/build"; do
-	paxctl=$build/paxctl
+for commit in $commits; do
+	paxctl=$BUILD/$commit/build/paxctl
 	on apple "$paxctl" lock -w 20 held -- sh -c '! paxctl lock -n held -- true 2>/dev/null' ||
 		fail "$paxctl does not hold a lock"
 	on banana "$paxctl" lock -w 20 held -- true || fail "$paxctl does not release a lock"
