@@ -117,6 +117,21 @@ is 'why in JSON' '[(f["space"], f["given_to"]) for f in j["found"]][1:] == [("us
 status 'why of an idle lock' 1 paxctl why -A $key.idle
 says 'why of an idle lock' 'no holder, waiter, value or name in 4 spaces'
 
+# A space that is in use is neither removed nor resized, and root is told whose programs would lose what.
+status 'remove a space with a holder' 1 paxctl spaces remove user-2
+says 'remove a space with a holder' '^  host3 +[0-9]+ +1 +0 +0  sleep$'
+says 'remove a space with a holder' 'user-2 is in use; to proceed anyway, add --force$'
+status 'resize a space with a name' 1 paxctl spaces resize --json team 100
+is 'resize a space with a name' 'not j["changed"] and j["locks_max"] == j["locks_before"] != 100 and j["sessions"]'
+is 'resize a space with a name' '[(p["host"], p["locks"], p["names"]) for p in j["programs"]] == [("host1", 0, 1)]'
+status 'a user removes his own space' 71 B paxctl spaces remove --force user-2
+status 'remove a space by a bare uid' 66 paxctl spaces remove 2
+says 'remove a space by a bare uid' 'write user-2$'
+for words in 'delete team' remove 'remove team 5' 'resize team' 'resize team 0' 'resize team 4294967296' --force; do
+	status "spaces $words" 64 paxctl spaces $words
+done
+status 'the holder after these refusals' 0 B paxctl holder $key
+
 A sh -c "while paxctl --space team lock $key.busy -- true; do :; done" 2>/dev/null &
 until_true 'top shows the busy lock first' shows "^team +[1-9][0-9.]+ .*busy\$" sh -c 'paxctl top -A -d 0.2 | sed -n 5p'
 status 'top' 0 paxctl top -A -d 0.01
