@@ -70,6 +70,17 @@ class Failures(TestCase):
         peer.run(f"os.environ['PAXSHM_SOCKET'] = {os.environ['PAXSHM_SOCKET']!r}")
         peer.run("with lock: pass")
 
+    def test_every_call_reports_that_no_agent_runs(self):
+        folder = self.folder()
+        peer = self.peer(environment=dict(os.environ, PAXSHM_SOCKET=os.path.join(folder, "none")))
+        for call in ("holder(key)", "status()", "spaces()", "find_deadlock(key)", "register(key)", "unregister(key)",
+                     "publish()", "find(key)", "lookup(key)", "ensure(key, ['true'])", "stop(key)", "receive()",
+                     "send('name:' + key, b'')", "call('name:' + key, b'')", "Counter(key).add()",
+                     "Semaphore(key, 2).acquire()", "MultiLock([key]).__enter__()",
+                     f"once({os.path.join(folder, 'done')!r}).__enter__()"):
+            with self.subTest(call):
+                self.assertRaises(paxshm.NoAgent, peer.run, "paxshm." + call)
+
     def test_another_cluster(self):
         peer = self.peer(environment=dict(os.environ, PAXSHM_CLUSTER="elsewhere"))
         self.assertRaisesRegex(paxshm.Error, "elsewhere", peer.run, "lock.acquire()")

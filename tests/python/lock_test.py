@@ -13,7 +13,7 @@ import warnings
 import weakref
 
 import paxshm
-from support import PATIENCE, TestCase, on_host, wait_until, waiters
+from support import PATIENCE, TestCase, in_thread, on_host, wait_until, waiters
 
 
 class Acquiring(TestCase):
@@ -184,6 +184,21 @@ class Timeouts(TestCase):
         self.assertRaises(AttributeError, delattr, lock, "timeout")
         self.assertEqual((lock.timeout, lock.is_locked), (-1, False))
 
+    def test_every_wait_checks_its_timeout(self):
+        for call in (paxshm.receive, paxshm.Semaphore(self.key, 2).acquire,
+                     lambda timeout: paxshm.once(self.key, timeout),
+                     lambda timeout: paxshm.stop(self.key, timeout),
+                     lambda timeout: paxshm.call("name:" + self.key, b"", timeout),
+                     lambda timeout: paxshm.MultiLock([self.key], timeout).__enter__()):
+            self.assertRaises(TypeError, call, True)
+            self.assertRaises(ValueError, call, float("nan"))
+
+    def test_a_new_timeout_applies_to_the_next_wait(self):
+        self.holding_peer()
+        lock = paxshm.Lock(self.key)
+        lock.timeout = 0.02
+        self.assertRaises(paxshm.Timeout, in_thread(lock.acquire).result, PATIENCE)
+
 
 class Keys(TestCase):
     def test_a_key_is_its_bytes(self):
@@ -202,6 +217,13 @@ class Keys(TestCase):
             self.assertRaisesRegex(ValueError, "1 to 255 bytes", paxshm.Lock, key)
         for key in None, 7, ["k"]:
             self.assertRaises(TypeError, paxshm.Lock, key)
+
+    def test_every_call_checks_its_key(self):
+        for call in (paxshm.holder, paxshm.find_deadlock, paxshm.register, paxshm.unregister, paxshm.find,
+                     paxshm.lookup, paxshm.stop, lambda key: paxshm.ensure(key, ["true"]),
+                     lambda key: paxshm.Counter(key).add(), lambda key: paxshm.Semaphore(key, 2)):
+            self.assertRaisesRegex(ValueError, "1 to 255 bytes", call, "k" * 256)
+            self.assertRaises(TypeError, call, 7)
 
     def test_the_key_of_a_used_lock_cannot_change(self):
         with paxshm.Lock(self.key) as lock:

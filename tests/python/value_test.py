@@ -27,6 +27,12 @@ class Values(TestCase):
             self.assertRaises(RuntimeError, in_thread(lock.get_value).result, PATIENCE)
         self.assertRaises(RuntimeError, lock.set_value, b"nobody")
 
+    def test_a_value_may_be_any_buffer(self):
+        with paxshm.Lock(self.key) as lock:
+            for value in bytearray(b"array"), memoryview(b"a view")[2:]:
+                lock.set_value(value)
+                self.assertEqual(lock.get_value(), bytes(value))
+
     def test_bad_values(self):
         with paxshm.Lock(self.key) as lock:
             self.assertRaisesRegex(ValueError, "32 bytes, not 33", lock.set_value, bytes(33))
