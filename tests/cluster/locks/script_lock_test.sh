@@ -110,6 +110,10 @@ the_watcher_survives_sigterm_and_its_death_keeps_the_lock() {
 bad_options_are_refused() {
 	status 'a command' 64 paxctl lock --pid $$ k -- true
 	status 'a semaphore' 64 paxctl lock -j 2 --pid $$ k
+	for option in -F --also=other --then-shared=true --grace=1 --pause --no-pause; do
+		status "$option" 64 paxctl lock "$option" --pid $$ k
+		says "$option" '--pid takes one key and no command'
+	done
 	status '--kill alone' 64 paxctl lock --kill k -- true
 	status 'no pid' 64 paxctl unlock k
 	status 'no such process' 1 paxctl lock --pid 2147483647 k

@@ -22,6 +22,11 @@ answers lock:shout 'from its own host' 'FROM ITS OWN HOST' || fail 'a call on th
 PAXSHM_SOCKET=$one
 status 'send' 0 paxctl send lock:shout hello
 [ ! -s out ] || fail "send says: $(cat out)"
+status 'a text without quotes' 64 paxctl send lock:shout hello world
+says 'a text without quotes' 'quote a text'
+status 'an empty address' 64 paxctl send '' hello
+status 'a command for a lock' 64 paxctl call lock:shout hello -- cat
+says 'a command for a lock' 'only a name can be started'
 status 'send --json' 0 paxctl send --json lock:shout hello
 says 'send --json' '"delivered": true'
 holder=$(paxctl holder --json lock shout 2>/dev/null | sed -n 's/.*"pid": \([0-9]*\).*/\1/p')

@@ -54,6 +54,11 @@ takes_the_options_of_flock() {
 	says '-c' '^key is ours$'
 	status '-c by its shell' 0 env SHELL=/bin/bash paxctl lock -w 5 -c 'echo $0' key
 	says '-c by its shell' '^/bin/bash$'
+	status '-c without SHELL' 0 env -u SHELL paxctl lock key -c 'echo $0'
+	says '-c without SHELL' '^/bin/sh$'
+	status '-c twice' 64 paxctl lock -c true -c 'touch wrong' key
+	status '--fcntl' 64 paxctl lock --fcntl key true
+	says '--fcntl' 'locks no file'
 	status '-c takes one argument' 64 paxctl lock key -c touch wrong
 	says '-c takes one argument' 'put it in quotes'
 	status 'a descriptor' 64 paxctl lock -n 9
@@ -166,6 +171,10 @@ survives_sigkill() {
 	status 'kill -9 of paxctl frees nothing while CMD runs' 1 paxctl lock -w 0.3 killed -- true
 	kill -0 "$command" || fail 'CMD ended with paxctl'
 	kill -9 "$command"
+	until_true 'ls shows that the holder died' sh -c "paxctl ls | grep -qE '^\(died\) +- +0  killed\$'"
+	paxctl ls --json | grep -A 3 '"key": "killed"' >out
+	says 'ls --json after a death' '"owner": null'
+	says 'ls --json after a death' '"owner_died": true'
 	status 'with CMD the lock goes' 0 paxctl lock -w 10 killed -- sh -c 'echo "died=$PAXSHM_OWNER_DIED"'
 	says 'the next owner learns that the last one died' '^died=1$'
 	status 'only the next' 0 paxctl lock killed -- sh -c 'echo "died=$PAXSHM_OWNER_DIED"'
@@ -239,7 +248,22 @@ refuses_wrong_usage() {
 	status 'longest key' 0 paxctl lock "$(printf '%0255d' 0)" -- true
 	status 'no time' 64 paxctl lock -w soon key -- true
 	status 'negative time' 64 paxctl lock --wait=-1 key -- true
-	status 'no status' 64 paxctl lock -E 256 key -- true
+	for code in 256 -1 1x ''; do
+		status "-E $code" 64 paxctl lock -E "$code" key -- true
+	done
+	status '--then-shared of a shared lock' 64 paxctl lock -s key -c true --then-shared true
+	status '--then-shared twice' 64 paxctl lock key -c true --then-shared true --then-shared true
+	status 'a time with a unit' 64 paxctl lock -w 5m key -- true
+	for pid in 0 -1 12x 4294967297; do
+		status "--pid $pid" 64 paxctl lock --pid=$pid key
+		says "--pid $pid" 'is not the id of a process'
+	done
+	status 'an argument of status' 64 paxctl status host2
+	status 'an argument of metrics' 64 paxctl metrics paxshm.prom
+	says 'an argument of metrics' 'use --output'
+	status 'metrics would replace a directory' 64 paxctl metrics --output .
+	status 'job with a socket' 64 paxctl --socket "$one" job -- touch wrong
+	status 'job with a space' 64 paxctl --space lab job -- touch wrong
 	status 'no such behaviour' 64 paxctl lock --no-quorum=pray key -- true
 	paxctl --help | grep -q 'PAXSHM_POOL=NAME' || fail 'the help does not name PAXSHM_POOL'
 	status 'help' 0 paxctl lock --help

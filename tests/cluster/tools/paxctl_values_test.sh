@@ -55,6 +55,10 @@ prints '' value --delete "$(printf %0192d 0)"
 refuses 64 'at most 32 bytes; this one has 33' value v "$(printf %033d 0)"
 refuses 64 '1 to 192 bytes; this one has 193' count "$(printf %0193d 0)"
 refuses 64 'the value is empty' value v ''
+refuses 64 'no key given' value
+refuses 64 'this one has 0' count ''
+refuses 64 'decimal number of 64 bits, not "1k"' count --by 1k v
+refuses 64 'decimal number of 64 bits, not ""' count --by '' v
 refuses 64 'unexpected "b"' value v a b
 refuses 64 'takes no value' value --delete v 1
 refuses 64 'needs a value' value --if-absent v
