@@ -139,6 +139,7 @@ Test(undo, putting_back_may_itself_be_interrupted_anywhere)
 	for (uint64_t used = undo.log->used; used; used -= 1 + (undo.log->words[used - 1] >> 32 & 0xffffff))
 		ends[n++] = used;
 	cr_assert_eq(n, 9);
+	undo_commit(&undo); /* init() does not empty the log */
 
 	for (uint64_t i = 0; i < n; i++) {
 		init();
