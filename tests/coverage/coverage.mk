@@ -30,6 +30,7 @@ COVERAGE_FLAGS := -fprofile-instr-generate=$(COUNTS)/%c%m.profraw -fcoverage-map
 FLAGS        += $(CC) $(COVERAGE_FLAGS)
 BASE_LDFLAGS += -fprofile-instr-generate
 $(foreach top,lib shm net tools,$(eval $(BUILD)/$(top)/%.o: BASE_CFLAGS += $$(COVERAGE_FLAGS)))
+$(BUILD)/tests/%.o: BASE_CFLAGS += -DCOVERAGE
 
 # Tests link the archive with other compilers, so it contains clang's runtime. Its section groups are dissolved, because
 # the linker would discard those that a program has too, although the archive's symbols in them are local.

@@ -569,7 +569,8 @@ static void one_turn(void)
 	agent_step(hosts[1].agent, &e);
 }
 
-#ifdef __SANITIZE_ADDRESS__ /* skipped under ASan, whose instructions would be counted too */
+/* The test is skipped under ASan and make coverage, whose instructions would be counted too. */
+#if defined(__SANITIZE_ADDRESS__) || defined(COVERAGE)
 #define COUNTS_STEPS 0
 #else
 #define COUNTS_STEPS STEP_WORKS
