@@ -309,6 +309,9 @@ hosts_are_lost() {
 	until_true 'it runs on another host' is_on db host4
 	explain 'that host recruits' db 'to host1, then to host2$'
 	status 'stop' 0 paxctl stop db
+	# A host that is late for one renewal of this short lease starts its program again.
+	[ "$(uniq db.starts | xargs)" = 'caller host4' ] || fail "the starts of db: $(cat db.starts)"
+	rm db.starts
 	# Keep the old guard stopped until its host has caught up, so that it misses `paxctl stop` in the log.
 	old_guards=$(guards $$.0)
 	signal STOP "$old_guards"
@@ -316,7 +319,7 @@ hosts_are_lost() {
 	status 'the lost host is back' 0 at 3 paxctl lock back -- true
 	signal CONT "$old_guards"
 	until_true 'the guard of the lost host leaves' no_guards $$.0
-	[ "$(tr '\n' ' ' <db.starts)" = 'caller host4 ' ] || fail "the starts of db: $(cat db.starts)"
+	[ ! -e db.starts ] || fail "db has started after its stop: $(cat db.starts)"
 
 	# ---- a standby that was cut off may have missed a `paxctl stop`, so it exits ----
 
@@ -334,7 +337,7 @@ hosts_are_lost() {
 	until_true 'cut off: the standbys leave' only_starter_is_left
 	explain 'cut off: a new one is recruited' kept 'to host1, then to host4$'
 	status 'stop' 0 paxctl stop kept
-	[ "$(cat missed.starts)" = caller ] || fail "cut off: started again: $(cat missed.starts)"
+	[ "$(uniq missed.starts)" = caller ] || fail "cut off: started again: $(cat missed.starts)"
 
 	status 'paxctl stop ends a starter' 0 paxctl stop "$starters/host4"
 	end_starter 1
