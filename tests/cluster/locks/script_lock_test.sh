@@ -115,6 +115,12 @@ bad_options_are_refused() {
 		says "$option" '--pid takes one key and no command'
 	done
 	status '--kill alone' 64 paxctl lock --kill k -- true
+	for command in lock register; do
+		status "$command for its own pid" 64 sh -c 'exec paxctl "$0" --pid $$ k' $command
+		says "$command for its own pid" 'names paxctl itself'
+	done
+	status 'an unlock as the last command' 0 sh -c 'paxctl lock --pid $$ k && exec paxctl unlock --pid $$ k'
+	status 'after that unlock' 0 paxctl lock -n k -- sh -c '[ -z "${PAXSHM_OWNER_DIED-}" ]'
 	status 'no pid' 64 paxctl unlock k
 	status 'no such process' 1 paxctl lock --pid 2147483647 k
 }

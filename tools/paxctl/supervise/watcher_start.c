@@ -64,6 +64,13 @@ int watcher_start(struct watcher_plan *plan, uint64_t *ret_token)
 {
 	int ready;
 
+	if (plan->pid == getpid()) {
+		print_error(
+			"paxctl: %s: --pid names paxctl itself, so nothing would be held: give the pid of the script, "
+			"not $BASHPID in a pipeline, nor the $$ of system() or of one line of make\n",
+			plan->command);
+		return EXIT_USAGE;
+	}
 	plan->pidfd = open_process(plan->command, plan->pid);
 	if (plan->pidfd < 0)
 		return exit_status(plan->pidfd);
