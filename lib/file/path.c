@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <stdbool.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define LINKS_MAX 40 /* as many as Linux follows */
@@ -141,15 +140,23 @@ int path_resolve_now(const char *path, char ret[PATH_MAX])
 	return resolve(path, ret, true);
 }
 
+/* FUSE keeps a cached name even after the forced statx() has failed, so only that call tells of a removal. */
+int path_still_exists(const char *path, int flags, struct stat *ret)
+{
+	struct statx fresh;
+
+	if (statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC | flags, STATX_CTIME, &fresh) < 0 && errno == ENOENT)
+		return 0;
+	if (fstatat(AT_FDCWD, path, ret, flags) == 0)
+		return 1;
+	return errno == ENOENT ? 0 : -errno;
+}
+
 int path_exists_now(const char *path)
 {
 	char resolved[PATH_MAX];
 	struct stat attributes;
 	int rc = path_resolve_now(path, resolved);
 
-	if (rc < 0)
-		return rc;
-	if (stat(resolved, &attributes) == 0)
-		return 1;
-	return errno == ENOENT ? 0 : -errno;
+	return rc < 0 ? rc : path_still_exists(resolved, 0, &attributes);
 }

@@ -8,6 +8,7 @@
 #define PAXSHM_LIB_FILE_PATH_H
 
 #include <linux/limits.h>
+#include <sys/stat.h>
 
 /* Makes `path` absolute, without symbolic links, "." and "..". A component that does not exist is taken as it is
  * written. Returns 0, or an error, after which `ret` is undefined: -EINVAL (an empty path), -ENAMETOOLONG, -ELOOP,
@@ -21,6 +22,10 @@ int path_resolve_now(const char *path, char ret[PATH_MAX]);
 /* Makes an NFS client forget what is outdated of a resolved path: its lookups in each directory below the root, and the
  * attributes of the file. `path` is changed during the call. */
 void path_refresh(char *path);
+
+/* Returns 1 with the attributes, 0 if the file is absent, or an error of fstatat(2), whose `flags` it takes. The client
+ * asks its server about a file that it believes to exist, but trusts a cached absence. */
+int path_still_exists(const char *path, int flags, struct stat *ret);
 
 /* Returns 1 if the file exists, 0 if it does not, or an error of path_resolve_now(). */
 int path_exists_now(const char *path);
