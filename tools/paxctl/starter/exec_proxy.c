@@ -53,8 +53,8 @@ struct deadline {
 	uint64_t lease_ms;    /* 0: the caller is under no lock */
 	uint64_t answered_ms; /* the next EXEC_RENEW counts from here */
 	struct pause pause;
-	bool holds;
-	struct pid_list held;
+	bool is_paused;
+	struct pid_list paused;
 };
 
 struct proxy {
@@ -164,7 +164,7 @@ static bool start_command(struct proxy *r)
  * forward the signal. */
 static void signal_command(const struct proxy *r, int sig)
 {
-	if ((sig == SIGCONT && r->deadline.holds) || (sig == SIGTERM && r->ended_for == EXEC_NOT_RENEWED))
+	if ((sig == SIGCONT && r->deadline.is_paused) || (sig == SIGTERM && r->ended_for == EXEC_NOT_RENEWED))
 		return; /* the proxy follows the same deadline as the caller's guard, and has acted already */
 	if (!r->pid)
 		process_tree_signal(sig);
@@ -173,13 +173,14 @@ static void signal_command(const struct proxy *r, int sig)
 }
 
 /* Begins to terminate the process tree. SIGKILL follows after the grace time, but no later than the deadline of the
- * caller's lock. It follows at once if the tree is held, or if a caller with a lock is gone, because that lock may be
+ * caller's lock. It follows at once if the tree is paused, or if a caller with a lock is gone, because that lock may be
  * free already. */
 static void end_tree(struct proxy *r, enum exec_answer why)
 {
 	const struct deadline *d = &r->deadline;
 	uint64_t now_ms = guard_now_ms();
-	uint64_t kill_at_ms = d->holds || (d->lease_ms && r->caller_gone) ? now_ms : MIN(now_ms + GRACE_MS, d->end_ms);
+	uint64_t kill_at_ms =
+		d->is_paused || (d->lease_ms && r->caller_gone) ? now_ms : MIN(now_ms + GRACE_MS, d->end_ms);
 
 	r->kill_at_ms = MIN(r->kill_at_ms, kill_at_ms);
 	if (r->ending)
@@ -268,7 +269,7 @@ static bool caller_is_stopped(struct proxy *r)
 	return paxshm_call(r->s, address, "", 0, paxshm_deadline_ms(wait_ms), &none) == -ESRCH;
 }
 
-/* Holds or terminates the tree when the caller's deadline is near, and answers EXEC_RENEW when that is due. A hold
+/* Pauses or terminates the tree when the caller's deadline is near, and answers EXEC_RENEW when that is due. A pause
  * needs no time limit, because the caller either renews the deadline or loses its name. */
 static void watch_deadline(struct proxy *r)
 {
@@ -277,13 +278,13 @@ static void watch_deadline(struct proxy *r)
 	bool near = r->started && now_ms >= warn_at_ms(d);
 
 	pause_look(&d->pause, now_ms, d->end_ms, false);
-	d->holds = near && !r->ending && (d->holds || pause_excuses(&d->pause) || caller_is_stopped(r));
-	if (d->holds)
-		process_tree_hold(&d->held);
+	d->is_paused = near && !r->ending && (d->is_paused || pause_excuses(&d->pause) || caller_is_stopped(r));
+	if (d->is_paused)
+		process_tree_pause(&d->paused);
 	else if (near)
 		end_tree(r, EXEC_NOT_RENEWED);
 	else
-		process_tree_continue(&d->held);
+		process_tree_continue(&d->paused);
 	if (now_ms >= renew_at_ms(r)) {
 		d->answered_ms = now_ms;
 		answer(r, EXEC_RENEW, EXEC_DONE, "", 0);
@@ -429,8 +430,8 @@ static uint64_t next_look_ms(const struct proxy *r)
 		return wants_output(r) ? 0 : GUARD_NO_END;
 	if (r->ending)
 		return MIN(r->kill_at_ms, d->end_ms);
-	if (d->holds)
-		return guard_now_ms() + PAUSE_HOLD_LOOK_MS;
+	if (d->is_paused)
+		return guard_now_ms() + PAUSED_LOOK_MS;
 	return r->started ? warn_at_ms(d) : GUARD_NO_END;
 }
 
@@ -541,7 +542,7 @@ int exec_proxy(const struct common *common, char **command)
 
 	if (rc == 0)
 		serve(&r);
-	pid_list_release(&r.deadline.held);
+	pid_list_release(&r.deadline.paused);
 	paxshm_close(r.s);
 	return rc ? fail_for_name(key, rc) : 0;
 }

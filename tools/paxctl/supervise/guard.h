@@ -10,12 +10,22 @@
  * `linger_ms` first.
  *
  * If the deadline is near because the job was suspended (pause.h), or the job is stopped at that time, the guard
- * *holds* the process tree instead: it stops all its processes with SIGSTOP. It continues the tree when the deadline
+ * *pauses* the process tree instead: it stops all its processes with SIGSTOP. It continues the tree when the deadline
  * has moved, and kills it when the lock is lost. In a pool it may do the same without a suspension (stall.h).
  *
- *   running --near--> told --deadline--> killed
- *     ^  `--near, after a pause--> held --lost, or no renewal--^
- *     `----------renewed------------'
+ *   running --near--> told --------------deadline--------------> killed
+ *     ^  `--near, and must_pause()--> paused --lost, or no renewal--^
+ *     `--------------renewed------------'
+ *
+ * These fields of `struct watch` (guard.c) and `struct guard` form the states:
+ *
+ *   running   `is_paused` and `told` are false, and `killed_at` is 0.
+ *   paused    `is_paused` is true, and `paused` lists the stopped processes. `stall.pauses`: a stall is the cause.
+ *   told      `told` is true, and SIGKILL follows at `kill_at`. If the deadline is the cause, `final_end` has it. If
+ *             `stopping` is, the tree can still be paused.
+ *   killed    `killed_at` is set.
+ *
+ * In each state the command may have ended (its `pid` is 0). `rest_ends` then says that its descendants were signalled.
  *
  * If the guard is stopped, a timer continues it when the deadline is near. If it hangs, the foreground process kills it
  * and the tree.
@@ -55,7 +65,7 @@ struct guard {
 	uint64_t linger_ms;        /* guard_wait() counts it down, except while the job is stopped */
 	bool has_lingered;         /* set by guard_wait(): it has waited for processes that the command left */
 	bool left_processes;       /* set by guard_wait(): some of those processes run on without the lock */
-	bool always_holds;         /* --pause: hold the tree whenever the deadline is near, without a time limit */
+	bool always_pauses;        /* --pause: pause the tree whenever the deadline is near, without a time limit */
 	bool ends_with_foreground; /* when the foreground process is killed the program is killed too */
 	bool told;            /* set by guard_wait(): it has begun to terminate the command (deadline or `stopping`) */
 	bool killed_in_pause; /* set by guard_wait(): the deadline passed during a pause, so no SIGTERM was sent */

@@ -4,7 +4,7 @@
  *
  * A process cannot see that it was frozen or stopped, only that it runs late. So it checks the clock twice a second;
  * each check is a *look*. After a pause, the remaining lease is shorter by the length of the pause until the next
- * renewal, and the pause *excuses* that. The caller then holds (stops) its command instead of terminating it, because
+ * renewal, and the pause *excuses* that. The caller then pauses (stops) its command instead of terminating it, because
  * the host may well have kept its locks.
  *
  * Used by: guard.c, watcher.c and exec_proxy.c. All times are those of guard_now_ms().
@@ -17,8 +17,8 @@
 
 #define PAUSE_LOOK_MS 500u
 #define PAUSE_LATE_MS 250u /* a look that is later than this follows a pause */
-/* Interval while a command is held; short, because a scheduler continues the job's processes one by one. */
-#define PAUSE_HOLD_LOOK_MS 20u
+/* Interval while a command is paused; short, because a scheduler continues the job's processes one by one. */
+#define PAUSED_LOOK_MS 20u
 #define PAUSE_PATIENCE_MS 20000u /* a host whose lease is not renewed so long after a pause counts as cut off */
 
 struct pause {
@@ -37,7 +37,7 @@ uint64_t pause_plan(struct pause *p, uint64_t at_ms);
 
 /* Whether this process was paused since the last look. */
 bool pause_has_occurred(const struct pause *p, uint64_t now_ms);
-/* Returns whether a pause explains why the deadline of the last look is near. The caller then holds the command. */
+/* Returns whether a pause explains why the deadline of the last look is near. The caller then pauses the command. */
 bool pause_excuses(const struct pause *p);
 bool pause_patience_is_over(const struct pause *p);
 

@@ -156,25 +156,25 @@ bool process_is_stopped(pid_t in_proc)
 
 /* Stops a running process and records it. If memory runs out, the process is killed instead, because nobody would ever
  * continue it. */
-static void hold_member(pid_t pid, void *context)
+static void pause_member(pid_t pid, void *context)
 {
-	struct pid_list *held = context;
+	struct pid_list *paused = context;
 
 	if (!process_is_stopped(pid))
-		send_signal(pid, list_has(held, pid) || list_add(held, pid) ? SIGSTOP : SIGKILL);
+		send_signal(pid, list_has(paused, pid) || list_add(paused, pid) ? SIGSTOP : SIGKILL);
 }
 
-void process_tree_hold(struct pid_list *held)
+void process_tree_pause(struct pid_list *paused)
 {
-	process_tree_visit(hold_member, held);
+	process_tree_visit(pause_member, paused);
 }
 
 /* Children are continued first, so that a shell does not find its job stopped. */
-void process_tree_continue(struct pid_list *held)
+void process_tree_continue(struct pid_list *paused)
 {
-	while (held->len)
-		send_signal(held->pids[--held->len], SIGCONT);
-	pid_list_release(held);
+	while (paused->len)
+		send_signal(paused->pids[--paused->len], SIGCONT);
+	pid_list_release(paused);
 }
 
 /* ---- what is left ---- */

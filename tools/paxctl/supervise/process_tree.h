@@ -54,11 +54,11 @@ struct pid_list {
 	size_t len, capacity;
 };
 
-/* Stops the processes of the tree that run, and adds them to *held. Repeat it: a process may fork meanwhile, or be
+/* Stops the processes of the tree that run, and adds them to *paused. Repeat it: a process may fork meanwhile, or be
  * continued. */
-void process_tree_hold(struct pid_list *held);
+void process_tree_pause(struct pid_list *paused);
 /* Continues these processes, and none that somebody else had stopped. Empties the list. */
-void process_tree_continue(struct pid_list *held);
+void process_tree_continue(struct pid_list *paused);
 void pid_list_release(struct pid_list *list);
 /* Whether the process of process_tree_first() is stopped. */
 bool process_tree_is_stopped(void);

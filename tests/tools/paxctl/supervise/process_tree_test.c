@@ -108,18 +108,18 @@ static void await_stop(pid_t pid)
 		usleep(1000);
 }
 
-Test(process_tree, only_what_was_held_is_continued)
+Test(process_tree, only_what_was_paused_is_continued)
 {
-	struct pid_list held = { 0 };
+	struct pid_list paused = { 0 };
 	pid_t child, parent = start_pair("script", &child);
 
 	kill(child, SIGSTOP);
 	await_stop(child);
 	cr_expect_not(process_tree_is_stopped());
-	process_tree_hold(&held);
+	process_tree_pause(&paused);
 	await_stop(parent);
 	cr_expect(process_tree_is_stopped());
-	process_tree_continue(&held);
+	process_tree_continue(&paused);
 	cr_expect_not(process_is_stopped(parent));
 	cr_expect(process_is_stopped(child));
 	process_tree_kill();
