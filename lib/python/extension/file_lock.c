@@ -16,6 +16,7 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
+#include "lib/base/print.h"
 #include "lib/job/array_warning.h"
 #include "lib/job/batch_job.h"
 #include "lib/locks/lock.h"
@@ -438,6 +439,15 @@ static PyObject *warn_of_flock_alone(PyObject *Py_UNUSED(module), PyObject *Py_U
 	return convert_none();
 }
 
+static PyObject *warn_of_missing_pool(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
+{
+	if (!batch_warnings_silenced() && !__atomic_exchange_n(has_warned, true, __ATOMIC_RELAXED))
+		print_error(
+			"paxshm: warning: this job is not in the pool that its submitter has joined, so filelock takes "
+			"only flock: set PAXSHM_POOL before you submit it (PAXSHM_QUIET=1 silences this)\n");
+	return convert_none();
+}
+
 static PyObject *file_system_type(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
 	struct statfs about;
@@ -468,6 +478,7 @@ int file_lock_add_types(PyObject *module)
 		{ "check_deadlock", check_deadlock, METH_O, NULL },
 		{ "close_inherited", close_inherited, METH_NOARGS, NULL },
 		{ "warn_of_flock_alone", warn_of_flock_alone, METH_NOARGS, NULL },
+		{ "warn_of_missing_pool", warn_of_missing_pool, METH_NOARGS, NULL },
 		{ "file_system_type", file_system_type, METH_VARARGS, "Return f_type of statfs(2), or 0." },
 		{ "job_id", job_id, METH_NOARGS, NULL },
 		{ "job_is_other", job_is_other, METH_O, NULL },

@@ -205,6 +205,19 @@ def _replace_class(filelock: Any) -> None:
     _file_lock.needs_agent = True
 
 
+def _warn_at_first_lock(filelock: Any) -> None:
+    """Warn a job that a joined notebook has submitted, unless the job has called join() itself by then."""
+    try_file = filelock.UnixFileLock._acquire
+
+    @functools.wraps(try_file)
+    def acquire(self: Any) -> None:
+        if not issubclass(filelock.UnixFileLock, FileLock):
+            _paxshm.warn_of_missing_pool()
+        try_file(self)
+
+    filelock.UnixFileLock._acquire = acquire
+
+
 def take_over(filelock: Any) -> None:
     """_site/sitecustomize.py calls this after the import. A submitted job inherits that file, but not the agents.
 
@@ -213,6 +226,8 @@ def take_over(filelock: Any) -> None:
     job = os.environ.get("PAXSHM_JOB") or os.environ.get(_JOB)
     if os.environ.get("PAXSHM_POOL") or not (job and _paxshm.job_is_other(os.fsencode(job))):
         _replace_class(filelock)
+    elif _JOB in os.environ and hasattr(filelock, "UnixFileLock"):
+        _warn_at_first_lock(filelock)
 
 
 def take_over_with_children(filelock: Any) -> None:
