@@ -3,10 +3,13 @@
 #include "lib/convention/program_end.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "lib/process/process_stat.h"
 
 #define READABLE_MAX 220u /* limit for the readable part of a file name, which may have 255 bytes in all */
 
@@ -58,21 +61,47 @@ char *reason_text(int32_t reason, char out[REASON_TEXT])
 	return out;
 }
 
+/* Finds the file that has the standard error of a process, if that runs on this node. `out` must be zeroed. */
+static bool find_error_file(const struct paxshm_who *who, char out[OUTPUT_PATH_MAX])
+{
+	struct process_stat process;
+	char link[32];
+
+	snprintf(link, sizeof(link), "/proc/%u/fd/2", who->pid);
+	return who->pid && process_stat((pid_t)who->pid, &process) && process.start == who->start_time &&
+	       readlink(link, out, OUTPUT_PATH_MAX - 1) > 0 && strncmp(out, "/dev/", 5) != 0 && access(out, F_OK) == 0;
+}
+
 /* The callers of a name are usually of one user, so the file on another host has this user's directory, too. */
-bool failed_start_text(paxshm_session *s, const struct paxshm_name *n, char out[FAILED_START_TEXT])
+bool program_failure_text(paxshm_session *s, const struct paxshm_name *n, int rc, char out[FAILURE_TEXT])
 {
 	struct paxshm_find how = { .size = sizeof(how), .flags = PAXSHM_FIND_NOWAIT | PAXSHM_FIND_ANY };
 	struct paxshm_name_info info = PAXSHM_INIT(info);
 	struct paxshm_status st = PAXSHM_INIT(st);
 	char reason[REASON_TEXT], path[OUTPUT_PATH_MAX] = "";
 
-	if (paxshm_status(s, 0, &st))
+	if ((rc != -ECHILD && rc != -EREMOTEIO && rc != -EPIPE) || paxshm_status(s, 0, &st))
 		return false;
 	if (paxshm_find(s, n->key, n->key_len, &how, &info) == 0 && info.who.host_id)
 		memcpy(st.host, info.who.host, sizeof(st.host));
-	if (n->child)
-		output_path(&st, n->key, n->key_len, path);
-	snprintf(out, FAILED_START_TEXT, "the program has repeatedly ended on %s before it received a message: %s%s%s",
-		 st.host, reason_text(info.reason, reason), *path ? "; its output there: " : "", path);
-	return true;
+	else if (rc != -ECHILD)
+		return false;
+	reason_text(info.reason, reason);
+	if (rc == -ECHILD)
+		return snprintf(out, FAILURE_TEXT,
+				"the program has repeatedly ended on %s before it received a message: %s%s%s", st.host,
+				reason, n->child ? "; its output there: " : "",
+				n->child ? output_path(&st, n->key, n->key_len, path) : "");
+	if (!find_error_file(&info.who, path))
+		snprintf(path, sizeof(path), "in /tmp/paxshm-%u, if a call has started it", info.uid);
+	if (rc == -EREMOTEIO)
+		return snprintf(out, FAILURE_TEXT,
+				"the receiver on %s got the message, but failed before its reply was "
+				"complete; its output there: %s",
+				st.host, path);
+	return info.state == PAXSHM_NAME_WAITING && info.reason &&
+	       snprintf(out, FAILURE_TEXT,
+			"the receiver ended before it answered, on %s (%s): it may have received the "
+			"message; its output there: %s",
+			st.host, reason, path);
 }

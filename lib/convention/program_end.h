@@ -10,7 +10,7 @@
 #define REASON_SIGNAL 256 /* see `reason` in struct paxshm_name_info */
 #define REASON_TEXT 128
 #define OUTPUT_PATH_MAX 320
-#define FAILED_START_TEXT (OUTPUT_PATH_MAX + REASON_TEXT + 192)
+#define FAILURE_TEXT (OUTPUT_PATH_MAX + REASON_TEXT + 192)
 
 /* Fills `out` with /tmp/paxshm-UID/[SPACE@]CLUSTER.HOST.NAME.out for this process's user, and returns it. */
 char *output_path(const struct paxshm_status *st, const void *key, size_t len, char out[OUTPUT_PATH_MAX]);
@@ -18,7 +18,8 @@ char *output_path(const struct paxshm_status *st, const void *key, size_t len, c
 /* Fills `out` with why a program does not run, such as "exit status 1", and returns it. */
 char *reason_text(int32_t reason, char out[REASON_TEXT]);
 
-/* Explains the -ECHILD that a message to the name has just returned. Returns false if the session has ended. */
-bool failed_start_text(paxshm_session *s, const struct paxshm_name *n, char out[FAILED_START_TEXT]);
+/* Explains the error that a message to the name has just returned, if its program is the cause: where that has run, and
+ * where its output is. Returns false if there is nothing to add to paxshm_strerror(). */
+bool program_failure_text(paxshm_session *s, const struct paxshm_name *n, int rc, char out[FAILURE_TEXT]);
 
 #endif

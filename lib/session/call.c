@@ -40,10 +40,10 @@ static int slot_take(struct paxshm_session *s, uint8_t op)
 		ASSERT(s->calls.slots[slot].state == CALL_FREE);
 		s->calls.slots[slot] = (struct call){ .state = CALL_WAITING, .op = op };
 		atom_or_seq_cst(&s->calls.used[w], 1ull << (slot % 64));
-		strerror_set_calls_full(false);
+		strerror_set_session_limit(SESSION_LIMIT_NONE);
 		return (int)slot;
 	}
-	strerror_set_calls_full(true);
+	strerror_set_session_limit(SESSION_LIMIT_CALLS);
 	return -ENOSPC;
 }
 

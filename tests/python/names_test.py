@@ -138,12 +138,12 @@ class Servers(TestCase):
         wait_until(lambda: name.lookup() is None)
         self.assertEqual(os.listdir(self.cwd), ["returned"])
 
-    def test_only_an_idempotent_call_with_a_timeout_is_repeated(self):
+    def test_only_an_idempotent_call_is_repeated(self):
         self.assert_fails(errno.EPIPE, self.server(), b"die")
-        self.assert_fails(errno.EPIPE, self.server(idempotent=True), b"die", None)
-        name = self.server(idempotent=True)
-        self.assertEqual(name.call(b"die", PATIENCE), b"alive")
-        name.stop(PATIENCE)
+        for timeout in None, PATIENCE:
+            name = self.server(idempotent=True)
+            self.assertEqual(name.call(b"die", timeout), b"alive")
+            name.stop(PATIENCE)
         name = self.server(restart=True)
         name.ensure(PATIENCE)
         self.assertEqual(paxshm.call("name:" + self.key, b"die", PATIENCE, idempotent=True), b"alive")

@@ -147,19 +147,30 @@ PyObject *convert_message(const struct paxshm_message *message)
 				     known ? PyLong_FromUnsignedLong(message->uid) : convert_none());
 }
 
-PyObject *convert_error(int rc, const char *reason, const struct key *key, const struct paxshm_who *holder)
+static PyObject *raise_error(int rc, const char *reason, const struct key *key, const struct paxshm_who *holder,
+			     bool has_timed_out)
 {
 	if (PyErr_Occurred())
 		return NULL;
 	PyObject *text = convert_text(reason);
 	PyObject *process = holder && holder->host_id ? convert_process(holder) : convert_none();
 	PyObject *bytes = key ? PyBytes_FromStringAndSize(key->bytes, (Py_ssize_t)key->len) : convert_none();
-	PyObject *error = PyObject_CallFunction(make_error, "iNNN", -rc, text, bytes, process);
+	PyObject *error = PyObject_CallFunction(make_error, "iNNNi", -rc, text, bytes, process, has_timed_out);
 
 	if (error)
 		PyErr_SetObject((PyObject *)Py_TYPE(error), error);
 	Py_XDECREF(error);
 	return NULL;
+}
+
+PyObject *convert_error(int rc, const char *reason, const struct key *key, const struct paxshm_who *holder)
+{
+	return raise_error(rc, reason, key, holder, false);
+}
+
+PyObject *convert_timed_out(int rc, const char *reason, const struct key *key)
+{
+	return raise_error(rc, reason, key, NULL, true);
 }
 
 PyObject *convert_path_error(int rc, PyObject *path)

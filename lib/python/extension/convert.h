@@ -50,6 +50,8 @@ PyObject *convert_message(const struct paxshm_message *message);
 /* Raises the exception for `rc`, unless a signal handler has raised one, and returns NULL. `key` and `holder` may be
  * NULL. */
 PyObject *convert_error(int rc, const char *reason, const struct key *key, const struct paxshm_who *holder);
+/* The same for a refusal that has lasted until the timeout. Its exception is a Timeout, too. */
+PyObject *convert_timed_out(int rc, const char *reason, const struct key *key);
 
 /* Raises the OSError of a file, and returns NULL. */
 PyObject *convert_path_error(int rc, PyObject *path);

@@ -16,8 +16,6 @@ int semaphore_add_types(PyObject *module);
 /* Whether the calling thread waits for a Hold that nobody wants any more. It needs no GIL. */
 bool file_lock_wait_is_unwanted(void);
 
-#define NAME_CALL(is_idempotent) ((is_idempotent) ? paxshm_name_call_idempotent : paxshm_name_call)
-
 extern PyMethodDef lock_functions[], task_functions[], held_functions[], counter_functions[], name_functions[],
 	message_functions[], status_functions[], group_functions[];
 

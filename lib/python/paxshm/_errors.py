@@ -48,6 +48,15 @@ class NameTaken(Error):
     """A process has this name already."""
 
 
+class NotFoundTimeout(Timeout, NotFound):
+    """A call has found no receiver until its timeout."""
+
+
+class NoQuorumTimeout(Timeout, NoQuorum):
+    """A call has not reached the receiver's host until its timeout."""
+
+
+_TIMEOUTS: Dict[int, Type[Error]] = {errno.ESRCH: NotFoundTimeout, errno.ENETUNREACH: NoQuorumTimeout}
 _CLASSES: Dict[int, Type[Error]] = {
     errno.ETIMEDOUT: Timeout,
     errno.EBUSY: Timeout,
@@ -66,7 +75,7 @@ def show_key(key: bytes) -> str:
     return repr(key.decode(errors="backslashreplace"))
 
 
-def make_error(code: int, reason: str, key: Optional[bytes], holder: Optional[Process]) -> Error:
+def make_error(code: int, reason: str, key: Optional[bytes], holder: Optional[Process], timed_out: bool) -> Error:
     """Return the exception for an error of the library. The extension calls this."""
     if key is not None:
         reason = f"{show_key(key)}: {reason}"
@@ -74,7 +83,8 @@ def make_error(code: int, reason: str, key: Optional[bytes], holder: Optional[Pr
         reason += f": held by {holder}"
     # EBUSY without a key, as from join(), is no Timeout, because no holder is in the way.
     is_refusal = code == errno.EBUSY and key is None
-    error = Error(code, reason) if is_refusal else _CLASSES.get(code, Error)(code, reason)
+    cls = _TIMEOUTS.get(code, Timeout) if timed_out else _CLASSES.get(code, Error)
+    error = Error(code, reason) if is_refusal else cls(code, reason)
     error.key = key
     if isinstance(error, Timeout):
         error.holder = holder

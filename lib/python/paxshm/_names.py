@@ -90,7 +90,8 @@ class Name:
     def call(self, data: Data, timeout: Optional[float] = -1) -> bytes:
         """Return the server's reply. Raise an Error with errno ECHILD if two starts end before their first receive.
 
-        A positive timeout repeats a call that was not delivered, and with `idempotent` also one that may have been.
+        A call that was not delivered is repeated, and with `idempotent` also one that may have been, until five
+        servers have crashed on it. Without a timeout, the call does not wait for a quorum or a lost host.
         """
         return _paxshm.call_name(self.key, *self._child, timeout, memoryview(data).tobytes(), self.idempotent)
 

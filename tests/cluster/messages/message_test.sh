@@ -69,6 +69,8 @@ for caller in "$two" "$one"; do
 	status 'a command that is killed' 70 paxctl call -w 10 shell 'echo half; kill -USR1 $$'
 	says 'a command that is killed' 'failed before its reply was complete'
 done
+status 'a failure without a time limit' 70 paxctl call shell 'kill -USR1 $$'
+says 'a failure without a time limit' "the receiver on $(host_of shell) .*its output there: /.*/shell.log\$"
 grep -q 'wrote 4097 bytes' shell.log || fail "the server does not say why: $(cat shell.log)"
 answers shell 'echo on; exit 1' on || fail 'the server goes on, and a command that fails has a reply'
 status 'stop' 0 paxctl stop echo
