@@ -89,25 +89,25 @@ job() {
 	check 'its nodes use RDMA' all_use rdma auto
 	check 'an agent pins 512 KiB for each of its two links' pins auto n2 1024
 	check 'it ends' finish auto
-	check 'a job starts with --rdma=no' start no n1 "$job --rdma=no -- $STAY"
+	check 'a job starts without that option' start no n1 "$job -- $STAY"
 	check 'its nodes use TCP' all_use tcp no
 	check 'it ends' finish no
 	check 'a job starts without enough locked memory' \
-		start low n1 "prlimit --memlock=65536 setpriv --bounding-set=-ipc_lock $job -- $STAY"
+		start low n1 "prlimit --memlock=65536 setpriv --bounding-set=-ipc_lock $job --rdma=auto -- $STAY"
 	check 'its nodes use TCP' all_use tcp low
 	check 'it ends' finish low
 }
 
-# In the second run only rank 0 gets PAXSHM_JOB_RDMA=no, which must apply to all nodes.
+# In the first run only rank 0 gets PAXSHM_JOB_RDMA=auto, which must apply to all nodes.
 mpi() {
 	export PMIX_MCA_pcompress_base_silence_warning=1 # the machine lacks PMIx's compression plug-in
 	mpirun='orterun --allow-run-as-root --mca plm_rsh_agent on --mca mpi_yield_when_idle 1 --bind-to none'
 	others='-n 2 --host n2,n3 mpi_ranks hold'
-	check 'three ranks call paxshm_mpi_open()' start mpi n1 "$mpirun -n 1 --host n1 mpi_ranks hold : $others"
+	check 'three ranks call paxshm_mpi_open() with PAXSHM_JOB_RDMA=auto' \
+		start mpi n1 "$mpirun -n 1 --host n1 env PAXSHM_JOB_RDMA=auto mpi_ranks hold : $others"
 	check 'their nodes use RDMA' all_use rdma mpi
 	check 'they end' finish mpi
-	check 'three ranks call it with PAXSHM_JOB_RDMA=no' \
-		start mpi.no n1 "$mpirun -n 1 --host n1 env PAXSHM_JOB_RDMA=no mpi_ranks hold : $others"
+	check 'three ranks call it without that' start mpi.no n1 "$mpirun -n 1 --host n1 mpi_ranks hold : $others"
 	check 'their nodes use TCP' all_use tcp mpi.no
 	check 'they end' finish mpi.no
 }
