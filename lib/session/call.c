@@ -483,11 +483,14 @@ static int call_end(struct paxshm_session *s, unsigned slot, int rc, struct ring
 	return rc;
 }
 
+/* A call has three results. `wait_rc` says why the wait ended. `rc` says whether an answer came in the end, which a
+ * withdrawal can still bring about. `ret->result` is that answer: a grant if it came before the CANCEL, and else the
+ * reason for the withdrawal. */
 int call_run_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len,
 		  struct wait_limit wait_limit, struct ring_completion *ret)
 {
 	struct wait_notice notice = { .session = s, .key = request->key, .key_len = request->key_len };
-	int slot, rc, why;
+	int slot, rc, wait_rc;
 
 	notice.is_name = request->flags & REQUEST_NAME || request->op == REQUEST_WATCH;
 	wait_limit.notice = &notice;
@@ -495,7 +498,7 @@ int call_run_long(struct paxshm_session *s, struct ring_request *request, const 
 	slot = s->slot ? call_begin(s, request, (struct load){ bytes, len }, wait_limit) : -EACCES;
 	if (slot < 0)
 		return slot;
-	rc = why = call_await(s, (unsigned)slot, wait_limit, must_not_block(request));
+	rc = wait_rc = call_await(s, (unsigned)slot, wait_limit, must_not_block(request));
 	/* After a signal, a count keeps waiting if the language binding allows it. A withdrawn count may already have
 	 * advanced the counter, and a repeated call would then skip a number unnoticed. */
 	while (rc == -EINTR && request->op == REQUEST_COUNT && wait_limit.interrupted && s->messaging.resumes) {
@@ -506,14 +509,14 @@ int call_run_long(struct paxshm_session *s, struct ring_request *request, const 
 			return -EPERM;
 		if (!resumes)
 			break;
-		rc = why = call_await(s, (unsigned)slot, wait_limit, false);
+		rc = wait_rc = call_await(s, (unsigned)slot, wait_limit, false);
 	}
 	if ((brings_grant(request->op) || request->op == REQUEST_COUNT) && wait_limit_ended(rc))
 		/* A CANCEL cannot carry -EINTR or -EDEADLK, so those are restored below. */
 		rc = call_withdraw(s, (unsigned)slot, rc == -ETIMEDOUT ? rc : -ECANCELED);
 	rc = call_end(s, (unsigned)slot, rc, ret);
-	if (rc == 0 && (why == -EINTR || why == -EDEADLK) && ret->result == -ECANCELED)
-		ret->result = why;
+	if (rc == 0 && (wait_rc == -EINTR || wait_rc == -EDEADLK) && ret->result == -ECANCELED)
+		ret->result = wait_rc;
 	return rc;
 }
 

@@ -83,10 +83,8 @@ static void explained(struct links *ls, struct connection *c, const unsigned cha
 {
 	struct wire_hello ours = ls->config.hello;
 
-	/*
-	 * A host that has lost its state uses the history that it remembers, so that it cannot join a second cluster by
-	 * mistake.
-	 */
+	/* A host that has lost its state has no history (the cluster's random id) in its hello. The check below then
+	 * uses the one from its disk, so that the host cannot join a second cluster by mistake. */
 	if (!ours.history)
 		ours.history = ls->config.remembers;
 	c->explained = wire_type_of(frame) == WIRE_SETTINGS && wire_get_settings(frame, len, &c->settings) == 0;

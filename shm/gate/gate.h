@@ -93,7 +93,7 @@ enum gate_next {
 	GATE_WAITS,   /* in the queue: call gate_look() */
 	GATE_TELL,    /* gate_arrive(): as GATE_WAITS; others: as GATE_DONE. And the agent must be told of this gate */
 	GATE_SPIN,    /* not yet: look again when the word (if it watches) or the bell has changed, or with `sleep` */
-	GATE_SLEEP,   /* sleep while the bell holds place->value, then look again */
+	GATE_SLEEP,   /* futex-wait while the record's `bell` equals place->value, then call gate_look() */
 	GATE_WAKE,    /* wake the thread that sleeps on the named record's bell, then call again */
 	GATE_DONE,    /* nothing is left to do */
 	GATE_AGAIN,   /* other processes were faster several times: call again */

@@ -158,10 +158,10 @@ enum gate_next gate_expire_record(const struct gate_view *v, uint32_t record, ui
 		if (!atom_cas_acq_rel(&r->state, state, state_word(gen_of(state) + 1, GATE_RECORD_INVALID, count + 1)))
 			return GATE_AGAIN;
 	} else if (gate_record_state(state) == GATE_RECORD_WATCH) {
-		/*
-		 * The thread may have been handed the gate through the word, or may wait for another thread of its
-		 * session.
-		 */
+		/* A watching thread gets the gate without a change of its record, and the gate's word names only the
+		 * session. So this thread may be the owner, or may wait behind another thread of its session. The
+		 * record is invalidated in both cases, but keeps its generation, because it may still be in the
+		 * queue. */
 		if (!atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), GATE_RECORD_INVALID, count + 1)))
 			return GATE_AGAIN;
 	} else if (gate_record_state(state) != GATE_RECORD_INVALID) {

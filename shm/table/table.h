@@ -124,7 +124,8 @@ static inline uint32_t key_cells(uint32_t len)
 
 #define KEY_SHORT 16u /* bytes of a key that is looked up by its two words, without a loop */
 
-/* The words of a short key, zeros behind it, as they stand in its row. */
+/* Loads a key of at most KEY_SHORT bytes into two words, padded with zeros. A row stores its key in that form, so a
+ * lookup can compare words. */
 static inline void key_short_words(const void *key, uint32_t len, uint64_t *ret_first, uint64_t *ret_second)
 {
 	const unsigned char *at = key;

@@ -18,7 +18,9 @@
 enum space_order_kind {
 	ORDER_ENTRIES = 1, /* from: lists the entries of this host's configuration, starting at that index */
 	ORDER_RECORD,      /* space: its generation and size, as the site's leader has them */
-	ORDER_CHANGE,      /* space, generation, locks: replace that generation; locks 0: remove the space */
+	/* Resizes `space` to `locks`, or removes it if `locks` is 0. `generation` names the generation to replace, as
+	 * ORDER_RECORD has returned it. */
+	ORDER_CHANGE,
 };
 
 struct space_order {

@@ -15,7 +15,8 @@
 struct change {
 	const struct common *common;
 	struct space_order order;
-	struct space_order_entry entry; /* with the space's real name */
+	/* The agent's answer to ORDER_RECORD. Later orders use its name for the space, not the user's spelling. */
+	struct space_order_entry entry;
 	uint32_t locks_before;
 	struct space_users users;
 };

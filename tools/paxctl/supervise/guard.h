@@ -2,7 +2,8 @@
 /*
  * guard: ends a command by a deadline. It asks for the deadline again when it comes near, because leases are renewed.
  *
- * The command gets SIGTERM `grace_ms` before the deadline. At the deadline, its whole process tree gets SIGKILL.
+ * The *grace time* is the time from SIGTERM to SIGKILL, in which a process can exit cleanly. The command gets SIGTERM
+ * `grace_ms` before the deadline. At the deadline, its whole process tree gets SIGKILL.
  *
  * When the command has ended, process_tree_fate() decides about the processes that it left. If they must end, they get
  * SIGTERM, and SIGKILL after `stop_grace_ms` or at the deadline. If paxctl was asked to terminate, the grace time is

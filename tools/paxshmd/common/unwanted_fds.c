@@ -11,7 +11,9 @@
 
 #define FIRST_SIGNAL_US 50
 #define NEXT_SIGNAL_US 1000 /* the timer repeats, in case the first signal came before the wait began */
-#define BATCH_MAX 256u      /* messages of one system call: one signal ends the waits for all of them */
+/* One system call discards up to so many messages. The kernel releases their files when that call returns, so one
+ * signal ends the waits for all of them. */
+#define BATCH_MAX 256u
 
 /* The handling of SIGALRM is saved and restored, because paxshmd otherwise blocks or ignores it: see
  * program_warning_signals(). */

@@ -132,6 +132,16 @@ static enum next_owner next_owner(struct agent *a, uint32_t i, uint64_t word)
 		return l->remote_since_ns || l->release_unused || !reuse_keep_pays(a, l) ? NEXT_ELSEWHERE : NEXT_NOBODY;
 	if (gate_tokens_used(a, i) + 1 >= t->range) /* closing the gate once more uses a token */
 		return NEXT_ELSEWHERE;              /* a new delegation brings new tokens */
+	/*
+	 * This is the fairness rule. A local hand-over is cheap, but must not starve another host. So while one waits,
+	 * the lock leaves this host as soon as one of these holds:
+	 *   - the oldest local waiter came after this agent had learned of that host;
+	 *   - the next acquisition would exceed handover_max (`stop_at`; the counts wrap around);
+	 *   - handover_ns is over (`stop_ns`). The first hand-over since `closed_at` is exempt, because a single long
+	 *     hold would otherwise use up the time of all older waiters.
+	 * The first owner of a delegation is always let in, or the lock could circle among the hosts unused. Sessions
+	 * apply the same limits when they pass the gate themselves: may_pass() in shm/gate/gate.c.
+	 */
 	if (l->remote_since_ns && !first &&
 	    (MIN(request_ns, record_ns) > l->remote_since_ns || (int32_t)(t->stop_at - gate_count(word) - 1) < 0 ||
 	     (gate_count(word) - t->closed_at > 1 && agent_monotonic_ns(a, a->now_ns) >= t->stop_ns)))

@@ -131,7 +131,8 @@ struct observer_links {
 
 /* Asks for a permanent ("kept") link to `host`, unless a link exists or the last attempt was a short time ago. */
 void observer_link_wanted(struct agent *a, uint16_t host);
-void observer_link_keep(struct agent *a, uint16_t host);        /* the feed or a message uses the link */
+/* Makes the link permanent, because the feed or a message uses it. It no longer counts as a hand-off link. */
+void observer_link_keep(struct agent *a, uint16_t host);
 bool observer_link_lasts(const struct agent *a, uint16_t host); /* a link exists, and not only for hand-offs */
 void observer_link_used(struct agent *a, uint16_t host);        /* counts a hand-off on the link, in either direction */
 /* Counts a hand-off to `host` that went through the leader. True: the caller must send it LINK_WANTED now. */
