@@ -12,6 +12,8 @@
  * The older program writes EXPECTS into its record, then reads the word. Here the word is frozen, then the record is
  * read. So at least one of the two sees the other. Any process may repeat any of these swaps: nobody waits for one that
  * died.
+ *
+ * Compatibility: stays, for old programs.
  */
 #ifndef PAXSHM_SHM_GATE_GATE_OFFER_H
 #define PAXSHM_SHM_GATE_GATE_OFFER_H

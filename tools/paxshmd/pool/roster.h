@@ -4,6 +4,7 @@
  * docs/protocol.md describes the text.
  *
  * A pool of release 0.3.0 has no journal, and lists up to 16 servers. It is converted before a job joins it.
+ * Compatibility: stays, for stored files.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_POOL_ROSTER_H
 #define PAXSHM_TOOLS_PAXSHMD_POOL_ROSTER_H
