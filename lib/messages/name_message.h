@@ -13,8 +13,8 @@
  *   -EPIPE        the call may have arrived            no              if it is idempotent
  *   -ENETUNREACH  no quorum, or no route to the host   no              no        yes
  *
- * A patient call has no limit; Python's Name makes it. At the limit a call returns its last refusal, or -ETIMEDOUT if it
- * awaits an answer, and a send returns -ETIMEDOUT. Once a copy may have arrived, -EPIPE replaces every refusal.
+ * A patient call has no limit; Python's Name makes it. At the limit a call returns its last refusal, or -ETIMEDOUT if
+ * it awaits an answer, and a send returns -ETIMEDOUT. Once a copy may have arrived, -EPIPE replaces every refusal.
  *
  * No message is repeated for ever for a broken program. The result is -ECHILD if the program keeps ending before it
  * receives, and -EPIPE if it keeps ending while it handles this call.

@@ -18,8 +18,8 @@
  */
 const char *find_own_program(const char *name, const char *given, char room[PATH_MAX]);
 
-/* Looks for `file` as execvp(3) does. Returns 0 if this process may execute it, and then stores its path in `ret`, which
- * may be NULL. Else returns the -errno with which execvp() would fail. */
+/* Looks for `file` as execvp(3) does. Returns 0 if this process may execute it, and then stores its path in `ret`,
+ * which may be NULL. Else returns the -errno with which execvp() would fail. */
 int find_command(const char *file, char *ret);
 
 #endif

@@ -5,9 +5,11 @@
  * without writing there. All other code reads gates by gate_load_word(), which resolves offers, and sees plain words
  * only.
  *
- *   offered   (count c, record r, its session's slot, OFFERED)   the slot owns c if r is EXPECTS(c-1) at this gate; otherwise the gate is free
- *   frozen    the same and WATCHED                               can no longer be accepted. If r is EXPECTS(c-1) it becomes CHOSEN(c), which tells
- *                                                                its thread that it owns the gate. Then the word becomes a plain one
+ *   offered   (count c, record r, its session's slot, OFFERED)
+ *             the slot owns c if r is EXPECTS(c-1) at this gate; otherwise the gate is free
+ *   frozen    the same and WATCHED
+ *             can no longer be accepted. If r is EXPECTS(c-1) it becomes CHOSEN(c), which tells its thread that it owns
+ *             the gate. Then the word becomes a plain one
  *
  * The older program writes EXPECTS into its record, then reads the word. Here the word is frozen, then the record is
  * read. So at least one of the two sees the other. Any process may repeat any of these swaps: nobody waits for one that

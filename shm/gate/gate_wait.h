@@ -21,8 +21,8 @@ struct gate_wait_limit {
 	uint32_t serial_seen;
 	bool *interrupted; /* becomes true, and ends the wait, when a signal handler has run; NULL: no signal ends it */
 	uint64_t *slept_ns; /* if 0, it gets the time at which the thread first sleeps; NULL: not noted */
-	uint64_t *
-		look_ns; /* when to return GATE_WAIT_LOOK; if 0, it is set at the first sleep. NULL: after each second */
+	/* when to return GATE_WAIT_LOOK; if 0, it is set at the first sleep. NULL: after each second */
+	uint64_t *look_ns;
 };
 
 /* Returned by gate_wait() and gate_pass_on(), beside 0. */

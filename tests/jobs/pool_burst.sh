@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# Slurm starts 200 tasks at once, BURSTS times. Each task's script is itself the program: paxctl or Python. The machine is
-# overloaded then, so joins are slow. Every task must succeed, and add one to a file under its lock.
+# Slurm starts 200 tasks at once, BURSTS times. Each task's script is itself the program: paxctl or Python. The machine
+# is overloaded then, so joins are slow. Every task must succeed, and add one to a file under its lock.
 # shellcheck disable=SC2016,SC2154
 set -u
 : "${BURSTS:=5}"

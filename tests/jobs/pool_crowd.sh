@@ -1,12 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# HOLDERS jobs hold one lock each in a pool whose file server makes its callers queue (pool_file_server.c). The voter's job
-# is killed, then the directory stalls for a minute, and then all holders are cut off from the voter at once. Each time a
-# new job must get a lock again, and no holder may lose its own.
+# HOLDERS jobs hold one lock each in a pool whose file server makes its callers queue (pool_file_server.c). The voter's
+# job is killed, then the directory stalls for a minute, and then all holders are cut off from the voter at once. Each
+# time a new job must get a lock again, and no holder may lose its own.
 #
-# The server is as busy as with 1,000 holders, 10 ms for a change and 0.1 ms for a read. With fewer holders each call takes
-# longer, so the printed times are longer than such a pool's. The suite `membership` checks the times.
+# The server is as busy as with 1,000 holders, 10 ms for a change and 0.1 ms for a read. With fewer holders each call
+# takes longer, so the printed times are longer than such a pool's. The suite `membership` checks the times.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Under Slurm, commands and Python programs write to files that stay open, each under its file's lock in a pool. Their
-# nodes cannot reach the voter's for CUT_SECONDS. Meanwhile they keep getting SIGCONT, as from timeout(1), and the job that
-# runs the voter is killed. They must keep their locks, and the next holders must find all that they wrote.
+# nodes cannot reach the voter's for CUT_SECONDS. Meanwhile they keep getting SIGCONT, as from timeout(1), and the job
+# that runs the voter is killed. They must keep their locks, and the next holders must find all that they wrote.
 #
 # `make nfs INSIDE=tests/jobs/pool_cuts.sh` uses real NFS.
 # shellcheck disable=SC2016,SC2154,SC2317

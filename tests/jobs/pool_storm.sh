@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# An array of TASKS jobs under Slurm, with nothing but PAXSHM_POOL, does PIECES pieces of work and draws a number for each.
-# A fifth of the tasks are cancelled, killed or suspended, preferably the one that has the voter. Then only idle
+# An array of TASKS jobs under Slurm, with nothing but PAXSHM_POOL, does PIECES pieces of work and draws a number for
+# each. A fifth of the tasks are cancelled, killed or suspended, preferably the one that has the voter. Then only idle
 # holders run, and the one that has the voter is struck in each of these ways. No other job may fail.
 #
 # MOUNTS=bindfs: each node sees the pool through a mount of its own that caches names, attributes and data. The mounts

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * mutant: MUTANT(NAME) is true while that planted mistake is switched on. The product has no such hook: the edits insert
- * them into a copy (README.md).
+ * mutant: MUTANT(NAME) is true while that planted mistake is switched on. The product has no such hook: the edits
+ * insert them into a copy (README.md).
  */
 #ifndef PAXSHM_TESTS_MUTANTS_MUTANT_H
 #define PAXSHM_TESTS_MUTANTS_MUTANT_H

@@ -1,8 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# jobs.sh [PART...]: runs in the virtual machine of vm.sh: jobs, MPI and pools on the nodes n1 to n3. Each node has a name, a
-# /tmp and a network namespace, with the address of its RDMA device. Prints a line for each check, and fails if one fails.
+# jobs.sh [PART...]: runs in the virtual machine of vm.sh: jobs, MPI and pools on the nodes n1 to n3. Each node has a
+# name, a /tmp and a network namespace, with the address of its RDMA device. Prints a line for each check, and fails if
+# one fails.
 # shellcheck disable=SC2016,SC2317 # check() calls the functions
 set -u
 # shellcheck source=tests/rdma/check.sh

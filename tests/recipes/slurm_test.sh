@@ -1,7 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The Slurm job of docs/recipes.md on a cluster of two nodes, with Slurm's own daemons: four ranks find the job's server.
+# The Slurm job of docs/recipes.md on a cluster of two nodes, with Slurm's own daemons: four ranks find the job's
+# server.
 . tests/recipes/recipe.sh
 
 needs 'a Slurm job' python3 bash munged slurmctld slurmd srun sbatch

@@ -4,8 +4,8 @@
  * renewal before paxctl would pause or terminate its command, and each running holder that reaches the directory keeps
  * its lock. may_pause() lists the known exceptions to the first half; the second has none.
  *
- * The suite prints a table of faults and pools. A cell is the longest time for which a healthy member had no renewal, in
- * seconds. "!" means that paxctl would have acted, and "L" that a lock was lost. POOL_SEEDS=N runs more seeds, and
+ * The suite prints a table of faults and pools. A cell is the longest time for which a healthy member had no renewal,
+ * in seconds. "!" means that paxctl would have acted, and "L" that a lock was lost. POOL_SEEDS=N runs more seeds, and
  * POOL_SEED=N traces one.
  */
 #include "tests/tools/paxshmd/pool/simulated_programs.h"

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# manylinux.sh BUILD: builds the wheel for any Linux with glibc 2.28 or later, into BUILD/dist. Such a wheel may not need
-# the system's OpenSSL, so its paxshmd contains one. micromamba gets that and the other tools from conda-forge.
+# manylinux.sh BUILD: builds the wheel for any Linux with glibc 2.28 or later, into BUILD/dist. Such a wheel may not
+# need the system's OpenSSL, so its paxshmd contains one. micromamba gets that and the other tools from conda-forge.
 set -eu
 
 command -v micromamba >/dev/null || { echo 'make wheel MANYLINUX=1 needs micromamba' >&2 && exit 1; }

@@ -24,12 +24,12 @@ struct stall {
 
 /* Returns true, and sets `cause`, if the wait for the lease must end after `waited_ms`. */
 bool stall_is_hopeless(struct stall *s, uint64_t waited_ms);
-/* Returns whether the command can be paused, or stay so; `paused` has the processes that were stopped so far. It may stop
- * more and add them, also if it returns false. It prints a line when a pause begins, and sets `cause` if a process
+/* Returns whether the command can be paused, or stay so; `paused` has the processes that were stopped so far. It may
+ * stop more and add them, also if it returns false. It prints a line when a pause begins, and sets `cause` if a process
  * prevents the pause. */
 bool stall_can_pause(struct stall *s, struct pid_list *paused);
-/* Returns whether the process tree has a launcher that is at least so old. It reads no memory of a process, so it cannot
- * block. */
+/* Returns whether the process tree has a launcher that is at least so old. It reads no memory of a process, so it
+ * cannot block. */
 bool stall_sees_launcher(uint64_t age_ms);
 
 #endif

@@ -28,7 +28,8 @@ struct watcher_address watcher_address_of_name(uint64_t history, const char *key
 	return address_of("name", hash_bytes(history, key, strlen(key)), program->pid, program->token);
 }
 
-/* The same key may be held in several clusters or spaces, and containers that share a network have pids of their own. */
+/* The same key may be held in several clusters or spaces, and containers that share a network have pids of their
+ * own. */
 struct watcher_address watcher_address_of_lock(const struct common *common, pid_t pid)
 {
 	const char *parts[] = { common->key, common->socket ? common->socket : getenv("PAXSHM_SOCKET"),

@@ -74,8 +74,8 @@ int watcher_start(struct watcher_plan *plan, uint64_t *ret_token)
 	plan->pidfd = open_process(plan->command, plan->pid);
 	if (plan->pidfd < 0)
 		return exit_status(plan->pidfd);
-	/* The watcher dies with this process until it has the name or lock, so an interrupted wait leaves no watcher in the
-	 * queue. */
+	/* The watcher dies with this process until it has the name or lock, so an interrupted wait leaves no watcher in
+	 * the queue. */
 	pid_t watcher = fork_with_socket(SIGKILL, SOCK_STREAM, &ready);
 
 	if (watcher < 0)

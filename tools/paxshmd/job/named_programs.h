@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * named_programs: terminates a task's named programs when its job seems to end. If the batch system killed them together
- * with the agent, their names would stay taken for a lease.
+ * named_programs: terminates a task's named programs when its job seems to end. If the batch system killed them
+ * together with the agent, their names would stay taken for a lease.
  *
  * A program gets SIGTERM, and SIGKILL 2 s later. Both functions return when the programs have ended, or after 3 s. They
  * signal processes, because a stop by name could hit a successor in another job.

@@ -131,8 +131,8 @@ enum gate_next gate_take_back(struct agent *a, uint32_t i, uint64_t since_ns)
 		next = gate_close(&a->gates, i);
 	if (next == GATE_DONE)
 		return next;
-	/* A session that is stopped right after its release does not report it, so the agent polls for a waiter. It does
-	 * not poll otherwise, because a pool's agent closes the gate of each held lock. */
+	/* A session that is stopped right after its release does not report it, so the agent polls for a waiter. It
+	 * does not poll otherwise, because a pool's agent closes the gate of each held lock. */
 	if (next != GATE_WAITS || since_ns != NEVER || gate_top(word))
 		recheck_later(a, i);
 	return GATE_WAITS;
