@@ -50,7 +50,9 @@ make_work
 cd "$work" || exit 1
 export PATH=$out/usr/bin:$PATH PKG_CONFIG_PATH=$out/usr/lib/pkgconfig PYTHONPATH=$out/usr/lib/paxshm/python
 
-page=README.md && recipe first.c && recipe count.py && recipe tour.sh
+page=README.md && recipe count.py
+page=docs/examples/README.md && recipe tour.sh
+cp "$top/docs/examples/first.c" .
 page=docs/cxx.md && recipe count.cpp
 page=docs/fortran.md && recipe append.f90
 strict=(-Wall -Wextra -Werror "${on_glibc[@]}")

@@ -57,6 +57,7 @@ cat >steps.sh <<'END'
 #SBATCH --nodes=3 --ntasks-per-node=2
 PATH=/run/nodes/bin:/usr/bin:/bin
 SLURM_EXPORT_ENV=ALL sh update.sh
+cat number
 export SLURM_NTASKS_PER_NODE=1 SLURM_NTASKS=3 SLURM_NPROCS=3
 sh overlap paxctl job --
 sh overlap paxctl job -- paxctl job --filelock --
