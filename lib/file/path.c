@@ -2,9 +2,11 @@
 #define _GNU_SOURCE
 #include "lib/file/path.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -140,15 +142,31 @@ int path_resolve_now(const char *path, char ret[PATH_MAX])
 	return resolve(path, ret, true);
 }
 
-/* FUSE keeps a cached name even after the forced statx() has failed, so only that call tells of a removal. */
+static bool is_listed(const char *path)
+{
+	const char *name = basename(path);
+	char directory[PATH_MAX];
+
+	snprintf(directory, sizeof(directory), "%.*s.", (int)(name - path), path);
+	DIR *all = opendir(directory);
+	bool found = false;
+
+	for (const struct dirent *entry; all && !found && (entry = readdir(all));)
+		found = strcmp(entry->d_name, name) == 0;
+	if (all)
+		closedir(all);
+	return found;
+}
+
+/* FUSE keeps a cached name even after the forced statx() has failed, so only that call tells of a removal. It asks about
+ * the cached inode, however, and another file may have the name by now. The directory's listing decides that. */
 int path_still_exists(const char *path, int flags, struct stat *ret)
 {
 	struct statx fresh;
+	bool is_gone = statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC | flags, STATX_CTIME, &fresh) < 0 && errno == ENOENT;
 
-	if (statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC | flags, STATX_CTIME, &fresh) < 0 && errno == ENOENT)
-		return 0;
 	if (fstatat(AT_FDCWD, path, ret, flags) == 0)
-		return 1;
+		return !is_gone || is_listed(path);
 	return errno == ENOENT ? 0 : -errno;
 }
 

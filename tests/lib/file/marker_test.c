@@ -16,6 +16,7 @@
 static char folder[] = "/tmp/paxshm-marker-test-XXXXXX";
 static struct marker worker, looker;
 static void (*after_the_record)(void);
+static const char *replaced = ""; /* statx(2) fails for this path, as on FUSE if its cached inode is gone */
 
 /* Replaces statx(2) to run the hook `after_the_record` between the search for a record and the look at the output. */
 int statx(int directory, const char *path, int flags, unsigned mask, struct statx *ret)
@@ -26,7 +27,7 @@ int statx(int directory, const char *path, int flags, unsigned mask, struct stat
 		after_the_record = NULL;
 		step();
 	}
-	return (int)syscall(SYS_statx, directory, path, flags, mask, ret);
+	return (int)syscall(SYS_statx, directory, strcmp(path, replaced) == 0 ? "absent" : path, flags, mask, ret);
 }
 
 static void (*after_the_link)(void);
@@ -83,6 +84,13 @@ Test(marker, an_output_that_goes_with_its_record_is_not_done)
 Test(marker, the_output_of_the_next_attempt_is_not_done)
 {
 	after_the_record = begin_anew;
+	cr_expect_eq(marker_needed(&looker), 1);
+}
+
+Test(marker, a_record_that_the_next_attempt_has_replaced_still_counts)
+{
+	begin_anew();
+	replaced = worker.record;
 	cr_expect_eq(marker_needed(&looker), 1);
 }
 
