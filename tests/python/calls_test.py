@@ -27,9 +27,11 @@ def stop():
     signal.signal(signal.SIGTERM, lambda *_: os._exit(1))
     paxshm.stop(os.environ["PAXSHM_NAME"])
 
-def terminate_worker():
-    worker = multiprocessing.get_context("fork").Process(target=time.sleep, args=[600])
-    worker.start(), worker.terminate(), worker.join(30)
+def terminate_worker(when_ready=False):
+    fork = multiprocessing.get_context("fork")
+    ready = fork.Event()
+    worker = fork.Process(target=lambda: [ready.set() or time.sleep(0.1) for _ in range(600)])
+    worker.start(), when_ready and ready.wait(), worker.terminate(), worker.join(30)
     return worker.exitcode
 
 paxshm.serve(lambda data: repr(eval(data)).encode())
@@ -65,13 +67,19 @@ class FailingServers(CallTest):
         name = self.server()
         for _ in range(10):
             self.assertEqual(name.call(b"terminate_worker()"), b"-15")
+        name.call(b"signal.signal(signal.SIGTERM, signal.signal(signal.SIGTERM, signal.SIG_IGN))")
+        self.assertEqual(name.call(b"terminate_worker(when_ready=True)"), b"-15")
         name.stop(PATIENCE)
 
     def test_a_call_that_ends_its_servers_is_given_up(self):
         for how in "os.abort", "lambda: sys.exit(3)", "sys.exit":
-            error = self.failure(errno.EPIPE, self.server().call, f"end(200, {how})".encode())
+            error = self.failure(errno.EPIPE, self.server().call, f"end(200, {how})".encode(), 10 * PATIENCE)
             self.assertNotIsInstance(error, paxshm.Timeout)
             self.assertGreaterEqual(len(os.listdir(self.cwd)), 5)  # a slow caller may miss an end
+
+    def test_a_call_without_a_timeout_does_not_end_servers_for_ever(self):
+        self.failure(errno.EPIPE, self.server().call, b"end(30, stop)")
+        self.assertEqual(len(os.listdir(self.cwd)), 20)
 
     def test_a_stop_or_a_kill_does_not_count(self):
         for how in "stop", "lambda: os.kill(os.getpid(), 9)":
