@@ -110,7 +110,7 @@ tests:
         exp_alerts:
           - exp_labels: { paxshm_cluster: c, instance: a, severity: warning }
             exp_annotations:
-              summary: "The voter a has no era file on a disk, which recovery from a power cut needs."
+              summary: "The voter a cannot write its state to a disk. Do not reboot another voter."
 
   - name: a configuration that is not in effect is reported after an hour
     interval: 1m

@@ -63,12 +63,14 @@ int config_state_write(const char *socket, const struct config_state *s)
 
 	if (fd < 0)
 		return -errno;
-	bool written =
-		fchmod(fd, 0644) == 0 &&
-		dprintf(fd, "keeper: %d\nreloads: %u\nfile: %llu %s\nkey file: %llu %s\nkeys: %s\nrefused: %s\n",
-			(int)s->keeper, s->reloads, (unsigned long long)s->file.modified_ns, s->file.path,
-			(unsigned long long)s->key_file.modified_ns, s->key_file.path, s->keys, s->refused) > 0 &&
-		rename(unfinished, path_of(socket, "", path)) == 0;
+	bool written = fchmod(fd, 0644) == 0 &&
+		       dprintf(fd,
+			       "keeper: %d\nreloads: %u\nfile: %llu %s\nkey file: %llu %s\nkeys: %s\nrefused: %s\n"
+			       "ledger fails: %d\n",
+			       (int)s->keeper, s->reloads, (unsigned long long)s->file.modified_ns, s->file.path,
+			       (unsigned long long)s->key_file.modified_ns, s->key_file.path, s->keys, s->refused,
+			       s->ledger_fails) > 0 &&
+		       rename(unfinished, path_of(socket, "", path)) == 0;
 	int rc = written ? 0 : -errno;
 
 	close(fd);
@@ -108,5 +110,6 @@ bool config_state_read(const char *socket, struct config_state *ret)
 	read_source(&ret->key_file, next_value(&rest));
 	snprintf(ret->keys, sizeof(ret->keys), "%s", next_value(&rest));
 	snprintf(ret->refused, sizeof(ret->refused), "%s", next_value(&rest));
+	ret->ledger_fails = *next_value(&rest) == '1';
 	return ret->keeper > 0;
 }

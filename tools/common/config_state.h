@@ -2,6 +2,7 @@
 /*
  * config_state: the file SOCKET.config, in which the keeper of a site says which configuration is in force. It has
  * lines of a name, a colon and a value, and no secret: the name of a key also travels in each TLS handshake.
+ * Readers go by position, so add a line only at the end. A line that an older keeper omits reads as empty.
  *
  * Used by: the keeper, paxshmd --reload, paxctl status and paxctl metrics.
  */
@@ -24,6 +25,7 @@ struct config_state {
 	} file, key_file;
 	char keys[CONFIG_STATE_TEXT];    /* their names, with spaces between; links are made with the first */
 	char refused[CONFIG_STATE_TEXT]; /* why the last reload was refused; "": it was not */
+	bool ledger_fails;               /* the last write of the ledger of spaces failed */
 };
 
 /* Notes a file that is about to be read. */

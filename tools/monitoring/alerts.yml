@@ -40,7 +40,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The voter {{ $labels.instance }} has no era file on a disk, which recovery from a power cut needs."
+          summary: "The voter {{ $labels.instance }} cannot write its state to a disk. Do not reboot another voter."
 
       - alert: PaxshmConfigNotInForce
         expr: paxshm_config_in_force == 0

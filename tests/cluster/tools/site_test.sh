@@ -134,7 +134,24 @@ so_is_a_site_without_room_for_the_space() {
 	says 'another space' '^cause +this site has no room'
 }
 
+# A voter rewrites its era files when the voters change. It keeps its vote if that fails.
+a_voter_that_cannot_write_an_era_file_is_not_settled() {
+	[ "$(id -u)" = 0 ] || { not_tried 'the era file of a space (not root)' && return; }
+	status 'a space' 0 paxctl --space user-1 lock -w 30 key -- true
+	until_true 'the space settles' paxctl status --settled
+	for file in "$PAXCLUSTER_DIR"/1/state/era.* "$PAXCLUSTER_DIR"/1/state/spaces/user-1/era.*; do
+		mv "$file" kept && mkdir "$file"
+		sed -i '/"host[34]"/{s/"voter"/"observer"/;t;s/"observer"/"voter"/}' "$conf"
+		reload_all 0
+		until_true "$file is reported" shows 1 'this voter cannot write its .*: free or repair its disk'
+		until_true 'another voter settles' at 2 paxctl status --settled
+		status "$file" 75 paxctl status --settled
+		rmdir "$file" && mv kept "$file"
+		until_true 'the file is written' paxctl status --settled
+	done
+}
+
 run_cases a_refused_reload_fails_and_is_shown a_reload_of_something_else_fails \
 	a_key_is_rotated_while_a_restart_is_pending \
 	the_host_with_other_voters_is_named a_full_table_is_a_failure so_is_a_host_without_claims so_is_a_host_without_sessions \
-	so_is_a_site_without_room_for_the_space
+	so_is_a_site_without_room_for_the_space a_voter_that_cannot_write_an_era_file_is_not_settled

@@ -202,6 +202,7 @@ Test(disks, a_new_machine_whose_disk_is_full_says_so_and_writes_its_record_when_
 	is_spoilt = true;
 	rig_start_host(1, false);
 	expect_in_status(1, "era file NOT WRITTEN: No space left on device");
+	expect_in_status(1, "WARNING: this voter cannot write its state");
 	expect_higher_token(1);
 	remount(1, "remount,size=1m");
 	expect_all_vote();

@@ -204,8 +204,8 @@ static void print_votes(struct prometheus *p, const struct sample *m)
 	if (m->era.size)
 		prometheus_gauge(p, "era", m->era.era, "Rises when a majority of the voters has lost its state.");
 	if (m->era.size && m->era.record)
-		prometheus_gauge(p, "era_file_on_disk", m->era.record == ERA_FILE_ON_DISK,
-				 "1 if this voter has written its era file to a disk.");
+		prometheus_gauge(p, "era_file_on_disk", m->era.record == ERA_FILE_ON_DISK && !m->config.ledger_fails,
+				 "1 if this voter has written its era file to a disk, and can write its ledger.");
 }
 
 static void print_configuration(struct prometheus *p, struct config_state state)

@@ -1,9 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxctl/common/voters.h"
 
+#include <errno.h>
+
+#include "tools/common/config_state.h"
+
 bool is_voter(const struct paxshm_host *host)
 {
 	return host->role == ROLE_VOTER || host->role == ROLE_VOTELESS;
+}
+
+bool cannot_write_state(paxshm_session *s)
+{
+	struct paxshm_era era = PAXSHM_INIT(era);
+	struct config_state state;
+
+	return (paxshm_era(s, &era) == 0 && era.record < 0 && era.record != -EAGAIN) ||
+	       (config_state_read(paxshm_socket(s), &state) && state.ledger_fails);
 }
 
 bool is_settled(paxshm_session *s, const struct paxshm_status *st)
@@ -15,7 +28,7 @@ bool is_settled(paxshm_session *s, const struct paxshm_status *st)
 		if (is_voter(&host) && (host.role == ROLE_VOTELESS || (!host.linked && host.id != st->host_id)))
 			return false;
 	}
-	return st->quorum;
+	return st->quorum && !cannot_write_state(s);
 }
 
 bool is_older(int link)

@@ -15,7 +15,10 @@
 
 bool is_voter(const struct paxshm_host *host); /* with or without a vote */
 
-/* Returns whether this host has a leader and links to all voters, and all of them can vote. */
+/* Returns whether this host's last write of the session's era file, or of the ledger of spaces, has failed. */
+bool cannot_write_state(paxshm_session *s);
+
+/* Returns whether this host can write its state, has a leader and links to all voters, and all of them can vote. */
 bool is_settled(paxshm_session *s, const struct paxshm_status *st);
 
 bool is_older(int link); /* whether a result of paxshm_link() shows an earlier version */

@@ -117,6 +117,8 @@ static int read_state(paxshm_session *s, struct space_state *space)
 	read_voters(s, space);
 	if (!*space->trouble && !space->status.quorum)
 		strcpy(space->trouble, "it has no quorum");
+	if (!*space->trouble && era.record < 0 && era.record != -EAGAIN)
+		strcpy(space->trouble, "this voter cannot write its era file: free or repair its disk");
 	return 0;
 }
 

@@ -387,6 +387,10 @@ static int tend_spaces(struct keeper *k)
 
 	space_keepers_reap(&k->spaces, k->agent.control, now_ns);
 	until_ns = space_recorder_tick(&k->recorder, k->agent.control, now_ns);
+	if (k->shown.ledger_fails != (k->recorder.pause_ns != 0)) {
+		k->shown.ledger_fails = k->recorder.pause_ns != 0;
+		show_config(k);
+	}
 	start_ns = space_keepers_tick(&k->spaces, program_file(&k->program), now_ns);
 	until_ns = MIN(until_ns, start_ns);
 	if (until_ns == NEVER)

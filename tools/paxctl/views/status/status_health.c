@@ -17,6 +17,8 @@ const char *health_text(const struct health *h)
 		return "FAILED: this host cannot get locks; the cause is shown below";
 	if (h->no_lease)
 		return "FAILED: this host has no lease";
+	if (h->cannot_write)
+		return "WARNING: this voter cannot write its state: free or repair its disk";
 	if (h->partly_full)
 		return "WARNING: locks work, but a part of the tables is full; see \"capacity\" below";
 	if (h->voter_down)
@@ -56,6 +58,7 @@ void print_health(paxshm_session *s, const struct paxshm_status *st, const char 
 		.no_quorum = !st->quorum,
 		.obstacle = obstacle != NULL,
 		.no_lease = st->lease_until_ns <= paxshm_deadline_ms(0),
+		.cannot_write = cannot_write_state(s),
 		.no_era_file = paxshm_era(s, &era) == 0 && (era.record < 0),
 		.voters_change = paxshm_next_voters(s, &next) > 0,
 		.partly_full = is_partly_full(st) || (paxshm_name_room(s, &room) == 0 && room.names >= room.names_max),

@@ -10,7 +10,7 @@
 /* What can be wrong. All fields are false on a healthy host. */
 struct health {
 	bool refused, no_quorum, obstacle, no_lease;
-	bool partly_full, config_not_in_force, unlike_voters;
+	bool cannot_write, partly_full, config_not_in_force, unlike_voters;
 	bool voter_down, voter_without_vote, no_era_file, voters_change, space_unsettled, older_host;
 	bool space_absent; /* not a fault, but there is no evidence that locks work */
 };

@@ -21,7 +21,8 @@ struct space_recorder {
 	struct space_batch *writing; /* in memory that is shared with the child, which adds what it finds */
 	uint64_t complete_for;       /* the value for the next write */
 	struct agent_process child;  /* its pidfd is readable when it has ended */
-	uint64_t write_at_ns, pause_ns;
+	uint64_t write_at_ns;
+	uint64_t pause_ns; /* 0 unless the last write failed */
 };
 
 void space_recorder_init(struct space_recorder *r, struct space_keepers *keepers);
