@@ -12,20 +12,29 @@
 
 #define VOTER_OBSTACLE "no quorum: this job cannot run the pool's voter: "
 
-/* Returns whether this host has not joined its space yet, and at least half of the space's voters cannot vote. */
+/* Returns whether a majority of a site's voters is connected, but too few of those have a vote. The network is then not
+ * the cause of a missing quorum. */
 static bool lacks_votes(const struct tables *t)
 {
-	unsigned votes = 0, voteless = 0;
+	unsigned voters = 0, connected = 0, votes = 0;
 
-	if (!t->space[0] || strcmp(t->space, SPACE_DEFAULT) == 0 || atom_load_relaxed(&t->incarnation))
-		return false;
 	for (uint32_t id = 1; id < t->n_hosts; id++) {
 		uint32_t role = atom_load_relaxed(&tables_host(t, id)->role);
+		bool is_linked = id == t->self || atom_load_relaxed(&tables_host(t, id)->linked);
 
-		votes += role == HOST_VOTER;
-		voteless += role == HOST_VOTELESS;
+		voters += role == HOST_VOTER || role == HOST_VOTELESS;
+		connected += is_linked && (role == HOST_VOTER || role == HOST_VOTELESS);
+		votes += is_linked && role == HOST_VOTER;
 	}
-	return voteless && voteless >= votes;
+	return cluster_kind(t->cluster) == CLUSTER_OF_SITE && connected > voters / 2 && votes <= voters / 2;
+}
+
+static const char *lost_votes_or(const struct tables *t, const char *usual)
+{
+	if (!lacks_votes(t))
+		return usual;
+	return "no quorum: too many voters are new or have lost their state (if this lasts, see RESTARTS AND LOST "
+	       "STATE in paxshmd(8))";
 }
 
 /* Returns an obstacle that is specific to this host, or NULL. Agents of older releases publish none. */
@@ -34,6 +43,7 @@ static const char *host_obstacle(const struct tables *t)
 	const struct names *n = tables_names(t);
 	enum cluster_kind kind = cluster_kind(t->cluster);
 	bool hears_leader = atom_load_acquire(&t->quorum) == QUORUM_STANDS && atom_load_relaxed(&t->leader);
+	bool joins_space = t->space[0] && strcmp(t->space, SPACE_DEFAULT) != 0 && !atom_load_relaxed(&t->incarnation);
 
 	if (atom_load_relaxed(&t->refused_by))
 		return ADVICE_WITH_LOG(kind,
@@ -58,10 +68,10 @@ static const char *host_obstacle(const struct tables *t)
 			"list of voters (",
 			")");
 	case OBSTACLE_NO_LEASE:
-		if (!hears_leader && lacks_votes(t))
+		if (!hears_leader && joins_space && lacks_votes(t))
 			return "no quorum yet: the space begins a new era, as after a resize or removal; with a "
-			       "majority "
-			       "of the voters that takes about 15 s, with default leases (see paxctl status)";
+			       "majority of the voters that takes about 15 s, with default leases (if this lasts, see "
+			       "SPACES in paxshmd(8))";
 		return hears_leader
 			       ? ADVICE_WITH_LOG(kind,
 						 "no quorum: this host knows a leader, but has no lease from it (", ")")
@@ -113,9 +123,10 @@ const char *paxshm_obstacle(paxshm_session *s)
 				 "new one)"
 			       : paxshm_strerror(-ENOTCONN);
 	if (s->absent.reopen && !tables_fresh(s))
-		return "no quorum: nothing is known about this space, because the voters of the site do not answer";
+		return lost_votes_or(s->tables, "no quorum: nothing is known about this space, because the voters of "
+						"the site do not answer");
 	obstacle = host_obstacle(s->tables);
 	if (!obstacle && tables_fresh(s) && atom_load_acquire(&s->tables->quorum) != QUORUM_LEADERLESS)
 		return NULL;
-	return voter_obstacle(s, obstacle ? obstacle : paxshm_strerror(-ENETUNREACH));
+	return voter_obstacle(s, obstacle ? obstacle : lost_votes_or(s->tables, paxshm_strerror(-ENETUNREACH)));
 }

@@ -162,6 +162,17 @@ until_true 'the voter learns what it has missed' has_places vote3 'alice yes car
 on vote3 paxctl --space user-alice spaces | grep -q '/65536 ' || fail 'alice has no more room'
 until_true 'a name is resolved without a reload' has_places vote2 'alice yes carol yes bob closed gone closed '
 
+# ---- two voters are reinstalled together ----
+
+for name in vote2 vote3; do on $name sh -c 'systemctl stop paxshmd && rm -r /var/lib/paxshm /run/paxshm'; done
+until_true 'the status does not refer to itself' shows vote1 "^cause .*cannot reach a majority of the cluster's voters$"
+for name in vote2 vote3; do on $name systemctl start paxshmd; done
+for name in $hosts; do
+	until_true "$name names the cause" shows "$name" '^cause .*have lost their state'
+done
+until_true 'so does a space that does not exist' on vote1 sh -c 'paxctl --space user-7 status | grep "^cause .*lost their state"'
+grep 'No action is needed' "$work"/*/log && fail 'a log promises a recovery'
+
 # ---- each line that docs/admin.md quotes must have been printed ----
 
 cat "$work/node0001/log" >>"$work/seen"

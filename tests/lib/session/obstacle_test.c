@@ -40,6 +40,31 @@ Test(obstacle, each_state_of_the_host_has_its_words)
 	expect_words("list of voters");
 }
 
+/* Sets the roles of three voters, and whether this host has links to the two others. */
+static void set_voters(uint32_t role_of_others, uint32_t first_link, uint32_t second_link)
+{
+	struct tables *t = testbed.tables;
+
+	cr_assert_eq(t->self, 1);
+	tables_host(t, 1)->role = HOST_VOTER;
+	tables_host(t, 2)->role = tables_host(t, 3)->role = role_of_others;
+	tables_host(t, 2)->linked = first_link;
+	tables_host(t, 3)->linked = second_link;
+}
+
+Test(obstacle, lost_votes_are_the_cause_only_if_a_majority_is_connected)
+{
+	testbed_heard(0, false);
+	set_voters(HOST_VOTELESS, LINKED_UP, LINKED_UP);
+	expect_words("lost their state (if this lasts, see RESTARTS AND LOST STATE");
+	set_voters(HOST_VOTELESS, LINKED_UP, 0);
+	expect_words("lost their state");
+	set_voters(HOST_VOTELESS, 0, 0);
+	expect_words("cannot reach a majority");
+	set_voters(HOST_VOTER, LINKED_UP, 0);
+	expect_words("cannot reach a majority");
+}
+
 Test(obstacle, a_session_whose_socket_the_program_has_closed_says_so)
 {
 	close(session->socket);

@@ -134,6 +134,8 @@ static void print_text(paxshm_session *s, const struct report *report, const str
 
 	if (!obstacle)
 		obstacle = lack_text(st, lack);
+	const char *referral = obstacle ? strstr(obstacle, " (see paxctl status)") : NULL; /* is left out */
+
 	print_health(s, st, obstacle, count_unsettled(&report->others) > 0);
 	if (space_is_absent(st))
 		print_absence(st, hosts);
@@ -153,7 +155,7 @@ static void print_text(paxshm_session *s, const struct report *report, const str
 		      "see event=voters.refused in the log\n",
 		      st->refused_by);
 	else if (obstacle)
-		print("cause     %s\n", obstacle);
+		print("cause     %.*s\n", (int)(referral ? (size_t)(referral - obstacle) : strlen(obstacle)), obstacle);
 	print_other_spaces(&report->others);
 	print("lease     %s\n", lease_text(st, lease));
 	print("log       applied %" PRIu64 ", chosen %" PRIu64 ", ballot %" PRIu64 "\n", st->applied, st->chosen,

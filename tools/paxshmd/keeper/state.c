@@ -218,13 +218,13 @@ static void log_bootstrap(const struct keeper *k)
 		log_line(LOG_NOTICE, "event=cluster.founding cluster=%s", log_quote(c->cluster));
 	else if (c->space)
 		log_line(LOG_NOTICE, "event=voter.without_memory text=\"this voter was started without state: it does "
-				     "not vote until "
-				     "all other voters are connected, or a new era begins. No action is needed\"");
+				     "not vote until all other voters are connected, or a new era begins. If this "
+				     "lasts, see SPACES in paxshmd(8)\"");
 	else if (k->options.bootstrap)
 		log_line(LOG_WARNING,
 			 "event=voter.memory_lost text=\"this voter was a member before and has lost its state (%s): "
 			 "it does not vote until all other voters are connected or, if a majority has lost its state, "
-			 "until a new era begins. No action is needed\"",
+			 "until a new era begins. If this lasts, see RESTARTS AND LOST STATE in paxshmd(8)\"",
 			 k->mark);
 	else
 		log_line(LOG_WARNING,
