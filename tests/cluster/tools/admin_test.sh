@@ -101,6 +101,22 @@ until_true 'the node holds the lock' on vote2 sh -c 'paxctl holder site-check | 
 type vote2 'Meanwhile' '## 6.'
 grep -q node0001 "$work/said" || fail "the holder is: $(cat "$work/said")"
 
+# ---- an agent is older than the installed program ----
+
+runs_release() {
+	type vote3 'the release of the running agent' '## '
+	[ "$(cat "$work/said")" = "$1" ] || fail "the agent is $1, but the page's command says: $(cat "$work/said")"
+}
+installed=$(paxshmd --version)
+earlier=$(echo "$installed" | tr 1-9 0)
+LC_ALL=C sed "s/$installed/$earlier/" "$BUILD/paxshmd" >"$work/bin/paxshmd" && chmod +x "$work/bin/paxshmd"
+on vote3 systemctl restart paxshmd
+ln -sf "$BUILD/paxshmd" "$work/bin/paxshmd"
+runs_release "$earlier"
+on vote3 systemctl restart paxshmd
+runs_release "$installed"
+until_true 'the upgraded voter votes' on vote3 paxctl status --settled
+
 # ---- faults of a running cluster ----
 
 until_true 'a waiter is told of the holder' times_out

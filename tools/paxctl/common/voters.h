@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* voters: the roles of hosts, and what a rolling upgrade has to know: whether the cluster is settled, and which hosts
- * run an earlier version. */
+ * have a lower protocol level. */
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_VOTERS_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_VOTERS_H
 
@@ -21,6 +21,6 @@ bool cannot_write_state(paxshm_session *s);
 /* Returns whether this host can write its state, has a leader and links to all voters, and all of them can vote. */
 bool is_settled(paxshm_session *s, const struct paxshm_status *st);
 
-bool is_older(int link); /* whether a result of paxshm_link() shows an earlier version */
+bool is_older(int link); /* whether a result of paxshm_link() shows a lower protocol level */
 
 #endif
