@@ -244,7 +244,7 @@ static void print_counters(struct prometheus *p, const struct paxshm_status *st)
 	prometheus_counter(p, "releases_total", st->releases, "Locks that this host returned to the cluster.");
 	prometheus_counter(p, "revocations_total", st->revocations,
 			   "Locks returned because another host requested them.");
-	prometheus_counter(p, "evictions_total", st->evictions, "Idle locks evicted because a table was nearly full.");
+	prometheus_counter(p, "evictions_total", st->evictions, "Idle locks evicted after keep_ms, or to make room.");
 	prometheus_counter(p, "repairs_total", st->repairs, "Gates that the agent repaired after a process died.");
 	prometheus_counter(p, "overwritten_total", st->nonsense, "Gates that a program had overwritten.");
 }

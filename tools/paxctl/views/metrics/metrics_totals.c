@@ -239,7 +239,7 @@ void print_total_metrics(struct prometheus *p, const struct totals *t, const str
 	print_counter(p, "spaces_revocations_total", at[REVOCATIONS],
 		      "Locks of all spaces returned because another host requested them.");
 	print_counter(p, "spaces_evictions_total", at[EVICTIONS],
-		      "Idle locks of all spaces evicted because a table was nearly full.");
+		      "Idle locks of all spaces evicted after keep_ms, or to make room.");
 	print_counter(p, "spaces_deaths_total", at[DEATHS], "Exclusive locks of all spaces whose holder died.");
 	if (!bounds_us)
 		return;
