@@ -108,6 +108,24 @@ until_true 'three hosts vote' all_vote
 : >"$work/free"
 wait $holder || fail 'a lock was lost'
 
+# ---- the voters get new addresses as docs/admin.md says, while the observer holds a lock ----
+
+hold moved on damson paxctl lock --grace 0 moved
+n=0
+for moved in apple banana cherry; do
+	n=$((n + 1))
+	on $moved ip address add 10.0.0.1$n/24 dev eth0
+	sed -i "s/10.0.0.$n:/10.0.0.1$n:/" "$work/conf"
+	for name in $hosts; do
+		give_files "$name"
+		on "$name" systemctl reload paxshmd
+	done
+	until_true "$moved refuses the reload" grep -q "config.refused.*only one voter's address in each edit" "$work/$moved/log"
+	on $moved systemctl restart paxshmd
+	for name in $hosts; do until_true "$name has settled" on "$name" paxctl status --settled; done
+done
+let_go moved || fail 'new addresses cost a lock'
+
 # ---- replace ----
 
 cut_power cherry

@@ -16,6 +16,8 @@ static const struct config_host *host_of(const struct config *c, uint16_t id)
 /* The remedies for a refused reload. A setting on which all hosts must agree cannot be changed by a rolling restart,
  * because no majority would keep its state. */
 #define BY_RESTART " cannot change while paxshmd runs: restart paxshmd, one voter at a time: see SIGNALS in paxshmd(8)"
+#define BY_ONE_EDIT \
+	" needs a restart, which ends its sessions. Change only one voter's address in each edit: see admin.md"
 #define BY_BOOTSTRAP \
 	" cannot change in a running cluster, because all hosts must agree on it. Warning: a change needs a new " \
 	"cluster, which restarts the fencing tokens (CHANGING CLUSTER-WIDE SETTINGS in paxshmd(8))"
@@ -62,7 +64,7 @@ static struct fixed find_fixed(const struct config *now, const struct config *ne
 		  FIXED("this host's name or id", BY_RESTART) },
 		/* The address behind a name may change: the agent follows it. */
 		{ !strcmp(self->address_text, then->address_text) || addresses_same(self->addresses, then->addresses),
-		  FIXED("this host's address", BY_RESTART) },
+		  FIXED("this host's address", BY_ONE_EDIT) },
 	};
 	unsigned i = 0;
 
