@@ -2,6 +2,8 @@
 #
 # Builds `paxbench peers`. Only the headers of the client libraries are needed: paxbench loads them at run time.
 
+header.hiredis    := hiredis/hiredis.h
+header.libnghttp2 := nghttp2/nghttp2.h
 PEERS_FOUND  := $(call exists,hiredis) $(call exists,libnghttp2)
 PEERS_CFLAGS := $(if $(filter hiredis,$(PEERS_FOUND)),-DHAVE_HIREDIS) $(if $(filter libnghttp2,$(PEERS_FOUND)),-DHAVE_LIBNGHTTP2) \
 	$(if $(strip $(PEERS_FOUND)),$(call packages,--cflags,$(PEERS_FOUND)))

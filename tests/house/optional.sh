@@ -88,6 +88,14 @@ done
 [ "$(grep -c results "$work/said")" -ge 2 ] || fail 'why and ls do not show the lock:'
 env -u PAXSHM_SOCKET -u SLURM_JOB_ID "$bin/paxctl" job -- "$bin/paxctl" lock -w 30 results -- true >"$work/said" 2>&1 || fail 'no lock in a job:'
 
+# A library counts as missing if pkg-config finds it but the compiler does not, as with conda's compiler.
+for name in libconfuse jansson libsystemd liburing libibverbs; do
+	printf 'Name: %s\nDescription: stand-in\nVersion: 99\n' $name >"$work/pc/$name.pc"
+done
+PKG_CONFIG_PATH=$work/pc build tools >"$work/said" 2>&1 || fail 'libraries that only pkg-config finds:'
+[ "$(grep -c '^Built without' "$work/said")" = 5 ] || fail 'libraries that only pkg-config finds are used:'
+find "$work/hidden" -name '*.h' -exec truncate -s 0 {} + # from here on, the compiler accepts the headers
+
 # A library that is too old counts as missing. WITHOUT= leaves a library out, and WITH= requires it.
 printf 'Name: liburing\nDescription: stand-in\nVersion: 2.1\nLibs: -lold-uring\n' >"$work/pc/liburing.pc"
 PKG_CONFIG_PATH=$work/pc build tools WITHOUT='libconfuse jansson libsystemd libibverbs' >"$work/said" 2>&1 || fail 'WITHOUT:'
