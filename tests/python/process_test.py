@@ -4,6 +4,7 @@
 import multiprocessing
 import os
 import pathlib
+import sys
 import time
 from concurrent.futures import ProcessPoolExecutor
 
@@ -87,6 +88,16 @@ class Fork(TestCase):
         self.addCleanup(os.kill, child, 9)
         peer.kill()
         self.assert_free()
+
+
+class Imports(TestCase):
+    def test_all_imports_may_be_lazy(self):
+        if sys.version_info < (3, 15):
+            self.not_tried("lazy imports (they need Python 3.15)")
+        peer = self.peer(command=(sys.executable, "-X", "lazy_imports=all"))
+        self.assertEqual(peer.run("{getattr(paxshm, name).__module__ for name in paxshm.__all__}"), {"paxshm"})
+        peer.run("_ = lock.acquire()")
+        self.assertRaises(paxshm.Timeout, try_lock, peer.run("lock"))
 
 
 class Pools(TestCase):
