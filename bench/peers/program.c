@@ -10,6 +10,7 @@ static void name_key(struct lock *lock, const char *name, unsigned number)
 {
 	int length = snprintf(lock->key, sizeof(lock->key), KEY_DIRECTORY "%s.", name);
 
+	ASSERT(length > 0 && length < (int)PEER_KEY);
 	snprintf(lock->key + length, sizeof(lock->key) - (size_t)length, "%0*u", (int)PEER_KEY - length, number);
 	lock->number = number;
 }

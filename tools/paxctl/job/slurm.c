@@ -17,7 +17,7 @@ static const char *const step_variables[] = {
 	/* give it the processors of one task only, */
 	"SLURM_EXACT SRUN_CPUS_PER_TASK SLURM_CPUS_PER_TASK SLURM_TRES_PER_TASK SLURM_CPUS_PER_GPU",
 	/* or ask for GPUs, which it gets from the job anyway unless it has --gres=none. */
-	"SLURM_GPUS SLURM_GPUS_PER_NODE SLURM_GPUS_PER_SOCKET SLURM_GPUS_PER_TASK SLURM_NTASKS_PER_GPU "
+	"SLURM_GPUS SLURM_GPUS_PER_NODE SLURM_GPUS_PER_SOCKET SLURM_GPUS_PER_TASK SLURM_NTASKS_PER_GPU",
 	"SLURM_MEM_PER_GPU",
 };
 
