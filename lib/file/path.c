@@ -158,8 +158,8 @@ static bool is_listed(const char *path)
 	return found;
 }
 
-/* FUSE keeps a cached name even after the forced statx() has failed, so only that call tells of a removal. It asks about
- * the cached inode, however, and another file may have the name by now. The directory's listing decides that. */
+/* FUSE keeps a cached name even after the forced statx() has failed, so only that call tells of a removal. It asks
+ * about the cached inode, however, and another file may have the name by now. The directory's listing decides that. */
 int path_still_exists(const char *path, int flags, struct stat *ret)
 {
 	struct statx fresh;
