@@ -218,7 +218,7 @@ static __attribute__((noinline)) int acquire_with(struct paxshm_lock_handle *l, 
 /* Whether the options are correct and say nothing that matters to the uncontended path. */
 static inline bool options_plain(const struct paxshm_acquire *how)
 {
-	return how->size >= sizeof(*how) && (how->mode == 0 || how->mode == PAXSHM_EX) &&
+	return how->size >= sizeof(*how) && (how->mode == 0 || how->mode == PAXSHM_EX || how->mode == PAXSHM_PR) &&
 	       how->no_quorum <= PAXSHM_RETURN && how->flags == 0;
 }
 
@@ -226,6 +226,9 @@ int paxshm_lock_acquire(paxshm_lock_handle *l, const struct paxshm_acquire *how,
 {
 	if (grant || (how && !options_plain(how)) || handle_check(l))
 		return acquire_with(l, how, grant);
+	if (how && how->mode == PAXSHM_PR)
+		return local_share_acquire(l, NULL) == LOCAL_LOCK_OWNED ? 0
+									: acquire_slow(l, how, PAXSHM_PR, false, NULL);
 	enum local_lock got = local_lock_acquire(l, NULL);
 	if (got == LOCAL_LOCK_OWNED)
 		return 0;
