@@ -94,6 +94,7 @@ for name in libconfuse jansson libsystemd liburing libibverbs; do
 done
 PKG_CONFIG_PATH=$work/pc build tools >"$work/said" 2>&1 || fail 'libraries that only pkg-config finds:'
 [ "$(grep -c '^Built without' "$work/said")" = 5 ] || fail 'libraries that only pkg-config finds are used:'
+PKG_CONFIG_PATH=$work/pc make -s help CC=absent-cc WITH=jansson >"$work/said" 2>&1 || fail 'without a compiler in PATH:'
 find "$work/hidden" -name '*.h' -exec truncate -s 0 {} + # from here on, the compiler accepts the headers
 
 # A library that is too old counts as missing. WITHOUT= leaves a library out, and WITH= requires it.
