@@ -54,7 +54,7 @@ if setpriv --reuid=1 --regid=1 --clear-groups "$BUILD/paxshmd" --version >/dev/n
 	echo 'cluster = own host banana { id = 1 address = "127.0.0.1:7400" }' >"$work/banana/etc/paxshm/own.conf"
 	as_user own.conf | grep -q '^key none: this user may not read' || fail "a user's own cluster: $(as_user own.conf)"
 	echo 'spaces = 1' >>"$work/banana/etc/paxshm/own.conf"
-	as_user own.conf | grep -q 'spaces need a key.*: chown 1 /etc/paxshm/key' || fail "spaces: $(as_user own.conf)"
+	as_user own.conf | grep -q 'spaces need a key.*: it must belong to the account of the service' || fail "spaces: $(as_user own.conf)"
 else
 	not_tried 'the key of another user (it needs root, and a build that all users can read)'
 fi

@@ -3,7 +3,6 @@
 #define _GNU_SOURCE
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "lib/base/base.h"
 #include "tools/common/name_service.h"
@@ -141,8 +140,11 @@ int config_check_spaces(struct config *c, unsigned line)
 	if (c->spaces && c->insecure)
 		return config_wrong(line, "spaces need encrypted links; remove insecure = yes");
 	if (c->spaces && !c->keys.n && c->key_file[0])
-		return config_wrong(line, "spaces need a key, and this user may not read %s: chown %u %s", c->key_file,
-				    (unsigned)geteuid(), c->key_file);
+		return config_wrong(
+			line,
+			"spaces need a key, and this user may not read %s: it must belong to the account of the "
+			"service",
+			c->key_file);
 	if (c->spaces && !c->keys.n)
 		return config_wrong(line, "spaces need a key; create one with paxshmd --create-key");
 	return 0;
