@@ -117,9 +117,10 @@ class Manual(unittest.TestCase):
         self.tap("input[name=query]")
         self.wait("the index", lambda: "Type to start" in self.find(".md-search-result__meta")[0].text)
         self.find("input[name=query]")[0].send_keys("PAXSHM_POOL")
+        self.wait("the marked word", lambda: "PAXSHM_POOL" in [m.text for m in self.find(".md-search-result mark")])
         self.wait("paxshm-pool(7)", lambda: [
             link for link in self.find(".md-search-result a[href*='paxshm-pool.7.html']")
-            if "paxshm-pool(7)" in link.text and self.find(".md-search-result mark")[0].text == "PAXSHM_POOL"])
+            if "paxshm-pool(7)" in link.get_attribute("textContent")])
 
     def test_menu_on_a_phone(self) -> None:
         self.open("index.html", PHONE_PX)
