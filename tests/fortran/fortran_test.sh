@@ -9,10 +9,11 @@ page=docs/fortran.md
 export FC="${FC:-gfortran}"
 src=$(pkg-config --variable=includedir paxshm)
 
-# Without a compiler, or with one that fails, the source is still installed.
+# Without a compiler, or with one that fails, the source is still installed. The record of the build's flags must stay,
+# or the next make would rebuild the programs under other tests.
 for compiler in no-such-compiler false; do
-	status "FC=$compiler" 0 make -s -C "$top" -o lib -o tools all install-fortran FORTRAN_BUILD="$work/unbuilt" \
-		FC=$compiler WERROR= PREFIX="$work/$compiler" DESTDIR=
+	status "FC=$compiler" 0 make -s -C "$top" -o lib -o tools -o "$BUILD/flags" all install-fortran BUILD="$BUILD" \
+		FORTRAN_BUILD="$work/unbuilt" FC=$compiler WERROR= PREFIX="$work/$compiler" DESTDIR=
 	[ "$(cd $compiler && find . -type f | sort | xargs)" = './include/paxshm.f90 ./include/paxshm_mpi.f90' ] ||
 		fail "FC=$compiler installs $(find $compiler -type f)"
 done

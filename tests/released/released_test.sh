@@ -18,8 +18,9 @@ if [ -z "${RELEASED_TREE:-}" ]; then
 	# The examples are those of the release's manual. Only the list of JSON fields is current, because it may grow.
 	git archive "$old_commit" tests docs | tar -x -C "$work" && cp docs/paxctl-json.7 "$work/docs" || exit 1
 	ln -s "$top/lib" "$top/tools" "$work" && mkdir "$work/bin" || exit 1
-	# A test that installs paxshm must install this version.
-	printf '#!/bin/sh\nexec "%s" "$@" -C "%s"\n' "$(command -v make)" "$top" >"$work/bin/make" && chmod +x "$work/bin/make"
+	# A test that installs paxshm must install this version. Its settings must not make the shared build outdated.
+	printf '#!/bin/sh\nexec "%s" "$@" -C "%s" BUILD="%s" -o "%s/flags"\n' "$(command -v make)" "$top" "$BUILD" "$BUILD" \
+		>"$work/bin/make" && chmod +x "$work/bin/make"
 	# ls fails if an exclusion or a pattern names no file.
 	awk -v commit="$old_commit" '$1 == commit { print $2 }' "$excluded" | env -C "$work/tests" xargs ls >/dev/null &&
 		tests=$(env -C "$work/tests" sh -c "ls $*") || exit 1
