@@ -355,7 +355,9 @@ static bool open_session(struct self *me)
 		rc = paxshm_open(&me->session, &options);
 		if (rc == 0)
 			return true;
-		if (rc != -ECONNREFUSED && rc != -ENOTCONN)
+		/* The timeout may also end just after a host has returned, while its space starts: paxshm_open(3). */
+		if (rc != -ECONNREFUSED && rc != -ENOTCONN &&
+		    !(rc == -ENETUNREACH && strstr(paxshm_open_reason(), "is starting")))
 			workload_fail("worker %u: open: %s (%s)", me->w, paxshm_strerror(rc), paxshm_open_reason());
 		nap_us(5000);
 	}
