@@ -20,7 +20,7 @@ done
 ln -s "${PAXSHM_SOCKET##*/}" "${PAXSHM_SOCKET%/*}/agent.sock" 2>/dev/null
 
 # As paxshm(7) advises, the socket's directory is bound to /run/paxshm, and PAXSHM_SOCKET is not set.
-apptainer="env -u PAXSHM_SOCKET apptainer --silent exec --bind /usr:/usr:ro,$BUILD,${PAXSHM_SOCKET%/*}:/run/paxshm
+apptainer="env -u PAXSHM_SOCKET apptainer --silent exec --bind /usr:/usr:ro,$work,$BUILD,${PAXSHM_SOCKET%/*}:/run/paxshm
 	--env PATH=$BUILD:/usr/bin --pwd $work"
 
 for options in --pid '--pid --no-init' --containall --fakeroot '--fakeroot --pid'; do
