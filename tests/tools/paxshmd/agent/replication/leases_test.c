@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests leases: how long a host may trust its locks, and when the leader declares a host down. */
+#include <limits.h>
+
 #include "shm/state/host_table.h"
 #include "tests/tools/paxshmd/leases_rig.h"
 #include "tools/paxshmd/frames.h"
@@ -335,6 +337,42 @@ Test(leases, a_leader_that_stood_still_declares_nobody_down_for_it)
 	cr_assert(tables_host(tables(1), 3)->down, "but who is silent is declared down");
 }
 
+static unsigned renewals, renewals_to_lose;
+
+static bool is_lost_renewal(const struct frame *f)
+{
+	return wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == RENEW && ++renewals <= renewals_to_lose;
+}
+
+/* Pauses a voter and an observer until the observer may grant for only `left_ms`, and drops `lost` renewals. */
+static void pause_both(uint64_t left_ms, unsigned lost)
+{
+	n_voters = 1;
+	host_lease_ns = 10 * NS_PER_S;
+	ready(2, 64);
+	now_ns = tables(2)->deadline_boot_ns - trusted() / 2 - left_ms * NS_PER_MS;
+	renewals_to_lose = lost;
+	is_lost = is_lost_renewal;
+}
+
+Test(leases, a_renewal_that_is_lost_after_a_pause_is_repeated_before_grants_stop)
+{
+	pause_both(100, 1);
+	pass(5);
+	cr_assert_eq(renewals, 1);
+	pass(95);
+	cr_assert_gt(tables(2)->deadline_boot_ns, now_ns + trusted() / 2);
+}
+
+Test(leases, urgent_renewals_are_four_heartbeats_apart_and_end_with_an_answer)
+{
+	pause_both(500, 10);
+	pass(40 * hosts[2].config.heartbeat_ns / NS_PER_MS);
+	cr_assert_eq(renewals, 10);
+	pass(LEASE_MS / 16);
+	cr_assert_eq(renewals, 11);
+}
+
 Test(leases, an_heir_frees_the_locks_of_the_last_life_at_once)
 {
 	host_lease_ns = 60 * NS_PER_S;
@@ -448,6 +486,24 @@ Test(leases, tables_grow_fresh_although_a_slot_that_a_dead_leader_named_never_co
 	pass(2000);
 	cr_assert_neq(leader(), lead);
 	cr_assert_geq(tables(host)->fresh_as_of_ns + host_lease_ns, now_ns, "old, and older every moment");
+}
+
+Test(leases, the_first_renewal_after_an_outage_makes_the_tables_fresh)
+{
+	pause_both(1, UINT_MAX);
+	uint64_t applied = tables(2)->agreed.applied;
+	uint32_t a = open_session(&hosts[1], 41);
+
+	say(2, 1, RENEWED, tables(2)->incarnation, now_ns, applied + 1);
+	now_ns += host_lease_ns;
+	uint64_t renewed_ns = now_ns;
+
+	say(2, 1, RENEWED, tables(2)->incarnation, renewed_ns, applied + 2);
+	acquire(&hosts[1], a, "first slot");
+	acquire(&hosts[1], a, "second slot");
+	pass(100);
+	cr_assert_geq(tables(2)->agreed.applied, applied + 2);
+	cr_assert_eq(tables(2)->fresh_as_of_ns, renewed_ns);
 }
 
 Test(leases, who_asks_how_far_the_log_is_asks_the_next_leader_again)
