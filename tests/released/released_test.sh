@@ -1,28 +1,29 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# released_test.sh [PATTERN...]: runs a release's own tests, unchanged, against this build. They come from $old_commit,
+# released_test.sh [PATTERN...]: runs a release's own tests, unchanged, against this build. They come from $old_release,
 # by default the previous release. The patterns match below its directory tests; the default is the tests of Python and
 # of paxctl's options and exit codes. Only the cases in the file "excluded" may fail.
 set -u
 
 . tests/common.sh
-: "${old_commit:=$previous_release}"
+: "${old_release:=$previous_release}"
 excluded=$top/tests/released/excluded
 [ $# != 0 ] || set -- 'python/*_test.py' 'cluster/tools/paxctl*_test.sh' cluster/tools/check_test.sh \
 	cluster/locks/script_lock_test.sh cluster/names/names_test.sh cluster/names/ensure_test.sh cluster/names/exec_test.sh
 
 if [ -z "${RELEASED_TREE:-}" ]; then
-	git cat-file -e "$old_commit:tests" 2>/dev/null || skip "the tests of a release (this copy lacks commit $old_commit)"
+	commit=$(release_commit "$old_release") || exit 1
+	git cat-file -e "$commit:tests" 2>/dev/null || skip "the tests of a release (this copy lacks commit $commit)"
 	make_work
 	# The examples are those of the release's manual. Only the list of JSON fields is current, because it may grow.
-	git archive "$old_commit" tests docs | tar -x -C "$work" && cp docs/paxctl-json.7 "$work/docs" || exit 1
+	git archive "$commit" tests docs | tar -x -C "$work" && cp docs/paxctl-json.7 "$work/docs" || exit 1
 	ln -s "$top/lib" "$top/tools" "$work" && mkdir "$work/bin" || exit 1
 	# A test that installs paxshm must install this version. Its settings must not make the shared build outdated.
 	printf '#!/bin/sh\nexec "%s" "$@" -C "%s" BUILD="%s" -o "%s/flags"\n' "$(command -v make)" "$top" "$BUILD" "$BUILD" \
 		>"$work/bin/make" && chmod +x "$work/bin/make"
 	# ls fails if an exclusion or a pattern names no file.
-	awk -v commit="$old_commit" '$1 == commit { print $2 }' "$excluded" | env -C "$work/tests" xargs ls >/dev/null &&
+	awk -v release="$old_release" '$1 == release { print $2 }' "$excluded" | env -C "$work/tests" xargs ls >/dev/null &&
 		tests=$(env -C "$work/tests" sh -c "ls $*") || exit 1
 	echo "$tests" | sed "s|^|TEST_TIMEOUT=900 $0 |" | RELEASED_TREE=$work TEST_JOBS=4 xargs -d '\n' tests/run
 	exit
@@ -34,8 +35,8 @@ case $1 in
 *.py) tests/python/python_test.sh -v "$(basename "$1" .py)" ;;
 *) "tests/$1" ;;
 esac >"$log" 2>&1
-awk -v rc=$? -v commit="$old_commit" -v test="$1" '
-	NR == FNR { if ($1 == commit && $2 == test && sub(/^[^ ]+ +[^ ]+ +/, "") && sub(/ +# .+/, "")) cases[$0]; next }
+awk -v rc=$? -v release="$old_release" -v test="$1" '
+	NR == FNR { if ($1 == release && $2 == test && sub(/^[^ ]+ +[^ ]+ +/, "") && sub(/ +# .+/, "")) cases[$0]; next }
 	{
 		line = $0
 		failed = sub(/^(FAILED|FAIL|ERROR): /, "", line)

@@ -7,9 +7,9 @@
 set -u
 
 . tests/common.sh
-old_commit=$(some_release 5f304161)
+old_release=$(some_release 0.2.0)
 . tests/cluster/rigs/old_release.sh
-early=$old/build/paxctl old_commit=
+early=$old/build/paxctl old_release=
 . tests/cluster/rigs/old_release.sh
 if [ "${1:-}" != inside ]; then
 	make_work

@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The fixture of tests that run an earlier release beside this version. It builds $old_programs of $old_commit (by
+# The fixture of tests that run an earlier release beside this version. It builds $old_programs of $old_release (by
 # default the previous release) from this repository's history, into "$old/build".
 # shellcheck shell=sh disable=SC2034
 
 . tests/common.sh
-: "${old_commit:=$previous_release}" "${old_programs:=build/paxshmd build/paxctl}"
-old=$BUILD/$old_commit
+: "${old_release:=$previous_release}" "${old_programs:=build/paxshmd build/paxctl}"
+old=$BUILD/$old_release
+old_commit=$(release_commit "$old_release") || exit 1
 
 build_old() {
 	[ ! -x "$old/${old_programs##* }" ] || return 0

@@ -5,13 +5,11 @@
 # linked with the first and the last library of 0.1.0, or with a later one, work with this agent.
 set -u
 
-# These are the first and the last commit of 0.1.0, the releases 0.2.0 to 0.6.0, and the previous release.
-commits=
-for old_commit in d711be0 5bef4d2 5f304161 90e24a91 128645f6 5a553ec8 02e1b6db ''; do
+. tests/common.sh
+for old_release in $(all_releases); do
 	. tests/cluster/rigs/old_release.sh
-	commits="$commits $old_commit"
 done
-last=$BUILD/5bef4d2/build second=$BUILD/5f304161/build third=$BUILD/90e24a91/build
+last=$BUILD/0.1.0/build second=$BUILD/0.2.0/build third=$BUILD/0.3.0/build
 . tests/cluster/rigs/hosts.sh
 
 config=/etc/paxshm/paxshmd.conf
@@ -67,8 +65,8 @@ until_true 'cherry joins once it is upgraded' on apple paxctl status --settled
 until_true 'a lock has a value' on apple paxctl value valued 7
 
 # Each old paxctl is linked statically, so it tests the library of its release.
-for commit in $commits; do
-	paxctl=$BUILD/$commit/build/paxctl
+for release in $(all_releases); do
+	paxctl=$BUILD/$release/build/paxctl
 	on apple "$paxctl" lock -w 20 held -- sh -c '! paxctl lock -n held -- true 2>/dev/null' ||
 		fail "$paxctl does not hold a lock"
 	on banana "$paxctl" lock -w 20 held -- true || fail "$paxctl does not release a lock"
