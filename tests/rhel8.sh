@@ -3,6 +3,7 @@
 #
 # Builds and installs paxshm with the compilers, glibc, OpenSSL and Python of RHEL 8, with warnings as errors. It then
 # runs the manual's first samples in a job, all on that glibc, whose loader refuses a program that needs a newer symbol.
+# The samples run behind the filter that imitates RHEL 8's kernel, which must agree with that kernel's headers.
 #
 # micromamba gets these tools from conda-forge. If it cannot, the test is not tried, or fails with RHEL8=required.
 # shellcheck disable=SC2016,SC2034,SC2046
@@ -31,6 +32,14 @@ if [ ! -e "$tools/complete" ]; then
 		python=3.6 libxcrypt >"$out/micromamba.log" 2>&1 || cannot "micromamba has failed: see $out/micromamba.log"
 	touch "$tools/complete"
 fi
+
+# ---- the filter ----
+
+headers=$tools/$target/sysroot/usr/include
+grep -q 'RHEL_MAJOR 8$' "$headers/linux/version.h" || fail 'the kernel headers are not those of RHEL 8'
+# Linux 4.18 ends with call 334. Red Hat's table lists io_uring, but its kernel is built without it.
+awk '$2 ~ /^__NR_/ && $2 !~ /io_uring/ && $3 > 334 { print $3 }' "$headers/asm/unistd_64.h" |
+	diff - <("$BUILD/as-rhel8" --backports) || fail "the filter's system calls (>) differ from Red Hat's (<)"
 
 # ---- the build ----
 
@@ -69,11 +78,12 @@ done
 status 0 ./python -c 'import os, paxshm, sys; print(os.confstr("CS_GNU_LIBC_VERSION"), sys.version)'
 says '^glibc 2.28 3.6'
 
-status 0 paxctl job -- sh -ec '. ./tour.sh; for _ in 1 2; do ./first & ./append & ./count & ./python count.py & done; wait'
+status 0 "$BUILD/as-rhel8" paxctl job -- \
+	sh -ec '. ./tour.sh; for _ in 1 2; do ./first & ./append & ./count & ./python count.py & done; wait'
 [ "$(cat count.txt) $(wc -l <results.txt)" = '4 4' ] || fail "not four updates of each file: $(cat count.txt results.txt out)"
 
 # Spaces need libconfuse, so the agents come from $BUILD. paxctl must refuse the resize, and list the holder.
-status 1 "$BUILD/paxcluster" run -n 1 --spaces 1 -- \
+status 1 "$BUILD/as-rhel8" "$BUILD/paxcluster" run -n 1 --spaces 1 -- \
 	sh -c 'export PAXSHM_SOCKET=$PAXSHM_SOCKET_1; "$0" --space user lock key -- "$0" spaces resize "user-$(id -u)" 128' \
 	"$out/usr/bin/paxctl"
 says '^  host1 +[0-9]+ +1 '

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "lib/base/compat.h"
+#include "lib/process/compat_pidfd.h"
 #include "lib/process/process_stat.h"
 
 int name_address_check(const char *address, size_t *ret_len)
@@ -25,11 +25,11 @@ int name_address_check(const char *address, size_t *ret_len)
 	return 0;
 }
 
-/* Whether all threads of a process have ended. */
+/* Whether all threads of a process have ended. A lack of descriptors or memory does not prove that. */
 static bool has_ended(uint32_t pid)
 {
 	struct pollfd p = { .fd = compat_pidfd_open((pid_t)pid), .events = POLLIN };
-	bool ended = p.fd < 0 || poll(&p, 1, 0) > 0;
+	bool ended = p.fd < 0 ? errno != EMFILE && errno != ENFILE && errno != ENOMEM : poll(&p, 1, 0) > 0;
 
 	if (p.fd >= 0)
 		close(p.fd);

@@ -36,4 +36,12 @@ static inline unsigned proc_pids(pid_t pid, pid_t ret[PID_LEVELS])
 	return n;
 }
 
+/* Returns whether /proc/N is the process that kill(N) reaches. */
+static inline bool proc_is_ours(void)
+{
+	pid_t pids[PID_LEVELS];
+
+	return proc_self() == getpid() && proc_pids(getpid(), pids) <= 1;
+}
+
 #endif

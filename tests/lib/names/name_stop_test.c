@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <poll.h>
 
-#include "lib/base/compat.h"
+#include "lib/process/compat_pidfd.h"
 #include "shm/state/name_table.h"
 #include "tests/lib/two_sessions.h"
 

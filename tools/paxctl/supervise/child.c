@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "lib/base/compat.h"
+#include "lib/process/compat_pidfd.h"
 #include "lib/process/fork.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/signals.h"
@@ -131,7 +131,7 @@ int child_fork(struct child *c, const struct child_plan *plan)
 			/* The parent does this, because the child could undo the setpgid() of child_drop(). */
 			setpgid(c->pid, plan->group);
 		c->pidfd = compat_pidfd_open(c->pid);
-		if (c->pidfd < 0 && errno != ENOSYS)
+		if (c->pidfd < 0)
 			rc = -errno;
 	}
 	if (rc < 0)

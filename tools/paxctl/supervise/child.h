@@ -21,7 +21,7 @@
 
 struct child {
 	pid_t pid;
-	int pidfd; /* -1: this kernel has none */
+	int pidfd;
 	int word;  /* the parent's end of the pipe at which the child waits */
 	int error; /* the parent's end of the pipe on which the child reports a failed exec */
 };

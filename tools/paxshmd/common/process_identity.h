@@ -14,16 +14,17 @@ struct client_process {
  * has ended, or is in a pid namespace that this process cannot see; or another -errno. */
 int process_identity_of_peer(int socket, struct client_process *ret);
 
-/* Returns the pid of a pidfd, as this process sees it. The result is 0 if the process is in a pid namespace that this
- * one cannot see, and negative if it has ended or the descriptor is no pidfd. */
+/* Returns the pid of a pidfd, as this process sees it. The result is 0 or negative if the process has ended, if it is
+ * in a pid namespace that this one cannot see, or if the descriptor is not a pidfd. */
 long process_identity_pid(int pidfd);
 
 /* Reads the pid, start time and program, but not the user. Returns 0, or -ESRCH if the process has ended or cannot be
  * seen. */
 int process_identity_of_pidfd(int pidfd, struct session_identity *ret);
 
-/* Reads the program of a known process again. That does not use /proc/PID/stat, whose reader waits while the process is
- * in execve(2), perhaps for a file server. Returns 0, or -ESRCH if it has ended; then the program's name is invalid. */
+/* Reads the program of a known process again. With a real pidfd, that does not use /proc/PID/stat, whose reader waits
+ * while the process is in execve(2), perhaps for a file server. Returns 0, or -ESRCH if it has ended; then the
+ * program's name is invalid. */
 int process_identity_refresh(int pidfd, struct session_identity *is);
 
 /* Checks that `fd` is the pidfd of a living process of the user `uid`; a `uid` of 0 accepts any user. Returns 0, -EBADF

@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
-#include "lib/base/compat.h"
 #include "lib/base/small_file.h"
+#include "lib/process/compat_pidfd.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/process_identity.h"

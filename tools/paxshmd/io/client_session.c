@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
-#include "lib/base/compat.h"
+#include "lib/process/compat_pidfd.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/common/process_identity.h"

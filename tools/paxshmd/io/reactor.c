@@ -13,6 +13,7 @@
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/common/priority.h"
 #include "tools/paxshmd/io/peers/peer_list.h"
+#include "tools/paxshmd/io/process_checks.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 #include "tools/paxshmd/io/session_events.h"
 #include "tools/paxshmd/io/sigbus.h"
@@ -72,12 +73,13 @@ static bool leave(struct reactor *r)
 /* Does all work that is due. Returns the time until which the process may sleep, or 0 if it must not sleep. */
 static uint64_t work(struct reactor *r)
 {
-	uint64_t peers_ns, guards_ns, clients_ns, space_ns, links_ns = NEVER, until;
+	uint64_t peers_ns, checks_ns, guards_ns, clients_ns, space_ns, links_ns = NEVER, until;
 	bool has_left;
 
 	agent_driver_read_clocks(r);
 	atom_store_relaxed(&r->tables->agent_core, (uint64_t)sys_core());
 	peers_ns = peers_tick(r);
+	checks_ns = process_checks_tick(r->sessions, r->driver.now_ns);
 	guards_ns = session_events_tick(r);
 	agent_driver_run(r);
 	has_left = r->keeper.leave_until_ns && !is_ending(r) && leave(r);
@@ -92,7 +94,7 @@ static uint64_t work(struct reactor *r)
 		keeper_link_exit(&r->keeper, 0);
 	if (r->driver.again || more_message || is_ending(r))
 		return 0;
-	until = MIN(peers_ns, MIN(guards_ns, clients_ns));
+	until = MIN(MIN(peers_ns, checks_ns), MIN(guards_ns, clients_ns));
 	until = MIN(until, MIN(space_ns, links_ns));
 	/* An agent without a lease to renew still wakes that often, because the keeper's watchdog expects it to
 	 * step. */

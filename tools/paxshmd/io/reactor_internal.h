@@ -13,6 +13,7 @@
  *   guests.c                            hosts that no configuration lists
  *   peer_list.c                         the hosts to link with, and their addresses
  *   session_events.c, shown_process.c   open sessions: messages, adopted processes, ends
+ *   process_checks.c                    without pidfds: the search for dead processes
  *   agent_driver.c                      steps the agent, carries its actions out
  *   message_wakes.c                        queued wake-ups for messages
  *   client_session.c, listeners.c       descriptors

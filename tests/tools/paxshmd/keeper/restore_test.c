@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "lib/base/compat.h"
+#include "lib/process/compat_pidfd.h"
 #include "tools/paxshmd/keeper/socket/lock_file.h"
 
 #include "tests/tools/paxshmd/own_dir.h"

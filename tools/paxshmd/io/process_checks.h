@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * process_checks: decides when the agent checks the soft pidfds of its sessions (lib/process/soft_pidfd.h). A check
+ * only makes the descriptor of a dead process readable. The event loop then handles it like a real pidfd.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_IO_PROCESS_CHECKS_H
+#define PAXSHM_TOOLS_PAXSHMD_IO_PROCESS_CHECKS_H
+
+#include "tools/paxshmd/io/client_session.h"
+
+/* Checks all processes of a session now. */
+void process_checks_run(const struct client_session *s);
+
+/* A process usually ends just after its socket has closed, so this checks the session soon, at doubling intervals. */
+void process_checks_after_hangup(uint32_t slot, uint64_t now_ns);
+
+/* Checks each session once a second, unless the kernel has pidfds. Returns when to call it again. */
+uint64_t process_checks_tick(const struct client_session sessions[SESSIONS_MAX + 1], uint64_t now_ns);
+
+#endif
