@@ -81,7 +81,7 @@ const char *no_quorum_text(void)
 	return obstacle ? obstacle : paxshm_strerror(PAXSHM_NO_QUORUM);
 }
 
-static bool has_passed(uint64_t deadline_ns)
+bool deadline_has_passed(uint64_t deadline_ns)
 {
 	return deadline_ns && paxshm_deadline_ms(0) >= deadline_ns;
 }
@@ -93,7 +93,7 @@ static paxshm_session *open_or_end(const struct common *common, uint32_t flags, 
 
 	if (rc == 0)
 		return s;
-	bool is_late = rc == -ETIMEDOUT || (rc == PAXSHM_NO_QUORUM && has_passed(deadline_ns));
+	bool is_late = rc == -ETIMEDOUT || (rc == PAXSHM_NO_QUORUM && deadline_has_passed(deadline_ns));
 
 	print_error("paxctl: %s%s\n", is_late ? "timed out: " : "", open_error_text(rc));
 	if (rc == PAXSHM_NO_QUORUM && aborts && !is_late)
@@ -127,7 +127,7 @@ paxshm_session *open_if_absent(const struct common *common, bool waits, uint64_t
 	while (paxshm_status(s, 0, &status) == 0 && !status.agent_starts) {
 		if (status.quorum)
 			return s;
-		if (!waits || has_passed(deadline_ns)) {
+		if (!waits || deadline_has_passed(deadline_ns)) {
 			const char *obstacle = paxshm_obstacle(s);
 
 			print_error("paxctl: %s%s\n", waits ? "timed out: " : "",

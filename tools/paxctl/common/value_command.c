@@ -4,14 +4,18 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "lib/base/print.h"
 #include "lib/convention/enclosing.h"
 #include "tools/common/usage.h"
+#include "tools/paxctl/common/cancel_timer.h"
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/conflict.h"
 #include "tools/paxctl/common/print_process.h"
 #include "tools/paxctl/common/which_space.h"
+
+#define NAP_US 20000u
 
 static void finish_key(struct value_command *c, const struct argp_state *state)
 {
@@ -51,6 +55,23 @@ error_t value_command_parse(struct value_command *c, int key, char *arg, struct 
 	}
 }
 
+/* Asks the cluster for the key's holder, because this host's table may lag. It waits for a quorum or a slow agent as
+ * long as the command itself would. */
+static int ask_holder(const struct value_command *c, const char *key, struct paxshm_who *ret)
+{
+	struct paxshm_status here = PAXSHM_INIT(here);
+	struct cancel_timer timer;
+	int rc;
+
+	cancel_timer_start(&timer, c->s, c->deadline_ns);
+	while (((rc = paxshm_holder(c->s, key, strlen(key), PAXSHM_LINEARIZABLE, ret)) == PAXSHM_NO_QUORUM ||
+		rc == -ENOTCONN) &&
+	       paxshm_status(c->s, 0, &here) != -ENOTCONN && !deadline_has_passed(c->deadline_ns))
+		usleep(NAP_US);
+	cancel_timer_stop(&timer);
+	return rc;
+}
+
 /* Returns whether the acquisition with `token` still holds the key. Lists of shared holders have no tokens, so any
  * local process that shares the lock counts. Only one remote shared holder can be found; waiting for another one is
  * left to deadlock detection. */
@@ -59,7 +80,7 @@ static bool is_held_with(const struct value_command *c, uint64_t token)
 	const char *key = c->common->key;
 	struct paxshm_who who = PAXSHM_INIT(who);
 	struct people holders = { 0 };
-	bool held = paxshm_holder(c->s, key, strlen(key), 0, &who) == 0 && who.token == token;
+	bool held = ask_holder(c, key, &who) == 0 && who.token == token;
 
 	if (!held)
 		(void)people_find(c->s, key, strlen(key), SHARE_LOCK, &holders);
