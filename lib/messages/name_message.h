@@ -8,7 +8,8 @@
  *   -ESRCH        a holder will start a program, and   no              yes       yes
  *                 the caller has no command
  *   (of a start)  the starter has just ended           no              yes       yes
- *   -EAGAIN       the mailbox is full                  no              yes       yes
+ *   -EAGAIN       its or a starter's mailbox is full   no              yes       yes
+ *   -EAGAIN       no process can start (ulimit -u)     no              no        yes
  *   -ENOSPC       64 messages are in flight            no              yes       yes
  *   -EPIPE        the call may have arrived            no              if it is idempotent
  *   -ENETUNREACH  no quorum, or no route to the host   no              no        yes

@@ -140,7 +140,7 @@ int name_start_begin(struct name_start *start, struct paxshm_session *s, const s
 
 	free(line.argv);
 	if (pid < 0)
-		return pid;
+		return pid == -EAGAIN ? NAME_NO_PROCESS : pid;
 	(void)wait_for_child(pid); /* this returns soon, because paxctl continues in a detached process */
 	return 0;
 }
@@ -148,7 +148,7 @@ int name_start_begin(struct name_start *start, struct paxshm_session *s, const s
 int name_start_await(struct name_start *start, struct wait_limit wait_limit)
 {
 	struct pollfd p = { .fd = start->told, .events = POLLIN };
-	int32_t told;
+	int32_t told[2] = { 0 }; /* see tools/paxctl/commands/ensure.c; until 0.8.0, paxctl wrote only one number */
 	int rc = 0;
 
 	while (rc == 0) {
@@ -160,8 +160,10 @@ int name_start_await(struct name_start *start, struct wait_limit wait_limit)
 			*wait_limit.interrupted = true;
 		rc = wait_limit_over(wait_limit);
 	}
+	if (rc == 0 && read(start->told, told, sizeof(told)) < (ssize_t)sizeof(told[0]))
+		rc = -EIO;
 	if (rc == 0)
-		rc = read(start->told, &told, sizeof(told)) != sizeof(told) ? -EIO : told > 0 ? -ECHILD : told;
+		rc = told[1] ? NAME_NO_PROCESS : told[0] > 0 ? -ECHILD : told[0];
 	close(start->told);
 	start->told = -1;
 	return rc;

@@ -5,14 +5,17 @@
  * program runs.
  *
  *   name_start_begin()  uses posix_spawn, which is safe with threads and with memory that must not be forked
- *   name_start_await()  reads one number from a pipe, which says that the program runs, or why it does not
+ *   name_start_await()  reads the result from a pipe, which says that the program runs, or why it does not
  *
- * Included by: name_ensure.c.
+ * Used by: name_ensure.c.
  */
 #ifndef PAXSHM_LIB_NAMES_NAME_START_H
 #define PAXSHM_LIB_NAMES_NAME_START_H
 
 #include "lib/names/name.h"
+
+/* This result replaces the -EAGAIN of fork(2), because a full mailbox has the same errno. No errno is so large. */
+#define NAME_NO_PROCESS (-4096)
 
 struct name_start {
 	int told; /* the pipe on which paxctl reports; -1 if nothing was started */
@@ -24,12 +27,12 @@ static inline bool name_is_placed(const struct paxshm_session *s, const struct p
 	return child->placement && strcmp(child->placement, s->host_name) != 0;
 }
 
-/* Starts paxctl. Returns 0 or negative errno; -ENOENT means that paxctl was not found. */
+/* Starts paxctl. Returns 0, NAME_NO_PROCESS or negative errno; -ENOENT means that paxctl was not found. */
 int name_start_begin(struct name_start *start, struct paxshm_session *s, const struct paxshm_name *n,
 		     uint64_t deadline_ns);
 
-/* Returns 0 if the program was executed, -ECHILD if it ended at once, -EIO if paxctl was killed, or another error of
- * the start. After an error of wait_limit_over(), the start continues in the background. */
+/* Returns 0 if the program was executed, -ECHILD if it ended at once, -EIO if paxctl was killed, NAME_NO_PROCESS, or
+ * another error of the start. After an error of wait_limit_over(), the start continues in the background. */
 int name_start_await(struct name_start *start, struct wait_limit wait_limit);
 
 #endif

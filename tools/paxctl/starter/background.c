@@ -166,8 +166,11 @@ static int start(const struct background *b, struct files *f, const char *own, c
 	if (pid == 0) {
 		/* The new process is independent of the caller's program from its first instruction. */
 		prctl(PR_SET_NAME, b->is_by_starter ? ROLE_BY_STARTER_FRONT : ROLE_ENSURE_FRONT);
-		if (fork_child(FORK_SURVIVES) == 0) /* double fork, so that the caller need not reap it */
+		pid = fork_child(FORK_SURVIVES); /* double fork, so that the caller need not reap it */
+		if (pid == 0)
 			background_main(b, f, own, key, deadline_ns);
+		if (pid < 0)
+			(void)!write(f->tell, &(int32_t){ pid }, sizeof(int32_t));
 		_exit(0);
 	}
 	(void)wait_for_child(pid);
