@@ -54,8 +54,9 @@ every_form_of_lock_outlasts_a_stall() {
 	for label in plain permit files once nested; do until_true "$label is paused" is_paused $label; done
 	until_true 'the lease ends' has_no_lease
 	stall CONT
+	for label in plain permit files once nested; do until_true "$label continues" has_said $label 'command continues$'; done
 	for label in plain permit files once nested shares; do let_go $label || fail "$label: $(cat "$work/$label.said")"; done
-	[ "$(wc -l <"$work/plain.said")" = 1 ] || fail "the pause is not told in one line: $(cat "$work/plain.said")"
+	[ "$(wc -l <"$work/plain.said")" = 2 ] || fail "not one line each for the pause and its end: $(cat "$work/plain.said")"
 	[ -e "$work/done" ] && [ -e "$work/shared" ] || fail 'the step after a command is missing'
 	wait $waiter || fail 'the waiter has failed'
 }
@@ -119,6 +120,7 @@ a_failure_of_the_voter_ends_a_pause() {
 	until_true 'the lease ends' has_no_lease
 	fail_voter
 	exits later 70 'the disk is full'
+	! has_said later continues || fail 'a terminated command is said to continue'
 }
 
 # has_own_code PID: succeeds if each page of code that the process has from the FUSE mount is a private copy.

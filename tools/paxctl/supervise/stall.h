@@ -28,6 +28,8 @@ bool stall_is_hopeless(struct stall *s, uint64_t waited_ms);
  * stop more and add them, also if it returns false. It prints a line when a pause begins, and sets `cause` if a process
  * prevents the pause. */
 bool stall_can_pause(struct stall *s, struct pid_list *paused);
+/* Ends the pause, if there is one. It prints a line if the command continues, and is not about to be terminated. */
+void stall_end_pause(struct stall *s, bool continues);
 /* Returns whether the process tree has a launcher that is at least so old. It reads no memory of a process, so it
  * cannot block. */
 bool stall_sees_launcher(uint64_t age_ms);
