@@ -147,12 +147,15 @@ static void tell_srun(const char *variable)
 
 /* Adds paxshm's variables to Open MPI's export list. Over ssh, Open MPI passes on only the variables that one of two
  * lists names, and refuses to run if both are set. `mpirun -x` counts as the internal list, and is far more common than
- * the documented one. */
+ * the documented one. Open MPI 5 ignores the internal list, but reads that of PMIx, whose default is kept here. */
 static void tell_open_mpi(bool may_create)
 {
 	const char *documented = "OMPI_MCA_mca_base_env_list", *internal = "OMPI_MCA_mca_base_env_list_internal";
 	const char *separator = batch_variable("OMPI_MCA_mca_base_env_list_delimiter");
+	const char *of_pmix = "PMIX_MCA_pmdl_ompi_include_envars";
 
+	if (may_create || batch_variable(of_pmix))
+		set_list(of_pmix, batch_variable(of_pmix) ?: "OMPI_*,OPAL_*", ',');
 	if (batch_variable(documented))
 		set_list(documented, getenv(documented), *(separator ? separator : ";"));
 	else if (may_create || batch_variable(internal))
