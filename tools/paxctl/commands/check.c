@@ -117,7 +117,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	if (key == ARGP_KEY_NO_ARGS || (key == ARGP_KEY_ARG && (directory || !*arg)))
 		usage_error(state, "give one directory, such as that of your lock files: paxctl check $HOME");
-	if (key == ARGP_KEY_END && !role && batch_task().count > 1)
+	if (key == ARGP_KEY_END && !role && batch_task().is_one_of_many)
 		usage_error(state, "start it once, without srun or mpirun; it reaches the other nodes by itself");
 	for (const struct argp_option *o = options; o->name; o++)
 		/* Options about starting the agents are passed on to paxctl job. Eight elements stay free for the
