@@ -29,7 +29,8 @@ static void print_warning(void)
 {
 	if (!batch_warnings_silenced() && !another_has_warned())
 		print_error("paxshm: warning: this job is a task of an array, and its locks do not exclude the other "
-			    "tasks: set PAXSHM_POOL=mine before you submit it (PAXSHM_QUIET=1 silences this)\n");
+			    "tasks: set PAXSHM_POOL=mine before you submit it, or in its script "
+			    "(PAXSHM_QUIET=1 silences this)\n");
 }
 
 void array_warn_if_private(const char *cluster)

@@ -444,7 +444,8 @@ static PyObject *warn_of_missing_pool(PyObject *Py_UNUSED(module), PyObject *Py_
 	if (!batch_warnings_silenced() && !__atomic_exchange_n(has_warned, true, __ATOMIC_RELAXED))
 		print_error(
 			"paxshm: warning: this job is not in the pool that its submitter has joined, so filelock takes "
-			"only flock: set PAXSHM_POOL before you submit it (PAXSHM_QUIET=1 silences this)\n");
+			"only flock: set PAXSHM_POOL before you submit it, or in its script "
+			"(PAXSHM_QUIET=1 silences this)\n");
 	return convert_none();
 }
 
