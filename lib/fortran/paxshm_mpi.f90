@@ -27,6 +27,7 @@ module paxshm_mpi
   end interface
 
   integer, parameter :: PAXSHM_AMONG_NODES = 1
+  integer, parameter :: int_kind = kind(MPI_SUCCESS)  ! A compiler option may make the default integer wider than this.
 
   type, bind(c) :: struct_group
     integer(c_int32_t) :: size = 0
@@ -70,14 +71,14 @@ contains
     type(collective), target :: c
     type(struct_group) :: group
     type(MPI_Comm) :: node
-    integer :: local, number, nodes, failed
+    integer(int_kind) :: local, number, nodes, failed
     integer(c_int) :: rc
 
-    call MPI_Comm_split_type(comm, MPI_COMM_TYPE_SHARED, 0, MPI_INFO_NULL, node, failed)
+    call MPI_Comm_split_type(comm, MPI_COMM_TYPE_SHARED, 0_int_kind, MPI_INFO_NULL, node, failed)
     if (failed == MPI_SUCCESS) then
       call MPI_Comm_rank(node, local)
       call MPI_Comm_free(node)
-      call MPI_Comm_split(comm, merge(0, MPI_UNDEFINED, local == 0), 0, c%nodes, failed)
+      call MPI_Comm_split(comm, merge(0_int_kind, MPI_UNDEFINED, local == 0), 0_int_kind, c%nodes, failed)
     end if
     if (failed /= MPI_SUCCESS) then
       call fail(int(PAXSHM_EINVAL, c_int), 'MPI cannot split the communicator by node', ierr, errmsg)
@@ -109,7 +110,7 @@ contains
   end subroutine
 
   subroutine open_integer(comm, s, ierr, errmsg, deadlocks)
-    integer, intent(in) :: comm
+    integer(int_kind), intent(in) :: comm
     type(paxshm_session), intent(out) :: s
     integer, intent(out), optional :: ierr
     character(*), intent(inout), optional :: errmsg
@@ -119,7 +120,7 @@ contains
   end subroutine
 
   subroutine close_integer(comm, s, ierr, errmsg)
-    integer, intent(in) :: comm
+    integer(int_kind), intent(in) :: comm
     type(paxshm_session), intent(inout) :: s
     integer, intent(out), optional :: ierr
     character(*), intent(inout), optional :: errmsg
@@ -131,7 +132,7 @@ contains
     type(MPI_Comm), intent(in) :: comm
     type(collective), intent(inout), target :: c
     type(struct_group), intent(out) :: group
-    integer :: rank
+    integer(int_kind) :: rank
 
     c%ranks = comm
     call MPI_Comm_rank(comm, rank)
@@ -148,10 +149,10 @@ contains
     integer(c_int), value :: among, count
     integer(c_int32_t), asynchronous :: values(count)
     type(collective), pointer :: c
-    integer :: failed
+    integer(int_kind) :: failed
 
     call c_f_pointer(context, c)
-    call MPI_Iallreduce(MPI_IN_PLACE, values, int(count), MPI_INTEGER4, MPI_MAX, &
+    call MPI_Iallreduce(MPI_IN_PLACE, values, int(count, int_kind), MPI_INTEGER4, MPI_MAX, &
                         merge(c%nodes, c%ranks, among == PAXSHM_AMONG_NODES), c%request, failed)
     begin_max = merge(0_c_int, -1_c_int, failed == MPI_SUCCESS)
   end function
@@ -159,8 +160,8 @@ contains
   integer(c_int) function test(context) bind(c, name='paxshm_mpi_fortran_test')
     type(c_ptr), value :: context
     type(collective), pointer :: c
-    logical :: done
-    integer :: failed
+    logical(kind(MPI_SUBARRAYS_SUPPORTED)) :: done
+    integer(int_kind) :: failed
 
     call c_f_pointer(context, c)
     call MPI_Test(c%request, done, MPI_STATUS_IGNORE, failed)
