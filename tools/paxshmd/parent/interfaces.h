@@ -23,6 +23,7 @@ struct interface {
 	union address address; /* with the port of its socket */
 	uint8_t prefix;        /* bits of its subnet */
 	uint8_t rank;          /* enum interface_rank */
+	bool is_of_host_name;  /* only the node itself knows this */
 };
 
 struct interface_choice {
