@@ -1,19 +1,19 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The MPI programs of docs/fortran.md and docs/cxx.md as printed, on three Slurm nodes without agents. The MPI is Open
-# MPI, or the MPICH that is installed below the folder $MPICH; FC is then the compiler that built its modules.
+# The MPI programs of docs/fortran.md and docs/cxx.md as printed, on three Slurm nodes without agents. The MPI is
+# Debian's Open MPI, or the one in $OPENMPI or $MPICH: see tests/jobs/with-mpi.
 # shellcheck disable=SC2016
 . tests/common.sh
 if [ -n "${MPICH:-}" ]; then
 	tool=$MPICH/bin/%s visible=$MPICH
-	settings="LD_LIBRARY_PATH=$MPICH/lib MPICH_CXX=g++ MPICH_FC=${FC:-gfortran}"
+	settings="LD_LIBRARY_PATH=$MPICH/lib MPICH_CXX=g++ MPICH_FC=${MPICH_FC:-${FC:-gfortran}}"
 	settings="$settings MPIR_CVAR_CH4_NETMOD=ofi FI_PROVIDER=tcp"
 else # the nodes share few cores, so a rank that polls must yield
-	needs MPI mpifort.openmpi
 	tool=%s.openmpi
+	if [ -n "${OPENMPI:-}" ]; then tool=$OPENMPI/bin/%s visible=$OPENMPI; else needs MPI mpifort.openmpi; fi
 	settings='OMPI_MCA_mpi_yield_when_idle=1 OMPI_MCA_hwloc_base_binding_policy=none OMPI_MCA_pml=ob1'
-	settings="$settings OMPI_MCA_btl=self,tcp OMPI_MCA_btl_tcp_if_include=eth0"
+	settings="$settings OMPI_MCA_btl=self,tcp OMPI_MCA_btl_tcp_if_include=eth0 OMPI_CXX=g++ OMPI_FC=${FC:-gfortran}"
 fi
 . tests/examples/nodes.sh
 for program in mpifort mpicxx mpirun; do
@@ -46,6 +46,16 @@ printed 6 '^one rank at a time'
 printed 0 mkdir
 job '! PAXSHM_PAXSHMD=/nowhere mpirun ./older'
 grep -q '^paxshm: .*/nowhere' out || fail "without paxshmd: $(cat out)"
+
+# Both programs with integers that are wider than MPI's.
+for program in ranks older; do
+	sed 's/integer :: ierr/integer(kind(MPI_SUCCESS)) :: ierr/' $program.f90 >wide.f90
+	user sh -c 'mpifort -fdefault-integer-8 usr/include/paxshm.f90 usr/include/paxshm_mpi.f90 wide.f90 -o wide \
+		$(pkg-config --libs paxshm)'
+	job 'mpirun ./wide'
+	printed 6 '^one rank at a time'
+	printed 0 mkdir
+done
 
 page=docs/cxx.md
 recipe ranks.cpp

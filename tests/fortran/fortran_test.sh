@@ -3,7 +3,7 @@
 #
 # The Fortran module agrees with paxshm.h and is clean under strict warnings, the programs of docs/fortran.md work as
 # printed, and module.f90 passes. FC and STRICT select another compiler and its options.
-# shellcheck disable=SC2086
+# shellcheck disable=SC2016,SC2086
 . tests/examples/installed.sh
 page=docs/fortran.md
 export FC="${FC:-gfortran}"
@@ -51,4 +51,11 @@ hands_out_tickets ./tickets
 joins_a_pool ./join
 
 status module.f90 0 env OMP_WAIT_POLICY=passive timeout 100 ./module
+
+# module.f90 has ended two hosts, so its second run needs a new cluster.
+mkdir wide && cd wide || exit 1
+status '8-byte integers' 0 gfortran -fdefault-integer-8 -fcheck=all -fopenmp "$src/paxshm.f90" \
+	"$top/tests/fortran/module.f90" -o module $flags
+status 'module.f90 with 8-byte integers' 0 env OMP_WAIT_POLICY=passive paxcluster run -- \
+	sh -c 'PAXSHM_SOCKET=$PAXSHM_SOCKET_1 exec timeout 100 ./module'
 exit $bad

@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a program can be started under the starter of another host."""
 
+import contextlib
 import errno
 import json
 import os
+import signal
 import subprocess
 from typing import List
 
 import paxshm
-from support import PATIENCE, TestCase, on_host, wait_until
+from support import PATIENCE, TestCase, in_thread, on_host, wait_until
 
 
 def children(host: str) -> List[str]:
@@ -21,9 +23,11 @@ class Placement(TestCase):
         """Start a starter on host 2. If the keeper already runs one, as it does for ordinary users, this one waits."""
         super().setUp()
         starter = subprocess.Popen(["paxctl", "starter"], env=on_host(2), stderr=subprocess.DEVNULL)
+        name = f"paxshm.starter/{os.geteuid()}/host2"
+        self.addCleanup(wait_until, lambda: getattr(paxshm.lookup(name), "pid", 0) != starter.pid)
         self.addCleanup(starter.wait)
         self.addCleanup(starter.kill)
-        wait_until(lambda: paxshm.lookup(f"paxshm.starter/{os.geteuid()}/host2"))
+        wait_until(lambda: paxshm.lookup(name))
 
     def test_a_program_is_a_child_of_the_host_that_the_caller_chose(self) -> None:
         with self.assertRaises(paxshm.Error) as refusal:
@@ -35,3 +39,21 @@ class Placement(TestCase):
         self.assertIn(self.key, children("host2"))
         self.assertNotIn(self.key, children("host1"))
         self.assertEqual(paxshm.ensure(self.key, ["false"], PATIENCE, host="host1"), program)
+
+    def test_a_call_waits_for_the_full_mailbox_of_a_starter(self) -> None:
+        starter = paxshm.find(f"paxshm.starter/{os.geteuid()}/host2", PATIENCE).process.pid
+        name = paxshm.Name(self.key, ["paxctl", "recv", "--", "cat"], host="host2")
+        os.kill(starter, signal.SIGSTOP)
+        try:
+            with contextlib.suppress(paxshm.Error):
+                while True:
+                    paxshm.send(f"pid:host2/{starter}", b"")
+            call = in_thread(lambda: name.call(b"late"))
+            for _ in range(10):  # the call meets the same refusal meanwhile
+                with self.assertRaises(paxshm.Error) as refusal:
+                    paxshm.ensure(self.key, ["false"], PATIENCE, host="host2")
+                self.assertEqual(refusal.exception.errno, errno.EAGAIN)
+        finally:
+            os.kill(starter, signal.SIGCONT)
+        self.assertEqual(call.result(PATIENCE), b"late")
+        name.stop(PATIENCE)

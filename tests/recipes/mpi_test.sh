@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tests the MPI recipe of docs/recipes.md: one job publishes its port under a name, and a job on another host finds it.
-# It runs with Open MPI, and with the MPICH in $MPICH, because Debian 12's MPICH cannot open a port.
+# It runs with Open MPI 4, or with the MPICH in $MPICH (tests/jobs/with-mpi). Debian 12's MPICH cannot open a port.
 . tests/recipes/recipe.sh
 
 for file in solver.c viewer.c switchboard connected; do recipe $file; done
@@ -19,10 +19,7 @@ two_jobs() { # MPI COMPILER STARTER
 if [ -n "${MPICH:-}" ]; then
 	export MPIR_CVAR_CH4_NETMOD=ofi MPICH_CC=gcc LD_RUN_PATH="$MPICH/lib"
 	two_jobs MPICH "$MPICH/bin/mpicc" "$MPICH/bin/mpiexec"
-	unset LD_RUN_PATH
-	[ $bad = 0 ] || exit 1
-else
-	not_tried 'two MPI jobs with MPICH (MPICH= names the folder of one)'
+	exit $bad
 fi
 
 needs 'two MPI jobs with Open MPI' mpicc.openmpi mpirun.openmpi ompi-server

@@ -56,6 +56,17 @@ a_holder_keeps_its_lock() { keeps exclusive n1 '' ''; }
 a_reader_keeps_its_lock() { keeps shared n2 -s ''; }
 a_holder_keeps_its_permit() { keeps permit n3 '-j 1' '-j 1'; }
 
+# The lock is taken during the cut, so the table of the node that runs `paxctl value` lacks it.
+a_value_inside_its_lock_is_refused_on_a_node_that_lags() {
+	begin lags n8
+	ip link set n8 nomaster
+	inside lags.other paxctl lock k -- paxctl --socket "$(cat "$work/lags/socket")" value -w "$patience" k &
+	until_true 'the lease ends' inside lags sh -c 'paxctl status | grep -q "^lease *ENDED"'
+	ip link set n8 master bridge
+	wait $!
+	[ $? = 64 ] || fail 'paxctl value has waited for the lock around it'
+}
+
 a_program_keeps_its_name() {
 	begin name n4
 	sleep 600 &
@@ -123,11 +134,12 @@ a_new_voter_removes_old_signs() {
 }
 
 add_host login 10.9.0.10
-for n in 1 2 3 4 5 6 7; do add_host "n$n" "10.9.0.1$n"; done
+for n in 1 2 3 4 5 6 7 8; do add_host "n$n" "10.9.0.1$n"; done
 
 set -- a_holder_keeps_its_lock a_reader_keeps_its_lock a_holder_keeps_its_permit a_program_keeps_its_name \
 	a_lock_is_freed_when_its_command_is_killed_during_the_cut an_unlock_in_c_outlasts_the_cut \
-	an_unlock_in_python_outlasts_the_cut a_new_voter_removes_old_signs
+	an_unlock_in_python_outlasts_the_cut a_new_voter_removes_old_signs \
+	a_value_inside_its_lock_is_refused_on_a_node_that_lags
 check_cases "$@"
 run_cases "$@"
 exit $bad

@@ -165,6 +165,34 @@ too_few_processes_are_named() {
 	job_fails 'limit of processes (ulimit -u' env PATH="/run/bin:$PATH" "$@" prlimit --nproc=1
 }
 
+# A start takes several forks, and a rising limit makes each of them fail in turn. A user id of its own keeps other
+# processes out of the count.
+a_call_fails_at_the_limit_of_processes() {
+	set -- setpriv --reuid $((100000 + $(od -An -N2 -tu2 /dev/urandom))) env PATH="/run/calls:/usr/bin" PYTHONPATH=/run/calls
+	on n1 sh -c 'mkdir /run/calls && cd "$BUILD" && cp -rL paxctl paxshmd python/paxshm /run/calls && chmod -R a+rX /run/calls'
+	on n1 "$@" python3 -c 'import paxshm' || { not_tried 'a call at ulimit -u (it needs root and Python)' && return; }
+	on n1 unshare -m sh -c 'mount -t tmpfs tmp /tmp && exec "$@"' sh "$@" \
+		paxctl job --private --tmpdir /tmp -- timeout "$patience" python3 - <<'END' || fail "the caller exits with $?"
+import errno, os, resource, paxshm
+
+def answers(name, **options):
+    try:
+        return paxshm.Name(name, ["python3", "-c", "import paxshm; paxshm.serve(bytes)"], **options).call(b"x")
+    except paxshm.Error as error:
+        assert error.errno == errno.EAGAIN and "ulimit -u" in str(error), error
+
+def climb(pid, **options):
+    hard = resource.prlimit(pid, resource.RLIMIT_NPROC)[1]
+    for limit in range(1, 100):
+        resource.prlimit(pid, resource.RLIMIT_NPROC, (limit, hard))
+        if answers("%d.%d" % (pid, limit), **options):
+            return limit
+
+starter = int(os.popen("paxctl starter --list").read().split()[1])
+assert climb(starter) > 1 and climb(0, host=None) > 1
+END
+}
+
 the_limits_of_files_are_named() {
 	lock_fails 69 'Too many open files.*ulimit -n' few prlimit --nofile=16
 	lock_fails 69 'File too large.*ulimit -f' short prlimit --fsize=0
@@ -212,7 +240,7 @@ add_host n1 10.9.0.11
 set -- an_empty_directory_becomes_private a_directory_in_use_stays_as_it_is_and_the_advice_works \
 	force_leaves_the_files_of_the_user an_inherited_acl_works a_mapped_owner_works links_that_become_symbolic_work \
 	no_key_is_written_where_modes_cannot_change root_is_refused_the_pool_of_another_user too_little_memory_is_named \
-	a_voter_without_descriptors_says_so \
+	a_voter_without_descriptors_says_so a_call_fails_at_the_limit_of_processes \
 	a_smaller_size_is_advised_as_it_can_be_set too_few_processes_are_named the_limits_of_files_are_named \
 	a_full_tmp_is_not_blamed_on_the_home a_quota_is_named a_user_name_of_digits_is_pointed_out
 check_cases "$@"

@@ -143,6 +143,21 @@ if not os.fork(): wait_for("end"), os._exit(0)'
 	is_free service
 }
 
+# join() exports the agent's socket. A helper that has only this variable keeps the agent, unless the job ends.
+a_helper_without_a_session_does_not_outlast_the_script() {
+	begin helper
+	joins='paxshm.join(os.environ.pop("PAXSHM_POOL")), paxshm.lookup("x")
+os.symlink(os.environ["PAXSHM_SOCKET"], "socket")
+worker("""wait_for("locks")
+with paxshm.Lock("k"): touch("locked")""")'
+	CODE=$joins script '"$python" "$work/script.py" "$CODE"; [ -e socket ]; touch locks'
+	appears locked
+	until_true 'the agent ends after the helper' has_ended
+	rm "$here/socket" "$here/locks"
+	python_script "$joins"
+	[ ! -e "$here/socket" ] || fail 'the agent outlasts the script'
+}
+
 # The agent is stopped until the script and then another program have announced their exit.
 a_later_exit_does_not_let_the_script_go() {
 	begin later
@@ -217,7 +232,7 @@ paxctl_job_names_a_holder_that_its_command_leaves() {
 set -- a_worker_keeps_the_lock_that_it_takes_as_the_script_exits named_programs_end_although_a_lock_is_held \
 	each_kind_of_named_program_gets_one_sigterm a_process_that_has_only_registered_keeps_its_name \
 	a_script_that_has_registered_itself_is_not_terminated a_forked_child_does_not_hide_the_exit \
-	a_question_that_was_given_up_is_no_exit \
+	a_question_that_was_given_up_is_no_exit a_helper_without_a_session_does_not_outlast_the_script \
 	a_question_that_crosses_the_admission_is_no_exit a_question_of_the_agents_parent_is_no_exit \
 	a_later_exit_does_not_let_the_script_go unloading_the_library_is_no_exit paxctl_job_names_a_holder_that_its_command_leaves
 check_cases "$@"

@@ -1,0 +1,113 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Tests how long a named program and its agent last after the caller has exited: each kind of program, with each way in
+# which an agent starts. A case is a way, and runs its rows at once, each with a separate agent. CASE=NAME runs one.
+# shellcheck disable=SC2016,SC2154,SC2317
+. tests/cluster/rigs/hosts.sh
+. tests/cluster/pool/pool.sh
+
+export PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1 PAXSHM_QUIET=1
+python=$(python3 -c 'import paxshm, sys; print(sys.executable)') || skip 'named programs of Python (make python)'
+
+# The caller is a Python program, or paxctl. The standby is that of a permanent program which another job runs.
+kinds='plain daemon permanent by_starter standby'
+table='
+python_with_variable   lasts lasts  lasts     lasts      lasts
+python_with_join       lasts lasts  lasts     lasts      lasts
+paxctl_with_variable   lasts lasts  lasts     lasts      lasts
+below_slurm_script     lasts lasts  lasts     ends       lasts
+slurm_script           ends  ends   ends      ends       ends
+slurm_script_with_join ends  ends   ends      ends       ends
+paxctl_job_in_pool     ends  ends   ends      ends       ends
+private_paxctl_job     ends  ends   ends      ends       -'
+
+cat >"$work/caller.py" <<'END'
+import os, sys, paxshm
+if sys.argv[1:]:
+    paxshm.join(os.environ.pop("PAXSHM_POOL"))
+name, option = os.environ["JOB"], os.environ["option"]
+paxshm.ensure(name, ["sh", "-c", os.environ["text"]], 60, restart=option == "--restart",
+              host="." if option == "--by-starter" else None)
+paxshm.find(name, 60)
+END
+
+as_row() { task n1 named env JOB="$row" "$@"; }
+as_script() { as_row SLURM_JOB_ID="$id" sh -c 'SLURM_TASK_PID=$$ exec "$@"' sh "$@"; }
+
+python_with_variable() { as_row "$python" "$work/caller.py"; }
+python_with_join() { as_row "$python" "$work/caller.py" join; }
+paxctl_with_variable() { as_row paxctl ensure -a ${option:+"$option"} "$row" -- sh -c "$text"; }
+below_slurm_script() { as_script sh -c '"$@"; exit' sh "$python" "$work/caller.py"; }
+slurm_script() { as_script "$python" "$work/caller.py"; }
+slurm_script_with_join() { as_script "$python" "$work/caller.py" join; }
+paxctl_job_in_pool() { as_row paxctl job -- "$python" "$work/caller.py"; }
+private_paxctl_job() { as_row paxctl job --private -- "$python" "$work/caller.py"; }
+
+processes() { grep -lsxz "JOB=$row" /proc/[0-9]*/environ | cut -d/ -f3; }
+has_ended() { [ -z "$(processes)" ] || { sleep 0.3 && false; }; }
+has_started() { [ "$(wc -l <"$pids")" -ge "$1" ]; }
+admits_nobody() { sleep 0.5 && ! on n1 ss -Hxlp | grep @paxshm-join | grep -qE "pid=($(processes | paste -sd '|')),"; }
+
+# An agent that sees no program ends two seconds after it has stopped admitting programs. The guard of `paxctl ensure`
+# has itself joined the pool, so its agent keeps admitting.
+lasts() {
+	[ "$way" = paxctl_with_variable ] || until_true 'the agent winds down' admits_nobody
+	sleep 3
+	kill -0 "$(cat "$pids")" && inside other paxctl alive "$row" || fail 'the program has ended with its caller'
+	case $kind in
+	permanent)
+		for start in 2 3 4; do # the back-off grows beyond those two seconds
+			kill -KILL "$(tail -n 1 "$pids")"
+			until_true "start $start" has_started $start
+		done
+		;;
+	standby)
+		inside other paxctl stop --next "$row"
+		until_true 'the standby takes over' has_started 2
+		processes | grep -qx "$(tail -n 1 "$pids")" || fail 'the standby has ended with its caller'
+		;;
+	esac
+}
+
+# check_row WAY lasts|ends
+check_row() {
+	row=$1.$kind test_case=$1.$kind
+	export pids="$work/$row.pids" option='' text='echo $$ >>"$pids"; paxctl publish x; exec sleep 600'
+	case $kind in
+	daemon) text='sleep 600 & echo $! >>"$pids"; paxctl publish x' ;;
+	permanent) option=--restart ;;
+	by_starter) option=--by-starter ;;
+	standby) option=--restart && inside other paxctl ensure -a "$row" -- sh -c "$text" ;;
+	esac
+	"$1" && has_started 1 || fail 'the caller has failed'
+	if [ "$2" = lasts ]; then
+		lasts
+		inside other paxctl stop "$row" || fail 'paxctl stop has failed'
+	fi
+	until_true 'the program and the agent end' has_ended
+	[ "$kind $2" != 'standby ends' ] || inside other paxctl stop "$row" || fail "the other job's program has ended"
+	! inside other paxctl alive "$row" || fail 'the name outlasts its agent'
+}
+
+add_host n1 10.9.0.11
+add_host n2 10.9.0.12
+serve n2 named --lease 600 && says n2.named serving
+job n2 named other
+
+ways=$(echo "$table" | cut -d ' ' -f 1) id=0
+# shellcheck disable=SC2086
+check_cases $ways
+for way in ${CASE:-$ways}; do
+	rows=
+	# shellcheck disable=SC2046
+	set -- $(echo "$table" | grep "^$way ")
+	for kind in $kinds; do
+		shift
+		id=$((id + 1))
+		[ "$1" != - ] || continue
+		(bad=0 && check_row "$way" "$1"; exit $bad) >"$work/$kind.out" 2>&1 &
+		rows="$rows $!:$kind"
+	done
+	for one in $rows; do wait "${one%:*}" || fail "$way: $(cat "$work/${one#*:}.out")"; done
+done
+exit $bad
