@@ -10,6 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "lib/file/file_system.h"
+
 #define LINKS_MAX 40 /* as many as Linux follows */
 
 /* realpath(3) fails at the first component that is missing, so the walk is our own. */
@@ -24,11 +26,16 @@ struct walk {
 
 /* An NFS client trusts its lookups in a directory until it learns that the directory has changed, and asks about that
  * only every 30 to 60 s (nfs(5), "Directory entry caching"). statx() makes it ask now. So does open(), which serves
- * where a container forbids statx(), but needs the permission to read. */
+ * where a container forbids statx(), but needs the permission to read.
+ *
+ * BeeGFS trusts the name of a directory for a second, and a forced statx() restarts that second. Frequent ones would
+ * keep a renamed directory under its old name for ever, so its directories are left alone. */
 static void refresh(const char *path)
 {
 	struct statx attributes;
 
+	if (file_system_renews_name(path, 0))
+		return;
 	if (statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_CTIME, &attributes) == 0 || errno == ENOENT)
 		return;
 	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -159,12 +166,19 @@ static bool is_listed(const char *path)
 }
 
 /* FUSE keeps a cached name even after the forced statx() has failed, so only that call tells of a removal. It asks
- * about the cached inode, however, and another file may have the name by now. The directory's listing decides that. */
+ * about the cached inode, however, and another file may have the name by now. The directory's listing decides that.
+ *
+ * On BeeGFS, a chown() that changes nothing expires the cached name of a directory, and needs no permission. refresh()
+ * must not do that to a whole path, because getcwd() can then fail in other processes. */
 int path_still_exists(const char *path, int flags, struct stat *ret)
 {
 	struct statx fresh;
-	bool is_gone = statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC | flags, STATX_CTIME, &fresh) < 0 && errno == ENOENT;
+	bool is_gone = false;
 
+	if (file_system_renews_name(path, flags))
+		(void)!fchownat(AT_FDCWD, path, (uid_t)-1, (gid_t)-1, flags);
+	else if (statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC | flags, STATX_CTIME, &fresh) < 0)
+		is_gone = errno == ENOENT;
 	if (fstatat(AT_FDCWD, path, ret, flags) == 0)
 		return !is_gone || is_listed(path);
 	return errno == ENOENT ? 0 : -errno;

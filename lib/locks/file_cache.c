@@ -2,13 +2,13 @@
 #include "lib/locks/file_cache.h"
 
 #include "lib/file/file_key.h"
-#include "lib/file/nfs.h"
+#include "lib/file/file_system.h"
 #include "lib/file/path.h"
 #include "lib/session/session.h"
 
 #define REMEMBERED 16384u
 
-enum { ON_NFS = 1, HAS_TICKED = 2, FLAGS = ON_NFS | HAS_TICKED };
+enum { WRITES_BACK = 1, HAS_TICKED = 2, FLAGS = WRITES_BACK | HAS_TICKED };
 
 /* Records for each gate the delegation that was last refreshed, and its flags; entries are atomic. The record is kept
  * per process because handles, such as those of paxshm_lock(), are short-lived, and a new handle must not make a warm
@@ -32,15 +32,15 @@ static uint64_t delegation_of(const struct paxshm_lock_handle *l)
 static uint64_t refresh(char *path, bool may_write)
 {
 	path_refresh(path);
-	enum nfs_version version = nfs_version_of(path);
+	unsigned properties = file_system_properties(path);
 
-	if (version == NFS_NONE)
+	if (!(properties & FS_KEEPS_PAGES))
 		return 0;
-	nfs_drop_pages(path);
-	if (version != NFS_3 || !may_write)
-		return ON_NFS;
-	nfs_await_tick();
-	return ON_NFS | HAS_TICKED;
+	file_system_drop_pages(path);
+	if (!(properties & FS_COMPARES_TIMES) || !may_write)
+		return WRITES_BACK;
+	file_system_await_tick();
+	return WRITES_BACK | HAS_TICKED;
 }
 
 void file_cache_refresh(struct paxshm_lock_handle *l)
@@ -57,7 +57,7 @@ void file_cache_refresh(struct paxshm_lock_handle *l)
 		if (delegation)
 			atom_store_release(entry, last);
 	}
-	atom_store_relaxed(&l->is_on_nfs, (bool)(last & ON_NFS));
+	atom_store_relaxed(&l->writes_back, (bool)(last & WRITES_BACK));
 }
 
 void file_cache_refresh_if_due(struct paxshm_lock_handle *l)
@@ -71,11 +71,11 @@ void file_cache_refresh_if_due(struct paxshm_lock_handle *l)
 
 void file_cache_await_tick(const struct paxshm_lock_handle *l)
 {
-	uint64_t *entry = &refreshed[l->gate % REMEMBERED], ticked = delegation_of(l) | ON_NFS | HAS_TICKED;
+	uint64_t *entry = &refreshed[l->gate % REMEMBERED], ticked = delegation_of(l) | WRITES_BACK | HAS_TICKED;
 
-	if (!atom_load_relaxed(&l->is_on_nfs) || atom_load_acquire(entry) == ticked)
+	if (!atom_load_relaxed(&l->writes_back) || atom_load_acquire(entry) == ticked)
 		return;
-	nfs_await_tick();
+	file_system_await_tick();
 	atom_store_release(entry, ticked);
 }
 
@@ -83,6 +83,6 @@ void file_cache_write_back(const struct paxshm_lock_handle *l)
 {
 	char path[PATH_MAX];
 
-	if (atom_load_relaxed(&l->is_on_nfs) && file_key_path((const char *)l->key, l->key_len, path))
-		nfs_write_back(path);
+	if (atom_load_relaxed(&l->writes_back) && file_key_path((const char *)l->key, l->key_len, path))
+		file_system_write_back(path);
 }

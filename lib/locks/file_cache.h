@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * file_cache: keeps an NFS client's cache of a file consistent with the file's lock, as flock(2) does. A holder sees
+ * file_cache: keeps an NFS or BeeGFS client's cache of a file consistent with the file's lock. A holder sees
  * what holders on other hosts did to the file, and its own writes reach the server before it releases the lock.
  *
  * No other host can have held the lock within one delegation, so a process refreshes once in each. The first token of a

@@ -29,12 +29,12 @@ struct paxshm_lock_handle { /* the uncontended path needs the first two cache li
 	uint32_t mode;         /* PAXSHM_EX: owned at the gate; PAXSHM_PR: a shared lock, a permit, a name */
 	uint32_t gate, serial; /* the gate that serves the key while its terms have this serial; gate 0: not known */
 	uint64_t token, incarnation;
-	uint64_t shown;          /* EX: the second in which local_lock_show() last updated the gate's statistics */
-	uint32_t gate_count;     /* EX: the gate's count of this acquisition */
-	uint32_t handed;         /* direct hand-offs to a waiter that are not yet counted in the gate */
-	uint32_t queued;         /* `gate_count` of the last acquisition during which others waited; 0: none */
-	bool died;               /* the previous exclusive holder died while it held the lock */
-	bool is_on_nfs;          /* atomic: the key is that of a file on NFS, so a release writes back (file_cache.h) */
+	uint64_t shown;      /* EX: the second in which local_lock_show() last updated the gate's statistics */
+	uint32_t gate_count; /* EX: the gate's count of this acquisition */
+	uint32_t handed;     /* direct hand-offs to a waiter that are not yet counted in the gate */
+	uint32_t queued;     /* `gate_count` of the last acquisition during which others waited; 0: none */
+	bool died;           /* the previous exclusive holder died while it held the lock */
+	bool writes_back;    /* atomic: the key is that of a file which each release must write back (file_cache.h) */
 	struct share_note *note; /* PR: its note if it shares the lock without the agent (local_share.h), or NULL */
 	uint32_t place;          /* the index of the note that it used last */
 	uint64_t refreshed_base; /* first token of the delegation of its last acquisition (file_cache.h) */

@@ -15,7 +15,7 @@ UNCONTENDED enum local_lock lock_acquire_at_once(struct paxshm_lock_handle *l, u
 /* Tries the uncontended release. Returns false if nothing has changed and the caller must take the slow path. */
 UNCONTENDED bool lock_release_at_once(struct paxshm_lock_handle *l)
 {
-	if (RARELY(atom_load_relaxed(&l->is_on_nfs)) || !bias_enter(&l->bias))
+	if (RARELY(atom_load_relaxed(&l->writes_back)) || !bias_enter(&l->bias))
 		return false;
 	/* `depth` and `mode` are loaded separately, because one wide load would stall on the two recent stores. */
 	if (RARELY(atom_load_relaxed(&l->depth) != 1))

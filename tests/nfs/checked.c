@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "lib/file/nfs.h"
+#include "lib/file/file_system.h"
 
 static pthread_mutex_t hold = PTHREAD_MUTEX_INITIALIZER;
 
@@ -31,7 +31,7 @@ int main(int argc, char **argv)
 	if (has_thread && pthread_create(&before, NULL, await_main, NULL))
 		return 1;
 	puts("line");
-	nfs_drop_pages("data");
+	file_system_drop_pages("data");
 	pthread_mutex_unlock(&hold);
 	/* Creating a thread fails if ThreadSanitizer has mistaken this process for a forked child. */
 	return pthread_create(&after, NULL, await_main, NULL) || pthread_join(after, NULL) ||

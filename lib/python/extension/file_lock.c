@@ -14,9 +14,9 @@
 #include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 
 #include "lib/base/print.h"
+#include "lib/file/file_system.h"
 #include "lib/job/array_warning.h"
 #include "lib/job/batch_job.h"
 #include "lib/locks/lock.h"
@@ -215,7 +215,7 @@ static PyObject *hold_await_tick(PyObject *self, PyObject *Py_UNUSED(arguments))
 {
 	const paxshm_lock_handle *handle = hold_in_this_process(self)->locks.handle;
 
-	if (handle && handle->is_on_nfs) {
+	if (handle && handle->writes_back) {
 		PyThreadState *saved_state = PyEval_SaveThread();
 
 		file_cache_await_tick(handle);
@@ -457,7 +457,7 @@ static PyObject *file_system_type(PyObject *Py_UNUSED(module), PyObject *argumen
 
 	if (!PyArg_ParseTuple(arguments, "y", &path))
 		return NULL;
-	WITHOUT_GIL(rc, statfs(path, &about));
+	WITHOUT_GIL(rc, file_system_statfs(path, &about));
 	return PyLong_FromUnsignedLong(rc ? 0 : (uint32_t)about.f_type);
 }
 

@@ -169,7 +169,7 @@ static inline size_t acquire(struct lock *lock, double timeout, bool in_block)
 
 	if (!runner_enter(holder, in_block))
 		return 0;
-	if (holder->generation != session_generation || handle_check(holder->handle) || holder->handle->is_on_nfs ||
+	if (holder->generation != session_generation || handle_check(holder->handle) || holder->handle->writes_back ||
 	    lock_acquire_at_once(holder->handle, lock->mode, NULL) != LOCAL_LOCK_OWNED)
 		return acquire_waiting(lock, claim, timeout) ? claim->count : 0;
 	claim_acquired(claim);

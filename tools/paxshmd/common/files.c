@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/base/base.h"
+#include "lib/file/file_system.h"
 #include "lib/job/advice.h"
 #include "tools/paxshmd/common/files.h"
 
@@ -12,7 +13,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 
 #include "lib/base/small_file.h"
 #include "tools/paxshmd/config/config.h"
@@ -136,7 +136,7 @@ uint32_t files_system_type(const char *path)
 	char *slash;
 
 	snprintf(part, sizeof(part), "%s", path);
-	while (statfs(part, &fs)) {
+	while (file_system_statfs(part, &fs)) {
 		slash = strrchr(part, '/');
 		if (!slash || slash == part)
 			return 0;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "lib/file/nfs.h"
+#include "lib/file/file_system.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -13,7 +13,6 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
-#include <sys/vfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -24,43 +23,64 @@
 #define TICK_NS (10 * NS_PER_MS) /* of a kernel with HZ=100, the lowest setting */
 #define KEPT_MARK SIGCHLD        /* for F_SETSIG. No program chooses it, and without O_ASYNC it is never sent */
 
-/* Reads the NFS version from mountinfo, which distinguishes "nfs" and "nfs4" (proc(5)). statfs(2) does not. */
-static bool is_mounted_as_nfs4(dev_t device)
+#define NFS_3_PROPERTIES (FS_KEEPS_PAGES | FS_COMPARES_TIMES | FS_STAT_SYNCS)
+#define PROPERTY_BITS 8
+
+/* All other file systems, such as Lustre and local ones, have none of the properties. */
+static const struct {
+	const char *type; /* as in mountinfo, see proc(5) */
+	unsigned properties;
+} file_systems[] = {
+	{ " - nfs ", NFS_3_PROPERTIES },
+	{ " - nfs4 ", FS_KEEPS_PAGES | FS_STAT_SYNCS },
+	{ " - beegfs ", FS_KEEPS_PAGES | FS_RENEWS_NAMES | FS_STATFS_WAITS },
+};
+
+/* Returns the properties of a device, or those of all mounts together if `path` is NULL. The mount table comes first,
+ * because statfs(2) may wait, and does not tell the version of NFS. */
+static unsigned look_up(dev_t device, const char *path)
 {
 	FILE *mounts = fopen("/proc/self/mountinfo", "re");
 	char *line = NULL, field[32];
-	size_t room = 0;
-	bool found = false;
+	unsigned found = 0;
+	struct statfs about;
 
 	snprintf(field, sizeof(field), " %u:%u /", major(device), minor(device));
-	while (mounts && !found && getline(&line, &room, mounts) > 0)
-		found = strstr(line, field) && strstr(line, " - nfs4 ");
+	for (size_t size = 0; mounts && !(path && found) && getline(&line, &size, mounts) > 0;)
+		for (size_t i = 0; i < ARRAY_LEN(file_systems); i++)
+			if (strstr(line, file_systems[i].type) && (!path || strstr(line, field)))
+				found |= file_systems[i].properties;
 	free(line);
 	if (mounts)
 		fclose(mounts);
-	return found;
+	if (found || !path)
+		return found;
+	if (statfs(path, &about) < 0) /* These precautions only cost time. */
+		return FS_KEEPS_PAGES | FS_COMPARES_TIMES;
+	return about.f_type == NFS_SUPER_MAGIC ? NFS_3_PROPERTIES : 0;
 }
 
-/* Returns the NFS version of a device. statfs(2) costs a request to the server, so the last result is cached. The cache
- * lasts only for the present second, because the automounter reuses device numbers. */
-static enum nfs_version version_of_device(dev_t device, const char *path)
+/* `entry` has the time, the device and its properties. It is valid only for the present second, because the automounter
+ * adds mounts and reuses device numbers. */
+static unsigned look_up_cached(_Atomic uint64_t *entry, dev_t device, const char *path)
 {
-	static _Atomic uint64_t last; /* the time and the device, with the version in the two lowest bits */
-	uint64_t question = (uint64_t)time(NULL) << 32 | minor(device) << 2, known = last;
-	struct statfs about;
+	uint64_t question = (uint64_t)time(NULL) << 32 | minor(device) << PROPERTY_BITS, known = *entry;
 
-	if (known >> 2 != question >> 2) {
-		/* After an error it assumes NFS, which only costs time. */
-		bool is_nfs = statfs(path, &about) < 0 || about.f_type == NFS_SUPER_MAGIC;
-
-		last = known = question | (!is_nfs ? NFS_NONE : is_mounted_as_nfs4(device) ? NFS_4 : NFS_3);
-	}
-	return known & 3;
+	if (known >> PROPERTY_BITS != question >> PROPERTY_BITS)
+		*entry = known = question | look_up(device, path);
+	return (unsigned)(known ^ question);
 }
 
-/* NFS devices have the major number 0. Testing that first avoids a statfs(2) on Lustre, which would ask all its
- * servers. */
-enum nfs_version nfs_version_of(const char *path)
+/* The file systems of the table have the major number 0. Testing that first avoids a statfs(2) on Lustre, which would
+ * ask all its servers. */
+static unsigned properties_of(dev_t device, const char *path)
+{
+	static _Atomic uint64_t cache[128];
+
+	return major(device) ? 0 : look_up_cached(&cache[minor(device) % ARRAY_LEN(cache)], device, path);
+}
+
+unsigned file_system_properties(const char *path)
 {
 	char existing[PATH_MAX];
 	struct stat attributes;
@@ -68,10 +88,33 @@ enum nfs_version nfs_version_of(const char *path)
 	snprintf(existing, sizeof(existing), "%s", path);
 	while (stat(*existing ? existing : "/", &attributes) < 0) {
 		if (!*existing)
-			return NFS_NONE;
+			return 0;
 		*strrchr(existing, '/') = '\0';
 	}
-	return major(attributes.st_dev) ? NFS_NONE : version_of_device(attributes.st_dev, *existing ? existing : "/");
+	return properties_of(attributes.st_dev, *existing ? existing : "/");
+}
+
+/* Returns the mode of a file whose file system has the property, and otherwise 0. It looks at the file only if some
+ * mount has that property. */
+static mode_t mode_if(enum file_system_property property, const char *path, int flags)
+{
+	static _Atomic uint64_t all_mounts;
+	struct stat file;
+
+	if (!(look_up_cached(&all_mounts, 0, NULL) & property) || fstatat(AT_FDCWD, path, &file, flags) < 0)
+		return 0;
+	return properties_of(file.st_dev, path) & property ? file.st_mode : 0;
+}
+
+bool file_system_renews_name(const char *path, int flags)
+{
+	return S_ISDIR(mode_if(FS_RENEWS_NAMES, path, flags));
+}
+
+int file_system_statfs(const char *path, struct statfs *ret)
+{
+	*ret = (struct statfs){ 0 };
+	return mode_if(FS_STATFS_WAITS, path, 0) ? 0 : statfs(path, ret);
 }
 
 /* Returns the descriptor, or -1. This function and the next bypass the C library's open() and read(), because a tracer
@@ -149,7 +192,7 @@ static int kept_descriptor(const char *path, const struct stat *file)
 /* Closing any descriptor of a file releases the process's POSIX locks on it (fcntl(2)). So a process that may have one
  * lets a child open the file. Other processes avoid the child, because its exit closes a copy of each descriptor, and
  * NFS writes a file back at each close. close_range(2) cannot prevent that: it copies the first 64 in any case. */
-void nfs_drop_pages(const char *path)
+void file_system_drop_pages(const char *path)
 {
 	struct stat attributes;
 
@@ -161,15 +204,15 @@ void nfs_drop_pages(const char *path)
 		drop_through(kept_descriptor(path, &attributes));
 }
 
-/* stat(2) suffices, because the client writes a file back before it reports its times (nfs_getattr() in Linux). */
-void nfs_write_back(const char *path)
+/* stat(2) suffices, because the clients of NFS and BeeGFS write a file back before they report its attributes. */
+void file_system_write_back(const char *path)
 {
 	struct stat attributes;
 
 	(void)!stat(path, &attributes);
 }
 
-void nfs_await_tick(void)
+void file_system_await_tick(void)
 {
 	for (struct timespec left = { .tv_nsec = TICK_NS }; nanosleep(&left, &left) < 0 && errno == EINTR;)
 		;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests of nfs.c without NFS: it keeps the caller's locks, and detects the version. tests/nfs uses real NFS. */
+/* Tests of file_system.c, and of its use in path.c, with a faked mount table. tests/nfs uses real NFS. */
 #define _GNU_SOURCE
-#include "lib/file/nfs.h"
+#include "lib/file/file_system.h"
 
 #include <criterion/criterion.h>
 #include <dlfcn.h>
@@ -15,16 +15,19 @@
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "lib/file/path.h"
+
 static char path[] = "/tmp/paxshm-nfs-test.XXXXXX";
 static int file;
 
-static bool has_no_children, is_nfs, stat_fails, fopen_fails;
-static unsigned drops, children;
+static bool has_no_children, is_nfs, stat_fails, statfs_fails, fopen_fails;
+static unsigned drops, children, statfs_calls, fstatat_calls, forced_in_proc, chowns;
 static void (*during_drop)(void);
 static char mounts[256];
 
@@ -52,6 +55,27 @@ int statfs(const char *name, struct statfs *ret)
 {
 	(void)name;
 	*ret = (struct statfs){ .f_type = is_nfs ? NFS_SUPER_MAGIC : TMPFS_MAGIC };
+	statfs_calls++;
+	return statfs_fails ? -1 : 0;
+}
+
+int statx(int directory, const char *name, int flags, unsigned mask, struct statx *ret)
+{
+	forced_in_proc += flags & AT_STATX_FORCE_SYNC && strstr(name, "/proc") == name;
+	return (int)syscall(SYS_statx, directory, name, flags, mask, ret);
+}
+
+int fstatat(int directory, const char *name, struct stat *ret, int flags)
+{
+	fstatat_calls++;
+	return (int)syscall(SYS_newfstatat, directory, name, ret, flags);
+}
+
+int fchownat(int directory, const char *name, uid_t user, gid_t group, int flags)
+{
+	(void)directory, (void)name, (void)flags;
+	cr_expect(user == (uid_t)-1 && group == (gid_t)-1);
+	chowns++;
 	return 0;
 }
 
@@ -81,7 +105,7 @@ static void remove_file(void)
 	unlink(path);
 }
 
-TestSuite(nfs, .init = create, .fini = remove_file, .timeout = 60);
+TestSuite(file_system, .init = create, .fini = remove_file, .timeout = 60);
 
 /* ---- dropping cached pages ---- */
 
@@ -105,7 +129,7 @@ static int first_free_descriptor(void)
 	return fd;
 }
 
-Test(nfs, the_program_keeps_its_posix_lock_and_learns_of_no_child)
+Test(file_system, the_program_keeps_its_posix_lock_and_learns_of_no_child)
 {
 	int free_before = first_free_descriptor();
 	sigset_t signals;
@@ -114,7 +138,7 @@ Test(nfs, the_program_keeps_its_posix_lock_and_learns_of_no_child)
 	sigaddset(&signals, SIGCHLD);
 	sigprocmask(SIG_SETMASK, &signals, NULL);
 	lock_file();
-	nfs_drop_pages(path);
+	file_system_drop_pages(path);
 	cr_expect_eq(drops, 1);
 	cr_expect(is_locked());
 	cr_expect_eq(first_free_descriptor(), free_before);
@@ -138,12 +162,12 @@ static bool drops_without_child(void)
 {
 	int free_before = first_free_descriptor();
 
-	nfs_drop_pages(path);
+	file_system_drop_pages(path);
 	return drops == 1 && !children && first_free_descriptor() == free_before;
 }
 
-/* nfs_drop_pages() avoids a child process where it can, because a child's exit writes back all open files. */
-Test(nfs, one_thread_without_posix_locks_needs_no_child)
+/* file_system_drop_pages() avoids a child process where it can, because a child's exit writes back all open files. */
+Test(file_system, one_thread_without_posix_locks_needs_no_child)
 {
 	cr_assert_eq(flock(file, LOCK_EX), 0);
 	cr_expect(holds_in_one_thread(drops_without_child));
@@ -153,17 +177,17 @@ static bool keeps_own_lock(void)
 {
 	if (fcntl(file, F_SETLK, &(struct flock){ .l_type = F_WRLCK, .l_len = 1 }) < 0)
 		return false;
-	nfs_drop_pages(path);
+	file_system_drop_pages(path);
 	return drops == 1 && fcntl(file, F_OFD_SETLK, &(struct flock){ .l_type = F_WRLCK, .l_len = 1 }) < 0;
 }
 
-Test(nfs, one_thread_keeps_its_posix_lock)
+Test(file_system, one_thread_keeps_its_posix_lock)
 {
 	cr_expect(holds_in_one_thread(keeps_own_lock));
 }
 
 /* The POSIX lock must be found behind 199 open file description locks, which the kernel lists first. */
-Test(nfs, also_if_the_descriptor_has_many_other_locks)
+Test(file_system, also_if_the_descriptor_has_many_other_locks)
 {
 	for (off_t at = 2; at < 400; at += 2)
 		cr_assert_eq(fcntl(file, F_OFD_SETLK, &(struct flock){ .l_type = F_WRLCK, .l_start = at, .l_len = 1 }),
@@ -194,61 +218,63 @@ static void expect_lock_of_other_thread_to_stay(void)
 	cr_assert(sem_init(&may_lock, 0, 0) == 0 && sem_init(&has_locked, 0, 0) == 0);
 	cr_assert_eq(pthread_create(&thread, NULL, lock_when_told, NULL), 0);
 	during_drop = let_thread_lock;
-	nfs_drop_pages(path);
+	file_system_drop_pages(path);
 	pthread_join(thread, NULL);
 	cr_expect(is_locked());
 }
 
-Test(nfs, a_lock_that_another_thread_takes_meanwhile_stays)
+Test(file_system, a_lock_that_another_thread_takes_meanwhile_stays)
 {
 	expect_lock_of_other_thread_to_stay();
 }
 
-Test(nfs, it_also_stays_if_there_can_be_no_child)
+Test(file_system, it_also_stays_if_there_can_be_no_child)
 {
 	has_no_children = true;
 	expect_lock_of_other_thread_to_stay();
 }
 
-Test(nfs, a_process_that_may_have_no_child_keeps_one_descriptor_of_the_file)
+Test(file_system, a_process_that_may_have_no_child_keeps_one_descriptor_of_the_file)
 {
 	has_no_children = true;
 	lock_file();
-	nfs_drop_pages(path);
+	file_system_drop_pages(path);
 	int free_before = first_free_descriptor();
 
-	nfs_drop_pages(path);
+	file_system_drop_pages(path);
 	cr_expect_eq(drops, 2);
 	cr_expect(is_locked());
 	cr_expect_eq(first_free_descriptor(), free_before);
 }
 
-Test(nfs, a_descriptor_of_the_program_is_not_taken_for_the_kept_one)
+Test(file_system, a_descriptor_of_the_program_is_not_taken_for_the_kept_one)
 {
 	int kept = first_free_descriptor();
 
 	has_no_children = true;
 	lock_file();
-	nfs_drop_pages(path);
+	file_system_drop_pages(path);
 	cr_assert(fcntl(file, F_SETFL, O_APPEND) == 0 && dup2(file, kept) == kept);
 	lock_file();
-	nfs_drop_pages(path);
+	file_system_drop_pages(path);
 	cr_expect_eq(drops, 2);
 	cr_expect_eq(fcntl(file, F_GETFL) & (O_APPEND | O_DIRECT), O_APPEND);
 }
 
-/* nfs_drop_pages() must not open a FIFO, because that would wake the FIFO's writer. */
-Test(nfs, only_a_regular_file_is_opened)
+/* file_system_drop_pages() must not open a FIFO, because that would wake the FIFO's writer. */
+Test(file_system, only_a_regular_file_is_opened)
 {
 	cr_assert(unlink(path) == 0 && mkfifo(path, 0600) == 0);
-	nfs_drop_pages(path);
+	file_system_drop_pages(path);
 	cr_expect_eq(drops, 0);
 }
 
-/* ---- detecting the NFS version ---- */
+/* ---- detecting the file system ---- */
+
+enum { NFS_4 = FS_KEEPS_PAGES | FS_STAT_SYNCS, NFS_3 = NFS_4 | FS_COMPARES_TIMES };
 
 /* Fakes a mount table in which /proc has this type and another mount is NFS 4. Like NFS, /proc has major number 0. */
-static enum nfs_version version_if_mounted_as(const char *type)
+static unsigned mount_as(const char *type)
 {
 	struct stat attributes;
 
@@ -256,34 +282,77 @@ static enum nfs_version version_if_mounted_as(const char *type)
 	is_nfs = strncmp(type, "nfs", 3) == 0;
 	snprintf(mounts, sizeof(mounts), "7 1 0:1%u / /a rw - nfs4 server:/a rw\n8 1 0:%u / /b rw - %s server:/b rw\n",
 		 minor(attributes.st_dev), minor(attributes.st_dev), type);
-	return nfs_version_of("/proc/no-such-directory/file");
+	return file_system_properties("/proc/no-such-directory/file");
 }
 
-Test(nfs, version_3)
+Test(file_system, version_3)
 {
-	cr_expect_eq(version_if_mounted_as("nfs"), NFS_3);
+	cr_expect_eq(mount_as("nfs"), NFS_3);
 }
 
-Test(nfs, version_4)
+Test(file_system, version_4)
 {
-	cr_expect_eq(version_if_mounted_as("nfs4"), NFS_4);
+	cr_expect_eq(mount_as("nfs4"), NFS_4);
 }
 
-Test(nfs, without_a_mount_table_version_3_is_assumed)
+Test(file_system, without_a_mount_table_version_3_is_assumed)
 {
 	fopen_fails = true;
-	cr_expect_eq(version_if_mounted_as("nfs4"), NFS_3);
+	cr_expect_eq(mount_as("nfs4"), NFS_3);
 	fopen_fails = false;
 }
 
-Test(nfs, the_search_for_an_existing_directory_ends_at_the_root)
+Test(file_system, the_search_for_an_existing_directory_ends_at_the_root)
 {
 	stat_fails = true;
-	cr_expect_eq(nfs_version_of("/a/b"), NFS_NONE);
+	cr_expect_eq(file_system_properties("/a/b"), 0);
 	stat_fails = false;
 }
 
-Test(nfs, another_file_system)
+Test(file_system, another_file_system)
 {
-	cr_expect_eq(version_if_mounted_as("tmpfs"), NFS_NONE);
+	cr_expect_eq(mount_as("tmpfs"), 0);
+}
+
+Test(file_system, an_unknown_one_gets_every_precaution)
+{
+	statfs_fails = true;
+	cr_expect_eq(mount_as("fuse"), FS_KEEPS_PAGES | FS_COMPARES_TIMES);
+}
+
+Test(file_system, beegfs_gets_no_statfs)
+{
+	struct statfs about;
+
+	cr_expect_eq(mount_as("beegfs"), FS_KEEPS_PAGES | FS_RENEWS_NAMES | FS_STATFS_WAITS);
+	cr_expect(file_system_statfs("/proc/version", &about) == 0 && about.f_type == 0);
+	cr_expect_eq(statfs_calls, 0);
+	cr_expect(file_system_statfs(path, &about) == 0 && about.f_type == TMPFS_MAGIC);
+}
+
+Test(file_system, on_beegfs_only_files_get_a_forced_statx)
+{
+	mount_as("beegfs");
+	path_refresh((char[]){ "/proc/version" });
+	cr_expect_eq(forced_in_proc, 1);
+	cr_expect_eq(path_exists_now("/proc/version"), 1);
+	cr_expect_eq(forced_in_proc, 2);
+	cr_expect_eq(chowns, 0);
+}
+
+Test(file_system, on_beegfs_only_the_directory_in_question_is_expired)
+{
+	mount_as("beegfs");
+	cr_expect_eq(path_exists_now("/proc/self/fd"), 1);
+	cr_expect_eq(forced_in_proc, 0);
+	cr_expect_eq(chowns, 1);
+}
+
+Test(file_system, without_beegfs_a_refresh_makes_one_call_for_each_component)
+{
+	mount_as("nfs");
+	fstatat_calls = 0;
+	path_refresh((char[]){ "/proc/version" });
+	cr_expect_eq(forced_in_proc, 2);
+	cr_expect_eq(fstatat_calls, 0);
 }
