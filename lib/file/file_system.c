@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/compat.h"
 #include "lib/base/small_file.h"
 #include "lib/process/spawn.h"
 
@@ -119,9 +120,9 @@ int file_system_statfs(const char *path, struct statfs *ret)
 
 /* Returns the descriptor, or -1. This function and the next bypass the C library's open() and read(), because a tracer
  * that replaces them must not run in the child. */
-static int open_to_drop(const char *path)
+static int open_file(const char *path, int flags)
 {
-	int flags = O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC;
+	flags |= O_NONBLOCK | O_CLOEXEC;
 	int fd = (int)syscall(SYS_openat, AT_FDCWD, path, O_RDONLY | flags);
 
 	return fd < 0 && errno == EACCES ? (int)syscall(SYS_openat, AT_FDCWD, path, O_WRONLY | flags) : fd;
@@ -144,7 +145,7 @@ static int drop_through(int fd)
 
 static void drop_in_child(const void *path)
 {
-	drop_through(open_to_drop(path));
+	drop_through(open_file(path, O_NOFOLLOW));
 }
 
 /* Returns whether this process has no POSIX lock, and no other thread that could take one. The fdinfo of a descriptor
@@ -183,7 +184,7 @@ static int kept_descriptor(const char *path, const struct stat *file)
 		if (fcntl(fd, F_GETSIG) == KEPT_MARK && fstat(fd, &other) == 0 && other.st_dev == file->st_dev &&
 		    other.st_ino == file->st_ino)
 			return fd;
-	fd = open_to_drop(path);
+	fd = open_file(path, O_NOFOLLOW);
 	if (fcntl(fd, F_SETSIG, KEPT_MARK) == 0 && fd >= end)
 		end = fd + 1;
 	return fd;
@@ -199,7 +200,7 @@ void file_system_drop_pages(const char *path)
 	if (stat(path, &attributes) < 0 || !S_ISREG(attributes.st_mode))
 		return;
 	if (is_free_of_posix_locks())
-		close(drop_through(open_to_drop(path)));
+		close(drop_through(open_file(path, O_NOFOLLOW)));
 	else if (call_in_child(drop_in_child, path) < 0)
 		drop_through(kept_descriptor(path, &attributes));
 }
@@ -210,6 +211,44 @@ void file_system_write_back(const char *path)
 	struct stat attributes;
 
 	(void)!stat(path, &attributes);
+}
+
+struct sync_call {
+	const char *path;
+	int *error;
+};
+
+/* The child first closes its copies of the program's descriptors. Otherwise a pipe or a flock(2) that another thread
+ * closes would stay open until the sync ends. */
+static void sync_in_child(const void *argument)
+{
+	const struct sync_call *call = argument;
+
+	*call->error = EIO; /* This stays if the child is killed. */
+	(void)syscall(SYS_close_range, 0, ~0u, 0);
+	int fd = open_file(call->path, 0);
+
+	*call->error = fd >= 0 && TEMP_FAILURE_RETRY(syscall(SYS_fdatasync, fd)) < 0 ? errno : 0;
+}
+
+/* The stat(2) is also the write-back on NFS. The child keeps POSIX locks, as in file_system_drop_pages(). */
+int file_system_sync(const char *path)
+{
+	struct stat file;
+	int fd, error = 0;
+
+	if (stat(path, &file) < 0 || !S_ISREG(file.st_mode) || !file.st_size ||
+	    properties_of(file.st_dev, path) & FS_STAT_SYNCS)
+		return 0;
+	if (!is_free_of_posix_locks()) {
+		(void)call_in_child(sync_in_child, &(struct sync_call){ path, &error });
+	} else if ((fd = open_file(path, 0)) >= 0) {
+		error = TEMP_FAILURE_RETRY(fdatasync(fd)) < 0 ? errno : 0;
+		close(fd);
+	}
+	if (!error || error == EINVAL || error == EROFS || error == ENOTSUP || error == ENOSYS)
+		return 0;
+	return error == ENOSPC || error == EDQUOT ? -error : -EIO;
 }
 
 void file_system_await_tick(void)

@@ -40,6 +40,11 @@ void file_system_drop_pages(const char *path);
  * write(2), fsync(2) or close(2). */
 void file_system_write_back(const char *path);
 
+/* Waits until what this host has written to a regular file is on disk, which may take minutes. The caller keeps its
+ * POSIX locks. Returns 0, even if the file cannot be opened, does not support a sync, or no child can be created.
+ * A write error is -ENOSPC, -EDQUOT or else -EIO, because callers would take -ESTALE and others for a lost lock. */
+int file_system_sync(const char *path);
+
 /* Sleeps for the longest tick of a server's clock, so that later changes get a newer time stamp than earlier ones. */
 void file_system_await_tick(void);
 

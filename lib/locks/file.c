@@ -2,6 +2,8 @@
 /*
  * file: the key of a file, and work that is done once under that key. The agent knows nothing of either.
  */
+#include "lib/locks/file.h"
+
 #include <errno.h>
 
 #include "lib/file/file_key.h"
@@ -80,8 +82,19 @@ int paxshm_once_begin(paxshm_session *s, const char *path, const struct paxshm_a
 	return rc;
 }
 
+/* A lost lock needs no sync, and neither does a forked child, which cannot end the work. */
+void once_sync(paxshm_once *once)
+{
+	int rc = paxshm_lock_check(once->lock);
+
+	if (rc != -ESTALE && rc != -EPERM)
+		marker_sync(&once->marker);
+}
+
 int paxshm_once_end(paxshm_once *once, int done)
 {
+	if (once && done)
+		once_sync(once);
 	int rc = once ? lock_check_after_pause(once->lock) : -EINVAL;
 	bool interrupted = false;
 

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * file: the part of paxshm_once_end() that precedes its check of the lock.
+ *
+ * Used by: the Python package, which waits for the lease itself, and must do so after the sync.
+ */
+#ifndef PAXSHM_LIB_LOCKS_FILE_H
+#define PAXSHM_LIB_LOCKS_FILE_H
+
+#include "lib/paxshm.h"
+
+/* Syncs the output of finished work. paxshm_once_end() does not repeat that, and reports a write error. */
+void once_sync(paxshm_once *once);
+
+#endif
