@@ -5,10 +5,10 @@ import errno
 import os
 import signal
 import subprocess
-from pathlib import Path
 
 import paxshm
-from support import PATIENCE, TestCase, wait_until
+from own_cluster import OwnCluster
+from support import PATIENCE, wait_until
 
 # The peer's end() leaves `block` while signals keep arriving. Another thread creates KEY.seen if it runs meanwhile.
 BLOCK = """import asyncio, threading, time
@@ -32,35 +32,7 @@ def end():
     block.__exit__(None, None, None)"""
 
 
-class Failures(TestCase):
-    def cluster(self, *options):
-        """Start a cluster that ends with the test, and return a peer on its host 1."""
-        self.directory = os.path.join(self.folder(), "c")
-        command = ["paxcluster", "run", "--dir", self.directory, *options, "--", "sh", "-c",
-                   "echo $PAXCLUSTER_PID_1 $PAXCLUSTER_PID_2 $PAXCLUSTER_PID_3; echo $PAXSHM_SOCKET_1; cat"]
-        cluster = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, universal_newlines=True)
-        self.addCleanup(cluster.communicate, timeout=PATIENCE)
-        self.keepers = cluster.stdout.readline().split()
-        self.environment = dict(os.environ, PAXSHM_SOCKET=cluster.stdout.readline().strip())
-        return self.peer(environment=self.environment)
-
-    def signal_hosts(self, number):
-        agents = [Path(f"/proc/{keeper}/task/{keeper}/children").read_text() for keeper in self.keepers]
-        for pid in " ".join(agents + self.keepers).split():
-            os.kill(int(pid), number)
-
-    def await_suspension(self, peer):
-        def is_suspended():
-            try:
-                peer.run("lock.check()")
-            except paxshm.NoQuorum:
-                return True
-
-        wait_until(is_suspended)
-
-    def paxcluster(self, command, host, *options):
-        subprocess.run(["paxcluster", command, *options, self.directory, str(host)], check=True, stdout=subprocess.PIPE)
-
+class Failures(OwnCluster):
     def test_no_agent(self):
         socket = os.path.join(self.folder(), "none")
         peer = self.peer(environment=dict(os.environ, PAXSHM_SOCKET=socket))

@@ -14,6 +14,8 @@
 #include <signal.h>
 #include <stdio.h>
 #include <sys/file.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
@@ -27,7 +29,7 @@ static char path[] = "/tmp/paxshm-nfs-test.XXXXXX";
 static int file;
 
 static bool has_no_children, is_nfs, stat_fails, statfs_fails, fopen_fails;
-static unsigned drops, children, statfs_calls, fstatat_calls, forced_in_proc, chowns;
+static unsigned drops, children, statfs_calls, fstatat_calls, forced_in_proc, chowns, syncs;
 static void (*during_drop)(void);
 static char mounts[256];
 
@@ -38,6 +40,12 @@ int posix_fadvise(int fd, off_t offset, off_t len, int advice)
 	drops += fd >= 0 && !offset && !len && advice == POSIX_FADV_DONTNEED;
 	if (during_drop)
 		during_drop();
+	return 0;
+}
+
+int fdatasync(int fd)
+{
+	syncs += fd >= 0;
 	return 0;
 }
 
@@ -355,4 +363,54 @@ Test(file_system, without_beegfs_a_refresh_makes_one_call_for_each_component)
 	path_refresh((char[]){ "/proc/version" });
 	cr_expect_eq(forced_in_proc, 2);
 	cr_expect_eq(fstatat_calls, 0);
+}
+
+/* ---- syncing; tests/python/once_sync_test.py has slow and failing syncs ---- */
+
+Test(file_system, a_sync_keeps_posix_locks_even_if_there_can_be_no_child)
+{
+	cr_assert_eq(write(file, "x", 1), 1);
+	lock_file();
+	cr_expect_eq(file_system_sync(path), 0);
+	has_no_children = true;
+	cr_expect_eq(file_system_sync(path), 0);
+	cr_expect_eq(children, 2);
+	cr_expect(is_locked());
+}
+
+static bool syncs_without_child(void)
+{
+	int free_before = first_free_descriptor();
+
+	return file_system_sync(path) == 0 && syncs == 1 && !children && first_free_descriptor() == free_before;
+}
+
+Test(file_system, one_thread_syncs_by_itself)
+{
+	cr_assert_eq(write(file, "x", 1), 1);
+	cr_expect(holds_in_one_thread(syncs_without_child));
+}
+
+static bool accepts_without_descriptors(void)
+{
+	return setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 0 }) == 0 && file_system_sync(path) == 0;
+}
+
+Test(file_system, a_file_that_cannot_be_opened_counts_as_synced)
+{
+	cr_assert_eq(write(file, "x", 1), 1);
+	cr_expect(holds_in_one_thread(accepts_without_descriptors));
+}
+
+/* Like NFS, a memfd has the major number 0. */
+Test(file_system, nfs_gets_no_sync)
+{
+	int fd = memfd_create("output", 0);
+	char name[32];
+
+	cr_assert_eq(write(fd, "x", 1), 1);
+	snprintf(name, sizeof(name), "/proc/self/fd/%d", fd);
+	is_nfs = true;
+	cr_expect_eq(file_system_sync(name), 0);
+	cr_expect_eq(syncs + children, 0);
 }

@@ -1,0 +1,137 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that once syncs its output before it checks its lock, in Python and in paxctl."""
+
+import contextlib
+import ctypes
+import errno
+import os
+import signal
+import subprocess
+import time
+from pathlib import Path
+from typing import Dict, Iterator
+
+import paxshm
+from own_cluster import OwnCluster
+from support import HERE, PATIENCE, Peer, on_host, wait_until
+
+PRELOAD = os.environ["PAXCLUSTER_DIR"] + "/sync_faults.so"
+END = "block.__exit__(None, None, None)"
+THREAD = "threading.Thread(target=threading.Event().wait, daemon=True).start()"
+SYS_CLOSE_RANGE = 436
+
+
+def setUpModule() -> None:
+    subprocess.check_call(["cc", "-shared", "-fPIC", "-Wl,-z,now", "-o", PRELOAD, HERE + "/sync_faults.c", "-ldl"])
+
+
+class Sync(OwnCluster):
+    def setUp(self) -> None:
+        super().setUp()
+        self.environment = on_host(1)
+        self.place = Path(self.folder())
+        (self.place / "calls").touch()
+
+    def faulty(self, error: int) -> Dict[str, str]:
+        return dict(self.environment, LD_PRELOAD=PRELOAD, SYNC_DIR=str(self.place), SYNC_ERROR=str(error))
+
+    def python(self, name: str, error: int = 0, then: str = "") -> Peer:
+        """Return a peer that has written its output, and is still in the block."""
+        peer = self.peer(environment=self.faulty(error))
+        peer.run(f"import threading, time; os.chdir('{self.place}'); block = paxshm.once('{name}')\n"
+                 f"block.__enter__(); out = open('{name}', 'wb', 0); out.write(b'data')\n{then}")
+        return peer
+
+    def paxctl(self, name: str, error: int = 0, line: str = "echo data >$0") -> "subprocess.Popen[bytes]":
+        process = subprocess.Popen(["paxctl", "once", name, "--", "sh", "-c", line, name], env=self.faulty(error),
+                                   cwd=self.place, stderr=subprocess.PIPE)
+        self.addCleanup(process.communicate, timeout=PATIENCE)
+        return process
+
+    def syncs(self) -> int:
+        return (self.place / "calls").stat().st_size
+
+    def records(self) -> int:
+        return len(list(self.place.glob(".paxshm-unfinished-*")))
+
+    @contextlib.contextmanager
+    def both_syncing(self) -> Iterator[None]:
+        """Keep `program` (Python) and `command` (paxctl) in their syncs."""
+        (self.place / "slow").touch()
+        try:
+            self.program, self.command = self.python("a"), self.paxctl("b")
+            self.program.run("signal.signal(signal.SIGALRM, lambda *_: None); signal.setitimer(0, 0.003, 0.003)")
+            self.program.start(END)
+            wait_until(lambda: self.syncs() == 2)
+            yield
+        finally:
+            (self.place / "slow").unlink()
+
+    def assert_both_finish(self) -> None:
+        self.program.result()
+        self.assertEqual((self.command.wait(PATIENCE), self.syncs(), self.records()), (0, 2, 0))
+
+    def test_only_finished_data_is_synced(self) -> None:
+        for number, line in enumerate(["true", ": >$0", "mkdir $0", "mkfifo $0", "ln -s absent $0"]):
+            self.assertEqual(self.paxctl(str(number), line=line).wait(PATIENCE), 0)
+        self.assertEqual(self.paxctl("failed", line="echo >$0; false").wait(PATIENCE), 1)
+        self.python("raised").run("block.__exit__(KeyError, KeyError(), None)")
+        self.assertEqual(self.syncs(), 0)
+        self.assertEqual(self.paxctl("link", line="echo >target; ln -s target $0").wait(PATIENCE), 0)
+        self.assertEqual(self.syncs(), 1)
+
+    def test_a_write_error_leaves_the_work_unfinished(self) -> None:
+        for error, then, reported in ((errno.ENOSPC, "", errno.ENOSPC), (errno.ESTALE, "", errno.EIO),
+                                      (errno.EDQUOT, THREAD, errno.EDQUOT), (-1, THREAD, errno.EIO)):
+            with self.assertRaises(OSError) as caught:
+                self.python("out", error, then).run(END)
+            self.assertEqual((caught.exception.errno, self.records()), (reported, 1))
+        self.assertEqual(self.paxctl("out", errno.EIO, "rm .paxshm-unfinished-*").wait(PATIENCE), 71)
+        self.assertEqual(self.records(), 1)
+
+    def test_a_file_system_without_sync_is_accepted(self) -> None:
+        for error in errno.EINVAL, errno.EROFS, errno.ENOTSUP, errno.ENOSYS:
+            self.assertEqual(self.paxctl(str(error), error).wait(PATIENCE), 0)
+        self.assertEqual((self.syncs(), self.records()), (4, 0))
+
+    def test_other_threads_run_and_can_close_a_pipe(self) -> None:
+        if ctypes.CDLL(None).syscall(SYS_CLOSE_RANGE, -1, -1, 0):
+            self.not_tried("closing a pipe during the sync of once (the kernel lacks close_range)")
+        self.python("out", then="""def end_the_sync(reader, writer):
+    while not os.path.getsize("calls"):
+        time.sleep(0.002)
+    os.close(writer)
+    os.read(reader, 1)
+    os.rmdir("slow")
+os.mkdir("slow")
+threading.Thread(target=end_the_sync, args=os.pipe()).start()""").run(END)
+        self.assertEqual((self.syncs(), self.records()), (1, 0))
+
+    def test_a_lock_that_is_lost_meanwhile_leaves_the_record_of_its_successor(self) -> None:
+        self.cluster("--config", "host_lease_ms=3000")
+        with self.both_syncing():
+            self.paxcluster("kill", 1, "--keeper")
+            self.environment["PAXSHM_SOCKET"] = self.environment["PAXSHM_SOCKET"].replace("/c/1/", "/c/2/")
+            self.python("a")
+            self.python("b")
+        self.assertRaises(paxshm.LockLost, self.program.result)
+        self.assertEqual((self.command.wait(PATIENCE), self.records()), (70, 2))
+
+    def test_a_sync_may_outlast_the_lease(self) -> None:
+        self.cluster("--config", "host_lease_ms=3000")
+        with self.both_syncing():
+            time.sleep(4)
+            self.assertEqual(self.records(), 2)
+        self.assert_both_finish()
+
+    def test_a_pause_during_the_sync_costs_no_work(self) -> None:
+        witness = self.cluster("--config", "host_lease_ms=3000")
+        witness.run("_ = lock.acquire()")
+        try:
+            with self.both_syncing():
+                self.signal_hosts(signal.SIGSTOP)
+                self.await_suspension(witness)
+            self.assertRaises(subprocess.TimeoutExpired, self.command.wait, 0.2)
+        finally:
+            self.signal_hosts(signal.SIGCONT)
+        self.assert_both_finish()
