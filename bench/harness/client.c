@@ -337,9 +337,10 @@ double client_bytes_a_lock(const char *socket, enum client_segment segment)
 	return bytes / locks;
 }
 
-const char *client_engine(int pid)
+const char *client_engine(const struct paxshm_status *st, const char *unknown)
 {
-	const char *engine = "engine unknown";
+	const char *engine = unknown;
+	int pid = st->foreign_pids ? 0 : (int)st->agent_pid;
 	char path[300], target[64];
 
 	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
@@ -356,4 +357,41 @@ const char *client_engine(int pid)
 	if (dir)
 		closedir(dir);
 	return engine;
+}
+
+unsigned client_links(paxshm_session *s, uint32_t self)
+{
+	struct paxshm_host host = PAXSHM_INIT(host);
+	unsigned links = 0;
+
+	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) == 1;) {
+		int link = host.id == self ? 0 : paxshm_link(s, host.id);
+
+		if (link > 0)
+			links |= (link & PAXSHM_LINK_RDMA ? LINKS_RDMA : LINKS_TCP) |
+				 (link & PAXSHM_LINK_SEALED ? 0 : LINKS_PLAIN);
+	}
+	return links;
+}
+
+unsigned client_links_at(const char *socket)
+{
+	struct paxshm_status st = PAXSHM_INIT(st);
+	paxshm_session *s;
+
+	if (open_one(&s, socket, NULL) < 0)
+		return 0;
+	unsigned links = paxshm_status(s, 0, &st) == 0 ? client_links(s, st.host_id) : 0;
+
+	paxshm_close(s);
+	return links;
+}
+
+const char *client_links_text(unsigned links)
+{
+	static const char *const encrypted[] = { "none", "encrypted TCP", "encrypted RDMA",
+						 "encrypted, partly RDMA and partly TCP" };
+	static const char *const plain[] = { "none", "plain TCP", "plain RDMA", "plain, partly RDMA and partly TCP" };
+
+	return (links & LINKS_PLAIN ? plain : encrypted)[links & (LINKS_TCP | LINKS_RDMA)];
 }

@@ -100,7 +100,14 @@ double client_bytes_a_lock(const char *socket, enum client_segment segment);
 /* Returns the size of this shared-memory segment, or 0 if unknown. *ret_locks gets the lock table's capacity. */
 double client_bytes(const char *socket, enum client_segment segment, unsigned *ret_locks);
 
-/* Returns "io_uring", "epoll" or "engine unknown", according to the agent's descriptors in /proc. */
-const char *client_engine(int pid);
+/* Returns "io_uring" or "epoll", according to the agent's descriptors in /proc, or `unknown` if it cannot see them. */
+const char *client_engine(const struct paxshm_status *st, const char *unknown);
+
+enum { LINKS_TCP = 1, LINKS_RDMA = 2, LINKS_PLAIN = 4 /* a link is not encrypted */ };
+
+/* Returns the LINKS_ bits of all links that the session's host, `self`, has now; 0 if it has none. */
+unsigned client_links(paxshm_session *s, uint32_t self);
+unsigned client_links_at(const char *socket); /* the same through a temporary session */
+const char *client_links_text(unsigned links);
 
 #endif

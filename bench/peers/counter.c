@@ -56,6 +56,7 @@ static int run(struct bench *b)
 
 		progress("counter", peers[i]->name);
 		peers[i]->start(b, &status);
+		bench_note_links(b, status.links);
 		peer_report_absence(b, "counter", peers[i], &status);
 		ready[i] = status.state == PEER_READY;
 		placement_put_servers(&status);

@@ -29,6 +29,7 @@ struct peer_status {
 	char version[32];
 	char why[WORKER_WHY]; /* why the peer is not ready */
 	pid_t leader;         /* the server that decides on grants, or 0 */
+	unsigned links;       /* for paxshm, the LINKS_ bits (client.h) of its agents */
 	unsigned servers;
 	pid_t pid[PEER_SERVERS];
 	int core[PEER_SERVERS]; /* each server's core under --pin */

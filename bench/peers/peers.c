@@ -278,6 +278,7 @@ static void start_peers(struct bench *b, struct comparison *c)
 		}
 		progress("peers", peers[i]->name);
 		peers[i]->start(b, status);
+		bench_note_links(b, status->links);
 		if (status->state == PEER_READY && cell_check(peers[i], status))
 			cell_fill(peers[i], b->keys, status);
 		peer_report_absence(b, "peers", peers[i], status);
