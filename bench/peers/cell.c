@@ -16,14 +16,21 @@
 
 /* ---- in a worker ---- */
 
+struct programs_shared {
+	struct baton batons[PEER_HOSTS];
+	struct exclusion sections[];
+};
+
 static struct program program;
 
 static void program_begin(struct worker *w, const void *with)
 {
 	const struct cell *c = with;
+	struct programs_shared *shared = worker_shared(w);
 
 	program.pattern = c->pattern;
-	program.sections = worker_shared(w);
+	program.sections = shared->sections;
+	program.batons = shared->batons;
 	program.host = w->index % PEER_HOSTS;
 	placement_put(getpid(), peer_core(program.host));
 	peer_open(c->peer, w, &program);
@@ -66,7 +73,8 @@ void cell_begin(struct cell *c)
 				   .turn = program_turn,
 				   .end = c->peer->close,
 				   .with = c,
-				   .shared_bytes = c->pattern->keys * sizeof(struct exclusion) };
+				   .shared_bytes = sizeof(struct programs_shared) +
+						   c->pattern->keys * sizeof(struct exclusion) };
 
 	if (c->pattern->figure == FIGURE_DEATH) {
 		c->series = death_series(c);

@@ -70,7 +70,8 @@ static bool release(struct worker *w, const struct lock *lock)
 {
 	if (!fresh)
 		return checked(w, "flock", flock(files[lock->number], LOCK_UN));
-	return checked(w, "unlink", unlink(file_of(lock))) && checked(w, "close", close(files[0]));
+	return (lock->used_again || checked(w, "unlink", unlink(file_of(lock)))) &&
+	       checked(w, "close", close(files[0]));
 }
 
 const struct peer peer_flock = { .id = "flock",

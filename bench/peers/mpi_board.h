@@ -19,6 +19,7 @@ struct board {
 	uint32_t runs;    /* 1 while the turn lasts */
 	uint32_t ends;    /* 1 tells the ranks to exit */
 	uint32_t settled; /* a futex: counts the ranks that are ready, or have finished the turn */
+	struct baton batons[PEER_HOSTS];
 	struct exclusion sections[PROGRAM_KEYS];
 	struct rank_result rank[];
 };

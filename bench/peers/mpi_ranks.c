@@ -4,8 +4,8 @@
  * and compiles it with the mpicc of the machine.
  *
  * Rank 0 is the server: it has the windows and only makes progress. Each other rank is a program. MPI has no keys, so a
- * window stands for each key of the pattern, or for all fresh keys of one program. MPI polls while it waits, so the
- * ranks sleep outside of MPI between turns.
+ * window stands for each key of the pattern, or for all fresh keys of one program, or for all that move.
+ * MPI polls while it waits, so the ranks sleep outside of MPI between turns.
  */
 #include <fcntl.h>
 #include <mpi.h>
@@ -39,7 +39,7 @@ static struct board *map_board(void)
 
 static MPI_Win window_of(const struct worker *w, const struct lock *lock)
 {
-	return windows[program.pattern->keys ? lock->number : w->index];
+	return windows[program.pattern->keys || program.pattern->figure == FIGURE_MOVED ? lock->number : w->index];
 }
 
 /* Locks the key's MPI window, and reads from it: MPI_Win_lock() may return early, and only a completed read proves the
@@ -69,6 +69,7 @@ static void begin_program(struct board *board, struct worker *w, unsigned index)
 	program.pattern = &board->pattern;
 	program.calls = &calls;
 	program.sections = board->sections;
+	program.batons = board->batons;
 	program.host = index % PEER_HOSTS;
 	program_init(&program, w);
 }

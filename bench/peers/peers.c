@@ -36,6 +36,8 @@ static const struct ratio {
 	{ WORK_HOT, OBSERVERS, MPI, "one key, observers" },
 	{ WORK_HANDOFF, OBSERVERS, REDIS_QUEUE, "hand-off, observers" },
 	{ WORK_HANDOFF, SINGLE, OBSERVERS, "hand-off, one voter" },
+	{ WORK_MOVED, OBSERVERS, REDIS, "moved, observers" },
+	{ WORK_MOVED, SINGLE, REDIS, "moved, one voter" },
 };
 
 /* The measurements of one workload on all lock services, in one placement (placement.h). */
@@ -123,6 +125,7 @@ static void column_begin(struct column *col, const struct comparison *c, unsigne
 {
 	const struct work *work = &works[col->work];
 	struct group_plan round_trip = floor_tcp();
+	bool only_cold = !work->pattern.keys && col->work != WORK_MOVED;
 
 	for (unsigned i = 0; i < PEERS; i++) {
 		if (c->status[i].state != PEER_READY || work_obstacle(work, peers[i]))
@@ -131,7 +134,7 @@ static void column_begin(struct column *col, const struct comparison *c, unsigne
 					      .pattern = &work->pattern,
 					      .programs = work->programs ? work->programs : processes,
 					      .servers = work->frames ? &c->status[i] : NULL,
-					      .leader = work->pattern.keys ? 0 : c->status[i].leader };
+					      .leader = only_cold ? c->status[i].leader : 0 };
 		progress(work->pattern.name, peers[i]->name);
 		cell_begin(&col->cell[i]);
 	}

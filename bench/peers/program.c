@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define BATON_NS (20 * NS_PER_MS) /* a program that waits for its baton checks so often whether the turn has ended */
+
 /* Writes a key of fixed length: the directory, `name`, and `number` padded with zeros. */
 static void name_key(struct lock *lock, const char *name, unsigned number)
 {
@@ -20,6 +22,7 @@ void program_init(struct program *p, const struct worker *w)
 	char unique[20];
 
 	p->seed = w->index + 1;
+	p->begins = p->host == 0;
 	for (unsigned i = 0; i < p->pattern->keys; i++)
 		name_key(&p->locks[i], p->pattern->name, i);
 	if (p->pattern->keys)
@@ -89,6 +92,35 @@ static bool fresh_pair(const struct lock_calls *calls, struct worker *w, const s
 	return calls->release(w, lock);
 }
 
+/* Times the acquire of the key that the previous host has used, and then uses a fresh key for the next host. No key
+ * serves twice, because a paxshm node stops keeping a lock after two recalls, which would hide the recall. */
+static bool moved_pair(struct program *p, struct worker *w)
+{
+	struct baton *own = &p->batons[p->host], *next = &p->batons[(p->host + 1) % PEER_HOSTS];
+	struct lock lock = { 0 };
+
+	if (!p->begins) {
+		futex_wait_ns(&own->passed, 0, BATON_NS);
+		if (!swap_acq_rel(&own->passed, 0u))
+			return true;
+		memcpy(lock.key, own->key, sizeof(lock.key));
+		if (!fresh_pair(p->calls, w, &lock))
+			return false;
+	}
+	p->begins = false;
+	lock = *program_choose(p);
+	lock.used_again = true;
+	uint64_t start = now_ns();
+
+	if (!p->calls->acquire(w, &lock) || !p->calls->release(w, &lock))
+		return false;
+	sleep_ns(now_ns() - start); /* lets the servers finish what follows a release */
+	memcpy(next->key, lock.key, sizeof(next->key));
+	store_release(&next->passed, 1u);
+	futex_wake(&next->passed, 1);
+	return true;
+}
+
 /* Runs the critical section. If another program released the lock after `asked_ns`, it records the hand-off's time. */
 static enum visit time_handoff(struct program *p, struct worker *w, struct exclusion *section, uint64_t asked_ns)
 {
@@ -123,6 +155,8 @@ static enum step contended_pair(struct program *p, struct worker *w, const struc
 
 enum step program_step(struct program *p, struct worker *w)
 {
+	if (p->pattern->figure == FIGURE_MOVED)
+		return moved_pair(p, w) ? STEP_DONE : STEP_FAILED;
 	const struct lock *lock = program_choose(p);
 
 	if (p->pattern->figure == FIGURE_PAIR)

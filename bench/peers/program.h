@@ -18,6 +18,7 @@
 
 enum figure {
 	FIGURE_ACQUIRE, /* the time of an acquire */
+	FIGURE_MOVED,   /* the same for a free lock that a program of another host has used once */
 	FIGURE_PAIR,    /* the time of an acquire and its release */
 	FIGURE_HANDOFF, /* the time from a release until another program, which has waited, holds the lock */
 	FIGURE_DEATH,   /* the same from a holder's death (death.h) */
@@ -39,6 +40,13 @@ struct lock {
 	char key[PEER_KEY + 1];
 	unsigned number; /* the key's index in the pattern; 0 for a fresh key */
 	bool shared;
+	bool used_again; /* the key is fresh, but another program will use it next */
+};
+
+/* In FIGURE_MOVED, the programs run one after the other. Each leaves a key in the baton of the next host. */
+struct baton {
+	uint32_t passed; /* a futex: 1 if the key is there */
+	char key[PEER_KEY + 1];
 };
 
 /* A peer's lock operations. They return false after calling worker_fail(). */
@@ -53,11 +61,13 @@ struct program {
 	const struct pattern *pattern;
 	const struct lock_calls *calls;
 	struct exclusion *sections; /* one for each key */
+	struct baton *batons;       /* one for each host, in FIGURE_MOVED */
 	unsigned host;              /* below PEER_HOSTS */
 	bool doomed;                /* the program will be killed while it holds its lock */
 
 	/* program_init() sets the remaining fields. */
 	unsigned seed;
+	bool begins; /* it takes its first step without a baton */
 	struct lock locks[PROGRAM_KEYS];
 };
 

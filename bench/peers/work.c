@@ -74,6 +74,12 @@ const struct work works[WORKS] = {
 			   .placements = BUSY | WIRE,
 			   .waits_for_wire = true,
 			   .frames = true },
+	[WORK_MOVED] = { .pattern = { .name = "moved", .figure = FIGURE_MOVED },
+			 .title = "a lock that another node used last",
+			 .unit = "us",
+			 .programs = PEER_HOSTS,
+			 .placements = WIRE,
+			 .waits_for_wire = true },
 };
 
 const char *work_obstacle(const struct work *work, const struct peer *peer)

@@ -18,6 +18,7 @@ enum {
 	WORK_FLIGHT,
 	WORK_HOT,
 	WORK_HANDOFF,
+	WORK_MOVED, /* it runs last, because its recalls make paxshm keep fewer locks afterwards */
 	WORKS
 };
 

@@ -58,7 +58,7 @@ unable() {
 # shellcheck disable=SC2086
 "$BUILD/paxbench" peers $quick --json --save saved --plot saved >out 2>err || fail "exit $?"
 left_nothing 'a whole run'
-wire='cold-wire ranks-wire-wait'
+wire='cold-wire moved-wire ranks-wire-wait'
 if grep 'skipped "wire"' err; then
 	not_tried 'paxbench peers on the wire'
 	says saved/peers.md '^Not measured: the wire: '

@@ -123,3 +123,37 @@ Test(program, only_readers_may_meet)
 			cr_assert_eq(program.locks[0].shared, !arrival_writes);
 		}
 }
+
+static struct lock acquired[32];
+static unsigned n_acquired;
+
+static bool note_and_grant(struct worker *w, const struct lock *lock)
+{
+	(void)w;
+	acquired[n_acquired++ % ARRAY_LEN(acquired)] = *lock;
+	return true;
+}
+
+Test(program, a_moved_lock_is_timed_once_after_one_use_on_another_host)
+{
+	static const struct lock_calls calls = { .acquire = note_and_grant, .release = grant };
+	static struct program programs[PEER_HOSTS];
+	static struct baton batons[PEER_HOSTS];
+
+	for (unsigned host = 0; host < PEER_HOSTS; host++) {
+		begin(WORK_MOVED, host);
+		programs[host] = program;
+		programs[host].calls = &calls;
+		programs[host].batons = batons;
+	}
+	cr_assert_eq(program_step(&programs[1], &worker), STEP_DONE);
+	cr_assert_eq(n_acquired, 0, "a program has run without its baton");
+	for (unsigned step = 0; step < 10; step++) {
+		cr_assert_eq(program_step(&programs[step % PEER_HOSTS], &worker), STEP_DONE);
+		cr_assert_eq(n_acquired, 2 * step + 1);
+		cr_assert_eq(worker.done, step);
+	}
+	for (unsigned i = 0; i < n_acquired; i++)
+		for (unsigned j = 0; j < i; j++)
+			cr_assert_eq(strcmp(acquired[i].key, acquired[j].key) == 0, i / 2 == j / 2);
+}
