@@ -154,7 +154,30 @@ serve() {
 	serve_by rdma rdma --rdma=auto
 }
 
+# bench_says TRANSPORT OPTION [WRAPPER]: paxbench must name this transport, and the devices' counters must agree.
+bench_says() {
+	before=$(($(sent 1) + $(sent 2) + $(sent 3)))
+	on n1 "${3:-} paxctl job --launcher 'on {host}' --hosts n1,n2,n3 $2 -- sh $HOME/bench" >"$HOME/result" || return 1
+	packets=$(($(sent 1) + $(sent 2) + $(sent 3) - before))
+	echo "        $packets packets by RDMA; $(grep '^links' "$HOME/result" | tr -s ' \n' ' ')"
+	[ "$(grep -c "^links  *encrypted $1\(;\|$\)" "$HOME/result")" = 2 ] && grep -q '^TCP round trip' "$HOME/result" &&
+		[ "$(grep -o "\"transport\":\"$1\"" "$HOME/saved/paxbench.json" | wc -l)" = 4 ] || return 1
+	if [ "$1" = RDMA ]; then [ $packets -gt 100 ]; else [ $packets = 0 ]; fi
+}
+
+bench() {
+	cat >"$HOME/bench" <<-'END'
+		for node in n1 n2 n3; do on $node "paxbench nodes --ranks 3 --seconds 0.2 --save $HOME/saved" & done
+		wait
+		paxbench local --seconds 0.01
+	END
+	check 'paxbench names RDMA in a job with --rdma=auto' bench_says RDMA --rdma=auto
+	check 'it names TCP in a job with --rdma=no' bench_says TCP --rdma=no
+	check 'it names TCP after a fallback for lack of locked memory' \
+		bench_says TCP --rdma=auto 'prlimit --memlock=65536 setpriv --bounding-set=-ipc_lock'
+}
+
 make_nodes
-[ $# != 0 ] || set -- job mpi pool serve
+[ $# != 0 ] || set -- job mpi pool serve bench
 for part; do "$part"; done
 exit "$wrong"
