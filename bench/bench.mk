@@ -6,7 +6,8 @@ BENCH_FLAGS ?= --cluster 3 --pin
 
 .PHONY: bench
 bench: all ## measure: every path beside its physical limit; writes docs/measured
-	$(BUILD)/paxbench all $(BENCH_FLAGS) --save docs/measured
+	$(BUILD)/paxbench all $(BENCH_FLAGS) --save $(BUILD)/measured
+	cp $(BUILD)/measured/paxbench.csv docs/measured
 
 # paxbench creates a space for each account, so it gets a hundred accounts in a mount namespace.
 .PHONY: spaces-bench

@@ -25,6 +25,7 @@ BENCH_PEERS_FLAGS ?= --seconds 1.5 --pin
 
 .PHONY: bench-peers
 bench-peers: all ## measure: paxshm beside Redis, etcd, MPI and flock; writes docs/measured/peers
-	$(BUILD)/paxbench peers $(BENCH_PEERS_FLAGS) --save docs/measured/peers
+	$(BUILD)/paxbench peers $(BENCH_PEERS_FLAGS) --save $(BUILD)/measured-peers
+	cp $(addprefix $(BUILD)/measured-peers/,paxbench.csv peers.md peers-ratios.md) docs/measured/peers
 	@scripts/fill-in docs/performance.md docs/measured/peers/peers.md
 	bench/picture docs/measured/peers/paxbench.csv >docs/measured/speed.svg
