@@ -25,7 +25,7 @@ static inline _Noreturn void base_assert_failed(const char *fact, const char *fi
 #define ARRAY_LEN(a) (sizeof(a) / sizeof((a)[0]))
 #define MIN(a, b) ((a) < (b) ? (a) : (b))
 #define MAX(a, b) ((a) > (b) ? (a) : (b))
-#define RARELY(condition) __builtin_expect(condition, 0)
+#define unlikely(condition) __builtin_expect(condition, 0)
 
 /* Nanoseconds. */
 #define NS_PER_MS 1000000ull

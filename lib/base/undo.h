@@ -78,7 +78,7 @@ static inline __attribute__((always_inline)) void undo_append(struct undo *u, ui
 	__atomic_signal_fence(__ATOMIC_SEQ_CST);
 	__atomic_store_n(&log->used, used + n + 1, __ATOMIC_RELEASE);
 	__atomic_signal_fence(__ATOMIC_SEQ_CST); /* the record must be written before the change */
-	if (RARELY(u->probe != NULL))
+	if (unlikely(u->probe != NULL))
 		u->probe(u->probe_context);
 }
 
@@ -90,7 +90,7 @@ static inline void undo_save(struct undo *u, const void *at, size_t len)
 
 	if (!u)
 		return;
-	if (RARELY(u->before != NULL))
+	if (unlikely(u->before != NULL))
 		u->before(u->before_context, at);
 	if (u->log)
 		undo_append(u, from, ((uintptr_t)at + len - from + 7) / 8);
@@ -101,7 +101,7 @@ static inline void undo_save(struct undo *u, const void *at, size_t len)
  * code. */
 static __attribute__((noinline, unused)) void undo_save_word(struct undo *u, const void *at)
 {
-	if (RARELY(!u || u->before || !u->log))
+	if (unlikely(!u || u->before || !u->log))
 		undo_save(u, at, 1);
 	else
 		undo_append(u, (uintptr_t)at & ~(uintptr_t)7, 1);

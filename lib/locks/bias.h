@@ -60,12 +60,12 @@ bool bias_registers_at_once(void);
 /* Tries to enter the handle without the mutex. After true, this thread is alone in the handle until bias_leave(). */
 static inline bool bias_enter(struct bias *b)
 {
-	if (RARELY(atom_load_relaxed(&b->thread) != bias_this_thread()) || RARELY(atom_load_relaxed(&b->shared)))
+	if (unlikely(atom_load_relaxed(&b->thread) != bias_this_thread()) || unlikely(atom_load_relaxed(&b->shared)))
 		return false;
 	atom_store_relaxed(&b->inside, 1u);
 	/* This orders the compiler only; membarrier(2) in bias_share() orders the processor. */
 	__atomic_signal_fence(__ATOMIC_SEQ_CST);
-	if (RARELY(atom_load_relaxed(&b->shared))) {
+	if (unlikely(atom_load_relaxed(&b->shared))) {
 		atom_store_release(&b->inside, 0u);
 		return false;
 	}

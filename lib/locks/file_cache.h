@@ -20,7 +20,7 @@
  * lock at a gate. */
 static inline bool file_cache_refresh_is_due(const struct paxshm_lock_handle *l)
 {
-	return RARELY(atom_load_relaxed(&l->terms->base) != l->refreshed_base);
+	return unlikely(atom_load_relaxed(&l->terms->base) != l->refreshed_base);
 }
 
 /* Refreshes the cache. Call it after a grant, and before the program learns of the grant. */

@@ -28,14 +28,14 @@ static inline __attribute__((always_inline)) bool read_owner(const struct paxshm
 	const struct tables *t = s->tables;
 	uint32_t slot = gate_owner(word);
 
-	if (RARELY(slot - 1 >= t->n_sessions)) /* the gate is free, the agent holds it, or the word is corrupt */
+	if (unlikely(slot - 1 >= t->n_sessions)) /* the gate is free, the agent holds it, or the word is corrupt */
 		return false;
-	if (RARELY(gate_flags(word) & GATE_OFFERED)) /* read_tables() resolves it */
+	if (unlikely(gate_flags(word) & GATE_OFFERED)) /* read_tables() resolves it */
 		return false;
 	uint64_t token = token_of_gate_checked(terms, gate_count(word)), since_ns = atom_load_acquire(&gate->since_ns);
 	struct session_row row;
 
-	if (RARELY(!session_row_read(tables_session(t, slot), &row) || atom_load_acquire(&gate->word) != word))
+	if (unlikely(!session_row_read(tables_session(t, slot), &row) || atom_load_acquire(&gate->word) != word))
 		return false;
 	ret->size = sizeof(*ret);
 	ret->host_id = s->host;
@@ -161,7 +161,7 @@ static __attribute__((noinline)) int holder_slow(struct paxshm_session *s, const
 
 int paxshm_holder(paxshm_session *s, const void *key, size_t len, uint32_t flags, struct paxshm_who *ret_who)
 {
-	if (RARELY(flags != 0))
+	if (unlikely(flags != 0))
 		return holder_slow(s, key, len, flags, ret_who);
 	bool plain = session_check(s) == 0 && key && len - 1 < KEY_SHORT && ret_who &&
 		     ret_who->size >= sizeof(*ret_who) && !session_ended(s);

@@ -13,7 +13,7 @@
  * host's lease is valid in the incarnation in which the word was swapped. An invalid one is given back to the agent
  * instead of being released, so that the next owner still learns that the last one died.
  *
- * Each test that leaves the fast path has its own RARELY(). The compiler then lays the path out without taken jumps,
+ * Each test that leaves the fast path has its own unlikely(). The compiler then lays the path out without taken jumps,
  * which cost more than the tests.
  *
  * Shared locks have a path of their own: local_share.h. lock.c handles everything else: several threads with one
@@ -27,7 +27,7 @@
 #include "shm/gate/lease_check.h"
 #include "shm/token.h"
 
-#define UNCONTENDED static inline __attribute__((always_inline))
+#define ALWAYS_INLINE static inline __attribute__((always_inline))
 
 enum local_lock {
 	LOCAL_LOCK_OWNED,
@@ -73,27 +73,27 @@ bool local_lock_find(struct paxshm_lock_handle *l);
 /* Whether the handle knows the gate that serves its key. */
 static inline bool local_lock_known(const struct paxshm_lock_handle *l)
 {
-	return l->terms && !RARELY(atom_load_acquire(&l->terms->serial) != l->serial);
+	return l->terms && !unlikely(atom_load_acquire(&l->terms->serial) != l->serial);
 }
 
 /* These skip a store that would change nothing, because the release's compare-and-swap waits for all earlier stores. */
 static inline void update_u32(uint32_t *at, uint32_t value)
 {
-	if (RARELY(atom_load_relaxed(at) != value))
+	if (unlikely(atom_load_relaxed(at) != value))
 		atom_store_relaxed(at, value);
 }
 
 static inline void update_u64(uint64_t *at, uint64_t value)
 {
-	if (RARELY(atom_load_relaxed(at) != value))
+	if (unlikely(atom_load_relaxed(at) != value))
 		atom_store_relaxed(at, value);
 }
 
 /* Records the acquisition in the handle, after (slot, count) was written into the gate's word. Returns whether the
  * acquisition is valid. */
-UNCONTENDED bool local_lock_confirm(struct paxshm_lock_handle *l, uint32_t count, bool died, uint64_t incarnation)
+ALWAYS_INLINE bool local_lock_confirm(struct paxshm_lock_handle *l, uint32_t count, bool died, uint64_t incarnation)
 {
-	if (RARELY(l->died != died))
+	if (unlikely(l->died != died))
 		l->died = died;
 	update_u32(&l->mode, PAXSHM_EX);
 	update_u64(&l->incarnation, incarnation);
@@ -106,19 +106,20 @@ UNCONTENDED bool local_lock_confirm(struct paxshm_lock_handle *l, uint32_t count
 
 	incarnation = atom_load_relaxed(&l->incarnation);
 	atom_store_relaxed(&l->token, token_after(atom_load_acquire(&terms->base), nth));
-	if (RARELY(atom_load_acquire(&terms->serial) != l->serial) || RARELY(nth >= atom_load_acquire(&terms->range)) ||
-	    RARELY(atom_load_acquire(&terms->incarnation) != incarnation) || session_ended(s))
+	if (unlikely(atom_load_acquire(&terms->serial) != l->serial) ||
+	    unlikely(nth >= atom_load_acquire(&terms->range)) ||
+	    unlikely(atom_load_acquire(&terms->incarnation) != incarnation) || session_ended(s))
 		return false;
-	if (RARELY(!lease_valid_at_once(s->tables, incarnation, second, &s->agreed)))
+	if (unlikely(!lease_valid_at_once(s->tables, incarnation, second, &s->agreed)))
 		return local_lock_lease_valid(l);
 	/* This happens only once a second, because a waiter may be spinning on the gate's cache line. */
-	if (RARELY(l->shown != second))
+	if (unlikely(l->shown != second))
 		local_lock_show(l, second);
 	return true;
 }
 
 /* One attempt to take the gate that the handle knows. The caller is alone in the handle. */
-UNCONTENDED enum local_lock local_lock_take(struct paxshm_lock_handle *l)
+ALWAYS_INLINE enum local_lock local_lock_take(struct paxshm_lock_handle *l)
 {
 	const struct paxshm_session *s = l->session;
 	/* The incarnation is read before the swap. If it is the same afterwards, it did not change in between. */
@@ -126,7 +127,7 @@ UNCONTENDED enum local_lock local_lock_take(struct paxshm_lock_handle *l)
 	uint32_t count;
 	bool died;
 
-	if (RARELY(!gate_take(l->gate_at, s->slot, &count, &died)))
+	if (unlikely(!gate_take(l->gate_at, s->slot, &count, &died)))
 		return LOCAL_LOCK_NOT;
 	return local_lock_confirm(l, count, died, incarnation) ? LOCAL_LOCK_OWNED : LOCAL_LOCK_VOID;
 }
@@ -139,13 +140,13 @@ static inline void local_lock_describe(const struct paxshm_lock_handle *l, struc
 }
 
 /* Tries a warm exclusive acquire. On success it fills in `grant`, which may be NULL. */
-UNCONTENDED enum local_lock local_lock_acquire(struct paxshm_lock_handle *l, struct paxshm_grant *grant)
+ALWAYS_INLINE enum local_lock local_lock_acquire(struct paxshm_lock_handle *l, struct paxshm_grant *grant)
 {
 	enum local_lock got = LOCAL_LOCK_NOT;
 
 	if (!bias_enter(&l->bias))
 		return LOCAL_LOCK_NOT;
-	if (RARELY(atom_load_relaxed(&l->depth)))
+	if (unlikely(atom_load_relaxed(&l->depth)))
 		return local_lock_reenter(l, PAXSHM_EX, grant) ? LOCAL_LOCK_OWNED : LOCAL_LOCK_NOT;
 	if (local_lock_known(l))
 		got = local_lock_take(l);
@@ -169,18 +170,18 @@ UNCONTENDED enum local_lock local_lock_acquire(struct paxshm_lock_handle *l, str
 /* Frees the gate or hands it to a waiter. Returns false if the handle still holds the lock. If the last release was a
  * hand-over, a hand-over is tried first, because a failed swap would take the gate's cache line away from the
  * waiter. */
-UNCONTENDED bool local_lock_free_gate(struct paxshm_lock_handle *l)
+ALWAYS_INLINE bool local_lock_free_gate(struct paxshm_lock_handle *l)
 {
-	if (RARELY(l->handed != 0) && local_lock_hand_over(l))
+	if (unlikely(l->handed != 0) && local_lock_hand_over(l))
 		return true;
-	if (RARELY(!gate_free(l->gate_at, l->session->slot, l->gate_count)))
+	if (unlikely(!gate_free(l->gate_at, l->session->slot, l->gate_count)))
 		return local_lock_hand_over(l);
 	return true;
 }
 
 /* Performs the outermost release of an exclusive lock, and leaves the handle, which the caller has entered. Returns
  * false if nothing has changed and the caller must take the slow path. */
-UNCONTENDED bool local_lock_release(struct paxshm_lock_handle *l)
+ALWAYS_INLINE bool local_lock_release(struct paxshm_lock_handle *l)
 {
 	uint64_t second = lease_second();
 	/* Read after the call, for the reason given in local_lock_confirm(). */

@@ -26,30 +26,30 @@ static void report(struct paxshm_session *s, uint32_t gate)
 
 static inline bool lease_is_valid(struct paxshm_session *s, uint64_t incarnation, uint64_t second)
 {
-	return !RARELY(!lease_valid_at_once(s->tables, incarnation, second, &s->agreed)) ||
+	return !unlikely(!lease_valid_at_once(s->tables, incarnation, second, &s->agreed)) ||
 	       lease_check_clocks(s->tables, incarnation, lease_margin_of(s->tables), &s->agreed) == 0;
 }
 
 /* Makes one attempt at the gate that the handle knows. The caller is alone in the handle. If this sets *ret_gate to a
  * gate, the caller must report that gate to the agent. */
-UNCONTENDED bool take(struct paxshm_lock_handle *l, uint32_t *ret_gate)
+ALWAYS_INLINE bool take(struct paxshm_lock_handle *l, uint32_t *ret_gate)
 {
 	struct paxshm_session *s = l->session;
 	struct share_offer offer;
 
-	if (RARELY(!l->terms) || session_ended(s) || !share_look(l->gate_at, l->terms, l->serial, &offer))
+	if (unlikely(!l->terms) || session_ended(s) || !share_look(l->gate_at, l->terms, l->serial, &offer))
 		return false;
 	l->note = share_note(&s->view, l->gate, &offer, s->slot, &l->place);
-	if (RARELY(!l->note))
+	if (unlikely(!l->note))
 		return false;
 	uint64_t token = share_draw(l->gate_at, &offer), second = lease_second();
 
-	if (RARELY(!token) || RARELY(!lease_is_valid(s, offer.incarnation, second))) {
+	if (unlikely(!token) || unlikely(!lease_is_valid(s, offer.incarnation, second))) {
 		*ret_gate = local_share_leave(l);
 		return false;
 	}
 	share_show(l->note, token, lease_about_ns(s->tables, second));
-	if (RARELY(share_is_halfway(&offer, token)))
+	if (unlikely(share_is_halfway(&offer, token)))
 		*ret_gate = l->gate;
 	l->died = offer.died;
 	atom_store_relaxed(&l->mode, (uint32_t)PAXSHM_PR);
@@ -65,7 +65,7 @@ enum local_lock local_share_acquire(struct paxshm_lock_handle *l, struct paxshm_
 
 	if (!bias_enter(&l->bias))
 		return LOCAL_LOCK_NOT;
-	if (RARELY(atom_load_relaxed(&l->depth)))
+	if (unlikely(atom_load_relaxed(&l->depth)))
 		return local_lock_reenter(l, PAXSHM_PR, grant) ? LOCAL_LOCK_OWNED : LOCAL_LOCK_NOT;
 	bool owned = take(l, &gate);
 
@@ -78,7 +78,7 @@ enum local_lock local_share_acquire(struct paxshm_lock_handle *l, struct paxshm_
 			local_lock_describe(l, grant);
 		bias_leave(&l->bias);
 	}
-	if (RARELY(gate != 0))
+	if (unlikely(gate != 0))
 		report(s, gate);
 	return owned ? LOCAL_LOCK_OWNED : LOCAL_LOCK_NOT;
 }
@@ -121,13 +121,13 @@ bool local_share_release(struct paxshm_lock_handle *l)
 	bool released = l->note && !session_ended(s) && lease_valid_by_second(s->tables, l->incarnation, second);
 	uint32_t gate = 0;
 
-	if (!RARELY(!released)) {
+	if (!unlikely(!released)) {
 		atom_store_release(&l->depth, 0u);
 		gate = share_leave(l->note);
 		l->note = NULL;
 	}
 	bias_leave(&l->bias);
-	if (RARELY(gate != 0))
+	if (unlikely(gate != 0))
 		call_report_gate(s, gate, (struct wait_limit){ .deadline_ns = NEVER });
 	return released;
 }

@@ -329,7 +329,7 @@ int paxshm_lock_release(paxshm_lock_handle *l)
 
 	if (rc)
 		return rc;
-	return RARELY(!lock_release_at_once(l)) ? release_slow(l) : 0;
+	return unlikely(!lock_release_at_once(l)) ? release_slow(l) : 0;
 }
 
 void lock_undo(struct paxshm_lock_handle *l)

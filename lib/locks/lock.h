@@ -6,21 +6,21 @@
 #include "lib/locks/local_share.h"
 
 /* Tries the uncontended path of either mode on a checked handle. On success it fills in `grant`, which may be NULL. */
-UNCONTENDED enum local_lock lock_acquire_at_once(struct paxshm_lock_handle *l, uint32_t mode,
-						 struct paxshm_grant *grant)
+ALWAYS_INLINE enum local_lock lock_acquire_at_once(struct paxshm_lock_handle *l, uint32_t mode,
+						   struct paxshm_grant *grant)
 {
 	return mode == PAXSHM_EX ? local_lock_acquire(l, grant) : local_share_acquire(l, grant);
 }
 
 /* Tries the uncontended release. Returns false if nothing has changed and the caller must take the slow path. */
-UNCONTENDED bool lock_release_at_once(struct paxshm_lock_handle *l)
+ALWAYS_INLINE bool lock_release_at_once(struct paxshm_lock_handle *l)
 {
-	if (RARELY(atom_load_relaxed(&l->writes_back)) || !bias_enter(&l->bias))
+	if (unlikely(atom_load_relaxed(&l->writes_back)) || !bias_enter(&l->bias))
 		return false;
 	/* `depth` and `mode` are loaded separately, because one wide load would stall on the two recent stores. */
-	if (RARELY(atom_load_relaxed(&l->depth) != 1))
+	if (unlikely(atom_load_relaxed(&l->depth) != 1))
 		return local_lock_release_once(l);
-	return RARELY(atom_load_relaxed(&l->mode) != PAXSHM_EX) ? local_share_release(l) : local_lock_release(l);
+	return unlikely(atom_load_relaxed(&l->mode) != PAXSHM_EX) ? local_share_release(l) : local_lock_release(l);
 }
 
 /* Validates the options. Returns 0, -EINVAL, or -ENOSYS for an unsupported mode. */

@@ -246,7 +246,7 @@ by_key_acquire(struct paxshm_session *s, const char *key, const struct paxshm_ac
 	if (!l)
 		return -ENOMEM;
 	rc = paxshm_lock_acquire(l, how, grant);
-	if (RARELY(rc))
+	if (unlikely(rc))
 		by_key_find_and_keep(t, s, key);
 	else
 		by_key_keep(t, l);
@@ -261,7 +261,7 @@ int paxshm_lock(paxshm_session *s, const char *key)
 int paxshm_lock_with(paxshm_session *s, const char *key, const struct paxshm_acquire *how, struct paxshm_grant *grant)
 {
 	/* PAXSHM_ASYNC is refused, because its event names a handle and this caller has none. */
-	if (RARELY(how && how->flags & PAXSHM_ASYNC))
+	if (unlikely(how && how->flags & PAXSHM_ASYNC))
 		return -EINVAL;
 	return by_key_acquire(s, key, how, grant);
 }

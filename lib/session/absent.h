@@ -14,7 +14,7 @@ struct paxshm_session *absent_successor(struct paxshm_session *s);
 /* Returns the session to read from: `s`, unless it has a successor. Every public call that reads begins with this. */
 static inline struct paxshm_session *absent_follow(struct paxshm_session *s)
 {
-	return RARELY(s && s->absent.reopen) ? absent_successor(s) : s;
+	return unlikely(s && s->absent.reopen) ? absent_successor(s) : s;
 }
 
 /* Implements PAXSHM_LINEARIZABLE: calls `read` with a temporary new session, because opening one asks the voters

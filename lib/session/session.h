@@ -113,7 +113,7 @@ static inline int session_check(const struct paxshm_session *s)
 /* Whether the session is known to have ended: reads memory only. */
 static inline bool session_ended(const struct paxshm_session *s)
 {
-	return RARELY(atom_load_acquire(&s->ended)) || RARELY(atom_load_acquire(&s->rings->closed));
+	return unlikely(atom_load_acquire(&s->ended)) || unlikely(atom_load_acquire(&s->rings->closed));
 }
 
 /* The same, but it first polls the socket, which costs two system calls. */

@@ -16,8 +16,8 @@ const char LINK_ID_IN_USE[] = "the peer is linked to another machine that has th
  * The most basic mismatch is reported first. If the cluster differs, for example, all other differences follow from
  * that.
  */
-const char *link_misfit(const struct wire_hello *ours, const struct wire_hello *theirs, const struct link_peer *peer,
-			uint16_t dialled)
+const char *link_mismatch(const struct wire_hello *ours, const struct wire_hello *theirs, const struct link_peer *peer,
+			  uint16_t dialled)
 {
 	if (theirs->cluster_id != ours->cluster_id)
 		return "the peer belongs to another cluster" SITE_ADVICE_CLUSTER;

@@ -10,7 +10,7 @@
 
 #include "net/link/link.h"
 
-/* link_misfit() returns this if the hosts belong to one cluster, but their cluster_settings differ. */
+/* link_mismatch() returns this if the hosts belong to one cluster, but their cluster_settings differ. */
 extern const char LINK_SETTINGS_DIFFER[];
 extern const char LINK_ID_IN_USE[];
 
@@ -19,8 +19,8 @@ extern const char LINK_ID_IN_USE[];
  * the entry of theirs->from in our configuration, or NULL if it has none. `dialled` is the host that we connected to,
  * or 0 if the peer connected to us.
  */
-const char *link_misfit(const struct wire_hello *ours, const struct wire_hello *theirs, const struct link_peer *peer,
-			uint16_t dialled);
+const char *link_mismatch(const struct wire_hello *ours, const struct wire_hello *theirs, const struct link_peer *peer,
+			  uint16_t dialled);
 
 /*
  * Writes the settings that differ, with both values, to `ret` and returns it. Returns LINK_SETTINGS_DIFFER if it finds

@@ -102,7 +102,7 @@ static bool was_declined(const struct links *ls, const struct connection *c, con
 
 	as_if.to = ls->config.hello.from;
 	return c->dialled && c->hello.to == 0 && p && (c->explained || c->crossed || !p->is.dial) &&
-	       !link_misfit(&ls->config.hello, &as_if, &p->is, c->host);
+	       !link_mismatch(&ls->config.hello, &as_if, &p->is, c->host);
 }
 
 /*
@@ -229,7 +229,7 @@ bool link_receive_greeting(struct links *ls, struct connection *c, const unsigne
 	if (c->explained)
 		c->hello.voters_id = ours->voters_id;
 	p = link_admit(ls, &c->hello, c->tls);
-	wrong = link_misfit(ours, &c->hello, p ? &p->is : NULL, c->dialled ? c->host : 0);
+	wrong = link_mismatch(ours, &c->hello, p ? &p->is : NULL, c->dialled ? c->host : 0);
 	if (wrong && !c->dialled && p && c->hello.cluster_id == ours->cluster_id)
 		c->host = c->hello.from;
 	if (wrong == LINK_SETTINGS_DIFFER) {
@@ -240,7 +240,7 @@ bool link_receive_greeting(struct links *ls, struct connection *c, const unsigne
 		end_misfit(ls, c, p, wrong, now_ns);
 		return false;
 	}
-	ASSERT(p); /* link_misfit() has rejected unknown hosts. */
+	ASSERT(p); /* link_mismatch() has rejected unknown hosts. */
 	return true;
 }
 

@@ -18,7 +18,7 @@ static void refuse(struct paxos_stepping *s, uint16_t from, uint64_t ballot)
 
 	if (!s->p->config.votes && !is_former_candidate(s->p))
 		return;
-	answer = paxos_say(s, from, PAXOS_REFUSED);
+	answer = paxos_queue_message(s, from, PAXOS_REFUSED);
 	answer->ballot = ballot;
 	answer->promised = s->p->memory->promised;
 	s->p->refused++;
@@ -41,7 +41,7 @@ void paxos_on_prevote(struct paxos_stepping *s, uint16_t from, const struct paxo
 		paxos_catch_up(s, from, m->chosen);
 		return;
 	}
-	answer = paxos_say(s, from, PAXOS_PREVOTED);
+	answer = paxos_queue_message(s, from, PAXOS_PREVOTED);
 	answer->ballot = m->ballot;
 	answer->promised = memory->promised;
 	answer->would_promise =
@@ -80,7 +80,7 @@ void paxos_on_prepare(struct paxos_stepping *s, uint16_t from, const struct paxo
 	paxos_step_down(s); /* The new promise ends any lower ballot that we followed or led. */
 	p->seen_ballot = MAX(p->seen_ballot, m->ballot);
 	paxos_log_promise(p, m->ballot);
-	answer = paxos_say(s, from, PAXOS_PROMISE);
+	answer = paxos_queue_message(s, from, PAXOS_PROMISE);
 	answer->ballot = m->ballot;
 	for (uint64_t i = 1; i <= p->config.window; i++) {
 		uint64_t slot = p->memory->chosen + i;
@@ -136,7 +136,7 @@ void paxos_on_accept(struct paxos_stepping *s, uint16_t from, const struct paxos
 		refuse(s, from, m->ballot);
 		return;
 	}
-	paxos_hear_leader(s, from, m->ballot);
+	paxos_follow_leader(s, from, m->ballot);
 	paxos_learn_up_to(p, m->ballot, m->chosen);
 	if (paxos_log_has_place(p, slot)) {
 		accept(p, m, known);
@@ -147,7 +147,7 @@ void paxos_on_accept(struct paxos_stepping *s, uint16_t from, const struct paxos
 		refuse(s, from, m->ballot);
 		return;
 	}
-	answer = paxos_say(s, from, PAXOS_ACCEPTED);
+	answer = paxos_queue_message(s, from, PAXOS_ACCEPTED);
 	answer->ballot = m->ballot;
 	answer->slot = slot;
 	paxos_catch_up(s, from, m->chosen);
@@ -161,7 +161,7 @@ void paxos_on_accept(struct paxos_stepping *s, uint16_t from, const struct paxos
 static void promise_lease(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m)
 {
 	struct paxos *p = s->p;
-	struct paxos_message *answer = paxos_say(s, from, PAXOS_BEAT_ACK);
+	struct paxos_message *answer = paxos_queue_message(s, from, PAXOS_BEAT_ACK);
 
 	paxos_log_lease(p, s->now_ns + p->config.leader_lease_ns, m->nonce);
 	answer->ballot = m->ballot;
@@ -176,7 +176,7 @@ void paxos_on_beat(struct paxos_stepping *s, uint16_t from, const struct paxos_m
 		refuse(s, from, m->ballot);
 		return;
 	}
-	paxos_hear_leader(s, from, m->ballot);
+	paxos_follow_leader(s, from, m->ballot);
 	paxos_learn_up_to(p, m->ballot, m->chosen);
 	/*
 	 * Only a real heartbeat restarts the election timer. A leader that receives nothing stops its heartbeats, but

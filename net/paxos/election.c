@@ -40,7 +40,7 @@ void paxos_step_down(struct paxos_stepping *s)
 	paxos_wait_for_leader(p, s->now_ns);
 }
 
-void paxos_meet_ballot(struct paxos_stepping *s, uint64_t ballot)
+void paxos_observe_ballot(struct paxos_stepping *s, uint64_t ballot)
 {
 	struct paxos *p = s->p;
 
@@ -53,7 +53,7 @@ void paxos_meet_ballot(struct paxos_stepping *s, uint64_t ballot)
  * Follows the sender as leader, and promises its ballot, which a majority has already promised. So this host follows
  * exactly one ballot, and never returns to an older leader.
  */
-void paxos_hear_leader(struct paxos_stepping *s, uint16_t leader, uint64_t ballot)
+void paxos_follow_leader(struct paxos_stepping *s, uint16_t leader, uint64_t ballot)
 {
 	struct paxos *p = s->p;
 
@@ -81,7 +81,7 @@ static uint64_t next_ballot(const struct paxos *p)
 
 static void say_candidacy(struct paxos_stepping *s, uint16_t to, enum paxos_message_kind kind)
 {
-	struct paxos_message *m = paxos_say(s, to, kind);
+	struct paxos_message *m = paxos_queue_message(s, to, kind);
 
 	m->ballot = s->p->ballot;
 	m->nonce = s->p->config.nonce;
@@ -112,12 +112,12 @@ static void prepare(struct paxos_stepping *s)
 	p->votes = paxos_own_vote(p);
 	paxos_wait_for_leader(p, s->now_ns);
 	if (paxos_is_majority(p, p->votes))
-		paxos_take_office(s);
+		paxos_become_leader(s);
 	else
 		say_candidacy(s, PAXOS_TO_VOTERS, PAXOS_PREPARE);
 }
 
-void paxos_stand_for(struct paxos_stepping *s, uint64_t call_ballot)
+void paxos_campaign(struct paxos_stepping *s, uint64_t call_ballot)
 {
 	paxos_step_down(s);
 	s->p->call_ballot = call_ballot;
@@ -181,7 +181,7 @@ void paxos_on_prevoted(struct paxos_stepping *s, uint16_t from, const struct pax
 		bool lags = m->chosen > p->memory->chosen, low = m->promised >= p->ballot;
 
 		paxos_catch_up(s, from, m->chosen);
-		paxos_meet_ballot(s, m->promised);
+		paxos_observe_ballot(s, m->promised);
 		/*
 		 * Missing slots or a low ballot are quickly repaired, so we retry soon. Otherwise the voter has a lease
 		 * promise to another leader, which takes longer to expire.
@@ -235,7 +235,7 @@ void paxos_on_promise(struct paxos_stepping *s, uint16_t from, const struct paxo
 		keep_highest(p, &m->entries[i]);
 	p->votes |= vote;
 	if (paxos_is_majority(p, p->votes))
-		paxos_take_office(s);
+		paxos_become_leader(s);
 }
 
 /*
@@ -260,7 +260,7 @@ void paxos_on_refused(struct paxos_stepping *s, uint16_t from, const struct paxo
 
 	if (ours)
 		paxos_catch_up(s, from, m->chosen);
-	paxos_meet_ballot(s, m->promised);
+	paxos_observe_ballot(s, m->promised);
 	if (ours)
 		stand_again(s, had_lease, m->chosen > p->memory->chosen);
 }

@@ -10,7 +10,7 @@
 static void beat(struct paxos_stepping *s, uint16_t to)
 {
 	struct paxos *p = s->p;
-	struct paxos_message *m = paxos_say(s, to, PAXOS_BEAT);
+	struct paxos_message *m = paxos_queue_message(s, to, PAXOS_BEAT);
 
 	m->ballot = p->ballot;
 	m->nonce = p->config.nonce;
@@ -22,7 +22,7 @@ static void beat(struct paxos_stepping *s, uint16_t to)
 static void say_accept(struct paxos_stepping *s, uint16_t to, uint64_t slot)
 {
 	const struct paxos_slot *own = paxos_log_find(s->p, slot);
-	struct paxos_message *m = paxos_say(s, to, PAXOS_ACCEPT);
+	struct paxos_message *m = paxos_queue_message(s, to, PAXOS_ACCEPT);
 
 	ASSERT(own != NULL);
 	ASSERT(own->ballot == s->p->ballot);
@@ -33,7 +33,7 @@ static void say_accept(struct paxos_stepping *s, uint16_t to, uint64_t slot)
 
 static void notify_commit(struct paxos_stepping *s, uint16_t to)
 {
-	struct paxos_message *m = paxos_say(s, to, PAXOS_BEAT);
+	struct paxos_message *m = paxos_queue_message(s, to, PAXOS_BEAT);
 
 	m->ballot = s->p->ballot;
 	m->nonce = s->p->config.nonce;
@@ -42,7 +42,7 @@ static void notify_commit(struct paxos_stepping *s, uint16_t to)
 
 static void tell_choice(struct paxos_stepping *s, uint64_t slot)
 {
-	paxos_attach(s, paxos_say(s, PAXOS_TO_OBSERVERS, PAXOS_LEARN), slot);
+	paxos_attach(s, paxos_queue_message(s, PAXOS_TO_OBSERVERS, PAXOS_LEARN), slot);
 	if (s->p->config.n_voters > 1 && s->p->config.n_voters != 3) /* Only three voters learn by accepting. */
 		notify_commit(s, PAXOS_TO_VOTERS);
 }
@@ -135,7 +135,7 @@ static uint64_t last_found(const struct paxos *p)
 	return slot;
 }
 
-void paxos_take_office(struct paxos_stepping *s)
+void paxos_become_leader(struct paxos_stepping *s)
 {
 	struct paxos *p = s->p;
 	uint64_t last = last_found(p);

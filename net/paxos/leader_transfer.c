@@ -35,7 +35,7 @@ void paxos_hand_over(struct paxos_stepping *s, uint16_t to)
 
 	if (paxos_may_hand_over(p, to, s->now_ns) < 0)
 		return;
-	m = paxos_say(s, PAXOS_TO_VOTERS, PAXOS_MOVE);
+	m = paxos_queue_message(s, PAXOS_TO_VOTERS, PAXOS_MOVE);
 	m->ballot = p->ballot;
 	m->slot = to;
 	paxos_step_down(s);
@@ -69,5 +69,5 @@ void paxos_answer_call(struct paxos_stepping *s)
 	struct paxos *p = s->p;
 
 	if (p->role == PAXOS_FOLLOWER && p->call_ballot && p->memory->chosen >= p->call_slot)
-		paxos_stand_for(s, p->call_ballot);
+		paxos_campaign(s, p->call_ballot);
 }

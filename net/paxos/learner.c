@@ -36,7 +36,7 @@ void paxos_catch_up(struct paxos_stepping *s, uint16_t host, uint64_t chosen)
 		return;
 	p->fetch_at_ns = s->now_ns + p->config.heartbeat_ns;
 	p->fetch_slot = p->memory->chosen + 1;
-	paxos_say(s, host, PAXOS_FETCH)->slot = p->fetch_slot;
+	paxos_queue_message(s, host, PAXOS_FETCH)->slot = p->fetch_slot;
 }
 
 /* Each heartbeat makes a voter fetch again. An observer hears too few of them, so it needs a timer. */
@@ -58,7 +58,7 @@ static void keep(struct paxos_stepping *s, const struct paxos_entry *e)
 {
 	struct paxos *p = s->p;
 
-	paxos_meet_ballot(s, e->ballot);
+	paxos_observe_ballot(s, e->ballot);
 	if (p->role == PAXOS_LEADING && e->slot >= p->next_slot)
 		paxos_step_down(s); /* Another leader has filled a slot that we never proposed. */
 	paxos_log_promise(p, e->ballot);
@@ -100,7 +100,7 @@ void paxos_on_fetch(struct paxos_stepping *s, uint16_t from, const struct paxos_
 		bytes += paxos_chosen_entry(p, slot).len;
 		if (n && bytes > FETCH_BYTES)
 			break;
-		learn = paxos_say(s, from, PAXOS_LEARN);
+		learn = paxos_queue_message(s, from, PAXOS_LEARN);
 		paxos_attach(s, learn, slot);
 	}
 	if (learn)

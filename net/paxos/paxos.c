@@ -57,7 +57,7 @@ unsigned paxos_room(const struct paxos_stepping *s)
 	return PAXOS_SENDS_MAX - s->out->n_sends;
 }
 
-struct paxos_message *paxos_say(struct paxos_stepping *s, uint16_t to, enum paxos_message_kind kind)
+struct paxos_message *paxos_queue_message(struct paxos_stepping *s, uint16_t to, enum paxos_message_kind kind)
 {
 	struct paxos_send *send = &s->out->sends[s->out->n_sends];
 

@@ -25,7 +25,7 @@ struct paxos_stepping {
 /* ---- paxos.c: helpers for sending messages and counting votes ---- */
 
 /* A new message to `to`, all fields zero but its kind; `chosen` is filled in when the step ends. */
-struct paxos_message *paxos_say(struct paxos_stepping *s, uint16_t to, enum paxos_message_kind kind);
+struct paxos_message *paxos_queue_message(struct paxos_stepping *s, uint16_t to, enum paxos_message_kind kind);
 /* Appends the log's entry for `slot` to the message. No other message may have got an entry since this one's last. */
 void paxos_attach(struct paxos_stepping *s, struct paxos_message *m, uint64_t slot);
 unsigned paxos_room(const struct paxos_stepping *s); /* Returns how many more messages this step can send. */
@@ -73,15 +73,15 @@ void paxos_election_peer_up(struct paxos_stepping *s, uint16_t host);
 void paxos_wait_for_leader(struct paxos *p, uint64_t now_ns); /* Restarts the election timer. */
 void paxos_step_down(struct paxos_stepping *s);               /* Makes this host a follower without a leader. */
 /* Notes a ballot that another host uses. A leader or candidate with a lower ballot steps down. */
-void paxos_meet_ballot(struct paxos_stepping *s, uint64_t ballot);
-void paxos_hear_leader(struct paxos_stepping *s, uint16_t leader, uint64_t ballot);
+void paxos_observe_ballot(struct paxos_stepping *s, uint64_t ballot);
+void paxos_follow_leader(struct paxos_stepping *s, uint16_t leader, uint64_t ballot);
 void paxos_ask_again_within(struct paxos_stepping *s, uint64_t ns);
 /* Prepares a ballot without a PREVOTE, because the leader of `call_ballot` has handed over to this host. */
-void paxos_stand_for(struct paxos_stepping *s, uint64_t call_ballot);
+void paxos_campaign(struct paxos_stepping *s, uint64_t call_ballot);
 
 /* ---- leader.c ---- */
 
-void paxos_take_office(struct paxos_stepping *s);
+void paxos_become_leader(struct paxos_stepping *s);
 void paxos_propose(struct paxos_stepping *s, enum paxos_value_kind kind, const void *bytes, uint32_t len);
 void paxos_on_accepted(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m);
 void paxos_on_beat_ack(struct paxos_stepping *s, uint16_t from, const struct paxos_message *m);

@@ -29,7 +29,7 @@ struct rdma_path {
 	bool turns, out;                  /* turns: our sending is to change to RDMA; out: it has changed */
 	uint64_t in_from;                 /* stream position from which the peer sends by RDMA; NEVER: not known yet */
 	struct stream_buffer early;       /* bytes that came by RDMA before the last bytes by TCP */
-	size_t flown;                     /* bytes of `in_flight` that the pair has taken */
+	size_t bytes_posted;              /* bytes of `in_flight` that the pair has taken */
 	uint64_t told_ns;                 /* since when it goes by RDMA both ways; 0: not yet */
 	bool sending;                     /* the other side's device may not have taken everything yet */
 	uint64_t taken;                   /* messages that the peer's device had acknowledged at the last check */

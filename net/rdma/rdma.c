@@ -2,8 +2,8 @@
 /* rdma: see rdma.h. This file has the links' registration, and what is due for each in a turn of the loop. */
 #include "net/rdma/internal.h"
 
-#define CHECK_MS 1000u /* The device is checked this often, so its removal waits at most this long. */
-#define POLL_LOOKS 64u /* about as long as the rest of an idle turn, with its two system calls */
+#define CHECK_MS 1000u    /* The device is checked this often, so its removal waits at most this long. */
+#define POLL_ATTEMPTS 64u /* about as long as the rest of an idle turn, with its two system calls */
 
 struct rdma *rdma_new(const struct rdma_config *config)
 {
@@ -137,7 +137,7 @@ uint64_t rdma_tick(struct rdma *r, uint64_t now_ns)
 void rdma_flushed(struct rdma *r)
 {
 	if (r->device)
-		verbs_silence(r->device);
+		verbs_get_cq_event(r->device);
 }
 
 uint64_t rdma_sleep(struct rdma *r, uint64_t until_ns)
@@ -150,17 +150,17 @@ uint64_t rdma_sleep(struct rdma *r, uint64_t until_ns)
 void rdma_event(struct rdma *r, uint64_t tag)
 {
 	if (tag == r->config.fault_tag) {
-		verbs_faulty(r->device);
+		verbs_on_async_event(r->device);
 		return;
 	}
-	verbs_rang(r->device);
+	verbs_on_cq_event(r->device);
 	rdma_receive_all(r);
 }
 
 void rdma_poll(struct rdma *r)
 {
-	for (unsigned i = 0; i < POLL_LOOKS && r->device; i++)
-		if (verbs_look(r->device)) {
+	for (unsigned i = 0; i < POLL_ATTEMPTS && r->device; i++)
+		if (verbs_poll_cq(r->device)) {
 			rdma_receive_all(r);
 			return;
 		}

@@ -53,7 +53,7 @@ static void continue_by_tcp(struct rdma_link *l, uint64_t from, uint64_t now_ns)
 	}
 	good = stream_append(&rest, p->kept.bytes + (from - p->kept_from), p->kept_from + p->kept.len - from) &&
 	       (!t->in_flight.len ||
-		stream_append(&rest, t->in_flight.bytes + p->flown, t->in_flight.len - p->flown)) &&
+		stream_append(&rest, t->in_flight.bytes + p->bytes_posted, t->in_flight.len - p->bytes_posted)) &&
 	       (!t->queued.len || stream_append(&rest, t->queued.bytes, t->queued.len));
 	stream_release(&t->in_flight);
 	stream_release(&t->queued);

@@ -49,7 +49,7 @@ static int open_device(struct rdma *r, const union address *own, const char **re
 		r->none_until_ns = r->now_ns + (r->had_any ? PAUSE_MIN_MS : NO_DEVICE_MS) * NS_PER_MS;
 		return rc;
 	}
-	verbs_bells(r->device, fds);
+	verbs_event_fds(r->device, fds);
 	rc = loop_poll(c->loop, fds[0], c->completion_tag);
 	if (!rc)
 		rc = loop_poll(c->loop, fds[1], c->fault_tag);
@@ -66,7 +66,7 @@ void rdma_close_device(struct rdma *r)
 
 	if (!r->device)
 		return;
-	verbs_bells(r->device, fds);
+	verbs_event_fds(r->device, fds);
 	loop_forget(r->config.loop, fds[0]);
 	loop_forget(r->config.loop, fds[1]);
 	verbs_close(r->device);

@@ -54,7 +54,7 @@ void rdma_receive_all(struct rdma *r)
 {
 	struct verbs_message m;
 
-	while (r->device && verbs_look(r->device)) {
+	while (r->device && verbs_poll_cq(r->device)) {
 		uint64_t now_ns = loop_now_ns();
 
 		while (verbs_next(r->device, &m)) {

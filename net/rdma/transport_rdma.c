@@ -31,7 +31,7 @@ static void rdma_send(struct transport *t)
 	/* The rest has no room, and is sent when the device reports completions. */
 	t->queued = t->in_flight;
 	t->in_flight = all;
-	p->flown = sent;
+	p->bytes_posted = sent;
 	l->rdma->waiting = true;
 }
 
@@ -42,8 +42,8 @@ void rdma_send_rest(struct rdma_link *l)
 
 	if (!rdma_link_is_up(l) || !p || !p->out || !p->pair || !t->in_flight.len)
 		return;
-	p->flown += pair_send(p->pair, t->in_flight.bytes + p->flown, t->in_flight.len - p->flown);
-	if (p->flown < t->in_flight.len) {
+	p->bytes_posted += pair_send(p->pair, t->in_flight.bytes + p->bytes_posted, t->in_flight.len - p->bytes_posted);
+	if (p->bytes_posted < t->in_flight.len) {
 		l->rdma->waiting = true;
 		return;
 	}

@@ -43,18 +43,18 @@ void verbs_close(struct verbs *v); /* after all its pairs; NULL is fine */
  * Returns two descriptors to poll. The first, the completion channel, is readable when something has arrived since
  * verbs_arm(). The second is readable when the device reports a fault.
  */
-void verbs_bells(const struct verbs *v, int ret_fds[2]);
+void verbs_event_fds(const struct verbs *v, int ret_fds[2]);
 /*
- * Call verbs_rang() when the first descriptor is readable, and verbs_faulty() for the second. Pairs may have failed
+ * Call verbs_on_cq_event() when the first descriptor is readable, and verbs_on_async_event() for the second. Pairs may have failed
  * afterwards.
  */
-void verbs_rang(struct verbs *v);
-void verbs_faulty(struct verbs *v);
+void verbs_on_cq_event(struct verbs *v);
+void verbs_on_async_event(struct verbs *v);
 /*
- * Reads the event that verbs_rang() has left in the completion channel, which stays readable until then. This costs a
+ * Reads the event that verbs_on_cq_event() has left in the completion channel, which stays readable until then. This costs a
  * system call, so call it after the answers have been sent.
  */
-void verbs_silence(struct verbs *v);
+void verbs_get_cq_event(struct verbs *v);
 /*
  * Fails all pairs if the device is being removed. Call it periodically: some drivers report no event, and the removal
  * waits until nobody has the device open.
@@ -76,11 +76,11 @@ struct verbs_message {
 bool verbs_failed(struct verbs *v);
 
 /*
- * verbs_look() polls for completions, and returns false if there are none. verbs_next() then returns their messages one
+ * verbs_poll_cq() polls for completions, and returns false if there are none. verbs_next() then returns their messages one
  * by one, for any pair. Read the clock between the two calls: a lease that is counted from a time before its message
  * arrived would be wrong.
  */
-bool verbs_look(struct verbs *v);
+bool verbs_poll_cq(struct verbs *v);
 bool verbs_next(struct verbs *v, struct verbs_message *ret);
 
 /* ---- a pair of queues, for one host ---- */

@@ -130,7 +130,7 @@ void verbs_close(struct verbs *v)
 
 /* ---- the bell ---- */
 
-void verbs_bells(const struct verbs *v, int ret_fds[2])
+void verbs_event_fds(const struct verbs *v, int ret_fds[2])
 {
 	ret_fds[0] = v->channel->fd;
 	ret_fds[1] = v->device->async_fd;
@@ -150,7 +150,7 @@ void verbs_check(struct verbs *v)
 }
 
 /* Handles the device's asynchronous events. A pulled cable thus fails its pairs at once, instead of after a stall. */
-void verbs_faulty(struct verbs *v)
+void verbs_on_async_event(struct verbs *v)
 {
 	struct ibv_async_event event;
 
@@ -184,22 +184,22 @@ static bool read_event(struct verbs *v)
 
 /*
  * Reads the channel's events. Each armed queue signals only once, so reading stops when none is armed, which saves a
- * system call. If only the receive queue was armed, even its event is left for verbs_silence().
+ * system call. If only the receive queue was armed, even its event is left for verbs_get_cq_event().
  */
-void verbs_rang(struct verbs *v)
+void verbs_on_cq_event(struct verbs *v)
 {
 	v->rings = !v->sent_armed;
 	while (!v->rings && (v->armed || v->sent_armed) && read_event(v))
 		;
 }
 
-void verbs_silence(struct verbs *v)
+void verbs_get_cq_event(struct verbs *v)
 {
 	if (v->rings)
 		read_event(v);
 }
 
-bool verbs_look(struct verbs *v)
+bool verbs_poll_cq(struct verbs *v)
 {
 	if (v->told)
 		pair_receive(v->told, v->told_slot);
@@ -214,11 +214,11 @@ bool verbs_look(struct verbs *v)
 
 bool verbs_arm(struct verbs *v)
 {
-	verbs_silence(v);
+	verbs_get_cq_event(v);
 	/* The queue is armed for all completions, not only solicited ones, because rxe would then not signal errors. */
 	if (!v->armed)
 		v->armed = ibv_req_notify_cq(v->received, 0) == 0;
-	return !verbs_look(v);
+	return !verbs_poll_cq(v);
 }
 
 /* ---- what has come ---- */

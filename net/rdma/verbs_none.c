@@ -38,14 +38,14 @@ void pair_close(struct verbs_pair *p)
 		base_assert_failed("there is an RDMA device", __FILE__, __LINE__); \
 	}
 
-NONE(void verbs_bells(const struct verbs *v, int ret_fds[2]))
-NONE(void verbs_rang(struct verbs *v))
-NONE(void verbs_faulty(struct verbs *v))
-NONE(void verbs_silence(struct verbs *v))
+NONE(void verbs_event_fds(const struct verbs *v, int ret_fds[2]))
+NONE(void verbs_on_cq_event(struct verbs *v))
+NONE(void verbs_on_async_event(struct verbs *v))
+NONE(void verbs_get_cq_event(struct verbs *v))
 NONE(void verbs_check(struct verbs *v))
 NONE(bool verbs_arm(struct verbs *v))
 NONE(bool verbs_failed(struct verbs *v))
-NONE(bool verbs_look(struct verbs *v))
+NONE(bool verbs_poll_cq(struct verbs *v))
 NONE(bool verbs_next(struct verbs *v, struct verbs_message *ret))
 NONE(int pair_open(struct verbs_pair **ret, struct verbs *v, const union address *own, uint32_t tag,
 		   struct rdma_endpoint *ret_endpoint, const char **ret_why))

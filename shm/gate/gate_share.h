@@ -79,16 +79,16 @@ static inline bool share_look(const struct gate *g, const struct gate_terms *t, 
 			      struct share_offer *ret)
 {
 	ret->word = atom_load_acquire(&g->share); /* pairs with the release in share_open() */
-	if (RARELY(!(ret->word & SHARE_OPEN)))
+	if (unlikely(!(ret->word & SHARE_OPEN)))
 		return false;
 	ret->base = atom_load_relaxed(&t->base);
 	ret->incarnation = atom_load_relaxed(&t->incarnation);
 	ret->range = atom_load_relaxed(&t->range);
 	ret->opened_at = atom_load_relaxed(&t->opened_at);
 	ret->died = gate_flags(atom_load_relaxed(&g->word)) & GATE_DIED;
-	if (RARELY(atom_load_relaxed(&t->serial) != serial))
+	if (unlikely(atom_load_relaxed(&t->serial) != serial))
 		return false;
-	return !RARELY(share_drawn(ret->word) >= ret->range);
+	return !unlikely(share_drawn(ret->word) >= ret->range);
 }
 
 /* Takes a free note of the session, and tries *place first. NULL: all are in use. */
@@ -99,12 +99,12 @@ static inline struct share_note *share_note(const struct gate_view *v, uint32_t 
 		struct share_note *note = share_note_at(v, slot, *place);
 
 		/* Acquire: pairs with share_leave() of another thread. The draw publishes both changes. */
-		if (RARELY(atom_load_relaxed(&note->word) != 0) ||
-		    RARELY(!atom_cas_acq_rel(&note->word, 0, share_note_word(gate, offer->opened_at))))
+		if (unlikely(atom_load_relaxed(&note->word) != 0) ||
+		    unlikely(!atom_cas_acq_rel(&note->word, 0, share_note_word(gate, offer->opened_at))))
 			continue;
 		uint64_t bits = share_noted_bits(slot, *place);
 
-		if (RARELY((atom_load_relaxed(&v->gates[gate].noted) & bits) != bits))
+		if (unlikely((atom_load_relaxed(&v->gates[gate].noted) & bits) != bits))
 			atom_or_seq_cst(&v->gates[gate].noted, bits);
 		return note;
 	}
@@ -125,9 +125,9 @@ static inline uint64_t share_draw(struct gate *g, const struct share_offer *offe
 {
 	uint64_t word = share_count_one(g);
 
-	if (RARELY((word ^ offer->word) >> 32))
+	if (unlikely((word ^ offer->word) >> 32))
 		return 0;
-	if (RARELY(share_drawn(word) >= offer->range))
+	if (unlikely(share_drawn(word) >= offer->range))
 		return 0;
 	return token_after(offer->base, share_drawn(word));
 }

@@ -143,7 +143,7 @@ static inline void lease_publish(struct tables *t, uint64_t deadline_ns, uint64_
  * CLOCK_REALTIME was set back since the last renewal, an ended lease may pass. */
 static inline bool lease_valid_by_second(const struct tables *t, uint64_t incarnation, uint64_t second)
 {
-	if (RARELY(second >= atom_load_acquire(&t->glance_s)))
+	if (unlikely(second >= atom_load_acquire(&t->glance_s)))
 		return false;
 	/* The incarnation is read last, to prove that the lease belonged to it. */
 	return atom_load_acquire(&t->incarnation) == incarnation;
@@ -163,7 +163,7 @@ int lease_check_clocks(const struct tables *t, uint64_t incarnation, uint64_t ma
 static inline bool lease_valid_at_once(const struct tables *t, uint64_t incarnation, uint64_t second,
 				       const uint64_t *agreed)
 {
-	if (RARELY(second != atom_load_relaxed(agreed)))
+	if (unlikely(second != atom_load_relaxed(agreed)))
 		return false;
 	return lease_valid_by_second(t, incarnation, second);
 }

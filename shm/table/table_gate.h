@@ -21,12 +21,12 @@ static inline __attribute__((always_inline)) bool table_gate_now(const struct ta
 {
 	uint64_t state = tables_state(t), first, second;
 
-	if (RARELY(!tables_steady(state)))
+	if (unlikely(!tables_steady(state)))
 		return false;
 	key_short_words(key, len, &first, &second);
 	const uint64_t *at = slots_first(t, key_short_hash(first, second, len));
 
-	if (RARELY(!at))
+	if (unlikely(!at))
 		return false;
 	uint64_t slot = atom_load_acquire(at); /* The agent wrote it, so its row and gate are in range. */
 	const struct table_row *row = tables_row(t, slot_row(slot));
@@ -36,12 +36,12 @@ static inline __attribute__((always_inline)) bool table_gate_now(const struct ta
 	*ret_gate = slot_gate(slot);
 	*ret_word = atom_load_acquire(&gates[slot_gate(slot)].word);
 	/* A row's key is padded with zeros, so two words and the length identify a short key. */
-	if (RARELY(atom_load_acquire(&row->key[0]) != first || atom_load_acquire(&row->key[1]) != second ||
-		   atom_load_acquire(&row->key_len) != len))
+	if (unlikely(atom_load_acquire(&row->key[0]) != first || atom_load_acquire(&row->key[1]) != second ||
+		     atom_load_acquire(&row->key_len) != len))
 		return false;
 	/* If slot, seq and state are unchanged, all that was read is consistent. */
-	return !RARELY(atom_load_acquire(at) != slot || atom_load_acquire(&row->seq) != seq ||
-		       tables_state(t) != state);
+	return !unlikely(atom_load_acquire(at) != slot || atom_load_acquire(&row->seq) != seq ||
+			 tables_state(t) != state);
 }
 
 #endif

@@ -25,12 +25,12 @@ static inline __attribute__((always_inline)) bool table_process_now(const struct
 	const struct tables *t = &n->table;
 	uint64_t state = tables_state(t), first, second;
 
-	if (RARELY(!tables_steady(state)))
+	if (unlikely(!tables_steady(state)))
 		return false;
 	key_short_words(key, len, &first, &second);
 	const uint64_t *at = slots_first(t, key_short_hash(first, second, len));
 
-	if (RARELY(!at))
+	if (unlikely(!at))
 		return false;
 	uint64_t slot = atom_load_acquire(at); /* The agent wrote it, so its row is in range. */
 	const struct table_row *row = tables_row(t, slot_row(slot));
@@ -48,14 +48,14 @@ static inline __attribute__((always_inline)) bool table_process_now(const struct
 	uint64_t then = atom_load_acquire(&is->delegation);
 	uint8_t now = atom_load_acquire(&is->state);
 	/* A row's key is padded with zeros, so two words and the length identify a short key. */
-	if (RARELY(atom_load_acquire(&row->key[0]) != first || atom_load_acquire(&row->key[1]) != second ||
-		   atom_load_acquire(&row->key_len) != len))
+	if (unlikely(atom_load_acquire(&row->key[0]) != first || atom_load_acquire(&row->key[1]) != second ||
+		     atom_load_acquire(&row->key_len) != len))
 		return false;
-	if (RARELY(delegation != then || !delegation || !ret->pid || now == NAME_WAITING || published & 1))
+	if (unlikely(delegation != then || !delegation || !ret->pid || now == NAME_WAITING || published & 1))
 		return false;
 	/* If both seqs and the state are unchanged, all that was read is consistent. */
-	return !RARELY(atom_load_acquire(&row->seq) != seq || atom_load_acquire(&is->seq) != published ||
-		       tables_state(t) != state);
+	return !unlikely(atom_load_acquire(&row->seq) != seq || atom_load_acquire(&is->seq) != published ||
+			 tables_state(t) != state);
 }
 
 #endif

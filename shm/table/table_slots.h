@@ -84,7 +84,7 @@ static inline __attribute__((always_inline)) const uint64_t *slots_first(const s
 	const struct table_bucket *b = tables_buckets(t) + bucket_home(t, hash);
 	uint64_t fitting = tags_fitting(atom_load_acquire(&b->tags), hash); /* pairs with slot_take() */
 
-	return RARELY(!fitting) ? NULL : tags_first(b, fitting);
+	return unlikely(!fitting) ? NULL : tags_first(b, fitting);
 }
 
 /* ---- looking ---- */

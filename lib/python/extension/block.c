@@ -94,7 +94,7 @@ static PyObject *block_leave(struct block *block, bool raised)
 	entering = NULL;
 	PyObject *result = leave(block->kind, block->owner, mark, raised);
 
-	if (RARELY(!result) && block->kind->is_async)
+	if (unlikely(!result) && block->kind->is_async)
 		block_abandon(block->kind, block->owner, mark);
 	return result;
 }
@@ -123,10 +123,10 @@ static void block_dealloc(PyObject *self)
 
 	if (block == entering)
 		entering = NULL;
-	if (RARELY(block->mark) && PyErr_Occurred())
+	if (unlikely(block->mark) && PyErr_Occurred())
 		block_abandon(block->kind, block->owner, block->mark);
 	Py_DECREF(block->owner);
-	if (RARELY(spare != NULL))
+	if (unlikely(spare != NULL))
 		type_free_object(&spare->base);
 	spare = block;
 }
@@ -136,7 +136,7 @@ static struct block *block_new(void)
 {
 	struct block *block = spare;
 
-	if (RARELY(!block))
+	if (unlikely(!block))
 		return PyObject_New(struct block, (PyTypeObject *)block_type);
 	spare = NULL;
 	Py_INCREF(&block->base);

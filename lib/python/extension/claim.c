@@ -212,7 +212,7 @@ struct claim *claim_find(struct claim_list *claims)
 
 	while (claim && claim->thread != thread)
 		claim = LIST_NEXT(claim, of_object);
-	if (RARELY(claim && claim != LIST_FIRST(claims))) {
+	if (unlikely(claim && claim != LIST_FIRST(claims))) {
 		LIST_REMOVE(claim, of_object);
 		LIST_INSERT_HEAD(claims, claim, of_object);
 	}
@@ -261,7 +261,7 @@ int claim_release(struct claim *claim)
 
 	claim->count--;
 	claim->holder->depth--;
-	if (RARELY(handle_check(handle) || !lock_release_at_once(handle))) {
+	if (unlikely(handle_check(handle) || !lock_release_at_once(handle))) {
 		rc = session_release(handle);
 		if (rc)
 			session_drop_if_ended(session);

@@ -163,7 +163,7 @@ static inline size_t acquire(struct lock *lock, double timeout, bool in_block)
 {
 	struct claim *claim = claim_find(&lock->claims);
 
-	if (RARELY(!claim) && !(claim = claim_get(&lock->claims, &lock->key)))
+	if (unlikely(!claim) && !(claim = claim_get(&lock->claims, &lock->key)))
 		return 0;
 	struct holder *holder = claim->holder;
 

@@ -221,10 +221,10 @@ static void print_lock(const struct findings *f)
 		print_owner(f);
 		print_given(f);
 	}
-	print_people(f->lock.limit ? "permits" : "shares", &f->holders, f->status.host_id, f->now_ns);
+	print_processes(f->lock.limit ? "permits" : "shares", &f->holders, f->status.host_id, f->now_ns);
 	if (!f->waiters.n)
 		print("  waits    nobody\n");
-	print_people("waits", &f->waiters, f->status.host_id, f->now_ns);
+	print_processes("waits", &f->waiters, f->status.host_id, f->now_ns);
 	why_deadlock_print(&f->deadlock);
 	if (f->lock.value_len)
 		print("  value    %u byte%s: paxctl value prints it\n", f->lock.value_len,

@@ -83,7 +83,7 @@ void print_for(uint64_t since_ns, uint64_t now_ns)
 		print(" for %s", ago_text(since_ns, now_ns, ago));
 }
 
-void print_people(const char *do_what, const struct people *people, uint32_t self, uint64_t now_ns)
+void print_processes(const char *do_what, const struct people *people, uint32_t self, uint64_t now_ns)
 {
 	for (size_t i = 0; i < people->n && i < SHOWN; i++) {
 		const struct person *person = &people->at[i];

@@ -33,6 +33,6 @@ void hint_at_file(paxshm_session *s, const struct common *common);
 void print_process(const struct paxshm_who *who); /* "pid 4711 (sort)" */
 void print_for(uint64_t since_ns, uint64_t now_ns);
 /* Prints one line for each of the first twenty holders or waiters. `self` is the id of this host. */
-void print_people(const char *do_what, const struct people *people, uint32_t self, uint64_t now_ns);
+void print_processes(const char *do_what, const struct people *people, uint32_t self, uint64_t now_ns);
 
 #endif
