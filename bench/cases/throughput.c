@@ -17,7 +17,7 @@ static int host_for(const struct crowd *crowd, unsigned index)
 
 	ASSERT(crowd->cluster->n > 0);
 	for (unsigned i = 0; i < crowd->cluster->n; i++)
-		if (client_status(crowd->cluster->socket[i], &st) && st.role == 1)
+		if (client_status(crowd->cluster->socket[i], &st) && st.role == PAXSHM_ROLE_VOTER)
 			voters[n++] = i;
 	return (int)(n ? voters[index % n] : index % crowd->cluster->n);
 }

@@ -119,8 +119,8 @@ static bool has_role(const struct paxshm_status *st, enum role role)
 	switch (role) {
 	case ROLE_LEADER:
 	case ROLE_HOME: return leads;
-	case ROLE_VOTER: return !leads && st->role == 1;
-	case ROLE_OBSERVER: return st->role == 2;
+	case ROLE_VOTER: return !leads && st->role == PAXSHM_ROLE_VOTER;
+	case ROLE_OBSERVER: return st->role == PAXSHM_ROLE_OBSERVER;
 	default: return true;
 	}
 }

@@ -186,7 +186,7 @@ void header_describe(struct report_header *h, struct ranks *r, const struct find
 		d->links |= k->facts.links;
 	}
 	for (uint32_t cursor = 0; d->n_voters < VOTERS_MAX && paxshm_next_host(r->session, &cursor, &host) == 1;)
-		if (host.role == 1)
+		if (host.role == PAXSHM_ROLE_VOTER)
 			strcpy(d->voters[d->n_voters++], host.name);
 	h->own.data = d;
 	h->own.put_text = put_text;

@@ -119,7 +119,7 @@ static enum role role_of_node(const struct paxshm_status *st)
 
 	if (len == strcspn(st->leader, "+") && strncmp(st->host, st->leader, len) == 0)
 		return ROLE_LEADER;
-	return st->role == 1 ? ROLE_VOTER : ROLE_OBSERVER;
+	return st->role == PAXSHM_ROLE_VOTER ? ROLE_VOTER : ROLE_OBSERVER;
 }
 
 static void learn_facts(struct ranks *r)

@@ -75,7 +75,7 @@ static int connect_to(const struct open_how *how, const char *path, uint64_t dea
 		rc = -errno;
 		/* EAGAIN: the socket's backlog is full, as when many programs wait for a session. */
 		if ((rc != -EAGAIN && rc != -EINTR) ||
-		    sys_now_ns() >= (how->flags & PAXSHM_WAIT ? how->deadline_ns : deadline_ns))
+		    sys_now_ns() >= (how->flags & PAXSHM_OPEN_WAIT ? how->deadline_ns : deadline_ns))
 			break;
 		rc = open_nap(how, OPEN_NAP_MS);
 		if (rc == -EINTR)

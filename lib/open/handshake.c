@@ -83,7 +83,7 @@ static int welcome_check(const struct open_how *how, struct welcome *welcome, si
 
 	if (rc)
 		return rc;
-	if (welcome->result == WELCOME_QUEUED && how->flags & PAXSHM_WAIT && n == 0)
+	if (welcome->result == WELCOME_QUEUED && how->flags & PAXSHM_OPEN_WAIT && n == 0)
 		return WELCOME_QUEUED;
 	bool looks = !welcome->slot && how->flags & PAXSHM_LOOK;
 	if (welcome->result == WELCOME_ABSENT && looks && n == LOOK_FDS)
@@ -101,7 +101,7 @@ static void greeting_for(const struct open_how *how, struct greeting *ret)
 	*ret = (struct greeting){
 		.magic = GREETING_MAGIC,
 		.version = LAYOUT_VERSION,
-		.flags = GREETING_ANY_PID_NS | (how->flags & PAXSHM_WAIT ? GREETING_WAITS : 0) |
+		.flags = GREETING_ANY_PID_NS | (how->flags & PAXSHM_OPEN_WAIT ? GREETING_WAITS : 0) |
 			 (how->flags & PAXSHM_LOOK ? GREETING_READ_ONLY | GREETING_CREATES_NOTHING : 0) |
 			 (how->awaits_quorum ? GREETING_AWAITS_QUORUM : 0),
 		.pid_ns = sys_namespace(0, "pid"),

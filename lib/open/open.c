@@ -35,7 +35,8 @@ uint32_t open_sessions;
 
 #define OPTIONS_0_1 offsetof(struct paxshm_options, deadline_ns) /* size in programs built before this field */
 #define FLAGS \
-	(PAXSHM_KEEP_LIFE | PAXSHM_WAIT | PAXSHM_LOOK | PAXSHM_INTERRUPTIBLE | PAXSHM_DEADLOCKS | PAXSHM_OPEN_RETURN)
+	(PAXSHM_KEEP_LIFE | PAXSHM_OPEN_WAIT | PAXSHM_LOOK | PAXSHM_INTERRUPTIBLE | PAXSHM_DEADLOCKS | \
+	 PAXSHM_OPEN_RETURN)
 
 static const char *first_set(const char *option, const char *variable, const char *otherwise)
 {
@@ -56,7 +57,7 @@ int open_how_from(const struct paxshm_options *options, struct open_how *ret)
 	if (o.flags & ~(FLAGS | POOL_EXPLAINS_WAITS | POOL_JOINS_ONLY))
 		return open_refuse(-EINVAL, "struct paxshm_options: unknown flags %#x", o.flags & ~FLAGS);
 	/* A deadline that has passed means "do not wait", like PAXSHM_NOWAIT: the cluster still gets time to answer. */
-	bool has_time = o.deadline_ns > sys_now_ns(), waits = o.deadline_ns ? has_time : o.flags & PAXSHM_WAIT;
+	bool has_time = o.deadline_ns > sys_now_ns(), waits = o.deadline_ns ? has_time : o.flags & PAXSHM_OPEN_WAIT;
 
 	*ret = (struct open_how){
 		.socket = first_set(o.socket, "PAXSHM_SOCKET", NULL),
@@ -315,7 +316,7 @@ static int open_retry(const struct open_how *how, int *ret_socket, struct welcom
 
 	for (;;) {
 		int rc = attempt(how, *in->delay ? MIN(silent_ns, how->start_ns) : silent_ns, ret_socket, in);
-		bool full = rc == -ENOSPC && how->flags & PAXSHM_WAIT;
+		bool full = rc == -ENOSPC && how->flags & PAXSHM_OPEN_WAIT;
 
 		if (full)
 			rc = wait_for_room(how, &ms);

@@ -79,7 +79,7 @@ static uint32_t lacks(const struct tables *t)
 {
 	uint32_t obstacle = tables_names(t) ? atom_load_relaxed(&tables_names(t)->obstacle) : OBSTACLE_NONE;
 
-	return obstacle >= OBSTACLE_TOKENS ? obstacle - OBSTACLE_TOKENS + 1 : 0;
+	return obstacle >= OBSTACLE_TOKENS ? obstacle - OBSTACLE_TOKENS + PAXSHM_LACKS_TOKENS : PAXSHM_LACKS_NOTHING;
 }
 
 int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_status)
@@ -220,7 +220,7 @@ int paxshm_next_host(paxshm_session *s, uint32_t *cursor, struct paxshm_host *re
 			continue;
 		/* A job that joins a pool is in no configuration, so it has no role and is shown as an observer. */
 		if (!out.role && !strncmp(s->tables->cluster, POOL_CLUSTER_PREFIX, strlen(POOL_CLUSTER_PREFIX)))
-			out.role = HOST_OBSERVER;
+			out.role = PAXSHM_ROLE_OBSERVER;
 		host_name(s, id, out.name);
 		*cursor = id;
 		*ret_host = out;

@@ -323,7 +323,7 @@ static int command_restart(struct options *o, struct cluster *c)
 /* Returns the text for the ROLE column. A voter that has lost its state has no vote until all voters are connected. */
 static const char *role_name(const struct cluster *c, unsigned n, const struct paxshm_status *status)
 {
-	return n > c->voters ? "observer" : status->role == 1 ? "voter" : "no vote";
+	return n > c->voters ? "observer" : status->role == PAXSHM_ROLE_VOTER ? "voter" : "no vote";
 }
 
 static int command_status(struct options *o, struct cluster *c)

@@ -5,7 +5,6 @@
 #include "lib/python/extension/session.h"
 
 #define JOB_MS 2000u /* an agent that is too old to know jobs never answers */
-#define VOTER 1u     /* paxshm_status.role */
 
 /* Returns the fields of Holder, or None. */
 static PyObject *status_holder(PyObject *Py_UNUSED(module), PyObject *name)
@@ -47,8 +46,8 @@ static PyObject *status_status(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(
 		return NULL;
 	return Py_BuildValue("NNNNNzIIIIIN", convert_text(status.cluster), convert_text(status.host),
 			     status.leader_id ? convert_text(status.leader) : convert_none(),
-			     PyBool_FromLong(status.role == VOTER), PyBool_FromLong(status.quorum), obstacle,
-			     status.locks, status.locks_max, status.sessions, status.pid, status.uid,
+			     PyBool_FromLong(status.role == PAXSHM_ROLE_VOTER), PyBool_FromLong(status.quorum),
+			     obstacle, status.locks, status.locks_max, status.sessions, status.pid, status.uid,
 			     convert_text(status.space));
 }
 

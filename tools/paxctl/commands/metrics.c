@@ -25,8 +25,6 @@
 #include "tools/paxctl/views/metrics/metrics_tables.h"
 #include "tools/paxctl/views/metrics/metrics_totals.h"
 
-#define ERA_FILE_ON_DISK 1 /* paxshm_era.record */
-
 /* ---- reading ---- */
 
 struct host_counts {
@@ -59,10 +57,10 @@ static int count_hosts(paxshm_session *s, uint32_t self, struct host_counts *n)
 
 		if (link < 0)
 			return link;
-		n->configured += host.role != 0;
+		n->configured += host.role != PAXSHM_ROLE_NONE;
 		n->older += is_older(link);
 		n->voters += is_voter(&host);
-		n->voting += host.role == ROLE_VOTER;
+		n->voting += host.role == PAXSHM_ROLE_VOTER;
 		n->connected += is_voter(&host) && host.linked;
 		if (host.id == self)
 			n->own_role = host.role;
@@ -171,7 +169,7 @@ static double lease_remaining_s(const struct sample *m)
 static void print_host(struct prometheus *p, const struct sample *m)
 {
 	const struct paxshm_status *st = &m->state.status;
-	bool voter = m->hosts.own_role == ROLE_VOTER || m->hosts.own_role == ROLE_VOTELESS;
+	bool voter = m->hosts.own_role == PAXSHM_ROLE_VOTER || m->hosts.own_role == PAXSHM_ROLE_VOTELESS;
 	bool has_lease = lease_remaining_s(m) > 0;
 	char history[17];
 
@@ -200,11 +198,13 @@ static void print_votes(struct prometheus *p, const struct sample *m)
 	prometheus_gauge(p, "voters_connected", n->connected,
 			 "Voters that are connected to this host, or are this host.");
 	prometheus_gauge(p, "voters_changing", m->voters_change, "1 while a change of the voters is pending.");
-	prometheus_gauge(p, "vote_lost", n->own_role == ROLE_VOTELESS, "1 if this host is a voter without a vote.");
+	prometheus_gauge(p, "vote_lost", n->own_role == PAXSHM_ROLE_VOTELESS,
+			 "1 if this host is a voter without a vote.");
 	if (m->era.size)
 		prometheus_gauge(p, "era", m->era.era, "Rises when a majority of the voters has lost its state.");
 	if (m->era.size && m->era.record)
-		prometheus_gauge(p, "era_file_on_disk", m->era.record == ERA_FILE_ON_DISK && !m->config.ledger_fails,
+		prometheus_gauge(p, "era_file_on_disk",
+				 m->era.record == PAXSHM_RECORD_ON_DISK && !m->config.ledger_fails,
 				 "1 if this voter has written its era file to a disk, and can write its ledger.");
 }
 

@@ -108,7 +108,7 @@ paxshm_session *open_session_until(const struct common *common, uint32_t flags, 
 
 paxshm_session *open_to_acquire(const struct common *common, uint32_t flags, const struct paxshm_acquire *how)
 {
-	flags |= (how->flags & PAXSHM_NOWAIT ? 0 : PAXSHM_WAIT) |
+	flags |= (how->flags & PAXSHM_NOWAIT ? 0 : PAXSHM_OPEN_WAIT) |
 		 (how->no_quorum == PAXSHM_RETRY ? 0 : PAXSHM_OPEN_RETURN);
 	return open_or_end(common, flags, how->deadline_ns, how->no_quorum == PAXSHM_FAIL);
 }

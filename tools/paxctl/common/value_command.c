@@ -107,7 +107,7 @@ int value_command_open(struct value_command *c, bool creates)
 	join_pool_first(c->common, creates ? 0 : PAXSHM_LOOK, &c->deadline_ns);
 	if (!creates && (c->s = open_if_absent(c->common, true, c->deadline_ns)))
 		return -ENODATA;
-	c->s = open_session_until(c->common, PAXSHM_WAIT, c->deadline_ns);
+	c->s = open_session_until(c->common, PAXSHM_OPEN_WAIT, c->deadline_ns);
 	if (!is_enclosed(c))
 		return 0;
 	print_error("paxctl: %s: this command would wait for the paxctl lock around it, which holds the same key: "

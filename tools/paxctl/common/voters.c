@@ -7,7 +7,7 @@
 
 bool is_voter(const struct paxshm_host *host)
 {
-	return host->role == ROLE_VOTER || host->role == ROLE_VOTELESS;
+	return host->role == PAXSHM_ROLE_VOTER || host->role == PAXSHM_ROLE_VOTELESS;
 }
 
 bool cannot_write_state(paxshm_session *s)
@@ -25,7 +25,7 @@ bool is_settled(paxshm_session *s, const struct paxshm_status *st)
 	uint32_t cursor = 0;
 
 	while (paxshm_next_host(s, &cursor, &host) > 0) {
-		if (is_voter(&host) && (host.role == ROLE_VOTELESS || (!host.linked && host.id != st->host_id)))
+		if (is_voter(&host) && (host.role == PAXSHM_ROLE_VOTELESS || (!host.linked && host.id != st->host_id)))
 			return false;
 	}
 	return st->quorum && !cannot_write_state(s);

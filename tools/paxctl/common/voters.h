@@ -8,11 +8,6 @@
 
 #include "lib/paxshm.h"
 
-/* Values of paxshm_host.role. */
-#define ROLE_VOTER 1u
-#define ROLE_OBSERVER 2u
-#define ROLE_VOTELESS 3u
-
 bool is_voter(const struct paxshm_host *host); /* with or without a vote */
 
 /* Returns whether this host's last write of the session's era file, or of the ledger of spaces, has failed. */

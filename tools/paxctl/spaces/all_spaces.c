@@ -14,7 +14,7 @@ static int catch_up(paxshm_session *s, struct space_state *space)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
 
-	if (space->status.role != ROLE_VOTER && space->status.leader_id)
+	if (space->status.role != PAXSHM_ROLE_VOTER && space->status.leader_id)
 		(void)paxshm_lookup(s, "-", 1, PAXSHM_LINEARIZABLE, &who);
 	return 0;
 }
@@ -55,7 +55,7 @@ static bool may_lack_some(const struct space_survey *all)
 
 	if (all->n == 1 && space_is_site(all->spaces))
 		return false;
-	return !space || space->status.role != ROLE_VOTER;
+	return !space || space->status.role != PAXSHM_ROLE_VOTER;
 }
 
 bool all_spaces_on_observer(const struct space_survey *all)

@@ -93,7 +93,7 @@ static void read_voters(paxshm_session *s, struct space_state *space)
 			continue;
 		if (n < ARRAY_LEN(space->voters))
 			space->voters[n++] = host.id;
-		if (!*space->trouble && (!host.linked || host.role == ROLE_VOTELESS))
+		if (!*space->trouble && (!host.linked || host.role == PAXSHM_ROLE_VOTELESS))
 			snprintf(space->trouble, sizeof(space->trouble), "the voter %s %s", host.name,
 				 host.linked ? "has no vote" : "is not connected, or does not run this space");
 	}

@@ -28,7 +28,7 @@ int tables_count_value_cells(paxshm_session *s, struct space_state *space)
 
 	/* Only voters scan the site's table. It may have a million entries and is the same on all hosts, so those that
 	 * run jobs are spared the work. */
-	if (space_is_site(space) && space->status.role != ROLE_VOTER) {
+	if (space_is_site(space) && space->status.role != PAXSHM_ROLE_VOTER) {
 		space->value_cells = VALUE_CELLS_UNKNOWN;
 		return 0;
 	}

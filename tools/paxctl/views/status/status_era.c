@@ -14,11 +14,11 @@
 
 static char *record_text(int record, char out[RECORD_TEXT])
 {
-	if (record == 0)
+	if (record == PAXSHM_RECORD_NONE)
 		return strcpy(out, "this host needs no era file");
-	if (record == 1 || record == -EAGAIN)
-		return strcpy(out, record == 1 ? "era file written" : "era file not written yet");
-	if (record == 2)
+	if (record == PAXSHM_RECORD_ON_DISK || record == -EAGAIN)
+		return strcpy(out, record == PAXSHM_RECORD_ON_DISK ? "era file written" : "era file not written yet");
+	if (record == PAXSHM_RECORD_IN_MEMORY)
 		return strcpy(out, "era file in memory: a reboot removes it (see event=record.in_memory in the log)");
 	snprintf(out, RECORD_TEXT, "era file NOT WRITTEN: %s (see event=record.failed in the log)", strerror(-record));
 	return out;
@@ -50,9 +50,9 @@ void print_era(paxshm_session *s)
 static const char *record_word(int record)
 {
 	switch (record) {
-	case 0: return "none";
-	case 1: return "written";
-	case 2: return "in memory";
+	case PAXSHM_RECORD_NONE: return "none";
+	case PAXSHM_RECORD_ON_DISK: return "written";
+	case PAXSHM_RECORD_IN_MEMORY: return "in memory";
 	case -EAGAIN: return "waits";
 	default: return "failed";
 	}

@@ -67,10 +67,10 @@ void print_health(paxshm_session *s, const struct paxshm_status *st, const char 
 		.space_absent = space_is_absent(st),
 	};
 
-	h.unlike_voters = h.voters_change && next.reason == NEXT_UNLIKE;
+	h.unlike_voters = h.voters_change && next.reason == PAXSHM_NEXT_ALONE;
 	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) > 0;) {
 		h.voter_down |= is_voter(&host) && !host.linked;
-		h.voter_without_vote |= host.role == ROLE_VOTELESS;
+		h.voter_without_vote |= host.role == PAXSHM_ROLE_VOTELESS;
 		h.older_host |= is_older(paxshm_link(s, host.id));
 	}
 	print("health    %s\n", health_text(&h));

@@ -16,12 +16,14 @@
 
 const char *role_name(uint32_t role)
 {
-	return role == ROLE_VOTER || role == ROLE_VOTELESS ? "voter" : role == ROLE_OBSERVER ? "observer" : "unknown";
+	return role == PAXSHM_ROLE_VOTER || role == PAXSHM_ROLE_VOTELESS ? "voter"
+	       : role == PAXSHM_ROLE_OBSERVER                            ? "observer"
+									 : "unknown";
 }
 
 const char *role_text(uint32_t role)
 {
-	return role == ROLE_VOTELESS ? "voter, without a vote" : role ? role_name(role) : "not in the file";
+	return role == PAXSHM_ROLE_VOTELESS ? "voter, without a vote" : role ? role_name(role) : "not in the file";
 }
 
 /* ---- reading ---- */
@@ -32,7 +34,7 @@ static enum host_state state_without_link(const struct host_list *hosts, const s
 {
 	if (is_voter(host))
 		return HOST_IS_DOWN;
-	if (hosts->own_role != ROLE_VOTER && hosts->own_role != ROLE_VOTELESS)
+	if (hosts->own_role != PAXSHM_ROLE_VOTER && hosts->own_role != PAXSHM_ROLE_VOTELESS)
 		return HOST_IS_UNLINKED;
 	return in_site ? HOST_IS_DOWN : HOST_IS_IDLE;
 }
@@ -69,7 +71,7 @@ void host_list_read(paxshm_session *s, const struct common *common, uint32_t sel
 						 : HOST_IS_DOWN,
 		};
 		ret->voters += is_voter(&info);
-		ret->votes += info.role == ROLE_VOTER;
+		ret->votes += info.role == PAXSHM_ROLE_VOTER;
 		all_linked &= info.linked != 0;
 		if (info.id == self)
 			ret->own_role = info.role;
@@ -112,8 +114,8 @@ json_t *hosts_json(const struct host_list *hosts)
 			const char *name;
 			bool value;
 		} flags[] = {
-			{ "in_file", info->role != 0 },
-			{ "votes", info->role == ROLE_VOTER },
+			{ "in_file", info->role != PAXSHM_ROLE_NONE },
+			{ "votes", info->role == PAXSHM_ROLE_VOTER },
 			{ "up", host->state != HOST_IS_DOWN },
 			{ "idle", host->state == HOST_IS_IDLE },
 			{ "linked", info->linked },
@@ -151,7 +153,7 @@ static bool is_lost_observer(const struct listed_host *host)
 
 static bool lacks_vote(const struct listed_host *host)
 {
-	return host->state != HOST_IS_DOWN && host->info.role == ROLE_VOTELESS;
+	return host->state != HOST_IS_DOWN && host->info.role == PAXSHM_ROLE_VOTELESS;
 }
 
 static bool is_removed(const struct listed_host *host)

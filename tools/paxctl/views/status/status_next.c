@@ -20,15 +20,13 @@ static const char *name_of(paxshm_session *s, uint32_t id, struct paxshm_host *r
 	return ret->name;
 }
 
-#define DESIRES_OTHERS 4u
-
 static unsigned hosts_in_file(paxshm_session *s)
 {
 	struct paxshm_host host = PAXSHM_INIT(host);
 	unsigned n = 0;
 
 	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) == 1;)
-		n += host.role != 0;
+		n += host.role != PAXSHM_ROLE_NONE;
 	return n;
 }
 
@@ -37,21 +35,23 @@ static const char *reason_text(paxshm_session *s, uint32_t reason, const struct 
 {
 	static const char *const texts[] = {
 		"its log says why",
-		"it has not received the lock tables yet, or cannot write to its state directory",
-		"it is not connected",
-		"it has not reported which voters its file lists",
-		"its file lists other voters: copy the file there, and reload paxshmd",
-		[NEXT_UNLIKE] = ADVICE_UNLIKE_VOTERS,
+		[PAXSHM_NEXT_BEHIND] =
+			"it has not received the lock tables yet, or cannot write to its state directory",
+		[PAXSHM_NEXT_DISCONNECTED] = "it is not connected",
+		[PAXSHM_NEXT_UNREPORTED] = "it has not reported which voters its file lists",
+		[PAXSHM_NEXT_DISAGREES] = "its file lists other voters: copy the file there, and reload paxshmd",
+		[PAXSHM_NEXT_ALONE] = ADVICE_UNLIKE_VOTERS,
 	};
 	struct paxshm_status st = PAXSHM_INIT(st);
 
-	if (reason == DESIRES_OTHERS && paxshm_status(s, 0, &st) == 0 && cluster_kind(st.cluster) == CLUSTER_OF_POOL)
+	if (reason == PAXSHM_NEXT_DISAGREES && paxshm_status(s, 0, &st) == 0 &&
+	    cluster_kind(st.cluster) == CLUSTER_OF_POOL)
 		return ADVICE_ROSTER_UNREAD;
-	if ((reason == DESIRES_OTHERS || reason == NEXT_UNLIKE) && hosts_in_file(s) == 1)
+	if ((reason == PAXSHM_NEXT_DISAGREES || reason == PAXSHM_NEXT_ALONE) && hosts_in_file(s) == 1)
 		return "the file here names no other host: if the file is complete, make the other voters observers "
 		       "first";
 	/* A host that the file does not list can hold up the change only as the leader. */
-	if (reason == DESIRES_OTHERS && !host->role)
+	if (reason == PAXSHM_NEXT_DISAGREES && !host->role)
 		return "it leads, and is not in the file: let another voter lead (paxctl leader move --all)";
 	return texts[reason < ARRAY_LEN(texts) ? reason : 0];
 }

@@ -9,7 +9,6 @@
 #include "lib/paxshm.h"
 
 #define NEXT_TEXT 768u
-#define NEXT_UNLIKE 5u /* paxshm_next.reason */
 
 /* Writes the desired voters, and what the change waits for. Returns false, and writes nothing, if none is pending. */
 bool next_text(paxshm_session *s, char out[NEXT_TEXT]);
