@@ -18,7 +18,7 @@
 
 static inline _Noreturn void base_assert_failed(const char *fact, const char *file, int line)
 {
-	fprintf(stderr, "<2>paxshm: %s:%d: must hold: %s\n", file, line, fact);
+	fprintf(stderr, "<2>paxshm: %s:%d: assertion failed: %s\n", file, line, fact);
 	abort();
 }
 

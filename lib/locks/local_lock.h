@@ -31,9 +31,9 @@
 
 enum local_lock {
 	LOCAL_LOCK_OWNED,
-	LOCAL_LOCK_NOT, /* nothing has changed: take another path */
-	LOCAL_LOCK_VOID
-}; /* the acquisition was not valid: only the agent can grant the lock */
+	LOCAL_LOCK_NOT,  /* nothing has changed: take another path */
+	LOCAL_LOCK_VOID, /* the acquisition was not valid: only the agent can grant the lock */
+};
 
 /* ---- rare steps, not inlined: local_lock.c ---- */
 

@@ -29,8 +29,8 @@
 
 enum session_end {
 	ENDED_BY_AGENT = 1, /* the socket was hung up */
-	ENDED_BY_PROGRAM
-}; /* the program closed one of its descriptors; the agent still has the session */
+	ENDED_BY_PROGRAM,   /* the program closed one of its descriptors; the agent still has the session */
+};
 
 struct paxshm_session {
 	const uint32_t *mine; /* 1 in the process that opened the session; the kernel sets it to 0 in forked children */

@@ -31,8 +31,8 @@ enum link_rdma {
 	 * Encrypted links use RDMA if both hosts can. Plain links do not: their peer may not know the endpoint frame.
 	 */
 	LINK_RDMA_AUTO,
-	LINK_RDMA_PLAIN_TOO
-}; /* Plain links use RDMA too. This is for paxbench, which runs at both ends. */
+	LINK_RDMA_PLAIN_TOO, /* Plain links use RDMA too. This is for paxbench, which runs at both ends. */
+};
 
 struct link_peer {
 	uint16_t host;

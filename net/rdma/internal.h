@@ -19,18 +19,18 @@
 #define POSITION 8u /* bytes of a position in the stream */
 /* RDMA counts as stalled after this long. A busy host is faster; a cut cable delays locks by this time. */
 #define STALL_MS 100u
-#define NO_DEVICE_MS 600000u /* between searches on a host that never had a device: each takes milliseconds */
+#define NO_DEVICE_MS 600000u /* a host that never had a device seldom searches, because that takes milliseconds */
 
 /* The state of a connection that goes by RDMA, or is changing over. */
 struct rdma_path {
-	struct verbs_pair *pair;          /* NULL: falls back as soon as the other side has sent its position */
-	uint32_t number;                  /* of the pair */
+	struct verbs_pair *pair;          /* NULL if the path falls back once the peer has sent its position */
+	uint32_t number;                  /* the number of the queue pair */
 	uint32_t messages;                /* messages received, counted up to 3 */
-	bool turns, out;                  /* turns: our sending is to change to RDMA; out: it has changed */
+	bool turns, out;                  /* whether sending is about to change to RDMA, and whether it has */
 	uint64_t in_from;                 /* stream position from which the peer sends by RDMA; NEVER: not known yet */
 	struct stream_buffer early;       /* bytes that came by RDMA before the last bytes by TCP */
-	size_t bytes_posted;              /* bytes of `in_flight` that the pair has taken */
-	uint64_t told_ns;                 /* since when it goes by RDMA both ways; 0: not yet */
+	size_t bytes_posted;              /* how much of `in_flight` has been posted to the queue pair */
+	uint64_t told_ns;                 /* when both directions had changed to RDMA; 0 until then */
 	bool sending;                     /* the other side's device may not have taken everything yet */
 	uint64_t taken;                   /* messages that the peer's device had acknowledged at the last check */
 	uint64_t due_ns;                  /* deadline for the next acknowledgement, or for completing the change */
@@ -40,13 +40,13 @@ struct rdma_path {
 	size_t position_len;
 };
 
-/* One for each host id. It outlasts the host's connections. */
+/* Each host id has one link, which outlasts the host's connections. */
 struct rdma_link {
 	struct rdma *rdma;
 	uint16_t host;
 	struct transport *transport; /* NULL: the link is down, or may not use RDMA */
 	bool dialled;
-	struct rdma_path *path; /* NULL: by TCP alone */
+	struct rdma_path *path; /* NULL if the link uses only TCP */
 	uint64_t offer_at_ns;
 	uint32_t pause_ms;
 	const char *why_not; /* the last reported reason for using TCP */
@@ -55,11 +55,11 @@ struct rdma_link {
 
 struct rdma {
 	struct rdma_config config;
-	struct rdma_link *links; /* [host] */
+	struct rdma_link *links; /* indexed by host id */
 	unsigned n_links;        /* one more than the highest host id that was ever linked */
-	struct verbs *device;    /* open while there are pairs */
+	struct verbs *device;    /* it is open while there are queue pairs */
 	unsigned pairs;
-	uint64_t now_ns, next_ns; /* of the last tick, and when something is due */
+	uint64_t now_ns, next_ns; /* the times of the last tick and of the next one */
 	bool waiting;             /* some link has bytes for which its queue pair had no room */
 	uint64_t messages;        /* messages received so far */
 	const char *why_not;      /* the last reported reason for using TCP, on any link */
@@ -89,18 +89,18 @@ static inline void rdma_link_fail(const struct rdma_link *l, const char *reason,
 /* ---- rdma_negotiate.c ---- */
 
 void rdma_offer(struct rdma_link *l, uint64_t now_ns);
-/* On the accepting side: reports a missing device, because no offer may ever come. */
+/* Lets the accepting side report a missing device, because no offer may ever come. */
 void rdma_expect_offer(struct rdma_link *l);
 
 /* ---- transport_rdma.c ---- */
 
 extern const struct transport_ops transport_rdma;
-/* Continues with bytes that had found no room. */
+/* Sends the bytes that did not fit into the queue pair earlier. */
 void rdma_send_rest(struct rdma_link *l);
 
 /* ---- rdma_fallback.c: both may end the connection ---- */
 
-/* Sends our position, and keeps what the other side may lack. `told`: the other side has fallen back already. */
+/* Sends our position, and keeps what the peer may lack. `told` says that the peer has already fallen back. */
 void rdma_fall_back(struct rdma_link *l, bool told, const char *why, uint64_t now_ns);
 /*
  * Takes TCP bytes that follow the peer's announced end of TCP, which means that the peer has fallen back. Returns how
@@ -118,12 +118,12 @@ void rdma_receive_all(struct rdma *r);
 /* Returns 0 and our endpoint, or -errno and the reason. */
 int path_open(struct rdma_link *l, struct rdma_endpoint *ret_endpoint, const char **ret_why);
 void path_close_pair(struct rdma_link *l);
-void path_close(struct rdma_link *l); /* if there is one; the link goes by TCP again */
+void path_close(struct rdma_link *l); /* closes the path, if any, so that the link uses TCP again */
 void path_due_at(struct rdma_link *l, uint64_t due_ns);
 void path_send_probe(const struct rdma_link *l);
 /* Lets our next bytes go by RDMA, as soon as the loop has sent the last ones by TCP. */
 void path_turn_out(struct rdma_link *l);
-/* Sets when this side offers RDMA again. `lived`: the path was good for a long time. */
+/* Schedules this side's next offer of RDMA. `lived` says that the path worked for a long time. */
 void rdma_pause(struct rdma_link *l, bool lived, uint64_t now_ns);
 /* Closes a path that has carried no bytes of the stream yet, and schedules the next offer. */
 void rdma_give_up(struct rdma_link *l, const char *why, uint64_t now_ns);

@@ -30,8 +30,8 @@
 enum {
 	QUORUM_NONE,
 	QUORUM_STANDS,
-	QUORUM_LEADERLESS
-}; /* no leader for longer than an election takes: nothing is granted */
+	QUORUM_LEADERLESS, /* no leader for longer than an election takes: nothing is granted */
+};
 
 enum lease_verdict { LEASE_VALID, LEASE_ENDED, LEASE_ASK_BOOT }; /* the exact clock decides */
 

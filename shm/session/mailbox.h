@@ -124,8 +124,8 @@ struct message_request {
 enum message_to {
 	MESSAGE_TO_HOLDER = 1, /* of the lock that is the request's key */
 	MESSAGE_TO_PROCESS,
-	MESSAGE_TO_CALLER
-}; /* a reply */
+	MESSAGE_TO_CALLER, /* a reply */
+};
 
 /*
  * Returns true for the errors with which a receiver may end a call. Only these errors imply that the message was

@@ -38,70 +38,76 @@
 #define AGENT_EXIT_STATE 4 /* the agent state does not fit: start with new state */
 #define AGENT_EXIT_ERROR(rc) ((rc) == -ENOMEM ? 5 : 1)
 
+/* Each comment names the fields of struct ipc_message that are used, and the attached descriptors in their order. */
 enum ipc_kind {
-	IPC_CONFIG = 1, /* fd: struct config in a memfd */
-	IPC_SEGMENTS,   /* fds: private, tables, arena; nonce, heir_of, bootstrap, gone_ns */
-	IPC_LISTEN,     /* fds: UNIX socket or a space's channel, lock file, and perhaps a TCP socket */
-	IPC_SESSION,    /* slot, pid, uid, pidfds, has_socket, welcomed; fds: rings, pidfds by place, socket */
-	IPC_GO,         /* the keeper has handed everything over */
-	IPC_END,        /* exit: another agent takes over */
-	IPC_LEAVE,      /* exit: this host stops; a leader transfers leadership first */
-	IPC_PAUSE,      /* the same, but the next keeper may go on with this state */
-	/* To the site's agent: space, locks, generation; fd: the site's end of the space's channel. To the space's
-	 * keeper: also bootstrap, gone_ns; fds: the other end, and the space's store. */
+	/* The keeper sends these. */
+	IPC_CONFIG = 1, /* passes struct config in a memfd */
+	/* Passes the private segment, the tables and the arena, with `nonce`, `heir_of`, `bootstrap` and `gone_ns`. */
+	IPC_SEGMENTS,
+	IPC_LISTEN, /* passes the UNIX socket or a space's channel, the lock file, and perhaps a TCP socket */
+	/* Restores a session from `slot`, `pid`, `uid` and `welcomed`. It passes the rings, a pidfd for each bit of
+	 * `pidfds`, and the socket if `has_socket` is set. */
+	IPC_SESSION,
+	IPC_GO,    /* says that the keeper has handed everything over */
+	IPC_END,   /* tells the agent to exit, because another one takes over */
+	IPC_LEAVE, /* tells it to exit, because this host stops; a leader transfers leadership first */
+	IPC_PAUSE, /* does the same, but the next keeper may continue with this state */
+	/* Describes a running space by `space`, `locks` and `generation`. The site's agent gets its end of the space's
+	 * channel. The space's keeper gets the other end and the space's store, with `bootstrap` and `gone_ns`. */
 	IPC_SPACE,
-	IPC_SPACE_ENDED, /* space */
-	IPC_JOURNAL,     /* fd: the socket of common/journal_link.h; only for a pool's voter */
-	IPC_LEDGER,      /* fd: see space_batch.h */
-	IPC_RECORDED,    /* fd: as for IPC_LEDGER */
+	IPC_SPACE_ENDED, /* says that `space` has ended */
+	IPC_JOURNAL,     /* passes the socket of common/journal_link.h to a pool's voter */
+	IPC_LEDGER,      /* passes the stored records of spaces: see space_batch.h */
+	IPC_RECORDED,    /* answers IPC_RECORD, with a descriptor of the same kind */
 
+	/* The agent sends these. Kind 106 is retired. */
 	IPC_SERVES = 100,
-	IPC_SESSION_BEGINS, /* slot, pid, uid; fds: rings, pidfd, socket */
-	IPC_WELCOMED,       /* slot: the program has received its descriptors */
-	IPC_PIDFD,          /* slot, place; fd: the session has this process, too; no fd: that process has ended */
-	IPC_SOCKET_CLOSED,  /* slot */
-	IPC_SESSION_ENDED,  /* slot: close all of its descriptors */
-	/* space, locks, generation; fds: both ends of a new channel: start this space. 106 is retired */
+	IPC_SESSION_BEGINS, /* passes a new session's rings, pidfd and socket, with `slot`, `pid` and `uid` */
+	IPC_WELCOMED,       /* says that the program of `slot` has received its descriptors */
+	IPC_PIDFD,          /* passes the pidfd for `slot` and `place`; without one, that process has ended */
+	IPC_SOCKET_CLOSED,  /* says that the socket of `slot` is closed */
+	IPC_SESSION_ENDED,  /* asks the keeper to close all descriptors of `slot` */
+	/* Asks the keeper to start `space` with `locks` and `generation`. It passes both ends of a new channel. */
 	IPC_SPACE_WANTED = 107,
-	IPC_IDLE, /* stop this space */
-	/* space: end it here, with its sessions, and record nothing. No answer comes, and SPACE_WANTED may follow at
-	 * once. */
+	IPC_IDLE, /* asks a space's keeper to stop its space */
+	/* Asks the keeper to end `space` and its sessions on this host, without recording that. No answer comes, and
+	 * IPC_SPACE_WANTED may follow at once. */
 	IPC_SPACE_UNWANTED,
-	IPC_RECORD, /* fd: see space_batch.h */
+	IPC_RECORD, /* passes records of spaces for the keeper to write: see space_batch.h */
 
-	/* Only in the keeper's fdstore (keeper/fdstore.h), beside those above. */
-	IPC_KEEPER = 200, /* starts; fd: lock file */
-	IPC_AGENT,        /* pid; fds: the keeper's end of the socket pair, pidfd */
-	IPC_DEFERRED,     /* the state was too large to be kept up to date here */
-	IPC_SPACE_STORE,  /* space, locks, generation; fds: both ends of its store */
+	/* These appear only in the keeper's fdstore (keeper/fdstore.h), together with those above. */
+	IPC_KEEPER = 200, /* stores the lock file, with `starts` */
+	IPC_AGENT,        /* stores the keeper's end of the socket pair and the agent's pidfd, with `pid` */
+	IPC_DEFERRED,     /* says that the state was too large to be kept up to date here */
+	IPC_SPACE_STORE,  /* stores both ends of a space's store, with `space`, `locks` and `generation` */
 };
 
 struct ipc_message {
 	uint32_t version, kind;
 	union {
 		uint32_t slot;
-		uint32_t locks; /* of a space */
+		uint32_t locks; /* the size of a space */
 	};
 	union {
 		uint32_t place;
-		uint32_t generation; /* of a space */
+		uint32_t generation; /* the generation of a space */
 	};
-	uint32_t pidfds; /* bit i: one at place i */
+	uint32_t pidfds; /* bit i is set if the session has a pidfd at index i */
 	union {
 		uint32_t has_socket;
-		uint32_t was_removed; /* to a space's keeper: this host's files are of a generation before a removal */
+		uint32_t was_removed; /* tells a space's keeper that its files predate a removal of the space */
 	};
 	uint32_t welcomed, bootstrap;
 	union {
 		struct {
-			uint32_t pid, uid; /* of the session's opener */
+			uint32_t pid, uid; /* the process that opened the session */
 		};
 		uint64_t gone_ns; /* CLOCK_BOOTTIME: no earlier state of the space has run here since; 0: unknown */
 	};
 	uint32_t starts; /* how many keepers in a row started without an agent that came to serve */
 	union {
 		uint64_t nonce;
-		uint64_t space; /* its id: spaces/config/space.h */
+		uint64_t space; /* the id of a space: see spaces/config/space.h */
 	};
 	uint64_t heir_of;
 };

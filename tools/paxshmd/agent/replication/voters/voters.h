@@ -87,8 +87,8 @@ enum era_state {
 	ERA_BLANK,   /* has no vote, and no era file that says in which era it had one */
 	ERA_FORGOT,  /* has no vote, and may have had one up to this era */
 	ERA_READY,   /* will vote in this era when a majority is ready */
-	ERA_VOTES
-}; /* in this era */
+	ERA_VOTES,   /* in this era */
+};
 
 struct era_voter {
 	uint8_t state;   /* enum era_state */
