@@ -18,9 +18,10 @@ from typing import Dict, List, Match, Sequence
 SOURCE_DIRECTORIES = "docs lib shm net tools bench tests".split()
 MENTION = r"([\w.-]+)\(([1-8])\)"
 LINK = r"\]\(([^)#:]+)(?:#[^)]*)?\)"
+FENCED_BLOCK = r"^```.*\n(?:.*\n)*?```$"
 
-# The pages indent their code, so that it reads well in a terminal, and name no language. Pygments guesses badly from a
-# few lines. So the first pattern that matches a line decides, and output, formats and diagrams stay plain.
+# Manual pages and indented code blocks name no language, and Pygments guesses badly from a few lines. So the first
+# pattern that matches a line decides, and output, formats and diagrams stay plain.
 LANGUAGES = {
     "text": r"─|\Aevent=",
     "console": r"\A\$ ",
@@ -44,7 +45,10 @@ def fenced(code: str) -> str:
 
 
 def fence_code(text: str) -> str:
-    return re.sub(r"(?<=\n\n)    .*\n(\n*    .*\n)*", lambda found: fenced(textwrap.dedent(found[0]).rstrip()), text)
+    def fence(found: Match[str]) -> str:
+        return found[0] if found[0].startswith("```") else fenced(textwrap.dedent(found[0]).rstrip())
+
+    return re.sub(rf"{FENCED_BLOCK}|(?<=\n\n)    .*\n(\n*    .*\n)*", fence, text, flags=re.MULTILINE)
 
 
 def names_of_pages() -> Dict[str, Path]:
@@ -64,8 +68,8 @@ def link_mentions(page: Path, text: str) -> str:
         target = PAGES.get(f"{found[1]}.{found[2]}")
         return f"[{found[0]}]({os.path.relpath(target, page.parent)}.md)" if target else found[0]
 
-    # The first three alternatives match code and existing links, which stay as they are.
-    return re.sub(rf"{MENTION}|^    .*$|`[^`]*`|\[[^]]*\]\([^)]*\)", link, text, flags=re.MULTILINE)
+    # The alternatives after the first match code and existing links, which stay as they are.
+    return re.sub(rf"{MENTION}|{FENCED_BLOCK}|^    .*$|`[^`]*`|\[[^]]*\]\([^)]*\)", link, text, flags=re.MULTILINE)
 
 
 def convert_manual_page(page: Path) -> str:

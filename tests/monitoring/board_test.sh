@@ -41,7 +41,7 @@ done
 for name in $hosts; do
 	on "$name" ip route add 10.0.0.0/16 dev eth0
 	cp -p "$work/key" "$work/$name/etc/paxshm"
-	printed docs/admin.md 'Write `' 'Copy that file' >"$work/$name$config"
+	print_sample docs/admin.md 'site config' >"$work/$name$config"
 	# The lease must outlast the hang of an agent below, and idle locks must outlast the test.
 	printf 'host_lease_ms = 60000\nkeep_ms = 3600000\n' >>"$work/$name$config"
 	printf 'space_idle_ms = 4000\nspace "user-3" { locks = 128 }\n' >>"$work/$name$config"

@@ -3,7 +3,6 @@
 
 import re
 import subprocess
-import textwrap
 from pathlib import Path
 
 import paxshm
@@ -11,18 +10,17 @@ from support import PATIENCE, TOP, TestCase
 
 PAGE = Path(TOP, "docs/python.md").read_text(encoding="utf-8")
 SAMPLES = PAGE + "\n" + Path(TOP, "docs/examples/python.md").read_text(encoding="utf-8")
-BLOCK = r"\n\n((?:    .*\n|\n)+)"
+BLOCK = r"```\w+\n((?:.*\n)*?)```\n"
 
 
 def programs():
-    """Return the name and text of each block that follows a name in bold."""
-    found = re.findall(r"\*\*(\w+\.py)\*\*(?:.|\n(?!\n))*" + BLOCK, SAMPLES)
-    return {name: textwrap.dedent(block) for name, block in found}
+    """Return the name and text of each sample that is a Python file."""
+    return dict(re.findall(r"<!-- sample: (\w+\.py) -->\n" + BLOCK, SAMPLES))
 
 
 def sessions():
     """Return the script and the output of each block that begins with a prompt."""
-    blocks = [textwrap.dedent(block).strip().splitlines(True) for block in re.findall(BLOCK, SAMPLES)]
+    blocks = [block.strip().splitlines(True) for block in re.findall(BLOCK, SAMPLES)]
     return [("".join(line[2:] for line in lines if line.startswith("$ ")),
              "".join(line for line in lines if not line.startswith("$ ")))
             for lines in blocks if lines and lines[0].startswith("$ ")]

@@ -2,13 +2,23 @@
 # Extracts samples from the manual, so that tests run them as printed. The test must define $top and fail().
 # shellcheck shell=sh disable=SC2154
 
-# recipe NAME: writes the block that follows **NAME** in $page (default: docs/recipes.md) to the file NAME.
+# print_sample PAGE NAME: prints the fenced code block below the line <!-- sample: NAME -->. It fails if there is none.
+print_sample() {
+	awk -v comment="<!-- sample: $2 -->" '
+		inside && /^```$/ { exit }
+		inside { print; found = 1 }
+		previous == comment && /^```/ { inside = 1 }
+		{ previous = $0 }
+		END { exit !found }' "$top/$1" && return
+	echo "$1 has no sample \"$2\"" >&2
+	return 1
+}
+
+# fenced_lines: prints the contents of all fenced code blocks in its input.
+fenced_lines() { awk '/^```/ { inside = !inside; next } inside'; }
+
+# recipe NAME: writes the sample NAME of $page (default: docs/recipes.md) to the executable file NAME.
 recipe() {
-	awk -v name="**$1**" '
-		index($0, name) { found = 1; next }
-		found && /^    / { inside = 1; print substr($0, 5); next }
-		inside && !/^$/ { exit }
-		inside { print "" }' "$top/${page:=docs/recipes.md}" >"$1"
-	[ -s "$1" ] || fail "$page does not show $1"
+	print_sample "${page:=docs/recipes.md}" "$1" >"$1" || fail "$page does not show $1"
 	chmod +x "$1"
 }

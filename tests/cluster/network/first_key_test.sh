@@ -7,7 +7,7 @@ set -u
 
 . tests/cluster/rigs/hosts.sh
 
-{ printed docs/admin.md '**A cluster** needs' 'Start the agent' | grep -Ev '^paxshmd|damson' && echo 'insecure = yes'; } >"$work/conf"
+{ print_sample docs/admin.md 'small config' | grep -v damson && echo 'insecure = yes'; } >"$work/conf"
 n=0
 for name in apple banana cherry; do
 	n=$((n + 1))

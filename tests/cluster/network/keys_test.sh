@@ -15,10 +15,10 @@ done
 
 # ---- the example of docs/admin.md ----
 
-printed docs/admin.md '**A cluster** needs' 'Start the agent' >"$work/example"
+{ print_sample docs/admin.md 'small key' && print_sample docs/admin.md 'small config'; } >"$work/example"
 grep '^paxshmd' "$work/example" >"$work/create"
 grep -v '^paxshmd' "$work/example" >"$work/conf"
-start=$(printed docs/admin.md 'Start the agent' 'Once there')
+start=$(print_sample docs/admin.md 'small start')
 [ "$(wc -l <"$work/create") $(grep -c '^host' "$work/conf") $(echo "$start" | wc -l)" = '1 4 1' ] || fail "docs/admin.md shows another example: $(cat "$work/example")"
 grep -q insecure "$work/conf" && fail 'docs/admin.md has an insecure example'
 

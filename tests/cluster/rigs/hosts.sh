@@ -93,14 +93,13 @@ END
 printf '%s\n' '#!/bin/sh' 'to=${3#root@}' '[ "$1" = -p ] && cp -p "$2" "$work/${to%%:*}/${to#*:/}"' >"$work/bin/scp"
 chmod +x "$work"/bin/*
 
-# printed FILE BEGIN END: prints the code examples of a Markdown or manual page that are between a line with BEGIN and
-# the next line with END.
+. "$top/tests/recipes/shown.sh"
+
+# printed FILE BEGIN END: prints the code examples of a manual page that are between a line with BEGIN and the next line
+# with END.
 printed() {
-	case $1 in
-	*.md) awk -v begin="$2" -v end="$3" 'index($0, begin) { on = 1; next } on && index($0, end) { exit } on && /^    / { print substr($0, 5) }' "$top/$1" ;;
-	*) awk -v begin="$2" -v end="$3" 'index($0, begin) { on = 1; next } on && index($0, end) { exit }
-		/^\.nf/ { code = 1; next } /^\.fi/ { code = 0 } on && code { gsub(/\\-/, "-"); print }' "$top/$1" ;;
-	esac
+	awk -v begin="$2" -v end="$3" 'index($0, begin) { on = 1; next } on && index($0, end) { exit }
+		/^\.nf/ { code = 1; next } /^\.fi/ { code = 0 } on && code { gsub(/\\-/, "-"); print }' "$top/$1"
 }
 
 # sealed_links HOST NUMBER: succeeds if the host has that many encrypted links, and no unencrypted one.

@@ -10,9 +10,9 @@ set -u
 config=/etc/paxshm/paxshmd.conf
 page=docs/admin.md
 
-# type HOST BEGIN END: runs on the host the commands that docs/admin.md prints between these two texts.
+# type HOST SAMPLE: runs that sample of docs/admin.md on the host.
 type() {
-	printed $page "$2" "$3" >"$work/typed"
+	print_sample $page "$2" >"$work/typed"
 	[ -s "$work/typed" ] && on "$1" timeout 60 sh -e "$work/typed" >"$work/said" 2>&1 || fail "$2: $(cat "$work/said")"
 }
 
@@ -32,9 +32,9 @@ add_host node0001 10.0.1.1
 
 # ---- install and configure ----
 
-type vote1 'create the key' 'Write `'
+type vote1 'site key'
 cp -p "$work/vote1/etc/paxshm/key" "$work/key"
-printed $page 'Write `' 'Copy that file' >"$work/vote1$config"
+print_sample $page 'site config' >"$work/vote1$config"
 on vote1 paxshmd --config $config --check >"$work/said" 2>&1 || fail "the configuration: $(head "$work/said")"
 grep -q '^host node1000: id 1010, 10.0.4.250:7411, observer' "$work/said" || fail 'the configuration lacks node1000'
 
@@ -62,19 +62,19 @@ see node0001 paxctl status
 # ---- start, at first without --bootstrap ----
 
 for name in vote1 vote2 vote3; do
-	type $name 'On the voters, and then' 'When the cluster runs'
+	type $name 'start service'
 done
 until_true 'no voter votes' shows vote1 '0 of 3 voters vote'
 on vote1 systemctl stop paxshmd
-type vote1 'On one voter only' 'On the voters, and then'
-type vote1 'On the voters, and then' 'When the cluster runs'
+type vote1 'allow bootstrap'
+type vote1 'start service'
 until_true 'the cluster begins' on vote1 paxctl status --settled
-type vote1 'When the cluster runs' '## 5.'
+type vote1 'forbid bootstrap'
 
 # ---- the node cannot join ----
 
 cut_off_node
-type node0001 'On the voters, and then' 'When the cluster runs'
+type node0001 'start service'
 logs 'vote1.*does not answer'
 see node0001 paxctl lock -w 0.1 results -- true
 rm "$work/node0001/etc/paxshm/key" && see node0001 paxshmd --create-key
@@ -91,20 +91,20 @@ until_true 'the node joins' on node0001 paxctl status --settled
 
 # ---- verify ----
 
-type vote2 'wait until all voters vote' 'On a node, hold'
+type vote2 'verify'
 grep -q '^health  *OK' "$work/said" && grep -qxF 'observers DOWN node[0002-1000]' "$work/said" ||
 	fail "the verification says: $(head -n 3 "$work/said")"
-printed $page 'On a node, hold' 'Meanwhile' >"$work/hold"
+print_sample $page 'hold' >"$work/hold"
 see node0001 sh "$work/hold" &
 holder=$!
 until_true 'the node holds the lock' on vote2 sh -c 'paxctl holder site-check | grep node0001'
-type vote2 'Meanwhile' '## 6.'
+type vote2 'holder'
 grep -q node0001 "$work/said" || fail "the holder is: $(cat "$work/said")"
 
 # ---- an agent is older than the installed program ----
 
 runs_release() {
-	type vote3 'the release of the running agent' '## '
+	type vote3 'running release'
 	[ "$(cat "$work/said")" = "$1" ] || fail "the agent is $1, but the page's command says: $(cat "$work/said")"
 }
 installed=$(paxshmd --version)
@@ -157,15 +157,15 @@ see vote2 paxctl --space user-carol lock -w 20 results -- true
 on vote2 paxctl --space user-alice value runs 7 || fail 'alice stores no value'
 # shellcheck disable=SC2046
 see vote2 env PAXSHM_SPACE=user-alice $(seq -f 'paxctl lock -w 30 key%.0f --' 5) true
-printed $page 'give it a new number of locks' '**Warning:**' >"$work/typed"
+print_sample $page 'resize' >"$work/typed"
 on node0001 sh "$work/typed" >"$work/said" 2>&1 && fail 'a space with a value is resized without --force'
 grep -q 'counters that are lost: 1' "$work/said" || fail "resize says: $(cat "$work/said")"
-type node0001 'and then add `--force`' 'The space grants'
+type node0001 'force resize'
 
-type node0001 '### A user leaves' 'If the account is gone'
+type node0001 'remove space'
 token vote2 carol >/dev/null || fail 'the place of bob is not free'
 for name in $hosts; do
-	printed $page 'which stays valid when' '### Turning' >>"$work/$name$config"
+	print_sample $page 'close space' >>"$work/$name$config"
 	[ "$name" = vote3 ] || on "$name" systemctl reload paxshmd
 done
 until_true 'the space of bob is closed' has_places vote2 'alice yes carol yes bob closed '
@@ -192,7 +192,7 @@ grep 'No action is needed' "$work"/*/log && fail 'a log promises a recovery'
 # ---- each line that docs/admin.md quotes must have been printed ----
 
 cat "$work/node0001/log" >>"$work/seen"
-printed $page '## Troubleshooting' '## end of the page' >"$work/quoted"
+sed -n '/^## Troubleshooting/,$p' "$top/$page" | fenced_lines >"$work/quoted"
 [ -s "$work/quoted" ] || fail 'the page quotes nothing'
 while read -r line; do
 	pattern=$(printf '%s\n' "$line" | sed 's/[][\\.*^$]/\\&/g; s/ \{0,1\}… \{0,1\}/.*/g')

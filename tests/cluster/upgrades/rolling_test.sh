@@ -9,7 +9,7 @@ set -u
 . tests/cluster/rigs/hosts.sh
 
 config=/etc/paxshm/paxshmd.conf
-printed docs/admin.md '**A cluster** needs' 'Start the agent' | grep -v '^paxshmd' >"$work/conf"
+print_sample docs/admin.md 'small config' >"$work/conf"
 paxshmd --create-key "$work/key" >/dev/null || exit 1
 n=0
 for name in apple banana cherry damson; do

@@ -63,7 +63,7 @@ n=0
 for name in apple banana cherry; do
 	n=$((n + 1))
 	add_host $name 10.0.0.$n
-	{ printed docs/admin.md '**A cluster** needs' 'Start the agent' | grep -v '^paxshmd\|damson' && echo 'host_lease_ms = 2000'; } >"$work/$name/etc/paxshm/paxshmd.conf"
+	{ print_sample docs/admin.md 'small config' | grep -v damson && echo 'host_lease_ms = 2000'; } >"$work/$name/etc/paxshm/paxshmd.conf"
 	cp -p "$work/key" "$work/$name/etc/paxshm/key"
 	set_clock $name now
 	boot $name
