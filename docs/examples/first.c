@@ -10,12 +10,12 @@ int main(void)
 	if (paxshm_open(&s, NULL) < 0)
 		errx(1, "%s", paxshm_open_reason());
 	char key[PAXSHM_FILE_KEY_BYTES];
-	int rc = paxshm_file_key("results.txt", key); /* the same for all paths of the file */
-	if (rc < 0 || (rc = paxshm_lock(s, key)) < 0) /* one process of all nodes at a time */
+	int rc = paxshm_file_key("results.txt", key); /* same key for any path to it */
+	if (rc < 0 || (rc = paxshm_lock(s, key)) < 0) /* exclusive across all nodes */
 		errx(1, "%s", paxshm_strerror(rc));
 	FILE *f = fopen("results.txt", "a");
 	if (!f || fprintf(f, "hello from process %d\n", getpid()) < 0 || fclose(f))
 		err(1, "results.txt");
-	if ((rc = paxshm_unlock(s, key)) < 0) /* a process that dies releases it, too */
+	if ((rc = paxshm_unlock(s, key)) < 0) /* a crash also releases the lock */
 		errx(1, "%s", paxshm_strerror(rc));
 }
