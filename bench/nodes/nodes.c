@@ -25,7 +25,7 @@
 #define SETTLE_NS NS_PER_S /* a new link begins with TCP, and changes to RDMA within this time */
 #define TRIPS 50u          /* by TCP before each round, at most */
 #define TRIPS_NS (50 * NS_PER_MS)
-#define REPEATS 3 /* of a run during which a pool's voter moves */
+#define REPEATS 8 /* of a run during which a pool's voter moves */
 #define POLL_NS (200 * NS_PER_US)
 
 enum { DO_CONNECT = ORDER_OF_CASE, DO_ECHO, DO_USE, DO_TRY, DO_TAKE, DO_GIVE, DO_OPEN, DO_FLOCK };

@@ -311,6 +311,7 @@ static void gather(struct ranks *r, unsigned n, unsigned ms)
 		struct rank *k = &r->rank[r->n];
 		bool arrived = receive(r, deadline, &k->call, &k->facts, sizeof(k->facts));
 
+		repeat_if_voter_moves(r, 0);     /* a rank that has started again must not be counted twice */
 		if (!arrived && r->awaits_end) { /* the director has finished, and only its ORDER_END was lost */
 			ranks_leave(r);
 			exit(0);
@@ -356,7 +357,8 @@ static void elect(struct ranks *r, unsigned n)
 	name_meeting(r, n);
 	while ((rc = paxshm_register(r->session, name, strlen(name))) == -EEXIST) {
 		rc = call(r, &r->own, sizeof(r->own));
-		if (rc != -ESRCH || now_ns() > deadline) {
+		/* After these two errors, the rank that had the name has gone, or has started again. */
+		if ((rc != -ESRCH && rc != -EPIPE) || now_ns() > deadline) {
 			check_director(r, rc);
 			memcpy(r->director, r->order.text, sizeof(r->director));
 			return;
