@@ -101,6 +101,34 @@ Test(adopt, a_later_change_of_the_soft_pidfd_has_no_effect)
 	rig_end();
 }
 
+/* The child keeps the socket open, so nothing tells the agent that the opener has exited. */
+Test(adopt, a_stop_reaches_the_child_of_an_opener_that_has_just_exited)
+{
+	char said[256];
+
+	start(false);
+	pid_t opener = rig_fork();
+
+	if (!opener) {
+		struct paxshm_name_report ready = PAXSHM_INIT(ready);
+		paxshm_lock_handle *name;
+		paxshm_session *s;
+
+		if (rig_try_open(1, (struct paxshm_options){ 0 }, &s) || paxshm_name_ref(s, "n", 1, &name) ||
+		    paxshm_lock_acquire(name, NULL, NULL))
+			_exit(1);
+		signal(SIGTERM, SIG_DFL);
+		ready.state = PAXSHM_NAME_READY;
+		ready.pid = (uint32_t)fork();
+		if (!ready.pid)
+			_exit((int)sleep(2 * RIG_TIMEOUT_MS / 1000));
+		_exit(paxshm_adopt(s, open_directory((pid_t)ready.pid)) || paxshm_name_report(name, &ready, NULL));
+	}
+	cr_assert_eq(rig_wait(opener), 0);
+	cr_assert_eq(rig_paxctl(said, 1, "stop", "-w", "20", "n"), 0, "%s", said);
+	rig_end();
+}
+
 Test(adopt, a_full_session_replaces_a_dead_process_without_pidfds)
 {
 	pid_t workers[IPC_PIDFDS - 1] = { 0 };

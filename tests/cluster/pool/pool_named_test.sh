@@ -48,6 +48,11 @@ has_ended() { [ -z "$(processes)" ] || { sleep 0.3 && false; }; }
 has_started() { [ "$(wc -l <"$pids")" -ge "$1" ]; }
 admits_nobody() { sleep 0.5 && ! on n1 ss -Hxlp | grep @paxshm-join | grep -qE "pid=($(processes | paste -sd '|')),"; }
 
+# An agent without pidfds checks at each full second, so this is the death that it notices last.
+kill_after_check() {
+	"$python" -c "import os, time; time.sleep(1.01 - time.monotonic() % 1); os.kill($1, 9)"
+}
+
 # An agent that sees no program ends two seconds after it has stopped admitting programs. The guard of `paxctl ensure`
 # has itself joined the pool, so its agent keeps admitting.
 lasts() {
@@ -57,7 +62,7 @@ lasts() {
 	case $kind in
 	permanent)
 		for start in 2 3 4; do # the back-off grows beyond those two seconds
-			kill -KILL "$(tail -n 1 "$pids")"
+			kill_after_check "$(tail -n 1 "$pids")"
 			until_true "start $start" has_started $start
 		done
 		;;

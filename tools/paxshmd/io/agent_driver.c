@@ -7,6 +7,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/clock.h"
+#include "lib/process/soft_pidfd.h"
 #include "shm/gate/arena.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
@@ -104,9 +105,10 @@ static void tell_to_look(const struct reactor *r, uint32_t slot)
 static void tell_to_stop(const struct reactor *r, uint32_t slot)
 {
 	const struct client_session *s = &r->sessions[slot];
+	struct pollfd opener = { .fd = s->pidfd[0], .events = POLLIN };
 
 	tell_to_look(r, slot);
-	if (s->used && s->pidfd[0] < 0)
+	if (s->used && (opener.fd < 0 || soft_pidfd_poll(&opener, 1, 0) > 0))
 		client_session_end_adopted(s);
 }
 
