@@ -117,6 +117,11 @@ threading.Thread(target=end_the_sync, args=os.pipe()).start()""").run(END)
         self.assertRaises(paxshm.LockLost, self.program.result)
         self.assertEqual((self.command.wait(PATIENCE), self.records()), (70, 2))
 
+    def test_sigterm_during_the_sync_costs_no_work(self) -> None:
+        with self.both_syncing():
+            self.command.terminate()
+        self.assert_both_finish()
+
     def test_a_sync_may_outlast_the_lease(self) -> None:
         self.cluster("--config", "host_lease_ms=3000")
         with self.both_syncing():

@@ -13,9 +13,9 @@
 
 /* All run in the guard, under the lock. */
 struct lock_steps {
-	int (*before)(struct locked_command *held);       /* returns LOCK_GOES_ON, or the exit status */
-	void (*sync)(void);                               /* follows a success, before the lock's last check */
-	int (*after_success)(const struct foreground *f); /* returns the exit status */
+	int (*before)(struct locked_command *held); /* returns LOCK_GOES_ON, or the exit status */
+	void (*sync)(void);                         /* follows a success, before the lock's last check */
+	int (*after_success)(bool was_cut_short);   /* returns the exit status */
 	void (*after_failure)(void);
 	unsigned linger_s; /* how long the lock waits for processes that the command left */
 };
