@@ -24,17 +24,18 @@
 #define TICK_NS (10 * NS_PER_MS) /* of a kernel with HZ=100, the lowest setting */
 #define KEPT_MARK SIGCHLD        /* for F_SETSIG. No program chooses it, and without O_ASYNC it is never sent */
 
-#define NFS_3_PROPERTIES (FS_KEEPS_PAGES | FS_COMPARES_TIMES | FS_STAT_SYNCS)
+#define BEEGFS_MAGIC 0x19830326
 #define PROPERTY_BITS 8
 
 /* All other file systems, such as Lustre and local ones, have none of the properties. */
 static const struct {
 	const char *type; /* as in mountinfo, see proc(5) */
+	long magic;       /* as from statfs(2); the first row counts */
 	unsigned properties;
 } file_systems[] = {
-	{ " - nfs ", NFS_3_PROPERTIES },
-	{ " - nfs4 ", FS_KEEPS_PAGES | FS_STAT_SYNCS },
-	{ " - beegfs ", FS_KEEPS_PAGES | FS_RENEWS_NAMES | FS_STATFS_WAITS },
+	{ " - nfs ", NFS_SUPER_MAGIC, FS_KEEPS_PAGES | FS_COMPARES_TIMES | FS_STAT_SYNCS },
+	{ " - nfs4 ", NFS_SUPER_MAGIC, FS_KEEPS_PAGES | FS_STAT_SYNCS },
+	{ " - beegfs ", BEEGFS_MAGIC, FS_KEEPS_PAGES | FS_RENEWS_NAMES | FS_STATFS_WAITS },
 };
 
 /* Returns the properties of a device, or those of all mounts together if `path` is NULL. The mount table comes first,
@@ -58,7 +59,10 @@ static unsigned look_up(dev_t device, const char *path)
 		return found;
 	if (statfs(path, &about) < 0) /* These precautions only cost time. */
 		return FS_KEEPS_PAGES | FS_COMPARES_TIMES;
-	return about.f_type == NFS_SUPER_MAGIC ? NFS_3_PROPERTIES : 0;
+	for (size_t i = 0; i < ARRAY_LEN(file_systems); i++)
+		if (about.f_type == file_systems[i].magic)
+			return file_systems[i].properties;
+	return 0;
 }
 
 /* `entry` has the time, the device and its properties. It is valid only for the present second, because the automounter
@@ -96,7 +100,7 @@ unsigned file_system_properties(const char *path)
 }
 
 /* Returns the mode of a file whose file system has the property, and otherwise 0. It looks at the file only if some
- * mount has that property. */
+ * mount has that property. A link is left out, because statfs(2) would describe its target. */
 static mode_t mode_if(enum file_system_property property, const char *path, int flags)
 {
 	static _Atomic uint64_t all_mounts;
@@ -104,7 +108,7 @@ static mode_t mode_if(enum file_system_property property, const char *path, int 
 
 	if (!(look_up_cached(&all_mounts, 0, NULL) & property) || fstatat(AT_FDCWD, path, &file, flags) < 0)
 		return 0;
-	return properties_of(file.st_dev, path) & property ? file.st_mode : 0;
+	return !S_ISLNK(file.st_mode) && properties_of(file.st_dev, path) & property ? file.st_mode : 0;
 }
 
 bool file_system_renews_name(const char *path, int flags)

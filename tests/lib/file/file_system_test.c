@@ -28,7 +28,7 @@
 static char path[] = "/tmp/paxshm-nfs-test.XXXXXX";
 static int file;
 
-static bool has_no_children, is_nfs, stat_fails, statfs_fails, fopen_fails;
+static bool has_no_children, is_nfs, is_beegfs, stat_fails, statfs_fails, fopen_fails;
 static unsigned drops, children, statfs_calls, fstatat_calls, forced_in_proc, chowns, syncs;
 static void (*during_drop)(void);
 static char mounts[256];
@@ -62,7 +62,7 @@ int __clone(int (*function)(void *), void *stack, int flags, void *argument, ...
 int statfs(const char *name, struct statfs *ret)
 {
 	(void)name;
-	*ret = (struct statfs){ .f_type = is_nfs ? NFS_SUPER_MAGIC : TMPFS_MAGIC };
+	*ret = (struct statfs){ .f_type = is_nfs ? NFS_SUPER_MAGIC : is_beegfs ? 0x19830326 : TMPFS_MAGIC };
 	statfs_calls++;
 	return statfs_fails ? -1 : 0;
 }
@@ -308,6 +308,20 @@ Test(file_system, without_a_mount_table_version_3_is_assumed)
 	fopen_fails = true;
 	cr_expect_eq(mount_as("nfs4"), NFS_3);
 	fopen_fails = false;
+}
+
+Test(file_system, without_a_mount_table_beegfs_is_still_recognised)
+{
+	fopen_fails = is_beegfs = true;
+	cr_expect(mount_as("beegfs") & FS_KEEPS_PAGES);
+	fopen_fails = false;
+}
+
+Test(file_system, a_link_does_not_get_the_properties_of_its_target)
+{
+	mount_as("beegfs");
+	cr_expect_not(file_system_renews_name("/dev/fd", AT_SYMLINK_NOFOLLOW));
+	cr_expect_eq(statfs_calls, 0);
 }
 
 Test(file_system, the_search_for_an_existing_directory_ends_at_the_root)
