@@ -196,7 +196,9 @@ static int call(struct ranks *r, const void *bytes, size_t len)
 static void check_director(struct ranks *r, int rc)
 {
 	if (rc < 0)
-		ranks_fail(r, "the rank %s has gone, or the leader has changed (%s): repeat the run", r->director,
+		ranks_fail(r,
+			   "the coordinating rank has gone, or the leader has changed (%s); if no other rank has said "
+			   "why, repeat the run",
 			   strerror(-rc));
 }
 
