@@ -113,6 +113,11 @@ static uint32_t free_place(const struct client_session *s)
 int client_session_add_process(struct reactor *r, uint32_t slot, int pidfd)
 {
 	struct client_session *s = &r->sessions[slot];
+
+	/* A soft pidfd may occupy its index although its process has died since the last check. */
+	for (uint32_t i = 1; i < IPC_PIDFDS && !free_place(s); i++)
+		if (soft_pidfd_is(s->pidfd[i]) && !soft_pidfd_pid(s->pidfd[i]))
+			client_session_remove_process(r, slot, i);
 	struct ipc_message m = { .kind = IPC_PIDFD, .slot = slot, .place = free_place(s) };
 	int rc;
 

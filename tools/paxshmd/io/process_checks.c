@@ -11,9 +11,9 @@ static uint64_t hangup_ns[SESSIONS_MAX + 1], due_ns[SESSIONS_MAX + 1];
 static uint64_t next_ns;    /* 0 before the first tick; NEVER if the kernel has pidfds */
 static uint32_t cursor = 1; /* the slot at which the next turn begins */
 
-void process_checks_run(const struct client_session *s)
+static void check(const struct client_session *s)
 {
-	for (unsigned i = 0; i < IPC_PIDFDS && next_ns != NEVER; i++)
+	for (unsigned i = 0; i < IPC_PIDFDS; i++)
 		if (s->pidfd[i] >= 0)
 			soft_pidfd_check(s->pidfd[i]);
 }
@@ -42,7 +42,7 @@ uint64_t process_checks_tick(const struct client_session sessions[SESSIONS_MAX +
 		if (due_ns[cursor] <= now_ns) {
 			if (checked++ == SESSIONS_A_TURN)
 				return next_ns = now_ns;
-			process_checks_run(&sessions[cursor]);
+			check(&sessions[cursor]);
 			due_ns[cursor] = MIN(second_ns, now_ns + MAX(now_ns - hangup_ns[cursor], PAUSE_MIN_NS));
 		}
 		next_ns = MIN(next_ns, due_ns[cursor]);

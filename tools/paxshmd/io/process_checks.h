@@ -8,9 +8,6 @@
 
 #include "tools/paxshmd/io/client_session.h"
 
-/* Checks all processes of a session now. */
-void process_checks_run(const struct client_session *s);
-
 /* A process usually ends just after its socket has closed, so this checks the session soon, at doubling intervals. */
 void process_checks_after_hangup(uint32_t slot, uint64_t now_ns);
 
