@@ -45,14 +45,14 @@ void verbs_close(struct verbs *v); /* after all its pairs; NULL is fine */
  */
 void verbs_event_fds(const struct verbs *v, int ret_fds[2]);
 /*
- * Call verbs_on_cq_event() when the first descriptor is readable, and verbs_on_async_event() for the second. Pairs may have failed
- * afterwards.
+ * Call verbs_on_cq_event() when the first descriptor is readable, and verbs_on_async_event() for the second. Pairs may
+ * have failed afterwards.
  */
 void verbs_on_cq_event(struct verbs *v);
 void verbs_on_async_event(struct verbs *v);
 /*
- * Reads the event that verbs_on_cq_event() has left in the completion channel, which stays readable until then. This costs a
- * system call, so call it after the answers have been sent.
+ * Reads the event that verbs_on_cq_event() has left in the completion channel, which stays readable until then. This
+ * costs a system call, so call it after the answers have been sent.
  */
 void verbs_get_cq_event(struct verbs *v);
 /*
@@ -76,9 +76,9 @@ struct verbs_message {
 bool verbs_failed(struct verbs *v);
 
 /*
- * verbs_poll_cq() polls for completions, and returns false if there are none. verbs_next() then returns their messages one
- * by one, for any pair. Read the clock between the two calls: a lease that is counted from a time before its message
- * arrived would be wrong.
+ * verbs_poll_cq() polls for completions, and returns false if there are none. verbs_next() then returns their messages
+ * one by one, for any pair. Read the clock between the two calls: a lease that is counted from a time before its
+ * message arrived would be wrong.
  */
 bool verbs_poll_cq(struct verbs *v);
 bool verbs_next(struct verbs *v, struct verbs_message *ret);

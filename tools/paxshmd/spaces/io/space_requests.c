@@ -88,7 +88,7 @@ static int explain_refusal(const struct reactor *r, const struct space_verdict *
 	const char *host = tables_host(r->tables, verdict->host)->name;
 
 	switch (verdict->answer) {
-	case SPACE_FULL: /* This is not -ENOSPC, on which a library with PAXSHM_OPEN_WAIT would wait for a free session. */
+	case SPACE_FULL: /* This is not -ENOSPC, on which PAXSHM_OPEN_WAIT would wait for a free session. */
 		return because(why, -EDQUOT,
 			       "this site has no room for the new space \"%s\": ask its administrator to raise "
 			       "\"spaces\", or to remove a space (paxctl spaces remove)",
