@@ -195,11 +195,13 @@ static int call(struct ranks *r, const void *bytes, size_t len)
 
 static void check_director(struct ranks *r, int rc)
 {
+	bool is_known = !strncmp(r->director, "pid:", strlen("pid:")); /* until then, it is an internal name */
+
 	if (rc < 0)
 		ranks_fail(r,
-			   "the coordinating rank has gone, or the leader has changed (%s); if no other rank has said "
-			   "why, repeat the run",
-			   strerror(-rc));
+			   "the rank %s has gone, or the leader has changed (%s); "
+			   "if no other rank has said why, repeat the run",
+			   is_known ? r->director : "that coordinates", strerror(-rc));
 }
 
 /* Calls the director until it gives an order that is not a survey. */
