@@ -151,6 +151,8 @@ Test(segment, once_it_was_touched_a_write_waits_for_no_page)
 
 	cr_assert_eq(segment_create(&touched, "test", size), 0);
 	cr_assert_eq(segment_create(&other, "test", size), 0);
+	if (madvise(other.at, 0, 23) < 0 && errno == EINVAL)
+		cr_skip_test("this kernel has no MADV_POPULATE_WRITE");
 	while (segment_touch(&touched, &at))
 		calls++;
 	cr_assert_eq(at, size);
