@@ -8,7 +8,8 @@ FUZZ_SECONDS ?= 10
 FUZZERS := $(patsubst tests/fuzz/%.c,$(FUZZ_BUILD)/%,$(FUZZ_SRC))
 FUZZ_CFLAGS := -std=gnu11 -iquote . -Wall -Wextra -Wno-unknown-warning-option -fno-strict-aliasing -pthread -O1 -g \
 	-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined
-FUZZ_OBJ := $(patsubst %.c,$(FUZZ_BUILD)/%.o,lib/base/print.c tests/shm/table/table_check.c $(SHM_SRC) $(NET_SRC) $(COMMON_SRC) \
+FUZZ_OBJ := $(patsubst %.c,$(FUZZ_BUILD)/%.o,tests/shm/table/table_check.c $(SHM_SRC) $(NET_SRC) $(COMMON_SRC) \
+	$(call sources,lib/base lib/file lib/process) \
 	$(call sources,$(addprefix tools/paxshmd/,common config disk agent/core)) \
 	$(call sources,$(addprefix tools/paxshmd/spaces/,config disk ledger)) \
 	$(wildcard $(addprefix tools/paxshmd/,io/peers/*_frame.c io/peers/voter_address.c spaces/*.c)))

@@ -26,9 +26,10 @@ static pid_t fork_sleeper(void)
 {
 	pid_t pid = rig_fork();
 
-	while (!pid)
+	if (pid)
+		return pid;
+	for (;;)
 		pause();
-	return pid;
 }
 
 static int open_directory(pid_t pid)
