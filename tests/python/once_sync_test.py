@@ -67,9 +67,9 @@ class Sync(OwnCluster):
         finally:
             (self.place / "slow").unlink()
 
-    def assert_both_finish(self) -> None:
+    def assert_both_finish(self, status: int = 0) -> None:
         self.program.result()
-        self.assertEqual((self.command.wait(PATIENCE), self.syncs(), self.records()), (0, 2, 0))
+        self.assertEqual((self.command.wait(PATIENCE), self.syncs(), self.records()), (status, 2, 0))
 
     def test_only_finished_data_is_synced(self) -> None:
         for number, line in enumerate(["true", ": >$0", "mkdir $0", "mkfifo $0", "ln -s absent $0"]):
@@ -120,7 +120,12 @@ threading.Thread(target=end_the_sync, args=os.pipe()).start()""").run(END)
     def test_sigterm_during_the_sync_costs_no_work(self) -> None:
         with self.both_syncing():
             self.command.terminate()
-        self.assert_both_finish()
+        self.assert_both_finish(-signal.SIGTERM)
+
+    def test_paxctl_dies_of_sigint_after_the_sync_so_that_its_shell_stops(self) -> None:
+        with self.both_syncing():
+            self.command.send_signal(signal.SIGINT)
+        self.assert_both_finish(-signal.SIGINT)
 
     def test_a_sync_may_outlast_the_lease(self) -> None:
         self.cluster("--config", "host_lease_ms=3000")
