@@ -51,6 +51,8 @@ long syscall(long number, ...)
 	for (int i = 0; i < 6; i++)
 		a[i] = va_arg(rest, long);
 	va_end(rest);
+	if (!real_syscall) /* Python 3.13 makes system calls in a constructor that runs before ours. */
+		start();
 	return number == SYS_fdatasync ? fdatasync((int)a[0])
 				       : real_syscall(number, a[0], a[1], a[2], a[3], a[4], a[5]);
 }
