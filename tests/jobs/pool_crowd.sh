@@ -36,10 +36,12 @@ grants() {
 }
 
 # keep_locks WHEN: checks from a new job that every holder still has its lock. An attempt that times out is repeated.
+# Ten locks are tried at a time, because during the cut each answer takes a second or more: all hosts share this
+# machine's cores with the guards of the paused commands.
 keep_locks() {
-	said=$(task head crowd paxctl job -- timeout "$patience" sh -c 'for i in $(seq "$0"); do
-		until paxctl lock -n "piece.$i" -- echo "piece.$i is free" 2>/dev/null || [ $? = 1 ]; do sleep 0.1; done
-	done' "$HOLDERS") || fail "$1, it is unknown whether the locks are held"
+	said=$(task head crowd paxctl job -- timeout "$patience" xargs -a "$work/keys" -n 1 -P 10 sh -c '
+		until paxctl lock -n "$0" -- echo "$0 is free" 2>/dev/null || [ $? = 1 ]; do sleep 0.1; done
+	') || fail "$1, it is unknown whether the locks are held"
 	[ -z "$said" ] || fail "$1, holders have lost their locks: $said"
 }
 
@@ -52,6 +54,7 @@ settles() {
 }
 
 mkdir "$SERVER" "$work/holders" && : >"$SERVER/created"
+seq -f piece.%g "$HOLDERS" >"$work/keys"
 ${CC:-cc} -shared -fPIC -o "$work/server.so" tests/jobs/pool_file_server.c -ldl || exit 1
 add_host head 10.9.0.10
 add_host n1 10.9.0.11
