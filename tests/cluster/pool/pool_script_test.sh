@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tests the end of a job script that uses its pool itself: its named programs end, and its agent outlasts all other
-# programs. No batch system kills what the script leaves. All cases run at once; CASE=NAME runs one.
+# programs. No batch system kills what the script leaves. CASE=NAME runs one case.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
@@ -234,7 +234,9 @@ set -- a_worker_keeps_the_lock_that_it_takes_as_the_script_exits named_programs_
 	a_script_that_has_registered_itself_is_not_terminated a_forked_child_does_not_hide_the_exit \
 	a_question_that_was_given_up_is_no_exit a_helper_without_a_session_does_not_outlast_the_script \
 	a_question_that_crosses_the_admission_is_no_exit a_question_of_the_agents_parent_is_no_exit \
-	a_later_exit_does_not_let_the_script_go unloading_the_library_is_no_exit paxctl_job_names_a_holder_that_its_command_leaves
-check_cases "$@"
+	unloading_the_library_is_no_exit paxctl_job_names_a_holder_that_its_command_leaves
+check_cases "$@" a_later_exit_does_not_let_the_script_go
 run_cases "$@"
+# This case runs alone, because it must end within the six seconds for which an exiting script waits for its agent.
+[ -n "${CASE:-}" ] || run_cases a_later_exit_does_not_let_the_script_go
 exit $bad
