@@ -5,10 +5,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/cancel_timer.h"
 #include "tools/paxctl/common/capacity.h"
+#include "tools/paxctl/common/conflict.h"
 #include "tools/paxctl/common/value_command.h"
 
 enum { OPTION_DELETE = 256, OPTION_IF_ABSENT };
@@ -131,11 +133,11 @@ static int lock_and_act(const struct value_options *options, struct outcome *o)
 	how.mode = writes(options) ? PAXSHM_EX : PAXSHM_PR;
 	how.deadline_ns = c->deadline_ns;
 	if (rc == 0)
-		rc = paxshm_lock_acquire(lock, &how, &grant);
+		rc = conflict_acquire(c->s, &lock, 1, &how, &grant);
 	if (rc < 0)
 		return rc;
 	o->owner_died = grant.flags & PAXSHM_OWNER_DIED;
-	cancel_timer_start(&timer, c->s, c->deadline_ns);
+	cancel_timer_start(&timer, c->s, c->deadline_ns ? c->deadline_ns + LAST_TRY_MS * NS_PER_MS : 0);
 	rc = read_or_write(options, lock, o);
 	cancel_timer_stop(&timer);
 	return rc;
