@@ -442,4 +442,6 @@ void faults_heal(struct sim *s)
 		if ((c->nonsense || s->host[c->host].scribbled) && (c->state == CLIENT_OPEN || c->state == CLIENT_OPENING))
 			client_kill(s, c);
 	}
+	for (uint16_t id = 1; id <= s->n_hosts; id++)
+		nonsense_ends(&s->host[id]);
 }

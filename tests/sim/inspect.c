@@ -8,6 +8,11 @@ uint16_t agent_relay_of(const struct agent *a, uint16_t host)
 	return a->relays.hosts[host].through;
 }
 
+bool agent_rechecks(const struct agent *a, uint32_t lock)
+{
+	return a->recheck.queued[lock];
+}
+
 struct undo *agent_undo(struct agent *a)
 {
 	return &a->undo;

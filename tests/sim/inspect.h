@@ -17,6 +17,7 @@ struct agent_snapshots {  /* counters since the agent started */
 
 /* Returns the relay through which the leader `a` feeds `host`; 0: none. */
 uint16_t agent_relay_of(const struct agent *a, uint16_t host);
+bool agent_rechecks(const struct agent *a, uint32_t lock); /* A timer will settle this host lock. */
 struct undo *agent_undo(struct agent *a);
 struct agent_snapshots agent_snapshots(const struct agent *a);
 

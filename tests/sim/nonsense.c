@@ -146,3 +146,19 @@ void client_nonsense(struct sim *s, struct client *c)
 	client_announce(s, c);
 	client_later(s, c, &c->thread[0], sim_about(s, 20 * MS));
 }
+
+/* An overwritten gate may name a free session slot. A later program in that slot would own the gate without knowing it,
+ * which no agent can tell from a long hold. So such a gate gets an owner that can never exist. */
+void nonsense_ends(const struct host *h)
+{
+	if (!h->scribbled)
+		return;
+	struct gate_view v = gates_view(h);
+
+	for (struct gate *g = v.gates + 1; g <= v.gates + v.n_gates; g++) {
+		uint32_t owner = gate_owner(g->word);
+
+		if (owner && owner <= SIM_SLOTS && !h->session[owner])
+			g->word = gate_word(gate_count(g->word), gate_top(g->word), SIM_SLOTS + 1, gate_flags(g->word));
+	}
+}

@@ -166,6 +166,11 @@ void readers_thread(struct sim *s, struct client *c, struct thread *t)
 	}
 }
 
+bool readers_draws_next(const struct thread *t)
+{
+	return t->state == THREAD_JOINS && t->sharing.step == DRAW;
+}
+
 /* ---- checks ---- */
 
 void readers_check_holder(struct sim *s, const struct host *h, const struct state_view *view, const struct client *c,
@@ -216,5 +221,5 @@ bool readers_will_report(const struct sim *s, const struct host *h, uint32_t gat
 	for (struct share_reader at = { 0 }; share_next_reader(&v, gate, &at);)
 		if (share_note_at(&v, at.slot, at.place)->word & SHARE_WANTED)
 			return true;
-	return owes_report(s, h, gate) || h->wake_ns <= host_clock(s, h);
+	return owes_report(s, h, gate);
 }
