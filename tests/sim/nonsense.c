@@ -147,8 +147,8 @@ void client_nonsense(struct sim *s, struct client *c)
 	client_later(s, c, &c->thread[0], sim_about(s, 20 * MS));
 }
 
-/* An overwritten gate may name a free session slot. A later program in that slot would own the gate without knowing it,
- * which no agent can tell from a long hold. So such a gate gets an owner that can never exist. */
+/* Garbage may make a free session slot an owner or a waiter. A later program in that slot would own the gate without
+ * knowing it, which no agent can tell from a long hold. So this turns such garbage into damage that it can detect. */
 void nonsense_ends(const struct host *h)
 {
 	if (!h->scribbled)
@@ -161,4 +161,8 @@ void nonsense_ends(const struct host *h)
 		if (owner && owner <= SIM_SLOTS && !h->session[owner])
 			g->word = gate_word(gate_count(g->word), gate_top(g->word), SIM_SLOTS + 1, gate_flags(g->word));
 	}
+	for (uint32_t r = 1; r <= v.n_records; r++)
+		if (!v.slots[r] && gate_record_state(v.records[r].state) != GATE_RECORD_GONE &&
+		    gate_record_state(v.records[r].state) != GATE_RECORD_OUT)
+			v.records[r].state &= ~(0xfull << 32); /* GATE_RECORD_FREE, which is invalid in a queue */
 }
