@@ -21,4 +21,10 @@ for file in paxshmd paxctl paxcluster paxbench libpaxshm.so; do
 		bad=1
 	fi
 done
+
+# Since glibc 2.43, <fcntl.h> includes <linux/openat2.h>, so the sources must not define its names.
+if grep -rnE 'struct open_how \{|define RESOLVE_' lib shm net tools bench --include='*.[ch]'; then
+	echo 'this name is taken by <linux/openat2.h>'
+	bad=1
+fi
 exit $bad
