@@ -190,7 +190,7 @@ left_nothing 'a failed start'
 # ---- Ctrl-C while the helpers run that keep cores awake and delay packets ----
 
 # env restores SIGINT, which a shell ignores in background commands.
-env --default-signal=INT "$BUILD/paxbench" peers --seconds 0.5 --keys 50 --peer voters,flock --work ranks,keys,cold,hot \
+"$BUILD/default-signals" "$BUILD/paxbench" peers --seconds 0.5 --keys 50 --peer voters,flock --work ranks,keys,cold,hot \
 	--placement "$([ -n "$wire" ] && echo wire || echo free)" >out 2>err &
 until grep -q '^peers-ranks' out || ! kill -0 $!; do sleep 0.05; done
 kill -INT $!

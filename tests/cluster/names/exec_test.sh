@@ -130,7 +130,7 @@ copies_streams() {
 passes_signals_on() {
 	for case in INT:130 TERM:143 HUP:129; do
 		rm -f runs
-		env --default-signal \
+		"$BUILD/default-signals" \
 			paxctl exec --host host2 -- bash -c 'sh -c ": >runs; exec sleep 600"; echo on' >out 2>err &
 		until_true "$case: the command runs" test -e runs
 		kill "-${case%:*}" $!

@@ -106,7 +106,7 @@ END
 declare -A pid
 start() {
 	mkdir -p "$1"/{n1,n2,data} && echo mine >"$1/data/probe.0"
-	(cd "$1" && FAULT=$1 PAXSHM_POOL=$PWD/pool PAXSHM_NO_STARTER=1 exec env --default-signal paxctl check --interface lo \
+	(cd "$1" && FAULT=$1 PAXSHM_POOL=$PWD/pool PAXSHM_NO_STARTER=1 exec "$BUILD/default-signals" paxctl check --interface lo \
 		--hosts n1,n2 --launcher 'launcher {host}' --tmpdir "$PWD/n1" data "${@:2}" >out 2>errors) &
 	pid[$1]=$!
 }
