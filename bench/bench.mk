@@ -5,7 +5,7 @@
 BENCH_FLAGS ?= --cluster 3 --pin
 
 .PHONY: bench
-bench: all ## measure: every path beside its physical limit; writes docs/measured
+bench: all ## measure: benchmarks each operation against a baseline; writes docs/measured
 	$(BUILD)/paxbench all $(BENCH_FLAGS) --save $(BUILD)/measured
 	cp $(BUILD)/measured/paxbench.csv docs/measured
 

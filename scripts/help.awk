@@ -3,7 +3,7 @@
 # make help: lists the targets whose line in a makefile ends with "## GROUP: what it does", by group.
 
 function group(name, heading) {
-	printf "%s\n%s\n", heading, lines[name]
+	printf "%s:\n%s\n", heading, lines[name]
 	delete lines[name]
 }
 
@@ -16,12 +16,12 @@ function group(name, heading) {
 }
 
 END {
-	group("first", "To begin with, make ...")
-	group("build", "More ways to build")
-	group("test", "More tests; tests/list has all of them")
+	group("first", "Common targets")
+	group("build", "Other build targets")
+	group("test", "Other tests (tests/list has all of them)")
 	group("measure", "Measurements")
-	group("package", "Packages, into build/dist")
-	print "Settings: BUILD=folder WERROR=1 SAN=address,undefined SAN=thread OPENSSL_PREFIX=folder WITH=... WITHOUT=..."
+	group("package", "Packages (written to build/dist)")
+	print "Settings: BUILD=DIR WERROR=1 SAN=address,undefined SAN=thread OPENSSL_PREFIX=DIR WITH=... WITHOUT=..."
 	for (name in lines) {
 		printf "make help has no group \"%s\":\n%s", name, lines[name] >"/dev/stderr"
 		exit 1

@@ -24,7 +24,7 @@ $(BUILD)/bench/peers/mpi.o: bench/peers/mpi_ranks.c bench/peers/program.c bench/
 BENCH_PEERS_FLAGS ?= --seconds 1.5 --pin
 
 .PHONY: bench-peers
-bench-peers: all ## measure: paxshm beside Redis, etcd, MPI and flock; writes docs/measured/peers
+bench-peers: all ## measure: compares paxshm with Redis, etcd, MPI and flock; writes docs/measured/peers
 	$(BUILD)/paxbench peers $(BENCH_PEERS_FLAGS) --save $(BUILD)/measured-peers
 	cp $(addprefix $(BUILD)/measured-peers/,paxbench.csv peers.md peers-ratios.md) docs/measured/peers
 	@scripts/fill-in docs/performance.md docs/measured/peers/peers.md

@@ -90,6 +90,6 @@ endif
 
 $(filter $(BUILD)/lib/python/%,$(LINTED)): LINT_CFLAGS += $(PYTHON_CFLAGS)
 
-python-bench: all python ## measure: a warm paxshm.Lock beside threading.Lock
+python-bench: all python ## measure: compares a cached paxshm.Lock with threading.Lock
 	@PYTHONPATH=$(BUILD)/python $(BUILD)/paxcluster run -- \
 		sh -c 'PAXSHM_SOCKET=$$PAXSHM_SOCKET_1 exec "$$0" -B bench/python_lock.py' '$(PYTHON)'

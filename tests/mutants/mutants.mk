@@ -30,7 +30,7 @@ FINDERS = $(sort $(shell awk -F '|' -v only=' $(ONLY) ' '/^[A-Z]/ && (only == " 
 	tests/mutants/list))
 
 .PHONY: mutants
-mutants: ## test: a test must find each planted mistake: ONLY="APPLY_TWICE NO_REPROPOSAL"
+mutants: ## test: runs the mutation tests: ONLY="APPLY_TWICE NO_REPROPOSAL"
 	$(if $(FINDERS),,$(error tests/mutants/list has no $(ONLY)))
 	+@$(MAKE_MUTANTS) $(addprefix $(MUTANT_BUILD)/,$(filter-out %.sh,$(FINDERS))) $(if $(filter %.sh,$(FINDERS)),tools)
 	@BUILD=$(MUTANT_BUILD) TEST_JOBS=$(JOBS) tests/mutants/run $(ONLY)

@@ -5,5 +5,5 @@
 nfs-built: all python wheel
 	@$(MAKE) -s install-files PREFIX=$(abspath $(BUILD))-nfs/usr DESTDIR=
 
-nfs: nfs-built ## test: the manual's samples and files' locks on real NFS, in a virtual machine; needs qemu
+nfs: nfs-built ## test: tests the manual's samples and file locks on real NFS, in a virtual machine; needs qemu
 	@CC='$(CC)' CXX='$(CXX)' FC='$(FC)' BUILD=$(BUILD) tests/nfs/vm.sh
