@@ -124,6 +124,30 @@ a_silent_cluster_may_be_slow() {
 	until_true 'lock' without_majority doubts_and_then_knows
 }
 
+# The last try would take a second here, because only the cluster can refuse a permit.
+a_local_holder_needs_no_last_try() {
+	hold permit paxctl lock -j 1 permit
+	until_true 'a permit' without_majority is_refused_within 0.3 1 'permits are held' lock -j 1 -w 0.02 permit true
+	let_go permit
+}
+
+# The cluster falls silent during the wait for "zz", so that the last try fails at the permit, which comes first.
+names_the_held_key() {
+	new_key && paxctl lock $key true || return 1
+	paxctl lock -w 0.3 -j 1 $key --also zz true 2>err &
+	sleep 0.2
+	kill -s STOP $other_agents
+	wait $!
+	kill -s CONT $other_agents
+	grep -q 'zz: timed out' err
+}
+
+a_failed_last_try_reports_the_key_that_timed_out() {
+	hold zz paxctl --socket "$two" lock zz
+	until_true 'the message' names_the_held_key
+	let_go zz
+}
+
 run_cases a_short_timeout_gets_a_free_lock the_last_try_does_not_wait_for_a_holder \
 	an_ended_script_does_not_refuse_its_successor only_an_ended_holder_of_this_node_is_awaited_and_not_for_long \
-	a_silent_cluster_may_be_slow
+	a_silent_cluster_may_be_slow a_local_holder_needs_no_last_try a_failed_last_try_reports_the_key_that_timed_out

@@ -133,7 +133,7 @@ static int lock_and_act(const struct value_options *options, struct outcome *o)
 	how.mode = writes(options) ? PAXSHM_EX : PAXSHM_PR;
 	how.deadline_ns = c->deadline_ns;
 	if (rc == 0)
-		rc = conflict_acquire(c->s, &lock, 1, &how, &grant);
+		rc = conflict_acquire(&(struct wanted){ .s = c->s, .key = c->common->key }, &lock, 1, &how, &grant);
 	if (rc < 0)
 		return rc;
 	o->owner_died = grant.flags & PAXSHM_OWNER_DIED;
