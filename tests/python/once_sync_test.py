@@ -72,7 +72,7 @@ class Sync(OwnCluster):
         self.assertEqual((self.command.wait(PATIENCE), self.syncs(), self.records()), (status, 2, 0))
 
     def test_only_finished_data_is_synced(self) -> None:
-        for number, line in enumerate(["true", ": >$0", "mkdir $0", "mkfifo $0", "ln -s absent $0"]):
+        for number, line in enumerate(["true", "mkdir $0", "mkfifo $0", "ln -s absent $0"]):
             self.assertEqual(self.paxctl(str(number), line=line).wait(PATIENCE), 0)
         self.assertEqual(self.paxctl("failed", line="echo >$0; false").wait(PATIENCE), 1)
         self.python("raised").run("block.__exit__(KeyError, KeyError(), None)")
@@ -93,6 +93,16 @@ class Sync(OwnCluster):
         for error in errno.EINVAL, errno.EROFS, errno.ENOTSUP, errno.ENOSYS:
             self.assertEqual(self.paxctl(str(error), error).wait(PATIENCE), 0)
         self.assertEqual((self.syncs(), self.records()), (4, 0))
+
+    def test_a_file_system_that_refuses_each_sync_is_accepted(self) -> None:
+        for error in errno.EACCES, errno.EPERM, errno.EBADF:
+            self.assertEqual(self.paxctl(str(error), error).wait(PATIENCE), 0)
+        self.python("out", errno.EACCES, THREAD).run(END)
+        self.assertEqual((self.syncs(), self.records()), (8, 0))
+
+    def test_an_empty_output_is_synced_because_an_eviction_may_have_emptied_it(self) -> None:
+        self.assertEqual((self.paxctl("out", errno.EIO, ": >$0").wait(PATIENCE), self.records()), (71, 1))
+        self.assertEqual((self.paxctl("out", 0, ": >$0").wait(PATIENCE), self.records()), (0, 0))
 
     def test_other_threads_run_and_can_close_a_pipe(self) -> None:
         if ctypes.CDLL(None).syscall(SYS_CLOSE_RANGE, -1, -1, 0):

@@ -12,6 +12,7 @@
 #include <sched.h>
 #include <semaphore.h>
 #include <signal.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/mman.h>
@@ -31,6 +32,7 @@ static int file;
 static bool has_no_children, is_nfs, is_beegfs, stat_fails, statfs_fails, fopen_fails;
 static unsigned drops, children, statfs_calls, fstatat_calls, forced_in_proc, chowns, syncs;
 static void (*during_drop)(void);
+static int sync_errors[2]; /* of the first and the second sync */
 static char mounts[256];
 
 /* ---- replacements of the C library's functions ---- */
@@ -43,10 +45,21 @@ int posix_fadvise(int fd, off_t offset, off_t len, int advice)
 	return 0;
 }
 
-int fdatasync(int fd)
+/* The sanitizer is off, because this reads six arguments even if the caller has passed fewer. */
+__attribute__((no_sanitize_address)) long syscall(long number, ...)
 {
-	syncs += fd >= 0;
-	return 0;
+	long (*real)(long, ...) = dlsym(RTLD_NEXT, "syscall"), a[6];
+	va_list rest;
+
+	if (number == SYS_fdatasync) {
+		errno = sync_errors[syncs++ % 2];
+		return errno ? -1 : 0;
+	}
+	va_start(rest, number);
+	for (int i = 0; i < 6; i++)
+		a[i] = va_arg(rest, long);
+	va_end(rest);
+	return real(number, a[0], a[1], a[2], a[3], a[4], a[5]);
 }
 
 int __clone(int (*function)(void *), void *stack, int flags, void *argument, ...);
@@ -339,7 +352,7 @@ Test(file_system, another_file_system)
 Test(file_system, an_unknown_one_gets_every_precaution)
 {
 	statfs_fails = true;
-	cr_expect_eq(mount_as("fuse"), FS_KEEPS_PAGES | FS_COMPARES_TIMES);
+	cr_expect_eq(mount_as("fuse"), FS_KEEPS_PAGES | FS_COMPARES_TIMES | FS_EVICTS);
 }
 
 Test(file_system, beegfs_gets_no_statfs)
@@ -350,6 +363,13 @@ Test(file_system, beegfs_gets_no_statfs)
 	cr_expect(file_system_statfs("/proc/version", &about) == 0 && about.f_type == 0);
 	cr_expect_eq(statfs_calls, 0);
 	cr_expect(file_system_statfs(path, &about) == 0 && about.f_type == TMPFS_MAGIC);
+}
+
+Test(file_system, cephfs_gets_no_statfs)
+{
+	mount_as("ceph");
+	cr_expect_eq(file_system_statfs("/proc/version", &(struct statfs){ 0 }), 0);
+	cr_expect_eq(statfs_calls, 0);
 }
 
 Test(file_system, on_beegfs_only_files_get_a_forced_statx)
@@ -403,6 +423,36 @@ Test(file_system, one_thread_syncs_by_itself)
 {
 	cr_assert_eq(write(file, "x", 1), 1);
 	cr_expect(holds_in_one_thread(syncs_without_child));
+}
+
+/* Syncs the file on a mount of this type, whose first two syncs end with these errors. */
+static int sync_on(const char *type, int first, int second)
+{
+	struct stat about;
+
+	cr_assert_eq(fstat(file, &about), 0);
+	snprintf(mounts, sizeof(mounts), "8 1 %u:%u / /b rw - %s b rw\n", major(about.st_dev), minor(about.st_dev),
+		 type);
+	syncs = 0;
+	sync_errors[0] = first;
+	sync_errors[1] = second;
+	return file_system_sync(path);
+}
+
+Test(file_system, a_refusal_that_does_not_repeat_is_a_write_error)
+{
+	cr_expect_eq(sync_on("cifs", EACCES, EACCES), 0);
+	cr_expect_eq(sync_on("cifs", EACCES, 0), -EIO);
+	cr_expect_eq(sync_on("cifs", EACCES, EBADF), -EIO);
+}
+
+Test(file_system, a_refusal_is_a_write_error_where_clients_are_evicted)
+{
+	cr_expect_eq(sync_on("ceph", EACCES, EACCES), -EIO);
+	cr_expect_eq(sync_on("fuse.ceph-fuse", EBADF, EBADF), -EIO);
+	cr_expect_eq(sync_on("lustre", EPERM, EPERM), -EIO);
+	statfs_fails = true;
+	cr_expect_eq(sync_on("unknown", EACCES, EACCES), -EIO);
 }
 
 static bool accepts_without_descriptors(void)
