@@ -129,7 +129,7 @@ static void start_programs(const char *counter)
 		}
 	}
 	must(await(&record->turns, 1), "the first program got the lock");
-	tell("%u programs run on %u hosts, and take turns on one lock to add 1 to a number in a file", PROGRAMS, HOSTS);
+	tell("%u programs on %u hosts increment a counter in a file, under one lock", PROGRAMS, HOSTS);
 }
 
 static double kill_program(void)
@@ -144,9 +144,9 @@ static double kill_program(void)
 	const struct turn *next = first_turn_after(killed_ns, 0);
 	must(next, "the lock goes on after its owner was killed");
 	must(!next || next->owner_died, "the next owner is told that the last one died");
-	tell("kill -9 of program %u while it owned the lock: program %d got it after %.2f ms,", VICTIM,
+	tell("program %u killed while it held the lock: program %d got it after %.2f ms,", VICTIM,
 	     next ? next->program : -1, ms_since(next, killed_ns));
-	printf("           and was told that the last owner died\n");
+	printf("           and was told that the previous holder had died\n");
 	return ms_since(next, killed_ns);
 }
 
@@ -197,7 +197,7 @@ static uint64_t kill_leader(unsigned *ret_host)
 	must(ask(leader, &after) && after.agent_starts == before.agent_starts + 1, "the keeper starts a new agent");
 	must(first_turn_after(now_ns(), 0), "locks go on after the leading agent was killed");
 	must(first_turn_after(now_ns(), leader), "they go on on its own host too");
-	tell("kill -9 of the leading agent, on host%u: no lock and no session was lost", leader);
+	tell("the leader's agent killed, on host%u: no lock or session was lost", leader);
 	return killed_ns;
 }
 
@@ -229,7 +229,7 @@ static void stop_programs(void)
 		snprintf(what, sizeof(what), "program %u ended well", i);
 		must(i == VICTIM ? WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL : status == 0, what);
 	}
-	tell("the programs have ended");
+	tell("the programs have exited");
 }
 
 /* ---- figures ---- */
@@ -294,7 +294,7 @@ static void print_alone(const char *what, unsigned host, uint64_t *ns)
 			break;
 	}
 	paxshm_close(s);
-	must(rc == 0, "a free lock comes to who asks");
+	must(rc == 0, "a free lock is granted");
 	print_row(what, ns, rc == 0 ? ALONE : 0);
 }
 
@@ -324,13 +324,13 @@ static void print_verdict(const char *counter, double program_ms, uint64_t kille
 		violations++;
 
 	printf("\n  counter      %llu, expected %llu\n", n, expected);
-	printf("  violations   %u  (two owners at once %u, tokens that did not rise %u)\n", violations,
-	       record->overlaps, record->backwards);
-	printf("  tokens       %s with each of the %u turns, from %llu to %llu\n",
-	       record->backwards ? "did NOT rise" : "rose", record->turns, (unsigned long long)record->first_token,
-	       (unsigned long long)record->last_token);
-	printf("  recovery     killed owner: next owner after %.2f ms\n", program_ms);
-	printf("               killed leader: longest time without a turn %.1f ms, on its own host %.1f ms\n",
+	printf("  violations   %u  (two holders at once %u, non-increasing tokens %u)\n", violations, record->overlaps,
+	       record->backwards);
+	printf("  tokens       %s with each of the %u grants, from %llu to %llu\n",
+	       record->backwards ? "did NOT increase" : "increased", record->turns,
+	       (unsigned long long)record->first_token, (unsigned long long)record->last_token);
+	printf("  recovery     killed holder: next holder after %.2f ms\n", program_ms);
+	printf("               killed leader: longest pause %.1f ms, on its own host %.1f ms\n",
 	       longest_pause_ms(killed_ns, 0), longest_pause_ms(killed_ns, leader));
 }
 
@@ -340,13 +340,13 @@ static void print_latencies(void)
 	unsigned leader = find_leader();
 
 	printf("\n  %-44s %8s %8s %8s\n", "latency in microseconds", "median", "99 %", "count");
-	print_passes("a turn passes to a program of the same host", true, ns);
-	print_passes("a turn passes to another host", false, ns);
+	print_passes("hand-off within a host", true, ns);
+	print_passes("hand-off between hosts", false, ns);
 	if (leader) {
-		print_alone("lock and unlock a free lock, leader's host", leader, ns);
-		print_alone("lock and unlock a free lock, another host", 1 + leader % HOSTS, ns);
+		print_alone("cached lock and unlock, on the leader", leader, ns);
+		print_alone("cached lock and unlock, on a follower", 1 + leader % HOSTS, ns);
 	}
-	printf("  (the time of a free lock holds a reading of the clock)\n");
+	printf("  (a cached lock and unlock includes one clock read)\n");
 	printf("  (all three agents and eight programs share this machine's %ld cores)\n",
 	       sysconf(_SC_NPROCESSORS_ONLN));
 }
@@ -381,7 +381,7 @@ int main(void)
 	began_ns = now_ns();
 
 	printf("\npaxshm: one lock, three hosts (three agents on this machine)\n\n");
-	tell("three agents agree; host%u leads", find_leader());
+	tell("three agents have elected host%u as their leader", find_leader());
 	start_programs(counter);
 	take_turns();
 	double program_ms = kill_program();
@@ -391,8 +391,8 @@ int main(void)
 
 	print_verdict(counter, program_ms, killed_ns, leader);
 	print_latencies();
-	printf("\na name: one scheduler for three hosts\n\n");
+	printf("\nService failover: one service, three hosts\n\n");
 	move_name(leader ? leader : 1);
-	printf("\n%s\n\n", failed ? "FAILED: see above" : "All as it must be.");
+	printf("\n%s\n\n", failed ? "FAILED: see above" : "All checks passed.");
 	return failed;
 }

@@ -118,13 +118,13 @@ void move_name(unsigned host)
 		if (i != host)
 			start_candidate(i);
 	if (found) {
-		tell("host%u finds the scheduler at %s; the other hosts stand by", other, first.address);
+		tell("host%u finds the service at %s; the other hosts stand by", other, first.address);
 		uint64_t killed_ns = now_ns();
 		kill_host(host);
 		found = find_from(other, first.who.token, &next);
 		must(found && next.who.host_id != host, "another host has the scheduler when its host is dead");
 		if (found)
-			tell("kill -9 of all of host%u: the scheduler is at %s, %.1f s later", host, next.address,
+			tell("host%u killed: the service is at %s, %.1f s later", host, next.address,
 			     (double)(now_ns() - killed_ns) / 1e9);
 	}
 	for (unsigned i = 1; i <= HOSTS; i++) {
