@@ -4,6 +4,7 @@
 # shellcheck shell=sh disable=SC2154
 
 . tests/common.sh
+needs 'programs that are built against an installation' pkg-config
 [ "${1:-}" = inside ] || exec "$BUILD/paxcluster" run -- "$0" inside
 
 make -s install-files BUILD="$BUILD" PREFIX="$PAXCLUSTER_DIR/usr" DESTDIR= || exit 1

@@ -8,6 +8,7 @@
 # from $BUILD. tests/packages/tarball_test.sh builds everything from scratch.
 set -eu
 . tests/common.sh
+unset PAXSHMD
 
 work=$(mktemp -d)
 agent=
@@ -75,6 +76,12 @@ refused 1 'built without libconfuse' "$bin/paxcluster" run -- true
 refused 69 'built without libconfuse' "$bin/paxbench" warm --cluster 3
 ! "$bin/paxshmd" --single --loop io_uring --socket "$work/agent.sock" >"$work/said" 2>&1 || fail 'io_uring works without liburing:'
 grep -q 'event=loop.unavailable .*built without io_uring' "$work/said" || fail 'the agent does not say why it has no io_uring, but:'
+
+# The agent of make demo and make check needs no libconfuse, and refuses a setting that it would ignore.
+build PKG_CONFIG=no-pkg-config "$out/paxshmd-plain" >"$work/said" 2>&1 || fail "the demo's agent is not built:"
+PAXSHMD=$out/paxshmd-plain "$bin/paxcluster" run -- true >"$work/said" 2>&1 || fail "the demo's agents do not start:"
+echo 'spaces = 1' >"$work/conf"
+refused 1 'spaces needs a build with libconfuse' "$out/paxshmd-plain" --config "$work/conf"
 
 # The agent must start although NOTIFY_SOCKET is set, if systemd has set it for another process.
 NOTIFY_SOCKET=$work/notify SYSTEMD_EXEC_PID=1 "$bin/paxshmd" --single --socket "$work/agent.sock" 2>"$work/log" &

@@ -24,4 +24,6 @@ jobs_with() { env -u MAKEFLAGS -u MAKELEVEL -u JOBS "$1" make -s BUILD="$work/bu
 MAKEFLAGS='' make -n BUILD="$work/build" demo >"$work/commands"
 grep -q ' tests/demo/main\.c' "$work/commands" || fail 'make demo does not compile the demo'
 ! grep -qE ' -c (tools/paxctl|bench)/' "$work/commands" || fail 'make demo compiles programs that it does not run'
+
+MAKEFLAGS='' make -s all-libraries WITHOUT=jansson 2>&1 | grep -q 'lacks.* jansson' || fail 'make check-ci may lack a library'
 exit $bad

@@ -26,8 +26,8 @@ says 'works without'
 step 'make install' as alice "make -s -C $source WERROR=1 install PREFIX=\$HOME/.local"
 says '^Built without libconfuse'
 says 'export PATH=/var/alice/.local/bin:'
-step 'make demo' as alice "! make -s -C $source demo && rm -r $source"
-says 'missing: pkg-config libconfuse, for make demo'
+step 'make demo' as alice "make -s -C $source WERROR=1 demo && rm -r $source"
+says '^All checks passed'
 
 path='export PATH=$HOME/.local/bin:$PATH'
 step 'a lock in a job' as alice "$path; paxctl job -- paxctl lock results -- printenv PAXSHM_TOKEN"

@@ -10,10 +10,13 @@ import subprocess
 from typing import List
 
 import paxshm
-from support import PATIENCE, TestCase, in_thread, on_host, wait_until
+from support import HAS_JSON, PATIENCE, TestCase, in_thread, on_host, wait_until
 
 
 def children(host: str) -> List[str]:
+    if not HAS_JSON:
+        rows = subprocess.check_output(["paxctl", "children", "--host", host]).decode().splitlines()[1:]
+        return [row.split(maxsplit=4)[-1] for row in rows]
     shown = subprocess.check_output(["paxctl", "children", "--json", "--host", host])
     return [name["key"] for name in json.loads(shown)["names"]]
 

@@ -22,7 +22,7 @@ fi
 
 # In namespaces, mpirun listens only on loopback, and a program that looks for an agent finds none of this machine's.
 [ "$(id -u)" = 0 ] && alone='unshare -mn' || alone='unshare -rmn'
-if [ -z "${IN_NAMESPACES:-}" ] && $alone true 2>/dev/null; then
+if [ -z "${IN_NAMESPACES:-}" ] && $alone ip link set lo up 2>/dev/null; then
 	IN_NAMESPACES=1 exec $alone "$0" "$@"
 elif [ -n "${IN_NAMESPACES:-}" ]; then
 	output=/tmp/paxshm-$(id -u) # where programs that ensure() starts write their output

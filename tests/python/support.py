@@ -6,6 +6,7 @@ import itertools
 import json
 import os
 import pickle
+import re
 import select
 import shlex
 import shutil
@@ -22,6 +23,7 @@ from typing import Any, Callable, Dict, List, Optional, Sequence
 PATIENCE = 60  # seconds until a test gives up waiting
 HERE = os.path.dirname(os.path.abspath(__file__))
 TOP = os.path.dirname(os.path.dirname(HERE))
+HAS_JSON = "jansson" not in os.environ.get("TEST_MISSING", "")
 # These let Open MPI run two ranks on any machine, also as root, without a network.
 OPEN_MPI = {"OMPI_ALLOW_RUN_AS_ROOT": "1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM": "1", "OMPI_MCA_pml": "ob1",
             "OMPI_MCA_btl": "self,vader", "OMPI_MCA_rmaps_base_oversubscribe": "1", "OMPI_MCA_mpi_yield_when_idle": "1"}
@@ -52,6 +54,9 @@ def sleeps_in_futex(task: int) -> bool:
 
 def waiters(key: str) -> List[int]:
     """Return the pids that wait on host 1."""
+    if not HAS_JSON:
+        text = subprocess.run(["paxctl", "why", key], stdout=subprocess.PIPE).stdout
+        return [int(pid) for pid in re.findall(rb"^  waits +pid (\d+)", text, re.MULTILINE)]
     shown = subprocess.run(["paxctl", "why", "--json", key], stdout=subprocess.PIPE).stdout
     return [waiter["pid"] for waiter in json.loads(shown)["waiters"]]
 

@@ -11,7 +11,12 @@ in_cluster --config host_lease_ms=1000
 three=$PAXSHM_SOCKET_3
 
 runs() { paxctl alive "$1"; }
-is_free() { paxctl lookup --json "$1" | grep -q '"owner": null'; }
+if is_built_with jansson; then
+	is_free() { paxctl lookup --json "$1" | grep -q '"owner": null'; }
+else
+	is_free() { paxctl lookup "$1" 2>&1 | grep -qE 'no program runs under this name|does not run'; }
+fi
+pid_of() { paxctl lookup "$1" | awk 'NR == 2 { print $2 }'; }
 waits_for() { paxctl ls | awk -v name="$1" '$NF == name && $3 > 0 { found = 1 } END { exit !found }'; }
 lines() { wc -l 2>/dev/null <"$1" || echo 0; }
 
@@ -47,7 +52,7 @@ others_stand_by() {
 	paxctl run server -- sh -c 'until [ -e go ]; do sleep 0.01; done' &
 	first=$!
 	until_true 'it runs' runs server
-	pid=$(paxctl lookup --json server | sed -n 's/.*"pid": \([0-9]*\),/\1/p')
+	pid=$(pid_of server)
 	status 'run -n' 1 on "$two" paxctl run -n -E 1 server -- touch wrong
 	says 'run -n' "held by pid $pid on host1"
 	status 'run -w' 9 on "$two" paxctl run -w 0.1 -E 9 server -- touch wrong
@@ -81,7 +86,11 @@ a_daemon_keeps_the_name() {
 	status 'one that puts itself in the background' 0 paxctl ensure -a daemon -- \
 		sh -c 'setsid sleep 1000 & paxctl publish tcp://daemon:1'
 	says 'one that puts itself in the background' '^tcp://daemon:1$'
-	is_sleep() { paxctl lookup --json daemon | grep -q '"program": "sleep"'; }
+	if has_json; then
+		is_sleep() { paxctl lookup --json daemon | grep -q '"program": "sleep"'; }
+	else
+		is_sleep() { paxctl why daemon | grep -q '^daemon: pid [0-9]* (sleep)'; }
+	fi
 	until_true 'its daemon is found' is_sleep
 	[ "$(paxctl ensure -a daemon -- touch wrong)" = tcp://daemon:1 ] && [ ! -e wrong ] ||
 		fail 'and so is its address'
@@ -169,8 +178,10 @@ ensure_starts_a_program() {
 		'^paxctl: none: ./nothing: it cannot be started: No such file or directory$'
 	status 'not executable' 126 paxctl ensure none -- /etc/passwd
 	says 'not executable' 'Permission denied'
-	status 'JSON of a program that does not run' 127 paxctl ensure --json none -- ./nothing
-	says 'JSON of a program that does not run' '"reason": "it cannot be started: No such file'
+	if has_json; then
+		status 'JSON of a program that does not run' 127 paxctl ensure --json none -- ./nothing
+		says 'JSON of a program that does not run' '"reason": "it cannot be started: No such file'
+	fi
 	# Retry until `paxctl ensure` fails: it succeeds if it sees the program before that has exited.
 	until_true 'ensure says why a program has ended at once' \
 		sh -c 'paxctl ensure "quick$$" -- false 2>&1 | grep -q "false: exit status 1; its output: "'
@@ -186,9 +197,13 @@ ensure_starts_a_program() {
 		fail 'it runs already'
 	[ "$(on "$two" paxctl lookup -a collector)" = tcp://here:1 ] && paxctl alive collector ||
 		fail 'it is found as any name is'
-	status 'the same answer' 0 paxctl ensure --json collector -- touch wrong
-	says 'the same answer' '"address": "tcp://here:1"'
-	pid=$(sed -n 's/.*"pid": \([0-9]*\),/\1/p' out)
+	if has_json; then
+		status 'the same answer' 0 paxctl ensure --json collector -- touch wrong
+		says 'the same answer' '"address": "tcp://here:1"'
+		pid=$(sed -n 's/.*"pid": \([0-9]*\),/\1/p' out)
+	else
+		pid=$(pid_of collector)
+	fi
 	[ "$(readlink "/proc/$pid/fd/0")" = /dev/null ] || fail 'it reads /dev/null'
 	[ "$(ls "/proc/$pid/fd" | wc -l)" = 3 ] || fail "descriptors of the caller are open: $(ls -l "/proc/$pid/fd")"
 	output=$(readlink "/proc/$pid/fd/1")
@@ -232,7 +247,6 @@ a_permanent_name_moves() {
 	until_true 'another host stands by' waits_for permanent
 	[ "$(paxctl ls --waiters | grep -c 'waits: host2 .* paxctl')" = 1 ] ||
 		fail "not one standby on host2: $(paxctl ls --waiters)"
-	pid_of() { paxctl lookup "$1" | awk 'NR == 2 { print $2 }'; }
 	killed=$(pid_of permanent)
 	kill -9 "$killed"
 	runs_anew() { pid=$(pid_of "$1") && [ "$pid" -gt 0 ] && [ "$pid" != "$killed" ]; }

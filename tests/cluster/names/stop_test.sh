@@ -21,7 +21,11 @@ after_timeout() { exit 1; }
 
 has_starts() { [ "$(wc -l <"$1.starts")" = "$2" ]; }
 is_free() { ! paxctl ls | grep -q "/$1\$"; }
-has_waiter() { paxctl lookup --json "$P/$1" | grep -q '"waiting_hosts": 1'; }
+if is_built_with jansson; then
+	has_waiter() { paxctl lookup --json "$P/$1" | grep -q '"waiting_hosts": 1'; }
+else
+	has_waiter() { paxctl ls | grep -qE " 1  [a-z]+ .*/$1\$"; }
+fi
 ensured_has_left() { ! grep -qsxz "MARK=$$" /proc/[0-9]*/environ; }
 
 # guard HOST NAME: starts `paxctl run --restart` in the background. Its exit status goes to the file NAME.HOST.

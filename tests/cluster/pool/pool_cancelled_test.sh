@@ -41,7 +41,7 @@ only_a_killed_guards_lock_outlasts_the_ranks() {
 	until_true 'the name of a killed program is free' inside ranks-next paxctl run -n name -- true
 	inside ranks-old paxctl lock crashed -- sh -c 'kill -s KILL $$'
 	inherits ranks-old crashed
-	kill -s KILL "$(inside ranks-old paxctl status --json | sed -n 's/.*"agent_pid": *\([0-9]*\).*/\1/p')"
+	kill -s KILL "$(inside ranks-old paxctl status | sed -n 's/^agent  *pid \([0-9]*\).*/\1/p')"
 	inside ranks-old paxctl lock -w 60 k2 -- true || fail 'no agent has taken over'
 	! inside ranks-next paxctl lock -w 2 k -- true || fail 'the lock is free while a rank runs'
 	rm "$work/ranks.rank"

@@ -151,6 +151,7 @@ a_misspelt_name_makes_no_second_pool() {
 }
 
 variables_that_contradict_each_other_are_an_error() {
+	has_library 'a pool on a host of a site' libconfuse || return 0
 	site=/run/paxshm/agent.sock
 	on n2 sh -ec 'mkdir /run/paxshm; paxshmd --create-key /run/key >/dev/null
 		printf "%s\n" "cluster = site" "locks = 256" "spaces = 2" "priority = normal" "key = \"/run/key\"" \

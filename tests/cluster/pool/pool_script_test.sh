@@ -105,9 +105,9 @@ each_kind_of_named_program_gets_one_sigterm() {
 		paxctl register --kill --pid $! kill >/dev/null
 		until [ -s run ] && [ -s ensure ] && [ -s kill ]; do sleep 0.1; done
 		paxctl run --restart fails -- false 2>/dev/null &
-		until paxctl lookup --json fails | grep -q "state.: .waiting"; do sleep 0.1; done
+		until paxctl lookup '"$maybe_json"' fails 2>&1 | grep -qE "state.: .waiting|does not run"; do sleep 0.1; done
 		paxctl run run -- touch standby &
-		until paxctl why --json run | grep -q "\"pid\": $!,"; do sleep 0.1; done
+		until paxctl why '"$maybe_json"' run | grep -qE "\"pid\": $!,|waits +pid $! "; do sleep 0.1; done
 		exec paxctl alive run'
 	for name in run ensure kill; do
 		is_free $name

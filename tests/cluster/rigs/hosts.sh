@@ -5,6 +5,7 @@
 # shellcheck shell=sh disable=SC2034,SC2154
 
 . tests/common.sh
+needs 'hosts on a private network' ip
 in_namespaces 'hosts with files of their own' -mnp --fork --kill-child --mount-proc
 
 hosts=

@@ -177,12 +177,11 @@ grep -q 'cannot remove .*/paxctl-check' hang/errors || fail "it is not named: $(
 
 test_case='one node'
 mkdir -- -alone
-if paxctl version --json >/dev/null 2>&1; then
+if has_json; then
 	status 2 paxctl check --json -- -alone
 	[ "$(python3 -c 'import json; print(*(f["name"] for f in json.load(open("out"))["findings"] if f["verdict"] == "ok"))')" = \
 		'speed modes links' ] || fail "$(cat out)"
 else
-	not_tried 'paxctl check --json (no jansson)'
 	status 2 paxctl check -- -alone
 fi
 says 'needs a job with two or more nodes'

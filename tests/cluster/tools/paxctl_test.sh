@@ -172,9 +172,11 @@ survives_sigkill() {
 	kill -0 "$command" || fail 'CMD ended with paxctl'
 	kill -9 "$command"
 	until_true 'ls shows that the holder died' sh -c "paxctl ls | grep -qE '^\(died\) +- +0  killed\$'"
-	paxctl ls --json | grep -A 3 '"key": "killed"' >out
-	says 'ls --json after a death' '"owner": null'
-	says 'ls --json after a death' '"owner_died": true'
+	if has_json; then
+		paxctl ls --json | grep -A 3 '"key": "killed"' >out
+		says 'ls --json after a death' '"owner": null'
+		says 'ls --json after a death' '"owner_died": true'
+	fi
 	status 'with CMD the lock goes' 0 paxctl lock -w 10 killed -- sh -c 'echo "died=$PAXSHM_OWNER_DIED"'
 	says 'the next owner learns that the last one died' '^died=1$'
 	status 'only the next' 0 paxctl lock killed -- sh -c 'echo "died=$PAXSHM_OWNER_DIED"'
@@ -289,6 +291,31 @@ refuses_wrong_usage() {
 
 # ---- ls, status, holder and why ----
 
+# Checks the JSON output for the locks of the next case.
+check_json() {
+	grep -q '"key_hex": "6f64645c1b5b33316dff"' ls.json || fail "ls --json: $(cat ls.json)"
+	paxctl holder --json plain >holder.json
+	grep -q "\"pid\": $plain_owner" holder.json || fail "holder --json: $(cat holder.json)"
+	paxctl holder --json nobody >free.json
+	grep -q '"owner": null' free.json || fail "holder --json of a free lock: $(cat free.json)"
+	status 'common options before the command' 0 paxctl --json status
+	says 'common options before the command' '"quorum": true'
+	status '--json of a command that has none' 64 paxctl --json lock plain -- true
+	paxctl status --hash --json >status.json
+	grep -q '"quorum": true' status.json || fail "status --json: $(cat status.json)"
+	paxctl version --json >version.json
+	is_built_with libconfuse && features='+config +json' || features='-config +json'
+	grep -q "\"features\": \"$features " version.json || fail "version --json: $(cat version.json)"
+	paxctl version 2>&1 >/dev/null | grep -q "^features: $features " || fail 'version does not show its parts'
+	paxctl ls --waiters --json >waiters.json
+	paxctl why --json plain >why.json
+	paxctl top --json -d 0.1 >top.json
+	for field in $(sed -n 's/^ *"\([a-z_]*\)":.*/\1/p' ./*.json | sort -u); do
+		sed 's/\\f.//g' "$top/docs/paxctl-json.7" | grep -qw -- "$field" ||
+			fail "paxctl-json(7) does not tell of the field $field"
+	done
+}
+
 shows_locks() {
 	odd=$(printf 'odd\\\033[31m\377')
 	hold plain paxctl lock plain
@@ -320,33 +347,14 @@ shows_locks() {
 	says 'why names who shares' 'shares +pid [0-9]+ \(sh\) for [0-9.]+ s$'
 	says 'why names who shares' 'shares +host host2$'
 	says 'why names who waits through the agent' "waits +pid $alone \(paxctl\) for [0-9.]+ s\$"
-	paxctl ls --json >ls.json
+	! has_json || paxctl ls --json >ls.json
 	let_go here
 	let_go there
 	wait $alone || fail 'who waited to have it alone got it'
-	grep -q '"key_hex": "6f64645c1b5b33316dff"' ls.json || fail "ls --json: $(cat ls.json)"
-	paxctl holder --json plain >holder.json
-	grep -q "\"pid\": $plain_owner" holder.json || fail "holder --json: $(cat holder.json)"
-	paxctl holder --json nobody >free.json
-	grep -q '"owner": null' free.json || fail "holder --json of a free lock: $(cat free.json)"
-	status 'common options before the command' 0 paxctl --json status
-	says 'common options before the command' '"quorum": true'
-	status '--json of a command that has none' 64 paxctl --json lock plain -- true
-	paxctl status --hash --json >status.json
-	grep -q '"quorum": true' status.json || fail "status --json: $(cat status.json)"
-	paxctl version --json >version.json
-	grep -q '"features": "+config +json ' version.json || fail "version --json: $(cat version.json)"
-	paxctl version 2>&1 >/dev/null | grep -q '^features: +config +json ' || fail 'version does not show its parts'
-	paxctl ls --waiters --json >waiters.json
-	paxctl why --json plain >why.json
-	paxctl top --json -d 0.1 >top.json
-	for field in $(sed -n 's/^ *"\([a-z_]*\)":.*/\1/p' ./*.json | sort -u); do
-		sed 's/\\f.//g' "$top/docs/paxctl-json.7" | grep -qw -- "$field" ||
-			fail "paxctl-json(7) does not tell of the field $field"
-	done
+	! has_json || check_json
 	mkfifo left
-	for command in ls 'ls --json' 'why plain' 'holder plain' status leader version 'top -d 0.1' \
-		'top --json -d 0.1'; do
+	for command in ls "ls $maybe_json" 'why plain' 'holder plain' status leader version 'top -d 0.1' \
+		"top $maybe_json -d 0.1"; do
 		paxctl $command >/dev/full 2>err
 		rc=$?
 		[ $rc = 71 ] && [ "$(grep -c 'cannot write' err)" = 1 ] ||
@@ -396,7 +404,7 @@ shows_waiters() {
 	until_true 'why names an owner that is stopped' \
 		sh -c "paxctl why wanted | grep -q 'pid $owner is stopped: kill -CONT $owner continues it'"
 	kill -CONT "$owner"
-	revoked() { paxctl status --json | sed -n 's/.*"revocations": \([0-9]*\).*/\1/p'; }
+	revoked() { paxctl status $maybe_json | sed -En 's/.*("revocations":|revoked) ([0-9]+).*/\2/p'; }
 	before=$(revoked)
 	let_go wanted
 	wait $here $later $there
@@ -434,7 +442,7 @@ shows_waiters() {
 	wait $hot
 
 	# Both hosts must have equal tables at the same slot.
-	hash_of() { PAXSHM_SOCKET=$1 paxctl status --hash --json | grep -E '"(state_hash|applied)"'; }
+	hash_of() { PAXSHM_SOCKET=$1 paxctl status --hash $maybe_json | grep -E '"(state_hash|applied)"|^state '; }
 	alike() { [ "$(hash_of "$one")" = "$(hash_of "$two")" ]; }
 	until_true 'equal tables' alike
 }
@@ -444,7 +452,7 @@ shows_waiters() {
 survives_a_killed_agent() {
 	hold kept paxctl lock kept
 	paxcluster kill "$PAXCLUSTER_DIR" 1 || fail 'kill'
-	until_true 'a new agent' sh -c 'paxctl status --json | grep -q "\"agent_starts\": 2"'
+	until_true 'a new agent' sh -c "paxctl status $maybe_json | grep -qE '\"agent_starts\": 2|started 2 times'"
 	status 'kill -9 of the agent loses no lock' 1 on "$two" paxctl lock -n kept -- true
 	says 'kill -9 of the agent loses no lock' "held by pid $owner on host1"
 	PAXSHM_SOCKET=$one

@@ -35,14 +35,18 @@ status ls 0 paxctl ls
 says ls '^  value: 3 bytes$'
 status 'why' 1 paxctl why v
 says why '^  value    3 bytes'
-status --json 0 paxctl value --json v
-says --json '"value": "a b"'
-says --json '"value_hex": "612062"'
-says --json '"written": false'
+if has_json; then
+	status --json 0 paxctl value --json v
+	says --json '"value": "a b"'
+	says --json '"value_hex": "612062"'
+	says --json '"written": false'
+fi
 prints '' value --delete v
 prints '' value --delete v
-status '--json without a value' 66 paxctl value --json v
-says '--json without a value' '"value": null'
+if has_json; then
+	status '--json without a value' 66 paxctl value --json v
+	says '--json without a value' '"value": null'
+fi
 prints '' value --if-absent v -12
 prints -12 value v
 prints '' value -w 30 v -3
@@ -73,8 +77,10 @@ prints '' value n -2
 prints -2 count n
 prints -1 count n --by -9
 prints -10 --socket "$two" count --by=20 n
-status 'count --json' 0 paxctl count --json n
-says 'count --json' '"number": "10"'
+if has_json; then
+	status 'count --json' 0 paxctl count --json n
+	says 'count --json' '"number": "10"'
+fi
 prints '' value n 9223372036854775807
 refuses 65 'does not fit into 64 bits' count n
 prints 9223372036854775807 value n
@@ -90,8 +96,10 @@ wait
 until_true 'the last count has released its lock' sh -c "paxctl ls | grep '^(value) .* next$'"
 status 'a value without a holder' 0 paxctl ls
 says 'a value without a holder' '^\(value\) +- +0  next$'
-status 'a value without a holder' 0 paxctl ls --json
-grep -A 2 '"key": "next"' out | grep -q '"owner": null' || fail "a value has an owner: $(cat out)"
+if has_json; then
+	status 'a value without a holder' 0 paxctl ls --json
+	grep -A 2 '"key": "next"' out | grep -q '"owner": null' || fail "a value has an owner: $(cat out)"
+fi
 
 # ---- values and locks ----
 
@@ -120,8 +128,8 @@ refuses 1 "timed out: held by pid $(cat pid) on host1" --socket "$two" count -w 
 kill -KILL $holder
 wait $holder
 kill "$(cat pid)"
-status 'after a death' 0 paxctl value --json n 5
-says 'after a death' '"owner_died": true'
+status 'after a death' 0 paxctl value $maybe_json n 5
+! has_json || says 'after a death' '"owner_died": true'
 prints 5 count n
 prints 1 lock n -c 'echo "$PAXSHM_OWNER_DIED"'
 
