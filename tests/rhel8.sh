@@ -14,24 +14,7 @@ leave_job
 
 out=$top/build-rhel8
 tools=$out/toolchain
-target=x86_64-conda-linux-gnu
-glibc=$tools/$target/sysroot/lib64
-compilers=$tools/bin/$target
-
-cannot() {
-	[ "${RHEL8:-}" = required ] || skip "RHEL 8's toolchain ($1)"
-	echo "RHEL 8's toolchain is required, but $1"
-	exit 1
-}
-
-if [ ! -e "$tools/complete" ]; then
-	[ "$(uname -m)" = x86_64 ] || cannot 'the machine is no x86_64'
-	command -v micromamba >/dev/null || cannot 'there is no micromamba'
-	rm -rf "$tools" && mkdir -p "$out"
-	micromamba create -y -q -p "$tools" -c conda-forge {gcc,gxx,gfortran}_linux-64=8.5 sysroot_linux-64=2.28 openssl=1.1.1 \
-		python=3.6 libxcrypt >"$out/micromamba.log" 2>&1 || cannot "micromamba has failed: see $out/micromamba.log"
-	touch "$tools/complete"
-fi
+. tests/rhel8_tools.sh
 
 # ---- the filter ----
 
