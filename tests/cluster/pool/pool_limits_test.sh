@@ -156,6 +156,14 @@ a_smaller_size_is_advised_as_it_can_be_set() {
 	job_fails 'ulimit -v.*or lower --locks$' prlimit --as=60000000
 }
 
+threads_start_under_a_large_stack_limit() {
+	can_limit_memory || return 0
+	set -- prlimit --stack=1000000000 --as=1000000000
+	"$@" true 2>/dev/null || { not_tried 'a large stack limit (the hard limit is lower)' && return; }
+	on n1 env -u PAXSHM_NO_STARTER "$@" paxctl job --private -- paxctl exec --host n1 -- true </dev/null ||
+		fail "paxctl exec exits with $?"
+}
+
 # RLIMIT_NPROC does not apply to root, so another user runs copies of the programs.
 too_few_processes_are_named() {
 	on n1 install -D -t /run/bin "$BUILD/paxctl" "$BUILD/paxshmd"
@@ -240,7 +248,7 @@ add_host n1 10.9.0.11
 set -- an_empty_directory_becomes_private a_directory_in_use_stays_as_it_is_and_the_advice_works \
 	force_leaves_the_files_of_the_user an_inherited_acl_works a_mapped_owner_works links_that_become_symbolic_work \
 	no_key_is_written_where_modes_cannot_change root_is_refused_the_pool_of_another_user too_little_memory_is_named \
-	a_voter_without_descriptors_says_so a_call_fails_at_the_limit_of_processes \
+	a_voter_without_descriptors_says_so a_call_fails_at_the_limit_of_processes threads_start_under_a_large_stack_limit \
 	a_smaller_size_is_advised_as_it_can_be_set too_few_processes_are_named the_limits_of_files_are_named \
 	a_full_tmp_is_not_blamed_on_the_home a_quota_is_named a_user_name_of_digits_is_pointed_out
 check_cases "$@"

@@ -58,7 +58,7 @@ int segments_fits(const char *cluster, const struct cgroup_memory *m, uint64_t b
 			       "raise that limit (MemoryMax= of the service, the memory that a batch job or container "
 			       "asks for), or %s",
 			       in_mb(bytes), (unsigned long long)m->left / MB, (unsigned long long)m->limit / MB,
-			       m->file, advice_for_less_memory(cluster));
+			       m->file, advice_for_full_cgroup(cluster));
 	if (m->left - bytes < REST_BYTES)
 		log_line(LOG_WARNING,
 			 "event=memory.short mb=%llu left_mb=%llu limit=%s text=\"little memory is left beside the "
@@ -66,7 +66,7 @@ int segments_fits(const char *cluster, const struct cgroup_memory *m, uint64_t b
 			 "(MemoryMax= of the service, the memory that a batch job or container asks for), "
 			 "or %s\"",
 			 in_mb(bytes), (unsigned long long)(m->left - bytes) / MB, log_quote(m->file),
-			 advice_for_less_memory(cluster));
+			 advice_for_full_cgroup(cluster));
 	return 0;
 }
 

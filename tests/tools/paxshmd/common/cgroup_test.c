@@ -73,9 +73,9 @@ Test(cgroup, the_tightest_group_above_counts)
 	put("cg/job/step/memory.events", "low 0\noom 5\noom_kill 3\n");
 	put("cg/job/memory.max", "6000000\n");
 	put("cg/job/memory.current", "5000000\n");
-	put("cg/job/memory.stat", "anon 7\ninactive_file 1000000\nactive_file 500000\n");
+	put("cg/job/memory.stat", "anon 7\ninactive_file 1000000\nactive_file 300000\nslab_reclaimable 200000\n");
 	look();
-	cr_assert_eq(m.left, 2500000, "files that the kernel can drop are no obstacle: %lu", m.left);
+	cr_assert_eq(m.left, 2500000, "files and inodes that the kernel can drop are no obstacle: %lu", m.left);
 	cr_assert_eq(m.limit, 6000000);
 	snprintf(expect, sizeof(expect), "%s/cg/job/memory.max", dir);
 	cr_assert_str_eq(m.file, expect);
@@ -103,7 +103,8 @@ Test(cgroup, the_older_hierarchy_is_known_too)
 	put("memory/step/memory.oom_control", "oom_kill_disable 0\nunder_oom 0\noom_kill 2\n");
 	put("memory/memory.limit_in_bytes", "700000\n");
 	put("memory/memory.usage_in_bytes", "300000\n");
-	put("memory/memory.stat", "inactive_file 9\ntotal_inactive_file 100000\n");
+	put("memory/memory.stat", "inactive_file 9\ntotal_inactive_file 60000\n");
+	put("memory/memory.kmem.usage_in_bytes", "40000\n");
 	look();
 	cr_assert_eq(m.left, 500000, "%lu", m.left);
 	cr_assert_eq(m.killed, 2);

@@ -26,6 +26,12 @@ Test(segments, what_does_not_fit_into_the_group_names_its_limit)
 	cr_assert_eq(segments_fits("site", &m, m.left, why), 0);
 }
 
+Test(segments, a_full_group_is_no_reason_to_replace_a_pool)
+{
+	cr_assert_eq(segments_fits("serve-mine-0123abcd", &(struct cgroup_memory){ 0 }, 1, why), -ENOMEM);
+	cr_assert(strstr(why, "use less memory") && !strstr(why, "--force"), "%s", why);
+}
+
 Test(segments, without_a_limit_everything_fits)
 {
 	const struct cgroup_memory m = { .left = UINT64_MAX };
