@@ -81,6 +81,7 @@ struct batch_task {
 	int32_t count;        /* of the tasks that were started with it; -1: unknown */
 	const char *variable; /* that gives the count; NULL: none does */
 	bool is_one_of_many;  /* PALS and PMIx give no count, so there this is known only of a rank above 0 */
+	const char *rank_variable;
 };
 
 /* Returns the rank and count that srun, mpirun or a similar launcher gave this process. A job's script or interactive

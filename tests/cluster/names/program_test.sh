@@ -47,6 +47,7 @@ a_lock_outlasts_the_process_tree() {
 	ends_all 'SIGTERM to paxctl' TERM front -x './stubborn step; true'
 	ends_all 'the command handles SIGTERM' TERM front -x 'trap "exit 0" TERM; setsid ./worker step & wait'
 	ends_all 'the command fails after SIGHUP' HUP front -x 'trap "exit 1" HUP; ./worker step & wait'
+	ends_all 'the command fails after SIGALRM' ALRM front -x 'trap "exit 1" ALRM; ./worker step & wait'
 	ends_all 'the command is killed' KILL command -s '(./worker step &); ./await never'
 	ends_all 'paxctl -F is killed' KILL front -F './stubborn step; true'
 
@@ -56,6 +57,19 @@ a_lock_outlasts_the_process_tree() {
 }
 
 # ---- a crash under a name ----
+
+# Flux's SIGALRM kills the command, and its SIGHUP arrives while the rest of the program is ending.
+the_time_limit_of_flux_ends_the_restarts() {
+	script lasting 'trap "" TERM; trap "exit" HUP; : >runs; while [ -e runs ]; do sleep 0.01; done'
+	paxctl run --restart --grace 60 limited -- \
+		sh -c '[ ! -e runs ] || { : >again; exec paxctl stop limited; }; echo $$ >command; ./lasting; :' 2>/dev/null &
+	until_true 'the program runs' test -e runs
+	kill -ALRM $!
+	until_true 'the command is reaped' test ! -e "/proc/$(cat command)"
+	kill -HUP $!
+	wait $! 2>/dev/null
+	[ ! -e again ] || fail 'the program was restarted'
+}
 
 a_named_program_crashes() {
 	paxctl run --restart --grace 60 crash -- sh -c 'echo $$ >>masters; [ -e crashed ] && exec ./await never
@@ -245,6 +259,7 @@ after_last_case() {
 	wait
 }
 
-run_cases a_lock_outlasts_the_process_tree a_named_program_crashes started_programs_outlive_their_caller \
+run_cases the_time_limit_of_flux_ends_the_restarts \
+	a_lock_outlasts_the_process_tree a_named_program_crashes started_programs_outlive_their_caller \
 	a_daemon_keeps_the_name messages_reach_a_descendant each_start_resolves_its_paths stop_follows_stop_next \
 	warnings_end_nothing sigkill_needs_no_quorum

@@ -79,16 +79,20 @@ a_guard_waits_for_a_launcher_unless_grace_is_given() {
 	start step 600
 	cp /bin/sh "$work/srun" && ln -s srun "$work/launch"
 	launcher='trap "" TERM; echo $1 >"$0"; while [ -e "$0" ]; do sleep 0.1; done'
-	for key in waits hurries; do
+	for key in TERM HUP ALRM hurries; do
 		inside step-old sh -c 'exec paxctl lock $0 "$1" -- sh -c "\"\$@\" $$; :" sh "$2" -c "$3" "$4"' \
-			"$([ "$key" = waits ] || echo --grace=2)" "$key" "$work/launch" "$launcher" "$work/step.$key" 2>/dev/null &
+			"$([ "$key" != hurries ] || echo --grace=2)" "$key" "$work/launch" "$launcher" "$work/step.$key" 2>/dev/null &
 		until_true 'the launcher runs' test -s "$work/step.$key"
-		kill -s TERM "$(cat "$work/step.$key")"
+		kill -s "$([ "$key" = hurries ] && echo TERM || echo "$key")" "$(cat "$work/step.$key")"
 	done
 	inside step-next paxctl lock -w 60 hurries -- true || fail 'the guard waits in spite of --grace'
-	! inside step-next paxctl lock -w 1 waits -- true || fail 'the lock is free while the launcher runs'
-	rm "$work/step.waits"
-	inside step-next paxctl lock -w 60 waits -- true || fail 'the lock outlasts the launcher'
+	for key in TERM HUP ALRM; do
+		! inside step-next paxctl lock -w 0.5 $key -- true || fail "SIG$key frees the lock while the launcher runs"
+		rm "$work/step.$key"
+	done
+	for key in TERM HUP ALRM; do
+		inside step-next paxctl lock -w 60 $key -- true || fail "after SIG$key, the lock outlasts the launcher"
+	done
 }
 
 add_host n1 10.9.0.11
