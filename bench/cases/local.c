@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* local: one process acquires and releases an uncontended lock that is delegated to its host. It is measured with and
- * without a deadline. Both measurements use the same lock, but never at the same time. */
+/* local: one process acquires and releases an uncontended lock that is delegated to its host. It is measured by handle,
+ * with and without a deadline, and by key. All measurements use the same lock, but never at the same time. */
 #include "bench/cases/local.h"
 
 #include "bench/harness/case.h"
@@ -9,6 +9,8 @@
 #include "bench/harness/sync.h"
 
 #define COUNT_KEY KEY_DIRECTORY "local/count"
+#define TIMED_KEY KEY_DIRECTORY "local/surface-temperature-daily-means.nc"
+_Static_assert(sizeof(TIMED_KEY) - 1 == 100, "paxbench(1) states this length");
 
 #define COUNTED 1000u /* the acquire-release pairs whose system calls are counted */
 
@@ -16,12 +18,13 @@ static void local_begin(struct worker *w, const void *with)
 {
 	const struct local_with *how = with;
 
-	client_open_lock(w, how->cluster, -1, ROLE_HOME, KEY_DIRECTORY "local/one");
+	client_open_lock(w, how->cluster, -1, ROLE_HOME, TIMED_KEY);
 }
 
 static void local_turn(struct worker *w, const void *with)
 {
 	const struct local_with *wanted = with;
+	const struct client *cl = w->own;
 	paxshm_lock_handle *lock = client_lock(w);
 
 	while (lock && worker_goes_on(w)) {
@@ -30,8 +33,12 @@ static void local_turn(struct worker *w, const void *with)
 		int wrong = 0;
 
 		uint64_t start = now_ns();
-		for (unsigned i = 0; i < BASELINE_PAIRS; i++)
-			wrong |= paxshm_lock_acquire(lock, how, NULL) | paxshm_lock_release(lock);
+		if (wanted->by_key)
+			for (unsigned i = 0; i < BASELINE_PAIRS; i++)
+				wrong |= paxshm_lock(cl->home, TIMED_KEY) || paxshm_unlock(cl->home, TIMED_KEY);
+		else
+			for (unsigned i = 0; i < BASELINE_PAIRS; i++)
+				wrong |= paxshm_lock_acquire(lock, how, NULL) | paxshm_lock_release(lock);
 		uint64_t end = now_ns();
 		if (wrong) { /* the error codes were ORed together, so repeat one pair to get a message */
 			if (client_acquire_as(w, lock, &options) && client_release(w, lock))
@@ -75,9 +82,12 @@ static void pairs_for_count(void *lock)
 static int run(struct bench *b)
 {
 	struct group_plan mutex = baseline_mutex();
-	const struct local_with with[] = { { .cluster = &b->cluster }, { .cluster = &b->cluster, .deadline = true } };
+	const struct local_with with[] = { { .cluster = &b->cluster },
+					   { .cluster = &b->cluster, .deadline = true },
+					   { .cluster = &b->cluster, .by_key = true } };
 	struct group_plan plain = local_plan("pair", &with[0]), timed = local_plan("pair, deadline", &with[1]);
-	struct series *all[] = { series_new(&mutex), series_new(&plain), series_new(&timed) };
+	struct group_plan by_key = local_plan("pair, by key", &with[2]);
+	struct series *all[] = { series_new(&mutex), series_new(&plain), series_new(&timed), series_new(&by_key) };
 
 	series_measure(all, ARRAY_LEN(all), b->seconds, "local");
 	struct baseline by_mutex = { .name = "robust mutex pair", .part = { all[0] } };

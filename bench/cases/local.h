@@ -9,6 +9,7 @@
 struct local_with {
 	const struct bench_cluster *cluster;
 	bool deadline; /* each acquire gets a deadline */
+	bool by_key;   /* the worker calls paxshm_lock(), which takes no deadline, instead of using its handle */
 };
 
 /* Returns the plan for group_start() that runs one such worker. `with` must outlive the worker. */

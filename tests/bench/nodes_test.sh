@@ -40,8 +40,10 @@ runs_the_other_cases_in_a_job() {
 	says '/ cluster of one +[0-9]'
 	says '^hosts +all on this machine$'
 	says '^  pair, ns +[0-9]'
+	says '^  pair, by key, ns +[0-9]'
 	status 0 paxctl job --locks 256 -- paxbench warm --seconds 0.01
 	says ' locks, random, ns +[0-9]'
+	says ' locks, by key, ns +[0-9]'
 }
 
 run_cases refuses_what_cannot_work measures_between_observers runs_the_other_cases_in_a_job
