@@ -294,6 +294,20 @@ void fault_passed_ahead(struct sim *s, uint16_t from, uint16_t to)
 		sim_at(s, s->now_ns, (struct event){ .kind = EVENT_FAULT, .what = FAULT_LOSE_MEMORY, .a = to });
 }
 
+/* Sometimes lets only the RECALL leave the leader, so that its ACQUIRE is lost. Or it delays the holder's RELEASE while
+ * the asker ends. */
+void fault_recalled(struct sim *s, uint16_t leader, uint16_t holder, uint16_t asker)
+{
+	if (faults_over(s) || !sim_chance(s, 1, 4))
+		return;
+	if (s->plan.lose_memory_ns && sim_chance(s, 1, 2)) {
+		partition_stall(s, holder, UINT32_MAX, s->plan.host_lease_ns / 2);
+		sim_at(s, s->now_ns, (struct event){ .kind = EVENT_FAULT, .what = FAULT_LOSE_MEMORY, .a = asker });
+	} else if (s->plan.partition_ns) {
+		partition_stall(s, leader, ~(1u << holder), 4 * s->plan.leader_lease_ns);
+	}
+}
+
 void fault_handoff_routed(struct sim *s, uint16_t through)
 {
 	struct event fault = { .kind = EVENT_FAULT, .what = FAULT_FORWARDER, .a = through };

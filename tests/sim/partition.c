@@ -236,6 +236,15 @@ void partition_clog(struct sim *s)
 	block_both(s, p, (uint16_t)sim_pick(s, 1, s->n_hosts), (uint16_t)sim_pick(s, 1, s->n_hosts));
 }
 
+void partition_stall(struct sim *s, uint16_t from, uint32_t to_bits, uint64_t for_ns)
+{
+	struct partition *p = partition_new(s, for_ns);
+
+	for (uint16_t to = 1; p && to <= s->n_hosts; to++)
+		if (to_bits >> to & 1)
+			partition_block(s, p, from, to);
+}
+
 void partition_happen(struct sim *s)
 {
 	uint64_t for_ns = s->plan.partition_for_ns;

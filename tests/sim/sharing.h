@@ -60,7 +60,7 @@ void sharing_leave(struct sim *s, struct client *c, struct thread *t);   /* runs
 bool readers_acquire(struct sim *s, struct client *c, struct thread *t); /* false: the thread must ask the agent */
 void readers_release(struct sim *s, struct client *c, struct thread *t);
 void readers_rest(struct sim *s, struct client *c, struct thread *t);   /* idles, or acquires again at once */
-bool readers_draws_next(const struct thread *t); /* its next step may make it a holder */
+bool readers_draws_next(const struct thread *t);                        /* its next step may make it a holder */
 void readers_thread(struct sim *s, struct client *c, struct thread *t); /* runs the thread's next step */
 
 void readers_check_holder(struct sim *s, const struct host *h, const struct state_view *view, const struct client *c,
