@@ -79,16 +79,16 @@ static void await_equal_tables(struct fleet *f, unsigned last)
 
 static void start_hosts(struct fleet *f)
 {
-	unsigned observers = f->n_hosts - FLEET_VOTERS;
+	unsigned observers = f->n_hosts - f->n_voters;
 	uint64_t begin_ns;
 
-	for (uint16_t host = 1; host <= FLEET_VOTERS; host++)
+	for (uint16_t host = 1; host <= f->n_voters; host++)
 		fleet_start(f, host);
-	await_equal_tables(f, FLEET_VOTERS);
+	await_equal_tables(f, f->n_voters);
 	begin_ns = f->now_ns;
 	for (unsigned i = 1; i <= observers; i++) {
 		run_until(f, begin_ns + i * NS_PER_S / observers);
-		fleet_start(f, (uint16_t)(FLEET_VOTERS + i));
+		fleet_start(f, (uint16_t)(f->n_voters + i));
 	}
 	await_equal_tables(f, f->n_hosts);
 }
@@ -126,13 +126,13 @@ static void ask_agent(const struct program *p, const struct ring_request *r)
 	h->is_due = true;
 }
 
-static struct ring_completion acquire_fresh_key(struct program *p)
+static struct ring_completion acquire(const struct program *p, unsigned key)
 {
 	struct ring_request r = { .op = REQUEST_ACQUIRE, .mode = LOCK_MODE_EX };
 	uint64_t end_ns = p->fleet->now_ns + PATIENCE_NS;
 	struct ring_completion c;
 
-	r.key_len = (uint8_t)snprintf((char *)r.key, sizeof(r.key), "census/fresh/%011u", p->keys++);
+	r.key_len = (uint8_t)snprintf((char *)r.key, sizeof(r.key), "census/fresh/%011u", key);
 	ask_agent(p, &r);
 	while (!ring_take(p->rings, &c)) {
 		if (p->fleet->now_ns > end_ns)
@@ -150,9 +150,10 @@ static void release(const struct program *p, const struct ring_completion *c)
 	struct gate_view gates = arena_view(s->arena, s->tables);
 	struct gate_pass pass = { .gate = c->gate, .slot = p->slot, .count = c->count };
 
-	if (gate_release(&gates, &pass, p->fleet->now_ns) != GATE_TELL)
+	if (gate_release(&gates, &pass, p->fleet->now_ns) == GATE_TELL)
+		ask_agent(p, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .gate = c->gate });
+	else if (!p->fleet->keep_ns)
 		errx(1, "a released lock stays on its host");
-	ask_agent(p, &(struct ring_request){ .op = REQUEST_GATE, .call = CALL_NONE, .gate = c->gate });
 }
 
 /* Acquires and releases fresh keys for `for_ns`. Returns how many. */
@@ -162,7 +163,7 @@ static unsigned run_pairs(struct program *p, uint64_t for_ns)
 	unsigned pairs = 0;
 
 	for (; p->fleet->now_ns < end_ns; pairs++) {
-		struct ring_completion c = acquire_fresh_key(p);
+		struct ring_completion c = acquire(p, p->keys++);
 
 		release(p, &c);
 	}
@@ -227,4 +228,60 @@ struct census census_take(unsigned n_hosts, unsigned pairs_ms)
 		free(starters[i].rings);
 	free(program.rings);
 	return c;
+}
+
+/* ---- message delays ---- */
+
+#define SAMPLES 180u /* As many keys come first, so that observers have made their links. */
+
+static const struct layout {
+	const char *title;
+	uint16_t n_voters, first, last; /* The programs run on the hosts `first` to `last`. */
+	bool has_firewall, is_pool;
+} layouts[CENSUS_LAYOUTS] = {
+	[ON_VOTERS] = { "three voters", 3, 1, 3, false, false },
+	[ON_OBSERVERS] = { "observers", 3, 4, 6, true, false },
+	[ON_LINKED_OBSERVERS] = { "observers with a direct link", 3, 4, 6, false, false },
+	[ON_64_NODES] = { "observers among 64 nodes", 3, 4, 64, false, false },
+	[WITH_ONE_VOTER] = { "observers with one voter", 1, 2, 4, true, false },
+	[IN_A_POOL] = { "members of a pool", 1, 2, 4, true, true },
+};
+
+/* Pauses for 2 ms, uses the lock once, and returns how many message delays the acquire took. */
+static double use_once(const struct program *p, unsigned key)
+{
+	run_until(p->fleet, p->fleet->now_ns + 2 * NS_PER_MS);
+	uint64_t begin_ns = p->fleet->now_ns + FLEET_HOP_NS; /* The agent reads its ring in the next tick. */
+	struct ring_completion c = acquire(p, key);
+
+	release(p, &c);
+	return (double)(p->fleet->now_ns - begin_ns) / FLEET_HOP_NS;
+}
+
+struct delays census_delays(enum census_layout layout)
+{
+	const struct layout *l = &layouts[layout];
+	struct fleet *f = fleet_new(MAX(l->last, FLEET_VOTERS + 1));
+	unsigned n = l->last - l->first + 1u;
+	static struct program programs[HOSTS_MAX];
+	double fresh = 0, moved = 0;
+
+	ASSERT(n > 1);
+	f->n_voters = l->n_voters;
+	f->keep_ns = l->is_pool ? 100 * NS_PER_MS : 30 * NS_PER_S;
+	f->has_firewall = l->has_firewall;
+	f->is_pool = l->is_pool;
+	start_hosts(f);
+	for (unsigned i = 0; i < n; i++)
+		programs[i] = program_open(f, (uint16_t)(l->first + i));
+	for (unsigned key = 0; key < 2 * SAMPLES; key++) {
+		if (key == SAMPLES)
+			fresh = moved = 0;
+		fresh += use_once(&programs[key % n], key);
+		moved += use_once(&programs[(key + 1 + (n / 2 + key / n) % (n - 1)) % n], key); /* another host */
+	}
+	fleet_free(f);
+	for (unsigned i = 0; i < n; i++)
+		free(programs[i].rings);
+	return (struct delays){ l->title, fresh / SAMPLES, moved / SAMPLES };
 }

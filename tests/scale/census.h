@@ -30,4 +30,23 @@ struct census {
 /* Measures a cluster of `n_hosts`, acquiring locks for `pairs_ms` of simulated time. Exits on any failure. */
 struct census census_take(unsigned n_hosts, unsigned pairs_ms);
 
+enum census_layout {
+	ON_VOTERS,
+	ON_OBSERVERS,
+	ON_LINKED_OBSERVERS,
+	ON_64_NODES,
+	WITH_ONE_VOTER,
+	IN_A_POOL,
+	CENSUS_LAYOUTS
+};
+
+/* The mean number of messages that follow each other in an acquire. */
+struct delays {
+	const char *title; /* the row of the table in docs/performance.md */
+	double fresh;      /* for a new lock */
+	double moved;      /* for a free lock that another host used last */
+};
+
+struct delays census_delays(enum census_layout layout);
+
 #endif

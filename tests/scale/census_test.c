@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* census: tests how traffic grows with the number of hosts, at small sizes. `make census` runs a thousand hosts. */
 #include <criterion/criterion.h>
+#include <stdio.h>
+#include <string.h>
 
 #include "tests/scale/census.h"
 
@@ -19,4 +21,21 @@ Test(census, three_times_the_hosts_cost_the_leader_no_more_and_start_in_proporti
 	cr_expect_leq(large.starters.all.messages, 1.5 * 3 * small.starters.all.messages,
 		      "starters take %.0f messages, after %.0f", large.starters.all.messages,
 		      small.starters.all.messages);
+}
+
+Test(census, the_manual_states_the_message_delays_that_are_counted)
+{
+	static char page[1 << 16];
+	FILE *file = fopen("docs/performance.md", "re");
+
+	cr_assert(file, "run the test in the root of the repository");
+	cr_assert_gt(fread(page, 1, sizeof(page) - 1, file), 0);
+	fclose(file);
+	for (enum census_layout layout = ON_VOTERS; layout < CENSUS_LAYOUTS; layout++) {
+		struct delays d = census_delays(layout);
+		char row[128];
+
+		snprintf(row, sizeof(row), "| %s | %.1f | %.1f |", d.title, d.fresh, d.moved);
+		cr_expect(strstr(page, row), "docs/performance.md lacks the row %s", row);
+	}
 }

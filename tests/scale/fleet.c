@@ -64,6 +64,7 @@ struct fleet *fleet_new(unsigned n_hosts)
 	mallopt(M_MMAP_THRESHOLD, 16 * 1024);
 	prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
 	f->n_hosts = n_hosts;
+	f->n_voters = FLEET_VOTERS;
 	f->now_ns = NS_PER_S;
 	f->links = zeroed((n_hosts + 1ul) * (n_hosts + 1) * sizeof(*f->links));
 	f->last = &f->first;
@@ -207,7 +208,7 @@ static void carry_out(struct fleet *f, uint16_t host, const struct agent_action 
 	case ACTION_SEND:
 	case ACTION_PUSH: send_frame(f, host, a); break;
 	case ACTION_LINK:
-		if (!link_of(f, host, a->to)->is_up)
+		if (!link_of(f, host, a->to)->is_up && !f->has_firewall)
 			post(f, delivery_new(host, a->to, NULL, 0));
 		break;
 	case ACTION_RELINK: post(f, delivery_new(host, a->to, NULL, 0)); break;
@@ -231,8 +232,7 @@ void fleet_step(struct fleet *f, uint16_t host, struct agent_event event)
 	h->is_due = event.kind != AGENT_TURN || actions.again;
 }
 
-/* Returns the default settings, except that idle locks are released at once: each acquire then costs a release too. */
-static struct agent_config config_of(uint16_t host)
+static struct agent_config config_of(const struct fleet *f, uint16_t host)
 {
 	static struct config defaults;
 
@@ -240,8 +240,8 @@ static struct agent_config config_of(uint16_t host)
 	return (struct agent_config){
 		.self = host,
 		.voters = { 1, 2, 3 },
-		.n_voters = FLEET_VOTERS,
-		.bootstrap = host <= FLEET_VOTERS,
+		.n_voters = f->n_voters,
+		.bootstrap = host <= f->n_voters,
 		.stands_first = host == 1,
 		.cluster = "fleet",
 		.limits = small_limits(),
@@ -251,6 +251,10 @@ static struct agent_config config_of(uint16_t host)
 		.drift_ppm = defaults.drift_ppm,
 		.handover_max = defaults.handover_max,
 		.handover_ns = defaults.handover_ms * NS_PER_MS,
+		.keep_ns = f->keep_ns,
+		.has_journal = f->is_pool && host == 1,
+		.is_guest = f->is_pool && host != 1,
+		.may_be_killed = f->is_pool && host != 1,
 		.ask_ns = NS_PER_S,
 		.seed = host,
 		.nonce = host,
@@ -260,7 +264,7 @@ static struct agent_config config_of(uint16_t host)
 void fleet_start(struct fleet *f, uint16_t host)
 {
 	struct fleet_host *h = &f->hosts[host];
-	struct agent_config config = config_of(host);
+	struct agent_config config = config_of(f, host);
 	const char *why = NULL;
 
 	h->segments.private = zeroed(agent_private_size(&config.limits));
@@ -268,7 +272,7 @@ void fleet_start(struct fleet *f, uint16_t host)
 	h->segments.arena = zeroed(agent_arena_size(&config.limits));
 	if (agent_new(&h->agent, &config, &h->segments, f->now_ns, &why))
 		errx(1, "host %u does not start: %s", host, why ? why : "out of memory");
-	for (uint16_t voter = 1; voter <= FLEET_VOTERS; voter++)
+	for (uint16_t voter = 1; voter <= f->n_voters; voter++)
 		if (voter != host && f->hosts[voter].agent)
 			post(f, delivery_new(host, voter, NULL, 0));
 }

@@ -11,7 +11,7 @@
 
 #include "tools/paxshmd/agent.h"
 
-#define FLEET_VOTERS 3u             /* hosts 1 to 3; the others are observers */
+#define FLEET_VOTERS 3u             /* by default hosts 1 to 3 vote, and the others are observers */
 #define FLEET_HOP_NS (40 * 1000ull) /* chosen so that an observer's acquire takes as long as on real hosts */
 
 /* A host's traffic. A "message" is all frames for one peer from one event loop iteration: one system call. */
@@ -30,6 +30,11 @@ struct fleet_host {
 
 struct fleet {
 	uint16_t n_hosts;
+	/* These four may be changed before the first host starts. */
+	uint16_t n_voters; /* at most FLEET_VOTERS */
+	uint64_t keep_ns;  /* With 0, idle locks are released at once, so each acquire costs a release too. */
+	bool has_firewall; /* Observers cannot connect to each other. */
+	bool is_pool;      /* Host 1 is a pool's voter, whose syncs take no time. */
 	struct fleet_host hosts[HOSTS_MAX]; /* [1 .. n_hosts] */
 	uint64_t now_ns;
 	struct fleet_link *links;

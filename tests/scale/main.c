@@ -58,6 +58,16 @@ static unsigned size_of(const char *word)
 	return (unsigned)n;
 }
 
+static void print_delays(void)
+{
+	printf("\n%-45s %12s %20s\n", "mean message delays", "a new lock", "last used elsewhere");
+	for (enum census_layout layout = ON_VOTERS; layout < CENSUS_LAYOUTS; layout++) {
+		struct delays d = census_delays(layout);
+
+		printf("%-45s %12.1f %20.1f\n", d.title, d.fresh, d.moved);
+	}
+}
+
 int main(int argc, char **argv)
 {
 	struct census results[SIZES_MAX];
@@ -87,5 +97,6 @@ int main(int argc, char **argv)
 	getrusage(RUSAGE_SELF, &usage);
 	printf("memory: %.0f MB, of %.0f MB that were allowed for\n", (double)usage.ru_maxrss * 1024 / MB,
 	       (double)fleet_bytes(largest) / MB);
+	print_delays();
 	return 0;
 }

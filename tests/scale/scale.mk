@@ -7,5 +7,5 @@ $(BUILD)/census: $(call objects,$(addprefix tests/scale/,main.c census.c fleet.c
 
 CENSUS_HOSTS ?= 32 1000
 .PHONY: census
-census: $(BUILD)/census ## measure: the messages and bytes of simulated clusters: CENSUS_HOSTS="32 250 1000"
+census: $(BUILD)/census ## measure: counts the messages, bytes and message delays of simulated clusters: CENSUS_HOSTS="32 250 1000"
 	@$(BUILD)/census $(CENSUS_HOSTS)
