@@ -33,7 +33,9 @@ static bool has_no_children, is_nfs, is_beegfs, stat_fails, statfs_fails, fopen_
 static unsigned drops, children, statfs_calls, fstatat_calls, forced_in_proc, chowns, syncs;
 static void (*during_drop)(void);
 static int sync_errors[2]; /* of the first and the second sync */
-static char mounts[256];
+static char mounts[256], drivers[64];
+static unsigned tables_read;
+static time_t second = 1;
 
 /* ---- replacements of the C library's functions ---- */
 
@@ -106,12 +108,20 @@ int stat(const char *name, struct stat *ret)
 	return stat_fails ? -1 : fstatat(AT_FDCWD, name, ret, 0);
 }
 
+time_t time(time_t *ret)
+{
+	return ret ? *ret = second : second;
+}
+
 FILE *fopen(const char *name, const char *mode)
 {
 	FILE *(*real)(const char *, const char *) = dlsym(RTLD_NEXT, "fopen");
 
 	if (fopen_fails)
 		return NULL;
+	if (*drivers && strcmp(name, "/proc/filesystems") == 0)
+		return fmemopen(drivers, strlen(drivers), "r");
+	tables_read += strstr(name, "mountinfo") != NULL;
 	return *mounts && strstr(name, "mountinfo") ? fmemopen(mounts, strlen(mounts), "r") : real(name, mode);
 }
 
@@ -301,6 +311,7 @@ static unsigned mount_as(const char *type)
 
 	cr_assert_eq(stat("/proc", &attributes), 0);
 	is_nfs = strncmp(type, "nfs", 3) == 0;
+	snprintf(drivers, sizeof(drivers), "\text4\nnodev\t%.*s\nnodev\tnfs4\n", (int)strcspn(type, "."), type);
 	snprintf(mounts, sizeof(mounts), "7 1 0:1%u / /a rw - nfs4 server:/a rw\n8 1 0:%u / /b rw - %s server:/b rw\n",
 		 minor(attributes.st_dev), minor(attributes.st_dev), type);
 	return file_system_properties("/proc/no-such-directory/file");
@@ -327,6 +338,7 @@ Test(file_system, without_a_mount_table_beegfs_is_still_recognised)
 {
 	fopen_fails = is_beegfs = true;
 	cr_expect(mount_as("beegfs") & FS_KEEPS_PAGES);
+	cr_expect(file_system_renews_name("/proc", 0));
 	fopen_fails = false;
 }
 
@@ -370,6 +382,30 @@ Test(file_system, cephfs_gets_no_statfs)
 	mount_as("ceph");
 	cr_expect_eq(file_system_statfs("/proc/version", &(struct statfs){ 0 }), 0);
 	cr_expect_eq(statfs_calls, 0);
+}
+
+Test(file_system, ceph_fuse_gets_no_statfs)
+{
+	mount_as("fuse.ceph-fuse");
+	cr_expect_eq(file_system_statfs("/proc/version", &(struct statfs){ 0 }), 0);
+	cr_expect_eq(statfs_calls, 0);
+}
+
+Test(file_system, one_device_needs_the_mount_table_once)
+{
+	mount_as("fuse");
+	path_refresh((char[]){ "/proc/version" });
+	cr_expect_eq(file_system_statfs("/proc/version", &(struct statfs){ 0 }), 0);
+	cr_expect_eq(tables_read, 1);
+}
+
+Test(file_system, a_new_driver_is_noticed_in_the_next_second)
+{
+	mount_as("nfs");
+	cr_expect_not(file_system_renews_name("/proc", 0));
+	second++;
+	mount_as("beegfs");
+	cr_expect(file_system_renews_name("/proc", 0));
 }
 
 Test(file_system, on_beegfs_only_files_get_a_forced_statx)
