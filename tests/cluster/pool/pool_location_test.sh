@@ -106,7 +106,7 @@ the_root_of_a_container_is_its_own() {
 	root=$work/$name/root
 	mkdir -p "$root/bound" "$root/old" "$work/$name/bound"
 	set -- unshare -m sh -ec 'mount --bind "$0" "$0"; cd "$0"; mount --bind ../bound bound
-		for part in /bin /sbin /lib* /usr /etc /dev /proc /run "$BUILD" "$HOME"; do
+		for part in /bin /sbin /lib* /usr /etc /dev /proc /run "$BUILD" "$HOME" ${OPENSSL_PREFIX:-}; do
 			mkdir -p ".$part"; mount --rbind "$part" ".$part"; done
 		mkdir -p "./$work"; cp "$work/nfs.so" "./$work"; pivot_root . old; exec env PAXSHM_JOB_TMPDIR=/run "$@"' "$root" $shared
 	export BUILD
