@@ -214,3 +214,21 @@ Test(recall, a_frame_for_an_acquire_that_is_over_takes_no_lock)
 	recall_for(&ended);
 	cr_assert_eq(holder->host->memory.tables->releases, 0);
 }
+
+Test(recall, a_stalled_holder_reads_the_later_slots_first)
+{
+	start_idle();
+	asks(asker);
+	for (unsigned round = 0; round < 10; round++) {
+		if (round == 5)
+			request(asker->host, asker->session,
+				(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .reason = -ETIMEDOUT });
+		for (uint16_t host = 1; host <= n_hosts; host++)
+			if (&hosts[host] != holder->host)
+				step(&hosts[host], (struct agent_event){ .kind = AGENT_TURN });
+		deliver_all();
+	}
+	settle();
+	cr_assert_eq(recalls, 1);
+	cr_assert_eq(holder->host->memory.tables->releases, 0);
+}
