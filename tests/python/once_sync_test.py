@@ -104,6 +104,9 @@ class Sync(OwnCluster):
         self.assertEqual((self.paxctl("out", errno.EIO, ": >$0").wait(PATIENCE), self.records()), (71, 1))
         self.assertEqual((self.paxctl("out", 0, ": >$0").wait(PATIENCE), self.records()), (0, 0))
 
+    def test_an_eviction_just_before_the_sync_is_a_write_error(self) -> None:
+        self.assertEqual((self.paxctl("evicted").wait(PATIENCE), self.syncs(), self.records()), (71, 0, 1))
+
     def test_other_threads_run_and_can_close_a_pipe(self) -> None:
         if ctypes.CDLL(None).syscall(SYS_CLOSE_RANGE, -1, -1, 0):
             self.not_tried("closing a pipe during the sync of once (the kernel lacks close_range)")

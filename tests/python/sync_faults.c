@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A preloaded library for once_sync_test.py. Each fdatasync(2) adds a byte to $SYNC_DIR/calls, waits while
- * $SYNC_DIR/slow exists, and fails with $SYNC_ERROR unless that is 0. A negative number kills the caller instead. */
+ * $SYNC_DIR/slow exists, and fails with $SYNC_ERROR unless that is 0. A negative number kills the caller instead.
+ * A file called "evicted" cannot be opened for its sync. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -10,6 +11,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -53,6 +55,10 @@ long syscall(long number, ...)
 	va_end(rest);
 	if (!real_syscall) /* Python 3.13 makes system calls in a constructor that runs before ours. */
 		start();
+	if (number == SYS_openat && strstr((const char *)a[1], "/evicted")) {
+		errno = ESHUTDOWN;
+		return -1;
+	}
 	return number == SYS_fdatasync ? fdatasync((int)a[0])
 				       : real_syscall(number, a[0], a[1], a[2], a[3], a[4], a[5]);
 }
