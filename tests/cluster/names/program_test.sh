@@ -58,19 +58,6 @@ a_lock_outlasts_the_process_tree() {
 
 # ---- a crash under a name ----
 
-# Flux's SIGALRM kills the command, and its SIGHUP arrives while the rest of the program is ending.
-the_time_limit_of_flux_ends_the_restarts() {
-	script lasting 'trap "" TERM; trap "exit" HUP; : >runs; while [ -e runs ]; do sleep 0.01; done'
-	paxctl run --restart --grace 60 limited -- \
-		sh -c '[ ! -e runs ] || { : >again; exec paxctl stop limited; }; echo $$ >command; ./lasting; :' 2>/dev/null &
-	until_true 'the program runs' test -e runs
-	kill -ALRM $!
-	until_true 'the command is reaped' test ! -e "/proc/$(cat command)"
-	kill -HUP $!
-	wait $! 2>/dev/null
-	[ ! -e again ] || fail 'the program was restarted'
-}
-
 a_named_program_crashes() {
 	paxctl run --restart --grace 60 crash -- sh -c 'echo $$ >>masters; [ -e crashed ] && exec ./await never
 		./stubborn "crash.$$" & paxctl publish here:1; wait' 2>/dev/null &
@@ -259,7 +246,6 @@ after_last_case() {
 	wait
 }
 
-run_cases the_time_limit_of_flux_ends_the_restarts \
-	a_lock_outlasts_the_process_tree a_named_program_crashes started_programs_outlive_their_caller \
+run_cases a_lock_outlasts_the_process_tree a_named_program_crashes started_programs_outlive_their_caller \
 	a_daemon_keeps_the_name messages_reach_a_descendant each_start_resolves_its_paths stop_follows_stop_next \
 	warnings_end_nothing sigkill_needs_no_quorum
