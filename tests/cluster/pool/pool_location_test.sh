@@ -49,7 +49,11 @@ a_scheduler_on_one_machine_needs_no_shared_home() {
 	for other in SLURM_SUBMIT_HOST=n10 SLURM_JOB_NUM_NODES=2 PAXSHM_POOL="$HOME/.paxshm/workstation"; do
 		declines 'only this node has' "$@" "$other" $lock
 	done
-	works "$@" $lock
+	if awk '$5 == "/" && ($4 != "/" || / - (overlay|squashfs|fuse)/) { found = 1 } END { exit !found }' /proc/self/mountinfo; then
+		not_tried 'a pool in the home of a workstation (this may be a container)'
+	else
+		works "$@" $lock
+	fi
 }
 
 a_job_is_recognised_without_its_variables() {
