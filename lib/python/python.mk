@@ -5,7 +5,7 @@
 PYTHON ?= python3
 # The directory of Python.h. Any Python from 3.6 on will do, because the extension uses only the stable ABI.
 # Python is asked once, and only if a recipe needs the answer.
-python_include = $(shell '$(PYTHON)' -c 'import sysconfig; print(sysconfig.get_path("include"))')
+python_include = $(shell '$(PYTHON)' -c 'import sysconfig; print(sysconfig.get_path("include"))' 2>/dev/null)
 PYTHON_CFLAGS  = $(eval PYTHON_CFLAGS := -isystem '$(python_include)')$(PYTHON_CFLAGS)
 
 PYTHON_SRC     := $(wildcard lib/python/extension/*.c)

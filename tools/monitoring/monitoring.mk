@@ -9,7 +9,7 @@ install-files: install-monitoring
 uninstall: uninstall-monitoring
 
 install-monitoring:
-	$(INSTALL) -d $(DESTDIR)$(MONITORINGDIR) $(DESTDIR)$(UNITDIR)
+	$(MKDIR) $(DESTDIR)$(MONITORINGDIR) $(DESTDIR)$(UNITDIR)
 	$(INSTALL) -m 644 tools/monitoring/alerts.yml tools/monitoring/grafana.json $(DESTDIR)$(MONITORINGDIR)
 	$(INSTALL) -m 644 tools/monitoring/paxshm-metrics.timer $(DESTDIR)$(UNITDIR)
 	sed 's|@BINDIR@|$(BINDIR)|' tools/monitoring/paxshm-metrics.service.in >$(DESTDIR)$(UNITDIR)/paxshm-metrics.service

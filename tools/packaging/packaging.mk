@@ -13,7 +13,7 @@ from_cmakedir = $(shell realpath -m --relative-to='$(CMAKEDIR)' '$(1)')
 
 # $(call install_filled,TEMPLATE,FILE)
 define install_filled
-$(INSTALL) -d $(dir $(2))
+$(MKDIR) $(dir $(2))
 sed -e 's|@VERSION@|$(VERSION)|' -e 's|@SOVERSION@|$(SOVERSION)|' -e 's|@PREFIX@|$(PREFIX)|' -e 's|@BINDIR@|$(BINDIR)|' \
 	-e 's|@LIBDIR@|$(LIBDIR)|' -e 's|@INCLUDEDIR@|$(INCLUDEDIR)|' -e 's|@MANDIR@|$(MANDIR)|' \
 	-e 's|@TO_LIBDIR@|$(call from_cmakedir,$(LIBDIR))|' -e 's|@TO_INCLUDEDIR@|$(call from_cmakedir,$(INCLUDEDIR))|' \
