@@ -223,7 +223,7 @@ Test(recall, a_stalled_holder_reads_the_later_slots_first)
 		if (round == 5)
 			request(asker->host, asker->session,
 				(struct ring_request){ .op = REQUEST_CANCEL, .call = CALL_NONE, .reason = -ETIMEDOUT });
-		for (uint16_t host = 1; host <= n_hosts; host++)
+		for (unsigned host = 1; host <= n_hosts; host++)
 			if (&hosts[host] != holder->host)
 				step(&hosts[host], (struct agent_event){ .kind = AGENT_TURN });
 		deliver_all();

@@ -56,7 +56,7 @@ static void check_change(uint16_t host, enum access held, enum access gone, enum
 	bool fits = next == held && held != WRITE;
 	char what[80];
 
-	snprintf(what, sizeof(what), "host %u, held %u, gone %u, next %u, departure %u", host, held, gone, next, how);
+	snprintf(what, sizeof(what), "host %d, held %d, gone %d, next %d, departure %d", host, held, gone, next, how);
 	cr_assert(is_granted(&holder), "%s", what);
 	cr_assert_not(is_granted(&second), "%s", what);
 	leaves(&first, how);
