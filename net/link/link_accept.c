@@ -62,7 +62,7 @@ bool link_was_read(const struct links *ls, const struct connection *c)
 	return ls->ticks - c->begun_tick >= SPOKEN_TICKS;
 }
 
-/* The connection's time starts again, because so far it was waiting for this host. */
+/* Restarts the handshake timeout, because this host caused the delay so far. */
 void link_await_handshake(struct links *ls, struct connection *c, uint64_t now_ns)
 {
 	c->is_patient = true;

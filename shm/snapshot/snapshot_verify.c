@@ -193,7 +193,7 @@ static const char *check_permits(const struct tables *t, const struct snapshot_v
 	return at ? "holders do not end where they should" : NULL;
 }
 
-/* Checks a row that is kept only for LOCK_DIED. It has no queue; died_more() checks its links. */
+/* Checks a row that is kept only for LOCK_DIED. It has no queue; verify_died_step() checks its links. */
 static const char *check_died(const struct row_record *r)
 {
 	const struct lock_value *v = &r->value;
@@ -303,7 +303,7 @@ static void enter(struct table_check *c, unsigned stage)
 	c->before = 0;
 }
 
-static const char *hash_more(struct table_check *c, uint32_t *records)
+static const char *verify_hash_step(struct table_check *c, uint32_t *records)
 {
 	const struct snapshot_view *v = &c->view;
 	uint64_t hash_at = v->extent.hash_at,
@@ -317,7 +317,7 @@ static const char *hash_more(struct table_check *c, uint32_t *records)
 	return c->hash == snapshot_hash_found(v) ? NULL : "wrong hash";
 }
 
-static const char *hosts_more(struct table_check *c)
+static const char *verify_hosts_step(struct table_check *c)
 {
 	const char *wrong = check_numbers(&c->view.agreed);
 
@@ -329,7 +329,7 @@ static const char *hosts_more(struct table_check *c)
  * Checks the next row, and counts its cells and queue entries. None is counted twice, because each names its row and
  * appears only once in it.
  */
-static const char *row_more(struct table_check *c, uint32_t *records)
+static const char *verify_row_step(struct table_check *c, uint32_t *records)
 {
 	const struct snapshot_view *v = &c->view;
 	const struct agreed *a = &v->agreed;
@@ -358,7 +358,7 @@ static const char *row_more(struct table_check *c, uint32_t *records)
 	return c->waits > a->waits_used ? "more waiting than there are entries" : NULL;
 }
 
-static const char *died_more(struct table_check *c)
+static const char *verify_died_step(struct table_check *c)
 {
 	const struct snapshot_view *v = &c->view;
 	struct row_record r;
@@ -379,7 +379,7 @@ static const char *died_more(struct table_check *c)
 	return NULL;
 }
 
-static const char *free_more(struct table_check *c)
+static const char *verify_free_lists_step(struct table_check *c)
 {
 	const struct agreed *a = &c->view.agreed;
 	const struct {
@@ -405,11 +405,11 @@ static const char *free_more(struct table_check *c)
 static const char *table_check_one(struct table_check *c, uint32_t *records)
 {
 	switch (c->stage) {
-	case HASH: return hash_more(c, records);
-	case HOSTS: return hosts_more(c);
-	case ROWS: return row_more(c, records);
-	case DIED: return died_more(c);
-	default: return free_more(c);
+	case HASH: return verify_hash_step(c, records);
+	case HOSTS: return verify_hosts_step(c);
+	case ROWS: return verify_row_step(c, records);
+	case DIED: return verify_died_step(c);
+	default: return verify_free_lists_step(c);
 	}
 }
 

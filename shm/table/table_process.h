@@ -19,8 +19,8 @@ struct name_process {
 };
 
 /* For a key of 1 to KEY_SHORT bytes. true: *ret was the process behind this name at one instant. */
-static inline __attribute__((always_inline)) bool table_process_now(const struct names *n, const void *key,
-								    uint32_t len, struct name_process *ret)
+static inline __attribute__((always_inline)) bool table_process_lookup(const struct names *n, const void *key,
+								       uint32_t len, struct name_process *ret)
 {
 	const struct tables *t = &n->table;
 	uint64_t state = tables_state(t), first, second;

@@ -19,7 +19,7 @@
 
 #define ASK_MS 10000 /* from SIGTERM to SIGKILL */
 #define INSIST_MS 5000
-#define LOOK_MS 20 /* between two looks at something that takes a while */
+#define LOOK_MS 20 /* the polling interval */
 #define STARTER_MS 5000
 #define CHILDREN (CLUSTER_SPACES + 8) /* of a keeper */
 #define LOG_LINES 10u                 /* how much of the log is shown if an agent does not start */

@@ -65,7 +65,7 @@ static void release(const char *key, uint32_t len)
 
 static void look(void)
 {
-	stage.found = table_process_now(stage.n, KEY, &stage.is);
+	stage.found = table_process_lookup(stage.n, KEY, &stage.is);
 }
 
 Test(table_process, short_name_leads_to_its_process)

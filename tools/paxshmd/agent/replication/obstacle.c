@@ -16,7 +16,7 @@ void obstacle_id_in_use(struct agent *a)
 	a->obstacles.id_in_use_until_ns = a->now_ns + ID_IN_USE_NS;
 }
 
-void obstacle_discount(struct agent *a, uint64_t ns)
+void obstacle_exclude_pause(struct agent *a, uint64_t ns)
 {
 	a->obstacles.served_ns += a->obstacles.served_ns ? ns : 0;
 }

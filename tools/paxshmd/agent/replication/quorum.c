@@ -65,7 +65,7 @@ void quorum_heard(struct agent *a, uint64_t at_ns)
 	a->quorum.is_unexpected = false;
 }
 
-void quorum_discount(struct agent *a, uint64_t ns)
+void quorum_exclude_pause(struct agent *a, uint64_t ns)
 {
 	a->quorum.last_heard_ns += a->quorum.none ? 0 : ns;
 	a->quorum.leaderless_ns += a->quorum.leaderless_ns ? ns : 0;

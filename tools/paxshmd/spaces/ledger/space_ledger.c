@@ -17,7 +17,7 @@ struct space_record space_ledger_record(const struct space_ledger *s, uint64_t s
 
 /* Whether a voter has sent all its records under the current list of voters. What it sent under an earlier list may
  * lack records that it has confirmed since. A voter without spaces sends nothing, and counts after SILENT_NS. */
-static bool has_told_under_this_list(const struct space_ledger *s, uint16_t voter, uint64_t now_ns)
+static bool is_synced_with_voter(const struct space_ledger *s, uint16_t voter, uint64_t now_ns)
 {
 	const struct ledger_peer *p = &s->peers[exchange_slot(s, voter)];
 
@@ -34,7 +34,7 @@ bool space_ledger_has_inherited(const struct space_ledger *s, uint64_t now_ns)
 	if (!s->config.spaces || voter_list_place(voters, s->config.self) < 0)
 		return true;
 	for (uint32_t i = 0; i < voters->n; i++)
-		told += voters->voters[i] == s->config.self || has_told_under_this_list(s, voters->voters[i], now_ns);
+		told += voters->voters[i] == s->config.self || is_synced_with_voter(s, voters->voters[i], now_ns);
 	return s->is_loaded && !s->table.n_pending && 2 * told > voters->n;
 }
 
