@@ -15,7 +15,7 @@ static const struct {
 	[JOB_INTERFACE] = { "interface", "PAXSHM_JOB_INTERFACE", "the name of a network interface, such as ib0" },
 	[JOB_PORTS] = { "ports", "PAXSHM_JOB_PORTS", "a range within 1 to 65535, such as 60000-60100" },
 	[JOB_RDMA] = { "rdma", "PAXSHM_JOB_RDMA", "auto or no" },
-	[JOB_TMPDIR] = { "tmpdir", "PAXSHM_JOB_TMPDIR", "an absolute path, which all nodes have" },
+	[JOB_TMPDIR] = { "tmpdir", "PAXSHM_JOB_TMPDIR", "an absolute path that exists on all nodes" },
 	[JOB_TIMEOUT] = { "timeout", "PAXSHM_JOB_TIMEOUT", "whole seconds, from 1 to 86400" },
 };
 

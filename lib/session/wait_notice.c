@@ -75,8 +75,8 @@ static __attribute__((noinline)) void look_at_holders(struct wait_notice *n)
 				    "minutes\n",
 				    who, what, POOL_STALL_MINUTES);
 		else
-			print_error("paxshm: %s does not answer; if it has ended, its %s is free in %u s\n", who, what,
-				    (unsigned)(ends_s - now_s));
+			print_error("paxshm: %s does not answer; if it has ended, its %s will be released in %u s\n",
+				    who, what, (unsigned)(ends_s - now_s));
 	}
 }
 
@@ -94,8 +94,7 @@ void wait_notice_look(struct wait_notice *n)
 	n->looks++;
 	n->looks_without_voter = has_voter ? 0 : n->looks_without_voter + 1;
 	if (n->looks_without_voter >= QUIET_LOOKS && !n->is_told && may_tell(n, renewed_ns))
-		print_error(
-			"paxshm: the pool has no voter that answers; this program waits for one (see paxctl status)\n");
+		print_error("paxshm: waiting for the pool's voter to respond (see paxctl status)\n");
 	else if (has_voter && n->looks >= QUIET_LOOKS && n->key_len)
 		look_at_holders(n);
 }

@@ -35,9 +35,9 @@ static const char *convert_check(const struct ring_request *q)
 static const char *permit_check(const struct ring_request *q)
 {
 	if (q->flags & REQUEST_NAME)
-		return "permit: a name is no semaphore";
+		return "permit: a name cannot be a semaphore";
 	if (!q->limit || !lock_access_valid(q->mode, q->limit))
-		return "permit: no such mode or limit";
+		return "permit: invalid mode or limit";
 	return acquire_check(q);
 }
 
@@ -125,9 +125,9 @@ static const char *ask_job_check(const struct ring_request *q)
 static const char *edge_check(const struct ring_request *q)
 {
 	if (q->call != CALL_NONE)
-		return "edge: no call waits for it";
+		return "edge: a wait report must not ask for an answer";
 	if (q->key_len == 0 || !lock_access_valid(q->mode, q->limit))
-		return "edge: no key, or no such mode or limit";
+		return "edge: no key, or an invalid mode or limit";
 	if (!q->more || q->more > ring_slots(sizeof(struct wait_report)))
 		return "edge: more or fewer bytes than a report has";
 	return q->flags ? "edge: unknown flags" : NULL;

@@ -162,7 +162,7 @@ static const char *check_holders(const struct tables *t, const struct snapshot_v
 			return "a holder's tokens out of range";
 		at = w.next;
 	}
-	return at ? "holders do not end where they should" : NULL;
+	return at ? "a corrupt list of holders" : NULL;
 }
 
 /* Checks the holders of a semaphore, which are listed newest first. */
@@ -190,7 +190,7 @@ static const char *check_permits(const struct tables *t, const struct snapshot_v
 		newer = w.delegation;
 		at = w.next;
 	}
-	return at ? "holders do not end where they should" : NULL;
+	return at ? "a corrupt list of holders" : NULL;
 }
 
 /* Checks a row that is kept only for LOCK_DIED. It has no queue; verify_died_step() checks its links. */

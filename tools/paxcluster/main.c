@@ -311,7 +311,7 @@ static int command_restart(struct options *o, struct cluster *c)
 	/* Waits only until the agent answers: other hosts may be down, so it may get no quorum. */
 	while (!host_status(c, n, &status)) {
 		if (paxshm_deadline_ms(0) >= deadline || !cluster_keeper(c, n).pid) {
-			print_error("paxcluster: host%u does not start: see %s\n", n, cluster_path(c, n, "log"));
+			print_error("paxcluster: host%u failed to start: see %s\n", n, cluster_path(c, n, "log"));
 			return EXIT_FAILED;
 		}
 		usleep(20000);
@@ -411,7 +411,7 @@ static const struct command {
 	  command_run,
 	  false,
 	  { run_options, parse, "-- CMD [ARGUMENT...]",
-	    "Starts a cluster, runs CMD with the assignments of start in its environment, and always stops the cluster "
+	    "Starts a cluster, runs CMD with the variables that paxcluster start prints, and always stops the cluster "
 	    "afterwards. Exits with the status of CMD.",
 	    NULL, NULL, NULL } },
 	{ "stop",
@@ -459,17 +459,12 @@ static error_t parse_command(int key, char *arg, struct argp_state *state)
 static const struct argp argp = {
 	.parser = parse_command,
 	.args_doc = "COMMAND [ARGUMENT...]",
-	.doc = "Clusters of paxshm agents on one machine, for demos, tests and benchmarks.\v"
-	       "Commands:\n"
-	       "  start                start a cluster: eval \"$(paxcluster start)\"\n"
-	       "  run -- CMD...        start a cluster for CMD, and stop it afterwards\n"
-	       "  stop DIR             stop the cluster and remove its directory\n"
-	       "  kill DIR N           kill the agent of host N, or its keeper (SIGKILL)\n"
-	       "  restart DIR N        restart host N without its earlier state\n"
-	       "  status DIR           list the hosts\n"
-	       "  leader DIR           print the number of the leading host\n"
-	       "\n"
-	       "More: paxcluster COMMAND --help, and paxcluster(1).",
+	.doc = "Runs clusters of paxshm agents on one machine, for demos, tests and benchmarks.\vCommands:\n  start    "
+	       "            start a cluster: eval \"$(paxcluster start)\"\n  run -- CMD...        start a cluster for "
+	       "CMD, and stop it afterwards\n  stop DIR             stop the cluster and remove its directory\n  kill "
+	       "DIR N           kill the agent of host N, or its keeper (SIGKILL)\n  restart DIR N        restart host "
+	       "N without its earlier state\n  status DIR           list the hosts\n  leader DIR           print the "
+	       "number of the leading host\n\nMore: paxcluster COMMAND --help, and paxcluster(1).",
 };
 
 int main(int argc, char **argv)

@@ -56,7 +56,7 @@ int convert_key(PyObject *object, void *ret_key)
 		key->len = (size_t)len;
 		memcpy(key->bytes, PyBytes_AsString(bytes), key->len);
 	} else {
-		PyErr_Format(PyExc_ValueError, "a key has 1 to %d bytes, not %zd%s", PAXSHM_KEY_MAX, len,
+		PyErr_Format(PyExc_ValueError, "a key must have 1 to %d bytes, not %zd%s", PAXSHM_KEY_MAX, len,
 			     len ? "; for a path, use paxshm.file_key(path) as the key, or paxshm.FileLock" : "");
 	}
 	Py_DECREF(bytes);

@@ -96,7 +96,7 @@ static PyObject *held_get_value(PyObject *Py_UNUSED(module), PyObject *self)
 static bool convert_value(PyObject *object, struct value *ret)
 {
 	if (!PyBytes_Check(object) && !PyByteArray_Check(object) && !PyMemoryView_Check(object)) {
-		PyErr_Format(PyExc_TypeError, "a value is bytes or None, not %R", (PyObject *)Py_TYPE(object));
+		PyErr_Format(PyExc_TypeError, "a value must be bytes or None, not %R", (PyObject *)Py_TYPE(object));
 		return false;
 	}
 	PyObject *bytes = PyBytes_FromObject(object);

@@ -28,7 +28,7 @@ class Counter:
     def set(self, number: int, *, if_absent: bool = False) -> None:
         """Create the counter, or make it count again from this number. With if_absent, leave one that exists."""
         if not -2**63 <= operator.index(number) < 2**63:
-            raise OverflowError(f"a counter has 64 bits, and {number} needs more")
+            raise OverflowError(f"{number} does not fit into a counter's 64 bits")
         with self._lock:
             self._lock.set_value(b"%d" % number, if_absent=if_absent)
 

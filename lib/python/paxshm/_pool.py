@@ -36,7 +36,7 @@ def join(pool: Union[str, "os.PathLike[str]"], *, filelock: bool = False) -> Non
     """
     name = os.fsencode(pool)
     if b"\0" in name:
-        raise ValueError("the name of a pool has no NUL")
+        raise ValueError("the name of a pool must not contain a NUL")
     package = importlib.import_module("filelock") if filelock else None
     with _joining.setdefault(os.getpid(), threading.RLock()):
         changed = _paxshm.join(name)

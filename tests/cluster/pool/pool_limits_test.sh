@@ -121,7 +121,7 @@ links_that_become_symbolic_work() { quirk symlinks && keeps_a_value "$pool"; }
 
 no_key_is_written_where_modes_cannot_change() {
 	quirk acl+fixed
-	lock_fails 69 'choose a file system with modes' "$pool"
+	lock_fails 69 'choose a file system that supports Unix permissions' "$pool"
 	[ -z "$(ls -A "$pool")" ] || fail "$(ls -la "$pool")"
 }
 

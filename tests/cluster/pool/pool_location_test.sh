@@ -142,7 +142,7 @@ a_misspelt_name_makes_no_second_pool() {
 		declines 'a blank or a quote' PAXSHM_POOL="$wrong" $lock
 	done
 	for wrong in 'spelt # for all' '$spelt' 'my${spelt}' '~spelt'; do
-		declines 'no shell has read' PAXSHM_POOL="$wrong" $lock
+		declines 'contains an unexpanded' PAXSHM_POOL="$wrong" $lock
 	done
 	declines 'but there is spelt' PAXSHM_POOL=Spelt $lock
 	refuses 1 'but there is spelt' n1 paxctl serve SPELT

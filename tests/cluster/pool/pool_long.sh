@@ -102,7 +102,7 @@ a_full_cluster_is_reported() {
 	until_true "the voter logs the server" has_logged_server full 1
 	on n1 reserve_ids "$HOME/.paxshm/full" 1024 "$(id_of_server full)" || fail "not all ids were given out"
 	on n1 paxctl job --join full --timeout 8 -- true 2>"$work/said" && fail "a job has found a place"
-	[ "$(grep -c 'the pool full is full: it has room for 1022 agents' "$work/said")" = 2 ] || fail "$(cat "$work/said")"
+	[ "$(grep -c 'the pool full is full: its limit is 1022 agents' "$work/said")" = 2 ] || fail "$(cat "$work/said")"
 	task n1 full paxctl lock k -- true 2>"$work/said" || fail "a task does not wait for a place"
 	grep -q '^paxshm: waiting: the pool full is full' "$work/said" || fail "a task waits in silence: $(cat "$work/said")"
 	stop h1.full

@@ -63,7 +63,7 @@ tells() {
 	[ "$(messages "$here/$1" | wc -l)" = 1 ] && grep -qx -- "paxshm: $2" "$here/$1" ||
 		fail "job $1 says: $(cat "$here/$1")"
 }
-tells_of_88() { tells "$1" "job 88 on n1 does not answer; if it has ended, its $2 is free in [12]\?[0-9] s"; }
+tells_of_88() { tells "$1" "job 88 on n1 does not answer; if it has ended, its $2 will be released in [12]\?[0-9] s"; }
 
 # The killed holder ran the voter, so the next voter has never had a link to it.
 a_killed_holder_that_was_the_voter_is_named() {
@@ -127,7 +127,7 @@ a_voter_that_does_not_answer_is_told() {
 	until_true 'the voter grants no lock' is_refused
 	inside only paxctl lock k -- true 2>"$here/1" &
 	inside only paxctl lock local -- true 2>"$here/2" & # waits at the gate, without the agent
-	for id in 1 2; do tells $id 'the pool has no voter that answers; .*'; done
+	for id in 1 2; do tells $id "waiting for the pool's voter to respond .*"; done
 }
 
 a_job_can_be_inspected() {

@@ -187,7 +187,6 @@ for name in $hosts; do
 	until_true "$name names the cause" shows "$name" '^cause .*have lost their state'
 done
 until_true 'so does a space that does not exist' on vote1 sh -c 'paxctl --space user-7 status | grep "^cause .*lost their state"'
-grep 'No action is needed' "$work"/*/log && fail 'a log promises a recovery'
 
 # ---- each line that docs/admin.md quotes must have been printed ----
 

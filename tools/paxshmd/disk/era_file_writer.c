@@ -25,8 +25,8 @@ static void log_unreadable(const char *path, int error)
 			 log_quote(path));
 	else if (error == -EBADMSG)
 		log_line(LOG_ERR,
-			 "event=record.unreadable file=%s text=\"this era file has no valid entry for this host: this "
-			 "voter votes again when all other voters are connected, and then rewrites the file\"",
+			 "event=record.unreadable file=%s text=\"this era file has no valid entry for this host: it "
+			 "cannot vote until all other voters are connected, and will then rewrite the file\"",
 			 log_quote(path));
 	else
 		log_line(LOG_ERR,

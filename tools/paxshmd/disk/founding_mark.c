@@ -187,8 +187,8 @@ void founding_mark_revoke(const struct config *c, const char *path)
 
 	if (strcmp(name, FIRST) ? unlink(path) : truncate(path, 0))
 		log_line(LOG_WARNING,
-			 "event=mark.left file=%s error=%s text=\"no cluster was created: remove this founding mark "
-			 "before the next --bootstrap\"",
+			 "event=mark.left file=%s error=%s text=\"no cluster was created: remove this file before the "
+			 "next --bootstrap\"",
 			 log_quote(path), log_quote(strerror(errno)));
 	files_sync_directory(c->state);
 }

@@ -81,12 +81,13 @@ int config_add_space(struct config *c, const char *name, struct config_space ent
 	if (config_take_name(line, "space", name, entry.name, sizeof(entry.name)))
 		return -1;
 	if (!space_id(name) && !space_user_name(name) && strcmp(name, SPACE_USER) != 0)
-		return config_wrong(
-			line,
-			"space \"%s\": this name is not allowed; write \"" SPACE_USER "\", \"" SPACE_USER_PREFIX
-			"NAME\", \"" SPACE_USER_PREFIX "UID\", \"" SPACE_USER_PREFIX NAME_SERVICE_NAME
-			"DIGITS\" for a name of digits, or for a group another name of letters, digits, - and _",
-			name);
+		return config_wrong(line,
+				    "space \"%s\": this name is not allowed; write \"" SPACE_USER
+				    "\", \"" SPACE_USER_PREFIX "NAME\", \"" SPACE_USER_PREFIX
+				    "UID\", \"" SPACE_USER_PREFIX NAME_SERVICE_NAME
+				    "DIGITS\" for a numeric user name; a group's space may have any other name of "
+				    "letters, digits, - and _",
+				    name);
 	if (!is_for_group && has_gid)
 		return config_wrong(line, "space \"%s\" is a user's own; remove gid, or give the space another name",
 				    name);
