@@ -241,7 +241,7 @@ Test(lease, an_unlock_after_a_pause_of_all_hosts_succeeds)
 	rig_end();
 }
 
-Test(lease, who_only_ever_asks_for_its_lock_hears_that_the_keeper_is_gone)
+Test(lease, a_program_that_only_acquires_learns_that_the_keeper_is_gone)
 {
 	paxshm_lock_handle *l;
 	int rc;

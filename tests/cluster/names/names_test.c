@@ -151,7 +151,7 @@ static void *find_ready(void *context)
 }
 
 /* From the second round on, the callers pass the dead program's token as `newer`, and so wait for its successor. */
-Test(names, who_looks_before_the_server_is_ready_gets_its_address_on_every_host)
+Test(names, a_lookup_before_the_server_is_ready_gets_its_address_on_every_host)
 {
 	struct finder f[12];
 	uint64_t newer = 0;

@@ -91,7 +91,7 @@ static int say(const char *text, size_t len)
 	return fd;
 }
 
-Test(strangers, who_is_refused_has_one_clear_line_in_each_log)
+Test(strangers, a_refused_peer_has_one_clear_line_in_each_log)
 {
 	static const struct {
 		unsigned host;

@@ -128,7 +128,7 @@ static void expect_nothing_wrong(void)
 }
 
 /* The control: without TLS the faults do deliver wrong frames, which shows that these tests can detect them. */
-Test(tap, who_stands_between_plain_links_changes_them)
+Test(tap, a_man_in_the_middle_can_alter_plain_links)
 {
 	struct tap *r = begin_taped(&(struct tls_keys){ 0 });
 
@@ -214,7 +214,7 @@ static void end_taped(struct tap *r)
 	tap_free(r);
 }
 
-Test(tap, who_stands_between_plain_agents_reads_the_names_of_locks)
+Test(tap, a_man_in_the_middle_reads_the_keys_of_plain_agents)
 {
 	struct tap *r = start_taped(true);
 	struct counter *c = counter_new(LOCK);
@@ -227,7 +227,7 @@ Test(tap, who_stands_between_plain_agents_reads_the_names_of_locks)
 }
 
 /* Programs on both hosts must keep taking turns with a lock, however the proxy corrupts their link. */
-Test(tap, who_stands_between_agents_reads_nothing_and_changes_nothing)
+Test(tap, a_man_in_the_middle_reads_and_alters_nothing_with_encryption)
 {
 	struct tap *r = start_taped(false);
 	struct counter *c = counter_new(LOCK);

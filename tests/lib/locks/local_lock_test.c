@@ -119,7 +119,7 @@ Test(local_lock, by_key_it_needs_no_agent_either)
 	cr_expect_eq(TESTBED_SAW(acquires), 1);
 }
 
-Test(local_lock, who_waits_in_the_line_is_handed_the_lock_while_the_agent_is_away)
+Test(local_lock, a_queued_waiter_is_handed_the_lock_while_the_agent_is_away)
 {
 	paxshm_lock_handle *l = warm(ours);
 	struct waiter w = { 0 };
@@ -171,7 +171,7 @@ static uint32_t they_left(paxshm_lock_handle *l, uint64_t when_ns)
 	return left;
 }
 
-Test(local_lock, a_deadline_ends_the_wait_and_who_comes_back_at_once_stands_where_he_stood)
+Test(local_lock, a_deadline_ends_the_wait_and_an_immediate_retry_keeps_its_position)
 {
 	paxshm_lock_handle *l = warm(ours), *again = handle(theirs);
 	struct waiter w = { 0 };
@@ -185,7 +185,7 @@ Test(local_lock, a_deadline_ends_the_wait_and_who_comes_back_at_once_stands_wher
 	cr_expect_eq(TESTBED_SAW(acquires), 1);
 }
 
-Test(local_lock, who_comes_back_much_later_stands_behind_those_who_came_meanwhile)
+Test(local_lock, a_late_retry_queues_behind_newer_waiters)
 {
 	paxshm_lock_handle *l = warm(ours), *again = handle(theirs);
 	struct waiter w = { 0 };
@@ -303,7 +303,7 @@ Test(local_lock, without_a_lease_return_does_not_join_a_line)
 	cr_expect_eq(acquire_as(handle(theirs), 0, 0, PAXSHM_RETURN, 0, NULL), -ENETUNREACH);
 }
 
-Test(local_lock, who_is_not_to_wait_without_quorum_leaves_the_line_when_the_lease_ends)
+Test(local_lock, a_waiter_that_needs_a_quorum_leaves_the_queue_when_the_lease_ends)
 {
 	struct waiter w = { .no_quorum = PAXSHM_RETURN };
 
@@ -315,7 +315,7 @@ Test(local_lock, who_is_not_to_wait_without_quorum_leaves_the_line_when_the_leas
 }
 
 /* A waiter that gives up without a quorum (PAXSHM_RETURN) must keep waiting if the agent has merely closed the gate. */
-Test(local_lock, who_is_not_to_wait_without_quorum_keeps_its_place_as_long_as_there_is_one)
+Test(local_lock, a_waiter_that_needs_a_quorum_keeps_its_position_while_there_is_one)
 {
 	struct waiter w = { .no_quorum = PAXSHM_RETURN };
 	paxshm_lock_handle *l = warm(ours);
@@ -349,7 +349,7 @@ static paxshm_session *granted_late(paxshm_lock_handle **ret)
 	return s;
 }
 
-Test(local_lock, who_gave_up_and_comes_again_does_not_wait_for_himself, .timeout = 60)
+Test(local_lock, a_retry_does_not_wait_for_its_own_late_grant, .timeout = 60)
 {
 	paxshm_lock_handle *l;
 	paxshm_session *s = granted_late(&l);
@@ -359,7 +359,7 @@ Test(local_lock, who_gave_up_and_comes_again_does_not_wait_for_himself, .timeout
 	cr_expect_eq(paxshm_close(s), 0);
 }
 
-Test(local_lock, nor_is_he_told_that_it_is_busy, .timeout = 60)
+Test(local_lock, a_try_is_not_refused_because_of_its_own_late_grant, .timeout = 60)
 {
 	paxshm_lock_handle *l;
 	paxshm_session *s = granted_late(&l);
@@ -368,7 +368,7 @@ Test(local_lock, nor_is_he_told_that_it_is_busy, .timeout = 60)
 	cr_expect_eq(paxshm_close(s), 0);
 }
 
-Test(local_lock, nor_does_he_when_the_answer_is_seen_later_than_the_gate, .timeout = 60)
+Test(local_lock, a_retry_succeeds_if_its_late_grant_is_seen_after_the_gate, .timeout = 60)
 {
 	struct waiter w = { 0 };
 	paxshm_session *s = granted_late(&w.lock);
@@ -456,7 +456,7 @@ Test(local_lock, a_gate_of_another_key_is_left_alone_and_the_agent_asked)
 	cr_expect_eq(TESTBED_SAW(acquires), 3, "and remembered anew");
 }
 
-Test(local_lock, who_waits_in_a_line_that_was_for_another_key_leaves_it)
+Test(local_lock, a_waiter_leaves_a_queue_that_was_for_another_key)
 {
 	paxshm_lock_handle *l = warm(ours);
 	struct waiter w = { 0 };
@@ -495,7 +495,7 @@ Test(local_lock, a_gate_that_another_life_opened_does_not_count)
 
 /* ---- death and loss ---- */
 
-Test(local_lock, who_waits_for_a_dead_owner_is_told)
+Test(local_lock, a_waiter_learns_that_the_owner_died)
 {
 	struct waiter w = { 0 };
 
@@ -669,7 +669,7 @@ Test(local_lock, a_lock_that_the_host_keeps_is_nobodys)
 	cr_expect_eq(who.session, 2);
 }
 
-Test(local_lock, who_tries_on_a_host_that_is_cut_off_is_told_of_that_if_he_asked_for_it)
+Test(local_lock, a_try_on_a_cut_off_host_reports_no_quorum_on_request)
 {
 	paxshm_lock_handle *owner = handle(ours), *l = handle(theirs);
 

@@ -24,7 +24,7 @@ static int ask(size_t max)
 	return paxshm_waiters(s, "k", 1, waiters, max);
 }
 
-Test(waiters, who_waits_here_is_named_oldest_first_and_hosts_come_behind)
+Test(waiters, local_waiters_are_listed_oldest_first_and_before_hosts)
 {
 	uint64_t now_ns = sys_coarse_ns();
 
@@ -84,7 +84,7 @@ Test(waiters, answers_stand_at_the_callers_stride)
 	cr_expect_eq(wide[1].later_field, 2);
 }
 
-Test(waiters, who_left_or_has_become_the_owner_does_not_wait)
+Test(waiters, a_waiter_that_left_or_became_the_owner_is_not_listed)
 {
 	plain_open(host);
 	uint32_t count = plain_take(host, 1, 1);
@@ -115,7 +115,7 @@ Test(waiters, another_hosts_lock_shows_hosts_alone)
 	cr_expect_str_eq(waiters[1].who.host, "host3");
 }
 
-Test(waiters, who_waits_through_the_agent_is_named_among_the_others_by_age)
+Test(waiters, a_waiter_at_the_agent_is_listed_among_the_others_by_age)
 {
 	plain_open(host);
 	plain_take(host, 1, 1);
@@ -158,7 +158,7 @@ Test(waiters, of_another_hosts_lock_the_programs_of_this_host_and_each_hosts_mod
 	cr_expect_eq(ask(8), 2);
 }
 
-Test(waiters, who_stands_at_the_gate_of_this_host_waits_while_another_host_has_the_lock)
+Test(waiters, a_waiter_at_the_gate_is_listed_while_another_host_has_the_lock)
 {
 	plain_open(host);
 	plain_take(host, 1, 1);

@@ -250,7 +250,7 @@ static int acquire_as(paxshm_lock_handle *l, uint32_t flags, uint32_t no_quorum)
 	return paxshm_lock_acquire(l, &how, NULL);
 }
 
-Test(call, who_wants_no_waiting_or_word_of_no_quorum_hears_of_an_agent_that_stands_still)
+Test(call, a_try_or_a_call_that_needs_a_quorum_notices_a_stalled_agent)
 {
 	paxshm_session *s[] = { testbed_open(20), testbed_open(20) };
 	const struct ring_request filler = { .op = REQUEST_GATE, .call = CALL_NONE, .gate = 1 };
@@ -302,7 +302,7 @@ static void *steps(void *over)
 	return NULL;
 }
 
-Test(call, who_wants_word_of_no_quorum_waits_as_long_as_the_agent_takes_steps)
+Test(call, a_call_that_needs_a_quorum_waits_while_the_agent_makes_progress)
 {
 	paxshm_session *s = testbed_open(20);
 	struct paxshm_acquire how = PAXSHM_INIT(how);

@@ -53,7 +53,7 @@ EACH_ENGINE(a_sealed_link_that_is_dropped_hears_nothing_more_and_comes_back)
 	end_nodes();
 }
 
-Test(framing, who_refuses_a_sealed_hello_says_why)
+Test(framing, the_refusal_of_an_encrypted_hello_gives_its_reason)
 {
 	prepare_both();
 	give_key(&node_a, 'k', false);

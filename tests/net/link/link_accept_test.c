@@ -91,7 +91,7 @@ EACH_ENGINE(who_begins_a_hello_and_stops_makes_room)
 	end_nodes();
 }
 
-Test(link_accept, who_begins_a_handshake_and_stops_makes_room)
+Test(link_accept, a_stalled_handshake_is_evicted)
 {
 	struct tls_context *tls_context;
 	struct tls_connection *seal;

@@ -125,7 +125,7 @@ Test(link_peers, two_hosts_that_connect_once_at_the_same_time_keep_one_link)
 	end_nodes();
 }
 
-Test(link_peers, who_stops_knocking_waits)
+Test(link_peers, a_host_that_stops_its_reverse_connects_waits)
 {
 	prepare_both();
 	node_b.peers[0].dial = false;

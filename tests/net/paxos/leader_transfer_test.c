@@ -72,7 +72,7 @@ Test(leader_transfer, takes_back_the_promise_of_the_own_acceptor)
 	cr_assert_not_null(core_said(c, PAXOS_PROMISE, 0));
 }
 
-Test(leader_transfer, who_gave_the_office_away_stands_no_sooner_than_a_lease_later)
+Test(leader_transfer, a_former_leader_waits_for_a_lease_before_it_runs_again)
 {
 	struct core *c = leader_of(3);
 

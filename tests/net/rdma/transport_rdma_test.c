@@ -162,7 +162,7 @@ Test(transport_rdma, a_frame_is_handed_out_before_the_bell_is_read_and_the_bell_
 	end_nodes();
 }
 
-Test(transport_rdma, who_polls_is_handed_a_frame_without_a_turn_of_the_loop)
+Test(transport_rdma, polling_delivers_a_frame_without_a_turn_of_the_loop)
 {
 	begin_with_rdma();
 	change_over();

@@ -264,7 +264,7 @@ Test(tls, a_server_with_a_certificate_and_no_key_is_refused)
 	end();
 }
 
-Test(tls, who_does_not_speak_tls_is_told_from_who_does)
+Test(tls, plain_peers_are_distinguished_from_tls_peers)
 {
 	begin_with("a", "a");
 	give(&dialling, NULL, 0, 1);

@@ -94,7 +94,7 @@ Test(gate_offer, at_whatever_count_it_is_expected)
 	}
 }
 
-Test(gate_offer, who_comes_gets_what_nobody_took)
+Test(gate_offer, a_newcomer_gets_an_offer_that_nobody_took)
 {
 	struct gate_place third = gate_space_place(3);
 
@@ -105,7 +105,7 @@ Test(gate_offer, who_comes_gets_what_nobody_took)
 	cr_assert_not(third.died);
 }
 
-Test(gate_offer, who_comes_waits_behind_one_who_took_it)
+Test(gate_offer, a_newcomer_waits_if_the_offer_was_taken)
 {
 	struct gate_place third = gate_space_place(3);
 
@@ -122,7 +122,7 @@ Test(gate_offer, who_comes_waits_behind_one_who_took_it)
 }
 
 /* Another process has frozen the offer before it was accepted, and stopped there. The recipient resolves it. */
-Test(gate_offer, who_expects_it_ends_anothers_doubt)
+Test(gate_offer, the_recipient_resolves_an_offer_that_another_process_froze)
 {
 	struct gate_place p = gate_space_place(2);
 
@@ -135,7 +135,7 @@ Test(gate_offer, who_expects_it_ends_anothers_doubt)
 	cr_assert(gate_free(&space->gates[1], 2, p.count));
 }
 
-Test(gate_offer, who_expects_it_elsewhere_does_not_take_it)
+Test(gate_offer, a_recipient_at_another_gate_does_not_take_the_offer)
 {
 	struct gate_place p = { .gate = 2, .slot = 2, .record = 2 };
 

@@ -133,7 +133,7 @@ Test(gate_read, line_is_told_oldest_first)
 	cr_expect_eq(sleepers[0].slot, 3);
 }
 
-Test(gate_read, who_has_left_does_not_stand)
+Test(gate_read, a_waiter_that_has_left_is_not_queued)
 {
 	uint32_t waiting;
 

@@ -53,7 +53,7 @@ Test(gate_repair, a_dead_owners_gate_is_handed_on_and_the_next_is_told)
 }
 
 /* gate_hand() must fail once the dead waiter's record is retired. After an earlier one, gate_sweep() frees the gate. */
-Test(gate_repair, who_died_watching_is_handed_nothing)
+Test(gate_repair, a_dead_watcher_is_handed_nothing)
 {
 	struct gate_place p = gate_space_place(2);
 	uint32_t gate = 0;
@@ -75,7 +75,7 @@ Test(gate_repair, who_died_watching_is_handed_nothing)
 }
 
 /* A waiter got the gate while it spun, and its lease then expired. The agent must tell it so through its record. */
-Test(gate_repair, who_was_handed_the_gate_by_the_word_learns_that_it_has_lapsed)
+Test(gate_repair, a_waiter_that_got_the_gate_by_the_word_learns_that_it_has_lapsed)
 {
 	struct gate_place p = gate_space_place(2);
 	uint32_t owner, count;
@@ -92,7 +92,7 @@ Test(gate_repair, who_was_handed_the_gate_by_the_word_learns_that_it_has_lapsed)
 }
 
 /* The expired acquisition is that of another thread of the session, so the waiter must keep its place. */
-Test(gate_repair, who_watches_while_his_session_lapses_stays_in_the_line)
+Test(gate_repair, a_watcher_stays_queued_when_its_session_lapses)
 {
 	struct gate_place p = gate_space_place(2);
 
@@ -122,7 +122,7 @@ Test(gate_repair, the_sweep_takes_bites_and_looks_at_every_gate)
 	cr_assert_eq(at, 3);
 }
 
-Test(gate_repair, who_ends_in_order_leaves_his_gate_and_no_death)
+Test(gate_repair, a_clean_exit_frees_the_gate_and_reports_no_death)
 {
 	uint32_t at = 1;
 
@@ -136,7 +136,7 @@ Test(gate_repair, who_ends_in_order_leaves_his_gate_and_no_death)
 }
 
 /* A session closes without having seen its grant. The owner-died flag of that grant must go to the next owner. */
-Test(gate_repair, who_ends_in_order_without_a_release_takes_no_news_with_him)
+Test(gate_repair, a_clean_exit_without_a_release_keeps_the_died_flag)
 {
 	uint32_t at = 1;
 
@@ -167,7 +167,7 @@ Test(gate_repair, a_dead_waiter_is_passed_over_and_then_forgotten)
 	cr_assert_eq(gate_reclaim_record(&view, 2), GATE_DONE);
 }
 
-Test(gate_repair, who_died_before_he_was_pushed_is_forgotten_at_once)
+Test(gate_repair, a_waiter_that_died_before_it_was_pushed_is_forgotten_at_once)
 {
 	uint32_t gate = 0;
 
@@ -179,7 +179,7 @@ Test(gate_repair, who_died_before_he_was_pushed_is_forgotten_at_once)
 	cr_assert_eq(state_of(2), GATE_RECORD_FREE);
 }
 
-Test(gate_repair, who_dies_when_chosen_gives_the_gate_to_the_agent)
+Test(gate_repair, the_gate_goes_to_the_agent_if_the_chosen_waiter_dies)
 {
 	uint32_t gate = 0;
 
@@ -196,7 +196,7 @@ Test(gate_repair, who_dies_when_chosen_gives_the_gate_to_the_agent)
 	cr_assert_not(p3.died); /* the dead session never held the lock */
 }
 
-Test(gate_repair, who_dies_before_he_took_up_his_grant_leaves_the_line_first)
+Test(gate_repair, a_waiter_that_dies_before_it_takes_its_grant_is_dequeued_first)
 {
 	struct gate_pass pass = gate_space_pass(1, 11);
 	uint32_t gate = 0;
@@ -281,7 +281,7 @@ Test(gate_repair, a_lapsed_grant_is_waited_for_again)
 	cr_assert_eq(gate_look(&view, &p2, true), GATE_MINE);
 }
 
-Test(gate_repair, who_waits_goes_on_waiting_through_a_lapse)
+Test(gate_repair, a_waiter_keeps_waiting_through_a_lapse)
 {
 	take(1);
 	struct gate_place p2 = comes(2);

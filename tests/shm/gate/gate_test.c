@@ -25,7 +25,7 @@ Test(gate, a_free_gate_is_taken_and_freed_by_one_swap_each)
 	cr_assert_not(gate_free(&space->gates[1], 3, 11));
 }
 
-Test(gate, release_is_for_the_owner_and_his_count_only)
+Test(gate, a_release_needs_the_right_owner_and_count)
 {
 	struct gate_pass other = gate_space_pass(4, 11), older = gate_space_pass(3, 10),
 			 nowhere = { .gate = 9, .slot = 3, .count = 11 };
@@ -37,7 +37,7 @@ Test(gate, release_is_for_the_owner_and_his_count_only)
 	cr_assert_eq(word(), gate_word(11, 0, 3, 0));
 }
 
-Test(gate, who_arrives_at_a_free_gate_takes_it)
+Test(gate, a_newcomer_takes_a_free_gate)
 {
 	struct gate_place p = gate_space_place(3);
 
@@ -59,7 +59,7 @@ static struct gate_place watches(uint32_t slot)
 	return p;
 }
 
-Test(gate, who_watches_is_handed_the_gate_by_the_word_alone)
+Test(gate, a_watcher_is_handed_the_gate_by_the_word_alone)
 {
 	take(1);
 	struct gate_place p = watches(2);
@@ -71,7 +71,7 @@ Test(gate, who_watches_is_handed_the_gate_by_the_word_alone)
 	cr_assert_not(gate_hand(&view, &space->gates[1], 2, 12)); /* there is no waiter */
 }
 
-Test(gate, who_sleeps_or_has_somebody_behind_him_watches_no_more)
+Test(gate, a_waiter_stops_watching_when_it_sleeps_or_has_a_successor)
 {
 	take(1);
 	struct gate_place p2 = watches(2);
@@ -131,7 +131,7 @@ Test(gate, a_hint_to_a_record_at_another_gate_is_not_believed)
 	hands(1, 11, 2);
 }
 
-Test(gate, who_waits_awake_is_handed_the_gate_without_a_wake)
+Test(gate, a_spinning_waiter_is_handed_the_gate_without_a_wake)
 {
 	struct gate_pass pass = gate_space_pass(1, 11);
 	struct gate_place p = gate_space_place(2);
@@ -142,7 +142,7 @@ Test(gate, who_waits_awake_is_handed_the_gate_without_a_wake)
 	is_mine(&p, 12);
 }
 
-Test(gate, the_chosen_one_helps_himself_when_the_releaser_does_not_come)
+Test(gate, the_chosen_waiter_takes_the_gate_if_the_releaser_stalls)
 {
 	struct gate_pass pass = gate_space_pass(1, 11);
 
@@ -157,7 +157,7 @@ Test(gate, the_chosen_one_helps_himself_when_the_releaser_does_not_come)
 	hands(2, 12, 3);
 }
 
-Test(gate, who_leaves_is_passed_over)
+Test(gate, a_waiter_that_leaves_is_skipped)
 {
 	take(1);
 	struct gate_place p2 = comes(2), p3 = comes(3);
@@ -186,7 +186,7 @@ Test(gate, when_all_have_left_the_gate_is_free)
 	comes(2); /* record 2 can queue again, because the acquisition count has changed */
 }
 
-Test(gate, who_leaves_and_comes_back_stands_where_he_stood)
+Test(gate, a_waiter_that_leaves_and_returns_keeps_its_position)
 {
 	take(1);
 	struct gate_place p2 = comes(2), again = gate_space_place(2);
@@ -345,7 +345,7 @@ Test(gate, opening_hands_the_gate_to_the_oldest_or_frees_it)
 	cr_assert_eq(space->gates[2].word, gate_word(0, 0, 0, 0));
 }
 
-Test(gate, who_arrives_at_the_agents_gate_tells_the_agent)
+Test(gate, a_newcomer_at_the_agents_gate_notifies_the_agent)
 {
 	struct gate_place p = { .gate = 2, .slot = 3, .record = 3 };
 
@@ -446,7 +446,7 @@ Test(gate, nothing_begins_at_a_gate_that_a_session_owns)
 	cr_assert_eq(count, 7);
 }
 
-Test(gate, died_is_told_to_the_next_and_cleared_by_his_release)
+Test(gate, died_is_reported_to_the_next_owner_and_cleared_by_its_release)
 {
 	uint32_t count;
 	bool died = false;
@@ -523,7 +523,7 @@ Test(gate, nothing_is_given_after_the_gate_was_closed_again)
 
 /* An agent chooses one thread of a session, and dies before its swap. The next agent grants the gate to another thread
  * of that session. gate_close() voids the choice; otherwise both threads would own the gate. */
-Test(gate, who_was_chosen_before_the_closing_has_no_part_in_what_is_given_to_his_session)
+Test(gate, a_waiter_chosen_before_the_closing_does_not_share_a_later_grant_to_its_session)
 {
 	struct gate_place p = { .gate = 2, .slot = 7, .record = 8 };
 	struct gate_pass open;
@@ -538,7 +538,7 @@ Test(gate, who_was_chosen_before_the_closing_has_no_part_in_what_is_given_to_his
 	cr_assert_eq(space->gates[2].word, gate_word(2, 8, 7, 0));
 }
 
-Test(gate, who_declines_leaves_line_and_death_to_the_agent)
+Test(gate, declining_leaves_the_queue_and_the_died_flag_to_the_agent)
 {
 	uint32_t count;
 	bool died;
@@ -555,7 +555,7 @@ Test(gate, who_declines_leaves_line_and_death_to_the_agent)
 	cr_assert(p.died);
 }
 
-Test(gate, declining_is_for_the_owner_and_his_count_only)
+Test(gate, declining_needs_the_right_owner_and_count)
 {
 	take(3);
 	cr_assert_eq(gate_decline(&view, 1, 4, 11), GATE_LOST);
@@ -622,7 +622,7 @@ Test(gate, a_line_that_makes_no_sense_is_left_to_the_agent)
 	cr_assert_eq(gate_open(&view, &pass), GATE_CORRUPT);
 }
 
-Test(gate, who_arrives_over_nonsense_becomes_the_end_of_the_line)
+Test(gate, a_newcomer_at_a_corrupt_queue_becomes_its_end)
 {
 	space->gates[1].word = gate_word(11, 900, 1, 0);
 	comes(2);

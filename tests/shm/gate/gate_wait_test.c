@@ -96,7 +96,7 @@ Test(gate_wait, a_wait_is_cancelled_asleep_and_before_it_sleeps)
 	cr_assert_eq(gate_wait(&view, &p, &w.wait_limit), -ECANCELED);
 }
 
-Test(gate_wait, who_comes_to_the_agents_gate_is_told_to_tell_it)
+Test(gate_wait, a_newcomer_at_the_agents_gate_is_told_to_notify_the_agent)
 {
 	struct gate_place p = { .gate = 2, .slot = 3, .record = 3 };
 	struct gate_pass open;
@@ -109,7 +109,7 @@ Test(gate_wait, who_comes_to_the_agents_gate_is_told_to_tell_it)
 }
 
 /* A single waiter watches the word before it sleeps. Meanwhile it can get the gate without a wake-up. */
-Test(gate_wait, who_looks_at_the_word_is_handed_the_gate_by_it)
+Test(gate_wait, a_waiter_that_watches_the_word_is_handed_the_gate_by_it)
 {
 	struct waiter w = { .wait_limit = patient, .slot = 2 };
 	uint32_t count = take(1), bell = space->records[2].bell, handed = 0;

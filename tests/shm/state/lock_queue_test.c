@@ -153,7 +153,7 @@ Test(lock_queue, what_one_shares_is_granted_again_without_a_change)
 	cr_assert_eq(memcmp(&before, &after, sizeof(before)), 0);
 }
 
-Test(lock_queue, who_has_it_in_one_mode_must_release_before_it_asks_in_the_other)
+Test(lock_queue, a_holder_must_release_before_it_asks_for_the_other_mode)
 {
 	acquire(1, A, PR);
 	cr_assert_eq(acquire(1, A, EX), LOCK_BUSY);
@@ -183,7 +183,7 @@ Test(lock_queue, a_try_that_does_not_fit_is_told_so)
 	cr_assert_eq(state_value(&s, A).waiting + state_value(&s, B).waiting, 1);
 }
 
-Test(lock_queue, who_would_write_is_not_starved)
+Test(lock_queue, a_writer_is_not_starved)
 {
 	acquire(1, A, PR);
 	cr_assert_eq(acquire(2, A, EX), LOCK_QUEUED);
@@ -305,7 +305,7 @@ Test(lock_queue, only_a_share_of_the_host_is_refilled)
 	cr_assert_eq(tables_hash(s.tables), hash);
 }
 
-Test(lock_queue, who_waits_no_more_does_not_keep_others_from_sharing)
+Test(lock_queue, a_withdrawn_waiter_does_not_block_readers)
 {
 	acquire(1, A, PR);
 	acquire(2, A, EX);
@@ -316,7 +316,7 @@ Test(lock_queue, who_waits_no_more_does_not_keep_others_from_sharing)
 	cr_assert_eq(state_value(&s, A).waiting, 0);
 }
 
-Test(lock_queue, who_died_waiting_does_not_keep_others_from_sharing)
+Test(lock_queue, a_dead_waiter_does_not_block_readers)
 {
 	acquire(1, A, PR);
 	acquire(2, A, EX);

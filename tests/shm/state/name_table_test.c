@@ -254,7 +254,7 @@ Test(name_table, a_stop_is_remembered_until_the_delegation_ends)
 	cr_assert_eq(publish(2, A, "next:1"), LOCK_PUBLISHED);
 }
 
-Test(name_table, who_has_not_said_anything_yet_is_stopped_too)
+Test(name_table, a_holder_that_has_not_published_yet_is_stopped_too)
 {
 	acquire(1, A);
 	cr_assert_eq(stop(A, 0, true), LOCK_PUBLISHED);
@@ -381,7 +381,7 @@ static void die(void *saves)
 		longjmp(after_death, 1);
 }
 
-Test(name_table, who_waits_is_read_again_when_a_successor_has_come)
+Test(name_table, the_queue_is_read_again_when_a_successor_has_come)
 {
 	struct table_wait waiters[2];
 	struct effects effects;

@@ -20,7 +20,7 @@ Test(backoff, the_first_failure_costs_a_second_and_each_further_one_twice_as_muc
 	cr_assert_eq(backoff_ms(255), 60000);
 }
 
-Test(backoff, who_lives_for_long_is_forgiven)
+Test(backoff, a_long_run_resets_the_delay)
 {
 	cr_assert_eq(backoff_count(0, 59999), 1);
 	cr_assert_eq(backoff_count(255, 0), 255, "it stays in a byte");

@@ -167,7 +167,7 @@ static void pause_for(uint64_t ms)
 	pass(ms);
 }
 
-Test(leave, who_pauses_keeps_what_programs_hold_and_nobody_waits_for_the_rest)
+Test(leave, a_pausing_host_keeps_held_locks_and_returns_idle_ones)
 {
 	begin(true);
 	uint32_t owner = open_session(leaves, 1), next = open_session(third, 3);

@@ -94,7 +94,7 @@ static int look_as_user(void)
 	return default_paths_fill(&config, why) || config.state[0] ? 6 : 0; /* a single host needs no state directory */
 }
 
-Test(default_paths, of_a_user_are_his_own)
+Test(default_paths, each_user_has_separate_paths)
 {
 	int status;
 	pid_t pid = fork();

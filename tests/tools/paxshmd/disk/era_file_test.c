@@ -114,7 +114,7 @@ Test(era_file, a_later_list_is_not_replaced_by_an_earlier_one)
 	cr_assert(r.voters.version == 8 && r.voters.voters[0] == 3);
 }
 
-Test(era_file, who_writes_at_the_same_time_is_refused)
+Test(era_file, a_concurrent_writer_is_refused)
 {
 	cr_assert_eq(write_era(1), 0);
 	int fd = open(path, O_RDONLY);

@@ -95,7 +95,7 @@ Test(era_file_writer, what_cannot_be_written_is_said)
 	close(fd);
 }
 
-Test(era_file_writer, who_has_a_record_keeps_it_when_the_configuration_takes_its_vote_away)
+Test(era_file_writer, a_host_keeps_its_era_file_when_the_configuration_removes_its_vote)
 {
 	era_file_writer_begin(&era_file_writer, &config, true, 100);
 	cr_assert_eq(write_now(3, 77), 0);

@@ -70,7 +70,7 @@ static void queue(struct program *p, unsigned waiting)
 	wait_log(&keeper, text);
 }
 
-Test(session_queue, who_waits_gets_a_session_in_turn)
+Test(session_queue, waiting_clients_get_sessions_in_order)
 {
 	struct program program[PROGRAMS] = { 0 };
 
@@ -88,7 +88,7 @@ Test(session_queue, who_waits_gets_a_session_in_turn)
 	cr_assert_eq(open_as(0, 0, &in_use[0]), 0, "nobody is in the way");
 }
 
-Test(session_queue, who_does_not_wait_is_refused_and_who_waits_too_long_is_told)
+Test(session_queue, a_client_is_refused_if_it_does_not_wait_or_waits_too_long)
 {
 	paxshm_session *s;
 
@@ -99,7 +99,7 @@ Test(session_queue, who_does_not_wait_is_refused_and_who_waits_too_long_is_told)
 	cr_expect_eq(open_as(0, paxshm_deadline_ms(50), &s), -ENOSPC);
 }
 
-Test(session_queue, who_was_killed_or_gave_up_is_passed_over)
+Test(session_queue, a_client_that_was_killed_or_gave_up_is_skipped)
 {
 	struct program last = { 0 };
 	paxshm_session *s;
@@ -120,7 +120,7 @@ Test(session_queue, who_was_killed_or_gave_up_is_passed_over)
 	cr_assert_eq(paxshm_close(last.s), 0);
 }
 
-Test(session_queue, who_waits_goes_on_waiting_when_the_agent_dies)
+Test(session_queue, a_client_keeps_waiting_when_the_agent_dies)
 {
 	struct program program = { 0 };
 
@@ -136,7 +136,7 @@ Test(session_queue, who_waits_goes_on_waiting_when_the_agent_dies)
 
 /* ---- read-only programs (PAXSHM_LOOK) ---- */
 
-Test(session_queue, who_looks_needs_no_session)
+Test(session_queue, a_read_only_client_needs_no_session)
 {
 	struct paxshm_status status = PAXSHM_INIT(status);
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
@@ -158,7 +158,7 @@ Test(session_queue, who_looks_needs_no_session)
 	cr_assert_eq(paxshm_unlock(in_use[1], "k"), 0);
 }
 
-Test(session_queue, who_looks_changes_nothing)
+Test(session_queue, a_read_only_client_changes_nothing)
 {
 	struct paxshm_who who = PAXSHM_INIT(who);
 	paxshm_session *s;
@@ -182,7 +182,7 @@ Test(session_queue, who_looks_changes_nothing)
 	}
 }
 
-Test(session_queue, who_looks_is_one_of_a_few_and_leaves_room_behind)
+Test(session_queue, read_only_clients_are_limited_and_free_their_slots)
 {
 	paxshm_session *s[SESSION_READERS_MAX], *one;
 
@@ -195,7 +195,7 @@ Test(session_queue, who_looks_is_one_of_a_few_and_leaves_room_behind)
 		cr_assert_eq(paxshm_close(s[i]), 0);
 }
 
-Test(session_queue, who_looks_is_told_that_the_agent_has_gone)
+Test(session_queue, a_read_only_client_learns_that_the_agent_has_gone)
 {
 	struct paxshm_status status = PAXSHM_INIT(status);
 	paxshm_session *s;

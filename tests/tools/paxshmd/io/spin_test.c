@@ -94,7 +94,7 @@ Test(spin, rests_in_proportion)
 	cr_assert(spin_polls(&s, s.rest_until_ns, 0));
 }
 
-Test(spin, who_was_woken_on_this_core_gets_it)
+Test(spin, a_process_that_was_woken_on_this_core_gets_the_core)
 {
 	struct spin s = with_credit();
 

@@ -11,7 +11,7 @@ TestSuite(watchdog, .init = make_dir, .fini = remove_dir, .timeout = 60);
 
 /* ---- the verdict of a check ---- */
 
-Test(watchdog, who_moves_goes_on)
+Test(watchdog, an_agent_that_makes_progress_is_not_hung)
 {
 	struct watchdog p = { 0 };
 
@@ -19,7 +19,7 @@ Test(watchdog, who_moves_goes_on)
 		cr_assert_not(watchdog_check(&p, at / WATCHDOG_CHECKS, false));
 }
 
-Test(watchdog, who_does_not_hangs)
+Test(watchdog, an_agent_without_progress_is_hung)
 {
 	struct watchdog p = { 0 };
 
@@ -28,7 +28,7 @@ Test(watchdog, who_does_not_hangs)
 	cr_assert(watchdog_check(&p, 7, false));
 }
 
-Test(watchdog, who_is_stopped_does_not_hang_and_has_all_looks_left_afterwards)
+Test(watchdog, a_stopped_agent_is_not_hung_and_its_count_starts_again)
 {
 	struct watchdog p = { 0 };
 
@@ -58,7 +58,7 @@ static bool held_up(struct watchdog *p, char state, unsigned user, unsigned syst
 }
 
 /* On an overloaded host, a runnable agent may wait for a core for seconds. */
-Test(watchdog, who_could_go_on_and_gets_no_core_does_not_hang)
+Test(watchdog, a_runnable_agent_that_gets_no_core_is_not_hung)
 {
 	struct watchdog p = { 0 };
 

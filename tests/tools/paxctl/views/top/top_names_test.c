@@ -25,7 +25,7 @@ static void teardown(void)
 
 TestSuite(top_names, .init = setup, .fini = teardown, .timeout = 30);
 
-Test(top_names, who_needs_somebody_stands_first)
+Test(top_names, names_that_need_attention_come_first)
 {
 	struct said *said = served_run(command_top, "-d", "0.01", NULL, NULL);
 	const char *heading = strstr(said->out, "\nSTATE    HOSTS      PID PROGRAM          NAME\n");

@@ -48,7 +48,7 @@ Test(shared, many_sessions_of_many_hosts_have_it_at_once)
 	equal_tables();
 }
 
-Test(shared, who_wants_it_alone_is_not_passed_by_those_who_share)
+Test(shared, readers_do_not_overtake_a_writer)
 {
 	for (int kept = 0; kept < 2; kept++) {
 		keep_ns = kept ? 10 * NS_PER_S : 0;
@@ -178,7 +178,7 @@ static void hand_in(struct frame *f)
 	free(f);
 }
 
-Test(shared, who_does_not_share_it_cannot_say_so_for_who_is_left)
+Test(shared, a_host_that_does_not_share_the_lock_cannot_answer_for_the_remaining_readers)
 {
 	keep_ns = 100 * NS_PER_S;
 	ready(3, 64);
@@ -228,7 +228,7 @@ static void wait_behind(uint16_t other, uint32_t *ret_a, uint32_t *ret_b, uint32
 	cr_assert_not(got(1, *ret_b, &c));
 }
 
-Test(shared, when_who_wanted_it_alone_on_another_host_gives_up_those_behind_him_come_in)
+Test(shared, readers_proceed_when_a_remote_writer_gives_up)
 {
 	ready(3, 64);
 	uint32_t a, b, alone;
@@ -244,7 +244,7 @@ Test(shared, when_who_wanted_it_alone_on_another_host_gives_up_those_behind_him_
 	cr_assert(got(1, b, &c), "and a shares it all the while");
 }
 
-Test(shared, when_his_host_is_gone_those_behind_him_come_in)
+Test(shared, readers_proceed_when_the_writers_host_is_gone)
 {
 	ready(3, 64);
 	uint16_t gone = leader() == 3 ? 2 : 3;
@@ -257,7 +257,7 @@ Test(shared, when_his_host_is_gone_those_behind_him_come_in)
 	cr_assert(got(1, b, &c), "and a shares it all the while");
 }
 
-Test(shared, when_who_waited_at_the_gate_leaves_those_behind_him_come_in)
+Test(shared, readers_proceed_when_a_writer_leaves_the_gate)
 {
 	keep_ns = 100 * NS_PER_S;
 	ready(1, 64);
@@ -437,7 +437,7 @@ Test(shared, programs_see_who_shares_and_who_waits_through_the_agent)
 	cr_assert_eq(shown(1, CLAIM_SHOWN_SHARES, &seen) + shown(1, CLAIM_SHOWN_WAITS, &seen), 0);
 }
 
-Test(shared, who_waits_for_another_hosts_lock_is_seen_on_his_own)
+Test(shared, a_waiter_for_a_remote_lock_is_shown_on_its_own_host)
 {
 	ready(3, 64);
 	struct ring_completion c;

@@ -64,7 +64,7 @@ Test(name, hosts_take_turns)
 	cr_assert(got(1, b, &first));
 }
 
-Test(name, who_only_tries_is_told_which_program_has_it)
+Test(name, a_try_reports_which_program_has_the_name)
 {
 	ready(3, 64);
 	uint32_t a = open_session(&hosts[1], 71), b = open_session(&hosts[2], 2);
@@ -106,7 +106,7 @@ Test(name, the_next_is_told_that_its_holder_died)
 	cr_assert_eq(got_it.flags, 0, "it was told twice");
 }
 
-Test(name, who_waits_may_give_up)
+Test(name, a_waiter_may_give_up)
 {
 	ready(3, 64);
 	uint32_t a = open_session(&hosts[1], 1), b = open_session(&hosts[2], 2);

@@ -85,7 +85,7 @@ Test(name_watch, no_restart_makes_it_miss_a_change)
 	cr_assert(told(3, w));
 }
 
-Test(name_watch, who_was_cut_off_is_told_what_changed_meanwhile)
+Test(name_watch, a_watcher_that_was_cut_off_learns_what_changed_meanwhile)
 {
 	ready(3, 64);
 	uint16_t cut = leader() == 3 ? 2 : 3;

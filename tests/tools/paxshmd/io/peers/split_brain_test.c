@@ -57,7 +57,7 @@ Test(split_brain, a_cluster_that_lives_goes_on_at_once)
 	cr_expect(r.ours.serves);
 }
 
-Test(split_brain, who_joins_one_waits_for_nobody)
+Test(split_brain, a_host_that_joins_a_cluster_waits_for_nobody)
 {
 	struct split_brain r = start(list(3, 1), 2, fresh), observer = start(list(3, 1), 9, fresh);
 

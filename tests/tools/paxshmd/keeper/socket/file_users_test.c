@@ -70,7 +70,7 @@ Test(file_users, are_found_whether_the_file_is_open_or_mapped)
 }
 
 /* A process that cannot be inspected, such as another user's, is assumed to use the file. */
-Test(file_users, who_cannot_be_looked_at_counts)
+Test(file_users, a_process_that_cannot_be_inspected_counts)
 {
 	int fd = new_file(), status;
 

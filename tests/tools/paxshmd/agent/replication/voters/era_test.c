@@ -47,7 +47,7 @@ Test(era, all_voters_come_back_when_all_have_lost_their_state)
 	equal_tables();
 }
 
-Test(era, who_waits_goes_on_waiting_and_who_had_a_lock_has_lost_it)
+Test(era, waiters_keep_waiting_and_holders_lose_their_locks)
 {
 	uint32_t owner = open_session(&hosts[4], 1), waits = open_session(&hosts[4], 2);
 	struct ring_completion c = acquire(&hosts[4], owner, "key"), later = { .result = 1 };
@@ -147,7 +147,7 @@ Test(era, each_loss_begins_another_one)
 }
 
 /* Voter 3 cannot read its disk. Voter 1 starts to vote, and reconnects to announce that, before voter 2 may vote. */
-Test(era, who_votes_first_waits_for_one_that_has_not_heard_of_its_era)
+Test(era, the_first_voter_waits_for_one_that_has_not_heard_of_its_era)
 {
 	lose_memory(1);
 	pass(500);
@@ -238,7 +238,7 @@ static void claim_ready(uint32_t era)
 }
 
 /* If each host adopted the era that another had announced last, three hosts could swap eras for ever. */
-Test(era, who_is_ready_for_an_era_goes_back_to_no_earlier_one)
+Test(era, a_voter_that_is_ready_for_an_era_never_returns_to_an_earlier_one)
 {
 	for (uint16_t id = 1; id <= 3; id++)
 		lose_memory(id);
@@ -286,7 +286,7 @@ Test(era, a_leader_ends_the_incarnation_of_an_earlier_state_of_its_own_host)
 }
 
 /* A voter without tables announces no history id. It must stop voting: after a voter change, none would link to it. */
-Test(era, who_is_cut_off_before_it_has_the_tables_of_its_era_gives_up_its_vote)
+Test(era, a_voter_that_is_cut_off_before_it_has_the_tables_of_its_era_gives_up_its_vote)
 {
 	for (uint16_t id = 1; id <= 3; id++)
 		lose_memory(id);
@@ -324,7 +324,7 @@ Test(era, a_voter_that_hears_of_a_later_era_votes_there_when_its_disk_knows)
 }
 
 /* A new era's voter reconnects to announce its vote. Its leaderless time in the old era must not cost it that vote. */
-Test(era, who_has_just_begun_one_keeps_its_vote_when_its_links_go_down)
+Test(era, a_voter_that_has_just_begun_an_era_keeps_its_vote_when_its_links_go_down)
 {
 	for (uint16_t id = 1; id <= 3; id++)
 		lose_memory(id);

@@ -141,7 +141,7 @@ Test(rejoin, not_before_it_knows_what_was_chosen)
 	equal_tables();
 }
 
-Test(rejoin, who_misses_the_quorum_is_told_of_lost_votes)
+Test(rejoin, a_host_without_quorum_is_told_of_lost_votes)
 {
 	ready(3, 64);
 	for (uint16_t i = 1; i <= 3; i++)

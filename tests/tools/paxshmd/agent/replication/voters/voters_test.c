@@ -255,7 +255,7 @@ Test(voters, the_leader_dies_before_the_new_voter_knows_of_its_vote)
 
 /* The voter has restarted without its state. It is connected and knows the list, but cannot vote until its former
  * incarnation has ended. */
-Test(voters, who_has_lost_its_vote_does_not_count_for_the_next_list)
+Test(voters, a_voter_that_has_lost_its_vote_does_not_count_for_the_next_list)
 {
 	uint16_t first, other;
 
