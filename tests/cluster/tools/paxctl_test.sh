@@ -30,6 +30,9 @@ runs_the_command() {
 	status 'exit status is exact' 42 paxctl lock key -- sh -c 'exit 42'
 	status 'exit status 255' 255 paxctl lock key sh -c 'exit 255'
 	status 'not there' 127 paxctl lock key -- ./nothing
+	lacks 'not there' 'use -c'
+	status 'a shell command without -c' 127 paxctl lock key -- 'echo a >wrong'
+	says 'a shell command without -c' 'use -c'
 	status 'cannot be run' 126 paxctl lock key -- /etc/passwd
 	status 'arguments are passed as they are' 0 paxctl lock key -- printf '<%s>' 'a b' -n --
 	says 'arguments are passed as they are' '^<a b><-n><-->$'
@@ -269,6 +272,16 @@ refuses_wrong_usage() {
 	status 'no such behaviour' 64 paxctl lock --no-quorum=pray key -- true
 	paxctl --help | grep -q 'PAXSHM_POOL=NAME' || fail 'the help does not name PAXSHM_POOL'
 	status 'help' 0 paxctl lock --help
+	sed -n '/^ Waiting:$/,/^$/p' out | grep -q -e --nonblock || fail "the options are not grouped: $(cat out)"
+	for topic in '' lock serve; do
+		for words in "help $topic" "$topic -h"; do
+			status "paxctl $words" 0 paxctl $words
+			paxctl $topic --help | cmp -s - out || fail "paxctl $words prints: $(cat out)"
+		done
+	done
+	status 'help on help' 0 paxctl help help
+	status 'help on an unknown command' 64 paxctl help nothing
+	status '-h among other arguments' 64 paxctl exec -h host2 -- true
 	status 'no agent' 69 paxctl --socket "$work/none" lock key -- touch wrong
 	says 'no agent' 'no agent'
 	status 'no agent: status' 69 paxctl status --socket="$work/none"
@@ -392,6 +405,7 @@ shows_waiters() {
 	says 'why: who waits here' "waits +pid $here \(paxctl\) for [0-9.]+ s\$"
 	says 'why: which host waits' 'waits +host host2$'
 	says 'why: the lease' 'lease +of this host: [0-9.]+ s of 2.0 s left'
+	says 'why: the lease' '^  lease    of this host: '
 	says 'why: where to look' "look at +pid $owner (sleeps|runs|waits in the kernel)"
 	barrier
 	status 'why, from another host' 0 on "$two" paxctl why wanted

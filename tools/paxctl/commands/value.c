@@ -90,10 +90,11 @@ static const struct argp argp = {
 	.options = argp_options,
 	.parser = parse,
 	.args_doc = "KEY [VALUE]",
-	.doc = "Prints the value beside the lock KEY, or sets it to VALUE, which has up to 32 bytes. Waits while "
-	       "the lock is held. A value lasts until it is deleted, or the whole cluster is restarted.\v"
+	.doc = "Prints the value stored under KEY, or sets it to VALUE, which can have up to 32 bytes. Waits while the "
+	       "lock is held. A value lasts until it is deleted or, without a pool, until the job ends or the whole "
+	       "cluster restarts.\v"
 	       "Exit status: 1 the wait timed out; 64 usage; 66 the key has no value; 69 no agent, or one that is too "
-	       "old; 70 the lock was lost; 71 no room, or another error; 75 no quorum.",
+	       "old; 70 the lock was lost; 71 the table is full, or another error; 75 no quorum.",
 	.children = common_json_children,
 };
 

@@ -66,8 +66,9 @@ bool filelock_set_path(void)
 	const char *directory = dirname(hook);
 
 	if (strchr(directory, ':')) {
-		print_error("paxctl: PYTHONPATH cannot name %s, which has a colon; install paxshm elsewhere\n",
-			    directory);
+		print_error(
+			"paxctl: cannot add %s to PYTHONPATH, because it contains a colon; install paxshm elsewhere\n",
+			directory);
 		return false;
 	}
 	if (asprintf(&path, "%s%s%s", directory, others ? ":" : "", others ? others : "") < 0)

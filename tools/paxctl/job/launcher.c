@@ -33,7 +33,7 @@ bool launcher_find_agent(char ret[PATH_MAX])
 	if (rc == 0)
 		return true;
 	if (strcmp(agent, "paxshmd") == 0)
-		print_error("paxctl: paxshmd is neither beside paxctl nor in PATH; install both together\n");
+		print_error("paxctl: paxshmd is neither in paxctl's directory nor in PATH; install both together\n");
 	else
 		exec_refuse("paxctl", agent, rc);
 	return false;
@@ -260,7 +260,7 @@ static void put_agent(FILE *out, const struct launcher *l, const char *host, uns
  * node, because srun withholds the input of all tasks while one node hangs, and paxctl must be able to name that node.
  * It also reports if paxshmd cannot be executed, because the launcher would just keep running. The shell execs the
  * agent: if it stayed as the parent, the batch system's signals would kill it, and with it the task. */
-static void put_checked_agent(FILE *out, const struct launcher *l)
+static void write_agent_wrapper(FILE *out, const struct launcher *l)
 {
 	fputs(" /bin/sh -c 'node=${SLURMD_NODENAME:-$(uname -n)}; echo " JOB_CHANNEL_PREFIX LAUNCHER_ARRIVED " $node;"
 	      " \"$0\" --version >/dev/null && exec \"$0\" --job --host \"$node\";"
@@ -344,7 +344,7 @@ char *launcher_command(const struct launcher *l, unsigned launch)
 		break;
 	case LAUNCHER_SRUN:
 		put_srun(out, l, launch);
-		put_checked_agent(out, l);
+		write_agent_wrapper(out, l);
 		break;
 	case LAUNCHER_SSH:
 		put_ssh(out, l, host);
@@ -352,7 +352,7 @@ char *launcher_command(const struct launcher *l, unsigned launch)
 		break;
 	case LAUNCHER_BY_RANKS:
 		put_command(out, l, host);
-		put_checked_agent(out, l);
+		write_agent_wrapper(out, l);
 		break;
 	case LAUNCHER_EACH_HOST:
 	case LAUNCHER_COMMAND:

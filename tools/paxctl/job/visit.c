@@ -88,8 +88,8 @@ static bool ask_for_job(const char *id, struct slurm_job *ret)
 		       SQUEUE_MS, answer);
 
 	if (rc == -ENOENT)
-		refuse("job %s has no agent on this node, and only Slurm's squeue and srun could reach another; run "
-		       "this command on a node of the job",
+		refuse("job %s has no agent on this node, and squeue was not found (other nodes can be reached only "
+		       "through Slurm); run this command on a node of the job",
 		       id);
 	if (rc && !strstr(answer, "Invalid job id"))
 		refuse("squeue cannot tell where job %s runs: %s", id, *answer ? last_line(answer) : strerror(-rc));
@@ -104,7 +104,7 @@ static void find_job(const char *id, struct slurm_job *job)
 	char first[sizeof(job->name) + 2];
 
 	if (!ask_for_job(id, job))
-		refuse("Slurm knows no job %s: it has ended, or its id is another (see squeue)", id);
+		refuse("Slurm knows no job %s: it has ended, or the id is wrong (see squeue)", id);
 	if (strchr(job->name, '+')) { /* the agents of a heterogeneous job have the id of its first component */
 		snprintf(first, sizeof(first), "%.*s+0", (int)strcspn(job->name, "+"), job->name);
 		ask_for_job(first, job);

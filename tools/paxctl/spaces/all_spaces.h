@@ -14,7 +14,7 @@
 
 #define ALL_SPACES_OPTION \
 	{ \
-		"all-spaces", 'A', NULL, 0, "look in all spaces that admit you and run on this host", 0 \
+		"all-spaces", 'A', NULL, 0, "look in all spaces on this host that you can access", 0 \
 	}
 #define ALL_SPACES_ADVICE "; --all-spaces looks in all"
 #define SPACE_COLUMN 20

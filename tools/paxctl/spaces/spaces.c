@@ -252,7 +252,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 int command_spaces(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
-		{ "force", 'f', NULL, 0, "remove or resize the space although it has programs or values", 0 },
+		{ "force", 'f', NULL, 0, "remove or resize the space even if it has programs or values", 0 },
 		{ "numeric", 'n', NULL, 0, "do not look up the names of users and groups", 0 },
 		{ 0 },
 	};
@@ -260,8 +260,8 @@ int command_spaces(int argc, char **argv, struct common *common)
 		.options = argp_options,
 		.parser = parse,
 		.args_doc = "[remove SPACE | resize SPACE LOCKS]",
-		.doc = "Lists the spaces that admit you, with the state of those that run on this host. A star marks "
-		       "the space that you get without --space and PAXSHM_SPACE. No space is started.\v"
+		.doc = "Lists the spaces that you can access, with the state of those that run on this host. A star "
+		       "marks the space that you get without --space and PAXSHM_SPACE. No space is started.\v"
 		       "The administrator can remove a space, which makes room for another, or resize it. Both delete "
 		       "its sessions, locks, names and values on all hosts. They first print what would be lost, and "
 		       "proceed only if that is nothing, or with --force.",

@@ -44,7 +44,7 @@ Test(why, owner_waiters_and_where_to_look)
 	served_says(said, "waits    pid 103 (prog-3) for 3.");
 	served_says(said, "waits    host host3\n");
 	served_says(said, "given    to this host\n");
-	served_says(said, "lease    of this host: without end");
+	cr_expect_null(strstr(said->out, "  lease "), "the lease of the only voter never expires: %s", said->out);
 	/* The holder is this process. Its state may be "sleeps" or "runs", so only the last letter is checked. */
 	snprintf(text, sizeof(text), "s: ps -o pid,stat,etime,args -p %d\n", getpid());
 	served_says(said, text);

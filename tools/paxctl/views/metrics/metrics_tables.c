@@ -49,7 +49,7 @@ struct table_uses {
 	} at[TABLES];
 };
 
-static struct table_uses uses_of(const struct space_state *space)
+static struct table_uses table_usage(const struct space_state *space)
 {
 	const struct paxshm_status *st = &space->status;
 	const struct paxshm_name_room *names = &space->names;
@@ -68,7 +68,7 @@ static struct table_uses uses_of(const struct space_state *space)
 
 double tables_use_ratio(const struct space_state *space)
 {
-	struct table_uses uses = uses_of(space);
+	struct table_uses uses = table_usage(space);
 	double most = 0;
 
 	for (const struct table_use *t = uses.at; t < uses.at + TABLES; t++)
@@ -79,7 +79,7 @@ double tables_use_ratio(const struct space_state *space)
 
 void print_table_metrics(struct prometheus *p, const struct space_state *site)
 {
-	struct table_uses uses = uses_of(site);
+	struct table_uses uses = table_usage(site);
 
 	prometheus_family(p, "table_entries", "gauge", "Entries in use in a table of the cluster.");
 	for (const struct table_use *t = uses.at; t < uses.at + TABLES; t++)

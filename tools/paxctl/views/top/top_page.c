@@ -147,8 +147,8 @@ static void print_head(FILE *out, const struct sample *sample)
 		print_head_of_all(out, sample);
 	else
 		print_head_of_one(out, &sample->status);
-	print_to(out, "sessions %u; in %.1f s %" PRIu64 " given up to other hosts\n", sample->status.sessions,
-		 (double)sample->interval_ns / 1e9, sample->revocations);
+	print_to(out, "sessions %u; %" PRIu64 " revoked in the last %.1f s\n", sample->status.sessions,
+		 sample->revocations, (double)sample->interval_ns / 1e9);
 	if (sample->covers_all && all_spaces_on_observer(&sample->all))
 		print_to(out, "an observer sees only the spaces that run on it");
 	else if (sample->has_other_spaces)
