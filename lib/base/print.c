@@ -69,6 +69,50 @@ size_t printable_length(const char *text, size_t len)
 	return is_control(c) ? 0 : n;
 }
 
+/* ---- keys ---- */
+
+/* Returns the length in bytes of the printable character at `at`, or 0 if there is none. */
+static size_t visible_length(const char *at, size_t len)
+{
+	mbstate_t state = { 0 };
+	wchar_t c;
+	size_t n = mbrtowc(&c, at, len, &state);
+
+	/* Zero-width characters, such as combining and direction marks, are escaped, because they change how their
+	 * neighbours look. */
+	if (n == 0 || n > len || wcwidth(c) <= 0)
+		return 0;
+	return n;
+}
+
+char *escape_bytes(const char *in, size_t len, size_t (*character)(const char *at, size_t len), char *out)
+{
+	char *to = out;
+
+	while (len) {
+		size_t n = character(in, len);
+
+		if (n && *in == '\\')
+			*to++ = '\\';
+		if (n) {
+			memcpy(to, in, n);
+			to += n;
+		} else {
+			n = 1;
+			to += sprintf(to, "\\x%02x", (unsigned char)*in);
+		}
+		in += n;
+		len -= n;
+	}
+	*to = 0;
+	return out;
+}
+
+char *escape_key(const void *key, size_t len, char *out)
+{
+	return escape_bytes(key, len, visible_length, out);
+}
+
 /* ---- strings ---- */
 
 /* vsnprintf() that leaves `args` for another use. */

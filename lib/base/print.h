@@ -35,4 +35,14 @@ void print_verbatim(FILE *out, const void *bytes, size_t len);
  * one. */
 size_t printable_length(const char *text, size_t len);
 
+#define ESCAPED_MAX (4 * 255 + 1)
+
+/* Escapes a key so that no two keys look alike: printable characters of the locale stay, a backslash is doubled, and
+ * every other byte becomes \xHH. `out` must have room for 4 * len + 1 bytes. Returns `out`. */
+char *escape_key(const void *key, size_t len, char *out);
+
+/* Like escape_key(), with the caller's choice of characters. `character` returns the length of the character at `at` if
+ * that may be copied unchanged, and 0 if the byte must be escaped. */
+char *escape_bytes(const char *in, size_t len, size_t (*character)(const char *at, size_t len), char *out);
+
 #endif

@@ -2,6 +2,7 @@
 /*
  * deadlock_watch: a thread that has waited for a second tells the agent which locks it holds meanwhile, and learns
  * whether it must give up in order to break a deadlock (shm/session/wait_report.h). A shorter wait sends nothing.
+ * If the program has not asked for that error, the thread prints a deadlock that lasts.
  *
  * Used by: lock.c.
  */
@@ -27,6 +28,8 @@ struct deadlock_watch {          /* of one acquire, on its thread's stack */
 	const struct paxshm_lock_handle *wanted;
 	uint32_t mode;
 	uint16_t place, number; /* index in `rings->waits`, and id of the wait (0 until it is reported) */
+	uint64_t deadline_ns;
+	uint64_t cycle, search_ns; /* a hash of the cycle that the last search found, and when the next search is due */
 };
 
 /* Called when a session is opened. `enclosing` is the value of ENCLOSING_VARIABLE, or NULL. */
@@ -41,9 +44,12 @@ static inline void deadlock_watches_ask(struct deadlock_watches *d, bool asks)
 
 int deadlock_watch_look(struct wait_watch *watch);
 
-static inline struct deadlock_watch deadlock_watch_for(const struct paxshm_lock_handle *wanted, uint32_t mode)
+static inline struct deadlock_watch deadlock_watch_for(const struct paxshm_lock_handle *wanted, uint32_t mode,
+						       uint64_t deadline_ns)
 {
-	return (struct deadlock_watch){ .watch.look = deadlock_watch_look, .wanted = wanted, .mode = mode };
+	return (struct deadlock_watch){
+		.watch.look = deadlock_watch_look, .wanted = wanted, .mode = mode, .deadline_ns = deadline_ns
+	};
 }
 
 /* Withdraws the report. If `number` is set, call this before the acquire returns. */

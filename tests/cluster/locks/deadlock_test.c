@@ -43,6 +43,7 @@ struct member {
 	pthread_t thread;
 	int result; /* atomic */
 	bool shares, by_handle;
+	bool keeps; /* its lock stays held when the wait has ended */
 	char held[PAXSHM_KEY_MAX + 1];
 };
 
@@ -61,7 +62,7 @@ static void *hold_and_wait(void *arg)
 
 	atom_store_release(&m->result, rc);
 	ASSERT(rc || paxshm_unlock(m->s, m->wanted) == 0);
-	ASSERT((l ? paxshm_lock_release(l) : paxshm_unlock(m->s, m->held)) == 0);
+	ASSERT(m->keeps || (l ? paxshm_lock_release(l) : paxshm_unlock(m->s, m->held)) == 0);
 	return NULL;
 }
 
@@ -186,6 +187,76 @@ Test(deadlock, threads_of_one_session_deadlock_at_the_gates_and_a_handle_makes_i
 	cr_expect_eq(unsure[0].result, 0);
 	paxshm_close(unsure[1].s);
 	paxshm_close(s);
+	rig_end();
+}
+
+/* ---- the message on standard error ---- */
+
+static FILE *captured;
+static int real_stderr;
+
+static void show_captured(void)
+{
+	char line[4096];
+
+	dup2(real_stderr, STDERR_FILENO);
+	fseek(captured, 0, SEEK_SET);
+	while (fgets(line, sizeof(line), captured))
+		fputs(line, stderr);
+}
+
+static void capture_stderr(void)
+{
+	real_stderr = dup(STDERR_FILENO);
+	captured = tmpfile();
+	cr_assert(captured && dup2(fileno(captured), STDERR_FILENO) == STDERR_FILENO);
+	rig->explain = show_captured;
+}
+
+static unsigned printed(const char *text)
+{
+	char all[8192] = "";
+	unsigned n = 0;
+
+	cr_assert_geq(pread(fileno(captured), all, sizeof(all) - 1, 0), 0);
+	for (const char *at = all; (at = strstr(at, text)); at++)
+		n++;
+	return n;
+}
+
+/* The cycle that ends begins before the others, so its message would have come first. */
+Test(deadlock, a_lasting_cycle_is_printed_once_and_one_that_has_ended_is_not)
+{
+	rig_start(&(struct rig_plan){ .settings = RIG_LONG_LEASE });
+	capture_stderr();
+	paxshm_session *leaver = rig_open(1);
+	struct member ended[] = { { .s = leaver, .held = "x", .keeps = true }, { .s = rig_open(2), .held = "y" } };
+	struct member remote[] = { { .s = rig_open(1), .held = "mesh" }, { .s = rig_open(3), .held = "out\033" } };
+	struct member local[] = { { .s = rig_open(2), .held = "a" },
+				  { .s = rig_open(2), .held = "b", .by_handle = true } };
+
+	ring_begin(ended, 2);
+	rig_log_wait(2, EVENT);
+	ring_begin(remote, 2);
+	rig_log_wait(3, EVENT);
+	paxshm_cancel(leaver);
+	ring_begin(local, 2);
+	RIG_WAIT(printed("paxshm: deadlock: pid ") >= 2 && printed("paxshm: possible deadlock: pid ") >= 2,
+		 "both lasting cycles are printed");
+	cr_expect_eq(printed("on h1 holds mesh and waits for out\\x1b"), 1);
+	cr_expect_eq(printed("on h3 holds out\\x1b and waits for mesh"), 1);
+	cr_expect_eq(printed("on h2 holds a and waits for b"), 1);
+	cr_expect_eq(printed("paxshm: "), 4);
+	cr_expect_eq(results(remote, 2, STILL_WAITS) + results(local, 2, STILL_WAITS), 4);
+
+	struct member *rings[] = { ended, remote, local };
+
+	for (unsigned i = 0; i < ARRAY_LEN(rings); i++) {
+		paxshm_cancel(rings[i][1].s);
+		ring_end(rings[i], 2);
+		paxshm_close(rings[i][0].s);
+		paxshm_close(rings[i][1].s);
+	}
 	rig_end();
 }
 

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Nested `paxctl lock` commands form cycles. `paxctl why` and the log show each as a possible deadlock, and no command
-# is terminated for it.
+# Nested `paxctl lock` commands form cycles. `paxctl why`, the log and standard error show each as a possible deadlock,
+# and no command is terminated for it.
 # shellcheck disable=SC2016,SC2153,SC2317
 set -u
 
@@ -30,6 +30,19 @@ shows() { # shows PATTERN WHY-ARGUMENT...: on the third host; the output is join
 
 comes_to_show() { until_true "paxctl why $2 shows \"$1\"" shows "$@" || cat out; }
 
+# The silent cycles come first, so their messages would precede the others.
+cycles=4
+export PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
+if python3 -c 'import paxshm' 2>/dev/null; then
+	start "$one" asks -- python3 -c 'import paxshm; paxshm.raise_on_deadlock(); paxshm.Lock("asks").acquire()'
+	comes_to_show 'possible deadlock' asks
+	cycles=5
+else
+	not_tried 'a program that has asked for EDEADLK (make python)'
+fi
+start "$one" quiet -- env PAXSHM_QUIET=1 paxctl lock quiet -- true
+comes_to_show 'possible deadlock' quiet
+
 crossed='touch "$0"; until [ -e "$1" ]; do sleep 0.05; done; exec paxctl lock "$1" -- true'
 start "$one" a --also unrelated -- sh -c "$crossed" a b
 start "$two" --shared b -- sh -c "$crossed" b a
@@ -49,7 +62,10 @@ shows '"deadlock": ?\{ ?"certain": ?false, ?"cycle": ?\[.*"holds": ?\{ ?"key": ?
 	--json b || fail "why --json: $(cat out)"
 shows '"deadlock": ?null' --json free || fail "why --json of a free lock: $(cat out)"
 
-logged() { [ "$(cat "$PAXCLUSTER_DIR"/*/log | grep -c 'event=deadlock certain=no')" = 3 ]; }
+logged() { [ "$(cat "$PAXCLUSTER_DIR"/*/log | grep -c 'event=deadlock certain=no')" = $cycles ]; }
 until_true "the logs have each cycle once" logged
-[ ! -s said ] || fail "a command has ended: $(cat said)"
+for wait in 'a and waits for b' 'b and waits for a' 'outer and waits for outer' 'single and waits for single'; do
+	until_true "a command prints \"$wait\"" grep -qE "^paxshm: possible deadlock: $member $wait" said
+done
+[ "$(wc -l <said)" = 4 ] || fail "a command has ended, or has printed too much: $(cat said)"
 exit $bad

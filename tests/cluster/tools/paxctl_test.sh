@@ -385,10 +385,14 @@ shows_locks() {
 
 shows_waiters() {
 	hold wanted paxctl lock wanted
+	status 'ls without waiters' 0 paxctl ls
+	lacks 'ls without waiters' 'ls -w'
 	paxctl lock wanted -- true &
 	here=$!
 	waits_here() { paxctl ls --waiters | grep -qE "^  waits: host1 +$here +[0-9.]+ s +paxctl\$"; }
 	until_true 'ls --waiters names who waits here' waits_here
+	status 'ls with a waiter' 0 paxctl ls
+	grep -q 'ls -w' err && ! grep -q 'ls -w' out || fail "ls does not mention the waiter on stderr: $(cat out err)"
 	paxctl lock wanted -- true &
 	later=$!
 	in_order() { paxctl ls --waiters | awk '/^  waits: host1/ { print $3 }' | tr '\n' ' ' |

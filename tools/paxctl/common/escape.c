@@ -10,52 +10,7 @@
 #include <string.h>
 #include <wchar.h>
 
-#include "lib/base/print.h"
 #include "tools/paxctl/common/paxctl.h"
-
-/* Returns the length in bytes of the printable character at `at`, or 0 if there is none. */
-static size_t printable(const char *at, size_t len)
-{
-	mbstate_t state = { 0 };
-	wchar_t c;
-	size_t n = mbrtowc(&c, at, len, &state);
-
-	/* Zero-width characters, such as combining and direction marks, are escaped, because they change how their
-	 * neighbours look. */
-	if (n == 0 || n > len || wcwidth(c) <= 0)
-		return 0;
-	return n;
-}
-
-/* Copies `in` to `out` with escapes. `character` returns the length of the character at `at` if that may be copied
- * unchanged, and 0 if the byte must be escaped. */
-static char *escape(const char *in, size_t len, size_t (*character)(const char *at, size_t len), char *out)
-{
-	char *to = out;
-
-	while (len) {
-		size_t n = character(in, len);
-
-		if (n && *in == '\\')
-			*to++ = '\\';
-		if (n) {
-			memcpy(to, in, n);
-			to += n;
-		} else {
-			n = 1;
-			to += sprintf(to, "\\x%02x", (unsigned char)*in);
-		}
-		in += n;
-		len -= n;
-	}
-	*to = 0;
-	return out;
-}
-
-char *escape_key(const void *key, size_t len, char *out)
-{
-	return escape(key, len, printable, out);
-}
 
 char *escape_key_within(const void *key, size_t len, int columns, char out[ESCAPED_MAX])
 {
@@ -102,7 +57,7 @@ json_t *json_text(const void *bytes, size_t len)
 	if (exact)
 		return exact;
 	char *text = malloc(4 * len + 1);
-	json_t *escaped = text ? json_string(escape(bytes, len, utf8, text)) : NULL;
+	json_t *escaped = text ? json_string(escape_bytes(bytes, len, utf8, text)) : NULL;
 
 	free(text);
 	return escaped;

@@ -10,11 +10,7 @@
 #include <jansson.h>
 #include <stddef.h>
 
-#define ESCAPED_MAX (4 * 255 + 1)
-
-/* Escapes a key so that no two keys look alike: printable characters of the locale stay, a backslash is doubled, and
- * every other byte becomes \xHH. `out` must have room for 4 * len + 1 bytes. Returns `out`. */
-char *escape_key(const void *key, size_t len, char *out);
+#include "lib/base/print.h"
 
 /* Like escape_key(), but replaces the middle by "..." if the key is wider than `columns` terminal columns. */
 char *escape_key_within(const void *key, size_t len, int columns, char out[ESCAPED_MAX]);
