@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Checks that the public header, both libraries and the manual have exactly the same functions. The library must need
-# only libc, and must not contain the agent's state machine or snapshot code.
+# only libc, and must not contain the agent's state machine or snapshot code. It also exports one variable, for C++.
 set -eu
 BUILD=${BUILD:-build}
 
@@ -10,7 +10,7 @@ header=$(sed 's|/\*.*\*/||' lib/paxshm.h | grep -v typedef | grep -oE '^[a-z].*\
 bad=0
 
 same() { # same WHAT NAMES
-	wrong=$(printf '%s\n%s\n%s\n' "$header" "$2" "$2" | sort | uniq -c | awk '$1 == 1 { print "lacks " $2 } $1 == 2 { print "also has " $2 }')
+	wrong=$(printf '%s\n' "$header" paxshm_cxx_state "$2" "$2" | sort | uniq -c | awk '$1 == 1 { print "lacks " $2 } $1 == 2 { print "also has " $2 }')
 	[ -z "$wrong" ] && return 0
 	printf '%s, against lib/paxshm.h:\n%s\n' "$1" "$wrong"
 	bad=1

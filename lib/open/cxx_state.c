@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * cxx_state: the memory of `process_state` in lib/cxx/paxshm_session.hpp, through which the binaries of a C++ program
+ * find one default session. The header's inline variables cannot do that, because a plugin or a library with hidden
+ * visibility has its own copies.
+ *
+ *   session   the default session that is offered to all binaries. It is replaced only when it is no longer usable
+ *   opener    the process in which a thread is opening a default session. A thread takes its binary's `opener` first
+ *   flags     what throw_on_deadlock() asked for before `session` was opened
+ *
+ * The inline variables themselves must not be exported instead. A plugin of an earlier release would then find the
+ * program's session open, and its join() or throw_on_deadlock() would throw.
+ *
+ * Compatibility: stays, with this size and layout, because programs contain copy relocations of it. The
+ * definition is weak, so that such a program also starts with an older library.
+ */
+__attribute__((weak, visibility("default"), aligned(8))) char paxshm_cxx_state[16] = { 0 };
