@@ -3,6 +3,7 @@
 #include "lib/job/batch_environment.h"
 
 #include <stdlib.h>
+#include <sys/syscall.h>
 
 #include "lib/base/base.h"
 #include "lib/process/process_stat.h"
@@ -48,7 +49,8 @@ struct proc_strings proc_strings_read(pid_t pid, const char *file)
 	struct proc_strings strings = { 0 };
 	char path[64], *more;
 
-	snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, file);
+	/* The files of this process are empty if its main thread has exited, but those of this thread are not. */
+	snprintf(path, sizeof(path), "/proc/%ld/%s", pid == getpid() ? syscall(SYS_gettid) : pid, file);
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 
 	if (fd < 0)

@@ -49,7 +49,8 @@ int find_command(const char *file, char *ret)
 /* ---- a program of paxshm ---- */
 
 /* For dl_iterate_phdr(3): stores the path of the library or program that contains this code. `ret` is zeroed. For a
- * program it uses readlink(), which still yields the directory after an upgrade has replaced the file. */
+ * program it uses readlink(), which still yields the directory after an upgrade has replaced the file. Only the
+ * first link is emulated by qemu-user, and only the second one outlasts the main thread. */
 static int find_own_file(struct dl_phdr_info *info, size_t size, void *ret)
 {
 	uintptr_t here = (uintptr_t)find_own_file;
@@ -60,7 +61,8 @@ static int find_own_file(struct dl_phdr_info *info, size_t size, void *ret)
 
 		if (info->dlpi_phdr[i].p_type == PT_LOAD && here - from < info->dlpi_phdr[i].p_memsz)
 			return *info->dlpi_name ? realpath(info->dlpi_name, ret) != NULL
-						: readlink("/proc/self/exe", ret, PATH_MAX - 1) > 0;
+						: readlink("/proc/self/exe", ret, PATH_MAX - 1) > 0 ||
+							  readlink("/proc/thread-self/exe", ret, PATH_MAX - 1) > 0;
 	}
 	return 0;
 }

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* main_exits: a thread opens a session and locks a file after pthread_exit() in main(). */
+#include <err.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "lib/paxshm.h"
+
+static void *work(void *unused)
+{
+	char key[PAXSHM_FILE_KEY_BYTES];
+	paxshm_session *s;
+	int ends[2];
+
+	(void)unused;
+	while (access("/proc/self/ns/mnt", F_OK) == 0) /* pthread_join() would return too early */
+		usleep(1000);
+	if (pipe(ends) < 0 || fcntl(ends[0], F_SETFL, O_NONBLOCK) < 0)
+		err(1, "pipe");
+	if (paxshm_open(&s, NULL) < 0)
+		errx(1, "%s", paxshm_open_reason());
+	close(ends[1]);
+	if (read(ends[0], key, 1) != 0)
+		errx(1, "an agent has inherited a descriptor");
+	exit(paxshm_file_key("results", key) < 0 || paxshm_lock(s, key) < 0 || paxshm_unlock(s, key) < 0);
+}
+
+int main(void)
+{
+	pthread_t thread;
+
+	if (pthread_create(&thread, NULL, work, NULL))
+		return 1;
+	pthread_exit(NULL);
+}

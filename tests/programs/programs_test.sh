@@ -1,0 +1,43 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+#
+# The ordinary shared and static libraries work in a program that has a sanitizer, or whose main thread has exited.
+# shellcheck disable=SC2086
+. tests/examples/installed.sh
+CC="${CC:-cc} -iquote $top"
+static=$LD_LIBRARY_PATH/libpaxshm.a
+unset ASAN_OPTIONS LSAN_OPTIONS TSAN_OPTIONS
+
+# Older sanitizers fail with the address randomization of newer kernels.
+run() { setarch "$(uname -m)" -R "$@"; }
+
+# sanitizes SANITIZER MISTAKE REPORT
+sanitizes() {
+	if ! { echo 'int main(void) {}' | $CC -fsanitize=$1 -x c - -o empty && run ./empty; } 2>/dev/null; then
+		not_tried "-fsanitize=$1 (it does not work here)"
+		return
+	fi
+	for library in "$flags" "$static"; do
+		status "build with $1" 0 $CC -fsanitize=$1 -pthread "$top/tests/programs/counting.c" -o counting $library
+		status "$1, $library" 0 run ./counting
+		status "$1, closed session" 0 run ./counting close
+		run ./counting $2 >out 2>&1
+		says "$1, $2" "$3"
+	done
+}
+
+sanitizes address leak 'detected memory leaks'
+sanitizes thread race 'data race'
+
+paxctl serve --interface lo "$work/pool" 2>server.out &
+server=$!
+until_true 'the server starts' grep -q serving server.out
+program=$PAXCLUSTER_DIR/usr/bin/main_exits # without PATH, a static library finds paxshmd beside its program
+for library in "$flags" "$static"; do
+	status 'build main_exits' 0 $CC -pthread "$top/tests/programs/main_exits.c" -o "$program" $library
+	status "main_exits, $library" 0 "$program"
+	status "main_exits in a pool, $library" 0 setsid -w env -u PAXSHM_SOCKET -u PAXSHM_CLUSTER PATH=/none \
+		PAXSHM_JOB_INTERFACE=lo PAXSHM_POOL="$work/pool" "$program"
+done
+kill $server && wait $server
+exit $bad
