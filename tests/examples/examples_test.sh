@@ -51,4 +51,18 @@ user env PAXSHM_POOL=mine paxctl job -- true # a batch job creates no pool in th
 user sh -e Submit
 [ "$(wc -l <sorts)" = 1 ] || fail "the cache was built $(wc -l <sorts) times"
 [ "$(cat slurm-*_[1-6].out | xargs)" = 'a b c d e f' ] || fail "the tasks wrote: $(cat out)"
+rm bin/sort
+
+page=docs/c.md
+for file in hello.c 'run hello.c' 'run the examples'; do recipe "$file"; done
+user sh -e 'run hello.c'
+[ "$(grep -cx hello hello.txt)" = 4 ] || fail "hello.c wrote: $(cat hello.txt)"
+for first in 1 31; do
+	rm -rf pieces
+	user sh -e 'run the examples'
+	[ "$(grep -E '^(pieces/|step )' out | sort -V)" = "$(seq -f pieces/%g 0 19 && seq -f 'step %g' $first $((first + 29)))" ] ||
+		fail "not each piece and step once: $(cat out)"
+	grep -xE '[0-9]+-[123]' out >>tickets
+done
+[ "$(sort -u tickets | wc -l)" = 6 ] || fail "not six different tickets: $(cat tickets)"
 exit $bad
