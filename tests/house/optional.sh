@@ -50,14 +50,17 @@ mkdir "$out" "$work/pc"
 (cd "$BUILD" && find flags lib shm net tools bench -type f ! -name '*.lint*' ! -name '*.d' -exec cp -p --parents -t "$out" {} +)
 rm -r "$out/tools/paxctl"
 hide "$work/hidden" confuse.h jansson.h liburing.h systemd/sd-daemon.h infiniband/verbs.h
+# make does not pass -o on. Without it, the make for Python would rewrite objects while the programs are being linked.
 build() {
-	MAKEFLAGS='' make -s -o "$out/flags" BUILD="$out" CFLAGS='-O0 -U_FORTIFY_SOURCE -Werror' CPPFLAGS="-isystem $work/hidden" DESTDIR= "$@"
+	MAKEFLAGS='' make -s -o "$out/flags" MAKE="make -o $out/flags" BUILD="$out" \
+		CFLAGS='-O0 -U_FORTIFY_SOURCE -Werror' CPPFLAGS="-isystem $work/hidden" DESTDIR= "$@"
 }
 
 mkdir "$work/root"
 printf '#!/bin/sh\n' >"$work/root/ldconfig"
 chmod +x "$work/root/ldconfig"
 PATH=$work/root:$PATH build PKG_CONFIG=no-pkg-config install PREFIX="$work/home" >"$work/said" 2>&1 || fail 'the build fails:'
+cmp -s "$BUILD/lib/strerror.o" "$out/lib/strerror.o" || fail 'the library was compiled again:'
 for name in libconfuse jansson libsystemd liburing libibverbs; do
 	grep -q "^Built without $name" "$work/said" || fail "make does not say that $name is missing, but:"
 done
