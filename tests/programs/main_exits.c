@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* main_exits: a thread opens a session and locks a file after pthread_exit() in main(). */
+/* main_exits: a thread opens a session and locks a file after pthread_exit() in main(). It keeps the lock while the
+ * file "stay" exists. */
 #include <err.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -24,7 +25,11 @@ static void *work(void *unused)
 	close(ends[1]);
 	if (read(ends[0], key, 1) != 0)
 		errx(1, "an agent has inherited a descriptor");
-	exit(paxshm_file_key("results", key) < 0 || paxshm_lock(s, key) < 0 || paxshm_unlock(s, key) < 0);
+	if (paxshm_file_key("results", key) < 0 || paxshm_lock(s, key) < 0)
+		errx(1, "no lock");
+	while (access("stay", F_OK) == 0)
+		usleep(1000);
+	exit(paxshm_unlock(s, key) < 0);
 }
 
 int main(void)

@@ -39,5 +39,11 @@ for library in "$flags" "$static"; do
 	status "main_exits in a pool, $library" 0 setsid -w env -u PAXSHM_SOCKET -u PAXSHM_CLUSTER PATH=/none \
 		PAXSHM_JOB_INTERFACE=lo PAXSHM_POOL="$work/pool" "$program"
 done
+touch stay
+"$program" &
+until_true 'main_exits holds its lock' paxctl holder --file results
+status 'why' 0 paxctl why --file results
+lacks 'why' 'has ended'
+rm stay && wait $! || fail 'main_exits cannot unlock'
 kill $server && wait $server
 exit $bad
