@@ -6,7 +6,7 @@
  *
  *   session   the default session that is offered to all binaries. It is replaced only when it is no longer usable
  *   opener    the process in which a thread is opening a default session. A thread takes its binary's `opener` first
- *   flags     what throw_on_deadlock() asked for before `session` was opened
+ *   settings  a hash of the flags and environment with which `session` was opened. It is stored before `session`
  *
  * The inline variables themselves must not be exported instead. A plugin of an earlier release would then find the
  * program's session open, and its join() or throw_on_deadlock() would throw.

@@ -11,7 +11,7 @@
 
 using state = paxshm::detail::process_state; // must fit lib/open/cxx_state.c of every release
 static_assert(sizeof(state) <= 16 && alignof(state) <= 8 && offsetof(state, session) == 0);
-static_assert(offsetof(state, opener) == sizeof(void *) && offsetof(state, flags) == sizeof(void *) + 4);
+static_assert(offsetof(state, opener) == sizeof(void *) && offsetof(state, settings) == sizeof(void *) + 4);
 
 static bool is_free()
 {
@@ -78,8 +78,18 @@ int main(int, char **argv)
 		assert(ours == theirs);
 	} else if (name == "early_flag") {
 		this_part.throw_on_deadlock();
+		other.throw_on_deadlock();
 		pass_lock(other, this_part);
 		survive_deadlock(other.session());
+	} else if (name == "own_flag") {
+		other.throw_on_deadlock();
+		paxshm_session *const theirs = other.session();
+
+		assert(this_part.session() != theirs);
+	} else if (name == "late_socket") {
+		this_part.session();
+		setenv("PAXSHM_SOCKET", std::getenv("PAXSHM_SOCKET_2"), 1);
+		assert(std::string_view(paxshm_socket(other.session())) == std::getenv("PAXSHM_SOCKET"));
 	} else {
 		this_part.lock();
 		if (name == "late_flag")
