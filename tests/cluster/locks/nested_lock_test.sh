@@ -36,9 +36,14 @@ export PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
 if python3 -c 'import paxshm' 2>/dev/null; then
 	start "$one" asks -- python3 -c 'import paxshm; paxshm.raise_on_deadlock(); paxshm.Lock("asks").acquire()'
 	comes_to_show 'possible deadlock' asks
-	cycles=5
+	start "$one" piped -- python3 -c 'import os, paxshm, signal
+signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+reader, writer = os.pipe(); os.dup2(writer, 2); os.close(reader)
+paxshm.Lock("piped").acquire()'
+	comes_to_show 'possible deadlock' piped
+	cycles=6
 else
-	not_tried 'a program that has asked for EDEADLK (make python)'
+	not_tried 'a program that has asked for EDEADLK, or has a broken standard error (make python)'
 fi
 start "$one" quiet -- env PAXSHM_QUIET=1 paxctl lock quiet -- true
 comes_to_show 'possible deadlock' quiet
@@ -68,4 +73,5 @@ for wait in 'a and waits for b' 'b and waits for a' 'outer and waits for outer' 
 	until_true "a command prints \"$wait\"" grep -qE "^paxshm: possible deadlock: $member $wait" said
 done
 [ "$(wc -l <said)" = 4 ] || fail "a command has ended, or has printed too much: $(cat said)"
+[ $cycles = 4 ] || paxctl holder piped >/dev/null || fail 'the message has killed a program with a broken pipe'
 exit $bad
