@@ -459,12 +459,16 @@ static error_t parse_command(int key, char *arg, struct argp_state *state)
 static const struct argp argp = {
 	.parser = parse_command,
 	.args_doc = "COMMAND [ARGUMENT...]",
-	.doc = "Runs clusters of paxshm agents on one machine, for demos, tests and benchmarks.\vCommands:\n  start    "
-	       "            start a cluster: eval \"$(paxcluster start)\"\n  run -- CMD...        start a cluster for "
-	       "CMD, and stop it afterwards\n  stop DIR             stop the cluster and remove its directory\n  kill "
-	       "DIR N           kill the agent of host N, or its keeper (SIGKILL)\n  restart DIR N        restart host "
-	       "N without its earlier state\n  status DIR           list the hosts\n  leader DIR           print the "
-	       "number of the leading host\n\nMore: paxcluster COMMAND --help, and paxcluster(1).",
+	.doc = "Runs clusters of paxshm agents on one machine, for demos, tests and benchmarks.\v"
+	       "Commands:\n"
+	       "  start                start a cluster: eval \"$(paxcluster start)\"\n"
+	       "  run -- CMD...        start a cluster for CMD, and stop it afterwards\n"
+	       "  stop DIR             stop the cluster and remove its directory\n"
+	       "  kill DIR N           kill the agent of host N, or its keeper (SIGKILL)\n"
+	       "  restart DIR N        restart host N without its earlier state\n"
+	       "  status DIR           list the hosts\n"
+	       "  leader DIR           print the number of the leading host\n\n"
+	       "More: paxcluster COMMAND --help, and paxcluster(1).",
 };
 
 int main(int argc, char **argv)
