@@ -54,6 +54,8 @@ a_second_lock_fails_and_a_spare_unlock_does_nothing() {
 	paxctl lock --pid $script twice
 	status 'a second lock' 71 paxctl lock --pid $script twice
 	says 'a second lock' 'BASHPID'
+	status 'the same pid and start time on another host' 1 at 2 paxctl lock -n --pid $script twice
+	status 'the unlock of that twin' 0 at 2 paxctl unlock --pid $script twice
 	status 'the unlock of another process' 0 paxctl unlock --pid $$ twice
 	is_free twice && fail 'the lock is free'
 	paxctl unlock --pid $script twice
