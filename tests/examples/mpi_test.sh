@@ -26,15 +26,16 @@ job() {
 	user sbatch --wait --nodes=3 --ntasks=6 --wrap "$1"
 }
 
-# printed N PATTERN: checks that exactly N lines of the output match.
+# printed N PATTERN: checks that the output has exactly N matches. It does not count lines, because mpirun can forward
+# one rank's newline after the next rank's text.
 printed() {
-	[ "$(grep -c "$2" out)" = "$1" ] || fail "not $1 times \"$2\": $(cat out)"
+	[ "$(grep -o "$2" out | wc -l)" = "$1" ] || fail "not $1 times \"$2\": $(cat out)"
 }
 
 page=docs/fortran.md
 for file in ranks.f90 'Build it with MPI'; do recipe "$file"; done
 job 'sh -e "Build it with MPI"'
-printed 3 '^one rank at a time'
+printed 3 'one rank at a time'
 
 # The same program with `use mpi`, whose communicators are integers. A rank fails if another holds the lock with it.
 sed "s/use mpi_f08/use mpi/; s/^  print .*/&; call execute_command_line('mkdir in \&\& sleep 0.2 \&\& rmdir in')/" \
@@ -42,7 +43,7 @@ sed "s/use mpi_f08/use mpi/; s/^  print .*/&; call execute_command_line('mkdir i
 user sh -ec 'mpifort -std=f2008 -Wall -Wextra -Werror -c usr/include/paxshm.f90 usr/include/paxshm_mpi.f90
 	mpifort older.f90 paxshm.o paxshm_mpi.o -o older $(pkg-config --libs paxshm)'
 job 'mpirun ./older'
-printed 6 '^one rank at a time'
+printed 6 'one rank at a time'
 printed 0 mkdir
 job '! PAXSHM_PAXSHMD=/nowhere mpirun ./older'
 grep -q '^paxshm: .*/nowhere' out || fail "without paxshmd: $(cat out)"
@@ -53,7 +54,7 @@ for program in ranks older; do
 	user sh -c 'mpifort -fdefault-integer-8 usr/include/paxshm.f90 usr/include/paxshm_mpi.f90 wide.f90 -o wide \
 		$(pkg-config --libs paxshm)'
 	job 'mpirun ./wide'
-	printed 6 '^one rank at a time'
+	printed 6 'one rank at a time'
 	printed 0 mkdir
 done
 
@@ -61,5 +62,5 @@ page=docs/cxx.md
 recipe ranks.cpp
 user sh -c 'mpicxx -std=c++17 ranks.cpp -o ranks $(pkg-config --cflags --libs paxshm)'
 job 'mpirun ./ranks'
-printed 6 '^one rank at a time'
+printed 6 'one rank at a time'
 exit $bad
