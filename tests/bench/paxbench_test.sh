@@ -259,7 +259,7 @@ done
 
 long_options() { grep -oE -- '--[a-z][a-z-]+' | grep -vxE -- '--(help|usage|version)' | sort -u; }
 paxbench --help | long_options >taken
-sed -e 's/\\-/-/g' -e 's/\\f.//g' "$page" | long_options | grep -vxE -- '--(bootstrap|config)' >told
+sed -e '/^#SBATCH/d' -e 's/\\-/-/g' -e 's/\\f.//g' "$page" | long_options | grep -vxE -- '--(bootstrap|config)' >told
 diff taken told >out || fail 'options in paxbench(1) and of paxbench'
 
 exit $bad
