@@ -19,7 +19,7 @@ takes TCP 2 2.9
 takes warm 0 0.01
 takes lookup 0 0.01
 takes new 3 3.9
-takes lock 5 5.9
+takes lock 3 3.9
 takes hand-off 1 1.9
 takes all 6 16 # two to three for each node
 exit "$bad"
