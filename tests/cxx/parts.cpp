@@ -9,7 +9,7 @@
 
 #include "part.hpp"
 
-using state = paxshm::detail::process_state; // must fit lib/open/cxx_state.c of every release
+using state = paxshm::detail::process_state; // must fit lib/open/cxx_default_session.c of every release
 static_assert(sizeof(state) <= 16 && alignof(state) <= 8 && offsetof(state, session) == 0);
 static_assert(offsetof(state, opener) == sizeof(void *) && offsetof(state, settings) == sizeof(void *) + 4);
 
