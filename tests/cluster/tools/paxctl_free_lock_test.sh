@@ -131,6 +131,35 @@ a_local_holder_needs_no_last_try() {
 	let_go permit
 }
 
+refusals() { paxctl metrics | grep '^paxshm_refusals_total'; }
+is_not_tried() {
+	before=$(refusals) && is_refused_within $patience 1 "timed out: held by pid $owner" "$@" &&
+		[ "$(refusals)" = "$before" ]
+}
+
+a_remote_holder_needs_no_last_try_by_a_writer() {
+	hold remote paxctl --socket "$two" lock remote
+	for command in lock 'lock --also first' value; do
+		until_true "$command" is_not_tried $command -w 0.1 remote true
+	done
+	let_go remote
+}
+
+joins_holder() {
+	new_key
+	hold $key paxctl --socket "$two" $1 $key
+	paxctl holder $key && slowly $1 -w 0.02 $key true
+	result=$?
+	let_go $key
+	return $result
+}
+
+a_remote_holder_does_not_refuse_those_who_may_share() {
+	for command in 'lock -s' 'lock -j 2'; do
+		until_true "$command" joins_holder "$command"
+	done
+}
+
 # The cluster falls silent during the wait for "zz", so that the last try fails at the permit, which comes first.
 names_the_held_key() {
 	new_key && paxctl lock $key true || return 1
@@ -150,4 +179,5 @@ a_failed_last_try_reports_the_key_that_timed_out() {
 
 run_cases a_short_timeout_gets_a_free_lock the_last_try_does_not_wait_for_a_holder \
 	an_ended_script_does_not_refuse_its_successor only_an_ended_holder_of_this_node_is_awaited_and_not_for_long \
-	a_silent_cluster_may_be_slow a_local_holder_needs_no_last_try a_failed_last_try_reports_the_key_that_timed_out
+	a_silent_cluster_may_be_slow a_local_holder_needs_no_last_try a_remote_holder_needs_no_last_try_by_a_writer \
+	a_remote_holder_does_not_refuse_those_who_may_share a_failed_last_try_reports_the_key_that_timed_out

@@ -26,6 +26,7 @@ struct outcome {
 	size_t len;
 	bool written;
 	bool owner_died;
+	struct paxshm_who holder; /* after a timeout */
 };
 
 /* ---- the command line ---- */
@@ -135,6 +136,7 @@ static int lock_and_act(const struct value_options *options, struct outcome *o)
 	how.deadline_ns = c->deadline_ns;
 	if (rc == 0)
 		rc = conflict_acquire(&(struct wanted){ .s = c->s, .key = c->common->key }, &lock, 1, &how, &grant);
+	o->holder = grant.holder;
 	if (rc < 0)
 		return rc;
 	o->owner_died = grant.flags & PAXSHM_OWNER_DIED;
@@ -150,6 +152,8 @@ static int report_failure(const struct value_command *c, const struct outcome *o
 {
 	const char *doubt = o->written ? "; the value may have been changed" : "";
 
+	if (rc == -ETIMEDOUT)
+		return conflict_report(&(struct wanted){ .s = c->s, .key = c->common->key }, rc, &o->holder);
 	if (rc == -ECANCELED) {
 		print_error("paxctl: %s: timed out: the cluster did not answer (see paxctl status)%s\n", c->key_text,
 			    doubt);
