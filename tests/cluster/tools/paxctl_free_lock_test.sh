@@ -29,7 +29,9 @@ while_stopped() {
 }
 
 other_agents=$(pgrep -P "$PAXCLUSTER_PID_2,$PAXCLUSTER_PID_3")
-slowly() { kill -s STOP $other_agents && while_stopped "$other_agents" "$@"; }
+
+# On a follower, `lock -j` would spend the stop in asking the leader for the limits of others, before its wait begins.
+slowly() { paxctl leader move host1 && kill -s STOP $other_agents && while_stopped "$other_agents" "$@"; }
 
 # gets_new 'BEFORE' 'AFTER': runs paxctl with these arguments around a new key.
 gets_new() { new_key && slowly $1 -w 0.02 $key $2; }
@@ -124,34 +126,33 @@ a_silent_cluster_may_be_slow() {
 	until_true 'lock' without_majority doubts_and_then_knows
 }
 
-# The last try would take a second here, because only the cluster can refuse a permit.
+refusals() { paxctl metrics | grep '^paxshm_refusals_total'; }
+
+# is_not_tried PATTERN ARGUMENT...
+is_not_tried() { before=$(refusals) && is_refused_within $patience 1 "$@" && [ "$(refusals)" = "$before" ]; }
+
 a_local_holder_needs_no_last_try() {
 	hold permit paxctl lock -j 1 permit
-	until_true 'a permit' without_majority is_refused_within 0.3 1 'permits are held' lock -j 1 -w 0.02 permit true
+	until_true 'a permit' is_not_tried 'permits are held' lock -j 1 -w 0.02 permit true
 	let_go permit
-}
-
-refusals() { paxctl metrics | grep '^paxshm_refusals_total'; }
-is_not_tried() {
-	before=$(refusals) && is_refused_within $patience 1 "timed out: held by pid $owner" "$@" &&
-		[ "$(refusals)" = "$before" ]
 }
 
 a_remote_holder_needs_no_last_try_by_a_writer() {
 	hold remote paxctl --socket "$two" lock remote
 	for command in lock 'lock --also first' value; do
-		until_true "$command" is_not_tried $command -w 0.1 remote true
+		until_true "$command" is_not_tried "timed out: held by pid $owner" $command -w 0.1 remote true
 	done
 	let_go remote
 }
 
+# The subshell protects the variables of the caller's until_true.
 joins_holder() {
 	new_key
-	hold $key paxctl --socket "$two" $1 $key
-	paxctl holder $key && slowly $1 -w 0.02 $key true
-	result=$?
-	let_go $key
-	return $result
+	(
+		hold $key paxctl --socket "$two" $1 $key
+		trap 'let_go $key' EXIT
+		paxctl holder $key && slowly $1 -w 0.02 $key true
+	)
 }
 
 a_remote_holder_does_not_refuse_those_who_may_share() {
