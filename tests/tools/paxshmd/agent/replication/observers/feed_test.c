@@ -82,6 +82,16 @@ Test(feed, a_holder_hears_at_once_that_its_idle_lock_is_wanted)
 	cr_assert(lags(7));
 }
 
+/* A recall does not help here, because it applies only to an idle lock. */
+Test(feed, a_holder_hears_at_once_that_its_held_lock_is_wanted)
+{
+	ready_under_load();
+	acquire(&hosts[4], sessions[4], "k");
+	ask(5, REQUEST_ACQUIRE, "k", 0);
+	cr_assert_not(lags(4));
+	cr_assert(lags(7));
+}
+
 Test(feed, the_next_holder_and_the_first_waiter_hear_of_a_grant_at_once)
 {
 	ready_under_load();
