@@ -78,8 +78,8 @@ int main(int argc, char **argv)
 		add_one(s);
 	if (rank == ranks - 1 && strcmp(argv[1], "count") != 0)
 		act(s, argv[1]);
-	/* The survivors wait outside MPI to be killed. Inside it they would abort too, at the closed connection, and the
-	 * mpirun of Open MPI 5 then sometimes hangs, in any program. */
+	/* The survivors wait outside MPI to be killed. Inside it they would abort too, at the closed connection, and
+	 * the mpirun of Open MPI 5 then sometimes hangs, in any program. */
 	while (strcmp(argv[1], "crash") == 0 || strcmp(argv[1], "abort") == 0)
 		pause();
 	check(paxshm_mpi_close(MPI_COMM_WORLD, s));
