@@ -140,7 +140,8 @@ static int lock_and_act(const struct value_options *options, struct outcome *o)
 	if (rc < 0)
 		return rc;
 	o->owner_died = grant.flags & PAXSHM_OWNER_DIED;
-	cancel_timer_start(&timer, c->s, c->deadline_ns ? c->deadline_ns + LAST_TRY_MS * NS_PER_MS : 0);
+	cancel_timer_start(&timer, c->s,
+			   c->deadline_ns ? MAX(c->deadline_ns, paxshm_deadline_ms(0)) + LAST_TRY_MS * NS_PER_MS : 0);
 	rc = read_or_write(options, lock, o);
 	cancel_timer_stop(&timer);
 	return rc;
