@@ -41,8 +41,8 @@ struct thread_tables { /* those of a session; under the mutex */
 struct thread_handles *thread_handles_of(struct paxshm_session *s);
 
 /* Finds the key's handle in the calling thread's table, and makes it the last one. The previous last handle becomes
- * idle unless it holds a lock, and any idle handle may be freed. Returns NULL if the key has no handle and `create` is
- * false, or if memory is short. */
+ * idle unless it holds a lock or waits for one (if a signal handler calls), and any idle handle may be freed. Returns
+ * NULL if the key has no handle and `create` is false, or if memory is short. */
 struct paxshm_lock_handle *thread_handles_find(struct thread_handles *t, struct paxshm_session *s, const void *key,
 					       size_t len, bool create);
 

@@ -2,6 +2,7 @@
 /* The handles behind paxshm_lock() stay for the next acquire, but their number is bounded. */
 #define _GNU_SOURCE
 #include <pthread.h>
+#include <signal.h>
 
 #include "tests/cluster/limits/capacity.h"
 
@@ -176,6 +177,51 @@ Test(thread_handles, a_refused_request_for_several_keys_leaves_its_handles_idle)
 	cr_expect_eq(paxshm_lock_keys(session, keys, 4, &nowait, NULL), -EINVAL);
 	cr_expect_eq(walked_handles(), 1);
 	paxshm_close(other);
+	end();
+}
+
+static void *wait_and_use_other_keys(void *keys)
+{
+	bool done = paxshm_lock(session, "held") == 0 && paxshm_lock(session, "awaited") == 0 && use_and_end(keys);
+
+	return done && paxshm_unlock(session, "awaited") == 0 ? keys : NULL;
+}
+
+static _Atomic bool has_token;
+
+static void read_token(int signal_number)
+{
+	uint64_t token;
+
+	(void)signal_number;
+	has_token = paxshm_token(session, "held", &token) == 0;
+}
+
+static bool has_waiter(const char *key)
+{
+	struct paxshm_lock_info info = { .size = sizeof(info) };
+
+	return paxshm_look(session, key, strlen(key), &info) == 0 && info.waiters;
+}
+
+/* paxshm(7) does not allow this call in a signal handler, but programs of 0.10.0 could make it. */
+Test(thread_handles, a_call_for_another_key_during_a_wait_leaves_the_waiting_handle_active)
+{
+	struct keys keys = { 0, 2 * IDLE_SHARED };
+
+	start();
+	paxshm_session *other = rig_open(1);
+
+	cr_assert_eq(sigaction(SIGUSR1, &(struct sigaction){ .sa_handler = read_token }, NULL), 0);
+	cr_assert_eq(paxshm_lock(other, "awaited"), 0);
+	pthread_t waiter = thread_start(wait_and_use_other_keys, &keys);
+
+	RIG_WAIT(has_waiter("awaited"), "the thread waits");
+	cr_assert_eq(pthread_kill(waiter, SIGUSR1), 0);
+	RIG_WAIT(has_token, "the handler has run");
+	cr_expect_eq(walked_handles(), 2);
+	cr_assert_eq(paxshm_close(other), 0);
+	thread_end(waiter);
 	end();
 }
 
