@@ -85,7 +85,7 @@ follows_script() {
 }
 
 an_ended_script_does_not_refuse_its_successor() {
-	for command in 'lock -n' 'lock -w 0.02' 'lock -n --also first'; do
+	for command in 'lock -n' 'lock -w 0.02' 'lock -n -w 0.02' 'lock -n --also first'; do
 		until_true "$command" follows_script lock "$command" true
 	done
 	until_true 'after a reader' follows_script 'lock -s' 'lock -n' true
