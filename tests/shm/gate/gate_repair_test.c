@@ -353,3 +353,20 @@ Test(gate_repair, one_marked_in_the_new_line_is_chosen_all_the_same)
 	open_to(5);
 	cr_assert_eq(gate_look(&view, &p5, true), GATE_MINE);
 }
+
+/* Both waiters arrive after the cut. The first one gives up before the agent reaches its record. */
+Test(gate_repair, a_waiter_that_has_left_the_new_queue_is_not_chosen)
+{
+	struct gate_place p2 = gate_space_place(2), p3 = gate_space_place(3);
+	uint32_t count = 0;
+
+	space->gates[1].word = gate_word(10, 0, GATE_AGENT, 0);
+	cr_assert_eq(gate_repair_queue(&view, 1, &count), GATE_DONE);
+	cr_assert_eq(gate_arrive(&view, &p2, 1), GATE_TELL);
+	cr_assert_eq(gate_cancel(&view, &p2), GATE_LEFT);
+	cr_assert_eq(gate_arrive(&view, &p3, 2), GATE_TELL);
+	cr_assert_eq(gate_repair_record(&view, 2, 1, count), GATE_WAKE);
+	cr_assert_eq(gate_repair_record(&view, 3, 1, count), GATE_WAKE);
+	open_to(3);
+	cr_assert_eq(gate_look(&view, &p3, true), GATE_MINE);
+}
