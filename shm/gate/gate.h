@@ -48,8 +48,8 @@
  *     took it out, and the agent raises the count without looking at the queue. If it were used again it could be found
  *     as the oldest, and be handed a gate for which its thread does not wait.
  *   - The agent raises the count when it closes a gate or cuts its queue: older choices and swaps are void.
- *   - After a cut, a CANCELLED record becomes GONE and not INVALID. It may have entered the new queue, where an INVALID
- *     record can be chosen, and no thread would notice that choice.
+ *   - After a cut, a CANCELLED record that is in the new queue does not become INVALID. An INVALID record can be
+ *     chosen, and no thread would notice that choice.
  *
  * `head` and `newer` are hints, used only when the record found has the named generation, is at this gate and has
  * nobody below it. Otherwise the queue is walked.

@@ -212,7 +212,6 @@ enum gate_next gate_repair_record(const struct gate_view *v, uint32_t record, ui
 {
 	struct gate_record *r = &v->records[record];
 	uint64_t state = atom_load_acquire(&r->state);
-	enum gate_state mark = GATE_RECORD_INVALID;
 
 	if (atom_load_relaxed(&r->gate) != gate)
 		return GATE_DONE;
@@ -222,10 +221,13 @@ enum gate_next gate_repair_record(const struct gate_view *v, uint32_t record, ui
 	case GATE_RECORD_SLEEP:
 	case GATE_RECORD_CHOSEN:
 	case GATE_RECORD_INVALID: /* by an earlier cut */ break;
-	case GATE_RECORD_CANCELLED: mark = GATE_RECORD_GONE; break;
+	case GATE_RECORD_CANCELLED:
+		if (gate_reach(v, gate, record) == GATE_WAITS)
+			return GATE_DONE;
+		break;
 	default: return GATE_DONE;
 	}
-	if (!atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), mark, count)))
+	if (!atom_cas_acq_rel(&r->state, state, state_word(gen_of(state), GATE_RECORD_INVALID, count)))
 		return GATE_AGAIN;
 	atom_add_release(&r->bell, 1u);
 	return GATE_WAKE;

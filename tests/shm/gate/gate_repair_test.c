@@ -365,7 +365,7 @@ Test(gate_repair, a_waiter_that_has_left_the_new_queue_is_not_chosen)
 	cr_assert_eq(gate_arrive(&view, &p2, 1), GATE_TELL);
 	cr_assert_eq(gate_cancel(&view, &p2), GATE_LEFT);
 	cr_assert_eq(gate_arrive(&view, &p3, 2), GATE_TELL);
-	cr_assert_eq(gate_repair_record(&view, 2, 1, count), GATE_WAKE);
+	cr_assert_eq(gate_repair_record(&view, 2, 1, count), GATE_DONE);
 	cr_assert_eq(gate_repair_record(&view, 3, 1, count), GATE_WAKE);
 	open_to(3);
 	cr_assert_eq(gate_look(&view, &p3, true), GATE_MINE);
