@@ -476,6 +476,9 @@ static enum gate_next take_out(const struct gate_view *v, const struct gate_pass
 		atom_cas_acq_rel(&r->state, h.state, state_word(gen_of(h.state) + 1, GATE_RECORD_OUT, p->count));
 		return GATE_AGAIN;
 	}
+	/* An old hint can name a record that had left the queue, and that has now entered it again above others. */
+	if (atom_load_acquire(&r->state) != h.state)
+		return GATE_AGAIN;
 	/* This is the only record in the queue. */
 	enum gate_next next = leave(v, p, word, open);
 	if (next != GATE_AGAIN)
