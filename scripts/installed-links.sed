@@ -4,6 +4,6 @@
 # that is not installed becomes its path in the sources.
 s,\]\(docs/,](,g
 s,\]\(\.\./CHANGELOG,](CHANGELOG,g
-s,\[([^]]*)\]\((measured/[^)#]*)[^)]*\),\1 (`docs/\2` in the sources),g
+s,\[([^]]*)\]\(((measured|dev)/[^)#]*)[^)]*\),\1 (`docs/\2` in the sources),g
 s,\[([^]]*)\]\((\.\./)+(CONTRIBUTING\.md|[a-z]+/[^)#]*)[^)]*\),\1 (`\3` in the sources),g
 s,[A-Za-z/]+\.md \((`[^`]*` in the sources)\),\1,g

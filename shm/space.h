@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * space: the names of spaces, and how a program asks the agent which spaces there are. A space is a cluster of its own
- * behind the socket, port and key of a site (docs/design.md).
+ * behind the socket, port and key of a site (docs/dev/design.md).
  */
 #ifndef PAXSHM_SHM_SPACE_H
 #define PAXSHM_SHM_SPACE_H

@@ -43,8 +43,7 @@ cd "$work" || exit 1
 export PATH=$out/usr/bin:$PATH PKG_CONFIG_PATH=$out/usr/lib/pkgconfig PYTHONPATH=$out/usr/lib/paxshm/python
 
 page=README.md && recipe count.py
-page=docs/examples/README.md && recipe tour.sh
-cp "$top/docs/examples/first.c" .
+cp "$top/docs/examples/first.c" "$top/tests/examples/tour.sh" .
 page=docs/cxx.md && recipe count.cpp
 page=docs/fortran.md && recipe append.f90
 strict=(-Wall -Wextra -Werror "${on_glibc[@]}")

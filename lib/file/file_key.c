@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A short path is its own key. A longer one is "...", its tail, "#" and the hash of the whole path. This format never
- * changes (docs/protocol.md): programs of all releases must exclude each other.
+ * changes (docs/dev/protocol.md): programs of all releases must exclude each other.
  *
  * A program may lock millions of files, so the process remembers only the heads of their paths, of which there are few:
  * the top-level directory of a short path, and what the key leaves out of a long one.

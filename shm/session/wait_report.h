@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * wait_report: what a waiting thread and its agent tell each other about deadlocks (docs/design.md, "Deadlocks").
+ * wait_report: what a waiting thread and its agent tell each other about deadlocks (docs/dev/design.md, "Deadlocks").
  *
  * A thread that has waited for a second takes a *place* of its session, and stores a new number in
  * session_rings.waits[place]. Then it repeats a REQUEST_EDGE: "I wait for this key, and hold these locks". The report

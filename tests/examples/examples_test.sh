@@ -1,9 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Runs the examples in docs/examples as their README prints them, as an ordinary user's jobs on three Slurm nodes.
+# Runs the examples in docs/examples as the manual prints them, as an ordinary user's jobs on three Slurm nodes.
 # shellcheck disable=SC2016
 . tests/examples/nodes.sh
-page=docs/examples/README.md
+page=docs/howto.md
 cp -r "$top"/docs/examples/* "$BUILD/python/paxshm" . || exit 1
 
 # Six ranks write 20 datasets each.
@@ -53,10 +53,7 @@ user sh -e Submit
 [ "$(cat slurm-*_[1-6].out | xargs)" = 'a b c d e f' ] || fail "the tasks wrote: $(cat out)"
 rm bin/sort
 
-page=docs/c.md
-for file in hello.c 'run hello.c' 'run the examples'; do recipe "$file"; done
-user sh -e 'run hello.c'
-[ "$(grep -cx hello hello.txt)" = 4 ] || fail "hello.c wrote: $(cat hello.txt)"
+page=docs/c.md recipe 'run the examples'
 for first in 1 31; do
 	rm -rf pieces
 	user sh -e 'run the examples'

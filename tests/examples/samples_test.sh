@@ -18,7 +18,7 @@ void repair_catalogue(uint64_t), update_catalogue(uint64_t), work_and_release(pa
 int table_is_current(void), build_table(int);
 END
 {
-	grep '^#include' "$top/docs/c.md" && cat context.h
+	printf '#include <%s.h>\n' err errno paxshm stdio string && cat context.h
 	echo 'void check(int, const char *);'
 } >guide.h
 {

@@ -100,6 +100,20 @@ class Manual(unittest.TestCase):
         self.assertEqual(pages[:3], ["index.html", "docs/jobs.html", "docs/c.html"])
         self.assertGreater(pages.index("CONTRIBUTING.html"), pages.index("docs/admin.html"))
 
+    def test_tutorial_leads_to_the_failures(self) -> None:
+        self.open("docs/jobs.html")
+        self.tap("article a[href='failures.html']")
+        self.wait("the page on failures", lambda: self.browser.current_url.endswith("docs/failures.html"))
+        self.tap("article a[href='#the-job-is-cancelled-or-reaches-its-time-limit']")
+        self.wait("its section", lambda: "The job is cancelled" in "".join(h.text for h in self.find("h2:target")))
+
+    def test_each_command_has_its_own_page(self) -> None:
+        for command in ("lock", "once", "why"):
+            with self.subTest(command):
+                self.open("docs/paxctl.1.html")
+                self.tap(f"article a[href='paxctl-{command}.1.html']")
+                self.wait("its page", lambda: f"paxctl-{command}(1)" in self.find("article h1")[0].text)
+
     def test_code_has_colours(self) -> None:
         for page in ("cxx", "fortran", "install", "paxshm_lock.3", "paxctl.1", "python"):
             with self.subTest(page):
@@ -109,7 +123,7 @@ class Manual(unittest.TestCase):
                 self.assertGreater(len(set(colours)), 2)
 
     def test_tables_have_rules(self) -> None:
-        self.open("docs/choices.html")
+        self.open("docs/failures.html")
         self.assertEqual(self.find("article td")[0].value_of_css_property("border-top-style"), "solid")
 
     def test_search(self) -> None:

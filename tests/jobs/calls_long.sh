@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# Calls by name under Slurm, in a job and in an array. First the SQLite recipe of docs/recipes.md runs as printed. Then
+# Calls by name under Slurm, in a job and in an array. First the SQLite recipe of docs/names.md runs as printed. Then
 # ranks end at random times, while servers and voters are killed. SEED chooses the times, and TASKS the array's size.
 # shellcheck disable=SC2016,SC2317
 set -u

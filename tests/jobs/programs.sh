@@ -13,7 +13,7 @@ needs 'recipes for other programs' ip python3
 in_namespaces 'recipes for other programs' -mnp --fork --kill-child --mount-proc
 ip link set lo up || exit 1
 . tests/recipes/shown.sh
-page=docs/examples/README.md
+page=docs/howto.md
 
 leave_job
 unset "${!CONDA@}" "${!MAMBA@}" "${!XDG_@}"

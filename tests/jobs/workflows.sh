@@ -14,7 +14,7 @@ if [ -z "${NODES_HOME:-}" ]; then
 	exec tests/jobs/nodes -k "${APPTAINER%/bin}" -l -- "$0"
 fi
 . tests/recipes/shown.sh
-page=docs/examples/README.md
+page=docs/howto.md
 
 cd "$NODES_HOME" || exit 1
 install -D -t .local/bin /run/nodes/bin/{paxctl,paxshmd}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The binding that paxshm(7) shows under "Ctrl-C in a binding of your own", as printed."""
+"""The binding that lib/README.md shows under "A binding of your own", as printed."""
 
 import os
 import re
@@ -10,8 +10,8 @@ from pathlib import Path
 
 from support import PATIENCE, TOP, TestCase, sleeps_in_futex, wait_until, waiters
 
-PAGE = Path(TOP, "docs/paxshm.7").read_text(encoding="utf-8")
-BINDING = re.search(r"\.SS Ctrl-C in a binding.*?\.EX\n(.*?)\.EE", PAGE, re.S)[1].replace("\\-", "-")
+PAGE = Path(TOP, "lib/README.md").read_text(encoding="utf-8")
+BINDING = re.search(r"sample: binding\.py -->\n```python\n(.*?)```", PAGE, re.S)[1]
 LIBRARY = Path(TOP, os.environ.get("BUILD", "build"))
 
 # Code that nests two blocks on one key. The inner block stands for another task of the same thread.

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The collector of docs/recipes.md: many programs on three hosts need it at the same moment, and it is started once.
+# The collector of docs/names.md: many programs on three hosts need it at the same moment, and it is started once.
 . tests/recipes/recipe.sh
 
 needs 'a collector' python3 bash

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tests the MPI recipe of docs/recipes.md: one job publishes its port under a name, and a job on another host finds it.
+# Tests the MPI recipe of docs/names.md: one job publishes its port under a name, and a job on another host finds it.
 # It runs with Open MPI 4, or with the MPICH in $MPICH (tests/jobs/with-mpi). Debian 12's MPICH cannot open a port.
 . tests/recipes/recipe.sh
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Setup for the tests that run the recipes of docs/recipes.md as printed. They get three hosts, in a network namespace
+# Setup for the tests that run the recipes of docs/names.md as printed. They get three hosts, in a network namespace
 # that has only loopback, so that every port is free.
 # shellcheck shell=sh
 

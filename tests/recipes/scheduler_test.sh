@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tests the scheduler recipe of docs/recipes.md by running its unit's ExecStart= on three hosts. One runs the scheduler,
+# Tests the scheduler recipe of docs/names.md by running its unit's ExecStart= on three hosts. One runs the scheduler,
 # and another takes over. After `paxctl stop`, each exits with the status that keeps systemd from restarting it.
 . tests/recipes/recipe.sh
 

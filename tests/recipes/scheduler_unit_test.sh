@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tests the scheduler recipe of docs/recipes.md under a real systemd. The container is the host apple. The host banana
+# Tests the scheduler recipe of docs/names.md under a real systemd. The container is the host apple. The host banana
 # is a copy of both units with another socket.
 set -u
 

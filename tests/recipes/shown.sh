@@ -20,8 +20,23 @@ print_sample() {
 # fenced_lines: prints the contents of all fenced code blocks in its input.
 fenced_lines() { awk '/^```/ { inside = !inside; next } inside'; }
 
-# recipe NAME: writes the sample NAME of $page (default: docs/recipes.md) to the executable file NAME.
+# recipe NAME: writes the sample NAME of $page (default: docs/names.md) to the executable file NAME.
 recipe() {
-	print_sample "${page:=docs/recipes.md}" "$1" >"$1" || fail "$page does not show $1"
+	print_sample "${page:=docs/names.md}" "$1" >"$1" || fail "$page does not show $1"
 	chmod +x "$1"
 }
+
+# shape: replaces what differs between runs in its input, which are the numbers and the directories.
+shape() { sed -E 's#/[^ ]*/#DIR/#g; s/[0-9]+(\.[0-9]+)?/N/g'; }
+
+# is_as_shown FILE <SAMPLE: each line of output in the sample must be in FILE, in that order and apart from its shape. A
+# line "..." stands for further lines; without one, FILE must have no others.
+is_as_shown() {
+	shown=$(grep -v '^\$ ' | shape) real=$(shape <"$1")
+	case $shown in *'...'*) shown=$(echo "$shown" | grep -vxF ...) real=$(echo "$real" | grep -xF "$shown") ;; esac
+	[ -n "$shown" ] && [ "$real" = "$shown" ] || fail "the manual shows: $shown; but the output is: $(cat "$1")"
+}
+
+# messages_of_70: prints the parts of messages by which docs/failures.md explains that exit status.
+messages_of_70() { sed -n 's/^| "\.\.\. \([^"]*\)" |.*/\1/p' "$top/docs/failures.md"; }
+is_explained() { messages_of_70 | grep -qFf - "$1" || fail "docs/failures.md does not explain: $(cat "$1")"; }

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# The Slurm job of docs/recipes.md on a cluster of two nodes, with Slurm's own daemons: four ranks find the job's
+# The Slurm job of docs/names.md on a cluster of two nodes, with Slurm's own daemons: four ranks find the job's
 # server.
 . tests/recipes/recipe.sh
 

@@ -3,8 +3,8 @@
  * disks: simulates each host's state directory, which holds the founding mark and the era file. Writes can be slow,
  * fail, or be interrupted by a power cut. Disks can be lost, or be replaced by an old image.
  *
- * may_forget_eras() and may_lose() limit the faults to those that paxshm tolerates ("Corner cases" in docs/design.md).
- */
+ * may_forget_eras() and may_lose() limit the faults to those that paxshm tolerates ("Corner cases" in
+ * docs/dev/design.md). */
 #include "tests/sim/sim.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * waits: checks promptness (docs/design.md). It judges an agent's state and not the time of a wait, because a periodic
- * pass or a later request would end most stalls before any limit.
+ * waits: checks promptness (docs/dev/design.md). It judges an agent's state and not the time of a wait, because a
+ * periodic pass or a later request would end most stalls before any limit.
  */
 #ifndef PAXSHM_TESTS_SIM_WAITS_H
 #define PAXSHM_TESTS_SIM_WAITS_H

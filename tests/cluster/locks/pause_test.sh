@@ -155,4 +155,6 @@ each 'is reported as lost' has_status 70
 for kind in lock run; do
 	grep -q "^paxctl: $key.* suspended" $kind.err || fail "$kind does not say why: $(cat $kind.err)"
 done
+. "$top/tests/recipes/shown.sh"
+is_explained lock.err
 exit $bad

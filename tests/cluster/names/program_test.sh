@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Checks SUPERVISION in paxctl(1) with real agents: wrappers, masters with workers, and daemons under a lock or a name;
+# Checks SUPERVISION in paxctl-lock(1) with agents: wrappers, masters with workers, and daemons under a lock or a name;
 # the paths of a restart; and the warning signals of batch systems.
 # shellcheck disable=SC2016,SC2317
 set -u

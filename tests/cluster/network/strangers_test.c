@@ -299,7 +299,7 @@ Test(strangers, a_crowd_takes_no_more_memory_than_it_may)
 			turn(&leader);
 		}
 	}
-	cr_expect_leq(mallinfo2().uordblks - before, 16u << 20, "as docs/protocol.md says");
+	cr_expect_leq(mallinfo2().uordblks - before, 16u << 20, "as docs/dev/protocol.md says");
 	for (unsigned i = 0; i < LINK_PENDING_MAX; i++)
 		close(fds[i]);
 	stream_release(&first);

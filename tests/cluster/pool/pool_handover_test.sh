@@ -23,7 +23,7 @@ signal_job() { processes "$1" | xargs kill -s "$2" 2>/dev/null; }
 voters() { find "$PAXSHM_POOL" -name 'roster.*' | wc -l; }
 has_more_voters_than() { [ "$(voters)" -gt "$1" ]; }
 
-# shows_roles LABEL: checks that the processes of the voter's job have the titles that docs/design.md lists.
+# shows_roles LABEL: checks that the processes of the voter's job have the titles that docs/dev/design.md lists.
 shows_roles() {
 	titles=$(processes "$1" | xargs -I{} ps -o args= -p {} | sed 's/ *$//')
 	for title in ': keeper' ' --agent' ': starter-guard' ': pool-owner' ': voter keeper' ' --agent voter'; do

@@ -4,6 +4,7 @@
 # cases run at once; CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/hosts.sh
+. "$top/tests/recipes/shown.sh"
 . tests/cluster/pool/pool.sh
 
 # begin POOL: creates the pool and one job, whose agent the rest of the case uses.
@@ -107,6 +108,7 @@ a_failure_of_the_voter_is_told_instead_of_a_pause() {
 	stall STOP
 	fail_voter
 	for label in default never service; do exits $label 70 'cannot run .* voter: the disk is full'; done
+	is_explained "$work/default.said"
 	until_true 'paxctl status has the reason' sh -c 'paxctl status | grep "^cause.*the disk is full"'
 	stall CONT
 	let_go always || fail "--pause does not wait: $(cat "$work/always.said")"

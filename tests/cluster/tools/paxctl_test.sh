@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Checks each statement of paxctl(1) with real agents, which paxcluster runs.
+# Checks each statement of paxctl(1), paxctl-lock(1) and paxctl-why(1) with real agents, which paxcluster runs.
 # shellcheck disable=SC2317
 set -u
 

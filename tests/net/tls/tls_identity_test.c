@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tls_identity: names and derived keys are those that docs/protocol.md defines, so that all releases agree on them. */
+/* tls_identity: names and derived keys are those of docs/dev/protocol.md, so that all releases agree on them. */
 #include <criterion/criterion.h>
 
 #include "lib/base/base.h"

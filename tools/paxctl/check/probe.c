@@ -41,7 +41,7 @@ static void probe_shared(char *scratch)
 		works("create a file", own_fd = open(own, O_WRONLY | O_CREAT | O_EXCL, 0600));
 }
 
-/* The limits are those under REQUIREMENTS in paxshm-pool(7). */
+/* The limits are those for a pool in docs/file-systems.md. */
 static void probe_speed(void)
 {
 	if (!works("write", write(own_fd, "1", 1)) || !works("fsync", fsync(own_fd)))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * journal_format: the bytes of a pool's journal. It has a head and batches; a batch has a checksum and records.
- * docs/protocol.md describes them.
+ * docs/dev/protocol.md describes them.
  *
  * A writer syncs each batch before it begins the next. So only the last one can be torn, and a valid batch behind a
  * damaged one proves that the file is corrupt.

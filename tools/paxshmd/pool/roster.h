@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * roster: what the jobs of a pool must know to join it: its key, its settings, and where its voter listens.
- * docs/protocol.md describes the text.
+ * docs/dev/protocol.md describes the text.
  *
  * A pool of release 0.3.0 has no journal, and lists up to 16 servers. It is converted before a job joins it.
  * Compatibility: stays, for stored files.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * deadlock: finds cycles of threads that wait for each other's locks (docs/design.md, "Deadlocks").
+ * deadlock: finds cycles of threads that wait for each other's locks (docs/dev/design.md, "Deadlocks").
  *
  * Nothing here is agent state: waiting threads repeat their reports, and each report starts a search. So a lost frame
  * or a restart costs half a second, and leaves nothing to clean up.

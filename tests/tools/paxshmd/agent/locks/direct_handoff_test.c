@@ -17,7 +17,7 @@ static bool to_leader(const struct frame *f)
 
 static bool commands_only(const struct frame *f)
 {
-	static const unsigned char kind = 1; /* the frame kind COMMANDS of docs/protocol.md */
+	static const unsigned char kind = 1; /* the frame kind COMMANDS of docs/dev/protocol.md */
 
 	return to_leader(f) && wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == kind;
 }
@@ -228,7 +228,7 @@ static bool cut_off;
 /* Drops the holder's commands, and all frames of the waiter's host while it is cut off. Saves a copy of the HANDOFF. */
 static bool saves_the_handoff(const struct frame *f)
 {
-	static const unsigned char kind = 11; /* the frame kind HANDOFF of docs/protocol.md */
+	static const unsigned char kind = 11; /* the frame kind HANDOFF of docs/dev/protocol.md */
 
 	if (between_them(f) && wire_type_of(f->bytes) == WIRE_AGENT && f->bytes[WIRE_HEADER] == kind && !heard) {
 		heard = malloc(sizeof(*heard) + f->len);
