@@ -7,6 +7,7 @@ import errno
 import os
 import signal
 import subprocess
+import sys
 import time
 from pathlib import Path
 from typing import Dict, Iterator
@@ -234,6 +235,11 @@ class SyncOnLustre(OwnCluster):
                  "os.dup2(0, fd)")
         self.assertRaises(OSError, peer.run, END)
         peer.run("os.close(fd)")
+
+    def test_the_work_may_redirect_a_standard_descriptor_that_was_closed(self) -> None:
+        program = ("import os, paxshm\nnull = os.open(os.devnull, os.O_RDONLY)\nos.close(0)\n"
+                   "with paxshm.once('marker'): os.dup2(null, 0)")
+        subprocess.check_call([sys.executable, "-c", program], env=self.environment, cwd=self.place, timeout=PATIENCE)
 
     def test_other_file_systems_get_no_descriptor(self) -> None:
         if subprocess.check_output(["stat", "-fc", "%T", self.place]).strip() in (b"lustre", b"ceph"):
