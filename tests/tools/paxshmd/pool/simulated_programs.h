@@ -16,6 +16,7 @@
 #define SLOW_SYNC_NS (3 * NS_PER_S)
 #define QUICK_GRANT_NS (25 * NS_PER_S) /* time limit of a grant after the last fault, on a fast directory */
 #define SLOW_GRANT_NS (75 * NS_PER_S)
+#define FIREWALL_NS (10 * NS_PER_S) /* a voter behind a firewall is probed, asked to end and replaced in this time */
 #define JOIN_REST_NS (30 * NS_PER_S)
 #define LOW_LEASE_NS (2500 * NS_PER_MS) /* with less lease left, paxctl lock pauses or terminates its command */
 
@@ -30,6 +31,7 @@ static struct program {
 
 static uint64_t disturbed_ns;  /* the time of the last fault */
 static uint64_t slowed_ns;     /* when the directory was last slow */
+static uint64_t hidden_ns;     /* when a voter last ran behind a firewall */
 static uint64_t least_left_ns; /* the shortest remaining lease that a running holder has had */
 static unsigned grants;
 
@@ -80,6 +82,11 @@ static inline void run_program(struct job *j, struct program *p)
 	j->wake_ns = 0;
 }
 
+static inline uint64_t grant_limit_ns(uint64_t since_ns)
+{
+	return slowed_ns > since_ns ? SLOW_GRANT_NS : QUICK_GRANT_NS + (hidden_ns > since_ns ? FIREWALL_NS : 0);
+}
+
 static inline void check(struct job *j, struct program *p)
 {
 	/* Restart the timeout while the job waits for its fixed host id, which the voter still counts as in use. */
@@ -97,7 +104,7 @@ static inline void check(struct job *j, struct program *p)
 	if (p->incarnation)
 		least_left_ns = MIN(least_left_ns, MAX(tables_of(j->id)->deadline_boot_ns, now_ns) - now_ns);
 	if (p->asked_ns)
-		MUST(now_ns < since_ns + (slowed_ns > since_ns ? SLOW_GRANT_NS : QUICK_GRANT_NS));
+		MUST(now_ns < since_ns + grant_limit_ns(since_ns));
 	MUST(!j->m.is_unable || j->is_read_only);
 	if (j->m.task != MEMBERSHIP_END)
 		return;
@@ -112,6 +119,8 @@ static inline void pass_tick(void)
 		disturbed_ns = now_ns;
 	if (w.directory.call_ns > 10 * NS_PER_MS || w.directory.sync_ns > 100 * NS_PER_MS)
 		slowed_ns = now_ns;
+	if (w.voter.job && w.voter.job->has_firewall)
+		hidden_ns = now_ns;
 	for (struct job *j = w.jobs; j < w.jobs + JOBS; j++) {
 		if (is_awake(j) && has_agent(j))
 			run_program(j, program_of(j));
@@ -137,7 +146,7 @@ static inline void suspend(struct job *j, uint64_t ns)
 static inline void begin(uint64_t seed)
 {
 	begin_world(seed);
-	disturbed_ns = slowed_ns = 0;
+	disturbed_ns = slowed_ns = hidden_ns = 0;
 	least_left_ns = NEVER;
 	traces = getenv("POOL_SEED");
 }
