@@ -27,7 +27,7 @@ recipe() {
 }
 
 # shape: replaces what differs between runs in its input, which are the numbers and the directories.
-shape() { sed -E 's#/[^ ]*/#DIR/#g; s/[0-9]+(\.[0-9]+)?/N/g'; }
+shape() { sed -E 's#/[^ ]*/#DIR/#g; s/[0-9]+([.+][0-9]+)?/N/g'; }
 
 # is_as_shown FILE <SAMPLE: each line of output in the sample must be in FILE, in that order and apart from its shape. A
 # line "..." stands for further lines; without one, FILE must have no others.
