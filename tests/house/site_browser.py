@@ -111,7 +111,9 @@ class Manual(unittest.TestCase):
         for command in ("lock", "once", "why"):
             with self.subTest(command):
                 self.open("docs/paxctl.1.html")
-                self.tap(f"article a[href='paxctl-{command}.1.html']")
+                link = f"article a[href='paxctl-{command}.1.html']"
+                self.browser.execute_script("arguments[0].scrollIntoView({block: 'center'})", self.find(link)[0])
+                self.tap(link)
                 self.wait("its page", lambda: f"paxctl-{command}(1)" in self.find("article h1")[0].text)
 
     def test_code_has_colours(self) -> None:
