@@ -100,6 +100,10 @@ class Manual(unittest.TestCase):
         self.assertEqual(pages[:3], ["index.html", "docs/jobs.html", "docs/c.html"])
         self.assertGreater(pages.index("CONTRIBUTING.html"), pages.index("docs/admin.html"))
 
+    def test_five_rules_are_one_list(self) -> None:
+        self.open("docs/jobs.html")
+        self.assertEqual(len(self.find("#five-rules ~ ol > li")), 5)
+
     def test_tutorial_leads_to_the_failures(self) -> None:
         self.open("docs/jobs.html")
         self.tap("article a[href='failures.html']")
