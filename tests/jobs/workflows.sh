@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 # Tests a pool from Apptainer, Snakemake and cwltool under Slurm. Each must share the pool, or be refused with the
-# remedy. The commands of docs/examples run as printed. An Apptainer from conda-forge works if it is first in PATH.
+# remedy. The commands of docs/howto.md run as printed. An Apptainer from conda-forge works if it is first in PATH.
 # shellcheck disable=SC2016,SC2034,SC2317
 set -u
 
