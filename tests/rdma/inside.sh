@@ -82,7 +82,7 @@ faults() {
 
 locks_known() { PAXSHM_SOCKET=$(socket "$1") paxctl status | awk '$1 == "capacity" { print $3 }'; }
 
-# Restarts host 2 with empty tables. It must get all locks by RDMA: at least 10 MB, in packets of 1 KiB.
+# Restarts host 2 with empty tables. It must get a snapshot by RDMA: at least 10 MB, in packets of 1 KiB.
 snapshot() {
 	before=$(sent 1)
 	paxcluster restart "$PAXCLUSTER_DIR" 2 >/dev/null || return 1
@@ -92,8 +92,9 @@ snapshot() {
 		sleep 1
 	done
 	packets=$(($(sent 1) - before))
-	echo "        $packets packets"
-	[ "$packets" -gt 10000 ]
+	bytes=$(sed -n 's/.*event=snapshot-sent .* bytes=\([0-9]*\) .*/\1/p' "$PAXCLUSTER_DIR/1/log" | tail -n 1)
+	echo "        $packets packets for a snapshot of ${bytes:=0} bytes"
+	[ "$bytes" -gt 10000000 ] && [ "$packets" -gt 10000 ]
 }
 
 hold_many() {
@@ -136,7 +137,7 @@ lacks() {
 snapshots() {
 	check 'both ends of the link go by RDMA' until_ends 20 2 rdma
 	check '100,000 locks are held' hold_many
-	check 'a host that lacks them gets them by RDMA' snapshot
+	check 'a host that lacks them gets a snapshot by RDMA' snapshot
 	touch /tmp/enough
 }
 

@@ -2,6 +2,8 @@
 /*
  * many_locks SOCKET N FILE: acquires N locks, prints a line, and holds them until FILE exists. The virtual machine is
  * slow, so it pipelines requests through the ring; libpaxshm would need a thread for each.
+ *
+ * The first requests go one by one, and so take a slot each. The log then overflows, and a new host needs a snapshot.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +14,7 @@
 #include "tests/cluster/rigs/raw_session.h"
 
 #define EXCLUSIVE 5
+#define LOG_SLOTS 4096
 
 /* Pushes the request for lock `number`, with the unused call number `call`. */
 static bool ask(const struct raw_session *s, uint32_t call, unsigned long number)
@@ -36,7 +39,9 @@ int main(int argc, char **argv)
 	for (uint32_t i = 0; i < RING_CALLS; i++)
 		idle[i] = i;
 	while (had < n) {
-		while (asked < n && n_idle && ask(&s, idle[n_idle - 1], asked)) {
+		unsigned long end = had < LOG_SLOTS ? had + 1 : n;
+
+		while (asked < end && n_idle && ask(&s, idle[n_idle - 1], asked)) {
 			n_idle--;
 			asked++;
 		}
