@@ -61,6 +61,13 @@ typed 'echo 0 >count'
 status 0 typed 'sbatch --wait contained.sh || { cat slurm-*.out; false; }'
 [ "$(cat count)" = 3 ] || fail "count: $(cat count slurm-*.out)"
 
+# A cancelled task releases its lock. If its lease had to expire instead, the next holder would be told of a death.
+sed "s/sh -c .*/sh -c 'touch begun; exec sleep 600'/" contained.sh >endless.sh
+job=$(typed 'sbatch --parsable --array=1 endless.sh')
+await test -e begun
+scancel "$job"
+status 0 in_job "PAXSHM_POOL=mine paxctl lock --file count -- sh -c '! printenv PAXSHM_OWNER_DIED'"
+
 typed 'PAXSHM_POOL=mine srun -Q paxctl lock held -- sh -c "touch holds; until [ -e go ]; do sleep 0.1; done"' &
 await test -e holds
 
