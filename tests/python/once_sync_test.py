@@ -224,7 +224,9 @@ class SyncOnLustre(OwnCluster):
             peer = self.python()
             watched, = peer.run(self.WATCHED)
             self.assertIn(Path(watched), self.place.resolve().parents)
-            self.assertEqual(peer.run(f"os.waitpid(os.fork() or os._exit(len({self.WATCHED})), 0)[1]"), 0)
+            # Python 3.6 has no fork handlers, so its child closes the descriptor only when it leaves the block.
+            leave = "None" if hasattr(os, "register_at_fork") else end
+            self.assertEqual(peer.run(f"os.waitpid(os.fork() or ({leave}, os._exit(len({self.WATCHED}))), 0)[1]"), 0)
             peer.run(end)
             self.assertEqual(peer.run(self.WATCHED), [])
             subprocess.check_call(["rm", "-f", "marker"], cwd=self.place)
