@@ -75,13 +75,15 @@ choose_victim() {
 
 # Cancels, kills or suspends the job. Every second call first waits until the job begins a piece of work.
 strike() { # strike JOB
+	local task
+	task=$(squeue -h -o '%A %i' | sed -n "s/^$1 //p") # ARRAY_INDEX: the last task's own id would mean the whole array
 	((struck % 2)) || grep -q " begins $1\$" < <(timeout 10 tail -n 0 -f "$events")
 	echo "task $1 is struck" >>"$events"
 	# shellcheck disable=SC2046
 	case $((RANDOM % 3)) in
-	0) scancel "$(squeue -h -o '%A %i' | sed -n "s/^$1 //p")" ;; # scancel needs the form ARRAY_INDEX
+	0) scancel "$task" ;;
 	1) kill -KILL $(processes_of "$1") ;;
-	2) scontrol suspend "$1" && { sleep $((RANDOM % 8 ? 6 : 40)) && scontrol resume "$1"; } & ;;
+	2) scontrol suspend "$task" && { sleep $((RANDOM % 8 ? 6 : 40)) && scontrol resume "$task"; } & ;;
 	esac
 }
 
