@@ -304,7 +304,8 @@ static void *steps(void *over)
 
 Test(call, a_call_that_needs_a_quorum_waits_while_the_agent_makes_progress)
 {
-	paxshm_session *s = testbed_open(20);
+	/* The timeout is shorter than the second between two checks, but leaves the agent time to answer the CANCEL. */
+	paxshm_session *s = testbed_open(900);
 	struct paxshm_acquire how = PAXSHM_INIT(how);
 	uint32_t over = 0;
 	pthread_t thread;
