@@ -50,10 +50,19 @@ void fault_release_locks(struct injection *inj)
 	inj->keeping_locks = 0;
 }
 
+/* Returns false also if the victim has no lease. Its holders are then still suspended, and would not say so again. */
+static bool keep_locks_under_lease(struct injection *inj)
+{
+	if (fault_keep_locks(inj, inj->victim) && rig_status(inj->victim).lease_until_ns > fault_now_ns())
+		return true;
+	fault_release_locks(inj);
+	return false;
+}
+
 bool fault_isolate_past_lease(struct storm *s, struct injection *inj)
 {
 	fault_set_victim(s, inj, fault_some_host(s));
-	if (!fault_keep_locks(inj, inj->victim))
+	if (!keep_locks_under_lease(inj))
 		return false;
 	cut_between(&inj->cut, inj->affected);
 	fault_cut_now(s, inj, inj->affected, inj->affected);
@@ -75,7 +84,7 @@ void fault_heal_past_lease(struct storm *s, struct injection *inj)
 bool fault_stop_agent_past_lease(struct storm *s, struct injection *inj)
 {
 	fault_set_victim(s, inj, fault_some_host(s));
-	if (!fault_keep_locks(inj, inj->victim))
+	if (!keep_locks_under_lease(inj))
 		return false;
 	fault_to_stop(inj, rig_agent(inj->victim));
 	fault_stop_now(s, inj);
