@@ -40,7 +40,7 @@ ended() {
 	[ "$(cat "$3/rc")" = "$2" ] || fail "$1: exit $(cat "$3/rc"), not $2"
 }
 
-says() { grep -q -- "$2" "$1" || fail "$what: $1 does not say \"$2\""; }
+file_says() { grep -q -- "$2" "$1" || fail "$what: $1 does not say \"$2\""; }
 
 unset PAXSHM_SOCKET PAXCLUSTER_HOSTS
 quick='--seconds 0.1 --keys 50 --processes 4 --observers 1'
@@ -48,24 +48,24 @@ quick='--seconds 0.1 --keys 50 --processes 4 --observers 1'
 # ---- the command line ----
 
 status 'list' 0 paxbench --list
-for case in quorum permit local contended handoff fairness lookup throughput warm threads table repair crowd once message names link sealed death failover power; do says out "^$case "; done
+for case in quorum permit local contended handoff fairness lookup throughput warm threads table repair crowd once message names link sealed death failover power; do file_says out "^$case "; done
 status 'no case' 64 paxbench
 status 'unknown case' 64 paxbench quorun
-says err 'no case "quorun"'
-says err '^throughput '
+file_says err 'no case "quorun"'
+file_says err '^throughput '
 status 'two voters' 64 paxbench quorum --cluster 2
 status 'no number' 64 paxbench quorum --seconds often
 status 'no agents' 69 env PAXSHM_SOCKET="$work/none.sock" paxbench quorum
-says err 'no cluster'
-says err -- '--cluster 3'
+file_says err 'no cluster'
+file_says err -- '--cluster 3'
 status 'no folder' 73 paxbench quorum --cluster 3 --save /proc/none
-says err 'cannot write into /proc/none'
+file_says err 'cannot write into /proc/none'
 status 'no folder to draw into' 73 paxbench quorum --cluster 3 --plot /dev/null
 
 for form in --json --csv; do
 	# shellcheck disable=SC2086
 	status "lost output, $form" 73 sh -c "paxbench local --cluster 1 $quick $form >/dev/full"
-	says err 'cannot write to standard output: No space left'
+	file_says err 'cannot write to standard output: No space left'
 done
 status 'a lost list' 73 sh -c 'paxbench --list >/dev/full'
 
@@ -87,57 +87,57 @@ begin killed-fairness paxcluster run -- sh ../killing fairness
 
 # shellcheck disable=SC2086
 status 'links' 0 env PAXSHM_SOCKET="$work/none.sock" paxbench link $quick --json
-says out '"link","metric":"tcp, plain",.*"limit_name":"tcp ping-pong"'
-says out '"link","metric":"tcp, plain, awake",.*"limit_name":"polling tcp"'
-for row in 'tcp, sealed' 'tcp, sealed, awake'; do says out "\"link\",\"metric\":\"$row\".*\"limit_name\":\"tcp, plain"; done
-says out '"agents":"none"'
+file_says out '"link","metric":"tcp, plain",.*"limit_name":"tcp ping-pong"'
+file_says out '"link","metric":"tcp, plain, awake",.*"limit_name":"polling tcp"'
+for row in 'tcp, sealed' 'tcp, sealed, awake'; do file_says out "\"link\",\"metric\":\"$row\".*\"limit_name\":\"tcp, plain"; done
+file_says out '"agents":"none"'
 paxbench --listen=127.0.0.1:0 2>far &
 until grep -q 'until it is stopped' far; do sleep 0.1; done
 # shellcheck disable=SC2086
 status 'links to another host' 0 paxbench link $quick --to="$(sed -n 's/.*answers at \([^ ]*\) .*/\1/p' far)" --csv
-says out '^link,"tcp, sealed",us,.*,"tcp, plain",'
+file_says out '^link,"tcp, sealed",us,.*,"tcp, plain",'
 kill $!
 status 'nowhere to listen' 1 paxbench --listen=192.0.2.1:0
-says err 'cannot listen at 192.0.2.1:0'
+file_says err 'cannot listen at 192.0.2.1:0'
 status 'nobody to link with' 69 paxbench link --to=nowhere
 
 # ---- paxbench all ----
 
 # shellcheck disable=SC2086
 status 'all' 0 paxbench all --cluster 3 $quick --save saved --json
-for case in quorum permit local contended handoff fairness lookup throughput warm threads table repair crowd once message names link sealed death failover power limit; do says out "^{\"bench\":\"$case\","; done
+for case in quorum permit local contended handoff fairness lookup throughput warm threads table repair crowd once message names link sealed death failover power limit; do file_says out "^{\"bench\":\"$case\","; done
 head -n 1 out | grep -q '"machine":.*"kernel":.*"clock":.*"pinning":.*"loop":.*"agents":.*"keys":"absolute paths' || fail 'all: no header'
-says out '"agents":"own, .*, 3 voters on this machine (lookup, warm, table: 1)"'
+file_says out '"agents":"own, .*, 3 voters on this machine (lookup, warm, table: 1)"'
 fields='{"bench":"[^"]*","metric":"[^"]*","unit":"[^"]*","p50":[^,]*,"p90":[^,]*,"p99":[^,]*,"p999":[^,]*,"max":[^,]*,"n":[0-9]*,"limit_name":[^:]*,"limit":[^,]*,"ratio":[^,]*,"ratio_p99":[^,]*,"spread":[^,]*}'
 [ "$(sed 1d out | grep -cvx "$fields")" = 0 ] || fail 'all: a row has other fields'
-for row in leader voter observer 'voter, two cores'; do says out "\"quorum\",\"metric\":\"$row\""; done
-for row in leader voter observer 'voter, one key'; do says out "\"permit\",\"metric\":\"$row\".*\"limit_name\":\"cold exclusive\""; done
+for row in leader voter observer 'voter, two cores'; do file_says out "\"quorum\",\"metric\":\"$row\""; done
+for row in leader voter observer 'voter, one key'; do file_says out "\"permit\",\"metric\":\"$row\".*\"limit_name\":\"cold exclusive\""; done
 for row in 'same host' 'same host, slept' 'other host' 'other host, rested' 'between observers'; do
-	says out "\"handoff\",\"metric\":\"$row\""
+	file_says out "\"handoff\",\"metric\":\"$row\""
 done
-for row in 'same host' 'other host' 'batches, 4 to one' 'locks beside batches' 'singles, 64 to one' 'locks beside singles'; do says out "\"message\",\"metric\":\"$row\""; done
-for row in 'distinct keys' 'own keys, warm' 'hot key' 'hot key, one host'; do says out "\"throughput\",\"metric\":\"$row\",\"unit\":\"1/s\""; done
-for row in '50 names, lookup' '50 names, ensure' register publish '50 programs, start' 'minder + guard, each' 'agent while idle'; do says out "\"names\",\"metric\":\"$row\""; done
+for row in 'same host' 'other host' 'batches, 4 to one' 'locks beside batches' 'singles, 64 to one' 'locks beside singles'; do file_says out "\"message\",\"metric\":\"$row\""; done
+for row in 'distinct keys' 'own keys, warm' 'hot key' 'hot key, one host'; do file_says out "\"throughput\",\"metric\":\"$row\",\"unit\":\"1/s\""; done
+for row in '50 names, lookup' '50 names, ensure' register publish '50 programs, start' 'minder + guard, each' 'agent while idle'; do file_says out "\"names\",\"metric\":\"$row\""; done
 for case in lookup local names; do
 	grep "\"bench\":\"$case\",\"metric\":\"system calls\"" out | grep -q '"p50":0,' || grep -q "$case: .*not counted" err ||
 		fail "all: $case makes system calls"
 done
-says out '"contended","metric":"two processes","unit":"1/s".*"limit_name":"fair ticket lock"'
-says out '"contended","metric":"overtaken","unit":"turns"'
-says out '"contended","metric":"out of order","unit":"in 1M"'
-says out '"fairness","metric":"most turns, p99.9".*"limit_name":"65 x hosts + line","limit":196,' # 65 x 3 hosts + 1
-for row in '50 locks, hot' '50 locks, random'; do says out "\"warm\",\"metric\":\"$row\""; done
+file_says out '"contended","metric":"two processes","unit":"1/s".*"limit_name":"fair ticket lock"'
+file_says out '"contended","metric":"overtaken","unit":"turns"'
+file_says out '"contended","metric":"out of order","unit":"in 1M"'
+file_says out '"fairness","metric":"most turns, p99.9".*"limit_name":"65 x hosts + line","limit":196,' # 65 x 3 hosts + 1
+for row in '50 locks, hot' '50 locks, random'; do file_says out "\"warm\",\"metric\":\"$row\""; done
 for row in pair 'pair, by key' '50 keys, 1 thread' '50 keys, 2 threads'; do
-	says out "\"threads\",\"metric\":\"$row\",\"unit\":\"ns\".*\"n\":[1-9][0-9]*,\"limit_name\":\"robust mutex pair\""
+	file_says out "\"threads\",\"metric\":\"$row\",\"unit\":\"ns\".*\"n\":[1-9][0-9]*,\"limit_name\":\"robust mutex pair\""
 done
 grep -q '"metric":"50 locks, a pair","unit":"instr."' out || grep -q 'instructions are not counted' err || fail 'all: no instructions'
-for row in 'last of 50' 'all 50' 'quorum meanwhile'; do says out "\"repair\",\"metric\":\"$row\""; done
-says out '"crowd","metric":"beside 200 programs".*"limit_name":"nobody else runs"'
-says out '"crowd","metric":"the slowest","unit":"ms".*"limit":500,'
-says out '"quorum","metric":"leader",.*"limit_name":"polling tcp + memory"'
-for row in 'polling tcp' 'polling memory' 'tcp ping-pong' 'futex ping-pong' 'futex wake'; do says out "\"limit\",\"metric\":\"$row\",\"unit\":\"us\""; done
-says out '"table","metric":"fill anew"'
-for row in elsewhere owned; do says out "\"table\",\"metric\":\"beside key, $row\",\"unit\":\"B\".*\"limit\":256,"; done
+for row in 'last of 50' 'all 50' 'quorum meanwhile'; do file_says out "\"repair\",\"metric\":\"$row\""; done
+file_says out '"crowd","metric":"beside 200 programs".*"limit_name":"nobody else runs"'
+file_says out '"crowd","metric":"the slowest","unit":"ms".*"limit":500,'
+file_says out '"quorum","metric":"leader",.*"limit_name":"polling tcp + memory"'
+for row in 'polling tcp' 'polling memory' 'tcp ping-pong' 'futex ping-pong' 'futex wake'; do file_says out "\"limit\",\"metric\":\"$row\",\"unit\":\"us\""; done
+file_says out '"table","metric":"fill anew"'
+for row in elsewhere owned; do file_says out "\"table\",\"metric\":\"beside key, $row\",\"unit\":\"B\".*\"limit\":256,"; done
 [ -s saved/paxbench.md ] && [ -s saved/paxbench.csv ] && diff -q out saved/paxbench.json >/dev/null || fail 'all: not saved as printed'
 
 # scripts/fill-in puts a table between a page's two markers. It must be idempotent, and change nothing else.
@@ -154,37 +154,37 @@ diff unmarked page.md >out || fail 'nowhere to fill in: the page has changed'
 
 # shellcheck disable=SC2086
 status 'a table' 0 paxbench local --cluster 1 $quick --pin --loop epoll
-says out 'epoll'
-says out 'hosts spread over the cores'
+file_says out 'epoll'
+file_says out 'hosts spread over the cores'
 [ "$(awk 'length > 80' out | wc -l)" = 0 ] || fail 'a table: wider than 80 columns'
 status 'threads with all their keys' 0 paxbench threads --cluster 1 --seconds 0.1 --csv
-for row in '1 thread' '2 threads'; do says out "^threads,\"1000 keys, $row\",ns,[0-9].*,robust mutex pair,"; done
+for row in '1 thread' '2 threads'; do file_says out "^threads,\"1000 keys, $row\",ns,[0-9].*,robust mutex pair,"; done
 # shellcheck disable=SC2086
 status 'an open loop' 0 paxbench quorum --cluster 3 $quick --rate 200 --csv --pin
-says out '^# loop .*open, 200 a second'
-says out '^bench,metric,unit,'
-says out '^quorum,voter,us,'
+file_says out '^# loop .*open, 200 a second'
+file_says out '^bench,metric,unit,'
+file_says out '^quorum,voter,us,'
 [ -s err ] && fail 'an open loop: something has no effect'
 grep -q 'two cores' out && fail 'pinned: a row beside peers that are placed otherwise'
 
 # shellcheck disable=SC2086
 status 'no open loop' 0 paxbench local table --cluster 3 $quick --rate 100
-says out '^loop .*closed: '
-says out '^agents .* 3 voters on this machine (table: 1)'
-says err '--rate has no effect on local, table'
+file_says out '^loop .*closed: '
+file_says out '^agents .* 3 voters on this machine (table: 1)'
+file_says err '--rate has no effect on local, table'
 # shellcheck disable=SC2086
 status 'an open loop for some' 0 paxbench quorum lookup --cluster 1 $quick --rate 100
-says out '^loop .*open, 100 a second, in quorum; closed in the others'
-says out '^agents .* 1 voter on this machine$'
+file_says out '^loop .*open, 100 a second, in quorum; closed in the others'
+file_says out '^agents .* 1 voter on this machine$'
 # shellcheck disable=SC2086
 status 'a cluster of one' 0 paxbench table --cluster 3 $quick
-says out '^agents .* 1 voter on this machine$'
+file_says out '^agents .* 1 voter on this machine$'
 ended 'a rate that nobody reaches' 1 rate
-says out '"quorum","metric":"leader".*"errors":1,"error":"the rate was not reached'
+file_says out '"quorum","metric":"leader".*"errors":1,"error":"the rate was not reached'
 
 # shellcheck disable=SC2086
 status 'a breakdown' 0 paxcluster run -- paxbench quorum $quick --breakdown --json --pin
-for leg in 'to agent' sending agreeing granting 'to program'; do says out "\"breakdown\",\"metric\":\"leader: $leg\".*\"max\":null,.*\"limit_name\":\"the whole\""; done
+for leg in 'to agent' sending agreeing granting 'to program'; do file_says out "\"breakdown\",\"metric\":\"leader: $leg\".*\"max\":null,.*\"limit_name\":\"the whole\""; done
 sed -n 's/^{"bench":"breakdown","metric":"leader: .*"ratio":\([^,]*\),.*/\1/p' out | awk '{ sum += $1 } END { exit !(sum > 0.999 && sum < 1.001) }' ||
 	fail 'a breakdown: its legs do not add up to the whole'
 
@@ -192,16 +192,16 @@ sed -n 's/^{"bench":"breakdown","metric":"leader: .*"ratio":\([^,]*\),.*/\1/p' o
 
 if has_programs 'progress on a terminal' script; then
 	status 'progress' 0 script -qec 'paxcluster run -n 1 -- paxbench quorum --seconds 1 --pin' /dev/null </dev/null
-	says out 'quorum: round 4 of 5, '
+	file_says out 'quorum: round 4 of 5, '
 fi
 
 # ---- --plot, with and without gnuplot ----
 
 # shellcheck disable=SC2086
 status 'no gnuplot' 0 env PATH="$BUILD:/nowhere" paxbench local --cluster 1 $quick --plot drawn
-says err 'gnuplot is not installed'
+file_says err 'gnuplot is not installed'
 status 'no gnuplot is seen at once' 69 env PATH=/nowhere PAXSHM_SOCKET="$work/none.sock" "$BUILD/paxbench" local --plot drawn
-says err 'gnuplot is not installed'
+file_says err 'gnuplot is not installed'
 if has_programs pictures gnuplot; then
 	# shellcheck disable=SC2086
 	status 'gnuplot' 0 paxbench local --cluster 1 $quick --plot drawn
@@ -212,14 +212,14 @@ fi
 
 # shellcheck disable=SC2086
 status 'found agents' 0 paxcluster run --observers=1 -- paxbench quorum handoff $quick --json
-for row in leader voter observer 'other host'; do says out "\"metric\":\"$row\""; done
-says out '"agents":"found'
+for row in leader voter observer 'other host'; do file_says out "\"metric\":\"$row\""; done
+file_says out '"agents":"found'
 # shellcheck disable=SC2086
 status 'one host' 0 paxcluster run -n 1 -- paxbench quorum handoff throughput $quick
-says err 'quorum: skipped "voter": no other voter is on this machine'
-says err 'quorum: skipped "observer": no observer is on this machine'
-says err 'handoff: skipped "other host": the leader and another voter are not both on this machine'
-says err 'throughput: skipped "one host": '
+file_says err 'quorum: skipped "voter": no other voter is on this machine'
+file_says err 'quorum: skipped "observer": no observer is on this machine'
+file_says err 'handoff: skipped "other host": the leader and another voter are not both on this machine'
+file_says err 'throughput: skipped "one host": '
 
 # Without PAXCLUSTER_HOSTS, paxbench sees only the local agent. These cases must work even if that is not the leader.
 cat >each <<'END'
@@ -233,19 +233,19 @@ status 'each host by itself' 0 paxcluster run -- sh each
 
 # shellcheck disable=SC2086
 status 'found agents are not pinned' 0 paxcluster run -n 1 -- paxbench local $quick --pin
-says out '^pinning .*not the agents'
-says err '--pin pins only the programs'
+file_says out '^pinning .*not the agents'
+file_says err '--pin pins only the programs'
 # shellcheck disable=SC2086
 status 'a small table' 1 paxcluster run -n 1 --config locks=16 -- paxbench table lookup threads $quick --json
-says out 'the table is too small: it has room for 4 locks with long keys, and 50 are needed'
-says out '"bench":"table".*"errors":1'
-says out '"bench":"lookup".*"errors":1'
-says out '"bench":"threads".*"errors":1'
+file_says out 'the table is too small: it has room for 4 locks with long keys, and 50 are needed'
+file_says out '"bench":"table".*"errors":1'
+file_says out '"bench":"lookup".*"errors":1'
+file_says out '"bench":"threads".*"errors":1'
 status 'nobody elses agents are killed' 1 paxcluster run -- paxbench failover
-says err 'needs agents of its own'
+file_says err 'needs agents of its own'
 
 ended 'an agent that dies' 1 killed
-says out '"errors":[0-9]*,"error":".*died during the measurement'
+file_says out '"errors":[0-9]*,"error":".*died during the measurement'
 ended 'an agent that dies, and one series with many rows' 1 killed-fairness
 [ "$(grep -c '^{"bench":"fairness".*died during the measurement' out)" = 4 ] || fail 'an agent that dies: a row of fairness hides it'
 

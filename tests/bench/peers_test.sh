@@ -21,7 +21,7 @@ patience=60
 
 after_failure() { sed 's/^/    /' out err | tail -n 30; }
 
-says() { grep -q -- "$2" "$1" || fail "$1 does not say \"$2\""; }
+file_says() { grep -q -- "$2" "$1" || fail "$1 does not say \"$2\""; }
 
 # Succeeds if no file or process is left. Servers and ranks run below tmp, and all other processes in $work.
 is_clean() {
@@ -35,15 +35,15 @@ left_nothing() { eventually is_clean || fail "$1: files or processes are left: $
 measured() {
 	peer=$1
 	shift
-	for row in "$@"; do says out "^{\"bench\":\"peers-$row\",\"metric\":\"$peer\",\"unit\":\"[^\"]*\",\"p50\":[0-9.]*[1-9]"; done
-	says out "^{\"peer\":\"$peer\",\"state\":\"measured\""
-	says saved/peers.md "^| .*| $peer |"
+	for row in "$@"; do file_says out "^{\"bench\":\"peers-$row\",\"metric\":\"$peer\",\"unit\":\"[^\"]*\",\"p50\":[0-9.]*[1-9]"; done
+	file_says out "^{\"peer\":\"$peer\",\"state\":\"measured\""
+	file_says saved/peers.md "^| .*| $peer |"
 }
 
 # ratio METRIC PEER [-PLACEMENT]: expects this ratio of paxshm to another service in the output and the saved table.
 ratio() {
-	says out "^{\"bench\":\"peers-ratios${3:-}\",\"metric\":\"$1\",.*\"limit_name\":\"$2\",\"limit\":[^,]*,\"ratio\":[0-9].*\"spread\":[0-9]"
-	says saved/peers-ratios.md "^| $1  *| $2  *| ${3:+${3#-}}"
+	file_says out "^{\"bench\":\"peers-ratios${3:-}\",\"metric\":\"$1\",.*\"limit_name\":\"$2\",\"limit\":[^,]*,\"ratio\":[0-9].*\"spread\":[0-9]"
+	file_says saved/peers-ratios.md "^| $1  *| $2  *| ${3:+${3#-}}"
 }
 
 # unable PEER WORK…: expects no result for this lock service in these workloads.
@@ -61,7 +61,7 @@ left_nothing 'a whole run'
 wire='cold-wire moved-wire ranks-wire-wait'
 if grep 'skipped "wire"' err; then
 	not_tried 'paxbench peers on the wire'
-	says saved/peers.md '^Not measured: the wire: '
+	file_says saved/peers.md '^Not measured: the wire: '
 	wire=
 fi
 # shellcheck disable=SC2086
@@ -72,14 +72,14 @@ for hosts in voters observers 'one voter'; do
 done
 unable 'paxshm, five voters' cold
 ratio 'hand-off, one voter' 'paxshm, observers' -busy
-says out '^{"peer":"paxshm, one voter",.*"replicates":false,"encrypts":true'
+file_says out '^{"peer":"paxshm, one voter",.*"replicates":false,"encrypts":true'
 all 'flock, one host'
 measured 'flock, one host' shared catalogue death
 unable 'flock, one host' flight cold-frames cold-leader
 ratio 'shared, observer' 'pthread rwlock'
-says out '"peers-cold","metric":"paxshm, voters",.*"limit_name":"polling tcp","limit":[0-9]'
-says saved/peers.md '^| \.\.\. 99th percentile | [0-9.]* [mun]*s |'
-says saved/peers.md '^| replicates; encrypts | yes; yes | .* no; no |$'
+file_says out '"peers-cold","metric":"paxshm, voters",.*"limit_name":"polling tcp","limit":[0-9]'
+file_says saved/peers.md '^| \.\.\. 99th percentile | [0-9.]* [mun]*s |'
+file_says saved/peers.md '^| replicates; encrypts | yes; yes | .* no; no |$'
 
 if command -v redis-server >/dev/null && pkg-config --exists hiredis; then
 	for peer in Redis 'Redis, replicated'; do
@@ -89,10 +89,10 @@ if command -v redis-server >/dev/null && pkg-config --exists hiredis; then
 	measured 'Redis, queue' again ranks keys hot
 	unable 'Redis, queue' shared catalogue death cold
 	# An acquire and its release are two requests and two answers, so four frames.
-	says out '"peers-cold-frames","metric":"Redis","unit":"frames","p50":4[.,]'
+	file_says out '"peers-cold-frames","metric":"Redis","unit":"frames","p50":4[.,]'
 	ratio 'ranks, observers' 'Redis, queue'
 	ratio 'cold, voter' Redis -one-core
-	[ -z "$wire" ] || says out '"peers-ratios-wire","metric":"hand-off, observers",.*"limit_name":"Redis, queue"'
+	[ -z "$wire" ] || file_says out '"peers-ratios-wire","metric":"hand-off, observers",.*"limit_name":"Redis, queue"'
 	ratio 'cold, voter' Redis
 	ratio 'cold, one voter' Redis
 	ratio 'cold, observer' 'Redis, replicated'
@@ -120,8 +120,8 @@ else
 	not_tried 'paxbench peers with MPI (no Open MPI 4)'
 fi
 if command -v gnuplot >/dev/null; then
-	says saved/peers.svg 'paxshm, observers'
-	says saved/peers.svg '</svg>'
+	file_says saved/peers.svg 'paxshm, observers'
+	file_says saved/peers.svg '</svg>'
 else
 	not_tried 'the picture of paxbench peers (no gnuplot)'
 fi
@@ -131,11 +131,11 @@ fi
 run_with() { echo "{\"bench\":\"peers-ratios\",\"metric\":\"cold, voter\",\"p50\":9,\"ratio\":$1,\"ratio_p99\":7}" >"$1.json"; }
 run_with 2 && run_with 2.3 && run_with 2.5
 "$agree" 2.json 2.3.json >out 2>err || fail 'agree: 15 % is too much'
-says out '^ratios  *cold, voter  *2  *2.3  *15 %$'
+file_says out '^ratios  *cold, voter  *2  *2.3  *15 %$'
 "$agree" 2.3.json 2.5.json 2.json >out 2>err && fail 'agree: 25 % is not too much'
-says out ' 25 % !$'
+file_says out ' 25 % !$'
 "$agree" saved/paxbench.json saved/paxbench.json >out 2>err
-says out '^cold-frames  *paxshm, voters .* 0 %$'
+file_says out '^cold-frames  *paxshm, voters .* 0 %$'
 
 # ---- choosing workloads, placements and peers ----
 
@@ -144,15 +144,15 @@ says out '^cold-frames  *paxshm, voters .* 0 %$'
 [ "$(grep -o '^{"bench":"[^"]*","metric":"[^"]*"' out)" = '{"bench":"peers-catalogue-one-core","metric":"flock, one host"' ] ||
 	fail 'a choice: other rows than the chosen one'
 "$BUILD/paxbench" peers --seconds 0.01 --work cold --placement free --peer rwlock >out 2>err
-says err 'skipped "cold": none of these peers can do it'
+file_says err 'skipped "cold": none of these peers can do it'
 # Five voters are measured only on request. A grant then needs two followers, so expect at least six frames.
 "$BUILD/paxbench" peers --seconds 0.05 --keys 50 --work cold --placement one-core --peer observers,five --json \
 	--save saved >out 2>err || fail "five voters: exit $?"
 ratio 'cold, five voters' 'paxshm, observers' -one-core
-says out '"peers-cold-one-core-frames","metric":"paxshm, five voters","unit":"frames","p50":\([6-9]\|[1-9][0-9]\)'
+file_says out '"peers-cold-one-core-frames","metric":"paxshm, five voters","unit":"frames","p50":\([6-9]\|[1-9][0-9]\)'
 "$BUILD/paxbench" peers --work cold,warm >out 2>err
 [ $? = 64 ] || fail 'an unknown work: not exit 64'
-says err '"warm" is none of: again, shared, '
+file_says err '"warm" is none of: again, shared, '
 
 # ---- counters ----
 
@@ -160,8 +160,8 @@ says err '"warm" is none of: again, shared, '
 "$BUILD/paxbench" counter $quick --json >out 2>err || fail "counter: exit $?"
 left_nothing counter
 for hosts in voters observers; do
-	says out "^{\"bench\":\"counter\",\"metric\":\"paxshm, $hosts\",\"unit\":\"1/s\",\"p50\":[0-9.]*[1-9]"
-	[ -z "$redis" ] || says out "\"paxshm, $hosts\".*\"limit_name\":\"Redis, replicated\",\"limit\":[^,]*,\"ratio\":[0-9]"
+	file_says out "^{\"bench\":\"counter\",\"metric\":\"paxshm, $hosts\",\"unit\":\"1/s\",\"p50\":[0-9.]*[1-9]"
+	[ -z "$redis" ] || file_says out "\"paxshm, $hosts\".*\"limit_name\":\"Redis, replicated\",\"limit\":[^,]*,\"ratio\":[0-9]"
 done
 
 # ---- no peer is installed, except a Redis that fails to start ----
@@ -178,13 +178,13 @@ PATH=$work/bin "$BUILD/paxbench" peers $quick --pin --work cold,flight --placeme
 status=$?
 if [ -n "$redis" ]; then
 	[ $status = 1 ] || fail "a Redis that does not start: exit $status"
-	says out '^Not measured: Redis: redis-[0-9]* has ended: out of order$'
+	file_says out '^Not measured: Redis: redis-[0-9]* has ended: out of order$'
 fi
-says out '^Not measured: etcd: .*(Debian: .*etcd-server)$'
-says out '^Not measured: MPI_Win_lock, TCP: mpirun is not installed (Debian: openmpi-bin libopenmpi-dev)$'
-says out '^cold  *time\(  *[0-9.]* [mun]*s\)\{4\}  *-$'
-says out '^  no flight: a call takes one lock, and waits for it$'
-says out '^pinning  *hosts spread over the cores'
+file_says out '^Not measured: etcd: .*(Debian: .*etcd-server)$'
+file_says out '^Not measured: MPI_Win_lock, TCP: mpirun is not installed (Debian: openmpi-bin libopenmpi-dev)$'
+file_says out '^cold  *time\(  *[0-9.]* [mun]*s\)\{4\}  *-$'
+file_says out '^  no flight: a call takes one lock, and waits for it$'
+file_says out '^pinning  *hosts spread over the cores'
 left_nothing 'a failed start'
 
 # ---- Ctrl-C while the helpers run that keep cores awake and delay packets ----
@@ -210,6 +210,6 @@ fi
 
 TMPDIR=$work/none "$BUILD/paxbench" peers >out 2>err
 [ $? = 73 ] || fail 'no folder: not exit 73'
-says err "cannot create a directory in $work/none"
+file_says err "cannot create a directory in $work/none"
 
 exit $bad

@@ -64,7 +64,7 @@ kill_outright() {
 recovers() {
 	start_slow_run
 	"${@:2}" "$slow_id"
-	await has_ended "$slow_id"
+	await job_has_ended "$slow_id"
 	rm slow
 	install_from "$BUILD"
 	local begun=$SECONDS
@@ -79,7 +79,7 @@ skips_a_run_while_the_last_one_runs() {
 	for node in node1 node2; do run_on "$node"; done
 	expect_runs 1
 	rm slow
-	await has_ended "$slow_id"
+	await job_has_ended "$slow_id"
 	run_on node2
 	expect_runs 2
 }

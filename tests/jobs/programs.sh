@@ -25,7 +25,6 @@ cd "$work" || exit 1
 before_case() { export HOME=$PWD; }
 after_failure() { tail -n 20 ./*.out; }
 
-has_ended() { ! kill -0 "$1" 2>/dev/null; }
 has_lines() { [ "$(wc -l <"$2")" -ge "$1" ]; } # has_lines COUNT FILE
 has_waiters() { [ "$(paxctl why --file "$2" | grep -c '^ *waits ')" = "$1" ]; } # has_waiters COUNT PATH
 

@@ -26,7 +26,7 @@ END
 runs_on() { inside paxctl lookup dispatcher | grep -q "^$1 .* ready "; }
 one_stands_by() { inside paxctl lookup --json dispatcher | grep -q '"waiting_hosts": 1'; }
 count() { inside count "$(inside paxctl lookup -a dispatcher)" 1; }
-has_ended() { [ "$(inside systemctl show -P ActiveState "$1")" = failed ] && [ "$(inside systemctl show -P ExecMainStatus "$1")" = 79 ]; }
+unit_has_stopped() { [ "$(inside systemctl show -P ActiveState "$1")" = failed ] && [ "$(inside systemctl show -P ExecMainStatus "$1")" = 79 ]; }
 
 power_on
 inside systemctl -q enable --now dispatcher || fail 'it does not start'
@@ -47,6 +47,6 @@ until_true 'the first one stands by' one_stands_by
 
 inside paxctl stop dispatcher || fail 'paxctl stop'
 for unit in dispatcher second; do
-	until_true "paxctl stop ends $unit, and systemd does not start it again" has_ended $unit
+	until_true "paxctl stop ends $unit, and systemd does not start it again" unit_has_stopped $unit
 done
 exit $bad

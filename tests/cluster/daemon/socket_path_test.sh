@@ -43,8 +43,8 @@ start() {
 	keeper=$!
 }
 
-says() { until_true "$1 says $2" grep -q -- "$2" "$1.log"; }
-serve() { start "$@" && says "$1" event=agent.serves; }
+await_log() { until_true "$1 says $2" grep -q -- "$2" "$1.log"; }
+serve() { start "$@" && await_log "$1" event=agent.serves; }
 stop() { kill "$keeper" && wait "$keeper" || fail "the keeper did not end in peace"; }
 
 # Checks that a second paxshmd refuses to start, and names $keeper as the reason.
@@ -62,7 +62,7 @@ session() { mkdir -p "$1" && export XDG_RUNTIME_DIR="/mnt/$1"; }
 a_logout_leaves_one_agent_that_every_session_reaches() {
 	log_in && serve first && hold key paxctl lock "$KEY"
 	log_out
-	says first 'level=err.* event=socket.missing'
+	await_log first 'level=err.* event=socket.missing'
 	until_true "cron reaches the agent" is_held
 	[ ! -e $RUN ] || fail "the keeper has created a runtime directory"
 	refused
@@ -99,10 +99,10 @@ outlasts() {
 	kill -KILL $keeper && wait $keeper
 	"$@"
 	start next
-	says next "event=life.waiting .*pids=$holder "
+	await_log next "event=life.waiting .*pids=$holder "
 	grep -q event=agent.serves next.log && fail "the next agent serves beside a holder"
 	kill -KILL $holder && wait $holder
-	says next event=agent.serves
+	await_log next event=agent.serves
 	stop
 	rm killed.log next.log
 }
@@ -121,7 +121,7 @@ the_next_agent_waits_for_the_programs_of_a_killed_one() {
 a_taken_folder_in_tmp_stops_no_agent() {
 	mkdir -m 777 $SPARE
 	log_in && serve first
-	says first event=socket.spare
+	await_log first event=socket.spare
 	(session ssh && refused) || exit
 	kill -STOP $keeper && log_out_and_in && refused
 	[ -z "$(ls $SPARE)" ] || fail "the keeper uses a folder that others may write to"
@@ -136,10 +136,10 @@ a_given_socket_is_put_back() {
 		until_true "$removed is back" [ -e $removed ]
 		until_true "the agent is reached without $removed" is_held
 	done
-	says first 'level=warning .*event=socket.restored file=/mnt/private/sock.lock'
+	await_log first 'level=warning .*event=socket.restored file=/mnt/private/sock.lock'
 	[ "$(stat -c %a private)" = 700 ] || fail "the directory has another mode"
 	kill -STOP $keeper && rm -r private && mkdir -m 755 private && kill -CONT $keeper
-	says first 'event=socket.missing .*admits more users'
+	await_log first 'event=socket.missing .*admits more users'
 	chmod 700 private
 	until_true "the agent is reached in a private directory" is_held
 	kill -0 $holder || fail "the holder has ended"
@@ -152,9 +152,9 @@ a_socket_is_not_taken_from_another_keeper() {
 	kill -STOP $keeper && rm sock sock.lock
 	unshare -m paxshmd --single 2>second.log &
 	second=$!
-	says second event=agent.serves
+	await_log second event=agent.serves
 	kill -CONT $keeper
-	says first "event=socket.missing .*another paxshmd (pid $second)"
+	await_log first "event=socket.missing .*another paxshmd (pid $second)"
 	stop
 	paxctl lock -n "$KEY" -- true || fail "the first keeper has removed the socket of the second"
 }
@@ -164,9 +164,9 @@ a_keeper_logs_who_has_taken_its_place_in_tmp() {
 	kill -STOP $keeper && rm -r $SPARE
 	unshare -m paxshmd --single --socket $SPARE/agent.sock 2>second.log &
 	second=$!
-	says second event=agent.serves
+	await_log second event=agent.serves
 	kill -CONT $keeper
-	says first "level=err.* event=socket.missing socket=$SPARE/agent.sock .*another paxshmd (pid $second)"
+	await_log first "level=err.* event=socket.missing socket=$SPARE/agent.sock .*another paxshmd (pid $second)"
 }
 
 a_job_puts_its_folder_back() {

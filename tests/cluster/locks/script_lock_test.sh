@@ -17,7 +17,6 @@ end_script() { kill -s KILL "$1" && wait "$1" 2>/dev/null; }
 is_free() { at 2 paxctl lock -n "$@" -- true 2>/dev/null; }
 has_waiter() { paxctl why "$1" | grep -q '^  waits  *pid'; }
 has_no_waiter() { ! has_waiter "$1"; }
-has_ended() { ! ps -o stat= -p "$1" | grep -qv '^Z'; }
 sessions() { paxctl status | awk '$1 == "sessions" { print $2 + 0 }'; }
 has_at_most_sessions() { [ "$(sessions)" -le "$1" ]; }
 watcher_of() { pgrep -f "lock .*--pid $1 " | xargs ps -o pid=,comm= -p | awk '$2 == "name-watcher" { print $1 }'; }

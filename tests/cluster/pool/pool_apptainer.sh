@@ -29,7 +29,7 @@ until_true 'bindfs mounts or fails' sh -c "[ -e $work/sandbox/usr ] || ! grep -s
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12
 serve n1 pool --lease 6
-says n1.pool serving
+await_log n1.pool serving
 job n1 pool next
 job n2 pool former
 

@@ -8,7 +8,7 @@
 
 # start POOL LEASE: starts the jobs POOL-old and POOL-next. The first has a rank that runs until its file is removed.
 start() {
-	serve n1 "$1" --lease "$2" && says "n1.$1" serving
+	serve n1 "$1" --lease "$2" && await_log "n1.$1" serving
 	job n2 "$1" "$1-old"
 	job n1 "$1" "$1-next"
 	touch "$work/$1.rank"

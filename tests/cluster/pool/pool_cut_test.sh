@@ -13,7 +13,7 @@ unset PAXSHM_QUIET
 begin() {
 	pool=$1 node=$2
 	serve login "$pool" --lease 6
-	says "login.$pool" serving
+	await_log "login.$pool" serving
 	job "$node" "$pool" "$pool"
 	job login "$pool" "$pool.other"
 }
@@ -127,7 +127,7 @@ with paxshm.Lock("k"): input()'
 a_new_voter_removes_old_signs() {
 	pool=old
 	serve login old
-	says login.old serving
+	await_log login.old serving
 	stop login.old
 	for data in "$HOME"/.paxshm/old/data.*; do touch "$data/alive.7.1.1" "$data/alive.notes"; done
 	task n1 old paxctl lock k -- true

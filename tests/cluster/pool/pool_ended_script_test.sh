@@ -38,7 +38,7 @@ tries_once() {
 }
 
 add_host n1 10.9.0.11
-serve n1 scripts && says n1.scripts serving
+serve n1 scripts && await_log n1.scripts serving
 job n1 scripts first
 job n1 scripts second
 until_true 'the second job gets the lock' follows_script

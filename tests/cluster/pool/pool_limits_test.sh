@@ -247,10 +247,10 @@ add_host n1 10.9.0.11
 
 # Neither the owner process nor, with a server, the keeper can start.
 an_unwritable_dev_null_is_named() {
-	serve n1 null && says n1.null serving && stop n1.null
+	serve n1 null && await_log n1.null serving && stop n1.null
 	: >"$work/null"
 	for voter in none server; do
-		[ $voter = none ] || { serve n1 null && says n1.null serving; }
+		[ $voter = none ] || { serve n1 null && await_log n1.null serving; }
 		said=$(task n1 null unshare -m sh -c 'mount --bind "$0" /dev/null && mount -o remount,ro,bind /dev/null &&
 			exec timeout 60 paxctl job -- true' "$work/null" 2>&1) && fail 'the job has started'
 		echo "$said" | grep -q 'cannot open /dev/null .*Read-only' || fail "with $voter as the voter: $said"

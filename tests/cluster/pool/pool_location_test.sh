@@ -198,7 +198,7 @@ job_and_serve_obey_the_variables() {
 	[ ! -s "$work/obeys/log" ] || fail "a quiet job says: $(cat "$work/obeys/log")"
 	end_job obeys
 	serve n1 by.serve --ports 21740
-	says n1.by.serve serving
+	await_log n1.by.serve serving
 	lists by.serve ' 127.0.0.1:21740' || fail "paxctl serve: $(roster by.serve)"
 	[ -n "$(ls "$work/t")" ] || fail 'paxctl serve ignores PAXSHM_JOB_TMPDIR'
 	stop n1.by.serve

@@ -18,7 +18,6 @@ logged() { cat "$HOME"/.paxshm/many/log.* | wc -l; }
 id_of() { inside "$1" paxctl status | sed -n 's/^host .*(id \([0-9]*\)).*/\1/p'; }
 id_of_server() { sed -n 's/.*guest.linked host=\([0-9]*\) name=h1+serve.*/\1/p' "$HOME/.paxshm/$1/log.voter" | tail -n 1; }
 has_logged_server() { [ "$(grep -c 'guest.linked .*name=h1+serve' "$HOME/.paxshm/$1/log.voter")" -ge "$2" ]; }
-has_ended() { ! kill -0 "$1"; }
 
 # count JOBS AT_ONCE: each job adds one to $work/sum, which would lose additions without the lock.
 count() {
@@ -28,7 +27,7 @@ count() {
 
 ids_are_used_again() {
 	serve h1 many
-	says h1.many serving
+	await_log h1.many serving
 	job n1 many watcher
 	agent=$(voter_agent many)
 	before=$(descriptors "$agent")
@@ -56,7 +55,7 @@ is_only_job() { [ "$(inside "$1" paxctl status | grep -c ' observer  ')" = 2 ]; 
 # Jobs that hold a lock are killed, or lose their network. Each of these happens to more jobs than there are ids.
 ids_of_jobs_that_vanish_are_used_again() {
 	serve h1 vanish --lease 1 --locks 1024
-	says h1.vanish serving
+	await_log h1.vanish serving
 	job n1 vanish observer
 	agent=$(voter_agent vanish)
 	before=$(descriptors "$agent")
@@ -98,7 +97,7 @@ voters_leave_nothing_behind() {
 
 a_full_cluster_is_reported() {
 	serve h1 full --lease 1
-	says h1.full serving
+	await_log h1.full serving
 	until_true "the voter logs the server" has_logged_server full 1
 	on n1 reserve_ids "$HOME/.paxshm/full" 1024 "$(id_of_server full)" || fail "not all ids were given out"
 	on n1 paxctl job --join full --timeout 8 -- true 2>"$work/said" && fail "a job has found a place"
@@ -111,7 +110,7 @@ a_full_cluster_is_reported() {
 # The next voter has declared the suspended job down, and its id is the only free one below POOL_CROWDED_ID.
 a_suspended_job_joins_again_if_its_id_was_given_away() {
 	serve h1 taken --lease 2
-	says h1.taken serving
+	await_log h1.taken serving
 	job n1 taken sleeper
 	id=$(id_of sleeper)
 	agent=$(inside sleeper paxctl status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p')
@@ -120,7 +119,7 @@ a_suspended_job_joins_again_if_its_id_was_given_away() {
 	kill -STOP $keeper "$agent" "${follower:=$(($(ps -o ppid= -p $keeper)))}"
 	stop h1.taken
 	serve h1 taken
-	says h1.taken serving
+	await_log h1.taken serving
 	until_true "the job is declared down" grep -q "host-down host=$id " "$HOME/.paxshm/taken/log.voter"
 	on n1 reserve_ids "$HOME/.paxshm/taken" 898 "$id" "$(id_of_server taken)" || fail "not all ids were given out"
 	job n1 taken taker
@@ -159,7 +158,7 @@ END
 	export LD_PRELOAD="$work/no_flock.so"
 	for _ in 1 2; do
 		serve h1 lustre --lease 2
-		says h1.lustre serving
+		await_log h1.lustre serving
 		stop h1.lustre
 	done
 	unset LD_PRELOAD
@@ -168,7 +167,7 @@ END
 # A relay must learn the addresses of the guests that it feeds from the leader, because no configuration lists them.
 guests_are_fed_through_relays() {
 	serve h1 relays --locks 1024
-	says h1.relays serving
+	await_log h1.relays serving
 	for i in $(seq 17); do
 		job n1 relays "a$i"
 		job h2 relays "b$i"

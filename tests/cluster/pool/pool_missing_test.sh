@@ -52,7 +52,7 @@ begin() {
 	pool=$1
 	mkdir "$work/$pool.files" && cd "$work/$pool.files" || exit 1
 	serve login "$pool" --lease "$2"
-	says "login.$pool" serving
+	await_log "login.$pool" serving
 }
 
 # create POOL LEASE: as begin, but the pool has no member, so its first job will run the voter.
@@ -237,7 +237,7 @@ a_holder_that_is_cut_off_is_not_missing() {
 	on far ip route add blackhole 10.9.0.10
 	stop login.cut
 	serve login cut
-	says login.cut serving
+	await_log login.cut serving
 	signal_job cut.holder CONT
 	until_true 'the voter sees signs of life' logs event=guest.cut-off
 	refuses 1 '^paxctl: k: ' n2 env PAXSHM_POOL=cut setsid -w paxctl lock -n k -- true

@@ -44,7 +44,7 @@ paxctl_job_in_pool() { as_row paxctl job -- "$python" "$work/caller.py"; }
 private_paxctl_job() { as_row paxctl job --private -- "$python" "$work/caller.py"; }
 
 processes() { grep -lsxz "JOB=$row" /proc/[0-9]*/environ | cut -d/ -f3; }
-has_ended() { [ -z "$(processes)" ] || { sleep 0.3 && false; }; }
+no_process_is_left() { [ -z "$(processes)" ] || { sleep 0.3 && false; }; }
 has_started() { [ "$(wc -l <"$pids")" -ge "$1" ]; }
 admits_nobody() { sleep 0.5 && ! on n1 ss -Hxlp | grep @paxshm-join | grep -qE "pid=($(processes | paste -sd '|')),"; }
 
@@ -89,14 +89,14 @@ check_row() {
 		lasts
 		inside other paxctl stop "$row" || fail 'paxctl stop has failed'
 	fi
-	until_true 'the program and the agent end' has_ended
+	until_true 'the program and the agent end' no_process_is_left
 	[ "$kind $2" != 'standby ends' ] || inside other paxctl stop "$row" || fail "the other job's program has ended"
 	! inside other paxctl alive "$row" || fail 'the name outlasts its agent'
 }
 
 add_host n1 10.9.0.11
 add_host n2 10.9.0.12
-serve n2 named --lease 600 && says n2.named serving
+serve n2 named --lease 600 && await_log n2.named serving
 job n2 named other
 
 ways=$(echo "$table" | cut -d ' ' -f 1) id=0

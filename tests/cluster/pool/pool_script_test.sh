@@ -18,7 +18,7 @@ begin() {
 	pool=$1
 	export here="$work/case.$1"
 	mkdir "$here"
-	serve n2 "$pool" --lease 600 && says "n2.$pool" serving
+	serve n2 "$pool" --lease 600 && await_log "n2.$pool" serving
 }
 
 # script TEXT: runs the text in $here, as Slurm runs a job script.
@@ -55,7 +55,7 @@ other() { task n2 "$pool" paxctl "$@"; }
 appears() { until_true "$1 appears" test -e "$here/$1"; }
 is_free() { other run -w 20 "$1" -- true || fail "the name $1 outlasts the script"; }
 processes() { grep -lsxz "JOB=$pool" /proc/[0-9]*/environ | cut -d/ -f3; }
-has_ended() { [ -z "$(processes)" ]; }
+no_process_is_left() { [ -z "$(processes)" ]; }
 stop_agent() { agent=$(processes | xargs ps -o pid=,args= -p | awk '/--job/ { print $1 }') && kill -s STOP "$agent"; }
 has_requests() { on n1 ss -Hxlp | grep "?.*pid=$agent," | grep -q "LISTEN *$1 "; }
 
@@ -74,7 +74,7 @@ wait_for("joined")'
 	touch "$here/end"
 	appears released
 	other lock -w 20 data -- true || fail 'the release has reached no agent'
-	until_true 'the agent ends after the worker' has_ended
+	until_true 'the agent ends after the worker' no_process_is_left
 }
 
 named_programs_end_although_a_lock_is_held() {
@@ -113,7 +113,7 @@ each_kind_of_named_program_gets_one_sigterm() {
 		is_free $name
 		[ "$(grep -c TERM "$here/$name")" = 1 ] || fail "the program of $name: $(cat "$here/$name")"
 	done
-	until_true 'the job ends' has_ended
+	until_true 'the job ends' no_process_is_left
 	[ ! -e "$here/standby" ] || fail 'a standby has started its program after the end of its job'
 }
 
@@ -152,7 +152,7 @@ worker("""wait_for("locks")
 with paxshm.Lock("k"): touch("locked")""")'
 	CODE=$joins script '"$python" "$work/script.py" "$CODE"; [ -e socket ]; touch locks'
 	appears locked
-	until_true 'the agent ends after the helper' has_ended
+	until_true 'the agent ends after the helper' no_process_is_left
 	rm "$here/socket" "$here/locks"
 	python_script "$joins"
 	[ ! -e "$here/socket" ] || fail 'the agent outlasts the script'

@@ -13,7 +13,7 @@ strace -o /dev/null true 2>/dev/null || skip 'the system calls of supervisors (s
 begin() {
 	pool=$1
 	serve n1 "$pool" --lease 4
-	says "n1.$pool" serving
+	await_log "n1.$pool" serving
 	stop "n1.$pool"
 	job n1 "$pool" "$pool"
 	PAXSHM_SOCKET=$(cat "$work/$pool/socket")

@@ -140,7 +140,7 @@ a_voter_whose_owner_is_stopped_gives_no_number() {
 # The pool's owner is stopped for longer than a lease, as if its file system hung.
 a_command_can_wait_for_the_lease() {
 	serve h1 stalls --lease $LEASE
-	says h1.stalls 'with a lease below 30 s, jobs may lose their locks'
+	await_log h1.stalls 'with a lease below 30 s, jobs may lose their locks'
 	stop h1.stalls
 	job n1 stalls patient
 	inside patient hold paused paxctl lock --pause "$KEY"
@@ -188,10 +188,10 @@ a_faulty_journal_is_never_a_new_start() {
 
 the_jobs_of_a_pool_that_was_removed_are_told() {
 	serve h1 removed --lease $LEASE
-	says h1.removed serving
+	await_log h1.removed serving
 	job n1 removed orphan
 	rm -r "$HOME/.paxshm/removed"
-	says orphan 'directory .*/removed was removed'
+	await_log orphan 'directory .*/removed was removed'
 	ends h1.removed 1
 	: >"$work/orphan/end"
 }
@@ -215,7 +215,7 @@ a_pool_outlasts_a_full_disk() {
 
 jobs_share_locks_and_know_each_other_by_name() {
 	serve h1 names
-	says h1.names serving
+	await_log h1.names serving
 	job n1 names first
 	job n1 names second
 	job n2 names third
@@ -257,8 +257,8 @@ a_job_that_comes_before_the_server_asks_the_file_server_again() {
 servers_follow_each_other() {
 	serve h1 twice --ports 7000
 	serve h2 twice --ports 7000
-	says h1.twice serving
-	says h2.twice serving
+	await_log h1.twice serving
+	await_log h2.twice serving
 	[ "$(cat "$HOME"/.paxshm/twice/roster.* | grep '^cluster' | sort -u | wc -l)" = 1 ] || fail "two pools were created"
 	if has_voter_on twice h1; then first=h1 second=h2; else first=h2 second=h1; fi
 	on n1 paxctl job --join twice -- paxctl value next 5
@@ -272,14 +272,14 @@ servers_follow_each_other() {
 # The old owner is stopped, as if the home directory hung, while its agent and its job keep running.
 a_voter_that_does_not_read_the_roster_renews_no_lease() {
 	serve h1 hangs --lease $LEASE
-	says h1.hangs serving
+	await_log h1.hangs serving
 	job n1 hangs blind
 	keep_touching blind "$KEY" "$work/blind/holds"
 	follower=$(inside blind paxctl status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p' | xargs ps -o ppid= -p | xargs ps -o ppid= -p)
 	# shellcheck disable=SC2086
 	kill -STOP $follower "${owner:=$(owner_pid hangs)}"
 	serve h2 hangs --force --lease $LEASE
-	says h2.hangs serving
+	await_log h2.hangs serving
 	holds_alone n2 hangs "$KEY" "$work/blind/holds"
 	# shellcheck disable=SC2086
 	kill -CONT $follower "$owner"
@@ -290,21 +290,21 @@ a_voter_that_does_not_read_the_roster_renews_no_lease() {
 
 a_server_stops_when_its_folder_is_restored() {
 	serve h1 restored --lease $LEASE
-	says h1.restored serving
+	await_log h1.restored serving
 	stop h1.restored
 	serve h1 restored
-	says h1.restored serving
+	await_log h1.restored serving
 	await_owner_round restored # wait until the owner has read its roster, or it would just write it again
 	rm "$HOME/.paxshm/restored/roster.3"
 	ends h1.restored 1
-	says h1.restored 'has reverted to an earlier state'
+	await_log h1.restored 'has reverted to an earlier state'
 }
 
 # The host "apart" shares the home directory, and no network with the others.
 a_voter_behind_a_partition_is_not_replaced() {
 	starts_slowly=1
 	serve apart parted --lease 10
-	says apart.parted serving
+	await_log apart.parted serving
 	job apart parted near
 	before=$(roster parted)
 	(
@@ -319,11 +319,11 @@ a_voter_behind_a_partition_is_not_replaced() {
 
 	keep_touching near k "$work/holds"
 	serve h1 parted --force --lease $LEASE
-	says h1.parted 'warning: --force'
+	await_log h1.parted 'warning: --force'
 	holds_alone n1 parted k "$work/holds"
 	ends apart.parted 1
-	says apart.parted 'on h1 has replaced the pool parted'
-	says near 'on h1 has replaced the pool parted'
+	await_log apart.parted 'on h1 has replaced the pool parted'
+	await_log near 'on h1 has replaced the pool parted'
 	: >"$work/near/end"
 	roster parted | grep -qF "$(echo "$before" | grep '^key')" && fail "--force has kept the key"
 	rm -r "$HOME/.paxshm/parted"
@@ -333,29 +333,29 @@ a_voter_behind_a_partition_is_not_replaced() {
 # The pool's previous lease is 600 s, so each `paxctl serve` here is stopped while it still waits for that lease to end.
 an_interrupted_force_still_waits() {
 	serve h1 forced --lease 600
-	says h1.forced serving
+	await_log h1.forced serving
 	stop h1.forced
 	for force in --force '' --force; do
 		# shellcheck disable=SC2086
 		serve h1 forced $force --lease 1
-		says h1.forced 'no host for 602 s'
+		await_log h1.forced 'no host for 602 s'
 		[ -n "$force" ] || ! on n1 paxctl job --join forced --timeout 2 -- true 2>/dev/null || fail "a job has joined"
 		stop h1.forced
 	done
 	sed -i '$d' "$(find "$HOME/.paxshm/forced" -name 'roster.*' | sort -V | tail -n 1)"
 	serve h1 forced --force --lease 1
-	says h1.forced 'no host for 602 s'
+	await_log h1.forced 'no host for 602 s'
 	stop h1.forced
 	rm -r "$HOME/.paxshm/forced"
 	serve h1 forced --force --lease 500
-	says h1.forced 'no host for 502 s'
+	await_log h1.forced 'no host for 502 s'
 	stop h1.forced
 }
 
 # The first address of the host "split" is unreachable from the other hosts, and drops all packets.
 a_job_uses_the_address_that_it_reaches() {
 	serve split reach
-	says split.reach serving
+	await_log split.reach serving
 	on n2 paxctl job --join reach -- paxctl lock k -- true || fail "a job does not find the second address"
 	lists reach ' 10.8.0.1:[0-9]* 10.9.0.7:' || fail "the roster: $(roster reach)"
 	stop split.reach
@@ -371,7 +371,7 @@ a_server_needs_no_standard_error() {
 faulty_files_are_refused() {
 	folder=$HOME/.paxshm/faulty
 	serve h1 faulty --lease $LEASE
-	says h1.faulty serving
+	await_log h1.faulty serving
 	stop h1.faulty
 	for path in "$folder" "$folder/roster.2"; do
 		chmod g+r "$path"
@@ -383,7 +383,7 @@ faulty_files_are_refused() {
 	refuses 125 'roster.2 is damaged' n1 paxctl job --join "$folder" -- true
 	refuses 1 'is damaged; create a new pool with paxctl serve faulty --force' h1 paxctl serve faulty
 	serve h1 faulty --force --lease $LEASE
-	says h1.faulty serving
+	await_log h1.faulty serving
 	on n1 paxctl job --join faulty -- true || fail "--force does not replace a damaged roster"
 	stop h1.faulty
 	refuses 1 'the interface eth9 does not exist' h1 paxctl serve faulty --interface eth9

@@ -43,7 +43,7 @@ begin() {
 	pool=$1 here=$work/$1
 	mkdir "$here"
 	serve login "$@"
-	says "login.$pool" serving
+	await_log "login.$pool" serving
 }
 
 # submit HOST ID COMMAND…: a job in the background. Its messages go to $here/ID.

@@ -22,7 +22,7 @@ pool() {
 	mount -t tmpfs -o mode=700 home "$HOME" # syncs of the journal to a disk would take most of the time
 	add_host login 10.0.0.10
 	serve login episodes
-	says login.episodes serving
+	await_log login.episodes serving
 	for n in 1 2 3; do
 		add_host "node$n" "10.0.0.$n"
 		job "node$n" episodes "job$n"

@@ -17,7 +17,7 @@ for n in 1 2 3 4; do add_host "node$n" "10.0.0.$n"; done
 
 # A server only creates its pool. If it stayed, leases would elapse between the jobs.
 for pool in $pools; do
-	serve node1 "$pool" --lease $lease && says "node1.$pool" serving && stop "node1.$pool"
+	serve node1 "$pool" --lease $lease && await_log "node1.$pool" serving && stop "node1.$pool"
 done
 
 cd "$HOME" || exit 1
