@@ -78,7 +78,8 @@ faults() {
 	# shellcheck disable=SC2086
 	${CC:-cc} -O2 -iquote "$here/../.." -o longest_wait "$here/longest_wait.c" -L"$BUILD" -lpaxshm
 	# shellcheck disable=SC2086
-	${CC:-cc} -O2 -iquote "$here/../.." -o many_locks "$here/many_locks.c" "$here/../cluster/rigs/raw_session.c" "$BUILD"/shm/{session/ring,gate/arena,sys}.o
+	${CC:-cc} -O2 -iquote "$here/../.." -o many_locks "$here/many_locks.c" "$here/../cluster/rigs/raw_session.c" \
+		"$BUILD"/shm/{session/ring,gate/arena,sys}.o "$BUILD"/lib/base/small_file.o
 	for program in longest_wait many_locks; do with_libraries $program bin; done
 	for program in setpriv prlimit; do installed $program; done
 	cp "$here"/{check,inside,jobs}.sh root/bin
