@@ -114,6 +114,11 @@ static bool cut_power(struct storm *s, struct injection *inj, unsigned hosts, bo
 		if (hosts >> n & 1)
 			end_programs(inj, n);
 	kill_hosts(hosts);
+	/* A reboot removes the socket, too. The socket of a killed host can accept connections for a moment, and a
+	 * keeper without a lock file would take that for a running paxshmd. */
+	for (unsigned n = 1; n <= rig->n && programs_too; n++)
+		if (hosts >> n & 1)
+			cr_assert_eq(unlink(rig->host[n].socket), 0);
 	return true;
 }
 
