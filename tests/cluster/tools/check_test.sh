@@ -36,6 +36,14 @@ int chdir(const char *path)
 	return REAL(chdir)(has("shared") && strstr(path, "paxctl-check.") ? "" : path);
 }
 
+/* The node has the directory at another real path. */
+char *getcwd(char *ret, size_t size)
+{
+	char *path = ((char *(*)())dlsym(RTLD_NEXT, "getcwd"))(ret, size);
+
+	return path && has("path") && strstr(path, "paxctl-check.") ? strcpy(path, "/export/data/paxctl-check.1") : path;
+}
+
 int open(const char *path, int flags, mode_t mode)
 {
 	int is_stale = (has("sync") && !strcmp(path, "./probe.0")) ||
@@ -145,7 +153,7 @@ done
 await compgen -G 'hang/data/*/precious'
 kill "${pid[hang]}"
 
-for fault in modes links rename counter absent open flock no_flock; do start $fault; done
+for fault in modes links rename counter absent open flock no_flock path; do start $fault; done
 for fault in modes links rename; do
 	ends $fault 1 $fault:failed
 	says 'this affects only pools'
@@ -154,6 +162,9 @@ for fault in counter absent; do
 	ends $fault 1 $fault:failed
 	! grep pools out || fail 'the finding names pools'
 done
+ends path 1 counter:failed
+says 'n2: .*another real path.*: /export/data'
+! grep cache out || fail 'the finding blames caches'
 ends open 0 open:warning
 says 'stays open were lost; open and close'
 ends flock 0 flock:warning
@@ -186,6 +197,13 @@ else
 	status 2 paxctl check -- -alone
 fi
 says 'needs a job with two or more nodes'
+
+test_case='another real path on the login node'
+ln -s ./-alone submitted
+status 2 env SLURM_SUBMIT_DIR="$PWD/submitted" paxctl check .
+says "the real path of $PWD/submitted is .*/-alone on this node"
+status 2 env SLURM_SUBMIT_DIR="$(pwd -P)" paxctl check .
+! grep 'real path' out || fail 'a warning for the same path'
 
 test_case='a path that is not UTF-8'
 mkdir $'m\xfcller'

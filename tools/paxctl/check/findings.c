@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <sys/socket.h>
 
+#include "lib/job/scheduler.h"
 #include "tools/paxctl/check/check.h"
 
 #define NODES_MAX 8u /* at most so many nodes run a probe; more would only add time and files */
@@ -104,6 +105,18 @@ static void run_check(struct findings *f, enum check check)
 		judge(f, check, sum.wins, sum.highest);
 }
 
+/* The login node is not a node of the job. But Slurm tells the real path that the submit directory has there. */
+static void warn_of_submit_path(void)
+{
+	const char *there = slurm_variable("SLURM_SUBMIT_DIR");
+	char here[PATH_MAX];
+
+	if (there && realpath(there, here) && strcmp(here, there) != 0)
+		print_error("paxctl: warning: the real path of %s is %s on this node, so the login node's locks of its "
+			    "files do not exclude those of jobs; see \"Their keys differ\" in troubleshooting.md\n",
+			    there, here);
+}
+
 int findings_collect(struct findings *f)
 {
 	struct paxshm_host host = PAXSHM_INIT(host);
@@ -124,6 +137,7 @@ int findings_collect(struct findings *f)
 	close(creat("probe.counter", 0600));
 	close(creat("probe.open", 0600));
 	close(creat("probe.race.0", 0600));
+	warn_of_submit_path();
 	skip(f, SHARED, "");
 	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) == 1; all_nodes++) {
 		rdma_links += !!(MAX(paxshm_link(s, host.id), 0) & PAXSHM_LINK_RDMA);

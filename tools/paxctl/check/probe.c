@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* probe: the file operations of paxctl check on one node. */
 #include <glob.h>
+#include <libgen.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 
@@ -159,6 +160,17 @@ static void probe_absent(paxshm_session *s)
 	has_looked = true;
 }
 
+/* The key of a file is its real path, and `scratch` is the real path on the first node. */
+static void probe_counter(paxshm_session *s, const char *scratch)
+{
+	char here[PATH_MAX];
+
+	if (getcwd(here, sizeof(here)) && strcmp(here, scratch) != 0)
+		FAIL("the directory has another real path here, so its files have other keys: %s", dirname(here));
+	else
+		under_lock(s, "probe.counter", update_and_close);
+}
+
 /* Tries to flock() the file. A node that gets the lock keeps it until the probe exits, so only one node should
  * succeed. */
 static void probe_flock(void)
@@ -186,7 +198,7 @@ int probe_serve(char *scratch)
 		case MODES: probe_mode(".", 0700), probe_mode(own, 0600); break;
 		case LINKS: probe_links(); break;
 		case RENAME: probe_rename(request[1]); break;
-		case COUNTER: under_lock(s, "probe.counter", update_and_close); break;
+		case COUNTER: probe_counter(s, scratch); break;
 		case ABSENT: probe_absent(s); break;
 		case OPEN: under_lock(s, "probe.open", update_open_file); break;
 		case FLOCK: probe_flock(); break;
