@@ -32,6 +32,11 @@ const char *job_sharing_name_of_kill(const char *socket, uint32_t slot, pid_t pi
 	return ret;
 }
 
+const char *job_sharing_name_of_guard(const char *socket, uint32_t slot, char ret[JOB_SHARING_NAME_BYTES])
+{
+	return job_sharing_name_of_kill(socket, slot, 0, ret); /* no process has the pid 0 */
+}
+
 int job_sharing_take(const char *name, const char *suffix)
 {
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);

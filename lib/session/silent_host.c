@@ -70,8 +70,8 @@ bool silent_host_explain(const struct paxshm_session *s, uint32_t host, const ch
 	describe_host(s, host, who);
 	if (ends_s == HOST_IS_CUT_OFF)
 		print_into(ret, PAXSHM_SILENCE_BYTES,
-			   "%s seems alive but cut off from the pool; it keeps its %s for up to %u minutes", who, what,
-			   POOL_STALL_MINUTES);
+			   "%s seems alive but cut off from the pool, and keeps its %s; check its network, or end it",
+			   who, what);
 	else
 		print_into(ret, PAXSHM_SILENCE_BYTES,
 			   "%s does not answer; if it has ended, its %s will be released in %u s", who, what,

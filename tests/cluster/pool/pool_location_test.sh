@@ -135,6 +135,15 @@ the_root_of_a_container_is_its_own() {
 	works SLURM_JOB_ID=7 PAXSHM_POOL=/btrfs "$@" $lock
 }
 
+a_pod_is_warned_of_a_pool_on_a_local_volume() {
+	works KUBERNETES_SERVICE_HOST=10.96.0.1 PAXSHM_POOL=/run/pod $lock
+	grep -q 'warning: other containers do not share' "$work/$name.said" || fail "no warning: $(cat "$work/$name.said")"
+	for elsewhere in "KUBERNETES_SERVICE_HOST=10.96.0.1 $shared PAXSHM_POOL=/run/claim" PAXSHM_POOL=/run/no-pod; do
+		works $elsewhere $lock
+		! grep container "$work/$name.said" || fail "a warning with $elsewhere"
+	done
+}
+
 a_misspelt_name_makes_no_second_pool() {
 	works PAXSHM_POOL=spelt $lock
 	declines 'carriage return' PAXSHM_POOL="$(printf 'spelt\r')" $lock
@@ -207,7 +216,7 @@ job_and_serve_obey_the_variables() {
 }
 
 set -- a_batch_job_creates_no_pool_that_only_its_node_sees a_scheduler_on_one_machine_needs_no_shared_home \
-	a_job_is_recognised_without_its_variables \
+	a_job_is_recognised_without_its_variables a_pod_is_warned_of_a_pool_on_a_local_volume \
 	a_word_means_the_pool_in_the_home_of_the_account an_overlay_is_local an_overlay_through_fuse_is_local \
 	the_root_of_a_container_is_its_own a_misspelt_name_makes_no_second_pool \
 	variables_that_contradict_each_other_are_an_error job_and_serve_obey_the_variables

@@ -6,6 +6,8 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/job/cluster_kind.h"
+#include "lib/job/job_sharing.h"
 #include "lib/process/compat_pidfd.h"
 #include "lib/process/process_role.h"
 #include "tools/paxctl/common/capacity.h"
@@ -40,6 +42,17 @@ void lock_run_heed_signals(struct lock_run *r)
 			r->status = W_EXITCODE(0, ending[i]);
 }
 
+/* Lets a pool's member stop its signs of life for this session (tools/paxshmd/pool/README.md, rule 10). The mark ends
+ * with the guard. Without it, the locks only last longer. */
+static void mark_as_guarded(paxshm_session *s)
+{
+	struct paxshm_status st = PAXSHM_INIT(st);
+	char mark[JOB_SHARING_NAME_BYTES];
+
+	if (paxshm_status(s, 0, &st) == 0 && cluster_kind(st.cluster) == CLUSTER_OF_POOL)
+		job_sharing_take(job_sharing_name_of_guard(paxshm_socket(s), st.session, mark), "");
+}
+
 void lock_run_begin(struct lock_run *r, struct lock_options *options)
 {
 	struct locked_command *held = &r->held;
@@ -54,6 +67,7 @@ void lock_run_begin(struct lock_run *r, struct lock_options *options)
 		exit(fail("cannot fork", rc));
 	locked_command_init(held, options);
 	locked_command_open(held);
+	mark_as_guarded(held->s);
 	process_tree_init();
 	for (unsigned i = 0; i < held->n_locks; i++) {
 		const char *key = lock_options_key(options, i);

@@ -3,13 +3,16 @@
  * watcher: a process in the background that keeps a name or a lock for a program that runs already. Its session adopts
  * the program, so the name or lock lasts as long as the program does, even if the watcher is killed.
  *
- * A connection to its socket (watcher_socket.h) dismisses the watcher. For a lock it answers with one byte, the exit
- * status of `paxctl unlock`, and the connection closes when the watcher has left its pool.
+ * A connection to its socket (watcher_socket.h) dismisses the watcher. For a lock, the last byte of its answer is the
+ * exit status of `paxctl unlock`, and the connection closes when the watcher has left its pool.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_WATCHER_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_WATCHER_H
 
 #include "tools/paxctl/supervise/lock_options.h"
+
+/* This byte precedes the status if the host was cut off, so that the lock only may have been lost. */
+#define WATCHER_IS_UNSURE 0xffu
 
 struct watcher_plan {
 	const char *command;             /* for messages */

@@ -17,8 +17,8 @@ int location_check_name(const char *directory, char *why);
  * means that the directory was derived from HOME. */
 int location_check_new(const char *directory, bool has_bare_name, bool is_in_job, char *why);
 
-/* Whether the directory, which may not exist yet, is on a container's root mount. Other containers do not see it. */
-bool location_is_container_root(const char *directory);
+/* Whether the directory is on a container's root mount, or on a pod's local volume. Other containers do not see it. */
+bool location_is_private_to_container(const char *directory);
 
 /* Checks the pool `r` before a program joins it, and refuses a copy of a pool that is part of a container image. */
 int location_check_existing(const char *directory, const struct roster *r, bool is_in_job, char *why);
