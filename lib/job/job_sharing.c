@@ -32,9 +32,10 @@ const char *job_sharing_name_of_kill(const char *socket, uint32_t slot, pid_t pi
 	return ret;
 }
 
-const char *job_sharing_name_of_guard(const char *socket, uint32_t slot, char ret[JOB_SHARING_NAME_BYTES])
+const char *job_sharing_name_of_guard(const char *cluster, uint32_t host, uint32_t slot,
+				      char ret[JOB_SHARING_NAME_BYTES])
 {
-	return job_sharing_name_of_kill(socket, slot, 0, ret); /* no process has the pid 0 */
+	return job_sharing_name_of_kill(cluster, slot, (pid_t)host, ret); /* a cluster's name is never a path */
 }
 
 int job_sharing_take(const char *name, const char *suffix)

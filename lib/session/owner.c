@@ -2,7 +2,6 @@
 #include "lib/session/owner.h"
 
 #include "shm/atom.h"
-#include "shm/gate/gate_share.h"
 #include "shm/session/session_row.h"
 #include "shm/sys.h"
 
@@ -153,23 +152,6 @@ enum owner_seen owner_read(const struct paxshm_session *s, const struct lock_val
 }
 
 /* ---- shared locks and waiters ---- */
-
-uint32_t sharers_here(const struct paxshm_session *s, const void *key, uint32_t len, struct claim_seen *ret,
-		      uint32_t max)
-{
-	uint32_t n = table_read_claims(s->tables, key, len, CLAIM_SHOWN_SHARES, ret, max);
-	int gate = table_read_own_gate(s->tables, key, len);
-
-	for (struct share_reader at = { 0 }; gate > 0 && share_next_reader(&s->view, (uint32_t)gate, &at); n++) {
-		struct claim_seen reader = { .slot = at.slot,
-					     .shown = CLAIM_SHOWN_SHARES,
-					     .mode = LOCK_MODE_PR,
-					     .since_ns = at.token ? at.since_ns : NEVER };
-
-		claims_insert(ret, n, max, &reader);
-	}
-	return n;
-}
 
 bool who_from_holders(const struct paxshm_session *s, const void *key, uint32_t len, const struct table_wait *hosts,
 		      uint32_t n_hosts, struct paxshm_who *ret)

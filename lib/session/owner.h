@@ -10,6 +10,7 @@
 
 #include "lib/session/session.h"
 #include "shm/gate/gate_read.h"
+#include "shm/gate/gate_share.h"
 #include "shm/table/table.h"
 
 enum owner_seen {
@@ -34,9 +35,24 @@ bool who_from_claim(const struct paxshm_session *s, const struct claim_seen *cla
 void who_from_host(const struct paxshm_session *s, uint32_t host, struct paxshm_who *ret);
 void who_from_answer(const struct paxshm_session *s, const struct ring_completion *answer, struct paxshm_who *ret);
 
-/* The sessions of this host that share a lock or have a permit, as table_read_claims(). */
-uint32_t sharers_here(const struct paxshm_session *s, const void *key, uint32_t len, struct claim_seen *ret,
-		      uint32_t max);
+/* The sessions of this host that share a lock or have a permit, as table_read_claims(). It is inline, because a pool's
+ * member calls it too, and cannot link to the library's internals. */
+static inline uint32_t sharers_here(const struct paxshm_session *s, const void *key, uint32_t len,
+				    struct claim_seen *ret, uint32_t max)
+{
+	uint32_t n = table_read_claims(s->tables, key, len, CLAIM_SHOWN_SHARES, ret, max);
+	int gate = table_read_own_gate(s->tables, key, len);
+
+	for (struct share_reader at = { 0 }; gate > 0 && share_next_reader(&s->view, (uint32_t)gate, &at); n++) {
+		struct claim_seen reader = { .slot = at.slot,
+					     .shown = CLAIM_SHOWN_SHARES,
+					     .mode = LOCK_MODE_PR,
+					     .since_ns = at.token ? at.since_ns : NEVER };
+
+		claims_insert(ret, n, max, &reader);
+	}
+	return n;
+}
 
 /* Picks one holder of a shared lock: the process of this host that has shared it longest, or else another host. *ret
  * names nobody if the lock is idle on this host and no other has it. Returns whether this host has the lock. */

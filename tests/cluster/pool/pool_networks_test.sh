@@ -45,7 +45,7 @@ has_second_writer() { grep -q second "$work/$1.data"; }
 is_cut_off() { grep -q 'seems alive but cut off' "$work/$1.rival"; }
 
 only_a_program_inside_its_lock_keeps_it_beyond_five_minutes() {
-	kept='c pid' given_up='waiting paused name'
+	kept='c pid' given_up='waiting paused inner name'
 	create split
 	start_on login c writer c 'write c'
 	start_on near pid sh -c 'paxctl lock --pid $$ pid >/dev/null && write pid; paxctl unlock --pid $$ pid'
@@ -55,14 +55,22 @@ only_a_program_inside_its_lock_keeps_it_beyond_five_minutes() {
 			start_on login "$key" python3 -c "import os, paxshm
 with paxshm.$lock: os.system('write $key')"
 		done
+		start_on login downgraded python3 -c 'import os, paxshm
+with paxshm.Lock("downgraded") as lock:
+    os.system("echo first >$work/downgraded.data; until [ -e $work/cut ]; do sleep 0.1; done")
+    lock.downgrade()
+    os.system("write downgraded")'
+		kept="$kept downgraded"
 	else
 		not_tried 'holders in Python on another cluster (make python)'
 	fi
 	start_on near paused paxctl lock --pause paused --also z -- write paused
+	start_on near inner paxctl lock --pause outer -- writer inner 'write inner'
 	start_on near name sh -c 'paxctl register --pid $$ name >/dev/null && echo first >"$work/name.data" && sleep 600'
 	start_on near waiting sh -c 'echo first >"$work/waiting.data" && exec renamed lock -s waiting --also z -- true'
 	until_true 'paxctl has its first lock' task near split paxctl holder waiting
 	SLURM_JOB_ID=7 job far split second
+	touch "$work/cut"
 	for key in $kept $given_up; do
 		case $key in name) verb=run ;; permit) verb='lock -j 1' ;; *) verb=lock ;; esac
 		# shellcheck disable=SC2086

@@ -50,7 +50,7 @@ static void mark_as_guarded(paxshm_session *s)
 	char mark[JOB_SHARING_NAME_BYTES];
 
 	if (paxshm_status(s, 0, &st) == 0 && cluster_kind(st.cluster) == CLUSTER_OF_POOL)
-		job_sharing_take(job_sharing_name_of_guard(paxshm_socket(s), st.session, mark), "");
+		job_sharing_take(job_sharing_name_of_guard(st.cluster, st.host_id, st.session, mark), "");
 }
 
 void lock_run_begin(struct lock_run *r, struct lock_options *options)
