@@ -24,9 +24,10 @@ bool silent_host_is_missing(const struct paxshm_session *s, uint32_t host)
 {
 	const struct tables *t = s->tables;
 	uint64_t incarnation = atom_load_relaxed(&tables_host(t, host)->incarnation);
+	uint32_t unheard = atom_load_relaxed(tables_unheard(t, host));
 
-	return atom_load_relaxed(tables_unheard(t, host)) && !silent_host_is_cut_off(s, host) && incarnation &&
-	       incarnation < atom_load_relaxed(&t->incarnation);
+	return unheard && (unheard != HOST_MAY_LIVE || reported_end_s(s, host)) && !silent_host_is_cut_off(s, host) &&
+	       incarnation && incarnation < atom_load_relaxed(&t->incarnation);
 }
 
 /* Describes a host, preferably by the names that its starter registered. A new voter does not know the name of a host

@@ -5,7 +5,8 @@
  *
  * A host is *silent* if the voter reports that it has missed renewals, and *cut off* if it still shows signs of life in
  * the pool's directory. It is *missing* if the pool has not heard from it since this job joined. A new job knows that
- * at once, whereas the voter's report takes some seconds.
+ * at once, whereas the voter's report takes some seconds. A job that has taken the voter from an unreachable node
+ * needs that report, too, because that node lives, and may have no lease for as long as this job waits.
  */
 #ifndef PAXSHM_LIB_SESSION_SILENT_HOST_H
 #define PAXSHM_LIB_SESSION_SILENT_HOST_H

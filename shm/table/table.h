@@ -109,6 +109,8 @@ static inline uint32_t *tables_unheard(const struct tables *t, uint32_t host)
 {
 	return &tables_host(&tables_names(t)->table, host)->is_unheard;
 }
+
+#define HOST_MAY_LIVE 2u /* in place of an `is_unheard` of 1, if this job has ousted a living voter */
 static inline struct name_row *names_published(const struct names *n, uint32_t row)
 {
 	return (struct name_row *)((char *)n + n->published_at) + row;

@@ -130,6 +130,28 @@ outlast_refusals() {
 
 # ---- tries that wait ----
 
+# One caller gets the work when the lease has ended, and the other must say why it gives up.
+once_says_why_it_gives_up_after_the_lease() {
+	create gives_up $SHORT_LEASE
+	dies paxctl once piece --
+	for n in 2 3; do
+		in_job n$n next$n paxctl once -w 3 piece -- sh -c 'until [ -e refused ]; do sleep 0.1; done' 2>>said ||
+			touch refused &
+	done
+	until_true 'one caller is refused' test -e refused
+	grep -q 'piece: .*\(held\|timed out\)' said || fail "it gives no reason: $(cat said)"
+}
+
+ensure_fails_if_its_own_agent_dies_during_the_wait() {
+	create orphan $ENDLESS_LEASE
+	dies paxctl run db --
+	next_job n2
+	inside "$pool.next" paxctl ensure db -- sleep 600 >said 2>&1 &
+	until_true 'ensure waits' grep -q 'does not answer' said
+	kill_job next
+	! wait $! || fail "ensure reports a dead program as running: $(cat said)"
+}
+
 a_lone_try_gets_the_lock_of_a_killed_job() {
 	create lone $SHORT_LEASE
 	dies paxctl lock k --
@@ -378,7 +400,8 @@ set -- a_lone_try_gets_the_lock_of_a_killed_job each_try_of_paxctl_waits the_fir
 	living_holders_with_one_host_name_are_not_missing a_holder_that_is_cut_off_is_not_missing \
 	a_signal_ends_the_wait a_holder_that_answers_keeps_its_lock_and_its_server a_name_gets_a_new_program \
 	a_name_keeps_its_answers_at_the_deadline exec_runs_on_the_node_of_a_killed_job \
-	a_node_keeps_its_name_during_the_lease a_refused_try_writes_nothing
+	a_node_keeps_its_name_during_the_lease a_refused_try_writes_nothing once_says_why_it_gives_up_after_the_lease \
+	ensure_fails_if_its_own_agent_dies_during_the_wait
 check_cases "$@"
 run_cases "$@"
 exit $bad

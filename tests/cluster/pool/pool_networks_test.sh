@@ -100,6 +100,14 @@ the_second_cluster_is_told_both_remedies() {
 	end_job occupant
 }
 
+# The try takes the voter from the login node, whose command cannot be paused until the voter is back.
+a_refused_try_spares_a_holder_on_the_other_cluster() {
+	hold tried task login tried paxctl lock --no-pause k
+	is_taken 'on the second cluster' task far tried env SLURM_JOB_ID=12 paxctl lock -n k
+	task login tried paxctl lock other -- true || fail 'the voter does not return'
+	let_go tried || fail "the holder was terminated with status $?"
+}
+
 a_server_that_both_clusters_reach_serves_both() {
 	serve gateway joined
 	await_log gateway.joined serving
@@ -120,7 +128,7 @@ ip link add second up type bridge && ip link set far master second &&
 	on gateway sh -c 'ip address add 10.10.0.12/24 dev eth1 && ip link set eth1 up' || exit 1
 
 set -- only_a_program_inside_its_lock_keeps_it_beyond_five_minutes the_second_cluster_is_told_both_remedies \
-	a_server_that_both_clusters_reach_serves_both
+	a_server_that_both_clusters_reach_serves_both a_refused_try_spares_a_holder_on_the_other_cluster
 check_cases "$@"
 run_cases "$@"
 exit $bad

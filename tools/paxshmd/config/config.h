@@ -94,9 +94,9 @@ struct config {
 	uint32_t spaces;          /* at most so many; 0: this site has none */
 	uint32_t default_is_user; /* default_space = user */
 	uint32_t space_idle_ms;   /* an observer stops a space that has had no program for so long */
-	uint32_t padding;
-	uint64_t space;        /* which space this process serves; 0: the site itself */
-	uint32_t unused[1344]; /* keeps the offsets below. Keepers of earlier releases fill it with zeros */
+	uint32_t has_ousted;      /* this job has taken the voter from a living node: lib/session/silent_host.h */
+	uint64_t space;           /* which space this process serves; 0: the site itself */
+	uint32_t unused[1344];    /* keeps the offsets below. Keepers of earlier releases fill it with zeros */
 	uint32_t cells; /* for long keys and values; 0: as table_capacity_for() says, which all releases agree on */
 	uint32_t entry_size; /* bytes of one entry in a segment */
 	uint32_t n_entries;
