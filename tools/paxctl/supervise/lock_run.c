@@ -21,12 +21,22 @@ static void drop_children(struct lock_run *r)
 	child_drop(&r->shared);
 }
 
+static bool has_dead_predecessor(const struct locked_command *held)
+{
+	for (unsigned i = 0; i < held->n_locks; i++)
+		if (held->grants[i].flags & PAXSHM_OWNER_DIED)
+			return true;
+	return false;
+}
+
 /* Without the foreground process nobody reads the status, and the lock ends with the guard. */
 void lock_run_exit(struct lock_run *r, int failure)
 {
 	if (r->foreground.fd < 0)
 		_exit(EXIT_LOST);
 	drop_children(r);
+	if (!r->held.has_run && has_dead_predecessor(&r->held)) /* closing the session would clear that flag */
+		(void)locked_command_release(&r->held);
 	if (!r->held.is_abandoned)
 		paxshm_close(r->held.s);
 	exit_like(failure ? W_EXITCODE(failure, 0) : r->status);
@@ -121,14 +131,6 @@ bool lock_run_tie(struct lock_run *r)
 	return true;
 }
 
-static bool has_dead_predecessor(const struct locked_command *held)
-{
-	for (unsigned i = 0; i < held->n_locks; i++)
-		if (held->grants[i].flags & PAXSHM_OWNER_DIED)
-			return true;
-	return false;
-}
-
 bool lock_run_command(struct lock_run *r, struct child *child)
 {
 	struct locked_command *held = &r->held;
@@ -147,6 +149,7 @@ bool lock_run_command(struct lock_run *r, struct child *child)
 	}
 	(void)!child_go(child, &word); /* fails if the child was killed: guard_wait() returns how */
 	r->status = guard_wait(guard, child, &r->foreground);
+	held->has_run |= !child_error(child);
 	if (!WIFSIGNALED(r->status) || !guard->stall.socket) /* in a pool, the wait would keep the lock for minutes */
 		locked_command_end(held, &r->foreground);
 	while (foreground_signal(&r->foreground))
@@ -177,17 +180,15 @@ static void resign(struct locked_command *held, int status, const struct foregro
 	(void)locked_command_adopt(held, compat_pidfd_open(getpid()));
 }
 
-/* The lock is abandoned if the command has crashed, if it could not be executed and so has not repaired what a dead
- * holder left, or if the foreground process is dead and nobody learns how the command ended. The lock then ends with
- * this process, and the next holder gets PAXSHM_OWNER_DIED. A suspended lock is left to end with the session, because
- * its release could wait for the lease a second time. */
+/* The lock is abandoned if the command has crashed, or if the foreground process is dead and nobody learns how the
+ * command ended. The lock then ends with this process, and the next holder gets PAXSHM_OWNER_DIED. A suspended lock is
+ * left to end with the session, because its release could wait for the lease a second time. */
 int lock_run_release(struct lock_run *r)
 {
 	struct locked_command *held = &r->held;
 	struct foreground *f = &r->foreground;
 
-	held->is_abandoned =
-		has_crashed(r->status, f) || (has_dead_predecessor(held) && child_error(&r->command)) || f->fd < 0;
+	held->is_abandoned = has_crashed(r->status, f) || f->fd < 0;
 	if (held->is_abandoned) {
 		locked_command_write_back(held);
 		resign(held, r->status, f);
