@@ -80,7 +80,7 @@ static _Noreturn void background_main(const struct background *b, const struct f
 					.argv = b->argv,
 					.how = PAXSHM_INIT(options.how),
 					.grace_ms = b->grace_ms,
-					.grace_given = true }; /* no job script waits for this guard */
+					.grace_given = b->grace_ms != DEFAULT_GRACE_MS };
 	struct run_caller caller = { .tell = TELL_FD,
 				     .own_output = !b->output,
 				     .lifeline = b->lifeline ? LIFELINE_FD : 0,

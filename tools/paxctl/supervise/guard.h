@@ -6,8 +6,8 @@
  * `grace_ms` before the deadline. At the deadline, its whole process tree gets SIGKILL.
  *
  * When the command has ended, process_tree_fate() decides about the processes that it left. If they must end, they get
- * SIGTERM, and SIGKILL after `stop_grace_ms` or at the deadline. If paxctl was asked to terminate, the grace time is
- * repeated while a launcher runs, for up to `launcher_ms` in all. If they may run on without the lock, they keep it for
+ * SIGTERM, and SIGKILL after `stop_grace_ms` or at the deadline. That grace time, and that of a stop, is repeated
+ * while a launcher runs, for up to `launcher_ms` in all. If they may run on without the lock, they keep it for
  * `linger_ms` first.
  *
  * If the deadline is near because the job was suspended (pause.h), or the job is stopped at that time, the guard
@@ -62,7 +62,7 @@ struct guard {
 	bool (*continued)(struct guard *g, pid_t pid, uint64_t until_ms);
 	bool (*ending)(struct guard *g, int status, uint64_t until_ms);
 	uint64_t stop_grace_ms;
-	uint64_t launcher_ms;      /* the longest wait for a launcher that the command left */
+	uint64_t launcher_ms;      /* the longest wait for a launcher */
 	uint64_t linger_ms;        /* guard_wait() counts it down, except while the job is stopped */
 	bool has_lingered;         /* set by guard_wait(): it has waited for processes that the command left */
 	bool left_processes;       /* set by guard_wait(): some of those processes run on without the lock */
