@@ -64,6 +64,28 @@ restarts_under_cgroups() {
 
 restarts_a_job_that_has_inherited_a_socket() { starts 2 env SLURM_JOB_ID=6 paxctl job -- batch ./job; }
 
+warns_of_a_repeated_cd() {
+	mkdir -p a/a
+	for shell in "${shells[@]}"; do
+		script "#!$shell -eu" 'cd a' "$line"
+		status 0 batch "$PWD/job"
+		says 'have run twice'
+	done
+	first="cd $PWD/a; cd .." starts 2 batch ./job
+}
+
+a_later_pool_takes_precedence() {
+	local later="export PAXSHM_POOL=$PWD/later"
+	status 0 paxctl value v first
+	status 0 sh -c "$later; paxctl value v later"
+	script '#!/bin/sh' "$line" 'paxctl value v' "$later" 'paxctl value v' 'paxctl job -- paxctl value v' \
+		"paxctl job --join $PAXSHM_POOL -- paxctl value v"
+	status 0 batch ./job
+	says_only $'first\nlater\nlater\nfirst'
+	status 0 paxctl job --end-all -- sh -c "$later; paxctl value v"
+	says_only first
+}
+
 does_nothing_without_cgroups() {
 	printf '%s\n' 6:freezer:/ 3:cpuset:/slurm/uid_1000/job_7/step_batch 0::/system.slice/slurmd.service >groups
 	starts 1 batch ./job
@@ -116,5 +138,6 @@ passes_shellcheck() {
 }
 
 run_cases keeps_options_and_arguments restarts_under_cgroups restarts_a_job_that_has_inherited_a_socket \
+	warns_of_a_repeated_cd a_later_pool_takes_precedence \
 	does_nothing_without_cgroups does_nothing_outside_a_pool does_nothing_in_other_scripts does_nothing_in_a_subshell \
 	does_nothing_for_standard_input asks_for_the_dot passes_shellcheck

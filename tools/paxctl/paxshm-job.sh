@@ -2,13 +2,21 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # A Slurm batch script sources this file to restart itself under `paxctl job --end-all`: see "A script with several
-# steps" in failures.md. Anywhere else it does nothing. It sets no variable, and works in bash, dash, ksh and zsh.
+# steps" in failures.md. Anywhere else it does nothing. It works in bash, dash, ksh and zsh.
 
 # Only zsh sets $0 to the name of a sourced file.
 if [ "${ZSH_VERSION-}${0##*/}" = paxshm-job.sh ]; then
 	echo 'paxshm-job.sh: write a dot before it: . paxshm-job.sh' >&2
 	exit 64
 fi
+
+# In the restarted script, a relative cd above the line has run twice.
+# shellcheck disable=SC3013 # All four shells have -ef.
+if [ -n "${PAXSHM_RESTART_PWD-}" ] && [ "${PAXSHM_JOB-}" = "${SLURM_JOB_ID-}" ] &&
+	! [ . -ef "$PAXSHM_RESTART_PWD" ]; then
+	echo "paxshm-job.sh: warning: the lines above it have run twice, and now lead to $PWD; put it before the cd" >&2
+fi
+unset PAXSHM_RESTART_PWD
 
 # Only the process that Slurm has started has this pid, so neither a subshell nor the restarted script goes on.
 # shellcheck disable=SC3013 # All four shells have -ef.
@@ -31,6 +39,8 @@ grep -Eq '(freezer[^:]*|^0:):.*/step_batch(/|$)' /proc/$$/cgroup || return 0
 # the flag s from a sourced file.
 case $- in *[is]*) return 0 ;; esac
 [ -z "${ZSH_VERSION-}" ] || [ -n "${ZSH_SCRIPT-}" ] || return 0
+
+export PAXSHM_RESTART_PWD="$PWD" # also tells paxctl that this is a restart
 
 # The kernel still has the interpreter, its options and the original arguments. sed quotes each of them.
 eval "exec paxctl job --end-all -- $(sed -z "s/'/'\\\\''/g; s/^/'/; s/\$/' /" /proc/$$/cmdline | tr -d '\0')"

@@ -8,12 +8,13 @@
 #include "lib/base/base.h"
 #include "lib/base/print.h"
 #include "lib/job/batch_job.h"
+#include "lib/job/pool_directory.h"
 #include "tools/paxctl/job/query.h"
 
 #define QUERY_MS 5000u
 
-static const char *const exported[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE",
-					"PAXSHM_JOB",    "PAXSHM_JOIN",    BATCH_NO_ARRAY };
+static const char *const exported[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE",          "PAXSHM_JOB",
+					"PAXSHM_JOIN",   BATCH_NO_ARRAY,   POOL_OF_RESTART_VARIABLE };
 static const char *const of_filelock[] = { "PYTHONPATH", "PAXSHM_FILELOCK" };
 static size_t passed_on; /* how many of `of_filelock` are added to the lists of srun and mpirun */
 
@@ -67,7 +68,7 @@ bool environment_is_enclosed(const char *join)
 	const char *joined = batch_variable("PAXSHM_JOIN");
 
 	return batch_variable("PAXSHM_SOCKET") && is_this_job(batch_variable("PAXSHM_JOB")) &&
-	       (!join || (joined && strcmp(joined, join) == 0));
+	       (!join || (joined && strcmp(joined, join) == 0)) && !pool_replaces_restart();
 }
 
 void environment_warn_not_alone(const char *node)
