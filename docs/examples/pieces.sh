@@ -3,7 +3,6 @@
 #SBATCH --array=1-6
 #
 # The tasks of the array run "./piece NUMBER" once for each number below $pieces.
-. paxshm-job.sh
 pieces=100
 tasks=${SLURM_ARRAY_TASK_COUNT:-1}
 

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Submits the job scripts of README.md and the guides as printed, on three Slurm nodes, and cancels each while it holds
-# its locks. The pool's lease outlasts every wait, so a lock that becomes free was released. Each case prints the
-# seconds from scancel to the next holder. TRACKING=-2 selects cgroups of version 2.
+# its locks. With `exec`, the pool's lease outlasts every wait, so a lock that becomes free was released. Other scripts
+# cost a lease. Each case prints the seconds from scancel to the next holder. TRACKING=-2 selects cgroups of version 2.
 # shellcheck disable=SC2016,SC2317
 set -u
 . tests/jobs/expect.sh
@@ -20,7 +20,9 @@ have_begun() { [ "$(wc -l <begun)" -ge "$1" ]; }
 after_failure() { typed "paxctl ls -w"; tail -n 5 slurm-*.out; }
 
 before_case() {
-	as-user sh -c 'echo $$ >server && exec paxctl serve --lease 600 "$PWD/pool"' 2>server.log &
+	local lease=600
+	case $test_case in middle | cache | share | pieces | snakemake) lease=10 ;; esac
+	as-user sh -c 'echo $$ >server && exec paxctl serve --lease $0 "$PWD/pool"' $lease 2>server.log &
 	await grep serving server.log
 }
 
@@ -58,7 +60,7 @@ cancels_name() { verb=run cancels 1 "$2" "$1"; } # cancels_name NAME SUBMISSION
 cancels_script() {
 	page=docs/$1 recipe "$2"
 	endless "$3"
-	cancels "$4" "sbatch $2" "${@:5}"
+	cancels "$4" "sbatch ${options:-} $2" "${@:5}"
 }
 
 # cancels_with_the_line SCRIPT COUNT KEY: the tutorial's script gets the restart line instead of exec, and a last step.
@@ -68,16 +70,24 @@ cancels_with_the_line() {
 	[ ! -e next ] || fail 'the script has run its next step'
 }
 
+# A waiter that is cancelled just as its turn comes costs a lease, so these arrays of `exec paxctl` have one task.
 readme() {
 	endless append
-	cancels 1 "$(print_sample README.md array | sed '/^export PAXSHM_POOL/d; s/1-500/1-6/')" '--file results.txt'
+	cancels 1 "$(print_sample README.md array | sed '/^export PAXSHM_POOL/d; s/1-500/1/')" '--file results.txt'
 }
 
 tutorial_array() {
 	as-user touch tasks.txt
 	page=docs/jobs.md recipe array.sh
 	endless wc
-	cancels 1 'sbatch array.sh' '--file tasks.txt'
+	cancels 1 'sbatch --array=1 array.sh' '--file tasks.txt'
+}
+
+array_with_the_line() {
+	as-user touch tasks.txt
+	page=docs/jobs.md recipe array.sh
+	endless wc
+	cancels_with_the_line array.sh 1 '--file tasks.txt'
 }
 
 tutorial_prepare() {
@@ -103,7 +113,8 @@ cache() {
 
 index() {
 	touch ref.fa
-	cancels_script howto.md index.sh build 1 '--file ref.fa' "--file ref.$(stat -Lc %s-%.9Y ref.fa).idx"
+	options=--array=1 cancels_script howto.md index.sh build 1 '--file ref.fa' \
+		"--file ref.$(stat -Lc %s-%.9Y ref.fa).idx"
 }
 
 share() { cancels_script howto.md share.sh piece 6 '--file done/'{0..5}; }
@@ -152,5 +163,5 @@ train() {
 	cancels_name parameters 'sbatch train.job'
 }
 
-run_cases readme tutorial_array tutorial_prepare count guarded middle cache index share pieces throttle gpus mpi conda \
-	snakemake names_array service train
+run_cases readme tutorial_array array_with_the_line tutorial_prepare count guarded middle cache index share pieces \
+	throttle gpus mpi conda snakemake names_array service train
