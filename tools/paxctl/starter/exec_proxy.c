@@ -31,12 +31,12 @@
 #include "tools/paxctl/starter/exec_protocol.h"
 #include "tools/paxctl/supervise/guard.h"
 #include "tools/paxctl/supervise/lease.h"
+#include "tools/paxctl/supervise/lock_options.h"
 #include "tools/paxctl/supervise/pause.h"
 #include "tools/paxctl/supervise/process_tree.h"
 #include "tools/paxctl/supervise/resident.h"
 
 #define ANSWER_MS 250u /* how long a host may take to answer; that time is taken from the grace time */
-#define GRACE_MS 2000  /* between SIGTERM and SIGKILL, as for paxctl run */
 #define RENEWALS 16u   /* EXEC_RENEW calls per lease length: twice as many as renewals of the lease itself */
 
 /* The newest call of one operation. */
@@ -71,12 +71,12 @@ struct proxy {
 	struct call calls[EXEC_OPERATIONS];
 	unsigned char input[EXEC_DATA_MAX];
 	size_t input_at, input_len;
-	int next_output;            /* the pipe that is read first, so that neither starves the other */
-	pid_t pid;                  /* of the command; 0: it is not started, or has ended */
-	int status;                 /* as of waitpid() */
-	enum exec_answer ended_for; /* why the proxy has ended the command; EXEC_DONE: it has not */
-	bool started, ending, caller_gone;
-	uint64_t kill_at_ms; /* GUARD_NO_END until it is `ending` */
+	int next_output;           /* the pipe that is read first, so that neither starves the other */
+	pid_t pid;                 /* of the command; 0: it is not started, or has ended */
+	int status;                /* as of waitpid() */
+	enum end_reason ended_for; /* the first reason for which the proxy has ended the tree */
+	bool started, caller_gone;
+	uint64_t kill_at_ms; /* GUARD_NO_END until `ended_for` is set */
 };
 
 static void close_pipe(struct proxy *r, int i)
@@ -107,10 +107,17 @@ static void answer(struct proxy *r, enum exec_operation operation, enum exec_ans
 
 static void answer_with_end(struct proxy *r, enum exec_operation operation)
 {
+	static const enum exec_answer answers[] = {
+		[END_CUT_OFF] = EXEC_NOT_RENEWED, [END_JOB_ENDED] = EXEC_STARTER_ENDED, [END_STOPPED] = EXEC_TERMINATED
+	};
 	bool killed = WIFSIGNALED(r->status);
 	uint8_t number = (uint8_t)(killed ? WTERMSIG(r->status) : WEXITSTATUS(r->status));
 
-	answer(r, operation, r->ended_for ? r->ended_for : killed ? EXEC_KILLED : EXEC_EXITED, &number, 1);
+	answer(r, operation,
+	       answers[r->ended_for] ? answers[r->ended_for]
+	       : killed              ? EXEC_KILLED
+				     : EXEC_EXITED,
+	       &number, 1);
 }
 
 /* ---- the process tree ---- */
@@ -169,7 +176,7 @@ static bool start_command(struct proxy *r)
  * forward the signal. */
 static void signal_command(const struct proxy *r, int sig)
 {
-	if ((sig == SIGCONT && r->deadline.is_paused) || (sig == SIGTERM && r->ended_for == EXEC_NOT_RENEWED))
+	if ((sig == SIGCONT && r->deadline.is_paused) || (sig == SIGTERM && r->ended_for == END_CUT_OFF))
 		return; /* the proxy follows the same deadline as the caller's guard, and has acted already */
 	if (!r->pid)
 		process_tree_signal(sig);
@@ -178,19 +185,18 @@ static void signal_command(const struct proxy *r, int sig)
 }
 
 /* Begins to terminate the process tree. SIGKILL follows after the grace time, but no later than the deadline of the
- * caller's lock. It follows at once if the tree is paused, or if a caller with a lock is gone, because that lock may be
- * free already. */
-static void end_tree(struct proxy *r, enum exec_answer why)
+ * caller's lock. It follows at once if the tree is paused, or if the reason allows no grace time. */
+static void end_tree(struct proxy *r, enum end_reason why)
 {
 	const struct deadline *d = &r->deadline;
 	uint64_t now_ms = guard_now_ms();
-	uint64_t kill_at_ms =
-		d->is_paused || (d->lease_ms && r->caller_gone) ? now_ms : MIN(now_ms + GRACE_MS, d->end_ms);
+	uint64_t kill_at_ms = d->is_paused || !(end_rules[why].allows & END_HAS_GRACE)
+				      ? now_ms
+				      : MIN(now_ms + DEFAULT_GRACE_MS, d->end_ms);
 
 	r->kill_at_ms = MIN(r->kill_at_ms, kill_at_ms);
-	if (r->ending)
+	if (r->ended_for)
 		return;
-	r->ending = true;
 	r->ended_for = why;
 	if (now_ms < kill_at_ms)
 		process_tree_signal(SIGTERM);
@@ -215,12 +221,13 @@ static bool has_output(const struct proxy *r)
 }
 
 /* Terminates the tree when the caller is gone or the command is over, and kills it when the grace time ends. As in a
- * shell's $(...), the command's descendants may run on until they close its output, unless the command was killed. */
+ * shell's $(...), the command's descendants may run on until they close its output, unless the command was killed.
+ * If the caller had a lock, that may be free already, so there is no grace time. */
 static void watch_tree(struct proxy *r)
 {
 	if (r->caller_gone || (r->started && !r->pid && (WIFSIGNALED(r->status) || !has_output(r))))
-		end_tree(r, EXEC_DONE);
-	if (r->ending && guard_now_ms() >= r->kill_at_ms && !process_tree_is_empty()) {
+		end_tree(r, r->caller_gone && r->deadline.lease_ms ? END_KILLED : END_FINISHED);
+	if (r->ended_for && guard_now_ms() >= r->kill_at_ms && !process_tree_is_empty()) {
 		process_tree_kill();
 		if (r->pid)
 			r->status = W_EXITCODE(0, SIGKILL);
@@ -230,7 +237,7 @@ static void watch_tree(struct proxy *r)
 
 static bool tree_has_ended(const struct proxy *r)
 {
-	return r->ending && process_tree_is_empty();
+	return r->ended_for && process_tree_is_empty();
 }
 
 /* ---- the caller's deadline ---- */
@@ -238,7 +245,7 @@ static bool tree_has_ended(const struct proxy *r)
 static uint64_t warn_at_ms(const struct deadline *d)
 {
 	return d->end_ms == GUARD_NO_END ? GUARD_NO_END
-					 : d->end_ms - MIN(d->end_ms, lease_grace_ms(d->lease_ms, GRACE_MS));
+					 : d->end_ms - MIN(d->end_ms, lease_grace_ms(d->lease_ms, DEFAULT_GRACE_MS));
 }
 
 static uint64_t renew_at_ms(const struct proxy *r)
@@ -283,11 +290,11 @@ static void watch_deadline(struct proxy *r)
 	bool near = r->started && now_ms >= warn_at_ms(d);
 
 	pause_look(&d->pause, now_ms, d->end_ms, false);
-	d->is_paused = near && !r->ending && (d->is_paused || pause_excuses(&d->pause) || caller_is_stopped(r));
+	d->is_paused = near && !r->ended_for && (d->is_paused || pause_excuses(&d->pause) || caller_is_stopped(r));
 	if (d->is_paused)
 		process_tree_pause(&d->paused);
 	else if (near)
-		end_tree(r, EXEC_NOT_RENEWED);
+		end_tree(r, END_CUT_OFF);
 	else
 		process_tree_continue(&d->paused);
 	if (now_ms >= renew_at_ms(r)) {
@@ -299,9 +306,10 @@ static void watch_deadline(struct proxy *r)
 /* Starts the command once EXEC_START has arrived. If the deadline is already near, the start waits for a renewal. */
 static void start_if_due(struct proxy *r)
 {
-	if (!r->calls[EXEC_START].waits || r->caller_gone || (!r->ending && guard_now_ms() >= warn_at_ms(&r->deadline)))
+	if (!r->calls[EXEC_START].waits || r->caller_gone ||
+	    (!r->ended_for && guard_now_ms() >= warn_at_ms(&r->deadline)))
 		return;
-	if (r->started || r->ending || start_command(r))
+	if (r->started || r->ended_for || start_command(r))
 		answer(r, EXEC_START, EXEC_DONE, "", 0);
 	else
 		answer(r, EXEC_START, EXEC_EXITED, &(uint8_t){ EXIT_OS }, 1);
@@ -421,7 +429,7 @@ static void take_signals(struct proxy *r)
 
 	while (read(r->signals, &info, sizeof(info)) == sizeof(info))
 		if (info.ssi_signo == SIGTERM)
-			end_tree(r, EXEC_TERMINATED);
+			end_tree(r, END_STOPPED);
 	reap(r);
 }
 
@@ -431,9 +439,9 @@ static uint64_t next_look_ms(const struct proxy *r)
 {
 	const struct deadline *d = &r->deadline;
 
-	if (r->ending && process_tree_is_empty())
+	if (r->ended_for && process_tree_is_empty())
 		return wants_output(r) ? 0 : GUARD_NO_END;
-	if (r->ending)
+	if (r->ended_for)
 		return MIN(r->kill_at_ms, d->end_ms);
 	if (d->is_paused)
 		return guard_now_ms() + PAUSED_LOOK_MS;
@@ -463,7 +471,7 @@ static void await_work(struct proxy *r)
 		take_signals(r);
 	if (fds[1].revents) {
 		r->lifeline = -1;
-		end_tree(r, EXEC_STARTER_ENDED);
+		end_tree(r, END_JOB_ENDED);
 	}
 	if (fds[2].revents)
 		take_events(r);

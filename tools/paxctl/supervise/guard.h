@@ -6,7 +6,7 @@
  * `grace_ms` before the deadline. At the deadline, its whole process tree gets SIGKILL.
  *
  * When the command has ended, process_tree_fate() decides about the processes that it left. If they must end, they get
- * SIGTERM, and SIGKILL after `stop_grace_ms` or at the deadline. That grace time, and that of a stop, is repeated
+ * SIGTERM, and SIGKILL after `stop_grace_ms` or at the deadline. That grace time, like that of a stop, is repeated
  * while a launcher runs, for up to `launcher_ms` in all. If they may run on without the lock, they keep it for
  * `linger_ms` first.
  *
@@ -14,16 +14,16 @@
  * *pauses* the process tree instead: it stops all its processes with SIGSTOP. It continues the tree when the deadline
  * has moved, and kills it when the lock is lost. In a pool it may do the same without a suspension (stall.h).
  *
- *   running --near--> told --------------deadline--------------> killed
- *     ^  `--near, and must_pause()--> paused --lost, or no renewal--^
+ *   running --guard_end()--> told --the grace time or the deadline is over--> killed
+ *     ^  `--near, and must_pause()--> paused --lost, or no renewal--------------^
  *     `--------------renewed------------'
  *
- * These fields of `struct watch` (guard.c) and `struct guard` form the states:
+ * guard_end() is the only way to end the command, also for the guard itself; end_reason.h lists the reasons. These
+ * fields of `struct watch` (guard.c) form the states:
  *
- *   running   `is_paused` and `told` are false, and `killed_at` is 0.
+ *   running   `is_paused` and `is_told` are false, and `killed_at` is 0.
  *   paused    `is_paused` is true, and `paused` lists the stopped processes. `stall.pauses`: a stall is the cause.
- *   told      `told` is true, and SIGKILL follows at `kill_at`. If the deadline is the cause, `final_end` has it. If
- *             `stopping` is, the tree can still be paused.
+ *   told      `is_told` is true, and SIGKILL follows at `kill_at`. The reason decides whether a pause is still possible.
  *   killed    `killed_at` is set.
  *
  * In each state the command may have ended (its `pid` is 0). `rest_ends` then says that its descendants were signalled.
@@ -40,6 +40,7 @@
 #include <stdint.h>
 
 #include "tools/paxctl/supervise/child.h"
+#include "tools/paxctl/supervise/end_reason.h"
 #include "tools/paxctl/supervise/foreground.h"
 #include "tools/paxctl/supervise/stall.h"
 
@@ -47,13 +48,12 @@
 
 struct guard {
 	/* Returns the deadline (guard_now_ms(), GUARD_NO_END). Called when it is near, and when `event_fd` is
-	 * readable. May change the fields of this group. */
+	 * readable. May change the fields of this group, and call guard_end(). */
 	uint64_t (*must_end)(struct guard *g);
 	int event_fd;                 /* -1: none */
 	uint64_t look_ms;             /* polling interval while there is no deadline; 0: only events wake the guard */
 	uint64_t grace_ms, margin_ms; /* time from SIGTERM to the deadline; time allowed for killing after it */
 	bool is_final;                /* the lock is lost: the deadline will not move */
-	bool stopping;                /* the command is to end now, in stop_grace_ms */
 
 	/* These callbacks report on the remaining processes after a command that is `apart` has ended; they may be
 	 * NULL. Both must return by `until_ms`, and are retried soon if they return false. continued() says that the
@@ -68,13 +68,18 @@ struct guard {
 	bool left_processes;       /* set by guard_wait(): some of those processes run on without the lock */
 	bool always_pauses;        /* --pause: pause the tree whenever the deadline is near, without a time limit */
 	bool ends_with_foreground; /* when the foreground process is killed the program is killed too */
-	bool told;            /* set by guard_wait(): it has begun to terminate the command (deadline or `stopping`) */
-	bool killed_in_pause; /* set by guard_wait(): the deadline passed during a pause, so no SIGTERM was sent */
-	bool is_resident;     /* set by guard_wait(): resident_begin() was called */
+	bool is_resident;          /* set by guard_wait(): resident_begin() was called */
+	struct guard_end {
+		enum end_reason reason; /* the one to report */
+		unsigned denied;        /* what at least one reason does not allow */
+	} end;                          /* set by guard_end() */
 	struct stall stall;
 };
 
 uint64_t guard_now_ms(void); /* CLOCK_MONOTONIC */
+
+/* Records a reason to end the command. guard_wait() acts on it as soon as the command is not paused. */
+void guard_end(struct guard *g, enum end_reason reason);
 
 /* Waits until the program has ended, and returns the command's status as of waitpid(). Passes on the foreground
  * process's signals, and stops and continues the foreground process with the command. The caller has all signals

@@ -156,7 +156,7 @@ bool lock_run_command(struct lock_run *r, struct child *child)
 		;
 	if (guard->has_lingered)
 		lock_run_heed_signals(r);
-	return r->status == 0 && !held->lost && !guard->told && !guard->killed_in_pause;
+	return r->status == 0 && !held->lost && !guard->end.reason;
 }
 
 /* Returns whether the command died of an unexpected signal. SIGPIPE does not count, because it only means that the
@@ -200,26 +200,15 @@ int lock_run_release(struct lock_run *r)
 
 void lock_run_end(struct lock_run *r)
 {
-	const struct guard *guard = &r->held.guard;
-	bool is_lost = lock_run_release(r) == -ESTALE || r->held.lost;
-	const char *key = r->held.key;
+	struct guard *guard = &r->held.guard;
 
-	if (guard->stall.signal) { /* paxctl dies of that signal; otherwise a shell would continue its loop */
+	if (lock_run_release(r) == -ESTALE || r->held.lost)
+		guard_end(guard, END_LOST);
+	const struct end_rule *rule = &end_rules[guard->end.reason];
+
+	if (guard->end.reason == END_INTERRUPTED) /* paxctl dies of the signal, or a shell would continue its loop */
 		r->status = W_EXITCODE(0, guard->stall.signal);
-		lock_run_exit(r, 0);
-	}
-	if (*guard->stall.cause)
-		print_error("paxctl: %s: %s because this host's lease was not renewed: %s\n", key,
-			    guard->told ? "the command was terminated" : "the lock was given up", guard->stall.cause);
-	else if (guard->killed_in_pause)
-		print_error("paxctl: %s: the lock was lost while the command was suspended, so it was killed\n", key);
-	else if (is_lost)
-		print_error("paxctl: %s: the lock was lost while the command ran\n", key);
-	else if (guard->told)
-		print_error("paxctl: %s: the command was terminated because this host was cut off from the cluster and "
-			    "about to lose the lock\n",
-			    key);
-	else
-		lock_run_exit(r, 0);
-	lock_run_exit(r, EXIT_LOST);
+	if (rule->of_lock)
+		print_error("paxctl: %s: %s%s\n", r->held.key, rule->of_lock, guard->stall.cause);
+	lock_run_exit(r, rule->status);
 }
