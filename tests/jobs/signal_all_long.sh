@@ -13,6 +13,8 @@ cluster=(-c -g SignalChildrenProcesses=yes)
 keeps_checkpoints() {
 	program simulate <<<'trap "trap \"\" TERM; sleep 1; touch saved; exit 1" TERM; touch begun; while :; do sleep 0.1; done'
 	{ echo "#!$1" && print_sample docs/failures.md trap; } >step && chmod +x step
+	as-user sh -c 'echo $$ >server && exec paxctl serve --lease 10 "$PWD/pool"' 2>server.log &
+	await grep serving server.log
 	for round in 1 2 3 4; do
 		rm -f begun saved
 		submit --nodes=1 <<<"export PAXSHM_POOL=\$PWD/pool
@@ -23,6 +25,8 @@ $2"
 		finish >out
 		[ -e saved ] || fail "the checkpoint of round $round is lost: $(cat out)"
 	done
+	kill "$(cat server)"
+	wait
 	remove_folders_of_killed_agents
 }
 

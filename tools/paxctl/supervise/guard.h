@@ -23,7 +23,7 @@
  *
  *   running   `is_paused` and `is_told` are false, and `killed_at` is 0.
  *   paused    `is_paused` is true, and `paused` lists the stopped processes. `stall.pauses`: a stall is the cause.
- *   told      `is_told` is true, and SIGKILL follows at `kill_at`. The reason decides whether a pause is still possible.
+ *   told      `is_told` is true, and SIGKILL follows at `kill_at`. The reason may still allow a pause.
  *   killed    `killed_at` is set.
  *
  * In each state the command may have ended (its `pid` is 0). `rest_ends` then says that its descendants were signalled.
