@@ -24,6 +24,7 @@ spares_ranks() {
 	task n1 "$pool" env SLURM_JOB_ID=7 sh -c 'cd "$0" && SLURM_TASK_PID=$$ && export SLURM_TASK_PID && eval "$1"' \
 		"$PWD" "$script" >said 2>&1 &
 	until_true 'the launcher runs' [ -e begun ]
+	until_true 'it has the name' inside "$pool.next" paxctl lookup n
 	inside "$pool.next" paxctl run n -- test -e written &
 	next=$!
 	touch end
