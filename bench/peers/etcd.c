@@ -188,4 +188,4 @@ const struct peer peer_etcd = { .id = "etcd",
 					   .shared = "its lock service has no shared mode" },
 				.start = start,
 				.open = open_client,
-				.calls = { acquire, release } };
+				.calls = { .acquire = acquire, .release = release } };

@@ -80,4 +80,4 @@ const struct peer peer_flock = { .id = "flock",
 				 .lacks.batches = "a call takes one lock, and waits for it",
 				 .start = start,
 				 .open = open_files,
-				 .calls = { acquire, release } };
+				 .calls = { .acquire = acquire, .release = release } };

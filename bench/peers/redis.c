@@ -390,15 +390,17 @@ static bool open_queue(struct worker *w, const struct program *p)
 	return ok;
 }
 
-const struct peer peer_redis = { ALONE, .start = start_alone, .open = open_alone, .calls = { acquire, release },
-				 .pairs = pairs };
+const struct peer peer_redis = { ALONE, .start = start_alone, .open = open_alone,
+				 .calls = { .acquire = acquire, .release = release }, .pairs = pairs };
 
-const struct peer peer_redis_replicated = {
-	REPLICATED,  .start = start_replicated, .open = open_replicated, .calls = { acquire, release }, .pairs = pairs,
-	.draw = draw
-};
+const struct peer peer_redis_replicated = { REPLICATED,
+					    .start = start_replicated,
+					    .open = open_replicated,
+					    .calls = { .acquire = acquire, .release = release },
+					    .pairs = pairs,
+					    .draw = draw };
 
 const struct peer peer_redis_queue = { QUEUE, .start = start_queue, .open = open_queue,
-				       .calls = { acquire_token, release_token } };
+				       .calls = { .acquire = acquire_token, .release = release_token } };
 
 #endif
