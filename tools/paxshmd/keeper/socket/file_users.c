@@ -2,14 +2,15 @@
 #define _GNU_SOURCE
 #include "tools/paxshmd/keeper/socket/file_users.h"
 
-#include <dirent.h>
-#include <errno.h>
 #include <stdint.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <unistd.h>
+#include <sys/sysmacros.h>
+
+#include "lib/base/small_file.h"
+
+#define INODE_BYTES 24
 
 /* A file as /proc/PID/maps names it. On btrfs, and on overlayfs before Linux 6.6, stat(2) gives other numbers. */
 struct mapped {
@@ -59,17 +60,44 @@ static bool is_mapped_in(const char *pid, const struct mapped *lock)
 	return found;
 }
 
-/* Whether the lock file is among a process's open descriptors, as in a command that paxctl has started. */
-static bool is_open_in(DIR *fds, const struct stat *lock)
+/* Copies the inode number of a descriptor from its fdinfo, which asks no file system. It is "" before Linux 5.14. */
+static void read_inode(const char *pid, int fd, char ret[INODE_BYTES])
 {
-	struct stat st;
-	struct dirent *f;
-	bool found = false;
+	char path[64];
 
-	while (!found && (f = readdir(fds)))
-		found = f->d_name[0] != '.' && !fstatat(dirfd(fds), f->d_name, &st, 0) && st.st_ino == lock->st_ino &&
-			st.st_dev == lock->st_dev;
-	return found;
+	*ret = '\0';
+	snprintf(path, sizeof(path), "/proc/%s/fdinfo/%d", pid, fd);
+	small_file_value(path, "ino:", ret, INODE_BYTES);
+}
+
+/* Whether a descriptor refers to the lock file. stat(2) would wait for the server of a stalled mount, so it serves only
+ * where statx(2) fails, as in a container that forbids it. Cached attributes suffice: these numbers never change. */
+static bool is_lock_file(DIR *fds, const char *fd, const struct stat *lock)
+{
+	struct statx cached;
+	struct stat st;
+
+	if (statx(dirfd(fds), fd, AT_STATX_DONT_SYNC, STATX_INO, &cached) == 0)
+		return cached.stx_ino == lock->st_ino &&
+		       makedev(cached.stx_dev_major, cached.stx_dev_minor) == lock->st_dev;
+	return !fstatat(dirfd(fds), fd, &st, 0) && st.st_ino == lock->st_ino && st.st_dev == lock->st_dev;
+}
+
+/* Whether the lock file is among a process's open descriptors, as in a command that paxctl has started. Some file
+ * systems ignore AT_STATX_DONT_SYNC, so a descriptor with another inode number is not examined at all. */
+static bool is_open_in(const char *pid, DIR *fds, int lock_fd, const struct stat *lock)
+{
+	char wanted[INODE_BYTES], inode[INODE_BYTES];
+
+	read_inode("thread-self", lock_fd, wanted);
+	for (const struct dirent *f; (f = readdir(fds));) {
+		read_inode(pid, atoi(f->d_name), inode);
+		bool differs = *wanted && *inode && strcmp(inode, wanted) != 0;
+
+		if (f->d_name[0] != '.' && !differs && is_lock_file(fds, f->d_name, lock))
+			return true;
+	}
+	return false;
 }
 
 bool file_users_has(int lock_fd, pid_t pid)
@@ -87,7 +115,7 @@ bool file_users_has(int lock_fd, pid_t pid)
 	fds = opendir(path);
 	if (!fds)
 		return errno != ENOENT;
-	is_open = is_open_in(fds, &lock);
+	is_open = is_open_in(name, fds, lock_fd, &lock);
 	closedir(fds);
 	return is_open || is_mapped_in(name, &mapped);
 }

@@ -5,12 +5,16 @@
 
 #include <criterion/criterion.h>
 #include <fcntl.h>
+#include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/mount.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -81,4 +85,37 @@ Test(file_users, a_process_that_cannot_be_inspected_counts)
 		_exit(setuid(65533) || !file_users_has(fd, 1));
 	cr_assert_eq(waitpid(pid, &status, 0), pid);
 	cr_assert_eq(status, 0);
+}
+
+/* Opens a FUSE mount that no server answers, then a lock file, and searches itself. The mount and the descriptors
+ * belong to this thread alone. So they end with it, and other searches miss them, because /proc lists no threads. */
+static void *search_beside_stalled_mount(void *ret_found)
+{
+	char options[64];
+	int lock_fd = new_file();
+
+	if (unshare(CLONE_FILES | CLONE_NEWNS) || mount("", "/", "", MS_REC | MS_PRIVATE, NULL))
+		return NULL;
+	snprintf(options, sizeof(options), "fd=%d,rootmode=40000,user_id=0,group_id=0", open("/dev/fuse", O_RDWR));
+	if (mount("stalled", "/tmp", "fuse", 0, options))
+		return NULL;
+	int last_fd = fcntl(lock_fd, F_DUPFD, open("/tmp", O_PATH));
+
+	close(lock_fd);
+	*(bool *)ret_found = file_users_has(last_fd, (pid_t)syscall(SYS_gettid));
+	return ret_found;
+}
+
+Test(file_users, a_stalled_mount_does_not_block_the_search)
+{
+	struct timespec deadline = { .tv_sec = time(NULL) + 20 };
+	static bool found;
+	pthread_t thread;
+	void *has_mounted;
+
+	cr_assert_eq(pthread_create(&thread, NULL, search_beside_stalled_mount, &found), 0);
+	cr_assert_eq(pthread_timedjoin_np(thread, &has_mounted, &deadline), 0, "the search hangs");
+	if (!has_mounted)
+		cr_skip_test("it needs root, a mount namespace and /dev/fuse");
+	cr_assert(found);
 }
