@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 static char top[] = "/tmp/job agents.XXXXXX", id[16];
+static unsigned named_uid; /* in the names of the directories */
 
 static void start(void)
 {
@@ -44,7 +45,7 @@ static struct agent listen_as(const char *rest)
 	struct agent a = { .address.sun_family = AF_UNIX, .fd = socket(AF_UNIX, SOCK_SEQPACKET, 0) };
 	char label[64], path[128];
 
-	snprintf(a.folder, sizeof(a.folder), "%s/paxshm-job-1-%016x", top, serial++);
+	snprintf(a.folder, sizeof(a.folder), "%s/paxshm-job-%u-%016x", top, named_uid, serial++);
 	snprintf(a.address.sun_path, sizeof(a.address.sun_path), "%s/agent.sock", a.folder);
 	snprintf(path, sizeof(path), "%s/" JOB_LABEL, a.folder);
 	snprintf(label, sizeof(label), "%s%s", id, rest);
@@ -91,4 +92,16 @@ Test(job_agents, trusts_only_a_closed_folder_of_this_user)
 	cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, 1);
 	if (chown(a.folder, geteuid() + 1, (gid_t)-1) == 0)
 		cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, 0);
+}
+
+/* The directory would pass every other check, so it is found if it is opened. */
+Test(job_agents, does_not_open_a_directory_that_names_another_user)
+{
+	cr_assert(geteuid() || (chown(top, 65533, (gid_t)-1) == 0 && seteuid(65533) == 0));
+	named_uid = geteuid() + 1;
+	listen_as(" job-a");
+	cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, 0);
+	named_uid = geteuid();
+	listen_as(" job-b");
+	cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, 1);
 }
