@@ -137,10 +137,8 @@ static __attribute__((noinline)) int holder_slow(struct paxshm_session *s, const
 						 struct paxshm_who *ret)
 {
 	s = absent_follow(s);
-	int rc = session_check(s);
+	int rc = session_check_key(s, key, len);
 
-	if (rc == 0)
-		rc = key_check(key, len);
 	if (rc)
 		return rc;
 	if (!ret || ret->size < sizeof(*ret) || flags & ~PAXSHM_LINEARIZABLE)

@@ -81,10 +81,8 @@ int paxshm_holders(paxshm_session *s, const void *key, size_t len, struct paxshm
 	struct lock_value value;
 	struct gate_shown shown;
 	struct paxshm_who who;
-	int rc = session_check(s);
+	int rc = session_check_key(s, key, len);
 
-	if (rc == 0)
-		rc = key_check(key, len);
 	if (rc)
 		return rc;
 	if (max && (!ret_who || ret_who->size < sizeof(*ret_who)))

@@ -154,10 +154,8 @@ static int let_queue_drain(uint32_t hosts_waiting, uint64_t round_trip_ns, struc
 
 static int check_count(struct paxshm_session *s, const void *key, size_t len)
 {
-	int rc = session_check(s);
+	int rc = session_check_key(s, key, len);
 
-	if (rc == 0)
-		rc = key_check(key, len);
 	if (rc < 0)
 		return rc;
 	if (len > VALUE_KEY_MAX)

@@ -172,10 +172,8 @@ static int read_waiters(struct paxshm_session *s, const struct awaited *a, struc
 int paxshm_waiters(paxshm_session *s, const void *key, size_t len, struct paxshm_waiter *ret_waiters, size_t max)
 {
 	s = absent_follow(s);
-	int rc = session_check(s);
+	int rc = session_check_key(s, key, len);
 
-	if (rc == 0)
-		rc = key_check(key, len);
 	if (rc)
 		return rc;
 	return read_waiters(s, &(const struct awaited){ .table = s->tables, .key = key, .len = (uint32_t)len },

@@ -15,10 +15,8 @@
  * the agent has no names; such an agent would end a session that asks for one. */
 static inline int name_check(const struct paxshm_session *s, const void *key, size_t len)
 {
-	int rc = session_check(s);
+	int rc = session_check_key(s, key, len);
 
-	if (rc == 0)
-		rc = key_check(key, len);
 	return rc == 0 && !tables_names(s->tables) ? -ENOSYS : rc;
 }
 

@@ -340,10 +340,8 @@ static uint32_t lock_info_size(const struct paxshm_lock_info *info)
 int paxshm_look(paxshm_session *s, const void *key, size_t len, struct paxshm_lock_info *ret_info)
 {
 	s = absent_follow(s);
-	int rc = session_check(s);
+	int rc = session_check_key(s, key, len);
 
-	if (rc == 0)
-		rc = key_check(key, len);
 	if (rc == 0)
 		rc = check_call(s, ret_info, lock_info_size(ret_info));
 	if (rc)
