@@ -18,45 +18,36 @@ struct mapped {
 	unsigned long long inode;
 };
 
-static bool read_line(const char *line, unsigned long long *ret_at, struct mapped *ret)
+/* Searches a process's mappings. If `at` is set, it fills in *file from the mapping at that address. Otherwise it looks
+ * for a mapping of *file. */
+static bool find_mapping(const char *pid, const void *at, struct mapped *file)
 {
-	return sscanf(line, "%llx-%*x %*s %*x %x:%x %llu", ret_at, &ret->high, &ret->low, &ret->inode) == 4;
+	char line[512];
+	unsigned long long begin;
+	struct mapped m;
+	bool found = false;
+	FILE *maps;
+
+	snprintf(line, sizeof(line), "/proc/%s/maps", pid);
+	maps = fopen(line, "re");
+	while (maps && !found && fgets(line, sizeof(line), maps))
+		found = sscanf(line, "%llx-%*x %*s %*x %x:%x %llu", &begin, &m.high, &m.low, &m.inode) == 4 &&
+			(at ? begin == (uintptr_t)at : !memcmp(&m, file, sizeof(m)));
+	if (maps)
+		fclose(maps);
+	if (found)
+		*file = m;
+	return found;
 }
 
 /* Finds the file's device and inode as /proc/PID/maps shows them, by mapping it into this process. */
 static bool find_as_mapped(int lock_fd, struct mapped *ret)
 {
 	void *at = mmap(NULL, 1, PROT_READ, MAP_SHARED, lock_fd, 0);
-	FILE *maps = at == MAP_FAILED ? NULL : fopen("/proc/self/maps", "re");
-	unsigned long long begin;
-	char line[512];
-	bool found = false;
+	bool found = at != MAP_FAILED && find_mapping("self", at, ret);
 
-	while (maps && !found && fgets(line, sizeof(line), maps))
-		found = read_line(line, &begin, ret) && begin == (uintptr_t)at;
-	if (maps)
-		fclose(maps);
 	if (at != MAP_FAILED)
 		munmap(at, 1);
-	return found;
-}
-
-/* Whether the process has mapped the lock file, as libpaxshm does. */
-static bool is_mapped_in(const char *pid, const struct mapped *lock)
-{
-	char path[300], line[512];
-	unsigned long long begin;
-	struct mapped m;
-	bool found = false;
-	FILE *maps;
-
-	snprintf(path, sizeof(path), "/proc/%s/maps", pid);
-	maps = fopen(path, "re");
-	while (maps && !found && fgets(line, sizeof(line), maps))
-		found = read_line(line, &begin, &m) && m.inode == lock->inode && m.high == lock->high &&
-			m.low == lock->low;
-	if (maps)
-		fclose(maps);
 	return found;
 }
 
@@ -117,7 +108,7 @@ bool file_users_has(int lock_fd, pid_t pid)
 		return errno != ENOENT;
 	is_open = is_open_in(name, fds, lock_fd, &lock);
 	closedir(fds);
-	return is_open || is_mapped_in(name, &mapped);
+	return is_open || find_mapping(name, NULL, &mapped); /* libpaxshm only maps the file */
 }
 
 unsigned file_users_find(int lock_fd, char *ret_pids, size_t cap)
