@@ -71,26 +71,27 @@ void links_moved(struct links *ls, uint16_t host, const union address addresses[
 	ls->next_ns = MIN(ls->next_ns, p->dial.at_ns);
 }
 
-void links_seek(struct links *ls, uint16_t host, const union address addresses[ADDRESSES_MAX])
+static struct peer *find_or_add_guest(struct links *ls, uint16_t host)
 {
 	struct peer *p = find_peer(ls, host);
 
 	ASSERT(host && host < LINK_HOSTS_MAX);
 	ASSERT(host != ls->config.hello.from);
-	if (!p)
-		p = add_peer(ls, &(struct link_peer){ .host = host, .guest = true });
+	return p ? p : add_peer(ls, &(struct link_peer){ .host = host, .guest = true });
+}
+
+void links_seek(struct links *ls, uint16_t host, const union address addresses[ADDRESSES_MAX])
+{
+	struct peer *p = find_or_add_guest(ls, host);
+
 	p->is.reverse = p->is.eager = !p->is.dial;
 	links_moved(ls, host, addresses);
 }
 
 void links_connect_once(struct links *ls, uint16_t host, const union address addresses[ADDRESSES_MAX])
 {
-	struct peer *p = find_peer(ls, host);
+	struct peer *p = find_or_add_guest(ls, host);
 
-	ASSERT(host && host < LINK_HOSTS_MAX);
-	ASSERT(host != ls->config.hello.from);
-	if (!p)
-		p = add_peer(ls, &(struct link_peer){ .host = host, .guest = true });
 	if (p->connection || p->is.dial || p->is.reverse)
 		return;
 	p->is.once = true;

@@ -3,11 +3,10 @@
 #include "shm/state/host_table.h"
 #include "shm/state/level.h"
 
-/* ---- the wait queue: singly linked, oldest first ---- */
-
-uint32_t lock_queue_find(const struct tables *t, uint32_t row, uint16_t host, uint32_t *ret_before)
+/* Finds the entry of a host in the list that begins at `at`. */
+static uint32_t find_host(const struct tables *t, uint32_t at, uint16_t host, uint32_t *ret_before)
 {
-	uint32_t before = 0, at = tables_row(t, row)->queue_head;
+	uint32_t before = 0;
 
 	while (at && tables_wait(t, at)->host != host) {
 		before = at;
@@ -15,6 +14,13 @@ uint32_t lock_queue_find(const struct tables *t, uint32_t row, uint16_t host, ui
 	}
 	*ret_before = before;
 	return at;
+}
+
+/* ---- the wait queue: singly linked, oldest first ---- */
+
+uint32_t lock_queue_find(const struct tables *t, uint32_t row, uint16_t host, uint32_t *ret_before)
+{
+	return find_host(t, tables_row(t, row)->queue_head, host, ret_before);
 }
 
 void lock_queue_remove(struct tables *t, struct undo *u, uint32_t row, uint32_t wait, uint32_t before)
@@ -61,14 +67,7 @@ bool lock_queue_alive(const struct tables *t, const struct table_wait *w)
 
 uint32_t lock_queue_holder(const struct tables *t, const struct lock_value *v, uint16_t host, uint32_t *ret_before)
 {
-	uint32_t before = 0, at = v->holder;
-
-	while (at && tables_wait(t, at)->host != host) {
-		before = at;
-		at = tables_wait(t, at)->next;
-	}
-	*ret_before = before;
-	return at;
+	return find_host(t, v->holder, host, ret_before);
 }
 
 uint32_t lock_queue_delegated(const struct tables *t, const struct lock_value *v, uint16_t host, uint64_t delegation,

@@ -11,16 +11,6 @@ struct voter_list agent_current_voters(const struct agent *a)
 	return a->state.header->voters;
 }
 
-static const struct voter_list *in_force(const struct agent *a)
-{
-	return &a->state.header->voters;
-}
-
-static uint32_t majority(uint32_t n)
-{
-	return n / 2 + 1;
-}
-
 /* Returns whether the current list is valid in this era. A later era begins with empty tables, and has to agree on its
  * list again. */
 bool voters_agreed_in_era(const struct agent *a)
@@ -41,7 +31,7 @@ bool voters_known_to_majority(const struct agent *a)
 
 	for (uint32_t i = 0; i < in_force(a)->n; i++)
 		n += voters_known_to(a, in_force(a)->voters[i]);
-	return n >= majority(in_force(a)->n);
+	return n >= majority_of(in_force(a)->n);
 }
 
 bool voters_settled(const struct agent *a)
