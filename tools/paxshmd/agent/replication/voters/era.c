@@ -30,12 +30,6 @@
 #define SAY_RARELY_BEATS 64u /* … and while there is one */
 #define RETRY_MAX_NS (60 * NS_PER_S)
 
-/* Returns the era in which this host votes or, if it has no vote, the latest era that it has heard of. */
-static uint32_t present_era(const struct agent *a)
-{
-	return era_of(a->state.paxos->promised);
-}
-
 /* Returns whether this host takes part in changes of era. A voter that is configured to become an observer may keep no
  * era file. It still takes part, like a voter whose disk cannot be written. */
 static bool takes_part(const struct agent *a)

@@ -9,11 +9,6 @@
 
 #include <syslog.h>
 
-static uint32_t present_era(const struct agent *a)
-{
-	return era_of(a->state.paxos->promised);
-}
-
 bool era_file_is_stale(const struct agent *a, uint16_t host, const struct wire_hello *hello)
 {
 	const struct host_row *h = tables_host(a->tables, host);

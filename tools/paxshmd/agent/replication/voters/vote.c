@@ -8,11 +8,6 @@
 
 #include <syslog.h>
 
-static uint32_t present_era(const struct agent *a)
-{
-	return era_of(a->state.paxos->promised);
-}
-
 void vote_returned(struct agent *a, uint64_t ballot, uint64_t slot)
 {
 	a->vote.given_ballot = ballot;
