@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* cancel: paxshm_cancel() ends the waits of a session from another thread or a signal handler. */
 #include "lib/session/session.h"
 
 /* This function is async-signal-safe: it uses only atomic operations and system calls, and restores errno. A waiting

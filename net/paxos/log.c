@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "net/paxos/roles.h"
 
-/* The log is a ring. Slot s has the index s % log_slots, and a long value is in the buffer with the same index. */
+/*
+ * log: the only writer of the memory that survives the process: the promise, the values, and what is chosen.
+ *
+ * The log is a ring. Slot s has the index s % log_slots, and a long value is in the buffer with the same index.
+ */
 
 #define SLOT_HEAD offsetof(struct paxos_slot, few)
 

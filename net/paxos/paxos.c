@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* paxos: takes an event, checks each message, and passes it to its role (roles.h). */
 #include "net/paxos/roles.h"
 
 #define ELECTION_MAX (UINT64_MAX >> 17) /* No cluster holds this many elections, so a higher ballot is invalid. */

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* stamps: the time stamps of a request that has the flag PAXSHM_STAMPS. */
 #include "tools/paxshmd/agent/internal.h"
 
 uint64_t agent_stamp(const struct agent *a)

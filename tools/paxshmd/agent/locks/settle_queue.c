@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* settle_queue: decides when settle.c looks at a host lock again. */
 #include "tools/paxshmd/agent/internal.h"
 
 #define PAUSE_MAX_NS NS_PER_S
