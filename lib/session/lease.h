@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lease: whether this host's grants, and what it has read from the tables, are still valid. Decided by memory and
- * clocks: the agent is not asked. */
+ * clocks: the agent is not asked. After a pause, and in a pool, this module also waits for the lease's renewal. */
 #ifndef PAXSHM_LIB_SESSION_LEASE_H
 #define PAXSHM_LIB_SESSION_LEASE_H
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* leader_transfer: moves leadership to another voter. net/paxos/leader_transfer.c says why that is safe. */
 #include "tools/paxshmd/agent/internal.h"
 
 #include <errno.h>
