@@ -4,6 +4,8 @@
 # Runs in the guest, as root on the login node of tests/jobs/nodes. It starts the kernel's NFS server there. Then, for
 # each version in $NFS, every node mounts the user's home, and the cases run, or the command $INSIDE.
 #
+# The server has one export of ext4 and one of XFS V4.
+#
 # The kernel's client shares nothing between network namespaces, so each node has a superblock and caches of its own.
 # shellcheck disable=SC2016
 set -eu

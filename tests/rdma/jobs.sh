@@ -4,6 +4,8 @@
 # jobs.sh [PART...]: runs in the virtual machine of vm.sh: jobs, MPI and pools on the nodes n1 to n3. Each node has a
 # name, a /tmp and a network namespace, with the address of its RDMA device. Prints a line for each check, and fails if
 # one fails.
+#
+# It runs `paxctl job`, paxshm_mpi_open() under Open MPI, pools and `paxbench nodes`, each with and without RDMA.
 # shellcheck disable=SC2016,SC2317 # check() calls the functions
 set -u
 # shellcheck source=tests/rdma/check.sh

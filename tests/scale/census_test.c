@@ -1,5 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* census: tests how traffic grows with the number of hosts, at small sizes. `make census` runs a thousand hosts. */
+/*
+ * census: tests how traffic grows with the number of hosts, at small sizes. `make census` runs a thousand hosts.
+ *
+ * The leader's cost of a pair must not grow with the hosts, and the messages of a start and of the starters may grow
+ * only in proportion. A burst must stay within a bound on the bytes, and must suspend no host if the voters are slow.
+ * The delays must equal those in docs/performance.md.
+ */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>

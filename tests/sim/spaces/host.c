@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* host: a model of the site's agent, with its links and elections, which drives the real ledger. */
+/*
+ * host: a model of the site's agent, with its links and elections, which drives the real ledger. A deposed leader
+ * continues as if there were no leases.
+ */
 #include <inttypes.h>
 
 #include "tests/sim/spaces/site.h"
