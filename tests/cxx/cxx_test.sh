@@ -9,7 +9,8 @@ CXX=${CXX:-g++}
 needs C++ "${CXX%% *}" c++
 strict='-Wall -Wextra -Wshadow -Wpedantic -Wconversion -Wsign-conversion -Wold-style-cast -Werror -pthread'
 
-for file in count.cpp 'Build and run' store.cpp move.cpp device.cpp pieces.cpp serial.cpp tickets.cpp; do recipe "$file"; done
+for file in count.cpp 'Build and run'; do recipe "$file"; done
+cp "$top"/docs/examples/*.cpp .
 status 'the first program' 0 env -u PAXSHM_SOCKET sh -e 'Build and run'
 [ "$(cat count.txt)" = 3 ] || fail "three programs counted to $(cat count.txt)"
 waits_for_lock "$(pwd -P)/count.txt" ./count

@@ -33,7 +33,8 @@ printed() {
 }
 
 page=docs/fortran.md
-for file in ranks.f90 'Build it with MPI'; do recipe "$file"; done
+recipe 'Build it with MPI'
+cp "$top"/docs/examples/ranks.* .
 job 'sh -e "Build it with MPI"'
 printed 3 'one rank at a time'
 
@@ -58,8 +59,6 @@ for program in ranks older; do
 	printed 0 mkdir
 done
 
-page=docs/cxx.md
-recipe ranks.cpp
 user sh -c 'mpicxx -std=c++17 ranks.cpp -o ranks $(pkg-config --cflags --libs paxshm)'
 job 'mpirun ./ranks'
 printed 6 'one rank at a time'

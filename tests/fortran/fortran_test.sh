@@ -27,7 +27,8 @@ status layout.f90 0 sh -c "$FC layout.f90 -o layout && ./layout >layout.f90.out"
 status 'constants and structures are those of paxshm.h' 0 diff layout.c.out layout.f90.out
 grep -q '^struct_grant.token 8$' layout.c.out && grep -q '^PAXSHM_ESTALE -' layout.c.out || fail 'nothing was compared'
 
-for file in append.f90 'Build and run' 'compile the source' threads.f90 pieces.f90 tickets.f90; do recipe "$file"; done
+for file in append.f90 'Build and run' 'compile the source'; do recipe "$file"; done
+cp "$top"/docs/examples/*.f90 .
 status 'the first program' 0 env -u PAXSHM_SOCKET sh -e 'Build and run'
 [ "$(wc -l <results.txt)" = 3 ] || fail "three programs wrote: $(cat results.txt)"
 status 'compile the source' 0 sh -e 'compile the source'

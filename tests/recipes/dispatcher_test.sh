@@ -5,7 +5,8 @@
 . tests/recipes/recipe.sh
 
 needs 'a dispatcher' python3 bash
-for file in counter count dispatcher.service; do recipe $file; done
+for file in counter count; do recipe $file; done
+cp "$top/docs/examples/dispatcher.service" .
 setting() { sed -n "s/^$1=//p" dispatcher.service; }
 
 # start HOST: runs the unit's command with that host's agent, as systemd would.

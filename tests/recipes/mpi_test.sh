@@ -4,7 +4,7 @@
 # It runs with Open MPI 4, or with the MPICH in $MPICH (tests/jobs/with-mpi). Debian 12's MPICH cannot open a port.
 . tests/recipes/recipe.sh
 
-for file in solver.c viewer.c switchboard connected; do recipe $file; done
+for file in solver.c viewer.c switchboard.sh connected.sh; do install "$top/docs/examples/$file" .; done
 export CPATH="$top/lib" LIBRARY_PATH="$BUILD" LD_LIBRARY_PATH="$BUILD"
 
 two_jobs() { # MPI COMPILER STARTER
@@ -28,7 +28,7 @@ ln -s "$(command -v mpirun.openmpi)" mpirun
 # Without these settings, Open MPI refuses root, more ranks than cores, and loopback networks.
 export OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1 OMPI_MCA_rmaps_base_oversubscribe=1 \
 	OMPI_MCA_oob_tcp_if_include=lo OMPI_MCA_btl_tcp_if_include=lo
-two_jobs 'Open MPI' mpicc.openmpi connected
+two_jobs 'Open MPI' mpicc.openmpi connected.sh
 status 'the switchboard ends' 0 paxctl stop switchboard
 
 exit $bad
