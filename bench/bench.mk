@@ -1,6 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# The targets that run benchmarks; README.md describes them.
+# The targets that run benchmarks; README.md describes them. These measurements have no target here:
+#
+#   paxctl job --join POOL -- paxbench quorum local    new and warm locks in a pool
+#   FSYNC_MS=5 bench/pool-slurm                        bursts of tasks in a pool with a slow file server
+#   paxbench takeover --cluster 3                      the time until a lost host's permanent name runs again
+#   make python-bench                                  a Python `with` block, compared with threading.Lock
+#   DEADLOCKS_SECONDS=300 build/tests/cluster/locks/deadlock_test    the time to report a deadlock
+#
+# tests/cluster/README.md names the tests that print the longest acquire during a restart or a change of voters.
+# This command measures the time to the next grant when a cluster with a job's leader lease loses its leader:
+#
+#   paxcluster run --config leader_lease_ms=2000 --config heartbeat_ms=200 -- bash -c '
+#       leader=$(paxcluster leader "$PAXCLUSTER_DIR")
+#       other=PAXSHM_SOCKET_$((leader % 3 + 1))
+#       export PAXSHM_SOCKET=${!other}
+#       paxctl lock before -- true
+#       paxcluster kill --keeper "$PAXCLUSTER_DIR" $leader
+#       time paxctl lock after -- true'
 
 BENCH_FLAGS ?= --cluster 3 --pin
 

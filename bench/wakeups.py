@@ -6,6 +6,22 @@ of all its threads, and the mean CPU time of a wake-up. It needs no root, and re
 time. If /proc hides the processes of other users, slurmstepd is missing.
 
     paxctl job -- srun python3 bench/wakeups.py
+
+These figures are from idle jobs under Slurm 22.05 with jobacct_gather/linux, on the four nodes of tests/jobs/nodes. The
+last two rows are from jobs on one node.
+
+    process                                      wake-ups per second   CPU time of each
+    slurmstepd of each step, for comparison      1.1                   45 us
+    agent: observer; follower; leader            1.3; 3.1; 5.4         150; 120; 160 us
+    keeper                                       2.0                   80 us
+    starter                                      0.14                  60 us
+    guard of paxctl lock                         2.0                   90 us
+    agent with 128 programs and without pidfds   3.5                   1,050 us
+    paxshmd --job, which wakes only in a pool    9.9                   80 us
+
+The keepers wake at the same times of the wall clock, at the latest 16 s after their start. Agents without pidfds, as on
+RHEL 8, check their programs at each full second, which is most of their CPU time. A pool's members are not aligned,
+because they would all reach the file server together.
 """
 
 import os

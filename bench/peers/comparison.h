@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* comparison: formats the results of `paxbench peers`. Each placement (placement.h) gets a table, with a line per
- * workload and a column per lock service. Further tables show the ratios, and what each service cannot do. */
+ * workload and a column per lock service. Further tables show the ratios, and what each service cannot do.
+ *
+ * Rows are named peers-WORK-PLACEMENT, without the placement for free. The suffix -frames marks TCP data segments per
+ * operation (Linux 4.19 or later; heartbeats included), -pairs pairs per second, and -wait the longest acquire.
+ * peers-ratios-PLACEMENT divides paxshm by its closest rival, or by three voters. With --json, an object for each
+ * peer follows, with peer, state (measured, missing or failed), why, version, replicates, encrypts and dead_holder.
+ */
 #ifndef PAXSHM_BENCH_PEERS_COMPARISON_H
 #define PAXSHM_BENCH_PEERS_COMPARISON_H
 

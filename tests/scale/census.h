@@ -1,6 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * census: counts what a simulated cluster sends at its start, when idle, and for locks. The counts are deterministic.
+ *
+ * `make census CENSUS_HOSTS="8 32 250 1000"` counts what the leader sends while one program makes 6,250 cold pairs a
+ * second. With more than 32 observers, relays send most of the bytes.
+ *
+ *	hosts                            8      32     250   1,000
+ *	messages per pair             1.44    1.48    1.51    2.14
+ *	bytes per pair               1,345   6,041   2,163   6,923
+ *	messages per idle second        65     126     645   2,445
+ *
+ * `make census CENSUS_BURST="515 1 12 20 32"` lets each of 512 observers ask for 64 counts:
+ *
+ *	slowdown                         1      12      20      32
+ *	leader's bytes per command   1,146   1,131   1,177  15,865
+ *	time until the last answer  0.17 s   2.0 s   4.0 s    57 s
+ *
+ * Only the last column has elections (11), and all its hosts are suspended. A leader reads all links in turn, so the
+ * other voters' answers wait behind the commands of all observers. Each new leader then gets the same commands again.
  */
 #ifndef PAXSHM_TESTS_SCALE_CENSUS_H
 #define PAXSHM_TESTS_SCALE_CENSUS_H
