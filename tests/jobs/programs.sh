@@ -40,7 +40,7 @@ queued_or_passed() { has_waiters "$1" "$2" || "${@:3}"; }
 optuna_outlasts_a_killed_worker() {
 	python3 -c 'import optuna' 2>/dev/null || { not_tried 'Optuna (python3 does not have it)' && return; }
 	local victim worker workers=()
-	recipe search.py
+	cp "$top/docs/examples/search.py" .
 	python3 "$top/tests/jobs/optuna_study.py" stall >victim.out 2>&1 &
 	victim=$!
 	await test -e stalled || return

@@ -9,18 +9,20 @@ import paxshm
 from support import PATIENCE, TOP, TestCase
 
 PAGE = Path(TOP, "docs/python.md").read_text(encoding="utf-8")
-SAMPLES = PAGE + "\n" + Path(TOP, "docs/examples/python.md").read_text(encoding="utf-8")
+EXAMPLES = {f"{name}.py": Path(TOP, f"docs/examples/{name}.py").read_text(encoding="utf-8")
+            for name in "client devices pieces pool ranks server store tasks".split()}
 BLOCK = r"```\w+\n((?:.*\n)*?)```\n"
 
 
 def programs():
     """Return the name and text of each sample that is a Python file."""
-    return dict(re.findall(r"<!-- sample: (\w+\.py) -->\n" + BLOCK, SAMPLES))
+    return dict(re.findall(r"<!-- sample: (\w+\.py) -->\n" + BLOCK, PAGE), **EXAMPLES)
 
 
 def sessions():
     """Return the script and the output of each block that begins with a prompt. "> " continues a command."""
-    blocks = [block.strip().splitlines(True) for block in re.findall(BLOCK, SAMPLES)]
+    in_docstrings = re.findall(r'^(\$ .*?)"""', "".join(EXAMPLES.values()), re.M | re.S)
+    blocks = [block.strip().splitlines(True) for block in re.findall(BLOCK, PAGE) + in_docstrings]
     return [("".join(line[2:] for line in lines if line.startswith(("$ ", "> "))),
              "".join(line for line in lines if not line.startswith(("$ ", "> "))))
             for lines in blocks if lines and lines[0].startswith("$ ")]

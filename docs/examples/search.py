@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The workers of an Optuna study lock its journal with paxshm."""
+
+import optuna
+import paxshm
+from optuna.storages.journal import JournalFileBackend, JournalStorage
+
+lock = paxshm.Lock(paxshm.file_key("study.log"))
+storage = JournalStorage(JournalFileBackend("study.log", lock_obj=lock))
+study = optuna.create_study(study_name="search", storage=storage,
+                            load_if_exists=True)
+study.optimize(lambda trial: trial.suggest_float("x", -1, 1) ** 2, n_trials=20)
