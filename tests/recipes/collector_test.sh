@@ -5,7 +5,8 @@
 . tests/recipes/recipe.sh
 
 needs 'a collector' python3 bash
-for file in counter count report; do recipe $file; done
+install "$top/docs/examples/counter.py" counter
+for file in count report; do recipe $file; done
 
 for n in 1 2 3 4 5 6 7 8 9; do
 	eval "on \"\$PAXSHM_SOCKET_$((n % 3 + 1))\" ./report $n" >"sum.$n" 2>"err.$n" &

@@ -5,7 +5,8 @@
 . tests/recipes/recipe.sh
 
 needs 'a dispatcher' python3 bash
-for file in counter count; do recipe $file; done
+install "$top/docs/examples/counter.py" counter
+recipe count
 cp "$top/docs/examples/dispatcher.service" .
 setting() { sed -n "s/^$1=//p" dispatcher.service; }
 

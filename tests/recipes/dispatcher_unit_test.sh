@@ -10,7 +10,7 @@ set -u
 needs 'the unit of a dispatcher' /usr/bin/python3
 mkdir "$work/local/sbin" "$work/local/bin"
 cp "$BUILD/paxshmd" "$work/local/sbin" && cp "$BUILD/paxctl" "$work/local/bin" || exit 1
-(cd "$work/local/bin" && recipe counter && recipe count && exit $bad) || exit 1
+(cd "$work/local/bin" && install "$top/docs/examples/counter.py" counter && recipe count && exit $bad) || exit 1
 install -m 644 docs/examples/dispatcher.service "$units" || exit 1
 sed 's|@SBINDIR@|/usr/local/sbin|' tools/paxshmd/paxshmd.service.in >"$units/paxshmd.service"
 sed 's|--config [^ ]*|& --host banana --socket /run/paxshm/banana|' "$units/paxshmd.service" >"$units/banana.service"

@@ -7,7 +7,8 @@
 
 needs 'a Slurm job' python3 bash munged slurmctld slurmd srun sbatch
 [ -O / ] || skip 'a Slurm job (munged trusts no folders of root, unless root starts it)'
-for file in counter count rank train.job; do recipe $file; done
+install "$top/docs/examples/counter.py" counter
+for file in count rank train.job; do recipe $file; done
 
 # Each node uses the agent of one host. Slurm exports to a task the variables that this prologue prints.
 cat >prologue <<END
