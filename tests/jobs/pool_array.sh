@@ -9,9 +9,9 @@
 # WITH=serve runs the voter in paxctl serve, and WITH=flock uses flock(1) instead of paxshm.
 #
 # A task's wait at a free lock is the part of its wait in which no task holds the lock, including the time to join. With
-# CANCELS=5, CASE=cancelled_waiters_never_get_the_lock and three seeds on a busy machine, the longest was 0.5 to 3.3 s in
-# a pool, 0.7 to 1.3 s with a server, and 1.1 to 1.4 s with flock. No waiter is cancelled just as its grant comes, which
-# would cost a lease.
+# CANCELS=5, CASE=cancelled_waiters_never_get_the_lock and three seeds on a busy machine, the longest was 0.5 to
+# 3.3 s in a pool, 0.7 to 1.3 s with a server, and 1.1 to 1.4 s with flock. No waiter is cancelled just as its grant
+# comes, which would cost a lease.
 # shellcheck disable=SC2016,SC2031,SC2154,SC2317
 set -u
 : "${TASKS:=100}" "${CANCELS:=15}" "${SEED:=1}" "${WITH:=pool}"
