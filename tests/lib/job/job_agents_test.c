@@ -10,6 +10,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "lib/base/small_file.h"
+
 static char top[] = "/tmp/job agents.XXXXXX", id[16];
 static unsigned named_uid; /* in the names of the directories */
 
@@ -94,14 +96,20 @@ Test(job_agents, trusts_only_a_closed_folder_of_this_user)
 		cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, 0);
 }
 
-/* The directory would pass every other check, so it is found if it is opened. */
+/* The directory would pass every other check, so it is found if it is opened. In a user namespace it must be, because
+ * the same user may have had that uid outside. */
 Test(job_agents, does_not_open_a_directory_that_names_another_user)
 {
-	cr_assert(geteuid() || (chown(top, 65533, (gid_t)-1) == 0 && seteuid(65533) == 0));
+	char map[128] = "";
+
+	small_file_read("/proc/self/uid_map", map, sizeof(map));
+	unsigned in_namespace = !strstr(map, "4294967295");
+
+	cr_assert(geteuid() || in_namespace || (chown(top, 65533, (gid_t)-1) == 0 && seteuid(65533) == 0));
 	named_uid = geteuid() + 1;
 	listen_as(" job-a");
-	cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, 0);
+	cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, in_namespace);
 	named_uid = geteuid();
 	listen_as(" job-b");
-	cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, 1);
+	cr_assert_eq(job_agents_find(JOB_LABEL_OWN, id).sets, in_namespace + 1);
 }
