@@ -8,7 +8,6 @@
 # The server is as busy as with 1,000 holders, 10 ms for a change and 0.1 ms for a read. With fewer holders each call
 # takes longer, so the printed times are longer than such a pool's. The suite `membership` checks the times.
 # shellcheck disable=SC2016,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
 : "${HOLDERS:=100}" "${STALL_SECONDS:=60}" "${CUT_SECONDS:=75}"
@@ -17,11 +16,11 @@ export SERVER="$work/server" SERVER_FILES="$pool/"
 export SERVER_CHANGE_US=$((10000 * 1000 / HOLDERS)) SERVER_READ_US=$((100 * 1000 / HOLDERS))
 
 now() { cut -d ' ' -f 1 /proc/uptime; }
-signs() { find "$pool" -name 'alive.*' | wc -l; }
-has_no_signs() { [ "$(signs)" = 0 ]; }
-holds() { [ "$(find "$work/holders" -name '*.holds' | wc -l)" = "$1" ]; }
+count_signs() { find "$pool" -name 'alive.*' | wc -l; }
+no_sign_is_left() { [ "$(count_signs)" = 0 ]; }
+have_locks() { [ "$(find "$work/holders" -name '*.holds' | wc -l)" = "$1" ]; }
 after_timeout() {
-	echo "the directory has $(signs) signs of life, and $(wc -l <"$SERVER/created") files were created; the voter's log ends:"
+	echo "the directory has $(count_signs) signs of life, and $(wc -l <"$SERVER/created") files were created; the voter's log ends:"
 	grep -v 'level=info' "$pool/log.voter" | tail -n 20
 	exit 1
 }
@@ -47,7 +46,7 @@ keep_locks() {
 
 # Waits until the pool has recovered, so that the files created for each fault are counted separately.
 settles() {
-	until_true 'the signs of life are removed' has_no_signs
+	until_true 'the signs of life are removed' no_sign_is_left
 	keep_locks 'after the fault'
 	echo "  $(wc -l <"$SERVER/created") files were created, of which $(grep -c /alive "$SERVER/created") were signs of life"
 	: >"$SERVER/created"
@@ -56,9 +55,7 @@ settles() {
 mkdir "$SERVER" "$work/holders" && : >"$SERVER/created"
 seq -f piece.%g "$HOLDERS" >"$work/keys"
 ${CC:-cc} -shared -fPIC -o "$work/server.so" tests/jobs/pool_file_server.c -ldl || exit 1
-add_host head 10.9.0.10
-add_host n1 10.9.0.11
-add_host n2 10.9.0.12
+nodes head=10 n1 n2
 export LD_PRELOAD="$work/server.so"
 
 # The holders' commands end when this script unlocks the file.
@@ -70,13 +67,13 @@ for i in $(seq "$HOLDERS"); do
 			"$work/holders/$i" "$work/end" 2>"$work/holders/$i.said"
 		echo $? >"$work/holders/$i.status"
 	) &
-	[ $((i % 10)) != 0 ] || until_true "$i jobs have their locks" holds "$i"
+	[ $((i % 10)) != 0 ] || until_true "$i jobs have their locks" have_locks "$i"
 done
-until_true 'all jobs have their locks' holds "$HOLDERS"
+until_true 'all jobs have their locks' have_locks "$HOLDERS"
 : >"$SERVER/queue"
 echo "$HOLDERS holders, $SERVER_CHANGE_US us for a change, $SERVER_READ_US us for a read"
 
-signal_job first KILL 2>/dev/null
+kill_job first
 grants head 'the voter was killed'
 sleep 35 # wait for longer than a lease
 ! grep -q 'is paused' "$work"/holders/*.said || fail 'a change of voter has paused commands'

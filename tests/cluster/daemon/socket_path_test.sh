@@ -7,22 +7,14 @@
 set -u
 
 . tests/common.sh
-CASES='a_logout_leaves_one_agent_that_every_session_reaches another_session_starts_no_second_agent
-	the_next_agent_waits_for_the_programs_of_a_killed_one a_taken_folder_in_tmp_stops_no_agent
-	a_given_socket_is_put_back a_socket_is_not_taken_from_another_keeper a_job_puts_its_folder_back
-	a_keeper_logs_who_has_taken_its_place_in_tmp'
 alone='unshare --map-user=4321 --map-group=4321 --keep-caps -mp --fork --kill-child --mount-proc'
 
 if [ "${1:-}" != inside ]; then
-	check_cases $CASES
 	$alone mount -t tmpfs run /run 2>/dev/null || skip "sockets that are removed ($alone is not allowed here)"
-	pids=
-	for name in ${CASE:-$CASES}; do
-		$alone "$0" inside "$name" &
-		pids="$pids $!"
-	done
-	for pid in $pids; do wait "$pid" || bad=1; done
-	exit $bad
+	before_case() { cd "$top" && exec $alone "$0" inside "$test_case"; }
+	make_work
+	cases_at_once=yes cases_folder=$work
+	run_cases
 fi
 
 test_case=$2
@@ -59,7 +51,7 @@ log_in() { mkdir -p $RUN && mount -t tmpfs -o mode=700 runtime $RUN; }
 log_out() { rm -r ${RUN:?}/* && umount -l $RUN && rm -rf $RUN; }
 session() { mkdir -p "$1" && export XDG_RUNTIME_DIR="/mnt/$1"; }
 
-a_logout_leaves_one_agent_that_every_session_reaches() {
+test_a_logout_leaves_one_agent_that_every_session_reaches() {
 	log_in && serve first && hold key paxctl lock "$KEY"
 	log_out
 	await_log first 'level=err.* event=socket.missing'
@@ -75,7 +67,7 @@ a_logout_leaves_one_agent_that_every_session_reaches() {
 	[ -z "$(find /tmp /run ! -type d)" ] || fail "files are left: $(find /tmp /run ! -type d)"
 }
 
-another_session_starts_no_second_agent() {
+test_another_session_starts_no_second_agent() {
 	session ssh && serve first && hold key paxctl lock "$KEY"
 	session other && refused
 	unset XDG_RUNTIME_DIR
@@ -109,7 +101,7 @@ outlasts() {
 
 log_out_and_in() { log_out && log_in; }
 
-the_next_agent_waits_for_the_programs_of_a_killed_one() {
+test_the_next_agent_waits_for_the_programs_of_a_killed_one() {
 	log_in && outlasts log_out_and_in
 	outlasts log_out
 	outlasts session ssh
@@ -118,7 +110,7 @@ the_next_agent_waits_for_the_programs_of_a_killed_one() {
 	log_in && outlasts log_out_and_in
 }
 
-a_taken_folder_in_tmp_stops_no_agent() {
+test_a_taken_folder_in_tmp_stops_no_agent() {
 	mkdir -m 777 $SPARE
 	log_in && serve first
 	await_log first event=socket.spare
@@ -127,7 +119,7 @@ a_taken_folder_in_tmp_stops_no_agent() {
 	[ -z "$(ls $SPARE)" ] || fail "the keeper uses a folder that others may write to"
 }
 
-a_given_socket_is_put_back() {
+test_a_given_socket_is_put_back() {
 	export PAXSHM_SOCKET=/mnt/private/sock
 	mkdir -m 700 private && serve first && hold key paxctl lock "$KEY"
 	for removed in private/sock private/sock.lock private; do
@@ -146,7 +138,7 @@ a_given_socket_is_put_back() {
 }
 
 # Starts a second keeper in another mount namespace, where it cannot detect the first. It must not take the socket.
-a_socket_is_not_taken_from_another_keeper() {
+test_a_socket_is_not_taken_from_another_keeper() {
 	export PAXSHM_SOCKET=/mnt/sock
 	serve first && hold key paxctl lock "$KEY"
 	kill -STOP $keeper && rm sock sock.lock
@@ -159,7 +151,7 @@ a_socket_is_not_taken_from_another_keeper() {
 	paxctl lock -n "$KEY" -- true || fail "the first keeper has removed the socket of the second"
 }
 
-a_keeper_logs_who_has_taken_its_place_in_tmp() {
+test_a_keeper_logs_who_has_taken_its_place_in_tmp() {
 	session ssh && serve first
 	kill -STOP $keeper && rm -r $SPARE
 	unshare -m paxshmd --single --socket $SPARE/agent.sock 2>second.log &
@@ -169,7 +161,7 @@ a_keeper_logs_who_has_taken_its_place_in_tmp() {
 	await_log first "level=err.* event=socket.missing socket=$SPARE/agent.sock .*another paxshmd (pid $second)"
 }
 
-a_job_puts_its_folder_back() {
+test_a_job_puts_its_folder_back() {
 	paxctl job -- sh -c 'rm -r "${PAXSHM_SOCKET%/*}"
 		until paxctl status >/dev/null 2>&1 || [ $((n += 1)) -gt 600 ]; do sleep 0.05; done
 		env -i "PATH=$PATH" paxctl job -- true && paxctl lock "$0" -- true' "$KEY" 2>job.log ||
@@ -177,5 +169,5 @@ a_job_puts_its_folder_back() {
 	[ -z "$(find /tmp -name 'paxshm-job-*')" ] || fail "the folder is left"
 }
 
-"$test_case" 2>shell.log
+"test_$test_case" 2>shell.log
 exit 0

@@ -3,7 +3,6 @@
 # Runs paxctl in an Apptainer sandbox whose file server stalls while the job is cut off. A command and a process under
 # --kill --pid must both have stopped writing when another job gets their locks.
 # shellcheck disable=SC2016,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 needs 'a sandbox that stalls' apptainer bindfs
 
@@ -26,10 +25,8 @@ file_server=$!
 until_true 'bindfs mounts or fails' sh -c "[ -e $work/sandbox/usr ] || ! grep -s '^State:.[^Z]' /proc/$file_server/status"
 [ -e "$work/sandbox/usr" ] || skip 'a sandbox that stalls (bindfs fails)'
 
-add_host n1 10.9.0.11
-add_host n2 10.9.0.12
-serve n1 pool --lease 6
-await_log n1.pool serving
+nodes n1 n2
+start_pool n1 pool --lease 6
 job n1 pool next
 job n2 pool former
 

@@ -3,26 +3,26 @@
 # Tests that the lock of a killed `paxctl lock` stays held until all programs of its cancelled job have ended. Most
 # cases use a lease that is longer than any of their waits. All cases run at once; CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
-# start POOL LEASE: starts the jobs POOL-old and POOL-next. The first has a rank that runs until its file is removed.
-start() {
-	serve n1 "$1" --lease "$2" && await_log "n1.$1" serving
+# begin POOL LEASE: starts the jobs POOL-old and POOL-next. The first has a rank that runs until its file is removed.
+# `env -u JOB` marks the processes that outlast the SIGTERM of `cancel`.
+begin() {
+	start_pool n1 "$1" --lease "$2"
 	job n2 "$1" "$1-old"
 	job n1 "$1" "$1-next"
 	touch "$work/$1.rank"
-	inside "$1-old" sh -c 'while [ -e "$0" ]; do sleep 0.1; done' "$work/$1.rank" &
+	inside "$1-old" env -u JOB sh -c 'while [ -e "$0" ]; do sleep 0.1; done' "$work/$1.rank" &
 }
 
 cancel() {
-	signal_job "$1" TERM 2>/dev/null
+	signal_job "$1" TERM
 	until_true "the agent of $1 has got SIGTERM" test -e "$(cat "$work/$1/socket").term"
 }
 
 # Kills the processes that the last call of `hold` has started, as a batch system does.
 kill_holder() {
-	guard=$(ps -o ppid= -p "$owner" | tr -d ' ')
+	guard=$(parent_of "$owner")
 	kill -s STOP "$holder" "$guard" && kill -s KILL "$holder" "$guard" "$owner"
 }
 
@@ -31,9 +31,9 @@ inherits() {
 	inside "$1" paxctl lock -w 60 "$2" -- sh -c '[ -n "$PAXSHM_OWNER_DIED" ]' || fail "$1 does not inherit $2"
 }
 
-only_a_killed_guards_lock_outlasts_the_ranks() {
-	start ranks 600
-	inside ranks-old hold ranks paxctl lock k
+test_only_a_killed_guards_lock_outlasts_the_ranks() {
+	begin ranks 600
+	inside ranks-old hold ranks env -u JOB paxctl lock k
 	cancel ranks-old
 	kill_holder
 	inside ranks-old hold name paxctl run name
@@ -41,32 +41,32 @@ only_a_killed_guards_lock_outlasts_the_ranks() {
 	until_true 'the name of a killed program is free' inside ranks-next paxctl run -n name -- true
 	inside ranks-old paxctl lock crashed -- sh -c 'kill -s KILL $$'
 	inherits ranks-old crashed
-	kill -s KILL "$(inside ranks-old paxctl status | sed -n 's/^agent  *pid \([0-9]*\).*/\1/p')"
+	kill -s KILL "$(agent_of ranks-old)"
 	inside ranks-old paxctl lock -w 60 k2 -- true || fail 'no agent has taken over'
 	! inside ranks-next paxctl lock -w 2 k -- true || fail 'the lock is free while a rank runs'
 	rm "$work/ranks.rank"
 	inherits ranks-next k
 }
 
-a_guard_that_dies_after_its_command_counts_as_killed() {
-	start last 600
-	inside last-old hold last paxctl lock k
+test_a_guard_that_dies_after_its_command_counts_as_killed() {
+	begin last 600
+	inside last-old hold last env -u JOB paxctl lock k
 	cancel last-old
 	kill -s KILL "$holder" && wait "$holder"
 	kill -s KILL "$owner"
 	! inside last-next paxctl lock -w 2 k -- true || fail 'the lock is free while a rank runs'
 }
 
-the_lock_stays_at_most_for_a_lease() {
-	start lease 4
-	inside lease-old hold lease paxctl lock --grace 0 k
+test_the_lock_stays_at_most_for_a_lease() {
+	begin lease 4
+	inside lease-old hold lease env -u JOB paxctl lock --grace 0 k
 	cancel lease-old
 	kill_holder
 	inherits lease-next k
 }
 
-the_agent_waits_a_second_for_sigterm() {
-	start second 600
+test_the_agent_waits_a_second_for_sigterm() {
+	begin second 600
 	inside second-old hold second paxctl lock k
 	killed_ns=$(date +%s%N)
 	kill_holder
@@ -75,8 +75,8 @@ the_agent_waits_a_second_for_sigterm() {
 }
 
 # The command leaves behind a mock srun, run through a link. It ignores SIGTERM, and runs until its file is removed.
-a_guard_waits_for_a_launcher_unless_grace_is_given() {
-	start step 600
+test_a_guard_waits_for_a_launcher_unless_grace_is_given() {
+	begin step 600
 	cp /bin/sh "$work/srun" && ln -s srun "$work/launch"
 	launcher='trap "" TERM; echo $1 >"$0"; while [ -e "$0" ]; do sleep 0.1; done'
 	for key in TERM HUP ALRM hurries; do
@@ -95,12 +95,5 @@ a_guard_waits_for_a_launcher_unless_grace_is_given() {
 	done
 }
 
-add_host n1 10.9.0.11
-add_host n2 10.9.0.12
-
-set -- only_a_killed_guards_lock_outlasts_the_ranks a_guard_that_dies_after_its_command_counts_as_killed \
-	the_lock_stays_at_most_for_a_lease the_agent_waits_a_second_for_sigterm \
-	a_guard_waits_for_a_launcher_unless_grace_is_given
-check_cases "$@"
-run_cases "$@"
-exit $bad
+nodes n1 n2
+run_cases

@@ -5,7 +5,6 @@
 # container looks the same, but costs only one try, because each try is a write to the pool's journal.
 # shellcheck disable=SC2016,SC2154,SC2317
 [ -n "${WITHOUT_PIDFDS:-}" ] || exec env WITHOUT_PIDFDS=1 "${BUILD:-build}/as-rhel8" "$0"
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
 follows_script() {
@@ -25,20 +24,18 @@ refusals() { inside second paxctl metrics | awk '/^paxshm_refusals_total/ { prin
 # tries_once KEY HOLDER TRY: the holder runs in a PID namespace, with a pid that this one does not have.
 tries_once() {
 	mkdir "$work/$1"
-	task n1 scripts env PAXSHM_JOB_TMPDIR="$work/$1" unshare -pf --mount-proc setsid -w sh -c '
-		echo 30000 >/proc/sys/kernel/ns_last_pid
-		paxctl $1 -- sh -c "touch $0/up; while [ -e $0/up ]; do sleep 0.1; done"; exit' "$work/$1" "$2 $1" 2>/dev/null &
-	until_true "the container holds $1" [ -e "$work/$1/up" ]
+	# shellcheck disable=SC2086
+	hold "$1" task n1 scripts env PAXSHM_JOB_TMPDIR="$work/$1" unshare -pf --mount-proc setsid -w \
+		sh -c 'echo 30000 >/proc/sys/kernel/ns_last_pid; paxctl "$@"; exit' sh $2 "$1" 2>/dev/null
 	before=$(refusals)
 	inside second sh -c "paxctl $3 $1 -- true" 2>/dev/null
 	[ $? = 1 ] || fail "$3 is not refused"
 	[ "$(refusals)" = $((before + 1)) ] || fail "$3 beside $2: $(($(refusals) - before)) tries"
-	rm "$work/$1/up"
-	wait $!
+	let_go "$1"
 }
 
-add_host n1 10.9.0.11
-serve n1 scripts && await_log n1.scripts serving
+nodes n1
+start_pool n1 scripts
 job n1 scripts first
 job n1 scripts second
 until_true 'the second job gets the lock' follows_script

@@ -4,7 +4,6 @@
 # Tests that no name is freed while the ranks of its launcher write, however its program is told to end. The mock of
 # srun outlasts SIGTERM until its ranks have written. All cases run at once; CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
 export PAXSHM_QUIET=1
@@ -17,9 +16,7 @@ echo 'trap "touch told" TERM; touch begun; until [ -e written ]; do sleep 0.1; d
 spares_ranks() {
 	pool=$1 script=$2
 	shift 2
-	mkdir "$work/$pool.files" && cd "$work/$pool.files" || exit 1
-	serve login "$pool" --lease 20
-	await_log "login.$pool" serving
+	start_pool login "$pool" --lease 20
 	job login "$pool" "$pool.next"
 	task n1 "$pool" env SLURM_JOB_ID=7 sh -c 'cd "$0" && SLURM_TASK_PID=$$ && export SLURM_TASK_PID && eval "$1"' \
 		"$PWD" "$script" >said 2>&1 &
@@ -38,33 +35,27 @@ spares_ranks() {
 until_end='until [ -e end ]; do sleep 0.1; done'
 last_line="exec paxctl lock k -- sh -c '$until_end'"
 
-a_script_ends() { spares_ranks script "paxctl run n -- srun $work/ranks & $last_line"; }
-a_script_ends_above_a_link() { spares_ranks link "paxctl run n -- launch $work/ranks & $last_line"; }
-a_script_ends_above_a_registered_launcher() {
+test_ranks_keep_the_name_when_a_script_ends() { spares_ranks script "paxctl run n -- srun $work/ranks & $last_line"; }
+test_ranks_keep_the_name_when_a_script_ends_above_a_link() { spares_ranks link "paxctl run n -- launch $work/ranks & $last_line"; }
+test_ranks_keep_the_name_when_a_script_ends_above_a_registered_launcher() {
 	spares_ranks registered "srun $work/ranks & paxctl register --kill --pid \$! n; $last_line"
 }
 
-a_job_ends() { spares_ranks job "exec paxctl job -- sh -c 'paxctl run n -- srun $work/ranks & $until_end'"; }
-a_job_ends_above_ensure() {
+test_ranks_keep_the_name_when_a_job_ends() { spares_ranks job "exec paxctl job -- sh -c 'paxctl run n -- srun $work/ranks & $until_end'"; }
+test_ranks_keep_the_name_when_a_job_ends_above_ensure() {
 	spares_ranks ensure "exec paxctl job -- sh -c 'paxctl ensure n -- srun $work/ranks; $until_end'"
 }
-a_job_ends_above_its_starter() {
+test_ranks_keep_the_name_when_a_job_ends_above_its_starter() {
 	spares_ranks starter "exec paxctl job -- sh -c 'paxctl ensure --by-starter n -- srun $work/ranks; $until_end'"
 }
 
 # The shell runs its trap only after the launcher, so the guard itself must tell the launcher to end.
-a_name_is_stopped() {
+test_ranks_keep_the_name_when_a_name_is_stopped() {
 	spares_ranks stopped "exec paxctl run n -- sh -c 'trap : TERM; srun $work/ranks; true'" paxctl stop --next n
 }
-a_registered_name_is_stopped() {
+test_ranks_keep_the_name_when_a_registered_name_is_stopped() {
 	spares_ranks watched "srun $work/ranks & paxctl register --kill --pid \$! n; wait" paxctl stop --next n
 }
 
-add_host login 10.9.0.10
-add_host n1 10.9.0.11
-
-set -- a_script_ends a_script_ends_above_a_link a_script_ends_above_a_registered_launcher a_job_ends \
-	a_job_ends_above_ensure a_job_ends_above_its_starter a_name_is_stopped a_registered_name_is_stopped
-check_cases "$@"
-run_cases "$@"
-exit $bad
+nodes login=10 n1
+run_cases

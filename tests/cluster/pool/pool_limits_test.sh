@@ -3,7 +3,6 @@
 # Tests pools in shared directories and on file systems with quirks, and jobs that hit resource limits. The directories
 # have other files, inherited ACLs, mapped owners or symbolic links. All cases run at once; CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
 # Builds a preloaded library that gives the file system below $ODD the quirk $QUIRK.
@@ -86,14 +85,14 @@ job_fails() {
 
 # ---- the directory ----
 
-an_empty_directory_becomes_private() {
+test_an_empty_directory_becomes_private() {
 	for mode in 755 2775; do
 		mkdir -m $mode "$work/empty.$mode" && keeps_a_value "$work/empty.$mode"
 	done
 	[ -g "$work/empty.2775" ] || fail 'the set-group-ID bit is lost'
 }
 
-a_directory_in_use_stays_as_it_is_and_the_advice_works() {
+test_a_directory_in_use_stays_as_it_is_and_the_advice_works() {
 	mkdir -m 755 "$work/used" && mkdir -m 1777 "$work/public" && : >"$work/used/.notes"
 	lock_fails 69 "as in $work/public/pool\$" "$work/public"
 	lock_fails 69 "as in $work/used/pool\$" "$work/used"
@@ -102,7 +101,7 @@ a_directory_in_use_stays_as_it_is_and_the_advice_works() {
 	keeps_a_value "$work/used/pool"
 }
 
-force_leaves_the_files_of_the_user() {
+test_force_leaves_the_files_of_the_user() {
 	pool=$work/mixed
 	mkdir -m 700 "$pool" && echo mine >"$pool/log.voter" && echo mine >"$pool/log.n1"
 	keeps_a_value "$pool"
@@ -115,17 +114,17 @@ force_leaves_the_files_of_the_user() {
 	[ "$(cat "$data"/* "$pool"/log.* | xargs)" = 'mine mine mine' ] || fail "$(ls -lR "$pool")"
 }
 
-an_inherited_acl_works() { quirk acl && keeps_a_value "$pool"; }
-a_mapped_owner_works() { quirk mapped && keeps_a_value "$pool"; }
-links_that_become_symbolic_work() { quirk symlinks && keeps_a_value "$pool"; }
+test_an_inherited_acl_works() { quirk acl && keeps_a_value "$pool"; }
+test_a_mapped_owner_works() { quirk mapped && keeps_a_value "$pool"; }
+test_links_that_become_symbolic_work() { quirk symlinks && keeps_a_value "$pool"; }
 
-no_key_is_written_where_modes_cannot_change() {
+test_no_key_is_written_where_modes_cannot_change() {
 	quirk acl+fixed
 	lock_fails 69 'choose a file system that supports Unix permissions' "$pool"
 	[ -z "$(ls -A "$pool")" ] || fail "$(ls -la "$pool")"
 }
 
-root_is_refused_the_pool_of_another_user() {
+test_root_is_refused_the_pool_of_another_user() {
 	keeps_a_value "$work/foreign"
 	chown -R 4711 "$work/foreign" 2>/dev/null || { not_tried "another user's pool (there is only one user here)" && return; }
 	before=$(ls "$work/foreign")
@@ -144,19 +143,19 @@ can_limit_memory() {
 }
 
 # The memory limits are large enough for the shared memory, but not for the agent's private memory.
-too_little_memory_is_named() {
+test_too_little_memory_is_named() {
 	can_limit_memory || return 0
 	lock_fails 69 'Cannot allocate memory.*ulimit -v' space prlimit --as=130000000
 	job_fails 'Cannot allocate memory.*ulimit -d' prlimit --data=40000000
 }
 
-a_smaller_size_is_advised_as_it_can_be_set() {
+test_a_smaller_size_is_advised_as_it_can_be_set() {
 	can_limit_memory || return 0
 	lock_fails 69 'ulimit -v.*paxctl serve NAME --force and a lower --locks$' small prlimit --as=60000000
 	job_fails 'ulimit -v.*or lower --locks$' prlimit --as=60000000
 }
 
-threads_start_under_a_large_stack_limit() {
+test_threads_start_under_a_large_stack_limit() {
 	can_limit_memory || return 0
 	set -- prlimit --stack=1000000000 --as=1000000000
 	"$@" true 2>/dev/null || { not_tried 'a large stack limit (the hard limit is lower)' && return; }
@@ -165,7 +164,7 @@ threads_start_under_a_large_stack_limit() {
 }
 
 # RLIMIT_NPROC does not apply to root, so another user runs copies of the programs.
-too_few_processes_are_named() {
+test_too_few_processes_are_named() {
 	on n1 install -D -t /run/bin "$BUILD/paxctl" "$BUILD/paxshmd"
 	set -- setpriv --reuid 61234
 	"$@" true 2>/dev/null || set --
@@ -175,7 +174,7 @@ too_few_processes_are_named() {
 
 # A start takes several forks, and a rising limit makes each of them fail in turn. A user id of its own keeps other
 # processes out of the count.
-a_call_fails_at_the_limit_of_processes() {
+test_a_call_fails_at_the_limit_of_processes() {
 	set -- setpriv --reuid $((100000 + $(od -An -N2 -tu2 /dev/urandom))) env PATH="/run/calls:/usr/bin" PYTHONPATH=/run/calls
 	on n1 sh -c 'mkdir /run/calls && cd "$BUILD" && cp -rL paxctl paxshmd python/paxshm /run/calls && chmod -R a+rX /run/calls'
 	on n1 "$@" python3 -c 'import paxshm' || { not_tried 'a call at ulimit -u (it needs root and Python)' && return; }
@@ -201,13 +200,13 @@ assert climb(starter) > 1 and climb(0, host=None) > 1
 END
 }
 
-the_limits_of_files_are_named() {
+test_the_limits_of_files_are_named() {
 	lock_fails 69 'Too many open files.*ulimit -n' few prlimit --nofile=16
 	lock_fails 69 'File too large.*ulimit -f' short prlimit --fsize=0
 }
 
 # Jobs join until the voter refuses one. That job runs when the others have ended.
-a_voter_without_descriptors_says_so() {
+test_a_voter_without_descriptors_says_so() {
 	claim scarce
 	on n1 prlimit --nofile=26 sh -c 'echo $$ >"$0.pid" && exec paxctl serve scarce' "$work/scarce" >"$work/scarce" 2>&1 &
 	until_true 'the server runs' grep -qs serving "$work/scarce"
@@ -223,34 +222,32 @@ a_voter_without_descriptors_says_so() {
 	kill "$(cat "$work/scarce.pid")" && wait
 }
 
-a_full_tmp_is_not_blamed_on_the_home() {
+test_a_full_tmp_is_not_blamed_on_the_home() {
 	on n1 sh -c 'mkdir /run/full && mount -t tmpfs -o size=4k full /run/full && echo >/run/full/filler'
 	advice='/run/full/.*No space left on device; .* PAXSHM_JOB_TMPDIR or the paxctl option --tmpdir$'
 	lock_fails 69 "$advice" tmp PAXSHM_JOB_TMPDIR=/run/full
 	job_options='--tmpdir /run/full' job_fails "$advice"
 }
 
-a_quota_is_named() {
+test_a_quota_is_named() {
 	quirk quota
 	lock_fails 69 'Disk quota exceeded; free a few files and megabytes there$' "$pool"
 }
 
 # ---- other advice ----
 
-a_user_name_of_digits_is_pointed_out() {
+test_a_user_name_of_digits_is_pointed_out() {
 	echo '20231234:x:61235:100::/:/bin/sh' >>"$work/n1/etc/passwd"
 	on n1 paxctl --space user-20231234 ls 2>&1 | grep -q 'has user-61235$' || fail 'there is no warning'
 	! on n1 paxctl --space user-61235 ls 2>&1 | grep warning || fail 'a uid gets a warning'
 }
 
-add_host n1 10.9.0.11
-
 # Neither the owner process nor, with a server, the keeper can start.
-an_unwritable_dev_null_is_named() {
-	serve n1 null && await_log n1.null serving && stop n1.null
+test_an_unwritable_dev_null_is_named() {
+	create_pool n1 null
 	: >"$work/null"
 	for voter in none server; do
-		[ $voter = none ] || { serve n1 null && await_log n1.null serving; }
+		[ $voter = none ] || { start_pool n1 null; }
 		said=$(task n1 null unshare -m sh -c 'mount --bind "$0" /dev/null && mount -o remount,ro,bind /dev/null &&
 			exec timeout 60 paxctl job -- true' "$work/null" 2>&1) && fail 'the job has started'
 		echo "$said" | grep -q 'cannot open /dev/null .*Read-only' || fail "with $voter as the voter: $said"
@@ -258,12 +255,5 @@ an_unwritable_dev_null_is_named() {
 	stop n1.null
 }
 
-set -- an_unwritable_dev_null_is_named an_empty_directory_becomes_private a_directory_in_use_stays_as_it_is_and_the_advice_works \
-	force_leaves_the_files_of_the_user an_inherited_acl_works a_mapped_owner_works links_that_become_symbolic_work \
-	no_key_is_written_where_modes_cannot_change root_is_refused_the_pool_of_another_user too_little_memory_is_named \
-	a_voter_without_descriptors_says_so a_call_fails_at_the_limit_of_processes threads_start_under_a_large_stack_limit \
-	a_smaller_size_is_advised_as_it_can_be_set too_few_processes_are_named the_limits_of_files_are_named \
-	a_full_tmp_is_not_blamed_on_the_home a_quota_is_named a_user_name_of_digits_is_pointed_out
-check_cases "$@"
-run_cases "$@"
-exit $bad
+nodes n1
+run_cases

@@ -4,13 +4,11 @@
 # cannot see, and must reject a mistyped PAXSHM_POOL and variables that contradict each other. The cases include other
 # home directories and overlays. CASE=NAME runs one case.
 # shellcheck disable=SC2016,SC2086,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
 lock='paxctl lock k -- true'
 mount --bind "$work" "$work" # make $work a mount point: jobs create no pool on a container's root mount
-add_host n1 10.9.0.11
-add_host n2 10.9.0.12
+nodes n1 n2
 
 # Builds a library, preloaded through $shared, that reports every file system as NFS and reads the mounts from /mounts.
 cat >"$work/nfs.c" <<'END'
@@ -33,9 +31,9 @@ declines() {
 	refuses 69 "$reason" n1 setsid -w env "$@"
 }
 
-works() { on n1 setsid -w env "$@" >"$work/$name.said" 2>&1 || fail "$*: $(cat "$work/$name.said")"; }
+works() { on n1 setsid -w env "$@" >said 2>&1 || fail "$*: $(cat said)"; }
 
-a_batch_job_creates_no_pool_that_only_its_node_sees() {
+test_a_batch_job_creates_no_pool_that_only_its_node_sees() {
 	declines 'only this node has' SLURM_JOB_ID=7 PAXSHM_POOL=/run/pool $lock
 	declines 'only this node has' SINGULARITY_CONTAINER=image.sif PAXSHM_POOL="$(on n1 mktemp -d -p /run)" $lock
 	on n1 env PAXSHM_POOL=/run/pool paxctl job --hosts n1,n2 --launcher 'nsenter -t $(cat $work/{host}/pid) -m -n -u' \
@@ -45,7 +43,7 @@ a_batch_job_creates_no_pool_that_only_its_node_sees() {
 	works PAXSHM_POOL=/run/pool SLURM_JOB_ID=7 $lock
 }
 
-a_scheduler_on_one_machine_needs_no_shared_home() {
+test_a_scheduler_on_one_machine_needs_no_shared_home() {
 	set -- SLURM_JOB_ID=7 SLURM_SUBMIT_HOST=n1.lab.example PAXSHM_POOL=workstation
 	for other in SLURM_SUBMIT_HOST=n10 SLURM_JOB_NUM_NODES=2 PAXSHM_POOL="$HOME/.paxshm/workstation"; do
 		declines 'only this node has' "$@" "$other" $lock
@@ -57,7 +55,7 @@ a_scheduler_on_one_machine_needs_no_shared_home() {
 	fi
 }
 
-a_job_is_recognised_without_its_variables() {
+test_a_job_is_recognised_without_its_variables() {
 	cp "$(command -v timeout)" "$work/slurmstepd"
 	declines 'only this node has' PAXSHM_POOL=/run/cleared "$work/slurmstepd" 60 $lock
 	for group in /system.slice/slurmstepd.scope/job_7/step_0 /slurm/uid_1/job_7 /pbs_jobs.service/jobid/7 \
@@ -68,7 +66,7 @@ a_job_is_recognised_without_its_variables() {
 	done
 }
 
-a_word_means_the_pool_in_the_home_of_the_account() {
+test_a_word_means_the_pool_in_the_home_of_the_account() {
 	mkdir "$work/task" "$work/memory" && ln -s "$HOME" "$work/link"
 	works HOME="$work/link" $shared SLURM_JOB_ID=7 PAXSHM_POOL=word $lock
 	works -u HOME PAXSHM_POOL=word paxctl value next 5
@@ -91,9 +89,9 @@ a_word_means_the_pool_in_the_home_of_the_account() {
 
 # check_image MOUNT: tests a container image with a pool that last ran on n2. MOUNT mounts an overlay over the image.
 check_image() {
-	root=$work/$name/root
-	mkdir -p "$root" "$work/$name/image"
-	task n2 "$work/$name/image/built" paxctl job -- true 2>/dev/null
+	root=$PWD/root
+	mkdir -p "$root" "$PWD/image"
+	task n2 "$PWD/image/built" paxctl job -- true 2>/dev/null
 	contained='mount -t tmpfs upper /mnt && mkdir /mnt/upper /mnt/work &&
 		'$1' -o lowerdir=$0/../image,upperdir=/mnt/upper,workdir=/mnt/work "$0" 2>/dev/null && "$@"; set $?; umount -l "$0"; exit $1'
 	on n1 unshare -m sh -c "$contained" "$root" true 2>/dev/null || { not_tried "a pool in an image ($1 fails)" && return; }
@@ -103,13 +101,13 @@ check_image() {
 	works PAXSHM_POOL="$root/new" "$@" paxctl job -- $lock # outside a batch job it works, as in plain Docker
 }
 
-an_overlay_is_local() { check_image 'mount -t overlay overlay'; }
-an_overlay_through_fuse_is_local() { check_image fuse-overlayfs; }
+test_an_overlay_is_local() { check_image 'mount -t overlay overlay'; }
+test_an_overlay_through_fuse_is_local() { check_image fuse-overlayfs; }
 
 # As under Enroot, the root is a directory of the shared file system, and so is /bound.
-the_root_of_a_container_is_its_own() {
-	root=$work/$name/root
-	mkdir -p "$root/bound" "$root/old" "$work/$name/bound"
+test_the_root_of_a_container_is_its_own() {
+	root=$PWD/root
+	mkdir -p "$root/bound" "$root/old" "$PWD/bound"
 	set -- unshare -m sh -ec 'mount --bind "$0" "$0"; cd "$0"; mount --bind ../bound bound
 		for part in /bin /sbin /lib* /usr /etc /dev /proc /run "$BUILD" "$HOME" ${OPENSSL_PREFIX:-}; do
 			mkdir -p ".$part"; mount --rbind "$part" ".$part"; done
@@ -118,12 +116,12 @@ the_root_of_a_container_is_its_own() {
 	declines 'only this container has' SLURM_JOB_ID=7 PAXSHM_POOL=/pool "$@" $lock
 	declines 'only this node has' SLURM_JOB_ID=7 SLURM_SUBMIT_HOST=n1 PAXSHM_POOL=inside "$@" LD_PRELOAD= $lock
 	works PAXSHM_POOL=/pool "$@" $lock
-	grep -q 'warning: other containers do not share' "$work/$name.said" || fail "no warning: $(cat "$work/$name.said")"
+	grep -q 'warning: other containers do not share' said || fail "no warning: $(cat said)"
 	works SLURM_JOB_ID=7 PAXSHM_POOL=/pool "$@" $lock
 	works PAXSHM_QUIET=1 PAXSHM_POOL=/quiet "$@" $lock
-	[ ! -s "$work/$name.said" ] || fail "a quiet program says: $(cat "$work/$name.said")"
+	[ ! -s said ] || fail "a quiet program says: $(cat said)"
 	works SLURM_JOB_ID=7 PAXSHM_POOL=/bound/pool "$@" $lock
-	! grep container "$work/$name.said" || fail 'a warning for a directory that was bound'
+	! grep container said || fail 'a warning for a directory that was bound'
 
 	# On Btrfs, only a marker file tells a container's root from a host's.
 	set -- "$@" sh -c 'sed "s/ - [^ ]*/ - btrfs/" </proc/self/mountinfo >/mounts && exec "$@"' sh
@@ -135,16 +133,16 @@ the_root_of_a_container_is_its_own() {
 	works SLURM_JOB_ID=7 PAXSHM_POOL=/btrfs "$@" $lock
 }
 
-a_pod_is_warned_of_a_pool_on_a_local_volume() {
+test_a_pod_is_warned_of_a_pool_on_a_local_volume() {
 	works KUBERNETES_SERVICE_HOST=10.96.0.1 PAXSHM_POOL=/run/pod $lock
-	grep -q 'warning: other containers do not share' "$work/$name.said" || fail "no warning: $(cat "$work/$name.said")"
+	grep -q 'warning: other containers do not share' said || fail "no warning: $(cat said)"
 	for elsewhere in "KUBERNETES_SERVICE_HOST=10.96.0.1 $shared PAXSHM_POOL=/run/claim" PAXSHM_POOL=/run/no-pod; do
 		works $elsewhere $lock
-		! grep container "$work/$name.said" || fail "a warning with $elsewhere"
+		! grep container said || fail "a warning with $elsewhere"
 	done
 }
 
-a_misspelt_name_makes_no_second_pool() {
+test_a_misspelt_name_makes_no_second_pool() {
 	works PAXSHM_POOL=spelt $lock
 	declines 'carriage return' PAXSHM_POOL="$(printf 'spelt\r')" $lock
 	declines 'carriage return' PAXSHM_POOL="$(printf '%s/.paxshm/spelt/\r' "$HOME")" paxctl ls
@@ -164,7 +162,7 @@ a_misspelt_name_makes_no_second_pool() {
 	works PAXSHM_POOL='run#1~' $lock
 }
 
-variables_that_contradict_each_other_are_an_error() {
+test_variables_that_contradict_each_other_are_an_error() {
 	has_library 'a pool on a host of a site' libconfuse || return 0
 	site=/run/paxshm/agent.sock
 	on n2 sh -ec 'mkdir /run/paxshm; paxshmd --create-key /run/key >/dev/null
@@ -198,7 +196,7 @@ variables_that_contradict_each_other_are_an_error() {
 	[ "$(on n2 paxctl --space lab value owner)" = site ] || fail "the site's space was removed"
 }
 
-job_and_serve_obey_the_variables() {
+test_job_and_serve_obey_the_variables() {
 	mkdir "$work/t"
 	export PAXSHM_JOB_PORTS=21730-21739 PAXSHM_JOB_INTERFACE=lo PAXSHM_JOB_TMPDIR="$work/t" PAXSHM_QUIET=1
 	job n1 by.job obeys
@@ -206,8 +204,7 @@ job_and_serve_obey_the_variables() {
 	grep -q "^$work/t/" "$work/obeys/socket" || fail "the socket is $(cat "$work/obeys/socket")"
 	[ ! -s "$work/obeys/log" ] || fail "a quiet job says: $(cat "$work/obeys/log")"
 	end_job obeys
-	serve n1 by.serve --ports 21740
-	await_log n1.by.serve serving
+	start_pool n1 by.serve --ports 21740
 	lists by.serve ' 127.0.0.1:21740' || fail "paxctl serve: $(roster by.serve)"
 	[ -n "$(ls "$work/t")" ] || fail 'paxctl serve ignores PAXSHM_JOB_TMPDIR'
 	stop n1.by.serve
@@ -215,11 +212,4 @@ job_and_serve_obey_the_variables() {
 	PAXSHM_JOB_PORTS=many on n1 paxctl job -- true 2>&1 | grep -q 'PAXSHM_JOB_PORTS=many: expected' || fail 'a wrong range'
 }
 
-set -- a_batch_job_creates_no_pool_that_only_its_node_sees a_scheduler_on_one_machine_needs_no_shared_home \
-	a_job_is_recognised_without_its_variables a_pod_is_warned_of_a_pool_on_a_local_volume \
-	a_word_means_the_pool_in_the_home_of_the_account an_overlay_is_local an_overlay_through_fuse_is_local \
-	the_root_of_a_container_is_its_own a_misspelt_name_makes_no_second_pool \
-	variables_that_contradict_each_other_are_an_error job_and_serve_obey_the_variables
-check_cases "$@"
-run_cases "$@"
-exit $bad
+run_cases

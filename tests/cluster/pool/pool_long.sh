@@ -4,18 +4,14 @@
 # The slow tests of pools, such as more jobs than host ids. CASE=NAME runs one case; JOINS and AT_ONCE
 # set the number of jobs.
 # shellcheck disable=SC2016,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
 JOINS=${JOINS:-1200} AT_ONCE=${AT_ONCE:-100} VANISH_AT_ONCE=30
 
 voter_agent() { pgrep -P "$(pgrep -x -P "$(owner_pid "$1")" paxshmd)"; }
-descriptors() { find "/proc/$1/fd" -mindepth 1 | wc -l; }
-has_descriptors() { [ "$(descriptors "$1")" -le "$2" ]; }
 # Prints the allocated memory. The resident size is no measure: it grows as the agent touches its fixed tables.
 memory_kb() { awk '$1 == "VmData:" { print $2 }' "/proc/$1/status"; }
 logged() { cat "$HOME"/.paxshm/many/log.* | wc -l; }
-id_of() { inside "$1" paxctl status | sed -n 's/^host .*(id \([0-9]*\)).*/\1/p'; }
 id_of_server() { sed -n 's/.*guest.linked host=\([0-9]*\) name=h1+serve.*/\1/p' "$HOME/.paxshm/$1/log.voter" | tail -n 1; }
 has_logged_server() { [ "$(grep -c 'guest.linked .*name=h1+serve' "$HOME/.paxshm/$1/log.voter")" -ge "$2" ]; }
 
@@ -25,9 +21,8 @@ count() {
 		sh -c 'n=$(cat "$0"); echo $((n + 1)) >"$0"' "$work/sum" || fail "a job has failed"
 }
 
-ids_are_used_again() {
-	serve h1 many
-	await_log h1.many serving
+test_ids_are_used_again() {
+	start_pool h1 many
 	job n1 many watcher
 	agent=$(voter_agent many)
 	before=$(descriptors "$agent")
@@ -39,7 +34,7 @@ ids_are_used_again() {
 	echo "$JOINS jobs took $(($(date +%s) - begin)) s; the leader's heap grew from $memory to $(memory_kb "$agent") KiB"
 	[ "$(cat "$work/sum")" = $((AT_ONCE + 2 * JOINS)) ] || fail "the sum is $(cat "$work/sum")"
 	kill -0 "$agent" || fail "the leader's agent was replaced"
-	until_true "the leader closes its connections" has_descriptors "$agent" $((before + 2))
+	until_true "the leader closes its connections" has_at_most_descriptors "$agent" $((before + 2))
 	[ "$(memory_kb "$agent")" -lt $((memory + 2048)) ] || fail "the leader leaks memory"
 	until_true "jobs that have ended are forgotten" is_only_job watcher
 	echo "voter and server logged $(($(logged) - lines)) lines for them"
@@ -53,9 +48,8 @@ ids_are_used_again() {
 is_only_job() { [ "$(inside "$1" paxctl status | grep -c ' observer  ')" = 2 ]; }
 
 # Jobs that hold a lock are killed, or lose their network. Each of these happens to more jobs than there are ids.
-ids_of_jobs_that_vanish_are_used_again() {
-	serve h1 vanish --lease 1 --locks 1024
-	await_log h1.vanish serving
+test_ids_of_jobs_that_vanish_are_used_again() {
+	start_pool h1 vanish --lease 1 --locks 1024
 	job n1 vanish observer
 	agent=$(voter_agent vanish)
 	before=$(descriptors "$agent")
@@ -77,7 +71,7 @@ ids_of_jobs_that_vanish_are_used_again() {
 			rm -r "$work/held"
 		done
 		until_true "the server forgets the jobs that were $ending" is_only_job observer
-		until_true "the server closes their connections" has_descriptors "$agent" $((before + 2))
+		until_true "the server closes their connections" has_at_most_descriptors "$agent" $((before + 2))
 	done
 	kill -0 "$agent" || fail "the server's agent was replaced"
 	end_job observer
@@ -87,7 +81,7 @@ has_files() { [ "$(find "$1" -type f | wc -l)" = "$2" ]; }
 holds_no_lock() { inside "$1" paxctl ls >"$work/$1/shown" && ! grep -q "^lost.*$work/held" "$work/$1/shown"; }
 
 # 200 jobs run the voter in turn, which is far more than the number of rosters that a pool keeps.
-voters_leave_nothing_behind() {
+test_voters_leave_nothing_behind() {
 	task n1 turns paxctl job -- paxctl value next 0 2>/dev/null
 	for round in $(seq 0 199); do
 		[ "$(on n1 paxctl job --join turns -- paxctl count next)" = "$round" ] || fail "the counter is not at $round"
@@ -95,9 +89,8 @@ voters_leave_nothing_behind() {
 	[ "$(find "$HOME/.paxshm/turns" -type f | wc -l)" -le 37 ] || fail "the directory has: $(ls -R "$HOME/.paxshm/turns")"
 }
 
-a_full_cluster_is_reported() {
-	serve h1 full --lease 1
-	await_log h1.full serving
+test_a_full_cluster_is_reported() {
+	start_pool h1 full --lease 1
 	until_true "the voter logs the server" has_logged_server full 1
 	on n1 reserve_ids "$HOME/.paxshm/full" 1024 "$(id_of_server full)" || fail "not all ids were given out"
 	on n1 paxctl job --join full --timeout 8 -- true 2>"$work/said" && fail "a job has found a place"
@@ -108,38 +101,34 @@ a_full_cluster_is_reported() {
 }
 
 # The next voter has declared the suspended job down, and its id is the only free one below POOL_CROWDED_ID.
-a_suspended_job_joins_again_if_its_id_was_given_away() {
-	serve h1 taken --lease 2
-	await_log h1.taken serving
+test_a_suspended_job_joins_again_if_its_id_was_given_away() {
+	start_pool h1 taken --lease 2
 	job n1 taken sleeper
 	id=$(id_of sleeper)
-	agent=$(inside sleeper paxctl status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p')
+	agent=$(agent_of sleeper)
 	keeper=$(ps -o ppid= -p "$agent")
 	# shellcheck disable=SC2086
 	kill -STOP $keeper "$agent" "${follower:=$(($(ps -o ppid= -p $keeper)))}"
 	stop h1.taken
-	serve h1 taken
-	await_log h1.taken serving
+	start_pool h1 taken
 	until_true "the job is declared down" grep -q "host-down host=$id " "$HOME/.paxshm/taken/log.voter"
 	on n1 reserve_ids "$HOME/.paxshm/taken" 898 "$id" "$(id_of_server taken)" || fail "not all ids were given out"
 	job n1 taken taker
 	[ "$(id_of taker)" = "$id" ] || fail "the second job has not got the id $id"
-	inside taker paxctl lock k -- cat "$work/taker/end" &
-	holder=$!
-	until_true "the lock is held" inside taker paxctl holder k
+	holds taker
 	# shellcheck disable=SC2086
 	kill -CONT "$agent" $keeper "$follower"
 	inside sleeper paxctl lock -w 1 k -- true 2>/dev/null && fail "two hosts with one id hold one lock"
 	until_true "the first job's agent ends" has_ended "$agent"
+	let_go taker || fail "the host that had the id has lost its lock"
 	end_job taker
-	wait $holder || fail "the host that had the id has lost its lock"
 	until_true "the first job takes locks again" inside sleeper paxctl lock -n k -- true
 	end_job sleeper
 	stop h1.taken
 }
 
 # The preloaded library makes flock(2) fail in the home directory, as Lustre does without its mount option flock.
-a_restart_needs_no_flock() {
+test_a_restart_needs_no_flock() {
 	${CC:-cc} -shared -fPIC -x c -o "$work/no_flock.so" - <<'END' || exit 1
 #include <errno.h>
 #include <sys/stat.h>
@@ -157,17 +146,14 @@ int flock(int fd, int how)
 END
 	export LD_PRELOAD="$work/no_flock.so"
 	for _ in 1 2; do
-		serve h1 lustre --lease 2
-		await_log h1.lustre serving
-		stop h1.lustre
+		create_pool h1 lustre --lease 2
 	done
 	unset LD_PRELOAD
 }
 
 # A relay must learn the addresses of the guests that it feeds from the leader, because no configuration lists them.
-guests_are_fed_through_relays() {
-	serve h1 relays --locks 1024
-	await_log h1.relays serving
+test_guests_are_fed_through_relays() {
+	start_pool h1 relays --locks 1024
 	for i in $(seq 17); do
 		job n1 relays "a$i"
 		job h2 relays "b$i"
@@ -188,14 +174,6 @@ guests_are_fed_through_relays() {
 has_relay() { inside b1 paxctl lock "key$(date +%s%N)" -- true && grep -q relay.chosen "$HOME"/.paxshm/relays/log.*; }
 guests_are_linked() { on n1 ss -tnH state established dst 10.9.0.2 | grep -q .; }
 
-for i in 1 2; do add_host h$i 10.9.0.$i; done
-add_host lost 10.9.0.4
-add_host n1 10.9.0.11
-add_host n2 10.9.0.12
-for name in ${CASE:-ids_are_used_again ids_of_jobs_that_vanish_are_used_again voters_leave_nothing_behind \
-	a_full_cluster_is_reported a_restart_needs_no_flock \
-	a_suspended_job_joins_again_if_its_id_was_given_away guests_are_fed_through_relays}; do
-	echo "$name"
-	$name
-done
-exit $bad
+nodes h1=1 h2=2 lost=4 n1 n2
+cases_at_once=
+run_cases

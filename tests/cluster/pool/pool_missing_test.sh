@@ -5,14 +5,11 @@
 # caller's job joined. A refused try must write nothing. Where nothing may wait, the lease is far longer than the test's
 # patience, so no case measures a time. Each case has its own pool, and all cases run at once. CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2086,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
 SHORT_LEASE=16 ENDLESS_LEASE=600
-export PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
 unset PAXSHM_QUIET
-python=$(python3 -c 'import paxshm, sys; print(sys.executable)' 2>/dev/null) ||
-	not_tried 'missing holders in Python (make python)'
+has_python 'missing holders in Python'
 
 # c_user FUNCTION KEY MILLISECONDS: "lock" exits with 1 if it is refused. "ensure" and "children" print the host of the
 # name's program. 0 milliseconds mean a try for "lock", and no deadline for the others.
@@ -47,17 +44,6 @@ END
 
 # ---- the fixture ----
 
-# begin POOL LEASE: starts a server for the case's pool, and enters a new directory.
-begin() {
-	pool=$1
-	mkdir "$work/$pool.files" && cd "$work/$pool.files" || exit 1
-	serve login "$pool" --lease "$2"
-	await_log "login.$pool" serving
-}
-
-# create POOL LEASE: as begin, but the pool has no member, so its first job will run the voter.
-create() { begin "$@" && stop "login.$pool"; }
-
 # nsenter leaves the working directory, so the commands of a job return to it.
 in_job() {
 	node=$1 label=$2
@@ -65,26 +51,14 @@ in_job() {
 	task "$node" "$pool" env JOB="$pool.$label" sh -c 'cd "$0" && exec "$@"' "$PWD" "$@"
 }
 
-# holds HOST LABEL COMMAND…: starts a job whose COMMAND, a chain of locks, runs until the file LABEL.end exists.
-holds() {
-	in_job "$@" sh -c 'touch "$0.holds"; until [ -e "$0.end" ]; do sleep 0.2; done' "$2" >"$2.said" 2>&1 &
-	until_true "$2 has its locks" test -e "$2.holds"
-}
+# job_holds HOST LABEL COMMAND…: starts the job $pool.LABEL, whose COMMAND is a chain of locks, as for `hold`.
+job_holds() { hold "$pool.$2" in_job "$@" 2>"$2.said"; }
 
-is_gone() { ! grep -qsxz "JOB=$1" /proc/[0-9]*/environ; }
-
-# kill_job LABEL: stops all processes of the job before it kills them, so that none of them can release a lock.
-kill_job() {
-	signal_job "$pool.$1" STOP 2>/dev/null
-	signal_job "$pool.$1" KILL 2>/dev/null
-	until_true "$1 is gone" is_gone "$pool.$1"
-}
-
-# dies COMMAND…: a job on n1 takes locks and names with COMMAND, as with `holds`, and is killed with the pool's voter.
+# dies COMMAND…: a job on n1 takes locks and names with COMMAND, as with `job_holds`, and is killed with the pool's voter.
 dies() {
-	holds n1 dead "$@"
+	job_holds n1 dead "$@"
 	has_voter_on "$pool" n1 || fail 'the killed job does not run the voter'
-	kill_job dead
+	kill_job "$pool.dead"
 }
 
 # next_job HOST: starts the job in which `expect` runs its commands.
@@ -120,8 +94,6 @@ all_end() {
 	started_pids=
 }
 
-logs() { grep -q -- "$1" "$HOME/.paxshm/$pool/log.voter"; }
-
 # A program that keeps its deadline serves as a clock: earlier commands of the next job have had the time to be refused.
 outlast_refusals() {
 	inside "$pool.next" c_user lock "$1" 3000
@@ -131,9 +103,9 @@ outlast_refusals() {
 # ---- tries that wait ----
 
 # One caller gets the work when the lease has ended, and the other must say why it gives up.
-once_says_why_it_gives_up_after_the_lease() {
-	create gives_up $SHORT_LEASE
-	dies paxctl once piece --
+test_once_says_why_it_gives_up_after_the_lease() {
+	create_pool login gives_up --lease $SHORT_LEASE
+	dies paxctl once piece
 	for n in 2 3; do
 		in_job n$n next$n paxctl once -w 3 piece -- sh -c 'until [ -e refused ]; do sleep 0.1; done' 2>>said ||
 			touch refused &
@@ -142,27 +114,27 @@ once_says_why_it_gives_up_after_the_lease() {
 	grep -q 'piece: .*\(held\|timed out\)' said || fail "it gives no reason: $(cat said)"
 }
 
-ensure_fails_if_its_own_agent_dies_during_the_wait() {
-	create orphan $ENDLESS_LEASE
-	dies paxctl run db --
+test_ensure_fails_if_its_own_agent_dies_during_the_wait() {
+	create_pool login orphan --lease $ENDLESS_LEASE
+	dies paxctl run db
 	next_job n2
-	inside "$pool.next" paxctl ensure db -- sleep 600 >said 2>&1 &
+	inside "$pool.next" env -u JOB paxctl ensure db -- sleep 600 >said 2>&1 & # it must outlast its agent
 	until_true 'ensure waits' grep -q 'does not answer' said
-	kill_job next
+	kill_job "$pool.next"
 	! wait $! || fail "ensure reports a dead program as running: $(cat said)"
 }
 
-a_lone_try_gets_the_lock_of_a_killed_job() {
-	create lone $SHORT_LEASE
-	dies paxctl lock k --
+test_a_lone_try_gets_the_lock_of_a_killed_job() {
+	create_pool login lone --lease $SHORT_LEASE
+	dies paxctl lock k
 	in_job n1 next paxctl lock -n k -- sh -c '[ "$PAXSHM_OWNER_DIED" = 1 ]' || fail "the try exits with $?"
 }
 
-each_try_of_paxctl_waits() {
-	create tools $SHORT_LEASE
+test_each_try_of_paxctl_waits() {
+	create_pool login tools --lease $SHORT_LEASE
 	dies paxctl lock try --also wait --also reader --also second --also pid -- paxctl lock -s writer -- \
 		paxctl lock -j 1 permit -- paxctl lock -j 2 --take 2 permits -- paxctl lock -j 3 --take 2 timed -- \
-		paxctl lock -j 3 --take 2 some -- paxctl once piece -- paxctl run service -- paxctl run process --
+		paxctl lock -j 3 --take 2 some -- paxctl once piece -- paxctl run service -- paxctl run process
 	next_job n2
 	expect 0 paxctl lock -n try -- true
 	expect 0 paxctl lock -w 0.2 wait -- true
@@ -180,12 +152,12 @@ each_try_of_paxctl_waits() {
 	all_end
 }
 
-the_first_call_of_python_waits() {
+test_the_first_call_of_python_waits() {
 	[ -n "$python" ] || return 0
-	create first $SHORT_LEASE
+	create_pool login first --lease $SHORT_LEASE
 	dies paxctl lock lock_try --also lock_timeout --also several -- paxctl lock -j 1 permit_try -- \
 		paxctl once once_timeout -- \
-		paxctl lock --file file_try --also file_timeout -- paxctl run register --
+		paxctl lock --file file_try --also file_timeout -- paxctl run register
 	next_job n2
 	for call in lock_try lock_timeout permit_try once_timeout file_try file_timeout; do
 		expect_python $call $call
@@ -196,11 +168,11 @@ the_first_call_of_python_waits() {
 }
 
 # The file is not below /tmp, where the hook would take only flock.
-the_first_lock_of_filelock_waits() {
+test_the_first_lock_of_filelock_waits() {
 	/usr/bin/python3 -c 'import filelock, paxshm' 2>/dev/null ||
 		{ not_tried 'a missing holder and filelock (make python; scripts/deps recipes)' && return; }
-	create hook $SHORT_LEASE
-	dies paxctl lock --file /run/cache.lock --
+	create_pool login hook --lease $SHORT_LEASE
+	dies paxctl lock --file /run/cache.lock
 	in_job n2 next paxctl job --filelock -- /usr/bin/python3 -c 'import filelock, paxshm
 assert issubclass(filelock.FileLock, paxshm.FileLock)
 with filelock.FileLock("/run/cache.lock", timeout=0.2): pass' || fail "the program exits with $?"
@@ -208,9 +180,9 @@ with filelock.FileLock("/run/cache.lock", timeout=0.2): pass' || fail "the progr
 
 # ---- tries that do not wait ----
 
-polls_keep_their_deadlines() {
-	create polls $ENDLESS_LEASE
-	dies paxctl lock k -- paxctl lock -j 1 permit -- paxctl once piece --
+test_polls_keep_their_deadlines() {
+	create_pool login polls --lease $ENDLESS_LEASE
+	dies paxctl lock k -- paxctl lock -j 1 permit -- paxctl once piece
 	next_job n2
 	expect 1 paxctl once -n piece -- true
 	expect 1 c_user lock k 0
@@ -221,11 +193,11 @@ polls_keep_their_deadlines() {
 }
 
 # The killed job runs the voter, so the next voter has to hear from the living job again.
-one_living_holder_is_enough_for_a_refusal() {
-	create living $ENDLESS_LEASE
-	holds n1 dead paxctl lock other -- paxctl lock -s readers -- paxctl lock -j 2 permits --
-	holds n3 living paxctl lock k -- paxctl lock -s readers -- paxctl lock -j 2 permits -- paxctl run service --
-	kill_job dead
+test_one_living_holder_is_enough_for_a_refusal() {
+	create_pool login living --lease $ENDLESS_LEASE
+	job_holds n1 dead paxctl lock other -- paxctl lock -s readers -- paxctl lock -j 2 permits
+	job_holds n3 living paxctl lock k -- paxctl lock -s readers -- paxctl lock -j 2 permits -- paxctl run service
+	kill_job "$pool.dead"
 	next_job n2
 	expect 1 paxctl lock -n k -- true
 	expect 1 paxctl lock -w 0.2 k -- true
@@ -238,12 +210,12 @@ one_living_holder_is_enough_for_a_refusal() {
 }
 
 # The second job takes the host name of the first one, which is stopped while the voter changes.
-living_holders_with_one_host_name_are_not_missing() {
-	begin twins $ENDLESS_LEASE
-	holds n1 first paxctl lock first --
+test_living_holders_with_one_host_name_are_not_missing() {
+	start_pool login twins --lease $ENDLESS_LEASE
+	job_holds n1 first paxctl lock first
 	signal_job twins.first STOP
 	stop login.twins
-	holds twin second paxctl lock second --
+	job_holds twin second paxctl lock second
 	signal_job twins.first CONT
 	next_job n2
 	for key in first second; do expect 1 paxctl lock -n $key -- true; done
@@ -252,16 +224,15 @@ living_holders_with_one_host_name_are_not_missing() {
 
 # The holder is stopped while the server restarts, so the new voter knows it only by its signs of life. A try that
 # waited would print a notice before its refusal.
-a_holder_that_is_cut_off_is_not_missing() {
-	begin cut $SHORT_LEASE
-	holds far holder paxctl lock k --
+test_a_holder_that_is_cut_off_is_not_missing() {
+	start_pool login cut --lease $SHORT_LEASE
+	job_holds far holder paxctl lock k
 	signal_job cut.holder STOP
 	on far ip route add blackhole 10.9.0.10
 	stop login.cut
-	serve login cut
-	await_log login.cut serving
+	start_pool login cut
 	signal_job cut.holder CONT
-	until_true 'the voter sees signs of life' logs event=guest.cut-off
+	until_true 'the voter sees signs of life' voter_logged cut event=guest.cut-off
 	refuses 1 '^paxctl: k: ' n2 env PAXSHM_POOL=cut setsid -w paxctl lock -n k -- true
 }
 
@@ -285,9 +256,9 @@ terminates() {
 	[ "$(cat "$1.status")" = "$2" ] || fail "$1 exits with $(cat "$1.status"): $(cat "$1.said")"
 }
 
-a_signal_ends_the_wait() {
-	create signals $ENDLESS_LEASE
-	dies paxctl lock k -- paxctl lock -j 2 --take 2 permits -- paxctl run service --
+test_a_signal_ends_the_wait() {
+	create_pool login signals --lease $ENDLESS_LEASE
+	dies paxctl lock k -- paxctl lock -j 2 --take 2 permits -- paxctl run service
 	next_job n2
 	starts_waiting lock paxctl lock -n free --also k -- touch ran
 	starts_waiting take paxctl lock -n -j 2 --take 2 permits -- touch ran
@@ -301,10 +272,10 @@ a_signal_ends_the_wait() {
 	[ ! -e ran ] || fail 'a command has run without its lock'
 }
 
-a_holder_that_answers_keeps_its_lock_and_its_server() {
-	create answers $ENDLESS_LEASE
-	holds n1 holder paxctl job -- sh -c 'paxctl call service "" -- paxctl recv -- echo old && exec "$@"' sh \
-		paxctl lock k --
+test_a_holder_that_answers_keeps_its_lock_and_its_server() {
+	create_pool login answers --lease $ENDLESS_LEASE
+	job_holds n1 holder paxctl job -- sh -c 'paxctl call service "" -- paxctl recv -- echo old >&2 && exec "$@"' sh \
+		paxctl lock k
 	signal_job answers.holder STOP
 	next_job n2
 	expect 1 paxctl lock -n k -- true
@@ -320,12 +291,12 @@ a_holder_that_answers_keeps_its_lock_and_its_server() {
 
 # dies_with_servers NAME…: the killed job has started these servers, and has not stopped them.
 dies_with_servers() {
-	dies paxctl job -- sh -c 'for name in $0; do paxctl call $name "" -- paxctl recv -- echo old || exit; done
-		exec "$@"' "$*"
+	dies paxctl job -- sh -c 'for name in $0; do paxctl call $name "" -- paxctl recv -- echo old >&2 || exit; done
+		shift; exec "$@"' "$*"
 }
 
-a_name_gets_a_new_program() {
-	create names $SHORT_LEASE
+test_a_name_gets_a_new_program() {
+	create_pool login names --lease $SHORT_LEASE
 	dies_with_servers tool limited c children ensure call
 	next_job n2
 	expect_output new paxctl call tool '' -- paxctl recv -- echo new
@@ -336,8 +307,8 @@ a_name_gets_a_new_program() {
 	all_end
 }
 
-a_name_keeps_its_answers_at_the_deadline() {
-	create deadline $ENDLESS_LEASE
+test_a_name_keeps_its_answers_at_the_deadline() {
+	create_pool login deadline --lease $ENDLESS_LEASE
 	dies_with_servers service
 	next_job n2
 	expect 75 paxctl call -w 1 service '' -- touch started
@@ -349,18 +320,18 @@ a_name_keeps_its_answers_at_the_deadline() {
 }
 
 # The starter of the killed job has the name that the node's next starter needs. That wait does not count against -w.
-exec_runs_on_the_node_of_a_killed_job() {
-	create exec $SHORT_LEASE
-	dies paxctl job -- sh -c 'paxctl exec --host n1 -- true && exec "$@"' sh paxctl lock k --
+test_exec_runs_on_the_node_of_a_killed_job() {
+	create_pool login exec --lease $SHORT_LEASE
+	dies paxctl job -- sh -c 'paxctl exec --host n1 -- true && exec "$@"' sh paxctl lock k
 	next_job n1
 	expect_output n1 paxctl exec -w 10 --host n1 -- hostname
 	all_end
 	in_job login other paxctl exec --host n1 -- true || fail 'another job does not reach the node by its name'
 }
 
-a_node_keeps_its_name_during_the_lease() {
-	create node $ENDLESS_LEASE
-	dies paxctl job -- sh -c 'paxctl exec --host n1 -- true && exec "$@"' sh paxctl lock k --
+test_a_node_keeps_its_name_during_the_lease() {
+	create_pool login node --lease $ENDLESS_LEASE
+	dies paxctl job -- sh -c 'paxctl exec --host n1 -- true && exec "$@"' sh paxctl lock k
 	PAXSHM_NO_STARTER=1 next_job n1
 	expect 0 sh -c 'paxctl status | grep "^host  *n1 "'
 	expect 0 paxctl ensure --host n1 service -- sleep 600
@@ -379,9 +350,9 @@ is_refused_without_a_write() {
 	[ "$(cat "$HOME/.paxshm/$pool"/data.*/journal.* | cksum)" = "$before" ] || { sleep 1 && false; }
 }
 
-a_refused_try_writes_nothing() {
-	begin quiet $ENDLESS_LEASE
-	holds n1 holder paxctl lock k -- paxctl once piece --
+test_a_refused_try_writes_nothing() {
+	start_pool login quiet --lease $ENDLESS_LEASE
+	job_holds n1 holder paxctl lock k -- paxctl once piece
 	next_job n2
 	until_true 'lock -n writes nothing' is_refused_without_a_write paxctl lock -n k -- true
 	until_true 'lock -n -s writes nothing' is_refused_without_a_write paxctl lock -n -s k -- true
@@ -389,19 +360,6 @@ a_refused_try_writes_nothing() {
 	until_true 'a try in C writes nothing' is_refused_without_a_write c_user lock k 0
 }
 
-add_host login 10.9.0.10
-for n in 1 2 3; do add_host "n$n" "10.9.0.1$n"; done
-add_host far 10.9.0.14
-add_host twin 10.9.0.15
+nodes login=10 n1 n2 n3 far=14 twin=15
 on twin hostname n1
-
-set -- a_lone_try_gets_the_lock_of_a_killed_job each_try_of_paxctl_waits the_first_call_of_python_waits \
-	the_first_lock_of_filelock_waits polls_keep_their_deadlines one_living_holder_is_enough_for_a_refusal \
-	living_holders_with_one_host_name_are_not_missing a_holder_that_is_cut_off_is_not_missing \
-	a_signal_ends_the_wait a_holder_that_answers_keeps_its_lock_and_its_server a_name_gets_a_new_program \
-	a_name_keeps_its_answers_at_the_deadline exec_runs_on_the_node_of_a_killed_job \
-	a_node_keeps_its_name_during_the_lease a_refused_try_writes_nothing once_says_why_it_gives_up_after_the_lease \
-	ensure_fails_if_its_own_agent_dies_during_the_wait
-check_cases "$@"
-run_cases "$@"
-exit $bad
+run_cases

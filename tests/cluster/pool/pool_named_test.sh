@@ -3,11 +3,10 @@
 # Tests how long a named program and its agent last after the caller has exited: each kind of program, with each way in
 # which an agent starts. A case is a way, and runs its rows at once, each with a separate agent. CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
-export PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1 PAXSHM_QUIET=1
-python=$(python3 -c 'import paxshm, sys; print(sys.executable)') || skip 'named programs of Python (make python)'
+export PAXSHM_QUIET=1
+has_python 'named programs of Python' || skip_rest
 
 # The caller is a Python program, or paxctl. The standby is that of a permanent program which another job runs.
 kinds='plain daemon permanent by_starter standby'
@@ -34,17 +33,17 @@ END
 as_row() { task n1 named env JOB="$row" "$@"; }
 as_script() { as_row SLURM_JOB_ID="$id" sh -c 'SLURM_TASK_PID=$$ exec "$@"' sh "$@"; }
 
-python_with_variable() { as_row "$python" "$work/caller.py"; }
-python_with_join() { as_row "$python" "$work/caller.py" join; }
-paxctl_with_variable() { as_row paxctl ensure -a ${option:+"$option"} "$row" -- sh -c "$text"; }
-below_slurm_script() { as_script sh -c '"$@"; exit' sh "$python" "$work/caller.py"; }
-slurm_script() { as_script "$python" "$work/caller.py"; }
-slurm_script_with_join() { as_script "$python" "$work/caller.py" join; }
-paxctl_job_in_pool() { as_row paxctl job -- "$python" "$work/caller.py"; }
-private_paxctl_job() { as_row paxctl job --private -- "$python" "$work/caller.py"; }
+start_python_with_variable() { as_row "$python" "$work/caller.py"; }
+start_python_with_join() { as_row "$python" "$work/caller.py" join; }
+start_paxctl_with_variable() { as_row paxctl ensure -a ${option:+"$option"} "$row" -- sh -c "$text"; }
+start_below_slurm_script() { as_script sh -c '"$@"; exit' sh "$python" "$work/caller.py"; }
+start_slurm_script() { as_script "$python" "$work/caller.py"; }
+start_slurm_script_with_join() { as_script "$python" "$work/caller.py" join; }
+start_paxctl_job_in_pool() { as_row paxctl job -- "$python" "$work/caller.py"; }
+start_private_paxctl_job() { as_row paxctl job --private -- "$python" "$work/caller.py"; }
 
-processes() { grep -lsxz "JOB=$row" /proc/[0-9]*/environ | cut -d/ -f3; }
-no_process_is_left() { [ -z "$(processes)" ] || { sleep 0.3 && false; }; }
+processes() { job_processes "$row"; }
+no_process_is_left() { job_is_gone "$row" || { sleep 0.3 && false; }; }
 has_started() { [ "$(wc -l <"$pids")" -ge "$1" ]; }
 admits_nobody() { sleep 0.5 && ! on n1 ss -Hxlp | grep @paxshm-join | grep -qE "pid=($(processes | paste -sd '|')),"; }
 
@@ -84,7 +83,7 @@ check_row() {
 	by_starter) option=--by-starter ;;
 	standby) option=--restart && inside other paxctl ensure -a "$row" -- sh -c "$text" ;;
 	esac
-	"$1" && has_started 1 || fail 'the caller has failed'
+	"start_$1" && has_started 1 || fail 'the caller has failed'
 	if [ "$2" = lasts ]; then
 		lasts
 		inside other paxctl stop "$row" || fail 'paxctl stop has failed'
@@ -94,16 +93,13 @@ check_row() {
 	! inside other paxctl alive "$row" || fail 'the name outlasts its agent'
 }
 
-add_host n1 10.9.0.11
-add_host n2 10.9.0.12
-serve n2 named --lease 600 && await_log n2.named serving
+nodes n1 n2
+start_pool n2 named --lease 600
 job n2 named other
 
-ways=$(echo "$table" | cut -d ' ' -f 1) id=0
-# shellcheck disable=SC2086
-check_cases $ways
-for way in ${CASE:-$ways}; do
-	rows=
+# check_way: checks the line of the table that has the name of the case.
+check_way() {
+	way=$test_case rows=
 	# shellcheck disable=SC2046
 	set -- $(echo "$table" | grep "^$way ")
 	for kind in $kinds; do
@@ -114,5 +110,9 @@ for way in ${CASE:-$ways}; do
 		rows="$rows $!:$kind"
 	done
 	for one in $rows; do wait "${one%:*}" || fail "$way: $(cat "$work/${one#*:}.out")"; done
-done
-exit $bad
+}
+
+ways=$(echo "$table" | cut -d ' ' -f 1) id=0 cases_at_once=
+for way in $ways; do eval "$way() { check_way; }"; done
+# shellcheck disable=SC2086
+run_cases $ways

@@ -4,10 +4,8 @@
 # Tests two clusters that share a home directory, but no network. The first has the nodes "login" and "near", the second
 # has "far", and "gateway" is in both. A shifted clock stands for the minutes of a cut; LONG=1 waits for them instead.
 # shellcheck disable=SC2016,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 unset PAXSHM_QUIET
-export PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
 
 ${CC:-cc} -I. -o "$work/bin/writer" tests/cluster/pool/writer.c "$BUILD/libpaxshm.a" -pthread || exit 1
 ${CC:-cc} -shared -fPIC -o "$work/later.so" tests/cluster/pool/later.c || exit 1
@@ -19,12 +17,6 @@ cat >"$work/bin/write" <<'END'
 until [ -e "$work/leave" ]; do echo first >>"$work/$1.data" && sleep 0.2; done
 END
 chmod +x "$work/bin/write"
-
-create() {
-	serve login "$1" --lease 6
-	await_log "login.$1" serving
-	stop "login.$1"
-}
 
 # start_on HOST KEY COMMAND…: starts a program outside any batch job, with its own agent, and waits until it writes.
 start_on() {
@@ -44,12 +36,12 @@ pass_minutes() {
 has_second_writer() { grep -q second "$work/$1.data"; }
 is_cut_off() { grep -q 'seems alive but cut off' "$work/$1.rival"; }
 
-only_a_program_inside_its_lock_keeps_it_beyond_five_minutes() {
+test_only_a_program_inside_its_lock_keeps_it_beyond_five_minutes() {
 	kept='c pid' given_up='waiting paused inner name'
-	create split
+	create_pool login split --lease 6
 	start_on login c writer c 'write c'
 	start_on near pid sh -c 'paxctl lock --pid $$ pid >/dev/null && write pid; paxctl unlock --pid $$ pid'
-	if python3 -c 'import paxshm' 2>/dev/null; then
+	if has_python 'holders in Python on another cluster'; then
 		for lock in 'Lock("python")' 'Lock("reader", shared=True)' 'Semaphore("permit", 1)'; do
 			key=$(echo "$lock" | cut -d '"' -f 2) && kept="$kept $key"
 			start_on login "$key" python3 -c "import os, paxshm
@@ -61,8 +53,6 @@ with paxshm.Lock("downgraded") as lock:
     lock.downgrade()
     os.system("write downgraded")'
 		kept="$kept downgraded"
-	else
-		not_tried 'holders in Python on another cluster (make python)'
 	fi
 	start_on near paused paxctl lock --pause paused --also z -- write paused
 	start_on near inner paxctl lock --pause outer -- writer inner 'write inner'
@@ -91,9 +81,9 @@ with paxshm.Lock("downgraded") as lock:
 	grep -q 'may have been lost' "$work/pid.said" || fail "paxctl unlock says: $(cat "$work/pid.said")"
 }
 
-the_second_cluster_is_told_both_remedies() {
+test_the_second_cluster_is_told_both_remedies() {
 	pool=a-pool-for-the-reanalysis-of-2027
-	create $pool
+	create_pool login $pool --lease 6
 	SLURM_JOB_ID=8 job near $pool occupant
 	refuses 69 'firewall.*another cluster, run paxctl serve.*own pool; separate pools do not exclude each other$' \
 		far env SLURM_JOB_ID=9 PAXSHM_POOL=$pool PAXSHM_QUIET=1 setsid -w paxctl lock k -- true
@@ -101,16 +91,15 @@ the_second_cluster_is_told_both_remedies() {
 }
 
 # The try takes the voter from the login node, whose command cannot be paused until the voter is back.
-a_refused_try_spares_a_holder_on_the_other_cluster() {
+test_a_refused_try_spares_a_holder_on_the_other_cluster() {
 	hold tried task login tried paxctl lock --no-pause k
 	is_taken 'on the second cluster' task far tried env SLURM_JOB_ID=12 paxctl lock -n k
 	task login tried paxctl lock other -- true || fail 'the voter does not return'
 	let_go tried || fail "the holder was terminated with status $?"
 }
 
-a_server_that_both_clusters_reach_serves_both() {
-	serve gateway joined
-	await_log gateway.joined serving
+test_a_server_that_both_clusters_reach_serves_both() {
+	start_pool gateway joined
 	SLURM_JOB_ID=10 job near joined joined.near
 	SLURM_JOB_ID=11 job far joined joined.far
 	inside joined.near hold joined paxctl lock k
@@ -119,16 +108,9 @@ a_server_that_both_clusters_reach_serves_both() {
 	rises joined.far
 }
 
-add_host login 10.9.0.10
-add_host near 10.9.0.11
-add_host gateway 10.9.0.12
+nodes login=10 near=11 gateway=12
 add_host far 10.10.0.11
 ip link add second up type bridge && ip link set far master second &&
 	ip link add gateway2 up master second type veth peer name eth1 netns "$(cat "$work/gateway/pid")" &&
 	on gateway sh -c 'ip address add 10.10.0.12/24 dev eth1 && ip link set eth1 up' || exit 1
-
-set -- only_a_program_inside_its_lock_keeps_it_beyond_five_minutes the_second_cluster_is_told_both_remedies \
-	a_server_that_both_clusters_reach_serves_both a_refused_try_spares_a_holder_on_the_other_cluster
-check_cases "$@"
-run_cases "$@"
-exit $bad
+run_cases

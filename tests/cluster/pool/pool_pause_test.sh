@@ -4,49 +4,35 @@
 # include launchers, signals, and a job that cannot run the voter. Each case has a pool with one job. All cases run at
 # once; CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
-. "$top/tests/recipes/shown.sh"
 . tests/cluster/pool/pool.sh
 
 # begin POOL: creates the pool and one job, whose agent the rest of the case uses.
-begin() {
-	pool=$1
-	serve n1 "$pool" --lease 4
-	await_log "n1.$pool" serving
-	stop "n1.$pool"
-	job n1 "$pool" "$pool"
-	PAXSHM_SOCKET=$(cat "$work/$pool/socket")
-	export PAXSHM_SOCKET
-}
+begin() { create_pool n1 "$1" --lease 4 && job n1 "$1" "$1" && enter "$1"; }
 
-# stall STOP|CONT: stops or continues the processes that use the pool's directory, to simulate a hung file system.
-stall() { kill -s "$1" "$(ps -o ppid= -p "$(owner_pid "$pool")" | xargs)" "$(owner_pid "$pool")"; }
-
-# start LABEL PAXCTL ARGUMENT…: like the function `hold`, but saves paxctl's messages in $work/LABEL.said.
-start() { hold "$@" 2>"$work/$1.said"; }
+# launch LABEL PAXCTL ARGUMENT…: like the function `hold`, but saves paxctl's messages in $work/LABEL.said.
+launch() { hold "$@" 2>"$work/$1.said"; }
 has_said() { grep -q -- "$2" "$work/$1.said"; }
 # Succeeds if the command is stopped or has a pending SIGSTOP, which stays pending while a shell waits in vfork(2).
-is_stopped() { grep -qE '^(State:.T|ShdPnd:.*[4-7c-f]....$)' "/proc/$(cat "$work/hold.$1.owner")/status"; }
-is_paused() { has_said "$1" 'paused for up to 5 minutes' && is_stopped "$1"; }
-has_no_lease() { paxctl status | grep -q '^lease *ENDED'; }
+is_stopping() { grep -qE '^(State:.T|ShdPnd:.*[4-7c-f]....$)' "/proc/$(cat "$work/hold.$1.owner")/status"; }
+is_paused() { has_said "$1" 'paused for up to 5 minutes' && is_stopping "$1"; }
 fail_voter() { echo 'the disk is full' | tr '\n' '\0' >"${PAXSHM_SOCKET%/*}/voter-failure"; }
 
-# exits LABEL STATUS [PATTERN]: waits for that paxctl, and checks its exit status and its messages.
-exits() {
+# hold_exits LABEL STATUS [PATTERN]: waits for that paxctl, and checks its exit status and its messages.
+hold_exits() {
 	wait "$(cat "$work/hold.$1.holder")" 2>/dev/null
 	status=$?
 	[ $status = "$2" ] && has_said "$1" "${3:-}" || fail "$1 exits with $status: $(cat "$work/$1.said")"
 }
 
-every_form_of_lock_outlasts_a_stall() {
+test_every_form_of_lock_outlasts_a_stall() {
 	begin outlasts
-	start plain paxctl lock plain
-	start permit paxctl lock -j 2 permit
-	start files paxctl lock --file "$work/a" --also "$work/b"
-	start once paxctl once "$work/done"
-	start nested paxctl lock outer -- paxctl lock inner
-	start early paxctl lock early
-	start shares paxctl lock shares --then-shared "touch $work/shared"
+	launch plain paxctl lock plain
+	launch permit paxctl lock -j 2 permit
+	launch files paxctl lock --file "$work/a" --also "$work/b"
+	launch once paxctl once "$work/done"
+	launch nested paxctl lock outer -- paxctl lock inner
+	launch early paxctl lock early
+	launch shares paxctl lock shares --then-shared "touch $work/shared"
 	paxctl lock plain -- true &
 	waiter=$!
 	stall STOP
@@ -63,66 +49,66 @@ every_form_of_lock_outlasts_a_stall() {
 	wait $waiter || fail 'the waiter has failed'
 }
 
-some_commands_are_terminated() {
+test_commands_that_cannot_be_paused_are_terminated() {
 	begin ends
 	ln -s "$(command -v timeout)" "$work/srun"
-	start launcher paxctl lock launcher -- sh -c 'shift; "$0" 600 "$@"' "$work/srun"
-	start unwilling paxctl lock --no-pause unwilling
-	start name paxctl run name
-	start over.unwilling paxctl lock over.unwilling -- paxctl lock --no-pause inner
-	start over.name paxctl lock over.name -- paxctl run inner
+	launch launcher paxctl lock launcher -- sh -c 'shift; "$0" 600 "$@"' "$work/srun"
+	launch unwilling paxctl lock --no-pause unwilling
+	launch name paxctl run name
+	launch over.unwilling paxctl lock over.unwilling -- paxctl lock --no-pause inner
+	launch over.name paxctl lock over.name -- paxctl run inner
 	echo 'shift; trap "echo graceful >&2; exit" TERM; "$@" & wait' >"$work/aprun"
-	start script paxctl lock script -- sh "$work/aprun" # a script that is named like Cray's launcher
-	start cancelled paxctl lock cancelled
-	start finished paxctl lock finished
+	launch script paxctl lock script -- sh "$work/aprun" # a script that is named like Cray's launcher
+	launch cancelled paxctl lock cancelled
+	launch finished paxctl lock finished
 	mkfifo "$work/full" && exec 3<>"$work/full" && dd if=/dev/zero of="$work/full" oflag=nonblock 2>/dev/null
 	hold mute paxctl lock mute 2>&3 # this paxctl blocks when it reports the pause to the full pipe
 	mute=$holder
-	start warned paxctl lock warned -- sh -c 'shift; trap "echo warned >&2" TERM; "$@" & while :; do wait; done' sh
+	launch warned paxctl lock warned -- sh -c 'shift; trap "echo warned >&2" TERM; "$@" & while :; do wait; done' sh
 	kill "$holder"
 	until_true 'the command gets SIGTERM' has_said warned warned
 	stall STOP
-	exits launcher 70 'would not stop what srun has launched'
-	exits unwilling 70
-	exits name 70
-	exits over.unwilling 70 'an inner paxctl with --no-pause'
-	exits over.name 70 'an inner paxctl run'
-	exits script 70 graceful
-	exits warned 70
+	hold_exits launcher 70 'would not stop what srun has launched'
+	hold_exits unwilling 70
+	hold_exits name 70
+	hold_exits over.unwilling 70 'an inner paxctl with --no-pause'
+	hold_exits over.name 70 'an inner paxctl run'
+	hold_exits script 70 graceful
+	hold_exits warned 70
 	for label in cancelled finished; do until_true "$label is paused" is_paused $label; done
 	until_true 'the lease ends' has_no_lease
 	kill "$(cat "$work/hold.cancelled.holder")"
-	exits cancelled 143
-	until_true 'mute is paused' is_stopped mute
+	hold_exits cancelled 143
+	until_true 'mute is paused' is_stopping mute
 	kill "$mute"
-	until_true 'paxctl ends although its output is blocked' sh -c "! grep '^State:.[^Z]' /proc/$mute/status"
+	until_true 'paxctl ends although its output is blocked' has_ended "$mute"
 	kill -KILL "$(cat "$work/hold.finished.owner")"
-	exits finished 137
+	hold_exits finished 137
 }
 
-a_failure_of_the_voter_is_told_instead_of_a_pause() {
+test_a_failure_of_the_voter_is_told_instead_of_a_pause() {
 	begin fails
-	start default paxctl lock default
-	start never paxctl lock --no-pause never
-	start service paxctl run service
-	start always paxctl lock --pause always
+	launch default paxctl lock default
+	launch never paxctl lock --no-pause never
+	launch service paxctl run service
+	launch always paxctl lock --pause always
 	stall STOP
 	fail_voter
-	for label in default never service; do exits $label 70 'cannot run .* voter: the disk is full'; done
+	for label in default never service; do hold_exits $label 70 'cannot run .* voter: the disk is full'; done
 	is_explained "$work/default.said"
 	until_true 'paxctl status has the reason' sh -c 'paxctl status | grep "^cause.*the disk is full"'
 	stall CONT
 	let_go always || fail "--pause does not wait: $(cat "$work/always.said")"
 }
 
-a_failure_of_the_voter_ends_a_pause() {
+test_a_failure_of_the_voter_ends_a_pause() {
 	begin later
-	start later paxctl once "$work/never"
+	launch later paxctl once "$work/never"
 	stall STOP
 	until_true 'the command is paused' is_paused later
 	until_true 'the lease ends' has_no_lease
 	fail_voter
-	exits later 70 'the disk is full'
+	hold_exits later 70 'the disk is full'
 	! has_said later continues || fail 'a terminated command is said to continue'
 }
 
@@ -133,7 +119,7 @@ has_own_code() {
 }
 
 # Runs paxctl from a FUSE mount that then hangs. Each open of a file there drops its cached pages, even locked ones.
-a_guard_acts_while_its_own_file_system_hangs() {
+test_a_guard_acts_while_its_own_file_system_hangs() {
 	mkdir "$work/installed" "$work/mounted" && cp "$BUILD/paxctl" "$work/installed"
 	cp "$(ldd "$BUILD/paxctl" | awk '/libc\.so/ { print $3 }')" "$work/installed"
 	bindfs -f "$work/installed" "$work/mounted" 2>/dev/null &
@@ -144,9 +130,9 @@ a_guard_acts_while_its_own_file_system_hangs() {
 	export PAXSHM_NO_STARTER=1 # the starter below must be the only one
 	begin hangs
 	for label in resident hung; do
-		start $label env LD_LIBRARY_PATH="$work/mounted" "$work/mounted/paxctl" lock $label -- \
+		launch $label env LD_LIBRARY_PATH="$work/mounted" "$work/mounted/paxctl" lock $label -- \
 			env -u LD_LIBRARY_PATH sh -c 'shift; exec "$@"' sh
-		guard=$(ps -o ppid= -p "$owner" | xargs)
+		guard=$(parent_of "$owner")
 		for pid in $holder $guard; do until_true 'the code is copied' has_own_code "$pid"; done
 	done
 	"$work/mounted/paxctl" register --kill --pid "$(cat "$work/hold.resident.owner")" watched >/dev/null
@@ -155,14 +141,14 @@ a_guard_acts_while_its_own_file_system_hangs() {
 	"$work/mounted/paxctl" starter &
 	starter=$!
 	until_true 'the starter runs' paxctl alive "paxshm.starter/0/$(own_host)"
-	start remote paxctl lock remote -- paxctl exec --host "$(own_host)"
-	until_true 'the proxy copies its code' has_own_code "$(ps -o ppid= -p "$owner" | xargs)"
+	launch remote paxctl lock remote -- paxctl exec --host "$(own_host)"
+	until_true 'the proxy copies its code' has_own_code "$(parent_of "$owner")"
 	let_go remote
 	kill "$starter"
 	for file in "$work"/mounted/*; do : <"$file"; done
 	kill -STOP "$1"
 	kill -KILL "$guard"
-	until_true 'paxctl ends with its guard' sh -c "! grep -s '^State:.[^Z]' /proc/$holder/status"
+	until_true 'paxctl ends with its guard' has_ended "$holder"
 	stall STOP
 	until_true 'the command is paused' is_paused resident
 	stall CONT
@@ -171,11 +157,5 @@ a_guard_acts_while_its_own_file_system_hangs() {
 	umount -l "$work/mounted"
 }
 
-add_host n1 10.9.0.11
-
-set -- every_form_of_lock_outlasts_a_stall some_commands_are_terminated \
-	a_failure_of_the_voter_is_told_instead_of_a_pause a_failure_of_the_voter_ends_a_pause \
-	a_guard_acts_while_its_own_file_system_hangs
-check_cases "$@"
-run_cases "$@"
-exit $bad
+nodes n1
+run_cases

@@ -4,21 +4,12 @@
 # `make check-long` also runs this with 0.4.0 and 0.5.0, whose jobs can still join.
 # shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/old_release.sh
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
-new_path=$PATH
-
 # job_of RELEASE HOST LABEL: starts a job of that release ("new" or "old") that holds a lock.
-job_of() {
-	[ "$1" = new ] || PATH=$old/build:$PATH
-	job "$2" both "$3"
-	inside "$3" hold "$3" paxctl lock "key.$3"
-	PATH=$new_path
-}
+job_of() { if [ "$1" = old ]; then of_old job_of new "$2" "$3"; else job "$2" both "$3" && holds "$3" "key.$3"; fi; }
 
-add_host n1 10.9.0.11
-add_host n2 10.9.0.12
+nodes n1 n2
 
 job_of old n1 0
 inside 0 paxctl value next 0
@@ -30,7 +21,7 @@ for next in 'new n2 end' 'old n1 end' 'new n2 kill' 'old n1 kill'; do
 	job_of "$1" "$2" $turn
 	rises $turn
 	let_go $before || fail 'a job has lost its lock'
-	if [ "$3" = end ]; then end_job $before; else signal_job $before KILL; fi
+	if [ "$3" = end ]; then end_job $before; else kill_job $before; fi
 	[ "$(inside $turn paxctl count -w 60 next)" = $before ] || fail 'the counter is lost'
 	has_voter_on both "$2" || fail "the roster: $(roster both)"
 done

@@ -2,39 +2,35 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests the advice in a pool whose table is full, and the manual's recipe for a larger pool.
 # shellcheck disable=SC2016,SC2046,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
 has_advice() { ! inside "$1" paxctl lock "$(printf %0250d 0)" -- true 2>"$work/said" && grep -q -e "$2" "$work/said"; }
 
-a_table_that_a_killed_job_has_filled_needs_no_new_pool() {
-	serve n1 filled --locks 64 --lease 20
-	await_log n1.filled serving
+test_a_table_that_a_killed_job_has_filled_needs_no_new_pool() {
+	start_pool n1 filled --locks 64 --lease 20
 	job n1 filled filler
 	job n1 filled next
 	n=0
 	until has_advice next --force; do
-		inside filler hold "filler$((n += 1))" env JOB=filler paxctl lock "$(printf %0250d $n)" || return
+		inside filler hold "filler$((n += 1))" paxctl lock "$(printf %0250d $n)" || return
 	done
-	signal_job filler STOP
-	signal_job filler KILL
+	kill_job filler
 	until_true 'the advice is to wait' has_advice next 'wait .* does not answer.* will be released in'
 	! grep -e --force "$work/said" || fail 'paxctl lock advises a new pool'
 	! inside next paxctl status | grep -e --force || fail 'paxctl status advises a new pool'
 	until_true 'there is room again' inside next paxctl lock "$(printf %0250d 0)" -- true
 }
 
-the_recipe_copies_all_values_or_names_the_others() {
+test_the_recipe_copies_all_values_or_names_the_others() {
 	has_json && has_programs 'the copy of values' jq python3 || return 0
-	export PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1 PAXSHM_QUIET=1
-	python3 -c 'import paxshm' 2>/dev/null || { not_tried 'the copy of values (make python)' && return; }
-	cd "$work" || exit 1
+	export PAXSHM_QUIET=1
+	has_python 'the copy of values' || return 0
 	task n1 small paxctl job -- sh -ec 'for key in next "a b" -n "back\\slash" "$HOME/größe"; do
 			paxctl value -- "$key" "-${#key} \\n"; done
 		python3 -c "import paxshm
 with paxshm.Lock(\"binary\") as lock: lock.set_value(b\"a\\0b\")"' || fail 'the values are not set'
 	printed docs/paxshm-pool.7 '.SH LIMITS' .SH | sed "s/\\\\(aq/'/g; s/\\\\e/\\\\/g" >recipe
-	task n1 small sh -c 'cd "$work" && . ./recipe' >copied 2>&1
+	task n1 small sh -c 'cd "$0" && . ./recipe' "$PWD" >copied 2>&1
 	[ "$(grep 'not copied' copied)" = 'not copied: binary' ] || fail "the recipe says: $(cat copied)"
 	for pool in small larger; do
 		task n1 $pool paxctl job -- sh -c 'for key in next "a b" -n "back\\slash" "$HOME/größe"; do
@@ -44,9 +40,5 @@ with paxshm.Lock(\"binary\") as lock: lock.set_value(b\"a\\0b\")"' || fail 'the 
 	lists larger '^locks 65536' || fail "the pool is not larger: $(roster larger | grep -v ^key)"
 }
 
-add_host n1 10.9.0.11
-
-set -- a_table_that_a_killed_job_has_filled_needs_no_new_pool the_recipe_copies_all_values_or_names_the_others
-check_cases "$@"
-run_cases "$@"
-exit $bad
+nodes n1
+run_cases

@@ -3,23 +3,15 @@
 # Tests the end of a job script that uses its pool itself: its named programs end, and its agent outlasts all other
 # programs. No batch system kills what the script leaves. CASE=NAME runs one case.
 # shellcheck disable=SC2016,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
-export PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
-python=$(python3 -c 'import paxshm, sys; print(sys.executable)') || skip 'job scripts in Python (make python)'
+has_python 'job scripts in Python' || skip_rest
 export python
 
-add_host n1 10.9.0.11
-add_host n2 10.9.0.12
+nodes n1 n2
 
-# begin POOL: starts a server whose lease is longer than any wait, and sets $here to a new directory.
-begin() {
-	pool=$1
-	export here="$work/case.$1"
-	mkdir "$here"
-	serve n2 "$pool" --lease 600 && await_log "n2.$pool" serving
-}
+# begin POOL: starts a server whose lease is longer than any wait, and exports the case's directory as $here.
+begin() { export here="$PWD" && start_pool n2 "$1" --lease 600; }
 
 # script TEXT: runs the text in $here, as Slurm runs a job script.
 script() {
@@ -54,13 +46,11 @@ END
 other() { task n2 "$pool" paxctl "$@"; }
 appears() { until_true "$1 appears" test -e "$here/$1"; }
 is_free() { other run -w 20 "$1" -- true || fail "the name $1 outlasts the script"; }
-processes() { grep -lsxz "JOB=$pool" /proc/[0-9]*/environ | cut -d/ -f3; }
-no_process_is_left() { [ -z "$(processes)" ]; }
-stop_agent() { agent=$(processes | xargs ps -o pid=,args= -p | awk '/--job/ { print $1 }') && kill -s STOP "$agent"; }
+stop_agent() { agent=$(job_processes "$pool" | xargs ps -o pid=,args= -p | awk '/--job/ { print $1 }') && kill -s STOP "$agent"; }
 has_requests() { on n1 ss -Hxlp | grep "?.*pid=$agent," | grep -q "LISTEN *$1 "; }
 
 # The agent terminates the service when the script exits. Only then does the worker take its lock.
-a_worker_keeps_the_lock_that_it_takes_as_the_script_exits() {
+test_a_worker_keeps_the_lock_that_it_takes_as_the_script_exits() {
 	begin worker
 	python_script 'service("trap \"touch exits\" TERM")
 worker("""with paxshm.Lock("first"): touch("joined")
@@ -74,10 +64,10 @@ wait_for("joined")'
 	touch "$here/end"
 	appears released
 	other lock -w 20 data -- true || fail 'the release has reached no agent'
-	until_true 'the agent ends after the worker' no_process_is_left
+	until_true 'the agent ends after the worker' job_is_gone "$pool"
 }
 
-named_programs_end_although_a_lock_is_held() {
+test_named_programs_end_although_a_lock_is_held() {
 	begin held
 	python_script 'paxshm.ensure("server", [sys.executable, __file__, """with paxshm.Lock("database"):
     touch("serves"), time.sleep(600)"""], timeout=60)
@@ -89,7 +79,7 @@ wait_for("serves"), wait_for("holds")'
 }
 
 # The program of `run` has a session of its own besides its guard's, and counts its signals.
-each_kind_of_named_program_gets_one_sigterm() {
+test_each_kind_of_named_program_gets_one_sigterm() {
 	begin kinds
 	cat >"$here/count.py" <<-'END'
 		import signal, sys, time, paxshm
@@ -113,11 +103,11 @@ each_kind_of_named_program_gets_one_sigterm() {
 		is_free $name
 		[ "$(grep -c TERM "$here/$name")" = 1 ] || fail "the program of $name: $(cat "$here/$name")"
 	done
-	until_true 'the job ends' no_process_is_left
+	until_true 'the job ends' job_is_gone "$pool"
 	[ ! -e "$here/standby" ] || fail 'a standby has started its program after the end of its job'
 }
 
-a_process_that_has_only_registered_keeps_its_name() {
+test_a_process_that_has_only_registered_keeps_its_name() {
 	begin registered
 	script '"$python" "$work/script.py" "paxshm.register(\"own\", \"x\"), wait_for(\"end\")" &
 		until [ -e end ]; do sleep 0.1; done &
@@ -130,13 +120,13 @@ a_process_that_has_only_registered_keeps_its_name() {
 	for name in own watched; do is_free $name; done
 }
 
-a_script_that_has_registered_itself_is_not_terminated() {
+test_a_script_that_has_registered_itself_is_not_terminated() {
 	begin itself
 	script 'paxctl register --kill itself; exec paxctl alive itself'
 	is_free itself
 }
 
-a_forked_child_does_not_hide_the_exit() {
+test_a_forked_child_does_not_hide_the_exit() {
 	begin forks
 	python_script 'service()
 if not os.fork(): wait_for("end"), os._exit(0)'
@@ -144,7 +134,7 @@ if not os.fork(): wait_for("end"), os._exit(0)'
 }
 
 # join() exports the agent's socket. A helper that has only this variable keeps the agent, unless the job ends.
-a_helper_without_a_session_does_not_outlast_the_script() {
+test_a_helper_without_a_session_does_not_outlast_the_script() {
 	begin helper
 	joins='paxshm.join(os.environ.pop("PAXSHM_POOL")), paxshm.lookup("x")
 os.symlink(os.environ["PAXSHM_SOCKET"], "socket")
@@ -152,27 +142,14 @@ worker("""wait_for("locks")
 with paxshm.Lock("k"): touch("locked")""")'
 	CODE=$joins script '"$python" "$work/script.py" "$CODE"; [ -e socket ]; touch locks'
 	appears locked
-	until_true 'the agent ends after the helper' no_process_is_left
+	until_true 'the agent ends after the helper' job_is_gone "$pool"
 	rm "$here/socket" "$here/locks"
 	python_script "$joins"
 	[ ! -e "$here/socket" ] || fail 'the agent outlasts the script'
 }
 
-# The agent is stopped until the script and then another program have announced their exit.
-a_later_exit_does_not_let_the_script_go() {
-	begin later
-	python_script 'service("trap \"sleep 0.5; kill -0 $SLURM_TASK_PID && touch waited; exit\" TERM")
-worker("""paxshm.lookup("service"), touch("joined"), wait_for("second")""")
-wait_for("first")' &
-	appears joined && stop_agent
-	touch "$here/first" && until_true 'the script exits' has_requests 1
-	touch "$here/second" && until_true 'the worker exits' has_requests 2
-	kill -s CONT "$agent"
-	wait $! && [ -e "$here/waited" ] || fail 'the script has not waited for the end of its service'
-}
-
 # The agent is stopped until the script has asked why it waits.
-a_question_that_was_given_up_is_no_exit() {
+test_a_question_that_was_given_up_is_no_exit() {
 	begin late
 	mkfifo "$here/go"
 	script 'paxctl ensure service -- sleep 600; echo $$ >pid; cat go
@@ -185,7 +162,7 @@ a_question_that_was_given_up_is_no_exit() {
 }
 
 # The script connects once more, and asks before it reads its admission, as the library does after five seconds.
-a_question_that_crosses_the_admission_is_no_exit() {
+test_a_question_that_crosses_the_admission_is_no_exit() {
 	begin crosses
 	python_script 'service()
 def peer(fd):
@@ -198,7 +175,7 @@ assert paxshm.lookup("service")'
 }
 
 # The agent is ready at once, but the script that has started it reads so only after its question.
-a_question_of_the_agents_parent_is_no_exit() {
+test_a_question_of_the_agents_parent_is_no_exit() {
 	begin parent
 	printf '%s\n' '#!/bin/sh' 'cd "$here" && echo >>starts && exec 4<&0' \
 		'paxshmd "$@" <&4 | { until [ -s said ]; do sleep 0.1; done; cat; } &' >"$here/slow" && chmod +x "$here/slow"
@@ -206,7 +183,7 @@ a_question_of_the_agents_parent_is_no_exit() {
 	[ "$(wc -l <"$here/starts")" = 1 ] || fail 'the first agent has left'
 }
 
-unloading_the_library_is_no_exit() {
+test_unloading_the_library_is_no_exit() {
 	begin unloads
 	python_script 'import ctypes, _ctypes
 service()
@@ -216,7 +193,7 @@ _ctypes.dlclose(library._handle)
 assert paxshm.lookup("service")'
 }
 
-paxctl_job_names_a_holder_that_its_command_leaves() {
+test_paxctl_job_names_a_holder_that_its_command_leaves() {
 	begin left
 	for mode in --exclusive --shared; do
 		script 'PAXSHM_QUIET=1 paxctl job -- sh -c "paxctl lock '"$mode k$mode"' -- sh -c \"echo \\\$\\\$ >pid; exec sleep 600\" 2>/dev/null &
@@ -229,14 +206,19 @@ paxctl_job_names_a_holder_that_its_command_leaves() {
 	[ ! -s "$here/said" ] || fail "of a named program, which it stops, paxctl job says: $(cat "$here/said")"
 }
 
-set -- a_worker_keeps_the_lock_that_it_takes_as_the_script_exits named_programs_end_although_a_lock_is_held \
-	each_kind_of_named_program_gets_one_sigterm a_process_that_has_only_registered_keeps_its_name \
-	a_script_that_has_registered_itself_is_not_terminated a_forked_child_does_not_hide_the_exit \
-	a_question_that_was_given_up_is_no_exit a_helper_without_a_session_does_not_outlast_the_script \
-	a_question_that_crosses_the_admission_is_no_exit a_question_of_the_agents_parent_is_no_exit \
-	unloading_the_library_is_no_exit paxctl_job_names_a_holder_that_its_command_leaves
-check_cases "$@" a_later_exit_does_not_let_the_script_go
-run_cases "$@"
+# The agent is stopped until the script and then another program have announced their exit.
+test_a_later_exit_does_not_let_the_script_go() {
+	begin later
+	python_script 'service("trap \"sleep 0.5; kill -0 $SLURM_TASK_PID && touch waited; exit\" TERM")
+worker("""paxshm.lookup("service"), touch("joined"), wait_for("second")""")
+wait_for("first")' &
+	appears joined && stop_agent
+	touch "$here/first" && until_true 'the script exits' has_requests 1
+	touch "$here/second" && until_true 'the worker exits' has_requests 2
+	kill -s CONT "$agent"
+	wait $! && [ -e "$here/waited" ] || fail 'the script has not waited for the end of its service'
+}
+
 # This case runs alone, because it must end within the six seconds for which an exiting script waits for its agent.
-[ -n "${CASE:-}" ] || run_cases a_later_exit_does_not_let_the_script_go
-exit $bad
+cases_alone=a_later_exit_does_not_let_the_script_go
+run_cases

@@ -4,33 +4,19 @@
 # advance. The supervisors are the guard, its foreground process, the watcher and the proxy of exec. Each case has a
 # pool with one job. All cases run at once; CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 needs 'the system calls of supervisors' strace
 strace -o /dev/null true 2>/dev/null || skip 'the system calls of supervisors (strace does not work)'
 
 # begin POOL: creates the pool and one job, whose agent the rest of the case uses. It also copies a locale for the case.
 begin() {
-	pool=$1
-	serve n1 "$pool" --lease 4
-	await_log "n1.$pool" serving
-	stop "n1.$pool"
-	job n1 "$pool" "$pool"
-	PAXSHM_SOCKET=$(cat "$work/$pool/socket")
-	export PAXSHM_SOCKET
+	create_pool n1 "$1" --lease 4 && job n1 "$1" "$1" && enter "$1"
 	locale=$work/$pool/own.utf8
 	cp -rL /usr/lib/locale/C.utf8 "$locale" 2>/dev/null || mkdir "$locale"
 }
 
 # in_locale COMMAND…: replaces a background shell by the command, which gets the case's locale.
 in_locale() { exec env LOCPATH="$work/$pool" LC_ALL=own.utf8 "$@"; }
-
-# stall STOP|CONT: stops or continues the processes that use the pool's directory, so that no lease is renewed.
-stall() { kill -s "$1" "$(parent_of "$(owner_pid "$pool")")" "$(owner_pid "$pool")"; }
-parent_of() { ps -o ppid= -p "$1" | xargs; }
-has_no_lease() { paxctl status | grep -q '^lease *ENDED'; }
-is_stopped() { grep -q '^State:.T' "/proc/$1/status"; }
-is_gone() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
 
 # The command writes its pid and that of its child to a file. It uses no locale.
 echo 'LC_ALL=C sleep 600 & echo $$ $! >"$1.new"; LC_ALL=C mv "$1.new" "$1"; wait' >"$work/command"
@@ -64,7 +50,7 @@ check_trace() {
 	[ "$bad" = 0 ] || exit 1
 }
 
-the_guard_pauses_its_command() {
+test_the_guard_pauses_its_command() {
 	begin guard
 	in_locale paxctl lock k -- sh "$work/command" "$work/$pool/pids" &
 	await_command
@@ -75,7 +61,7 @@ the_guard_pauses_its_command() {
 	until_true "the command's child is paused" is_stopped "$child"
 }
 
-the_foreground_process_kills_what_its_guard_has_left() {
+test_the_foreground_process_kills_what_its_guard_has_left() {
 	begin foreground
 	in_locale paxctl lock k -- sh "$work/command" "$work/$pool/pids" &
 	foreground=$!
@@ -83,11 +69,11 @@ the_foreground_process_kills_what_its_guard_has_left() {
 	trace "$foreground"
 	kill -KILL "$(parent_of "$command")"
 	check_trace "$child, SIGKILL"
-	until_true "the command's child is killed" is_gone "$child"
+	until_true "the command's child is killed" has_ended "$child"
 }
 
 # The watcher pauses a program only after a suspension, so it is stopped until the lease has ended.
-the_watcher_pauses_its_program() {
+test_the_watcher_pauses_its_program() {
 	begin watcher
 	sleep 600 &
 	program=$!
@@ -103,7 +89,7 @@ the_watcher_pauses_its_program() {
 }
 
 # A stopped caller does not renew its command's deadline.
-the_proxy_pauses_its_command() {
+test_the_proxy_pauses_its_command() {
 	export PAXSHM_NO_STARTER=1
 	begin proxy
 	in_locale paxctl starter &
@@ -118,11 +104,9 @@ the_proxy_pauses_its_command() {
 }
 
 has_started() { [ "$(wc -l <"$work/$pool/starts")" -ge "$1" ]; }
-descriptors() { find "/proc/$1/fd" -mindepth 1 | wc -l; }
-has_at_most() { [ "$(descriptors "$1")" -le "$2" ]; }
 
 # After `stop --next`, the guard acquires its name again and restarts the program without a delay.
-a_hundred_restarts_leak_no_descriptor() {
+test_a_hundred_restarts_leak_no_descriptor() {
 	begin restarts
 	paxctl run --restart server -- sh -c 'echo $PPID >>"$0"; exec sleep 600' "$work/$pool/starts" &
 	for start in $(seq 101); do
@@ -132,13 +116,8 @@ a_hundred_restarts_leak_no_descriptor() {
 		[ "$start" = 101 ] || paxctl stop --next server >/dev/null || fail 'paxctl stop has failed'
 	done
 	[ "$(sort -u "$work/$pool/starts" | wc -l)" = 1 ] || fail 'the program has had several guards'
-	eventually has_at_most "$guard" "$before" || fail "the guard had $before descriptors, and has $(descriptors "$guard")"
+	eventually has_at_most_descriptors "$guard" "$before" || fail "the guard had $before descriptors, and has $(descriptors "$guard")"
 }
 
-add_host n1 10.9.0.11
-
-set -- the_guard_pauses_its_command the_foreground_process_kills_what_its_guard_has_left \
-	the_watcher_pauses_its_program the_proxy_pauses_its_command a_hundred_restarts_leak_no_descriptor
-check_cases "$@"
-run_cases "$@"
-exit $bad
+nodes n1
+run_cases

@@ -4,7 +4,6 @@
 # faulty journals, a full disk, a partition, `paxctl serve` and --force. Each case has its own pool and mostly waits, so
 # all cases run at once. CASE=NAME runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
 LEASE=4
@@ -12,7 +11,7 @@ KEY=/scratch/projects/climate/ensemble-0042/member-017/restart/atmosphere.nc
 
 # ---- without a server ----
 
-the_variable_is_the_whole_setup() {
+test_the_variable_is_the_whole_setup() {
 	for reader in ls status "value $KEY" 'lookup name'; do
 		# shellcheck disable=SC2086
 		(refuses 69 '^paxctl: there is no pool in .* yet' n1 env PAXSHM_POOL=mine setsid -w paxctl $reader && exit $bad) &
@@ -39,7 +38,7 @@ the_variable_is_the_whole_setup() {
 	refuses 125 'there is no pool in' n1 env PAXSHM_POOL=mine paxctl job --join mien -- true
 }
 
-the_commands_of_one_task_share_one_agent() {
+test_the_commands_of_one_task_share_one_agent() {
 	task n1 shared sh -ec 'for i in $(seq 100); do paxctl once "$0/$i" -- sh -c "paxctl status | grep ^agent"; done
 		paxctl run server -- sh -c "paxctl publish here && paxctl status | grep ^agent"
 		sleep 600 & paxctl register --pid $! sleeper && paxctl status | grep ^agent && paxctl unregister sleeper; kill $!' \
@@ -50,7 +49,7 @@ the_commands_of_one_task_share_one_agent() {
 }
 
 # Named programs end with their job. A standby of that job must not start its program, but another job's must.
-names_end_with_their_job() {
+test_names_end_with_their_job() {
 	job h1 ending stays
 	task n1 ending paxctl job -- sh -ec 'paxctl ensure plain -- sleep 600
 		paxctl ensure --restart permanent -- sleep 600
@@ -83,7 +82,7 @@ names_end_with_their_job() {
 runs_on() { inside "$1" paxctl lookup "$2" | grep -q "$3"; }
 
 # A command holds a lock while the job that runs the voter goes away, in five different ways.
-locks_outlast_the_job_that_has_the_voter() {
+test_locks_outlast_the_job_that_has_the_voter() {
 	next=0
 	for way in ends is_killed is_frozen hangs loses_its_node; do
 		job lost moves "$way"
@@ -93,10 +92,10 @@ locks_outlast_the_job_that_has_the_voter() {
 		inside "holds.$way" hold "$way" paxctl lock "$KEY"
 		case $way in
 		ends) end_job ends ;;
-		is_killed) signal_job is_killed KILL ;;
+		is_killed) kill_job is_killed ;;
 		is_frozen) signal_job is_frozen STOP ;;
 		hangs) kill -STOP "$(pgrep -P "$(pgrep -x -P "$(owner_pid moves)" paxshmd)")" ;; # the voter's agent
-		loses_its_node) ip link set lost down && signal_job loses_its_node KILL ;;
+		loses_its_node) ip link set lost down && kill_job loses_its_node ;;
 		esac
 		[ "$(inside "holds.$way" paxctl count -w 60 next)" = $next ] || fail "$way: the counter is not at $next"
 		next=$((next + 1))
@@ -115,22 +114,20 @@ locks_outlast_the_job_that_has_the_voter() {
 }
 
 # The pool's owner is stopped. The voter must then increment a counter only up to the limit that the owner last allowed.
-a_voter_whose_owner_is_stopped_gives_no_number() {
+test_a_voter_whose_owner_is_stopped_gives_no_number() {
 	job n1 limit former
 	job n2 limit latter
 	inside former paxctl value next 0
 	owner=$(owner_pid limit)
-	follower=$(ps -o ppid= -p "$owner")
-	# shellcheck disable=SC2086
-	kill -STOP $follower "$owner"
+	follower=$(parent_of "$owner")
+	kill -STOP "$follower" "$owner"
 	(until [ -e "$work/enough" ]; do inside former paxctl count -w 1 next; done >"$work/numbers.1" 2>/dev/null) &
 	counts=$!
 	until has_voter_on limit n2; do inside latter paxctl count -w 1 next 2>/dev/null; done >"$work/numbers.2"
 	for _ in 1 2 3 4 5; do inside latter paxctl count -w 60 next; done >>"$work/numbers.2"
 	: >"$work/enough"
 	wait $counts
-	# shellcheck disable=SC2086
-	kill -CONT $follower "$owner"
+	kill -CONT "$follower" "$owner"
 	twice=$(sort "$work"/numbers.* | uniq -d | xargs)
 	[ -z "$twice" ] || fail "given twice: $twice"
 	end_job former
@@ -138,7 +135,7 @@ a_voter_whose_owner_is_stopped_gives_no_number() {
 }
 
 # The pool's owner is stopped for longer than a lease, as if its file system hung.
-a_command_can_wait_for_the_lease() {
+test_a_command_can_wait_for_the_lease() {
 	serve h1 stalls --lease $LEASE
 	await_log h1.stalls 'with a lease below 30 s, jobs may lose their locks'
 	stop h1.stalls
@@ -160,7 +157,7 @@ a_command_can_wait_for_the_lease() {
 	end_job patient
 }
 
-a_faulty_journal_is_never_a_new_start() {
+test_a_faulty_journal_is_never_a_new_start() {
 	job n1 damaged counts
 	file=$(journal damaged)
 	inside counts paxctl value next 0
@@ -186,9 +183,8 @@ a_faulty_journal_is_never_a_new_start() {
 	refuses 69 'roster.* are gone' n1 env PAXSHM_POOL=damaged setsid -w paxctl lock k -- true
 }
 
-the_jobs_of_a_pool_that_was_removed_are_told() {
-	serve h1 removed --lease $LEASE
-	await_log h1.removed serving
+test_the_jobs_of_a_pool_that_was_removed_are_told() {
+	start_pool h1 removed --lease $LEASE
 	job n1 removed orphan
 	rm -r "$HOME/.paxshm/removed"
 	await_log orphan 'directory .*/removed was removed'
@@ -196,7 +192,7 @@ the_jobs_of_a_pool_that_was_removed_are_told() {
 	: >"$work/orphan/end"
 }
 
-a_pool_outlasts_a_full_disk() {
+test_a_pool_outlasts_a_full_disk() {
 	disk=$work/small
 	mkdir "$disk" && on n1 mount -t tmpfs -o size=8m small "$disk"
 	job n1 "$disk/pool" filler
@@ -213,13 +209,12 @@ a_pool_outlasts_a_full_disk() {
 
 # ---- paxctl serve ----
 
-jobs_share_locks_and_know_each_other_by_name() {
-	serve h1 names
-	await_log h1.names serving
+test_jobs_share_locks_and_know_each_other_by_name() {
+	start_pool h1 names
 	job n1 names first
 	job n1 names second
 	job n2 names third
-	inside second paxctl lock k -- cat "$work/third/end" &
+	holds second
 	until_true "the lock is held" is_held third k
 	is_taken 'the lock of another job' inside third paxctl lock -n k
 	name=$(inside second paxctl status | sed -n 's/^host *\([^ ]*\) .*/\1/p')
@@ -233,7 +228,8 @@ jobs_share_locks_and_know_each_other_by_name() {
 	wait $receiver
 	grep -q hello "$work/received" || fail "the message to pid:n1 was lost"
 	until_true "the voter logs the address of n2" \
-		grep -q 'event=guest.linked .*name=n2 address=10.9.0.12:' "$HOME/.paxshm/names/log.voter"
+		voter_logged names 'event=guest.linked .*name=n2 address=10.9.0.12:'
+	let_go second
 	end_job third
 	end_job second
 	end_job first
@@ -247,14 +243,14 @@ jobs_share_locks_and_know_each_other_by_name() {
 }
 
 # An NFS client caches that the pool's directory is missing, until it is forced to ask the server about the parent.
-a_job_that_comes_before_the_server_asks_the_file_server_again() {
+test_a_job_that_comes_before_the_server_asks_the_file_server_again() {
 	strace -o /dev/null true 2>/dev/null || { not_tried 'cached lookups (strace does not work here)' && return; }
 	mkdir -p "$HOME/.paxshm"
 	refuses 125 'there is no pool in' n1 strace -f -s 999 -e trace=statx -o "$work/calls" paxctl job --join early -- true
 	[ "$(grep -c "\"$HOME/.paxshm\", AT_STATX_FORCE_SYNC" "$work/calls")" -ge 2 ] || fail "not at each try"
 }
 
-servers_follow_each_other() {
+test_servers_follow_each_other() {
 	serve h1 twice --ports 7000
 	serve h2 twice --ports 7000
 	await_log h1.twice serving
@@ -270,30 +266,23 @@ servers_follow_each_other() {
 }
 
 # The old owner is stopped, as if the home directory hung, while its agent and its job keep running.
-a_voter_that_does_not_read_the_roster_renews_no_lease() {
-	serve h1 hangs --lease $LEASE
-	await_log h1.hangs serving
+test_a_voter_that_does_not_read_the_roster_renews_no_lease() {
+	start_pool h1 hangs --lease $LEASE
 	job n1 hangs blind
 	keep_touching blind "$KEY" "$work/blind/holds"
-	follower=$(inside blind paxctl status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p' | xargs ps -o ppid= -p | xargs ps -o ppid= -p)
-	# shellcheck disable=SC2086
-	kill -STOP $follower "${owner:=$(owner_pid hangs)}"
-	serve h2 hangs --force --lease $LEASE
-	await_log h2.hangs serving
+	follower=$(parent_of "$(parent_of "$(agent_of blind)")")
+	kill -STOP "$follower" "${owner:=$(owner_pid hangs)}"
+	start_pool h2 hangs --force --lease $LEASE
 	holds_alone n2 hangs "$KEY" "$work/blind/holds"
-	# shellcheck disable=SC2086
-	kill -CONT $follower "$owner"
+	kill -CONT "$follower" "$owner"
 	ends h1.hangs 1
 	: >"$work/blind/end"
 	stop h2.hangs
 }
 
-a_server_stops_when_its_folder_is_restored() {
-	serve h1 restored --lease $LEASE
-	await_log h1.restored serving
-	stop h1.restored
-	serve h1 restored
-	await_log h1.restored serving
+test_a_server_stops_when_its_folder_is_restored() {
+	create_pool h1 restored --lease $LEASE
+	start_pool h1 restored
 	await_owner_round restored # wait until the owner has read its roster, or it would just write it again
 	rm "$HOME/.paxshm/restored/roster.3"
 	ends h1.restored 1
@@ -301,10 +290,9 @@ a_server_stops_when_its_folder_is_restored() {
 }
 
 # The host "apart" shares the home directory, and no network with the others.
-a_voter_behind_a_partition_is_not_replaced() {
+test_a_voter_behind_a_partition_is_not_replaced() {
 	starts_slowly=1
-	serve apart parted --lease 10
-	await_log apart.parted serving
+	start_pool apart parted --lease 10
 	job apart parted near
 	before=$(roster parted)
 	(
@@ -331,10 +319,8 @@ a_voter_behind_a_partition_is_not_replaced() {
 }
 
 # The pool's previous lease is 600 s, so each `paxctl serve` here is stopped while it still waits for that lease to end.
-an_interrupted_force_still_waits() {
-	serve h1 forced --lease 600
-	await_log h1.forced serving
-	stop h1.forced
+test_an_interrupted_force_still_waits() {
+	create_pool h1 forced --lease 600
 	for force in --force '' --force; do
 		# shellcheck disable=SC2086
 		serve h1 forced $force --lease 1
@@ -353,26 +339,23 @@ an_interrupted_force_still_waits() {
 }
 
 # The first address of the host "split" is unreachable from the other hosts, and drops all packets.
-a_job_uses_the_address_that_it_reaches() {
-	serve split reach
-	await_log split.reach serving
+test_a_job_uses_the_address_that_it_reaches() {
+	start_pool split reach
 	on n2 paxctl job --join reach -- paxctl lock k -- true || fail "a job does not find the second address"
 	lists reach ' 10.8.0.1:[0-9]* 10.9.0.7:' || fail "the roster: $(roster reach)"
 	stop split.reach
 }
 
-a_server_needs_no_standard_error() {
+test_a_server_needs_no_standard_error() {
 	on h1 sh -c 'exec paxctl serve mute 2>&-' &
 	until_true "the pool is created" lists mute '^founded yes'
 	kill $(($(ps -o ppid= -p "$(owner_pid mute)")))
 	wait $! || fail "the server has ended with $?"
 }
 
-faulty_files_are_refused() {
+test_faulty_files_are_refused() {
 	folder=$HOME/.paxshm/faulty
-	serve h1 faulty --lease $LEASE
-	await_log h1.faulty serving
-	stop h1.faulty
+	create_pool h1 faulty --lease $LEASE
 	for path in "$folder" "$folder/roster.2"; do
 		chmod g+r "$path"
 		refuses 125 "other users can read $path," n1 paxctl job --join faulty -- true
@@ -382,8 +365,7 @@ faulty_files_are_refused() {
 	sed -i '$d' "$folder/roster.2"
 	refuses 125 'roster.2 is damaged' n1 paxctl job --join "$folder" -- true
 	refuses 1 'is damaged; create a new pool with paxctl serve faulty --force' h1 paxctl serve faulty
-	serve h1 faulty --force --lease $LEASE
-	await_log h1.faulty serving
+	start_pool h1 faulty --force --lease $LEASE
 	on n1 paxctl job --join faulty -- true || fail "--force does not replace a damaged roster"
 	stop h1.faulty
 	refuses 1 'the interface eth9 does not exist' h1 paxctl serve faulty --interface eth9
@@ -394,23 +376,8 @@ faulty_files_are_refused() {
 	done
 }
 
-add_host h1 10.9.0.1
-add_host h2 10.9.0.2
-add_host lost 10.9.0.4
-add_host apart 10.9.0.5 && ip link set apart nomaster
+nodes h1=1 h2=2 lost=4 apart=5 n1 n2
+ip link set apart nomaster
 add_host split 10.8.0.1 && on split ip address add 10.9.0.7/24 dev eth0
-add_host n1 10.9.0.11
-add_host n2 10.9.0.12 && on n2 ip route add 10.8.0.0/24 via 10.9.0.99
-
-set -- the_variable_is_the_whole_setup the_commands_of_one_task_share_one_agent names_end_with_their_job \
-	locks_outlast_the_job_that_has_the_voter a_voter_whose_owner_is_stopped_gives_no_number \
-	the_jobs_of_a_pool_that_was_removed_are_told \
-	a_command_can_wait_for_the_lease a_faulty_journal_is_never_a_new_start a_pool_outlasts_a_full_disk \
-	a_job_that_comes_before_the_server_asks_the_file_server_again \
-	jobs_share_locks_and_know_each_other_by_name servers_follow_each_other a_voter_behind_a_partition_is_not_replaced \
-	a_voter_that_does_not_read_the_roster_renews_no_lease a_server_stops_when_its_folder_is_restored \
-	an_interrupted_force_still_waits a_job_uses_the_address_that_it_reaches a_server_needs_no_standard_error \
-	faulty_files_are_refused
-check_cases "$@"
-run_cases "$@"
-exit $bad
+on n2 ip route add 10.8.0.0/24 via 10.9.0.99
+run_cases

@@ -4,10 +4,8 @@
 # show about the wait. Each case has its own pool, whose jobs set only PAXSHM_POOL. All cases run at once; CASE=NAME
 # runs one.
 # shellcheck disable=SC2016,SC2154,SC2317
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/pool/pool.sh
 
-export PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
 unset PAXSHM_QUIET
 cat >"$work/wait.py" <<'END'
 import asyncio, sys, threading, paxshm
@@ -33,25 +31,14 @@ def task():
 globals()[sys.argv[1]]()
 END
 python_forms='threads file task'
-if ! python3 -c 'import paxshm' 2>/dev/null; then
-	not_tried 'waits of Python (make python)'
-	python_forms=
-fi
+has_python 'waits of Python' || python_forms=
 
-# begin POOL [OPTION…]: starts a server for this case's pool. A batch job would refuse to create a pool on a local disk.
-begin() {
-	pool=$1 here=$work/$1
-	mkdir "$here"
-	serve login "$@"
-	await_log "login.$pool" serving
-}
+# Each case first starts a server, because a batch job would refuse to create a pool on a local disk.
+before_case() { here=$PWD; }
 
-# submit HOST ID COMMAND…: a job in the background. Its messages go to $here/ID.
-submit() {
-	node=$1 id=$2
-	shift 2
-	task "$node" "$pool" env JOB="$pool.$id" SLURM_JOB_ID="$id" "$@" 2>"$here/$id" &
-}
+# as_job HOST ID COMMAND…: runs a batch job, whose messages go to $here/ID. `submit` runs it in the background.
+as_job() { node=$1 id=$2 && shift 2 && task "$node" "$pool" env JOB="$pool.$id" SLURM_JOB_ID="$id" "$@" 2>"$here/$id"; }
+submit() { as_job "$@" & }
 
 on_login() { task login "$pool" "$@"; }
 shows() { pattern=$1 && shift && on_login paxctl "$@" | grep -q -- "$pattern"; }
@@ -67,16 +54,13 @@ tells() {
 tells_of_88() { tells "$1" "job 88 on n1 does not answer; if it has ended, its $2 will be released in [12]\?[0-9] s"; }
 
 # The killed holder ran the voter, so the next voter has never had a link to it.
-a_killed_holder_that_was_the_voter_is_named() {
-	begin voter
-	stop login.voter
-	submit n1 88 paxctl run service -- paxctl lock k --also results -- paxctl lock -j 1 permit -- paxctl lock --file "$here/file" -- \
-		paxctl once "$here/done" -- sh -c 'touch "$0/held" && exec sleep 600' "$here"
-	until_true 'job 88 has its locks' test -e "$here/held"
+test_a_killed_holder_that_was_the_voter_is_named() {
+	create_pool login voter
+	hold 88 as_job n1 88 paxctl run service -- paxctl lock k --also results -- paxctl lock -j 1 permit -- paxctl lock --file "$here/file" -- \
+		paxctl once "$here/done"
 	has_voter_on voter n1 || fail 'job 88 does not run the voter'
 	is_published n1 88
-	signal_job voter.88 STOP
-	signal_job voter.88 KILL
+	kill_job voter.88
 	submit n2 1 env PAXSHM_QUIET=1 paxctl lock k -- true
 	submit n2 c "$work/joiner" voter exit
 	submit n2 2 paxctl lock k -- true
@@ -95,24 +79,22 @@ a_killed_holder_that_was_the_voter_is_named() {
 
 # A second waiter, whose holder is dead, serves as a clock. It starts later, so its message shows that the first waiter
 # has had time to print one.
-a_holder_is_named_only_when_it_has_died() {
-	begin later
+test_a_holder_is_named_only_when_it_has_died() {
+	start_pool login later
 	submit n1 86 paxctl lock k -- sleep 600
 	submit n2 87 paxctl lock clock -- sleep 600
 	until_true 'job 86 has its lock' shows 'held by.*job 86' why k
 	until_true 'job 87 has its lock' shows 'held by.*job 87' why clock
 	is_published n1 86
 	is_published n2 87
-	signal_job later.87 STOP
-	signal_job later.87 KILL
+	kill_job later.87
 	submit n2 1 paxctl lock k -- true
 	until_true 'why names the job of the waiter' shows '^  waits  *host n2.*; job 1$' why k
 	shows '^  waits: job 1 on n2$' ls -w || fail "ls -w says: $(on_login paxctl ls -w)"
 	submit n2 2 paxctl lock clock -- true
 	tells 2 'job 87 on n2 does not answer; .*'
 	is_silent 1
-	signal_job later.86 STOP
-	signal_job later.86 KILL
+	kill_job later.86
 	tells 1 'job 86 on n1 does not answer; .*'
 	shows 'held by.*; job 86$' why k || fail 'why does not name the job of a dead holder'
 }
@@ -127,15 +109,12 @@ names_85() {
 silence_of_85='job 85 on n1 does not answer; if it has ended, its locks and names will be released in [0-9]* s, counted only'
 
 # The long lease lets no command outlast the killed job. Each command is a new job, which knows nothing of the last.
-refusals_and_views_name_a_missing_holder() {
-	begin missing --lease 600
-	stop login.missing
-	submit n1 85 paxctl run service -- paxctl lock k -- paxctl lock -s shared -- paxctl lock -j 1 permit -- \
-		paxctl once "$here/done" -- sh -c 'touch "$0/held" && exec sleep 600' "$here"
-	until_true 'job 85 has its locks' test -e "$here/held"
+test_refusals_and_views_name_a_missing_holder() {
+	create_pool login missing --lease 600
+	hold 85 as_job n1 85 paxctl run service -- paxctl lock k -- paxctl lock -s shared -- paxctl lock -j 1 permit -- \
+		paxctl once "$here/done"
 	is_published n1 85
-	signal_job missing.85 STOP
-	signal_job missing.85 KILL
+	kill_job missing.85
 	for key in k shared permit service; do names_85 0 why $key; done
 	names_85 0 ls
 	names_85 0 holder k
@@ -153,21 +132,19 @@ with paxshm.Lock("other"):
 
 is_refused() { ! inside only paxctl lock -w 0.5 "probe.$(date +%N)" -- true; }
 
-a_voter_that_does_not_answer_is_told() {
-	begin stalls
-	stop login.stalls
+test_a_voter_that_does_not_answer_is_told() {
+	create_pool login stalls
 	job n1 stalls only
 	inside only hold local paxctl lock local 2>/dev/null
-	# Stop the processes that use the pool's directory, as if its file system hung.
-	kill -s STOP "$(ps -o ppid= -p "$(owner_pid stalls)" | xargs)" "$(owner_pid stalls)"
+	stall STOP
 	until_true 'the voter grants no lock' is_refused
 	inside only paxctl lock k -- true 2>"$here/1" &
 	inside only paxctl lock local -- true 2>"$here/2" & # waits at the gate, without the agent
 	for id in 1 2; do tells $id "waiting for the pool's voter to respond .*"; done
 }
 
-a_job_can_be_inspected() {
-	begin views
+test_a_job_can_be_inspected() {
+	start_pool login views
 	submit n1 99 paxctl lock k -- sleep 600
 	until_true 'job 99 has its lock' shows 'held by.*job 99' why k
 	on_login paxctl status | head -n 1 | grep -qx 'pool  *views: healthy' || fail 'status does not begin with the pool'
@@ -185,12 +162,5 @@ a_job_can_be_inspected() {
 }
 
 ${CC:-cc} -I. -o "$work/joiner" tests/jobs/joiner.c "$BUILD/libpaxshm.a" -pthread || exit 1
-add_host login 10.9.0.10
-add_host n1 10.9.0.11
-add_host n2 10.9.0.12
-
-set -- a_killed_holder_that_was_the_voter_is_named a_holder_is_named_only_when_it_has_died \
-	refusals_and_views_name_a_missing_holder a_voter_that_does_not_answer_is_told a_job_can_be_inspected
-check_cases "$@"
-run_cases "$@"
-exit $bad
+nodes login=10 n1 n2
+run_cases

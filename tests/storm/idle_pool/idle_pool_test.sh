@@ -2,13 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # The storm of the idle pool (../README.md). This script creates the nodes and the pools, and storm.py submits the jobs.
 # shellcheck disable=SC2154
-. tests/cluster/rigs/hosts.sh
 [ -d /tmp/paxshm-0 ] || mkdir -m 700 /tmp/paxshm-0 # pool.sh mounts over it, so the servers' output ends with the test.
 . tests/cluster/pool/pool.sh
 
 needs 'the storm of the idle pool' python3 pgrep
 [ -d "$BUILD/python/paxshm" ] || skip 'the storm of the idle pool (the Python package is not built)'
-export PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1
 lease=5 pools=$(seq -f pool%g 6)
 
 # The pools are kept in memory, because one sync to a busy disk can outlast so short a lease.
@@ -17,7 +15,7 @@ for n in 1 2 3 4; do add_host "node$n" "10.0.0.$n"; done
 
 # A server only creates its pool. If it stayed, leases would elapse between the jobs.
 for pool in $pools; do
-	serve node1 "$pool" --lease $lease && await_log "node1.$pool" serving && stop "node1.$pool"
+	create_pool node1 "$pool" --lease $lease
 done
 
 cd "$HOME" || exit 1
