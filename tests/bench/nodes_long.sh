@@ -10,38 +10,15 @@ quick='nodes --seconds 0.05 --json'
 
 has_no_figures() { ! grep -E 'warm lock' out || fail 'a failed run has printed figures'; }
 
-measures_in_a_pool() {
+test_measures_in_a_pool() {
 	PAXSHM_POOL=$PWD/pool ranks_end 0 each '1 2 3' paxbench "$quick" --ranks 3 --flock "$work/local"
 	has_usual_rows
 	result_has 'voters == [leader] and leader.split("+")[0] not in (measured_on, partner)' \
 		'not flock["measured"] and "same directory" in flock["error"]'
 }
 
-# The file for flock shows that the run has begun.
-starts_again_when_the_voter_of_a_pool_moves() {
-	local -x PAXSHM_POOL=$PWD/pool
-	echo 'touch votes; until ls .paxbench-* >/dev/null 2>&1 || [ -s statuses ]; do sleep 0.02; done' | program voter
-	on n4 paxctl job -- ./voter &
-	await test -e votes
-	ranks_end 0 each '1 2 3 3' paxbench nodes --json --ranks 4 --flock .
-	wait $!
-	says 'voter has moved'
-	result_has 'leader != "n4+voter" and len(rows) == 8'
-	! ls .paxbench-* 2>/dev/null || fail "flock's file is left"
-}
-
-succeeds_if_the_voter_moves_after_the_last_row() {
-	local -x PAXSHM_POOL=$PWD/pool
-	echo 'touch votes; until [ -e ends ] || [ -s statuses ]; do sleep 0.02; done' | program voter
-	on n4 'paxctl job -- ./voter; paxctl lock k -- true; touch moved' &
-	await test -e votes
-	BROKEN=end ranks_end 0 each '1 2 3' "$BUILD/paxbench-broken" "$quick" --ranks 3
-	wait $!
-	has_usual_rows
-}
-
 # pbsdsh gives its tasks the job's id, but none of the script's variables.
-measures_without_the_variables_of_the_script() {
+test_measures_without_the_variables_of_the_script() {
 	local pbs=(PBS_JOBID=7.head PBS_ENVIRONMENT=PBS_BATCH "TMPDIR=$work/local")
 	local -x "${pbs[@]}"
 	ranks_end 0 job 2 each '1 2' env -i "${pbs[@]}" "$BUILD/paxbench" "$quick" --ranks 2
@@ -49,7 +26,7 @@ measures_without_the_variables_of_the_script() {
 }
 
 # A user cannot inspect a site's agents. Here a PID namespace hides them.
-calls_unknown_what_a_site_hides() {
+test_calls_unknown_what_a_site_hides() {
 	program rank <<-END
 		export PAXSHM_SOCKET=\$(printenv PAXSHM_SOCKET_\$(hostname | tr -d n))
 		exec unshare -pf --mount-proc paxbench $quick --ranks 2
@@ -59,7 +36,7 @@ calls_unknown_what_a_site_hides() {
 	result_has 'engine == "unknown" and tcp["agents_network"] is None and tcp["host"] == measured_on'
 }
 
-follows_the_agents_to_another_network_with_ipv6() {
+test_follows_the_agents_to_another_network_with_ipv6() {
 	ip link add six up type bridge
 	for n in 1 2; do
 		ip link add six$n master six up type veth peer name ib0 netns n$n && ip -n n$n link set ib0 up
@@ -71,7 +48,7 @@ follows_the_agents_to_another_network_with_ipv6() {
 	for n in 1 2; do ip link delete six$n; done
 }
 
-loses_only_one_row_to_a_firewall() {
+test_loses_only_one_row_to_a_firewall() {
 	has_programs 'paxbench nodes behind a firewall' nft || return
 	for n in 1 2; do
 		ip netns exec n$n nft 'add table inet wall; add chain inet wall in { type filter hook input priority 0; };
@@ -85,7 +62,7 @@ loses_only_one_row_to_a_firewall() {
 	for n in 1 2; do ip netns exec n$n nft delete table inet wall; done
 }
 
-ends_with_128_ranks() {
+test_ends_with_128_ranks() {
 	ranks_end 0 job 4 each "$(printf '1 2 3 4 %.0s' {1..32})" paxbench nodes --json --ranks 128
 	has_usual_rows
 	result_has 'ranks == 128 and [n["ranks"] for n in nodes] == [32] * 4'
@@ -93,7 +70,7 @@ ends_with_128_ranks() {
 
 broken() { BROKEN=$1 ranks_end "$2" job 2 each '1 2' "$BUILD/paxbench-broken" "$quick" --ranks 2 --flock .; }
 
-notices_locks_that_do_not_exclude() {
+test_notices_locks_that_do_not_exclude() {
 	for fault in 'keys:at the same time' 'tokens:higher fencing token' 'handoff:before this one released it'; do
 		broken "${fault%:*}" 1
 		says "EXCLUSION FAILED: .*${fault#*:}"
@@ -104,7 +81,7 @@ notices_locks_that_do_not_exclude() {
 	result_has '"does NOT exclude" in flock["error"]'
 }
 
-names_a_killed_rank() {
+test_names_a_killed_rank() {
 	for n in 1 2 3; do
 		BROKEN=n$n ranks_end '1 137' job 3 each '1 2 3' "$BUILD/paxbench-broken" "$quick" --ranks 3
 		says "^paxbench: n.: .*(on |pid:)n$n"
@@ -112,20 +89,39 @@ names_a_killed_rank() {
 	done
 }
 
-counts_the_ranks_that_have_arrived() {
+test_counts_the_ranks_that_have_arrived() {
 	ranks_end 1 job 2 each '1 2' paxbench "$quick" --ranks 3
 	says 'only 2 of 3 ranks arrived'
 	has_no_figures
 }
 
-runs_all_other_cases_in_a_job() {
+# The file for flock shows that the run has begun.
+test_starts_again_when_the_voter_of_a_pool_moves() {
+	local -x PAXSHM_POOL=$PWD/pool
+	echo 'touch votes; until ls .paxbench-* >/dev/null 2>&1 || [ -s statuses ]; do sleep 0.02; done' | program voter
+	on n4 paxctl job -- ./voter &
+	await test -e votes
+	ranks_end 0 each '1 2 3 3' paxbench nodes --json --ranks 4 --flock .
+	wait $!
+	says 'voter has moved'
+	result_has 'leader != "n4+voter" and len(rows) == 8'
+	! ls .paxbench-* 2>/dev/null || fail "flock's file is left"
+}
+
+test_succeeds_if_the_voter_moves_after_the_last_row() {
+	local -x PAXSHM_POOL=$PWD/pool
+	echo 'touch votes; until [ -e ends ] || [ -s statuses ]; do sleep 0.02; done' | program voter
+	on n4 'paxctl job -- ./voter; paxctl lock k -- true; touch moved' &
+	await test -e votes
+	BROKEN=end ranks_end 0 each '1 2 3' "$BUILD/paxbench-broken" "$quick" --ranks 3
+	wait $!
+	has_usual_rows
+}
+
+test_runs_all_other_cases_in_a_job() {
 	status 0 job 3 on n1 paxbench all --seconds 0.01 --processes 2
 	PAXSHM_POOL=$PWD/pool status 0 job 1 on n1 paxbench quorum names --cluster 3 --seconds 0.01 --keys 10
 	says '^  observer, us +[0-9]'
 }
 
-run_cases measures_in_a_pool measures_without_the_variables_of_the_script calls_unknown_what_a_site_hides \
-	follows_the_agents_to_another_network_with_ipv6 loses_only_one_row_to_a_firewall ends_with_128_ranks \
-	notices_locks_that_do_not_exclude names_a_killed_rank \
-	counts_the_ranks_that_have_arrived starts_again_when_the_voter_of_a_pool_moves \
-	succeeds_if_the_voter_moves_after_the_last_row runs_all_other_cases_in_a_job
+run_cases

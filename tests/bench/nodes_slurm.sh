@@ -22,7 +22,7 @@ batch() {
 	cp printed out
 }
 
-runs_as_the_manual_shows() {
+test_runs_as_the_manual_shows() {
 	batch -N5 "$(sed -n 's/\\-/-/g; /^paxctl job/ { p; q }' "$top/docs/paxbench.1")"
 	cat out
 	says '^ranks +5 on 5 nodes'
@@ -30,7 +30,7 @@ runs_as_the_manual_shows() {
 	[ "$(grep -cE '( +[0-9.k]+){3} +[-0-9.k]+$' out)" = 7 ] || fail 'the table does not have seven rows'
 }
 
-keeps_two_steps_of_a_job_apart() {
+test_keeps_two_steps_of_a_job_apart() {
 	batch '-N3 -n6' "paxctl job -- sh -c 'srun --overlap $quick >first & srun --overlap $quick >second && wait \$!'"
 	for step in first second; do
 		cp $step out
@@ -38,14 +38,14 @@ keeps_two_steps_of_a_job_apart() {
 	done
 }
 
-runs_under_mpirun() {
+test_runs_under_mpirun() {
 	has_programs 'paxbench nodes under Open MPI' mpirun.openmpi || return
 	batch '-N3 -n6' "paxctl job -- mpirun.openmpi -n 4 --map-by node $quick"
 	has_usual_rows
 	result_has 'ranks == 4 and len(nodes) == 3'
 }
 
-runs_in_a_pool() {
+test_runs_in_a_pool() {
 	status 0 as-user env PAXSHM_POOL=mine paxctl job -- true # a batch job refuses to create a pool on a tmpfs
 	for launcher in srun 'paxctl job -- srun'; do
 		batch -N3 "PAXSHM_POOL=mine $launcher $quick"
@@ -54,4 +54,4 @@ runs_in_a_pool() {
 	done
 }
 
-run_cases runs_as_the_manual_shows keeps_two_steps_of_a_job_apart runs_under_mpirun runs_in_a_pool
+run_cases

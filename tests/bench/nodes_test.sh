@@ -6,7 +6,7 @@
 set -u
 . tests/bench/nodes_rig.sh
 
-refuses_what_cannot_work() {
+test_refuses_what_cannot_work() {
 	status 64 paxbench nodes
 	says 'paxctl job -- srun paxbench nodes'
 	status 64 paxbench nodes --ranks 2 --cluster 3
@@ -17,7 +17,7 @@ refuses_what_cannot_work() {
 	says 'all 2 ranks run on this node'
 }
 
-measures_between_observers() {
+test_measures_between_observers() {
 	PAXSHM_JOB_PORTS=61000-61005 ranks_end 0 job 5 each '1 2 3 4 5 5' paxbench nodes --ranks 6 --seconds 0.05 --flock . --save saved
 	says '^ranks +6 on 5 nodes; NOT separate machines'
 	says '^pair +n. \(observer\) measures, with n. \(observer\)$'
@@ -33,7 +33,7 @@ measures_between_observers() {
 		'exclusion_checks > 50'
 }
 
-runs_the_other_cases_in_a_job() {
+test_runs_the_other_cases_in_a_job() {
 	status 0 job 3 on n1 'paxbench throughput --seconds 0.01 --processes 2 && paxbench local --cluster 1 --seconds 0.01'
 	says '^hosts +3: n1 \(here, (leader|voter)\), n2( \(leader\))?, n3'
 	says '^links +encrypted TCP$'
@@ -46,4 +46,4 @@ runs_the_other_cases_in_a_job() {
 	says ' locks, by key, ns +[0-9]'
 }
 
-run_cases refuses_what_cannot_work measures_between_observers runs_the_other_cases_in_a_job
+run_cases

@@ -37,7 +37,7 @@ has_files() { [ "$(ls checkpoints | cut -d . -f 2 | xargs)" = "$1" ] || fail "no
 is_stopped() { grep -q '^State:.T' /proc/$1/status; }
 before_case() { mkdir checkpoints pieces && chmod 700 .; }
 
-checkpoint_continues_in_later_jobs() {
+test_checkpoint_continues_in_later_jobs() {
 	two_workers 'checkpoint 5'
 	printed "$(seq -f 'step %g' 10)"
 	touch "$work/KILL.fflush"
@@ -49,7 +49,53 @@ checkpoint_continues_in_later_jobs() {
 	has_files complete
 }
 
-checkpoint_leaves_other_files_alone() {
+test_checkpoint_refuses_a_higher_token() {
+	touch checkpoints/18000000000000000000.complete
+	status 'a file of another pool' 1 checkpoint 1
+	says 'a file of another pool' 'is too new'
+	has_files complete
+}
+
+test_queue_works_in_each_job() {
+	for _ in 1 2; do
+		rm -f pieces/*
+		two_workers 'queue 10'
+		printed "$(seq -f pieces/%g 0 9)"
+	done
+	job 0 'queue 10; ! paxctl value "$(pwd -P)/pieces"'
+	printed ''
+}
+
+test_queue_redoes_the_piece_of_a_killed_job() {
+	touch "$work/KILL.fclose"
+	job 137 'queue 4'
+	[ -e pieces/0 ] && [ ! -s pieces/0 ] || fail 'the killed worker has left no partial file'
+	job 0 'queue 4 >/dev/null; cat pieces/* | xargs'
+	printed '0 1 4 9'
+}
+
+test_queue_waits_for_a_piece_in_progress() {
+	touch "$work/STOP.fclose"
+	queue 3 &
+	first=$!
+	until_true 'the first worker stops' is_stopped $first
+	PAXSHM_SOCKET=$two timeout $patience queue 3 >out 2>err &
+	until_true 'the second worker waits' sh -c 'paxctl why --file pieces/0 | grep -q "waits  *host host2"'
+	kill -KILL $first
+	wait $! || fail 'the second worker has failed'
+	printed "$(printf 'pieces/%s\n' 1 2 0)"
+}
+
+test_tickets_never_repeat() {
+	two_workers ticket
+	mv out tickets
+	job 0 'ticket; touch ../KILL.paxshm_reply; ticket; paxctl lookup ticket | grep -qw ready'
+	cat out >>tickets
+	[ "$(cut -d - -f 2 tickets | xargs)" = '1 2 1 1' ] || fail "not three servers: $(cat tickets)"
+	sort -cuV tickets || fail "the tickets do not increase: $(cat tickets)"
+}
+
+test_checkpoint_leaves_other_files_alone() {
 	status 'the first step' 0 checkpoint 1
 	others="1st-run.txt 2027-01-02.txt 2027.complete $(ls checkpoints).bak"
 	(cd checkpoints && touch $others && mv 0*.complete 00000000000000000000.complete)
@@ -59,15 +105,8 @@ checkpoint_leaves_other_files_alone() {
 	has_files complete
 }
 
-checkpoint_refuses_a_higher_token() {
-	touch checkpoints/18000000000000000000.complete
-	status 'a file of another pool' 1 checkpoint 1
-	says 'a file of another pool' 'is too new'
-	has_files complete
-}
-
 # The writer freezes, together with its host, when it has read step 1. It writes step 2 after step 10 is complete.
-checkpoint_fences_a_frozen_writer() {
+test_checkpoint_fences_a_frozen_writer() {
 	status 'the first step' 0 checkpoint 1
 	touch "$work/STOP.fclose"
 	PAXSHM_SOCKET=$PAXSHM_SOCKET_3 checkpoint 1 >frozen 2>&1 &
@@ -83,45 +122,4 @@ checkpoint_fences_a_frozen_writer() {
 	has_files complete
 }
 
-queue_works_in_each_job() {
-	for _ in 1 2; do
-		rm -f pieces/*
-		two_workers 'queue 10'
-		printed "$(seq -f pieces/%g 0 9)"
-	done
-	job 0 'queue 10; ! paxctl value "$(pwd -P)/pieces"'
-	printed ''
-}
-
-queue_redoes_the_piece_of_a_killed_job() {
-	touch "$work/KILL.fclose"
-	job 137 'queue 4'
-	[ -e pieces/0 ] && [ ! -s pieces/0 ] || fail 'the killed worker has left no partial file'
-	job 0 'queue 4 >/dev/null; cat pieces/* | xargs'
-	printed '0 1 4 9'
-}
-
-queue_waits_for_a_piece_in_progress() {
-	touch "$work/STOP.fclose"
-	queue 3 &
-	first=$!
-	until_true 'the first worker stops' is_stopped $first
-	PAXSHM_SOCKET=$two timeout $patience queue 3 >out 2>err &
-	until_true 'the second worker waits' sh -c 'paxctl why --file pieces/0 | grep -q "waits  *host host2"'
-	kill -KILL $first
-	wait $! || fail 'the second worker has failed'
-	printed "$(printf 'pieces/%s\n' 1 2 0)"
-}
-
-tickets_never_repeat() {
-	two_workers ticket
-	mv out tickets
-	job 0 'ticket; touch ../KILL.paxshm_reply; ticket; paxctl lookup ticket | grep -qw ready'
-	cat out >>tickets
-	[ "$(cut -d - -f 2 tickets | xargs)" = '1 2 1 1' ] || fail "not three servers: $(cat tickets)"
-	sort -cuV tickets || fail "the tickets do not increase: $(cat tickets)"
-}
-
-run_cases checkpoint_continues_in_later_jobs checkpoint_refuses_a_higher_token queue_works_in_each_job \
-	queue_redoes_the_piece_of_a_killed_job queue_waits_for_a_piece_in_progress tickets_never_repeat \
-	checkpoint_leaves_other_files_alone checkpoint_fences_a_frozen_writer
+run_cases

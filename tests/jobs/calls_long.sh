@@ -30,9 +30,9 @@ print(*sqlite3.connect(\"results.db\").execute(\"SELECT count(DISTINCT task), co
 	! grep . slurm-*.out || fail 'the tasks have complained'
 }
 
-recipe_in_a_job() { run_recipe job; }
+test_recipe_in_a_job() { run_recipe job; }
 
-recipe_in_an_array() { run_recipe array; }
+test_recipe_in_an_array() { run_recipe array; }
 
 # Writes the test's programs. The nodes share one kernel, so flock shows whether two servers run at once.
 write_programs() {
@@ -142,12 +142,12 @@ storm() {
 	as-user python3 check.py "$1" || fail "the checker has found faults: $(tail slurm-*.out)"
 }
 
-storm_in_a_job() {
+test_storm_in_a_job() {
 	storm 6 kill_voter_of_job "sbatch --nodes=3 --ntasks=6 --wrap 'paxctl job -- srun python3 rank.py $SEED 40'"
 }
 
-storm_in_an_array() {
+test_storm_in_an_array() {
 	storm "$TASKS" kill_voter_of_pool "PAXSHM_POOL=mine sbatch --array=1-$TASKS --wrap 'python3 rank.py $SEED 8'"
 }
 
-run_cases recipe_in_a_job recipe_in_an_array storm_in_a_job storm_in_an_array
+run_cases

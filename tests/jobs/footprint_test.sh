@@ -78,7 +78,7 @@ after_case() {
 	await sh -c '[ -z "$(squeue -h)" ]'
 }
 
-without_a_pool() {
+test_without_a_pool() {
 	start job --nodes=3 <<<'exec paxctl job -- stay job'
 	has 1 agent job
 	has 2 agent
@@ -86,7 +86,7 @@ without_a_pool() {
 	[ "$(squeue -h -s -o %j | sort | xargs)" = 'batch paxshm' ] || fail "the steps are: $(squeue -s)"
 }
 
-in_a_pool() {
+test_in_a_pool() {
 	local pool=--export=ALL,PAXSHM_POOL=$PWD/pool
 	# The home is a local file system here, on which only a program outside a job may create a pool.
 	status 0 on-node 1 as-user PAXSHM_POOL="$PWD/pool" paxctl job -- true
@@ -104,7 +104,7 @@ in_a_pool() {
 	says '/job_[0-9]+/step_batch'
 }
 
-without_a_starter() {
+test_without_a_starter() {
 	start job --nodes=2 --export=ALL,PAXSHM_NO_STARTER=1 <<'END'
 exec paxctl job -- sh -c 'paxctl exec --host node2 -- touch started >out 2>&1; stay job'
 END
@@ -112,4 +112,4 @@ END
 	[ ! -e started ] || fail 'the command has run'
 }
 
-run_cases without_a_pool in_a_pool without_a_starter
+run_cases

@@ -74,7 +74,7 @@ recovers() {
 	remove_folders_of_killed_agents
 }
 
-skips_a_run_while_the_last_one_runs() {
+test_skips_a_run_while_the_last_one_runs() {
 	start_slow_run
 	for node in node1 node2; do run_on "$node"; done
 	expect_runs 1
@@ -84,12 +84,12 @@ skips_a_run_while_the_last_one_runs() {
 	expect_runs 2
 }
 
-scancel_frees_the_lock() { recovers node2 scancel && expect_release; }
-recovers_from_sigkill() { recovers node2 scancel --signal=KILL; }
-recovers_from_sigkill_for_the_script() { recovers node1 scancel --full --signal=KILL; }
-recovers_from_a_killed_agent() { recovers node2 kill_outright && expect_lease; }
+test_scancel_frees_the_lock() { recovers node2 scancel && expect_release; }
+test_recovers_from_sigkill() { recovers node2 scancel --signal=KILL; }
+test_recovers_from_sigkill_for_the_script() { recovers node1 scancel --full --signal=KILL; }
+test_recovers_from_a_killed_agent() { recovers node2 kill_outright && expect_lease; }
 
-recovers_from_an_old_holder() {
+test_recovers_from_an_old_holder() {
 	[ -x "$old/paxctl" ] || return
 	for end in scancel 'scancel --signal=KILL' 'scancel --full --signal=KILL' kill_outright; do
 		before_case
@@ -108,7 +108,7 @@ skips_a_run_by_hand() {
 	expect_runs "$1"
 }
 
-runs_under_scrontab() {
+test_runs_under_scrontab() {
 	has_programs 'the recipe under scrontab' scrontab || return
 	touch slow
 	status 0 as-user scrontab every-minute
@@ -132,7 +132,7 @@ runs_under_scrontab() {
 }
 
 # This cron sees none of the machine's tables. It runs on node1, and the entry's output goes to the file "output".
-runs_under_cron() {
+test_runs_under_cron() {
 	has_programs 'the recipe under cron' cron crontab || return
 	touch slow
 	install -m 666 /dev/null output
@@ -156,6 +156,4 @@ runs_under_cron() {
 	remove_folders_of_killed_agents
 }
 
-run_cases skips_a_run_while_the_last_one_runs scancel_frees_the_lock recovers_from_sigkill \
-	recovers_from_sigkill_for_the_script recovers_from_a_killed_agent recovers_from_an_old_holder \
-	runs_under_scrontab runs_under_cron
+run_cases

@@ -72,14 +72,14 @@ after_case() {
 	await sh -c '[ -z "$(squeue -h)" ]'
 }
 
-cancelled_waiters_never_get_the_lock() { run_array; }
+test_cancelled_waiters_never_get_the_lock() { run_array; }
 
 # Each cancelled holder costs a lease, so there are only a few.
-counts_while_holders_are_cancelled() { run_array --holders 4; }
+test_counts_while_holders_are_cancelled() { run_array --holders 4; }
 
-counts_with_the_previous_release() {
+test_counts_with_the_previous_release() {
 	[ -d "$BUILD/$previous_release/build/python" ] || return
 	run_array --holders 4 --old-build "$BUILD/$previous_release/build"
 }
 
-run_cases cancelled_waiters_never_get_the_lock counts_while_holders_are_cancelled counts_with_the_previous_release
+run_cases

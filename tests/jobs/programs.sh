@@ -37,7 +37,7 @@ queued_or_passed() { has_waiters "$1" "$2" || "${@:3}"; }
 
 # ---- Optuna ----
 
-optuna_outlasts_a_killed_worker() {
+test_optuna_outlasts_a_killed_worker() {
 	python3 -c 'import optuna' 2>/dev/null || { not_tried 'Optuna (python3 does not have it)' && return; }
 	local victim worker workers=()
 	cp "$top/docs/examples/search.py" .
@@ -68,7 +68,7 @@ optuna_outlasts_a_killed_worker() {
 
 # ---- PyTorch ----
 
-data_loader_takes_locks() {
+test_data_loader_takes_locks() {
 	python3 -c 'import torch' 2>/dev/null || { not_tried 'PyTorch (python3 does not have it)' && return; }
 	local method
 	for method in fork spawn; do
@@ -123,8 +123,8 @@ installs_take_turns() { # installs_take_turns PROGRAM
 	echo "tried: $1 $("$1" --version | sed 's/.* //')"
 }
 
-conda_takes_turns() { installs_take_turns conda; }
-micromamba_takes_turns() { installs_take_turns micromamba; }
+test_conda_takes_turns() { installs_take_turns conda; }
+test_micromamba_takes_turns() { installs_take_turns micromamba; }
 
 # ---- Snakemake ----
 
@@ -152,7 +152,7 @@ killed_in_its_rule() {
 
 has_whole_result() { [ "$(xargs <result)" = 'one two' ] || fail "result: $(xargs <result)"; }
 
-snakemake_alone_stays_locked() {
+test_snakemake_alone_stays_locked() {
 	has_programs Snakemake snakemake || return
 	make_workflow
 	killed_in_its_rule snakemake --cores 2 || return
@@ -162,7 +162,7 @@ snakemake_alone_stays_locked() {
 	says 'cannot be locked'
 }
 
-snakemake_restarts_after_a_kill() {
+test_snakemake_restarts_after_a_kill() {
 	has_programs Snakemake snakemake || return
 	make_workflow
 	killed_in_its_rule sh -e workflow.sh || return
@@ -173,7 +173,7 @@ snakemake_restarts_after_a_kill() {
 	echo "tried: Snakemake $(snakemake --version)"
 }
 
-snakemake_runs_take_turns() {
+test_snakemake_runs_take_turns() {
 	has_programs Snakemake snakemake || return
 	local first second
 	make_workflow
@@ -190,5 +190,4 @@ snakemake_runs_take_turns() {
 	has_whole_result
 }
 
-run_cases optuna_outlasts_a_killed_worker data_loader_takes_locks conda_takes_turns micromamba_takes_turns \
-	snakemake_alone_stays_locked snakemake_restarts_after_a_kill snakemake_runs_take_turns
+run_cases

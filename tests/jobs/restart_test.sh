@@ -47,7 +47,7 @@ starts() {
 	done
 }
 
-keeps_options_and_arguments() {
+test_keeps_options_and_arguments() {
 	for shell in "${shells[@]}"; do
 		script "#!$shell -eu" 'first=$1; shift' "$line" 'printf "[%s]" "$(cat /proc/$PPID/comm)" "$first" "$@"' \
 			false 'echo more'
@@ -56,15 +56,15 @@ keeps_options_and_arguments() {
 	done
 }
 
-restarts_under_cgroups() {
+test_restarts_under_cgroups() {
 	starts 2 batch ./job
 	echo 0::/system.slice/slurmstepd.scope/job_7/step_batch/user/task_0 >groups
 	starts 2 batch ./job
 }
 
-restarts_a_job_that_has_inherited_a_socket() { starts 2 env SLURM_JOB_ID=6 paxctl job -- batch ./job; }
+test_restarts_a_job_that_has_inherited_a_socket() { starts 2 env SLURM_JOB_ID=6 paxctl job -- batch ./job; }
 
-warns_of_a_repeated_cd() {
+test_warns_of_a_repeated_cd() {
 	mkdir -p a/a
 	for shell in "${shells[@]}"; do
 		script "#!$shell -eu" 'cd a' "$line"
@@ -74,7 +74,7 @@ warns_of_a_repeated_cd() {
 	first="cd $PWD/a; cd .." starts 2 batch ./job
 }
 
-a_later_pool_takes_precedence() {
+test_a_later_pool_takes_precedence() {
 	local later="export PAXSHM_POOL=$PWD/later"
 	status 0 paxctl value v first
 	status 0 sh -c "$later; paxctl value v later"
@@ -86,25 +86,25 @@ a_later_pool_takes_precedence() {
 	says_only first
 }
 
-does_nothing_without_cgroups() {
+test_does_nothing_without_cgroups() {
 	printf '%s\n' 6:freezer:/ 3:cpuset:/slurm/uid_1000/job_7/step_batch 0::/system.slice/slurmd.service >groups
 	starts 1 batch ./job
 }
 
-does_nothing_outside_a_pool() {
+test_does_nothing_outside_a_pool() {
 	starts 1 env -u PAXSHM_POOL batch ./job
 	first=PAXSHM_POOL=unexported starts 1 env -u PAXSHM_POOL batch ./job
 	starts 1 env PAXSHM_SOCKET="$work/socket" batch ./job
 }
 
-does_nothing_in_other_scripts() {
+test_does_nothing_in_other_scripts() {
 	starts 1 ./job
 	starts 1 batch sh -c './job; exit'
 	starts 1 batch paxctl job -- ./job
 	starts 1 env PAXSHM_JOB=7 batch ./job
 }
 
-does_nothing_in_a_subshell() {
+test_does_nothing_in_a_subshell() {
 	for shell in "${shells[@]}"; do
 		for call in 'main | cat' '(main)' 'echo "$(main)"'; do
 			script "#!$shell" "main() { $line; echo work; }" "$call" 'echo last'
@@ -114,20 +114,20 @@ does_nothing_in_a_subshell() {
 	done
 }
 
-does_nothing_for_standard_input() {
+test_does_nothing_for_standard_input() {
 	for shell in "${shells[@]}"; do
 		status 0 batch "$shell" <<<"$line; echo step"
 		says_only step
 	done
 }
 
-asks_for_the_dot() {
+test_asks_for_the_dot() {
 	status 64 paxshm-job.sh
 	says 'write a dot'
 }
 
 # ShellCheck notes each sourced file that it cannot find (SC1091), so -x and -P lead it to this one.
-passes_shellcheck() {
+test_passes_shellcheck() {
 	has_programs 'ShellCheck of paxshm-job.sh' shellcheck || return
 	for dialect in sh bash dash ksh; do
 		script "#!/bin/$dialect" "$line" 'echo step'
@@ -137,7 +137,4 @@ passes_shellcheck() {
 	done
 }
 
-run_cases keeps_options_and_arguments restarts_under_cgroups restarts_a_job_that_has_inherited_a_socket \
-	warns_of_a_repeated_cd a_later_pool_takes_precedence \
-	does_nothing_without_cgroups does_nothing_outside_a_pool does_nothing_in_other_scripts does_nothing_in_a_subshell \
-	does_nothing_for_standard_input asks_for_the_dot passes_shellcheck
+run_cases

@@ -71,65 +71,65 @@ cancels_with_the_line() {
 }
 
 # A waiter that is cancelled just as its turn comes costs a lease, so these arrays of `exec paxctl` have one task.
-readme() {
+test_readme() {
 	endless append
 	cancels 1 "$(print_sample README.md array | sed '/^export PAXSHM_POOL/d; s/1-500/1/')" '--file results.txt'
 }
 
-tutorial_array() {
+test_tutorial_array() {
 	as-user touch tasks.txt
 	page=docs/jobs.md recipe array.sh
 	endless wc
 	cancels 1 'sbatch --array=1 array.sh' '--file tasks.txt'
 }
 
-array_with_the_line() {
+test_array_with_the_line() {
 	as-user touch tasks.txt
 	page=docs/jobs.md recipe array.sh
 	endless wc
 	cancels_with_the_line array.sh 1 '--file tasks.txt'
 }
 
-tutorial_prepare() {
+test_tutorial_prepare() {
 	cancels_script jobs.md prepare.sh unpack 1 '--file data/unpacked'
 	cancels_with_the_line prepare.sh 1 '--file data/unpacked'
 }
 
-count() { cancels_script howto.md count.sh cat 1 '--file count'; }
+test_count() { cancels_script howto.md count.sh cat 1 '--file count'; }
 
-guarded() {
+test_guarded() {
 	page=docs/howto.md recipe guarded.sh
 	endless update
 	cancels 1 "sbatch --wrap '$(grep -o 'exec paxctl[^`]*guarded.sh' "$top/docs/howto.md")'" '--file table'
 }
 
-middle() { cancels_script howto.md middle.sh cat 1 '--file total'; }
+test_middle() { cancels_script howto.md middle.sh cat 1 '--file total'; }
 
-cache() {
+test_cache() {
 	endless sort
 	cp "$top/docs/examples/cache.sh" .
 	cancels 1 'sbatch cache.sh' '--file words.sorted'
 }
 
-index() {
+test_index() {
 	touch ref.fa
 	options=--array=1 cancels_script howto.md index.sh build 1 '--file ref.fa' \
 		"--file ref.$(stat -Lc %s-%.9Y ref.fa).idx"
 }
 
-share() { cancels_script howto.md share.sh piece 6 '--file done/'{0..5}; }
+test_share() { cancels_script howto.md share.sh piece 6 '--file done/'{0..5}; }
 
-pieces() {
+test_pieces() {
 	endless piece
 	cp "$top/docs/examples/pieces.sh" .
 	cancels 6 'sbatch pieces.sh' '--file done/'{0..5}
 }
 
-throttle() { cancels_script howto.md throttle.sh checkpoint 4 writers; }
+test_throttle() { cancels_script howto.md throttle.sh checkpoint 4 writers; }
 
-gpus() { cancels_script howto.md gpus.sh solver 6 gpus.node{1..3}; }
+test_gpus() { cancels_script howto.md gpus.sh solver 6 gpus.node{1..3}; }
 
-mpi() {
+test_mpi() {
 	has_programs 'scancel of mpi.sh' mpirun || return
 	page=docs/howto.md recipe mpi.sh
 	endless work
@@ -137,11 +137,11 @@ mpi() {
 	cancels 1 'OMPI_MCA_hwloc_base_binding_policy=none sbatch mpi.sh' k
 }
 
-conda() { cancels_script howto.md environment.sh conda 1 '--file ~/packages'; }
+test_conda() { cancels_script howto.md environment.sh conda 1 '--file ~/packages'; }
 
-snakemake() { cancels_script howto.md workflow.sh snakemake 1 '--file .snakemake'; }
+test_snakemake() { cancels_script howto.md workflow.sh snakemake 1 '--file .snakemake'; }
 
-names_array() {
+test_names_array() {
 	[ -d "$BUILD/python" ] || { not_tried 'scancel of compute.py (make python has not run)' && return; }
 	page=docs/names.md recipe compute.py
 	echo 'import time; print(file=open("begun", "a"), flush=True); time.sleep(600)' >writer.py
@@ -149,13 +149,13 @@ names_array() {
 		$(print_sample docs/names.md array | sed 's/^PAXSHM_POOL=mine //')"
 }
 
-service() {
+test_service() {
 	page=docs/howto.md recipe service.sh
 	endless hostname
 	cancels_name monitor 'sbatch service.sh'
 }
 
-train() {
+test_train() {
 	page=docs/names.md recipe train.job
 	endless counter
 	program rank <<<'exec sleep 600'
@@ -163,5 +163,4 @@ train() {
 	cancels_name parameters 'sbatch train.job'
 }
 
-run_cases readme tutorial_array array_with_the_line tutorial_prepare count guarded middle cache index share pieces \
-	throttle gpus mpi conda snakemake names_array service train
+run_cases

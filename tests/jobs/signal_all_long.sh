@@ -30,12 +30,12 @@ $2"
 	remove_folders_of_killed_agents
 }
 
-bash_under_exec() { keeps_checkpoints /bin/bash 'exec paxctl lock k -- ./step'; }
-sh_under_exec() { keeps_checkpoints /bin/sh 'exec paxctl lock k -- ./step'; }
+test_bash_under_exec() { keeps_checkpoints /bin/bash 'exec paxctl lock k -- ./step'; }
+test_sh_under_exec() { keeps_checkpoints /bin/sh 'exec paxctl lock k -- ./step'; }
 
-below_the_restart_line() {
+test_below_the_restart_line() {
 	keeps_checkpoints /bin/bash "$(print_sample docs/failures.md restart)
 $(print_sample docs/failures.md trap | sed 's|./simulate|paxctl lock k -- &|')"
 }
 
-run_cases bash_under_exec sh_under_exec below_the_restart_line
+run_cases

@@ -59,7 +59,7 @@ has_other_starter() { [ "$(starter_on "$1" || echo "$2")" != "$2" ]; }
 
 # ---- keepers ----
 
-paxcluster_moves_a_permanent_name() {
+test_paxcluster_moves_a_permanent_name() {
 	local PAXSHM_SOCKET first
 	eval "$(ulimit -Sc 100 && "${marked[@]}" paxcluster start --config host_lease_ms=2000)" || return
 	export PAXSHM_SOCKET=$PAXSHM_SOCKET_1
@@ -85,7 +85,7 @@ paxcluster_moves_a_permanent_name() {
 }
 
 # Stopping a host must end its starter. Otherwise the starter's name would stay taken for the lease of ten minutes.
-a_stopped_host_leaves_at_once() {
+test_a_stopped_host_leaves_at_once() {
 	eval "$("${marked[@]}" paxcluster start -n 1 --observers 1 --config host_lease_ms=600000)" || return
 	await sh -c "[ \$($count_starters) = 2 ]"
 	kill "$PAXCLUSTER_PID_2"
@@ -93,7 +93,7 @@ a_stopped_host_leaves_at_once() {
 	paxcluster stop "$PAXCLUSTER_DIR"
 }
 
-other_keepers_run_none() {
+test_other_keepers_run_none() {
 	program paxshmd <<<"exec $work/bin/paxshmd --no-starter \"\$@\""
 	status 0 paxcluster run -n 1 -- sh -c "$keeper_children" && says_only 2
 	status 0 paxcluster run -n 1 --plain -- sh -c "$keeper_children" && says_only 1
@@ -102,7 +102,7 @@ other_keepers_run_none() {
 	PAXSHM_NO_STARTER=1 status 0 paxcluster run -n 1 -- sh -c "$keeper_children" && says_only 1
 }
 
-says_once_that_paxctl_is_missing() {
+test_says_once_that_paxctl_is_missing() {
 	program old <<<'exit 64'
 	for paxctl in "$PWD/none" "$PWD/old"; do
 		PAXSHM_PAXCTL=$paxctl status 0 paxcluster run -n 1 -- sh -c '
@@ -138,7 +138,7 @@ begin_job() {
 # inside LABEL COMMAND...: runs the command with the agent of that job's first node.
 inside() { [ -s "$1.socket" ] && PAXSHM_SOCKET=$(cat "$1.socket") "${@:2}"; }
 
-ends_a_program_that_ignores_sigterm() {
+test_ends_a_program_that_ignores_sigterm() {
 	begin_job a a1,a2
 	status 0 inside a paxctl ensure --host a2 --grace 60 deaf.$$ -- \
 		sh -c 'trap "" TERM; touch running; exec sleep 1000'
@@ -149,12 +149,12 @@ ends_a_program_that_ignores_sigterm() {
 }
 
 # The program is started by paxctl ensure itself, not by a starter.
-a_permanent_name_ends_with_the_job() {
+test_a_permanent_name_ends_with_the_job() {
 	status 0 "${marked[@]}" paxctl job --tmpdir "$work" -- paxctl ensure --restart --output output s -- service
 }
 
 # When `paxctl job` is killed, its agents wait for the job's programs, but not for a standby of another job's name.
-stand_bys_do_not_keep_a_job_alive() {
+test_stand_bys_do_not_keep_a_job_alive() {
 	"${marked[@]}" paxctl serve --interface lo --tmpdir "$work" pool 2>served.log &
 	local server=$! coordinator
 	await grep serving served.log
@@ -188,7 +188,7 @@ stand_bys_do_not_keep_a_job_alive() {
 }
 
 # The program has an empty environment, so no variable shows that it belongs to the job.
-a_started_program_keeps_a_job_alive() {
+test_a_started_program_keeps_a_job_alive() {
 	begin_job a a1,a2
 	status 0 inside a paxctl ensure --host a2 --output output last -- env -i PATH="$PATH" sh -c '
 		until [ -e orphaned ]; do sleep 0.05; done
@@ -198,7 +198,7 @@ a_started_program_keeps_a_job_alive() {
 	await test -e locked
 }
 
-a_server_runs_one_on_request() {
+test_a_server_runs_one_on_request() {
 	"${marked[@]}" paxctl serve --interface lo --tmpdir "$work" --starter other 2>served.log &
 	local server=$! host
 	await grep serving served.log
@@ -211,6 +211,4 @@ a_server_runs_one_on_request() {
 	kill -KILL $server && wait $server 2>/dev/null
 }
 
-run_cases paxcluster_moves_a_permanent_name a_stopped_host_leaves_at_once other_keepers_run_none \
-	says_once_that_paxctl_is_missing ends_a_program_that_ignores_sigterm a_permanent_name_ends_with_the_job \
-	stand_bys_do_not_keep_a_job_alive a_started_program_keeps_a_job_alive a_server_runs_one_on_request
+run_cases

@@ -52,7 +52,7 @@ is_quiet() {
 	status 0 "${@:2}" paxctl job --interface lo --hosts 'n[1-4]' --launcher 'launcher {host}' -- bash -c "measure $1"
 }
 
-with_pidfds() {
+test_with_pidfds() {
 	if python3 -c 'import ctypes; exit(ctypes.CDLL(None).syscall(434, 1, 0) < 0)'; then # pidfd_open(2)
 		is_quiet 0
 	else
@@ -60,6 +60,6 @@ with_pidfds() {
 	fi
 }
 
-without_pidfds() { is_quiet 1 as-rhel8; }
+test_without_pidfds() { is_quiet 1 as-rhel8; }
 
-run_cases with_pidfds without_pidfds
+run_cases

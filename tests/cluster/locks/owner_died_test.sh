@@ -32,7 +32,7 @@ crash() {
 
 end_waiter() { kill -s KILL "$waiter" && wait "$waiter" 2>/dev/null; }
 
-a_stopped_waiter_passes_it_on() {
+test_a_stopped_waiter_passes_it_on() {
 	hold k paxctl lock k
 	waits k lock k -- touch ran
 	kill -s STOP $waiter
@@ -42,7 +42,7 @@ a_stopped_waiter_passes_it_on() {
 	end_waiter
 }
 
-a_stopped_once_passes_it_on() {
+test_a_stopped_once_passes_it_on() {
 	hold k paxctl lock --file piece
 	waits "$PWD/piece" once piece -- touch ran
 	kill -s STOP $waiter
@@ -51,14 +51,14 @@ a_stopped_once_passes_it_on() {
 	end_waiter
 }
 
-a_command_that_is_not_found_passes_on_only_that_news() {
+test_a_command_that_is_not_found_passes_on_only_that_news() {
 	{ paxctl lock absent -- sh -c 'kill -s KILL $$'; } 2>/dev/null
 	status 'lock' 127 paxctl lock absent --also other -- ./absent
 	is_told absent
 	[ "$(news other)" = died= ] || fail 'a lock without a crash reports one'
 }
 
-a_watcher_whose_process_has_ended_passes_it_on() {
+test_a_watcher_whose_process_has_ended_passes_it_on() {
 	sleep 600 &
 	script=$!
 	hold k paxctl lock watched
@@ -75,5 +75,4 @@ a_watcher_whose_process_has_ended_passes_it_on() {
 
 after_case() { [ ! -e ran ] || fail 'a stopped paxctl has run its command'; }
 
-run_cases a_stopped_waiter_passes_it_on a_stopped_once_passes_it_on \
-	a_command_that_is_not_found_passes_on_only_that_news a_watcher_whose_process_has_ended_passes_it_on
+run_cases

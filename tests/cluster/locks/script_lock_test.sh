@@ -21,7 +21,7 @@ sessions() { paxctl status | awk '$1 == "sessions" { print $2 + 0 }'; }
 has_at_most_sessions() { [ "$(sessions)" -le "$1" ]; }
 watcher_of() { pgrep -f "lock .*--pid $1 " | xargs ps -o pid=,comm= -p | awk '$2 == "name-watcher" { print $1 }'; }
 
-it_is_the_same_lock_as_around_a_command() {
+test_it_is_the_same_lock_as_around_a_command() {
 	script
 	status 'lock' 0 paxctl lock --verbose --pid $script same
 	says 'lock' 'got the lock after'
@@ -39,7 +39,7 @@ it_is_the_same_lock_as_around_a_command() {
 	end_script $script
 }
 
-readers_share_it_and_files_have_one_key() {
+test_readers_share_it_and_files_have_one_key() {
 	script
 	status 'a reader' 0 paxctl lock -s --file --pid $script data
 	status 'another reader' 0 paxctl lock -n -s --file --pid $$ "$PWD/./data"
@@ -50,7 +50,7 @@ readers_share_it_and_files_have_one_key() {
 	end_script $script
 }
 
-a_second_lock_fails_and_a_spare_unlock_does_nothing() {
+test_a_second_lock_fails_and_a_spare_unlock_does_nothing() {
 	script
 	paxctl lock --pid $script twice
 	status 'a second lock' 71 paxctl lock --pid $script twice
@@ -67,7 +67,7 @@ a_second_lock_fails_and_a_spare_unlock_does_nothing() {
 }
 
 # One round would not do, because the sessions of earlier cases may still be ending.
-an_unlock_closes_the_session() {
+test_an_unlock_closes_the_session() {
 	script
 	before=$(sessions)
 	for round in $(seq 10); do
@@ -77,7 +77,7 @@ an_unlock_closes_the_session() {
 	end_script $script
 }
 
-a_script_can_capture_the_output() {
+test_a_script_can_capture_the_output() {
 	script
 	for command in lock register; do
 		{ said=$(paxctl $command --pid $script captured 2>&1) && echo "$said" >$command.said; } &
@@ -86,7 +86,7 @@ a_script_can_capture_the_output() {
 	end_script $script
 }
 
-the_lock_ends_with_the_process() {
+test_the_lock_ends_with_the_process() {
 	script
 	paxctl lock --pid $script mortal
 	end_script $script
@@ -95,7 +95,7 @@ the_lock_ends_with_the_process() {
 	at 2 paxctl unlock --pid $$ mortal
 }
 
-a_script_that_dies_or_gives_up_while_it_waits_gets_no_lock() {
+test_a_script_that_dies_or_gives_up_while_it_waits_gets_no_lock() {
 	paxctl lock --pid $$ wanted
 	for victim in script paxctl; do
 		script
@@ -111,7 +111,7 @@ a_script_that_dies_or_gives_up_while_it_waits_gets_no_lock() {
 	end_script $script
 }
 
-the_watcher_survives_sigterm_and_its_death_keeps_the_lock() {
+test_the_watcher_survives_sigterm_and_its_death_keeps_the_lock() {
 	script
 	paxctl lock --pid $script orphan
 	kill -s TERM "$(watcher_of $script)"
@@ -130,7 +130,7 @@ the_watcher_survives_sigterm_and_its_death_keeps_the_lock() {
 	until_true 'the lock ends with the process' is_free orphan-x
 }
 
-bad_options_are_refused() {
+test_bad_options_are_refused() {
 	status 'a command' 64 paxctl lock --pid $$ k -- true
 	status 'a semaphore' 64 paxctl lock -j 2 --pid $$ k
 	for option in -F --also=other --then-shared=true --grace=1 --pause --no-pause; do
@@ -148,7 +148,7 @@ bad_options_are_refused() {
 	status 'no such process' 1 paxctl lock --pid 2147483647 k
 }
 
-a_lost_lock_is_not_taken_again_and_kill_ends_its_process() {
+test_a_lost_lock_is_not_taken_again_and_kill_ends_its_process() {
 	script && survivor=$script
 	script
 	at 3 paxctl lock --pid $survivor lost
@@ -165,9 +165,4 @@ a_lost_lock_is_not_taken_again_and_kill_ends_its_process() {
 	end_script $survivor
 }
 
-run_cases it_is_the_same_lock_as_around_a_command readers_share_it_and_files_have_one_key \
-	a_second_lock_fails_and_a_spare_unlock_does_nothing an_unlock_closes_the_session \
-	a_script_can_capture_the_output the_lock_ends_with_the_process \
-	a_script_that_dies_or_gives_up_while_it_waits_gets_no_lock \
-	the_watcher_survives_sigterm_and_its_death_keeps_the_lock bad_options_are_refused \
-	a_lost_lock_is_not_taken_again_and_kill_ends_its_process
+run_cases

@@ -21,14 +21,14 @@ fails_twice() {
 	rm -f "$(output_of)"
 }
 
-a_server_that_ends_before_its_first_receive_fails_the_call() {
+test_a_server_that_ends_before_its_first_receive_fails_the_call() {
 	fails_twice wrong-import 'exit 3' 'exit status 3'
 	fails_twice no-loop 'exit 0' 'exit status 0'
 	fails_twice crash 'ulimit -c 0; kill -SEGV $$' 'killed by signal 11'
 	status 'a server that ends at once' 71 paxctl call gone x -- true
 }
 
-a_caller_on_another_host_learns_of_failed_starts() {
+test_a_caller_on_another_host_learns_of_failed_starts() {
 	PAXSHM_SOCKET=$two paxctl run --restart permanent -- sh -c 'sleep 0.3; exit 4' 2>/dev/null &
 	until_true 'the program runs' paxctl alive permanent
 	status 'without a command' 71 paxctl call -w 60 permanent x
@@ -36,14 +36,14 @@ a_caller_on_another_host_learns_of_failed_starts() {
 	kill $! && wait $!
 }
 
-a_kill_from_outside_is_no_failed_start() {
+test_a_kill_from_outside_is_no_failed_start() {
 	status 'two kills' 0 paxctl call killed x -- \
 		sh -c 'echo >>starts; [ "$(wc -l <starts)" -gt 2 ] && exec paxctl recv -- cat; kill -KILL $$'
 	paxctl stop killed
 	paxctl why killed | sed -n 's|.* \(/tmp/paxshm-.*\.out\).*|\1|p' | xargs rm -f
 }
 
-a_server_that_is_killed_at_each_start_fails_the_call() {
+test_a_server_that_is_killed_at_each_start_fails_the_call() {
 	status 'a server that lacks memory' 71 paxctl call greedy x -- sh -c 'echo >>starts; sleep 0.3; kill -KILL $$'
 	[ "$(lines starts)" = 5 ] || fail "a server that lacks memory was started $(lines starts) times"
 	says 'a server that lacks memory' 'before it received a message: killed by signal 9'
@@ -51,7 +51,7 @@ a_server_that_is_killed_at_each_start_fails_the_call() {
 }
 
 # Each server answers one call and exits. The unread calls in its mailbox must go to the next server.
-unread_calls_go_to_the_next_server_once() {
+test_unread_calls_go_to_the_next_server_once() {
 	callers=
 	for i in 1 2 3 4 5 6 7 8; do
 		at $((i % 3 + 1)) paxctl call brief "$i" -- "$work/one_call" >"reply.$i" 2>&1 &
@@ -62,7 +62,7 @@ unread_calls_go_to_the_next_server_once() {
 	[ "$(sort handled | xargs)" = '1 2 3 4 5 6 7 8' ] || fail "the servers have handled $(xargs <handled)"
 }
 
-only_an_idempotent_call_is_repeated_after_its_server_was_killed() {
+test_only_an_idempotent_call_is_repeated_after_its_server_was_killed() {
 	set -- paxctl recv -- sh -c 'echo >>handled; [ "$(wc -l <handled)" = 3 ] && echo done || kill -KILL $PPID'
 	status 'a plain call' 70 paxctl call -w 60 dying x -- "$@"
 	status 'an idempotent call' 0 paxctl call --idempotent -w 60 dying x -- "$@"
@@ -79,7 +79,7 @@ only_an_idempotent_call_is_repeated_after_its_server_was_killed() {
 	wait $!
 }
 
-the_limit_returns_the_last_refusal() {
+test_the_limit_returns_the_last_refusal() {
 	paxctl run --restart resting -- sh -c 'kill -KILL $$' 2>/dev/null &
 	until_true 'the program has failed' sh -c 'paxctl lookup --json resting | grep -q "failures\": [2-9]"'
 	status 'a program that waits for its restart' 1 paxctl call -w 0.3 resting x
@@ -90,7 +90,7 @@ the_limit_returns_the_last_refusal() {
 }
 
 # This case comes last, because it ends a host.
-a_call_waits_while_its_name_moves() {
+test_a_call_waits_while_its_name_moves() {
 	leader=$(paxcluster leader "$PAXCLUSTER_DIR")
 	victim=$((leader % 3 + 1))
 	at $victim paxctl run moving -- paxctl recv -- cat 2>/dev/null &
@@ -127,8 +127,4 @@ ${CC:-cc} -I"$top" -x c -o "$work/one_call" - -x none "$BUILD/libpaxshm.a" -pthr
 	}
 END
 
-run_cases a_server_that_ends_before_its_first_receive_fails_the_call a_caller_on_another_host_learns_of_failed_starts \
-	a_server_that_is_killed_at_each_start_fails_the_call \
-	a_kill_from_outside_is_no_failed_start unread_calls_go_to_the_next_server_once \
-	only_an_idempotent_call_is_repeated_after_its_server_was_killed the_limit_returns_the_last_refusal \
-	a_call_waits_while_its_name_moves
+run_cases

@@ -22,7 +22,7 @@ lines() { wc -l 2>/dev/null <"$1" || echo 0; }
 
 # ---- paxctl run ends as its program does ----
 
-run_ends_as_its_program() {
+test_run_ends_as_its_program() {
 	status 'exit status is exact' 42 paxctl run job -- sh -c 'exit 42'
 	(paxctl run job -- sh -c 'kill -TERM $$') 2>/dev/null
 	[ $? = 143 ] || fail 'it dies of the same signal'
@@ -48,7 +48,7 @@ run_ends_as_its_program() {
 
 # ---- one program runs in the cluster, and the others stand by ----
 
-others_stand_by() {
+test_others_stand_by() {
 	paxctl run server -- sh -c 'until [ -e go ]; do sleep 0.01; done' &
 	first=$!
 	until_true 'it runs' runs server
@@ -68,7 +68,7 @@ others_stand_by() {
 
 # ---- a program forks a daemon and exits: the name stays taken until the daemon has ended ----
 
-a_daemon_keeps_the_name() {
+test_a_daemon_keeps_the_name() {
 	paxctl run family -- \
 		sh -c 'setsid sh -c "echo \$\$ >daemon; touch left; until [ -e home ]; do sleep 0.01; done" & exit 0' &
 	front=$!
@@ -100,7 +100,7 @@ a_daemon_keeps_the_name() {
 
 # ---- paxctl is killed, but its program is not ----
 
-paxctl_is_killed() {
+test_paxctl_is_killed() {
 	paxctl run --restart orphan -- \
 		sh -c 'echo start >>orphan.starts; until [ -e enough ]; do sleep 0.01; done' 2>/dev/null &
 	front=$!
@@ -118,7 +118,7 @@ paxctl_is_killed() {
 
 # ---- stop ----
 
-stop_ends_all() {
+test_stop_ends_all() {
 	paxctl run --restart --grace 0.2 stopped -- \
 		sh -c 'trap "" TERM; touch stands; while :; do sleep 0.01; done' 2>stop.err &
 	front=$!
@@ -137,7 +137,7 @@ stop_ends_all() {
 
 # ---- a program that always fails at once is restarted with growing delays, although all hosts stand by ----
 
-programs_fail_at_once() {
+test_programs_fail_at_once() {
 	for socket in "$one" "$two" "$three"; do
 		PAXSHM_SOCKET=$socket paxctl run --restart sick -- \
 			sh -c 'echo start >>starts; [ -e cure ] && exec sleep 1000; exit 4' 2>>sick.err &
@@ -172,7 +172,7 @@ programs_fail_at_once() {
 
 # ---- ensure ----
 
-ensure_starts_a_program() {
+test_ensure_starts_a_program() {
 	status 'an error says what failed' 127 paxctl ensure none -- ./nothing
 	says 'an error says what failed' \
 		'^paxctl: none: ./nothing: it cannot be started: No such file or directory$'
@@ -238,7 +238,7 @@ ensure_starts_a_program() {
 
 # ---- a permanent name gets one standby on each host where a caller asked for it ----
 
-a_permanent_name_moves() {
+test_a_permanent_name_moves() {
 	for socket in "$one" "$two" "$two"; do
 		status 'ensure --restart' 0 on "$socket" paxctl ensure --restart permanent -- sleep 1000
 		says 'ensure --restart' '^host1 '
@@ -267,7 +267,7 @@ a_permanent_name_moves() {
 
 # ---- paxshmd restarts without its state ----
 
-the_agent_loses_its_state() {
+test_the_agent_loses_its_state() {
 	PAXSHM_SOCKET=$three
 	paxctl run once -- sleep 1000 2>/dev/null &
 	once=$!
@@ -295,5 +295,4 @@ the_agent_loses_its_state() {
 	wait $again $waiter
 }
 
-run_cases run_ends_as_its_program others_stand_by a_daemon_keeps_the_name paxctl_is_killed stop_ends_all \
-	programs_fail_at_once ensure_starts_a_program a_permanent_name_moves the_agent_loses_its_state
+run_cases

@@ -53,7 +53,7 @@ start_starter 4
 
 # ---- the command's host, environment, output and exit status ----
 
-runs_the_command() {
+test_runs_the_command() {
 	status 'output and exit status' 7 there -- \
 		sh -c 'echo "$WHERE $PWD ${PAXSHM_NAME-}"; echo oops >&2; exit 7'
 	[ "$(cat out)/$(cat err)" = "there $PWD /oops" ] ||
@@ -95,7 +95,7 @@ runs_the_command() {
 
 # ---- streams ----
 
-copies_streams() {
+test_copies_streams() {
 	head -c 3000000 /dev/urandom >bytes
 	callers=
 	for n in 1 2 3; do
@@ -131,7 +131,7 @@ copies_streams() {
 
 # ---- signals ----
 
-passes_signals_on() {
+test_passes_signals_on() {
 	for case in INT:130 TERM:143 HUP:129; do
 		rm -f runs
 		"$BUILD/default-signals" \
@@ -159,7 +159,7 @@ passes_signals_on() {
 
 # ---- the command ends with its caller, its name and its starter ----
 
-ends_the_command() {
+test_ends_the_command() {
 	paxctl exec --host host2 ./tree killed stubborn >out 2>err &
 	tree_runs killed
 	status 'children --host' 0 paxctl children --host host2
@@ -198,7 +198,7 @@ ends_the_command() {
 
 # ---- refusals ----
 
-refuses_wrong_requests() {
+test_refuses_wrong_requests() {
 	status 'no such host' 64 paxctl exec --host nowhere true
 	says 'no such host' '^paxctl: nowhere: no such host'
 	status 'no host' 64 paxctl exec true
@@ -231,7 +231,7 @@ refuses_wrong_requests() {
 
 # ---- lost hosts: their processes send no notice, so only the expiry of the lease reveals the loss ----
 
-hosts_are_lost() {
+test_hosts_are_lost() {
 	paxctl --socket "$PAXSHM_SOCKET_5" exec --host host2 ./tree caller >caller.out 2>&1 &
 	lost_caller=$!
 	paxctl exec --host host4 ./tree callee >out 2>err &
@@ -250,4 +250,4 @@ hosts_are_lost() {
 	grep -q 'this host was cut off' caller.out || fail "the caller's host is lost: $(cat caller.out)"
 }
 
-run_cases runs_the_command copies_streams passes_signals_on ends_the_command refuses_wrong_requests hosts_are_lost
+run_cases

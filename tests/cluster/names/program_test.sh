@@ -32,7 +32,7 @@ before_case() { cp "$work/await" "$work/worker" "$work/stubborn" "$work/server" 
 
 # ---- a lock is freed only when the whole process tree has ended ----
 
-a_lock_outlasts_the_process_tree() {
+test_a_lock_outlasts_the_process_tree() {
 	# ends_all WHAT SIGNAL PIDFILE OPTION SCRIPT: after the signal, the next holder must find the worker dead.
 	ends_all() {
 		rm -f step
@@ -58,7 +58,7 @@ a_lock_outlasts_the_process_tree() {
 
 # ---- a crash under a name ----
 
-a_named_program_crashes() {
+test_a_named_program_crashes() {
 	paxctl run --restart --grace 60 crash -- sh -c 'echo $$ >>masters; [ -e crashed ] && exec ./await never
 		./stubborn "crash.$$" & paxctl publish here:1; wait' 2>/dev/null &
 	until_true 'the master is ready' field_is crash state ready
@@ -80,7 +80,7 @@ a_named_program_crashes() {
 
 # ---- a program that a command starts with ensure, or registers, outlives that command ----
 
-started_programs_outlive_their_caller() {
+test_started_programs_outlive_their_caller() {
 	./worker outsider &
 	asks='paxctl ensure --output log "$0" -- ./server; paxctl register --pid "$(cat outsider)" "$0.registered"'
 	until_true 'another process runs' test -e outsider
@@ -98,7 +98,7 @@ started_programs_outlive_their_caller() {
 
 # ---- a daemon ----
 
-a_daemon_keeps_the_name() {
+test_a_daemon_keeps_the_name() {
 	script daemon '(./worker middle; (./worker inner; paxctl publish there:2; ./worker last &) &) &'
 	status 'ensure finds a daemon' 0 paxctl ensure -w 10 --output log daemon -- ./daemon
 	status 'a daemon is alive at once' 0 paxctl alive daemon
@@ -124,7 +124,7 @@ a_daemon_keeps_the_name() {
 	wait $front
 }
 
-a_daemon_moves_and_leaves_a_standby() {
+test_a_daemon_moves_and_leaves_a_standby() {
 	has_standby() { paxctl why moving | grep -q '^  waits '; }
 	fronts=
 	for n in 1 2; do
@@ -146,7 +146,7 @@ a_daemon_moves_and_leaves_a_standby() {
 
 # ---- messages reach a descendant ----
 
-messages_reach_a_descendant() {
+test_messages_reach_a_descendant() {
 	paxctl run behind -- ./server 2>/dev/null &
 	paxctl run detached -- sh -c '(setsid ./server &)' 2>/dev/null &
 	paxctl lock locked -- ./server &
@@ -167,7 +167,7 @@ messages_reach_a_descendant() {
 
 # ---- each restart resolves the directory and the output file again ----
 
-each_start_resolves_its_paths() {
+test_each_start_resolves_its_paths() {
 	deploy() { mkdir "$1" && script "$1/serve" "echo $2" "exec $work/await never"; }
 	has_said() { grep -qx "$2" "$1"; }
 	deploy app old && deploy release1 old && ln -s release1 current
@@ -189,7 +189,7 @@ each_start_resolves_its_paths() {
 
 # ---- stop after stop --next ----
 
-stop_follows_stop_next() {
+test_stop_follows_stop_next() {
 	for socket in "$one" "$two" "$one" "$two"; do
 		timeout 10 paxctl run --restart moved -- sleep 1000 2>/dev/null &
 		front=$!
@@ -203,7 +203,7 @@ stop_follows_stop_next() {
 
 # ---- a batch system's warning signals end no process of paxctl ----
 
-warnings_end_nothing() {
+test_warnings_end_nothing() {
 	warn() { for signal in USR1 USR2; do kill -$signal "$@"; done; }
 	children_of() { cat /proc/[0-9]*/stat 2>/dev/null | sed 's/(.*)/-/' | awk -v parent="$1" \
 		'$4 == parent { print $1 }'; }
@@ -249,7 +249,7 @@ warnings_end_nothing() {
 
 # ---- the guard kills a failed program's workers even while it cannot report the failure to the cluster ----
 
-sigkill_needs_no_quorum() {
+test_sigkill_needs_no_quorum() {
 	paxctl run --grace 0.1 alone -- sh -c './stubborn alone & ./await cut; exit 7' &
 	front=$!
 	until_true 'it has a worker' test -e alone
@@ -266,6 +266,4 @@ after_last_case() {
 	wait
 }
 
-run_cases a_lock_outlasts_the_process_tree a_named_program_crashes started_programs_outlive_their_caller \
-	a_daemon_keeps_the_name a_daemon_moves_and_leaves_a_standby messages_reach_a_descendant \
-	each_start_resolves_its_paths stop_follows_stop_next warnings_end_nothing sigkill_needs_no_quorum
+run_cases

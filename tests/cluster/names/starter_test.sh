@@ -42,7 +42,7 @@ export WHERE=caller
 
 # ---- without starters ----
 
-finds_later_starters() {
+test_finds_later_starters() {
 	status 'no starter' 69 paxctl ensure --host host2 placed -- sleep 1000
 	says 'no starter' '^paxctl: placed: no starter of user [0-9]+ runs on host2; run paxctl starter there$'
 	status 'no such host' 69 paxctl ensure --host nowhere placed -- sleep 1000
@@ -81,7 +81,7 @@ finds_later_starters() {
 
 # ---- placement ----
 
-places_a_program() {
+test_places_a_program() {
 	needs_starter 2
 	mkdir 'a folder'
 	status 'ensure --host' 0 sh -c 'cd "a folder" && exec paxctl ensure -a --host host2 --output log placed -- \
@@ -119,7 +119,7 @@ places_a_program() {
 
 # ---- requests that the starter cannot read ----
 
-refuses_unreadable_requests() {
+test_refuses_unreadable_requests() {
 	needs_starter 2
 	status 'no request' 0 request hello
 	says 'no request' 'cannot read the request'
@@ -129,7 +129,7 @@ refuses_unreadable_requests() {
 
 # ---- standbys stay within the batch job ----
 
-stays_within_the_job() {
+test_stays_within_the_job() {
 	needs_starter 2
 	begin_starter 3 SLURM_JOB_ID=7
 	status 'in a job' 0 env SLURM_JOB_ID=7 paxctl ensure --restart seven -- sleep 1000
@@ -154,7 +154,7 @@ starts_from() {
 	status "$what: stop" 0 paxctl stop beside
 }
 
-uses_the_own_starter() {
+test_uses_the_own_starter() {
 	has_no_starter 2 || end_starter 2
 	starts_from caller 'by-starter: there is none'
 	begin_starter 2
@@ -173,7 +173,7 @@ uses_the_own_starter() {
 }
 
 # The server's command terminates the server in the middle of a call. The call must still be answered.
-a_server_finishes_its_call() {
+test_a_server_finishes_its_call() {
 	status 'SIGTERM in a call' 0 paxctl call -w 60 finishes '' -- paxctl recv -- sh -c 'kill $PPID; echo $PPID'
 	until_true 'SIGTERM in a call: the server ends' test ! -e "/proc/$(cat out)"
 	status 'SIGTERM while idle' 0 paxctl call -w 60 idle '' -- paxctl recv -- sh -c 'echo $PPID'
@@ -183,7 +183,7 @@ a_server_finishes_its_call() {
 
 # ---- a request that arrives after paxctl stop starts nothing ----
 
-ignores_a_late_request() {
+test_ignores_a_late_request() {
 	needs_starter 2
 	starter=$(starter_of 2)
 	kill -STOP "$starter"
@@ -206,7 +206,7 @@ ignores_a_late_request() {
 
 # ---- a host that lacks the program, or cannot execute it, does not keep the name ----
 
-skips_a_host_without_the_program() {
+test_skips_a_host_without_the_program() {
 	needs_starter 2
 	begin_starter 3
 	begin_starter 4
@@ -238,7 +238,7 @@ skips_a_host_without_the_program() {
 
 # ---- other users ----
 
-refuses_other_users() {
+test_refuses_other_users() {
 	needs_starter 2
 	nobody() { setpriv --reuid 65534 --regid 65534 --clear-groups "$@"; }
 	chmod a+x "$PAXCLUSTER_DIR" "$PAXCLUSTER_DIR"/[1-5]
@@ -278,7 +278,7 @@ refuses_other_users() {
 
 # ---- a permanent name moves when its host is lost ----
 
-hosts_are_lost() {
+test_hosts_are_lost() {
 	needs_starter 2
 	# Make host 1 the leader, because an election after the loss of a leader could outlast these short leases.
 	leads() { paxctl leader move host1; [ "$(paxcluster leader "$PAXCLUSTER_DIR")" = 1 ]; }
@@ -349,6 +349,4 @@ after_last_case() {
 	[ -z "$(find "$work" -name wrong)" ] || fail 'a command ran that should not have'
 }
 
-run_cases finds_later_starters places_a_program refuses_unreadable_requests stays_within_the_job \
-	uses_the_own_starter a_server_finishes_its_call ignores_a_late_request \
-	skips_a_host_without_the_program refuses_other_users hosts_are_lost
+run_cases

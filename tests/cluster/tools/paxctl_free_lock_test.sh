@@ -38,7 +38,7 @@ gets_new() { new_key && slowly $1 -w 0.02 $key $2; }
 gets_idle() { new_key && at 2 paxctl lock $key true && slowly lock -w 0.02 $key true; }
 writes_value() { new_key && paxctl value $key 1 && slowly value -w 0.02 $key 2; }
 
-a_short_timeout_gets_a_free_lock() {
+test_a_short_timeout_gets_a_free_lock() {
 	for command in lock 'lock -s' 'lock -j 2' 'lock --also other' once run value; do
 		until_true "$command" gets_new "$command" true
 	done
@@ -57,7 +57,7 @@ is_refused_within() {
 	[ $? = $expected ] && grep -q "$pattern" err
 }
 
-the_last_try_does_not_wait_for_a_holder() {
+test_the_last_try_does_not_wait_for_a_holder() {
 	hold busy paxctl lock busy
 	for socket in "$one" "$two"; do
 		until_true 'the holder is reported' \
@@ -84,7 +84,7 @@ follows_script() {
 	while_stopped $watcher $2 $key $3
 }
 
-an_ended_script_does_not_refuse_its_successor() {
+test_an_ended_script_does_not_refuse_its_successor() {
 	for command in 'lock -n' 'lock -w 0.02' 'lock -n -w 0.02' 'lock -n --also first'; do
 		until_true "$command" follows_script lock "$command" true
 	done
@@ -95,7 +95,7 @@ an_ended_script_does_not_refuse_its_successor() {
 	until_true 'only the agent has noticed the end' follows_script lock 'lock -n' true shows_watcher
 }
 
-only_an_ended_holder_of_this_node_is_awaited_and_not_for_long() {
+test_only_an_ended_holder_of_this_node_is_awaited_and_not_for_long() {
 	script_holds lock
 	until_true 'a live holder' is_refused_within 0.3 1 "held by pid $script" lock -n $key true
 	kill -s STOP $watcher && kill $script
@@ -121,7 +121,7 @@ doubts_and_then_knows() {
 		is_refused_within 1 75 'timed out: no quorum: this host' lock -w 0.02 unknown true
 }
 
-a_silent_cluster_may_be_slow() {
+test_a_silent_cluster_may_be_slow() {
 	until_true 'register' without_majority is_refused_within $patience 1 "$doubt" register -w 0.1 --pid $$ unknown
 	until_true 'lock' without_majority doubts_and_then_knows
 }
@@ -131,13 +131,13 @@ refusals() { paxctl metrics | grep '^paxshm_refusals_total'; }
 # is_not_tried PATTERN ARGUMENT...
 is_not_tried() { before=$(refusals) && is_refused_within $patience 1 "$@" && [ "$(refusals)" = "$before" ]; }
 
-a_local_holder_needs_no_last_try() {
+test_a_local_holder_needs_no_last_try() {
 	hold permit paxctl lock -j 1 permit
 	until_true 'a permit' is_not_tried 'permits are held' lock -j 1 -w 0.02 permit true
 	let_go permit
 }
 
-a_remote_holder_needs_no_last_try_by_a_writer() {
+test_a_remote_holder_needs_no_last_try_by_a_writer() {
 	hold remote paxctl --socket "$two" lock remote
 	for command in lock 'lock --also first' value; do
 		until_true "$command" is_not_tried "timed out: held by pid $owner" $command -w 0.1 remote true
@@ -155,7 +155,7 @@ joins_holder() {
 	)
 }
 
-a_remote_holder_does_not_refuse_those_who_may_share() {
+test_a_remote_holder_does_not_refuse_those_who_may_share() {
 	for command in 'lock -s' 'lock -j 2'; do
 		until_true "$command" joins_holder "$command"
 	done
@@ -172,13 +172,10 @@ names_the_held_key() {
 	grep -q 'zz: timed out' err
 }
 
-a_failed_last_try_reports_the_key_that_timed_out() {
+test_a_failed_last_try_reports_the_key_that_timed_out() {
 	hold zz paxctl --socket "$two" lock zz
 	until_true 'the message' names_the_held_key
 	let_go zz
 }
 
-run_cases a_short_timeout_gets_a_free_lock the_last_try_does_not_wait_for_a_holder \
-	an_ended_script_does_not_refuse_its_successor only_an_ended_holder_of_this_node_is_awaited_and_not_for_long \
-	a_silent_cluster_may_be_slow a_local_holder_needs_no_last_try a_remote_holder_needs_no_last_try_by_a_writer \
-	a_remote_holder_does_not_refuse_those_who_may_share a_failed_last_try_reports_the_key_that_timed_out
+run_cases

@@ -25,7 +25,7 @@ short() { ! grep -v 0000 "$1" | grep -qE '.{81}'; } # lines fit 80 columns, but 
 
 # ---- the command runs under the lock, and paxctl ends as the command does ----
 
-runs_the_command() {
+test_runs_the_command() {
 	status 'CMD runs' 0 paxctl lock key -- true
 	status 'exit status is exact' 42 paxctl lock key -- sh -c 'exit 42'
 	status 'exit status 255' 255 paxctl lock key sh -c 'exit 255'
@@ -52,7 +52,7 @@ runs_the_command() {
 
 # ---- the options of flock(1) ----
 
-takes_the_options_of_flock() {
+test_takes_the_options_of_flock() {
 	status '-c' 5 paxctl lock key -c 'echo "$PAXSHM_KEY" is ours; exit 5'
 	says '-c' '^key is ours$'
 	status '-c by its shell' 0 env SHELL=/bin/bash paxctl lock -w 5 -c 'echo $0' key
@@ -86,7 +86,7 @@ takes_the_options_of_flock() {
 
 # ---- several locks ----
 
-takes_several_locks() {
+test_takes_several_locks() {
 	status '--also' 0 paxctl lock out --also in --also=log -c 'echo "$PAXSHM_KEY $PAXSHM_TOKEN/$PAXSHM_TOKENS"
 		for key in out in log; do paxctl lock -n $key true 2>/dev/null && exit 1; done; exit 0'
 	says '--also: tokens' '^out ([0-9]+)/\1 [0-9]+ [0-9]+$'
@@ -112,7 +112,7 @@ takes_several_locks() {
 
 # ---- a lock that another process holds ----
 
-names_another_holder() {
+test_names_another_holder() {
 	hold busy paxctl lock busy
 	for socket in "$one" "$two"; do
 		status 'lock -n' 1 on "$socket" paxctl lock -n busy -- touch wrong
@@ -136,7 +136,7 @@ names_another_holder() {
 
 # ---- shared ----
 
-shares_a_lock() {
+test_shares_a_lock() {
 	hold one paxctl --socket "$one" lock -s shared
 	first=$owner
 	hold two paxctl --socket "$two" lock -s shared
@@ -166,7 +166,7 @@ shares_a_lock() {
 
 # ---- kill -9 ----
 
-survives_sigkill() {
+test_survives_sigkill() {
 	hold killed paxctl lock killed
 	command=$owner
 	kill -9 "$holder"
@@ -200,7 +200,7 @@ survives_sigkill() {
 
 # ---- signals ----
 
-passes_signals_on() {
+test_passes_signals_on() {
 	paxctl lock signals -- sh -c 'trap "touch got; exit 5" USR1; touch stands; while :; do sleep 0.01; done' &
 	pid=$!
 	until_true 'CMD stands' test -e stands
@@ -221,7 +221,7 @@ passes_signals_on() {
 
 # ---- a stopped waiter does not block the waiters behind it ----
 
-skips_a_stopped_waiter() {
+test_skips_a_stopped_waiter() {
 	for how in TSTP STOP 'STOP setsid' 'STOP setsid nohup'; do # setsid orphans the process group
 		signal=${how%% *}
 		rm -f has_it
@@ -242,7 +242,7 @@ skips_a_stopped_waiter() {
 
 # ---- usage, and no agent ----
 
-refuses_wrong_usage() {
+test_refuses_wrong_usage() {
 	status 'no command' 64 paxctl
 	status 'unknown command' 64 paxctl frobnicate
 	status 'unknown option' 64 paxctl lock --frobnicate key -- true
@@ -329,7 +329,7 @@ check_json() {
 	done
 }
 
-shows_locks() {
+test_shows_locks() {
 	odd=$(printf 'odd\\\033[31m\377')
 	hold plain paxctl lock plain
 	plain_owner=$owner
@@ -383,7 +383,7 @@ shows_locks() {
 
 # ---- ls, why and top show the waiters ----
 
-shows_waiters() {
+test_shows_waiters() {
 	hold wanted paxctl lock wanted
 	status 'ls without waiters' 0 paxctl ls
 	lacks 'ls without waiters' 'ls -w'
@@ -467,7 +467,7 @@ shows_waiters() {
 
 # ---- agents ----
 
-survives_a_killed_agent() {
+test_survives_a_killed_agent() {
 	hold kept paxctl lock kept
 	paxcluster kill "$PAXCLUSTER_DIR" 1 || fail 'kill'
 	until_true 'a new agent' sh -c "paxctl status $maybe_json | grep -qE '\"agent_starts\": 2|started 2 times'"
@@ -479,7 +479,7 @@ survives_a_killed_agent() {
 }
 
 # Host 2 loses its lease while it collects permits. If it went on without its turn, both collectors would wait forever.
-collects_again_after_a_loss() {
+test_collects_again_after_a_loss() {
 	shows() { paxctl why cards | grep -q "$1"; }
 	hold pair paxctl lock -j 4 --take 2 cards
 	at 2 timeout "$patience" paxctl lock -j 4 --take 4 cards -- true &
@@ -501,7 +501,7 @@ collects_again_after_a_loss() {
 
 # ---- no quorum: hosts 2 and 3 are stopped ----
 
-has_no_quorum() {
+test_has_no_quorum() {
 	status 'a majority is enough' 0 paxctl lock key -- true
 	pause STOP
 	# Use a short grace time: a command starts only if more than that is left of the lease, which is short here.
@@ -529,6 +529,4 @@ has_no_quorum() {
 	wait $waiter && [ -e retried ] || fail '--no-quorum=retry gets the lock when the quorum is back'
 }
 
-run_cases runs_the_command takes_the_options_of_flock takes_several_locks names_another_holder shares_a_lock \
-	survives_sigkill passes_signals_on skips_a_stopped_waiter refuses_wrong_usage shows_locks shows_waiters \
-	survives_a_killed_agent collects_again_after_a_loss has_no_quorum
+run_cases

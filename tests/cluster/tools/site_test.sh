@@ -26,7 +26,7 @@ restore() {
 	until_true 'all is well again' shows 1 '^health +OK'
 }
 
-a_refused_reload_fails_and_is_shown() {
+test_a_refused_reload_fails_and_is_shown() {
 	echo 'heartbeat_ms = 21' >>"$conf"
 	shows 1 '^config .*cluster.conf was modified' >/dev/null || fail 'a file that was not reloaded is not shown'
 	sed -i 's/^sessions.*/sessions = 13/' "$conf"
@@ -47,7 +47,7 @@ a_refused_reload_fails_and_is_shown() {
 	restore
 }
 
-a_reload_of_something_else_fails() {
+test_a_reload_of_something_else_fails() {
 	set -- --host host1 --socket "$PAXCLUSTER_DIR/1/agent.sock" --state "$PAXCLUSTER_DIR/1/state" --reload
 	status 'this shell' 1 paxshmd --config "$conf" "$@" $$
 	says 'this shell' 'no paxshmd has the pid'
@@ -60,7 +60,7 @@ a_reload_of_something_else_fails() {
 	restore
 }
 
-a_key_is_rotated_while_a_restart_is_pending() {
+test_a_key_is_rotated_while_a_restart_is_pending() {
 	hold kept at 4 paxctl lock --grace 0 kept
 	before=$(keys_of 1)
 	paxshmd --create-key new >/dev/null && cp "$key_file" old && chmod u+w "$key_file" || fail 'no new key'
@@ -80,7 +80,7 @@ a_key_is_rotated_while_a_restart_is_pending() {
 	restore
 }
 
-the_host_with_other_voters_is_named() {
+test_the_host_with_other_voters_is_named() {
 	for odd in 4 3 2; do # misconfigure the observer, then two voters, of which at least one is a follower
 		sed -i '/"host1"/s/voter/observer/; /"host4"/s/observer/voter/' "$conf"
 		status "reload $odd" 0 reload $odd
@@ -102,19 +102,19 @@ fails_for() { # fails_for CAUSE LABEL...
 	until_true 'all is well again' shows 1 '^health +OK'
 }
 
-a_full_table_is_a_failure() {
+test_a_full_table_is_a_failure() {
 	for n in $(seq 16); do hold "$n" at $((n % 4 + 1)) paxctl lock "key$n"; done
 	# shellcheck disable=SC2046
 	fails_for 'lock table is full' $(seq 16)
 }
 
-so_is_a_host_without_claims() {
+test_so_is_a_host_without_claims() {
 	for n in $(seq 8); do hold "$n" paxctl lock "key$n"; done
 	# shellcheck disable=SC2046
 	fails_for claims $(seq 8)
 }
 
-so_is_a_host_without_sessions() {
+test_so_is_a_host_without_sessions() {
 	hold first paxctl lock key
 	waiters=
 	for _ in $(seq 11); do
@@ -126,7 +126,7 @@ so_is_a_host_without_sessions() {
 	wait $waiters
 }
 
-so_is_a_site_without_room_for_the_space() {
+test_so_is_a_site_without_room_for_the_space() {
 	[ "$(id -u)" = 0 ] || { not_tried 'the spaces of two users (not root)' && return; }
 	status 'the only space' 0 paxctl --space user-1 lock -w 30 key -- true
 	status 'another space' 0 paxctl --space user-2 status
@@ -135,7 +135,7 @@ so_is_a_site_without_room_for_the_space() {
 }
 
 # A voter rewrites its era files when the voters change. It keeps its vote if that fails.
-a_voter_that_cannot_write_an_era_file_is_not_settled() {
+test_a_voter_that_cannot_write_an_era_file_is_not_settled() {
 	[ "$(id -u)" = 0 ] || { not_tried 'the era file of a space (not root)' && return; }
 	status 'a space' 0 paxctl --space user-1 lock -w 30 key -- true
 	until_true 'the space settles' paxctl status --settled
@@ -151,7 +151,4 @@ a_voter_that_cannot_write_an_era_file_is_not_settled() {
 	done
 }
 
-run_cases a_refused_reload_fails_and_is_shown a_reload_of_something_else_fails \
-	a_key_is_rotated_while_a_restart_is_pending \
-	the_host_with_other_voters_is_named a_full_table_is_a_failure so_is_a_host_without_claims so_is_a_host_without_sessions \
-	so_is_a_site_without_room_for_the_space a_voter_that_cannot_write_an_era_file_is_not_settled
+run_cases
