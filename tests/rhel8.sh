@@ -47,27 +47,27 @@ cp "$top/docs/examples/first.c" "$top/tests/examples/tour.sh" .
 page=docs/cxx.md && recipe count.cpp
 page=docs/fortran.md && recipe append.f90
 strict=(-Wall -Wextra -Werror "${on_glibc[@]}")
-status 0 "$compilers-gcc" "${strict[@]}" first.c -o first $(pkg-config --cflags --libs paxshm)
-status 0 "$compilers-g++" "${strict[@]}" -std=c++17 -pthread count.cpp -o count $(pkg-config --cflags --libs paxshm)
-status 0 "$compilers-gfortran" "${strict[@]}" append.f90 -o append $(pkg-config --cflags --libs paxshm-fortran)
+exits 0 "$compilers-gcc" "${strict[@]}" first.c -o first $(pkg-config --cflags --libs paxshm)
+exits 0 "$compilers-g++" "${strict[@]}" -std=c++17 -pthread count.cpp -o count $(pkg-config --cflags --libs paxshm)
+exits 0 "$compilers-gfortran" "${strict[@]}" append.f90 -o append $(pkg-config --cflags --libs paxshm-fortran)
 program python <<<"exec '$glibc/ld-2.28.so' --library-path '$glibc' '$tools/bin/python3' \"\$@\""
 
 for file in "$out"/usr/bin/* ./first ./count ./append; do
 	case $file in *.sh) continue ;; esac # A script runs in this machine's shell.
-	status 0 env LD_TRACE_LOADED_OBJECTS=1 LD_WARN=1 LD_BIND_NOW=1 "$file"
-	says "libc.so.6 => $glibc/"
+	exits 0 env LD_TRACE_LOADED_OBJECTS=1 LD_WARN=1 LD_BIND_NOW=1 "$file"
+	prints "libc.so.6 => $glibc/"
 	! grep -vE "$out/|linux-vdso" out || fail "$file needs more than RHEL 8 has"
 done
-status 0 ./python -c 'import os, paxshm, sys; print(os.confstr("CS_GNU_LIBC_VERSION"), sys.version)'
-says '^glibc 2.28 3.6'
+exits 0 ./python -c 'import os, paxshm, sys; print(os.confstr("CS_GNU_LIBC_VERSION"), sys.version)'
+prints '^glibc 2.28 3.6'
 
-status 0 "$BUILD/as-rhel8" paxctl job -- \
+exits 0 "$BUILD/as-rhel8" paxctl job -- \
 	sh -ec '. ./tour.sh; for _ in 1 2; do ./first & ./append & ./count & ./python count.py & done; wait'
 [ "$(cat count.txt) $(wc -l <results.txt)" = '4 4' ] || fail "not four updates of each file: $(cat count.txt results.txt out)"
 
 # Spaces need libconfuse, so the agents come from $BUILD. paxctl must refuse the resize, and list the holder.
-status 1 "$BUILD/as-rhel8" "$BUILD/paxcluster" run -n 1 --spaces 1 -- \
+exits 1 "$BUILD/as-rhel8" "$BUILD/paxcluster" run -n 1 --spaces 1 -- \
 	sh -c 'export PAXSHM_SOCKET=$PAXSHM_SOCKET_1; "$0" --space user lock key -- "$0" spaces resize "user-$(id -u)" 128' \
 	"$out/usr/bin/paxctl"
-says '^  host1 +[0-9]+ +1 '
+prints '^  host1 +[0-9]+ +1 '
 exit $bad

@@ -11,14 +11,14 @@ PATH=$PATH:/usr/sbin:/sbin
 BUILD=$(realpath "${BUILD:-build}")
 kernel=$BUILD-kernel
 
-skip() {
+skip_guest() {
 	printf '%s\n' "not tried: $subject: $*" 'the rest is skipped'
 	exit 0
 }
 
-needs() { # needs PROGRAM:PACKAGE...
+needs_packages() { # needs_packages PROGRAM:PACKAGE...
 	for tool; do
-		command -v "${tool%:*}" >/dev/null || skip "no ${tool%:*} (Debian: apt-get install ${tool#*:})"
+		command -v "${tool%:*}" >/dev/null || skip_guest "no ${tool%:*} (Debian: apt-get install ${tool#*:})"
 	done
 }
 
@@ -36,12 +36,12 @@ fetch_kernel() (
 # prepare_guest MODULE...: enters $work, and creates the directory "root" with busybox and these kernel modules.
 prepare_guest() {
 	local package version
-	[ "$(uname -m)" = x86_64 ] || skip 'only x86_64 is emulated'
-	needs qemu-system-x86_64:qemu-system-x86 busybox:busybox-static cpio:cpio depmod:kmod dpkg:dpkg apt-get:apt
+	[ "$(uname -m)" = x86_64 ] || skip_guest 'only x86_64 is emulated'
+	needs_packages qemu-system-x86_64:qemu-system-x86 busybox:busybox-static cpio:cpio depmod:kmod dpkg:dpkg apt-get:apt
 	if [ ! -e "$kernel/vmlinux" ]; then
 		package=$(apt-cache depends linux-image-amd64 2>/dev/null | awk '/Depends: linux-image/ { print $2 }' || true)
-		[ -n "$package" ] || skip 'apt knows no linux-image-amd64 (apt-get update)'
-		fetch_kernel "$package" || skip "the kernel's package cannot be downloaded: $(tail -n 1 "$kernel/apt.log")"
+		[ -n "$package" ] || skip_guest 'apt knows no linux-image-amd64 (apt-get update)'
+		fetch_kernel "$package" || skip_guest "the kernel's package cannot be downloaded: $(tail -n 1 "$kernel/apt.log")"
 	fi
 	version=$(ls "$kernel/lib/modules")
 

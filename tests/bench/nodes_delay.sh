@@ -10,7 +10,7 @@ delay_ms=20
 # takes ROW LEAST BELOW: checks the row's median, in delays. Its accuracy is better than 1 %.
 takes() { result_has "0.99 * $2 <= rows['$1']['p50'] / ${delay_ms}000 < $3"; }
 
-ranks_end 0 job 5 each '1 2 3 4 5' paxbench nodes --ranks 5 --save saved
+ranks_end 0 on_nodes 5 each '1 2 3 4 5' paxbench nodes --ranks 5 --save saved
 cat out
 cp saved/paxbench.json out
 has_usual_rows

@@ -21,7 +21,7 @@ test_measures_in_a_pool() {
 test_measures_without_the_variables_of_the_script() {
 	local pbs=(PBS_JOBID=7.head PBS_ENVIRONMENT=PBS_BATCH "TMPDIR=$work/local")
 	local -x "${pbs[@]}"
-	ranks_end 0 job 2 each '1 2' env -i "${pbs[@]}" "$BUILD/paxbench" "$quick" --ranks 2
+	ranks_end 0 on_nodes 2 each '1 2' env -i "${pbs[@]}" "$BUILD/paxbench" "$quick" --ranks 2
 	has_usual_rows
 }
 
@@ -42,7 +42,7 @@ test_follows_the_agents_to_another_network_with_ipv6() {
 		ip link add six$n master six up type veth peer name ib0 netns n$n && ip -n n$n link set ib0 up
 		ip -n n$n address add fd09::$n/64 dev ib0 nodad || { not_tried 'paxbench nodes by IPv6 (it is off)' && return; }
 	done
-	PAXSHM_JOB_INTERFACE=ib0 ranks_end 0 job 2 each '1 2' paxbench "$quick" --ranks 2
+	PAXSHM_JOB_INTERFACE=ib0 ranks_end 0 on_nodes 2 each '1 2' paxbench "$quick" --ranks 2
 	has_usual_rows
 	result_has 'tcp["host"] == "fd09::" + measured_on[1]'
 	for n in 1 2; do ip link delete six$n; done
@@ -54,26 +54,26 @@ test_loses_only_one_row_to_a_firewall() {
 		ip netns exec n$n nft 'add table inet wall; add chain inet wall in { type filter hook input priority 0; };
 			add rule inet wall in tcp flags == syn tcp dport != 61000-61005 drop'
 	done
-	PAXSHM_JOB_PORTS=61000-61005 ranks_end 0 job 2 each '1 2' env -u PAXSHM_JOB_PORTS paxbench "$quick" --ranks 2
+	PAXSHM_JOB_PORTS=61000-61005 ranks_end 0 on_nodes 2 each '1 2' env -u PAXSHM_JOB_PORTS paxbench "$quick" --ranks 2
 	has_rows warm lookup new lock hand-off all
 	result_has 'not tcp["measured"] and "timed out" in tcp["error"] and rows["new"]["ratio"] is None'
-	PAXSHM_JOB_PORTS=61000-61005 ranks_end 0 job 2 each '1 2' paxbench "$quick" --ranks 2
+	PAXSHM_JOB_PORTS=61000-61005 ranks_end 0 on_nodes 2 each '1 2' paxbench "$quick" --ranks 2
 	has_usual_rows
 	for n in 1 2; do ip netns exec n$n nft delete table inet wall; done
 }
 
 test_ends_with_128_ranks() {
-	ranks_end 0 job 4 each "$(printf '1 2 3 4 %.0s' {1..32})" paxbench nodes --json --ranks 128
+	ranks_end 0 on_nodes 4 each "$(printf '1 2 3 4 %.0s' {1..32})" paxbench nodes --json --ranks 128
 	has_usual_rows
 	result_has 'ranks == 128 and [n["ranks"] for n in nodes] == [32] * 4'
 }
 
-broken() { BROKEN=$1 ranks_end "$2" job 2 each '1 2' "$BUILD/paxbench-broken" "$quick" --ranks 2 --flock .; }
+broken() { BROKEN=$1 ranks_end "$2" on_nodes 2 each '1 2' "$BUILD/paxbench-broken" "$quick" --ranks 2 --flock .; }
 
 test_notices_locks_that_do_not_exclude() {
 	for fault in 'keys:at the same time' 'tokens:higher fencing token' 'handoff:before this one released it'; do
 		broken "${fault%:*}" 1
-		says "EXCLUSION FAILED: .*${fault#*:}"
+		prints "EXCLUSION FAILED: .*${fault#*:}"
 		has_no_figures
 	done
 	broken flock 0
@@ -83,15 +83,15 @@ test_notices_locks_that_do_not_exclude() {
 
 test_names_a_killed_rank() {
 	for n in 1 2 3; do
-		BROKEN=n$n ranks_end '1 137' job 3 each '1 2 3' "$BUILD/paxbench-broken" "$quick" --ranks 3
-		says "^paxbench: n.: .*(on |pid:)n$n"
+		BROKEN=n$n ranks_end '1 137' on_nodes 3 each '1 2 3' "$BUILD/paxbench-broken" "$quick" --ranks 3
+		prints "^paxbench: n.: .*(on |pid:)n$n"
 		has_no_figures
 	done
 }
 
 test_counts_the_ranks_that_have_arrived() {
-	ranks_end 1 job 2 each '1 2' paxbench "$quick" --ranks 3
-	says 'only 2 of 3 ranks arrived'
+	ranks_end 1 on_nodes 2 each '1 2' paxbench "$quick" --ranks 3
+	prints 'only 2 of 3 ranks arrived'
 	has_no_figures
 }
 
@@ -103,7 +103,7 @@ test_starts_again_when_the_voter_of_a_pool_moves() {
 	await test -e votes
 	ranks_end 0 each '1 2 3 3' paxbench nodes --json --ranks 4 --flock .
 	wait $!
-	says 'voter has moved'
+	prints 'voter has moved'
 	result_has 'leader != "n4+voter" and len(rows) == 8'
 	! ls .paxbench-* 2>/dev/null || fail "flock's file is left"
 }
@@ -119,9 +119,9 @@ test_succeeds_if_the_voter_moves_after_the_last_row() {
 }
 
 test_runs_all_other_cases_in_a_job() {
-	status 0 job 3 on n1 paxbench all --seconds 0.01 --processes 2
-	PAXSHM_POOL=$PWD/pool status 0 job 1 on n1 paxbench quorum names --cluster 3 --seconds 0.01 --keys 10
-	says '^  observer, us +[0-9]'
+	exits 0 on_nodes 3 on n1 paxbench all --seconds 0.01 --processes 2
+	PAXSHM_POOL=$PWD/pool exits 0 on_nodes 1 on n1 paxbench quorum names --cluster 3 --seconds 0.01 --keys 10
+	prints '^  observer, us +[0-9]'
 }
 
 run_cases

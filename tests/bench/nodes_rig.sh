@@ -46,10 +46,10 @@ done
 wait
 END
 
-job() { paxctl job --launcher "$work/on {host}" --hosts "n[1-$1]" -- "${@:2}"; } # job NODES COMMAND...
+on_nodes() { paxctl job --launcher "$work/on {host}" --hosts "n[1-$1]" -- "${@:2}"; } # on_nodes NODES COMMAND...
 
 # ranks_end 'STATUS...' COMMAND...: the tasks that the command starts with `each` must have just these exit statuses.
 ranks_end() {
-	status 0 "${@:2}"
+	exits 0 "${@:2}"
 	[ "$(sort -nu statuses | xargs)" = "$1" ] || fail "the ranks have exited with $(xargs <statuses): $(cat out)"
 }

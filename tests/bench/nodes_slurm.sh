@@ -25,8 +25,8 @@ batch() {
 test_runs_as_the_manual_shows() {
 	batch -N5 "$(sed -n 's/\\-/-/g; /^paxctl job/ { p; q }' "$top/docs/paxbench.1")"
 	cat out
-	says '^ranks +5 on 5 nodes'
-	says "^tcp +to 10\.78\.0\..*, on the agents' network" # the nodes' names lead to 10.77.0.N
+	prints '^ranks +5 on 5 nodes'
+	prints "^tcp +to 10\.78\.0\..*, on the agents' network" # the nodes' names lead to 10.77.0.N
 	[ "$(grep -cE '( +[0-9.k]+){3} +[-0-9.k]+$' out)" = 7 ] || fail 'the table does not have seven rows'
 }
 
@@ -46,7 +46,7 @@ test_runs_under_mpirun() {
 }
 
 test_runs_in_a_pool() {
-	status 0 as-user env PAXSHM_POOL=mine paxctl job -- true # a batch job refuses to create a pool on a tmpfs
+	exits 0 as-user env PAXSHM_POOL=mine paxctl job -- true # a batch job refuses to create a pool on a tmpfs
 	for launcher in srun 'paxctl job -- srun'; do
 		batch -N3 "PAXSHM_POOL=mine $launcher $quick"
 		has_usual_rows

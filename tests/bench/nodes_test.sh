@@ -7,22 +7,22 @@ set -u
 . tests/bench/nodes_rig.sh
 
 test_refuses_what_cannot_work() {
-	status 64 paxbench nodes
-	says 'paxctl job -- srun paxbench nodes'
-	status 64 paxbench nodes --ranks 2 --cluster 3
-	status 64 paxbench nodes quorum --ranks 2
-	status 64 paxbench quorum --flock .
-	status 69 env PAXSHM_SOCKET="$work/none" paxbench nodes --ranks 2
-	ranks_end 1 job 1 each '1 1' paxbench nodes --ranks 2
-	says 'all 2 ranks run on this node'
+	exits 64 paxbench nodes
+	prints 'paxctl job -- srun paxbench nodes'
+	exits 64 paxbench nodes --ranks 2 --cluster 3
+	exits 64 paxbench nodes quorum --ranks 2
+	exits 64 paxbench quorum --flock .
+	exits 69 env PAXSHM_SOCKET="$work/none" paxbench nodes --ranks 2
+	ranks_end 1 on_nodes 1 each '1 1' paxbench nodes --ranks 2
+	prints 'all 2 ranks run on this node'
 }
 
 test_measures_between_observers() {
-	PAXSHM_JOB_PORTS=61000-61005 ranks_end 0 job 5 each '1 2 3 4 5 5' paxbench nodes --ranks 6 --seconds 0.05 --flock . --save saved
-	says '^ranks +6 on 5 nodes; NOT separate machines'
-	says '^pair +n. \(observer\) measures, with n. \(observer\)$'
-	says '^links +encrypted TCP'
-	says '^hand-off between nodes( +[0-9.k]+){4}$'
+	PAXSHM_JOB_PORTS=61000-61005 ranks_end 0 on_nodes 5 each '1 2 3 4 5 5' paxbench nodes --ranks 6 --seconds 0.05 --flock . --save saved
+	prints '^ranks +6 on 5 nodes; NOT separate machines'
+	prints '^pair +n. \(observer\) measures, with n. \(observer\)$'
+	prints '^links +encrypted TCP'
+	prints '^hand-off between nodes( +[0-9.k]+){4}$'
 	! ls .paxbench-* 2>/dev/null || fail "flock's file is left"
 	cp saved/paxbench.json out
 	has_rows TCP warm lookup new lock flock hand-off all
@@ -34,16 +34,16 @@ test_measures_between_observers() {
 }
 
 test_runs_the_other_cases_in_a_job() {
-	status 0 job 3 on n1 'paxbench throughput --seconds 0.01 --processes 2 && paxbench local --cluster 1 --seconds 0.01'
-	says '^hosts +3: n1 \(here, (leader|voter)\), n2( \(leader\))?, n3'
-	says '^links +encrypted TCP$'
-	says '/ cluster of one +[0-9]'
-	says '^hosts +all on this machine$'
-	says '^  pair, ns +[0-9]'
-	says '^  pair, by key, ns +[0-9]'
-	status 0 paxctl job --locks 256 -- paxbench warm --seconds 0.01
-	says ' locks, random, ns +[0-9]'
-	says ' locks, by key, ns +[0-9]'
+	exits 0 on_nodes 3 on n1 'paxbench throughput --seconds 0.01 --processes 2 && paxbench local --cluster 1 --seconds 0.01'
+	prints '^hosts +3: n1 \(here, (leader|voter)\), n2( \(leader\))?, n3'
+	prints '^links +encrypted TCP$'
+	prints '/ cluster of one +[0-9]'
+	prints '^hosts +all on this machine$'
+	prints '^  pair, ns +[0-9]'
+	prints '^  pair, by key, ns +[0-9]'
+	exits 0 paxctl job --locks 256 -- paxbench warm --seconds 0.01
+	prints ' locks, random, ns +[0-9]'
+	prints ' locks, by key, ns +[0-9]'
 }
 
 run_cases

@@ -34,7 +34,6 @@ job() {
 two_workers() { job 0 "$1 >a & $1 >b; wait \$!; sort -V a b"; }
 printed() { [ "$(cat out)" = "$1" ] || fail "printed $(cat out err), not $1"; }
 has_files() { [ "$(ls checkpoints | cut -d . -f 2 | xargs)" = "$1" ] || fail "not $1: $(ls checkpoints)"; }
-is_stopped() { grep -q '^State:.T' /proc/$1/status; }
 before_case() { mkdir checkpoints pieces && chmod 700 .; }
 
 test_checkpoint_continues_in_later_jobs() {

@@ -17,16 +17,15 @@ cd "$NODES_HOME" || exit 1
 RANDOM=$SEED patience=600
 
 typed() { as-user env PYTHONPATH="$BUILD/python" PYTHONDONTWRITEBYTECODE=1 timeout "$patience" bash -ec "$1"; }
-queue_is_empty() { [ -z "$(squeue -h)" ]; }
-status 0 typed 'PAXSHM_POOL=mine paxctl job -- true' # create the pool here: a batch job refuses on a tmpfs
+exits 0 typed 'PAXSHM_POOL=mine paxctl job -- true' # create the pool here: a batch job refuses on a tmpfs
 
 run_recipe() { # run_recipe BLOCK
 	for block in writer.py compute.py "$1"; do recipe "$block"; done
-	status 0 typed ". './$1'"
+	exits 0 typed ". './$1'"
 	await queue_is_empty
-	status 0 typed 'python3 -c "import sqlite3
+	exits 0 typed 'python3 -c "import sqlite3
 print(*sqlite3.connect(\"results.db\").execute(\"SELECT count(DISTINCT task), count(*), sum(value) FROM results\"))"'
-	says_only '(6, 60, 1710.0)'
+	prints_only '(6, 60, 1710.0)'
 	! grep . slurm-*.out || fail 'the tasks have complained'
 }
 
@@ -106,9 +105,6 @@ sys.exit(bool(faults))
 END
 }
 
-processes_of() { grep -lsxz "SLURM_JOB_ID=$1" /proc/[0-9]*/environ | cut -d/ -f3; }
-job_of() { tr '\0' '\n' <"/proc/$1/environ" | sed -n 's/^SLURM_JOB_ID=//p'; }
-
 kill_server() {
 	local pid
 	pid=$(pgrep -u nobody -f '^[^ ]*python3 server.py') && kill -KILL "$pid" && echo 'killed server' >>events
@@ -133,7 +129,7 @@ kill_voter_of_pool() {
 storm() {
 	local faults=0
 	write_programs
-	status 0 typed "$3"
+	exits 0 typed "$3"
 	await grep -q ^answered events
 	until queue_is_empty; do
 		sleep "$((1 + RANDOM % 2)).$((RANDOM % 10))"

@@ -8,8 +8,8 @@ unset PAXSHM_NO_STARTER # tests/run sets this variable, but jobs need their star
 # Removes the variables of a batch job in which the test itself may run, so that paxctl does not see them.
 leave_job() { unset "${!SLURM@}" "${!PBS_@}" "${!LSB_@}" "${!FLUX_@}" "${!PAXSHM_@}" "${!OMPI_@}" "${!PMI_@}"; }
 
-# status EXPECTED COMMAND...: runs the command and checks its exit status. The file "out" gets its output.
-status() {
+# exits EXPECTED COMMAND...: runs the command and checks its exit status. The file "out" gets its output.
+exits() {
 	local expected=$1 rc
 	shift
 	"$@" >out 2>&1
@@ -17,11 +17,11 @@ status() {
 	[ $rc = "$expected" ] || fail "exit $rc, not $expected: $*: $(cat out)"
 }
 
-says() { # says PATTERN
+prints() { # prints PATTERN
 	grep -qE -- "$1" out || fail "does not say \"$1\": $(cat out)"
 }
 
-says_only() { # says_only TEXT
+prints_only() { # prints_only TEXT
 	[ "$(cat out)" = "$1" ] || fail "does not say \"$1\" and nothing else: $(cat out)"
 }
 
@@ -29,12 +29,16 @@ says_only() { # says_only TEXT
 refused() {
 	local pattern=$1
 	shift
-	status 125 "$@"
+	exits 125 "$@"
 	[[ $(grep -c '^paxctl: ' out) = 1 && $(tail -n 1 out) =~ $pattern ]] ||
 		fail "does not end with one line like \"$pattern\": $(cat out)"
 }
 
 await() { until_true "$*" "$@"; } # await COMMAND...
+
+queue_is_empty() { [ -z "$(squeue -h)" ]; }
+processes_of() { grep -lsxz "SLURM_JOB_ID=$1" /proc/[0-9]*/environ | cut -d/ -f3; } # processes_of JOB_ID
+job_of() { tr '\0' '\n' <"/proc/$1/environ" | sed -n 's/^SLURM_JOB_ID=//p'; }       # job_of PID
 
 program() { # program NAME <SCRIPT
 	{ echo '#!/bin/sh' && cat; } >"$1" && chmod +x "$1"

@@ -17,7 +17,7 @@ fi
 page=docs/filelock.md
 
 cd "$NODES_HOME" || exit 1
-status 0 env MAKEFLAGS= make -s -C "$top" BUILD="$BUILD" install-python PREFIX=/run/nodes
+exits 0 env MAKEFLAGS= make -s -C "$top" BUILD="$BUILD" install-python PREFIX=/run/nodes
 mkdir locks
 for n in 1 2 3; do on-node $n mount -t tmpfs tmpfs "$PWD/locks"; done
 for block in update.py update.sh; do recipe $block; done
@@ -70,8 +70,8 @@ kill $!
 END
 as-user sbatch --quiet --export=NONE --output=output steps.sh
 await sh -c '[ -e output ] && [ -z "$(squeue -h)" ]'
-status 0 cat output
-says_only $'60\n+++ 1\n+ 1\n+++ 1\n+ 1'
-status 0 cat submitted
-says_only True
+exits 0 cat output
+prints_only $'60\n+++ 1\n+ 1\n+++ 1\n+ 1'
+exits 0 cat submitted
+prints_only True
 exit $bad

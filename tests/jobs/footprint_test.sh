@@ -75,7 +75,7 @@ is_clean() {
 after_case() {
 	touch finish
 	await is_clean
-	await sh -c '[ -z "$(squeue -h)" ]'
+	await queue_is_empty
 }
 
 test_without_a_pool() {
@@ -89,7 +89,7 @@ test_without_a_pool() {
 test_in_a_pool() {
 	local pool=--export=ALL,PAXSHM_POOL=$PWD/pool
 	# The home is a local file system here, on which only a program outside a job may create a pool.
-	status 0 on-node 1 as-user PAXSHM_POOL="$PWD/pool" paxctl job -- true
+	exits 0 on-node 1 as-user PAXSHM_POOL="$PWD/pool" paxctl job -- true
 
 	start first -w node1 "$pool" <<<'paxctl lock first -- stay first'
 	start plain -w node2 "$pool" <<<'paxctl lock plain -- stay plain'
@@ -99,16 +99,16 @@ test_in_a_pool() {
 	has 3 agent job
 
 	# A program on the login node runs a command inside another job.
-	status 0 as-user PAXSHM_POOL="$PWD/pool" paxctl exec --host node2 -- sh -c 'hostname; cat /proc/self/cgroup'
-	says '^node2$'
-	says '/job_[0-9]+/step_batch'
+	exits 0 as-user PAXSHM_POOL="$PWD/pool" paxctl exec --host node2 -- sh -c 'hostname; cat /proc/self/cgroup'
+	prints '^node2$'
+	prints '/job_[0-9]+/step_batch'
 }
 
 test_without_a_starter() {
 	start job --nodes=2 --export=ALL,PAXSHM_NO_STARTER=1 <<'END'
 exec paxctl job -- sh -c 'paxctl exec --host node2 -- touch started >out 2>&1; stay job'
 END
-	says starter
+	prints starter
 	[ ! -e started ] || fail 'the command has run'
 }
 

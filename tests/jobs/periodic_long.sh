@@ -29,7 +29,7 @@ before_case() {
 	install -m 666 /dev/null runs
 	install_from "$BUILD"
 	# A batch job would refuse to create a pool in this home directory, which is a tmpfs.
-	status 0 as-user env PAXSHM_POOL=mine paxctl job -- true
+	exits 0 as-user env PAXSHM_POOL=mine paxctl job -- true
 }
 
 has_run() { [ "$(wc -l <runs)" -ge "$1" ]; }
@@ -42,7 +42,7 @@ is_idle() { [ -z "$(squeue -h -t running,completing)" ]; }
 
 # start_on NODE: submits the script, without paxctl in its PATH. Sets $id.
 start_on() { id=$(as-user env PATH=/usr/bin:/bin sbatch --parsable --nodelist="$1" --output=output backup.sh); }
-run_on() { start_on "$1" && status 0 finish; }
+run_on() { start_on "$1" && exits 0 finish; }
 
 start_slow_run() {
 	touch slow
@@ -104,28 +104,28 @@ test_recovers_from_an_old_holder() {
 
 # A run that the user starts by hand is skipped while the periodic one runs.
 skips_a_run_by_hand() {
-	status 0 as-user env PATH=/usr/bin:/bin timeout "$patience" ./backup.sh
+	exits 0 as-user env PATH=/usr/bin:/bin timeout "$patience" ./backup.sh
 	expect_runs "$1"
 }
 
 test_runs_under_scrontab() {
 	has_programs 'the recipe under scrontab' scrontab || return
 	touch slow
-	status 0 as-user scrontab every-minute
+	exits 0 as-user scrontab every-minute
 	await has_run 1 || return
 	skips_a_run_by_hand 1
 	scancel "$(cut -d " " -f 1 runs)"
 	await is_idle
-	status 0 as-user scrontab -l
-	says '^#.*exec '
-	status 0 as-user scrontab every-minute
+	exits 0 as-user scrontab -l
+	prints '^#.*exec '
+	exits 0 as-user scrontab every-minute
 	await has_run 2
 	expect_release
 	kill_outright
 	await has_run 3
 	expect_lease
 	! grep '^paxctl: backup' slurm-*.out || fail 'a run was skipped'
-	status 0 as-user scrontab -r
+	exits 0 as-user scrontab -r
 	rm slow
 	await is_idle
 	remove_folders_of_killed_agents

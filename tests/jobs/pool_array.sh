@@ -69,7 +69,7 @@ after_failure() { tail -n 40 output events pool/log.voter; }
 
 after_case() {
 	scancel --user nobody
-	await sh -c '[ -z "$(squeue -h)" ]'
+	await queue_is_empty
 }
 
 test_cancelled_waiters_never_get_the_lock() { run_array; }

@@ -45,8 +45,6 @@ submit() { # submit NODE ARGUMENT...
 	as-user env PAXSHM_POOL="$pool" PATH="$PATH" PYTHONPATH="${PYTHON_PACKAGE:-$NODES_HOME/.local/lib/paxshm/python}" \
 		sbatch --parsable --mem=100 --oversubscribe -w "$@"
 }
-processes_of() { grep -lsxz "SLURM_JOB_ID=$1" /proc/[0-9]*/environ | cut -d/ -f3; }
-queue_is_empty() { [ -z "$(squeue -h)" ]; }
 routes() { for n in 2 3; do for net in 77 78; do on-node $n ip route "$1" blackhole "10.$net.0.1"; done; done; }
 
 voter=$(submit node1 --wrap "paxctl lock voter -- sh -c 'touch $flags/voter; sleep 9999'")

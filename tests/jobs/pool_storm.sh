@@ -62,9 +62,6 @@ END
 
 submit() { as-user env PAXSHM_POOL="$pool" PATH="$PATH" sbatch --parsable --open-mode=append --output=output "$@"; }
 running() { squeue -h -t R -o "%A %N"; }
-queue_is_empty() { [ -z "$(squeue -h)" ]; }
-processes_of() { grep -lsxz "SLURM_JOB_ID=$1" /proc/[0-9]*/environ | cut -d/ -f3; }
-job_of() { tr '\0' '\n' <"/proc/$1/environ" | sed -n 's/^SLURM_JOB_ID=//p'; }
 
 # Chooses the job for the next fault: the one that runs the voter, or any other.
 choose_victim() {

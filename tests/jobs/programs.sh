@@ -61,8 +61,8 @@ test_optuna_outlasts_a_killed_worker() {
 	# Trial 0 belongs to the killed worker. The other workers and the journal must agree on the remaining trials.
 	[ "$(sed -n 's/.* Trial \([0-9]*\) finished.*/\1/p' [123].out | sort -n)" = "$(seq 60)" ] ||
 		fail 'the workers have not finished each trial once'
-	status 0 python3 "$top/tests/jobs/optuna_study.py" list
-	says_only "$(echo 0 RUNNING && seq -f '%g COMPLETE' 60)"
+	exits 0 python3 "$top/tests/jobs/optuna_study.py" list
+	prints_only "$(echo 0 RUNNING && seq -f '%g COMPLETE' 60)"
 	echo "tried: Optuna $(python3 -c 'import optuna; print(optuna.__version__)')"
 }
 
@@ -72,7 +72,7 @@ test_data_loader_takes_locks() {
 	python3 -c 'import torch' 2>/dev/null || { not_tried 'PyTorch (python3 does not have it)' && return; }
 	local method
 	for method in fork spawn; do
-		status 0 setsid -w timeout "$patience" python3 "$top/tests/jobs/data_loader.py" "$method"
+		exits 0 setsid -w timeout "$patience" python3 "$top/tests/jobs/data_loader.py" "$method"
 	done
 	echo "tried: PyTorch $(python3 -c 'import torch; print(torch.__version__)')"
 }
@@ -118,7 +118,7 @@ installs_take_turns() { # installs_take_turns PROGRAM
 	wait "$first" || fail 'the first installation has failed'
 	wait "$second" || fail 'the second installation has failed'
 	[ "$(xargs <events)" = 'begin end begin end' ] || fail "the installations did not take turns: $(xargs <events)"
-	status 0 ls {first,second}/env/conda-meta/tiny-1-0.json
+	exits 0 ls {first,second}/env/conda-meta/tiny-1-0.json
 	[ -n "$(find packages -name .tiny-post-link.sh)" ] || fail 'the package is not in the cache that was locked'
 	echo "tried: $1 $("$1" --version | sed 's/.* //')"
 }
@@ -158,8 +158,8 @@ test_snakemake_alone_stays_locked() {
 	killed_in_its_rule snakemake --cores 2 || return
 	kill "$(cat rules)"
 	touch go
-	status 1 snakemake --cores 2 --rerun-incomplete
-	says 'cannot be locked'
+	exits 1 snakemake --cores 2 --rerun-incomplete
+	prints 'cannot be locked'
 }
 
 test_snakemake_restarts_after_a_kill() {
@@ -168,7 +168,7 @@ test_snakemake_restarts_after_a_kill() {
 	killed_in_its_rule sh -e workflow.sh || return
 	has_ended "$(cat rules)" || fail 'the rule of the killed run goes on'
 	touch go
-	status 0 sh -e workflow.sh
+	exits 0 sh -e workflow.sh
 	has_whole_result
 	echo "tried: Snakemake $(snakemake --version)"
 }

@@ -41,8 +41,8 @@ starts() {
 	for shell in "${shells[@]}"; do
 		script "#!$shell" 'set -eu' 'echo start >>starts' "${first:-}" "$line" 'echo step'
 		rm -f starts
-		status 0 "$@"
-		says_only step
+		exits 0 "$@"
+		prints_only step
 		[ "$(wc -l <starts)" = "$times" ] || fail "$shell has started $(wc -l <starts) times: $* $(cat groups)"
 	done
 }
@@ -51,8 +51,8 @@ test_keeps_options_and_arguments() {
 	for shell in "${shells[@]}"; do
 		script "#!$shell -eu" 'first=$1; shift' "$line" 'printf "[%s]" "$(cat /proc/$PPID/comm)" "$first" "$@"' \
 			false 'echo more'
-		status 1 batch ./job "it's" '' $'a\n' '$b * \' $'\xff'
-		says_only $'[paxctl][it\'s][][a\n][$b * \\][\xff]'
+		exits 1 batch ./job "it's" '' $'a\n' '$b * \' $'\xff'
+		prints_only $'[paxctl][it\'s][][a\n][$b * \\][\xff]'
 	done
 }
 
@@ -68,22 +68,22 @@ test_warns_of_a_repeated_cd() {
 	mkdir -p a/a
 	for shell in "${shells[@]}"; do
 		script "#!$shell -eu" 'cd a' "$line"
-		status 0 batch "$PWD/job"
-		says 'have run twice'
+		exits 0 batch "$PWD/job"
+		prints 'have run twice'
 	done
 	first="cd $PWD/a; cd .." starts 2 batch ./job
 }
 
 test_a_later_pool_takes_precedence() {
 	local later="export PAXSHM_POOL=$PWD/later"
-	status 0 paxctl value v first
-	status 0 sh -c "$later; paxctl value v later"
+	exits 0 paxctl value v first
+	exits 0 sh -c "$later; paxctl value v later"
 	script '#!/bin/sh' "$line" 'paxctl value v' "$later" 'paxctl value v' 'paxctl job -- paxctl value v' \
 		"paxctl job --join $PAXSHM_POOL -- paxctl value v"
-	status 0 batch ./job
-	says_only $'first\nlater\nlater\nfirst'
-	status 0 paxctl job --end-all -- sh -c "$later; paxctl value v"
-	says_only first
+	exits 0 batch ./job
+	prints_only $'first\nlater\nlater\nfirst'
+	exits 0 paxctl job --end-all -- sh -c "$later; paxctl value v"
+	prints_only first
 }
 
 test_does_nothing_without_cgroups() {
@@ -108,7 +108,7 @@ test_does_nothing_in_a_subshell() {
 	for shell in "${shells[@]}"; do
 		for call in 'main | cat' '(main)' 'echo "$(main)"'; do
 			script "#!$shell" "main() { $line; echo work; }" "$call" 'echo last'
-			status 0 batch ./job
+			exits 0 batch ./job
 			[ "$(xargs <out)" = 'work last' ] || fail "$shell, $call: $(cat out)"
 		done
 	done
@@ -116,14 +116,14 @@ test_does_nothing_in_a_subshell() {
 
 test_does_nothing_for_standard_input() {
 	for shell in "${shells[@]}"; do
-		status 0 batch "$shell" <<<"$line; echo step"
-		says_only step
+		exits 0 batch "$shell" <<<"$line; echo step"
+		prints_only step
 	done
 }
 
 test_asks_for_the_dot() {
-	status 64 paxshm-job.sh
-	says 'write a dot'
+	exits 64 paxshm-job.sh
+	prints 'write a dot'
 }
 
 # ShellCheck notes each sourced file that it cannot find (SC1091), so -x and -P lead it to this one.
@@ -131,9 +131,9 @@ test_passes_shellcheck() {
 	has_programs 'ShellCheck of paxshm-job.sh' shellcheck || return
 	for dialect in sh bash dash ksh; do
 		script "#!/bin/$dialect" "$line" 'echo step'
-		status 0 shellcheck --shell=$dialect "$top/tools/paxctl/paxshm-job.sh"
-		status 0 shellcheck -x -P "$top/tools/paxctl" job
-		status 0 shellcheck --severity=warning job
+		exits 0 shellcheck --shell=$dialect "$top/tools/paxctl/paxshm-job.sh"
+		exits 0 shellcheck -x -P "$top/tools/paxctl" job
+		exits 0 shellcheck --severity=warning job
 	done
 }
 

@@ -15,7 +15,6 @@ fi
 cd "$NODES_HOME" || exit 1
 
 typed() { as-user env PAXSHM_POOL="$PWD/pool" PAXSHM_QUIET=1 timeout "$patience" bash -ec "PATH=\$PWD:\$PATH; $*"; }
-queue_is_empty() { [ -z "$(squeue -h)" ]; }
 have_begun() { [ "$(wc -l <begun)" -ge "$1" ]; }
 after_failure() { typed "paxctl ls -w"; tail -n 5 slurm-*.out; }
 
@@ -48,7 +47,7 @@ cancels() {
 	done
 	began=$(date +%s%3N)
 	scancel --partition=all
-	status 0 typed "$next date +%s%3N"
+	exits 0 typed "$next date +%s%3N"
 	[ $bad != 0 ] || awk -v began="$began" -v name="$test_case" \
 		'END { printf "%s: the next holder came after %.1f s\n", name, ($1 - began) / 1000 }' out
 	await queue_is_empty

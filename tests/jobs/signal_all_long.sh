@@ -21,7 +21,7 @@ keeps_checkpoints() {
 $2"
 		await test -e begun
 		scancel "$id"
-		status 0 as-user env PAXSHM_POOL="$PWD/pool" paxctl job -- paxctl lock -w 60 k -- test -e saved
+		exits 0 as-user env PAXSHM_POOL="$PWD/pool" paxctl job -- paxctl lock -w 60 k -- test -e saved
 		finish >out
 		[ -e saved ] || fail "the checkpoint of round $round is lost: $(cat out)"
 	done

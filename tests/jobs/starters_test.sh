@@ -21,10 +21,10 @@ if [ -z "${work:-}" ] || [ "$0" != "$work/tests/jobs/starters_test.sh" ]; then
 		"$work/tests/jobs/starters_test.sh"
 		exit
 	fi
-	status 0 paxcluster run -n 1 -- sh -c "$count_starters" && says_only 0
-	status 0 paxctl job --tmpdir "$work" -- sh -c "$count_starters" && says_only 1
+	exits 0 paxcluster run -n 1 -- sh -c "$count_starters" && prints_only 0
+	exits 0 paxctl job --tmpdir "$work" -- sh -c "$count_starters" && prints_only 1
 	if prlimit --rtprio=1 "${as_user[@]}" chrt -r 1 true 2>/dev/null; then
-		status 0 prlimit --rtprio=1 "${as_user[@]}" paxcluster run -n 1 --config priority=realtime -- sh -c '
+		exits 0 prlimit --rtprio=1 "${as_user[@]}" paxcluster run -n 1 --config priority=realtime -- sh -c '
 			chrt -p $PAXCLUSTER_PID_1
 			paxctl exec --socket $PAXSHM_SOCKET_1 --host host1 -- sh -c "chrt -p \$\$"'
 		[ "$(grep -o 'SCHED_[A-Z]*' out | xargs)" = 'SCHED_RR SCHED_OTHER' ] || fail "priorities: $(cat out)"
@@ -33,8 +33,8 @@ if [ -z "${work:-}" ] || [ "$0" != "$work/tests/jobs/starters_test.sh" ]; then
 	fi
 	if may_unshare 'the account paxshm' -m; then
 		echo 'paxshm:x:65534:65534::/:/bin/false' >passwd
-		status 0 unshare -m sh -c 'mount --bind passwd /etc/passwd && exec "$@"' sh "${as_user[@]}" \
-			paxcluster run -n 1 -- sh -c "$keeper_children" && says_only 1
+		exits 0 unshare -m sh -c 'mount --bind passwd /etc/passwd && exec "$@"' sh "${as_user[@]}" \
+			paxcluster run -n 1 -- sh -c "$keeper_children" && prints_only 1
 	fi
 	"${as_user[@]}" "$work/tests/jobs/starters_test.sh" || bad=1
 	exit $bad
@@ -63,9 +63,9 @@ test_paxcluster_moves_a_permanent_name() {
 	local PAXSHM_SOCKET first
 	eval "$(ulimit -Sc 100 && "${marked[@]}" paxcluster start --config host_lease_ms=2000)" || return
 	export PAXSHM_SOCKET=$PAXSHM_SOCKET_1
-	status 0 paxctl exec --host host2 -- \
+	exits 0 paxctl exec --host host2 -- \
 		bash -c 'echo $PAXSHM_SOCKET $(ulimit -c) $(cat /proc/self/coredump_filter)'
-	says_only "$PAXSHM_SOCKET_2 100 $(cat /proc/self/coredump_filter)"
+	prints_only "$PAXSHM_SOCKET_2 100 $(cat /proc/self/coredump_filter)"
 
 	first=$(starter_on host2) && kill -KILL "$first"
 	await has_other_starter host2 "$first"
@@ -73,7 +73,7 @@ test_paxcluster_moves_a_permanent_name() {
 	paxcluster kill "$PAXCLUSTER_DIR" 3
 	await paxctl lock --socket "$PAXSHM_SOCKET_3" k true
 
-	status 0 paxctl ensure --restart --host host3 --output output service -- service
+	exits 0 paxctl ensure --restart --host host3 --output output service -- service
 	[ "$(starter_on host3)" = "$first" ] || fail 'the starter has ended with an agent'
 	await waiting_for service 2
 	await has_lines served 1
@@ -95,11 +95,11 @@ test_a_stopped_host_leaves_at_once() {
 
 test_other_keepers_run_none() {
 	program paxshmd <<<"exec $work/bin/paxshmd --no-starter \"\$@\""
-	status 0 paxcluster run -n 1 -- sh -c "$keeper_children" && says_only 2
-	status 0 paxcluster run -n 1 --plain -- sh -c "$keeper_children" && says_only 1
-	status 0 paxcluster run -n 1 --config spaces=2 -- sh -c "$keeper_children" && says_only 1
-	PAXSHMD=./paxshmd status 0 paxcluster run -n 1 -- sh -c "$keeper_children" && says_only 1
-	PAXSHM_NO_STARTER=1 status 0 paxcluster run -n 1 -- sh -c "$keeper_children" && says_only 1
+	exits 0 paxcluster run -n 1 -- sh -c "$keeper_children" && prints_only 2
+	exits 0 paxcluster run -n 1 --plain -- sh -c "$keeper_children" && prints_only 1
+	exits 0 paxcluster run -n 1 --config spaces=2 -- sh -c "$keeper_children" && prints_only 1
+	PAXSHMD=./paxshmd exits 0 paxcluster run -n 1 -- sh -c "$keeper_children" && prints_only 1
+	PAXSHM_NO_STARTER=1 exits 0 paxcluster run -n 1 -- sh -c "$keeper_children" && prints_only 1
 }
 
 test_says_once_that_paxctl_is_missing() {
@@ -108,10 +108,10 @@ test_says_once_that_paxctl_is_missing() {
 		PAXSHM_PAXCTL=$paxctl status 0 paxcluster run -n 1 -- sh -c '
 			paxcluster kill $PAXCLUSTER_DIR 1 && paxctl lock --socket $PAXSHM_SOCKET_1 k true &&
 			grep -c event=starter $PAXCLUSTER_DIR/1/log'
-		says_only 1
+		prints_only 1
 	done
-	PAXSHM_PAXCTL=$PWD/none status 0 paxctl job --tmpdir "$work" -- paxctl lock k true
-	says_only ''
+	PAXSHM_PAXCTL=$PWD/none exits 0 paxctl job --tmpdir "$work" -- paxctl lock k true
+	prints_only ''
 }
 
 # ---- jobs ----
@@ -140,7 +140,7 @@ inside() { [ -s "$1.socket" ] && PAXSHM_SOCKET=$(cat "$1.socket") "${@:2}"; }
 
 test_ends_a_program_that_ignores_sigterm() {
 	begin_job a a1,a2
-	status 0 inside a paxctl ensure --host a2 --grace 60 deaf.$$ -- \
+	exits 0 inside a paxctl ensure --host a2 --grace 60 deaf.$$ -- \
 		sh -c 'trap "" TERM; touch running; exec sleep 1000'
 	await test -e running
 	touch a.end && wait $!
@@ -150,7 +150,7 @@ test_ends_a_program_that_ignores_sigterm() {
 
 # The program is started by paxctl ensure itself, not by a starter.
 test_a_permanent_name_ends_with_the_job() {
-	status 0 "${marked[@]}" paxctl job --tmpdir "$work" -- paxctl ensure --restart --output output s -- service
+	exits 0 "${marked[@]}" paxctl job --tmpdir "$work" -- paxctl ensure --restart --output output s -- service
 }
 
 # When `paxctl job` is killed, its agents wait for the job's programs, but not for a standby of another job's name.
@@ -162,21 +162,21 @@ test_stand_bys_do_not_keep_a_job_alive() {
 	begin_job b b1 --join pool
 	coordinator=$!
 	await inside a sh -c 'paxctl starter --list | grep ^b1'
-	status 0 inside a paxctl starter --list
+	exits 0 inside a paxctl starter --list
 	[ "$(cut -d ' ' -f 1 out | sort | xargs)" = 'a1 a2 b1' ] || fail "the starters are: $(cat out)"
 
 	begin_job c c1,a2 --join pool
-	status 0 inside c paxctl exec --host a2 -- sh -c 'echo $PAXSHM_SOCKET'
-	says_only "$(sed s/c1/a2/ c.socket)"
+	exits 0 inside c paxctl exec --host a2 -- sh -c 'echo $PAXSHM_SOCKET'
+	prints_only "$(sed s/c1/a2/ c.socket)"
 	touch c.end && wait $!
 
 	# The name "service" lacks a second standby, but must not get one from the starter of job b.
-	status 0 inside a paxctl ensure --restart --host a2 --output output service -- service
+	exits 0 inside a paxctl ensure --restart --host a2 --output output service -- service
 	await inside a waiting_for service 1
 	await inside a sh -c 'paxctl why service | grep "starter on b1 .*job"'
 	inside a waiting_for service 1 >/dev/null || fail 'a standby was recruited in another job'
 
-	status 0 inside b "${marked[@]}" paxctl ensure --restart --output output service -- service
+	exits 0 inside b "${marked[@]}" paxctl ensure --restart --output output service -- service
 	await inside a waiting_for service 2
 	kill -KILL $coordinator && wait $coordinator 2>/dev/null
 	touch b.end
@@ -190,7 +190,7 @@ test_stand_bys_do_not_keep_a_job_alive() {
 # The program has an empty environment, so no variable shows that it belongs to the job.
 test_a_started_program_keeps_a_job_alive() {
 	begin_job a a1,a2
-	status 0 inside a paxctl ensure --host a2 --output output last -- env -i PATH="$PATH" sh -c '
+	exits 0 inside a paxctl ensure --host a2 --output output last -- env -i PATH="$PATH" sh -c '
 		until [ -e orphaned ]; do sleep 0.05; done
 		sleep 2 && paxctl lock --socket "$0" k touch locked' "$(sed s/a1/a2/ a.socket)"
 	kill -KILL $! && wait $! 2>/dev/null
@@ -205,7 +205,7 @@ test_a_server_runs_one_on_request() {
 	begin_job a a1 --join other
 	await inside a sh -c 'paxctl starter --list | grep +serve'
 	host=$(inside a paxctl starter --list | grep -o '^[^ ]*+serve')
-	status 0 inside a paxctl ensure --host "$host" --output output service -- service
+	exits 0 inside a paxctl ensure --host "$host" --output output service -- service
 	await has_lines served 1
 	touch a.end && wait $!
 	kill -KILL $server && wait $server 2>/dev/null

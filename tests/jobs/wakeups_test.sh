@@ -49,7 +49,7 @@ export top
 
 # is_quiet CHECKS [FILTER]
 is_quiet() {
-	status 0 "${@:2}" paxctl job --interface lo --hosts 'n[1-4]' --launcher 'launcher {host}' -- bash -c "measure $1"
+	exits 0 "${@:2}" paxctl job --interface lo --hosts 'n[1-4]' --launcher 'launcher {host}' -- bash -c "measure $1"
 }
 
 test_with_pidfds() {

@@ -58,7 +58,7 @@ in_job() {
 has_one_pool() { [ "$(find "$NODES_HOME" -name 'log.voter' | wc -l)" = 1 ] || fail "pools: $(find "$NODES_HOME" -name log.voter)"; }
 
 typed 'echo 0 >count'
-status 0 typed 'sbatch --wait contained.sh || { cat slurm-*.out; false; }'
+exits 0 typed 'sbatch --wait contained.sh || { cat slurm-*.out; false; }'
 [ "$(cat count)" = 3 ] || fail "count: $(cat count slurm-*.out)"
 
 # A cancelled task releases its lock. If its lease had to expire instead, the next holder would be told of a death.
@@ -66,26 +66,26 @@ sed "s/sh -c .*/sh -c 'touch begun; exec sleep 600'/" contained.sh >endless.sh
 job=$(typed 'sbatch --parsable --array=1 endless.sh')
 await test -e begun
 scancel "$job"
-status 0 in_job "PAXSHM_POOL=mine paxctl lock --file count -- sh -c '! printenv PAXSHM_OWNER_DIED'"
+exits 0 in_job "PAXSHM_POOL=mine paxctl lock --file count -- sh -c '! printenv PAXSHM_OWNER_DIED'"
 
 typed 'PAXSHM_POOL=mine srun -Q paxctl lock held -- sh -c "touch holds; until [ -e go ]; do sleep 0.1; done"' &
 await test -e holds
 
 paxctl=$NODES_HOME/.local/bin/paxctl
-status 1 in_job "PAXSHM_POOL=mine apptainer exec image.sif $paxctl lock -n held -- true"
+exits 1 in_job "PAXSHM_POOL=mine apptainer exec image.sif $paxctl lock -n held -- true"
 for options in --containall --no-home '--cleanenv --home $PWD' '--containall --workdir $PWD'; do
 	for pool in mine '$HOME/.paxshm/mine'; do
-		status 69 in_job "apptainer exec $options --bind \$HOME/.local --env PAXSHM_POOL=$pool image.sif \
+		exits 69 in_job "apptainer exec $options --bind \$HOME/.local --env PAXSHM_POOL=$pool image.sif \
 			env -u SLURM_JOB_ID $paxctl lock -n held -- true"
-		says 'absolute path on a shared file system, create that directory, and bind it'
+		prints 'absolute path on a shared file system, create that directory, and bind it'
 	done
 done
 
-status 0 in_job "$(sed 's|PAXSHM_POOL=[^ ]*|PAXSHM_POOL=mine|; s|\$PAXSHM_POOL,||' options)"
+exits 0 in_job "$(sed 's|PAXSHM_POOL=[^ ]*|PAXSHM_POOL=mine|; s|\$PAXSHM_POOL,||' options)"
 [ "$(cat probed status | xargs)" = '69 69' ] || fail "a word is not refused: $(cat probed status out)"
-says 'this container has no .*; set PAXSHM_POOL to an absolute path'
+prints 'this container has no .*; set PAXSHM_POOL to an absolute path'
 rm -f probed status
-status 0 in_job "$(cat options)"
+exits 0 in_job "$(cat options)"
 [ "$(cat probed status | xargs)" = '1 1' ] || fail "the tools do not find the lock held: $(cat probed status out)"
 
 touch go

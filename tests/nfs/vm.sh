@@ -9,9 +9,9 @@ top=$PWD
 . tests/vm.sh
 subject=NFS work=$BUILD-nfs TEST_TIMEOUT=${TEST_TIMEOUT:-14400}
 
-needs rpc.nfsd:nfs-kernel-server mount.nfs:nfs-common rpcbind:rpcbind mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs slurmd:slurmd \
+needs_packages rpc.nfsd:nfs-kernel-server mount.nfs:nfs-common rpcbind:rpcbind mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs slurmd:slurmd \
 	mpicc:libopenmpi-dev "${CXX:=g++}:g++" "${FC:=gfortran}:gfortran"
-/usr/bin/python3 -c 'import pip, filelock, h5py' 2>/dev/null || skip 'no pip, filelock or h5py (scripts/deps nfs)'
+/usr/bin/python3 -c 'import pip, filelock, h5py' 2>/dev/null || skip_guest 'no pip, filelock or h5py (scripts/deps nfs)'
 modules='virtio_pci 9pnet_virtio 9p overlay bridge veth brd crc32c_generic ext4 xfs nfsd nfsv3 nfsv4'
 prepare_guest $modules
 

@@ -25,7 +25,7 @@ for user in alice bob; do
 done
 
 as() {
-	inside setpriv --reuid "$1" --regid "$1" --clear-groups env HOME="/var/$1" USER="$1" PATH=/usr/local/bin:/usr/bin:/bin \
+	in_machine setpriv --reuid "$1" --regid "$1" --clear-groups env HOME="/var/$1" USER="$1" PATH=/usr/local/bin:/usr/bin:/bin \
 		sh -ec "cd; $2"
 }
 
@@ -41,7 +41,7 @@ step() {
 	"$@" >"$work/said" 2>&1 || give_up "$what:"
 }
 
-says() {
+step_says() {
 	grep -q -- "$1" "$work/said" || give_up "$what: \"$1\" is not in:"
 }
 
@@ -55,24 +55,24 @@ example_runs() {
 		cc first.c -o first \$(pkg-config --cflags --libs paxshm)
 		. paxshm-job.sh
 		paxctl job -- ./first; cat results.txt"
-	says '^hello from process'
+	step_says '^hello from process'
 	step 'the example, with CMake' as alice "$3
 		rm -rf made results.txt; cmake -S /var/example -B made; cmake --build made
 		for program in made/first*; do paxctl job -- \$program; done; grep -c '^hello' results.txt"
-	says "^$2\$"
+	step_says "^$2\$"
 }
 
 python_runs() {
 	step 'import paxshm, and --filelock' as alice 'paxctl job --filelock -- /usr/bin/python3 -c "
 import sys, paxshm
 with paxshm.Lock(\"key\"): print(paxshm.__file__, \"_paxshm_filelock\" in sys.modules)"'
-	says '^/usr/lib.*/paxshm/__init__.py True$'
+	step_says '^/usr/lib.*/paxshm/__init__.py True$'
 }
 
 # has_all_files LIBDIR: checks that the packages have every file of make install, even if compressed or moved.
 has_all_files() {
 	step 'make install' make -s -o all install BUILD="$BUILD" PREFIX=/usr LIBDIR="$1" PYTHON= DESTDIR="$work/var/stage"
-	step 'files of make install are in no package' inside sh -c 'cd /var/stage; status=0
+	step 'files of make install are in no package' in_machine sh -c 'cd /var/stage; status=0
 		for file in $(find . ! -type d ! -name "*.mod" ! -path "./usr/share/doc/*"); do
 			[ -e "/$file" ] || [ -e "/$file.gz" ] || { echo "$file"; status=1; }
 		done
@@ -83,5 +83,5 @@ has_all_files() {
 }
 
 power_on
-inside chmod 1777 /tmp
-inside rm -f /usr/sbin/policy-rc.d # container images have this file, to keep packages from restarting services
+in_machine chmod 1777 /tmp
+in_machine rm -f /usr/sbin/policy-rc.d # container images have this file, to keep packages from restarting services

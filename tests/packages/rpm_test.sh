@@ -10,28 +10,28 @@ libdir=$(rpm --eval '%{_libdir}')
 install='rpm -U --nodeps --replacepkgs $(ls /var/dist/*.rpm | grep -v "\.src\.\|-debug")'
 # Debian's loader, pkg-config and CMake do not look in lib64.
 echo "$libdir" >"$work/etc/ld.so.conf.d/rpm.conf"
-step 'the packages are installed' inside sh -c "$install"
+step 'the packages are installed' in_machine sh -c "$install"
 has_all_files "$libdir"
 example_runs /usr 4 "export PKG_CONFIG_PATH=$libdir/pkgconfig paxshm_DIR=$libdir/cmake/paxshm"
 python_runs
 
 printf 'cluster = physics\nhost apple { id = 1 address = 127.0.0.1:7411 }\n' >"$work/etc/paxshm/paxshmd.conf"
 echo PAXSHMD_OPTIONS=--bootstrap >"$work/etc/default/paxshmd"
-step 'the service starts' inside sh -ec 'paxshmd --create-key; systemctl enable --now paxshmd'
-was=$(inside systemctl show -P MainPID paxshmd)
-[ "$(inside stat -c %U "/proc/$was")" = paxshm ] || fail 'the service does not run under its account'
+step 'the service starts' in_machine sh -ec 'paxshmd --create-key; systemctl enable --now paxshmd'
+was=$(in_machine systemctl show -P MainPID paxshmd)
+[ "$(in_machine stat -c %U "/proc/$was")" = paxshm ] || fail 'the service does not run under its account'
 as alice 'exec paxctl lock --grace 0 results -- sh -c "until [ -e /run/free ]; do sleep 0.1; done"' &
 holder=$!
-until_true 'alice holds a lock' inside paxctl holder results
+until_true 'alice holds a lock' in_machine paxctl holder results
 
 # Run the scriptlets of an upgrade by hand, because rpm does not run them for the same version.
-step 'an upgrade' inside sh -c "$install && rpm -q --qf '%{POSTUN}' paxshmd | sh -s 1"
-[ "$(inside systemctl show -P MainPID paxshmd)" != "$was" ] || fail 'an upgrade does not restart the service'
-inside touch /run/free
+step 'an upgrade' in_machine sh -c "$install && rpm -q --qf '%{POSTUN}' paxshmd | sh -s 1"
+[ "$(in_machine systemctl show -P MainPID paxshmd)" != "$was" ] || fail 'an upgrade does not restart the service'
+in_machine touch /run/free
 wait $holder || fail 'the holder has lost its lock'
 
-step 'the packages are removed' inside rpm -e --nodeps python3-paxshm paxshm-tools paxshmd libpaxshm-devel libpaxshm
-! inside systemctl -q is-active paxshmd || fail 'the service outlasts its package'
+step 'the packages are removed' in_machine rpm -e --nodeps python3-paxshm paxshm-tools paxshmd libpaxshm-devel libpaxshm
+! in_machine systemctl -q is-active paxshmd || fail 'the service outlasts its package'
 
 # Debian's rpm has the same flags as the Makefile, so this build gets one that leaves a trace in the binaries.
 step 'a build with other flags' env -i PATH="$PATH" rpmbuild -bi --nodeps --define 'optflags -O0 -frecord-gcc-switches' \

@@ -8,7 +8,7 @@ set -u
 . tests/packages/machine.sh
 [ -e /usr/share/lmod/lmod/init/bash ] || skip 'the tarball (there is no Lmod here: scripts/deps packages)'
 
-step 'the machine becomes a login node' inside sh -ec 'cd /usr; mkdir put-aside
+step 'the machine becomes a login node' in_machine sh -ec 'cd /usr; mkdir put-aside
 	mv bin/pkg-config bin/pkgconf bin/git bin/gfortran include/openssl put-aside
 	rm -rf include/confuse.h include/jansson* include/systemd include/liburing* include/infiniband include/rdma/rdma_*.h \
 		include/sys/sdt* include/*/sys/sdt* lib/*/libconfuse* lib/*/liburing* lib/*/libibverbs* lib/*/libsystemd.so lib/*/libjansson.so'
@@ -18,26 +18,26 @@ step 'the tarball makes the same tarball' as alice "umask 077; tar -xf /var/dist
 	cmp $source/build/dist/$source.tar.gz /var/dist/$source.tar.gz"
 step 'the library, without OpenSSL' as alice "make -s -C $source lib"
 step 'the tools need OpenSSL' as alice "! make -s -C $source"
-says '^The tools need OpenSSL'
+step_says '^The tools need OpenSSL'
 
-inside mv /usr/put-aside/openssl /usr/include
+in_machine mv /usr/put-aside/openssl /usr/include
 step 'scripts/deps' as alice "$source/scripts/deps"
-says 'works without'
+step_says 'works without'
 step 'make install' as alice "make -s -C $source WERROR=1 install PREFIX=\$HOME/.local"
-says '^Built without libconfuse'
-says 'export PATH=/var/alice/.local/bin:'
+step_says '^Built without libconfuse'
+step_says 'export PATH=/var/alice/.local/bin:'
 step 'make demo' as alice "make -s -C $source WERROR=1 demo && rm -r $source"
-says '^All checks passed'
+step_says '^All checks passed'
 
 path='export PATH=$HOME/.local/bin:$PATH'
 step 'a lock in a job' as alice "$path; paxctl job -- paxctl lock results -- printenv PAXSHM_TOKEN"
-says '^[1-9]'
+step_says '^[1-9]'
 step 'the example, with Lmod' as alice 'bash -ec ". /usr/share/lmod/lmod/init/bash; module use ~/.local/share/modulefiles
 	module load paxshm; cc .local/share/doc/paxshm/examples/first.c -o first -lpaxshm; paxctl job -- ./first; cat results.txt
 	module unload paxshm; ! command -v paxctl"'
-says '^hello from process'
+step_says '^hello from process'
 
-inside mv /usr/put-aside/pkg-config /usr/put-aside/pkgconf /usr/bin
+in_machine mv /usr/put-aside/pkg-config /usr/put-aside/pkgconf /usr/bin
 example_runs .local 3 "$path PKG_CONFIG_PATH=\$HOME/.local/lib/pkgconfig"
 as alice 'mv .local moved'
 example_runs moved 3 'export PATH=$HOME/moved/bin:$PATH PKG_CONFIG_PATH=$HOME/moved/lib/pkgconfig'

@@ -14,9 +14,9 @@ subject=RDMA work=$BUILD-rdma
 what=${1:?faults or storm}
 shift
 
-needs ip:iproute2 rdma:iproute2
+needs_packages ip:iproute2 rdma:iproute2
 driver=$(find /usr/lib -name 'librxe-*.so' 2>/dev/null | head -n 1)
-[ -n "$driver" ] || skip 'no provider for rdma_rxe (Debian: apt-get install ibverbs-providers)'
+[ -n "$driver" ] || skip_guest 'no provider for rdma_rxe (Debian: apt-get install ibverbs-providers)'
 
 # ---- the root file system ----
 
@@ -31,7 +31,7 @@ with_libraries() { # with_libraries FILE DIR: copies the file to root/DIR, and i
 }
 
 installed() { # installed PROGRAM: copies a program from PATH, with its libraries
-	file=$(command -v "$1") || skip "no program $1"
+	file=$(command -v "$1") || skip_guest "no program $1"
 	rm -f "root/bin/$(basename "$1")"
 	with_libraries "$file" bin
 }
@@ -56,7 +56,7 @@ ${CC:-cc} -O2 -shared -fPIC -o root/lib/slow_card.so "$here/slow_card.c" -ldl
 
 # Installs Open MPI with TCP only, without the components that would load large libraries.
 open_mpi() {
-	needs mpicc.openmpi:libopenmpi-dev orterun:openmpi-bin
+	needs_packages mpicc.openmpi:libopenmpi-dev orterun:openmpi-bin
 	local used='allocator|bml|btl_(self|tcp)|coll_(basic|libnbc|self)|errmgr|ess|filem|grpcomm|iof|odls_default|oob|plm_rsh'
 	used+='|pmix_ext|pml_ob1|reachable_weighted|regx|rmaps_round|rml|routed|schizo_o|shmem_mmap|state'
 	mpicc.openmpi -O2 -I"$here/../../lib" -o mpi_ranks "$here/../jobs/mpi_ranks.c" -L"$BUILD" -lpaxshm

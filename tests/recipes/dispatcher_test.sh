@@ -23,7 +23,7 @@ address=$(paxctl lookup -w 10 -a dispatcher)
 start 2
 start 3
 for socket in "$PAXSHM_SOCKET_1" "$PAXSHM_SOCKET_2" "$PAXSHM_SOCKET_3"; do
-	status 'each host finds it' 0 on "$socket" paxctl lookup -w 10 -a dispatcher
+	status 'each host finds it' 0 via "$socket" paxctl lookup -w 10 -a dispatcher
 	says 'each host finds the same one' "^$address\$"
 done
 status 'it works' 0 count "$address" 1

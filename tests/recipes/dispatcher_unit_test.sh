@@ -23,29 +23,29 @@ cat >"$work/etc/paxshm/paxshmd.conf" <<-END
 	host banana { id = 2 address = 127.0.0.1:7402 role = observer }
 END
 
-runs_on() { inside paxctl lookup dispatcher | grep -q "^$1 .* ready "; }
-one_stands_by() { inside paxctl lookup --json dispatcher | grep -q '"waiting_hosts": 1'; }
-count() { inside count "$(inside paxctl lookup -a dispatcher)" 1; }
-unit_has_stopped() { [ "$(inside systemctl show -P ActiveState "$1")" = failed ] && [ "$(inside systemctl show -P ExecMainStatus "$1")" = 79 ]; }
+runs_on() { in_machine paxctl lookup dispatcher | grep -q "^$1 .* ready "; }
+one_stands_by() { in_machine paxctl lookup --json dispatcher | grep -q '"waiting_hosts": 1'; }
+count() { in_machine count "$(in_machine paxctl lookup -a dispatcher)" 1; }
+unit_has_stopped() { [ "$(in_machine systemctl show -P ActiveState "$1")" = failed ] && [ "$(in_machine systemctl show -P ExecMainStatus "$1")" = 79 ]; }
 
 power_on
-inside systemctl -q enable --now dispatcher || fail 'it does not start'
+in_machine systemctl -q enable --now dispatcher || fail 'it does not start'
 until_true 'it runs' runs_on apple
-inside systemctl start second
+in_machine systemctl start second
 until_true 'the other host stands by' one_stands_by
 [ "$(count)" = 1 ] || fail 'it does not work'
 
-inside systemctl restart paxshmd
+in_machine systemctl restart paxshmd
 until_true 'it is found after a restart of paxshmd' runs_on apple
 [ "$(count)" = 2 ] || fail 'a restart of paxshmd has ended it'
 
-inside systemctl stop dispatcher
+in_machine systemctl stop dispatcher
 until_true 'the other host takes over' runs_on banana
-[ "$(inside systemctl show -P ActiveState dispatcher)" = inactive ] || fail 'systemctl stop counts as a failure'
-inside systemctl start dispatcher
+[ "$(in_machine systemctl show -P ActiveState dispatcher)" = inactive ] || fail 'systemctl stop counts as a failure'
+in_machine systemctl start dispatcher
 until_true 'the first one stands by' one_stands_by
 
-inside paxctl stop dispatcher || fail 'paxctl stop'
+in_machine paxctl stop dispatcher || fail 'paxctl stop'
 for unit in dispatcher second; do
 	until_true "paxctl stop ends $unit, and systemd does not start it again" unit_has_stopped $unit
 done

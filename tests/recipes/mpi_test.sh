@@ -11,7 +11,7 @@ two_jobs() { # MPI COMPILER STARTER
 	for job in solver viewer; do status "$1: $job.c" 0 "$2" -Wall -Wextra -Werror -o $job $job.c -lpaxshm; done
 	PAXSHM_SOCKET=$one "$3" -n 2 ./solver >solver.out 2>&1 &
 	solver=$!
-	status "$1: the viewer finds the solver" 0 on "$two" timeout 60 "$3" -n 2 ./viewer
+	status "$1: the viewer finds the solver" 0 via "$two" timeout 60 "$3" -n 2 ./viewer
 	wait $solver || fail "$1: the solver: $(cat solver.out)"
 	[ "$(grep -c 'rank [01] was asked 42' solver.out)" = 2 ] || fail "$1: two ranks were asked: $(cat solver.out)"
 }

@@ -23,10 +23,10 @@ END
 
 check() { # check STATUS ENTRY
 	printf 'cluster = site\nkey = "%s/key"\nspaces = 5\nhost a { id = 1 address = 127.0.0.1:7411 }\n%s\n' "$work" "$2" >conf
-	status "$1" "$BUILD/paxshmd" --config "$work/conf" --host a --check
+	exits "$1" "$BUILD/paxshmd" --config "$work/conf" --host a --check
 }
-warns() { check 0 "$1" && says "^warning: .*conf:5: .*$2"; }
-is_clear() { check 0 "$1" && says "$2" && ! grep '^warning: .*\(conf\|key\)' out || fail "$1 gets a warning"; }
+warns() { check 0 "$1" && prints "^warning: .*conf:5: .*$2"; }
+is_clear() { check 0 "$1" && prints "$2" && ! grep '^warning: .*\(conf\|key\)' out || fail "$1 gets a warning"; }
 
 warns 'space "mallory" { closed = yes }' 'write "user-mallory"'
 warns 'space "43007" { closed = yes }' 'write "user-43007"'
@@ -43,11 +43,11 @@ is_clear 'space "user-CAMPUS\\tom" { sessions = 9 }' 'user 43009'
 is_clear 'space "physics" { gid = "CAMPUS\physics" }' '\(43021\)'
 
 long=$(printf 'x%.0s' $(seq 70))
-check 1 "space \"user-$long\" { sessions = 9 }" && says 'write "user-UID"'
-check 1 "space \"course\" { gid = $long }" && says 'write the number'
+check 1 "space \"user-$long\" { sessions = 9 }" && prints 'write "user-UID"'
+check 1 "space \"course\" { gid = $long }" && prints 'write the number'
 
 chown root key
-check 0 '' && says "^warning: the service cannot read $work/key"
+check 0 '' && prints "^warning: the service cannot read $work/key"
 chmod 600 conf
-check 0 '' && says "^warning: the service cannot read $work/conf"
+check 0 '' && prints "^warning: the service cannot read $work/conf"
 exit $bad

@@ -45,7 +45,7 @@ refused() {
 	[ $? = 1 ] && grep -q "another paxshmd (pid $keeper)" refused.log || fail "a second agent was not refused"
 }
 
-is_held() { paxctl lock -n -E 9 "$KEY" -- true 2>/dev/null; [ $? = 9 ]; }
+key_is_held() { paxctl lock -n -E 9 "$KEY" -- true 2>/dev/null; [ $? = 9 ]; }
 
 log_in() { mkdir -p $RUN && mount -t tmpfs -o mode=700 runtime $RUN; }
 log_out() { rm -r ${RUN:?}/* && umount -l $RUN && rm -rf $RUN; }
@@ -55,7 +55,7 @@ test_a_logout_leaves_one_agent_that_every_session_reaches() {
 	log_in && serve first && hold key paxctl lock "$KEY"
 	log_out
 	await_log first 'level=err.* event=socket.missing'
-	until_true "cron reaches the agent" is_held
+	until_true "cron reaches the agent" key_is_held
 	[ ! -e $RUN ] || fail "the keeper has created a runtime directory"
 	refused
 	log_in
@@ -72,9 +72,9 @@ test_another_session_starts_no_second_agent() {
 	session other && refused
 	unset XDG_RUNTIME_DIR
 	refused
-	is_held || fail "cron does not reach the agent"
+	key_is_held || fail "cron does not reach the agent"
 	kill -STOP $keeper && rm -r $SPARE ssh/paxshm && refused && kill -CONT $keeper
-	until_true "the keeper undoes what a cleaner did" is_held
+	until_true "the keeper undoes what a cleaner did" key_is_held
 	refused
 	serve given --socket /mnt/given.sock
 	PAXSHM_SOCKET=/mnt/named.sock serve named
@@ -126,14 +126,14 @@ test_a_given_socket_is_put_back() {
 		rm -r $removed
 		[ ! -d private ] || refused
 		until_true "$removed is back" [ -e $removed ]
-		until_true "the agent is reached without $removed" is_held
+		until_true "the agent is reached without $removed" key_is_held
 	done
 	await_log first 'level=warning .*event=socket.restored file=/mnt/private/sock.lock'
 	[ "$(stat -c %a private)" = 700 ] || fail "the directory has another mode"
 	kill -STOP $keeper && rm -r private && mkdir -m 755 private && kill -CONT $keeper
 	await_log first 'event=socket.missing .*admits more users'
 	chmod 700 private
-	until_true "the agent is reached in a private directory" is_held
+	until_true "the agent is reached in a private directory" key_is_held
 	kill -0 $holder || fail "the holder has ended"
 }
 

@@ -23,8 +23,8 @@ for name in apple banana cherry; do
 done
 cp "$conf" "$work/good"
 
-banana() { inside env PAXSHM_SOCKET=/run/paxshm/banana "$@"; }
-logged() { inside journalctl -o cat -u paxshmd | grep -c -- "$1"; }
+banana() { in_machine env PAXSHM_SOCKET=/run/paxshm/banana "$@"; }
+logged() { in_machine journalctl -o cat -u paxshmd | grep -c -- "$1"; }
 has_logged() { [ "$(logged "$1")" -ge "${2:-1}" ]; }
 # shellcheck disable=SC2016
 token() { banana paxctl lock -w 30 "$1" -- sh -c 'echo "$PAXSHM_TOKEN"'; }
@@ -32,35 +32,35 @@ token() { banana paxctl lock -w 30 "$1" -- sh -c 'echo "$PAXSHM_TOKEN"'; }
 # type HEADING: runs the commands that the section OPERATION of paxshmd(8) prints under that heading.
 type() {
 	awk -v part=".B $1" '$0 == part { on = 1 } on && /^\.fi/ { exit } code { gsub(/\\-/, "-"); print } on && /^\.nf/ { code = 1 }' docs/paxshmd.8 >"$work/var/typed"
-	[ -s "$work/var/typed" ] && inside timeout 30 sh -e /var/typed >"$work/said" 2>&1 || fail "$1: $(cat "$work/said")"
+	[ -s "$work/var/typed" ] && in_machine timeout 30 sh -e /var/typed >"$work/said" 2>&1 || fail "$1: $(cat "$work/said")"
 }
 
 # ---- start ----
 
 power_on
-inside systemctl -q enable --now banana cherry || exit 1
+in_machine systemctl -q enable --now banana cherry || exit 1
 type Start
-inside paxctl status >/dev/null 2>&1
+in_machine paxctl status >/dev/null 2>&1
 [ $? != 69 ] || fail 'the service is ready before its agent is'
-until_true 'the cluster begins' inside paxctl status --settled
-until_true 'the journal has the log, with priorities' inside sh -c 'journalctl -o cat -u paxshmd -p notice..notice | grep "^part=agent event=agent.serves"'
+until_true 'the cluster begins' in_machine paxctl status --settled
+until_true 'the journal has the log, with priorities' in_machine sh -c 'journalctl -o cat -u paxshmd -p notice..notice | grep "^part=agent event=agent.serves"'
 
 # ---- one program holds a lock, one waits for a lock of banana, one runs under a name ----
 
 # Use --grace 0: with this short lease, paxctl would otherwise end its command after one second without an agent.
 hold='until [ -e /run/free ]; do sleep 0.1; done'
-inside paxctl lock --grace 0 mine -- sh -c "$hold" &
+in_machine paxctl lock --grace 0 mine -- sh -c "$hold" &
 holder=$!
 banana paxctl lock --grace 0 theirs -- sh -c "$hold" &
-inside paxctl run --grace 0 job -- sh -c "$hold" &
+in_machine paxctl run --grace 0 job -- sh -c "$hold" &
 job=$!
-until_true 'apple holds a lock' inside sh -c 'paxctl why mine | grep -F "(sh)"' # at first paxctl holds it
-until_true 'banana holds a lock' inside paxctl holder theirs
-until_true 'a program has a name' inside paxctl lookup job
+until_true 'apple holds a lock' in_machine sh -c 'paxctl why mine | grep -F "(sh)"' # at first paxctl holds it
+until_true 'banana holds a lock' in_machine paxctl holder theirs
+until_true 'a program has a name' in_machine paxctl lookup job
 until_true 'banana knows both' banana sh -c 'paxctl holder mine && paxctl lookup job'
-inside paxctl lock theirs -- true &
+in_machine paxctl lock theirs -- true &
 waiter=$!
-until_true 'a program waits' inside sh -c 'paxctl ls --json | grep "\"waiting_hosts\": 1"'
+until_true 'a program waits' in_machine sh -c 'paxctl ls --json | grep "\"waiting_hosts\": 1"'
 
 holders() { { banana paxctl holder --json mine && banana paxctl lookup --json job; } | grep -E '"(pid|token)"'; }
 before=$(holders)
@@ -68,7 +68,7 @@ before=$(holders)
 
 # nothing_is_lost EVENT: after the event, the holders and tokens are unchanged, and all three programs still run.
 nothing_is_lost() {
-	until_true "$1: all vote" inside paxctl status --settled
+	until_true "$1: all vote" in_machine paxctl status --settled
 	[ "$(holders)" = "$before" ] || fail "$1: $(holders), and before: $before"
 	kill -0 $holder $waiter $job || fail "$1: a program has ended"
 	[ $bad = 0 ] || exit 1
@@ -78,14 +78,14 @@ type Upgrade
 nothing_is_lost 'a restart'
 
 # Upgrade paxshm and systemd as their packages do.
-inside sh -c 'cp /usr/local/sbin/paxshmd /usr/local/sbin/new && mv /usr/local/sbin/new /usr/local/sbin/paxshmd'
-inside systemctl daemon-reload && inside systemctl daemon-reexec && inside systemctl try-restart paxshmd || fail 'an upgrade fails'
+in_machine sh -c 'cp /usr/local/sbin/paxshmd /usr/local/sbin/new && mv /usr/local/sbin/new /usr/local/sbin/paxshmd'
+in_machine systemctl daemon-reload && in_machine systemctl daemon-reexec && in_machine systemctl try-restart paxshmd || fail 'an upgrade fails'
 nothing_is_lost 'an upgrade'
 
-inside systemctl restart paxshmd banana cherry || fail 'a restart of all fails'
+in_machine systemctl restart paxshmd banana cherry || fail 'a restart of all fails'
 nothing_is_lost 'a restart of all voters at once'
 
-inside systemctl kill --kill-whom=main -s KILL paxshmd 2>/dev/null || inside systemctl kill --kill-who=main -s KILL paxshmd
+in_machine systemctl kill --kill-whom=main -s KILL paxshmd 2>/dev/null || in_machine systemctl kill --kill-who=main -s KILL paxshmd
 until_true 'systemd starts a keeper that was killed' has_logged event=state.continues 4
 nothing_is_lost 'the death of the keeper'
 
@@ -96,48 +96,48 @@ nothing_is_lost 'a reload'
 # ---- a mistake in the configuration ----
 
 echo 'host damson {' >>"$conf"
-inside systemctl reload paxshmd 2>/dev/null && fail 'systemctl reload hides that the configuration is wrong'
+in_machine systemctl reload paxshmd 2>/dev/null && fail 'systemctl reload hides that the configuration is wrong'
 nothing_is_lost 'a reload of a wrong configuration'
-inside systemctl restart paxshmd 2>/dev/null && fail 'it starts with a wrong configuration'
+in_machine systemctl restart paxshmd 2>/dev/null && fail 'it starts with a wrong configuration'
 cp "$work/good" "$conf"
-inside systemctl restart paxshmd || fail 'it does not start when the configuration is mended'
+in_machine systemctl restart paxshmd || fail 'it does not start when the configuration is mended'
 nothing_is_lost 'a restart with a wrong configuration'
 
-inside touch /run/free
+in_machine touch /run/free
 wait $holder || fail 'the holder has lost its lock'
 wait $job || fail 'the program has lost its name'
 wait $waiter || fail 'the waiter got no lock'
-inside rm /run/free
+in_machine rm /run/free
 
 # ---- STOPWATCH=N prints how long programs wait, for N restarts of each kind ----
 
 if [ "${STOPWATCH:-0}" -gt 0 ]; then
 	# shellcheck disable=SC2086
 	${CC:-cc} -O2 -iquote . -o "$work/local/bin/stopwatch" tests/cluster/rigs/stopwatch_main.c tests/cluster/rigs/stopwatch.c "$BUILD/libpaxshm.a" -pthread || exit 1
-	inside paxctl leader move banana >/dev/null
+	in_machine paxctl leader move banana >/dev/null
 	for n in $(seq "$STOPWATCH"); do
 		# shellcheck disable=SC2016
-		waits=$(inside stopwatch 'kill -9 $(pgrep -P $(systemctl show -P MainPID paxshmd)) && sleep 0.2' 'systemctl restart paxshmd && sleep 0.2') || fail 'a program does not go on'
+		waits=$(in_machine stopwatch 'kill -9 $(pgrep -P $(systemctl show -P MainPID paxshmd)) && sleep 0.2' 'systemctl restart paxshmd && sleep 0.2') || fail 'a program does not go on'
 		echo "longest wait of a program: ${waits% *} us at a restart of the agent, ${waits#* } us at one of the service"
 	done
 fi
 
 # ---- stop ----
 
-inside paxctl lock idle -- true
-inside paxctl lock mine -- sh -c "$hold" 2>/dev/null &
+in_machine paxctl lock idle -- true
+in_machine paxctl lock mine -- sh -c "$hold" 2>/dev/null &
 holder=$!
-until_true 'apple holds a lock again' inside paxctl holder mine
+until_true 'apple holds a lock again' in_machine paxctl holder mine
 continued=$(logged event=state.continues)
-inside systemctl stop paxshmd || fail 'it does not stop'
-[ "$(inside systemctl show -P Result paxshmd)" = success ] || fail 'it does not stop in peace'
-inside paxctl status >/dev/null 2>&1
+in_machine systemctl stop paxshmd || fail 'it does not stop'
+[ "$(in_machine systemctl show -P Result paxshmd)" = success ] || fail 'it does not stop in peace'
+in_machine paxctl status >/dev/null 2>&1
 [ $? = 69 ] || fail 'programs are not told that there is no agent'
 banana paxctl lock -w 30 idle -- sh -c '[ -z "$PAXSHM_OWNER_DIED" ]' || fail 'a lock that no program held was not given back'
 banana paxctl lock -w 30 mine -- sh -c '[ "$PAXSHM_OWNER_DIED" ]' || fail 'a lock that a program held does not come free with the lease'
 wait $holder && fail 'the holder is not told that it has lost its lock'
-inside systemctl start paxshmd || fail 'it does not start again'
-until_true 'it votes again' inside paxctl status --settled
+in_machine systemctl start paxshmd || fail 'it does not start again'
+until_true 'it votes again' in_machine paxctl status --settled
 [ "$(logged event=state.continues)" = "$continued" ] || fail 'sessions have outlasted a stop'
 
 # ---- after a power cut, the cluster recovers without an administrator ----
@@ -145,6 +145,6 @@ until_true 'it votes again' inside paxctl status --settled
 last=$(token k)
 power_off
 power_on
-until_true 'the cluster comes back' inside paxctl status --settled
+until_true 'the cluster comes back' in_machine paxctl status --settled
 [ "$(token k)" -gt "$last" ] || fail 'a token has not risen'
 exit $bad

@@ -18,7 +18,7 @@ mkdir "$group" 2>/dev/null && mkdir "$group/job" "$group/agents" && styles='stop
 
 # ---- the job and the agents ----
 
-job() { grep -lsxz "JOB=$work" /proc/[0-9]*/environ | cut -d/ -f3; }
+job() { job_processes "$work"; }
 agents() {
 	for n in $hosts; do
 		eval "keeper=\$PAXCLUSTER_PID_$n"
@@ -99,8 +99,8 @@ each() { # each WHAT CONDITION...: waits until the condition holds with each kin
 }
 
 has_counted() { [ "$(wc -l <"$2.count")" -ge "$1" ]; }
-is_held() { grep -q '^State:.T' "/proc/$(cat "$1.pid")/status"; }
-is_gone() { ! grep -qs '^State:.[^Z]' "/proc/$(cat "$1.pid")/status"; }
+is_paused() { is_stopped "$(cat "$1.pid")"; }
+is_gone() { has_ended "$(cat "$1.pid")"; }
 has_status() { [ "$(cat "$2.status")" = "$1" ]; }
 forget_counts() { for kind in $kinds; do : >"$kind.count"; done; }
 
@@ -118,7 +118,7 @@ for style in $styles; do
 	sleep 3.4 # lets the lease expire
 	[ -z "$(find . -name '*.count' -size +0)" ] || fail "$style: continued while suspended: $(wc -l ./*.count)"
 	resume_all job
-	each 'is held without a lease' is_held
+	each 'is held without a lease' is_paused
 	forget_counts
 	resume_all agents
 	each 'continues' has_counted 2
@@ -144,7 +144,7 @@ status 'the next holder' 0 paxctl --socket "$PAXSHM_SOCKET_3" lock -w 30 "$key" 
 kill -KILL "$(cat ended.pid)"
 resume_all job
 kinds='lock several nested run ensure register pid remote ended'
-stands_still() { is_held "$1" || is_gone "$1"; }
+stands_still() { is_paused "$1" || is_gone "$1"; }
 each 'stands still' stands_still
 forget_counts
 resume_all agents

@@ -22,7 +22,6 @@ fi
 
 key=$work/a/catalogue/that/programs/of/two/releases/read/at/the/same/time
 log=$(find "$PAXCLUSTER_DIR" -name '*log' | head -n 1)
-mkfifo go
 
 logged() { [ "$(grep -c "$1" "$log")" -ge "$2" ]; }
 
@@ -34,18 +33,8 @@ take_over() {
 	until_true 'the next agent' logged event=agent.serves $((served + 1))
 }
 
-# holds PAXCTL: holds the lock in shared mode with that paxctl, until let_go.
-holds() {
-	rm -f held
-	"$1" lock -s "$key" -- sh -c 'touch held; cat go' 2>holder.err &
-	holder=$!
-	until_true "$1 shares the lock" test -e held
-}
-
-let_go() {
-	: >go
-	wait "$holder" || fail 'a holder has lost its lock'
-}
+# holds PAXCTL: holds the lock in shared mode with that paxctl, until `let_go reader`.
+holds() { hold reader "$1" lock -s "$key" 2>holder.err; }
 
 excludes_writers() {
 	for paxctl in paxctl "$old/build/paxctl" "$early"; do
@@ -58,7 +47,7 @@ holds paxctl
 excludes_writers 'the old agent'
 take_over "$BUILD/paxshmd"
 excludes_writers 'after the upgrade'
-let_go
+let_go reader || fail 'a holder has lost its lock'
 
 holds paxctl
 excludes_writers 'a reader in shared memory'
@@ -69,5 +58,5 @@ says 'the new ls' 'shares: .* sh$'
 
 take_over "$old/build/paxshmd"
 excludes_writers 'after the downgrade'
-let_go
+let_go reader || fail 'a holder has lost its lock'
 exit $bad

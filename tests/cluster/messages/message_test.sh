@@ -14,7 +14,7 @@ answers() { [ "$(paxctl call -w 5 "$1" "$2")" = "$3" ]; }
 
 # ---- a server in one line ----
 
-on "$two" paxctl lock shout -- paxctl recv -- tr a-z A-Z 2>server.log &
+via "$two" paxctl lock shout -- paxctl recv -- tr a-z A-Z 2>server.log &
 servers="$servers $!"
 until_true 'a call to the holder of a lock of another host' answers lock:shout hello HELLO
 PAXSHM_SOCKET=$two
@@ -40,13 +40,13 @@ grep -q '"text": "HELLO"' reply.json || fail "call --json: $(cat reply.json)"
 paxctl recv -w 20 >received &
 receiver=$!
 until_true 'a program under a name' paxctl register --pid $receiver inbox
-until_true 'a message to a name' on "$two" paxctl send inbox 'to whoever is behind it'
+until_true 'a message to a name' via "$two" paxctl send inbox 'to whoever is behind it'
 wait $receiver
 [ "$(cat received)" = 'to whoever is behind it' ] || fail "received: $(cat received)"
 
 answer=$(paxctl call -w 20 started hello -- "$BUILD/paxctl" recv -w 20 -- tr a-z A-Z)
 [ "$answer" = HELLO ] || fail "a call to a name that is not started: $answer"
-[ "$(on "$two" paxctl call -w 20 started again)" = AGAIN ] || fail 'the started program answers again'
+[ "$(via "$two" paxctl call -w 20 started again)" = AGAIN ] || fail 'the started program answers again'
 status 'the started program ends' 0 paxctl stop started
 
 # ---- bytes arrive unchanged, or the call fails ----
@@ -79,7 +79,7 @@ status 'stop' 0 paxctl stop shell
 # ---- the sender's user ----
 
 # shellcheck disable=SC2016
-on "$two" paxctl lock who -- paxctl recv -- sh -c 'echo "uid $PAXSHM_SENDER_UID"' 2>who.log &
+via "$two" paxctl lock who -- paxctl recv -- sh -c 'echo "uid $PAXSHM_SENDER_UID"' 2>who.log &
 servers="$servers $!"
 until_true 'the receiver learns the user' answers lock:who '' "uid $(id -u)"
 status 'the user of a reply' 0 paxctl call --json -w 5 lock:who ''
@@ -88,7 +88,7 @@ if [ "$(id -u)" = 0 ] && cp "$BUILD/paxctl" . && chmod a+x "$PAXCLUSTER_DIR" "$P
 	setpriv --reuid 65534 --clear-groups ./paxctl status >/dev/null 2>&1; then
 	for caller in "$two" "$one"; do
 		for uid in 65534 4000000000; do
-			status 'another user' 0 on "$caller" setpriv --reuid $uid --clear-groups ./paxctl call lock:who ''
+			status 'another user' 0 via "$caller" setpriv --reuid $uid --clear-groups ./paxctl call lock:who ''
 			says 'another user' "^uid $uid$"
 		done
 	done
@@ -125,7 +125,7 @@ deaf=$!
 until_true 'the program receives' paxctl send lock:deaf x
 status 'no answer in time' 70 paxctl call -w 0.2 lock:deaf x
 says 'no answer in time' 'the receiver may have received the message'
-status 'no answer in time from another host' 70 on "$two" paxctl call -w 0.2 lock:deaf x
+status 'no answer in time from another host' 70 via "$two" paxctl call -w 0.2 lock:deaf x
 kill $deaf && touch awake
 
 # Under `ulimit -f`, the message does not fit into the temporary file that is the command's input.
@@ -144,7 +144,7 @@ for caller in "$one" "$two"; do
 	dying=$!
 	rc=1
 	while [ $rc = 1 ]; do # retry while the server is not receiving yet (exit status 1)
-		on "$caller" paxctl call -w 10 lock:dying x >out 2>err
+		via "$caller" paxctl call -w 10 lock:dying x >out 2>err
 		rc=$?
 	done
 	[ $rc = 70 ] || fail "the receiver dies: exit $rc"

@@ -53,9 +53,9 @@ test_others_stand_by() {
 	first=$!
 	until_true 'it runs' runs server
 	pid=$(pid_of server)
-	status 'run -n' 1 on "$two" paxctl run -n -E 1 server -- touch wrong
+	status 'run -n' 1 via "$two" paxctl run -n -E 1 server -- touch wrong
 	says 'run -n' "held by pid $pid on host1"
-	status 'run -w' 9 on "$two" paxctl run -w 0.1 -E 9 server -- touch wrong
+	status 'run -w' 9 via "$two" paxctl run -w 0.1 -E 9 server -- touch wrong
 	PAXSHM_SOCKET=$two paxctl run server -- sh -c 'touch took_over; exit 3' &
 	second=$!
 	PAXSHM_SOCKET=$one
@@ -75,12 +75,12 @@ test_a_daemon_keeps_the_name() {
 	until_true 'it leaves a daemon' test -e left
 	daemon=$(cat daemon)
 	until_true 'why names who keeps the name' sh -c "paxctl why family | grep -q 'pid $daemon '"
-	status 'the name is taken until its daemon is dead' 1 on "$two" paxctl run -w 0.5 family -- touch wrong
+	status 'the name is taken until its daemon is dead' 1 via "$two" paxctl run -w 0.5 family -- touch wrong
 	PAXSHM_SOCKET=$one
 	touch home
 	wait $front
 	[ $? = 0 ] && [ ! -e wrong ] || fail 'after its daemon, paxctl ends as the program did'
-	status 'the name is free' 0 on "$two" paxctl run -w 10 family -- true
+	status 'the name is free' 0 via "$two" paxctl run -w 10 family -- true
 	PAXSHM_SOCKET=$one
 
 	status 'one that puts itself in the background' 0 paxctl ensure -a daemon -- \
@@ -126,7 +126,7 @@ test_stop_ends_all() {
 	PAXSHM_SOCKET=$two paxctl run stopped -- touch wrong 2>/dev/null &
 	second=$!
 	until_true 'another host stands by' waits_for stopped
-	status 'stop' 0 on "$three" paxctl stop stopped
+	status 'stop' 0 via "$three" paxctl stop stopped
 	PAXSHM_SOCKET=$one
 	wait $front
 	[ $? = 79 ] || fail 'a stopped program has an exit status of its own'
@@ -193,9 +193,9 @@ test_ensure_starts_a_program() {
 	status 'a name starts nothing by itself' 1 paxctl lookup collector
 	address=$(paxctl ensure -a collector -- sh -c "$serve") # would hang if the program inherited this pipe
 	[ "$address" = tcp://here:1 ] || fail "ensure -a: $address"
-	[ "$(on "$two" paxctl ensure -a collector -- touch wrong)" = tcp://here:1 ] && [ ! -e wrong ] ||
+	[ "$(via "$two" paxctl ensure -a collector -- touch wrong)" = tcp://here:1 ] && [ ! -e wrong ] ||
 		fail 'it runs already'
-	[ "$(on "$two" paxctl lookup -a collector)" = tcp://here:1 ] && paxctl alive collector ||
+	[ "$(via "$two" paxctl lookup -a collector)" = tcp://here:1 ] && paxctl alive collector ||
 		fail 'it is found as any name is'
 	if has_json; then
 		status 'the same answer' 0 paxctl ensure --json collector -- touch wrong
@@ -240,7 +240,7 @@ test_ensure_starts_a_program() {
 
 test_a_permanent_name_moves() {
 	for socket in "$one" "$two" "$two"; do
-		status 'ensure --restart' 0 on "$socket" paxctl ensure --restart permanent -- sleep 1000
+		status 'ensure --restart' 0 via "$socket" paxctl ensure --restart permanent -- sleep 1000
 		says 'ensure --restart' '^host1 '
 	done
 	status '--restart is that of the first' 0 paxctl ensure permanent -- touch wrong

@@ -25,8 +25,8 @@ until [ -e "$1.go" ]; do sleep 0.05; done 2>/dev/null
 END
 chmod +x stubborn
 runs() { until_true "$1: the command runs" test -s "$1.pid"; }
-is_gone() { ! grep -qs '^State:.[^Z]' "/proc/$(cat "$1.pid")/status"; }
-is_held() { grep -q '^State:.T' "/proc/$(cat "$1.pid")/status"; }
+is_gone() { has_ended "$(cat "$1.pid")"; }
+is_paused() { is_stopped "$(cat "$1.pid")"; }
 
 echo 'env | grep -E "^PAXSHM_(KEY|TOKENS?|PERMIT|ENCLOSING|NAME|NAME_TOKEN)=" | sort' >variables
 for guard in "lock $key" "lock -j 2 $key.j --also $key" "run $key"; do
@@ -67,7 +67,7 @@ done
 # shellcheck disable=SC2086
 wait $callers
 
-until_true 'the command of a stopped caller is held' is_held stopped
+until_true 'the command of a stopped caller is held' is_paused stopped
 : >stopped.go
 kill -CONT "$(cat caller.pid)"
 wait $stopped || fail 'the command of a stopped caller does not continue'

@@ -21,12 +21,11 @@ start_starter() { # start_starter N: sets $starter
 	until_true "the starter of host $1" paxctl alive "$(starter_of "$1")"
 }
 there() { paxctl exec --host host2 "$@"; }
-is_gone() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
 none_is_left() { ! paxctl ls | grep -q paxshm.exec/; }
 
 # ends_with WHAT STATUS PID: waits for a caller in the background, and checks its exit status.
 ends_with() {
-	until_true "$1: the caller ends" is_gone "$3" || kill -KILL "$3"
+	until_true "$1: the caller ends" has_ended "$3" || kill -KILL "$3"
 	wait "$3" 2>/dev/null
 	rc=$?
 	[ $rc = "$2" ] || fail "$1: exit $rc, not $2: $(cat out err)"
@@ -42,7 +41,7 @@ END
 chmod +x tree
 before_case() { cp "$work/tree" .; }
 tree_runs() { until_true "$1: the command runs" test -s "$1.pid"; }
-tree_ends() { until_true "$1: the process tree ends" is_gone "$(cat "$1.pid")"; }
+tree_ends() { until_true "$1: the process tree ends" has_ended "$(cat "$1.pid")"; }
 
 for n in 2 3 4; do # end the starters that an ordinary user's keepers start by themselves
 	paxctl stop "$(starter_of $n)" >/dev/null 2>&1
@@ -71,7 +70,7 @@ test_runs_the_command() {
 	for action in - ''; do # in the second round, the process ignores SIGTERM
 		status "what is left ends (trap '$action')" 0 there -- \
 			sh -c 'trap "$0" TERM; setsid sleep 600 >/dev/null 2>&1 & echo $!' "$action"
-		is_gone "$(cat out)" || fail "a process has outlived paxctl exec (trap '$action')"
+		has_ended "$(cat out)" || fail "a process has outlived paxctl exec (trap '$action')"
 	done
 
 	inherits='echo $(umask) $(nice) $(ulimit -Ss) $(ulimit -Sn)'

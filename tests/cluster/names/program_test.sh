@@ -20,7 +20,6 @@ field_is() { [ "$(field_of "$1" "$2")" = "$3" ]; }
 is_shown() { [ -s "$2" ] && field_is "$1" pid "$(cat "$2")"; } # is_shown NAME PIDFILE
 has_lines() { [ "$(wc -l <"$1")" -ge "$2" ]; }
 answers() { [ "$(paxctl call -w 10 "$1" hello)" = HELLO ]; }
-parent_of() { sed 's/.*) . //; s/ .*//' "/proc/$1/stat"; }
 stop() { status "stop $1" 0 paxctl stop -w 10 "$1"; }
 
 # `worker FILE` and `stubborn FILE` write their pid to FILE. They exit when FILE.end exists or the cluster has ended.

@@ -38,7 +38,7 @@ is_on() { [ "$(host_of "$1")" = "$2" ]; }                       # is_on NAME HOS
 # at NUMBER COMMAND…: runs the command on the host with that number.
 at() { (eval "PAXSHM_SOCKET=\$PAXSHM_SOCKET_$1" && shift && exec "$@"); }
 
-on() { # on SOCKET COMMAND…
+via() { # via SOCKET COMMAND…
 	PAXSHM_SOCKET=$1
 	export PAXSHM_SOCKET
 	shift

@@ -69,11 +69,11 @@ echo '#!/bin/sh' >"$work/bin/systemctl"
 cat >>"$work/bin/systemctl" <<'END'
 # Starts, stops and reloads the calling host's paxshmd as the unit would, but without systemd.
 here=$work/$(hostname)
-stop() {
+stop_unit() {
 	kill "$(cat "$here/keeper")"
 	while kill -0 "$(cat "$here/keeper")" 2>/dev/null; do sleep 0.02; done
 }
-start() {
+start_unit() {
 	touch "$here/log"
 	serves=$(grep -c event=agent.serves "$here/log")
 	# shellcheck source=/dev/null
@@ -84,9 +84,9 @@ start() {
 }
 case $* in
 'reload paxshmd') kill -HUP "$(cat "$here/keeper")" ;;
-'start paxshmd' | 'enable --now paxshmd') start ;;
-'stop paxshmd') stop ;;
-'restart paxshmd') stop && start ;;
+'start paxshmd' | 'enable --now paxshmd') start_unit ;;
+'stop paxshmd') stop_unit ;;
+'restart paxshmd') stop_unit && start_unit ;;
 *) exit 1 ;;
 esac
 END

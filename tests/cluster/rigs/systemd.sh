@@ -61,14 +61,14 @@ group=$groups$(sed -n 's/^0:://p' /proc/self/cgroup)/paxshm-test-$$
 mkdir "$group" 2>/dev/null || no_systemd 'no control group can be made'
 work=$(mktemp -d)
 
-inside() {
+in_machine() {
 	nsenter -t "$first" -a env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "$@"
 }
 
 after_timeout() { exit 1; } # clean_up then prints the container's logs
 
 has_booted() {
-	first=$(pgrep -P "$machine") && [ "$(cat "/proc/$first/comm")" = systemd ] && inside systemctl is-active multi-user.target
+	first=$(pgrep -P "$machine") && [ "$(cat "/proc/$first/comm")" = systemd ] && in_machine systemctl is-active multi-user.target
 }
 
 power_on() {
@@ -88,7 +88,7 @@ power_off() {
 }
 
 clean_up() {
-	[ $bad = 0 ] || { cat "$work/console" && inside journalctl --no-pager -n 150; }
+	[ $bad = 0 ] || { cat "$work/console" && in_machine journalctl --no-pager -n 150; }
 	power_off
 	rmdir "$group"
 	rm -rf "$work"

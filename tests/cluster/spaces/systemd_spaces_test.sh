@@ -28,10 +28,10 @@ sed -e 's|@SBINDIR@|/usr/local/sbin|' -e '/^\[Service\]$/r tools/packaging/servi
 sed 's|--config [^ ]*|& --host banana --socket /run/paxshm/banana|' "$units/paxshmd.service" >"$units/banana.service"
 echo 'PAXSHMD_OPTIONS=--bootstrap' >"$work/etc/default/paxshmd"
 
-as() { uid=$1 && shift && inside setpriv --reuid "$uid" --regid "$uid" --clear-groups "$@"; }
+as() { uid=$1 && shift && in_machine setpriv --reuid "$uid" --regid "$uid" --clear-groups "$@"; }
 ann() { as 1001 paxctl "$@"; }
 ben() { as 1002 paxctl --socket /run/paxshm/banana "$@"; }
-logged() { inside journalctl -o cat | grep -c -- "$1"; }
+logged() { in_machine journalctl -o cat | grep -c -- "$1"; }
 has_logged() { [ "$(logged "$1")" -ge "$2" ]; }
 holders() { { ann holder --json k && ben holder --json k; } | grep -E '"(pid|token)"'; }
 sleeps_under_k() { "$1" why k | grep -F '(sleep)'; } # at first paxctl holds it
@@ -39,8 +39,8 @@ holders_are_as_before() { [ "$(holders)" = "$before" ]; }
 token() { ann lock -w 30 k -- sh -c 'echo "$PAXSHM_TOKEN"'; }
 
 power_on
-inside systemctl start paxshmd && : >"$work/etc/default/paxshmd" && inside systemctl start banana || fail 'it does not start'
-until_true 'the site begins' inside paxctl status --settled
+in_machine systemctl start paxshmd && : >"$work/etc/default/paxshmd" && in_machine systemctl start banana || fail 'it does not start'
+until_true 'the site begins' in_machine paxctl status --settled
 
 first_token=$(token) || fail 'a user gets no lock'
 ann lock --grace 0 k -- sleep 600 2>/dev/null &
@@ -51,42 +51,42 @@ until_true 'a user holds k on the voter' sleeps_under_k ann
 until_true 'another user holds k on the observer' sleeps_under_k ben
 before=$(holders)
 
-for pid in $(inside pgrep -f '^paxshmd --'); do
-	inside grep -qx 'Uid:.900.900.900.900' "/proc/$pid/status" && inside grep -qx 'CapPrm:.0*' "/proc/$pid/status" ||
-		fail "a process has more rights than the account: $(inside grep -E '^(Uid|Cap)' "/proc/$pid/status")"
+for pid in $(in_machine pgrep -f '^paxshmd --'); do
+	in_machine grep -qx 'Uid:.900.900.900.900' "/proc/$pid/status" && in_machine grep -qx 'CapPrm:.0*' "/proc/$pid/status" ||
+		fail "a process has more rights than the account: $(in_machine grep -E '^(Uid|Cap)' "/proc/$pid/status")"
 done
 
 # nothing_is_lost EVENT: after the event, both users still hold their locks, and can take new ones.
 nothing_is_lost() {
-	until_true "$1: all spaces settle" inside paxctl status --settled
+	until_true "$1: all spaces settle" in_machine paxctl status --settled
 	until_true "$1: the holders stay" holders_are_as_before
 	ann lock -w 30 other -- true && ben lock -w 30 other -- true || fail "$1: a user gets no new lock"
 	kill -0 $of_ann $of_ben || fail "$1: a program has ended"
 	[ $bad = 0 ] || exit 1
 }
 
-inside systemctl restart paxshmd banana || fail 'a restart fails'
+in_machine systemctl restart paxshmd banana || fail 'a restart fails'
 nothing_is_lost 'a restart'
 
 # Reload with a new program file, and with capacities that apply only to new spaces.
 echo 'space "user" { locks = 8192  sessions = 1024 }' >>"$conf"
-inside sh -c 'cp /usr/local/sbin/paxshmd /usr/local/sbin/new && mv /usr/local/sbin/new /usr/local/sbin/paxshmd'
-inside systemctl reload paxshmd banana || fail 'a reload fails'
+in_machine sh -c 'cp /usr/local/sbin/paxshmd /usr/local/sbin/new && mv /usr/local/sbin/new /usr/local/sbin/paxshmd'
+in_machine systemctl reload paxshmd banana || fail 'a reload fails'
 until_true 'all spaces are reloaded' has_logged 'space=.* event=config.reloaded' 3
 nothing_is_lost 'a reload'
 
 # The second restart may come before the spaces have started.
-inside sh -c 'systemctl restart paxshmd banana && systemctl restart paxshmd banana' || fail 'two restarts fail'
+in_machine sh -c 'systemctl restart paxshmd banana && systemctl restart paxshmd banana' || fail 'two restarts fail'
 nothing_is_lost 'two restarts'
 [ "$(logged 'event=\(space.failed\|state.refused\|store.failed\)')" = 0 ] || fail 'a space has failed'
 
-inside systemctl stop paxshmd banana || fail 'it does not stop'
-[ "$(inside systemctl show -P Result paxshmd)" = success ] || fail 'the stop is not clean'
-inside pgrep -au paxshm && fail 'processes outlast a stop'
+in_machine systemctl stop paxshmd banana || fail 'it does not stop'
+[ "$(in_machine systemctl show -P Result paxshmd)" = success ] || fail 'the stop is not clean'
+in_machine pgrep -au paxshm && fail 'processes outlast a stop'
 wait $of_ann && fail 'the holder on the voter is not told that it has lost its lock'
 wait $of_ben && fail 'the holder on the observer is not told that it has lost its lock'
 
-inside systemctl start paxshmd || fail 'it does not start again'
-until_true 'the spaces come back' inside paxctl status --settled
+in_machine systemctl start paxshmd || fail 'it does not start again'
+until_true 'the spaces come back' in_machine paxctl status --settled
 [ "$(token)" -gt "$first_token" ] || fail 'a token has not risen'
 exit $bad

@@ -135,18 +135,18 @@ skipped() { printf '%s:skipped\n' "$@" | xargs; }
 
 for fault in hang none tolerated network shared speed sync; do start $fault; done
 ends none 0
-says '^network +ok +2 nodes are connected by TCP$'
-says '^counter +ok +0 of [1-9][0-9]* updates'
-says '^open +ok +0 of [1-9][0-9]* updates'
+prints '^network +ok +2 nodes are connected by TCP$'
+prints '^counter +ok +0 of [1-9][0-9]* updates'
+prints '^open +ok +0 of [1-9][0-9]* updates'
 [ "$(wc -l <out)" = 11 ] || fail "not eleven lines: $(cat out)"
 ends tolerated 0
 ends network 1 network:failed "$(skipped shared speed sync modes links rename counter absent open flock)"
-says 'no answer from n2'
+prints 'no answer from n2'
 ends shared 1 shared:failed "$(skipped speed sync modes links rename counter absent open flock)"
-says 'n2: cannot enter .*name a directory that all nodes share'
+prints 'n2: cannot enter .*name a directory that all nodes share'
 for fault in speed sync; do
 	ends $fault 1 $fault:failed
-	says 'this affects only pools'
+	prints 'this affects only pools'
 done
 
 # The `paxctl check` with the fault "hang" is stuck beside another's file. Kill it early: its clean-up takes seconds.
@@ -156,21 +156,21 @@ kill "${pid[hang]}"
 for fault in modes links rename counter absent open flock no_flock path; do start $fault; done
 for fault in modes links rename; do
 	ends $fault 1 $fault:failed
-	says 'this affects only pools'
+	prints 'this affects only pools'
 done
 for fault in counter absent; do
 	ends $fault 1 $fault:failed
 	! grep pools out || fail 'the finding names pools'
 done
 ends path 1 counter:failed
-says 'n2: .*another real path.*: /export/data'
+prints 'n2: .*another real path.*: /export/data'
 ! grep cache out || fail 'the finding blames caches'
 ends open 0 open:warning
-says 'stays open were lost; open and close'
+prints 'stays open were lost; open and close'
 ends flock 0 flock:warning
-says '2 of 2 nodes got the same flock at once; use paxshm'
+prints '2 of 2 nodes got the same flock at once; use paxshm'
 ends no_flock 0 flock:warning
-says 'n2: cannot flock'
+prints 'n2: cannot flock'
 
 for fault in lost INT TERM; do start $fault; done
 for signal in INT TERM; do
@@ -180,7 +180,7 @@ done
 ends INT 130
 ends TERM 143
 ends lost 1 network:failed flock:skipped
-says 'lost contact with n2'
+prints 'lost contact with n2'
 
 test_case='a file of somebody else'
 wait "${pid[hang]}" 2>/dev/null
@@ -190,45 +190,45 @@ grep -q 'cannot remove .*/paxctl-check' hang/errors || fail "it is not named: $(
 test_case='one node'
 mkdir -- -alone
 if has_json; then
-	status 2 paxctl check --json -- -alone
+	exits 2 paxctl check --json -- -alone
 	[ "$(python3 -c 'import json; print(*(f["name"] for f in json.load(open("out"))["findings"] if f["verdict"] == "ok"))')" = \
 		'speed modes links' ] || fail "$(cat out)"
 else
-	status 2 paxctl check -- -alone
+	exits 2 paxctl check -- -alone
 fi
-says 'needs a job with two or more nodes'
+prints 'needs a job with two or more nodes'
 
 test_case='another real path on the login node'
 ln -s ./-alone submitted
-status 2 env SLURM_SUBMIT_DIR="$PWD/submitted" paxctl check .
-says "the real path of $PWD/submitted is .*/-alone on this node"
-status 2 env SLURM_SUBMIT_DIR="$(pwd -P)" paxctl check .
+exits 2 env SLURM_SUBMIT_DIR="$PWD/submitted" paxctl check .
+prints "the real path of $PWD/submitted is .*/-alone on this node"
+exits 2 env SLURM_SUBMIT_DIR="$(pwd -P)" paxctl check .
 ! grep 'real path' out || fail 'a warning for the same path'
 
 test_case='a path that is not UTF-8'
 mkdir $'m\xfcller'
-status 2 paxctl check $'m\xfcller'
+exits 2 paxctl check $'m\xfcller'
 
 test_case='the options of agents'
-status 0 paxctl check --help
-says --json
+exits 0 paxctl check --help
+prints --json
 ! grep -E -- '--(socket|cluster|space)' out || fail 'the help lists an option that is refused'
-status 64 paxctl check --socket s .
+exits 64 paxctl check --socket s .
 
 test_case='bad input'
 for directory in missing faults.c; do
-	status 64 paxctl check $directory
-	says "^paxctl: $directory: .*; name an existing directory"
+	exits 64 paxctl check $directory
+	prints "^paxctl: $directory: .*; name an existing directory"
 done
 for words in '' 'a b'; do
 	# shellcheck disable=SC2086
-	status 64 paxctl check $words
-	says 'give one directory'
+	exits 64 paxctl check $words
+	prints 'give one directory'
 done
-status 64 paxctl check --ports 0 .
-says '^paxctl check: --ports takes'
-status 64 env SLURM_JOB_ID=1 SLURM_STEP_ID=0 SLURM_PROCID=0 SLURM_STEP_NUM_TASKS=2 SLURM_NTASKS=2 paxctl check .
-says 'start it once'
+exits 64 paxctl check --ports 0 .
+prints '^paxctl check: --ports takes'
+exits 64 env SLURM_JOB_ID=1 SLURM_STEP_ID=0 SLURM_PROCID=0 SLURM_STEP_NUM_TASKS=2 SLURM_NTASKS=2 paxctl check .
+prints 'start it once'
 
 test_case=completion
 . "$top/tools/paxctl/completion.bash"

@@ -12,15 +12,15 @@ cp "$BUILD/paxshmd" "$BUILD/paxctl" "$work/local/bin"
 file=$work/var/lib/prometheus/node-exporter/paxshm.prom
 
 power_on
-inside systemctl -q enable --now paxshm-metrics.timer || fail 'the timer does not start'
+in_machine systemctl -q enable --now paxshm-metrics.timer || fail 'the timer does not start'
 until_true 'the file says that the agent is down' grep '^paxshm_up{.*} 0' "$file"
-until_true 'the journal says why' inside sh -c 'journalctl -o cat -t paxctl | grep "no agent at"'
-until_true 'the next run is scheduled' inside sh -c 'systemctl show paxshm-metrics.timer | grep -x SubState=waiting'
+until_true 'the journal says why' in_machine sh -c 'journalctl -o cat -t paxctl | grep "no agent at"'
+until_true 'the next run is scheduled' in_machine sh -c 'systemctl show paxshm-metrics.timer | grep -x SubState=waiting'
 
-inside paxshmd --single 2>/dev/null &
-until_true 'the agent serves' inside paxctl status
+in_machine paxshmd --single 2>/dev/null &
+until_true 'the agent serves' in_machine paxctl status
 chmod 555 "$work/var/other" # imitates another account's directory
 echo PAXSHM_METRICS_FILE=/var/other/paxshm.prom >"$work/etc/default/paxshm-metrics"
-inside systemctl start paxshm-metrics || fail 'the service fails'
+in_machine systemctl start paxshm-metrics || fail 'the service fails'
 until_true 'the file in another directory has the metrics' grep '^paxshm_serving{.*} 1' "$work/var/other/paxshm.prom"
 exit $bad

@@ -78,8 +78,8 @@ test_takes_the_options_of_flock() {
 	status '-F: CMD is killed with paxctl' 0 paxctl lock -w 10 key -- true
 
 	t1=$(paxctl lock tokens -- sh -c 'echo $PAXSHM_TOKEN')
-	t2=$(on "$two" paxctl lock tokens -- sh -c 'echo $PAXSHM_TOKEN')
-	t3=$(on "$one" paxctl lock tokens -- sh -c 'echo $PAXSHM_TOKEN')
+	t2=$(via "$two" paxctl lock tokens -- sh -c 'echo $PAXSHM_TOKEN')
+	t3=$(via "$one" paxctl lock tokens -- sh -c 'echo $PAXSHM_TOKEN')
 	[ "$t1" -lt "$t2" ] && [ "$t2" -lt "$t3" ] || fail "tokens rise: $t1 $t2 $t3"
 	PAXSHM_SOCKET=$one
 }
@@ -115,15 +115,15 @@ test_takes_several_locks() {
 test_names_another_holder() {
 	hold busy paxctl lock busy
 	for socket in "$one" "$two"; do
-		status 'lock -n' 1 on "$socket" paxctl lock -n busy -- touch wrong
+		status 'lock -n' 1 via "$socket" paxctl lock -n busy -- touch wrong
 		says '-n names the holder' "held by pid $owner on host1"
-		status '-E' 9 on "$socket" paxctl lock -n -E 9 busy -- touch wrong
-		status '-w' 1 on "$socket" paxctl lock -w 0.1 busy -- touch wrong
+		status '-E' 9 via "$socket" paxctl lock -n -E 9 busy -- touch wrong
+		status '-w' 1 via "$socket" paxctl lock -w 0.1 busy -- touch wrong
 		says '-w names the holder too' "timed out: held by pid $owner on host1"
-		status '-w 0 is -n' 1 on "$socket" paxctl lock -w 0 busy -- touch wrong
-		status 'holder' 0 on "$socket" paxctl holder busy
+		status '-w 0 is -n' 1 via "$socket" paxctl lock -w 0 busy -- touch wrong
+		status 'holder' 0 via "$socket" paxctl holder busy
 		says 'holder' "^host1 +$owner "
-		status 'linearizable holder' 0 on "$socket" paxctl holder -l busy
+		status 'linearizable holder' 0 via "$socket" paxctl holder -l busy
 		says 'linearizable holder' "^host1 +$owner "
 	done
 	[ ! -e wrong ] || fail 'CMD ran without the lock'
@@ -142,10 +142,10 @@ test_shares_a_lock() {
 	hold two paxctl --socket "$two" lock -s shared
 	kill -0 "$first" "$owner" || fail 'one of them ended'
 	for socket in "$one" "$two"; do
-		status '-s: a third shares at once' 0 on "$socket" paxctl lock -n -s shared -- true
-		status '-x: one who wants it alone is refused' 1 on "$socket" paxctl lock -n -x shared -- touch wrong
+		status '-s: a third shares at once' 0 via "$socket" paxctl lock -n -s shared -- true
+		status '-x: one who wants it alone is refused' 1 via "$socket" paxctl lock -n -x shared -- touch wrong
 		says '-x: one who wants it alone is refused' 'held by pid [0-9]+ on host[12]'
-		status '-x: and waits in vain' 1 on "$socket" paxctl lock -w 0.2 shared -- touch wrong
+		status '-x: and waits in vain' 1 via "$socket" paxctl lock -w 0.2 shared -- touch wrong
 	done
 	PAXSHM_SOCKET=$one
 	[ ! -e wrong ] || fail 'CMD ran alone while others shared'
@@ -412,7 +412,7 @@ test_shows_waiters() {
 	says 'why: the lease' '^  lease    of this host: '
 	says 'why: where to look' "look at +pid $owner (sleeps|runs|waits in the kernel)"
 	barrier
-	status 'why, from another host' 0 on "$two" paxctl why wanted
+	status 'why, from another host' 0 via "$two" paxctl why wanted
 	says 'why, from another host' "^wanted: held by pid $owner \(sh\) on host1 for [0-9.]+ s\$"
 	says 'why, from another host: this host waits' 'waits +host host2, this one$'
 	says 'why, from another host: and this process of it' "waits +pid $there \(paxctl\) for [0-9.]+ s\$"
@@ -471,7 +471,7 @@ test_survives_a_killed_agent() {
 	hold kept paxctl lock kept
 	paxcluster kill "$PAXCLUSTER_DIR" 1 || fail 'kill'
 	until_true 'a new agent' sh -c "paxctl status $maybe_json | grep -qE '\"agent_starts\": 2|started 2 times'"
-	status 'kill -9 of the agent loses no lock' 1 on "$two" paxctl lock -n kept -- true
+	status 'kill -9 of the agent loses no lock' 1 via "$two" paxctl lock -n kept -- true
 	says 'kill -9 of the agent loses no lock' "held by pid $owner on host1"
 	PAXSHM_SOCKET=$one
 	let_go kept

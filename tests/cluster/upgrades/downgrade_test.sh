@@ -26,28 +26,28 @@ install() { # install BUILD SOURCE
 }
 
 runs_installed() {
-	agent=$(inside paxctl --space "$1" status --json | sed -n 's/.*"agent_pid": \([0-9]*\).*/\1/p')
-	[ "$(inside cat "/proc/$agent/exe" | cksum)" = "$(cksum <"$installed")" ]
+	agent=$(in_machine paxctl --space "$1" status --json | sed -n 's/.*"agent_pid": \([0-9]*\).*/\1/p')
+	[ "$(in_machine cat "/proc/$agent/exe" | cksum)" = "$(cksum <"$installed")" ]
 }
 
 change() { # change HOW BUILD SOURCE
 	install "$2" "$3"
-	inside systemctl daemon-reload && inside systemctl "$1" paxshmd || fail "$1 to $2 fails"
+	in_machine systemctl daemon-reload && in_machine systemctl "$1" paxshmd || fail "$1 to $2 fails"
 	for space in default user-1; do
 		until_true "after a $1, $space runs $2" runs_installed $space
-		inside paxctl --space $space lock -w 30 another -- true || fail "after a $1 to $2, $space grants no lock"
-		inside paxctl --space $space holder mine >/dev/null || fail "a $1 to $2 ends the lock in $space"
+		in_machine paxctl --space $space lock -w 30 another -- true || fail "after a $1 to $2, $space grants no lock"
+		in_machine paxctl --space $space holder mine >/dev/null || fail "a $1 to $2 ends the lock in $space"
 	done
 }
 
 install "$old/build" "$old"
 power_on
-inside systemctl start paxshmd || exit 1
+in_machine systemctl start paxshmd || exit 1
 holders=
 for space in default user-1; do
-	inside paxctl --space $space lock --grace 0 mine -- sh -c "touch /run/$space; until [ -e /run/free ]; do sleep 0.1; done" &
+	in_machine paxctl --space $space lock --grace 0 mine -- sh -c "touch /run/$space; until [ -e /run/free ]; do sleep 0.1; done" &
 	holders="$holders $!"
-	until_true "a lock in $space is held" inside test -e /run/$space
+	until_true "a lock in $space is held" in_machine test -e /run/$space
 done
 
 change restart "$BUILD" .
@@ -57,6 +57,6 @@ change restart "$BUILD" .
 change reload "$old/build" "$old"
 change restart "$old/build" "$old"
 
-inside touch /run/free
+in_machine touch /run/free
 for holder in $holders; do wait "$holder" || fail 'a holder has lost its lock'; done
 exit $bad
