@@ -7,10 +7,7 @@ set -u
 
 . tests/jobs/expect.sh
 . tests/bench/nodes_result.sh
-if [ -z "${NODES_HOME:-}" ]; then
-	why=$(tests/jobs/nodes -q) || skip "paxbench nodes under Slurm ($why)"
-	exec tests/jobs/nodes -n 5 -l -- "$0"
-fi
+under_slurm 'paxbench nodes under Slurm' -n 5
 cd "$NODES_HOME" && install -D "$BUILD"/{paxbench,paxctl,paxshmd} -t bin || exit 1
 
 quick='paxbench nodes --seconds 0.2 --json'

@@ -13,15 +13,6 @@ cd "$work" || exit 1
 
 after_failure() { sed 's/^/    /' out err 2>/dev/null | tail -n 30; }
 
-# status WHAT EXPECTED COMMAND…: runs the command into the files out and err, and checks its exit status.
-status() {
-	what=$1 expected=$2
-	shift 2
-	"$@" >out 2>err
-	rc=$?
-	[ $rc = "$expected" ] || fail "$what: exit $rc, not $expected"
-}
-
 # begin DIR COMMAND… starts a slow command in the background, in DIR. ended WHAT EXPECTED DIR waits and checks it.
 begin() {
 	folder=$1

@@ -5,10 +5,7 @@
 # shellcheck shell=sh disable=SC2016,SC2034
 
 . tests/common.sh
-if [ -z "${NODES_HOME:-}" ]; then
-	why=$(tests/jobs/nodes -q) || skip "$0 ($why)"
-	exec tests/jobs/nodes ${visible:+-k "$visible"} -l -- "$0"
-fi
+under_slurm "$0" ${visible:+-k "$visible"}
 
 . tests/recipes/shown.sh
 make -s install-files BUILD="$BUILD" PREFIX="$NODES_HOME/usr" DESTDIR= || exit 1

@@ -8,10 +8,7 @@ set -u
 : "${TASKS:=24}" "${SEED:=1}"
 
 . tests/jobs/expect.sh
-if [ -z "${NODES_HOME:-}" ]; then
-	why=$(tests/jobs/nodes -q) || skip "calls by name under Slurm ($why)"
-	exec tests/jobs/nodes -l -- "$0"
-fi
+under_slurm 'calls by name under Slurm'
 . tests/recipes/shown.sh
 cd "$NODES_HOME" || exit 1
 RANDOM=$SEED patience=600

@@ -7,10 +7,9 @@ set -u
 
 . tests/jobs/expect.sh
 if [ -z "${NODES_HOME:-}" ]; then
-	why=$(tests/jobs/nodes -q) || skip "paxctl job --filelock ($why)"
 	PYTHONPATH=$BUILD/python /usr/bin/python3 -B -c 'import filelock, paxshm' 2>/dev/null ||
 		skip 'paxctl job --filelock (make python; scripts/deps recipes)'
-	exec tests/jobs/nodes -l -- "$0"
+	under_slurm 'paxctl job --filelock'
 fi
 . tests/recipes/shown.sh
 # shellcheck disable=SC2034

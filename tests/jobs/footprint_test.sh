@@ -6,10 +6,7 @@
 # shellcheck disable=SC2016,SC2317
 set -u
 . tests/jobs/expect.sh
-if [ -z "${NODES_HOME:-}" ]; then
-	why=$(tests/jobs/nodes -q -c) || skip "the footprint of jobs ($why)"
-	exec tests/jobs/nodes -c -l -- "$0"
-fi
+under_slurm 'the footprint of jobs' -c
 cd "$NODES_HOME" || exit 1
 networks=2 # Each node has eth0 and ib0.
 

@@ -9,11 +9,8 @@ set -u
 tasks=200
 
 . tests/jobs/expect.sh
-if [ -z "${NODES_HOME:-}" ]; then
-	why=$(tests/jobs/nodes -q) || skip "bursts under Slurm ($why)"
-	exec tests/jobs/nodes -o SchedulerParameters=batch_sched_delay=0,sched_min_interval=0,default_queue_depth=$tasks \
-		-o SlurmdTimeout=0 -o MessageTimeout=60 -o "PartitionName=burst Nodes=ALL OverSubscribe=FORCE:$tasks DefMemPerCPU=10" -l -- "$0"
-fi
+under_slurm 'bursts under Slurm' -o SchedulerParameters=batch_sched_delay=0,sched_min_interval=0,default_queue_depth=$tasks \
+	-o SlurmdTimeout=0 -o MessageTimeout=60 -o "PartitionName=burst Nodes=ALL OverSubscribe=FORCE:$tasks DefMemPerCPU=10"
 cd "$NODES_HOME" || exit 1
 patience=600
 export PAXSHM_POOL=burst PYTHONPATH=$BUILD/python

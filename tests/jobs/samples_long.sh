@@ -7,10 +7,7 @@
 # shellcheck disable=SC2016,SC2317
 set -u
 . tests/jobs/expect.sh
-if [ -z "${NODES_HOME:-}" ]; then
-	why=$(tests/jobs/nodes -q "${TRACKING:--c}") || skip "scancel of the samples ($why)"
-	exec tests/jobs/nodes "${TRACKING:--c}" -o KillWait=120 -l -- "$0"
-fi
+under_slurm 'scancel of the samples' "${TRACKING:--c}" -o KillWait=120
 . tests/recipes/shown.sh
 cd "$NODES_HOME" || exit 1
 

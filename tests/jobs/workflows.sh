@@ -7,11 +7,10 @@ set -u
 
 . tests/jobs/expect.sh
 if [ -z "${NODES_HOME:-}" ]; then
-	why=$(tests/jobs/nodes -q) || skip "workflow tools ($why)"
 	needs 'workflow tools' apptainer snakemake cwltool bindfs
 	APPTAINER=$(dirname "$(command -v apptainer)")
 	export APPTAINER
-	exec tests/jobs/nodes -k "${APPTAINER%/bin}" -l -- "$0"
+	under_slurm 'workflow tools' -k "${APPTAINER%/bin}"
 fi
 . tests/recipes/shown.sh
 page=docs/howto.md

@@ -96,7 +96,7 @@ has 'absent(paxshm_space_up{instance="node0001", space="user-3"})'
 
 # Make the agent of a space hang. Its keeper is stopped too, or it would replace the agent.
 agent=$(on node0002 paxctl --space user-2 spaces --json | pid_of agent_pid)
-keeper=$(awk '$1 == "PPid:" { print $2 }' "/proc/$agent/status")
+keeper=$(parent_of "$agent")
 kill -STOP "$keeper" "$agent"
 until_true 'the board names the host' board names 'node0002: a space does not answer'
 kill -CONT "$agent" "$keeper"

@@ -85,7 +85,7 @@ provoked SpaceNearlyFull
 
 # Make the agent of a space hang. Its keeper is stopped too, or it would replace the agent.
 agent=$(on h5 paxctl --space team status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p')
-keeper=$(awk '$1 == "PPid:" { print $2 }' "/proc/$agent/status")
+keeper=$(parent_of "$agent")
 kill -STOP "$keeper" "$agent"
 provoked SpaceAgentDown
 kill -CONT "$agent" "$keeper"
@@ -111,7 +111,7 @@ ask 'absent(count_over_time(ALERTS{alertname="PaxshmSpaceNewEra"}[1h]) > 5)' || 
 # A majority of the voters loses the state of one space, while the site's own state survives.
 for name in h1 h2 h3; do
 	agent=$(on $name paxctl --space user status | sed -n 's/^agent *pid \([0-9]*\).*/\1/p')
-	keepers="${keepers:-} $(awk '$1 == "PPid:" { print $2 }' "/proc/$agent/status")"
+	keepers="${keepers:-} $(parent_of "$agent")"
 done
 # shellcheck disable=SC2086
 kill -9 $keepers

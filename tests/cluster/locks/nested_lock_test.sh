@@ -21,12 +21,8 @@ start() { # start SOCKET PAXCTL-LOCK-ARGUMENT...
 	programs="$programs $!"
 }
 
-shows() { # shows PATTERN WHY-ARGUMENT...: on the third host; the output is joined into one line
-	pattern=$1
-	shift
-	PAXSHM_SOCKET=$PAXSHM_SOCKET_3 paxctl why "$@" 2>&1 | tr -s ' \n' ' ' >out
-	grep -qE -- "$pattern" out
-}
+# shows PATTERN WHY-ARGUMENT...: asks on the third host.
+shows() (pattern=$1 && shift && via "$PAXSHM_SOCKET_3" paxctl_shows "$pattern" why "$@")
 
 comes_to_show() { until_true "paxctl why $2 shows \"$1\"" shows "$@" || cat out; }
 

@@ -7,8 +7,6 @@
 # shellcheck disable=SC2317
 set -u
 
-. tests/cluster/rigs/old_release.sh
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/rigs/mixed_cluster.sh
 
 cat >"$work/turns.c" <<'END'

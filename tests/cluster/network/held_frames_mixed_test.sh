@@ -6,8 +6,6 @@
 # shellcheck disable=SC2086,SC2317
 set -u
 
-. tests/cluster/rigs/old_release.sh
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/rigs/mixed_cluster.sh
 
 cat >"$work/move.c" <<'END'
@@ -70,7 +68,7 @@ END
 ${CC:-cc} -I lib "$work/move.c" "$BUILD/libpaxshm.a" -pthread -o "$work/bin/move" || exit 1
 
 sockets() { for name; do echo "/proc/$(cat "$work/$name/pid")/root/run/paxshm/agent.sock"; done; }
-status() { on "$1" paxctl status --json | sed -n "s/.*\"$2\": *\"*\([0-9]*\).*/\1/p" | head -n 1; }
+status_field() { on "$1" paxctl status --json | sed -n "s/.*\"$2\": *\"*\([0-9]*\).*/\1/p" | head -n 1; }
 leads() { on elder paxctl leader move "$1" && on elder paxctl leader | grep -q "$1"; }
 
 start_mixed 'apple damson' 'damson elder'
@@ -81,17 +79,17 @@ for leader in apple cherry banana; do
 done
 
 # Stop cherry, which is the follower that the leader banana asks first, and which feeds the observers.
-others=$(sockets apple banana damson elder) cherry=$(status cherry agent_pid)
+others=$(sockets apple banana damson elder) cherry=$(status_field cherry agent_pid)
 kill -STOP "$cherry"
 move 6 $others || fail 'while a follower is stopped'
 kill -CONT "$cherry"
 move 3 $all || fail 'when it has continued'
 
-others=$(sockets apple cherry damson elder) banana="$(cat "$work/banana/keeper") $(status banana agent_pid)"
-before=$(status elder applied)
+others=$(sockets apple cherry damson elder) banana="$(cat "$work/banana/keeper") $(status_field banana agent_pid)"
+before=$(status_field elder applied)
 move 100 $others &
 program=$!
-while [ "$(status elder applied)" = "$before" ] && kill -0 $program; do :; done
+while [ "$(status_field elder applied)" = "$before" ] && kill -0 $program; do :; done
 kill -KILL $banana 2>/dev/null # the agent may already have ended with its keeper
 wait $program || fail 'when the leader is killed'
 

@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Runs paxctl in an Apptainer sandbox whose file server stalls while the job is cut off. A command and a process under
 # --kill --pid must both have stopped writing when another job gets their locks.
-# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/pool/pool.sh
 needs 'a sandbox that stalls' apptainer bindfs
 

@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests that the lock of a killed `paxctl lock` stays held until all programs of its cancelled job have ended. Most
 # cases use a lease that is longer than any of their waits. All cases run at once; CASE=NAME runs one.
-# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/pool/pool.sh
 
 # begin POOL LEASE: starts the jobs POOL-old and POOL-next. The first has a rank that runs until its file is removed.

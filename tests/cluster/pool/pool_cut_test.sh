@@ -4,7 +4,6 @@
 # Jobs that reach the pool's directory, but not its voter, keep their locks, permits and names. Each case has a pool and
 # a node of its own, and all cases run at once. CASE=NAME runs one. The suite `pool_cut_off` simulates longer outages
 # and changes of the voter.
-# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/pool/pool.sh
 unset PAXSHM_QUIET
 
@@ -106,7 +105,7 @@ test_an_unlock_in_c_outlasts_the_cut() {
 }
 
 test_an_unlock_in_python_outlasts_the_cut() {
-	has_python 'an unlock in Python' || return 0
+	finds_python 'an unlock in Python' || return 0
 	unlocks python n7 python3 -c 'import paxshm
 with paxshm.Lock("k"): input()'
 }

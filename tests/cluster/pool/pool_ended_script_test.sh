@@ -3,7 +3,6 @@
 # Without pidfds, the lock of a script that has just ended does not refuse another job on the same node, although that
 # job has its own agent. The method is that of tests/cluster/tools/paxctl_free_lock_test.sh. A live holder in another
 # container looks the same, but costs only one try, because each try is a write to the pool's journal.
-# shellcheck disable=SC2016,SC2154,SC2317
 [ -n "${WITHOUT_PIDFDS:-}" ] || exec env WITHOUT_PIDFDS=1 "${BUILD:-build}/as-rhel8" "$0"
 . tests/cluster/pool/pool.sh
 

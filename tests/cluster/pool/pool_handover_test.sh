@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests the hand-over of a pool's voter on loopback. The voter's job goes away in several ways, while a command of
 # another job holds a lock and makes no requests. The test needs no namespaces, so `make check` can run it anywhere.
-# shellcheck disable=SC2016,SC2317
 . tests/common.sh
 make_work
 export PATH="$BUILD:$PATH" PAXSHM_QUIET=1

@@ -3,7 +3,6 @@
 #
 # Tests that no name is freed while the ranks of its launcher write, however its program is told to end. The mock of
 # srun outlasts SIGTERM until its ranks have written. All cases run at once; CASE=NAME runs one.
-# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/pool/pool.sh
 
 export PAXSHM_QUIET=1

@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests pools in shared directories and on file systems with quirks, and jobs that hit resource limits. The directories
 # have other files, inherited ACLs, mapped owners or symbolic links. All cases run at once; CASE=NAME runs one.
-# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/pool/pool.sh
 
 # Builds a preloaded library that gives the file system below $ODD the quirk $QUIRK.

@@ -3,7 +3,7 @@
 # Tests that a pool's name always means the same pool: a program must not create one in a directory that other nodes
 # cannot see, and must reject a mistyped PAXSHM_POOL and variables that contradict each other. The cases include other
 # home directories and overlays. CASE=NAME runs one case.
-# shellcheck disable=SC2016,SC2086,SC2154,SC2317
+# shellcheck disable=SC2086
 . tests/cluster/pool/pool.sh
 
 lock='paxctl lock k -- true'

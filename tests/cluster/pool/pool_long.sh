@@ -3,7 +3,6 @@
 #
 # The slow tests of pools, such as more jobs than host ids. CASE=NAME runs one case; JOINS and AT_ONCE
 # set the number of jobs.
-# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/pool/pool.sh
 
 JOINS=${JOINS:-1200} AT_ONCE=${AT_ONCE:-100} VANISH_AT_ONCE=30

@@ -4,12 +4,12 @@
 # Tests which tries and which uses of a name wait for a missing holder: one that the pool has not heard from since the
 # caller's job joined. A refused try must write nothing. Where nothing may wait, the lease is far longer than the test's
 # patience, so no case measures a time. Each case has its own pool, and all cases run at once. CASE=NAME runs one.
-# shellcheck disable=SC2016,SC2086,SC2154,SC2317
+# shellcheck disable=SC2086
 . tests/cluster/pool/pool.sh
 
 SHORT_LEASE=16 ENDLESS_LEASE=600
 unset PAXSHM_QUIET
-has_python 'missing holders in Python'
+finds_python 'missing holders in Python'
 
 # c_user FUNCTION KEY MILLISECONDS: "lock" exits with 1 if it is refused. "ensure" and "children" print the host of the
 # name's program. 0 milliseconds mean a try for "lock", and no deadline for the others.

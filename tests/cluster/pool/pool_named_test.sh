@@ -2,11 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests how long a named program and its agent last after the caller has exited: each kind of program, with each way in
 # which an agent starts. A case is a way, and runs its rows at once, each with a separate agent. CASE=NAME runs one.
-# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/pool/pool.sh
 
 export PAXSHM_QUIET=1
-has_python 'named programs of Python' || skip_rest
+finds_python 'named programs of Python' || skip_rest
 
 # The caller is a Python program, or paxctl. The standby is that of a permanent program which another job runs.
 kinds='plain daemon permanent by_starter standby'

@@ -3,7 +3,6 @@
 #
 # Tests two clusters that share a home directory, but no network. The first has the nodes "login" and "near", the second
 # has "far", and "gateway" is in both. A shifted clock stands for the minutes of a cut; LONG=1 waits for them instead.
-# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/pool/pool.sh
 unset PAXSHM_QUIET
 
@@ -41,7 +40,7 @@ test_only_a_program_inside_its_lock_keeps_it_beyond_five_minutes() {
 	create_pool login split --lease 6
 	start_on login c writer c 'write c'
 	start_on near pid sh -c 'paxctl lock --pid $$ pid >/dev/null && write pid; paxctl unlock --pid $$ pid'
-	if has_python 'holders in Python on another cluster'; then
+	if finds_python 'holders in Python on another cluster'; then
 		for lock in 'Lock("python")' 'Lock("reader", shared=True)' 'Semaphore("permit", 1)'; do
 			key=$(echo "$lock" | cut -d '"' -f 2) && kept="$kept $key"
 			start_on login "$key" python3 -c "import os, paxshm

@@ -3,7 +3,6 @@
 # Tests how `paxctl lock`, `once` and `run` pause or terminate their command while a pool renews no lease. The cases
 # include launchers, signals, and a job that cannot run the voter. Each case has a pool with one job. All cases run at
 # once; CASE=NAME runs one.
-# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/pool/pool.sh
 
 # begin POOL: creates the pool and one job, whose agent the rest of the case uses.

@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests that jobs of the previous release and of this one share a pool, and take the voter over from each other.
 # `make check-long` also runs this with 0.4.0 and 0.5.0, whose jobs can still join.
-# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/rigs/old_release.sh
 . tests/cluster/pool/pool.sh
 

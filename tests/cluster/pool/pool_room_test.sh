@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 # Tests the advice in a pool whose table is full, and the manual's recipe for a larger pool.
-# shellcheck disable=SC2016,SC2046,SC2154,SC2317
+# shellcheck disable=SC2046
 . tests/cluster/pool/pool.sh
 
 has_advice() { ! inside "$1" paxctl lock "$(printf %0250d 0)" -- true 2>"$work/said" && grep -q -e "$2" "$work/said"; }
@@ -24,7 +24,7 @@ test_a_table_that_a_killed_job_has_filled_needs_no_new_pool() {
 test_the_recipe_copies_all_values_or_names_the_others() {
 	has_json && has_programs 'the copy of values' jq python3 || return 0
 	export PAXSHM_QUIET=1
-	has_python 'the copy of values' || return 0
+	finds_python 'the copy of values' || return 0
 	task n1 small paxctl job -- sh -ec 'for key in next "a b" -n "back\\slash" "$HOME/größe"; do
 			paxctl value -- "$key" "-${#key} \\n"; done
 		python3 -c "import paxshm

@@ -2,10 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests the end of a job script that uses its pool itself: its named programs end, and its agent outlasts all other
 # programs. No batch system kills what the script leaves. CASE=NAME runs one case.
-# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/pool/pool.sh
 
-has_python 'job scripts in Python' || skip_rest
+finds_python 'job scripts in Python' || skip_rest
 export python
 
 nodes n1 n2

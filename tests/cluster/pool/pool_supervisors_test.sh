@@ -3,7 +3,6 @@
 # Tests that paxctl's supervisors need no file system to stop a command, and that they leak nothing that they open in
 # advance. The supervisors are the guard, its foreground process, the watcher and the proxy of exec. Each case has a
 # pool with one job. All cases run at once; CASE=NAME runs one.
-# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/pool/pool.sh
 needs 'the system calls of supervisors' strace
 strace -o /dev/null true 2>/dev/null || skip 'the system calls of supervisors (strace does not work)'

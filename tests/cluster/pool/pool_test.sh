@@ -3,7 +3,6 @@
 # The main tests of pools, on hosts that share a home directory. They cover PAXSHM_POOL, voters that end, die or freeze,
 # faulty journals, a full disk, a partition, `paxctl serve` and --force. Each case has its own pool and mostly waits, so
 # all cases run at once. CASE=NAME runs one.
-# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/pool/pool.sh
 
 LEASE=4

@@ -3,7 +3,6 @@
 # Tests what paxctl and Python print while a holder or the voter of a pool does not answer, and what why, top and --job
 # show about the wait. Each case has its own pool, whose jobs set only PAXSHM_POOL. All cases run at once; CASE=NAME
 # runs one.
-# shellcheck disable=SC2016,SC2154,SC2317
 . tests/cluster/pool/pool.sh
 
 unset PAXSHM_QUIET
@@ -31,7 +30,7 @@ def task():
 globals()[sys.argv[1]]()
 END
 python_forms='threads file task'
-has_python 'waits of Python' || python_forms=
+finds_python 'waits of Python' || python_forms=
 
 # Each case first starts a server, because a batch job would refuse to create a pool on a local disk.
 before_case() { here=$PWD; }

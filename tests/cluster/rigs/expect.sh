@@ -12,15 +12,6 @@ one=$PAXSHM_SOCKET_1 two=${PAXSHM_SOCKET_2-}
 export PAXSHM_SOCKET="$one"
 after_case() { PAXSHM_SOCKET=$one; } # each case begins on host 1
 
-# status WHAT EXPECTED COMMAND…: checks the command's exit status. Its output is saved in the files out and err.
-status() {
-	what=$1 expected=$2
-	shift 2
-	"$@" >out 2>err
-	rc=$?
-	[ $rc = "$expected" ] || fail "$what: exit $rc, not $expected: $(cat out err)"
-}
-
 # says WHAT PATTERN: the output of the last `status` command must match the pattern.
 says() {
 	grep -qE -- "$2" out err || fail "$1: does not say \"$2\": $(cat out err)"
@@ -28,6 +19,9 @@ says() {
 
 # lacks WHAT PATTERN: the output of the last `status` command must not match the pattern.
 lacks() { ! grep -qE -- "$2" out err || fail "$1: says \"$2\": $(cat out err)"; }
+
+# paxctl_shows PATTERN ARGUMENT…: succeeds if paxctl's output, joined into one line in the file out, matches.
+paxctl_shows() { (shift && paxctl "$@") 2>&1 | tr -s ' \n' ' ' >out && grep -qE -- "$1" out; }
 
 # field NAME <JSON: prints the value of the first field with that name.
 field() { sed -n "s/.*\"$1\": *\"\{0,1\}\([^\",}]*\).*/\1/p" | head -n 1; }

@@ -6,8 +6,6 @@
 # shellcheck disable=SC2016,SC2317
 set -u
 
-. tests/cluster/rigs/old_release.sh
-. tests/cluster/rigs/hosts.sh
 . tests/cluster/rigs/mixed_cluster.sh
 
 key=/scratch/projects/climate/run-2041/output/ocean/temperature-monthly.nc

@@ -21,14 +21,7 @@ hold_in_job() { # hold_in_job SOCKET 'VARIABLE=VALUE...' PAXCTL-ARGUMENT...
 	holders="$holders $holder"
 }
 
-shows() { # shows PATTERN PAXCTL-ARGUMENT...: the output, joined into one line
-	pattern=$1
-	shift
-	paxctl "$@" 2>&1 | tr -s ' \n' ' ' >out
-	grep -qE -- "$pattern" out
-}
-
-comes_to_show() { until_true "paxctl $2 shows \"$1\"" shows "$@" || cat out; }
+comes_to_show() { until_true "paxctl $2 shows \"$1\"" paxctl_shows "$@" || cat out; }
 
 set -f
 step='SLURM_JOB_ID=4711 SLURM_STEP_ID=0'
@@ -63,7 +56,7 @@ comes_to_show ' there holds: pid [0-9]+; job 4711, rank 17' ls
 comes_to_show ' shared shares: [^:]* job 4711, rank 6' ls
 comes_to_show ' service holds: pid [0-9]+; job 4711, rank 7' ls
 comes_to_show '"key": "there", [^}]*"job": "4711", "rank": 17' ls --json
-shows ' plain holds' ls && fail 'ls shows a job for a process that has none'
+paxctl_shows ' plain holds' ls && fail 'ls shows a job for a process that has none'
 
 SLURM_JOB_ID=4711 SLURM_STEP_ID=0 SLURM_PROCID=1 paxctl lock there -- true &
 holders="$! $holders"
@@ -72,7 +65,7 @@ comes_to_show 'JOB RANK KEY .* 4711 17 there' top -d 0.01
 comes_to_show '"key": "here", [^}]*"job": "4711", "rank": 0' top --json -d 0.01
 PAXSHM_SOCKET=$PAXSHM_SOCKET_4
 comes_to_show '; job 4711, rank 8 holder' why far
-shows 'JOB' top -d 0.01 && fail 'top has a column for jobs where no holder has one'
+paxctl_shows 'JOB' top -d 0.01 && fail 'top has a column for jobs where no holder has one'
 
 # ---- the agent of host 2 is restarted, and then stopped ----
 
@@ -84,7 +77,7 @@ comes_to_show '; job 4711, rank 17 holder' why there
 agent=$(agent_of_two)
 kill -STOP "$agent"
 comes_to_show ' here holds: pid [0-9]+; job 4711, rank 0' ls
-shows 'rank 17' ls && fail 'ls shows the answer of a host that cannot have answered'
+paxctl_shows 'rank 17' ls && fail 'ls shows the answer of a host that cannot have answered'
 kill -CONT "$agent"
 
 exit $bad

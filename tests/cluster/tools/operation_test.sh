@@ -81,10 +81,7 @@ swap damson banana
 
 # ---- a new host makes five voters, and is removed again, while a program holds a lock ----
 
-# shellcheck disable=SC2016
-on apple setsid -w paxctl lock held -- sh -c 'until [ -e "$work/free" ]; do sleep 0.1; done' &
-holder=$!
-until_true 'apple holds a lock' on apple paxctl holder held
+hold held on apple setsid -w paxctl lock held
 others=$hosts
 cp "$work/conf" "$work/three"
 sed -i 's/ *role = "observer"//; $a host "elder" { id = 5  address = "10.0.0.5:7400" }' "$work/conf"
@@ -106,8 +103,7 @@ done
 type damson Remove
 on elder systemctl stop paxshmd
 until_true 'three hosts vote' all_vote
-: >"$work/free"
-wait $holder || fail 'a lock was lost'
+let_go held || fail 'a lock was lost'
 
 # ---- the voters get new addresses as docs/admin.md says, while the observer holds a lock ----
 

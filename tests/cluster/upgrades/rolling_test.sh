@@ -38,10 +38,7 @@ install() {
 }
 
 # The observer damson is upgraded last. Until then it holds one lock, and increments a counter under another in a loop.
-# shellcheck disable=SC2016
-on damson paxctl lock held -- sh -c ': >"$work/runs"; until [ -e "$work/free" ]; do sleep 0.1; done' &
-holder=$!
-until_true 'damson holds a lock' test -e "$work/runs"
+hold held on damson paxctl lock held
 held=$(on apple paxctl holder -l --json held | grep -E '"(pid|token)"')
 echo 0 >"$work/count"
 # shellcheck disable=SC2016
@@ -75,8 +72,7 @@ wait $turns
 [ "$(on apple paxctl holder --json held | grep -E '"(pid|token)"')" = "$held" ] || fail 'the lock of damson was lost'
 grep -E 'event=(suspended|declared-down|life.ended)' "$work/damson/log" && fail 'damson was cut off'
 
-: >"$work/free"
-wait $holder || fail 'the holder on damson was ended'
+let_go held || fail 'the holder on damson was ended'
 install damson paxshmd
 on damson paxctl run job -- true || fail 'names cannot be used when all hosts are upgraded'
 

@@ -90,17 +90,13 @@ awk -v second="$(getconf CLK_TCK)" '{ exit $14 + $15 > second }' "/proc/$(cat "$
 
 # ---- clocks are set while a program holds a lock ----
 
-# shellcheck disable=SC2016
-on apple paxctl lock held -- sh -c 'until [ -e "$work/free" ]; do sleep 0.1; done' &
-holder=$!
-until_true 'apple holds a lock' on apple paxctl holder held
+hold held on apple paxctl lock held
 lease_end() { on apple paxctl status --json | sed -n 's/.*"lease_until_ns": "*\([0-9]*\).*/\1/p'; }
 is_renewed() { [ "$(lease_end)" -gt $(($1 + 2000000000)) ]; }
 set_clock apple 2099-01-02
 set_clock banana 1970-01-02
 set_clock cherry 2099-01-02
 until_true 'a whole lease has passed' is_renewed "$(lease_end)"
-: >"$work/free"
-wait $holder || fail 'the holder has lost its lock'
+let_go held || fail 'the holder has lost its lock'
 grep -E 'event=(declared-down|host-down)' "$work"/*/log && fail 'a host was declared down'
 exit $bad
