@@ -9,8 +9,6 @@ set -u
 . tests/common.sh
 in_cluster
 
-has_waiter() { paxctl why "$@" | grep -q '^  waits  *pid'; }
-has_no_waiter() { ! has_waiter "$@"; }
 news() { at 2 paxctl lock -w "$patience" "$@" -- sh -c 'echo "died=$PAXSHM_OWNER_DIED"'; }
 is_told() { [ "$(news "$@")" = died=1 ] || fail "the next holder of $* is not told of the crash"; }
 
@@ -20,14 +18,14 @@ waits() {
 	shift
 	paxctl "$@" 2>/dev/null &
 	waiter=$!
-	until_true 'paxctl waits' has_waiter "$key"
+	until_true 'paxctl waits' a_process_waits "$key"
 }
 
 # crash KEY: kills the command of `hold`, and waits until the waiter has had its turn.
 crash() {
 	kill -s KILL "$owner"
 	wait "$holder" 2>/dev/null
-	until_true 'the waiter has had its turn' has_no_waiter "$1"
+	until_true 'the waiter has had its turn' no_process_waits "$1"
 }
 
 end_waiter() { kill -s KILL "$waiter" && wait "$waiter" 2>/dev/null; }

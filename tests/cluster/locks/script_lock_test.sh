@@ -15,8 +15,6 @@ script() {
 }
 end_script() { kill -s KILL "$1" && wait "$1" 2>/dev/null; }
 is_free() { at 2 paxctl lock -n "$@" -- true 2>/dev/null; }
-has_waiter() { paxctl why "$1" | grep -q '^  waits  *pid'; }
-has_no_waiter() { ! has_waiter "$1"; }
 sessions() { paxctl status | awk '$1 == "sessions" { print $2 + 0 }'; }
 has_at_most_sessions() { [ "$(sessions)" -le "$1" ]; }
 watcher_of() { pgrep -f "lock .*--pid $1 " | xargs ps -o pid=,comm= -p | awk '$2 == "name-watcher" { print $1 }'; }
@@ -101,10 +99,10 @@ test_a_script_that_dies_or_gives_up_while_it_waits_gets_no_lock() {
 		script
 		paxctl lock --pid $script wanted 2>/dev/null &
 		waiter=$!
-		until_true 'the script waits' has_waiter wanted
+		until_true 'the script waits' a_process_waits wanted
 		if [ $victim = script ]; then end_script $script; else kill -s KILL $waiter; fi
 		wait $waiter && fail 'paxctl has succeeded'
-		until_true 'the request is gone' has_no_waiter wanted
+		until_true 'the request is gone' no_process_waits wanted
 	done
 	paxctl unlock --pid $$ wanted
 	status 'the next holder' 0 at 2 paxctl lock -n wanted -- sh -c '[ -z "${PAXSHM_OWNER_DIED-}" ]'

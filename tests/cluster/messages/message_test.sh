@@ -63,7 +63,7 @@ says 'bytes in JSON' '"text_hex": "6100ff5c786666"'
 status 'input that cannot be read' 71 paxctl send echo - <.
 says 'input that cannot be read' 'cannot read standard input'
 for caller in "$two" "$one"; do
-	status 'a reply that is too long' 70 on "$caller" paxctl call -w 10 shell 'head -c 4097 /dev/zero'
+	status 'a reply that is too long' 70 via "$caller" paxctl call -w 10 shell 'head -c 4097 /dev/zero'
 	says 'a reply that is too long' 'its reply has more than 4096 bytes'
 	[ ! -s out ] || fail 'a part of a reply is printed'
 	status 'a command that is killed' 70 paxctl call -w 10 shell 'echo half; kill -USR1 $$'

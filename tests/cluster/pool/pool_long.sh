@@ -105,9 +105,8 @@ test_a_suspended_job_joins_again_if_its_id_was_given_away() {
 	job n1 taken sleeper
 	id=$(id_of sleeper)
 	agent=$(agent_of sleeper)
-	keeper=$(ps -o ppid= -p "$agent")
-	# shellcheck disable=SC2086
-	kill -STOP $keeper "$agent" "${follower:=$(($(ps -o ppid= -p $keeper)))}"
+	keeper=$(parent_of "$agent")
+	kill -STOP "$keeper" "$agent" "${follower:=$(parent_of "$keeper")}"
 	stop h1.taken
 	start_pool h1 taken
 	until_true "the job is declared down" grep -q "host-down host=$id " "$HOME/.paxshm/taken/log.voter"
@@ -115,8 +114,7 @@ test_a_suspended_job_joins_again_if_its_id_was_given_away() {
 	job n1 taken taker
 	[ "$(id_of taker)" = "$id" ] || fail "the second job has not got the id $id"
 	holds taker
-	# shellcheck disable=SC2086
-	kill -CONT "$agent" $keeper "$follower"
+	kill -CONT "$agent" "$keeper" "$follower"
 	inside sleeper paxctl lock -w 1 k -- true 2>/dev/null && fail "two hosts with one id hold one lock"
 	until_true "the first job's agent ends" has_ended "$agent"
 	let_go taker || fail "the host that had the id has lost its lock"

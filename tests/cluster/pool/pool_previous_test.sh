@@ -12,7 +12,7 @@ nodes n1 n2
 
 job_of old n1 0
 inside 0 paxctl value next 0
-turn=0 last=0
+turn=0 last=0 cases_at_once=
 for next in 'new n2 end' 'old n1 end' 'new n2 kill' 'old n1 kill'; do
 	# shellcheck disable=SC2086
 	set -- $next

@@ -348,7 +348,7 @@ test_a_job_uses_the_address_that_it_reaches() {
 test_a_server_needs_no_standard_error() {
 	on h1 sh -c 'exec paxctl serve mute 2>&-' &
 	until_true "the pool is created" lists mute '^founded yes'
-	kill $(($(ps -o ppid= -p "$(owner_pid mute)")))
+	kill "$(parent_of "$(owner_pid mute)")"
 	wait $! || fail "the server has ended with $?"
 }
 

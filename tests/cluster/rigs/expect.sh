@@ -28,6 +28,8 @@ field() { sed -n "s/.*\"$1\": *\"\{0,1\}\([^\",}]*\).*/\1/p" | head -n 1; }
 
 host_of() { paxctl lookup "$1" | awk 'NR == 2 { print $1 }'; } # host_of NAME
 is_on() { [ "$(host_of "$1")" = "$2" ]; }                       # is_on NAME HOST
+a_process_waits() { paxctl why "$@" | grep -q '^  waits  *pid'; }
+no_process_waits() { ! a_process_waits "$@"; }
 
 # at NUMBER COMMAND…: runs the command on the host with that number.
 at() { (eval "PAXSHM_SOCKET=\$PAXSHM_SOCKET_$1" && shift && exec "$@"); }
