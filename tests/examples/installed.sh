@@ -26,15 +26,11 @@ has_python() {
 waits_for_lock() {
 	held_key=$1
 	shift
-	rm -f held free
-	paxctl lock "$held_key" -- sh -c 'touch held; until [ -e free ]; do sleep 0.02; done' &
-	holder=$!
-	until_true "paxctl holds $held_key" test -e held
+	hold held paxctl lock "$held_key"
 	PAXSHM_SOCKET=$two "$@" >waiter.out 2>&1 &
 	waiter=$!
 	until_true "$* waits for $held_key" sh -c 'paxctl why "$0" | grep -q "waits  *host host2"' "$held_key"
-	touch free
-	wait $holder
+	let_go held
 	wait $waiter || fail "$*: $(cat waiter.out)"
 }
 

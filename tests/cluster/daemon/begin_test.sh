@@ -39,14 +39,7 @@ begins paxbench local --seconds 60
 
 # ---- the symptoms that users would see ----
 
-# ends_with WHAT EXPECTED COMMAND…: runs the command with SIGCHLD ignored, and checks its exit status.
-ends_with() {
-	what=$1 expected=$2
-	shift 2
-	(trap '' CHLD && exec timeout 30 "$@")
-	rc=$?
-	[ $rc = "$expected" ] || fail "$what: exit $rc, not $expected"
-}
+ignoring_sigchld() (trap '' CHLD && exec timeout 30 "$@")
 
 said=$(paxctl lock key -- cat <&-) || fail 'a command without standard input'
 [ -z "$said" ] || fail "a command without standard input reads \"$said\""
@@ -55,9 +48,9 @@ said=$(paxctl lock key -- sh -c 'readlink /proc/$$/fd/0 /proc/$$/fd/2' <&- 2>&-)
 (paxctl ls >&-) 2>"$work/said"
 rc=$?
 [ $rc = 71 ] && grep -q 'cannot write to standard output' "$work/said" || fail "an answer that nobody can read: exit $rc, $(cat "$work/said")"
-ends_with 'SIGCHLD ignored: paxctl lock' 3 paxctl lock key -- sh -c 'exit 3'
-ends_with 'SIGCHLD ignored: the lock is free again' 0 paxctl lock -n key -- true
-ends_with 'SIGCHLD ignored: paxcluster run' 4 paxcluster run -n 1 -- sh -c 'exit 4'
+status 'SIGCHLD ignored: paxctl lock' 3 ignoring_sigchld paxctl lock key -- sh -c 'exit 3'
+status 'SIGCHLD ignored: the lock is free again' 0 ignoring_sigchld paxctl lock -n key -- true
+status 'SIGCHLD ignored: paxcluster run' 4 ignoring_sigchld paxcluster run -n 1 -- sh -c 'exit 4'
 
 # paxctl works if its process group belongs to another PID namespace, as when nsenter(1) starts it in a container.
 if may_unshare 'a process group of another pid namespace' -p --fork --mount-proc; then

@@ -155,7 +155,7 @@ test_messages_reach_a_descendant() {
 	paxctl run enclosing -- paxctl run enclosed -- ./server 2>/dev/null &
 	for address in behind detached lock:locked own enclosed; do
 		until_true "a call to $address" answers $address
-		(on "$two" until_true "a call to $address from another host" answers $address) || bad=1
+		(via "$two" until_true "a call to $address from another host" answers $address) || bad=1
 	done
 	for address in outer lock:outer enclosing "pid:host1/$(field_of behind pid)"; do
 		status "$address does not receive" 1 paxctl send "$address" x

@@ -54,7 +54,7 @@ in_job() {
 # job_holds HOST LABEL COMMAND…: starts the job $pool.LABEL, whose COMMAND is a chain of locks, as for `hold`.
 job_holds() { hold "$pool.$2" in_job "$@" 2>"$2.said"; }
 
-# dies COMMAND…: a job on n1 takes locks and names with COMMAND, as with `job_holds`, and is killed with the pool's voter.
+# dies COMMAND…: a job on n1 takes locks and names with COMMAND, as with `job_holds`, and is killed. It runs the voter.
 dies() {
 	job_holds n1 dead "$@"
 	has_voter_on "$pool" n1 || fail 'the killed job does not run the voter'
