@@ -138,7 +138,7 @@ ends none 0
 prints '^network +ok +2 nodes are connected by TCP$'
 prints '^counter +ok +0 of [1-9][0-9]* updates'
 prints '^open +ok +0 of [1-9][0-9]* updates'
-[ "$(wc -l <out)" = 11 ] || fail "not eleven lines: $(cat out)"
+! grep -Ev "^[a-z]+ +ok " out || fail "a line is not a finding that is ok"
 ends tolerated 0
 ends network 1 network:failed "$(skipped shared speed sync modes links rename counter absent open flock)"
 prints 'no answer from n2'
