@@ -11,12 +11,14 @@ from support import PATIENCE, TestCase, on_host, wait_until
 CONTAINER = ["unshare", "--map-user=4321", "--map-group=4321", "--pid", "--fork", "--kill-child"]
 
 SERVER = """
-import os, sys, paxshm
+import contextlib, os, sys, paxshm
 assert (os.getpid(), os.geteuid()) == (1, 4321)
 key, status = sys.argv[1], paxshm.status()
 with paxshm.Lock(key):
     assert paxshm.find(key + "-outside", 0).address == "host"
     started = paxshm.ensure(key + "-started", ["sleep", "600"])
+    with contextlib.suppress(paxshm.Timeout):  # A process gets messages only from its first receive on.
+        paxshm.receive(0)
     paxshm.register(key, f"pid:{status.host}/{status.pid}")
     message = paxshm.receive()
     paxshm.reply(message, f"{status.uid} {started.pid}".encode())

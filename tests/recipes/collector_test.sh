@@ -9,7 +9,7 @@ install "$top/docs/examples/counter.py" counter
 for file in count report; do recipe $file; done
 
 for n in 1 2 3 4 5 6 7 8 9; do
-	eval "on \"\$PAXSHM_SOCKET_$((n % 3 + 1))\" ./report $n" >"sum.$n" 2>"err.$n" &
+	eval "via \"\$PAXSHM_SOCKET_$((n % 3 + 1))\" ./report $n" >"sum.$n" 2>"err.$n" &
 done
 wait
 [ "$(cat sum.* | sort -n | tail -n 1)" = 45 ] || fail "nine reports: $(tail sum.* err.*)"
