@@ -38,11 +38,13 @@ prepare_guest() {
 	local package version
 	[ "$(uname -m)" = x86_64 ] || skip_guest 'only x86_64 is emulated'
 	needs_packages qemu-system-x86_64:qemu-system-x86 busybox:busybox-static cpio:cpio depmod:kmod dpkg:dpkg apt-get:apt
+	exec 9>"$BUILD/kernel.lock" && flock 9 # several guests may want the kernel at once
 	if [ ! -e "$kernel/vmlinux" ]; then
 		package=$(apt-cache depends linux-image-amd64 2>/dev/null | awk '/Depends: linux-image/ { print $2 }' || true)
 		[ -n "$package" ] || skip_guest 'apt knows no linux-image-amd64 (apt-get update)'
 		fetch_kernel "$package" || skip_guest "the kernel's package cannot be downloaded: $(tail -n 1 "$kernel/apt.log")"
 	fi
+	exec 9>&-
 	version=$(ls "$kernel/lib/modules")
 
 	mkdir -p "$work" && cd "$work"

@@ -7,7 +7,8 @@
 set -euo pipefail
 top=$PWD
 . tests/vm.sh
-subject=NFS work=$BUILD-nfs TEST_TIMEOUT=${TEST_TIMEOUT:-14400}
+NFS=${NFS:-3 4.2}
+subject=NFS work=$BUILD-nfs/${NFS// /+} TEST_TIMEOUT=${TEST_TIMEOUT:-14400}
 
 needs_packages rpc.nfsd:nfs-kernel-server mount.nfs:nfs-common rpcbind:rpcbind mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs slurmd:slurmd \
 	mpicc:libopenmpi-dev "${CXX:=g++}:g++" "${FC:=gfortran}:gfortran"
@@ -15,7 +16,8 @@ needs_packages rpc.nfsd:nfs-kernel-server mount.nfs:nfs-common rpcbind:rpcbind m
 modules='virtio_pci 9pnet_virtio 9p overlay bridge veth brd crc32c_generic ext4 xfs nfsd nfsv3 nfsv4'
 prepare_guest $modules
 
-export PKG_CONFIG_PATH=$work/usr/lib/pkgconfig
+rm -rf usr && cp -a ../usr . # each guest has its own copy, so that several can run at once
+export PKG_CONFIG_PATH=$BUILD-nfs/usr/lib/pkgconfig
 ${CC:-cc} -iquote "$top" "$top/tests/nfs/locked.c" -o usr/bin/locked-c $(pkg-config --cflags --libs paxshm)
 $CXX -std=c++17 -pthread "$top/tests/nfs/locked.cpp" -o usr/bin/locked-c++ $(pkg-config --cflags --libs paxshm)
 $FC "$top/tests/nfs/locked.f90" -o usr/bin/locked-fortran $(pkg-config --cflags --libs paxshm-fortran)
@@ -23,8 +25,8 @@ install "$top/tests/nfs/locked.py" usr/bin/locked-python
 cp "$(ls -t "$BUILD"/dist/*.whl | head -n 1)" usr
 
 {
-	printf 'export %s=%q\n' BUILD "$BUILD" NFS "${NFS:-3 4.2}" CASE "${CASE:-}" TASKS "${TASKS:-}" INSIDE "${INSIDE:-}"
-	printf 'cd %q && tests/jobs/nodes -k %q -l -- tests/nfs/cluster.sh\n' "$top" "$work"
+	printf 'export %s=%q\n' BUILD "$BUILD" NFS "$NFS" CASE "${CASE:-}" TASKS "${TASKS:-}" INSIDE "${INSIDE:-}"
+	printf 'cd %q && tests/jobs/nodes -k %q -l -- tests/nfs/cluster.sh\n' "$top" "$BUILD-nfs"
 } >root/start
 
 cat >root/init <<END
