@@ -160,12 +160,13 @@ Test(guard, a_job_that_is_stopped_altogether_ends_with_the_lease)
 	ends_in_time(STOP_JOB | STOP_HOST);
 }
 
-/* The test stops the guard with ptrace, to imitate a guard that hangs in a file system. */
+/* The test stops the guard with ptrace, to imitate a guard that hangs in a file system. If paxctl wakes late, it
+ * assumes a pause and waits 2 s for the guard. The lease is long, so that its allowance for clock drift covers that. */
 Test(guard, a_command_whose_guard_hangs_ends_with_the_lease)
 {
 	struct process guard;
 
-	begin(&(struct rig_plan){ .voters = 3, .settings = SETTINGS });
+	begin(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 14000\n" });
 	unsigned n = rig_follower(0), other = rig_leader();
 	pid_t ctl = command(n, STUBBORN);
 

@@ -140,13 +140,13 @@ bool lock_run_command(struct lock_run *r, struct child *child)
 	word.owner_died = has_dead_predecessor(held);
 	for (unsigned i = 0; i < held->n_locks; i++)
 		word.tokens[i] = held->grants[i].token;
-	if (!locked_command_begin(held, &r->foreground)) /* lost before the command has run */
-		return false;
 	if (held->options->grace_given && guard->grace_ms < held->options->grace_ms) {
 		print_error("paxctl: %s: --grace is limited to %.3g s, half of a host lease\n", held->key,
 			    (double)guard->grace_ms / 1000);
 		held->options->grace_given = false; /* the warning is printed for the first command only */
 	}
+	if (!locked_command_begin(held, &r->foreground)) /* lost before the command has run */
+		return false;
 	(void)!child_go(child, &word); /* fails if the child was killed: guard_wait() returns how */
 	r->status = guard_wait(guard, child, &r->foreground);
 	held->has_run |= !child_error(child);
