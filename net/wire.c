@@ -11,17 +11,10 @@
 
 #define LENGTH_SIZE 4u /* size of the length field, which the length does not include */
 
-/* Returns the version without the level, which a hello carries in the same byte. */
-static uint8_t version_of(uint8_t version, uint8_t type)
-{
-	return type == WIRE_HELLO ? version & ((1u << WIRE_LEVEL_SHIFT) - 1) : version;
-}
-
 int wire_frame_length(const void *bytes, size_t len)
 {
 	struct reader r = reader_on(bytes, len);
 	uint32_t follows;
-	uint8_t version;
 
 	if (len < LENGTH_SIZE)
 		return 0;
@@ -30,9 +23,7 @@ int wire_frame_length(const void *bytes, size_t len)
 		return -EMSGSIZE;
 	if (len < WIRE_HEADER)
 		return 0;
-	version = get_u8(&r);
-	version = version_of(version, get_u8(&r));
-	if (version < WIRE_VERSION_OLDEST || version > WIRE_VERSION)
+	if (get_u8(&r) != PROTOCOL)
 		return -EPROTO;
 	return (int)(LENGTH_SIZE + follows);
 }
@@ -49,7 +40,7 @@ static struct writer frame_begin(void *buf, size_t cap, enum wire_type type)
 	struct writer w = writer_on(buf, MIN(cap, WIRE_FRAME_MAX));
 
 	put_u32(&w, 0); /* frame_end() fills in the length. */
-	put_u8(&w, WIRE_VERSION);
+	put_u8(&w, PROTOCOL);
 	put_u8(&w, (uint8_t)type);
 	return w;
 }
@@ -102,9 +93,6 @@ int wire_put_hello(void *buf, size_t cap, const struct wire_hello *hello)
 	put_u16(&w, hello->to);
 	put_u8(&w, hello->votes);
 	put_u64(&w, hello->nonce);
-	ASSERT(hello->level <= WIRE_LEVEL_MAX);
-	if (w.ok)
-		w.bytes[LENGTH_SIZE] |= (uint8_t)(hello->level << WIRE_LEVEL_SHIFT);
 	return frame_end(&w);
 }
 
@@ -122,7 +110,6 @@ int wire_get_hello(const void *frame, size_t len, struct wire_hello *ret)
 	ret->to = get_u16(&r);
 	ret->votes = get_bool(&r);
 	ret->nonce = get_u64(&r);
-	ret->level = r.ok ? r.bytes[LENGTH_SIZE] >> WIRE_LEVEL_SHIFT : 0;
 	return reader_done(&r) && ret->from != 0 ? 0 : -EPROTO;
 }
 

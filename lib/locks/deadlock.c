@@ -95,8 +95,6 @@ int paxshm_deadlock(paxshm_session *s, const void *key, size_t len, uint64_t dea
 	/* This keeps the ids of two threads distinct if they read the same time. */
 	request.question ^= bias_this_thread() << 20;
 	for (unsigned turn = 0; rc == 0; turn++) {
-		if (!session_agent_offers(s, &s->rings->takes_lock_extensions))
-			return -ENOSYS;
 		rc = read_cycle(s, &request, limit, members);
 		if (rc != -EAGAIN)
 			return rc;

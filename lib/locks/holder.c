@@ -30,8 +30,6 @@ static inline __attribute__((always_inline)) bool read_owner(const struct paxshm
 
 	if (unlikely(slot - 1 >= t->n_sessions)) /* the gate is free, the agent holds it, or the word is corrupt */
 		return false;
-	if (unlikely(gate_flags(word) & GATE_OFFERED)) /* read_tables() resolves it */
-		return false;
 	uint64_t token = token_of_gate_checked(terms, gate_count(word)), since_ns = atom_load_acquire(&gate->since_ns);
 	struct session_row row;
 

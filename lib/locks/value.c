@@ -26,8 +26,6 @@ static struct ring_request request_about(enum request_op op, const void *key, si
 static int ask(struct paxshm_session *s, struct ring_request *request, struct wait_limit wait_limit,
 	       struct ring_completion *ret)
 {
-	if (!session_agent_offers(s, &s->rings->takes_lock_extensions))
-		return session_poll_ended(s) ? -ENOTCONN : -ENOSYS;
 	int rc = call_run(s, request, wait_limit, ret);
 
 	if (rc < 0)

@@ -8,13 +8,10 @@
 #include "lib/names/name.h"
 #include "lib/session/absent.h"
 #include "lib/session/owner.h"
-#include "shm/state/level.h"
-
-#define WAITER_0_1 offsetof(struct paxshm_waiter, limit) /* size in programs built before this field */
 
 static void add_waiter(struct answers *l, struct paxshm_waiter *w)
 {
-	w->size = (uint32_t)MIN(sizeof(*w), l->stride);
+	w->size = sizeof(*w);
 	answers_add(l, w, w->size);
 }
 
@@ -47,10 +44,7 @@ static void add_session(const struct paxshm_session *s, const struct gate_waiter
 
 static void add_claim(const struct paxshm_session *s, const struct claim_seen *claim, struct answers *l)
 {
-	bool permit =
-		/* See struct claim_row. */
-		claim->permit && atom_load_relaxed(&s->tables->agreed.level) >= LEVEL_PERMITS;
-	struct paxshm_waiter w = { .mode = claim->mode, .limit = permit ? permit_number(claim->since_ns) : 0 };
+	struct paxshm_waiter w = { .mode = claim->mode, .limit = claim->permit ? permit_number(claim->since_ns) : 0 };
 
 	if (who_from_claim(s, claim, &w.who))
 		add_waiter(l, &w);
@@ -148,7 +142,7 @@ static int read_waiters(struct paxshm_session *s, const struct awaited *a, struc
 {
 	int rc, here;
 
-	if (max && (!ret_waiters || (ret_waiters->size < sizeof(*ret_waiters) && ret_waiters->size != WAITER_0_1)))
+	if (max && (!ret_waiters || ret_waiters->size < sizeof(*ret_waiters)))
 		return -EINVAL;
 	if (session_poll_ended(s))
 		return -ENOTCONN;
@@ -183,7 +177,7 @@ int paxshm_waiters(paxshm_session *s, const void *key, size_t len, struct paxshm
 int paxshm_name_waiters(paxshm_session *s, const void *key, size_t len, struct paxshm_waiter *ret_waiters, size_t max)
 {
 	s = absent_follow(s);
-	int rc = name_check(s, key, len);
+	int rc = session_check_key(s, key, len);
 
 	if (rc)
 		return rc;

@@ -73,7 +73,7 @@ int name_report_process(struct paxshm_session *s, uint32_t pid, struct name_repo
 
 int paxshm_name_ref(paxshm_session *s, const void *key, size_t len, paxshm_lock_handle **ret_handle)
 {
-	int rc = name_check(s, key, len);
+	int rc = session_check_key(s, key, len);
 
 	if (rc == 0)
 		rc = paxshm_lock_ref(s, key, len, ret_handle);

@@ -11,15 +11,6 @@
 #include "lib/session/session.h"
 #include "shm/table/table_names.h"
 
-/* Checks the arguments of every call about names. Returns 0, an error of session_check() or key_check(), or -ENOSYS if
- * the agent has no names; such an agent would end a session that asks for one. */
-static inline int name_check(const struct paxshm_session *s, const void *key, size_t len)
-{
-	int rc = session_check_key(s, key, len);
-
-	return rc == 0 && !tables_names(s->tables) ? -ENOSYS : rc;
-}
-
 /* Validates an address, which may be NULL. Returns 0, -ENAMETOOLONG, or -EINVAL for a control character, which would
  * reach other users' terminals. */
 int name_address_check(const char *address, size_t *ret_len);

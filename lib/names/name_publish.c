@@ -37,7 +37,7 @@ static int report_continued(const struct paxshm_lock_handle *l, struct name_repo
 			rc = name_nap(l->session, wait_limit);
 	} while (rc == 0);
 	if (rc != -EALREADY)
-		return rc == -EINVAL ? -ENOSYS : rc;
+		return rc;
 	if (ret_token)
 		*ret_token = report->token;
 	return 0;

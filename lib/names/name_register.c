@@ -163,7 +163,7 @@ int paxshm_unregister(paxshm_session *s, const void *key, size_t len)
 {
 	struct paxshm_lock_handle *l;
 	struct name_seen seen;
-	int rc = name_check(s, key, len);
+	int rc = session_check_key(s, key, len);
 
 	if (rc)
 		return rc;
@@ -224,8 +224,6 @@ int paxshm_publish(paxshm_session *s, const char *address)
 
 	if (rc == 0)
 		rc = name_address_check(address, &address_len);
-	if (rc == 0 && !tables_names(s->tables))
-		rc = -ENOSYS;
 	if (rc)
 		return rc;
 	report.address_len = (uint16_t)address_len;

@@ -77,7 +77,7 @@ static int request_stop(struct paxshm_session *s, const void *key, size_t len, u
 int paxshm_stop(paxshm_session *s, const void *key, size_t len, uint32_t flags, uint64_t deadline_ns)
 {
 	bool interrupted = false;
-	int rc = name_check(s, key, len);
+	int rc = session_check_key(s, key, len);
 
 	if (rc == 0 && flags & ~PAXSHM_STOP_NEXT)
 		rc = -EINVAL;

@@ -11,12 +11,6 @@
 
 _Static_assert(PAXSHM_JOB_BYTES == sizeof(((struct job_label *)0)->id), "an id is copied whole");
 
-static bool agent_takes_jobs(const struct paxshm_session *s)
-{
-	return s->slot &&
-	       atom_load_relaxed(&s->rings->takes_jobs) == (uint32_t)atom_load_relaxed(&s->tables->agent_starts);
-}
-
 void job_tell(struct paxshm_session *s, int32_t rank)
 {
 	struct batch_task task = batch_task();
@@ -24,7 +18,7 @@ void job_tell(struct paxshm_session *s, int32_t rank)
 	struct ring_request request = { .op = REQUEST_TELL_JOB, .call = CALL_NONE, .key_len = sizeof(label) };
 
 	batch_job_name(label.id, sizeof(label.id));
-	if (!job_label_is_set(&label) || !agent_takes_jobs(s))
+	if (!job_label_is_set(&label) || !s->slot)
 		return;
 	memcpy(request.key, &label, sizeof(label));
 	pthread_mutex_lock(&s->mutex);
@@ -43,7 +37,7 @@ static int ask(struct paxshm_session *s, struct ring_request *request, const str
 	for (unsigned turn = 0;; turn++) {
 		struct timespec nap = { .tv_nsec = NAP_FIRST_NS << MIN(turn, NAP_DOUBLINGS) };
 
-		if (!agent_takes_jobs(s))
+		if (!s->slot) /* it has no ring */
 			return -ENOSYS;
 		int rc = call_run_long(s, request, process, sizeof(*process), limit, ret);
 

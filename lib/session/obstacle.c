@@ -37,7 +37,7 @@ static const char *lost_votes_or(const struct tables *t, const char *usual)
 	       "STATE in paxshmd(8))";
 }
 
-/* Returns an obstacle that is specific to this host, or NULL. Agents of older releases publish none. */
+/* Returns an obstacle that is specific to this host, or NULL. */
 static const char *host_obstacle(const struct tables *t)
 {
 	const struct names *n = tables_names(t);
@@ -51,7 +51,7 @@ static const char *host_obstacle(const struct tables *t)
 				       ": event=voters.refused)");
 	if (!atom_load_acquire(&t->ready))
 		return "no quorum: this host is catching up with the cluster (try again)";
-	switch (n ? atom_load_acquire(&n->obstacle) : OBSTACLE_NONE) {
+	switch (atom_load_acquire(&n->obstacle)) {
 	case OBSTACLE_ID_IN_USE:
 		if (kind != CLUSTER_OF_SITE)
 			return "no quorum: another node has this host's id (try again: this node gets a new one)";

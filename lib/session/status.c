@@ -12,9 +12,6 @@
 #include "shm/sys.h"
 
 #define TRIES 100u
-#define STATUS_0_1 offsetof(struct paxshm_status, session) /* size in programs built before this field */
-#define STATUS_0_3 offsetof(struct paxshm_status, lacks)
-#define LOCK_INFO_0_1 offsetof(struct paxshm_lock_info, limit)
 
 /* Converts the end of the lease to CLOCK_MONOTONIC, which programs use. The result holds only until the machine is next
  * suspended, because that stops this clock but not the lease. */
@@ -77,7 +74,7 @@ static bool has_quorum(struct paxshm_session *s)
 
 static uint32_t lacks(const struct tables *t)
 {
-	uint32_t obstacle = tables_names(t) ? atom_load_relaxed(&tables_names(t)->obstacle) : OBSTACLE_NONE;
+	uint32_t obstacle = atom_load_relaxed(&tables_names(t)->obstacle);
 
 	return obstacle >= OBSTACLE_TOKENS ? obstacle - OBSTACLE_TOKENS + PAXSHM_LACKS_TOKENS : PAXSHM_LACKS_NOTHING;
 }
@@ -85,9 +82,7 @@ static uint32_t lacks(const struct tables *t)
 int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_status)
 {
 	s = absent_follow(s);
-	uint32_t size = ret_status ? ret_status->size : 0,
-		 known = size == STATUS_0_1 || size == STATUS_0_3 ? size : sizeof(*ret_status);
-	int rc = check_call(s, ret_status, known);
+	int rc = check_call(s, ret_status, sizeof(*ret_status));
 	uint64_t hash = 0, applied = 0;
 
 	if (rc == 0 && flags & ~PAXSHM_STATUS_HASH)
@@ -103,7 +98,7 @@ int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_s
 		return rc;
 
 	struct paxshm_status out = {
-		.size = known,
+		.size = sizeof(out),
 		.host_id = t->self,
 		.role = atom_load_relaxed(&t->role),
 		.leader_id = atom_load_relaxed(&t->leader),
@@ -148,7 +143,7 @@ int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_s
 	host_name(s, t->self, out.host);
 	host_name(s, out.leader_id, out.leader);
 	/* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): check_call() has refused NULL */
-	memcpy(ret_status, &out, known);
+	*ret_status = out;
 	return 0;
 }
 
@@ -160,7 +155,7 @@ int paxshm_era(paxshm_session *s, struct paxshm_era *ret_era)
 
 	if (rc)
 		return rc;
-	if (!n || !atom_load_acquire(&n->era.since_ns))
+	if (!atom_load_acquire(&n->era.since_ns))
 		return -ENOSYS;
 	*ret_era = (struct paxshm_era){
 		.size = sizeof(*ret_era),
@@ -182,13 +177,11 @@ int paxshm_next_voters(paxshm_session *s, struct paxshm_next *ret_next)
 
 	if (rc)
 		return rc;
-	if (n) { /* an agent without this table never changes the voters */
-		for (unsigned i = 0; i < ARRAY_LEN(out.voters); i++)
-			out.voters[i] = atom_load_relaxed(&n->voters.next[i]);
-		waits_for = atom_load_relaxed(&n->voters.waits_for);
-		out.waits_for = waits_for & ((1u << VOTERS_WAIT_SHIFT) - 1);
-		out.reason = waits_for >> VOTERS_WAIT_SHIFT;
-	}
+	for (unsigned i = 0; i < ARRAY_LEN(out.voters); i++)
+		out.voters[i] = atom_load_relaxed(&n->voters.next[i]);
+	waits_for = atom_load_relaxed(&n->voters.waits_for);
+	out.waits_for = waits_for & ((1u << VOTERS_WAIT_SHIFT) - 1);
+	out.reason = waits_for >> VOTERS_WAIT_SHIFT;
 	*ret_next = out;
 	return out.voters[0] != 0;
 }
@@ -238,11 +231,10 @@ int paxshm_link(paxshm_session *s, uint32_t host_id)
 		rc = -EINVAL;
 	return rc ? rc
 		  : (int)(atom_load_relaxed(&tables_host(s->tables, host_id)->linked) &
-			  (LINKED_UP | LINKED_ENCRYPTED | LINKED_RDMA | LINKED_OLDER));
+			  (LINKED_UP | LINKED_ENCRYPTED | LINKED_RDMA));
 }
 
-_Static_assert(PAXSHM_LINK_UP == LINKED_UP && PAXSHM_LINK_SEALED == LINKED_ENCRYPTED &&
-		       PAXSHM_LINK_RDMA == LINKED_RDMA && PAXSHM_LINK_OLDER == LINKED_OLDER,
+_Static_assert(PAXSHM_LINK_UP == LINKED_UP && PAXSHM_LINK_SEALED == LINKED_ENCRYPTED && PAXSHM_LINK_RDMA == LINKED_RDMA,
 	       "programs see the agent's own bits");
 
 /* ---- locks ---- */
@@ -331,23 +323,17 @@ static int show_row(const struct paxshm_session *s, struct paxshm_lock_info *out
 	return 1;
 }
 
-/* Returns how many bytes of the structure the caller's program knows. */
-static uint32_t lock_info_size(const struct paxshm_lock_info *info)
-{
-	return info && info->size == LOCK_INFO_0_1 ? LOCK_INFO_0_1 : sizeof(*info);
-}
-
 int paxshm_look(paxshm_session *s, const void *key, size_t len, struct paxshm_lock_info *ret_info)
 {
 	s = absent_follow(s);
 	int rc = session_check_key(s, key, len);
 
 	if (rc == 0)
-		rc = check_call(s, ret_info, lock_info_size(ret_info));
+		rc = check_call(s, ret_info, sizeof(*ret_info));
 	if (rc)
 		return rc;
 
-	struct paxshm_lock_info out = { .size = lock_info_size(ret_info), .key_len = (uint32_t)len };
+	struct paxshm_lock_info out = { .size = sizeof(*ret_info), .key_len = (uint32_t)len };
 
 	memcpy(out.key, key, len);
 	rc = show_row(s, &out, 0);
@@ -361,7 +347,7 @@ int paxshm_next_lock(paxshm_session *s, uint32_t *cursor, struct paxshm_lock_inf
 	s = absent_follow(s);
 	/* A table may have a million rows: the socket is not polled for each. */
 	bool poll = !cursor || *cursor % 256 == 0;
-	int rc = check_call_by(s, ret_info, lock_info_size(ret_info), poll);
+	int rc = check_call_by(s, ret_info, sizeof(*ret_info), poll);
 
 	if (rc == 0 && !cursor)
 		rc = -EINVAL;
@@ -370,7 +356,7 @@ int paxshm_next_lock(paxshm_session *s, uint32_t *cursor, struct paxshm_lock_inf
 	const struct tables *t = s->tables;
 	uint32_t high = MIN(atom_load_acquire(&t->agreed.rows_high), t->n_rows);
 	for (uint32_t row = *cursor; row < high;) {
-		struct paxshm_lock_info out = { .size = lock_info_size(ret_info) };
+		struct paxshm_lock_info out = { .size = sizeof(*ret_info) };
 
 		rc = show_row(s, &out, ++row);
 		if (rc < 0)

@@ -53,8 +53,8 @@ static void no_frame(struct links *ls, struct connection *c, int error, const un
 		    "%s: the peer uses TLS, and this host has no key: copy the peer's key file to this host",
 		    c->address);
 	else if (error == -EPROTO)
-		end(ls, c, now_ns, "%s uses protocol version %u, this host supports %u to %u: upgrade the older agent",
-		    c->address, header[WIRE_HEADER - 2], WIRE_VERSION_OLDEST, WIRE_VERSION);
+		end(ls, c, now_ns, "%s runs a release with another protocol: install the same release on all hosts",
+		    c->address);
 	else if (c->phase == GREETING)
 		end(ls, c, now_ns, "%s: the peer sent no valid paxshm hello", c->address);
 	else if (c->phase == EXPLAINING)

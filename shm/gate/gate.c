@@ -125,7 +125,7 @@ static uint64_t word_seen(const struct gate_view *v, struct gate_place *p)
 	uint64_t seen = p->seen;
 
 	p->seen = 0;
-	return seen && !(gate_flags(seen) & GATE_OFFERED) ? seen : gate_load_word(v, p->gate);
+	return seen ? seen : gate_load_word(v, p->gate);
 }
 
 /*

@@ -4,16 +4,7 @@
 #include <errno.h>
 
 #include "lib/base/base.h"
-#include "shm/gate/gate_offer.h"
 #include "shm/gate/gate_words.h"
-
-/* Writes nothing: the arena may be mapped read-only. */
-static uint64_t read_word(const struct gate_view *v, uint32_t gate)
-{
-	uint64_t word = atom_load_acquire(&v->gates[gate].word);
-
-	return gate_flags(word) & GATE_OFFERED ? gate_offer_read(v, gate, word) : word;
-}
 
 int gate_read(const struct gate_view *v, uint32_t gate, uint64_t delegation, struct gate_shown *ret)
 {
@@ -25,7 +16,7 @@ int gate_read(const struct gate_view *v, uint32_t gate, uint64_t delegation, str
 	 * The results are stored field by field, because copying a structure would stall on the stores that built it.
 	 */
 	const struct gate_terms *t = &v->terms[gate];
-	uint64_t word = read_word(v, gate);
+	uint64_t word = gate_load_word(v, gate);
 	uint32_t owner = gate_owner(word), count = gate_count(word);
 
 	if (atom_load_acquire(&t->delegation) != delegation)
@@ -33,7 +24,7 @@ int gate_read(const struct gate_view *v, uint32_t gate, uint64_t delegation, str
 	uint64_t token = owner && owner != GATE_AGENT ? token_of_gate_checked(t, count) : 0;
 	uint64_t since_ns = atom_load_acquire(&g->since_ns);
 	/* The loads above have acquire order, so this one comes after them. */
-	if (!owned_by(read_word(v, gate), owner, count))
+	if (!owned_by(gate_load_word(v, gate), owner, count))
 		return -EAGAIN;
 	/* The delegation is checked again, because the agent may have begun another one. */
 	if (atom_load_acquire(&t->delegation) != delegation)
@@ -63,7 +54,7 @@ struct gate_counts gate_read_counts(const struct gate_view *v, uint32_t gate)
 
 bool gate_read_holds(const struct gate_view *v, uint32_t gate, const struct gate_shown *shown)
 {
-	return gate_at(v, gate) && owned_by(read_word(v, gate), shown->owner, shown->count);
+	return gate_at(v, gate) && owned_by(gate_load_word(v, gate), shown->owner, shown->count);
 }
 
 /* ---- the queue ---- */
@@ -134,7 +125,7 @@ static uint32_t walk(const struct gate_view *v, uint32_t gate, uint64_t word, ui
 uint32_t gate_read_queue(const struct gate_view *v, uint32_t gate, struct gate_waiter *ret, uint32_t max,
 			 uint32_t *ret_waiting)
 {
-	uint64_t word = gate_at(v, gate) ? read_word(v, gate) : 0;
+	uint64_t word = gate_at(v, gate) ? gate_load_word(v, gate) : 0;
 	uint32_t n = walk(v, gate, word, 0, NULL, 0), met = n, left;
 
 	if (max && n)

@@ -92,8 +92,7 @@ struct mailbox {
 	_Alignas(64) uint32_t taken; /* messages taken so far; the session writes */
 	uint32_t receives;           /* the program has asked for messages */
 	uint32_t watched;            /* 1: the next message shall make paxshm_fd() readable; the agent sets it to 0 */
-	/* Compatibility: stays, for old programs. */
-	uint32_t batches; /* tables.agent_starts; libraries up to 0.2.0 send no batch without it */
+	uint32_t unused;
 	struct message_bell bell;
 	uint64_t used; /* a bit for each place that is not free; atomic */
 	_Alignas(64) struct message_place places[MESSAGE_CALLS];

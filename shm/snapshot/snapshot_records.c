@@ -101,7 +101,7 @@ const char *snapshot_open(const struct tables *t, const void *bytes, uint64_t le
 	if (get_u64(&r) != SNAPSHOT_MAGIC)
 		return "no snapshot";
 	format = get_u32(&r);
-	if (format < SNAPSHOT_FORMAT || format > SNAPSHOT_FORMAT + LEVEL_MAX)
+	if (format < SNAPSHOT_FORMAT || format > SNAPSHOT_FORMAT + LEVEL)
 		return "another format";
 	if (get_u32(&r) != t->n_rows || get_u32(&r) != t->n_cells || get_u32(&r) != t->n_waits)
 		return "other capacities";

@@ -100,7 +100,7 @@ static inline struct claim_row *tables_claim(const struct tables *t, uint32_t i)
 	return (struct claim_row *)((char *)t + t->claims_at) + i;
 }
 
-/* The names behind a lock table; NULL: memory of an agent without names. */
+/* The names behind a lock table; NULL for the table of names itself. */
 static inline struct names *tables_names(const struct tables *t)
 {
 	return t->segment.names_at ? (struct names *)((char *)t + t->segment.names_at) : NULL;

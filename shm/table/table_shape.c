@@ -245,8 +245,6 @@ const char *tables_verify(const struct tables *t, uint64_t size)
 		return wrong;
 	if (!name_ends(t->cluster) || !name_ends(t->space))
 		return "a name is not terminated";
-	if (!t->segment.names_at)
-		return NULL; /* memory of an agent without names */
 	return t->segment.names_at == s.end ? verify_names(tables_names(t), t->n_rows, size - s.end)
 					    : "the names do not follow the locks";
 }

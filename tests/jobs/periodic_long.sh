@@ -6,7 +6,7 @@
 # these runs use it. Debian 12 has no scrontab: see with-scheduler.
 # shellcheck disable=SC2016,SC2031,SC2317
 set -u
-cluster=(-o ScronParameters=enable) old_release=0.12.0
+cluster=(-o ScronParameters=enable)
 . tests/jobs/slurm.sh
 . "$top/tests/recipes/shown.sh"
 page=docs/howto.md
@@ -88,17 +88,6 @@ test_scancel_frees_the_lock() { recovers node2 scancel && expect_release; }
 test_recovers_from_sigkill() { recovers node2 scancel --signal=KILL; }
 test_recovers_from_sigkill_for_the_script() { recovers node1 scancel --full --signal=KILL; }
 test_recovers_from_a_killed_agent() { recovers node2 kill_outright && expect_lease; }
-
-test_recovers_from_an_old_holder() {
-	[ -x "$old/paxctl" ] || return
-	for end in scancel 'scancel --signal=KILL' 'scancel --full --signal=KILL' kill_outright; do
-		before_case
-		install_from "$old"
-		# shellcheck disable=SC2086
-		recovers node2 $end
-	done
-	expect_lease
-}
 
 # ---- scrontab and cron ----
 

@@ -20,10 +20,6 @@ set -u
 if [ -z "${NODES_HOME:-}" ]; then
 	why=$(tests/jobs/nodes -q) || skip "an array under Slurm ($why)"
 	PYTHONPATH=$BUILD/python /usr/bin/python3 -Bc 'import paxshm' || skip 'an array under Slurm (make python)'
-	if [[ ${CASE:-previous_release} = *previous_release* ]]; then
-		old_programs='build/paxshmd build/paxctl python build/python/paxshm/_paxshm.abi3.so'
-		(. tests/cluster/rigs/old_release.sh) || exit 1
-	fi
 	# Slurm must remember until the end of a case how each task has ended.
 	exec tests/jobs/nodes -o MinJobAge=7200 -l -- "$0"
 fi
@@ -76,10 +72,5 @@ test_cancelled_waiters_never_get_the_lock() { run_array; }
 
 # Each cancelled holder costs a lease, so there are only a few.
 test_counts_while_holders_are_cancelled() { run_array --holders 4; }
-
-test_counts_with_the_previous_release() {
-	[ -d "$BUILD/$previous_release/build/python" ] || return
-	run_array --holders 4 --old-build "$BUILD/$previous_release/build"
-}
 
 run_cases

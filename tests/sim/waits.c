@@ -3,7 +3,7 @@
 
 #include "shm/gate/gate_read.h"
 #include "shm/lock_access.h"
-#include "tests/shm/old_program.h"
+#include "shm/gate/gate_words.h"
 
 /* One host lock, and who waits for it. */
 struct scene {
@@ -82,7 +82,7 @@ static const char *stall_exclusive(const struct scene *x)
 {
 	const struct host_lock *l = x->lock;
 	struct gate_view v = gates_view(x->host);
-	uint64_t word = old_read(&v, x->gate);
+	uint64_t word = gate_load_word(&v, x->gate);
 	bool needs_agent = l->head || x->value.waiting > l->queued || l->release_unused;
 
 	if (!needs_agent && !x->has_local_waiter)

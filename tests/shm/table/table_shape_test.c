@@ -128,15 +128,3 @@ Test(table_shape, the_counters_begin_at_0_and_overlap_nothing_that_is_used)
 	cr_assert_leq((char *)(counters + HOST_COUNTERS_MAX), (char *)tables_session(names, 0));
 	cr_assert(!names->n_gates && !names->n_records);
 }
-
-/* Libraries that know no names expect the segment's size field to end where the locks end. */
-Test(table_shape, older_libraries_and_agents_know_the_locks_alone)
-{
-	struct space s = space_new();
-
-	cr_assert_eq(s.t->segment.size, tables_locks_size(&small));
-	cr_assert_eq(s.t->segment.names_at, tables_locks_size(&small));
-	s.t->segment.names_at = 0;
-	cr_assert_null(tables_verify(s.t, tables_locks_size(&small)), "memory of an agent without names");
-	cr_assert_null(tables_names(s.t));
-}

@@ -28,7 +28,7 @@
 /* ---- reading ---- */
 
 struct host_counts {
-	unsigned configured, older;
+	unsigned configured;
 	unsigned voters, voting, connected; /* this host included */
 	unsigned plain, sealed, rdma;       /* links */
 	uint32_t own_role;
@@ -58,7 +58,6 @@ static int count_hosts(paxshm_session *s, uint32_t self, struct host_counts *n)
 		if (link < 0)
 			return link;
 		n->configured += host.role != PAXSHM_ROLE_NONE;
-		n->older += is_older(link);
 		n->voters += is_voter(&host);
 		n->voting += host.role == PAXSHM_ROLE_VOTER;
 		n->connected += is_voter(&host) && host.linked;
@@ -225,7 +224,7 @@ static void print_configuration(struct prometheus *p, struct config_state state)
 static void print_links(struct prometheus *p, const struct host_counts *n)
 {
 	prometheus_gauge(p, "hosts", n->configured, "Hosts in this host's configuration.");
-	prometheus_gauge(p, "hosts_older", n->older, "Connected hosts with a lower protocol level.");
+	prometheus_gauge(p, "hosts_older", 0, "Always 0.");
 	prometheus_family(p, "links", "gauge", "Links to other hosts.");
 	prometheus_series(p, (const char *[]){ "transport", "plain", NULL }, n->plain);
 	prometheus_series(p, (const char *[]){ "transport", "sealed", NULL }, n->sealed);

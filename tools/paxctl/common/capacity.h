@@ -28,7 +28,7 @@ void spare_pool(paxshm_session *s, char text[ROOM_TEXT]);
 /* Returns whether the cells for long keys, or the entries for shared holders and waiters, are exhausted. */
 bool is_partly_full(const struct paxshm_status *status);
 
-/* Prints the error as fail() does, but with room_text() for -ENOSPC. Returns exit_status_or_too_old(rc). */
+/* Prints the error as fail() does, but with room_text() for -ENOSPC. Returns exit_status(rc). */
 int fail_for_room(paxshm_session *s, const char *what, int rc);
 
 /* Says that there is no room for another value. Returns the exit status. */

@@ -30,8 +30,3 @@ bool is_settled(paxshm_session *s, const struct paxshm_status *st)
 	}
 	return st->quorum && !cannot_write_state(s);
 }
-
-bool is_older(int link)
-{
-	return link > 0 && link & PAXSHM_LINK_OLDER;
-}

@@ -16,6 +16,4 @@ bool cannot_write_state(paxshm_session *s);
 /* Returns whether this host can write its state, has a leader and links to all voters, and all of them can vote. */
 bool is_settled(paxshm_session *s, const struct paxshm_status *st);
 
-bool is_older(int link); /* whether a result of paxshm_link() shows a lower protocol level */
-
 #endif

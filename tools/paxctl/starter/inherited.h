@@ -10,8 +10,6 @@
 
 #include <stdint.h>
 
-/* A caller of release 0.2.0 sends none of these. All are then 0, and the program keeps the starter's attributes.
- * Compatibility: stays, for old programs. */
 struct inherited {
 	uint64_t has_umask, umask;
 	uint64_t nice;                    /* 0 if it is negative */

@@ -44,7 +44,8 @@ static int receive(int socket, int flags, struct ipc_message *ret, int fds[IPC_F
 
 	if (n <= 0)
 		return (int)n;
-	if (n == sizeof(*ret) && ret->version == IPC_VERSION)
+	/* Only a keeper peeks. It keeps the stored state, with a site's values, across a change of protocol. */
+	if (n == sizeof(*ret) && (ret->version ^ IPC_VERSION) >> (flags & MSG_PEEK ? 8 : 0) == 0)
 		return 1;
 	for (unsigned i = 0; i < *ret_n; i++)
 		close(fds[i]);

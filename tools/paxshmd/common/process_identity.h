@@ -31,9 +31,6 @@ int process_identity_refresh(int pidfd, struct session_identity *is);
  * if it is no pidfd, -ESRCH if the process has ended or cannot be seen, or -EPERM if it belongs to another user. */
 int process_identity_check(int fd, uint32_t uid);
 
-/* Whether a process is in a PID namespace inside that of this process. Needs no right to its /proc/PID/ns. */
-bool process_identity_is_nested(pid_t pid);
-
 /* Whether the time namespace of a process has the same offsets as that of this process. */
 bool process_identity_has_our_clocks(pid_t pid);
 

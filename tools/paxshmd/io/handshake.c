@@ -18,7 +18,6 @@
 
 void handshake_read_namespaces(struct agent_identity *agent)
 {
-	agent->pid_ns = sys_namespace(0, "pid");
 	agent->time_ns = sys_namespace(0, "time");
 }
 
@@ -31,13 +30,6 @@ static uint64_t namespace_of(pid_t pid, const char *name, uint64_t said)
 	return seen ? seen : said;
 }
 
-static bool has_other_pids(const struct agent_identity *agent, pid_t pid, const struct greeting *g)
-{
-	uint64_t theirs = namespace_of(pid, "pid", g->pid_ns);
-
-	return agent->pid_ns && theirs ? theirs != agent->pid_ns : process_identity_is_nested(pid);
-}
-
 static bool has_other_clocks(const struct agent_identity *agent, pid_t pid, const struct greeting *g)
 {
 	return agent->time_ns && namespace_of(pid, "time", g->time_ns) != agent->time_ns &&
@@ -46,10 +38,6 @@ static bool has_other_clocks(const struct agent_identity *agent, pid_t pid, cons
 
 int handshake_check(const struct agent_identity *agent, pid_t pid, const struct greeting *g, char *why)
 {
-	if (!(g->flags & GREETING_ANY_PID_NS) && has_other_pids(agent, pid, g))
-		return because(why, -EPERM,
-			       "this program's libpaxshm is too old for a PID namespace of its own: use libpaxshm "
-			       "0.2.0 or later, or start the container with the host's PID namespace");
 	if (has_other_clocks(agent, pid, g))
 		return because(why, -EPERM,
 			       "this program's time namespace shifts its clocks against the agent's, so deadlines "
@@ -63,11 +51,11 @@ int handshake_read(const struct agent_identity *agent, const void *bytes, size_t
 
 	memcpy(&g, bytes, MIN(len, sizeof(g)));
 	/* The version is checked before the length, because the greeting of another version may have another length. */
-	if (len >= offsetof(struct greeting, flags) && g.magic == GREETING_MAGIC && g.version != LAYOUT_VERSION)
-		return because(why, -EPROTO,
-			       "this program's libpaxshm has layout %u, the agent has layout %u: install the same "
-			       "version of both",
-			       g.version, LAYOUT_VERSION);
+	if (len >= offsetof(struct greeting, flags) && g.magic == GREETING_MAGIC && g.version != PROTOCOL)
+		return because(
+			why, -EPROTO,
+			"this program's libpaxshm has protocol %u, the agent has %u: install the same release of both",
+			g.version, PROTOCOL);
 	if (len != sizeof(g) || g.magic != GREETING_MAGIC || !memchr(g.cluster, 0, sizeof(g.cluster)) ||
 	    !memchr(g.space, 0, sizeof(g.space)))
 		return because(why, -EPROTO, "this message is not a libpaxshm handshake: connect with paxshm_open()");
@@ -84,9 +72,7 @@ int handshake_read(const struct agent_identity *agent, const void *bytes, size_t
 
 struct welcome handshake_welcome_for(const struct agent_identity *agent, int result)
 {
-	struct welcome w = {
-		.magic = GREETING_MAGIC, .version = LAYOUT_VERSION, .result = result, .host = agent->host
-	};
+	struct welcome w = { .magic = GREETING_MAGIC, .version = PROTOCOL, .result = result, .host = agent->host };
 
 	snprintf(w.cluster, sizeof(w.cluster), "%s", agent->cluster);
 	snprintf(w.host_name, sizeof(w.host_name), "%s", agent->host_name);

@@ -12,7 +12,7 @@
 struct agent_identity {
 	const char *cluster, *host_name;
 	uint32_t host;
-	uint64_t pid_ns, time_ns; /* 0: unknown */
+	uint64_t time_ns; /* 0: unknown */
 };
 
 void handshake_read_namespaces(struct agent_identity *agent);

@@ -84,7 +84,7 @@ size_t roster_format(const struct roster *r, char ret[ROSTER_TEXT_MAX])
 
 	if (!out)
 		return 0;
-	fprintf(out, ROSTER_MAGIC " %u\ncluster %s\nkey ", ROSTER_VERSION, r->cluster);
+	fprintf(out, ROSTER_MAGIC " %u\ncluster %s\nkey ", PROTOCOL, r->cluster);
 	for (unsigned i = 0; i < TLS_KEY_BYTES; i++)
 		fprintf(out, "%02x", r->key[i]);
 	fprintf(out, "\nlocks %u\nlease %u\nfounded %s\n", r->locks, r->lease_s, r->is_founded ? "yes" : "no");
@@ -196,7 +196,8 @@ int roster_parse(char *text, struct roster *ret)
 	s.text = text;
 	memset(ret, 0, sizeof(*ret));
 	begin_line(&s, ROSTER_MAGIC);
-	if (number(&s, 10, 1, UINT32_MAX) > ROSTER_VERSION && s.ok)
+	ret->protocol = (uint32_t)number(&s, 10, 1, UINT32_MAX);
+	if (ret->protocol > PROTOCOL && s.ok)
 		return -EPROTONOSUPPORT;
 	begin_line(&s, "cluster");
 	copy_word(&s, ret->cluster, sizeof(ret->cluster));

@@ -14,7 +14,6 @@
 #include "shm/layout.h"
 
 #define ROSTER_MAGIC "paxshm-roster"
-#define ROSTER_VERSION 1u
 #define ROSTER_SERVERS 16u
 #define ROSTER_TEXT_MAX 16384u
 #define ROSTER_VOTER_ID 1u
@@ -48,6 +47,7 @@ struct roster {
 	unsigned requested;  /* the highest enum pool_priority that has asked the voter of this generation to end */
 	bool is_exposed;     /* other users can read the directory or this file */
 
+	uint32_t protocol; /* of the job that wrote it; 1 up to release 0.14.0 */
 	char cluster[NAME_BYTES];
 	uint8_t key[TLS_KEY_BYTES];
 	uint32_t locks, lease_s;

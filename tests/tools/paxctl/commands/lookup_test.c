@@ -79,15 +79,6 @@ Test(lookup, nobody)
 	served_says(said, "\"owner\": null");
 }
 
-Test(lookup, agent_without_names)
-{
-	served.host->tables->segment.names_at = 0;
-	cr_expect_eq(lookup(NULL, NULL)->status, EXIT_NO_AGENT);
-	cr_expect_eq(served_run(command_alive, "n", NULL, NULL, NULL)->status, EXIT_NO_AGENT);
-	cr_expect_eq(served_run(command_children, NULL, NULL, NULL, NULL)->status, EXIT_NO_AGENT);
-	cr_expect_eq(served_run(command_ls, NULL, NULL, NULL, NULL)->status, 0, "its locks are shown");
-}
-
 Test(lookup, usage)
 {
 	cr_expect_eq(served_run(command_lookup, NULL, NULL, NULL, NULL)->status, EXIT_USAGE);

@@ -37,8 +37,6 @@ const char *health_text(const struct health *h)
 		return "WARNING: locks work, but a change of the voters is pending";
 	if (h->space_unsettled)
 		return "WARNING: locks work, but another space is not settled";
-	if (h->older_host)
-		return "WARNING: locks work, but a host runs an older paxshmd";
 	if (h->space_absent)
 		return "OK: every voter is connected and has a vote; this space does not exist yet";
 	return "OK: locks work, and every voter is connected and has a vote";
@@ -84,7 +82,6 @@ void print_health(paxshm_session *s, const struct paxshm_status *st, const char 
 	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) > 0;) {
 		h.voter_down |= is_voter(&host) && !host.linked;
 		h.voter_without_vote |= host.role == PAXSHM_ROLE_VOTELESS;
-		h.older_host |= is_older(paxshm_link(s, host.id));
 	}
 	if (cluster_kind(st->cluster) == CLUSTER_OF_POOL)
 		print_pool(st->cluster, health_text(&h));

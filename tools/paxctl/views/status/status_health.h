@@ -11,7 +11,7 @@
 struct health {
 	bool refused, no_quorum, obstacle, no_lease;
 	bool cannot_write, partly_full, config_not_in_force, unlike_voters;
-	bool voter_down, voter_without_vote, no_era_file, voters_change, space_unsettled, older_host;
+	bool voter_down, voter_without_vote, no_era_file, voters_change, space_unsettled;
 	bool space_absent; /* not a fault, but there is no evidence that locks work */
 };
 

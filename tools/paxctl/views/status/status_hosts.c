@@ -120,7 +120,7 @@ json_t *hosts_json(const struct host_list *hosts)
 			{ "idle", host->state == HOST_IS_IDLE },
 			{ "linked", info->linked },
 			{ "sealed", host->link & PAXSHM_LINK_SEALED },
-			{ "older", host->link & PAXSHM_LINK_OLDER },
+			{ "older", false },
 			{ "rdma", host->link & PAXSHM_LINK_RDMA },
 		};
 		json_t *object = json_pack("{s:o, s:i, s:s}", "host", json_text(info->name, strlen(info->name)),
@@ -135,11 +135,6 @@ json_t *hosts_json(const struct host_list *hosts)
 }
 
 /* ---- the summary ---- */
-
-static bool runs_older(const struct listed_host *host)
-{
-	return is_older(host->link);
-}
 
 static bool is_lost_voter(const struct listed_host *host)
 {
@@ -182,16 +177,6 @@ static void print_selected(const struct host_list *hosts, bool (*matches)(const 
 
 	if (select_names(hosts, matches, COLUMNS - strlen(trouble) - 1, names))
 		print("%-9s %s %s\n", heading, trouble, names);
-}
-
-void print_older(const struct host_list *hosts)
-{
-	char names[HOST_RANGES_TEXT];
-	size_t n = select_names(hosts, runs_older, COLUMNS - strlen(" run an older paxshmd: upgrade them"), names);
-
-	if (n)
-		print("versions  %s %s an older paxshmd: upgrade %s\n", names, n == 1 ? "runs" : "run",
-		      n == 1 ? "it" : "them");
 }
 
 static unsigned count_links(const struct host_list *hosts, const char *text)

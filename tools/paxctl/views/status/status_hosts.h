@@ -31,7 +31,6 @@ void host_list_read(paxshm_session *s, const struct common *common, uint32_t sel
 const char *role_name(uint32_t role); /* for JSON */
 const char *role_text(uint32_t role);
 
-void print_older(const struct host_list *hosts); /* the line "versions", if a host has a lower protocol level */
 /* Prints the table of hosts. A large cluster gets a summary instead, unless `all` is set. */
 void print_hosts(const struct host_list *hosts, bool all);
 json_t *hosts_json(const struct host_list *hosts);

@@ -49,7 +49,7 @@ int top_names_add(paxshm_session *s, uint32_t host, struct top_names *names)
 	while ((rc = paxshm_next_name(s, &cursor, &name)) > 0)
 		if (name.who.host_id == host)
 			add(names, paxshm_space(s), &name);
-	return rc == -ENOSYS ? 0 : rc;
+	return rc;
 }
 
 size_t top_names_lines(const struct top_names *names)

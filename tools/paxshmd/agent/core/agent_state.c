@@ -214,7 +214,7 @@ const char *agent_state_attach(struct agent_state *ret, struct agent_state_heade
 	}
 	if (p->segment.magic != SEGMENT_MAGIC || p->segment.kind != SEGMENT_PRIVATE)
 		return "this is not the state of an agent";
-	if ((p->segment.version & ~STATE_HAS_READERS) != LAYOUT_VERSION || p->shape != shape_of(config))
+	if (p->segment.version != LAYOUT_VERSION || p->shape != shape_of(config))
 		return "the agent state was created by another version or with other settings, and this paxshmd cannot "
 		       "use it. Starting with a new state ends the sessions and locks of this host only";
 	point(ret, p);

@@ -11,7 +11,6 @@ void session_map_rings(struct agent *a, uint32_t slot, struct session_rings *rin
 {
 	a->completions.rings[slot] = rings;
 	if (rings) {
-		atom_store_relaxed(&rings->reads_watch, (uint32_t)a->tables->agent_starts);
 		atom_store_relaxed(&rings->takes_lock_extensions, (uint32_t)a->tables->agent_starts);
 		atom_store_relaxed(&rings->identifies, (uint32_t)a->tables->agent_starts);
 	}
