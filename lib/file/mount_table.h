@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * mount_table: reads a mountinfo file of /proc, one mount at a time. proc(5) describes the fields. getmntent(3) would
+ * lack the id, the device and the root.
+ */
+#ifndef PAXSHM_LIB_FILE_MOUNT_TABLE_H
+#define PAXSHM_LIB_FILE_MOUNT_TABLE_H
+
+#include <stdio.h>
+#include <sys/types.h>
+
+/* The texts are unescaped. */
+struct mount_entry {
+	int id;
+	dev_t device;
+	const char *root;          /* the directory of the file system that the mount shows */
+	const char *point;         /* where it shows it */
+	const char *options;       /* of this mount, such as "ro,noatime" */
+	const char *type;          /* with the subtype of FUSE, which statfs(2) lacks */
+	const char *source;        /* may be empty */
+	const char *super_options; /* of the file system, such as "rw,vers=4.2" */
+};
+
+struct mount_table {
+	FILE *file;
+	char *line;
+	size_t size;
+	struct mount_entry entry;
+};
+
+/* A file that cannot be opened counts as an empty table. */
+struct mount_table mount_table_open(const char *mountinfo);
+void mount_table_close(struct mount_table *table);
+
+/* Returns the next mount, or NULL at the end. It is valid until the next call. Malformed lines are skipped. */
+const struct mount_entry *mount_table_next(struct mount_table *table);
+
+#endif
