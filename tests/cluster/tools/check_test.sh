@@ -162,7 +162,7 @@ for fault in counter absent; do
 	ends $fault 1 $fault:failed
 	! grep pools out || fail 'the finding names pools'
 done
-ends path 1 counter:failed
+ends path 1 counter:failed "$(skipped absent open)"
 prints 'n2: .*another real path.*: /export/data'
 ! grep cache out || fail 'the finding blames caches'
 ends open 0 open:warning

@@ -8,7 +8,9 @@
 
 #define NODES_MAX 8u /* at most so many nodes run a probe; more would only add time and files */
 #define COUNTER_ROUNDS 30u
+#define COUNTER_ROUNDS_MIN 3u /* however slow the nodes are; fewer may not show a lost update */
 #define COUNTER_MS 4000u
+#define NEEDS_COUNTER "this check needs the lock that counter could not use"
 #define RECORD(check, ok, ...) \
 	do { \
 		f->verdicts[check] = (ok) ? VERDICT_OK : VERDICT_FAILED; \
@@ -91,18 +93,26 @@ static void judge(struct findings *f, enum check c, unsigned wins, unsigned high
 		skip(f, c, "this check needs a job with two or more nodes");
 }
 
-static void run_check(struct findings *f, enum check check)
+static bool needs_another_round(enum check check, unsigned wins, uint64_t until_ns)
+{
+	unsigned rounds = paxshm_deadline_ms(0) < until_ns ? COUNTER_ROUNDS : COUNTER_ROUNDS_MIN;
+
+	return (check == COUNTER || check == OPEN) && wins < rounds * nodes;
+}
+
+/* Returns false if a node could not carry the check out. */
+static bool run_check(struct findings *f, enum check check)
 {
 	uint64_t until_ns = paxshm_deadline_ms(COUNTER_MS);
 	struct probe_answer sum = { 0 };
 
 	if (check == ABSENT) /* All nodes look for the name before any of them creates it. */
 		ask(f, check, &sum);
-	while (ask(f, check, &sum) && (check == COUNTER || check == OPEN) && sum.wins < COUNTER_ROUNDS * nodes &&
-	       paxshm_deadline_ms(0) < until_ns)
+	while (ask(f, check, &sum) && needs_another_round(check, sum.wins, until_ns))
 		;
 	if (!*sum.error)
 		judge(f, check, sum.wins, sum.highest);
+	return !*sum.error;
 }
 
 /* The login node is not a node of the job. But Slurm tells the real path that the submit directory has there. */
@@ -145,6 +155,11 @@ int findings_collect(struct findings *f)
 			start_probe(f, &host);
 	}
 	for (f->running = NETWORK; f->running < CHECKS && f->verdicts[SHARED] != VERDICT_FAILED; f->running++)
-		run_check(f, f->running);
+		if (!run_check(f, f->running) && f->running == COUNTER) {
+			/* The nodes may have different keys, and then these checks would blame the file system by chance. */
+			skip(f, ABSENT, NEEDS_COUNTER);
+			skip(f, OPEN, NEEDS_COUNTER);
+			f->running = OPEN;
+		}
 	return 0;
 }
