@@ -11,8 +11,6 @@
  *     listening socket open until they end. A pid would say less, because it names only one of them, and only in one
  *     pid namespace. With --starter, the starter's guard keeps it open too, until the programs that were started have
  *     ended.
- *
- * Compatibility: stays, for stored files.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_POOL_PREDECESSOR_H
 #define PAXSHM_TOOLS_PAXSHMD_POOL_PREDECESSOR_H

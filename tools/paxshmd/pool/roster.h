@@ -4,7 +4,6 @@
  * docs/dev/protocol.md describes the text.
  *
  * A pool of release 0.3.0 has no journal, and lists up to 16 servers. It is converted before a job joins it.
- * Compatibility: stays, for stored files.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_POOL_ROSTER_H
 #define PAXSHM_TOOLS_PAXSHMD_POOL_ROSTER_H
@@ -47,7 +46,7 @@ struct roster {
 	unsigned requested;  /* the highest enum pool_priority that has asked the voter of this generation to end */
 	bool is_exposed;     /* other users can read the directory or this file */
 
-	uint32_t protocol; /* of the job that wrote it; 1 up to release 0.14.0 */
+	uint32_t protocol; /* of the job that wrote it; the text has had one form since protocol 1 */
 	char cluster[NAME_BYTES];
 	uint8_t key[TLS_KEY_BYTES];
 	uint32_t locks, lease_s;

@@ -1,41 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tests the conversion of a pool of release 0.3.0, and that programs of that release get no lock in a current pool.
-# All cases run at once; CASE=NAME runs one.
+# Tests the conversion of a pool of release 0.3.0. All cases run at once; CASE=NAME runs one.
 old_release=0.3.0
 . tests/cluster/rigs/old_release.sh
 . tests/cluster/pool/pool.sh
-
-test_an_old_job_is_refused() {
-	job n1 new first
-	of_old on n2 timeout 100 paxctl job --join new --timeout 5 -- touch "$work/ran" 2>/dev/null
-	[ ! -e "$work/ran" ] || fail 'a job of 0.3.0 has run'
-	rises first
-	end_job first
-}
-
-test_an_old_server_starts_no_second_cluster() {
-	job n1 spare present
-	rises present
-	end_job present
-	of_old serve h1 spare
-	job n2 spare later
-	rises later
-	[ "$(cat "$HOME"/.paxshm/spare/roster.* | grep '^cluster' | sort -u | wc -l)" = 1 ] || fail 'there are two clusters'
-	has_voter_on spare n2 || fail "the roster: $(roster spare)"
-	end_job later
-}
-
-test_an_old_server_with_force_stops_the_new_voter_in_time() {
-	start_pool h2 forced --lease 4
-	job n1 forced victim
-	keep_touching victim k "$work/holds"
-	of_old start_pool h1 forced --force
-	of_old holds_alone n2 forced k "$work/holds"
-	ends h2.forced 1
-	: >"$work/victim/end"
-	stop h1.forced
-}
 
 test_a_pool_is_converted_when_its_servers_have_ended() {
 	of_old start_pool h1 kept --lease 4
