@@ -6,6 +6,7 @@
 #include <sys/syscall.h>
 
 #include "lib/base/base.h"
+#include "lib/base/number.h"
 #include "lib/process/process_stat.h"
 
 #define ANCESTORS_MAX 64u
@@ -30,13 +31,7 @@ bool batch_means_no(const char *value)
 
 int32_t batch_number_from(const char *text)
 {
-	char *end;
-
-	if (!text || *text < '0' || *text > '9')
-		return -1;
-	unsigned long long n = strtoull(text, &end, 10);
-
-	return *end || n > INT32_MAX ? -1 : (int32_t)n;
+	return (int32_t)number_parse(text, 0, INT32_MAX);
 }
 
 int32_t batch_number(const char *name)

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "lib/base/number.h"
+
 #define TIMEOUT_MAX_S 86400u
 
 static const struct {
@@ -19,33 +21,24 @@ static const struct {
 	[JOB_TIMEOUT] = { "timeout", "PAXSHM_JOB_TIMEOUT", "whole seconds, from 1 to 86400" },
 };
 
-/* Reads a decimal number from 1 to `most`, and returns what follows it. NULL: there is none. */
-static const char *take_number(const char *text, uint32_t most, uint32_t *ret)
-{
-	char *end;
-	unsigned long long n = strtoull(text, &end, 10);
-
-	if (*text < '0' || *text > '9' || n < 1 || n > most)
-		return NULL;
-	*ret = (uint32_t)n;
-	return end;
-}
-
 bool job_parse_number(const char *text, uint32_t most, uint32_t *ret)
 {
-	text = take_number(text, most, ret);
-	return text && !*text;
+	int64_t n = number_parse(text, 1, most);
+
+	if (n > 0)
+		*ret = (uint32_t)n;
+	return n > 0;
 }
 
 bool job_parse_ports(const char *text, uint16_t *ret_first, uint16_t *ret_last)
 {
-	uint32_t first = 0, last;
+	uint64_t first = 0, last;
 
-	text = take_number(text, UINT16_MAX, &first);
+	text = number_scan(text, &first);
 	last = first;
 	if (text && *text == '-')
-		text = take_number(text + 1, UINT16_MAX, &last);
-	if (!text || *text || last < first)
+		text = number_scan(text + 1, &last);
+	if (!text || *text || !first || last < first || last > UINT16_MAX)
 		return false;
 	*ret_first = (uint16_t)first;
 	*ret_last = (uint16_t)last;

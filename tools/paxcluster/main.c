@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "lib/base/print.h"
+#include "lib/base/number.h"
 #include "lib/base/version.h"
 #include "lib/process/fork.h"
 #include "lib/process/program_start.h"
@@ -51,10 +52,9 @@ struct options {
 
 static unsigned parse_number(const struct argp_state *state, const char *text, unsigned min, unsigned max)
 {
-	char *end;
-	long n = strtol(text, &end, 10);
+	int64_t n = number_parse(number_unpadded(text), min, max);
 
-	if (end == text || *end || n < (long)min || n > (long)max)
+	if (n < 0)
 		usage_error(state, "\"%s\" is not a number from %u to %u", text, min, max);
 	return (unsigned)n;
 }
@@ -275,10 +275,9 @@ static int command_stop(struct options *o, struct cluster *c)
 /* Returns the host that the second argument names, or 0 after printing why there is none. */
 static unsigned which_host(const struct options *o, const struct cluster *c)
 {
-	char *end;
-	unsigned long n = o->n_args == 2 ? strtoul(o->args[1], &end, 10) : 0;
+	int64_t n = o->n_args == 2 ? number_parse(number_unpadded(o->args[1]), 1, cluster_size(c)) : -1;
 
-	if (n < 1 || n > cluster_size(c) || *end) {
+	if (n < 0) {
 		print_error("paxcluster: give the number of a host, 1 to %u\n", cluster_size(c));
 		return 0;
 	}

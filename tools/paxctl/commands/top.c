@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "lib/base/number.h"
 #include "lib/base/print.h"
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/escape.h"
@@ -21,22 +22,19 @@
 
 struct top_options {
 	struct common *common;
-	unsigned long samples; /* 0: without end */
-	bool samples_given;
+	int64_t samples; /* 0: without end */
 	double delay_s;
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct top_options *options = state->input;
-	char *end;
 
 	switch (key) {
 	case ARGP_KEY_INIT: state->child_inputs[0] = options->common; return 0;
 	case 'n':
-		options->samples = strtoul(arg, &end, 10);
-		options->samples_given = true;
-		if (end == arg || *end || strchr(arg, '-') || !options->samples)
+		options->samples = number_parse(number_unpadded(arg), 1, INT64_MAX);
+		if (options->samples < 0)
 			usage_error(state, "\"%s\" is not a number of samples", arg);
 		return 0;
 	case 'd':
@@ -116,7 +114,7 @@ static int run(paxshm_session *s, const struct top_options *options, struct samp
 	       enum screen_event *ret_event)
 {
 	uint64_t delay_ns = (uint64_t)(options->delay_s * 1e9), at_ns = paxshm_deadline_ms(0);
-	unsigned long shown = 0;
+	int64_t shown = 0;
 	int status = 0, rc = 0;
 
 	make_room(sample, terminal);
@@ -183,7 +181,7 @@ int command_top(int argc, char **argv, struct common *common)
 	sample.has_other_spaces = s && has_other_spaces(s);
 	bool terminal = screen_open(!common->json);
 
-	if (!terminal && !options.samples_given)
+	if (!terminal && !options.samples)
 		options.samples = 1;
 	int status = run(s, &options, &sample, terminal, &event);
 

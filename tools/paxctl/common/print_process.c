@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "lib/base/number.h"
 #include "lib/base/print.h"
 #include "tools/paxctl/common/escape.h"
 
@@ -98,11 +99,10 @@ const char *mode_name(uint32_t mode)
 bool find_host(paxshm_session *s, const char *name, struct paxshm_host *ret)
 {
 	uint32_t cursor = 0;
-	char *end;
-	unsigned long id = strtoul(name, &end, 10);
+	int64_t id = number_parse(number_unpadded(name), 0, UINT32_MAX);
 
 	while (paxshm_next_host(s, &cursor, ret) > 0)
-		if (strcmp(ret->name, name) == 0 || (name[0] && !*end && ret->id == id))
+		if (strcmp(ret->name, name) == 0 || ret->id == id)
 			return true;
 	return false;
 }

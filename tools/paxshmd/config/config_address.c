@@ -12,6 +12,8 @@
 
 #include "tools/paxshmd/config/config_internal.h"
 
+#include "lib/base/number.h"
+
 /* "HOST:PORT" split, without the brackets of an IPv6 address. */
 struct parts {
 	char text[sizeof(((struct config_host *)0)->address_text)];
@@ -60,8 +62,6 @@ static bool is_odd_ipv4(const char *host)
 static int check_written(const struct config_host *h, const struct parts *p)
 {
 	const char *zone = strchr(p->host, '%');
-	unsigned long port;
-	char *end;
 
 	if (!p->bracketed && strchr(p->host, ':'))
 		return config_wrong(h->line,
@@ -72,8 +72,7 @@ static int check_written(const struct config_host *h, const struct parts *p)
 				    "host \"%s\": \"%s\" is not a plain IPv4 address; write four decimal numbers from "
 				    "0 to 255, without leading zeros",
 				    h->name, p->host);
-	port = strtoul(p->port, &end, 10);
-	if (*end || p->port[0] < '0' || p->port[0] > '9' || port < 1 || port > 65535)
+	if (number_parse(p->port, 1, UINT16_MAX) < 0)
 		return config_wrong(h->line, "host \"%s\": \"%s\" is not a port; choose one from 1 to 65535", h->name,
 				    p->port);
 	if (zone && !if_nametoindex(zone + 1) && !atoi(zone + 1))

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <sys/stat.h>
 
+#include "lib/base/number.h"
 #include "lib/file/path.h"
 #include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"
@@ -91,14 +92,14 @@ static uint64_t visit_below(const char *directory, uint64_t journal, bool remove
 	if (!dir)
 		return 0;
 	for (const struct dirent *entry; (entry = readdir(dir));) {
-		if (strncmp(entry->d_name, PREFIX, strlen(PREFIX)) != 0 ||
-		    entry->d_name[strlen(PREFIX) + strspn(entry->d_name + strlen(PREFIX), "0123456789")])
-			continue;
-		uint64_t number = strtoull(entry->d_name + strlen(PREFIX), NULL, 10);
+		bool has_prefix = !strncmp(entry->d_name, PREFIX, strlen(PREFIX));
+		uint64_t number;
+		const char *end = has_prefix ? number_scan(entry->d_name + strlen(PREFIX), &number) : NULL;
 
-		if (number < journal)
-			latest = MAX(latest, number);
-		if (number < journal && removes)
+		if (!end || *end || number >= journal)
+			continue;
+		latest = MAX(latest, number);
+		if (removes)
 			unlinkat(dirfd(dir), entry->d_name, 0);
 	}
 	closedir(dir);

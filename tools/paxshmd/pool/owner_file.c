@@ -8,6 +8,7 @@
 #include <limits.h>
 #include <sys/stat.h>
 
+#include "lib/base/number.h"
 #include "tools/paxshmd/common/files.h"
 
 static const char *directory_of(const char *data, char ret[PATH_MAX])
@@ -28,12 +29,9 @@ static bool parse(const char *text, struct owner_name *ret)
 	uint64_t *const fields[] = { &ret->owner, &ret->count, &ret->journal, &ret->slot };
 
 	for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
-		size_t len = strspn(text, "0123456789");
-
-		if (!len || text[len] != (i + 1 < ARRAY_LEN(fields) ? '.' : '\0'))
+		text = number_scan(text, fields[i]);
+		if (!text || *text++ != (i + 1 < ARRAY_LEN(fields) ? '.' : '\0'))
 			return false;
-		*fields[i] = strtoull(text, NULL, 10);
-		text += len + 1;
 	}
 	return true;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "lib/base/number.h"
 #include "lib/base/print.h"
 
 #define MARK "# counted "
@@ -34,15 +35,9 @@ static bool parse_counts(const char *text, struct space_counts *ret)
 	*ret = (struct space_counts){ .is_known = text[len] == ' ' };
 	memcpy(ret->name, text, len);
 	text += len;
-	for (unsigned i = 0; ret->is_known && i < TOTALS_COUNTS; i++) {
-		char *end;
-
-		if (text[0] != ' ' || text[1] < '0' || text[1] > '9')
-			return false;
-		ret->at[i] = strtoull(text, &end, 10);
-		text = end;
-	}
-	return *text == '\n';
+	for (unsigned i = 0; ret->is_known && text && i < TOTALS_COUNTS; i++)
+		text = *text == ' ' ? number_scan(text + 1, &ret->at[i]) : NULL;
+	return text && *text == '\n';
 }
 
 static bool take_line(struct totals *t, const char *line)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "lib/base/base.h"
+#include "lib/base/number.h"
 
 /* The upper half of an id. The lower half is the uid, or a hash of the name. */
 enum { KIND_USER = 1, KIND_GROUP };
@@ -38,10 +39,9 @@ bool space_is_of_group(uint64_t space)
  * name. */
 static uint64_t id_of_digits(const char *digits)
 {
-	size_t n = strspn(digits, "0123456789");
-	unsigned long long uid = strtoull(digits, NULL, 10);
+	int64_t uid = number_parse(digits, 0, SPACE_NO_ID - 1);
 
-	return !n || digits[n] || (digits[0] == '0' && n > 1) || uid >= SPACE_NO_ID ? 0 : space_of_user((uint32_t)uid);
+	return uid < 0 || (digits[0] == '0' && digits[1]) ? 0 : space_of_user((uint32_t)uid);
 }
 
 /* A group's space name is used as a file name, so only these characters are allowed. */

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "lib/base/number.h"
 #include "lib/base/small_file.h"
 #include "shm/table/table.h"
 #include "tools/paxshmd/common/files.h"
@@ -25,14 +26,15 @@ static int path_of(const struct config *c, char ret[PATH_MAX])
 
 uint32_t space_size_read(const struct config *c)
 {
-	char path[PATH_MAX], text[64], *end;
-	unsigned long locks;
+	char path[PATH_MAX], text[64];
+	uint64_t locks;
 
 	if (path_of(c, path) || small_file_read(path, text, sizeof(text)) < 0 ||
 	    strncmp(text, START, strlen(START)) != 0)
 		return 0;
-	locks = strtoul(text + strlen(START), &end, 10);
-	return *end == '\n' && locks <= TABLE_ROWS_MAX ? (uint32_t)locks : 0;
+	const char *end = number_scan(number_unpadded(text + strlen(START)), &locks);
+
+	return end && *end == '\n' && locks <= TABLE_ROWS_MAX ? (uint32_t)locks : 0;
 }
 
 static int replace(const struct config *c, char path[PATH_MAX])
