@@ -76,12 +76,7 @@ uint32_t name_service_gid(const char *group)
 	return look_up(&q, ask_for_group) ? NAME_SERVICE_NO_ID : q.id;
 }
 
-int name_service_user(uint32_t uid, char ret[NAME_SERVICE_BYTES])
+int name_service_name(uint32_t id, bool is_group, char ret[NAME_SERVICE_BYTES])
 {
-	return look_up(&(struct question){ .id = uid, .ret_name = ret }, ask_for_user);
-}
-
-int name_service_group(uint32_t gid, char ret[NAME_SERVICE_BYTES])
-{
-	return look_up(&(struct question){ .id = gid, .ret_name = ret }, ask_for_group);
+	return look_up(&(struct question){ .id = id, .ret_name = ret }, is_group ? ask_for_group : ask_for_user);
 }

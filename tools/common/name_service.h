@@ -3,11 +3,12 @@
  * name_service: the names and numbers of users and groups, as this host knows them.
  *
  * Any thread may ask. A directory service may hang, and a call cannot be interrupted. So the keeper asks in a child
- * process, and the agent and paxctl in threads, which they can leave behind.
+ * process, and the agent and paxctl through name_cache.h.
  */
 #ifndef PAXSHM_TOOLS_COMMON_NAME_SERVICE_H
 #define PAXSHM_TOOLS_COMMON_NAME_SERVICE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define NAME_SERVICE_NO_ID UINT32_MAX
@@ -19,8 +20,7 @@
 uint32_t name_service_uid(const char *user);
 uint32_t name_service_gid(const char *group);
 
-/* These store the name, cut to fit. 0; -ENOENT: the number is not known; or another -errno, from the service. */
-int name_service_user(uint32_t uid, char ret[NAME_SERVICE_BYTES]);
-int name_service_group(uint32_t gid, char ret[NAME_SERVICE_BYTES]);
+/* Stores the name, cut to fit. 0; -ENOENT: the number is not known; or another -errno, from the service. */
+int name_service_name(uint32_t id, bool is_group, char ret[NAME_SERVICE_BYTES]);
 
 #endif

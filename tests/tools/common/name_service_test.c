@@ -19,7 +19,7 @@ Test(name_service, finds_a_user_by_name_and_by_number)
 {
 	char name[NAME_SERVICE_BYTES];
 
-	cr_assert_eq(name_service_user(0, name), 0);
+	cr_assert_eq(name_service_name(0, false, name), 0);
 	cr_expect_eq(name_service_uid(name), 0);
 	cr_expect_eq(name_service_uid("no such user"), NAME_SERVICE_NO_ID);
 }

@@ -1,70 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#define _GNU_SOURCE
 #include "tools/paxctl/common/account_names.h"
 
-#include <pthread.h>
+#include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "lib/base/base.h"
-#include "lib/base/clock.h"
+#include "lib/base/number.h"
 #include "lib/base/print.h"
-#include "tools/common/name_service.h"
+#include "tools/common/name_cache.h"
 
 #define USER_PREFIX "user-"
-#define LIMIT_NS NS_PER_S
 
-struct account {
-	struct account *next;
-	uint32_t id;
-	bool is_group;
-	char name[NAME_SERVICE_BYTES]; /* "": not known */
-};
-
-static struct account *accounts; /* cache, because top asks for the same accounts in every sample */
-static uint64_t spent_ns;
-static bool ran_late;
-
-static void *look_up(void *argument)
-{
-	struct account *a = argument;
-
-	(void)(a->is_group ? name_service_group(a->id, a->name) : name_service_user(a->id, a->name));
-	return NULL;
-}
-
-/* Looks the name up in a thread, because a lookup cannot be interrupted. Returns false on a timeout; the thread then
- * still owns `a`, and no further lookup is made. */
-static bool look_up_in_time(struct account *a)
-{
-	uint64_t began_ns = paxshm_deadline_ms(0);
-	struct timespec until = timespec_of(clock_ns(CLOCK_REALTIME) + LIMIT_NS - spent_ns);
-	pthread_t thread;
-
-	if (pthread_create(&thread, NULL, look_up, a))
-		return true; /* the name stays unknown */
-	ran_late = pthread_timedjoin_np(thread, NULL, &until) != 0;
-	if (ran_late)
-		pthread_detach(thread);
-	spent_ns = ran_late ? LIMIT_NS : MIN(spent_ns + paxshm_deadline_ms(0) - began_ns, LIMIT_NS - 1);
-	return !ran_late;
-}
+/* All answers are kept for ever, because top asks for the same accounts in every sample. */
+static struct name_cache cache = { .capacity = UINT_MAX,
+				   .busy_max = 1,
+				   .busy_of_caller_max = 1,
+				   .found_ns = INT64_MAX,
+				   .failed_ns = INT64_MAX,
+				   .wait_ns = NS_PER_S };
 
 static const char *name_of(uint32_t id, bool is_group)
 {
-	struct account *a;
+	struct name_question question = { .id = id, .is_group = is_group };
+	const struct name_answer *answer;
 
-	for (a = accounts; a; a = a->next)
-		if (a->id == id && a->is_group == is_group)
-			return a->name;
-	if (id == PAXSHM_NO_ID || spent_ns == LIMIT_NS || !(a = malloc(sizeof(*a))))
-		return "";
-	*a = (struct account){ .next = accounts, .id = id, .is_group = is_group };
-	if (!look_up_in_time(a))
-		return "";
-	accounts = a;
-	return a->name;
+	if (account_names_ran_late())
+		account_names_forgo();
+	return id == PAXSHM_NO_ID || name_cache_ask(&cache, &question, paxshm_deadline_ms(0), &answer) ? ""
+												       : answer->name;
 }
 
 const char *user_name(uint32_t uid)
@@ -79,12 +43,12 @@ const char *group_name(uint32_t gid)
 
 void account_names_forgo(void)
 {
-	spent_ns = LIMIT_NS;
+	cache.busy_max = 0;
 }
 
 bool account_names_ran_late(void)
 {
-	return ran_late;
+	return !cache.wait_ns;
 }
 
 static const char *after_user_prefix(const char *space)
@@ -100,8 +64,8 @@ static bool has_only_digits(const char *text)
 /* A user name that contains a space is left out, because it would shift the columns of a table. */
 const char *space_with_user(const char *space, char out[SPACE_TEXT])
 {
-	const char *uid = after_user_prefix(space);
-	const char *user = *uid && has_only_digits(uid) ? user_name((uint32_t)strtoul(uid, NULL, 10)) : "";
+	int64_t uid = number_parse(after_user_prefix(space), 0, UINT32_MAX);
+	const char *user = uid < 0 ? "" : user_name((uint32_t)uid);
 
 	if (!*user || strchr(user, ' '))
 		return space;
@@ -123,8 +87,9 @@ const char *space_by_number(const char *space, char out[PAXSHM_NAME_BYTES])
 void space_warn_if_name(const char *space)
 {
 	const char *name = after_user_prefix(space);
-	bool is_unknown = *name && has_only_digits(name) && !*user_name((uint32_t)strtoul(name, NULL, 10));
-	uint32_t uid = is_unknown && spent_ns < LIMIT_NS ? name_service_uid(name) : NAME_SERVICE_NO_ID;
+	int64_t number = number_parse(name, 0, UINT32_MAX);
+	bool is_unknown = *name && has_only_digits(name) && (number < 0 || !*user_name((uint32_t)number));
+	uint32_t uid = is_unknown && cache.busy_max && cache.wait_ns ? name_service_uid(name) : NAME_SERVICE_NO_ID;
 
 	if (uid != NAME_SERVICE_NO_ID)
 		print_error("paxctl: warning: %s means a uid; the user %s has user-%u\n", space, name, uid);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * user_names: turns the space "user-NAME" into "user-UID". The agent does that, not the library: a static program
- * cannot ask a directory service, a container has other accounts, and older libraries get the feature too.
+ * cannot ask a directory service, and a container has other accounts.
  *
  * A directory service may hang, so each name has a thread, and a caller can keep only a few of them busy.
  */
