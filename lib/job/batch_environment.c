@@ -29,14 +29,9 @@ bool batch_means_no(const char *value)
 	return false;
 }
 
-int32_t batch_number_from(const char *text)
-{
-	return (int32_t)number_parse(text, 0, INT32_MAX);
-}
-
 int32_t batch_number(const char *name)
 {
-	return batch_number_from(batch_variable(name));
+	return (int32_t)number_parse(batch_variable(name), 0, INT32_MAX);
 }
 
 struct proc_strings proc_strings_read(pid_t pid, const char *file)

@@ -14,9 +14,8 @@ const char *batch_variable(const char *name);
 /* Whether the value is one of the words that switch a variable off. */
 bool batch_means_no(const char *value);
 
-/* These return -1 for anything but a number from 0 to INT32_MAX. */
+/* Returns -1 for anything but a number from 0 to INT32_MAX. */
 int32_t batch_number(const char *name);
-int32_t batch_number_from(const char *text);
 
 /* What /proc/PID/FILE holds: strings, each with its NUL. The caller frees `bytes`, which is NULL if the file cannot be
  * read. */

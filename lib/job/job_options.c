@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/job/job_options.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
