@@ -156,7 +156,7 @@ int findings_collect(struct findings *f)
 	}
 	for (f->running = NETWORK; f->running < CHECKS && f->verdicts[SHARED] != VERDICT_FAILED; f->running++)
 		if (!run_check(f, f->running) && f->running == COUNTER) {
-			/* The nodes may have different keys, and then these checks would blame the file system by chance. */
+			/* The nodes may have different keys, so these checks could wrongly blame the caches. */
 			skip(f, ABSENT, NEEDS_COUNTER);
 			skip(f, OPEN, NEEDS_COUNTER);
 			f->running = OPEN;
