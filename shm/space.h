@@ -23,9 +23,9 @@
  * voter. */
 struct space_row {
 	char name[NAME_BYTES];
-	uint32_t uid, gid;           /* the user or group that it admits; UINT32_MAX: none */
-	uint32_t flags;              /* SPACE_ */
-	union {                      /* 0 from an agent of 0.2.0 */
+	uint32_t uid, gid; /* the user or group that it admits; UINT32_MAX: none */
+	uint32_t flags;    /* SPACE_ */
+	union {
 		uint32_t generation; /* of a space: see struct space_record */
 		uint32_t spaces_max; /* in the row of the site's own tables: the setting `spaces` */
 	};

@@ -7,7 +7,6 @@
 #ifndef PAXSHM_LIB_BASE_PROTOCOL_H
 #define PAXSHM_LIB_BASE_PROTOCOL_H
 
-#define PROTOCOL 11u /* Releases up to 0.14.0 have 10 in the greeting, and read only five bits in a hello. */
-#define PROTOCOL_TEXT "11"
+#define PROTOCOL 11u
 
 #endif

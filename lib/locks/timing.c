@@ -14,11 +14,6 @@ static const uint64_t bounds_us[HISTOGRAM_BUCKETS] = { 30,      100,      300,  
 
 _Static_assert(PAXSHM_BUCKETS == HISTOGRAM_BUCKETS, "programs see every bucket");
 
-static struct histograms *histograms_of(const struct paxshm_session *s)
-{
-	return arena_histograms(s->arena, s->arena_segment.size, s->tables);
-}
-
 /* ---- counting ---- */
 
 static bool has_exclusive_holder_here(const struct paxshm_session *s, const struct lock_value *value)
@@ -65,9 +60,9 @@ static void histogram_add(struct histogram_words *h, uint64_t us)
 
 void timing_end(struct paxshm_lock_handle *l, int rc)
 {
-	struct histograms *all = histograms_of(l->session);
+	struct histograms *all = arena_histograms(l->session->arena, l->session->tables);
 
-	if (all && (rc == 0 || wait_limit_ended(rc)))
+	if (rc == 0 || wait_limit_ended(rc))
 		histogram_add(l->timing.cold ? &all->cold : &all->wait,
 			      (sys_now_ns() - l->timing.since_ns + NS_PER_US / 2) / NS_PER_US);
 	l->timing = (struct timing){ 0 };
@@ -99,9 +94,7 @@ int paxshm_timings(paxshm_session *s, struct paxshm_timings *ret_timings)
 		return -EINVAL;
 	if (session_poll_ended(s))
 		return -ENOTCONN;
-	const struct histograms *all = histograms_of(s);
-	if (!all)
-		return -ENOSYS;
+	const struct histograms *all = arena_histograms(s->arena, s->tables);
 
 	*ret_timings = (struct paxshm_timings){ .size = sizeof(*ret_timings) };
 	memcpy(ret_timings->bounds_us, bounds_us, sizeof(bounds_us));

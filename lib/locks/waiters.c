@@ -12,7 +12,7 @@
 static void add_waiter(struct answers *l, struct paxshm_waiter *w)
 {
 	w->size = sizeof(*w);
-	answers_add(l, w, w->size);
+	answers_add(l, w, sizeof(*w));
 }
 
 #define TRIES 100u

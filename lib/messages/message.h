@@ -14,7 +14,7 @@ struct paxshm_name;
 struct paxshm_session;
 
 struct messaging {           /* under the session's mutex */
-	struct mailbox *box; /* NULL: the agent or the session has none */
+	struct mailbox *box; /* NULL: the session has no slot */
 	uint64_t number;     /* of the last message */
 	uint32_t told;       /* the mailbox's `put` at the last PAXSHM_EVENT_MAIL */
 	uint32_t sleeps;     /* atomic: the number of waits that will skip spinning */

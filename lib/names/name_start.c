@@ -148,7 +148,7 @@ int name_start_begin(struct name_start *start, struct paxshm_session *s, const s
 int name_start_await(struct name_start *start, struct wait_limit wait_limit)
 {
 	struct pollfd p = { .fd = start->told, .events = POLLIN };
-	int32_t told[2] = { 0 }; /* see tools/paxctl/commands/ensure.c; until 0.8.0, paxctl wrote only one number */
+	int32_t told[2] = { 0 }; /* see tools/paxctl/commands/ensure.c */
 	int rc = 0;
 
 	while (rc == 0) {
@@ -160,7 +160,7 @@ int name_start_await(struct name_start *start, struct wait_limit wait_limit)
 			*wait_limit.interrupted = true;
 		rc = wait_limit_over(wait_limit);
 	}
-	if (rc == 0 && read(start->told, told, sizeof(told)) < (ssize_t)sizeof(told[0]))
+	if (rc == 0 && read(start->told, told, sizeof(told)) != sizeof(told))
 		rc = -EIO;
 	if (rc == 0)
 		rc = told[1] ? NAME_NO_PROCESS : told[0] > 0 ? -ECHILD : told[0];

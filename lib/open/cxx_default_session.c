@@ -8,10 +8,6 @@
  *   opener    the process in which a thread is opening a default session. A thread takes its binary's `opener` first
  *   settings  a hash of the flags and environment with which `session` was opened. It is stored before `session`
  *
- * The inline variables themselves must not be exported instead. A plugin of an earlier release would then find the
- * program's session open, and its join() or throw_on_deadlock() would throw.
- *
- * Compatibility: stays, with this size and layout, because programs contain copy relocations of it. The
- * definition is weak, so that such a program also starts with an older library.
+ * Its size and layout must not change, because linked programs contain copy relocations of it.
  */
 __attribute__((weak, visibility("default"), aligned(8))) char paxshm_cxx_state[16] = { 0 };

@@ -36,9 +36,6 @@ static int ask(struct paxshm_session *s, struct ring_request *request, const str
 
 	for (unsigned turn = 0;; turn++) {
 		struct timespec nap = { .tv_nsec = NAP_FIRST_NS << MIN(turn, NAP_DOUBLINGS) };
-
-		if (!s->slot) /* it has no ring */
-			return -ENOSYS;
 		int rc = call_run_long(s, request, process, sizeof(*process), limit, ret);
 
 		if (rc)

@@ -151,12 +151,11 @@ int paxshm_era(paxshm_session *s, struct paxshm_era *ret_era)
 {
 	s = absent_follow(s);
 	int rc = check_call(s, ret_era, sizeof(*ret_era));
-	const struct names *n = rc ? NULL : tables_names(s->tables);
 
 	if (rc)
 		return rc;
-	if (!atom_load_acquire(&n->era.since_ns))
-		return -ENOSYS;
+	const struct names *n = tables_names(s->tables);
+
 	*ret_era = (struct paxshm_era){
 		.size = sizeof(*ret_era),
 		.era = atom_load_relaxed(&s->tables->agreed.era),
@@ -171,12 +170,13 @@ int paxshm_next_voters(paxshm_session *s, struct paxshm_next *ret_next)
 {
 	s = absent_follow(s);
 	int rc = check_call(s, ret_next, sizeof(*ret_next));
-	const struct names *n = rc ? NULL : tables_names(s->tables);
 	struct paxshm_next out = { .size = sizeof(out) };
 	uint32_t waits_for;
 
 	if (rc)
 		return rc;
+	const struct names *n = tables_names(s->tables);
+
 	for (unsigned i = 0; i < ARRAY_LEN(out.voters); i++)
 		out.voters[i] = atom_load_relaxed(&n->voters.next[i]);
 	waits_for = atom_load_relaxed(&n->voters.waits_for);

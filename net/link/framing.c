@@ -46,6 +46,8 @@ static void take_frame(struct links *ls, struct connection *c, const unsigned ch
 /* Closes a connection whose bytes are no valid frame, and reports the likely cause. */
 static void no_frame(struct links *ls, struct connection *c, int error, const unsigned char *header, uint64_t now_ns)
 {
+	if (error == -EPROTO && c->phase == GREETING && !c->dialled) /* so that the peer can name the cause, too */
+		link_send_refusal(ls, c, false);
 	if (error == -ENOMEM)
 		end(ls, c, now_ns, "%s: out of memory", c->address);
 	else if (c->dialled && c->phase == GREETING && header[0] == tls_required_alert[0])

@@ -32,8 +32,7 @@ static void say_now(struct links *ls, struct connection *c, const unsigned char 
 		link_push(c);
 }
 
-/* Sends a hello that refuses the connection. With `explain`, our settings follow it. */
-static void send_refusal(struct links *ls, struct connection *c, bool explain)
+void link_send_refusal(struct links *ls, struct connection *c, bool explain)
 {
 	unsigned char frames[WIRE_HELLO_SIZE + WIRE_SETTINGS_MAX];
 	struct wire_hello hello = ls->config.hello;
@@ -59,7 +58,7 @@ static void send_settings(struct links *ls, struct connection *c)
 static void explain(struct links *ls, struct connection *c, uint64_t now_ns)
 {
 	if (!c->dialled)
-		send_refusal(ls, c, true);
+		link_send_refusal(ls, c, true);
 	c->phase = EXPLAINING;
 	c->end = DIAL_REFUSED;
 	c->deadline_ns = now_ns + EXPLAIN_MS * NS_PER_MS;
@@ -77,7 +76,7 @@ void link_unexplained(struct links *ls, struct connection *c, uint64_t now_ns)
 
 /*
  * Handles the peer's settings. If only the lists of voters differ, the hosts may still link, and each sends a second
- * hello. An older release closes the connection instead.
+ * hello.
  */
 static void explained(struct links *ls, struct connection *c, const unsigned char *frame, size_t len, uint64_t now_ns)
 {
@@ -123,7 +122,7 @@ static bool crosses(const struct links *ls, const struct connection *c, const st
 static void end_misfit(struct links *ls, struct connection *c, const struct peer *p, const char *wrong, uint64_t now_ns)
 {
 	if (!c->dialled)
-		send_refusal(ls, c, false);
+		link_send_refusal(ls, c, false);
 	c->id_in_use = c->dialled && wrong == LINK_ID_IN_USE;
 	if (c->id_in_use)
 		c->end = DIAL_REFUSED;
@@ -264,7 +263,7 @@ void link_welcome(struct links *ls, struct connection *c, uint64_t now_ns)
 	if (crosses(ls, c, p, now_ns)) {
 		p->connection->crossed = true;
 		c->end = DIAL_DECLINED;
-		send_refusal(ls, c, false);
+		link_send_refusal(ls, c, false);
 		end(ls, c, now_ns, "%s: this host opens the connection to that peer itself", c->address);
 	} else if (!c->dialled && !c->explained && !link_send_hello(ls, c, c->hello.from)) {
 		end(ls, c, now_ns, "%s: out of memory", c->address);

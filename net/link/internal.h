@@ -203,6 +203,8 @@ struct peer *link_admit(struct links *ls, const struct wire_hello *hello, bool h
 
 /* Queues our hello to a host. False: out of memory. */
 bool link_send_hello(struct links *ls, struct connection *c, uint16_t to);
+/* Sends a hello that refuses the connection. With `explain`, our settings follow it. */
+void link_send_refusal(struct links *ls, struct connection *c, bool explain);
 /* Ends a connection that is EXPLAINING. */
 void link_unexplained(struct links *ls, struct connection *c, uint64_t now_ns);
 /* These two answer a compatible hello. */

@@ -6,7 +6,7 @@
 #define PAUSE_MIN_NS (5 * NS_PER_MS)
 #define PAUSE_MAX_NS NS_PER_S
 #define SETTLED_NS (100 * NS_PER_MS)    /* a link that lived that long is dialled again at once */
-#define DECLINED_MAX_NS (60 * NS_PER_S) /* longest pause after a declined dial, which older releases log each time */
+#define DECLINED_MAX_NS (60 * NS_PER_S) /* longest pause after a declined dial */
 
 void dial_begin(struct dial *d, const struct link_peer *peer, uint64_t reverse_ns, uint64_t now_ns)
 {

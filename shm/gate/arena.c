@@ -19,7 +19,7 @@ static uint64_t histograms_at(uint32_t n_gates, uint32_t n_records)
 	return records_at(n_gates) + (n_records + 1ull) * sizeof(struct gate_record);
 }
 
-/* The size in the header. All builds of this layout version demand the same one, and accept a larger segment. */
+/* The size in the header, which does not include the histograms. */
 static uint64_t header_size(const struct tables *t)
 {
 	return align_up(histograms_at(t->n_gates, t->n_records), 4096);
@@ -30,11 +30,9 @@ uint64_t arena_size(uint32_t n_gates, uint32_t n_records)
 	return align_up(histograms_at(n_gates, n_records) + sizeof(struct histograms), 4096);
 }
 
-struct histograms *arena_histograms(struct arena *a, uint64_t size, const struct tables *t)
+struct histograms *arena_histograms(struct arena *a, const struct tables *t)
 {
-	uint64_t at = histograms_at(t->n_gates, t->n_records);
-
-	return at + sizeof(struct histograms) <= size ? (struct histograms *)((char *)a + at) : NULL;
+	return (struct histograms *)((char *)a + histograms_at(t->n_gates, t->n_records));
 }
 
 struct gate_view arena_view(struct arena *a, const struct tables *t)
@@ -70,6 +68,8 @@ void arena_format(struct arena *a, const struct tables *t)
 
 const char *arena_verify(const struct arena *a, uint64_t size, const struct tables *t)
 {
+	if (size < arena_size(t->n_gates, t->n_records))
+		return "the segment is too small";
 	const char *wrong = header_verify(&a->segment, SEGMENT_ARENA, header_size(t), size);
 
 	if (!wrong && (a->n_gates != t->n_gates || a->n_records != t->n_records))

@@ -20,9 +20,7 @@ void arena_write_header(struct arena *a, const struct tables *t);
 const char *arena_verify(const struct arena *a, uint64_t size, const struct tables *t);
 /* Returns pointers to the gates and records of a verified arena, and to their data in the tables. */
 struct gate_view arena_view(struct arena *a, const struct tables *t);
-/* The histograms in a verified arena of `size` bytes. In an arena that an earlier build made they use the rest of the
- * last page; NULL if that is too short. */
-struct histograms *arena_histograms(struct arena *a, uint64_t size, const struct tables *t);
+struct histograms *arena_histograms(struct arena *a, const struct tables *t);
 
 /* ---- doorbells, session side ---- */
 

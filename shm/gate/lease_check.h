@@ -26,7 +26,7 @@
 #define LEASE_TICKS_NS 100000000ull /* ten ticks of the slowest timer */
 #define LEASE_SECOND_NS (NS_PER_S + 2 * LEASE_GAP_NS)
 
-/* `quorum` in the tables. Older libraries only compare it with 0. */
+/* `quorum` in the tables. */
 enum {
 	QUORUM_NONE,
 	QUORUM_STANDS,

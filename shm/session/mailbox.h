@@ -88,7 +88,7 @@ struct message_slot { /* of a message that waits */
 struct mailbox {
 	uint32_t put;                /* messages stored so far; the agent writes */
 	uint32_t end;                /* the end of the newest message in `storage` */
-	uint32_t reply_errors;       /* tables.agent_starts of the last agent that reads message_request.error */
+	uint32_t reply_errors;       /* see carry_over() in the agent */
 	_Alignas(64) uint32_t taken; /* messages taken so far; the session writes */
 	uint32_t receives;           /* the program has asked for messages */
 	uint32_t watched;            /* 1: the next message shall make paxshm_fd() readable; the agent sets it to 0 */
@@ -190,10 +190,9 @@ static inline enum message_state message_state(uint64_t word)
 /* Bytes of the segment that every session needs. */
 #define MESSAGE_SEGMENT_FIRST (sizeof(struct session_rings) + offsetof(struct mailbox, storage))
 
-/* The mailbox behind these rings; NULL: the segment is that of an agent without messages. */
-static inline struct mailbox *mailbox_behind(struct session_rings *rings, uint64_t segment_size)
+static inline struct mailbox *mailbox_behind(struct session_rings *rings)
 {
-	return segment_size >= MESSAGE_SEGMENT ? (struct mailbox *)(rings + 1) : NULL;
+	return (struct mailbox *)(rings + 1);
 }
 
 static inline uint32_t mailbox_waiting(const struct mailbox *m)

@@ -10,6 +10,7 @@
 #include "lib/base/base.h"
 #include "shm/atom.h"
 #include "shm/segment_header.h"
+#include "shm/session/mailbox.h"
 
 _Static_assert((RING_REQUESTS & (RING_REQUESTS - 1)) == 0, "counts wrap");
 _Static_assert((RING_CALLS & (RING_CALLS - 1)) == 0, "counts wrap");
@@ -27,6 +28,8 @@ void rings_format(struct session_rings *r, uint32_t slot, uint64_t incarnation)
 
 const char *rings_verify(const struct session_rings *r, uint64_t size)
 {
+	if (size < MESSAGE_SEGMENT)
+		return "the segment is too small";
 	const char *wrong = header_verify(&r->segment, SEGMENT_SESSION, sizeof(*r), size);
 
 	if (!wrong && (r->slot == 0 || r->slot > SESSIONS_MAX))

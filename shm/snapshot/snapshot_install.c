@@ -141,7 +141,6 @@ void snapshot_install_begin(struct snapshot_install *i, struct tables *t, const 
 {
 	struct names *n = tables_names(t);
 
-	ASSERT(n);
 	*i = (struct snapshot_install){ .locks = t };
 	ASSERT(!snapshot_open_parts(t, bytes, len, &i->parts));
 	atom_store_seq_cst(&t->ready, 0);

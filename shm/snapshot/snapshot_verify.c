@@ -129,7 +129,7 @@ static const char *check_queue(const struct tables *t, const struct snapshot_vie
 			return wrong;
 		if (w.delegation || !lock_access_valid(w.mode, w.base))
 			return "queue entry of a holder, or of no mode";
-		if (w.mode != LOCK_MODE_EX && !tables_names(t)) /* t is the table of names */
+		if (w.mode != LOCK_MODE_EX && !t->segment.names_at) /* t is the table of names */
 			return "a host waits to share a name";
 		last = at;
 		at = w.next;

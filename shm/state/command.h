@@ -58,7 +58,7 @@ enum command_kind {
 #define COMMAND_NEXT 4u     /* STOP: the next waiter takes over */
 #define COMMAND_PUBLISH 8u  /* ACQUIRE of a name: with a report, which is published if the name is granted at once */
 #define COMMAND_LIMIT 16u   /* ACQUIRE of a lock: with a limit, for a permit of a semaphore; LEVEL_PERMITS */
-#define COMMAND_DISMISS 32u /* STOP without NEXT: the waiting hosts leave the queue; set by the leader; LEVEL_EXPIRY */
+#define COMMAND_DISMISS 32u /* STOP without NEXT: the waiting hosts leave the queue; LEVEL_EXPIRY */
 
 struct command {
 	uint8_t kind;

@@ -100,17 +100,10 @@ static inline struct claim_row *tables_claim(const struct tables *t, uint32_t i)
 	return (struct claim_row *)((char *)t + t->claims_at) + i;
 }
 
-/* The names behind a lock table; NULL for the table of names itself. */
+/* The names behind a lock table. */
 static inline struct names *tables_names(const struct tables *t)
 {
-	return t->segment.names_at ? (struct names *)((char *)t + t->segment.names_at) : NULL;
-}
-
-/* Returns the words of enum host_counter, or NULL in the memory of an agent without names. The names' table has no
- * gates, so no build uses its terms and slots, which take a cache line each. An older agent leaves them unchanged. */
-static inline uint64_t *tables_counters(const struct tables *t)
-{
-	return tables_names(t) ? (uint64_t *)tables_terms(&tables_names(t)->table, 0) : NULL;
+	return (struct names *)((char *)t + t->segment.names_at);
 }
 
 static inline uint32_t *tables_unheard(const struct tables *t, uint32_t host)

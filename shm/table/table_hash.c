@@ -99,5 +99,5 @@ uint64_t tables_hash(const struct tables *t)
 	const struct names *n = tables_names(t);
 	uint64_t h = hash_table(t);
 
-	return n && n->table.agreed.rows_high ? hash_published(n, hash_mix(h ^ hash_table(&n->table))) : h;
+	return n->table.agreed.rows_high ? hash_published(n, hash_mix(h ^ hash_table(&n->table))) : h;
 }

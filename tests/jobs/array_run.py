@@ -69,9 +69,8 @@ def submit(options: argparse.Namespace, rng: random.Random) -> str:
     with open("plan", "w") as plan:
         for i in range(options.tasks):
             kind = "flock" if options.way == "flock" else KINDS[i % len(KINDS)]
-            is_old = options.old_build and (i + i // len(KINDS)) % 2  # half of the tasks of each kind
             seconds = rng.uniform(0, 0.8), rng.uniform(0.1, 0.6), rng.uniform(0, 0.8)
-            print(kind, options.old_build if is_old else options.build, *(f"{s:.2f}" for s in seconds), file=plan)
+            print(kind, options.build, *(f"{s:.2f}" for s in seconds), file=plan)
     output_of("as-user", "sh", "-c", "touch events cancelling && echo 0 >counter")
     return output_of("as-user", "env", f"PAXSHM_POOL={os.getcwd()}/pool", "sbatch", "--parsable", "--output=output",
                      "--open-mode=append", f"--array=1-{options.tasks}%{WIDTH}", "/run/nodes/bin/task")
@@ -172,8 +171,6 @@ def failures(options: argparse.Namespace, states: Dict[int, str], steps: Steps) 
         yield "a cancelled holder has finished its work"
     if options.way == "pool" and count_in_log("journal.restored") < options.tasks // 10:
         yield "the voter has hardly moved"
-    if options.old_build:  # its voters wait for the lease of a cancelled waiter
-        return
     yield from lost_grants(steps)
     if not options.holders:  # a cancelled holder also keeps the name of its node's starter for a lease
         yield from (f"paxctl exec has failed in task {task}" for task in tasks_with(steps, "exec-failed"))
@@ -187,7 +184,6 @@ def main() -> None:
     parser.add_argument("--waiters", type=int, required=True, help="how many tasks are cancelled while they wait")
     parser.add_argument("--holders", type=int, default=0, help="how many are cancelled while they hold the lock")
     parser.add_argument("--build", required=True)
-    parser.add_argument("--old-build", help="every second task runs this build")
     options = parser.parse_args()
 
     states = run(options)

@@ -17,6 +17,7 @@
 #include "shm/gate/arena.h"
 #include "shm/gate/gate.h"
 #include "shm/segment.h"
+#include "shm/session/mailbox.h"
 #include "shm/session/ring.h"
 #include "shm/state/lock_table.h"
 #include "shm/sys.h"
@@ -45,7 +46,7 @@ static inline struct plain_host *plain_host_new(void)
 	cr_assert(h);
 	cr_assert_eq(segment_create(&tables, "tables", tables_size(&capacity)), 0);
 	cr_assert_eq(segment_create(&arena, "arena", arena_size(capacity.gates, tables_records(&capacity))), 0);
-	cr_assert_eq(segment_create(&rings, "rings", sizeof(struct session_rings)), 0);
+	cr_assert_eq(segment_create(&rings, "rings", MESSAGE_SEGMENT), 0);
 	struct tables *t = tables.at;
 	struct arena *a = arena.at;
 

@@ -64,7 +64,7 @@ class Hook(TestCase):
         code = "import filelock; filelock.FileLock('a.lock').acquire()"
         path = self.in_job("printenv", "PYTHONPATH").strip()
         self.assertIn("NoAgent", self.shown(self.python, "-c", code, status=1, PYTHONPATH=path))
-        self.write("paxshm/__init__.py", "")  # fakes release 0.2.0, which has no FileLock
+        self.write("paxshm/__init__.py", "")  # a package of that name without FileLock
         self.assertEqual(self.in_job(self.python, "-c", code), "")
         self.assertRegex(self.in_job(self.python, "-c", "import paxshm;" + code, status=1), "RuntimeError: .* pip")
 

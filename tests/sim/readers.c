@@ -41,7 +41,7 @@ bool readers_acquire(struct sim *s, struct client *c, struct thread *t)
 {
 	int gate = gate_of_key(s, c, t);
 
-	/* Ask the agent for a permit, without a known gate, and in every third program, as an old library does. */
+	/* Ask the agent for a permit, without a known gate, and in every third program, to cover both paths. */
 	if (t->sharing.limit || gate <= 0 || c->id % 3 == 0)
 		return false;
 	t->state = THREAD_JOINS;

@@ -1,25 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/sim.h"
 
-/* In one seed of eight no host knows the frame, and in another one every second host does not. */
-static bool ignores_recalls(const struct sim *s, uint16_t host)
-{
-	return s->options.seed % 8 == 0 || (s->options.seed % 8 == 1 && host % 2);
-}
-
-bool recalls_sent(struct sim *s, uint16_t leader, const struct agent_action *send)
+void recalls_sent(struct sim *s, uint16_t leader, const struct agent_action *send)
 {
 	struct reader r = reader_on((const unsigned char *)send->bytes + WIRE_HEADER + 1, send->len - WIRE_HEADER - 1);
 	struct command c;
 
 	CHECK(s, command_decode(&r, &c) && c.kind == COMMAND_ACQUIRE, "a RECALL contains no ACQUIRE");
-	if (ignores_recalls(s, send->to)) {
-		sim_mark(s, MARK_RECALL_DROPPED);
-		return false;
-	}
 	s->key[sim_key(s, c.key, c.key_len)].recalled[c.host] = c.number;
 	fault_recalled(s, leader, send->to, c.host);
-	return true;
 }
 
 static enum mark outcome(const struct sim *s, const struct key *k, const struct command *release)

@@ -12,8 +12,8 @@
 struct sim;
 struct key;
 
-/* Notes a RECALL frame. Returns false if it is to be dropped. */
-bool recalls_sent(struct sim *s, uint16_t leader, const struct agent_action *send);
+/* Notes a RECALL frame. */
+void recalls_sent(struct sim *s, uint16_t leader, const struct agent_action *send);
 
 /* Is called before the reference model applies an exclusive RELEASE. */
 void recalls_released(struct sim *s, struct key *k, const struct command *release);

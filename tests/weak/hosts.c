@@ -168,7 +168,7 @@ static struct agent_event session_event(enum agent_event_kind kind, const struct
 	return (struct agent_event){ .kind = kind,
 				     .slot = p->pid % PIDS_EACH,
 				     .rings = p->rings,
-				     .mailbox = mailbox_behind(p->rings, MESSAGE_SEGMENT),
+				     .mailbox = mailbox_behind(p->rings),
 				     .identity = { .pid = p->pid, .start = program_start_time(p->pid) } };
 }
 

@@ -37,8 +37,8 @@ enum space_order_result {
 	ORDER_NOT_ALLOWED,
 	ORDER_NO_SPACE,
 	ORDER_NO_MAJORITY,
-	ORDER_TOO_OLD, /* an agent is too old for this order */
-	ORDER_REFUSED, /* for another reason */
+	ORDER_UNSUPPORTED, /* the order is unknown, or a voter keeps no ledger */
+	ORDER_REFUSED,     /* for another reason */
 };
 
 struct space_order_entry {

@@ -4,7 +4,7 @@
 
 #include "lib/python/extension/session.h"
 
-#define JOB_MS 2000u /* an agent that is too old to know jobs never answers */
+#define JOB_MS 2000u /* the holder's host may be dead, and then never answers */
 
 /* Returns the fields of Holder, or None. */
 static PyObject *status_holder(PyObject *Py_UNUSED(module), PyObject *name)

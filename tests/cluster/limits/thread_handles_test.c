@@ -205,7 +205,7 @@ static bool has_waiter(const char *key)
 	return paxshm_look(session, key, strlen(key), &info) == 0 && info.waiters;
 }
 
-/* paxshm(7) does not allow this call in a signal handler, but programs of 0.10.0 could make it. */
+/* paxshm(7) does not allow this call in a signal handler, but it has always worked. */
 Test(thread_handles, a_call_for_another_key_during_a_wait_leaves_the_waiting_handle_active)
 {
 	struct keys keys = { 0, 2 * IDLE_SHARED };

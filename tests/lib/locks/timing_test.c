@@ -118,7 +118,7 @@ Test(timing, names_are_not_counted)
 
 Test(timing, buckets_are_cumulative_and_their_bounds_rise)
 {
-	struct histograms *words = arena_histograms(testbed.arena, testbed.arena_segment.size, testbed.tables);
+	struct histograms *words = arena_histograms(testbed.arena, testbed.tables);
 
 	for (unsigned i = 0; i < HISTOGRAM_BUCKETS; i++)
 		words->cold.buckets[i] = 2;
@@ -129,18 +129,6 @@ Test(timing, buckets_are_cumulative_and_their_bounds_rise)
 	}
 	cr_expect_eq(t.cold.count, t.cold.buckets[PAXSHM_BUCKETS - 1]);
 	cr_expect_eq(t.bounds_us[PAXSHM_BUCKETS - 1], UINT64_MAX);
-}
-
-Test(timing, locks_work_in_an_arena_without_room_for_histograms)
-{
-	struct paxshm_timings t = PAXSHM_INIT(t);
-	uint64_t size = ours->arena_segment.size;
-
-	ours->arena_segment.size = (char *)arena_histograms(ours->arena, size, ours->tables) - (char *)ours->arena;
-	warm(ours);
-	cr_expect_eq(paxshm_timings(ours, &t), -ENOSYS);
-	ours->arena_segment.size = size;
-	expect_counts(0, 0);
 }
 
 Test(timing, bad_arguments_are_refused)

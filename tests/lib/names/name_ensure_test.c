@@ -84,7 +84,7 @@ static struct paxshm_name name_of(const char *key, const struct paxshm_child *ch
 
 static void say(int32_t word)
 {
-	put("say", &word, sizeof(word), 0600);
+	put("say", (int32_t[]){ word, 0 }, 2 * sizeof(word), 0600);
 }
 
 /* Waits until the fake paxctl is called, registers the name "n" on host beta, and lets the script report success. */

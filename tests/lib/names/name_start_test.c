@@ -25,7 +25,8 @@ static void write_paxctl(const char *test)
 	cr_assert(mkdtemp(folder));
 	snprintf(file, sizeof(file), "%s/paxctl", folder);
 	int fd = open(file, O_CREAT | O_WRONLY | O_CLOEXEC, 0700);
-	int len = snprintf(text, sizeof(text), "#!/bin/sh\nif %s; then printf '\\0\\0\\0\\0' >&3; fi\n", test);
+	int len = snprintf(text, sizeof(text), "#!/bin/sh\nif %s; then printf '\\0\\0\\0\\0\\0\\0\\0\\0' >&3; fi\n",
+			   test);
 	cr_assert_eq(write(fd, text, (size_t)len), len);
 	close(fd);
 }

@@ -235,8 +235,8 @@ EACH_ENGINE(knocks_in_vain_are_no_news_and_go_on)
 	end_nodes();
 }
 
-/* An older agent refuses and logs connections from a host that it should dial. So node_a must not retry soon. */
-EACH_ENGINE(an_agent_that_knows_no_knocking_is_let_alone)
+/* A peer that declines a connection because it dials this host itself is not dialled again soon. */
+EACH_ENGINE(a_peer_that_declines_is_let_alone)
 {
 	struct wire_hello hello = good_hello();
 	int fd;
@@ -257,7 +257,7 @@ EACH_ENGINE(an_agent_that_knows_no_knocking_is_let_alone)
 	cr_assert_eq(fcntl(node_b.config.listen_fd, F_SETFL, O_NONBLOCK), 0);
 	cr_expect_lt(accept(node_b.config.listen_fd, NULL, NULL), 0, "for a while");
 
-	/* The older agent can still dial node_a as usual. */
+	/* The peer can still dial node_a as usual. */
 	fd = connect_bare(&node_a);
 	hello.to = 1;
 	write_hello(fd, &hello);

@@ -342,7 +342,6 @@ Test(transport_rdma, a_host_that_wants_no_rdma_gets_none)
 	end_nodes();
 }
 
-/* An unencrypted link may lead to an old agent, which must not get RDMA frames that it does not know. */
 Test(transport_rdma, a_plain_link_stays_with_tcp)
 {
 	fake_verbs_use();

@@ -89,7 +89,7 @@ Test(arena, verify_refuses_what_does_not_go_with_the_tables)
 }
 
 /* With 1 to 64 gates, the records end at every possible offset within a page. */
-Test(arena, the_histograms_fit_behind_the_records_and_the_header_has_the_size_of_earlier_builds)
+Test(arena, the_histograms_fit_behind_the_records_and_the_size_in_the_header_omits_them)
 {
 	struct tables *t = tables_with_gates();
 	unsigned without_room = 0;
@@ -98,14 +98,13 @@ Test(arena, the_histograms_fit_behind_the_records_and_the_header_has_the_size_of
 		struct arena *a = arena_new(t);
 		struct gate_view v = arena_view(a, t);
 		char *end = (char *)(v.records + v.n_records + 1);
-		uint64_t size = arena_size(t->n_gates, t->n_records), earlier = align_up(end - (char *)a, 4096);
+		uint64_t size = arena_size(t->n_gates, t->n_records), stated = align_up(end - (char *)a, 4096);
 
-		cr_assert_eq(a->segment.size, earlier);
-		cr_assert_null(arena_verify(a, earlier, t));
-		cr_assert_eq((char *)arena_histograms(a, size, t), end);
+		cr_assert_eq(a->segment.size, stated);
+		cr_assert_eq(arena_verify(a, stated, t) != NULL, size > stated);
+		cr_assert_eq((char *)arena_histograms(a, t), end);
 		cr_assert_leq(end + sizeof(struct histograms), (char *)a + size);
-		cr_assert_eq(arena_histograms(a, earlier, t) == NULL, size > earlier);
-		without_room += size > earlier;
+		without_room += size > stated;
 		free(a);
 	}
 	cr_assert_eq(without_room, 4);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests a session's rings: entries arrive whole and in order, and invalid ones are refused. */
+#include "shm/session/mailbox.h"
 #include "shm/session/ring.h"
 
 #include <criterion/criterion.h>
@@ -32,8 +33,8 @@ Test(ring, formatted_rings_are_verified)
 {
 	struct session_rings *r = rings_new();
 
-	cr_assert_null(rings_verify(r, sizeof(*r)));
-	cr_assert_null(rings_verify(r, sizeof(*r) + 4096));
+	cr_assert_null(rings_verify(r, MESSAGE_SEGMENT));
+	cr_assert_null(rings_verify(r, MESSAGE_SEGMENT + 4096));
 	cr_assert_eq(r->slot, 3);
 	cr_assert_eq(r->incarnation, 77);
 	free(r);
@@ -43,7 +44,7 @@ Test(ring, formatted_rings_are_verified)
 	do { \
 		struct session_rings *r = rings_new(); \
 		change; \
-		cr_assert_not_null(rings_verify(r, sizeof(*r)), #change); \
+		cr_assert_not_null(rings_verify(r, MESSAGE_SEGMENT), #change); \
 		free(r); \
 	} while (0)
 
@@ -51,7 +52,7 @@ Test(ring, verify_refuses_what_does_not_fit)
 {
 	struct session_rings *whole = rings_new();
 
-	cr_assert_not_null(rings_verify(whole, sizeof(*whole) - 1));
+	cr_assert_not_null(rings_verify(whole, MESSAGE_SEGMENT - 1));
 	refuses(r->segment.magic = 0);
 	refuses(r->segment.version++);
 	refuses(r->segment.kind = SEGMENT_TABLES);

@@ -327,7 +327,7 @@ const char *table_check(const struct tables *t)
 		wrong = check_free_waits(t, &waits);
 	if (!wrong)
 		wrong = check_died(t);
-	if (!wrong && tables_names(t))
+	if (!wrong && t->segment.names_at)
 		wrong = check_names(tables_names(t));
 	return wrong;
 }

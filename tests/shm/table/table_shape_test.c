@@ -116,15 +116,3 @@ Test(table_shape, verify_refuses_anything_that_does_not_fit)
 	refuses(tables_names(t)->addresses_at = 0);
 	refuses(tables_names(t)->n_addresses++);
 }
-
-Test(table_shape, the_counters_begin_at_0_and_overlap_nothing_that_is_used)
-{
-	struct space s = space_new();
-	const struct tables *names = &tables_names(s.t)->table;
-	uint64_t *counters = tables_counters(s.t), zeros[HOST_COUNTERS_MAX] = { 0 };
-
-	cr_assert_arr_eq(counters, zeros, sizeof(zeros));
-	cr_assert_geq((char *)counters, (char *)tables_host(names, HOSTS_MAX));
-	cr_assert_leq((char *)(counters + HOST_COUNTERS_MAX), (char *)tables_session(names, 0));
-	cr_assert(!names->n_gates && !names->n_records);
-}

@@ -219,7 +219,7 @@ static inline void start_agent(struct host *h)
 			step(h, (struct agent_event){ .kind = AGENT_SESSION_MAP,
 						      .slot = slot,
 						      .rings = h->rings[slot],
-						      .mailbox = mailbox_behind(h->rings[slot], MESSAGE_SEGMENT) });
+						      .mailbox = mailbox_behind(h->rings[slot]) });
 }
 
 static inline void link_to(struct host *h, uint16_t other)
@@ -416,7 +416,7 @@ static inline uint32_t open_session_of(struct host *h, struct session_identity i
 	step(h, (struct agent_event){ .kind = AGENT_SESSION_OPEN,
 				      .slot = slot,
 				      .rings = h->rings[slot],
-				      .mailbox = mailbox_behind(h->rings[slot], MESSAGE_SEGMENT),
+				      .mailbox = mailbox_behind(h->rings[slot]),
 				      .identity = identity });
 	return slot;
 }
@@ -444,7 +444,7 @@ static inline struct ring_request make_request(uint32_t op, uint32_t call, const
 static inline const struct message_place *post_to_holder(struct host *h, uint32_t slot, const char *key)
 {
 	struct ring_request r = make_request(REQUEST_MESSAGE, CALL_NONE, key, 0);
-	struct mailbox *box = mailbox_behind(h->rings[slot], MESSAGE_SEGMENT);
+	struct mailbox *box = mailbox_behind(h->rings[slot]);
 	static uint64_t number;
 	struct message_request m = { .to = MESSAGE_TO_HOLDER, .call = message_call(h->config.self, slot, 0, ++number) };
 

@@ -62,7 +62,7 @@ int command_count(int argc, char **argv, struct common *common)
 		.doc = "Prints the value of the counter KEY and adds 1 to it, so no two callers get the same number. "
 		       "Create the counter with paxctl value KEY 0.\v"
 		       "Exit status: 1 the wait timed out; 64 usage; 65 the value is not a number, or the sum is too "
-		       "large; 66 the key has no value; 69 no agent, or one that is too old; 70 the number was lost; "
+		       "large; 66 the key has no value; 69 no agent; 70 the number was lost; "
 		       "71 another error; 75 no quorum.",
 		.children = common_json_children,
 	};

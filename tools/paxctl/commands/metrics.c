@@ -88,7 +88,7 @@ static int read_sample(paxshm_session *s, const struct paxshm_space_info *info, 
 		rc = tables_count_value_cells(s, &m.state);
 	if (rc < 0)
 		return rc;
-	(void)paxshm_name_room(s, &m.state.names); /* an agent without names has room for none */
+	(void)paxshm_name_room(s, &m.state.names);
 	if (paxshm_era(s, &m.era) < 0)
 		m.era.size = 0;
 	if (paxshm_timings(s, &m.timings) < 0)

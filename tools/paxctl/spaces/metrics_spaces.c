@@ -45,10 +45,10 @@ int read_space_metrics(paxshm_session *s, struct space_state *space)
 	space->timings.size = sizeof(space->timings);
 	int rc = paxshm_timings(s, &space->timings);
 
-	if (rc < 0)
+	if (rc < 0) {
 		space->timings.size = 0;
-	if (rc < 0 && rc != -ENOSYS)
 		return rc;
+	}
 	return space_is_site(space) ? 0 : tables_count_value_cells(s, space);
 }
 

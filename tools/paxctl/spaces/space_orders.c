@@ -74,7 +74,7 @@ static int status_of(uint32_t result)
 	case ORDER_DONE: return 0;
 	case ORDER_NO_SPACE: return EXIT_NO_VALUE;
 	case ORDER_NO_MAJORITY: return EXIT_NO_QUORUM;
-	case ORDER_TOO_OLD: return EXIT_NO_AGENT;
+	case ORDER_UNSUPPORTED: return EXIT_NO_AGENT;
 	default: return EXIT_OS;
 	}
 }
@@ -94,8 +94,8 @@ int space_order_give(const struct common *common, struct space_order order, stru
 		if (!len)
 			continue;
 		if ((size_t)len < head || ret->magic != SPACE_ORDER_MAGIC)
-			return give_up(ret, "this host's paxshmd is too old for this command: upgrade it, and restart "
-					    "the service");
+			return give_up(ret,
+				       "this host's paxshmd is of another release: install the same release as paxctl");
 		if (ret->result != ORDER_REPEAT)
 			break;
 		order.since_ns = ret->since_ns;

@@ -109,7 +109,7 @@ static int read_state(paxshm_session *s, struct space_state *space)
 
 	if (rc < 0)
 		return rc;
-	(void)paxshm_name_room(s, &space->names); /* on failure the capacity stays 0, as for an agent without names */
+	(void)paxshm_name_room(s, &space->names); /* on failure the capacity stays 0 */
 	space->era = paxshm_era(s, &era) == 0 ? era.era : 0;
 	space->serving = space->status.quorum && space->status.lease_until_ns > paxshm_deadline_ms(0) &&
 			 !paxshm_obstacle(s) && !space->status.lacks;

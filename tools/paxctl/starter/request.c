@@ -46,19 +46,13 @@ static void put_list(struct encoder *w, const char *name, char *const *list)
 		put_string(w, name, *list);
 }
 
-/* Appends the inherited attributes, or none of them if they do not fit. A command that filled the whole message in
- * release 0.2.0 thus still works. */
 static void put_inherited(struct encoder *w, const struct inherited *inherited)
 {
-	size_t len = w->len;
-
 	put_number(w, "has_umask", inherited->has_umask);
 	put_number(w, "umask", inherited->umask);
 	put_number(w, "nice", inherited->nice);
 	put_number(w, "stack_bytes", inherited->stack_bytes);
 	put_number(w, "open_files", inherited->open_files);
-	if (w->len > PAXSHM_MESSAGE_MAX)
-		w->len = len;
 }
 
 int starter_request_encode(const struct starter_request *request, char ret[PAXSHM_MESSAGE_MAX])
@@ -77,10 +71,8 @@ int starter_request_encode(const struct starter_request *request, char ret[PAXSH
 	put_list(&w, "arg", request->argv);
 	put_number(&w, "has_env", request->envp != NULL); /* an environment may be empty */
 	put_list(&w, "env", request->envp);
-	if (w.len > PAXSHM_MESSAGE_MAX)
-		return -E2BIG;
 	put_inherited(&w, &request->inherited);
-	return (int)w.len;
+	return w.len > PAXSHM_MESSAGE_MAX ? -E2BIG : (int)w.len;
 }
 
 /* ---- reading one ---- */

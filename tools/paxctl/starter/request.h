@@ -3,7 +3,7 @@
  * request: what a starter is asked, and what it replies. Each is one message; docs/dev/protocol.md has the format.
  *
  * A request is a sequence of fields "NAME=VALUE", each followed by a NUL. The first is "version=1". A reader skips the
- * fields that it does not know, so the version changes only when an older starter must not act on a request.
+ * fields that it does not know.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_STARTER_REQUEST_H
 #define PAXSHM_TOOLS_PAXCTL_STARTER_REQUEST_H

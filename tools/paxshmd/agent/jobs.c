@@ -19,11 +19,6 @@ struct job_question {
 	uint8_t key_len;
 };
 
-void job_session_begins(struct agent *a, struct session_rings *rings)
-{
-	atom_store_relaxed(&rings->takes_jobs, (uint32_t)a->tables->agent_starts);
-}
-
 void job_request_tell(struct agent *a, uint32_t slot, const struct ring_request *r)
 {
 	struct session_rings *rings = a->completions.rings[slot];

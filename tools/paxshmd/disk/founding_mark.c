@@ -41,7 +41,7 @@ static const char *take_line(const char *text, const char *name, char *ret, size
 	return end + 1;
 }
 
-/* Older marks have no id. The time comes last, so a mark that has it is complete. */
+/* Marks of version 1 have no id. The time comes last, so a mark that has it is complete. */
 static bool names_host(const char *text, const struct config *c)
 {
 	const struct config_host *self = &c->hosts[c->self];
@@ -104,28 +104,16 @@ static int write_whole(const struct config *c, const char *path)
 	return rc;
 }
 
-/* Where hard links are impossible, an empty file reserves the first name. */
-static int reserve_first_name(const char *first)
-{
-	int fd = open(first, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
-	int rc = fd < 0 ? -errno : 0;
-
-	fd_close(&fd);
-	return rc;
-}
-
-/* Gives the complete file its name: `founded` if that is free, else this host's own name. link() does not overwrite
+/* Gives the complete file its name: `founded` if it can link that, else this host's own name. link() does not overwrite
  * what another host may have written a moment ago. Returns 1 for `founded`, 0 for the host's own name, or -errno. */
 static int publish(const struct config *c, const char *finished, const char *first, const char *own, char *why)
 {
 	char path[PATH_MAX];
-	int rc = files_link(finished, first);
 
-	if (!rc)
+	if (!files_link(finished, first))
 		return 1;
-	rc = rc == -EEXIST ? 0 : reserve_first_name(first);
-	if (!rc)
-		rc = founding_mark_find(c, path, why);
+	int rc = founding_mark_find(c, path, why);
+
 	if (rc > 0)
 		return because(why, -EEXIST,
 			       "%s: another paxshmd has just bootstrapped cluster \"%s\" as host \"%s\": give each "
@@ -179,13 +167,9 @@ int founding_mark_make(const struct config *c, char ret_path[PATH_MAX], char *wh
 	return rc;
 }
 
-/* `founded` is emptied, not removed: without that file an older paxshmd would bootstrap, although other hosts have
- * marks of their own. Compatibility: stays, for stored files. */
 void founding_mark_revoke(const struct config *c, const char *path)
 {
-	const char *name = strrchr(path, '/') + 1;
-
-	if (strcmp(name, FIRST) ? unlink(path) : truncate(path, 0))
+	if (unlink(path))
 		log_line(LOG_WARNING,
 			 "event=mark.left file=%s error=%s text=\"no cluster was created: remove this file before the "
 			 "next --bootstrap\"",

@@ -5,8 +5,7 @@
  *
  * The first host that marks a directory writes `founded`. If hosts or clusters share the directory, the others write
  * `founded.CLUSTER.ID`. A mark is complete or absent, and is never overwritten. It counts for the cluster and host that
- * it names; an empty or truncated one names none. Versions that know only `founded` bootstrap nothing where that file
- * exists, whatever it says, so it exists whenever any mark does.
+ * it names; an empty or truncated one names none.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_DISK_FOUNDING_MARK_H
 #define PAXSHM_TOOLS_PAXSHMD_DISK_FOUNDING_MARK_H

@@ -71,7 +71,7 @@ static void wake_for_message(void *reactor, uint32_t slot, uint32_t place)
 {
 	struct reactor *r = reactor;
 	const struct segment *s = &r->sessions[slot].rings;
-	struct mailbox *box = r->sessions[slot].used ? mailbox_behind(s->at, s->size) : NULL;
+	struct mailbox *box = r->sessions[slot].used ? mailbox_behind(s->at) : NULL;
 
 	if (box)
 		wake(r, s->at, place < MESSAGE_CALLS ? &box->places[place].bell.rung : &box->bell.rung);

@@ -75,7 +75,7 @@ static int open_session(struct reactor *r, const struct client_process *client, 
 	agent_driver_step(r, &(struct agent_event){ .kind = AGENT_SESSION_OPEN,
 						    .slot = slot,
 						    .rings = rings.at,
-						    .mailbox = mailbox_behind(rings.at, rings.size),
+						    .mailbox = mailbox_behind(rings.at),
 						    .identity = client->identity });
 	if (is_ending(r) || !s->used) {
 		close(liveness_fd);

@@ -70,7 +70,7 @@ Test(request, may_fill_a_message_to_the_last_byte)
 	cr_expect_eq(starter_request_encode(&request, bytes), -E2BIG);
 }
 
-Test(request, carries_what_is_inherited_if_there_is_room)
+Test(request, carries_what_is_inherited_or_is_refused)
 {
 	static char word[PAXSHM_MESSAGE_MAX];
 	struct starter_request got, sent = { .kind = STARTER_EXEC, .argv = (char *[]){ "sh", word, NULL } };
@@ -81,9 +81,7 @@ Test(request, carries_what_is_inherited_if_there_is_room)
 	cr_expect_arr_eq(&got.inherited, &sent.inherited, sizeof(sent.inherited));
 	free_lists(&got);
 	memset(word, 'x', room - sizeof("has_umask=1"));
-	cr_assert_eq(starter_request_decode(bytes, (size_t)starter_request_encode(&sent, bytes), &got), 0);
-	cr_expect_eq(got.inherited.has_umask, 0, "all or nothing: a missing umask reads as 0");
-	free_lists(&got);
+	cr_expect_eq(starter_request_encode(&sent, bytes), -E2BIG, "the program must not get another umask");
 }
 
 Test(request, is_refused_unless_it_is_complete_and_known)

@@ -145,8 +145,7 @@ Test(founding_mark, that_is_empty_or_cut_off_names_nobody)
 	cr_assert_eq(marked(voter("p", "a", 1)), 1);
 }
 
-/* Earlier releases look only for the file "founded", and would bootstrap again without it. */
-Test(founding_mark, always_leaves_the_name_that_earlier_versions_look_for)
+Test(founding_mark, that_is_revoked_is_removed_and_leaves_the_others)
 {
 	char made[PATH_MAX];
 
@@ -155,7 +154,7 @@ Test(founding_mark, always_leaves_the_name_that_earlier_versions_look_for)
 	founding_mark_revoke(voter("p", "a", 1), made);
 	cr_assert_eq(marked(voter("p", "a", 1)), 0, "nothing was founded");
 	cr_assert_eq(marked(voter("p", "b", 2)), 1);
-	cr_assert_eq(access(in_dir("founded"), F_OK), 0);
+	cr_assert_eq(access(in_dir("founded"), F_OK), -1);
 	cr_assert_eq(make(voter("p", "a", 1)), 0, "%s", why);
 	cr_assert_eq(marked(voter("p", "a", 1)), 1);
 }

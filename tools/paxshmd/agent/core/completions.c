@@ -10,10 +10,6 @@
 void session_map_rings(struct agent *a, uint32_t slot, struct session_rings *rings)
 {
 	a->completions.rings[slot] = rings;
-	if (rings) {
-		atom_store_relaxed(&rings->takes_lock_extensions, (uint32_t)a->tables->agent_starts);
-		atom_store_relaxed(&rings->identifies, (uint32_t)a->tables->agent_starts);
-	}
 	a->completions.highest_slot = MAX(a->completions.highest_slot, slot);
 }
 

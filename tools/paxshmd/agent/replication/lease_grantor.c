@@ -11,9 +11,8 @@
 
 #include <syslog.h>
 
-#define LOOKS 4u /* checks for silent hosts in each leader lease */
-/* This flags a host id in SILENT_HOSTS. Compatibility: stays, because a pool's jobs of 0.5.0 ignore such a host. */
-#define CUT_OFF 0x8000u
+#define LOOKS 4u            /* checks for silent hosts in each leader lease */
+#define CUT_OFF 0x8000u     /* flags the id of a host in SILENT_HOSTS that shows only signs of life */
 #define COLLECT_RENEWALS 5u /* a pool's voter collects the sign of life of a host that has missed so many renewals */
 #define NOTE_NS (500 * NS_PER_MS)
 #define FIRST_NOTE_NS (NOTE_NS / 32)
@@ -233,8 +232,8 @@ bool agent_takes_sign(struct agent *a, uint16_t host, uint64_t incarnation, bool
 	if (host >= HOSTS_MAX || host_table_alive(a->tables, host) != incarnation)
 		return has_time;
 	/* A sign stays until its host is missed, and is then removed in that host's turn. If a missed host needs no
-	 * sign any more, this listing has just removed one. Its other signs go too, or each would count for another
-	 * lease. Compatibility: stays, because a pool's members of 0.6.0 create several signs. */
+	 * sign any more, this listing has just removed one. Another sign of that host goes too, or it would count
+	 * for another lease. */
 	if (!l->is_missed || (has_time && has_turn) || !needs_sign(a, l))
 		return l->is_missed;
 	/* The sign must wait for a later listing. The lease is extended only so far that the host still counts as

@@ -4,7 +4,7 @@
  * them a host with an old file could not renew its lease while such a voter leads. An observer learns the address of
  * another observer in the same way, from the leader, to which each observer tells its own.
  *
- * They are AGENT frames, so that earlier builds ignore them. The agent knows no addresses, and never gets them.
+ * They are AGENT frames, but the agent knows no addresses, and never gets them.
  *
  * Pure. Used by: peer_list.
  */

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * space_size: a file in a space's state directory with the `locks` of that space. Release 0.2.0 keeps the size only
- * there. Since then the ledger has it, and this file counts only for a space without a record.
- * Compatibility: stays, for stored files.
+ * space_size: a file in a space's state directory with the `locks` of that space. It counts only for a space
+ * without a record in the ledger, as release 0.2.0 stored them.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_SPACES_DISK_SPACE_SIZE_H
 #define PAXSHM_TOOLS_PAXSHMD_SPACES_DISK_SPACE_SIZE_H

@@ -120,7 +120,7 @@ static int explain_delay(struct answering *a, const struct space_verdict *v)
 			       "no majority of the voters has answered and written its records in time: see paxctl "
 			       "status, and their logs");
 	if (v->answer == SPACE_VOTER_WITHOUT)
-		return because(a->why, ORDER_TOO_OLD,
+		return because(a->why, ORDER_UNSUPPORTED,
 			       "the voter %s keeps no ledger of spaces: give all voters the same configuration, and "
 			       "restart its paxshmd",
 			       host);
@@ -194,7 +194,7 @@ static int answer(struct answering *a, int socket)
 	if (a->order.kind == ORDER_ENTRIES)
 		return list_entries(a);
 	if (a->order.kind != ORDER_RECORD && a->order.kind != ORDER_CHANGE)
-		return because(a->why, ORDER_TOO_OLD, "this host's paxshmd is too old for this command: upgrade it");
+		return because(a->why, ORDER_UNSUPPORTED, "this host's paxshmd does not know this command");
 	if (!a->r->config->spaces)
 		return because(a->why, ORDER_NO_SPACE, "this agent has no spaces: see SPACES in paxshmd.conf(5)");
 	result = find_space(a, &space);

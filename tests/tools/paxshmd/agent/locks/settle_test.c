@@ -141,7 +141,7 @@ Test(settle, a_writer_behind_the_next_reader_does_not_starve)
 	cr_assert_not(is_granted(&later_there));
 }
 
-/* An agent of 0.9.0 removed the writer's request, and left its host in the queue. */
+/* In the state that the new agent finds, the writer's request is gone, but its host is still in the queue. */
 Test(settle, a_new_agent_ends_a_stall_that_it_inherits)
 {
 	start();

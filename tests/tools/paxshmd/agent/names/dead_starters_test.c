@@ -82,7 +82,7 @@ static uint32_t start_starter(unsigned n)
 	return slot;
 }
 
-/* Switches the voter's removal of dead starters on or off. A voter of release 0.6.0 removes none. */
+/* Switches the voter's removal of dead starters on or off. */
 static void set_sweeping(bool sweeps)
 {
 	voter->agent->dead_starters_ns = sweeps ? 0 : NEVER;
@@ -146,7 +146,7 @@ Test(dead_starters, a_pool_does_not_grow_with_its_tasks)
 	equal_tables();
 }
 
-Test(dead_starters, the_next_voter_empties_an_old_pool_in_bounded_steps)
+Test(dead_starters, the_next_voter_removes_many_in_bounded_steps)
 {
 	begin(512);
 	set_sweeping(false);

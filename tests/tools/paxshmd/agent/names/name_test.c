@@ -225,7 +225,7 @@ static bool always_runs_under(void *context, uint32_t slot, uint64_t opened, uin
 	return true;
 }
 
-/* An older library addresses a name's published process without the key. A descendant of that process may receive. */
+/* A "pid:" address names a name's published process without the key. A descendant of that process may receive. */
 Test(name, a_message_without_the_key_finds_the_holder_by_its_pid_and_start_time)
 {
 	ready(1, 64);
@@ -233,7 +233,7 @@ Test(name, a_message_without_the_key_finds_the_holder_by_its_pid_and_start_time)
 	uint32_t sender = open_session(h, 11);
 
 	open_session(h, 22);
-	struct mailbox *descendant = mailbox_behind(h->rings[open_session(h, 33)], MESSAGE_SEGMENT);
+	struct mailbox *descendant = mailbox_behind(h->rings[open_session(h, 33)]);
 	struct ring_request r = { .op = REQUEST_MESSAGE, .call = CALL_NONE, .more = ring_slots(MESSAGE_REQUEST_HEAD) };
 
 	h->agent->config.runs_under = always_runs_under;
@@ -242,8 +242,7 @@ Test(name, a_message_without_the_key_finds_the_holder_by_its_pid_and_start_time)
 		struct message_request m = { .to = MESSAGE_TO_PROCESS, .host = 1, .pid = 22, .start = 219 + right };
 
 		m.call = message_call(1, sender, 0, 1 + right);
-		mailbox_behind(h->rings[sender], MESSAGE_SEGMENT)->places[0].word =
-			message_word(1 + right, MESSAGE_POSTED);
+		mailbox_behind(h->rings[sender])->places[0].word = message_word(1 + right, MESSAGE_POSTED);
 		cr_assert(ring_push_long(h->rings[sender], &r, &m, MESSAGE_REQUEST_HEAD));
 		arena_announce(h->memory.arena, h->memory.tables, sender);
 		settle();

@@ -284,7 +284,7 @@ Test(held_frames, a_name_reaches_all_voters_at_once)
 Test(held_frames, a_message_is_not_refused_for_a_grant_that_is_held)
 {
 	begin(3);
-	mailbox_behind(hosts[observer].rings[sessions[observer]], MESSAGE_SEGMENT)->receives = 1;
+	mailbox_behind(hosts[observer].rings[sessions[observer]])->receives = 1;
 	for (unsigned host = 1; host <= n_hosts; host++) {
 		struct ring_completion c;
 

@@ -30,7 +30,7 @@ Test(space_orders, invalid_orders_are_refused)
 	cr_assert(give(&order, sizeof(order)) && reply.result == ORDER_DONE && !reply.next);
 	cr_assert_not(give(&order, sizeof(order) - 1));
 	order.kind = ORDER_CHANGE + 1;
-	cr_assert(give(&order, sizeof(order)) && reply.result == ORDER_TOO_OLD, "%s", reply.reason);
+	cr_assert(give(&order, sizeof(order)) && reply.result == ORDER_UNSUPPORTED, "%s", reply.reason);
 	order.kind = ORDER_CHANGE;
 	cr_assert(give(&order, sizeof(order)) && strstr(reply.reason, "has no spaces"), "%s", reply.reason);
 	memset(order.space, 'x', sizeof(order.space));

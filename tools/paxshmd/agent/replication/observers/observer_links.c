@@ -10,9 +10,9 @@
  *     A takes a place --- LINK_WANTED, through the leader ---> B takes a place and connects
  *                     <-- LINK_MADE, on the new link ---------
  *
- * A host without a free place, or of an earlier release, does not answer. Places are freed only by the periodic review,
- * whether their link is unused, was never made, or has ended. So each place causes at most one handshake in a period,
- * and no link displaces another one.
+ * A host without a free place does not answer. Places are freed only by the periodic review, whether their link is
+ * unused, was never made, or has ended. So each place causes at most one handshake in a period, and no link displaces
+ * another one.
  *
  * Closing a link would fail the calls that wait for a reply on it, so messages avoid hand-off links. A link that the
  * feed or another host's message uses is *kept*: it takes no place, and stays until it breaks.

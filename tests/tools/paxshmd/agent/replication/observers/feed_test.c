@@ -216,7 +216,7 @@ static int send_to_holder(uint16_t host, const char *key)
 Test(feed, a_message_finds_a_holder_whose_grant_is_held_back)
 {
 	ready_under_load();
-	mailbox_behind(hosts[4].rings[sessions[4]], MESSAGE_SEGMENT)->receives = 1;
+	mailbox_behind(hosts[4].rings[sessions[4]])->receives = 1;
 	acquire(&hosts[4], sessions[4], "k");
 	cr_assert_eq(send_to_holder(5, "free"), -ESRCH);
 	cr_assert(lags(5));

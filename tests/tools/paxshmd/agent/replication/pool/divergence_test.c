@@ -276,45 +276,8 @@ Test(divergence, nor_are_those_that_it_has_stored_behind_a_snapshot)
 	n_hosts = 3;
 }
 
-/* ---- release 0.4.0 ---- */
+/* ---- a guest whose HISTORY is lost ---- */
 
-static void make_witness_old(void)
-{
-	witness->config.is_guest = false;
-	restart(witness);
-	come_back(witness);
-}
-
-Test(divergence, an_old_guest_that_links_again_keeps_its_locks)
-{
-	uint64_t incarnation = tables(2)->incarnation;
-
-	make_witness_old();
-	next_voter();
-	take_keys(witness, 4);
-	cut_off(2);
-	come_back(witness);
-	assert_unharmed(incarnation);
-}
-
-Test(divergence, the_voter_learns_nothing_from_an_old_guest_that_is_ahead)
-{
-	uint64_t applied;
-
-	make_witness_old();
-	save_journal();
-	choose_until(tables(1)->agreed.applied + 2 * n_log_slots);
-	pass(100);
-	cut_off(2);
-	cut_off(3);
-	next_voter_with_saved_journal();
-	applied = tables(1)->agreed.applied;
-	come_back(witness);
-	pass(200);
-	cr_assert_eq(tables(1)->agreed.applied, applied);
-}
-
-/* Selects HISTORY frames. Dropping them simulates a voter of 0.4.0, which ignores them. */
 static bool is_comparison(const struct frame *f)
 {
 	struct reader fields;
@@ -322,7 +285,7 @@ static bool is_comparison(const struct frame *f)
 	return frame_open(f->bytes, f->len, &fields) == MSG_HISTORY;
 }
 
-Test(divergence, under_an_old_voter_a_guest_notices_a_slot_of_another_ballot)
+Test(divergence, a_guest_itself_notices_a_slot_of_another_ballot)
 {
 	is_lost = is_comparison;
 	lose_slots(4);
@@ -331,7 +294,7 @@ Test(divergence, under_an_old_voter_a_guest_notices_a_slot_of_another_ballot)
 	assert_told();
 }
 
-Test(divergence, under_an_old_voter_a_guest_notices_a_snapshot_without_its_commands)
+Test(divergence, a_guest_itself_notices_a_snapshot_without_its_commands)
 {
 	is_lost = is_comparison;
 	cut_off(3);
