@@ -38,14 +38,24 @@ void keeper_ipc_hang_up(int socket)
 		shutdown(socket, SHUT_WR);
 }
 
-static int receive(int socket, int flags, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n)
+static bool has_this_version(const struct ipc_message *m)
+{
+	return m->version == IPC_VERSION;
+}
+
+static bool has_this_format(const struct ipc_message *m)
+{
+	return m->version >> 8 == IPC_FORMAT;
+}
+
+static int receive(int socket, int flags, bool (*fits)(const struct ipc_message *), struct ipc_message *ret,
+		   int fds[IPC_FDS_MAX], unsigned *ret_n)
 {
 	ssize_t n = sys_recv_fds(socket, ret, sizeof(*ret), fds, IPC_FDS_MAX, ret_n, flags);
 
 	if (n <= 0)
 		return (int)n;
-	/* Only a keeper peeks. It keeps the stored state, with a site's values, across a change of protocol. */
-	if (n == sizeof(*ret) && (ret->version ^ IPC_VERSION) >> (flags & MSG_PEEK ? 8 : 0) == 0)
+	if (n == sizeof(*ret) && fits(ret))
 		return 1;
 	for (unsigned i = 0; i < *ret_n; i++)
 		close(fds[i]);
@@ -54,7 +64,7 @@ static int receive(int socket, int flags, struct ipc_message *ret, int fds[IPC_F
 
 int keeper_ipc_receive(int socket, bool wait, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n)
 {
-	int rc = receive(socket, wait ? 0 : MSG_DONTWAIT, ret, fds, ret_n);
+	int rc = receive(socket, wait ? 0 : MSG_DONTWAIT, has_this_version, ret, fds, ret_n);
 
 	if (rc > 0 && ret->kind == IPC_LISTEN && *ret_n >= 2)
 		process_list_begin(fds[1]);
@@ -63,7 +73,7 @@ int keeper_ipc_receive(int socket, bool wait, struct ipc_message *ret, int fds[I
 
 int keeper_ipc_peek(int socket, struct ipc_message *ret, int fds[IPC_FDS_MAX], unsigned *ret_n)
 {
-	return receive(socket, MSG_PEEK | MSG_DONTWAIT, ret, fds, ret_n);
+	return receive(socket, MSG_PEEK | MSG_DONTWAIT, has_this_format, ret, fds, ret_n);
 }
 
 int keeper_ipc_skip(int socket)

@@ -37,8 +37,8 @@ bool program_fall_back(struct program *p)
 	p->own = true;
 	log_line(LOG_WARNING,
 		 "event=agent.foreign file=%s text=\"this file was updated, and the new version cannot take over from "
-		 "the running one. New agents keep using the old version; to switch to the new version, stop and start "
-		 "paxshmd\"",
+		 "the running one. New agents keep using the old version; to switch to the new version, restart "
+		 "paxshmd on all hosts together (see OPERATION in paxshmd(8))\"",
 		 log_quote(p->path));
 	return true;
 }
