@@ -69,6 +69,21 @@ with paxshm.Lock(\"key\"): print(paxshm.__file__, \"_paxshm_filelock\" in sys.mo
 	step_says '^/usr/lib.*/paxshm/__init__.py True$'
 }
 
+keeper() { in_machine systemctl show -P MainPID paxshmd; }
+
+# leaves_another_protocol_alone UPGRADE: that shell command must not restart a service that has another protocol.
+leaves_another_protocol_alone() {
+	mkdir -p "$units/paxshmd.service.d"
+	printf '[Service]\nUnsetEnvironment=PAXSHMD_PROTOCOL\n' >"$units/paxshmd.service.d/other.conf"
+	step 'a service of another protocol' in_machine sh -ec 'systemctl daemon-reload; systemctl restart paxshmd'
+	rm "$units/paxshmd.service.d/other.conf"
+	was=$(keeper)
+	step 'an upgrade to another protocol' in_machine sh -c "$1"
+	step_says 'it was not restarted'
+	[ "$(keeper)" = "$was" ] || fail 'an upgrade to another protocol restarts the service'
+	step 'the restart that it advises' in_machine systemctl restart paxshmd
+}
+
 # has_all_files LIBDIR: checks that the packages have every file of make install, even if compressed or moved.
 has_all_files() {
 	step 'make install' make -s -o all install BUILD="$BUILD" PREFIX=/usr LIBDIR="$1" PYTHON= DESTDIR="$work/var/stage"

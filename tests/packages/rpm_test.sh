@@ -18,15 +18,18 @@ python_runs
 printf 'cluster = physics\nhost apple { id = 1 address = 127.0.0.1:7411 }\n' >"$work/etc/paxshm/paxshmd.conf"
 echo PAXSHMD_OPTIONS=--bootstrap >"$work/etc/default/paxshmd"
 step 'the service starts' in_machine sh -ec 'paxshmd --create-key; systemctl enable --now paxshmd'
-was=$(in_machine systemctl show -P MainPID paxshmd)
+was=$(keeper)
 [ "$(in_machine stat -c %U "/proc/$was")" = paxshm ] || fail 'the service does not run under its account'
 as alice 'exec paxctl lock --grace 0 results -- sh -c "until [ -e /run/free ]; do sleep 0.1; done"' &
 holder=$!
 until_true 'alice holds a lock' in_machine paxctl holder results
 
-# Run the scriptlets of an upgrade by hand, because rpm does not run them for the same version.
-step 'an upgrade' in_machine sh -c "$install && rpm -q --qf '%{POSTUN}' paxshmd | sh -s 1"
-[ "$(in_machine systemctl show -P MainPID paxshmd)" != "$was" ] || fail 'an upgrade does not restart the service'
+# Run the scriptlets of an upgrade by hand, because rpm does not run them for the same version. Between them, a package
+# up to 0.14.0 tries to restart the service.
+upgrade="$install && rpm -q --qf '%{POSTIN}\nsystemctl try-restart paxshmd\n%{POSTTRANS}' paxshmd | sh -s 2"
+step 'an upgrade' in_machine sh -c "$upgrade"
+[ "$(keeper)" != "$was" ] || fail 'an upgrade does not restart the service'
+leaves_another_protocol_alone "$upgrade"
 in_machine touch /run/free
 wait $holder || fail 'the holder has lost its lock'
 

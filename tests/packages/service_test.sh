@@ -3,16 +3,15 @@
 #
 # A host that runs the previous release as root, from `make install`, changes to the packages while programs of two
 # users hold locks. The service then runs under its own account and serves those users, also where /proc hides them. The
-# machine is the voter apple; banana and cherry stay with the previous release.
+# machine is the voter apple; banana and cherry run as root, and change their release together with it.
 # shellcheck disable=SC2016
 set -u
 
-old_programs='all build/paxbench'
 . tests/cluster/rigs/old_release.sh
+build_old all build/paxbench
 . tests/packages/machine.sh
 
 logged() { in_machine journalctl -o cat -u paxshmd | grep -- "$1"; }
-keeper() { in_machine systemctl show -P MainPID paxshmd; }
 # of_service FIELD: prints that field of /proc/PID/status for the keeper and the agent, only once if they agree.
 of_service() {
 	in_machine sh -c 'for pid in $1 $(pgrep -P $1); do sed -n "s/^$2:.//p" /proc/$pid/status; done' - "$(keeper)" "$1" | cut -f 1 | uniq
@@ -31,7 +30,7 @@ nothing_is_lost() {
 
 # ---- the previous release, as its README installs it ----
 
-cp -a "$old" "$work/var/old"
+cp -aH "$old" "$work/var/old"
 step 'the earlier release is installed' in_machine sh -ec 'make -s -C /var/old -o all install; paxshmd --create-key'
 conf=$work/etc/paxshm/paxshmd.conf
 printf 'cluster = physics\nhost_lease_ms = 20000\nleader_lease_ms = 1000\n' >"$conf"
@@ -68,9 +67,10 @@ before=$(holders) files=$(cat "$work/etc/paxshm/key" "$work/var/lib/paxshm/found
 
 packages='/var/dist/libpaxshm0_*.deb /var/dist/paxshmd_*.deb /var/dist/paxshm-tools_*.deb'
 step 'the packages are installed' in_machine sh -c "dpkg -i $packages"
-step_says 'hides this package. Run "make uninstall"'
+step_says 'hides this package.*Run "make uninstall"'
 advice=$(sed -n 's/.*in its source directory, then: //p' "$work/said")
-step 'the advice' in_machine sh -ec "make -s -C /var/old uninstall; $advice"
+sed -i 's|/var/old/build|/usr/sbin|' "$units/banana.service" "$units/cherry.service"
+step 'the advice' in_machine sh -ec "make -s -C /var/old uninstall; $advice banana cherry"
 nothing_is_lost 'the change to the packages'
 
 account=$(in_machine id -u paxshm)
@@ -122,6 +122,8 @@ was=$(keeper)
 step 'an upgrade of the packages' in_machine sh -c "dpkg -i $packages"
 [ "$(keeper)" != "$was" ] || fail 'an upgrade does not restart the service'
 nothing_is_lost 'an upgrade of the packages'
+leaves_another_protocol_alone "dpkg -i $packages"
+nothing_is_lost 'an upgrade to another protocol'
 
 in_machine sh -c 'cp /etc/others.key /etc/paxshm/new && mv /etc/paxshm/new /etc/paxshm/key'
 step 'a reload with a key that root has copied' in_machine systemctl reload paxshmd

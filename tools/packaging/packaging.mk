@@ -34,9 +34,12 @@ uninstall-packaging:
 	rm -f $(DESTDIR)$(CMAKEDIR)/paxshm-config.cmake $(DESTDIR)$(CMAKEDIR)/paxshm-config-version.cmake \
 		$(DESTDIR)$(MODULEDIR)/paxshm/$(VERSION).lua
 
+fill_protocol = -e 's|@PROTOCOL@|$(shell sed -n 's/^.define PROTOCOL \([0-9]*\).*/\1/p' lib/base/protocol.h)|'
+
 # For packages, which also create the account: the unit runs paxshmd as that account instead of root.
 install-account: install-files
 	sed -i '/^\[Service\]$$/r tools/packaging/service/account.conf' $(DESTDIR)$(UNITDIR)/paxshmd.service
+	sed -i $(fill_protocol) $(DESTDIR)$(UNITDIR)/paxshmd.service
 	$(INSTALL) -D -m 644 tools/packaging/service/sysusers.conf $(DESTDIR)$(PREFIX)/lib/sysusers.d/paxshmd.conf
 
 # ---- the tarball, and what is built from it ----
@@ -57,7 +60,8 @@ endif
 # $(call fill_recipe,TEMPLATE,FILE). A recipe names the tarball's checksum, so it cannot be in the tarball.
 fill_recipe = sed -e 's|@VERSION@|$(VERSION)|' -e "s|@SHA256@|$$(cut -c 1-64 $(TARBALL).sha256)|" \
 	-e "s|@DATE@|$$(date -uR -d @$(dist_time))|" -e "s|@DAY@|$$(LC_ALL=C date -u -d @$(dist_time) '+%a %b %d %Y')|" \
-	-e '/^@ADVISE@$$/{r tools/packaging/service/advise.sh' -e 'd}' $(1) >$(2)
+	-e '/^@ADVISE@$$/{r tools/packaging/service/advise.sh' -e 'd}' \
+	-e '/^@RESTART@$$/{r tools/packaging/service/restart.sh' -e 'd}' $(1) | sed $(fill_protocol) >$(2)
 
 dist: ## package: the tarball, and recipes for RPM, Spack and EasyBuild
 	@mkdir -p $(DIST)/spack/paxshm

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # What an earlier installation as root has left, and a package must not change.
 if [ -e /usr/local/lib/systemd/system/paxshmd.service ]; then
-	echo 'paxshmd: the installation in /usr/local hides this package. Run "make uninstall" in its source directory, then:' \
+	echo 'paxshmd: the installation in /usr/local hides this package. If it has another protocol, do this on all hosts' \
+		'together. Run "make uninstall" in its source directory, then:' \
 		'systemctl reenable paxshmd && systemctl restart paxshmd' >&2
 fi
 if grep -sqE '^[[:space:]]*(key|state|socket)[[:space:]]*=' /etc/paxshm/paxshmd.conf; then
