@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Runs the recipe "Skip a run while the last one is still running" of docs/howto.md under sbatch, scrontab and cron. It
-# checks the next run after scancel or a kill, even of a job that runs 0.12.0. The pool has the default lease, and only
-# these runs use it. Debian 12 has no scrontab: see with-scheduler.
+# checks the next run after scancel or a kill. The pool has the default lease, and only these runs use it.
+# Debian 12 has no scrontab: see with-scheduler.
 # shellcheck disable=SC2016,SC2031,SC2317
 set -u
 cluster=(-o ScronParameters=enable)

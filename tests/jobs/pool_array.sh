@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # An array of TASKS short tasks under Slurm increments a counter under one lock, and some of the tasks are cancelled.
-# The pool has no server, so its voter moves every few tasks. Some jobs may run the previous release. Each case prints
-# the longest wait at a free lock, but no time decides whether it passes. array_run.py has the checks.
+# The pool has no server, so its voter moves every few tasks. Each case prints the longest wait at a free lock, but no
+# time decides whether it passes. array_run.py has the checks.
 #
 # CANCELS is the percentage of tasks that are cancelled while they wait, and SEED chooses them. For comparison,
 # WITH=serve runs the voter in paxctl serve, and WITH=flock uses flock(1) instead of paxshm.

@@ -2,12 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Observers that take turns with a lock open a direct link, and close it when they are done. If a firewall blocks the
-# link, they still take their turns, and no host logs anything about it. The test also covers a space, and a host of the
-# previous release.
+# link, they still take their turns, and no host logs anything about it. The test also covers a space.
 # shellcheck disable=SC2317
 set -u
 
-. tests/cluster/rigs/mixed_cluster.sh
+. tests/cluster/rigs/site.sh
 
 cat >"$work/turns.c" <<'END'
 #include <stdio.h>
@@ -33,7 +32,7 @@ ${CC:-cc} -I lib "$work/turns.c" "$BUILD/libpaxshm.a" -pthread -o "$work/bin/tur
 key=/scratch/project-4711/climate/ensemble-03/output/2031/restart/catalogue.index.lock
 settings='host_lease_ms = 1000
 spaces = 2'
-start_mixed 'apple damson' 'damson elder fig grape hazel'
+start_site damson elder fig grape hazel
 
 # Hosts 5 to 8 are elder, fig, grape and hazel.
 is_linked() { on "$1" ss -Htn state established dst "10.0.0.$2" | grep -q .; }
@@ -53,7 +52,6 @@ take_turns() {
 	wait $first && wait $second || fail "$pair: a turn failed"
 }
 
-until_true 'apple, of the previous release, leads' on cherry paxctl leader move apple
 take_turns elder fig is_linked elder 6
 
 until_true 'banana leads' on cherry paxctl leader move banana

@@ -73,7 +73,7 @@ has_booted() {
 
 power_on() {
 	# shellcheck disable=SC2016,SC2086
-	sh -c 'echo $$ >"$0/cgroup.procs" && exec setpriv --pdeathsig KILL "$@"' "$group" $alone sh tests/cluster/rigs/systemd.sh boot "$work" >>"$work/console" 2>&1 </dev/null &
+	sh -c 'echo $$ >"$0/cgroup.procs" && exec setpriv --pdeathsig KILL "$@"' "$group" $alone sh "$top/tests/cluster/rigs/systemd.sh" boot "$work" >>"$work/console" 2>&1 </dev/null &
 	machine=$!
 	until_true 'the machine boots' has_booted
 }

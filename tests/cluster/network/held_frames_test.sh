@@ -1,12 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Agents hold back frames that no host waits for. This must work beside a voter and an observer of the previous release:
-# under each leader, while a follower is stopped, and when the leader is killed under load.
+# Agents hold back frames that no host waits for. Programs must not notice that: under each leader, while a follower is
+# stopped, and when the leader is killed under load.
 # shellcheck disable=SC2086,SC2317
 set -u
 
-. tests/cluster/rigs/mixed_cluster.sh
+. tests/cluster/rigs/site.sh
 
 cat >"$work/move.c" <<'END'
 #include <err.h>
@@ -71,7 +71,7 @@ sockets() { for name; do echo "/proc/$(cat "$work/$name/pid")/root/run/paxshm/ag
 status_field() { on "$1" paxctl status --json | sed -n "s/.*\"$2\": *\"*\([0-9]*\).*/\1/p" | head -n 1; }
 leads() { on elder paxctl leader move "$1" && on elder paxctl leader | grep -q "$1"; }
 
-start_mixed 'apple damson' 'damson elder'
+start_site damson elder
 for leader in apple cherry banana; do
 	until_true "$leader leads" leads $leader
 	all=$(sockets $hosts)

@@ -1,32 +1,30 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Relays work beside a voter and an observer of the previous release, under leaders of both versions, and with a
-# firewall between two observers. In each of these states, programs on all observers take turns with a lock.
+# Relays work under a new leader, and with a firewall between two observers. In each of these states, programs on all
+# observers take turns with a lock.
 # shellcheck disable=SC2016,SC2086,SC2317
 set -u
 
-. tests/cluster/rigs/old_release.sh
 . tests/cluster/rigs/hosts.sh
 
 config=/etc/paxshm/paxshmd.conf
 paxshmd --create-key "$work/key" >/dev/null || exit 1
 {
-	printf '%s\n' 'cluster = "mixed"' 'relay_group = 2'
+	printf '%s\n' 'cluster = "relays"' 'relay_group = 2'
 	for n in 1 2 3 5 6 7 8; do
 		[ $n -le 3 ] && role=voter || role=observer
 		echo "host \"h$n\" { id = $n  address = \"10.0.0.$n:7411\"  role = $role }"
 	done
 } >"$work/conf"
 
-# Observers 5 and 6 are one group, 7 and 8 another. Hosts 3 and 8 run the previous release.
+# Observers 5 and 6 are one group, 7 and 8 another.
 for n in 1 2 3 5 6 7 8; do
 	add_host h$n 10.0.0.$n
 	cp "$work/conf" "$work/h$n/$config"
 	cp -p "$work/key" "$work/h$n/etc/paxshm/key"
 	[ $n -le 3 ] && first=--bootstrap || first=
-	[ $n = 3 ] || [ $n = 8 ] && program=$old/build/paxshmd || program=paxshmd
-	start h$n "$program" --config $config $first
+	start h$n paxshmd --config $config $first
 done
 for name in $hosts; do
 	until_true "$name serves" on "$name" paxctl status --settled
@@ -54,22 +52,9 @@ has_relay() {
 
 leads() { on h1 paxctl leader move "$1" && on h6 paxctl leader | grep -q "$1"; }
 
-# user_seen SENDER RECEIVER: the receiver replies with the sender's uid, if it knows it.
-user_seen() { [ "$(on "$1" paxctl call -w 5 "who-$2" '')" = uid=0 ]; }
-
-for name in h5 h8; do
-	on $name paxctl ensure "who-$name" -- paxctl recv -- sh -c 'echo "uid=$PAXSHM_SENDER_UID"' >/dev/null
-done
-until_true 'a message from a host of the previous release has a user' user_seen h3 h5
-until_true 'a message to a host of the previous release has a user' user_seen h1 h8
-on h1 paxctl stop who-h5 && on h1 paxctl stop who-h8 || fail 'the receivers do not stop'
-
 until_true 'h1 leads' leads h1
 until_true 'h1 has a relay' has_relay h1
 take_turns 'a new leader'
-
-until_true 'h3 leads' leads h3
-take_turns 'a leader of the previous release'
 
 until_true 'h2 leads' leads h2
 until_true 'h2 has a relay' has_relay h2

@@ -1,18 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Starts a cluster in which some hosts run an earlier release.
+# Starts a cluster with a key on the machines of hosts.sh.
 # shellcheck shell=sh disable=SC2154
 
 . tests/cluster/rigs/hosts.sh
 config=/etc/paxshm/paxshmd.conf
 
-# start_mixed OLD_HOSTS [OBSERVERS]: starts the voters apple, banana and cherry and the observers, and waits until all
-# serve. OLD_HOSTS run the earlier release. $settings has more lines for the configuration.
-start_mixed() {
-	printf '%s\n' 'cluster = "mixed"' "${settings:-}" >"$work/conf"
+# start_site OBSERVER...: starts the voters apple, banana and cherry and the observers, with ids from 1, and waits until
+# all serve. $settings has more lines for the configuration.
+start_site() {
+	printf '%s\n' 'cluster = "site"' "${settings:-}" >"$work/conf"
 	paxshmd --create-key "$work/key" >/dev/null || exit 1
 	n=0
-	for name in apple banana cherry ${2:-}; do
+	for name in apple banana cherry "$@"; do
 		n=$((n + 1))
 		[ $n -le 3 ] && role=voter || role=observer
 		echo "host \"$name\" { id = $n address = \"10.0.0.$n:7411\" role = $role }" >>"$work/conf"
@@ -27,11 +27,4 @@ start_mixed() {
 	for name in $hosts; do
 		until_true "$name serves" on "$name" paxctl status --settled
 	done
-}
-
-# upgrade HOST: stops the host's paxshmd, and starts that of this build.
-upgrade() {
-	keeper=$(cat "$work/$1/keeper")
-	kill "$keeper" && wait "$keeper"
-	start "$1" paxshmd --config $config
 }
