@@ -38,7 +38,8 @@ n=0
 for name in apple banana cherry; do
 	n=$((n + 1))
 	echo "host $name { id = $n address = 127.0.0.1:740$n }" >>"$conf"
-	[ $name = apple ] || printf '[Service]\nExecStart=/var/old/build/paxshmd %s\n[Install]\nWantedBy=multi-user.target\n' \
+	[ $name = apple ] || printf '[Service]\nType=notify\nKillMode=mixed\nFileDescriptorStoreMax=2\nEnvironment=FDSTORE=2
+ExecStart=/var/old/build/paxshmd %s\n[Install]\nWantedBy=multi-user.target\n' \
 		"--config /etc/others.conf --host $name --socket /run/$name.sock --state /var/lib/$name" >"$units/$name.service"
 done
 { cat "$conf" && echo 'key = /etc/others.key'; } >"$work/etc/others.conf"
