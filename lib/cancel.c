@@ -16,6 +16,7 @@ int paxshm_cancel(paxshm_session *s)
 		message_cancel(s);
 		local_wait_cancel(s);
 		session_wake_threads(s);
+		(void)paxshm_cancel(atom_load_acquire(&s->files.session));
 	}
 	errno = saved;
 	return 0;

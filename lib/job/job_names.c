@@ -43,12 +43,13 @@ void job_names_socket(const struct job_names *names, char ret[JOB_SOCKET_BYTES])
 
 const char *job_socket_random(const char *socket)
 {
-	const size_t tail = JOB_RANDOM_DIGITS + strlen("/" JOB_SOCKET);
+	const char *end = strstr(socket, "/" JOB_FILES_DIRECTORY "/" JOB_SOCKET) ?: "/" JOB_SOCKET;
+	const size_t tail = JOB_RANDOM_DIGITS + strlen(end);
 	const char *random = socket + strlen(socket) - (strlen(socket) > tail ? tail : 0);
 
 	if (!strstr(socket, "/" JOB_DIRECTORY_PREFIX) || strspn(random, "0123456789abcdef") != JOB_RANDOM_DIGITS)
 		return NULL;
-	return strcmp(random + JOB_RANDOM_DIGITS, "/" JOB_SOCKET) == 0 ? random : NULL;
+	return strcmp(random + JOB_RANDOM_DIGITS, end) == 0 ? random : NULL;
 }
 
 bool job_cluster_parse(const char *cluster, char ret_id[JOB_ID_MAX + 1])

@@ -3,10 +3,12 @@
 #include "lib/job/pool_directory.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "lib/convention/socket_places.h"
 #include "lib/job/job_names.h"
 
 #define ROSTER_PREFIX "roster."
@@ -61,7 +63,19 @@ bool pool_variable_is_bare(void)
 {
 	const char *name = batch_variable(POOL_VARIABLE);
 
-	return name && *name != '/';
+	return !name || *name != '/';
+}
+
+bool pool_yields_to_site(void)
+{
+	char place[SOCKET_PLACES][SOCKET_PLACE_BYTES];
+
+	for (unsigned n = socket_places(place); n--;)
+		if (access(place[n], F_OK) == 0)
+			return true;
+	return access("/run/paxshm", F_OK) == 0 || access("/etc/paxshm/paxshmd.conf", F_OK) == 0 || errno == EACCES ||
+	       pool_contradicting_variable(batch_variable("PAXSHM_SOCKET"), batch_variable("PAXSHM_CLUSTER"),
+					   batch_variable("PAXSHM_SPACE"));
 }
 
 /* Compares by inode, because a directory has many paths, such as one with the slash that a shell's completion
@@ -110,21 +124,4 @@ time_t pool_last_used(const char *directory)
 		fstat(dirfd(dir), &st);
 	closedir(dir);
 	return st.st_mtime;
-}
-
-bool pool_find_only(char ret_name[POOL_DIRECTORY_BYTES])
-{
-	const char *home = secure_getenv("HOME");
-	char directory[POOL_DIRECTORY_BYTES];
-	unsigned found = 0;
-	DIR *pools;
-
-	if (!home || snprintf(directory, sizeof(directory), "%s" POOL_HOME_DIRECTORY, home) >= (int)sizeof(directory) ||
-	    !(pools = opendir(directory)))
-		return false;
-	for (const struct dirent *entry; found < 2 && (entry = readdir(pools));)
-		if (!pool_directory(entry->d_name, directory) && pool_last_used(directory) && !found++)
-			snprintf(ret_name, POOL_DIRECTORY_BYTES, "%s", entry->d_name);
-	closedir(pools);
-	return found == 1;
 }

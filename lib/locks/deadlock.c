@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "lib/session/absent.h"
+#include "lib/session/files.h"
 #include "lib/session/lease.h"
 #include "lib/session/owner.h"
 #include "shm/session/wait_report.h"
@@ -78,7 +79,8 @@ int paxshm_deadlock(paxshm_session *s, const void *key, size_t len, uint64_t dea
 	int rc = session_check(s);
 
 	if (rc == 0)
-		rc = max && (!ret_members || ret_members->size < sizeof(*ret_members)) ? -EINVAL : key_check(key, len);
+		rc = max && (!ret_members || ret_members->size < sizeof(*ret_members)) ? -EINVAL
+										   : files_check_key(&s, key, len);
 	if (rc)
 		return rc;
 	if (s->absent.reopen)

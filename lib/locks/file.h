@@ -11,5 +11,6 @@
 
 /* Syncs the output of finished work. paxshm_once_end() does not repeat that, and reports a write error. */
 void once_sync(paxshm_once *once);
+paxshm_session *once_session(const paxshm_once *once);
 
 #endif

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "lib/session/absent.h"
+#include "lib/session/files.h"
 #include "lib/session/lease.h"
 #include "lib/session/owner.h"
 #include "shm/atom.h"
@@ -135,7 +136,7 @@ static __attribute__((noinline)) int holder_slow(struct paxshm_session *s, const
 						 struct paxshm_who *ret)
 {
 	s = absent_follow(s);
-	int rc = session_check_key(s, key, len);
+	int rc = files_check_key(&s, key, len);
 
 	if (rc)
 		return rc;

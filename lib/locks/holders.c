@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "lib/session/absent.h"
+#include "lib/session/files.h"
 #include "lib/session/owner.h"
 
 #define TRIES 100u
@@ -81,7 +82,7 @@ int paxshm_holders(paxshm_session *s, const void *key, size_t len, struct paxshm
 	struct lock_value value;
 	struct gate_shown shown;
 	struct paxshm_who who;
-	int rc = session_check_key(s, key, len);
+	int rc = files_check_key(&s, key, len);
 
 	if (rc)
 		return rc;

@@ -33,6 +33,11 @@ static struct paxshm_grant *grant_at(struct paxshm_grant *grants, size_t i)
 	return (struct paxshm_grant *)((char *)grants + i * grants->size);
 }
 
+static const struct paxshm_session *opened_by_program(const struct paxshm_lock_handle *l)
+{
+	return l->session->files.job ? l->session->files.job : l->session;
+}
+
 static int arguments_check(paxshm_lock_handle *const *locks, size_t n, const struct paxshm_acquire *how,
 			   struct paxshm_grant *grants)
 {
@@ -42,7 +47,7 @@ static int arguments_check(paxshm_lock_handle *const *locks, size_t n, const str
 		rc = -EINVAL;
 	for (size_t i = 0; rc == 0 && i < n; i++) {
 		rc = handle_check(locks[i]);
-		if (rc == 0 && locks[i]->session != locks[0]->session)
+		if (rc == 0 && opened_by_program(locks[i]) != opened_by_program(locks[0]))
 			rc = -EINVAL;
 		if (rc == 0 && grants && (grants->size < sizeof(*grants) || grant_at(grants, i)->size != grants->size))
 			rc = -EINVAL;

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "lib/locks/lock.h"
+#include "lib/session/files.h"
 #include "lib/session/session.h"
 
 #define PAUSE_MAX_NS (NS_PER_S / 2)
@@ -39,7 +40,7 @@ static int check_holder(struct paxshm_lock_handle *l)
 {
 	int rc = handle_check(l);
 
-	if (rc < 0)
+	if (rc < 0 || (rc = files_check_value(l->session, l->key, l->key_len)))
 		return rc;
 	return l->is_name ? -EINVAL : lock_check_after_pause(l);
 }
@@ -152,7 +153,7 @@ static int let_queue_drain(uint32_t hosts_waiting, uint64_t round_trip_ns, struc
 
 static int check_count(struct paxshm_session *s, const void *key, size_t len)
 {
-	int rc = session_check_key(s, key, len);
+	int rc = files_check_value(s, key, len);
 
 	if (rc < 0)
 		return rc;
@@ -165,9 +166,9 @@ static int check_count(struct paxshm_session *s, const void *key, size_t len)
 
 int paxshm_count(paxshm_session *s, const void *key, size_t len, int64_t by, uint64_t deadline_ns, int64_t *ret_before)
 {
-	int rc = ret_before ? check_count(s, key, len) : -EINVAL;
+	int rc = ret_before ? session_check_key(s, key, len) : -EINVAL;
 
-	if (rc < 0)
+	if (rc < 0 || (rc = files_route(&s, key, len, &deadline_ns)) || (rc = check_count(s, key, len)))
 		return rc;
 	bool interrupted = false;
 	struct wait_limit wait_limit = session_wait_limit(s, deadline_ns ? deadline_ns : NEVER, &interrupted);

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "lib/names/name.h"
+#include "lib/session/files.h"
 #include "lib/session/absent.h"
 #include "lib/session/owner.h"
 
@@ -166,7 +167,7 @@ static int read_waiters(struct paxshm_session *s, const struct awaited *a, struc
 int paxshm_waiters(paxshm_session *s, const void *key, size_t len, struct paxshm_waiter *ret_waiters, size_t max)
 {
 	s = absent_follow(s);
-	int rc = session_check_key(s, key, len);
+	int rc = files_check_key(&s, key, len);
 
 	if (rc)
 		return rc;

@@ -22,6 +22,6 @@ struct settings {
 /* Failures are explained to open_refuse(). */
 int settings_make(struct settings *ret, int32_t nodes);
 int settings_make_for_pool(struct settings *ret, const char *pool_directory, const char *shared_name,
-			   enum join_mode mode, bool awaits_place);
+			   enum join_mode mode, bool awaits_place, bool is_default);
 
 #endif

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/session/absent.h"
+#include "lib/session/files.h"
 #include "lib/session/job.h"
 
 #include <time.h>
@@ -62,6 +63,7 @@ int paxshm_job(paxshm_session *s, const struct paxshm_who *who, const void *key,
 		return rc;
 	if (!who || !who->host_id || who->host_id >= HOSTS_MAX || !ret_job || ret_job->size < sizeof(*ret_job))
 		return -EINVAL;
+	s = key ? files_peek(s, key, len) : s;
 	if (!who->pid) {
 		rc = key_check(key, len);
 		if (rc)

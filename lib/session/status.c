@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "lib/job/cluster_kind.h"
+#include "lib/session/files.h"
 #include "lib/session/absent.h"
 #include "lib/session/lease.h"
 #include "lib/session/owner.h"
@@ -326,7 +327,7 @@ static int show_row(const struct paxshm_session *s, struct paxshm_lock_info *out
 int paxshm_look(paxshm_session *s, const void *key, size_t len, struct paxshm_lock_info *ret_info)
 {
 	s = absent_follow(s);
-	int rc = session_check_key(s, key, len);
+	int rc = files_check_key(&s, key, len);
 
 	if (rc == 0)
 		rc = check_call(s, ret_info, sizeof(*ret_info));

@@ -62,8 +62,6 @@ class Hook(TestCase):
 
     def test_it_is_never_flock_alone(self):
         code = "import filelock; filelock.FileLock('a.lock').acquire()"
-        path = self.in_job("printenv", "PYTHONPATH").strip()
-        self.assertIn("NoAgent", self.shown(self.python, "-c", code, status=1, PYTHONPATH=path))
         self.write("paxshm/__init__.py", "")  # a package of that name without FileLock
         self.assertEqual(self.in_job(self.python, "-c", code), "")
         self.assertRegex(self.in_job(self.python, "-c", "import paxshm;" + code, status=1), "RuntimeError: .* pip")
@@ -72,28 +70,9 @@ class Hook(TestCase):
         code = "import filelock; filelock.FileLock('a.lock').acquire(); print(filelock.FileLock.__module__)"
         submitted = ["env", "SLURM_JOB_ID=8"]
         own_agents = ["paxctl", "job", "--launcher", "local", "--"]
-        for command, package in ([], "paxshm"), (submitted, "filelock"), (submitted + own_agents, "paxshm"):
+        for command, package in ([], "paxshm"), (submitted, "paxshm"), (submitted + own_agents, "paxshm"):
             self.assertRegex(self.shown("paxctl", "job", "--launcher", "local", "--filelock", "--", *command,
                                         self.python, "-c", code, SLURM_JOB_ID="7"), rf"\A{package}\S*\n\Z")
-
-    def test_a_task_of_an_array_is_warned_once_however_its_workers_start(self):
-        self.write("train.py", """import multiprocessing
-
-def load():
-    import filelock, paxshm
-    with filelock.FileLock("a.lock"), paxshm.once("a.done"):
-        pass
-
-if __name__ == "__main__":
-    for method in "fork", "fork", "spawn":
-        worker = multiprocessing.get_context(method).Process(target=load)
-        worker.start()
-        worker.join()""")
-        task = dict(SLURM_JOB_ID="7", SLURM_ARRAY_JOB_ID="7", SLURM_ARRAY_TASK_ID="1", TMPDIR=self.folder())
-        shown = self.shown("paxctl", "job", "--launcher", "local", "--filelock", "--", "sh", "-c",
-                           '"$0" train.py && dirname "$PAXSHM_SOCKET"', self.python, **task)
-        self.assertRegex(shown, r"\Apaxshm: warning: .*task of an array.*\n/.*\n\Z")
-        self.assertFalse(os.path.exists(shown.splitlines()[1]))
 
     def test_after_make_install(self):
         if not os.environ["PYTHONPATH"]:

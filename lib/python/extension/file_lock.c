@@ -12,15 +12,10 @@
 #include <fcntl.h>
 #include <structmember.h>
 #include <sys/file.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 
-#include "lib/base/print.h"
 #include "lib/file/file_system.h"
-#include "lib/job/array_warning.h"
-#include "lib/job/batch_job.h"
 #include "lib/locks/lock.h"
-#include "lib/open/open.h"
 #include "lib/python/extension/file_holder.h"
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/own_pid.h"
@@ -115,15 +110,6 @@ static void hold_empty(struct hold *hold, bool quietly)
 		lock_raise_lost(rc, &locks.key);
 }
 
-static void warn_of_array(const struct session *session)
-{
-	static uint64_t checked_generation;
-
-	if (checked_generation != session_generation)
-		array_warn_if_private(session->s->cluster);
-	checked_generation = session_generation;
-}
-
 static void hold_abandon(PyObject *self)
 {
 	hold_empty(hold_in_this_process(self), true);
@@ -170,7 +156,7 @@ static PyObject *hold_lock(PyObject *self, PyObject *arguments)
 		return NULL;
 	uint64_t deadline_ns;
 
-	if (!session_deadline(timeout, 0, &deadline_ns))
+	if (!session_deadline_for(&key, timeout, &deadline_ns))
 		return NULL;
 	struct paxshm_acquire how = lock_options(PAXSHM_EX, timeout, deadline_ns);
 	struct session *session = session_ref(deadline_ns);
@@ -179,7 +165,6 @@ static PyObject *hold_lock(PyObject *self, PyObject *arguments)
 		return NULL;
 	if (polls) /* the caller must not block */
 		how.flags &= ~POOL_OUTWAITS_MISSING;
-	warn_of_array(session);
 	int rc = paxshm_lock_ref(session->s, key.bytes, key.len, &handle);
 	bool taken = false;
 
@@ -431,27 +416,6 @@ static PyObject *close_inherited(PyObject *Py_UNUSED(module), PyObject *Py_UNUSE
 	return convert_none();
 }
 
-static bool *has_warned; /* shared with forked workers */
-
-static PyObject *warn_of_flock_alone(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
-{
-	if (!__atomic_exchange_n(has_warned, true, __ATOMIC_RELAXED)) {
-		array_warn_if_private(NULL);
-		job_warn_of_flock_alone();
-	}
-	return convert_none();
-}
-
-static PyObject *warn_of_missing_pool(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
-{
-	if (!batch_warnings_silenced() && !__atomic_exchange_n(has_warned, true, __ATOMIC_RELAXED))
-		print_error(
-			"paxshm: warning: this job is not in the pool that its submitter has joined, so filelock takes "
-			"only flock: set PAXSHM_POOL before you submit it, or in its script "
-			"(PAXSHM_QUIET=1 silences this)\n");
-	return convert_none();
-}
-
 static PyObject *file_system_type(PyObject *Py_UNUSED(module), PyObject *arguments)
 {
 	struct statfs about;
@@ -464,28 +428,12 @@ static PyObject *file_system_type(PyObject *Py_UNUSED(module), PyObject *argumen
 	return PyLong_FromUnsignedLong(rc ? 0 : (uint32_t)about.f_type);
 }
 
-static PyObject *job_id(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
-{
-	return PyUnicode_DecodeFSDefault(batch_job_id() ? batch_job_id() : BATCH_NO_JOB);
-}
-
-static PyObject *job_is_other(PyObject *Py_UNUSED(module), PyObject *id)
-{
-	const char *text = PyBytes_AsString(id);
-
-	return text ? PyBool_FromLong(batch_job_is_other(text)) : NULL;
-}
-
 int file_lock_add_types(PyObject *module)
 {
 	static PyMethodDef functions[] = {
 		{ "check_deadlock", check_deadlock, METH_O, NULL },
 		{ "close_inherited", close_inherited, METH_NOARGS, NULL },
-		{ "warn_of_flock_alone", warn_of_flock_alone, METH_NOARGS, NULL },
-		{ "warn_of_missing_pool", warn_of_missing_pool, METH_NOARGS, NULL },
 		{ "file_system_type", file_system_type, METH_VARARGS, "Return f_type of statfs(2), or 0." },
-		{ "job_id", job_id, METH_NOARGS, NULL },
-		{ "job_is_other", job_is_other, METH_O, NULL },
 		{ 0 },
 	};
 	static PyMethodDef hold_methods[] = {
@@ -526,11 +474,6 @@ int file_lock_add_types(PyObject *module)
 	};
 	PyType_Slot slots[] = { { Py_tp_methods, methods }, { 0 } };
 
-	has_warned = mmap(NULL, sizeof(*has_warned), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	if (has_warned == MAP_FAILED) {
-		PyErr_NoMemory();
-		return -1;
-	}
 	PyObject *base = type_add(module, "paxshm._paxshm.FileLockBase", sizeof(PyObject), Py_TPFLAGS_BASETYPE, slots);
 
 	if (!base || block_add_exit(base, &kind) < 0 || PyModule_AddFunctions(module, functions) < 0)

@@ -7,6 +7,7 @@
  * take that path, because its refresh waits for the server.
  */
 #include "lib/python/extension/module.h"
+#include "lib/session/files.h"
 
 #include <structmember.h>
 
@@ -68,6 +69,7 @@ static PyObject *raise_timeout(paxshm_session *s, int rc, const struct key *key,
 
 PyObject *lock_raise_refused(paxshm_session *s, int rc, const struct key *key, const struct paxshm_grant *grant)
 {
+	s = files_peek(s, key->bytes, key->len);
 	const char *obstacle = rc == -ENETUNREACH ? paxshm_obstacle(s) : NULL;
 
 	if (rc == -ETIMEDOUT || rc == -EBUSY)
@@ -154,7 +156,7 @@ static __attribute__((noinline)) bool acquire_waiting(struct lock *lock, struct 
 		return true;
 	uint64_t deadline_ns;
 
-	if (!session_deadline(timeout, 0, &deadline_ns))
+	if (!session_deadline_for(&lock->key, timeout, &deadline_ns))
 		return false;
 	struct paxshm_acquire how = lock_options(lock->mode, timeout, deadline_ns);
 	int rc;

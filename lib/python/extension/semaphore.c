@@ -274,7 +274,7 @@ static paxshm_lock_handle *acquire_handle(struct session *session, const struct 
 static PyObject *acquire(struct semaphore *semaphore, PyObject *object, double timeout)
 {
 	uint64_t deadline_ns;
-	bool has_joined = session_deadline(timeout, 0, &deadline_ns);
+	bool has_joined = session_deadline_for(&semaphore->key, timeout, &deadline_ns);
 	struct paxshm_acquire how = lock_options(PAXSHM_PR, timeout, deadline_ns);
 	struct permit *permit = permit_of(object);
 

@@ -27,7 +27,6 @@ from ._errors import NoQuorum, Timeout
 from ._local import is_local
 from ._paxshm import Hold
 
-_JOB = "PAXSHM_FILELOCK_JOB"  # names the job in which join() has set PYTHONPATH
 _LEFT_OVER_SECONDS = 10  # the age at which an empty file is not a marker that is just being written
 _PADDING = "0"  # precedes the pid in a marker if the program's filelock has no rule for stale markers
 
@@ -190,7 +189,7 @@ def _add_cluster_lock(original: Any) -> None:
         original._acquire, original._release, original.acquire = acquire, release, _Acquire(original)
 
 
-def _replace_class(filelock: Any) -> None:
+def take_over(filelock: Any) -> None:
     original = getattr(filelock, "UnixFileLock", None)
     if not original:
         warnings.warn(f"paxshm leaves {filelock!r} as it is: that is not the package filelock of PyPI", RuntimeWarning)
@@ -202,37 +201,11 @@ def _replace_class(filelock: Any) -> None:
     if isinstance(filelock.BaseFileLock, abc.ABCMeta):
         filelock.BaseFileLock.register(_file_lock.FileLock)
     _add_cluster_lock(original)
-    _file_lock.needs_agent = True
-
-
-def _warn_at_first_lock(filelock: Any) -> None:
-    """Warn a job that a joined notebook has submitted, unless the job has called join() itself by then."""
-    try_file = filelock.UnixFileLock._acquire
-
-    @functools.wraps(try_file)
-    def acquire(self: Any) -> None:
-        if not issubclass(filelock.UnixFileLock, FileLock):
-            _paxshm.warn_of_missing_pool()
-        try_file(self)
-
-    filelock.UnixFileLock._acquire = acquire
-
-
-def take_over(filelock: Any) -> None:
-    """_site/sitecustomize.py calls this after the import. A submitted job inherits that file, but not the agents.
-
-    With PAXSHM_POOL it gets agents of its own.
-    """
-    job = os.environ.get("PAXSHM_JOB") or os.environ.get(_JOB)
-    if os.environ.get("PAXSHM_POOL") or not (job and _paxshm.job_is_other(os.fsencode(job))):
-        _replace_class(filelock)
-    elif _JOB in os.environ and hasattr(filelock, "UnixFileLock"):
-        _warn_at_first_lock(filelock)
 
 
 def take_over_with_children(filelock: Any) -> None:
     hook, path = os.path.join(os.path.dirname(os.path.abspath(__file__)), "_site"), os.environ.get("PYTHONPATH")
     if hook not in (path or "").split(os.pathsep):
         os.environ["PYTHONPATH"] = hook + os.pathsep + path if path else hook
-    os.environ.update({_JOB: _paxshm.job_id(), "PAXSHM_FILELOCK": "1"})
-    _replace_class(filelock)
+    os.environ["PAXSHM_FILELOCK"] = "1"
+    take_over(filelock)

@@ -203,6 +203,9 @@ async def acquire(wanted: Acquire, timeout: float) -> None:
     start = loop.time()
     while not _paxshm.task_space_runs(timeout != 0, 0 < timeout <= loop.time() - start):
         await asyncio.sleep(_START_SECONDS)
+    while not _paxshm.task_has_files(wanted.key):
+        await asyncio.sleep(_START_SECONDS / 10)
+        start = loop.time()
     state = _loops.get(loop)
     if not state:
         _close_sessions_of_closed_loops()

@@ -36,7 +36,7 @@ const char *open_error_text(int rc)
 
 int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret)
 {
-	last_options = session_options(common, flags | POOL_EXPLAINS_WAITS);
+	last_options = session_options(common, flags | POOL_EXPLAINS_WAITS | (common->is_for_files ? POOL_FOR_FILES : 0));
 	last_options.deadline_ns = deadline_ns;
 	return paxshm_open(ret, &last_options);
 }
@@ -44,12 +44,11 @@ int try_session(const struct common *common, uint32_t flags, uint64_t deadline_n
 /* Errors that are not about the pool are left for the command's own session to report. */
 void join_pool_first(const struct common *common, uint32_t flags, uint64_t *deadline_ns)
 {
-	const char *pool = getenv(POOL_VARIABLE);
 	uint64_t begun_ns = paxshm_deadline_ms(0);
 	char session[16];
 	paxshm_session *s;
 
-	if (!pool || !*pool || common->socket || common->cluster)
+	if (common->socket || common->cluster)
 		return;
 	int rc = try_session(common, flags | POOL_JOINS_ONLY, *deadline_ns, &s);
 	bool is_late = rc == PAXSHM_NO_QUORUM && *deadline_ns > begun_ns && paxshm_deadline_ms(0) >= *deadline_ns;
@@ -61,7 +60,8 @@ void join_pool_first(const struct common *common, uint32_t flags, uint64_t *dead
 	if (rc == 1 && *deadline_ns > begun_ns)
 		*deadline_ns += paxshm_deadline_ms(0) - begun_ns;
 	snprintf(session, sizeof(session), "%d", (int)getsid(0));
-	setenv(POOL_SESSION_VARIABLE, session, 0);
+	if (rc == 1 || getenv(POOL_VARIABLE))
+		setenv(POOL_SESSION_VARIABLE, session, 0);
 }
 
 /* Asks the agent through a new session, because the command may have closed its own. */
@@ -71,7 +71,7 @@ const char *no_quorum_text(void)
 	const char *obstacle = NULL;
 	paxshm_session *s;
 
-	options.flags = PAXSHM_LOOK;
+	options.flags = PAXSHM_LOOK | (options.flags & POOL_FOR_FILES);
 	options.deadline_ns = 0;
 	options.agent_timeout_ms = OBSTACLE_MS;
 	if (options.size && paxshm_open(&s, &options) == 0) {
@@ -150,7 +150,7 @@ void catch_up_tables(paxshm_session *s)
 	struct paxshm_who who = PAXSHM_INIT(who);
 	paxshm_session *own;
 
-	options.flags = PAXSHM_LOOK;
+	options.flags = PAXSHM_LOOK | (options.flags & POOL_FOR_FILES);
 	options.deadline_ns = 0;
 	options.agent_timeout_ms = CATCH_UP_MS;
 	if (paxshm_status(s, 0, &status) || !status.leader_id || paxshm_open(&own, &options))

@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "lib/job/advice.h"
-#include "lib/job/array_warning.h"
 #include "lib/job/job_agents.h"
 #include "lib/job/job_names.h"
 #include "lib/job/voter_failure.h"
@@ -50,7 +49,15 @@ void job_directory_remove(const char *path, int fd)
 		if (fd < 0)
 			return;
 	}
-	unlinkat(fd, ARRAY_WARNING_FILE, 0);
+	char inner[PATH_MAX];
+
+	snprintf(inner, sizeof(inner), "%s/" JOB_FILES_DIRECTORY, path);
+	int inner_fd = open_locked(inner);
+
+	if (inner_fd >= 0)
+		job_directory_remove(inner, inner_fd);
+	unlinkat(fd, JOB_FILES_SOCKET, 0);
+	unlinkat(fd, JOB_LOCAL_MARK, 0);
 	unlinkat(fd, VOTER_FAILURE_FILE, 0);
 	unlinkat(fd, JOB_LABEL, 0);
 	unlinkat(fd, JOB_SOCKET, 0);

@@ -23,4 +23,6 @@ bool location_is_private_to_container(const char *directory);
 /* Checks the pool `r` before a program joins it, and refuses a copy of a pool that is part of a container image. */
 int location_check_existing(const char *directory, const struct roster *r, bool is_in_job, char *why);
 
+bool location_is_local(const char *directory);
+
 #endif
