@@ -80,7 +80,7 @@ int paxshm_deadlock(paxshm_session *s, const void *key, size_t len, uint64_t dea
 
 	if (rc == 0)
 		rc = max && (!ret_members || ret_members->size < sizeof(*ret_members)) ? -EINVAL
-										   : files_check_key(&s, key, len);
+										       : files_check_key(&s, key, len);
 	if (rc)
 		return rc;
 	if (s->absent.reopen)

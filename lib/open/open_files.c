@@ -44,8 +44,9 @@ int open_ask_for_files(struct open_args *how, struct wait_limit limit, struct fi
 		char why[OPEN_REASON_BYTES];
 
 		strcpy(why, paxshm_open_reason());
-		return open_refuse(rc, "the locks of files are shared among your jobs (unless paxctl job has --private), but %s",
-				   why);
+		return open_refuse(
+			rc, "the locks of files are shared among your jobs (unless paxctl job has --private), but %s",
+			why);
 	}
 	if (rc <= 0)
 		return over ? over : open_refuse(-ENOTCONN, "the job's agent has ended");

@@ -39,8 +39,9 @@ int files_check_reach(const struct paxshm_lock_handle *l)
 	if (!l->session->files.is_local || l->is_name || !file_key_path((const char *)l->key, l->key_len, path) ||
 	    !file_system_properties(path))
 		return 0;
-	strerror_set_files_failure("the file is shared with other machines, but ~/.paxshm is on a local disk; make that a "
-				   "link to a shared directory, or set PAXSHM_POOL=mine if they see this home");
+	strerror_set_files_failure(
+		"the file is shared with other machines, but ~/.paxshm is on a local disk; make that a "
+		"link to a shared directory, or set PAXSHM_POOL=mine if they see this home");
 	return -EHOSTDOWN;
 }
 

@@ -29,7 +29,8 @@ int file_locks_listen(struct file_locks *f, char *why)
 		return 0;
 	snprintf(at.sun_path, sizeof(at.sun_path), "%s/" JOB_FILES_SOCKET, f->settings->names.directory);
 	f->listen_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (f->listen_fd < 0 || bind(f->listen_fd, (struct sockaddr *)&at, sizeof(at)) || listen(f->listen_fd, SOMAXCONN))
+	if (f->listen_fd < 0 || bind(f->listen_fd, (struct sockaddr *)&at, sizeof(at)) ||
+	    listen(f->listen_fd, SOMAXCONN))
 		return because(why, -errno, "cannot listen at %s: %s", at.sun_path, advice_strerror(errno));
 	return 0;
 }
@@ -70,7 +71,8 @@ static bool all_nodes_agree(const struct file_locks *f, const char *place)
 	paxshm_session *files = open_at(*socket ? socket : "/run/paxshm/agent.sock", space, PAXSHM_LOOK);
 	paxshm_session *job = open_at(of_job, "default", 0);
 	bool agree = !paxshm_status(files, 0, &here) && here.history && !paxshm_lock_with(job, AGREEMENT, &how, NULL) &&
-		     !paxshm_handle(job, AGREEMENT, &l) && paxshm_lock_init_value(l, &here.history, sizeof(first)) >= 0 &&
+		     !paxshm_handle(job, AGREEMENT, &l) &&
+		     paxshm_lock_init_value(l, &here.history, sizeof(first)) >= 0 &&
 		     !paxshm_lock_value(l, &first, sizeof(first), &(size_t){ 0 }) && first == here.history;
 
 	paxshm_close(job);
@@ -139,7 +141,8 @@ static void read_member(struct file_locks *f)
 				 f->settings->names.directory);
 			announce(f, text);
 		} else { /* notices, and the report */
-			channel_write(f->channel, job_line_is(&line, "acquires") ? "files" : line.kind, "%s", line.words);
+			channel_write(f->channel, job_line_is(&line, "acquires") ? "files" : line.kind, "%s",
+				      line.words);
 		}
 	}
 	if (!has_ended)
