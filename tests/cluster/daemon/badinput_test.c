@@ -248,7 +248,7 @@ Test(badinput, keys_that_are_none)
 
 /* ---- programs of another version or cluster ---- */
 
-Test(badinput, a_library_of_another_layout_version)
+Test(badinput, a_library_of_another_protocol)
 {
 	begin(&(struct rig_plan){ .voters = 1 }, 1);
 	struct {
@@ -260,11 +260,11 @@ Test(badinput, a_library_of_another_layout_version)
 	for (size_t len = sizeof(later.greeting) - 8; len <= sizeof(later); len += 8) {
 		int fd = stranger_connect(1);
 
-		later.greeting.version = LAYOUT_VERSION + 1;
+		later.greeting.version = PROTOCOL + 1;
 		cr_assert(stranger_greet(fd, &later, len, &w));
 		cr_assert_eq(w.result, -EPROTO);
-		cr_assert_eq(w.version, LAYOUT_VERSION);
-		cr_assert(strstr(w.reason, "install the same version of both"), "%s", w.reason);
+		cr_assert_eq(w.version, PROTOCOL);
+		cr_assert(strstr(w.reason, "install the same release of both"), "%s", w.reason);
 		stranger_expect_end(fd);
 		close(fd);
 	}
