@@ -23,7 +23,7 @@ if [ "${1:-}" = boot ]; then
 	mkdir etc var proc sys dev run tmp old
 	mount --bind "$work/etc" etc
 	mount --bind "$work/var" var
-	unit_path=/etc/systemd/system:/usr/local/lib/systemd/system
+	unit_path=/etc/systemd/system:/run/systemd/system:/usr/local/lib/systemd/system
 	if [ -d "$work/usr" ]; then
 		mount -t overlay -o "lowerdir=/usr,upperdir=$work/usr/changes,workdir=$work/usr/work" usr usr
 		mount --bind "$work/usr/units" usr/lib/systemd/system
