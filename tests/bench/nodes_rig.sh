@@ -9,7 +9,8 @@
 needs 'paxbench nodes' ip nsenter python3
 in_namespaces 'paxbench nodes' -nmupf --kill-child --mount-proc
 leave_job
-export HOME=$work PATH=$work:$BUILD:$PATH PAXSHM_JOB_TMPDIR=$work/local PAXSHM_QUIET=1
+use_home "$work"
+export PATH=$work:$BUILD:$PATH PAXSHM_JOB_TMPDIR=$work/local PAXSHM_QUIET=1
 cd "$work" && mkdir local && ip link set lo up && mount -t tmpfs run /run && hostname head || exit 1
 echo '127.0.0.1 localhost head' >hosts && mount --bind hosts /etc/hosts || exit 1
 

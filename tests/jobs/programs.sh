@@ -22,7 +22,7 @@ export PAXSHM_POOL=$work/pool PAXSHM_JOB_INTERFACE=lo PAXSHM_JOB_TMPDIR=$work PA
 patience=180 # these programs are slow to start
 cd "$work" || exit 1
 
-before_case() { export HOME=$PWD; }
+before_case() { use_home "$PWD"; }
 after_failure() { tail -n 20 ./*.out; }
 
 has_lines() { [ "$(wc -l <"$2")" -ge "$1" ]; } # has_lines COUNT FILE

@@ -11,7 +11,8 @@ needs paxshm-job.sh ip
 in_namespaces paxshm-job.sh --net --pid --kill-child --mount-proc
 ip link set lo up && cd "$work" || exit 1
 leave_job
-export PATH=$BUILD:$work:$PATH HOME=$work PAXSHM_JOB_TMPDIR=$work PAXSHM_POOL=$work/pool PAXSHM_QUIET=1
+use_home "$work"
+export PATH=$BUILD:$work:$PATH PAXSHM_JOB_TMPDIR=$work PAXSHM_POOL=$work/pool PAXSHM_QUIET=1
 line=$(print_sample docs/failures.md restart) || exit 1
 
 shells=()

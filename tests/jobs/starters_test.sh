@@ -15,7 +15,8 @@ keeper_children='cat /proc/$PAXCLUSTER_PID_1/task/*/children | wc -w'
 if [ -z "${work:-}" ] || [ "$0" != "$work/tests/jobs/starters_test.sh" ]; then
 	share_with_users tests/jobs/starters_test.sh tests/jobs/expect.sh
 	cd "$work" || exit 1
-	export work PATH=$work/bin:$PATH HOME=$work TMPDIR=$work
+	use_home "$work"
+	export work PATH=$work/bin:$PATH TMPDIR=$work
 	if [ "$(id -u)" != 0 ]; then
 		not_tried 'starters of root and of the account paxshm (not root)'
 		"$work/tests/jobs/starters_test.sh"

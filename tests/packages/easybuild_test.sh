@@ -10,7 +10,8 @@ needs 'the recipe for EasyBuild' eb
 make_work
 cp "$BUILD"/dist/*.eb "$BUILD"/dist/*.tar.gz docs/examples/first.c "$work"
 cd "$work"
-env -u MAKEFLAGS -u MAKELEVEL -u BUILD HOME="$work" bash -ec '. /usr/share/lmod/lmod/init/bash
+use_home "$work"
+env -u MAKEFLAGS -u MAKELEVEL -u BUILD bash -ec '. /usr/share/lmod/lmod/init/bash
 	eb --prefix "$PWD/site" --allow-use-as-root-and-accept-consequences --tmpdir "$PWD/tmp" ./*.eb
 	module use site/modules/all
 	module load paxshm
