@@ -92,9 +92,13 @@ public:
 		permit result;
 		const int rc = session_.run(how, [&](paxshm_session *s) {
 			paxshm_lock_handle *l = nullptr;
+			paxshm_acquire later = how;
+			const std::uint64_t begun_ns = paxshm_deadline_ms(0);
 			int step = paxshm_semaphore_ref(s, key_.data(), key_.size(), limit_, &l);
 
-			if (step == 0 && (step = paxshm_lock_acquire(l, &how, &grant)) == 0)
+			if (later.deadline_ns) // for a file's key, the node may just have joined a pool
+				later.deadline_ns += paxshm_deadline_ms(0) - begun_ns;
+			if (step == 0 && (step = paxshm_lock_acquire(l, &later, &grant)) == 0)
 				result.handle_.reset(l);
 			else
 				paxshm_lock_unref(l);

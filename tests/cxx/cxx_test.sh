@@ -11,9 +11,10 @@ strict='-Wall -Wextra -Wshadow -Wpedantic -Wconversion -Wsign-conversion -Wold-s
 
 for file in count.cpp 'Build and run'; do recipe "$file"; done
 cp "$top"/docs/examples/*.cpp .
-status 'the first program' 0 env -u PAXSHM_SOCKET sh -e 'Build and run'
+status 'the first program' 0 env -u PAXSHM_SOCKET -u PAXSHM_CLUSTER sh -e 'Build and run'
 [ "$(cat count.txt)" = 3 ] || fail "three programs counted to $(cat count.txt)"
 waits_for_lock "$(pwd -P)/count.txt" ./count
+waits_for_other_job count.txt ./count || bad=1
 
 for program in store.cpp move.cpp device.cpp pieces.cpp serial.cpp tickets.cpp "$top/tests/cxx/mutex.cpp" \
 	"$top/tests/cxx/join.cpp" "$top/tests/cxx/wait.cpp"; do

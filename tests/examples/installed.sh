@@ -34,6 +34,22 @@ waits_for_lock() {
 	wait $waiter || fail "$*: $(cat waiter.out)"
 }
 
+# waits_for_other_job FILE PROGRAM: with nothing set, the program must queue for FILE while another job holds it. It runs
+# both alone and under paxctl job.
+waits_for_other_job() (
+	unset PAXSHM_SOCKET PAXSHM_CLUSTER
+	hold held paxctl job -- paxctl lock --file "$1"
+	for prefix in env 'paxctl job --'; do
+		$prefix "$2" >>waiter.out 2>&1 &
+		set -- "$@" $!
+		until_true "$prefix $2 waits for $1" \
+			sh -c '[ "$(paxctl why --file "$0" | grep -c "^  waits ")" = "$1" ]' "$1" $(($# - 2))
+	done
+	let_go held
+	wait "$3" && wait "$4" || fail "$2: $(cat waiter.out)"
+	exit "$bad"
+)
+
 # joins_a_pool PROGRAM: `PROGRAM POOL KEY` and its child must use that pool instead of the test's cluster.
 joins_a_pool() {
 	pool_key=/scratch/projects/climate/ensemble-0042/member-017/restart/atmosphere.nc

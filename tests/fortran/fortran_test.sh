@@ -29,10 +29,11 @@ grep -q '^struct_grant.token 8$' layout.c.out && grep -q '^PAXSHM_ESTALE -' layo
 
 for file in append.f90 'Build and run' 'compile the source'; do recipe "$file"; done
 cp "$top"/docs/examples/*.f90 .
-status 'the first program' 0 env -u PAXSHM_SOCKET sh -e 'Build and run'
+status 'the first program' 0 env -u PAXSHM_SOCKET -u PAXSHM_CLUSTER sh -e 'Build and run'
 [ "$(wc -l <results.txt)" = 3 ] || fail "three programs wrote: $(cat results.txt)"
 status 'compile the source' 0 sh -e 'compile the source'
 waits_for_lock "$(pwd -P)/results.txt" ./append
+waits_for_other_job results.txt ./append || bad=1
 status 'an error without ierr' 1 env PAXSHM_SOCKET="$work/none" ./append
 says 'an error without ierr' "^paxshm: .*$work/none"
 

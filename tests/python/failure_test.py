@@ -167,6 +167,30 @@ loop.run_until_complete(asyncio.sleep(0))""")
                 witness.run(f"with paxshm.Lock('{folder}/{name}', {PATIENCE}): pass")
         self.assertTrue(os.path.exists(folder + "/once"))
 
+    def test_a_task_that_is_cut_off_holds_none_of_several_locks_while_it_waits(self):
+        peer = self.cluster("--config", "host_lease_ms=2000")
+        peer.run("""import asyncio
+from paxshm import _tasks
+loop = asyncio.new_event_loop()
+
+async def use_both():
+    async with paxshm.MultiLock(["#first", key]): pass
+
+def held():
+    loop.run_until_complete(asyncio.sleep(0.01))
+    return [key for key, _ in _tasks._holds]
+
+lock.acquire()
+task = loop.create_task(use_both())""")
+        wait_until(lambda: peer.run("held()") == [b"#first"])
+        self.signal_hosts(signal.SIGSTOP, self.keepers[1:])
+        try:
+            wait_until(lambda: not peer.run("held()"))
+        finally:
+            self.signal_hosts(signal.SIGCONT)
+        peer.run("try: lock.release()\nexcept paxshm.LockLost: pass")
+        peer.run("loop.run_until_complete(task)")
+
     def test_no_quorum(self):
         peer = self.cluster("--config", "host_lease_ms=2000")
         peer.run("_ = lock.acquire()")

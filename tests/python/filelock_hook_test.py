@@ -66,13 +66,12 @@ class Hook(TestCase):
         self.assertEqual(self.in_job(self.python, "-c", code), "")
         self.assertRegex(self.in_job(self.python, "-c", "import paxshm;" + code, status=1), "RuntimeError: .* pip")
 
-    def test_a_submitted_job_keeps_filelock_as_it_is_unless_it_starts_agents(self):
-        code = "import filelock; filelock.FileLock('a.lock').acquire(); print(filelock.FileLock.__module__)"
+    def test_a_submitted_job_inherits_the_hook(self):
+        code = "import filelock, paxshm\nwith filelock.FileLock('a'): print(bool(paxshm.holder(paxshm.file_key('a'))))"
         submitted = ["env", "SLURM_JOB_ID=8"]
-        own_agents = ["paxctl", "job", "--launcher", "local", "--"]
-        for command, package in ([], "paxshm"), (submitted, "paxshm"), (submitted + own_agents, "paxshm"):
-            self.assertRegex(self.shown("paxctl", "job", "--launcher", "local", "--filelock", "--", *command,
-                                        self.python, "-c", code, SLURM_JOB_ID="7"), rf"\A{package}\S*\n\Z")
+        for command in [], submitted, [*submitted, "paxctl", "job", "--launcher", "local", "--"]:
+            self.assertEqual(self.shown("paxctl", "job", "--launcher", "local", "--filelock", "--", *command,
+                                        self.python, "-c", code, SLURM_JOB_ID="7"), "True\n")
 
     def test_after_make_install(self):
         if not os.environ["PYTHONPATH"]:

@@ -4,6 +4,7 @@
 import os
 import subprocess
 from pathlib import Path
+from typing import List, Optional
 
 import paxshm
 from support import PATIENCE, Peer, TestCase, wait_until
@@ -21,9 +22,10 @@ class OwnCluster(TestCase):
         self.environment = dict(os.environ, PAXSHM_SOCKET=cluster.stdout.readline().strip())
         return self.peer(environment=self.environment)
 
-    def signal_hosts(self, number: int) -> None:
-        agents = [Path(f"/proc/{keeper}/task/{keeper}/children").read_text() for keeper in self.keepers]
-        for pid in " ".join(agents + self.keepers).split():
+    def signal_hosts(self, number: int, keepers: Optional[List[str]] = None) -> None:
+        keepers = keepers or self.keepers
+        agents = [Path(f"/proc/{keeper}/task/{keeper}/children").read_text() for keeper in keepers]
+        for pid in " ".join(agents + keepers).split():
             os.kill(int(pid), number)
 
     def await_suspension(self, peer: Peer) -> None:

@@ -2,6 +2,7 @@
 """Helpers for the Python suites. The suites run under paxcluster, and this process uses the agent of host 1."""
 
 import functools
+import glob
 import itertools
 import json
 import os
@@ -44,6 +45,20 @@ def wait_until(condition: Callable[[], Any]) -> None:
         if time.monotonic() > deadline:
             raise AssertionError(f"waited {PATIENCE} s in vain")
         time.sleep(0.005)
+
+
+def read(path: str) -> bytes:
+    try:
+        with open(path, "rb") as file:
+            return file.read()
+    except OSError:  # the process has exited
+        return b""
+
+
+def agents_below(home: str, name: bytes = b"paxshmd") -> List[int]:
+    """Return the pids of the processes with this name whose HOME begins with `home`."""
+    return [int(folder[6:]) for folder in glob.glob("/proc/[0-9]*") if read(folder + "/comm") == name + b"\n"
+            and f"\0HOME={home}".encode() in b"\0" + read(folder + "/environ")]
 
 
 def sleeps_in_futex(task: int) -> bool:
@@ -146,6 +161,13 @@ class TestCase(unittest.TestCase):
     def folder(self) -> str:
         return tempfile.mkdtemp(dir=os.environ["PAXCLUSTER_DIR"])
 
+    def home_folder(self) -> str:
+        """Return a new home. Without the directory of the default pool there, paxshm would use the account's."""
+        home = self.folder()
+        for name in ".paxshm", ".paxshm/mine":
+            Path(home, name).mkdir(0o700)
+        return home
+
     def shared_folder(self) -> str:
         """Return a directory that paxshm treats as shared between nodes. It is a FUSE mount if possible."""
         if not os.environ.get("IN_NAMESPACES"):
@@ -170,7 +192,8 @@ class TestCase(unittest.TestCase):
         Path(folder, "python3").chmod(0o755)
         installed = [] if os.environ["PYTHONPATH"] else [os.path.dirname(python)]
         kept = {name: value for name, value in os.environ.items() if not name.startswith(("PAXSHM_", "SLURM_"))}
-        return dict(kept, XDG_RUNTIME_DIR=folder, PATH=os.pathsep.join([folder, *installed, kept["PATH"]]))
+        return dict(kept, HOME=self.home_folder(), XDG_RUNTIME_DIR=folder,
+                    PATH=os.pathsep.join([folder, *installed, kept["PATH"]]))
 
     def python_with(self, package: str) -> str:
         """Return a Python that has the package. /usr/bin/python3 qualifies only when the build tree is tested."""

@@ -150,21 +150,19 @@ static PyObject *hold_lock(PyObject *self, PyObject *arguments)
 	paxshm_lock_handle *handle = NULL;
 	struct key key;
 	double timeout;
-	int polls = 0;
+	int is_first = 0;
 
-	if (!PyArg_ParseTuple(arguments, "O&O&|p", convert_key, &key, convert_timeout, &timeout, &polls))
+	if (!PyArg_ParseTuple(arguments, "O&O&|p", convert_key, &key, convert_timeout, &timeout, &is_first))
 		return NULL;
 	uint64_t deadline_ns;
 
-	if (!session_deadline_for(&key, timeout, &deadline_ns))
+	if (session_prepare(&key, timeout, &deadline_ns) < 0)
 		return NULL;
-	struct paxshm_acquire how = lock_options(PAXSHM_EX, timeout, deadline_ns);
+	struct paxshm_acquire how = lock_options(PAXSHM_EX, timeout, deadline_ns, is_first);
 	struct session *session = session_ref(deadline_ns);
 
 	if (!session)
 		return NULL;
-	if (polls) /* the caller must not block */
-		how.flags &= ~POOL_OUTWAITS_MISSING;
 	int rc = paxshm_lock_ref(session->s, key.bytes, key.len, &handle);
 	bool taken = false;
 

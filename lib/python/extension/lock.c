@@ -7,7 +7,6 @@
  * take that path, because its refresh waits for the server.
  */
 #include "lib/python/extension/module.h"
-#include "lib/session/files.h"
 
 #include <structmember.h>
 
@@ -16,6 +15,7 @@
 #include "lib/python/extension/lock.h"
 #include "lib/python/extension/runner.h"
 #include "lib/python/extension/type.h"
+#include "lib/session/files.h"
 
 PyObject *lock_type;
 static const struct block_kind lock_block;
@@ -34,14 +34,21 @@ struct session *lock_bind(struct holder *holder, const struct key *key, uint64_t
 	}
 	struct session *session = session_ref(deadline_ns);
 
-	if (!session || holder->generation == session_generation)
+	bool is_bound = holder->generation == session_generation;
+	paxshm_lock_handle *handle;
+
+	if (!session ||
+	    (is_bound && (holder->handle->session == session->s || !session_ended(holder->handle->session))))
 		return session;
-	int rc = paxshm_lock_ref(session->s, key->bytes, key->len, &holder->handle);
+	int rc = paxshm_lock_ref(session->s, key->bytes, key->len, &handle);
 
 	if (rc) {
 		session_finish(session, rc, key);
 		return NULL;
 	}
+	if (is_bound) /* to a session for files that has ended */
+		paxshm_lock_unref(holder->handle);
+	holder->handle = handle;
 	holder->session = session;
 	holder->generation = session_generation;
 	return session;
@@ -56,7 +63,7 @@ static PyObject *raise_timeout(paxshm_session *s, int rc, const struct key *key,
 	const char *reason = holder ? "not free" : paxshm_strerror(rc);
 	char text[PAXSHM_SILENCE_BYTES + 128], silence[PAXSHM_SILENCE_BYTES];
 
-	if (obstacle || paxshm_look(s, key->bytes, key->len, &info) != 0)
+	if (obstacle || session_lacks_files(s, key) || paxshm_look(s, key->bytes, key->len, &info) != 0)
 		return convert_error(rc, obstacle ? obstacle : reason, key, holder);
 	const char *silent = holder && holder->pid ? NULL : paxshm_silence(s, info.owner.host_id, silence);
 
@@ -97,7 +104,7 @@ bool lock_may_wait(const struct key *key, uint64_t deadline_ns)
 	return false;
 }
 
-struct paxshm_acquire lock_options(uint32_t mode, double timeout, uint64_t deadline_ns)
+struct paxshm_acquire lock_options(uint32_t mode, double timeout, uint64_t deadline_ns, bool is_first)
 {
 	struct paxshm_acquire how = PAXSHM_INIT(how);
 
@@ -108,7 +115,7 @@ struct paxshm_acquire lock_options(uint32_t mode, double timeout, uint64_t deadl
 	} else {
 		how.deadline_ns = deadline_ns;
 	}
-	if (timeout >= 0 && !session_is_open()) /* the first call may have to wait for the pool anyway */
+	if (timeout >= 0 && is_first)
 		how.flags |= POOL_OUTWAITS_MISSING;
 	return how;
 }
@@ -155,14 +162,12 @@ static __attribute__((noinline)) bool acquire_waiting(struct lock *lock, struct 
 	if (acquire_if_free(lock, claim))
 		return true;
 	uint64_t deadline_ns;
+	int rc, is_first = session_prepare(&lock->key, timeout, &deadline_ns);
 
-	if (!session_deadline_for(&lock->key, timeout, &deadline_ns))
+	if (is_first < 0 || !lock_may_wait(&lock->key, deadline_ns))
 		return false;
-	struct paxshm_acquire how = lock_options(lock->mode, timeout, deadline_ns);
-	int rc;
+	struct paxshm_acquire how = lock_options(lock->mode, timeout, deadline_ns, is_first);
 
-	if (!lock_may_wait(&lock->key, deadline_ns))
-		return false;
 	WATCHING_SIGNALS(rc, rc = acquire_once(lock, &how, deadline_ns));
 	return rc == 0;
 }
@@ -238,7 +243,7 @@ PyObject *lock_raise_lost(int rc, const struct key *key)
 		text[2 * VOTER_FAILURE_BYTES] =
 			"the lock may have been lost: this host has no quorum (see paxctl status)";
 
-	if (rc == -ENETUNREACH && session_read_voter_failure(reason))
+	if (rc == -ENETUNREACH && session_read_voter_failure(key, reason))
 		snprintf(text, sizeof(text), "the lock may have been lost: this job cannot run the pool's voter: %s",
 			 reason);
 	if (rc == -ENETUNREACH)

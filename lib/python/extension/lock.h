@@ -27,8 +27,9 @@ PyObject *lock_raise_deadlock(const struct key *key, const char *through);
 /* Returns false with that exception if the wait would be for a FileLock or a once() of the calling thread. */
 bool lock_may_wait(const struct key *key, uint64_t deadline_ns);
 
-/* The options of an acquire that waits for `timeout` seconds, which end at `deadline_ns`. */
-struct paxshm_acquire lock_options(uint32_t mode, double timeout, uint64_t deadline_ns);
+/* The options of an acquire that waits for `timeout` seconds, which end at `deadline_ns`. The first acquire of a
+ * session has waited for the pool anyway, so it also waits for a holder that is missing there. */
+struct paxshm_acquire lock_options(uint32_t mode, double timeout, uint64_t deadline_ns, bool is_first);
 
 extern PyObject *lock_type;
 

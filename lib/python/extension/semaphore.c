@@ -274,12 +274,12 @@ static paxshm_lock_handle *acquire_handle(struct session *session, const struct 
 static PyObject *acquire(struct semaphore *semaphore, PyObject *object, double timeout)
 {
 	uint64_t deadline_ns;
-	bool has_joined = session_deadline_for(&semaphore->key, timeout, &deadline_ns);
-	struct paxshm_acquire how = lock_options(PAXSHM_PR, timeout, deadline_ns);
+	int is_first = session_prepare(&semaphore->key, timeout, &deadline_ns);
 	struct permit *permit = permit_of(object);
 
-	permit->session = has_joined && lock_may_wait(&permit->key, deadline_ns) ? session_ref(deadline_ns) : NULL;
+	permit->session = is_first >= 0 && lock_may_wait(&permit->key, deadline_ns) ? session_ref(deadline_ns) : NULL;
 	if (permit->session) {
+		struct paxshm_acquire how = lock_options(PAXSHM_PR, timeout, deadline_ns, is_first);
 		paxshm_lock_handle *handle = acquire_handle(permit->session, &permit->key, semaphore->limit, &how);
 
 		if (handle) {

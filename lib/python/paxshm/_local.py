@@ -4,6 +4,7 @@ whose key is the path, must not be used for it."""
 
 import contextlib
 import os
+import pwd
 
 from . import _paxshm
 
@@ -23,14 +24,27 @@ def _node_exports() -> bool:
     return False
 
 
-def is_local(lock_file: str) -> bool:
-    """Return whether only this node can see the file. The file and its directories need not exist yet."""
-    path = os.path.realpath(os.fsencode(lock_file))
-    if not path.startswith(_DIRECTORIES):
-        return False
+def _is_on_own_disk(path: bytes) -> bool:
     while not os.path.lexists(path):
         path = os.path.dirname(path)
     try:
         return _paxshm.file_system_type(path) in _FILE_SYSTEMS and not _node_exports()
     except PermissionError:
         return False
+
+
+def is_local(lock_file: str) -> bool:
+    """Return whether only this node can see the file. The file and its directories need not exist yet."""
+    path = os.path.realpath(os.fsencode(lock_file))
+    return path.startswith(_DIRECTORIES) and _is_on_own_disk(path)
+
+
+def flock_suffices(lock_file: str) -> bool:
+    """Return whether the file is on this node's disk, and the user can have no pool in which another program would
+    hold its key. That is common in containers."""
+    homes = [os.environ.get("HOME")]
+    with contextlib.suppress(KeyError):
+        homes.append(pwd.getpwuid(os.geteuid()).pw_dir)
+    has_home = any([home and (os.access(home, os.W_OK) or os.path.lexists(home + "/.paxshm")) for home in homes])
+    names_pool = os.environ.get("PAXSHM_POOL") or os.environ.get("PAXSHM_JOIN")
+    return not has_home and not names_pool and _is_on_own_disk(os.path.realpath(os.fsencode(lock_file)))

@@ -11,7 +11,7 @@ import weakref
 from typing import Any, Awaitable, Callable, Dict, List, Optional, Sequence, Tuple
 
 from . import _paxshm, _waiting
-from ._errors import Error
+from ._errors import Error, NoQuorum
 from ._paxshm import Lock, Permit, Semaphore
 
 _Task = Optional["weakref.ref[asyncio.Task[Any]]"]
@@ -84,8 +84,9 @@ def _held(lock: Lock) -> Optional[Held]:
 _paxshm.set_task_lookup(_held)
 
 
-async def acquire(lock: Lock, timeout: float, mark: int) -> None:
+async def acquire(lock: Lock, timeout: float, mark: int, needs_quorum: bool = False) -> None:
     hold = _Hold(lock, mark)
+    hold.needs_quorum = needs_quorum
     if not hold.task:
         raise RuntimeError("async with needs a task of asyncio")
     try:
@@ -146,15 +147,24 @@ def _undo(locks: Sequence[Lock], mark: int) -> None:
 
 
 async def acquire_many(locks: Sequence[Lock], timeout: float, mark: int) -> None:
-    """As paxshm_lock_many(), and in the same order."""
+    """As paxshm_lock_many(), and in the same order. It holds no lock while it waits for a quorum, because a pool keeps
+    the locks of a host that is cut off while a program holds them."""
     loop = asyncio.get_event_loop()
-    await _waiting.join_pool_first(loop, timeout)
+    timeout = await _waiting.prepare(loop, [lock.key for lock in locks], timeout)
     start = loop.time()
     locks = sorted(locks, key=lambda lock: lock.key)
     try:
         while True:
-            for lock in locks:
+            try:
+                for lock in locks:
+                    await acquire(lock, _waiting.time_left(loop, timeout, start), mark, lock is not locks[0])
+            except NoQuorum:
+                if not timeout:
+                    raise
+                _undo(locks, mark)
                 await acquire(lock, _waiting.time_left(loop, timeout, start), mark)
+                _undo(locks, mark)
+                continue
             if all([lock.is_locked for lock in locks]):  # the first ones may have been lost during the wait
                 return
             _undo(locks, mark)

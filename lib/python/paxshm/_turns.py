@@ -99,13 +99,13 @@ def may_block() -> bool:
     return isinstance(time.sleep, types.BuiltinFunctionType)
 
 
-def lock(hold: Hold, key: str, timeout: float, polls: bool = True) -> None:
+def lock(hold: Hold, key: str, timeout: float, is_first: bool = False) -> None:
     """As hold.lock(), but take over the lock if the file's waiting thread has been granted it."""
     line = _lines and _lines.get((os.getpid(), key))
     if line and hold.take_from(line.hold):
         line.taken.set()
     else:
-        hold.lock(key, timeout, polls)
+        hold.lock(key, timeout, is_first)
 
 
 def wait(key: Optional[str], nap: Nap) -> None:

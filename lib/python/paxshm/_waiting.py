@@ -4,12 +4,12 @@
 import asyncio
 import select
 import weakref
-from typing import Callable, Deque, Dict, List, Optional
+from typing import Callable, Deque, Dict, List, Optional, Sequence
 
 from . import _paxshm
 
 _CALLS_MAX = 256  # PAXSHM_CALLS_MAX
-_START_SECONDS = 0.05  # interval of polling while a space starts
+_START_SECONDS = 0.05  # the longest pause while a pool is joined or a space starts
 _SPARE_SECONDS = 0.5  # how often a loop tries to close a session beyond its first
 
 
@@ -29,6 +29,7 @@ class Acquire:
     def __init__(self, key: bytes, shared: bool, limit: int = 0) -> None:
         self.key, self.shared, self.limit = key, shared, limit
         self.handle: object = None
+        self.needs_quorum = False  # whether the wait ends with NoQuorum if this host is cut off
 
 
 class _Request:
@@ -67,7 +68,7 @@ class _Requests:
         wanted.handle, number = _paxshm.task_handle(self.session, wanted.key, wanted.limit)
         request = _Request(self.loop.create_future())
         try:
-            if _paxshm.task_begin(wanted.handle, wanted.shared, timeout):
+            if _paxshm.task_begin(wanted.handle, wanted.shared, timeout, wanted.needs_quorum):
                 return
             self._watch(number, request)
             await request.future
@@ -138,6 +139,10 @@ class _Loop:
         self.sessions.append(session)
         return session.requests(loop)
 
+    def serves(self, loop: asyncio.AbstractEventLoop, keys: Sequence[bytes]) -> bool:
+        session = self.with_room(loop).session
+        return all([_paxshm.task_serves(session, key) for key in keys])
+
     def line_for(self, key: bytes) -> _Line:
         line = self.lines[key]() if key in self.lines else None
         if line is None:
@@ -190,24 +195,32 @@ def _close_sessions_of_closed_loops() -> None:
             _loops.pop(loop, None)
 
 
-async def join_pool_first(loop: asyncio.AbstractEventLoop, timeout: float) -> None:
-    """The pauses grow with the wait, because a healthy pool is joined within milliseconds."""
+async def _pause(loop: asyncio.AbstractEventLoop, start: float) -> float:
+    """Return the length of the wait that began at `start`, after a pause. The pauses grow with that wait, because a
+    healthy pool is joined within milliseconds."""
+    await asyncio.sleep(min((loop.time() - start) / 4, _START_SECONDS))
+    return loop.time() - start
+
+
+async def prepare(loop: asyncio.AbstractEventLoop, keys: Sequence[bytes], timeout: float) -> float:
+    """Open the loop's sessions for the keys. Return the rest of the timeout, in which joining a pool does not count."""
+    start, waited = loop.time(), 0.0
+    while not _paxshm.task_has_joined(0 < timeout <= waited):
+        waited = await _pause(loop, start)
     start = loop.time()
-    while not _paxshm.task_has_joined(0 < timeout <= loop.time() - start):
-        await asyncio.sleep(min((loop.time() - start) / 4, _START_SECONDS))
+    while not _paxshm.task_space_runs(timeout != 0, 0 < timeout <= loop.time() - start):
+        await asyncio.sleep(_START_SECONDS)
+    if loop not in _loops:
+        _close_sessions_of_closed_loops()
+        _loops[loop] = _Loop()
+    left, start = time_left(loop, timeout, start), loop.time()
+    while not _loops[loop].serves(loop, keys):
+        await _pause(loop, start)
+    return left
 
 
 async def acquire(wanted: Acquire, timeout: float) -> None:
     loop = asyncio.get_event_loop()
-    await join_pool_first(loop, timeout)
-    start = loop.time()
-    while not _paxshm.task_space_runs(timeout != 0, 0 < timeout <= loop.time() - start):
-        await asyncio.sleep(_START_SECONDS)
-    while not _paxshm.task_has_files(wanted.key):
-        await asyncio.sleep(_START_SECONDS / 10)
-        start = loop.time()
-    state = _loops.get(loop)
-    if not state:
-        _close_sessions_of_closed_loops()
-        state = _loops[loop] = _Loop()
-    await (state.request_in_turn if timeout else state.request)(loop, wanted, time_left(loop, timeout, start))
+    timeout = await prepare(loop, [wanted.key], timeout)
+    state = _loops[loop]  # in a line, only the first task would learn that the quorum is lost
+    await (state.request_in_turn if timeout and not wanted.needs_quorum else state.request)(loop, wanted, timeout)
