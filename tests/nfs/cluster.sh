@@ -47,6 +47,6 @@ for version in $NFS; do
 	else
 		tests/nfs/cases.sh "$version" || status=1
 	fi
-	everywhere umount --lazy "$NODES_HOME"
+	everywhere umount --lazy "$NODES_HOME" || [ -n "$INSIDE" ] # that command may have lost a node
 done
 exit $status
