@@ -47,7 +47,6 @@ END
 chmod 755 bin/sort
 printf '%s\n' f e d c b a >words.txt
 recipe Submit
-user env PAXSHM_POOL=mine paxctl job -- true # a batch job creates no pool in this home, which is in memory
 user sh -e Submit
 [ "$(wc -l <sorts)" = 1 ] || fail "the cache was built $(wc -l <sorts) times"
 [ "$(cat slurm-*_[1-6].out | xargs)" = 'a b c d e f' ] || fail "the tasks wrote: $(cat out)"

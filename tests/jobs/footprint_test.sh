@@ -83,6 +83,12 @@ test_without_a_pool() {
 	[ "$(squeue -h -s -o %j | sort | xargs)" = 'batch paxshm' ] || fail "the steps are: $(squeue -s)"
 }
 
+test_locks_a_file() {
+	start job --nodes=2 <<<'exec paxctl job -- paxctl lock --file job -- stay job'
+	has 1 agent second job lock voter
+	has 2 agent
+}
+
 test_in_a_pool() {
 	local pool=--export=ALL,PAXSHM_POOL=$PWD/pool
 	# The home is a local file system here, on which only a program outside a job may create a pool.

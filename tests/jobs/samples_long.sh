@@ -69,7 +69,7 @@ cancels_with_the_line() {
 # A waiter that is cancelled just as its turn comes costs a lease, so these arrays of `exec paxctl` have one task.
 test_readme() {
 	endless append
-	cancels 1 "$(print_sample README.md array | sed '/^export PAXSHM_POOL/d; s/1-500/1/')" '--file results.txt'
+	cancels 1 "$(print_sample README.md array | sed s/1-500/1/)" '--file results.txt'
 }
 
 test_tutorial_array() {
@@ -142,7 +142,7 @@ test_names_array() {
 	page=docs/names.md recipe compute.py
 	echo 'import time; print(file=open("begun", "a"), flush=True); time.sleep(600)' >writer.py
 	cancels_name "$PWD/results.db" "export PYTHONPATH=$BUILD/python PYTHONDONTWRITEBYTECODE=1
-		$(print_sample docs/names.md array | sed 's/^PAXSHM_POOL=mine //')"
+		$(print_sample docs/names.md array)"
 }
 
 test_service() {

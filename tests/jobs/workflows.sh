@@ -18,6 +18,7 @@ page=docs/howto.md
 cd "$NODES_HOME" || exit 1
 install -D -t .local/bin /run/nodes/bin/{paxctl,paxshmd}
 rm /run/nodes/bin/{paxctl,paxshmd}
+rm -r .paxshm # the first container must create the pool
 mkdir project && cd project || exit 1
 # Build the container image as a directory, because the user would need /dev/fuse to mount an image file.
 echo 'Bootstrap: scratch' >../definition
