@@ -12,11 +12,12 @@ int paxshm_cancel(paxshm_session *s)
 		return rc;
 	for (; s; s = atom_load_acquire(&s->absent.successor)) {
 		atom_add_seq_cst(&s->cancels, 1u);
+		/* paxshm_lock_many() may sleep in one session and watch the count of the other. */
+		(void)paxshm_cancel(atom_load_acquire(&s->files.session));
 		call_cancel(s);
 		message_cancel(s);
 		local_wait_cancel(s);
 		session_wake_threads(s);
-		(void)paxshm_cancel(atom_load_acquire(&s->files.session));
 	}
 	errno = saved;
 	return 0;

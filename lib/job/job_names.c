@@ -43,7 +43,7 @@ void job_names_socket(const struct job_names *names, char ret[JOB_SOCKET_BYTES])
 
 const char *job_socket_random(const char *socket)
 {
-	const char *end = strstr(socket, "/" JOB_FILES_DIRECTORY "/" JOB_SOCKET) ?: "/" JOB_SOCKET;
+	const char *end = strstr(socket, "/" JOB_FILES_MEMBER) ?: "/" JOB_SOCKET;
 	const size_t tail = JOB_RANDOM_DIGITS + strlen(end);
 	const char *random = socket + strlen(socket) - (strlen(socket) > tail ? tail : 0);
 

@@ -12,12 +12,17 @@
 #define JOB_KEY_BYTES 32u
 #define JOB_DIRECTORY_PREFIX "paxshm-job-"
 #define JOB_SOCKET "agent.sock"
-#define JOB_FILES_SOCKET "files.sock" /* tools/paxshmd/job/file_locks.h */
-#define JOB_FILES_DIRECTORY "pool"    /* of that member of the pool, inside the directory of the job's agent */
-#define JOB_LOCAL_MARK "local"        /* beside the socket: the default pool is on a disk of this machine */
 #define JOB_VOTER_SOCKET "voter.sock" /* of a pool's voter, which no program uses */
 #define JOB_CANCELLED_SUFFIX ".term"  /* a file beside the socket of a job in a pool: its agent has got SIGTERM */
 #define JOB_SOCKET_BYTES 108u         /* the size of sun_path */
+
+/* Beside JOB_SOCKET, for the locks of files (tools/paxshmd/job/file_locks.h). The notes are symbolic links. */
+#define JOB_FILES_SOCKET "files.sock"
+#define JOB_LOOK_SOCKET "look.sock" /* the same for a program that must not create the pool */
+#define JOB_FILES_DIRECTORY "pool"  /* of the node's member of the default pool */
+#define JOB_FILES_MEMBER JOB_FILES_DIRECTORY "/" JOB_SOCKET
+#define JOB_WAIT_NOTE "waiting" /* why that member cannot join yet */
+#define JOB_LOCAL_NOTE "local"  /* only this machine has the pool: "0"; or only this container: its device */
 
 struct job_names {
 	char cluster[64];

@@ -48,6 +48,21 @@ const char *pool_directory(const char *name, char ret[POOL_DIRECTORY_BYTES])
 	return NULL;
 }
 
+bool pool_choose_default(char directory[POOL_DIRECTORY_BYTES])
+{
+	char home[POOL_DIRECTORY_BYTES], of_account[POOL_DIRECTORY_BYTES];
+	struct stat st;
+
+	if (*directory == '/' && !stat(directory, &st) && S_ISDIR(st.st_mode))
+		return true;
+	if (pool_account_home(home) && !stat(home, &st) && S_ISDIR(st.st_mode) && st.st_uid == geteuid() &&
+	    snprintf(of_account, sizeof(of_account), "%s" POOL_HOME_DIRECTORY POOL_DEFAULT, home) <
+		    (int)sizeof(of_account) &&
+	    (!access(home, W_OK) || !access(of_account, F_OK)))
+		strcpy(directory, of_account);
+	return *directory == '/';
+}
+
 const char *pool_name(const char *directory)
 {
 	const char *home = getenv("HOME");

@@ -28,7 +28,7 @@ struct deadlock_watch {          /* of one acquire, on its thread's stack */
 	const struct paxshm_lock_handle *wanted;
 	uint32_t mode;
 	uint16_t place, number; /* index in `rings->waits`, and id of the wait (0 until it is reported) */
-	uint64_t deadline_ns;
+	uint64_t deadline_ns, first_look_ns;
 	uint64_t cycle, search_ns; /* a hash of the cycle that the last search found, and when the next search is due */
 };
 

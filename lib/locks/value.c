@@ -2,6 +2,10 @@
 /*
  * value: the value beside a lock, and counters. Each call is a request to the agent
  * (tools/paxshmd/agent/locks/values.c).
+ *
+ * A job keeps the values of files in its own cluster, although their locks are elsewhere (lib/session/files.h). So they
+ * start empty in each job. A holder that uses the value also takes the job's lock of the key, and keeps it until its
+ * release, so that no count comes between its read and its write.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -9,7 +13,6 @@
 
 #include "lib/locks/lock.h"
 #include "lib/session/files.h"
-#include "lib/session/session.h"
 
 #define PAUSE_MAX_NS (NS_PER_S / 2)
 #define NAP_NS (5 * NS_PER_MS) /* paxshm_cancel() ends a pause within this time */
@@ -40,9 +43,35 @@ static int check_holder(struct paxshm_lock_handle *l)
 {
 	int rc = handle_check(l);
 
-	if (rc < 0 || (rc = files_check_value(l->session, l->key, l->key_len)))
+	if (rc < 0)
 		return rc;
 	return l->is_name ? -EINVAL : lock_check_after_pause(l);
+}
+
+/* Replaces a held handle with the one that holds the lock of its value. */
+static int follow_to_job(struct paxshm_lock_handle **at)
+{
+	struct paxshm_lock_handle *l = *at, *known = atom_load_acquire(&l->of_value);
+	struct paxshm_acquire how = { .size = sizeof(how), .no_quorum = PAXSHM_RETURN };
+	struct paxshm_session *s = l->session;
+	int rc = 0;
+
+	if (!s->files.job)
+		return 0;
+	if (!known && (rc = handle_ref(s->files.job, l->key, l->key_len, at)) == 0) {
+		pthread_mutex_lock(&s->mutex);
+		bias_share(&l->bias); /* the uncontended release knows nothing of `of_value` */
+		pthread_mutex_unlock(&s->mutex);
+		if (!atom_try_pointer_release(&l->of_value, &known, *at))
+			paxshm_lock_unref(*at);
+	}
+	*at = atom_load_acquire(&l->of_value);
+	how.mode = atom_load_relaxed(&l->mode);
+	/* Threads that share the handle may both acquire here. That counts once. */
+	if (rc == 0 && !atom_load_acquire(&(*at)->depth) && (rc = paxshm_lock_acquire(*at, &how, NULL)) == 0 &&
+	    atom_load_relaxed(&(*at)->depth) > 1)
+		rc = lock_release_now(*at);
+	return rc ? rc : lock_check_after_pause(l);
 }
 
 /* Sends a request about the value of a held lock. It does not wait for a quorum, because these calls have no
@@ -64,7 +93,7 @@ int paxshm_lock_value(paxshm_lock_handle *l, void *value, size_t cap, size_t *re
 {
 	int rc = ret_len && (value || !cap) ? check_holder(l) : -EINVAL;
 
-	if (rc < 0)
+	if (rc < 0 || (rc = follow_to_job(&l)))
 		return rc;
 	struct ring_request request = request_about(REQUEST_VALUE, l->key, l->key_len);
 	struct ring_completion answer;
@@ -101,7 +130,7 @@ int paxshm_lock_set_value(paxshm_lock_handle *l, const void *value, size_t len)
 {
 	int rc = value || !len ? check_write(l, len) : -EINVAL;
 
-	if (rc < 0)
+	if (rc < 0 || (rc = follow_to_job(&l)))
 		return rc;
 	struct ring_request request = request_about(REQUEST_SET_VALUE, l->key, l->key_len);
 	struct ring_completion answer;
@@ -153,7 +182,7 @@ static int let_queue_drain(uint32_t hosts_waiting, uint64_t round_trip_ns, struc
 
 static int check_count(struct paxshm_session *s, const void *key, size_t len)
 {
-	int rc = files_check_value(s, key, len);
+	int rc = session_check_key(s, key, len);
 
 	if (rc < 0)
 		return rc;
@@ -161,14 +190,14 @@ static int check_count(struct paxshm_session *s, const void *key, size_t len)
 		return -ENAMETOOLONG;
 	if (s->look_only)
 		return -EACCES;
-	return lock_held_by_thread(s, key, len) ? -EDEADLK : 0;
+	return lock_held_by_thread(files_peek(s, key, len), key, len) ? -EDEADLK : 0;
 }
 
 int paxshm_count(paxshm_session *s, const void *key, size_t len, int64_t by, uint64_t deadline_ns, int64_t *ret_before)
 {
-	int rc = ret_before ? session_check_key(s, key, len) : -EINVAL;
+	int rc = ret_before ? check_count(s, key, len) : -EINVAL;
 
-	if (rc < 0 || (rc = files_route(&s, key, len, &deadline_ns)) || (rc = check_count(s, key, len)))
+	if (rc < 0)
 		return rc;
 	bool interrupted = false;
 	struct wait_limit wait_limit = session_wait_limit(s, deadline_ns ? deadline_ns : NEVER, &interrupted);

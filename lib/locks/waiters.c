@@ -6,8 +6,8 @@
 #include <errno.h>
 
 #include "lib/names/name.h"
-#include "lib/session/files.h"
 #include "lib/session/absent.h"
+#include "lib/session/files.h"
 #include "lib/session/owner.h"
 
 static void add_waiter(struct answers *l, struct paxshm_waiter *w)

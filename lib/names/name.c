@@ -75,7 +75,11 @@ int paxshm_name_ref(paxshm_session *s, const void *key, size_t len, paxshm_lock_
 {
 	int rc = session_check_key(s, key, len);
 
-	return rc ? rc : handle_ref(s, key, len, 0, true, ret_handle);
+	if (rc == 0)
+		rc = handle_ref(s, key, len, ret_handle);
+	if (rc == 0)
+		(*ret_handle)->is_name = true; /* before any other thread can know the handle */
+	return rc;
 }
 
 /* ---- what is published ---- */

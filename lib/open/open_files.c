@@ -1,60 +1,260 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* open_files: asks a job's agent where the locks of files are taken (tools/paxshmd/job/file_locks.h). */
+/*
+ * open_files: opens the second session of lib/session/files.h. It asks the job's agent where the locks of files are
+ * taken (tools/paxshmd/job/file_locks.h), which may take long, and holds no mutex meanwhile. Then one thread opens the
+ * session for all.
+ */
 #define _GNU_SOURCE
 #include <poll.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "lib/job/job_names.h"
+#include "lib/base/print.h"
+#include "lib/job/job_settings.h"
+#include "lib/job/pool_directory.h"
 #include "lib/open/open.h"
-#include "lib/session/session.h"
+#include "lib/session/files.h"
+#include "lib/session/job.h"
+#include "lib/strerror.h"
 
-#define LOOK_MS 20 /* paxshm_cancel() ends the wait within this time */
+#define LOOK_MS 20               /* paxshm_cancel() ends the wait within this time */
+#define AGREEMENT "paxshm/files" /* its value in the job's cluster is the history of the cluster for files */
+#define NOT_PRIVATE "the locks of files are shared among your jobs (unless paxctl job has --private), but "
 
-static int await(int fd, struct wait_limit limit)
+/* Makes the path of an entry beside the session's socket. A container may have that directory at any path. */
+static char *beside_socket(const struct paxshm_session *s, const char *name, char ret[SOCKET_PATH_BYTES])
 {
-	if (poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, limit.deadline_ns ? LOOK_MS : 1) < 0 &&
-	    limit.interrupted)
-		*limit.interrupted = true;
-	return wait_limit_over(limit);
+	const char *slash = strrchr(s->socket_path, '/');
+
+	print_into(ret, SOCKET_PATH_BYTES, "%.*s%s", slash ? (int)(slash + 1 - s->socket_path) : 0, s->socket_path,
+		   name);
+	return ret;
 }
 
-int open_ask_for_files(struct open_args *how, struct wait_limit limit, struct files_place *place)
+/* Reads a note that the agent has left as a symbolic link. Returns false if there is none. */
+static bool read_note(const struct paxshm_session *s, const char *name, char ret[JOB_LINE_MAX])
 {
-	struct sockaddr_un at = { .sun_family = AF_UNIX };
-	struct agent_output output = { .log = -1 };
-	struct job_line line;
-	int rc = 0, over = 0;
+	char path[SOCKET_PATH_BYTES];
+	ssize_t len = readlink(beside_socket(s, name, path), ret, JOB_LINE_MAX - 1);
 
-	if (!how->socket || !job_socket_random(how->socket))
-		return 0;
-	snprintf(at.sun_path, sizeof(at.sun_path), "%.*s/" JOB_FILES_SOCKET,
-		 (int)(strrchr(how->socket, '/') - how->socket), how->socket);
+	ret[MAX(len, 0)] = '\0';
+	return len > 0;
+}
+
+/* A user who has named the pool knows who shares it. */
+static void note_local_pool(struct paxshm_session *s)
+{
+	char device[JOB_LINE_MAX];
+
+	s->files.pool_is_local = !batch_variable(POOL_VARIABLE) && !batch_variable("PAXSHM_JOIN") &&
+				 read_note(s, JOB_LOCAL_NOTE, device);
+	s->files.container_device = s->files.pool_is_local ? strtoull(device, NULL, 10) : 0;
+}
+
+/* ---- the question ---- */
+
+struct question {
+	struct paxshm_session *job;
+	struct wait_limit limit;
+	uint64_t begun_ns, deadline_ns; /* the deadline ends only a wait for a pool that is full or closed */
+};
+
+/* Waits a moment for input, and explains a long wait once in each process. Returns as wait_limit_over(). */
+static int await(const struct question *q, int fd)
+{
+	static uint32_t has_told;
+	char why[JOB_LINE_MAX];
+
+	if (poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, q->limit.deadline_ns ? LOOK_MS : 1) < 0 &&
+	    q->limit.interrupted)
+		*q->limit.interrupted = true;
+	uint64_t now_ns = sys_now_ns();
+
+	if (now_ns >= q->deadline_ns && read_note(q->job, JOB_WAIT_NOTE, why))
+		return open_refuse(-ETIMEDOUT, "%s", why);
+	if (now_ns - q->begun_ns >= POOL_SILENCE_NS && !atom_exchange_seq_cst(&has_told, 1u) &&
+	    !batch_warnings_silenced())
+		print_error("paxshm: %s\n", read_note(q->job, JOB_WAIT_NOTE, why) ? why : JOB_WAITING POOL_NO_ANSWER);
+	return wait_limit_over(q->limit);
+}
+
+/* Returns 1 and the agent's answer, or negative errno. */
+static int ask(const struct question *q, bool creates, struct agent_output *output, struct job_line *ret)
+{
 	struct agent_child agent = { .channel = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0) };
+	struct sockaddr_un at = { .sun_family = AF_UNIX };
+	int rc, over = 0;
 
+	if (agent.channel < 0)
+		return open_refuse(-errno, "a socket: %s", sys_strerror(errno));
+	agent.channel = descriptor_above_stdio(agent.channel);
+	beside_socket(q->job, creates ? JOB_FILES_SOCKET : JOB_LOOK_SOCKET, at.sun_path);
 	while ((rc = connect(agent.channel, (struct sockaddr *)&at, sizeof(at)) ? -errno : 0) == -EAGAIN && !over)
-		over = await(-1, limit);
-	while (rc == 0 && (rc = agent_child_read(&agent, &output, 0, &line)) == 0 && !over)
-		over = await(agent.channel, limit);
+		over = await(q, -1);
+	while (rc == 0 && (rc = agent_child_read(&agent, output, 0, ret)) == 0 && !over)
+		over = await(q, agent.channel);
 	close(agent.channel);
-	if (rc == -ENOENT) /* a pool, or paxctl job --private. Any other agent would refuse the key */
-		return 0;
-	if (rc == -EHOSTDOWN) {
-		char why[OPEN_REASON_BYTES];
+	if (rc > 0 || rc == -EHOSTDOWN)
+		return rc;
+	if (over || session_poll_ended(q->job))
+		return over ? over : -ENOTCONN;
+	return open_refuse(rc, "%s does not answer; in a container, bind its whole directory", at.sun_path);
+}
 
-		strcpy(why, paxshm_open_reason());
-		return open_refuse(
-			rc, "the locks of files are shared among your jobs (unless paxctl job has --private), but %s",
-			why);
+/* ---- the session ---- */
+
+/* Reads the history that the first node of the job has recorded, or records its own. */
+static int first_history(paxshm_lock_handle *l, uint32_t mode, uint64_t own, uint64_t *ret)
+{
+	struct paxshm_acquire how = { .size = sizeof(how), .mode = mode };
+
+	how.deadline_ns = sys_now_ns() + JOB_TIMEOUT_S * NS_PER_S;
+	int rc = paxshm_lock_acquire(l, &how, NULL);
+
+	if (rc)
+		return rc;
+	if (mode == PAXSHM_EX)
+		rc = paxshm_lock_init_value(l, &own, sizeof(own));
+	if (rc >= 0)
+		rc = paxshm_lock_value(l, ret, sizeof(*ret), &(size_t){ 0 });
+	(void)!paxshm_lock_release(l);
+	return rc;
+}
+
+/* Checks that all nodes of the job lock files in one cluster. With a home on each node, or with paxshmd --single, they
+ * do not. */
+static int check_agreement(struct paxshm_session *job, const struct paxshm_session *second)
+{
+	uint64_t own = atom_load_relaxed(&second->tables->agreed.history), first = 0;
+	paxshm_lock_handle *l;
+
+	if (!own)
+		return open_refuse(-ENETUNREACH, "the agent at %s has not joined its cluster", second->socket_path);
+	int rc = paxshm_lock_ref(job, AGREEMENT, strlen(AGREEMENT), &l);
+
+	if (rc)
+		return rc;
+	if ((rc = first_history(l, PAXSHM_PR, own, &first)) == -ENODATA)
+		rc = first_history(l, PAXSHM_EX, own, &first);
+	paxshm_lock_unref(l);
+	if (rc || first == own)
+		return rc;
+	return open_refuse(-EXDEV,
+			   "the job's nodes have not found the same pool or site's cluster; set PAXSHM_POOL to an "
+			   "absolute path that they all see");
+}
+
+/* Makes the session known to the other threads, and to the program's poll(2). */
+static int publish(struct paxshm_session *job, struct paxshm_session *second)
+{
+	int rc = 0;
+
+	second->files.job = job;
+	second->files.older = job->files.session;
+	pthread_mutex_lock(&job->mutex);
+	if (session_has_events(job) && (rc = paxshm_fd(second)) >= 0)
+		rc = descriptor_watch(job->event_fd, rc);
+	if (rc == 0)
+		atom_store_release(&job->files.session, second);
+	else
+		second->files.older = NULL;
+	pthread_mutex_unlock(&job->mutex);
+	return rc;
+}
+
+/* `place` is the agent's answer. The caller holds files.mutex. */
+static int open_at(struct paxshm_session *job, const char *place)
+{
+	char space[NAME_BYTES] = "", socket[SOCKET_PATH_BYTES] = "", nodes[8] = "";
+	bool asks = atom_load_relaxed(&job->deadlocks.asks);
+	struct open_args how = { .cluster = "",
+				 .space = space,
+				 .flags = job->files.flags | (asks ? PAXSHM_DEADLOCKS : 0),
+				 .timeout_ns = job->agent_timeout_ns,
+				 .deadline_ns = sys_now_ns() + job->agent_timeout_ns,
+				 .start_ns = NEVER,
+				 .fatal = job->fatal,
+				 .fatal_context = job->fatal_context };
+	struct paxshm_session *second;
+
+	(void)!sscanf(place, "%7s %63s %107[^\n]", nodes, space, socket);
+	bool is_pool = !strcmp(socket, JOB_FILES_MEMBER);
+
+	if (*socket)
+		how.socket = is_pool ? beside_socket(job, JOB_FILES_MEMBER, socket) : socket;
+	int rc = open_plain(&second, &how);
+
+	if (rc)
+		return rc;
+	if (is_pool)
+		note_local_pool(second);
+	job_tell(second, job->files.rank);
+	if (strcmp(nodes, "1") != 0 && !job->look_only)
+		rc = check_agreement(job, second);
+	for (uint32_t i = 0; rc == 0 && i < job->files.n_adopted; i++)
+		if ((rc = paxshm_adopt(second, job->files.adopted[i])) == -ESRCH)
+			rc = 0;
+	if (rc || (rc = publish(job, second)))
+		paxshm_close(second);
+	return rc;
+}
+
+/* Turns a failure into -EHOSTDOWN with an explanation, because its own number would describe the lock. */
+static int explain(int rc)
+{
+	char why[OPEN_REASON_BYTES];
+
+	if (rc == 0 || rc == -ECANCELED || rc == -EINTR)
+		return rc;
+	strcpy(why, *paxshm_open_reason() ? paxshm_open_reason() : paxshm_strerror(rc));
+	open_refuse(rc, NOT_PRIVATE "%s", why);
+	strerror_set_files_failure(paxshm_open_reason());
+	return -EHOSTDOWN;
+}
+
+static int open_second(struct paxshm_session *job, bool creates, struct wait_limit limit, uint64_t deadline_ns)
+{
+	const struct question q = { job, limit, sys_now_ns(), deadline_ns };
+	struct agent_output output = { .log = -1 };
+	struct job_line answer;
+
+	open_clear_reason();
+	int rc = ask(&q, creates, &output, &answer);
+
+	if (rc < 0)
+		return rc == -ETIMEDOUT || rc == -ENOTCONN ? rc : explain(rc);
+	if (job_line_is(&answer, JOB_FILES_PRIVATE))
+		atom_store_relaxed(&job->files.open, (files_open *)NULL);
+	if (!job_line_is(&answer, "ready"))
+		return 0;
+	limit.deadline_ns = NEVER; /* the rest is brief */
+	pthread_mutex_lock(&job->files.mutex);
+	if ((rc = wait_limit_over(limit)) == 0 && (!job->files.session || session_ended(job->files.session)))
+		rc = open_at(job, answer.words);
+	pthread_mutex_unlock(&job->files.mutex);
+	return explain(rc ? rc : wait_limit_over(limit));
+}
+
+void open_files_prepare(paxshm_session *s, const struct open_args *how, int32_t rank)
+{
+	s->files.open = cluster_kind(s->cluster) == CLUSTER_OF_JOB ? open_second : NULL;
+	s->files.flags = how->flags & ~PAXSHM_DEADLOCKS;
+	s->files.rank = rank;
+	if (cluster_kind(s->cluster) == CLUSTER_OF_POOL)
+		note_local_pool(s);
+}
+
+int open_files_alone(paxshm_session **s, uint64_t deadline_ns)
+{
+	struct paxshm_session *job = *s;
+	int rc = files_enter(s, NEVER, &deadline_ns);
+
+	if (*s != job) {
+		(*s)->files.job = NULL;
+		job->files.session = NULL;
 	}
-	if (rc <= 0)
-		return over ? over : open_refuse(-ENOTCONN, "the job's agent has ended");
-	*place->socket = '\0';
-	sscanf(line.words, "%63s %107[^\n]", place->space, place->socket);
-	how->socket = *place->socket ? place->socket : NULL;
-	how->space = place->space;
-	how->cluster = "";
-	how->socket_inherited = how->searches_job = false;
-	return 1;
+	if (rc || *s != job)
+		paxshm_close(job);
+	return rc;
 }

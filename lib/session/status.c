@@ -5,8 +5,8 @@
 #include <errno.h>
 
 #include "lib/job/cluster_kind.h"
-#include "lib/session/files.h"
 #include "lib/session/absent.h"
+#include "lib/session/files.h"
 #include "lib/session/lease.h"
 #include "lib/session/owner.h"
 #include "shm/atom.h"
@@ -291,7 +291,7 @@ static int show_row(const struct paxshm_session *s, struct paxshm_lock_info *out
 			continue;
 		if (rc != 1)
 			return rc;
-		out->value_len = table_read_value_len(s->tables, out->key, out->key_len);
+		out->value_len = table_read_value_len((s->files.job ?: s)->tables, out->key, out->key_len);
 		if (value.delegation && value.mode == LOCK_MODE_PR)
 			return show_shared(s, out, &value, hosts);
 		steady = true;
@@ -338,12 +338,14 @@ int paxshm_look(paxshm_session *s, const void *key, size_t len, struct paxshm_lo
 
 	memcpy(out.key, key, len);
 	rc = show_row(s, &out, 0);
+	if (rc == 0 && s->files.job) /* the key may still have a value there */
+		rc = show_row(s->files.job, &out, 0);
 	if (rc == 1)
 		memcpy(ret_info, &out, out.size);
 	return rc == 0 ? -ESRCH : MIN(rc, 0);
 }
 
-int paxshm_next_lock(paxshm_session *s, uint32_t *cursor, struct paxshm_lock_info *ret_info)
+static int next_lock(paxshm_session *s, uint32_t *cursor, struct paxshm_lock_info *ret_info)
 {
 	s = absent_follow(s);
 	/* A table may have a million rows: the socket is not polled for each. */
@@ -362,11 +364,27 @@ int paxshm_next_lock(paxshm_session *s, uint32_t *cursor, struct paxshm_lock_inf
 		rc = show_row(s, &out, ++row);
 		if (rc < 0)
 			return rc;
-		if (rc == 0)
+		if (rc == 0 || (s->files.job && !key_is_of_file(out.key, out.key_len)))
 			continue;
 		*cursor = row;
 		memcpy(ret_info, &out, out.size);
 		return 1;
 	}
 	return 0;
+}
+
+/* The locks of files follow the job's own, if the session has used any. */
+int paxshm_next_lock(paxshm_session *s, uint32_t *cursor, struct paxshm_lock_info *ret_info)
+{
+	const uint32_t of_files = 1u << 31; /* no table has so many rows */
+	int rc = next_lock(s, cursor, ret_info);
+	struct paxshm_session *second = rc ? NULL : atom_load_acquire(&s->files.session);
+
+	if (!second || session_ended(second))
+		return rc;
+	uint32_t row = *cursor & of_files ? *cursor - of_files : 0;
+
+	if ((rc = next_lock(second, &row, ret_info)) == 1)
+		*cursor = of_files + row;
+	return rc;
 }

@@ -89,8 +89,7 @@ struct config {
 	uint8_t is_open;         /* hosts that have the key may join without being listed: io/peers/guests.h */
 	/* This host may be killed with its programs while the cluster continues (agent/locks/idle.c). */
 	uint8_t may_be_killed;
-	uint8_t refuses_files; /* job/file_locks.h */
-	uint32_t relay_group;  /* 0: the default */
+	uint32_t relay_group; /* 0: the default */
 	/* Spaces: space.h. */
 	uint32_t spaces;          /* at most so many; 0: this site has none */
 	uint32_t default_is_user; /* default_space = user */

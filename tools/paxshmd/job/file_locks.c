@@ -3,13 +3,14 @@
 #include "tools/paxshmd/job/file_locks.h"
 
 #include <errno.h>
-#include <poll.h>
+#include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/print.h"
 #include "lib/job/advice.h"
-#include "lib/paxshm.h"
+#include "lib/job/pool_directory.h"
 #include "lib/process/find_program.h"
 #include "lib/process/spawn.h"
 #include "shm/sys.h"
@@ -19,77 +20,76 @@
 
 #define REPEAT_NS (2 * NS_PER_S) /* for so long a failure is repeated, before the next attempt */
 #define END_MS 8000
-#define AGREEMENT "paxshm-files"
 
-int file_locks_listen(struct file_locks *f, char *why)
+void file_locks_init(struct file_locks *f, const struct job_settings *settings, const struct channel *channel)
+{
+	*f =
+		(struct file_locks){ settings,      channel,       .directory_fd = -1,
+				     .lock_fd = -1, .look_fd = -1, .member_fd = -1 };
+}
+
+static int listen_at(const struct file_locks *f, const char *name, int *ret, char *why)
 {
 	struct sockaddr_un at = { .sun_family = AF_UNIX };
 
-	if (!*f->settings->files)
-		return 0;
-	snprintf(at.sun_path, sizeof(at.sun_path), "%s/" JOB_FILES_SOCKET, f->settings->names.directory);
-	f->listen_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (f->listen_fd < 0 || bind(f->listen_fd, (struct sockaddr *)&at, sizeof(at)) ||
-	    listen(f->listen_fd, SOMAXCONN))
+	print_into(at.sun_path, sizeof(at.sun_path), "%s/%s", f->settings->names.directory, name);
+	*ret = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (*ret < 0 || bind(*ret, (struct sockaddr *)&at, sizeof(at)) || listen(*ret, SOMAXCONN))
 		return because(why, -errno, "cannot listen at %s: %s", at.sun_path, advice_strerror(errno));
 	return 0;
 }
 
-int file_locks_fd(const struct file_locks *f)
+int file_locks_listen(struct file_locks *f, int directory_fd, char *why)
 {
-	return f->member_fd >= 0 && !f->kind ? -1 : f->listen_fd;
+	f->directory_fd = directory_fd;
+	return listen_at(f, JOB_FILES_SOCKET, &f->lock_fd, why) ?: listen_at(f, JOB_LOOK_SOCKET, &f->look_fd, why);
+}
+
+/* A member that has failed must end before the next one can have its directory. */
+static bool is_busy(const struct file_locks *f)
+{
+	return f->member_fd >= 0 && f->expires_ns != NEVER;
+}
+
+void file_locks_watch(const struct file_locks *f, struct pollfd ret[FILE_LOCKS_FDS])
+{
+	ret[0] = (struct pollfd){ .fd = is_busy(f) ? -1 : f->lock_fd, .events = POLLIN };
+	ret[1] = (struct pollfd){ .fd = is_busy(f) ? -1 : f->look_fd, .events = POLLIN };
+	ret[2] = (struct pollfd){ .fd = f->member_fd, .events = POLLIN };
+}
+
+/* ---- the answer ---- */
+
+static void settle(struct file_locks *f, const char *kind, const char *words, uint64_t expires_ns)
+{
+	f->kind = kind;
+	f->expires_ns = expires_ns;
+	print_into(f->words, sizeof(f->words), "%s", words);
+	unlinkat(f->directory_fd, JOB_WAIT_NOTE, 0);
 }
 
 static void fail(struct file_locks *f, const char *text)
 {
-	f->kind = "failed";
-	f->failed_ns = sys_now_ns();
-	snprintf(f->words, sizeof(f->words), "%s", text);
-}
-
-static paxshm_session *open_at(const char *socket, const char *space, uint32_t flags)
-{
-	struct paxshm_options options = { .size = sizeof(options), .flags = flags, .socket = socket, .space = space };
-	paxshm_session *s = NULL;
-
-	options.deadline_ns = paxshm_deadline_ms(END_MS);
-	return paxshm_open(&s, &options) ? NULL : s;
-}
-
-/* Returns whether the job's other nodes have found the same cluster, as far as they have asked. With a home on each
- * node, or with paxshmd --single, they have not. The first node records its cluster in a value of the job. */
-static bool all_nodes_agree(const struct file_locks *f, const char *place)
-{
-	char space[64], socket[JOB_SOCKET_BYTES] = "", of_job[JOB_SOCKET_BYTES];
-	struct paxshm_acquire how = { .size = sizeof(how), .deadline_ns = paxshm_deadline_ms(END_MS) };
-	struct paxshm_status here = PAXSHM_INIT(here);
-	paxshm_lock_handle *l;
-	uint64_t first = 0;
-
-	sscanf(place, "%63s %107[^\n]", space, socket);
-	job_names_socket(&f->settings->names, of_job);
-	paxshm_session *files = open_at(*socket ? socket : "/run/paxshm/agent.sock", space, PAXSHM_LOOK);
-	paxshm_session *job = open_at(of_job, "default", 0);
-	bool agree = !paxshm_status(files, 0, &here) && here.history && !paxshm_lock_with(job, AGREEMENT, &how, NULL) &&
-		     !paxshm_handle(job, AGREEMENT, &l) &&
-		     paxshm_lock_init_value(l, &here.history, sizeof(first)) >= 0 &&
-		     !paxshm_lock_value(l, &first, sizeof(first), &(size_t){ 0 }) && first == here.history;
-
-	paxshm_close(job);
-	paxshm_close(files);
-	return agree;
+	settle(f, "failed", text, sys_now_ns() + REPEAT_NS);
 }
 
 static void announce(struct file_locks *f, const char *place)
 {
-	if (f->settings->nodes > 1 && !all_nodes_agree(f, place))
-		return fail(f, "the job's nodes have not found the same pool or site; they must share ~/.paxshm");
-	f->kind = "ready";
-	f->failed_ns = 0;
-	snprintf(f->words, sizeof(f->words), "%s", place);
+	char words[JOB_LINE_MAX];
+
+	print_into(words, sizeof(words), "%u %s", f->settings->nodes, place);
+	settle(f, "ready", words, NEVER);
 }
 
-static void start_member(struct file_locks *f)
+static void answer_all(const struct file_locks *f, int listen_fd)
+{
+	for (int fd; f->kind && (fd = clients_accept(listen_fd)) >= 0; close(fd))
+		channel_write_to(f->channel, fd, f->kind, f->words);
+}
+
+/* ---- the member ---- */
+
+static void start_member(struct file_locks *f, enum join_mode mode)
 {
 	struct job_settings s = *f->settings;
 	char program[PATH_MAX], lines[JOB_SETTINGS_BYTES];
@@ -97,29 +97,44 @@ static void start_member(struct file_locks *f)
 				     NULL };
 	int ends[2];
 
-	if (!strncmp(s.files, JOB_FILES_OF_SITE, strlen(JOB_FILES_OF_SITE)))
-		return announce(f, s.files + strlen(JOB_FILES_OF_SITE));
-	f->kind = NULL;
-	f->input = (struct job_input){ 0 };
-	if (*s.files != '/' || strlen(s.names.directory) + sizeof("/" JOB_FILES_DIRECTORY) > sizeof(s.names.directory))
-		return fail(f, "HOME is not an absolute path, or it or --tmpdir is too long");
-	strcpy(s.join, s.files);
+	if (strlen(s.names.directory) + sizeof("/" JOB_FILES_DIRECTORY) > sizeof(s.names.directory))
+		return fail(f, "--tmpdir is too long for the socket of a second agent; choose a shorter one");
 	strcat(s.names.directory, "/" JOB_FILES_DIRECTORY);
+	strcpy(s.join, s.files);
+	s.join_mode = mode;
 	s.is_in_job |= s.nodes > 1;
-	s.join_mode = JOIN_CREATES;
-	s.has_bare_name = s.is_nested = s.is_default = true;
-	s.awaits_place = s.nodes == 1; /* a task of a large array waits for its turn in a full pool */
-	s.nodes = 1;
-	s.locks = s.voters = *s.files = 0;
-	s.is_patient = true;
+	s.has_bare_name = s.is_nested = s.is_default = s.is_patient = true;
+	s.awaits_place = s.nodes == 1 && mode == JOIN_CREATES; /* a task of a large array waits for its turn */
 	s.timeout_s = job_settings_timeout_s(&s);
+	s.nodes = 1;
+	s.locks = s.voters = 0; /* these describe the job's own cluster */
+	*s.files = '\0';
 	job_settings_format(&s, lines, sizeof(lines));
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
 		return fail(f, advice_strerror(errno));
-	f->member_fd = ends[0];
 	f->member = spawn(&(struct spawn){ .argv = argv, .in = ends[1], .out = ends[1], .closes_others = true });
+	f->member_fd = ends[0];
+	f->input = (struct job_input){ 0 };
 	close(ends[1]);
-	(void)!write(f->member_fd, lines, strlen(lines));
+	if (f->member < 0)
+		fail(f, advice_strerror(-f->member));
+	(void)send(f->member_fd, lines, strlen(lines), MSG_NOSIGNAL);
+}
+
+static void take_line(struct file_locks *f, const struct job_line *line)
+{
+	if (job_line_is(line, "ready")) {
+		announce(f, "default " JOB_FILES_MEMBER);
+	} else if (job_line_is(line, "failed") && strstr(line->words, POOL_ABSENT) == line->words) {
+		settle(f, JOB_FILES_ABSENT, "", 0);
+	} else if (job_line_is(line, "failed")) {
+		fail(f, line->words);
+	} else if (job_line_is_wait(line) && !f->kind) { /* the waiting programs show it */
+		unlinkat(f->directory_fd, JOB_WAIT_NOTE, 0);
+		(void)!symlinkat(line->words, f->directory_fd, JOB_WAIT_NOTE);
+	} else if (!job_line_is(line, "ended")) { /* warnings, and the report */
+		channel_write(f->channel, job_line_is(line, "acquires") ? "files" : line->kind, "%s", line->words);
+	}
 }
 
 static void read_member(struct file_locks *f)
@@ -131,47 +146,65 @@ static void read_member(struct file_locks *f)
 	struct job_line line;
 
 	in->len += (size_t)MAX(n, 0);
-	while (job_input_take(in, text, sizeof(text))) {
-		if (!job_line_parse(text, &line) || job_line_is(&line, "ended"))
-			continue;
-		if (job_line_is(&line, "failed")) {
-			fail(f, line.words);
-		} else if (job_line_is(&line, "ready")) {
-			snprintf(text, sizeof(text), "default %s/" JOB_FILES_DIRECTORY "/" JOB_SOCKET,
-				 f->settings->names.directory);
-			announce(f, text);
-		} else { /* notices, and the report */
-			channel_write(f->channel, job_line_is(&line, "acquires") ? "files" : line.kind, "%s",
-				      line.words);
-		}
-	}
+	while (job_input_take(in, text, sizeof(text)))
+		if (job_line_parse(text, &line))
+			take_line(f, &line);
 	if (!has_ended)
 		return;
-	if (!f->kind || strcmp(f->kind, "failed") != 0)
-		fail(f, "the pool's agent has ended");
+	if (!f->kind)
+		fail(f, "the agent for the default pool has ended without a message");
+	if (f->expires_ns == NEVER) /* the next request replaces it at once */
+		settle(f, NULL, "", 0);
 	fd_close(&f->member_fd);
 	if (f->member > 0)
-		waitpid(f->member, NULL, WNOHANG);
+		waitpid(f->member, NULL, 0); /* only its exit closes the channel */
+}
+
+/* The coordinator may be on a login node, which lacks the agent that the site has on this one. */
+static void decide(struct file_locks *f, enum join_mode mode)
+{
+	const char *files = f->settings->files;
+
+	settle(f, NULL, "", 0);
+	if (!*files)
+		settle(f, JOB_FILES_PRIVATE, "", NEVER);
+	else if (strstr(files, JOB_FILES_OF_SITE) == files)
+		announce(f, files + strlen(JOB_FILES_OF_SITE));
+	else if (pool_yields_to_site())
+		announce(f, "default");
+	else
+		start_member(f, mode);
 }
 
 void file_locks_attend(struct file_locks *f)
 {
-	bool is_asked = poll(&(struct pollfd){ .fd = f->listen_fd, .events = POLLIN }, 1, 0) > 0;
+	struct pollfd asked[FILE_LOCKS_FDS];
 
+	file_locks_watch(f, asked);
+	poll(asked, FILE_LOCKS_FDS, 0);
 	if (f->member_fd >= 0)
 		read_member(f);
-	else if (is_asked && (!f->kind || (f->failed_ns && sys_now_ns() > f->failed_ns + REPEAT_NS)))
-		start_member(f);
-	for (int fd; f->kind && (fd = clients_accept(f->listen_fd)) >= 0; close(fd))
-		channel_write_to(f->channel, fd, f->kind, f->words);
+	else if (sys_now_ns() >= f->expires_ns && (asked[0].revents || asked[1].revents))
+		decide(f, asked[0].revents ? JOIN_CREATES : JOIN_READ_ONLY);
+	answer_all(f, f->look_fd);
+	if (f->expires_ns) /* "absent" is no answer for a program that may create the pool */
+		answer_all(f, f->lock_fd);
 }
 
-void file_locks_end(struct file_locks *f, bool is_over)
+void file_locks_terminate(const struct file_locks *f)
 {
-	fd_close(&f->listen_fd);
-	if (f->member_fd >= 0 && is_over)
-		(void)!write(f->member_fd, JOB_CHANNEL_END "\n", strlen(JOB_CHANNEL_END "\n"));
+	if (f->member_fd >= 0 && f->member > 0)
+		kill(f->member, SIGTERM);
+}
+
+void file_locks_end(struct file_locks *f, bool waits)
+{
+	fd_close(&f->lock_fd);
+	fd_close(&f->look_fd);
+	if (f->channel->told_to_end)
+		(void)send(f->member_fd, JOB_CHANNEL_END "\n", strlen(JOB_CHANNEL_END "\n"), MSG_NOSIGNAL);
 	shutdown(f->member_fd, SHUT_WR);
-	while (f->member_fd >= 0 && poll(&(struct pollfd){ .fd = f->member_fd, .events = POLLIN }, 1, END_MS) > 0)
+	while (waits && f->member_fd >= 0 &&
+	       poll(&(struct pollfd){ .fd = f->member_fd, .events = POLLIN }, 1, END_MS) > 0)
 		read_member(f);
 }

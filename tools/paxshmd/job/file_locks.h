@@ -1,35 +1,51 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * file_locks: a job's own cluster grants no lock of a file, because other jobs use the same files. Its agent tells
- * programs where to take those: each connection to JOB_FILES_SOCKET reads "paxshm ready NODE SPACE SOCKET" or
- * "paxshm failed NODE TEXT". That is the site's agent, or a member of the default pool. The first connection starts
- * the member, whose coordinator this process is. So it gets the job's options, and ends with the job's agent.
+ * file_locks: tells the programs of a job where to lock files (lib/session/files.h). Each connection to
+ * JOB_FILES_SOCKET or JOB_LOOK_SOCKET reads one line of job_channel.h:
+ *
+ *   ready NODES SPACE [SOCKET]   at the site's agent, or at JOB_FILES_MEMBER; the job has so many nodes
+ *   private                      in the job's own cluster
+ *   absent                       nowhere yet, because there is no default pool. Only JOB_LOOK_SOCKET says this
+ *   failed TEXT
+ *
+ * The first connection starts the node's member of the default pool, another `paxshmd --job`. This process is its
+ * coordinator, and passes on the job's options for the network. Connections wait in the backlog until it is ready.
+ * Only the member touches the home directory, which may hang.
  */
 #ifndef PAXSHM_TOOLS_PAXSHMD_JOB_FILE_LOCKS_H
 #define PAXSHM_TOOLS_PAXSHMD_JOB_FILE_LOCKS_H
 
+#include <poll.h>
 #include <stdint.h>
 #include <sys/types.h>
 
 #include "lib/job/job_settings.h"
 #include "tools/paxshmd/job/channel.h"
 
+#define FILE_LOCKS_FDS 3u
+
 struct file_locks {
 	const struct job_settings *settings;
 	const struct channel *channel;
-	int listen_fd, member_fd; /* -1: none */
+	int directory_fd, lock_fd, look_fd, member_fd; /* -1: none */
 	pid_t member;
 	struct job_input input;
 	const char *kind; /* of the answer; NULL: there is none yet */
 	char words[JOB_LINE_MAX];
-	uint64_t failed_ns;
+	uint64_t expires_ns; /* of the answer */
 };
 
-int file_locks_listen(struct file_locks *f, char *why);
-/* The descriptor to poll for programs; -1 while the member starts. Also poll `member_fd`. */
-int file_locks_fd(const struct file_locks *f);
+void file_locks_init(struct file_locks *f, const struct job_settings *settings, const struct channel *channel);
+int file_locks_listen(struct file_locks *f, int directory_fd, char *why);
+
+/* Call file_locks_attend() when one of these has an event. */
+void file_locks_watch(const struct file_locks *f, struct pollfd ret[FILE_LOCKS_FDS]);
 void file_locks_attend(struct file_locks *f);
-/* Without `is_over`, the member serves until its holders have ended. */
-void file_locks_end(struct file_locks *f, bool is_over);
+
+void file_locks_terminate(const struct file_locks *f); /* passes SIGTERM on to the member */
+
+/* Ends the member as the job's coordinator has ended this agent: without an order, it outlasts its programs. With
+ * `waits`, this waits some seconds for it to leave the pool. */
+void file_locks_end(struct file_locks *f, bool waits);
 
 #endif

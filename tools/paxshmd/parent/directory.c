@@ -57,7 +57,9 @@ void job_directory_remove(const char *path, int fd)
 	if (inner_fd >= 0)
 		job_directory_remove(inner, inner_fd);
 	unlinkat(fd, JOB_FILES_SOCKET, 0);
-	unlinkat(fd, JOB_LOCAL_MARK, 0);
+	unlinkat(fd, JOB_LOOK_SOCKET, 0);
+	unlinkat(fd, JOB_WAIT_NOTE, 0);
+	unlinkat(fd, JOB_LOCAL_NOTE, 0);
 	unlinkat(fd, VOTER_FAILURE_FILE, 0);
 	unlinkat(fd, JOB_LABEL, 0);
 	unlinkat(fd, JOB_SOCKET, 0);

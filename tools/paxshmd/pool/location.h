@@ -23,6 +23,8 @@ bool location_is_private_to_container(const char *directory);
 /* Checks the pool `r` before a program joins it, and refuses a copy of a pool that is part of a container image. */
 int location_check_existing(const char *directory, const struct roster *r, bool is_in_job, char *why);
 
-bool location_is_local(const char *directory);
+/* Returns whether only this machine or container has the directory. For a container, *ret_container_device is the
+ * directory's device, and otherwise 0. */
+bool location_is_local(const char *directory, dev_t *ret_container_device);
 
 #endif

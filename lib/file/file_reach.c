@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "lib/file/file_reach.h"
+
+#include <linux/limits.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+
+#include "lib/base/base.h"
+
+/* NFS, Lustre, GPFS, BeeGFS, CephFS, PanFS, WekaFS, SMB 1 and 2, GFS2, OCFS2 and AFS, as statfs(2) has them. FUSE is
+ * missing, because it is as often local. */
+static const uint32_t network_types[] = { NFS_SUPER_MAGIC, 0x0bd00bd0, 0x47504653, 0x19830326, 0x00c36400, 0xaad7aaea,
+					  0x18031977,      0xff534d42, 0xfe534d42, 0x01161970, 0x7461636f, 0x5346414f };
+
+bool file_is_shared(const char *path, dev_t container_device)
+{
+	char existing[PATH_MAX], *slash;
+	struct statfs fs;
+	struct stat st;
+
+	snprintf(existing, sizeof(existing), "%s", path);
+	while (stat(existing, &st) || statfs(existing, &fs)) {
+		if (!(slash = strrchr(existing, '/')))
+			return false;
+		*slash = '\0';
+	}
+	for (size_t i = 0; i < ARRAY_LEN(network_types); i++)
+		if ((uint32_t)fs.f_type == network_types[i])
+			return true;
+	return container_device && st.st_dev != container_device && fs.f_type != OVERLAYFS_SUPER_MAGIC &&
+	       fs.f_type != TMPFS_MAGIC;
+}
