@@ -75,6 +75,16 @@ static bool any_is_lost(const struct wanted *all, size_t n)
 	return false;
 }
 
+/* Waits until the lock can be acquired, and does not keep it. */
+static int outwait(struct wanted *w, const struct paxshm_acquire *how, struct wait_limit wait_limit)
+{
+	int rc = lock_acquire_within(w->handle, how, wait_limit, &w->grant);
+
+	if (rc == 0)
+		lock_undo(w->handle);
+	return rc;
+}
+
 /* On failure nothing is held, and *ret_failed is the lock that could not be acquired. */
 static int acquire_all(struct wanted *all, size_t n, const struct paxshm_acquire *how, const struct wanted **ret_failed)
 {
@@ -85,19 +95,27 @@ static int acquire_all(struct wanted *all, size_t n, const struct paxshm_acquire
 	int rc = 0;
 
 	each.flags &= ~POOL_OUTWAITS_MISSING; /* no lock is held during that wait */
+	/* Nor during a wait for a quorum: a pool keeps the locks that a program on a cut-off host holds. */
+	struct paxshm_acquire later = each;
+	bool awaits_quorum = how->no_quorum == PAXSHM_RETRY && !(how->flags & PAXSHM_NOWAIT);
+
+	if (awaits_quorum)
+		later.no_quorum = PAXSHM_RETURN;
 	while (rc == 0) {
 		size_t held = 0;
 
-		while (held < n &&
-		       (rc = lock_acquire_within(all[held].handle, &each, wait_limit, &all[held].grant)) == 0)
+		while (held < n && (rc = lock_acquire_within(all[held].handle, held ? &later : &each, wait_limit,
+							     &all[held].grant)) == 0)
 			held++;
 		/* The host may have lost the first locks while it waited for later ones. */
 		if (rc == 0 && !any_is_lost(all, n))
 			return 0;
+		for (size_t i = held; i > 0; i--)
+			lock_undo(all[i - 1].handle);
+		if (rc == -ENETUNREACH && held && awaits_quorum)
+			rc = outwait(&all[held], &each, wait_limit);
 		if (rc)
 			*ret_failed = &all[held];
-		while (held)
-			lock_undo(all[--held].handle);
 		if (rc && how->flags & POOL_OUTWAITS_MISSING)
 			rc = lock_outwait_missing((*ret_failed)->handle, rc, &each, &wait_limit);
 	}

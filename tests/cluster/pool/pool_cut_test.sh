@@ -110,6 +110,26 @@ test_an_unlock_in_python_outlasts_the_cut() {
 with paxshm.Lock("k"): input()'
 }
 
+# awaits_two POOL NODE PYTHON: the program waits for "a" and "k". It must not keep "a" while it is cut off.
+awaits_two() {
+	finds_python 'a wait for two locks' || return 0
+	begin "$1" "$2"
+	holds "$pool.other"
+	inside "$pool" python3 -c "import asyncio, paxshm; both = paxshm.MultiLock(['a', 'k']); $3" 2>"$work/$pool.said" &
+	program=$!
+	until_true 'the program waits for the second lock' has_waiting_hosts "$pool.other" 1
+	cut_off
+	until_true 'the first lock is free' is_free a
+	mend
+	let_go "$pool.other"
+	wait $program || fail "the program has failed: $(cat "$work/$pool.said")"
+}
+
+test_a_thread_that_awaits_two_locks_keeps_neither() { awaits_two thread n9 'both.__enter__()'; }
+test_a_task_that_awaits_two_locks_keeps_neither() {
+	awaits_two task m1 'asyncio.new_event_loop().run_until_complete(both.__aenter__())'
+}
+
 test_a_new_voter_removes_old_signs() {
 	create_pool login old
 	for data in "$HOME"/.paxshm/old/data.*; do touch "$data/alive.7.1.1" "$data/alive.notes"; done
@@ -117,5 +137,5 @@ test_a_new_voter_removes_old_signs() {
 	[ "$(signs)" = "$data/alive.notes" ] || fail "the directory has: $(signs)"
 }
 
-nodes login=10 n1 n2 n3 n4 n5 n6 n7 n8
+nodes login=10 n1 n2 n3 n4 n5 n6 n7 n8 n9 m1=21
 run_cases

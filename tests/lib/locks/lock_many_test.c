@@ -100,6 +100,21 @@ Test(lock_many, it_begins_again_if_a_lock_was_lost_meanwhile)
 	cr_expect_eq(held(), 0);
 }
 
+Test(lock_many, it_holds_nothing_while_it_waits_for_a_quorum)
+{
+	pthread_t thread;
+
+	cr_assert(paxshm_lock_acquire(locks[A], NULL, NULL) == 0 && paxshm_lock_release(locks[A]) == 0);
+	testbed_hold("ab");
+	testbed_forge(REQUEST_ACQUIRE, 1, (struct ring_completion){ .result = -ENETUNREACH });
+	cr_assert_eq(pthread_create(&thread, NULL, lock_all, NULL), 0);
+	testbed_until_waiting("ab", 1);
+	cr_expect_eq(held(), 0);
+	testbed_free("ab");
+	pthread_join(thread, NULL);
+	cr_expect(result == 0 && held() == N);
+}
+
 static void expect_nothing_held(paxshm_session *s, int rc, const char *message, void *context)
 {
 	(void)s, (void)context;
