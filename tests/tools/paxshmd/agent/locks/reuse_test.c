@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests the prediction of whether a host should keep a lock that its programs have released. */
-#include "tests/tools/paxshmd/agent_rig.h"
+#include "tests/tools/paxshmd/agent/replication/pool/pool_rig.h"
 
 static uint32_t sessions[HOSTS + 1];
 
@@ -61,4 +61,33 @@ Test(reuse, a_reader_and_a_writer_that_alternate_keep_nothing)
 		cr_assert_not(keeps_after(1, LOCK_MODE_PR));
 		cr_assert_not(keeps_after(2, LOCK_MODE_EX));
 	}
+}
+
+static void keep_journal_of_jobs(struct host *h)
+{
+	keep_journal(h);
+	h->config.may_be_killed = true;
+}
+
+Test(reuse, only_in_a_loop_does_a_release_wait_for_the_next_acquire)
+{
+	struct host *h = &hosts[2];
+
+	n_voters = 1;
+	holds_frames = true;
+	keep_ns = 600 * NS_PER_S;
+	prepare_host = keep_journal_of_jobs;
+	ready(HOSTS, 64);
+	uint32_t slot = open_session(h, 1);
+
+	acquire_and_release(h, slot, "first");
+	cr_expect_eq(tables(1)->agreed.rows_used, 0);
+	acquire_and_release(h, slot, "second");
+	cr_expect_eq(tables(1)->agreed.rows_used, 1);
+	uint64_t applied = tables(1)->agreed.applied;
+
+	acquire_and_release(h, slot, "third");
+	cr_expect_eq(tables(1)->agreed.applied, applied + 1);
+	pass(5);
+	cr_expect_eq(tables(1)->agreed.rows_used, 0);
 }
