@@ -39,6 +39,7 @@ void delegation_begin(struct agent *a, uint32_t i, const struct lock_hold *hold)
 	if (hold->mode == LOCK_MODE_EX)
 		atom_store_release(&t->delegation, hold->delegation);
 	reuse_delegated(a, l);
+	streak_delegated(a, l);
 }
 
 /* The log has confirmed a direct hand-off. Sessions that use the lock continue with the tokens that they have. The gate
