@@ -8,6 +8,7 @@
 
 #define LOOK_NS (990 * NS_PER_MS) /* just under a second, so that a check once a second always counts */
 #define QUIET_LOOKS 5u
+#define FULL_TABLE (NEVER - 1) /* a cause that is neither a time nor an incarnation */
 
 /* Returns whether this thread should print the notice. The threads of a process print only one line for each outage,
  * which `cause` identifies. */
@@ -28,7 +29,14 @@ static __attribute__((noinline)) void look_at_holders(struct wait_notice *n)
 	struct lock_value value;
 	char text[PAXSHM_SILENCE_BYTES];
 
-	if (table_read_holders(n->is_name ? names : t, n->key, n->key_len, &value, holders, HOSTS_MAX) != 1)
+	int found = table_read_holders(n->is_name ? names : t, n->key, n->key_len, &value, holders, HOSTS_MAX);
+	bool lacks_room = (found == 0 && atom_load_relaxed(&t->agreed.rows_used) >= t->n_rows) ||
+			  atom_load_relaxed(&t->agreed.waits_used) >= t->n_waits;
+
+	if (lacks_room && !n->is_name && !n->is_told && may_tell(n, FULL_TABLE))
+		print_error("paxshm: the pool's lock table is full; waiting for other jobs to release locks (see "
+			    "paxctl ls)\n");
+	if (found != 1)
 		return;
 	if (!value.holders) /* an exclusive holder is not in the list */
 		holders[0] = (struct table_wait){ .host = value.host, .incarnation = value.incarnation };

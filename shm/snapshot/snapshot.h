@@ -140,6 +140,9 @@ struct snapshot_check {
 	struct published_check published;
 };
 
+/* Returns how many cells the lock table of the snapshot's writer had, or 0 if the snapshot is too short. */
+uint32_t snapshot_cells(const void *bytes, uint64_t len);
+
 /* The bytes must stay as they are until it is done. */
 void snapshot_check_begin(struct snapshot_check *c, const struct tables *t, const void *bytes, uint64_t len);
 /*

@@ -92,6 +92,14 @@ static const char *check_agreed(const struct tables *t, const struct agreed *a)
 	return NULL;
 }
 
+uint32_t snapshot_cells(const void *bytes, uint64_t len)
+{
+	struct reader r = reader_on(bytes, len);
+
+	get_bytes(&r, sizeof(uint64_t) + 2 * sizeof(uint32_t)); /* the magic, the format and the rows */
+	return get_u32(&r);
+}
+
 const char *snapshot_open(const struct tables *t, const void *bytes, uint64_t len, struct snapshot_view *ret)
 {
 	struct reader r = reader_on(bytes, len);

@@ -1,24 +1,35 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Tests the advice in a pool whose table is full, and the manual's recipe for a larger pool.
+# Tests the wait and the advice in a pool whose table is full, and the manual's recipe for a larger pool.
 # shellcheck disable=SC2046
 . tests/cluster/pool/pool.sh
 
-has_advice() { ! inside "$1" paxctl lock "$(printf %0250d 0)" -- true 2>"$work/said" && grep -q -e "$2" "$work/said"; }
+has_advice() { ! inside "$1" paxctl lock -w 1 "$(printf %0250d 0)" -- true 2>"$work/said" && grep -q -e "$2" "$work/said"; }
+
+# fill POOL: the job POOL.filler takes all 16 locks of a new pool, with long keys. The job POOL.next has none.
+fill() {
+	start_pool n1 "$1" --locks 16 --lease 20
+	job n1 "$1" "$1.filler"
+	job n1 "$1" "$1.next"
+	inside "$1.filler" hold "$1.filler" paxctl lock $(seq -f '--also %0250g' 15) "$(printf %0250d 16)"
+}
+
+test_a_lock_waits_for_room_and_says_so() {
+	fill full
+	inside full.next paxctl lock k -- touch got 2>waits &
+	until_true 'it says why it waits' grep -q 'lock table is full; waiting' waits
+	let_go full.filler
+	until_true 'it gets the lock' [ -e got ]
+}
 
 test_a_table_that_a_killed_job_has_filled_needs_no_new_pool() {
-	start_pool n1 filled --locks 64 --lease 20
-	job n1 filled filler
-	job n1 filled next
-	n=0
-	until has_advice next --force; do
-		inside filler hold "filler$((n += 1))" paxctl lock "$(printf %0250d $n)" || return
-	done
-	kill_job filler
-	until_true 'the advice is to wait' has_advice next 'wait .* does not answer.* will be released in'
-	! grep -e --force "$work/said" || fail 'paxctl lock advises a new pool'
-	! inside next paxctl status | grep -e --force || fail 'paxctl status advises a new pool'
-	until_true 'there is room again' inside next paxctl lock "$(printf %0250d 0)" -- true
+	fill filled
+	has_advice filled.next 'a new pool' && ! grep -e --force "$work/said" || fail "the advice is: $(cat "$work/said")"
+	kill_job filled.filler
+	until_true 'the advice is to wait' has_advice filled.next 'wait .* does not answer.* will be released in'
+	! grep 'a new pool' "$work/said" || fail 'paxctl lock advises a new pool'
+	! inside filled.next paxctl status | grep 'a new pool' || fail 'paxctl status advises a new pool'
+	until_true 'there is room again' inside filled.next paxctl lock "$(printf %0250d 0)" -- true
 }
 
 test_the_recipe_copies_all_values_or_names_the_others() {

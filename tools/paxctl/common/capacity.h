@@ -22,7 +22,7 @@ char *room_text(const struct paxshm_status *status, char out[ROOM_TEXT]);
  * PAXSHM_LOOK session. */
 const char *lack_text(const struct paxshm_status *status, char out[ROOM_TEXT]);
 
-/* If a job that holds locks does not answer, replaces the advice in `text` to re-create the pool by that to wait. */
+/* If a job that holds locks does not answer, replaces the advice in `text` to use a new pool by that to wait. */
 void spare_pool(paxshm_session *s, char text[ROOM_TEXT]);
 
 /* Returns whether the cells for long keys, or the entries for shared holders and waiters, are exhausted. */

@@ -131,6 +131,8 @@ void config_defaults(struct config *ret);
 
 /* The defaults for the agent of a batch job, which shares the job's memory and cores and has no privileges. */
 void config_job(struct config *ret);
+/* Gives each of the `locks` of a job or a pool room for any key and a value, unless that is too much for an agent. */
+void config_fit_long_keys(struct config *c);
 
 /* Appends a host whose addresses are already resolved. The caller ensures that there is room. */
 struct config_host *config_add_host(struct config *c, uint16_t id, const char *name, enum host_role role,

@@ -44,6 +44,14 @@ static bool fits(struct config_size size)
 	return size.locks <= TABLE_ROWS_MAX && agent_limits_fit(&limits);
 }
 
+/* Values may use only half of the cells. The other half gets no pages. */
+void config_fit_long_keys(struct config *c)
+{
+	c->cells = (uint32_t)MIN(2ull * KEY_CELLS * c->locks, TABLE_ROWS_MAX);
+	if (!fits(config_size(c)))
+		c->cells = 0;
+}
+
 uint32_t config_locks_max(struct config_size size)
 {
 	uint32_t low = 0, high = TABLE_ROWS_MAX;

@@ -50,6 +50,7 @@ void pool_config_fill(struct config *c, const struct roster *r, const struct con
 	memcpy(c->keys.key[0], r->key, sizeof(r->key));
 	c->is_open = 1;
 	c->locks = r->locks;
+	config_fit_long_keys(c);
 	c->host_lease_ms = r->lease_s * 1000;
 	c->leader_lease_ms = c->host_lease_ms / LEADER_LEASES;
 	c->heartbeat_ms = c->leader_lease_ms / HEARTBEATS;

@@ -13,6 +13,7 @@
 #include <syslog.h>
 
 #define FULL_SAID_NS (60 * NS_PER_S)
+#define ASKS_AGAIN_NS (3 * NS_PER_S) /* a host that waits for room repeats its ACQUIRE within this time */
 
 /* Returns how many of `used` entries must be freed so that an eighth of `of`, and at least `least`, is free. */
 static uint32_t excess(uint32_t used, uint32_t of, uint32_t least)
@@ -68,6 +69,50 @@ void capacity_check_value(struct agent *a)
 uint64_t capacity_value_waited_ns(const struct agent *a)
 {
 	return a->capacity.value_since_ns && value_was_refused(a) ? a->now_ns - a->capacity.value_since_ns : 0;
+}
+
+void capacity_note_acquire(struct agent *a, const struct command *c, enum lock_outcome outcome)
+{
+	a->capacity.waits_until_ns[c->host] =
+		outcome == LOCK_FULL && !(c->flags & COMMAND_TRY) ? a->now_ns + ASKS_AGAIN_NS : 0;
+}
+
+/* Returns whether this host's wait for room cannot outlast what `holder` holds. Hosts that hold locks and all wait for
+ * room would wait for ever, so the one with the highest id gives up. */
+static bool holds_on(const struct agent *a, uint16_t holder, bool holds_any)
+{
+	return holder == a->config.self ||
+	       (holds_any && holder < a->config.self && a->now_ns < a->capacity.waits_until_ns[holder]);
+}
+
+static bool holds_any_lock(const struct agent *a)
+{
+	for (uint32_t i = 1; i <= a->state.header->locks_high; i++)
+		if (a->state.locks[i].key_len && !a->state.locks[i].name && host_lock_is_here(&a->state.locks[i]))
+			return true;
+	return false;
+}
+
+/* Waiting does not help if values and the locks of hosts that hold on make the table nearly full by themselves. A pool
+ * has enough cells for all its rows. */
+bool capacity_wait_helps(const struct agent *a)
+{
+	const struct tables *t = a->tables;
+	bool holds_any = holds_any_lock(a);
+	uint32_t rows = 0, waits = 0;
+
+	for (uint32_t row = 1; row <= t->agreed.rows_high; row++) {
+		if (!tables_row(t, row)->key_len)
+			continue;
+		struct lock_value v = table_value(t, row);
+		uint32_t shares = 0;
+
+		for (uint32_t w = v.holder; w; w = tables_wait(t, w)->next)
+			shares += holds_on(a, tables_wait(t, w)->host, holds_any);
+		waits += shares;
+		rows += shares || holds_on(a, v.host, holds_any) || table_value_cell(t, row);
+	}
+	return !excess(rows, t->n_rows, 1) && !excess(waits, t->n_waits, 1);
 }
 
 void capacity_log_full(struct agent *a)
