@@ -2,7 +2,7 @@
 #define _GNU_SOURCE
 #include "lib/convention/socket_places.h"
 
-#include <stdbool.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,4 +35,14 @@ unsigned socket_places(char place[SOCKET_PLACES][SOCKET_PLACE_BYTES])
 	if (is_ours(directory))
 		snprintf(place[n++], SOCKET_PLACE_BYTES, "%s/agent.sock", directory);
 	return n;
+}
+
+bool socket_places_expect_agent(void)
+{
+	char place[SOCKET_PLACES][SOCKET_PLACE_BYTES];
+
+	for (unsigned n = socket_places(place); n--;)
+		if (access(place[n], F_OK) == 0)
+			return true;
+	return access("/run/paxshm", F_OK) == 0 || access("/etc/paxshm/paxshmd.conf", F_OK) == 0 || errno == EACCES;
 }

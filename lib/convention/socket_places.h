@@ -8,10 +8,15 @@
 #ifndef PAXSHM_LIB_CONVENTION_SOCKET_PLACES_H
 #define PAXSHM_LIB_CONVENTION_SOCKET_PLACES_H
 
+#include <stdbool.h>
+
 #define SOCKET_PLACES 4u
 #define SOCKET_PLACE_BYTES 4096u
 
 /* Fills in the candidate paths, and returns their number. */
 unsigned socket_places(char place[SOCKET_PLACES][SOCKET_PLACE_BYTES]);
+
+/* Returns whether this machine has such an agent or is set up for one, even if it does not run now. */
+bool socket_places_expect_agent(void);
 
 #endif

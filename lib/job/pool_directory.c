@@ -3,12 +3,10 @@
 #include "lib/job/pool_directory.h"
 
 #include <dirent.h>
-#include <errno.h>
 #include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "lib/convention/socket_places.h"
 #include "lib/job/job_names.h"
 
 #define ROSTER_PREFIX "roster."
@@ -81,15 +79,9 @@ bool pool_variable_is_bare(void)
 	return !name || *name != '/';
 }
 
-bool pool_yields_to_site(void)
+bool pool_variables_name_site(void)
 {
-	char place[SOCKET_PLACES][SOCKET_PLACE_BYTES];
-
-	for (unsigned n = socket_places(place); n--;)
-		if (access(place[n], F_OK) == 0)
-			return true;
-	return access("/run/paxshm", F_OK) == 0 || access("/etc/paxshm/paxshmd.conf", F_OK) == 0 || errno == EACCES ||
-	       pool_contradicting_variable(batch_variable("PAXSHM_SOCKET"), batch_variable("PAXSHM_CLUSTER"),
+	return pool_contradicting_variable(batch_variable("PAXSHM_SOCKET"), batch_variable("PAXSHM_CLUSTER"),
 					   batch_variable("PAXSHM_SPACE"));
 }
 

@@ -9,6 +9,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/convention/socket_places.h"
 #include "lib/job/advice.h"
 #include "lib/job/pool_directory.h"
 #include "lib/process/find_program.h"
@@ -160,7 +161,8 @@ static void read_member(struct file_locks *f)
 		waitpid(f->member, NULL, 0); /* only its exit closes the channel */
 }
 
-/* The coordinator may be on a login node, which lacks the agent that the site has on this one. */
+/* The variables are the coordinator's, because ssh drops them. But it may be on a login node, so this node itself looks
+ * for a site's agent. */
 static void decide(struct file_locks *f, enum join_mode mode)
 {
 	const char *files = f->settings->files;
@@ -170,7 +172,7 @@ static void decide(struct file_locks *f, enum join_mode mode)
 		settle(f, JOB_FILES_PRIVATE, "", NEVER);
 	else if (strstr(files, JOB_FILES_OF_SITE) == files)
 		announce(f, files + strlen(JOB_FILES_OF_SITE));
-	else if (pool_yields_to_site())
+	else if (socket_places_expect_agent())
 		announce(f, "default");
 	else
 		start_member(f, mode);

@@ -1,0 +1,72 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+# Tests the library's second session, which serves the keys of files under paxctl job, and the pool's member behind it.
+# shellcheck disable=SC2016,SC2317
+set -u
+. tests/jobs/expect.sh
+
+PATH=$BUILD:$PATH
+make_work
+${CC:-cc} -I. -o "$work/file_calls" tests/jobs/file_calls.c "$BUILD/libpaxshm.a" -pthread && cd "$work" || exit 1
+PATH=$work:$PATH
+leave_job
+export PAXSHM_NO_STARTER=1 PAXSHM_JOB_INTERFACE=lo
+cases_at_once=1
+
+before_case() {
+	use_home "$PWD"
+	PAXSHM_JOB_TMPDIR=$(mktemp -d "$work/XXXX") && export PAXSHM_JOB_TMPDIR
+}
+is_tidy() { [ -z "$(ls "$PAXSHM_JOB_TMPDIR")" ]; }
+after_case() { await is_tidy; }
+
+test_creates_no_pool_without_a_lock() {
+	exits 0 paxctl job -- sh -c 'file_calls reads && paxctl value /next 5 && paxctl count /next'
+	prints_only 5
+	[ -z "$(ls .paxshm/mine)" ] || fail 'there is a pool'
+}
+
+test_joins_silently_for_racing_threads() {
+	exits 0 paxctl job -- file_calls threads
+	prints_only ''
+}
+
+test_keeps_values_in_each_job() {
+	exits 0 paxctl job -- file_calls values
+	exits 0 paxctl job -- file_calls values
+}
+
+test_lists_and_reaches_a_holder() { exits 0 paxctl job -- file_calls holder; }
+
+test_adopts_all_earlier_processes() {
+	exits 1 paxctl job -- sh -c 'pid=$(file_calls adopts) || exit 9; trap "kill $pid" EXIT; paxctl lock -w 1 /file true'
+}
+
+test_replaces_a_killed_member() {
+	program kill-member <<-'END'
+		unset PAXSHM_CLUSTER
+		agent=$(paxctl status --socket "${PAXSHM_SOCKET%/*}/pool/agent.sock" | sed -n 's/^agent  *pid \([0-9]*\).*/\1/p')
+		keeper=$(ps -o ppid= -p "$agent")
+		kill -KILL $(ps -o ppid= -p $keeper) $keeper "$agent"
+	END
+	paxctl serve --interface lo --lease 3 mine 2>server &
+	await grep -qs serving server
+	exits 0 paxctl job -- sh -c 'file_calls loses && paxctl lock -w 60 /other true'
+	kill $!
+	wait $!
+}
+
+test_explains_a_cycle_through_both_clusters() {
+	paxctl job --end-all -- sh -c 'file_calls cycle 2>said & until [ -e seen ]; do sleep 0.1; done' &
+	await grep -qs 'possible deadlock: .* holds /file, .* for plain' said
+	await grep -qs 'possible deadlock: .* holds plain, .* for /file' said
+	touch seen
+	wait $!
+}
+
+test_refuses_a_container_without_the_directory() {
+	exits 69 paxctl job -- sh -c 'rm "${PAXSHM_SOCKET%/*}/files.sock"; paxctl lock /file true'
+	prints 'bind its whole directory'
+}
+
+run_cases
