@@ -161,7 +161,7 @@ int paxshm_holder(paxshm_session *s, const void *key, size_t len, uint32_t flags
 	if (unlikely(flags != 0))
 		return holder_slow(s, key, len, flags, ret_who);
 	bool plain = session_check(s) == 0 && key && len - 1 < KEY_SHORT && ret_who &&
-		     ret_who->size >= sizeof(*ret_who) && !session_ended(s);
+		     ret_who->size >= sizeof(*ret_who) && !session_ended(s) && !files_are_elsewhere(s, key, len);
 
 	if (__builtin_expect(plain && read_local(s, key, (uint32_t)len, ret_who), 1))
 		return 0;

@@ -158,7 +158,7 @@ static int publish(struct paxshm_session *job, struct paxshm_session *second)
 	if (rc == 0)
 		atom_store_release(&job->files.session, second);
 	else
-		second->files.older = NULL;
+		second->files.job = second->files.older = NULL;
 	pthread_mutex_unlock(&job->mutex);
 	return rc;
 }
@@ -250,11 +250,14 @@ int open_files_alone(paxshm_session **s, uint64_t deadline_ns)
 	struct paxshm_session *job = *s;
 	int rc = files_enter(s, NEVER, &deadline_ns);
 
-	if (*s != job) {
-		(*s)->files.job = NULL;
-		job->files.session = NULL;
-	}
-	if (rc || *s != job)
-		paxshm_close(job);
+	if (rc == 0 && *s == job)
+		return 0;
+	job->files.session = NULL;
+	job->files.open = NULL;
+	/* Below another paxctl lock, deadlock_watch.c needs the job's session. paxshm_close() closes both. */
+	if (rc == 0 && job->deadlocks.n_enclosing)
+		return 0;
+	(*s)->files.job = NULL;
+	paxshm_close(job);
 	return rc;
 }

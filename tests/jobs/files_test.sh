@@ -64,6 +64,46 @@ test_explains_a_cycle_through_both_clusters() {
 	wait $!
 }
 
+test_explains_such_a_cycle_of_scripts() {
+	program nest <<-'END'
+		exec paxctl lock "$1" -- sh -c "touch $3; until [ -e a ] && [ -e b ]; do sleep 0.1; done; exec paxctl lock $2 true"
+	END
+	paxctl job --end-all -- sh -c './nest plain /file a 2>said & ./nest /file plain b &
+		until [ -e seen ]; do sleep 0.1; done' 2>/dev/null &
+	await grep -qs 'possible deadlock: .* holds plain, .* for /file' said
+	touch seen
+	wait $!
+}
+
+test_leaves_the_pool_when_cancelled() {
+	paxctl job -- paxctl lock /file -- sh -c 'touch held; exec sleep 600' 2>/dev/null &
+	await test -e held
+	kill $!
+	wait $!
+	is_tidy || fail 'a directory is left'
+	exits 0 paxctl lock -n /file true
+}
+
+# The second paxshmd is a mock of a member that waits for a place.
+test_times_out_only_in_a_full_pool() {
+	program paxshmd <<-END
+		mkdir first 2>/dev/null && exec $BUILD/paxshmd "\$@"
+		sleep 1
+		[ -e full ] || exec $BUILD/paxshmd "\$@"
+		echo 'paxshm notice node waiting: the pool is full'
+		cat >/dev/null
+	END
+	exits 0 env PAXSHM_PAXSHMD="$PWD/paxshmd" paxctl job -- paxctl lock -w 0.5 /file true
+	rmdir first && touch full
+	exits 69 env PAXSHM_PAXSHMD="$PWD/paxshmd" paxctl job -- paxctl lock -w 0.5 /file true
+	prints 'timed out: .*the pool is full'
+}
+
+test_refuses_a_site_whose_agent_is_down() {
+	exits 69 env PAXSHM_SOCKET="$PWD/site.sock" paxctl job -- paxctl lock /file true
+	prints 'site.sock: no agent is there'
+}
+
 test_refuses_a_container_without_the_directory() {
 	exits 69 paxctl job -- sh -c 'rm "${PAXSHM_SOCKET%/*}/files.sock"; paxctl lock /file true'
 	prints 'bind its whole directory'
