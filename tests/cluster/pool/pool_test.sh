@@ -176,8 +176,6 @@ test_a_faulty_journal_is_never_a_new_start() {
 	rm "$file" && refused 'cannot read .*journal.*: No such file'
 	printf 'half a batch' >>"$file"
 	[ "$(on n1 paxctl job --join damaged -- paxctl count next)" = 3 ] || fail 'a torn last batch loses the counter'
-	rm "$HOME"/.paxshm/damaged/data.*/owner/*
-	refuses 125 "the pool's file in .* is missing" n1 paxctl job --join damaged -- true
 	rm "$HOME"/.paxshm/damaged/roster.*
 	refuses 69 'roster.* are gone' n1 env PAXSHM_POOL=damaged setsid -w paxctl lock k -- true
 }
@@ -190,6 +188,34 @@ test_the_jobs_of_a_pool_that_was_removed_are_told() {
 	ends h1.removed 1
 	: >"$work/orphan/end"
 }
+
+# outlasts POOL COMMAND…: a program is inside a lock when COMMAND destroys the pool, and stays there for several leases.
+outlasts() {
+	finds_python "a program whose pool is $1" || return 0
+	export HOME="$work/home.$1"
+	create_pool h1 "$1" --lease $LEASE
+	on n1 paxctl job --join "$1" -- paxctl value next 5
+	cp -a "$HOME/.paxshm" "$HOME/idle"
+	on n1 paxctl job --join "$1" -- "$python" -c 'import os, paxshm, sys, time
+os.system("cp -a ~/.paxshm ~/running")
+with paxshm.Lock("k") as lock:
+    print(lock.token, flush=True)
+    time.sleep(int(sys.argv[1]))
+    print("left", flush=True)' $((4 * LEASE)) >"$HOME/holder" 2>/dev/null &
+	until_true 'the program holds the lock' [ -s "$HOME/holder" ]
+	shift
+	"$@"
+	token=$(task n2 "$pool" timeout 90 paxctl lock k -- sh -c 'grep -q left "$HOME/holder" && echo "$PAXSHM_TOKEN"' 2>"$HOME/said")
+	[ "${token:-0}" -gt "$(head -n 1 "$HOME/holder")" ] || fail "a second holder or a low token: $token $(cat "$HOME/said")"
+}
+delete_pools() { until rm -rf "$HOME/.paxshm" 2>/dev/null; do :; done; }
+delete_files() { until find "$HOME/.paxshm" -type f -delete 2>/dev/null; do :; done; }
+restore_pools() { mv "$HOME/.paxshm" "$HOME/replaced" && mv "$HOME/$1" "$HOME/.paxshm"; }
+
+test_a_deleted_pool_gives_no_second_holder() { outlasts deleted delete_pools; }
+test_a_pool_whose_files_are_deleted_gives_no_second_holder() { outlasts emptied delete_files; }
+test_a_pool_from_a_backup_gives_no_second_holder() { outlasts reverted restore_pools idle; }
+test_a_backup_of_the_present_voter_gives_no_second_holder() { outlasts rewound restore_pools running; }
 
 test_a_pool_outlasts_a_full_disk() {
 	disk=$work/small
@@ -356,8 +382,8 @@ test_faulty_files_are_refused() {
 	folder=$HOME/.paxshm/faulty
 	create_pool h1 faulty --lease $LEASE
 	for path in "$folder" "$folder/roster.2"; do
-		chmod g+r "$path"
-		refuses 125 "other users can read $path," n1 paxctl job --join faulty -- true
+		chmod g+w "$path"
+		refuses 125 "other users can write $path," n1 paxctl job --join faulty -- true
 		refuses 1 "chmod -R go= $folder," h1 paxctl serve faulty
 		chmod go= "$path"
 	done

@@ -129,6 +129,20 @@ bool files_is_ours(const char *path, const char *mark)
 	       (st.st_size ? strstr(start, mark) != NULL : !(st.st_mode & 077));
 }
 
+/* The directory is opened, because NFS would answer stat(2) from its cache. */
+struct file_times files_times(const char *directory)
+{
+	int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	struct stat st;
+	bool is_known = fd >= 0 && !fstat(fd, &st);
+
+	fd_close(&fd);
+	if (!is_known)
+		return (struct file_times){ 0 };
+	return (struct file_times){ (uint64_t)st.st_mtim.tv_sec * NS_PER_S + (uint64_t)st.st_mtim.tv_nsec,
+				    (uint64_t)st.st_ctim.tv_sec * NS_PER_S + (uint64_t)st.st_ctim.tv_nsec };
+}
+
 uint32_t files_system_type(const char *path)
 {
 	char part[PATH_MAX];

@@ -36,6 +36,13 @@ int files_make_private(const char *path);
 /* Whether a file is missing or was made by paxshmd: it has `mark` near its start, or is empty and private. */
 bool files_is_ours(const char *path, const char *mark);
 
+struct file_times {
+	uint64_t modified_ns, changed_ns; /* mtime and ctime */
+};
+
+/* Returns a directory's times as the file server has them now, or zeros if it cannot be opened. */
+struct file_times files_times(const char *directory);
+
 /* The f_type of statfs(2) for a directory that may not be there yet; 0: not known. */
 uint32_t files_system_type(const char *path);
 /* Returns whether this directory, which need not exist yet, is on tmpfs or ramfs, so that a reboot empties it. */

@@ -18,7 +18,7 @@
 #define JOURNAL_OVERHEAD 256u /* the heads of a file, a batch and a few records */
 
 enum journal_kind {
-	JOURNAL_ERA = 1,  /* empty tables. slot: the era; ballot: the history, or 0 */
+	JOURNAL_ERA = 1,  /* first: empty tables. slot: the era; ballot: the history, or 0. Later: higher tokens */
 	JOURNAL_SNAPSHOT, /* bytes: a snapshot (shm/snapshot); ballot: the promised ballot */
 	JOURNAL_SLOT,     /* slot, ballot, value_kind, bytes: a chosen entry of the log */
 	JOURNAL_LEASES,   /* bytes: what is left of the leases of silent hosts. It replaces all earlier such records */

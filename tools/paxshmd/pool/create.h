@@ -22,6 +22,10 @@ struct pool_settings {
 
 int pool_create(const char *directory, struct roster *r, const struct pool_settings *settings, char *why);
 
+/* Keeps `directory` from granting locks for another lease of the pool `lost`, which it no longer has (README.md,
+ * rule 13). `r` is the roster of an unfounded pool, or zeros. A pool that this creates has tokens above `token`. */
+int pool_postpone(const char *directory, struct roster *r, const struct roster *lost, uint64_t token, char *why);
+
 /* Replaces a pool whose owner file or roster is gone by one that begins with its newest complete journal. The settings
  * count only without a roster. */
 int pool_restore(const char *directory, struct roster *r, const struct pool_settings *settings, char *why);

@@ -11,6 +11,8 @@
 #include "lib/base/number.h"
 #include "tools/paxshmd/common/files.h"
 
+#define TIMES_APART_NS (100 * NS_PER_MS) /* a rename sets both times of the directory, perhaps one after the other */
+
 static const char *directory_of(const char *data, char ret[PATH_MAX])
 {
 	snprintf(ret, PATH_MAX, "%s/owner", data);
@@ -74,13 +76,26 @@ int owner_file_list(const char *data, struct owner_name *ret)
 uint64_t owner_file_stamp(const char *data)
 {
 	char path[PATH_MAX];
-	/* The directory is opened, because NFS would answer stat(2) from its cache. */
-	int fd = open(directory_of(data, path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	struct stat st;
-	bool is_known = fd >= 0 && !fstat(fd, &st);
 
-	fd_close(&fd);
-	return is_known ? (uint64_t)st.st_mtim.tv_sec * NS_PER_S + (uint64_t)st.st_mtim.tv_nsec : 0;
+	return files_times(directory_of(data, path)).modified_ns;
+}
+
+bool owner_file_is_copy(const char *data)
+{
+	char path[PATH_MAX];
+	struct file_times times = files_times(directory_of(data, path));
+
+	return times.changed_ns > times.modified_ns + TIMES_APART_NS;
+}
+
+bool owner_file_remove_copy(const char *data, const struct owner_name *earlier)
+{
+	char path[PATH_MAX];
+
+	if (unlink(path_of(data, earlier, path)))
+		return false;
+	owner_file_remove(data);
+	return true;
 }
 
 int owner_file_rename(const char *data, const struct owner_name *from, const struct owner_name *to)

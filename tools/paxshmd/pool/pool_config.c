@@ -70,7 +70,8 @@ bool pool_config_has_same_hosts(const struct roster *a, const struct roster *b)
 {
 	const struct server *x = &a->servers[0], *y = &b->servers[0];
 
-	return !strcmp(x->host, y->host) && addresses_same(x->addresses, y->addresses);
+	return !strcmp(x->host, y->host) && addresses_same(x->addresses, y->addresses) &&
+	       !memcmp(a->key, b->key, sizeof(a->key));
 }
 
 int pool_config_read_roster(const char *directory, const struct roster *known, struct roster *ret, char *why)

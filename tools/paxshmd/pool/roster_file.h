@@ -20,7 +20,7 @@
 #define ROSTER_KEPT 32u                                                        /* generations */
 
 /*
- * Reads the latest generation. If ret->is_exposed, `why` says what to do about that. Returns 0, or:
+ * Reads the latest generation. Returns 0, or:
  *
  *   -ENOENT                 there is no roster
  *   -EPERM                  other users own it, can write there, or can read a directory with files but no roster

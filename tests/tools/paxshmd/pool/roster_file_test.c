@@ -144,7 +144,7 @@ Test(roster_file, a_directory_that_others_can_read_is_made_private_and_one_that_
 
 	cr_assert_eq(chmod(folder, 0750), 0);
 	cr_assert_eq(roster_file_read(folder, &r, why), 0);
-	cr_expect(r.is_exposed && strstr(why, "chmod -R go="));
+	cr_expect(r.is_exposed);
 	roster_file_make_private(folder);
 	cr_assert_eq(roster_file_read(folder, &r, why), 0);
 	cr_expect_not(r.is_exposed);
