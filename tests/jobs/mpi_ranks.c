@@ -58,7 +58,7 @@ static void *increment_all(void *session)
 	char key[101];
 
 	for (int i = 0; i < PASSES * KEYS; i++) {
-		snprintf(key, sizeof(key), "/scratch/counters/%082d", i % KEYS);
+		snprintf(key, sizeof(key), "scratch/counters/%083d", i % KEYS);
 		for (int repeat = 0; repeat < REPEATS; repeat++) {
 			check(paxshm_lock(session, key));
 			long before = counters[i % KEYS];
