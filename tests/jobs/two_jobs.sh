@@ -18,8 +18,12 @@ scontrol update PartitionName=all OverSubscribe=FORCE:8 || exit 1 # the four sam
 patience=300 flags=/run/nodes/job
 declare -A file_of=([shell]=lines.txt [c]=results.txt [python]=count.txt [once]=data/unpacked)
 
-typed() { as-user timeout $patience bash -ec ". ~/settings; export PYTHONPATH=~/hook:~/.local/lib/paxshm/python; $1"; }
-after_failure() { tail -n 5 ./*.out; }
+# Runs a command line as the user, who must own "out": with NFS 4.2, cat makes the server copy into that file.
+typed() {
+	chown nobody out
+	as-user timeout $patience bash -ec ". ~/settings; export PYTHONPATH=~/hook:~/.local/lib/paxshm/python; $1"
+}
+after_failure() { grep . ./*.out; }
 
 # ---- the samples, each of which calls "inside" before it writes ----
 
