@@ -43,7 +43,7 @@ waits_for_other_job() (
 		$prefix "$2" >>waiter.out 2>&1 &
 		set -- "$@" $!
 		until_true "$prefix $2 waits for $1" \
-			sh -c '[ "$(paxctl why --file "$0" | grep -c "^  waits ")" = "$1" ]' "$1" $(($# - 2))
+			sh -c '[ "$(paxctl why --file "$0" | grep -c "waits  *host")" = "$1" ]' "$1" $(($# - 2))
 	done
 	let_go held
 	wait "$3" && wait "$4" || fail "$2: $(cat waiter.out)"

@@ -139,9 +139,9 @@ class _Loop:
         self.sessions.append(session)
         return session.requests(loop)
 
-    def serves(self, loop: asyncio.AbstractEventLoop, keys: Sequence[bytes]) -> bool:
+    def serves(self, loop: asyncio.AbstractEventLoop, keys: Sequence[bytes], is_late: bool) -> bool:
         session = self.with_room(loop).session
-        return all([_paxshm.task_serves(session, key) for key in keys])
+        return all([_paxshm.task_serves(session, key, is_late) for key in keys])
 
     def line_for(self, key: bytes) -> _Line:
         line = self.lines[key]() if key in self.lines else None
@@ -213,9 +213,9 @@ async def prepare(loop: asyncio.AbstractEventLoop, keys: Sequence[bytes], timeou
     if loop not in _loops:
         _close_sessions_of_closed_loops()
         _loops[loop] = _Loop()
-    left, start = time_left(loop, timeout, start), loop.time()
-    while not _loops[loop].serves(loop, keys):
-        await _pause(loop, start)
+    left, start, waited = time_left(loop, timeout, start), loop.time(), 0.0
+    while not _loops[loop].serves(loop, keys, 0 < timeout <= waited):
+        waited = await _pause(loop, start)
     return left
 
 
