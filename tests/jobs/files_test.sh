@@ -99,6 +99,30 @@ test_times_out_only_in_a_full_pool() {
 	prints 'timed out: .*the pool is full'
 }
 
+# Both nodes are on this machine. The launcher gives the second another directory and another home.
+test_refuses_nodes_with_different_homes() {
+	(use_home "$PWD/other" && paxctl lock key true) 2>out && paxctl lock key true 2>out || fail "$(cat out)"
+	program launch <<-'END'
+		[ "$1" = b ] || { shift; exec sh -c "$*"; }
+		shift
+		sed -u "s|^folder .*/|&b-|; s|^files .*|files $PWD/other/.paxshm/mine|; /^end/q" | sh -c "$*"
+	END
+	exits 69 paxctl job --hosts a,b --launcher "$PWD/launch {host}" -- sh -c 'paxctl lock /file echo first &&
+		PAXSHM_SOCKET=$(echo "$PAXSHM_JOB_TMPDIR"/b-*/agent.sock) paxctl lock /file echo second'
+	prints '^first$'
+	prints 'have not found the same pool'
+}
+
+# /proc stands for a volume that other pods have, too.
+test_refuses_other_volumes_in_a_pod() {
+	export KUBERNETES_SERVICE_HOST=pod
+	exits 0 paxctl job -- paxctl lock --file own true
+	exits 69 paxctl job -- paxctl lock /proc/file true
+	prints 'containers may share this file'
+	exits 69 paxctl lock /proc/file true
+	exits 0 env PAXSHM_POOL=mine paxctl lock /proc/file true
+}
+
 test_refuses_a_site_whose_agent_is_down() {
 	exits 69 env PAXSHM_SOCKET="$PWD/site.sock" paxctl job -- paxctl lock /file true
 	prints 'site.sock: no agent is there'
