@@ -11,12 +11,15 @@ mount --bind "$work" "$work" # make $work a mount point: jobs create no pool on 
 nodes n1 n2
 
 # Builds a library, preloaded through $shared, that reports every file system as NFS and reads the mounts from /mounts.
+# With ONLY_LUSTRE, it only reports paths with /lustre as Lustre.
 cat >"$work/nfs.c" <<'END'
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-int statfs(const char *path, long *ret) { return syscall(SYS_statfs, path, ret) ? -1 : (*ret = 0x6969, 0); }
+static long type(const char *path, long real) { return !getenv("ONLY_LUSTRE") ? 0x6969 : strstr(path, "/lustre") ? 0xbd00bd0 : real; }
+int statfs(const char *path, long *ret) { return syscall(SYS_statfs, path, ret) ? -1 : (*ret = type(path, *ret), 0); }
 int statfs64(const char *path, long *ret) { return statfs(path, ret); }
 static int is_replaced(const char *path) { return !strcmp(path, "/proc/self/mountinfo") && !access("/mounts", F_OK); }
 FILE *fopen(const char *path, const char *mode) { return fopen64(is_replaced(path) ? "/mounts" : path, mode); }
@@ -64,6 +67,24 @@ test_a_job_is_recognised_without_its_variables() {
 		declines 'only this node has' PAXSHM_POOL=/run/cleared \
 			unshare -m sh -c 'mount --bind "$0" /proc/$$/cgroup && exec "$@"' "$work/cgroup" $lock
 	done
+}
+
+test_the_default_pool_is_in_the_home_of_the_account_unless_home_has_one() {
+	mkdir "$work/moved" && (use_home "$work/own")
+	works HOME="$work/moved" paxctl value default 1
+	works HOME="$work/moved" paxctl job -- paxctl lock /file true
+	[ -z "$(ls -A "$work/moved")" ] || fail 'a second pool was created'
+	works PAXSHM_POOL=mine paxctl value default
+	declines "not the account's home" HOME="$work/moved" PAXSHM_POOL=mine $lock
+	works HOME="$work/own" paxctl value own 1
+	works HOME="$work/own" PAXSHM_POOL=mine paxctl value own
+	refuses 66 'no value' n1 setsid -w paxctl value own
+}
+
+test_a_local_default_pool_refuses_files_of_the_network() {
+	(use_home "$work/local") && mkdir "$work/lustre"
+	works HOME="$work/local" $shared ONLY_LUSTRE=1 paxctl lock "$work/file" true
+	declines 'other machines' HOME="$work/local" $shared ONLY_LUSTRE=1 paxctl lock "$work/lustre/new" true
 }
 
 test_a_word_means_the_pool_in_the_home_of_the_account() {
