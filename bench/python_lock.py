@@ -17,7 +17,7 @@ AIM = 1.5
 YARDSTICK = "with threading_lock: pass"
 WARM = "with paxshm_lock: pass"
 STATEMENTS = [YARDSTICK, WARM, "with paxshm.Lock(key): pass"]
-DIRECTORY = "/scratch/projects/climate/ensemble-0041/member-017/paxbench/"
+DIRECTORY = "research/projects/climate/ensemble-0041/member-017/paxbench/"
 
 
 def measure() -> Dict[str, List[float]]:

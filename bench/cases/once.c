@@ -12,6 +12,7 @@
 #include "bench/harness/client.h"
 #include "bench/harness/sync.h"
 #include "lib/base/print.h"
+#include "lib/job/cluster_kind.h"
 
 #define WAITERS 24u
 #define WORK_NS (10 * NS_PER_MS) /* the time for all waiters to queue and fall asleep */
@@ -150,7 +151,13 @@ static int run(struct bench *b)
 {
 	const char *parent = getenv("TMPDIR") ? getenv("TMPDIR") : "/tmp";
 	char directory[PATH_MAX / 2];
+	struct paxshm_status st;
 
+	if (client_status(b->cluster.socket[0], &st) && cluster_kind(st.cluster) == CLUSTER_OF_JOB) {
+		print_error("paxbench: once is skipped: a job would lock its files in your default pool; use --cluster "
+			    "3\n");
+		return 0;
+	}
 	snprintf(directory, sizeof(directory), "%s/paxbench-once-XXXXXX", parent);
 	if (!mkdtemp(directory)) {
 		int rc = -errno;

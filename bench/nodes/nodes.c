@@ -17,6 +17,7 @@
 #include "bench/nodes/echo.h"
 #include "bench/nodes/header.h"
 #include "lib/base/print.h"
+#include "lib/job/cluster_kind.h"
 
 #define STEPS 200u     /* in a round, at most: each new key stays in the lock table for a while */
 #define WARM_UP 20u    /* steps before the first round */
@@ -528,7 +529,8 @@ static int run(struct bench *b)
 	static struct nodes n; /* static variables keep their values after a longjmp() */
 	static unsigned attempts;
 	static jmp_buf repeat;
-	int rc = paxshm_open(&n.ranks.session, NULL);
+	const struct paxshm_options options = { .size = sizeof(options), .flags = POOL_NO_DEFAULT };
+	int rc = paxshm_open(&n.ranks.session, &options);
 
 	if (rc < 0) {
 		print_error("paxbench: %s\npaxbench: in a batch job, run: " NODES_COMMAND "\n", paxshm_open_reason());
