@@ -24,6 +24,9 @@
 #define JOB_WAIT_NOTE "waiting" /* why that member cannot join yet */
 #define JOB_LOCAL_NOTE "local"  /* only this machine has the pool: "0"; or only this container: its device */
 
+/* The first node of several that locks a file stores the history of that cluster as this value of the job. */
+#define JOB_FILES_KEY "paxshm/files"
+
 struct job_names {
 	char cluster[64];
 	char key[2 * JOB_KEY_BYTES + 1];                       /* in hexadecimal */

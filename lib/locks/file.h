@@ -11,6 +11,7 @@
 
 /* Syncs the output of finished work. paxshm_once_end() does not repeat that, and reports a write error. */
 void once_sync(paxshm_once *once);
+/* Returns the session that holds the file's lock, whose lease counts. */
 paxshm_session *once_session(const paxshm_once *once);
 
 #endif

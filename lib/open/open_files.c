@@ -18,8 +18,7 @@
 #include "lib/session/job.h"
 #include "lib/strerror.h"
 
-#define LOOK_MS 20               /* paxshm_cancel() ends the wait within this time */
-#define AGREEMENT "paxshm/files" /* its value in the job's cluster is the history of the cluster for files */
+#define LOOK_MS 20 /* paxshm_cancel() ends the wait within this time */
 #define NOT_PRIVATE "the locks of files are shared among your jobs (unless paxctl job has --private), but "
 
 /* Makes the path of an entry beside the session's socket. A container may have that directory at any path. */
@@ -131,7 +130,7 @@ static int check_agreement(struct paxshm_session *job, const struct paxshm_sessi
 
 	if (!own)
 		return open_refuse(-ENETUNREACH, "the agent at %s has not joined its cluster", second->socket_path);
-	int rc = paxshm_lock_ref(job, AGREEMENT, strlen(AGREEMENT), &l);
+	int rc = paxshm_lock_ref(job, JOB_FILES_KEY, strlen(JOB_FILES_KEY), &l);
 
 	if (rc)
 		return rc;

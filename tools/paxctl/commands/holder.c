@@ -82,6 +82,7 @@ int command_holder(int argc, char **argv, struct common *common)
 
 	command_parse(&argp, argc, argv, common);
 	escape_key(common->key, strlen(common->key), text);
+	common->without_pool = &(const int){ EXIT_CONFLICT };
 	paxshm_session *s = open_caught_up(common);
 	int rc = paxshm_holder(s, common->key, strlen(common->key), common->more ? PAXSHM_LINEARIZABLE : 0, &who);
 	int status = rc == -ESRCH ? EXIT_CONFLICT : rc < 0 ? fail_for_room(s, text, rc) : 0;

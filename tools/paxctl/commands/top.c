@@ -42,6 +42,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		if (options->delay_s < DELAY_LEAST)
 			usage_error(state, "\"%s\" is too short: at least %g seconds", arg, DELAY_LEAST);
 		return 0;
+	case OPTION_FILE: options->common->is_for_files = true; return 0;
 	case 'A': options->common->all_spaces = true; return 0;
 	default: return parse_no_argument(key, arg, state);
 	}
@@ -154,6 +155,7 @@ int command_top(int argc, char **argv, struct common *common)
 	static const struct argp_option argp_options[] = {
 		{ "samples", 'n', "COUNT", 0, "stop after COUNT samples (default: 1; on a terminal no limit)", 0 },
 		{ "delay", 'd', "SEC", 0, "time between samples (default 2); fractions are allowed", 0 },
+		{ "file", OPTION_FILE, NULL, 0, "under paxctl job: show the locks of files, not the job's own", 0 },
 		ALL_SPACES_OPTION,
 		{ 0 },
 	};

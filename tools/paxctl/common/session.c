@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* session: opens the session for a command, and explains why that failed. */
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "lib/base/print.h"
+#include "lib/convention/socket_places.h"
 #include "lib/job/cluster_kind.h"
+#include "lib/job/job_names.h"
 #include "lib/job/pool_directory.h"
 #include "tools/paxctl/common/paxctl.h"
 
@@ -65,6 +69,24 @@ void join_pool_first(const struct common *common, uint32_t flags, uint64_t *dead
 		setenv(POOL_SESSION_VARIABLE, session, 0);
 }
 
+bool is_of_job(paxshm_session *s)
+{
+	struct paxshm_status status = PAXSHM_INIT(status);
+
+	return paxshm_status(s, 0, &status) == 0 && cluster_kind(status.cluster) == CLUSTER_OF_JOB;
+}
+
+bool job_may_lock_files(paxshm_session *s)
+{
+	struct paxshm_lock_info info = PAXSHM_INIT(info);
+	const char *socket = paxshm_socket(s);
+	char member[PATH_MAX];
+
+	print_into(member, sizeof(member), "%.*s" JOB_FILES_MEMBER, (int)(strlen(socket) - strlen(JOB_SOCKET)), socket);
+	return is_of_job(s) && (access(member, F_OK) == 0 || socket_places_expect_agent() ||
+				paxshm_look(s, JOB_FILES_KEY, strlen(JOB_FILES_KEY), &info) == 0);
+}
+
 /* Asks the agent through a new session, because the command may have closed its own. */
 const char *no_quorum_text(void)
 {
@@ -99,6 +121,8 @@ static paxshm_session *open_or_end(const struct common *common, uint32_t flags, 
 	print_error("paxctl: %s%s\n", is_late ? "timed out: " : "", open_error_text(rc));
 	if (rc == PAXSHM_NO_QUORUM && aborts && !is_late)
 		abort();
+	if (common->without_pool && !common->json && strcmp(paxshm_open_reason(), POOL_NOT_YET) == 0)
+		exit(*common->without_pool);
 	exit(rc == PAXSHM_NO_QUORUM ? EXIT_NO_QUORUM : EXIT_NO_AGENT);
 }
 
@@ -107,11 +131,17 @@ paxshm_session *open_session_until(const struct common *common, uint32_t flags, 
 	return open_or_end(common, flags, deadline_ns, false);
 }
 
-paxshm_session *open_to_acquire(const struct common *common, uint32_t flags, const struct paxshm_acquire *how)
+paxshm_session *open_to_acquire(const struct common *common, uint32_t flags, struct paxshm_acquire *how)
 {
+	uint64_t begun_ns = paxshm_deadline_ms(0);
+
 	flags |= (how->flags & PAXSHM_NOWAIT ? 0 : PAXSHM_OPEN_WAIT) |
 		 (how->no_quorum == PAXSHM_RETRY ? 0 : PAXSHM_OPEN_RETURN);
-	return open_or_end(common, flags, how->deadline_ns, how->no_quorum == PAXSHM_FAIL);
+	paxshm_session *s = open_or_end(common, flags, how->deadline_ns, how->no_quorum == PAXSHM_FAIL);
+
+	if (how->deadline_ns > begun_ns && strstr(paxshm_socket(s), "/" JOB_FILES_MEMBER))
+		how->deadline_ns += paxshm_deadline_ms(0) - begun_ns;
+	return s;
 }
 
 paxshm_session *open_session(const struct common *common, uint32_t flags)

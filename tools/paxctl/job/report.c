@@ -10,13 +10,13 @@
 
 #define KEYS_SHOWN 10u
 
-bool report_add_node(struct report *r, const char *text)
+bool report_add_totals(struct report *r, const char *text, bool counts_node)
 {
 	uint64_t acquires, wait_ns;
 
 	if (sscanf(text, "%" SCNu64 " %" SCNu64, &acquires, &wait_ns) != 2)
 		return false;
-	r->nodes++;
+	r->nodes += counts_node;
 	r->acquires += acquires;
 	r->wait_ns += wait_ns;
 	return true;

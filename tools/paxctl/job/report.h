@@ -23,7 +23,7 @@ struct report {
 };
 
 /* Both take what follows NODE in an agent's line: "COUNT WAIT_NS", and "COUNT HEX". False: it is malformed. */
-bool report_add_node(struct report *r, const char *text);
+bool report_add_totals(struct report *r, const char *text, bool counts_node);
 bool report_add_key(struct report *r, const char *text);
 
 /* `nodes`: how many the job has. */

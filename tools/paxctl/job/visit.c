@@ -279,7 +279,7 @@ void visit_job(const struct visit *visit, char **argv, struct common *common)
 		gethostname(node, sizeof(node) - 1);
 		batch_job_name(name, sizeof(name));
 		refuse("job %s has no agent of its own on %s: no \"paxctl job\" or paxshm_mpi_open() runs there now; "
-		       "to ask a pool, set PAXSHM_POOL and leave out --job",
+		       "to ask your pool, leave out --job",
 		       name, node);
 	}
 	clear_slurm_variables();

@@ -143,9 +143,10 @@ int spaces_change(const struct common *common, const char *space, uint32_t locks
 		return EXIT_NO_AGENT;
 	}
 	if (cluster_kind(first.cluster) != CLUSTER_OF_SITE) {
-		print_error("paxctl: %s is a job or a pool, which has no spaces; to change a site's, unset PAXSHM_POOL "
-			    "and PAXSHM_SOCKET\n",
-			    first.cluster);
+		print_error(
+			"paxctl: %s is a job or a pool, which has no spaces; to change a site's, run this on one of "
+			"its hosts, without PAXSHM_POOL and PAXSHM_SOCKET\n",
+			first.cluster);
 		return EXIT_NO_AGENT;
 	}
 	snprintf(c.order.space, sizeof(c.order.space), "%s", space);

@@ -39,6 +39,7 @@ void lock_run_exit(struct lock_run *r, int failure)
 		(void)locked_command_release(&r->held);
 	if (!r->held.is_abandoned)
 		paxshm_close(r->held.s);
+	paxshm_close(r->queue);
 	exit_like(failure ? W_EXITCODE(failure, 0) : r->status);
 }
 
@@ -65,8 +66,6 @@ static void mark_as_guarded(paxshm_session *s)
 
 void lock_run_begin(struct lock_run *r, struct lock_options *options)
 {
-	struct locked_command *held = &r->held;
-
 	*r = (struct lock_run){ .foreground = { .key = options->key, .relays_term = options->permits > 1 },
 				.command = CHILD_NONE,
 				.shared = CHILD_NONE };
@@ -75,20 +74,27 @@ void lock_run_begin(struct lock_run *r, struct lock_options *options)
 
 	if (rc < 0)
 		exit(fail("cannot fork", rc));
-	locked_command_init(held, options);
-	locked_command_open(held);
-	mark_as_guarded(held->s);
 	process_tree_init();
+	r->begin_ms = guard_now_ms();
+}
+
+void lock_run_open(struct lock_run *r, struct lock_options *options, paxshm_session *s)
+{
+	struct locked_command *held = &r->held;
+
+	locked_command_init(held, options);
+	if (!(held->s = s))
+		locked_command_open(held);
+	mark_as_guarded(held->s);
 	for (unsigned i = 0; i < held->n_locks; i++) {
 		const char *key = lock_options_key(options, i);
+		int rc = i < options->permits
+				 ? paxshm_semaphore_ref(held->s, key, strlen(key), options->limit, &held->locks[i])
+				 : paxshm_lock_ref(held->s, key, strlen(key), &held->locks[i]);
 
-		rc = i < options->permits
-			     ? paxshm_semaphore_ref(held->s, key, strlen(key), options->limit, &held->locks[i])
-			     : paxshm_lock_ref(held->s, key, strlen(key), &held->locks[i]);
 		if (rc < 0)
 			lock_run_exit(r, fail_for_room(held->s, held->key, rc));
 	}
-	r->begin_ms = guard_now_ms();
 }
 
 void lock_run_acquire(struct lock_run *r)
@@ -119,6 +125,8 @@ bool lock_run_tie(struct lock_run *r)
 	if (!foreground_begin(&r->foreground)) {
 		drop_children(r);
 		(void)locked_command_release(held);
+		paxshm_close(r->queue);
+		r->queue = NULL;
 		foreground_await(&r->foreground);
 		return false;
 	}

@@ -12,12 +12,15 @@ struct lock_run {
 	struct locked_command held;   /* This has the session, the locks and the guard's state. */
 	struct foreground foreground; /* This is the process that the caller started. */
 	struct child command, shared; /* These wait to run CMD, and the line of --then-shared. */
+	paxshm_session *queue;        /* This holds the job's own lock of `once` (MARKER_QUEUE), or is NULL. */
 	uint64_t begin_ms;            /* The wait for the lock began then. */
 	int status;                   /* paxctl will end with this status of waitpid(), normally the command's. */
 };
 
-/* Joins the pool, forks the guard, and opens its session. It returns only in the guard. */
+/* Joins the pool, and forks the guard. It returns only in the guard. */
 void lock_run_begin(struct lock_run *r, struct lock_options *options);
+/* Makes a handle for each key, in `s` or else in a new session. */
+void lock_run_open(struct lock_run *r, struct lock_options *options, paxshm_session *s);
 void lock_run_acquire(struct lock_run *r);
 /* Forks the command, and ties the lock to it. No command may run while the foreground process is stopped. This then
  * releases the lock, waits until that process continues, and returns false, so the caller must acquire again. */

@@ -15,10 +15,10 @@
 #define WATCHER_IS_UNSURE 0xffu
 
 struct watcher_plan {
-	const char *command;             /* for messages */
-	const struct common *common;     /* has the key */
-	const struct lock_options *lock; /* NULL: the key is a name */
-	const char *address;             /* of a name; NULL: none */
+	const char *command;         /* for messages */
+	const struct common *common; /* has the key */
+	struct lock_options *lock;   /* NULL: the key is a name */
+	const char *address;         /* of a name; NULL: none */
 	pid_t pid;
 	int pidfd;            /* set by watcher_start() */
 	bool kill;            /* the program ends before the lease does */

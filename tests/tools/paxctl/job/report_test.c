@@ -21,10 +21,10 @@ Test(report, adds_up_the_nodes)
 {
 	struct report r = { 0 };
 
-	cr_assert(report_add_node(&r, "7 1000000000"));
+	cr_assert(report_add_totals(&r, "7 1000000000", true));
 	cr_assert(report_add_key(&r, "4 611b"));
 	cr_assert(report_add_key(&r, "3 61"));
-	cr_assert(report_add_node(&r, "2 500000000"));
+	cr_assert(report_add_totals(&r, "2 500000000", true));
 	cr_assert(report_add_key(&r, "2 61"));
 	cr_expect_str_eq(printed(&r, 2), "paxctl: 9 acquires on 2 nodes, 1.500 s waited\n"
 					 "    ACQUIRES  KEY\n"
@@ -36,7 +36,7 @@ Test(report, says_that_nodes_are_missing)
 {
 	struct report r = { 0 };
 
-	cr_assert(report_add_node(&r, "1 0"));
+	cr_assert(report_add_totals(&r, "1 0", true));
 	cr_expect_str_eq(printed(&r, 3), "paxctl: 1 acquire on 1 of 3 nodes, 0.000 s waited\n");
 }
 
@@ -60,7 +60,7 @@ Test(report, refuses_malformed_lines)
 	char long_key[2 + 2 * (PAXSHM_KEY_MAX + 1) + 1] = "1 ";
 
 	memset(long_key + 2, '6', sizeof(long_key) - 3);
-	cr_expect_not(report_add_node(&r, "1"));
+	cr_expect_not(report_add_totals(&r, "1", true));
 	cr_expect_not(report_add_key(&r, "1"));
 	cr_expect_not(report_add_key(&r, "1 616"));
 	cr_expect_not(report_add_key(&r, long_key));
