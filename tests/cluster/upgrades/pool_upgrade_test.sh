@@ -17,11 +17,12 @@ test_new_jobs_wait_until_an_old_holder_has_finished() {
 	of_old job n1 busy voter
 	of_old job n2 busy holder
 	of_old inside holder paxctl value v 7
+	of_old inside holder paxctl value next 0
 	of_old holds holder
 	submit task paxctl lock k -- paxctl value v
 	submit script paxctl job -- paxctl lock k -- paxctl value v
-	for label in task script; do await_log $label 'waiting: an earlier release of paxshm has the pool busy'; done
-	refuses 69 'an earlier release' n3 env PAXSHM_POOL=busy paxctl ls
+	submit counter paxctl count next
+	for label in task script counter; do await_log $label 'waiting: an earlier release of paxshm has the pool busy'; done
 	status 'a lock with a timeout' 75 task n3 busy paxctl lock -w 1 k -- true
 	status 'a job with a timeout' 125 task n3 busy paxctl job --timeout 2 -- true
 	grep -v waiting: err | grep -q 'an earlier release' || fail "a job with a timeout: $(cat err)"
@@ -33,6 +34,7 @@ test_new_jobs_wait_until_an_old_holder_has_finished() {
 	until_true 'the holder takes the voter over' has_voter_on busy n2
 	let_go holder || fail 'the old holder has lost its lock'
 	end_job holder
+	ends counter 0
 	for label in task script; do
 		ends $label 0
 		grep -qx 7 "$work/$label/log" || fail "the value is lost: $(cat "$work/$label/log")"
