@@ -126,13 +126,38 @@ static void cycle(void)
 	MUST(paxshm_lock(s, keys[!is_child]) == 0);
 }
 
+static int begin_max(void *context, int among, int32_t *values, int count) /* NOLINT(readability-non-const-parameter) */
+{
+	(void)context, (void)among, (void)values, (void)count;
+	return 0;
+}
+
+static int is_complete(void *context)
+{
+	(void)context;
+	return 1;
+}
+
+/* A group of one rank starts its own agents, as paxshm_mpi_open() does. The session `s` is in the default pool. */
+static void group(void)
+{
+	const struct paxshm_group one = {
+		.size = sizeof(one), .nodes = 1, .begin_max = begin_max, .test = is_complete
+	};
+	paxshm_session *rank;
+
+	MUST(paxshm_lock(s, KEY) == 0 && paxshm_lock(s, "plain") == 0 && paxshm_group_open(&rank, &one, NULL) == 0);
+	MUST(paxshm_lock_with(rank, "plain", &at_once, NULL) == 0);
+	MUST(paxshm_lock_with(rank, KEY, &at_once, NULL) == -EBUSY && paxshm_group_close(rank, &one) == 0);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct {
 		const char *name;
 		void (*run)(void);
 	} cases[] = { { "reads", reads },   { "threads", threads }, { "values", values }, { "holder", holder },
-		      { "adopts", adopts }, { "loses", loses },     { "cycle", cycle } };
+		      { "adopts", adopts }, { "loses", loses },     { "cycle", cycle },   { "group", group } };
 
 	for (size_t i = 0; argc == 2 && i < sizeof(cases) / sizeof(*cases); i++)
 		if (!strcmp(argv[1], cases[i].name)) {

@@ -38,6 +38,8 @@ test_keeps_values_in_each_job() {
 
 test_lists_and_reaches_a_holder() { exits 0 paxctl job -- file_calls holder; }
 
+test_shares_only_the_files_of_a_group() { exits 0 file_calls group; }
+
 test_adopts_all_earlier_processes() {
 	exits 1 paxctl job -- sh -c 'pid=$(file_calls adopts) || exit 9; trap "kill $pid" EXIT; paxctl lock -w 1 /file true'
 }

@@ -69,9 +69,10 @@ static void settle(struct file_locks *f, const char *kind, const char *words, ui
 	unlinkat(f->directory_fd, JOB_WAIT_NOTE, 0);
 }
 
+/* A member that may not create or repair the pool fails only for the programs that read. */
 static void fail(struct file_locks *f, const char *text)
 {
-	settle(f, "failed", text, sys_now_ns() + REPEAT_NS);
+	settle(f, "failed", text, f->mode == JOIN_READ_ONLY ? 0 : sys_now_ns() + REPEAT_NS);
 }
 
 static void announce(struct file_locks *f, const char *place)
@@ -90,7 +91,7 @@ static void answer_all(const struct file_locks *f, int listen_fd)
 
 /* ---- the member ---- */
 
-static void start_member(struct file_locks *f, enum join_mode mode)
+static void start_member(struct file_locks *f)
 {
 	struct job_settings s = *f->settings;
 	char program[PATH_MAX], lines[JOB_SETTINGS_BYTES];
@@ -102,10 +103,10 @@ static void start_member(struct file_locks *f, enum join_mode mode)
 		return fail(f, "--tmpdir is too long for the socket of a second agent; choose a shorter one");
 	strcat(s.names.directory, "/" JOB_FILES_DIRECTORY);
 	strcpy(s.join, s.files);
-	s.join_mode = mode;
+	s.join_mode = f->mode;
 	s.is_in_job |= s.nodes > 1;
 	s.has_bare_name = s.is_nested = s.is_default = s.is_patient = true;
-	s.awaits_place = s.nodes == 1 && mode == JOIN_CREATES; /* a task of a large array waits for its turn */
+	s.awaits_place = s.nodes == 1 && f->mode == JOIN_CREATES; /* a task of a large array waits for its turn */
 	s.timeout_s = job_settings_timeout_s(&s);
 	s.nodes = 1;
 	s.locks = s.voters = 0; /* these describe the job's own cluster */
@@ -168,6 +169,7 @@ static void decide(struct file_locks *f, enum join_mode mode)
 	const char *files = f->settings->files;
 
 	settle(f, NULL, "", 0);
+	f->mode = mode;
 	if (!*files)
 		settle(f, JOB_FILES_PRIVATE, "", NEVER);
 	else if (strstr(files, JOB_FILES_OF_SITE) == files)
@@ -175,7 +177,7 @@ static void decide(struct file_locks *f, enum join_mode mode)
 	else if (socket_places_expect_agent())
 		announce(f, "default");
 	else
-		start_member(f, mode);
+		start_member(f);
 }
 
 void file_locks_attend(struct file_locks *f)
@@ -189,7 +191,7 @@ void file_locks_attend(struct file_locks *f)
 	else if (sys_now_ns() >= f->expires_ns && (asked[0].revents || asked[1].revents))
 		decide(f, asked[0].revents ? JOIN_CREATES : JOIN_READ_ONLY);
 	answer_all(f, f->look_fd);
-	if (f->expires_ns) /* "absent" is no answer for a program that may create the pool */
+	if (f->expires_ns) /* otherwise the next member may create the pool */
 		answer_all(f, f->lock_fd);
 }
 

@@ -29,6 +29,7 @@ struct file_locks {
 	const struct channel *channel;
 	int directory_fd, lock_fd, look_fd, member_fd; /* -1: none */
 	pid_t member;
+	enum join_mode mode; /* of that member */
 	struct job_input input;
 	const char *kind; /* of the answer; NULL: there is none yet */
 	char words[JOB_LINE_MAX];
