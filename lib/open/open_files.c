@@ -216,7 +216,7 @@ static int open_second(struct paxshm_session *job, bool creates, struct wait_lim
 {
 	const struct question q = { job, limit, sys_now_ns(), deadline_ns };
 	struct agent_output output = { .log = -1 };
-	struct job_line answer;
+	struct job_line answer = { .kind = "", .words = "" };
 
 	open_clear_reason();
 	int rc = ask(&q, creates, &output, &answer);

@@ -59,7 +59,7 @@ test_replaces_a_killed_member() {
 }
 
 test_explains_a_cycle_through_both_clusters() {
-	paxctl job --end-all -- sh -c 'file_calls cycle 2>said & until [ -e seen ]; do sleep 0.1; done' &
+	paxctl job --end-all -- sh -c 'file_calls cycle 2>said & until [ -e seen ]; do sleep 0.1; done' 2>/dev/null &
 	await grep -qs 'possible deadlock: .* holds /file, .* for plain' said
 	await grep -qs 'possible deadlock: .* holds plain, .* for /file' said
 	touch seen
@@ -103,7 +103,8 @@ test_times_out_only_in_a_full_pool() {
 
 # Both nodes are on this machine. The launcher gives the second another directory and another home.
 test_refuses_nodes_with_different_homes() {
-	(use_home "$PWD/other" && paxctl lock key true) 2>out && paxctl lock key true 2>out || fail "$(cat out)"
+	(use_home "$PWD/other")
+	for home in "$PWD" "$PWD/other"; do exits 0 env HOME="$home" paxctl lock key true; done
 	program launch <<-'END'
 		[ "$1" = b ] || { shift; exec sh -c "$*"; }
 		shift
