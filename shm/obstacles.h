@@ -15,7 +15,8 @@ enum obstacle {
 	OBSTACLE_TOKENS,
 	OBSTACLE_ROWS,
 	OBSTACLE_CLAIMS,
-	OBSTACLE_SPACES
+	OBSTACLE_SPACES,
+	OBSTACLE_JOURNAL_FULL /* the disk or quota of the pool's directory is full */
 };
 
 /* Why a change of the voters waits for a host. */

@@ -3,6 +3,7 @@
 #include "lib/job/voter_failure.h"
 
 #include "lib/base/small_file.h"
+#include "lib/job/advice.h"
 #include "lib/job/job_names.h"
 
 #define PATH_BYTES (JOB_SOCKET_BYTES + sizeof(VOTER_FAILURE_FILE))
@@ -46,4 +47,9 @@ bool voter_failure_read(const char *socket, char ret[VOTER_FAILURE_BYTES])
 			     : small_file_open(path_beside(socket, VOTER_FAILURE_FILE, path));
 
 	return small_file_consume(fd, ret, VOTER_FAILURE_BYTES) > 0 && *ret;
+}
+
+bool voter_failure_lasts(const char *socket, char ret[VOTER_FAILURE_BYTES])
+{
+	return voter_failure_read(socket, ret) && !strstr(ret, ADVICE_FREE_SPACE);
 }

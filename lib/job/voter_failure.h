@@ -20,6 +20,9 @@ void voter_failure_write(const char *socket, const char *reason);
 /* Reads the reason. Returns false if the job has noted none, or if `socket` is not that of a pool's agent. */
 bool voter_failure_read(const char *socket, char ret[VOTER_FAILURE_BYTES]);
 
+/* The same, but returns false if only space is lacking. A holder outwaits that, because its user can free some. */
+bool voter_failure_lasts(const char *socket, char ret[VOTER_FAILURE_BYTES]);
+
 /* Opens the socket's directory in advance, so that voter_failure_read() no longer looks up its path. From then on, the
  * process reads only this agent's reason. A later call replaces the descriptor. */
 void voter_failure_pin(const char *socket);

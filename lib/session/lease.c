@@ -70,7 +70,8 @@ int lease_await_in_pool(struct paxshm_session *s, uint64_t incarnation, struct w
 		uint64_t ended_ns = atom_load_acquire(&s->tables->deadline_boot_ns);
 
 		if (sys_boot_ns() >= ended_ns + s->stall_patience_ns ||
-		    atom_load_relaxed(&s->stall_given_up) == ended_ns + 1 || voter_failure_read(s->socket_path, reason))
+		    atom_load_relaxed(&s->stall_given_up) == ended_ns + 1 ||
+		    voter_failure_lasts(s->socket_path, reason))
 			break;
 		if ((rc = nap(s, wait_limit)))
 			return rc == -ENOTCONN ? -ESTALE : rc;

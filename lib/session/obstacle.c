@@ -61,6 +61,7 @@ static const char *host_obstacle(const struct tables *t)
 		return "no quorum: an earlier incarnation of this host is still registered (try again after a host "
 		       "lease; if this lasts, another "
 		       "machine runs with this host's id)";
+	case OBSTACLE_JOURNAL_FULL: return "no quorum: " ADVICE_POOL_DISK_FULL;
 	case OBSTACLE_WITHHELD:
 		return ADVICE_WITH_LOG(
 			kind,

@@ -76,8 +76,9 @@ static bool has_quorum(struct paxshm_session *s)
 static uint32_t lacks(const struct tables *t)
 {
 	uint32_t obstacle = atom_load_relaxed(&tables_names(t)->obstacle);
+	bool is_lack = obstacle >= OBSTACLE_TOKENS && obstacle <= OBSTACLE_SPACES;
 
-	return obstacle >= OBSTACLE_TOKENS ? obstacle - OBSTACLE_TOKENS + PAXSHM_LACKS_TOKENS : PAXSHM_LACKS_NOTHING;
+	return is_lack ? obstacle - OBSTACLE_TOKENS + PAXSHM_LACKS_TOKENS : PAXSHM_LACKS_NOTHING;
 }
 
 int paxshm_status(paxshm_session *s, uint32_t flags, struct paxshm_status *ret_status)

@@ -2,6 +2,7 @@
 #include "lib/session/wait_notice.h"
 
 #include "lib/base/print.h"
+#include "lib/job/advice.h"
 #include "lib/job/batch_job.h"
 #include "lib/session/silent_host.h"
 #include "shm/table/table.h"
@@ -63,7 +64,10 @@ void wait_notice_look(struct wait_notice *n)
 	n->next_look_ns = now_ns + LOOK_NS;
 	n->looks++;
 	n->looks_without_voter = has_voter ? 0 : n->looks_without_voter + 1;
-	if (n->looks_without_voter >= QUIET_LOOKS && !n->is_told && may_tell(n, renewed_ns))
+	if (atom_load_relaxed(&tables_names(t)->obstacle) == OBSTACLE_JOURNAL_FULL && !n->is_told &&
+	    may_tell(n, ~atom_load_relaxed(&t->agreed.applied)))
+		print_error("paxshm: waiting: " ADVICE_POOL_DISK_FULL "\n");
+	else if (n->looks_without_voter >= QUIET_LOOKS && !n->is_told && may_tell(n, renewed_ns))
 		print_error("paxshm: waiting for the pool's voter to respond (see paxctl status)\n");
 	else if (has_voter && n->looks >= QUIET_LOOKS && n->key_len)
 		look_at_holders(n);

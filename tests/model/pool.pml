@@ -8,9 +8,12 @@
  * NOTICE. The voters announce consecutive slots. No slot may be announced twice, and a voter may announce one only
  * while its job owns the pool.
  *
+ * A journal may have a note that shortens a lease. A voter whose disk is full cannot withdraw that, but renews the lease
+ * all the same. No successor may then rely on the note.
+ *
  * MUTANT 1: the voter ignores its limit. 2: it checks the limit before the sync. 3: it announces a slot before the
  * owner file names its journal. 4: the limit counts from the return of the rename. 5: the owner frees the pool before
- * its voter has exited.
+ * its voter has exited. 6: it renews a lease on a full disk without tearing its journal. 7: it then ignores its limit.
  */
 #define JOBS 2
 #define NOTICE 2
@@ -21,6 +24,8 @@
 byte owner = FREE, count = 1, named = 1; /* the owner file: owning job, count of renames, current journal */
 byte journal[COUNTS + 1];                /* the last slot of each journal */
 byte announced;
+bool has_note[COUNTS + 1];
+byte outdated; /* the journal whose note a renewal has outdated */
 
 byte age[JOBS], limit_age[JOBS] = NOTICE, watched[JOBS];
 byte granted_count[JOBS], granted_journal[JOBS], reported[JOBS];
@@ -83,10 +88,10 @@ active [JOBS] proctype job_voter()
 	byte self = _pid - 1 - JOBS, own, slot;
 
 	atomic { granted_count[self] -> own = granted_journal[self] }
-	atomic { slot = journal[own]; own = granted_count[self] }
+	atomic { assert(owner != self || own != outdated || !has_note[own]); slot = journal[own]; own = granted_count[self] }
 end:	do
 	:: atomic { slot < SLOTS && !stopped[self] && (MUTANT != 2 || may_speak || !reported[self]) -> slot++ }
-	   atomic { !stopped[self] -> journal[own] = slot; reported[self] = own }
+	   atomic { !stopped[self] -> journal[own] = slot; has_note[own] = true; reported[self] = own }
 	   atomic {
 		!stopped[self] && (may_speak || (MUTANT == 2 && granted_journal[self] == own)) ->
 		assert(slot > announced && owner == self);
@@ -95,6 +100,13 @@ end:	do
 	   if
 	   :: granted_count[self] > own -> own = granted_count[self] /* a new journal begins */
 	   :: skip
+	   :: has_note[own] = (MUTANT == 6); /* the disk is full, so the voter tears its journal */
+	      atomic {
+		!stopped[self] && (may_speak || MUTANT == 7) ->
+		assert(owner == self);
+		outdated = own
+	      }
+	      atomic { granted_count[self] > own -> own = granted_count[self] }
 	   fi
 	od
 }

@@ -8,6 +8,6 @@ model=pool.pml hash_bits=24
 . tests/model/promela.sh
 
 whole -DMUTANT=0
-for mutant in 1 2 3 4 5; do
+for mutant in 1 2 3 4 5 6 7; do
 	planted -DMUTANT=$mutant
 done

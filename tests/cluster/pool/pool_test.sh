@@ -227,9 +227,71 @@ test_a_pool_outlasts_a_full_disk() {
 	[ "$last" = 39 ] || fail "on a full disk the counter stops at $last"
 	end_job filler
 	on n1 sh -c 'cat /dev/zero >>"$0"' "$disk/results" 2>/dev/null
+	on n1 paxctl job --join "$disk/pool" -- true || fail 'the next voter has no reserve'
+	on n1 sh -c 'cat /dev/zero >>"$0"' "$disk/results" 2>/dev/null
 	refuses 125 'No space left on device' n1 paxctl job --join "$disk/pool" -- true
 	on n1 rm "$disk/results"
 	[ "$(on n1 paxctl job --join "$disk/pool" -- paxctl count next)" = 40 ] || fail 'the counter is lost'
+}
+
+# These pools have a small disk each, which all hosts see.
+for pool in brim heir starved; do
+	mkdir -p "$HOME/.paxshm/$pool" && mount -t tmpfs -o size=8m,nr_inodes=40,mode=700 $pool "$HOME/.paxshm/$pool"
+done
+
+# small_pool NAME: creates the pool on its $disk. The job NAME.voter runs the voter.
+small_pool() { disk=$HOME/.paxshm/$1 && create_pool n1 "$1" --lease $LEASE && job n1 "$1" "$1.voter"; }
+
+fill_disk() { cat /dev/zero >"$disk/results" 2>/dev/null; }
+
+test_a_voter_without_space_renews_leases_and_grants_nothing() {
+	small_pool brim
+	for label in brim.holder brim.waiter; do job n1 "$pool" $label; done
+	inside brim.holder hold brim paxctl lock --no-pause k
+	waits brim.waiter brim.holder
+	rm "$disk"/data.*/reserve.2 && fill_disk
+	inside brim.voter sh -c 'paxctl value next 0; for i in $(seq 99); do paxctl count -w 2 next || break; done' >/dev/null 2>&1
+	inside brim.waiter paxctl lock other -- touch "$work/brim.ran" 2>"$work/brim.said" &
+	until_true 'the waiter says why' grep -q "waiting: .*directory is full; free" "$work/brim.said"
+	inside brim.waiter refuses 75 'directory is full; free' n1 paxctl lock -n third -- true
+	refuses 69 "cannot join $disk: .*is full; free" n1 env PAXSHM_POOL="$pool" setsid -w paxctl lock third -- true
+	inside brim.holder timeout $patience paxctl holder k >/dev/null || fail 'the holder cannot be looked up'
+	sleep $((2 * LEASE))
+	[ ! -e "$work/brim.ran" ] || fail 'a lock was granted that the journal lacks'
+	let_go brim || fail 'the holder has lost its lock'
+	end_job brim.holder
+	rm "$disk/results"
+	gets_lock brim.waiter
+	until_true 'the other waiter gets its lock' [ -e "$work/brim.ran" ]
+	end_job brim.waiter && end_job brim.voter
+}
+
+test_a_holder_outlasts_its_voter_on_a_full_disk() {
+	small_pool heir
+	job n1 "$pool" heir.holder
+	inside heir.holder hold heir paxctl lock k 2>"$work/heir.said"
+	rm "$disk"/data.*/reserve* "$disk"/roster.[12] && fill_disk
+	end_job heir.voter
+	until_true 'the command is paused' grep -q 'is paused' "$work/heir.said"
+	await_log heir.holder "cannot run the pool's voter: .*No space left"
+	rm "$disk/results"
+	until_true 'the command continues' grep -q 'continues' "$work/heir.said"
+	let_go heir || fail 'the holder has lost its lock'
+	end_job heir.holder
+}
+
+test_a_holder_that_cannot_create_a_sign_of_life_keeps_its_lock() {
+	small_pool starved
+	job starved starved starved.holder
+	inside starved.holder hold starved paxctl lock k 2>/dev/null
+	rm "$disk"/data.*/reserve* && seq -f "$disk/file.%g" 40 | xargs touch 2>/dev/null
+	ip link set starved nomaster
+	sleep $((2 * LEASE))
+	rm "$disk"/file.*
+	until_true 'the holder shows a sign' voter_logged starved event=guest.cut-off
+	! voter_logged starved event=host-down || fail 'the holder has lost its lock'
+	kill_job starved.holder
+	end_job starved.voter
 }
 
 # ---- paxctl serve ----
@@ -401,7 +463,7 @@ test_faulty_files_are_refused() {
 	done
 }
 
-nodes h1=1 h2=2 lost=4 apart=5 n1 n2
+nodes h1=1 h2=2 starved=3 lost=4 apart=5 n1 n2
 ip link set apart nomaster
 add_host split 10.8.0.1 && on split ip address add 10.9.0.7/24 dev eth0
 on n2 ip route add 10.8.0.0/24 via 10.9.0.99

@@ -14,7 +14,9 @@
 #include "tools/paxshmd/common/files.h"
 
 #define PREFIX "journal."
-#define RESERVE_BYTES ((size_t)2 << 20)
+#define RESERVE_BYTES ((size_t)1 << 20)
+#define NEXT_VOTERS_RESERVE "reserve"
+#define OWN_RESERVE "reserve.2"
 
 const char *journal_file_path(const char *directory, uint64_t journal, char ret[PATH_MAX])
 {
@@ -41,6 +43,16 @@ int journal_file_create(const char *directory, const struct journal_batch *first
 		unlink(path);
 	}
 	return rc ? rc : fd;
+}
+
+int journal_file_tear(const char *directory, uint64_t journal, uint64_t size)
+{
+	char path[PATH_MAX];
+	int fd = open(journal_file_path(directory, journal, path), O_WRONLY | O_CLOEXEC);
+	int rc = fd < 0 || ftruncate(fd, (off_t)size + 1) || fsync(fd) ? -errno : 0;
+
+	fd_close(&fd);
+	return rc;
 }
 
 static int read_uncached(int fd, void **ret_bytes, size_t *ret_len)
@@ -118,20 +130,19 @@ void journal_file_remove_earlier(const char *directory, uint64_t journal)
 
 /* ---- space ---- */
 
-static const char *reserve_path(const char *directory, char ret[PATH_MAX])
+static const char *reserve_path(const char *directory, const char *name, char ret[PATH_MAX])
 {
-	snprintf(ret, PATH_MAX, "%s/reserve", directory);
+	snprintf(ret, PATH_MAX, "%s/%s", directory, name);
 	return ret;
 }
 
-/* The reserve has random bytes, because a file system may compress. Twice its size is written first, so that it is only
+/* A reserve has random bytes, because a file system may compress. Twice its size is written first, so that it is only
  * created while as much space remains for the journal. */
-void journal_file_reserve_space(const char *directory)
+static void make_reserve(const char *path)
 {
-	char path[PATH_MAX];
 	struct stat st;
 
-	if (!stat(reserve_path(directory, path), &st) && st.st_size == RESERVE_BYTES)
+	if (!stat(path, &st) && (size_t)st.st_size >= RESERVE_BYTES)
 		return;
 	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	void *bytes = fd < 0 ? NULL : malloc(2 * RESERVE_BYTES);
@@ -147,11 +158,24 @@ void journal_file_reserve_space(const char *directory)
 		unlink(path);
 }
 
-bool journal_file_free_space(const char *directory, int error)
+void journal_file_reserve_space(const char *directory)
 {
 	char path[PATH_MAX];
 
-	return files_lack_space(error) && !unlink(reserve_path(directory, path));
+	make_reserve(reserve_path(directory, NEXT_VOTERS_RESERVE, path));
+	make_reserve(reserve_path(directory, OWN_RESERVE, path));
+}
+
+/* A new voter always tries again: its roster and its journal are written at once, and either may free the space. */
+bool journal_file_free_space(const char *directory, int error, bool is_new_voter)
+{
+	char path[PATH_MAX];
+
+	if (!files_lack_space(error))
+		return false;
+	if (is_new_voter)
+		unlink(reserve_path(directory, NEXT_VOTERS_RESERVE, path));
+	return !unlink(reserve_path(directory, OWN_RESERVE, path)) || is_new_voter;
 }
 
 void journal_file_refresh(const char *directory, uint64_t journal)
@@ -159,5 +183,6 @@ void journal_file_refresh(const char *directory, uint64_t journal)
 	char path[PATH_MAX];
 
 	utimensat(AT_FDCWD, journal_file_path(directory, journal, path), NULL, 0);
-	utimensat(AT_FDCWD, reserve_path(directory, path), NULL, 0);
+	utimensat(AT_FDCWD, reserve_path(directory, NEXT_VOTERS_RESERVE, path), NULL, 0);
+	utimensat(AT_FDCWD, reserve_path(directory, OWN_RESERVE, path), NULL, 0);
 }

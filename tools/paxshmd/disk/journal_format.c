@@ -106,6 +106,7 @@ int journal_reader_begin(struct journal_reader *ret, uint64_t journal, const voi
 		if (batch_at(&file, journal, at))
 			return -EBADMSG;
 	ret->batches.len = end;
+	ret->is_torn = end < len;
 	return end > file.at ? 0 : -EBADMSG; /* a journal without a complete batch is invalid */
 }
 

@@ -51,6 +51,7 @@ void journal_batch_end(struct journal_batch *b, uint32_t level);
 struct journal_reader {
 	struct reader batches, records;      /* what is left of the file, and of the current batch */
 	uint32_t level;                      /* the highest of all batches */
+	bool is_torn;                        /* further bytes follow the last valid batch */
 	char release[JOURNAL_RELEASE_BYTES]; /* of the writer */
 };
 

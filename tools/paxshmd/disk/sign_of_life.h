@@ -21,6 +21,9 @@ typedef void sign_of_life_found(void *context, uint16_t host, uint64_t incarnati
 /* Creates a sign and stores its name in `path`, unless `path` names one of this incarnation that still exists. */
 void sign_of_life_show(const char *directory, uint16_t host, uint64_t incarnation, char path[PATH_MAX]);
 
+/* Creates and removes a sign of no host. Returns -ENOSPC or -EDQUOT if there is no space for one, and otherwise 0. */
+int sign_of_life_probe(const char *directory);
+
 /* Removes each sign that is `wanted`, and then calls `found` for it. If both are NULL, it removes all signs. */
 void sign_of_life_remove(const char *directory, sign_of_life_wanted *wanted, sign_of_life_found *found, void *context);
 

@@ -31,7 +31,7 @@ static void send_frame(struct reactor *r, const struct agent_action *action)
 {
 	int (*queue)(struct links *, uint16_t, const void *, size_t) = action->is_held ? links_hold : links_send;
 
-	if (!r->peers.links)
+	if (!r->peers.links || r->journal.drops_frames)
 		return;
 	if (action->to < HOSTS_MAX) {
 		queue(r->peers.links, action->to, action->bytes, action->len);

@@ -19,6 +19,8 @@ struct journal_writer {
 	int fd;
 	uint64_t full_offset; /* at this size a new journal begins */
 	uint64_t slot;        /* the last slot on disk */
+	uint64_t retry_ns;    /* while the disk is full: when to try a new journal; otherwise 0 */
+	bool drops_frames;    /* the last step has found the disk full, so its frames must not be sent */
 };
 
 /* Both return false if the agent must end without another action. The owner has been told why. */
@@ -27,7 +29,7 @@ struct journal_writer {
 bool journal_writer_begin(struct journal_writer *w, struct agent *a);
 
 /* Writes a step to the journal; call it between the step and its actions. It returns when the step is on disk and the
- * limit is valid, so that no successor can have read the journal yet. */
+ * limit is valid, so that no successor can have read the journal yet. On a full disk it only awaits the limit. */
 bool journal_writer_commit(struct journal_writer *w, struct agent *a);
 
 /* Writes what the agent's last step has changed. */

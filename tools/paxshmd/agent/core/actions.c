@@ -135,8 +135,11 @@ static void send_bytes(struct agent *a, uint16_t to, int len, bool is_held)
 	a->actions.holds |= is_held;
 }
 
+/* Returns -1 for a message that a pool's voter must drop, because it may show a slot that the journal lacks. */
 static int put_paxos(struct agent *a, const struct paxos_message *m)
 {
+	if (a->journal.is_full && (m->kind != PAXOS_BEAT || m->chosen > a->journal.slot))
+		return -1;
 	return wire_put_paxos(a->actions.bytes + a->actions.len, a->actions.cap - a->actions.len, m);
 }
 
@@ -158,9 +161,19 @@ struct writer agent_frame_begin(struct agent *a, enum agent_frame_kind kind)
 	return w;
 }
 
+/* Returns whether a pool's voter sends this kind of frame while its journal is full. Of those that it only forwards, it
+ * drops a hand-off, whose receiver could not release the lock. */
+static bool needs_no_journal(uint8_t kind)
+{
+	return kind == MSG_RENEWED || kind == MSG_INDEX_ANSWER || kind == MSG_JOURNAL_FULL ||
+	       (frame_flags(kind) & FRAME_ROUTED && kind != MSG_HANDOFF_ROUTED);
+}
+
 static int put_frame(struct agent *a, const struct writer *w)
 {
 	ASSERT(w->ok);
+	if (a->journal.is_full && !needs_no_journal(w->bytes[0]))
+		return -1;
 	return wire_put_agent(a->actions.bytes + a->actions.len, a->actions.cap - a->actions.len, w->bytes, w->len);
 }
 

@@ -87,10 +87,11 @@ static bool is_own(const struct agent *a, uint16_t host)
 }
 
 /* Returns whether the check for silent hosts is overdue. The leader was then paused and could hear nobody, so the
- * silence is not the hosts' fault. This matters for a sole voter, which still leads after a pause. */
+ * silence is not the hosts' fault. This matters for a sole voter, which still leads after a pause. Nor does
+ * silence count while a pool's directory is full, because no host can show a sign of life then. */
 static bool looks_late(const struct agent *a)
 {
-	return a->now_ns >= a->leases.look_at_ns + a->config.leader_lease_ns;
+	return a->now_ns >= a->leases.look_at_ns + a->config.leader_lease_ns || a->journal.is_full;
 }
 
 static uint64_t silence_of(const struct agent *a, const struct host_lease *l)
@@ -376,7 +377,7 @@ static void send_renewed(struct agent *a, uint16_t to, uint64_t incarnation, uin
 
 	put_u64(&w, incarnation);
 	put_u64(&w, stamp_ns);
-	put_u64(&w, a->paxos.next_slot - 1);
+	put_u64(&w, journal_limit_slot(a, a->paxos.next_slot - 1));
 	agent_frame_send(a, to, &w);
 }
 

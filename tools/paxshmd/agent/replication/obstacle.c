@@ -9,11 +9,22 @@
 #include "tools/paxshmd/agent/internal.h"
 
 #define ID_IN_USE_NS (5 * NS_PER_S) /* a refused host connects again within this time */
+#define FULL_HEARTBEATS 5u          /* a pool counts as full for so long after its voter has said so */
 #define ELECTION_LEASES 10u         /* leader leases: longer than a change of leader takes */
 
 void obstacle_id_in_use(struct agent *a)
 {
 	a->obstacles.id_in_use_until_ns = a->now_ns + ID_IN_USE_NS;
+}
+
+void obstacle_journal_full(struct agent *a)
+{
+	a->obstacles.journal_full_until_ns = a->now_ns + FULL_HEARTBEATS * a->config.heartbeat_ns;
+}
+
+static bool journal_is_full(const struct agent *a)
+{
+	return a->now_ns < a->obstacles.journal_full_until_ns;
 }
 
 void obstacle_exclude_pause(struct agent *a, uint64_t ns)
@@ -28,7 +39,7 @@ static uint64_t stalled_ns(const struct agent *a)
 
 bool obstacle_lasts(const struct agent *a)
 {
-	return stalled_ns(a) >= ELECTION_LEASES * a->config.leader_lease_ns;
+	return journal_is_full(a) || stalled_ns(a) >= ELECTION_LEASES * a->config.leader_lease_ns;
 }
 
 static void note_progress(struct agent *a)
@@ -36,7 +47,7 @@ static void note_progress(struct agent *a)
 	const struct agent_state_header *p = a->state.header;
 	struct obstacles *o = &a->obstacles;
 
-	if (!o->served_ns ||
+	if (!o->served_ns || journal_is_full(a) ||
 	    (leases_valid(a) && (p->first_number == p->next_number || p->first_number != o->first_number)))
 		o->served_ns = a->now_ns;
 	o->first_number = p->first_number;
@@ -57,6 +68,8 @@ static enum obstacle find_lack(const struct agent *a)
 
 static enum obstacle find(const struct agent *a)
 {
+	if (journal_is_full(a))
+		return OBSTACLE_JOURNAL_FULL;
 	if (leases_valid(a))
 		return stalled_ns(a) >= a->config.host_lease_ns / 2 ? OBSTACLE_BEHIND : find_lack(a);
 	if (a->now_ns < a->obstacles.id_in_use_until_ns)
@@ -71,14 +84,15 @@ static enum obstacle find(const struct agent *a)
 
 /* Returns which requests to refuse. Blocking requests are refused only after two host leases, because a rebooted host
  * may wait a little longer than one lease for its earlier incarnation to end, and with PAXSHM_FAIL a refusal would
- * terminate their programs. */
+ * terminate their programs. For that reason, the time in which a pool's directory is full does not count. */
 static enum refusal refusal_for(const struct agent *a, enum obstacle obstacle)
 {
 	if (obstacle == OBSTACLE_ID_IN_USE)
 		return REFUSE_TRY_OR_RETURN;
 	if (stalled_ns(a) >= 2 * a->config.host_lease_ns)
 		return REFUSE_RETURN;
-	if (obstacle == OBSTACLE_PREDECESSOR || stalled_ns(a) >= a->config.host_lease_ns)
+	if (obstacle == OBSTACLE_PREDECESSOR || obstacle == OBSTACLE_JOURNAL_FULL ||
+	    stalled_ns(a) >= a->config.host_lease_ns)
 		return REFUSE_TRY_AND_RETURN;
 	return REFUSE_NONE;
 }
