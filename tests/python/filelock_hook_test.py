@@ -68,6 +68,7 @@ class Hook(TestCase):
 
     def test_a_submitted_job_inherits_the_hook(self):
         code = "import filelock, paxshm\nwith filelock.FileLock('a'): print(bool(paxshm.holder(paxshm.file_key('a'))))"
+        self.shown("paxctl", "lock", "key", "--", "true")  # a batch job creates no pool in a local home
         submitted = ["env", "SLURM_JOB_ID=8"]
         for command in [], submitted, [*submitted, "paxctl", "job", "--launcher", "local", "--"]:
             self.assertEqual(self.shown("paxctl", "job", "--launcher", "local", "--filelock", "--", *command,

@@ -161,8 +161,9 @@ static __attribute__((noinline)) bool acquire_waiting(struct lock *lock, struct 
 {
 	if (acquire_if_free(lock, claim))
 		return true;
-	uint64_t deadline_ns;
-	int rc, is_first = session_prepare(&lock->key, timeout, &deadline_ns);
+	uint64_t deadline_ns = deadline_after(timeout);
+	/* A holder stays in its session, even if that has ended. */
+	int rc, is_first = claim->holder->depth ? 0 : session_prepare(&lock->key, timeout, &deadline_ns);
 
 	if (is_first < 0 || !lock_may_wait(&lock->key, deadline_ns))
 		return false;
