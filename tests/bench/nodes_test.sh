@@ -13,6 +13,8 @@ test_refuses_what_cannot_work() {
 	exits 64 paxbench nodes quorum --ranks 2
 	exits 64 paxbench quorum --flock .
 	exits 69 env PAXSHM_SOCKET="$work/none" paxbench nodes --ranks 2
+	exits 69 paxbench nodes --ranks 2 # it must not use the default pool
+	exits 69 paxbench local
 	ranks_end 1 on_nodes 1 each '1 1' paxbench nodes --ranks 2
 	prints 'all 2 ranks run on this node'
 }

@@ -270,7 +270,7 @@ test_refuses_wrong_usage() {
 	status 'job with a socket' 64 paxctl --socket "$one" job -- touch wrong
 	status 'job with a space' 64 paxctl --space lab job -- touch wrong
 	status 'no such behaviour' 64 paxctl lock --no-quorum=pray key -- true
-	paxctl --help | grep -q 'PAXSHM_POOL=NAME' || fail 'the help does not name PAXSHM_POOL'
+	paxctl --help | grep -q 'paxshm-pool(7)' || fail 'the help does not mention pools'
 	status 'help' 0 paxctl lock --help
 	sed -n '/^ Waiting:$/,/^$/p' out | grep -q -e --nonblock || fail "the options are not grouped: $(cat out)"
 	for topic in '' lock serve; do
