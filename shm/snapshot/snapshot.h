@@ -166,6 +166,7 @@ struct snapshot_install {
 	struct snapshot_parts parts;
 	struct snapshot_view view; /* of t */
 	uint32_t old_rows;         /* the previous high-water mark; rows beyond the snapshot's must be freed */
+	bool is_unused;            /* no row was ever inserted and no installation was interrupted */
 	unsigned stage;
 	uint32_t at;
 };

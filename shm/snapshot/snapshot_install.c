@@ -143,6 +143,7 @@ void snapshot_install_begin(struct snapshot_install *i, struct tables *t, const 
 
 	*i = (struct snapshot_install){ .locks = t };
 	ASSERT(!snapshot_open_parts(t, bytes, len, &i->parts));
+	i->is_unused = t->ready && !t->agreed.rows_high && !n->table.agreed.rows_high;
 	atom_store_seq_cst(&t->ready, 0);
 	atom_fence_release(); /* before the plain stores that follow: pairs with a reader's second look at `ready` */
 	install_hosts(t, &i->parts.locks);
@@ -162,7 +163,8 @@ static uint32_t extent_of(const struct snapshot_install *i)
 	case WAITS: return e->waits;
 	case PUBLISHED: return names ? MAX(e->rows, i->old_rows) : 0;
 	case ADDRESSES: return names ? i->parts.published.extent.addresses : 0;
-	default: return (i->t->n_buckets - 1) / BUCKETS_A_RECORD + 1;
+	/* Buckets that are empty anyway are skipped, so that they get no pages. */
+	default: return i->is_unused ? 0 : (i->t->n_buckets - 1) / BUCKETS_A_RECORD + 1;
 	}
 }
 

@@ -8,6 +8,7 @@
 
 #define LEADER_LEASES 5u /* leader leases per host lease */
 #define HEARTBEATS 10u   /* heartbeats per leader lease */
+#define VOTER_CLAIMS 256u
 
 /* ---- the configuration ---- */
 
@@ -51,6 +52,8 @@ void pool_config_fill(struct config *c, const struct roster *r, const struct con
 	c->is_open = 1;
 	c->locks = r->locks;
 	config_fit_long_keys(c);
+	if (!guest) /* The voter serves no programs, and each claim's gate would cost memory and time at its start. */
+		c->claims = VOTER_CLAIMS;
 	c->host_lease_ms = r->lease_s * 1000;
 	c->leader_lease_ms = c->host_lease_ms / LEADER_LEASES;
 	c->heartbeat_ms = c->leader_lease_ms / HEARTBEATS;
