@@ -150,7 +150,7 @@ test_too_little_memory_is_named() {
 
 test_a_smaller_size_is_advised_as_it_can_be_set() {
 	can_limit_memory || return 0
-	lock_fails 69 'ulimit -v.*a new pool with a lower --locks$' small prlimit --as=60000000
+	lock_fails 69 'ulimit -v.*paxctl serve NEW with a lower --locks$' small prlimit --as=60000000
 	job_fails 'ulimit -v.*or lower --locks$' prlimit --as=60000000
 }
 
