@@ -34,8 +34,8 @@ waits_for_lock() {
 	wait $waiter || fail "$*: $(cat waiter.out)"
 }
 
-# waits_for_other_job FILE PROGRAM: with nothing set, the program must queue for FILE while another job holds it. It runs
-# both alone and under paxctl job.
+# waits_for_other_job FILE PROGRAM: with nothing set, the program must queue for FILE while another job holds it. It
+# runs both alone and under paxctl job.
 waits_for_other_job() (
 	unset PAXSHM_SOCKET PAXSHM_CLUSTER
 	hold held paxctl job -- paxctl lock --file "$1"
