@@ -51,6 +51,19 @@ static void note_local_pool(struct paxshm_session *s)
 	s->files.container_device = s->files.pool_is_local ? strtoull(device, NULL, 10) : 0;
 }
 
+/* Learns which lock service a pool's or a site's session belongs to. */
+static void identify_service(struct paxshm_session *s)
+{
+	char note[JOB_LINE_MAX], *directory;
+
+	s->files.kind = cluster_kind(s->cluster) == CLUSTER_OF_POOL ? SERVICE_POOL : SERVICE_SITE;
+	if (s->files.kind == SERVICE_SITE || !read_note(s, JOB_POOL_NOTE, note))
+		return;
+	s->files.place = strtoull(note, &directory, 16);
+	print_into(s->files.directory, sizeof(s->files.directory), "%s", directory + strspn(directory, " "));
+	note_local_pool(s);
+}
+
 /* ---- the question ---- */
 
 struct question {
@@ -178,16 +191,13 @@ static int open_at(struct paxshm_session *job, const char *place)
 	struct paxshm_session *second;
 
 	(void)!sscanf(place, "%7s %63s %107[^\n]", nodes, space, socket);
-	bool is_pool = !strcmp(socket, JOB_FILES_MEMBER);
-
 	if (*socket)
-		how.socket = is_pool ? beside_socket(job, JOB_FILES_MEMBER, socket) : socket;
+		how.socket = !strcmp(socket, JOB_FILES_MEMBER) ? beside_socket(job, JOB_FILES_MEMBER, socket) : socket;
 	int rc = open_plain(&second, &how);
 
 	if (rc)
 		return rc;
-	if (is_pool)
-		note_local_pool(second);
+	identify_service(second);
 	job_tell(second, job->files.rank);
 	if (strcmp(nodes, "1") != 0 && !job->look_only)
 		rc = check_agreement(job, second);
@@ -240,8 +250,8 @@ void open_files_prepare(paxshm_session *s, const struct open_args *how, int32_t 
 	s->files.open = cluster_kind(s->cluster) == CLUSTER_OF_JOB ? open_second : NULL;
 	s->files.flags = how->flags & ~PAXSHM_DEADLOCKS;
 	s->files.rank = rank;
-	if (cluster_kind(s->cluster) == CLUSTER_OF_POOL)
-		note_local_pool(s);
+	if (!s->files.open)
+		identify_service(s);
 }
 
 int open_files_alone(paxshm_session **s, uint64_t deadline_ns)

@@ -4,6 +4,7 @@
 #include "lib/file/file_reach.h"
 #include "lib/session/absent.h"
 #include "lib/strerror.h"
+#include "shm/table/table.h"
 
 static int enter(struct paxshm_session **at, bool creates, uint64_t until_ns, uint64_t deadline_ns)
 {
@@ -37,6 +38,55 @@ int files_check_key(struct paxshm_session **s, const void *key, size_t len)
 	if (rc == 0 && files_are_elsewhere(*s, key, len) && (rc = enter(s, false, NEVER, NEVER)) == 0)
 		*s = absent_follow(*s);
 	return rc;
+}
+
+/* Two sites may have one name, but not the same first host. */
+static uint64_t place_of_site(const struct paxshm_session *s, uint64_t space)
+{
+	const struct tables *t = s->tables;
+	uint32_t host = 1;
+
+	while (host < t->self && !*tables_host(t, host)->name)
+		host++;
+	const char *name = tables_host(t, host)->name;
+
+	return hash_bytes(hash_bytes(space, name, strnlen(name, NAME_BYTES)), s->socket_path, strlen(s->socket_path));
+}
+
+struct lock_service files_service(const struct paxshm_session *s)
+{
+	const struct tables *t = s->tables;
+	uint64_t space = hash_bytes(t->cluster_id, t->space, strlen(t->space));
+	enum lock_service_kind kind = atom_load_relaxed(&s->files.kind);
+
+	return (struct lock_service){ .kind = kind,
+				      .id = hash_mix(space ^ atom_load_relaxed(&t->agreed.history)),
+				      .place = kind == SERVICE_SITE ? place_of_site(s, space) : s->files.place,
+				      .directory = s->files.directory };
+}
+
+static int refuse(const char *text)
+{
+	strerror_set_files_failure(text);
+	return -EHOSTDOWN;
+}
+
+int files_refuse_job(void)
+{
+	return refuse("there is no shared, writable home for ~/.paxshm, and this file system or directory has no "
+		      "byte-range locks that reach other nodes; set PAXSHM_POOL to an absolute path that all nodes "
+		      "see, or use paxctl job --private if no other job locks the file");
+}
+
+int files_check_unmarked(const struct paxshm_session *s, const char *path)
+{
+	if (atom_load_relaxed(&s->files.kind) == SERVICE_JOB)
+		return files_refuse_job();
+	if (!s->files.nodes_differ && !(s->files.pool_is_local && file_is_shared(path, 0)))
+		return 0;
+	return refuse("other machines have another ~/.paxshm or agent, and no directory above this file can record "
+		      "that; set PAXSHM_POOL to an absolute path that they all see, or to \"mine\" if no other one "
+		      "locks the file");
 }
 
 int files_check_reach(const struct paxshm_lock_handle *l)

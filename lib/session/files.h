@@ -51,6 +51,22 @@ static inline int files_route(struct paxshm_session **s, const void *key, size_t
  * nobody holds the lock either. */
 int files_check_key(struct paxshm_session **s, const void *key, size_t len);
 
+/* Returns whether the holders of files in this session must exclude other paths and other lock services. */
+static inline bool files_are_shared(const struct paxshm_session *s)
+{
+	return atom_load_relaxed(&s->files.kind) != SERVICE_PRIVATE;
+}
+
+/* Describes the service of a session that has been granted a lock. It makes no system call. */
+struct lock_service files_service(const struct paxshm_session *s);
+
+/* Explains that a job without a home cannot take a byte-range lock that other nodes see. Returns -EHOSTDOWN. */
+int files_refuse_job(void);
+
+/* Checks a file that no hidden file can protect, because it has no top directory. Returns -EHOSTDOWN with an explanation
+ * if programs of this user would probably lock it through another service. */
+int files_check_unmarked(const struct paxshm_session *s, const char *path);
+
 /* Returns -EHOSTDOWN if other machines or containers can reach the handle's file, but not the default pool. */
 int files_check_reach(const struct paxshm_lock_handle *l);
 
