@@ -3,7 +3,7 @@
 
 #include "shm/session/ring.h"
 #include "lib/locks/agent_grant.h"
-#include "lib/locks/local_lock.h"
+#include "lib/locks/file_exclusion.h"
 #include "lib/locks/timing.h"
 #include "lib/session/lease.h"
 #include "lib/session/owner.h"
@@ -51,7 +51,10 @@ static bool send_first(struct paxshm_session *s)
 	if (ring_room(s->rings) <= RING_RESERVE)
 		return false;
 	if (a->stage == ASYNC_UNSENT) {
-		agent_grant_request(a->handle, &a->how, a->how.mode, &request);
+		bool has_key = file_exclusion_keys(a->handle);
+
+		agent_grant_request(has_key ? a->handle->file->second : a->handle, &a->how, a->how.mode, &request);
+		request.flags |= has_key && !(a->how.flags & PAXSHM_NOWAIT) ? REQUEST_RETURN : 0; /* see acquire_second() */
 		request.call = slot;
 	} else {
 		request = call_cancel_request(slot, a->withdrawn);
@@ -209,8 +212,10 @@ uint64_t async_tend(struct paxshm_session *s)
 		if (!a->handle)
 			continue;
 		wait_notice_look(&a->notice);
-		if (a->stage == ASYNC_PARKED)
+		if (a->stage == ASYNC_PARKED && now_ns >= a->pause_ns)
 			make_due(s, slot);
+		else if (a->stage == ASYNC_PARKED)
+			all->timer_ns = MIN(all->timer_ns, a->pause_ns);
 		if (!a->withdrawn && now_ns >= a->due_ns)
 			withdraw(s, slot, -ETIMEDOUT);
 		all->timer_ns = MIN(all->timer_ns, a->due_ns);
@@ -225,6 +230,13 @@ uint64_t async_tend(struct paxshm_session *s)
 
 /* ---- ending ---- */
 
+static void give_back_file(struct paxshm_lock_handle *l)
+{
+	pthread_mutex_unlock(&l->session->mutex);
+	file_exclusion_give_back(l);
+	pthread_mutex_lock(&l->session->mutex);
+}
+
 /* Frees the handle for other calls, and describes the outcome. `answer` may be NULL unless rc is 0 or -EBUSY. */
 static enum async_outcome finish(struct paxshm_session *s, unsigned slot, int rc, const struct ring_completion *answer,
 				 struct paxshm_event *event)
@@ -238,7 +250,8 @@ static enum async_outcome finish(struct paxshm_session *s, unsigned slot, int rc
 	event->grant.size = sizeof(event->grant);
 	event->grant.flags = (uint32_t)-rc;
 	if (rc == 0) {
-		agent_grant_accept(l, answer);
+		if (!l->file)
+			agent_grant_accept(l, answer);
 		local_lock_describe(l, &event->grant);
 		memcpy(event->grant.stamp_ns, answer->stamp_ns, sizeof(answer->stamp_ns));
 	} else if (rc == -EBUSY) {
@@ -248,10 +261,14 @@ static enum async_outcome finish(struct paxshm_session *s, unsigned slot, int rc
 	if (l->timing.since_ns)
 		timing_end(l, rc);
 	l->async_slot = 0;
-	handle_leave_locked(l, rc == 0);
 	a->handle = NULL;
 	atom_store_relaxed(&s->async.count, s->async.count - 1);
-	return rc == -ENETUNREACH && a->how.no_quorum == PAXSHM_FAIL ? ASYNC_FATAL : ASYNC_EVENT;
+	bool is_fatal = rc == -ENETUNREACH && a->how.no_quorum == PAXSHM_FAIL;
+
+	if (rc && file_exclusion_keys(l))
+		give_back_file(l);
+	handle_leave_locked(l, rc == 0);
+	return is_fatal ? ASYNC_FATAL : ASYNC_EVENT;
 }
 
 enum { ASK_AGAIN = 1, AWAIT_LEASE }; /* results of judge_grant(), besides 0 and negative errno */
@@ -274,24 +291,87 @@ static int judge_grant(const struct paxshm_session *s, const struct async_acquir
 	return rc == -ENETUNREACH ? AWAIT_LEASE : ASK_AGAIN;
 }
 
+static enum async_outcome ask_again(struct paxshm_session *s, unsigned slot)
+{
+	s->calls.slots[slot].state = CALL_WAITING;
+	s->async.acquires[slot].stage = ASYNC_UNSENT;
+	s->async.acquires[slot].begins_anew = false;
+	post(s, slot);
+	return ASYNC_NONE;
+}
+
+/* Takes the next step for a file whose key is held. Returns as file_exclusion_try_range(). */
+static int go_on_with_file(struct async_acquire *a, const struct ring_completion *answer)
+{
+	struct paxshm_lock_handle *l = a->handle;
+
+	if (file_exclusion_keys(l) == 1) {
+		int rc = agent_grant_result(l->file->second, a->how.mode, answer);
+
+		if (rc == -ENETUNREACH && a->how.no_quorum == PAXSHM_RETRY && !(a->how.flags & PAXSHM_NOWAIT))
+			return -EAGAIN;
+		if (rc)
+			return rc;
+		agent_grant_accept(l->file->second, answer);
+		file_exclusion_count_key(l);
+	}
+	if (a->withdrawn == -ECANCELED)
+		return -ECANCELED;
+	pthread_mutex_unlock(&l->session->mutex);
+	int rc = file_exclusion_try_range(l, &a->how);
+
+	pthread_mutex_lock(&l->session->mutex);
+	return rc;
+}
+
+/* The call stays answered while the mutex is released, so other threads can only withdraw the acquire. */
+static enum async_outcome act_on_file(struct paxshm_session *s, unsigned slot, struct paxshm_event *event)
+{
+	struct async_acquire *a = &s->async.acquires[slot];
+	int rc = a->begins_anew ? a->withdrawn : go_on_with_file(a, &s->calls.slots[slot].answer);
+
+	if (a->begins_anew && rc == 0)
+		return ask_again(s, slot);
+	if (rc == -EAGAIN) {
+		give_back_file(a->handle);
+		a->begins_anew = true;
+	}
+	bool pauses = rc == -EAGAIN || rc == -EINPROGRESS;
+
+	if (pauses && !a->withdrawn) {
+		a->stage = ASYNC_PARKED;
+		a->pause_ns = sys_now_ns() + file_exclusion_pause_ns(a->handle);
+		wake_by(s, a->pause_ns);
+		return ASYNC_NONE;
+	}
+	struct ring_completion answer = s->calls.slots[slot].answer;
+
+	call_free(s, slot);
+	return finish(s, slot, pauses || a->withdrawn == -ECANCELED ? a->withdrawn : rc, &answer, event);
+}
+
 static enum async_outcome act_on_answer(struct paxshm_session *s, unsigned slot, struct paxshm_event *event)
 {
 	struct async_acquire *a = &s->async.acquires[slot];
 	struct call *c = &s->calls.slots[slot];
+
+	unpost(s, slot); /* an unsent CANCEL would otherwise cancel the next request in this slot */
+	if (file_exclusion_keys(a->handle) || a->begins_anew)
+		return act_on_file(s, slot, event);
 	int result = agent_grant_result(a->handle, a->how.mode, &c->answer);
 	int rc = a->withdrawn == -ECANCELED ? -ECANCELED : result ? result : judge_grant(s, a, &c->answer);
 
-	unpost(s, slot); /* an unsent CANCEL would otherwise cancel the next request in this slot */
+	if (rc == 0 && a->handle->file && (rc = a->withdrawn) == 0) {
+		agent_grant_accept(a->handle, &c->answer);
+		file_exclusion_count_key(a->handle);
+		rc = ASK_AGAIN; /* for the second key */
+	}
 	if (rc == AWAIT_LEASE) {
 		a->stage = ASYNC_PARKED;
 		return ASYNC_NONE;
 	}
-	if (rc == ASK_AGAIN) {
-		c->state = CALL_WAITING;
-		a->stage = ASYNC_UNSENT;
-		post(s, slot);
-		return ASYNC_NONE;
-	}
+	if (rc == ASK_AGAIN)
+		return ask_again(s, slot);
 	enum async_outcome outcome = finish(s, slot, rc, &c->answer, event);
 
 	if (rc && result == 0)

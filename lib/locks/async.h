@@ -7,6 +7,9 @@
  *                   (answered) → UNSENT     the grant was lost before the program saw it: ask again
  *                   (answered) ⇄ PARKED     the host is suspended: the grant waits for the lease
  *
+ * The lock of a file goes through these stages for each of its two keys, and is then PARKED between its tries of the
+ * byte-range locks (file_exclusion.h).
+ *
  * Nothing here waits for the agent, except async_close(). The descriptor of paxshm_fd() wakes the program: the agent
  * sends SOCKET_LOOK once for each time that the library sets session_rings.watch, and the timer covers deadlines and
  * an agent that hangs or dies.
@@ -25,9 +28,11 @@ struct async_acquire {
 	struct paxshm_lock_handle *handle; /* NULL if the slot has no asynchronous acquire */
 	struct paxshm_acquire how;         /* its mode is never 0 */
 	uint64_t due_ns;   /* the deadline; after a withdrawal, the time by which the agent must answer */
+	uint64_t pause_ns; /* it stays PARKED at least until this time */
 	int32_t withdrawn; /* 0, -ETIMEDOUT or -ECANCELED */
 	uint8_t stage;     /* enum async_stage */
 	bool in_outbox;
+	bool begins_anew; /* it has given back the keys of a file */
 	struct wait_notice notice;
 };
 
@@ -59,7 +64,8 @@ uint64_t async_tend(struct paxshm_session *s);
 
 enum async_outcome { ASYNC_NONE, ASYNC_EVENT, ASYNC_FATAL /* an event, and PAXSHM_FAIL applies */ };
 
-/* Ends an acquire that the agent has answered, and fills in its event. It usually makes no system call. */
+/* Ends an acquire that the agent has answered, and fills in its event. It usually makes no system call. For the lock
+ * of a file, this and the next function release the mutex meanwhile. */
 enum async_outcome async_next_answered(struct paxshm_session *s, struct paxshm_event *event);
 
 /* Ends an acquire that gets no answer, because the session has ended or the agent is silent. */

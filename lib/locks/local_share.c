@@ -30,8 +30,6 @@ static inline bool lease_is_valid(struct paxshm_session *s, uint64_t incarnation
 	       lease_check_clocks(s->tables, incarnation, lease_margin_of(s->tables), &s->agreed) == 0;
 }
 
-/* Makes one attempt at the gate that the handle knows. The caller is alone in the handle. If this sets *ret_gate to a
- * gate, the caller must report that gate to the agent. */
 ALWAYS_INLINE bool take(struct paxshm_lock_handle *l, uint32_t *ret_gate)
 {
 	struct paxshm_session *s = l->session;
@@ -56,6 +54,11 @@ ALWAYS_INLINE bool take(struct paxshm_lock_handle *l, uint32_t *ret_gate)
 	atom_store_relaxed(&l->incarnation, offer.incarnation);
 	atom_store_relaxed(&l->token, token);
 	return true;
+}
+
+bool local_share_take(struct paxshm_lock_handle *l, uint32_t *ret_gate)
+{
+	return take(l, ret_gate);
 }
 
 enum local_lock local_share_acquire(struct paxshm_lock_handle *l, struct paxshm_grant *grant)

@@ -3,12 +3,19 @@
 #ifndef PAXSHM_LIB_LOCKS_LOCK_H
 #define PAXSHM_LIB_LOCKS_LOCK_H
 
+#include "lib/locks/file_exclusion.h"
 #include "lib/locks/local_share.h"
+
+/* A flag for lock_acquire_within(). The first acquire of a handle with `file` then ends when it has the key, and leaves
+ * the handle busy. The caller goes on with lock_complete(), or gives the key back and leaves the handle. */
+#define LOCK_KEY_ONLY (1u << 22)
 
 /* Tries the uncontended path of either mode on a checked handle. On success it fills in `grant`, which may be NULL. */
 ALWAYS_INLINE enum local_lock lock_acquire_at_once(struct paxshm_lock_handle *l, uint32_t mode,
 						   struct paxshm_grant *grant)
 {
+	if (unlikely(l->is_file))
+		return file_exclusion_acquire_at_once(l, mode, grant);
 	return mode == PAXSHM_EX ? local_lock_acquire(l, grant) : local_share_acquire(l, grant);
 }
 
@@ -20,6 +27,8 @@ ALWAYS_INLINE bool lock_release_at_once(struct paxshm_lock_handle *l)
 	/* `depth` and `mode` are loaded separately, because one wide load would stall on the two recent stores. */
 	if (unlikely(atom_load_relaxed(&l->depth) != 1))
 		return local_lock_release_once(l);
+	if (unlikely(l->is_file) && l->file)
+		return file_exclusion_release_at_once(l);
 	return unlikely(atom_load_relaxed(&l->mode) != PAXSHM_EX) ? local_share_release(l) : local_lock_release(l);
 }
 
@@ -30,6 +39,18 @@ int lock_options_check(const struct paxshm_acquire *how);
  * caller applies PAXSHM_FAIL. */
 int lock_acquire_within(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
 			struct paxshm_grant *grant);
+
+/* Ends such an acquire. Returns as file_exclusion_complete(). */
+int lock_complete(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
+		  struct paxshm_grant *grant);
+
+/* Acquires the key of a handle in which the caller is alone, and leaves the depth as it is. With PAXSHM_ASYNC it returns
+ * LOCAL_WAIT_ASK instead of asking the agent. `ret_stamps` may be NULL. */
+int lock_take_key(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode, bool by_agent,
+		  struct wait_limit wait_limit, struct paxshm_who *ret_holder, uint64_t *ret_stamps);
+
+/* Releases such a key. With `is_undone`, it keeps PAXSHM_OWNER_DIED for the next holder. */
+void lock_put_key(struct paxshm_lock_handle *l, bool is_undone);
 
 /* Follows an acquire with POOL_OUTWAITS_MISSING that has failed with `rc`. After a wait for missing holders, it returns
  * 0, and *how and *wait_limit describe one more try. Otherwise it returns the result of the acquire. */

@@ -4,15 +4,21 @@
  *
  * Every caller acquires in the same order, one key at a time, so callers that hold nothing else cannot deadlock
  * (Havender 1968). Programs with different releases of the library rely on that order: it must never change.
+ *
+ * Two paths may have two files in opposite order. So the rest of a file's lock (file_exclusion.h) follows all keys, in the
+ * order of the files' places. Callers may disagree even about those, so one that waits long there gives all back.
  */
 #include "lib/locks/agent_grant.h"
 #include "lib/locks/lock.h"
 #include "lib/session/session.h"
 
+#define FILES_PATIENCE_NS (2 * NS_PER_S)
+
 struct wanted {
 	struct paxshm_lock_handle *handle;
 	size_t index; /* in the caller's arrays */
 	struct paxshm_grant grant;
+	enum { NOT_HELD, KEY_HELD, HELD } state;
 };
 
 /* Orders locks before names, and keys by their bytes; a prefix precedes the longer key. */
@@ -25,6 +31,16 @@ static int compare(const void *left, const void *right)
 	if (order == 0)
 		order = memcmp(a->key, b->key, MIN(a->key_len, b->key_len));
 	return order ? order : (int)a->key_len - (int)b->key_len;
+}
+
+/* Orders the incomplete locks of files by their places, after all others. */
+static int compare_places(const void *left, const void *right)
+{
+	const struct wanted *a = left, *b = right;
+
+	if (a->state == HELD || b->state == HELD)
+		return (int)b->state - (int)a->state;
+	return (a->handle->partner > b->handle->partner) - (a->handle->partner < b->handle->partner);
 }
 
 /* Returns element `i`. The stride comes from the caller, whose structure may be longer than this library's. */
@@ -85,6 +101,62 @@ static int outwait(struct wanted *w, const struct paxshm_acquire *how, struct wa
 	return rc;
 }
 
+/* These two return the index of the lock that has failed with *ret_rc, or n. */
+static size_t acquire_keys(struct wanted *all, size_t n, struct paxshm_acquire how, struct wait_limit wait_limit, int *ret_rc)
+{
+	size_t i = 0;
+
+	how.flags |= n > 1 ? LOCK_KEY_ONLY : 0;
+	for (; i < n && (*ret_rc = lock_acquire_within(all[i].handle, &how, wait_limit, &all[i].grant)) == 0; i++) {
+		all[i].state = n > 1 && all[i].handle->file && !(all[i].grant.flags & PAXSHM_REENTERED) ? KEY_HELD : HELD;
+		if (how.no_quorum == PAXSHM_RETRY && !(how.flags & PAXSHM_NOWAIT))
+			how.no_quorum = PAXSHM_RETURN; /* a pool keeps the locks that a program on a cut-off host holds */
+	}
+	return i;
+}
+
+static size_t complete_files(struct wanted *all, size_t n, const struct paxshm_acquire *how, struct wait_limit wait_limit,
+			     int *ret_rc)
+{
+	size_t i = 0;
+
+	while (i < n && all[i].state == HELD)
+		i++;
+	qsort(all + i, n - i, sizeof(*all), compare_places);
+	for (; i < n; i++) {
+		struct wanted *w = &all[i];
+		struct wait_limit brief = wait_limit;
+
+		if (w->state == HELD)
+			continue;
+		if (i + 1 < n && compare_places(w, w + 1) == 0) { /* two paths of one file */
+			*ret_rc = -EINVAL;
+			return i;
+		}
+		brief.deadline_ns = MIN(wait_limit.deadline_ns, sys_now_ns() + FILES_PATIENCE_NS);
+		*ret_rc = lock_complete(w->handle, how, brief, &w->grant);
+		w->state = *ret_rc ? NOT_HELD : HELD;
+		if (*ret_rc == -ETIMEDOUT && brief.deadline_ns < wait_limit.deadline_ns)
+			*ret_rc = -EAGAIN;
+		if (*ret_rc)
+			return i;
+	}
+	return n;
+}
+
+static void undo_all(struct wanted *all, size_t n)
+{
+	while (n--) {
+		if (all[n].state == HELD) {
+			lock_undo(all[n].handle);
+		} else if (all[n].state == KEY_HELD) {
+			file_exclusion_give_back(all[n].handle);
+			handle_leave(all[n].handle, false);
+		}
+		all[n].state = NOT_HELD;
+	}
+}
+
 /* On failure nothing is held, and *ret_failed is the lock that could not be acquired. */
 static int acquire_all(struct wanted *all, size_t n, const struct paxshm_acquire *how, const struct wanted **ret_failed)
 {
@@ -95,29 +167,25 @@ static int acquire_all(struct wanted *all, size_t n, const struct paxshm_acquire
 	int rc = 0;
 
 	each.flags &= ~POOL_OUTWAITS_MISSING; /* no lock is held during that wait */
-	/* Nor during a wait for a quorum: a pool keeps the locks that a program on a cut-off host holds. */
-	struct paxshm_acquire later = each;
 	bool awaits_quorum = how->no_quorum == PAXSHM_RETRY && !(how->flags & PAXSHM_NOWAIT);
 
-	if (awaits_quorum)
-		later.no_quorum = PAXSHM_RETURN;
 	while (rc == 0) {
-		size_t held = 0;
+		size_t at = acquire_keys(all, n, each, wait_limit, &rc);
 
-		while (held < n && (rc = lock_acquire_within(all[held].handle, held ? &later : &each, wait_limit,
-							     &all[held].grant)) == 0)
-			held++;
+		if (rc == 0)
+			at = complete_files(all, n, &each, wait_limit, &rc);
 		/* The host may have lost the first locks while it waited for later ones. */
 		if (rc == 0 && !any_is_lost(all, n))
 			return 0;
-		for (size_t i = held; i > 0; i--)
-			lock_undo(all[i - 1].handle);
-		if (rc == -ENETUNREACH && held && awaits_quorum)
-			rc = outwait(&all[held], &each, wait_limit);
+		undo_all(all, n);
+		if (rc == -EAGAIN || (rc == -ENETUNREACH && at && awaits_quorum))
+			rc = outwait(&all[at], &each, wait_limit);
 		if (rc)
-			*ret_failed = &all[held];
+			*ret_failed = &all[at];
 		if (rc && how->flags & POOL_OUTWAITS_MISSING)
 			rc = lock_outwait_missing((*ret_failed)->handle, rc, &each, &wait_limit);
+		if (rc == 0)
+			qsort(all, n, sizeof(*all), compare);
 	}
 	return rc;
 }

@@ -367,6 +367,8 @@ static int next_lock(paxshm_session *s, uint32_t *cursor, struct paxshm_lock_inf
 			return rc;
 		if (rc == 0 || (s->files.job && !key_is_of_file(out.key, out.key_len)))
 			continue;
+		if (key_is_of_place(out.key, out.key_len) && !out.waiting && !out.waiters)
+			continue; /* a file's second key matters only while it delays somebody */
 		*cursor = row;
 		memcpy(ret_info, &out, out.size);
 		return 1;

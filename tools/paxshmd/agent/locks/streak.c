@@ -36,12 +36,15 @@ void streaks_end_all(struct agent *a)
 
 void streak_delegated(struct agent *a, const struct host_lock *l)
 {
+	const struct host_lock *first = second_key_first(a, l);
+	uint64_t partner = first ? first->hash : 0;
 	struct streak *s = slot_of(a, l->hash);
 
 	if (!a->config.is_guest)
 		return;
-	if (s->hash != l->hash || s->mode != l->mode || s->epoch != epoch(a) || a->now_ns >= s->until_ns)
+	if (s->hash != l->hash || s->partner != partner || s->mode != l->mode || s->epoch != epoch(a) || a->now_ns >= s->until_ns)
 		*s = (struct streak){ .hash = l->hash, .first = l->delegation, .epoch = epoch(a), .mode = l->mode };
+	s->partner = partner;
 	s->latest = l->delegation;
 	s->until_ns = host_lock_value(a, l).waiting ? 0 : a->now_ns + GAP_NS;
 }
