@@ -3,6 +3,7 @@
 #include "lib/file/pool_file.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <inttypes.h>
 #include <unistd.h>
@@ -13,6 +14,7 @@
 #include "lib/file/tree.h"
 
 #define TEXT_BYTES (PATH_MAX + 256)
+#define LOOKS 4
 #define IDLE_US 2500000u /* a member that is left takes a free voter sooner */
 
 struct pool_file {
@@ -109,23 +111,30 @@ static int pass_other(const struct tree *t, size_t directory, const struct lock_
 	return -EHOSTDOWN;
 }
 
-/* A container's pool file lies below the top. */
+/* A container's pool file lies below the top. Above a top with colleagues, a pool file concerns other files. */
 static int pass_others(const struct tree *t, const struct lock_service *me, char *why)
 {
 	int rc = 0;
 
-	for (size_t at = t->first; at < t->end && rc == 0; at = tree_next(t, at))
+	for (size_t at = t->has_colleagues ? tree_next(t, t->top) : t->first; at < t->end && rc == 0;
+	     at = tree_next(t, at))
 		rc = pass_other(t, at, me, why);
 	return rc;
 }
 
+/* One that this user cannot open would exclude nobody. */
 static bool has_lock_file(const struct tree *t)
 {
 	char path[HIDDEN_PATH_BYTES];
 
-	for (size_t at = t->first; at < t->end; at = tree_next(t, at))
-		if (access(tree_path(t, at, SHARED_LOCK_FILE, path), F_OK) == 0 || !hidden_file_is_out_of_reach(-errno))
+	for (size_t at = t->first; at < t->end; at = tree_next(t, at)) {
+		int fd = hidden_file_open(tree_path(t, at, SHARED_LOCK_FILE, path), O_RDONLY, &(struct stat){ 0 });
+
+		if (fd >= 0)
+			close(fd);
+		if (!hidden_file_is_out_of_reach(fd))
 			return true;
+	}
 	return false;
 }
 
@@ -148,33 +157,46 @@ static int name_service(const struct tree *t, const struct lock_service *me)
 	return rc == 0 || rc == -EEXIST ? -EAGAIN : rc;
 }
 
-/* Returns -EAGAIN after it has created a hidden file: only a later look shows whether another service did so too. */
+/* Returns -EAGAIN after it has created a hidden file: only a later look shows whether another service did so too. The
+ * order of the looks matters. A shared lock file suffices only if no other pool file is seen after it, and a pool file
+ * only if no shared lock file is. */
+static int look(const char *path, const struct lock_service *me, char *why)
+{
+	bool is_job = me->kind == SERVICE_JOB;
+	struct tree t;
+	int rc = tree_find(path, is_job, &t);
+
+	if (rc || (is_job && !t.mount.has_locks))
+		return rc ? rc : -ENOLCK;
+	bool meets_others = t.has_colleagues || has_lock_file(&t);
+
+	if ((rc = pass_others(&t, me, why)))
+		return rc;
+	if (meets_others)
+		return t.has_colleagues || is_job ? RANGE_ON_TOP : RANGE_ON_EXISTING;
+	if (!t.top)
+		return RANGE_UNMARKED;
+	rc = is_job ? -EEXIST : name_service(&t, me);
+	if (rc == 0)
+		return has_lock_file(&t) ? -EAGAIN : RANGE_NEEDLESS;
+	if (rc == -EEXIST)
+		rc = create_lock_file(&t, t.top, &t.of_top);
+	/* Where this service can create no file, no other one of the user can. */
+	return rc == -ENOSPC || rc == -EDQUOT || hidden_file_is_out_of_reach(rc) ? RANGE_UNMARKED : rc;
+}
+
+/* If the looks do not end, a strange file has the shared lock file's name, which range_lock_acquire() explains. */
 static int decide(const char *path, const struct lock_service *me, char *why)
 {
 	char refreshed[PATH_MAX];
-	struct tree t;
+	int rc = -EAGAIN;
 
 	snprintf(refreshed, sizeof(refreshed), "%s", path);
-	path_refresh(refreshed);
-	bool is_job = me->kind == SERVICE_JOB;
-	int rc = tree_find(path, is_job, &t);
-
-	if (rc == 0 && is_job && !t.mount.has_locks)
-		return -ENOLCK;
-	if (rc || t.has_colleagues)
-		return rc ? rc : RANGE_ON_TOP;
-	if ((rc = pass_others(&t, me, why)))
-		return rc;
-	if (has_lock_file(&t))
-		return is_job ? RANGE_ON_TOP : RANGE_ON_EXISTING;
-	if (!t.top)
-		return RANGE_UNMARKED;
-	rc = is_job ? create_lock_file(&t, t.top, &t.of_top) : name_service(&t, me);
-	if (rc == -ENOSPC || rc == -EDQUOT || hidden_file_is_out_of_reach(rc)) /* No other service can create a file. */
-		return RANGE_UNMARKED;
-	if (rc == -EEXIST)
-		return RANGE_ON_TOP;
-	return rc ? rc : RANGE_NEEDLESS;
+	for (int i = 0; i < LOOKS && rc == -EAGAIN; i++) {
+		path_refresh(refreshed);
+		rc = look(path, me, why);
+	}
+	return rc == -EAGAIN ? RANGE_ON_TOP : rc;
 }
 
 int pool_file_decide(const char *path, const struct lock_service *service, char why[HIDDEN_WHY_BYTES])
@@ -182,9 +204,8 @@ int pool_file_decide(const char *path, const struct lock_service *service, char 
 	unsigned tries = 0;
 	int rc;
 
-	do {
-		if ((rc = decide(path, service, why)) == -EAGAIN && (rc = decide(path, service, why)) == -EAGAIN)
-			rc = -EIO;
-	} while (hidden_file_retry(&rc, &tries));
+	do
+		rc = decide(path, service, why);
+	while (hidden_file_retry(&rc, &tries));
 	return rc;
 }

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests of place.c, with a faked mount table. */
+#define _GNU_SOURCE
+#include "lib/file/place.h"
+
+#include "tests/lib/file/fake_mount.h"
+
+Test(place, all_paths_of_a_file_have_one_place)
+{
+	set_mounts("1 0 8:1 / / rw - xfs /dev/a rw\n"
+		   "2 1 0:5 / /home rw - nfs4 server:/export rw\n"
+		   "3 1 0:6 / /mnt/u rw - nfs4 server:/export/u rw\n"
+		   "4 1 0:5 /u/data /data rw - nfs4 server:/export rw\n"
+		   "5 1 0:5 /u/data/f /etc/bound rw - nfs4 server:/export rw\n");
+	uint64_t place = place_of_file("/home/u/data/f");
+
+	cr_expect_eq(place_of_file("/mnt/u/data/f"), place);
+	cr_expect_eq(place_of_file("/data/f"), place);
+	cr_expect_neq(place_of_file("/etc/other"), place);
+	cr_expect_eq(place_of_file("/etc/bound"), place);
+	cr_expect_neq(place_of_file("/data/g"), place);
+	cr_expect_eq(place_find_mount("/database/f").point_len, 0);
+}
+
+Test(place, file_systems_with_one_source_differ)
+{
+	set_mounts("1 0 0:1 / /a rw - beegfs beegfs_nodev rw,cfgFile=/etc/a.conf\n"
+		   "2 0 0:2 / /b rw - beegfs beegfs_nodev rw,cfgFile=/etc/b.conf\n"
+		   "3 0 0:3 / /c rw - fuse.s3fs s3fs rw\n4 0 0:4 / /d rw - fuse.s3fs s3fs rw\n"
+		   "5 0 0:5 / /e rw - tmpfs tmpfs rw\n6 0 0:6 / /f rw - tmpfs tmpfs rw\n");
+	cr_expect_neq(place_of_file("/a/x"), place_of_file("/b/x"));
+	cr_expect_neq(place_of_file("/c/x"), place_of_file("/d/x"));
+	cr_expect_neq(place_of_file("/e/x"), place_of_file("/f/x"));
+}
+
+Test(place, the_format_never_changes)
+{
+	set_mounts("1 0 0:1 /b /m rw - nfs s:/a rw\n");
+	uint64_t place = hash_bytes(hash_bytes(hash_bytes(hash_bytes(0, "s:", 2), "a", 1), "b", 1), "c", 1);
+
+	cr_expect_eq(place_of_file("/m/c"), place);
+	cr_expect_eq(place_of_pool("/m/c"), hash_bytes(place, "", 0));
+}
+
+Test(place, only_known_locks_are_trusted)
+{
+	static const struct {
+		const char *mount;
+		bool has_locks;
+	} cases[] = {
+		{ "xfs /dev/a rw", true },
+		{ "nfs s:/ rw,vers=3,local_lock=none", true },
+		{ "nfs s:/ rw,vers=3,local_lock=flock", true },
+		{ "nfs s:/ rw,vers=3,nolock", false },
+		{ "nfs4 s:/ rw,local_lock=posix", false },
+		{ "nfs4 s:/ rw,local_lock=all", false },
+		{ "lustre s@tcp:/l rw,flock,nolock", true },
+		{ "lustre s@tcp:/l rw,localflock", false },
+		{ "lustre s@tcp:/l rw,noflock", false },
+		{ "ceph s:/ rw", true },
+		{ "gpfs gpfs0 rw", false },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		mount_as(cases[i].mount);
+		cr_expect_eq(place_find_mount(below_top("f")).has_locks, cases[i].has_locks, "%s", cases[i].mount);
+	}
+}
