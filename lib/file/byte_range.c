@@ -2,10 +2,10 @@
 /*
  * The 63 bits of an offset are: file (24), lap (1), service (36), spare (2).
  *
- * Every holder read-locks one range, from its service's bytes in the first lap to those in the second, which covers each
- * other service once. An exclusive holder then write-locks one byte of its own service in each lap. There must be only
- * one read lock, and it must come first: the servers of Lustre 2.15 can keep a later one for good (LU-17871). F_GETLK
- * would save a call, but does not report other clients' read locks over NFS 3.
+ * Every holder read-locks one range, from its service's bytes in the first lap to those in the second, which covers
+ * each other service once. An exclusive holder then write-locks one byte of its own service in each lap. There must be
+ * only one read lock, and it must come first: the servers of Lustre 2.15 can keep a later one for good (LU-17871).
+ * F_GETLK would save a call, but does not report other clients' read locks over NFS 3.
  */
 #define _GNU_SOURCE
 #include "lib/file/byte_range.h"

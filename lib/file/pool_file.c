@@ -138,7 +138,8 @@ static bool has_lock_file(const struct tree *t)
 	return false;
 }
 
-/* Returns 0 if the top has the service's pool file, -EAGAIN if it has a new one, or -errno. -EEXIST: it has another file. */
+/* Returns 0 if the top has the service's pool file, -EAGAIN if it has a new one, or -errno. -EEXIST: it has another
+ * file. */
 static int name_service(const struct tree *t, const struct lock_service *me)
 {
 	char path[HIDDEN_PATH_BYTES];

@@ -36,7 +36,8 @@ static int open_lock_file(const char *path, const struct mount *m, int flags)
 static int refuse(struct range_obstacle *obstacle, const char *reason, const char *file_to_remove)
 {
 	snprintf(obstacle->why, sizeof(obstacle->why), "%s", reason);
-	hidden_file_advise_removal(obstacle->why, file_to_remove);
+	if (file_to_remove)
+		hidden_file_advise_removal(obstacle->why, file_to_remove);
 	return -EHOSTDOWN;
 }
 
@@ -287,6 +288,11 @@ int range_lock_acquire(const struct range_request *request, struct range_lock *r
 		if ((rc = take_all(request, &lock, obstacle)))
 			release_all(&lock, true);
 	} while (hidden_file_retry(&rc, &tries));
+	if (rc == -ENOSPC || rc == -EDQUOT)
+		return refuse(obstacle,
+			      "the file system or your quota is full, so a hidden file that excludes other users "
+			      "cannot be created; free some space",
+			      NULL);
 	if (rc == 0)
 		*ret = lock;
 	return rc;

@@ -53,7 +53,7 @@ struct range_obstacle {
  *   -ENOLCK     The service is a job without a home, and can take no byte-range lock that reaches other nodes.
  *   -EHOSTDOWN  Nothing can exclude the other services. obstacle->why has the reason and the remedy.
  *   -EIO        The file system has failed for some seconds, in which the call has tried again.
- *   another error of the file system, such as -EDQUOT.
+ *   another error of the file system.
  * To convert a lock to a shared one, acquire that first and then release the old one. */
 int range_lock_acquire(const struct range_request *request, struct range_lock *ret, struct range_obstacle *obstacle);
 

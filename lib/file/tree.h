@@ -2,8 +2,8 @@
 /*
  * tree: the directories above a file in which hidden files can lie, and the top among them, where new ones are created.
  *
- * They begin at the mount point. The root directory does not count, nor does a public sticky directory or anything above
- * it, because strangers can write there. 
+ * They begin at the mount point. The root directory does not count, nor does a public sticky directory or anything
+ * above it, because strangers can write there.
  *
  * The top is the highest directory that this user and another one can write, or else the highest that this user can.
  * Below a public directory of a local disk, such as /tmp, only the first kind counts: temporary directories stay empty.
@@ -26,7 +26,8 @@ struct tree {
 	bool has_colleagues; /* another user can write the top */
 };
 
-/* `path` is resolved. With `needs_top`, both kinds count below /tmp too. Returns 0, or an error that hides a directory. */
+/* `path` is resolved. With `needs_top`, both kinds count below /tmp too. Returns 0, or an error that hides a
+ * directory. */
 int tree_find(const char *path, bool needs_top, struct tree *ret);
 size_t tree_next(const struct tree *t, size_t directory);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fake_mount: a temporary directory, `top`, that a faked mount table shows as a mount point. It replaces functions of the
- * C library, so a suite that includes it is a program of its own. */
+/* fake_mount: a temporary directory, `top`, that a faked mount table shows as a mount point. It replaces functions of
+ * the C library, so a suite that includes it is a program of its own. */
 #ifndef PAXSHM_TESTS_LIB_FILE_FAKE_MOUNT_H
 #define PAXSHM_TESTS_LIB_FILE_FAKE_MOUNT_H
 

@@ -12,6 +12,7 @@
 #include <sys/xattr.h>
 
 #include "tests/lib/file/fake_mount.h"
+#include "tests/skip.h"
 
 #define READ true
 #define WRITE false
@@ -21,7 +22,7 @@ static struct range_lock locks[3];
 static struct range_obstacle obstacle;
 static struct flock calls[3];
 static unsigned n_calls, failures;
-static int failure;
+static int failure, create_error;
 static bool server_forgets, daemon_is_silent;
 
 int fcntl(int fd, int command, ...)
@@ -49,7 +50,8 @@ int fcntl(int fd, int command, ...)
 /* Not every file system of /tmp accepts O_DIRECT as NFS does. */
 int open(const char *path, int flags, ...)
 {
-	return (int)syscall(SYS_openat, AT_FDCWD, path, flags & ~O_DIRECT, 0600);
+	errno = create_error;
+	return flags & O_CREAT && create_error ? -1 : (int)syscall(SYS_openat, AT_FDCWD, path, flags & ~O_DIRECT, 0600);
 }
 
 int __open_2(const char *path, int flags); /* what _FORTIFY_SOURCE calls instead */
@@ -167,7 +169,7 @@ Test(range_lock, the_writers_of_an_acl_can_open_the_file)
 		    { ACL_OTHER, 5, 0 } } };
 
 	if (setxattr(".", "system.posix_acl_access", &acl, sizeof(acl), 0) < 0)
-		cr_skip_test("/tmp has no ACLs");
+		SKIP_AFTER(remove_top, "/tmp has no ACLs");
 	stamp_of_turn(1, WRITE);
 	cr_assert_eq(getxattr(SHARED_LOCK_FILE, "system.posix_acl_access", &acl, sizeof(acl)), sizeof(acl));
 	cr_expect(acl.entries[1].e_perm == 6 && acl.entries[2].e_perm == 0 && acl.entries[4].e_perm == 0);
@@ -222,6 +224,13 @@ Test(range_lock, passing_errors_are_retried_and_lasting_ones_take_nothing)
 	failures = 1000;
 	cr_expect_eq(acquire(0, 1, WRITE), -EIO);
 	cr_expect_null(locks[0].holds);
+}
+
+Test(range_lock, a_full_disk_is_explained)
+{
+	create_error = EDQUOT;
+	cr_expect_eq(acquire(0, 1, WRITE), -EHOSTDOWN);
+	cr_expect(strstr(obstacle.why, "quota"));
 }
 
 Test(range_lock, a_forked_child_neither_keeps_nor_releases_the_lock)
