@@ -1,0 +1,133 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+#
+# Tests that a file has one lock at any path, for any user and in any pool. Each case has two users with a default pool
+# each, and a file system of its own, on which "ada" is the first user's directory and "group" is writable for both.
+# shellcheck disable=SC2016,SC2317
+set -u
+. tests/jobs/expect.sh
+. tests/recipes/shown.sh
+[ "$(id -u)" = 0 ] || skip 'the locks of several users (not root)'
+needs 'the locks of several users' ip setpriv
+in_namespaces 'the locks of several users' --mount --net --pid --kill-child --mount-proc
+
+ada=61001 bob=61002 physics=61000
+leave_job
+ip link set lo up && mount -t tmpfs -o mode=755 work "$work" && cd "$work" || exit 1
+umask 022
+install -D -t bin "$BUILD/paxctl" "$BUILD/paxshmd" || exit 1
+echo "physics:x:$physics:" >group && mount --bind group /etc/group || exit 1
+export PATH=$work/bin:$PATH PAXSHM_NO_STARTER=1 PAXSHM_QUIET=1
+cases_at_once=1
+
+before_case() {
+	here=$PWD
+	PAXSHM_JOB_TMPDIR=$(mktemp -d "$work/XXXX") && chmod 1777 "$PAXSHM_JOB_TMPDIR" && export PAXSHM_JOB_TMPDIR
+	mkdir data && mount -t tmpfs -o mode=755 data data && cd data || exit 1
+	for user in $ada $bob; do (use_home "$here/$user") && chown -R "$user:$user" "$here/$user"; done
+	install -d -o $ada -g $ada ada ada/store
+	install -d -o $ada -g $physics -m 2770 group
+}
+
+as() { HOME=$here/$1 setpriv --reuid "$1" --regid "$1" --groups $physics "${@:2}"; } # as USER COMMAND...
+hidden_files() { find . -name '.paxshm*' | sort | xargs; }
+
+test_two_paths_exclude_each_other() {
+	mkdir "$here/bound" && mount --bind ada/store "$here/bound" || exit 1
+	hold paths as $ada paxctl lock --file ada/store/file
+	is_taken 'the other path' as $ada paxctl lock -n --file "$here/bound/file"
+	is_taken 'the other path in a job' as $ada paxctl job -- paxctl lock -n --file "$here/bound/file"
+	exits 0 as $ada paxctl lock -n --file "$here/bound/other" -- true
+	let_go paths
+	exits 0 as $ada paxctl lock -w 60 --file "$here/bound/file" -- true
+}
+
+# The first user's umask must not keep the second out of the shared lock file.
+test_two_users_exclude_each_other() {
+	hold users as $ada sh -c 'umask 077 && exec "$@"' sh paxctl lock --file group/file
+	is_taken 'a writer' as $bob paxctl lock -n --file group/file
+	is_taken 'a reader' as $bob paxctl lock -n --shared --file group/file
+	exits 0 as $bob paxctl lock -n --file group/other -- true
+	exits 0 as $bob paxctl job --private -- paxctl lock -n --file group/file -- true
+	as $bob paxctl lock -w 60 --file group/file -- test -e "$work/hold.users.status" &
+	local waiter=$!
+	is_taken 'a job' as $bob paxctl job -- paxctl lock -w 0.5 --file group/file
+	let_go users
+	wait $waiter || fail 'the waiter has not run after the holder'
+}
+
+test_readers_of_two_users_exclude_only_writers() {
+	hold first-reader as $ada paxctl lock --shared --file group/file
+	is_taken "the second user's writer" as $bob paxctl lock -n --file group/file
+	hold second-reader as $bob paxctl lock -w 60 --shared --file group/file
+	let_go first-reader
+	is_taken "the first user's writer" as $ada paxctl lock -n --file group/file
+	let_go second-reader
+	exits 0 as $ada paxctl lock -w 60 --file group/file -- true
+}
+
+test_second_pool_is_refused_with_a_remedy() {
+	local other=(as "$ada" env PAXSHM_POOL=other paxctl lock -n --file ada/store/file) remedy
+	hold unaware as $ada paxctl lock --file ada/store/file
+	exits 69 "${other[@]}" -- true
+	remedy=$(sed -n '$s/.*: //p' out)
+	let_go unaware
+	exits 0 as $ada sh -c "$remedy"
+
+	hold aware as $ada paxctl lock --file ada/store/file
+	is_taken 'the second pool' "${other[@]}"
+	let_go aware
+	hold other "${other[@]}"
+	is_taken 'the first pool' as $ada paxctl lock -n --file ada/store/file
+	let_go other
+}
+
+# The group's directory is the control, which shows that /proc/locks would list such a lock.
+test_lone_user_takes_no_kernel_lock() {
+	local device
+	device=$(mountpoint -d . | awk -F : '{ printf " %02x:%02x:", $1, $2 }')
+	exits 0 as $ada paxctl job --private -- paxctl lock --file ada/store/file -- paxctl lock --file group/file -- true
+	[ -z "$(hidden_files)" ] || fail "a private job has left $(hidden_files)"
+	exits 1 as $ada paxctl lock --file ada/store/file -- grep "$device" /proc/locks
+	prints_only ''
+	[ "$(hidden_files)" = ./ada/.paxshm-pool ] || fail "the hidden files are: $(hidden_files)"
+	exits 0 as $ada paxctl lock --file group/file -- grep "$device" /proc/locks
+	[ "$(hidden_files)" = './ada/.paxshm-pool ./group/.paxshm-locks' ] || fail "the hidden files are: $(hidden_files)"
+}
+
+# The holder's pool keeps the lock for a lease, which does not delay another user.
+test_killed_holder_frees_the_file_for_another_user() {
+	hold killed as $ada env JOB=killed paxctl lock --file group/file
+	is_taken 'before the kill' as $bob paxctl lock -n --file group/file
+	kill_job killed
+	exits 0 as $bob paxctl lock -n --file group/file -- sh -c 'echo "died: ${PAXSHM_OWNER_DIED:-}"'
+	prints_only 'died: '
+} 2>/dev/null
+
+test_group_fills_its_cache_once() {
+	local first second
+	cd ada || exit 1
+	for sample in 'create the cache' group.sh; do page=docs/howto.md recipe "$sample"; done
+	program build <<-'END'
+		id -u >>cache/builders
+		echo half >"$1"
+		until [ -e go ]; do sleep 0.05; done
+		echo whole >"$1"
+	END
+	program analyse <<<'cat "$1"'
+	exits 0 as $ada sh -e 'create the cache'
+	as $ada ./group.sh >first 2>&1 &
+	first=$!
+	await test -s cache/index
+	as $bob ./group.sh >second 2>&1 &
+	second=$!
+	exits 1 as $bob paxctl once -w 0.5 --clean cache/index -- ./build cache/index
+	touch go
+	wait $first && wait $second && [ "$(cat cache/builders first second | xargs)" = "$ada whole whole" ] ||
+		fail "not one build for both: $(cat cache/builders first second)"
+
+	exits 0 as $bob sh -c 'rm cache/index && ./group.sh'
+	[ "$(xargs <cache/builders)" = "$ada $bob" ] || fail "the second user has not rebuilt it: $(cat out)"
+}
+
+run_cases
