@@ -54,7 +54,8 @@ static bool send_first(struct paxshm_session *s)
 		bool has_key = file_exclusion_keys(a->handle);
 
 		agent_grant_request(has_key ? a->handle->file->second : a->handle, &a->how, a->how.mode, &request);
-		request.flags |= has_key && !(a->how.flags & PAXSHM_NOWAIT) ? REQUEST_RETURN : 0; /* see acquire_second() */
+		request.flags |=
+			has_key && !(a->how.flags & PAXSHM_NOWAIT) ? REQUEST_RETURN : 0; /* see acquire_second() */
 		request.call = slot;
 	} else {
 		request = call_cancel_request(slot, a->withdrawn);

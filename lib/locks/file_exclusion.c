@@ -141,8 +141,10 @@ int file_exclusion_prepare(struct paxshm_lock_handle *l)
 	uint64_t period = period_of(l->session), heads = file_key_heads;
 	char path[PATH_MAX];
 
-	if (l->file)
+	if (l->file) {
 		l->file->refusals = 0;
+		atom_store_relaxed(&l->file->was_suspended, false);
+	}
 	if (l->file && l->file->located == period)
 		return 0;
 	if (!file_key_path((const char *)l->key, l->key_len, path)) {
@@ -300,14 +302,47 @@ int file_exclusion_pause(struct paxshm_lock_handle *l, struct wait_limit wait_li
 	return rc == -ETIMEDOUT ? 0 : rc; /* one more try at the deadline */
 }
 
-void file_exclusion_share_range(struct paxshm_lock_handle *l)
+int file_exclusion_renew_range(struct paxshm_lock_handle *l, bool has_converted)
 {
-	struct range_lock shared = { 0 };
+	struct file_exclusion *x = l->file;
+	struct range_lock renewed = { 0 };
+	int rc;
 
-	if (!l->file->range.holds || lock_range(l, &shared) < 0)
-		return;
-	l->file->is_lost |= !range_lock_release(&l->file->range, handle_state(l) == 0);
-	l->file->range = shared;
+	if (!x->range.holds)
+		return 0;
+	if (!range_lock_is_held(&x->range))
+		atom_store_relaxed(&x->is_lost, true);
+	for (x->refusals = 0; (rc = lock_range(l, &renewed)) == -EBUSY && x->refusals < TRY_REFUSALS;)
+		(void)file_exclusion_pause(l, (struct wait_limit){ .deadline_ns = NEVER });
+	if (rc)
+		return rc;
+	(void)range_lock_release(&x->range, has_converted && handle_state(l) == 0); /* else a holder file stays */
+	x->range = renewed;
+	return 0;
+}
+
+/* A file server ends the locks of a node that was cut off, although the pool may have kept its keys. */
+int file_exclusion_check(struct paxshm_lock_handle *l, int state)
+{
+	struct file_exclusion *x = l->file;
+	struct paxshm_session *s = l->session;
+
+	if (state == -ENETUNREACH)
+		atom_store_relaxed(&x->was_suspended, true);
+	if (state == 0 && atom_load_relaxed(&x->was_suspended)) {
+		pthread_mutex_lock(&s->mutex);
+		if (l->depth && !l->busy && l->acquirer == bias_this_thread() && x->range.holds) {
+			l->busy = true;
+			pthread_mutex_unlock(&s->mutex);
+			if (file_exclusion_renew_range(l, false))
+				atom_store_relaxed(&x->is_lost, true);
+			atom_store_relaxed(&x->was_suspended, false);
+			pthread_mutex_lock(&s->mutex);
+			l->busy = false;
+		}
+		pthread_mutex_unlock(&s->mutex);
+	}
+	return atom_load_relaxed(&x->is_lost) ? -ESTALE : state;
 }
 
 /* ---- all steps ---- */
@@ -333,7 +368,7 @@ int file_exclusion_release(struct paxshm_lock_handle *l, bool is_undone)
 	if (x->keys == 2)
 		lock_put_key(x->second, is_undone);
 	set_keys(x, 0);
-	x->is_lost = false;
+	atom_store_relaxed(&x->is_lost, false);
 	return is_lost ? -ESTALE : 0;
 }
 

@@ -27,8 +27,8 @@ struct file_exclusion {
 	uint32_t lead;
 	uint64_t located, decided; /* the periods in which the second key and `need` were found */
 	enum range_need need;
-	uint32_t refusals; /* of the byte-range locks, in this acquire */
-	bool is_lost;      /* a conversion has found that they were lost */
+	uint32_t refusals;           /* of the byte-range locks, in this acquire */
+	bool is_lost, was_suspended; /* atomic: they were lost in this acquisition, or may have been */
 	struct range_lock range;
 };
 
@@ -67,8 +67,12 @@ int file_exclusion_pause(struct paxshm_lock_handle *l, struct wait_limit wait_li
 /* Gives back all that an incomplete acquire holds. */
 void file_exclusion_give_back(struct paxshm_lock_handle *l);
 
-/* Converts the byte-range locks to shared ones. If that fails, they stay exclusive. */
-void file_exclusion_share_range(struct paxshm_lock_handle *l);
+/* Replaces the byte-range locks with new ones in the handle's mode. After an error, the old ones stay. */
+int file_exclusion_renew_range(struct paxshm_lock_handle *l, bool has_converted);
+
+/* Completes paxshm_lock_check(), whose result so far is `state`; the handle is not busy. After a suspension, the thread
+ * that has acquired the lock asks the file server once. */
+int file_exclusion_check(struct paxshm_lock_handle *l, int state);
 
 /* Releases all but the key, after the write-back. Returns 0, or -ESTALE if a byte-range lock was lost. */
 int file_exclusion_release(struct paxshm_lock_handle *l, bool is_undone);

@@ -102,21 +102,24 @@ static int outwait(struct wanted *w, const struct paxshm_acquire *how, struct wa
 }
 
 /* These two return the index of the lock that has failed with *ret_rc, or n. */
-static size_t acquire_keys(struct wanted *all, size_t n, struct paxshm_acquire how, struct wait_limit wait_limit, int *ret_rc)
+static size_t acquire_keys(struct wanted *all, size_t n, struct paxshm_acquire how, struct wait_limit wait_limit,
+			   int *ret_rc)
 {
 	size_t i = 0;
 
 	how.flags |= n > 1 ? LOCK_KEY_ONLY : 0;
 	for (; i < n && (*ret_rc = lock_acquire_within(all[i].handle, &how, wait_limit, &all[i].grant)) == 0; i++) {
-		all[i].state = n > 1 && all[i].handle->file && !(all[i].grant.flags & PAXSHM_REENTERED) ? KEY_HELD : HELD;
+		all[i].state =
+			n > 1 && all[i].handle->file && !(all[i].grant.flags & PAXSHM_REENTERED) ? KEY_HELD : HELD;
 		if (how.no_quorum == PAXSHM_RETRY && !(how.flags & PAXSHM_NOWAIT))
-			how.no_quorum = PAXSHM_RETURN; /* a pool keeps the locks that a program on a cut-off host holds */
+			how.no_quorum =
+				PAXSHM_RETURN; /* a pool keeps the locks that a program on a cut-off host holds */
 	}
 	return i;
 }
 
-static size_t complete_files(struct wanted *all, size_t n, const struct paxshm_acquire *how, struct wait_limit wait_limit,
-			     int *ret_rc)
+static size_t complete_files(struct wanted *all, size_t n, const struct paxshm_acquire *how,
+			     struct wait_limit wait_limit, int *ret_rc)
 {
 	size_t i = 0;
 

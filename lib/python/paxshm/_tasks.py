@@ -6,15 +6,17 @@ the extension does that for the block with the given mark (extension/block.h).
 """
 
 import asyncio
+import random
 import sys
 import weakref
 from typing import Any, Awaitable, Callable, Dict, List, Optional, Sequence, Tuple
 
 from . import _paxshm, _waiting
-from ._errors import Error, NoQuorum
+from ._errors import Error, NoQuorum, Timeout
 from ._paxshm import Lock, Permit, Semaphore
 
 _Task = Optional["weakref.ref[asyncio.Task[Any]]"]
+_FILES_PATIENCE = 2.0  # seconds
 
 
 class _Hold(_waiting.Acquire):
@@ -148,7 +150,8 @@ def _undo(locks: Sequence[Lock], mark: int) -> None:
 
 async def acquire_many(locks: Sequence[Lock], timeout: float, mark: int) -> None:
     """As paxshm_lock_many(), and in the same order. It holds no lock while it waits for a quorum, because a pool keeps
-    the locks of a host that is cut off while a program holds them."""
+    the locks of a host that is cut off while a program holds them. Nor does it hold a file's lock during a long wait,
+    because another path may have the files in the opposite order."""
     loop = asyncio.get_event_loop()
     timeout = await _waiting.prepare(loop, [lock.key for lock in locks], timeout)
     start = loop.time()
@@ -156,10 +159,15 @@ async def acquire_many(locks: Sequence[Lock], timeout: float, mark: int) -> None
     try:
         while True:
             try:
+                holds_file = False
                 for lock in locks:
-                    await acquire(lock, _waiting.time_left(loop, timeout, start), mark, lock is not locks[0])
-            except NoQuorum:
-                if not timeout:
+                    left, is_file = _waiting.time_left(loop, timeout, start), lock.key.startswith((b"/", b"..."))
+                    is_brief = holds_file and is_file and not 0 <= left <= _FILES_PATIENCE
+                    left = random.SystemRandom().uniform(0.5, _FILES_PATIENCE) if is_brief else left
+                    await acquire(lock, left, mark, lock is not locks[0])
+                    holds_file |= is_file
+            except (NoQuorum, Timeout) as error:
+                if not timeout or not (is_brief or isinstance(error, NoQuorum)):
                     raise
                 _undo(locks, mark)
                 await acquire(lock, _waiting.time_left(loop, timeout, start), mark)

@@ -321,7 +321,7 @@ test_jobs_share_locks_and_know_each_other_by_name() {
 	end_job second
 	end_job first
 	refuses 1 'already running on h1, as process' h1 paxctl serve names
-	refuses 1 'created with --locks 16384 --lease 30' h2 paxctl serve names --locks 7
+	refuses 1 'created with --locks 32768 --lease 30' h2 paxctl serve names --locks 7
 	signal h1.names HUP
 	on n1 paxctl job --join names -- paxctl lock -n k -- true || fail "the lock of an ended job is not free after SIGHUP"
 	stop h1.names

@@ -49,7 +49,7 @@ void second_key_fetch(struct agent *a, const struct ring_request *r)
 void second_key_pair(struct agent *a, uint32_t i, const struct ring_request *r)
 {
 	uint8_t key[PLACE_KEY_LEN];
-	uint64_t other = names_second_key(r, key)                ? host_lock_find(a, false, key, sizeof(key))
+	uint64_t other = names_second_key(r, key)              ? host_lock_find(a, false, key, sizeof(key))
 			 : key_is_of_place(r->key, r->key_len) ? r->partner
 							       : 0;
 

@@ -42,7 +42,8 @@ void streak_delegated(struct agent *a, const struct host_lock *l)
 
 	if (!a->config.is_guest)
 		return;
-	if (s->hash != l->hash || s->partner != partner || s->mode != l->mode || s->epoch != epoch(a) || a->now_ns >= s->until_ns)
+	if (s->hash != l->hash || s->partner != partner || s->mode != l->mode || s->epoch != epoch(a) ||
+	    a->now_ns >= s->until_ns)
 		*s = (struct streak){ .hash = l->hash, .first = l->delegation, .epoch = epoch(a), .mode = l->mode };
 	s->partner = partner;
 	s->latest = l->delegation;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests each way in which a streak must end. A streak that wrongly goes on would make a program read stale data. */
+#include "lib/file/file_key.h"
 #include "tests/tools/paxshmd/agent/replication/pool/pool_rig.h"
 #include "tools/paxshmd/agent/internal.h"
 
@@ -65,6 +66,35 @@ static uint64_t use_twice(uint8_t mode)
 	cr_assert(streak && use(HERE, mode) == streak);
 	cr_assert_gt(tables(HERE)->agreed.delegations, delegations);
 	return streak;
+}
+
+Test(streak, the_second_key_of_a_file_comes_and_goes_with_the_first)
+{
+	uint8_t second[PLACE_KEY_LEN];
+	struct lock_value value;
+
+	file_key_of_place(7, second);
+	for (uint8_t mode = PR, i = 0; i < 2; i++, mode = EX) {
+		struct ring_request r = make_request(REQUEST_ACQUIRE, 0, KEY, 0);
+
+		r.mode = mode;
+		r.partner = 7;
+		request(&hosts[HERE], sessions[HERE], r);
+		pass(10);
+		struct ring_completion first = grant(HERE);
+
+		cr_assert(table_read(tables(HERE), second, sizeof(second), &value) == 1 && value.mode == mode);
+		ask(THERE, EX);
+		if (first.gate)
+			release(&hosts[HERE], sessions[HERE], &first);
+		else
+			request(&hosts[HERE], sessions[HERE],
+				(struct ring_request){
+					.op = REQUEST_RELEASE, .call = CALL_NONE, .claim = first.claim });
+		pass(10);
+		cr_expect_eq(table_read(tables(HERE), second, sizeof(second), &value), 0);
+		end(THERE, grant(THERE));
+	}
 }
 
 Test(streak, only_readers_and_other_keys_do_not_interrupt)

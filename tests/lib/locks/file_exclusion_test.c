@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Host beta plays another path of a file by holding its second key, and this process plays another lock service. */
+#define _GNU_SOURCE
+#include <criterion/criterion.h>
+#include <poll.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "lib/file/place.h"
+#include "lib/locks/lock.h"
+#include "tests/lib/testbed.h"
+
+static paxshm_session *ours;
+static char directory[] = "/tmp/paxshm-exclusion-XXXXXX";
+static struct file {
+	char key[PAXSHM_FILE_KEY_BYTES], second[PLACE_KEY_LEN + 1];
+	paxshm_lock_handle *l;
+	struct range_lock colleague;
+} files[2], *const file = files;
+
+static const struct paxshm_acquire try = { .size = sizeof(try), .flags = PAXSHM_NOWAIT };
+static const struct paxshm_acquire try_shared = { .size = sizeof(try), .mode = PAXSHM_PR, .flags = PAXSHM_NOWAIT };
+static const struct paxshm_acquire later = { .size = sizeof(later), .flags = PAXSHM_ASYNC };
+
+static void start(void)
+{
+	testbed_start();
+	(void)bias_register();
+	ours = testbed_open(10000);
+	cr_assert(mkdtemp(directory) && chdir(directory) == 0);
+	for (unsigned i = 0; i < ARRAY_LEN(files); i++) {
+		struct file *f = &files[i];
+
+		cr_assert_gt(paxshm_file_key(i ? "b" : "a", f->key), 0);
+		file_key_of_place(place_of_file(f->key), (uint8_t *)f->second);
+		cr_assert_eq(paxshm_lock_ref(ours, f->key, strlen(f->key), &f->l), 0);
+	}
+}
+
+/* A job without a home takes byte-range locks even below /tmp. */
+static void start_without_home(void)
+{
+	start();
+	ours->files.kind = SERVICE_JOB;
+}
+
+static void stop(void)
+{
+	testbed_close(ours);
+	testbed_stop();
+	unlink(SHARED_LOCK_FILE);
+	rmdir(directory);
+}
+
+TestSuite(second_key, .init = start, .fini = stop, .timeout = 60);
+TestSuite(other_service, .init = start_without_home, .fini = stop, .timeout = 60);
+
+static uint32_t use(const struct paxshm_acquire *how)
+{
+	struct paxshm_grant grant = PAXSHM_INIT(grant);
+
+	cr_assert_eq(paxshm_lock_acquire(file->l, how, &grant), 0);
+	cr_assert_eq(paxshm_lock_release(file->l), 0);
+	return grant.flags;
+}
+
+static struct paxshm_event await_event(void)
+{
+	struct paxshm_event event = PAXSHM_INIT(event);
+
+	while (paxshm_next_event(ours, &event) == 0)
+		poll(&(struct pollfd){ .fd = paxshm_fd(ours), .events = POLLIN }, 1, -1);
+	return event;
+}
+
+static void expect_no_event_until(const uint32_t *count, uint32_t n)
+{
+	struct paxshm_event event = PAXSHM_INIT(event);
+
+	for (; *count < n; usleep(1000))
+		cr_assert_eq(paxshm_next_event(ours, &event), 0);
+}
+
+Test(second_key, another_path_excludes_every_mode_and_reports_its_death)
+{
+	paxshm_lock_handle *permit;
+
+	use(NULL);
+	testbed_hold(file->second);
+	cr_assert_eq(paxshm_semaphore_ref(ours, file->key, strlen(file->key), 2, &permit), 0);
+	cr_expect_eq(paxshm_lock_acquire(file->l, &try, NULL), -EBUSY);
+	cr_expect_eq(testbed_owner(file->key), 0);
+	cr_expect_eq(paxshm_lock_acquire(file->l, &try_shared, NULL), -EBUSY);
+	cr_expect_eq(paxshm_lock_acquire(permit, &try_shared, NULL), -EBUSY);
+	testbed_free(file->second);
+	testbed_die_holding(file->second);
+	cr_assert_eq(paxshm_lock_acquire(file->l, NULL, NULL), 0);
+	lock_undo(file->l);
+	cr_expect_eq(use(NULL), PAXSHM_OWNER_DIED);
+	cr_expect_eq(use(NULL), 0);
+}
+
+Test(second_key, the_uncontended_path_takes_both_keys_and_a_list_shows_one)
+{
+	struct paxshm_lock_info info = PAXSHM_INIT(info);
+	uint32_t cursor = 0;
+
+	do /* it is closed once in a period */
+		use(NULL);
+	while (lock_acquire_at_once(file->l, PAXSHM_EX, NULL) != LOCAL_LOCK_OWNED);
+	cr_expect_eq(testbed_owner(file->second), ours->slot);
+	cr_expect(paxshm_next_lock(ours, &cursor, &info) == 1 && paxshm_next_lock(ours, &cursor, &info) == 0);
+	cr_assert_eq(paxshm_lock_release(file->l), 0);
+	cr_expect(!testbed_owner(file->key) && !testbed_owner(file->second));
+}
+
+Test(second_key, a_private_job_takes_none)
+{
+	ours->files.kind = SERVICE_PRIVATE;
+	testbed_hold(file->second);
+	cr_expect_eq(paxshm_lock_with(ours, file->key, &try, NULL), 0);
+}
+
+Test(second_key, an_asynchronous_acquire_waits_for_it_and_can_be_cancelled)
+{
+	testbed_hold(file->second);
+	cr_assert_eq(paxshm_lock_acquire(file->l, &later, NULL), -EINPROGRESS);
+	expect_no_event_until(&file->l->file->keys, 1);
+	cr_assert_eq(paxshm_lock_cancel(file->l), 0);
+	cr_expect_eq(await_event().grant.flags, ECANCELED);
+	cr_expect_eq(testbed_owner(file->key), 0);
+	cr_assert_eq(paxshm_lock_acquire(file->l, &later, NULL), -EINPROGRESS);
+	expect_no_event_until(&file->l->file->keys, 1);
+	testbed_free(file->second);
+	cr_expect_eq(await_event().kind, PAXSHM_EVENT_GRANTED);
+	cr_expect_eq(testbed_owner(file->second), ours->slot);
+}
+
+static void *lock_both(void *unused)
+{
+	cr_expect_eq(paxshm_lock_many((paxshm_lock_handle *[]){ files[0].l, files[1].l }, 2, NULL, NULL), 0);
+	return unused;
+}
+
+Test(second_key, several_are_taken_in_their_own_order_after_all_first_keys)
+{
+	unsigned low = strcmp(files[0].second, files[1].second) > 0;
+	pthread_t thread;
+
+	testbed_hold(files[low].second);
+	cr_assert_eq(pthread_create(&thread, NULL, lock_both, NULL), 0);
+	testbed_until_waiting(files[low].second, 1);
+	cr_expect_eq(testbed_owner(files[!low].second), 0);
+	testbed_until_owner(files[!low].key, ours->slot);
+	testbed_until_owner(files[!low].key, 0); /* it does not keep them for long */
+	testbed_free(files[low].second);
+	pthread_join(thread, NULL);
+	cr_expect(testbed_owner(files[0].second) && testbed_owner(files[1].second));
+}
+
+static int colleague_locks(bool is_shared)
+{
+	struct range_request request = { file->key, { SERVICE_JOB, 7, 0, "" }, RANGE_ON_TOP, is_shared };
+
+	return range_lock_acquire(&request, &file->colleague, &(struct range_obstacle){ 0 });
+}
+
+static void colleague_unlocks(void)
+{
+	(void)range_lock_release(&file->colleague, true);
+}
+
+Test(other_service, is_excluded_until_a_conversion_a_release_or_the_close)
+{
+	cr_assert_eq(paxshm_lock_acquire(file->l, NULL, NULL), 0);
+	cr_expect_eq(colleague_locks(true), -EBUSY);
+	cr_assert_eq(paxshm_lock_convert(file->l, PAXSHM_PR, NULL, NULL), 0);
+	cr_expect_eq(testbed_owner(file->second), 0);
+	cr_expect_eq(colleague_locks(false), -EBUSY);
+	cr_expect_eq(colleague_locks(true), 0);
+	cr_assert_eq(paxshm_lock_release(file->l), 0);
+	cr_expect_eq(paxshm_lock_acquire(file->l, &try, NULL), -EBUSY);
+	colleague_unlocks();
+	cr_assert_eq(paxshm_lock_acquire(file->l, &try, NULL), 0);
+	cr_assert_eq(paxshm_close(ours), 0);
+	cr_expect_eq(colleague_locks(false), 0);
+	colleague_unlocks();
+	ours = testbed_open(10000);
+}
+
+Test(other_service, is_awaited_until_a_deadline_and_without_blocking)
+{
+	struct paxshm_acquire brief = { .size = sizeof(brief), .deadline_ns = paxshm_deadline_ms(50) };
+
+	cr_assert_eq(colleague_locks(false), 0);
+	cr_expect_eq(paxshm_lock_acquire(file->l, &brief, NULL), -ETIMEDOUT);
+	cr_expect(!testbed_owner(file->key) && !testbed_owner(file->second));
+	cr_assert_eq(paxshm_lock_acquire(file->l, &later, NULL), -EINPROGRESS);
+	expect_no_event_until(&file->l->file->refusals, 3);
+	colleague_unlocks();
+	cr_expect_eq(await_event().kind, PAXSHM_EVENT_GRANTED);
+	cr_expect_eq(colleague_locks(true), -EBUSY);
+}
+
+/* Ends the byte-range lock as a file server does, by replacing the mapping that holds it. */
+static void colleague_overtakes(void)
+{
+	FILE *maps = fopen("/proc/self/maps", "re");
+	char line[PATH_MAX];
+	void *at = NULL;
+
+	while (fgets(line, sizeof(line), maps))
+		if (strstr(line, directory))
+			cr_assert_eq(sscanf(line, "%p", &at), 1);
+	fclose(maps);
+	cr_assert(at && mmap(at, 1, PROT_NONE, MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) == at);
+	cr_assert_eq(colleague_locks(false), 0);
+	colleague_unlocks();
+}
+
+static int check_after_suspension(void)
+{
+	testbed_lease(0);
+	cr_assert_eq(paxshm_lock_check(file->l), -ENETUNREACH);
+	testbed_lease(NEVER);
+	return paxshm_lock_check(file->l);
+}
+
+Test(other_service, that_has_taken_the_lock_is_reported_by_the_release_and_after_a_suspension)
+{
+	cr_assert_eq(paxshm_lock_acquire(file->l, NULL, NULL), 0);
+	colleague_overtakes();
+	cr_expect_eq(paxshm_lock_release(file->l), -ESTALE);
+	cr_assert_eq(paxshm_lock_acquire(file->l, &try, NULL), 0);
+	cr_expect_eq(check_after_suspension(), 0);
+	colleague_overtakes();
+	cr_expect_eq(check_after_suspension(), -ESTALE);
+	cr_expect_eq(paxshm_lock_release(file->l), -ESTALE);
+}
