@@ -4,7 +4,7 @@
 # Submits each sample of README.md, and prepare.sh of docs/jobs.md, twice at once and with no variable of paxshm. The
 # first job stops between its read and its write until the second one waits. Then it continues, is cancelled, or loses
 # its node. Each job has two workers. This also runs on real NFS: make nfs NFS=3 INSIDE=tests/jobs/two_jobs.sh
-# shellcheck disable=SC2016,SC2088,SC2317
+# shellcheck disable=SC2016,SC2086,SC2088,SC2317
 set -u
 . tests/jobs/expect.sh
 [ -d "$BUILD/python" ] || skip 'two jobs of the samples (make python has not run)'
