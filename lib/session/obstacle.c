@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* obstacle: paxshm_obstacle(): what keeps a session from getting locks, in words. */
+#include "lib/session/obstacle.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -110,7 +111,7 @@ static const char *voter_obstacle(const struct paxshm_session *s, const char *us
 	return kept->bytes;
 }
 
-const char *paxshm_obstacle(paxshm_session *s)
+const char *obstacle_of_session(paxshm_session *s)
 {
 	s = absent_follow(s);
 	const char *obstacle;
@@ -130,4 +131,13 @@ const char *paxshm_obstacle(paxshm_session *s)
 	if (!obstacle && tables_fresh(s) && atom_load_acquire(&s->tables->quorum) != QUORUM_LEADERLESS)
 		return NULL;
 	return voter_obstacle(s, obstacle ? obstacle : lost_votes_or(s->tables, paxshm_strerror(-ENETUNREACH)));
+}
+
+/* A second session that has ended is no obstacle, because the next lock replaces it. */
+const char *paxshm_obstacle(paxshm_session *s)
+{
+	const char *obstacle = obstacle_of_session(s);
+	struct paxshm_session *second = obstacle ? NULL : atom_load_acquire(&s->files.session);
+
+	return second && !session_poll_ended(second) ? obstacle_of_session(second) : obstacle;
 }

@@ -16,6 +16,7 @@
 #include "lib/python/extension/runner.h"
 #include "lib/python/extension/type.h"
 #include "lib/session/files.h"
+#include "lib/session/obstacle.h"
 
 PyObject *lock_type;
 static const struct block_kind lock_block;
@@ -59,7 +60,7 @@ struct session *lock_bind(struct holder *holder, const struct key *key, uint64_t
 static PyObject *raise_timeout(paxshm_session *s, int rc, const struct key *key, const struct paxshm_who *holder)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
-	const char *obstacle = holder ? NULL : paxshm_obstacle(s);
+	const char *obstacle = holder ? NULL : obstacle_of_session(s);
 	const char *reason = holder ? "not free" : paxshm_strerror(rc);
 	char text[PAXSHM_SILENCE_BYTES + 128], silence[PAXSHM_SILENCE_BYTES];
 
@@ -77,7 +78,7 @@ static PyObject *raise_timeout(paxshm_session *s, int rc, const struct key *key,
 PyObject *lock_raise_refused(paxshm_session *s, int rc, const struct key *key, const struct paxshm_grant *grant)
 {
 	s = files_peek(s, key->bytes, key->len);
-	const char *obstacle = rc == -ENETUNREACH ? paxshm_obstacle(s) : NULL;
+	const char *obstacle = rc == -ENETUNREACH ? obstacle_of_session(s) : NULL;
 
 	if (rc == -ETIMEDOUT || rc == -EBUSY)
 		return raise_timeout(s, rc, key, rc == -EBUSY ? &grant->holder : NULL);
