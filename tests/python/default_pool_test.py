@@ -120,6 +120,23 @@ class DefaultPool(OwnCluster):
         for use in "use({})", "loop.run_until_complete(use_in_task({}))":
             self.assertRaisesRegex(paxshm.Timeout, "admits no host", job.run, use.format("paxshm.Lock(key, 0.1)"))
 
+    def test_the_first_program_may_only_look(self):
+        for call in "find('name', 0.1)", "find('name', 0)":
+            self.environment["HOME"] = home = self.home_folder()
+            self.addCleanup(wait_until, lambda home=home: not agents_below(home))
+            self.assertRaisesRegex(paxshm.Error, "'name'", self.program().run, f"paxshm.{call}")
+
+    def test_a_job_names_an_obstacle_to_its_locks_of_files_but_not_for_other_keys(self):
+        alone = self.environment
+        self.cluster("--config", "host_lease_ms=1000").kill()
+        self.environment = dict(alone, PAXSHM_SOCKET=self.environment["PAXSHM_SOCKET"])
+        job = self.program(JOB)
+        job.run("use(lock)")
+        for host in 2, 3:
+            self.paxcluster("kill", host, "--keeper")
+        wait_until(lambda: "no quorum" in job.run("str(paxshm.status().obstacle)"))
+        self.assertRaisesRegex(paxshm.Timeout, "deadline passed", job.run, "paxshm.find('name', 0.01)")
+
     def job_that_lost_its_site(self, code):
         alone, self.link = self.environment, self.folder() + "/agent.sock"
         self.cluster("-n", "1", "--config", "host_lease_ms=1000").kill()

@@ -128,8 +128,37 @@ test_looking_creates_no_pool() {
 		for command in 'why --file' 'holder --file' why holder; do
 			status "$command $where" 1 $where paxctl $command made
 		done
+		for command in 'lookup name' 'alive name' 'stop name' 'send name text' 'call name text'; do
+			status "$command $where" 1 $where paxctl $command
+		done
+		status "value $where" 66 $where paxctl value key
+		status "count $where" 66 $where paxctl count key
+		status "value --delete $where" 0 $where paxctl value --delete key
 		has_no_pool "a command $where"
 	done
+	end_job "$test_case"
+}
+
+test_the_first_command_may_wait_for_a_name() {
+	status lookup 1 outside paxctl lookup -w 0.1 name
+	says lookup 'timed out: no program runs'
+}
+
+test_a_job_keeps_names_and_values_that_look_like_files() {
+	create_default_pool && begin_job
+	status value 0 at n1 paxctl value /key 7
+	status count 0 at n1 paxctl count /key
+	! has_joined n1 || fail 'a counter has joined the pool'
+	status register 0 at n1 paxctl register --pid $$ /name
+	status why 0 at n1 paxctl why /name
+	says why "^/name: pid $$ "
+	status unregister 0 at n1 paxctl unregister /name
+	hold "$test_case" outside paxctl lock /key
+	status ls 0 at n1 paxctl ls
+	[ "$(grep -c -e ' /key$' -e shares: out)" = 2 ] || fail "not one value and one lock: $(cat out)"
+	status call 1 at n1 paxctl call lock:/key text
+	says call 'not in this job'
+	let_go "$test_case" || fail 'the holder fails'
 	end_job "$test_case"
 }
 

@@ -20,6 +20,7 @@ int command_alive(int argc, char **argv, struct common *common)
 
 	command_parse(&argp, argc, argv, common);
 	size_t len = strlen(common->key);
+	common->without_pool = &(const int){ EXIT_CONFLICT };
 	paxshm_session *s = open_caught_up(common);
 	int rc = paxshm_alive(s, common->key, len);
 	paxshm_close(s);

@@ -71,6 +71,7 @@ int command_count(int argc, char **argv, struct common *common)
 	int64_t before = 0;
 
 	command_parse(&argp, argc, argv, &options);
+	common->without_pool = &(const int){ EXIT_NO_VALUE };
 	int rc = value_command_open(c, false);
 
 	if (rc == 0)

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "lib/base/print.h"
+#include "lib/job/batch_environment.h"
+#include "lib/job/pool_directory.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
@@ -118,8 +120,13 @@ int command_lookup(int argc, char **argv, struct common *common)
 	const char *key = options.common.key;
 
 	escape_key(key, strlen(key), text);
-	join_pool_first(&options.common, PAXSHM_LOOK, &options.how.deadline_ns);
-	uint32_t flags = PAXSHM_LOOK | (options.how.flags & PAXSHM_FIND_NOWAIT ? PAXSHM_OPEN_RETURN : 0);
+	bool waits = !(options.how.flags & PAXSHM_FIND_NOWAIT);
+
+	/* A client may come before the user's first server, so it creates the default pool to wait there. */
+	join_pool_first(&options.common, waits && !batch_variable(POOL_VARIABLE) ? 0 : PAXSHM_LOOK,
+			&options.how.deadline_ns);
+	options.common.without_pool = &(const int){ EXIT_CONFLICT };
+	uint32_t flags = PAXSHM_LOOK | (waits ? 0 : PAXSHM_OPEN_RETURN);
 	paxshm_session *s = open_session_until(&options.common, flags, options.how.deadline_ns);
 	catch_up_tables(s);
 	int rc = paxshm_find(s, key, strlen(key), &options.how, &name);

@@ -30,6 +30,7 @@ int command_send(int argc, char **argv, struct common *common)
 	struct message_options options = { .common = *common };
 
 	command_parse(&argp, argc, argv, &options);
+	options.common.without_pool = &(const int){ EXIT_CONFLICT };
 	paxshm_session *absent = open_if_absent(&options.common, false, 0);
 	paxshm_session *s = absent ? absent : open_session(&options.common, 0);
 	int rc = absent ? -ESRCH : paxshm_send(s, options.address, options.text, options.len);

@@ -64,6 +64,7 @@ int command_stop(int argc, char **argv, struct common *common)
 	const char *key = options.common.key;
 
 	escape_key(key, strlen(key), text);
+	options.common.without_pool = &(const int){ EXIT_CONFLICT };
 	join_pool_first(&options.common, PAXSHM_LOOK, &options.deadline_ns);
 	paxshm_session *absent = open_if_absent(&options.common, true, options.deadline_ns);
 	paxshm_session *s = absent ? absent : open_session_until(&options.common, 0, options.deadline_ns);

@@ -202,6 +202,7 @@ int command_value(int argc, char **argv, struct common *common)
 	struct outcome outcome = { 0 };
 
 	command_parse(&argp, argc, argv, &options);
+	common->without_pool = &(const int){ options.deletes ? 0 : EXIT_NO_VALUE };
 	int rc = value_command_open(c, options.value);
 
 	if (rc == 0) {

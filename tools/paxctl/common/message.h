@@ -30,6 +30,6 @@ int print_message(const struct paxshm_message *message, bool json);
 int run_with_message(char **command, const struct paxshm_message *message, char *reply, int *ret_exit);
 
 /* Like fail(), with error texts and exit statuses for messages. */
-int fail_for_message(const paxshm_session *s, const char *address, int rc);
+int fail_for_message(paxshm_session *s, const char *address, int rc);
 
 #endif
