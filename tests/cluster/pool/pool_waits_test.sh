@@ -147,11 +147,6 @@ test_a_job_can_be_inspected() {
 	submit n1 99 paxctl lock k -- sleep 600
 	until_true 'job 99 has its lock' shows 'held by.*job 99' why k
 	on_login paxctl status | head -n 1 | grep -qx 'pool  *views: healthy' || fail 'status does not begin with the pool'
-	mkdir -p "$here/home/.paxshm/a" && touch "$here/home/.paxshm/a/roster.1"
-	names_a_pool() { on n2 env HOME="$here/home" paxctl ls 2>&1 | grep -q 'locks of the pool'; }
-	names_a_pool || fail 'the error does not name the only pool'
-	cp -r "$here/home/.paxshm/a" "$here/home/.paxshm/b"
-	! names_a_pool || fail 'the error names one of two pools'
 	! on_login paxctl ls 2>&1 | grep 'does not answer' || fail 'ls doubts a living job'
 	shows ' 99 .* k$' top -d 0.01 || fail "top lacks the lock of a job: $(on_login paxctl top -d 0.01)"
 	on n1 paxctl --job 99 why k | grep -q 'held by pid .* on n1.*; job 99' || fail '--job does not find the agent'

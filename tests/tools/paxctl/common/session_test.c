@@ -20,7 +20,7 @@ static bool count_catch_ups(uint32_t slot, struct ring_request *r)
 
 static void expect_catch_up(int (*command)(int, char **, struct common *), const char *name, const char *key)
 {
-	struct common common = { .socket = testbed.path };
+	struct common common = { .socket = testbed.path, .noun = "key" };
 	char *argv[] = { (char *)name, (char *)key, NULL };
 
 	testbed_lock();
