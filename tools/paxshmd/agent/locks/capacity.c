@@ -77,14 +77,6 @@ void capacity_note_acquire(struct agent *a, const struct command *c, enum lock_o
 		outcome == LOCK_FULL && !(c->flags & COMMAND_TRY) ? a->now_ns + ASKS_AGAIN_NS : 0;
 }
 
-/* Returns whether this host's wait for room cannot outlast what `holder` holds. Hosts that hold locks and all wait for
- * room would wait for ever, so the one with the highest id gives up. */
-static bool holds_on(const struct agent *a, uint16_t holder, bool holds_any)
-{
-	return holder == a->config.self ||
-	       (holds_any && holder < a->config.self && a->now_ns < a->capacity.waits_until_ns[holder]);
-}
-
 static bool holds_any_lock(const struct agent *a)
 {
 	for (uint32_t i = 1; i <= a->state.header->locks_high; i++)
@@ -93,25 +85,40 @@ static bool holds_any_lock(const struct agent *a)
 	return false;
 }
 
-/* Waiting does not help if values and the locks of hosts that hold on make the table nearly full by themselves. A pool
- * has enough cells for all its rows. */
+/* Waiting does not help if values and the locks of stuck hosts make the table nearly full by themselves. This host is
+ * stuck, and so is each that waits for a lock of a stuck one. Hosts that hold locks and all wait for room would wait
+ * for ever, so the one with the highest id counts the others as stuck. A pool has enough cells for all its rows. */
 bool capacity_wait_helps(const struct agent *a)
 {
 	const struct tables *t = a->tables;
-	bool holds_any = holds_any_lock(a);
-	uint32_t rows = 0, waits = 0;
+	bool is_stuck[HOSTS_MAX] = { 0 }, holds_any = holds_any_lock(a), has_found_more;
+	uint32_t rows, waits;
 
-	for (uint32_t row = 1; row <= t->agreed.rows_high; row++) {
-		if (!tables_row(t, row)->key_len)
-			continue;
-		struct lock_value v = table_value(t, row);
-		uint32_t shares = 0;
+	for (uint16_t host = 1; holds_any && host < a->config.self; host++)
+		is_stuck[host] = a->now_ns < a->capacity.waits_until_ns[host];
+	is_stuck[a->config.self] = true;
+	do {
+		has_found_more = false;
+		rows = waits = 0;
+		for (uint32_t row = 1; row <= t->agreed.rows_high; row++) {
+			if (!tables_row(t, row)->key_len)
+				continue;
+			struct lock_value v = table_value(t, row);
+			uint32_t shares = 0;
 
-		for (uint32_t w = v.holder; w; w = tables_wait(t, w)->next)
-			shares += holds_on(a, tables_wait(t, w)->host, holds_any);
-		waits += shares;
-		rows += shares || holds_on(a, v.host, holds_any) || table_value_cell(t, row);
-	}
+			for (uint32_t w = v.holder; w; w = tables_wait(t, w)->next)
+				shares += is_stuck[tables_wait(t, w)->host];
+			bool stays = shares || is_stuck[v.host];
+
+			waits += shares;
+			rows += stays || table_value_cell(t, row);
+			for (uint32_t w = stays && v.waiting ? tables_row(t, row)->queue_head : 0; w;
+			     w = tables_wait(t, w)->next) {
+				has_found_more |= !is_stuck[tables_wait(t, w)->host];
+				is_stuck[tables_wait(t, w)->host] = true;
+			}
+		}
+	} while (has_found_more);
 	return !excess(rows, t->n_rows, 1) && !excess(waits, t->n_waits, 1);
 }
 

@@ -97,6 +97,16 @@ Test(cluster_events, of_two_holders_that_wait_for_each_other_one_gives_up)
 	cr_expect_eq(result(2), WAITS);
 }
 
+Test(cluster_events, a_host_does_not_wait_for_a_holder_that_waits_for_its_lock)
+{
+	acquire(&hosts[2], sessions[2], KEY);
+	hold(2, ROWS / 2 - 1);
+	hold(3, ROWS / 2);
+	request(&hosts[3], sessions[3], make_request(REQUEST_ACQUIRE, 0, KEY, 0));
+	ask(2, 0);
+	cr_expect_eq(result(2), -ENOSPC);
+}
+
 /* Replaces the host's memory by empty memory for more cells. */
 static void enlarge(struct host *h)
 {
