@@ -151,7 +151,8 @@ const char *ring_request_check(const struct ring_request *q)
 	if (q->op == REQUEST_EDGE)
 		return edge_check(q);
 
-	bool may_be_unanswered = q->op == REQUEST_RELEASE || q->op == REQUEST_CANCEL || q->op == REQUEST_GATE;
+	bool may_be_unanswered = q->op == REQUEST_RELEASE || q->op == REQUEST_CANCEL || q->op == REQUEST_GATE ||
+				 q->op == REQUEST_POOL_GONE;
 
 	if (q->call >= RING_CALLS && !(may_be_unanswered && q->call == CALL_NONE))
 		return "the call is out of range";
@@ -175,6 +176,7 @@ const char *ring_request_check(const struct ring_request *q)
 	case REQUEST_COUNT: return value_check(q);
 	case REQUEST_ASK_JOB: return ask_job_check(q);
 	case REQUEST_DEADLOCK: return deadlock_check(q);
+	case REQUEST_POOL_GONE: return q->flags ? "pool gone: unknown flags" : NULL;
 	default: return "no such request";
 	}
 }

@@ -217,6 +217,21 @@ test_a_pool_whose_files_are_deleted_gives_no_second_holder() { outlasts emptied 
 test_a_pool_from_a_backup_gives_no_second_holder() { outlasts reverted restore_pools idle; }
 test_a_backup_of_the_present_voter_gives_no_second_holder() { outlasts rewound restore_pools running; }
 
+test_a_holder_that_waits_in_a_deleted_pool_does_not_block_the_next() {
+	finds_python 'a holder that waits in a deleted pool' || return 0
+	export HOME="$work/home.nested"
+	create_pool h1 nested --lease $LEASE
+	on n1 paxctl job --join nested -- "$python" -c 'import itertools, paxshm
+with paxshm.Lock("outer"):
+    for i in itertools.count():
+        with paxshm.Lock(f"inner{i}"):
+            print(i, flush=True)' >"$HOME/holder" 2>"$HOME/said" &
+	until_true 'the program holds the lock' [ -s "$HOME/holder" ]
+	delete_pools
+	task n2 nested timeout 60 paxctl lock k -- true 2>/dev/null || fail 'the next pool grants no lock'
+	grep -q 'NoQuorum.*inner.*\(removed\|replaced\)' "$HOME/said" || fail "the program is told: $(cat "$HOME/said")"
+}
+
 test_a_pool_outlasts_a_full_disk() {
 	disk=$work/small
 	mkdir "$disk" && on n1 mount -t tmpfs -o size=8m small "$disk"

@@ -22,6 +22,11 @@ void obstacle_journal_full(struct agent *a)
 	a->obstacles.journal_full_until_ns = a->now_ns + FULL_HEARTBEATS * a->config.heartbeat_ns;
 }
 
+void obstacle_pool_gone(struct agent *a)
+{
+	a->obstacles.is_pool_gone = a->config.is_guest;
+}
+
 static bool journal_is_full(const struct agent *a)
 {
 	return a->now_ns < a->obstacles.journal_full_until_ns;
@@ -87,6 +92,8 @@ static enum obstacle find(const struct agent *a)
  * terminate their programs. For that reason, the time in which a pool's directory is full does not count. */
 static enum refusal refusal_for(const struct agent *a, enum obstacle obstacle)
 {
+	if (a->obstacles.is_pool_gone) /* a holder that waited for a further lock would block the next pool for ever */
+		return REFUSE_ALL;
 	if (obstacle == OBSTACLE_ID_IN_USE)
 		return REFUSE_TRY_OR_RETURN;
 	if (stalled_ns(a) >= 2 * a->config.host_lease_ns)
@@ -105,6 +112,7 @@ bool obstacle_check(struct agent *a)
 	if (snapshot_installing(a))
 		return false;
 	note_progress(a);
+	a->obstacles.is_pool_gone &= !leases_valid(a);
 	obstacle = find(a);
 	if (atom_load_relaxed(&a->names->obstacle) != obstacle)
 		atom_store_release(&a->names->obstacle, (uint32_t)obstacle);
@@ -118,7 +126,7 @@ bool obstacle_refuses(const struct agent *a, uint32_t flags)
 
 	if (flags & REQUEST_RETURN)
 		return refusal >= (flags & REQUEST_TRY ? REFUSE_TRY_AND_RETURN : REFUSE_RETURN);
-	return flags & REQUEST_TRY && refusal == REFUSE_TRY_OR_RETURN;
+	return refusal >= (flags & REQUEST_TRY ? REFUSE_TRY_OR_RETURN : REFUSE_ALL);
 }
 
 uint64_t obstacle_wake_at(const struct agent *a)
