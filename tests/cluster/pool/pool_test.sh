@@ -211,11 +211,13 @@ with paxshm.Lock("k") as lock:
 delete_pools() { until rm -rf "$HOME/.paxshm" 2>/dev/null; do :; done; }
 delete_files() { until find "$HOME/.paxshm" -type f -delete 2>/dev/null; do :; done; }
 restore_pools() { mv "$HOME/.paxshm" "$HOME/replaced" && mv "$HOME/$1" "$HOME/.paxshm"; }
+kill_owner_and_restore() { kill -s KILL "$(owner_pid "$pool")" && restore_pools running; }
 
 test_a_deleted_pool_gives_no_second_holder() { outlasts deleted delete_pools; }
 test_a_pool_whose_files_are_deleted_gives_no_second_holder() { outlasts emptied delete_files; }
 test_a_pool_from_a_backup_gives_no_second_holder() { outlasts reverted restore_pools idle; }
 test_a_backup_of_the_present_voter_gives_no_second_holder() { outlasts rewound restore_pools running; }
+test_a_backup_of_a_voter_that_has_just_ended_gives_no_second_holder() { outlasts unowned kill_owner_and_restore; }
 
 test_a_holder_that_waits_in_a_deleted_pool_does_not_block_the_next() {
 	finds_python 'a holder that waits in a deleted pool' || return 0
