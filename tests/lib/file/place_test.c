@@ -36,8 +36,11 @@ Test(place, file_systems_with_one_source_differ)
 Test(place, the_format_never_changes)
 {
 	set_mounts("1 0 0:1 /b /m rw - nfs s:/a rw\n");
-	uint64_t place = hash_bytes(hash_bytes(hash_bytes(hash_bytes(0, "s:", 2), "a", 1), "b", 1), "c", 1);
+	static const char *const names[] = { "s:", "a", "b", "c" };
+	uint64_t place = 0;
 
+	for (size_t i = 0; i < ARRAY_LEN(names); i++)
+		place = hash_bytes(place, names[i], strlen(names[i]));
 	cr_expect_eq(place_of_file("/m/c"), place);
 	cr_expect_eq(place_of_pool("/m/c"), hash_bytes(place, "", 0));
 }
