@@ -95,10 +95,10 @@ static int lock_through_daemon(const struct byte_range *r, int fd)
 
 	if (silent_mount == r->mount.place && clock_ns(CLOCK_MONOTONIC) < retry_ns)
 		return -ENOLCK;
-	int failure = call_in_child(lock_in_child, &(struct lock_call){ r, fd, &rc });
-
-	if (failure || rc != -ETIMEDOUT)
-		return failure ? -ENOMEM : rc;
+	if (call_in_child(lock_in_child, &(struct lock_call){ r, fd, &rc }) < 0)
+		return -ENOLCK;
+	if (rc != -ETIMEDOUT)
+		return rc;
 	silent_mount = r->mount.place;
 	retry_ns = clock_ns(CLOCK_MONOTONIC) + DAEMON_RETRY_NS;
 	return -ENOLCK;

@@ -16,6 +16,11 @@
 
 #define HOLDER_TEXT_BYTES 40u
 
+#define WHEN_IDLE "; when the jobs that lock files here have ended, run"
+#define OTHERS_HAVE_LOCKS "another pool has locked this file with byte-range locks, which do not work here" WHEN_IDLE
+#define STRANGE_FILE "the shared lock file is not a regular file that this user can write" WHEN_IDLE
+#define NO_SPACE "the file system or your quota has no room for a hidden file that excludes others; free some space"
+
 struct range_hold {
 	struct range_hold *next;
 	struct byte_range range;
@@ -115,9 +120,12 @@ static bool is_of_other_service(const struct range_hold *h, const struct holder_
 static bool record_holder(struct range_hold *h, int fd, const struct holder_records *found, uint32_t flags)
 {
 	const struct holder_record *last = &found->record;
-	struct holder_record mine = { h->range.file, h->range.service, 0, geteuid(), flags };
+	struct holder_record mine = { .file = h->range.file,
+				      .service = h->range.service,
+				      .user = geteuid(),
+				      .flags = flags | (h->range.is_shared ? 0 : RECORD_EXCLUSIVE) };
 
-	if (last->file == mine.file && last->service == mine.service && (last->flags & flags) == flags) {
+	if (last->file == mine.file && last->service == mine.service && (last->flags & mine.flags) == mine.flags) {
 		h->stamp = last->stamp;
 		h->is_recorded = true;
 		return false;
@@ -127,40 +135,40 @@ static bool record_holder(struct range_hold *h, int fd, const struct holder_reco
 	return h->is_recorded = found->is_ours && holder_record_write(fd, &mine) == 0;
 }
 
-/* A holder without the kernel's locks demands holder files from all later ones, and then reads the record. One with
- * them writes the record, and then reads the demand. So one of the two always sees the other. */
+/* A holder with the kernel's locks writes the record, and then reads the demand for holder files. One without them
+ * writes the demand, and then reads the record. So one of the two always sees the other. */
+static int announce(struct range_hold *h, int fd, bool has_range, struct holder_records *found)
+{
+	if (found->needs_holder_files)
+		return 0;
+	bool has_written =
+		has_range ? record_holder(h, fd, found, 0) : found->is_ours && !holder_record_demand_holder_files(fd);
+
+	return has_written ? read_records(h, fd, found) : 0;
+}
+
 static int take(struct range_hold *h, int fd, bool is_of_job, struct range_obstacle *obstacle)
 {
-	uint32_t flags = h->range.is_shared ? 0 : RECORD_EXCLUSIVE;
-	int locked = byte_range_lock(&h->range, fd), rc;
+	int rc = byte_range_lock(&h->range, fd);
 	struct holder_records found;
+	bool has_range = rc == 0;
 
-	if (locked == -ENOLCK && is_of_job) /* Nobody would remove its holder file after a kill. */
-		return -ENOLCK;
-	if (locked && locked != -ENOLCK && locked != -EBUSY)
-		return locked;
-	if ((rc = read_records(h, fd, &found)))
-		return rc;
-	if (locked == -EBUSY)
+	if (rc == -EBUSY) {
+		(void)read_records(h, fd, &found);
 		return held_by(obstacle,
 			       is_of_other_service(h, &found.record) ? found.record.user : RANGE_LOCK_NO_USER);
-	if (locked == 0 && !found.needs_holder_files) {
-		if (record_holder(h, fd, &found, flags) && (rc = read_records(h, fd, &found)))
-			return rc;
-		if (!found.needs_holder_files)
-			return 0;
 	}
-	if (found.is_ours && !found.needs_holder_files && holder_record_demand_holder_files(fd) == 0 &&
-	    (rc = read_records(h, fd, &found)))
+	if (rc && (rc != -ENOLCK || is_of_job)) /* Nobody would remove the holder file of a killed job. */
 		return rc;
-	if (locked && is_of_other_service(h, &found.record) && !(found.record.flags & RECORD_HEEDS_HOLDER_FILES))
-		return refuse(
-			obstacle,
-			"another pool has locked this file with the file system's locks, which do not work on this "
-			"node; when the jobs that lock files here have ended, run",
-			h->path);
-	if ((rc = take_holder_file(h, obstacle)) == 0)
-		record_holder(h, fd, &found, flags | RECORD_HEEDS_HOLDER_FILES);
+	if ((rc = read_records(h, fd, &found)) || (rc = announce(h, fd, has_range, &found)))
+		return rc;
+	if (has_range && !found.needs_holder_files)
+		return 0;
+	if (!has_range && is_of_other_service(h, &found.record) && !(found.record.flags & RECORD_HEEDS_HOLDER_FILES))
+		return refuse(obstacle, OTHERS_HAVE_LOCKS, h->path);
+	/* Until the holder file is taken, other holders can come and go. */
+	if ((rc = take_holder_file(h, obstacle)) == 0 && (rc = read_records(h, fd, &found)) == 0)
+		record_holder(h, fd, &found, RECORD_HEEDS_HOLDER_FILES);
 	return rc;
 }
 
@@ -179,11 +187,7 @@ static int take_in(const struct tree *t, size_t directory, const struct range_re
 	if (fd == -EROFS)
 		fd = open_lock_file(path, &t->mount, O_RDONLY);
 	if (directory == t->top && (fd == -ENXIO || (fd == -EACCES && access(path, F_OK) == 0)))
-		return refuse(
-			obstacle,
-			"the shared lock file is not a regular file that this user can write; when the jobs that lock "
-			"files here have ended, run",
-			path);
+		return refuse(obstacle, STRANGE_FILE, path);
 	if (fd < 0)
 		return hidden_file_is_out_of_reach(fd) ? 0 : fd;
 	struct range_hold *h = malloc(sizeof(*h) + strlen(path) + 1);
@@ -289,10 +293,7 @@ int range_lock_acquire(const struct range_request *request, struct range_lock *r
 			release_all(&lock, true);
 	} while (hidden_file_retry(&rc, &tries));
 	if (rc == -ENOSPC || rc == -EDQUOT)
-		return refuse(obstacle,
-			      "the file system or your quota is full, so a hidden file that excludes other users "
-			      "cannot be created; free some space",
-			      NULL);
+		return refuse(obstacle, NO_SPACE, NULL);
 	if (rc == 0)
 		*ret = lock;
 	return rc;

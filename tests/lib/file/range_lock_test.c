@@ -23,6 +23,7 @@ static struct range_obstacle obstacle;
 static struct flock calls[3];
 static unsigned n_calls, failures;
 static int failure, create_error;
+static void (*before_link)(void);
 static bool server_forgets, daemon_is_silent;
 
 int fcntl(int fd, int command, ...)
@@ -58,6 +59,16 @@ int __open_2(const char *path, int flags); /* what _FORTIFY_SOURCE calls instead
 int __open_2(const char *path, int flags)
 {
 	return open(path, flags);
+}
+
+int link(const char *from, const char *to)
+{
+	void (*function)(void) = before_link;
+
+	before_link = NULL;
+	if (function)
+		function();
+	return linkat(AT_FDCWD, from, AT_FDCWD, to, 0);
 }
 
 int usleep(useconds_t us)
@@ -101,7 +112,7 @@ TestSuite(range_lock, .init = make_top, .fini = remove_top);
 
 Test(range_lock, two_services_conflict_unless_both_read)
 {
-	static const char *const kinds[] = { "ext4 a rw", "nfs s:/ rw", "nfs4 s:/ rw", "lustre s:/l rw,flock" };
+	static const char *const kinds[] = { "ext4 a rw", "nfs4 s:/ rw", "lustre s:/l rw,flock" };
 
 	for (unsigned i = 0; i < 8 * ARRAY_LEN(kinds); i++) {
 		bool holder_reads = i & 1, other_reads = i & 2;
@@ -285,27 +296,46 @@ Test(range_lock, a_holder_file_stays_for_its_service_or_until_it_is_removed)
 	cr_expect_eq(acquire(0, 2, WRITE), -EBUSY);
 }
 
+static void take_other_turn(void)
+{
+	stamp_of_turn(2, WRITE);
+}
+
+Test(range_lock, a_turn_just_before_the_holder_file_changes_the_stamp)
+{
+	mount_as("gpfs g rw");
+	uint64_t stamp = stamp_of_turn(1, WRITE);
+
+	before_link = take_other_turn;
+	cr_assert_eq(acquire(1, 1, WRITE), 0);
+	cr_expect_neq(locks[1].stamp, stamp);
+	cr_expect(release(1));
+}
+
 Test(range_lock, nodes_with_and_without_locks_exclude_each_other)
 {
-	mount_as("nfs s:/ rw");
+	mount_as("nfs4 s:/ rw");
 	cr_assert_eq(acquire(0, 1, WRITE), 0);
-	mount_as("nfs s:/ rw,nolock");
+	mount_as("nfs4 s:/ rw,nolock");
 	cr_expect_eq(acquire(1, 2, WRITE), -EHOSTDOWN);
 	cr_expect_eq(acquire(1, 2, WRITE), -EHOSTDOWN);
-	mount_as("nfs s:/ rw");
+	mount_as("nfs4 s:/ rw");
 	release(0);
 	cr_assert_eq(acquire(0, 1, WRITE), 0);
-	mount_as("nfs s:/ rw,nolock");
+	mount_as("nfs4 s:/ rw,nolock");
 	cr_expect_eq(acquire(1, 2, WRITE), -EBUSY);
 	release(0);
 	cr_expect_eq(acquire(1, 2, WRITE), 0);
-	mount_as("nfs s:/ rw");
+	mount_as("nfs4 s:/ rw");
 	cr_expect_eq(acquire(0, 1, READ), -EBUSY);
 }
 
 Test(range_lock, a_lock_daemon_that_falls_silent_is_given_up, .timeout = 60)
 {
 	mount_as("nfs s:/ rw");
+	cr_assert_eq(acquire(0, 2, READ), 0);
+	cr_expect_eq(acquire(1, 1, WRITE), -EBUSY);
+	release(0);
 	stamp_of_turn(1, WRITE);
 	daemon_is_silent = true;
 	n_calls = 0;
