@@ -16,6 +16,7 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
+#include "lib/job/cluster_kind.h"
 #include "tools/common/config_state.h"
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/capacity.h"
@@ -108,7 +109,7 @@ static bool take_sample(struct common common, const struct paxshm_space_info *in
 	paxshm_session *s;
 
 	common.space = SITE_SPACE;
-	int rc = try_session(&common, PAXSHM_LOOK, 0, &s);
+	int rc = try_session(&common, PAXSHM_LOOK | POOL_NO_DEFAULT, 0, &s); /* a pool must not pass for the site */
 
 	if (rc < 0) {
 		print_error("paxctl: %s\n", open_error_text(rc));
