@@ -107,16 +107,21 @@ bool file_exclusion_release_at_once(struct paxshm_lock_handle *l)
 	}
 	set_keys(x, 0);
 	atom_store_release(&l->depth, 0u);
-	if (!unlikely(!is_exclusive || !local_lock_free_gate(second))) {
+	if (unlikely(!is_exclusive)) {
+		uint32_t gates[] = { local_share_leave(second), local_share_leave(l) };
+
 		bias_leave(&l->bias);
-		return true;
+		for (size_t i = 0; i < ARRAY_LEN(gates); i++)
+			if (gates[i])
+				call_report_gate(s, gates[i], (struct wait_limit){ .deadline_ns = NEVER });
+	} else if (unlikely(!local_lock_free_gate(second))) {
+		l->busy = true;
+		bias_leave(&l->bias);
+		lock_put_key(second, false);
+		handle_leave(l, false);
+	} else {
+		bias_leave(&l->bias);
 	}
-	l->busy = true;
-	bias_leave(&l->bias);
-	lock_put_key(second, false);
-	if (!is_exclusive)
-		lock_put_key(l, false);
-	handle_leave(l, false);
 	return true;
 }
 
