@@ -23,7 +23,7 @@
 struct file_exclusion {
 	struct paxshm_lock_handle *second;
 	uint32_t keys; /* atomic: how many of the two are held */
-	/* The difference between the counts of the two gates. It changes when another path of this host has the lock. */
+	/* The difference between the counts of the two gates. A holder at another path of this host changes it. */
 	uint32_t lead;
 	uint64_t located, decided; /* the periods in which the second key and `need` were found */
 	enum range_need need;

@@ -44,8 +44,8 @@ int lock_acquire_within(struct paxshm_lock_handle *l, const struct paxshm_acquir
 int lock_complete(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
 		  struct paxshm_grant *grant);
 
-/* Acquires the key of a handle in which the caller is alone, and leaves the depth as it is. With PAXSHM_ASYNC it returns
- * LOCAL_WAIT_ASK instead of asking the agent. `ret_stamps` may be NULL. */
+/* Acquires the key of a handle in which the caller is alone, and leaves the depth as it is. With PAXSHM_ASYNC it
+ * returns LOCAL_WAIT_ASK instead of asking the agent. `ret_stamps` may be NULL. */
 int lock_take_key(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode, bool by_agent,
 		  struct wait_limit wait_limit, struct paxshm_who *ret_holder, uint64_t *ret_stamps);
 

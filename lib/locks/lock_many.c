@@ -5,8 +5,8 @@
  * Every caller acquires in the same order, one key at a time, so callers that hold nothing else cannot deadlock
  * (Havender 1968). Programs with different releases of the library rely on that order: it must never change.
  *
- * Two paths may have two files in opposite order. So the rest of a file's lock (file_exclusion.h) follows all keys, in the
- * order of the files' places. Callers may disagree even about those, so one that waits long there gives all back.
+ * Two paths may have two files in opposite order. So the rest of a file's lock (file_exclusion.h) follows all keys, in
+ * the order of the files' places. Callers may disagree even about those, so one that waits long there gives all back.
  */
 #include "lib/locks/agent_grant.h"
 #include "lib/locks/lock.h"

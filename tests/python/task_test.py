@@ -197,6 +197,15 @@ class Tasks(TestCase):
                 self.run_task(hold(paxshm.MultiLock(keys)))
         self.assertEqual((shell.returncode, thread.result()), (0, None))
 
+    def test_a_task_keeps_no_file_during_a_long_wait_for_another(self):
+        """Another path may have the two files in the opposite order."""
+        first, second = (paxshm.file_key(f"/no-such-directory/{self.key}.{name}") for name in "ab")
+        with paxshm.Lock(second):
+            task = self.loop.create_task(hold(paxshm.MultiLock([first, second])))
+            self.run_task(until(lambda: os.getpid() in waiters(second)))
+            self.run_task(hold(paxshm.Lock(first)))
+        self.run_task(task)
+
     def test_bad_keys_for_several_locks(self):
         self.assertRaisesRegex(ValueError, "twice", paxshm.MultiLock, ["a", b"a"])
         self.assertRaises(TypeError, paxshm.MultiLock, "ab")

@@ -52,7 +52,7 @@ static void stop(void)
 	rmdir(directory);
 }
 
-TestSuite(second_key, .init = start, .fini = stop, .timeout = 60);
+TestSuite(file_exclusion, .init = start, .fini = stop, .timeout = 60);
 TestSuite(other_service, .init = start_without_home, .fini = stop, .timeout = 60);
 
 static uint32_t use(const struct paxshm_acquire *how)
@@ -81,7 +81,7 @@ static void expect_no_event_until(const uint32_t *count, uint32_t n)
 		cr_assert_eq(paxshm_next_event(ours, &event), 0);
 }
 
-Test(second_key, another_path_excludes_every_mode_and_reports_its_death)
+Test(file_exclusion, another_path_excludes_every_mode_and_reports_its_death)
 {
 	paxshm_lock_handle *permit;
 
@@ -100,7 +100,7 @@ Test(second_key, another_path_excludes_every_mode_and_reports_its_death)
 	cr_expect_eq(use(NULL), 0);
 }
 
-Test(second_key, the_uncontended_path_takes_both_keys_and_a_list_shows_one)
+Test(file_exclusion, the_uncontended_path_takes_both_keys_and_a_list_shows_one)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);
 	uint32_t cursor = 0;
@@ -114,14 +114,14 @@ Test(second_key, the_uncontended_path_takes_both_keys_and_a_list_shows_one)
 	cr_expect(!testbed_owner(file->key) && !testbed_owner(file->second));
 }
 
-Test(second_key, a_private_job_takes_none)
+Test(file_exclusion, a_private_job_takes_none)
 {
 	ours->files.kind = SERVICE_PRIVATE;
 	testbed_hold(file->second);
 	cr_expect_eq(paxshm_lock_with(ours, file->key, &try, NULL), 0);
 }
 
-Test(second_key, an_asynchronous_acquire_waits_for_it_and_can_be_cancelled)
+Test(file_exclusion, an_asynchronous_acquire_waits_for_it_and_can_be_cancelled)
 {
 	testbed_hold(file->second);
 	cr_assert_eq(paxshm_lock_acquire(file->l, &later, NULL), -EINPROGRESS);
@@ -142,7 +142,7 @@ static void *lock_both(void *unused)
 	return unused;
 }
 
-Test(second_key, several_are_taken_in_their_own_order_after_all_first_keys)
+Test(file_exclusion, several_are_taken_in_their_own_order_after_all_first_keys)
 {
 	unsigned low = strcmp(files[0].second, files[1].second) > 0;
 	pthread_t thread;

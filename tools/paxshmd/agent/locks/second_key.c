@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * second_key: a program that locks a file acquires two keys in turn (lib/locks/file_exclusion.h). In a pool each would
- * wait for a sync of its own. So the agent tries for the second key when the first is requested, keeps it for as long as
- * the first (reuse.c), and releases both together (settle.c).
+ * wait for a sync of its own. So the agent tries for the second key when the first is requested, keeps it for as long
+ * as the first (reuse.c), and releases both together (settle.c).
  *
- * The second key arrives idle, so another host can still take it. A pair is not agent state: if it is forgotten, the two
- * keys are ordinary locks.
+ * The second key arrives idle, so another host can still take it. A pair is not agent state: if it is forgotten, the
+ * two keys are ordinary locks.
  */
 #include "lib/file/file_key.h"
 #include "tools/paxshmd/agent/internal.h"
