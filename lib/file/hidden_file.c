@@ -20,6 +20,8 @@ int hidden_file_open(const char *path, int flags, struct stat *ret)
 {
 	int fd = open(path, flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC | NO_LUSTRE_OBJECT);
 
+	if (fd < 0 && errno == EWOULDBLOCK) /* A file server on this host is recalling a delegation. */
+		return -EIO;
 	if (fd < 0)
 		return errno == ELOOP || errno == EISDIR ? -ENXIO : -errno;
 	int rc = fstat(fd, ret) < 0 ? -errno : S_ISREG(ret->st_mode) ? fd : -ENXIO;

@@ -3,8 +3,11 @@
 #define _GNU_SOURCE
 #include "lib/file/pool_file.h"
 
+#include <signal.h>
+
 #include "lib/file/place.h"
 #include "tests/lib/file/fake_mount.h"
+#include "tests/skip.h"
 
 static const struct lock_service first = { SERVICE_POOL, 1, 11, "/first" }, second = { SERVICE_POOL, 2, 22, "/second" };
 static const struct lock_service job = { SERVICE_JOB, 3, 0, "" };
@@ -75,6 +78,15 @@ Test(pool_file, a_second_service_is_refused_until_it_is_removed)
 	cr_expect_eq(decide(&second), RANGE_ON_EXISTING);
 	cr_expect_eq(decide(&first), RANGE_ON_EXISTING);
 	cr_expect(hidden_files_are("./.paxshm-locks"));
+}
+
+Test(pool_file, a_pool_file_that_cannot_be_read_now_is_not_passed)
+{
+	decide(&first);
+	signal(SIGIO, SIG_IGN);
+	if (fcntl(open(POOL_FILE, O_RDWR), F_SETLEASE, F_WRLCK) < 0)
+		SKIP_AFTER(remove_top, "/tmp has no leases");
+	cr_expect_eq(decide(&second), -EIO);
 }
 
 Test(pool_file, a_pool_that_loses_the_race_is_refused)
