@@ -135,7 +135,8 @@ Test(range_lock, other_files_and_holders_of_one_service_do_not_conflict)
 
 Test(range_lock, the_ranges_and_the_contents_never_change)
 {
-	uint64_t file = hash_bytes(0, "/a/b/f", 6), service = hash_mix(1 ^ hash_mix(9)), words[512] = { 0 };
+	const char *below = below_top("a/b/f") + strlen(top);
+	uint64_t file = hash_bytes(0, below, strlen(below)), service = hash_mix(1 ^ hash_mix(9)), words[512] = { 0 };
 	off_t own = (off_t)(file >> 40 << 39 | service >> 28 << 2), lap = (off_t)1 << 38;
 
 	cr_assert_eq(acquire(0, 1, WRITE), 0);
