@@ -6,8 +6,9 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* Returns whether the file, or else its nearest existing ancestor, is on a network file system. If `container_device`
- * is not 0, any volume other than that device counts too. It may wait for a server. */
-bool file_is_shared(const char *path, dev_t container_device);
+/* Both look at the file, or else at its nearest ancestor that exists, and may wait for a server. */
+bool file_is_on_network(const char *path);
+/* Returns whether the file is on a volume other than `container_device`, of which only a subdirectory is mounted. */
+bool file_is_in_bound_part(const char *path, dev_t container_device);
 
 #endif

@@ -134,9 +134,9 @@ static int first_history(paxshm_lock_handle *l, uint32_t mode, uint64_t own, uin
 	return rc;
 }
 
-/* Checks that all nodes of the job lock files in one cluster. With a home on each node, or with paxshmd --single, they
- * do not. */
-static int check_agreement(struct paxshm_session *job, const struct paxshm_session *second)
+/* Finds out whether all nodes of the job lock files in one cluster. With a home on each node, or with paxshmd --single,
+ * they do not. */
+static int compare_nodes(struct paxshm_session *job, struct paxshm_session *second)
 {
 	uint64_t own = atom_load_relaxed(&second->tables->agreed.history), first = 0;
 	paxshm_lock_handle *l;
@@ -150,11 +150,8 @@ static int check_agreement(struct paxshm_session *job, const struct paxshm_sessi
 	if ((rc = first_history(l, PAXSHM_PR, own, &first)) == -ENODATA)
 		rc = first_history(l, PAXSHM_EX, own, &first);
 	paxshm_lock_unref(l);
-	if (rc || first == own)
-		return rc;
-	return open_refuse(-EXDEV,
-			   "the job's nodes have not found the same pool or site's cluster; set PAXSHM_POOL to an "
-			   "absolute path that they all see");
+	second->files.nodes_differ = first != own;
+	return rc;
 }
 
 /* Makes the session known to the other threads, and to the program's poll(2). */
@@ -200,7 +197,7 @@ static int open_at(struct paxshm_session *job, const char *place)
 	identify_service(second);
 	job_tell(second, job->files.rank);
 	if (strcmp(nodes, "1") != 0 && !job->look_only)
-		rc = check_agreement(job, second);
+		rc = compare_nodes(job, second);
 	for (uint32_t i = 0; rc == 0 && i < job->files.n_adopted; i++)
 		if ((rc = paxshm_adopt(second, job->files.adopted[i])) == -ESRCH)
 			rc = 0;
@@ -233,8 +230,10 @@ static int open_second(struct paxshm_session *job, bool creates, struct wait_lim
 
 	if (rc < 0)
 		return rc == -ETIMEDOUT || rc == -ENOTCONN ? rc : explain(rc);
-	if (job_line_is(&answer, JOB_FILES_PRIVATE))
-		atom_store_relaxed(&job->files.open, (files_open *)NULL);
+	if (job_line_is(&answer, JOB_FILES_HOMELESS))
+		atom_store_relaxed(&job->files.kind, SERVICE_JOB);
+	if (job_line_is(&answer, JOB_FILES_HOMELESS) || job_line_is(&answer, JOB_FILES_PRIVATE))
+		atom_store_release(&job->files.open, (files_open *)NULL);
 	if (!job_line_is(&answer, "ready"))
 		return 0;
 	limit.deadline_ns = NEVER; /* the rest is brief */

@@ -21,6 +21,7 @@ struct settings {
 
 /* Failures are explained to open_refuse(). */
 int settings_make(struct settings *ret, int32_t nodes);
+/* With POOL_NOWHERE, the agent is that of a job with one node. */
 int settings_make_for_pool(struct settings *ret, const char *pool_directory, const char *shared_name,
 			   enum join_mode mode, bool awaits_place, bool is_default);
 

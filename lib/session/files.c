@@ -9,7 +9,7 @@
 static int enter(struct paxshm_session **at, bool creates, uint64_t until_ns, uint64_t deadline_ns)
 {
 	struct paxshm_session *s = *at, *second = atom_load_acquire(&s->files.session);
-	files_open *open = atom_load_relaxed(&s->files.open);
+	files_open *open = atom_load_acquire(&s->files.open);
 	bool interrupted = false;
 	int rc = 0;
 
@@ -82,7 +82,7 @@ int files_check_unmarked(const struct paxshm_session *s, const char *path)
 {
 	if (atom_load_relaxed(&s->files.kind) == SERVICE_JOB)
 		return files_refuse_job();
-	if (!s->files.nodes_differ && !(s->files.pool_is_local && file_is_shared(path, 0)))
+	if (!s->files.nodes_differ && !(s->files.pool_is_local && file_is_on_network(path)))
 		return 0;
 	return refuse("other machines have another ~/.paxshm or agent, and no directory above this file can record "
 		      "that; set PAXSHM_POOL to an absolute path that they all see, or to \"mine\" if no other one "
@@ -94,11 +94,12 @@ int files_check_reach(const struct paxshm_lock_handle *l)
 	const char *key = (const char *)l->key;
 	char path[PATH_MAX];
 
-	if (!l->session->files.pool_is_local || l->is_name || !key_is_of_file(key, l->key_len) ||
-	    !file_is_shared(file_key_path(key, l->key_len, path) ? path : key, l->session->files.container_device))
+	if (l->is_name || !key_is_of_file(key, l->key_len) ||
+	    !file_is_in_bound_part(file_key_path(key, l->key_len, path) ? path : key,
+				   l->session->files.container_device))
 		return 0;
-	strerror_set_files_failure("other machines or containers may share this file, but not ~/.paxshm; set "
-				   "PAXSHM_POOL to an absolute path that they all see, or to \"mine\" if no other "
-				   "one locks the file");
-	return -EHOSTDOWN;
+	return refuse("other containers may share this file, but not ~/.paxshm, and this one sees only a part of its "
+		      "file system; set "
+		      "PAXSHM_POOL to an absolute path that they all see, or to \"mine\" if no other "
+		      "one locks the file");
 }

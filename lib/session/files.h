@@ -23,7 +23,7 @@ int files_enter(struct paxshm_session **s, uint64_t until_ns, uint64_t *deadline
 /* Returns whether the key belongs to a second session. */
 static inline bool files_are_elsewhere(const struct paxshm_session *s, const void *key, size_t len)
 {
-	return atom_load_relaxed(&s->files.open) && key_is_of_file(key, len);
+	return atom_load_acquire(&s->files.open) && key_is_of_file(key, len);
 }
 
 /* Returns the session that has served the key so far. It opens none. */
@@ -67,7 +67,8 @@ int files_refuse_job(void);
  * if programs of this user would probably lock it through another service. */
 int files_check_unmarked(const struct paxshm_session *s, const char *path);
 
-/* Returns -EHOSTDOWN if other machines or containers can reach the handle's file, but not the default pool. */
+/* For a container with a default pool of its own: returns -EHOSTDOWN if the hidden files of other services may lie above
+ * what it sees of the handle's directory. */
 int files_check_reach(const struct paxshm_lock_handle *l);
 
 #endif

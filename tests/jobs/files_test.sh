@@ -101,7 +101,8 @@ test_times_out_only_in_a_full_pool() {
 	prints 'timed out: .*the pool is full'
 }
 
-# Both nodes are on this machine. The launcher gives the second another directory and another home.
+# Both nodes are on this machine. The launcher gives the second another directory and another home. No hidden file can
+# lie above /file.
 test_refuses_nodes_with_different_homes() {
 	(use_home "$PWD/other")
 	for home in "$PWD" "$PWD/other"; do exits 0 env HOME="$home" paxctl lock key true; done
@@ -113,7 +114,7 @@ test_refuses_nodes_with_different_homes() {
 	exits 69 paxctl job --hosts a,b --launcher "$PWD/launch {host}" -- sh -c 'paxctl lock /file echo first &&
 		PAXSHM_SOCKET=$(echo "$PAXSHM_JOB_TMPDIR"/b-*/agent.sock) paxctl lock /file echo second'
 	prints '^first$'
-	prints 'have not found the same pool'
+	prints 'other machines have another ~/.paxshm'
 }
 
 # /proc stands for a volume that other pods have, too.

@@ -40,8 +40,8 @@ const char *open_error_text(int rc)
 
 int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret)
 {
-	last_options =
-		session_options(common, flags | POOL_EXPLAINS_WAITS | (common->is_for_files ? POOL_FOR_FILES : 0));
+	flags |= (common->is_for_files ? POOL_FOR_FILES : 0) | (common->locks_only_files ? POOL_ONLY_FILES : 0);
+	last_options = session_options(common, flags | POOL_EXPLAINS_WAITS);
 	last_options.deadline_ns = deadline_ns;
 	return paxshm_open(ret, &last_options);
 }

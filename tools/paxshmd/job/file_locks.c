@@ -129,6 +129,8 @@ static void take_line(struct file_locks *f, const struct job_line *line)
 		announce(f, "default " JOB_FILES_MEMBER);
 	} else if (job_line_is(line, "failed") && strstr(line->words, POOL_ABSENT) == line->words) {
 		settle(f, JOB_FILES_ABSENT, "", 0);
+	} else if (job_line_is(line, "failed") && strstr(line->words, POOL_NO_HOME) == line->words) {
+		settle(f, JOB_FILES_HOMELESS, "", NEVER);
 	} else if (job_line_is(line, "failed")) {
 		fail(f, line->words);
 	} else if (job_line_is_wait(line) && !f->kind) { /* the waiting programs show it */
@@ -155,7 +157,7 @@ static void read_member(struct file_locks *f)
 		return;
 	if (!f->kind)
 		fail(f, "the agent for the default pool has ended without a message");
-	if (f->expires_ns == NEVER) /* the next request replaces it at once */
+	if (strcmp(f->kind, "ready") == 0) /* the next request replaces it at once */
 		settle(f, NULL, "", 0);
 	fd_close(&f->member_fd);
 	if (f->member > 0)

@@ -5,6 +5,7 @@
  *
  *   ready NODES SPACE [SOCKET]   at the site's agent, or at JOB_FILES_MEMBER; the job has so many nodes
  *   private                      in the job's own cluster
+ *   homeless                     there too, but with byte-range locks, because the default pool has no usable home
  *   absent                       nowhere yet, because there is no default pool. Only JOB_LOOK_SOCKET says this
  *   failed TEXT
  *
