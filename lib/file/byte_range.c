@@ -40,11 +40,32 @@ static int lock_bytes(int fd, short type, off_t start, off_t len)
 	return errno == EAGAIN || errno == EACCES ? -EBUSY : -errno;
 }
 
+static bool is_locked(int fd, short type, off_t start, off_t len)
+{
+	struct flock bytes = { .l_type = type, .l_start = start, .l_len = len };
+
+	return fcntl(fd, F_OFD_GETLK, &bytes) == 0 && bytes.l_type != F_UNLCK;
+}
+
+/* Looks for other writers, and then for readers at the last spare byte, which no writer of this service is likely to have. */
+static int test_range(int fd, off_t own)
+{
+	off_t next = own + SERVICE_BYTES;
+
+	return is_locked(fd, F_RDLCK, next, LAP_BYTES - SERVICE_BYTES) || is_locked(fd, F_WRLCK, next - 1, 1) ||
+			       is_locked(fd, F_WRLCK, next - 1 + LAP_BYTES, 1)
+		       ? -EBUSY
+		       : 0;
+}
+
 /* A frozen holder that has lost the lock keeps its byte, so its successor tries the spare ones. */
 static int lock_range(const struct byte_range *r, int fd)
 {
 	off_t own = (off_t)(r->file >> (64 - FILE_BITS)) * 2 * LAP_BYTES +
 		    (off_t)(r->service >> (64 - SERVICE_BITS)) * SERVICE_BYTES;
+
+	if (r->only_tests)
+		return test_range(fd, own);
 	int rc = lock_bytes(fd, F_RDLCK, own + SERVICE_BYTES, LAP_BYTES - SERVICE_BYTES);
 
 	if (rc || r->is_shared)

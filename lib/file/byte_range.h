@@ -14,7 +14,8 @@ struct byte_range {
 	struct mount mount;
 	uint64_t file, service; /* hashes */
 	bool is_shared;
-	void *mapping; /* NULL, or set by byte_range_lock() */
+	bool only_tests; /* it takes no lock, and fails if another service has one of either kind */
+	void *mapping;   /* NULL, or set by byte_range_lock() */
 };
 
 /* Returns 0, -EBUSY, -ENOLCK if there are no locks or their daemon does not answer, or another -errno. Whatever it

@@ -50,7 +50,7 @@ static int held_by(struct range_obstacle *obstacle, uid_t user)
 {
 	obstacle->user = user;
 	if (user != RANGE_LOCK_NO_USER)
-		snprintf(obstacle->why, sizeof(obstacle->why), "held in another pool, by user %u", (unsigned)user);
+		snprintf(obstacle->why, sizeof(obstacle->why), HELD_ELSEWHERE ", by user %u", (unsigned)user);
 	return -EBUSY;
 }
 
@@ -158,6 +158,8 @@ static int take(struct range_hold *h, int fd, bool is_of_job, struct range_obsta
 		return held_by(obstacle,
 			       is_of_other_service(h, &found.record) ? found.record.user : RANGE_LOCK_NO_USER);
 	}
+	if (h->range.only_tests)
+		return take_holder_file(h, obstacle);
 	if (rc && (rc != -ENOLCK || is_of_job)) /* Nobody would remove the holder file of a killed job. */
 		return rc;
 	if ((rc = read_records(h, fd, &found)) || (rc = announce(h, fd, has_range, &found)))
@@ -200,6 +202,7 @@ static int take_in(const struct tree *t, size_t directory, const struct range_re
 		h->range.file = hash_bytes(0, t->path + directory, strlen(t->path + directory));
 		h->range.service = hash_mix(request->service.id ^ place_in_mount(&t->mount, t->path, directory));
 		h->range.is_shared = request->is_shared;
+		h->range.only_tests = request->only_tests;
 		memcpy(h->path, path, strlen(path) + 1);
 		lock->holds = h;
 		rc = take(h, fd, request->service.kind == SERVICE_JOB, obstacle);
@@ -286,7 +289,7 @@ int range_lock_acquire(const struct range_request *request, struct range_lock *r
 	unsigned tries = 0;
 	int rc;
 
-	*obstacle = (struct range_obstacle){ .user = RANGE_LOCK_NO_USER, .why = "held in another pool" };
+	*obstacle = (struct range_obstacle){ .user = RANGE_LOCK_NO_USER, .why = HELD_ELSEWHERE };
 	do {
 		lock = (struct range_lock){ 0 };
 		if ((rc = take_all(request, &lock, obstacle)))

@@ -34,6 +34,7 @@ struct range_request {
 	struct lock_service service;
 	enum range_need need;
 	bool is_shared;
+	bool only_tests; /* with is_shared: it takes and writes nothing, and fails for any other service's holder */
 };
 
 struct range_lock {               /* zeros: nothing is held */

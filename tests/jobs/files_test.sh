@@ -117,14 +117,17 @@ test_refuses_nodes_with_different_homes() {
 	prints 'other machines have another ~/.paxshm'
 }
 
-# /proc stands for a volume that other pods have, too.
-test_refuses_other_volumes_in_a_pod() {
+# /proc stands for a volume that other pods have, too. The pod sees all of it, or only a part.
+test_refuses_a_part_of_a_volume_in_a_pod() {
+	local bound=(unshare -rm sh -c 'mount --bind /proc/sys part && exec "$@"' sh)
 	export KUBERNETES_SERVICE_HOST=pod
-	exits 0 paxctl job -- paxctl lock --file own true
-	exits 69 paxctl job -- paxctl lock /proc/file true
+	exits 0 paxctl job -- paxctl lock /proc/file true
+	prints_only ''
+	mkdir part && "${bound[@]}" true 2>/dev/null || { not_tried 'a part of a volume (no namespaces)' && return; }
+	exits 69 "${bound[@]}" paxctl job -- paxctl lock --file part/file true
 	prints 'containers may share this file'
-	exits 69 paxctl lock /proc/file true
-	exits 0 env PAXSHM_POOL=mine paxctl lock /proc/file true
+	exits 69 "${bound[@]}" paxctl lock --file part/file true
+	exits 0 "${bound[@]}" env PAXSHM_POOL=mine paxctl lock --file part/file true
 }
 
 test_refuses_a_site_whose_agent_is_down() {

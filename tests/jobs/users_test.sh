@@ -37,6 +37,11 @@ test_two_paths_exclude_each_other() {
 	hold paths as $ada paxctl lock --file ada/store/file
 	is_taken 'the other path' as $ada paxctl lock -n --file "$here/bound/file"
 	is_taken 'the other path in a job' as $ada paxctl job -- paxctl lock -n --file "$here/bound/file"
+	exits 1 as $ada paxctl lock -w 0.2 --file "$here/bound/file" -- true
+	prints 'timed out: held by pid'
+	exits 0 as $ada paxctl holder --file "$here/bound/file"
+	exits 0 as $ada paxctl why --file "$here/bound/file"
+	prints 'at another path'
 	exits 0 as $ada paxctl lock -n --file "$here/bound/other" -- true
 	let_go paths
 	exits 0 as $ada paxctl lock -w 60 --file "$here/bound/file" -- true
@@ -64,6 +69,35 @@ test_readers_of_two_users_exclude_only_writers() {
 	is_taken "the first user's writer" as $ada paxctl lock -n --file group/file
 	let_go second-reader
 	exits 0 as $ada paxctl lock -w 60 --file group/file -- true
+}
+
+# The second user has no pool at first.
+test_paxctl_names_a_holder_of_another_pool() {
+	local said="file: (timed out: )?held in another pool, by user $ada\$"
+	hold named as $ada paxctl lock --shared --file group/file
+	exits 0 as $bob paxctl holder --file group/file && prints "$said"
+	for option in -n -w0.2; do exits 1 as $bob paxctl lock $option --file group/file -- true && prints "$said"; done
+	for command in holder why; do
+		exits 0 as $bob paxctl $command --file group/file && prints "$said"
+		exits 0 as $ada paxctl $command --file group/file
+		! grep 'another pool' out || fail 'a pool takes itself for another'
+	done
+	let_go named
+	exits 1 as $bob paxctl holder --file group/file
+}
+
+test_jobs_without_a_home_lock_files() {
+	chmod -R a-w "$here/$ada" && export PAXSHM_JOB_INTERFACE=lo
+	hold homeless as $ada paxctl job -- paxctl lock --file ada/store/file
+	is_taken 'another job' as $ada paxctl job -- paxctl lock -n --file ada/store/file
+	is_taken 'a bare command' as $ada paxctl lock -n --file ada/store/file
+	exits 0 as $ada paxctl holder --file ada/store/file
+	let_go homeless
+	exits 0 as $ada paxctl once ada/store/file -- touch ada/store/file
+	exits 69 as $ada paxctl lock --file ada/store/file -- paxctl lock plain -- true
+	prints 'no usable home.* paxctl job .*PAXSHM_POOL'
+	exits 69 as $ada paxctl job -- paxctl lock --file unwritable -- true
+	prints 'PAXSHM_POOL.* --private'
 }
 
 test_second_pool_is_refused_with_a_remedy() {

@@ -81,8 +81,17 @@ test_the_default_pool_is_in_the_home_of_the_account_unless_home_has_one() {
 	refuses 66 'no value' n1 setsid -w paxctl value own
 }
 
-test_a_local_default_pool_refuses_files_of_the_network() {
-	(use_home "$work/local") && mkdir "$work/lustre"
+test_a_batch_job_with_a_local_home_locks_files_without_a_pool() {
+	(use_home "$work/node")
+	set -- HOME="$work/node" SLURM_JOB_ID=7
+	works "$@" paxctl lock --file "$work/node/file" true
+	declines 'no usable home.*only this node has' "$@" $lock
+	[ -z "$(ls "$work/node/.paxshm/mine")" ] || fail 'the pool was created'
+}
+
+# No hidden file can lie above a file in a public sticky directory.
+test_a_local_default_pool_refuses_unmarked_files_of_the_network() {
+	(use_home "$work/local") && mkdir -m 1777 "$work/lustre"
 	works HOME="$work/local" $shared ONLY_LUSTRE=1 paxctl lock "$work/file" true
 	declines 'other machines' HOME="$work/local" $shared ONLY_LUSTRE=1 paxctl lock "$work/lustre/new" true
 }

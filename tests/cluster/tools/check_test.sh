@@ -41,6 +41,8 @@ char *getcwd(char *ret, size_t size)
 {
 	char *path = ((char *(*)())dlsym(RTLD_NEXT, "getcwd"))(ret, size);
 
+	if (path && has("bound") && strstr(path, "/data/paxctl-check."))
+		memcpy(strstr(path, "/data/paxctl-check."), "/bind", 5);
 	return path && has("path") && strstr(path, "paxctl-check.") ? strcpy(path, "/export/data/paxctl-check.1") : path;
 }
 
@@ -87,6 +89,13 @@ int rename(const char *from, const char *to)
 	return REAL(rename)(from, to) && !(has("rename") && errno == ENOENT) ? -1 : 0;
 }
 
+int fcntl(int fd, int command, void *argument)
+{
+	if (command == 37 /* F_OFD_SETLK */ && (has("ranges") || has("no_ranges")))
+		return has("ranges") ? 0 : (errno = ENOLCK, -1);
+	return REAL(fcntl)(fd, command, argument);
+}
+
 int flock(int fd, int how)
 {
 	if (has("hang"))
@@ -105,6 +114,7 @@ node=$1 && shift
 export LD_PRELOAD=$work/faults.so
 [ $node = n2 ] || [ $FAULT = flock ] || [ $FAULT = absent ] || FAULT=none
 [ $FAULT != network ] || exit 1
+[ $FAULT != bound ] || set -- unshare -m sh -c 'mkdir bind && mount --bind data bind && exec "$@"' sh "$@"
 mkfifo $node.in
 exec 3<&0
 sed -u "s|^folder $PWD/n1|folder $PWD/$node|" <&3 >$node.in &
@@ -140,9 +150,9 @@ prints '^counter +ok +0 of [1-9][0-9]* updates'
 prints '^open +ok +0 of [1-9][0-9]* updates'
 ! grep -Ev "^[a-z]+ +ok " out || fail "a line is not a finding that is ok"
 ends tolerated 0
-ends network 1 network:failed "$(skipped shared speed sync modes links rename counter absent open flock)"
+ends network 1 network:failed "$(skipped shared speed sync modes links rename counter absent open ranges flock)"
 prints 'no answer from n2'
-ends shared 1 shared:failed "$(skipped speed sync modes links rename counter absent open flock)"
+ends shared 1 shared:failed "$(skipped speed sync modes links rename counter absent open ranges flock)"
 prints 'n2: cannot enter .*name a directory that all nodes share'
 for fault in speed sync; do
 	ends $fault 1 $fault:failed
@@ -153,7 +163,7 @@ done
 await compgen -G 'hang/data/*/precious'
 kill "${pid[hang]}"
 
-for fault in modes links rename counter absent open flock no_flock path; do start $fault; done
+for fault in modes links rename counter absent open ranges no_ranges flock no_flock path; do start $fault; done
 for fault in modes links rename; do
 	ends $fault 1 $fault:failed
 	prints 'this affects only pools'
@@ -167,12 +177,17 @@ prints 'n2: .*another real path.*: /export/data'
 ! grep cache out || fail 'the finding blames caches'
 ends open 0 open:warning
 prints 'stays open were lost; open and close'
+ends ranges 1 ranges:failed
+prints '2 of 2 nodes got the byte-range lock'
+ends no_ranges 0 ranges:warning
+prints 'n2: no byte-range locks'
 ends flock 0 flock:warning
 prints '2 of 2 nodes got the same flock at once; use paxshm'
 ends no_flock 0 flock:warning
 prints 'n2: cannot flock'
 
-for fault in lost INT TERM; do start $fault; done
+can_bind=$(unshare -m echo bound 2>/dev/null) || not_tried 'a directory at two mount points (not root)'
+for fault in lost INT TERM $can_bind; do start "$fault"; done
 for signal in INT TERM; do
 	await compgen -G "$signal/data/*/probe.race.*.*"
 	kill -$signal "${pid[$signal]}"
@@ -181,6 +196,7 @@ ends INT 130
 ends TERM 143
 ends lost 1 network:failed flock:skipped
 prints 'lost contact with n2'
+[ -z "$can_bind" ] || ends bound 2 "$(skipped counter absent open)"
 
 test_case='a file of somebody else'
 wait "${pid[hang]}" 2>/dev/null
@@ -197,13 +213,6 @@ else
 	exits 2 paxctl check -- -alone
 fi
 prints 'needs a job with two or more nodes'
-
-test_case='another real path on the login node'
-ln -s ./-alone submitted
-exits 2 env SLURM_SUBMIT_DIR="$PWD/submitted" paxctl check .
-prints "the real path of $PWD/submitted is .*/-alone on this node"
-exits 2 env SLURM_SUBMIT_DIR="$(pwd -P)" paxctl check .
-! grep 'real path' out || fail 'a warning for the same path'
 
 test_case='a path that is not UTF-8'
 mkdir $'m\xfcller'

@@ -7,14 +7,16 @@
 #include "lib/base/print.h"
 #include "lib/base/small_file.h"
 #include "lib/file/path.h"
+#include "lib/file/place.h"
 #include "tools/paxctl/common/paxctl.h"
 
 /* The checks run in this order. flock comes last, because it hangs if its server is unreachable. */
-enum check { NETWORK, SHARED, SPEED, SYNC, MODES, LINKS, RENAME, COUNTER, ABSENT, OPEN, FLOCK, CHECKS };
+enum check { NETWORK, SHARED, SPEED, SYNC, MODES, LINKS, RENAME, COUNTER, ABSENT, OPEN, RANGES, FLOCK, CHECKS };
 enum verdict { VERDICT_SKIPPED, VERDICT_OK, VERDICT_FAILED, VERDICT_WARNING };
 
 struct probe_answer {
 	unsigned wins, highest; /* successful calls; highest number written (SPEED: the time of fsync in ms) */
+	uint64_t place;         /* with an error of COUNTER: of the directory, if that has another real path; else 0 */
 	char error[160];
 };
 

@@ -3,7 +3,6 @@
 #include <signal.h>
 #include <sys/socket.h>
 
-#include "lib/job/scheduler.h"
 #include "tools/paxctl/check/check.h"
 
 #define NODES_MAX 8u /* at most so many nodes run a probe; more would only add time and files */
@@ -55,8 +54,10 @@ static bool ask(struct findings *f, enum check check, struct probe_answer *sum)
 			RECORD(NETWORK, false, "lost contact with %s", hosts[i].name);
 			_exit(0);
 		}
-		if (*a.error && !*sum->error)
+		if (*a.error && !*sum->error) {
 			print_into(sum->error, sizeof(sum->error), "%s: %.159s", hosts[i].name, a.error);
+			sum->place = a.place;
+		}
 		sum->wins += a.wins;
 		sum->highest = MAX(sum->highest, a.highest);
 	}
@@ -84,6 +85,9 @@ static void judge(struct findings *f, enum check c, unsigned wins, unsigned high
 		RECORD(c, wins == 1, "%u of %d nodes found a name absent under its lock, and created it", wins, nodes);
 		break;
 	case OPEN: RECORD(c, !extra, "%u of %u updates of a file that stays open were lost", extra, wins); break;
+	case RANGES:
+		RECORD(c, wins == 1, "%u of %d nodes got the byte-range lock that keeps pools apart", wins, nodes);
+		break;
 	default:
 		RECORD(c, wins == 1,
 		       wins == 1 ? "only %u of %d nodes got the flock" : "%u of %d nodes got the same flock at once",
@@ -106,25 +110,18 @@ static bool run_check(struct findings *f, enum check check)
 	uint64_t until_ns = paxshm_deadline_ms(COUNTER_MS);
 	struct probe_answer sum = { 0 };
 
-	if (check == ABSENT) /* All nodes look for the name before any of them creates it. */
+	if (check == ABSENT || check == RANGES) /* These have two steps: see probe.c. */
 		ask(f, check, &sum);
 	while (ask(f, check, &sum) && needs_another_round(check, sum.wins, until_ns))
 		;
 	if (!*sum.error)
 		judge(f, check, sum.wins, sum.highest);
+	else if (check == RANGES)
+		f->verdicts[check] = VERDICT_WARNING;
+	else if (sum.place && sum.place == place_of_file(f->scratch))
+		skip(f, check,
+		     "the nodes mount the directory at two paths, which share their locks, but this check needs one");
 	return !*sum.error;
-}
-
-/* The login node is not a node of the job. But Slurm tells the real path that the submit directory has there. */
-static void warn_of_submit_path(void)
-{
-	const char *there = slurm_variable("SLURM_SUBMIT_DIR");
-	char here[PATH_MAX];
-
-	if (there && realpath(there, here) && strcmp(here, there) != 0)
-		print_error("paxctl: warning: the real path of %s is %s on this node, so the login node's locks of its "
-			    "files do not exclude those of jobs; see \"Their keys differ\" in troubleshooting.md\n",
-			    there, here);
 }
 
 int findings_collect(struct findings *f)
@@ -147,7 +144,7 @@ int findings_collect(struct findings *f)
 	close(creat("probe.counter", 0600));
 	close(creat("probe.open", 0600));
 	close(creat("probe.race.0", 0600));
-	warn_of_submit_path();
+	close(creat("probe.ranges", 0600));
 	skip(f, SHARED, "");
 	for (uint32_t cursor = 0; paxshm_next_host(s, &cursor, &host) == 1; all_nodes++) {
 		rdma_links += !!(MAX(paxshm_link(s, host.id), 0) & PAXSHM_LINK_RDMA);

@@ -5,6 +5,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 
+#include "lib/file/byte_range.h"
 #include "tools/paxctl/check/check.h"
 
 #define PROBE_MS 2000u /* time limit of each loop; a pool's next voter waits as long before it reads the journal */
@@ -160,15 +161,43 @@ static void probe_absent(paxshm_session *s)
 	has_looked = true;
 }
 
-/* The key of a file is its real path, and `scratch` is the real path on the first node. */
+/* `scratch` is the real path on the first node. The check's cluster is private, so it has no second keys. */
 static void probe_counter(paxshm_session *s, const char *scratch)
 {
 	char here[PATH_MAX];
 
-	if (getcwd(here, sizeof(here)) && strcmp(here, scratch) != 0)
-		FAIL("the directory has another real path here, so its files have other keys: %s", dirname(here));
-	else
+	if (getcwd(here, sizeof(here)) && strcmp(here, scratch) != 0) {
+		answer.place = place_of_file(here);
+		FAIL("the directory has another real path and another source here, so its files have other locks: %s",
+		     dirname(here));
+	} else {
 		under_lock(s, "probe.counter", update_and_close);
+	}
+}
+
+/* Each node stands for a lock service, and keeps what it gets. Two that try at once could both fail, so the first
+ * request is for the first node only, and the second for the others. */
+static void probe_ranges(unsigned node)
+{
+	static struct byte_range range;
+	static unsigned requests;
+	char path[PATH_MAX];
+
+	if ((requests++ == 0) != (node == 0) || path_resolve("probe.ranges", path) < 0)
+		return;
+	int fd = open(path, O_RDWR);
+
+	if (!works("open", fd))
+		return;
+	range = (struct byte_range){ .mount = place_find_mount(path), .service = hash_mix(node + 1) };
+	int rc = byte_range_lock(&range, fd);
+
+	close(fd);
+	answer.wins = rc == 0;
+	if (rc && rc != -EBUSY)
+		FAIL("%s", rc == -ENOLCK ? "no byte-range locks that reach other nodes, so pools use holder files, and "
+					   "jobs need a home"
+					 : strerror(-rc));
 }
 
 /* Tries to flock() the file. A node that gets the lock keeps it until the probe exits, so only one node should
@@ -201,6 +230,7 @@ int probe_serve(char *scratch)
 		case COUNTER: probe_counter(s, scratch); break;
 		case ABSENT: probe_absent(s); break;
 		case OPEN: under_lock(s, "probe.open", update_open_file); break;
+		case RANGES: probe_ranges(request[1]); break;
 		case FLOCK: probe_flock(); break;
 		}
 		print_verbatim(stdout, &answer, sizeof(answer));

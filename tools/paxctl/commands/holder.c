@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "lib/base/print.h"
+#include "lib/session/other_holder.h"
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
@@ -49,7 +50,7 @@ static void print_holder(const struct paxshm_who *who)
 
 /* `name` is NULL if no program runs under a name with the same key. */
 static int print_json(const char *key, const struct paxshm_who *who, const struct paxshm_job *job,
-		      const struct paxshm_name_info *name, const struct semaphore *semaphore)
+		      const struct paxshm_name_info *name, const struct semaphore *semaphore, const char *elsewhere)
 {
 	json_t *answer = json_object();
 
@@ -58,6 +59,7 @@ static int print_json(const char *key, const struct paxshm_who *who, const struc
 	json_object_set_new(answer, "name", name ? name_json(name) : json_null());
 	json_object_set_new(answer, "limit", limit_json(semaphore->lock.limit));
 	json_object_set_new(answer, "permits", semaphore->lock.limit ? people_json(&semaphore->holders) : json_null());
+	json_object_set_new(answer, "other_pool", *elsewhere ? json_text(elsewhere, strlen(elsewhere)) : json_null());
 	return json_print(answer);
 }
 
@@ -78,17 +80,20 @@ int command_holder(int argc, char **argv, struct common *common)
 	};
 	struct paxshm_who who = PAXSHM_INIT(who);
 	struct paxshm_name_info name = PAXSHM_INIT(name);
-	char text[ESCAPED_MAX], space[IN_SPACE_TEXT] = "";
+	char text[ESCAPED_MAX], space[IN_SPACE_TEXT] = "", second_key[PLACE_KEY_LEN + 1],
+				elsewhere[HIDDEN_WHY_BYTES] = "";
 
 	command_parse(&argp, argc, argv, common);
 	escape_key(common->key, strlen(common->key), text);
 	common->without_pool = &(const int){ EXIT_CONFLICT };
 	paxshm_session *s = open_caught_up(common);
-	int rc = paxshm_holder(s, common->key, strlen(common->key), common->more ? PAXSHM_LINEARIZABLE : 0, &who);
-	int status = rc == -ESRCH ? EXIT_CONFLICT : rc < 0 ? fail_for_room(s, text, rc) : 0;
+	const char *key = other_holder_key(s, common->key, second_key);
+	bool is_elsewhere = other_holder_find(s, common->key, elsewhere);
+	int rc = paxshm_holder(s, key, strlen(key), common->more ? PAXSHM_LINEARIZABLE : 0, &who);
+	int status = rc == -ESRCH ? (is_elsewhere ? 0 : EXIT_CONFLICT) : rc < 0 ? fail_for_room(s, text, rc) : 0;
 	bool is_name = name_look(s, common->key, &name) == 0 && name.who.pid;
 	struct paxshm_job job = rc == 0 && common->json ? job_find(s, &who, NULL, 0) : NO_JOB;
-	struct semaphore semaphore = find_semaphore(s, common->key);
+	struct semaphore semaphore = find_semaphore(s, key);
 
 	if (rc == -ESRCH)
 		hint_at_file(s, common);
@@ -98,8 +103,10 @@ int command_holder(int argc, char **argv, struct common *common)
 		note_silence(s, &who);
 	paxshm_close(s);
 	if (common->json && (rc == 0 || rc == -ESRCH)) {
-		if (print_json(common->key, rc < 0 ? NULL : &who, &job, is_name ? &name : NULL, &semaphore))
+		if (print_json(common->key, rc < 0 ? NULL : &who, &job, is_name ? &name : NULL, &semaphore, elsewhere))
 			status = EXIT_OS;
+	} else if (is_elsewhere) { /* A holder in this service would only share the lock, or wait for it. */
+		print("%s: %s\n", text, elsewhere);
 	} else if (rc == -ESRCH) {
 		print_error("paxctl: %s: the lock has no holder%s%s\n", text, space,
 			    is_name ? "; a program runs under this name: paxctl lookup" : "");

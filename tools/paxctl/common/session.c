@@ -12,6 +12,8 @@
 #include "lib/job/cluster_kind.h"
 #include "lib/job/job_names.h"
 #include "lib/job/pool_directory.h"
+#include "lib/session/other_holder.h"
+#include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 
 #define OBSTACLE_MS 500u /* how long no_quorum_text() waits for the agent */
@@ -109,6 +111,16 @@ bool deadline_has_passed(uint64_t deadline_ns)
 	return deadline_ns && paxshm_deadline_ms(0) >= deadline_ns;
 }
 
+bool show_other_holder(paxshm_session *s, const char *key)
+{
+	char holder[HIDDEN_WHY_BYTES], text[ESCAPED_MAX];
+	bool is_held = other_holder_find(s, key, holder);
+
+	if (is_held)
+		print("%s: %s\n", escape_key(key, strlen(key), text), holder);
+	return is_held;
+}
+
 static paxshm_session *open_or_end(const struct common *common, uint32_t flags, uint64_t deadline_ns, bool aborts)
 {
 	paxshm_session *s;
@@ -117,7 +129,10 @@ static paxshm_session *open_or_end(const struct common *common, uint32_t flags, 
 	if (rc == 0)
 		return s;
 	bool is_late = rc == -ETIMEDOUT || (rc == PAXSHM_NO_QUORUM && deadline_has_passed(deadline_ns));
+	bool lacks_pool = strcmp(paxshm_open_reason(), POOL_NOT_YET) == 0 || strstr(paxshm_open_reason(), POOL_NO_HOME);
 
+	if (common->without_pool && !common->json && lacks_pool && common->key && show_other_holder(NULL, common->key))
+		exit(0);
 	print_error("paxctl: %s%s\n", is_late ? "timed out: " : "", open_error_text(rc));
 	if (rc == PAXSHM_NO_QUORUM && aborts && !is_late)
 		abort();
