@@ -2,6 +2,7 @@
 #include "lib/session/files.h"
 
 #include "lib/file/file_reach.h"
+#include "lib/file/service_id.h"
 #include "lib/session/absent.h"
 #include "lib/strerror.h"
 #include "shm/table/table.h"
@@ -41,9 +42,10 @@ int files_check_key(struct paxshm_session **s, const void *key, size_t len)
 }
 
 /* Two sites may have one name, but not the same first host. */
-static uint64_t place_of_site(const struct paxshm_session *s, uint64_t space)
+static uint64_t place_of_site(const struct paxshm_session *s)
 {
 	const struct tables *t = s->tables;
+	uint64_t space = service_id(t->cluster, t->space, 0);
 	uint32_t host = 1;
 
 	while (host < t->self && !*tables_host(t, host)->name)
@@ -56,12 +58,11 @@ static uint64_t place_of_site(const struct paxshm_session *s, uint64_t space)
 struct lock_service files_service(const struct paxshm_session *s)
 {
 	const struct tables *t = s->tables;
-	uint64_t space = hash_bytes(t->cluster_id, t->space, strlen(t->space));
 	enum lock_service_kind kind = atom_load_relaxed(&s->files.kind);
 
 	return (struct lock_service){ .kind = kind,
-				      .id = hash_mix(space ^ atom_load_relaxed(&t->agreed.history)),
-				      .place = kind == SERVICE_SITE ? place_of_site(s, space) : s->files.place,
+				      .id = service_id(t->cluster, t->space, atom_load_relaxed(&t->agreed.history)),
+				      .place = kind == SERVICE_SITE ? place_of_site(s) : s->files.place,
 				      .directory = s->files.directory };
 }
 
@@ -93,11 +94,19 @@ int files_check_reach(const struct paxshm_lock_handle *l)
 {
 	const char *key = (const char *)l->key;
 	char path[PATH_MAX];
+	uint64_t device = l->session->files.container_device;
 
-	if (l->is_name || !key_is_of_file(key, l->key_len) ||
-	    !file_is_in_bound_part(file_key_path(key, l->key_len, path) ? path : key,
-				   l->session->files.container_device))
+	if (l->is_name || !key_is_of_file(key, l->key_len) || key_is_of_place(key, l->key_len))
 		return 0;
+	bool has_path = file_key_path(key, l->key_len, path);
+
+	/* A key that paxshm_file_key() has not made gets no hidden files. */
+	if (!has_path && atom_load_relaxed(&l->session->files.kind) == SERVICE_JOB)
+		return refuse("there is no shared, writable home for ~/.paxshm, so a key that begins with a slash must "
+			      "come from --file or paxshm_file_key(); or set PAXSHM_POOL to an absolute path that all "
+			      "nodes see, or use paxctl job --private");
+	if (!device || !file_is_in_bound_part(has_path ? path : key, device))
+		return has_path ? 0 : files_check_unmarked(l->session, key);
 	return refuse("other containers may share this file, but not ~/.paxshm, and this one sees only a part of its "
 		      "file system; set "
 		      "PAXSHM_POOL to an absolute path that they all see, or to \"mine\" if no other "

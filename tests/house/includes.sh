@@ -48,7 +48,6 @@ may() {
 	case $1 in lib/paxshm.h) return 1 ;; esac
 	case $2 in lib/base/* | lib/process/*) return 0 ;; esac
 	case $1 in tools/* | bench/*) case $2 in lib/convention/* | lib/file/* | lib/job/* | tools/common/*) return 0 ;; esac ;; esac
-	case $1:$2 in tools/paxctl/*:lib/session/other_holder.h) return 0 ;; esac # it needs the id of the session's lock service
 	case $1 in
 	lib/convention/program_end.h) case $2 in lib/paxshm.h) return 0 ;; esac ;;
 	lib/base/version.h) case $2 in lib/paxshm.h) return 0 ;; esac ;;

@@ -96,6 +96,7 @@ test_jobs_without_a_home_lock_files() {
 	exits 0 as $ada paxctl once ada/store/file -- touch ada/store/file
 	exits 69 as $ada paxctl lock --file ada/store/file -- paxctl lock plain -- true
 	prints 'no usable home.* paxctl job .*PAXSHM_POOL'
+	exits 69 as $ada paxctl job -- paxctl lock /no/file -- true
 	exits 69 as $ada paxctl job -- paxctl lock --file unwritable -- true
 	prints 'PAXSHM_POOL.* --private'
 }

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "lib/base/print.h"
-#include "lib/session/other_holder.h"
+#include "tools/paxctl/common/other_holder.h"
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"

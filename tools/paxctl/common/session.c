@@ -12,7 +12,7 @@
 #include "lib/job/cluster_kind.h"
 #include "lib/job/job_names.h"
 #include "lib/job/pool_directory.h"
-#include "lib/session/other_holder.h"
+#include "tools/paxctl/common/other_holder.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 

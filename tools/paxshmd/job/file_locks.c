@@ -110,7 +110,7 @@ static void start_member(struct file_locks *f)
 	s.timeout_s = job_settings_timeout_s(&s);
 	s.nodes = 1;
 	s.locks = s.voters = 0; /* these describe the job's own cluster */
-	*s.files = '\0';
+	*s.files = *s.shared = '\0';
 	job_settings_format(&s, lines, sizeof(lines));
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
 		return fail(f, advice_strerror(errno));

@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * other_holder: finds the holders of a file that its key does not show. Neither call takes a lock.
- *
- * Used by: paxctl.
  */
-#ifndef PAXSHM_LIB_SESSION_OTHER_HOLDER_H
-#define PAXSHM_LIB_SESSION_OTHER_HOLDER_H
+#ifndef PAXSHM_TOOLS_PAXCTL_COMMON_OTHER_HOLDER_H
+#define PAXSHM_TOOLS_PAXCTL_COMMON_OTHER_HOLDER_H
 
 #include "lib/file/file_key.h"
 #include "lib/file/hidden_file.h"

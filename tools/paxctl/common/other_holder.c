@@ -1,9 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "lib/session/other_holder.h"
+#include "tools/paxctl/common/other_holder.h"
+
+#include <errno.h>
+#include <stdio.h>
 
 #include "lib/file/place.h"
 #include "lib/file/range_lock.h"
-#include "lib/session/files.h"
+#include "lib/file/service_id.h"
+
+/* The library remembers the paths of long keys only for itself, so file_key() of paxctl does that too. */
+static bool path_of(const char *key, char ret[PATH_MAX])
+{
+	return file_key_path(key, strlen(key), ret) || (*key == '/' && snprintf(ret, PATH_MAX, "%s", key) > 0);
+}
 
 static bool is_held(paxshm_session *s, const char *key)
 {
@@ -16,7 +25,7 @@ const char *other_holder_key(paxshm_session *s, const char *key, char room[PLACE
 {
 	char path[PATH_MAX];
 
-	if (!file_key_path(key, strlen(key), path) || is_held(s, key))
+	if (!path_of(key, path) || is_held(s, key))
 		return key;
 	file_key_of_place(place_of_file(path), (uint8_t *)room);
 	room[PLACE_KEY_LEN] = '\0';
@@ -31,11 +40,11 @@ bool other_holder_find(paxshm_session *s, const char *key, char ret[HIDDEN_WHY_B
 	};
 	struct range_lock nothing = { 0 };
 	struct range_obstacle obstacle;
-	bool is_private = s && !files_are_shared(s) && !files_are_elsewhere(s, key, strlen(key));
+	struct paxshm_status status = PAXSHM_INIT(status);
 
-	if (is_private || !file_key_path(key, strlen(key), path))
+	if (!path_of(key, path) || (s && paxshm_status(s, 0, &status) < 0))
 		return false;
-	request.service.id = s ? files_service(files_peek(s, key, strlen(key))).id : 0;
+	request.service.id = service_id(status.cluster, status.space, status.history);
 	int rc = range_lock_acquire(&request, &nothing, &obstacle);
 
 	(void)range_lock_release(&nothing, true);
