@@ -47,7 +47,7 @@ static bool is_locked(int fd, short type, off_t start, off_t len)
 	return fcntl(fd, F_OFD_GETLK, &bytes) == 0 && bytes.l_type != F_UNLCK;
 }
 
-/* Looks for other writers, and then for readers at the last spare byte, which no writer of this service is likely to have. */
+/* Looks for other writers, and then for readers at the last spare byte, which this service's writer rarely has. */
 static int test_range(int fd, off_t own)
 {
 	off_t next = own + SERVICE_BYTES;

@@ -63,12 +63,12 @@ struct lock_service files_service(const struct paxshm_session *s);
 /* Explains that a job without a home cannot take a byte-range lock that other nodes see. Returns -EHOSTDOWN. */
 int files_refuse_job(void);
 
-/* Checks a file that no hidden file can protect, because it has no top directory. Returns -EHOSTDOWN with an explanation
- * if programs of this user would probably lock it through another service. */
+/* Checks a file that no hidden file can protect, because it has no top directory. Returns -EHOSTDOWN with an
+ * explanation if programs of this user would probably lock it through another service. */
 int files_check_unmarked(const struct paxshm_session *s, const char *path);
 
-/* For a container with a default pool of its own: returns -EHOSTDOWN if the hidden files of other services may lie above
- * what it sees of the handle's directory. */
+/* Checks a handle before its first acquire, as files_check_unmarked() does, if its key has no path. It also refuses a
+ * container with its own default pool, if the hidden files of other services may lie above what that sees. */
 int files_check_reach(const struct paxshm_lock_handle *l);
 
 #endif

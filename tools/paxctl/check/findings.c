@@ -85,9 +85,7 @@ static void judge(struct findings *f, enum check c, unsigned wins, unsigned high
 		RECORD(c, wins == 1, "%u of %d nodes found a name absent under its lock, and created it", wins, nodes);
 		break;
 	case OPEN: RECORD(c, !extra, "%u of %u updates of a file that stays open were lost", extra, wins); break;
-	case RANGES:
-		RECORD(c, wins == 1, "%u of %d nodes got the byte-range lock that keeps pools apart", wins, nodes);
-		break;
+	case RANGES: RECORD(c, wins == 1, "%u of %d nodes got the byte-range lock", wins, nodes); break;
 	default:
 		RECORD(c, wins == 1,
 		       wins == 1 ? "only %u of %d nodes got the flock" : "%u of %d nodes got the same flock at once",

@@ -185,7 +185,7 @@ static void probe_ranges(unsigned node)
 
 	if ((requests++ == 0) != (node == 0) || path_resolve("probe.ranges", path) < 0)
 		return;
-	int fd = open(path, O_RDWR);
+	int fd = open("probe.ranges", O_RDWR);
 
 	if (!works("open", fd))
 		return;
