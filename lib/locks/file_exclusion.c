@@ -6,6 +6,7 @@
 #include "lib/file/pool_file.h"
 #include "lib/job/batch_job.h"
 #include "lib/locks/lock.h"
+#include "lib/locks/lock_key.h"
 #include "lib/session/files.h"
 #include "lib/session/lease.h"
 #include "lib/strerror.h"

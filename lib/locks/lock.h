@@ -44,14 +44,6 @@ int lock_acquire_within(struct paxshm_lock_handle *l, const struct paxshm_acquir
 int lock_complete(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
 		  struct paxshm_grant *grant);
 
-/* Acquires the key of a handle in which the caller is alone, and leaves the depth as it is. With PAXSHM_ASYNC it
- * returns LOCAL_WAIT_ASK instead of asking the agent. `ret_stamps` may be NULL. */
-int lock_take_key(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, uint32_t mode, bool by_agent,
-		  struct wait_limit wait_limit, struct paxshm_who *ret_holder, uint64_t *ret_stamps);
-
-/* Releases such a key. With `is_undone`, it keeps PAXSHM_OWNER_DIED for the next holder. */
-void lock_put_key(struct paxshm_lock_handle *l, bool is_undone);
-
 /* Follows an acquire with POOL_OUTWAITS_MISSING that has failed with `rc`. After a wait for missing holders, it returns
  * 0, and *how and *wait_limit describe one more try. Otherwise it returns the result of the acquire. */
 int lock_outwait_missing(struct paxshm_lock_handle *l, int rc, struct paxshm_acquire *how,

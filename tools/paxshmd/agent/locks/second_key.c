@@ -30,20 +30,17 @@ static bool is_free(const struct agent *a, const struct ring_request *r)
 	       (!v.waiting && (v.mode == LOCK_MODE_PR ? r->mode == LOCK_MODE_PR : v.host == a->config.self));
 }
 
-void second_key_fetch(struct agent *a, const struct ring_request *r)
+uint32_t second_key_to_fetch(struct agent *a, const struct ring_request *r)
 {
 	uint8_t key[PLACE_KEY_LEN];
 
 	if (!names_second_key(r, key) || snapshot_installing(a) || !commands_room(a) || a->quorum.none ||
 	    capacity_short(a, a->tables) || capacity_host_locks_short(a) || !is_free(a, r))
-		return;
+		return 0;
 	uint32_t i = host_lock_find(a, false, key, sizeof(key)) ?: host_lock_new(a, false, key, sizeof(key));
 	const struct host_lock *l = i ? host_lock_of(a, i) : NULL;
 
-	if (!l || l->state != HOST_LOCK_NONE || l->head || l->limit)
-		return;
-	(void)settle_acquire(a, i, &(struct command){ .kind = COMMAND_ACQUIRE, .mode = r->mode });
-	settle_or_queue(a, i);
+	return l && l->state == HOST_LOCK_NONE && !l->head && !l->limit ? i : 0;
 }
 
 void second_key_pair(struct agent *a, uint32_t i, const struct ring_request *r)
@@ -57,30 +54,4 @@ void second_key_pair(struct agent *a, uint32_t i, const struct ring_request *r)
 		return;
 	a->partners[i] = (uint32_t)other;
 	a->partners[other] = i;
-}
-
-static bool is_second(const struct host_lock *l)
-{
-	return !l->name && key_is_of_place(l->key, l->key_len);
-}
-
-static uint32_t partner_of(const struct agent *a, uint32_t i)
-{
-	uint32_t other = a->partners[i];
-
-	return other && a->partners[other] == i && a->state.locks[other].key_len ? other : 0;
-}
-
-const struct host_lock *second_key_first(const struct agent *a, const struct host_lock *l)
-{
-	uint32_t first = is_second(l) ? partner_of(a, (uint32_t)(l - a->state.locks)) : 0;
-
-	return first ? &a->state.locks[first] : NULL;
-}
-
-uint32_t second_key_of(const struct agent *a, uint32_t first)
-{
-	uint32_t i = partner_of(a, first);
-
-	return i && is_second(&a->state.locks[i]) ? i : 0;
 }
