@@ -88,15 +88,15 @@ class DefaultPool(OwnCluster):
 
     def test_threads_tasks_and_ctrl_c_work_while_a_node_joins_and_the_timeout_begins_afterwards(self):
         self.program().run("use(lock)")
-        voter = agents_below(self.home) + agents_below(self.home, b"pool-owner")
         calls = [f"threading.Thread(target=tick).start(); use(paxshm.{block.format(2)})" for block in BLOCKS]
         calls += [f"beside_ticks(use_in_task(paxshm.{block.format(2)}))" for block in BLOCKS[:3]]
         calls += ["threading.Thread(target=tick).start(); use(paxshm.Lock(key))"]
         job = self.program(JOB)
         inside = job.run("dict(os.environ)")
         peers = [self.peer(environment=inside) for _ in calls]
-        for pid in voter:
-            os.kill(pid, signal.SIGSTOP)
+        # The job's paxshmd starts the pool's member, so no join can end while it is stopped.
+        of_job = int(subprocess.check_output(["pgrep", "-x", "-P", str(job.process.pid), "paxshmd"]))
+        os.kill(of_job, signal.SIGSTOP)
         try:
             for number, (peer, call) in enumerate(zip(peers, calls)):
                 peer.start(f"{SETUP}\nkey += '{number}'\n{call.replace('#plain', f'#{number}')}")
@@ -104,8 +104,7 @@ class DefaultPool(OwnCluster):
             os.kill(peers[-1].pid, signal.SIGINT)
             self.assertRaises(KeyboardInterrupt, peers.pop().result)
         finally:
-            for pid in voter:
-                os.kill(pid, signal.SIGCONT)
+            os.kill(of_job, signal.SIGCONT)
         for peer, call in zip(peers, calls):
             with self.subTest(call):
                 peer.result()
