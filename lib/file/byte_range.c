@@ -6,6 +6,9 @@
  * each other service once. An exclusive holder then write-locks one byte of its own service in each lap. There must be
  * only one read lock, and it must come first: the servers of Lustre 2.15 can keep a later one for good (LU-17871).
  * F_GETLK would save a call, but does not report other clients' read locks over NFS 3.
+ *
+ * The holders of permits are writers that must not conflict with each other. So they leave a larger block out of their
+ * range, in which each permit has bytes of its own.
  */
 #define _GNU_SOURCE
 #include "lib/file/byte_range.h"
@@ -47,13 +50,22 @@ static bool is_locked(int fd, short type, off_t start, off_t len)
 	return fcntl(fd, F_OFD_GETLK, &bytes) == 0 && bytes.l_type != F_UNLCK;
 }
 
+static off_t block_bytes(unsigned permits)
+{
+	off_t bytes = SERVICE_BYTES;
+
+	while (bytes < permits * SERVICE_BYTES)
+		bytes *= 2;
+	return bytes;
+}
+
 /* Looks for other writers, and then for readers at the last spare byte, which this service's writer rarely has. */
 static int test_range(int fd, off_t own)
 {
-	off_t next = own + SERVICE_BYTES;
+	off_t next = own + SERVICE_BYTES, block = block_bytes(RANGE_PERMITS_MAX);
 
-	return is_locked(fd, F_RDLCK, next, LAP_BYTES - SERVICE_BYTES) || is_locked(fd, F_WRLCK, next - 1, 1) ||
-			       is_locked(fd, F_WRLCK, next - 1 + LAP_BYTES, 1)
+	return is_locked(fd, F_RDLCK, own - own % block + block, LAP_BYTES - block) ||
+			       is_locked(fd, F_WRLCK, next - 1, 1) || is_locked(fd, F_WRLCK, next - 1 + LAP_BYTES, 1)
 		       ? -EBUSY
 		       : 0;
 }
@@ -66,10 +78,12 @@ static int lock_range(const struct byte_range *r, int fd)
 
 	if (r->only_tests)
 		return test_range(fd, own);
-	int rc = lock_bytes(fd, F_RDLCK, own + SERVICE_BYTES, LAP_BYTES - SERVICE_BYTES);
+	off_t block = block_bytes(r->permits);
+	int rc = lock_bytes(fd, F_RDLCK, own - own % block + block, LAP_BYTES - block);
 
 	if (rc || r->is_shared)
 		return rc;
+	own ^= r->permit * SERVICE_BYTES;
 	for (off_t byte = own; byte < own + SERVICE_BYTES; byte++)
 		if ((rc = lock_bytes(fd, F_WRLCK, byte, 1)) != -EBUSY)
 			return rc ? rc : lock_bytes(fd, F_WRLCK, byte + LAP_BYTES, 1);

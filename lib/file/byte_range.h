@@ -10,9 +10,12 @@
 
 #include "lib/file/place.h"
 
+#define RANGE_PERMITS_MAX 1023u
+
 struct byte_range {
 	struct mount mount;
-	uint64_t file, service; /* hashes */
+	uint64_t file, service;   /* hashes */
+	unsigned permits, permit; /* as in struct range_request */
 	bool is_shared;
 	bool only_tests; /* it takes no lock, and fails if another service has one of either kind */
 	void *mapping;   /* NULL, or set by byte_range_lock() */

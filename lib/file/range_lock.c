@@ -202,6 +202,8 @@ static int take_in(const struct tree *t, size_t directory, const struct range_re
 		h->range.file = hash_bytes(0, t->path + directory, strlen(t->path + directory));
 		h->range.service = hash_mix(request->service.id ^ place_in_mount(&t->mount, t->path, directory));
 		h->range.is_shared = request->is_shared;
+		h->range.permits = request->permits;
+		h->range.permit = request->permit;
 		h->range.only_tests = request->only_tests;
 		memcpy(h->path, path, strlen(path) + 1);
 		lock->holds = h;

@@ -35,6 +35,7 @@ struct range_request {
 	enum range_need need;
 	bool is_shared;
 	bool only_tests; /* with is_shared: it takes and writes nothing, and fails for any other service's holder */
+	unsigned permits, permit; /* a semaphore's limit, and the number of this holder's permit; otherwise 0 */
 };
 
 struct range_lock {               /* zeros: nothing is held */

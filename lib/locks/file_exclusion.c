@@ -2,6 +2,7 @@
 #include "lib/locks/file_exclusion.h"
 
 #include "lib/base/print.h"
+#include "lib/file/byte_range.h"
 #include "lib/file/place.h"
 #include "lib/file/pool_file.h"
 #include "lib/job/batch_job.h"
@@ -18,6 +19,8 @@
 #define PAUSE_MAX_NS (2 * NS_PER_S)
 #define TRY_REFUSALS 6u    /* about 50 ms, because two services that try at once may both be refused */
 #define QUIET_REFUSALS 12u /* about 3 s */
+
+_Static_assert(PAXSHM_PERMITS_MAX <= RANGE_PERMITS_MAX, "each permit needs bytes of its own");
 
 static __thread struct range_obstacle obstacle; /* paxshm_strerror() refers to its text */
 
@@ -223,7 +226,9 @@ static int lock_range(const struct paxshm_lock_handle *l, struct range_lock *ret
 	struct range_request request = { .path = path,
 					 .service = files_service(l->session),
 					 .need = l->file->need,
-					 .is_shared = l->mode != PAXSHM_EX && !l->limit };
+					 .is_shared = l->mode != PAXSHM_EX && !l->limit,
+					 .permits = l->limit,
+					 .permit = l->limit ? permit_number(l->file->second->token) : 0 };
 
 	(void)file_key_path((const char *)l->key, l->key_len, path);
 	int rc = range_lock_acquire(&request, ret, &obstacle);

@@ -71,6 +71,13 @@ test_readers_of_two_users_exclude_only_writers() {
 	exits 0 as $ada paxctl lock -w 60 --file group/file -- true
 }
 
+test_one_user_gets_all_permits_and_the_other_none() {
+	hold permits as $ada paxctl lock -w 60 -j 9 --take 8 --file group/file
+	exits 0 as $ada paxctl lock -n -j 9 --file group/file -- true
+	is_taken "the second user's permit" as $bob paxctl lock -n -j 9 --file group/file
+	let_go permits
+}
+
 # The second user has no pool at first.
 test_paxctl_names_a_holder_of_another_pool() {
 	local said="file: (timed out: )?held in another pool, by user $ada\$"

@@ -133,6 +133,22 @@ Test(range_lock, other_files_and_holders_of_one_service_do_not_conflict)
 	cr_expect_eq(acquire_file("a/b/g", 2, 2, WRITE), 0);
 }
 
+Test(range_lock, all_permits_of_a_service_are_held_at_once_and_each_excludes_other_services)
+{
+	struct range_request request = { below_top("a/b/f"), { SERVICE_POOL, 1, 0, "" }, RANGE_ON_TOP, .permits = 9 };
+	struct range_request test = { request.path, request.service, RANGE_ON_TOP, READ, .only_tests = true };
+	struct range_lock permits[9];
+
+	for (request.permit = 0; request.permit < request.permits; request.permit++)
+		cr_assert_eq(range_lock_acquire(&request, &permits[request.permit], &obstacle), 0);
+	cr_expect_eq(range_lock_acquire(&test, &locks[1], &obstacle), 0);
+	for (size_t i = 0; i < ARRAY_LEN(permits); i++) {
+		cr_expect(acquire(0, 2, READ) == -EBUSY && acquire(0, 2, WRITE) == -EBUSY);
+		cr_expect(range_lock_release(&permits[i], true));
+	}
+	cr_expect_eq(acquire(0, 2, WRITE), 0);
+}
+
 Test(range_lock, the_ranges_and_the_contents_never_change)
 {
 	const char *below = below_top("a/b/f") + strlen(top);
