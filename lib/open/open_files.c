@@ -91,6 +91,12 @@ static int await(const struct question *q, int fd)
 	return wait_limit_over(q->limit);
 }
 
+static bool is_passing(const struct question *q, int error)
+{
+	return error == -EAGAIN || (error == -ENOENT && !session_poll_ended(q->job) &&
+				    sys_now_ns() - q->begun_ns < 2 * NS_PER_MS * JOB_RESTORE_MS);
+}
+
 /* Returns 1 and the agent's answer, or negative errno. */
 static int ask(const struct question *q, bool creates, struct agent_output *output, struct job_line *ret)
 {
@@ -102,7 +108,7 @@ static int ask(const struct question *q, bool creates, struct agent_output *outp
 		return open_refuse(-errno, "a socket: %s", sys_strerror(errno));
 	agent.channel = descriptor_above_stdio(agent.channel);
 	beside_socket(q->job, creates ? JOB_FILES_SOCKET : JOB_LOOK_SOCKET, at.sun_path);
-	while ((rc = connect(agent.channel, (struct sockaddr *)&at, sizeof(at)) ? -errno : 0) == -EAGAIN && !over)
+	while (is_passing(q, rc = connect(agent.channel, (struct sockaddr *)&at, sizeof(at)) ? -errno : 0) && !over)
 		over = await(q, -1);
 	while (rc == 0 && (rc = agent_child_read(&agent, output, 0, ret)) == 0 && !over)
 		over = await(q, agent.channel);

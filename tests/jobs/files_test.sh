@@ -136,7 +136,7 @@ test_refuses_a_site_whose_agent_is_down() {
 }
 
 test_refuses_a_container_without_the_directory() {
-	exits 69 paxctl job -- sh -c 'rm "${PAXSHM_SOCKET%/*}/files.sock"; paxctl lock /file true'
+	exits 69 paxctl job -- sh -c 'ln -s "$PAXSHM_SOCKET" only.sock; paxctl --socket "$PWD/only.sock" lock /file true'
 	prints 'bind its whole directory'
 }
 

@@ -162,7 +162,8 @@ test_a_keeper_logs_who_has_taken_its_place_in_tmp() {
 }
 
 test_a_job_puts_its_folder_back() {
-	paxctl job -- sh -c 'rm -r "${PAXSHM_SOCKET%/*}"
+	use_home "$work/home"
+	paxctl job --interface lo -- sh -c 'rm -r "${PAXSHM_SOCKET%/*}"
 		until paxctl status >/dev/null 2>&1 || [ $((n += 1)) -gt 600 ]; do sleep 0.05; done
 		env -i "PATH=$PATH" paxctl job -- true && paxctl lock "$0" -- true' "$KEY" 2>job.log ||
 		fail "the job does not reach its agent"

@@ -3,7 +3,9 @@
 #include "tools/paxshmd/job/file_locks.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -40,10 +42,27 @@ static int listen_at(const struct file_locks *f, const char *name, int *ret, cha
 	return 0;
 }
 
-int file_locks_listen(struct file_locks *f, int directory_fd, char *why)
+int file_locks_listen(struct file_locks *f, char *why)
 {
-	f->directory_fd = directory_fd;
+	f->directory_fd = open(f->settings->names.directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	return listen_at(f, JOB_FILES_SOCKET, &f->lock_fd, why) ?: listen_at(f, JOB_LOOK_SOCKET, &f->look_fd, why);
+}
+
+/* The keeper makes the directory anew. It must be this user's, because anybody can take a free name in /tmp. */
+void file_locks_restore(struct file_locks *f)
+{
+	char why[CONFIG_WHY];
+	struct stat st;
+	int fd = f->lock_fd < 0 ? -1 : open(f->settings->names.directory, O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+	if (fd >= 0 && !fstat(fd, &st) && st.st_uid == geteuid() && faccessat(fd, JOB_FILES_SOCKET, F_OK, 0)) {
+		fd_close(&f->lock_fd);
+		fd_close(&f->look_fd);
+		fd_close(&f->directory_fd);
+		unlinkat(fd, JOB_LOOK_SOCKET, 0);
+		(void)file_locks_listen(f, why);
+	}
+	fd_close(&fd);
 }
 
 /* A member that has failed must end before the next one can have its directory. */

@@ -38,7 +38,9 @@ struct file_locks {
 };
 
 void file_locks_init(struct file_locks *f, const struct job_settings *settings, const struct channel *channel);
-int file_locks_listen(struct file_locks *f, int directory_fd, char *why);
+int file_locks_listen(struct file_locks *f, char *why);
+/* Listens again if a logout or a cleaner of /tmp has removed the sockets. Call it every JOB_RESTORE_MS. */
+void file_locks_restore(struct file_locks *f);
 
 /* Call file_locks_attend() when one of these has an event. */
 void file_locks_watch(const struct file_locks *f, struct pollfd ret[FILE_LOCKS_FDS]);
