@@ -329,7 +329,7 @@ static int run(struct bench *b)
 	}
 	if (!r->has_header) {
 		strcpy(r->header.agents, uses_agents(b) ? PEER_AGENTS : "none");
-		snprintf(r->header.keys, sizeof(r->header.keys), "absolute paths of %zu bytes", PEER_KEY);
+		snprintf(r->header.keys, sizeof(r->header.keys), "paths of %zu bytes", PEER_KEY);
 	}
 	start_peers(b, &c);
 	for (enum placement placement = 0; placement < PLACEMENTS; placement++)

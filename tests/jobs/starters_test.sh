@@ -37,6 +37,7 @@ if [ -z "${work:-}" ] || [ "$0" != "$work/tests/jobs/starters_test.sh" ]; then
 		exits 0 unshare -m sh -c 'mount --bind passwd /etc/passwd && exec "$@"' sh "${as_user[@]}" \
 			paxcluster run -n 1 -- sh -c "$keeper_children" && prints_only 1
 	fi
+	chown -R 65534:65534 "$work/.paxshm"
 	"${as_user[@]}" "$work/tests/jobs/starters_test.sh" || bad=1
 	exit $bad
 fi

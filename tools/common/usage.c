@@ -47,4 +47,5 @@ void usage_error(const struct argp_state *state, const char *format, ...)
 	vprint_into(text, sizeof(text), format, args);
 	va_end(args);
 	argp_error(state, "%s", text);
+	exit(EX_USAGE);
 }

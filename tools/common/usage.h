@@ -13,6 +13,7 @@
 void usage_parse(const struct argp *argp, int argc, char **argv, unsigned flags, void *input);
 
 /* As argp_error(): prints the error and a pointer to --help, and ends the program with EX_USAGE. */
-__attribute__((format(printf, 2, 3))) void usage_error(const struct argp_state *state, const char *format, ...);
+__attribute__((noreturn, format(printf, 2, 3))) void usage_error(const struct argp_state *state, const char *format,
+								 ...);
 
 #endif

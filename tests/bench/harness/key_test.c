@@ -14,7 +14,7 @@ Test(key, a_table_of_the_reckoned_size_holds_any_number_of_paths)
 	for (unsigned n = 1, cells = 0; n <= 100; n++) {
 		size_t len = key_path(key, n - 1, "ocean.nc");
 
-		cr_assert(key[0] == '/' && strlen(key) == len, "%s", key);
+		cr_assert(key[0] != '/' && strlen(key) == len, "%s", key);
 		shortest = MIN(shortest, len);
 		longest = MAX(longest, len);
 		cells += key_cells((uint32_t)len);
