@@ -11,6 +11,7 @@
 #include "lib/base/clock.h"
 #include "lib/file/byte_range.h"
 #include "lib/file/holder_record.h"
+#include "lib/file/marker.h"
 #include "lib/file/path.h"
 #include "lib/file/tree.h"
 
@@ -174,21 +175,32 @@ static int take(struct range_hold *h, int fd, bool is_of_job, struct range_obsta
 	return rc;
 }
 
-/* A shared lock file that this user cannot open is for other users, unless it is that of the top. */
+/* The output of `once` stays free of the file, because the work may remove that directory or need it empty. */
+static __attribute__((noinline)) bool may_create_inside(const struct range_request *request)
+{
+	struct marker m;
+
+	return !request->only_tests && !request->is_look_of_once &&
+	       (marker_resolve(&m, request->path) < 0 || marker_needed(&m) != 1);
+}
+
+/* A shared lock file that this user cannot open is for other users, unless this user would create it there. */
 static int take_in(const struct tree *t, size_t directory, const struct range_request *request, struct range_lock *lock,
 		   struct range_obstacle *obstacle)
 {
 	char path[HIDDEN_PATH_BYTES];
+	bool is_inside = directory == t->end && t->meets_inside, is_required = is_inside || directory == t->top;
+	const struct stat *of_directory = is_inside ? &t->of_file : &t->of_top;
 	int fd = open_lock_file(tree_path(t, directory, SHARED_LOCK_FILE, path), &t->mount, O_RDWR);
 
-	if (fd == -ENOENT && directory == t->top && request->need == RANGE_ON_TOP) {
-		fd = hidden_file_publish(path, "", &t->of_top);
+	if (fd == -ENOENT && is_required && (is_inside ? may_create_inside(request) : request->need == RANGE_ON_TOP)) {
+		fd = hidden_file_publish(path, "", of_directory);
 		if (fd == 0 || fd == -EEXIST)
 			fd = open_lock_file(path, &t->mount, O_RDWR);
 	}
 	if (fd == -EROFS)
 		fd = open_lock_file(path, &t->mount, O_RDONLY);
-	if (directory == t->top && (fd == -ENXIO || (fd == -EACCES && access(path, F_OK) == 0)))
+	if (is_required && (fd == -ENXIO || (fd == -EACCES && access(path, F_OK) == 0)))
 		return refuse(obstacle, STRANGE_FILE, path);
 	if (fd < 0)
 		return hidden_file_is_out_of_reach(fd) ? 0 : fd;
@@ -269,6 +281,8 @@ static int take_all(const struct range_request *request, struct range_lock *lock
 	for (size_t at = t.first; at < t.end && rc == 0; at = tree_next(&t, at))
 		if (at != t.top)
 			rc = take_in(&t, at, request, lock, obstacle);
+	if (t.is_shared_directory && rc == 0)
+		rc = take_in(&t, t.end, request, lock, obstacle);
 	pthread_rwlock_unlock(&no_fork);
 	return rc == 0 && is_of_job && !lock->holds ? -ENOLCK : rc;
 }

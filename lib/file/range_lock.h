@@ -25,7 +25,7 @@
 enum range_need {
 	RANGE_NEEDLESS,
 	RANGE_UNMARKED,    /* the same, but there is no top, so no hidden file protects the file */
-	RANGE_ON_EXISTING, /* on the shared lock files that exist */
+	RANGE_ON_EXISTING, /* on the shared lock files that exist, and on one that a locked directory needs (tree.h) */
 	RANGE_ON_TOP,      /* on those, and on that of the top, which is created if it is missing */
 };
 
@@ -36,6 +36,7 @@ struct range_request {
 	bool is_shared;
 	bool only_tests; /* with is_shared: it takes and writes nothing, and fails for any other service's holder */
 	unsigned permits, permit; /* a semaphore's limit, and the number of this holder's permit; otherwise 0 */
+	bool is_look_of_once;     /* MARKER_LOOKS */
 };
 
 struct range_lock {               /* zeros: nothing is held */

@@ -28,6 +28,32 @@ static bool others_can_write(const char *directory, const struct stat *st)
 					 getxattr(directory, "system.posix_acl_access", NULL, 0) > 0);
 }
 
+static bool is_public(const struct stat *st)
+{
+	return st->st_mode & S_ISVTX && st->st_mode & S_IWOTH;
+}
+
+static bool seals(const struct stat *st)
+{
+	return st->st_uid == geteuid() && !(st->st_mode & (S_IXGRP | S_IXOTH));
+}
+
+/* Returns 1 if the path is a directory that this user and another one can write, or could on another mount. Otherwise
+ * it returns 0 or -errno. With the slash at its end, the path of a regular file fails without asking a data server. */
+static int examine_file(const char *path, struct stat *ret)
+{
+	char directory[HIDDEN_PATH_BYTES];
+
+	snprintf(directory, sizeof(directory), "%s/", path);
+	if (stat(directory, ret) == 0) {
+		if (!path[1] || is_public(ret) || seals(ret) || !others_can_write(directory, ret))
+			return 0;
+		if (access(directory, W_OK) == 0 || errno == EROFS)
+			return 1;
+	}
+	return hidden_file_is_out_of_reach(-errno) ? 0 : -errno;
+}
+
 int tree_find(const char *path, bool needs_top, struct tree *ret)
 {
 	struct mount mount = place_find_mount(path);
@@ -43,14 +69,12 @@ int tree_find(const char *path, bool needs_top, struct tree *ret)
 				return -errno;
 			break;
 		}
-		bool is_public = st.st_mode & S_ISVTX && st.st_mode & S_IWOTH;
-
-		if (is_public || !t.end) {
+		if (is_public(&st) || !t.end) {
 			t = (struct tree){ .path = path, .mount = mount, .first = tree_next(&t, t.end), .end = t.end };
-			is_temporary = is_public && mount.kind == MOUNT_LOCAL && !needs_top;
+			is_temporary = is_public(&st) && mount.kind == MOUNT_LOCAL && !needs_top;
 			continue;
 		}
-		is_sealed |= st.st_uid == geteuid() && !(st.st_mode & (S_IXGRP | S_IXOTH));
+		is_sealed |= seals(&st);
 		bool has_colleagues = !is_sealed && others_can_write(directory, &st);
 
 		if (t.has_colleagues || (!has_colleagues && (t.top || is_temporary)))
@@ -63,6 +87,19 @@ int tree_find(const char *path, bool needs_top, struct tree *ret)
 			return -errno;
 		}
 	}
+	int rc = is_sealed || path[t.end] ? 0 : examine_file(path, &t.of_file);
+
+	if (rc < 0)
+		return rc;
+	t.is_shared_directory = rc;
+	t.meets_inside = rc && !t.has_colleagues && access(path, W_OK) == 0;
 	*ret = t;
 	return 0;
+}
+
+bool tree_may_be_shared_directory(const char *path)
+{
+	struct tree t = { 0 };
+
+	return examine_file(path, &t.of_file) && (tree_find(path, false, &t) || t.is_shared_directory);
 }

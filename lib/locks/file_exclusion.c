@@ -3,8 +3,10 @@
 
 #include "lib/base/print.h"
 #include "lib/file/byte_range.h"
+#include "lib/file/marker.h"
 #include "lib/file/place.h"
 #include "lib/file/pool_file.h"
+#include "lib/file/tree.h"
 #include "lib/job/batch_job.h"
 #include "lib/locks/lock.h"
 #include "lib/locks/lock_key.h"
@@ -220,7 +222,7 @@ static int decide(const struct paxshm_session *s, const char *path, uint64_t per
 }
 
 /* Permits exclude all holders of other services, whose number nobody can count. */
-static int lock_range(const struct paxshm_lock_handle *l, struct range_lock *ret)
+static int lock_range(const struct paxshm_lock_handle *l, uint32_t flags, struct range_lock *ret)
 {
 	char path[PATH_MAX];
 	struct range_request request = { .path = path,
@@ -228,7 +230,8 @@ static int lock_range(const struct paxshm_lock_handle *l, struct range_lock *ret
 					 .need = l->file->need,
 					 .is_shared = l->mode != PAXSHM_EX && !l->limit,
 					 .permits = l->limit,
-					 .permit = l->limit ? permit_number(l->file->second->token) : 0 };
+					 .permit = l->limit ? permit_number(l->file->second->token) : 0,
+					 .is_look_of_once = flags & MARKER_LOOKS };
 
 	(void)file_key_path((const char *)l->key, l->key_len, path);
 	int rc = range_lock_acquire(&request, ret, &obstacle);
@@ -250,7 +253,7 @@ static void explain(const struct paxshm_lock_handle *l)
 		print_error("paxshm: waiting for %s: %s\n", escape_key(l->key, l->key_len, key), obstacle.why);
 }
 
-static __attribute__((noinline)) int decide_and_lock(struct paxshm_lock_handle *l, uint64_t period)
+static __attribute__((noinline)) int decide_and_lock(struct paxshm_lock_handle *l, uint32_t flags, uint64_t period)
 {
 	struct file_exclusion *x = l->file;
 	char path[PATH_MAX];
@@ -258,10 +261,12 @@ static __attribute__((noinline)) int decide_and_lock(struct paxshm_lock_handle *
 	(void)file_key_path((const char *)l->key, l->key_len, path);
 	int rc = decide(l->session, path, period);
 
+	if (rc == RANGE_NEEDLESS && tree_may_be_shared_directory(path))
+		rc = RANGE_ON_EXISTING;
 	if (rc >= 0) {
 		x->need = (enum range_need)rc;
 		x->decided = x->located == period ? period : 0;
-		rc = x->need == RANGE_NEEDLESS ? 0 : lock_range(l, &x->range);
+		rc = x->need == RANGE_NEEDLESS ? 0 : lock_range(l, flags, &x->range);
 	}
 	if (rc == -EBUSY && x->refusals >= QUIET_REFUSALS)
 		explain(l);
@@ -275,7 +280,7 @@ int file_exclusion_try_range(struct paxshm_lock_handle *l, const struct paxshm_a
 	struct file_exclusion *x = l->file;
 	uint64_t period = period_of(l->session);
 	bool is_try = how->flags & PAXSHM_NOWAIT;
-	int rc = x->decided == period && x->need == RANGE_NEEDLESS ? 0 : decide_and_lock(l, period);
+	int rc = x->decided == period && x->need == RANGE_NEEDLESS ? 0 : decide_and_lock(l, how->flags, period);
 	int state = handle_state(l) ?: handle_state(x->second); /* the wait may have outlasted the lease */
 
 	if (state)
@@ -323,7 +328,7 @@ int file_exclusion_renew_range(struct paxshm_lock_handle *l, bool has_converted)
 		return 0;
 	if (!range_lock_is_held(&x->range))
 		atom_store_relaxed(&x->is_lost, true);
-	for (x->refusals = 0; (rc = lock_range(l, &renewed)) == -EBUSY && x->refusals < TRY_REFUSALS;)
+	for (x->refusals = 0; (rc = lock_range(l, 0, &renewed)) == -EBUSY && x->refusals < TRY_REFUSALS;)
 		(void)file_exclusion_pause(l, (struct wait_limit){ .deadline_ns = NEVER });
 	if (rc)
 		return rc;

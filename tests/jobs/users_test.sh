@@ -61,6 +61,32 @@ test_two_users_exclude_each_other() {
 	wait $waiter || fail 'the waiter has not run after the holder'
 }
 
+# Only the first user can write above "ada/cache", and neither can above "group".
+test_two_users_exclude_each_other_from_a_directory() {
+	install -d -o $ada -g $physics -m 2770 ada/cache group/below
+	for directory in group ada/cache group/below; do
+		hold "${directory##*/}" as $ada paxctl lock --file $directory
+		is_taken "$directory" as $bob paxctl lock -n --file $directory
+		exits 0 as $bob paxctl lock -n --file $directory/file -- true
+		let_go "${directory##*/}"
+	done
+	exits 0 as $ada paxctl lock --file ada/store -- rmdir ada/store
+	exits 0 rmdir group/below
+}
+
+waits_for_once() { as $ada paxctl why --file ada/out | grep 'waits' | grep -qv nobody; }
+
+test_once_puts_no_shared_lock_file_into_its_output() {
+	exits 1 as $ada paxctl once ada/out -- sh -c "install -d -g $physics -m 2770 ada/out && false"
+	hold again as $ada paxctl once ada/out
+	as $ada paxctl once -w 60 ada/out -- false &
+	local waiter=$!
+	await waits_for_once
+	let_go again
+	wait $waiter || fail 'the waiter has not found the work done'
+	[ "$(ls -A ada/out)" = .paxshm-done ] || fail "the output has: $(ls -A ada/out)"
+}
+
 test_readers_of_two_users_exclude_only_writers() {
 	hold first-reader as $ada paxctl lock --shared --file group/file
 	is_taken "the second user's writer" as $bob paxctl lock -n --file group/file
