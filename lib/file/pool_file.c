@@ -17,6 +17,11 @@
 #define LOOKS 4
 #define IDLE_US 2500000u /* a member that is left takes a free voter sooner */
 
+#define IF_WRITABLE "do not exclude this program yet; when those that run now have ended, run once"
+#define IF_READ_ONLY \
+	"cannot exclude this program, because it cannot write the directory; lock as they do (see PAXSHM_POOL), " \
+	"or if no other job changes the files, run it under: paxctl job --private"
+
 struct pool_file {
 	struct lock_service service; /* its directory points into `text` */
 	uint64_t inode;              /* of the directory in which the file was created */
@@ -98,16 +103,18 @@ static int pass_other(const struct tree *t, size_t directory, const struct lock_
 		other.inode != st.st_ino || (me->place && other.service.place == me->place); /* copied, or renewed */
 
 	tree_path(t, directory, POOL_FILE, path);
-	if (is_stale || (create_lock_file(t, directory, &st) == -EAGAIN && is_idle_or_gone(&other.service))) {
+	rc = is_stale ? 0 : create_lock_file(t, directory, &st);
+	if (is_stale || (rc == -EAGAIN && is_idle_or_gone(&other.service))) {
 		unlink(path);
 		return 0;
 	}
-	print_into(
-		why, HIDDEN_WHY_BYTES,
-		"files here are locked through %s%.200s, whose jobs do not exclude this program yet; when those that "
-		"run now have ended, run once",
-		*other.service.directory ? "the pool " : "the site's agents", other.service.directory);
-	hidden_file_advise_removal(why, path);
+	bool is_read_only = hidden_file_is_out_of_reach(rc); /* An idle pool could begin to write at any time. */
+
+	print_into(why, HIDDEN_WHY_BYTES, "files here are locked through %s%.200s, whose jobs %s",
+		   *other.service.directory ? "the pool " : "the site's agents", other.service.directory,
+		   is_read_only ? IF_READ_ONLY : IF_WRITABLE);
+	if (!is_read_only)
+		hidden_file_advise_removal(why, path);
 	return -EHOSTDOWN;
 }
 

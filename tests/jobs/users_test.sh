@@ -150,6 +150,18 @@ test_second_pool_is_refused_with_a_remedy() {
 	let_go other
 }
 
+test_second_pool_that_cannot_write_is_refused_with_a_remedy() {
+	local reader=(paxctl lock -n --shared --file) remedy
+	exits 0 as $ada paxctl lock --file ada/file -- true
+	mkdir bound && mount --bind ada bound && mount -o remount,bind,ro bound && chmod a-w ada || exit 1
+	for file in bound/file ada/file; do
+		exits 69 as $ada env PAXSHM_POOL=other "${reader[@]}" $file -- true
+		remedy=$(sed -n '$s/.*: //p' out)
+		exits 0 as $ada env PAXSHM_POOL=other sh -c "$remedy ${reader[*]} $file -- true"
+		exits 0 as $ada env PAXSHM_POOL="$here/$ada/.paxshm/mine" "${reader[@]}" $file -- true
+	done
+}
+
 # The group's directory is the control, which shows that /proc/locks would list such a lock.
 test_lone_user_takes_no_kernel_lock() {
 	local device
