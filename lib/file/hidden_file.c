@@ -59,7 +59,7 @@ static void copy_writers_of_acl(int fd, const char *path)
 }
 
 /* Whoever can read a file can lock it, and so could stall its other users. */
-static void admit_writers(int fd, const char *path, const struct stat *directory)
+void hidden_file_admit_writers(int fd, const char *path, const struct stat *directory)
 {
 	bool has_group = !fchown(fd, directory->st_uid, directory->st_gid) || !fchown(fd, (uid_t)-1, directory->st_gid);
 	mode_t writers =
@@ -76,7 +76,7 @@ static int create(const char *path, const char *text, const struct stat *directo
 	if (fd < 0)
 		return -errno;
 	if (directory)
-		admit_writers(fd, path, directory);
+		hidden_file_admit_writers(fd, path, directory);
 	else
 		(void)fchmod(fd, 0644);
 	int rc = *text && write(fd, text, strlen(text)) < 0 ? -errno : 0;

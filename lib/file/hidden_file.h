@@ -29,6 +29,9 @@ ssize_t hidden_file_read(const char *path, char *ret_text, size_t cap, struct st
  * exactly those who may write there can open it. Otherwise all can read it. Returns 0, -EEXIST, or another -errno. */
 int hidden_file_publish(const char *path, const char *text, const struct stat *directory);
 
+/* Gives such permissions to an open file of this user. */
+void hidden_file_admit_writers(int fd, const char *path, const struct stat *directory);
+
 /* Returns whether an error means that the file is absent or not for this user. Any other error, such as that of a
  * Lustre client after an eviction, says nothing about the file. */
 bool hidden_file_is_out_of_reach(int rc);

@@ -19,7 +19,7 @@
 
 #define WHEN_IDLE "; when the jobs that lock files here have ended, run"
 #define OTHERS_HAVE_LOCKS "another pool has locked this file with byte-range locks, which do not work here" WHEN_IDLE
-#define STRANGE_FILE "the shared lock file is not a regular file that this user can write" WHEN_IDLE
+#define STRANGE_FILE "the shared lock file is not a regular file" WHEN_IDLE
 #define NO_SPACE "the file system or your quota has no room for a hidden file that excludes others; free some space"
 
 struct range_hold {
@@ -175,6 +175,33 @@ static int take(struct range_hold *h, int fd, bool is_of_job, struct range_obsta
 	return rc;
 }
 
+/* The directory may have been opened to others since the file was created. A colleague may have given this name to one
+ * of this user's private files, which must stay private. */
+static void admit_new_writers(int fd, const char *path, const struct stat *directory)
+{
+	mode_t writers = directory->st_mode & (S_IWGRP | S_IWOTH);
+	struct holder_records found;
+	struct stat st;
+
+	if (!writers || fstat(fd, &st) < 0 || st.st_uid != geteuid() || st.st_nlink != 1)
+		return;
+	if ((st.st_mode & writers) == writers && st.st_gid == directory->st_gid)
+		return;
+	if (st.st_size == 0 || (holder_record_read(fd, 0, &found) == 0 && found.is_ours))
+		hidden_file_admit_writers(fd, path, directory);
+}
+
+static int refuse_closed_file(struct range_obstacle *obstacle, const char *path, uid_t owner)
+{
+	char reason[HIDDEN_WHY_BYTES];
+
+	snprintf(reason, sizeof(reason),
+		 "this user cannot write the shared lock file; ask its owner, user %u, to lock any file here, which "
+		 "updates its mode; or, when the jobs that lock files here have ended, run",
+		 (unsigned)owner);
+	return refuse(obstacle, reason, path);
+}
+
 /* The output of `once` stays free of the file, because the work may remove that directory or need it empty. */
 static __attribute__((noinline)) bool may_create_inside(const struct range_request *request)
 {
@@ -192,6 +219,7 @@ static int take_in(const struct tree *t, size_t directory, const struct range_re
 	bool is_inside = directory == t->end && t->meets_inside, is_required = is_inside || directory == t->top;
 	const struct stat *of_directory = is_inside ? &t->of_file : &t->of_top;
 	int fd = open_lock_file(tree_path(t, directory, SHARED_LOCK_FILE, path), &t->mount, O_RDWR);
+	struct stat st;
 
 	if (fd == -ENOENT && is_required && (is_inside ? may_create_inside(request) : request->need == RANGE_ON_TOP)) {
 		fd = hidden_file_publish(path, "", of_directory);
@@ -200,10 +228,14 @@ static int take_in(const struct tree *t, size_t directory, const struct range_re
 	}
 	if (fd == -EROFS)
 		fd = open_lock_file(path, &t->mount, O_RDONLY);
-	if (is_required && (fd == -ENXIO || (fd == -EACCES && access(path, F_OK) == 0)))
+	if (is_required && fd == -ENXIO)
 		return refuse(obstacle, STRANGE_FILE, path);
+	if (is_required && fd == -EACCES && lstat(path, &st) == 0)
+		return refuse_closed_file(obstacle, path, st.st_uid);
 	if (fd < 0)
 		return hidden_file_is_out_of_reach(fd) ? 0 : fd;
+	if (is_required && !request->only_tests)
+		admit_new_writers(fd, path, of_directory);
 	struct range_hold *h = malloc(sizeof(*h) + strlen(path) + 1);
 	int rc = -ENOMEM;
 

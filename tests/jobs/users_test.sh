@@ -74,6 +74,16 @@ test_two_users_exclude_each_other_from_a_directory() {
 	exits 0 rmdir group/below
 }
 
+test_owner_opens_the_shared_lock_file_to_a_new_colleague() {
+	install -o $ada -g $ada -m 600 /dev/null ada/.paxshm-locks
+	exits 0 as $ada paxctl lock --file ada/file -- true
+	chgrp $physics ada && chmod 2775 ada || exit 1
+	exits 69 as $bob paxctl lock -n --file ada/file -- true
+	prints "ask its owner, user $ada,"
+	exits 0 as $ada paxctl lock --file ada/other -- true
+	exits 0 as $bob paxctl lock -n --file ada/file -- true
+}
+
 waits_for_once() { as $ada paxctl why --file ada/out | grep 'waits' | grep -qv nobody; }
 
 test_once_puts_no_shared_lock_file_into_its_output() {

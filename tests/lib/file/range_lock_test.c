@@ -184,6 +184,19 @@ Test(range_lock, only_those_who_can_write_the_directory_can_open_the_file)
 	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 660 ]"));
 }
 
+Test(range_lock, the_mode_follows_a_directory_that_is_opened_unless_the_file_is_a_private_one)
+{
+	stamp_of_turn(1, WRITE);
+	cr_assert(shell("chmod 775 ."));
+	stamp_of_turn(1, WRITE);
+	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 660 ]"));
+	cr_assert(shell("echo secret >.paxshm-locks && chmod 600 .paxshm-locks"));
+	stamp_of_turn(1, WRITE);
+	cr_expect(shell("[ $(stat -c %a .paxshm-locks) = 600 ] && : >.paxshm-locks && ln .paxshm-locks private"));
+	stamp_of_turn(1, WRITE);
+	cr_expect(shell("[ $(stat -c %a private) = 600 ]"));
+}
+
 Test(range_lock, the_writers_of_an_acl_can_open_the_file)
 {
 	struct {
