@@ -79,9 +79,10 @@ int usleep(useconds_t us)
 
 static int acquire_file(const char *name, unsigned slot, uint64_t id, bool is_shared)
 {
-	struct range_request request = {
-		below_top(name), { id == JOB ? SERVICE_JOB : SERVICE_POOL, id, 0, "" }, RANGE_ON_TOP, is_shared
-	};
+	struct range_request request = { .path = below_top(name),
+					 .service = { id == JOB ? SERVICE_JOB : SERVICE_POOL, id, 0, "" },
+					 .need = RANGE_ON_TOP,
+					 .is_shared = is_shared };
 
 	return range_lock_acquire(&request, &locks[slot], &obstacle);
 }
