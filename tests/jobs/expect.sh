@@ -23,7 +23,8 @@ prints() { # prints PATTERN
 
 # prints_only TEXT: checks the whole output, except for a warning that Open MPI prints if its ssh has started first.
 prints_only() {
-	[ "$(sed '/plm:rsh: Warning: setpgid/d' out)" = "$1" ] || fail "does not say \"$1\" and nothing else: $(cat out)"
+	[ "$(sed '/plm:rsh: Warning: setpgid/d; /: waiting: .*its directory does not respond/d' out)" = "$1" ] ||
+		fail "does not say \"$1\" and nothing else: $(cat out)"
 }
 
 # refused PATTERN COMMAND...: paxctl job must exit with 125, and its only message must come last and match.

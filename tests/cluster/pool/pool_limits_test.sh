@@ -144,7 +144,7 @@ can_limit_memory() {
 # The memory limits are large enough for the shared memory, but not for the agent's private memory.
 test_too_little_memory_is_named() {
 	can_limit_memory || return 0
-	lock_fails 69 'Cannot allocate memory.*ulimit -v' space prlimit --as=130000000
+	lock_fails 69 'Cannot allocate memory.*ulimit -v' space prlimit --as=175000000
 	job_fails 'Cannot allocate memory.*ulimit -d' prlimit --data=40000000
 }
 
