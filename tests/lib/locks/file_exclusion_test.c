@@ -160,7 +160,9 @@ Test(file_exclusion, several_are_taken_in_their_own_order_after_all_first_keys)
 
 static int colleague_locks(bool is_shared)
 {
-	struct range_request request = { file->key, { SERVICE_JOB, 7, 0, "" }, RANGE_ON_TOP, is_shared };
+	struct range_request request = {
+		.path = file->key, .service = { SERVICE_JOB, 7, 0, "" }, .need = RANGE_ON_TOP, .is_shared = is_shared
+	};
 
 	return range_lock_acquire(&request, &file->colleague, &(struct range_obstacle){ 0 });
 }
