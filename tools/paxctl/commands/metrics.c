@@ -16,7 +16,6 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
-#include "lib/job/cluster_kind.h"
 #include "tools/common/config_state.h"
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/capacity.h"
@@ -109,7 +108,7 @@ static bool take_sample(struct common common, const struct paxshm_space_info *in
 	paxshm_session *s;
 
 	common.space = SITE_SPACE;
-	int rc = try_session(&common, PAXSHM_LOOK | POOL_NO_DEFAULT, 0, &s); /* a pool must not pass for the site */
+	int rc = try_session(&common, PAXSHM_LOOK, 0, &s);
 
 	if (rc < 0) {
 		print_error("paxctl: %s\n", open_error_text(rc));
@@ -374,7 +373,8 @@ int command_metrics(int argc, char **argv, struct common *common)
 	int rc = 0;
 
 	command_parse(&argp, argc, argv, &options);
-	if (options.output) /* read first, so that counters do not seem to fall if two runs overlap */
+	common->skips_default_pool = true; /* it must not pass for a site whose agent is down */
+	if (options.output)                /* read first, so that counters do not seem to fall if two runs overlap */
 		totals_read(&before, options.output);
 	take_readings(common, &readings);
 	if (options.output)

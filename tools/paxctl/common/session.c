@@ -26,7 +26,7 @@ struct paxshm_options session_options(const struct common *common, uint32_t flag
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
 
-	options.flags = flags;
+	options.flags = flags | (common->skips_default_pool ? POOL_NO_DEFAULT : 0);
 	options.socket = common->socket;
 	options.cluster = common->cluster;
 	options.space = common->space;
