@@ -19,6 +19,7 @@ for pool in $pools; do
 done
 
 cd "$HOME" || exit 1
+: >.paxshm-locks # with the shared lock file, several pools may use one tree at once
 # shellcheck disable=SC2086
 python3 -u "$top/tests/storm/idle_pool/storm.py" --seed "${STORM_SEED:-$(date +%s)}" --decks "${STORM_DECKS:-1}" \
 	--only "${STORM_ONLY:-}" --lease $lease --pools $pools --nodes "$work"/node? || fail 'the storm of the idle pool'
