@@ -433,8 +433,8 @@ static void put_markdown(const struct comparison *c, FILE *out)
 	print_to(out, "\n(P): the figure depends on the processor, which all nodes share here.\n"
 		      "A turn is a change of holder. A dash: the peer cannot do that work.\n"
 		      "After a death, Redis and etcd wait for the end of a lease, here of 1 s and 2 s.\n");
-	print_to(out, "Measured by `paxbench peers` on %s, %s; pinning: %s.\nKeys: paths of %zu bytes.\n",
-		 h->machine, h->kernel, h->pinning, PEER_KEY);
+	print_to(out, "Measured by `paxbench peers` on %s, %s; pinning: %s.\nKeys: paths of %zu bytes.\n", h->machine,
+		 h->kernel, h->pinning, PEER_KEY);
 	put_versions(c, out);
 	put_absent(c, "\n", out);
 }
