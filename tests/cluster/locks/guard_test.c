@@ -16,7 +16,7 @@
 #include "lib/base/base.h"
 #include "tests/cluster/rigs/remote.h"
 #include "tests/cluster/rigs/rig.h"
-#include "tools/paxctl/supervise/process_tree.h"
+#include "tools/common/process_tree.h"
 
 RIG_SUITE(guard);
 

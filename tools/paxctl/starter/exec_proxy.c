@@ -33,8 +33,8 @@
 #include "tools/paxctl/supervise/lease.h"
 #include "tools/paxctl/supervise/lock_options.h"
 #include "tools/paxctl/supervise/pause.h"
-#include "tools/paxctl/supervise/process_tree.h"
-#include "tools/paxctl/supervise/resident.h"
+#include "tools/common/process_tree.h"
+#include "tools/common/resident.h"
 
 #define ANSWER_MS 250u /* how long a host may take to answer; that time is taken from the grace time */
 #define RENEWALS 16u   /* EXEC_RENEW calls per lease length: twice as many as renewals of the lease itself */

@@ -12,7 +12,7 @@
 #include "lib/process/process_role.h"
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/supervise/enclosing.h"
-#include "tools/paxctl/supervise/process_tree.h"
+#include "tools/common/process_tree.h"
 
 static void drop_children(struct lock_run *r)
 {

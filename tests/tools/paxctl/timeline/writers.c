@@ -11,7 +11,7 @@
 #include "lib/base/base.h"
 #include "lib/process/fork.h"
 #include "lib/process/process_stat.h"
-#include "tools/paxctl/supervise/process_tree.h"
+#include "tools/common/process_tree.h"
 
 __typeof__(poll) __real_poll;
 __typeof__(kill) __real_kill, __wrap_kill;

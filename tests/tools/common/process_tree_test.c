@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "lib/process/process_role.h"
-#include "tools/paxctl/supervise/process_tree.h"
+#include "tools/common/process_tree.h"
 
 static int alive[2]; /* the processes of a test exit when this pipe is closed */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxctl/supervise/resident.h"
+#include "tools/common/resident.h"
 
 #include <criterion/criterion.h>
 #include <linux/magic.h>

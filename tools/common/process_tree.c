@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxctl/supervise/process_tree.h"
+#include "tools/common/process_tree.h"
 
 #include <dirent.h>
 #include <signal.h>
