@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/session/wait_notice.h"
 
+#include "lib/base/lease_times.h"
 #include "lib/base/print.h"
 #include "lib/job/advice.h"
 #include "lib/job/batch_job.h"

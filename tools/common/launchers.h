@@ -17,8 +17,6 @@
 #define LAUNCHERS \
 	"@(srun?(.*)|mpirun*|mpiexec*|[op]rterun|@(ap|js|p)run|[rs]sh|blaunch|qrsh|pbsdsh|pbs_tmrsh|" \
 	"flux?(-job)|docker|podman?(-*)|kubectl)"
-/* The longest wait for a launcher to end: longer than schedulers usually wait between SIGTERM and SIGKILL. */
-#define LAUNCHER_MS 300000u
 
 /* Returns the path of the process's program, or "". Only that names a launcher that was started through a link. */
 const char *launcher_program(pid_t pid, char ret[PATH_MAX]);

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/lease_times.h"
 #include "lib/base/print.h"
 #include "lib/process/fork.h"
 #include "lib/process/process_role.h"

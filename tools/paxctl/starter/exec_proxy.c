@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/lease_times.h"
 #include "lib/base/print.h"
 #include "lib/base/small_file.h"
 #include "lib/process/fork.h"

@@ -4,9 +4,8 @@
 #include <errno.h>
 
 #include "lib/base/base.h"
+#include "lib/base/lease_times.h"
 #include "lib/job/cluster_kind.h"
-
-#define MARGIN_MS 500u /* at most 1/20 of the lease */
 
 int lease_read(paxshm_session *s, struct lease *lease)
 {
@@ -21,7 +20,7 @@ int lease_read(paxshm_session *s, struct lease *lease)
 
 	lease->is_of_pool = cluster_kind(st.cluster) == CLUSTER_OF_POOL;
 	lease->length_ms = st.host_lease_ns / NS_PER_MS;
-	lease->margin_ms = MIN(lease->length_ms / 20, MARGIN_MS);
+	lease->margin_ms = MIN(lease->length_ms / GUARD_MARGIN_PART, GUARD_MARGIN_MS);
 	lease->end_ms = st.lease_until_ns == NEVER ? UINT64_MAX : until_ms - MIN(until_ms, lease->margin_ms);
 	return 0;
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/lease_times.h"
 #include "net/loop/loop.h"
 #include "tools/paxshmd/config/config.h"
 
@@ -19,7 +20,7 @@ void config_defaults(struct config *ret)
 	ret->locks = 65536;
 	ret->heartbeat_ms = 20;
 	ret->leader_lease_ms = 200;
-	ret->host_lease_ms = 10000;
+	ret->host_lease_ms = DEFAULT_LEASE_MS;
 	ret->drift_ppm = 1000;
 	ret->handover_max = 64;
 	ret->handover_ms = 10;

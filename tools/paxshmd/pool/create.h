@@ -13,7 +13,6 @@
 #include "tools/paxshmd/pool/roster.h"
 
 #define POOL_LOCKS 32768u /* the lock of a file takes two */
-#define POOL_LEASE_S 30u  /* The lease is so long that a command under a lock survives the loss of the voter's node. */
 
 struct pool_settings {
 	uint32_t locks, lease_s; /* 0: the default */

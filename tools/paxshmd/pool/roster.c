@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/lease_times.h"
 #include "tools/paxshmd/config/config.h"
 #include "tools/paxshmd/pool/ownership.h"
 

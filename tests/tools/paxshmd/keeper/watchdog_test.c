@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tests that the keeper replaces an agent that hangs, and leaves alone one that is idle or was stopped. */
 #define _GNU_SOURCE
+#include "lib/base/lease_times.h"
 #include "tests/tools/paxshmd/keeper_rig.h"
 
 #include "tools/paxctl/supervise/lease.h"

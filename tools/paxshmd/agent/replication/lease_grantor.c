@@ -11,9 +11,8 @@
 
 #include <syslog.h>
 
-#define LOOKS 4u            /* checks for silent hosts in each leader lease */
-#define CUT_OFF 0x8000u     /* flags the id of a host in SILENT_HOSTS that shows only signs of life */
-#define COLLECT_RENEWALS 5u /* a pool's voter collects the sign of life of a host that has missed so many renewals */
+#define LOOKS 4u        /* checks for silent hosts in each leader lease */
+#define CUT_OFF 0x8000u /* flags the id of a host in SILENT_HOSTS that shows only signs of life */
 #define NOTE_NS (500 * NS_PER_MS)
 #define FIRST_NOTE_NS (NOTE_NS / 32)
 #define NOTE_WRITES 10u /* a voter spends at most 1/NOTE_WRITES of its time on writing notes */

@@ -3,6 +3,7 @@
 #ifndef PAXSHM_TESTS_TOOLS_PAXSHMD_POOL_CROWD_CROWD_INTERNAL_H
 #define PAXSHM_TESTS_TOOLS_PAXSHMD_POOL_CROWD_CROWD_INTERNAL_H
 
+#include "lib/base/lease_times.h"
 #include "tests/tools/paxshmd/pool/crowd/crowd.h"
 #include "tools/paxshmd/agent.h"
 #include "tools/paxshmd/disk/journal_format.h"

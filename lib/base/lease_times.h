@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * lease_times: the times on which the safety of a lease depends, and their order.
+ *
+ * A holder must have stopped before another host can get its lock. This is a pool with the default lease, whose holder
+ * can reach neither the voter nor the directory. The seconds count from its last request for a renewal that was granted.
+ *
+ *     3.75   the next renewal fails
+ *    15      the member tries to show a sign of life, from which the voter would count the lease anew
+ *    18.75   the voter begins to look for that sign
+ *    22      paxctl's guard pauses its command, or sends SIGTERM to one that it cannot pause
+ *    29.5    the guard kills a command that it could not pause
+ *    29.75   the fence pauses every program that is inside a lock
+ *    30      the lease ends, and the voter may give the host's locks to a waiter
+ *    90      the same, if the holder has started an srun
+ *   330      the holder's host gives up waiting for the pool
+ *
+ * A renewal continues all paused programs. If the host learns instead that its locks are lost, the fence kills them.
+ * The holder's times are a little earlier than shown, because it allows for the drift of the clocks.
+ */
+#ifndef PAXSHM_LIB_BASE_LEASE_TIMES_H
+#define PAXSHM_LIB_BASE_LEASE_TIMES_H
+
+/* ---- the lease ---- */
+
+#define DEFAULT_LEASE_MS 10000u /* of a site or a job */
+#define POOL_LEASE_S 30u        /* so long that a command under a lock survives the loss of the voter's node */
+#define LEASE_RENEWALS 8u       /* renewals that a host asks for within one lease */
+
+/* ---- before it ends: a margin is at most that part of the lease ---- */
+
+#define DEFAULT_GRACE_MS 2000u /* from SIGTERM to SIGKILL */
+#define GUARD_MARGIN_MS 500u   /* from a guard's SIGKILL to the end of the lease */
+#define GUARD_MARGIN_PART 20u
+#define FENCE_MARGIN_MS 250u /* from the fence's pause to the end of the lease */
+#define FENCE_MARGIN_PART 40u
+
+_Static_assert(FENCE_MARGIN_MS<GUARD_MARGIN_MS && FENCE_MARGIN_PART> GUARD_MARGIN_PART, "a guard acts first");
+_Static_assert(DEFAULT_GRACE_MS + GUARD_MARGIN_MS < DEFAULT_LEASE_MS / 2, "a late renewal causes no SIGTERM");
+
+/* ---- after it has ended ---- */
+
+#define FENCE_KILL_DELAY_MS \
+	1000u                /* a paused program waits so long for SIGKILL, so that its guard can report the loss */
+#define SRUN_DELAY_MS 60000u /* the voter waits so much longer for a host with an srun, whose ranks outlive it */
+/* The longest wait for a launcher to end: longer than schedulers usually wait between SIGTERM and SIGKILL. */
+#define LAUNCHER_MS 300000u
+/* How long the jobs of a pool wait for a stalled directory. File systems usually recover within that time. */
+#define POOL_STALL_MINUTES 5u
+#define POOL_STALL_MS (POOL_STALL_MINUTES * 60000ull)
+
+_Static_assert(POOL_LEASE_S * 1000 + SRUN_DELAY_MS < POOL_STALL_MS, "a waiter outlasts a dead holder");
+
+/* ---- a pool's directory: the rules are those of tools/paxshmd/pool/README.md ---- */
+
+#define SIGN_RENEWALS 4u         /* rule 10: a member shows a sign of life when it has missed so many renewals */
+#define COLLECT_RENEWALS 5u      /* the voter collects the sign of a host that has missed so many */
+#define OWNERSHIP_RENAME_MS 500u /* rule 2: the owner renames its file so often */
+/* Rule 5: a successor waits so long for the owner file to change. A voter renews no lease later than this after its
+ * last rename, so a pool that replaces another one waits for this time and a lease (rule 8). */
+#define OWNERSHIP_NOTICE_S 2u
+
+_Static_assert(SIGN_RENEWALS < COLLECT_RENEWALS && COLLECT_RENEWALS < LEASE_RENEWALS, "a sign is found in time");
+_Static_assert(2 * OWNERSHIP_RENAME_MS < OWNERSHIP_NOTICE_S * 1000, "an owner survives a failed rename");
+
+#endif
