@@ -95,16 +95,6 @@ bool pool_is_same(const char *a, const char *b)
 	       (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
 }
 
-bool pool_replaces_restart(void)
-{
-	const char *name = batch_variable(POOL_VARIABLE), *at_start = batch_variable(POOL_OF_RESTART_VARIABLE);
-	const char *joined = batch_variable("PAXSHM_JOIN");
-	char directory[POOL_DIRECTORY_BYTES];
-
-	return name && at_start && joined && batch_variable("PAXSHM_JOB") && strcmp(name, at_start) != 0 &&
-	       (pool_directory(name, directory) || !pool_is_same(joined, directory));
-}
-
 /* A job's socket and cluster, and the space "default", are no contradiction: paxctl sets them for its commands, and
  * every pool has that space. */
 const char *pool_contradicting_variable(const char *socket, const char *cluster, const char *space)

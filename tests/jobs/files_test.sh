@@ -59,7 +59,7 @@ test_replaces_a_killed_member() {
 }
 
 test_explains_a_cycle_through_both_clusters() {
-	paxctl job --end-all -- sh -c 'file_calls cycle 2>said & until [ -e seen ]; do sleep 0.1; done' 2>/dev/null &
+	paxctl job -- sh -c 'file_calls cycle 2>said & until [ -e seen ]; do sleep 0.1; done' 2>/dev/null &
 	await grep -qs 'possible deadlock: .* holds /file, .* for plain' said
 	await grep -qs 'possible deadlock: .* holds plain, .* for /file' said
 	touch seen
@@ -70,7 +70,7 @@ test_explains_such_a_cycle_of_scripts() {
 	program nest <<-'END'
 		exec paxctl lock "$1" -- sh -c "touch $3; until [ -e a ] && [ -e b ]; do sleep 0.1; done; exec paxctl lock $2 true"
 	END
-	paxctl job --end-all -- sh -c './nest plain /file a 2>said & ./nest /file plain b &
+	paxctl job -- sh -c './nest plain /file a 2>said & ./nest /file plain b &
 		until [ -e seen ]; do sleep 0.1; done' 2>/dev/null &
 	await grep -qs 'possible deadlock: .* holds plain, .* for /file' said
 	touch seen

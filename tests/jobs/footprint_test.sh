@@ -96,7 +96,7 @@ test_in_a_pool() {
 
 	start first -w node1 "$pool" <<<'paxctl lock first -- stay first'
 	start plain -w node2 "$pool" <<<'paxctl lock plain -- stay plain'
-	start restarted -w node3 "$pool" <<<$'. paxshm-job.sh\nstay restarted'
+	start job -w node3 "$pool" <<<'exec paxctl job -- stay job'
 	has 1 agent lock voter
 	has 2 agent lock
 	has 3 agent job

@@ -59,13 +59,6 @@ cancels_script() {
 	cancels "$4" "sbatch ${options:-} $2" "${@:5}"
 }
 
-# cancels_with_the_line SCRIPT COUNT KEY: the tutorial's script gets the restart line instead of exec, and a last step.
-cancels_with_the_line() {
-	sed -i "s/^exec /$(print_sample docs/failures.md restart)\n/; \$a touch next" "$1"
-	cancels "$2" "sbatch $1" "$3"
-	[ ! -e next ] || fail 'the script has run its next step'
-}
-
 # A waiter that is cancelled just as its turn comes costs a lease, so these arrays of `exec paxctl` have one task.
 test_readme() {
 	endless append
@@ -79,16 +72,8 @@ test_tutorial_array() {
 	cancels 1 'sbatch --array=1 array.sh' '--file tasks.txt'
 }
 
-test_array_with_the_line() {
-	as-user touch tasks.txt
-	page=docs/jobs.md recipe array.sh
-	endless wc
-	cancels_with_the_line array.sh 1 '--file tasks.txt'
-}
-
 test_tutorial_prepare() {
 	cancels_script jobs.md prepare.sh unpack 1 '--file data/unpacked'
-	cancels_with_the_line prepare.sh 1 '--file data/unpacked'
 }
 
 test_count() { cancels_script howto.md count.sh cat 1 '--file count'; }

@@ -33,9 +33,4 @@ $2"
 test_bash_under_exec() { keeps_checkpoints /bin/bash 'exec paxctl lock k -- ./step'; }
 test_sh_under_exec() { keeps_checkpoints /bin/sh 'exec paxctl lock k -- ./step'; }
 
-test_below_the_restart_line() {
-	keeps_checkpoints /bin/bash "$(print_sample docs/failures.md restart)
-$(print_sample docs/failures.md trap | sed 's|./simulate|paxctl lock k -- &|')"
-}
-
 run_cases

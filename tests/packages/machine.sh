@@ -53,7 +53,6 @@ example_runs() {
 	step 'the example, with pkg-config' as alice "$3
 		rm -f results.txt; cp $1/share/doc/paxshm/examples/first.c .
 		cc first.c -o first \$(pkg-config --cflags --libs paxshm)
-		. paxshm-job.sh
 		paxctl job -- ./first; cat results.txt"
 	step_says '^hello from process'
 	step 'the example, with CMake' as alice "$3

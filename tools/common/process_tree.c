@@ -15,8 +15,6 @@
 #include "lib/process/proc_pids.h"
 #include "lib/process/process_role.h"
 
-/* A process that started before this clock tick is no part of the tree. */
-static unsigned long long first_start;
 static pid_t included; /* see process_tree_include() */
 
 enum process_tree_fate process_tree_fate(const struct command_end *end)
@@ -31,15 +29,6 @@ enum process_tree_fate process_tree_fate(const struct command_end *end)
 void process_tree_init(void)
 {
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
-}
-
-/* The start time tells the older processes apart, because a list of their pids could go stale. The sleep lets the next
- * clock tick begin. */
-void process_tree_init_from_now(void)
-{
-	first_start = clock_ns(CLOCK_BOOTTIME) / (NS_PER_S / (uint64_t)sysconf(_SC_CLK_TCK)) + 1;
-	usleep((useconds_t)(1000000 / sysconf(_SC_CLK_TCK)));
-	process_tree_init();
 }
 
 void process_tree_include(pid_t child)
@@ -94,7 +83,7 @@ static bool is_outside(pid_t pid)
 {
 	struct process_stat st;
 
-	return process_stat(pid, &st) && (is_independent(pid, &st) || st.start < first_start);
+	return process_stat(pid, &st) && is_independent(pid, &st);
 }
 
 static void add_member(pid_t pid, void *context)
@@ -143,34 +132,6 @@ static void signal_member(pid_t pid, void *context)
 void process_tree_signal(int sig)
 {
 	process_tree_visit(signal_member, &sig);
-}
-
-/* Kills those processes of a subtree that have no living descendant. Sets the bool at `context` if any process of the
- * subtree was alive. Guards are neither killed nor counted. */
-static void kill_leaves(pid_t pid, void *context)
-{
-	bool has_descendant = false;
-	struct process_stat st;
-
-	if (is_outside(pid) || !descendant_pid(pid))
-		return;
-	waitpid(descendant_pid(pid), NULL, WNOHANG); /* a zombie would keep the init of its PID namespace alive */
-	if (!process_stat_alive(pid, &st))
-		return;
-	children_visit(pid, kill_leaves, &has_descendant);
-	if (!has_descendant && !process_guards_lock(&st))
-		send_signal(pid, SIGKILL);
-	*(bool *)context |= has_descendant || !process_guards_lock(&st);
-}
-
-/* The rounds follow each other closely, so that a guard finds both its command and its foreground process killed. A
- * pool then keeps its lock until the job's programs have ended on all nodes: see resign() in lock_run.c. */
-void process_tree_kill_children_first(void)
-{
-	for (bool is_alive = true; is_alive; usleep(2000)) {
-		is_alive = false;
-		children_visit(proc_self(), kill_leaves, &is_alive);
-	}
 }
 
 /* ---- stopping and continuing ---- */
@@ -225,34 +186,6 @@ static void pause_member(pid_t pid, void *context)
 void process_tree_pause(struct pid_list *paused)
 {
 	process_tree_visit(pause_member, paused);
-}
-
-struct search {
-	bool (*is_wanted)(pid_t in_proc);
-	bool has_found;
-};
-
-static void stop_if_above(pid_t pid, void *context)
-{
-	struct search *s = context, below = { s->is_wanted, false };
-
-	if (is_outside(pid))
-		return;
-	if (s->is_wanted(pid))
-		s->has_found = true;
-	else
-		children_visit(pid, stop_if_above, &below);
-	if (below.has_found)
-		send_signal(pid, SIGSTOP);
-	s->has_found |= below.has_found;
-}
-
-bool process_tree_stop_above(bool (*is_wanted)(pid_t in_proc))
-{
-	struct search s = { is_wanted, false };
-
-	children_visit(proc_self(), stop_if_above, &s);
-	return s.has_found;
 }
 
 /* Children are continued first, so that a shell does not find its job stopped. */

@@ -37,19 +37,12 @@ enum process_tree_fate process_tree_fate(const struct command_end *end);
 
 /* Makes this process the root: orphaned descendants become its children from now on. */
 void process_tree_init(void);
-/* The same for `paxctl job --end-all`. The processes that exist already, and their descendants, are not visited. */
-void process_tree_init_from_now(void);
 /* Makes this child and its descendants part of the tree even if its role is independent, like the guard of `ensure`. */
 void process_tree_include(pid_t child);
 /* Calls `visit` for each process of the tree, parents first, with its pid in /proc. */
 void process_tree_visit(children_visit_fn *visit, void *context);
 /* Sends a signal to all processes of the tree, parents first, and continues those that are stopped. */
 void process_tree_signal(int sig);
-/* Kills each process of a stopped tree when its descendants have ended, however long one of them hangs in the kernel.
- * So the holder of a lock outlives the last write of its children. Only the guards of locks are left alive. */
-void process_tree_kill_children_first(void);
-/* Stops the ancestors of each topmost process that is wanted. Returns whether there is such a process. */
-bool process_tree_stop_above(bool (*is_wanted)(pid_t in_proc));
 /* True if no process is left. A child that has ended counts until the caller has waited for it. */
 bool process_tree_is_empty(void);
 /* Returns the running child that this process has had for the longest time, or 0. */

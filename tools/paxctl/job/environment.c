@@ -13,8 +13,8 @@
 
 #define QUERY_MS 5000u
 
-static const char *const exported[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE",          "PAXSHM_JOB",
-					"PAXSHM_JOIN",   BATCH_NO_ARRAY,   POOL_OF_RESTART_VARIABLE };
+static const char *const exported[] = { "PAXSHM_SOCKET", "PAXSHM_CLUSTER", "PAXSHM_SPACE",
+					"PAXSHM_JOB",    "PAXSHM_JOIN",    BATCH_NO_ARRAY };
 static const char *const of_filelock[] = { "PYTHONPATH", "PAXSHM_FILELOCK" };
 static size_t passed_on; /* how many of `of_filelock` are added to the lists of srun and mpirun */
 
@@ -68,7 +68,7 @@ bool environment_is_enclosed(const char *join)
 	const char *joined = batch_variable("PAXSHM_JOIN");
 
 	return batch_variable("PAXSHM_SOCKET") && is_this_job(batch_variable("PAXSHM_JOB")) &&
-	       (!join || (joined && strcmp(joined, join) == 0)) && !pool_replaces_restart();
+	       (!join || (joined && strcmp(joined, join) == 0));
 }
 
 void environment_warn_not_alone(const char *node)
