@@ -69,12 +69,17 @@ pid_t descendant_pid(pid_t in_proc)
 	return levels && proc_pids(in_proc, pids) >= levels ? pids[levels - 1] : 0;
 }
 
-static void signal_child(pid_t in_proc, void *sig)
+void descendant_signal(pid_t in_proc, int sig)
 {
 	pid_t pid = descendant_pid(in_proc);
 
 	if (pid)
-		kill(pid, *(const int *)sig);
+		kill(pid, sig);
+}
+
+static void signal_child(pid_t in_proc, void *sig)
+{
+	descendant_signal(in_proc, *(const int *)sig);
 }
 
 void children_signal(int sig)

@@ -16,5 +16,6 @@ void children_signal(int sig);
 
 /* Returns the pid for kill(2) of a descendant that /proc shows as `in_proc`, or 0 if it is gone. */
 pid_t descendant_pid(pid_t in_proc);
+void descendant_signal(pid_t in_proc, int sig);
 
 #endif

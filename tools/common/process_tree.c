@@ -2,7 +2,6 @@
 #define _GNU_SOURCE
 #include "tools/common/process_tree.h"
 
-#include <dirent.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,7 +40,10 @@ static bool is_independent(pid_t in_proc, const struct process_stat *st)
 	return process_is_independent(st) && (!included || descendant_pid(in_proc) != included);
 }
 
-/* ---- lists of processes ---- */
+struct pid_list {
+	pid_t *pids;
+	size_t len, capacity;
+};
 
 /* Returns false if memory runs out. */
 static bool list_add(struct pid_list *list, pid_t pid)
@@ -57,20 +59,6 @@ static bool list_add(struct pid_list *list, pid_t pid)
 	}
 	list->pids[list->len++] = pid;
 	return true;
-}
-
-static bool list_has(const struct pid_list *list, pid_t pid)
-{
-	for (size_t i = 0; i < list->len; i++)
-		if (list->pids[i] == pid)
-			return true;
-	return false;
-}
-
-void pid_list_release(struct pid_list *list)
-{
-	free(list->pids);
-	*list = (struct pid_list){ 0 };
 }
 
 struct walk {
@@ -107,93 +95,23 @@ void process_tree_visit(children_visit_fn *visit, void *context)
 		children_visit(w.members.pids[i], add_member, &w);
 	for (size_t i = 0; i < w.members.len; i++)
 		visit(w.members.pids[i], context);
-	pid_list_release(&w.members);
+	free(w.members.pids);
 }
 
 /* ---- signals ---- */
-
-static void send_signal(pid_t in_proc, int sig)
-{
-	pid_t pid = descendant_pid(in_proc);
-
-	if (pid)
-		kill(pid, sig);
-}
 
 static void signal_member(pid_t pid, void *context)
 {
 	int sig = *(const int *)context;
 
-	send_signal(pid, sig);
+	descendant_signal(pid, sig);
 	if (sig != SIGKILL)
-		send_signal(pid, SIGCONT);
+		descendant_signal(pid, SIGCONT);
 }
 
 void process_tree_signal(int sig)
 {
 	process_tree_visit(signal_member, &sig);
-}
-
-/* ---- stopping and continuing ---- */
-
-/* A pending SIGSTOP counts as stopped. It stays pending while a process waits in the kernel, for instance in
- * vfork(2). */
-static bool thread_is_stopped(pid_t pid, const char *thread)
-{
-	char path[320], line[128];
-	bool stopped = false;
-
-	snprintf(path, sizeof(path), "/proc/%d/task/%s/status", (int)pid, thread);
-	FILE *file = small_file_fopen(path);
-	if (!file)
-		return false;
-	while (!stopped && fgets(line, sizeof(line), file))
-		if (strncmp(line, "ShdPnd:", strlen("ShdPnd:")) == 0)
-			stopped = strtoull(line + strlen("ShdPnd:"), NULL, 16) >> (SIGSTOP - 1) & 1;
-		else
-			stopped = strncmp(line, "State:\tT", strlen("State:\tT")) == 0;
-	fclose(file);
-	return stopped;
-}
-
-/* One stopped thread is enough: the others stop when they leave the kernel. */
-bool process_is_stopped(pid_t in_proc)
-{
-	char path[32];
-	struct dirent *entry;
-	bool stopped = false;
-
-	snprintf(path, sizeof(path), "/proc/%d/task", (int)in_proc);
-	DIR *threads = small_file_opendir(path);
-	if (!threads)
-		return false;
-	while (!stopped && (entry = readdir(threads)))
-		stopped = entry->d_name[0] != '.' && thread_is_stopped(in_proc, entry->d_name);
-	closedir(threads);
-	return stopped;
-}
-
-/* Stops a running process and records it. If memory runs out, the process is killed instead, because nobody would ever
- * continue it. */
-static void pause_member(pid_t pid, void *context)
-{
-	struct pid_list *paused = context;
-
-	if (!process_is_stopped(pid))
-		send_signal(pid, list_has(paused, pid) || list_add(paused, pid) ? SIGSTOP : SIGKILL);
-}
-
-void process_tree_pause(struct pid_list *paused)
-{
-	process_tree_visit(pause_member, paused);
-}
-
-/* Children are continued first, so that a shell does not find its job stopped. */
-void process_tree_continue(struct pid_list *paused)
-{
-	while (paused->len)
-		send_signal(paused->pids[--paused->len], SIGCONT);
-	pid_list_release(paused);
 }
 
 /* ---- what is left ---- */

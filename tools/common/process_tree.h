@@ -9,14 +9,15 @@
  * A process that forks while it is signalled may leave a child without the signal. To end all of them, repeat
  * process_tree_signal() until the tree is empty.
  */
-#ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_PROCESS_TREE_H
-#define PAXSHM_TOOLS_PAXCTL_SUPERVISE_PROCESS_TREE_H
+#ifndef PAXSHM_TOOLS_COMMON_PROCESS_TREE_H
+#define PAXSHM_TOOLS_COMMON_PROCESS_TREE_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
 #include "lib/process/children.h"
+#include "tools/common/process_pause.h"
 
 /* How the command ended. */
 struct command_end {
@@ -50,21 +51,7 @@ pid_t process_tree_first(void);
 /* Kills all processes and waits until none is left, however long one of them hangs in the kernel. */
 void process_tree_kill(void);
 
-/* Processes by their pids in /proc. Zeroed, the list is empty. */
-struct pid_list {
-	pid_t *pids;
-	size_t len, capacity;
-};
-
-/* Stops the processes of the tree that run, and adds them to *paused. Repeat it: a process may fork meanwhile, or be
- * continued. */
-void process_tree_pause(struct pid_list *paused);
-/* Continues these processes, and none that somebody else had stopped. Empties the list. */
-void process_tree_continue(struct pid_list *paused);
-void pid_list_release(struct pid_list *list);
 /* Whether the process of process_tree_first() is stopped. */
 bool process_tree_is_stopped(void);
-/* Whether a process, by its pid in /proc, is stopped or will stop before it executes another instruction. */
-bool process_is_stopped(pid_t in_proc);
 
 #endif

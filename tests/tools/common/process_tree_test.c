@@ -110,16 +110,16 @@ static void await_stop(pid_t pid)
 
 Test(process_tree, only_what_was_paused_is_continued)
 {
-	struct pid_list paused = { 0 };
+	struct paused_list paused = { 0 };
 	pid_t child, parent = start_pair("script", &child);
 
 	kill(child, SIGSTOP);
 	await_stop(child);
 	cr_expect_not(process_tree_is_stopped());
-	process_tree_pause(&paused);
+	process_pause_own(&paused);
 	await_stop(parent);
 	cr_expect(process_tree_is_stopped());
-	process_tree_continue(&paused);
+	process_continue_all(&paused);
 	cr_expect_not(process_is_stopped(parent));
 	cr_expect(process_is_stopped(child));
 	process_tree_kill();

@@ -57,7 +57,6 @@ struct deadline {
 	uint64_t answered_ms; /* the next EXEC_RENEW counts from here */
 	struct pause pause;
 	bool is_paused;
-	struct pid_list paused;
 };
 
 struct proxy {
@@ -79,6 +78,8 @@ struct proxy {
 	bool started, caller_gone;
 	uint64_t kill_at_ms; /* GUARD_NO_END until `ended_for` is set */
 };
+
+static struct paused_list paused;
 
 static void close_pipe(struct proxy *r, int i)
 {
@@ -293,11 +294,11 @@ static void watch_deadline(struct proxy *r)
 	pause_look(&d->pause, now_ms, d->end_ms, false);
 	d->is_paused = near && !r->ended_for && (d->is_paused || pause_excuses(&d->pause) || caller_is_stopped(r));
 	if (d->is_paused)
-		process_tree_pause(&d->paused);
+		process_pause_own(&paused);
 	else if (near)
 		end_tree(r, END_CUT_OFF);
 	else
-		process_tree_continue(&d->paused);
+		process_continue_all(&paused);
 	if (now_ms >= renew_at_ms(r)) {
 		d->answered_ms = now_ms;
 		answer(r, EXEC_RENEW, EXEC_DONE, "", 0);
@@ -557,7 +558,6 @@ int exec_proxy(const struct common *common, char **command)
 
 	if (rc == 0)
 		serve(&r);
-	pid_list_release(&r.deadline.paused);
 	paxshm_close(r.s);
 	return rc ? fail_for_name(key, rc) : 0;
 }
