@@ -14,6 +14,7 @@
 #include "lib/job/job_settings.h"
 #include "lib/job/pool_directory.h"
 #include "lib/open/open.h"
+#include "lib/private.h"
 #include "lib/session/files.h"
 #include "lib/session/job.h"
 #include "lib/strerror.h"
@@ -201,6 +202,7 @@ static int open_at(struct paxshm_session *job, const char *place)
 	if (rc)
 		return rc;
 	identify_service(second);
+	paxshm_declare(second, atom_load_relaxed(&job->rings->role), ~0u);
 	job_tell(second, job->files.rank);
 	if (strcmp(nodes, "1") != 0 && !job->look_only)
 		rc = compare_nodes(job, second);

@@ -11,12 +11,29 @@
 
 #define INVALIDATED_A_TURN 1024u /* host locks */
 
+/* Tells the fence which sessions are losing something. It can no longer find that out once their locks are free. */
+static void mark_holders(struct agent *a)
+{
+	uint8_t holds[SESSIONS_MAX + 1];
+
+	session_roles_find_holders(a->arena, a->tables, a->completions.rings, holds);
+	for (uint32_t slot = 1; slot <= a->sessions.high; slot++) {
+		struct session_role *role = &a->config.roles->of[slot];
+
+		if (!holds[slot])
+			continue;
+		atom_store_relaxed(&role->lost, (uint32_t)holds[slot]);
+		atom_store_release(&role->lost_pid, a->state.sessions[slot].identity.pid);
+	}
+}
+
 /* Tells programs that all their locks are lost, and starts to invalidate the host locks. That comes before the next
  * registration, so nothing is granted to this host while a program trusts an old lock. */
 static void end_incarnation(struct agent *a)
 {
 	struct agent_state_header *p = a->state.header;
 
+	mark_holders(a);
 	leases_lost(a);
 	atom_store_release(&a->tables->incarnation, 0);
 	CHANGE(p->incarnation, 0);

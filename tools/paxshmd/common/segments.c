@@ -84,9 +84,11 @@ static void measure(const struct config *c, struct wanted ret[AGENT_SEGMENTS])
 		(struct wanted){ "agent", "locks, claims or sessions", align_up(agent_private_size(&limits), 4096) };
 	ret[AGENT_SEGMENT_ARENA] =
 		(struct wanted){ "arena", "claims or sessions", align_up(agent_arena_size(&limits), 4096) };
+	ret[AGENT_SEGMENT_ROLES] = (struct wanted){ "roles", "locks", align_up(sizeof(struct session_roles), 4096) };
 }
 
-static const enum agent_segment order[] = { AGENT_SEGMENT_TABLES, AGENT_SEGMENT_PRIVATE, AGENT_SEGMENT_ARENA };
+static const enum agent_segment order[] = { AGENT_SEGMENT_TABLES, AGENT_SEGMENT_PRIVATE, AGENT_SEGMENT_ARENA,
+					    AGENT_SEGMENT_ROLES };
 
 static uint64_t sum(const struct wanted all[AGENT_SEGMENTS])
 {
@@ -159,6 +161,14 @@ int segments_create(const struct config *c, int ret[AGENT_SEGMENTS], char *why)
 	for (unsigned i = 0; i < AGENT_SEGMENTS && !rc; i++)
 		rc = make_segment(&ret[order[i]], c, &all[order[i]], why);
 	return rc;
+}
+
+int segments_create_roles(const struct config *c, int *ret, char *why)
+{
+	struct wanted all[AGENT_SEGMENTS];
+
+	measure(c, all);
+	return make_segment(ret, c, &all[AGENT_SEGMENT_ROLES], why);
 }
 
 int segments_create_config(const struct config *c, int *ret, char *why)

@@ -9,7 +9,13 @@
 #include "tools/paxshmd/common/cgroup.h"
 #include "tools/paxshmd/config/config.h"
 
-enum agent_segment { AGENT_SEGMENT_PRIVATE, AGENT_SEGMENT_TABLES, AGENT_SEGMENT_ARENA, AGENT_SEGMENTS };
+enum agent_segment {
+	AGENT_SEGMENT_PRIVATE,
+	AGENT_SEGMENT_TABLES,
+	AGENT_SEGMENT_ARENA,
+	AGENT_SEGMENT_ROLES,
+	AGENT_SEGMENTS
+};
 
 /* Checks that the configured sizes are valid, that the limits of this process allow the segments, and that the machine
  * has the memory to fill them. It allocates nothing and reads no disk, so the site's agent can call it before it
@@ -21,6 +27,9 @@ int segments_check(const struct config *c, char *why);
  * memory, and a space also starts on a small host. Returns 0; or -errno, explained in why[CONFIG_WHY]. The caller
  * closes what is in ret, also after a failure. */
 int segments_create(const struct config *c, int ret[AGENT_SEGMENTS], char *why);
+
+/* Creates only the segment of roles, which the state of 0.14.0 lacks. Returns as segments_create(). */
+int segments_create_roles(const struct config *c, int *ret, char *why);
 
 /* Puts the configuration into a segment. 0 or -errno, explained in why. */
 int segments_create_config(const struct config *c, int *ret, char *why);

@@ -49,7 +49,7 @@ struct reactor {
 	const struct config *config;
 	struct agent *agent;
 	struct loop *loop;
-	struct segment private_state, public_tables, arena;
+	struct segment private_state, public_tables, arena, roles;
 	struct tables *tables; /* in public_tables */
 	int tables_fd;         /* the same, read-only: for programs */
 	int client_fd;         /* listening UNIX socket; in a space, its channel */

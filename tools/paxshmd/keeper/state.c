@@ -2,6 +2,7 @@
 /* state: begins a host's agent state or continues the previous keeper's, and stores it for the next keeper. */
 #include <errno.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 
 #include "lib/base/base.h"
@@ -119,6 +120,9 @@ static int create_state(struct keeper *k, char *why)
 
 	if (rc)
 		return rc;
+	if (k->options.roles_fd &&
+	    (rc = sys_send_fds(k->options.roles_fd, "", 1, &k->state.segment[AGENT_SEGMENT_ROLES], 1, MSG_NOSIGNAL)))
+		return because(why, rc, "cannot pass a descriptor: %s", strerror(-rc));
 	do
 		rc = sys_random(&k->state.nonce, sizeof(k->state.nonce));
 	while (!rc && !k->state.nonce);
@@ -261,6 +265,8 @@ static int continue_state(struct keeper *k, char *why)
 	} else {
 		socket_path_listens(&k->path, k->lock_fd);
 	}
+	if (rc >= 0 && k->state.segment[AGENT_SEGMENT_ROLES] < 0)
+		rc = segments_create_roles(k->config, &k->state.segment[AGENT_SEGMENT_ROLES], why);
 	if (rc >= 0)
 		rc = segments_create_config(k->config, &config_fd, why);
 	if (rc < 0)

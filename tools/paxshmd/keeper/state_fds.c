@@ -65,11 +65,11 @@ static void replace(int *const places[], unsigned wanted, int *fds, unsigned n)
 
 void state_fds_take(struct state_fds *s, const struct ipc_message *m, int *fds, unsigned n)
 {
-	int *const segments[] = { &s->segment[0], &s->segment[1], &s->segment[2] };
+	int *const segments[] = { &s->segment[0], &s->segment[1], &s->segment[2], &s->segment[3] };
 	int *const listen[] = { &s->client_fd, &s->liveness_fd, &s->peer_fd };
 	int *const config[] = { &s->config_fd };
 
-	_Static_assert(AGENT_SEGMENTS == 3, "all segments are in use");
+	_Static_assert(AGENT_SEGMENTS == 4, "all segments are in use");
 	switch (m->kind) {
 	case IPC_CONFIG: replace(config, 1, fds, n); break;
 	case IPC_LISTEN: replace(listen, 3, fds, n); break;
@@ -85,7 +85,7 @@ void state_fds_take(struct state_fds *s, const struct ipc_message *m, int *fds, 
 
 bool state_fds_complete(const struct state_fds *s)
 {
-	for (unsigned i = 0; i < AGENT_SEGMENTS; i++)
+	for (unsigned i = 0; i < AGENT_SEGMENT_ROLES; i++)
 		if (s->segment[i] < 0)
 			return false;
 	return s->config_fd >= 0 && s->client_fd >= 0 && s->liveness_fd >= 0;

@@ -35,7 +35,7 @@ int state_fds_send(const struct state_fds *s, int socket);
 /* Applies a message that state_fds_send() or an agent sent. Owns the descriptors from here on. */
 void state_fds_take(struct state_fds *s, const struct ipc_message *m, int *fds, unsigned n);
 
-/* Whether the state has all descriptors that an agent needs. */
+/* Whether the state has all descriptors that an agent needs. The roles may be missing: they can be added. */
 bool state_fds_complete(const struct state_fds *s);
 
 #endif

@@ -30,6 +30,7 @@
 #define PARENT_FD IPC_FD
 #define PEER_FD 4
 #define JOURNAL_FD 5
+#define ROLES_FD 6
 
 #define OPEN_TIMEOUT_MS 1000u
 #define FILES_MIN 24 /* with fewer descriptors, a child would fail without being able to report why */
@@ -67,7 +68,7 @@ int keeper_child_prepare(void)
 /* ---- in the keeper ---- */
 
 static _Noreturn void become_keeper(const struct keeper_child *k, struct config *config, bool bootstrap, int peer_fd,
-				    int journal_fd)
+				    int journal_fd, int roles_fd)
 {
 	/* Standard input and output are replaced, because they may be the parent's channel to the coordinator, which
 	 * must see it close when the parent ends. The new input is the socket to the parent. Agents inherit it, so the
@@ -77,14 +78,16 @@ static _Noreturn void become_keeper(const struct keeper_child *k, struct config 
 		      [STDERR_FILENO] = STDERR_FILENO,
 		      [PARENT_FD] = k->fd,
 		      [PEER_FD] = peer_fd < 0 ? FD_NULL : peer_fd,
-		      [JOURNAL_FD] = journal_fd < 0 ? FD_NULL : journal_fd };
+		      [JOURNAL_FD] = journal_fd < 0 ? FD_NULL : journal_fd,
+		      [ROLES_FD] = roles_fd };
 	struct keeper_options options = { .bootstrap = bootstrap,
 					  .ends_with_cluster = bootstrap,
 					  .stops_with_job = !bootstrap || journal_fd >= 0,
 					  .reread = keeper_receive_config,
 					  .parent_fd = PARENT_FD,
 					  .peer_fd = peer_fd < 0 ? -1 : PEER_FD,
-					  .journal_fd = journal_fd < 0 ? 0 : JOURNAL_FD };
+					  .journal_fd = journal_fd < 0 ? 0 : JOURNAL_FD,
+					  .roles_fd = ROLES_FD };
 	char why[CONFIG_WHY];
 
 	prctl(PR_SET_NAME, "paxshmd");
@@ -102,20 +105,26 @@ static _Noreturn void become_keeper(const struct keeper_child *k, struct config 
 static int start(struct keeper_child *ret, struct config *config, bool bootstrap, int peer_fd, int journal_fd,
 		 char *why)
 {
-	int rc = agent_process_check_kernel(why);
+	int rc = agent_process_check_kernel(why), roles[2] = { -1, -1 };
 
 	*ret = (struct keeper_child){ .fd = -1,
 				      .report_fd = config->report ? memfd_create("report", MFD_CLOEXEC) : -1 };
 	memcpy(ret->socket, config->socket, sizeof(ret->socket));
 	if (!rc) {
-		pid_t pid = fork_with_socket(FORK_SURVIVES, SOCK_SEQPACKET, &ret->fd);
+		pid_t pid = socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, roles)
+				    ? -errno
+				    : fork_with_socket(FORK_SURVIVES, SOCK_SEQPACKET, &ret->fd);
 
 		if (pid == 0)
-			become_keeper(ret, config, bootstrap, peer_fd, journal_fd);
+			become_keeper(ret, config, bootstrap, peer_fd, journal_fd, roles[1]);
 		ret->pid = MAX(pid, 0);
 		if (pid < 0)
 			rc = because(why, pid, "cannot start a process: %s", advice_strerror(-pid));
 	}
+	ret->roles_fd = roles[0];
+	if (rc)
+		fd_close(&ret->roles_fd);
+	fd_close(&roles[1]);
 	fd_close(&peer_fd);
 	fd_close(&journal_fd);
 	return rc;
@@ -131,6 +140,22 @@ int keeper_child_start_voter(struct keeper_child *ret, struct config *config, in
 	return start(ret, config, true, peer_fd, journal_fd, why);
 }
 
+/* Maps the roles of the newest agent state. The keeper has sent them before that state's first session was opened. */
+static bool map_roles(struct keeper_child *k)
+{
+	unsigned n;
+	int fd;
+
+	while (sys_recv_fds(k->roles_fd, &(char){ 0 }, 1, &fd, 1, &n, MSG_DONTWAIT) > 0 && n) {
+		void *at = mmap(k->roles, sizeof(*k->roles), PROT_READ | PROT_WRITE,
+				MAP_SHARED | (k->roles ? MAP_FIXED : 0), fd, 0);
+
+		k->roles = at == MAP_FAILED ? NULL : at;
+		close(fd);
+	}
+	return k->roles;
+}
+
 bool keeper_child_is_ready(struct keeper_child *k)
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
@@ -140,7 +165,7 @@ bool keeper_child_is_ready(struct keeper_child *k)
 	options.agent_timeout_ms = OPEN_TIMEOUT_MS;
 	if (!k->pid || (!k->session && paxshm_open(&k->session, &options)))
 		return false;
-	if (paxshm_status(k->session, 0, &st)) {
+	if (!map_roles(k) || paxshm_status(k->session, 0, &st)) {
 		keeper_child_close_session(k);
 		return false;
 	}
@@ -175,6 +200,10 @@ void keeper_child_stop(struct keeper_child *k)
 	while (recv(k->fd, &(char){ 0 }, 1, 0) > 0)
 		;
 	fd_close(&k->fd);
+	fd_close(&k->roles_fd);
+	if (k->roles)
+		munmap(k->roles, sizeof(*k->roles));
+	k->roles = NULL;
 	waitpid(k->pid, &k->status, 0);
 	k->pid = 0;
 }

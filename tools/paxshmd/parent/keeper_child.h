@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include "lib/paxshm.h"
+#include "shm/session/session_role.h"
 #include "tools/paxshmd/config/config.h"
 
 struct keeper_child {
@@ -18,6 +19,8 @@ struct keeper_child {
 	int fd;                  /* becomes readable when the keeper ends */
 	int status;              /* when it has ended: as wait(2) gives it */
 	paxshm_session *session; /* with its agent; NULL: none is open */
+	struct session_roles *roles; /* of that session's host; valid while it is open */
+	int roles_fd;                /* the socket by which the keeper sends them */
 	int report_fd;           /* with config.report: a file in memory that is the agents' standard output; else -1 */
 	char socket[CONFIG_SOCKET];
 };

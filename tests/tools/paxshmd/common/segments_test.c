@@ -42,7 +42,7 @@ Test(segments, without_a_limit_everything_fits)
 Test(segments, makes_the_segments_of_a_host)
 {
 	static struct config config;
-	int segment[AGENT_SEGMENTS] = { -1, -1, -1 };
+	int segment[AGENT_SEGMENTS] = { -1, -1, -1, -1 };
 
 	config_single(&config);
 	config.locks = config.claims = 64;
@@ -55,7 +55,7 @@ Test(segments, makes_the_segments_of_a_host)
 Test(segments, the_largest_size_is_within_what_an_agent_asserts_and_the_next_is_refused)
 {
 	static struct config config;
-	int segment[AGENT_SEGMENTS] = { -1, -1, -1 };
+	int segment[AGENT_SEGMENTS] = { -1, -1, -1, -1 };
 
 	config_job(&config);
 	config.locks = config_locks_max(config_size(&config));
