@@ -3,8 +3,10 @@
 #include "tools/common/launchers.h"
 
 #include <fnmatch.h>
+#include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/clock.h"
 #include "lib/process/children.h"
 #include "lib/process/process_stat.h"
 
@@ -19,14 +21,31 @@ const char *launcher_program(pid_t pid, char ret[PATH_MAX])
 	return ret;
 }
 
-bool launcher_is(pid_t pid)
+static bool runs(pid_t pid, const char *pattern, struct process_stat *ret)
 {
-	struct process_stat st;
 	char exe[PATH_MAX];
 
-	return process_stat_alive(pid, &st) &&
-	       (!fnmatch(LAUNCHERS, st.name, FNM_EXTMATCH) ||
-		!fnmatch(LAUNCHERS, basename(launcher_program(pid, exe)), FNM_EXTMATCH));
+	return process_stat_alive(pid, ret) && (!fnmatch(pattern, ret->name, FNM_EXTMATCH) ||
+						!fnmatch(pattern, basename(launcher_program(pid, exe)), FNM_EXTMATCH));
+}
+
+bool launcher_is(pid_t pid)
+{
+	return runs(pid, LAUNCHERS, &(struct process_stat){ 0 });
+}
+
+void launchers_note(pid_t pid, void *launchers)
+{
+	struct launchers *l = launchers;
+	struct process_stat st;
+
+	if (!runs(pid, LAUNCHERS, &st))
+		return;
+	uint64_t start_ms = st.start * 1000 / (uint64_t)sysconf(_SC_CLK_TCK),
+		 now_ms = clock_ns(CLOCK_BOOTTIME) / NS_PER_MS;
+
+	l->age_ms = MAX(l->age_ms, now_ms - MIN(now_ms, start_ms));
+	*(runs(pid, "srun?(.*)", &st) ? &l->has_srun : &l->has_other) = true;
 }
 
 static void search(pid_t pid, void *has_found)

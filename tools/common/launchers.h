@@ -11,6 +11,7 @@
 
 #include <limits.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 /* A pattern for FNM_EXTMATCH. Open MPI's mpirun appears as orterun or prterun. */
@@ -23,5 +24,14 @@ const char *launcher_program(pid_t pid, char ret[PATH_MAX]);
 bool launcher_is(pid_t pid);
 /* Returns whether the process or one of its descendants is a launcher. */
 bool launcher_is_below(pid_t pid);
+
+/* The launchers among some processes. Zeroed, there is none. */
+struct launchers {
+	bool has_srun, has_other; /* srun exits only after its tasks; another launcher may exit before them */
+	uint64_t age_ms;          /* of the oldest */
+};
+
+/* Adds a process to the `struct launchers` if it is one. This is a children_visit_fn. */
+void launchers_note(pid_t pid, void *launchers);
 
 #endif

@@ -61,6 +61,10 @@ struct guard {
 	 * that the processes are being terminated; `status` is the command's, as of waitpid(). */
 	bool (*continued)(struct guard *g, pid_t pid, uint64_t until_ms);
 	bool (*ending)(struct guard *g, int status, uint64_t until_ms);
+	/* If this is set, the guard looks for launchers twice a second, and calls it whenever `has_srun` changes. */
+	void (*srun_changed)(struct guard *g);
+	bool has_srun;     /* an srun is alive in the process tree */
+	bool had_launcher; /* another launcher was alive a moment ago, or since the command was asked to end */
 	uint64_t stop_grace_ms;
 	uint64_t launcher_ms;      /* the longest wait for a launcher */
 	uint64_t linger_ms;        /* guard_wait() counts it down, except while the job is stopped */
