@@ -24,10 +24,10 @@ bool silent_host_is_missing(const struct paxshm_session *s, uint32_t host)
 {
 	const struct tables *t = s->tables;
 	uint64_t incarnation = atom_load_relaxed(&tables_host(t, host)->incarnation);
-	uint32_t unheard = atom_load_relaxed(tables_unheard(t, host));
+	uint32_t unheard = atom_load_relaxed(tables_unheard(t, host)), ends_s = reported_end_s(s, host);
 
-	return unheard && (unheard != HOST_MAY_LIVE || reported_end_s(s, host)) && !silent_host_is_cut_off(s, host) &&
-	       incarnation && incarnation < atom_load_relaxed(&t->incarnation);
+	return unheard && (unheard != HOST_MAY_LIVE || ends_s) && ends_s != HOST_IS_CUT_OFF &&
+	       ends_s != HOST_IS_SPARED && incarnation && incarnation < atom_load_relaxed(&t->incarnation);
 }
 
 /* Describes a host, preferably by the names that its starter registered. A new voter does not know the name of a host
@@ -41,7 +41,7 @@ static void describe_host(const struct paxshm_session *s, uint32_t host, char re
 	uint32_t len;
 
 	host_name(s, host, node);
-	print_into(ret, WHO_BYTES, "%s", silent_host_is_missing(s, host) ? "an earlier job" : node);
+	print_into(ret, WHO_BYTES, "%s", atom_load_relaxed(tables_unheard(s->tables, host)) ? "an earlier job" : node);
 	for (uint32_t i = 1; i <= atom_load_relaxed(&names->table.agreed.rows_high); i++) {
 		if (name_table_read_row(names, i, key, &len, &seen) != 1 || seen.value.host != host)
 			continue;
@@ -66,13 +66,16 @@ bool silent_host_explain(const struct paxshm_session *s, uint32_t host, const ch
 
 	if (!ends_s && silent_host_is_missing(s, host))
 		ends_s = (s->opened_ns + atom_load_relaxed(&s->tables->host_lease_ns)) / NS_PER_S;
-	if (ends_s < now_s && ends_s != HOST_IS_CUT_OFF)
+	if (ends_s < now_s && ends_s != HOST_IS_CUT_OFF && ends_s != HOST_IS_SPARED)
 		return false;
 	describe_host(s, host, who);
 	if (ends_s == HOST_IS_CUT_OFF)
 		print_into(ret, PAXSHM_SILENCE_BYTES,
 			   "%s seems alive but cut off from the pool, and keeps its %s; check its network, or end it",
 			   who, what);
+	else if (ends_s == HOST_IS_SPARED)
+		print_into(ret, PAXSHM_SILENCE_BYTES,
+			   "%s has ended or is suspended, and keeps its %s only until somebody asks", who, what);
 	else
 		print_into(ret, PAXSHM_SILENCE_BYTES,
 			   "%s does not answer; if it has ended, its %s will be released in %u s", who, what,
@@ -86,6 +89,7 @@ const char *paxshm_silence(paxshm_session *s, uint32_t host_id, char ret_text[PA
 	    !ret_text || atom_load_relaxed(&tables_host(s->tables, host_id)->down) ||
 	    !silent_host_explain(s, host_id, "locks and names", ret_text))
 		return NULL;
-	return silent_host_is_cut_off(s, host_id) ? ret_text
-						  : strcat(ret_text, ", counted only while the pool is in use");
+	return silent_host_is_cut_off(s, host_id) || reported_end_s(s, host_id) == HOST_IS_SPARED
+		       ? ret_text
+		       : strcat(ret_text, ", counted only while the pool is in use");
 }

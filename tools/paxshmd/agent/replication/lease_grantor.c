@@ -13,6 +13,7 @@
 
 #define LOOKS 4u        /* checks for silent hosts in each leader lease */
 #define CUT_OFF 0x8000u /* flags the id of a host in SILENT_HOSTS that shows only signs of life */
+#define SPARED 0x4000u  /* the same for a spared host */
 #define NOTE_NS (500 * NS_PER_MS)
 #define FIRST_NOTE_NS (NOTE_NS / 32)
 #define NOTE_WRITES 10u /* a voter spends at most 1/NOTE_WRITES of its time on writing notes */
@@ -41,6 +42,7 @@ void leases_begin_leading(struct agent *a, uint64_t ballot_before)
 		if (!l->incarnation)
 			continue;
 		l->ends_ns = a->now_ns + l->left_ns;
+		l->is_spared = false;
 		l->condemned = 0; /* a HOST_DOWN of the previous ballot has no effect after this LEADS */
 	}
 	a->leases.passed_ballot = 0;
@@ -60,11 +62,10 @@ void leases_end_incarnation(struct agent *a, uint16_t host, uint64_t incarnation
 	proposals_add_own(a, &c);
 }
 
-static void declare_down(struct agent *a, uint16_t host)
+void leases_declare_down(struct agent *a, uint16_t host)
 {
 	struct host_lease *l = &a->leases.hosts[host];
 
-	ASSERT(paxos_has_lease(&a->paxos, a->now_ns)); /* so no other leader has renewed it since */
 	if (l->condemned != l->incarnation)
 		agent_log(a, LOG_WARNING, "event=host-down host=%u incarnation=%llu silent_ms=%llu", host,
 			  (unsigned long long)l->incarnation,
@@ -118,16 +119,18 @@ static void notice_cut_off(struct agent *a, uint16_t host)
 		  host);
 }
 
-/* Declares the host down if its lease has ended, but in a pool only after a search for its sign of life. The leader's
- * own lease must be valid. The lease of an incarnation that this leader has not seen before counts from now. */
-static void look_at_host(struct agent *a, uint16_t host, bool late)
+/* Returns true if the host's lease has just ended, but in a pool only after a search for its sign of life. The leader's
+ * own lease must be valid, so that no other leader has renewed the host's. The lease of an incarnation that this leader
+ * has not seen before counts from now. */
+static bool look_at_host(struct agent *a, uint16_t host, bool late)
 {
 	struct host_lease *l = &a->leases.hosts[host];
 	uint64_t alive = host_table_alive(a->tables, host);
 	bool was_missed = l->is_missed;
 
-	if (!alive)
-		return;
+	l->is_spared = host_is_spared(a, host) && l->condemned != alive; /* a HOST_DOWN may have to be repeated */
+	if (!alive || l->is_spared)
+		return false;
 	if (l->incarnation != alive || is_own(a, host) || late) {
 		l->contact = CONTACT_RENEWAL;
 		l->incarnation = alive;
@@ -136,10 +139,15 @@ static void look_at_host(struct agent *a, uint16_t host, bool late)
 	notice_cut_off(a, host);
 	l->is_missed = needs_sign(a, l);
 	a->leases.wants_signs |= l->is_missed;
-	if (a->now_ns >= l->ends_ns && l->is_missed && !was_missed)
+	if (a->now_ns < l->ends_ns)
+		return false;
+	if (l->is_missed && !was_missed)
 		a->leases.look_at_ns = a->now_ns; /* a voter of a short job may not last until the next check */
-	else if (a->now_ns >= l->ends_ns)
-		declare_down(a, host);
+	else if (l->condemned == alive)
+		leases_declare_down(a, host);
+	else
+		return true;
+	return false;
 }
 
 /* ---- notes in a pool's journal ----
@@ -181,6 +189,8 @@ void leases_note_silent(struct agent *a, uint64_t least_silent_ns)
 		bool is_silent = l->incarnation == alive && host != a->config.self &&
 				 silent_ns >= MAX(usual_ns, least_silent_ns);
 
+		if (host_is_spared(a, host) && l->is_noted && !l->left_ns)
+			continue; /* this note is final */
 		if (alive)
 			a->leases.notes_version += is_silent || l->is_noted;
 		else /* an outdated note only reserves the id for longer */
@@ -257,6 +267,28 @@ void agent_host_is_alive(struct agent *a, uint16_t host, uint64_t incarnation)
 
 /* ---- the leader's tick ---- */
 
+/* Tells a guest which hosts are silent or cut off. Programs that wait for a lock of such a host report that to their
+ * user (lib/session/wait_notice.h). */
+static void send_silent_hosts(struct agent *a, uint16_t to)
+{
+	struct writer w = agent_frame_begin(a, MSG_SILENT_HOSTS);
+
+	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
+		const struct host_lease *l = &a->leases.hosts[host];
+		bool is_silent = silence_of(a, l) >= (a->linked[host] ? 2 * renewal_ns(a) : 3 * renewal_ns(a) / 2);
+
+		if (host_is_spared(a, host)) {
+			put_u16(&w, host | SPARED);
+			put_u32(&w, 0);
+		} else if (l->ends_ns > a->now_ns && (is_silent || l->contact != CONTACT_RENEWAL) &&
+			   l->incarnation == host_table_alive(a->tables, host)) {
+			put_u16(&w, l->contact == CONTACT_CUT_OFF ? host | CUT_OFF : host);
+			put_u32(&w, (uint32_t)((l->ends_ns - a->now_ns) / NS_PER_MS));
+		}
+	}
+	agent_frame_send(a, to, &w);
+}
+
 static uint64_t note_due_ns(const struct agent *a)
 {
 	return a->leases.noted_ns + MAX(a->leases.note_every_ns, NOTE_WRITES * a->journal.write_ns);
@@ -279,11 +311,17 @@ void leases_lead(struct agent *a)
 		sweep_continue(a);
 	if (a->now_ns < a->leases.look_at_ns || !paxos_has_lease(&a->paxos, a->now_ns))
 		return;
-	bool late = looks_late(a);
+	bool late = looks_late(a), has_expired[HOSTS_MAX] = { 0 }, has_any_expired = false;
 
 	a->leases.look_at_ns = a->now_ns + a->config.leader_lease_ns / LOOKS;
 	for (uint16_t host = 1; host < HOSTS_MAX; host++)
-		look_at_host(a, host, late);
+		has_any_expired |= has_expired[host] = look_at_host(a, host, late);
+	if (has_any_expired)
+		spared_hosts_decide(a, has_expired);
+	spared_hosts_look(a);
+	for (uint16_t host = 1; host < HOSTS_MAX && has_any_expired && a->leases.spares_any; host++)
+		if (a->linked[host] && a->config.has_journal)
+			send_silent_hosts(a, host); /* a try may wait for the end of that lease (missing_holder.h) */
 	a->leases.sign_round += !a->leases.round_goes_on;
 	a->leases.round_goes_on = false;
 }
@@ -380,25 +418,6 @@ static void send_renewed(struct agent *a, uint16_t to, uint64_t incarnation, uin
 	agent_frame_send(a, to, &w);
 }
 
-/* Tells a guest which hosts are silent or cut off. Programs that wait for a lock of such a host report that to their
- * user (lib/session/wait_notice.h). */
-static void send_silent_hosts(struct agent *a, uint16_t to)
-{
-	struct writer w = agent_frame_begin(a, MSG_SILENT_HOSTS);
-
-	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
-		const struct host_lease *l = &a->leases.hosts[host];
-		bool is_silent = silence_of(a, l) >= (a->linked[host] ? 2 * renewal_ns(a) : 3 * renewal_ns(a) / 2);
-
-		if (l->ends_ns > a->now_ns && (is_silent || l->contact != CONTACT_RENEWAL) &&
-		    l->incarnation == host_table_alive(a->tables, host)) {
-			put_u16(&w, l->contact == CONTACT_CUT_OFF ? host | CUT_OFF : host);
-			put_u32(&w, (uint32_t)((l->ends_ns - a->now_ns) / NS_PER_MS));
-		}
-	}
-	agent_frame_send(a, to, &w);
-}
-
 void receive_silent_hosts(struct agent *a, struct reader *r)
 {
 	uint32_t ends_s[HOSTS_MAX] = { 0 };
@@ -406,9 +425,9 @@ void receive_silent_hosts(struct agent *a, struct reader *r)
 	while (r->ok && reader_left(r)) {
 		uint16_t host = get_u16(r);
 		uint64_t ends_ns = agent_monotonic_ns(a, a->now_ns) + get_u32(r) * NS_PER_MS;
+		uint32_t state = host & SPARED ? HOST_IS_SPARED : host & CUT_OFF ? HOST_IS_CUT_OFF : 0;
 
-		if ((host & ~CUT_OFF) < HOSTS_MAX)
-			ends_s[host & ~CUT_OFF] = host & CUT_OFF ? HOST_IS_CUT_OFF : (uint32_t)(ends_ns / NS_PER_S);
+		ends_s[host % HOSTS_MAX] = state ?: (uint32_t)(ends_ns / NS_PER_S);
 	}
 	for (uint16_t host = 1; host < HOSTS_MAX && reader_done(r); host++)
 		atom_store_relaxed(&tables_host(&a->names->table, host)->silent_lease_ends_s, ends_s[host]);

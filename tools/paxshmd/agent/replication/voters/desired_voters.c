@@ -128,7 +128,8 @@ static enum voters_wait look_at_host(const struct agent *a, const struct desired
 		return VOTERS_AGREED;
 	if (!a->linked[host])
 		return has(desired->voters, desired->n, host) ||
-				       (a->commands.leading && host_table_alive(a->tables, host))
+				       (a->commands.leading && host_table_alive(a->tables, host) &&
+					!host_is_spared(a, host))
 			       ? VOTERS_AWAY
 			       : VOTERS_AGREED;
 	if (!theirs->n)
