@@ -156,7 +156,7 @@ bool process_pause(struct paused_list *paused, const struct process_root *root)
 	struct walk w = { paused, root, st.group, false };
 
 	if (root->part_of(root->pid, &st) == PROCESS_MEMBER && process_stat(st.parent, &parent) &&
-	    waits_with_job_control(&parent, &st))
+	    waits_with_job_control(&parent, &st) && root->part_of(st.parent, &parent) == PROCESS_MEMBER)
 		pause_one(&w, st.parent, &parent, false);
 	pause_subtree(root->pid, &w);
 	return w.has_member;
@@ -221,8 +221,8 @@ static void terminate_pool_owner(pid_t worker, struct process_stat st)
 	for (unsigned up = 0; up < 2; up++) {
 		pid_t pid = st.parent;
 
-		if (process_stat(pid, &st) && st.threads >= POOL_THREADS && uses_multiprocessing(worker) &&
-		    uses_multiprocessing(pid)) {
+		if (process_stat(pid, &st) && st.threads >= POOL_THREADS && process_user(pid) == process_user(worker) &&
+		    uses_multiprocessing(worker) && uses_multiprocessing(pid)) {
 			descendant_signal(pid, SIGTERM);
 			return;
 		}

@@ -12,6 +12,7 @@
 #include "shm/segment.h"
 #include "shm/snapshot/snapshot.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/keeper/fence.h"
 
 #define MB (1000u * 1000u)
 #define REST_BYTES (16 * MB)     /* for keeper, agent and a few sessions */
@@ -84,7 +85,7 @@ static void measure(const struct config *c, struct wanted ret[AGENT_SEGMENTS])
 		(struct wanted){ "agent", "locks, claims or sessions", align_up(agent_private_size(&limits), 4096) };
 	ret[AGENT_SEGMENT_ARENA] =
 		(struct wanted){ "arena", "claims or sessions", align_up(agent_arena_size(&limits), 4096) };
-	ret[AGENT_SEGMENT_ROLES] = (struct wanted){ "roles", "locks", align_up(sizeof(struct session_roles), 4096) };
+	ret[AGENT_SEGMENT_ROLES] = (struct wanted){ "roles", "locks", align_up(sizeof(struct fence_segment), 4096) };
 }
 
 static const enum agent_segment order[] = { AGENT_SEGMENT_TABLES, AGENT_SEGMENT_PRIVATE, AGENT_SEGMENT_ARENA,

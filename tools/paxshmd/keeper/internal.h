@@ -13,6 +13,7 @@
 #include "tools/paxshmd/spaces/config/config_names.h"
 #include "tools/paxshmd/keeper/agent_process.h"
 #include "tools/paxshmd/keeper/fdstore.h"
+#include "tools/paxshmd/keeper/fence_process.h"
 #include "tools/paxshmd/keeper/keeper.h"
 #include "tools/paxshmd/keeper/program.h"
 #include "tools/paxshmd/keeper/socket/socket_path.h"
@@ -44,6 +45,7 @@ struct keeper {
 	bool serves, told_ready;
 	struct watchdog watchdog;
 	struct starter_guard starter;
+	struct fence_process fence;
 	uint64_t death_ns[DEATHS_MAX];
 	unsigned deaths;
 
@@ -62,6 +64,9 @@ void control_await(struct keeper *k, int ms); /* sleeps until the time is over o
 /* Each returns 0; -ECANCELED when asked to stop; or -errno, explained in why[CONFIG_WHY]. */
 int state_open(struct keeper *k, char *why);  /* continues what the previous keeper left, or begins anew */
 int state_renew(struct keeper *k, char *why); /* drops the agent state and creates a new one */
+
+/* Whether this host is the cluster's only voter. The lease of such a host never expires. */
+bool is_only_voter(const struct config *c);
 
 void state_store(struct keeper *k);     /* writes the whole state to the fdstore, or defers that: fdstore.h */
 void state_store_now(struct keeper *k); /* the same, but never defers */

@@ -43,8 +43,7 @@ static void log_previous_processes(struct keeper *k, const char *what)
 	log_processes(n, pids, what);
 }
 
-/* Whether this host is the cluster's only voter. The lease of such a host never expires. */
-static bool is_only_voter(const struct config *c)
+bool is_only_voter(const struct config *c)
 {
 	unsigned voters = 0;
 
@@ -344,6 +343,7 @@ int state_renew(struct keeper *k, char *why)
 		 "event=life.ended sessions=%u text=\"no agent can run with this host's agent state: the keeper "
 		 "discards the state, with all sessions and locks\"",
 		 session_fds_count(k->state.sessions));
+	fence_process_leave(&k->fence);
 	fdstore_clear(&k->store);
 	state_fds_drop(&k->state);
 	for (unsigned i = 0; i < seconds && !k->stop; i++)

@@ -12,6 +12,7 @@
 #include "shm/sys.h"
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/common/log.h"
+#include "tools/paxshmd/keeper/capabilities.h"
 #include "tools/paxshmd/common/segments.h"
 #include "tools/paxshmd/common/unwanted_fds.h"
 #include "tools/paxshmd/spaces/config/space.h"
@@ -353,8 +354,11 @@ static siginfo_t reap(const struct space_keepers *s, struct space_keeper *k)
 static void start(struct space_keepers *s, struct space_keeper *k, const char *file, uint64_t now_ns)
 {
 	char name[NAME_BYTES];
+
+	capabilities_pass_kill(true);
 	int rc = agent_process_start(&k->process, file, "--space", space_name(s->site, k->space, name), false);
 
+	capabilities_pass_kill(false);
 	k->started_ns = now_ns;
 	if (!rc && (rc = send_start(s, k))) {
 		agent_process_kill(&k->process);

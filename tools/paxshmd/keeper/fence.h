@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * fence: the process that keeps a program from writing when another host may have its lock. Shortly before the lease
+ * ends, it pauses each program that is inside a lock, with its descendants. It continues them if the lease is renewed,
+ * and kills them if the lock is lost. lib/base/lease_times.h has the timeline.
+ *
+ * It reads only shared memory and /proc, so it needs neither the agent nor a file server. It outlives its keeper for as
+ * long as a program may be inside a lock, or until the next keeper's fence replaces it.
+ */
+#ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_FENCE_H
+#define PAXSHM_TOOLS_PAXSHMD_KEEPER_FENCE_H
+
+#include "shm/session/session_role.h"
+#include "tools/common/process_pause.h"
+
+/* The segment of roles. No session maps it, and it lasts as long as the agent state, so each fence can continue the
+ * processes that its predecessor has paused. */
+struct fence_segment {
+	struct session_roles roles;
+	pid_t pid; /* of the newest fence */
+	unsigned long long start;
+	struct paused_list paused;
+};
+
+struct fence_task {
+	const struct tables *tables;
+	struct arena *arena;
+	struct fence_segment *shared;
+	const char *socket; /* the agent's */
+	int keeper_fd;      /* becomes readable when the keeper has ended, or has dropped this agent state */
+	pid_t keepers_parent;
+};
+
+/* Returns when the keeper is gone, and no program can be inside a lock any more. */
+void fence_run(const struct fence_task *task);
+
+#endif
