@@ -102,7 +102,7 @@ class Manual(unittest.TestCase):
 
     def test_five_rules_are_one_list(self) -> None:
         self.open("docs/jobs.html")
-        self.assertEqual(len(self.find("#four-rules ~ ol > li")), 4)
+        self.assertEqual(len(self.find("#three-rules ~ ol > li")), 3)
 
     def test_tutorial_leads_to_the_failures(self) -> None:
         self.open("docs/jobs.html")
