@@ -25,6 +25,7 @@
 #define SESSION_HAS_RESIGNED 64u   /* the guard exits by itself, so its locks may end at once */
 #define SESSION_IS_ENSURED 128u    /* the name's guard runs in the background, for paxctl ensure */
 #define SESSION_IS_BY_STARTER 256u /* a starter has run that paxctl ensure */
+#define SESSION_AWAITS_TASKS 512u  /* a launcher has been ended, and its tasks may still run */
 
 enum session_holds { HOLDS_NOTHING, HOLDS_NAMES, HOLDS_LOCK };
 

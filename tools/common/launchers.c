@@ -3,6 +3,7 @@
 #include "tools/common/launchers.h"
 
 #include <fnmatch.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
@@ -45,7 +46,10 @@ void launchers_note(pid_t pid, void *launchers)
 		 now_ms = clock_ns(CLOCK_BOOTTIME) / NS_PER_MS;
 
 	l->age_ms = MAX(l->age_ms, now_ms - MIN(now_ms, start_ms));
-	*(runs(pid, "srun?(.*)", &st) ? &l->has_srun : &l->has_other) = true;
+	if (runs(pid, "srun?(.*)", &st))
+		l->has_srun = true;
+	else /* Under Slurm, the ranks of mpirun are its descendants, or those of another launcher that it has started. */
+		l->has_other |= !getenv("SLURM_JOB_ID") || !runs(pid, MPI_LAUNCHERS, &st);
 }
 
 static void search(pid_t pid, void *has_found)

@@ -15,8 +15,9 @@
 #include <sys/types.h>
 
 /* A pattern for FNM_EXTMATCH. Open MPI's mpirun appears as orterun or prterun. */
+#define MPI_LAUNCHERS "@(mpirun*|mpiexec*|[op]rterun)"
 #define LAUNCHERS \
-	"@(srun?(.*)|mpirun*|mpiexec*|[op]rterun|@(ap|js|p)run|[rs]sh|blaunch|qrsh|pbsdsh|pbs_tmrsh|" \
+	"@(srun?(.*)|" MPI_LAUNCHERS "|@(ap|js|p)run|[rs]sh|blaunch|qrsh|pbsdsh|pbs_tmrsh|" \
 	"flux?(-job)|docker|podman?(-*)|kubectl)"
 
 /* Returns the path of the process's program, or "". Only that names a launcher that was started through a link. */

@@ -1,8 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Tests that no name is freed while the ranks of its launcher write, however its program is told to end. The mock of
-# srun outlasts SIGTERM until its ranks have written. All cases run at once; CASE=NAME runs one.
+# Tests that no name or lock is freed while the ranks of its launcher write, however its program is told to end. The
+# mock of srun outlasts SIGTERM until its ranks have written, and that of pbsdsh exits at once.
+# All cases run at once; CASE=NAME runs one.
 . tests/cluster/pool/pool.sh
 
 export PAXSHM_QUIET=1
@@ -54,6 +55,57 @@ test_ranks_keep_the_name_when_a_name_is_stopped() {
 }
 test_ranks_keep_the_name_when_a_registered_name_is_stopped() {
 	spares_ranks watched "srun $work/ranks & paxctl register --kill --pid \$! n; wait" paxctl stop --next n
+}
+
+# ---- launchers that do not wait for their tasks ----
+
+for name in pbsdsh mpiexec; do cp /bin/sh "$work/bin/$name"; done
+echo 'trap "exit 0" TERM; sleep 0.7; touch begun; until [ -e end ]; do sleep 0.1; done; exit 1' >"$work/hasty"
+
+# launches POOL LEASE COMMAND…: the job POOL.first runs the command, which ends with a launcher. Sets $paxctl.
+launches() {
+	start_pool login "$1" --lease "$2"
+	job login "$pool" "$pool.next"
+	job n1 "$pool" "$pool.first"
+	shift 2
+	(enter "$pool.first" && exec "$@" "$work/hasty" 2>said) &
+	paxctl=$!
+	until_true 'the launcher runs' [ -e begun ]
+}
+
+# is_kept_for SECONDS VERB: the next holder of "k" must not begin before then.
+is_kept_for() {
+	(sleep "$1" && touch written) &
+	inside "$pool.next" paxctl "$2" -w 60 k -- test -e written || fail "the next holder is too early: $(cat said)"
+}
+
+is_not_kept() { inside "$pool.next" paxctl lock -w 60 k -- true || fail "the lock stays held: $(cat said)"; }
+
+test_a_cancelled_launcher_keeps_its_lock() { launches lock 5 paxctl lock k -- pbsdsh && kill $paxctl && is_kept_for 3 lock; }
+test_a_cancelled_launcher_keeps_its_name() { launches name 5 paxctl run k -- pbsdsh && kill $paxctl && is_kept_for 3 run; }
+
+test_a_guard_that_is_killed_meanwhile_keeps_its_lock() {
+	launches meanwhile 5 paxctl lock k -- pbsdsh && kill $paxctl
+	until_true 'the guard waits' grep -q 'stays held' said
+	kill -KILL "$(pgrep -P $paxctl)"
+	is_kept_for 3 lock
+}
+
+test_a_launcher_that_fails_frees_its_lock() { launches fails 600 paxctl lock k -- pbsdsh && touch end && is_not_kept; }
+test_grace_waives_the_wait() { launches waived 600 paxctl lock --grace 1 k -- pbsdsh && kill $paxctl && is_not_kept; }
+test_a_cancelled_srun_frees_its_lock() { launches srun 600 paxctl lock k -- srun && kill $paxctl && is_not_kept; }
+test_mpiexec_under_slurm_frees_its_lock() {
+	launches mpi 600 env SLURM_JOB_ID=7 paxctl lock k -- mpiexec && kill $paxctl && is_not_kept
+}
+
+# Slurm kills what a script without exec has left, but its ranks only after KillWait.
+outlasts_lease() {
+	inside "$pool.next" paxctl lock -w 6 k -- true 2>/dev/null && fail "the lock is free after one lease"
+	kill_job "$pool.first"
+}
+test_srun_keeps_the_lock_of_a_killed_job() { launches killed 3 paxctl lock k -- srun && kill_job killed.first && outlasts_lease; }
+test_srun_keeps_the_lock_of_a_killed_guard() {
+	launches guard 3 paxctl lock k -- srun && kill -KILL "$(pgrep -P $paxctl)" && outlasts_lease
 }
 
 nodes login=10 n1

@@ -158,6 +158,7 @@ bool lock_run_command(struct lock_run *r, struct child *child)
 	(void)!child_go(child, &word); /* fails if the child was killed: guard_wait() returns how */
 	r->status = guard_wait(guard, child, &r->foreground);
 	held->has_run |= !child_error(child);
+	locked_command_outwait_tasks(held, &r->foreground, r->status);
 	if (!WIFSIGNALED(r->status) || !guard->stall.socket) /* in a pool, the wait would keep the lock for minutes */
 		locked_command_end(held, &r->foreground);
 	while (foreground_signal(&r->foreground))
