@@ -4,6 +4,7 @@
  * its locks when the whole cluster is paused, and a planned change of leader does not extend a lost host's lease.
  */
 #include "tests/sim/sim.h"
+#include "tools/paxshmd/agent/replication/replication.h"
 
 #define MOVES 4u /* leader changes per host lease */
 
@@ -140,6 +141,10 @@ bool leases_lost_host_is_down(struct sim *s)
 		return true;
 	if (!reference_alive(s, l->lost)) {
 		sim_mark(s, MARK_DOWN_DESPITE_MOVES);
+		return true;
+	}
+	if (sim_leader(s) && host_is_spared(s->host[sim_leader(s)].agent, l->lost)) {
+		sim_mark(s, MARK_HOST_SPARED);
 		return true;
 	}
 	CHECK(s, s->now_ns < l->lost_ns + sim_host_death_ns(s),

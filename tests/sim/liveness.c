@@ -216,12 +216,22 @@ static bool lost_for_good(const struct sim *s, uint16_t id)
 	return host_stays_dead(h) || h->broken == BROKEN_STOPPED || h->broken == BROKEN_CUT || h->broken == BROKEN_MUTE;
 }
 
+/* Whether a lost host must give the lock up. The leader of a job waits until another host wants it. */
+static bool must_yield(const struct sim *s, const struct key *k, uint16_t id)
+{
+	bool is_wanted = !s->host[sim_leader(s)].config.may_be_killed;
+
+	for (unsigned i = 0; i < k->lock.n_queue; i++)
+		is_wanted |= k->lock.queue[i].host != id && reference_alive(s, k->lock.queue[i].host) == k->lock.queue[i].incarnation;
+	return is_wanted && lost_for_good(s, id);
+}
+
 static uint16_t lost_owner(const struct sim *s, const struct key *k)
 {
-	if (k->lock.delegation && lost_for_good(s, k->lock.host))
+	if (k->lock.delegation && must_yield(s, k, k->lock.host))
 		return k->lock.host;
 	for (unsigned i = 0; i < k->lock.n_shares; i++)
-		if (lost_for_good(s, k->lock.share[i].of.host))
+		if (must_yield(s, k, k->lock.share[i].of.host))
 			return k->lock.share[i].of.host;
 	return 0;
 }

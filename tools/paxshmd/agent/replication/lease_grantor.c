@@ -18,6 +18,12 @@
 #define FIRST_NOTE_NS (NOTE_NS / 32)
 #define NOTE_WRITES 10u /* a voter spends at most 1/NOTE_WRITES of its time on writing notes */
 
+/* When Slurm cancels a job, it may kill a holder and its agent long before the ranks of its srun. */
+uint64_t leases_length_ns(const struct agent *a, const struct host_lease *l)
+{
+	return a->config.host_lease_ns + (l->has_srun ? SRUN_DELAY_MS * NS_PER_MS : 0);
+}
+
 bool leases_may_renew(struct agent *a, uint16_t host, uint64_t incarnation)
 {
 	return a->commands.leading && paxos_has_lease(&a->paxos, a->now_ns) && incarnation &&
@@ -69,14 +75,14 @@ void leases_declare_down(struct agent *a, uint16_t host)
 	if (l->condemned != l->incarnation)
 		agent_log(a, LOG_WARNING, "event=host-down host=%u incarnation=%llu silent_ms=%llu", host,
 			  (unsigned long long)l->incarnation,
-			  (unsigned long long)((a->now_ns - l->ends_ns + a->config.host_lease_ns) / NS_PER_MS));
+			  (unsigned long long)((a->now_ns - l->ends_ns + leases_length_ns(a, l)) / NS_PER_MS));
 	leases_end_incarnation(a, host, l->incarnation);
 }
 
 /* Never shortens a lease that was granted before. */
 static void count_from_now(const struct agent *a, struct host_lease *l)
 {
-	l->ends_ns = MAX(l->ends_ns, a->now_ns + a->config.host_lease_ns);
+	l->ends_ns = MAX(l->ends_ns, a->now_ns + leases_length_ns(a, l));
 }
 
 /* Returns whether the host's registered incarnation belongs to this agent state. A voter may lead before it is
@@ -96,7 +102,9 @@ static bool looks_late(const struct agent *a)
 
 static uint64_t silence_of(const struct agent *a, const struct host_lease *l)
 {
-	return a->now_ns + a->config.host_lease_ns - MIN(l->ends_ns, a->now_ns + a->config.host_lease_ns);
+	uint64_t latest_ns = a->now_ns + leases_length_ns(a, l);
+
+	return latest_ns - MIN(l->ends_ns, latest_ns);
 }
 
 static bool needs_sign(const struct agent *a, const struct host_lease *l)
@@ -133,6 +141,7 @@ static bool look_at_host(struct agent *a, uint16_t host, bool late)
 		return false;
 	if (l->incarnation != alive || is_own(a, host) || late) {
 		l->contact = CONTACT_RENEWAL;
+		l->has_srun &= l->incarnation == alive;
 		l->incarnation = alive;
 		count_from_now(a, l);
 	}
@@ -165,6 +174,7 @@ void leases_end_early(struct agent *a, uint16_t host, uint64_t incarnation, bool
 	struct host_lease *l = &a->leases.hosts[host];
 
 	l->incarnation = incarnation;
+	l->has_srun = false;
 	l->left_ns = a->config.host_lease_ns;
 	l->is_noted = reserves_id;
 	count_from_now(a, l);
@@ -196,7 +206,7 @@ void leases_note_silent(struct agent *a, uint64_t least_silent_ns)
 		else /* an outdated note only reserves the id for longer */
 			a->journal.lacks_notes |= l->is_noted;
 		l->is_noted = alive ? is_silent : l->is_noted && a->now_ns < l->ends_ns;
-		l->left_ns = a->config.host_lease_ns - MIN(silent_ns, a->config.host_lease_ns);
+		l->left_ns = leases_length_ns(a, l) - MIN(silent_ns, leases_length_ns(a, l));
 	}
 }
 
@@ -249,7 +259,7 @@ bool agent_takes_sign(struct agent *a, uint16_t host, uint64_t incarnation, bool
 	/* The sign must wait for a later listing. The lease is extended only so far that the host still counts as
 	 * missed, so the next check lists the signs again. */
 	a->leases.round_goes_on |= has_turn;
-	l->ends_ns = a->now_ns + a->config.host_lease_ns - COLLECT_RENEWALS * renewal_ns(a);
+	l->ends_ns = a->now_ns + leases_length_ns(a, l) - COLLECT_RENEWALS * renewal_ns(a);
 	return false;
 }
 
@@ -436,14 +446,22 @@ void receive_silent_hosts(struct agent *a, struct reader *r)
 void receive_renew(struct agent *a, uint16_t from, struct reader *r)
 {
 	uint64_t incarnation = get_u64(r), stamp_ns = get_u64(r);
+	bool has_srun = reader_left(r) && get_u8(r) && a->config.has_journal;
+	struct host_lease *l = &a->leases.hosts[from];
 
 	if (!reader_done(r) || !leases_may_renew(a, from, incarnation))
 		return;
-	withdraw_note(a, &a->leases.hosts[from]);
-	a->leases.hosts[from].incarnation = incarnation;
-	a->leases.hosts[from].is_missed = false;
-	a->leases.hosts[from].contact = CONTACT_RENEWAL;
-	count_from_now(a, &a->leases.hosts[from]);
+	withdraw_note(a, l);
+	if (l->has_srun != has_srun) {
+		l->has_srun = has_srun;
+		l->ends_ns =
+			MIN(l->ends_ns, a->now_ns + a->config.host_lease_ns); /* no lease that it has lasts longer */
+		a->leases.notes_version++;
+	}
+	l->incarnation = incarnation;
+	l->is_missed = false;
+	l->contact = CONTACT_RENEWAL;
+	count_from_now(a, l);
 	send_renewed(a, from, incarnation, stamp_ns);
 	if (a->config.has_journal && !looks_late(a))
 		send_silent_hosts(a, from);
