@@ -69,6 +69,32 @@ pid_t descendant_pid(pid_t in_proc)
 	return levels && proc_pids(in_proc, pids) >= levels ? pids[levels - 1] : 0;
 }
 
+static bool is_in_our_namespace(pid_t in_proc)
+{
+	char path[32], ours[32] = "", its[32] = "";
+
+	snprintf(path, sizeof(path), "/proc/%d/ns/pid", (int)in_proc);
+	return small_file_readlink(path, its, sizeof(its) - 1) > 0 &&
+	       small_file_readlink("/proc/self/ns/pid", ours, sizeof(ours) - 1) > 0 && strcmp(its, ours) == 0;
+}
+
+pid_t proc_pid_of(pid_t pid)
+{
+	if (proc_is_ours())
+		return pid;
+	DIR *proc = small_file_opendir("/proc/.");
+	pid_t found = 0;
+
+	for (struct dirent *entry; !found && proc && (entry = readdir(proc));) {
+		pid_t in_proc = (pid_t)strtol(entry->d_name, NULL, 10);
+
+		found = is_in_our_namespace(in_proc) && descendant_pid(in_proc) == pid ? in_proc : 0;
+	}
+	if (proc)
+		closedir(proc);
+	return found;
+}
+
 void descendant_signal(pid_t in_proc, int sig)
 {
 	pid_t pid = descendant_pid(in_proc);

@@ -17,5 +17,7 @@ void children_signal(int sig);
 /* Returns the pid for kill(2) of a descendant that /proc shows as `in_proc`, or 0 if it is gone. */
 pid_t descendant_pid(pid_t in_proc);
 void descendant_signal(pid_t in_proc, int sig);
+/* Returns the pid that /proc shows for a process of this PID namespace, or 0. Slow if the two pids differ. */
+pid_t proc_pid_of(pid_t pid);
 
 #endif

@@ -14,7 +14,10 @@
 #include "lib/process/proc_pids.h"
 #include "lib/process/process_role.h"
 
-static pid_t included; /* see process_tree_include() */
+static struct birth {
+	unsigned long long tick;
+	pid_t pid; /* orders the processes of one tick */
+} first;           /* an older process is no part of the tree */
 
 enum process_tree_fate process_tree_fate(const struct command_end *end)
 {
@@ -30,14 +33,28 @@ void process_tree_init(void)
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 }
 
-void process_tree_include(pid_t child)
+static bool is_older(pid_t pid, const struct process_stat *st)
 {
-	included = child;
+	return st->start < first.tick || (st->start == first.tick && pid < first.pid);
 }
 
-static bool is_independent(pid_t in_proc, const struct process_stat *st)
+static void note_newest(pid_t pid, void *unused)
 {
-	return process_is_independent(st) && (!included || descendant_pid(in_proc) != included);
+	struct process_stat st;
+
+	(void)unused;
+	if (process_stat(pid, &st) && !is_older(pid, &st))
+		first = (struct birth){ st.start, pid };
+}
+
+void process_tree_begin_with_newest(void)
+{
+	children_visit(proc_self(), note_newest, NULL);
+}
+
+static bool is_independent(pid_t pid, const struct process_stat *st)
+{
+	return process_is_independent(st) || is_older(pid, st);
 }
 
 struct pid_list {
@@ -131,11 +148,11 @@ static void count_child(pid_t pid, void *context)
 		c->independent++;
 		return;
 	}
-	pid_t *first = known && st.state == 'Z' ? &c->first_zombie : &c->first;
+	pid_t *oldest = known && st.state == 'Z' ? &c->first_zombie : &c->first;
 
 	c->members++;
-	if (!*first)
-		*first = pid;
+	if (!*oldest)
+		*oldest = pid;
 }
 
 static struct census count_children(void)

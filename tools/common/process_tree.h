@@ -38,8 +38,8 @@ enum process_tree_fate process_tree_fate(const struct command_end *end);
 
 /* Makes this process the root: orphaned descendants become its children from now on. */
 void process_tree_init(void);
-/* Makes this child and its descendants part of the tree even if its role is independent, like the guard of `ensure`. */
-void process_tree_include(pid_t child);
+/* Leaves all processes out of the tree that are older than the newest child. */
+void process_tree_begin_with_newest(void);
 /* Calls `visit` for each process of the tree, parents first, with its pid in /proc. */
 void process_tree_visit(children_visit_fn *visit, void *context);
 /* Sends a signal to all processes of the tree, parents first, and continues those that are stopped. */

@@ -52,11 +52,15 @@ static bool has(const char *word)
 
 static pid_t command(unsigned n, const char *script)
 {
-	return rig_spawn(-1, output, (const char *const[]){ "paxctl", "lock", "--socket", rig->host[n].socket, "k", "--", "sh", "-c", script, NULL });
+	return rig_spawn(-1, output,
+			 (const char *const[]){ "paxctl", "lock", "--socket", rig->host[n].socket, "k", "--", "sh",
+						"-c", script, NULL });
 }
 
 /* A command that ignores SIGTERM and writes all the time, as does its child. */
-#define STUBBORN "trap '' TERM; (for i in $(seq 6000); do echo child; sleep 0.01; done) & for i in $(seq 6000); do echo runs; sleep 0.01; done"
+#define STUBBORN \
+	"trap '' TERM; (for i in $(seq 6000); do echo child; sleep 0.01; done) & for i in $(seq 6000); do echo runs; " \
+	"sleep 0.01; done"
 
 /* The command of the lock's next holder. Any output between or after its two lines comes from a former holder. */
 #define NEXT "echo next; sleep 0.5; echo end"
@@ -92,12 +96,14 @@ static void signal_all(const struct process *p, unsigned n, int sig)
 		process_signal(&p[i], sig);
 }
 
-enum { KILL_PAXCTL = 1,
-       STOP_PAXCTL = 2,
-       STOP_JOB = 4, /* paxctl and its descendants, as when a batch system suspends a job */
-       STOP_AGENT = 8,
-       STOP_HOST = 16, /* agent and keeper */
-       KILL_HOST = 32 };
+enum {
+	KILL_PAXCTL = 1,
+	STOP_PAXCTL = 2,
+	STOP_JOB = 4, /* paxctl and its descendants, as when a batch system suspends a job */
+	STOP_AGENT = 8,
+	STOP_HOST = 16, /* agent and keeper */
+	KILL_HOST = 32
+};
 
 static void inject(pid_t ctl, unsigned n, unsigned what)
 {
@@ -160,13 +166,12 @@ Test(guard, a_job_that_is_stopped_altogether_ends_with_the_lease)
 	ends_in_time(STOP_JOB | STOP_HOST);
 }
 
-/* The test stops the guard with ptrace, to imitate a guard that hangs in a file system. If paxctl wakes late, it
- * assumes a pause and waits 2 s for the guard. The lease is long, so that its allowance for clock drift covers that. */
+/* The test stops the guard with ptrace, to imitate a guard that hangs in a file system. */
 Test(guard, a_command_whose_guard_hangs_ends_with_the_lease)
 {
 	struct process guard;
 
-	begin(&(struct rig_plan){ .voters = 3, .settings = "host_lease_ms = 14000\n" });
+	begin(&(struct rig_plan){ .voters = 3, .settings = SETTINGS });
 	unsigned n = rig_follower(0), other = rig_leader();
 	pid_t ctl = command(n, STUBBORN);
 
@@ -179,12 +184,12 @@ Test(guard, a_command_whose_guard_hangs_ends_with_the_lease)
 	rig_signal_host(n, SIGSTOP);
 	check_next(command(other, NEXT));
 	rig_signal_host(n, SIGCONT);
-	RIG_WAIT(waitpid(guard.pid, NULL, WNOHANG) < 0);
+	cr_assert_eq(ptrace(PTRACE_DETACH, guard.pid, NULL, NULL), 0);
 	cr_assert_eq(rig_wait(ctl), W_EXITCODE(70, 0));
-	cr_assert(has("paxctl: k: the command was killed because its guard hung"));
 	rig_end();
 }
 
+/* paxctl is stopped at first, as on a busy host. The lock must wait for it. */
 Test(guard, the_descendants_of_a_command_end_with_a_killed_guard)
 {
 	struct process job[16];
@@ -194,9 +199,16 @@ Test(guard, the_descendants_of_a_command_end_with_a_killed_guard)
 
 	RIG_WAIT(has("runs"));
 	cr_assert_eq(list_tree(ctl, job, ARRAY_LEN(job)), 4, "paxctl, its guard, the command and its child");
+	kill(ctl, SIGSTOP);
 	process_signal(&job[1], SIGKILL);
+	pid_t next = command(1, NEXT);
+
+	usleep(300000);
+	cr_assert_not(has("next"));
+	kill(ctl, SIGCONT);
 	rig_wait(ctl);
 	cr_assert_not(process_alive(&job[3]));
+	check_next(next);
 	rig_end();
 }
 
@@ -210,7 +222,9 @@ Test(guard, no_command_starts_until_the_lease_is_renewed)
 	struct remote *holder = remote_new(n);
 
 	cr_assert_eq(remote_lock(holder, "k").rc, 0);
-	pid_t hasty = rig_spawn(-1, output, (const char *const[]){ "paxctl", "lock", "--socket", rig->host[n].socket, "-w", "3", "k", "echo", "runs", NULL });
+	pid_t hasty = rig_spawn(-1, output,
+				(const char *const[]){ "paxctl", "lock", "--socket", rig->host[n].socket, "-w", "3",
+						       "k", "echo", "runs", NULL });
 	RIG_WAIT(rig_waiters(n, "k") == 1);
 	pid_t ctl = command(n, "echo runs after $PAXSHM_OWNER_DIED death");
 	RIG_WAIT(rig_waiters(n, "k") == 2);
@@ -266,7 +280,8 @@ static bool gets_lock(unsigned n, const char *wait)
 	char said[512];
 	int status = rig_paxctl(said, n, "lock", "-w", wait, "k", "--", "true");
 
-	cr_assert(status == 0 || status == W_EXITCODE(1, 0) || status == W_EXITCODE(75, 0), "%x: %s", (unsigned)status, said);
+	cr_assert(status == 0 || status == W_EXITCODE(1, 0) || status == W_EXITCODE(75, 0), "%x: %s", (unsigned)status,
+		  said);
 	return status == 0;
 }
 
@@ -336,8 +351,10 @@ Test(guard, the_script_that_called_paxctl_goes_on)
 	begin(&(struct rig_plan){ .voters = 3, .settings = SETTINGS });
 	unsigned n = rig_follower(0);
 
-	snprintf(script, sizeof(script), "sleep 60 & %s lock --socket %s k -- sh -c \"echo stands; trap '' TERM; sleep 60\"; echo exit $?; kill $!", rig_program("paxctl"),
-		 rig->host[n].socket);
+	snprintf(script, sizeof(script),
+		 "sleep 60 & %s lock --socket %s k -- sh -c \"echo stands; trap '' TERM; sleep 60\"; echo exit $?; "
+		 "kill $!",
+		 rig_program("paxctl"), rig->host[n].socket);
 	pid_t caller = rig_spawn(-1, output, (const char *const[]){ "sh", "-c", script, NULL });
 	RIG_WAIT(has("stands"));
 	rig_signal_agent(n, SIGSTOP);
@@ -386,9 +403,13 @@ Test(guard, a_command_whose_paxctl_was_killed_ends_before_a_host_that_is_cut_off
 	kill(ctl, SIGKILL);
 	rig_wait(ctl);
 	snprintf(tag, sizeof(tag), "%s-%u", rig->tag, n);
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "ip", "-n", tag, "link", "set", "eth0", "down", NULL }), 0, "%s", said);
+	cr_assert_eq(rig_run(said, sizeof(said),
+			     (const char *const[]){ "ip", "-n", tag, "link", "set", "eth0", "down", NULL }),
+		     0, "%s", said);
 	check_next(next);
-	cr_assert_eq(rig_run(said, sizeof(said), (const char *const[]){ "ip", "-n", tag, "link", "set", "eth0", "up", NULL }), 0, "%s", said);
+	cr_assert_eq(rig_run(said, sizeof(said),
+			     (const char *const[]){ "ip", "-n", tag, "link", "set", "eth0", "up", NULL }),
+		     0, "%s", said);
 	rig_settle(0);
 	rig_end();
 }

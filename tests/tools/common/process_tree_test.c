@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
 #include <criterion/criterion.h>
+#include <limits.h>
 #include <sched.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/ptrace.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -11,6 +13,7 @@
 #include "lib/process/process_role.h"
 #include "tools/common/process_tree.h"
 
+static struct paused_list paused;
 static int alive[2]; /* the processes of a test exit when this pipe is closed */
 
 static void setup(void)
@@ -110,7 +113,6 @@ static void await_stop(pid_t pid)
 
 Test(process_tree, only_what_was_paused_is_continued)
 {
-	struct paused_list paused = { 0 };
 	pid_t child, parent = start_pair("script", &child);
 
 	kill(child, SIGSTOP);
@@ -126,6 +128,88 @@ Test(process_tree, only_what_was_paused_is_continued)
 }
 
 /* A parent that is blocked in vfork(2), as a shell is while it starts a command, must count as stopped. */
+static enum process_part member(pid_t pid, const struct process_stat *st)
+{
+	(void)pid, (void)st;
+	return PROCESS_MEMBER;
+}
+
+static void pause_root(pid_t pid, unsigned long long since)
+{
+	struct process_stat st;
+
+	cr_assert(process_stat(pid, &st));
+	cr_assert(process_pause(&paused, &(struct process_root){ pid, st.start, since, member }));
+}
+
+Test(process_tree, a_pause_spares_older_jobs_and_ends_when_it_is_not_repeated)
+{
+	pid_t child, parent = start_pair("script", &child);
+
+	pause_root(parent, 0);
+	process_continue_unseen(&paused);
+	await_stop(child);
+	pause_root(parent, ULLONG_MAX);
+	process_continue_unseen(&paused);
+	cr_expect_not(process_is_stopped(child));
+	await_stop(parent);
+	process_kill_paused(&paused);
+	cr_expect_eq(end_of(parent), SIGKILL);
+	close(alive[1]);
+	cr_expect_eq(end_of(child), 0);
+}
+
+Test(process_tree, a_shell_with_job_control_is_paused_with_its_job_but_not_killed)
+{
+	int told[2];
+	pid_t job;
+
+	cr_assert_eq(pipe(told), 0);
+	pid_t shell = fork();
+	if (shell == 0) {
+		prctl(PR_SET_NAME, "bash");
+		setsid();
+		if ((job = fork()) == 0)
+			_exit(pause());
+		setpgid(job, job);
+		(void)!write(told[1], &job, sizeof(job));
+		waitpid(job, &told[0], WUNTRACED);
+		_exit(WIFSTOPPED(told[0]));
+	}
+	cr_assert_eq(read(told[0], &job, sizeof(job)), sizeof(job));
+	pause_root(job, 0);
+	cr_expect(paused.len == 2 && paused.at[0].pid == shell && paused.at[0].was_running);
+	process_kill_paused(&paused);
+	while (process_stat_alive(job, &(struct process_stat){ 0 }))
+		usleep(1000);
+	process_continue_all(&paused);
+	cr_expect_eq(end_of(shell), 0);
+}
+
+Test(process_tree, a_traced_process_is_killed_but_not_stopped)
+{
+	pid_t child, parent = start_pair("program", &child);
+
+	if (ptrace(PTRACE_SEIZE, parent, NULL, NULL) < 0)
+		cr_skip_test("this host lets nobody trace a process");
+	pause_root(parent, 0);
+	cr_expect_not(paused.at[0].was_running);
+	process_kill_paused(&paused);
+	cr_expect_eq(end_of(parent), SIGKILL);
+	cr_expect_eq(end_of(child), SIGKILL);
+}
+
+Test(process_tree, processes_that_are_older_than_the_newest_child_can_be_left_out)
+{
+	pid_t child, older = start_pair("monitor", &child), newest = start_pair("guard", &child);
+
+	process_tree_begin_with_newest();
+	process_tree_kill();
+	cr_expect(kill(newest, 0) < 0 && kill(child, 0) < 0);
+	close(alive[1]);
+	cr_expect_eq(end_of(older), 0);
+}
+
 Test(process_tree, a_process_is_stopped_while_it_waits_for_the_child_of_vfork)
 {
 	int told[2];

@@ -30,10 +30,9 @@
 #include "tools/paxctl/common/signals.h"
 #include "tools/paxctl/starter/client.h"
 #include "tools/paxctl/starter/exec_protocol.h"
-#include "tools/paxctl/supervise/guard.h"
 #include "tools/paxctl/supervise/lease.h"
 #include "tools/paxctl/supervise/lock_options.h"
-#include "tools/paxctl/supervise/pause.h"
+#include "tools/paxctl/supervise/supervision.h"
 #include "tools/common/process_tree.h"
 #include "tools/common/resident.h"
 
@@ -55,11 +54,12 @@ struct deadline {
 	uint64_t end_ms;      /* GUARD_NO_END: there is none */
 	uint64_t lease_ms;    /* 0: the caller is under no lock */
 	uint64_t answered_ms; /* the next EXEC_RENEW counts from here */
-	struct pause pause;
-	bool is_paused;
 };
 
 struct proxy {
+	struct guard terms; /* must be first, because the callbacks cast it to this structure */
+	struct supervision supervision;
+	uint64_t look_ms; /* when supervision_look() is due */
 	paxshm_session *s;
 	uint32_t uid;
 	char **command;
@@ -76,10 +76,7 @@ struct proxy {
 	int status;                /* as of waitpid() */
 	enum end_reason ended_for; /* the first reason for which the proxy has ended the tree */
 	bool started, caller_gone;
-	uint64_t kill_at_ms; /* GUARD_NO_END until `ended_for` is set */
 };
-
-static struct paused_list paused;
 
 static void close_pipe(struct proxy *r, int i)
 {
@@ -178,7 +175,7 @@ static bool start_command(struct proxy *r)
  * forward the signal. */
 static void signal_command(const struct proxy *r, int sig)
 {
-	if ((sig == SIGCONT && r->deadline.is_paused) || (sig == SIGTERM && r->ended_for == END_CUT_OFF))
+	if ((sig == SIGCONT && r->supervision.is_paused) || (sig == SIGTERM && r->ended_for == END_CUT_OFF))
 		return; /* the proxy follows the same deadline as the caller's guard, and has acted already */
 	if (!r->pid)
 		process_tree_signal(sig);
@@ -186,22 +183,15 @@ static void signal_command(const struct proxy *r, int sig)
 		kill(r->pid, sig);
 }
 
-/* Begins to terminate the process tree. SIGKILL follows after the grace time, but no later than the deadline of the
- * caller's lock. It follows at once if the tree is paused, or if the reason allows no grace time. */
+/* Begins to terminate the whole tree. From then on it is not paused any more. */
 static void end_tree(struct proxy *r, enum end_reason why)
 {
-	const struct deadline *d = &r->deadline;
-	uint64_t now_ms = guard_now_ms();
-	uint64_t kill_at_ms = d->is_paused || !(end_rules[why].allows & END_HAS_GRACE)
-				      ? now_ms
-				      : MIN(now_ms + DEFAULT_GRACE_MS, d->end_ms);
-
-	r->kill_at_ms = MIN(r->kill_at_ms, kill_at_ms);
+	guard_end(&r->terms, why);
 	if (r->ended_for)
 		return;
 	r->ended_for = why;
-	if (now_ms < kill_at_ms)
-		process_tree_signal(SIGTERM);
+	r->terms.is_final = true;
+	supervision_end_rest(&r->supervision);
 }
 
 static void reap(struct proxy *r)
@@ -222,32 +212,31 @@ static bool has_output(const struct proxy *r)
 	return r->pipes[STDOUT_FILENO] >= 0 || r->pipes[STDERR_FILENO] >= 0;
 }
 
-/* Terminates the tree when the caller is gone or the command is over, and kills it when the grace time ends. As in a
- * shell's $(...), the command's descendants may run on until they close its output, unless the command was killed.
- * If the caller had a lock, that may be free already, so there is no grace time. */
-static void watch_tree(struct proxy *r)
-{
-	if (r->caller_gone || (r->started && !r->pid && (WIFSIGNALED(r->status) || !has_output(r))))
-		end_tree(r, r->caller_gone && r->deadline.lease_ms ? END_KILLED : END_FINISHED);
-	if (r->ended_for && guard_now_ms() >= r->kill_at_ms && !process_tree_is_empty()) {
-		process_tree_kill();
-		if (r->pid)
-			r->status = W_EXITCODE(0, SIGKILL);
-		r->pid = 0;
-	}
-}
-
 static bool tree_has_ended(const struct proxy *r)
 {
 	return r->ended_for && process_tree_is_empty();
 }
 
+/* Terminates the tree when the caller is gone or the command is over. As in a shell's $(...), the command's descendants
+ * may run on until they close its output, unless the command was killed. If the caller had a lock, that may be free
+ * already, so there is no grace time. A pause needs no time limit, because the caller either renews the deadline or
+ * loses its name. */
+static void watch_tree(struct proxy *r)
+{
+	if (r->caller_gone || (r->started && !r->pid && (WIFSIGNALED(r->status) || !has_output(r))))
+		end_tree(r, r->caller_gone && r->deadline.lease_ms ? END_KILLED : END_FINISHED);
+	r->look_ms = supervision_look(&r->supervision, false);
+	if (r->terms.end.reason && !r->ended_for)
+		end_tree(r, END_CUT_OFF);
+}
+
 /* ---- the caller's deadline ---- */
 
-static uint64_t warn_at_ms(const struct deadline *d)
+static uint64_t must_end(struct guard *terms)
 {
-	return d->end_ms == GUARD_NO_END ? GUARD_NO_END
-					 : d->end_ms - MIN(d->end_ms, lease_grace_ms(d->lease_ms, DEFAULT_GRACE_MS));
+	const struct proxy *r = (struct proxy *)terms;
+
+	return r->started ? r->deadline.end_ms : GUARD_NO_END;
 }
 
 static uint64_t renew_at_ms(const struct proxy *r)
@@ -259,19 +248,22 @@ static uint64_t renew_at_ms(const struct proxy *r)
 	return call->number == 1 ? 0 : r->deadline.answered_ms + r->deadline.lease_ms / RENEWALS;
 }
 
-static void take_renewal(struct deadline *d, struct reader in)
+static void take_renewal(struct proxy *r, struct reader in)
 {
+	struct deadline *d = &r->deadline;
 	uint64_t left_ms = get_u64(&in), lease_ms = get_u64(&in);
 
 	d->end_ms = d->answered_ms + MIN(left_ms, GUARD_NO_END - d->answered_ms);
 	d->lease_ms = MAX(lease_ms, RENEWALS);
+	r->terms.grace_ms = lease_grace_ms(d->lease_ms, DEFAULT_GRACE_MS);
 }
 
 /* Returns whether the caller is stopped: its renewal is overdue, but its agent still answers. Such a caller may keep
  * its lock for a long time. The probe is a call to the caller, which receives no messages, so a live agent answers
  * -ESRCH. */
-static bool caller_is_stopped(struct proxy *r)
+static bool caller_is_stopped(struct supervision *s)
 {
+	const struct proxy *r = (struct proxy *)s->g;
 	struct paxshm_message none = PAXSHM_INIT(none);
 	const struct paxshm_who *caller = &r->calls[EXEC_RENEW].message.from;
 	char address[EXEC_ADDRESS_BYTES];
@@ -283,33 +275,19 @@ static bool caller_is_stopped(struct proxy *r)
 	return paxshm_call(r->s, address, "", 0, paxshm_deadline_ms(wait_ms), &none) == -ESRCH;
 }
 
-/* Pauses or terminates the tree when the caller's deadline is near, and answers EXEC_RENEW when that is due. A pause
- * needs no time limit, because the caller either renews the deadline or loses its name. */
-static void watch_deadline(struct proxy *r)
+static void renew_if_due(struct proxy *r)
 {
-	struct deadline *d = &r->deadline;
-	uint64_t now_ms = guard_now_ms();
-	bool near = r->started && now_ms >= warn_at_ms(d);
-
-	pause_look(&d->pause, now_ms, d->end_ms, false);
-	d->is_paused = near && !r->ended_for && (d->is_paused || pause_excuses(&d->pause) || caller_is_stopped(r));
-	if (d->is_paused)
-		process_pause_own(&paused);
-	else if (near)
-		end_tree(r, END_CUT_OFF);
-	else
-		process_continue_all(&paused);
-	if (now_ms >= renew_at_ms(r)) {
-		d->answered_ms = now_ms;
-		answer(r, EXEC_RENEW, EXEC_DONE, "", 0);
-	}
+	if (guard_now_ms() < renew_at_ms(r))
+		return;
+	r->deadline.answered_ms = guard_now_ms();
+	answer(r, EXEC_RENEW, EXEC_DONE, "", 0);
 }
 
 /* Starts the command once EXEC_START has arrived. If the deadline is already near, the start waits for a renewal. */
 static void start_if_due(struct proxy *r)
 {
 	if (!r->calls[EXEC_START].waits || r->caller_gone ||
-	    (!r->ended_for && guard_now_ms() >= warn_at_ms(&r->deadline)))
+	    (!r->ended_for && guard_now_ms() + r->terms.grace_ms >= r->deadline.end_ms))
 		return;
 	if (r->started || r->ended_for || start_command(r))
 		answer(r, EXEC_START, EXEC_DONE, "", 0);
@@ -370,7 +348,7 @@ static void act_on(struct proxy *r, enum exec_operation operation, const unsigne
 		memcpy(r->start, data, len);
 		r->start_len = len;
 		break;
-	case EXEC_RENEW: take_renewal(&r->deadline, reader_on(data, len)); break;
+	case EXEC_RENEW: take_renewal(r, reader_on(data, len)); break;
 	case EXEC_WRITE:
 		memcpy(r->input, data, len);
 		r->input_at = 0;
@@ -437,22 +415,10 @@ static void take_signals(struct proxy *r)
 
 /* ---- the loop ---- */
 
-static uint64_t next_look_ms(const struct proxy *r)
-{
-	const struct deadline *d = &r->deadline;
-
-	if (r->ended_for && process_tree_is_empty())
-		return wants_output(r) ? 0 : GUARD_NO_END;
-	if (r->ended_for)
-		return MIN(r->kill_at_ms, d->end_ms);
-	if (d->is_paused)
-		return guard_now_ms() + PAUSED_LOOK_MS;
-	return r->started ? warn_at_ms(d) : GUARD_NO_END;
-}
-
 static int timeout_ms(struct proxy *r)
 {
-	uint64_t at_ms = pause_plan(&r->deadline.pause, MIN(next_look_ms(r), renew_at_ms(r)));
+	uint64_t look_ms = !tree_has_ended(r) ? r->look_ms : wants_output(r) ? 0 : GUARD_NO_END;
+	uint64_t at_ms = suspension_plan(&r->supervision.suspension, MIN(look_ms, renew_at_ms(r)));
 
 	return at_ms == GUARD_NO_END ? -1 : (int)MIN(at_ms - MIN(at_ms, guard_now_ms()), INT_MAX);
 }
@@ -485,10 +451,10 @@ static void serve(struct proxy *r)
 	take_events(r);
 	for (;;) {
 		start_if_due(r);
-		watch_deadline(r);
 		pass_input(r);
 		pass_output(r);
 		watch_tree(r);
+		renew_if_due(r);
 		if (r->caller_gone && tree_has_ended(r))
 			return;
 		if (r->calls[EXEC_READ].waits && !has_output(r) && tree_has_ended(r))
@@ -541,12 +507,16 @@ static int begin(struct proxy *r, const char *key)
 
 int exec_proxy(const struct common *common, char **command)
 {
-	struct proxy r = { .command = command,
-			   .deadline.end_ms = GUARD_NO_END,
-			   .kill_at_ms = GUARD_NO_END,
-			   .lifeline = WORKER_LIFELINE_FD,
-			   .pipes = { -1, -1, -1 },
-			   .next_output = STDOUT_FILENO };
+	static const struct child none = CHILD_NONE; /* no process gets SIGTERM before the others */
+	struct proxy r = {
+		.terms = { .must_end = must_end, .stop_grace_ms = DEFAULT_GRACE_MS, .launcher_ms = LAUNCHER_MS },
+		.supervision = { .g = &r.terms, .c = &none, .is_stopped = caller_is_stopped, SUPERVISION_INIT },
+		.command = command,
+		.deadline.end_ms = GUARD_NO_END,
+		.lifeline = WORKER_LIFELINE_FD,
+		.pipes = { -1, -1, -1 },
+		.next_output = STDOUT_FILENO
+	};
 	const char *key = getenv("PAXSHM_NAME");
 
 	if (!key || fcntl(r.lifeline, F_SETFD, FD_CLOEXEC) < 0) {

@@ -16,7 +16,7 @@
 
 #include "tools/paxctl/starter/request.h"
 #include "tools/paxctl/supervise/lock_options.h"
-#include "tools/paxctl/supervise/start_paths.h"
+#include "tools/paxctl/starter/start_paths.h"
 
 /* What a guard needs from the process that started it in the background. paxctl run sets only `paths`. */
 struct run_caller {

@@ -5,7 +5,7 @@
  * A new reason needs a name here, a row in end_reason.c, and a call of guard_end(), usually from must_end() in
  * locked_command.c. Do not fake an earlier deadline instead: a deadline means the lease, and so pauses the command.
  *
- * Used by: guard.c, watcher.c and exec_proxy.c, and the callers of the guard.
+ * Used by: supervision.c and its callers.
  */
 #ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_END_REASON_H
 #define PAXSHM_TOOLS_PAXCTL_SUPERVISE_END_REASON_H

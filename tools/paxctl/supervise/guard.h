@@ -1,35 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * guard: ends a command by a deadline. It asks for the deadline again when it comes near, because leases are renewed.
- *
- * The *grace time* is the time from SIGTERM to SIGKILL, in which a process can exit cleanly. The command gets SIGTERM
- * `grace_ms` before the deadline. At the deadline, its whole process tree gets SIGKILL.
+ * guard: is the parent of a command, passes signals on to it, and ends it by a deadline (supervision.h). It asks for
+ * the deadline again when it comes near, because leases are renewed.
  *
  * When the command has ended, process_tree_fate() decides about the processes that it left. If they must end, they get
- * SIGTERM, and SIGKILL after `stop_grace_ms` or at the deadline. That grace time, like that of a stop, is repeated
- * while a launcher runs, for up to `launcher_ms` in all. If they may run on without the lock, they keep it for
+ * SIGTERM, and SIGKILL after `stop_grace_ms` or at the deadline. If they may run on without the lock, they keep it for
  * `linger_ms` first.
  *
- * If the deadline is near because the job was suspended (pause.h), or the job is stopped at that time, the guard
- * *pauses* the process tree instead: it stops all its processes with SIGSTOP. It continues the tree when the deadline
- * has moved, and kills it when the lock is lost. In a pool it may do the same without a suspension (stall.h).
+ * guard_end() is the only way to end the command, also for the guard itself; end_reason.h lists the reasons.
  *
- *   running --guard_end()--> told --the grace time or the deadline is over--> killed
- *     ^  `--near, and must_pause()--> paused --lost, or no renewal--------------^
- *     `--------------renewed------------'
- *
- * guard_end() is the only way to end the command, also for the guard itself; end_reason.h lists the reasons. These
- * fields of `struct watch` (guard.c) form the states:
- *
- *   running   `is_paused` and `is_told` are false, and `killed_at` is 0.
- *   paused    `is_paused` is true, and `paused` lists the stopped processes. `stall.pauses`: a stall is the cause.
- *   told      `is_told` is true, and SIGKILL follows at `kill_at`. The reason may still allow a pause.
- *   killed    `killed_at` is set.
- *
- * In each state the command may have ended (its `pid` is 0). `rest_ends` then says that its descendants were signalled.
- *
- * If the guard is stopped, a timer continues it when the deadline is near. If it hangs, the foreground process kills it
- * and the tree.
+ * If the guard is stopped, a timer continues it when the deadline is near. If it hangs, the fence pauses the tree.
  *
  * Used by: paxctl lock and paxctl run.
  */
@@ -50,10 +30,10 @@ struct guard {
 	/* Returns the deadline (guard_now_ms(), GUARD_NO_END). Called when it is near, and when `event_fd` is
 	 * readable. May change the fields of this group, and call guard_end(). */
 	uint64_t (*must_end)(struct guard *g);
-	int event_fd;                 /* -1: none */
-	uint64_t look_ms;             /* polling interval while there is no deadline; 0: only events wake the guard */
-	uint64_t grace_ms, margin_ms; /* time from SIGTERM to the deadline; time allowed for killing after it */
-	bool is_final;                /* the lock is lost: the deadline will not move */
+	int event_fd;      /* -1: none */
+	uint64_t wake_ms;  /* must_end() may set this, to be called again at that time */
+	uint64_t grace_ms; /* time from SIGTERM to the deadline */
+	bool is_final;     /* the lock is lost: the deadline will not move */
 
 	/* These callbacks report on the remaining processes after a command that is `apart` has ended; they may be
 	 * NULL. Both must return by `until_ms`, and are retried soon if they return false. continued() says that the

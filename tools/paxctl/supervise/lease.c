@@ -20,8 +20,8 @@ int lease_read(paxshm_session *s, struct lease *lease)
 
 	lease->is_of_pool = cluster_kind(st.cluster) == CLUSTER_OF_POOL;
 	lease->length_ms = st.host_lease_ns / NS_PER_MS;
-	lease->margin_ms = MIN(lease->length_ms / GUARD_MARGIN_PART, GUARD_MARGIN_MS);
-	lease->end_ms = st.lease_until_ns == NEVER ? UINT64_MAX : until_ms - MIN(until_ms, lease->margin_ms);
+	uint64_t margin_ms = MIN(lease->length_ms / GUARD_MARGIN_PART, GUARD_MARGIN_MS);
+	lease->end_ms = st.lease_until_ns == NEVER ? UINT64_MAX : until_ms - MIN(until_ms, margin_ms);
 	return 0;
 }
 

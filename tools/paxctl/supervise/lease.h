@@ -12,8 +12,7 @@
 #include "lib/paxshm.h"
 
 struct lease {
-	uint64_t end_ms;    /* CLOCK_MONOTONIC: when the program is killed; UINT64_MAX: the lease has no end */
-	uint64_t margin_ms; /* time from `end_ms` to the end of the lease */
+	uint64_t end_ms; /* CLOCK_MONOTONIC: when the program is killed; UINT64_MAX: the lease has no end */
 	uint64_t length_ms;
 	bool is_of_pool;
 };

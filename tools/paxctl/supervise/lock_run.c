@@ -66,7 +66,7 @@ static void mark_as_guarded(paxshm_session *s)
 
 void lock_run_begin(struct lock_run *r, struct lock_options *options)
 {
-	*r = (struct lock_run){ .foreground = { .key = options->key, .relays_term = options->permits > 1 },
+	*r = (struct lock_run){ .foreground = { .relays_term = options->permits > 1 },
 				.command = CHILD_NONE,
 				.shared = CHILD_NONE };
 	join_pool_first(options->common, 0, &options->how.deadline_ns);

@@ -83,7 +83,7 @@ static bool is_fenced(enum session_holds holds, uint32_t flags)
 {
 	if (flags & SESSION_KEEPS_RUNNING)
 		return false;
-	return holds == HOLDS_LOCK || (holds == HOLDS_NAMES && flags & SESSION_GUARDS_NAME);
+	return holds == HOLDS_LOCK || (holds == HOLDS_NAMES && flags & (SESSION_GUARDS_NAME | SESSION_ENDS_WITH_JOB));
 }
 
 /* ---- all programs ---- */

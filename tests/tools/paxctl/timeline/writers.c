@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -18,7 +19,7 @@ __typeof__(kill) __real_kill, __wrap_kill;
 __typeof__(exec_command) __wrap_exec_command;
 
 enum { COMMAND, CHILD, WRITERS_MAX };
-enum { REQUEST = '?', ANSWER = 'a', HANDLED = 'h' };
+enum { REQUEST = '?', RENAME = 'r', ANSWER = 'a', HANDLED = 'h' };
 
 static struct writer_process {
 	pid_t pid;        /* 0: it has not sent its pid yet */
@@ -51,7 +52,10 @@ static _Noreturn void become_writers(void)
 	fork_unblock_signals();
 	(void)!write(own_socket, &pid, sizeof(pid));
 	while (read(own_socket, &request, 1) == 1)
-		(void)!write(own_socket, &(char){ ANSWER }, 1);
+		if (request == RENAME)
+			prctl(PR_SET_NAME, "srun");
+		else
+			(void)!write(own_socket, &(char){ ANSWER }, 1);
 	_exit(0);
 }
 
@@ -171,6 +175,12 @@ int __wrap_kill(pid_t pid, int sig)
 void writers_signal_command(int sig)
 {
 	__wrap_kill(writers[COMMAND].pid, sig);
+}
+
+void writers_become_launchers(void)
+{
+	for (unsigned i = 0; i < n_writers; i++)
+		(void)!send(writers[i].ours, &(char){ RENAME }, 1, MSG_NOSIGNAL);
 }
 
 void writers_kill_all(void)

@@ -24,6 +24,7 @@ pid_t writers_start(void);
 void writers_ask(void);
 
 void writers_signal_command(int sig);
+void writers_become_launchers(void);
 void writers_kill_all(void); /* records nothing */
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #define _GNU_SOURCE
-#include "tools/paxctl/supervise/start_paths.h"
+#include "tools/paxctl/starter/start_paths.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -5,8 +5,8 @@
  *
  * An acquire blocks. While the caller waits with a second handle, a thread releases the first one.
  */
-#ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_REQUEUE_H
-#define PAXSHM_TOOLS_PAXCTL_SUPERVISE_REQUEUE_H
+#ifndef PAXSHM_TOOLS_PAXCTL_STARTER_REQUEUE_H
+#define PAXSHM_TOOLS_PAXCTL_STARTER_REQUEUE_H
 
 #include <pthread.h>
 #include <stdatomic.h>

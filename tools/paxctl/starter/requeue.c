@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxctl/supervise/requeue.h"
+#include "tools/paxctl/starter/requeue.h"
 
 #include <errno.h>
 #include <stdlib.h>

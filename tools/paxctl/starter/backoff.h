@@ -6,8 +6,8 @@
  *
  * The functions have no side effects. Used by: run_name.c.
  */
-#ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_BACKOFF_H
-#define PAXSHM_TOOLS_PAXCTL_SUPERVISE_BACKOFF_H
+#ifndef PAXSHM_TOOLS_PAXCTL_STARTER_BACKOFF_H
+#define PAXSHM_TOOLS_PAXCTL_STARTER_BACKOFF_H
 
 #include <stdint.h>
 

@@ -3,8 +3,8 @@
  * start_paths: the working directory and the output file of a program under a name. They are kept as paths and resolved
  * for each start, so a start finds a directory that was replaced, a link that was changed and a log that was rotated.
  */
-#ifndef PAXSHM_TOOLS_PAXCTL_SUPERVISE_START_PATHS_H
-#define PAXSHM_TOOLS_PAXCTL_SUPERVISE_START_PATHS_H
+#ifndef PAXSHM_TOOLS_PAXCTL_STARTER_START_PATHS_H
+#define PAXSHM_TOOLS_PAXCTL_STARTER_START_PATHS_H
 
 /* Both paths are absolute. A path is NULL if none is known; each start then inherits the guard's directory or
  * output. */

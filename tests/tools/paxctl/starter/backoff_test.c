@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "lib/base/base.h"
-#include "tools/paxctl/supervise/backoff.h"
+#include "tools/paxctl/starter/backoff.h"
 
 Test(backoff, a_lost_host_is_no_failure_of_the_program)
 {

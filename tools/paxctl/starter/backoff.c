@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tools/paxctl/supervise/backoff.h"
+#include "tools/paxctl/starter/backoff.h"
 
 #include "lib/base/base.h"
 
