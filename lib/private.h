@@ -7,13 +7,34 @@
 #define PAXSHM_LIB_PRIVATE_H
 
 #include "lib/paxshm.h"
-#include "shm/session/session_role.h"
+#include "shm/session/role_flags.h"
+
+/* These flags of paxshm_open() also apply to paxshm_group_open() and paxshm_spaces(). */
+#define OPEN_EXPLAINS_WAITS (1u << 29)  /* a long wait in a pool prints its cause: lib/session/wait_notice.h */
+#define OPEN_FOR_FILES (1u << 25)       /* return the session that serves the keys of files: lib/session/files.h */
+#define OPEN_FOR_VALUES (1u << 24)      /* the session serves all keys itself, as it does for values */
+#define OPEN_NO_DEFAULT_POOL (1u << 23) /* fail instead of using the default pool */
+/* The caller locks nothing but files, so without a usable home it may get an agent of its own. */
+#define OPEN_ONLY_FILES (1u << 22)
+
+/* Flags of struct paxshm_acquire. The first is also one of struct paxshm_find. */
+#define ACQUIRE_OUTWAITS_MISSING (1u << 27) /* see lib/session/missing_holder.h */
+/* The host returns this shared lock as soon as it is released. Otherwise the next writer would depend on every host
+ * that has looked for a marker (lib/file/marker.h), and their shares would fill the lock table. */
+#define ACQUIRE_ONLY_LOOKS (1u << 28)
 
 #pragma GCC visibility push(default)
 
+/* Joins the pool that paxshm_open() would use, without opening a session. Returns 1, 0 if there is none to join, or
+ * as paxshm_open(). */
+int paxshm_join_first(const struct paxshm_options *options);
+
 /* Adds the SESSION_ flags `set` to the role of the session and of its session for files, and removes `clear`. It does
- * not wait: the agent learns of it before the session's next request, and at the latest when its processes have ended. */
+ * not wait: the agent learns of it before the session's next request, and before the session ends. */
 void paxshm_declare(paxshm_session *s, uint32_t set, uint32_t clear);
+
+/* Undoes an acquire that nobody has used. Unlike a release, it keeps PAXSHM_OWNER_DIED for the next holder. */
+int paxshm_lock_undo(paxshm_lock_handle *l);
 
 #pragma GCC visibility pop
 

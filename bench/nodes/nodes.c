@@ -17,7 +17,7 @@
 #include "bench/nodes/echo.h"
 #include "bench/nodes/header.h"
 #include "lib/base/print.h"
-#include "lib/job/cluster_kind.h"
+#include "lib/private.h"
 
 #define STEPS 200u     /* in a round, at most: each new key stays in the lock table for a while */
 #define WARM_UP 20u    /* steps before the first round */
@@ -529,7 +529,7 @@ static int run(struct bench *b)
 	static struct nodes n; /* static variables keep their values after a longjmp() */
 	static unsigned attempts;
 	static jmp_buf repeat;
-	const struct paxshm_options options = { .size = sizeof(options), .flags = POOL_NO_DEFAULT };
+	const struct paxshm_options options = { .size = sizeof(options), .flags = OPEN_NO_DEFAULT_POOL };
 	int rc = paxshm_open(&n.ranks.session, &options);
 
 	if (rc < 0) {

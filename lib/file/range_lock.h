@@ -36,7 +36,7 @@ struct range_request {
 	bool is_shared;
 	bool only_tests; /* with is_shared: it takes and writes nothing, and fails for any other service's holder */
 	unsigned permits, permit; /* a semaphore's limit, and the number of this holder's permit; otherwise 0 */
-	bool is_look_of_once;     /* MARKER_LOOKS */
+	bool is_look_of_once;     /* ACQUIRE_ONLY_LOOKS */
 };
 
 struct range_lock {               /* zeros: nothing is held */

@@ -13,7 +13,6 @@
 #define JOB_DIRECTORY_PREFIX "paxshm-job-"
 #define JOB_SOCKET "agent.sock"
 #define JOB_VOTER_SOCKET "voter.sock" /* of a pool's voter, which no program uses */
-#define JOB_CANCELLED_SUFFIX ".term"  /* a file beside the socket of a job in a pool: its agent has got SIGTERM */
 #define JOB_SOCKET_BYTES 108u         /* the size of sun_path */
 
 /* Beside JOB_SOCKET, for the locks of files (tools/paxshmd/job/file_locks.h). The notes are symbolic links. */

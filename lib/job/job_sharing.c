@@ -25,19 +25,6 @@ const char *job_sharing_name_when_full(const char *socket, char ret[JOB_SHARING_
 	return ret;
 }
 
-const char *job_sharing_name_of_kill(const char *socket, uint32_t slot, pid_t pid, char ret[JOB_SHARING_NAME_BYTES])
-{
-	snprintf(ret, JOB_SHARING_NAME_BYTES, "paxshm-kill-%llx-%u-%d",
-		 (unsigned long long)hash_bytes(0, socket, strlen(socket)), slot, (int)pid);
-	return ret;
-}
-
-const char *job_sharing_name_of_guard(const char *cluster, uint32_t host, uint32_t slot,
-				      char ret[JOB_SHARING_NAME_BYTES])
-{
-	return job_sharing_name_of_kill(cluster, slot, (pid_t)host, ret); /* a cluster's name is never a path */
-}
-
 int job_sharing_take(const char *name, const char *suffix)
 {
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);

@@ -18,13 +18,6 @@ socklen_t job_sharing_address(const char *name, const char *suffix, struct socka
 /* Returns the name of the second socket of the agent at the path `socket`, once it has given up the shared name. */
 const char *job_sharing_name_when_full(const char *socket, char ret[JOB_SHARING_NAME_BYTES]);
 
-/* Returns the name by which `paxctl register --kill` permits that agent to terminate the process of its session. */
-const char *job_sharing_name_of_kill(const char *socket, uint32_t slot, pid_t pid, char ret[JOB_SHARING_NAME_BYTES]);
-
-/* Returns the name by which paxctl tells a host's agent that a session's command does not run without a lease. */
-const char *job_sharing_name_of_guard(const char *cluster, uint32_t host, uint32_t slot,
-				      char ret[JOB_SHARING_NAME_BYTES]);
-
 /* Returns a socket that is bound to the name, or -errno. Such a name serves as a mark that ends with its process. */
 int job_sharing_take(const char *name, const char *suffix);
 bool job_sharing_is_taken(const char *name, const char *suffix);

@@ -3,13 +3,13 @@
 
 #include "lib/base/print.h"
 #include "lib/file/byte_range.h"
-#include "lib/file/marker.h"
 #include "lib/file/place.h"
 #include "lib/file/pool_file.h"
 #include "lib/file/tree.h"
 #include "lib/job/batch_job.h"
 #include "lib/locks/lock.h"
 #include "lib/locks/lock_key.h"
+#include "lib/private.h"
 #include "lib/session/files.h"
 #include "lib/session/lease.h"
 #include "lib/strerror.h"
@@ -231,7 +231,7 @@ static int lock_range(const struct paxshm_lock_handle *l, uint32_t flags, struct
 					 .is_shared = l->mode != PAXSHM_EX && !l->limit,
 					 .permits = l->limit,
 					 .permit = l->limit ? permit_number(l->file->second->token) : 0,
-					 .is_look_of_once = flags & MARKER_LOOKS };
+					 .is_look_of_once = flags & ACQUIRE_ONLY_LOOKS };
 
 	(void)file_key_path((const char *)l->key, l->key_len, path);
 	int rc = range_lock_acquire(&request, ret, &obstacle);

@@ -10,6 +10,7 @@
  */
 #include "lib/locks/agent_grant.h"
 #include "lib/locks/lock.h"
+#include "lib/private.h"
 #include "lib/session/session.h"
 
 #define FILES_PATIENCE_NS (2 * NS_PER_S)
@@ -169,7 +170,7 @@ static int acquire_all(struct wanted *all, size_t n, const struct paxshm_acquire
 	struct paxshm_acquire each = *how;
 	int rc = 0;
 
-	each.flags &= ~POOL_OUTWAITS_MISSING; /* no lock is held during that wait */
+	each.flags &= ~ACQUIRE_OUTWAITS_MISSING; /* no lock is held during that wait */
 	bool awaits_quorum = how->no_quorum == PAXSHM_RETRY && !(how->flags & PAXSHM_NOWAIT);
 
 	while (rc == 0) {
@@ -185,7 +186,7 @@ static int acquire_all(struct wanted *all, size_t n, const struct paxshm_acquire
 			rc = outwait(&all[at], &each, wait_limit);
 		if (rc)
 			*ret_failed = &all[at];
-		if (rc && how->flags & POOL_OUTWAITS_MISSING)
+		if (rc && how->flags & ACQUIRE_OUTWAITS_MISSING)
 			rc = lock_outwait_missing((*ret_failed)->handle, rc, &each, &wait_limit);
 		if (rc == 0)
 			qsort(all, n, sizeof(*all), compare);

@@ -2,7 +2,7 @@
 /*
  * wait_notice: a wait in a pool that has lasted five seconds prints one line if the voter or a holder does not answer,
  * or if the table is full, because users would take it for a hang. It prints a second one if that holder turns out to
- * be cut off. It reads only shared memory, and needs POOL_EXPLAINS_WAITS.
+ * be cut off. It reads only shared memory, and needs OPEN_EXPLAINS_WAITS.
  */
 #ifndef PAXSHM_LIB_SESSION_WAIT_NOTICE_H
 #define PAXSHM_LIB_SESSION_WAIT_NOTICE_H

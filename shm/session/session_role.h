@@ -2,9 +2,9 @@
 /*
  * session_role: what each session of a host is for, and whether it has lost a lock. Pure.
  *
- * A session declares its role in session_rings.role (paxshm_declare() in lib/private.h), where a new agent finds it. The
- * agent copies it to the segment of roles before it takes the session's next request. No session maps that segment, so
- * none can have another one's process signalled. Its readers are the fence, and the keeper's parent in a job or a pool.
+ * A session declares its role in session_rings.role (paxshm_declare() in lib/private.h), where a new agent finds it.
+ * The agent copies it to the segment of roles before it takes the session's next request. No session maps that segment,
+ * so none can have another one's process signalled. It is read by the fence, and by the keeper's parent in a job.
  *
  * A row is valid while the slot's struct session_row shows a process. Read that one first.
  */
@@ -14,18 +14,7 @@
 #include "lib/base/base.h"
 #include "shm/atom.h"
 #include "shm/layout.h"
-
-/* The flags of a role. A program that uses the library has none, unless it keeps running. */
-#define SESSION_GUARDS_LOCK 1u     /* the opener is the guard of paxctl lock; the session adopts its command */
-#define SESSION_GUARDS_NAME 2u     /* the same for paxctl run and paxctl ensure, also while it is a standby */
-#define SESSION_WATCHES 4u         /* the opener holds a lock or a name for the process that it has adopted */
-#define SESSION_KEEPS_RUNNING 8u   /* PAXSHM_KEEP_RUNNING: the fence leaves the program alone */
-#define SESSION_ENDS_WITH_JOB 16u  /* the job's end may terminate the adopted process */
-#define SESSION_HAS_SRUN 32u       /* the command has started ranks that may outlive this host's processes */
-#define SESSION_HAS_RESIGNED 64u   /* the guard exits by itself, so its locks may end at once */
-#define SESSION_IS_ENSURED 128u    /* the name's guard runs in the background, for paxctl ensure */
-#define SESSION_IS_BY_STARTER 256u /* a starter has run that paxctl ensure */
-#define SESSION_AWAITS_TASKS 512u  /* a launcher has been ended, and its tasks may still run */
+#include "shm/session/role_flags.h"
 
 enum session_holds { HOLDS_NOTHING, HOLDS_NAMES, HOLDS_LOCK };
 

@@ -3,9 +3,9 @@
  * group: the calls behind paxshm/_pool.py and paxshm/_mpi.py, whose class _Collective performs the operations of struct
  * paxshm_group.
  */
+#include "lib/private.h"
 #include "lib/python/extension/module.h"
 
-#include "lib/job/cluster_kind.h"
 #include "lib/open/pool.h"
 #include "lib/python/extension/session.h"
 
@@ -75,7 +75,7 @@ static PyObject *group_open(PyObject *Py_UNUSED(module), PyObject *arguments)
 
 	if (!session)
 		return PyErr_NoMemory();
-	options.flags = PAXSHM_INTERRUPTIBLE | POOL_EXPLAINS_WAITS;
+	options.flags = PAXSHM_INTERRUPTIBLE | OPEN_EXPLAINS_WAITS;
 	WITHOUT_GIL(rc, paxshm_group_open(&session->s, &group, &options));
 	if (rc) {
 		free(session);

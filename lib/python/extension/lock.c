@@ -6,6 +6,7 @@
  * gave up the GIL would wait 5 ms for it whenever another thread computes. The lock of a file on NFS does not
  * take that path, because its refresh waits for the server.
  */
+#include "lib/private.h"
 #include "lib/python/extension/module.h"
 
 #include <structmember.h>
@@ -117,7 +118,7 @@ struct paxshm_acquire lock_options(uint32_t mode, double timeout, uint64_t deadl
 		how.deadline_ns = deadline_ns;
 	}
 	if (timeout >= 0 && is_first)
-		how.flags |= POOL_OUTWAITS_MISSING;
+		how.flags |= ACQUIRE_OUTWAITS_MISSING;
 	return how;
 }
 

@@ -14,9 +14,12 @@ begin() {
 	inside "$1-old" env -u JOB sh -c 'while [ -e "$0" ]; do sleep 0.1; done' "$work/$1.rank" &
 }
 
+# Succeeds if the parent of the job's keeper has no pending signal.
+has_taken_signals() { grep -q '^ShdPnd:.0*$' "/proc/$(parent_of "$(parent_of "$(agent_of "$1")")")/status"; }
+
 cancel() {
 	signal_job "$1" TERM
-	until_true "the agent of $1 has got SIGTERM" test -e "$(cat "$work/$1/socket").term"
+	until_true "the agent of $1 has got SIGTERM" has_taken_signals "$1"
 }
 
 # Kills the processes that the last call of `hold` has started, as a batch system does.

@@ -12,6 +12,7 @@
 #include "lib/job/cluster_kind.h"
 #include "lib/job/job_names.h"
 #include "lib/job/pool_directory.h"
+#include "lib/private.h"
 #include "tools/paxctl/common/other_holder.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
@@ -26,7 +27,7 @@ struct paxshm_options session_options(const struct common *common, uint32_t flag
 {
 	struct paxshm_options options = PAXSHM_INIT(options);
 
-	options.flags = flags | (common->skips_default_pool ? POOL_NO_DEFAULT : 0);
+	options.flags = flags | (common->skips_default_pool ? OPEN_NO_DEFAULT_POOL : 0);
 	options.socket = common->socket;
 	options.cluster = common->cluster;
 	options.space = common->space;
@@ -40,12 +41,22 @@ const char *open_error_text(int rc)
 	return *reason ? reason : paxshm_strerror(rc);
 }
 
+static const struct paxshm_options *choose_options(const struct common *common, uint32_t flags, uint64_t deadline_ns)
+{
+	flags |= (common->is_for_files ? OPEN_FOR_FILES : 0) | (common->locks_only_files ? OPEN_ONLY_FILES : 0);
+	last_options = session_options(common, flags | OPEN_EXPLAINS_WAITS);
+	last_options.deadline_ns = deadline_ns;
+	return &last_options;
+}
+
+/* PAXSHM_KEEP_RUNNING=1 is meant for programs that lock by themselves, and not for the commands of paxctl. */
 int try_session(const struct common *common, uint32_t flags, uint64_t deadline_ns, paxshm_session **ret)
 {
-	flags |= (common->is_for_files ? POOL_FOR_FILES : 0) | (common->locks_only_files ? POOL_ONLY_FILES : 0);
-	last_options = session_options(common, flags | POOL_EXPLAINS_WAITS);
-	last_options.deadline_ns = deadline_ns;
-	return paxshm_open(ret, &last_options);
+	int rc = paxshm_open(ret, choose_options(common, flags, deadline_ns));
+
+	if (rc == 0)
+		paxshm_declare(*ret, 0, SESSION_KEEPS_RUNNING);
+	return rc;
 }
 
 /* Errors that are not about the pool are left for the command's own session to report. */
@@ -53,11 +64,10 @@ void join_pool_first(const struct common *common, uint32_t flags, uint64_t *dead
 {
 	uint64_t begun_ns = paxshm_deadline_ms(0);
 	char session[16];
-	paxshm_session *s;
 
 	if (common->socket || common->cluster)
 		return;
-	int rc = try_session(common, flags | POOL_JOINS_ONLY, *deadline_ns, &s);
+	int rc = paxshm_join_first(choose_options(common, flags, *deadline_ns));
 	bool is_late = rc == PAXSHM_NO_QUORUM && *deadline_ns > begun_ns && paxshm_deadline_ms(0) >= *deadline_ns;
 
 	if (rc == -EHOSTDOWN || rc == -ETIMEDOUT || is_late) {
@@ -96,7 +106,7 @@ const char *no_quorum_text(void)
 	const char *obstacle = NULL;
 	paxshm_session *s;
 
-	options.flags = PAXSHM_LOOK | (options.flags & POOL_FOR_FILES);
+	options.flags = PAXSHM_LOOK | (options.flags & OPEN_FOR_FILES);
 	options.deadline_ns = 0;
 	options.agent_timeout_ms = OBSTACLE_MS;
 	if (options.size && paxshm_open(&s, &options) == 0) {
@@ -196,7 +206,7 @@ void catch_up_tables(paxshm_session *s)
 	struct paxshm_who who = PAXSHM_INIT(who);
 	paxshm_session *own;
 
-	options.flags = PAXSHM_LOOK | (options.flags & POOL_FOR_FILES);
+	options.flags = PAXSHM_LOOK | (options.flags & OPEN_FOR_FILES);
 	options.deadline_ns = 0;
 	options.agent_timeout_ms = CATCH_UP_MS;
 	if (paxshm_status(s, 0, &status) || !status.leader_id || paxshm_open(&own, &options))

@@ -19,6 +19,7 @@
 #include "lib/base/base.h"
 #include "lib/base/lease_times.h"
 #include "lib/base/print.h"
+#include "lib/private.h"
 #include "lib/process/fork.h"
 #include "lib/process/process_role.h"
 #include "tools/paxctl/common/signals.h"
@@ -84,6 +85,7 @@ static _Noreturn void background_main(const struct background *b, const struct f
 					.grace_given = b->grace_ms != DEFAULT_GRACE_MS };
 	struct run_caller caller = { .tell = TELL_FD,
 				     .own_output = !b->output,
+				     .role = SESSION_IS_ENSURED | (b->is_by_starter ? SESSION_IS_BY_STARTER : 0),
 				     .lifeline = b->lifeline ? LIFELINE_FD : 0,
 				     .recruited_for = b->recruited_for };
 	int fds[] = { FD_NULL,

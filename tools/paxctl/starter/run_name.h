@@ -24,6 +24,7 @@ struct run_caller {
 	 * if another process has the name, another -errno, or the reason why the program ended at once. */
 	int tell;
 	bool own_output; /* standard output is paxctl's own file, which is emptied for this program */
+	uint32_t role;   /* further flags for paxshm_declare() */
 	struct start_paths paths;
 	/* The template of the requests for standbys (recruiter.h), to which the guard adds key and command. It is set
 	 * for a permanent name that paxctl ensure or a starter has started, and NULL otherwise. */

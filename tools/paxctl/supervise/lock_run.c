@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxctl/supervise/lock_run.h"
 
-#include <sys/prctl.h>
 #include <sys/wait.h>
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
-#include "lib/job/cluster_kind.h"
-#include "lib/job/job_sharing.h"
-#include "lib/process/compat_pidfd.h"
+#include "lib/private.h"
 #include "lib/process/process_role.h"
 #include "tools/paxctl/common/capacity.h"
 #include "tools/paxctl/supervise/enclosing.h"
@@ -53,17 +50,6 @@ void lock_run_heed_signals(struct lock_run *r)
 			r->status = W_EXITCODE(0, ending[i]);
 }
 
-/* Lets a pool's member stop its signs of life for this session (tools/paxshmd/pool/README.md, rule 10). The mark ends
- * with the guard. Without it, the locks only last longer. */
-static void mark_as_guarded(paxshm_session *s)
-{
-	struct paxshm_status st = PAXSHM_INIT(st);
-	char mark[JOB_SHARING_NAME_BYTES];
-
-	if (paxshm_status(s, 0, &st) == 0 && cluster_kind(st.cluster) == CLUSTER_OF_POOL)
-		job_sharing_take(job_sharing_name_of_guard(st.cluster, st.host_id, st.session, mark), "");
-}
-
 void lock_run_begin(struct lock_run *r, struct lock_options *options)
 {
 	*r = (struct lock_run){ .foreground = { .relays_term = options->permits > 1 },
@@ -85,7 +71,7 @@ void lock_run_open(struct lock_run *r, struct lock_options *options, paxshm_sess
 	locked_command_init(held, options);
 	if (!(held->s = s))
 		locked_command_open(held);
-	mark_as_guarded(held->s);
+	paxshm_declare(held->s, SESSION_GUARDS_LOCK, 0);
 	for (unsigned i = 0; i < held->n_locks; i++) {
 		const char *key = lock_options_key(options, i);
 		int rc = i < options->permits
@@ -119,12 +105,13 @@ bool lock_run_tie(struct lock_run *r)
 	plan.argv = options->then_shared;
 	if (rc < 0 || (plan.argv[0] && (rc = child_fork(&r->shared, &plan)) < 0))
 		lock_run_exit(r, fail("cannot start the command", rc));
-	prctl(PR_SET_NAME, ROLE_LOCK_GUARD); /* the agent reads the name at the adoption */
+	paxshm_declare(held->s, SESSION_HAS_COMMAND, 0);
 	if ((rc = locked_command_adopt(held, r->command.pidfd)) < 0)
 		lock_run_exit(r, fail("cannot tie the lock to the command", rc));
 	if (!foreground_begin(&r->foreground)) {
 		drop_children(r);
 		(void)locked_command_release(held);
+		paxshm_declare(held->s, 0, SESSION_HAS_COMMAND);
 		paxshm_close(r->queue);
 		r->queue = NULL;
 		foreground_await(&r->foreground);
@@ -178,15 +165,11 @@ static bool has_crashed(int status, struct foreground *f)
 	return !foreground_got(f, WTERMSIG(status));
 }
 
-/* Tells a pool's agent that this guard exits by itself, so that it frees the lock at once: see session_events_tick().
- * If the foreground process and the command were both killed, the guard counts as killed too, because a batch system
- * kills the three in any order. */
-static void resign(struct locked_command *held, int status, const struct foreground *f)
+/* Returns whether the foreground process and the command were both killed. The guard then counts as killed too, because
+ * a batch system kills the three in any order. */
+static bool is_being_killed(const struct lock_run *r)
 {
-	if (!held->lease.is_of_pool || (f->fd < 0 && WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL))
-		return;
-	prctl(PR_SET_NAME, "paxctl");
-	(void)locked_command_adopt(held, compat_pidfd_open(getpid()));
+	return r->foreground.fd < 0 && WIFSIGNALED(r->status) && WTERMSIG(r->status) == SIGKILL;
 }
 
 /* The lock is abandoned if the command has crashed, or if the foreground process is dead and nobody learns how the
@@ -200,7 +183,8 @@ int lock_run_release(struct lock_run *r)
 	held->is_abandoned = has_crashed(r->status, f) || f->fd < 0;
 	if (held->is_abandoned) {
 		locked_command_write_back(held);
-		resign(held, r->status, f);
+		if (!is_being_killed(r))
+			paxshm_declare(held->s, 0, SESSION_HAS_COMMAND);
 	}
 	int rc = locked_command_check(held);
 

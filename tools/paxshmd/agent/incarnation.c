@@ -18,7 +18,7 @@ static void mark_holders(struct agent *a)
 
 	session_roles_find_holders(a->arena, a->tables, a->completions.rings, holds);
 	for (uint32_t slot = 1; slot <= a->sessions.high; slot++) {
-		struct session_role *role = &a->config.roles->of[slot];
+		struct session_role *role = &a->sessions.roles->of[slot];
 
 		if (!holds[slot])
 			continue;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tools/paxshmd/io/program_guards.h"
 
-#include "lib/process/process_role.h"
+#include "lib/process/process_stat.h"
 #include "tools/paxshmd/io/reactor_internal.h"
 
 #define GUARDS_MAX 8u  /* nested locks */
@@ -13,21 +13,40 @@ static struct guards {
 	uint32_t len, pids[GUARDS_MAX];
 } known[SESSIONS_MAX + 1];
 
-/* Finds the guards of all enclosing locks, and that of the innermost name. Returns false if an ancestor has just
- * ended. */
-static bool read_guards(pid_t pid, struct guards *ret)
+/* Returns the role of the session that this process has opened, or 0. A guard that is left from 0.14.0 has declared
+ * none, but its session shows the command. */
+static uint32_t role_of(const struct reactor *r, uint32_t pid)
 {
+	const struct session_roles *roles = r->roles.at;
+	uint32_t flags = 0;
+
+	for (uint32_t slot = 1; slot <= r->tables->n_sessions; slot++) {
+		if (!r->sessions[slot].used || r->sessions[slot].pid != pid)
+			continue;
+		flags |= session_role_flags(roles, slot);
+		if (!roles->of[slot].opened && tables_session(r->tables, slot)->pid != pid)
+			flags |= SESSION_GUARDS_LOCK;
+	}
+	return flags;
+}
+
+/* Finds the guards of all enclosing locks, and that of the innermost name. The program of `paxctl ensure` is no part of
+ * the one that started it. Returns false if an ancestor has just ended. */
+static bool read_guards(const struct reactor *r, pid_t pid, struct guards *ret)
+{
+	uint32_t wanted = SESSION_GUARDS_LOCK | SESSION_GUARDS_NAME;
 	struct process_stat st;
-	bool has_name = false;
 
 	ret->len = 0;
 	for (unsigned depth = 0; pid > 1 && depth < DEPTH_MAX && ret->len < GUARDS_MAX; depth++, pid = st.parent) {
+		uint32_t role = role_of(r, (uint32_t)pid);
+
 		if (!process_stat(pid, &st))
 			return false;
-		if (process_guards_lock(&st) || (process_guards_name(&st) && !has_name))
+		if (role & wanted)
 			ret->pids[ret->len++] = (uint32_t)pid;
-		has_name |= process_guards_name(&st);
-		if (process_is_independent(&st))
+		wanted &= ~(role & SESSION_GUARDS_NAME);
+		if (role & SESSION_IS_ENSURED)
 			break;
 	}
 	return true;
@@ -39,7 +58,7 @@ bool program_guards_runs_under(void *reactor, uint32_t slot, uint64_t opened, ui
 	struct guards *g = &known[slot];
 
 	for (unsigned i = 0; g->opened != opened && i < TRIES; i++)
-		if (read_guards((pid_t)r->sessions[slot].pid, g))
+		if (read_guards(r, (pid_t)r->sessions[slot].pid, g))
 			break;
 	g->opened = opened;
 	for (uint32_t i = 0; i < g->len; i++)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * program_guards: tells whether the process of a session belongs to the program of a `paxctl lock` or `paxctl run`,
- * that is, whether the guard of that program is among its ancestors (lib/process/process_role.h). The agent asks when a
+ * that is, whether the guard of that program is among its ancestors (shm/session/session_role.h). The agent asks when a
  * message for a lock or a name finds no receiver in the command itself.
  *
  * A guard is a subreaper, so it stays an ancestor as long as it lives. Therefore /proc is read once for each session.

@@ -24,9 +24,8 @@ typedef void session_events_serve(void *context, char kind, int fd);
 unsigned session_events_receive(int socket, session_events_serve *serve, void *context, bool *ret_more);
 
 /* In a pool, the session of a killed lock guard outlasts its processes, because the ranks of a cancelled job may still
- * write. It stays while the file JOB_CANCELLED_SUFFIX exists, and at most for a lease. Without that file it stays for a
- * second, because SIGTERM may come after the kill. A guard is an opener that had the name ROLE_LOCK_GUARD at the
- * session's last adoption. This call ends such sessions, and returns when to call it again. */
+ * write. It stays while session_roles.is_cancelled is set, and at most for a lease. Otherwise it stays for a second,
+ * because SIGTERM may come after the kill. This call ends such sessions, and returns when to call it again. */
 uint64_t session_events_tick(struct reactor *r);
 
 #endif

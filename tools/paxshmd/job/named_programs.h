@@ -13,7 +13,7 @@
 #include "tools/paxshmd/parent/keeper_child.h"
 
 /* Terminates this node's programs of PAXSHM_BY_STARTER. */
-void named_programs_end_servers(pid_t starter_guard);
+void named_programs_end_servers(struct keeper_child *keeper);
 
 /* Terminates the programs and standbys of `paxctl run` and `ensure`, and the processes of `paxctl register --kill` that
  * are not exiting already. A process that has only registered a name keeps running, and keeps the name. */

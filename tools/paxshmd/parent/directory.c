@@ -65,7 +65,6 @@ void job_directory_remove(const char *path, int fd)
 	unlinkat(fd, JOB_LABEL, 0);
 	unlinkat(fd, JOB_SOCKET, 0);
 	unlinkat(fd, JOB_SOCKET ".lock", 0);
-	unlinkat(fd, JOB_SOCKET JOB_CANCELLED_SUFFIX, 0);
 	unlinkat(fd, JOB_VOTER_SOCKET, 0);
 	unlinkat(fd, JOB_VOTER_SOCKET ".lock", 0);
 	rmdir(path);

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* role_flags: what a session can declare (session_role.h). A program has no flag, unless it keeps running. */
+#ifndef PAXSHM_SHM_SESSION_ROLE_FLAGS_H
+#define PAXSHM_SHM_SESSION_ROLE_FLAGS_H
+
+#define SESSION_GUARDS_LOCK 1u     /* the opener is the guard of paxctl lock; the session adopts its command */
+#define SESSION_GUARDS_NAME 2u     /* the same for paxctl run and paxctl ensure, also while it is a standby */
+#define SESSION_HAS_COMMAND 4u     /* of a lock; if the guard exits with this flag, it counts as killed */
+#define SESSION_KEEPS_RUNNING 8u   /* PAXSHM_KEEP_RUNNING: the fence leaves the program alone */
+#define SESSION_ENDS_WITH_JOB 16u  /* the job's end may terminate the adopted process */
+#define SESSION_HAS_SRUN 32u       /* the command has started ranks that may outlive this host's processes */
+#define SESSION_IS_ENSURED 128u    /* the name's guard runs in the background, for paxctl ensure */
+#define SESSION_IS_BY_STARTER 256u /* a starter has run that paxctl ensure */
+#define SESSION_AWAITS_TASKS 512u  /* a launcher has been ended, and its tasks may still run */
+
+#endif
