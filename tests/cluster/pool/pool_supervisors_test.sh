@@ -71,20 +71,17 @@ test_the_foreground_process_kills_what_its_guard_has_left() {
 	until_true "the command's child is killed" has_ended "$child"
 }
 
-# The watcher pauses a program only after a suspension, so it is stopped until the lease has ended.
-test_the_watcher_pauses_its_program() {
+test_the_watcher_terminates_its_program() {
 	begin watcher
 	sleep 600 &
 	program=$!
 	(in_locale paxctl lock --kill --pid "$program" k) || fail 'no lock'
 	watcher=$(pgrep -x name-watcher)
 	trace "$watcher"
-	kill -STOP "$watcher"
 	stall STOP
 	until_true 'the lease ends' has_no_lease
-	kill -CONT "$watcher"
-	check_trace SIGSTOP
-	until_true 'the program is paused' is_stopped "$program"
+	check_trace SIGTERM
+	until_true 'the program ends' has_ended "$program"
 }
 
 # A stopped caller does not renew its command's deadline.

@@ -19,6 +19,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "lib/base/base.h"
+#include "lib/base/clock.h"
 #include "tools/paxctl/supervise/child.h"
 #include "tools/paxctl/supervise/end_reason.h"
 #include "tools/paxctl/supervise/foreground.h"
@@ -60,10 +62,17 @@ struct guard {
 	struct stall stall;
 };
 
-uint64_t guard_now_ms(void); /* CLOCK_MONOTONIC */
+static inline uint64_t guard_now_ms(void)
+{
+	return clock_ns(CLOCK_MONOTONIC) / NS_PER_MS;
+}
 
-/* Records a reason to end the command. guard_wait() acts on it as soon as the command is not paused. */
-void guard_end(struct guard *g, enum end_reason reason);
+/* Records a reason to end the command. supervision_look() acts on it as soon as the command is not paused. */
+static inline void guard_end(struct guard *g, enum end_reason reason)
+{
+	g->end.reason = MAX(g->end.reason, reason);
+	g->end.denied |= ~end_rules[reason].allows;
+}
 
 /* Waits until the program has ended, and returns the command's status as of waitpid(). Passes on the foreground
  * process's signals, and stops and continues the foreground process with the command. The caller has all signals

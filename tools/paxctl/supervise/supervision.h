@@ -4,12 +4,12 @@
  * and proxy each describe their terms in a `struct guard`, and call supervision_look() from their own loop.
  *
  * The *grace time* is the time from SIGTERM to SIGKILL, in which a process can exit cleanly. The command gets SIGTERM
- * `grace_ms` before the deadline. At the deadline, its whole process tree gets SIGKILL. If a reason allows it, the grace
- * time is repeated while a launcher runs, for up to `launcher_ms` in all, and never beyond the deadline.
+ * `grace_ms` before the deadline. At the deadline, its whole process tree gets SIGKILL. If a reason allows it, the
+ * grace time is repeated while a launcher runs, for up to `launcher_ms` in all, and never beyond the deadline.
  *
  * If the deadline is near because the job was suspended (suspension.h), or the job is stopped at that time, the program
- * is *paused* instead. It is continued when the deadline has moved, and killed when the lock is lost. In a pool the same
- * may happen without a suspension (stall.h).
+ * is *paused* instead. It is continued when the deadline has moved, and killed when the lock is lost. In a pool the
+ * same may happen without a suspension (stall.h).
  *
  *   running --guard_end()--> told --the grace time or the deadline is over--> killed
  *     ^  `--near, and must_pause()--> paused --lost, or no renewal--------------^

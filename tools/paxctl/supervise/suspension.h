@@ -3,9 +3,9 @@
  * suspension: distinguishes why a lease is running out: the job was suspended, or the host is cut off.
  *
  * A process cannot see that it was frozen or stopped, only that it runs late. So it checks the clock twice a second;
- * each check is a *look*. After a suspension, the remaining lease is shorter by the length of the suspension until the next
- * renewal, and the suspension *excuses* that. The caller then pauses (stops) its command instead of terminating it, because
- * the host may well have kept its locks.
+ * each check is a *look*. After a suspension, the remaining lease is shorter by the length of the suspension until the
+ * next renewal, and the suspension *excuses* that. The caller then pauses (stops) its command instead of terminating
+ * it, because the host may well have kept its locks.
  *
  * Used by: supervision.c. All times are those of guard_now_ms().
  */
@@ -38,7 +38,7 @@ uint64_t suspension_plan(struct suspension *s, uint64_t at_ms);
 
 /* Whether this process was suspended since the last look. */
 bool suspension_has_occurred(const struct suspension *s, uint64_t now_ms);
-/* Returns whether a suspension explains why the deadline of the last look is near. The caller then pauses the command. */
+/* Returns whether a suspension explains why the deadline of the last look is near. */
 bool suspension_excuses(const struct suspension *s);
 bool suspension_patience_is_over(const struct suspension *s);
 
