@@ -6,7 +6,7 @@
  * can reach neither the voter nor the directory. The seconds count from its last request for a renewal that was granted.
  *
  *     3.75   the next renewal fails
- *    15      the member tries to show a sign of life, from which the voter would count the lease anew
+ *    15      the member tries to show a sign of life, which would postpone the fence's pause and the voter's end
  *    18.75   the voter begins to look for that sign
  *    22      paxctl's guard pauses its command, or sends SIGTERM to one that it cannot pause
  *    29.5    the guard kills a command that it could not pause
@@ -55,12 +55,14 @@ _Static_assert(POOL_LEASE_S * 1000 + SRUN_DELAY_MS < POOL_STALL_MS, "a waiter ou
 
 #define SIGN_RENEWALS 4u         /* rule 10: a member shows a sign of life when it has missed so many renewals */
 #define COLLECT_RENEWALS 5u      /* the voter collects the sign of a host that has missed so many */
+#define SIGN_AGE_RENEWALS 6u     /* rule 17: a member renames a sign that no voter has collected for so long */
 #define OWNERSHIP_RENAME_MS 500u /* rule 2: the owner renames its file so often */
 /* Rule 5: a successor waits so long for the owner file to change. A voter renews no lease later than this after its
  * last rename, so a pool that replaces another one waits for this time and a lease (rule 8). */
 #define OWNERSHIP_NOTICE_S 2u
 
 _Static_assert(SIGN_RENEWALS < COLLECT_RENEWALS && COLLECT_RENEWALS < LEASE_RENEWALS, "a sign is found in time");
+_Static_assert(COLLECT_RENEWALS < SIGN_AGE_RENEWALS && SIGN_AGE_RENEWALS + 1 < LEASE_RENEWALS, "signs leave no gap");
 _Static_assert(2 * OWNERSHIP_RENAME_MS < OWNERSHIP_NOTICE_S * 1000, "an owner survives a failed rename");
 
 #endif

@@ -110,6 +110,20 @@ test_an_unlock_in_python_outlasts_the_cut() {
 with paxshm.Lock("k"): input()'
 }
 
+# The fence leaves it alone, because its signs of life come in time.
+test_a_program_goes_on_working_inside_its_lock() {
+	finds_python 'a holder in Python' || return 0
+	begin works m2
+	inside works python3 -c "import os, paxshm
+with paxshm.Lock('k'): os.system('while touch $work/works.data; do sleep 0.05; done')" &
+	until_true 'the program works' [ -e "$work/works.data" ]
+	cut_off
+	outlast_lease
+	rm "$work/works.data"
+	until_true 'the program still works' [ -e "$work/works.data" ]
+	kill_job works
+}
+
 # awaits_two POOL NODE PYTHON: the program waits for "a" and "k". It must not keep "a" while it is cut off.
 awaits_two() {
 	finds_python 'a wait for two locks' || return 0
@@ -137,5 +151,5 @@ test_a_new_voter_removes_old_signs() {
 	[ "$(signs)" = "$data/alive.notes" ] || fail "the directory has: $(signs)"
 }
 
-nodes login=10 n1 n2 n3 n4 n5 n6 n7 n8 n9 m1=21
+nodes login=10 n1 n2 n3 n4 n5 n6 n7 n8 n9 m1=21 m2=22
 run_cases

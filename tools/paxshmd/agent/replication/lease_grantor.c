@@ -14,6 +14,8 @@
 #define LOOKS 4u        /* checks for silent hosts in each leader lease */
 #define CUT_OFF 0x8000u /* flags the id of a host in SILENT_HOSTS that shows only signs of life */
 #define SPARED 0x4000u  /* the same for a spared host */
+/* So many listings follow the end of a lease. One alone may miss a sign of life that is being renamed. */
+#define LAST_LISTINGS 2u
 #define NOTE_NS (500 * NS_PER_MS)
 #define FIRST_NOTE_NS (NOTE_NS / 32)
 #define NOTE_WRITES 10u /* a voter spends at most 1/NOTE_WRITES of its time on writing notes */
@@ -134,7 +136,6 @@ static bool look_at_host(struct agent *a, uint16_t host, bool late)
 {
 	struct host_lease *l = &a->leases.hosts[host];
 	uint64_t alive = host_table_alive(a->tables, host);
-	bool was_missed = l->is_missed;
 
 	l->is_spared = host_is_spared(a, host) && l->condemned != alive; /* a HOST_DOWN may have to be repeated */
 	if (!alive || l->is_spared)
@@ -148,9 +149,10 @@ static bool look_at_host(struct agent *a, uint16_t host, bool late)
 	notice_cut_off(a, host);
 	l->is_missed = needs_sign(a, l);
 	a->leases.wants_signs |= l->is_missed;
+	l->listings = a->now_ns < l->ends_ns ? 0 : l->listings + l->is_missed;
 	if (a->now_ns < l->ends_ns)
 		return false;
-	if (l->is_missed && !was_missed)
+	if (l->is_missed && l->listings <= LAST_LISTINGS)
 		a->leases.look_at_ns = a->now_ns; /* a voter of a short job may not last until the next check */
 	else if (l->condemned == alive)
 		leases_declare_down(a, host);
@@ -196,7 +198,7 @@ void leases_note_silent(struct agent *a, uint64_t least_silent_ns)
 		struct host_lease *l = &a->leases.hosts[host];
 		uint64_t usual_ns = a->linked[host] ? 2 * renewal_ns(a) : 0, silent_ns = silence_of(a, l);
 		uint64_t alive = host_table_alive(a->tables, host);
-		bool is_silent = l->incarnation == alive && host != a->config.self &&
+		bool is_silent = l->incarnation == alive && host != a->config.self && !l->sign_seen_ns &&
 				 silent_ns >= MAX(usual_ns, least_silent_ns);
 
 		if (host_is_spared(a, host) && l->is_noted && !l->left_ns)
@@ -240,7 +242,12 @@ bool agent_wants_signs_of_life(struct agent *a)
 	return wants;
 }
 
-/* The voter removes the sign of a missed host, and then counts its lease anew. Removals are slow, so each host has one
+bool agent_host_has_ended(const struct agent *a, uint16_t host, uint64_t incarnation)
+{
+	return host >= HOSTS_MAX || host_table_alive(a->tables, host) != incarnation;
+}
+
+/* The voter counts the lease of a missed host anew, and then removes its sign. Removals are slow, so each host has one
  * turn in a round. Otherwise the new signs of living hosts could take all the time, and the last sign of a dead one
  * would stay. */
 bool agent_takes_sign(struct agent *a, uint16_t host, uint64_t incarnation, bool has_time)
@@ -249,12 +256,17 @@ bool agent_takes_sign(struct agent *a, uint16_t host, uint64_t incarnation, bool
 	bool has_turn = l->sign_round != a->leases.sign_round;
 
 	/* The sign of an ended incarnation means nothing, and is removed when there is time. */
-	if (host >= HOSTS_MAX || host_table_alive(a->tables, host) != incarnation)
+	if (agent_host_has_ended(a, host, incarnation))
 		return has_time;
+	/* The host's note must be gone from the journal before its sign, because this voter may die in between. */
+	if (l->is_missed && needs_sign(a, l) && !l->sign_seen_ns) {
+		l->sign_seen_ns = a->leases.look_at_ns = a->now_ns;
+		withdraw_note(a, l);
+	}
 	/* A sign stays until its host is missed, and is then removed in that host's turn. If a missed host needs no
 	 * sign any more, this listing has just removed one. Another sign of that host goes too, or it would count
 	 * for another lease. */
-	if (!l->is_missed || (has_time && has_turn) || !needs_sign(a, l))
+	if (!l->is_missed || (has_time && has_turn && l->sign_seen_ns < a->now_ns) || !needs_sign(a, l))
 		return l->is_missed;
 	/* The sign must wait for a later listing. The lease is extended only so far that the host still counts as
 	 * missed, so the next check lists the signs again. */
@@ -263,16 +275,17 @@ bool agent_takes_sign(struct agent *a, uint16_t host, uint64_t incarnation, bool
 	return false;
 }
 
-void agent_host_is_alive(struct agent *a, uint16_t host, uint64_t incarnation)
+bool agent_host_is_alive(struct agent *a, uint16_t host, uint64_t incarnation, uint64_t now_ns)
 {
 	struct host_lease *l = &a->leases.hosts[host % HOSTS_MAX];
 
-	if (host >= HOSTS_MAX || !incarnation || l->incarnation != incarnation || l->condemned == incarnation)
-		return;
-	withdraw_note(a, l);
-	count_from_now(a, l);
+	if (agent_host_has_ended(a, host, incarnation) || l->incarnation != incarnation || l->condemned == incarnation)
+		return false;
+	l->ends_ns = MAX(l->ends_ns, now_ns + leases_length_ns(a, l));
+	l->sign_seen_ns = 0;
 	l->contact = MAX(l->contact, CONTACT_SIGN);
 	l->sign_round = a->leases.sign_round;
+	return true;
 }
 
 /* ---- the leader's tick ---- */
@@ -460,6 +473,7 @@ void receive_renew(struct agent *a, uint16_t from, struct reader *r)
 	}
 	l->incarnation = incarnation;
 	l->is_missed = false;
+	l->sign_seen_ns = 0;
 	l->contact = CONTACT_RENEWAL;
 	count_from_now(a, l);
 	send_renewed(a, from, incarnation, stamp_ns);
