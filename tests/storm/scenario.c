@@ -14,6 +14,7 @@
 #include "tests/storm/by_rdma.h"
 #include "tests/storm/workload.h"
 #include "tests/storm/fault.h"
+#include "tests/storm/fenced.h"
 #include "tests/storm/history.h"
 #include "tests/storm/hostile.h"
 #include "tests/storm/overlap.h"
@@ -201,6 +202,7 @@ static void expect_all_to_finish(void)
 	permanent_verify();
 	permanent_end();
 	named_end();
+	fenced_end();
 	workload_end();
 	expect_no_violation();
 }
@@ -401,6 +403,7 @@ static void start_programs(const struct scenario *c, uint64_t seed)
 		enter_space(c->user);
 	workload_begin(ROOM, LEASES, seed, c->user);
 	workload_slow_down(slowness);
+	fenced_begin(c->user, HOST_LEASE_MS);
 	named_begin(seed, c->user, c->starters, slowness);
 	if (c->starters)
 		permanent_begin(seed);

@@ -347,7 +347,7 @@ static bool open_session(struct self *me)
 
 	options.socket = rig->host[me->host].socket;
 	if (workload->leases) { /* kills_test.c has no leases, and keeps the default options */
-		options.flags = PAXSHM_DEADLOCKS;
+		options.flags = PAXSHM_DEADLOCKS | PAXSHM_KEEP_RUNNING;
 		options.agent_timeout_ms = AGENT_TIMEOUT_MS;
 	}
 	while (!stopping()) {
