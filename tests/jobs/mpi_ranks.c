@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The MPI program of mpi_test.sh: mpi_ranks count | hold | crash | abort | keys.
+ * The MPI program of mpi_test.sh and healthy_long.sh: mpi_ranks count | hold | crash | abort | keys | work.
  *
  * Each rank adds 1 to the file "sum" five times, under a lock. Then the last rank holds the lock until the file "go"
  * exists, or dies, or aborts the program. If the opening fails, each rank prints the error, and exits with 0.
@@ -8,6 +8,9 @@
  *
  * With "keys", each rank instead holds a lock of its own, while two threads increment the counters in the file
  * "counters", each under its own key. Rank 0 then prints how many of them are exact.
+ *
+ * With "work", each rank holds a plain lock and that of the file "data.RANK", which it creates. It works until "go"
+ * exists, even after SIGTERM. It then creates "done.RANK", and aborts if it has lost a lock.
  */
 #include <fcntl.h>
 #include <linux/membarrier.h>
@@ -107,6 +110,24 @@ static void count_under_keys(paxshm_session *s, int rank, int ranks)
 		printf("%d of %d counters are exact\n", exact, KEYS);
 }
 
+static void work(paxshm_session *s, int rank)
+{
+	char data[32], done[32], key[PAXSHM_FILE_KEY_BYTES];
+
+	signal(SIGTERM, SIG_IGN);
+	snprintf(data, sizeof(data), "data.%d", rank);
+	snprintf(done, sizeof(done), "done.%d", rank);
+	check(paxshm_file_key(data, key));
+	check(paxshm_lock(s, done));
+	check(paxshm_lock(s, key));
+	close(creat(data, 0644));
+	while (access("go", F_OK) < 0)
+		usleep(100000);
+	check(paxshm_unlock(s, done));
+	close(creat(done, 0644));
+	check(paxshm_unlock(s, key));
+}
+
 static void act(paxshm_session *s, const char *how)
 {
 	check(paxshm_lock(s, "last"));
@@ -144,11 +165,15 @@ int main(int argc, char **argv)
 		printf("error %d: %s\n", -rc, paxshm_open_reason());
 		return MPI_Finalize();
 	}
+	int counts = !keys && strcmp(argv[1], "work") != 0;
+
 	if (keys)
 		count_under_keys(s, rank, ranks);
-	for (int i = 0; !keys && i < 5; i++)
+	else if (!counts)
+		work(s, rank);
+	for (int i = 0; counts && i < 5; i++)
 		add_one(s);
-	if (rank == ranks - 1 && !keys && strcmp(argv[1], "count") != 0)
+	if (rank == ranks - 1 && counts && strcmp(argv[1], "count") != 0)
 		act(s, argv[1]);
 	/* The survivors wait outside MPI to be killed. Inside it they would abort too, at the closed connection, and
 	 * the mpirun of Open MPI 5 then sometimes hangs, in any program. */
