@@ -2,12 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Tests that no name or lock is freed while the ranks of its launcher write, however its program is told to end. The
-# mock of srun outlasts SIGTERM until its ranks have written, and that of pbsdsh exits at once.
+# mock launcher runs "ranks", which outlasts SIGTERM until they have written, or "hasty", which exits at once.
 # All cases run at once; CASE=NAME runs one.
 . tests/cluster/pool/pool.sh
 
 export PAXSHM_QUIET=1
-cp /bin/sh "$work/bin/srun"
+for name in srun mpiexec pbsdsh; do cp /bin/sh "$work/bin/$name"; done
 ln -s srun "$work/bin/launch"
 echo 'trap "touch told" TERM; touch begun; until [ -e written ]; do sleep 0.1; done' >"$work/ranks"
 
@@ -41,9 +41,12 @@ test_ranks_keep_the_name_when_a_script_ends_above_a_registered_launcher() {
 	spares_ranks registered "srun $work/ranks & paxctl register --kill --pid \$! n; $last_line"
 }
 
-test_ranks_keep_the_name_when_a_job_ends() { spares_ranks job "exec paxctl job -- sh -c 'paxctl run n -- srun $work/ranks & $until_end'"; }
+# In these two the agent leaves before the launcher has ended. With srun, the next holder would wait a minute longer.
+test_ranks_keep_the_name_when_a_job_ends() {
+	spares_ranks job "exec paxctl job -- sh -c 'paxctl run n -- mpiexec $work/ranks & $until_end'"
+}
 test_ranks_keep_the_name_when_a_job_ends_above_ensure() {
-	spares_ranks ensure "exec paxctl job -- sh -c 'paxctl ensure n -- srun $work/ranks; $until_end'"
+	spares_ranks ensure "exec paxctl job -- sh -c 'paxctl ensure n -- mpiexec $work/ranks; $until_end'"
 }
 test_ranks_keep_the_name_when_a_job_ends_above_its_starter() {
 	spares_ranks starter "exec paxctl job -- sh -c 'paxctl ensure --by-starter n -- srun $work/ranks; $until_end'"
@@ -59,7 +62,6 @@ test_ranks_keep_the_name_when_a_registered_name_is_stopped() {
 
 # ---- launchers that do not wait for their tasks ----
 
-for name in pbsdsh mpiexec; do cp /bin/sh "$work/bin/$name"; done
 echo 'trap "exit 0" TERM; sleep 0.7; touch begun; until [ -e end ]; do sleep 0.1; done; exit 1' >"$work/hasty"
 
 # launches POOL LEASE COMMAND…: the job POOL.first runs the command, which ends with a launcher. Sets $paxctl.
