@@ -9,6 +9,7 @@ paxshm::shared_mutex store("store");
 
 int main()
 try {
+    paxshm::keep_running(); // only for a store that rejects old tokens
     if (std::shared_lock reading(store, 30s); reading)
         std::cout << "reading\n";
     {

@@ -7,6 +7,8 @@ writing with a token: True
 
 import paxshm
 
+paxshm.keep_running()  # only for a store that rejects old tokens
+
 try:
     with paxshm.Lock("store", timeout=30) as lock:
         if lock.owner_died:

@@ -25,6 +25,7 @@ module paxshm_c
   integer, parameter :: PAXSHM_OWNER_DIED = 1
   integer, parameter :: PAXSHM_FIND_READY = 1
   integer, parameter :: PAXSHM_DEADLOCKS = 16
+  integer, parameter :: PAXSHM_KEEP_RUNNING = 64
   integer, parameter :: PAXSHM_DEADLOCK_MAX = 64
 
   ! Values of ierr: Linux's errno, negated.
@@ -404,11 +405,12 @@ module paxshm_c
 
 contains
 
-  recursive type(struct_options) function open_options(deadlocks) result(options)
-    logical, intent(in), optional :: deadlocks
+  recursive type(struct_options) function open_options(deadlocks, keep_running) result(options)
+    logical, intent(in), optional :: deadlocks, keep_running
 
     options%size = int(c_sizeof(options), c_int32_t)
-    if (present(deadlocks)) options%flags = int(merge(PAXSHM_DEADLOCKS, 0, deadlocks), c_int32_t)
+    options%flags = int(merge(PAXSHM_DEADLOCKS, 0, is_true(deadlocks)) + &
+                        merge(PAXSHM_KEEP_RUNNING, 0, is_true(keep_running)), c_int32_t)
   end function
 
   recursive logical function is_true(option)

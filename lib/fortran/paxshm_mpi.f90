@@ -62,12 +62,12 @@ module paxshm_mpi
 
 contains
 
-  subroutine open_f08(comm, s, ierr, errmsg, deadlocks)
+  subroutine open_f08(comm, s, ierr, errmsg, deadlocks, keep_running)
     type(MPI_Comm), intent(in) :: comm
     type(paxshm_session), intent(out) :: s
     integer, intent(out), optional :: ierr
     character(*), intent(inout), optional :: errmsg
-    logical, intent(in), optional :: deadlocks
+    logical, intent(in), optional :: deadlocks, keep_running
     type(collective), target :: c
     type(struct_group) :: group
     type(MPI_Comm) :: node
@@ -91,7 +91,7 @@ contains
       group%node = int(number, c_int32_t)
       group%nodes = int(nodes, c_int32_t)
     end if
-    rc = c_group_open(s%handle, group, open_options(deadlocks))
+    rc = c_group_open(s%handle, group, open_options(deadlocks, keep_running))
     if (local == 0) call MPI_Comm_free(c%nodes)
     call finish_open(rc, ierr, errmsg)
   end subroutine
@@ -109,14 +109,14 @@ contains
     s%handle = c_null_ptr
   end subroutine
 
-  subroutine open_integer(comm, s, ierr, errmsg, deadlocks)
+  subroutine open_integer(comm, s, ierr, errmsg, deadlocks, keep_running)
     integer(int_kind), intent(in) :: comm
     type(paxshm_session), intent(out) :: s
     integer, intent(out), optional :: ierr
     character(*), intent(inout), optional :: errmsg
-    logical, intent(in), optional :: deadlocks
+    logical, intent(in), optional :: deadlocks, keep_running
 
-    call open_f08(MPI_Comm(comm), s, ierr, errmsg, deadlocks)
+    call open_f08(MPI_Comm(comm), s, ierr, errmsg, deadlocks, keep_running)
   end subroutine
 
   subroutine close_integer(comm, s, ierr, errmsg)

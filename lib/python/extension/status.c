@@ -133,9 +133,16 @@ static PyObject *status_raise_on_deadlock(PyObject *Py_UNUSED(module), PyObject 
 	Py_RETURN_NONE;
 }
 
+static PyObject *status_keep_running(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
+{
+	session_keep_running();
+	Py_RETURN_NONE;
+}
+
 PyMethodDef status_functions[] = {
 	{ "find_deadlock", status_find_deadlock, METH_O, NULL },
 	{ "holder", status_holder, METH_O, NULL },
+	{ "keep_running", status_keep_running, METH_NOARGS, NULL },
 	{ "raise_on_deadlock", status_raise_on_deadlock, METH_O, NULL },
 	{ "spaces", status_spaces, METH_NOARGS, NULL },
 	{ "status", status_status, METH_NOARGS, NULL },

@@ -21,6 +21,14 @@ def find_deadlock(key: Key) -> List[DeadlockMember]:
     return [DeadlockMember(*fields) for fields in _paxshm.find_deadlock(key)]
 
 
+def keep_running() -> None:
+    """Do not pause or kill this process if its lease ends inside a lock. Call it before the first lock.
+
+    It may then write under the next holder, so its storage must check fencing tokens.
+    """
+    _paxshm.keep_running()
+
+
 def raise_on_deadlock(enabled: bool = True) -> None:
     """Let a wait of this process that is part of a deadlock raise Deadlock. Of each cycle, one wait does."""
     _paxshm.raise_on_deadlock(bool(enabled))

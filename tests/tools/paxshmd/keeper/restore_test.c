@@ -82,6 +82,17 @@ Test(restore, the_last_agent_is_ended_and_what_it_had_sent_counts)
 	cr_assert_eq(s.starts, 1u);
 }
 
+Test(restore, a_state_without_roles_is_complete)
+{
+	struct succession s;
+
+	fill_store(0);
+	fdstore_add(&store, &(struct ipc_message){ .kind = IPC_SEGMENTS, .nonce = 42 },
+		    (int[]){ some_fd(), some_fd(), some_fd() }, 3);
+	cr_assert(restore_state(&store, &config, &taken, &spaces, &s));
+	cr_expect_lt(taken.segment[AGENT_SEGMENT_ROLES], 0);
+}
+
 Test(restore, a_state_with_which_keepers_fail_is_given_up)
 {
 	struct succession s;
