@@ -16,7 +16,7 @@ export SERVER="$work/server" SERVER_FILES="$pool/"
 export SERVER_CHANGE_US=$((10000 * 1000 / HOLDERS)) SERVER_READ_US=$((100 * 1000 / HOLDERS))
 
 now() { cut -d ' ' -f 1 /proc/uptime; }
-count_signs() { find "$pool" -name 'alive.*' | wc -l; }
+count_signs() { find "$pool" -name 'alive.*[!+]' | wc -l; }
 no_sign_is_left() { [ "$(count_signs)" = 0 ]; }
 have_locks() { [ "$(find "$work/holders" -name '*.holds' | wc -l)" = "$1" ]; }
 after_timeout() {

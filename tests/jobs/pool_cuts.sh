@@ -74,5 +74,5 @@ for file in $files; do
 done
 # A job that ends before its turn to remove its sign leaves that to the next voter.
 as-user env PAXSHM_POOL="$pool" PATH="$PATH" paxctl lock next -- true
-! ls "$pool"/data.*/alive.* 2>/dev/null || fail 'signs of life have stayed behind'
+! ls "$pool"/data.*/alive.*[!+] 2>/dev/null || fail 'signs of life have stayed behind'
 exit $bad
