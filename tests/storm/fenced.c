@@ -129,7 +129,7 @@ void fenced_begin(struct account user, unsigned lease_ms)
 	}
 }
 
-void fenced_end(void)
+unsigned fenced_end(void)
 {
 	struct program all = { 0 };
 
@@ -146,4 +146,5 @@ void fenced_end(void)
 		all.kills, all.healthy_kills, all.turns, all.late_writes);
 	cr_assert_eq(all.healthy_kills, 0, "a healthy program was killed");
 	cr_assert_leq(all.most_late_writes, LATE_WRITES_MAX, "a program went on writing under the next holder");
+	return all.kills;
 }

@@ -15,7 +15,8 @@
 #include "tests/storm/account.h"
 
 void fenced_begin(struct account user, unsigned lease_ms);
-/* Lets all programs release their locks and exit, prints their counts, and asserts the rules. */
-void fenced_end(void);
+/* Lets all programs release their locks and exit, prints their counts, and asserts the rules. Returns how many
+ * were killed. */
+unsigned fenced_end(void);
 
 #endif

@@ -38,6 +38,7 @@
 static struct storm storm;
 static struct tally tally;
 static bool is_brief;
+static unsigned fence_kills;
 
 uint64_t scenario_setting(const char *variable, uint64_t otherwise)
 {
@@ -202,7 +203,7 @@ static void expect_all_to_finish(void)
 	permanent_verify();
 	permanent_end();
 	named_end();
-	fenced_end();
+	fence_kills = fenced_end();
 	workload_end();
 	expect_no_violation();
 }
@@ -334,6 +335,7 @@ static void judge(uint64_t took_ns)
 	if (is_brief)
 		return;
 	cr_assert_gt(v.killed_owners, 0, "inconclusive: no owner was killed");
+	cr_assert(fence_kills || getenv("STORM_ONLY"), "inconclusive: the fence killed no program");
 	cr_assert_gt(overlaps.filled, 0, "inconclusive: no semaphore was ever full");
 	cr_assert(overlaps.conversions && overlaps.values, "inconclusive: no lock was converted, or no value read");
 	cr_assert_gt(draws.eras, had_power_cut(), "inconclusive: no numbers were drawn, or none after a power cut");
