@@ -19,11 +19,11 @@ mkdir "$group" 2>/dev/null && mkdir "$group/job" "$group/agents" && styles='stop
 # ---- the job and the agents ----
 
 job() { job_processes "$work"; }
-agents() {
+agents() { # without the fences, which pause the programs of watchers
 	for n in $hosts; do
 		eval "keeper=\$PAXCLUSTER_PID_$n"
 		# shellcheck disable=SC2154
-		echo "$keeper" $(cat "/proc/$keeper/task/$keeper/children")
+		echo "$keeper" $(pgrep -P "$keeper" -x paxshmd)
 	done
 }
 
