@@ -123,8 +123,8 @@ static bool has_launcher(const struct supervision *s, uint64_t age_ms)
 }
 
 /* Kills the program, or gives it another grace time if it has a launcher, whose tasks would survive the kill. A command
- * that is no launcher is killed all the same, so that the guard then tells the launcher to end. A launcher that has started
- * after the SIGTERM does not count, because nothing has told it to end. */
+ * that is no launcher is killed all the same, so that the guard then tells the launcher to end. A launcher that has
+ * started after the SIGTERM does not count, because nothing has told it to end. */
 static void end_grace(struct supervision *s, uint64_t now)
 {
 	bool waits = now < s->kill_at && has_launcher(s, now - s->grace_at);
