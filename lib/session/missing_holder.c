@@ -34,6 +34,16 @@ static __attribute__((noinline)) bool are_sharers_missing(const struct paxshm_se
 	return missing && missing + here == v.holders && is_only_sharer_here(s, key, len);
 }
 
+bool missing_holder_is_spared(const struct paxshm_session *s, const void *key, uint32_t len)
+{
+	struct table_wait first;
+	struct lock_value v;
+
+	return cluster_kind(s->cluster) == CLUSTER_OF_POOL &&
+	       table_read_holders(s->tables, key, len, &v, &first, 1) == 1 &&
+	       silent_host_is_spared(s, v.holders ? first.host : v.host);
+}
+
 /* A session counts as new for a lease and a half, which allows for a change of voter. */
 bool missing_holder_blocks(const struct paxshm_session *s, bool is_name, const void *key, uint32_t len)
 {

@@ -17,6 +17,9 @@
 /* Returns whether missing_holder_outwait() would wait. */
 bool missing_holder_blocks(const struct paxshm_session *s, bool is_name, const void *key, uint32_t len);
 
+/* Returns whether the lock's newest holder is spared. The voter then needs a few writes to free it for a waiter. */
+bool missing_holder_is_spared(const struct paxshm_session *s, const void *key, uint32_t len);
+
 /* Returns 1 after a wait, 0 if there is nothing to wait for, or an error of wait_limit_over(). */
 int missing_holder_outwait(struct paxshm_session *s, bool is_name, const void *key, uint32_t len,
 			   struct wait_limit wait_limit);

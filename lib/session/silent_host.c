@@ -18,6 +18,11 @@ bool silent_host_is_cut_off(const struct paxshm_session *s, uint32_t host)
 	return reported_end_s(s, host) == HOST_IS_CUT_OFF;
 }
 
+bool silent_host_is_spared(const struct paxshm_session *s, uint32_t host)
+{
+	return reported_end_s(s, host) == HOST_IS_SPARED;
+}
+
 /* A guest tells its name to each voter that it reaches, and the voter tells all others (io/peers/guests.h). The name of
  * a guest that has registered after this host may still be on its way. */
 bool silent_host_is_missing(const struct paxshm_session *s, uint32_t host)
@@ -89,7 +94,7 @@ const char *paxshm_silence(paxshm_session *s, uint32_t host_id, char ret_text[PA
 	    !ret_text || atom_load_relaxed(&tables_host(s->tables, host_id)->down) ||
 	    !silent_host_explain(s, host_id, "locks and names", ret_text))
 		return NULL;
-	return silent_host_is_cut_off(s, host_id) || reported_end_s(s, host_id) == HOST_IS_SPARED
+	return silent_host_is_cut_off(s, host_id) || silent_host_is_spared(s, host_id)
 		       ? ret_text
 		       : strcat(ret_text, ", counted only while the pool is in use");
 }

@@ -14,6 +14,7 @@
 #include "lib/session/session.h"
 
 bool silent_host_is_cut_off(const struct paxshm_session *s, uint32_t host);
+bool silent_host_is_spared(const struct paxshm_session *s, uint32_t host);  /* its lease has ended */
 bool silent_host_is_missing(const struct paxshm_session *s, uint32_t host); /* false if it is cut off or spared */
 
 /* Says in *ret that the host does not answer, and when its `what` ("lock") comes free. Returns false if it answers. */

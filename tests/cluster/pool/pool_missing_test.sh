@@ -319,7 +319,7 @@ test_a_name_keeps_its_answers_at_the_deadline() {
 	[ ! -e started ] || fail 'a second server has started'
 }
 
-# The starter of the killed job has the name that the node's next starter needs. That wait does not count against -w.
+# The starter of the killed job keeps the node's name for as long as nobody wants that job's lock.
 test_exec_runs_on_the_node_of_a_killed_job() {
 	create_pool login exec --lease $SHORT_LEASE
 	dies paxctl job -- sh -c 'paxctl exec --host n1 -- true && exec "$@"' sh paxctl lock k
@@ -329,11 +329,11 @@ test_exec_runs_on_the_node_of_a_killed_job() {
 	in_job login other paxctl exec --host n1 -- true || fail 'another job does not reach the node by its name'
 }
 
-test_a_node_keeps_its_name_during_the_lease() {
+test_a_node_is_found_by_its_name_during_the_lease() {
 	create_pool login node --lease $ENDLESS_LEASE
 	dies paxctl job -- sh -c 'paxctl exec --host n1 -- true && exec "$@"' sh paxctl lock k
 	PAXSHM_NO_STARTER=1 next_job n1
-	expect 0 sh -c 'paxctl status | grep "^host  *n1 "'
+	expect 0 sh -c 'paxctl status | grep "^host  *n1+"' # or its starter would end a suspended job
 	expect 0 paxctl ensure --host n1 service -- sleep 600
 	all_end
 }

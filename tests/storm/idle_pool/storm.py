@@ -62,7 +62,7 @@ class Storm:
         return [line for part in parts for line in part.read_text().splitlines()]
 
     def find_ended_leases(self) -> Set[str]:
-        return {line for line in self.read_voter_log() if "event=host-down" in line}
+        return {line for line in self.read_voter_log() if "event=host-down" in line or "event=host-silent" in line}
 
     # ---- single jobs ----
 
