@@ -8,15 +8,15 @@
  *     3.75   the next renewal fails
  *    15      the member tries to show a sign of life, which would postpone the fence's pause and the voter's end
  *    18.75   the voter begins to look for that sign
- *    22      paxctl's guard pauses its command, or sends SIGTERM to one that it cannot pause
- *    29.5    the guard kills a command that it could not pause
- *    29.75   the fence pauses every program that is inside a lock
- *    30      the lease ends, and the voter may give the host's locks to a waiter
- *    90      the same, if the holder has started an srun
- *   330      the holder's host gives up waiting for the pool
+ *    21.9    paxctl's guard pauses its command, or sends SIGTERM to one that it cannot pause
+ *    23.9    the guard kills a command that it could not pause
+ *    24.15   the fence pauses every program that is inside a lock
+ *    24.4    the lease ends for the holder, who allows for the drift of the clocks (net/paxos/drift.h)
+ *    30      it ends for the voter, which may now give the host's locks to a waiter
+ *    90      the same, if the holder's command has started an srun
+ *   322      the guard gives up waiting for the pool, and kills its paused command
  *
  * A renewal continues all paused programs. If the host learns instead that its locks are lost, the fence kills them.
- * The holder's times are a little earlier than shown, because it allows for the drift of the clocks.
  */
 #ifndef PAXSHM_LIB_BASE_LEASE_TIMES_H
 #define PAXSHM_LIB_BASE_LEASE_TIMES_H
@@ -35,14 +35,14 @@
 #define FENCE_MARGIN_MS 250u /* from the fence's pause to the end of the lease */
 #define FENCE_MARGIN_PART 40u
 
-_Static_assert(FENCE_MARGIN_MS<GUARD_MARGIN_MS && FENCE_MARGIN_PART> GUARD_MARGIN_PART, "a guard acts first");
+_Static_assert(FENCE_MARGIN_MS < GUARD_MARGIN_MS, "a guard acts before the fence");
+_Static_assert(GUARD_MARGIN_PART < FENCE_MARGIN_PART, "also with a short lease");
 _Static_assert(DEFAULT_GRACE_MS + GUARD_MARGIN_MS < DEFAULT_LEASE_MS / 2, "a late renewal causes no SIGTERM");
 
 /* ---- after it has ended ---- */
 
-#define FENCE_KILL_DELAY_MS \
-	1000u                /* a paused program waits so long for SIGKILL, so that its guard can report the loss */
-#define SRUN_DELAY_MS 60000u /* the voter waits so much longer for a host with an srun, whose ranks outlive it */
+#define FENCE_KILL_DELAY_MS 1000u /* from the loss to the fence's SIGKILL, so that a guard can act first */
+#define SRUN_DELAY_MS 60000u      /* the voter waits so much longer for a host with an srun, whose ranks outlive it */
 /* The longest wait for a launcher to end: longer than schedulers usually wait between SIGTERM and SIGKILL. */
 #define LAUNCHER_MS 300000u
 /* How long the jobs of a pool wait for a stalled directory. File systems usually recover within that time. */
@@ -55,14 +55,12 @@ _Static_assert(POOL_LEASE_S * 1000 + SRUN_DELAY_MS < POOL_STALL_MS, "a waiter ou
 
 #define SIGN_RENEWALS 4u         /* rule 10: a member shows a sign of life when it has missed so many renewals */
 #define COLLECT_RENEWALS 5u      /* the voter collects the sign of a host that has missed so many */
-#define SIGN_AGE_RENEWALS 6u     /* rule 17: a member renames a sign that no voter has collected for so long */
 #define OWNERSHIP_RENAME_MS 500u /* rule 2: the owner renames its file so often */
 /* Rule 5: a successor waits so long for the owner file to change. A voter renews no lease later than this after its
  * last rename, so a pool that replaces another one waits for this time and a lease (rule 8). */
 #define OWNERSHIP_NOTICE_S 2u
 
 _Static_assert(SIGN_RENEWALS < COLLECT_RENEWALS && COLLECT_RENEWALS < LEASE_RENEWALS, "a sign is found in time");
-_Static_assert(COLLECT_RENEWALS < SIGN_AGE_RENEWALS && SIGN_AGE_RENEWALS + 1 < LEASE_RENEWALS, "signs leave no gap");
 _Static_assert(2 * OWNERSHIP_RENAME_MS < OWNERSHIP_NOTICE_S * 1000, "an owner survives a failed rename");
 
 #endif
