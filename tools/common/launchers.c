@@ -45,6 +45,7 @@ void launchers_note(pid_t pid, void *launchers)
 	uint64_t start_ms = st.start * 1000 / (uint64_t)sysconf(_SC_CLK_TCK),
 		 now_ms = clock_ns(CLOCK_BOOTTIME) / NS_PER_MS;
 
+	l->has_any = true;
 	l->age_ms = MAX(l->age_ms, now_ms - MIN(now_ms, start_ms));
 	if (runs(pid, "srun?(.*)", &st))
 		l->has_srun = true;

@@ -28,7 +28,8 @@ bool launcher_is_below(pid_t pid);
 
 /* The launchers among some processes. Zeroed, there is none. */
 struct launchers {
-	bool has_srun, has_other; /* srun exits only after its tasks; another launcher may exit before them */
+	bool has_any;
+	bool has_srun, has_other; /* srun exits only after its tasks; the other kind may exit before them */
 	uint64_t age_ms;          /* of the oldest */
 };
 

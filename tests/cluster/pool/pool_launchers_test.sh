@@ -29,7 +29,7 @@ spares_ranks() {
 	until_true 'the launcher is told to end' [ -e told ]
 	sleep 5
 	touch written
-	wait $next || fail "the next holder has started while the ranks were writing: $(cat said)"
+	wait "$next" || fail "the next holder has started while the ranks were writing: $(cat said)"
 }
 
 until_end='until [ -e end ]; do sleep 0.1; done'
@@ -83,21 +83,21 @@ is_kept_for() {
 
 is_not_kept() { inside "$pool.next" paxctl lock -w 60 k -- true || fail "the lock stays held: $(cat said)"; }
 
-test_a_cancelled_launcher_keeps_its_lock() { launches lock 5 paxctl lock k -- pbsdsh && kill $paxctl && is_kept_for 3 lock; }
-test_a_cancelled_launcher_keeps_its_name() { launches name 5 paxctl run k -- pbsdsh && kill $paxctl && is_kept_for 3 run; }
+test_a_cancelled_launcher_keeps_its_lock() { launches lock 5 paxctl lock k -- pbsdsh && kill "$paxctl" && is_kept_for 3 lock; }
+test_a_cancelled_launcher_keeps_its_name() { launches name 5 paxctl run k -- pbsdsh && kill "$paxctl" && is_kept_for 3 run; }
 
 test_a_guard_that_is_killed_meanwhile_keeps_its_lock() {
-	launches meanwhile 5 paxctl lock k -- pbsdsh && kill $paxctl
+	launches meanwhile 5 paxctl lock k -- pbsdsh && kill "$paxctl"
 	until_true 'the guard waits' grep -q 'stays held' said
-	kill -KILL "$(pgrep -P $paxctl)"
+	kill -KILL "$(pgrep -P "$paxctl")"
 	is_kept_for 3 lock
 }
 
 test_a_launcher_that_fails_frees_its_lock() { launches fails 600 paxctl lock k -- pbsdsh && touch end && is_not_kept; }
-test_grace_waives_the_wait() { launches waived 600 paxctl lock --grace 1 k -- pbsdsh && kill $paxctl && is_not_kept; }
-test_a_cancelled_srun_frees_its_lock() { launches srun 600 paxctl lock k -- srun && kill $paxctl && is_not_kept; }
+test_grace_waives_the_wait() { launches waived 600 paxctl lock --grace 1 k -- pbsdsh && kill "$paxctl" && is_not_kept; }
+test_a_cancelled_srun_frees_its_lock() { launches srun 600 paxctl lock k -- srun && kill "$paxctl" && is_not_kept; }
 test_mpiexec_under_slurm_frees_its_lock() {
-	launches mpi 600 env SLURM_JOB_ID=7 paxctl lock k -- mpiexec && kill $paxctl && is_not_kept
+	launches mpi 600 env SLURM_JOB_ID=7 paxctl lock k -- mpiexec && kill "$paxctl" && is_not_kept
 }
 
 # Slurm kills what a script without exec has left, but its ranks only after KillWait.
@@ -107,7 +107,7 @@ outlasts_lease() {
 }
 test_srun_keeps_the_lock_of_a_killed_job() { launches killed 3 paxctl lock k -- srun && kill_job killed.first && outlasts_lease; }
 test_srun_keeps_the_lock_of_a_killed_guard() {
-	launches guard 3 paxctl lock k -- srun && kill -KILL "$(pgrep -P $paxctl)" && outlasts_lease
+	launches guard 3 paxctl lock k -- srun && kill -KILL "$(pgrep -P "$paxctl")" && outlasts_lease
 }
 
 nodes login=10 n1

@@ -119,7 +119,7 @@ static bool has_launcher(const struct supervision *s, uint64_t age_ms)
 		launchers_note(proc_pid_of(s->c->pid), &found);
 	else
 		process_tree_visit(launchers_note, &found);
-	return (found.has_srun || found.has_other) && found.age_ms >= age_ms;
+	return found.has_any && found.age_ms >= age_ms;
 }
 
 /* Kills the program, or gives it another grace time if it has a launcher, whose tasks would survive the kill. A command
