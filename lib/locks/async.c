@@ -357,6 +357,7 @@ static enum async_outcome act_on_answer(struct paxshm_session *s, unsigned slot,
 	struct call *c = &s->calls.slots[slot];
 
 	unpost(s, slot); /* an unsent CANCEL would otherwise cancel the next request in this slot */
+	call_withhold(s, slot, false);
 	if (file_exclusion_keys(a->handle) || a->begins_anew)
 		return act_on_file(s, slot, event);
 	int result = agent_grant_result(a->handle, a->how.mode, &c->answer);
@@ -368,6 +369,7 @@ static enum async_outcome act_on_answer(struct paxshm_session *s, unsigned slot,
 		rc = ASK_AGAIN; /* for the second key */
 	}
 	if (rc == AWAIT_LEASE) {
+		call_withhold(s, slot, true);
 		a->stage = ASYNC_PARKED;
 		return ASYNC_NONE;
 	}

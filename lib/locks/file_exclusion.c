@@ -179,6 +179,7 @@ void file_exclusion_count_key(struct paxshm_lock_handle *l)
 {
 	l->file->second->partner = l->mode == PAXSHM_EX || l->note ? l->gate : 0;
 	set_keys(l->file, l->file->keys + 1);
+	handle_withhold(l, (uint8_t)l->file->keys);
 }
 
 /* A pool keeps the locks that a program on a cut-off host holds, so this waits for no quorum. Only the agent's grant
@@ -390,6 +391,7 @@ int file_exclusion_release(struct paxshm_lock_handle *l, bool is_undone)
 
 void file_exclusion_give_back(struct paxshm_lock_handle *l)
 {
+	handle_withhold(l, 0);
 	(void)file_exclusion_release(l, true);
 	lock_put_key(l, true);
 }

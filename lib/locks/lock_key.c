@@ -35,7 +35,9 @@ static int acquire_by_agent(struct paxshm_lock_handle *l, const struct paxshm_ac
 		rc = ask(l, how, mode, wait_limit, ret);
 		if (rc)
 			return rc;
+		session_withhold(s, !l->is_name);
 		rc = lease_await(s, ret->incarnation, wait_limit, how->no_quorum == PAXSHM_RETRY);
+		session_withhold(s, -!l->is_name);
 		if (rc == 0 && !agent_grant_stands(s, ret))
 			rc = -ESTALE;
 	} while (rc == -ESTALE);

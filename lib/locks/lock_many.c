@@ -112,10 +112,15 @@ static size_t acquire_keys(struct wanted *all, size_t n, struct paxshm_acquire h
 	for (; i < n && (*ret_rc = lock_acquire_within(all[i].handle, &how, wait_limit, &all[i].grant)) == 0; i++) {
 		all[i].state =
 			n > 1 && all[i].handle->file && !(all[i].grant.flags & PAXSHM_REENTERED) ? KEY_HELD : HELD;
+		if (!(all[i].grant.flags & PAXSHM_REENTERED) && i + 1 < n)
+			handle_withhold(all[i].handle, 1);
 		if (how.no_quorum == PAXSHM_RETRY && !(how.flags & PAXSHM_NOWAIT))
 			how.no_quorum =
 				PAXSHM_RETURN; /* a pool keeps the locks that a program on a cut-off host holds */
 	}
+	for (size_t k = 0; k < i; k++)
+		if (all[k].state == HELD)
+			handle_withhold(all[k].handle, 0);
 	return i;
 }
 

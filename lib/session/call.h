@@ -31,6 +31,7 @@ struct call {
 	uint8_t op;       /* of its request */
 	bool async;       /* no thread waits for it: its answer puts it into `answered` */
 	bool uncancelled; /* GIVEN_UP: its CANCEL is not yet in the ring */
+	bool is_withheld; /* ANSWERED, async: its grant counts in session_withhold() */
 	bool reused;      /* call_close() took this slot, so the next answer belongs to the abandoned call */
 	int32_t reason;   /* of that CANCEL */
 	struct ring_completion answer; /* ANSWERED, LATE */
@@ -107,6 +108,8 @@ void call_take_answers(struct paxshm_session *s);
 /* These end a call. call_free() is for one that was answered or never sent, call_decline() gives an unwanted grant
  * back, and call_abandon() cancels one that is still WAITING. */
 void call_free(struct paxshm_session *s, unsigned slot);
+/* Sets whether the grant of an asynchronous call counts in session_withhold(). It does from its arrival on. */
+void call_withhold(struct paxshm_session *s, unsigned slot, bool is_withheld);
 void call_decline(struct paxshm_session *s, unsigned slot);
 void call_abandon(struct paxshm_session *s, unsigned slot);
 

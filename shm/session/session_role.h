@@ -23,7 +23,7 @@ struct session_role { /* only the agent writes it; all fields are atomic */
 	uint32_t opener; /* pid */
 	uint64_t opened; /* in clock ticks since boot, like a process's start time; 0: not known */
 	/* What the session had when its host last lost all locks, and the pid that it showed then. The agent sets both
-	 * before it clears tables.incarnation, and `lost_pid` last. */
+	 * before it clears tables.incarnation, and `lost_pid` last. The fence clears that when it has acted. */
 	uint32_t lost, lost_pid; /* enum session_holds; 0: it has lost nothing */
 };
 
@@ -52,7 +52,7 @@ static inline uint64_t session_roles_safe_until_ns(const struct session_roles *r
 
 /*
  * Stores in ret[slot] what each session has now, as an enum session_holds. Only the agent has `rings`, by slot; with
- * them, a grant that its session has not read yet does not count. Other callers pass NULL.
+ * them, a grant does not count until its acquire has returned. Other callers pass NULL.
  */
 void session_roles_find_holders(struct arena *arena, const struct tables *t, struct session_rings *const *rings,
 				uint8_t ret[SESSIONS_MAX + 1]);

@@ -77,16 +77,16 @@ after_case() {
 
 test_without_a_pool() {
 	start job --nodes=3 <<<'exec paxctl job -- stay job'
-	has 1 agent job
-	has 2 agent
-	has 3 agent
+	has 1 agent fence job
+	has 2 agent fence
+	has 3 agent fence
 	[ "$(squeue -h -s -o %j | sort | xargs)" = 'batch paxshm' ] || fail "the steps are: $(squeue -s)"
 }
 
 test_locks_a_file() {
 	start job --nodes=2 <<<'exec paxctl job -- paxctl lock --file job -- stay job'
-	has 1 agent second job lock voter
-	has 2 agent
+	has 1 agent second fence job lock voter
+	has 2 agent fence
 }
 
 test_in_a_pool() {
@@ -97,9 +97,9 @@ test_in_a_pool() {
 	start first -w node1 "$pool" <<<'paxctl lock first -- stay first'
 	start plain -w node2 "$pool" <<<'paxctl lock plain -- stay plain'
 	start job -w node3 "$pool" <<<'exec paxctl job -- stay job'
-	has 1 agent lock voter
-	has 2 agent lock
-	has 3 agent job
+	has 1 agent fence lock voter
+	has 2 agent fence lock
+	has 3 agent fence job
 
 	# A program on the login node runs a command inside another job.
 	exits 0 as-user PAXSHM_POOL="$PWD/pool" paxctl exec --host node2 -- sh -c 'hostname; cat /proc/self/cgroup'

@@ -14,7 +14,7 @@ build_old all build/paxbench
 logged() { in_machine journalctl -o cat -u paxshmd | grep -- "$1"; }
 # of_service FIELD: prints that field of /proc/PID/status for the keeper and the agent, only once if they agree.
 of_service() {
-	in_machine sh -c 'for pid in $1 $(pgrep -P $1); do sed -n "s/^$2:.//p" /proc/$pid/status; done' - "$(keeper)" "$1" | cut -f 1 | uniq
+	in_machine sh -c 'for pid in $1 $(pgrep -x -P $1 paxshmd); do sed -n "s/^$2:.//p" /proc/$pid/status; done' - "$(keeper)" "$1" | cut -f 1 | uniq
 }
 banana() { in_machine env PAXSHM_SOCKET=/run/banana.sock "$@"; }
 token() { as alice 'paxctl lock -w 30 rising -- printenv PAXSHM_TOKEN'; }
@@ -76,7 +76,8 @@ nothing_is_lost 'the change to the packages'
 
 account=$(in_machine id -u paxshm)
 [ "$(of_service Uid)" = "$account" ] && [ "$account" != 0 ] || fail "the service runs as $(of_service Uid)"
-[ "$(of_service CapPrm)" = 0000000000000000 ] || fail "the service keeps capabilities: $(of_service CapPrm)"
+[ "$(of_service CapEff)" = 0000000000000000 ] || fail "the service uses capabilities: $(of_service CapEff)"
+[ "$(of_service CapPrm | xargs)" = '0000000000000020 0000000000000000' ] || fail "more than the keeper's CAP_KILL is kept: $(of_service CapPrm)"
 [ "$(cat "$work/etc/paxshm/key" "$work/var/lib/paxshm/founded")" = "$files" ] || fail 'key or mark have changed'
 [ -z "$(find "$work/etc/paxshm/key" "$work/var/lib/paxshm" ! -uid "$account")" ] || fail 'key, mark or era file were not taken over'
 step 'root checks the configuration' in_machine paxshmd --check --config /etc/paxshm/paxshmd.conf
@@ -107,7 +108,7 @@ serves_users() {
 }
 serves_users 'under its account'
 
-agent=$(in_machine pgrep -P "$(keeper)")
+agent=$(in_machine pgrep -x -P "$(keeper)" paxshmd)
 in_machine grep -q '^VmLck:.*[1-9]' "/proc/$agent/status" || [ "$(ulimit -Hl)" != unlimited ] || fail 'the agent has not locked its memory'
 if in_machine grep -q '^Max realtime priority *0' "/proc/$agent/limits"; then
 	not_tried 'real-time priority and locked memory under the account (systemd may not raise limits here)'
@@ -134,7 +135,7 @@ until_true 'it reads the configuration again' logged event=config.reloaded
 
 step 'hidepid' in_machine sh -ec 'mount -o remount,hidepid=2 /proc; systemctl restart paxshmd'
 nothing_is_lost 'a restart with hidepid'
-[ "$(of_service CapPrm)" = 0000000000080000 ] || fail "with hidepid the service has not just CAP_SYS_PTRACE: $(of_service CapPrm)"
+[ "$(of_service CapEff)" = 0000000000080000 ] || fail "with hidepid the service has not just CAP_SYS_PTRACE: $(of_service CapEff)"
 serves_users 'with hidepid'
 
 in_machine touch /run/free

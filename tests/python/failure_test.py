@@ -107,6 +107,21 @@ class Failures(OwnCluster):
         peer.run("with lock, idle, semaphore: pass")
         self.assertRaises(paxshm.NoValue, peer.run, "next(counter)")
 
+    def test_a_worker_is_killed_when_its_lock_is_lost_and_its_pool_does_not_hang(self):
+        self.cluster("--config", "host_lease_ms=1000")
+        program = subprocess.Popen([sys.executable, "-c", """import multiprocessing, paxshm, time
+def work():
+    with paxshm.Lock("key"):
+        print("inside", flush=True)
+        time.sleep(600)
+multiprocessing.get_context("fork").Pool(1).apply(work)"""],
+                                   env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.addCleanup(program.kill)
+        self.assertEqual(program.stdout.readline(), b"inside\n")
+        self.paxcluster("kill", 1, "--keeper")
+        self.assertIn(b"is killed, because it is inside a lock", program.communicate(timeout=PATIENCE)[0])
+        self.assertEqual(program.returncode, -signal.SIGTERM)
+
     def test_the_lost_lock_of_a_file(self):
         peer = self.cluster("-n", "1")
         path = self.folder() + "/datasets/climate-reanalysis/1979-2024/unpacked"

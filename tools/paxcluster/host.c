@@ -31,16 +31,22 @@ struct process cluster_keeper(const struct cluster *c, unsigned n)
 	return process_alive(&keeper) ? keeper : (struct process){ 0 };
 }
 
-/* A keeper's children are its agent and, for an ordinary user, the guard of its starter. */
+static bool has_role(const struct process *p, const char *role)
+{
+	struct process_stat st;
+
+	return process_stat(p->pid, &st) && !strcmp(st.name, role);
+}
+
+/* A keeper's children are its agent, its fence and, for an ordinary user, the guard of its starter. */
 static struct process keeper_child(const struct cluster *c, unsigned n, bool is_starter_guard)
 {
 	struct process keeper = cluster_keeper(c, n), children[CHILDREN];
 	unsigned n_children = keeper.pid ? process_children(keeper.pid, children, CHILDREN) : 0;
-	struct process_stat st;
 
 	for (unsigned i = 0; i < n_children; i++)
-		if (process_stat(children[i].pid, &st) && is_starter_guard == !strcmp(st.name, ROLE_STARTER_GUARD) &&
-		    !process_has_option(&children[i], "--space"))
+		if (is_starter_guard ? has_role(&children[i], ROLE_STARTER_GUARD)
+				     : process_has_option(&children[i], "--agent"))
 			return children[i];
 	return (struct process){ 0 };
 }
@@ -51,7 +57,7 @@ struct process cluster_agent(const struct cluster *c, unsigned n)
 }
 
 /* Waits for the children of a dead keeper, which exit by themselves: its agent and the keepers of spaces. Kills those
- * that are left after one common time limit. */
+ * that are left after one common time limit. The fence stays for as long as a program needs it. */
 static void end_orphans(const struct process *children, unsigned n)
 {
 	uint64_t deadline = paxshm_deadline_ms(INSIST_MS);
@@ -60,7 +66,8 @@ static void end_orphans(const struct process *children, unsigned n)
 		uint64_t now = paxshm_deadline_ms(0);
 		struct process agent;
 
-		if (process_wait_gone(&children[i], now < deadline ? (int)((deadline - now) / 1000000) : 0))
+		if (has_role(&children[i], ROLE_FENCE) ||
+		    process_wait_gone(&children[i], now < deadline ? (int)((deadline - now) / 1000000) : 0))
 			continue;
 		if (process_has_option(&children[i], "--space") && process_children(children[i].pid, &agent, 1))
 			process_signal(&agent, SIGKILL);

@@ -117,7 +117,7 @@ if [ "${STOPWATCH:-0}" -gt 0 ]; then
 	in_machine paxctl leader move banana >/dev/null
 	for n in $(seq "$STOPWATCH"); do
 		# shellcheck disable=SC2016
-		waits=$(in_machine stopwatch 'kill -9 $(pgrep -P $(systemctl show -P MainPID paxshmd)) && sleep 0.2' 'systemctl restart paxshmd && sleep 0.2') || fail 'a program does not go on'
+		waits=$(in_machine stopwatch 'kill -9 $(pgrep -x -P $(systemctl show -P MainPID paxshmd) paxshmd) && sleep 0.2' 'systemctl restart paxshmd && sleep 0.2') || fail 'a program does not go on'
 		echo "longest wait of a program: ${waits% *} us at a restart of the agent, ${waits#* } us at one of the service"
 	done
 fi

@@ -102,6 +102,7 @@ static _Noreturn void work(struct counter *c, unsigned w, const char *socket)
 	paxshm_session *s;
 
 	options.socket = socket;
+	options.flags |= PAXSHM_KEEP_RUNNING;
 	rc = paxshm_open(&s, &options);
 	if (rc) {
 		violation(c, "worker %u: open: %s (%s)", w, paxshm_strerror(rc), paxshm_open_reason());

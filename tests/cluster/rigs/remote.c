@@ -43,6 +43,7 @@ static int open_session(const char *socket, bool handler)
 	struct paxshm_options options = PAXSHM_INIT(options);
 
 	options.socket = socket;
+	options.flags = PAXSHM_KEEP_RUNNING;
 	if (handler)
 		options.fatal = on_fatal;
 	self.custom = handler;

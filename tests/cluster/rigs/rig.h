@@ -156,7 +156,8 @@ void rig_log_wait(unsigned n, const char *text);
 
 /* ---- programs ---- */
 
-/* Opens a new session with host n. The test must close it. */
+/* Opens a new session with host n. The test must close it. Like the clients of remote.h and counter.h, it has
+ * PAXSHM_KEEP_RUNNING, so that the test sees what follows a loss. */
 paxshm_session *rig_open(unsigned n);
 /* As paxshm_open(). It fills in the size, the socket of host n, and RIG_TIMEOUT_MS as the agent's timeout. */
 int rig_try_open(unsigned n, struct paxshm_options options, paxshm_session **ret);

@@ -33,6 +33,7 @@ int rig_try_open(unsigned n, struct paxshm_options options, paxshm_session **ret
 {
 	options.size = sizeof(options);
 	options.socket = rig->host[n].socket;
+	options.flags |= PAXSHM_KEEP_RUNNING;
 	options.agent_timeout_ms = RIG_TIMEOUT_MS;
 	return paxshm_open(ret, &options);
 }

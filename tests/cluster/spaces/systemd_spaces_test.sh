@@ -51,10 +51,17 @@ until_true 'a user holds k on the voter' sleeps_under_k ann
 until_true 'another user holds k on the observer' sleeps_under_k ben
 before=$(holders)
 
-for pid in $(in_machine pgrep -f '^paxshmd --'); do
-	in_machine grep -qx 'Uid:.900.900.900.900' "/proc/$pid/status" && in_machine grep -qx 'CapPrm:.0*' "/proc/$pid/status" ||
-		fail "a process has more rights than the account: $(in_machine grep -E '^(Uid|Cap)' "/proc/$pid/status")"
-done
+# have_rights PATTERN CAPABILITIES: the processes with that command line run under the account, with this line of status.
+have_rights() {
+	pids=$(in_machine pgrep -f "$1") || fail "no process matches $1"
+	for pid in $pids; do
+		in_machine grep -qx 'Uid:.900.900.900.900' "/proc/$pid/status" && in_machine grep -qx "$2" "/proc/$pid/status" ||
+			fail "$1 has other rights: $(in_machine grep -E '^(Uid|Cap)' "/proc/$pid/status")"
+	done
+}
+have_rights '^paxshmd --agent' 'CapPrm:.0*'
+have_rights '^paxshmd --space' 'CapEff:.0*'
+have_rights '^paxshmd: lock-' 'CapEff:.0*20' # CAP_KILL
 
 # nothing_is_lost EVENT: after the event, both users still hold their locks, and can take new ones.
 nothing_is_lost() {
@@ -82,9 +89,10 @@ nothing_is_lost 'two restarts'
 
 in_machine systemctl stop paxshmd banana || fail 'it does not stop'
 [ "$(in_machine systemctl show -P Result paxshmd)" = success ] || fail 'the stop is not clean'
-in_machine pgrep -au paxshm && fail 'processes outlast a stop'
+in_machine pgrep -axu paxshm paxshmd && fail 'processes outlast a stop'
 wait $of_ann && fail 'the holder on the voter is not told that it has lost its lock'
 wait $of_ben && fail 'the holder on the observer is not told that it has lost its lock'
+until_true 'the fences end with the holders' in_machine sh -c '! pgrep -u paxshm'
 
 in_machine systemctl start paxshmd || fail 'it does not start again'
 until_true 'the spaces come back' in_machine paxctl status --settled

@@ -28,7 +28,7 @@ while_stopped() {
 	wait $!
 }
 
-other_agents=$(pgrep -P "$PAXCLUSTER_PID_2,$PAXCLUSTER_PID_3")
+other_agents=$(pgrep -x -P "$PAXCLUSTER_PID_2,$PAXCLUSTER_PID_3" paxshmd)
 
 # On a follower, `lock -j` would spend the stop in asking the leader for the limits of others, before its wait begins.
 slowly() { paxctl leader move host1 && kill -s STOP $other_agents && while_stopped "$other_agents" "$@"; }

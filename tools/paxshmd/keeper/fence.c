@@ -61,19 +61,18 @@ static bool pause_program(struct paused_list *paused, const struct session_row *
 }
 
 /* A child writes, because the output may be on a file server that hangs. It opens no file of another user. */
-static void tell(const struct session_row *row, const char *what, const char *why)
+static void tell(const struct session_row *row, const char *event, const char *why)
 {
 	char path[32], text[256];
 
 	if (fork_child(SIGKILL) != 0)
 		return;
 	snprintf(path, sizeof(path), "/proc/%u/fd/2", row->pid);
-	snprintf(text, sizeof(text), "process %u is %s, because %s", row->pid, what, why);
+	snprintf(text, sizeof(text), "process %u is %s, because %s", row->pid, strchr(event, '.') + 1, why);
 	int fd = row->uid == geteuid() ? open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC) : -1;
 
 	if (fd < 0 || dprintf(fd, "paxshm: %s\n", text) < 0 || getenv("JOURNAL_STREAM"))
-		log_line(LOG_WARNING, "event=fence.%s pid=%u uid=%u text=%s", what, row->pid, row->uid,
-			 log_quote(text));
+		log_line(LOG_WARNING, "%s pid=%u uid=%u text=%s", event, row->pid, row->uid, log_quote(text));
 	_exit(EXIT_SUCCESS);
 }
 
@@ -108,13 +107,16 @@ static bool pause_holders(const struct fence *f, bool is_over)
 		bool has_lost = atom_load_acquire(&role->lost_pid) == row.pid;
 
 		if (!is_fenced(has_lost ? role->lost : holds[slot], role->flags) ||
-		    !pause_program(&shared->paused, &row, role))
+		    !pause_program(&shared->paused, &row, role)) {
+			if (has_lost) /* a guard may start its program again */
+				atom_store_relaxed(&role->lost_pid, 0u);
 			continue;
+		}
 		any_has_lost |= has_lost;
 		if (f->doomed_ms == FENCE_KILL_DELAY_MS / 2)
-			tell(&row, "killed", f->doom);
+			tell(&row, "event=fence.killed", f->doom);
 		else if (f->paused_ms == TELL_MS && !current.guard && process_is_stopped((pid_t)row.pid))
-			tell(&row, "paused",
+			tell(&row, "event=fence.paused",
 			     "it is inside a lock and its node's lease has ended; it goes on after a renewal");
 	}
 	process_continue_unseen(&shared->paused);
