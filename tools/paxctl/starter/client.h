@@ -29,7 +29,8 @@ const char *starter_job(const struct paxshm_name_info *starter);
 bool starter_job_of_agent(paxshm_session *s, char job[PAXSHM_JOB_BYTES]);
 
 /* Jobs that have joined one cluster may share a node. They are then the hosts "NODE" and "NODE+ID". Returns the host of
- * the caller's own job on `node`, in `ret`; or else `node`. If the job with that name is silent, which may last, it returns one that answers. */
+ * the caller's own job on `node`, in `ret`; or else `node`. If the job with that name is silent, which
+ * may last, it returns one that answers. */
 const char *starter_host_on_node(paxshm_session *s, const char *node, char ret[PAXSHM_NAME_BYTES]);
 
 /* Whether this host has a starter of the caller's user and `job` ("": none) that sees the caller's files. A starter

@@ -151,7 +151,8 @@ void spared_hosts_command_applied(struct agent *a, const struct command *c, cons
 		return;
 	if (c->kind == COMMAND_HOST_UP && c->host_up.nonce != tables_host(t, c->host)->nonce)
 		end_if_spared(a, c->host, c->host_up.expected);          /* a new agent state needs this id */
-	if (effects_lack_room(e) || capacity_short(a, &a->names->table)) /* a request for a name is not repeated */
+	/* A request for a name is refused at once, so that table must not fill up. */
+	if (effects_lack_room(e) || (c->names && t->agreed.rows_used >= t->n_rows - t->n_rows / 8))
 		end_all(a);
 	clear_way(a, t, e->row, c->kind == COMMAND_ACQUIRE && e->outcome == LOCK_BUSY);
 	for (unsigned i = 0; i < e->n_grants; i++)
