@@ -108,7 +108,7 @@ test_checkpoint_leaves_other_files_alone() {
 test_checkpoint_fences_a_frozen_writer() {
 	status 'the first step' 0 checkpoint 1
 	touch "$work/STOP.fclose"
-	PAXSHM_SOCKET=$PAXSHM_SOCKET_3 checkpoint 1 >frozen 2>&1 &
+	PAXSHM_KEEP_RUNNING=1 PAXSHM_SOCKET=$PAXSHM_SOCKET_3 checkpoint 1 >frozen 2>&1 &
 	writer=$! host="$(pgrep -P $PAXCLUSTER_PID_3) $PAXCLUSTER_PID_3"
 	until_true 'the writer freezes' is_stopped $writer
 	kill -STOP $host

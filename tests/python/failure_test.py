@@ -115,7 +115,8 @@ def work():
         print("inside", flush=True)
         time.sleep(600)
 multiprocessing.get_context("fork").Pool(1).apply(work)"""],
-                                   env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                                   env=dict(self.environment, PAXSHM_KEEP_RUNNING=""), stdout=subprocess.PIPE,
+                                   stderr=subprocess.STDOUT)
         self.addCleanup(program.kill)
         self.assertEqual(program.stdout.readline(), b"inside\n")
         self.paxcluster("kill", 1, "--keeper")

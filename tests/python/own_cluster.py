@@ -19,7 +19,8 @@ class OwnCluster(TestCase):
         cluster = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, universal_newlines=True)
         self.addCleanup(cluster.communicate, timeout=PATIENCE)
         self.keepers = cluster.stdout.readline().split()
-        self.environment = dict(os.environ, PAXSHM_SOCKET=cluster.stdout.readline().strip())
+        # Peers keep running without a lease, so that a test sees what follows a loss.
+        self.environment = dict(os.environ, PAXSHM_SOCKET=cluster.stdout.readline().strip(), PAXSHM_KEEP_RUNNING="1")
         return self.peer(environment=self.environment)
 
     def signal_hosts(self, number: int, keepers: Optional[List[str]] = None) -> None:

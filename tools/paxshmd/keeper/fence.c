@@ -7,6 +7,7 @@
 #include <sys/timerfd.h>
 
 #include "lib/base/lease_times.h"
+#include "lib/base/print.h"
 #include "lib/job/cluster_kind.h"
 #include "lib/job/voter_failure.h"
 #include "lib/process/fork.h"
@@ -45,7 +46,7 @@ static enum process_part part_of(pid_t pid, const struct process_stat *st)
 	return PROCESS_MEMBER;
 }
 
-/* A guard's program is all its descendants. The guard is older than its session, unlike a process that reuses its pid. */
+/* A guard's program is all its descendants. A process that has reused its pid is younger than the session. */
 static bool pause_program(struct paused_list *paused, const struct session_row *row, const struct session_role *role)
 {
 	struct process_root root = { (pid_t)row->pid, row->start, role->opened, part_of };
@@ -71,8 +72,10 @@ static void tell(const struct session_row *row, const char *event, const char *w
 	snprintf(text, sizeof(text), "process %u is %s, because %s", row->pid, strchr(event, '.') + 1, why);
 	int fd = row->uid == geteuid() ? open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC) : -1;
 
-	if (fd < 0 || dprintf(fd, "paxshm: %s\n", text) < 0 || getenv("JOURNAL_STREAM"))
+	if (fd < 0 || getenv("JOURNAL_STREAM"))
 		log_line(LOG_WARNING, "%s pid=%u uid=%u text=%s", event, row->pid, row->uid, log_quote(text));
+	if (dup2(fd, STDERR_FILENO) >= 0)
+		print_error("paxshm: %s\n", text);
 	_exit(EXIT_SUCCESS);
 }
 
