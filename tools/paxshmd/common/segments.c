@@ -12,7 +12,7 @@
 #include "shm/segment.h"
 #include "shm/snapshot/snapshot.h"
 #include "tools/paxshmd/common/log.h"
-#include "tools/paxshmd/keeper/fence.h"
+#include "tools/paxshmd/common/fence_segment.h"
 
 #define MB (1000u * 1000u)
 #define REST_BYTES (16 * MB)     /* for keeper, agent and a few sessions */

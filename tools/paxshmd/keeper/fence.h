@@ -10,17 +10,7 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_FENCE_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_FENCE_H
 
-#include "shm/session/session_role.h"
-#include "tools/common/process_pause.h"
-
-/* The segment of roles. No session maps it, and it lasts as long as the agent state, so each fence can continue the
- * processes that its predecessor has paused. */
-struct fence_segment {
-	struct session_roles roles;
-	pid_t pid; /* of the newest fence */
-	unsigned long long start;
-	struct paused_list paused;
-};
+#include "tools/paxshmd/common/fence_segment.h"
 
 struct fence_task {
 	const struct tables *tables;
