@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # with_lock("total", ...) runs its second argument under the lock of the file "total".
-# The warnings of "Hold a lock across several lines" in howto.md apply.
+# See "Hold a lock across several lines" in howto.md.
 with_lock <- function(file, code) {
     paxctl <- function(...)
         if (system2("paxctl", c(..., "--pid", Sys.getpid(),
@@ -8,7 +8,7 @@ with_lock <- function(file, code) {
             stop("paxctl has failed")
     file <- system2("realpath", c("-m", "--", shQuote(path.expand(file))),
                     stdout = TRUE)  # links may change
-    paxctl("lock", "--kill")
+    paxctl("lock")
     on.exit(paxctl("unlock"))
     code
 }
