@@ -20,12 +20,6 @@
 #define FIRST_NOTE_NS (NOTE_NS / 32)
 #define NOTE_WRITES 10u /* a voter spends at most 1/NOTE_WRITES of its time on writing notes */
 
-/* When Slurm cancels a job, it may kill a holder and its agent long before the ranks of its srun. */
-uint64_t leases_length_ns(const struct agent *a, const struct host_lease *l)
-{
-	return a->config.host_lease_ns + (l->has_srun ? SRUN_DELAY_MS * NS_PER_MS : 0);
-}
-
 bool leases_may_renew(struct agent *a, uint16_t host, uint64_t incarnation)
 {
 	return a->commands.leading && paxos_has_lease(&a->paxos, a->now_ns) && incarnation &&
@@ -58,27 +52,6 @@ void leases_begin_leading(struct agent *a, uint64_t ballot_before)
 	a->leases.note_every_ns = FIRST_NOTE_NS;
 	a->leases.sweep_host = 1;
 	a->leases.renew_at_ns = 0;
-}
-
-void leases_end_incarnation(struct agent *a, uint16_t host, uint64_t incarnation)
-{
-	struct command c = {
-		.kind = COMMAND_HOST_DOWN, .host = host, .incarnation = incarnation, .ballot = a->paxos.ballot
-	};
-
-	a->leases.hosts[host].condemned = incarnation;
-	proposals_add_own(a, &c);
-}
-
-void leases_declare_down(struct agent *a, uint16_t host)
-{
-	struct host_lease *l = &a->leases.hosts[host];
-
-	if (l->condemned != l->incarnation)
-		agent_log(a, LOG_WARNING, "event=host-down host=%u incarnation=%llu silent_ms=%llu", host,
-			  (unsigned long long)l->incarnation,
-			  (unsigned long long)((a->now_ns - l->ends_ns + leases_length_ns(a, l)) / NS_PER_MS));
-	leases_end_incarnation(a, host, l->incarnation);
 }
 
 /* Never shortens a lease that was granted before. */
