@@ -3,7 +3,7 @@
  * lease_times: the times on which the safety of a lease depends, and their order.
  *
  * A holder must have stopped before another host can get its lock. This is a pool with the default lease, whose holder
- * can reach neither the voter nor the directory. The seconds count from its last request for a renewal that was granted.
+ * can reach neither the voter nor the directory. The seconds count from the request for its last renewal.
  *
  *     3.75   the next renewal fails
  *    15      the member tries to show a sign of life, which would postpone the fence's pause and the voter's end

@@ -44,8 +44,8 @@ int lock_acquire_within(struct paxshm_lock_handle *l, const struct paxshm_acquir
 int lock_complete(struct paxshm_lock_handle *l, const struct paxshm_acquire *how, struct wait_limit wait_limit,
 		  struct paxshm_grant *grant);
 
-/* Follows an acquire with ACQUIRE_OUTWAITS_MISSING that has failed with `rc`. After a wait for missing holders, it returns
- * 0, and *how and *wait_limit describe one more try. Otherwise it returns the result of the acquire. */
+/* Follows an acquire with ACQUIRE_OUTWAITS_MISSING that has failed with `rc`. After a wait for missing holders, it
+ * returns 0, and *how and *wait_limit describe one more try. Otherwise it returns the result of the acquire. */
 int lock_outwait_missing(struct paxshm_lock_handle *l, int rc, struct paxshm_acquire *how,
 			 struct wait_limit *wait_limit);
 

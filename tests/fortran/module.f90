@@ -67,7 +67,7 @@ contains
     call paxshm_open(here, ierr, why)
     call check(ierr == 0 .and. why == 'untouched', 'opening')
     call get_environment_variable('PAXSHM_SOCKET_2', socket)
-    call paxshm_open(there, socket=socket)
+    call paxshm_open(there, socket=socket, keep_running=.true.) ! lost_locks() ends its agent
   end subroutine
 
   subroutine deadlock()

@@ -49,7 +49,7 @@ void launchers_note(pid_t pid, void *launchers)
 	l->age_ms = MAX(l->age_ms, now_ms - MIN(now_ms, start_ms));
 	if (runs(pid, "srun?(.*)", &st))
 		l->has_srun = true;
-	else /* Under Slurm, the ranks of mpirun are its descendants, or those of another launcher that it has started. */
+	else /* Under Slurm, the ranks of mpirun are its descendants, or those of a launcher that it has started. */
 		l->has_other |= !getenv("SLURM_JOB_ID") || !runs(pid, MPI_LAUNCHERS, &st);
 }
 

@@ -183,13 +183,13 @@ test_a_faulty_journal_is_never_a_new_start() {
 test_the_jobs_of_a_pool_that_was_removed_are_told() {
 	start_pool h1 removed --lease $LEASE
 	job n1 removed orphan
-	rm -r "$HOME/.paxshm/removed"
+	until rm -rf "$HOME/.paxshm/removed" 2>/dev/null; do :; done
 	await_log orphan 'directory .*/removed was removed'
 	ends h1.removed 1
 	: >"$work/orphan/end"
 }
 
-# outlasts POOL COMMAND…: a program is inside a lock when COMMAND destroys the pool, and stays there for several leases.
+# outlasts POOL COMMAND…: a program is inside a lock when COMMAND destroys the pool, and writes there for several leases.
 outlasts() {
 	finds_python "a program whose pool is $1" || return 0
 	export HOME="$work/home.$1"
@@ -200,28 +200,32 @@ outlasts() {
 os.system("cp -a ~/.paxshm ~/running")
 with paxshm.Lock("k") as lock:
     print(lock.token, flush=True)
-    time.sleep(int(sys.argv[1]))
-    print("left", flush=True)' $((4 * LEASE)) >"$HOME/holder" 2>/dev/null &
+    for _ in range(10 * int(sys.argv[1])):
+        time.sleep(0.1)
+        print("written", flush=True)' $((4 * LEASE)) >"$HOME/holder" 2>/dev/null &
 	until_true 'the program holds the lock' [ -s "$HOME/holder" ]
 	shift
 	"$@"
-	token=$(task n2 "$pool" timeout 90 paxctl lock k -- sh -c 'grep -q left "$HOME/holder" && echo "$PAXSHM_TOKEN"' 2>"$HOME/said")
+	token=$(task n2 "$pool" timeout 90 paxctl lock k -- \
+		sh -c 'cp "$0" "$0.before"; sleep 1; cmp -s "$0" "$0.before" && echo "$PAXSHM_TOKEN"' "$HOME/holder" 2>"$HOME/said")
 	[ "${token:-0}" -gt "$(head -n 1 "$HOME/holder")" ] || fail "a second holder or a low token: $token $(cat "$HOME/said")"
 }
+keep_running() { export PAXSHM_KEEP_RUNNING=1; } # the next pool must then wait for the program
 delete_pools() { until rm -rf "$HOME/.paxshm" 2>/dev/null; do :; done; }
 delete_files() { until find "$HOME/.paxshm" -type f -delete 2>/dev/null; do :; done; }
 restore_pools() { mv "$HOME/.paxshm" "$HOME/replaced" && mv "$HOME/$1" "$HOME/.paxshm"; }
 kill_owner_and_restore() { kill -s KILL "$(owner_pid "$pool")" && restore_pools running; }
 
 test_a_deleted_pool_gives_no_second_holder() { outlasts deleted delete_pools; }
-test_a_pool_whose_files_are_deleted_gives_no_second_holder() { outlasts emptied delete_files; }
-test_a_pool_from_a_backup_gives_no_second_holder() { outlasts reverted restore_pools idle; }
+test_a_pool_whose_files_are_deleted_gives_no_second_holder() { keep_running && outlasts emptied delete_files; }
+test_a_pool_from_a_backup_gives_no_second_holder() { keep_running && outlasts reverted restore_pools idle; }
 test_a_backup_of_the_present_voter_gives_no_second_holder() { outlasts rewound restore_pools running; }
 test_a_backup_of_a_voter_that_has_just_ended_gives_no_second_holder() { outlasts unowned kill_owner_and_restore; }
 
 test_a_holder_that_waits_in_a_deleted_pool_does_not_block_the_next() {
 	finds_python 'a holder that waits in a deleted pool' || return 0
 	export HOME="$work/home.nested"
+	keep_running
 	create_pool h1 nested --lease $LEASE
 	on n1 paxctl job --join nested -- "$python" -c 'import itertools, paxshm
 with paxshm.Lock("outer"):

@@ -51,7 +51,7 @@ until_true 'a user holds k on the voter' sleeps_under_k ann
 until_true 'another user holds k on the observer' sleeps_under_k ben
 before=$(holders)
 
-# have_rights PATTERN CAPABILITIES: the processes with that command line run under the account, with this line of status.
+# have_rights PATTERN CAPABILITIES: the processes with that command line run under the account, with this status line.
 have_rights() {
 	pids=$(in_machine pgrep -f "$1") || fail "no process matches $1"
 	for pid in $pids; do
