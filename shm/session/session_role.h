@@ -30,9 +30,10 @@ struct session_role { /* only the agent writes it; all fields are atomic */
 #define SESSION_TICK_NS (10 * NS_PER_MS) /* USER_HZ is 100 on all supported machines */
 
 struct session_roles { /* all zero at first; it has no header, because only one build uses it at a time */
-	/* The keeper's parent writes these two, which are atomic. */
+	/* The keeper's parent writes these three, which are atomic. */
 	uint64_t signed_until_ns; /* CLOCK_BOOTTIME: signs of life keep this host's locks at least so long */
 	uint64_t is_cancelled;    /* the job has got SIGTERM */
+	uint64_t has_ended;       /* the agents of all its nodes have seen their last programs end */
 	struct session_role of[SESSIONS_MAX + 1]; /* by slot */
 };
 
