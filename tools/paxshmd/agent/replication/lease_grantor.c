@@ -273,7 +273,7 @@ static void send_silent_hosts(struct agent *a, uint16_t to)
 		const struct host_lease *l = &a->leases.hosts[host];
 		bool is_silent = silence_of(a, l) >= (a->linked[host] ? 2 * renewal_ns(a) : 3 * renewal_ns(a) / 2);
 
-		if (host_is_spared(a, host)) {
+		if (host_is_spared(a, host) && l->condemned != l->incarnation) {
 			put_u16(&w, host | SPARED);
 			put_u32(&w, 0);
 		} else if (l->ends_ns > a->now_ns && (is_silent || l->contact != CONTACT_RENEWAL) &&
