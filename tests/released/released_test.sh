@@ -31,6 +31,8 @@ fi
 
 cd "$RELEASED_TREE" && log=$(mktemp -p "$PWD") && PATH=$PWD/bin:$PATH || exit 1
 trap : TERM # so that the output of a test that hangs is printed
+# These programs go on after a lost lock, so they need the changelog's upgrade step.
+case $1 in python/failure_test.py | python/once_sync_test.py) export PAXSHM_KEEP_RUNNING=1 ;; esac
 case $1 in
 *.py) tests/python/python_test.sh -v "$(basename "$1" .py)" ;;
 *) "tests/$1" ;;

@@ -89,7 +89,9 @@ Test(convert, readers_join_and_no_writer_comes_in_between)
 
 Test(convert, a_silent_agent_costs_the_lock_and_a_suspended_lease_does_not)
 {
-	struct paxshm_options options = { .size = sizeof(options), .agent_timeout_ms = 100 };
+	struct paxshm_options options = { .size = sizeof(options),
+					  .flags = PAXSHM_KEEP_RUNNING,
+					  .agent_timeout_ms = 100 };
 	struct paxshm_acquire how = PAXSHM_INIT(how);
 	paxshm_session *s = NULL;
 
