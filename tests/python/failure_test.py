@@ -107,21 +107,30 @@ class Failures(OwnCluster):
         peer.run("with lock, idle, semaphore: pass")
         self.assertRaises(paxshm.NoValue, peer.run, "next(counter)")
 
-    def test_a_worker_is_killed_when_its_lock_is_lost_and_its_pool_does_not_hang(self):
+    def test_a_killed_worker_takes_the_owner_of_its_pool_along_but_no_other_parent(self):
         self.cluster("--config", "host_lease_ms=1000")
-        program = subprocess.Popen([sys.executable, "-c", """import multiprocessing, paxshm, time
+        work = """import multiprocessing, paxshm, subprocess, sys, threading, time
+semaphore = multiprocessing.RLock()  # as tqdm has
 def work():
-    with paxshm.Lock("key"):
+    with paxshm.Lock("key", shared=True):
         print("inside", flush=True)
         time.sleep(600)
-multiprocessing.get_context("fork").Pool(1).apply(work)"""],
-                                   env=dict(self.environment, PAXSHM_KEEP_RUNNING=""), stdout=subprocess.PIPE,
-                                   stderr=subprocess.STDOUT)
-        self.addCleanup(program.kill)
-        self.assertEqual(program.stdout.readline(), b"inside\n")
+"""
+        parents = {-signal.SIGTERM: 'multiprocessing.get_context("fork").Pool(1).apply(work)',
+                   0: f"""for _ in range(3):
+    threading.Thread(target=time.sleep, args=[600], daemon=True).start()
+subprocess.run([sys.executable, "-c", {work + "work()"!r}])"""}
+        programs = {}
+        for status, parent in parents.items():
+            programs[status] = subprocess.Popen([sys.executable, "-c", work + parent], stdout=subprocess.PIPE,
+                                                env=dict(self.environment, PAXSHM_KEEP_RUNNING=""),
+                                                stderr=subprocess.STDOUT)
+            self.addCleanup(programs[status].kill)
+            self.assertEqual(programs[status].stdout.readline(), b"inside\n")
         self.paxcluster("kill", 1, "--keeper")
-        self.assertIn(b"is killed, because it is inside a lock", program.communicate(timeout=PATIENCE)[0])
-        self.assertEqual(program.returncode, -signal.SIGTERM)
+        for status, program in programs.items():
+            self.assertIn(b"is killed, because it is inside a lock", program.communicate(timeout=PATIENCE)[0])
+            self.assertEqual(program.returncode, status)
 
     def test_the_lost_lock_of_a_file(self):
         peer = self.cluster("-n", "1")

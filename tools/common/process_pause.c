@@ -92,20 +92,30 @@ static void await_shell(struct paused_list *paused, const struct process_stat *c
 	}
 }
 
-static void pause_one(const struct walk *w, pid_t pid, const struct process_stat *st, bool is_member)
+/* Returns NULL if the list is full. */
+static struct paused_process *note(struct paused_list *paused, pid_t pid, const struct process_stat *st)
 {
-	struct paused_list *paused = w->paused;
 	struct paused_process *p = find(paused, pid, st);
 
-	if (!p && paused->len == PAUSED_MAX) {
-		descendant_signal(pid, is_member ? SIGKILL : 0);
-		return;
-	}
+	if (!p && paused->len == PAUSED_MAX)
+		return NULL;
 	if (!p) {
 		paused->at[paused->len] = (struct paused_process){ .start = st->start, .pid = pid };
 		p = &paused->at[paused->len++];
 	}
 	p->is_seen = true;
+	return p;
+}
+
+static void pause_one(const struct walk *w, pid_t pid, const struct process_stat *st, bool is_member)
+{
+	struct paused_list *paused = w->paused;
+	struct paused_process *p = note(paused, pid, st);
+
+	if (!p) {
+		descendant_signal(pid, is_member ? SIGKILL : 0);
+		return;
+	}
 	p->is_member |= is_member;
 	p->is_root |= w->root && pid == w->root->pid;
 	if (st->state == 'T' || process_is_stopped(pid) || (w->root && is_traced(pid)))
@@ -147,6 +157,17 @@ static bool waits_with_job_control(const struct process_stat *shell, const struc
 	       (!job->terminal || job->foreground == job->group);
 }
 
+/* These programs stop themselves when their child stops, so they must be continued with it. */
+static void note_wrapper(const struct walk *w, pid_t pid)
+{
+	struct process_stat st;
+	struct paused_process *p;
+
+	if (process_stat(pid, &st) && fnmatch("@(script|nsenter|su|runuser|sudo)", st.name, FNM_EXTMATCH) == 0 &&
+	    w->root->part_of(pid, &st) == PROCESS_MEMBER && (p = note(w->paused, pid, &st)))
+		p->was_running |= st.state != 'T';
+}
+
 bool process_pause(struct paused_list *paused, const struct process_root *root)
 {
 	struct process_stat st, parent;
@@ -154,9 +175,13 @@ bool process_pause(struct paused_list *paused, const struct process_root *root)
 	if (!process_stat_alive(root->pid, &st) || st.start != root->start)
 		return false;
 	struct walk w = { paused, root, st.group, false };
+	bool is_member = root->part_of(root->pid, &st) == PROCESS_MEMBER;
+	bool has_shell = is_member && process_stat(st.parent, &parent) && waits_with_job_control(&parent, &st) &&
+			 root->part_of(st.parent, &parent) == PROCESS_MEMBER;
 
-	if (root->part_of(root->pid, &st) == PROCESS_MEMBER && process_stat(st.parent, &parent) &&
-	    waits_with_job_control(&parent, &st) && root->part_of(st.parent, &parent) == PROCESS_MEMBER)
+	if (is_member)
+		note_wrapper(&w, has_shell ? parent.parent : st.parent);
+	if (has_shell)
 		pause_one(&w, st.parent, &parent, false);
 	pause_subtree(root->pid, &w);
 	return w.has_member;
@@ -198,21 +223,40 @@ void process_continue_all(struct paused_list *paused)
 	process_continue_unseen(paused);
 }
 
-/* The queues of multiprocessing have POSIX semaphores, which are mapped files. */
-static bool uses_multiprocessing(pid_t pid)
+static FILE *open_maps_of_python(pid_t pid)
 {
-	char path[32], line[PATH_MAX];
-	bool has_semaphore = false;
+	char path[32], program[PATH_MAX];
 
 	snprintf(path, sizeof(path), "/proc/%d/maps", (int)pid);
-	FILE *maps = strstr(basename(launcher_program(pid, line)), "python") ? small_file_fopen(path) : NULL;
+	return strstr(basename(launcher_program(pid, program)), "python") ? small_file_fopen(path) : NULL;
+}
 
-	if (!maps)
-		return false;
-	while (!has_semaphore && fgets(line, sizeof(line), maps))
-		has_semaphore = strstr(line, " /dev/shm/sem.");
-	fclose(maps);
-	return has_semaphore;
+/* Returns the inode of the next POSIX semaphore, or 0. Its name may differ between processes. */
+static unsigned long next_semaphore(FILE *maps)
+{
+	char line[PATH_MAX];
+	unsigned long inode;
+
+	while (maps && fgets(line, sizeof(line), maps))
+		if (strstr(line, " /dev/shm/sem.") && sscanf(line, "%*s %*s %*s %*s %lu", &inode) == 1)
+			return inode;
+	return 0;
+}
+
+/* The queues of multiprocessing have semaphores. Unrelated programs have their own, for instance through tqdm. */
+static bool share_a_semaphore(pid_t worker, pid_t owner)
+{
+	FILE *workers = open_maps_of_python(worker), *owners = open_maps_of_python(owner);
+	bool shares = false;
+
+	for (unsigned long inode; owners && !shares && (inode = next_semaphore(workers)); rewind(owners))
+		for (unsigned long other; !shares && (other = next_semaphore(owners));)
+			shares = other == inode;
+	if (workers)
+		fclose(workers);
+	if (owners)
+		fclose(owners);
+	return shares;
 }
 
 /* The owner is the worker's parent, or its grandparent if there is a fork server. */
@@ -222,7 +266,7 @@ static void terminate_pool_owner(pid_t worker, struct process_stat st)
 		pid_t pid = st.parent;
 
 		if (process_stat(pid, &st) && st.threads >= POOL_THREADS && process_user(pid) == process_user(worker) &&
-		    uses_multiprocessing(worker) && uses_multiprocessing(pid)) {
+		    share_a_semaphore(worker, pid)) {
 			descendant_signal(pid, SIGTERM);
 			return;
 		}

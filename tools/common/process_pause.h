@@ -24,7 +24,7 @@ struct paused_list {
 		unsigned long long start;
 		pid_t pid;
 		bool was_running; /* the owner of the list has stopped it */
-		bool is_member;   /* false: it is a shell that only waits for a root */
+		bool is_member;   /* false: it only waits for a root, as a shell does */
 		bool is_root;
 		bool is_seen; /* since the last process_continue_unseen() */
 	} at[PAUSED_MAX];

@@ -186,6 +186,22 @@ Test(process_tree, a_shell_with_job_control_is_paused_with_its_job_but_not_kille
 	cr_expect_eq(end_of(shell), 0);
 }
 
+Test(process_tree, a_wrapper_that_stops_with_its_child_is_continued_with_it)
+{
+	pid_t child, wrapper = start_pair("script", &child);
+
+	pause_root(child, 0);
+	kill(wrapper, SIGSTOP);
+	await_stop(wrapper);
+	process_continue_unseen(&paused);
+	pause_root(child, 0);
+	process_kill_paused(&paused);
+	process_continue_all(&paused);
+	cr_assert_not(process_is_stopped(wrapper));
+	close(alive[1]);
+	cr_expect_eq(end_of(wrapper), 0);
+}
+
 Test(process_tree, a_traced_process_is_killed_but_not_stopped)
 {
 	pid_t child, parent = start_pair("program", &child);
