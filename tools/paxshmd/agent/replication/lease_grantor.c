@@ -445,7 +445,7 @@ void receive_renew(struct agent *a, uint16_t from, struct reader *r)
 		a->leases.notes_version++;
 	}
 	l->incarnation = incarnation;
-	l->is_missed = false;
+	l->is_missed = l->is_spared = false;
 	l->sign_seen_ns = 0;
 	l->contact = CONTACT_RENEWAL;
 	count_from_now(a, l);

@@ -60,6 +60,22 @@ Test(spared_hosts, a_holder_keeps_an_unwanted_lock_across_voters_at_no_cost_and_
 	cr_assert(!is_ended() && leases_valid(guest->agent));
 }
 
+Test(spared_hosts, a_host_that_has_just_renewed_survives_a_pause_of_the_voter)
+{
+	acquire(guest, sessions[3], KEY);
+	suspend();
+	guest->up = true;
+	link_all(guest);
+	while (!leases_valid(guest->agent))
+		pass(1);
+	guest->up = false;
+	now_ns += OVER_MS * NS_PER_MS;
+	pass(SOON_MS);
+	wait_for_lock(third);
+	pass(SOON_MS);
+	cr_assert_not(is_ended());
+}
+
 Test(spared_hosts, a_waiter_gets_the_lock_at_once_and_is_told_of_the_death)
 {
 	struct ring_completion grant;
