@@ -32,7 +32,7 @@ from typing import Dict, NamedTuple, Optional
 
 # Guards and their like replace their command line with a name from lib/process/process_role.h.
 OUR_PROGRAMS = ("paxshmd", "paxctl", "lock-guard", "no-pause-guard", "name-guard", "ensure-guard", "name-watcher",
-                "paxctl-ensure", "by-starter")
+                "paxctl-ensure")
 
 
 class Thread(NamedTuple):

@@ -168,7 +168,7 @@ static int start(const struct background *b, struct files *f, const char *own, c
 		return pid;
 	if (pid == 0) {
 		/* The new process is independent of the caller's program from its first instruction. */
-		prctl(PR_SET_NAME, b->is_by_starter ? ROLE_BY_STARTER_FRONT : ROLE_ENSURE_FRONT);
+		prctl(PR_SET_NAME, ROLE_ENSURE_FRONT);
 		pid = fork_child(FORK_SURVIVES); /* double fork, so that the caller need not reap it */
 		if (pid == 0)
 			background_main(b, f, own, key, deadline_ns);
