@@ -96,7 +96,7 @@ void spared_hosts_decide(struct agent *a, const bool has_expired[HOSTS_MAX])
 	const struct tables *names = &a->names->table;
 	bool holds[HOSTS_MAX] = { 0 };
 
-	if (a->config.has_journal || a->config.may_be_killed)
+	if (a->config.has_journal || cluster_kind(a->config.cluster) == CLUSTER_OF_JOB)
 		find_holders(a->tables, holds);
 	for (uint16_t host = 1; host < HOSTS_MAX; host++) {
 		if (!has_expired[host])
@@ -150,7 +150,7 @@ void spared_hosts_command_applied(struct agent *a, const struct command *c, cons
 	if (!a->leases.spares_any || !a->commands.leading)
 		return;
 	if (c->kind == COMMAND_HOST_UP && c->host_up.nonce != tables_host(t, c->host)->nonce)
-		end_if_spared(a, c->host, c->host_up.expected);          /* a new agent state needs this id */
+		end_if_spared(a, c->host, c->host_up.expected); /* a new agent state needs this id */
 	/* A request for a name is refused at once, so that table must not fill up. */
 	if (effects_lack_room(e) || (c->names && t->agreed.rows_used >= t->n_rows - t->n_rows / 8))
 		end_all(a);
