@@ -11,6 +11,7 @@
 
 #define ROSTER_PREFIX "roster."
 #define ACCOUNT_BYTES 16384u
+#define SESSION_VARIABLE "PAXSHM_POOL_SESSION" /* SESSION:STEP */
 
 bool pool_account_home(char ret[POOL_DIRECTORY_BYTES])
 {
@@ -87,6 +88,26 @@ bool pool_variables_name_site(void)
 
 /* Compares by inode, because a directory has many paths, such as one with the slash that a shell's completion
  * appends. */
+/* Slurm kills the processes of each step at another time, so a task does not share the agent of its script. A named
+ * program must, because it can publish its address only there. */
+pid_t pool_enclosing_session(void)
+{
+	const char *text = secure_getenv(SESSION_VARIABLE) ?: "";
+	char *step;
+	pid_t session = (pid_t)strtol(text, &step, 10);
+	bool is_same_step = *step == ':' && strcmp(step + 1, getenv("SLURM_STEP_ID") ?: "") == 0;
+
+	return is_same_step || getenv("PAXSHM_NAME_TOKEN") ? session : 0;
+}
+
+void pool_export_session(void)
+{
+	char text[48];
+
+	snprintf(text, sizeof(text), "%d:%s", (int)getsid(0), getenv("SLURM_STEP_ID") ?: "");
+	setenv(SESSION_VARIABLE, text, !pool_enclosing_session());
+}
+
 bool pool_is_same(const char *a, const char *b)
 {
 	struct stat x, y;

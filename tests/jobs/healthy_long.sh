@@ -80,12 +80,7 @@ cancels() {
 }
 test_cancel_with_exec() { cancels "exec paxctl job -- $locked"; }
 test_cancel_of_a_job_without_exec() { cancels 'paxctl job --'; }
-
-# The command on node1 is not protected. It shares the agent of the outer paxctl, which Slurm kills with the script.
-test_cancel_of_a_lock_without_exec() {
-	local holders=(0 1 2 3 node2)
-	cancels "$locked"
-}
+test_cancel_of_a_lock_without_exec() { cancels "$locked"; }
 
 # The launcher runs under no lock here, because paxctl terminates a command that it cannot pause.
 test_stall() {

@@ -63,7 +63,6 @@ int try_session(const struct common *common, uint32_t flags, uint64_t deadline_n
 void join_pool_first(const struct common *common, uint32_t flags, uint64_t *deadline_ns)
 {
 	uint64_t begun_ns = paxshm_deadline_ms(0);
-	char session[16];
 
 	if (common->socket || common->cluster)
 		return;
@@ -76,9 +75,8 @@ void join_pool_first(const struct common *common, uint32_t flags, uint64_t *dead
 	}
 	if (rc == 1 && *deadline_ns > begun_ns)
 		*deadline_ns += paxshm_deadline_ms(0) - begun_ns;
-	snprintf(session, sizeof(session), "%d", (int)getsid(0));
 	if (rc == 1 || getenv(POOL_VARIABLE))
-		setenv(POOL_SESSION_VARIABLE, session, 0);
+		pool_export_session();
 }
 
 bool is_of_job(paxshm_session *s)
