@@ -118,11 +118,19 @@ static void pause_one(const struct walk *w, pid_t pid, const struct process_stat
 	}
 	p->is_member |= is_member;
 	p->is_root |= w->root && pid == w->root->pid;
-	if (st->state == 'T' || process_is_stopped(pid) || (w->root && is_traced(pid)))
+	if (st->state == 'T' || process_is_stopped(pid) || (w->root && (w->root->runs_on || is_traced(pid))))
 		return;
 	await_shell(paused, st);
 	p->was_running = paused->has_stopped = true;
 	descendant_signal(pid, SIGSTOP);
+}
+
+/* An agent that the program has started must go on, because it may still renew the lease. */
+static enum process_part part_for(const struct process_root *root, pid_t pid, const struct process_stat *st)
+{
+	if (strcmp(st->name, "paxshmd") == 0 || strcmp(st->name, ROLE_FENCE) == 0)
+		return PROCESS_OUTSIDER;
+	return root->part_of ? root->part_of(pid, st) : PROCESS_MEMBER;
 }
 
 static enum process_part part_of(const struct walk *w, pid_t pid, const struct process_stat *st)
@@ -132,7 +140,7 @@ static enum process_part part_of(const struct walk *w, pid_t pid, const struct p
 	if (pid != w->root->pid &&
 	    (process_is_independent(st) || (st->start < w->root->since && st->group != w->root_group)))
 		return PROCESS_OUTSIDER;
-	return w->root->part_of(pid, st);
+	return part_for(w->root, pid, st);
 }
 
 /* A process is stopped before its children are listed, so that it cannot add one. */
@@ -164,7 +172,7 @@ static void note_wrapper(const struct walk *w, pid_t pid)
 	struct paused_process *p;
 
 	if (process_stat(pid, &st) && fnmatch("@(script|nsenter|su|runuser|sudo)", st.name, FNM_EXTMATCH) == 0 &&
-	    w->root->part_of(pid, &st) == PROCESS_MEMBER && (p = note(w->paused, pid, &st)))
+	    part_for(w->root, pid, &st) == PROCESS_MEMBER && (p = note(w->paused, pid, &st)))
 		p->was_running |= st.state != 'T';
 }
 
@@ -175,9 +183,9 @@ bool process_pause(struct paused_list *paused, const struct process_root *root)
 	if (!process_stat_alive(root->pid, &st) || st.start != root->start)
 		return false;
 	struct walk w = { paused, root, st.group, false };
-	bool is_member = root->part_of(root->pid, &st) == PROCESS_MEMBER;
+	bool is_member = part_for(root, root->pid, &st) == PROCESS_MEMBER;
 	bool has_shell = is_member && process_stat(st.parent, &parent) && waits_with_job_control(&parent, &st) &&
-			 root->part_of(st.parent, &parent) == PROCESS_MEMBER;
+			 part_for(root, st.parent, &parent) == PROCESS_MEMBER;
 
 	if (is_member)
 		note_wrapper(&w, has_shell ? parent.parent : st.parent);

@@ -41,8 +41,10 @@ struct process_root {
 	unsigned long long start; /* as in process_stat */
 	/* A descendant in another process group that started before this clock tick is an outsider. */
 	unsigned long long since;
-	/* Is asked about the root and each descendant, except independent ones (lib/process/process_role.h). */
+	/* Is asked about the root and each descendant, except agents and independent ones (lib/process/process_role.h).
+	 * NULL: all are members. */
 	enum process_part (*part_of)(pid_t pid, const struct process_stat *st);
+	bool runs_on; /* the tree is only listed, for process_kill_paused() */
 };
 
 /* Pauses a tree, and a shell with job control that waits for its root. A traced process is listed but not stopped,

@@ -75,7 +75,7 @@ test_the_watcher_terminates_its_program() {
 	begin watcher
 	sleep 600 &
 	program=$!
-	(in_locale paxctl lock --kill --pid "$program" k) || fail 'no lock'
+	(in_locale paxctl register --kill --pid "$program" k) || fail 'no name'
 	watcher=$(pgrep -x name-watcher)
 	trace "$watcher"
 	stall STOP

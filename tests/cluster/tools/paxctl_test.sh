@@ -65,7 +65,7 @@ test_takes_the_options_of_flock() {
 	status '-c takes one argument' 64 paxctl lock key -c touch wrong
 	says '-c takes one argument' 'put it in quotes'
 	status 'a descriptor' 64 paxctl lock -n 9
-	says 'a descriptor' '^  paxctl lock --kill --pid [$][$] --file FILE [|][|] exit$'
+	says 'a descriptor' '^  paxctl lock --pid [$][$] --file FILE [|][|] exit$'
 	says 'a descriptor' '^  paxctl unlock --pid [$][$] --file FILE$'
 	status 'letters of flock' 0 paxctl lock -e -o --nb --verbose key true
 	says '--verbose' 'got the lock after [0-9.]+ s'

@@ -11,9 +11,17 @@
 
 static struct paused_list paused; /* static, so that its pages stay untouched without a pause */
 
+/* The descendants of a watched command that loses its lease. They are listed in advance, because nothing leads to them
+ * after its death. */
+static struct paused_list doomed;
+
 static void signal_command(const struct supervision *s, int sig)
 {
-	if (s->is_watched)
+	if (s->watched && s->g->end.denied & END_MAY_PAUSE)
+		process_pause(&doomed, s->watched);
+	if (sig == SIGKILL)
+		process_kill_paused(&doomed);
+	if (s->watched)
 		compat_pidfd_signal(s->c->pidfd, s->c->pid, sig);
 	else if (s->c->pid > 0)
 		kill(s->c->pid, sig);
@@ -90,7 +98,7 @@ static bool must_pause(struct supervision *s, uint64_t now)
 static void pause_or_continue(struct supervision *s, uint64_t now)
 {
 	if (s->is_paused) {
-		if (!s->is_watched)
+		if (!s->watched)
 			process_pause_own(&paused);
 		return;
 	}
@@ -115,7 +123,7 @@ static bool has_launcher(const struct supervision *s, uint64_t age_ms)
 {
 	struct launchers found = { 0 };
 
-	if (s->is_watched)
+	if (s->watched)
 		launchers_note(proc_pid_of(s->c->pid), &found);
 	else
 		process_tree_visit(launchers_note, &found);
@@ -161,7 +169,7 @@ uint64_t supervision_look(struct supervision *s, bool waits)
 	if (now < s->kill_at)
 		return MIN(MIN(s->kill_at, s->grace_end), MIN(next_look(s, now), s->g->wake_ms));
 	signal_command(s, SIGKILL);
-	if (!s->is_watched)
+	if (!s->watched)
 		process_tree_signal(SIGKILL);
 	s->killed_at = s->killed_at ? s->killed_at : now;
 	return now + MIN(now - s->killed_at + KILL_AGAIN_MS, KILL_AGAIN_MAX_MS);
@@ -186,5 +194,6 @@ bool supervision_has_stopped(void)
 
 void supervision_finish(void)
 {
+	process_kill_paused(&doomed);
 	process_continue_all(&paused);
 }

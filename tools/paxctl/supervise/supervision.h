@@ -30,7 +30,8 @@ struct supervision {
 	const struct child *c; /* the command; if its `pid` is 0, only supervision_end_rest() sends SIGTERM */
 	/* Returns whether somebody else has stopped the job, which is then never continued from here. */
 	bool (*is_stopped)(struct supervision *s);
-	bool is_watched;    /* the command is no child: only that process is signalled, and the fence pauses it */
+	/* The command's tree, if it is no child. The fence pauses it, and paxctl stop signals only its root. */
+	const struct process_root *watched;
 	bool has_sigterm;   /* the caller has forwarded a SIGTERM, so a stall causes no pause */
 	uint64_t end;       /* the deadline; once no pause is allowed, a renewed lease does not extend it */
 	uint64_t kill_at;   /* when the process tree gets SIGKILL */
@@ -52,7 +53,7 @@ uint64_t supervision_look(struct supervision *s, bool waits);
 void supervision_end_rest(struct supervision *s);
 /* Returns whether the current pause has found a process running. */
 bool supervision_has_stopped(void);
-/* Continues what is still paused. */
+/* Continues what is still paused, and kills what a watched command has left when it lost its lease. */
 void supervision_finish(void);
 
 #endif

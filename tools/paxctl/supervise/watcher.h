@@ -21,7 +21,7 @@ struct watcher_plan {
 	const char *address;         /* of a name; NULL: none */
 	pid_t pid;
 	int pidfd;            /* set by watcher_start() */
-	bool kill;            /* the program ends before the lease does */
+	bool kill;            /* the program does not outlive its name or lock */
 	uint64_t deadline_ns; /* until then the watcher waits for a name that is taken; 0: it does not wait */
 };
 

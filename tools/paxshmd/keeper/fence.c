@@ -11,7 +11,6 @@
 #include "lib/job/cluster_kind.h"
 #include "lib/job/voter_failure.h"
 #include "lib/process/fork.h"
-#include "lib/process/process_role.h"
 #include "shm/session/session_row.h"
 #include "shm/sys.h"
 #include "shm/table/table.h"
@@ -35,12 +34,10 @@ static struct {
 	pid_t guard;
 } current; /* the session whose program is being paused */
 
-/* A session gets only those processes signalled that its user could signal. An agent that the program has started must
- * go on, because it may still renew the lease. */
+/* A session gets only those processes signalled that its user could signal. */
 static enum process_part part_of(pid_t pid, const struct process_stat *st)
 {
-	if (strcmp(st->name, "paxshmd") == 0 || strcmp(st->name, ROLE_FENCE) == 0)
-		return PROCESS_OUTSIDER;
+	(void)st;
 	if (pid == current.guard || (current.user && process_user(pid) != current.user))
 		return PROCESS_SUPERVISOR;
 	return PROCESS_MEMBER;
@@ -49,7 +46,7 @@ static enum process_part part_of(pid_t pid, const struct process_stat *st)
 /* A guard's program is all its descendants. A process that has reused its pid is younger than the session. */
 static bool pause_program(struct paused_list *paused, const struct session_row *row, const struct session_role *role)
 {
-	struct process_root root = { (pid_t)row->pid, row->start, role->opened, part_of };
+	struct process_root root = { (pid_t)row->pid, row->start, role->opened, part_of, false };
 	struct process_stat st;
 
 	current.user = row->uid;
@@ -57,7 +54,7 @@ static bool pause_program(struct paused_list *paused, const struct session_row *
 	if (current.guard && (!process_stat(current.guard, &st) || st.start > role->opened))
 		return false;
 	if (current.guard)
-		root = (struct process_root){ current.guard, st.start, 0, part_of };
+		root = (struct process_root){ current.guard, st.start, 0, part_of, false };
 	return process_pause(paused, &root);
 }
 
