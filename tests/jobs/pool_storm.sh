@@ -3,7 +3,8 @@
 #
 # An array of TASKS jobs under Slurm, with nothing but PAXSHM_POOL, does PIECES pieces of work and draws a number for
 # each. A fifth of the tasks are cancelled, killed or suspended, preferably the one that has the voter. Then only idle
-# holders run, and the one that has the voter is struck in each of these ways. No other job may fail.
+# holders run, and the one that has the voter is struck in each of these ways. No other job may fail. Each of those also
+# has a Python program inside a lock. Nobody wants that lock, so the program must survive even its job's suspension.
 #
 # MOUNTS=bindfs: each node sees the pool through a mount of its own that caches names, attributes and data. The mounts
 # stall, and the disk below them is full for a while. `make nfs INSIDE=tests/jobs/pool_storm.sh` uses real NFS.
@@ -16,8 +17,10 @@ if [ -z "${NODES_HOME:-}" ]; then
 	why=$(tests/jobs/nodes -q) || skip "a pool under Slurm ($why)"
 	[ -z "$MOUNTS" ] || needs 'mounts that cache' bindfs
 	make_work
-	disk=$work unshare -m sh -c 'mount -t tmpfs -o size=16m,mode=777 disk "$disk" && exec tests/jobs/nodes -k "$disk" \
-		-o SchedulerParameters=batch_sched_delay=0,sched_min_interval=0 -l -- "$0"' "$0"
+	mkdir "$work/disk" && cp -rL "$BUILD/python" "$work" && chmod -R a+rX "$work"
+	export PYTHON_PACKAGE=$work/python
+	disk=$work/disk unshare -m sh -c 'mount -t tmpfs -o size=16m,mode=777 disk "$disk" && exec tests/jobs/nodes \
+		-k "${disk%/*}" -o SchedulerParameters=batch_sched_delay=0,sched_min_interval=0 -l -- "$0"' "$0"
 	exit
 fi
 mkdir -m 777 "$NODES_HOME/storm.$$" && cd "$NODES_HOME/storm.$$" && mkdir -m 777 shared || exit 1
@@ -55,9 +58,20 @@ program rest <<END
 for i in \$(seq 0 $((PIECES - 1))); do paxctl once done/\$i -- ./piece \$i || exit; done
 END
 
+cat >inside.py <<END
+import os, time, paxshm
+with paxshm.Lock("inside." + os.environ["SLURM_JOB_ID"]):
+    with open("$events", "a") as events:
+        print("program", os.environ["SLURM_JOB_ID"], "holds", file=events)
+    while not os.path.exists("$events.end"):
+        time.sleep(1)
+END
 program holder <<END
+export PYTHONPATH=${PYTHON_PACKAGE:-$NODES_HOME/.local/lib/paxshm/python}
+/usr/bin/python3 inside.py && echo "program \$SLURM_JOB_ID finishes" >>$events &
 paxctl lock --no-pause idle.\$SLURM_JOB_ID -- sh -c 'echo task \$SLURM_JOB_ID holds >>$events
 	until [ -e $events.end ]; do sleep 1; done' || echo "task \$SLURM_JOB_ID has failed" >>$events
+wait
 END
 
 submit() { as-user env PAXSHM_POOL="$pool" PATH="$PATH" sbatch --parsable --open-mode=append --output=output "$@"; }
@@ -111,7 +125,7 @@ wait
 submit --wait rest >/dev/null || fail "the last job: $(tail output)"
 
 running_voter() { for pid in $(pgrep -x pool-owner); do job_of "$pid"; done 2>/dev/null | grep -m 1 -Fx -f <(squeue -h -t R -o %A); }
-all_hold() { [ "$(grep -c ' holds$' "$events")" = 6 ]; }
+all_hold() { [ "$(grep -c ' holds$' "$events")" = 12 ]; }
 for _ in 1 2 3 4 5 6; do submit --mem=100 holder >/dev/null; done
 await all_hold
 for way in 'scontrol suspend' scancel 'scancel --full --signal=KILL'; do
@@ -119,15 +133,18 @@ for way in 'scontrol suspend' scancel 'scancel --full --signal=KILL'; do
 	! grep -q "^task $victim is struck" "$events" || fail "the job $victim still has the voter"
 	echo "task $victim is struck" >>"$events"
 	$way "$victim" || fail "no holder has the voter before $way"
+	[[ $way != scancel* ]] || echo "program $victim is cancelled" >>"$events"
 	sleep 35 # wait for longer than a lease
 done
+squeue -h -t S -o %A | xargs -r -n 1 scontrol resume
+sleep 5 # the fence would kill within this time
 touch "$events.end"
-squeue -h -t S -o %A | xargs -r scancel
 await queue_is_empty
 
 awk -v pieces="$PIECES" '
 	function wrong(text) { print "FAILED: " text; bad = 1 }
 	$1 == "task" { if ($4 == "struck") struck[$2]; else if ($4 == "failed") failed[$2]; next }
+	$1 == "program" { if ($3 == "holds") inside[$2]; else delete inside[$2]; next }
 	$2 < token[$1] { wrong("two attempts at piece " $1 " have run at the same time") }
 	{ token[$1] = $2 }
 	$3 == "marked" { wrong("piece " $1 " has begun after its marker") }
@@ -138,11 +155,15 @@ awk -v pieces="$PIECES" '
 		for (task in failed)
 			if (!(task in struck))
 				wrong("task " task " has failed, although nothing was done to it")
+		for (job in inside) {
+			wrong("the healthy program of job " job " was killed, or has lost its lock")
+			killed++
+		}
 		if (done != pieces)
 			wrong(done " of " pieces " pieces were done to their end")
 		if (attempts == pieces)
 			wrong("no fault has interrupted a piece")
-		print done " pieces in " attempts " attempts"
+		print done " pieces in " attempts " attempts; " killed + 0 " healthy programs were killed"
 		exit bad
 	}' "$events" || { bad=1 && tail -n 40 output; }
 [ "$(find ./done -type f | wc -l)" = "$PIECES" ] || fail 'markers are missing'
