@@ -13,7 +13,7 @@
  *    24.15   the fence pauses every program that is inside a lock
  *    24.4    the lease ends for the holder, who allows for the drift of the clocks (net/paxos/drift.h)
  *    30      it ends for the voter, which may now give the host's locks to a waiter
- *    90      the same, if the holder's command has started an srun
+ *    70      the same, if the holder's command has started an srun
  *   322      the guard gives up waiting for the pool, and kills its paused command
  *
  * A renewal continues all paused programs. If the host learns instead that its locks are lost, the fence kills them.
@@ -42,14 +42,16 @@ _Static_assert(DEFAULT_GRACE_MS + GUARD_MARGIN_MS < DEFAULT_LEASE_MS / 2, "a lat
 /* ---- after it has ended ---- */
 
 #define FENCE_KILL_DELAY_MS 1000u /* from the loss to the fence's SIGKILL, so that a guard can act first */
-#define SRUN_DELAY_MS 60000u      /* the voter waits so much longer for a host with an srun, whose ranks outlive it */
+/* The least time that the voter waits for a host with an srun, whose ranks outlive it by Slurm's KillWait. */
+#define SRUN_LEASE_MS 70000u
 /* The longest wait for a launcher to end: longer than schedulers usually wait between SIGTERM and SIGKILL. */
 #define LAUNCHER_MS 300000u
 /* How long the jobs of a pool wait for a stalled directory. File systems usually recover within that time. */
 #define POOL_STALL_MINUTES 5u
 #define POOL_STALL_MS (POOL_STALL_MINUTES * 60000ull)
 
-_Static_assert(POOL_LEASE_S * 1000 + SRUN_DELAY_MS < POOL_STALL_MS, "a waiter outlasts a dead holder");
+_Static_assert(SRUN_LEASE_MS - SRUN_LEASE_MS / LEASE_RENEWALS > 60000, "with any lease, ranks have a minute to end");
+_Static_assert(SRUN_LEASE_MS < POOL_STALL_MS, "a waiter outlasts a dead holder");
 
 /* ---- a pool's directory: the rules are those of tools/paxshmd/pool/README.md ---- */
 

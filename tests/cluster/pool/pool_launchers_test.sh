@@ -41,7 +41,7 @@ test_ranks_keep_the_name_when_a_script_ends_above_a_registered_launcher() {
 	spares_ranks registered "srun $work/ranks & paxctl register --kill --pid \$! n; $last_line"
 }
 
-# In these two the agent leaves before the launcher has ended. With srun, the next holder would wait a minute longer.
+# In these two the agent leaves before the launcher has ended. With srun, the next holder would wait for 70 s.
 test_ranks_keep_the_name_when_a_job_ends() {
 	spares_ranks job "exec paxctl job -- sh -c 'paxctl run n -- mpiexec $work/ranks & $until_end'"
 }

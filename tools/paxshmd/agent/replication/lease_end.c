@@ -7,7 +7,7 @@
 /* When Slurm cancels a job, it may kill a holder and its agent long before the ranks of its srun. */
 uint64_t leases_length_ns(const struct agent *a, const struct host_lease *l)
 {
-	return a->config.host_lease_ns + (l->has_srun ? SRUN_DELAY_MS * NS_PER_MS : 0);
+	return MAX(a->config.host_lease_ns, l->has_srun ? SRUN_LEASE_MS * NS_PER_MS : 0);
 }
 
 void leases_end_incarnation(struct agent *a, uint16_t host, uint64_t incarnation)

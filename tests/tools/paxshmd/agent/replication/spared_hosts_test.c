@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Tests when a silent host loses its locks: once it is in the way, and a minute later if it has an srun. */
+/* Tests when a silent host loses its locks: once it is in the way, and after 70 s if it has an srun. */
 #include "tests/tools/paxshmd/agent/replication/pool/early_end_rig.h"
 #include "lib/job/cluster_kind.h"
 #include "tools/paxshmd/agent/internal.h"
@@ -184,6 +184,25 @@ Test(spared_hosts, a_new_agent_state_gets_the_id)
 
 /* ---- srun ---- */
 
+static void name_as_job(struct host *h)
+{
+	strcpy(h->config.cluster, JOB_CLUSTER_PREFIX "0123456789abcdef");
+}
+
+Test(spared_hosts_of_a_job, a_holder_keeps_its_lock_until_the_first_try, .fini = free_cluster)
+{
+	prepare_host = name_as_job;
+	ready(3, 64);
+	sessions[2] = open_session(holder, 2);
+	acquire(guest, open_session(guest, 3), KEY);
+	first_incarnation = tables(3)->incarnation;
+	suspend();
+	cr_assert_not(is_ended());
+	ask(holder, access_to(LOCK_MODE_EX, 0, REQUEST_TRY));
+	pass(SOON_MS); /* a try first asks the silent host who holds the lock */
+	cr_assert(is_granted(holder, &(struct ring_completion){ 0 }));
+}
+
 static void declare(uint32_t role)
 {
 	guest->rings[sessions[3]]->role = role;
@@ -191,7 +210,7 @@ static void declare(uint32_t role)
 	pass(1);
 }
 
-Test(spared_hosts, the_lock_of_an_srun_lasts_a_minute_longer_however_often_the_voter_moves)
+Test(spared_hosts, the_lock_of_an_srun_lasts_70_s_however_often_the_voter_moves)
 {
 	acquire(guest, sessions[3], KEY);
 	wait_for_lock(third);
@@ -199,7 +218,7 @@ Test(spared_hosts, the_lock_of_an_srun_lasts_a_minute_longer_however_often_the_v
 	cut_off(3);
 	for (unsigned i = 0; i < 6; i++) {
 		change_voter();
-		pass(13000);
+		pass(11300);
 	}
 	cr_assert_not(is_ended());
 	pass(6000);
