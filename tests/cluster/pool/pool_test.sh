@@ -189,7 +189,7 @@ test_the_jobs_of_a_pool_that_was_removed_are_told() {
 	: >"$work/orphan/end"
 }
 
-# outlasts POOL COMMAND…: a program is inside a lock when COMMAND destroys the pool, and writes there for several leases.
+# outlasts POOL COMMAND…: a program is inside a lock when COMMAND destroys the pool, and writes for several leases.
 outlasts() {
 	finds_python "a program whose pool is $1" || return 0
 	export HOME="$work/home.$1"
