@@ -33,9 +33,6 @@ int paxshm_join_first(const struct paxshm_options *options);
  * not wait: the agent learns of it before the session's next request, and before the session ends. */
 void paxshm_declare(paxshm_session *s, uint32_t set, uint32_t clear);
 
-/* Undoes an acquire that nobody has used. Unlike a release, it keeps PAXSHM_OWNER_DIED for the next holder. */
-int paxshm_lock_undo(paxshm_lock_handle *l);
-
 #pragma GCC visibility pop
 
 #endif

@@ -62,8 +62,8 @@ bool lock_awaits_pool(struct paxshm_lock_handle *l);
 /* paxshm_lock_check() for a call that may block: as lease_await_after_pause(). Also -ECANCELED and -EINTR. */
 int lock_check_after_pause(struct paxshm_lock_handle *l);
 
-/* Undoes an acquire that the program has not seen. Unlike a release, it keeps PAXSHM_OWNER_DIED for the next holder. */
-void lock_undo(struct paxshm_lock_handle *l);
+/* paxshm_lock_undo() for a checked handle. */
+int lock_undo(struct paxshm_lock_handle *l);
 
 /* Whether the calling thread holds the key by paxshm_lock() (lock_by_key.c). */
 bool lock_held_by_thread(struct paxshm_session *s, const void *key, size_t len);

@@ -12,5 +12,6 @@
 #define SESSION_IS_ENSURED 128u    /* the name's guard runs in the background, for paxctl ensure */
 #define SESSION_IS_BY_STARTER 256u /* a starter has run that paxctl ensure */
 #define SESSION_AWAITS_TASKS 512u  /* a launcher has been ended, and its tasks may still run */
+#define SESSION_HAS_DIED 1024u     /* the command has died, so the close of the session counts as a death */
 
 #endif
