@@ -43,6 +43,8 @@ static int read_line(struct config *c, const char *text, unsigned line, const ch
 		return read_host(c, text, line, self);
 	if (!strcmp(name, "cluster"))
 		return config_take_name(line, name, value, c->cluster, sizeof(c->cluster));
+	if (!strcmp(name, "default_space") && !strcmp(value, "shared"))
+		return 0;
 	if (!strcmp(name, "key"))
 		return read_key(c, value, line);
 

@@ -23,7 +23,7 @@ unsigned socket_places(char place[SOCKET_PLACES][SOCKET_PLACE_BYTES])
 	char directory[40];
 	unsigned n = 0;
 
-	strcpy(place[n++], "/run/paxshm/agent.sock");
+	strcpy(place[n++], SOCKET_OF_SITE);
 	if (run && *run &&
 	    snprintf(place[n], SOCKET_PLACE_BYTES, "%s/paxshm/agent.sock", run) < (int)SOCKET_PLACE_BYTES)
 		n++;

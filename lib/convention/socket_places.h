@@ -10,6 +10,7 @@
 
 #include <stdbool.h>
 
+#define SOCKET_OF_SITE "/run/paxshm/agent.sock"
 #define SOCKET_PLACES 4u
 #define SOCKET_PLACE_BYTES 4096u
 

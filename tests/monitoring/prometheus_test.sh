@@ -30,6 +30,7 @@ for n in 1 2 3 4 5 6; do
 	cp -p "$work/key" "$work/h$n/etc/paxshm"
 	cat >"$work/h$n$config" <<-END
 		cluster = physics
+		default_space = shared
 		locks = 64
 		host_lease_ms = 4000
 		spaces = 2
@@ -145,7 +146,7 @@ provoked NewEra
 provoked EraFileNotOnDisk
 
 stop h5
-printf 'cluster = physics\nstate = /run/second\nhost h5 { id = 5  address = "10.0.0.5:7500" }\n' >"$work/h5$config"
+printf 'cluster = physics\ndefault_space = shared\nstate = /run/second\nhost h5 { id = 5  address = "10.0.0.5:7500" }\n' >"$work/h5$config"
 start h5 paxshmd --config $config --bootstrap
 provoked TwoClusters
 

@@ -15,7 +15,7 @@ has_all_files "$libdir"
 example_runs /usr 4 "export PKG_CONFIG_PATH=$libdir/pkgconfig paxshm_DIR=$libdir/cmake/paxshm"
 python_runs
 
-printf 'cluster = physics\nhost apple { id = 1 address = 127.0.0.1:7411 }\n' >"$work/etc/paxshm/paxshmd.conf"
+printf 'cluster = physics\ndefault_space = shared\nhost apple { id = 1 address = 127.0.0.1:7411 }\n' >"$work/etc/paxshm/paxshmd.conf"
 echo PAXSHMD_OPTIONS=--bootstrap >"$work/etc/default/paxshmd"
 step 'the service starts' in_machine sh -ec 'paxshmd --create-key; systemctl enable --now paxshmd'
 was=$(keeper)

@@ -33,7 +33,7 @@ nothing_is_lost() {
 cp -aH "$old" "$work/var/old"
 step 'the earlier release is installed' in_machine sh -ec 'make -s -C /var/old -o all install; paxshmd --create-key'
 conf=$work/etc/paxshm/paxshmd.conf
-printf 'cluster = physics\nhost_lease_ms = 20000\nleader_lease_ms = 1000\n' >"$conf"
+printf 'cluster = physics\ndefault_space = shared\nhost_lease_ms = 20000\nleader_lease_ms = 1000\n' >"$conf"
 n=0
 for name in apple banana cherry; do
 	n=$((n + 1))

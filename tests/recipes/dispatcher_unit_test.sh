@@ -19,6 +19,7 @@ echo 'PAXSHMD_OPTIONS=--bootstrap' >"$work/etc/default/paxshmd"
 echo '127.0.0.1 apple' >"$work/etc/hosts"
 cat >"$work/etc/paxshm/paxshmd.conf" <<-END
 	cluster = physics
+	default_space = shared
 	host apple { id = 1 address = 127.0.0.1:7401 }
 	host banana { id = 2 address = 127.0.0.1:7402 role = observer }
 END

@@ -121,6 +121,7 @@ static int write_configuration(const struct cluster *c, const uint16_t *ports, c
 		return say_unwritten(-errno, path);
 	write_default(file, settings, n, "cluster", c->tag);
 	write_default(file, settings, n, "locks", "4096");
+	write_default(file, settings, n, "default_space", "shared");
 	if (c->spaces)
 		fprintf(file, "spaces = %u\n", c->spaces);
 	for (unsigned i = 0; i < n; i++)

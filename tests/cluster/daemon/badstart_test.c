@@ -51,6 +51,8 @@ Test(badstart, a_configuration_that_cannot_be_read_or_is_wrong)
 		  "2 hosts are voters", "1, 3, 5 or 7" },
 		{ "cluster = \"c\"\nhost \"h2\" { id = 1 address = \"127.0.0.1:7000\" }\n",
 		  "there is no entry for this host, \"h1\"", "--host NAME" },
+		{ "cluster = c\nhost h1 { id = 1 address = 127.0.0.1:7000 }\n", "add default_space = shared",
+		  "= user" },
 		{ "host \"h1\" { id = 1 address = \"127.0.0.1:7000\" }\n", "the cluster has no name", "add cluster" },
 		{ "cluster = \"c\"\nhost \"h1\" { id = 1", "bad.conf", "" },
 	};
@@ -75,7 +77,8 @@ Test(badstart, a_port_in_use)
 	int fd = stranger_dial(1); /* an open connection to the port must not change the result */
 
 	snprintf(port, sizeof(port), ":%u", rig->host[1].port);
-	snprintf(text, sizeof(text), "cluster = \"c\"\nhost \"h1\" { id = 1 address = \"127.0.0.1:%u\" }\n",
+	snprintf(text, sizeof(text),
+		 "cluster = \"c\" default_space = shared\nhost \"h1\" { id = 1 address = \"127.0.0.1:%u\" }\n",
 		 rig->host[1].port);
 	write_file(rig_path("same.conf"), text);
 	expect_no_start(rig_path("same.conf"), "h1", rig_path("same.sock"), 1,
@@ -184,7 +187,9 @@ Test(badstart, memory_that_is_not_to_be_had)
 
 	begin(&(struct rig_plan){ .voters = 1, .observers = 1 }, 1);
 	cr_assert_eq(rig_stop_host(2), 0); /* frees host 2's TCP port for the configuration below */
-	snprintf(text, sizeof(text), "cluster = \"c\"\nlocks = %u\nhost \"h1\" { id = 1 address = \"127.0.0.1:%u\" }\n",
+	snprintf(text, sizeof(text),
+		 "cluster = \"c\" default_space = shared\nlocks = %u\nhost \"h1\" { id = 1 address = \"127.0.0.1:%u\" "
+		 "}\n",
 		 TABLE_ROWS_MAX, rig->host[2].port);
 	write_file(rig_path("huge.conf"), text);
 	if (sys_memory_available() < tables_size(&most)) /* skip if the tables fit: they would fill the memory */

@@ -22,7 +22,7 @@ END
 "$BUILD/paxshmd" --create-key key >/dev/null && chown paxshm key || exit 1
 
 check() { # check STATUS ENTRY
-	printf 'cluster = site\nkey = "%s/key"\nspaces = 5\nhost a { id = 1 address = 127.0.0.1:7411 }\n%s\n' "$work" "$2" >conf
+	printf 'cluster = site default_space = shared\nkey = "%s/key"\nspaces = 5\nhost a { id = 1 address = 127.0.0.1:7411 }\n%s\n' "$work" "$2" >conf
 	exits "$1" "$BUILD/paxshmd" --config "$work/conf" --host a --check
 }
 warns() { check 0 "$1" && prints "^warning: .*conf:5: .*$2"; }

@@ -26,7 +26,7 @@ found() { exec paxshmd --config "$work/conf" --host a --bootstrap --state "$stat
 
 mkdir "$state"
 mount -t tmpfs -o size=4k state "$state" || exit 1
-printf 'cluster = p\nhost a { id = 1 address = 127.0.0.1:7400 }\n' >"$work/conf"
+printf 'cluster = p\ndefault_space = shared\nhost a { id = 1 address = 127.0.0.1:7400 }\n' >"$work/conf"
 
 cat /dev/zero >"$state/full" 2>/dev/null
 (found 2>"$work/log1") && fail 'it founds without a mark'
@@ -51,7 +51,7 @@ mkdir "$work/home"
 voters() { # voters CLUSTER PORT…: starts one voter for each port at once, and checks the quorum
 	cluster=$1 id=0 keepers=
 	shift
-	echo "cluster = $cluster" >"$work/$cluster"
+	echo "cluster = $cluster default_space = shared" >"$work/$cluster"
 	for port in "$@"; do
 		id=$((id + 1))
 		echo "host $cluster$id { id = $id address = 127.0.0.1:$port }" >>"$work/$cluster"

@@ -67,6 +67,18 @@ test_a_logout_leaves_one_agent_that_every_session_reaches() {
 	[ -z "$(find /tmp /run ! -type d)" ] || fail "files are left: $(find /tmp /run ! -type d)"
 }
 
+test_only_the_sites_socket_admits_other_users() {
+	has_mode() { [ "$(stat -c %a "$1" 2>&1)" = "$2" ]; }
+	serve own --socket /tmp/own.sock
+	has_mode /tmp/own.sock 600 || fail "the socket is not private"
+	rm /tmp/own.sock
+	until_true "the restored socket is private" has_mode /tmp/own.sock 600
+	stop
+	mkdir /run/paxshm && serve site --socket /run/paxshm/agent.sock
+	has_mode /run/paxshm/agent.sock 666 || fail "the site's socket is private"
+	stop
+}
+
 test_another_session_starts_no_second_agent() {
 	session ssh && serve first && hold key paxctl lock "$KEY"
 	session other && refused

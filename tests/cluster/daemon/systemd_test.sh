@@ -14,7 +14,7 @@ mkdir -p "$work/local/sbin" "$work/local/bin" "${unit%/*}"
 cp "$BUILD/paxshmd" "$work/local/sbin" && cp "$BUILD/paxctl" "$work/local/bin" || exit 1
 sed 's|@SBINDIR@|/usr/local/sbin|' tools/paxshmd/paxshmd.service.in >"$unit"
 "$BUILD/paxshmd" --create-key "$work/etc/paxshm/key" >/dev/null || exit 1
-printf 'cluster = physics\nhost_lease_ms = 6000\nkeep_ms = 100000\n' >"$conf"
+printf 'cluster = physics\ndefault_space = shared\nhost_lease_ms = 6000\nkeep_ms = 100000\n' >"$conf"
 n=0
 for name in apple banana cherry; do
 	n=$((n + 1))

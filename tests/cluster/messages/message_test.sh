@@ -72,7 +72,9 @@ done
 status 'a failure without a time limit' 70 paxctl call shell 'kill -USR1 $$'
 says 'a failure without a time limit' "the receiver on $(host_of shell) .*its output there: /.*/shell.log\$"
 grep -q 'wrote 4097 bytes' shell.log || fail "the server does not say why: $(cat shell.log)"
-answers shell 'echo on; exit 1' on || fail 'the server goes on, and a command that fails has a reply'
+status 'a command that fails' 70 paxctl call -w 10 shell 'echo half; exit 1'
+[ ! -s out ] || fail 'the output of a failed command is printed'
+answers shell 'echo on' on || fail 'the server does not go on'
 status 'stop' 0 paxctl stop echo
 status 'stop' 0 paxctl stop shell
 

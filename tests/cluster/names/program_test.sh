@@ -89,7 +89,7 @@ test_started_programs_outlive_their_caller() {
 		sh -c 'timeout 10 paxctl lock k -- sh -c "$0; kill -9 \$\$" third; exit $?' "$asks"
 	for name in first second third; do
 		until_true "the $name program outlives its caller" answers $name
-		status "the $name watcher outlives its caller" 0 paxctl unregister $name.registered
+		status "the $name watcher outlives its caller" 0 paxctl unregister --pid "$(cat outsider)" $name.registered
 		stop $name
 	done
 	touch outsider.end

@@ -51,7 +51,7 @@ names=$(for name in $hosts; do on $name paxshmd --config /etc/paxshm/paxshmd.con
 if setpriv --reuid=1 --regid=1 --clear-groups "$BUILD/paxshmd" --version >/dev/null 2>&1; then
 	as_user() { on banana setpriv --reuid=1 --regid=1 --clear-groups "$BUILD/paxshmd" --check --state /tmp --config "/etc/paxshm/$1" 2>&1; }
 	as_user paxshmd.conf | grep -q 'this user may not read /etc/paxshm/key: chown 1 /etc/paxshm/key' || fail "a key of another user: $(as_user paxshmd.conf)"
-	echo 'cluster = own host banana { id = 1 address = "127.0.0.1:7400" }' >"$work/banana/etc/paxshm/own.conf"
+	echo 'cluster = own default_space = shared host banana { id = 1 address = "127.0.0.1:7400" }' >"$work/banana/etc/paxshm/own.conf"
 	as_user own.conf | grep -q '^key none: this user may not read' || fail "a user's own cluster: $(as_user own.conf)"
 	echo 'spaces = 1' >>"$work/banana/etc/paxshm/own.conf"
 	as_user own.conf | grep -q 'spaces need a key.*: it must belong to the account of the service' || fail "spaces: $(as_user own.conf)"

@@ -11,7 +11,7 @@ set -u
 config=/etc/paxshm/paxshmd.conf
 paxshmd --create-key "$work/key" >/dev/null || exit 1
 {
-	printf '%s\n' 'cluster = "relays"' 'relay_group = 2'
+	printf '%s\n' 'cluster = "relays"' 'default_space = shared' 'relay_group = 2'
 	for n in 1 2 3 5 6 7 8; do
 		[ $n -le 3 ] && role=voter || role=observer
 		echo "host \"h$n\" { id = $n  address = \"10.0.0.$n:7411\"  role = $role }"

@@ -152,7 +152,7 @@ test_a_job_keeps_names_and_values_that_look_like_files() {
 	status register 0 at n1 paxctl register --pid $$ /name
 	status why 0 at n1 paxctl why /name
 	says why "^/name: pid $$ "
-	status unregister 0 at n1 paxctl unregister /name
+	status unregister 0 at n1 paxctl unregister --pid $$ /name
 	hold "$test_case" outside paxctl lock /key
 	status ls 0 at n1 paxctl ls
 	[ "$(grep -c -e ' /key$' -e shares: out)" = 2 ] || fail "not one value and one lock: $(cat out)"

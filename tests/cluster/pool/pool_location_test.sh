@@ -197,7 +197,7 @@ test_variables_that_contradict_each_other_are_an_error() {
 	site=/run/paxshm/agent.sock
 	on n2 sh -ec 'mkdir /run/paxshm; paxshmd --create-key /run/key >/dev/null
 		printf "%s\n" "cluster = site" "locks = 256" "spaces = 2" "priority = normal" "key = \"/run/key\"" \
-			"space lab { gid = 0 }" "host n2 { id = 1  address = \"127.0.0.1:7411\" }" >/run/conf'
+			"default_space = shared" "space lab { gid = 0 }" "host n2 { id = 1  address = \"127.0.0.1:7411\" }" >/run/conf'
 	start n2 paxshmd --config /run/conf --socket $site --state /run/state --bootstrap
 	until_true 'the site runs' on n2 paxctl --space lab value owner site
 	task n2 beside paxctl value owner pool 2>/dev/null

@@ -9,7 +9,7 @@ config=/etc/paxshm/paxshmd.conf
 # start_site OBSERVER...: starts the voters apple, banana and cherry and the observers, with ids from 1, and waits until
 # all serve. $settings has more lines for the configuration.
 start_site() {
-	printf '%s\n' 'cluster = "site"' "${settings:-}" >"$work/conf"
+	printf '%s\n' 'cluster = "site"' 'default_space = shared' "${settings:-}" >"$work/conf"
 	paxshmd --create-key "$work/key" >/dev/null || exit 1
 	n=0
 	for name in apple banana cherry "$@"; do

@@ -61,6 +61,7 @@ upgrade() {
 	use "$BUILD"
 	sed -i 's/locks = 100/locks = 200/' conf
 	has_eras || echo 'insecure = yes' >>conf
+	grep -q default_space conf || echo 'default_space = shared' >>conf
 	start_voters
 }
 

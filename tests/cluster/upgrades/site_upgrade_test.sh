@@ -54,7 +54,8 @@ is_told() { # is_told PID HOST
 
 # old_site LEASE_MS: starts the previous release, and sets the counter "next" to 41.
 old_site() {
-	printf '%s\n' 'cluster = physics' "host_lease_ms = $1" 'leader_lease_ms = 500' 'spaces = 4' >"$work/etc/paxshm/paxshmd.conf"
+	printf '%s\n' 'cluster = physics' "host_lease_ms = $1" 'leader_lease_ms = 500' 'spaces = 4' 'default_space = shared' \
+		>"$work/etc/paxshm/paxshmd.conf"
 	for n in 1 2 3 4; do
 		[ $n = 4 ] && role=observer || role=voter
 		echo "host h$n { id = $n  address = 127.0.0.1:740$n  role = $role }" >>"$work/etc/paxshm/paxshmd.conf"
@@ -92,6 +93,12 @@ test_all_hosts_together() {
 	until_true 'the keeper refuses the new agent' logged 3 event=agent.foreign
 	status 'a new paxctl with the old agent' 69 on 3 site lock other -- true
 	grep -q 'same release' err || fail "paxctl does not name the cause: $(cat err)"
+
+	# The administrator has skipped the upgrade step, and makes up for it.
+	sed -i /default_space/d "$work/etc/paxshm/paxshmd.conf"
+	in_machine systemctl restart h1 h2 h3 h4 2>/dev/null && fail 'it starts without default_space'
+	until_true 'the log says what to add' logged 3 'add default_space = shared'
+	echo 'default_space = shared' >>"$work/etc/paxshm/paxshmd.conf"
 
 	restart h1 h2 h3 h4
 	all_settle

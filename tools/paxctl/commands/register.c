@@ -9,19 +9,18 @@
 
 #include "lib/base/compat.h"
 #include "lib/base/print.h"
+#include "lib/process/children.h"
 #include "tools/common/usage.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
 #include "tools/paxctl/supervise/watcher.h"
 
-#define OPTION_PID 256
-#define OPTION_KILL 257
+#define OPTION_KILL 256
 
 struct register_options {
 	struct common common; /* first: parse_key() is given this structure */
 	const char *address;
-	pid_t pid;
 	bool kill;
 	uint64_t deadline_ns;
 };
@@ -31,7 +30,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct register_options *options = state->input;
 
 	switch (key) {
-	case OPTION_PID: options->pid = parse_pid(state, arg); return 0;
 	case OPTION_KILL: options->kill = true; return 0;
 	case 'w': options->deadline_ns = parse_deadline(state, arg); return 0;
 	case ARGP_KEY_ARG:
@@ -57,7 +55,7 @@ static void hint_at_pid(const struct register_options *options)
 		print_error(
 			"paxctl: register: process %d gets the name \"%s\"; to give process %s a name: paxctl register "
 			"--pid %s NAME\n",
-			(int)options->pid, name, name, name);
+			(int)options->common.pid, name, name, name);
 }
 
 /* `token` is 0 if the program did not get the name. */
@@ -67,7 +65,7 @@ static int print_json(const struct register_options *options, uint64_t token)
 
 	json_add_key(answer, options->common.key, strlen(options->common.key));
 	json_object_set_new(answer, "registered", json_boolean(token));
-	json_object_set_new(answer, "pid", json_integer(options->pid));
+	json_object_set_new(answer, "pid", json_integer(options->common.pid));
 	json_object_set_new(answer, "token", token ? json_u64(token) : json_null());
 	json_object_set_new(answer, "address",
 			    options->address ? json_text(options->address, strlen(options->address)) : json_null());
@@ -77,7 +75,7 @@ static int print_json(const struct register_options *options, uint64_t token)
 int command_register(int argc, char **argv, struct common *common)
 {
 	static const struct argp_option argp_options[] = {
-		{ "pid", OPTION_PID, "PID", 0,
+		{ "pid", OPTION_KEY_PID, "PID", 0,
 		  "the process to register (default: the caller of paxctl, for instance a shell script)", 0 },
 		{ "kill", OPTION_KILL, NULL, 0,
 		  "if this host is cut off, terminate the program before another one can get the name", 0 },
@@ -100,9 +98,9 @@ int command_register(int argc, char **argv, struct common *common)
 
 	compat_close_from(STDERR_FILENO + 1); /* the watcher must keep none of the caller's descriptors open */
 	command_parse(&argp, argc, argv, &options);
-	if (!options.pid) {
-		options.pid = getppid();
-		if (!options.pid) {
+	if (!options.common.pid) {
+		options.common.pid = getppid();
+		if (!options.common.pid) {
 			print_error("paxctl: register: its parent is outside this PID namespace: give --pid PID, or "
 				    "use paxctl run\n");
 			return EXIT_USAGE;
@@ -113,7 +111,8 @@ int command_register(int argc, char **argv, struct common *common)
 	struct watcher_plan plan = { .command = "register",
 				     .common = &options.common,
 				     .address = options.address,
-				     .pid = options.pid,
+				     .pid = options.common.pid,
+				     .caller = proc_pid_of(getppid()),
 				     .kill = options.kill,
 				     .deadline_ns = options.deadline_ns };
 	int status = watcher_start(&plan, &token);

@@ -3,8 +3,11 @@
 #include <errno.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "lib/base/print.h"
+#include "lib/process/children.h"
+#include "lib/process/process_stat.h"
 #include "tools/paxctl/common/escape.h"
 #include "tools/paxctl/common/paxctl.h"
 #include "tools/paxctl/common/print_name.h"
@@ -37,9 +40,27 @@ static int await_free(paxshm_session *s, const char *key, uint64_t token)
 	return rc == -ESRCH ? 0 : rc;
 }
 
-/* Returns an exit status. */
-static int unregister(paxshm_session *s, const char *key, const char *text)
+/* Connects to the watcher if the program is that of --pid or, without that option, if an ancestor is the program or has
+ * registered it. Otherwise a script that no longer has the name would take it from its successor. */
+static int dismiss_watcher(const struct common *common, uint64_t history, const struct paxshm_who *program)
 {
+	struct watcher_address of_name = watcher_address_of_name(history, common->key, program);
+	struct process_stat st;
+	int rc = -ECONNREFUSED;
+
+	if (common->pid)
+		return (uint32_t)common->pid == program->pid ? watcher_connect(of_name) : rc;
+	for (pid_t pid = proc_pid_of(getppid()); rc == -ECONNREFUSED && process_stat(pid, &st); pid = st.parent)
+		rc = watcher_connect((uint32_t)pid == program->pid && st.start == program->start_time
+					     ? of_name
+					     : watcher_address_of_caller(history, common->key, program, pid));
+	return rc;
+}
+
+/* Returns an exit status. */
+static int unregister(paxshm_session *s, const struct common *common, const char *text)
+{
+	const char *key = common->key;
 	struct paxshm_status st = PAXSHM_INIT(st);
 	struct paxshm_name_info name = PAXSHM_INIT(name);
 	int rc = look(s, key, &name);
@@ -56,12 +77,13 @@ static int unregister(paxshm_session *s, const char *key, const char *text)
 	}
 	if (st.uid != 0 && st.uid != name.uid) /* the watcher would refuse */
 		return fail_for_name(text, -EPERM);
-	rc = watcher_connect(watcher_address_of_name(st.history, key, &name.who));
+	rc = dismiss_watcher(common, st.history, &name.who);
 	if (rc == -ECONNREFUSED) {
-		print_error("paxctl: %s: not registered by paxctl register, or its watcher was killed or is in another "
-			    "network "
-			    "namespace; the name is free when the program ends: paxctl stop\n",
-			    text);
+		print_error(
+			"paxctl: %s: process %u keeps the name. If another script has registered it, give --pid %u. "
+			"If paxctl register has not, or its watcher was killed or is in another network namespace, "
+			"use paxctl stop\n",
+			text, name.who.pid, name.who.pid);
 		return EXIT_CONFLICT;
 	}
 	if (rc >= 0)
@@ -77,10 +99,16 @@ static int unregister(paxshm_session *s, const char *key, const char *text)
 
 int command_unregister(int argc, char **argv, struct common *common)
 {
+	static const struct argp_option argp_options[] = {
+		{ "pid", OPTION_KEY_PID, "PID", 0, "free the name if process PID has it, whoever has registered it",
+		  0 },
+		{ 0 },
+	};
 	static const struct argp argp = {
+		.options = argp_options,
 		.parser = parse_key,
 		.args_doc = "NAME",
-		.doc = "Undoes paxctl register for NAME on this host. The program continues. Exits 1 if there is no "
+		.doc = "Undoes this script's paxctl register for NAME. The program continues. Exits 1 if there is no "
 		       "such program.",
 		.children = common_json_children,
 	};
@@ -88,7 +116,7 @@ int command_unregister(int argc, char **argv, struct common *common)
 
 	command_parse(&argp, argc, argv, common);
 	paxshm_session *s = open_session(common, PAXSHM_LOOK);
-	int status = unregister(s, common->key, escape_key(common->key, strlen(common->key), text));
+	int status = unregister(s, common, escape_key(common->key, strlen(common->key), text));
 	paxshm_close(s);
 	if (common->json && status <= EXIT_CONFLICT)
 		status = name_answer(common->key, "unregistered", status == 0) ? EXIT_OS : status;

@@ -20,6 +20,7 @@ struct watcher_plan {
 	struct lock_options *lock;   /* NULL: the key is a name */
 	const char *address;         /* of a name; NULL: none */
 	pid_t pid;
+	pid_t caller;         /* of paxctl register, as /proc shows it */
 	int pidfd;            /* set by watcher_start() */
 	bool kill;            /* the program does not outlive its name or lock */
 	uint64_t deadline_ns; /* until then the watcher waits for a name that is taken; 0: it does not wait */

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/process/process_stat.h"
 
 /* A user namespace shows this uid for every user that it does not map, which may include the watcher's own. */
 #define OVERFLOW_UID 65534u
@@ -26,6 +27,15 @@ static struct watcher_address address_of(const char *kind, uint64_t hash, uint32
 struct watcher_address watcher_address_of_name(uint64_t history, const char *key, const struct paxshm_who *program)
 {
 	return address_of("name", hash_bytes(history, key, strlen(key)), program->pid, program->token);
+}
+
+struct watcher_address watcher_address_of_caller(uint64_t history, const char *key, const struct paxshm_who *program,
+						 pid_t caller)
+{
+	struct process_stat st;
+
+	(void)process_stat(caller, &st); /* the start time tells equal pids of two containers apart */
+	return address_of("caller", hash_bytes(history + st.start, key, strlen(key)), (uint32_t)caller, program->token);
 }
 
 /* The same key may be held in several clusters or spaces, and containers that share a network have pids of their

@@ -17,6 +17,10 @@ struct watcher_address {
 };
 
 struct watcher_address watcher_address_of_name(uint64_t history, const char *key, const struct paxshm_who *program);
+/* A second address of the same watcher, which `paxctl unregister` finds only if one of its ancestors is the `caller` of
+ * paxctl register. */
+struct watcher_address watcher_address_of_caller(uint64_t history, const char *key, const struct paxshm_who *program,
+						 pid_t caller);
 /* This address needs no agent, so a watcher can still say that its lock was lost with the agent. */
 struct watcher_address watcher_address_of_lock(const struct common *common, pid_t pid);
 

@@ -472,6 +472,16 @@ static int check_self(void)
 	return 0;
 }
 
+/* Neither value is a safe default: "shared" shows each user's data to the others, and "user" would silently end the
+ * exclusion between users. */
+static void check_default_space(void)
+{
+	if (!line_of_word("default_space"))
+		config_wrong(0,
+			     "choose whether users share their locks, names and values: add default_space = shared, or "
+			     "default_space = user. A cluster that has run without this setting needs shared");
+}
+
 /* ---- reading a file ---- */
 
 static cfg_t *new_parser(void)
@@ -560,8 +570,8 @@ int config_read(struct config *ret, const char *path, const char *host, char *wh
 	else if (!ret->cluster[0])
 		config_wrong(0, "the cluster has no name; add cluster = \"NAME\"");
 	else if (!read_key() && !config_check_spaces(ret, line_of_number("spaces")) && !check_hosts() &&
-		 !check_timings() && !check_size() && !find_self(host))
-		check_self();
+		 !check_timings() && !check_size() && !find_self(host) && !check_self())
+		check_default_space();
 	if (cfg)
 		cfg_free(cfg);
 	free(text);

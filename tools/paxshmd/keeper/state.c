@@ -238,7 +238,8 @@ static void log_bootstrap(const struct keeper *k)
 
 static int listen_for_programs(struct keeper *k, char *why)
 {
-	int fd = k->options.space ? k->options.space->channel : sockets_listen_programs(k->config->socket, why);
+	int fd = k->options.space ? k->options.space->channel
+				  : sockets_listen_programs(k->config->socket, k->path.is_private, why);
 
 	if (fd >= 0 && !k->options.space)
 		socket_path_listens(&k->path, k->lock_fd);

@@ -53,37 +53,45 @@ static void expect_refused(const char *text, unsigned line, const char *cause)
 }
 
 #define CLUSTER "cluster = \"test\"\n"
-#define KEEP "keep_ms = 7\n"
+#define KEEP "default_space = shared keep_ms = 7\n"
 #define ALPHA "host \"alpha\" { id = 1 address = \"127.0.0.1:7001\" }\n"
 
 Test(config_text, files_as_editors_save_them_are_read)
 {
 	expect_plain(CLUSTER KEEP ALPHA);
 	expect_plain("\xef\xbb\xbf" CLUSTER KEEP ALPHA);
-	expect_plain("cluster = \"test\"\r\nkeep_ms = 7 # short\r\nhost \"alpha\" {\r\n\tid\t=\t1\r\n\taddress = "
+	expect_plain("cluster = \"test\"\r\ndefault_space = shared keep_ms = 7 # short\r\nhost \"alpha\" "
+		     "{\r\n\tid\t=\t1\r\n\taddress = "
 		     "\"127.0.0.1:7001\"\r\n}\r\n");
-	expect_plain("cluster = \"test\" # one\rkeep_ms = 7\rhost \"alpha\" { id = 1 address = \"127.0.0.1:7001\" }\r");
+	expect_plain("cluster = \"test\" # one\rdefault_space = shared keep_ms = 7\rhost \"alpha\" { id = 1 address = "
+		     "\"127.0.0.1:7001\" }\r");
 	expect_plain(CLUSTER KEEP "\xef\xbb\xbf" ALPHA); /* a byte order mark in the middle, from concatenated files */
 	expect_plain(CLUSTER KEEP "host \"alpha\" { id = 1 address = \"127.0.0.1:7001\" }");
 }
 
 Test(config_text, files_as_people_type_and_paste_them_are_read)
 {
-	expect_plain("cluster = “test”\nkeep_ms = 7\nhost “alpha” { id = 1 address = „127.0.0.1:7001“ }\n");
-	expect_plain("cluster = «test»\nkeep_ms = 7\nhost ‘alpha’ { id = 1 address = '127.0.0.1:7001' }\n");
-	expect_plain("cluster = “test\"\nkeep_ms = 7\n" ALPHA);
-	expect_plain("cluster\u00a0=\u00a0test\nkeep_ms\u00a0= 7\u00a0\n\u00a0\u00a0host\u00a0alpha\u00a0{ id = "
+	expect_plain("cluster = “test”\ndefault_space = shared keep_ms = 7\nhost “alpha” { id = 1 address = "
+		     "„127.0.0.1:7001“ }\n");
+	expect_plain("cluster = «test»\ndefault_space = shared keep_ms = 7\nhost ‘alpha’ { id = 1 address = "
+		     "'127.0.0.1:7001' }\n");
+	expect_plain("cluster = “test\"\ndefault_space = shared keep_ms = 7\n" ALPHA);
+	expect_plain("cluster\u00a0=\u00a0test\ndefault_space = shared keep_ms\u00a0= "
+		     "7\u00a0\n\u00a0\u00a0host\u00a0alpha\u00a0{ id = "
 		     "1\u202faddress = 127.0.0.1:7001\u200b}\n");
-	expect_plain("Cluster = test\nKEEP_MS = 7\nHost alpha { ID = 1 Address = 127.0.0.1:7001 Role = Voter }\nLoop = "
+	expect_plain("Cluster = test\ndefault_space = shared KEEP_MS = 7\nHost alpha { ID = 1 Address = 127.0.0.1:7001 "
+		     "Role = Voter }\nLoop = "
 		     "EPOLL\nInsecure = No\n");
-	expect_plain("cluster = test /* of\nthree\nlines */ keep_ms = 7 //no comment\nhost alpha { id = 1 address = "
+	expect_plain("cluster = test /* of\nthree\nlines */ default_space = shared keep_ms = 7 //no comment\nhost "
+		     "alpha { id = 1 address = "
 		     "127.0.0.1:7001 }# the end");
 }
 
 Test(config_text, values_and_names_stay_as_they_are_written)
 {
-	const char *text = "cluster = \"Te{st # \\\"1\\\"\"\nstate = /Var/Lib//x\nhost Alpha { id = 1 address = "
-			   "127.0.0.1:7001 }\n";
+	const char *text =
+		"cluster = \"Te{st # \\\"1\\\"\"\nstate = /Var/Lib//x\n" KEEP "host Alpha { id = 1 address = "
+		"127.0.0.1:7001 }\n";
 
 	cr_assert_eq(read_bytes(text, strlen(text)), 0, "%s", why);
 	cr_expect_str_eq(config.cluster, "Te{st # \"1\"");

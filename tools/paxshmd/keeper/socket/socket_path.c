@@ -189,7 +189,7 @@ static int listen_at(struct socket_path *p, const struct owned_path *o, int *ret
 	int fd = lock_file_check_socket(o->socket, why);
 
 	if (!fd)
-		fd = sockets_listen_programs(o->socket, why);
+		fd = sockets_listen_programs(o->socket, p->is_private, why);
 	if (fd < 0)
 		return fd;
 	lstat(o->socket, &p->socket);

@@ -30,6 +30,7 @@ struct socket_path {
 		int logged_error;
 	} own, spare;
 	bool is_usual;         /* this is a `paxshmd --single` that uses a default path */
+	bool is_private;       /* only this user may connect */
 	struct stat socket;    /* the file of the listening socket; zeroed: none */
 	struct stat directory; /* the directory of `own`, as it was when nothing was missing */
 	int directory_fd;      /* holds the flock on a recreated directory; -1: none */

@@ -12,7 +12,7 @@
 #include "tools/paxshmd/common/files.h"
 #include "tools/paxshmd/config/default_paths.h"
 
-int sockets_listen_programs(const char *socket_path, char *why)
+int sockets_listen_programs(const char *socket_path, bool is_private, char *why)
 {
 	struct sockaddr_un address = { .sun_family = AF_UNIX };
 	struct stat st;
@@ -35,7 +35,7 @@ int sockets_listen_programs(const char *socket_path, char *why)
 	fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (fd < 0)
 		return because(why, -errno, "cannot create a UNIX socket: %s", strerror(errno));
-	mask = umask(0111); /* any user may connect */
+	mask = umask(is_private ? 0177 : 0111);
 	rc = bind(fd, (struct sockaddr *)&address, sizeof(address)) || listen(fd, SOMAXCONN) ? -errno : 0;
 	umask(mask);
 	if (rc) {

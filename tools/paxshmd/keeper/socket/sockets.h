@@ -10,8 +10,8 @@
 #include "tools/paxshmd/config/config.h"
 
 /* Listens for programs on the UNIX socket. It replaces a stale socket or a spare path's link (socket_path.h), but no
- * other kind of file. The caller holds the lock file. */
-int sockets_listen_programs(const char *socket_path, char *why);
+ * other kind of file. The caller holds the lock file. Unless the socket is private, any user may connect. */
+int sockets_listen_programs(const char *socket_path, bool is_private, char *why);
 
 /* For other hosts: TCP at the first address of this host that is up. If none is, the socket does not listen, and the
  * agent waits for an address (io/peers/listeners.h). */

@@ -40,13 +40,13 @@ static int connect_to(const char *socket_path)
 Test(sockets, a_stale_socket_is_replaced)
 {
 	struct stat st;
-	int fd = sockets_listen_programs(in_dir("s"), why);
+	int fd = sockets_listen_programs(in_dir("s"), false, why);
 
 	cr_assert_geq(fd, 0, "%s", why);
 	cr_assert_eq(connect_to(path), 0);
 	close(fd);
 	cr_assert_eq(connect_to(path), -ECONNREFUSED, "it is stale now");
-	cr_assert_geq(sockets_listen_programs(path, why), 0, "%s", why);
+	cr_assert_geq(sockets_listen_programs(path, false, why), 0, "%s", why);
 	cr_assert_eq(connect_to(path), 0);
 	cr_assert_eq(stat(path, &st), 0);
 	cr_assert_eq(st.st_mode & 0777, 0666);
@@ -57,11 +57,11 @@ Test(sockets, nothing_but_a_socket_is_removed)
 	int fd = open(in_dir("s"), O_CREAT | O_WRONLY, 0600);
 
 	close(fd);
-	cr_assert_eq(sockets_listen_programs(path, why), -EEXIST);
+	cr_assert_eq(sockets_listen_programs(path, false, why), -EEXIST);
 	cr_assert(strstr(why, "exists and is not a socket; remove it, or give another --socket"), "%s", why);
 	cr_assert_eq(access(path, F_OK), 0);
 	cr_assert_eq(symlink("/etc/passwd", in_dir("l")), 0);
-	cr_assert_eq(sockets_listen_programs(path, why), -EEXIST);
+	cr_assert_eq(sockets_listen_programs(path, false, why), -EEXIST);
 }
 
 Test(sockets, a_path_too_long_is_refused)
@@ -71,7 +71,7 @@ Test(sockets, a_path_too_long_is_refused)
 	memset(longer, 'x', sizeof(longer) - 1);
 	longer[0] = '/';
 	longer[sizeof(longer) - 1] = 0;
-	cr_assert_eq(sockets_listen_programs(longer, why), -ENAMETOOLONG);
+	cr_assert_eq(sockets_listen_programs(longer, false, why), -ENAMETOOLONG);
 	cr_assert(strstr(why, "can have 107 bytes at most"));
 }
 

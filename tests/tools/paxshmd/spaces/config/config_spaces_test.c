@@ -46,7 +46,9 @@ static FILE *begin_file(void)
 	FILE *file = fopen(path, "w");
 
 	cr_assert(file);
-	fprintf(file, "cluster = site key = \"%s\" spaces = 9 host \"a\" { id = 1 address = \"127.0.0.1:7001\" }\n",
+	fprintf(file,
+		"cluster = site default_space = shared key = \"%s\" spaces = 9 host \"a\" { id = 1 address = "
+		"\"127.0.0.1:7001\" }\n",
 		key);
 	return file;
 }
