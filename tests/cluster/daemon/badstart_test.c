@@ -188,8 +188,7 @@ Test(badstart, memory_that_is_not_to_be_had)
 	begin(&(struct rig_plan){ .voters = 1, .observers = 1 }, 1);
 	cr_assert_eq(rig_stop_host(2), 0); /* frees host 2's TCP port for the configuration below */
 	snprintf(text, sizeof(text),
-		 "cluster = \"c\" default_space = shared\nlocks = %u\nhost \"h1\" { id = 1 address = \"127.0.0.1:%u\" "
-		 "}\n",
+		 "cluster = c default_space = shared\nlocks = %u\nhost h1 { id = 1 address = 127.0.0.1:%u }\n",
 		 TABLE_ROWS_MAX, rig->host[2].port);
 	write_file(rig_path("huge.conf"), text);
 	if (sys_memory_available() < tables_size(&most)) /* skip if the tables fit: they would fill the memory */

@@ -7,8 +7,8 @@ if [ -d /run/systemd/system ] && systemctl --quiet is-active paxshmd.service; th
 	keeper=$(systemctl show --property MainPID --value paxshmd.service)
 	if ! grep -sqi '^[^#]*default_space' /etc/paxshm/paxshmd.conf; then
 		echo 'paxshmd: the service was not restarted, and refuses new programs. This release starts only if' \
-			'/etc/paxshm/paxshmd.conf chooses default_space. Upgrade all hosts, add "default_space = shared" on each,' \
-			'then run on all of them together: systemctl restart paxshmd' >&2
+			'/etc/paxshm/paxshmd.conf chooses default_space. Upgrade all hosts, add' \
+			'"default_space = shared" on each, then run on all of them together: systemctl restart paxshmd' >&2
 	elif grep -sqzx PAXSHMD_PROTOCOL=@PROTOCOL@ "/proc/$keeper/environ"; then
 		"$invoke" try-restart paxshmd.service || :
 	else

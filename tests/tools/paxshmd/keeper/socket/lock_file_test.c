@@ -46,8 +46,7 @@ static int lock_again(void)
 	char expect[200];
 	int rc = lock_file_acquire(in_dir("s"), &last_nonce, why);
 
-	snprintf(expect, sizeof(expect), "another paxshmd (pid %d) serves %s: stop it first, or give --socket",
-		 (int)getppid(), path);
+	snprintf(expect, sizeof(expect), "another paxshmd (pid %d) serves %s: stop it first, or give --socket", (int)getppid(), path);
 	return rc == -EADDRINUSE && !strcmp(why, expect) ? 7 : 1;
 }
 
@@ -109,8 +108,7 @@ Test(lock_file, a_lock_file_that_is_none_is_refused)
 /* A user or a cleaner of /tmp may remove the lock file while the agent runs. */
 Test(lock_file, who_serves_without_a_lock_file_is_found_all_the_same)
 {
-	int lock = lock_file_acquire(in_dir("s"), &last_nonce, why),
-	    listening = sockets_listen_programs(in_dir("s"), false, why);
+	int lock = lock_file_acquire(in_dir("s"), &last_nonce, why), listening = sockets_listen_programs(in_dir("s"), false, why);
 	char expect[200];
 
 	cr_assert_geq(lock, 0);
@@ -118,13 +116,11 @@ Test(lock_file, who_serves_without_a_lock_file_is_found_all_the_same)
 	for (int turn = 0; turn < 2; turn++) {
 		cr_assert_eq(unlink(in_dir("s.lock")), 0);
 		cr_assert_eq(lock_file_acquire(in_dir("s"), &last_nonce, why), -EADDRINUSE);
-		snprintf(expect, sizeof(expect), "another paxshmd (pid %d) serves %s, and its lock file was removed",
-			 (int)getpid(), path);
+		snprintf(expect, sizeof(expect), "another paxshmd (pid %d) serves %s, and its lock file was removed", (int)getpid(), path);
 		cr_assert(strstr(why, expect), "%s", why);
 	}
 	close(listening);
-	cr_assert_geq(lock_file_acquire(in_dir("s"), &last_nonce, why), 0,
-		      "a socket that nobody serves is no obstacle: %s", why);
+	cr_assert_geq(lock_file_acquire(in_dir("s"), &last_nonce, why), 0, "a socket that nobody serves is no obstacle: %s", why);
 }
 
 Test(lock_file, the_lock_file_goes_when_the_next_keeper_needs_nothing_of_it)
@@ -239,10 +235,7 @@ Test(lock_file, a_life_does_not_wait_for_whoever_is_not_on_its_roll)
 	liveness = lock_file_begin_state(lock, true, why);
 	cr_assert_geq(liveness, 0, "%s", why);
 	process_list_begin(liveness);
-	cr_assert_eq(process_list_note(
-			     &(struct ipc_message){ .kind = IPC_SESSION_BEGINS, .slot = 1, .pid = (uint32_t)getpid() },
-			     NULL, 0),
-		     0);
+	cr_assert_eq(process_list_note(&(struct ipc_message){ .kind = IPC_SESSION_BEGINS, .slot = 1, .pid = (uint32_t)getpid() }, NULL, 0), 0);
 	close(liveness);
 	cr_assert_eq(lock_file_previous_ended(lock), -EAGAIN, "with a session, this process may own something");
 	cr_assert_eq(lock_file_previous_processes(lock, pids, sizeof(pids)), 1);
