@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <exception>
 #include <initializer_list>
 #include <mutex>
 #include <shared_mutex>
@@ -122,12 +123,17 @@ public:
 	key_lock(const key_lock &) = delete;
 	key_lock &operator=(const key_lock &) = delete;
 
-	// See lock_was_lost().
+	// See lock_was_lost(). A scope that an exception ends has repaired nothing, so it keeps owner_died().
 	void unlock() noexcept
 	{
+		paxshm_session *s = session_.current();
+		paxshm_lock_handle *l = nullptr;
+		const bool undoes =
+			owner_died() && std::uncaught_exceptions() && paxshm_handle(s, key_.c_str(), &l) == 0;
+
 		// Another thread may destroy the mutex as soon as the lock is free. That is safe, because the library
 		// reads the key before it releases the lock.
-		if (paxshm_unlock(session_.current(), key_.c_str()) < 0)
+		if ((undoes ? paxshm_lock_undo(l) : paxshm_unlock(s, key_.c_str())) < 0)
 			lock_lost = true;
 	}
 

@@ -34,7 +34,10 @@ before_case() {
 
 has_run() { [ "$(wc -l <runs)" -ge "$1" ]; }
 expect_runs() { [ "$(wc -l <runs)" = "$1" ] || fail "$(wc -l <runs) runs have worked, not $1: $(cat output)"; }
-expect_release() { [[ $(tail -n 1 runs) != *died ]] || fail 'the cancelled run has not released its lock'; }
+expect_release() {
+	[[ $(tail -n 1 runs) == *died ]] || fail 'the next run is not told of the cancel'
+	! grep event=host-down .paxshm/mine/log.voter || fail 'the cancelled run has not released its lock'
+}
 expect_lease() { await grep event=host-down .paxshm/mine/log.voter; } # the voter writes its log with a delay
 is_idle() { [ -z "$(squeue -h -t running,completing)" ]; }
 

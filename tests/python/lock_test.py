@@ -103,6 +103,25 @@ class Acquiring(TestCase):
         with lock:
             self.assertFalse(lock.owner_died)
 
+    def test_a_holder_that_raises_passes_owner_died_on(self):
+        self.holding_peer().kill()
+        lock = paxshm.Lock(self.key, PATIENCE)
+        for block in lambda: lock, lock.acquire, lambda: paxshm.MultiLock([self.key]):
+            with self.assertRaises(KeyError), block():
+                raise KeyError
+        with self.assertRaises(KeyError):
+            lock.acquire()
+            try:
+                raise KeyError
+            finally:
+                lock.release()
+        with lock:
+            self.assertTrue(lock.owner_died)
+        with self.assertRaises(KeyError), lock:
+            raise KeyError
+        with lock:
+            self.assertFalse(lock.owner_died)
+
     def test_shared_holders_admit_only_each_other(self):
         peer = self.peer()
         with paxshm.Lock(self.key, shared=True):

@@ -133,6 +133,18 @@ class Tasks(TestCase):
             with paxshm.Lock(self.key, PATIENCE) as lock:
                 self.assertTrue(lock.owner_died)
 
+    def test_a_block_that_raises_passes_owner_died_on(self):
+        async def main():
+            with self.assertRaises(KeyError):
+                async with paxshm.Lock(self.key):
+                    raise KeyError
+            for died in True, False:
+                async with paxshm.Lock(self.key) as lock:
+                    self.assertEqual(lock.owner_died, died)
+
+        self.holding_peer().kill()
+        self.run_task(main())
+
     def test_a_task_of_a_closed_loop_gives_its_grant_back(self):
         peer = self.holding_peer()
         self.loop.set_exception_handler(lambda loop, context: None)

@@ -18,6 +18,8 @@ if [ -z "${RELEASED_TREE:-}" ]; then
 	make_work
 	# The examples are those of the release's manual. Only the list of JSON fields is current, because it may grow.
 	git archive "$commit" tests docs | tar -x -C "$work" && cp docs/paxctl-json.7 "$work/docs" || exit 1
+	# Two commands would wait minutes for their background processes, so they get the upgrade step of CHANGELOG.md.
+	sed -i -E 's/(once daemon.done|lock next) -c/\1 -o -c/' "$work"/tests/cluster/tools/paxctl_*_test.sh
 	ln -s "$top/lib" "$top/tools" "$work" && mkdir "$work/bin" || exit 1
 	# A test that installs paxshm must install this version. Its settings must not make the shared build outdated.
 	printf '#!/bin/sh\nexec "%s" "$@" -C "%s" BUILD="%s" -o "%s/flags"\n' "$(command -v make)" "$top" "$BUILD" "$BUILD" \

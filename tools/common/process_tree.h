@@ -30,7 +30,7 @@ struct command_end {
 enum process_tree_fate {
 	PROCESS_TREE_ENDS,      /* the other processes are ended before the lock or name is free */
 	PROCESS_TREE_CONTINUES, /* they keep the name until the last one ends */
-	PROCESS_TREE_DETACHES,  /* they run on without the lock */
+	PROCESS_TREE_DETACHES,  /* they run on, and only the heirs of the command keep the lock */
 };
 
 /* Decides what happens to the descendants that are still running when the command has ended. */

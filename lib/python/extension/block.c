@@ -231,7 +231,12 @@ PyObject *task_block_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 /* Releases at once, because Ctrl-C could prevent the await that follows. */
 static PyObject *task_block_leave(PyObject *self, uint64_t mark)
 {
-	return PyObject_CallMethod(self, "_exit_task", "K", (unsigned long long)mark);
+	return PyObject_CallMethod(self, "_exit_task", "KO", (unsigned long long)mark, Py_False);
+}
+
+static PyObject *task_block_leave_raised(PyObject *self, uint64_t mark)
+{
+	return PyObject_CallMethod(self, "_exit_task", "KO", (unsigned long long)mark, Py_True);
 }
 
 static bool task_block_holds(PyObject *self, uint64_t mark)
@@ -243,7 +248,9 @@ static bool task_block_holds(PyObject *self, uint64_t mark)
 	return holds;
 }
 
-const struct block_kind task_block = { .leave = task_block_leave, .holds = task_block_holds, .is_async = true };
+const struct block_kind task_block = {
+	.leave = task_block_leave, .leave_raised = task_block_leave_raised, .holds = task_block_holds, .is_async = true
+};
 
 /* ---- the result of acquire() ---- */
 

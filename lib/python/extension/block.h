@@ -44,7 +44,7 @@ uint64_t block_new_mark(void);
 void block_abandon(const struct block_kind *kind, PyObject *self, uint64_t mark);
 
 /* __aenter__() and __aexit__() of a class that has the methods _enter_task(), _exit_task() and _task_holds(). Each of
- * these takes the block's mark. */
+ * these takes the block's mark, and _exit_task() also whether the block has raised. */
 PyObject *task_block_enter(PyObject *self, PyObject *arguments);
 extern const struct block_kind task_block;
 

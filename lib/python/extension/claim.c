@@ -111,7 +111,7 @@ static void release_all(struct claim *claim)
 
 	for (; claim->count; claim->count--) {
 		holder->depth--;
-		session_release_unconfirmed(holder->handle);
+		paxshm_lock_undo(holder->handle);
 		session_unref(holder->session);
 	}
 }
@@ -253,7 +253,7 @@ int claim_exists(const struct key *key)
 	return capsule && ((struct holder *)PyCapsule_GetPointer(capsule, NULL))->depth;
 }
 
-int claim_release(struct claim *claim)
+int claim_release(struct claim *claim, bool has_failed)
 {
 	struct session *session = claim->holder->session;
 	paxshm_lock_handle *handle = claim->holder->handle;
@@ -261,7 +261,9 @@ int claim_release(struct claim *claim)
 
 	claim->count--;
 	claim->holder->depth--;
-	if (unlikely(handle_check(handle) || !lock_release_at_once(handle))) {
+	if (unlikely(has_failed) && handle->died) {
+		WITHOUT_GIL(rc, paxshm_lock_undo(handle));
+	} else if (unlikely(handle_check(handle) || !lock_release_at_once(handle))) {
 		rc = session_release(handle);
 		if (rc)
 			session_drop_if_ended(session);

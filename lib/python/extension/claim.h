@@ -58,8 +58,9 @@ static inline void claim_acquired(struct claim *claim)
 	claim->holder->session->refs++;
 }
 
-/* Undoes one acquisition, and returns what paxshm_lock_release() returns. */
-int claim_release(struct claim *claim);
+/* Undoes one acquisition, and returns what paxshm_lock_release() returns. A holder that has failed keeps
+ * PAXSHM_OWNER_DIED for the next one. */
+int claim_release(struct claim *claim, bool has_failed);
 
 /* In a forked child: undoes an acquisition of the parent, without effect on the lock. Returns false if there is
  * none. */

@@ -271,14 +271,14 @@ static struct claim *held_claim(PyObject *self)
 	return claim && claim->count ? claim : NULL;
 }
 
-PyObject *lock_leave(PyObject *self)
+PyObject *lock_leave(PyObject *self, bool has_failed)
 {
 	struct lock *lock = (struct lock *)self;
 	struct claim *claim = held_claim(self);
 
 	if (!claim)
 		return claim_release_inherited(&lock->claims) ? convert_none() : raise_not_held();
-	int rc = claim_release(claim);
+	int rc = claim_release(claim, has_failed);
 
 	return rc ? lock_raise_lost(rc, &lock->key) : convert_none();
 }
@@ -292,7 +292,12 @@ size_t lock_count(PyObject *self)
 
 static PyObject *block_leave(PyObject *self, uint64_t Py_UNUSED(count))
 {
-	return lock_leave(self);
+	return lock_leave(self, false);
+}
+
+static PyObject *block_leave_raised(PyObject *self, uint64_t Py_UNUSED(count))
+{
+	return lock_leave(self, true);
 }
 
 static bool block_holds(PyObject *self, uint64_t count)
@@ -301,7 +306,23 @@ static bool block_holds(PyObject *self, uint64_t count)
 }
 
 /* A block's mark is the count of its claim after the acquire. */
-static const struct block_kind lock_block = { .leave = block_leave, .holds = block_holds };
+static const struct block_kind lock_block = { .leave = block_leave,
+					      .leave_raised = block_leave_raised,
+					      .holds = block_holds };
+
+/* A release in a `finally` or `except` clause ends a holder that has failed. */
+static bool is_handling_exception(void)
+{
+	PyObject *type, *value, *traceback;
+
+	PyErr_GetExcInfo(&type, &value, &traceback);
+	bool is_handling = type && type != Py_None;
+
+	Py_XDECREF(type);
+	Py_XDECREF(value);
+	Py_XDECREF(traceback);
+	return is_handling;
+}
 
 static PyObject *lock_release(PyObject *self, PyObject *arguments, PyObject *keywords)
 {
@@ -311,9 +332,9 @@ static PyObject *lock_release(PyObject *self, PyObject *arguments, PyObject *key
 	if (!PyArg_ParseTupleAndKeywords(arguments, keywords, "|p:release", names, &force))
 		return NULL;
 	if (!force)
-		return lock_leave(self);
+		return lock_leave(self, is_handling_exception());
 	for (struct claim *claim; (claim = held_claim(self));) {
-		int rc = claim_release(claim);
+		int rc = claim_release(claim, is_handling_exception());
 
 		failure = failure ? failure : rc;
 	}

@@ -37,7 +37,7 @@ extern PyObject *lock_type;
  * lock_leave() releases once, and returns None, or NULL with an exception. lock_count() returns the number of
  * unreleased acquires. No Python code runs after the grant, or before the release. */
 bool lock_hold(PyObject *self, double timeout);
-PyObject *lock_leave(PyObject *self);
+PyObject *lock_leave(PyObject *self, bool has_failed);
 size_t lock_count(PyObject *self);
 
 /* Gives the holder a handle. Returns a reference to its session, or NULL with an exception. */

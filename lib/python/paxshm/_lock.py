@@ -37,10 +37,10 @@ async def _enter_task(lock: Lock, mark: int) -> Lock:
     return lock
 
 
-def _exit_task(lock: Lock, mark: int) -> Awaitable[None]:
+def _exit_task(lock: Lock, mark: int, raised: bool) -> Awaitable[None]:
     from . import _tasks
 
-    return _tasks.release([lock], mark)
+    return _tasks.release([lock], mark, raised)
 
 
 def _task_holds(lock: Lock, mark: int) -> bool:

@@ -28,10 +28,10 @@ class MultiLock(MultiBlock):
         await _tasks.acquire_many(self.locks, self._timeout, mark)
         return self.locks
 
-    def _exit_task(self, mark: int) -> Awaitable[None]:
+    def _exit_task(self, mark: int, raised: bool) -> Awaitable[None]:
         from . import _tasks
 
-        return _tasks.release(self.locks, mark)
+        return _tasks.release(self.locks, mark, raised)
 
     def _task_holds(self, mark: int) -> bool:
         from . import _tasks

@@ -15,7 +15,7 @@ async def _enter_task(semaphore: Semaphore, mark: int) -> Permit:
     return await _tasks.acquire_permit(semaphore, mark)
 
 
-def _exit_task(semaphore: Semaphore, mark: int) -> Awaitable[None]:
+def _exit_task(semaphore: Semaphore, mark: int, raised: bool) -> Awaitable[None]:
     from . import _tasks
 
     return _tasks.release_permit(semaphore, mark)

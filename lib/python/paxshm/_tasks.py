@@ -130,12 +130,13 @@ def holds(locks: Sequence[Lock], mark: int) -> bool:
     return bool(_marked(locks, mark))
 
 
-def release(locks: Sequence[Lock], mark: int) -> Awaitable[None]:
-    """Release all, even if some were lost."""
+def release(locks: Sequence[Lock], mark: int, raised: bool) -> Awaitable[None]:
+    """Release all, even if some were lost. A block that has raised keeps owner_died for the next holder."""
     errors = []
     for hold in reversed(_marked(locks, mark) or [_unmarked(lock) for lock in locks]):
+        grant = _paxshm.task_grant(hold.handle) if raised else None
         try:
-            hold.end(_paxshm.task_release)
+            hold.end(_paxshm.task_undo if grant and grant[1] else _paxshm.task_release)
         except Error as error:
             errors.append(error)
     if errors:

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Tests that the news of a crash reaches the next command that runs, past each paxctl that gets the lock but runs
-# nothing under it. CASE=NAME runs one case.
+# nothing under it, or fails; and what counts as a crash. CASE=NAME runs one case.
 # shellcheck disable=SC2016,SC2317
 set -u
 
@@ -69,6 +69,26 @@ test_a_watcher_whose_process_has_ended_passes_it_on() {
 	until_true 'the watcher ends' has_ended "$watcher"
 	kill -s CONT $waiter
 	is_told watched
+}
+
+test_only_a_command_that_succeeds_clears_it() {
+	status 'a crash in a script' 139 paxctl lock failing -- sh -c 'exit 139'
+	status 'a refusal' 1 paxctl lock failing -- false
+	status 'a write of the value' 0 paxctl value failing 1
+	is_told failing
+	for code in 1 128 141 255; do
+		status 'a failure' $code paxctl lock failing -- sh -c "exit $code"
+		[ "$(news failing)" = died= ] || fail "status $code counts as a death"
+	done
+}
+
+test_a_failure_after_sigterm_is_a_death() {
+	for code in 0 1; do
+		paxctl lock cancelled -- sh -c "trap 'exit $code' TERM; touch began.$code; sleep 600 & wait" &
+		until_true 'the command runs' test -e began.$code
+		kill $! && wait $!
+		[ "$(news cancelled)" = "died=${code#0}" ] || fail "the wrong news after status $code"
+	done
 }
 
 after_case() { [ ! -e ran ] || fail 'a stopped paxctl has run its command'; }

@@ -59,6 +59,18 @@ test_a_guard_that_dies_after_its_command_counts_as_killed() {
 	! inside last-next paxctl lock -w 2 k -- true || fail 'the lock is free while a rank runs'
 }
 
+test_the_pool_knows_of_a_death_before_paxctl_exits() {
+	begin told 600
+	inside told-old hold told paxctl lock k
+	agent=$(agent_of told-old)
+	keeper=$(parent_of "$agent")
+	member=$(parent_of "$keeper")
+	let_go told 143
+	kill -s STOP "$agent" "$keeper" "$member"
+	inherits told-next k
+	kill -s CONT "$agent" "$keeper" "$member"
+}
+
 test_the_lock_stays_at_most_for_a_lease() {
 	begin lease 4
 	inside lease-old hold lease env -u JOB paxctl lock --grace 0 k

@@ -43,8 +43,10 @@ test_runs_the_command() {
 	(paxctl lock key -- sh -c 'kill -KILL $$') 2>/dev/null
 	[ $? = 137 ] || fail 'dies of the same signal: KILL'
 	own=$(sh -c 'ls /proc/self/fd | wc -l')
-	status 'CMD inherits no descriptor of ours' 0 paxctl lock key -- sh -c 'ls /proc/self/fd | wc -l'
-	says 'CMD inherits no descriptor of ours' "^ *$own\$"
+	status 'CMD inherits one descriptor' 0 paxctl lock key -- sh -c 'ls /proc/self/fd | wc -l'
+	says 'CMD inherits one descriptor' "^ *$((own + 1))\$"
+	status 'and none with -o' 0 paxctl lock -o key -- sh -c 'ls /proc/self/fd | wc -l'
+	says 'and none with -o' "^ *$own\$"
 
 	status 'a guard is no "paxctl" to pkill -f' 0 paxctl lock key -- sh -c 'tr "\\0" " " </proc/$PPID/cmdline'
 	says 'a guard is no "paxctl" to pkill -f' '^lock-guard *$'

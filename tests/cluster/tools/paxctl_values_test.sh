@@ -112,8 +112,8 @@ refuses 64 'would wait for' lock n -c true --then-shared 'paxctl count n'
 refuses 64 'would wait for' lock -j 2 n -- paxctl value n
 refuses 64 'would wait for' lock n -c "paxctl --socket $two value n"
 refuses 64 'would wait for' lock other --also n -- paxctl lock third -- paxctl value n
-# A background process outlives `paxctl lock` but keeps its variables. Its `paxctl count` must not count as nested.
-prints '' lock next -c '(until [ -e released ]; do sleep 0.05; done; paxctl count next >late 2>&1) >/dev/null 2>&1 &'
+# A background process outlives `paxctl lock -o` but keeps its variables. Its `paxctl count` must not count as nested.
+prints '' lock -o next -c '(until [ -e released ]; do sleep 0.05; done; paxctl count next >late 2>&1) >/dev/null 2>&1 &'
 touch released
 until_true 'a count after the lock' grep -qx 1003 late
 prints '' value best 7

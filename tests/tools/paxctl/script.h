@@ -13,6 +13,7 @@
 /* The command's output pipe. Output shows that the command ran, and end of file that all its processes have exited. */
 static int ran[2];
 static sigset_t usual_mask;
+static bool has_heirs; /* of the plan */
 
 /* Blocks all signals, as the guard does, and creates the output pipe. */
 static inline void script_setup(void)
@@ -30,7 +31,7 @@ static inline int script_start_in(struct child *c, const char *script, pid_t gro
 	char line[512], *argv[] = { "sh", "-c", line, NULL };
 
 	snprintf(line, sizeof(line), "exec >/dev/fd/%d; %s", ran[1], script);
-	return child_fork(c, &(struct child_plan){ "the key", argv, group, mask, 0, !group });
+	return child_fork(c, &(struct child_plan){ "the key", argv, group, mask, 0, !group, has_heirs });
 }
 
 static inline int script_start(struct child *c, const char *script)

@@ -213,10 +213,7 @@ int command_value(int argc, char **argv, struct common *common)
 	}
 	int status = rc < 0 ? report_failure(c, &outcome, rc) : 0;
 
-	/* An exclusive holder's release would clear PAXSHM_OWNER_DIED, and this command has checked no data. So the
-	 * lock ends with the process, and the next holder is told again. */
-	if (!(outcome.owner_died && writes(&options)))
-		paxshm_close(c->s);
+	paxshm_close(c->s); /* unlike a release, this keeps PAXSHM_OWNER_DIED: the command has checked no data */
 	if (common->json && (rc == 0 || rc == -ENODATA))
 		return print_json(common->key, &outcome) ? EXIT_OS : status;
 	if (rc == 0 && !writes(&options))

@@ -8,6 +8,8 @@
 #ifndef PAXSHM_TOOLS_PAXCTL_COMMON_SIGNALS_H
 #define PAXSHM_TOOLS_PAXCTL_COMMON_SIGNALS_H
 
+#include <stdbool.h>
+
 /* Called once, in main(). */
 void signals_ignore_warnings(void);
 /* Called once, in main(). As the first process of a PID namespace, paxctl gets no signal that has the default action
@@ -18,5 +20,8 @@ void signals_restore(void);
 /* Resets the signal state as if paxctl had inherited default actions and an empty mask. Background processes call
  * it. */
 void signals_forget_caller(void);
+
+/* Returns whether a blocked SIGTERM is pending. */
+bool signals_has_sigterm(void);
 
 #endif

@@ -4,8 +4,8 @@
  * the deadline again when it comes near, because leases are renewed.
  *
  * When the command has ended, process_tree_fate() decides about the processes that it left. If they must end, they get
- * SIGTERM, and SIGKILL after `stop_grace_ms` or at the deadline. If they may run on without the lock, they keep it for
- * `linger_ms` first.
+ * SIGTERM, and SIGKILL after `stop_grace_ms` or at the deadline. Otherwise the guard waits for the command's heirs
+ * (child.h), and for up to `linger_ms` for the other processes of its session.
  *
  * guard_end() is the only way to end the command, also for the guard itself; end_reason.h lists the reasons.
  *
@@ -49,9 +49,10 @@ struct guard {
 	bool had_launcher; /* another launcher was alive a moment ago, or since the command was asked to end */
 	uint64_t stop_grace_ms;
 	uint64_t launcher_ms;      /* the longest wait for a launcher */
-	uint64_t linger_ms;        /* guard_wait() counts it down, except while the job is stopped */
+	uint64_t linger_ms;        /* the time in which the job is stopped does not count */
 	bool has_lingered;         /* set by guard_wait(): it has waited for processes that the command left */
-	bool left_processes;       /* set by guard_wait(): some of those processes run on without the lock */
+	bool left_processes;       /* set by guard_wait(): some processes of its session run on without the lock */
+	bool returns_early;        /* the foreground process does not wait for the command's heirs */
 	bool always_pauses;        /* --pause: pause the tree whenever the deadline is near, without a time limit */
 	bool ends_with_foreground; /* when the foreground process is killed the program is killed too */
 	bool is_resident;          /* set by guard_wait(): resident_begin() was called */

@@ -8,6 +8,7 @@
 #include "lib/private.h"
 #include "lib/process/process_role.h"
 #include "tools/paxctl/common/capacity.h"
+#include "tools/paxctl/common/signals.h"
 #include "tools/paxctl/supervise/enclosing.h"
 #include "tools/common/process_tree.h"
 
@@ -29,13 +30,10 @@ static bool has_dead_predecessor(const struct locked_command *held)
 /* Without the foreground process nobody reads the status, and the lock ends with the guard. */
 void lock_run_exit(struct lock_run *r, int failure)
 {
-	if (r->foreground.fd < 0)
+	if (r->foreground.fd < 0 && !r->foreground.has_returned)
 		_exit(EXIT_LOST);
 	drop_children(r);
-	if (!r->held.has_run && has_dead_predecessor(&r->held)) /* closing the session would clear that flag */
-		(void)locked_command_release(&r->held);
-	if (!r->held.is_abandoned)
-		paxshm_close(r->held.s);
+	paxshm_close(r->held.s);
 	paxshm_close(r->queue);
 	exit_like(failure ? W_EXITCODE(failure, 0) : r->status);
 }
@@ -97,7 +95,11 @@ bool lock_run_tie(struct lock_run *r)
 {
 	struct locked_command *held = &r->held;
 	struct lock_options *options = held->options;
-	struct child_plan plan = { options->key, options->argv, r->foreground.group, &r->foreground.mask, 0, false };
+	struct child_plan plan = { .key = options->key,
+				   .argv = options->argv,
+				   .group = r->foreground.group,
+				   .mask = &r->foreground.mask,
+				   .has_heirs = !options->closes };
 
 	enclosing_export(held);
 	int rc = child_fork(&r->command, &plan);
@@ -142,6 +144,7 @@ bool lock_run_command(struct lock_run *r, struct child *child)
 	}
 	if (!locked_command_begin(held, &r->foreground)) /* lost before the command has run */
 		return false;
+	guard->returns_early = !held->options->is_once && (child == &r->shared || !held->options->then_shared[0]);
 	(void)!child_go(child, &word); /* fails if the child was killed: guard_wait() returns how */
 	r->status = guard_wait(guard, child, &r->foreground);
 	held->has_run |= !child_error(child);
@@ -152,17 +155,26 @@ bool lock_run_command(struct lock_run *r, struct child *child)
 		;
 	if (guard->has_lingered)
 		lock_run_heed_signals(r);
-	return r->status == 0 && !held->lost && !guard->end.reason;
+	held->has_succeeded = r->status == 0 && !held->lost && !guard->end.reason;
+	return held->has_succeeded;
 }
 
-/* Returns whether the command died of an unexpected signal. SIGPIPE does not count, because it only means that the
- * reader of the output has left. Nor does a signal that paxctl also received, which was the user's request. */
-static bool has_crashed(int status, struct foreground *f)
+/* Returns whether the program may have left its work half done. A shell exits with 128 plus the signal that has killed
+ * its command. SIGPIPE only means that the reader of the output has left. Once the foreground process has returned, a
+ * scheduler's SIGTERM shows only in the guard; if it is dead instead, nobody learns how the command ended. */
+static bool has_died(struct lock_run *r)
 {
-	if (!WIFSIGNALED(status) || WTERMSIG(status) == SIGPIPE)
-		return false;
-	foreground_flush(f); /* a signal to the process group may have reached the command first */
-	return !foreground_got(f, WTERMSIG(status));
+	struct foreground *f = &r->foreground;
+	int sig = WIFSIGNALED(r->status) ? WTERMSIG(r->status) : WEXITSTATUS(r->status) - 128;
+
+	if (r->status) /* a signal to the process group may have reached the command first */
+		foreground_flush(f);
+	if (f->has_returned ? signals_has_sigterm() : f->fd < 0)
+		return true;
+	bool was_asked = foreground_cut_short(f) || foreground_got(f, SIGALRM);
+
+	return r->held.has_run &&
+	       (r->held.guard.end.reason || (sig > 0 && sig < NSIG && sig != SIGPIPE) || (r->status && was_asked));
 }
 
 /* Returns whether the foreground process and the command were both killed. The guard then counts as killed too, because
@@ -172,23 +184,21 @@ static bool is_being_killed(const struct lock_run *r)
 	return r->foreground.fd < 0 && WIFSIGNALED(r->status) && WTERMSIG(r->status) == SIGKILL;
 }
 
-/* The lock is abandoned if the command has crashed, or if the foreground process is dead and nobody learns how the
- * command ended. The lock then ends with this process, and the next holder gets PAXSHM_OWNER_DIED. A suspended lock is
- * left to end with the session, because its release could wait for the lease a second time. */
+/* After a death the lock ends with the session, and the next holder gets PAXSHM_OWNER_DIED. Closing the session waits
+ * for the pool, which matters because a scheduler kills the agent as soon as paxctl has exited. A suspended lock ends
+ * with the session too, because its release could wait for the lease a second time. */
 int lock_run_release(struct lock_run *r)
 {
 	struct locked_command *held = &r->held;
-	struct foreground *f = &r->foreground;
+	bool is_dead = has_died(r);
 
-	held->is_abandoned = has_crashed(r->status, f) || f->fd < 0;
-	if (held->is_abandoned) {
+	if (is_dead) {
 		locked_command_write_back(held);
-		if (!is_being_killed(r))
-			paxshm_declare(held->s, 0, SESSION_HAS_COMMAND);
+		paxshm_declare(held->s, SESSION_HAS_DIED, is_being_killed(r) ? 0 : SESSION_HAS_COMMAND);
 	}
 	int rc = locked_command_check(held);
 
-	return held->is_abandoned || rc == PAXSHM_NO_QUORUM ? rc : locked_command_release(held);
+	return is_dead || rc == PAXSHM_NO_QUORUM ? rc : locked_command_release(held);
 }
 
 void lock_run_end(struct lock_run *r)

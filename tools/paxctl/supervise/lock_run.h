@@ -27,7 +27,7 @@ void lock_run_acquire(struct lock_run *r);
 bool lock_run_tie(struct lock_run *r);
 /* Runs `command` or `shared`. Returns whether it has exited with 0, undisturbed and under the lock. */
 bool lock_run_command(struct lock_run *r, struct child *child);
-/* Releases or abandons the lock. Returns as locked_command_check(). */
+/* Releases the lock, or lets it end with the session. Returns as locked_command_check(). */
 int lock_run_release(struct lock_run *r);
 /* Releases the lock, and ends as the command did, or with EXIT_LOST. */
 _Noreturn void lock_run_end(struct lock_run *r);

@@ -56,13 +56,14 @@ static void free_slot(struct agent *a, uint32_t slot)
 static unsigned clean_up(struct agent *a, uint32_t slot, unsigned room)
 {
 	struct session_record *s = &a->state.sessions[slot];
+	bool died = s->closing_call == CALL_NONE || session_role_flags(a->sessions.roles, slot) & SESSION_HAS_DIED;
 
 	for (; s->requests && room; room--)
-		drop_request(a, s->requests, s->closing_call == CALL_NONE);
+		drop_request(a, s->requests, died);
 	if (s->requests || !room)
 		return 0;
 	if (s->sweep_at != SWEEP_DONE) {
-		if (!cleanup_session(a, slot, s->closing_call == CALL_NONE))
+		if (!cleanup_session(a, slot, died))
 			return 0;
 		a->session_ends.wake_chosen = true;
 		idle_drain(a);
