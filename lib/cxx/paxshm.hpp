@@ -422,6 +422,9 @@ inline std::string file_key(const std::string &path)
 	return key;
 }
 
+// What call_once() does with the output of an unfinished attempt: paxshm_once(3).
+enum class once_mode : std::uint32_t { clean = PAXSHM_ONCE_CLEAN, resume = PAXSHM_ONCE_RESUME };
+
 namespace detail
 {
 
@@ -442,9 +445,11 @@ public:
 	}
 
 	// Returns 1 if the work is needed, 0 if it is done, and a negative errno if another caller is still at work.
-	int begin(seconds timeout)
+	int begin(once_mode mode, seconds timeout)
 	{
-		const paxshm_acquire how = session_.options(PAXSHM_EX, timeout);
+		paxshm_acquire how = session_.options(PAXSHM_EX, timeout);
+
+		how.flags |= static_cast<std::uint32_t>(mode);
 		const int rc = session_.run(how, [&](paxshm_session *s) {
 			return paxshm_once_begin(s, marker_.c_str(), &how, nullptr, &once_);
 		});
@@ -477,16 +482,23 @@ private:
 // Like std::call_once(), with a file as the flag: calls work() unless it is done. work() may create `marker`; otherwise
 // an empty file is created. Other callers wait meanwhile. Returns false if one of them is still at work at the timeout.
 template <class Work>
-bool call_once(const std::string &marker, Work &&work, seconds timeout = forever, session in = session())
+bool call_once(const std::string &marker, once_mode mode, Work &&work, seconds timeout = forever,
+	       session in = session())
 {
 	detail::once once(marker, in);
-	const int needed = once.begin(timeout);
+	const int needed = once.begin(mode, timeout);
 
 	if (needed > 0) {
 		std::forward<Work>(work)();
 		once.finish();
 	}
 	return needed >= 0;
+}
+
+template <class Work>
+bool call_once(const std::string &marker, Work &&work, seconds timeout = forever, session in = session())
+{
+	return paxshm::call_once(marker, once_mode{}, std::forward<Work>(work), timeout, in);
 }
 
 } // namespace paxshm

@@ -205,7 +205,7 @@ static int refuse_closed_file(struct range_obstacle *obstacle, const char *path,
 /* The output of `once` stays free of the file, because the work may remove that directory or need it empty. */
 static __attribute__((noinline)) bool may_create_inside(const struct range_request *request)
 {
-	struct marker m;
+	struct marker m = { 0 };
 
 	return !request->only_tests && !request->is_look_of_once &&
 	       (marker_resolve(&m, request->path) < 0 || marker_needed(&m) != 1);

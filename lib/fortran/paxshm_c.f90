@@ -22,6 +22,8 @@ module paxshm_c
   integer, parameter :: PAXSHM_RETRY = 0
   integer, parameter :: PAXSHM_RETURN = 2
   integer, parameter :: PAXSHM_NOWAIT = 1
+  integer, parameter :: PAXSHM_ONCE_CLEAN = 8
+  integer, parameter :: PAXSHM_ONCE_RESUME = 16
   integer, parameter :: PAXSHM_OWNER_DIED = 1
   integer, parameter :: PAXSHM_FIND_READY = 1
   integer, parameter :: PAXSHM_DEADLOCKS = 16
@@ -36,6 +38,7 @@ module paxshm_c
   integer, parameter :: PAXSHM_EACCES = -13
   integer, parameter :: PAXSHM_EBUSY = -16
   integer, parameter :: PAXSHM_EEXIST = -17
+  integer, parameter :: PAXSHM_ENOTEMPTY = -39
   integer, parameter :: PAXSHM_EINVAL = -22
   integer, parameter :: PAXSHM_ENOSPC = -28
   integer, parameter :: PAXSHM_EROFS = -30

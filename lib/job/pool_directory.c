@@ -62,6 +62,18 @@ bool pool_choose_default(char directory[POOL_DIRECTORY_BYTES])
 	return *directory == '/';
 }
 
+void pool_find_for_files(char ret_pool[POOL_DIRECTORY_BYTES], char ret_home[POOL_DIRECTORY_BYTES])
+{
+	const char *name = batch_variable("PAXSHM_JOIN") ?: batch_variable(POOL_VARIABLE);
+
+	if (pool_directory(POOL_DEFAULT, ret_home))
+		*ret_home = '\0';
+	if (name ? pool_directory(name, ret_pool) != NULL : !pool_choose_default(strcpy(ret_pool, ret_home)))
+		*ret_pool = '\0';
+	if (*ret_home)
+		*strrchr(ret_home, '/') = '\0';
+}
+
 const char *pool_name(const char *directory)
 {
 	const char *home = getenv("HOME");

@@ -374,7 +374,9 @@ void work_is_done_once(paxshm_session *remote)
 		       CHECK(link("mutex", "output") == 0);
 		       throw paxshm::error(-EIO, "failed");
 	       }));
-	CHECK(paxshm::call_once("output", [&] { runs++; }) && runs == 2 && paxshm::call_once("output", std::abort));
+	THROWS(ENOENT, "output", paxshm::call_once("output", paxshm::once_mode::clean, [] {}));
+	CHECK(paxshm::call_once("output", paxshm::once_mode::resume, [&] { runs++; }) && runs == 2);
+	CHECK(paxshm::call_once("output", std::abort));
 }
 
 void a_condition_variable_releases_the_lock()

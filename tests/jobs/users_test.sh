@@ -88,7 +88,7 @@ waits_for_once() { as $ada paxctl why --file ada/out | grep 'waits' | grep -qv n
 
 test_once_puts_no_shared_lock_file_into_its_output() {
 	exits 1 as $ada paxctl once ada/out -- sh -c "install -d -g $physics -m 2770 ada/out && false"
-	hold again as $ada paxctl once ada/out
+	hold again as $ada paxctl once --resume ada/out
 	as $ada paxctl once -w 60 ada/out -- false &
 	local waiter=$!
 	await waits_for_once

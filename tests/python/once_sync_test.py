@@ -195,6 +195,14 @@ class SyncOnLustre(OwnCluster):
         self.python().run(END)
         self.assertEqual(self.syncs(), 9)
 
+    def test_each_file_below_a_directory_is_synced(self) -> None:
+        (self.place / "calls").touch()
+        self.environment.update(LD_PRELOAD=f"{LUSTRE} {PRELOAD}", SYNC_ERROR=str(errno.EIO))
+        line = "mkdir -p data/sub; touch data/a data/sub/b; ln -s ../calls data/link"
+        self.assertEqual(self.paxctl("data", line), 71)
+        self.environment.update(SYNC_ERROR="0")
+        self.assertEqual((self.paxctl("data", line), (self.place / "calls").stat().st_size), (0, 1 + 2))
+
     def test_an_error_from_before_the_work_is_harmless(self) -> None:
         (self.place / "untold").touch()
         self.assertEqual([self.paxctl("old", "true"), self.paxctl("new", "touch untold")], [0, 71])

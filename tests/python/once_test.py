@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests once(). failure_test.py covers a lost lock, and interrupt_test.py covers Ctrl-C."""
 
+import errno
 import os
 import subprocess
-import sys
+import time
 
 import paxshm
 from support import PATIENCE, TestCase, in_thread, on_host, wait_until, waiters
@@ -91,7 +92,7 @@ if not child:
             os.makedirs(self.path)
             self.assertRaises(paxshm.Timeout, in_thread(lambda: self.is_needed(blocking=False)).result, PATIENCE)
             raise KeyError
-        self.assertIs(self.is_needed(), True)
+        self.assertIs(self.is_needed(resume=True), True)
         self.assertIs(self.is_needed(), False)
 
     def test_a_directory_is_no_marker(self):
@@ -101,19 +102,28 @@ if not child:
             self.assertEqual(caught.exception.filename, path)
             self.assertIn("create .paxshm-done in it", caught.exception.strerror)
 
-    def test_an_emptied_directory_stays_done_with_a_warning(self):
-        def said():
-            code = "import paxshm, sys\nwith paxshm.once(sys.argv[1]) as needed: assert not needed"
-            return subprocess.check_output([sys.executable, "-Werror", "-c", code, self.path], env=on_host(1),
-                                           stderr=subprocess.STDOUT, timeout=PATIENCE).decode()
-
+    def test_an_emptied_directory_is_refused(self):
         with paxshm.once(self.path):
             os.makedirs(self.path + "/entry")
-        self.assertEqual(said(), "")
         os.rmdir(self.path + "/entry")
-        self.assertRegex(said(), r"\A.*remove the directory itself\n\Z")
+        os.utime(self.path + "/.paxshm-done", (0, 0))
+        self.assertRaisesRegex(IsADirectoryError, "emptied", self.is_needed)
+
+    def test_the_output_of_a_long_attempt_needs_a_flag(self):
+        with self.assertRaises(KeyError), paxshm.once(self.path):
+            os.makedirs(self.path)
+            os.utime(self.path, (0, time.time() + 3600))
+            raise KeyError
+        with self.assertRaisesRegex(OSError, "resume or clean") as caught:
+            self.is_needed()
+        self.assertEqual((caught.exception.errno, caught.exception.filename), (errno.ENOTEMPTY, self.path))
+        self.assert_free()
+        self.assertRaises(FileNotFoundError, self.is_needed, clean=True)
+        with paxshm.once(self.path, clean=True):
+            os.mkdir(self.path)
 
     def test_misuse(self):
+        self.assertRaises(ValueError, paxshm.once, self.path, clean=True, resume=True)
         block = paxshm.once(self.path)
         self.assertRaisesRegex(TypeError, "with", bool, block)
         with block:

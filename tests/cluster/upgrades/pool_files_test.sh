@@ -57,7 +57,7 @@ test_finished_and_unfinished_work_of_once() {
 	for output in file directory link; do
 		[ ! -e $output ] || status "the finished $output" 0 inside continues paxctl once $output -- false
 	done
-	status 'the unfinished work' 0 inside continues paxctl once --clean half -- sh -c 'echo whole >half'
+	status 'the unfinished work' 0 inside continues paxctl once half -- sh -c 'echo whole >>half'
 	[ "$(cat half)" = whole ] || fail 'unfinished work counts as done'
 }
 

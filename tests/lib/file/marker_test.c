@@ -13,6 +13,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "tests/skip.h"
+
 static char folder[] = "/tmp/paxshm-marker-test-XXXXXX";
 static struct marker worker, looker;
 static void (*after_the_record)(void);
@@ -107,6 +109,34 @@ Test(marker, a_link_that_is_set_aside_is_not_done)
 	cr_assert_eq(marker_resolve(&looker, "out"), 0);
 	cr_assert_null(after_the_link);
 	cr_expect_eq(marker_needed(&looker), 1);
+}
+
+static void find_pool(char *ret_pool, char *ret_home)
+{
+	strcpy(ret_pool, folder);
+	*ret_home = '\0';
+}
+
+/* Never change this name: programs of other releases look for it. */
+#define COPY_OF_PATH ".paxshm-unfinished-44116e08cbf01bc0"
+
+Test(marker, the_name_of_the_copy_is_fixed)
+{
+	worker.find_pool = find_pool;
+	strcpy(worker.path, "/no-such-folder/out");
+	cr_assert_eq(rename("out", COPY_OF_PATH), 0);
+	marker_abandon(&worker);
+	cr_expect_eq(unlink(COPY_OF_PATH), -1, "the copy was not found and removed");
+}
+
+Test(marker, another_users_output_is_refused_unless_the_users_share_locks)
+{
+	begin_anew();
+	if (chown(worker.record, 65534, (gid_t)-1) < 0)
+		SKIP_AFTER(stop, "only root can give a file away");
+	worker.mode = MARKER_RESUME;
+	cr_expect_eq(marker_retry(&worker, false), -ENOTEMPTY);
+	cr_expect_eq(marker_retry(&worker, true), 0);
 }
 
 /* Never change this name: programs of other releases look for it. */
