@@ -136,3 +136,9 @@ bool file_key_path(const char *key, size_t len, char ret_path[PATH_MAX])
 	ret_path[len] = '\0';
 	return true;
 }
+
+/* A word without a slash is its own head, and not that of any real path. */
+bool file_key_may_be_path(const char *key, size_t len)
+{
+	return strlen(key) == len && (strpbrk(key, "./") || head_find(fnv1a(key, head_len(key, len))));
+}

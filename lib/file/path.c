@@ -14,6 +14,8 @@
 
 #define LINKS_MAX 40 /* as many as Linux follows */
 
+enum { REFRESHES = 1, MUST_EXIST = 2 };
+
 /* realpath(3) fails at the first component that is missing, so the walk is our own. */
 struct walk {
 	char *done; /* the resolved part, without a final slash: "" is the root */
@@ -21,7 +23,7 @@ struct walk {
 	char *rest; /* the part that is still to be resolved. It lies at the end of `room`, so links go before it */
 	char room[PATH_MAX];
 	unsigned links;
-	bool refreshes;
+	unsigned flags;
 };
 
 /* An NFS client trusts its lookups in a directory until it learns that the directory has changed, and asks about that
@@ -84,7 +86,7 @@ static int follow_link(struct walk *w)
 	ssize_t len = readlink(w->done, target, sizeof(target));
 
 	if (len < 0)
-		return errno == ENOENT || errno == EINVAL ? 0 : -errno;
+		return errno == EINVAL || (errno == ENOENT && !(w->flags & MUST_EXIST)) ? 0 : -errno;
 	if (++w->links > LINKS_MAX)
 		return -ELOOP;
 	if (len && *target == '/')
@@ -98,7 +100,7 @@ static int go_down(struct walk *w, const char *name, size_t len)
 {
 	if (w->len + 1 + len >= PATH_MAX)
 		return -ENAMETOOLONG;
-	if (w->refreshes)
+	if (w->flags & REFRESHES)
 		refresh(w->len ? w->done : "/");
 	w->done[w->len] = '/';
 	memcpy(w->done + w->len + 1, name, len);
@@ -120,9 +122,9 @@ static int step(struct walk *w)
 	return 0;
 }
 
-static int resolve(const char *path, char ret[PATH_MAX], bool refreshes)
+static int resolve(const char *path, char ret[PATH_MAX], unsigned flags)
 {
-	struct walk w = { .done = ret, .refreshes = refreshes };
+	struct walk w = { .done = ret, .flags = flags };
 
 	w.rest = w.room + sizeof(w.room);
 	int rc = *path ? prepend(&w, path, strlen(path) + 1) : -EINVAL;
@@ -141,12 +143,17 @@ static int resolve(const char *path, char ret[PATH_MAX], bool refreshes)
 
 int path_resolve(const char *path, char ret[PATH_MAX])
 {
-	return resolve(path, ret, false);
+	return resolve(path, ret, 0);
 }
 
 int path_resolve_now(const char *path, char ret[PATH_MAX])
 {
-	return resolve(path, ret, true);
+	return resolve(path, ret, REFRESHES);
+}
+
+int path_resolve_existing(const char *path, char ret[PATH_MAX])
+{
+	return resolve(path, ret, REFRESHES | MUST_EXIST);
 }
 
 static bool is_listed(const char *path)

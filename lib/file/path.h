@@ -19,6 +19,9 @@ int path_resolve(const char *path, char ret[PATH_MAX]);
  * directory of the path. Later calls, such as open(2), see what this one saw. */
 int path_resolve_now(const char *path, char ret[PATH_MAX]);
 
+/* As path_resolve_now(), but it stops with -ENOENT at the first component that does not exist. */
+int path_resolve_existing(const char *path, char ret[PATH_MAX]);
+
 /* Makes an NFS client forget what is outdated of a resolved path: its lookups in each directory below the root, and the
  * attributes of the file. `path` is changed during the call. */
 void path_refresh(char *path);

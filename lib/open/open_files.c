@@ -13,6 +13,7 @@
 #include "lib/base/print.h"
 #include "lib/job/job_settings.h"
 #include "lib/job/pool_directory.h"
+#include "lib/locks/handle.h"
 #include "lib/open/open.h"
 #include "lib/private.h"
 #include "lib/session/files.h"
@@ -150,7 +151,7 @@ static int compare_nodes(struct paxshm_session *job, struct paxshm_session *seco
 
 	if (!own)
 		return open_refuse(-ENETUNREACH, "the agent at %s has not joined its cluster", second->socket_path);
-	int rc = paxshm_lock_ref(job, JOB_FILES_KEY, strlen(JOB_FILES_KEY), &l);
+	int rc = handle_ref(job, JOB_FILES_KEY, strlen(JOB_FILES_KEY), &l);
 
 	if (rc)
 		return rc;

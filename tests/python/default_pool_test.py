@@ -17,7 +17,7 @@ loop = asyncio.new_event_loop()
 asyncio.set_event_loop(loop)
 
 def use(block):
-    with block: pass
+    with block as _: pass
 
 async def use_in_task(block):
     async with block: pass

@@ -4,7 +4,6 @@
 import contextlib
 import importlib
 import sys
-import warnings
 
 import paxshm
 
@@ -17,11 +16,10 @@ if package == "gevent":
 else:
     importlib.import_module("eventlet").monkey_patch()
 threading, time = importlib.import_module("threading"), importlib.import_module("time")
-warnings.simplefilter("error", RuntimeWarning)
 
 
 def count(local_lock):
-    """Let five threads increment a sum under the lock. Return the sum and their warnings."""
+    """Let five threads increment a sum under the lock. Return the sum and their errors."""
     total, told = [0], []
 
     def add():
@@ -31,8 +29,8 @@ def count(local_lock):
                 for _ in range(100):  # yield until the other greenlets have tried to acquire
                     time.sleep(0)
                 total[0] = before + 1
-        except RuntimeWarning as warning:
-            told.append(str(warning))
+        except RuntimeError as error:
+            told.append(str(error))
 
     threads = [threading.Thread(target=add) for _ in range(5)]
     for thread in threads:

@@ -76,7 +76,7 @@ class Interrupts(TestCase):
         self.assertEqual([lock.key for lock in locks if paxshm.holder(lock.key)], [])
 
     def check_thread(self, loop, manager, check=None):
-        with manager:
+        with manager as _:
             pass
         self.interrupt_often(lambda: (self.start_timer(), loop(manager)), check or self.assert_nothing_held)
 
@@ -116,7 +116,7 @@ class Interrupts(TestCase):
             while True:
                 with contextlib.suppress(FileNotFoundError):
                     os.unlink(path)
-                with paxshm.once(path):
+                with paxshm.once(path) as _:
                     pass
 
         self.check_thread(work, paxshm.once(path))

@@ -248,7 +248,7 @@ class SyncOnLustre(OwnCluster):
 
     def test_the_work_may_redirect_a_standard_descriptor_that_was_closed(self) -> None:
         program = ("import os, paxshm\nnull = os.open(os.devnull, os.O_RDONLY)\nos.close(0)\n"
-                   "with paxshm.once('marker'): os.dup2(null, 0)")
+                   "with paxshm.once('marker') as _: os.dup2(null, 0)")
         subprocess.check_call([sys.executable, "-c", program], env=self.environment, cwd=self.place, timeout=PATIENCE)
 
     def test_other_file_systems_get_no_descriptor(self) -> None:

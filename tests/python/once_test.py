@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests once(). failure_test.py covers a lost lock, and interrupt_test.py covers Ctrl-C."""
 
+import contextlib
 import errno
 import os
 import subprocess
@@ -29,7 +30,7 @@ class Once(TestCase):
         self.assertIs(self.is_needed(), False)
 
     def test_an_exception_leaves_the_work_to_a_waiter(self):
-        with self.assertRaises(SystemExit), paxshm.once(self.path):
+        with self.assertRaises(SystemExit), paxshm.once(self.path) as _:
             waiting = in_thread(self.is_needed)
             wait_until(lambda: waiters(self.key))
             raise SystemExit(0)
@@ -44,14 +45,14 @@ class Once(TestCase):
         self.assertTrue(self.is_needed())
 
     def test_paxctl_waits_for_python(self):
-        with paxshm.once(self.path):
+        with paxshm.once(self.path) as _:
             shell = subprocess.Popen(["paxctl", "once", self.path, "--", "false"], env=on_host(1))
             wait_until(lambda: waiters(self.key))
         self.assertEqual(shell.wait(PATIENCE), 0)
 
     def test_waiters_see_finished_work_while_a_reader_has_the_lock(self):
         reader = self.peer(1)
-        with paxshm.once(self.path):
+        with paxshm.once(self.path) as _:
             reader.start("_ = globals().setdefault('shared', paxshm.Lock(key, shared=True)).acquire()")
             wait_until(lambda: waiters(self.key))
             shell = subprocess.Popen(["paxctl", "once", self.path, "--", "false"], env=on_host(1))
@@ -70,7 +71,7 @@ class Once(TestCase):
 
     def test_a_forked_child_that_leaves_the_block_has_not_done_the_work(self):
         peer = self.peer()
-        peer.run("""with paxshm.once(key):
+        peer.run("""with paxshm.once(key) as _:
     child = os.fork()
     if child:
         os.wait()
@@ -80,7 +81,7 @@ if not child:
         self.assertEqual(peer.run("marked, os.path.exists(key)"), (False, True))
 
     def test_a_marker_that_cannot_be_created(self):
-        with self.assertRaises(NotADirectoryError) as caught, paxshm.once(self.path):
+        with self.assertRaises(NotADirectoryError) as caught, paxshm.once(self.path) as _:
             os.makedirs(os.path.dirname(os.path.dirname(self.path)))
             open(os.path.dirname(self.path), "w").close()
         self.assertEqual(caught.exception.filename, self.path)
@@ -88,7 +89,7 @@ if not child:
         self.assertRaises(NotADirectoryError, self.is_needed)
 
     def test_the_block_may_create_the_path(self):
-        with self.assertRaises(KeyError), paxshm.once(self.path):
+        with self.assertRaises(KeyError), paxshm.once(self.path) as _:
             os.makedirs(self.path)
             self.assertRaises(paxshm.Timeout, in_thread(lambda: self.is_needed(blocking=False)).result, PATIENCE)
             raise KeyError
@@ -97,20 +98,20 @@ if not child:
 
     def test_a_directory_is_no_marker(self):
         for path in self.path + "/", self.folder():
-            with self.assertRaises(IsADirectoryError) as caught, paxshm.once(path):
+            with self.assertRaises(IsADirectoryError) as caught, paxshm.once(path) as _:
                 pass
             self.assertEqual(caught.exception.filename, path)
             self.assertIn("create .paxshm-done in it", caught.exception.strerror)
 
     def test_an_emptied_directory_is_refused(self):
-        with paxshm.once(self.path):
+        with paxshm.once(self.path) as _:
             os.makedirs(self.path + "/entry")
         os.rmdir(self.path + "/entry")
         os.utime(self.path + "/.paxshm-done", (0, 0))
         self.assertRaisesRegex(IsADirectoryError, "emptied", self.is_needed)
 
     def test_the_output_of_a_long_attempt_needs_a_flag(self):
-        with self.assertRaises(KeyError), paxshm.once(self.path):
+        with self.assertRaises(KeyError), paxshm.once(self.path) as _:
             os.makedirs(self.path)
             os.utime(self.path, (0, time.time() + 3600))
             raise KeyError
@@ -119,13 +120,21 @@ if not child:
         self.assertEqual((caught.exception.errno, caught.exception.filename), (errno.ENOTEMPTY, self.path))
         self.assert_free()
         self.assertRaises(FileNotFoundError, self.is_needed, clean=True)
-        with paxshm.once(self.path, clean=True):
+        with paxshm.once(self.path, clean=True) as _:
             os.mkdir(self.path)
+
+    def test_a_block_without_as_does_not_run(self):
+        for lines in 1, 300:  # a long block needs a longer instruction
+            with self.assertRaisesRegex(TypeError, "as needed"):
+                exec("with paxshm.once(self.path):\n" + "    self.fail()\n" * lines)
+        self.assert_free()
+        with contextlib.ExitStack() as stack:
+            self.assertIs(stack.enter_context(paxshm.once(self.path)), True)
 
     def test_misuse(self):
         self.assertRaises(ValueError, paxshm.once, self.path, clean=True, resume=True)
         block = paxshm.once(self.path)
         self.assertRaisesRegex(TypeError, "with", bool, block)
-        with block:
+        with block as _:
             self.assertRaises(paxshm.Deadlock, self.is_needed)
             self.assertRaises(RuntimeError, block.__enter__)

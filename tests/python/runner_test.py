@@ -1,27 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests the warning when greenlets, tasks or an executor's calls share a thread, and so enter one lock together."""
+"""Tests the error when greenlets, tasks or an executor's calls share a thread, and would enter one lock together."""
 
 import asyncio
 import os
 import subprocess
-import warnings
 from concurrent.futures import ThreadPoolExecutor
 
 import paxshm
 from support import HERE, PATIENCE, TestCase
 
 
-class Strict(TestCase):
+class WithLock(TestCase):
     def setUp(self):
         super().setUp()
-        caught = warnings.catch_warnings()
-        caught.__enter__()
-        self.addCleanup(caught.__exit__)
-        warnings.simplefilter("error", RuntimeWarning)
         self.lock = paxshm.Lock(self.key, PATIENCE)
 
 
-class Tasks(Strict):
+class Tasks(WithLock):
     def run_two(self, manager):
         """Return the exceptions of two tasks that await inside a plain with block."""
         async def hold():
@@ -34,35 +29,29 @@ class Tasks(Strict):
         loop.run_until_complete(asyncio.wait(tasks))
         return [task.exception() for task in tasks]
 
-    def assert_second_is_told(self, manager):
+    def assert_second_is_refused(self, manager):
         first, second = self.run_two(manager)
         self.assertIsNone(first)
-        self.assertRegex(repr(second), f"RuntimeWarning.*{self.key}.*async with")
+        self.assertRegex(repr(second), f"RuntimeError.*{self.key}.*if it awaits this task, do not.*async with")
 
-    def test_the_second_task_is_told(self):
+    def test_the_second_task_is_refused(self):
         for manager in (lambda: self.lock, lambda: paxshm.Lock(self.key), self.lock.acquire,
                         lambda: paxshm.MultiLock([self.key + "-other", self.key])):
-            self.assert_second_is_told(manager)
+            self.assert_second_is_refused(manager)
         self.assert_free()
 
     def test_one_task_at_a_time_may_enter_the_lock_of_the_thread_that_runs_its_loop(self):
         with self.lock:
             for _ in range(2):
-                self.assert_second_is_told(lambda: self.lock)
+                self.assert_second_is_refused(lambda: self.lock)
             with self.lock:
                 pass
 
-    def test_readers_are_not_warned(self):
+    def test_readers_are_not_refused(self):
         self.assertEqual(self.run_two(lambda: paxshm.Lock(self.key, shared=True)), [None, None])
 
-    def test_a_warning_that_is_no_error_lets_the_program_go_on(self):
-        with self.assertWarnsRegex(RuntimeWarning, "async with") as caught:
-            self.assertEqual(self.run_two(lambda: self.lock), [None, None])
-        self.assertEqual(caught.filename, __file__)
-        self.assert_free()
 
-
-class Executors(Strict):
+class Executors(WithLock):
     """A thread pool reuses its thread for unrelated calls, as under asyncio.to_thread() and run_in_executor()."""
 
     def setUp(self):
@@ -77,11 +66,11 @@ class Executors(Strict):
         with self.lock, self.lock.acquire(), self.lock:
             return self.lock.lock_counter
 
-    def test_a_later_call_is_told(self):
+    def test_a_later_call_is_refused(self):
         for acquire in self.lock.acquire, self.lock.__enter__, lambda: self.lock.acquire():
             self.call(acquire)
             for later in paxshm.Lock(self.key).acquire, self.reenter:
-                self.assertRaisesRegex(RuntimeWarning, "to_thread", self.call, later)
+                self.assertRaisesRegex(RuntimeError, "to_thread", self.call, later)
             self.call(self.lock.release)
             self.assertEqual(self.call(self.reenter), 3)
 

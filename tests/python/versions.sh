@@ -31,7 +31,7 @@ try() { # try BUILDER TESTER: one Python builds the wheel, and the other runs al
 		environment=$work/3.$minor
 		[ -d "$environment" ] || "$python" -m venv "$environment"
 		"$environment/bin/pip" install -q --force-reinstall "$work"/build/dist/paxshm-*.whl
-		[ "$python" = "$2" ] && suites= || suites='names_test deadlock_test interrupt_test runner_test'
+		[ "$python" = "$2" ] && suites= || suites='names_test deadlock_test interrupt_test runner_test once_test'
 		# shellcheck disable=SC2086
 		PYTHONPATH='' PYTHON=$environment/bin/python tests/python/python_test.sh $suites </dev/null
 	done <"$work/pythons"

@@ -3,6 +3,7 @@
 
 #include "shm/sys.h"
 #include "lib/base/base.h"
+#include "lib/private.h"
 
 #define SECONDS_MAX 1e9 /* a longer timeout is no limit, so that its nanoseconds cannot overflow */
 
@@ -38,6 +39,8 @@ static PyObject *key_bytes(PyObject *object)
 		return path;
 	PyObject *bytes = PyUnicode_EncodeFSDefault(path);
 
+	if (bytes)
+		paxshm_take_for_path(PyBytes_AsString(bytes));
 	Py_DECREF(path);
 	return bytes;
 }

@@ -124,8 +124,8 @@ static void replace(PyObject **place, PyObject *reference)
 	Py_XDECREF(earlier);
 }
 
-/* Checks a recursive acquire, and warns if another runner is inside. A thread may hold a lock while it runs a loop, and
- * one task at a time may then re-enter. */
+/* Checks a recursive acquire, and raises if another runner is inside. A thread may hold a lock while it runs a loop,
+ * and one task at a time may then re-enter. */
 static bool reenter(struct holder *holder)
 {
 	PyObject *now;
@@ -137,18 +137,18 @@ static bool reenter(struct holder *holder)
 	if (holder->depth <= holder->guest_above)
 		Py_CLEAR(holder->guest);
 	PyObject *inside = holder->guest ? holder->guest : holder->runner;
-	PyObject *verdict = inside == now ? convert_none()
+	PyObject *verdict = inside == now ? NULL
 					  : PyObject_CallMethod(runners, "admit", "OOO", holder->key,
 								inside ? inside : Py_None, now ? now : Py_None);
 
-	if (verdict == Py_True) {
+	if (verdict) {
 		Py_XINCREF(now);
 		replace(&holder->guest, now);
 		holder->guest_above = holder->depth;
 	}
 	Py_XDECREF(now);
 	Py_XDECREF(verdict);
-	return verdict;
+	return inside == now || verdict;
 }
 
 /* The slow path of runner_enter(). For a `with` block it does not look for an executor's call, because the block ends

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * runner: a greenlet, a task of asyncio, or one call that an executor makes. The runners of a thread share its holder,
- * so a second one would re-enter the lock of the first. This module notices that, and paxshm/_runners.py warns.
+ * so a second one would re-enter the lock of the first. This module notices that, and paxshm/_runners.py raises.
  */
 #ifndef PAXSHM_LIB_PYTHON_EXTENSION_RUNNER_H
 #define PAXSHM_LIB_PYTHON_EXTENSION_RUNNER_H

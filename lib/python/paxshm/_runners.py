@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Warns when a greenlet, a task or an executor's call re-enters a lock that another one of its thread holds.
+"""Raises when a greenlet, a task or an executor's call re-enters a lock that another one of its thread holds.
 
-It is no error, because the first one may be waiting for the second. extension/runner.c calls these functions.
+The second one cannot wait, because it would block the thread that the first one needs.
+extension/runner.c calls these functions.
 """
 
 import sys
-import warnings
 from types import FrameType
 from typing import Any, Callable, Dict, Iterator, Optional, Tuple
 
@@ -84,20 +84,19 @@ def current(in_worker: bool) -> object:
     return _call() if in_worker else None
 
 
-def admit(key: bytes, inside: _Reference, entering: _Reference) -> bool:
-    """Return whether `entering` runs within `inside`, and warn if not. None stands for the thread itself."""
+def admit(key: bytes, inside: _Reference, entering: _Reference) -> None:
+    """Raise unless `entering` runs within `inside`. None stands for the thread itself."""
     first, second = inside and inside(), entering and entering()
     is_caller = first is not None and any([first is runner for runner in (*_greenlets(), _call())])
     if (inside is None or is_caller) and not _is_greenlet(second):
-        return True
+        return
     if _is_greenlet(first) or _is_greenlet(second):
         what = "greenlet"
         cure = "take a lock for greenlets first, such as gevent.lock.RLock or a patched threading.RLock"
     elif _is_task(first) or _is_task(second):
-        what, cure = "task", "use `async with lock:` in tasks"
+        what = "task"  # nothing reliably tells whether the holder awaits this task, for which `async with` would hang
+        cure = "if it awaits this task, do not acquire again here; only independent tasks can use `async with lock:`"
     else:
         what = "call"
         cure = "acquire and release within one call, or use `async with lock:` instead of asyncio.to_thread()"
-    warnings.warn(f"the lock {show_key(key)} does not exclude this {what} from an earlier one that still holds it, "
-                  f"because both ran in one thread: {cure}", RuntimeWarning, stacklevel=2)
-    return False
+    raise RuntimeError(f"another {what} of this thread holds the lock {show_key(key)}: {cure}")

@@ -26,7 +26,7 @@ def refused(attempt: Callable[[], Any], expected: Any = paxshm.Timeout) -> Any:
 
 
 def enter(manager: Any) -> None:
-    with manager:
+    with manager as _:
         pass
 
 

@@ -11,6 +11,7 @@ static paxshm_lock_handle *locks[N];
 static struct paxshm_grant grants[N];
 static struct paxshm_acquire how;
 static int result;
+static bool holds_before; /* lock_all() first acquires A by itself */
 
 static void start(void)
 {
@@ -27,7 +28,9 @@ TestSuite(lock_many, .init = start, .fini = stop_session, .timeout = 60);
 
 static void *lock_all(void *unused)
 {
-	result = paxshm_lock_many(locks, N, &how, grants);
+	result = holds_before ? paxshm_lock_acquire(locks[A], NULL, NULL) : 0;
+	if (result == 0)
+		result = paxshm_lock_many(locks, N, &how, grants);
 	return unused;
 }
 
@@ -74,7 +77,7 @@ Test(lock_many, a_failure_holds_nothing_and_names_the_lock)
 
 Test(lock_many, a_cancel_keeps_what_the_caller_held_before)
 {
-	cr_assert_eq(paxshm_lock_acquire(locks[A], NULL, NULL), 0);
+	holds_before = true;
 	pthread_t thread = waiting_for("b");
 
 	paxshm_cancel(session);

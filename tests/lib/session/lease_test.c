@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <sys/syscall.h>
 
+#include "lib/locks/handle.h"
 #include "lib/process/process_stat.h"
 #include "lib/session/lease.h"
 #include "shm/atom.h"
@@ -220,6 +221,7 @@ static int release(void)
 
 static int acquire_again(void)
 {
+	held->acquirer = bias_this_thread(); /* as if this thread had acquired it */
 	return paxshm_lock_acquire(held, NULL, NULL);
 }
 
