@@ -516,7 +516,7 @@ void a_nested_command_is_a_possible_deadlock(paxshm::session remote)
 {
 	CHECK(remote.find_deadlock("nest").empty());
 	THROWS(EINVAL, "search for a deadlock", remote.find_deadlock(""));
-	std::FILE *outer = popen("paxctl lock nest -- sh -c 'paxctl lock nest true & cat'", "w");
+	std::FILE *outer = popen("paxctl lock -o nest -- sh -c 'paxctl lock nest true & cat'", "w");
 	std::vector<paxshm_deadlock_member> cycle;
 
 	while ((cycle = remote.find_deadlock("nest")).empty())

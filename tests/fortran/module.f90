@@ -98,7 +98,7 @@ contains
     call check(size(members) == 0, 'a free lock is in no deadlock')
     call paxshm_find_deadlock(there, '', members, ierr, why)
     call failed(PAXSHM_EINVAL, 'blank key', 'a search for a blank key')
-    call execute_command_line('paxctl lock nest -c "paxctl lock nest true & until [ -e found ]; do sleep 0.05; done" &')
+    call execute_command_line('paxctl lock -o nest -c "paxctl lock nest true & until [ -e found ]; do sleep 0.05; done" &')
     do while (size(members) == 0)
       call execute_command_line('sleep 0.05')
       call paxshm_find_deadlock(there, 'nest', members)

@@ -66,7 +66,7 @@ overtakes() {
 	at "$host" paxctl lock "$@" -- true &
 	until_true 'the writer keeps other readers out' sh -c '! paxctl lock -s -n "$@" -- true 2>/dev/null' sh "$@"
 	touch go
-	wait $reader || fail 'the nested reader was refused'
+	wait "$reader" || fail 'the nested reader was refused'
 	wait $! || fail 'the writer has failed'
 }
 
