@@ -13,13 +13,23 @@
 #define ACCOUNT_BYTES 16384u
 #define SESSION_VARIABLE "PAXSHM_POOL_SESSION" /* SESSION:STEP */
 
+/* Each thread keeps the answer, because `once` may need it for every look at finished work. */
 bool pool_account_home(char ret[POOL_DIRECTORY_BYTES])
 {
+	static __thread char home[POOL_DIRECTORY_BYTES];
+	static __thread uid_t user = (uid_t)-1;
 	struct passwd account, *found = NULL;
 	char strings[ACCOUNT_BYTES];
 
-	getpwuid_r(geteuid(), &account, strings, sizeof(strings), &found);
-	return found && snprintf(ret, POOL_DIRECTORY_BYTES, "%s", found->pw_dir) < (int)POOL_DIRECTORY_BYTES;
+	if (user != geteuid()) {
+		getpwuid_r(geteuid(), &account, strings, sizeof(strings), &found);
+		if (!found || strlen(found->pw_dir) >= sizeof(home))
+			return false;
+		strcpy(home, found->pw_dir);
+		user = geteuid();
+	}
+	strcpy(ret, home);
+	return true;
 }
 
 const char *pool_directory(const char *name, char ret[POOL_DIRECTORY_BYTES])
