@@ -64,10 +64,10 @@ contains
     call paxshm_open(here, ierr, why, space='nowhere  ')
     call failed(PAXSHM_EINVAL, 'nowhere', 'no such space')
     why = 'untouched'
-    call paxshm_open(here, ierr, why)
+    call paxshm_open(here, ierr, why, keep_running=.true.) ! both sessions hold locks in lost_locks()
     call check(ierr == 0 .and. why == 'untouched', 'opening')
     call get_environment_variable('PAXSHM_SOCKET_2', socket)
-    call paxshm_open(there, socket=socket, keep_running=.true.) ! lost_locks() ends its agent
+    call paxshm_open(there, socket=socket, keep_running=.true.)
   end subroutine
 
   subroutine deadlock()

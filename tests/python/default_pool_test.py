@@ -144,7 +144,8 @@ class DefaultPool(OwnCluster):
         job = self.program(JOB)
         job.run(f"{code}; lock.acquire(); loop.run_until_complete(use_in_task(paxshm.Lock('/other')))")
         self.paxcluster("kill", 1, "--keeper")
-        self.assertRaises(paxshm.NoAgent, job.run, "paxshm.Lock('/new').acquire()")
+        # The error is NoAgent, unless the library has seen the end already, and has failed to open a new session.
+        self.assertRaisesRegex(paxshm.Error, "no agent is there|has ended", job.run, "paxshm.Lock('/new').acquire()")
         self.assertRaises(paxshm.LockLost, job.run, "lock.release()")
         self.assertRaises(paxshm.Error, job.run, "loop.run_until_complete(use_in_task(lock))")
         return job
