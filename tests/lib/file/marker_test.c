@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "tests/skip.h"
@@ -137,6 +138,16 @@ Test(marker, another_users_output_is_refused_unless_the_users_share_locks)
 	worker.mode = MARKER_RESUME;
 	cr_expect_eq(marker_retry(&worker, false), -ENOTEMPTY);
 	cr_expect_eq(marker_retry(&worker, true), 0);
+}
+
+Test(marker, an_output_that_is_older_than_the_attempt_is_not_set_aside)
+{
+	const struct timespec later = { .tv_sec = time(NULL) + 3600 };
+
+	begin_anew();
+	cr_assert(truncate("out", 1) == 0 &&
+		  utimensat(AT_FDCWD, worker.record, (struct timespec[]){ later, later }, 0) == 0);
+	cr_expect_eq(marker_retry(&worker, false), -ENOTEMPTY);
 }
 
 /* Never change this name: programs of other releases look for it. */
