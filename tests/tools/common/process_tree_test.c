@@ -139,7 +139,7 @@ static void pause_root(pid_t pid, unsigned long long since)
 	struct process_stat st;
 
 	cr_assert(process_stat(pid, &st));
-	cr_assert(process_pause(&paused, &(struct process_root){ pid, st.start, since, member }));
+	cr_assert(process_pause(&paused, &(struct process_root){ pid, st.start, since, member, false }));
 }
 
 Test(process_tree, a_pause_spares_older_jobs_and_ends_when_it_is_not_repeated)
