@@ -33,7 +33,7 @@ int paxshm_join_first(const struct paxshm_options *options);
  * not wait: the agent learns of it before the session's next request, and before the session ends. */
 void paxshm_declare(paxshm_session *s, uint32_t set, uint32_t clear);
 
-/* Lets this plain key refresh the file of its name (lib/locks/file_cache.h), even if it does not look like a path. */
+/* Lets this plain key refresh the file of its name (lib/locks/file_cache.h), even if it is no absolute path. */
 void paxshm_take_for_path(const char *key);
 
 #pragma GCC visibility pop

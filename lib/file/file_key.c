@@ -137,8 +137,8 @@ bool file_key_path(const char *key, size_t len, char ret_path[PATH_MAX])
 	return true;
 }
 
-/* A word without a slash is its own head, and not that of any real path. */
+/* The head of a relative path is its first component, and so not that of any absolute path. */
 bool file_key_may_be_path(const char *key, size_t len)
 {
-	return strlen(key) == len && (strpbrk(key, "./") || head_find(fnv1a(key, head_len(key, len))));
+	return strlen(key) == len && (*key == '/' || head_find(fnv1a(key, head_len(key, len))));
 }

@@ -42,6 +42,12 @@ test_other_processes_do_not_keep_the_lock() {
 	is_free_after -x 'exec 50<&-; sleep 600'
 }
 
+test_a_background_paxctl_gets_the_same_lock_afterwards() {
+	paxctl lock again -c "paxctl lock -w $patience again -- touch plain &"
+	paxctl lock --file again -c "paxctl lock -w $patience --file again -- touch file &"
+	until_true 'both commands have run' test -e plain -a -e file
+}
+
 # waits_for_writer ARGUMENT...: paxctl still runs when its command has exited, and succeeds after the writer.
 waits_for_writer() {
 	paxctl "$@" -c "$writer echo \$\$ >pid" &
@@ -55,6 +61,7 @@ waits_for_writer() {
 
 test_once_waits() { waits_for_writer once result; }
 test_then_shared_waits() { waits_for_writer lock --then-shared 'test -s result' converted; }
+test_a_job_waits() { waits_for_writer job --private -- paxctl lock last; }
 
 # overtakes HOST KEY...: a reader below a reader passes the writer of HOST, and an unrelated one does not.
 overtakes() {

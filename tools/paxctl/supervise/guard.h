@@ -45,6 +45,8 @@ struct guard {
 	bool (*ending)(struct guard *g, int status, uint64_t until_ms);
 	/* If this is set, the guard looks for launchers twice a second, and calls it whenever `has_srun` changes. */
 	void (*srun_changed)(struct guard *g);
+	/* Returns whether a descendant (its pid in /proc) only waits for this lock, and so is no heir; may be NULL. */
+	bool (*is_waiter)(struct guard *g, pid_t pid);
 	bool has_srun;     /* an srun is alive in the process tree */
 	bool had_launcher; /* another launcher was alive a moment ago, or since the command was asked to end */
 	uint64_t stop_grace_ms;
