@@ -49,7 +49,7 @@ test_replaces_a_killed_member() {
 		unset PAXSHM_CLUSTER
 		agent=$(paxctl status --socket "${PAXSHM_SOCKET%/*}/pool/agent.sock" | sed -n 's/^agent  *pid \([0-9]*\).*/\1/p')
 		keeper=$(ps -o ppid= -p "$agent")
-		kill -KILL $(ps -o ppid= -p $keeper) $keeper "$agent"
+		kill -KILL $(ps -o ppid= -p $keeper) $keeper "$agent" || : # a child may already have followed its parent
 	END
 	paxctl serve --interface lo --lease 3 mine 2>server &
 	await grep -qs serving server
@@ -75,6 +75,13 @@ test_explains_such_a_cycle_of_scripts() {
 	await grep -qs 'possible deadlock: .* holds plain, .* for /file' said
 	touch seen
 	wait $!
+}
+
+test_explains_a_wait_for_the_lock_around_the_job() {
+	paxctl lock /file -- paxctl job -- paxctl lock /file true 2>said &
+	await grep -qs 'possible deadlock: .* holds /file, .* for /file' said
+	kill $!
+	wait $! || :
 }
 
 test_leaves_the_pool_when_cancelled() {

@@ -16,7 +16,7 @@ writer='(until [ -e go ]; do sleep 0.02; done; echo written >result) >/dev/null 
 next_holder() { at 2 paxctl lock -w "$patience" "$1" -- sh -c 'echo "$(cat result) died=$PAXSHM_OWNER_DIED"'; }
 
 test_paxctl_returns_and_a_background_process_keeps_the_lock() {
-	[ "$(paxctl lock -F kept -c "$writer exit 3" 2>&1; echo $?)" = 3 ] || fail 'the status is not that of the command'
+	[ "$(paxctl lock -F kept -c "exec 3>&-; $writer exit 3" 2>&1 3>&1; echo $?)" = 3 ] || fail 'the status is not that of the command'
 	status 'a try' 1 at 2 paxctl lock -n kept -- true
 	touch go
 	[ "$(next_holder kept)" = 'written died=' ] || fail 'the next holder came early, or was told of a death'
