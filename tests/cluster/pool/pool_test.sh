@@ -180,10 +180,13 @@ test_a_faulty_journal_is_never_a_new_start() {
 	refuses 69 'roster.* are gone' n1 env PAXSHM_POOL=damaged setsid -w paxctl lock k -- true
 }
 
+# A running voter creates files while rm removes them.
+remove_tree() { until rm -rf "$1" 2>/dev/null; do :; done; }
+
 test_the_jobs_of_a_pool_that_was_removed_are_told() {
 	start_pool h1 removed --lease $LEASE
 	job n1 removed orphan
-	until rm -rf "$HOME/.paxshm/removed" 2>/dev/null; do :; done
+	remove_tree "$HOME/.paxshm/removed"
 	await_log orphan 'directory .*/removed was removed'
 	ends h1.removed 1
 	: >"$work/orphan/end"
@@ -211,7 +214,7 @@ with paxshm.Lock("k") as lock:
 	[ "${token:-0}" -gt "$(head -n 1 "$HOME/holder")" ] || fail "a second holder or a low token: $token $(cat "$HOME/said")"
 }
 keep_running() { export PAXSHM_KEEP_RUNNING=1; } # the next pool must then wait for the program
-delete_pools() { until rm -rf "$HOME/.paxshm" 2>/dev/null; do :; done; }
+delete_pools() { remove_tree "$HOME/.paxshm"; }
 delete_files() { until find "$HOME/.paxshm" -type f -delete 2>/dev/null; do :; done; }
 restore_pools() { mv "$HOME/.paxshm" "$HOME/replaced" && mv "$HOME/$1" "$HOME/.paxshm"; }
 kill_owner_and_restore() { kill -s KILL "$(owner_pid "$pool")" && restore_pools running; }
@@ -422,7 +425,7 @@ test_a_voter_behind_a_partition_is_not_replaced() {
 	await_log near 'on h1 has replaced the pool parted'
 	: >"$work/near/end"
 	roster parted | grep -qF "$(echo "$before" | grep '^key')" && fail "--force has kept the key"
-	rm -r "$HOME/.paxshm/parted"
+	remove_tree "$HOME/.paxshm/parted"
 	ends h1.parted 1
 }
 
@@ -440,7 +443,7 @@ test_an_interrupted_force_still_waits() {
 	serve h1 forced --force --lease 1
 	await_log h1.forced 'no host for 602 s'
 	stop h1.forced
-	rm -r "$HOME/.paxshm/forced"
+	remove_tree "$HOME/.paxshm/forced"
 	serve h1 forced --force --lease 500
 	await_log h1.forced 'no host for 502 s'
 	stop h1.forced
