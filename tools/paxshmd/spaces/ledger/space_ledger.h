@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * space_ledger: how the voters of a site create, remove and resize its spaces, as a step function. Events go in;
- * frames, records for the disk, and orders to start and stop spaces come out. docs/dev/design.md, "Spaces", says why it
+ * frames, records for the disk, and orders to start and stop spaces come out. ../README.md says why it
  * is safe. Calls go from top to bottom:
  *
  *   space_ledger.c      events; questions and verdicts; what an observer does
