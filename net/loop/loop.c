@@ -30,7 +30,7 @@ void loop_close(struct loop *l)
 
 const char *loop_engine_name(const struct loop *l)
 {
-	return l->ops->name(l);
+	return l->ops->name;
 }
 
 struct loop_counts loop_counts(const struct loop *l)

@@ -3,11 +3,9 @@
  * loop: everything the agent waits for, in one place: connections, received bytes, sent bytes,
  * readable descriptors, time. Completions in, one handler out.
  *
- * Two engines behind one table of functions. io_uring: one ring, made by the thread that runs it
- * (SINGLE_ISSUER and DEFER_TASKRUN where the kernel has them), multishot receive with provided
- * buffers (re-armed after ENOBUFS), everything queued in a turn submitted by the one call
- * that also waits. epoll: the same events from readiness, for kernels and containers where
- * io_uring is forbidden. What the kernel offers is probed when the loop is opened.
+ * There are two engines. io_uring submits everything that was queued in a turn with the call that also waits. epoll
+ * makes the same events from readiness, where io_uring is missing or forbidden. Neither interrupts the thread's other
+ * system calls.
  *
  * A watch is named by the caller's 64-bit `tag`; after loop_forget(fd) no event of that watch comes
  * any more, even when a completion was under way and even when the descriptor number is used again.
@@ -48,14 +46,14 @@ struct loop;
 /*
  * Opens a loop; call it in the thread that will run the loop. LOOP_AUTO uses io_uring where it works. Returns 0,
  * -EMFILE, -ENFILE or -ENOMEM, or -ENOSYS if LOOP_URING was requested and the kernel lacks it, forbids it or is older
- * than 6.0.
+ * than 6.1.
  *
  * If `ret_why` is not NULL, it receives a text for the log on why io_uring is unusable and what to do. The text is NULL
  * if io_uring works or was not tried.
  */
 int loop_open(struct loop **ret, enum loop_engine engine, const char **ret_why);
 void loop_close(struct loop *l);                    /* closes no descriptor of the caller's; NULL is fine */
-const char *loop_engine_name(const struct loop *l); /* "io_uring (single issuer, deferred)", "epoll", … */
+const char *loop_engine_name(const struct loop *l); /* "io_uring" or "epoll" */
 
 /*
  * Each of these starts a watch. No system call is made before the next turn, and all results come as events. Returns 0;

@@ -17,7 +17,7 @@
  * and nowhere else; each side is in the queue at most once, and the queue has room for all of them,
  * so a re-arm never fails.
  *
- * Used by: loop*.c, and the loop's test to force a flavour of io_uring.
+ * Used by: loop*.c, and the loop's tests.
  */
 #ifndef PAXSHM_NET_LOOP_LOOP_ENGINE_H
 #define PAXSHM_NET_LOOP_LOOP_ENGINE_H
@@ -39,7 +39,7 @@ struct loop_side {
 	uint32_t generation; /* identifies the watch; a completion with another generation is stale */
 	uint8_t op, state;
 	bool in_queue;   /* the queue has an entry for this side, perhaps from an earlier watch */
-	bool wait_ready; /* io_uring: the kernel would not wait for this operation itself: poll first */
+	bool wait_ready; /* io_uring: the operation would block, so the descriptor is polled first */
 };
 
 struct loop_fd {
@@ -53,7 +53,7 @@ struct loop_ref {
 };
 
 struct loop_ops {
-	const char *(*name)(const struct loop *l);
+	const char *name;
 	void (*close)(struct loop *l);
 	/*
 	 * Hands a QUEUED side to the kernel, after which it is ARMED or complete. Returns false if there is no room in
@@ -83,10 +83,7 @@ struct loop {
 	void *context;
 };
 
-/* Flavours of a ring, from best to plainest; open takes the first from `flavour` on that the kernel has. */
-enum loop_flavour { LOOP_DEFERRED, LOOP_COOPERATIVE, LOOP_PLAIN, LOOP_FLAVOURS };
-
-int loop_uring_open(struct loop **ret, enum loop_flavour flavour, const char **ret_why);
+int loop_uring_open(struct loop **ret, const char **ret_why);
 int loop_epoll_open(struct loop **ret);
 
 /* Creates the timer for near deadlines. A failure is ignored, because the loop also works without it. */

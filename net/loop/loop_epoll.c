@@ -25,7 +25,7 @@ static struct loop_epoll *of(struct loop *l)
 	return (struct loop_epoll *)l;
 }
 
-static uint32_t wanted(const struct loop_fd *watched)
+static uint32_t armed_events(const struct loop_fd *watched)
 {
 	return (watched->side[LOOP_IN].state == LOOP_ARMED ? EPOLLIN : 0u) |
 	       (watched->side[LOOP_OUT].state == LOOP_ARMED ? EPOLLOUT : 0u);
@@ -35,7 +35,7 @@ static uint32_t wanted(const struct loop_fd *watched)
 static int update_interest(struct loop *l, int fd)
 {
 	struct loop_fd *watched = &l->fds[fd];
-	uint32_t want = wanted(watched);
+	uint32_t want = armed_events(watched);
 	struct epoll_event event = { .events = want, .data.fd = fd };
 	int op = !watched->interest ? EPOLL_CTL_ADD : want ? EPOLL_CTL_MOD : EPOLL_CTL_DEL;
 
@@ -194,12 +194,6 @@ static int epoll_turn(struct loop *l, uint64_t deadline_ns)
 	return n < 0 && n != NOT_YET ? n : 0;
 }
 
-static const char *epoll_name(const struct loop *l)
-{
-	(void)l;
-	return "epoll";
-}
-
 static void epoll_close(struct loop *l)
 {
 	close(of(l)->epoll);
@@ -207,7 +201,7 @@ static void epoll_close(struct loop *l)
 }
 
 static const struct loop_ops epoll_ops = {
-	.name = epoll_name, .close = epoll_close, .arm = epoll_arm, .disarm = epoll_disarm, .turn = epoll_turn
+	.name = "epoll", .close = epoll_close, .arm = epoll_arm, .disarm = epoll_disarm, .turn = epoll_turn
 };
 
 int loop_epoll_open(struct loop **ret)

@@ -10,7 +10,7 @@ int loop_open(struct loop **ret, enum loop_engine engine, const char **ret_why)
 	int rc = -ENOSYS;
 
 	if (engine != LOOP_EPOLL)
-		rc = loop_uring_open(ret, LOOP_DEFERRED, &why);
+		rc = loop_uring_open(ret, &why);
 	if (engine == LOOP_EPOLL || (engine == LOOP_AUTO && rc == -ENOSYS))
 		rc = loop_epoll_open(ret);
 	if (rc == 0)

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * loop_uring: one ring, one system call a turn. That call submits everything armed since the last
+ * loop_uring: one ring, and usually one system call a turn. That call submits everything armed since the last
  * turn, runs the completions that were deferred to us, and waits.
  *
- * Needs what Linux 6.0 brought together: a ring of provided buffers, multishot receive, synchronous
- * cancelling. All of it is tried when the ring is opened; where something is missing the answer is
- * -ENOSYS and epoll does the work.
+ * The ring defers its task work to that call (DEFER_TASKRUN, Linux 6.1). Any other ring announces task work like a
+ * signal, so that a peer's message could make another system call of this thread fail with EINTR, such as a voter's
+ * fsync() on a network file system. Where the kernel lacks something, the answer is -ENOSYS and epoll does the work.
+ *
+ * A send never waits in the kernel: if the socket is full, it is polled first. A waiting send could not be cancelled
+ * while its next attempt is queued as task work, and would go on reading the caller's buffer.
  *
  * Listeners are polled, and connections taken by a call of their own. An accept in the ring waits exclusively: only one
  * of a socket's waiters is woken. A killed agent's ring goes on waiting for some milliseconds while its successor
@@ -32,26 +35,16 @@
 #define BUFFERS 64u /* a power of two */
 #define BUFFER_SIZE (16u * 1024)
 #define BUFFER_GROUP 1
+#define FULL_BATCH 16u /* a little less than the kernel's 20, because some task work completes nothing */
 
 struct loop_uring {
 	struct loop base;
 	struct io_uring ring;
-	enum loop_flavour flavour;
 	struct io_uring_buf_ring *provided; /* a page-aligned ring of descriptions, BUFFERS of them, then the buffers */
 	unsigned char *buffers;
 	/* the latest entries; liburing has no call that lists those not yet submitted */
 	struct io_uring_sqe *taken[SUBMIT_ENTRIES];
 	unsigned n_taken;
-};
-
-static const struct {
-	unsigned flags;
-	const char *name;
-} flavours[LOOP_FLAVOURS] = {
-	[LOOP_DEFERRED] = { IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN,
-			    "io_uring (single issuer, deferred)" },
-	[LOOP_COOPERATIVE] = { IORING_SETUP_COOP_TASKRUN | IORING_SETUP_TASKRUN_FLAG, "io_uring (cooperative)" },
-	[LOOP_PLAIN] = { 0, "io_uring" },
 };
 
 static struct loop_uring *of(struct loop *l)
@@ -155,13 +148,26 @@ static bool uring_arm(struct loop *l, int fd, enum loop_which which)
 		break;
 	case LOOP_OP_SEND:
 		io_uring_prep_send(sqe, fd, side->bytes + side->done, side->len - side->done,
-				   MSG_NOSIGNAL | MSG_WAITALL);
+				   MSG_NOSIGNAL | MSG_DONTWAIT);
 		break;
 	case LOOP_OP_NONE: ASSERT(side->op != LOOP_OP_NONE);
 	}
 	io_uring_sqe_set_data64(sqe, name_of(side, fd, which));
 	side->state = LOOP_ARMED;
 	return true;
+}
+
+/*
+ * Since Linux 6.13, one call runs only 20 items of task work. This runs the rest, if the last call may have left some.
+ * `ready` is the number of completions before that call. The size of the completion queue bounds the loop.
+ */
+static void finish_task_work(struct loop_uring *u, unsigned ready)
+{
+	while (io_uring_cq_ready(&u->ring) - ready >= FULL_BATCH) {
+		ready = io_uring_cq_ready(&u->ring);
+		u->base.counts.enters++;
+		io_uring_get_events(&u->ring);
+	}
 }
 
 /* ---- cancelling ---- */
@@ -192,13 +198,13 @@ static void cancel(struct loop_uring *u, uint64_t name)
 }
 
 /*
- * Cancels the descriptor's requests. A waiting request has only polled so far, and after the cancellation it never
- * touches its buffer. Entering the ring afterwards frees the requests and their references to the file, so that close()
+ * Cancels the descriptor's requests. Their task work then frees them and their references to the file, so that close()
  * really closes it.
  */
 static void uring_disarm(struct loop *l, int fd)
 {
 	struct loop_uring *u = of(l);
+	unsigned ready = io_uring_cq_ready(&u->ring);
 
 	for (enum loop_which which = LOOP_IN; which < LOOP_SIDES; which++) {
 		struct loop_side *side = loop_side(l, fd, which);
@@ -210,6 +216,7 @@ static void uring_disarm(struct loop *l, int fd)
 	}
 	l->counts.enters++;
 	io_uring_get_events(&u->ring);
+	finish_task_work(u, ready);
 }
 
 /* ---- completions ---- */
@@ -225,8 +232,8 @@ static bool nobody_waits(const struct loop *l, const struct request *request)
 }
 
 /*
- * Returns true if the operation must wait for readiness first. On a non-blocking descriptor, some kernels fail the
- * request instead of waiting.
+ * Returns true if the operation must wait for readiness first. That applies to a send to a full socket, and on some
+ * kernels to any request on a non-blocking descriptor.
  */
 static bool must_poll_first(const struct loop_side *side, int result)
 {
@@ -286,7 +293,7 @@ static void reap(struct loop_uring *u, const struct io_uring_cqe *cqe)
 		lend_buffer(u, id);
 }
 
-/* The one system call of a turn. */
+/* Submits the requests, and waits. */
 static int enter(struct loop_uring *u, uint64_t now_ns, uint64_t deadline_ns)
 {
 	struct __kernel_timespec ts = { 0 };
@@ -310,6 +317,7 @@ static int uring_turn(struct loop *l, uint64_t deadline_ns)
 	int rc = enter(u, now_ns, MIN(deadline_ns, next_ns));
 	struct io_uring_cqe *cqe;
 
+	finish_task_work(u, 0);
 	l->told_ns = 0;
 	/* Only the completions that are there now are handled. Those that handlers cause wait for the next turn. */
 	for (unsigned n = io_uring_cq_ready(&u->ring); n && io_uring_peek_cqe(&u->ring, &cqe) == 0; n--)
@@ -326,11 +334,6 @@ static int uring_turn(struct loop *l, uint64_t deadline_ns)
 
 /* ---- opening ---- */
 
-static const char *uring_name(const struct loop *l)
-{
-	return flavours[((const struct loop_uring *)l)->flavour].name;
-}
-
 static void uring_close(struct loop *l)
 {
 	struct loop_uring *u = of(l);
@@ -342,46 +345,15 @@ static void uring_close(struct loop *l)
 }
 
 static const struct loop_ops uring_ops = {
-	.name = uring_name, .close = uring_close, .arm = uring_arm, .disarm = uring_disarm, .turn = uring_turn
+	.name = "io_uring", .close = uring_close, .arm = uring_arm, .disarm = uring_disarm, .turn = uring_turn
 };
-
-static int open_ring(struct loop_uring *u, enum loop_flavour flavour)
-{
-	int rc = -EINVAL;
-
-	for (; flavour < LOOP_FLAVOURS && rc == -EINVAL; flavour++) {
-		struct io_uring_params params = {
-			.flags = flavours[flavour].flags | IORING_SETUP_SUBMIT_ALL | IORING_SETUP_CQSIZE |
-				 IORING_SETUP_CLAMP,
-			.cq_entries = COMPLETE_ENTRIES,
-		};
-
-		u->flavour = flavour;
-		rc = io_uring_queue_init_params(SUBMIT_ENTRIES, &u->ring, &params);
-	}
-	return rc;
-}
-
-static bool has_operations(struct io_uring *ring)
-{
-	static const int needed[] = { IORING_OP_CONNECT, IORING_OP_RECV, IORING_OP_SEND, IORING_OP_POLL_ADD };
-	struct io_uring_probe *probe = io_uring_get_probe_ring(ring);
-	bool all = probe && ring->features & IORING_FEAT_EXT_ARG && ring->features & IORING_FEAT_NODROP;
-
-	for (size_t i = 0; all && i < ARRAY_LEN(needed); i++)
-		all = io_uring_opcode_supported(probe, needed[i]);
-	io_uring_free_probe(probe);
-	return all;
-}
 
 static void note_result(void *context, const struct loop_event *event)
 {
 	*(int *)context = event->result;
 }
 
-/*
- * Tests multishot receive and synchronous cancelling on a socket pair, because the kernel's probe does not report them.
- */
+/* Tries multishot receive and synchronous cancelling, which a security policy may forbid although rings work. */
 static bool receives_and_cancels(struct loop_uring *u)
 {
 	struct io_uring_sync_cancel_reg nothing = { .addr = UINT64_MAX,
@@ -414,19 +386,25 @@ static const char *why_not(int rc)
 	case -ENOMEM:
 		return "io_uring cannot allocate memory: the limit of locked memory is too low (ulimit -l, "
 		       "LimitMEMLOCK=)";
+	case -EINVAL: return "this kernel's io_uring is too old: it needs Linux 6.1";
 	default: return "this kernel has no io_uring, or a container's filter hides it";
 	}
 }
 
-int loop_uring_open(struct loop **ret, enum loop_flavour flavour, const char **ret_why)
+int loop_uring_open(struct loop **ret, const char **ret_why)
 {
+	struct io_uring_params params = {
+		.flags = IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN | IORING_SETUP_SUBMIT_ALL |
+			 IORING_SETUP_CQSIZE | IORING_SETUP_CLAMP,
+		.cq_entries = COMPLETE_ENTRIES,
+	};
 	struct loop_uring *u = calloc(1, sizeof(*u));
 	int rc;
 
 	if (!u)
 		return -ENOMEM;
 	u->base.ops = &uring_ops;
-	rc = open_ring(u, flavour);
+	rc = io_uring_queue_init_params(SUBMIT_ENTRIES, &u->ring, &params);
 	if (rc < 0) {
 		free(u);
 		if (rc == -EMFILE || rc == -ENFILE)
@@ -434,9 +412,9 @@ int loop_uring_open(struct loop **ret, enum loop_flavour flavour, const char **r
 		*ret_why = why_not(rc);
 		return -ENOSYS;
 	}
-	if (!has_operations(&u->ring) || provide_buffers(u) < 0 || !receives_and_cancels(u)) {
+	if (provide_buffers(u) < 0 || !receives_and_cancels(u)) {
 		loop_close(&u->base);
-		*ret_why = "this kernel's io_uring lacks multishot receive or cancelling: both need Linux 6.0";
+		*ret_why = "io_uring's provided buffers, multishot receive or cancelling do not work here";
 		return -ENOSYS;
 	}
 	/* A child with the ring's mapping would keep the ring and its sockets open after this process has ended. */

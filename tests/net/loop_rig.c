@@ -12,7 +12,7 @@ struct loop *open_engine(int engine)
 {
 	const char *why = NULL;
 	struct loop *l = NULL;
-	int rc = engine == EPOLL ? loop_epoll_open(&l) : loop_uring_open(&l, (enum loop_flavour)engine, &why);
+	int rc = engine == EPOLL ? loop_epoll_open(&l) : loop_uring_open(&l, &why);
 
 	if (rc == -ENOSYS)
 		cr_skip_test("%s", why);

@@ -9,13 +9,13 @@
 
 #include "net/loop/loop_engine.h"
 
-#define EPOLL LOOP_FLAVOURS /* the engine number of epoll; lower numbers are flavours of io_uring */
+enum { URING, EPOLL };
 
-/* Defines a test that runs with epoll and with each flavour of io_uring. Its body finds that choice in *engine. */
+/* Defines a test that runs with epoll and with io_uring. Its body finds that choice in *engine. */
 #define EACH_ENGINE_OF(suite, test) \
 	ParameterizedTestParameters(suite, test) \
 	{ \
-		static int engines[] = { LOOP_DEFERRED, LOOP_COOPERATIVE, LOOP_PLAIN, EPOLL }; \
+		static int engines[] = { URING, EPOLL }; \
 		return cr_make_param_array(int, engines, sizeof(engines) / sizeof(*engines)); \
 	} \
 	ParameterizedTest(int *engine, suite, test)

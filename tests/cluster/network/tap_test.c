@@ -106,7 +106,7 @@ static struct tap *begin_taped(const struct tls_keys *keys)
 	r = tap_new(&node_a.address);
 	address = tap_address(r);
 	set_address(&node_b.peers[0], &address);
-	begin_both(LOOP_DEFERRED);
+	begin_both(URING);
 	expect_link(r);
 	return r;
 }

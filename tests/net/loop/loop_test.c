@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* loop: tests that the event loop behaves the same with epoll and with each flavour of io_uring. */
+/* loop: tests that the event loop behaves the same with epoll and with io_uring. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/tcp.h>
+#include <signal.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
@@ -19,6 +22,22 @@ static unsigned char *pattern(size_t len, uint64_t seed)
 	for (size_t i = 0; i < len; i++)
 		bytes[i] = (unsigned char)(i % 7 == 0 ? random_next(&seed) : i);
 	return bytes;
+}
+
+/* Opens `n` links, and receives from the first socket of each. */
+static void open_links(struct loop *l, int (*links)[2], unsigned n)
+{
+	for (unsigned i = 0; i < n; i++) {
+		make_pair(links[i]);
+		cr_assert_eq(loop_receive(l, links[i][0], i), 0);
+	}
+	settle_loop(l);
+}
+
+static void write_to_links(int (*links)[2], unsigned n)
+{
+	for (unsigned i = 0; i < n; i++)
+		cr_assert_eq(write(links[i][1], "x", 1), 1);
 }
 
 Test(loop, closing_nothing_is_fine)
@@ -37,7 +56,7 @@ EACH_ENGINE(opening_without_descriptors_left_is_an_error)
 	getrlimit(RLIMIT_NOFILE, &before);
 	none = (struct rlimit){ 0, before.rlim_max };
 	cr_assert_eq(setrlimit(RLIMIT_NOFILE, &none), 0);
-	rc = *engine == EPOLL ? loop_epoll_open(&l) : loop_uring_open(&l, (enum loop_flavour) * engine, &why);
+	rc = *engine == EPOLL ? loop_epoll_open(&l) : loop_uring_open(&l, &why);
 	cr_assert_eq(setrlimit(RLIMIT_NOFILE, &before), 0);
 	cr_expect_eq(rc, -EMFILE);
 	cr_expect_null(l);
@@ -163,6 +182,23 @@ EACH_ENGINE(a_turn_that_handed_out_something_does_not_wait)
 	cr_assert_eq(loop_turn(l, deadline_ns, record_event, NULL), 0);
 	cr_expect_eq(count_events(LOOP_SENT, 1), 1);
 	cr_expect_lt(loop_now_ns(), deadline_ns);
+	loop_close(l);
+}
+
+/* sigtimedwait() stands for any call that the kernel does not restart, such as fsync() on some network file systems. */
+EACH_ENGINE(an_event_does_not_interrupt_another_system_call)
+{
+	struct loop *l = open_engine(*engine);
+	int timer = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK);
+	sigset_t none;
+
+	sigemptyset(&none);
+	cr_assert_eq(loop_poll(l, timer, 1), 0);
+	settle_loop(l);
+	cr_assert_eq(timerfd_settime(timer, 0, &(struct itimerspec){ .it_value.tv_nsec = 10 * NS_PER_MS }, NULL), 0);
+	cr_assert_eq(sigtimedwait(&none, NULL, &(struct timespec){ .tv_nsec = 50 * NS_PER_MS }), -1);
+	cr_expect_eq(errno, EAGAIN);
+	TURN_LOOP_UNTIL(l, count_events(LOOP_READABLE, 1));
 	loop_close(l);
 }
 
@@ -357,8 +393,7 @@ EACH_ENGINE(large_sends_both_ways_at_once_arrive_whole)
 	while (got[0] < LEN || got[1] < LEN || !count_events(LOOP_SENT, 10) || !count_events(LOOP_SENT, 11)) {
 		n_bytes = 0;
 		seen = n_events;
-		cr_assert_eq(loop_turn(l, loop_now_ns() + 10 * NS_PER_S, record_event, NULL), 0);
-		cr_assert_gt(n_events, seen, "nothing comes any more");
+		TURN_LOOP_UNTIL(l, n_events > seen);
 		for (size_t at = 0; seen < n_events; seen++) {
 			uint64_t i = events[seen].tag;
 
@@ -412,6 +447,20 @@ EACH_ENGINE(more_bytes_at_once_than_buffers_all_arrive)
 		cr_expect_eq(got[i], EACH);
 	if (*engine != EPOLL)
 		cr_expect_gt(loop_counts(l).rearmed, 0, "this was to use up the buffers");
+	loop_close(l);
+}
+
+/* A pool's voter syncs its journal once in each turn. */
+EACH_ENGINE(many_busy_links_are_read_in_few_turns)
+{
+	struct loop *l = open_engine(*engine);
+	int links[400][2];
+
+	open_links(l, links, ARRAY_LEN(links));
+	write_to_links(links, ARRAY_LEN(links));
+	for (int turn = 0; turn < 10; turn++)
+		cr_assert_eq(loop_turn(l, 0, record_event, NULL), 0);
+	cr_expect_eq(n_bytes, ARRAY_LEN(links));
 	loop_close(l);
 }
 
@@ -550,18 +599,51 @@ EACH_ENGINE(a_forgotten_send_no_longer_reads_its_bytes)
 	free(bytes);
 }
 
+/* The small socket buffer fills and drains all the time, so the send is often between two attempts. */
+EACH_ENGINE(a_send_that_is_forgotten_among_busy_links_no_longer_reads_its_bytes)
+{
+	static unsigned char bytes[1 << 20], got[1 << 16];
+	struct loop *l = open_engine(*engine);
+	struct sockaddr_in address;
+	int links[60][2], listener = listen_somewhere(&address);
+
+	open_links(l, links, ARRAY_LEN(links));
+	for (unsigned round = 0; round < 100; round++) {
+		int fd = connect_to(&address), peer = accept4(listener, NULL, NULL, SOCK_NONBLOCK);
+
+		cr_assert_eq(setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &(int){ 4096 << round % 4 }, sizeof(int)), 0);
+		cr_assert_eq(setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int)), 0);
+		memset(bytes, 'a', sizeof(bytes));
+		cr_assert_eq(loop_send(l, fd, bytes, sizeof(bytes), 100), 0);
+		n_events = 0;
+		for (unsigned turn = 0; turn <= round % 5; turn++) {
+			write_to_links(links, ARRAY_LEN(links));
+			cr_assert_eq(loop_turn(l, 0, record_event, NULL), 0);
+			(void)!read(peer, got, sizeof(got));
+		}
+		loop_forget(l, fd);
+		close(fd);
+		memset(bytes, 'b', sizeof(bytes));
+		for (ssize_t n; (n = read(peer, got, sizeof(got))) != 0;) {
+			cr_assert(n > 0 ? !memchr(got, 'b', (size_t)n) : errno == EAGAIN);
+			cr_assert_eq(loop_turn(l, 0, record_event, NULL), 0);
+		}
+		close(peer);
+	}
+	loop_close(l);
+}
+
 EACH_ENGINE(closing_a_forgotten_descriptor_closes_the_connection)
 {
 	struct loop *l = open_engine(*engine);
-	int pair[2];
+	int links[100][2];
 	char byte;
 
-	make_pair(pair);
-	cr_assert_eq(loop_receive(l, pair[0], 1), 0);
-	settle_loop(l);
-	loop_forget(l, pair[0]);
-	close(pair[0]);
-	cr_expect_eq(read(pair[1], &byte, 1), 0, "no turn was needed for that");
+	open_links(l, links, ARRAY_LEN(links));
+	write_to_links(links + 1, ARRAY_LEN(links) - 1);
+	loop_forget(l, links[0][0]);
+	close(links[0][0]);
+	cr_expect_eq(read(links[0][1], &byte, 1), 0, "no turn was needed for that");
 	loop_close(l);
 }
 

@@ -29,7 +29,7 @@ static void forbid(unsigned system_call, int with_errno)
 
 ParameterizedTestParameters(loop_uring, forbidden_io_uring_is_told_and_epoll_taken)
 {
-	static int errors[] = { EPERM, ENOSYS, ENOMEM };
+	static int errors[] = { EPERM, ENOSYS, ENOMEM, EINVAL };
 
 	return cr_make_param_array(int, errors, ARRAY_LEN(errors));
 }
@@ -55,7 +55,7 @@ Test(loop_uring, epoll_is_taken_if_children_would_inherit_the_ring)
 	const char *why = NULL;
 	struct loop *l;
 
-	loop_close(open_engine(LOOP_PLAIN));
+	loop_close(open_engine(URING));
 	forbid(SYS_madvise, EPERM);
 	cr_assert_eq(loop_open(&l, LOOP_AUTO, &why), 0);
 	cr_expect_str_eq(loop_engine_name(l), "epoll");
@@ -80,7 +80,7 @@ Test(loop_uring, auto_takes_io_uring_where_it_works)
 	const char *why;
 	struct loop *l;
 
-	loop_close(open_engine(LOOP_PLAIN));
+	loop_close(open_engine(URING));
 	cr_assert_eq(loop_open(&l, LOOP_AUTO, &why), 0);
 	cr_expect(strncmp(loop_engine_name(l), "io_uring", 8) == 0);
 	cr_expect_null(why);
@@ -91,7 +91,7 @@ Test(loop_uring, auto_takes_io_uring_where_it_works)
 
 Test(loop_uring, io_uring_makes_one_system_call_a_turn)
 {
-	struct loop *l = open_engine(LOOP_DEFERRED);
+	struct loop *l = open_engine(URING);
 	int pair[2];
 
 	make_pair(pair);
