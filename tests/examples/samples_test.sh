@@ -11,9 +11,9 @@ cd "$work" || exit 1
 cat >context.h <<'END'
 extern paxshm_session *s;
 extern char key[];
-void append(const char *), fill(const char *), connect_to(const char *), append_to_file(uint32_t), work_on(int64_t);
+void fill(const char *), connect_to(const char *), work_on(int64_t);
 void mark_table_stale(void), mark_table_current(void), read_input_and_table(void);
-void read_table(void), solve(void), pause_work(void), resume_work(void);
+void read_table(void), solve(void);
 void repair_catalogue(uint64_t), update_catalogue(uint64_t), work_and_release(paxshm_lock_handle *, int);
 int table_is_current(void), build_table(int);
 END
@@ -24,12 +24,8 @@ END
 {
 	printf '#include <%s.h>\n' err errno fcntl inttypes paxshm poll stdio stdlib string sys/stat sys/wait time unistd
 	cat context.h - <<-'END'
-		extern paxshm_lock_handle *mine, *blocks[];
-		extern struct paxshm_event event;
-		extern struct paxshm_grant grant;
-		extern struct pollfd p;
-		extern int rc, lost, n;
-		extern char **argv;
+		extern paxshm_lock_handle *blocks[];
+		extern int rc, n;
 	END
 } >manual.h
 
