@@ -7,16 +7,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "bench/harness/case.h"
 #include "bench/harness/client.h"
 #include "bench/harness/sync.h"
 #include "lib/base/print.h"
+#include "lib/file/pool_file.h"
 #include "lib/job/cluster_kind.h"
 
 #define WAITERS 24u
 #define WORK_NS (10 * NS_PER_MS) /* the time for all waiters to queue and fall asleep */
 #define LOOK_NS NS_PER_MS
+#define DIRECTORY_BYTES (PATH_MAX / 2)
 
 struct once_with {
 	const struct bench_cluster *cluster;
@@ -147,10 +150,18 @@ static struct group_plan once_plan(const struct once_with *with, const char *nam
 				    .shared_bytes = sizeof(struct once_shared) };
 }
 
+/* The outer directory becomes public like /tmp, so that the hidden files stay in the inner one. Higher up, they would
+ * outlast paxbench's cluster, and refuse the user's own locks. */
+static bool make_directories(char *outer, char ret_inner[DIRECTORY_BYTES])
+{
+	return mkdtemp(outer) && print_into(ret_inner, DIRECTORY_BYTES, "%s/markers", outer) &&
+	       mkdir(ret_inner, 0700) == 0 && chmod(outer, 01777) == 0;
+}
+
 static int run(struct bench *b)
 {
 	const char *parent = getenv("TMPDIR") ? getenv("TMPDIR") : "/tmp";
-	char directory[PATH_MAX / 2];
+	char outer[DIRECTORY_BYTES], directory[DIRECTORY_BYTES], pool_file[PATH_MAX];
 	struct paxshm_status st;
 
 	if (client_status(b->cluster.socket[0], &st) && cluster_kind(st.cluster) == CLUSTER_OF_JOB) {
@@ -158,8 +169,8 @@ static int run(struct bench *b)
 			    "3\n");
 		return 0;
 	}
-	snprintf(directory, sizeof(directory), "%s/paxbench-once-XXXXXX", parent);
-	if (!mkdtemp(directory)) {
+	snprintf(outer, sizeof(outer), "%s/paxbench-once-XXXXXX", parent);
+	if (!make_directories(outer, directory)) {
 		int rc = -errno;
 
 		print_error("paxbench: once: cannot create a directory in %s: %s; set TMPDIR\n", parent, strerror(-rc));
@@ -174,7 +185,10 @@ static int run(struct bench *b)
 		       &(struct baseline){ .name = plans[0].name, .part = { all[0] } });
 	for (unsigned i = 0; i < ARRAY_LEN(all); i++)
 		series_free(all[i]);
+	snprintf(pool_file, sizeof(pool_file), "%s/" POOL_FILE, directory);
+	unlink(pool_file);
 	rmdir(directory);
+	rmdir(outer);
 	return 0;
 }
 

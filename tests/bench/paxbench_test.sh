@@ -240,6 +240,14 @@ file_says out '"errors":[0-9]*,"error":".*died during the measurement'
 ended 'an agent that dies, and one series with many rows' 1 killed-fairness
 [ "$(grep -c '^{"bench":"fairness".*died during the measurement' out)" = 4 ] || fail 'an agent that dies: a row of fairness hides it'
 
+# The mount stands for a home directory, where a hidden file of paxbench's cluster would refuse the user's next lock.
+if may_unshare "once in the user's own directory" -m; then
+	mkdir home
+	# shellcheck disable=SC2016
+	status 'once leaves no hidden file' 0 unshare_as_root -m sh -c 'mount -t tmpfs -o mode=700 none home &&
+		TMPDIR=$PWD/home paxbench once --cluster 1 --seconds 0.05 && ! find home -mindepth 1 | grep .'
+fi
+
 # Kill paxbench: none of its agents may be left.
 TMPDIR=$work paxbench throughput --cluster 3 --seconds 30 >out 2>err &
 sleep 1
