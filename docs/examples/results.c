@@ -18,11 +18,13 @@ static void save(paxshm_session *s, const char *key, const char *name, const dou
 
 	if (rc < 0)
 		errx(1, "%s", paxshm_strerror(rc));
-	if (grant.flags & PAXSHM_OWNER_DIED)
-		errx(1, "a rank died while it wrote %s", PATH);
+	int exists = access(PATH, F_OK) == 0;
 
-	hid_t file = access(PATH, F_OK) == 0 ? H5Fopen(PATH, H5F_ACC_RDWR, H5P_DEFAULT)
-					     : H5Fcreate(PATH, H5F_ACC_EXCL, H5P_DEFAULT, H5P_DEFAULT);
+	if (exists && (grant.flags & PAXSHM_OWNER_DIED))
+		errx(1, "a rank died while it wrote %s; remove that file", PATH);
+
+	hid_t file = exists ? H5Fopen(PATH, H5F_ACC_RDWR, H5P_DEFAULT)
+			    : H5Fcreate(PATH, H5F_ACC_EXCL, H5P_DEFAULT, H5P_DEFAULT);
 	if (file < 0 || H5LTmake_dataset_double(file, name, 1, &(hsize_t){ POINTS }, values) < 0 || H5Fclose(file) < 0)
 		errx(1, "cannot write %s", PATH);
 

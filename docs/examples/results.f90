@@ -31,9 +31,9 @@ contains
     logical :: died, exists
 
     call paxshm_lock(s, key, owner_died=died)
-    if (died) error stop 'a rank died while it wrote '//path
-
     inquire (file=path, exist=exists)
+    if (died .and. exists) error stop 'a rank died while it wrote '//path//'; remove that file'
+
     if (exists) then
       call h5fopen_f(path, H5F_ACC_RDWR_F, file, status)
     else

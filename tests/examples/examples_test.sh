@@ -19,10 +19,13 @@ results() {
 	user python3 complete.py
 
 	# A holder dies. The program must fail on the owner-died flag, and leave that flag set for the next holder.
-	rm -f results.h5
-	user paxctl job -- sh -c 'python3 -c "$0" && ! "$@" && ! "$@" && [ ! -e results.h5 ]' \
+	user paxctl job -- sh -c 'python3 -c "$0" && ! "$@" && ! "$@"' \
 		'import os, paxshm; lock = paxshm.Lock(paxshm.file_key("results.h5")); lock.acquire(); os._exit(0)' "$@"
-	grep -q 'a rank died' out || fail "$*: after a death: $(cat out)"
+	[ "$(grep -c 'a rank died' out)" = 2 ] || fail "$*: after a death: $(cat out)"
+
+	# The flag outlasts the job, so it must not stop a run without the damaged file.
+	rm results.h5
+	user paxctl job -- "$@"
 }
 
 if command -v h5fc >/dev/null && as-user python3 -c 'import h5py' 2>/dev/null; then
