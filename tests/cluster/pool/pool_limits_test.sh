@@ -148,6 +148,16 @@ test_too_little_memory_is_named() {
 	job_fails 'Cannot allocate memory.*ulimit -d' prlimit --data=40000000
 }
 
+# documented UNITS: prints the number that precedes these words under REQUIREMENTS in paxshm-pool(7).
+documented() { sed -n '/^\.SH REQUIREMENTS/,/^\.PP/p' "$top/docs/paxshm-pool.7" | tr '\n' ' ' | grep -o "[0-9]* $1" | tr -dc 0-9; }
+
+test_the_documented_limits_suffice() {
+	can_limit_memory || return 0
+	task n1 enough prlimit --as="$(documented 'MB of address space')000000" --data="$(documented 'MB of data')000000" \
+		--fsize="$(documented 'MB, a stack')000000" --nofile="$(documented 'open files. A full')" \
+		setsid -w paxctl lock key -- true || fail "paxctl lock exits with $?"
+}
+
 test_a_smaller_size_is_advised_as_it_can_be_set() {
 	can_limit_memory || return 0
 	lock_fails 69 'ulimit -v.*paxctl serve NEW with a lower --locks$' small prlimit --as=60000000
