@@ -97,7 +97,7 @@ status 'nobody to link with' 69 paxbench link --to=nowhere
 # shellcheck disable=SC2086
 status 'all' 0 paxbench all --cluster 3 $quick --save saved --json
 for case in quorum permit local contended handoff fairness lookup throughput warm threads table repair crowd once message names link sealed death failover power limit; do file_says out "^{\"bench\":\"$case\","; done
-head -n 1 out | grep -q '"machine":.*"kernel":.*"clock":.*"pinning":.*"loop":.*"agents":.*"keys":"absolute paths' || fail 'all: no header'
+head -n 1 out | grep -q '"machine":.*"kernel":.*"clock":.*"pinning":.*"loop":.*"agents":.*"keys":"paths of' || fail 'all: no header'
 file_says out '"agents":"own, .*, 3 voters on this machine (lookup, warm, table: 1)"'
 fields='{"bench":"[^"]*","metric":"[^"]*","unit":"[^"]*","p50":[^,]*,"p90":[^,]*,"p99":[^,]*,"p999":[^,]*,"max":[^,]*,"n":[0-9]*,"limit_name":[^:]*,"limit":[^,]*,"ratio":[^,]*,"ratio_p99":[^,]*,"spread":[^,]*}'
 [ "$(sed 1d out | grep -cvx "$fields")" = 0 ] || fail 'all: a row has other fields'
