@@ -28,7 +28,11 @@
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/optional.h"
 #include "net/loop/loop_engine.h"
+
+static struct optional liburing = { .soname = "liburing.so.2", .newest = "io_uring_get_events" };
+#define LIBURING(name) OPTIONAL_FUNCTION(liburing, io_uring_##name) /* for the functions that are not inline */
 
 #define SUBMIT_ENTRIES 256u
 #define COMPLETE_ENTRIES 4096u
@@ -103,7 +107,7 @@ static int provide_buffers(struct loop_uring *u)
 	}
 	u->buffers = (unsigned char *)u->provided + PROVIDED_SIZE;
 	reg.ring_addr = (uint64_t)(uintptr_t)u->provided;
-	rc = io_uring_register_buf_ring(&u->ring, &reg, 0);
+	rc = LIBURING(register_buf_ring)(&u->ring, &reg, 0);
 	if (rc < 0)
 		return rc;
 	io_uring_buf_ring_init(u->provided);
@@ -120,7 +124,7 @@ static struct io_uring_sqe *next_sqe(struct loop_uring *u)
 
 	if (!sqe) {
 		u->base.counts.enters++;
-		io_uring_submit(&u->ring);
+		LIBURING(submit)(&u->ring);
 		sqe = io_uring_get_sqe(&u->ring);
 	}
 	if (sqe)
@@ -166,7 +170,7 @@ static void finish_task_work(struct loop_uring *u, unsigned ready)
 	while (io_uring_cq_ready(&u->ring) - ready >= FULL_BATCH) {
 		ready = io_uring_cq_ready(&u->ring);
 		u->base.counts.enters++;
-		io_uring_get_events(&u->ring);
+		LIBURING(get_events)(&u->ring);
 	}
 }
 
@@ -191,7 +195,7 @@ static void cancel(struct loop_uring *u, uint64_t name)
 
 	do {
 		u->base.counts.enters++;
-		rc = io_uring_register_sync_cancel(&u->ring, &reg);
+		rc = LIBURING(register_sync_cancel)(&u->ring, &reg);
 	} while (rc == -EINTR);
 	/* The request is cancelled, or was complete; its completion is then ignored. */
 	ASSERT(rc == 0 || rc == -ENOENT);
@@ -215,7 +219,7 @@ static void uring_disarm(struct loop *l, int fd)
 		cancel(u, name_of(side, fd, which));
 	}
 	l->counts.enters++;
-	io_uring_get_events(&u->ring);
+	LIBURING(get_events)(&u->ring);
 	finish_task_work(u, ready);
 }
 
@@ -301,12 +305,12 @@ static int enter(struct loop_uring *u, uint64_t now_ns, uint64_t deadline_ns)
 
 	u->base.counts.enters++;
 	if (deadline_ns <= now_ns || io_uring_cq_ready(&u->ring))
-		return io_uring_submit_and_get_events(&u->ring);
+		return LIBURING(submit_and_get_events)(&u->ring);
 	if (deadline_ns == NEVER)
-		return io_uring_submit_and_wait(&u->ring, 1);
+		return LIBURING(submit_and_wait)(&u->ring, 1);
 	ts.tv_sec = (long long)((deadline_ns - now_ns) / NS_PER_S);
 	ts.tv_nsec = (long long)((deadline_ns - now_ns) % NS_PER_S);
-	return io_uring_submit_and_wait_timeout(&u->ring, &cqe, 1, &ts, NULL);
+	return LIBURING(submit_and_wait_timeout)(&u->ring, &cqe, 1, &ts, NULL);
 }
 
 static int uring_turn(struct loop *l, uint64_t deadline_ns)
@@ -320,7 +324,7 @@ static int uring_turn(struct loop *l, uint64_t deadline_ns)
 	finish_task_work(u, 0);
 	l->told_ns = 0;
 	/* Only the completions that are there now are handled. Those that handlers cause wait for the next turn. */
-	for (unsigned n = io_uring_cq_ready(&u->ring); n && io_uring_peek_cqe(&u->ring, &cqe) == 0; n--)
+	for (unsigned n = io_uring_cq_ready(&u->ring); n && LIBURING(peek_batch_cqe)(&u->ring, &cqe, 1); n--)
 		reap(u, cqe);
 
 	/*
@@ -338,7 +342,7 @@ static void uring_close(struct loop *l)
 {
 	struct loop_uring *u = of(l);
 
-	io_uring_queue_exit(&u->ring);
+	LIBURING(queue_exit)(&u->ring);
 	if (u->provided)
 		munmap(u->provided, BUFFERS_SIZE);
 	free(u);
@@ -347,36 +351,6 @@ static void uring_close(struct loop *l)
 static const struct loop_ops uring_ops = {
 	.name = "io_uring", .close = uring_close, .arm = uring_arm, .disarm = uring_disarm, .turn = uring_turn
 };
-
-static void note_result(void *context, const struct loop_event *event)
-{
-	*(int *)context = event->result;
-}
-
-/* Tries multishot receive and synchronous cancelling, which a security policy may forbid although rings work. */
-static bool receives_and_cancels(struct loop_uring *u)
-{
-	struct io_uring_sync_cancel_reg nothing = { .addr = UINT64_MAX,
-						    .fd = -1,
-						    .timeout = { .tv_sec = -1, .tv_nsec = -1 } };
-	struct loop *l = &u->base;
-	bool works = false;
-	int pair[2], got = 0;
-
-	if (io_uring_register_sync_cancel(&u->ring, &nothing) != -ENOENT)
-		return false;
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
-		return false;
-	if (send(pair[1], "?", 1, MSG_NOSIGNAL) == 1 && loop_receive(l, pair[0], 0) == 0 &&
-	    loop_turn(l, loop_now_ns() + NS_PER_S, note_result, &got) == 0)
-		works = got == 1 && loop_side(l, pair[0], LOOP_IN)->state == LOOP_ARMED;
-	loop_forget(l, pair[0]);
-	close(pair[0]);
-	close(pair[1]);
-	io_uring_cq_advance(&u->ring, io_uring_cq_ready(&u->ring));
-	l->counts = (struct loop_counts){ 0 };
-	return works;
-}
 
 static const char *why_not(int rc)
 {
@@ -398,13 +372,17 @@ int loop_uring_open(struct loop **ret, const char **ret_why)
 			 IORING_SETUP_CQSIZE | IORING_SETUP_CLAMP,
 		.cq_entries = COMPLETE_ENTRIES,
 	};
-	struct loop_uring *u = calloc(1, sizeof(*u));
+	struct loop_uring *u;
 	int rc;
 
+	*ret_why = optional_load(&liburing);
+	if (*ret_why)
+		return -ENOSYS;
+	u = calloc(1, sizeof(*u));
 	if (!u)
 		return -ENOMEM;
 	u->base.ops = &uring_ops;
-	rc = io_uring_queue_init_params(SUBMIT_ENTRIES, &u->ring, &params);
+	rc = LIBURING(queue_init_params)(SUBMIT_ENTRIES, &u->ring, &params);
 	if (rc < 0) {
 		free(u);
 		if (rc == -EMFILE || rc == -ENFILE)
@@ -412,18 +390,18 @@ int loop_uring_open(struct loop **ret, const char **ret_why)
 		*ret_why = why_not(rc);
 		return -ENOSYS;
 	}
-	if (provide_buffers(u) < 0 || !receives_and_cancels(u)) {
+	if (provide_buffers(u) < 0 || LIBURING(get_events)(&u->ring) < 0) {
 		loop_close(&u->base);
-		*ret_why = "io_uring's provided buffers, multishot receive or cancelling do not work here";
+		*ret_why = "a security policy or a lack of memory prevents the use of io_uring";
 		return -ENOSYS;
 	}
 	/* A child with the ring's mapping would keep the ring and its sockets open after this process has ended. */
-	if (io_uring_ring_dontfork(&u->ring) < 0) {
+	if (LIBURING(ring_dontfork)(&u->ring) < 0) {
 		loop_close(&u->base);
 		*ret_why = "madvise() fails for the mappings of io_uring, so child processes would inherit them";
 		return -ENOSYS;
 	}
-	(void)io_uring_register_ring_fd(&u->ring); /* saves looking the ring up in each call; not vital */
+	(void)LIBURING(register_ring_fd)(&u->ring); /* saves looking the ring up in each call; not vital */
 	*ret = &u->base;
 	return 0;
 }

@@ -31,22 +31,22 @@ static bool is_forbidden(const struct ibv_device *device)
 static struct ibv_context *find_device(const union address *own, struct ipoib *known, const char **ret_why)
 {
 	int n = 0;
-	struct ibv_device **list = verbs_library->ibv_get_device_list_(&n);
+	struct ibv_device **list = VERBS(ibv_get_device_list)(&n);
 	struct ibv_context *found = NULL;
 	struct verbs_port port;
 	bool opened = false;
 
 	for (int i = 0; list && i < n && !found; i++) {
-		struct ibv_context *device = is_forbidden(list[i]) ? NULL : verbs_library->ibv_open_device_(list[i]);
+		struct ibv_context *device = is_forbidden(list[i]) ? NULL : VERBS(ibv_open_device)(list[i]);
 
 		opened |= device != NULL;
 		if (device && verbs_port_find(device, own, known, &port) == 0)
 			found = device;
 		else if (device)
-			verbs_library->ibv_close_device_(device);
+			VERBS(ibv_close_device)(device);
 	}
 	if (list)
-		verbs_library->ibv_free_device_list_(list);
+		VERBS(ibv_free_device_list)(list);
 	*ret_why = !n        ? "libibverbs finds no device: is its provider installed, and may this user open "
 			       "/dev/infiniband/uverbs*?"
 		   : !opened ? "the device cannot be opened: may this user read and write /dev/infiniband/uverbs*?"
@@ -66,12 +66,12 @@ static bool begin(struct verbs *v, unsigned pairs)
 {
 	int completions = (int)(pairs * VERBS_SLOTS);
 
-	v->pd = verbs_library->ibv_alloc_pd_(v->device);
-	v->channel = verbs_library->ibv_create_comp_channel_(v->device);
+	v->pd = VERBS(ibv_alloc_pd)(v->device);
+	v->channel = VERBS(ibv_create_comp_channel)(v->device);
 	if (!v->pd || !v->channel || !does_not_block(v->channel->fd) || !does_not_block(v->device->async_fd))
 		return false;
-	v->received = verbs_library->ibv_create_cq_(v->device, completions, NULL, v->channel, 0);
-	v->sent = verbs_library->ibv_create_cq_(v->device, completions, NULL, v->channel, 0);
+	v->received = VERBS(ibv_create_cq)(v->device, completions, NULL, v->channel, 0);
+	v->sent = VERBS(ibv_create_cq)(v->device, completions, NULL, v->channel, 0);
 	v->pairs = calloc(pairs, sizeof(struct verbs_pair *));
 	v->n_pairs = pairs;
 	return v->received && v->sent && v->pairs;
@@ -79,13 +79,14 @@ static bool begin(struct verbs *v, unsigned pairs)
 
 int verbs_open(struct verbs **ret, const union address *own, unsigned pairs, const char **ret_why)
 {
-	int rc = verbs_library_open(ret_why);
 	struct verbs *v;
 
-	if (rc)
-		return rc;
+	if (!verbs_mock && optional_load(&libibverbs)) {
+		*ret_why = libibverbs.why;
+		return -ENOENT;
+	}
 	/* The agent forks. Before Linux 5.9 it would then write to copies of the pages that the device uses. */
-	if (verbs_library->ibv_fork_init_()) {
+	if (VERBS(ibv_fork_init)()) {
 		*ret_why = "libibverbs cannot protect its memory from fork(2): see ibv_fork_init(3)";
 		return -ENOSYS;
 	}
@@ -117,14 +118,14 @@ void verbs_close(struct verbs *v)
 		ASSERT(!v->pairs[i]);
 	free(v->pairs);
 	if (v->received)
-		verbs_library->ibv_destroy_cq_(v->received);
+		VERBS(ibv_destroy_cq)(v->received);
 	if (v->sent)
-		verbs_library->ibv_destroy_cq_(v->sent);
+		VERBS(ibv_destroy_cq)(v->sent);
 	if (v->channel)
-		verbs_library->ibv_destroy_comp_channel_(v->channel);
+		VERBS(ibv_destroy_comp_channel)(v->channel);
 	if (v->pd)
-		verbs_library->ibv_dealloc_pd_(v->pd);
-	verbs_library->ibv_close_device_(v->device);
+		VERBS(ibv_dealloc_pd)(v->pd);
+	VERBS(ibv_close_device)(v->device);
 	free(v);
 }
 
@@ -154,7 +155,7 @@ void verbs_on_async_event(struct verbs *v)
 {
 	struct ibv_async_event event;
 
-	while (!v->gone && verbs_library->ibv_get_async_event_(v->device, &event) == 0) {
+	while (!v->gone && VERBS(ibv_get_async_event)(v->device, &event) == 0) {
 		for (unsigned i = 0; i < v->n_pairs; i++) {
 			struct verbs_pair *p = v->pairs[i];
 
@@ -164,7 +165,7 @@ void verbs_on_async_event(struct verbs *v)
 		v->gone = event.event_type == IBV_EVENT_DEVICE_FATAL;
 		if (v->gone)
 			all_failed(v, "the device is gone");
-		verbs_library->ibv_ack_async_event_(&event);
+		VERBS(ibv_ack_async_event)(&event);
 	}
 }
 
@@ -174,11 +175,11 @@ static bool read_event(struct verbs *v)
 	void *context;
 
 	v->rings = false;
-	if (verbs_library->ibv_get_cq_event_(v->channel, &which, &context))
+	if (VERBS(ibv_get_cq_event)(v->channel, &which, &context))
 		return false;
 	*(which == v->received ? &v->armed : &v->sent_armed) = false;
 	/* Every event must be acknowledged, or destroying its queue would block for ever. */
-	verbs_library->ibv_ack_cq_events_(which, 1);
+	VERBS(ibv_ack_cq_events)(which, 1);
 	return true;
 }
 
@@ -244,7 +245,7 @@ bool verbs_next(struct verbs *v, struct verbs_message *ret)
 			continue;
 		if (wc->status != IBV_WC_SUCCESS) {
 			verbs_reap(v); /* A failed send explains more than the receives that are flushed after it. */
-			pair_failed(p, verbs_library->ibv_wc_status_str_(wc->status));
+			pair_failed(p, VERBS(ibv_wc_status_str)(wc->status));
 			continue;
 		}
 		v->told = p;

@@ -8,47 +8,17 @@
 
 #include <infiniband/verbs.h>
 
+#include "lib/base/optional.h"
 #include "net/rdma/ipoib.h"
 #include "net/rdma/verbs.h"
 
-/* These functions are looked up with dlsym(). Posting and polling are inline functions of the libibverbs header. */
-#define VERBS_CALLS(X) \
-	X(ibv_fork_init) \
-	X(ibv_get_device_list) \
-	X(ibv_free_device_list) \
-	X(ibv_open_device) \
-	X(ibv_close_device) \
-	X(_ibv_query_gid_table) \
-	X(ibv_query_port) \
-	X(ibv_query_pkey) \
-	X(ibv_alloc_pd) \
-	X(ibv_dealloc_pd) \
-	X(ibv_create_comp_channel) \
-	X(ibv_destroy_comp_channel) \
-	X(ibv_create_cq) \
-	X(ibv_destroy_cq) \
-	X(ibv_get_cq_event) \
-	X(ibv_ack_cq_events) \
-	X(ibv_get_async_event) \
-	X(ibv_ack_async_event) \
-	X(ibv_reg_mr) \
-	X(ibv_dereg_mr) \
-	X(ibv_create_qp) \
-	X(ibv_modify_qp) \
-	X(ibv_destroy_qp) \
-	X(ibv_wc_status_str)
+extern struct optional libibverbs; /* loaded when the first device is opened */
+/* Only tests set this. It returns their replacement for the function of that name. */
+extern void *(*verbs_mock)(const char *name);
 
-struct verbs_library {
-#define X(name) __typeof__(name) *name##_;
-	VERBS_CALLS(X)
-#undef X
-	__typeof__(ipoib_find) *ipoib_find_;
-};
-
-/* NULL: libibverbs.so.1 is opened with the first device. */
-extern const struct verbs_library *verbs_library;
-/* Opens it if necessary. 0, or -errno and the reason. */
-int verbs_library_open(const char **ret_why);
+#define VERBS_MOCK_OR(name, real) (verbs_mock ? (__typeof__(name) *)verbs_mock(#name) : (real))
+/* Yields a function of libibverbs. Posting and polling are inline functions of its header. */
+#define VERBS(name) VERBS_MOCK_OR(name, OPTIONAL_FUNCTION(libibverbs, name))
 
 struct verbs {
 	struct ibv_context *device;

@@ -45,14 +45,14 @@ static bool make_queues(struct verbs_pair *p)
 				    .port_num = p->port.number,
 				    .pkey_index = p->port.key_index };
 
-	p->qp = verbs_library->ibv_create_qp_(p->verbs->pd, &init);
+	p->qp = VERBS(ibv_create_qp)(p->verbs->pd, &init);
 	if (!p->qp) {
 		init.cap.max_inline_data = 0; /* Some devices cannot send inline. */
-		p->qp = verbs_library->ibv_create_qp_(p->verbs->pd, &init);
+		p->qp = VERBS(ibv_create_qp)(p->verbs->pd, &init);
 	}
 	p->inline_max = init.cap.max_inline_data; /* the size that the device granted */
-	return p->qp && !verbs_library->ibv_modify_qp_(
-				p->qp, &attr, IBV_QP_STATE | IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS);
+	return p->qp && !VERBS(ibv_modify_qp)(p->qp, &attr,
+					      IBV_QP_STATE | IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS);
 }
 
 static bool make_slots(struct verbs_pair *p)
@@ -62,7 +62,7 @@ static bool make_slots(struct verbs_pair *p)
 	if (slots == MAP_FAILED)
 		return false;
 	p->slots = slots;
-	p->mr = verbs_library->ibv_reg_mr_(p->verbs->pd, slots, VERBS_PAIR_BYTES, IBV_ACCESS_LOCAL_WRITE);
+	p->mr = VERBS(ibv_reg_mr)(p->verbs->pd, slots, VERBS_PAIR_BYTES, IBV_ACCESS_LOCAL_WRITE);
 	return p->mr != NULL;
 }
 
@@ -125,9 +125,9 @@ void pair_close(struct verbs_pair *p)
 		p->verbs->told = NULL;
 	p->verbs->pairs[p->place] = NULL;
 	if (p->qp)
-		verbs_library->ibv_destroy_qp_(p->qp);
+		VERBS(ibv_destroy_qp)(p->qp);
 	if (p->mr)
-		verbs_library->ibv_dereg_mr_(p->mr);
+		VERBS(ibv_dereg_mr)(p->mr);
 	if (p->slots)
 		munmap(p->slots, VERBS_PAIR_BYTES);
 	free(p);
@@ -145,9 +145,9 @@ int pair_connect(struct verbs_pair *p, const struct rdma_endpoint *theirs)
 	};
 	int rc;
 
-	rc = verbs_library->ibv_modify_qp_(p->qp, &attr,
-					   IBV_QP_STATE | IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN |
-						   IBV_QP_RQ_PSN | IBV_QP_MAX_DEST_RD_ATOMIC | IBV_QP_MIN_RNR_TIMER);
+	rc = VERBS(ibv_modify_qp)(p->qp, &attr,
+				  IBV_QP_STATE | IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN | IBV_QP_RQ_PSN |
+					  IBV_QP_MAX_DEST_RD_ATOMIC | IBV_QP_MIN_RNR_TIMER);
 	if (rc)
 		return -abs(rc);
 	attr = (struct ibv_qp_attr){ .qp_state = IBV_QPS_RTS,
@@ -155,9 +155,9 @@ int pair_connect(struct verbs_pair *p, const struct rdma_endpoint *theirs)
 				     .timeout = TIMEOUT,
 				     .retry_cnt = RETRIES,
 				     .rnr_retry = RNR_FOR_EVER };
-	return -abs(verbs_library->ibv_modify_qp_(p->qp, &attr,
-						  IBV_QP_STATE | IBV_QP_SQ_PSN | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT |
-							  IBV_QP_RNR_RETRY | IBV_QP_MAX_QP_RD_ATOMIC));
+	return -abs(VERBS(ibv_modify_qp)(p->qp, &attr,
+					 IBV_QP_STATE | IBV_QP_SQ_PSN | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT |
+						 IBV_QP_RNR_RETRY | IBV_QP_MAX_QP_RD_ATOMIC));
 }
 
 uint32_t pair_tag(const struct verbs_pair *p)
@@ -196,7 +196,7 @@ void pair_stop(struct verbs_pair *p)
 
 	pair_failed(p, "the queue pair was stopped");
 	/* This fails if the device is gone, but then nothing arrives either. */
-	(void)verbs_library->ibv_modify_qp_(p->qp, &attr, IBV_QP_STATE);
+	(void)VERBS(ibv_modify_qp)(p->qp, &attr, IBV_QP_STATE);
 }
 
 uint64_t pair_received(const struct verbs_pair *p)
@@ -227,7 +227,7 @@ void verbs_reap(struct verbs *v)
 			if (p && found[i].status == IBV_WC_SUCCESS)
 				p->done++;
 			else if (p)
-				pair_failed(p, verbs_library->ibv_wc_status_str_(found[i].status));
+				pair_failed(p, VERBS(ibv_wc_status_str)(found[i].status));
 		}
 	} while (n == ARRAY_LEN(found));
 }

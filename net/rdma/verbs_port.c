@@ -52,8 +52,7 @@ static bool find_partition(struct ibv_context *device, struct verbs_port *p)
 	bool found = false;
 	__be16 key;
 
-	for (int i = 0; i < p->is.pkey_tbl_len && verbs_library->ibv_query_pkey_(device, p->number, i, &key) == 0;
-	     i++) {
+	for (int i = 0; i < p->is.pkey_tbl_len && VERBS(ibv_query_pkey)(device, p->number, i, &key) == 0; i++) {
 		if ((ntohs(key) & ~IPOIB_FULL_MEMBER) != p->ipoib.partition)
 			continue;
 		p->key_index = (uint16_t)i;
@@ -67,11 +66,12 @@ static bool find_partition(struct ibv_context *device, struct verbs_port *p)
 int verbs_port_find(struct ibv_context *device, const union address *own, struct ipoib *known, struct verbs_port *ret)
 {
 	struct ibv_gid_entry *table = calloc(GIDS_MAX, sizeof(*table));
-	ssize_t n = table ? verbs_library->_ibv_query_gid_table_(device, table, GIDS_MAX, 0, sizeof(*table)) : 0;
+	ssize_t n = table ? VERBS(_ibv_query_gid_table)(device, table, GIDS_MAX, 0, sizeof(*table)) : 0;
 	const struct ibv_gid_entry *entry = find_gid(table, n, IBV_GID_TYPE_ROCE_V2, gid_of(own).raw);
 	struct verbs_port p = { .is_infiniband = !entry };
 
-	if (!entry && has_infiniband(table, n) && (ipoib_has(known, own) || verbs_library->ipoib_find_(own, known))) {
+	if (!entry && has_infiniband(table, n) &&
+	    (ipoib_has(known, own) || VERBS_MOCK_OR(ipoib_find, ipoib_find)(own, known))) {
 		p.ipoib = *known;
 		entry = find_gid(table, n, IBV_GID_TYPE_IB, p.ipoib.gid);
 	}
@@ -82,7 +82,7 @@ int verbs_port_find(struct ibv_context *device, const union address *own, struct
 	}
 	free(table);
 	/* Ports are counted from 1, and have no LID until a subnet manager has seen them. */
-	if (!p.number || verbs_library->ibv_query_port_(device, p.number, (struct _compat_ibv_port_attr *)&p.is))
+	if (!p.number || VERBS(ibv_query_port)(device, p.number, (struct _compat_ibv_port_attr *)&p.is))
 		return -EADDRNOTAVAIL;
 	if (p.is_infiniband && (!p.is.lid || !find_partition(device, &p)))
 		return -EADDRNOTAVAIL;

@@ -7,7 +7,7 @@ set -eu
 BUILD=${BUILD:-build}
 
 # These functions exist in 2.28, although they got a newer symbol version. strerrordesc_np is optional in shm/sys.c.
-older='__libc_start_main dlopen dlclose dlsym dladdr fstat fstat64 fstatat fstatat64 lstat lstat64 stat stat64 mknod exp exp2 log log2 pow
+older='__libc_start_main dlopen dlerror dlsym dladdr fstat fstat64 fstatat fstatat64 lstat lstat64 stat stat64 mknod exp exp2 log log2 pow
 pthread_.* sem_.* timer_.* strerrordesc_np'
 
 known=$(echo "$older" | tr -s ' \n' '|' | sed 's/|$//')

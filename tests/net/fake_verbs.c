@@ -458,38 +458,57 @@ static const char *wc_status_str(enum ibv_wc_status status)
 	return status == IBV_WC_RETRY_EXC_ERR ? "transport retry counter exceeded" : "Work Request Flushed Error";
 }
 
-void fake_verbs_use(void)
+static void *find_mock(const char *name)
 {
-	static const struct verbs_library library = {
-		.ibv_fork_init_ = fork_init,
-		.ibv_get_device_list_ = get_device_list,
-		.ibv_free_device_list_ = free_device_list,
-		.ibv_open_device_ = open_device,
-		.ibv_close_device_ = close_device,
-		._ibv_query_gid_table_ = query_gid_table,
-		.ibv_query_port_ = query_port,
-		.ibv_query_pkey_ = query_pkey,
-		.ibv_alloc_pd_ = alloc_pd,
-		.ibv_dealloc_pd_ = dealloc_pd,
-		.ibv_create_comp_channel_ = create_comp_channel,
-		.ibv_destroy_comp_channel_ = destroy_comp_channel,
-		.ibv_create_cq_ = create_cq,
-		.ibv_destroy_cq_ = destroy_cq,
-		.ibv_get_cq_event_ = get_cq_event,
-		.ibv_ack_cq_events_ = ack_cq_events,
-		.ibv_get_async_event_ = get_async_event,
-		.ibv_ack_async_event_ = ack_async_event,
-		.ibv_reg_mr_ = reg_mr,
-		.ibv_dereg_mr_ = dereg_mr,
-		.ibv_create_qp_ = create_qp,
-		.ibv_modify_qp_ = modify_qp,
-		.ibv_destroy_qp_ = destroy_qp,
-		.ibv_wc_status_str_ = wc_status_str,
-		.ipoib_find_ = find_ipoib,
+#define MOCK(real, mock) \
+	{ \
+#real, (__typeof__(real) *) \
+		{ \
+			mock \
+		} \
+	}
+	const struct {
+		const char *name;
+		void *function;
+	} mocks[] = {
+		MOCK(ibv_fork_init, fork_init),
+		MOCK(ibv_get_device_list, get_device_list),
+		MOCK(ibv_free_device_list, free_device_list),
+		MOCK(ibv_open_device, open_device),
+		MOCK(ibv_close_device, close_device),
+		MOCK(_ibv_query_gid_table, query_gid_table),
+		MOCK(ibv_query_port, query_port),
+		MOCK(ibv_query_pkey, query_pkey),
+		MOCK(ibv_alloc_pd, alloc_pd),
+		MOCK(ibv_dealloc_pd, dealloc_pd),
+		MOCK(ibv_create_comp_channel, create_comp_channel),
+		MOCK(ibv_destroy_comp_channel, destroy_comp_channel),
+		MOCK(ibv_create_cq, create_cq),
+		MOCK(ibv_destroy_cq, destroy_cq),
+		MOCK(ibv_get_cq_event, get_cq_event),
+		MOCK(ibv_ack_cq_events, ack_cq_events),
+		MOCK(ibv_get_async_event, get_async_event),
+		MOCK(ibv_ack_async_event, ack_async_event),
+		MOCK(ibv_reg_mr, reg_mr),
+		MOCK(ibv_dereg_mr, dereg_mr),
+		MOCK(ibv_create_qp, create_qp),
+		MOCK(ibv_modify_qp, modify_qp),
+		MOCK(ibv_destroy_qp, destroy_qp),
+		MOCK(ibv_wc_status_str, wc_status_str),
+		MOCK(ipoib_find, find_ipoib),
 	};
 
+	for (size_t i = 0; i < ARRAY_LEN(mocks); i++)
+		if (!strcmp(mocks[i].name, name))
+			return mocks[i].function;
+	cr_assert_fail("%s has no mock", name);
+	return NULL;
+}
+
+void fake_verbs_use(void)
+{
 	fake_verbs = (struct fake_verbs){ .cut_after = UINT64_MAX };
-	verbs_library = &library;
+	verbs_mock = find_mock;
 }
 
 #endif

@@ -43,7 +43,11 @@ with_libraries "$driver" lib
 mkdir -p "root$(dirname "$driver")"
 cp -L "$driver" "root$driver"
 cp /etc/libibverbs.d/rxe.driver root/etc/libibverbs.d
-with_libraries "$(ldconfig -p | awk '/libibverbs.so.1 / { print $NF; exit }')" lib
+# ldd does not list these, because the programs load them on demand.
+for soname in libibverbs.so.1 libconfuse.so.2 libjansson.so.4 liburing.so.2; do
+	file=$(ldconfig -p | awk -v soname=$soname '$1 == soname { print $NF; exit }')
+	[ -z "$file" ] || with_libraries "$file" lib
+done
 
 built() { # built PROGRAM [DIR]: copies a program from $BUILD, with its libraries
 	LD_LIBRARY_PATH=$BUILD with_libraries "$BUILD/$1" "${2:-bin}"

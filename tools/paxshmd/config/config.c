@@ -8,11 +8,29 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "lib/base/base.h"
+#include "lib/base/optional.h"
+#include "lib/base/print.h"
 #include "tools/paxshmd/spaces/config/config_names.h"
 #include "tools/paxshmd/spaces/config/space.h"
+
+static struct optional libconfuse = { .soname = "libconfuse.so.2", .newest = "cfg_opt_rmnsec" };
+#define cfg_free OPTIONAL_FUNCTION(libconfuse, cfg_free)
+#define cfg_init OPTIONAL_FUNCTION(libconfuse, cfg_init)
+#define cfg_opt_getnbool OPTIONAL_FUNCTION(libconfuse, cfg_opt_getnbool)
+#define cfg_opt_getnint OPTIONAL_FUNCTION(libconfuse, cfg_opt_getnint)
+#define cfg_opt_getnsec OPTIONAL_FUNCTION(libconfuse, cfg_opt_getnsec)
+#define cfg_opt_getnstr OPTIONAL_FUNCTION(libconfuse, cfg_opt_getnstr)
+#define cfg_opt_name OPTIONAL_FUNCTION(libconfuse, cfg_opt_name)
+#define cfg_opt_rmnsec OPTIONAL_FUNCTION(libconfuse, cfg_opt_rmnsec)
+#define cfg_opt_size OPTIONAL_FUNCTION(libconfuse, cfg_opt_size)
+#define cfg_parse_buf OPTIONAL_FUNCTION(libconfuse, cfg_parse_buf)
+#define cfg_set_error_function OPTIONAL_FUNCTION(libconfuse, cfg_set_error_function)
+#define cfg_set_validate_func OPTIONAL_FUNCTION(libconfuse, cfg_set_validate_func)
+#define cfg_title OPTIONAL_FUNCTION(libconfuse, cfg_title)
 
 /* ---- settings that are whole numbers ---- */
 
@@ -557,6 +575,10 @@ int config_read(struct config *ret, const char *path, const char *host, char *wh
 	cfg_t *cfg = NULL;
 	char *text;
 
+	if (optional_load(&libconfuse)) { /* The status is that of config_none.c, for the same reason. */
+		print_error("paxshmd: --config is missing because %s\n", libconfuse.why);
+		exit(EX_USAGE);
+	}
 	config_defaults(ret);
 	snprintf(ret->file, sizeof(ret->file), "%s", path);
 	why[0] = 0;

@@ -8,8 +8,7 @@
 
 #define SYSTEMD_FIRST_FD 3 /* the first descriptor that the service manager passes */
 
-/* Returns why this process cannot run as the systemd service that it was started as. NULL means that it can, or that it
- * is no service. */
+/* Returns why this process could not talk to a service manager, or NULL if it could. */
 const char *systemd_obstacle(void);
 
 /* Sends assignments of sd_notify(3), such as "READY=1". */

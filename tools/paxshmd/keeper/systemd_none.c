@@ -1,20 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* systemd_none: stands in for systemd.c in a build without libsystemd. */
-#include <stdlib.h>
-#include <unistd.h>
-
 #include "tools/paxshmd/keeper/systemd.h"
 
-/* Refuses to run under a unit with Type=notify, which would wait for READY=1 for ever. A child of another service may
- * merely have inherited $NOTIFY_SOCKET; since version 248, $SYSTEMD_EXEC_PID tells the two cases apart. */
 const char *systemd_obstacle(void)
 {
-	const char *meant = getenv("SYSTEMD_EXEC_PID");
-
-	if (!getenv("NOTIFY_SOCKET") || (meant && atoi(meant) != getpid()))
-		return NULL;
-	return "this paxshmd was built without libsystemd and cannot notify the service manager; rebuild it with that "
-	       "library, or start it without NOTIFY_SOCKET (Type=simple)";
+	return "it was built without libsystemd: rebuild it with that library, or unset NOTIFY_SOCKET (Type=simple)";
 }
 
 void systemd_notify(const char *state)
