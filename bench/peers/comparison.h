@@ -56,7 +56,7 @@ struct text comparison_plain(const char *text);
 /* Prints the comparison tables after the report's rows, in the report's output format. */
 void comparison_print(const struct comparison *c, struct report *r);
 
-/* Writes peers.md (for docs/performance.md) and peers-ratios.md. Returns 0, or prints an error and returns -errno. */
+/* Writes peers.md and peers-ratios.md. Returns 0, or prints an error and returns -errno. */
 int comparison_save(const struct comparison *c, const char *dir);
 
 #endif

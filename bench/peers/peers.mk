@@ -26,6 +26,7 @@ BENCH_PEERS_FLAGS ?= --seconds 1.5 --pin
 .PHONY: bench-peers
 bench-peers: all ## measure: compares paxshm with Redis, etcd, MPI and flock; writes docs/measured/peers
 	$(BUILD)/paxbench peers $(BENCH_PEERS_FLAGS) --save $(BUILD)/measured-peers
-	cp $(addprefix $(BUILD)/measured-peers/,paxbench.csv peers.md peers-ratios.md) docs/measured/peers
-	@scripts/fill-in docs/performance.md docs/measured/peers/peers.md
+	cp $(BUILD)/measured-peers/paxbench.csv docs/measured/peers
+	bench/excerpt docs/measured/peers/paxbench.csv >$(BUILD)/measured-peers/excerpt.md
+	@scripts/fill-in docs/performance.md $(BUILD)/measured-peers/excerpt.md
 	bench/picture docs/measured/peers/paxbench.csv >docs/measured/speed.svg

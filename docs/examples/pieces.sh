@@ -2,7 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 #SBATCH --array=1-6
 #
-# The tasks of the array run "./piece NUMBER" once for each number below $pieces.
+# The tasks of the array run "./piece NUMBER" once for each number below $pieces. If a task fails, submit the array
+# again; "piece" must cope with what a killed attempt has left. After an interruption or outage, the counter stays in
+# the pool: `paxctl ls` shows it, and `paxctl value --delete` removes it.
 pieces=100
 tasks=${SLURM_ARRAY_TASK_COUNT:-1}
 

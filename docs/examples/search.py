@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The workers of an Optuna study lock its journal with paxshm."""
+"""The workers of an Optuna study lock its journal with paxshm.
+
+If a worker is killed while it holds Optuna's own lock, the others wait for 30 s. Here they continue at once, unless
+its job ends too. The killed worker's trial stays RUNNING.
+"""
 
 import optuna
 import paxshm

@@ -49,13 +49,12 @@ command -p sort "$@"
 END
 chmod 755 bin/sort
 printf '%s\n' f e d c b a >words.txt
-recipe Submit
-user sh -e Submit
+user sbatch --wait cache.sh
 [ "$(wc -l <sorts)" = 1 ] || fail "the cache was built $(wc -l <sorts) times"
 [ "$(cat slurm-*_[1-6].out | xargs)" = 'a b c d e f' ] || fail "the tasks wrote: $(cat out)"
 rm bin/sort
 
-page=docs/c.md recipe 'run the examples'
+page=docs/examples/README.md recipe 'run the examples'
 for first in 1 31; do
 	rm -rf pieces
 	user sh -e 'run the examples'

@@ -2,7 +2,8 @@
 # Extracts samples from the manual, so that tests run them as printed. The test must define $top and fail().
 # shellcheck shell=sh disable=SC2154
 
-# print_sample PAGE NAME: prints the fenced code block below the line <!-- sample: NAME -->. It fails if there is none.
+# print_sample PAGE NAME: prints the fenced code block below the line <!-- sample: NAME -->. If the page links to
+# examples/NAME instead, it prints that file. It fails if there is neither.
 # In a list, the block is indented, and the comment ends the line of text above it.
 print_sample() {
 	awk -v comment="<!-- sample: $2 -->" '
@@ -13,6 +14,7 @@ print_sample() {
 		index(previous, comment) && /^```/ { inside = 1 }
 		{ previous = $0 }
 		END { exit !found }' "$top/$1" && return
+	grep -qF "](examples/$2)" "$top/$1" && cat "$top/docs/examples/$2" && return
 	echo "$1 has no sample \"$2\"" >&2
 	return 1
 }

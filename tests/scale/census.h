@@ -74,7 +74,7 @@ enum census_layout {
 
 /* The mean number of messages that follow each other in an acquire. */
 struct delays {
-	const char *title; /* the row of the table in docs/performance.md */
+	const char *title; /* the row of the table in bench/README.md */
 	double fresh;      /* for a new lock */
 	double moved;      /* for a free lock that another host used last */
 };

@@ -4,7 +4,7 @@
  *
  * The leader's cost of a pair must not grow with the hosts, and the messages of a start and of the starters may grow
  * only in proportion. A burst must stay within a bound on the bytes, and must suspend no host if the voters are slow.
- * The delays must equal those in docs/performance.md.
+ * The delays must equal those in bench/README.md.
  */
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -51,7 +51,7 @@ Test(census, a_burst_that_overloads_the_voters_suspends_no_host)
 Test(census, the_manual_states_the_message_delays_that_are_counted)
 {
 	static char page[1 << 16];
-	FILE *file = fopen("docs/performance.md", "re");
+	FILE *file = fopen("bench/README.md", "re");
 
 	cr_assert(file, "run the test in the root of the repository");
 	cr_assert_gt(fread(page, 1, sizeof(page) - 1, file), 0);
@@ -61,6 +61,6 @@ Test(census, the_manual_states_the_message_delays_that_are_counted)
 		char row[128];
 
 		snprintf(row, sizeof(row), "| %s | %.1f | %.1f |", d.title, d.fresh, d.moved);
-		cr_expect(strstr(page, row), "docs/performance.md lacks the row %s", row);
+		cr_expect(strstr(page, row), "bench/README.md lacks the row %s", row);
 	}
 }

@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Runs the commands of docs/admin.md as printed, on its three voters and the first of its thousand nodes. It provokes
-# each fault of Troubleshooting, and must see each line that the page quotes; "…" stands for any text.
+# each fault of Troubleshooting, and must see each line that the page quotes, and each of admin_messages.txt, on whose
+# advice the page relies; "…" stands for any text.
 set -u
 
 . tests/cluster/rigs/hosts.sh
@@ -188,11 +189,12 @@ for name in $hosts; do
 done
 until_true 'so does a space that does not exist' on vote1 sh -c 'paxctl --space user-7 status | grep "^cause .*lost their state"'
 
-# ---- each line that docs/admin.md quotes must have been printed ----
+# ---- each expected line must have been printed ----
 
 cat "$work/node0001/log" >>"$work/seen"
 sed -n '/^## Troubleshooting/,$p' "$top/$page" | fenced_lines >"$work/quoted"
 [ -s "$work/quoted" ] || fail 'the page quotes nothing'
+cat "$top/tests/cluster/tools/admin_messages.txt" >>"$work/quoted"
 while read -r line; do
 	pattern=$(printf '%s\n' "$line" | sed 's/[][\\.*^$]/\\&/g; s/ \{0,1\}… \{0,1\}/.*/g')
 	grep -q -- "$pattern\$" "$work/seen" || fail "nobody has printed: $line"
