@@ -85,17 +85,17 @@ static bool not_yet_written(struct table_copy *c, uint64_t record)
 	return true;
 }
 
-static uint64_t row_mark(uint32_t i)
+static uint64_t written_bit_of_row(uint32_t i)
 {
 	return i - 1;
 }
 
-static uint64_t cell_mark(const struct table_copy *c, uint32_t i)
+static uint64_t written_bit_of_cell(const struct table_copy *c, uint32_t i)
 {
 	return (uint64_t)c->extent.rows + i - 1;
 }
 
-static uint64_t wait_mark(const struct table_copy *c, uint32_t i)
+static uint64_t written_bit_of_wait(const struct table_copy *c, uint32_t i)
 {
 	return (uint64_t)c->extent.rows + c->extent.cells + i - 1;
 }
@@ -110,7 +110,7 @@ static void keep_cell(struct table_copy *c, uint32_t i, const struct cell_record
 	struct writer w = record_at(c, c->extent.cells_at, i, CELL_BYTES);
 
 	ASSERT(i <= c->extent.cells); /* a row is written before it gets a newer cell */
-	if (not_yet_written(c, cell_mark(c, i)))
+	if (not_yet_written(c, written_bit_of_cell(c, i)))
 		snapshot_put_cell(&w, cell);
 }
 
@@ -143,7 +143,7 @@ static void keep_wait(struct table_copy *c, uint32_t i)
 	struct writer w = record_at(c, c->extent.waits_at, i, WAIT_BYTES);
 
 	ASSERT(i <= c->extent.waits); /* the lists are followed as they were */
-	if (not_yet_written(c, wait_mark(c, i)))
+	if (not_yet_written(c, written_bit_of_wait(c, i)))
 		snapshot_put_wait(&w, &wait);
 }
 
@@ -164,7 +164,7 @@ static void keep_row(struct table_copy *c, uint32_t i)
 	struct row_record r;
 	struct writer w = record_at(c, c->extent.rows_at, i, ROW_BYTES);
 
-	if (!not_yet_written(c, row_mark(i)))
+	if (!not_yet_written(c, written_bit_of_row(i)))
 		return;
 	r = record_of_row(c->t, i, key);
 	record_put_row(&w, &r);
@@ -197,17 +197,17 @@ static bool table_copy_before(struct table_copy *c, const void *at)
 		return false;
 	if (offset < t->cells_at) {
 		i = (offset - t->rows_at) / sizeof(struct table_row);
-		if (i == 0 || i > c->extent.rows || written(c, row_mark((uint32_t)i)))
+		if (i == 0 || i > c->extent.rows || written(c, written_bit_of_row((uint32_t)i)))
 			return false;
 		keep_row(c, (uint32_t)i);
 	} else if (offset < t->waits_at) {
 		i = (offset - t->cells_at) / KEY_CELL;
-		if (i == 0 || i > c->extent.cells || written(c, cell_mark(c, (uint32_t)i)))
+		if (i == 0 || i > c->extent.cells || written(c, written_bit_of_cell(c, (uint32_t)i)))
 			return false;
 		keep_free_cell(c, (uint32_t)i);
 	} else {
 		i = (offset - t->waits_at) / sizeof(struct table_wait);
-		if (i == 0 || i > c->extent.waits || written(c, wait_mark(c, (uint32_t)i)))
+		if (i == 0 || i > c->extent.waits || written(c, written_bit_of_wait(c, (uint32_t)i)))
 			return false;
 		keep_wait(c, (uint32_t)i);
 	}

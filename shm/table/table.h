@@ -222,7 +222,7 @@ void table_remove(struct tables *t, struct undo *u, uint32_t row);
 
 /* The value now shown (writer's view). */
 struct lock_value table_value(const struct tables *t, uint32_t row);
-/* Shows another value, at one instant. */
+/* Replaces the row's value. Readers see the old value or the new one, never a mixture. */
 void table_set(struct tables *t, struct undo *u, uint32_t row, const struct lock_value *value);
 /* Records in the row's slot which gate of this host serves the lock, whichever host holds it. 0 means none. */
 void table_set_gate(struct tables *t, struct undo *u, uint32_t row, uint32_t gate);

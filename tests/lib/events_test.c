@@ -181,7 +181,7 @@ Test(events, what_was_lost_is_told_before_the_host_is_back)
 	cr_expect_eq(event.kind, PAXSHM_EVENT_RESUMED);
 }
 
-Test(events, it_is_readable_while_there_is_another)
+Test(events, the_descriptor_stays_readable_while_events_remain)
 {
 	int fd = fd_of();
 

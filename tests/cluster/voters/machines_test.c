@@ -136,7 +136,7 @@ static void start_with_long_lease(void)
 	start_machines(settings, 0);
 }
 
-Test(machines, that_have_run_for_a_lease_since_their_boot_wait_for_none)
+Test(machines, voters_that_booted_more_than_a_lease_ago_begin_an_era_at_once)
 {
 	start_with_long_lease();
 	power_off();

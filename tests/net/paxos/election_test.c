@@ -109,7 +109,7 @@ Test(election, who_led_before_it_died_stands_at_once)
 	cr_assert_eq(c->p.role, PAXOS_ASKING);
 }
 
-Test(election, its_own_lease_promise_to_another_life_binds_it)
+Test(election, a_restarted_voter_honours_its_lease_promise_to_another_leader)
 {
 	struct core *c = host(1, 3);
 
@@ -126,7 +126,7 @@ Test(election, its_own_lease_promise_to_another_life_binds_it)
 	cr_assert_eq(c->p.role, PAXOS_ASKING);
 }
 
-Test(election, its_own_lease_promise_to_its_own_life_does_not)
+Test(election, a_restarted_leader_does_not_wait_for_its_own_lease)
 {
 	struct core *c = host(1, 3);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * job: `paxshmd --job`, the agent of a batch job on one node. This process talks to the job's coordinator
+ * job: `paxshmd --job`, which runs one node's agent of a batch job or member of a pool. It talks to the coordinator
  * (lib/job/job_channel.h), owns the socket's directory, and runs an ordinary keeper and a starter
  * (keeper/starter_guard.h). The key is the job's alone, so root's job has starters, too: they obey only root.
  *

@@ -94,7 +94,7 @@ Test(session_events, a_hang_up_is_seen_behind_what_came_before)
 	cr_assert_eq(drain(), (unsigned)(MESSAGE_RING | MESSAGE_HANGUP));
 }
 
-Test(session_events, nonsense_leaks_nothing)
+Test(session_events, invalid_messages_are_refused_and_leak_no_descriptors)
 {
 	unsigned before;
 	int two[2] = { 0, 0 };

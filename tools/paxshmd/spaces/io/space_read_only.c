@@ -151,7 +151,7 @@ uint64_t space_read_only_tick(struct reactor *r)
 
 /* ---- a new one ---- */
 
-static bool has_room(uint32_t uid)
+static bool may_admit_client_of(uint32_t uid)
 {
 	unsigned own = 0;
 
@@ -196,9 +196,9 @@ int space_read_only_add(struct reactor *r, uint64_t space, int socket, const str
 
 	if (rc)
 		return rc;
-	if (!has_room(peer.uid))
+	if (!may_admit_client_of(peer.uid))
 		serve_all(r, true);
-	if (!has_room(peer.uid))
+	if (!may_admit_client_of(peer.uid))
 		return because(why, -EAGAIN,
 			       "too many programs of this host read spaces that do not exist: terminate some");
 	l.uid = peer.uid;

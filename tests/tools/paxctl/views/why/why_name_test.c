@@ -46,7 +46,7 @@ Test(why_name, program_of_this_host)
 	cr_expect_null(strstr(said->out, "the lock has no holder"), "there is no such lock");
 }
 
-Test(why_name, program_of_another_host_that_is_not_ready)
+Test(why_name, a_program_that_is_not_ready_is_shown_with_its_host_and_pid)
 {
 	name_ask(&served, "n", 2);
 	name_say(&served, "n", 2, (struct name_row){ .pid = 55, .uid = 1, .state = PAXSHM_NAME_STARTING }, "");

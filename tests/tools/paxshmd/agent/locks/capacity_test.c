@@ -169,42 +169,42 @@ static void pass_through(enum ending ending)
 	}
 }
 
-Test(capacity, locks_that_are_released)
+Test(capacity, released_locks_leak_no_entries)
 {
 	pass_through(RELEASED);
 }
 
-Test(capacity, holders_that_are_killed)
+Test(capacity, killed_holders_leak_no_entries)
 {
 	pass_through(HOLDER_KILLED);
 }
 
-Test(capacity, holders_whose_host_is_lost)
+Test(capacity, holders_on_a_lost_host_leak_no_entries)
 {
 	pass_through(HOLDER_LOST);
 }
 
-Test(capacity, waiters_that_time_out)
+Test(capacity, waiters_that_time_out_leak_no_entries)
 {
 	pass_through(TIMED_OUT);
 }
 
-Test(capacity, waiters_that_are_cancelled)
+Test(capacity, cancelled_waiters_leak_no_entries)
 {
 	pass_through(CANCELLED);
 }
 
-Test(capacity, waiters_that_are_killed)
+Test(capacity, killed_waiters_leak_no_entries)
 {
 	pass_through(WAITER_KILLED);
 }
 
-Test(capacity, waiters_whose_host_is_lost)
+Test(capacity, waiters_on_a_lost_host_leak_no_entries)
 {
 	pass_through(WAITER_LOST);
 }
 
-Test(capacity, values_that_are_erased)
+Test(capacity, erased_values_leak_no_entries)
 {
 	start_room_cluster(ROWS);
 	for (unsigned i = 0; i < 10 * CELLS; i++) {

@@ -221,7 +221,7 @@ Test(lock_file, a_life_waits_for_the_last_process_of_the_older_one)
 }
 
 /* A daemon that a command left behind has inherited the liveness descriptor, but it has no session. */
-Test(lock_file, a_life_does_not_wait_for_whoever_is_not_on_its_roll)
+Test(lock_file, a_new_agent_state_waits_only_for_processes_that_had_a_session)
 {
 	int lock = lock_file_acquire(in_dir("s"), &last_nonce, why);
 	char pids[64];

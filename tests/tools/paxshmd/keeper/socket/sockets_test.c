@@ -91,7 +91,7 @@ static void config_at(const char *address, uint16_t port)
 	cr_assert_eq(inet_pton(AF_INET, address, &in->sin_addr), 1);
 }
 
-Test(sockets, a_port_in_use_is_told_with_its_line)
+Test(sockets, the_error_for_a_port_in_use_names_the_line_of_the_configuration)
 {
 	struct sockaddr_in in;
 	socklen_t len = sizeof(in);

@@ -140,7 +140,7 @@ Test(missing_guests, a_pause_of_the_voter_does_not_use_up_those_three_seconds)
 	wait_for_lock(third);
 	go_missing();
 	pass(3000);
-	agent_journal_waited(voter->agent, 3 * NS_PER_S);
+	agent_exclude_journal_wait(voter->agent, 3 * NS_PER_S);
 	release(holder, sessions[2], &held);
 	pass(500);
 	cr_assert_not(is_ended());

@@ -475,20 +475,20 @@ static void expect_only_voter_leads(uint32_t era)
 	cr_assert_eq(hosts[stays].memory.tables->agreed.era, era);
 }
 
-Test(voters, one_that_missed_that_it_is_the_only_one_learns_it_from_the_former_leader)
+Test(voters, a_host_learns_from_the_former_leader_that_it_is_the_only_voter)
 {
 	leader_removes_itself();
 	expect_only_voter_leads(0);
 }
 
-Test(voters, one_that_missed_that_it_is_the_only_one_learns_it_from_any_observer)
+Test(voters, a_host_learns_from_any_observer_that_it_is_the_only_voter)
 {
 	lose_power(leader_removes_itself());
 	expect_only_voter_leads(0);
 }
 
 /* The removed host learns the new list from an observer, and so knows that it is no voter. */
-Test(voters, one_that_missed_a_change_that_no_log_has_any_more_begins_an_era)
+Test(voters, a_voter_begins_an_era_if_it_missed_a_change_that_is_in_no_log)
 {
 	uint16_t removed = leader_removes_itself();
 
