@@ -110,7 +110,7 @@ Test(tables, are_equal_under_load_on_io_uring)
 {
 	needs_io_uring();
 	rig_start(&(struct rig_plan){ .voters = 3, .loop = { "io_uring" } });
-	cr_assert_eq(loops_in_log("loop=\"io_uring"), 3);
+	cr_assert_eq(loops_in_log("loop=io_uring"), 3);
 	compare_under_load(20);
 	rig_end();
 }
