@@ -54,6 +54,20 @@ class Tasks(TestCase):
         self.run_task(asyncio.gather(*[self.loop.create_task(enter(number)) for number in range(1000)]))
         self.assertEqual(order, list(range(1000)))
 
+    def test_a_task_does_not_overtake_one_whose_turn_has_come(self):
+        lock, order = paxshm.Lock(self.key, shared=True), []
+
+        async def enter_twice(number):
+            for _ in range(2):
+                async with lock:
+                    order.append(number)
+
+        with paxshm.Lock(self.key):
+            tasks = [self.loop.create_task(enter_twice(number)) for number in range(2)]
+            self.run_task(until(lambda: os.getpid() in waiters(self.key)))
+        self.run_task(asyncio.gather(*tasks))
+        self.assertEqual(order, [0, 1, 0, 1])
+
     def test_more_keys_than_a_session_has_calls(self):
         keys = [f"{self.key}-{number}" for number in range(600)]
 

@@ -6,7 +6,7 @@ They are added to its class, because the interpreter calls a method in C more sl
 
 import contextlib
 import functools
-from typing import Any, Awaitable, Callable, ContextManager, Optional, Tuple, Type, Union
+from typing import Any, Callable, ContextManager, Optional, Tuple, Type, Union
 
 from . import _paxshm
 from ._paxshm import Lock
@@ -30,23 +30,24 @@ def decorate(lock: ContextManager[object], function: Callable[..., Any]) -> Call
     return locked
 
 
-async def _enter_task(lock: Lock, mark: int) -> Lock:
-    from . import _tasks  # asyncio is slow to import
-
-    await _tasks.acquire(lock, lock.timeout if lock.blocking else 0, mark)
-    return lock
-
-
-def _exit_task(lock: Lock, mark: int, raised: bool) -> Awaitable[None]:
+@functools.lru_cache(maxsize=None)
+def tasks() -> Any:
+    """Return the module _tasks. asyncio is slow to import, and even a repeated import statement takes a microsecond."""
     from . import _tasks
 
-    return _tasks.release([lock], mark, raised)
+    return _tasks
 
 
-def _task_holds(lock: Lock, mark: int) -> bool:
-    from . import _tasks
+def _enter_task(lock: Lock, mark: int) -> Any:
+    return tasks().acquire(lock, lock.timeout if lock.blocking else 0, mark)
 
-    return _tasks.holds([lock], mark)
+
+def _exit_task(lock: Lock, mark: int, raised: bool) -> Any:
+    return tasks().release((lock,), mark, raised)
+
+
+def task_holds(_: object, mark: int) -> Any:
+    return tasks().holds(mark)
 
 
 def _downgrade(lock: Lock) -> None:
@@ -107,7 +108,7 @@ setattr(Lock, "get_value", _get_value)
 setattr(Lock, "set_value", _set_value)
 setattr(Lock, "_enter_task", _enter_task)
 setattr(Lock, "_exit_task", _exit_task)
-setattr(Lock, "_task_holds", _task_holds)
+setattr(Lock, "_task_holds", task_holds)
 setattr(Lock, "__call__", decorate)
 setattr(Lock, "__repr__", _describe)
 setattr(Lock, "__reduce__", _reduce)

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Several locks at once."""
 
-from typing import Awaitable, Iterable, Optional, Tuple
+from typing import Any, Iterable, Optional, Tuple
 
+from ._lock import task_holds, tasks
 from ._paxshm import Lock, MultiBlock
 from ._records import Key
 
@@ -23,17 +24,10 @@ class MultiLock(MultiBlock):
         self._timeout = self.locks[0].timeout if self.locks and blocking else 0
 
     async def _enter_task(self, mark: int) -> Tuple[Lock, ...]:
-        from . import _tasks  # asyncio is slow to import
-
-        await _tasks.acquire_many(self.locks, self._timeout, mark)
+        await tasks().acquire_many(self.locks, self._timeout, mark)
         return self.locks
 
-    def _exit_task(self, mark: int, raised: bool) -> Awaitable[None]:
-        from . import _tasks
+    def _exit_task(self, mark: int, raised: bool) -> Any:
+        return tasks().release(self.locks, mark, raised)
 
-        return _tasks.release(self.locks, mark, raised)
-
-    def _task_holds(self, mark: int) -> bool:
-        from . import _tasks
-
-        return _tasks.holds(self.locks, mark)
+    _task_holds = task_holds

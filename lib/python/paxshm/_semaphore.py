@@ -1,24 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """The methods of Semaphore that are not in the extension."""
 
-from typing import Any, Awaitable, Optional, Tuple, Type
+from typing import Any, Optional, Tuple, Type
 
-from ._lock import decorate, pickled_path, restore_path
+from ._lock import decorate, pickled_path, restore_path, tasks
 from ._paxshm import Permit, Semaphore
 
 __all__ = ["Permit", "Semaphore"]
 
 
-async def _enter_task(semaphore: Semaphore, mark: int) -> Permit:
-    from . import _tasks  # asyncio is slow to import
-
-    return await _tasks.acquire_permit(semaphore, mark)
+def _enter_task(semaphore: Semaphore, mark: int) -> Any:
+    return tasks().acquire_permit(semaphore, mark)
 
 
-def _exit_task(semaphore: Semaphore, mark: int, raised: bool) -> Awaitable[None]:
-    from . import _tasks
-
-    return _tasks.release_permit(semaphore, mark)
+def _exit_task(semaphore: Semaphore, mark: int, raised: bool) -> Any:
+    return tasks().release_permit(semaphore, mark)
 
 
 def _describe(semaphore: Semaphore) -> str:

@@ -7,7 +7,6 @@ the extension does that for the block with the given mark (extension/block.h).
 
 import asyncio
 import random
-import sys
 import weakref
 from typing import Any, Awaitable, Callable, Dict, List, Optional, Sequence, Tuple
 
@@ -15,35 +14,45 @@ from . import _paxshm, _waiting
 from ._errors import Error, NoQuorum, Timeout
 from ._paxshm import Lock, Permit, Semaphore
 
-_Task = Optional["weakref.ref[asyncio.Task[Any]]"]
+_TASKS: Any = asyncio if hasattr(asyncio, "current_task") else asyncio.Task  # in Python 3.6
 _FILES_PATIENCE = 2.0  # seconds
 
 
 class _Hold(_waiting.Acquire):
     """One Lock of an `async with` block."""
 
-    def __init__(self, lock: Lock, mark: int) -> None:
-        super().__init__(lock.key, lock.shared)
-        self.task, loop = _current()
-        self.lock, self.mark, self.place = lock, mark, (lock.key, loop)
+    def __init__(self, lock: Lock, mark: int, loop: asyncio.AbstractEventLoop) -> None:
+        task = loop and _TASKS.current_task(loop)
+        if not task:
+            raise RuntimeError("async with needs a task of asyncio")
+        self.key, self.shared, self.handle = lock.key, lock.shared, None
+        self.lock, self.mark, self.loop = lock, mark, id(loop)
+        self.place = self.key, weakref.ref(task)
 
     def end(self, release: Callable[[object, int], None]) -> None:
         """Release this hold. It stays listed until then, so that a second call completes an interrupted one."""
-        others = [hold for hold in _holds.get(self.place, ()) if hold is not self]
+        others = 0
+        for hold in _holds.get(self.place, ()):
+            others += hold is not self and hold.handle is self.handle
         try:
             if self.handle:
-                release(self.handle, sum(hold.handle is self.handle for hold in others))
+                release(self.handle, others)
         except Error:
             self._forget()
             raise
         self._forget()
 
     def _forget(self) -> None:
-        listed = _holds.get(self.place, [])
-        if self in listed:
-            listed.remove(self)
-        if not listed:
-            _holds.pop(self.place, None)
+        _unlist(self, _holds, self.place)
+        _unlist(self, _blocks, self.mark)
+
+
+def _unlist(hold: _Hold, index: Dict[object, List[_Hold]], place: object) -> None:
+    listed = index.get(place)
+    if not listed or listed == [hold]:
+        index.pop(place, None)
+    elif hold in listed:
+        listed.remove(hold)
 
 
 async def _done() -> None:
@@ -62,23 +71,24 @@ class Held:
         _paxshm.task_check(self.handle)
 
 
-# The key includes the loop, so a list is never removed while another thread could append to it.
-_holds: Dict[Tuple[bytes, int], List[_Hold]] = {}
+# The holds by key and task, and by the mark of their block. Only one task appends to a list. Another task, or none, may
+# end the block of an asynchronous generator or of a collected task.
+_holds: Dict[object, List[_Hold]] = {}
+_blocks: Dict[object, List[_Hold]] = {}
 
 
-def _current() -> Tuple[_Task, int]:
-    """Return the running task, and a number for its loop; (None, 0) outside a task."""
+def _running_task() -> Optional["asyncio.Task[Any]"]:
     loop = asyncio._get_running_loop()
-    if sys.version_info >= (3, 7):
-        task = asyncio.current_task(loop) if loop else None
-    else:
-        task = asyncio.Task.current_task(loop) if loop else None
-    return (weakref.ref(task), id(loop)) if task else (None, 0)
+    return _TASKS.current_task(loop) if loop else None
+
+
+def _own(lock: Lock) -> List[_Hold]:
+    task = _running_task()
+    return [hold for hold in _holds.get((lock.key, weakref.ref(task)), ()) if hold.lock is lock] if task else []
 
 
 def _held(lock: Lock) -> Optional[Held]:
-    task, loop = _current()
-    own = [hold for hold in _holds.get((lock.key, loop), ()) if hold.task == task and hold.lock is lock]
+    own = _own(lock)
     grant = _paxshm.task_grant(own[0].handle) if own else None
     return Held(own[0].handle, len(own), grant) if grant else None
 
@@ -86,54 +96,41 @@ def _held(lock: Lock) -> Optional[Held]:
 _paxshm.set_task_lookup(_held)
 
 
-async def acquire(lock: Lock, timeout: float, mark: int, needs_quorum: bool = False) -> None:
-    hold = _Hold(lock, mark)
-    hold.needs_quorum = needs_quorum
-    if not hold.task:
-        raise RuntimeError("async with needs a task of asyncio")
+async def acquire(lock: Lock, timeout: float, mark: int, needs_quorum: bool = False) -> Lock:
+    loop = asyncio._get_running_loop()
+    hold = _Hold(lock, mark, loop)
     try:
-        for outer in _holds.get(hold.place, ()):
-            if outer.task == hold.task:
-                hold.handle = outer.handle
-                _paxshm.task_begin(hold.handle, hold.shared, timeout)  # re-enters, or raises
-                break
-        else:
+        outer = _holds.get(hold.place)
+        if outer:
+            hold.handle = outer[0].handle
+            _paxshm.task_begin(hold.handle, hold.shared, timeout)  # re-enters, or raises
+        elif not _waiting.acquire_if_free(loop, hold):
+            hold.needs_quorum = needs_quorum
             await _waiting.acquire(hold, timeout)
+        _blocks.setdefault(mark, []).append(hold)
         _holds.setdefault(hold.place, []).append(hold)
+        return lock
     except BaseException:
         hold.end(_paxshm.task_undo)
         raise
 
 
-def _holds_of(lock: Lock) -> List[_Hold]:
-    """Return the holds of a Lock, also those of other tasks and loops. Another task, or none, may end the block of an
-    asynchronous generator or of a collected task."""
-    here = lock.key, _current()[1]
-    places = [here] if here in _holds else [place for place in list(_holds) if place[0] == lock.key]
-    return [hold for place in places for hold in _holds.get(place, ()) if hold.lock is lock]
-
-
-def _marked(locks: Sequence[Lock], mark: int) -> List[_Hold]:
-    return [hold for lock in locks for hold in _holds_of(lock) if hold.mark == mark]
-
-
 def _unmarked(lock: Lock) -> _Hold:
     """Choose the hold that a direct call of __aexit__(), outside an `async with` statement, releases."""
-    task, _ = _current()
-    candidates = _holds_of(lock)
+    candidates = _own(lock)[-1:] or [hold for block in list(_blocks.values()) for hold in block if hold.lock is lock]
     if not candidates:
         raise RuntimeError("no task has acquired this Lock")
-    return ([hold for hold in candidates if hold.task == task] or candidates[:1])[-1]
+    return min(candidates, key=lambda hold: hold.loop != id(asyncio._get_running_loop()))
 
 
-def holds(locks: Sequence[Lock], mark: int) -> bool:
-    return bool(_marked(locks, mark))
+def holds(mark: int) -> bool:
+    return bool(_blocks.get(mark))
 
 
 def release(locks: Sequence[Lock], mark: int, raised: bool) -> Awaitable[None]:
     """Release all, even if some were lost. A block that has raised keeps owner_died for the next holder."""
     errors = []
-    for hold in reversed(_marked(locks, mark) or [_unmarked(lock) for lock in locks]):
+    for hold in (_blocks.get(mark) or list(map(_unmarked, locks)))[::-1]:
         grant = _paxshm.task_grant(hold.handle) if raised else None
         try:
             hold.end(_paxshm.task_undo if grant and grant[1] else _paxshm.task_release)
@@ -144,8 +141,8 @@ def release(locks: Sequence[Lock], mark: int, raised: bool) -> Awaitable[None]:
     return _done()
 
 
-def _undo(locks: Sequence[Lock], mark: int) -> None:
-    for hold in reversed(_marked(locks, mark)):
+def _undo(mark: int) -> None:
+    for hold in _blocks.get(mark, [])[::-1]:
         hold.end(_paxshm.task_undo)
 
 
@@ -170,21 +167,21 @@ async def acquire_many(locks: Sequence[Lock], timeout: float, mark: int) -> None
             except (NoQuorum, Timeout) as error:
                 if not timeout or not (is_brief or isinstance(error, NoQuorum)):
                     raise
-                _undo(locks, mark)
+                _undo(mark)
                 await acquire(lock, _waiting.time_left(loop, timeout, start), mark)
-                _undo(locks, mark)
+                _undo(mark)
                 continue
             if all([lock.is_locked for lock in locks]):  # the first ones may have been lost during the wait
                 return
-            _undo(locks, mark)
+            _undo(mark)
     except BaseException:
-        _undo(locks, mark)
+        _undo(mark)
         raise
 
 
 def _task_id() -> int:
-    task, _ = _current()
-    return id(task()) if task else 0
+    task = _running_task()
+    return id(task) if task else 0
 
 
 async def acquire_permit(semaphore: Semaphore, mark: int) -> Permit:

@@ -26,10 +26,12 @@ def time_left(loop: asyncio.AbstractEventLoop, timeout: float, start: float) -> 
 class Acquire:
     """What a task wants: a lock, or with a limit one permit. After an exception, the caller undoes the handle."""
 
-    def __init__(self, key: bytes, shared: bool, limit: int = 0) -> None:
+    limit = 0
+    needs_quorum = False  # whether the wait ends with NoQuorum if this host is cut off
+
+    def __init__(self, key: bytes, shared: bool, limit: int) -> None:
         self.key, self.shared, self.limit = key, shared, limit
         self.handle: object = None
-        self.needs_quorum = False  # whether the wait ends with NoQuorum if this host is cut off
 
 
 class _Request:
@@ -217,6 +219,19 @@ async def prepare(loop: asyncio.AbstractEventLoop, keys: Sequence[bytes], timeou
     while not _loops[loop].serves(loop, keys, 0 < timeout <= waited):
         waited = await _pause(loop, start)
     return left
+
+
+def acquire_if_free(loop: asyncio.AbstractEventLoop, wanted: Acquire) -> bool:
+    """Acquire a lock that is idle on this host, if the loop has a session for it and no task waits for it."""
+    state = _loops.get(loop)
+    if not state or not state.sessions or wanted.key in state.lines:
+        return False
+    session = state.sessions[0].session
+    if not (_paxshm.task_usable(session) and _paxshm.task_has_joined(False)
+            and _paxshm.task_serves(session, wanted.key, False)):
+        return False
+    wanted.handle, _ = _paxshm.task_handle(session, wanted.key, 0)
+    return _paxshm.task_try(wanted.handle, wanted.shared)
 
 
 async def acquire(wanted: Acquire, timeout: float) -> None:
