@@ -69,8 +69,8 @@ json_t *json_hex(const void *bytes, size_t len)
 
 	if (!hex)
 		return NULL;
-	for (size_t i = 0; i < len; i++)
-		sprintf(hex + 2 * i, "%02x", ((const unsigned char *)bytes)[i]);
+	for (size_t i = 0; i < 2 * len; i++)
+		hex[i] = "0123456789abcdef"[((const uint8_t *)bytes)[i / 2] >> (i % 2 ? 0 : 4) & 15];
 	json_t *string = json_stringn(hex, 2 * len);
 
 	free(hex);
@@ -93,8 +93,10 @@ json_t *json_u64(unsigned long long n)
 
 int json_print(json_t *document)
 {
+	flockfile(stdout); /* jansson calls fwrite() even for a comma, and each call would take this lock anew */
 	int rc = json_dumpf(document, stdout, JSON_INDENT(2));
 
+	funlockfile(stdout);
 	json_decref(document);
 	if (rc < 0 && !ferror(stdout))
 		return fail("JSON", -ENOMEM);
