@@ -5,7 +5,6 @@
 #   paxctl job --join POOL -- paxbench quorum local    new and warm locks in a pool
 #   FSYNC_MS=5 bench/pool-slurm                        bursts of tasks in a pool with a slow file server
 #   paxbench takeover --cluster 3                      the time until a lost host's permanent name runs again
-#   make python-bench                                  a Python `with` block, compared with threading.Lock
 #   DEADLOCKS_SECONDS=300 build/tests/cluster/locks/deadlock_test    the time to report a deadlock
 #
 # tests/cluster/README.md names the tests that print the longest acquire during a restart or a change of voters.
@@ -38,3 +37,28 @@ jobs-bench: all ## measure: start time, memory and noise of paxctl job; needs ro
 	@BUILD=$(BUILD) bench/job 3
 	@BUILD=$(BUILD) bench/job 64 3
 	@BUILD=$(BUILD) bench/pool
+
+# The probes of bench/features. table.py leaves out a language whose probe is missing.
+PROBES := $(BUILD)/features
+has_program = $(and $(1),$(shell command -v $(firstword $(1)) 2>/dev/null))
+PROBE_LIBS = -L$(BUILD) -Wl,-rpath,$(abspath $(BUILD)) -lpaxshm -pthread $(SAN_FLAGS)
+
+$(PROBES)/c: bench/features/probe.c $(LIBRARIES)
+	@mkdir -p $(@D)
+	$(CC) $(BASE_CFLAGS) $(CFLAGS) -o $@ $< $(PROBE_LIBS)
+
+$(PROBES)/cxx: bench/features/probe.cpp $(wildcard lib/cxx/*.hpp) $(PROBES)/c
+	$(CXX) -std=c++17 -O2 -Ilib -Ilib/cxx -o $@ $< $(PROBE_LIBS)
+
+$(PROBES)/fortran: bench/features/probe.f90 $(BUILD)/fortran/libpaxshm_fortran.a $(PROBES)/c
+	$(FC) $(FFLAGS) -I$(BUILD)/fortran -o $@ $< $(word 2,$^) $(PROBE_LIBS)
+
+$(PROBES)/slow_nfs.so: bench/features/slow_nfs.c $(PROBES)/c
+	$(CC) -shared -fPIC $(CFLAGS) -o $@ $< -ldl
+
+.PHONY: probes features-bench
+probes: $(BUILD)/paxctl $(BUILD)/paxshmd $(PROBES)/slow_nfs.so python-if-possible
+	@$(MAKE) -s $(PROBES)/c $(if $(call has_program,$(CXX)),$(PROBES)/cxx) $(if $(call has_program,$(FC)),$(PROBES)/fortran)
+
+features-bench: probes ## measure: each feature in each language; ONLY="once C" selects, or else it writes docs/measured
+	@BUILD=$(BUILD) '$(PYTHON)' -B bench/features/table.py $(or $(ONLY),--save docs/measured/features.csv)

@@ -14,7 +14,7 @@ PYTHON_PACKAGE := $(BUILD)/python/paxshm
 PYTHON_FILES   := $(patsubst lib/python/paxshm/%,$(PYTHON_PACKAGE)/%, \
 	$(shell find lib/python/paxshm -name '*.py' -o -name '*.pyi' -o -name py.typed))
 
-.PHONY: python python-headers wheel python-bench
+.PHONY: python python-headers wheel
 
 python: $(PYTHON_PACKAGE)/_paxshm.abi3.so $(PYTHON_FILES) ## build: the Python package, for PYTHONPATH=build/python
 
@@ -89,7 +89,3 @@ endif
 # ---- tests ----
 
 $(filter $(BUILD)/lib/python/%,$(LINTED)): LINT_CFLAGS += $(PYTHON_CFLAGS)
-
-python-bench: all python ## measure: compares a cached paxshm.Lock with threading.Lock
-	@PYTHONPATH=$(BUILD)/python $(BUILD)/paxcluster run -- \
-		sh -c 'PAXSHM_SOCKET=$$PAXSHM_SOCKET_1 exec "$$0" -B bench/python_lock.py' '$(PYTHON)'

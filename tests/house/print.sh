@@ -11,9 +11,9 @@ tools/paxctl/job/coordinator.c tools/paxctl/job/environment.c tools/paxctl/job/l
 tools/paxctl/views/metrics/prometheus.c
 tools/common/config_state.c tools/paxshmd/spaces/disk/space_size.c tools/paxshmd/io/busiest_keys.c
 tools/paxshmd/pool/roster.c'
-# Not checked: the two modules themselves; ASSERT and mpi_ranks.c, which print no user's text and link nothing of ours;
+# Not checked: the two modules themselves; ASSERT, mpi_ranks.c and probe.c, which print no user's text and lack print();
 # the log, which writes the output of print_into(); and the lines of a job's agent, which paxctl reads and prints.
-exempt='lib/base/print.c tools/common/usage.c lib/base/base.h bench/peers/mpi_ranks.c tools/paxshmd/common/log.c tools/paxshmd/job/channel.c'
+exempt='lib/base/print.c tools/common/usage.c lib/base/base.h bench/peers/mpi_ranks.c bench/features/probe.c tools/paxshmd/common/log.c tools/paxshmd/job/channel.c'
 
 bad=0
 for file in $formats $exempt; do
