@@ -402,6 +402,12 @@ module paxshm_c
       import
       type(c_ptr), value :: text
     end function
+
+    integer(c_size_t) function c_strnlen(text, most) bind(c, name='strnlen')
+      import
+      character(kind=c_char), intent(in) :: text(*)
+      integer(c_size_t), value :: most
+    end function
   end interface
 
   procedure(c_name_call), bind(c, name='paxshm_name_call_idempotent') :: c_name_call_idempotent
