@@ -179,7 +179,7 @@ def main() -> None:
     known = [feature.name for feature in FEATURES], ["job", "pool", "nfs"], ALL
     parser = argparse.ArgumentParser(description="Times each feature through each interface, beside a baseline.")
     parser.add_argument("words", nargs="*", help="selects among: " + "; ".join(map(" ".join, known)))
-    parser.add_argument("--seconds", type=float, default=0.2, help="for each cell (default: 0.2)")
+    parser.add_argument("--seconds", type=float, default=0.15, help="for each cell (default: 0.15)")
     parser.add_argument("--save", default=os.devnull, help="a CSV file for the results")
     options = parser.parse_args()
     for word in set(options.words).difference(*known):
