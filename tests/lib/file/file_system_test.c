@@ -226,6 +226,20 @@ Test(file_system, also_if_the_descriptor_has_many_other_locks)
 	cr_expect(holds_in_one_thread(keeps_own_lock));
 }
 
+static bool ignores_other_lock(void)
+{
+	int other = fileno(tmpfile());
+
+	return fcntl(other, F_SETLK, &(struct flock){ .l_type = F_WRLCK }) == 0 && drops_without_child();
+}
+
+/* The fdinfo of other files is not read, because a program may have thousands. */
+Test(file_system, only_descriptors_of_the_file_count)
+{
+	strcpy(drivers, "nodev\tnfs\n");
+	cr_expect(holds_in_one_thread(ignores_other_lock));
+}
+
 static sem_t may_lock, has_locked;
 
 static void *lock_when_told(void *nothing)
