@@ -28,6 +28,7 @@ struct thread_handles {
 	uint32_t n, n_active, quota;       /* at most IDLE_EACH + `quota` of the `n` handles are idle */
 	uint32_t evictions, newcomer;      /* their count; the hash of the handle that caused the last one */
 	uint32_t n_buckets;                /* a power of two */
+	bool repeats;                      /* the last search has found the same handle as the one before */
 	struct paxshm_lock_handle **buckets;
 };
 
