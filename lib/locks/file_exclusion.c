@@ -52,8 +52,7 @@ static void settle(struct paxshm_lock_handle *l, enum local_lock got, uint32_t g
 	l->died |= got == LOCAL_LOCK_VOID; /* so it goes back to the agent */
 	if (got != LOCAL_LOCK_NOT && !keeps)
 		lock_put_key(l, true);
-	if (gate)
-		call_report_gate(l->session, gate, (struct wait_limit){ .deadline_ns = 0 });
+	call_report_gate(l->session, gate, (struct wait_limit){ .deadline_ns = 0 });
 }
 
 enum local_lock file_exclusion_acquire_at_once(struct paxshm_lock_handle *l, uint32_t mode, struct paxshm_grant *grant)
@@ -118,8 +117,7 @@ bool file_exclusion_release_at_once(struct paxshm_lock_handle *l)
 
 		bias_leave(&l->bias);
 		for (size_t i = 0; i < ARRAY_LEN(gates); i++)
-			if (gates[i])
-				call_report_gate(s, gates[i], (struct wait_limit){ .deadline_ns = NEVER });
+			call_report_gate(s, gates[i], (struct wait_limit){ .deadline_ns = NEVER });
 	} else if (unlikely(!local_lock_free_gate(second))) {
 		l->busy = true;
 		bias_leave(&l->bias);

@@ -17,19 +17,14 @@ uint32_t local_share_leave(struct paxshm_lock_handle *l)
 
 /* ---- acquire ---- */
 
-/* Reports the gate to the agent, unless the ring is full. Dropping the report is harmless, because the next request for
- * the lock has the same effect. */
-static void report(struct paxshm_session *s, uint32_t gate)
-{
-	call_report_gate(s, gate, (struct wait_limit){ .deadline_ns = 0 });
-}
-
 static inline bool lease_is_valid(struct paxshm_session *s, uint64_t incarnation, uint64_t second)
 {
 	return !unlikely(!lease_valid_at_once(s->tables, incarnation, second, &s->agreed)) ||
 	       lease_check_clocks(s->tables, incarnation, lease_margin_of(s->tables), &s->agreed) == 0;
 }
 
+/* The caller reports *ret_gate to the agent, unless the ring is full. Dropping the report is harmless, because the next
+ * request for the lock has the same effect. */
 ALWAYS_INLINE bool take(struct paxshm_lock_handle *l, uint32_t *ret_gate)
 {
 	struct paxshm_session *s = l->session;
@@ -82,7 +77,7 @@ enum local_lock local_share_acquire(struct paxshm_lock_handle *l, struct paxshm_
 		bias_leave(&l->bias);
 	}
 	if (unlikely(gate != 0))
-		report(s, gate);
+		call_report_gate(s, gate, (struct wait_limit){ .deadline_ns = 0 });
 	return owned ? LOCAL_LOCK_OWNED : LOCAL_LOCK_NOT;
 }
 
@@ -110,8 +105,7 @@ bool local_share_join(struct paxshm_lock_handle *l)
 		find_gate(l);
 	bool owned = take(l, &gate);
 
-	if (gate)
-		report(l->session, gate);
+	call_report_gate(l->session, gate, (struct wait_limit){ .deadline_ns = 0 });
 	return owned;
 }
 

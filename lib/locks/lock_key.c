@@ -95,8 +95,7 @@ void lock_put_key(struct paxshm_lock_handle *l, bool is_undone)
 					 .claim = l->claim };
 
 	if (l->note) {
-		if ((grant.gate = local_share_leave(l)))
-			call_report_gate(s, grant.gate, (struct wait_limit){ .deadline_ns = NEVER });
+		call_report_gate(s, local_share_leave(l), (struct wait_limit){ .deadline_ns = NEVER });
 	} else if (grant.gate ? session_ended(s) : handle_state(l) == -ESTALE) {
 		return;
 	} else if (grant.gate && !(is_undone && l->died)) {

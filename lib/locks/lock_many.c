@@ -5,13 +5,18 @@
  * Every caller acquires in the same order, one key at a time, so callers that hold nothing else cannot deadlock
  * (Havender 1968). Programs with different releases of the library rely on that order: it must never change.
  *
+ * The agent is told of free locks beforehand, so that it can ask the cluster for all of them at once.
+ *
  * Two paths may have two files in opposite order. So the rest of a file's lock (file_exclusion.h) follows all keys, in
  * the order of the files' places. Callers may disagree even about those, so one that waits long there gives all back.
  */
+#include "lib/file/place.h"
 #include "lib/locks/agent_grant.h"
 #include "lib/locks/lock.h"
 #include "lib/private.h"
 #include "lib/session/session.h"
+#include "shm/session/ring.h"
+#include "shm/table/table.h"
 
 #define FILES_PATIENCE_NS (2 * NS_PER_S)
 
@@ -102,6 +107,30 @@ static int outwait(struct wanted *w, const struct paxshm_acquire *how, struct wa
 	return rc;
 }
 
+/* Makes the agent fetch the lock if it is free. Only the next acquire wakes the agent, which so finds all
+ * announcements at once. Returns false if no later lock is to be announced yet: the ring is filling up, or this lock
+ * seems to be held, and the call may never get past it. */
+static bool announce(const struct paxshm_lock_handle *l, uint32_t mode)
+{
+	struct paxshm_session *s = l->session;
+	struct lock_value v = { 0 };
+	char path[PATH_MAX];
+
+	if (l->is_name || l->limit || s->look_only || table_read(s->tables, l->key, l->key_len, &v) < 0)
+		return false;
+	if (v.delegation && (v.host || mode != PAXSHM_PR || table_read_own_gate(s->tables, l->key, l->key_len)))
+		return v.gate - 1 < s->view.n_gates && gate_owner(gate_load_word(&s->view, v.gate)) == 0;
+	struct ring_request r = { .op = REQUEST_FETCH, .call = CALL_NONE, .mode = mode, .key_len = l->key_len };
+
+	memcpy(r.key, l->key, l->key_len);
+	r.partner = l->is_file && file_key_path((const char *)l->key, l->key_len, path) ? place_of_file(path) : 0;
+	pthread_mutex_lock(&s->mutex);
+	bool is_queued = ring_room(s->rings) > RING_REQUESTS / 4 && ring_push(s->rings, &r);
+
+	pthread_mutex_unlock(&s->mutex);
+	return is_queued;
+}
+
 /* These two return the index of the lock that has failed with *ret_rc, or n. */
 static size_t acquire_keys(struct wanted *all, size_t n, struct paxshm_acquire how, struct wait_limit wait_limit,
 			   int *ret_rc)
@@ -109,14 +138,20 @@ static size_t acquire_keys(struct wanted *all, size_t n, struct paxshm_acquire h
 	size_t i = 0;
 
 	how.flags |= n > 1 ? LOCK_KEY_ONLY : 0;
-	for (; i < n && (*ret_rc = lock_acquire_within(all[i].handle, &how, wait_limit, &all[i].grant)) == 0; i++) {
-		all[i].state =
-			n > 1 && all[i].handle->file && !(all[i].grant.flags & PAXSHM_REENTERED) ? KEY_HELD : HELD;
-		if (!(all[i].grant.flags & PAXSHM_REENTERED) && i + 1 < n)
-			handle_withhold(all[i].handle, 1);
+	for (size_t next = 0; i < n; i++) { /* `next` is the first lock that has not been announced */
+		struct wanted *w = &all[i];
+
+		if (next <= i && i + 1 < n)
+			for (next = i; next < n && announce(all[next].handle, how.mode);)
+				next++;
+		if ((*ret_rc = lock_acquire_within(w->handle, &how, wait_limit, &w->grant)))
+			break;
+		w->state = n > 1 && w->handle->file && !(w->grant.flags & PAXSHM_REENTERED) ? KEY_HELD : HELD;
+		if (!(w->grant.flags & PAXSHM_REENTERED) && i + 1 < n)
+			handle_withhold(w->handle, 1);
+		/* A pool keeps the locks that a program on a cut-off host holds. */
 		if (how.no_quorum == PAXSHM_RETRY && !(how.flags & PAXSHM_NOWAIT))
-			how.no_quorum =
-				PAXSHM_RETURN; /* a pool keeps the locks that a program on a cut-off host holds */
+			how.no_quorum = PAXSHM_RETURN;
 	}
 	for (size_t k = 0; k < i; k++)
 		if (all[k].state == HELD)

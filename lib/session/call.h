@@ -74,7 +74,8 @@ int call_post(struct paxshm_session *s, struct ring_request *request, struct wai
 int call_post_long(struct paxshm_session *s, struct ring_request *request, const void *bytes, size_t len,
 		   struct wait_limit wait_limit);
 
-/* Tells the agent that it holds a gate which a session of this host wants. A waiter repeats this each second. */
+/* Tells the agent that it holds a gate which a session of this host wants, unless `gate` is 0. A waiter repeats
+ * this each second. */
 void call_report_gate(struct paxshm_session *s, uint32_t gate, struct wait_limit wait_limit);
 
 /* Gives a grant back that is not valid or that nobody wants. When the wait limit ends before the ring has room, a

@@ -152,7 +152,7 @@ const char *ring_request_check(const struct ring_request *q)
 		return edge_check(q);
 
 	bool may_be_unanswered = q->op == REQUEST_RELEASE || q->op == REQUEST_CANCEL || q->op == REQUEST_GATE ||
-				 q->op == REQUEST_POOL_GONE;
+				 q->op == REQUEST_POOL_GONE || q->op == REQUEST_FETCH;
 
 	if (q->call >= RING_CALLS && !(may_be_unanswered && q->call == CALL_NONE))
 		return "the call is out of range";
@@ -177,6 +177,7 @@ const char *ring_request_check(const struct ring_request *q)
 	case REQUEST_ASK_JOB: return ask_job_check(q);
 	case REQUEST_DEADLOCK: return deadlock_check(q);
 	case REQUEST_POOL_GONE: return q->flags ? "pool gone: unknown flags" : NULL;
+	case REQUEST_FETCH: return q->flags ? "fetch: unknown flags" : acquire_check(q);
 	default: return "no such request";
 	}
 }

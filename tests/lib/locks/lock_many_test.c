@@ -64,6 +64,30 @@ Test(lock_many, it_waits_for_one_key_at_a_time_in_sorted_order)
 		cr_expect_eq(paxshm_lock_release(locks[i]), 0);
 }
 
+static bool expect_all_announced(uint32_t slot, struct ring_request *r)
+{
+	(void)slot;
+	cr_expect(r->op != REQUEST_ACQUIRE || testbed.fetches == N);
+	return false;
+}
+
+Test(lock_many, free_locks_are_announced_before_the_first_is_requested)
+{
+	testbed.intercept = expect_all_announced;
+	cr_assert_eq(paxshm_lock_many(locks, N, NULL, NULL), 0);
+	cr_expect_eq(TESTBED_SAW(fetches), N);
+	cr_assert_eq(paxshm_lock_many(locks, N, NULL, NULL), 0);
+	cr_expect_eq(TESTBED_SAW(fetches), N, "this host has them by now");
+}
+
+Test(lock_many, no_lock_behind_a_held_one_is_announced)
+{
+	testbed_hold("ab");
+	how.flags = PAXSHM_NOWAIT;
+	cr_expect_eq(paxshm_lock_many(locks, N, &how, NULL), -EBUSY);
+	cr_expect_eq(TESTBED_SAW(fetches), 1);
+}
+
 Test(lock_many, a_failure_holds_nothing_and_names_the_lock)
 {
 	testbed_hold("b");

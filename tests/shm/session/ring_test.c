@@ -159,6 +159,7 @@ Test(ring, sound_requests_pass)
 	accepts(.op = REQUEST_CLOSE);
 	accepts(.op = REQUEST_LEAD, .host = HOSTS_MAX - 1);
 	accepts(.op = REQUEST_GATE, .call = CALL_NONE, .gate = 1);
+	accepts(.op = REQUEST_FETCH, .call = CALL_NONE, .key_len = 1);
 }
 
 Test(ring, requests_about_jobs_are_checked)
@@ -182,6 +183,8 @@ Test(ring, nonsense_is_refused)
 	rejects(.op = 0);
 	rejects(.op = REQUEST_GATE + 1);
 	rejects(.op = REQUEST_GATE, .gate = 1, .flags = 1);
+	rejects(.op = REQUEST_FETCH, .key_len = 0);
+	rejects(.op = REQUEST_FETCH, .key_len = 1, .flags = REQUEST_NAME);
 	rejects(.op = UINT32_MAX);
 	rejects(.op = REQUEST_LEAD, .host = 1, .flags = 1);
 	rejects(.op = REQUEST_ACQUIRE, .mode = 5, .key_len = 0);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* key_pair: finds the other one of the two host locks that second_key.c has paired. */
+/* key_pair: finds the other one of the two host locks that fetch.c has paired. */
 #include "lib/file/file_key.h"
 #include "tools/paxshmd/agent/internal.h"
 
