@@ -4,6 +4,7 @@
 #define PAXSHM_LIB_JOB_JOB_NAMES_H
 
 #include <stdbool.h>
+#include <string.h>
 
 #include "lib/job/batch_job.h"
 #include "lib/job/cluster_kind.h"
@@ -27,6 +28,11 @@
 
 /* The first node of several that locks a file stores the history of that cluster as this value of the job. */
 #define JOB_FILES_KEY "paxshm/files"
+
+static inline bool key_is_job_files(const void *key, size_t len)
+{
+	return len == strlen(JOB_FILES_KEY) && memcmp(key, JOB_FILES_KEY, len) == 0;
+}
 
 struct job_names {
 	char cluster[64];

@@ -2,6 +2,7 @@
 #include "lib/locks/timing.h"
 #include "lib/session/absent.h"
 
+#include "lib/file/file_key.h"
 #include "lib/session/session.h"
 #include "shm/gate/arena.h"
 
@@ -48,23 +49,25 @@ void timing_before_request(struct paxshm_lock_handle *l, uint32_t mode)
 	l->timing.since_ns = sys_now_ns();
 }
 
-static void histogram_add(struct histogram_words *h, uint64_t us)
+static void histogram_add(struct histogram_words *h, uint64_t us, unsigned acquires)
 {
 	unsigned i = 0;
 
 	while (us > bounds_us[i])
 		i++;
-	atom_add_relaxed(&h->buckets[i], 1);
+	atom_add_relaxed(&h->buckets[i], acquires);
 	atom_add_relaxed(&h->sum_us, us);
 }
 
+/* A file's second key adds its time to the acquire of the first, and is no acquire of its own. */
 void timing_end(struct paxshm_lock_handle *l, int rc)
 {
 	struct histograms *all = arena_histograms(l->session->arena, l->session->tables);
 
 	if (rc == 0 || wait_limit_ended(rc))
 		histogram_add(l->timing.cold ? &all->cold : &all->wait,
-			      (sys_now_ns() - l->timing.since_ns + NS_PER_US / 2) / NS_PER_US);
+			      (sys_now_ns() - l->timing.since_ns + NS_PER_US / 2) / NS_PER_US,
+			      !key_is_of_place(l->key, l->key_len));
 	l->timing = (struct timing){ 0 };
 }
 

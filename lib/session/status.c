@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "lib/job/cluster_kind.h"
+#include "lib/job/job_names.h"
 #include "lib/session/absent.h"
 #include "lib/session/files.h"
 #include "lib/session/lease.h"
@@ -367,8 +368,9 @@ static int next_lock(paxshm_session *s, uint32_t *cursor, struct paxshm_lock_inf
 			return rc;
 		if (rc == 0 || (s->files.job && !key_is_of_file(out.key, out.key_len)))
 			continue;
-		if (key_is_of_place(out.key, out.key_len) && !out.waiting && !out.waiters)
-			continue; /* a file's second key matters only while it delays somebody */
+		if ((key_is_of_place(out.key, out.key_len) || key_is_job_files(out.key, out.key_len)) && !out.waiting &&
+		    !out.waiters)
+			continue; /* the library's own keys matter only while they delay somebody */
 		*cursor = row;
 		memcpy(ret_info, &out, out.size);
 		return 1;

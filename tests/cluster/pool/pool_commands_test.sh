@@ -28,7 +28,7 @@ begin_job() {
 at() { (node=$1 && shift && on "$node" env -C "$PWD" PAXSHM_SOCKET="$(cat socket)" "$@"); }
 outside() { on n2 env -C "$PWD" setsid -w "$@"; }
 has_joined() { at "$1" sh -c '[ -S "${PAXSHM_SOCKET%/*}/pool/agent.sock" ]'; }
-is_queued() { at n1 paxctl why "once:$(pwd -P)/$1" | grep -q 'waits  *host n2'; }
+is_queued() { at n1 paxctl why --file "$1" | grep -q 'waits  *host n2'; }
 
 # queues_in_the_job COMMAND…: the command is a `once` of the file that follows it.
 queues_in_the_job() {
@@ -46,6 +46,7 @@ queues_in_the_job() {
 	[ ! -e worked ] || fail 'the work was done twice'
 	has_joined n1 || fail 'the first node has not joined the pool'
 	! has_joined n2 || fail 'a waiter has joined the pool'
+	! at n1 paxctl ls | grep -F paxshm/files || fail "the library's own key is listed"
 
 	hold "$test_case" at n1 paxctl once killed 2>/dev/null
 	at n2 "$@" killed &
@@ -114,7 +115,7 @@ test_a_job_reports_on_its_files() {
 	status 'the job' 0 outside paxctl job --report -- sh -c 'paxctl lock --file file -- true
 		paxctl lock --file other -- sh -c "touch holds; exec sleep 600" &
 		until [ -e holds ]; do sleep 0.05; done'
-	says 'the report' '^paxctl: [0-9]+ acquires on 1 node,'
+	says 'the report' '^paxctl: 2 acquires on 1 node,'
 	says 'the report' ' 1  /.*/file$'
 	says 'the job' 'warning: .* still holds the lock /.*/other'
 }

@@ -100,6 +100,15 @@ Test(file_exclusion, another_path_excludes_every_mode_and_reports_its_death)
 	cr_expect_eq(use(NULL), 0);
 }
 
+Test(file_exclusion, both_keys_count_as_one_acquire)
+{
+	struct paxshm_timings t = PAXSHM_INIT(t);
+
+	use(NULL);
+	cr_assert_eq(paxshm_timings(ours, &t), 0);
+	cr_expect_eq(t.cold.count + t.wait.count, 1);
+}
+
 Test(file_exclusion, the_uncontended_path_takes_both_keys_and_a_list_shows_one)
 {
 	struct paxshm_lock_info info = PAXSHM_INIT(info);

@@ -6,7 +6,6 @@
 
 #include "lib/base/base.h"
 #include "lib/base/print.h"
-#include "lib/job/job_names.h"
 #include "tools/paxctl/common/escape.h"
 
 #define KEYS_SHOWN 10u
@@ -34,10 +33,6 @@ bool report_add_key(struct report *r, const char *text)
 		return false;
 	for (; key.len < digits / 2; hex += 2)
 		key.bytes[key.len++] = (unsigned char)strtoul((char[]){ hex[0], hex[1], '\0' }, NULL, 16);
-	if (key.len == strlen(JOB_FILES_KEY) && memcmp(key.bytes, JOB_FILES_KEY, key.len) == 0) {
-		r->acquires -= key.acquires; /* the library's own, which the totals include */
-		return true;
-	}
 	if (r->count == r->cap) {
 		struct report_key *keys = reallocarray(r->keys, 2 * r->cap + 16, sizeof(key));
 
