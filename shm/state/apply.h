@@ -52,6 +52,11 @@ struct effects {
 	uint32_t grants[SWEEP_FREES];
 };
 
+static inline struct hashed_key command_key(const struct command *c)
+{
+	return (struct hashed_key){ c->key, c->key_len, c->hash ?: key_hash(c->key, c->key_len) };
+}
+
 /* A leader began in this ballot: HOST_DOWN commands of earlier ones have no effect from now on. */
 void apply_leads(struct tables *t, struct undo *u, uint64_t ballot);
 

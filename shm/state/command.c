@@ -8,8 +8,6 @@
 _Static_assert(1 + 2 + 8 + 8 + 1 + 1 + 4 * 8 + 5 * 4 + 1 + 1 + 2 + ADDRESS_MAX + 1 + KEY_MAX <= COMMAND_BYTES_MAX,
 	       "a command fits");
 
-#define COMMAND_HEAD offsetof(struct command, key)
-
 static bool kind_known(uint8_t kind)
 {
 	return kind >= COMMAND_FOUND && kind < COMMAND_END;
@@ -243,79 +241,71 @@ void command_encode(struct writer *w, const struct command *c)
 
 static void key_decode(struct reader *r, struct command *c)
 {
-	uint8_t len = get_u8(r);
-	const unsigned char *key = get_bytes(r, len);
+	c->key_len = get_u8(r);
+	const unsigned char *key = get_bytes(r, c->key_len);
 
-	if (!key)
-		return;
-	c->key_len = len;
-	memcpy(c->key, key, len);
+	if (key)
+		memcpy(c->key, key, c->key_len);
 }
 
-bool command_decode(struct reader *r, struct command *ret)
+bool command_decode(struct reader *restrict r, struct command *restrict c)
 {
-	struct command c; /* The key is not cleared, because only key_len bytes of it are used. */
-
-	memset(&c, 0, COMMAND_HEAD);
-	c.kind = get_u8(r);
-	c.names = c.kind & COMMAND_NAMES;
-	c.kind &= (uint8_t)~COMMAND_NAMES;
-	c.host = get_u16(r);
-	c.incarnation = get_u64(r);
-	c.number = get_u64(r);
-	switch (c.kind) {
+	memset(c, 0, offsetof(struct command, key)); /* Only key_len bytes of the key are used. */
+	c->kind = get_u8(r);
+	c->names = c->kind & COMMAND_NAMES;
+	c->kind &= (uint8_t)~COMMAND_NAMES;
+	c->host = get_u16(r);
+	c->incarnation = get_u64(r);
+	c->number = get_u64(r);
+	switch (c->kind) {
 	case COMMAND_FOUND:
-		c.found.history = get_u64(r);
-		c.found.rows = get_u32(r);
-		c.found.cells = get_u32(r);
-		c.found.waits = get_u32(r);
+		c->found.history = get_u64(r);
+		c->found.rows = get_u32(r);
+		c->found.cells = get_u32(r);
+		c->found.waits = get_u32(r);
 		break;
 	case COMMAND_HOST_UP:
-		c.host_up.nonce = get_u64(r);
-		c.host_up.expected = get_u64(r);
-		c.host_up.heir_of = get_u64(r);
+		c->host_up.nonce = get_u64(r);
+		c->host_up.expected = get_u64(r);
+		c->host_up.heir_of = get_u64(r);
 		break;
-	case COMMAND_HOST_DOWN: c.ballot = get_u64(r); break;
+	case COMMAND_HOST_DOWN: c->ballot = get_u64(r); break;
 	case COMMAND_SWEEP:
-	case COMMAND_EXPIRE_WAITERS: c.row = get_u32(r); break;
-	case COMMAND_EXPIRE_DEATHS: c.keep = get_u32(r); break;
-	case COMMAND_RAISE_FLOOR: c.era = get_u32(r); break;
+	case COMMAND_EXPIRE_WAITERS: c->row = get_u32(r); break;
+	case COMMAND_EXPIRE_DEATHS: c->keep = get_u32(r); break;
+	case COMMAND_RAISE_FLOOR: c->era = get_u32(r); break;
 	case COMMAND_RELEASE:
-		c.release.delegation = get_u64(r);
-		c.release.used = get_u32(r);
-		c.release.next = get_u16(r);
-		c.release.next_incarnation = get_u64(r);
+		c->release.delegation = get_u64(r);
+		c->release.used = get_u32(r);
+		c->release.next = get_u16(r);
+		c->release.next_incarnation = get_u64(r);
 		break;
 	case COMMAND_CONVERT:
-		c.release.delegation = get_u64(r);
-		c.release.used = get_u32(r);
+		c->release.delegation = get_u64(r);
+		c->release.used = get_u32(r);
 		break;
 	case COMMAND_REFILL:
-		c.refill.delegation = get_u64(r);
-		c.refill.count = get_u32(r);
+		c->refill.delegation = get_u64(r);
+		c->refill.count = get_u32(r);
 		break;
 	case COMMAND_VALUE:
-	case COMMAND_ADD: value_decode(r, &c); break;
-	case COMMAND_STOP: c.stop = get_u64(r); break;
+	case COMMAND_ADD: value_decode(r, c); break;
+	case COMMAND_STOP: c->stop = get_u64(r); break;
 	case COMMAND_VOTERS:
-		if (!voter_list_get(r, &c.voters))
+		if (!voter_list_get(r, &c->voters))
 			r->ok = false;
 		break;
 	}
-	if (known_flags(&c))
-		c.flags = get_u8(r);
-	if (c.kind == COMMAND_ACQUIRE)
-		c.mode = get_u8(r);
-	if (c.flags & known_flags(&c) & COMMAND_LIMIT)
-		c.limit = get_u16(r);
-	if (has_report(&c))
-		report_decode(r, &c);
-	if (kind_has_key(c.kind))
-		key_decode(r, &c);
-	if (!r->ok || !command_valid(&c)) {
-		r->ok = false;
-		return false;
-	}
-	memcpy(ret, &c, COMMAND_HEAD + c.key_len);
-	return true;
+	if (known_flags(c))
+		c->flags = get_u8(r);
+	if (c->kind == COMMAND_ACQUIRE)
+		c->mode = get_u8(r);
+	if (c->flags & known_flags(c) & COMMAND_LIMIT)
+		c->limit = get_u16(r);
+	if (has_report(c))
+		report_decode(r, c);
+	if (kind_has_key(c->kind))
+		key_decode(r, c);
+	r->ok = r->ok && command_valid(c);
+	return r->ok;
 }

@@ -103,7 +103,8 @@ struct command {
 		uint64_t stop; /* STOP: the delegation that is meant; 0: any */
 		struct voter_list voters;
 	};
-	uint8_t mode; /* ACQUIRE: LOCK_MODE_EX or LOCK_MODE_PR; else 0 */
+	uint64_t hash; /* key_hash() of the key, or 0 if it was not computed; it is not encoded */
+	uint8_t mode;  /* ACQUIRE: LOCK_MODE_EX or LOCK_MODE_PR; else 0 */
 	uint8_t key_len;
 	uint8_t key[KEY_MAX];
 };
@@ -120,10 +121,10 @@ static inline struct lock_access command_access(const struct command *c)
 void command_encode(struct writer *w, const struct command *c);
 
 /*
- * Decodes and validates the next command. Returns false, and clears r->ok, if the bytes are no valid command. The bytes
- * of ret->key beyond key_len are left unchanged.
+ * Decodes and validates the next command. Returns false, and clears r->ok, if the bytes are no valid command; *c is
+ * then meaningless. The bytes of c->key beyond key_len are left unchanged.
  */
-bool command_decode(struct reader *r, struct command *ret);
+bool command_decode(struct reader *r, struct command *c);
 
 /* Returns true if commands of this kind have a sequence number: those that a registered host proposes for itself. */
 bool command_numbered(uint8_t kind);

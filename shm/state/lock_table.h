@@ -57,8 +57,8 @@ struct lock_request {
 };
 
 /* *ret_row: the lock entry; 0: none. */
-enum lock_outcome lock_table_acquire(struct tables *t, struct undo *u, const struct lock_request *q, const void *key,
-				     uint32_t len, uint32_t *ret_row);
+enum lock_outcome lock_table_acquire(struct tables *t, struct undo *u, const struct lock_request *q,
+				     struct hashed_key key, uint32_t *ret_row);
 
 /* What a host reports about a delegation that it releases. In PR only `delegation` counts. */
 struct lock_release {
@@ -73,7 +73,7 @@ struct lock_release {
 	uint64_t next_incarnation;
 };
 
-enum lock_outcome lock_table_release(struct tables *t, struct undo *u, uint16_t host, const void *key, uint32_t len,
+enum lock_outcome lock_table_release(struct tables *t, struct undo *u, uint16_t host, struct hashed_key key,
 				     const struct lock_release *release, uint32_t *ret_row);
 
 /* Ends an exclusive delegation and makes its host the first shared holder, ahead of all waiters; those at the head that

@@ -123,7 +123,7 @@ enum lock_outcome name_table_acquire(struct names *n, struct undo *u, const stru
 				     uint32_t len, uint32_t *ret_row)
 {
 	bool known = table_find(&n->table, key, len) != 0;
-	enum lock_outcome outcome = lock_table_acquire(&n->table, u, q, key, len, ret_row);
+	enum lock_outcome outcome = lock_table_acquire(&n->table, u, q, hashed_key(key, len), ret_row);
 	const struct name_row *row = names_published(n, *ret_row);
 
 	ASSERT(known || !row->delegation); /* a publication ends with its delegation */
@@ -145,7 +145,7 @@ enum lock_outcome name_table_release(struct names *n, struct undo *u, uint16_t h
 		return LOCK_IGNORED;
 	if (names_published(n, i)->delegation == r.delegation && names_published(n, i)->token)
 		r.used = MAX(r.used, (uint32_t)(names_published(n, i)->token - table_value(&n->table, i).base + 1));
-	outcome = lock_table_release(&n->table, u, host, key, len, &r, ret_row);
+	outcome = lock_table_release(&n->table, u, host, hashed_key(key, len), &r, ret_row);
 	withdraw_ended(n, u, i);
 	return outcome;
 }

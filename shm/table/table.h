@@ -161,7 +161,8 @@ static inline uint64_t key_short_hash(uint64_t first, uint64_t second, uint32_t 
 }
 
 /*
- * Returns the hash that selects a key's bucket. It is local to this host, and never compared between hosts. Short keys
+ * Returns the hash that selects a key's bucket. It is never compared between hosts. But it and the two below must not
+ * change without a new LAYOUT_VERSION, because the tables and the agent state outlive an upgrade. Short keys
  * get a cheaper hash, because the dozen serial multiplications of hash_bytes() would dominate a cached lookup.
  */
 static inline uint64_t key_hash(const void *key, uint32_t len)
@@ -208,6 +209,10 @@ static inline struct hashed_key hashed_key(const void *key, uint32_t len)
 	return (struct hashed_key){ key, len, key_hash(key, len) };
 }
 
+/* These begin to load what a lookup of this hash will read: the bucket, and once that has arrived, the likely row. */
+void table_prefetch_bucket(const struct tables *t, uint64_t hash);
+void table_prefetch_row(const struct tables *t, uint64_t hash);
+
 /* The row of a key, or 0. */
 uint32_t table_find(const struct tables *t, const void *key, uint32_t len);
 uint32_t table_find_hashed(const struct tables *t, struct hashed_key key);
@@ -217,11 +222,19 @@ uint32_t table_find_hashed(const struct tables *t, struct hashed_key key);
 uint32_t table_insert(struct tables *t, struct undo *u, struct hashed_key key);
 
 /* Takes the row out of its slot and frees it and its cells. It must have no queue and no value, and
- * must not be in the died list any more. */
-void table_remove(struct tables *t, struct undo *u, uint32_t row);
+ * must not be in the died list any more. `hash` is its key_hash(), or 0 if the caller does not have that. */
+void table_remove(struct tables *t, struct undo *u, uint32_t row, uint64_t hash);
 
 /* The value now shown (writer's view). */
-struct lock_value table_value(const struct tables *t, uint32_t row);
+static inline struct lock_value table_value(const struct tables *t, uint32_t i)
+{
+	const struct table_row *row = tables_row(t, i);
+	struct lock_value value;
+
+	memcpy(&value, row->value[row->seq & 1], sizeof(value));
+	return value;
+}
+
 /* Replaces the row's value. Readers see the old value or the new one, never a mixture. */
 void table_set(struct tables *t, struct undo *u, uint32_t row, const struct lock_value *value);
 /* Records in the row's slot which gate of this host serves the lock, whichever host holds it. 0 means none. */

@@ -105,7 +105,7 @@ static inline void plain_ask_as(struct plain_host *h, uint16_t host, uint8_t mod
 	struct lock_request q = { .host = host, .mode = mode, .incarnation = PLAIN_INCARNATION };
 
 	tables_host(h->tables, host)->incarnation = PLAIN_INCARNATION; /* only a live host can share a lock */
-	lock_table_acquire(h->tables, NULL, &q, "k", 1, &h->row);
+	lock_table_acquire(h->tables, NULL, &q, hashed_key("k", 1), &h->row);
 	cr_assert(h->row);
 }
 
@@ -159,7 +159,7 @@ static inline void plain_give_back(struct plain_host *h)
 	struct lock_release release = { .delegation = plain_terms(h)->delegation };
 
 	plain_terms(h)->delegation = 0;
-	cr_assert_eq(lock_table_release(h->tables, NULL, 1, "k", 1, &release, &h->row), LOCK_PASSED);
+	cr_assert_eq(lock_table_release(h->tables, NULL, 1, hashed_key("k", 1), &release, &h->row), LOCK_PASSED);
 	plain_ask(h, 1);
 }
 

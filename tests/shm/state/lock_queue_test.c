@@ -38,7 +38,7 @@ static enum lock_outcome acquire_how(uint16_t host, struct state_key key, uint8_
 {
 	const struct lock_request q = { .host = host, .incarnation = life[host], .mode = mode, .try_only = try_only };
 	uint32_t row;
-	enum lock_outcome outcome = lock_table_acquire(s.tables, &s.undo, &q, key.bytes, key.len, &row);
+	enum lock_outcome outcome = lock_table_acquire(s.tables, &s.undo, &q, hashed_key(key.bytes, key.len), &row);
 
 	cr_assert_eq(row, row_of(key));
 	state_commit(&s);
@@ -65,7 +65,8 @@ static enum lock_outcome release_how(uint16_t host, struct state_key key, uint32
 {
 	const struct lock_release r = { .delegation = hold(host, key).delegation, .used = used, .died = died };
 	uint32_t row;
-	enum lock_outcome outcome = lock_table_release(s.tables, &s.undo, host, key.bytes, key.len, &r, &row);
+	enum lock_outcome outcome =
+		lock_table_release(s.tables, &s.undo, host, hashed_key(key.bytes, key.len), &r, &row);
 
 	cr_assert_eq(row, row_of(key));
 	state_commit(&s);
@@ -217,9 +218,9 @@ Test(lock_queue, a_release_names_the_share_it_ends)
 
 	acquire(1, A, PR);
 	acquire(2, A, PR);
-	cr_assert_eq(lock_table_release(s.tables, &s.undo, 1, A.bytes, A.len, &second, &row), LOCK_IGNORED);
-	cr_assert_eq(lock_table_release(s.tables, &s.undo, 3, A.bytes, A.len, &second, &row), LOCK_IGNORED);
-	cr_assert_eq(lock_table_release(s.tables, &s.undo, 1, A.bytes, A.len, &none, &row), LOCK_IGNORED);
+	cr_assert_eq(lock_table_release(s.tables, &s.undo, 1, hashed_key(A.bytes, A.len), &second, &row), LOCK_IGNORED);
+	cr_assert_eq(lock_table_release(s.tables, &s.undo, 3, hashed_key(A.bytes, A.len), &second, &row), LOCK_IGNORED);
+	cr_assert_eq(lock_table_release(s.tables, &s.undo, 1, hashed_key(A.bytes, A.len), &none, &row), LOCK_IGNORED);
 	cr_assert_eq(state_value(&s, A).holders, 2);
 }
 
@@ -293,7 +294,7 @@ Test(lock_queue, only_a_share_of_the_host_is_refilled)
 
 	acquire(1, A, PR);
 	acquire(1, B, EX);
-	lock_table_acquire(s.tables, &s.undo, &permit, semaphore.bytes, semaphore.len, &row);
+	lock_table_acquire(s.tables, &s.undo, &permit, hashed_key(semaphore.bytes, semaphore.len), &row);
 	state_commit(&s);
 	uint64_t hash = tables_hash(s.tables);
 

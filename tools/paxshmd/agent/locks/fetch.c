@@ -36,7 +36,7 @@ static bool is_free(const struct agent *a, const struct ring_request *r)
 
 static void fetch(struct agent *a, const struct ring_request *r, const uint8_t *key, uint32_t len)
 {
-	uint32_t i = host_lock_find(a, false, key, len) ?: host_lock_new(a, false, key, len);
+	uint32_t i = host_lock_get(a, false, key, len);
 	const struct host_lock *l = i ? host_lock_of(a, i) : NULL;
 
 	if (!l || l->state != HOST_LOCK_NONE || l->head || l->limit)

@@ -55,7 +55,8 @@ void streak_wanted_elsewhere(struct agent *a, uint64_t hash, struct lock_access 
 {
 	struct streak *s = slot_of(a, hash);
 
-	if (s->hash == hash && (s->mode == LOCK_MODE_EX || wanted.mode == LOCK_MODE_EX || wanted.limit))
+	if (a->config.is_guest && s->hash == hash &&
+	    (s->mode == LOCK_MODE_EX || wanted.mode == LOCK_MODE_EX || wanted.limit))
 		s->until_ns = 0;
 }
 
@@ -63,5 +64,5 @@ uint64_t streak_of(const struct agent *a, const struct host_lock *l)
 {
 	const struct streak *s = slot_of(a, l->hash);
 
-	return !l->name && s->hash == l->hash && s->latest == l->delegation ? s->first : 0;
+	return a->config.is_guest && !l->name && s->hash == l->hash && s->latest == l->delegation ? s->first : 0;
 }

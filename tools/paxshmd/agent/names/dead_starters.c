@@ -24,7 +24,7 @@ static bool remove_if_starter(struct agent *a, uint32_t row)
 	uint32_t len = table_key(&a->names->table, row, key), i;
 
 	if (!starter_name_is_of_host(key, len) || names_published(a->names, row)->reason == -ESHUTDOWN ||
-	    host_lock_find(a, true, key, len) || !(i = host_lock_new(a, true, key, len)))
+	    host_lock_find(a, true, key, len) || !(i = host_lock_get(a, true, key, len)))
 		return false;
 	settle_acquire(a, i, &(struct command){ .kind = COMMAND_ACQUIRE });
 	settle_and_commit(a, i);

@@ -16,8 +16,7 @@ static void swept(struct agent *a, uint32_t row)
 	uint32_t end = MIN(a->names->table.agreed.rows_high, row + SWEEP_ROWS - 1);
 
 	for (; row <= end; row++) {
-		uint8_t key[KEY_MAX];
-		uint32_t len = table_key(&a->names->table, row, key), i = len ? host_lock_find(a, true, key, len) : 0;
+		uint32_t i = host_lock_of_row(a, true, row);
 
 		if (i && host_lock_of(a, i)->watches)
 			settle_or_queue(a, i);
