@@ -319,9 +319,13 @@ static int show_row(const struct paxshm_session *s, struct paxshm_lock_info *out
 	out->mode = delegated ? value.mode : 0;
 	out->holders = delegated; /* exclusive: one host */
 	host_name(s, out->owner.host_id, out->owner.host);
+	out->waiters = waited ? waiters_here(s, out->key, out->key_len) : 0;
+	/* A fetched lock is idle too, although its gate stays closed until its first use. */
+	if (here && shown.owner == GATE_AGENT && !out->waiters && !recalled &&
+	    shown.count == atom_load_relaxed(&s->view.terms[value.gate].opened_at))
+		seen = OWNER_NONE;
 	out->flags = (!delegated && value.flags & LOCK_DIED ? PAXSHM_OWNER_DIED : 0) |
 		     (delegated && seen == OWNER_NONE ? PAXSHM_KEPT : 0) | (recalled ? PAXSHM_RECALLED : 0);
-	out->waiters = waited ? waiters_here(s, out->key, out->key_len) : 0;
 	show_counts(s, out, here ? (int)value.gate : table_read_own_gate(s->tables, out->key, out->key_len));
 	return 1;
 }

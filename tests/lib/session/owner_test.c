@@ -71,6 +71,17 @@ Test(owner, kept_lock_is_nobodys)
 	cr_expect_eq(info.holders, 1);
 }
 
+Test(owner, fetched_lock_is_kept_until_it_is_wanted)
+{
+	plain_open(host);
+	plain_gate(host)->word = gate_word(PLAIN_OPENED, 0, GATE_AGENT, 0);
+	look();
+	cr_expect_eq(info.flags, PAXSHM_KEPT);
+	plain_claim(host, 3, CLAIM_SHOWN_WAITS, LOCK_MODE_EX, 1);
+	look();
+	cr_expect_eq(info.flags, 0);
+}
+
 Test(owner, look_counts_what_happens_at_the_gate)
 {
 	plain_open(host);
