@@ -272,7 +272,8 @@ int table_read_queue(const struct tables *t, const void *key, uint32_t len, stru
 
 /* ---- claims ---- */
 
-static bool read_claim(const struct claim_row *row, uint64_t hash, enum claim_shown shown, struct claim_seen *ret)
+static inline bool read_claim(const struct claim_row *row, uint64_t hash, enum claim_shown shown,
+			      struct claim_seen *ret)
 {
 	uint64_t word = atom_load_acquire(&row->word); /* pairs with table_show_claim, as the next one does */
 

@@ -146,19 +146,19 @@ int people_find(paxshm_session *s, const void *key, size_t len, enum people_who 
 		[WAIT_FOR_NAME] = paxshm_name_waiters,
 	};
 	int (*find)(paxshm_session *, const void *, size_t, struct paxshm_waiter *, size_t) = finders[who];
-	int n = find(s, key, len, NULL, 0);
+	struct paxshm_waiter *at = NULL;
+	int n = 0;
 
-	if (n < 0)
-		return n;
-	size_t room = (size_t)n + 64; /* the list may grow between the two calls */
-	struct paxshm_waiter *at = calloc(room, sizeof(*at));
-
-	if (!at)
-		return -ENOMEM;
-	at->size = sizeof(*at);
-	n = find(s, key, len, at, room);
+	/* Each call scans all requests of this host, so the first one has room for a usual list. */
+	for (int room = -1; n > room; n = find(s, key, len, at, (size_t)room)) {
+		room = n + 16;
+		free(at);
+		if (!(at = calloc((size_t)room, sizeof(*at))))
+			return -ENOMEM;
+		at->size = sizeof(*at);
+	}
 	if (n >= 0)
-		n = add_jobs(s, who == SHARE_LOCK ? key : NULL, len, at, MIN((size_t)n, room), ret);
+		n = add_jobs(s, who == SHARE_LOCK ? key : NULL, len, at, (size_t)n, ret);
 	free(at);
 	return n;
 }
