@@ -15,6 +15,7 @@
 #include <exception>
 #include <initializer_list>
 #include <mutex>
+#include <set>
 #include <shared_mutex>
 #include <utility>
 
@@ -279,9 +280,11 @@ public:
 	// Contacts no agent. The keys are as for mutex, and differ from each other.
 	explicit multi_mutex(const std::vector<std::string> &keys, session in = session()) : session_(in)
 	{
+		std::set<std::string_view> seen;
+
 		for (const std::string &key : keys) {
 			keys_.push_back(mutexes_.emplace_back(key, in).key().c_str());
-			if (std::count(keys.begin(), keys.end(), key) > 1)
+			if (!seen.insert(key).second)
 				throw error(-EINVAL, "the key \"" + key + "\" is given twice");
 		}
 	}
