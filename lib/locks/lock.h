@@ -53,6 +53,11 @@ int lock_outwait_missing(struct paxshm_lock_handle *l, int rc, struct paxshm_acq
  * waits for no holder, and sends no request. */
 bool lock_acquire_if_free(struct paxshm_lock_handle *l, uint32_t mode);
 
+/* Makes the agent fetch the lock if it is free. Only the next acquire wakes the agent, which so finds all
+ * announcements at once. Returns false if no later lock is to be announced yet: the ring is filling up, or this lock
+ * seems to be held, and the call may never get past it. */
+bool lock_announce(struct paxshm_lock_handle *l, uint32_t mode);
+
 /* paxshm_lock_release() for a checked handle, without its wait for the lease after a pause. */
 int lock_release_now(struct paxshm_lock_handle *l);
 

@@ -107,10 +107,7 @@ static int outwait(struct wanted *w, const struct paxshm_acquire *how, struct wa
 	return rc;
 }
 
-/* Makes the agent fetch the lock if it is free. Only the next acquire wakes the agent, which so finds all
- * announcements at once. Returns false if no later lock is to be announced yet: the ring is filling up, or this lock
- * seems to be held, and the call may never get past it. */
-static bool announce(const struct paxshm_lock_handle *l, uint32_t mode)
+bool lock_announce(struct paxshm_lock_handle *l, uint32_t mode)
 {
 	struct paxshm_session *s = l->session;
 	struct lock_value v = { 0 };
@@ -142,7 +139,7 @@ static size_t acquire_keys(struct wanted *all, size_t n, struct paxshm_acquire h
 		struct wanted *w = &all[i];
 
 		if (next <= i && i + 1 < n)
-			for (next = i; next < n && announce(all[next].handle, how.mode);)
+			for (next = i; next < n && lock_announce(all[next].handle, how.mode);)
 				next++;
 		if ((*ret_rc = lock_acquire_within(w->handle, &how, wait_limit, &w->grant)))
 			break;

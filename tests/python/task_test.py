@@ -68,6 +68,17 @@ class Tasks(TestCase):
         self.run_task(asyncio.gather(*tasks))
         self.assertEqual(order, [0, 1, 0, 1])
 
+    def test_several_free_locks_are_fetched_at_once(self):
+        async def main():
+            await hold(paxshm.Lock(self.key))  # opens the loop's session
+            task = self.loop.create_task(hold(paxshm.MultiLock([self.key + "-first", self.key + "-last"])))
+            await asyncio.sleep(0)
+            task.cancel()  # while it waits for the first lock
+            await asyncio.wait([task])
+
+        self.run_task(main())
+        wait_until(lambda: os.fsencode(self.key + "-last") in subprocess.check_output(["paxctl", "ls"]))
+
     def test_more_keys_than_a_session_has_calls(self):
         keys = [f"{self.key}-{number}" for number in range(600)]
 

@@ -36,7 +36,7 @@ struct acquired {
 	struct call_site site;
 };
 
-static PyObject *exit_type, *block_type, *acquired_type, *instruction_name, *enter_task_name, *exit_task_name;
+static PyObject *exit_type, *block_type, *acquired_type, *instruction_name;
 /* The block whose `with` statement is about to call __enter__(). No other code runs before that call. */
 static struct block *entering;
 static struct block *spare; /* a freed block, kept to save the next statement an allocation */
@@ -220,33 +220,23 @@ int block_add_exit(PyObject *type, const struct block_kind *kind)
 
 /* ---- async with ---- */
 
-/* `raised` may be NULL. The names are interned, because the interpreter caches only the lookups of those. */
-static PyObject *call_with_mark(PyObject *self, PyObject *name, uint64_t mark, PyObject *raised)
-{
-	PyObject *number = PyLong_FromUnsignedLongLong(mark);
-	PyObject *result = number ? PyObject_CallMethodObjArgs(self, name, number, raised, NULL) : NULL;
-
-	Py_XDECREF(number);
-	return result;
-}
-
 PyObject *task_block_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 {
 	uint64_t mark = block_new_mark();
 
 	block_end(block_begin(self), mark);
-	return call_with_mark(self, enter_task_name, mark, NULL);
+	return PyObject_CallMethod(self, "_enter_task", "K", (unsigned long long)mark);
 }
 
 /* Releases at once, because Ctrl-C could prevent the await that follows. */
 static PyObject *task_block_leave(PyObject *self, uint64_t mark)
 {
-	return call_with_mark(self, exit_task_name, mark, Py_False);
+	return PyObject_CallMethod(self, "_exit_task", "KO", (unsigned long long)mark, Py_False);
 }
 
 static PyObject *task_block_leave_raised(PyObject *self, uint64_t mark)
 {
-	return call_with_mark(self, exit_task_name, mark, Py_True);
+	return PyObject_CallMethod(self, "_exit_task", "KO", (unsigned long long)mark, Py_True);
 }
 
 static bool task_block_holds(PyObject *self, uint64_t mark)
@@ -393,8 +383,6 @@ int block_add_types(PyObject *module)
 	unsigned fast = type_python_minor() >= VECTORCALL_MINOR ? VECTORCALL : 0;
 
 	if (!(instruction_name = PyUnicode_InternFromString("f_lasti")) ||
-	    !(enter_task_name = PyUnicode_InternFromString("_enter_task")) ||
-	    !(exit_task_name = PyUnicode_InternFromString("_exit_task")) ||
 	    !(exit_type = type_add(module, "paxshm._paxshm.Exit", sizeof(struct exit), 0, exit_slots)) ||
 	    !(block_type = type_add(module, "paxshm._paxshm.Block", sizeof(struct block), fast, block_slots)) ||
 	    !(acquired_type = type_add(module, "paxshm._paxshm.Acquired", sizeof(struct acquired), 0, acquired_slots)))

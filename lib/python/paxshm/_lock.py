@@ -46,8 +46,8 @@ def _exit_task(lock: Lock, mark: int, raised: bool) -> Any:
     return tasks().release((lock,), mark, raised)
 
 
-def task_holds(_: object, mark: int) -> Any:
-    return tasks().holds(mark)
+def task_holds(_: object, mark: int) -> bool:
+    return bool(tasks().blocks.get(mark))
 
 
 def _downgrade(lock: Lock) -> None:

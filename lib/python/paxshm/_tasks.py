@@ -44,7 +44,7 @@ class _Hold(_waiting.Acquire):
 
     def _forget(self) -> None:
         _unlist(self, _holds, self.place)
-        _unlist(self, _blocks, self.mark)
+        _unlist(self, blocks, self.mark)
 
 
 def _unlist(hold: _Hold, index: Dict[object, List[_Hold]], place: object) -> None:
@@ -74,7 +74,7 @@ class Held:
 # The holds by key and task, and by the mark of their block. Only one task appends to a list. Another task, or none, may
 # end the block of an asynchronous generator or of a collected task.
 _holds: Dict[object, List[_Hold]] = {}
-_blocks: Dict[object, List[_Hold]] = {}
+blocks: Dict[object, List[_Hold]] = {}
 
 
 def _running_task() -> Optional["asyncio.Task[Any]"]:
@@ -107,7 +107,7 @@ async def acquire(lock: Lock, timeout: float, mark: int, needs_quorum: bool = Fa
         elif not _waiting.acquire_if_free(loop, hold):
             hold.needs_quorum = needs_quorum
             await _waiting.acquire(hold, timeout)
-        _blocks.setdefault(mark, []).append(hold)
+        blocks.setdefault(mark, []).append(hold)
         _holds.setdefault(hold.place, []).append(hold)
         return lock
     except BaseException:
@@ -117,20 +117,16 @@ async def acquire(lock: Lock, timeout: float, mark: int, needs_quorum: bool = Fa
 
 def _unmarked(lock: Lock) -> _Hold:
     """Choose the hold that a direct call of __aexit__(), outside an `async with` statement, releases."""
-    candidates = _own(lock)[-1:] or [hold for block in list(_blocks.values()) for hold in block if hold.lock is lock]
+    candidates = _own(lock)[-1:] or [hold for block in list(blocks.values()) for hold in block if hold.lock is lock]
     if not candidates:
         raise RuntimeError("no task has acquired this Lock")
     return min(candidates, key=lambda hold: hold.loop != id(asyncio._get_running_loop()))
 
 
-def holds(mark: int) -> bool:
-    return bool(_blocks.get(mark))
-
-
 def release(locks: Sequence[Lock], mark: int, raised: bool) -> Awaitable[None]:
     """Release all, even if some were lost. A block that has raised keeps owner_died for the next holder."""
     errors = []
-    for hold in (_blocks.get(mark) or list(map(_unmarked, locks)))[::-1]:
+    for hold in (blocks.get(mark) or list(map(_unmarked, locks)))[::-1]:
         grant = _paxshm.task_grant(hold.handle) if raised else None
         try:
             hold.end(_paxshm.task_undo if grant and grant[1] else _paxshm.task_release)
@@ -142,7 +138,7 @@ def release(locks: Sequence[Lock], mark: int, raised: bool) -> Awaitable[None]:
 
 
 def _undo(mark: int) -> None:
-    for hold in _blocks.get(mark, [])[::-1]:
+    for hold in blocks.get(mark, [])[::-1]:
         hold.end(_paxshm.task_undo)
 
 
@@ -157,11 +153,13 @@ async def acquire_many(locks: Sequence[Lock], timeout: float, mark: int) -> None
     try:
         while True:
             try:
-                holds_file = False
-                for lock in locks:
+                holds_file, announced = False, 0
+                for i, lock in enumerate(locks):
                     left, is_file = _waiting.time_left(loop, timeout, start), lock.key.startswith((b"/", b"..."))
                     is_brief = holds_file and is_file and not 0 <= left <= _FILES_PATIENCE
                     left = random.SystemRandom().uniform(0.5, _FILES_PATIENCE) if is_brief else left
+                    if announced <= i:
+                        announced = _waiting.announce(loop, locks, i)
                     await acquire(lock, left, mark, lock is not locks[0])
                     holds_file |= is_file
             except (NoQuorum, Timeout) as error:

@@ -161,9 +161,6 @@ class _Loop:
         elif not self.line_for(key):
             del self.lines[key]
 
-    async def request(self, loop: asyncio.AbstractEventLoop, wanted: Acquire, timeout: float) -> None:
-        await self.with_room(loop).acquire(wanted, timeout)
-
     async def request_in_turn(self, loop: asyncio.AbstractEventLoop, wanted: Acquire, timeout: float) -> None:
         start = loop.time()
         line = self.line_for(wanted.key)
@@ -175,7 +172,7 @@ class _Loop:
                 await turn
             if line[0] is not turn:
                 _paxshm.task_time_out(self.with_room(loop).session, wanted.key)
-            await self.request(loop, wanted, time_left(loop, timeout, start))
+            await self.with_room(loop).acquire(wanted, time_left(loop, timeout, start))
             self.leave_line(loop, wanted.key, line, turn)  # not in `finally`, where Ctrl-C could skip it
         except BaseException:
             self.leave_line(loop, wanted.key, line, turn)
@@ -221,6 +218,14 @@ async def prepare(loop: asyncio.AbstractEventLoop, keys: Sequence[bytes], timeou
     return left
 
 
+def announce(loop: asyncio.AbstractEventLoop, locks: Sequence[_paxshm.Lock], i: int) -> int:
+    """Announce the locks from index i on, so that they share one sync of a pool. Return the index where that ended."""
+    session = _loops[loop].with_room(loop).session
+    while i < len(locks) and _paxshm.task_try(_paxshm.task_handle(session, locks[i].key, 0)[0], locks[i].shared, True):
+        i += 1
+    return i
+
+
 def acquire_if_free(loop: asyncio.AbstractEventLoop, wanted: Acquire) -> bool:
     """Acquire a lock that is idle on this host, if the loop has a session for it and no task waits for it."""
     state = _loops.get(loop)
@@ -238,4 +243,5 @@ async def acquire(wanted: Acquire, timeout: float) -> None:
     loop = asyncio.get_event_loop()
     timeout = await prepare(loop, [wanted.key], timeout)
     state = _loops[loop]  # in a line, only the first task would learn that the quorum is lost
-    await (state.request_in_turn if timeout and not wanted.needs_quorum else state.request)(loop, wanted, timeout)
+    await (state.request_in_turn(loop, wanted, timeout) if timeout and not wanted.needs_quorum
+           else state.with_room(loop).acquire(wanted, timeout))
