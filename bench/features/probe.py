@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """probe.py [asyncio]: the operations of table.py in Python, in a thread or in a task."""
 
-import asyncio
 import fcntl
 import itertools
 import os
@@ -14,6 +13,8 @@ import paxshm
 
 IN_TASK = sys.argv[1:] == ["asyncio"]
 PIPE = os.pipe()
+if IN_TASK:
+    import asyncio  # slow to import
 
 
 def once(path: str) -> bool:
@@ -66,12 +67,12 @@ async def measure(name: str, count: int, size: int, keys: List[str]) -> float:
 
 
 def main() -> None:
-    loop = asyncio.new_event_loop()
+    loop = asyncio.new_event_loop() if IN_TASK else None
     for line in sys.stdin:
         name, count, size, n_keys = line.split()
         work = measure(name, int(count), int(size), [input() for _ in range(int(n_keys))])
         try:  # a plain `with` in a task would pay for the check that no other task holds the lock
-            seconds = loop.run_until_complete(work) if IN_TASK else work.send(None)
+            seconds = loop.run_until_complete(work) if loop else work.send(None)
         except StopIteration as end:
             seconds = end.value
         print(round(seconds * 1e9), flush=True)

@@ -85,6 +85,8 @@ class Probe(subprocess.Popen):  # type: ignore[type-arg]
 def agent(place: str) -> Iterator[Dict[str, str]]:
     """Run a job with one node and a new home directory, and yield the environment of its programs."""
     with tempfile.TemporaryDirectory(dir="/dev/shm" if place == "nfs" else None) as home:
+        for directory in ".paxshm", ".paxshm/mine":  # without it, paxshm would use the account's default pool
+            Path(home, directory).mkdir(0o700)
         environment = {"HOME": home, "PATH": f"{BUILD}:{os.environ['PATH']}", "PYTHONPATH": str(BUILD / "python"),
                        "PAXSHM_JOB_INTERFACE": "lo", "PAXSHM_QUIET": "1"}
         if place != "job":
@@ -180,6 +182,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="Times each feature through each interface, beside a baseline.")
     parser.add_argument("words", nargs="*", help="selects among: " + "; ".join(map(" ".join, known)))
     parser.add_argument("--seconds", type=float, default=0.15, help="for each cell (default: 0.15)")
+    parser.add_argument("--small", type=int, help="replaces the smaller size of each feature")
     parser.add_argument("--save", default=os.devnull, help="a CSV file for the results")
     options = parser.parse_args()
     for word in set(options.words).difference(*known):
@@ -195,6 +198,7 @@ def main() -> None:
     table: List[List[object]] = [["feature", "place", "interface", "small", "baseline", "small_ns",
                                   "small_baseline_ns", "large_ns", "large_baseline_ns"]]
     for feature in FEATURES:
+        feature = feature._replace(small=options.small or feature.small)
         wanted = [interface for interface in interfaces if interface in feature.interfaces]
         where = [place for place in places if place in feature.places]
         if feature.name in names and wanted and where:

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # The table of features has a figure in each cell, leaves out a language that was not built, and cleans up.
-# A pool is tried only with a few features, because its syncs take long.
+# A pool is tried only with one feature, because its syncs take long.
 # shellcheck disable=SC2031
 set -u
 
@@ -20,7 +20,8 @@ mkdir tmp
 table() {
 	rows=$1
 	shift
-	status "$*" 0 env TMPDIR="$work/tmp" "${PYTHON:-python3}" -B "$top/bench/features/table.py" --seconds 0 --save csv "$@"
+	status "$*" 0 env TMPDIR="$work/tmp" "${PYTHON:-python3}" -B "$top/bench/features/table.py" \
+		--seconds 0 --small 1 --save csv "$@"
 	[ "$(grep -c ',C,' csv)" = "$rows" ] || fail "$*: not $rows rows for C: $(cat csv)"
 	! sed 1d csv | grep -vE '(,[1-9][0-9]*){4}$' || fail "$*: a cell has no figure"
 	[ -z "$(ls -A tmp)" ] || fail "$*: files are left behind"
@@ -30,7 +31,7 @@ table 12 job
 for interface in C++ Fortran Python asyncio paxctl; do
 	grep -qF ",$interface," csv || grep -F "$interface is left out" out || fail "$interface has no row"
 done
-table 4 pool nfs C warm several semaphore
+table 2 pool nfs C several
 
 mkdir -p partial/features
 ln -s "$BUILD/paxctl" "$BUILD/paxshmd" partial
