@@ -6,6 +6,7 @@ import gc
 import os
 import subprocess
 import threading
+from unittest import mock
 
 import paxshm
 from support import PATIENCE, TestCase, in_thread, on_host, wait_until, waiters
@@ -78,6 +79,13 @@ class Tasks(TestCase):
 
         self.run_task(main())
         wait_until(lambda: os.fsencode(self.key + "-last") in subprocess.check_output(["paxctl", "ls"]))
+
+    def test_an_announcement_does_not_join_the_pool_again(self):
+        """paxshm_lock_ref() would do that for a file whose session has ended, and block the loop meanwhile."""
+        self.run_task(hold(paxshm.Lock(self.key)))
+        with mock.patch("paxshm._paxshm.task_serves", return_value=False), \
+                mock.patch("paxshm._paxshm.task_handle", side_effect=AssertionError):
+            self.assertEqual(paxshm._waiting.announce(self.loop, [paxshm.Lock(self.key)], 0), 0)
 
     def test_more_keys_than_a_session_has_calls(self):
         keys = [f"{self.key}-{number}" for number in range(600)]

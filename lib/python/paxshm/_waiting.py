@@ -218,25 +218,30 @@ async def prepare(loop: asyncio.AbstractEventLoop, keys: Sequence[bytes], timeou
     return left
 
 
-def announce(loop: asyncio.AbstractEventLoop, locks: Sequence[_paxshm.Lock], i: int) -> int:
-    """Announce the locks from index i on, so that they share one sync of a pool. Return the index where that ended."""
-    session = _loops[loop].with_room(loop).session
-    while i < len(locks) and _paxshm.task_try(_paxshm.task_handle(session, locks[i].key, 0)[0], locks[i].shared, True):
-        i += 1
-    return i
+def _handle_if_ready(loop: asyncio.AbstractEventLoop, key: bytes) -> object:
+    """Return a new handle, or None if a task waits for the key, or if opening a session for it could block the loop."""
+    state = _loops.get(loop)
+    if not state or not state.sessions or key in state.lines:
+        return None
+    session = state.sessions[0].session
+    if _paxshm.task_usable(session) and _paxshm.task_has_joined(False) and _paxshm.task_serves(session, key, False):
+        return _paxshm.task_handle(session, key, 0)[0]
+    return None
+
+
+def announce(loop: asyncio.AbstractEventLoop, locks: Sequence[_paxshm.Lock], first: int) -> int:
+    """Announce the locks from that index on, so that they share one sync of a pool. Return the index where it ended."""
+    for i in range(first, len(locks)):
+        handle = _handle_if_ready(loop, locks[i].key)
+        if not handle or not _paxshm.task_try(handle, locks[i].shared, True):
+            return i
+    return len(locks)
 
 
 def acquire_if_free(loop: asyncio.AbstractEventLoop, wanted: Acquire) -> bool:
-    """Acquire a lock that is idle on this host, if the loop has a session for it and no task waits for it."""
-    state = _loops.get(loop)
-    if not state or not state.sessions or wanted.key in state.lines:
-        return False
-    session = state.sessions[0].session
-    if not (_paxshm.task_usable(session) and _paxshm.task_has_joined(False)
-            and _paxshm.task_serves(session, wanted.key, False)):
-        return False
-    wanted.handle, _ = _paxshm.task_handle(session, wanted.key, 0)
-    return _paxshm.task_try(wanted.handle, wanted.shared)
+    """Acquire a lock that is idle on this host, if that needs no wait."""
+    wanted.handle = _handle_if_ready(loop, wanted.key)
+    return wanted.handle is not None and _paxshm.task_try(wanted.handle, wanted.shared)
 
 
 async def acquire(wanted: Acquire, timeout: float) -> None:
