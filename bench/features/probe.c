@@ -5,6 +5,7 @@
 #include <err.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,6 +24,7 @@ static char lines[KEYS_MAX][PAXSHM_KEY_MAX + 1], bytes[PAXSHM_MESSAGE_MAX];
 static const char *keys[KEYS_MAX];
 static unsigned n_keys, size;
 static int ends[2];
+static bool holds; /* such a process has no other thread, so it can close its session */
 
 static int ok(long rc)
 {
@@ -42,6 +44,7 @@ static void do_lock(const char *key)
 static void do_hold(const char *key UNUSED)
 {
 	ok(paxshm_lock_keys(s, keys, n_keys, NULL, NULL));
+	holds = true;
 }
 
 static void do_several(const char *key)
@@ -227,5 +230,7 @@ int main(void)
 		printf("%llu\n", (unsigned long long)(paxshm_deadline_ms(0) - began_ns));
 		fflush(stdout);
 	}
+	if (holds)
+		ok(paxshm_close(s)); /* or the pool would remember a death for each lock */
 	return 0;
 }

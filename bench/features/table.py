@@ -70,9 +70,9 @@ def new_keys(n: int) -> List[str]:
 
 class Probe(subprocess.Popen):  # type: ignore[type-arg]
     def __init__(self, command: Sequence[str], environment: Dict[str, str], fds: Sequence[int] = ()) -> None:
-        super().__init__(command, env=environment, cwd=environment["HOME"], pass_fds=fds, stdin=subprocess.PIPE,
+        super().__init__(command, env=environment, cwd=environment["PWD"], pass_fds=fds, stdin=subprocess.PIPE,
                          stdout=subprocess.PIPE, universal_newlines=True)
-        self.home = Path(environment["HOME"])
+        self.work = Path(environment["PWD"])
 
     def run(self, operation: str, count: int, keys: Sequence[str], size: int = 0) -> float:
         """Return the nanoseconds of one operation."""
@@ -82,15 +82,22 @@ class Probe(subprocess.Popen):  # type: ignore[type-arg]
 
 
 @contextlib.contextmanager
-def agent(place: str) -> Iterator[Dict[str, str]]:
-    """Run a job with one node and a new home directory, and yield the environment of its programs."""
+def new_home(place: str) -> Iterator[str]:
+    """Yield a home directory. All cells of a place share its pool, because creating one takes seconds."""
     with tempfile.TemporaryDirectory(dir="/dev/shm" if place == "nfs" else None) as home:
         for directory in ".paxshm", ".paxshm/mine":  # without it, paxshm would use the account's default pool
             Path(home, directory).mkdir(0o700)
-        environment = {"HOME": home, "PATH": f"{BUILD}:{os.environ['PATH']}", "PYTHONPATH": str(BUILD / "python"),
-                       "PAXSHM_JOB_INTERFACE": "lo", "PAXSHM_QUIET": "1"}
+        yield home
+
+
+@contextlib.contextmanager
+def agent(place: str, home: str) -> Iterator[Dict[str, str]]:
+    """Run a job with one node in a new directory, and yield the environment of its programs."""
+    with tempfile.TemporaryDirectory(dir=home) as work:
+        environment = {"HOME": home, "PWD": work, "PATH": f"{BUILD}:{os.environ['PATH']}",
+                       "PYTHONPATH": str(BUILD / "python"), "PAXSHM_JOB_INTERFACE": "lo", "PAXSHM_QUIET": "1"}
         if place != "job":
-            environment["PAXSHM_POOL"] = home + "/pool"
+            environment["PAXSHM_POOL"] = home + "/.paxshm/mine"
         if place == "nfs":
             environment["LD_PRELOAD"] = str(BUILD / "features/slow_nfs.so")
         with Probe(["paxctl", "job", "--", "sh", "-c", "env; echo; cat"], environment) as job:
@@ -103,7 +110,7 @@ def prepare(feature: Feature, size: int, helper: Probe) -> List[str]:
     """Create what the size counts, and return the keys of the feature."""
     keys = new_keys(size if feature.unit in ("keys", "counters", "names", "held locks") else 1)
     if feature.unit == "directories":
-        (helper.home / ("d/" * size)).mkdir(parents=True)
+        (helper.work / ("d/" * size)).mkdir(parents=True)
         keys = ["d/" * size + "done"]
         helper.run("once", 1, keys)
     elif feature.unit == "held locks":
@@ -113,7 +120,7 @@ def prepare(feature: Feature, size: int, helper: Probe) -> List[str]:
         helper.run({"counters": "zero", "names": "register", "bytes": "serve"}[feature.unit], len(keys), keys)
     if feature.baseline in ("stat", "readdir") and feature.unit != "directories":
         for key in keys:
-            (helper.home / key).touch()
+            (helper.work / key).touch()
     return keys[:1] if feature.unit == "held locks" else keys
 
 
@@ -126,7 +133,7 @@ def samples(probe: Probe, operation: str, size: int, keys: List[str], batch_ns: 
     while True:
         batch = keys or new_keys(width if operation == "several" else count)
         for path in batch if operation == "file" else ():
-            (probe.home / path).touch()
+            (probe.work / path).touch()
         each_ns = probe.run(operation, count, batch, size)
         if operation == "send":
             probe.run("call", 1, batch)
@@ -159,10 +166,10 @@ def shown(ns: float) -> str:
     return f"{ns / unit:.3g} {name}" if ns < 999.5e6 else f"{ns / 1e9:.2f} s"
 
 
-def rows(feature: Feature, place: str, interfaces: Sequence[str], seconds: float) -> Iterator[List[object]]:
+def rows(feature: Feature, place: str, home: str, interfaces: Sequence[str], seconds: float) -> Iterator[List[object]]:
     cells: Dict[str, List[float]] = {interface: [] for interface in interfaces}
     for size in feature.small, 10 * feature.small:
-        with agent(place) as environment, Probe(PROBES["C"], environment) as helper:
+        with agent(place, home) as environment, Probe(PROBES["C"], environment) as helper:
             keys = prepare(feature, size, helper)
             for interface in interfaces:
                 cells[interface] += measure(feature, interface, size, keys, environment, seconds)
@@ -197,15 +204,17 @@ def main() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     table: List[List[object]] = [["feature", "place", "interface", "small", "baseline", "small_ns",
                                   "small_baseline_ns", "large_ns", "large_baseline_ns"]]
-    for feature in FEATURES:
-        feature = feature._replace(small=options.small or feature.small)
-        wanted = [interface for interface in interfaces if interface in feature.interfaces]
-        where = [place for place in places if place in feature.places]
-        if feature.name in names and wanted and where:
-            print(f"{feature.name}, with {feature.small} and {10 * feature.small} {feature.unit}:",
-                  f"time, and ratio to {feature.baseline}")
-            for place in where:
-                table += rows(feature, place, wanted, options.seconds)
+    with contextlib.ExitStack() as stack:
+        homes = {place: stack.enter_context(new_home(place)) for place in places}
+        for feature in FEATURES:
+            feature = feature._replace(small=options.small or feature.small)
+            wanted = [interface for interface in interfaces if interface in feature.interfaces]
+            where = [place for place in places if place in feature.places]
+            if feature.name in names and wanted and where:
+                print(f"{feature.name}, with {feature.small} and {10 * feature.small} {feature.unit}:",
+                      f"time, and ratio to {feature.baseline}")
+                for place in where:
+                    table += rows(feature, place, homes[place], wanted, options.seconds)
     with open(options.save, "w") as file:
         csv.writer(file, lineterminator="\n").writerows(table)
 
