@@ -408,7 +408,7 @@ void a_child_has_its_own_session()
 		CHECK(!left.owner_died());
 	});
 	CHECK(held.token() > 0);
-	THROWS(EIO, "no repair", (std::lock_guard(left), throw paxshm::error(-EIO, "no repair")));
+	THROWS(EIO, "no repair", std::lock_guard repair(left); throw paxshm::error(-EIO, "no repair"));
 	for (const bool died : { true, false }) {
 		std::lock_guard repair(left);
 		CHECK(left.owner_died() == died);

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
 #
-# Checks that each header compiles alone, and that the public one also compiles as strict C11 and as C++.
+# Checks that each header compiles alone, and that the public ones compile in the oldest and the newest standard.
 set -u
 
 bad=0
@@ -11,10 +11,13 @@ find lib shm net tools bench tests -name '*.h' ! -name paxshm_mpi.h ! -path 'lib
 # A program's own flags may be stricter than ours.
 use='#include "lib/paxshm.h"
 int main(void) { struct paxshm_acquire how = PAXSHM_INIT(how); return (int)how.flags; }'
-echo "$use" | ${CC:-gcc} -std=c11 -Wall -Wextra -Wpedantic -Wstrict-prototypes -Werror -I. -fsyntax-only -x c - || bad=1
+for std in c11 c23; do
+	echo "$use" | ${CC:-gcc} -std=$std -Wall -Wextra -Wpedantic -Wstrict-prototypes -Werror -I. -fsyntax-only -x c - || bad=1
+done
 use='#include "lib/paxshm.h"
 int main() { return paxshm_version() == nullptr; }'
 echo "$use" | ${CXX:-g++} -std=c++11 -Wall -Wextra -Wshadow -Wpedantic -Werror -I. -fsyntax-only -x c++ - || bad=1
+${CXX:-g++} -std=c++23 -Wall -Wextra -Wshadow -Wpedantic -Werror -Ilib -Ilib/cxx -fsyntax-only tests/cxx/mutex.cpp || bad=1
 
 use='#include <paxshm_mpi.h>
 int main(void) { paxshm_session *s; return paxshm_mpi_open(MPI_COMM_WORLD, &s) || paxshm_mpi_close(MPI_COMM_WORLD, s); }'
