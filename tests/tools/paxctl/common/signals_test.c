@@ -18,7 +18,9 @@ Test(signals, a_command_gets_the_actions_that_paxctl_inherited)
 	signal(SIGUSR1, SIG_DFL);
 	signal(SIGUSR2, SIG_IGN);
 	signals_ignore_warnings();
-	cr_expect(is_ignored(SIGUSR1) && is_ignored(SIGXCPU) && is_ignored(SIGRTMAX));
+	cr_expect(is_ignored(SIGUSR1) && is_ignored(SIGXCPU));
+	/* Under the AddressSanitizer of GCC 16, sigaction() reports the default action for the last signal. */
+	cr_expect_eq(raise(SIGRTMAX), 0);
 	cr_expect_not(is_ignored(SIGTERM) || is_ignored(SIGALRM));
 	signals_restore();
 	cr_expect_not(is_ignored(SIGUSR1));
