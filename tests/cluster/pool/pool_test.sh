@@ -207,10 +207,14 @@ with paxshm.Lock("k") as lock:
         time.sleep(0.1)
         print("written", flush=True)' $((4 * LEASE)) >"$HOME/holder" 2>/dev/null &
 	until_true 'the program holds the lock' [ -s "$HOME/holder" ]
+	await_owner_round "$1" # An owner just continues in a copy that still has its file's current name.
 	shift
 	"$@"
-	token=$(task n2 "$pool" timeout 90 paxctl lock k -- \
-		sh -c 'cp "$0" "$0.before"; sleep 1; cmp -s "$0" "$0.before" && echo "$PAXSHM_TOKEN"' "$HOME/holder" 2>"$HOME/said")
+	for _ in 1 2; do # The first job may still reach the old voter, and is then refused with the other jobs of that pool.
+		token=$(task n2 "$pool" timeout 90 paxctl lock k -- \
+			sh -c 'cp "$0" "$0.before"; sleep 1; cmp -s "$0" "$0.before" && echo "$PAXSHM_TOKEN"' "$HOME/holder" 2>"$HOME/said")
+		[ $? = 69 ] || break
+	done
 	[ "${token:-0}" -gt "$(head -n 1 "$HOME/holder")" ] || fail "a second holder or a low token: $token $(cat "$HOME/said")"
 }
 keep_running() { export PAXSHM_KEEP_RUNNING=1; } # the next pool must then wait for the program

@@ -11,7 +11,7 @@
 #include "lib/base/number.h"
 #include "tools/paxshmd/common/files.h"
 
-#define TIMES_APART_NS (100 * NS_PER_MS) /* a rename sets both times of the directory, perhaps one after the other */
+#define TIMES_APART_NS NS_PER_MS /* a rename sets both times of the directory, perhaps one after the other */
 
 static const char *directory_of(const char *data, char ret[PATH_MAX])
 {
@@ -80,12 +80,19 @@ uint64_t owner_file_stamp(const char *data)
 	return files_times(directory_of(data, path)).modified_ns;
 }
 
+static bool was_set_back(const char *directory)
+{
+	struct file_times times = files_times(directory);
+
+	return times.changed_ns > times.modified_ns + TIMES_APART_NS;
+}
+
+/* A copy that was made just after a rename shows only in `data`, which changes less often. */
 bool owner_file_is_copy(const char *data)
 {
 	char path[PATH_MAX];
-	struct file_times times = files_times(directory_of(data, path));
 
-	return times.changed_ns > times.modified_ns + TIMES_APART_NS;
+	return was_set_back(directory_of(data, path)) || was_set_back(data);
 }
 
 bool owner_file_remove_copy(const char *data, const struct owner_name *earlier)

@@ -17,8 +17,8 @@ int owner_file_list(const char *data, struct owner_name *ret);
 /* Returns a value that changes with each rename, or 0 if it is unknown. Unlike a listing, this call never waits for an
  * owner that is frozen within rename(2). */
 uint64_t owner_file_stamp(const char *data);
-/* Whether the directory's mtime was set back after its last change, as cp -a, rsync -a and tar do. chmod(1) looks the
- * same. The next rename ends that. */
+/* Whether the mtime of the directory or of `data` was set back after its last change, as cp -a, rsync -a and tar do.
+ * chmod(1) looks the same. The next voter ends that. */
 bool owner_file_is_copy(const char *data);
 /* Removes the directory if it still has a name that the caller knows to be past. No name recurs, so that file is from a
  * backup. False: there is no such file, and a listing that showed it was outdated. */
