@@ -169,7 +169,7 @@ test_stand_bys_do_not_keep_a_job_alive() {
 
 	begin_job c c1,a2 --join pool
 	exits 0 inside c paxctl exec --host a2 -- sh -c 'echo $PAXSHM_SOCKET'
-	prints_only "$(sed s/c1/a2/ c.socket)"
+	prints_only "$(sed s,/c1/,/a2/, c.socket)"
 	touch c.end && wait $!
 
 	# The name "service" lacks a second standby, but must not get one from the starter of job b.
@@ -194,7 +194,7 @@ test_a_started_program_keeps_a_job_alive() {
 	begin_job a a1,a2
 	exits 0 inside a paxctl ensure --host a2 --output output last -- env -i PATH="$PATH" sh -c '
 		until [ -e orphaned ]; do sleep 0.05; done
-		sleep 2 && paxctl lock --socket "$0" k touch locked' "$(sed s/a1/a2/ a.socket)"
+		sleep 2 && paxctl lock --socket "$0" k touch locked' "$(sed s,/a1/,/a2/, a.socket)"
 	kill -KILL $! && wait $! 2>/dev/null
 	touch a.end orphaned
 	await test -e locked
