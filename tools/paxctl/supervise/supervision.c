@@ -17,8 +17,12 @@ static struct paused_list doomed;
 
 static void signal_command(const struct supervision *s, int sig)
 {
-	if (s->watched && s->g->end.denied & END_MAY_PAUSE)
-		process_pause(&doomed, s->watched);
+	if (s->watched && s->g->end.denied & END_MAY_PAUSE) {
+		struct process_root tree = *s->watched;
+
+		tree.runs_on = true;
+		process_pause(&doomed, &tree);
+	}
 	if (sig == SIGKILL)
 		process_kill_paused(&doomed);
 	if (s->watched)
@@ -100,6 +104,8 @@ static void pause_or_continue(struct supervision *s, uint64_t now)
 	if (s->is_paused) {
 		if (!s->watched)
 			process_pause_own(&paused);
+		else if (now >= s->end) /* The fence may be frozen with its job. */
+			process_pause(&paused, s->watched);
 		return;
 	}
 	stall_end_pause(&s->g->stall, !is_near(s, now) && now < s->kill_at && !s->g->end.reason);
@@ -113,7 +119,8 @@ static void pause_or_continue(struct supervision *s, uint64_t now)
 static uint64_t next_look(const struct supervision *s, uint64_t now)
 {
 	if (s->is_paused)
-		return now + (paused.has_stopped ? PAUSED_LOOK_MS : SUSPENSION_LOOK_MS);
+		return MIN(now + (paused.has_stopped ? PAUSED_LOOK_MS : SUSPENSION_LOOK_MS),
+			   now < s->end ? s->end : GUARD_NO_END);
 	if (s->g->end.denied & END_MAY_PAUSE)
 		return s->end;
 	return s->end == GUARD_NO_END ? GUARD_NO_END : s->end - s->g->grace_ms;
@@ -192,8 +199,9 @@ bool supervision_has_stopped(void)
 	return paused.has_stopped;
 }
 
-void supervision_finish(void)
+void supervision_finish(bool has_ended)
 {
-	process_kill_paused(&doomed);
+	if (has_ended)
+		process_kill_paused(&doomed);
 	process_continue_all(&paused);
 }

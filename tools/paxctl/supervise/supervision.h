@@ -30,7 +30,7 @@ struct supervision {
 	const struct child *c; /* the command; if its `pid` is 0, only supervision_end_rest() sends SIGTERM */
 	/* Returns whether somebody else has stopped the job, which is then never continued from here. */
 	bool (*is_stopped)(struct supervision *s);
-	/* The command's tree, if it is no child. The fence pauses it, and paxctl stop signals only its root. */
+	/* The command's tree, if it is no child. It is paused only at the deadline; paxctl stop signals its root. */
 	const struct process_root *watched;
 	bool has_sigterm;   /* the caller has forwarded a SIGTERM, so a stall causes no pause */
 	uint64_t end;       /* the deadline; once no pause is allowed, a renewed lease does not extend it */
@@ -53,7 +53,7 @@ uint64_t supervision_look(struct supervision *s, bool waits);
 void supervision_end_rest(struct supervision *s);
 /* Returns whether the current pause has found a process running. */
 bool supervision_has_stopped(void);
-/* Continues what is still paused, and kills what a watched command has left when it lost its lease. */
-void supervision_finish(void);
+/* Continues what is still paused. If a watched command has ended after losing its lease, kills what it has left. */
+void supervision_finish(bool has_ended);
 
 #endif
