@@ -61,12 +61,12 @@ typed 'echo 0 >count'
 exits 0 typed 'sbatch --wait contained.sh || { cat slurm-*.out; false; }'
 [ "$(cat count)" = 3 ] || fail "count: $(cat count slurm-*.out)"
 
-# A cancelled task releases its lock. If its lease had to expire instead, the next holder would be told of a death.
+# A cancelled task releases its lock before its lease of 30 s ends, and the next holder is told that it did not finish.
 sed "s/sh -c .*/sh -c 'touch begun; exec sleep 600'/" contained.sh >endless.sh
 job=$(typed 'sbatch --parsable --array=1 endless.sh')
 await test -e begun
 scancel "$job"
-exits 0 in_job "PAXSHM_POOL=mine paxctl lock --file count -- sh -c '! printenv PAXSHM_OWNER_DIED'"
+exits 0 in_job "PAXSHM_POOL=mine paxctl lock -w 20 --file count -- printenv PAXSHM_OWNER_DIED"
 
 typed 'PAXSHM_POOL=mine srun -Q paxctl lock held -- sh -c "touch holds; until [ -e go ]; do sleep 0.1; done"' &
 await test -e holds
