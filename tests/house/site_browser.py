@@ -100,7 +100,7 @@ class Manual(unittest.TestCase):
         self.assertEqual(pages[:3], ["index.html", "docs/jobs.html", "docs/c.html"])
         self.assertGreater(pages.index("CONTRIBUTING.html"), pages.index("docs/admin.html"))
 
-    def test_five_rules_are_one_list(self) -> None:
+    def test_three_rules_are_one_list(self) -> None:
         self.open("docs/jobs.html")
         self.assertEqual(len(self.find("#three-rules ~ ol > li")), 3)
 
@@ -121,7 +121,7 @@ class Manual(unittest.TestCase):
                 self.wait("its page", lambda: f"paxctl-{command}(1)" in self.find("article h1")[0].text)
 
     def test_code_has_colours(self) -> None:
-        for page in ("cxx", "fortran", "install", "paxshm_lock.3", "paxctl.1", "python"):
+        for page in ("cxx", "fortran", "install", "paxshm_lock.3", "paxctl-lock.1", "python"):
             with self.subTest(page):
                 self.open(f"docs/{page}.html")
                 colours = self.browser.execute_script(
