@@ -92,6 +92,11 @@ class Manual(unittest.TestCase):
             if text in element.get_attribute("textContent") and self.browser.execute_script(reachable, element)
         ])[0].click()
 
+    def follow(self, target: str) -> None:
+        link = f"article a[href='{target}']"
+        self.browser.execute_script("arguments[0].scrollIntoView({block: 'center'})", self.find(link)[0])
+        self.tap(link)
+
     def test_front_page(self) -> None:
         self.open("index.html")
         self.assertIn(f"paxshm {VERSION}", self.find("header")[0].text)
@@ -106,7 +111,7 @@ class Manual(unittest.TestCase):
 
     def test_tutorial_leads_to_the_failures(self) -> None:
         self.open("docs/jobs.html")
-        self.tap("article a[href='failures.html']")
+        self.follow("failures.html")
         self.wait("the page on failures", lambda: self.browser.current_url.endswith("docs/failures.html"))
         self.tap("article a[href='#the-job-is-cancelled-or-reaches-its-time-limit']")
         self.wait("its section", lambda: "The job is cancelled" in "".join(h.text for h in self.find("h2:target")))
@@ -115,9 +120,7 @@ class Manual(unittest.TestCase):
         for command in ("lock", "once", "why"):
             with self.subTest(command):
                 self.open("docs/paxctl.1.html")
-                link = f"article a[href='paxctl-{command}.1.html']"
-                self.browser.execute_script("arguments[0].scrollIntoView({block: 'center'})", self.find(link)[0])
-                self.tap(link)
+                self.follow(f"paxctl-{command}.1.html")
                 self.wait("its page", lambda: f"paxctl-{command}(1)" in self.find("article h1")[0].text)
 
     def test_code_has_colours(self) -> None:
