@@ -114,7 +114,7 @@ class Manual(unittest.TestCase):
         self.follow("failures.html")
         self.wait("the page on failures", lambda: self.browser.current_url.endswith("docs/failures.html"))
         self.tap("article a[href='#the-job-is-cancelled-or-reaches-its-time-limit']")
-        self.wait("its section", lambda: "The job is cancelled" in "".join(h.text for h in self.find("h2:target")))
+        self.wait("its section", lambda: "The job is cancelled" in "".join(h.text for h in self.find("h3:target")))
 
     def test_each_command_has_its_own_page(self) -> None:
         for command in ("lock", "once", "why"):

@@ -143,10 +143,8 @@ bool leases_lost_host_is_down(struct sim *s)
 		sim_mark(s, MARK_DOWN_DESPITE_MOVES);
 		return true;
 	}
-	if (sim_leader(s) && host_is_spared(s->host[sim_leader(s)].agent, l->lost)) {
-		sim_mark(s, MARK_HOST_SPARED);
+	if (sim_leader(s) && host_is_spared(s->host[sim_leader(s)].agent, l->lost))
 		return true;
-	}
 	CHECK(s, s->now_ns < l->lost_ns + sim_host_death_ns(s),
 	      "host %u was lost %.3f s ago, and moves of the leader keep it from being declared down", l->lost,
 	      (double)(s->now_ns - l->lost_ns) / 1e9);

@@ -10,6 +10,7 @@
  *       |                 |                   | not starve                |                         |
  */
 #include "tests/sim/sim.h"
+#include "tools/paxshmd/agent/replication/voters/voters.h"
 
 #define ROUNDS 20u /* how long the cluster may take to recover, in leader leases */
 /* How long a host that falls silent while it receives a snapshot can delay the other hosts. */
@@ -24,8 +25,14 @@
 
 static bool healthy(const struct sim *s, uint16_t id) { return s->host[id].broken == HEALTHY; }
 
-/* Whether the host can vote. One that has bootstrapped a cluster of its own does not count: it will lose its vote. */
-static bool has_vote(const struct host *h) { return h->votes && disk_knows_votes(h); }
+/* Whether the host can vote. One that has bootstrapped a cluster of its own does not count: it will lose its vote.
+ * Nor does one that has not applied the first command of its era, because it may be about to give up (era.c). */
+static bool has_vote(const struct host *h)
+{
+	const struct tables *t = h->memory.tables;
+
+	return h->votes && disk_knows_votes(h) && (!era_of(h->promised) || t->agreed.history);
+}
 
 static unsigned voters_with_memory(const struct sim *s)
 {

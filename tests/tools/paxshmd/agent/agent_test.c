@@ -3,6 +3,8 @@
 #define HOSTS 4
 #include "tests/tools/paxshmd/agent_rig.h"
 
+#include "shm/state/level.h"
+
 Test(agent, a_lost_answer_through_another_leader_grants_once)
 {
 	ready(3, 64);
@@ -226,6 +228,18 @@ Test(agent, hosts_with_other_leases_are_told_apart_and_so_is_their_own_memory)
 		free(fresh.tables);
 		*leases[i] = agreed;
 	}
+}
+
+/* The keeper then starts the agent with new state. */
+Test(agent, refuses_tables_of_a_level_above_its_own)
+{
+	const char *why = NULL;
+	struct agent *other;
+
+	ready(1, 64);
+	tables_raise_level(hosts[1].memory.tables, NULL, LEVEL + 1);
+	cr_assert_eq(agent_new(&other, &hosts[1].config, &hosts[1].memory, now_ns, &why), -EPROTO);
+	cr_assert(strstr(why, "too old"));
 }
 
 /* During a rolling upgrade, old and new builds must compute the same hash of the default settings, or they cannot
