@@ -65,6 +65,10 @@ test_ids_of_jobs_that_vanish_are_used_again() {
 			[ $ending = killed ] || ip link set lost down
 			kill -KILL $node
 			wait $node 2>/dev/null
+			for i in $(seq "$VANISH_AT_ONCE"); do # A silent job keeps a lock that nobody asks for.
+				inside observer paxctl lock -w 60 "$work/held/of/a/job/with/a/long/path/$i" -- true 2>/dev/null ||
+					fail "round $round: job $i keeps its lock"
+			done
 			until_true "round $round: the jobs are declared down" holds_no_lock observer
 			ip link set lost up
 			rm -r "$work/held"
