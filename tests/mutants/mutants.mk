@@ -3,7 +3,7 @@
 # Builds a copy of the product with every hook of tests/mutants/edits, and runs the tests that must find the mutants.
 
 MUTATED         := $(BUILD)/mutated
-MUTATED_SRC     := $(LIB_SRC) $(SHM_SRC) $(NET_SRC) $(PAXSHMD_SRC) $(PAXCTL_SRC)
+MUTATED_SRC     := $(LIB_SRC) $(SHM_SRC) $(NET_SRC) $(COMMON_SRC) $(PAXSHMD_SRC) $(PAXCTL_SRC)
 MUTATED_HEADERS := $(addprefix $(MUTATED)/,$(shell find lib shm net tools -name '*.h' ! -path 'lib/python/*'))
 
 $(MUTATED_HEADERS) $(MUTATED_SRC:%=$(MUTATED)/%): $(MUTATED)/%: % tests/mutants/apply $(wildcard tests/mutants/edits/*)

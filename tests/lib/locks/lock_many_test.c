@@ -112,8 +112,17 @@ Test(lock_many, a_cancel_keeps_what_the_caller_held_before)
 	cr_expect_eq(held(), 0);
 }
 
+/* A host that was suspended loses its locks without ever missing the quorum, so none of its requests is refused. */
+static bool never_refuse(uint32_t slot, struct ring_request *r)
+{
+	(void)slot;
+	r->flags &= ~REQUEST_RETURN;
+	return false;
+}
+
 Test(lock_many, it_begins_again_if_a_lock_was_lost_meanwhile)
 {
+	TESTBED_SET(intercept, never_refuse);
 	pthread_t thread = waiting_for("b");
 
 	testbed_down();

@@ -15,13 +15,13 @@
 #include "tools/paxshmd/config/config.h"
 
 struct keeper_child {
-	pid_t pid;               /* 0: none runs */
-	int fd;                  /* becomes readable when the keeper ends */
-	int status;              /* when it has ended: as wait(2) gives it */
-	paxshm_session *session; /* with its agent; NULL: none is open */
+	pid_t pid;                   /* 0: none runs */
+	int fd;                      /* becomes readable when the keeper ends */
+	int status;                  /* when it has ended: as wait(2) gives it */
+	paxshm_session *session;     /* with its agent; NULL: none is open */
 	struct session_roles *roles; /* of that session's host; valid while it is open */
 	int roles_fd;                /* the socket by which the keeper sends them */
-	int report_fd;           /* with config.report: a file in memory that is the agents' standard output; else -1 */
+	int report_fd; /* with config.report: a file in memory that is the agents' standard output; else -1 */
 	char socket[CONFIG_SOCKET];
 };
 

@@ -187,6 +187,36 @@ Test(name_publish, a_stop_in_a_snapshot_is_told)
 	cr_assert_eq(holder_seen(1), holder);
 }
 
+static bool is_for_host_1(const struct frame *f)
+{
+	return f->to == 1;
+}
+
+Test(name_publish, a_waiter_that_skips_its_request_and_a_stop_is_refused)
+{
+	ready(3, 64);
+	cr_assert_neq(leader(), 1);
+	uint32_t waiter = open_session(&hosts[1], 5), owner = open_session(&hosts[2], 71);
+	uint32_t sessions[] = { open_session(&hosts[2], 6), open_session(&hosts[3], 6) };
+	uint64_t installed = agent_snapshots(hosts[1].agent).installed;
+	struct ring_completion c;
+
+	want_name(2, owner, 0, 0);
+	cr_assert(got(2, owner, &c));
+	say(2, owner, &(struct name_report){ .state = NAME_READY });
+	is_lost = is_for_host_1;
+	want_name(1, waiter, 0, 0);
+	stop(0);
+	leave(2, owner, &c);
+	for (unsigned i = 0; i < 100; i++) /* these hand-offs overrun the log, which forces a snapshot */
+		acquire_and_release(&hosts[2 + i % 2], sessions[i % 2], "another");
+	is_lost = NULL;
+	pass(200);
+	cr_assert_gt(agent_snapshots(hosts[1].agent).installed, installed);
+	cr_assert(answered(&hosts[1], waiter, &c), "it has asked for the name again");
+	cr_assert_eq(c.result, -ESHUTDOWN);
+}
+
 Test(name_publish, stopped_for_the_next_in_line)
 {
 	hold_name();
