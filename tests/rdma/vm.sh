@@ -45,7 +45,7 @@ cp -L "$driver" "root$driver"
 cp /etc/libibverbs.d/rxe.driver root/etc/libibverbs.d
 # ldd does not list these, because the programs load them on demand.
 for soname in libibverbs.so.1 libconfuse.so.2 libjansson.so.4 liburing.so.2; do
-	file=$(ldconfig -p | awk -v soname=$soname '$1 == soname { print $NF; exit }')
+	file=$(ldconfig -p | awk -v soname=$soname '$1 == soname && !n++ { print $NF }')
 	[ -z "$file" ] || with_libraries "$file" lib
 done
 
