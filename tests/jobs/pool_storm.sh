@@ -20,7 +20,7 @@ if [ -z "${NODES_HOME:-}" ]; then
 	mkdir "$work/disk" && cp -rL "$BUILD/python" "$work" && chmod -R a+rX "$work"
 	export PYTHON_PACKAGE=$work/python
 	disk=$work/disk unshare -m sh -c 'mount -t tmpfs -o size=16m,mode=777 disk "$disk" && exec tests/jobs/nodes \
-		-k "${disk%/*}" -o SchedulerParameters=batch_sched_delay=0,sched_min_interval=0 -l -- "$0"' "$0"
+		-k "${disk%/*}" -k "$disk" -o SchedulerParameters=batch_sched_delay=0,sched_min_interval=0 -l -- "$0"' "$0"
 	exit
 fi
 mkdir -m 777 "$NODES_HOME/storm.$$" && cd "$NODES_HOME/storm.$$" && mkdir -m 777 shared || exit 1
