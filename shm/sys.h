@@ -23,6 +23,10 @@ int sys_futex_wait(const uint32_t *word, uint32_t value, uint64_t deadline_ns);
 /* Wakes up to n sleepers in any process; how many were woken. */
 int sys_futex_wake(uint32_t *word, int n);
 
+/* Finds out whether the machine has only one core. This may read /sys, which a wait must not do: a supervisor has to
+ * keep running while a stalled file server blocks every lookup. */
+void sys_spin_prepare(void);
+
 /*
  * Spins for up to about `turns` turns while *word holds `value`, and returns true if it changed. It never spins on a
  * machine with one core, and rarely in a process whose recent spins have failed. If the process may use only a few
