@@ -29,3 +29,9 @@ uint64_t lease_grace_ms(uint64_t length_ms, uint64_t wanted_ms)
 {
 	return MIN(wanted_ms, length_ms / 2);
 }
+
+uint64_t lease_fence_ms(uint64_t length_ms)
+{
+	return MIN(length_ms / GUARD_MARGIN_PART, GUARD_MARGIN_MS) -
+	       MIN(length_ms / FENCE_MARGIN_PART, FENCE_MARGIN_MS) / 2;
+}

@@ -24,5 +24,7 @@ int lease_read(paxshm_session *s, struct lease *lease);
 /* Returns the time between SIGTERM and SIGKILL: `wanted_ms`, but at most half a lease. Even a lease that is renewed on
  * time may have little more than half of its length left. */
 uint64_t lease_grace_ms(uint64_t length_ms, uint64_t wanted_ms);
+/* Returns the time from `end_ms` until halfway between the fence's pause and the end of the lease. */
+uint64_t lease_fence_ms(uint64_t length_ms);
 
 #endif

@@ -99,12 +99,17 @@ static bool must_pause(struct supervision *s, uint64_t now)
 	return stall->pauses;
 }
 
+static uint64_t watched_pauses_at(const struct supervision *s)
+{
+	return s->end + s->fence_ms;
+}
+
 static void pause_or_continue(struct supervision *s, uint64_t now)
 {
 	if (s->is_paused) {
 		if (!s->watched)
 			process_pause_own(&paused);
-		else if (now >= s->end) /* The fence may be frozen with its job. */
+		else if (now >= watched_pauses_at(s)) /* The fence may be frozen with its job. */
 			process_pause(&paused, s->watched);
 		return;
 	}
@@ -120,7 +125,7 @@ static uint64_t next_look(const struct supervision *s, uint64_t now)
 {
 	if (s->is_paused)
 		return MIN(now + (paused.has_stopped ? PAUSED_LOOK_MS : SUSPENSION_LOOK_MS),
-			   now < s->end ? s->end : GUARD_NO_END);
+			   now < watched_pauses_at(s) ? watched_pauses_at(s) : GUARD_NO_END);
 	if (s->g->end.denied & END_MAY_PAUSE)
 		return s->end;
 	return s->end == GUARD_NO_END ? GUARD_NO_END : s->end - s->g->grace_ms;

@@ -30,10 +30,11 @@ struct supervision {
 	const struct child *c; /* the command; if its `pid` is 0, only supervision_end_rest() sends SIGTERM */
 	/* Returns whether somebody else has stopped the job, which is then never continued from here. */
 	bool (*is_stopped)(struct supervision *s);
-	/* The command's tree, if it is no child. It is paused only at the deadline; paxctl stop signals its root. */
+	/* The command's tree, if it is no child. It is paused after `fence_ms`; paxctl stop signals its root. */
 	const struct process_root *watched;
 	bool has_sigterm;   /* the caller has forwarded a SIGTERM, so a stall causes no pause */
 	uint64_t end;       /* the deadline; once no pause is allowed, a renewed lease does not extend it */
+	uint64_t fence_ms;  /* so long after the deadline, the pause of `watched` is left to the fence */
 	uint64_t kill_at;   /* when the process tree gets SIGKILL */
 	uint64_t killed_at; /* when it first got SIGKILL, which is later after a pause; 0: not yet */
 	uint64_t grace_at;  /* when a stopped command, or the processes that a command left, got SIGTERM */
