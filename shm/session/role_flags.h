@@ -13,5 +13,7 @@
 #define SESSION_IS_BY_STARTER 256u /* a starter has run that paxctl ensure */
 #define SESSION_AWAITS_TASKS 512u  /* a launcher has been ended, and its tasks may still run */
 #define SESSION_HAS_DIED 1024u     /* the command has died, so the close of the session counts as a death */
+/* The opener is the watcher of paxctl lock --pid --kill, which pauses its process in spite of a sign of life. */
+#define SESSION_PAUSES_PROCESS 2048u
 
 #endif

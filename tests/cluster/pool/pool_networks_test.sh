@@ -36,7 +36,7 @@ has_second_writer() { grep -q second "$work/$1.data"; }
 is_cut_off() { grep -q 'seems alive but cut off' "$work/$1.rival"; }
 
 test_only_a_program_inside_its_lock_keeps_it_beyond_five_minutes() {
-	kept='c pid' given_up='waiting paused inner name'
+	kept='c pid' given_up='waiting paused inner name watched'
 	create_pool login split --lease 6
 	start_on login c writer c 'write c'
 	start_on near pid sh -c 'paxctl lock --pid $$ pid >/dev/null && write pid; paxctl unlock --pid $$ pid'
@@ -55,6 +55,7 @@ with paxshm.Lock("downgraded") as lock:
 	fi
 	start_on near paused paxctl lock --pause paused --also z -- write paused
 	start_on near inner paxctl lock --pause outer -- writer inner 'write inner'
+	start_on near watched sh -c 'paxctl lock --kill --pid $$ watched >/dev/null && write watched'
 	start_on near name sh -c 'paxctl register --pid $$ name >/dev/null && echo first >"$work/name.data" && sleep 600'
 	start_on near waiting sh -c 'echo first >"$work/waiting.data" && exec renamed lock -s waiting --also z -- true'
 	until_true 'paxctl has its first lock' task near split paxctl holder waiting
