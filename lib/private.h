@@ -8,6 +8,7 @@
 
 #include "lib/paxshm.h"
 #include "shm/session/role_flags.h"
+#include "shm/voter_failure.h"
 
 /* These flags of paxshm_open() also apply to paxshm_group_open() and paxshm_spaces(). */
 #define OPEN_EXPLAINS_WAITS (1u << 29)  /* a long wait in a pool prints its cause: lib/session/wait_notice.h */
@@ -35,6 +36,9 @@ void paxshm_declare(paxshm_session *s, uint32_t set, uint32_t clear);
 
 /* Lets this plain key refresh the file of its name (lib/locks/file_cache.h), even if it is no absolute path. */
 void paxshm_take_for_path(const char *key);
+
+/* As voter_failure_read(), for this session alone. It makes no system call, so no file server can block it. */
+bool paxshm_voter_failure(const paxshm_session *s, char ret[VOTER_FAILURE_BYTES]);
 
 #pragma GCC visibility pop
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "lib/session/lease.h"
 
-#include "lib/job/voter_failure.h"
+#include "lib/job/advice.h"
+#include "lib/private.h"
 #include "shm/interrupt.h"
 
 #define NAP_NS NS_PER_MS
@@ -71,7 +72,7 @@ int lease_await_in_pool(struct paxshm_session *s, uint64_t incarnation, struct w
 
 		if (sys_boot_ns() >= ended_ns + s->stall_patience_ns ||
 		    atom_load_relaxed(&s->stall_given_up) == ended_ns + 1 ||
-		    voter_failure_lasts(s->socket_path, reason))
+		    (paxshm_voter_failure(s, reason) && ADVICE_FAILURE_LASTS(reason)))
 			break;
 		if ((rc = nap(s, wait_limit)))
 			return rc == -ENOTCONN ? -ESTALE : rc;

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "lib/job/advice.h"
-#include "lib/job/voter_failure.h"
+#include "lib/private.h"
 #include "lib/session/absent.h"
 #include "lib/session/lease.h"
 #include "shm/space.h"
@@ -99,7 +99,7 @@ static const char *voter_obstacle(const struct paxshm_session *s, const char *us
 	} * texts;
 	struct text now = { atom_load_acquire(&texts), VOTER_OBSTACLE }, *kept;
 
-	if (!voter_failure_read(s->socket_path, now.bytes + strlen(VOTER_OBSTACLE)))
+	if (!paxshm_voter_failure(s, now.bytes + strlen(VOTER_OBSTACLE)))
 		return usual;
 	for (kept = now.next; kept; kept = kept->next)
 		if (strcmp(kept->bytes, now.bytes) == 0)

@@ -14,7 +14,7 @@ has_said() { grep -q -- "$2" "$work/$1.said"; }
 # Succeeds if the command is stopped or has a pending SIGSTOP, which stays pending while a shell waits in vfork(2).
 is_stopping() { grep -qE '^(State:.T|ShdPnd:.*[4-7c-f]....$)' "/proc/$(cat "$work/hold.$1.owner")/status"; }
 is_paused() { has_said "$1" 'paused for up to 5 minutes' && is_stopping "$1"; }
-fail_voter() { echo 'the disk is full' | tr '\n' '\0' >"${PAXSHM_SOCKET%/*}/voter-failure"; }
+fail_voter() { "$BUILD/fail_voter" 'the disk is full' || fail 'the reason cannot be published'; }
 
 # hold_exits LABEL STATUS [PATTERN]: waits for that paxctl, and checks its exit status and its messages.
 hold_exits() {

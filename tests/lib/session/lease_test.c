@@ -10,7 +10,7 @@
 #include "lib/session/lease.h"
 #include "shm/atom.h"
 #include "shm/sys.h"
-#include "tests/lib/job/job_directory.h"
+#include "shm/voter_failure.h"
 #include "tests/lib/one_session.h"
 #include "tests/shm/step.h"
 
@@ -400,12 +400,10 @@ Test(lease, a_cancel_ends_the_wait_in_a_stall)
 
 Test(lease, a_failure_of_the_voter_ends_the_wait_in_a_stall)
 {
-	job_directory_make(session->socket_path);
 	held = acquired("k");
 	call_in_stall(release, LONG_NS);
-	voter_failure_write(session->socket_path, "the disk is full");
+	voter_failure_write(&testbed.arena_segment, testbed.tables, "the disk is full");
 	cr_expect_eq(result_of_call(), -ENETUNREACH);
-	job_directory_remove();
 }
 
 Test(lease, the_release_of_a_name_does_not_wait_in_a_stall)

@@ -149,7 +149,7 @@ bool lock_run_command(struct lock_run *r, struct child *child)
 	r->status = guard_wait(guard, child, &r->foreground);
 	held->has_run |= !child_error(child);
 	locked_command_outwait_tasks(held, &r->foreground, r->status);
-	if (!WIFSIGNALED(r->status) || !guard->stall.socket) /* in a pool, the wait would keep the lock for minutes */
+	if (!WIFSIGNALED(r->status) || !guard->stall.pool) /* in a pool, the wait would keep the lock for minutes */
 		locked_command_end(held, &r->foreground);
 	while (foreground_signal(&r->foreground))
 		;

@@ -11,6 +11,7 @@
 #include "lib/job/advice.h"
 #include "shm/segment.h"
 #include "shm/snapshot/snapshot.h"
+#include "shm/voter_failure.h"
 #include "tools/paxshmd/common/log.h"
 #include "tools/paxshmd/common/fence_segment.h"
 
@@ -79,12 +80,14 @@ struct wanted {
 static void measure(const struct config *c, struct wanted ret[AGENT_SEGMENTS])
 {
 	struct agent_limits limits = config_limits(c);
+	uint64_t arena = agent_arena_size(&limits);
 
+	if (cluster_kind(c->cluster) == CLUSTER_OF_POOL)
+		arena += sizeof(struct voter_failure);
 	ret[AGENT_SEGMENT_TABLES] = (struct wanted){ "tables", "locks", align_up(agent_tables_size(&limits), 4096) };
 	ret[AGENT_SEGMENT_PRIVATE] =
 		(struct wanted){ "agent", "locks, claims or sessions", align_up(agent_private_size(&limits), 4096) };
-	ret[AGENT_SEGMENT_ARENA] =
-		(struct wanted){ "arena", "claims or sessions", align_up(agent_arena_size(&limits), 4096) };
+	ret[AGENT_SEGMENT_ARENA] = (struct wanted){ "arena", "claims or sessions", align_up(arena, 4096) };
 	ret[AGENT_SEGMENT_ROLES] = (struct wanted){ "roles", "locks", align_up(sizeof(struct fence_segment), 4096) };
 }
 

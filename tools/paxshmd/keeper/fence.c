@@ -8,12 +8,12 @@
 
 #include "lib/base/lease_times.h"
 #include "lib/base/print.h"
-#include "lib/job/cluster_kind.h"
-#include "lib/job/voter_failure.h"
+#include "lib/job/advice.h"
 #include "lib/process/fork.h"
 #include "shm/session/session_row.h"
 #include "shm/sys.h"
 #include "shm/table/table.h"
+#include "shm/voter_failure.h"
 #include "tools/paxshmd/common/log.h"
 
 #define LOOK_MS 50u          /* between two looks without a lease or a keeper; anybody may continue a paused program */
@@ -98,7 +98,7 @@ static bool pause_holders(const struct fence *f, bool is_over)
 
 	/* This precedes the look at the marks, because the agent sets them before it frees the locks. */
 	if (is_over && atom_load_acquire(&t->incarnation))
-		session_roles_find_holders(f->task.arena, t, NULL, holds);
+		session_roles_find_holders(f->task.arena.at, t, NULL, holds);
 	for (uint32_t slot = 1; slot <= t->n_sessions; slot++) {
 		struct session_role *role = &shared->roles.of[slot];
 
@@ -133,7 +133,8 @@ static const char *find_doom(const struct fence *f, bool has_lost)
 	if (f->task.keeper_fd < 0 && f->paused_ms >= NEXT_KEEPER_MS)
 		return "it is inside a lock, and paxshmd has ended";
 	if (f->paused_ms >= POOL_STALL_MS && f->task.shared->paused.has_stopped &&
-	    (cluster_kind(f->task.tables->cluster) != CLUSTER_OF_POOL || voter_failure_lasts(f->task.socket, reason)))
+	    (cluster_kind(f->task.tables->cluster) != CLUSTER_OF_POOL ||
+	     (voter_failure_read(&f->task.arena, f->task.tables, reason) && ADVICE_FAILURE_LASTS(reason))))
 		return "it is inside a lock, and its node has been unable to renew its lease for minutes";
 	return NULL;
 }

@@ -10,14 +10,14 @@
 #ifndef PAXSHM_TOOLS_PAXSHMD_KEEPER_FENCE_H
 #define PAXSHM_TOOLS_PAXSHMD_KEEPER_FENCE_H
 
+#include "shm/segment.h"
 #include "tools/paxshmd/common/fence_segment.h"
 
 struct fence_task {
 	const struct tables *tables;
-	struct arena *arena;
+	struct segment arena;
 	struct fence_segment *shared;
-	const char *socket; /* the agent's */
-	int keeper_fd;      /* becomes readable when the keeper has ended, or has dropped this agent state */
+	int keeper_fd; /* becomes readable when the keeper has ended, or has dropped this agent state */
 	pid_t keepers_parent;
 };
 

@@ -33,7 +33,7 @@ static _Noreturn void become_fence(int keeper_fd, const int *segments, struct fe
 		      [TABLES_FD] = segments[AGENT_SEGMENT_TABLES],
 		      [ARENA_FD] = segments[AGENT_SEGMENT_ARENA],
 		      [ROLES_FD] = segments[AGENT_SEGMENT_ROLES] };
-	struct segment tables, arena, roles;
+	struct segment tables, roles;
 	sigset_t all;
 
 	prctl(PR_SET_NAME, ROLE_FENCE);
@@ -45,12 +45,11 @@ static _Noreturn void become_fence(int keeper_fd, const int *segments, struct fe
 	signal(SIGCHLD, SIG_IGN);
 	capabilities_use_kill();
 	if (!fork_keep_fds(fds, ARRAY_LEN(fds)) || segment_map(&tables, TABLES_FD, false, false) ||
-	    segment_map(&arena, ARENA_FD, false, false) || segment_map(&roles, ROLES_FD, true, false))
+	    segment_map(&task.arena, ARENA_FD, false, false) || segment_map(&roles, ROLES_FD, true, false))
 		_exit(EXIT_FAILURE);
 	small_file_pin_proc();
 	resident_begin();
 	task.tables = tables.at;
-	task.arena = arena.at;
 	task.shared = roles.at;
 	fence_run(&task);
 	_exit(EXIT_SUCCESS);
@@ -65,12 +64,12 @@ static void reap(struct fence_process *f, int wait_ms)
 	}
 }
 
-void fence_process_start(struct fence_process *f, const int *segments, const char *socket)
+void fence_process_start(struct fence_process *f, const int *segments)
 {
 	reap(f, 0);
 	if (f->pid)
 		return;
-	struct fence_task task = { .socket = socket, .keeper_fd = KEEPER_FD, .keepers_parent = getppid() };
+	struct fence_task task = { .keeper_fd = KEEPER_FD, .keepers_parent = getppid() };
 
 	if (f->started_ns)
 		log_peer_once("fence", sys_now_ns(), LOG_ERR, "event=fence.restarted");

@@ -13,7 +13,7 @@ struct fence_process { /* all zero: none runs */
 };
 
 /* Starts the fence of an agent state that has served, unless it runs. After a failure, call it again later. */
-void fence_process_start(struct fence_process *f, const int *segments, const char *socket);
+void fence_process_start(struct fence_process *f, const int *segments);
 
 /* Tells the fence that nobody renews its lease any more, and reaps it unless a program still needs it. */
 void fence_process_leave(struct fence_process *f);

@@ -14,7 +14,6 @@
 #include "lib/job/advice.h"
 #include "lib/job/job_agents.h"
 #include "lib/job/job_names.h"
-#include "lib/job/voter_failure.h"
 #include "tools/paxshmd/config/config.h"
 
 #define TRIES 10
@@ -61,7 +60,7 @@ void job_directory_remove(const char *path, int fd)
 	unlinkat(fd, JOB_WAIT_NOTE, 0);
 	unlinkat(fd, JOB_POOL_NOTE, 0);
 	unlinkat(fd, JOB_LOCAL_NOTE, 0);
-	unlinkat(fd, VOTER_FAILURE_FILE, 0);
+	unlinkat(fd, "voter-failure", 0); /* a killed job of release 0.14.0 may have left it */
 	unlinkat(fd, JOB_LABEL, 0);
 	unlinkat(fd, JOB_SOCKET, 0);
 	unlinkat(fd, JOB_SOCKET ".lock", 0);
