@@ -11,6 +11,7 @@
  *    21.9    paxctl's guard pauses its command, or sends SIGTERM to one that it cannot pause
  *    23.9    the guard kills a command that it could not pause
  *    24.15   the fence pauses every program that is inside a lock
+ *    24.275  the watcher of --kill pauses its process, unless the fence has done so
  *    24.4    the lease ends for the holder, who allows for the drift of the clocks (net/paxos/drift.h)
  *    30      it ends for the voter, which may now give the host's locks to a waiter
  *    70      the same, if the holder's command has started an srun
