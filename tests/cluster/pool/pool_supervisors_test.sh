@@ -60,6 +60,18 @@ test_the_guard_pauses_its_command() {
 	until_true "the command's child is paused" is_stopped "$child"
 }
 
+test_the_guard_pauses_what_its_command_has_left() {
+	begin heir
+	sed 's/; wait$//' "$work/command" >"$work/$pool/command"
+	(in_locale paxctl lock k -- sh "$work/$pool/command" "$work/$pool/pids") || fail 'the command has failed'
+	read -r command child <"$work/$pool/pids"
+	trace "$(parent_of "$child")"
+	stall STOP
+	until_true 'the lease ends' has_no_lease
+	check_trace SIGSTOP
+	until_true "the command's child is paused" is_stopped "$child"
+}
+
 test_the_foreground_process_kills_what_its_guard_has_left() {
 	begin foreground
 	in_locale paxctl lock k -- sh "$work/command" "$work/$pool/pids" &
